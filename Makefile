@@ -39,14 +39,8 @@ ALL_CFLAGS := -std=c11 -D_GNU_SOURCE $(WIDE) -DSEEDPEER_VERSION='"$(VERSION)"' \
               -Iinclude -Isrc $(WARN) $(shell $(PKG_CONFIG) --cflags $(LIBS) 2>/dev/null) \
               $(if $(EDIT),-DHAVE_LIBEDIT) -pthread $(SANFLAGS) $(CPPFLAGS) $(CFLAGS)
 LINK    := $(CC) -pthread $(SANFLAGS) $(CFLAGS) $(LDFLAGS)
-LDLIBS  := $(shell $(PKG_CONFIG) --libs $(LIBS) 2>/dev/null)
-# Debian's libmicrohttpd.so brings GnuTLS along, for HTTPS that we do not offer:
-# 2.6 MB of memory, 0.4 of them private to each process, also while HTTP is off.
-# So its archive is put into io/, without TLS. HTTPD= links the shared one.
-HTTPD   := $(wildcard $(shell $(PKG_CONFIG) --variable=libdir libmicrohttpd 2>/dev/null)/libmicrohttpd.a)
-ifneq ($(HTTPD),)
-LDLIBS  := $(filter-out -lmicrohttpd,$(LDLIBS))
-endif
+# libmicrohttpd is loaded on demand (src/io/mhd.c).
+LDLIBS  := $(patsubst -lmicrohttpd,-ldl,$(shell $(PKG_CONFIG) --libs $(LIBS) 2>/dev/null))
 
 # These call us again; demo, test, bench and fuzz install what is missing before.
 ifneq ($(filter-out demo test bench coverage fuzz inject clean uninstall deb dist,$(or $(MAKECMDGOALS),all)),)
@@ -74,7 +68,7 @@ BASE := $(call objects,base)
 CONFIG := $(call objects,config)
 WIRE := $(call objects,wire)
 CORE := $(foreach part,core core/tables core/neighbors core/membership core/gossip core/registry,$(call objects,$(part)))
-IO   := $(call objects,io) $(if $(HTTPD),$(BUILD)/io/microhttpd.o)
+IO   := $(call objects,io)
 SEED_ROOM := $(call objects,seed)
 MEMBER := $(call objects,member) $(call objects,client)
 LIBRARY := $(call objects,library)
@@ -102,7 +96,7 @@ $(BUILD)/%.o: src/%.c Makefile $(BUILD)/flags
 # libseedpeer takes from this archive only what it calls: no HTTP, no map.
 PARTS := $(BUILD)/library/parts.a
 library: $(addprefix $(BIN)/lib/,libseedpeer.so.0 libseedpeer.a seedpeer.py)
-$(PARTS): $(filter-out %/main.o %/microhttpd.o,$(SEED_ROOM) $(MEMBER) $(IO) $(PURE))
+$(PARTS): $(filter-out %/main.o,$(SEED_ROOM) $(MEMBER) $(IO) $(PURE))
 	@mkdir -p $(@D)
 	@rm -f $@
 	@$(AR) rcs $@ $^
@@ -143,15 +137,6 @@ $(BUILD)/map/page_files.o: src/map/page $(PAGE) Makefile $(BUILD)/flags
 	    printf '.asciz "%s"\n.asciz "%d"\n.incbin "%s"\n' "$${file##*/}" "$$(wc -c <"$$file")" "$$file"; \
 	  done; printf '.byte 0\n.section .note.GNU-stack,"",%%progbits\n'; } | \
 	  $(CC) $(CFLAGS) -x assembler -c -o $@ -
-
-# What the library wants of GnuTLS does nothing, and is called by nobody but its
-# own start and end.
-$(BUILD)/io/microhttpd.o: $(HTTPD) $(BUILD)/flags
-	@mkdir -p $(@D)
-	@$(SAY) "  LD  $@"
-	@$$($(CC) -print-prog-name=nm) -u $< 2>/dev/null | sed -n 's/^ *U \(gnutls_.*\)/int \1(void) { return 0; }/p' | \
-	  sort -u | $(CC) -w -x c -c -o $(@D)/without_tls.o -
-	@$(CC) -nostdlib -r -Wl,-u,MHD_start_daemon -o $@ $(@D)/without_tls.o $<
 
 # A unit test is one file, linked with what it needs of all but the mains.
 LIB := $(filter-out $(BUILD)/seed/main.o $(BUILD)/peer/main.o,$(SEED_ROOM) $(PEER_ROOM)) $(MEMBER) $(MAP) $(IO) $(PURE)

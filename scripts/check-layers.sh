@@ -29,7 +29,7 @@
 # An include line names the room. include/ knows nothing of headers private to
 # src/, and no room those of another; but the simulator's checks look inside of
 # the core. cJSON is included by src/wire/codec.c, inih by src/config/read.c,
-# libsodium by src/base/crypto.c, libmicrohttpd by src/io/http.c, and by nobody
+# libsodium by src/base/crypto.c, libmicrohttpd by src/io/mhd.h, and by nobody
 # else; base, config, wire and core include no header of the operating system
 # that is about files, clocks, threads or connections. A .c file starts with its
 # own header. No function has more than 70 lines; the 90th percentile is printed
@@ -84,7 +84,7 @@ foreign_ok() {
 	cJSON.h | */cJSON.h | cJSON_*) [ "$1" = src/wire/codec.c ] ;;
 	ini.h | inih/*) [ "$1" = src/config/read.c ] ;;
 	sodium.h | sodium/*) [ "$1" = src/base/crypto.c ] ;;
-	microhttpd.h) [ "$1" = src/io/http.c ] ;;
+	microhttpd.h) [ "$1" = src/io/mhd.h ] ;;
 	histedit.h) [ "$1" = src/peer/editor.c ] ;;
 	unistd.h | fcntl.h | time.h | poll.h | signal.h | pthread.h | \
 		threads.h | netdb.h | dirent.h | sys/socket.h | sys/time.h | \

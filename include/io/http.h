@@ -4,7 +4,7 @@
  *   /healthz  200 "ok", or 503 and the reason
  *   /status   the status object
  *
- * The only file that includes libmicrohttpd. One thread of its own serves all
+ * The only file that calls libmicrohttpd. One thread of its own serves all
  * connections; it exists only while [http] listen is set. It holds no lock, and
  * asks the daemon through functions that must not block. When every place is
  * taken the oldest connection makes way, so that nobody who connects and says

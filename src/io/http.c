@@ -2,11 +2,11 @@
 
 #include "io/complain.h"
 #include "io/exits.h"
+#include "io/mhd.h"
 #include "io/sock.h"
 #include "io/thread.h"
 
 #include <errno.h>
-#include <microhttpd.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -105,7 +105,7 @@ static bool add_headers(struct MHD_Response *r, const struct http_answer *a)
 	if (a->status != HTTP_METHOD_NOT_ALLOWED)
 		n--;
 	for (size_t i = 0; i < n; i++)
-		if (MHD_add_response_header(r, headers[i][0], headers[i][1]) !=
+		if (mhd.add_response_header(r, headers[i][0], headers[i][1]) !=
 		    MHD_YES)
 			return false;
 	return true;
@@ -118,15 +118,15 @@ static enum MHD_Result send_answer(struct MHD_Connection *c,
 	enum MHD_Result result = MHD_NO;
 
 	if (!a->body.failed)
-		r = MHD_create_response_from_buffer(a->body.len, a->body.data,
+		r = mhd.create_response_from_buffer(a->body.len, a->body.data,
 						    MHD_RESPMEM_MUST_FREE);
 	if (r == NULL) {
 		buf_free(&a->body);
 		return MHD_NO;
 	}
 	if (add_headers(r, a))
-		result = MHD_queue_response(c, a->status, r);
-	MHD_destroy_response(r);
+		result = mhd.queue_response(c, a->status, r);
+	mhd.destroy_response(r);
 	return result;
 }
 
@@ -150,7 +150,7 @@ static void take_piece(struct body *b, const char *piece, size_t n)
 const char *http_argument(const struct http_request *q, const char *name)
 {
 	/* The library only reads it. */
-	return MHD_lookup_connection_value(
+	return mhd.lookup_connection_value(
 		(struct MHD_Connection *)q->connection, MHD_GET_ARGUMENT_KIND,
 		name);
 }
@@ -164,7 +164,7 @@ static enum http_method method_of(const char *name)
 
 static const char *header(struct MHD_Connection *c, const char *name)
 {
-	return MHD_lookup_connection_value(c, MHD_HEADER_KIND, name);
+	return mhd.lookup_connection_value(c, MHD_HEADER_KIND, name);
 }
 
 /* Called when the head of a request is there, for each piece of its body, and
@@ -236,7 +236,7 @@ static void on_connection(void *ctx, struct MHD_Connection *c, void **own,
 			  enum MHD_ConnectionNotificationCode what)
 {
 	const union MHD_ConnectionInfo *info =
-		MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD);
+		mhd.get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD);
 	struct http *h = ctx;
 	struct place *p = h->places;
 
@@ -289,12 +289,22 @@ static int find_place(const char *program, const struct config_http *c,
 	return EXIT_DONE;
 }
 
+/* Finds the address and loads the library. Returns an exit status. */
+static int prepare(const char *program, const struct config_http *c,
+		   struct addr *out)
+{
+	int status = find_place(program, c, out);
+	const char *error = status == EXIT_DONE ? mhd_load() : NULL;
+
+	return error == NULL ? status
+			     : refuse(EXIT_FAILED, program, c->listen, error);
+}
+
 int http_check(const char *program, const struct config_http *c)
 {
 	struct addr place;
 
-	return c->listen[0] == '\0' ? EXIT_DONE
-				    : find_place(program, c, &place);
+	return c->listen[0] == '\0' ? EXIT_DONE : prepare(program, c, &place);
 }
 
 int http_open(struct http **out, const char *program,
@@ -318,7 +328,7 @@ int http_open(struct http **out, const char *program,
 	h->fd = -1;
 	for (size_t i = 0; i < PLACES + PLACES_MORE; i++)
 		h->places[i].fd = -1;
-	status = find_place(program, c, &place);
+	status = prepare(program, c, &place);
 	/* A seed and the peers of a machine share a configuration: the second
 	 * one to start runs without HTTP. */
 	if (status == EXIT_DONE &&
@@ -338,7 +348,7 @@ enum err http_start(struct http *h, const struct http_pages *p, struct log *log)
 	if (h == NULL)
 		return ERR_OK;
 	h->pages = *p;
-	h->daemon = MHD_start_daemon(
+	h->daemon = mhd.start_daemon(
 		MHD_USE_EPOLL_INTERNAL_THREAD, 0, NULL, NULL, on_request, h,
 		MHD_OPTION_LISTEN_SOCKET, h->fd, MHD_OPTION_NOTIFY_CONNECTION,
 		on_connection, h, MHD_OPTION_NOTIFY_COMPLETED, on_end, NULL,
@@ -360,7 +370,7 @@ void http_close(struct http *h)
 	if (h == NULL)
 		return;
 	if (h->daemon != NULL)
-		MHD_stop_daemon(h->daemon);
+		mhd.stop_daemon(h->daemon);
 	sock_close(h->fd);
 	free(h);
 }

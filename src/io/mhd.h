@@ -1,0 +1,30 @@
+/* libmicrohttpd, loaded on demand. The shared library brings in GnuTLS and its
+ * dependencies, which would cost every process start-up time and memory even
+ * though most never serve HTTP. */
+#ifndef IO_MHD_H
+#define IO_MHD_H
+
+#include <microhttpd.h>
+
+#define MHD_FUNCTIONS(X)                                                       \
+	X(add_response_header)                                                 \
+	X(create_response_from_buffer)                                         \
+	X(destroy_response)                                                    \
+	X(get_connection_info)                                                 \
+	X(lookup_connection_value)                                             \
+	X(queue_response)                                                      \
+	X(start_daemon)                                                        \
+	X(stop_daemon)
+
+#define MHD_POINTER(name) __typeof__(MHD_##name) *(name);
+
+/* mhd.NAME is MHD_NAME once mhd_load has succeeded. */
+extern struct mhd_functions {
+	MHD_FUNCTIONS(MHD_POINTER)
+} mhd;
+
+/* Loads the library for the life of the process. Returns NULL, or the loader's
+ * error text. Must not run while another thread uses `mhd`. */
+const char *mhd_load(void);
+
+#endif
