@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Looks for faults in the files that are newer than commit 0e60f2a.
+# Looks for faults in the files that are newer than release 0.1.0.
 #
 # usage: scripts/lint.sh [--self-test]
 #   C        clang-tidy with the checks in .clang-tidy
@@ -9,7 +9,7 @@
 #   --self-test   proves that each of them finds a fault
 #
 # Files count that git tracks or would add. Those in scripts/lint-exempt.txt do
-# not: they existed at that commit. A file that is moved or split from one of
+# not: they existed in that release. A file that is moved or split from one of
 # them is entered there, and two lines at its head say where it comes from.
 # exit status: 0 no findings, 1 findings or no way to look, 2 wrong usage.
 set -euo pipefail
