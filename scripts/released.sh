@@ -1,49 +1,58 @@
 #!/usr/bin/env bash
-# Builds the released version that tests/compat compares this one with.
+# Builds a release, for the tests that compare this version with it.
 #
-# usage: scripts/released.sh     prints the directory with its source and programs
+# usage: scripts/released.sh VERSION   prints the directory with its source and bin/
 #
-# The source comes from the git history and is built with its own Makefile, in
-# build/released/source, once: what is there is used again. Several callers may
-# start at the same time: one builds, the others wait for it.
+# docs/formats.md names the commit of each release. The source comes from the git
+# history and is built with its own Makefile, once, in build/released/VERSION.
+# Several callers may start at the same time: one builds, the others wait for it.
 # exit status: 0 done, 1 failed, 2 wrong usage, 3 the history is missing, as in a
 # source package or a shallow clone. Stderr says why.
 set -euo pipefail
+cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-COMMIT=0e60f2a94daab07f6255a09853932f7118314658
+# releases: "VERSION COMMIT" for each row of the table.
+releases() {
+	sed -nE 's/^\| ([0-9]+\.[0-9]+\.[0-9]+) \| .([0-9a-f]{7,40}). \|.*/\1 \2/p' \
+		docs/formats.md
+}
 
-if [ $# != 0 ]; then
-	echo 'usage: scripts/released.sh' >&2
+version=${1-}
+commit=$(releases | awk -v version="$version" '$1 == version { print $2 }')
+if [ $# != 1 ] || [ -z "$commit" ]; then
+	echo "usage: scripts/released.sh $(releases | cut -d' ' -f1 | paste -sd'|')" >&2
 	exit 2
 fi
-cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
-place=$PWD/build/released
-source=$place/source
+source=$PWD/build/released/$version
 
 missing() {
-	echo "the released version cannot be built: $*" >&2
+	echo "release $version cannot be built: $*" >&2
 	exit 3
 }
 
-git() { command git -c safe.directory="$PWD" "$@"; } # also for root
+git() { command git -c safe.directory="$PWD" "$@"; } # another user may own it
 
-# Whoever calls this may be part of a make with settings of its own.
+# The caller may be part of a make with settings of its own. -O0 builds fastest,
+# and the warnings of a newer compiler cannot be fixed in a release.
 build() {
+	local targets=(all)
+	[ ! -d "$source/tests/library" ] || targets+=(library-tests)
 	env -u MAKEFLAGS -u MAKEOVERRIDES -u MFLAGS make -s -C "$source" \
-		-j"$(nproc)" BUILD=build BIN=bin SAN= WERROR= all >&2
+		-j"$(nproc)" BUILD=build BIN=bin SAN= WARN=-w CFLAGS='-O0 -pipe' \
+		CPPFLAGS= LDFLAGS= "${targets[@]}" >&2
 }
 
-mkdir -p "$place"
-exec 9>"$place/lock"
+mkdir -p build/released
+exec 9>"$source.lock"
 flock 9
-if [ "$(cat "$place/built" 2>/dev/null)" != $COMMIT ]; then
+if [ "$(cat "$source/build/commit" 2>/dev/null)" != "$commit" ]; then
 	type -P git >/dev/null || missing 'there is no git'
-	git cat-file -e "$COMMIT^{commit}" 2>/dev/null ||
-		missing "commit ${COMMIT:0:7} is not in the history here"
+	git cat-file -e "$commit^{commit}" 2>/dev/null ||
+		missing "commit $commit is not in the history here"
 	rm -rf "$source"
 	mkdir "$source"
-	git archive "$COMMIT" | tar x -C "$source"
-	build
-	echo $COMMIT >"$place/built"
+	git archive "$commit" | tar x -C "$source" || exit 1
+	build || exit 1
+	echo "$commit" >"$source/build/commit"
 fi
 echo "$source"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from net import free_port, wait_until
-from releases import NEW, OLD
+from releases import NEW, OLD, only
 
 KEY = base64.b64encode(bytes(range(32))).decode()
 
@@ -94,6 +94,7 @@ def test_the_page_of_a_seed_only_looks(page, net):
 
 
 @pytest.mark.parametrize("key", [None, KEY], ids=["open", "keyed"])
+@only("0.1.0")
 def test_released_peers_are_shown_as_older(page, net, releases, key):
     if key:
         net.set_key(key)

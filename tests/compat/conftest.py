@@ -1,4 +1,4 @@
-"""Fixtures of the tests that compare this version with the released one.
+"""Fixtures of the tests that compare this version with the releases.
 
 Real daemons are started and stopped by what the system tests use for that."""
 

@@ -1,4 +1,4 @@
-"""The programs of the released version and of this one, and what is compared of them.
+"""The programs of a release and of this version, and what is compared of them.
 
     Releases(net, old)      starts daemons of either version in a Net of the system tests
     lost(old, new)          what a script would miss in a JSON value
@@ -6,6 +6,7 @@
     settings(text)          what --print-config says, as {"section.key": value}
 
 Two fixtures, for a conftest.py: `released` builds the old version, `releases` is a Releases.
+A test that uses them runs once for each release, unless it is marked with only() or since().
 """
 
 import json
@@ -19,6 +20,7 @@ import pytest
 SCRIPT = Path(__file__).parents[2] / "scripts" / "released.sh"
 HISTORY_IS_MISSING = 3
 
+VERSIONS = ["0.1.0", "0.2.0"]
 OLD, NEW = "released", "this"
 PROSE = ("text", "help", "error")
 
@@ -38,6 +40,11 @@ class Releases:
         program = self.program(self.version, Path(argv[0]).name)
         return self.start_as_told([program, *argv[1:]], f"{name}-{self.version}", **how)
 
+    def pipeline(self, version, *options, **how):
+        """A peer with only these options, so that it may use a local daemon."""
+        self.version = version
+        return self.start(["peer", *options], "pipeline", **how)
+
     def seed(self, version, *options, **how):
         self.version = version
         return self.net.seed(*options, **how)
@@ -54,10 +61,20 @@ class Releases:
         return [self.run(version, name, *options, **how) for version in (OLD, NEW)]
 
 
-@pytest.fixture(scope="session")
-def released():
-    """The directory with the source of the released version, and its programs in bin/."""
-    done = subprocess.run([SCRIPT], capture_output=True, text=True)
+def only(*versions):
+    """Marks a test that applies only to these releases."""
+    return pytest.mark.parametrize("released", versions, indirect=True)
+
+
+def since(version):
+    """Marks a test of a feature that came with this release."""
+    return only(*VERSIONS[VERSIONS.index(version):])
+
+
+@pytest.fixture(scope="session", params=VERSIONS)
+def released(request):
+    """The source of a release, with its programs in bin/. The directory's name is the version."""
+    done = subprocess.run([SCRIPT, request.param], capture_output=True, text=True)
     if done.returncode == HISTORY_IS_MISSING:
         pytest.skip(done.stderr.strip())
     assert done.returncode == 0, done.stderr

@@ -1,4 +1,4 @@
-"""--members in a network with seeds and peers of the released version."""
+"""--members in a network with seeds and peers of a release."""
 
 import pytest
 from members import changes, follow, listed
@@ -6,8 +6,10 @@ from net import wait_until
 from releases import NEW, OLD
 
 
-@pytest.mark.parametrize("second, name", [(NEW, "web"), (OLD, "")], ids=["mixed", "old-seeds"])
-def test_old_and_new_peers_are_members(net, releases, second, name):
+@pytest.mark.parametrize("second", [NEW, OLD], ids=["mixed", "old-seeds"])
+def test_old_and_new_peers_are_members(net, releases, released, second):
+    only_addresses = second == OLD and released.name == "0.1.0"
+    name = "" if only_addresses else "web"
     net.set_up(2, seed__verify_retry="10ms")
     releases.seed(OLD, 0)
     releases.seed(second, 1)
@@ -16,7 +18,7 @@ def test_old_and_new_peers_are_members(net, releases, second, name):
     wait_until(lambda: net.lists() == [{old.address, new.address}] * 2)
     members = listed(net)
     assert {a: m["name"] for a, m in members.items()} == {old.address: "", new.address: name}
-    assert (members[old.address]["since_ms"] is None) == (second == OLD)
+    assert (members[old.address]["since_ms"] is None) == only_addresses
 
     follower = follow(net, "--json")
     late = releases.peer(OLD)

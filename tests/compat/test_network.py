@@ -75,15 +75,17 @@ def test_the_frames_of_the_released_document_are_still_written_so(released):
 
 
 @pytest.mark.parametrize("version", [OLD, NEW])
-def test_pipelines_print_the_same_beside_a_daemon_of_either_version(net, releases, version):
-    """Only this version's pipelines and daemon use the local socket."""
+def test_pipelines_print_the_same_beside_a_daemon_of_either_version(net, releases, released,
+                                                                    version):
+    """0.1.0 has no local socket, as a pipeline or as a daemon."""
+    through_daemon = {OLD: 0, NEW: 2}[version] if released.name == "0.1.0" else 4
     net.set_up(1)
     releases.seed(NEW, 0)
     daemon = releases.peer(version, stdin=PIPE, wait=True)
     wait_until(net.known)
     for done in releases.run_both("peer", "--send", input=b"text\n\xff\n" + b"x" * 65537):
         assert done.returncode == 1 and b"line 3 is 65537 bytes" in done.stderr
-    assert daemon.prompt_status()["published"] == (2 if version == NEW else 0)
+    assert daemon.prompt_status()["published"] == through_daemon
     for options in [], ["--json"]:
         old, new = releases.run_both("peer", "--receive", "--count", "4", *options)
         assert (old.returncode, new.returncode, new.stderr) == (0, 0, b"")

@@ -1,15 +1,15 @@
-"""The map of a network in which some daemons are of the released version."""
+"""The map of a network in which some daemons are of a release."""
 
 import json
 import urllib.request
 
 import pytest
 from net import PEER, free_port, wait_until
-from releases import NEW, OLD
+from releases import NEW, OLD, only
 
 
 @pytest.mark.parametrize("keyed", [False, True], ids=["plain", "with-keys"])
-def test_old_daemons_are_in_the_map(net, releases, keyed):
+def test_old_daemons_are_in_the_map(net, releases, released, keyed):
     net.set_up(2)
     if keyed:
         net.set_key(releases.run(OLD, "peer", "--genkey").stdout.decode().strip())
@@ -28,12 +28,16 @@ def test_old_daemons_are_in_the_map(net, releases, keyed):
     picture = wait_until(complete, 20, "the map is what the peers say themselves")
     assert all(seed["up"] and seed["count"] == 4 for seed in picture["seeds"])
     old = {peer["a"] for peer in picture["peers"] if "version" not in peer}
-    assert old == {p.address for p in peers[OLD]}
-
     traced = net.run(PEER, "-c", str(net.config), *net.options({}), "--trace", input=b"hello\n")
-    assert b"3 of 5 peers have it; 2 of an older version cannot tell" in traced.stdout
+    if released.name == "0.1.0":
+        assert old == {p.address for p in peers[OLD]}
+        assert b"3 of 5 peers have it; 2 of an older version cannot tell" in traced.stdout
+    else:
+        assert old == set()
+        assert b"5 of 5 peers have it" in traced.stdout
 
 
+@only("0.1.0")
 def test_who_keeps_looking_fills_no_old_log(net, releases):
     """An old daemon counts and logs each Look as something it cannot read."""
     net.set_up(1)

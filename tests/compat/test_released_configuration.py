@@ -4,19 +4,25 @@ import re
 from pathlib import Path
 
 import pytest
-from releases import NEW, OLD, settings
+from releases import NEW, OLD, VERSIONS, settings
 
 PROGRAMS = pytest.mark.parametrize("program", ["seed", "peer"])
 # Forms of a value, by a word with which the released version refuses a wrong one.
 FORMS = {"duration": ["250ms", "1.5s", "20", "2m", "1h"], "number": ["7"],
-         "size": ["524288", "512K", "1M"]}
+         "size": ["524288", "512K", "1M"], "a name or": ["web-1.a_b"],
+         "KEY=VALUE": ["role=web,zone=b"], "names or": ["a.example b.example"],
+         "topics or": ["a.* b.>"]}
 ADDRESSES = ["127.0.0.1:7001", "[::1]:7001", "some-host:7001"]
 TEXTS = ["some/where", "sh -c 'a  b'"]
 # What the help calls a value, and one.
 VALUES = {"FILE": "other.ini", "HOST:PORT": "127.0.0.1:7001", "DIR": "some/where",
-          "LEVEL": "debug", "SECTION.KEY=VALUE": "overlay.dials=3", "N": "3", "SECONDS": "2"}
-NEEDS = ["--receive", "--set", "peer.state_dir=state"]
-OPTION = re.compile(r"^  (?:(-\w), |    )--([\w-]+)(?: (\S.*?))?(?:  .*)?$", re.M)
+          "LEVEL": "debug", "SECTION.KEY=VALUE": "overlay.dials=3", "N": "3", "SECONDS": "2",
+          "PATH": "other.ini", "TOPIC": "a.b"}
+# Options that are valid only beside others.
+NEEDS = {"file": ["--send"], "follow": ["--members"],
+         **dict.fromkeys(["json", "count", "since-last", "topic", "ordered"],
+                         ["--receive", "--set", "peer.state_dir=state"])}
+OPTION = re.compile(r"^  (?:(-\w), |    )--([\w-]+)(?:\[=\w+\])?(?: (\S.*?))?(?:  .*)?$", re.M)
 
 
 def told(done):
@@ -29,7 +35,9 @@ def lost_settings(old, new):
 
 
 @PROGRAMS
-@pytest.mark.parametrize("file", ["config.ini", "packaging/config.ini"])
+@pytest.mark.parametrize("released, file", [*((version, "config.ini") for version in VERSIONS),
+                                            ("0.1.0", "packaging/config.ini")],
+                         indirect=["released"])
 def test_a_released_configuration_file_is_taken_whole(net, releases, released, program, file):
     options = ["-c", str(released / file)]
     for done in releases.run_both(program, *options, "--check"):
@@ -126,7 +134,7 @@ def test_every_option_is_taken_and_sets_the_same(net, releases, program):
     if program == "seed":
         del options["json"]
     for name, (letter, value) in options.items():
-        needs = NEEDS if name in ("json", "count", "since-last") else []
+        needs = NEEDS.get(name, [])
         words = [VALUES[value]] if value else []
         for option in [f"--{name}"] + [letter] * bool(letter):
             old, new = map(told, releases.run_both(program, *needs, option, *words,

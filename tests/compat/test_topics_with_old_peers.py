@@ -1,4 +1,4 @@
-"""Peers of the release forward topics, print every message, and accept the signatures."""
+"""Peers of 0.1.0 forward topics, print every message, and accept the signatures."""
 
 import itertools
 import json
@@ -6,7 +6,7 @@ import re
 from subprocess import PIPE
 
 from net import wait_until
-from releases import NEW, OLD
+from releases import NEW, OLD, only
 
 TOPICS = [".".join(words) for n in range(1, 5) for words in itertools.product("ab", repeat=n)]
 FILTERS = {"a.b.a.b": r"a\.b\.a\.b", "a.*.*.b": r"a\..\..\.b", "b.>": r"b\..+",
@@ -17,6 +17,7 @@ def texts(peer):
     return sorted(json.loads(line)["data"] for line in peer.lines())
 
 
+@only("0.1.0")
 def test_each_filter_gets_its_messages_and_old_peers_get_all(net, releases):
     net.set_up(1, security__require_signed="yes")
     releases.seed(OLD, 0)
