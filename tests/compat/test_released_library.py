@@ -1,0 +1,48 @@
+"""C programs and the Python module of a release run with today's library."""
+
+import shutil
+import sys
+
+import pytest
+from net import BIN
+from releases import since
+
+pytestmark = since("0.2.0")
+
+
+@pytest.fixture
+def mixed(tmp_path, released):
+    """Today's bin/, but with the Python module and the compiled C tests of the release.
+    Both load the library from the lib/ there."""
+    path = tmp_path / "mixed"
+    shutil.copytree(released / "bin/tests", path / "tests")
+    (path / "lib").mkdir()
+    shutil.copy(released / "bin/lib/seedpeer.py", path / "lib")
+    for name in "seed", "peer", "lib/libseedpeer.so.0":
+        (path / name).symlink_to(BIN / name)
+    return path
+
+
+def run_scene(net, mixed, scene):
+    program = mixed / "tests/calls"
+    assert str(mixed) in net.run("ldd", program).stdout.decode()
+    done = net.run(program, scene, timeout=90)
+    assert (done.returncode, done.stderr.decode()) == (0, "")
+
+
+@pytest.mark.parametrize("scene", ["talk", "slow"])
+def test_a_c_program_sends_and_receives(net, seed, mixed, scene):
+    run_scene(net, mixed, scene)
+
+
+@pytest.mark.parametrize("scene", ["wrong_setup", "wrong_use"])
+def test_a_c_program_gets_the_same_errors(net, mixed, scene):
+    net.set_up(1)
+    run_scene(net, mixed, scene)
+
+
+def test_the_python_module_passes_its_own_tests(net, released, mixed):
+    done = net.run(sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider",
+                   f"--basetemp={net.directory / 'tmp'}", released / "tests/system/test_python.py",
+                   env={"SEEDPEER_BIN": str(mixed)}, timeout=100)
+    assert done.returncode == 0, (done.stdout + done.stderr).decode()
