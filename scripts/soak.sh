@@ -4,6 +4,7 @@
 # usage: scripts/soak.sh [PART...]      all of them without one: some three hours
 #   slow        the long system tests: hundreds of cuts, pauses and restarts
 #   hostile     every kind of bad frame and liar, not a sample
+#   released    the system and library tests of 0.2.0, with today's programs
 #   asan tsan   all process tests on a build with these sanitizers
 #   torture     every fault at once, for 30 minutes on each of these builds
 #   faults      every system call and allocation fails once
@@ -18,8 +19,8 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(slow hostile asan tsan torture faults fuzzing networks figures coverage
-	fresh)
+PARTS=(slow hostile released asan tsan torture faults fuzzing networks figures
+	coverage fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -56,6 +57,22 @@ slow() {
 hostile() {
 	plain
 	SEEDPEER_FULL=1 stage 'a hostile world' processes gcc tests/hostile -n 3
+}
+
+# The release's tests run unchanged, in its own source tree. Its C test programs
+# load the library in ../lib, so their copies use today's.
+released() {
+	local version=0.2.0 mixed=build/released/mixed
+	local source=build/released/$version
+	stage 'build with gcc' build gcc gcc '' all benchmarks
+	stage "build $version" run scripts/released.sh $version
+	rm -rf $mixed
+	mkdir -p $mixed/bin
+	cp -a build/gcc/bin/{seed,peer,lib} $source/bin/tests $mixed/bin
+	cp -a build/gcc/bench $mixed
+	PYTHONPATH=$PWD/tests/compat stage "the tests of $version" \
+		processes released/mixed $source/tests/system \
+		-p expected_differences -rfEx -n $WORKERS
 }
 
 asan() {
