@@ -1,6 +1,6 @@
 """The pytest plugin of `scripts/soak.sh released`: tests of 0.2.0 that fail with today's programs.
 
-A listed test must fail. If it passes, is skipped or does not exist, the whole run fails."""
+If a listed test passes or does not exist, the whole run fails."""
 
 import os
 
@@ -8,9 +8,13 @@ import pytest
 
 # "FILE::TEST[PARAMETERS]": why its failure breaks no program that was written for 0.2.0
 EXPECTED = {}
-if os.geteuid() != 0:
-    EXPECTED["test_security.py::test_members_hear_each_other_and_the_key_is_nowhere_to_be_seen"] = (
-        "only root may read the environment of a daemon that has a key; 0.2.0 fails it too")
+if os.geteuid() != 0:  # these fail with the programs of 0.2.0, too
+    EXPECTED |= {
+        "test_security.py::test_members_hear_each_other_and_the_key_is_nowhere_to_be_seen":
+            "only root may read the environment of a daemon that has a key",
+        "test_security.py::test_others_may_read_a_key_only_on_a_read_only_mount_of_its_own":
+            "it needs root's right to remount, and a user who owns /etc/passwd",
+    }
 
 
 def name_of(test):
@@ -27,7 +31,7 @@ def pytest_sessionfinish(session):
     if hasattr(session.config, "workerinput"):  # a worker of xdist sees only some of the tests
         return
     reporter = session.config.pluginmanager.get_plugin("terminalreporter")
-    failed = {name_of(report) for report in reporter.getreports("xfailed")}
-    for name in sorted(EXPECTED.keys() - failed):
-        reporter.write_line(f"\n{name} is listed in {__file__}, but did not fail")
+    reports = reporter.getreports("xfailed") + reporter.getreports("skipped")
+    for name in sorted(EXPECTED.keys() - set(map(name_of, reports))):
+        reporter.write_line(f"\n{name} is listed in {__file__}, but passed or did not run")
         session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED
