@@ -1,70 +1,133 @@
 #!/usr/bin/env bash
-# Tries what a newcomer does, on a Debian machine that was just installed: a
-# root of its own in build/fresh, made by debootstrap, with a clean clone.
+# Tries what a newcomer does on a newly installed Debian: an ordinary user with
+# sudo, and a clean clone of HEAD, in a root that debootstrap makes in
+# build/fresh/RELEASE.
 #
-# usage: scripts/fresh.sh [COMMAND]     runs it there with sh, in the clone;
-#                                       without one: the two commands of the
-#                                       README, then the package is built and
-#                                       installed, and a message sent with it
+# usage: scripts/fresh.sh [--release 12|13] [--reuse] [COMMAND]
+#   --release  only this Debian release; by default 12, then 13
+#   --reuse    keep the root of an earlier run, with its packages and builds, and
+#              only update its clone
+#   COMMAND    run by sh in the clone; by default the two commands of the README,
+#              then the package is built and installed, and sends a message
 #
-# Packages come from where this machine gets its own. Needs root, debootstrap
-# and git; processes and mounts end with the command.
+# Packages come from the mirror that the host uses. Needs root, debootstrap and
+# git; processes and mounts end with the command.
 # exit status: 0 all worked, 1 something did not, 2 wrong usage.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
-ROOT=$PWD/build/fresh
+umask 022
 
-if [ $# -gt 1 ]; then
-	echo 'usage: scripts/fresh.sh [COMMAND]' >&2
-	exit 2
-fi
-if [ "$(id -u)" != 0 ] || ! command -v debootstrap >/dev/null; then
-	echo 'fresh.sh: needs root and debootstrap' >&2
-	exit 1
-fi
+declare -A CODENAMES=([12]=bookworm [13]=trixie)
+ACCOUNT=newcomer
 
-# shellcheck disable=SC2016 # for the shell in there
-all='./scripts/demo.sh && ./scripts/test.sh || exit
-	apt-get install -qq --no-install-recommends dpkg-dev && deb=$(make -s deb) &&
-		apt-get install -qq "$deb" && cd /tmp || exit
+# shellcheck disable=SC2016 # the shell in the root expands it
+DEFAULT_COMMAND='./scripts/demo.sh && ./scripts/test.sh || exit
+	sudo apt-get install -qq --no-install-recommends dpkg-dev && deb=$(make -s deb) &&
+		sudo apt-get install -qq --reinstall "$deb" && cd /tmp || exit
 	for name in node1 node2 node3; do seedpeer-seed $name & done
 	seedpeer-peer --receive --count 1 >heard &
 	heard=$!
 	echo "hello from a package" | seedpeer-peer --send && wait $heard &&
 		grep "hello from a package" heard'
 
-# in_root COMMAND: with file systems and processes of its own.
-in_root() {
-	# shellcheck disable=SC2016 # the inner shell expands it
-	unshare --mount --pid --fork --kill-child bash -ec '
-		mount --make-rprivate /
-		mount --bind "$1" "$1"
-		mount -t proc proc "$1/proc"
-		mount -t sysfs -o ro sys "$1/sys"
-		mount -t tmpfs tmpfs "$1/tmp"
-		mount --bind /dev "$1/dev"
-		mount -t devpts -o newinstance,ptmxmode=0666 devpts "$1/dev/pts"
-		mount --bind "$1/dev/pts/ptmx" "$1/dev/ptmx"
-		cd "$1/root/seedpeer"
-		exec env -i HOME=/root TERM=dumb PATH=/usr/sbin:/usr/bin:/sbin:/bin \
-			chroot "$1" sh -c "cd /root/seedpeer && $2"
-	' bash "$ROOT" "$1"
+usage() {
+	echo 'usage: scripts/fresh.sh [--release 12|13] [--reuse] [COMMAND]' >&2
+	exit 2
 }
 
-. /etc/os-release
-# shellcheck disable=SC2016 # apt-get replaces the names
-mirror=$(apt-get indextargets --format '$(REPO_URI) $(RELEASE)' \
-	'Created-By: Packages' | awk -v suite="$VERSION_CODENAME" \
-	'$2 == suite { print $1; exit }')
-rm -rf "$ROOT"
-debootstrap --variant=minbase --include=git,ca-certificates \
-	"$VERSION_CODENAME" "$ROOT" "$mirror" >"$ROOT.log" || {
-	tail "$ROOT.log"
+die() {
+	echo "fresh.sh: $*" >&2
 	exit 1
 }
-rm "$ROOT/etc/apt/sources.list"
-cp -rT /etc/apt "$ROOT/etc/apt"
-cp /etc/resolv.conf "$ROOT/etc/"
-git clone -q --no-hardlinks . "$ROOT/root/seedpeer"
-in_root "${1-$all}"
+
+# in_root ROOT COMMAND...: as root, with private mounts and processes. It uses
+# pivot_root because the kernel allows no user namespaces after a chroot, and
+# some tests need them. The shell remains as process 1, to reap orphans.
+in_root() {
+	# shellcheck disable=SC2016 # the inner shell expands it
+	env -i TERM=dumb PATH=/usr/sbin:/usr/bin:/sbin:/bin \
+		unshare --mount --pid --fork --kill-child bash -ec '
+		mount --bind "$1" "$1"
+		cd "$1"
+		mount -t proc proc proc
+		mount -t sysfs -o ro sys sys
+		mount -t tmpfs tmpfs tmp
+		mount --bind /dev dev
+		mount -t tmpfs tmpfs dev/shm
+		mount -t devpts -o newinstance,ptmxmode=0666 devpts dev/pts
+		mount --bind dev/pts/ptmx dev/ptmx
+		pivot_root . mnt
+		cd /
+		umount --lazy /mnt
+		"${@:2}" || exit
+	' bash "$@"
+}
+
+# as_user ROOT COMMAND: in a login shell, with the PATH and limits of a user.
+as_user() { in_root "$1" runuser --login $ACCOUNT --command "$2"; }
+
+host_mirror() {
+	. /etc/os-release
+	# shellcheck disable=SC2016 # apt-get replaces the names
+	apt-get indextargets --format '$(REPO_URI) $(RELEASE)' \
+		'Created-By: Packages' 'Origin: Debian' |
+		awk -v suite="$VERSION_CODENAME" '$2 == suite && !seen++ { print $1 }'
+}
+
+# install_debian ROOT CODENAME
+install_debian() {
+	local root=$1 codename=$2
+	rm -rf "$root"
+	mkdir -p "$root"
+	if ! debootstrap --variant=minbase --include=git,ca-certificates,sudo \
+		"$codename" "$root" "$(host_mirror)" >"$root.log"; then
+		tail "$root.log" >&2
+		die "cannot install $codename"
+	fi
+	cp -r /etc/apt/apt.conf* "$root/etc/apt/" # the mirror may need a proxy
+	cp /etc/hosts /etc/resolv.conf "$root/etc/"
+	echo "127.0.1.1 $HOSTNAME" >>"$root/etc/hosts" # sudo looks it up
+	in_root "$root" useradd --create-home --shell /bin/sh $ACCOUNT
+	echo "$ACCOUNT ALL=(ALL) NOPASSWD: ALL" >"$root/etc/sudoers.d/$ACCOUNT"
+	as_user "$root" 'git init -q seedpeer'
+}
+
+# check_out ROOT: our HEAD and its history, in the user's clone.
+check_out() {
+	git -c safe.directory="$PWD" bundle create -q "$1/srv/seedpeer.bundle" HEAD
+	as_user "$1" 'cd seedpeer && git fetch -q /srv/seedpeer.bundle &&
+		git reset -q --hard FETCH_HEAD'
+}
+
+releases=(12 13)
+reuse=false
+while [[ ${1-} == -* ]]; do
+	case $1 in
+	--release)
+		[[ -n ${2-} && -n ${CODENAMES[$2]-} ]] || usage
+		releases=("$2")
+		shift
+		;;
+	--reuse) reuse=true ;;
+	*) usage ;;
+	esac
+	shift
+done
+[ $# -le 1 ] || usage
+if [ "$(id -u)" != 0 ] || ! command -v debootstrap >/dev/null; then
+	die 'needs root and debootstrap'
+fi
+
+# The account has sudo, and its uid may belong to a user of the host: keep them out.
+install -d -m 700 build/fresh
+for release in "${releases[@]}"; do
+	root=$PWD/build/fresh/$release
+	printf '\n== Debian %s\n' "$release"
+	if ! $reuse || [ ! -d "$root/home/$ACCOUNT/seedpeer" ]; then
+		install_debian "$root" "${CODENAMES[$release]}"
+	fi
+	check_out "$root"
+	as_user "$root" "cd seedpeer || exit; ${1-$DEFAULT_COMMAND}" ||
+		die "failed on Debian $release"
+done
