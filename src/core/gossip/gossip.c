@@ -473,11 +473,9 @@ void gossip_link_full(struct step *s, uint8_t slot)
 
 void gossip_link_drained(struct step *s, uint8_t slot)
 {
-	link_set bit = link_bit(slot);
-
 	s->g->links[slot].watched = false;
-	if ((s->g->behind & bit) != 0) {
-		s->g->behind = (link_set)(s->g->behind & ~bit);
+	if ((s->g->behind & link_bit(slot)) != 0) {
+		s->g->behind = (link_set)(s->g->behind & ~link_bit(slot));
 		have_walk(s, slot);
 	} else {
 		have_walk_on(s, slot);
