@@ -7,6 +7,7 @@ import signal
 import socket
 import subprocess
 import threading
+from pathlib import Path
 
 import client
 import noise
@@ -47,9 +48,13 @@ def test_members_hear_each_other_and_the_key_is_nowhere_to_be_seen(net):
     for process in (a, net.processes[0]):
         assert process.status()["security"] == "keyed"
         shown = process.log_text().encode() + process.out() + process.err().encode()
-        for name in ("cmdline", "environ"):
-            with open(f"/proc/{process.pid}/{name}", "rb") as file:
-                shown += file.read()
+        shown += Path(f"/proc/{process.pid}/cmdline").read_bytes()
+        environ = Path(f"/proc/{process.pid}/environ")
+        if os.geteuid() == 0:
+            shown += environ.read_bytes()
+        else:  # a process with a key is not dumpable: even its own user cannot look inside
+            with pytest.raises(PermissionError):
+                environ.read_bytes()
         for secret in (key.encode(), noise.secret_of(key), noise.secret_of(key).hex().encode()):
             assert secret not in shown
     b.kill()  # it is missed; one that leaves says so
@@ -130,8 +135,10 @@ def test_a_crowd_of_strangers_costs_no_memory(net):
 
     def resident_kib_after(n):
         assert not any(heard_by(peer.address, wrong) for _ in range(n))
-        with open(f"/proc/{peer.pid}/smaps_rollup") as lines:
-            return next(int(line.split()[1]) for line in lines if line.startswith("Rss:"))
+        # Only root may read the exact figure of a process that is not dumpable.
+        name, field = ("smaps_rollup", "Rss:") if os.geteuid() == 0 else ("status", "VmRSS:")
+        with open(f"/proc/{peer.pid}/{name}") as lines:
+            return next(int(line.split()[1]) for line in lines if line.startswith(field))
     before = resident_kib_after(400)
     assert resident_kib_after(20_000) < before + 1024 or SLOW > 1  # a sanitizer frees nothing
 

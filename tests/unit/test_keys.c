@@ -37,8 +37,11 @@ struct fixture {
 
 static void put(const struct fixture *f, const char *text, mode_t mode)
 {
-	FILE *file = fopen(f->path, "w");
+	FILE *file;
 
+	/* An earlier call may have left it read-only. */
+	assert_true(chmod(f->path, 0600) == 0 || errno == ENOENT);
+	file = fopen(f->path, "w");
 	assert_non_null(file);
 	assert_true(fputs(text, file) >= 0);
 	assert_int_equal(fclose(file), 0);
