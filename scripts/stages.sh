@@ -111,10 +111,10 @@ summary() {
 
 # --- the stages; a build is named by its directory under build/
 
-# build NAME CC SANITIZERS TARGET...: warnings are errors, but for gcc with
-# sanitizers, which change what it sees.
+# build NAME CC SANITIZERS TARGET...: warnings are errors if prepare said so,
+# except for gcc with sanitizers, which change what it sees.
 build() {
-	local how=(WERROR=1) name=$1 cc=$2 sanitizers=$3
+	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3
 	shift 3
 	[ "$cc$sanitizers" = "$cc" ] || [ "$cc" = clang ] || how=(WARN=-w)
 	run make -s -j"$(nproc)" BUILD="build/$name" BIN="build/$name/bin" \
@@ -208,8 +208,11 @@ settle_addresses() {
 	fi
 }
 
-# prepare TIER: installs what --test, --full or --soak needs.
+# prepare TIER: installs what --test, --full or --soak needs. Warnings are errors
+# in all tiers but --test: a newer compiler must not fail a user's tests.
 prepare() {
+	export SEEDPEER_WERROR=1
+	[ "$1" != --test ] || SEEDPEER_WERROR=
 	stage 'what tests need' run scripts/deps.sh "$1"
 	python=$(test_python)
 }

@@ -9,8 +9,9 @@
 #            undefined-behavior sanitizers of gcc and the thread sanitizer of
 #            clang; at most 15 minutes
 #
-# What takes longer is in scripts/soak.sh. Warnings are errors. Every build has
-# its own place, build/NAME, so bin/ and whatever runs from it stay as they are.
+# What takes longer is in scripts/soak.sh. Warnings are errors only with --full.
+# Every build has its own place, build/NAME, so bin/ and whatever runs from it
+# stay as they are.
 # The first failure is printed and ends it. Whatever it started is stopped by
 # process id, also at Ctrl-C.
 # exit status: 0 all passed, 1 something failed, 2 wrong usage.

@@ -37,7 +37,9 @@ def build(stage, name, static=False):
     command = re.search(r"cc .*\)", (examples / f"{name}.c").read_text())[0]
     if static:
         command = command.replace(")", " --static | sed s/-lseedpeer/-l:libseedpeer.a/)")
-    subprocess.run(f"{command} -std=c99 -pedantic -Wall -Wextra -Werror", shell=True, check=True,
+    if os.environ.get("SEEDPEER_WERROR"):
+        command += " -Werror"
+    subprocess.run(f"{command} -std=c99 -pedantic -Wall -Wextra", shell=True, check=True,
                    cwd=examples, env=environment(variables(stage)))
     return str(examples / name)
 
