@@ -199,10 +199,24 @@ processes() {
 	nothing_left && return $code
 }
 
+# with_hosts COMMAND...: its tests may make network namespaces. An ordinary user
+# gets that right in a user namespace; where the system allows none, they skip.
+with_hosts() {
+	local wrap=("${wrap[@]}")
+	# shellcheck disable=SC2016 # the inner shell expands it
+	local enter=(unshare --map-root-user --net sh -c
+		'PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec "$@"' sh)
+	if [ $EUID != 0 ] && "${enter[@]}" true 2>/dev/null; then
+		wrap+=("${enter[@]}")
+	fi
+	"$@"
+}
+
 # Sanitizers of these compilers cannot live with much randomness in addresses.
+# Only root can read how much there is.
 settle_addresses() {
 	local bits=/proc/sys/vm/mmap_rnd_bits
-	if [ -r $bits ] && [ "$(cat $bits)" -gt 28 ] &&
+	if { [ ! -r $bits ] || [ "$(cat $bits)" -gt 28 ]; } &&
 		setarch -R true 2>/dev/null; then
 		wrap=(setarch -R)
 	fi

@@ -50,13 +50,15 @@ quick() {
 	stage 'kept fuzz inputs' replay gcc
 	stage 'simulated networks' simulated gcc --fixed
 	stage 'old and new versions' processes gcc tests/compat -n $WORKERS
-	stage 'a hostile world' processes gcc tests/hostile -n 3
-	stage 'system tests' processes gcc tests/system -n $WORKERS
+	stage 'a hostile world' processes gcc tests/hostile -m 'not hosts' -n 3
+	stage 'system tests' processes gcc tests/system -m 'not hosts' -n $WORKERS
+	stage 'several hosts' with_hosts processes gcc tests/system tests/hostile \
+		-m hosts -n $WORKERS
 }
 
 # sanitized NAME: those process tests that make many threads meet.
 sanitized() {
-	stage "processes ($1)" processes "$1" tests/system tests/hostile \
+	stage "processes ($1)" with_hosts processes "$1" tests/system tests/hostile \
 		-m sanitize -n $WORKERS
 }
 
@@ -85,7 +87,7 @@ prepare $tier
 [ $tier = --test ] || stage 'linters' run scripts/lint.sh
 quick
 [ $tier = --test ] || {
-	stage 'the page in a browser' processes gcc tests/browser
+	stage 'the page in a browser' with_hosts processes gcc tests/browser
 	sanitizers
 }
 summary

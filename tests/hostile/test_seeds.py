@@ -130,6 +130,7 @@ def test_a_peer_finds_the_honest_among_seeds_that_lie(net):
     assert max(threads) < 64
 
 
+@pytest.mark.hosts
 def test_one_host_gets_so_many_places_and_entries(net):
     """Loopback has no such limits, so the daemons are on a host of their own."""
     if why := hosts.why_not():

@@ -18,6 +18,7 @@ import net as daemons
 def pytest_configure(config):
     config.addinivalue_line("markers", "slow: runs only with SEEDPEER_FULL=1")
     config.addinivalue_line("markers", "sanitize: also runs on builds with sanitizers")
+    config.addinivalue_line("markers", "hosts: makes network namespaces")
 
 
 def pytest_collection_modifyitems(items):

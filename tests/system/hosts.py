@@ -21,6 +21,7 @@ CLONE_NEWNET = 0x40000000
 ROUTER = "10.77.0.254"
 BOTH, TO, FROM = "both", "to", "from"
 LIBC = ctypes.CDLL(None, use_errno=True)
+os.environ["PATH"] += ":/usr/sbin:/sbin"  # nft and tc are not in an ordinary user's PATH
 
 
 def _checked(result):
@@ -177,8 +178,6 @@ class Hosts:
 
 
 def why_not():
-    if os.geteuid() != 0:
-        return "needs root, for network namespaces"
     for tool in ("ip", "nft", "unshare", "nsenter"):
         if not shutil.which(tool):
             return f"needs {tool}"
@@ -186,6 +185,8 @@ def why_not():
         with Hosts(2) as hosts:
             hosts.cut([0])
             hosts.lose(50)
+    except PermissionError:
+        return "needs root, or the user namespace that scripts/test.sh makes"
     except (OSError, subprocess.SubprocessError) as e:
         return f"no network namespaces here: {e}"
     return None

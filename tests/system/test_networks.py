@@ -18,7 +18,7 @@ from traffic import Publishers, Town, shipped_through
 
 T = 5 * SLOW  # for one answer
 CANNOT = hosts.why_not()
-pytestmark = pytest.mark.skipif(CANNOT is not None, reason=str(CANNOT))
+pytestmark = [pytest.mark.hosts, pytest.mark.skipif(CANNOT is not None, reason=str(CANNOT))]
 once = pytest.mark.skipif(SLOW > 1, reason="a matter of time, seen on the plain build")
 
 
