@@ -314,10 +314,11 @@ def test_others_may_read_a_key_only_on_a_read_only_mount_of_its_own(net):
         check() { "$0" --check --set security.key_file="$1" 2>&1; }
         mkdir secret && mount -t tmpfs tmpfs secret && cp key secret && chmod 0444 secret/key
         check secret/key
-        mount -o remount,ro secret
+        for top in /*/; do mkdir "secret$top" && mount --rbind "$top" "secret$top"; done 2>/dev/null
+        mount -o remount,ro,bind secret
         check secret/key
-        mount -o remount,ro,bind /
-        check /etc/passwd
+        # The same file, with its mount as the root file system.
+        unshare --root=secret --wd="$PWD" "$0" --check --set security.key_file=/key
         """)
     assert ["chmod 600" in line for line in said] == [True, False, True], said
     assert said[1] == "config.ini: ok, 1 seed"
