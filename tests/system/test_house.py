@@ -382,7 +382,7 @@ def test_the_source_is_packed_the_same_twice(tmp_path):
     first = Path(make(tmp_path, "dist").strip())
     with tarfile.open(first) as archive:
         names = archive.getnames()
-        archive.extractall(tmp_path)
+    subprocess.run(["tar", "xf", first], cwd=tmp_path, check=True)
     top = names[0].split("/")[0]
     assert f"{top}/Makefile" in names and f"{top}/src/peer/main.c" in names
     assert not [n for n in names if "/build/" in n or "__pycache__" in n]
