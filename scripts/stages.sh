@@ -24,6 +24,7 @@ export SPTEST_MARK=$$-${EPOCHREALTIME/[.,]/}
 child=
 gentle= # set while the child stops better by a SIGINT to itself
 logs=$(mktemp -d)
+public_copy= # of the checkout, while as_nobody runs
 
 # marked: the pids of all that carry our mark, but for the grep that looks.
 marked() {
@@ -53,7 +54,7 @@ finish() {
 	for pid in $(marked); do
 		kill -KILL "$pid" 2>/dev/null || :
 	done
-	rm -rf "$logs"
+	rm -rf "$logs" ${public_copy:+"$public_copy"}
 	exit "$code"
 }
 trap finish EXIT
@@ -121,13 +122,13 @@ build() {
 		CC="$cc" SAN="$sanitizers" "${how[@]}" "$@"
 }
 
-# unit_program PROGRAM: quiet, unless it fails.
+# unit_program [WRAPPER...] PROGRAM: quiet, unless it fails.
 unit_program() {
-	local log code=0
-	log=$logs/$(basename "$1")
-	timeout -k 5 "$((UNIT_SECONDS * ${SEEDPEER_SLOW-1}))" "$1" >"$log" 2>&1 ||
+	local program=${!#} log code=0
+	log=$logs/$(basename "$program")
+	timeout -k 5 "$((UNIT_SECONDS * ${SEEDPEER_SLOW-1}))" "$@" >"$log" 2>&1 ||
 		code=$?
-	[ $code = 0 ] || printf '%s\n%s: exit status %d\n' "$(<"$log")" "$1" $code
+	[ $code = 0 ] || printf '%s\n%s: exit status %d\n' "$(<"$log")" "$program" $code
 	return $code
 }
 export -f unit_program
@@ -140,8 +141,8 @@ unit() {
 	programs=("${programs[@]##*/}")
 	printf "build/$name/unit/%s\n" "${programs[@]%.c}" >"$logs/programs"
 	rm -f "$logs"/test_*
-	run "${wrap[@]}" xargs -a "$logs/programs" -P 8 -I{} \
-		bash -c 'unit_program {}' || return 1
+	run xargs -a "$logs/programs" -P 8 -n 1 \
+		bash -c 'unit_program "$@"' bash "${wrap[@]}" || return 1
 	# cmocka's lines: "[  PASSED  ] N test(s)."
 	passed=$((passed + $(awk '$2 == "PASSED" { n += $4 } END { print n + 0 }' \
 		"$logs"/test_*)))
@@ -206,10 +207,34 @@ with_hosts() {
 	# shellcheck disable=SC2016 # the inner shell expands it
 	local enter=(unshare --map-root-user --net sh -c
 		'PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec "$@"' sh)
-	if [ $EUID != 0 ] && "${enter[@]}" true 2>/dev/null; then
+	if [ "$("${wrap[@]}" id -u)" != 0 ] &&
+		"${wrap[@]}" "${enter[@]}" true 2>/dev/null; then
 		wrap+=("${enter[@]}")
 	fi
 	"$@"
+}
+
+# as_nobody NAME COMMAND...: for root; the tests that COMMAND starts run as the
+# user nobody. That user may be unable to reach the checkout or root's TMPDIR, so
+# they run in /tmp, in a copy of the source and of the programs of that build.
+as_nobody() {
+	local name=$1 checkout=$PWD wrap=("${wrap[@]}")
+	shift
+	public_copy=$(mktemp -d /tmp/seedpeer.XXXXXX)
+	# Not ./*: the top directory is where the README has users put their key.
+	cp -R --parents ./*.md LICENSE Makefile config.ini \
+		docs include packaging scripts src tests \
+		build/"$name"/{bin,bench,unit} "$public_copy"
+	chmod -R a+rX "$public_copy"
+	wrap+=(setpriv --reuid=nobody --regid="$(id -g nobody)" --clear-groups
+		env -u TMPDIR -u TEMP -u TMP -u XDG_CONFIG_HOME -u XDG_STATE_HOME
+		HOME=/nonexistent USER=nobody LOGNAME=nobody
+		PATH=/usr/local/bin:/usr/bin:/bin)
+	cd "$public_copy" || exit
+	"$@"
+	cd "$checkout" || exit
+	rm -rf "$public_copy"
+	public_copy=
 }
 
 # Sanitizers of these compilers cannot live with much randomness in addresses.

@@ -7,7 +7,8 @@
 #            this one has to get along with; at most 4 minutes on 2 cores
 #   --full   also the linters, the page in a browser, the address and
 #            undefined-behavior sanitizers of gcc and the thread sanitizer of
-#            clang; at most 15 minutes
+#            clang; as root, the unit and process tests again as the user
+#            nobody; at most 15 minutes
 #
 # What takes longer is in scripts/soak.sh. Warnings are errors only with --full.
 # Every build has its own place, build/NAME, so bin/ and whatever runs from it
@@ -43,6 +44,14 @@ checks() {
 	done
 }
 
+# process_tests [SUFFIX]: the suffix is added to the name of each stage.
+process_tests() {
+	stage "a hostile world${1-}" processes gcc tests/hostile -m 'not hosts' -n 3
+	stage "system tests${1-}" processes gcc tests/system -m 'not hosts' -n $WORKERS
+	stage "several hosts${1-}" with_hosts processes gcc tests/system tests/hostile \
+		-m hosts -n $WORKERS
+}
+
 quick() {
 	stage 'build with gcc' build gcc gcc '' all unit sim replays benchmarks
 	stage 'structure' checks
@@ -50,10 +59,13 @@ quick() {
 	stage 'kept fuzz inputs' replay gcc
 	stage 'simulated networks' simulated gcc --fixed
 	stage 'old and new versions' processes gcc tests/compat -n $WORKERS
-	stage 'a hostile world' processes gcc tests/hostile -m 'not hosts' -n 3
-	stage 'system tests' processes gcc tests/system -m 'not hosts' -n $WORKERS
-	stage 'several hosts' with_hosts processes gcc tests/system tests/hostile \
-		-m hosts -n $WORKERS
+	process_tests
+}
+
+# Root passes every permission check, and so hides what fails for other users.
+unprivileged() {
+	stage 'unit tests (unprivileged)' unit gcc
+	process_tests ' (unprivileged)'
 }
 
 # sanitized NAME: those process tests that make many threads meet.
@@ -87,6 +99,7 @@ prepare $tier
 [ $tier = --test ] || stage 'linters' run scripts/lint.sh
 quick
 [ $tier = --test ] || {
+	[ $EUID != 0 ] || as_nobody gcc unprivileged
 	stage 'the page in a browser' with_hosts processes gcc tests/browser
 	sanitizers
 }
