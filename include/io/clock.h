@@ -4,6 +4,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <time.h>
 
 #define CLOCK_TEXT_MAX 32
 
@@ -14,5 +15,7 @@ int64_t clock_wall_ms(void); /* since 1970 */
 int clock_left(int64_t then_ms);
 /* "2026-11-22T16:03:41.123Z" */
 void clock_format(int64_t wall_ms, char out[CLOCK_TEXT_MAX]);
+/* A clock_ms time on CLOCK_MONOTONIC, for condition variables. */
+struct timespec clock_monotonic_at(int64_t then_ms);
 
 #endif

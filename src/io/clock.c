@@ -12,14 +12,28 @@ static int64_t read_us(clockid_t id)
 	return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
+/* Counts a suspend, too, so that ages from other hosts can be compared. */
 int64_t clock_ms(void)
 {
-	return read_us(CLOCK_MONOTONIC) / 1000;
+	return read_us(CLOCK_BOOTTIME) / 1000;
 }
 
 int64_t clock_us(void)
 {
-	return read_us(CLOCK_MONOTONIC);
+	return read_us(CLOCK_BOOTTIME);
+}
+
+struct timespec clock_monotonic_at(int64_t then_ms)
+{
+	int64_t now_us = clock_us();
+	int64_t us = read_us(CLOCK_MONOTONIC) + 1 - now_us;
+	int64_t s = then_ms / 1000 + us / 1000000 - 1;
+
+	us = then_ms % 1000 * 1000 + us % 1000000 + 1000000;
+	if (then_ms <= now_us / 1000)
+		return (struct timespec){ 0 };
+	return (struct timespec){ (time_t)(s + us / 1000000),
+				  (long)(us % 1000000 * 1000) };
 }
 
 int clock_left(int64_t then_ms)

@@ -1,6 +1,7 @@
 #include "io/thread.h"
 
 #include "io/clock.h"
+#include "io/clock.h"
 #include "io/guest.h"
 
 #include <errno.h>
@@ -78,10 +79,7 @@ bool cond_wait_until(struct cond *c, struct mutex *m, int64_t deadline_ms)
 		cond_wait(c, m);
 		return true;
 	}
-	if (deadline_ms < 0)
-		deadline_ms = 0;
-	t.tv_sec = (time_t)(deadline_ms / 1000);
-	t.tv_nsec = (long)(deadline_ms % 1000) * 1000000;
+	t = clock_monotonic_at(deadline_ms);
 	rc = pthread_cond_timedwait(&c->c, &m->m, &t);
 	if (rc == ETIMEDOUT)
 		return false;
