@@ -11,8 +11,10 @@
 #   core         base, config, core, wire/message.h, wire/batch.h
 #   io           base, config, wire, io
 #   map          base, config, wire, io, map
-#   seed         all but member, client and peer
-#   member       base, config, wire, core, io, member
+#   seed         all but delivery, member, gateway, client and peer
+#   delivery     base, config, wire, core, io, delivery
+#   member       the same, and member
+#   gateway      the same, and gateway
 #   client       the same, and client
 #   library      as client, and seed; no other room includes it
 #   peer         all but seed
@@ -24,6 +26,7 @@
 #   membership               tables, neighbors, membership
 #   gossip                   tables, neighbors, gossip
 #   registry                 tables, registry
+#   consumer                 tables, consumer
 #   src/core itself          all of them
 #
 # An include line names the room. include/ knows nothing of headers private to
@@ -53,13 +56,17 @@ allowed() {
 	io:base/* | io:config/* | io:wire/* | io:io/*) ;;
 	map:base/* | map:config/* | map:wire/* | map:io/* | map:map/*) ;;
 	member:base/* | member:config/* | member:wire/* | member:core/*) ;;
-	member:io/* | member:member/*) ;;
+	member:io/* | member:delivery/* | member:member/*) ;;
+	delivery:member/*) return 1 ;;
+	delivery:*) allowed member "$2" ;;
+	gateway:gateway/*) ;;
+	gateway:*) allowed member "$2" ;;
 	library:library/* | library:seed/*) ;;
 	library:*) allowed client "$2" ;;
 	*:library/*) return 1 ;;
 	client:client/*) ;;
-	client:*) allowed member "$2" ;;
-	seed:client/*) return 1 ;;
+	client:*) allowed gateway "$2" ;;
+	seed:client/* | seed:gateway/* | seed:delivery/*) return 1 ;;
 	seed:member/* | seed:peer/* | peer:seed/*) return 1 ;;
 	seed:*/* | peer:*/*) ;;
 	sim:base/* | sim:config/* | sim:wire/* | sim:core/* | sim:sim/*) ;;

@@ -8,6 +8,7 @@
 
 #define TOPIC_MAX 255
 #define TOPIC_FILTER_MAX 1024 /* with its NUL */
+#define TOPIC_FILTER_NONE " " /* has no pattern, so nothing passes */
 
 /* These return NULL, or the reason for a refusal in static storage. */
 const char *topic_fault(const char *text, size_t n);

@@ -12,10 +12,11 @@
 struct endpoint;
 
 struct endpoint_options {
-	/* Outlives the endpoint. Read: config, send, receive, ordered, wait_ms,
+	/* Outlives the endpoint. Read: config, send, receive, topics, wait_ms,
 	 * own_peer. */
 	const struct options *options;
-	/* Hears what a daemon delivers, as it would from a member. */
+	/* A daemon serves these two as a member would. */
+	struct sub *sub;
 	struct observer observer;
 	/* The daemon has stayed away, and no member could be started in its
 	 * place. The endpoint goes on looking for one. Gets observer.ctx; may
@@ -30,17 +31,13 @@ struct endpoint *endpoint_new(const struct endpoint_options *o);
  * run a member. ERR_REFUSED: this user may use neither the daemon nor the key;
  * *why says what helps. */
 enum err MUST_CHECK endpoint_attach(struct endpoint *e, struct buf *why);
-/* Skips the messages that earlier runs were given (the fields `taken*`). Before
- * the start. */
-enum err MUST_CHECK endpoint_resume(struct endpoint *e,
-				    const struct node_options *o);
 /* own: the caller's running member, which outlives the endpoint; NULL when
  * attached. */
 enum err MUST_CHECK endpoint_start(struct endpoint *e, struct member *own);
 /* Ends all waits within 100 ms, with ERR_STOPPED. Safe in a signal handler.
  * Call it before the member leaves. */
 void endpoint_stop(struct endpoint *e);
-/* The observer hears no more from a daemon. Idempotent. */
+/* The subscription gets no more from a daemon. Idempotent. */
 void endpoint_join(struct endpoint *e);
 void endpoint_free(struct endpoint *e); /* joins; NULL is fine */
 
@@ -64,10 +61,8 @@ bool endpoint_is_linked(struct endpoint *e);
 /* Why it is not, to follow "no neighbor, ". Valid until this thread asks again.
  */
 const char *endpoint_trouble(struct endpoint *e);
-/* The observer has heard all that neighbors announced. */
+/* The subscription has all that neighbors announced. */
 bool endpoint_is_current(struct endpoint *e);
-/* The observer was slow and takes messages again. */
-void endpoint_caught_up(struct endpoint *e);
 
 /* The member in this process, or NULL while a daemon is used. */
 struct member *endpoint_member(struct endpoint *e);

@@ -106,6 +106,7 @@ struct config_gossip {
 	uint64_t runs_max;
 	uint64_t store_messages, store_bytes;
 	uint64_t history_bytes; /* of that, before settled messages make way */
+	bool keeps_all; /* no key: a daemon, and `history` was not set */
 	uint64_t outbox_max, outbox_high; /* bytes; above high a sender waits */
 	int64_t publish_wait_ms; /* a publisher waits this long at most */
 	int64_t forward_wait_ms; /* a reader, without progress */

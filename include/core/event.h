@@ -14,21 +14,22 @@
 typedef uint16_t link_set;
 
 enum event_kind {
-	EV_START,   /* once, first */
-	EV_TICK,    /* time passed; due at node_deadline_ms */
-	EV_SEED,    /* a question to a seed ended */
-	EV_REQUEST, /* a Peer Request on an accepted connection */
-	EV_DIALED,  /* a dial ended */
-	EV_HEARD,   /* bytes came over a link, no whole frame yet */
+	EV_START,    /* once, first */
+	EV_TICK,     /* time passed; due at node_deadline_ms */
+	EV_SEED,     /* a question to a seed ended */
+	EV_REQUEST,  /* a Peer Request on an accepted connection */
+	EV_DIALED,   /* a dial ended */
+	EV_HEARD,    /* bytes came over a link, no whole frame yet */
 	EV_MESSAGES, /* Messages came over a link, one after the other, */
 	EV_CONTROL,  /* or a frame of another type */
-	EV_DOWN,    /* a link broke */
-	EV_CHECKED, /* the answer to EF_CHECK */
+	EV_DOWN,     /* a link broke */
+	EV_CHECKED,  /* the answer to EF_CHECK */
 	EV_FULL, /* a link did not take what it was to send, or is far behind */
-	EV_DRAINED, /* the answer to EF_WATCH */
-	EV_OUTPUT,  /* the user's own output became slow, or has caught up */
-	EV_PUBLISH, /* the user has messages */
-	EV_SYNC,    /* the user wants to know when all is taken (EF_SYNCED) */
+	EV_DRAINED,   /* the answer to EF_WATCH */
+	EV_OUTPUT,    /* the user's own output became slow, or has caught up */
+	EV_SUBSCRIBE, /* a consumer has started; allowed before EV_START */
+	EV_PUBLISH,   /* the user has messages */
+	EV_SYNC,      /* the user wants to know when all is taken (EF_SYNCED) */
 	EV_FIND,   /* the user wants a message by id (EF_FOUND, EF_NOT_FOUND) */
 	EV_CONFIG, /* another configuration is in force, with the same
 		    * max_candidates and max_runs */
@@ -86,6 +87,7 @@ struct event {
 		struct ev_messages messages;
 		const struct message *control;
 		enum down_cause down;
+		int64_t since_ms; /* EV_SUBSCRIBE: when */
 		bool bytes_wait;  /* EV_CHECKED */
 		bool output_slow; /* EV_OUTPUT */
 		struct slice publish; /* from seq node_next_seq on */

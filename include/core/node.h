@@ -29,6 +29,7 @@ struct node_options {
 	const struct config *config; /* until EV_CONFIG or the end */
 	struct identity self;
 	bool learn_address; /* take the host that a seed sees */
+	bool sends_only;    /* it asks for no history, so it learns no ages */
 	uint64_t rng_seed;
 	/* What node_known gave at the end of an earlier run; read by node_new.
 	 */

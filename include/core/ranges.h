@@ -13,7 +13,7 @@ struct span {
 
 struct ranges {
 	struct span *v; /* ascending, never touching */
-	size_t n, cap;
+	uint32_t n, cap;
 };
 
 void ranges_free(struct ranges *r);
@@ -26,6 +26,9 @@ uint64_t ranges_newest(const struct ranges *r); /* 0: it is empty */
  * hole; otherwise closed->first is 0. */
 enum err MUST_CHECK ranges_add(struct ranges *r, uint64_t first, uint64_t last,
 			       struct span *closed);
+/* The same without a limit on the number of spans. */
+enum err MUST_CHECK ranges_insert(struct ranges *r, uint64_t first,
+				  uint64_t last);
 /* Takes first .. last out. ERR_NOMEM leaves the set unchanged. */
 enum err MUST_CHECK ranges_remove(struct ranges *r, uint64_t first,
 				  uint64_t last);
@@ -37,5 +40,8 @@ bool ranges_gap(const struct ranges *r, uint64_t from, uint64_t to,
 		struct span *gap);
 bool ranges_overlap(const struct ranges *r, uint64_t from, uint64_t to,
 		    struct span *common);
+/* Cuts *v to its leading numbers that are all in the set, or all not. Returns
+ * whether they are. */
+bool ranges_cut(const struct ranges *r, struct span *v);
 
 #endif

@@ -1,56 +1,70 @@
 /* The store of a node as a stream: its messages in the order in which they
- * arrived. Each local client of a daemon is one cursor in it. Pure, one caller
- * at a time, like the node. */
+ * arrived, and the messages that a consumer cannot get. Each subscription is
+ * one cursor in it. Pure, one caller at a time, like the node. */
 #ifndef CORE_STREAM_H
 #define CORE_STREAM_H
 
-#include "base/buf.h"
-#include "wire/batch.h"
+#include "core/sub_event.h"
 
 #define STREAM_SLICES 64 /* read at a time */
 #define STREAM_NO_READER UINT64_MAX
 
 struct node;
 
-/* A place is the number of messages that had arrived at some moment. */
+/* Zero-initialize it, set the first group of fields, and give the node an
+ * EV_SUBSCRIBE. A place is the number of messages that had arrived at some
+ * moment. */
 struct cursor {
+	/* Receives the events, with borrowed batches. */
+	void (*put)(void *ctx, const struct sub_event *e);
+	void *ctx;
+	int64_t since_ms; /* the start of the consumer */
+	bool fresh;       /* that is now: all that the node knows is history */
+	bool skips;       /* the history is not wanted */
+	bool old_client;  /* it expects SUB_CURRENT to cover all evicted runs */
+	uint64_t unshown; /* own messages from this seq on wait; 0: none do */
+	bool alone;       /* SUB_CURRENT need not wait for neighbors */
+
+	bool begun, current;
 	uint64_t place;      /* read up to here */
-	uint64_t began;      /* the end of the stream when this reader came */
+	uint64_t began;      /* the end of the stream at the first read */
+	uint64_t offset;     /* the later of these two, in bytes */
+	uint64_t revision;   /* of the store, at the last look for gaps */
 	struct identity run; /* the last message read, */
 	uint64_t seq;
-	int64_t came_ms; /* and when it had arrived */
-	bool overtaken;  /* messages behind `began` left the store unread */
+	int64_t came_ms;   /* and when it had arrived */
+	int64_t behind_ms; /* the same when the store overtook it */
 };
 
 struct outlook {
 	struct identity self;
-	uint64_t end;              /* of the stream */
+	uint64_t end, end_bytes; /* of the stream */
+	uint64_t revision; /* a cursor with a lower one has gaps to read */
 	uint64_t published, taken; /* own seqs; taken: a neighbor has them */
 	bool linked;               /* to a neighbor */
 	bool told;     /* one neighbor has announced its whole store, */
 	bool informed; /* all have, */
 	bool current;  /* and all of that has arrived */
-	/* When the newest message arrived of runs that left the store whole;
-	 * INT64_MIN: none did. */
-	int64_t gone_ms;
 };
 
 enum fate {
 	FATE_HELD,
-	FATE_WANTED, /* being fetched */
-	FATE_OLD,    /* not held, and older than all that is held of the run */
-	FATE_MISSING /* not held otherwise */
+	FATE_WANTED, /* it will be fetched or given up */
+	FATE_GONE,   /* seen or given up, and older than all that is held */
+	FATE_LOST,   /* the same, but after a message that is held */
+	FATE_UNKNOWN
 };
 
 struct outlook node_outlook(const struct node *n);
-/* The next messages, borrowed until the next step: whole slices of about 64 KiB
- * in all. Stops before own messages beyond seq own_last. Returns the number of
- * slices. */
-size_t node_read(struct node *n, struct cursor *c, uint64_t own_last,
-		 struct slice out[STREAM_SLICES]);
-/* Moves the cursor to the end, and adds a struct range for all that each run
- * has said so far. */
-void node_skip(struct node *n, struct cursor *c, struct buf *ranges);
+/* Passes on new gaps, then up to STREAM_SLICES slices of about 64 KiB in all.
+ * Returns whether more messages can be read. */
+bool node_read(struct node *n, int64_t now_ms, struct cursor *c);
+/* For a cursor that was at the end before the last step: passes on the messages
+ * and losses among its effects. These reach the consumer even if the store is
+ * too small for them. */
+void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
+		 const struct effects *step);
+bool node_is_at_end(const struct node *n, const struct cursor *c);
 /* The slowest reader is at that place: what follows is kept until the store is
  * full. */
 void node_keep_from(struct node *n, uint64_t place);

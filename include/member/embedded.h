@@ -6,11 +6,11 @@
 
 #include "member/member.h"
 
-/* Opens and starts one; may block in name look-ups. The options are copied. The
- * log may be NULL, and stays the caller's. EXIT_DONE, or an exit status;
+/* Opens and starts one; may block in name look-ups. The options are copied. sub
+ * and log may be NULL, and stay the caller's. EXIT_DONE, or an exit status;
  * complain has the reason then. */
-int embedded_start(struct member **me, const struct options *o,
-		   const struct observer *observer, struct log *log);
+int embedded_start(struct member **me, const struct options *o, struct sub *sub,
+		   struct log *log);
 /* Leaves the network and frees the member, within 1.2 s. NULL is fine. */
 void embedded_end(struct member *me);
 

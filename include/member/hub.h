@@ -54,8 +54,6 @@ size_t hub_link_keys(struct hub *h, struct key_id *v);
 bool hub_renew_link(struct hub *h, struct keys *k);
 /* Little is left to send on a watched link (its writer thread). */
 void hub_on_drained(struct hub *h, struct link *l);
-/* The output has caught up (whoever writes it). */
-void hub_on_output(struct hub *h);
 /* The seed's place is filled in here: it may have moved since it was asked. */
 void hub_on_seed(struct hub *h, const struct config_seed *who,
 		 const struct ev_seed *ev);
@@ -70,7 +68,7 @@ uint64_t hub_next_seq(struct hub *h, struct identity *self);
 /* Own messages from that seq on. The caller holds publish_mu since
  * hub_next_seq. ERR_REFUSED: it has learned another address meanwhile, and they
  * are nobody's; ERR_STOPPED: the peer is stopping; ERR_NOMEM. Then only the
- * first *sent of them (may be none) were sent. is_news: the observer hears them
+ * first *sent of them (may be none) were sent. is_news: subscriptions get them
  * like those of others. */
 enum err MUST_CHECK hub_publish(struct hub *h, struct batch *b, bool is_news,
 				size_t *sent);
@@ -94,23 +92,27 @@ bool hub_wait_taken(struct hub *h, uint64_t seq, int64_t deadline_ms);
 enum err MUST_CHECK hub_find(struct hub *h, const char *hex, size_t digits,
 			     struct slice *found, struct hash *id);
 
+/* Feeds the subscription for the life of the hub. There is room for one besides
+ * me->sub. from_now: without history, whatever catch_up says. */
+void hub_subscribe(struct hub *h, struct sub *sub, bool from_now);
+
+#define HUB_THROTTLE_MS 20
+
 /* A look at the member for local clients. */
 struct watch {
 	int fd; /* eventfd, written once when the node takes its next step; or
 		   -1 */
 	uint64_t read_to; /* see node_keep_from */
+	bool throttled;   /* each batch from a neighbor waits up to
+			     HUB_THROTTLE_MS */
 	/* Results: */
 	int64_t linked_ms, alone_ms; /* for how long; one of them is 0 */
 	bool found_none; /* the first dials are over and brought no neighbor */
-	struct buf
-		lost; /* ranges of EF_LOST since the last look; to be freed */
 };
 
 struct outlook hub_watch(struct hub *h, struct watch *w);
-/* As in core/stream.h; the caller gets a reference to each batch. */
-size_t hub_read(struct hub *h, struct cursor *c, uint64_t own_last,
-		struct slice out[STREAM_SLICES]);
-void hub_skip(struct hub *h, struct cursor *c, struct buf *ranges);
+/* As in core/stream.h. The cursor's `put` runs under node.mu. */
+bool hub_read(struct hub *h, struct cursor *c);
 enum fate hub_fate(struct hub *h, struct range *r);
 
 size_t hub_neighbor_count(struct hub *h);

@@ -8,7 +8,7 @@
 #ifndef MEMBER_MEMBER_H
 #define MEMBER_MEMBER_H
 
-#include "core/effect.h"
+#include "delivery/subscription.h"
 #include "io/greeting.h"
 #include "io/log.h"
 #include "io/options.h"
@@ -28,41 +28,29 @@ struct state;
 struct talk;
 struct writer;
 
-/* Something that happened. */
+/* Something that happened to another peer. */
 struct news {
 	enum hook what;
-	struct slice messages; /* MESSAGE */
-	struct range range;    /* LOST; the others: who, in run */
-	struct period missed;  /* LOST, without a range: whole runs, and when
-				* they came, in ms since 1970 */
-	const char *how;       /* JOIN, LEAVE, DEATH: static text */
-	size_t neighbors;      /* JOIN, LEAVE: as many are left */
-	/* With --ordered a member in this process and its client both tell of
-	 * each message; the client has them in order. */
-	bool from_client;
+	struct identity who;
+	const char *how;  /* static text */
+	size_t neighbors; /* JOIN, LEAVE: as many are left */
 };
 
-/* The program around a member: what it hears, and how fast it takes messages.
- * Functions marked (n) are called under node.mu: they only queue. */
+/* The program around a member. Either function may be NULL. */
 struct observer {
 	void *ctx;
-	/* (n) True: it is to be printed, and `flush` is called next. */
-	bool (*hear)(void *ctx, const struct news *n);
-	/* (n) It has to catch up before it wants more. */
-	bool (*is_slow)(void *ctx);
-	void (*flush)(void *ctx); /* never waits */
-	/* Waits until it can take more, or until then. */
-	void (*wait_room)(void *ctx, int64_t deadline_ms);
+	void (*hear)(void *ctx, const struct news *n); /* under node.mu */
 	void (*published)(void *ctx, const struct range *said);
 };
 
 struct counters {
 	atomic_uint_fast64_t bytes_in, bytes_out;
-	atomic_size_t clients; /* see member/local.h */
+	atomic_size_t clients; /* see gateway/local.h */
 };
 
 struct member {
 	struct observer observer;
+	struct sub *sub; /* the program's own, which sets the pace; or NULL */
 	const struct config *_Atomic config; /* changes under node.mu */
 	bool only_publishes; /* it does nothing with what was said before */
 	struct log *log;     /* NULL: warnings go to stderr */
@@ -93,8 +81,8 @@ struct member {
 	int no_key_fd;
 };
 
-/* In zeroed memory, with its observer: looks up names and listens, without a
- * thread so far; callers wait. EXIT_DONE, or how to exit; the reason is on
+/* In zeroed memory, with observer and sub: looks up names and listens, without
+ * a thread so far; callers wait. EXIT_DONE, or how to exit; the reason is on
  * stderr. Either way member_free is due in the end. */
 int member_open(struct member *me, const struct options *o,
 		struct places *listen);
@@ -114,7 +102,7 @@ void member_leave(struct member *me);
 bool member_busy(struct member *me);
 /* Ends those, too. Never blocks. */
 void member_stop(struct member *me);
-/* Waits for its threads, but for those of the seed client. */
+/* Waits for its threads. */
 void member_join(struct member *me);
 void member_free(struct member *me); /* but not the struct itself, nor the log */
 

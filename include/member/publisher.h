@@ -31,7 +31,7 @@ struct proxy {
 	 */
 	bool (*numbered)(void *ctx, const struct range *numbers);
 	void *ctx;
-	bool is_news; /* to the member's observer */
+	bool is_news; /* to the member's subscriptions */
 };
 
 /* Like publisher_send_lines without a wait. ERR_REFUSED: the numbers are void.

@@ -30,9 +30,6 @@ enum err MUST_CHECK codec_decode_frame(const struct frame_head *head,
 enum err MUST_CHECK codec_open(const struct batch *b, uint64_t seq,
 			       struct message *out);
 
-/* Does the topic of that Message pass the filter (base/topic.h)? */
-bool codec_passes(const struct batch *b, uint64_t seq, const char *filter);
-
 /* The user's bytes of a Message, where they stand or in m, which is to be cleared
  * afterwards. NULL: no memory. */
 const uint8_t *codec_data(const struct batch *b, uint64_t seq, size_t *n,

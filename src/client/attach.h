@@ -10,6 +10,8 @@
 struct attach {
 	const struct options *options;
 	bool skip;   /* the history is not wanted */
+	bool resumes; /* a subscription that started at since_ms */
+	int64_t since_ms;
 	int stop_fd; /* readable: wait no longer */
 	struct framed conn;
 	struct addr address; /* of the daemon in the network */

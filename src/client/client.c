@@ -11,7 +11,6 @@
 #include <sys/eventfd.h>
 
 #define ASK_MS 100       /* open questions are repeated this often */
-#define OBSERVER_MS 20   /* one read waits this long for a busy observer */
 #define RETRY_FIRST_MS 5 /* between searches for a daemon, growing to */
 #define RETRY_MAX_MS 250
 
@@ -46,7 +45,7 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 		if (m->state == RECEIPT_TAKEN)
 			cond_broadcast(&c->confirmed);
 		mutex_unlock(&c->mu);
-		if (m->state == RECEIPT_NUMBERED)
+		if (m->state == RECEIPT_NUMBERED && o->published != NULL)
 			o->published(o->ctx, &m->ranges.v[i]);
 	}
 	return good;
@@ -56,7 +55,6 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
  */
 static bool hear(struct client *c)
 {
-	const struct observer *o = c->o.observer;
 	bool good = true, receives = c->o.options->receive;
 	enum err e = ERR_OK;
 	const char *why;
@@ -70,12 +68,11 @@ static bool hear(struct client *c)
 	}
 	if (receives) {
 		good &= incoming_deliver(&c->incoming);
-		o->flush(o->ctx);
-		o->wait_room(o->ctx, clock_ms() + OBSERVER_MS);
+		sub_notify(c->o.sub);
+		sub_wait_room(c->o.sub);
 	}
 	mutex_lock(&c->mu);
 	c->state.heard_ms = clock_ms();
-	c->state.current = c->incoming.current && !c->incoming.paused;
 	mutex_unlock(&c->mu);
 	return good && e == ERR_NOT_FOUND;
 }
@@ -96,8 +93,7 @@ static int speak(struct client *c)
 	c->woken = conn->out.len > 0;
 	doubts.have.ranges = backlog_doubts(&c->backlog);
 	mutex_unlock(&c->mu);
-	asks = doubts.have.ranges.n > 0 ||
-	       c->incoming.delivery.with_holes != NULL;
+	asks = doubts.have.ranges.n > 0 || sub_has_holes(c->o.sub);
 	if (asks && clock_ms() >= c->ask_ms) {
 		if (doubts.have.ranges.n > 0)
 			framed_say(conn, &doubts);
@@ -204,20 +200,19 @@ static void *run(void *arg)
 	while (c->link.conn.fd >= 0 || reconnect(c)) {
 		converse(c);
 		framed_close(&c->link.conn);
-		incoming_disconnect(&c->incoming);
+		sub_disconnect(c->o.sub);
+		c->incoming.paused = false;
 		note_connection(c);
 	}
-	/* Unless a later run fills the holes, release what waits behind them.
-	 */
-	if (!c->o.options->since_last)
-		(void)delivery_limit(&c->incoming.delivery, 0);
 	return NULL;
 }
 
 /* --- other threads --- */
 
-void client_wake(struct client *c)
+static void wake(void *client)
 {
+	struct client *c = client;
+
 	(void)!eventfd_write(c->wake_fd, 1);
 }
 
@@ -234,7 +229,7 @@ enum err client_send(struct client *c, const struct line *v, size_t n,
 	c->woken = true;
 	mutex_unlock(&c->mu);
 	if (!woken)
-		client_wake(c);
+		wake(c);
 	return e;
 }
 
@@ -270,6 +265,7 @@ struct client_state client_state(struct client *c)
 
 struct client *client_new(const struct client_options *o)
 {
+	const struct config *config = &o->options->config;
 	struct client *c = calloc(1, sizeof *c);
 
 	if (c == NULL)
@@ -277,7 +273,10 @@ struct client *client_new(const struct client_options *o)
 	c->o = *o;
 	c->link.options = o->options;
 	c->link.conn.fd = -1;
-	incoming_init(&c->incoming, o->options, o->observer);
+	c->incoming.sub = o->sub;
+	c->incoming.verified =
+		config->security.sign || config->security.require_signed;
+	c->incoming.skip = !config->gossip.catch_up;
 	mutex_init(&c->mu);
 	cond_init(&c->confirmed);
 	c->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -288,21 +287,19 @@ struct client *client_new(const struct client_options *o)
 	return NULL;
 }
 
-enum err client_resume(struct client *c, const struct node_options *o)
-{
-	for (size_t i = 0; i < o->taken_count; i++)
-		if (!delivery_skip(&c->incoming.delivery, &o->taken[i]))
-			return ERR_NOMEM;
-	c->incoming.delivery.since = o->taken_since;
-	if (o->taken_since != 0)
-		c->incoming.complete_ms = o->taken_ms;
-	return ERR_OK;
-}
-
 enum err client_start(struct client *c)
 {
-	enum err e = thread_start(&c->thread, run, c, "client");
+	struct buf why = { 0 };
+	enum err e;
 
+	sub_connect(c->o.sub, wake, c);
+	c->link.resumes = true;
+	c->link.since_ms = sub_since_ms(c->o.sub);
+	/* The checkpoint was read after the first Follow. */
+	if (c->o.options->since_last)
+		(void)!client_attach(c, &why);
+	buf_free(&why);
+	e = thread_start(&c->thread, run, c, "client");
 	c->running = e == ERR_OK;
 	return e;
 }
@@ -323,7 +320,6 @@ void client_free(struct client *c)
 	framed_close(&c->link.conn);
 	files_close(c->wake_fd);
 	files_close(c->link.stop_fd);
-	delivery_free(&c->incoming.delivery);
 	backlog_free(&c->backlog);
 	cond_destroy(&c->confirmed);
 	mutex_destroy(&c->mu);

@@ -1,7 +1,7 @@
 /* A client of the local daemon (docs/local.md): one thread that keeps a
- * connection to a daemon, sends it the backlog, and passes its stream to the
- * observer. Other threads publish and wait through these functions, holding no
- * lock. */
+ * connection to a daemon, sends it the backlog, and passes its stream to a
+ * subscription. Other threads publish and wait through these functions, holding
+ * no lock. */
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
@@ -12,8 +12,9 @@ struct client;
 struct client_options {
 	const struct options *options;
 	const struct observer *observer;
+	struct sub *sub;
 	int64_t patience_ms;
-	/* No daemon was found for so long, or none is to be used: returns a
+	/* No daemon was found for so long: returns a
 	 * connection to a member in this process, or -1. The client's thread
 	 * calls it. */
 	int (*own_member)(void *ctx);
@@ -24,17 +25,14 @@ struct client_state {
 	bool connected;
 	uint16_t port; /* of the daemon; 0: none */
 	struct addr address;
-	bool current; /* the observer has heard all that the daemon has */
 	bool full;    /* the backlog */
 	uint64_t added, confirmed, unsent; /* messages */
 	int64_t heard_ms;                  /* the last frame from the daemon */
 };
 
 struct client *client_new(const struct client_options *o); /* NULL with errno */
-/* Before the start; see attach_daemon. Without it no daemon is ever used. */
+/* Before the start; see attach_daemon. */
 enum err MUST_CHECK client_attach(struct client *c, struct buf *why);
-enum err MUST_CHECK client_resume(struct client *c,
-				  const struct node_options *o);
 enum err MUST_CHECK client_start(struct client *c);
 void client_join(struct client *c); /* ends the thread; idempotent */
 void client_free(struct client *c);
@@ -46,7 +44,5 @@ enum err MUST_CHECK client_send(struct client *c, const struct line *v,
 bool client_wait_confirmed(struct client *c, uint64_t count,
 			   int64_t deadline_ms);
 struct client_state client_state(struct client *c);
-/* Makes the thread ask the observer whether it is still slow. */
-void client_wake(struct client *c);
 
 #endif

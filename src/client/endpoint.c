@@ -5,7 +5,7 @@
 #include "io/state.h"
 #include "member/embedded.h"
 #include "member/hub.h"
-#include "member/local.h"
+#include "gateway/local.h"
 #include "member/seeds.h"
 
 #include <stdlib.h>
@@ -18,7 +18,7 @@
 struct endpoint {
 	struct endpoint_options o;
 	bool attached; /* to a daemon: it publishes through the client */
-	struct client *client;         /* also for --ordered; else NULL */
+	struct client *client;         /* NULL unless attached */
 	struct member *_Atomic member; /* the caller's, or `stand_in` */
 	atomic_bool stopped, stranded;
 	/* The client's thread makes these two when the daemon stays away. */
@@ -31,32 +31,10 @@ struct endpoint {
 
 /* --- a member in place of the daemon --- */
 
-static bool hear_nothing(void *ctx, const struct news *n)
-{
-	(void)ctx;
-	(void)n;
-	return false;
-}
-
-static bool is_never_slow(void *ctx)
-{
-	(void)ctx;
-	return false;
-}
-
-static void note_nothing(void *ctx, const struct range *said)
-{
-	(void)ctx;
-	(void)said;
-}
-
 /* It leaves port and state_dir to the daemon, which may return; so it cannot
  * sign. It fetches the history, in which the client finds its place. */
 static void start_stand_in(struct endpoint *e)
 {
-	static const struct observer none = { .hear = hear_nothing,
-					      .is_slow = is_never_slow,
-					      .published = note_nothing };
 	struct options *o = malloc(sizeof *o);
 
 	if (o == NULL)
@@ -64,7 +42,7 @@ static void start_stand_in(struct endpoint *e)
 	*o = *e->o.options;
 	o->any_port = o->receive = o->config.gossip.catch_up = true;
 	o->config.peer.state_dir[0] = '\0';
-	if (embedded_start(&e->stand_in, o, &none, e->o.log) == EXIT_DONE)
+	if (embedded_start(&e->stand_in, o, NULL, e->o.log) == EXIT_DONE)
 		e->member = e->stand_in;
 	free(o);
 }
@@ -126,17 +104,8 @@ const char *endpoint_trouble(struct endpoint *e)
 
 bool endpoint_is_current(struct endpoint *e)
 {
-	return e->client != NULL
-		       ? client_state(e->client).current
-		       : e->member != NULL && hub_stats(e->member->hub).current;
-}
-
-void endpoint_caught_up(struct endpoint *e)
-{
-	if (e->client != NULL)
-		client_wake(e->client);
-	if (e->member != NULL)
-		hub_on_output(e->member->hub);
+	return sub_is_current(e->o.sub) &&
+	       (e->member == NULL || hub_stats(e->member->hub).current);
 }
 
 /* --- waiting --- */
@@ -287,7 +256,7 @@ struct endpoint *endpoint_new(const struct endpoint_options *o)
 		return NULL;
 	e->o = *o;
 	e->client = client_new(&(struct client_options){
-		o->options, &e->o.observer, patience_ms(o->options),
+		o->options, &e->o.observer, o->sub, patience_ms(o->options),
 		connect_own_member, e });
 	if (e->client != NULL)
 		return e;
@@ -319,19 +288,12 @@ enum err endpoint_attach(struct endpoint *e, struct buf *why)
 		      client_attach(e->client, why) == ERR_OK;
 	if (e->attached)
 		return ERR_OK;
-	if (!o->ordered) {
-		client_free(e->client);
-		e->client = NULL;
-	}
+	client_free(e->client);
+	e->client = NULL;
 	if (why->len > 0 && lacks_key(o))
 		return ERR_REFUSED;
 	buf_reset(why);
 	return ERR_NOT_FOUND;
-}
-
-enum err endpoint_resume(struct endpoint *e, const struct node_options *o)
-{
-	return e->client != NULL ? client_resume(e->client, o) : ERR_OK;
 }
 
 enum err endpoint_start(struct endpoint *e, struct member *own)

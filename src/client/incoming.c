@@ -3,30 +3,12 @@
 #include "io/clock.h"
 
 #define HOLES_MAX 256 /* in one question */
-#define SLACK_MS 1000 /* a message does not reach all daemons at once */
-
-void incoming_init(struct incoming *in, const struct options *o,
-		   const struct observer *observer)
-{
-	const struct config *c = &o->config;
-
-	in->delivery.observer = observer;
-	/* Twice the daemon's, so that no run is forgotten that it can replay.
-	 */
-	in->delivery.runs_max = 2 * c->gossip.runs_max;
-	crypto_random(&in->delivery.secret, sizeof in->delivery.secret);
-	/* Half, so that the observer's queue has room for all of it. */
-	in->delivery.held_max = o->ordered ? c->gossip.output_max / 2 : 0;
-	in->verified = c->security.sign || c->security.require_signed;
-	in->skip = !c->gossip.catch_up;
-	in->complete_ms = INT64_MAX;
-}
 
 bool incoming_deliver(struct incoming *in)
 {
-	struct batch *b;
+	struct sub_event e;
 	struct slice all;
-	bool good;
+	struct batch *b;
 
 	if (in->gather.n == 0)
 		return true;
@@ -34,48 +16,50 @@ bool incoming_deliver(struct incoming *in)
 	if (b == NULL)
 		return false;
 	all = batch_all(b);
-	good = delivery_messages(&in->delivery, &all);
+	e = sub_event_of(&all);
+	sub_put(in->sub, &e);
 	batch_release(b);
-	return good;
+	return true;
 }
 
-/* Whole runs left the store while the user was away or behind. */
-static void report_missed(struct incoming *in, int64_t gone_ms)
+static void put_each(struct incoming *in, const struct range_list *list,
+		     struct sub_event e)
 {
-	const struct observer *o = in->delivery.observer;
-	int64_t to_wall = clock_wall_ms() - clock_ms();
-	int64_t from_ms = in->complete_ms < gone_ms ? in->complete_ms : gone_ms;
-	struct news n = { .what = HOOK_LOST,
-			  .from_client = true,
-			  .missed = { from_ms + to_wall, gone_ms + to_wall } };
-
-	if (in->was_current || gone_ms - SLACK_MS > in->complete_ms)
-		(void)o->hear(o->ctx, &n);
+	for (size_t i = 0; i < list->n; i++) {
+		e.range = list->v[i];
+		sub_put(in->sub, &e);
+	}
 }
 
 static void on_have(struct incoming *in, const struct msg_have *m)
 {
-	if (!m->all) { /* a part of the skipped history */
+	struct sub_event e = { .kind = m->more ? SUB_BEHIND : SUB_CURRENT };
+
+	put_each(in, &m->ranges, (struct sub_event){ .kind = SUB_SKIPPED });
+	e.period.to_ms =
+		m->says_gone ? clock_ms() - (int64_t)m->gone_ms : INT64_MIN;
+	if (m->all)
+		sub_put(in->sub, &e);
+	else
 		in->skip &= m->more;
-		return;
-	}
-	in->current = !m->more;
-	in->delivery.overtaken = m->more;
-	if (m->says_gone)
-		report_missed(in, clock_ms() - (int64_t)m->gone_ms);
-	if (in->current) {
-		in->was_current = true;
-		in->complete_ms = clock_ms();
-	}
 }
 
-static bool for_each(struct incoming *in, const struct range_list *list,
-		     bool (*note)(struct delivery *d, const struct range *r))
+static void on_control(struct incoming *in, const struct message *m)
 {
-	for (size_t i = 0; i < list->n; i++)
-		if (!note(&in->delivery, &list->v[i]))
-			return false;
-	return true;
+	struct sub_event e = { .kind = SUB_GAP };
+
+	if (m->type == MSG_HAVE) {
+		on_have(in, &m->have);
+	} else if (m->type == MSG_NOT_FOUND) {
+		e.claim = m->not_found.claim;
+		e.evicted = m->not_found.evicted;
+		put_each(in, &m->not_found.ranges, e);
+	} else if (m->type == MSG_RECEIPT &&
+		   m->receipt.state != RECEIPT_TAKEN) {
+		e.kind = m->receipt.state == RECEIPT_NUMBERED ? SUB_OWN
+							      : SUB_NOT_OWN;
+		put_each(in, &m->receipt.ranges, e);
+	}
 }
 
 bool incoming_frame(struct incoming *in, struct frame *f)
@@ -89,30 +73,15 @@ bool incoming_frame(struct incoming *in, struct frame *f)
 	}
 	if (!incoming_deliver(in))
 		return false;
-	switch (m->type) {
-	case MSG_MESSAGE:
+	if (m->type == MSG_MESSAGE)
 		return gather_add(&in->gather, f->bytes, &f->head, &m->message);
-	case MSG_HAVE:
-		on_have(in, &m->have);
-		return for_each(in, &m->have.ranges, delivery_skip);
-	case MSG_NOT_FOUND:
-		return for_each(in, &m->not_found.ranges, delivery_lose);
-	case MSG_RECEIPT: /* a client does not hear its own messages */
-		return m->receipt.state == RECEIPT_TAKEN ||
-		       for_each(in, &m->receipt.ranges,
-				m->receipt.state == RECEIPT_NUMBERED
-					? delivery_skip
-					: delivery_unskip);
-	default:
-		return true;
-	}
+	on_control(in, m);
+	return true;
 }
 
 void incoming_pace(struct incoming *in, struct framed *conn)
 {
-	const struct observer *o = in->delivery.observer;
-
-	if (o->is_slow(o->ctx) == in->paused)
+	if ((sub_level(in->sub) >= SUB_HIGH) == in->paused)
 		return;
 	in->paused = !in->paused;
 	framed_say(conn, &(struct message){ .type = in->paused ? MSG_PRUNE
@@ -122,20 +91,10 @@ void incoming_pace(struct incoming *in, struct framed *conn)
 void incoming_ask(struct incoming *in, struct framed *conn)
 {
 	struct range holes[HOLES_MAX];
-	size_t n = delivery_holes(&in->delivery, clock_ms(), holes, HOLES_MAX);
+	size_t n = sub_holes(in->sub, holes, HOLES_MAX);
 
 	if (n > 0)
 		framed_say(conn, &(struct message){
 					 .type = MSG_GET_DATA,
 					 .get_data.ranges = { holes, n } });
-}
-
-/* Runs may begin and leave the stores before the next daemon is there. */
-void incoming_disconnect(struct incoming *in)
-{
-	if (in->current && !in->paused)
-		in->complete_ms = clock_ms();
-	if (in->delivery.since == 0)
-		in->delivery.since = (uint64_t)clock_wall_ms();
-	in->paused = in->current = in->was_current = false;
 }

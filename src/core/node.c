@@ -108,8 +108,10 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		liveness_on_ask(s, slot, &m->liveliness);
 		break;
 	case MSG_LIVELINESS_REPLY:
-		if (liveness_on_reply(s, slot, &m->liveliness_reply))
-			sync_answered(s, slot);
+		if (!liveness_on_reply(s, slot, &m->liveliness_reply))
+			break;
+		audit_answered(s, slot);
+		sync_answered(s, slot);
 		break;
 	case MSG_GET_PEER_LIST:
 		overlay_on_get_peer_list(s, slot, &m->get_peer_list);
@@ -127,6 +129,7 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		overlay_on_bye(s, slot, m->bye.reason);
 		break;
 	case MSG_HAVE:
+		dating_on_have(s, slot, &m->have);
 		announced_on_have(s, slot, &m->have);
 		sync_on_have(s, &m->have.ranges);
 		missed_on_have(s, slot, &m->have);
@@ -216,6 +219,7 @@ static bool concerns_membership(const struct event *ev)
 	case EV_OUTPUT:
 	case EV_PUBLISH:
 	case EV_SYNC:
+	case EV_SUBSCRIBE:
 	case EV_FIND:
 		return false;
 	default:
@@ -231,6 +235,8 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 	effects_clear(out);
 	switch (ev->kind) {
 	case EV_START:
+		dating_subscribe(&s, now_ms);
+		n->g.owed.started = true;
 		liveness_start(&s);
 		overlay_ask_seeds(&s, ROUND_JOIN);
 		break;
@@ -265,6 +271,9 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 		break;
 	case EV_SYNC:
 		sync_begin(&s);
+		break;
+	case EV_SUBSCRIBE:
+		dating_subscribe(&s, ev->since_ms);
 		break;
 	case EV_FIND:
 		find_begin(&s, &ev->find);

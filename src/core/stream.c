@@ -10,17 +10,84 @@ struct outlook node_outlook(const struct node *n)
 	bool looked = g->missed.look_ms == NEVER_MS;
 	struct outlook o = { .self = n->n.self,
 			     .end = g->store.arrived,
+			     .end_bytes = g->store.arrived_bytes,
+			     .revision = g->store.urgent,
 			     .published = n->n.stats.published,
 			     .taken = g->taken,
 			     .linked = n->n.up != 0,
-			     .told = looked || g->missed.told,
-			     .gone_ms = g->store.gone_ms };
+			     .told = looked || g->missed.told };
 
 	o.informed = looked && o.linked && g->unnoted == 0;
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		o.informed &= !n->n.links[i].up || !g->links[i].telling;
 	o.current = o.informed && wants_next(&g->wants) == NULL;
 	return o;
+}
+
+/* --- messages that cannot be read --- */
+
+static void put_gaps(const struct gossip *g, const struct cursor *c,
+		     const struct origin *r, int64_t since_ms, struct span gone)
+{
+	for (struct span v = gone; v.first <= gone.last; v.first = v.last + 1) {
+		struct sub_event e = { .kind = SUB_GAP };
+
+		v.last = gone.last;
+		e.evicted = !ranges_cut(&r->absent, &v) && c->begun;
+		e.claim = owed_claim(g, r, since_ms, &v);
+		e.range = (struct range){ r->id, v.first, v.last };
+		c->put(c->ctx, &e);
+	}
+}
+
+/* Names all of the run that the store will not provide, whether or not the
+ * consumer has it: its ledger knows. */
+static void survey_run(const struct gossip *g, const struct cursor *c,
+		       const struct origin *r)
+{
+	int64_t since_ms = c->fresh && !c->begun ? NEVER_MS : c->since_ms;
+	uint64_t skipped = c->skips ? owed_start(g, r, since_ms) : 0;
+
+	if (skipped > 0)
+		c->put(c->ctx,
+		       &(struct sub_event){ .kind = SUB_SKIPPED,
+					    .range = { r->id, 1, skipped } });
+	for (size_t i = 0; i < r->covered.n; i++) {
+		struct span v, seen = r->covered.v[i];
+
+		for (uint64_t seq = larger(seen.first, skipped + 1);
+		     ranges_gap(&r->held, seq, seen.last, &v); seq = v.last + 1)
+			put_gaps(g, c, r, since_ms, v);
+	}
+}
+
+/* Surveys the runs that were revised since the last time. */
+static void survey(const struct gossip *g, struct cursor *c)
+{
+	const struct origin *first = g->store.revised, *r = first;
+
+	while (r != NULL && r->revised_prev->revision > c->revision) {
+		r = r->revised_prev;
+		survey_run(g, c, r);
+		if (r == first)
+			break;
+	}
+	c->revision = g->store.revision;
+}
+
+/* --- reading --- */
+
+static void begin(const struct gossip *g, int64_t now_ms, struct cursor *c)
+{
+	for (const struct origin *r = g->origins.oldest; r != NULL; r = r->next)
+		survey_run(g, c, r);
+	c->begun = true;
+	c->revision = g->store.revision;
+	c->began = g->store.arrived;
+	c->offset = g->store.arrived_bytes;
+	c->place = c->fresh && c->skips ? c->began : 0;
+	c->came_ms = now_ms;
+	c->behind_ms = INT64_MIN;
 }
 
 /* Continues behind the last message read. If that left the store, the reader is
@@ -37,54 +104,95 @@ static const struct stored *next_entry(struct gossip *g, const struct cursor *c)
 	return e;
 }
 
-/* The messages up to that place have left the store. */
-static void jump(struct cursor *c, uint64_t place)
+/* Moves over messages that have left the store, if there are any. */
+static void jump(const struct gossip *g, struct cursor *c, uint64_t place)
 {
-	c->overtaken |= place > c->place && place > c->began;
+	if (place <= c->place)
+		return;
+	if (place > c->began &&
+	    (c->current || c->revision < g->store.revision)) {
+		c->put(c->ctx, &(struct sub_event){ .kind = SUB_BEHIND });
+		if (c->current)
+			c->behind_ms = c->came_ms;
+		c->current = false;
+	}
+	survey(g, c);
 	c->place = place;
 }
 
-size_t node_read(struct node *n, struct cursor *c, uint64_t own_last,
-		 struct slice out[STREAM_SLICES])
+static void put_entry(struct cursor *c, const struct slice *v, int64_t came_ms)
 {
-	const struct stored *e = next_entry(&n->g, c);
+	struct sub_event e = sub_event_of(v);
+
+	c->run = e.range.run;
+	c->seq = v->last;
+	c->came_ms = came_ms;
+	c->put(c->ctx, &e);
+}
+
+static bool read_entries(struct gossip *g, struct cursor *c)
+{
 	size_t count = 0, bytes = 0;
 
-	for (; e != NULL && count < STREAM_SLICES && bytes < READ_BYTES;
+	for (const struct stored *e = next_entry(g, c); e != NULL;
 	     e = e->next) {
-		if (e->run->pinned && e->v.last > own_last)
-			break;
-		jump(c, e->place - slice_count(&e->v));
+		if (e->run->pinned && c->unshown != 0 &&
+		    e->v.last >= c->unshown)
+			return false;
+		if (count++ == STREAM_SLICES || bytes >= READ_BYTES)
+			return true;
+		jump(g, c, e->place - slice_count(&e->v));
 		c->place = e->place;
-		c->run = e->run->id;
-		c->seq = e->v.last;
-		c->came_ms = e->came.at_ms;
-		out[count++] = e->v;
+		c->offset = larger(c->offset, e->offset);
+		put_entry(c, &e->v, e->came.at_ms);
 		bytes += slice_bytes(&e->v);
 	}
-	if (e == NULL)
-		jump(c, n->g.store.arrived);
-	return count;
+	jump(g, c, g->store.arrived);
+	return false;
 }
 
-static void add_range(struct buf *ranges, const struct identity *run,
-		      uint64_t last)
+static void put_current(const struct store *store, struct cursor *c)
 {
-	struct range r = { *run, 1, last };
+	int64_t gone_ms = c->old_client ? store->gone_ms : store->unnamed_ms;
+	struct sub_event e = { .kind = SUB_CURRENT };
 
-	if (last > 0)
-		buf_add(ranges, &r, sizeof r);
+	e.period.to_ms = gone_ms > c->behind_ms ? gone_ms : INT64_MIN;
+	c->current = true;
+	c->put(c->ctx, &e);
 }
 
-void node_skip(struct node *n, struct cursor *c, struct buf *ranges)
+bool node_is_at_end(const struct node *n, const struct cursor *c)
 {
-	const struct wants *w = &n->g.wants;
+	return c->place == n->g.store.arrived;
+}
 
+bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
+{
+	struct gossip *g = &n->g;
+
+	if (!c->begun)
+		begin(g, now_ms, c);
+	if (c->revision < g->store.urgent)
+		survey(g, c);
+	if (!node_is_at_end(n, c) && read_entries(g, c))
+		return true;
+	if (!c->current && node_is_at_end(n, c) &&
+	    (c->alone || node_outlook(n).current))
+		put_current(&g->store, c);
+	return false;
+}
+
+void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
+		 const struct effects *step)
+{
+	for (const struct effect *e = step->v; e < step->v + step->n; e++)
+		if (e->kind == EF_DELIVER)
+			put_entry(c, &e->deliver, now_ms);
+		else if (e->kind == EF_LOST)
+			c->put(c->ctx, &(struct sub_event){ .kind = SUB_GAP,
+							    .claim = CLAIM_OWED,
+							    .range = e->lost });
 	c->place = n->g.store.arrived;
-	for (struct origin *r = n->g.origins.oldest; r != NULL; r = r->next)
-		add_range(ranges, &r->id, ranges_newest(&r->covered));
-	for (uint32_t i = 0; i < w->n; i++)
-		add_range(ranges, &w->heap[i]->run->id, w->heap[i]->last);
 }
 
 void node_keep_from(struct node *n, uint64_t place)
@@ -107,7 +215,6 @@ enum fate node_fate(struct node *n, struct range *r)
 	const struct origin *o = origins_find(&n->g.origins, &r->run);
 	const struct want *t;
 	struct span v;
-	uint64_t old;
 
 	if (o != NULL && ranges_overlap(&o->held, r->first, r->last, &v) &&
 	    cut_at(r, v))
@@ -115,12 +222,15 @@ enum fate node_fate(struct node *n, struct range *r)
 	t = wants_overlapping(&n->g.wants, &r->run, r->first, r->last);
 	if (t != NULL && cut_at(r, (struct span){ t->first, t->last }))
 		return FATE_WANTED;
-	if (o == NULL)
-		old = origins_retired(&n->g.origins, &r->run);
-	else
-		old = o->held.n > 0 ? o->held.v[0].first - 1
-				    : ranges_newest(&o->covered);
-	return r->first <= old && cut_at(r, (struct span){ 1, old })
-		       ? FATE_OLD
-		       : FATE_MISSING;
+	if (o == NULL) {
+		v = (struct span){ 1, origins_retired(&n->g.origins, &r->run) };
+		return r->first <= v.last && cut_at(r, v) ? FATE_GONE
+							  : FATE_UNKNOWN;
+	}
+	if (ranges_overlap(&o->covered, r->first, r->last, &v) && cut_at(r, v))
+		return o->held.n > 0 && o->held.v[0].first < r->first
+			       ? FATE_LOST
+			       : FATE_GONE;
+	v = (struct span){ 1, timeline_head(&o->timeline).seq };
+	return r->first <= v.last && cut_at(r, v) ? FATE_WANTED : FATE_UNKNOWN;
 }

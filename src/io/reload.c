@@ -90,6 +90,11 @@ static void sort_out(const struct reload *r, struct config *next,
 		if (!foreign)
 			buf_fmt(stays ? fixed : fresh, " %s", setting);
 	}
+	/* Setting this key matters even at its default value. */
+	if (r->first->invocation.program == PROGRAM_PEER &&
+	    next->gossip.keeps_all != r->now->gossip.keeps_all &&
+	    next->gossip.history_bytes == r->now->gossip.history_bytes)
+		buf_str(fresh, " gossip.history");
 }
 
 /* --- what was --------------------------------------------------------- */

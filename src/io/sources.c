@@ -409,6 +409,20 @@ static void choose_directories(struct reading *r, char *const *envp)
 			    ERR_OK;
 }
 
+/* A daemon serves those that return later, so it keeps its whole store unless
+ * [gossip] history is set. The library has no argv. */
+static void choose_retention(struct reading *r)
+{
+	struct options *o = r->o;
+	struct buf setter = { 0 };
+
+	sources_setter(r, "gossip.history", &setter);
+	o->config.gossip.keeps_all = setter.len == 0 && !o->send &&
+				     !o->receive &&
+				     o->invocation.argv[0] != NULL;
+	buf_free(&setter);
+}
+
 /* --- all of them ------------------------------------------------------ */
 
 bool options_publishes(const struct options *o)
@@ -500,6 +514,7 @@ int sources_load(struct reading *r, char *const *envp)
 		    ERR_OK)
 		status = contradiction(r, envp, &fault);
 	choose_directories(r, envp);
+	choose_retention(r);
 	/* Who only asks needs no seeds. */
 	if (status == GO_ON && r->o->to == NULL &&
 	    options_check(r->o, &r->o->config, &fault) != ERR_OK)

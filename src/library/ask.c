@@ -29,7 +29,7 @@ static void tell_figures(void *ctx, struct figures *f)
 	seedpeer *p = ctx;
 
 	report_figures(member_of(p), p->started_ms,
-		       events_dropped(p->parts.events), f);
+		       sub_evicted(events_sub(p->parts.events)), f);
 	report_rejected(member_of(p), f);
 }
 

@@ -1,210 +1,44 @@
 #include "library/events.h"
 
+#include "io/files.h"
+#include "io/thread.h"
 #include "wire/codec.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
-#include <utlist.h>
 
-#define MESSAGE_OVERHEAD 256 /* on top of each body, as in bin/peer */
-#define GAPS_MAX 1024        /* further ones are reported without their range */
-#define ROOM_PART 64         /* of the queue fills before a source waits */
-
-/* Messages of one batch, or a gap. */
-struct item {
-	struct item *prev, *next;
-	struct batch *batch; /* NULL: a gap */
-	struct range range;  /* not taken yet */
-	size_t bytes;
-};
-
-/* Sources call in under node.mu. So that they do not wait while a message is
- * decoded and copied, takers have their own lock, and take mu once a batch. */
 struct events {
-	const struct options *options;
-	size_t max_bytes;
+	struct sub *sub;
 	int fd; /* eventfd */
 	atomic_bool stopped;
+	atomic_bool busy; /* `current` is not used up, or is being read */
 
-	struct mutex take_mu;       /* guards these three, and current->range */
-	struct item *current;       /* the first item, once it is begun */
+	struct mutex take_mu; /* guards these three */
+	struct sub_event current;
 	char origin[ADDR_TEXT_MAX]; /* of that */
 	struct opening opening;
 
-	struct mutex mu; /* guards the rest */
-	struct cond room;
-	struct item *items;
-	size_t bytes, gaps;
-	uint64_t dropped;
-	bool unnamed_loss; /* messages were lost that no gap names */
-	bool readable;     /* fd is */
-	bool slow;         /* from half full until a quarter is left */
-	bool unread;       /* a source waited in vain since the last take */
+	struct mutex fd_mu;
+	bool readable; /* fd is */
 };
 
-/* --- putting in ------------------------------------------------------- */
-
-static size_t bytes_of(const struct slice *v)
+static void update_fd(void *events)
 {
-	return slice_body_bytes(v) + (size_t)slice_count(v) * MESSAGE_OVERHEAD;
-}
-
-static bool append_locked(struct events *q, struct item value) NEEDS(q->mu)
-{
-	struct item *i = malloc(sizeof *i);
-
-	if (i == NULL)
-		return false;
-	*i = value;
-	DL_APPEND(q->items, i);
-	q->bytes += i->bytes;
-	q->gaps += i->batch == NULL;
-	return true;
-}
-
-/* Extends one of the gaps at the end of the queue, or adds one. */
-static void add_gap_locked(struct events *q, const struct range *r) NEEDS(q->mu)
-{
-	struct item *i = q->items; /* the first item's prev is the last one */
-
-	while (i != NULL && i->prev->batch == NULL) {
-		i = i->prev;
-		if (i->range.last + 1 == r->first &&
-		    identity_equal(&i->range.run, &r->run)) {
-			i->range.last = r->last;
-			return;
-		}
-		if (i == q->items)
-			break;
-	}
-	if (q->gaps == GAPS_MAX ||
-	    !append_locked(q, (struct item){ .range = *r }))
-		q->unnamed_loss = true;
-}
-
-/* An empty queue takes any batch, or a large one would never be received. */
-static void add_messages_locked(struct events *q, const struct slice *v)
-	NEEDS(q->mu)
-{
-	struct item i = { .range = { v->batch->run, v->first, v->last },
-			  .bytes = bytes_of(v) };
-
-	if (q->bytes == 0 || q->bytes + i.bytes <= q->max_bytes)
-		i.batch = slice_keep(v);
-	if (i.batch == NULL || !append_locked(q, i)) {
-		batch_release(i.batch);
-		q->dropped += slice_count(v);
-		add_gap_locked(q, &i.range);
-	}
-	q->slow |= q->bytes > q->max_bytes / 2;
-}
-
-/* Adds each stretch of messages whose topics pass the filter. */
-static void add_wanted_locked(struct events *q, const struct slice *v)
-	NEEDS(q->mu)
-{
-	uint64_t first = v->first;
-
-	for (uint64_t seq = first; seq <= v->last + 1; seq++) {
-		if (seq <= v->last &&
-		    codec_passes(v->batch, seq, q->options->topics))
-			continue;
-		if (seq > first)
-			add_messages_locked(
-				q, &(struct slice){ v->batch, first, seq - 1 });
-		first = seq + 1;
-	}
-}
-
-static bool hear(void *ctx, const struct news *n)
-{
-	struct events *q = ctx;
-
-	if (!q->options->receive || (q->options->ordered && !n->from_client) ||
-	    atomic_load(&q->stopped) ||
-	    (n->what != HOOK_MESSAGE && n->what != HOOK_LOST))
-		return false;
-	mutex_lock(&q->mu);
-	if (n->what == HOOK_MESSAGE)
-		add_wanted_locked(q, &n->messages);
-	else if (n->range.last > 0)
-		add_gap_locked(q, &n->range);
-	else
-		q->unnamed_loss = true;
-	mutex_unlock(&q->mu);
-	return true;
-}
-
-static void update_fd_locked(struct events *q) NEEDS(q->mu)
-{
-	bool waiting = q->items != NULL || q->unnamed_loss;
+	struct events *q = events;
 	eventfd_t count;
+	bool waiting;
 
-	if (waiting == q->readable)
-		return;
-	q->readable = waiting;
-	if (!waiting)
+	mutex_lock(&q->fd_mu);
+	waiting = !sub_is_empty(q->sub) || q->busy;
+	if (q->readable && !waiting)
 		(void)!eventfd_read(q->fd, &count);
 	/* events_stop takes no lock, so that read may have undone its write. */
-	if (waiting || atomic_load(&q->stopped))
+	if (waiting != q->readable && (waiting || q->stopped))
 		(void)!eventfd_write(q->fd, 1);
+	q->readable = waiting;
+	mutex_unlock(&q->fd_mu);
 }
-
-static void flush(void *ctx)
-{
-	struct events *q = ctx;
-
-	mutex_lock(&q->mu);
-	update_fd_locked(q);
-	mutex_unlock(&q->mu);
-}
-
-static bool is_slow(void *ctx)
-{
-	struct events *q = ctx;
-	bool slow;
-
-	mutex_lock(&q->mu);
-	slow = q->slow;
-	mutex_unlock(&q->mu);
-	return slow;
-}
-
-static bool has_room_locked(const struct events *q) NEEDS(q->mu)
-{
-	return q->bytes <= q->max_bytes / ROOM_PART || q->slow || q->unread;
-}
-
-static void wait_room(void *ctx, int64_t deadline_ms)
-{
-	struct events *q = ctx;
-
-	mutex_lock(&q->mu);
-	while (!has_room_locked(q))
-		if (!cond_wait_until(&q->room, &q->mu, deadline_ms))
-			q->unread = true;
-	mutex_unlock(&q->mu);
-}
-
-static void ignore_published(void *ctx, const struct range *said)
-{
-	(void)ctx;
-	(void)said;
-}
-
-struct observer events_observer(struct events *q)
-{
-	return (struct observer){ .ctx = q,
-				  .hear = hear,
-				  .is_slow = is_slow,
-				  .flush = flush,
-				  .wait_room = wait_room,
-				  .published = ignore_published };
-}
-
-/* --- taking out ------------------------------------------------------- */
 
 /* Copies n bytes and a NUL to *at, and moves *at behind them. */
 static const char *place(char **at, const void *bytes, size_t n)
@@ -240,137 +74,100 @@ static struct seedpeer_event *event_copy(const struct seedpeer_event *e,
 	return copy;
 }
 
-static void remove_first_locked(struct events *q) NEEDS(q->mu)
+/* The first message of `current`, or its loss. NULL when out of memory. */
+static struct seedpeer_event *convert(struct events *q) NEEDS(q->take_mu)
 {
-	struct item *i = q->items;
-
-	DL_DELETE(q->items, i);
-	q->bytes -= i->bytes;
-	q->gaps -= i->batch == NULL;
-	batch_release(i->batch);
-	free(i);
-}
-
-static enum err take_loss_locked(struct events *q, struct seedpeer_event **out)
-	NEEDS(q->mu)
-{
-	char origin[ADDR_TEXT_MAX] = "";
-	struct seedpeer_event e = { .kind = SEEDPEER_LOST, .origin = origin };
-
-	if (!q->unnamed_loss) {
-		const struct range *r = &q->items->range;
-
-		addr_format(&r->run.addr, origin);
-		e.incarnation = r->run.incarnation;
-		e.seq = r->first;
-		e.last = r->last;
-	}
-	*out = event_copy(&e, 0);
-	if (*out == NULL)
-		return ERR_NOMEM;
-	if (!q->unnamed_loss)
-		remove_first_locked(q);
-	q->unnamed_loss = false;
-	update_fd_locked(q);
-	return ERR_OK;
-}
-
-/* Takes a loss, or makes the first batch the current one. */
-static enum err begin_item(struct events *q, struct seedpeer_event **out)
-	NEEDS(q->take_mu)
-{
-	enum err e = ERR_NOT_FOUND;
-
-	mutex_lock(&q->mu);
-	if (q->unnamed_loss || (q->items != NULL && q->items->batch == NULL))
-		e = take_loss_locked(q, out);
-	else
-		q->current = q->items;
-	mutex_unlock(&q->mu);
-	if (q->current != NULL)
-		addr_format(&q->current->range.run.addr, q->origin);
-	return e;
-}
-
-static void end_item(struct events *q, bool *caught_up) NEEDS(q->take_mu)
-{
-	q->current = NULL;
-	mutex_lock(&q->mu);
-	remove_first_locked(q);
-	q->unread = false;
-	if (q->slow && q->bytes <= q->max_bytes / 4) {
-		q->slow = false;
-		*caught_up = true;
-	}
-	if (has_room_locked(q))
-		cond_broadcast(&q->room);
-	update_fd_locked(q);
-	mutex_unlock(&q->mu);
-}
-
-static enum err take_message(struct events *q, struct seedpeer_event **out,
-			     bool *caught_up) NEEDS(q->take_mu)
-{
-	struct item *i = q->current;
-	struct seedpeer_event e = { .kind = SEEDPEER_MESSAGE,
-				    .hops = i->batch->hops,
-				    .origin = q->origin,
-				    .incarnation = i->range.run.incarnation,
-				    .seq = i->range.first,
-				    .last = i->range.first,
-				    .key = i->batch->key };
+	const struct batch *b = q->current.batch;
+	const struct range *r = &q->current.range;
+	struct seedpeer_event *copy,
+		e = { .kind = SEEDPEER_LOST, .origin = "" };
 	struct message m;
 
-	if (!codec_read_next(&q->opening, batch_body(i->batch, e.seq),
-			     batch_body_bytes(i->batch, e.seq), &m) &&
-	    codec_open(i->batch, e.seq, &m) != ERR_OK)
-		return ERR_NOMEM;
+	if (q->current.kind == SUB_MISSED)
+		return event_copy(&e, 0);
+	e.origin = q->origin;
+	e.incarnation = r->run.incarnation;
+	e.seq = r->first;
+	e.last = b != NULL ? r->first : r->last;
+	if (b == NULL)
+		return event_copy(&e, 0);
+	if (!codec_read_next(&q->opening, batch_body(b, e.seq),
+			     batch_body_bytes(b, e.seq), &m) &&
+	    codec_open(b, e.seq, &m) != ERR_OK)
+		return NULL;
+	e.kind = SEEDPEER_MESSAGE;
+	e.hops = b->hops;
+	e.key = b->key;
 	e.data = m.message.data;
 	e.size = m.message.data_bytes;
 	e.time_ms = m.message.time_ms;
 	e.topic = m.message.topic.at;
-	*out = event_copy(&e, m.message.topic.n);
+	copy = event_copy(&e, m.message.topic.n);
 	message_clear(&m);
+	return copy;
+}
+
+static enum err take_locked(struct events *q, struct seedpeer_event **out)
+	NEEDS(q->take_mu)
+{
+	struct sub_event *e = &q->current;
+
+	if (!q->busy) {
+		if (sub_is_empty(q->sub))
+			return ERR_NOT_FOUND;
+		q->busy = true;
+		(void)sub_read(q->sub, e, 1, SIZE_MAX); /* its only reader */
+		if (e->kind != SUB_MISSED)
+			addr_format(&e->range.run.addr, q->origin);
+		update_fd(q);
+	}
+	*out = convert(q);
 	if (*out == NULL)
 		return ERR_NOMEM;
-	if (i->range.first++ == i->range.last)
-		end_item(q, caught_up);
+	if (e->batch != NULL && e->range.first++ < e->range.last)
+		return ERR_OK;
+	batch_release(e->batch);
+	e->batch = NULL;
+	q->busy = false;
+	update_fd(q);
 	return ERR_OK;
 }
 
-enum err events_take(struct events *q, struct seedpeer_event **out,
-		     bool *caught_up)
+enum err events_take(struct events *q, struct seedpeer_event **out)
 {
-	enum err e = ERR_NOT_FOUND;
+	enum err e;
 
 	mutex_lock(&q->take_mu);
-	if (q->current == NULL)
-		e = begin_item(q, out);
-	if (q->current != NULL)
-		e = take_message(q, out, caught_up);
+	e = take_locked(q, out);
 	mutex_unlock(&q->take_mu);
 	return e;
 }
 
-/* --- life ------------------------------------------------------------- */
-
 struct events *events_new(const struct options *o)
 {
 	struct events *q = calloc(1, sizeof *q);
+	struct sub_options so = { .config = &o->config,
+				  .filter = o->topics,
+				  .max_bytes = o->config.gossip.output_max,
+				  .ordered = o->ordered,
+				  .ready = update_fd,
+				  .ctx = q };
 
 	if (q == NULL)
 		return NULL;
-	q->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	if (q->fd < 0) {
-		free(q);
-		return NULL;
-	}
-	q->options = o;
-	q->max_bytes = o->config.gossip.output_max;
 	mutex_init(&q->take_mu);
-	mutex_init(&q->mu);
-	cond_init(&q->room);
-	return q;
+	mutex_init(&q->fd_mu);
+	q->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	q->sub = q->fd >= 0 ? sub_new(&so) : NULL;
+	if (q->sub != NULL)
+		return q;
+	events_free(q);
+	return NULL;
+}
+
+struct sub *events_sub(const struct events *q)
+{
+	return q->sub;
 }
 
 int events_fd(const struct events *q)
@@ -380,32 +177,18 @@ int events_fd(const struct events *q)
 
 void events_stop(struct events *q)
 {
-	atomic_store(&q->stopped, true);
+	q->stopped = true;
 	(void)!eventfd_write(q->fd, 1);
-}
-
-uint64_t events_dropped(struct events *q)
-{
-	uint64_t dropped;
-
-	mutex_lock(&q->mu);
-	dropped = q->dropped;
-	mutex_unlock(&q->mu);
-	return dropped;
 }
 
 void events_free(struct events *q)
 {
 	if (q == NULL)
 		return;
-	for (struct item *i = q->items, *next; i != NULL; i = next) {
-		next = i->next;
-		batch_release(i->batch);
-		free(i);
-	}
-	close(q->fd);
-	cond_destroy(&q->room);
-	mutex_destroy(&q->mu);
+	batch_release(q->current.batch);
+	sub_free(q->sub);
+	files_close(q->fd);
+	mutex_destroy(&q->fd_mu);
 	mutex_destroy(&q->take_mu);
 	free(q);
 }

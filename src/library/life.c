@@ -51,7 +51,7 @@ static int configure(seedpeer *p)
 }
 
 /* The seed starts first, so that it answers the member's first question. */
-static int start_member(seedpeer *p, const struct observer *observer)
+static int start_member(seedpeer *p, struct sub *sub)
 {
 	struct parts *parts = &p->parts;
 	struct complaint said = { .text = "" };
@@ -62,7 +62,7 @@ static int start_member(seedpeer *p, const struct observer *observer)
 		status = embedded_seed_start(&parts->seed, &p->options.config,
 					     p->setup.seed, parts->log);
 	if (status == EXIT_DONE)
-		status = embedded_start(&parts->member, &p->options, observer,
+		status = embedded_start(&parts->member, &p->options, sub,
 					parts->log);
 	complain_into(NULL);
 	if (status == EXIT_CONFIG)
@@ -75,14 +75,14 @@ static int start_member(seedpeer *p, const struct observer *observer)
 	return 0;
 }
 
-static int attach_or_join(seedpeer *p, const struct observer *observer)
+static int attach_or_join(seedpeer *p, struct sub *sub)
 {
 	struct buf why = { 0 };
 	enum err e = endpoint_attach(p->parts.endpoint, &why);
 	int rc;
 
 	if (e == ERR_NOT_FOUND)
-		rc = start_member(p, observer);
+		rc = start_member(p, sub);
 	else if (e == ERR_REFUSED)
 		rc = failure_said(EACCES, buf_said(&why));
 	else
@@ -101,11 +101,11 @@ static int start_parts(seedpeer *p)
 	parts->events = events_new(o);
 	if (parts->events == NULL)
 		return failure_of(ERR_SYSTEM);
-	eo.observer = events_observer(parts->events);
+	eo.sub = events_sub(parts->events);
 	parts->endpoint = endpoint_new(&eo);
 	if (parts->endpoint == NULL)
 		return failure_of(ERR_SYSTEM);
-	rc = attach_or_join(p, &eo.observer);
+	rc = attach_or_join(p, o->receive ? eo.sub : NULL);
 	if (rc < 0)
 		return rc;
 	return failure_of(endpoint_start(parts->endpoint, parts->member));

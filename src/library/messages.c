@@ -104,11 +104,8 @@ int seedpeer_flush(seedpeer *p, int timeout_ms)
 static enum err take(seedpeer *p, const struct seedpeer_event **event)
 {
 	struct seedpeer_event *next = NULL;
-	bool caught_up = false;
-	enum err e = events_take(p->parts.events, &next, &caught_up);
+	enum err e = events_take(p->parts.events, &next);
 
-	if (caught_up)
-		endpoint_caught_up(p->parts.endpoint);
 	*event = next;
 	return e;
 }

@@ -40,6 +40,9 @@ void detail_print(const struct message *m, char out[DETAIL_MAX])
 	case MSG_HAVE:
 		put_ranges(out, &m->have.ranges, m->have.all ? " all" : "",
 			   m->have.more ? " more" : "");
+		if (m->have.ages.n > 0)
+			snprintf(out, DETAIL_MAX, "ages of %zu runs",
+				 m->have.ages.n);
 		break;
 	case MSG_GET_DATA:
 		if (m->get_data.has_id)

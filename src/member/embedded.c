@@ -78,8 +78,8 @@ static enum err start_threads(struct embedded *m)
 	return e;
 }
 
-int embedded_start(struct member **me, const struct options *o,
-		   const struct observer *observer, struct log *log)
+int embedded_start(struct member **me, const struct options *o, struct sub *sub,
+		   struct log *log)
 {
 	struct embedded *m = calloc(1, sizeof *m);
 	int status;
@@ -87,7 +87,7 @@ int embedded_start(struct member **me, const struct options *o,
 	if (m == NULL)
 		return status_of(ERR_NOMEM);
 	m->options = *o;
-	m->member.observer = *observer;
+	m->member.sub = sub;
 	m->member.log = log;
 	m->end_fd = -1;
 	upkeep_init(&m->upkeep, &m->member, &m->options);

@@ -9,9 +9,6 @@
 
 #include <stdlib.h>
 
-/* So long a batch (512 messages) may wait for whoever reads our stdout. */
-#define PRINT_WAIT_MS 20
-
 /* A step about a connection: is it a neighbor's link afterwards? */
 static bool step_about(struct hub *h, const struct event *ev, struct link *l)
 {
@@ -119,7 +116,6 @@ static void arrive_locked(struct hub *h, struct link *l,
 void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 		     size_t n, struct buf *news)
 {
-	const struct observer *o = &h->me->observer;
 	struct work w;
 
 	hub_begin(h, &w);
@@ -128,8 +124,8 @@ void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 		arrive_locked(h, l, &v[i], &w);
 	hub_end(h, &w);
 	hub_wait_forwarded(h, &w);
-	if (w.printed)
-		o->wait_room(o->ctx, clock_ms() + PRINT_WAIT_MS);
+	if (w.delivered)
+		hub_wait_consumers(h);
 	work_release(&w);
 }
 
@@ -218,15 +214,6 @@ void hub_on_drained(struct hub *h, struct link *l)
 	hub_done(h, &w);
 }
 
-void hub_on_output(struct hub *h)
-{
-	struct work w;
-
-	hub_begin(h, &w);
-	hub_look_at_output_locked(h, &w);
-	hub_done(h, &w);
-}
-
 void hub_on_seed(struct hub *h, const struct config_seed *who,
 		 const struct ev_seed *answer)
 {
@@ -306,20 +293,29 @@ static enum err publish_locked(struct hub *h, struct batch *b, struct work *w,
 	return *sent == b->n ? ERR_OK : ERR_NOMEM;
 }
 
+static void mark_locked(struct hub *h, enum sub_kind kind, struct range r)
+	NEEDS(h->mu)
+{
+	for (size_t i = 0; i < h->sub_count && r.first <= r.last; i++)
+		sub_put(h->subs[i].sub,
+			&(struct sub_event){ .kind = kind, .range = r });
+}
+
 enum err hub_publish(struct hub *h, struct batch *b, bool is_news, size_t *sent)
 {
-	const struct observer *o = &h->me->observer;
-	struct news n = { .what = HOOK_MESSAGE, .messages = batch_all(b) };
+	struct range own = { b->run, b->first,
+			     is_news ? 0 : b->first + b->n - 1 };
 	struct work w;
 	enum err e;
 
 	*sent = 0;
 	hub_begin(h, &w);
+	mark_locked(h, SUB_OWN, own);
 	e = publish_locked(h, b, &w, sent);
+	own.first += *sent;
+	mark_locked(h, SUB_NOT_OWN, own);
 	if (*sent > 0)
 		h->published_to = slots_locked(&w);
-	n.messages.last = b->first + *sent - 1;
-	w.printed |= *sent > 0 && is_news && o->hear(o->ctx, &n);
 	hub_done(h, &w);
 	return e;
 }
@@ -404,6 +400,7 @@ enum err hub_new(struct hub **out, struct member *me,
 		return ERR_NOMEM;
 	h->me = me;
 	h->watch_fd = -1;
+	h->read_to = STREAM_NO_READER;
 	h->unlinked_ms = clock_ms();
 	h->node = node_new(o);
 	if (h->node == NULL) {
@@ -459,6 +456,8 @@ enum err hub_start(struct hub *h)
 	struct event ev = { .kind = EV_START };
 	enum err e;
 
+	if (h->me->sub != NULL)
+		hub_subscribe(h, h->me->sub, false);
 	hub_step(h, &ev);
 	e = thread_start(&h->ticker, run_ticker, h, "liveness");
 	h->has_ticker = e == ERR_OK;
@@ -495,7 +494,6 @@ void hub_free(struct hub *h)
 			link_release(h->links[i]);
 	batch_release(h->found.batch);
 	effects_free(&h->effects);
-	buf_free(&h->lost);
 	node_free(h->node);
 	cond_destroy(&h->tick);
 	cond_destroy(&h->changed);

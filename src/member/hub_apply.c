@@ -180,11 +180,12 @@ void hub_show_locked(struct hub *h, struct link *l, const struct msg_look *m,
 	detail_log(h->me->log, WAY_OUT, &l->who, &view);
 }
 
-static bool tell(const struct hub *h, const struct news *n)
+static void tell(const struct hub *h, const struct news *n)
 {
 	const struct observer *o = &h->me->observer;
 
-	return o->hear(o->ctx, n);
+	if (o->hear != NULL)
+		o->hear(o->ctx, n);
 }
 
 /* --- effects: links come and go --------------------------------------- */
@@ -193,14 +194,14 @@ static void announce_locked(struct hub *h, const struct link *l, enum hook what,
 			    const char *word, const char *how) NEEDS(h->mu)
 {
 	const struct news n = { .what = what,
-				.range.run.addr = l->who,
+				.who.addr = l->who,
 				.how = how,
 				.neighbors = node_neighbor_count(h->node) };
 
 	log_event(h->me->log, LOG_INFO, KIND_PEER, WAY_NONE, word, &l->who,
 		  "%s, %zu neighbors now", how, n.neighbors);
 	if (!h->stopping) /* else it is this peer that leaves */
-		(void)tell(h, &n);
+		tell(h, &n);
 }
 
 static void enter_locked(struct hub *h, struct link *l, uint8_t slot,
@@ -283,25 +284,16 @@ static void unlink_locked(struct hub *h, struct work *w, const struct effect *e)
 static void deliver_locked(struct hub *h, const struct slice *v, struct work *w)
 	NEEDS(h->mu)
 {
-	const struct news n = { .what = HOOK_MESSAGE, .messages = *v };
-
 	history_add(&h->me->history, v, false, clock_wall_ms());
-	w->printed |= tell(h, &n);
+	w->delivered = true;
 	if (w->news != NULL)
 		buf_add(w->news, v, sizeof *v);
 }
 
 /* Someone who reads the output finds it there, between the messages. */
-static void lose_locked(struct hub *h, const struct range *r, struct work *w)
-	NEEDS(h->mu)
+static void lose_locked(struct hub *h, const struct range *r) NEEDS(h->mu)
 {
-	const struct news n = { .what = HOOK_LOST, .range = *r };
-	bool printed = tell(h, &n);
-
-	w->printed |= printed;
-	if (h->me->counters.clients > 0 && h->lost.len < RANGES_MAX * sizeof *r)
-		buf_add(&h->lost, r, sizeof *r);
-	if (!printed || h->me->log != NULL)
+	if (h->me->sub == NULL || h->me->log != NULL)
 		log_event(h->me->log, LOG_WARN, KIND_WARNING, WAY_NONE, "lost",
 			  &r->run.addr,
 			  "%llu messages, seq %llu to %llu: nobody has them "
@@ -316,14 +308,10 @@ static void miss_locked(struct hub *h, const struct effect *e, struct work *w)
 	NEEDS(h->mu)
 {
 	int64_t to_wall = clock_wall_ms() - w->now_ms;
-	const struct news n = { .what = HOOK_LOST,
-				.missed = { e->missed.from_ms + to_wall,
-					    e->missed.to_ms + to_wall } };
 	char from[CLOCK_TEXT_MAX], to[CLOCK_TEXT_MAX];
 
-	w->printed |= tell(h, &n);
-	clock_format(n.missed.from_ms, from);
-	clock_format(n.missed.to_ms, to);
+	clock_format(e->missed.from_ms + to_wall, from);
+	clock_format(e->missed.to_ms + to_wall, to);
 	if (h->me->log != NULL)
 		log_warn(h->me->log, "missed",
 			 "messages from %s to %s that nobody has any more",
@@ -413,10 +401,10 @@ static void apply_locked(struct hub *h, const struct effect *e, struct work *w)
 		break;
 	case EF_DEATH:
 		seeds_report(h->me->seeds, e);
-		(void)tell(h, &(struct news){ .what = HOOK_DEATH,
-					      .range.run = e->death.death.id,
-					      .how = death_reason_name(
-						      e->death.death.reason) });
+		tell(h, &(struct news){ .what = HOOK_DEATH,
+					.who = e->death.death.id,
+					.how = death_reason_name(
+						e->death.death.reason) });
 		break;
 	case EF_LEAVE:
 		seeds_leave(h->me->seeds, node_self(h->node));
@@ -433,7 +421,7 @@ static void apply_locked(struct hub *h, const struct effect *e, struct work *w)
 			link_watch(h->links[e->link]);
 		break;
 	case EF_LOST:
-		lose_locked(h, &e->lost, w);
+		lose_locked(h, &e->lost);
 		break;
 	case EF_MISSED:
 		miss_locked(h, e, w);
@@ -506,6 +494,27 @@ static void effects_dropped_locked(struct hub *h) NEEDS(h->mu)
 			h->starved |= (link_set)(1u << i);
 }
 
+/* Fills the subscriptions: from the effects of the last step if they keep up,
+ * otherwise from the store. step is NULL where there is none to follow. */
+static void feed_locked(struct hub *h, const struct effects *step,
+			int64_t now_ms) NEEDS(h->mu)
+{
+	uint64_t read_to = h->read_to;
+
+	for (struct subscriber *s = h->subs; s < h->subs + h->sub_count; s++) {
+		if (s->follows && step != NULL)
+			node_follow(h->node, now_ms, &s->cursor, step);
+		while (sub_level(s->sub) != SUB_FULL &&
+		       node_read(h->node, now_ms, &s->cursor))
+			;
+		s->follows = node_is_at_end(h->node, &s->cursor) &&
+			     sub_level(s->sub) != SUB_FULL;
+		if (!s->follows && s->cursor.place < read_to)
+			read_to = s->cursor.place;
+	}
+	node_keep_from(h->node, read_to);
+}
+
 void hub_step_locked(struct hub *h, const struct event *ev, struct work *w)
 {
 	link_set quiet = 0, waiting = 0;
@@ -519,6 +528,10 @@ void hub_step_locked(struct hub *h, const struct event *ev, struct work *w)
 		else
 			apply_locked(h, e, w);
 	}
+	if (ev->kind == EV_PUBLISH || h->effects.dropped != h->dropped)
+		feed_locked(h, NULL, w->now_ms);
+	else
+		feed_locked(h, &h->effects, w->now_ms);
 	if (h->effects.dropped != h->dropped)
 		effects_dropped_locked(h);
 	after_effects_locked(h, quiet, waiting, w);
@@ -533,13 +546,15 @@ static void retime_locked(struct hub *h) NEEDS(h->mu)
 		cond_signal(&h->tick);
 }
 
-void hub_look_at_output_locked(struct hub *h, struct work *w)
+/* The output is slow from half of its queue until a quarter is left, so that
+ * neighbors are not pruned and grafted for each message. */
+static void look_at_output_locked(struct hub *h, struct work *w) NEEDS(h->mu)
 {
-	const struct observer *o = &h->me->observer;
-	struct event ev = { .kind = EV_OUTPUT,
-			    .output_slow = o->is_slow(o->ctx) };
+	struct event ev = { .kind = EV_OUTPUT };
 
-	if (ev.output_slow == h->output_slow)
+	ev.output_slow = sub_level(h->me->sub) >=
+			 (h->output_slow ? SUB_MEDIUM : SUB_HIGH);
+	if (ev.output_slow == h->output_slow || h->stopping)
 		return;
 	h->output_slow = ev.output_slow;
 	log_event(h->me->log, LOG_INFO, KIND_PLAIN, WAY_NONE, "output", NULL,
@@ -556,25 +571,26 @@ void hub_begin(struct hub *h, struct work *w)
 	w->now_ms = clock_ms();
 	w->subject = NULL;
 	w->news = NULL;
-	w->printed = false;
+	w->delivered = false;
 	w->told_full = 0;
 	w->n = 0;
 }
 
 void hub_end(struct hub *h, struct work *w)
 {
-	const struct observer *o = &h->me->observer;
+	size_t sub_count = h->sub_count;
 
-	if (w->printed)
-		hub_look_at_output_locked(h, w);
+	feed_locked(h, NULL, w->now_ms);
+	if (h->me->sub != NULL)
+		look_at_output_locked(h, w);
 	retime_locked(h);
 	if (h->watch_fd >= 0)
 		(void)!eventfd_write(h->watch_fd, 1);
 	h->watch_fd = -1;
 	mutex_unlock(&h->mu);
 	work_flush(w);
-	if (w->printed)
-		o->flush(o->ctx);
+	for (size_t i = 0; i < sub_count; i++)
+		sub_notify(h->subs[i].sub);
 }
 
 void hub_done(struct hub *h, struct work *w)

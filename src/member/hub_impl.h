@@ -6,6 +6,15 @@
 
 #include "member/hub.h"
 
+#define HUB_SUBS 2 /* the program's own, and that of the hooks */
+
+struct subscriber {
+	struct sub *sub;
+	struct cursor cursor;
+	bool follows; /* it had read everything before this step, and has room
+		       */
+};
+
 /* Locking key: (c) constant, (n) mu, (t) set before the ticker runs. */
 struct hub {
 	struct member *me;              /* (c) */
@@ -22,7 +31,10 @@ struct hub {
 	struct cond changed;   /* links, answers, stop: for who waits */
 	int64_t tick_ms;       /* (n) when the ticker will look next */
 	int watch_fd;          /* (n) see struct watch */
-	struct buf lost;       /* (n) likewise */
+	uint64_t read_to;      /* (n) likewise */
+	atomic_bool throttled; /* likewise; changes under mu */
+	struct subscriber subs[HUB_SUBS]; /* (n); a `sub` never changes */
+	size_t sub_count;                 /* (n) */
 	int64_t linked_ms;   /* (n) the first of its neighbors came; 0: never */
 	int64_t unlinked_ms; /* (n) the last one left, or the start */
 	struct hash found_id;  /* (n) last answer to EV_FIND */
@@ -42,7 +54,7 @@ struct work {
 	int64_t now_ms;
 	struct link *subject; /* of a request or a dial */
 	struct buf *news;     /* slices that were delivered; or NULL */
-	bool printed;         /* the output has something new */
+	bool delivered;       /* there are new messages */
 	link_set told_full;   /* EV_FULL was stepped: once in a section */
 	size_t n;
 	struct link *touched[2 * LINK_SLOTS]; /* n, a reference each */
@@ -66,9 +78,6 @@ void hub_step_locked(struct hub *h, const struct event *ev, struct work *w)
  * nobody waits for them, until EV_DRAINED. */
 void hub_full_locked(struct hub *h, link_set full, struct work *w) NEEDS(h->mu);
 
-/* Tells the node when the output has become slow, or has caught up. */
-void hub_look_at_output_locked(struct hub *h, struct work *w) NEEDS(h->mu);
-
 /* Answers the Look of a neighbor. */
 void hub_show_locked(struct hub *h, struct link *l, const struct msg_look *m,
 		     struct work *w) NEEDS(h->mu);
@@ -86,5 +95,7 @@ void work_release(struct work *w);
 /* After hub_end: waits for neighbors that do not take what a reader forwarded.
  */
 void hub_wait_forwarded(struct hub *h, struct work *w);
+/* Likewise for consumers that are reading but have fallen behind. */
+void hub_wait_consumers(struct hub *h);
 
 #endif

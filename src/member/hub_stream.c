@@ -9,10 +9,10 @@ struct outlook hub_watch(struct hub *h, struct watch *w)
 
 	mutex_lock(&h->mu);
 	o = node_outlook(h->node);
-	node_keep_from(h->node, w->read_to);
+	h->read_to = w->read_to;
+	if (atomic_exchange(&h->throttled, w->throttled) && !w->throttled)
+		cond_broadcast(&h->changed);
 	h->watch_fd = w->fd;
-	w->lost = h->lost;
-	h->lost = (struct buf){ 0 };
 	w->alone_ms = o.linked ? 0 : clock_ms() - h->unlinked_ms;
 	w->linked_ms = o.linked ? clock_ms() - h->linked_ms : 0;
 	w->found_none = h->settled && h->linked_ms == 0;
@@ -20,23 +20,67 @@ struct outlook hub_watch(struct hub *h, struct watch *w)
 	return o;
 }
 
-size_t hub_read(struct hub *h, struct cursor *c, uint64_t own_last,
-		struct slice out[STREAM_SLICES])
+bool hub_read(struct hub *h, struct cursor *c)
 {
-	size_t n;
+	bool more;
 
+	if (!c->begun && !c->fresh)
+		hub_step(h, &(struct event){ .kind = EV_SUBSCRIBE,
+					     .since_ms = c->since_ms });
 	mutex_lock(&h->mu);
-	n = node_read(h->node, c, own_last, out);
-	for (size_t i = 0; i < n; i++)
-		batch_hold(out[i].batch);
+	more = node_read(h->node, clock_ms(), c);
 	mutex_unlock(&h->mu);
-	return n;
+	return more;
 }
 
-void hub_skip(struct hub *h, struct cursor *c, struct buf *ranges)
+static void put(void *sub, const struct sub_event *e)
 {
+	sub_put(sub, e);
+}
+
+/* The end of any locked section refills the subscriptions. */
+static void refill(void *hub)
+{
+	struct hub *h = hub;
+	struct work w;
+
+	hub_begin(h, &w);
+	hub_done(h, &w);
+}
+
+void hub_subscribe(struct hub *h, struct sub *sub, bool from_now)
+{
+	struct event ev = { .kind = EV_SUBSCRIBE,
+			    .since_ms = sub_since_ms(sub) };
+	struct cursor c = { .put = put,
+			    .ctx = sub,
+			    .since_ms = ev.since_ms,
+			    .fresh = from_now,
+			    .skips = from_now ||
+				     !h->me->config->gossip.catch_up };
+	struct work w;
+
+	sub_connect(sub, refill, h);
+	hub_begin(h, &w);
+	h->subs[h->sub_count++] =
+		(struct subscriber){ .sub = sub, .cursor = c };
+	hub_step_locked(h, &ev, &w);
+	hub_done(h, &w);
+}
+
+void hub_wait_consumers(struct hub *h)
+{
+	int64_t deadline_ms;
+
+	if (h->me->sub != NULL)
+		sub_wait_room(h->me->sub);
+	if (!h->throttled)
+		return;
+	deadline_ms = clock_ms() + HUB_THROTTLE_MS;
 	mutex_lock(&h->mu);
-	node_skip(h->node, c, ranges);
+	while (h->throttled &&
+	       cond_wait_until(&h->changed, &h->mu, deadline_ms))
+		;
 	mutex_unlock(&h->mu);
 }
 

@@ -153,6 +153,7 @@ int member_identify(struct member *me, const struct places *listen,
 	me->evidence = evidence_new(EVIDENCE_ADDRS);
 	if (me->evidence == NULL)
 		return fail("start", err_text(ERR_NOMEM));
+	out->sends_only = me->only_publishes;
 	memory_begin(me, out);
 	return EXIT_DONE;
 }
@@ -234,6 +235,9 @@ void member_join(struct member *me)
 	me->dials = NULL;
 	server_join(me->server);
 	me->server = NULL;
+	if (me->seeds != NULL)
+		seeds_join(me->seeds);
+	me->seeds = NULL;
 	writer_end(me->writer);
 	me->writer = NULL;
 }
@@ -244,8 +248,6 @@ void member_free(struct member *me)
 		server_stop(me->server);
 		server_join(me->server);
 	}
-	if (me->seeds != NULL)
-		seeds_join(me->seeds);
 	hub_free(me->hub);
 	history_free(&me->history);
 	evidence_free(me->evidence);

@@ -133,7 +133,7 @@ enum err publisher_send_for(struct member *me, const struct proxy *proxy,
 	*said = (struct range){ .first = 1 };
 	e = publish(me, proxy, lines, n, said);
 	sent = (size_t)(said->last + 1 - said->first);
-	if (sent > 0)
+	if (sent > 0 && me->observer.published != NULL)
 		me->observer.published(me->observer.ctx, said);
 	for (size_t i = 0; i < sent && log_wants(me->log, LOG_INFO); i++)
 		log_published(me, &lines[i], said->first + i);

@@ -4,6 +4,7 @@
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/report.h"
+#include "peer/format.h"
 #include "peer/network.h"
 #include "peer/output.h"
 #include "peer/status.h"

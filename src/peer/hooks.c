@@ -28,7 +28,8 @@ struct hooks {
 	struct mutex mu;            /* hooks.mu */
 	struct config_hooks config; /* (mu) */
 	atomic_uint wanted;         /* a bit for each hook with a command */
-	atomic_size_t bytes;        /* of the messages that wait */
+	struct sub *_Atomic sub;    /* from the first hook that needs one */
+	size_t readers;             /* (mu) jobs that read it */
 	atomic_size_t others;       /* events that wait and are no message */
 	atomic_size_t members; /* the same for joins and deaths of members */
 	atomic_uint_fast64_t run, failed, dropped;
@@ -41,7 +42,7 @@ struct call {
 	struct hooks *hooks;
 	struct news news;
 	int64_t time_ms;       /* since 1970 */
-	struct batch *message; /* MESSAGE: that alone; else NULL */
+	struct sub_event event;  /* MESSAGE: a single one; LOST */
 	struct plain_text topic; /* in that */
 	struct about about;      /* of a member */
 };
@@ -93,16 +94,16 @@ static void set_number(struct env *e, enum var var, uint64_t n)
 	set(e, var, "%llu", (unsigned long long)n);
 }
 
-static void set_message(struct env *e, struct batch *b)
+static void set_message(struct env *e, const struct batch *b, uint64_t seq)
 {
-	struct hash hash = batch_id(b, b->first);
+	struct hash hash = batch_id(b, seq);
 	char id[HASH_HEX + 1];
 
 	hash_format(&hash, id);
 	set(e, VAR_ID, "%s", id);
 	set(e, VAR_ORIGIN, "%s", addr_text(&b->run.addr).s);
 	set_number(e, VAR_INCARNATION, b->run.incarnation);
-	set_number(e, VAR_SEQ, b->first);
+	set_number(e, VAR_SEQ, seq);
 	set_number(e, VAR_HOPS, b->hops);
 	if (b->key[0] != '\0')
 		set(e, VAR_ORIGIN_KEY, "%s", b->key);
@@ -110,21 +111,21 @@ static void set_message(struct env *e, struct batch *b)
 
 static void set_news(struct env *e, const struct call *n)
 {
-	const struct identity *run = &n->news.range.run;
+	const struct identity *run = &n->news.who;
 	struct identity self = hub_self(n->hooks->peer->member.hub);
 
 	set(e, VAR_EVENT, "%s", names[n->news.what]);
 	set(e, VAR_SELF, "%s", addr_text(&self.addr).s);
 	set_number(e, VAR_TIME_MS, (uint64_t)n->time_ms);
 	if (n->news.what == HOOK_MESSAGE) {
-		set_message(e, n->message);
+		set_message(e, n->event.batch, n->event.range.first);
 		if (n->topic.n > 0)
 			set(e, VAR_TOPIC, "%.*s", (int)n->topic.n, n->topic.at);
 		return;
 	}
-	if (n->news.what == HOOK_LOST && n->news.range.last == 0) {
-		set_number(e, VAR_FROM_MS, (uint64_t)n->news.missed.from_ms);
-		set_number(e, VAR_TO_MS, (uint64_t)n->news.missed.to_ms);
+	if (n->event.kind == SUB_MISSED) {
+		set_number(e, VAR_FROM_MS, (uint64_t)n->event.period.from_ms);
+		set_number(e, VAR_TO_MS, (uint64_t)n->event.period.to_ms);
 		return;
 	}
 	set(e, n->news.what == HOOK_LOST ? VAR_ORIGIN : VAR_ADDRESS, "%s",
@@ -132,8 +133,8 @@ static void set_news(struct env *e, const struct call *n)
 	if (run->incarnation != 0)
 		set_number(e, VAR_INCARNATION, run->incarnation);
 	if (n->news.what == HOOK_LOST) {
-		set_number(e, VAR_FIRST, n->news.range.first);
-		set_number(e, VAR_LAST, n->news.range.last);
+		set_number(e, VAR_FIRST, n->event.range.first);
+		set_number(e, VAR_LAST, n->event.range.last);
 	} else {
 		set(e, VAR_HOW, "%s", n->news.how);
 	}
@@ -278,9 +279,9 @@ static void cannot_run(const struct call *n, const char *what, const char *why)
 /* False: no memory. */
 static bool read_message(struct call *n, struct message *m)
 {
-	if (n->message == NULL)
+	if (n->event.batch == NULL)
 		return true;
-	if (codec_open(n->message, n->message->first, m) != ERR_OK)
+	if (codec_open(n->event.batch, n->event.range.first, m) != ERR_OK)
 		return false;
 	n->time_ms = m->message.time_ms;
 	n->topic = m->message.topic;
@@ -332,27 +333,15 @@ static bool get_command(struct hooks *h, enum hook what, struct command *c,
 
 /* --- the queue -------------------------------------------------------- */
 
-/* Messages and other events have a limit each: what they count there. */
-static atomic_size_t *place_of(const struct call *n, struct hooks *h,
-			       size_t *size, size_t *max)
+/* Events of members and of neighbors have a limit each. */
+static atomic_size_t *place_of(const struct call *n)
 {
-	bool message = n->message != NULL;
-
-	*size = message ? batch_body_bytes(n->message, n->message->first) +
-				  HOOKS_OVERHEAD
-			: 1;
-	if (is_of_member(n)) {
-		*max = HOOKS_MEMBERS_MAX;
-		return &h->members;
-	}
-	*max = message ? HOOKS_BYTES_MAX : HOOKS_OTHERS_MAX;
-	return message ? &h->bytes : &h->others;
+	return is_of_member(n) ? &n->hooks->members : &n->hooks->others;
 }
 
 static bool is_half_empty(struct hooks *h)
 {
-	return atomic_load(&h->bytes) <= HOOKS_BYTES_MAX / 2 &&
-	       atomic_load(&h->members) <= HOOKS_MEMBERS_MAX / 2 &&
+	return atomic_load(&h->members) <= HOOKS_MEMBERS_MAX / 2 &&
 	       atomic_load(&h->others) <= HOOKS_OTHERS_MAX / 2;
 }
 
@@ -365,41 +354,44 @@ static void sum_up(struct hooks *h)
 			 "%llu events were dropped", (unsigned long long)n);
 }
 
-/* Returns how many are unsaid. */
-static uint64_t count_dropped(struct hooks *h)
+/* Returns how many were unsaid before. */
+static uint64_t count_dropped(struct hooks *h, uint64_t n)
 {
-	atomic_fetch_add(&h->dropped, 1);
-	return atomic_fetch_add(&h->unsaid, 1) + 1;
+	atomic_fetch_add(&h->dropped, n);
+	return atomic_fetch_add(&h->unsaid, n);
 }
 
 /* The first is said at once, the rest when there is room again. Without a log
  * that would be on stderr, which may take its time: not under node.mu. */
-static void drop(struct hooks *h)
+static void drop(struct hooks *h, uint64_t n)
 {
-	if (count_dropped(h) == 1 && h->peer->member.log != NULL)
+	if (count_dropped(h, n) == 0 && h->peer->member.log != NULL)
 		log_warn(h->peer->member.log, "hook", "%s",
 			 "too slow, its queue is full: events are dropped");
+}
+
+static void run_call(struct call *n)
+{
+	struct command command;
+	int64_t timeout_ms;
+
+	if (get_command(n->hooks, n->news.what, &command, &timeout_ms))
+		run_command(n, &command, timeout_ms);
+	if (is_half_empty(n->hooks))
+		sum_up(n->hooks);
 }
 
 static void run_news(struct job *j, struct waker *w, bool stopped)
 {
 	struct call *n = (struct call *)j;
-	struct hooks *h = n->hooks;
-	struct command command;
-	int64_t timeout_ms;
-	size_t size, max;
-	atomic_size_t *place = place_of(n, h, &size, &max);
 
 	(void)w;
-	atomic_fetch_sub(place, size);
+	atomic_fetch_sub(place_of(n), 1);
 	if (stopped)
-		(void)count_dropped(h);
-	else if (get_command(h, n->news.what, &command, &timeout_ms))
-		run_command(n, &command, timeout_ms);
-	batch_release(n->message);
+		(void)count_dropped(n->hooks, 1);
+	else
+		run_call(n);
 	free(n);
-	if (!stopped && is_half_empty(h))
-		sum_up(h);
 }
 
 static bool wants(const struct hooks *h, enum hook what)
@@ -409,87 +401,131 @@ static bool wants(const struct hooks *h, enum hook what)
 		1u << what) != 0;
 }
 
-/* Takes over the message. */
-static void queue(struct hooks *h, const struct news *what,
-		  struct batch *message, const char *about)
+static void queue(struct hooks *h, const struct news *what, const char *about)
 {
 	struct call like = { .job.run = run_news,
 			     .hooks = h,
 			     .news = *what,
-			     .time_ms = clock_wall_ms(),
-			     .message = message };
-	size_t size, max;
-	atomic_size_t *place = place_of(&like, h, &size, &max);
-	struct call *n = NULL;
+			     .time_ms = clock_wall_ms() };
+	size_t max = is_of_member(&like) ? HOOKS_MEMBERS_MAX : HOOKS_OTHERS_MAX;
+	struct call *n = *place_of(&like) < max ? malloc(sizeof *n) : NULL;
 
-	if (atomic_load(place) + size <= max)
-		n = malloc(sizeof *n);
 	if (n == NULL) {
-		batch_release(message);
-		drop(h);
+		drop(h, 1);
 		return;
 	}
 	*n = like;
 	if (about != NULL)
 		n->about = about_split(about);
-	atomic_fetch_add(place, size);
+	atomic_fetch_add(place_of(n), 1);
 	if (pool_submit(h->pool, &n->job) != ERR_OK)
 		run_news(&n->job, NULL, true); /* no thread, or the end */
 }
 
-static bool passes(struct hooks *h, const struct batch *b, uint64_t seq)
-{
-	bool yes;
-
-	mutex_lock(&h->mu);
-	yes = codec_passes(b, seq, h->config.message_topic);
-	mutex_unlock(&h->mu);
-	return yes;
-}
-
 void hooks_run(struct hooks *h, const struct news *n)
 {
-	const struct slice *v = &n->messages;
-
-	if (n->what != HOOK_MESSAGE && wants(h, n->what))
-		queue(h, n, NULL, NULL);
-	for (uint64_t seq = v->first;
-	     n->what == HOOK_MESSAGE && seq <= v->last && wants(h, n->what);
-	     seq++) {
-		struct slice one = { v->batch, seq, seq };
-		struct batch *b;
-
-		if (!passes(h, v->batch, seq))
-			continue;
-		b = slice_copy(&one, v->batch->flags, v->batch->hops);
-		if (b != NULL)
-			queue(h, n, b, NULL);
-		else
-			drop(h);
-	}
+	if (wants(h, n->what))
+		queue(h, n, NULL);
 }
 
 void hooks_run_member(struct hooks *h, const struct member_record *m)
 {
 	struct news n = { .what = m->state == MEMBER_LISTED ? HOOK_MEMBER_JOIN
 							    : HOOK_MEMBER_DEATH,
-			  .range.run = m->id,
+			  .who = m->id,
 			  .how = member_state_name(m->state) };
 
 	if (wants(h, n.what))
-		queue(h, &n, NULL, m->about);
+		queue(h, &n, m->about);
+}
+
+/* --- messages and gaps -------------------------------------------------- */
+
+static void end_reader(struct hooks *h, struct call *n)
+{
+	free(n);
+	mutex_lock(&h->mu);
+	h->readers--;
+	mutex_unlock(&h->mu);
+}
+
+/* Runs the hook for the next event of the subscription. One event for each job
+ * lets the other hooks take turns with a backlog of messages. */
+static void run_event(struct job *j, struct waker *w, bool stopped)
+{
+	struct call *n = (struct call *)j;
+	struct sub_event *e = &n->event;
+	struct hooks *h = n->hooks;
+
+	(void)w;
+	if (!stopped && sub_read(h->sub, e, 1, 0) > 0) {
+		sub_notify(h->sub); /* for at_once above 1 */
+		n->news.what = e->batch != NULL ? HOOK_MESSAGE : HOOK_LOST;
+		n->news.who = e->range.run;
+		n->time_ms = clock_wall_ms();
+		if (e->evicted)
+			drop(h, sub_event_count(e));
+		run_call(n);
+		batch_release(e->batch);
+	}
+	end_reader(h, n);
+	if (!stopped)
+		sub_notify(h->sub);
+}
+
+/* After a failure the events stay queued, and the next call tries again. */
+static void on_ready(void *hooks)
+{
+	struct hooks *h = hooks;
+	struct call *n = NULL;
+
+	mutex_lock(&h->mu);
+	if (h->readers < h->config.at_once)
+		n = calloc(1, sizeof *n);
+	h->readers += n != NULL;
+	mutex_unlock(&h->mu);
+	if (n == NULL)
+		return;
+	n->job.run = run_event;
+	n->hooks = h;
+	if (pool_submit(h->pool, &n->job) != ERR_OK)
+		end_reader(h, n);
+}
+
+/* A hook that a reload adds gets no history. */
+static enum err subscribe(struct hooks *h, const struct config_hooks *c)
+{
+	struct peer *p = h->peer;
+	struct sub_options o = { .config = p->member.config,
+				 .filter = wants(h, HOOK_MESSAGE)
+						   ? c->message_topic
+						   : TOPIC_FILTER_NONE,
+				 .max_bytes = HOOKS_BYTES_MAX,
+				 .ready = on_ready,
+				 .ctx = h };
+
+	if (h->sub != NULL)
+		sub_configure(h->sub, o.filter, o.max_bytes);
+	if (h->sub != NULL || (!wants(h, HOOK_MESSAGE) && !wants(h, HOOK_LOST)))
+		return ERR_OK;
+	h->sub = sub_new(&o);
+	if (h->sub == NULL ||
+	    (!p->member.begun && sub_resume(h->sub, &p->start) != ERR_OK))
+		return ERR_NOMEM;
+	hub_subscribe(p->member.hub, h->sub, p->member.begun);
+	return ERR_OK;
 }
 
 /* --- start and stop --------------------------------------------------- */
 
 #define UNLIMITED SIZE_MAX /* jobs of the pool: queue() has the limits */
 
-void hooks_configure(struct hooks *h, const struct config_hooks *c)
+enum err hooks_configure(struct hooks *h, const struct config_hooks *c)
 {
 	unsigned wanted = 0;
 
 	if (h == NULL)
-		return;
+		return ERR_OK;
 	for (unsigned i = 0; i < HOOKS; i++)
 		if (c->command[i][0] != '\0')
 			wanted |= 1u << i;
@@ -498,6 +534,7 @@ void hooks_configure(struct hooks *h, const struct config_hooks *c)
 	mutex_unlock(&h->mu);
 	atomic_store(&h->wanted, wanted);
 	pool_limit(h->pool, (size_t)c->at_once, UNLIMITED);
+	return subscribe(h, c);
 }
 
 enum err hooks_start(struct hooks **out, struct peer *p)
@@ -520,9 +557,8 @@ enum err hooks_start(struct hooks **out, struct peer *p)
 		return e;
 	}
 	mutex_init(&h->mu);
-	hooks_configure(h, c);
 	*out = h;
-	return ERR_OK;
+	return hooks_configure(h, c);
 }
 
 size_t hooks_busy(struct hooks *h)
@@ -556,10 +592,18 @@ void hooks_stop(struct hooks *h)
 
 void hooks_join(struct hooks *h)
 {
+	struct sub_event e;
+
 	if (h == NULL)
 		return;
+	while (h->sub != NULL && sub_read(h->sub, &e, 1, SIZE_MAX) > 0) {
+		if (e.batch != NULL || e.evicted)
+			(void)count_dropped(h, sub_event_count(&e));
+		batch_release(e.batch);
+	}
 	pool_join(h->pool);
 	sum_up(h);
+	sub_free(h->sub);
 	close(h->stop_fd);
 	mutex_destroy(&h->mu);
 	free(h);

@@ -1,12 +1,12 @@
 /* Hooks: commands that run when something happens ([hooks] in config.ini).
  *
- * Whoever has news only queues it: messages up to HOOKS_BYTES_MAX, and
- * HOOKS_OTHERS_MAX events of other kinds beside them. Threads of a pool, which
- * exist only while there is something to run, start the programs (io/spawn) and
- * log what they print and how they end. What finds no room is dropped, counted
- * and said. hooks_run never blocks and is called under node.mu; a NULL hooks
- * has no command and wants none. What a program finds in its environment stands
- * in seedpeer.ini(5).
+ * Messages and gaps come from a subscription with a queue of HOOKS_BYTES_MAX.
+ * HOOKS_OTHERS_MAX events of other kinds wait beside them. Threads of a pool,
+ * which exist only while there is something to run, start the programs
+ * (io/spawn) and log what they print and how they end. What finds no room is
+ * dropped, counted and said. hooks_run never blocks and is called under
+ * node.mu; a NULL hooks has no command and wants none. What a program finds in
+ * its environment stands in seedpeer.ini(5).
  */
 #ifndef PEER_HOOKS_H
 #define PEER_HOOKS_H
@@ -15,7 +15,6 @@
 #include "peer/peer.h"
 
 #define HOOKS_BYTES_MAX 16777216
-#define HOOKS_OVERHEAD 512 /* bytes counted on top of a message's body */
 #define HOOKS_OTHERS_MAX 256
 #define HOOKS_MEMBERS_MAX                                                  \
 	16384                 /* joins and deaths of members, beside those \
@@ -25,10 +24,11 @@
 
 struct hooks;
 
+/* If *h was set, it has to be stopped and joined even after an error. */
 enum err MUST_CHECK hooks_start(struct hooks **h, struct peer *p);
-/* From the next run on these commands and limits. Any thread that holds no lock
- * but node.mu. */
-void hooks_configure(struct hooks *h, const struct config_hooks *c);
+/* From the next run on these commands and limits. Main thread. */
+enum err MUST_CHECK hooks_configure(struct hooks *h,
+				    const struct config_hooks *c);
 
 /* Runs the command for that, if there is one. */
 void hooks_run(struct hooks *h, const struct news *n);

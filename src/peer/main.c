@@ -40,7 +40,9 @@ static void reload(struct peer *p)
 	if (c == NULL)
 		return;
 	output_limit(p->output, c->gossip.output_max);
-	hooks_configure(p->hooks, &c->hooks);
+	sub_configure(p->sub, p->options->topics, c->gossip.output_max);
+	if (hooks_configure(p->hooks, &c->hooks) != ERR_OK)
+		log_warn(p->member.log, "hook", "out of memory; reload again");
 }
 
 /* True if it is time to leave. */

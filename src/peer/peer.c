@@ -9,12 +9,11 @@
 #include "map/map.h"
 #include "member/address.h"
 #include "member/hub.h"
-#include "member/local.h"
+#include "gateway/local.h"
 #include "peer/console.h"
 #include "peer/hooks.h"
 #include "peer/input.h"
 #include "peer/network.h"
-#include "peer/news.h"
 #include "peer/output.h"
 #include "peer/printed.h"
 #include "peer/status.h"
@@ -72,10 +71,10 @@ static int resume(struct peer *p, struct node_options *no)
 	enum err e = printed_open(p, no);
 
 	if (e == ERR_OK)
-		e = endpoint_resume(p->endpoint, no);
+		e = sub_resume(p->sub, no);
 	if (e == ERR_OK && !p->attached)
 		e = hub_new(&p->member.hub, &p->member, no);
-	printed_begun(p);
+	p->start = *no;
 	return e == ERR_OK ? EXIT_DONE
 			   : fail("start", e == ERR_SYSTEM ? strerror(errno)
 							   : err_text(e));
@@ -119,9 +118,51 @@ static void on_stranded(void *ctx)
 	peer_finish(ctx, EXIT_UNREACHABLE);
 }
 
+static void on_news(void *ctx, const struct news *n)
+{
+	struct peer *p = ctx;
+
+	hooks_run(p->hooks, n);
+}
+
+/* This peer does not print its own messages. Neither does a later run with
+ * --since-last, which cannot know the address that they were published under.
+ */
+static void on_published(void *ctx, const struct range *said)
+{
+	struct peer *p = ctx;
+
+	if (p->printed != NULL)
+		printed_note(p, said);
+}
+
+static void on_ready(void *ctx)
+{
+	struct peer *p = ctx;
+
+	output_flush(p->output);
+}
+
+static bool subscribe(struct peer *p)
+{
+	const struct options *o = p->options;
+	struct sub_options so = { .config = &o->config,
+				  .filter = o->topics,
+				  .max_bytes = o->config.gossip.output_max,
+				  .ordered = o->ordered,
+				  .checkpoint = o->since_last,
+				  .ready = on_ready,
+				  .ctx = p };
+
+	p->sub = sub_new(&so);
+	p->member.sub = o->receive ? p->sub : NULL;
+	return p->sub != NULL;
+}
+
 static int open_endpoint(struct peer *p)
 {
 	struct endpoint_options o = { .options = p->options,
+				      .sub = p->sub,
 				      .observer = p->member.observer,
 				      .stranded = on_stranded };
 	struct buf why = { 0 };
@@ -148,7 +189,7 @@ int peer_open(struct peer **out, const struct peer_options *o)
 
 	if (p == NULL)
 		return fail("start", err_text(ERR_NOMEM));
-	p->member.observer = news_observer(p);
+	p->member.observer = (struct observer){ p, on_news, on_published };
 	p->options = o->options;
 	upkeep_init(&p->upkeep, &p->member, p->options);
 	p->given = o->given;
@@ -157,8 +198,9 @@ int peer_open(struct peer **out, const struct peer_options *o)
 	atomic_init(&p->status, -1);
 	p->started_ms = clock_ms();
 	p->finish_fd = eventfd(0, EFD_CLOEXEC);
-	status = p->finish_fd >= 0 ? open_endpoint(p)
-				   : fail("start", strerror(errno));
+	status = p->finish_fd >= 0 && subscribe(p)
+			 ? open_endpoint(p)
+			 : fail("start", strerror(errno));
 	if (status == EXIT_DONE)
 		*out = p;
 	else
@@ -207,11 +249,6 @@ static enum err start_hooks(struct peer *p)
 	return hooks_start(&p->hooks, p);
 }
 
-static void on_caught_up(struct peer *p)
-{
-	endpoint_caught_up(p->endpoint);
-}
-
 static enum err start_parts(struct peer *p)
 {
 	struct output_config oc = {
@@ -219,10 +256,8 @@ static enum err start_parts(struct peer *p)
 		.max_bytes = p->member.config->gossip.output_max,
 		.count = p->options->count,
 		.json = p->options->json,
-		.topics =
-			*p->options->topics != '\0' ? p->options->topics : NULL,
+		.sub = p->sub,
 		.peer = p,
-		.caught_up = on_caught_up,
 		.printed = p->printed != NULL ? printed_note : NULL
 	};
 	enum err e = output_start(&p->output, &oc);
@@ -297,6 +332,7 @@ enum err peer_start(struct peer *p)
 	enum err e = start_parts(p);
 	int saved;
 
+	printed_begun(p);
 	if (e == ERR_OK)
 		e = start_threads(p);
 	if (e == ERR_OK)
@@ -376,11 +412,12 @@ static void stop_output(struct peer *p)
 
 	if (p->output == NULL)
 		return;
+	if (!p->options->since_last) /* or a later run fills the holes */
+		sub_finish(p->sub);
 	left = output_close(p->output, clock_ms() + FLUSH_MS);
 	if (left > 0)
 		complain("peer: %llu message%s not printed\n",
 			 (unsigned long long)left, left == 1 ? "" : "s");
-	p->output = NULL;
 }
 
 int peer_join(struct peer *p, int signal_fd)
@@ -420,6 +457,9 @@ void peer_free(struct peer *p)
 		state_close(p->member.state);
 	else if (p->member.config != NULL)
 		member_free(&p->member);
+	if (p->output != NULL)
+		output_free(p->output);
+	sub_free(p->sub);
 	log_close(p->member.log);
 	upkeep_end(&p->upkeep);
 	if (p->finish_fd >= 0)

@@ -32,6 +32,9 @@ struct peer {
 	const struct options *options;
 	const struct given *given; /* NULL: --send publishes lines of stdin */
 	int in_fd, out_fd; /* its stdin and stdout; the caller's to close */
+	struct sub *sub;   /* of stdout; without --receive it stays empty */
+	struct node_options
+		start; /* with the checkpoint, until it has started */
 	struct output *output;
 	struct input *input;     /* NULL: nobody reads stdin */
 	struct control *control; /* NULL: it cannot be asked (--to) */
@@ -41,7 +44,6 @@ struct peer {
 	struct printed *printed; /* NULL: without --since-last */
 	struct upkeep upkeep;    /* main only; owns what the config points to */
 	int64_t started_ms;
-	atomic_bool heard; /* a message */
 	int finish_fd;     /* eventfd: somebody wants the peer to end */
 	atomic_int status; /* exit status; the first who wants to end sets it */
 };

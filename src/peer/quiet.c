@@ -20,7 +20,7 @@ void quiet_look(struct peer *p)
 
 	if (quiet_wait(p) != 0)
 		return;
-	if (!p->heard && !endpoint_is_linked(p->endpoint)) {
+	if (!sub_has_heard(p->sub) && !endpoint_is_linked(p->endpoint)) {
 		input_say_alone(p);
 		peer_finish(p, EXIT_UNREACHABLE);
 	} else if (o->count > 0) {

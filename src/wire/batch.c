@@ -1,5 +1,7 @@
 #include "wire/batch.h"
 
+#include "base/topic.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -79,4 +81,18 @@ struct batch *slice_keep(const struct slice *v)
 	return slice_bytes(v) >= b->items[b->n].at / 2
 		       ? batch_hold(b)
 		       : slice_copy(v, b->flags, b->hops);
+}
+
+bool slice_filter(struct slice *v, const char *filter)
+{
+	struct plain_text topic = batch_topic(v->batch, v->first);
+	bool passes = topic_passes(filter, topic.at, topic.n);
+
+	for (uint64_t seq = v->first + 1; *filter != '\0' && seq <= v->last;
+	     seq++) {
+		topic = batch_topic(v->batch, seq);
+		if (topic_passes(filter, topic.at, topic.n) != passes)
+			v->last = seq - 1;
+	}
+	return passes;
 }

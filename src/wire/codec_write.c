@@ -144,6 +144,20 @@ static void write_record(struct writer *w, const struct member_record *m)
 	write_about(w, m->about);
 }
 
+static void write_ages(struct writer *w, const struct run_ages *a)
+{
+	write_run(w, &a->run);
+	buf_char(&w->buf, ',');
+	write_integer(w, a->gone, 0, SEQ_MAX);
+	for (size_t i = 0; i < a->n; i++) {
+		buf_char(&w->buf, ',');
+		write_integer(w, a->stamps[i].seq,
+			      i > 0 ? a->stamps[i - 1].seq + 1 : 1, SEQ_MAX);
+		buf_char(&w->buf, ',');
+		write_integer(w, (uint64_t)a->stamps[i].ms, 0, SEQ_MAX);
+	}
+}
+
 static void write_element(struct writer *w, const struct field *f,
 			  const void *at)
 {
@@ -154,6 +168,8 @@ static void write_element(struct writer *w, const struct field *f,
 	buf_char(&w->buf, '[');
 	if (f->kind == KIND_RANGES)
 		write_range(w, at);
+	else if (f->kind == KIND_AGES)
+		write_ages(w, at);
 	else if (f->kind == KIND_MEMBERS)
 		write_record(w, at);
 	else
@@ -213,6 +229,7 @@ static void write_value(struct writer *w, const struct field *f,
 	case KIND_ABOUT:
 		write_about(w, *(const char *const *)at);
 		break;
+	case KIND_AGES:
 	case KIND_MEMBERS:
 	case KIND_ADDRESSES:
 	case KIND_RANGES:

@@ -22,6 +22,7 @@ enum kind {
 	KIND_RANGES,
 	KIND_RUNS,
 	KIND_MEMBERS,
+	KIND_AGES,
 	KIND_ABOUT, /* a pointer to a text of base/about.h */
 	KIND_DATA,  /* with "encoding" behind it */
 };
@@ -72,6 +73,8 @@ _Static_assert(sizeof(struct any_list) == sizeof(struct addr_list) &&
 
 static inline size_t element_size(const struct field *f)
 {
+	if (f->kind == KIND_AGES)
+		return sizeof(struct run_ages);
 	if (f->kind == KIND_MEMBERS)
 		return sizeof(struct member_record);
 	return f->kind == KIND_ADDRESSES ? sizeof(struct addr)

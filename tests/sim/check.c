@@ -374,7 +374,9 @@ bool check_announcing(const struct sim *s)
 bool check_idle(const struct sim *s)
 {
 	for (uint32_t i = 0; i < s->peers.alive_n; i++)
-		if (s->peers.v[s->peers.alive[i]].node->g.wants.n > 0)
+		if (s->peers.v[s->peers.alive[i]].node->g.wants.n > 0 ||
+		    (s->peers.v[s->peers.alive[i]].links != 0 &&
+		     s->peers.v[s->peers.alive[i]].node->g.audit.runs != NULL))
 			return false;
 	return true;
 }

@@ -7,14 +7,15 @@ static const struct config_gossip *limits(const struct neighbors *n)
 	return &n->config->gossip;
 }
 
-/* catch_up = no: what was said before we came counts as known. It is what the
- * first neighbor that holds anything announces, to its last part, and what
- * others announce meanwhile. What only others hold is fetched (pull_is_old). */
+/* catch_up = no, with neighbors that send no ages: history is what the first
+ * one that holds anything announces, to its last part, and what others announce
+ * meanwhile. What only others hold is fetched, but not delivered. */
 static bool is_history(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct gossip *g = s->g;
 
-	if (limits(s->n)->catch_up || g->history_over || !m->all)
+	if (limits(s->n)->catch_up || g->history_over || !m->all ||
+	    s->n->links[slot].ages || g->owed.earliest_ms < g->owed.since_ms)
 		return false;
 	if (s->now > g->history_ms) {
 		g->history_over = true;
@@ -27,15 +28,17 @@ static bool is_history(struct step *s, uint8_t slot, const struct msg_have *m)
 	return true;
 }
 
-/* With what came before it: others may hold more of that. */
-static void skip(struct step *s, const struct range *v)
+/* With what came before it: others may hold more of that. False: the ages of
+ * the run are known, and decide instead. */
+static bool skip(struct step *s, const struct range *v)
 {
 	struct origin *r = gossip_record(s, &v->run);
 
-	if (r == NULL || ranges_add(&r->known, 1, v->last, NULL) != ERR_OK ||
-	    ranges_add(&r->covered, 1, v->last, NULL) != ERR_OK)
-		return;
-	pull_forget(s, &v->run, 1, v->last);
+	if (r == NULL || r->dated)
+		return false;
+	r->start = larger(r->start, v->last);
+	dating_skip(s, r, v->last);
+	return true;
 }
 
 /* Those that are sent it say so, too, but have it from us. */
@@ -67,9 +70,8 @@ void announced_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 		}
 		if (identity_equal(&v->run, &s->n->self))
 			bad |= v->last > s->n->stats.published;
-		else if (history)
-			skip(s, v);
-		else if (!pull_announce(s, &left, &a, &looks)) {
+		else if (!(history && skip(s, v)) &&
+			 !pull_announce(s, &left, &a, &looks)) {
 			refused = true;
 			unnoted_add(s, slot, &left, a.graft);
 		}

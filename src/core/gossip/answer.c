@@ -98,10 +98,21 @@ struct missing {
 
 static void say_missing(struct step *s, struct missing *m)
 {
+	struct ages_out ages = { .to = link_bit(m->slot) };
+	const struct origin *before = NULL;
 	struct message *reply;
 
 	if (m->n == 0)
 		return;
+	for (size_t i = 0; i < m->n; i++) {
+		const struct origin *r =
+			origins_find(&s->g->origins, &m->v[i].run);
+
+		if (r != NULL && r != before)
+			(void)ages_add(s, &ages, r);
+		before = r;
+	}
+	ages_flush(s, &ages);
 	reply = say(s, link_bit(m->slot), MSG_NOT_FOUND);
 	reply->not_found.ranges = (struct range_list){ m->v, m->n };
 	m->v = NULL;

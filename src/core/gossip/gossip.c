@@ -18,7 +18,7 @@ void gossip_init(struct step *s)
 	wants_init(&g->wants,
 		   c->runs_max < WANTS_MAX ? (uint32_t)c->runs_max : WANTS_MAX,
 		   secret);
-	g->flush_ms = NEVER_MS;
+	g->flush_ms = g->owed.since_ms = g->owed.earliest_ms = NEVER_MS;
 	g->settling.read_to = UINT64_MAX;
 	g->history_link = LINK_NONE;
 }
@@ -59,6 +59,10 @@ static bool take(struct step *s, struct origin *r, const struct slice *v,
 	if (store_put(&g->store, v, r, &came) == ERR_NOMEM &&
 	    ranges_remove(&r->covered, v->first, v->last) == ERR_OK)
 		return false;
+	if (!ranges_has(&r->held, v->last)) { /* larger than the store */
+		r->gone = larger(r->gone, v->last);
+		store_revise(&g->store, r);
+	}
 	settled_took(r, v->first, v->last, slot);
 	r->active_ms = s->now;
 	origins_touch(&g->origins, r);
@@ -110,6 +114,7 @@ static bool publish(struct step *s, const struct slice *v, uint8_t flags)
 
 	if (r == NULL || !take(s, r, v, LINK_NONE, 0))
 		return false;
+	dating_took(s, r, v, true);
 	n->stats.published += slice_count(v);
 	sync_queued(s, spread(s, r, v, &way), v);
 	return true;
@@ -141,31 +146,22 @@ void gossip_on_publish(struct step *s, const struct slice *v)
 
 /* --- receiving (R8) --------------------------------------------------- */
 
-static void deliver(struct step *s, const struct slice *v)
+/* With catch_up = no, history is only kept for others. Without ages, history is
+ * what the first neighbors held of a run before any of it came live. */
+static void deliver(struct step *s, struct origin *r, struct slice v,
+		    const struct pulled *p)
 {
-	s->n->stats.delivered += slice_count(v);
-	effects_add(s->out, EF_DELIVER)->deliver = *v;
-}
-
-/* catch_up = no: what a new neighbor held is kept for others alone. But if it
- * was just said, the copy that comes as it is said brings the news. */
-static bool stays_quiet(struct step *s, struct origin *r, const struct slice *v,
-			const struct pulled *p)
-{
-	return pull_is_old(s, p) && r->quiet.n < RANGES_SPANS_MAX &&
-	       ranges_add(&r->quiet, v->first, v->last, NULL) == ERR_OK;
-}
-
-static void deliver_after_all(struct step *s, struct origin *r,
-			      const struct slice *v, uint8_t flags)
-{
-	struct span quiet;
-
-	while ((flags & FRAME_RECOVERY) == 0 &&
-	       ranges_overlap(&r->quiet, v->first, v->last, &quiet) &&
-	       ranges_remove(&r->quiet, quiet.first, quiet.last) == ERR_OK)
-		deliver(s,
-			&(struct slice){ v->batch, quiet.first, quiet.last });
+	if (p->history && !r->dated && r->live_from == 0 &&
+	    s->now < s->g->history_ms) {
+		r->start = larger(r->start, v.last);
+		store_revise(&s->g->store, r);
+	}
+	if (!s->n->config->gossip.catch_up)
+		v.first = larger(v.first, r->start + 1);
+	if (v.first > v.last)
+		return;
+	s->n->stats.delivered += slice_count(&v);
+	effects_add(s->out, EF_DELIVER)->deliver = v;
 }
 
 static bool same_body(const struct batch *a, const struct batch *b,
@@ -211,7 +207,6 @@ static void on_covered(struct step *s, struct origin *r, uint8_t slot,
 		s->n->stats.conflicts++;
 		return;
 	}
-	deliver_after_all(s, r, v, flags);
 	s->n->stats.duplicates += slice_count(v);
 	have_known(s, r, v->first, v->last, slot);
 	settled_note(r, slot, v->first, v->last);
@@ -251,8 +246,7 @@ static void on_news(struct step *s, struct origin *r, uint8_t slot,
 	}
 	n->stats.recovered += recovery ? slice_count(v) : 0;
 	p = pull_took(s, slot, v);
-	if (!stays_quiet(s, r, v, &p))
-		deliver(s, v);
+	deliver(s, r, *v, &p);
 	for (uint8_t i = 0; p.announced != 0 && i < LINK_SLOTS; i++)
 		if ((p.announced & link_bit(i)) != 0)
 			settled_note(r, i, v->first, v->last);
@@ -262,6 +256,9 @@ static void on_news(struct step *s, struct origin *r, uint8_t slot,
 	way.have = (link_set)(p.announced | link_bit(slot));
 	sent = spread(s, r, v, &way);
 	n->stats.forwarded += sent != 0 ? slice_count(v) : 0;
+	dating_took(s, r, v,
+		    (live && v->first == 1) ||
+			    (s->g->owed.links & link_bit(slot)) != 0);
 	if (live)
 		pull_live(s, r, v->first, slot);
 	pull_hole(s, r, v->first, slot);
@@ -393,6 +390,8 @@ void gossip_on_messages(struct step *s, uint8_t slot,
 		find_came(s, &left);
 	if (r != NULL && begins_to_sign(s, r, left.batch->key))
 		begin_anew(s, r, left.batch->key);
+	if (r != NULL && owed_reopen(r, left.first, left.last))
+		audit_watch(s, r);
 	while (left.first <= left.last) {
 		struct slice some = left;
 
@@ -429,6 +428,9 @@ void gossip_link_up(struct step *s, uint8_t slot)
 		.told_ms = NEVER_ASKED_MS,
 		.fed_ms = NEVER_ASKED_MS,
 	};
+	if (s->n->links[slot].ages)
+		s->g->owed.links |= link_bit(slot);
+	audit_link_up(s, slot);
 	missed_link_up(s);
 	tree_link_up(s, slot);
 	pull_link_up(s);
@@ -440,6 +442,8 @@ void gossip_link_down(struct step *s, uint8_t slot)
 {
 	s->g->behind = (link_set)(s->g->behind & ~link_bit(slot));
 	s->g->lazy = (link_set)(s->g->lazy & ~link_bit(slot));
+	s->g->owed.links &= (link_set)~link_bit(slot);
+	audit_link_down(s, slot);
 	unnoted_forget_link(s, slot);
 	find_link_down(s, slot);
 	have_forget_link(s, slot);
@@ -504,6 +508,7 @@ void gossip_tick(struct step *s)
 	have_tick(s);
 	unnoted_tick(s);
 	pull_tick(s);
+	audit_tick(s);
 	missed_tick(s);
 }
 
@@ -517,6 +522,7 @@ int64_t gossip_deadline(const struct step *s)
 	const struct gossip *g = s->g;
 	int64_t due = earlier(g->flush_ms, pull_deadline(s));
 
+	due = earlier(due, audit_deadline(s));
 	/* Asked after every batch: what is rare costs no more than a look. */
 	if (g->unnoted != 0)
 		due = earlier(due, unnoted_deadline(s));

@@ -20,9 +20,15 @@
 #define ACTIVE_MS 60000    /* a run is active so long after a message */
 #define NEVER_ASKED_MS (INT64_MIN / 2)
 
+static inline uint64_t larger(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
 /* How far a link has been told what the store holds (R7), a chunk at a time. */
 struct walk {
 	bool active;
+	bool ages;         /* the first pass, which sends those */
 	struct origin *at; /* NULL: behind the last */
 	uint64_t seq;
 };
@@ -98,6 +104,7 @@ struct fresh {
 struct settling {
 	uint64_t room;
 	int64_t room_ms, keep_until_ms;
+	int64_t return_ms; /* until then a neighbor may return with its store */
 	uint64_t read_to; /* see node_keep_from */
 };
 
@@ -109,7 +116,25 @@ struct missed {
 	bool told;        /* a neighbor has announced its whole store */
 };
 
+struct owed {
+	link_set links;      /* that carry ages */
+	int64_t since_ms;    /* the start of this peer's own consumers */
+	int64_t earliest_ms; /* of all consumers, local clients included */
+	bool started;
+	bool sends_only;  /* see struct node_options */
+	bool old_history; /* a neighbor announced its store without ages */
+};
+
+struct audit {
+	struct origin *runs; /* with missing messages */
+	int64_t begun_ms, due_ms;
+	link_set awaited;  /* pinged, and not answered yet */
+	int64_t linked_ms; /* since when there is a neighbor */
+};
+
 struct gossip {
+	struct owed owed;
+	struct audit audit;
 	struct feed links[LINK_SLOTS];
 	link_set behind;      /* take no more until they have drained */
 	link_set lazy;        /* lazy_until may lie ahead */
@@ -164,6 +189,64 @@ void runs_follow(struct step *s, struct origin *r);
  * when out of memory. */
 bool runs_resume(struct step *s, const struct node_options *o);
 
+/* --- owed.c: what a consumer is owed (R21) ------------------------------ */
+
+/* The last seq that is history to a consumer that started at since_ms. */
+uint64_t owed_start(const struct gossip *g, const struct origin *r,
+		    int64_t since_ms);
+/* That consumer's claim to the first message of *v. Cuts *v to those that share
+ * it. */
+enum claim owed_claim(const struct gossip *g, const struct origin *r,
+		      int64_t since_ms, struct span *v);
+/* Whether audit.c decides about the run's losses; otherwise pull.c does. */
+bool owed_is_audited(const struct step *s, const struct origin *r);
+/* These count as covered although they never arrived. */
+void owed_note_absent(struct step *s, struct origin *r, struct span v);
+/* The same, with EF_LOST for those that this peer is owed. */
+void owed_give_up(struct step *s, struct origin *r, struct span v);
+/* Accepts messages again that were given up, because a neighbor has them.
+ * Returns whether there were any. */
+bool owed_reopen(struct origin *r, uint64_t first, uint64_t last);
+
+/* --- ages.c, dating.c: sending and learning timelines (R21) -------------- */
+
+/* Collects runs for a Have. Set `to`, and zero the rest. */
+struct ages_out {
+	link_set to;
+	bool all;
+	struct run_ages *v;
+	size_t n, cap, values;
+};
+
+/* Returns false when out of memory. */
+bool ages_add(struct step *s, struct ages_out *a, const struct origin *r);
+void ages_flush(struct step *s, struct ages_out *a);
+/* Sends the next part of all runs. Returns true after the last one. */
+bool ages_walk(struct step *s, uint8_t slot, struct walk *w);
+
+/* Registers a consumer that started at since_ms. */
+void dating_subscribe(struct step *s, int64_t since_ms);
+/* Messages up to `last` are not fetched. */
+void dating_skip(struct step *s, struct origin *r, uint64_t last);
+/* Messages arrived. dates: had the run older ones, their ages would be known.
+ */
+void dating_took(struct step *s, struct origin *r, const struct slice *v,
+		 bool dates);
+void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
+
+/* --- audit.c: giving up messages (R22) ----------------------------------- */
+
+/* Call it whenever messages of the run may have become missing. */
+void audit_watch(struct step *s, struct origin *r);
+/* The want has no source left, and is about to be dropped. */
+void audit_unwanted(struct step *s, struct origin *r, const struct want *t);
+void audit_forget(struct step *s, struct origin *r);
+void audit_answered(struct step *s, uint8_t slot);
+void audit_link_up(struct step *s, uint8_t slot);
+void audit_link_down(struct step *s, uint8_t slot);
+void audit_tick(struct step *s);
+int64_t audit_deadline(const struct step *s);
+
 /* --- send.c: messages along links ---------------------------------------- */
 
 /* The links that can be sent anything: not those that have to drain first. */
@@ -190,7 +273,7 @@ void gossip_watch(struct step *s, uint8_t slot);
 
 void missed_link_up(struct step *s);
 /* Completes the last part of a Have of the whole store. */
-void missed_say(const struct step *s, struct msg_have *m);
+void missed_say(const struct step *s, uint8_t slot, struct msg_have *m);
 void missed_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
 void missed_tick(struct step *s);
 
@@ -256,8 +339,8 @@ void settled_took(struct origin *r, uint64_t first, uint64_t last,
 void settled_link_down(struct step *s, uint8_t slot);
 /* The link wants nothing of what is held: nothing is kept for it. */
 void settled_waive(struct step *s, uint8_t slot);
-/* A neighbor was lost, and may come back. */
-void settled_keep(struct step *s);
+/* A neighbor was lost or has stopped, and may come back. */
+void settled_keep(struct step *s, bool has_store);
 /* Nothing from .. to is held here, nor can it still come. */
 bool settled_bridges(const struct origin *r, uint64_t from, uint64_t to);
 /* The store is so large that neighbors should know what we have. */
@@ -288,16 +371,13 @@ void pull_on_not_found(struct step *s, uint8_t slot,
  */
 void pull_cut(const struct step *s, struct slice *v);
 struct pulled pull_took(struct step *s, uint8_t slot, const struct slice *v);
-/* catch_up = no: it was said before we came, and is only kept for others. */
-bool pull_is_old(const struct step *s, const struct pulled *p);
 /* Message seq of r came when it was said: from the first of them on the run
  * shall be complete (R16). */
 void pull_live(struct step *s, struct origin *r, uint64_t seq, uint8_t slot);
 /* Message seq of r came by that link, maybe leaving a hole below it (R16). */
 void pull_hole(struct step *s, struct origin *r, uint64_t seq, uint8_t slot);
 /* Nobody will bring these any more. */
-void pull_lost(struct step *s, const struct origin *r, uint64_t first,
-	       uint64_t last);
+void pull_lost(struct step *s, struct origin *r, uint64_t first, uint64_t last);
 void pull_link_up(struct step *s);
 void pull_link_down(struct step *s, uint8_t slot);
 /* Asks for all that is due. */

@@ -382,6 +382,13 @@ void have_walk_on(struct step *s, uint8_t slot)
 
 	if (!w->active)
 		return;
+	if (w->ages && !ages_walk(s, slot, w)) {
+		gossip_watch(s, slot);
+		return;
+	}
+	if (w->ages)
+		w->at = s->g->origins.table;
+	w->ages = false;
 	v = effects_room(s->out, WALK_RANGES * sizeof *v);
 	if (v == NULL) {
 		gossip_watch(s, slot); /* later */
@@ -395,7 +402,7 @@ void have_walk_on(struct step *s, uint8_t slot)
 	m->have.all = true;
 	m->have.more = w->active;
 	if (!w->active)
-		missed_say(s, &m->have);
+		missed_say(s, slot, &m->have);
 	s->n->stats.have_sent++;
 	if (w->active)
 		gossip_watch(s, slot);
@@ -415,9 +422,11 @@ void have_walk(struct step *s, uint8_t slot)
 		settled_waive(s, slot);
 		return;
 	}
-	if (s->g->store.count == 0)
+	if (s->g->store.count == 0 &&
+	    (!s->n->links[slot].ages || s->g->origins.table == NULL))
 		return;
 	*w = (struct walk){ .active = true,
+			    .ages = s->n->links[slot].ages,
 			    .at = s->g->origins.table,
 			    .seq = 1 };
 	have_walk_on(s, slot);

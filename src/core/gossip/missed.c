@@ -1,7 +1,8 @@
 /* Runs of which nobody has anything any more.
  *
  * What is left of a run shows what is missing of it, but a run that fell out of
- * every store leaves nothing. So a neighbor says with the last part of its
+ * every store leaves nothing, unless `ages` name it.
+ * So a neighbor says with the last part of its
  * whole store for how long such runs have been over. A user who was away for
  * longer has missed something, if all neighbors say so: what one of them has
  * is fetched from there. */
@@ -22,9 +23,10 @@ void missed_link_up(struct step *s)
 
 /* Before it has looked itself, a peer may lack anything that was said before it
  * came. */
-void missed_say(const struct step *s, struct msg_have *m)
+void missed_say(const struct step *s, uint8_t slot, struct msg_have *m)
 {
-	int64_t gone_ms = s->g->store.gone_ms;
+	int64_t gone_ms = s->n->links[slot].ages ? s->g->store.unnamed_ms
+						 : s->g->store.gone_ms;
 	bool looked = s->g->missed.look_ms == NEVER_MS;
 
 	m->says_gone = !looked || gone_ms != STORE_NOTHING_GONE;
@@ -80,9 +82,9 @@ static void look(struct step *s)
 
 	if (gone_ms == STORE_NOTHING_GONE)
 		return;
-	store_note_gone(&s->g->store, gone_ms < s->g->missed.begun_ms
-					      ? gone_ms
-					      : s->g->missed.begun_ms);
+	store_note_unnamed(&s->g->store, gone_ms < s->g->missed.begun_ms
+						 ? gone_ms
+						 : s->g->missed.begun_ms);
 	if (s->g->taken_since == 0 ||
 	    gone_ms - SLACK_MS <= s->g->missed.taken_ms)
 		return;

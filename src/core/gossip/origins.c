@@ -52,6 +52,7 @@ static bool restore(const struct origins *o, struct origin *r)
 	uint64_t last = retired_last(&o->retired, &r->id, &r->unsigned_taken);
 
 	r->live_from = last > 0;
+	r->undated = r->gone = last;
 	return last == 0 || ranges_add(&r->covered, 1, last, NULL) == ERR_OK;
 }
 
@@ -98,7 +99,7 @@ struct origin *origins_surplus(const struct origins *o)
 	for (unsigned i = 0; r != NULL && i < LOOKED_AT; i++, r = r->next) {
 		if (r->pinned)
 			continue;
-		if (r->covered.n <= 1)
+		if (r->covered.n <= 1 && (!r->dated || r->audit.prev == NULL))
 			return r;
 		if (first == NULL)
 			first = r;
@@ -114,7 +115,8 @@ void origins_remove(struct origins *o, struct origin *r)
 	HASH_DELETE(hh, o->table, r);
 	ranges_free(&r->covered);
 	ranges_free(&r->known);
-	ranges_free(&r->quiet);
+	ranges_free(&r->absent);
+	timeline_free(&r->timeline);
 	ranges_free(&r->held);
 	free(r->shelf.v);
 	free(r);
@@ -139,13 +141,14 @@ void origins_renew(struct origins *o, struct origin *r)
 	ranges_free(&r->covered);
 	r->covered = r->known;
 	r->known = (struct ranges){ 0 };
-	ranges_free(&r->quiet);
+	ranges_free(&r->absent);
+	timeline_free(&r->timeline);
 	ranges_free(&r->held);
 	memset(r->neighbor_has, 0, sizeof r->neighbor_has);
 	r->number = ++o->made;
 	r->unsigned_taken = false;
 	r->live_from = r->covered.n > 0 ? r->covered.v[0].first : 0;
-	r->told = 0;
+	r->told = r->gone = r->audit.gone = 0;
 	r->parent = r->rival = LINK_NONE;
 }
 

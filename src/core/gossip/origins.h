@@ -13,6 +13,7 @@
 #include "core/event.h"
 #include "core/ranges.h"
 #include "core/gossip/retired.h"
+#include "core/gossip/timeline.h"
 
 #include <uthash.h>
 
@@ -24,6 +25,15 @@ struct shelf {
 	uint32_t start, n, cap;
 };
 
+/* A run with missing messages, as audit.c sees it. */
+struct run_audit {
+	struct origin *prev, *next; /* prev is NULL while nothing is missing */
+	uint64_t gone;              /* the highest that a neighbor has stated */
+	uint64_t denied;            /* the same when this audit began */
+	uint64_t last;    /* messages up to this one have been missing */
+	int64_t since_ms; /* since then */
+};
+
 struct origin {
 	struct identity id;
 	uint64_t number; /* no other run ever has it; from 1 on */
@@ -33,9 +43,17 @@ struct origin {
 	bool unsigned_taken;         /* before there was a key */
 	struct ranges covered;       /* seqs ever accepted */
 	struct ranges known; /* those that count as such and never came */
-	struct ranges quiet; /* those that came, but as history (catch_up) */
+	struct ranges absent; /* covered ones that were skipped or given up */
 	uint64_t live_from;  /* first seq that came when it was said; 0: none */
 	int64_t active_ms;   /* when the newest came */
+	/* For owed.c; each number is the highest seq of its kind. */
+	struct timeline timeline;
+	bool dated;       /* the timeline covers the run from its beginning */
+	uint64_t start;   /* published before this peer started */
+	uint64_t undated; /* missing, and of unknown age */
+	uint64_t skipped; /* not fetched, with catch_up = no */
+	uint64_t gone;    /* evicted or absent */
+	struct run_audit audit;
 	/* The tree (R7-R12); the business of tree.c. */
 	link_set eager;    /* links that are sent its messages at once */
 	link_set heard;    /* links that announced some of it lately */
@@ -55,6 +73,8 @@ struct origin {
 	struct stored *held_oldest, *held_newest; /* by arrival */
 	uint64_t held_bytes;
 	uint32_t heap_pos;
+	uint64_t revision; /* 0: it is not among the store's `revised` */
+	struct origin *revised_prev, *revised_next;
 	/* */
 	struct origin *prev, *next; /* by use, longest idle first */
 	UT_hash_handle hh;

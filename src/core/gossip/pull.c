@@ -79,13 +79,9 @@ void pull_forget(struct step *s, const struct identity *run, uint64_t first,
 		unwant(s, t, first, last);
 }
 
-void pull_lost(struct step *s, const struct origin *r, uint64_t first,
-	       uint64_t last)
+void pull_lost(struct step *s, struct origin *r, uint64_t first, uint64_t last)
 {
-	struct effect *e = effects_add(s->out, EF_LOST);
-
-	s->n->stats.lost += last - first + 1;
-	e->lost = (struct range){ r->id, first, last };
+	owed_give_up(s, r, (struct span){ first, last });
 	pull_forget(s, &r->id, first, last);
 }
 
@@ -136,7 +132,7 @@ static bool is_all_hopeless(struct step *s, const struct want *t,
  * the first one that comes may have it. */
 static bool may_come_back(const struct step *s)
 {
-	return s->n->up == 0 || s->now < s->g->settling.keep_until_ms;
+	return s->n->up == 0 || s->now < s->g->settling.return_ms;
 }
 
 /* The messages on both sides of a small hole came together, and no neighbor
@@ -164,7 +160,9 @@ static void on_hopeless(struct step *s, struct want *t)
 	struct span v;
 	bool whole;
 
-	if (!is_hole(r, t)) {
+	if (!is_hole(r, t) || owed_is_audited(s, r)) {
+		if (r != NULL)
+			audit_unwanted(s, r, t);
 		wants_drop(w, t); /* whoever has it will say so again */
 		return;
 	}
@@ -173,7 +171,7 @@ static void on_hopeless(struct step *s, struct want *t)
 		wants_set_due(w, t, s->now);
 		return;
 	}
-	if (t->hopeless_ms < 0)
+	if (t->hopeless_ms < 0 || s->n->up == 0)
 		t->hopeless_ms = s->now;
 	until = t->hopeless_ms;
 	whole = is_all_hopeless(s, t, &v);
@@ -409,7 +407,7 @@ bool pull_announce(struct step *s, struct range *v,
 		   const struct announcement *a, unsigned *looks)
 {
 	const struct origins *o = &s->g->origins;
-	const struct origin *r = origins_find(&s->g->origins, &v->run);
+	struct origin *r = origins_find(&s->g->origins, &v->run);
 	uint64_t gone = r == NULL ? origins_retired(o, &v->run) : 0;
 	struct span left = { newest_part(v), v->last };
 	bool whole;
@@ -418,6 +416,8 @@ bool pull_announce(struct step *s, struct range *v,
 		return true;
 	if (left.first <= gone)
 		left.first = gone + 1;
+	if (r != NULL && owed_reopen(r, left.first, left.last))
+		audit_watch(s, r);
 	whole = wants_announce(&s->g->wants, &v->run,
 			       r != NULL ? &r->covered : NULL, &left, a, looks);
 	v->first = left.first;
@@ -513,6 +513,8 @@ static void want_hole(struct step *s, struct origin *r, uint64_t first,
 	unsigned looks = 1;
 	struct span gap;
 
+	if (owed_is_audited(s, r))
+		return;
 	if (last - first >= WIDEST) {
 		close_hole(s, r, first, last - WIDEST);
 		first = last - WIDEST + 1;
@@ -561,12 +563,6 @@ void pull_hole(struct step *s, struct origin *r, uint64_t seq, uint8_t slot)
 	below = r->covered.v[i - 2].last;
 	if (below + 1 >= r->live_from) /* runs_follow covers 0 */
 		want_hole(s, r, below + 1, seq - 1, slot);
-}
-
-bool pull_is_old(const struct step *s, const struct pulled *p)
-{
-	return p->history && !limits(s->n)->catch_up &&
-	       s->now < s->g->history_ms;
 }
 
 void pull_on_not_found(struct step *s, uint8_t slot,

@@ -8,6 +8,7 @@
 
 void runs_drop_messages(struct step *s, struct origin *r)
 {
+	audit_forget(s, r);
 	have_forget_run(s, r);
 	store_drop_run(&s->g->store, r);
 }
@@ -17,7 +18,8 @@ void runs_drop_messages(struct step *s, struct origin *r)
 static void retire(struct step *s, struct origin *r)
 {
 	struct origins *o = &s->g->origins;
-	uint64_t newest = ranges_newest(&r->covered), from = r->live_from;
+	uint64_t newest = ranges_newest(&r->covered);
+	uint64_t from = r->dated ? 1 : r->live_from;
 	struct span gap;
 
 	while (from != 0 && from < newest &&
@@ -25,6 +27,7 @@ static void retire(struct step *s, struct origin *r)
 		pull_lost(s, r, gap.first, gap.last);
 		from = gap.last + 1;
 	}
+	store_note_unnamed(&s->g->store, timeline_head(&r->timeline).ms);
 	runs_drop_messages(s, r);
 	origins_retire(o, r);
 }
@@ -78,6 +81,7 @@ static bool take_range(struct step *s, const struct range *v)
 
 bool runs_resume(struct step *s, const struct node_options *o)
 {
+	s->g->owed.sends_only = o->sends_only;
 	s->g->taken_since = o->taken_since;
 	s->g->missed.taken_ms = o->taken_ms;
 	s->g->resumes = o->taken_count > 0;

@@ -51,9 +51,11 @@ void settled_took(struct origin *r, uint64_t first, uint64_t last, uint8_t slot)
 	settled_note(r, slot, first, last);
 }
 
-void settled_keep(struct step *s)
+void settled_keep(struct step *s, bool has_store)
 {
 	s->g->settling.keep_until_ms = s->now + RETURN_MS;
+	if (has_store)
+		s->g->settling.return_ms = s->now + RETURN_MS;
 }
 
 void settled_link_down(struct step *s, uint8_t slot)
@@ -94,11 +96,6 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 	return a < b ? a : b;
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* How far history may have grown by now. What was kept beyond that for others
  * does not count; nor does more than a moment without anything to keep, into
  * which any message has to fit. */
@@ -135,6 +132,8 @@ void settled_make_room(struct step *s, const struct slice *v)
 	struct store *store = &s->g->store;
 	uint64_t size = store_size(v), may = allowed(s, size);
 
+	if (s->n->config->gossip.keeps_all)
+		return;
 	for (unsigned i = 0; i < DROPS_MAX && store->bytes + size > may; i++) {
 		const struct stored *e = store_first_to_go(store);
 

@@ -12,7 +12,7 @@ void store_init(struct store *s, uint64_t count_max, uint64_t bytes_max,
 	s->count_max = count_max;
 	s->bytes_max = bytes_max;
 	s->secret = secret | 1;
-	s->gone_ms = STORE_NOTHING_GONE;
+	s->gone_ms = s->unnamed_ms = STORE_NOTHING_GONE;
 }
 
 void store_free(struct store *s)
@@ -243,6 +243,33 @@ void store_note_gone(struct store *s, int64_t newest_ms)
 		s->gone_ms = newest_ms;
 }
 
+void store_note_unnamed(struct store *s, int64_t newest_ms)
+{
+	store_note_gone(s, newest_ms);
+	if (newest_ms > s->unnamed_ms)
+		s->unnamed_ms = newest_ms;
+}
+
+static void unlist(struct store *s, struct origin *run)
+{
+	if (run->revision != 0)
+		DL_DELETE2(s->revised, run, revised_prev, revised_next);
+	run->revision = 0;
+}
+
+static void list_revised(struct store *s, struct origin *run)
+{
+	unlist(s, run);
+	DL_APPEND2(s->revised, run, revised_prev, revised_next);
+	run->revision = ++s->revision;
+}
+
+void store_revise(struct store *s, struct origin *run)
+{
+	list_revised(s, run);
+	s->urgent = s->revision;
+}
+
 /* The oldest of its run: nobody else ever goes. */
 static void remove_entry(struct store *s, struct stored *e)
 {
@@ -285,6 +312,9 @@ static void drop_oldest(struct store *s, struct origin *run, uint64_t n)
 	forget_ids(s, e, n);
 	/* Without memory it says too much, and is Not Found when asked for. */
 	(void)!ranges_remove(&run->held, gone.first, gone.last);
+	if (gone.last > run->gone)
+		run->gone = gone.last;
+	list_revised(s, run);
 	s->count -= n;
 	s->bytes -= bytes;
 	run->held_bytes -= bytes;
@@ -326,6 +356,7 @@ void store_drop_run(struct store *s, struct origin *run)
 {
 	while (run->held_oldest != NULL)
 		drop_oldest(s, run, slice_count(&run->held_oldest->v));
+	unlist(s, run);
 }
 
 static bool fits(const struct store *s, const struct slice *v)
@@ -374,6 +405,7 @@ static void extend(struct store *s, struct stored *e, uint64_t last)
 	heap_up(s, e->run->heap_pos, e->run);
 	s->count += slice_count(&more);
 	e->place = s->arrived += slice_count(&more);
+	e->offset = s->arrived_bytes += store_size(&more);
 	s->bytes += store_size(&more);
 }
 

@@ -36,6 +36,7 @@ struct stored {
 	struct slice v;
 	struct passage came;
 	uint64_t place; /* `arrived` with its last message */
+	uint64_t offset; /* `arrived_bytes` likewise */
 	struct origin *run;
 	struct hash *ids; /* of the messages from `named` on; or NULL */
 	uint64_t named;
@@ -53,10 +54,16 @@ struct store {
 	struct origin **heap;   /* runs with something held, most bytes first */
 	uint32_t heap_n, heap_cap;
 	uint64_t count, bytes, count_max, bytes_max;
-	uint64_t arrived; /* messages so far */
+	uint64_t arrived, arrived_bytes; /* messages so far */
 	uint64_t secret;
 	/* When the newest message came of runs of which nothing is left. */
 	int64_t gone_ms;
+	int64_t unnamed_ms; /* the same of runs that no `ages` describe */
+	/* Runs with messages that cannot be read, by their last change. Cursors
+	 * have to look at once after `urgent`; an eviction concerns only those
+	 * that it overtakes. */
+	struct origin *revised;
+	uint64_t revision, urgent;
 };
 
 void store_init(struct store *s, uint64_t count_max, uint64_t bytes_max,
@@ -84,5 +91,9 @@ const struct stored *store_first_to_go(const struct store *s);
 void store_drop_first(struct store *s);
 /* Nothing is left of a run whose newest message came then. */
 void store_note_gone(struct store *s, int64_t newest_ms);
+/* The same, and the run cannot be named in a gap either. */
+void store_note_unnamed(struct store *s, int64_t newest_ms);
+/* Makes every cursor look at the run again. */
+void store_revise(struct store *s, struct origin *run);
 
 #endif

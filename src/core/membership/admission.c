@@ -114,10 +114,12 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 		return;
 	}
 	s->n->links[slot].from = ev->from;
-	s->n->links[slot].no_history =
+	s->n->links[slot].ages = ev->request->ages;
+	s->n->links[slot].no_history = s->n->links[slot].sends_only =
 		ev->request->says_history && !ev->request->history;
 	known_note(&s->m->known, &ev->request->id.addr, false);
 	e = answer(s, ev->conn, PEER_ACCEPTED);
+	e->say.peer_reply.ages = ev->request->ages;
 	e->link = slot;
 	s->m->overlay.lonely_rounds = 0;
 	s->tell->up(s, slot);
@@ -213,6 +215,7 @@ static void adopt(struct step *s, const struct dial *d,
 		return;
 	}
 	s->n->links[slot].from = d->to.addr;
+	s->n->links[slot].ages = ev->reply->ages;
 	s->n->links[slot].info.rtt_ms = ev->rtt_ms;
 	known_note(&s->m->known, &d->to.addr, true);
 	e = effects_add(s->out, EF_ADOPT);

@@ -145,6 +145,7 @@ bool overlay_dial(struct step *s, const struct candidate *to,
 		.id = n->self,
 		.neighbors = links_count(n),
 		.urgent = d->urgent,
+		.ages = true,
 	};
 	memcpy(e->dial.request.network, n->config->peer.network, NETWORK_MAX);
 	return true;

@@ -179,6 +179,8 @@ void overlay_on_bye(struct step *s, uint8_t slot, enum bye_reason reason)
 		s->m->overlay.leavers[slot] =
 			(struct leaver){ s->n->links[slot].info.id.addr,
 					 s->now + LEAVING_MS };
+	if (reason == BYE_SHUTDOWN && !s->n->links[slot].sends_only)
+		s->tell->lost(s, false);
 	link_remove(s, slot, UNLINK_BYE_GOT, reason);
 	after_loss(s, s->n->links[slot].info.since_ms);
 }
@@ -189,7 +191,7 @@ void overlay_lose(struct step *s, uint8_t slot, enum unlink_cause cause)
 
 	/* R12. A seed finds out which of the slow ones are just slow. */
 	link_remove(s, slot, cause, BYE_SLOW);
-	s->tell->lost(s);
+	s->tell->lost(s, true);
 	if (cause == UNLINK_RESET)
 		registration_report(s, &id, DEATH_RESET);
 	else if (cause == UNLINK_SILENT || cause == UNLINK_SLOW)
@@ -211,7 +213,7 @@ void overlay_renew(struct step *s, uint8_t slot)
 	struct candidate c = { .addr = s->n->links[slot].info.id.addr };
 
 	link_remove(s, slot, UNLINK_BYE_SENT, BYE_ROTATE);
-	s->tell->lost(s);
+	s->tell->lost(s, true);
 	overlay_dial(s, &c, DIAL_LINK);
 	overlay_fill(s);
 }

@@ -21,7 +21,8 @@ struct step;
 struct listener {
 	void (*up)(struct step *s, uint8_t slot);
 	void (*down)(struct step *s, uint8_t slot);
-	void (*lost)(struct step *s); /* a neighbor that may come back */
+	/* A neighbor may come back: with its store, or after a restart. */
+	void (*lost)(struct step *s, bool has_store);
 	void (*pinged)(struct step *s, uint8_t slot);
 	/* For how many active runs is the link needed? */
 	unsigned (*load)(const struct step *s, uint8_t slot);
@@ -46,6 +47,8 @@ struct link_state {
 	bool pinging, checking;
 	bool listing;    /* it was asked for a Peer List */
 	bool no_history; /* it wants nothing that was said before it came */
+	bool sends_only; /* the same, for the life of the link */
+	bool ages;       /* both ends send and read `ages` */
 };
 
 struct neighbors {

@@ -54,14 +54,14 @@ static void remove_spans(struct ranges *r, size_t i, size_t count)
 {
 	if (count == 0)
 		return;
-	r->n -= count;
+	r->n -= (uint32_t)count;
 	memmove(&r->v[i], &r->v[i + count], (r->n - i) * sizeof *r->v);
 }
 
 static enum err insert_span(struct ranges *r, size_t i, struct span s)
 {
 	if (r->n == r->cap) {
-		size_t cap = r->cap ? r->cap * 2 : 1;
+		uint32_t cap = r->cap ? r->cap * 2 : 1;
 		struct span *v = realloc(r->v, cap * sizeof *v);
 
 		if (v == NULL)
@@ -83,15 +83,11 @@ static void close_oldest_hole(struct ranges *r, struct span *closed)
 	remove_spans(r, 0, 1);
 }
 
-enum err ranges_add(struct ranges *r, uint64_t first, uint64_t last,
-		    struct span *closed)
+enum err ranges_insert(struct ranges *r, uint64_t first, uint64_t last)
 {
 	/* The spans that [first, last] overlaps or touches are i .. end-1. */
 	size_t i = find(r, first > 0 ? first - 1 : 0), end = i;
-	enum err e;
 
-	if (closed != NULL)
-		closed->first = 0;
 	while (end < r->n && r->v[end].first <= last + 1)
 		end++;
 	if (end > i) {
@@ -103,8 +99,18 @@ enum err ranges_add(struct ranges *r, uint64_t first, uint64_t last,
 		remove_spans(r, i + 1, end - i - 1);
 		return ERR_OK;
 	}
-	e = insert_span(r, i, (struct span){ first, last });
-	if (e == ERR_OK && r->n > RANGES_SPANS_MAX)
+	return insert_span(r, i, (struct span){ first, last });
+}
+
+enum err ranges_add(struct ranges *r, uint64_t first, uint64_t last,
+		    struct span *closed)
+{
+	size_t before = r->n;
+	enum err e = ranges_insert(r, first, last);
+
+	if (closed != NULL)
+		closed->first = 0;
+	if (r->n > before && r->n > RANGES_SPANS_MAX)
 		close_oldest_hole(r, closed);
 	return e;
 }
@@ -162,4 +168,14 @@ bool ranges_overlap(const struct ranges *r, uint64_t from, uint64_t to,
 	common->first = r->v[i].first > from ? r->v[i].first : from;
 	common->last = r->v[i].last < to ? r->v[i].last : to;
 	return true;
+}
+
+bool ranges_cut(const struct ranges *r, struct span *v)
+{
+	struct span common;
+
+	if (!ranges_overlap(r, v->first, v->last, &common))
+		return false;
+	v->last = common.first > v->first ? common.first - 1 : common.last;
+	return common.first == v->first;
 }

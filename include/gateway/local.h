@@ -1,8 +1,8 @@
 /* Serves the programs of this machine, which publish and receive through this
  * member instead of joining the network themselves (docs/local.md). One thread
  * serves all clients and never waits for one of them. */
-#ifndef MEMBER_LOCAL_H
-#define MEMBER_LOCAL_H
+#ifndef GATEWAY_LOCAL_H
+#define GATEWAY_LOCAL_H
 
 #include "member/member.h"
 

@@ -1,9 +1,10 @@
 /* Shared by local.c (the socket, the thread, the state of the member),
  * local_in.c (what a client says) and local_out.c (what it is sent). All of it
  * belongs to that thread. */
-#ifndef MEMBER_LOCAL_IMPL_H
-#define MEMBER_LOCAL_IMPL_H
+#ifndef GATEWAY_LOCAL_IMPL_H
+#define GATEWAY_LOCAL_IMPL_H
 
+#include "base/topic.h"
 #include "io/framed.h"
 #include "member/hub.h"
 
@@ -15,6 +16,8 @@ struct host {
 	bool ready;   /* it knows what was said before, or is alone */
 	bool cut_off; /* no neighbor for so long that none is waited for */
 	bool may_publish;
+	int64_t linked_ms; /* for how long; of a first member, since its start
+			    */
 	/* Own seqs: the last one given to a client; up to which they outlive
 	 * this process, as far as possible; up to which readers get them. */
 	uint64_t given, safe, shown;
@@ -36,12 +39,18 @@ struct guest {
 	uint64_t data_max;
 	uint64_t given, confirmed; /* its last seq; `safe` as it was told */
 	/* The stream. */
-	bool reads, skips; /* as it asked */
-	bool begun, paused;
-	bool more;         /* the last read did not reach the end */
-	bool current;      /* it was told that it has everything */
-	int64_t behind_ms; /* since when the store dropped messages unread */
+	bool reads, paused;
+	bool more; /* the last read did not reach the end */
 	struct cursor cursor;
+	char topics[TOPIC_FILTER_MAX];
+	/* Ranges with messages that were left out, which it has yet to hear of.
+	 */
+	struct buf skipped;
+	int64_t skipped_ms; /* since when */
+	/* Its pace: bytes sent since pace_ms, and until when it counts as
+	 * reading. */
+	size_t pace_bytes;
+	int64_t pace_ms, reading_ms;
 };
 
 /* Handles the frames that were read. True: it published messages. */
@@ -50,7 +59,7 @@ bool guest_hear(struct host *h, struct guest *g);
 void guest_feed(struct host *h, struct guest *g);
 void guest_receipt(struct guest *g, enum receipt_state state,
 		   const struct range *r);
-/* These messages will never come. */
-void guest_lose(struct guest *g, const struct range *v, size_t n);
+/* Whether it is reading, but so far behind that publishers should wait. */
+bool guest_is_lagging(const struct host *h, const struct guest *g);
 
 #endif

@@ -1,11 +1,12 @@
 /* The frames that a local client sends: Follow, messages to publish, and
  * questions about messages. */
-#include "member/local_impl.h"
+#include "gateway/local_impl.h"
 
 #include "io/clock.h"
 #include "member/publisher.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define IN_FLIGHT_MS \
 	1000 /* the last messages of a killed daemon may take this long */
@@ -44,6 +45,18 @@ static bool can_serve(const struct config *c, const struct msg_follow *m)
 	       (!m->require_signed || s->require_signed);
 }
 
+/* A filter that is too long is left to the client, which applies it anyway. */
+static void subscribe(struct guest *g, const struct msg_follow *m)
+{
+	g->cursor =
+		(struct cursor){ .since_ms = clock_ms() - (int64_t)m->age_ms,
+				 .fresh = m->age_ms == 0,
+				 .skips = m->says_age ? !m->catch_up : m->skip,
+				 .old_client = !m->says_age };
+	if (m->topics.n > 0 && m->topics.n < sizeof g->topics)
+		memcpy(g->topics, m->topics.at, m->topics.n);
+}
+
 static void on_follow(struct host *h, struct guest *g,
 		      const struct msg_follow *m)
 {
@@ -54,7 +67,7 @@ static void on_follow(struct host *h, struct guest *g,
 		!h->is_daemon || (is_our_network(c, m) && can_serve(c, m));
 	g->ended = !g->accepted;
 	g->reads = g->accepted && m->receive;
-	g->skips = m->skip;
+	subscribe(g, m);
 	g->data_max = m->data_max;
 	reply.peer_reply = (struct msg_peer_reply){
 		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
@@ -75,6 +88,23 @@ static bool is_sure(const struct host *h, const struct guest *g)
 	       clock_ms() - g->came_ms >= IN_FLIGHT_MS;
 }
 
+/* The stream tells a current client of all losses that this member knows of.
+ * Messages that no neighbor has even heard of are lost after lost_after. */
+static bool is_lost(struct host *h, const struct guest *g, struct range *r)
+{
+	int64_t wait_ms = h->me->config->gossip.lost_after_ms;
+	enum fate fate = hub_fate(h->me->hub, r);
+
+	if (fate == FATE_HELD || fate == FATE_WANTED)
+		return false;
+	if (fate == FATE_UNKNOWN)
+		return h->linked_ms >= wait_ms &&
+		       clock_ms() - g->came_ms >= wait_ms;
+	return g->cursor.old_client ||
+	       (g->cursor.place >= h->now.end && g->skipped.len == 0 &&
+		g->cursor.revision >= h->now.revision);
+}
+
 /* getData: the client has these holes. */
 static void on_holes(struct host *h, struct guest *g,
 		     const struct range_list *holes)
@@ -82,17 +112,18 @@ static void on_holes(struct host *h, struct guest *g,
 	struct range lost[PIECES_MAX];
 	size_t n = 0, looks = 0;
 
-	if (!is_sure(h, g))
-		return;
 	for (const struct range *v = holes->v; v < holes->v + holes->n; v++)
 		for (struct range r = *v;
 		     r.first <= v->last && looks++ < PIECES_MAX;
 		     r.first = r.last + 1) {
 			r.last = v->last;
-			if (hub_fate(h->me->hub, &r) >= FATE_OLD)
+			if (is_lost(h, g, &r))
 				lost[n++] = r;
 		}
-	guest_lose(g, lost, n);
+	if (n > 0 && g->conn.out.len == 0)
+		framed_say(&g->conn, &(struct message){
+					     .type = MSG_NOT_FOUND,
+					     .not_found.ranges = { lost, n } });
 }
 
 /* Says what became of the first messages of *r, and cuts it to those. False:
@@ -103,10 +134,10 @@ static bool judge(struct host *h, struct guest *g, struct range *r)
 
 	if (fate == FATE_WANTED || (fate != FATE_HELD && !is_sure(h, g)))
 		return false;
-	if (fate != FATE_MISSING && identity_equal(&r->run, &h->now.self) &&
+	if (fate < FATE_LOST && identity_equal(&r->run, &h->now.self) &&
 	    r->last > h->safe)
 		return false;
-	guest_receipt(g, fate == FATE_MISSING ? RECEIPT_DROPPED : RECEIPT_TAKEN,
+	guest_receipt(g, fate >= FATE_LOST ? RECEIPT_DROPPED : RECEIPT_TAKEN,
 		      r);
 	return true;
 }

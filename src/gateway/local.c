@@ -1,10 +1,10 @@
-#include "member/local.h"
+#include "gateway/local.h"
 
 #include "io/clock.h"
 #include "io/pool.h"
 #include "io/sock.h"
 #include "io/unix_socket.h"
-#include "member/local_impl.h"
+#include "gateway/local_impl.h"
 #include "member/publisher.h"
 #include "member/seeds.h"
 
@@ -16,7 +16,7 @@
 #include <sys/eventfd.h>
 
 #define ALONE_MS 2000   /* without a neighbor, then the daemon counts as one */
-#define CUT_OFF_MS 5000 /* and then missing messages count as lost */
+#define CUT_OFF_MS 5000 /* and then unconfirmed messages count as dropped */
 #define TELL_MS 50     /* a first neighbor that announces nothing has nothing */
 #define FOLLOW_MS 5000 /* for a client's first frame */
 #define TICK_MS 50     /* these times are checked this often */
@@ -37,6 +37,8 @@ struct local {
 	 */
 	uint64_t asked, asked_bytes, safe_bytes;
 	int64_t asked_ms;
+	bool throttled;       /* for a reader that is lagging */
+	int64_t published_ms; /* the last batch of any client */
 	size_t n, first; /* guests, and whose turn it is to publish */
 	struct guest *guests[LOCAL_CLIENTS_MAX];
 };
@@ -81,12 +83,15 @@ static bool has_room(const struct local *l)
 	uint64_t ahead = h->given > h->safe ? h->given - h->safe : 0;
 
 	return !l->congested &&
+	       (!l->throttled ||
+		clock_ms() - l->published_ms >= HUB_THROTTLE_MS) &&
 	       !publisher_is_ahead(h->me->config, ahead,
 				   h->given_bytes - l->safe_bytes);
 }
 
 static void after_publishing(struct local *l)
 {
+	l->published_ms = clock_ms();
 	if (!hub_has_room(l->host.me->hub)) {
 		l->congested = true;
 		if (pool_submit(l->pool, &l->job) != ERR_OK)
@@ -126,19 +131,23 @@ static void look_at_member(struct local *l)
 			   .read_to = STREAM_NO_READER };
 	bool alone;
 
-	for (size_t i = 0; i < l->n; i++)
-		if (l->guests[i]->reads &&
-		    l->guests[i]->cursor.place < w.read_to)
-			w.read_to = l->guests[i]->cursor.place;
+	for (size_t i = 0; i < l->n; i++) {
+		const struct guest *g = l->guests[i];
+
+		if (g->reads && g->cursor.place < w.read_to)
+			w.read_to = g->cursor.place;
+		w.throttled |= guest_is_lagging(h, g);
+	}
+	l->throttled = w.throttled;
 	h->now = hub_watch(h->me->hub, &w);
-	for (size_t i = 0; i < l->n && w.lost.len > 0; i++)
-		guest_lose(l->guests[i], (const void *)w.lost.data,
-			   w.lost.len / sizeof(struct range));
-	buf_free(&w.lost);
 	/* The first member of a network has no neighbor to wait for. */
 	alone = h->is_daemon &&
 		(w.alone_ms >= ALONE_MS ||
 		 (w.found_none && seeds_trouble(h->me->seeds) == NULL));
+	h->linked_ms =
+		alone && w.found_none && seeds_trouble(h->me->seeds) == NULL
+			? w.alone_ms
+			: w.linked_ms;
 	h->cut_off = w.alone_ms >= CUT_OFF_MS;
 	h->ready = alone || h->now.told || w.linked_ms >= TELL_MS;
 	confirm(l, alone);
@@ -189,6 +198,7 @@ static void dismiss(struct local *l, bool all)
 		(void)want(l, g->conn.fd, &g->events, 0);
 		l->host.me->counters.clients -= g->accepted;
 		framed_close(&g->conn);
+		buf_free(&g->skipped);
 		free(g);
 		l->guests[i] = l->guests[--l->n];
 	}
@@ -211,7 +221,8 @@ static bool needs_ticks(const struct local *l)
 	const struct host *h = &l->host;
 	bool steady = (h->ready && h->now.linked) || h->cut_off;
 
-	return l->end_ms != 0 || h->safe < h->given || (l->n > 0 && !steady);
+	return l->end_ms != 0 || l->throttled || h->safe < h->given ||
+	       (l->n > 0 && !steady);
 }
 
 static void wait_for_work(struct local *l)
@@ -229,7 +240,7 @@ static void wait_for_work(struct local *l)
 
 		ticks |= !want(l, g->conn.fd, &g->events,
 			       events_of(&l->host, g)) ||
-			 !g->accepted || g->waits;
+			 !g->accepted || g->waits || g->skipped.len > 0;
 	}
 	n = epoll_wait(l->epoll_fd, seen, LOCAL_CLIENTS_MAX,
 		       ticks ? TICK_MS : -1);

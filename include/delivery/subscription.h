@@ -1,0 +1,79 @@
+/* The one path from a source of messages to a consumer: deduplication, order,
+ * topic filter and a queue.
+ *
+ * The source is a member in this process (member/hub_stream.c) or a connection
+ * to a daemon (client/incoming.c). It stops while the queue is full and then
+ * continues from its store, so the queue drops nothing. The consumer is stdout,
+ * the library or the hooks. Any thread may call these functions; only
+ * sub_wait_room blocks. */
+#ifndef DELIVERY_SUBSCRIPTION_H
+#define DELIVERY_SUBSCRIPTION_H
+
+#include "core/node.h"
+#include "core/sub_event.h"
+
+struct sub;
+
+struct sub_options {
+	const struct config *config; /* read once, for its limits */
+	const char *filter;          /* see base/topic.h */
+	size_t max_bytes;            /* of the queue */
+	bool ordered;
+	bool checkpoint; /* the consumer wants SUB_SKIPPED */
+	/* Events may be waiting. Called without locks; must not block. */
+	void (*ready)(void *ctx);
+	void *ctx;
+};
+
+enum sub_level {
+	SUB_LOW,    /* at most a quarter of the queue is in use */
+	SUB_MEDIUM, /* at most half */
+	SUB_HIGH,
+	SUB_FULL
+};
+
+/* --- for the consumer --- */
+
+/* The subscription starts now. Returns NULL when out of memory. */
+struct sub *sub_new(const struct sub_options *o);
+/* After its source has ended. NULL is fine. */
+void sub_free(struct sub *s);
+/* Continues from a checkpoint (the fields `taken*`), before it has a source. */
+enum err MUST_CHECK sub_resume(struct sub *s, const struct node_options *o);
+/* Changes the filter and the limit; queued events stay. */
+void sub_configure(struct sub *s, const char *filter, size_t max_bytes);
+/* Takes up to max events of about `bytes` in all, but at least one message. The
+ * caller releases their batches, and holds no lock that `ready` takes. */
+size_t sub_read(struct sub *s, struct sub_event *out, size_t max, size_t bytes);
+bool sub_is_empty(struct sub *s);
+/* Whether the source has passed on all that it has. */
+bool sub_is_current(struct sub *s);
+/* Whether any message has arrived, on any topic. */
+bool sub_has_heard(struct sub *s);
+/* The number of messages that were evicted before they could be queued. */
+uint64_t sub_evicted(struct sub *s);
+/* Reports open holes as gaps, which releases the messages behind them. */
+void sub_finish(struct sub *s);
+
+/* --- for the source --- */
+
+/* sub_read calls `wake` whenever the level has fallen. */
+void sub_connect(struct sub *s, void (*wake)(void *ctx), void *ctx);
+/* The connection has ended, and the next one will replay its store. */
+void sub_disconnect(struct sub *s);
+/* When the subscription first started, as a clock_ms time. */
+int64_t sub_since_ms(struct sub *s);
+/* Accepts the event at any level, and borrows its batch. Allowed under node.mu.
+ */
+void sub_put(struct sub *s, const struct sub_event *e);
+/* Calls `ready` if events are waiting. The caller holds no lock. */
+void sub_notify(struct sub *s);
+enum sub_level sub_level(struct sub *s);
+/* Waits up to 20 ms for a consumer that is reading but has fallen behind. The
+ * caller holds no lock. */
+void sub_wait_room(struct sub *s);
+bool sub_has_holes(struct sub *s);
+/* See ledger_holes. */
+size_t sub_holes(struct sub *s, struct range *out, size_t max);
+
+#endif

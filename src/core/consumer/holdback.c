@@ -1,0 +1,55 @@
+#include "core/consumer/holdback.h"
+
+#include <stdlib.h>
+#include <utlist.h>
+
+#define OVERHEAD 128 /* for each message, as the store counts it */
+
+struct holdback {
+	struct sub_event event;
+	struct holdback *prev, *next;
+};
+
+/* Searches from the end, where most events belong. NULL: it is the first. */
+static struct holdback *entry_before(struct holdback *list, uint64_t seq)
+{
+	struct holdback *h;
+
+	if (list == NULL || seq < list->event.range.first)
+		return NULL;
+	for (h = list->prev; seq < h->event.range.first;)
+		h = h->prev;
+	return h;
+}
+
+bool holdback_add(struct holdback **list, uint64_t *bytes,
+		  const struct sub_event *e)
+{
+	struct holdback *before = entry_before(*list, e->range.first);
+	struct holdback *h = calloc(1, sizeof *h);
+
+	if (h == NULL)
+		return false;
+	h->event = *e;
+	if (e->batch != NULL)
+		batch_hold(e->batch);
+	*bytes += sub_event_bytes(e, OVERHEAD);
+	DL_APPEND_ELEM(*list, before, h);
+	return true;
+}
+
+bool holdback_take(struct holdback **list, uint64_t *bytes, uint64_t seq,
+		   struct sub_event *out)
+{
+	struct holdback *h = *list;
+
+	if (h == NULL || h->event.range.last > seq)
+		return false;
+	*list = h->next;
+	if (h->next != NULL)
+		h->next->prev = h->prev;
+	*out = h->event;
+	*bytes -= sub_event_bytes(out, OVERHEAD);
+	free(h);
+	return true;
+}

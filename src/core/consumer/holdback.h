@@ -1,0 +1,18 @@
+/* Events of one run that wait for earlier messages, sorted by seq. A list is a
+ * pointer, NULL when empty. *bytes counts the memory of all lists. Pure. */
+#ifndef CORE_HOLDBACK_H
+#define CORE_HOLDBACK_H
+
+#include "core/sub_event.h"
+
+struct holdback;
+
+/* Returns false when out of memory. */
+bool holdback_add(struct holdback **list, uint64_t *bytes,
+		  const struct sub_event *e);
+/* Removes the first event if it ends at or before that seq. The caller releases
+ * its batch. */
+bool holdback_take(struct holdback **list, uint64_t *bytes, uint64_t seq,
+		   struct sub_event *out);
+
+#endif

@@ -1,0 +1,341 @@
+#define HASH_NONFATAL_OOM 1
+
+#include "core/ledger.h"
+
+#include "core/consumer/holdback.h"
+#include "core/ranges.h"
+
+#include <stdlib.h>
+#include <uthash.h>
+#include <utlist.h>
+
+/* The announcement of a message may trail a later message by this much. */
+#define PATIENCE_MS 1000
+#define HOLES_MAX 4096      /* of a run; beyond that the oldest becomes a gap */
+#define EXCLUDED_MAX 524288 /* ranges of a run: 8 MiB */
+
+/* One run. */
+struct track {
+	struct identity run;
+	struct holdback *held;
+	struct ranges had;  /* delivered or skipped */
+	struct ranges done; /* those, and the ones that cannot be delivered */
+	/* To be skipped in their turn. They are kept apart because they may be
+	 * far ahead of the stream, with a hole before each. */
+	struct ranges excluded;
+	uint64_t newest;   /* seq that was passed on in order */
+	bool resumed;      /* it is in the checkpoint */
+	bool from_start;   /* see is_owed */
+	bool unsigned_had; /* the last message had no signature */
+	bool has_holes;    /* it is in with_holes */
+	uint64_t hole;     /* where the first hole began when last looked at, */
+	int64_t hole_ms;   /* and since when */
+	struct track *prev, *next;           /* by_use */
+	struct track *hole_prev, *hole_next; /* with_holes */
+	UT_hash_handle hh;
+};
+
+/* --- holes and order --- */
+
+static bool next_hole(const struct track *t, uint64_t from, struct span *hole)
+{
+	if (t->done.n == 0)
+		return false;
+	if (!t->from_start && t->held == NULL && from < t->done.v[0].first)
+		from = t->done.v[0].first;
+	return ranges_gap(&t->done, from, ranges_newest(&t->done), hole);
+}
+
+static void list_holes(struct ledger *l, struct track *t, bool any)
+{
+	if (any && !t->has_holes)
+		DL_APPEND2(l->with_holes, t, hole_prev, hole_next);
+	else if (!any && t->has_holes)
+		DL_DELETE2(l->with_holes, t, hole_prev, hole_next);
+	t->has_holes = any;
+}
+
+/* Up to which seq nothing is missing. */
+static uint64_t complete_to(const struct track *t)
+{
+	return t->done.n > 0 && t->done.v[0].first == 1 ? t->done.v[0].last : 0;
+}
+
+/* A message that arrives after its gap is dropped if it would break the order.
+ */
+static void emit_in_order(struct ledger *l, struct track *t,
+			  const struct sub_event *e)
+{
+	if (e->batch != NULL && e->range.first < t->newest)
+		return;
+	if (e->batch != NULL)
+		t->newest = e->range.last;
+	l->emit(l->ctx, e);
+}
+
+static void release(struct ledger *l, struct track *t, uint64_t seq)
+{
+	struct sub_event e;
+
+	while (holdback_take(&t->held, &l->held, seq, &e)) {
+		emit_in_order(l, t, &e);
+		batch_release(e.batch);
+	}
+}
+
+/* Messages for which there is no memory to wait become a gap. */
+static void pass_on(struct ledger *l, struct track *t,
+		    const struct sub_event *e)
+{
+	if (l->held_max == 0 || e->kind == SUB_SKIPPED)
+		l->emit(l->ctx, e);
+	else if (t->held == NULL && e->range.last <= complete_to(t))
+		emit_in_order(l, t, e);
+	else if (!holdback_add(&t->held, &l->held, e))
+		l->emit(l->ctx, &(struct sub_event){ .kind = SUB_GAP,
+						     .evicted = true,
+						     .range = e->range });
+}
+
+/* --- entering events --- */
+
+/* The source applies the rule of owed.c. In addition, history that the consumer
+ * has begun to read must not have a silent hole because it was slow or away.
+ * Before 0.3.0 sources knew no ages, and only a run's beginning could be
+ * history. */
+static bool is_owed(const struct track *t, const struct sub_event *gap)
+{
+	bool begun = t->had.n > 0 && t->had.v[0].first < gap->range.first;
+
+	if (gap->claim == CLAIM_HISTORY)
+		return begun && (gap->evicted || t->resumed);
+	return gap->claim == CLAIM_OWED || begun || t->from_start;
+}
+
+/* Enters the parts of the event that are new, and passes them on. */
+static bool enter(struct ledger *l, struct track *t, const struct sub_event *e)
+{
+	const struct ranges *known = e->kind == SUB_GAP ? &t->done : &t->had;
+
+	for (struct span v = { 0, e->range.first - 1 };
+	     ranges_gap(known, v.last + 1, e->range.last, &v);) {
+		bool excluded = ranges_cut(&t->excluded, &v);
+		struct sub_event part = *e;
+
+		part.range.first = v.first;
+		part.range.last = v.last;
+		if (excluded || (e->kind == SUB_GAP && !is_owed(t, &part))) {
+			part.kind = SUB_SKIPPED;
+			part.batch = NULL;
+		}
+		if (ranges_insert(&t->done, v.first, v.last) != ERR_OK ||
+		    (e->kind != SUB_GAP &&
+		     ranges_insert(&t->had, v.first, v.last) != ERR_OK))
+			return false;
+		pass_on(l, t, &part);
+	}
+	return true;
+}
+
+static bool give_up(struct ledger *l, struct track *t, struct span v)
+{
+	return enter(
+		l, t,
+		&(struct sub_event){ .kind = SUB_GAP,
+				     .claim = CLAIM_OWED,
+				     .range = { t->run, v.first, v.last } });
+}
+
+static void bound_holes(struct ledger *l, struct track *t, struct ranges *set)
+{
+	while (set->n > HOLES_MAX) {
+		struct span v = { set->v[0].last + 1, set->v[1].first - 1 };
+
+		if (!give_up(l, t, v) ||
+		    ranges_insert(set, v.first, v.last) != ERR_OK)
+			return;
+	}
+}
+
+/* After a change of the run. Exclusions go by halves, so that each is moved
+ * only a few times. */
+static void tidy(struct ledger *l, struct track *t)
+{
+	struct ranges *excluded = &t->excluded;
+	uint64_t middle =
+		excluded->n > 1 ? excluded->v[excluded->n / 2].last : 0;
+	struct span hole;
+
+	bound_holes(l, t, &t->had);
+	bound_holes(l, t, &t->done);
+	if (middle > 0 &&
+	    (middle <= complete_to(t) || excluded->n >= EXCLUDED_MAX))
+		(void)!ranges_remove(excluded, 1, middle);
+	release(l, t, complete_to(t));
+	list_holes(l, t, next_hole(t, 1, &hole));
+}
+
+/* R18: once a run signs, what came unsigned in its name was forged, and must
+ * not use up its seqs. */
+static void note_signer(struct ledger *l, struct track *t,
+			const struct batch *b)
+{
+	if (t->unsigned_had && b->key[0] != '\0') {
+		release(l, t, SEQ_MAX);
+		ranges_free(&t->had);
+		ranges_free(&t->done);
+		t->newest = 0;
+	}
+	t->unsigned_had = b->key[0] == '\0';
+}
+
+/* --- the table --- */
+
+static void forget(struct ledger *l, struct track *t)
+{
+	struct sub_event e;
+
+	list_holes(l, t, false);
+	DL_DELETE(l->by_use, t);
+	HASH_DEL(l->table, t);
+	while (holdback_take(&t->held, &l->held, SEQ_MAX, &e))
+		batch_release(e.batch);
+	ranges_free(&t->had);
+	ranges_free(&t->done);
+	ranges_free(&t->excluded);
+	free(t);
+}
+
+void ledger_free(struct ledger *l)
+{
+	while (l->table != NULL)
+		forget(l, l->table);
+}
+
+static void forget_oldest(struct ledger *l)
+{
+	struct track *t = l->by_use;
+
+	for (struct span v = { 0, 0 }; next_hole(t, v.last + 1, &v);)
+		(void)give_up(l, t, v);
+	release(l, t, SEQ_MAX);
+	forget(l, t);
+}
+
+static struct track *add_track(struct ledger *l, const struct identity *run,
+			       unsigned hash)
+{
+	struct track *t = calloc(1, sizeof *t);
+
+	if (t == NULL)
+		return NULL;
+	if (l->table != NULL && HASH_COUNT(l->table) >= l->runs_max)
+		forget_oldest(l);
+	t->run = *run;
+	t->from_start =
+		l->behind || (l->since != 0 && run->incarnation > l->since);
+	HASH_ADD_BYHASHVALUE(hh, l->table, run, IDENTITY_BYTES, hash, t);
+	if (t->hh.tbl != NULL)
+		return t;
+	free(t);
+	return NULL;
+}
+
+static struct track *track_of(struct ledger *l, const struct identity *run)
+{
+	struct track *t = l->by_use != NULL ? l->by_use->prev : NULL;
+	unsigned hash;
+
+	if (t != NULL && identity_equal(&t->run, run))
+		return t;
+	hash = (unsigned)hash_keyed(l->secret, run, IDENTITY_BYTES);
+	HASH_FIND_BYHASHVALUE(hh, l->table, run, IDENTITY_BYTES, hash, t);
+	if (t != NULL)
+		DL_DELETE(l->by_use, t);
+	else
+		t = add_track(l, run, hash);
+	if (t != NULL)
+		DL_APPEND(l->by_use, t);
+	return t;
+}
+
+/* --- the interface --- */
+
+bool ledger_put(struct ledger *l, const struct sub_event *e)
+{
+	const struct range *r = &e->range;
+	struct track *t;
+	bool good;
+
+	if (e->kind == SUB_BEHIND || e->kind == SUB_CURRENT) {
+		l->behind = e->kind == SUB_BEHIND;
+		return true;
+	}
+	t = track_of(l, &r->run);
+	if (t == NULL)
+		return false;
+	if (e->batch != NULL)
+		note_signer(l, t, e->batch);
+	if (e->kind == SUB_OWN)
+		good = ranges_insert(&t->excluded, r->first, r->last) == ERR_OK;
+	else if (e->kind == SUB_NOT_OWN)
+		good = ranges_remove(&t->excluded, r->first, r->last) == ERR_OK;
+	else
+		good = enter(l, t, e);
+	tidy(l, t);
+	return good && ledger_limit(l, l->held_max);
+}
+
+bool ledger_resume(struct ledger *l, const struct range *r)
+{
+	struct track *t = track_of(l, &r->run);
+	struct span hole;
+
+	if (t == NULL)
+		return false;
+	t->resumed = true;
+	if (t->had.n >= HOLES_MAX / 2)
+		return ranges_insert(&t->excluded, r->first, r->last) == ERR_OK;
+	if (ranges_insert(&t->had, r->first, r->last) != ERR_OK ||
+	    ranges_insert(&t->done, r->first, r->last) != ERR_OK)
+		return false;
+	list_holes(l, t, next_hole(t, 1, &hole));
+	return true;
+}
+
+bool ledger_limit(struct ledger *l, uint64_t bytes)
+{
+	for (struct track *t = l->with_holes, *next;
+	     t != NULL && l->held > bytes; t = next) {
+		struct span v;
+
+		next = t->hole_next;
+		while (t->held != NULL && l->held > bytes &&
+		       next_hole(t, 1, &v)) {
+			if (!give_up(l, t, v))
+				return false;
+			tidy(l, t);
+		}
+	}
+	return true;
+}
+
+size_t ledger_holes(struct ledger *l, int64_t now_ms, struct range *out,
+		    size_t max)
+{
+	size_t n = 0;
+
+	for (struct track *t = l->with_holes; t != NULL; t = t->hole_next) {
+		struct span v = { 0, 0 };
+		bool any = next_hole(t, 1, &v);
+
+		if (v.first != t->hole)
+			t->hole_ms = now_ms;
+		t->hole = v.first;
+		if (!l->behind && now_ms - t->hole_ms < PATIENCE_MS)
+			continue;
+		for (; any && n < max; any = next_hole(t, v.last + 1, &v))
+			out[n++] = (struct range){ t->run, v.first, v.last };
+	}
+	return n;
+}

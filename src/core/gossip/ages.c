@@ -1,0 +1,75 @@
+/* Sends the `ages` of a Have: for each run its timeline, and how far its
+ * messages are gone from here (R21). dating.c reads them. */
+#include "core/gossip/gossip.h"
+
+#define IDLE_MS (INT64_C(7) * 24 * 3600 * 1000) /* evicted runs are named */
+
+static void describe(const struct step *s, const struct origin *r,
+		     struct run_ages *out)
+{
+	out->run = r->id;
+	out->gone = r->gone;
+	out->n = r->timeline.n;
+	for (size_t i = 0; i < out->n; i++) {
+		struct stamp m = r->timeline.v[i];
+		uint64_t age = m.ms < s->now ? (uint64_t)(s->now - m.ms) : 0;
+
+		m.ms = (int64_t)(age < SEQ_MAX ? age : SEQ_MAX);
+		out->stamps[i] = m;
+	}
+}
+
+static bool is_full(const struct ages_out *a)
+{
+	return a->n == a->cap ||
+	       a->values + AGES_VALUES(STAMPS_MAX) > AGES_VALUES_MAX;
+}
+
+void ages_flush(struct step *s, struct ages_out *a)
+{
+	struct msg_have *m;
+
+	if (a->n == 0)
+		return;
+	m = &say(s, a->to, MSG_HAVE)->have;
+	m->ages = (struct ages_list){ a->v, a->n };
+	m->all = m->more = a->all;
+	a->n = a->values = 0;
+}
+
+bool ages_add(struct step *s, struct ages_out *a, const struct origin *r)
+{
+	a->to &= (link_set)(s->g->owed.links & tree_usable(s));
+	if (a->to == 0 || r->timeline.n == 0)
+		return true;
+	if (is_full(a))
+		ages_flush(s, a);
+	if (a->n == 0) {
+		uint64_t runs = origins_count(&s->g->origins);
+
+		a->cap = runs < AGES_MAX ? (size_t)runs : AGES_MAX;
+		a->v = effects_room(s->out, a->cap * sizeof *a->v);
+	}
+	if (a->v == NULL)
+		return false;
+	describe(s, r, &a->v[a->n++]);
+	a->values += AGES_VALUES(r->timeline.n);
+	return true;
+}
+
+bool ages_walk(struct step *s, uint8_t slot, struct walk *w)
+{
+	struct ages_out out = { .to = link_bit(slot), .all = true };
+
+	for (; w->at != NULL && (out.n == 0 || !is_full(&out));
+	     w->at = w->at->hh.next) {
+		int64_t last_ms = timeline_head(&w->at->timeline).ms;
+
+		if (w->at->held.n == 0 && last_ms < s->now - IDLE_MS)
+			store_note_unnamed(&s->g->store, last_ms);
+		else if (!ages_add(s, &out, w->at))
+			break;
+	}
+	ages_flush(s, &out);
+	return w->at == NULL;
+}

@@ -1,0 +1,220 @@
+/* Gives up messages that are known to exist and that no neighbor offers (R22).
+ *
+ * Neighbors announce all that they hold (I2), so silence is a denial once their
+ * announcements have had time to arrive. An audit therefore has three steps:
+ * note what is missing, wait for pending announcements, and ping every link to
+ * prove that nothing is still under way. A peer that is cut off gets no answer,
+ * and gives up nothing. */
+#include "core/gossip/gossip.h"
+
+#include <utlist.h>
+
+#define FLUSHES 5 /* of have_flush: no announcement waits longer */
+
+static bool lacks(const struct origin *r, uint64_t last)
+{
+	struct span v;
+
+	return ranges_gap(&r->covered, 1, last, &v);
+}
+
+/* Of a run without ages, pull.c looks after the live part. */
+static uint64_t last_to_audit(const struct origin *r)
+{
+	return r->dated || r->live_from == 0 ? timeline_head(&r->timeline).seq
+					     : r->live_from - 1;
+}
+
+void audit_forget(struct step *s, struct origin *r)
+{
+	if (r->audit.prev != NULL)
+		DL_DELETE2(s->g->audit.runs, r, audit.prev, audit.next);
+	r->audit.prev = NULL;
+}
+
+/* Notes what the next verdict may cover. */
+static void note_missing(struct step *s, struct origin *r)
+{
+	struct run_audit *a = &r->audit;
+	uint64_t last = last_to_audit(r);
+
+	if (a->last > last || !lacks(r, a->last)) {
+		a->last = last;
+		a->since_ms = s->now;
+	}
+	a->denied = owed_is_audited(s, r) && a->gone < last ? a->gone : last;
+}
+
+static void schedule(struct step *s)
+{
+	struct audit *a = &s->g->audit;
+
+	a->awaited = 0;
+	a->begun_ms = s->now;
+	a->due_ms = s->now + FLUSHES * s->n->config->gossip.have_flush_ms;
+}
+
+void audit_watch(struct step *s, struct origin *r)
+{
+	struct audit *a = &s->g->audit;
+
+	if (r->audit.prev != NULL || !lacks(r, last_to_audit(r)))
+		return;
+	if (a->runs == NULL)
+		schedule(s);
+	DL_APPEND2(a->runs, r, audit.prev, audit.next);
+	r->audit.last = 0;
+	note_missing(s, r);
+	if (s->now > a->begun_ms)
+		r->audit.denied = 0; /* it has to wait for the next audit */
+}
+
+void audit_unwanted(struct step *s, struct origin *r, const struct want *t)
+{
+	if ((t->announced & t->denied) != 0 && t->last > r->audit.gone)
+		r->audit.gone = t->last;
+	if (t->first <= r->audit.last)
+		r->audit.since_ms = s->now;
+	audit_watch(s, r);
+}
+
+/* Up to which seq messages may be given up. Unless a neighbor has said that
+ * they are gone, they may still be on their way, or return with a neighbor that
+ * was lost. */
+static uint64_t verdict_limit(const struct step *s, const struct origin *r)
+{
+	const struct run_audit *a = &r->audit;
+	int64_t overdue_ms = s->now - s->n->config->gossip.lost_after_ms;
+	bool overdue = a->since_ms <= overdue_ms &&
+		       a->since_ms <= s->g->audit.begun_ms &&
+		       s->g->audit.linked_ms <= overdue_ms;
+	uint64_t denied =
+		s->now >= s->g->settling.return_ms || !r->dated ? a->denied : 0;
+
+	return overdue && a->last > denied ? a->last : denied;
+}
+
+/* Advances *v to the next messages up to `last` that no neighbor offers. */
+static bool next_unoffered(const struct step *s, const struct origin *r,
+			   uint64_t last, struct span *v)
+{
+	for (struct span hole = *v;
+	     ranges_gap(&r->covered, hole.last + 1, last, &hole);)
+		if (wants_gap(&s->g->wants, &r->id, hole.first, hole.last, v))
+			return true;
+	return false;
+}
+
+static bool is_any_verdict_due(const struct step *s)
+{
+	if (s->n->up == 0 || s->g->unnoted != 0)
+		return false;
+	for (unsigned i = 0; i < LINK_SLOTS; i++) {
+		const struct feed *l = &s->g->links[i];
+
+		if (s->n->links[i].up && (l->telling || l->missed) &&
+		    s->now - l->have_ms < s->n->config->gossip.lost_after_ms)
+			return false;
+	}
+	for (struct origin *r = s->g->audit.runs; r != NULL; r = r->audit.next)
+		if (next_unoffered(s, r, verdict_limit(s, r),
+				   &(struct span){ 0, 0 }))
+			return true;
+	return false;
+}
+
+static void give_up(struct step *s, struct origin *r, struct span v)
+{
+	/* One more span in a full set would close a hole that is wanted. */
+	if (r->covered.n >= RANGES_SPANS_MAX &&
+	    !ranges_has(&r->covered, v.first - 1) &&
+	    !ranges_has(&r->covered, v.last + 1))
+		return;
+	if (!r->dated)
+		r->undated = larger(r->undated, v.last);
+	if (ranges_add(&r->covered, v.first, v.last, NULL) == ERR_OK)
+		owed_give_up(s, r, v);
+}
+
+static void give_verdicts(struct step *s)
+{
+	struct ages_out relay = { .to = s->n->up };
+
+	for (struct origin *r = s->g->audit.runs; r != NULL;
+	     r = r->audit.next) {
+		uint64_t last = verdict_limit(s, r);
+		struct span v = { 0, 0 };
+		bool any = false;
+
+		for (; next_unoffered(s, r, last, &v); any = true)
+			give_up(s, r, v);
+		if (any && r->dated)
+			(void)ages_add(s, &relay, r);
+	}
+	ages_flush(s, &relay);
+}
+
+static void begin_next(struct step *s)
+{
+	for (struct origin *r = s->g->audit.runs, *next; r != NULL; r = next) {
+		next = r->audit.next;
+		note_missing(s, r);
+		if (!lacks(r, r->audit.last))
+			audit_forget(s, r);
+	}
+	schedule(s);
+}
+
+int64_t audit_deadline(const struct step *s)
+{
+	const struct audit *a = &s->g->audit;
+
+	return a->runs != NULL && a->awaited == 0 ? a->due_ms : NEVER_MS;
+}
+
+void audit_tick(struct step *s)
+{
+	if (s->now < audit_deadline(s))
+		return;
+	if (!is_any_verdict_due(s)) {
+		begin_next(s);
+		return;
+	}
+	s->g->audit.awaited = s->n->up;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (s->n->links[i].up)
+			link_ping(s, i);
+}
+
+void audit_answered(struct step *s, uint8_t slot)
+{
+	struct audit *a = &s->g->audit;
+
+	if (a->awaited != link_bit(slot)) {
+		a->awaited &= (link_set)~link_bit(slot);
+		return;
+	}
+	if (is_any_verdict_due(s))
+		give_verdicts(s);
+	begin_next(s);
+}
+
+void audit_link_up(struct step *s, uint8_t slot)
+{
+	struct audit *a = &s->g->audit;
+
+	if (s->n->up == link_bit(slot))
+		a->linked_ms = s->now;
+	if (a->awaited != 0 && !s->n->links[slot].sends_only) {
+		a->awaited |= link_bit(slot);
+		link_ping(s, slot);
+	}
+}
+
+/* If that was the last answer missing, the next tick pings again. */
+void audit_link_down(struct step *s, uint8_t slot)
+{
+	s->g->audit.awaited &= (link_set)~link_bit(slot);
+	if (s->g->audit.due_ms <= s->now)
+		s->g->audit.due_ms = s->now + 1;
+}

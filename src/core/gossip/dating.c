@@ -1,0 +1,139 @@
+/* Builds the timeline of each run from its messages and from the ages that
+ * neighbors send (R21). With catch_up = no, messages that are older than every
+ * consumer are not fetched. */
+#include "core/gossip/gossip.h"
+
+#define IN_FLIGHT_MS 1000 /* younger messages reach the neighbors anyway */
+
+/* --- catch_up = no --- */
+
+void dating_skip(struct step *s, struct origin *r, uint64_t last)
+{
+	if (last <= r->skipped)
+		return;
+	for (struct span v = { 0, 0 };
+	     ranges_gap(&r->covered, v.last + 1, last, &v);)
+		owed_note_absent(s, r, v);
+	if (ranges_add(&r->known, 1, last, NULL) != ERR_OK ||
+	    ranges_add(&r->covered, 1, last, NULL) != ERR_OK)
+		return;
+	r->skipped = last;
+	pull_forget(s, &r->id, 1, last);
+}
+
+/* Fetches the skipped messages after seq `start` after all. */
+static void unskip(struct step *s, struct origin *r, uint64_t start)
+{
+	struct announcement a = { .guess = true, .due_ms = s->now };
+	uint64_t last = r->skipped;
+
+	r->skipped = start;
+	if (r->gone == last)
+		r->gone = start;
+	owed_reopen(r, start + 1, last);
+	for (a.link = 0; a.link < LINK_SLOTS; a.link++) {
+		struct range v = { r->id, start + 1, last };
+		unsigned looks = LOOKS;
+
+		if (s->n->links[a.link].up && !pull_announce(s, &v, &a, &looks))
+			unnoted_add(s, a.link, &v, false);
+	}
+	audit_watch(s, r);
+}
+
+void dating_subscribe(struct step *s, int64_t since_ms)
+{
+	struct owed *o = &s->g->owed;
+
+	if (!o->started && since_ms < o->since_ms)
+		o->since_ms = since_ms;
+	if (since_ms >= o->earliest_ms)
+		return;
+	o->earliest_ms = since_ms;
+	for (struct origin *r = s->g->origins.table; r != NULL; r = r->hh.next)
+		if (owed_start(s->g, r, since_ms) < r->skipped)
+			unskip(s, r, owed_start(s->g, r, since_ms));
+}
+
+/* --- learning the ages of messages --- */
+
+/* While an old neighbor hands over its history, a new one may pass the same
+ * messages on without knowing their age. */
+static bool may_date(const struct step *s, const struct origin *r)
+{
+	const struct owed *o = &s->g->owed;
+
+	return !o->sends_only &&
+	       (!o->old_history || s->now > s->g->history_ms ||
+		timeline_before(&r->timeline, o->since_ms) > 0);
+}
+
+void dating_took(struct step *s, struct origin *r, const struct slice *v,
+		 bool dates)
+{
+	timeline_add(&r->timeline, (struct stamp){ v->last, s->now });
+	r->dated = r->dated || r->pinned || (dates && may_date(s, r));
+	audit_watch(s, r);
+}
+
+/* A mere name does not evict the stored messages of a more recent run. */
+static struct origin *record_for(struct step *s, const struct run_ages *a)
+{
+	struct origins *o = &s->g->origins;
+	const struct stamp *head = &a->stamps[a->n - 1];
+	struct origin *r = origins_find(o, &a->run);
+
+	if (r != NULL || head->seq <= origins_retired(o, &a->run))
+		return r;
+	r = origins_surplus(o);
+	if (r != NULL && r->held.n > 0 && head->seq <= a->gone &&
+	    timeline_head(&r->timeline).ms > s->now - head->ms) {
+		store_note_unnamed(&s->g->store, s->now - head->ms);
+		return NULL;
+	}
+	return gossip_record(s, &a->run);
+}
+
+/* Returns whether the other neighbors may not know this yet. */
+static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
+{
+	struct gossip *g = s->g;
+	uint64_t head = timeline_head(&r->timeline).seq, start = r->start;
+
+	for (const struct stamp *m = a->stamps; m < a->stamps + a->n; m++) {
+		/* Both clocks round down, which could add 1 ms to an age. */
+		int64_t ms = s->now - m->ms + (m->ms > 0);
+
+		timeline_add(&r->timeline, (struct stamp){ m->seq, ms });
+		if (ms < g->owed.since_ms)
+			r->start = larger(r->start, m->seq);
+	}
+	r->dated = r->dated || may_date(s, r);
+	r->audit.gone = larger(r->audit.gone, a->gone);
+	if (!s->n->config->gossip.catch_up)
+		dating_skip(s, r, owed_start(g, r, g->owed.earliest_ms));
+	if (r->start > start || timeline_head(&r->timeline).seq > head)
+		store_revise(&g->store, r);
+	audit_watch(s, r);
+	return head == 0 || r->start > start ||
+	       timeline_before(&r->timeline, s->now - IN_FLIGHT_MS) > head;
+}
+
+/* News is relayed before its messages are fetched, so their ages precede them
+ * on every link. */
+void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
+{
+	struct ages_out relay = { .to = (link_set)~link_bit(slot) };
+
+	s->g->owed.old_history |= m->all && !s->n->links[slot].ages;
+	for (size_t i = 0; i < m->ages.n; i++) {
+		const struct run_ages *a = &m->ages.v[i];
+		struct origin *r = identity_equal(&a->run, &s->n->self)
+					   ? NULL
+					   : record_for(s, a);
+
+		if (r != NULL && merge(s, r, a))
+			(void)ages_add(s, &relay, r);
+	}
+	ages_flush(s, &relay);
+}

@@ -1,0 +1,77 @@
+/* The rule for what a consumer is owed (R21).
+ *
+ * A consumer is owed every message that was published since it started. Each
+ * run has a timeline, which neighbors exchange as ages, so the rule needs no
+ * common clock and also covers messages that every store has evicted. An owed
+ * message is delivered, or audit.c gives it up and it is reported as a gap.
+ *
+ * Neighbors before 0.3.0 send no ages. A run that is known only through them is
+ * not `dated`, and is owed from its first live message on (R16). */
+#include "core/gossip/gossip.h"
+
+uint64_t owed_start(const struct gossip *g, const struct origin *r,
+		    int64_t since_ms)
+{
+	return larger(timeline_before(&r->timeline, since_ms),
+		      since_ms >= g->owed.since_ms ? r->start : 0);
+}
+
+enum claim owed_claim(const struct gossip *g, const struct origin *r,
+		      int64_t since_ms, struct span *v)
+{
+	uint64_t start = owed_start(g, r, since_ms);
+	uint64_t edge = v->first <= start ? start : r->undated;
+
+	if (v->first > edge)
+		return CLAIM_OWED;
+	if (v->last > edge)
+		v->last = edge;
+	return v->first <= start ? CLAIM_HISTORY : CLAIM_UNKNOWN;
+}
+
+bool owed_is_audited(const struct step *s, const struct origin *r)
+{
+	return r->dated && (s->g->owed.links != 0 || s->n->up == 0);
+}
+
+/* --- messages that count as seen although they never arrived --- */
+
+void owed_note_absent(struct step *s, struct origin *r, struct span v)
+{
+	/* A full set would close a hole, and so include messages that came. */
+	if (r->absent.n >= RANGES_SPANS_MAX)
+		ranges_forget_first(&r->absent);
+	(void)!ranges_add(&r->absent, v.first, v.last, NULL);
+	if (!s->g->owed.sends_only)
+		r->gone = larger(r->gone, v.last);
+	store_revise(&s->g->store, r);
+}
+
+bool owed_reopen(struct origin *r, uint64_t first, uint64_t last)
+{
+	struct span v = { 0, 0 };
+
+	first = larger(first, r->skipped + 1);
+	while (first <= last && r->covered.n < RANGES_SPANS_MAX - 1 &&
+	       ranges_overlap(&r->absent, first, last, &v) &&
+	       ranges_remove(&r->absent, v.first, v.last) == ERR_OK &&
+	       ranges_remove(&r->covered, v.first, v.last) == ERR_OK)
+		first = v.last + 1;
+	return v.last != 0;
+}
+
+void owed_give_up(struct step *s, struct origin *r, struct span v)
+{
+	struct gossip *g = s->g;
+	uint64_t start = larger(owed_start(g, r, g->owed.since_ms), r->undated);
+
+	owed_note_absent(s, r, v);
+	if (r->held.n == 0)
+		store_note_gone(&g->store, timeline_head(&r->timeline).ms);
+	v.first = larger(v.first, start + 1);
+	if (v.first > v.last)
+		return;
+	s->n->stats.lost += v.last - v.first + 1;
+	effects_add(s->out, EF_LOST)->lost =
+		(struct range){ r->id, v.first, v.last };
+}

@@ -1,0 +1,26 @@
+/* When the messages of one run were published, on this node's clock.
+ *
+ * A stamp says that all messages up to a seq existed at a certain time. That is
+ * an upper bound, so stamps from several sources can be merged, and a dropped
+ * stamp can only make messages look newer. Beyond STAMPS_MAX, stamps are
+ * thinned so that their spacing grows with their age. Pure; zero-initialize it.
+ */
+#ifndef CORE_TIMELINE_H
+#define CORE_TIMELINE_H
+
+#include "wire/message.h"
+
+struct timeline {
+	struct stamp *v; /* ascending in both seq and time */
+	uint8_t n, cap;
+};
+
+void timeline_free(struct timeline *t);
+/* Without memory an older stamp is dropped; if there is none, this one. */
+void timeline_add(struct timeline *t, struct stamp m);
+/* The stamp with the highest seq; seq 0 if there is none. */
+struct stamp timeline_head(const struct timeline *t);
+/* The highest seq known to be published before that time, or 0. */
+uint64_t timeline_before(const struct timeline *t, int64_t ms);
+
+#endif

@@ -1,0 +1,238 @@
+/* The frames that a local client is sent: the stream, and receipts. */
+#include "gateway/local_impl.h"
+
+#include "io/clock.h"
+#include "member/publisher.h"
+
+#define SKIPPED_MS 100    /* other topics wake a client at most this often */
+#define TURN_READS 32     /* of the store, for one client at a time, */
+#define TURN_BYTES 32768  /* or until so much has passed its filter */
+#define PACE_BYTES 524288 /* a client that takes less than this */
+#define PACE_MS 500       /* in this time counts as stopped */
+
+_Static_assert(STREAM_SLICES <= FRAMED_SLICES, "a read is sent at once");
+
+void guest_receipt(struct guest *g, enum receipt_state state,
+		   const struct range *r)
+{
+	struct message m = { .type = MSG_RECEIPT,
+			     .receipt = { state, { r, 1 } } };
+
+	framed_say(&g->conn, &m);
+}
+
+static void say_have(struct guest *g, struct msg_have have)
+{
+	framed_say(&g->conn,
+		   &(struct message){ .type = MSG_HAVE, .have = have });
+}
+
+/* --- messages that are left out --- */
+
+/* Without this the client would take them for holes. A range may include
+ * messages that were sent before it. */
+static void say_skipped(struct guest *g, bool more)
+{
+	struct range_list list = { (const void *)g->skipped.data,
+				   g->skipped.len / sizeof *list.v };
+
+	g->conn.out.failed |= g->skipped.failed;
+	say_have(g, (struct msg_have){ .ranges = list, .more = more });
+	buf_reset(&g->skipped);
+}
+
+static void note_skipped(struct guest *g, const struct range *r)
+{
+	struct range *v = (void *)g->skipped.data;
+	size_t n = g->skipped.len / sizeof *v;
+
+	for (size_t i = n; i > 0 && n - i < 8; i--)
+		if (v[i - 1].last + 1 == r->first &&
+		    identity_equal(&v[i - 1].run, &r->run)) {
+			v[i - 1].last = r->last;
+			return;
+		}
+	if (n == RANGES_MAX)
+		say_skipped(g, true);
+	if (g->skipped.len == 0)
+		g->skipped_ms = clock_ms();
+	buf_add(&g->skipped, r, sizeof *r);
+}
+
+/* --- events as frames; each function returns how many events it took --- */
+
+static size_t send_messages(struct guest *g, const struct sub_event *e,
+			    size_t n)
+{
+	struct slice v[STREAM_SLICES];
+	size_t count = 0;
+
+	for (; count < n && e[count].kind == SUB_MESSAGES; count++) {
+		v[count] = sub_event_slice(&e[count]);
+		g->pace_bytes += slice_bytes(&v[count]);
+	}
+	framed_send(&g->conn, v, count);
+	return count;
+}
+
+static size_t send_filtered(struct guest *g, const struct sub_event *e)
+{
+	bool all = true;
+
+	for (struct slice v = sub_event_slice(e); v.first <= e->range.last;
+	     v.first = v.last + 1) {
+		v.last = e->range.last;
+		if (!slice_filter(&v, g->topics)) {
+			all = false;
+			continue;
+		}
+		buf_add(&g->conn.out,
+			v.batch->bytes + batch_item(v.batch, v.first)->at,
+			slice_bytes(&v));
+		g->pace_bytes += slice_bytes(&v);
+	}
+	if (!all)
+		note_skipped(g, &e->range);
+	return 1;
+}
+
+/* A client before 0.3.0 would report every claim as a loss. */
+static size_t send_gaps(struct guest *g, const struct sub_event *e, size_t n)
+{
+	struct range v[RANGES_MAX];
+	struct message m = { .type = MSG_NOT_FOUND };
+	size_t count = 0;
+
+	for (; count < n && count < RANGES_MAX && e[count].kind == SUB_GAP &&
+	       e[count].claim == e->claim && e[count].evicted == e->evicted;
+	     count++)
+		v[count] = e[count].range;
+	m.not_found = (struct msg_not_found){ .ranges = { v, count },
+					      .claim = e->claim,
+					      .evicted = e->evicted };
+	if (!g->cursor.old_client || e->claim == CLAIM_OWED)
+		framed_say(&g->conn, &m);
+	return count;
+}
+
+static size_t send_state(struct guest *g, const struct sub_event *e)
+{
+	struct msg_have have = { .all = true, .more = e->kind == SUB_BEHIND };
+
+	if (e->kind == SUB_CURRENT && e->period.to_ms != INT64_MIN) {
+		uint64_t age_ms = (uint64_t)(clock_ms() - e->period.to_ms);
+
+		have.says_gone = true;
+		have.gone_ms = age_ms < SEQ_MAX ? age_ms : SEQ_MAX;
+	}
+	say_have(g, have);
+	return 1;
+}
+
+static size_t send_events(struct guest *g, const struct sub_event *e, size_t n)
+{
+	if (e->kind == SUB_SKIPPED) {
+		note_skipped(g, &e->range);
+		g->skipped_ms = INT64_MIN; /* history: ahead of its messages */
+		return 1;
+	}
+	if (g->skipped.len > 0 &&
+	    (e->kind != SUB_MESSAGES || g->skipped_ms == INT64_MIN))
+		say_skipped(g, true);
+	if (e->kind == SUB_MESSAGES)
+		return *g->topics != '\0' ? send_filtered(g, e)
+					  : send_messages(g, e, n);
+	return e->kind == SUB_GAP ? send_gaps(g, e, n) : send_state(g, e);
+}
+
+/* --- the stream --- */
+
+/* Under node.mu; the frames are made afterwards. */
+static void collect(void *ctx, const struct sub_event *e)
+{
+	struct buf *events = ctx;
+
+	buf_add(events, e, sizeof *e);
+	if (!events->failed && e->batch != NULL)
+		batch_hold(e->batch);
+}
+
+static void send_next(struct host *h, struct guest *g)
+{
+	struct buf events = { 0 };
+	const struct sub_event *v;
+	size_t n;
+
+	g->cursor.put = collect;
+	g->cursor.ctx = &events;
+	g->cursor.unshown = h->shown + 1;
+	g->cursor.alone = h->cut_off && h->is_daemon;
+	g->more = hub_read(h->me->hub, &g->cursor);
+	g->cursor.ctx = NULL;
+	g->conn.out.failed |= events.failed;
+	v = (const void *)events.data;
+	n = events.len / sizeof *v;
+	for (size_t i = 0; i < n;)
+		i += send_events(g, v + i, n - i);
+	for (size_t i = 0; i < n; i++)
+		batch_release(v[i].batch);
+	buf_free(&events);
+}
+
+static void measure_pace(struct guest *g, int64_t now_ms)
+{
+	if (g->pace_bytes < PACE_BYTES)
+		return;
+	if (now_ms - g->pace_ms <= PACE_MS)
+		g->reading_ms = now_ms + PACE_MS;
+	g->pace_ms = now_ms;
+	g->pace_bytes = 0;
+}
+
+bool guest_is_lagging(const struct host *h, const struct guest *g)
+{
+	const struct cursor *c = &g->cursor;
+	uint64_t place = c->place > c->began ? c->place : c->began;
+
+	return c->begun && place < h->now.end &&
+	       publisher_is_ahead(h->me->config, h->now.end - place,
+				  h->now.end_bytes - c->offset) &&
+	       (g->more || g->paused || g->conn.out.len > 0) &&
+	       clock_ms() < g->reading_ms;
+}
+
+static void stream(struct host *h, struct guest *g)
+{
+	const struct cursor *c = &g->cursor;
+	bool first = !c->begun;
+	size_t before = g->pace_bytes;
+
+	g->more = !c->current || c->place < h->now.end ||
+		  c->revision < h->now.revision;
+	for (int i = 0; i < TURN_READS && g->more && !g->conn.out.failed &&
+			g->pace_bytes - before < TURN_BYTES;
+	     i++)
+		send_next(h, g);
+	if ((first && c->skips) ||
+	    (g->skipped.len > 0 && (g->pace_bytes > before ||
+				    g->skipped_ms <= clock_ms() - SKIPPED_MS)))
+		say_skipped(g, false);
+	framed_flush(&g->conn);
+	if (g->pace_bytes > before)
+		measure_pace(g, clock_ms());
+}
+
+void guest_feed(struct host *h, struct guest *g)
+{
+	framed_flush(&g->conn);
+	if (g->confirmed < g->given && g->confirmed < h->safe) {
+		g->confirmed = h->safe;
+		guest_receipt(g, RECEIPT_TAKEN,
+			      &(struct range){ h->now.self, 1, h->safe });
+	}
+	g->more = false;
+	/* A client with messages to publish needs room for their numbers. */
+	if (g->reads && !g->conn.deaf && !g->paused && g->conn.out.len == 0 &&
+	    (!g->waits || framed_is_clear(&g->conn)))
+		stream(h, g);
+}
