@@ -198,7 +198,7 @@ named packaging/completion/seedpeer.zsh | put 644 "$ZSH_DIR/_${P}peer"
 for document in README.md CHANGELOG.md LICENSE; do # of the source
 	put 644 "$PREFIX/share/doc/seedpeer/$document" $document
 done
-for document in library operating protocol rules security; do
+for document in delivery library operating protocol rules security; do
 	described docs/$document.md | put 644 "$PREFIX/share/doc/seedpeer/$document.md"
 done
 if [ -n "$DESTDIR" ] || [ -w /etc ]; then

@@ -14,15 +14,17 @@
  *   node.mu       the node and the links of a peer       outbox.mu, queue.mu,
  *                                                        history.mu, seeds.mu,
  *                                                        waker.mu, keys.mu,
- *                                                        hooks.mu
- *   take.mu       the library's next event               queue.mu
+ *                                                        sub.mu
+ *   take.mu       the library's next event               node.mu, sub.mu, fd.mu
+ *   fd.mu         whether its descriptor is readable     -
+ *   sub.mu        ledger and queue of a subscription     -
  *   outbox.mu     one link's queued frames               writer.mu
  *   writer.mu     the links that wait for their socket   -
  *   history.mu    the last messages of a peer            -
  *   seeds.mu      leases and standing of the seeds       -
  *   registry.mu   a seed's peer list                     -
  *   conns.mu      the connections of a server            queue.mu, waker.mu
- *   queue.mu      entries of a pool, of the output queue waker.mu
+ *   queue.mu      entries of a pool; text for stdout     waker.mu
  *   waker.mu      the descriptor a thread is blocked on  -
  *   keys.mu       the keys of the key file               -
  *   hooks.mu      the commands of the hooks              -
