@@ -39,7 +39,7 @@ ALL_CFLAGS := -std=c11 -D_GNU_SOURCE $(WIDE) -DSEEDPEER_VERSION='"$(VERSION)"' \
               -Iinclude -Isrc $(WARN) $(shell $(PKG_CONFIG) --cflags $(LIBS) 2>/dev/null) \
               $(if $(EDIT),-DHAVE_LIBEDIT) -pthread $(SANFLAGS) $(CPPFLAGS) $(CFLAGS)
 LINK    := $(CC) -pthread $(SANFLAGS) $(CFLAGS) $(LDFLAGS)
-# libmicrohttpd is loaded on demand (src/io/mhd.c).
+# libmicrohttpd is loaded on demand (src/io/admin/mhd.c).
 LDLIBS  := $(patsubst -lmicrohttpd,-ldl,$(shell $(PKG_CONFIG) --libs $(LIBS) 2>/dev/null))
 
 # These call us again; demo, test, bench and fuzz install what is missing before.
@@ -63,11 +63,11 @@ endif
 
 SAY     := $(if $(findstring s,$(firstword -$(MAKEFLAGS))),:,echo) # make -s
 
-objects = $(patsubst src/%.c,$(BUILD)/%.o,$(wildcard src/$(1)/*.c))
+objects = $(patsubst src/%.c,$(BUILD)/%.o,$(wildcard src/$(1)/*.c src/$(1)/*/*.c))
 BASE := $(call objects,base)
 CONFIG := $(call objects,config)
 WIRE := $(call objects,wire)
-CORE := $(foreach part,core core/tables core/neighbors core/membership core/gossip core/registry core/consumer,$(call objects,$(part)))
+CORE := $(call objects,core)
 IO   := $(call objects,io)
 SEED_ROOM := $(call objects,seed)
 MEMBER := $(foreach part,delivery member gateway client,$(call objects,$(part)))
@@ -179,12 +179,12 @@ $(BUILD)/sim: $(SIM) $(PURE)
 # inputs that are there, fuzz_NAME (clang; see scripts/fuzz.sh) finds new ones.
 # CJSON= is a directory with cJSON.c, to be instrumented, too.
 FUZZ_TARGETS := frame node seed config console
-fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/inbox.o $(BUILD)/member/detail.o
+fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/transport/inbox.o $(BUILD)/member/detail.o
 fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/registry.o registry/changes.o tables/index.o tables/slab.o) \
-                $(addprefix $(BUILD)/io/,inbox.o talk.o greeting.o reject.o waker.o figures.o) \
+                $(addprefix $(BUILD)/io/,$(addprefix transport/,inbox.o talk.o greeting.o reject.o) os/waker.o log/figures.o) \
                 $(addprefix $(BUILD)/seed/,service.o verify.o)
 $(BUILD)/fuzz/replay_seed $(BUILD)/fuzz/fuzz_seed: FUZZ_LINK := -Wl,--wrap=crypto_random
-fuzz_console := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/io/,clock.o prompt.o evidence.o files.o) \
+fuzz_console := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/io/,os/clock.o admin/prompt.o log/evidence.o os/files.o) \
                 $(addprefix $(BUILD)/peer/,console.o input.o) $(addprefix $(BUILD)/member/,history.o report_peers.o)
 $(BUILD)/fuzz/replay_console $(BUILD)/fuzz/fuzz_console: FUZZ_LINK := \
   -Wl,--wrap=read,--wrap=poll,--wrap=open,--wrap=close,--wrap=eventfd,--wrap=isatty,--wrap=tcgetpgrp \
@@ -307,4 +307,4 @@ clean:
 # Kept after use. Were all targets named so, make would take a header that was
 # moved as up to date, and keep objects that were built with the old one.
 .SECONDARY: $(TESTS:%=%.o)
--include $(wildcard $(BUILD)/*/*.d $(BUILD)/core/*/*.d)
+-include $(wildcard $(BUILD)/*/*.d $(BUILD)/core/*/*.d $(BUILD)/io/*/*.d)

@@ -29,11 +29,18 @@
 #   consumer                 tables, consumer
 #   src/core itself          all of them
 #
+#   folder of src/io         may include the headers of its own files, and of
+#   os                       nothing else
+#   log, net                 os
+#   transport                os, log, net, wire
+#   settings                 os, log
+#   admin                    os, log, net, settings, wire
+#
 # An include line names the room. include/ knows nothing of headers private to
 # src/, and no room those of another; but the simulator's checks look inside of
 # the core. cJSON is included by src/wire/codec.c, inih by src/config/read.c,
-# libsodium by src/base/crypto.c, libmicrohttpd by src/io/mhd.h, and by nobody
-# else; base, config, wire and core include no header of the operating system
+# libsodium by src/base/crypto.c, libmicrohttpd by src/io/admin/mhd.h, and by
+# nobody else; base, config, wire and core include no header of the operating system
 # that is about files, clocks, threads or connections. A .c file starts with its
 # own header. No function has more than 70 lines; the 90th percentile is printed
 # (aim: 35).
@@ -85,13 +92,41 @@ part_ok() {
 	esac
 }
 
+# io_folder PATH: sets $folder for a file or header of io. A public header belongs
+# to the folder of its .c file, or to os if it has none.
+io_folder() {
+	local name=${1#*io/} source
+	for source in src/io/*/"${name%.h}.c"; do
+		[ ! -e "$source" ] || name=${source#src/io/}
+	done
+	folder=os
+	[[ $name != */* ]] || folder=${name%/*}
+}
+
+# folder_ok FILE HEADER: false if a folder of io includes one that it may not.
+folder_ok() {
+	local folder from
+	[[ $1 = */io/* ]] || return 0
+	io_folder "$1"
+	from=$folder
+	case $2 in
+	io/*) io_folder "$2" ;;
+	wire/*) folder=wire ;;
+	esac
+	case $from:$folder in
+	*:os | transport:log | transport:net | transport:wire | settings:log) ;;
+	admin:log | admin:net | admin:settings | admin:wire) ;;
+	*) [ "$from" = "$folder" ] ;;
+	esac
+}
+
 # foreign_ok FILE HEADER: HEADER as it stands between < and >
 foreign_ok() {
 	case $2 in
 	cJSON.h | */cJSON.h | cJSON_*) [ "$1" = src/wire/codec.c ] ;;
 	ini.h | inih/*) [ "$1" = src/config/read.c ] ;;
 	sodium.h | sodium/*) [ "$1" = src/base/crypto.c ] ;;
-	microhttpd.h) [ "$1" = src/io/mhd.h ] ;;
+	microhttpd.h) [ "$1" = src/io/admin/mhd.h ] ;;
 	histedit.h) [ "$1" = src/peer/editor.c ] ;;
 	unistd.h | fcntl.h | time.h | poll.h | signal.h | pthread.h | \
 		threads.h | netdb.h | dirent.h | sys/socket.h | sys/time.h | \
@@ -113,6 +148,7 @@ room_of() {
 check_own_header() {
 	local own=${1#src/}
 	own=${own%.c}.h
+	[[ $own != io/* || -e src/$own ]] || own=io/${own##*/}
 	if [ -e "include/$own" ] || [ -e "src/$own" ]; then
 		[ "$2" = "\"$own\"" ] || echo "$1: the first include is not \"$own\""
 	fi
@@ -133,6 +169,8 @@ check_file() {
 				echo "$file: $include does not name its room"
 		elif ! allowed "$room" "$header" || ! part_ok "$file" "$header"; then
 			echo "$file: $room may not include $include"
+		elif ! folder_ok "$file" "$header"; then
+			echo "$file: its folder of io may not include $include"
 		elif [ ! -e "include/$header" ] && [ -e "src/$header" ]; then
 			[[ $file = src/$room/* && $header = $room/* ]] ||
 				[ "$file $header" = "$INSPECTOR" ] ||
@@ -210,7 +248,7 @@ self_test() {
 		fi
 	}
 	mkdir -p {include,src}/{base,config,wire,core,io,map,seed,member,peer} tests/sim \
-		src/core/{neighbors,membership,gossip}
+		src/core/{neighbors,membership,gossip} src/io/{net,transport,admin}
 	echo '#include <stddef.h>' | tee include/base/buf.h include/wire/frame.h \
 		include/wire/message.h include/wire/codec.h include/core/node.h \
 		include/io/link.h src/core/node_parts.h src/io/link_impl.h \
@@ -218,7 +256,7 @@ self_test() {
 	printf '#include "core/node.h"\n#include "core/node_parts.h"\n' >src/core/node.c
 	echo '#include "core/neighbors/neighbors.h"' >src/core/gossip/tree.c
 	printf '#include "wire/codec.h"\n#include <cjson/cJSON.h>\n' >src/wire/codec.c
-	printf '#include "io/link.h"\n#include <poll.h>\n#include "wire/frame.h"\n' >src/io/link.c
+	printf '#include "io/link.h"\n#include <poll.h>\n#include "wire/frame.h"\n' >src/io/transport/link.c
 	printf '#include "core/node.h"\n#include "io/link.h"\n' |
 		tee include/member/hub.h >src/peer/main.c
 	echo '#include "member/hub.h"' | tee src/member/hub.c >>src/peer/main.c
@@ -244,6 +282,11 @@ self_test() {
 		src/core/b.c io/link.h   # include "io/link.h" // why\n
 		src/io/a.c core/node.h #include "core/node.h"\n
 		src/io/b.c seed/service.h #include "seed/service.h"\n
+		src/io/net/a.c folder #include "io/link.h"\n
+		src/io/net/b.c folder #include "wire/frame.h"\n
+		src/io/admin/a.c folder #include "io/transport/parts.h"\n
+		include/io/a.h folder #include "io/link.h"\n
+		src/io/net/link.c first #include "base/buf.h"\n
 		src/map/a.c core/node.h #include "core/node.h"\n
 		src/peer/a.c seed/service.h #include "seed/service.h"\n
 		src/member/a.c peer/hooks.h #include "peer/hooks.h"\n

@@ -28,7 +28,7 @@ paths() {
 # Of rows { "name", "VALUE" or NULL, 'letter' or OPT_NAME, FOR_WHOM, ..., "text" }.
 options() {
 	echo '.Bl -tag -width Ds'
-	rows src/io/options.c rows | sed -nE "/ FOR_(BOTH|${1^^}),/{
+	rows src/io/settings/options.c rows | sed -nE "/ FOR_(BOTH|${1^^}),/{
 		s/.*\{ \"([^\"]*)\", (NULL|\"([^\"]*)\"), ('(.)'|OPT).*\"([^\"]*)\".*/.It Fl \5 , Fl -\1|\3\n\6./
 		s/Fl  , //
 		:value

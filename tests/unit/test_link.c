@@ -7,7 +7,7 @@
 
 #include <netinet/tcp.h>
 
-/* Linked instead of io/clock.c: the clock of all threads but that of the test
+/* Linked instead of io/os/clock.c: the clock of all threads but that of the test
  * may stand still. */
 static atomic_llong still_ms;   /* where it stands, or 0 */
 static atomic_uint still_looks; /* at it, while it stands */

@@ -1,6 +1,6 @@
 /* The configuration from its sources: the file, the environment, the options.
  */
-#include "io/reading.h"
+#include "io/settings/reading.h"
 
 #include "io/complain.h"
 #include "io/files.h"

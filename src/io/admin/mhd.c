@@ -1,4 +1,4 @@
-#include "io/mhd.h"
+#include "io/admin/mhd.h"
 
 #include <dlfcn.h>
 #include <stddef.h>

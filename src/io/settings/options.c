@@ -2,7 +2,7 @@
 
 #include "base/keyring.h"
 #include "base/typed.h"
-#include "io/reading.h"
+#include "io/settings/reading.h"
 
 #include <errno.h>
 #include <getopt.h>

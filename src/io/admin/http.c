@@ -2,7 +2,7 @@
 
 #include "io/complain.h"
 #include "io/exits.h"
-#include "io/mhd.h"
+#include "io/admin/mhd.h"
 #include "io/sock.h"
 #include "io/thread.h"
 
