@@ -1,0 +1,282 @@
+/* Runs one hook: its environment, its process, and what the log says of it.
+ * Split from hooks.c. */
+#include "io/spawn.h"
+#include "peer/hooks_impl.h"
+#include "wire/codec.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+
+extern char **environ;
+
+static const char *const names[HOOKS] = { "message",     "join", "leave",
+					  "death",       "lost", "member_join",
+					  "member_death" };
+
+/* --- the environment of a run ----------------------------------------- */
+
+/* Their names behind SEEDPEER_. None begins like a key of ours (PEER_LISTEN),
+ * so that a hook may start a peer. */
+#define ALL_VARS(X)                                                         \
+	X(EVENT)                                                            \
+	X(SELF)                                                             \
+	X(TIME_MS)                                                          \
+	X(ADDRESS)                                                          \
+	X(HOW) X(NEIGHBORS) X(ORIGIN) X(INCARNATION) X(SEQ) X(ID) X(HOPS)   \
+		X(ORIGIN_KEY) X(TOPIC) X(FIRST) X(LAST) X(FROM_MS) X(TO_MS) \
+			X(MEMBER_NAME) X(MEMBER_TAGS)
+#define VAR(name) VAR_##name,
+enum var { ALL_VARS(VAR) VARS };
+#undef VAR
+#define VAR(name) "SEEDPEER_" #name,
+static const char *const var_names[VARS] = { ALL_VARS(VAR) };
+
+#define VAR_BYTES (TOPIC_MAX + 32) /* the longest value, and a name */
+
+struct env {
+	char vars[VARS][VAR_BYTES]; /* NAME=value; empty: not set */
+	char **v;                   /* as execve wants it */
+};
+
+PRINTF_LIKE(3, 4)
+static void set(struct env *e, enum var var, const char *fmt, ...)
+{
+	int n = snprintf(e->vars[var], VAR_BYTES, "%s=", var_names[var]);
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(e->vars[var] + n, VAR_BYTES - (size_t)n, fmt, args);
+	va_end(args);
+}
+
+static void set_number(struct env *e, enum var var, uint64_t n)
+{
+	set(e, var, "%llu", (unsigned long long)n);
+}
+
+static void set_message(struct env *e, const struct batch *b, uint64_t seq)
+{
+	struct hash hash = batch_id(b, seq);
+	char id[HASH_HEX + 1];
+
+	hash_format(&hash, id);
+	set(e, VAR_ID, "%s", id);
+	set(e, VAR_ORIGIN, "%s", addr_text(&b->run.addr).s);
+	set_number(e, VAR_INCARNATION, b->run.incarnation);
+	set_number(e, VAR_SEQ, seq);
+	set_number(e, VAR_HOPS, b->hops);
+	if (b->key[0] != '\0')
+		set(e, VAR_ORIGIN_KEY, "%s", b->key);
+}
+
+static void set_news(struct env *e, const struct call *n)
+{
+	const struct identity *run = &n->news.who;
+	struct identity self = hub_self(n->hooks->peer->member.hub);
+
+	set(e, VAR_EVENT, "%s", names[n->news.what]);
+	set(e, VAR_SELF, "%s", addr_text(&self.addr).s);
+	set_number(e, VAR_TIME_MS, (uint64_t)n->time_ms);
+	if (n->news.what == HOOK_MESSAGE) {
+		set_message(e, n->event.batch, n->event.range.first);
+		if (n->topic.n > 0)
+			set(e, VAR_TOPIC, "%.*s", (int)n->topic.n, n->topic.at);
+		return;
+	}
+	if (n->event.kind == SUB_MISSED) {
+		set_number(e, VAR_FROM_MS, (uint64_t)n->event.period.from_ms);
+		set_number(e, VAR_TO_MS, (uint64_t)n->event.period.to_ms);
+		return;
+	}
+	set(e, n->news.what == HOOK_LOST ? VAR_ORIGIN : VAR_ADDRESS, "%s",
+	    addr_text(&run->addr).s);
+	if (run->incarnation != 0)
+		set_number(e, VAR_INCARNATION, run->incarnation);
+	if (n->news.what == HOOK_LOST) {
+		set_number(e, VAR_FIRST, n->event.range.first);
+		set_number(e, VAR_LAST, n->event.range.last);
+	} else {
+		set(e, VAR_HOW, "%s", n->news.how);
+	}
+	if (is_of_member(n)) {
+		set(e, VAR_MEMBER_NAME, "%s", n->about.name);
+		set(e, VAR_MEMBER_TAGS, "%s", n->about.tags);
+	}
+	if (n->news.what == HOOK_JOIN || n->news.what == HOOK_LEAVE)
+		set_number(e, VAR_NEIGHBORS, n->news.neighbors);
+}
+
+static bool is_called(const char *variable, const char *name)
+{
+	size_t n = strlen(name);
+
+	return strncmp(variable, name, n) == 0 && variable[n] == '=';
+}
+
+/* We may have been started by a hook ourselves: its news is not ours. And only
+ * we are to tell a service manager that we are ready: a peer that a hook starts
+ * would, too. */
+static bool is_inherited(const char *variable)
+{
+	for (unsigned i = 0; i < VARS; i++)
+		if (is_called(variable, var_names[i]))
+			return false;
+	return !is_called(variable, "NOTIFY_SOCKET");
+}
+
+static enum err env_make(struct env *e, const struct call *news)
+{
+	size_t n = 0;
+
+	memset(e, 0, sizeof *e);
+	set_news(e, news);
+	while (environ[n] != NULL)
+		n++;
+	e->v = calloc(n + VARS + 1, sizeof *e->v);
+	if (e->v == NULL)
+		return ERR_NOMEM;
+	n = 0;
+	for (unsigned i = 0; i < VARS; i++)
+		if (e->vars[i][0] != '\0')
+			e->v[n++] = e->vars[i];
+	for (char **at = environ; *at != NULL; at++)
+		if (is_inherited(*at))
+			e->v[n++] = *at;
+	return ERR_OK;
+}
+
+/* --- one run, and what the log says of it ----------------------------- */
+
+PRINTF_LIKE(3, 4)
+static void say(const struct call *n, enum log_level level, const char *fmt,
+		...)
+{
+	char text[256];
+	va_list args;
+
+	va_start(args, fmt);
+	vsnprintf(text, sizeof text, fmt, args);
+	va_end(args);
+	log_event(n->hooks->peer->member.log, level,
+		  level == LOG_WARN ? KIND_WARNING : KIND_PLAIN, WAY_NONE,
+		  "hook", NULL, "%s %s", names[n->news.what], text);
+}
+
+static void log_output(const struct call *n, enum log_level level,
+		       const struct spawn_end *end)
+{
+	const char *at = end->output.data;
+	size_t left = end->output.len;
+	struct buf b = { 0 };
+	uint64_t unsaid;
+
+	for (unsigned i = 0; i < HOOKS_LINES_MAX && left > 0; i++) {
+		const char *nl = memchr(at, '\n', left);
+		size_t line = nl != NULL ? (size_t)(nl - at) : left;
+		size_t used = nl != NULL ? line + 1 : line;
+
+		buf_reset(&b);
+		buf_fmt(&b, "%s: ", names[n->news.what]);
+		buf_add(&b, at, line);
+		if (!b.failed)
+			log_text(n->hooks->peer->member.log, level, KIND_PLAIN,
+				 WAY_NONE, "hook", NULL, b.data, b.len);
+		at += used;
+		left -= used;
+	}
+	buf_free(&b);
+	unsaid = end->output_bytes - (end->output.len - left);
+	if (unsaid > 0)
+		say(n, level, "printed %llu bytes more",
+		    (unsigned long long)unsaid);
+}
+
+/* How it ended, if that is a failure; else NULL. */
+static const char *failure(const struct spawn_end *end, char text[64])
+{
+	int status = end->status;
+
+	if (end->undead)
+		return "cannot be killed, it hangs in the kernel";
+	if (end->timed_out)
+		return "took longer than [hooks] timeout and was ended";
+	if (end->stopped)
+		return "was ended, this peer stops";
+	if (WIFSIGNALED(status))
+		snprintf(text, 64, "was killed by signal %d", WTERMSIG(status));
+	else if (WEXITSTATUS(status) != 0)
+		snprintf(text, 64, "ended with status %d", WEXITSTATUS(status));
+	else
+		return NULL;
+	return text;
+}
+
+static void log_end_of(const struct call *n, const struct spawn_end *end,
+		       int64_t took_ms)
+{
+	char text[64];
+	const char *why = failure(end, text);
+
+	log_output(n, why != NULL ? LOG_WARN : LOG_INFO, end);
+	if (end->left_others && !end->timed_out && !end->stopped)
+		say(n, LOG_WARN,
+		    "left processes behind that held its output; they were "
+		    "killed, unless they used setsid");
+	if (why != NULL)
+		say(n, LOG_WARN, "%s (%lld ms)", why, (long long)took_ms);
+	else
+		say(n, LOG_DEBUG, "done (%lld ms)", (long long)took_ms);
+	if (why != NULL)
+		atomic_fetch_add(&n->hooks->failed, 1);
+}
+
+static void cannot_run(const struct call *n, const char *what, const char *why)
+{
+	atomic_fetch_add(&n->hooks->failed, 1);
+	say(n, LOG_WARN, "cannot run %.150s: %s", what, why);
+}
+
+/* False: no memory. */
+static bool read_message(struct call *n, struct message *m)
+{
+	if (n->event.batch == NULL)
+		return true;
+	if (codec_open(n->event.batch, n->event.range.first, m) != ERR_OK)
+		return false;
+	n->time_ms = m->message.time_ms;
+	n->topic = m->message.topic;
+	return true;
+}
+
+void run_command(struct call *n, const struct command *c, int64_t timeout_ms)
+{
+	struct env env;
+	struct spawn s = { .argv = c->argv,
+			   .output_max = HOOKS_OUTPUT_MAX,
+			   .timeout_ms = timeout_ms,
+			   .stop_fd = n->hooks->stop_fd };
+	struct spawn_end end = { 0 };
+	struct message m = { .type = MSG_MESSAGE };
+	int64_t begun_ms = clock_ms();
+
+	atomic_fetch_add(&n->hooks->run, 1);
+	if (!read_message(n, &m) || env_make(&env, n) != ERR_OK) {
+		message_clear(&m);
+		cannot_run(n, c->argv[0], err_text(ERR_NOMEM));
+		return;
+	}
+	s.envp = env.v;
+	s.input = m.message.data;
+	s.input_bytes = m.message.data_bytes;
+	if (spawn_run(&s, &end) == ERR_OK)
+		log_end_of(n, &end, clock_ms() - begun_ms);
+	else
+		cannot_run(n, c->argv[0], strerror(errno));
+	buf_free(&end.output);
+	free(env.v);
+	message_clear(&m);
+}

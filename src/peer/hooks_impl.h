@@ -1,0 +1,45 @@
+/* What hooks.c, which schedules hooks, shares with hooks_command.c.
+ * Split from hooks.c. */
+#ifndef PEER_HOOKS_IMPL_H
+#define PEER_HOOKS_IMPL_H
+
+#include "io/clock.h"
+#include "io/pool.h"
+#include "member/hub.h"
+#include "peer/hooks.h"
+
+struct hooks {
+	struct peer *peer;          /* (c) constant */
+	struct pool *pool;          /* (c) */
+	int stop_fd;                /* (c) eventfd */
+	struct mutex mu;            /* hooks.mu */
+	struct config_hooks config; /* (mu) */
+	atomic_uint wanted;         /* a bit for each hook with a command */
+	struct sub *_Atomic sub;    /* from the first hook that needs one */
+	size_t readers;             /* (mu) jobs that read it */
+	atomic_size_t others;       /* events that wait and are no message */
+	atomic_size_t members; /* the same for joins and deaths of members */
+	atomic_uint_fast64_t run, failed, dropped;
+	atomic_uint_fast64_t unsaid; /* dropped, and not yet summed up */
+};
+
+/* A command that is to run. */
+struct call {
+	struct job job; /* the first: a job is cast back */
+	struct hooks *hooks;
+	struct news news;
+	int64_t time_ms;       /* since 1970 */
+	struct sub_event event;  /* MESSAGE: a single one; LOST */
+	struct plain_text topic; /* in that */
+	struct about about;      /* of a member */
+};
+
+static inline bool is_of_member(const struct call *n)
+{
+	return n->news.what == HOOK_MEMBER_JOIN ||
+	       n->news.what == HOOK_MEMBER_DEATH;
+}
+
+void run_command(struct call *n, const struct command *c, int64_t timeout_ms);
+
+#endif

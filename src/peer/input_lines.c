@@ -1,0 +1,201 @@
+/* Reads stdin and cuts it into lines.
+ * Split from input.c. */
+#include "peer/console.h"
+#include "peer/editor.h"
+#include "peer/input_impl.h"
+
+#define READ_BYTES 65536
+#define FRONT_MS 200      /* a job behind others looks so often for its turn */
+
+bool was_stopped(struct input *in)
+{
+	struct pollfd fd = { .fd = in->wake_fd, .events = POLLIN };
+
+	if (!in->stopped && poll(&fd, 1, 0) > 0)
+		in->stopped = true;
+	return in->stopped;
+}
+
+/* Longer lines are refused, not cut. */
+size_t line_max(const struct input *in)
+{
+	const struct peer *p = in->peer;
+
+	return (size_t)p->member.config->gossip.data_max +
+	       (p->options->send ? 0 : strlen("send "));
+}
+
+static bool fill_failed(struct input *in, const char *why)
+{
+	complain("peer: cannot read stdin: %s\n", why);
+	in->broken = in->ended = true;
+	return false;
+}
+
+/* What is typed belongs to the job that its shell has in front, and `peer &` is
+ * none. */
+static bool is_in_front(const struct input *in)
+{
+	return !in->is_job || tcgetpgrp(in->fd) == getpgrp();
+}
+
+void show(struct input *in, const char *text)
+{
+	struct buf b = { 0 };
+
+	if (!in->terminal)
+		return;
+	buf_str(&b, text);
+	output_text(in->peer->output, &b);
+	buf_free(&b);
+}
+
+void show_prompt(struct input *in)
+{
+	if (in->editor == NULL) /* it has its own */
+		show(in, CONSOLE_PROMPT);
+}
+
+/* False when stopped. */
+bool wait_front(struct input *in)
+{
+	struct pollfd fd = { .fd = in->wake_fd, .events = POLLIN };
+
+	while (!in->stopped && !is_in_front(in))
+		in->stopped = poll(&fd, 1, FRONT_MS) > 0;
+	return !in->stopped;
+}
+
+/* Who comes to the front finds the prompt there. False when stopped. */
+bool in_turn(struct input *in)
+{
+	if (is_in_front(in))
+		return true;
+	if (!wait_front(in))
+		return false;
+	if (!in->peer->options->send)
+		show_prompt(in);
+	return true;
+}
+
+/* Until stdin has something or ended; false when stopped, or broken. */
+static bool wait_readable(struct input *in)
+{
+	while (in_turn(in)) {
+		struct pollfd fds[2] = { { .fd = in->fd, .events = POLLIN },
+					 { .fd = in->wake_fd,
+					   .events = POLLIN } };
+
+		if (in->editor != NULL)
+			editor_look(in->editor);
+		if (poll(fds, 2, in->editor != NULL ? FRONT_MS : -1) < 0 &&
+		    errno != EINTR)
+			return fill_failed(in, strerror(errno));
+		if (fds[1].revents != 0) {
+			in->stopped = true;
+			return false;
+		}
+		/* Interrupted, it says nothing: a read might block. */
+		if ((fds[0].revents & POLLHUP) != 0 ||
+		    (fds[0].revents != 0 && is_in_front(in)))
+			return true;
+	}
+	return false;
+}
+
+/* Who is behind others gets EIO from a terminal that is there. */
+static bool is_passing(const struct input *in, int error)
+{
+	bool passing = error == EINTR || error == EAGAIN ||
+		       (error == EIO && tcgetpgrp(in->fd) >= 0);
+
+	errno = error;
+	return passing;
+}
+
+/* Waits for more; false at the end of stdin, or when stopped. What cannot be
+ * read ends it too, but is said. */
+bool fill(struct input *in)
+{
+	ssize_t n = -1;
+
+	buf_drop(&in->buf, in->start);
+	in->start = 0;
+	if (!buf_reserve(&in->buf, READ_BYTES))
+		return fill_failed(in, err_text(ERR_NOMEM));
+	while (n < 0) {
+		if (!wait_readable(in))
+			return false;
+		n = read(in->read_fd, in->buf.data + in->buf.len, READ_BYTES);
+		if (n < 0 && !is_passing(in, errno))
+			return fill_failed(in, strerror(errno));
+	}
+	in->ended = n == 0;
+	in->buf.len += (size_t)n;
+	return n > 0;
+}
+
+void refuse_line(struct input *in, size_t n, bool whole)
+{
+	in->refused++;
+	complain("peer: line %llu is %zu bytes%s, at most %zu are allowed: "
+		 "not sent\n",
+		 (unsigned long long)in->line_number, n,
+		 whole ? "" : " or more", line_max(in));
+}
+
+enum taken { TAKEN_LINE, TAKEN_NONE, TAKEN_MORE };
+
+/* The next line of what is read already, without its newline; the last one may
+ * have none. Lines over line_max are refused here, whole. TAKEN_MORE: more has
+ * to be read first; TAKEN_NONE: nothing comes any more. */
+static enum taken take_line(struct input *in, struct line *line)
+{
+	for (;;) {
+		size_t have = in->buf.len - in->start;
+		const char *p = have > 0 ? in->buf.data + in->start : "";
+		const char *nl = have > 0 ? memchr(p, '\n', have) : NULL;
+		size_t len = nl != NULL ? (size_t)(nl - p) : have;
+
+		if (in->stopped ||
+		    (nl == NULL && in->ended && (len == 0 || in->broken)))
+			return TAKEN_NONE; /* broken: only part of a line */
+		if (nl == NULL && !in->ended && len <= line_max(in))
+			return TAKEN_MORE;
+		if (nl == NULL && !in->ended) { /* too long already */
+			if (!in->skipping) {
+				in->line_number++;
+				refuse_line(in, len, false);
+			}
+			in->skipping = true;
+			in->start = in->buf.len;
+			return TAKEN_MORE;
+		}
+		in->start += len + (nl != NULL);
+		if (in->skipping) { /* the end of a line refused before */
+			in->skipping = false;
+			continue;
+		}
+		in->line_number++;
+		if (len > line_max(in)) {
+			refuse_line(in, len, true);
+			continue;
+		}
+		*line = (struct line){ .text = p, .bytes = len };
+		return TAKEN_LINE;
+	}
+}
+
+/* Up to max lines: waits for the first, and adds what came with it. Valid
+ * until the next call; none: the end. */
+size_t next_lines(struct input *in, struct line *v, size_t max)
+{
+	enum taken t;
+	size_t n = 0;
+
+	while ((t = take_line(in, v)) == TAKEN_MORE)
+		fill(in);
+	while (t == TAKEN_LINE && ++n < max)
+		t = take_line(in, v + n);
+	return n;
+}

@@ -1,0 +1,143 @@
+/* --send: every line is a message.
+ * Split from input.c. */
+#include "peer/given.h"
+#include "peer/input_impl.h"
+
+#define COUNT_REST_BYTES                                     \
+	(64 * 1048576) /* read only to say what was not sent \
+			*/
+
+static uint64_t count_lines(const char *p, size_t n, bool *open)
+{
+	uint64_t lines = 0;
+
+	for (size_t i = 0; i < n; i++)
+		lines += p[i] == '\n';
+	if (n > 0)
+		*open = p[n - 1] != '\n';
+	return lines;
+}
+
+/* Lines that stand in the buffer, and that stdin has without waiting. */
+static uint64_t count_unsent(struct input *in)
+{
+	struct pollfd fd = { .fd = in->fd, .events = POLLIN };
+	size_t total = 0;
+	bool open = false;
+	uint64_t lines = 0;
+	char chunk[4096];
+
+	if (in->peer->given != NULL)
+		return in->peer->given->count - in->line_number;
+	if (in->buf.len > in->start)
+		lines = count_lines(in->buf.data + in->start,
+				    in->buf.len - in->start, &open);
+	while (!in->ended && total < COUNT_REST_BYTES && poll(&fd, 1, 0) > 0) {
+		ssize_t n = read(in->read_fd, chunk, sizeof chunk);
+
+		if (n <= 0)
+			break;
+		total += (size_t)n;
+		lines += count_lines(chunk, (size_t)n, &open);
+	}
+	lines += open;
+	/* The first may be the rest of one that was refused already. */
+	return lines > 0 && in->skipping ? lines - 1 : lines;
+}
+
+/* The next ones of what was given on the command line, if that is so. */
+static size_t next_given(struct input *in, struct line *v, size_t max)
+{
+	const struct given *g = in->peer->given;
+	size_t n = 0;
+
+	for (; n < max && in->line_number < g->count; n++) {
+		const char *text = g->is_file ? g->file.data
+					      : g->arguments[in->line_number];
+
+		v[n].text = text != NULL ? text : "";
+		v[n].bytes = g->is_file ? g->file.len : strlen(text);
+		in->line_number++;
+	}
+	return n;
+}
+
+size_t next_messages(struct input *in, struct line *v, size_t max)
+{
+	const char *topics = in->peer->options->topics;
+	struct plain_text topic = { topics, strcspn(topics, " ") };
+	size_t n = in->peer->given != NULL ? next_given(in, v, max)
+					   : next_lines(in, v, max);
+
+	for (size_t i = 0; i < n; i++)
+		v[i].topic = topic;
+	return n;
+}
+
+void input_say_alone(const struct peer *p)
+{
+	complain("peer: no neighbor within %g s, %s\n",
+		 (double)p->options->wait_ms / 1000,
+		 endpoint_trouble(p->endpoint));
+}
+
+/* Publishes them, waiting for a neighbor if there is none. */
+static enum err send_lines(struct input *in, const struct line *v, size_t n)
+{
+	enum err e = endpoint_wait_linked(in->peer->endpoint);
+	size_t sent = 0;
+
+	if (e == ERR_OK)
+		e = endpoint_send(in->peer->endpoint, v, n, &sent);
+	in->unsent += n - sent;
+	return e;
+}
+
+/* Told to stop, it waits for that as long as it may. On a bad road the proof
+ * may take longer than the messages did: it is said, and no failure. */
+static void note_taken(struct input *in, enum err e)
+{
+	struct endpoint *net = in->peer->endpoint;
+
+	if (e == ERR_OK && in->stopped &&
+	    (in->peer->attached || endpoint_is_linked(net)))
+		in->unproven = endpoint_flush(net, INT64_MAX) != ERR_OK;
+	in->unsent += endpoint_unsent(net);
+	in->untaken = e == ERR_STOPPED && in->unsent == 0;
+}
+
+int status_of(struct input *in, enum err e)
+{
+	if (e == ERR_TIMEOUT)
+		return EXIT_UNREACHABLE;
+	return e != ERR_OK || in->refused > 0 || in->unsent > 0 || in->broken
+		       ? EXIT_FAILED
+		       : EXIT_DONE;
+}
+
+void run_send(struct input *in)
+{
+	struct line lines[PUBLISH_MAX];
+	enum err e = ERR_OK;
+	size_t n;
+
+	/* Several neighbors are better than the first: one may just leave. */
+	if (!in->peer->attached)
+		hub_wait_settled(in->peer->member.hub,
+				 clock_ms() + SEND_SETTLE_MS);
+	while (e == ERR_OK && (n = next_messages(in, lines, PUBLISH_MAX)) > 0) {
+		e = send_lines(in, lines, n);
+		if (e == ERR_NOMEM)
+			complain("peer: out of memory\n");
+	}
+	if (e != ERR_OK || in->stopped || in->broken)
+		in->unsent += count_unsent(in);
+	else
+		e = endpoint_flush(in->peer->endpoint, INT64_MAX);
+	if (e == ERR_TIMEOUT)
+		input_say_alone(in->peer);
+	note_taken(in, e);
+	atomic_store(&in->sent, true);
+	if (e != ERR_OK || in->broken || !in->peer->options->receive)
+		peer_finish(in->peer, status_of(in, e));
+}
