@@ -1,7 +1,7 @@
 # Seed and Peer. `make` builds bin/seed, bin/peer and bin/lib; see README.md.
 # BUILD= and BIN= move the output, SAN=address,undefined or SAN=thread
 # instruments it, WERROR=1 is what our own test run uses. For another machine give
-# its CC= and PKG_CONFIG=; none of its programs is run here.
+# its CC=, AR= and PKG_CONFIG=; none of its programs is run here.
 
 CC      ?= cc
 PKG_CONFIG ?= pkg-config
