@@ -8,7 +8,6 @@
 
 #include "io/talk.h"
 #include "member/reader.h"
-#include "peer/news.h"
 #include "peer/output.h"
 #include "wire/codec.h"
 
@@ -106,8 +105,10 @@ static void perform(enum act act, const struct event *ev, struct effects *out)
 			     act == SEND_BYE ? UNLINK_BYE_SENT : UNLINK_RESET);
 	if (act == SAY)
 		say_have(out);
-	if (act == DELIVER)
+	if (act == DELIVER) {
 		effects_add(out, EF_DELIVER)->deliver = ev->messages.v;
+		next_seq++; /* a subscription drops duplicates */
+	}
 	if (act == LOSE)
 		effects_add(out, EF_LOST)->lost = (struct range){ self, 2, 4 };
 	if (act == DROP)
@@ -199,6 +200,50 @@ bool node_find(struct node *n, const char *hex, size_t digits,
 	return false;
 }
 
+/* In place of core/stream.c: a store that is always empty. */
+static atomic_int store_reads;
+static atomic_ullong kept_from;
+
+bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
+{
+	store_reads++;
+	return false;
+}
+
+void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
+		 const struct effects *step)
+{
+	for (size_t i = 0; i < step->n; i++) {
+		const struct effect *e = &step->v[i];
+		struct sub_event out = { SUB_GAP, .range = e->lost };
+
+		if (e->kind == EF_DELIVER)
+			out = sub_event_of(&e->deliver);
+		if (e->kind == EF_DELIVER || e->kind == EF_LOST)
+			c->put(c->ctx, &out);
+	}
+}
+
+bool node_is_at_end(const struct node *n, const struct cursor *c)
+{
+	return true;
+}
+
+void node_keep_from(struct node *n, uint64_t place)
+{
+	kept_from = place;
+}
+
+struct outlook node_outlook(const struct node *n)
+{
+	return (struct outlook){ 0 };
+}
+
+enum fate node_fate(struct node *n, struct range *r)
+{
+	return FATE_UNKNOWN;
+}
+
 /* --- a hub with links -------------------------------------------------- */
 
 struct fixture {
@@ -218,9 +263,9 @@ static void on_drained(struct link *l)
 	hub_on_drained(me->hub, l);
 }
 
-static void on_caught_up(struct peer *p)
+static void on_ready(void *peer)
 {
-	hub_on_output(p->member.hub);
+	output_flush(((struct peer *)peer)->output);
 }
 
 static void open_link(struct fixture *f, size_t i)
@@ -255,7 +300,6 @@ static void open_hub(struct fixture *f)
 	c->publish_wait_ms = c->forward_wait_ms = c->slow_ms = PATIENCE_MS;
 	f->peer.member.config = &f->config;
 	f->peer.options = &f->options;
-	f->peer.member.observer = news_observer(&f->peer);
 	node = (struct node){ .on = { [EV_REQUEST] = ACCEPT } };
 	for (size_t i = 0; i < COUNT_OF(events); i++)
 		atomic_store(&events[i], 0);
@@ -280,9 +324,12 @@ static void close_hub(struct fixture *f)
 	for (size_t i = 0; i < 2; i++)
 		link_close(f->links[i]);
 	writer_end(f->writer);
-	if (f->peer.output != NULL)
+	if (f->peer.output != NULL) {
 		output_close(f->peer.output, clock_ms());
+		output_free(f->peer.output);
+	}
 	hub_free(f->peer.member.hub);
+	sub_free(f->peer.member.sub);
 	for (size_t i = 0; i < 2; i++) {
 		link_release(f->links[i]);
 		sock_close(f->near[i]);
@@ -295,13 +342,27 @@ static void close_hub(struct fixture *f)
 
 FIXTURE(open_hub, close_hub);
 
+static struct sub *subscribe(struct fixture *f, void (*ready)(void *peer))
+{
+	struct member *me = &f->peer.member;
+
+	me->sub = sub_new(&(struct sub_options){ .config = &f->config,
+						 .filter = "",
+						 .max_bytes = 1 << 20,
+						 .ready = ready,
+						 .ctx = &f->peer });
+	assert_non_null(me->sub);
+	hub_subscribe(me->hub, me->sub, false);
+	return me->sub;
+}
+
 static void open_output(struct fixture *f)
 {
 	struct output_config c = { .fd = f->output[1],
 				   .max_bytes = 1 << 20,
 				   .json = true,
 				   .peer = &f->peer,
-				   .caught_up = on_caught_up };
+				   .sub = subscribe(f, on_ready) };
 
 	f->options.receive = true;
 	assert_ok(output_start(&f->peer.output, &c));
@@ -661,10 +722,9 @@ FIXTURE_TEST(a_slow_output_is_told_once_and_so_is_its_end)
 {
 	open_output(f);
 	node.on[EV_MESSAGES] = DELIVER;
-	hub_on_output(f->peer.member.hub); /* it never was slow */
+	hear(f, 10);
 	assert_int_equal(count(EV_OUTPUT), 0);
 	deliver_until_slow(f);
-	hub_on_output(f->peer.member.hub); /* a late word: it is slow again */
 	assert_int_equal(count(EV_OUTPUT), 1);
 	assert_true(atomic_load(&output_slow));
 	EVENTUALLY((read_some(f->output[0]), count(EV_OUTPUT) == 2));
@@ -674,6 +734,37 @@ FIXTURE_TEST(a_slow_output_is_told_once_and_so_is_its_end)
 	assert_true(atomic_load(&output_slow));
 }
 
+static void ignore_ready(void *peer)
+{
+}
+
+static void read_down_to(struct sub *sub, enum sub_level level)
+{
+	struct sub_event e;
+
+	while (sub_level(sub) > level && sub_read(sub, &e, 1, 0) > 0)
+		batch_release(e.batch);
+}
+
+FIXTURE_TEST(full_queue_stops_the_cursor_and_is_slow_until_a_quarter_is_left)
+{
+	struct sub *sub = subscribe(f, ignore_ready);
+
+	node.on[EV_MESSAGES] = DELIVER;
+	for (int i = 0; i < 20; i++) {
+		store_reads = 0;
+		hear(f, 60000);
+		assert_int_equal(count(EV_OUTPUT), sub_level(sub) >= SUB_HIGH);
+	}
+	assert_true(store_reads == 0 && kept_from == 0);
+	read_down_to(sub, SUB_HIGH);
+	assert_true(store_reads > 0 && kept_from == STREAM_NO_READER);
+	read_down_to(sub, SUB_MEDIUM);
+	assert_true(output_slow);
+	read_down_to(sub, SUB_LOW);
+	assert_false(output_slow);
+}
+
 FIXTURE_TEST(a_reader_waits_a_little_for_who_reads_the_output)
 {
 	int64_t begun;
@@ -681,7 +772,7 @@ FIXTURE_TEST(a_reader_waits_a_little_for_who_reads_the_output)
 	open_output(f);
 	node.on[EV_MESSAGES] = DELIVER;
 	do { /* until the pipe and a 64th of the queue are full */
-		assert_false(output_is_slow(f->peer.output));
+		assert_true(sub_level(f->peer.member.sub) < SUB_HIGH);
 		begun = clock_ms();
 		hear(f, 10);
 	} while (clock_ms() - begun < 15);

@@ -25,6 +25,12 @@ int64_t clock_ms(void)
 	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
+struct timespec clock_monotonic_at(int64_t then_ms)
+{
+	then_ms = then_ms > 0 ? then_ms : 0;
+	return (struct timespec){ then_ms / 1000, then_ms % 1000 * 1000000 };
+}
+
 /* For the log, which has nothing to say here. */
 int64_t clock_wall_ms(void)
 {

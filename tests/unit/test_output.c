@@ -3,26 +3,18 @@
 #include "frames.h"
 #include "sockets.h"
 
+#include "peer/format.h"
+
 #include <fcntl.h>
 #include <signal.h>
 
 /* What the output tells main: linked instead of main.c. */
 static atomic_int finished_with = -1;
-static atomic_int caught_up;
-static atomic_bool hold; /* the callback waits until this is gone */
 
 void peer_finish(struct peer *p, int status)
 {
 	(void)p;
 	atomic_store(&finished_with, status);
-}
-
-static void on_caught_up(struct peer *p)
-{
-	(void)p;
-	atomic_fetch_add(&caught_up, 1);
-	while (atomic_load(&hold))
-		nanosleep(&(struct timespec){ 0, 1000000 }, NULL);
 }
 
 static atomic_ullong told; /* messages of which it said that they are out */
@@ -36,6 +28,8 @@ static void on_printed(struct peer *p, const struct range *r)
 /* An output into a pipe that a test reads when it likes. */
 struct fixture {
 	struct output *output;
+	struct sub *sub;
+	struct peer peer;
 	int read_fd, write_fd;
 	FILE *in; /* reads read_fd line by line */
 	struct identity run;
@@ -62,16 +56,21 @@ static struct batch *message(struct fixture *f, uint64_t seq, const void *data,
 	return b;
 }
 
+static void put(struct fixture *f, struct sub_event e)
+{
+	sub_put(f->sub, &e);
+	sub_notify(f->sub);
+}
+
 /* True: the output is slow. */
 static bool print(struct fixture *f, uint64_t seq, const char *text)
 {
 	struct batch *b = message(f, seq, text, strlen(text));
 	struct slice v = batch_all(b);
 
-	output_messages(f->output, &v);
-	output_flush(f->output);
+	put(f, sub_event_of(&v));
 	batch_release(b);
-	return output_is_slow(f->output);
+	return sub_level(f->sub) >= SUB_HIGH;
 }
 
 /* Messages first .. last, which came together. */
@@ -81,8 +80,7 @@ static void print_together(struct fixture *f, uint64_t first, uint64_t last,
 	struct batch *b = batch_of(&f->run, first, last, text);
 	struct slice v = batch_all(b);
 
-	output_messages(f->output, &v);
-	output_flush(f->output);
+	put(f, sub_event_of(&v));
 	batch_release(b);
 }
 
@@ -100,9 +98,12 @@ static void open_pipe(struct fixture *f)
 	f->run.addr = local_addr(ADDR_V4);
 	f->run.addr.port = 4000;
 	atomic_store(&finished_with, -1);
-	atomic_store(&caught_up, 0);
 	atomic_store(&told, 0);
-	atomic_store(&hold, false);
+}
+
+static void on_ready(void *fixture)
+{
+	output_flush(((struct fixture *)fixture)->output);
 }
 
 static void start(struct fixture *f, size_t max_bytes, uint64_t count,
@@ -112,18 +113,37 @@ static void start(struct fixture *f, size_t max_bytes, uint64_t count,
 				   .max_bytes = max_bytes,
 				   .count = count,
 				   .json = json,
-				   .caught_up = on_caught_up,
+				   .peer = &f->peer,
 				   .printed = on_printed };
+	static const struct config config = { .gossip.runs_max = 8 };
+	struct sub_options o = { .config = &config,
+				 .filter = "",
+				 .max_bytes = max_bytes,
+				 .checkpoint = true,
+				 .ready = on_ready,
+				 .ctx = f };
 
+	c.sub = f->sub = sub_new(&o);
+	assert_non_null(f->sub);
 	assert_ok(output_start(&f->output, &c));
+}
+
+/* Returns how many messages remained unwritten. */
+static uint64_t stop(struct fixture *f, int64_t deadline_ms)
+{
+	uint64_t left = output_close(f->output, deadline_ms);
+
+	output_free(f->output);
+	sub_free(f->sub);
+	f->output = NULL;
+	return left;
 }
 
 static void close_pipe(struct fixture *f)
 {
 	release_stderr();
-	atomic_store(&hold, false);
 	if (f->output != NULL)
-		output_close(f->output, clock_ms());
+		stop(f, clock_ms());
 	fclose(f->in);
 	close(f->read_fd);
 	close(f->write_fd);
@@ -210,56 +230,28 @@ static uint64_t number_in(const char *line, const char *name)
 	return strtoull(at + strlen(name), NULL, 10);
 }
 
-/* A thousand messages of each of so many runs that take turns, so many at a
- * time, for a reader that sleeps meanwhile: each is printed or in a gap, in its
- * place. Returns how many are in gaps. */
-static uint64_t lost_of(struct fixture *f, unsigned runs, unsigned together,
-			size_t room)
+/* Two runs take turns, in batches that are smaller or larger than the queue. */
+FIXTURE_TEST(sleeping_reader_gets_every_message_in_order)
 {
-	uint64_t next[3] = { 1, 1, 1 }, lost = 0, left = 1000 * runs;
+	for (unsigned together = 1; together <= 1000; together *= 10) {
+		uint64_t next[3] = { 1, 1, 1 }, *run = &f->run.incarnation;
 
-	start(f, room, 0, true);
-	for (uint64_t i = 1; i <= 1000; i += together)
-		for (f->run.incarnation = 1; f->run.incarnation <= runs;
-		     f->run.incarnation++) /* never waits for the reader */
-			print_together(f, i, i + together - 1, thousand);
-	while (left > 0) {
-		const char *line = line_of(f);
-		bool gap = strstr(line, "\"gap\"") != NULL;
-		uint64_t run = number_in(line, "\"incarnation\":");
-		uint64_t first = number_in(line, gap ? "first\":" : "seq\":");
-		uint64_t last = gap ? number_in(line, "\"last\":") : first;
+		start(f, 100000, 0, true);
+		for (uint64_t i = 1; i <= 1000; i += together)
+			for (*run = 1; *run <= 2; ++*run)
+				print_together(f, i, i + together - 1,
+					       thousand);
+		for (int i = 0; i < 2000; i++) {
+			const char *line = line_of(f);
 
-		assert_in_range(run, 1, runs);
-		assert_int_equal(first, next[run]);
-		assert_in_range(last, first, 1000);
-		next[run] = last + 1;
-		left -= last - first + 1;
-		lost += gap ? last - first + 1 : 0;
+			*run = number_in(line, "\"incarnation\":");
+			assert_in_range(*run, 1, 2);
+			assert_int_equal(number_in(line, "seq\":"),
+					 next[*run]++);
+		}
+		assert_int_equal(output_lost(f->output), 0);
+		assert_int_equal(stop(f, SOON), 0);
 	}
-	assert_int_equal(output_lost(f->output), lost);
-	output_close(f->output, SOON);
-	f->output = NULL;
-	return lost;
-}
-
-FIXTURE_TEST(what_a_sleeping_reader_misses_is_said_as_a_gap_in_its_place)
-{
-	assert_int_equal(lost_of(f, 1, 1, 16 << 20), 0);
-	assert_in_range(lost_of(f, 1, 1, 100000), 1, 999);
-	/* Of two that speak in turn no two missed messages are neighbors. */
-	assert_in_range(lost_of(f, 2, 1, 100000), 1, 1999);
-}
-
-/* The queue has room for some 75, so the first batch that does not fit is
- * printed in part, and of one that is larger than the queue there is a
- * beginning, too. */
-FIXTURE_TEST(of_a_batch_that_does_not_fit_the_beginning_is_printed)
-{
-	assert_int_equal(lost_of(f, 1, 250, 16 << 20), 0);
-	assert_in_range(lost_of(f, 1, 25, 100000), 1, 999);
-	assert_in_range(lost_of(f, 2, 25, 100000), 1, 1999);
-	assert_in_range(lost_of(f, 1, 1000, 100000), 900, 950);
 }
 
 /* --- its end ----------------------------------------------------------- */
@@ -273,8 +265,7 @@ FIXTURE_TEST(the_output_ends_after_the_wanted_number)
 	print(f, 2, "two");
 	print(f, 3, "three");
 	EVENTUALLY(atomic_load(&finished_with) == EXIT_DONE);
-	output_close(f->output, SOON);
-	f->output = NULL;
+	stop(f, SOON);
 	assert_int_equal(read(f->read_fd, got, sizeof got), 8);
 	assert_memory_equal(got, "one\ntwo\n", 8);
 }
@@ -288,8 +279,7 @@ FIXTURE_TEST(it_may_end_in_the_middle_of_a_batch)
 	print_together(f, 4, 9, "b");
 	print_together(f, 10, 12, "c");
 	EVENTUALLY(atomic_load(&finished_with) == EXIT_DONE);
-	output_close(f->output, SOON);
-	f->output = NULL;
+	stop(f, SOON);
 	assert_int_equal(read(f->read_fd, got, sizeof got), 10);
 	assert_memory_equal(got, "a\na\na\nb\nb\n", 10);
 	assert_int_equal(atomic_load(&told), 5); /* the others come next time */
@@ -327,8 +317,7 @@ FIXTURE_TEST(a_reader_that_went_away_is_a_quiet_end)
 		EVENTUALLY((print(f, seq++, "to nobody"),
 			    atomic_load(&finished_with) != -1));
 		assert_int_equal(atomic_load(&finished_with), EXIT_DONE);
-		output_close(f->output, clock_ms());
-		f->output = NULL;
+		stop(f, clock_ms());
 	}
 }
 
@@ -350,77 +339,12 @@ FIXTURE_TEST(closing_does_not_wait_for_a_reader_that_sleeps)
 		atomic_store(&told, 0);
 		for (uint64_t i = 1; i <= 1000; i += together)
 			print_together(f, i, i + together - 1, thousand);
-		left = output_close(f->output, clock_ms() + 50);
-		f->output = NULL;
+		left = stop(f, clock_ms() + 50);
 		assert_true(left > 0);
 		/* To the line: who was away goes on from there. */
 		assert_int_equal(atomic_load(&told), 1000 - left);
 	}
 	assert_true(clock_ms() < until_ms);
-}
-
-/* --- a slow reader ----------------------------------------------------- */
-
-#define QUEUE_BYTES (1 << 20)
-
-/* What the pipe holds, if anything. */
-static void read_some(struct fixture *f)
-{
-	static char junk[65536];
-
-	(void)!fcntl(f->read_fd, F_SETFL, O_NONBLOCK);
-	(void)!read(f->read_fd, junk, sizeof junk);
-}
-
-FIXTURE_TEST(half_a_queue_is_slow_until_a_quarter_is_left)
-{
-	struct batch *b = message(f, 1, thousand, 1000);
-	size_t each = batch_body_bytes(b, 1) + 256;
-	uint64_t end, more;
-
-	start(f, QUEUE_BYTES, 0, true);
-	end = print_until_slow(f, 1);
-	assert_true(end * each > QUEUE_BYTES / 2);
-	assert_true(print(f, end++, thousand)); /* still */
-	assert_int_equal(atomic_load(&caught_up), 0);
-	atomic_store(&hold, true);
-	EVENTUALLY((read_some(f), atomic_load(&caught_up) == 1));
-	/* The writer stands still, at a quarter: as much fits again until half
-	 * is full. */
-	assert_false(output_is_slow(f->output));
-	more = print_until_slow(f, end);
-	assert_in_range((more - end) * each, QUEUE_BYTES / 4,
-			QUEUE_BYTES / 4 + 3 * each);
-	atomic_store(&hold, false);
-	EVENTUALLY((read_some(f), atomic_load(&caught_up) == 2));
-	assert_int_equal(output_lost(f->output), 0);
-	batch_release(b);
-}
-
-static void *close_output(void *arg)
-{
-	struct fixture *f = arg;
-
-	output_close(f->output, SOON);
-	return f;
-}
-
-FIXTURE_TEST(closing_a_slow_output_tells_nobody)
-{
-	pthread_t closer;
-	uint64_t seq;
-
-	start(f, 16 * QUEUE_BYTES, 0, false);
-	seq = print_until_slow(f, 1);
-	assert_ok(thread_start(&closer, close_output, f, "close"));
-	/* What comes after the close has begun is lost; a queue of which half
-	 * is free does not fill up with these that soon. */
-	EVENTUALLY((print(f, seq++, ""), output_lost(f->output) > 0));
-	fcntl(f->read_fd, F_SETFL, O_NONBLOCK);
-	while (pthread_tryjoin_np(closer, NULL) != 0)
-		read_some(f);
-	f->output = NULL;
-	assert_int_equal(atomic_load(&caught_up), 0);
 }
 
 /* --- what nobody has any more ------------------------------------------ */
@@ -429,7 +353,7 @@ static void lose(struct fixture *f, uint64_t first, uint64_t last)
 {
 	struct range r = { .run = f->run, .first = first, .last = last };
 
-	output_gap(f->output, &r);
+	put(f, (struct sub_event){ SUB_GAP, CLAIM_OWED, .range = r });
 }
 
 /* Behind the messages before it. */
@@ -448,26 +372,25 @@ static void expect_gap(struct fixture *f, uint64_t first, uint64_t last)
 }
 
 /* Of whole runs only the time is known. */
-FIXTURE_TEST(what_was_missed_is_told_in_its_place_or_on_stderr)
+FIXTURE_TEST(missed_period_is_printed_as_json_or_on_stderr)
 {
 	struct period v = { 1764000000000, 1764000060500 };
+	struct buf b = { 0 };
 
 	catch_stderr();
-	for (int json = 1; json >= 0; json--) {
-		start(f, 1 << 20, 0, json);
-		print(f, 1, "one");
-		output_missed(f->output, &v);
-		print(f, 2, "two");
-		assert_non_null(strstr(line_of(f), "one"));
-		if (json)
-			assert_string_equal(line_of(f),
-					    "{\"event\":\"missed\","
-					    "\"from_ms\":1764000000000,"
-					    "\"to_ms\":1764000060500}\n");
-		assert_non_null(strstr(line_of(f), "two"));
-		output_close(f->output, SOON);
-		f->output = NULL;
-	}
+	start(f, 1 << 20, 0, true);
+	put(f, (struct sub_event){ .kind = SUB_CURRENT });
+	put(f, (struct sub_event){ .kind = SUB_BEHIND });
+	put(f, (struct sub_event){ .kind = SUB_CURRENT, .period.to_ms = 2 });
+	print(f, 1, "one");
+	assert_non_null(strstr(line_of(f), "missed"));
+	assert_non_null(strstr(line_of(f), "one"));
+	output_format_missed(&b, &v, true);
+	output_format_missed(&b, &v, false);
+	assert_string_equal(buf_text(&b), "{\"event\":\"missed\","
+					  "\"from_ms\":1764000000000,"
+					  "\"to_ms\":1764000060500}\n");
+	buf_free(&b);
 	assert_string_equal(caught_stderr(),
 			    "peer: messages from 2025-11-24T16:00:00.000Z to "
 			    "2025-11-24T16:01:00.500Z lost in the network, "
@@ -489,64 +412,35 @@ FIXTURE_TEST(what_is_lost_stands_in_its_place_or_on_stderr)
 		}
 		assert_non_null(strstr(line_of(f), "five"));
 		assert_int_equal(output_lost(f->output), 0); /* not here */
-		output_close(f->output, SOON);
-		f->output = NULL;
+		stop(f, SOON);
 	}
 	assert_string_equal(release_stderr(),
 			    "peer: 3 messages lost in the network, nobody has "
 			    "them any more: 127.0.0.1:4000 seq 2 to 4\n");
 }
 
-FIXTURE_TEST(gaps_in_a_row_are_one_unless_for_different_reasons)
+FIXTURE_TEST(evicted_messages_enter_the_checkpoint_only_through_a_daemon)
 {
-	uint64_t seq = 1, lost;
-
-	start(f, QUEUE_BYTES, 0, true);
-	while (output_lost(f->output) == 0)
-		print(f, seq++, thousand);
-	print(f, seq++, thousand); /* the last two do not fit */
-	lost = output_lost(f->output);
-	lose(f, seq, seq + 1);
-	lose(f, seq + 2, seq + 6);
-	expect_gap(f, seq - lost, seq - 1);
-	expect_gap(f, seq, seq + 6);
+	catch_stderr();
+	for (int attached = 1; attached >= 0; attached--) {
+		f->peer.attached = attached;
+		atomic_store(&told, 0);
+		start(f, 1 << 20, 0, true);
+		put(f, (struct sub_event){ SUB_SKIPPED,
+					   .range = { f->run, 1, 1 } });
+		lose(f, 2, 3);
+		put(f, (struct sub_event){ SUB_GAP, .evicted = true,
+					   .range = { f->run, 4, 7 } });
+		expect_gap(f, 2, 3);
+		expect_gap(f, 4, 7);
+		assert_int_equal(output_lost(f->output), 4);
+		stop(f, SOON);
+		assert_int_equal(atomic_load(&told), attached ? 7 : 3);
+	}
+	assert_non_null(strstr(caught_stderr(), "4 messages not printed"));
 }
 
-FIXTURE_TEST(a_queue_above_a_new_limit_takes_gaps_all_the_same)
-{
-	uint64_t next;
-
-	start(f, QUEUE_BYTES, 0, true);
-	next = print_until_slow(f, 1);
-	output_limit(f->output, QUEUE_BYTES / 4);
-	print(f, next, thousand);
-	expect_gap(f, next, next);
-}
-
-/* --- waiting for room -------------------------------------------------- */
-
-/* More than the pipe and the free part of the queue take. */
-static void fill(struct fixture *f, size_t max_bytes)
-{
-	uint64_t seq = 0;
-
-	start(f, max_bytes, 0, false);
-	for (size_t n = 0; n < 65536 + max_bytes / 8; n += 1000)
-		assert_false(print(f, ++seq, thousand));
-}
-
-FIXTURE_TEST(who_brings_more_waits_for_the_reader_and_not_for_long)
-{
-	int64_t begun;
-
-	fill(f, 4 << 20);
-	begun = clock_ms();
-	output_wait_room(f->output, begun + 50);
-	assert_true(clock_ms() >= begun + 50);
-	/* A second of waiting, which began after `begun`. */
-	output_wait_room(f->output, clock_ms() + 1000);
-	output_wait_room(f->output, INT64_MAX); /* nobody reads: not again */
-}
+/* --- a slow reader ----------------------------------------------------- */
 
 static void *read_everything(void *arg)
 {
@@ -557,25 +451,15 @@ static void *read_everything(void *arg)
 	return NULL;
 }
 
-FIXTURE_TEST(it_goes_on_when_that_has_read)
+FIXTURE_TEST(close_writes_the_backlog_to_a_reader_that_wakes_up)
 {
 	pthread_t reader;
 
-	fill(f, 4 << 20);
+	start(f, 4 << 20, 0, false);
+	print_until_slow(f, 1);
 	assert_ok(
 		thread_start(&reader, read_everything, &f->read_fd, "reader"));
-	output_wait_room(f->output, INT64_MAX);
-	assert_int_equal(output_close(f->output, SOON), 0);
-	f->output = NULL;
+	assert_int_equal(stop(f, SOON), 0);
 	use_instead(f, dup(f->read_fd), open("/dev/null", O_WRONLY));
 	thread_join(reader);
-}
-
-/* It is told instead. */
-FIXTURE_TEST(nobody_waits_for_an_output_that_is_slow)
-{
-	start(f, 1 << 20, 0, false);
-	output_wait_room(f->output, INT64_MAX); /* there is room */
-	print_until_slow(f, 1);
-	output_wait_room(f->output, INT64_MAX);
 }

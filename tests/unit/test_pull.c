@@ -301,11 +301,11 @@ TEST(what_is_not_found_makes_room_for_what_follows)
 
 /* --- what nobody has ----------------------------------------------------- */
 
-/* It counts as known from then on: lost is lost. */
+/* A late arrival is still delivered, and a new offer is taken. */
 STORY(a_hole_is_lost_when_all_neighbors_were_asked, 3,
       "1 has a1-9; 2 has a1-9; 0 sends a1 a5 a9; 1 lacks a1-9; 2 lacks a1-9;"
       "no lost; ask 0 a2-4 a6-8; 0 lacks a1-9; lost a2-4 a6-8; count lost 6;"
-      "count wants 0; 0 sends a3 known; 1 has a1-9; count wants 0");
+      "count wants 0; 0 sends a3; 0 sends a3 known; 1 has a1-9; count wants 3");
 
 STORY(but_not_while_one_of_them_does_not_answer, 3,
       "1 has a1-3; 0 sends a1 a3; by 300 ask; 1 lacks a2; 0 lacks a2;"
@@ -480,12 +480,12 @@ TEST(the_first_that_holds_anything_says_what_was_before)
 		"ask 2 a51-60; 0 holds b1-3; ask 0 b1-3");
 }
 
-/* And are not printed, unless they also come as they are said. */
+/* And are not printed, even if a live copy follows. */
 TEST(what_only_others_held_is_kept_for_those_who_ask)
 {
 	play_without_history(
 		"0 holds a5-50; 1 holds a1-52; ask 1 a51-52;"
-		"1 sends a51-52 recovery known; 0 sends a51; 0 sends a51 known;"
+		"1 sends a51-52 recovery known; 0 sends a51 known;"
 		"2 asks a52; sent 2 recovery; pass 10000; 2 holds a53;"
 		"2 sends a53 recovery");
 }
