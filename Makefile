@@ -151,6 +151,7 @@ $(BUILD)/unit/%.o: tests/unit/%.c Makefile $(BUILD)/flags
 # tests/unit/scarce.c stands before malloc and can make it fail.
 SCARCE := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(BUILD)/unit/test_inbox: SCARCE += -Wl,--wrap=channel_open
+$(BUILD)/unit/test_clock: SCARCE += -Wl,--wrap=clock_gettime
 $(BUILD)/unit/test_keys: SCARCE += -Wl,--wrap=read
 $(BUILD)/unit/test_state: SCARCE += -Wl,--wrap=fsync
 $(BUILD)/unit/test_seed_service: SCARCE += -Wl,--wrap=sock_connect

@@ -17,6 +17,48 @@ TEST(both_clocks_go)
 	assert_in_range(wall_ms / 1000, before, time(NULL) + 1);
 }
 
+static int64_t microseconds(struct timespec t)
+{
+	assert_in_range(t.tv_nsec, 0, 999999999);
+	return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
+}
+
+/* With suspended_us >= 0 the clocks stand still, so far apart. */
+#define MONOTONIC_US 7654321
+static int64_t suspended_us = -1;
+
+int __real_clock_gettime(clockid_t id, struct timespec *t);
+int __wrap_clock_gettime(clockid_t id, struct timespec *t);
+int __wrap_clock_gettime(clockid_t id, struct timespec *t)
+{
+	int64_t us = MONOTONIC_US + (id == CLOCK_BOOTTIME ? suspended_us : 0);
+
+	*t = (struct timespec){ us / 1000000, us % 1000000 * 1000 };
+	return suspended_us >= 0 ? 0 : __real_clock_gettime(id, t);
+}
+
+TEST(monotonic_deadline_omits_suspended_time_and_is_never_early)
+{
+	static const int64_t cases[] = { 0, 1, 999999, 1000001, 86400500000 };
+
+	if (sizeof(long) < sizeof(time_t))
+		skip(); /* the C library gives clock_gettime another name */
+	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+		int64_t now_ms = (MONOTONIC_US + cases[i]) / 1000;
+
+		suspended_us = cases[i];
+		assert_int_equal(clock_ms(), now_ms);
+		for (int64_t ms = now_ms + 1; ms < now_ms + 2000; ms++)
+			assert_int_equal(microseconds(clock_monotonic_at(ms)),
+					 ms * 1000 - suspended_us + 1);
+		assert_int_equal(microseconds(clock_monotonic_at(now_ms)), 0);
+		assert_int_equal(microseconds(clock_monotonic_at(INT64_MIN)),
+				 0);
+		assert_true(clock_monotonic_at(INT64_MAX).tv_sec > INT32_MAX);
+	}
+	suspended_us = -1;
+}
+
 TEST(writes_times_in_utc)
 {
 	static const struct {

@@ -45,6 +45,10 @@ static const struct addr addrs[] = { A1, A2 };
 static const struct identity runs[] = { { 1, A1 }, { SEQ_MAX, AX } };
 static const struct range ranges[] = { { { 5, A1 }, 6, 7 },
 				       { { 1, AX }, SEQ_MAX, SEQ_MAX } };
+static const struct run_ages ages[] = {
+	{ { 5, A1 }, 2, 2, { { 3, 9 }, { 4, 0 } } }
+};
+#define AGES(numbers) "[['1.2.3.4:5',1," numbers "]]"
 #define RUNS "'runs':[['1.2.3.4:5',1],[" TX "," MAX "]]"
 #define RANGES "'ranges':[['1.2.3.4:5',5,6,7],[" TX ",1," MAX "," MAX "]]"
 
@@ -74,22 +78,24 @@ static const struct {
 	{ "{'type':'Death Reply','verdict':'busy'}",
 	  { .type = MSG_DEATH_REPLY, .death_reply = { VERDICT_BUSY } } },
 	{ "{'type':'Peer Request'," ID ",'neighbors':4294967295,'urgent':true,"
-	  "'network':'red','history':false}",
+	  "'network':'red','history':false,'ages':true}",
 	  { .type = MSG_PEER_REQUEST,
 	    .peer_request = { { 1, A1 },
 			      COUNT_MAX,
 			      true,
 			      "red",
-			      .says_history = true } } },
+			      .says_history = true,
+			      .ages = true } } },
 	{ "{'type':'Peer Reply','verdict':'self'," ID ",'neighbors':2,"
 	  "'redirect':['1.2.3.4:5','[::1]:65535'],"
-	  "'network':'0123456789012345678901234567890'}",
+	  "'network':'0123456789012345678901234567890','ages':true}",
 	  { .type = MSG_PEER_REPLY,
 	    .peer_reply = { PEER_SELF,
 			    { 1, A1 },
 			    2,
 			    LIST(addrs),
-			    "0123456789012345678901234567890" } } },
+			    "0123456789012345678901234567890",
+			    true } } },
 	{ "{'type':'Liveliness','nonce':4503599627370496}",
 	  { .type = MSG_LIVELINESS, .liveliness = { NONCE_MAX } } },
 	{ "{'type':'Liveliness Reply','nonce':4," ID ",'neighbors':3,"
@@ -118,14 +124,19 @@ static const struct {
 			 .base64 = true } } },
 	{ "{'type':'Have'," RANGES ",'all':true,'more':true,'gone':7}",
 	  { .type = MSG_HAVE, .have = { LIST(ranges), true, true, true, 7 } } },
+	{ "{'type':'Have','ranges':[],'ages':[['1.2.3.4:5',5,2,3,9,4,0]]}",
+	  { .type = MSG_HAVE, .have.ages = LIST(ages) } },
 	{ "{'type':'getData'," RANGES ",'graft':true}",
 	  { .type = MSG_GET_DATA,
 	    .get_data = { .ranges = LIST(ranges), .graft = true } } },
 	{ "{'type':'getData','id':" HEX "}",
 	  { .type = MSG_GET_DATA,
 	    .get_data = { .has_id = true, .id = HASH } } },
-	{ "{'type':'Not Found'," RANGES "}",
-	  { .type = MSG_NOT_FOUND, .not_found = { .ranges = LIST(ranges) } } },
+	{ "{'type':'Not Found'," RANGES ",'claim':'history','evicted':true}",
+	  { .type = MSG_NOT_FOUND,
+	    .not_found = { .ranges = LIST(ranges),
+			   .claim = CLAIM_HISTORY,
+			   .evicted = true } } },
 	{ "{'type':'Not Found','id':" HEX "}",
 	  { .type = MSG_NOT_FOUND,
 	    .not_found = { .has_id = true, .id = HASH } } },
@@ -139,11 +150,15 @@ static const struct {
 	  { .type = MSG_IDENTITY, .identity = { { 1, A1 }, KEY, SIGNATURE } } },
 	{ "{'type':'Look','origin':'1.2.3.4:5','incarnation':3,'seq':" MAX "}",
 	  { .type = MSG_LOOK, .look = { true, { 3, A1 }, SEQ_MAX } } },
-	{ "{'type':'Follow','seeds':'a:1 b:2','receive':true,'max_data':9}",
+	{ "{'type':'Follow','seeds':'a:1 b:2','receive':true,'max_data':9,"
+	  "'topics':'a.* b','age':8}",
 	  { .type = MSG_FOLLOW,
 	    .follow = { .seeds = { "a:1 b:2", 7 },
 			.receive = true,
-			.data_max = 9 } } },
+			.data_max = 9,
+			.topics = { "a.* b", 5 },
+			.says_age = true,
+			.age_ms = 8 } } },
 	{ "{'type':'Receipt','state':'dropped','ranges':[]}",
 	  { .type = MSG_RECEIPT, .receipt.state = RECEIPT_DROPPED } },
 	{ "{'type':'Look'}", { .type = MSG_LOOK } },
@@ -443,6 +458,17 @@ static const struct field {
 	{ MSG_GET_DATA, .key = "graft", .allowed = "true false",
 	  .optional = true },
 	{ MSG_NOT_FOUND, .key = "ranges", .allowed = "[]" },
+	{ MSG_NOT_FOUND, "claim", .allowed = "'unknown'", .optional = true },
+	{ MSG_NOT_FOUND, "evicted", .allowed = "true false", .optional = true },
+	{ MSG_PEER_REQUEST, "ages", .allowed = "true false", .optional = true },
+	{ MSG_PEER_REPLY, "ages", .allowed = "true false", .optional = true },
+	{ MSG_FOLLOW, "age", 0, SEQ_MAX, .optional = true },
+	{ MSG_HAVE, "ages", .allowed = "[] [['127.0.0.1:1',1,1,1,1]]",
+	  .optional = true },
+	{ MSG_HAVE, "ages", 0, SEQ_MAX, .inside = AGES("%s,1,1"), true },
+	{ MSG_HAVE, "ages", 1, SEQ_MAX, .inside = AGES("0,%s,1"), true },
+	{ MSG_HAVE, "ages", 0, SEQ_MAX, .inside = AGES("0,1,%s"), true },
+	{ MSG_HAVE, "ages", 8, SEQ_MAX, .inside = AGES("0,7,1,%s,1"), true },
 	{ MSG_GRAFT, .key = "runs", .allowed = "[]" },
 	{ MSG_GRAFT, .key = "runs", .inside = "[[%s,1]]" },
 	{ MSG_GRAFT, "runs", 1, SEQ_MAX, .inside = "[['1.2.3.4:5',%s]]" },
@@ -489,7 +515,8 @@ static const char *changed(const struct field *f, const char *value)
 	const char *from, *at;
 	size_t i = 0;
 
-	while (examples[i].m.type != f->type)
+	while (examples[i].m.type != f->type ||
+	       strstr(examples[i].text, f->key) == NULL)
 		i++;
 	from = json(examples[i].text);
 	snprintf(key, sizeof key, "\"%s\":", f->key);
@@ -587,6 +614,7 @@ TEST(keeps_every_list_in_its_length)
 		{ MSG_GRAFT, "runs", RUN, RUNS_MAX },
 		{ MSG_PRUNE, "runs", RUN, RUNS_MAX },
 		{ MSG_HAVE, "ranges", RANGE, RANGES_MAX },
+		{ MSG_HAVE, "ages", "[" TX ",1,0,1,0]", AGES_MAX },
 		{ MSG_GET_DATA, "ranges", RANGE, RANGES_MAX },
 		{ MSG_NOT_FOUND, "ranges", RANGE, RANGES_MAX },
 	};
@@ -594,7 +622,7 @@ TEST(keeps_every_list_in_its_length)
 	for (size_t i = 0; i < COUNT_OF(t); i++) {
 		struct field f = { t[i].type, .key = t[i].key };
 		const char *text = changed(&f, "[]");
-		const char *end = strstr(text, "[]") + 1;
+		const char *end = strstr(strstr(text, f.key), "[]") + 1;
 		struct buf b = { 0 };
 
 		buf_add(&b, text, (size_t)(end - text));
@@ -607,6 +635,33 @@ TEST(keeps_every_list_in_its_length)
 		assert_verdict(buf_text(&b), ERR_SYNTAX);
 		buf_free(&b);
 	}
+}
+
+TEST(ages_need_whole_stamps_within_the_limit)
+{
+	struct buf b = { 0 };
+
+	buf_str(&b, "{'type':'Have','ranges':[],'ages':[['1.2.3.4:5',1,0");
+	for (int n = 1; n <= 2 * STAMPS_MAX + 2; n++) {
+		bool good = n % 2 == 0 && n <= 2 * STAMPS_MAX;
+
+		buf_fmt(&b, ",%d]]}", n);
+		assert_verdict(json(buf_text(&b)), good ? ERR_OK : ERR_SYNTAX);
+		b.len -= strlen("]]}");
+	}
+	buf_free(&b);
+}
+
+TEST(ages_beside_ranges_and_malformed_topics_are_refused)
+{
+	const char *text,
+		*rest = "{'type':'Have'," RANGES
+			",'ages':[['1.2.3.4:5',1,0,1,0]]}|"
+			"{'type':'Follow','seeds':'','topics':['a']}|"
+			"{'type':'Follow','seeds':'','topics':'\\u0061'}";
+
+	while ((text = next_text(&rest)) != NULL)
+		assert_verdict(json(text), ERR_SYNTAX);
 }
 
 /* -- Message data. -- */
@@ -673,7 +728,7 @@ static void assert_not_written(struct message m, enum err expected)
 
 TEST(carries_data_of_every_length_up_to_the_limit)
 {
-	uint8_t *data = malloc(DATA_MAX + 1);
+	uint8_t *data = calloc(1, DATA_MAX + 1);
 	struct message m = message(1, 1, 1, data, DATA_MAX + 1);
 
 	memset(data, 'x', DATA_MAX + 1);
@@ -815,7 +870,7 @@ TEST(does_not_write_what_others_would_refuse)
 /* Newlines are twice as long when escaped: their number sets the length. */
 TEST(writes_a_body_of_the_largest_frame_and_no_larger)
 {
-	uint8_t *data = malloc(DATA_MAX);
+	uint8_t *data = calloc(1, DATA_MAX);
 	struct message m = message(1, 1, 1, data, 0);
 	struct batch *b = NULL;
 	size_t newlines;

@@ -775,3 +775,29 @@ OPTIONS_TEST(a_file_of_a_mebibyte_is_read_and_a_longer_one_is_not)
 	says(run("peer --"), EXIT_CONFIG, "config.ini: is larger than 1 MiB\n");
 	free(text);
 }
+
+static bool keeps_all(const char *line, char *variable)
+{
+	static char *envp[2];
+
+	envp[0] = variable;
+	goes_on(run_with(line, envp));
+	return options.config.gossip.keeps_all;
+}
+
+OPTIONS_TEST(only_a_daemon_without_a_history_setting_keeps_its_whole_store)
+{
+	static char variable[] = "SEEDPEER_GOSSIP_HISTORY=3M";
+	struct buf none = { 0 }, why = { 0 };
+
+	assert_true(keeps_all("peer", NULL));
+	assert_false(keeps_all("peer --send", NULL));
+	assert_false(keeps_all("peer --receive", NULL));
+	assert_false(keeps_all("peer --set gossip.history=3M", NULL));
+	assert_false(keeps_all("peer", variable));
+	assert_ok(options_read_settings(&options, "config.ini", &none, NULL,
+					&why));
+	assert_false(options.config.gossip.keeps_all); /* the library */
+	write_file("config.ini", SEEDS "[gossip]\nhistory = 3M\n");
+	assert_false(keeps_all("peer", NULL));
+}

@@ -95,6 +95,17 @@ TEST(what_stays_may_contradict_what_is_new)
 	assert_false(r.now->security.sign);
 }
 
+TEST(history_takes_effect_even_at_its_default_value)
+{
+	(void)reload("[seeds]\na = 127.0.0.1:1\n");
+	assert_true(r.now->gossip.keeps_all);
+	assert_non_null(
+		reload("[seeds]\na=127.0.0.1:1\n[gossip]\nhistory=3M\n"));
+	assert_false(r.now->gossip.keeps_all);
+	assert_non_null(reload("[seeds]\na = 127.0.0.1:1\n"));
+	assert_true(r.now->gossip.keeps_all);
+}
+
 /* Somebody may be reading them. */
 TEST(the_last_ones_outlive_their_end_and_are_bounded)
 {

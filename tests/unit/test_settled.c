@@ -253,3 +253,26 @@ TEST(older_ones_that_come_later_are_another_matter)
 	check_has(f, 99, 110);
 	fixture_free(f);
 }
+
+TEST(daemon_keeps_settled_messages)
+{
+	struct fixture *f = fixture_with_large_ones(2);
+
+	f->config.gossip.keeps_all = true;
+	settle(f, 1, MANY);
+	play(f, "count held %d", MANY);
+	fixture_free(f);
+}
+
+TEST(graceful_stop_of_a_neighbor_keeps_the_store_for_30_seconds)
+{
+	struct fixture *f = fixture_with_large_ones(3);
+
+	hear_bye(f, 2);
+	play(f, "jump 29999");
+	settle(f, 1, MANY);
+	play(f, "count held %d; jump 2", MANY);
+	settle(f, MANY + 1, MANY + 20);
+	check_history(f);
+	fixture_free(f);
+}

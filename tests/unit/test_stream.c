@@ -1,0 +1,155 @@
+#include "core/stream.h"
+
+#include "ages_fixture.h"
+#include "transcript.h"
+
+static struct cursor cursor;
+
+static struct fixture *with_store_of(uint64_t messages)
+{
+	struct fixture *f = fixture_new(1);
+
+	f->config.gossip.store_messages = messages;
+	cursor = (struct cursor){ .put = transcribe, .since_ms = START_MS };
+	transcript[0] = '\0';
+	return start_with_ages(f);
+}
+
+/* Plays the story, and reads to the end of the stream. */
+#define check(f, story, events)                                 \
+	(play(f, "%s", story),                                  \
+	 assert_false(node_read((f)->node, (f)->now, &cursor)), \
+	 assert_transcript(events))
+
+TEST(messages_are_read_once_in_order_of_arrival)
+{
+	struct fixture *f = with_store_of(100);
+
+	check(f, "0 sends a3 b1 a1-2 together", "a3 b1 a1-2 current");
+	check(f, "1 sends a3 known", "");
+	check(f, "publish; 0 sends a4", "m1 a4");
+	fixture_free(f);
+}
+
+TEST(read_is_limited_in_slices_and_bytes)
+{
+	struct fixture *f = with_store_of(100);
+
+	play(f, "0 sends a1-%d; size 40000; 0 sends b1-3", STREAM_SLICES);
+	assert_true(node_read(f->node, f->now, &cursor));
+	transcript[0] = '\0';
+	assert_true(node_read(f->node, f->now, &cursor));
+	assert_transcript("b1 b2");
+	check(f, "", "b3 current");
+	fixture_free(f);
+}
+
+TEST(current_waits_for_announced_messages)
+{
+	struct fixture *f = with_store_of(100);
+
+	check(f, "0 holds more", "");
+	check(f, "0 holds a1", "");
+	check(f, "0 sends a1 recovery", "a1 current");
+	fixture_free(f);
+}
+
+TEST(eviction_is_a_gap_only_for_a_cursor_that_it_overtakes)
+{
+	struct fixture *f = with_store_of(2);
+
+	check(f, "0 sends a1-2", "a1 a2 current");
+	check(f, "0 sends a3-4", "a3 a4");
+	check(f, "0 sends a5-7", "behind !a1-5* a6 a7 current");
+	fixture_free(f);
+}
+
+TEST(wholly_evicted_run_is_named_in_a_gap)
+{
+	struct fixture *f = with_store_of(1);
+
+	check(f, "", "current");
+	check(f, "0 sends a1 b1", "behind !a1* b1 current");
+	fixture_free(f);
+}
+
+TEST(start_of_the_cursor_divides_history_from_owed_messages)
+{
+	struct fixture *f = with_store_of(1);
+	struct cursor c = { .put = transcribe, .since_ms = f->now + 10 };
+
+	cursor = c;
+	check(f, "0 sends a1-2; jump 10; 0 sends a3-5",
+	      "<a1-2 !a3-4 a5 current");
+	cursor = c;
+	cursor.skips = true;
+	check(f, "", "-a1-2 !a3-4 a5 current");
+	cursor = c;
+	cursor.fresh = true;
+	check(f, "", "<a1-4 a5 current");
+	cursor = c;
+	cursor.fresh = cursor.skips = true;
+	check(f, "", "-a1-5 current");
+	check(f, "0 sends a6", "a6");
+	fixture_free(f);
+}
+
+TEST(verdict_and_late_arrival_reach_a_cursor_at_the_end)
+{
+	struct fixture *f = with_store_of(100);
+
+	hear_stamp(f, 2, -500, 2);
+	hear_stamp(f, 5, 0, 5);
+	check(f, "", "current");
+	assert_true(loses_within(f, 2000));
+	check(f, "", "<a1-2 !a3-5");
+	check(f, "1 sends a4", "a4");
+	fixture_free(f);
+}
+
+TEST(follower_gets_a_batch_that_is_larger_than_the_store)
+{
+	struct fixture *f = with_store_of(2);
+	struct sub_event e = parse_event(&(const char *){ "a1-9" });
+
+	check(f, "", "current");
+	hear_slice(f, 0, batch_all(e.batch), 0, 0);
+	node_follow(f->node, f->now, &cursor, &f->fx);
+	check(f, "", "a1-2 a3-4 a5-6 a7-8 a9");
+	hear_stamp(f, 10, 0, 10);
+	assert_true(loses_within(f, 2000));
+	node_follow(f->node, f->now, &cursor, &f->fx);
+	assert_transcript("!a10");
+	batch_release(e.batch);
+	fixture_free(f);
+}
+
+TEST(cursor_stops_before_own_messages_that_are_not_shown_yet)
+{
+	struct fixture *f = with_store_of(100);
+
+	cursor.unshown = 2;
+	check(f, "publish; publish; 0 sends a1", "m1");
+	cursor.unshown = 3;
+	check(f, "", "m2 a1 current");
+	fixture_free(f);
+}
+
+TEST(fate_cuts_a_range_where_it_changes)
+{
+	static const enum fate fates[] = { FATE_GONE,   FATE_HELD,
+					   FATE_LOST,   FATE_WANTED,
+					   FATE_WANTED, FATE_UNKNOWN };
+	struct fixture *f = with_store_of(2);
+
+	play(f, "0 sends a1-4; 1 has a7-8");
+	hear_stamp(f, 10, 0, 6);
+	assert_true(loses_within(f, 2000));
+	for (size_t i = 0; i < COUNT_OF(fates); i++) {
+		struct range r = { other_run(1), 2 * i + 1, 12 };
+
+		assert_int_equal(node_fate(f->node, &r), fates[i]);
+		assert_int_equal(r.last, 2 * i + 2);
+	}
+	fixture_free(f);
+}
