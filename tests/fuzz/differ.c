@@ -193,6 +193,8 @@ static const char *const extras[] = {
 	"\"lease\":\"00000000000000000000000000000000\"",
 	"\"lease\":null",
 	"\"ranges\":[]",
+	"\"ages\":[[\"[::1]:1\",1,0,1,0]]",
+	"\"claim\":\"history\"",
 	"\"redirect\":[]",
 	"\"reporter\":\"[::1]:1\"",
 	"\"you\":\"[::1]:1\"",

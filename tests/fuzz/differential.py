@@ -53,9 +53,9 @@ SAMPLES = [
     f'"reporter":{ADDRESS},"reason":"left","lease":{ID}}}',
     '{"type":"Death Reply","verdict":"verifying"}',
     f'{{"type":"Peer Request","address":{ADDRESS},"incarnation":7,'
-    '"neighbors":3,"urgent":true,"history":false}',
+    '"neighbors":3,"urgent":true,"history":false,"ages":true}',
     f'{{"type":"Peer Reply","verdict":"busy","address":{ADDRESS},'
-    f'"incarnation":7,"neighbors":3,"redirect":[{ADDRESS}]}}',
+    f'"incarnation":7,"neighbors":3,"redirect":[{ADDRESS}],"ages":true}}',
     '{"type":"Liveliness","nonce":4503599627370496}',
     f'{{"type":"Liveliness Reply","nonce":1,"address":{ADDRESS},'
     '"incarnation":7,"neighbors":3}',
@@ -67,6 +67,10 @@ SAMPLES = [
     f'{{"type":"getData","ranges":{RANGES},"graft":true}}',
     f'{{"type":"getData","id":{ID}}}',
     f'{{"type":"Not Found","ranges":{RANGES}}}',
+    f'{{"type":"Not Found","ranges":{RANGES},"claim":"owed","evicted":true}}',
+    f'{{"type":"Have","ranges":[],"ages":[[{ADDRESS},7,0,1,900,2,0],'
+    '["[::1]:5",8,3,9,5]]}',
+    '{"type":"Follow","seeds":"a:1","receive":true,"topics":"a.* b","age":5}',
     f'{{"type":"Not Found","id":{ID}}}',
     f'{{"type":"Graft","runs":[[{ADDRESS},7]],"all":true}}',
     f'{{"type":"Prune","runs":[[{ADDRESS},7]]}}',
@@ -169,6 +173,14 @@ def check_rules(text, value):
 DEFAULTS = {"want": 32.0, "urgent": False, "redirect": []}
 
 
+def has_escape(text, *keys):
+    """Whether the value of one of these keys is written with an escape."""
+    marked = re.sub(rb"\\.", lambda m: b"#" + m[0], text)
+    pairs = zip(decode(text.decode()).items(),
+                json.loads(marked, object_pairs_hook=list, parse_int=float))
+    return any(key in keys and a != b for (key, a), (_, b) in pairs)
+
+
 def check_body(value, body):
     """The encoded body says what the text said."""
     said = decode(body.decode())
@@ -200,6 +212,8 @@ def judge(text, tree, body, why, scan, decoded, encoded):
         return "cJSON read other values than json"
     wrong = check_rules(text, value)
     expected = schema.judge(value)
+    if value.get("type") == "Follow" and has_escape(text, "seeds", "topics"):
+        expected = "malformed"
     if wrong is None and DECODED.get(decoded) != expected:
         return f"the codec says {DECODED.get(decoded)} to what is {expected}"
     if wrong is None and decoded == ERR_OK:

@@ -17,6 +17,7 @@
 #include "member/seeds.h"
 #include "peer/console.h"
 #include "peer/editor.h"
+#include "peer/format.h"
 #include "peer/input.h"
 #include "peer/network.h"
 #include "peer/output.h"

@@ -89,6 +89,15 @@ static void check_same(const struct message *m, const struct batch *b)
 	batch_release(c);
 }
 
+/* Filters read the topic from the index of a batch. */
+static void check_topic(const struct batch *b, const struct msg_message *m)
+{
+	struct plain_text topic = batch_topic(b, m->seq);
+
+	assert_int_equal(topic.n, m->topic.n);
+	assert_memory_equal(topic.at, m->topic.at, topic.n);
+}
+
 static void check_message(struct message *m)
 {
 	struct batch *b = NULL;
@@ -100,6 +109,8 @@ static void check_message(struct message *m)
 				     batch_body_bytes(b, b->first), NULL),
 			 ERR_OK);
 	check_same(m, b);
+	if (m->type == MSG_MESSAGE)
+		check_topic(b, &m->message);
 	detail_print(m, text);
 	assert_true(strlen(text) < DETAIL_MAX);
 	if (m->type == MSG_MESSAGE)
@@ -122,6 +133,7 @@ static void check_item(const struct batch *b, uint64_t seq)
 	assert_int_equal(codec_open(b, seq, &m), ERR_OK);
 	assert_int_equal(m.message.seq, seq);
 	assert_true(identity_equal(&m.message.origin, &b->run));
+	check_topic(b, &m.message);
 	data = codec_data(b, seq, &n, &own);
 	assert_non_null(data);
 	assert_int_equal(n, m.message.data_bytes);

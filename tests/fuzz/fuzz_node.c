@@ -6,12 +6,15 @@
  * chance lets them meet. Frames come as structs, or as text through the codec.
  * After every step the invariants I1, I5 and I10, the limits of every table,
  * and that effects make sense (node_fixture.h); of each message, that it is
- * delivered once (I3).
+ * delivered once (I3). A consumer reads the stream now and then, and in the end
+ * must have an event for every message that was delivered.
  */
 #include "fuzz.h"
 
 #include "node_fixture.h"
 
+#include "core/ledger.h"
+#include "core/stream.h"
 #include "wire/gather.h"
 
 #define PLACES 24     /* addresses there are */
@@ -20,6 +23,7 @@
 #define GIVEN_MAX 512 /* deliveries of one input that are remembered */
 #define TEXT_MAX 512  /* bytes of a frame given as text */
 #define TOGETHER 20   /* messages in a batch */
+#define RUNS 39       /* of other peers */
 #define EVENTS_MAX 400
 
 struct given {
@@ -41,10 +45,14 @@ struct world {
 	struct given given[GIVEN_MAX];
 	size_t given_n;
 	bool forgets; /* few runs are known, so a message may come again */
+	struct cursor cursor;
+	struct ledger ledger;
+	struct ranges accounted[RUNS], received[RUNS];
 	/* What the lists of an event point to. */
 	struct addr addrs[LIST_MAX];
 	struct range ranges[LIST_MAX];
 	struct identity runs[LIST_MAX];
+	struct run_ages ages[LIST_MAX];
 };
 
 static struct world world;
@@ -84,12 +92,17 @@ static struct identity any_identity(struct world *w)
 	return id;
 }
 
+static struct identity nth_run(unsigned i)
+{
+	return other_run(i % 8 + i / 8 * 100);
+}
+
 /* Who publishes: peers of that world, and sometimes myself. */
 static struct identity any_run(struct world *w)
 {
-	unsigned i = take(&w->in, 40);
+	unsigned i = take(&w->in, RUNS + 1);
 
-	return i == 39 ? w->f.node->n.self : other_run(i % 8 + i / 8 * 100);
+	return i == RUNS ? w->f.node->n.self : nth_run(i);
 }
 
 /* Mostly small, so that they meet; sometimes at the ends of what is allowed. */
@@ -152,6 +165,100 @@ static struct run_list any_runs(struct world *w)
 	for (size_t i = 0; i < l.n; i++)
 		w->runs[i] = any_run(w);
 	return l;
+}
+
+static struct ages_list any_ages(struct world *w)
+{
+	struct ages_list l = { w->ages, take(&w->in, 4) };
+
+	for (struct run_ages *a = w->ages; a < w->ages + l.n; a++) {
+		uint64_t seq = 0;
+
+		*a = (struct run_ages){ .run = any_run(w) };
+		a->gone = any_number(w, SEQ_MAX);
+		do {
+			seq += 1 + any_number(w, SEQ_MAX - seq - 1);
+			a->stamps[a->n].seq = seq;
+			a->stamps[a->n++].ms = (int64_t)any_number(w, SEQ_MAX);
+		} while (a->n < STAMPS_MAX && seq < SEQ_MAX && coin(w));
+	}
+	return l;
+}
+
+/* --- a consumer --------------------------------------------------------- */
+
+/* RUNS if it is none of nth_run. */
+static unsigned run_index(const struct identity *run)
+{
+	for (unsigned i = 0; i < RUNS; i++) {
+		struct identity id = nth_run(i);
+
+		if (identity_equal(&id, run))
+			return i;
+	}
+	return RUNS;
+}
+
+static void on_stream(void *ctx, const struct sub_event *e)
+{
+	assert_true(ledger_put(ctx, e));
+}
+
+/* No duplicate, no gap for a received message, and order if it was asked for.
+ */
+static void on_consumed(void *ctx, const struct sub_event *e)
+{
+	struct world *w = ctx;
+	uint64_t first = e->range.first, last = e->range.last;
+	bool ordered = e->batch != NULL && w->ledger.held_max > 0;
+	unsigned i = run_index(&e->range.run);
+	struct span v;
+
+	assert_true(first >= 1 && first <= last && last <= SEQ_MAX);
+	if (i == RUNS)
+		return;
+	assert_false(ranges_overlap(&w->received[i], first,
+				    ordered ? SEQ_MAX : last, &v));
+	assert_int_equal(ranges_insert(&w->accounted[i], first, last), ERR_OK);
+	if (e->batch != NULL)
+		assert_int_equal(ranges_insert(&w->received[i], first, last),
+				 ERR_OK);
+}
+
+static void consume(struct world *w)
+{
+	while (node_read(w->f.node, w->f.now, &w->cursor))
+		;
+}
+
+static void begin_consumer(struct world *w, bool ordered)
+{
+	w->ledger = (struct ledger){ .emit = on_consumed,
+				     .ctx = w,
+				     .runs_max = 1000,
+				     .held_max = ordered ? 30000 : 0 };
+	w->cursor = (struct cursor){ .put = on_stream,
+				     .ctx = &w->ledger,
+				     .since_ms = w->f.now,
+				     .skips = !w->f.config.gossip.catch_up };
+	consume(w);
+}
+
+static void end_consumer(struct world *w)
+{
+	consume(w);
+	assert_true(ledger_limit(&w->ledger, 0));
+	for (size_t k = 0; k < w->given_n && !w->forgets; k++) {
+		unsigned i = run_index(&w->given[k].run);
+
+		assert_true(i == RUNS ||
+			    ranges_has(&w->accounted[i], w->given[k].seq));
+	}
+	ledger_free(&w->ledger);
+	for (unsigned i = 0; i < RUNS; i++) {
+		ranges_free(&w->accounted[i]);
+		ranges_free(&w->received[i]);
+	}
 }
 
 /* --- a step, and what must hold behind it ------------------------------- */
@@ -238,6 +345,22 @@ static void event_time(struct world *w)
 	send(w, &(struct event){ .kind = EV_TICK });
 }
 
+/* A tick after which all pings are answered, which completes an audit. */
+static void event_round(struct world *w)
+{
+	struct message m = { .type = MSG_LIVELINESS_REPLY };
+	struct event ev = { .kind = EV_CONTROL, .control = &m };
+
+	event_due(w);
+	for (ev.link = 0; ev.link < LINK_SLOTS; ev.link++) {
+		const struct link_state *l = &w->f.node->n.links[ev.link];
+
+		m.liveliness_reply.nonce = l->ping_nonce;
+		if (l->up && l->pinging)
+			send(w, &ev);
+	}
+}
+
 static void event_link(struct world *w)
 {
 	static const enum event_kind kinds[] = { EV_HEARD, EV_DOWN, EV_FULL,
@@ -274,6 +397,8 @@ static void event_request(struct world *w)
 
 	m.neighbors = any_number(w, COUNT_MAX);
 	m.urgent = coin(w);
+	m.ages = m.neighbors % 2 == 0;
+	m.says_history = m.neighbors % 16 > 13;
 	ev.request = (struct ev_request){ .conn = ++w->f.conns,
 					  .from = m.id.addr,
 					  .request = &m };
@@ -294,6 +419,7 @@ static void event_dialed(struct world *w)
 	if (r.id.addr.family == ADDR_NONE)
 		r.id.addr = number_addr(1); /* no reply is without */
 	r.neighbors = any_number(w, COUNT_MAX);
+	r.ages = r.neighbors % 2 == 0;
 	r.redirect = any_addrs(w, REDIRECT_MAX);
 	ev.dialed.dial = w->dials[which];
 	ev.dialed.result = take(&w->in, DIAL_FAILED + 1);
@@ -396,6 +522,8 @@ static void fill_lists(struct world *w, struct message *m)
 		m->have.ranges = any_ranges(w);
 		m->have.all = coin(w);
 		m->have.more = coin(w);
+		if (m->have.ranges.n == 0)
+			m->have.ages = any_ages(w);
 		break;
 	case MSG_GET_DATA:
 		m->get_data.has_id = take(&w->in, 8) == 1;
@@ -536,6 +664,14 @@ static void event_user(struct world *w)
 		ev.output_slow = coin(w);
 		send(w, &ev);
 		break;
+	case 3:
+		ev.kind = EV_SUBSCRIBE;
+		ev.since_ms = w->f.now - (int64_t)any_number(w, SEQ_MAX);
+		send(w, &ev);
+		break;
+	case 4:
+		consume(w);
+		break;
 	default:
 		if (!w->f.node->n.stopped) /* the shell refuses it */
 			event_publish(w);
@@ -610,6 +746,7 @@ static void create(struct world *w)
 	memset(w->asked, 0, sizeof w->asked);
 	memset(w->ids, 0, sizeof w->ids);
 	send(w, &(struct event){ .kind = EV_START });
+	begin_consumer(w, (b & 2) != 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -618,7 +755,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		event_due,     event_time,    event_link,    event_request,
 		event_dialed,  event_seed,    event_message, event_control,
 		event_user,    event_checked, event_text,    event_stop,
-		event_control, event_message, event_due,     event_request
+		event_control, event_message, event_round,   event_request
 	};
 	struct world *w = &world;
 
@@ -628,6 +765,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	create(w);
 	for (unsigned i = 0; i < EVENTS_MAX && w->in.n > 0; i++)
 		events[take(&w->in, COUNT_OF(events))](w);
+	end_consumer(w);
 	node_free(w->f.node);
 	effects_free(&w->f.fx);
 	return 0;

@@ -74,6 +74,12 @@ def range_(v):
             number(v[2]) and integer(v[2], SEQ_MAX)(v[3]))
 
 
+def run_ages(v):
+    return (isinstance(v, list) and len(v) in range(5, 68, 2) and run(v[:2]) and
+            all(map(integer(0, SEQ_MAX), v[2:])) and
+            all(a < b for a, b in zip([0] + v[3::2], v[3::2])))
+
+
 WORD = ("(?:[A-Za-z0-9._:/@+-]|"
         "[^\\x00-\\xbf\\u2000-\\u207f\\u3000\\ufeff])+")
 
@@ -133,10 +139,11 @@ SCHEMA = {
                                      "unknown", "busy")}, {}),
     "Peer Request": ({"address": address, "incarnation": incarnation,
                       "neighbors": count},
-                     {"urgent": boolean, "history": boolean}),
+                     {"urgent": boolean, "history": boolean, "ages": boolean}),
     "Peer Reply": ({"verdict": word("accepted", "busy", "duplicate", "self"),
                     "address": address, "incarnation": incarnation,
-                    "neighbors": count}, {"redirect": list_of(6, address)}),
+                    "neighbors": count},
+                   {"redirect": list_of(6, address), "ages": boolean}),
     "Liveliness": ({"nonce": nonce}, {}),
     "Liveliness Reply": ({"nonce": nonce, "address": address,
                           "incarnation": incarnation, "neighbors": count},
@@ -144,7 +151,8 @@ SCHEMA = {
     "Message": ({"origin": address, "incarnation": incarnation, "seq": number,
                  "time": integer(0, SEQ_MAX), "data": text}, {}),
     "Have": ({"ranges": ranges}, {"all": boolean, "more": boolean,
-                                  "gone": integer(0, SEQ_MAX)}),
+                                  "gone": integer(0, SEQ_MAX),
+                                  "ages": list_of(256, run_ages)}),
     "Graft": ({"runs": runs}, {"all": boolean}),
     "Prune": ({"runs": runs}, {}),
     "Bye": ({"reason": word("rotate", "busy", "duplicate", "slow",
@@ -153,6 +161,7 @@ SCHEMA = {
                   "key": digits(44), "proof": digits(88)}, {}),
     "Follow": ({"seeds": text},
                {"network": name, "max_data": integer(0, DATA_MAX),
+                "topics": text, "age": integer(0, SEQ_MAX),
                 **dict.fromkeys(["receive", "skip", "catch_up", "sign",
                                  "require_signed"], boolean)}),
     "Receipt": ({"state": word("numbered", "taken", "dropped"),
@@ -170,6 +179,7 @@ MEMBERS = {"count": count, "members": list_of(500, member), "next": count,
            "incarnation": incarnation, "changes": integer(0, SEQ_MAX)}
 ANSWER = {"you": address, "reachable": boolean,
           "period_ms": integer(0, SEQ_MAX), "lease": hash_}
+GAP = {"claim": word("unknown", "owed", "history"), "evicted": boolean}
 BY_ID = {"id": hash_}
 BY_RANGES = {"ranges": ranges}
 
@@ -183,7 +193,7 @@ def schema_of(m):
         return LOOK_FOR if "origin" in m else LOOK
     if kind in ("getData", "Not Found"):
         must = BY_ID if "id" in m else BY_RANGES
-        return must, {"graft": boolean} if kind == "getData" else {}
+        return must, {"graft": boolean} if kind == "getData" else GAP
     return SCHEMA.get(kind)
 
 
@@ -200,6 +210,8 @@ def judge(m):
     if m["type"] in ("getData", "Not Found") and "id" in m and "ranges" in m:
         good = False  # one of them
     if m["type"] == "Peer List" and "members" in m and "peers" in m:
+        good = False
+    if m["type"] == "Have" and m.get("ranges") and m.get("ages"):
         good = False
     if good and m["type"] == "Message":
         good = data_fits(m) and ("key" not in m or (
