@@ -166,24 +166,27 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
     assert (status["hooks_run"], status["hooks_failed"], status["hooks_dropped"]) == (6, 4, 0)
 
 
-@pytest.mark.parametrize("count,size,room", [(1000, 9, 1000), (300, 64000, 16 * 2**20 // 64000)])
-def test_a_slow_hook_delays_no_message_and_what_it_misses_is_counted(net, count, size, room):
-    """The first one waits until all have been received."""
-    net.start_seeds(1)
-    slow = net.peer("--receive", "--log-dir", "logs", wait=True, settings=hooks(
-        "sh -c 'echo >>ran; until [ -e go ]; do sleep 0.02; done'", "message", timeout="1h"))
-    lines = [b"%*d" % (size, i) for i in range(count)]
+@pytest.mark.parametrize("store,evicts", [("64M", False), ("1M", True)])
+def test_slow_hook_delays_no_message_and_loses_only_what_the_store_evicts(net, store, evicts):
+    """The first run waits until all have been received, which is more than the queue holds."""
+    net.start_seeds(1, gossip__store_bytes=store)
+    slow = net.peer("--receive", wait=True, settings=hooks(
+        "sh -c 'echo $SEEDPEER_SEQ >>ran; until [ -e go ]; do sleep 0.02; done'", "message",
+        lost="sh -c 'seq $SEEDPEER_FIRST $SEEDPEER_LAST >>lost'", timeout="1h"))
+    lines = [b"%64000d" % i for i in range(300)]
     assert net.send(lines).returncode == 0
-    wait_until(lambda: sorted(slow.lines()) == sorted(lines), 20)
-    (net.directory / "go").touch()
+    wait_until(lambda: sorted(slow.lines()) == lines, 20)
+    for name in "ran", "lost", "go":
+        (net.directory / name).touch()
 
-    def ran():
-        return (net.directory / "ran").read_text().count("\n")
-    wait_until(lambda: slow.status()["hooks_run"] == ran() == count - slow.status()["hooks_dropped"],
-               30, "each was run or dropped")
-    assert room - 5 <= ran() <= room
+    def seqs(name):
+        return [int(seq) for seq in (net.directory / name).read_text().split()]
+    wait_until(lambda: len(seqs("ran") + seqs("lost")) >= 300, 30, "each was run or reported")
+    assert sorted(seqs("ran") + seqs("lost")) == list(range(1, 301))
+    assert slow.status()["hooks_dropped"] == len(seqs("lost")) <= 300 - 16 * 2**20 // 64000
+    assert bool(seqs("lost")) == evicts
     for line in (r"hook too slow, its queue is full", r"hook \d+ events were dropped"):
-        assert bool(slow.log_has(line)) == (room < count)
+        assert bool(slow.log_has(line)) == evicts
 
 
 @pytest.mark.sanitize

@@ -99,9 +99,21 @@ def test_what_nobody_has_any_more_is_a_gap_and_told_once(net, seed):
     assert len(printed(r)) == 1
 
 
-def test_runs_that_are_gone_whole_are_told_of_once(net, seed):
+def test_evicted_runs_are_reported_once_as_gaps(net, seed):
+    net.peer(wait=True, settings={"gossip.store_messages": "2"})
+    for sent, gaps in ([0], 0), ([1, 2, 3, 4, 5], 3), ([6], 0):
+        for number in sent:
+            assert net.send([b"%d" % number]).returncode == 0
+        r = receiver(net, settings={"gossip.have_flush": "10ms"})
+        wait_until(lambda: len(printed(r)) >= len(sent), 10, "a message or a gap for each")
+        holds(lambda: len(printed(r)) == len(sent), 0.2, "nothing else is reported")
+        assert r.ends() == 0 and len({m["origin"] for m in printed(r)}) == len(sent)
+        assert [m["event"] for m in printed(r) if "event" in m] == ["gap"] * gaps
+
+
+def test_forgotten_runs_are_reported_once_as_missed(net, seed):
     """Each message is of a run of its own, as from a script."""
-    keepers = [net.peer(wait=True, settings={"gossip.store_messages": "5"}) for _ in range(2)]
+    keepers = [net.peer(wait=True, settings={"gossip.max_runs": "5"}) for _ in range(2)]
     net.wait_connected(keepers)
     assert net.send([b"0"]).returncode == 0
     r = receiver(net)
