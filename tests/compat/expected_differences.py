@@ -7,7 +7,22 @@ import os
 import pytest
 
 # "FILE::TEST[PARAMETERS]": why its failure breaks no program that was written for 0.2.0
-EXPECTED = {}
+EXPECTED = {
+    "test_hooks.py::test_a_slow_hook_delays_no_message_and_what_it_misses_is_counted"
+    "[300-64000-262]":
+        "it expects a slow hook to lose messages that the store still has",
+    "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
+        "it compares the old manual with today's descriptions of catch_up and history",
+    "test_since_last.py::test_runs_that_are_gone_whole_are_told_of_once":
+        "evicted runs are reported as gaps, which readers already handle, instead of `missed`",
+}
+EXPECTED |= {
+    f"test_protocol_document.py::{test}[{host}]":
+        "it rejects the new field `ages` of Peer Request; peers ignore unknown fields"
+    for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
+                 "test_who_only_publishes_asks_for_no_history")
+    for host in ("v4", "v6")
+}
 if os.geteuid() != 0:  # these fail with the programs of 0.2.0, too
     EXPECTED |= {
         "test_security.py::test_members_hear_each_other_and_the_key_is_nowhere_to_be_seen":
