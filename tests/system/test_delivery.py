@@ -1,0 +1,264 @@
+"""What a reader is owed across restarts, evictions and stalls."""
+
+import signal
+import sys
+import time
+from contextlib import closing
+from subprocess import PIPE
+
+import client
+import pytest
+from consumers import NO_CLIENTS, Consumer
+from net import BIN, SLOW, holds, ms, passed, wait_until
+from test_local import Raw, pause, port_of, send, status, text, wait_clients
+
+SINCE_LAST = ("--since-last", "--set", "peer.state_dir=checkpoint")
+FROM_NOW = {"gossip.catch_up": "no"}
+SMALL_STORE = {"gossip.store_bytes": "1M"}
+BURST = 600  # of 10 KB: twice the default of [gossip] history
+
+sources = pytest.mark.parametrize("source", [NO_CLIENTS, {}], ids=["member", "client"])
+orders = pytest.mark.parametrize("order", [(), ("--ordered",)], ids=["unordered", "ordered"])
+stores = pytest.mark.parametrize("store", [{}, SMALL_STORE], ids=["kept", "evicted"])
+
+
+def start_daemons(net, settings=None):
+    """Returns the local daemon, and a remote one that publishes from its prompt."""
+    net.start_seeds(1, gossip__have_flush=ms(20))
+    net.common.update(settings or {})
+    daemons = [net.peer(), net.peer(stdin=PIPE, settings=NO_CLIENTS)]
+    net.wait_connected(daemons)
+    return daemons
+
+
+def publish(remote, lines):
+    total = remote.prompt_status()["published"] + len(lines)
+    remote.say(text(b"send " + line for line in lines))
+    wait_until(lambda: remote.prompt_status()["published"] == total, 30)
+
+
+def padded(count, width=10_000):
+    return [b"%0*d" % (width, seq) for seq in range(1, count + 1)]
+
+
+def start_reader(net, *options, settings=None):
+    """Returns a reader that has been seen to work, with nothing recorded yet. The local daemon is
+    the first process after the seed."""
+    assert net.send([b"ready"]).returncode == 0
+    reader = Consumer(net).stdout(*options, settings=settings)
+    reader.wait(1)
+    assert reader.messages.pop()[2] == "ready"
+    is_client = "control.clients" not in (settings or {})
+    assert status(net, net.processes[1])["clients"] == is_client
+    return reader
+
+
+def seqs(events):
+    return [event[1] for event in events]
+
+
+def assert_accounted(reader, count, with_gaps):
+    """Each message of the only publisher is either delivered once or reported once."""
+    reader.wait(count)
+    assert sorted(seqs(reader.messages + reader.lost)) == list(range(1, count + 1))
+    assert reader.messages and bool(reader.lost) == with_gaps
+
+
+# --- absence
+
+
+@stores
+@sources
+def test_since_last_accounts_for_the_first_burst_of_an_older_daemon(net, source, store):
+    daemon, remote = start_daemons(net, store)
+    assert start_reader(net, *SINCE_LAST, settings=source).process.ends() == 0
+    publish(remote, padded(BURST))
+    assert_accounted(Consumer(net).stdout(*SINCE_LAST, settings=source), BURST, bool(store))
+
+
+@stores
+@pytest.mark.sanitize
+def test_client_accounts_for_a_first_burst_while_its_daemon_restarts(net, store):
+    daemon, remote = start_daemons(net, store)
+    net.wait_connected([daemon, remote, net.peer(settings=NO_CLIENTS)])
+    reader = start_reader(net)
+    pause(reader.process)  # or it would soon become a member itself
+    assert daemon.ends() == 0
+    publish(remote, padded(BURST))
+    net.peer(port=port_of(daemon), wait=True)
+    reader.process.send_signal(signal.SIGCONT)
+    assert_accounted(reader, BURST, bool(store))
+
+
+def test_trimming_neighbors_keep_a_burst_for_a_daemon_that_stopped_gracefully(net):
+    daemon, remote = start_daemons(net, {"gossip.history": "64K"})
+    net.wait_connected([daemon, remote, net.peer(settings=NO_CLIENTS)])
+    assert daemon.ends() == 0
+    publish(remote, padded(BURST))
+    assert remote.status()["store_messages"] == BURST
+
+
+def test_client_without_catch_up_gets_what_came_while_its_daemon_restarted(net):
+    daemon, remote = start_daemons(net, FROM_NOW)
+    publish(remote, [b"history"])
+    wait_until(lambda: daemon.status()["delivered"] == 1)
+    reader = Consumer(net).stdout()
+    wait_clients(net, daemon, 1)
+    publish(remote, [b"before"])
+    reader.wait(1)
+    pause(reader.process)
+    assert daemon.ends() == 0
+    assert net.send([b"meanwhile"]).returncode == 0
+    net.wait_connected([remote, net.peer(port=port_of(daemon))])
+    reader.process.send_signal(signal.SIGCONT)
+    reader.wait(2)
+    assert (reader.data(), reader.lost) == (["before", "meanwhile"], [])
+
+
+def test_member_without_catch_up_gets_what_came_before_its_first_link(net, seed):
+    remote = net.peer(stdin=PIPE)
+    net.wait_connected([remote, net.peer()])
+    publish(remote, [b"history"])
+    wait_until(passed(0.5 * SLOW))  # an age is too small by its time in transit
+    pause(seed)
+    reader = net.peer("--receive", settings=FROM_NOW, wait=True)
+    publish(remote, [b"unlinked"])
+    assert not reader.neighbors()
+    seed.send_signal(signal.SIGCONT)
+    assert wait_until(reader.lines, 30) == [b"unlinked"]
+
+
+@pytest.mark.slow
+def test_hole_is_no_gap_while_the_daemon_is_cut_off(net):
+    net.set_up(1)
+    daemon, neighbor = net.peer(wait=True), net.fake()
+    messages = [neighbor.next_message(data) for data in "abc"]
+    link = neighbor.link(daemon.address, 10 * SLOW, ages=True)
+    link.send_bytes(client.frame(messages[0]) + client.frame(messages[2]))
+    link.ping(10 * SLOW)
+    reader = Consumer(net).stdout("--ordered")
+    reader.wait(1)
+    assert daemon.ends() == 0
+    daemon = net.peer(port=port_of(daemon), settings={"gossip.lost_after": "3s"}, wait=True)
+    holds(lambda: reader.read() == 1, 7, "no gap")
+    neighbor.link(daemon.address, 10 * SLOW, ages=True).send_bytes(client.frame(messages[1]))
+    reader.wait(3)
+    assert (reader.data(), reader.lost) == (["a", "b", "c"], [])
+
+
+# --- history
+
+
+def test_new_readers_report_no_gap_for_evicted_history(net):
+    daemon, remote = start_daemons(net, {"gossip.store_messages": 10})
+    for count in range(5, 31, 5):
+        publish(remote, [b"old"] * 5)
+        wait_until(lambda: daemon.status()["delivered"] == count)
+    wait_until(passed(0.5 * SLOW))  # an age is too small by its time in transit
+    readers = [Consumer(net).stdout(*order, settings=source)
+               for order in ((), ("--ordered",)) for source in (NO_CLIENTS, {})]
+    for reader in readers:
+        reader.wait(10)
+    publish(remote, [b"new"])
+    for reader in readers:
+        reader.wait(11)
+        assert (sorted(seqs(reader.messages)), reader.lost) == (list(range(21, 32)), [])
+
+
+def test_daemon_trims_its_store_only_if_history_is_set(net, seed):
+    keeping, trimming = net.peer(), net.peer(settings={"gossip.history": "3M"})
+    net.wait_connected([keeping, trimming])
+    for count in BURST, 2 * BURST:
+        assert net.send(padded(BURST)).returncode == 0
+        wait_until(lambda: all(d.status()["delivered"] == count for d in (keeping, trimming)), 30)
+    assert trimming.status()["store_messages"] < keeping.status()["store_messages"] == 2 * BURST
+
+
+# --- slow readers
+
+
+@pytest.mark.slow
+@orders
+@pytest.mark.parametrize("count,settings", [
+    (50_000, NO_CLIENTS), (50_000, {}),
+    (20_000, {**NO_CLIENTS, "gossip.store_bytes": "4M", "gossip.max_output": "4M"}),
+], ids=["member", "client", "small-member"])
+def test_stalled_reader_gets_every_line(net, count, settings, order):
+    start_daemons(net)
+    reader = start_reader(net, *order, settings=settings)
+    assert net.send(padded(count, 1000), timeout=120).returncode == 0
+    assert_accounted(reader, count, with_gaps=False)
+    assert not order or reader.messages == sorted(reader.messages)
+
+
+@pytest.mark.slow
+def test_steady_client_slows_the_sender_and_loses_nothing(net, seed):
+    """It reads at most 13 MB a second, and five times the store in all."""
+    net.peer(wait=True, settings={"gossip.store_bytes": "16M"})
+    reader = start_reader(net, settings={"gossip.max_output": "1M"})
+    (net.directory / "lines").write_bytes(text(padded(8000)))
+    with open(net.directory / "lines", "rb") as lines:
+        sender = net.peer("--send", stdin=lines)
+    while sender.running():
+        reader.read()
+        time.sleep(0.005)
+    assert_accounted(reader, 8000, with_gaps=False)
+
+
+def test_stopped_client_does_not_block_the_sender_and_gets_a_gap(net, seed):
+    net.peer(wait=True, settings=SMALL_STORE)
+    reader = start_reader(net)
+    pause(reader.process)
+    assert net.send(padded(BURST)).returncode == 0
+    reader.process.send_signal(signal.SIGCONT)
+    assert_accounted(reader, BURST, with_gaps=True)
+
+
+TAKE_TURNS = """import seedpeer
+reader = seedpeer.Peer({"gossip.max_output": "1M"})
+other = seedpeer.Peer({"receive": False})
+expected = [b"." * 10000] * 300 + [b"%d" % i for i in range(5000)]
+for data in expected:
+    for peer, message in (other, data), (reader, "own"):
+        peer.send(message)
+        peer.flush()
+for data in expected:
+    assert reader.receive(30).data == data
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(SLOW > 1, reason="Python cannot load a sanitized library")
+def test_own_messages_between_unread_ones_cause_no_gap(net):
+    """There are more turns than a run may have holes."""
+    start_daemons(net)
+    done = net.run(sys.executable, "-c", TAKE_TURNS, env={"PYTHONPATH": str(BIN / "lib")},
+                   timeout=300)
+    assert (done.returncode, done.stderr) == (0, b"")
+
+
+# --- topics
+
+
+def test_daemon_sends_a_client_only_its_topics(net):
+    daemon, _ = start_daemons(net)
+    for topic in "b", "a.1", "b", "a.2":
+        send(net, "--topic", topic, "data")
+    with closing(Raw(net, daemon, receive=True, catch_up=True, topics="a.*", age=0)) as raw:
+        topics = (frame["topic"] for frame in iter(raw.hear, None) if frame["type"] == "Message")
+        assert [next(topics), next(topics)] == ["a.1", "a.2"]
+
+
+@orders
+@pytest.mark.sanitize
+def test_other_topics_leave_no_hole_in_order_or_checkpoint(net, order):
+    """The second reader starts when all that the first one skipped has been evicted."""
+    start_daemons(net, {"gossip.store_messages": 5})
+    for wanted in [2, 5], [7, 10]:
+        for topic in "babba":
+            send(net, "--topic", topic, "data")
+        reader = Consumer(net).stdout("--topic", "a", *order, *SINCE_LAST)
+        reader.wait(2)
+        assert reader.process.ends() == 0
+        reader.read()
+        assert (seqs(reader.messages), reader.lost) == (wanted, [])
