@@ -176,12 +176,13 @@ static bool seen(const void *arg)
 /* The message itself, or the word that one is missing. */
 static bool delivered(const void *arg)
 {
-	struct sight gap = *(const struct sight *)arg;
+	struct sight gap = *(const struct sight *)arg, missed = gap;
 
 	gap.text = "\"event\":\"gap\"";
+	missed.text = "\"event\":\"missed\"";
 	if (seen(arg))
 		return true;
-	told = told || seen(&gap);
+	told = told || seen(&gap) || seen(&missed);
 	return told;
 }
 
