@@ -1,7 +1,6 @@
 #include "io/thread.h"
 
 #include "io/clock.h"
-#include "io/clock.h"
 #include "io/guest.h"
 
 #include <errno.h>
