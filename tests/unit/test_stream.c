@@ -113,6 +113,7 @@ TEST(follower_gets_a_batch_that_is_larger_than_the_store)
 	struct sub_event e = parse_event(&(const char *){ "a1-9" });
 
 	check(f, "", "current");
+	assert_non_null(e.batch);
 	hear_slice(f, 0, batch_all(e.batch), 0, 0);
 	node_follow(f->node, f->now, &cursor, &f->fx);
 	check(f, "", "a1-2 a3-4 a5-6 a7-8 a9");
