@@ -26,15 +26,14 @@ static void check_links(struct sim *s, uint32_t peer, const struct effect *e)
 }
 
 static void send_message(struct sim *s, uint32_t peer, const struct effect *e,
-			 const struct cause *about, struct follow_up *f)
+			 struct follow_up *f)
 {
 	const struct peer *p = &s->peers.v[peer];
 	struct frame_head head = { e->send.flags, e->send.hops,
 				   slice_body_bytes(&e->send.v) };
-	uint32_t number = about->number;
+	uint32_t number = traffic_number(s, &e->send.v);
+	uint32_t count = (uint32_t)slice_count(&e->send.v);
 
-	if (number == NOBODY || s->traffic.v[number].batch != e->send.v.batch)
-		number = traffic_number(s, e->send.v.batch);
 	check_links(s, peer, e);
 	sim_mix(s, number);
 	sim_mix(s, (uint64_t)e->send.flags << 8 | e->send.hops);
@@ -44,9 +43,9 @@ static void send_message(struct sim *s, uint32_t peer, const struct effect *e,
 		if ((e->links & p->links & 1u << i) == 0)
 			continue;
 		side = net_side(s, p->conn[i], peer, i);
-		traffic_sent(s, head.body_bytes);
-		if (net_message(s, p->conn[i], !side, number, &head))
-			check_told(s, p->conn[i], side, number);
+		traffic_sent(s, &e->send.v);
+		if (net_message(s, p->conn[i], !side, number, count, &head))
+			check_told(s, p->conn[i], side, number, count);
 		else
 			overflow(f, i);
 		if (net_behind(s, p->conn[i], !side) &&
@@ -193,6 +192,15 @@ static void watch(struct sim *s, uint32_t peer, uint8_t slot)
 
 /* --- all effects ------------------------------------------------------ */
 
+static void deliver(struct sim *s, uint32_t peer, const struct slice *v,
+		    const struct cause *about)
+{
+	uint32_t number = traffic_number(s, v);
+
+	for (uint32_t i = 0; i < slice_count(v); i++)
+		traffic_deliver(s, peer, number + i, about->hops);
+}
+
 static void mix_effect(struct sim *s, uint32_t peer, const struct effect *e)
 {
 	sim_mix(s, (uint64_t)peer << 32 | (uint64_t)e->kind << 24 |
@@ -218,7 +226,7 @@ static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 	mix_effect(s, peer, e);
 	switch (e->kind) {
 	case EF_SEND:
-		send_message(s, peer, e, about, f);
+		send_message(s, peer, e, f);
 		break;
 	case EF_SAY:
 		say(s, peer, e, f);
@@ -248,7 +256,7 @@ static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 		seedside_leave(s, peer);
 		break;
 	case EF_DELIVER:
-		traffic_deliver(s, peer, about->number, about->hops);
+		deliver(s, peer, &e->deliver, about);
 		break;
 	case EF_LOST:
 		traffic_lost(s, peer, &e->lost);

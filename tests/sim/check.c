@@ -153,12 +153,13 @@ void check_linked(struct sim *s, uint32_t conn, unsigned side)
 			sim_alloc(traffic_words(s), sizeof *c->known[side]);
 }
 
-void check_told(struct sim *s, uint32_t conn, unsigned side, uint32_t number)
+void check_told(struct sim *s, uint32_t conn, unsigned side, uint32_t number,
+		uint32_t count)
 {
 	uint64_t *known = s->net.v[conn].known[side];
 
-	if (known != NULL)
-		traffic_mark(known, number);
+	for (uint32_t i = 0; known != NULL && i < count; i++)
+		traffic_mark(known, number + i);
 }
 
 void check_told_list(struct sim *s, uint32_t conn, unsigned side,
@@ -190,7 +191,7 @@ bool check_holds(struct sim *s, uint32_t peer, uint32_t number)
 	if (n == NULL || m->batch == NULL)
 		return false;
 	r = origins_find(&n->g.origins, &m->batch->run);
-	return r != NULL && store_find(r, m->batch->first) != NULL;
+	return r != NULL && store_find(r, m->seq) != NULL;
 }
 
 bool check_choked(const struct sim *s, uint32_t peer)

@@ -31,9 +31,10 @@ void check_failed(struct sim *s, const char *rule, const char *format, ...)
 /* After every step: I1, I10, and a deadline in the future. */
 void check_step(struct sim *s, uint32_t peer, const struct event *ev);
 /* I2: that end of a connection knows that the other end has, or was sent or
- * told of, this message; or what a Have lists. */
+ * told of, these messages; or what a Have lists. */
 void check_linked(struct sim *s, uint32_t conn, unsigned side);
-void check_told(struct sim *s, uint32_t conn, unsigned side, uint32_t number);
+void check_told(struct sim *s, uint32_t conn, unsigned side, uint32_t number,
+		uint32_t count);
 void check_told_list(struct sim *s, uint32_t conn, unsigned side,
 		     const struct message *m);
 /* Does it hold that message in its store? */

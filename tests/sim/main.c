@@ -115,7 +115,7 @@ static double probe_once(struct sim *s)
 		uint32_t peer = s->traffic.publishers[i];
 
 		if (s->peers.v[peer].state == PEER_RUNS)
-			traffic_publish(s, peer);
+			traffic_publish(s, peer, 1);
 		run_for(s, 10);
 	}
 	settle(s, PROBE_MAX_MS);

@@ -212,16 +212,17 @@ static bool is_lost(struct sim *s, uint32_t conn, unsigned to)
 }
 
 bool net_message(struct sim *s, uint32_t conn, unsigned to, uint32_t number,
-		 const struct frame_head *head)
+		 uint32_t count, const struct frame_head *head)
 {
 	struct item it = { .kind = ITEM_MESSAGE,
 			   .number = number,
+			   .count = count,
 			   .flags = head->flags,
 			   .hops = head->hops };
 
 	if (is_lost(s, conn, to))
 		return true;
-	if (!has_room(s, conn, to, head->body_bytes + FRAME_ROOM))
+	if (!has_room(s, conn, to, head->body_bytes + count * FRAME_ROOM))
 		return false;
 	s->traffic.v[number].users++;
 	send(s, conn, to, &it, 0);
@@ -272,9 +273,11 @@ static uint32_t bytes_of(const struct sim *s, const struct item *it)
 {
 	const struct control *c = it->body;
 
-	if (it->kind == ITEM_MESSAGE)
-		return s->traffic.v[it->number].batch->items[1].at -
-		       FRAME_HEAD_BYTES + FRAME_ROOM;
+	if (it->kind == ITEM_MESSAGE) {
+		struct slice v = traffic_slice(s, it->number, it->count);
+
+		return slice_body_bytes(&v) + it->count * FRAME_ROOM;
+	}
 	return c != NULL ? c->bytes + FRAME_ROOM : 0;
 }
 

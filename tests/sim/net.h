@@ -83,7 +83,7 @@ bool net_blocked(const struct sim *s, const struct conn *c, unsigned side);
 uint32_t net_connect(struct sim *s, uint32_t from, uint32_t to, uint32_t dial);
 /* To that end. False: too much waits there already, nothing was sent. */
 bool net_message(struct sim *s, uint32_t conn, unsigned to, uint32_t number,
-		 const struct frame_head *head);
+		 uint32_t count, const struct frame_head *head);
 bool net_control(struct sim *s, uint32_t conn, unsigned to, enum item_kind kind,
 		 struct control *c, int64_t extra_ms);
 /* More than half of an outbox waits for that end: it is far behind. */

@@ -30,6 +30,7 @@ static const char help[] =
 	"  --messages N          of each publisher (20)\n"
 	"  --rate R              a second, of all publishers (10)\n"
 	"  --data BYTES          of each message (100)\n"
+	"  --batch N             1 to N messages are published at a time (1)\n"
 	"  --hours H             so many messages that it lasts so long\n"
 	"  --warm S              between joining and the stream (10)\n"
 	"  --visitors N[:M]      runs that join during the stream, publish\n"
@@ -71,6 +72,7 @@ enum {
 	OPT_MESSAGES,
 	OPT_RATE,
 	OPT_DATA,
+	OPT_BATCH,
 	OPT_HOURS,
 	OPT_WARM,
 	OPT_VISITORS,
@@ -102,6 +104,7 @@ static const struct option table[] = {
 	{ "messages", required_argument, NULL, OPT_MESSAGES },
 	{ "rate", required_argument, NULL, OPT_RATE },
 	{ "data", required_argument, NULL, OPT_DATA },
+	{ "batch", required_argument, NULL, OPT_BATCH },
 	{ "hours", required_argument, NULL, OPT_HOURS },
 	{ "warm", required_argument, NULL, OPT_WARM },
 	{ "visitors", required_argument, NULL, OPT_VISITORS },
@@ -293,6 +296,9 @@ static void read_load(struct options *o, int opt, const char *arg)
 	case OPT_DATA:
 		o->data_bytes = (uint32_t)read_count("data", arg, 0, 1048576);
 		break;
+	case OPT_BATCH:
+		o->batch = (uint32_t)read_count("batch", arg, 1, SIM_BATCH_MAX);
+		break;
 	case OPT_HOURS:
 		o->hours = read_plain("hours", arg, 1000);
 		break;
@@ -405,6 +411,7 @@ void options_read(struct options *o, struct config *c, int argc, char **argv)
 			       .publishers = 1,
 			       .messages = 20,
 			       .rate = 10,
+			       .batch = 1,
 			       .visitor_messages = 1,
 			       .visitor_rate = 100,
 			       .data_bytes = 100,

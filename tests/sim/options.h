@@ -10,6 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define SIM_BATCH_MAX 256
+
 /* How a peer ends. */
 enum ending {
 	END_PROCESS, /* its kernel closes its connections */
@@ -29,6 +31,7 @@ struct options {
 	double rate;       /* messages a second, of all */
 	double hours;      /* 0: as long as the messages last */
 	uint32_t data_bytes;
+	uint32_t batch; /* most messages published at a time */
 	uint32_t visitors, visitor_messages;    /* runs; of each, at most */
 	double visitor_rate;                    /* a second */
 	int64_t latency_min_ms, latency_max_ms; /* one way */

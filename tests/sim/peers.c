@@ -343,15 +343,15 @@ static void hear_message(struct sim *s, const struct item *it, uint8_t slot)
 {
 	struct event ev = { .kind = EV_MESSAGES, .link = slot };
 
-	traffic_copy(s, it->number);
-	check_told(s, it->conn, it->side, it->number);
-	if (s->options.through_codec)
-		traffic_decode(s, it->number);
-	ev.messages =
-		(struct ev_messages){ .v = batch_all(
-					      s->traffic.v[it->number].batch),
-				      .flags = it->flags,
-				      .hops = it->hops };
+	check_told(s, it->conn, it->side, it->number, it->count);
+	for (uint32_t i = 0; i < it->count; i++) {
+		traffic_copy(s, it->number + i);
+		if (s->options.through_codec)
+			traffic_decode(s, it->number + i);
+	}
+	ev.messages.v = traffic_slice(s, it->number, it->count);
+	ev.messages.flags = it->flags;
+	ev.messages.hops = it->hops;
 	peers_step(s, it->peer, &ev,
 		   &(struct cause){ it->conn, it->number,
 				    (uint8_t)(it->hops + 1) });

@@ -16,7 +16,7 @@
 
 enum item_kind {
 	/* Over a connection, in order. */
-	ITEM_MESSAGE, /* number: which one */
+	ITEM_MESSAGE, /* `count` of one batch, from `number` on */
 	ITEM_CONTROL,
 	ITEM_REQUEST,
 	ITEM_REPLY,
@@ -48,7 +48,7 @@ enum item_kind {
 struct item {
 	int64_t at_ms;
 	void *body;
-	uint32_t peer, conn, number;
+	uint32_t peer, conn, number, count;
 	uint8_t kind, side; /* side: which end of the connection gets it */
 	uint8_t flags, hops;
 };

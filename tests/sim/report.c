@@ -111,7 +111,6 @@ static uint64_t own_memory(const struct sim *s)
 	       s->net.cap * sizeof(struct conn) +
 	       t->max * sizeof(struct published) +
 	       (t->kept != NULL ? t->max * sizeof *t->kept : 0) +
-	       (t->mask + 1) * sizeof *t->numbers +
 	       s->options.visitors * sizeof(struct visit);
 }
 

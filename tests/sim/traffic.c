@@ -13,9 +13,9 @@ void traffic_init(struct sim *s)
 {
 	const struct options *o = &s->options;
 	struct traffic *t = &s->traffic;
-	size_t cells = 64;
 
 	rng_init(&t->rng, o->seed ^ 0x74726166);
+	rng_init(&t->batch_rng, o->seed ^ 0x6261746368);
 	t->roles = o->publishers;
 	t->max = (uint32_t)(o->messages + PROBES) * o->publishers +
 		 o->visitors * o->visitor_messages;
@@ -26,11 +26,6 @@ void traffic_init(struct sim *s)
 	t->text = sim_alloc(o->data_bytes + 1, 1);
 	for (uint32_t i = 0; i < o->data_bytes; i++)
 		t->text[i] = (uint8_t)('a' + i % 26);
-	while (cells < 2 * (size_t)t->max)
-		cells *= 2;
-	t->numbers = sim_alloc(cells, sizeof *t->numbers);
-	memset(t->numbers, 0xff, cells * sizeof *t->numbers);
-	t->mask = cells - 1;
 	t->left = o->messages * o->publishers;
 }
 
@@ -44,7 +39,6 @@ void traffic_free(struct sim *s)
 	free(t->kept);
 	free(t->publishers);
 	free(t->text);
-	free(t->numbers);
 }
 
 size_t traffic_words(const struct sim *s)
@@ -54,34 +48,43 @@ size_t traffic_words(const struct sim *s)
 
 /* --- batches and their numbers ---------------------------------------- */
 
-/* Where the table has, or would have, this batch. Which cell that is depends
- * on memory, but nobody ever walks over the cells. */
-static size_t cell_of(const struct traffic *t, const struct batch *b)
+struct slice traffic_slice(const struct sim *s, uint32_t number, uint32_t count)
 {
-	size_t i = ((uintptr_t)b >> 4) * UINT64_C(0x9e3779b97f4a7c15) >> 20 &
-		   t->mask;
+	const struct published *m = &s->traffic.v[number];
 
-	while (t->numbers[i] != NOBODY && t->v[t->numbers[i]].batch != b)
-		i = (i + 1) & t->mask;
-	return i;
+	return (struct slice){ m->batch, m->seq, m->seq + count - 1 };
 }
 
-uint32_t traffic_number(struct sim *s, const struct batch *b)
+/* Stores keep copies of small parts of a batch. */
+static bool is_part_of(const struct slice *v, const struct batch *b)
 {
-	uint32_t number = s->traffic.numbers[cell_of(&s->traffic, b)];
+	if (b == NULL || v->first > v->last || v->last >= b->first + b->n)
+		return false;
+	for (uint64_t q = v->first; v->batch != b && q <= v->last; q++)
+		if (batch_body_bytes(v->batch, q) != batch_body_bytes(b, q) ||
+		    memcmp(batch_body(v->batch, q), batch_body(b, q),
+			   batch_body_bytes(b, q)) != 0)
+			return false;
+	return true;
+}
 
-	if (number != NOBODY)
+uint32_t traffic_number(struct sim *s, const struct slice *v)
+{
+	uint32_t number = traffic_of(s, &v->batch->run, v->first);
+
+	if (number != NOBODY && is_part_of(v, s->traffic.v[number].batch))
 		return number;
 	check_failed(s, "effects", "a batch that nobody published");
-	return 0;
+	exit(1);
 }
 
 void traffic_decode(struct sim *s, uint32_t number)
 {
 	const struct batch *b = s->traffic.v[number].batch;
+	uint64_t seq = s->traffic.v[number].seq;
 	struct message m = { .type = MSG_MESSAGE };
 
-	if (codec_open(b, b->first, &m) != ERR_OK || m.message.seq != b->first ||
+	if (codec_open(b, seq, &m) != ERR_OK || m.message.seq != seq ||
 	    !identity_equal(&m.message.origin, &b->run))
 		check_failed(s, "codec", "a Message that cannot be decoded");
 	message_clear(&m);
@@ -89,71 +92,75 @@ void traffic_decode(struct sim *s, uint32_t number)
 
 /* --- publishing ------------------------------------------------------- */
 
-static void encode(struct sim *s, struct published *m, uint64_t seq)
+static struct batch *encode(struct sim *s, const struct peer *p, uint64_t seq,
+			    uint32_t count)
 {
-	struct traffic *t = &s->traffic;
-	const struct peer *p = &s->peers.v[m->origin];
-	struct message msg = { .type = MSG_MESSAGE };
+	struct msg_message m = { .origin = peers_identity(p),
+				 .seq = seq,
+				 .time_ms = (int64_t)peers_time(s, p),
+				 .data = s->traffic.text,
+				 .data_bytes = s->options.data_bytes };
+	struct batch_item items[SIM_BATCH_MAX + 1];
+	struct buf frames = { 0 };
+	struct batch *b;
 
-	msg.message = (struct msg_message){
-		.origin = peers_identity(p),
-		.seq = seq,
-		.time_ms = (int64_t)peers_time(s, p),
-		.data = t->text,
-		.data_bytes = s->options.data_bytes,
-	};
-	if (codec_encode(&msg, &m->batch) != ERR_OK)
+	for (uint32_t i = 0; i < count; i++, m.seq++)
+		if (codec_append(&frames, &m, &items[i]) != ERR_OK)
+			abort();
+	b = batch_new((uint8_t *)frames.data, items, count);
+	if (b == NULL)
 		abort();
-}
-
-/* Out of the table, and what follows it up to an empty cell into its place. */
-static void forget_batch(struct traffic *t, uint32_t number)
-{
-	struct published *m = &t->v[number];
-	size_t i = cell_of(t, m->batch);
-
-	t->numbers[i] = NOBODY;
-	for (i = (i + 1) & t->mask; t->numbers[i] != NOBODY;
-	     i = (i + 1) & t->mask) {
-		uint32_t moved = t->numbers[i];
-
-		t->numbers[i] = NOBODY;
-		t->numbers[cell_of(t, t->v[moved].batch)] = moved;
-	}
-	batch_release(m->batch);
-	m->batch = NULL;
+	buf_free(&frames);
+	b->run = m.origin;
+	b->first = seq;
+	return b;
 }
 
 /* A million messages need little memory if those that no store holds any more
- * go. Two looks for each new one keep up with that. */
+ * go. Two looks for each new one keep up with that. Batches of several messages
+ * stay, because stores may hold copies of their parts. */
 static void forget_some(struct traffic *t)
 {
 	for (unsigned i = 0; i < 2 && t->kept_n > 0; i++) {
 		uint32_t at = t->look++ % t->kept_n;
-		const struct published *m = &t->v[t->kept[at]];
+		struct published *m = &t->v[t->kept[at]];
 
 		if (m->users > 0 || atomic_load(&m->batch->refs) > 1)
 			continue;
-		forget_batch(t, t->kept[at]);
+		batch_release(m->batch);
+		m->batch = NULL;
 		t->kept[at] = t->kept[--t->kept_n];
 	}
 }
 
-uint32_t traffic_note(struct sim *s, uint32_t peer, uint64_t seq)
+uint32_t traffic_batch_size(struct sim *s, uint64_t most)
+{
+	uint32_t n = 1 + sim_chance(&s->traffic.batch_rng, s->options.batch);
+
+	return n < most ? n : (uint32_t)most;
+}
+
+uint32_t traffic_note(struct sim *s, uint32_t peer, uint64_t seq,
+		      uint32_t count)
 {
 	struct traffic *t = &s->traffic;
-	uint32_t number = t->n++;
-	struct published *m = &t->v[number];
+	struct batch *b = encode(s, &s->peers.v[peer], seq, count);
+	uint32_t number = t->n;
 
-	m->origin = peer;
-	m->at_ms = m->last_ms = sim_now(s);
-	m->first = seq == 1;
-	m->after = s->faults.look_from_ms > 0;
-	m->users = 1;
-	t->after.messages += m->after;
-	encode(s, m, seq);
-	t->numbers[cell_of(t, m->batch)] = number;
-	if (t->kept != NULL) {
+	for (uint32_t i = 0; i < count; i++) {
+		struct published *m = &t->v[t->n++];
+
+		m->batch = batch_hold(b);
+		m->seq = (uint32_t)seq + i;
+		m->origin = peer;
+		m->at_ms = m->last_ms = sim_now(s);
+		m->first = m->seq == 1;
+		m->after = s->faults.look_from_ms > 0;
+		m->users = 1;
+		t->after.messages += m->after;
+	}
+	batch_release(b);
+	if (t->kept != NULL && count == 1) {
 		forget_some(t);
 		t->kept[t->kept_n++] = number;
 	}
@@ -179,20 +186,22 @@ uint32_t traffic_of(const struct sim *s, const struct identity *run,
 		       : NOBODY;
 }
 
-void traffic_publish(struct sim *s, uint32_t peer)
+void traffic_publish(struct sim *s, uint32_t peer, uint32_t count)
 {
 	struct traffic *t = &s->traffic;
 	struct peer *p = &s->peers.v[peer];
 	struct event ev = { .kind = EV_PUBLISH };
 	uint32_t number;
 
-	if (t->n == t->max)
+	if (t->n + count > t->max)
 		return;
-	number = traffic_note(s, peer, node_next_seq(p->node));
-	p->said =
-		sim_grow(p->said, &p->said_cap, p->said_n + 1, sizeof *p->said);
-	p->said[p->said_n++] = number;
-	traffic_mark(p->got, number);
+	number = traffic_note(s, peer, node_next_seq(p->node), count);
+	p->said = sim_grow(p->said, &p->said_cap, p->said_n + count,
+			   sizeof *p->said);
+	for (uint32_t i = number; i < number + count; i++) {
+		p->said[p->said_n++] = i;
+		traffic_mark(p->got, i);
+	}
 	ev.publish = batch_all(t->v[number].batch);
 	peers_step(s, peer, &ev, &(struct cause){ NOBODY, number, 0 });
 	traffic_unuse(s, number);
@@ -224,16 +233,19 @@ static void plan(struct sim *s, int64_t at_ms)
 void traffic_publish_due(struct sim *s)
 {
 	struct traffic *t = &s->traffic;
-	uint32_t peer;
+	uint32_t peer, count;
 
 	if (t->left == 0 || s->peers.alive_n == 0)
 		return;
-	t->left--;
+	/* Warming up leaves most messages for the stream. */
+	count = traffic_batch_size(
+		s, t->gap_ms > 0 ? t->left : 1 + s->options.messages / 10);
+	t->left -= count;
 	peer = speaker(s, t->turn);
 	t->turn = (t->turn + 1) % t->roles;
 	if (peer != NOBODY)
-		traffic_publish(s, peer);
-	t->next_ms += t->gap_ms;
+		traffic_publish(s, peer, count);
+	t->next_ms += t->gap_ms * count;
 	if (t->gap_ms > 0)
 		plan(s, (int64_t)t->next_ms);
 }
@@ -267,9 +279,9 @@ int64_t traffic_stream_ms(const struct sim *s)
 
 /* --- what it costs ---------------------------------------------------- */
 
-void traffic_sent(struct sim *s, uint32_t body_bytes)
+void traffic_sent(struct sim *s, const struct slice *v)
 {
-	s->traffic.cost.bytes += FRAME_HEAD_BYTES + body_bytes;
+	s->traffic.cost.bytes += slice_bytes(v);
 	s->traffic.busy_ms = sim_now(s);
 }
 

@@ -14,7 +14,8 @@
 #define HIST_MS 131072 /* later deliveries count as this */
 
 struct published {
-	struct batch *batch; /* that alone; NULL: nobody has it any more */
+	struct batch *batch; /* as published; NULL: nobody has it any more */
+	uint32_t seq;
 	uint32_t users; /* on their way, or by a visitor who is still there */
 	int64_t at_ms, last_ms; /* last_ms: the newest delivery of what is owed
 				 */
@@ -39,7 +40,7 @@ struct aftermath {
 };
 
 struct traffic {
-	struct rng rng;
+	struct rng rng, batch_rng;
 	struct published *v;
 	uint32_t n, max;
 	uint32_t *publishers; /* the peer that has each publisher's part */
@@ -49,8 +50,6 @@ struct traffic {
 	uint8_t *text;  /* what all say */
 	uint32_t *kept; /* with a batch; with visitors alone */
 	uint32_t kept_n, look;
-	uint32_t *numbers; /* by address of the batch; NOBODY: empty cell */
-	size_t mask;
 	struct cost cost;
 	struct aftermath after;
 	uint64_t deliveries, deliveries_first, duplicates;
@@ -77,24 +76,30 @@ void traffic_stream(struct sim *s);
 /* How long that will take. */
 int64_t traffic_stream_ms(const struct sim *s);
 void traffic_publish_due(struct sim *s);
-/* One more of that peer. */
-void traffic_publish(struct sim *s, uint32_t peer);
+/* One more batch of that peer. */
+void traffic_publish(struct sim *s, uint32_t peer, uint32_t count);
 
-/* A message that this peer or visitor says: a batch and a number. */
-uint32_t traffic_note(struct sim *s, uint32_t peer, uint64_t seq);
+/* Draws the size of a batch, up to `most`. */
+uint32_t traffic_batch_size(struct sim *s, uint64_t most);
+/* Makes a batch of this peer or visitor. Returns its first number. */
+uint32_t traffic_note(struct sim *s, uint32_t peer, uint64_t seq,
+		      uint32_t count);
 /* One that needed the batch does not any more. */
 void traffic_unuse(struct sim *s, uint32_t number);
 /* The number of that run's message, or NOBODY. */
 uint32_t traffic_of(const struct sim *s, const struct identity *run,
 		    uint64_t seq);
 
-/* Which message is in this batch? */
-uint32_t traffic_number(struct sim *s, const struct batch *b);
+/* The number of the first message; the others follow it. */
+uint32_t traffic_number(struct sim *s, const struct slice *v);
+/* The inverse. */
+struct slice traffic_slice(const struct sim *s, uint32_t number,
+			   uint32_t count);
 /* Can its text be decoded? */
 void traffic_decode(struct sim *s, uint32_t number);
 
 /* Effects and arrivals. */
-void traffic_sent(struct sim *s, uint32_t body_bytes);
+void traffic_sent(struct sim *s, const struct slice *v);
 void traffic_said(struct sim *s, const struct message *m, uint32_t bytes);
 void traffic_copy(struct sim *s, uint32_t number);
 void traffic_deliver(struct sim *s, uint32_t peer, uint32_t number,

@@ -120,8 +120,10 @@ static void come(struct sim *s)
 	v->first = s->traffic.n;
 	v->count = 1 + sim_chance(&all->rng, s->options.visitor_messages);
 	all->n++;
-	for (uint64_t seq = 1; seq <= v->count; seq++)
-		traffic_note(s, self, seq);
+	for (uint32_t i = 0, n; i < v->count; i += n) {
+		n = traffic_batch_size(s, v->count - i);
+		traffic_note(s, self, i + 1, n);
+	}
 	try_links(s, seat);
 }
 
@@ -222,15 +224,18 @@ static void speak(struct sim *s, uint32_t seat, uint32_t conn)
 			       .liveliness = { .nonce = 1 } };
 	struct control *c = control_new(s, &ask);
 
-	for (uint32_t i = 0; i < v->count; i++) {
-		const struct batch *b = s->traffic.v[v->first + i].batch;
-		uint32_t bytes = b->items[1].at - FRAME_HEAD_BYTES;
-		struct frame_head head = { .body_bytes = bytes };
+	for (uint32_t i = 0, n; i < v->count; i += n) {
+		struct slice some = traffic_slice(s, v->first + i, 1);
+		struct frame_head head = { 0 };
 
-		if (i == 0 && bytes <= SPREAD_BYTES)
+		if (i > 0)
+			some.last = batch_all(some.batch).last;
+		else if (slice_body_bytes(&some) <= SPREAD_BYTES)
 			head.flags = FRAME_SPREAD;
-		traffic_sent(s, bytes);
-		net_message(s, conn, 1, v->first + i, &head);
+		head.body_bytes = slice_body_bytes(&some);
+		n = (uint32_t)slice_count(&some);
+		traffic_sent(s, &some);
+		net_message(s, conn, 1, v->first + i, n, &head);
 	}
 	net_control(s, conn, 1, ITEM_CONTROL, c, 0);
 	control_release(c);

@@ -63,7 +63,7 @@ uint32_t speak(struct sim *s, uint32_t peer, uint32_t n)
 	uint32_t first = s->traffic.n;
 
 	for (uint32_t i = 0; i < n; i++)
-		traffic_publish(s, peer);
+		traffic_publish(s, peer, 1);
 	assert_int_equal(s->traffic.n, first + n);
 	return first;
 }
