@@ -105,6 +105,19 @@ visitors() {
 	options+=(--set gossip.max_runs="$REPLY")
 }
 
+# delivery: batches, consumers, and peers without ages. Drawn last, so that they
+# do not change the rest of a scenario.
+delivery() {
+	pick 1 1 1 4 16 64
+	[ "$REPLY" = 1 ] || options+=(--batch "$REPLY")
+	[ "${options[1]}" -gt 100 ] || options+=(--consumers)
+	below 7
+	[ "$REPLY" != 1 ] || {
+		pick 0.1 0.5 1
+		options+=(--without-ages "$REPLY")
+	}
+}
+
 # trouble WORD: something that happens in mid-stream
 trouble() {
 	local share
@@ -151,6 +164,7 @@ scenario() {
 		troubles=("${troubles[@]}")
 	done
 	visitors
+	delivery
 	options+=(--seed "$1")
 }
 
@@ -163,7 +177,7 @@ trap 'rm -rf "$logs"' EXIT
 figures() {
 	local key line=
 	for key in reliability redundancy p99_ms lost reported_lost missing_unsaid \
-		components hash; do
+		late_arrivals components hash; do
 		line+=" $key=$(json_field $key <"$1")"
 	done
 	echo "$line"

@@ -320,6 +320,8 @@ void peers_step(struct sim *s, uint32_t peer, const struct event *ev,
 	s->steps++;
 	for (size_t i = 0; i < s->effects.n; i++)
 		apply(s, peer, &s->effects.v[i], about, &f);
+	if (p->consumer != NULL)
+		consumer_feed(p->consumer, ev);
 	check_step(s, peer, ev);
 	apply_retime(s, peer);
 	s->depth++;

@@ -9,6 +9,9 @@
 
 static void note(struct sim *s, struct away *a, bool away)
 {
+	if (a->since_ms >= 0 &&
+	    sim_now(s) - a->since_ms > s->peers.longest_away_ms)
+		s->peers.longest_away_ms = sim_now(s) - a->since_ms;
 	if (away == (a->since_ms >= 0))
 		return;
 	if (away) {

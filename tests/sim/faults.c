@@ -7,7 +7,6 @@
 #define LOOK_MAX_MS 600000 /* then it will not become whole */
 #define STORM_MS 1000
 #define PAUSE_MIN_MS 5000
-#define PAUSE_MAX_MS 20000
 
 enum {
 	FAULT_CRASH,

@@ -7,6 +7,8 @@
 
 #include <stdbool.h>
 
+#define PAUSE_MAX_MS 20000
+
 struct faults {
 	struct rng rng;
 	int64_t look_from_ms; /* the event after which parts are counted */

@@ -160,6 +160,9 @@ static void complain(struct sim *s, const struct account *a)
 			     "peer %u says that message %u is lost, which a "
 			     "neighbor holds",
 			     a->peer, a->number);
+	else if (s->traffic.late > 0 && !may_arrive_late(s))
+		check_failed(s, "R22", "peer %u gave up message %u too early",
+			     s->traffic.late_peer, s->traffic.late_number);
 	else if (a->dropped > 0 && check_all_leave(s))
 		check_failed(s, "R15",
 			     "%llu messages are gone with peers that left when "
@@ -186,6 +189,7 @@ int main(int argc, char **argv)
 		check_quiet(s);
 	report_take(s, &r);
 	complain(s, &r.account);
+	consumers_check(s);
 	if (s->check.violations == 0 && s->config.gossip.tree)
 		probe(s, &r);
 	report_print(s, &r);

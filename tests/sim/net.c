@@ -8,7 +8,6 @@
 #define KERNEL_BYTES 16384 /* that a connection takes besides an outbox */
 #define LITTLE_BYTES 16384 /* left to send: drained */
 #define FRAME_ROOM 64      /* counted on top of each frame, as the shell does */
-#define RETRY_MAX_MS 3000  /* until TCP notices that a split has healed */
 #define DRAIN_MS 2000      /* that a link is read after a Bye */
 
 void net_init(struct sim *s)

@@ -18,6 +18,8 @@
 
 struct sim;
 
+#define RETRY_MAX_MS 3000 /* until TCP notices that a split has healed */
+
 enum side_state {
 	SIDE_OPEN,   /* dialed or accepted, not a link yet */
 	SIDE_LINKED, /* in slot */

@@ -24,6 +24,7 @@ static const char help[] =
 	"  --latency MIN-MAX     one way, in ms; fixed for each two, and up "
 	"to\n"
 	"                        20 % jitter (10-100)\n"
+	"  --without-ages F      this share of the peers exchanges no ages\n"
 	"  --set SECTION.KEY=VALUE, --store-messages K   as for a peer\n"
 	"load:\n"
 	"  --publishers N        (1)\n"
@@ -54,6 +55,7 @@ static const char help[] =
 	"  --through-codec       control messages and Messages are encoded "
 	"and\n"
 	"                        decoded, not just copied\n"
+	"  --consumers           every peer feeds a checked consumer\n"
 	"  --full-checks         all checks, at any size\n"
 	"  --go-on               count messages that come twice; stop when\n"
 	"                        these are most, not at the first\n"
@@ -66,6 +68,7 @@ enum {
 	OPT_PEERS,
 	OPT_SEEDS,
 	OPT_LATENCY,
+	OPT_WITHOUT_AGES,
 	OPT_SET,
 	OPT_STORE,
 	OPT_PUBLISHERS,
@@ -87,6 +90,7 @@ enum {
 	OPT_SEED_SPLIT,
 	OPT_SEED,
 	OPT_THROUGH_CODEC,
+	OPT_CONSUMERS,
 	OPT_FULL_CHECKS,
 	OPT_GO_ON,
 	OPT_JSON,
@@ -98,6 +102,7 @@ static const struct option table[] = {
 	{ "peers", required_argument, NULL, OPT_PEERS },
 	{ "seeds", required_argument, NULL, OPT_SEEDS },
 	{ "latency", required_argument, NULL, OPT_LATENCY },
+	{ "without-ages", required_argument, NULL, OPT_WITHOUT_AGES },
 	{ "set", required_argument, NULL, OPT_SET },
 	{ "store-messages", required_argument, NULL, OPT_STORE },
 	{ "publishers", required_argument, NULL, OPT_PUBLISHERS },
@@ -119,6 +124,7 @@ static const struct option table[] = {
 	{ "seed-split", required_argument, NULL, OPT_SEED_SPLIT },
 	{ "seed", required_argument, NULL, OPT_SEED },
 	{ "through-codec", no_argument, NULL, OPT_THROUGH_CODEC },
+	{ "consumers", no_argument, NULL, OPT_CONSUMERS },
 	{ "full-checks", no_argument, NULL, OPT_FULL_CHECKS },
 	{ "go-on", no_argument, NULL, OPT_GO_ON },
 	{ "json", no_argument, NULL, OPT_JSON },
@@ -249,6 +255,9 @@ static void read_network(struct options *o, struct config *c, int opt,
 	case OPT_LATENCY:
 		read_latency(o, arg);
 		break;
+	case OPT_WITHOUT_AGES:
+		o->without_ages = read_plain("without-ages", arg, 1);
+		break;
 	case OPT_SET:
 		set_config(c, arg);
 		break;
@@ -353,6 +362,9 @@ static void read_run(struct options *o, int opt, const char *arg)
 		break;
 	case OPT_THROUGH_CODEC:
 		o->through_codec = true;
+		break;
+	case OPT_CONSUMERS:
+		o->consumers = true;
 		break;
 	case OPT_FULL_CHECKS:
 		o->full_checks = true;

@@ -35,6 +35,7 @@ struct options {
 	uint32_t visitors, visitor_messages;    /* runs; of each, at most */
 	double visitor_rate;                    /* a second */
 	int64_t latency_min_ms, latency_max_ms; /* one way */
+	double without_ages; /* share of peers that do not negotiate them */
 	uint64_t seed;
 	struct loss crash;  /* at once */
 	struct loss churn;  /* a second */
@@ -44,7 +45,7 @@ struct options {
 	uint32_t join_storm;
 	bool seed_restart;
 	int64_t warm_ms;
-	bool through_codec, full_checks, go_on, json;
+	bool consumers, through_codec, full_checks, go_on, json;
 	char *command; /* the whole of it, to be repeated */
 };
 

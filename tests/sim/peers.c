@@ -26,6 +26,7 @@ void peers_init(struct sim *s, uint32_t most)
 static void forget(struct peer *p)
 {
 	node_free(p->node);
+	consumer_free(p->consumer);
 	free(p->got);
 	free(p->waived);
 	free(p->hasty);
@@ -34,6 +35,7 @@ static void forget(struct peer *p)
 	free(p->told);
 	free(p->away.v);
 	p->node = NULL;
+	p->consumer = NULL;
 	p->got = NULL;
 	p->waived = NULL;
 	p->hasty = NULL;
@@ -169,6 +171,7 @@ void peers_start(struct sim *s, uint32_t place)
 	all->n++;
 	*p = (struct peer){ .place = place,
 			    .clock_ms = visitors_clock(s, number),
+			    .start = start_now(s),
 			    .tick_ms = NEVER,
 			    .linked_ms = -1,
 			    .resume_ms = -1,
@@ -185,6 +188,8 @@ void peers_start(struct sim *s, uint32_t place)
 	p->node = node_new(&o);
 	if (p->node == NULL)
 		abort();
+	if (s->options.consumers)
+		p->consumer = consumer_new(s, number);
 	all->at[place] = number;
 	enter_living(all, number);
 	step_kind(s, number, EV_START);
@@ -369,6 +374,14 @@ static void hear_control(struct sim *s, const struct item *it, uint8_t slot)
 	message_clear(&m);
 }
 
+/* Spreads that share evenly over the numbers of the peers. */
+static bool lacks_ages(const struct sim *s, uint32_t peer)
+{
+	double share = s->options.without_ages;
+
+	return (uint32_t)((peer + 1) * share) > (uint32_t)(peer * share);
+}
+
 static void hear_request(struct sim *s, const struct item *it)
 {
 	const struct conn *c = &s->net.v[it->conn];
@@ -376,6 +389,8 @@ static void hear_request(struct sim *s, const struct item *it)
 	struct event ev = { .kind = EV_REQUEST };
 
 	control_open(s, it->body, &m);
+	if (lacks_ages(s, it->peer) || lacks_ages(s, c->side[0].peer))
+		m.peer_request.ages = false;
 	ev.request.conn = it->conn;
 	ev.request.from = peers_addr(s->peers.v[c->side[0].peer].place);
 	ev.request.from.port = 50000;

@@ -11,6 +11,7 @@
 #include "core/node.h"
 #include "sim/away.h"
 #include "sim/options.h"
+#include "sim/owed.h"
 #include "sim/queue.h"
 
 enum peer_state {
@@ -36,6 +37,8 @@ struct peer {
 	size_t backlog_n, backlog_cap;
 	uint32_t *told; /* I7: peers that seeds named while it joined */
 	size_t told_n, told_cap;
+	struct consumer *consumer; /* or NULL */
+	struct start start;
 	struct away away;
 	int64_t tick_ms;   /* of the ITEM_TICK that counts; NEVER_MS: none */
 	int64_t linked_ms; /* its first link; -1: none so far */
@@ -72,6 +75,7 @@ struct peers {
 	uint32_t places, places_cap;
 	uint32_t *alive;
 	uint32_t alive_n;
+	int64_t longest_away_ms; /* of any peer so far */
 	bool mid_stream; /* who starts now is a joiner */
 };
 

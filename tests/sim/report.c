@@ -283,6 +283,9 @@ static void print_more(const struct sim *s, const struct report *r,
 	put_ms(p, "catchup_p50_ms", r->catchup_p50_ms);
 	put_ms(p, "catchup_p99_ms", r->catchup_p99_ms);
 	put_count(p, "reported_lost", s->traffic.reported_lost);
+	put_count(p, "late_arrivals", s->traffic.late);
+	put_count(p, "consumed", s->consumed.messages);
+	put_count(p, "consumer_gaps", s->consumed.gaps);
 	put_count(p, "wrongly_lost", r->account.wrong);
 	put_count(p, "died_with_publisher", r->account.orphans);
 	put_count(p, "died_though_taken", r->account.dropped);

@@ -8,6 +8,7 @@
 #define SIM_SIM_H
 
 #include "sim/check.h"
+#include "sim/consumer.h"
 #include "sim/faults.h"
 #include "sim/net.h"
 #include "sim/options.h"
@@ -29,6 +30,7 @@ struct sim {
 	struct peers peers;
 	struct seedside seeds;
 	struct traffic traffic;
+	struct consumed consumed;
 	struct visitors visitors;
 	struct faults faults;
 	struct check check;

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HISTORY_MS 10000
 #define PROBES 2 /* messages of each publisher after the stream (I6) */
 
 void traffic_init(struct sim *s)
@@ -200,6 +199,7 @@ void traffic_publish(struct sim *s, uint32_t peer, uint32_t count)
 			   sizeof *p->said);
 	for (uint32_t i = number; i < number + count; i++) {
 		p->said[p->said_n++] = i;
+		t->v[i].known_ms = sim_now(s);
 		traffic_mark(p->got, i);
 	}
 	ev.publish = batch_all(t->v[number].batch);
@@ -319,8 +319,10 @@ void traffic_said(struct sim *s, const struct message *m, uint32_t bytes)
 void traffic_copy(struct sim *s, uint32_t number)
 {
 	struct traffic *t = &s->traffic;
-	const struct published *m = &t->v[number];
+	struct published *m = &t->v[number];
 
+	if (m->known_ms == 0)
+		m->known_ms = sim_now(s);
 	t->cost.copies++;
 	t->cost.copies_first += m->first;
 	t->after.copies += m->after && !m->first;
@@ -346,6 +348,22 @@ static void note_live(struct sim *s, struct peer *p, struct published *m)
 		p->first_ms = ms;
 }
 
+static void check_delivery(struct sim *s, uint32_t peer, uint32_t number)
+{
+	const struct peer *p = &s->peers.v[peer];
+
+	if (p->waived != NULL && traffic_has(p->waived, number)) {
+		s->traffic.late++;
+		s->traffic.late_peer = peer;
+		s->traffic.late_number = number;
+	}
+	if (!s->config.gossip.catch_up &&
+	    is_clear_history(s, peer, p->start, number))
+		check_failed(s, "R21",
+			     "peer %u delivers message %u, which is history",
+			     peer, number);
+}
+
 void traffic_deliver(struct sim *s, uint32_t peer, uint32_t number,
 		     uint8_t hops)
 {
@@ -362,6 +380,7 @@ void traffic_deliver(struct sim *s, uint32_t peer, uint32_t number,
 				     number);
 		return;
 	}
+	check_delivery(s, peer, number);
 	traffic_mark(p->got, number);
 	m->spread = true;
 	t->deliveries++;
@@ -399,6 +418,23 @@ static bool neighbor_holds(struct sim *s, uint32_t peer, uint32_t number)
 	return false;
 }
 
+static void check_loss(struct sim *s, uint32_t peer, uint32_t number)
+{
+	const struct peer *p = &s->peers.v[peer];
+	const char *why = NULL;
+
+	if (number == NOBODY)
+		why = "was never published";
+	else if (traffic_has(p->got, number))
+		why = "it has delivered";
+	else if (is_clear_history(s, peer, p->start, number))
+		why = "is history";
+	if (why != NULL)
+		check_failed(s, "R21",
+			     "peer %u reports message %u as lost, which %s",
+			     peer, number, why);
+}
+
 void traffic_lost(struct sim *s, uint32_t peer, const struct range *r)
 {
 	struct peer *p = &s->peers.v[peer];
@@ -410,6 +446,7 @@ void traffic_lost(struct sim *s, uint32_t peer, const struct range *r)
 	for (uint64_t q = r->first; q <= r->last; q++) {
 		uint32_t number = traffic_of(s, &r->run, q);
 
+		check_loss(s, peer, number);
 		if (number == NOBODY)
 			break;
 		traffic_mark(p->waived, number);
@@ -444,6 +481,32 @@ static bool could_hear(struct sim *s, uint32_t peer, uint32_t number)
 	return false;
 }
 
+/* Whether the peer got an earlier (-1) or later (1) live message of the run. */
+static bool got_any(const struct sim *s, uint32_t peer, uint32_t number,
+		    int direction)
+{
+	const struct published *m = &s->traffic.v[number];
+	const struct peer *origin = &s->peers.v[m->origin];
+
+	for (int64_t i = m->seq - 1; i >= 0 && i < (int64_t)origin->said_n;
+	     i += direction)
+		if (traffic_has(s->peers.v[peer].got, origin->said[i]))
+			return !may_pass_for_history(s, peer, origin->said[i]);
+	return false;
+}
+
+/* The limits of the rule. Without ages only holes are reported. Beyond max_runs
+ * a peer cannot learn of the runs that came and went while it was away. */
+static bool may_be_silent(struct sim *s, uint32_t peer, uint32_t number)
+{
+	if (s->options.without_ages > 0 &&
+	    !(got_any(s, peer, number, -1) && got_any(s, peer, number, 1)))
+		return true;
+	return !are_all_runs_named(s) &&
+	       (number < s->peers.v[peer].first_owed ||
+		!could_hear(s, peer, number));
+}
+
 static void look_at_missing(struct sim *s, uint32_t peer, size_t word,
 			    uint64_t missing, uint32_t first,
 			    struct account *out)
@@ -457,10 +520,10 @@ static void look_at_missing(struct sim *s, uint32_t peer, size_t word,
 		if ((missing >> b & 1) == 0)
 			continue;
 		if (!neighbor_holds(s, peer, number)) {
-			if (number < first || s->peers.v[peer].joiner ||
+			if (number < first ||
 			    (waived != NULL && traffic_has(waived, number)))
 				continue;
-			if (!could_hear(s, peer, number)) {
+			if (may_be_silent(s, peer, number)) {
 				out->away++;
 				continue;
 			}
@@ -481,29 +544,27 @@ static void look_at_missing(struct sim *s, uint32_t peer, size_t word,
 	}
 }
 
-/* catch_up = no: what is said while the history still comes is history. */
-static uint32_t first_owed(const struct sim *s, const struct peer *p)
+static uint32_t first_owed(const struct sim *s, uint32_t peer)
 {
-	const struct traffic *t = &s->traffic;
-	uint32_t first = p->first_owed;
+	uint32_t first = s->peers.v[peer].start.number;
 
-	while (!s->config.gossip.catch_up && first < t->n &&
-	       t->v[first].at_ms <= p->linked_ms + HISTORY_MS)
+	while (!s->config.gossip.catch_up && first < s->traffic.n &&
+	       may_pass_for_history(s, peer, first))
 		first++;
 	return first;
 }
 
 static void account_peer(struct sim *s, uint32_t peer, const uint64_t *any,
-			 struct account *out)
+			 const uint64_t *reported, struct account *out)
 {
 	const struct peer *p = &s->peers.v[peer];
-	uint32_t number = first_owed(s, p);
+	uint32_t number = first_owed(s, peer);
 	size_t first = number / 64;
 
 	if (p->linked_ms < 0)
 		return;
 	for (size_t w = 0; w < traffic_words(s); w++) {
-		uint64_t missing = any[w] & ~p->got[w];
+		uint64_t missing = (any[w] | reported[w]) & ~p->got[w];
 		uint64_t owed = w < first ? 0 : any[w];
 
 		if (w == first)
@@ -520,11 +581,17 @@ void traffic_account(struct sim *s, struct account *out)
 	const struct peers *all = &s->peers;
 	size_t words = traffic_words(s);
 	uint64_t *any = sim_alloc(words, sizeof *any);
+	uint64_t *reported = sim_alloc(words, sizeof *reported);
 
 	*out = (struct account){ 0 };
-	for (uint32_t i = 0; i < all->alive_n; i++)
-		for (size_t w = 0; w < words; w++)
-			any[w] |= all->v[all->alive[i]].got[w];
+	for (uint32_t i = 0; i < all->alive_n; i++) {
+		const struct peer *p = &all->v[all->alive[i]];
+
+		for (size_t w = 0; w < words; w++) {
+			any[w] |= p->got[w];
+			reported[w] |= p->waived != NULL ? p->waived[w] : 0;
+		}
+	}
 	for (uint32_t i = 0; i < s->traffic.n; i++) {
 		if (traffic_has(any, i))
 			continue;
@@ -532,6 +599,7 @@ void traffic_account(struct sim *s, struct account *out)
 		out->dropped += all->v[s->traffic.v[i].origin].taken;
 	}
 	for (uint32_t i = 0; i < all->alive_n; i++)
-		account_peer(s, all->alive[i], any, out);
+		account_peer(s, all->alive[i], any, reported, out);
+	free(reported);
 	free(any);
 }

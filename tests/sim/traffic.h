@@ -1,8 +1,8 @@
 /* What is published, who got it when, and what that cost.
  *
  * Messages are numbered in the order in which they are published. One that was
- * published after a peer's first link came up is owed to it, if both it and
- * somebody who has the message are alive in the end. Times are ms.
+ * published after a peer started is owed to it, if both it and somebody who
+ * knows of the message are alive in the end. Times are ms.
  */
 #ifndef SIM_TRAFFIC_H
 #define SIM_TRAFFIC_H
@@ -19,6 +19,7 @@ struct published {
 	uint32_t users; /* on their way, or by a visitor who is still there */
 	int64_t at_ms, last_ms; /* last_ms: the newest delivery of what is owed
 				 */
+	int64_t known_ms;       /* when a node first had it; 0: none had */
 	uint32_t origin;        /* the peer */
 	bool first;             /* of its run: it grew the tree */
 	bool after;             /* published after the crash, or the healing */
@@ -55,6 +56,8 @@ struct traffic {
 	uint64_t deliveries, deliveries_first, duplicates;
 	uint64_t caught_up; /* deliveries that were not owed */
 	uint64_t reported_lost;
+	uint64_t late; /* deliveries after a gap for the same message */
+	uint32_t late_peer, late_number; /* the last of them */
 	uint64_t full, slow;        /* EV_FULL, DOWN_SLOW */
 	uint64_t hist[HIST_MS + 1]; /* of live deliveries */
 	int64_t max_ms;
@@ -112,9 +115,8 @@ void traffic_lost(struct sim *s, uint32_t peer, const struct range *r);
  * and said so (EF_LOST): that is lost wrongly. */
 struct account {
 	uint64_t owed, delivered, lost, behind;
-	uint64_t silent;  /* the same, but held by no neighbor, and a peer that
-			   * was there throughout has not said so */
-	uint64_t away;    /* and the same that it could not hear (away.h) */
+	uint64_t silent;  /* owed, held by no neighbor, and not reported */
+	uint64_t away;    /* the same, but beyond what the rule promises */
 	uint64_t orphans; /* messages that nobody alive has, */
 	uint64_t
 		dropped; /* though who said them was told that they are taken */
