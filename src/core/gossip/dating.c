@@ -76,7 +76,9 @@ void dating_took(struct step *s, struct origin *r, const struct slice *v,
 	audit_watch(s, r);
 }
 
-/* A mere name does not evict the stored messages of a more recent run. */
+/* A mere name does not evict the stored messages of a more recent run. A run
+ * without history or losses gets its record when its messages arrive, so that
+ * the neighbor has time to fetch those that they displace. */
 static struct origin *record_for(struct step *s, const struct run_ages *a)
 {
 	struct origins *o = &s->g->origins;
@@ -86,7 +88,11 @@ static struct origin *record_for(struct step *s, const struct run_ages *a)
 	if (r != NULL || head->seq <= origins_retired(o, &a->run))
 		return r;
 	r = origins_surplus(o);
-	if (r != NULL && r->held.n > 0 && head->seq <= a->gone &&
+	if (r == NULL || r->held.n == 0)
+		return gossip_record(s, &a->run);
+	if (a->gone == 0 && s->now - a->stamps[0].ms >= s->g->owed.since_ms)
+		return NULL;
+	if (head->seq <= a->gone &&
 	    timeline_head(&r->timeline).ms > s->now - head->ms) {
 		store_note_unnamed(&s->g->store, s->now - head->ms);
 		return NULL;
