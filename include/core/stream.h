@@ -30,6 +30,7 @@ struct cursor {
 	uint64_t began;      /* the end of the stream at the first read */
 	uint64_t offset;     /* the later of these two, in bytes */
 	uint64_t revision;   /* of the store, at the last look for gaps */
+	uint64_t followed;   /* the same at the last node_follow */
 	struct identity run; /* the last message read, */
 	uint64_t seq;
 	int64_t came_ms;   /* and when it had arrived */

@@ -48,6 +48,15 @@ static void survey_run(const struct gossip *g, const struct cursor *c,
 	int64_t since_ms = c->fresh && !c->begun ? NEVER_MS : c->since_ms;
 	uint64_t skipped = c->skips ? owed_start(g, r, since_ms) : 0;
 
+	/* The ledger may have forgotten the run, too, so only one that has its
+	 * beginning can tell what it lacks. SUB_CURRENT covers the others. */
+	if (r->retired > skipped)
+		c->put(c->ctx,
+		       &(struct sub_event){ .kind = SUB_GAP,
+					    .claim = CLAIM_HISTORY,
+					    .evicted = true,
+					    .range = { r->id, skipped + 1,
+						       r->retired } });
 	if (skipped > 0)
 		c->put(c->ctx,
 		       &(struct sub_event){ .kind = SUB_SKIPPED,
@@ -61,11 +70,23 @@ static void survey_run(const struct gossip *g, const struct cursor *c,
 	}
 }
 
+static void fall_behind(struct cursor *c)
+{
+	c->put(c->ctx, &(struct sub_event){ .kind = SUB_BEHIND });
+	if (c->current)
+		c->behind_ms = c->came_ms;
+	c->current = false;
+}
+
 /* Surveys the runs that were revised since the last time. */
 static void survey(const struct gossip *g, struct cursor *c)
 {
 	const struct origin *first = g->store.revised, *r = first;
 
+	if (g->retired_loss > larger(c->revision, c->followed)) {
+		fall_behind(c); /* an unread gap went with its record */
+		c->behind_ms = INT64_MIN;
+	}
 	while (r != NULL && r->revised_prev->revision > c->revision) {
 		r = r->revised_prev;
 		survey_run(g, c, r);
@@ -110,12 +131,8 @@ static void jump(const struct gossip *g, struct cursor *c, uint64_t place)
 	if (place <= c->place)
 		return;
 	if (place > c->began &&
-	    (c->current || c->revision < g->store.revision)) {
-		c->put(c->ctx, &(struct sub_event){ .kind = SUB_BEHIND });
-		if (c->current)
-			c->behind_ms = c->came_ms;
-		c->current = false;
-	}
+	    (c->current || c->revision < g->store.revision))
+		fall_behind(c);
 	survey(g, c);
 	c->place = place;
 }
@@ -151,12 +168,17 @@ static bool read_entries(struct gossip *g, struct cursor *c)
 	return false;
 }
 
-static void put_current(const struct store *store, struct cursor *c)
+static void put_current(const struct gossip *g, struct cursor *c)
 {
+	const struct store *store = &g->store;
 	int64_t gone_ms = c->old_client ? store->gone_ms : store->unnamed_ms;
 	struct sub_event e = { .kind = SUB_CURRENT };
 
-	e.period.to_ms = gone_ms > c->behind_ms ? gone_ms : INT64_MIN;
+	/* An overtaken reader loses messages by arrival, however old they are.
+	 */
+	if (c->behind_ms != INT64_MIN && g->retired_ms > gone_ms)
+		gone_ms = g->retired_ms;
+	e.period.to_ms = gone_ms >= c->behind_ms ? gone_ms : INT64_MIN;
 	c->current = true;
 	c->put(c->ctx, &e);
 }
@@ -178,7 +200,7 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 		return true;
 	if (!c->current && node_is_at_end(n, c) &&
 	    (c->alone || node_outlook(n).current))
-		put_current(&g->store, c);
+		put_current(g, c);
 	return false;
 }
 
@@ -193,6 +215,7 @@ void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 							    .claim = CLAIM_OWED,
 							    .range = e->lost });
 	c->place = n->g.store.arrived;
+	c->followed = n->g.store.revision;
 }
 
 void node_keep_from(struct node *n, uint64_t place)

@@ -20,6 +20,7 @@ void gossip_init(struct step *s)
 		   secret);
 	g->flush_ms = g->owed.since_ms = g->owed.earliest_ms = NEVER_MS;
 	g->settling.read_to = UINT64_MAX;
+	g->retired_ms = INT64_MIN;
 	g->history_link = LINK_NONE;
 }
 

@@ -141,6 +141,9 @@ struct gossip {
 	uint64_t taken_since; /* see struct node_options */
 	struct missed missed;
 	struct origins origins;
+	/* The highest active_ms and loss_revision of all dropped records. */
+	int64_t retired_ms;
+	uint64_t retired_loss;
 	struct store store;
 	struct settling settling;
 	struct wants wants;

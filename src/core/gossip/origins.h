@@ -52,7 +52,9 @@ struct origin {
 	uint64_t start;   /* published before this peer started */
 	uint64_t undated; /* missing, and of unknown age */
 	uint64_t skipped; /* not fetched, with catch_up = no */
+	uint64_t retired; /* covered by an earlier record of the run */
 	uint64_t gone;    /* evicted or absent */
+	uint64_t loss_revision; /* of the store, at the last EF_LOST */
 	struct run_audit audit;
 	/* The tree (R7-R12); the business of tree.c. */
 	link_set eager;    /* links that are sent its messages at once */

@@ -71,6 +71,7 @@ void owed_give_up(struct step *s, struct origin *r, struct span v)
 	v.first = larger(v.first, start + 1);
 	if (v.first > v.last)
 		return;
+	r->loss_revision = g->store.revision;
 	s->n->stats.lost += v.last - v.first + 1;
 	effects_add(s->out, EF_LOST)->lost =
 		(struct range){ r->id, v.first, v.last };

@@ -28,6 +28,9 @@ static void retire(struct step *s, struct origin *r)
 		from = gap.last + 1;
 	}
 	store_note_unnamed(&s->g->store, timeline_head(&r->timeline).ms);
+	s->g->retired_loss = larger(s->g->retired_loss, r->loss_revision);
+	if (r->active_ms > s->g->retired_ms)
+		s->g->retired_ms = r->active_ms;
 	runs_drop_messages(s, r);
 	origins_retire(o, r);
 }
@@ -56,6 +59,8 @@ struct origin *gossip_record(struct step *s, const struct identity *id)
 		return NULL;
 	r->pinned = identity_equal(id, &s->n->self);
 	r->active_ms = s->now;
+	if (r->retired > 0)
+		store_revise(&g->store, r);
 	runs_follow(s, r);
 	tree_plant(s, r);
 	return r;
