@@ -126,19 +126,23 @@ static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
 }
 
 /* News is relayed before its messages are fetched, so their ages precede them
- * on every link. */
+ * on every link. A run that displaces another is not relayed: full tables would
+ * forget names and tell them to each other without end. */
 void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct ages_out relay = { .to = (link_set)~link_bit(slot) };
+	struct origins *o = &s->g->origins;
 
 	s->g->owed.old_history |= m->all && !s->n->links[slot].ages;
 	for (size_t i = 0; i < m->ages.n; i++) {
 		const struct run_ages *a = &m->ages.v[i];
+		bool displaces = origins_find(o, &a->run) == NULL &&
+				 origins_count(o) >= o->max;
 		struct origin *r = identity_equal(&a->run, &s->n->self)
 					   ? NULL
 					   : record_for(s, a);
 
-		if (r != NULL && merge(s, r, a))
+		if (r != NULL && merge(s, r, a) && !displaces)
 			(void)ages_add(s, &relay, r);
 	}
 	ages_flush(s, &relay);
