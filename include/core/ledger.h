@@ -7,6 +7,7 @@
 
 #include "core/sub_event.h"
 
+struct retired;
 struct track;
 
 struct ledger {
@@ -26,6 +27,7 @@ struct ledger {
 	bool behind; /* between SUB_BEHIND and SUB_CURRENT */
 	uint64_t held;
 	struct track *table, *by_use, *with_holes;
+	struct retired *forgotten; /* how far those runs were complete */
 };
 
 void ledger_free(struct ledger *l);

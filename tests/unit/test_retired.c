@@ -1,7 +1,7 @@
 #include "scarce.h"
 #include "test.h"
 
-#include "core/gossip/retired.h"
+#include "core/tables/retired.h"
 
 static struct identity id_of(uint64_t number)
 {

@@ -4,6 +4,7 @@
 
 #include "core/consumer/holdback.h"
 #include "core/ranges.h"
+#include "core/tables/retired.h"
 
 #include <stdlib.h>
 #include <uthash.h>
@@ -210,6 +211,31 @@ void ledger_free(struct ledger *l)
 {
 	while (l->table != NULL)
 		forget(l, l->table);
+	if (l->forgotten != NULL)
+		retired_free(l->forgotten);
+	free(l->forgotten);
+	l->forgotten = NULL;
+}
+
+/* If the run comes back, its beginning must not look like a hole. */
+static void remember(struct ledger *l, const struct track *t)
+{
+	if (l->forgotten == NULL) {
+		l->forgotten = malloc(sizeof *l->forgotten);
+		if (l->forgotten == NULL)
+			return;
+		retired_init(l->forgotten, l->secret);
+	}
+	retired_add(l->forgotten, &t->run, complete_to(t), t->unsigned_had);
+}
+
+static void recall(const struct ledger *l, struct track *t)
+{
+	if (l->forgotten == NULL)
+		return;
+	t->newest = retired_last(l->forgotten, &t->run, &t->unsigned_had);
+	if (t->newest > 0)
+		(void)!ranges_insert(&t->done, 1, t->newest);
 }
 
 static void forget_oldest(struct ledger *l)
@@ -219,6 +245,7 @@ static void forget_oldest(struct ledger *l)
 	for (struct span v = { 0, 0 }; next_hole(t, v.last + 1, &v);)
 		(void)give_up(l, t, v);
 	release(l, t, SEQ_MAX);
+	remember(l, t);
 	forget(l, t);
 }
 
@@ -235,10 +262,12 @@ static struct track *add_track(struct ledger *l, const struct identity *run,
 	t->from_start =
 		l->behind || (l->since != 0 && run->incarnation > l->since);
 	HASH_ADD_BYHASHVALUE(hh, l->table, run, IDENTITY_BYTES, hash, t);
-	if (t->hh.tbl != NULL)
-		return t;
-	free(t);
-	return NULL;
+	if (t->hh.tbl == NULL) {
+		free(t);
+		return NULL;
+	}
+	recall(l, t);
+	return t;
 }
 
 static struct track *track_of(struct ledger *l, const struct identity *run)

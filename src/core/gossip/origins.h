@@ -12,7 +12,7 @@
 #include "base/addr.h"
 #include "core/event.h"
 #include "core/ranges.h"
-#include "core/gossip/retired.h"
+#include "core/tables/retired.h"
 #include "core/gossip/timeline.h"
 
 #include <uthash.h>

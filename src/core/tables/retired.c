@@ -1,4 +1,4 @@
-#include "core/gossip/retired.h"
+#include "core/tables/retired.h"
 
 #include "base/crypto.h"
 
