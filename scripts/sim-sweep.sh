@@ -17,6 +17,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 
 FIXED_FROM=1 FIXED_COUNT=30
+REGRESSIONS=(136 198 100 97 129) # --fixed runs these, too
 LIMIT=300 # seconds of real time for one
 
 usage() {
@@ -196,13 +197,13 @@ run_one() {
 	return $code
 }
 
-# run_all FROM COUNT: as many at a time as there are processors
+# run_all NUMBER...: as many at a time as there are processors
 run_all() {
 	local number running=0 failed=0 most
 	most=$(nproc)
-	for ((number = $1; number < $1 + $2; number++)); do
+	for number; do
 		[ $failed = 0 ] || [ -n "$go_on" ] || break
-		run_one $number &
+		run_one "$number" &
 		running=$((running + 1))
 		[ $running -lt "$most" ] || {
 			wait -n || failed=1
@@ -218,10 +219,10 @@ run_all() {
 
 # --- all of it
 
-from=$((EPOCHSECONDS % 1000000)) count=50 go_on=
+from=$((EPOCHSECONDS % 1000000)) count=50 go_on= extra=()
 while [ $# -gt 0 ]; do
 	case $1 in
-	--fixed) from=$FIXED_FROM count=$FIXED_COUNT ;;
+	--fixed) from=$FIXED_FROM count=$FIXED_COUNT extra=("${REGRESSIONS[@]}") ;;
 	--go-on) go_on=yes ;;
 	--from)
 		[ $# -ge 2 ] || usage
@@ -240,5 +241,5 @@ done
 [ -n "${SIM-}" ] || make -s sim
 sim=${SIM-build/sim}
 begin=$(now_ms)
-run_all "$from" "$count" || exit 1
-echo "$count scenarios in $(seconds_since "$begin") s, all well"
+run_all "${extra[@]}" $(seq "$from" $((from + count - 1))) || exit 1
+echo "$((count + ${#extra[@]})) scenarios in $(seconds_since "$begin") s, all well"

@@ -364,11 +364,14 @@ TEST(all_speak_at_once_while_one_is_stopped)
 TEST(a_network_that_was_cut_is_one_again_and_has_lost_nothing)
 {
 	struct sim *s = settled("--seeds 3", 12);
+	uint64_t overdue = 0; /* gaps during cuts longer than lost_after */
 	struct rng chance;
 
 	rng_init(&chance, 40);
 	for (unsigned round = 0; round < 40; round++) {
 		uint32_t first = sim_chance(&chance, 6);
+		uint64_t reported = s->traffic.reported_lost;
+		int64_t due_ms = sim_now(s) + s->config.gossip.lost_after_ms;
 
 		cut_off(s, first, 1 + sim_chance(&chance, 6));
 		for (unsigned i = sim_chance(&chance, 60); i > 0; i--) {
@@ -378,9 +381,44 @@ TEST(a_network_that_was_cut_is_one_again_and_has_lost_nothing)
 		}
 		net_heal(s);
 		UNTIL(s, 2 * PERIOD_MS, is_whole(s));
+		if (sim_now(s) > due_ms)
+			overdue += s->traffic.reported_lost - reported;
 	}
 	UNTIL(s, 60000, all_heard(s, 0));
-	assert_int_equal(s->traffic.reported_lost, 0);
+	assert_int_equal(s->traffic.reported_lost, overdue);
+	scenario_end(s);
+}
+
+TEST(halves_with_full_run_tables_exchange_their_stores)
+{
+	struct sim *s = settled("--seeds 3 --visitors 200 --visitor-rate 10 "
+				"--set gossip.max_runs=50",
+				2);
+	uint64_t before;
+
+	cut_off(s, 0, 1);
+	UNTIL(s, 30000, links_of(s, 0) == 0 && links_of(s, 1) == 0);
+	visitors_begin(s);
+	UNTIL(s, 200000, visitors_over(s));
+	before = s->traffic.deliveries;
+	net_heal(s);
+	UNTIL(s, 2 * PERIOD_MS, s->traffic.deliveries >= before + 2 * 50);
+	scenario_end(s);
+}
+
+TEST(ages_of_more_than_max_runs_do_not_circle)
+{
+	struct sim *s = settled("--seeds 1 --set gossip.max_runs=4", 4);
+	struct run_ages runs[10];
+	struct message m = { .type = MSG_HAVE,
+			     .have.ages = { runs, COUNT_OF(runs) } };
+
+	for (uint32_t i = 0; i < COUNT_OF(runs); i++)
+		runs[i] = (struct run_ages){ .run = { 1, peers_addr(1000 + i) },
+					     .stamps = { { 1, PERIOD_MS } },
+					     .n = 1 };
+	forge(s, 0, 1, &m);
+	ALWAYS(s, 5000, s->traffic.cost.have < 100);
 	scenario_end(s);
 }
 
