@@ -27,12 +27,13 @@ bool holdback_add(struct holdback **list, uint64_t *bytes,
 {
 	struct holdback *before = entry_before(*list, e->range.first);
 	struct holdback *h = calloc(1, sizeof *h);
+	struct slice v = sub_event_slice(e);
 
 	if (h == NULL)
 		return false;
 	h->event = *e;
-	if (e->batch != NULL)
-		batch_hold(e->batch);
+	if (e->batch != NULL && (h->event.batch = slice_keep(&v)) == NULL)
+		h->event.batch = batch_hold(e->batch);
 	*bytes += sub_event_bytes(e, OVERHEAD);
 	DL_APPEND_ELEM(*list, before, h);
 	return true;

@@ -63,15 +63,23 @@ static uint64_t complete_to(const struct track *t)
 }
 
 /* A message that arrives after its gap is dropped if it would break the order.
- */
+ * A gap leaves out the messages that arrived while it waited. */
 static void emit_in_order(struct ledger *l, struct track *t,
 			  const struct sub_event *e)
 {
-	if (e->batch != NULL && e->range.first < t->newest)
-		return;
-	if (e->batch != NULL)
+	struct span v = { 0, e->range.first - 1 };
+	struct sub_event gap = *e;
+
+	if (e->batch != NULL && e->range.first > t->newest) {
 		t->newest = e->range.last;
-	l->emit(l->ctx, e);
+		l->emit(l->ctx, e);
+	}
+	while (e->batch == NULL &&
+	       ranges_gap(&t->had, v.last + 1, e->range.last, &v)) {
+		gap.range.first = v.first;
+		gap.range.last = v.last;
+		l->emit(l->ctx, &gap);
+	}
 }
 
 static void release(struct ledger *l, struct track *t, uint64_t seq)
@@ -152,8 +160,10 @@ static void bound_holes(struct ledger *l, struct track *t, struct ranges *set)
 	while (set->n > HOLES_MAX) {
 		struct span v = { set->v[0].last + 1, set->v[1].first - 1 };
 
-		if (!give_up(l, t, v) ||
-		    ranges_insert(set, v.first, v.last) != ERR_OK)
+		if (!give_up(l, t, v))
+			return;
+		release(l, t, v.last); /* before the gap counts as had */
+		if (ranges_insert(set, v.first, v.last) != ERR_OK)
 			return;
 	}
 }
