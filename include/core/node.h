@@ -68,6 +68,7 @@ struct node_stats {
 			     * others are asked for again */
 	uint64_t store_messages, store_bytes;
 	bool current; /* all that neighbors announced has come */
+	bool auditing; /* missing messages have yet to be fetched or given up */
 };
 
 /* NULL when out of memory. */

@@ -345,6 +345,7 @@ struct node_stats node_stats(const struct node *n)
 	stats.store_bytes = n->g.store.bytes;
 	stats.current = n->g.missed.look_ms == NEVER_MS &&
 			wants_next(&n->g.wants) == NULL;
+	stats.auditing = n->g.audit.runs != NULL;
 	return stats;
 }
 

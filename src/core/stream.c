@@ -40,6 +40,21 @@ static void put_gaps(const struct gossip *g, const struct cursor *c,
 	}
 }
 
+/* A network may remember thousands of runs that are nothing but evicted
+ * history. The store revises such a run if it gets a message again. */
+static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
+			  const struct origin *r)
+{
+	uint64_t head = timeline_head(&r->timeline).seq;
+	struct span v;
+
+	if (r->held.n > 0 || head == 0 || (c->old_client && c->skips))
+		return false;
+	return (c->fresh && !c->begun) ||
+	       (g->taken_since == 0 && head <= owed_start(g, r, c->since_ms) &&
+		!ranges_gap(&r->absent, 1, head, &v));
+}
+
 /* Names all of the run that the store will not provide, whether or not the
  * consumer has it: its ledger knows. */
 static void survey_run(const struct gossip *g, const struct cursor *c,
@@ -48,6 +63,8 @@ static void survey_run(const struct gossip *g, const struct cursor *c,
 	int64_t since_ms = c->fresh && !c->begun ? NEVER_MS : c->since_ms;
 	uint64_t skipped = c->skips ? owed_start(g, r, since_ms) : 0;
 
+	if (is_irrelevant(g, c, r))
+		return;
 	/* The ledger may have forgotten the run, too, so only one that has its
 	 * beginning can tell what it lacks. SUB_CURRENT covers the others. */
 	if (r->retired > skipped)

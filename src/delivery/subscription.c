@@ -34,7 +34,6 @@ struct sub {
 	int64_t waited_ms; /* since when sources wait without a read; or 0 */
 	/* Until when the consumer had everything; INT64_MAX: it never had. */
 	int64_t complete_ms;
-	bool was_current; /* on this connection */
 	char filter[TOPIC_FILTER_MAX];
 };
 
@@ -105,10 +104,14 @@ static void filter(void *ctx, const struct sub_event *e)
  * was behind or away. */
 static void on_current(struct sub *s, int64_t unnamed_ms)
 {
+	bool never = s->complete_ms == INT64_MAX;
+
 	if (unnamed_ms != INT64_MIN &&
-	    (s->was_current || unnamed_ms - SLACK_MS > s->complete_ms))
-		report_missed(s, s->complete_ms, unnamed_ms);
-	s->current = s->was_current = true;
+	    ((s->ledger.behind && unnamed_ms >= s->since_ms) ||
+	     unnamed_ms - SLACK_MS > s->complete_ms))
+		report_missed(s, never ? s->since_ms : s->complete_ms,
+			      unnamed_ms);
+	s->current = true;
 	s->complete_ms = clock_ms();
 }
 
@@ -117,14 +120,14 @@ static void on_current(struct sub *s, int64_t unnamed_ms)
 void sub_put(struct sub *s, const struct sub_event *e)
 {
 	mutex_lock(&s->mu);
-	if (!ledger_put(&s->ledger, e))
-		report_missed(s, INT64_MAX, clock_ms());
 	if (e->kind == SUB_CURRENT)
 		on_current(s, e->period.to_ms);
 	else if (e->kind == SUB_BEHIND)
 		s->current = false;
 	else if (e->kind == SUB_MESSAGES && !s->heard)
 		s->heard = true;
+	if (!ledger_put(&s->ledger, e))
+		report_missed(s, INT64_MAX, clock_ms());
 	publish_state(s);
 	mutex_unlock(&s->mu);
 }
@@ -167,7 +170,7 @@ void sub_disconnect(struct sub *s)
 		s->complete_ms = clock_ms();
 	if (s->ledger.since == 0)
 		s->ledger.since = (uint64_t)clock_wall_ms();
-	s->current = s->was_current = false;
+	s->current = false;
 	mutex_unlock(&s->mu);
 }
 
@@ -270,6 +273,10 @@ enum err sub_resume(struct sub *s, const struct node_options *o)
 
 	if (o->taken_since == 0)
 		return ERR_OK;
+	/* The clock was set back. The checkpoint names the history, so all else
+	 * can count as owed. */
+	if (age_ms < -SLACK_MS && o->taken_count > 0)
+		age_ms = (int64_t)o->taken_since;
 	if (age_ms > clock_ms() - s->since_ms)
 		s->since_ms = clock_ms() - age_ms;
 	s->complete_ms = o->taken_ms;

@@ -2,8 +2,21 @@
 
 #include "io/clock.h"
 #include "io/complain.h"
+#include "member/hub.h"
 #include "peer/input.h"
 #include "peer/output.h"
+
+#define AUDIT_MS 1500 /* after the start, a short --wait waits for gaps */
+#define STEP_MS 50
+
+static bool awaits_audit(const struct peer *p)
+{
+	const struct member *me = endpoint_member(p->endpoint);
+
+	return me != NULL && (p->options->ordered || p->options->since_last) &&
+	       clock_ms() < p->started_ms + AUDIT_MS &&
+	       hub_stats(me->hub).auditing;
+}
 
 int quiet_wait(const struct peer *p)
 {
@@ -11,6 +24,8 @@ int quiet_wait(const struct peer *p)
 
 	if (!o->receive || o->send || !o->wait_given)
 		return -1;
+	if (awaits_audit(p))
+		return STEP_MS;
 	return clock_left(output_last_ms(p->output) + o->wait_ms);
 }
 

@@ -171,3 +171,15 @@ LEDGER_TEST(failed_allocation_is_an_error_or_a_gap)
 	check("a1", "a1 a2");
 	batch_release(e.batch);
 }
+
+LEDGER_TEST(held_gap_omits_a_late_arrival)
+{
+	ledger.held_max = ORDERED;
+	check("!a2-3 a3 a1", "a1 !a2 a3");
+}
+
+LEDGER_TEST(hole_inside_history_is_a_gap_when_ordered)
+{
+	ledger.held_max = ORDERED;
+	check("<a1 a2 a4 <a3", "-a1 a2 <a3 a4");
+}

@@ -213,3 +213,30 @@ TEST(ages_of_many_runs_are_split_into_valid_frames)
 	assert_int_equal(named, 500);
 	fixture_free(f);
 }
+
+TEST(evicted_history_is_given_up_without_waiting_for_neighbors)
+{
+	struct fixture *f = two_neighbors(true);
+
+	play(f, "1 drops");
+	hear_stamp(f, 4, -100, 4);
+	assert_true(stats(f).auditing);
+	play(f, "quiet %d lost", AUDITS_MS);
+	assert_false(stats(f).auditing);
+	fixture_free(f);
+}
+
+TEST(seqs_from_before_a_new_address_are_history)
+{
+	struct fixture *f = two_neighbors(true);
+	const struct run_ages *a;
+
+	publish(f, "x");
+	f->node->n.self.addr.ip[3]++;
+	publish(f, "x");
+	a = said_to(f, 0, MSG_HAVE, 0)->have.ages.v;
+	assert_int_equal(a->stamps[0].seq, 1);
+	assert_int_equal(a->stamps[0].ms, SEQ_MAX);
+	assert_false(loses_within(f, LONG_MS));
+	fixture_free(f);
+}

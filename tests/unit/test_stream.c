@@ -90,7 +90,7 @@ TEST(start_of_the_cursor_divides_history_from_owed_messages)
 	cursor = c;
 	cursor.fresh = cursor.skips = true;
 	check(f, "", "-a1-5 current");
-	check(f, "0 sends a6", "a6");
+	check(f, "0 sends a6", "-a1-2 !a3-5* a6");
 	fixture_free(f);
 }
 
@@ -103,7 +103,7 @@ TEST(verdict_and_late_arrival_reach_a_cursor_at_the_end)
 	check(f, "", "current");
 	assert_true(loses_within(f, 2000));
 	check(f, "", "<a1-2 !a3-5");
-	check(f, "1 sends a4", "a4");
+	check(f, "1 sends a4", "<a1-2 !a3 !a5 a4");
 	fixture_free(f);
 }
 

@@ -109,15 +109,17 @@ static void pass_on(struct ledger *l, struct track *t,
 /* --- entering events --- */
 
 /* The source applies the rule of owed.c. In addition, history that the consumer
- * has begun to read must not have a silent hole because it was slow or away.
+ * has begun to read must not have a silent hole if it was slow or away, or
+ * expects order.
  * Before 0.3.0 sources knew no ages, and only a run's beginning could be
  * history. */
-static bool is_owed(const struct track *t, const struct sub_event *gap)
+static bool is_owed(const struct ledger *l, const struct track *t,
+		    const struct sub_event *gap)
 {
 	bool begun = t->had.n > 0 && t->had.v[0].first < gap->range.first;
 
 	if (gap->claim == CLAIM_HISTORY)
-		return begun && (gap->evicted || t->resumed);
+		return begun && (gap->evicted || t->resumed || l->held_max > 0);
 	return gap->claim == CLAIM_OWED || begun || t->from_start;
 }
 
@@ -133,7 +135,7 @@ static bool enter(struct ledger *l, struct track *t, const struct sub_event *e)
 
 		part.range.first = v.first;
 		part.range.last = v.last;
-		if (excluded || (e->kind == SUB_GAP && !is_owed(t, &part))) {
+		if (excluded || (e->kind == SUB_GAP && !is_owed(l, t, &part))) {
 			part.kind = SUB_SKIPPED;
 			part.batch = NULL;
 		}

@@ -105,7 +105,7 @@ static bool next_unoffered(const struct step *s, const struct origin *r,
 	return false;
 }
 
-static bool is_any_verdict_due(const struct step *s)
+static bool is_informed(const struct step *s)
 {
 	if (s->n->up == 0 || s->g->unnoted != 0)
 		return false;
@@ -116,6 +116,11 @@ static bool is_any_verdict_due(const struct step *s)
 		    s->now - l->have_ms < s->n->config->gossip.lost_after_ms)
 			return false;
 	}
+	return true;
+}
+
+static bool is_any_verdict_due(const struct step *s)
+{
 	for (struct origin *r = s->g->audit.runs; r != NULL; r = r->audit.next)
 		if (next_unoffered(s, r, verdict_limit(s, r),
 				   &(struct span){ 0, 0 }))
@@ -136,19 +141,26 @@ static void give_up(struct step *s, struct origin *r, struct span v)
 		owed_give_up(s, r, v);
 }
 
-static void give_verdicts(struct step *s)
+/* Denied history needs no proof: no consumer is owed it, and ordered ones wait
+ * for it. A run that is nothing but evicted history is not worth a relay. */
+static void give_verdicts(struct step *s, bool proven)
 {
 	struct ages_out relay = { .to = s->n->up };
 
 	for (struct origin *r = s->g->audit.runs; r != NULL;
 	     r = r->audit.next) {
-		uint64_t last = verdict_limit(s, r);
+		uint64_t start = owed_start(s->g, r, s->g->owed.earliest_ms);
+		uint64_t denied = r->audit.denied;
+		uint64_t last = proven           ? verdict_limit(s, r)
+				: start < denied ? start
+						 : denied;
 		struct span v = { 0, 0 };
 		bool any = false;
 
 		for (; next_unoffered(s, r, last, &v); any = true)
 			give_up(s, r, v);
-		if (any && r->dated)
+		if (any && r->dated &&
+		    (proven || last < timeline_head(&r->timeline).seq))
 			(void)ages_add(s, &relay, r);
 	}
 	ages_flush(s, &relay);
@@ -176,7 +188,9 @@ void audit_tick(struct step *s)
 {
 	if (s->now < audit_deadline(s))
 		return;
-	if (!is_any_verdict_due(s)) {
+	if (is_informed(s))
+		give_verdicts(s, false);
+	if (!is_informed(s) || !is_any_verdict_due(s)) {
 		begin_next(s);
 		return;
 	}
@@ -194,8 +208,8 @@ void audit_answered(struct step *s, uint8_t slot)
 		a->awaited &= (link_set)~link_bit(slot);
 		return;
 	}
-	if (is_any_verdict_due(s))
-		give_verdicts(s);
+	if (is_informed(s))
+		give_verdicts(s, true);
 	begin_next(s);
 }
 

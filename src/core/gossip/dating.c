@@ -76,6 +76,18 @@ void dating_took(struct step *s, struct origin *r, const struct slice *v,
 	audit_watch(s, r);
 }
 
+void dating_renamed(struct step *s, struct origin *r, uint64_t last)
+{
+	struct ages_out out = { .to = s->n->up };
+
+	if (ranges_add(&r->covered, 1, last, NULL) != ERR_OK)
+		return;
+	owed_note_absent(s, r, (struct span){ 1, last });
+	timeline_add(&r->timeline, (struct stamp){ last, -(int64_t)SEQ_MAX });
+	(void)ages_add(s, &out, r);
+	ages_flush(s, &out);
+}
+
 /* A mere name does not evict the stored messages of a more recent run. A run
  * without history or losses gets its record when its messages arrive, so that
  * the neighbor has time to fetch those that they displace. */

@@ -113,6 +113,8 @@ static bool publish(struct step *s, const struct slice *v, uint8_t flags)
 	struct origin *r = gossip_record(s, &n->self);
 	struct way way = { .flags = flags };
 
+	if (r != NULL && r->covered.n == 0 && v->first > 1)
+		dating_renamed(s, r, v->first - 1);
 	if (r == NULL || !take(s, r, v, LINK_NONE, 0))
 		return false;
 	dating_took(s, r, v, true);

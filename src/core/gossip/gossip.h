@@ -235,6 +235,9 @@ void dating_skip(struct step *s, struct origin *r, uint64_t last);
  */
 void dating_took(struct step *s, struct origin *r, const struct slice *v,
 		 bool dates);
+/* This peer has a new address, and its seqs up to `last` belong to the run
+ * under the old one. Makes them history to every consumer. */
+void dating_renamed(struct step *s, struct origin *r, uint64_t last);
 void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
 
 /* --- audit.c: giving up messages (R22) ----------------------------------- */

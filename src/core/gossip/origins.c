@@ -148,7 +148,8 @@ void origins_renew(struct origins *o, struct origin *r)
 	r->number = ++o->made;
 	r->unsigned_taken = false;
 	r->live_from = r->covered.n > 0 ? r->covered.v[0].first : 0;
-	r->told = r->retired = r->gone = r->audit.gone = 0;
+	r->start = r->skipped;
+	r->told = r->undated = r->retired = r->gone = r->audit.gone = 0;
 	r->parent = r->rival = LINK_NONE;
 }
 

@@ -4,6 +4,7 @@
 #include "core/gossip/gossip.h"
 
 #define WINDOW 256       /* messages asked at a time from one link */
+#define AHEAD (LINK_SLOTS * WINDOW) /* of the first one that is awaited */
 #define WIDEST 262144    /* of a range or hole, its newest part is looked at */
 #define LINE_LOOKS 64    /* who waits in line, for each answer */
 #define FLOW_BYTES 32768 /* who brings less in TO2 is asked no longer, */
@@ -301,6 +302,26 @@ static void ask(struct step *s, struct want *t, uint8_t slot, struct asks *asks)
 		graft(s, t);
 }
 
+/* Fetching a run from its lowest seq upwards bounds what an ordered consumer
+ * has to hold back. Returns the want to ask that link for in place of t, or
+ * NULL if that would be too far ahead. */
+static struct want *first_in_turn(const struct step *s, struct want *t,
+				  uint8_t slot)
+{
+	const struct want *first = t->run->first;
+	struct want *w = t->run->first;
+
+	while (w != t &&
+	       !(w->asked == LINK_NONE && (w->in_line || w->due_ms <= s->now) &&
+		 (w->announced & ~w->denied & ~w->tried & link_bit(slot)) != 0))
+		w = w->next;
+	return w->first - first->first >= AHEAD && first->asked != LINK_NONE &&
+			       s->n->links[first->asked].ages &&
+			       first->rounds == 0
+		       ? NULL
+		       : w;
+}
+
 /* Who was asked and answers at a decent pace gets the time to go on. */
 static bool is_being_answered(struct step *s, struct want *t)
 {
@@ -347,6 +368,7 @@ static void decide(struct step *s, struct want *t, struct asks *asks)
 {
 	struct wants *w = &s->g->wants;
 	link_set have = sources(s, t), next, sure;
+	struct want *turn;
 	uint8_t slot;
 
 	if (t->asked != LINK_NONE && (have & link_bit(t->asked)) != 0 &&
@@ -367,8 +389,9 @@ static void decide(struct step *s, struct want *t, struct asks *asks)
 	} else {
 		sure = (link_set)(next & t->announced);
 		slot = draw_source(s, sure != 0 ? sure : next);
-		if (slot != LINK_NONE) {
-			ask(s, t, slot, asks);
+		turn = slot != LINK_NONE ? first_in_turn(s, t, slot) : NULL;
+		if (turn != NULL) {
+			ask(s, turn, slot, asks);
 		} else {
 			wants_line_up(w, t);
 			wants_set_due(w, t, s->now + limits(s->n)->ask_max_ms);
@@ -443,7 +466,7 @@ static void serve_line(struct step *s, uint8_t slot)
 {
 	struct wants *w = &s->g->wants;
 	struct asks asks = { 0 };
-	struct want *t, *turned = NULL;
+	struct want *t, *turn, *turned = NULL;
 
 	if (w->line == NULL || room_of(s, slot) < WINDOW / 2 || s->g->choked)
 		return;
@@ -451,11 +474,12 @@ static void serve_line(struct step *s, uint8_t slot)
 		t = w->line;
 		if (t == NULL || t == turned)
 			break;
-		wants_leave_line(w, t);
-		if (sources(s, t) & ~t->tried & link_bit(slot)) {
-			ask(s, t, slot, &asks);
+		if ((sources(s, t) & ~t->tried & link_bit(slot)) != 0 &&
+		    (turn = first_in_turn(s, t, slot)) != NULL) {
+			ask(s, turn, slot, &asks);
 			continue;
 		}
+		wants_leave_line(w, t);
 		if (turned == NULL)
 			turned = t;
 		wants_line_up(w, t);

@@ -413,6 +413,8 @@ static void add(struct store *s, struct stored *e)
 {
 	struct origin *run = e->run;
 
+	if (run->held_oldest == NULL && run->timeline.n > 0)
+		store_revise(s, run);
 	if (run->held_oldest == NULL)
 		run->held_oldest = e;
 	else

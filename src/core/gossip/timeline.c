@@ -45,7 +45,7 @@ static void thin(struct timeline *t)
 }
 
 /* Makes room for one more stamp. The last step is to STAMPS_MAX + 1. */
-static bool reserve(struct timeline *t)
+static bool reserve(struct timeline *t, uint64_t seq)
 {
 	uint8_t cap = t->cap < 4 ? (uint8_t)(3 * t->cap + 1) : STAMPS_MAX + 1;
 	struct stamp *v;
@@ -56,7 +56,7 @@ static bool reserve(struct timeline *t)
 	if (v != NULL) {
 		t->v = v;
 		t->cap = cap;
-	} else if (t->n > 0) {
+	} else if (t->n > 1 || (t->n == 1 && seq >= t->v[0].seq)) {
 		thin(t);
 	}
 	return t->n < t->cap;
@@ -66,7 +66,7 @@ void timeline_add(struct timeline *t, struct stamp m)
 {
 	size_t first, end;
 
-	if (timeline_before(t, m.ms + 1) >= m.seq || !reserve(t))
+	if (timeline_before(t, m.ms + 1) >= m.seq || !reserve(t, m.seq))
 		return;
 	/* It replaces the stamps that claim no more messages, no earlier. */
 	for (first = t->n; first > 0 && t->v[first - 1].ms >= m.ms;)
