@@ -278,6 +278,7 @@ static void ask(struct step *s, struct want *t, uint8_t slot, struct asks *asks)
 	struct feed *l = &s->g->links[slot];
 	struct wants *w = &s->g->wants;
 
+	wants_leave_line(w, t);
 	if (want_size(t) > room_of(s, slot)) {
 		struct want *rest = NULL;
 
@@ -289,7 +290,6 @@ static void ask(struct step *s, struct want *t, uint8_t slot, struct asks *asks)
 		}
 		wants_set_due(w, rest, s->now); /* maybe from another one */
 	}
-	wants_leave_line(w, t);
 	t->asked = slot;
 	t->asked_ms = s->now;
 	t->brought = l->brought;
