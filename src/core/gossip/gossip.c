@@ -249,19 +249,19 @@ static void on_news(struct step *s, struct origin *r, uint8_t slot,
 	}
 	n->stats.recovered += recovery ? slice_count(v) : 0;
 	p = pull_took(s, slot, v);
+	live = !recovery || p.graft; /* said now, not before we came */
+	dating_took(s, r, v,
+		    (live && v->first == 1) ||
+			    (s->g->owed.links & link_bit(slot)) != 0);
 	deliver(s, r, *v, &p);
 	for (uint8_t i = 0; p.announced != 0 && i < LINK_SLOTS; i++)
 		if ((p.announced & link_bit(i)) != 0)
 			settled_note(r, i, v->first, v->last);
-	live = !recovery || p.graft; /* said now, not before we came */
 	if (live)
 		way.hear = tree_on_news(s, r, slot, v);
 	way.have = (link_set)(p.announced | link_bit(slot));
 	sent = spread(s, r, v, &way);
 	n->stats.forwarded += sent != 0 ? slice_count(v) : 0;
-	dating_took(s, r, v,
-		    (live && v->first == 1) ||
-			    (s->g->owed.links & link_bit(slot)) != 0);
 	if (live)
 		pull_live(s, r, v->first, slot);
 	pull_hole(s, r, v->first, slot);
