@@ -69,11 +69,11 @@ static void survey_run(const struct gossip *g, const struct cursor *c,
 	 * beginning can tell what it lacks. SUB_CURRENT covers the others. */
 	if (r->retired > skipped)
 		c->put(c->ctx,
-		       &(struct sub_event){ .kind = SUB_GAP,
-					    .claim = CLAIM_HISTORY,
-					    .evicted = true,
-					    .range = { r->id, skipped + 1,
-						       r->retired } });
+		       &(struct sub_event){
+			       .kind = SUB_GAP,
+			       .claim = CLAIM_HISTORY,
+			       .evicted = true,
+			       .range = { r->id, skipped + 1, r->retired } });
 	if (skipped > 0)
 		c->put(c->ctx,
 		       &(struct sub_event){ .kind = SUB_SKIPPED,
@@ -147,8 +147,7 @@ static void jump(const struct gossip *g, struct cursor *c, uint64_t place)
 {
 	if (place <= c->place)
 		return;
-	if (place > c->began &&
-	    (c->current || c->revision < g->store.revision))
+	if (place > c->began && (c->current || c->revision < g->store.revision))
 		fall_behind(c);
 	survey(g, c);
 	c->place = place;

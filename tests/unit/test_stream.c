@@ -107,6 +107,20 @@ TEST(verdict_and_late_arrival_reach_a_cursor_at_the_end)
 	fixture_free(f);
 }
 
+TEST(unread_gap_of_a_dropped_record_puts_the_cursor_behind)
+{
+	struct fixture *f = fixture_new(1);
+
+	f->config.gossip.runs_max = 1;
+	cursor = (struct cursor){ .put = transcribe, .since_ms = START_MS };
+	start_with_ages(f);
+	check(f, "", "current");
+	hear_stamp(f, 5, 0, 5);
+	assert_true(loses_within(f, 2000));
+	check(f, "0 sends b1", "behind b1 current");
+	fixture_free(f);
+}
+
 TEST(follower_gets_a_batch_that_is_larger_than_the_store)
 {
 	struct fixture *f = with_store_of(2);

@@ -287,7 +287,7 @@ static struct track *track_of(struct ledger *l, const struct identity *run)
 	struct track *t = l->by_use != NULL ? l->by_use->prev : NULL;
 	unsigned hash;
 
-	if (t != NULL && identity_equal(&t->run, run))
+	if (l->by_use != NULL && identity_equal(&t->run, run))
 		return t;
 	hash = (unsigned)hash_keyed(l->secret, run, IDENTITY_BYTES);
 	HASH_FIND_BYHASHVALUE(hh, l->table, run, IDENTITY_BYTES, hash, t);
