@@ -160,9 +160,9 @@ static void complain(struct sim *s, const struct account *a)
 			     "peer %u says that message %u is lost, which a "
 			     "neighbor holds",
 			     a->peer, a->number);
-	else if (s->traffic.late > 0 && !may_arrive_late(s))
+	else if (s->traffic.hasty > 0 && !may_arrive_late(s))
 		check_failed(s, "R22", "peer %u gave up message %u too early",
-			     s->traffic.late_peer, s->traffic.late_number);
+			     s->traffic.hasty_peer, s->traffic.hasty_number);
 	else if (a->dropped > 0 && check_all_leave(s))
 		check_failed(s, "R15",
 			     "%llu messages are gone with peers that left when "

@@ -45,6 +45,12 @@ bool are_all_runs_named(const struct sim *s)
 	return s->options.without_ages <= 0 && check_runs_fit(s);
 }
 
+bool may_be_skipped(const struct sim *s, uint32_t number)
+{
+	return !s->config.gossip.catch_up &&
+	       number < s->peers.v[s->peers.n - 1].start.number;
+}
+
 bool may_arrive_late(const struct sim *s)
 {
 	return !check_all_fits(s) ||

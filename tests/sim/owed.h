@@ -24,6 +24,9 @@ bool may_pass_for_history(const struct sim *s, uint32_t peer, uint32_t number);
 /* Whether every peer can learn of every run: all send ages, and no record was
  * dropped. */
 bool are_all_runs_named(const struct sim *s);
+/* With catch_up = no, younger peers neither store nor pass on the message, so
+ * they can cut an older peer off from it. */
+bool may_be_skipped(const struct sim *s, uint32_t number);
 /* Whether a message may legitimately arrive after its gap. */
 bool may_arrive_late(const struct sim *s);
 

@@ -354,8 +354,11 @@ static void check_delivery(struct sim *s, uint32_t peer, uint32_t number)
 
 	if (p->waived != NULL && traffic_has(p->waived, number)) {
 		s->traffic.late++;
-		s->traffic.late_peer = peer;
-		s->traffic.late_number = number;
+		if (!may_be_skipped(s, number)) {
+			s->traffic.hasty++;
+			s->traffic.hasty_peer = peer;
+			s->traffic.hasty_number = number;
+		}
 	}
 	if (!s->config.gossip.catch_up &&
 	    is_clear_history(s, peer, p->start, number))

@@ -57,7 +57,8 @@ struct traffic {
 	uint64_t caught_up; /* deliveries that were not owed */
 	uint64_t reported_lost;
 	uint64_t late; /* deliveries after a gap for the same message */
-	uint32_t late_peer, late_number; /* the last of them */
+	uint64_t hasty; /* those of messages that no peer has skipped */
+	uint32_t hasty_peer, hasty_number; /* the last of them */
 	uint64_t full, slow;        /* EV_FULL, DOWN_SLOW */
 	uint64_t hist[HIST_MS + 1]; /* of live deliveries */
 	int64_t max_ms;
