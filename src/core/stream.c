@@ -40,6 +40,15 @@ static void put_gaps(const struct gossip *g, const struct cursor *c,
 	}
 }
 
+static void put_skipped(const struct cursor *c, const struct origin *r,
+			uint64_t last)
+{
+	if (last > 0)
+		c->put(c->ctx,
+		       &(struct sub_event){ .kind = SUB_SKIPPED,
+					    .range = { r->id, 1, last } });
+}
+
 /* A network may remember thousands of runs that are nothing but evicted
  * history. The store revises such a run if it gets a message again. */
 static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
@@ -74,10 +83,7 @@ static void survey_run(const struct gossip *g, const struct cursor *c,
 			       .claim = CLAIM_HISTORY,
 			       .evicted = true,
 			       .range = { r->id, skipped + 1, r->retired } });
-	if (skipped > 0)
-		c->put(c->ctx,
-		       &(struct sub_event){ .kind = SUB_SKIPPED,
-					    .range = { r->id, 1, skipped } });
+	put_skipped(c, r, skipped);
 	for (size_t i = 0; i < r->covered.n; i++) {
 		struct span v, seen = r->covered.v[i];
 
@@ -220,12 +226,26 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 	return false;
 }
 
+/* The step may have brought history of a run that was left out as irrelevant,
+ * and the next survey would come too late. */
+static void follow_entry(struct gossip *g, struct cursor *c,
+			 const struct slice *v, int64_t now_ms)
+{
+	const struct origin *r = NULL;
+
+	if (c->skips && c->revision < g->store.urgent)
+		r = origins_find(&g->origins, &v->batch->run);
+	if (r != NULL && v->first <= owed_start(g, r, c->since_ms))
+		put_skipped(c, r, owed_start(g, r, c->since_ms));
+	put_entry(c, v, now_ms);
+}
+
 void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 		 const struct effects *step)
 {
 	for (const struct effect *e = step->v; e < step->v + step->n; e++)
 		if (e->kind == EF_DELIVER)
-			put_entry(c, &e->deliver, now_ms);
+			follow_entry(&n->g, c, &e->deliver, now_ms);
 		else if (e->kind == EF_LOST)
 			c->put(c->ctx, &(struct sub_event){ .kind = SUB_GAP,
 							    .claim = CLAIM_OWED,
