@@ -17,7 +17,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 
 FIXED_FROM=1 FIXED_COUNT=30
-REGRESSIONS=(198 582 100 97 96 129) # --fixed runs these, too
+REGRESSIONS=(294 198 582 100 97 96 129) # --fixed runs these, too
 LIMIT=300 # seconds of real time for one
 
 usage() {

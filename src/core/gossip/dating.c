@@ -112,6 +112,29 @@ static struct origin *record_for(struct step *s, const struct run_ages *a)
 	return gossip_record(s, &a->run);
 }
 
+void dating_denied(struct step *s, uint8_t slot, const struct range_list *list)
+{
+	struct origins *o = &s->g->origins;
+
+	if (!s->n->links[slot].ages || origins_count(o) < o->max)
+		return;
+	for (size_t i = 0; i < list->n; i++) {
+		const struct range *v = &list->v[i];
+		const struct want *t = wants_overlapping(&s->g->wants, &v->run,
+							 v->first, v->last);
+		struct origin *r;
+
+		if (t == NULL || !t->graft || origins_find(o, &v->run) != NULL)
+			continue;
+		r = gossip_record(s, &v->run);
+		if (r == NULL)
+			return;
+		timeline_add(&r->timeline, (struct stamp){ t->last, s->now });
+		r->dated = may_date(s, r);
+		audit_watch(s, r);
+	}
+}
+
 /* Returns whether the other neighbors may not know this yet. */
 static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
 {

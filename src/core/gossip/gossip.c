@@ -412,10 +412,12 @@ void gossip_on_messages(struct step *s, uint8_t slot,
 void gossip_on_not_found(struct step *s, uint8_t slot,
 			 const struct msg_not_found *m)
 {
-	if (m->has_id)
+	if (m->has_id) {
 		find_denied(s, slot, &m->id);
-	else
-		pull_on_not_found(s, slot, &m->ranges);
+		return;
+	}
+	dating_denied(s, slot, &m->ranges);
+	pull_on_not_found(s, slot, &m->ranges);
 }
 
 /* --- links ------------------------------------------------------------ */

@@ -238,6 +238,9 @@ void dating_took(struct step *s, struct origin *r, const struct slice *v,
 /* This peer has a new address, and its seqs up to `last` belong to the run
  * under the old one. Makes them history to every consumer. */
 void dating_renamed(struct step *s, struct origin *r, uint64_t last);
+/* A neighbor that has dropped a record sends no ages before its Not Found.
+ * Records what it had announced as news, so that the loss is reported. */
+void dating_denied(struct step *s, uint8_t slot, const struct range_list *list);
 void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
 
 /* --- audit.c: giving up messages (R22) ----------------------------------- */
