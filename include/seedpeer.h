@@ -22,7 +22,11 @@ extern "C" {
 
 typedef struct seedpeer seedpeer;
 
-enum seedpeer_kind { SEEDPEER_MESSAGE = 1, SEEDPEER_LOST = 2 };
+enum seedpeer_kind {
+	SEEDPEER_MESSAGE = 1,
+	SEEDPEER_LOST = 2,
+	SEEDPEER_CUT_OFF = 3 /* from the daemon, for now; data has the reason */
+};
 enum seedpeer_level {
 	SEEDPEER_ERROR,
 	SEEDPEER_WARN,
@@ -61,7 +65,8 @@ int seedpeer_log(seedpeer *p, int level,
 		 void (*take)(void *ctx, int level, const char *line),
 		 void *ctx);
 
-/* Joins the network, without waiting for a neighbor. */
+/* Joins the network, without waiting for a neighbor. A program that cannot join
+ * by itself waits for the daemon of this machine, for "wait" at most. */
 int seedpeer_start(seedpeer *p);
 /* Makes waiting and later calls return -ECANCELED. Safe in a signal handler. */
 void seedpeer_stop(seedpeer *p);

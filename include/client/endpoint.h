@@ -2,51 +2,77 @@
  * through a member that the program runs itself. bin/peer and libseedpeer
  * publish and wait through this, so both follow the same rules.
  *
- * One thread makes, starts and frees it; the other functions are for any thread
- * that holds no lock. Deadlines are clock_ms times, INT64_MAX is none. */
+ * It changes between the two as the daemon comes and goes (client/role.h).
+ * Deadlines are clock_ms times, INT64_MAX is none. */
 #ifndef CLIENT_ENDPOINT_H
 #define CLIENT_ENDPOINT_H
 
 #include "member/publisher.h"
+#include "member/upkeep.h"
+
+#define ENDPOINT_FDS 4
 
 struct endpoint;
 
-struct endpoint_options {
-	/* Outlives the endpoint. Read: config, send, receive, topics, wait_ms,
-	 * own_peer. */
-	const struct options *options;
-	/* A daemon serves these two as a member would. */
-	struct sub *sub;
-	struct observer observer;
-	/* The daemon has stayed away, and no member could be started in its
-	 * place. The endpoint goes on looking for one. Gets observer.ctx; may
-	 * be NULL. */
-	void (*stranded)(void *ctx);
-	struct log *log; /* of the member that replaces a daemon; may be NULL */
+enum notice {
+	NOTICE_IGNORED, /* a setting, because the program cannot join */
+	NOTICE_SILENT,  /* the daemon hangs */
+	NOTICE_CUT_OFF  /* none came within --wait; the search goes on */
 };
 
-/* NULL with errno. endpoint_attach comes next. */
-struct endpoint *endpoint_new(const struct endpoint_options *o);
-/* Connects to a daemon of the same network. ERR_NOT_FOUND: the caller has to
- * run a member. ERR_REFUSED: this user may use neither the daemon nor the key;
- * *why says what helps. */
-enum err MUST_CHECK endpoint_attach(struct endpoint *e, struct buf *why);
-/* own: the caller's running member, which outlives the endpoint; NULL when
- * attached. */
-enum err MUST_CHECK endpoint_start(struct endpoint *e, struct member *own);
+/* The pointers outlive the endpoint. The supervising thread calls the
+ * functions. */
+struct endpoint_options {
+	const struct options *options;
+	/* Of the program's member, whose config, sub and observer a daemon
+	 * serves, too. */
+	struct upkeep *upkeep;
+	bool (*join)(void *ctx);  /* opens and starts that member */
+	void (*leave)(void *ctx); /* ends and frees it */
+	/* Gives up what has become `reserved` outside of the member; or NULL.
+	 */
+	void (*release)(void *ctx);
+	void (*notify)(void *ctx, enum notice what, const char *text);
+	void *ctx;
+	const atomic_bool *cancel; /* ends endpoint_choose; or NULL */
+};
+
+/* --- for the supervising thread, in this order --- */
+
+struct endpoint *endpoint_new(const struct endpoint_options *o); /* or errno */
+/* Connects to a daemon, and waits for one if the program cannot join.
+ * ERR_NOT_FOUND: the caller has to open the member. ERR_REFUSED, ERR_TIMEOUT:
+ * neither works, and *why has the reason. */
+enum err MUST_CHECK endpoint_choose(struct endpoint *e, struct buf *why);
+struct addr endpoint_daemon_address(struct endpoint *e); /* of a client */
+/* A readable stop_fd ends the waits for a daemon's answer; it may be -1. */
+void endpoint_start(struct endpoint *e, int stop_fd);
+/* Before and after each poll; the first returns its timeout. A change of roles
+ * may block for a few seconds. */
+int endpoint_watch(struct endpoint *e, struct pollfd fds[ENDPOINT_FDS]);
+void endpoint_tend(struct endpoint *e, const struct pollfd fds[ENDPOINT_FDS]);
+/* Chooses again, because the configuration has changed. */
+void endpoint_reconsider(struct endpoint *e);
+/* Since when it has been a client or a member; INT64_MAX while it is neither.
+ */
+int64_t endpoint_steady_ms(const struct endpoint *e);
+/* One poll of up to `ms` while the program ends. The role stays as it is. */
+void endpoint_linger(struct endpoint *e, int ms);
+/* Ends the connection, before the caller ends the member. Idempotent. */
+void endpoint_close(struct endpoint *e);
+void endpoint_free(struct endpoint *e); /* closes; NULL is fine */
+
+/* --- for any thread that holds no lock --- */
+
 /* Ends all waits within 100 ms, with ERR_STOPPED. Safe in a signal handler.
  * Call it before the member leaves. */
 void endpoint_stop(struct endpoint *e);
-/* The subscription gets no more from a daemon. Idempotent. */
-void endpoint_join(struct endpoint *e);
-void endpoint_free(struct endpoint *e); /* joins; NULL is fine */
-
 /* Publishes up to PUBLISH_MAX messages of at most [gossip] max_data bytes;
  * after an error the first *sent of them. Waits while too much is unconfirmed.
  * ERR_TIMEOUT: no neighbor for wait_ms meanwhile; ERR_STOPPED; ERR_NOMEM. */
 enum err MUST_CHECK endpoint_send(struct endpoint *e, const struct line *v,
 				  size_t n, size_t *sent);
-/* The same wait for a caller that publishes through the member itself. */
+/* The same wait for a daemon, which publishes through its member. */
 enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n);
 /* Waits until a neighbor has all that was published. ERR_STOPPED; ERR_TIMEOUT
  * at the deadline, or, if there is none, after wait_ms without a neighbor. */
@@ -54,20 +80,21 @@ enum err MUST_CHECK endpoint_flush(struct endpoint *e, int64_t deadline_ms);
 /* Messages that endpoint_send took and no daemon has published yet. */
 uint64_t endpoint_unsent(struct endpoint *e);
 
+/* Waits until a member's first dials are over. */
+void endpoint_wait_settled(struct endpoint *e, int64_t deadline_ms);
 /* Waits for a neighbor; a daemon counts as one. ERR_TIMEOUT after wait_ms;
  * ERR_STOPPED. */
 enum err MUST_CHECK endpoint_wait_linked(struct endpoint *e);
 bool endpoint_is_linked(struct endpoint *e);
-/* Why it is not, to follow "no neighbor, ". Valid until this thread asks again.
- */
-const char *endpoint_trouble(struct endpoint *e);
-/* The subscription has all that neighbors announced. */
-bool endpoint_is_current(struct endpoint *e);
+/* Appends why it is not, to follow "no neighbor, ". */
+void endpoint_trouble(struct endpoint *e, struct buf *out);
 
-/* The member in this process, or NULL while a daemon is used. */
-struct member *endpoint_member(struct endpoint *e);
-/* The port that names that daemon's sockets; 0: not connected to one. */
+bool endpoint_is_member(const struct endpoint *e);
+/* The running member or NULL, which stays so until endpoint_release. No other
+ * function of the endpoint may be called in between. */
+struct member *endpoint_hold(struct endpoint *e);
+void endpoint_release(struct endpoint *e);
+/* The port that names the daemon's sockets; 0: not connected to one. */
 uint16_t endpoint_daemon(struct endpoint *e);
-struct addr endpoint_daemon_address(struct endpoint *e); /* when attached */
 
 #endif

@@ -24,6 +24,7 @@
 #define CONFIG_TEXT_MAX 4096    /* a path */
 #define CONFIG_FILE_MAX 1048576 /* nobody writes more by hand */
 #define CONFIG_LOG_STDERR "stderr"         /* as [log] directory: no files */
+#define CONFIG_KEYS_MAX 96 /* rows, for arrays with one entry per key */
 #define CONFIG_LOG_DIRECTORY "bin"         /* these two: beside ./config.ini; */
 #define CONFIG_CONTROL_DIRECTORY "bin/run" /* else io/places.h has others */
 #define CONFIG_WHY_MAX 320 /* a reason, with the start of the value */
@@ -273,5 +274,13 @@ typedef void config_setter(void *ctx, const char *setting, struct buf *out);
  */
 void config_print(const struct config *c, config_setter *setter, void *ctx,
 		  struct buf *out);
+
+/* Walks over the keys that differ from their defaults, from *at = 0 on. *at is
+ * one more than the index of the key afterwards. */
+bool config_next_chosen(const struct config *c, size_t *at,
+			char setting[CONFIG_SETTING_MAX]);
+/* Appends the value of "section.key". */
+void config_print_value(const struct config *c, const char *setting,
+			struct buf *out);
 
 #endif

@@ -33,6 +33,8 @@ enum event_kind {
 	EV_FIND,   /* the user wants a message by id (EF_FOUND, EF_NOT_FOUND) */
 	EV_CONFIG, /* another configuration is in force, with the same
 		    * max_candidates and max_runs */
+	EV_MOVE,   /* this peer listens on another port now */
+	EV_DIAL,   /* the user wants a link to that peer */
 	EV_STOP    /* leave; the last one */
 };
 
@@ -88,6 +90,8 @@ struct event {
 		const struct message *control;
 		enum down_cause down;
 		int64_t since_ms; /* EV_SUBSCRIBE: when */
+		uint16_t port;    /* EV_MOVE */
+		struct addr dial; /* EV_DIAL */
 		bool bytes_wait;  /* EV_CHECKED */
 		bool output_slow; /* EV_OUTPUT */
 		struct slice publish; /* from seq node_next_seq on */

@@ -30,6 +30,8 @@ struct node_options {
 	struct identity self;
 	bool learn_address; /* take the host that a seed sees */
 	bool sends_only;    /* it asks for no history, so it learns no ages */
+	bool standby;       /* it leaves when its host has a daemon again */
+	bool takes_over;    /* from a daemon: its consumer started earlier */
 	uint64_t rng_seed;
 	/* What node_known gave at the end of an earlier run; read by node_new.
 	 */
@@ -82,6 +84,8 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 int64_t node_deadline_ms(const struct node *n);
 
 const struct identity *node_self(const struct node *n);
+/* The origin of its messages: the same, except after EV_MOVE. */
+const struct identity *node_run(const struct node *n);
 /* Sequence number the next EV_PUBLISH must begin with. Messages for which there
  * was no memory are not published, and do not count. */
 uint64_t node_next_seq(const struct node *n);

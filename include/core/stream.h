@@ -52,7 +52,7 @@ enum fate {
 	FATE_HELD,
 	FATE_WANTED, /* it will be fetched or given up */
 	FATE_GONE,   /* seen or given up, and older than all that is held */
-	FATE_LOST,   /* the same, but after a message that is held */
+	FATE_LOST,   /* given up, after a message that is held */
 	FATE_UNKNOWN
 };
 
@@ -66,6 +66,8 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c);
 void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 		 const struct effects *step);
 bool node_is_at_end(const struct node *n, const struct cursor *c);
+/* Appends a struct range for all that the store holds. */
+void node_held(const struct node *n, struct buf *ranges);
 /* The slowest reader is at that place: what follows is kept until the store is
  * full. */
 void node_keep_from(struct node *n, uint64_t place);

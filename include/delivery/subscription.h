@@ -59,7 +59,8 @@ void sub_finish(struct sub *s);
 
 /* sub_read calls `wake` whenever the level has fallen. */
 void sub_connect(struct sub *s, void (*wake)(void *ctx), void *ctx);
-/* The connection has ended, and the next one will replay its store. */
+/* The source has ended, and the next one will replay its store. Waits for calls
+ * of `wake` to return. */
 void sub_disconnect(struct sub *s);
 /* When the subscription first started, as a clock_ms time. */
 int64_t sub_since_ms(struct sub *s);

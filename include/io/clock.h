@@ -15,6 +15,8 @@ int64_t clock_wall_ms(void); /* since 1970 */
 int clock_left(int64_t then_ms);
 /* "2026-11-22T16:03:41.123Z" */
 void clock_format(int64_t wall_ms, char out[CLOCK_TEXT_MAX]);
+/* Of two times to wait, -1: for ever. */
+int clock_sooner(int a, int b);
 /* A clock_ms time on CLOCK_MONOTONIC, for condition variables. */
 struct timespec clock_monotonic_at(int64_t then_ms);
 

@@ -39,6 +39,12 @@ void keys_close(struct keys *k); /* wipes them; NULL is fine */
 
 /* "keyed"; else "loopback", or "insecure" if everybody may be let in. */
 const char *keys_security(const struct keys *k, const struct config *c);
+/* The ids of the keys in a file, whoever owns it. Returns how many; 0 if it
+ * cannot be read. */
+size_t keys_peek(const char *path, struct key_id out[KEYRING_MAX]);
+#define KEYS_IDS_MAX (KEYRING_MAX * (KEY_ID_TEXT + 1))
+/* Their ids with blanks between them; empty for NULL. */
+void keys_ids(struct keys *k, char ids[KEYS_IDS_MAX]);
 /* Their ids, in one line. NULL: nothing. */
 void keys_log(struct keys *k, struct log *log);
 /* A copy; the caller wipes it. */

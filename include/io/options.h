@@ -19,6 +19,8 @@
 
 enum program { PROGRAM_SEED, PROGRAM_PEER };
 
+enum source { SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_OPTION };
+
 /* How the program was called. */
 struct invocation {
 	enum program program;
@@ -38,7 +40,8 @@ struct options {
 	bool listen_given, log_dir_given; /* by their own options */
 	bool hooks_given;                 /* by --set hooks.KEY=VALUE */
 	bool own_peer; /* an option asks for what a local daemon cannot give */
-	bool any_port; /* the port of [peer] listen is left to a daemon */
+	uint8_t sources[CONFIG_KEYS_MAX]; /* by the index of config_next_chosen
+					   */
 	const char *name; /* seed: its entry of [seeds], NULL: any */
 	bool send, receive, json, list; /* peer, like the rest */
 	bool since_last;                /* config.peer.state_dir is set then */
@@ -76,6 +79,8 @@ enum err MUST_CHECK options_check(const struct options *o, struct config *c,
 /* A peer that may publish: with [security] sign it needs a key. Others only
  * print, or ask: there is no prompt, no --send, and no socket for --to. */
 bool options_publishes(const struct options *o);
+/* A peer that is no pipeline. */
+bool options_is_daemon(const struct options *o);
 /* A pipeline that uses the local daemon, if there is one. */
 bool options_may_attach(const struct options *o);
 

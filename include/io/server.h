@@ -64,6 +64,10 @@ enum err MUST_CHECK server_open(struct server **s,
 				struct addr *bound);
 /* Starts accepting. */
 enum err MUST_CHECK server_start(struct server *s);
+/* Accepts at these addresses instead; connections stay. For the thread that
+ * stops the server. */
+enum err MUST_CHECK server_move(struct server *s, const struct addr *addrs,
+				size_t n, struct addr *bound);
 /* The connection's own thread says how it stands. False: it was told to make
  * way and must leave. */
 bool MUST_CHECK server_stand(struct conn *c, enum conn_standing standing);

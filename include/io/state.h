@@ -18,6 +18,10 @@ struct state;
  * the kernel said. */
 enum err MUST_CHECK state_open(struct state **s, const char *path,
 			       struct buf *why);
+/* The same with a lock on that file instead, for files that a daemon in the
+ * directory does not use. Both leave EWOULDBLOCK in errno for a held lock. */
+enum err MUST_CHECK state_share(struct state **s, const char *path,
+				const char *lock_name, struct buf *why);
 void state_close(struct state *s); /* NULL is fine */
 
 /* The path of a file in it; valid until the next call. */

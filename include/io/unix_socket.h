@@ -7,10 +7,13 @@
 
 #include <sys/stat.h>
 
+#define UNIX_SOCKET_LOOK_MS 2000 /* accept returns EAGAIN after this */
+
 struct unix_socket {
 	int fd; /* listens; -1: closed */
 	char *path;
 	struct stat made; /* the file */
+	enum clients who;
 };
 
 /* Makes the directory if need be, and replaces the socket of a dead daemon.
@@ -19,6 +22,9 @@ enum err MUST_CHECK unix_socket_listen(struct unix_socket *s,
 				       const char *directory, const char *kind,
 				       const char *name, enum clients who,
 				       struct buf *why);
+/* Listens again if the file was removed, under the same descriptor number.
+ * Returns whether it did. */
+bool unix_socket_restore(struct unix_socket *s);
 /* Removes the file, too. Idempotent. */
 void unix_socket_close(struct unix_socket *s);
 

@@ -57,6 +57,8 @@ void hub_on_drained(struct hub *h, struct link *l);
 /* The seed's place is filled in here: it may have moved since it was asked. */
 void hub_on_seed(struct hub *h, const struct config_seed *who,
 		 const struct ev_seed *ev);
+void hub_move(struct hub *h, uint16_t port);        /* EV_MOVE */
+void hub_dial(struct hub *h, const struct addr *a); /* EV_DIAL */
 /* What a configuration says of each link. */
 struct link_limits hub_link_limits(const struct config *c);
 /* Another configuration for the node, the seed client and all who read it from
@@ -111,8 +113,12 @@ struct watch {
 };
 
 struct outlook hub_watch(struct hub *h, struct watch *w);
+/* Announces a client that started earlier, so that catch_up = no skips nothing
+ * that it is owed. */
+void hub_fetch_since(struct hub *h, int64_t since_ms);
 /* As in core/stream.h. The cursor's `put` runs under node.mu. */
 bool hub_read(struct hub *h, struct cursor *c);
+void hub_held(struct hub *h, struct buf *ranges);
 enum fate hub_fate(struct hub *h, struct range *r);
 
 size_t hub_neighbor_count(struct hub *h);

@@ -11,7 +11,7 @@
 #include "delivery/subscription.h"
 #include "io/greeting.h"
 #include "io/log.h"
-#include "io/options.h"
+#include "io/marker.h"
 #include "io/reject.h"
 #include "io/server.h"
 #include "member/history.h"
@@ -54,6 +54,9 @@ struct member {
 	const struct config *_Atomic config; /* changes under node.mu */
 	bool only_publishes; /* it does nothing with what was said before */
 	struct log *log;     /* NULL: warnings go to stderr */
+	struct reserved reserved; /* for the daemon of this machine */
+	bool takes_over;          /* the program was its client */
+	/* member_free zeroes the rest, so that it can be opened again. */
 	struct hub *hub;
 	struct server *server;
 	struct writer *writer; /* of all links */
@@ -75,15 +78,17 @@ struct member {
 	struct memory memory;  /* main's */
 	struct addr bound;     /* where it listens, */
 	bool moved;            /* and not where it was told to */
+	bool opened;
+	bool standby;
 	bool begun;            /* the node had its EV_START */
 	/* eventfd, written when someone who was dialed has none of our keys:
 	 * main looks whether the key file has other ones (renewal.h) */
 	int no_key_fd;
 };
 
-/* In zeroed memory, with observer and sub: looks up names and listens, without
- * a thread so far; callers wait. EXIT_DONE, or how to exit; the reason is on
- * stderr. Either way member_free is due in the end. */
+/* In zeroed memory, with the first group of fields: looks up names and listens,
+ * without a thread so far; callers wait. EXIT_DONE, or how to exit; the reason
+ * is on stderr. Either way member_free is due in the end. */
 int member_open(struct member *me, const struct options *o,
 		struct places *listen);
 /* --check: what would keep it from that, without listening or leaving a
@@ -95,6 +100,10 @@ int member_identify(struct member *me, const struct places *listen,
 /* Joins the network, but answers nobody before server_start. Also after an
  * error (ERR_SYSTEM with errno, ERR_NOMEM) it has to be left and joined. */
 enum err MUST_CHECK member_start(struct member *me);
+
+/* Gives up the port and the state_dir if they have become `reserved`, and keeps
+ * its messages. For the thread that stops it. */
+void member_release(struct member *me, const struct options *o);
 
 /* Says good-bye to everybody (R15). Never blocks. */
 void member_leave(struct member *me);

@@ -44,5 +44,7 @@ int seeds_moved_fd(const struct seeds *s);
 bool seeds_have_moved(struct seeds *s);
 /* and this gives a configuration the right number. */
 void seeds_spread(struct seeds *s, struct config *c);
+/* Registers without the name and tags that are reserved now. Once at most. */
+void seeds_rename(struct seeds *s);
 
 #endif

@@ -4,25 +4,35 @@
 #ifndef CLIENT_ATTACH_H
 #define CLIENT_ATTACH_H
 
+#include "client/role.h"
 #include "io/framed.h"
 #include "io/options.h"
 
 struct attach {
 	const struct options *options;
-	bool skip;   /* the history is not wanted */
+	const struct config *config;
+	bool receive; /* the stream is wanted, */
+	bool skip;    /* without its history */
 	bool resumes; /* a subscription that started at since_ms */
 	int64_t since_ms;
 	int stop_fd; /* readable: wait no longer */
+	/* Results: */
 	struct framed conn;
-	struct addr address; /* of the daemon in the network */
-	uint16_t port;       /* in the name of the daemon's socket */
+	struct identity daemon;
+	uint16_t port;    /* in the name of the daemon's socket */
+	bool takes_pings; /* since 0.3.0 */
+	bool has_neighbor;
 };
 
-/* Prefers a daemon that has a neighbor. After ERR_NOT_FOUND, *why explains a
- * daemon that is there but of no use. */
-enum err MUST_CHECK attach_daemon(struct attach *a, struct buf *why);
+/* Connects to the daemon with the best offer, if that is OFFER_PARTIAL at
+ * least, and prefers one that has a neighbor. *why explains a daemon that is
+ * there and offers less than OFFER_FULL. */
+enum offer attach_daemon(struct attach *a, struct buf *why);
 /* The same over a connection to a member in this process, which it takes over.
  */
 bool attach_member(struct attach *a, int fd);
+/* Writes what is queued and waits for the next frame. Returns false at the
+ * deadline, at the stop, and at the end of the connection. */
+bool attach_next(struct attach *a, struct frame *f, int64_t deadline_ms);
 
 #endif

@@ -1,29 +1,27 @@
 #include "client/client.h"
 
-#include "client/attach.h"
 #include "client/backlog.h"
 #include "client/incoming.h"
 #include "io/clock.h"
 #include "io/files.h"
 
-#include <poll.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 
-#define ASK_MS 100       /* open questions are repeated this often */
-#define RETRY_FIRST_MS 5 /* between searches for a daemon, growing to */
-#define RETRY_MAX_MS 250
+#define ASK_MS 100 /* open questions are repeated this often */
 
 struct client {
-	struct client_options o;
+	const struct member *program;
 	int wake_fd;
-	pthread_t thread;
-	bool running;
-	/* Of that thread: */
+	/* Of the thread that tends it: */
 	struct attach link;
 	struct incoming incoming;
-	bool uses_daemon;
+	bool unread; /* frames may have come with the reply to Follow */
 	int64_t ask_ms;
+	/* When to ping a quiet daemon, or, if pinged, to call it silent. */
+	int64_t ping_ms;
+	bool pinged;
 
 	struct mutex mu; /* client.mu, for the rest */
 	struct cond confirmed;
@@ -36,7 +34,7 @@ struct client {
 
 static bool on_receipt(struct client *c, const struct msg_receipt *m)
 {
-	const struct observer *o = c->o.observer;
+	const struct observer *o = &c->program->observer;
 	bool good = true;
 
 	for (size_t i = 0; i < m->ranges.n && good; i++) {
@@ -55,7 +53,7 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
  */
 static bool hear(struct client *c)
 {
-	bool good = true, receives = c->o.options->receive;
+	bool good = true, receives = c->link.receive;
 	enum err e = ERR_OK;
 	const char *why;
 	struct frame f;
@@ -68,9 +66,12 @@ static bool hear(struct client *c)
 	}
 	if (receives) {
 		good &= incoming_deliver(&c->incoming);
-		sub_notify(c->o.sub);
-		sub_wait_room(c->o.sub);
+		sub_notify(c->incoming.sub);
+		sub_wait_room(c->incoming.sub);
 	}
+	c->link.skip &= c->incoming.skip;
+	c->pinged = false;
+	c->ping_ms = clock_ms() + c->program->config->liveness.interval_ms;
 	mutex_lock(&c->mu);
 	c->state.heard_ms = clock_ms();
 	mutex_unlock(&c->mu);
@@ -85,7 +86,8 @@ static int speak(struct client *c)
 	bool asks;
 
 	framed_flush(conn);
-	incoming_pace(&c->incoming, conn);
+	if (c->link.receive)
+		incoming_pace(&c->incoming, conn);
 	if (conn->out.len > 0 || conn->deaf)
 		return -1;
 	mutex_lock(&c->mu);
@@ -93,121 +95,84 @@ static int speak(struct client *c)
 	c->woken = conn->out.len > 0;
 	doubts.have.ranges = backlog_doubts(&c->backlog);
 	mutex_unlock(&c->mu);
-	asks = doubts.have.ranges.n > 0 || sub_has_holes(c->o.sub);
+	asks = doubts.have.ranges.n > 0 ||
+	       (c->link.receive && sub_has_holes(c->incoming.sub));
 	if (asks && clock_ms() >= c->ask_ms) {
 		if (doubts.have.ranges.n > 0)
 			framed_say(conn, &doubts);
-		incoming_ask(&c->incoming, conn);
+		if (c->link.receive)
+			incoming_ask(&c->incoming, conn);
 		c->ask_ms = clock_ms() + ASK_MS;
 	}
 	return asks ? clock_left(c->ask_ms) : -1;
 }
 
-/* Until the connection or the client ends. A write that fails ends nothing: the
- * daemon's last receipts are still to be read. */
-static void converse(struct client *c)
+/* A daemon does not read behind a message that has to wait, so only a reader
+ * without a backlog can expect an answer. */
+static bool pings(struct client *c)
+{
+	struct client_state s = client_state(c);
+
+	return c->link.receive && c->link.takes_pings && s.confirmed == s.added;
+}
+
+static enum client_news check_liveness(struct client *c)
+{
+	if (clock_ms() < c->ping_ms || !pings(c))
+		return CLIENT_FINE;
+	if (c->pinged) {
+		c->ping_ms = INT64_MAX;
+		return CLIENT_SILENT;
+	}
+	framed_say(&c->link.conn, &(struct message){ .type = MSG_LIVELINESS });
+	c->pinged = true;
+	c->ping_ms = clock_ms() + c->program->config->liveness.timeout_ms;
+	return CLIENT_FINE;
+}
+
+int client_watch(struct client *c, struct pollfd fds[CLIENT_FDS])
 {
 	struct framed *conn = &c->link.conn;
-	bool good = hear(c);
+	int wait_ms;
+
+	fds[0] = fds[1] = (struct pollfd){ .fd = -1 };
+	if (conn->fd < 0)
+		return -1;
+	wait_ms = speak(c);
+	fds[0] = (struct pollfd){ conn->fd,
+				  conn->out.len > 0 ? POLLIN | POLLOUT : POLLIN,
+				  0 };
+	fds[1] = (struct pollfd){ c->wake_fd, POLLIN, 0 };
+	if (c->unread || conn->out.failed)
+		return 0;
+	return clock_sooner(wait_ms, pings(c) ? clock_left(c->ping_ms) : -1);
+}
+
+/* A write that fails ends nothing: the daemon's last receipts are still to be
+ * read. */
+enum client_news client_tend(struct client *c,
+			     const struct pollfd fds[CLIENT_FDS])
+{
+	struct framed *conn = &c->link.conn;
+	bool good = !conn->out.failed;
 	eventfd_t times;
 
-	while (good && !conn->out.failed) {
-		int wait_ms = speak(c);
-		struct pollfd fds[3] = {
-			{ conn->fd,
-			  conn->out.len > 0 ? POLLIN | POLLOUT : POLLIN, 0 },
-			{ c->wake_fd, POLLIN, 0 },
-			{ c->link.stop_fd, POLLIN, 0 }
-		};
-
-		if (poll(fds, 3, conn->out.failed ? 0 : wait_ms) <= 0)
-			continue;
-		if (fds[2].revents != 0)
-			return;
-		if (fds[1].revents != 0)
-			(void)!eventfd_read(c->wake_fd, &times);
-		if ((fds[0].revents & ~POLLOUT) != 0)
-			good = framed_fill(conn) && hear(c);
-	}
+	if (conn->fd < 0)
+		return CLIENT_FINE;
+	if (fds[1].revents != 0)
+		(void)!eventfd_read(c->wake_fd, &times);
+	if (c->unread)
+		good &= hear(c);
+	else if ((fds[0].revents & ~POLLOUT) != 0)
+		good &= framed_fill(conn) && hear(c);
+	c->unread = false;
+	if (good)
+		return check_liveness(c);
+	client_close(c);
+	return CLIENT_CLOSED;
 }
 
 /* --- one connection after the other --- */
-
-static void note_connection(struct client *c)
-{
-	bool connected = c->link.conn.fd >= 0;
-
-	mutex_lock(&c->mu);
-	c->state = (struct client_state){ .connected = connected,
-					  .port = connected ? c->link.port : 0,
-					  .address = c->link.address,
-					  .heard_ms = clock_ms() };
-	if (!connected)
-		backlog_disconnect(&c->backlog);
-	mutex_unlock(&c->mu);
-}
-
-enum err client_attach(struct client *c, struct buf *why)
-{
-	enum err e;
-
-	c->link.skip = c->incoming.skip;
-	e = attach_daemon(&c->link, why);
-	c->uses_daemon |= e == ERR_OK;
-	note_connection(c);
-	return e;
-}
-
-static bool use_own_member(struct client *c)
-{
-	int fd = c->o.own_member(c->o.ctx);
-
-	c->uses_daemon &= fd < 0;
-	c->link.skip = c->incoming.skip;
-	if (fd < 0 || !attach_member(&c->link, fd))
-		return false;
-	note_connection(c);
-	return true;
-}
-
-/* False: the client ends. */
-static bool reconnect(struct client *c)
-{
-	struct pollfd stop = { c->link.stop_fd, POLLIN, 0 };
-	int64_t give_up_ms = clock_ms() + c->o.patience_ms;
-	int pause_ms = RETRY_FIRST_MS;
-
-	while (poll(&stop, 1, pause_ms) <= 0) {
-		struct buf why = { 0 };
-		bool found = c->uses_daemon && client_attach(c, &why) == ERR_OK;
-
-		buf_free(&why);
-		if (!found && (!c->uses_daemon || clock_ms() >= give_up_ms)) {
-			found = use_own_member(c);
-			give_up_ms = clock_ms() + OPTIONS_WAIT_MS;
-		}
-		if (found)
-			return true;
-		pause_ms += pause_ms < RETRY_MAX_MS ? RETRY_FIRST_MS : 0;
-	}
-	return false;
-}
-
-static void *run(void *arg)
-{
-	struct client *c = arg;
-
-	while (c->link.conn.fd >= 0 || reconnect(c)) {
-		converse(c);
-		framed_close(&c->link.conn);
-		sub_disconnect(c->o.sub);
-		c->incoming.paused = false;
-		note_connection(c);
-	}
-	return NULL;
-}
-
-/* --- other threads --- */
 
 static void wake(void *client)
 {
@@ -215,6 +180,48 @@ static void wake(void *client)
 
 	(void)!eventfd_write(c->wake_fd, 1);
 }
+
+static void note_connection(struct client *c, bool connected)
+{
+	mutex_lock(&c->mu);
+	c->state = (struct client_state){ .connected = connected,
+					  .port = c->link.port,
+					  .heard_ms = clock_ms() };
+	if (!connected)
+		backlog_disconnect(&c->backlog);
+	mutex_unlock(&c->mu);
+}
+
+struct attach *client_link(struct client *c)
+{
+	return &c->link;
+}
+
+void client_begin(struct client *c)
+{
+	c->unread = true;
+	c->incoming.paused = false;
+	if (c->link.receive)
+		sub_connect(c->incoming.sub, wake, c);
+	note_connection(c, true);
+}
+
+void client_hang_up(struct client *c)
+{
+	(void)shutdown(c->link.conn.fd, SHUT_WR);
+}
+
+void client_close(struct client *c)
+{
+	if (c->link.conn.fd < 0)
+		return;
+	framed_close(&c->link.conn);
+	if (c->link.receive)
+		sub_disconnect(c->incoming.sub);
+	note_connection(c, false);
+}
+
+/* --- other threads --- */
 
 enum err client_send(struct client *c, const struct line *v, size_t n,
 		     size_t *sent)
@@ -263,54 +270,26 @@ struct client_state client_state(struct client *c)
 
 /* --- life --- */
 
-struct client *client_new(const struct client_options *o)
+struct client *client_new(const struct member *program)
 {
-	const struct config *config = &o->options->config;
+	const struct config *config = program->config;
 	struct client *c = calloc(1, sizeof *c);
 
 	if (c == NULL)
 		return NULL;
-	c->o = *o;
-	c->link.options = o->options;
+	c->program = program;
 	c->link.conn.fd = -1;
-	c->incoming.sub = o->sub;
+	c->incoming.sub = program->sub;
 	c->incoming.verified =
 		config->security.sign || config->security.require_signed;
-	c->incoming.skip = !config->gossip.catch_up;
+	c->link.skip = c->incoming.skip = !config->gossip.catch_up;
 	mutex_init(&c->mu);
 	cond_init(&c->confirmed);
 	c->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	c->link.stop_fd = eventfd(0, EFD_CLOEXEC);
-	if (c->wake_fd >= 0 && c->link.stop_fd >= 0)
+	if (c->wake_fd >= 0)
 		return c;
 	client_free(c);
 	return NULL;
-}
-
-enum err client_start(struct client *c)
-{
-	struct buf why = { 0 };
-	enum err e;
-
-	sub_connect(c->o.sub, wake, c);
-	c->link.resumes = true;
-	c->link.since_ms = sub_since_ms(c->o.sub);
-	/* The checkpoint was read after the first Follow. */
-	if (c->o.options->since_last)
-		(void)!client_attach(c, &why);
-	buf_free(&why);
-	e = thread_start(&c->thread, run, c, "client");
-	c->running = e == ERR_OK;
-	return e;
-}
-
-void client_join(struct client *c)
-{
-	if (!c->running)
-		return;
-	(void)!eventfd_write(c->link.stop_fd, 1);
-	thread_join(c->thread);
-	c->running = false;
 }
 
 void client_free(struct client *c)
@@ -319,7 +298,6 @@ void client_free(struct client *c)
 		return;
 	framed_close(&c->link.conn);
 	files_close(c->wake_fd);
-	files_close(c->link.stop_fd);
 	backlog_free(&c->backlog);
 	cond_destroy(&c->confirmed);
 	mutex_destroy(&c->mu);

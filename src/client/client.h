@@ -1,41 +1,47 @@
-/* A client of the local daemon (docs/local.md): one thread that keeps a
- * connection to a daemon, sends it the backlog, and passes its stream to a
- * subscription. Other threads publish and wait through these functions, holding
- * no lock. */
+/* The conversation with a daemon (docs/local.md): sends it the backlog, and
+ * passes its stream to a subscription. It outlives its connections. One thread
+ * connects and tends it; others publish and wait, holding no lock. */
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
+#include "client/attach.h"
 #include "member/publisher.h"
+
+#include <poll.h>
+
+#define CLIENT_FDS 2
 
 struct client;
 
-struct client_options {
-	const struct options *options;
-	const struct observer *observer;
-	struct sub *sub;
-	int64_t patience_ms;
-	/* No daemon was found for so long: returns a
-	 * connection to a member in this process, or -1. The client's thread
-	 * calls it. */
-	int (*own_member)(void *ctx);
-	void *ctx;
-};
-
 struct client_state {
 	bool connected;
-	uint16_t port; /* of the daemon; 0: none */
-	struct addr address;
-	bool full;    /* the backlog */
+	uint16_t port;                     /* of the last daemon; 0: none */
+	bool full;                         /* the backlog */
 	uint64_t added, confirmed, unsent; /* messages */
 	int64_t heard_ms;                  /* the last frame from the daemon */
 };
 
-struct client *client_new(const struct client_options *o); /* NULL with errno */
-/* Before the start; see attach_daemon. */
-enum err MUST_CHECK client_attach(struct client *c, struct buf *why);
-enum err MUST_CHECK client_start(struct client *c);
-void client_join(struct client *c); /* ends the thread; idempotent */
+enum client_news {
+	CLIENT_FINE,
+	CLIENT_SILENT, /* the daemon has just exceeded [liveness] timeout */
+	CLIENT_CLOSED
+};
+
+/* Uses config, sub and observer of `program`. NULL with errno. */
+struct client *client_new(const struct member *program);
 void client_free(struct client *c);
+
+/* The connection, for attach.h to open. client_begin comes next. */
+struct attach *client_link(struct client *c);
+void client_begin(struct client *c);
+/* Queues what is due and fills in the descriptors. Returns poll's timeout. */
+int client_watch(struct client *c, struct pollfd fds[CLIENT_FDS]);
+enum client_news client_tend(struct client *c,
+			     const struct pollfd fds[CLIENT_FDS]);
+/* Asks the daemon to close the connection, after its last receipts. */
+void client_hang_up(struct client *c);
+/* Closes it without reading those. */
+void client_close(struct client *c);
 
 /* Adds to the backlog, without waiting. */
 enum err MUST_CHECK client_send(struct client *c, const struct line *v,

@@ -1,146 +1,165 @@
 #include "client/endpoint.h"
 
-#include "client/client.h"
-#include "io/clock.h"
-#include "io/state.h"
-#include "member/embedded.h"
-#include "member/hub.h"
+#include "client/endpoint_impl.h"
 #include "gateway/local.h"
+#include "io/clock.h"
+#include "member/hub.h"
 #include "member/seeds.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
-#define STEP_MS 50  /* waits check this often for a stop */
+#define STEP_MS 50  /* waits check this often for a stop and a new route */
 #define ASK_MS 5000 /* neighbors are asked this often what they have */
 
-struct endpoint {
-	struct endpoint_options o;
-	bool attached; /* to a daemon: it publishes through the client */
-	struct client *client;         /* NULL unless attached */
-	struct member *_Atomic member; /* the caller's, or `stand_in` */
-	atomic_bool stopped, stranded;
-	/* The client's thread makes these two when the daemon stays away. */
-	struct member *stand_in;
-	struct local *local;
-	/* Published through the caller's member since a neighbor had all: */
-	_Atomic uint64_t ahead_messages, ahead_bytes;
-	_Atomic int64_t ask_ms;
-};
+/* --- the route --- */
 
-/* --- a member in place of the daemon --- */
-
-/* It leaves port and state_dir to the daemon, which may return; so it cannot
- * sign. It fetches the history, in which the client finds its place. */
-static void start_stand_in(struct endpoint *e)
+static struct route hold(struct endpoint *e)
 {
-	struct options *o = malloc(sizeof *o);
-
-	if (o == NULL)
-		return;
-	*o = *e->o.options;
-	o->any_port = o->receive = o->config.gossip.catch_up = true;
-	o->config.peer.state_dir[0] = '\0';
-	if (embedded_start(&e->stand_in, o, NULL, e->o.log) == EXIT_DONE)
-		e->member = e->stand_in;
-	free(o);
+	mutex_lock(&e->mu);
+	while (e->frozen)
+		cond_wait(&e->changed, &e->mu);
+	e->holders++;
+	mutex_unlock(&e->mu);
+	return e->route;
 }
 
-static int connect_own_member(void *ctx)
+struct member *endpoint_hold(struct endpoint *e)
 {
-	struct endpoint *e = ctx;
-	int fd = -1;
+	return hold(e).member;
+}
 
-	if (e->member == NULL && !e->stopped)
-		start_stand_in(e);
-	local_end(e->local, clock_ms());
-	local_free(e->local);
-	e->local = e->member != NULL ? local_pair(e->member, &fd) : NULL;
-	e->stranded = fd < 0;
-	if (e->stranded && !e->stopped && e->o.stranded != NULL)
-		e->o.stranded(e->o.observer.ctx);
-	return fd;
+void endpoint_release(struct endpoint *e)
+{
+	mutex_lock(&e->mu);
+	if (--e->holders == 0 && e->frozen)
+		cond_broadcast(&e->changed);
+	mutex_unlock(&e->mu);
+}
+
+bool route_freeze(struct endpoint *e, int64_t deadline_ms)
+{
+	bool free;
+
+	mutex_lock(&e->mu);
+	e->frozen = true;
+	while (e->holders > 0 &&
+	       cond_wait_until(&e->changed, &e->mu, deadline_ms))
+		;
+	free = e->holders == 0;
+	mutex_unlock(&e->mu);
+	return free;
+}
+
+void route_thaw(struct endpoint *e)
+{
+	mutex_lock(&e->mu);
+	e->frozen = false;
+	cond_broadcast(&e->changed);
+	mutex_unlock(&e->mu);
 }
 
 /* --- questions --- */
 
-struct member *endpoint_member(struct endpoint *e)
+bool endpoint_is_member(const struct endpoint *e)
 {
-	return e->member;
+	return e->role == ROLE_MEMBER;
 }
 
 uint16_t endpoint_daemon(struct endpoint *e)
 {
-	return e->client != NULL ? client_state(e->client).port : 0;
-}
-
-struct addr endpoint_daemon_address(struct endpoint *e)
-{
-	return client_state(e->client).address;
+	return e->role == ROLE_CLIENT ? client_state(e->client).port : 0;
 }
 
 uint64_t endpoint_unsent(struct endpoint *e)
 {
-	return e->client != NULL ? client_state(e->client).unsent : 0;
+	return client_state(e->client).unsent;
+}
+
+void endpoint_name_socket(struct endpoint *e, struct buf *out)
+{
+	const char *directory = e->me->config->control.directory;
+	unsigned port = client_state(e->client).port;
+
+	buf_visible(out, directory, strlen(directory));
+	if (port != 0)
+		buf_fmt(out, "/" LOCAL_PREFIX "-%u.sock", port);
+	else
+		buf_str(out, "/" LOCAL_PREFIX "-*.sock");
 }
 
 bool endpoint_is_linked(struct endpoint *e)
 {
-	return e->member != NULL ? hub_neighbor_count(e->member->hub) > 0
+	struct member *me = endpoint_hold(e);
+	bool linked = me != NULL ? hub_neighbor_count(me->hub) > 0
 				 : client_state(e->client).connected;
+
+	endpoint_release(e);
+	return linked;
 }
 
-const char *endpoint_trouble(struct endpoint *e)
+void endpoint_trouble(struct endpoint *e, struct buf *out)
 {
-	const char *why;
+	struct member *me = endpoint_hold(e);
+	const char *why = me != NULL ? seeds_trouble(me->seeds) : NULL;
 
-	if (e->member == NULL)
-		return "and the daemon of this machine does not answer";
-	why = seeds_trouble(e->member->seeds);
-	return why != NULL ? why + strlen(SEEDS_ALONE)
-			   : "and no seed knows another peer";
-}
-
-bool endpoint_is_current(struct endpoint *e)
-{
-	return sub_is_current(e->o.sub) &&
-	       (e->member == NULL || hub_stats(e->member->hub).current);
+	if (me != NULL) {
+		buf_str(out, why != NULL ? why + strlen(SEEDS_ALONE)
+					 : "and no seed knows another peer");
+	} else {
+		buf_str(out,
+			"and the daemon of this machine does not answer at ");
+		endpoint_name_socket(e, out);
+	}
+	endpoint_release(e);
 }
 
 /* --- waiting --- */
+
+static int64_t next_step(int64_t deadline_ms)
+{
+	int64_t step_ms = clock_ms() + STEP_MS;
+
+	return deadline_ms < step_ms ? deadline_ms : step_ms;
+}
 
 /* Is there a neighbor, or a daemon that works or may return? A daemon confirms
  * or gives up its neighbors within its own timeouts; one that is silent for
  * longer hangs. */
 static bool has_hope(struct endpoint *e, int64_t began_ms)
 {
-	const struct config *c = &e->o.options->config;
-	struct client_state s;
+	const struct config *c = e->me->config;
+	struct client_state s = client_state(e->client);
 
-	if (e->member != NULL)
+	if (e->role == ROLE_MEMBER)
 		return endpoint_is_linked(e);
-	s = client_state(e->client);
 	if (!s.connected)
-		return !e->stranded;
+		return e->role != ROLE_CUT_OFF;
 	return clock_ms() - (s.heard_ms > began_ms ? s.heard_ms : began_ms) <
 	       c->liveness.timeout_ms + c->gossip.publish_wait_ms;
 }
 
-/* count: of the client's messages, or a seq of the member. */
-static enum err wait_confirmed(struct endpoint *e, uint64_t count,
-			       int64_t deadline_ms)
+/* A member is replaced only after a daemon has all of its messages. */
+static bool wait_step(struct endpoint *e, const struct route *r, uint64_t count,
+		      int64_t step_ms)
+{
+	bool confirmed;
+
+	if (!r->direct)
+		return client_wait_confirmed(e->client, count, step_ms);
+	confirmed = hold(e).number != r->number ||
+		    hub_wait_taken(r->member->hub, count, step_ms);
+	endpoint_release(e);
+	return confirmed;
+}
+
+/* count: of the client's messages, or on a direct route a seq. */
+static enum err wait_confirmed(struct endpoint *e, const struct route *r,
+			       uint64_t count, int64_t deadline_ms)
 {
 	int64_t began_ms = clock_ms(), hope_ms = began_ms;
 
-	for (;;) {
-		int64_t step_ms = clock_ms() + STEP_MS;
-
-		step_ms = deadline_ms < step_ms ? deadline_ms : step_ms;
-		if (e->attached
-			    ? client_wait_confirmed(e->client, count, step_ms)
-			    : hub_wait_taken(e->member->hub, count, step_ms))
-			return ERR_OK;
+	while (!wait_step(e, r, count, next_step(deadline_ms))) {
 		if (e->stopped)
 			return ERR_STOPPED;
 		if (clock_ms() >= deadline_ms)
@@ -150,14 +169,26 @@ static enum err wait_confirmed(struct endpoint *e, uint64_t count,
 		else if (clock_ms() - hope_ms >= e->o.options->wait_ms)
 			return ERR_TIMEOUT;
 	}
+	return ERR_OK;
 }
 
 enum err endpoint_flush(struct endpoint *e, int64_t deadline_ms)
 {
-	return wait_confirmed(e,
-			      e->attached ? client_state(e->client).added
-					  : hub_ask_taken(e->member->hub),
-			      deadline_ms);
+	struct route r = hold(e);
+	uint64_t count = r.direct ? hub_ask_taken(r.member->hub)
+				  : client_state(e->client).added;
+
+	endpoint_release(e);
+	return wait_confirmed(e, &r, count, deadline_ms);
+}
+
+void endpoint_wait_settled(struct endpoint *e, int64_t deadline_ms)
+{
+	struct member *me = endpoint_hold(e);
+
+	if (me != NULL)
+		hub_wait_settled(me->hub, deadline_ms);
+	endpoint_release(e);
 }
 
 enum err endpoint_wait_linked(struct endpoint *e)
@@ -165,12 +196,13 @@ enum err endpoint_wait_linked(struct endpoint *e)
 	int64_t deadline_ms = clock_ms() + e->o.options->wait_ms;
 
 	while (!e->stopped) {
-		int64_t step_ms = clock_ms() + STEP_MS;
+		struct member *me = endpoint_hold(e);
+		bool linked =
+			me == NULL ||
+			hub_wait_neighbor(me->hub, next_step(deadline_ms));
 
-		if (e->member == NULL ||
-		    hub_wait_neighbor(e->member->hub, deadline_ms < step_ms
-							      ? deadline_ms
-							      : step_ms))
+		endpoint_release(e);
+		if (linked)
 			return ERR_OK;
 		if (clock_ms() >= deadline_ms)
 			return ERR_TIMEOUT;
@@ -178,150 +210,63 @@ enum err endpoint_wait_linked(struct endpoint *e)
 	return ERR_STOPPED;
 }
 
-/* --- publishing --- */
-
-/* Asks now and then also below the limit, because a stop leaves no time to ask
- * about hours. */
-enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n)
-{
-	if (publisher_is_ahead(e->member->config, e->ahead_messages,
-			       e->ahead_bytes)) {
-		enum err err = endpoint_flush(e, INT64_MAX);
-
-		if (err != ERR_OK)
-			return err;
-		e->ahead_messages = e->ahead_bytes = 0;
-	} else if (e->ahead_messages > 0 && clock_ms() >= e->ask_ms) {
-		(void)hub_ask_taken(e->member->hub);
-		e->ask_ms = clock_ms() + ASK_MS;
-	}
-	e->ahead_messages += n;
-	e->ahead_bytes += publisher_weight(v, n);
-	return ERR_OK;
-}
-
-static enum err send_as_client(struct endpoint *e, const struct line *v,
-			       size_t n, size_t *sent)
-{
-	struct client_state s;
-	enum err err = ERR_OK;
-
-	while (err == ERR_OK && (s = client_state(e->client)).full)
-		err = wait_confirmed(e, s.confirmed + 1, INT64_MAX);
-	return err == ERR_OK ? client_send(e->client, v, n, sent) : err;
-}
-
-enum err endpoint_send(struct endpoint *e, const struct line *v, size_t n,
-		       size_t *sent)
-{
-	struct range said = { .first = 1 };
-	enum err err;
-
-	*sent = 0;
-	if (e->stopped)
-		return ERR_STOPPED;
-	if (e->attached)
-		return send_as_client(e, v, n, sent);
-	err = endpoint_keep_pace(e, v, n);
-	if (err == ERR_OK)
-		err = publisher_send_lines(e->member, v, n, true, &said);
-	*sent = (size_t)(said.last + 1 - said.first);
-	return err;
-}
-
-/* --- life --- */
-
-static bool lacks_key(const struct options *o)
-{
-	const char *key_file = o->config.security.key_file;
-
-	return *key_file != '\0' && access(key_file, R_OK) != 0;
-}
-
-/* A long --wait must not stall a program that could go on without the daemon.
- */
-static int64_t patience_ms(const struct options *o)
-{
-	bool depends = lacks_key(o) || (o->send && o->config.security.sign);
-
-	return depends || o->wait_ms < OPTIONS_WAIT_MS ? o->wait_ms
-						       : OPTIONS_WAIT_MS;
-}
-
-struct endpoint *endpoint_new(const struct endpoint_options *o)
-{
-	struct endpoint *e = calloc(1, sizeof *e);
-
-	if (e == NULL)
-		return NULL;
-	e->o = *o;
-	e->client = client_new(&(struct client_options){
-		o->options, &e->o.observer, o->sub, patience_ms(o->options),
-		connect_own_member, e });
-	if (e->client != NULL)
-		return e;
-	free(e);
-	return NULL;
-}
-
-/* Readers may know a publisher by the key in its own state_dir, which no daemon
- * has locked. */
-static bool signs_itself(const struct options *o)
-{
-	const struct config *c = &o->config;
-	struct state *state = NULL;
-	struct buf why = { 0 };
-	bool signs = o->send && c->security.sign &&
-		     *c->peer.state_dir != '\0' &&
-		     state_open(&state, c->peer.state_dir, &why) == ERR_OK;
-
-	state_close(state);
-	buf_free(&why);
-	return signs;
-}
-
-enum err endpoint_attach(struct endpoint *e, struct buf *why)
-{
-	const struct options *o = e->o.options;
-
-	e->attached = options_may_attach(o) && !signs_itself(o) &&
-		      client_attach(e->client, why) == ERR_OK;
-	if (e->attached)
-		return ERR_OK;
-	client_free(e->client);
-	e->client = NULL;
-	if (why->len > 0 && lacks_key(o))
-		return ERR_REFUSED;
-	buf_reset(why);
-	return ERR_NOT_FOUND;
-}
-
-enum err endpoint_start(struct endpoint *e, struct member *own)
-{
-	e->member = own;
-	return e->client != NULL ? client_start(e->client) : ERR_OK;
-}
-
 void endpoint_stop(struct endpoint *e)
 {
 	e->stopped = true;
 }
 
-void endpoint_join(struct endpoint *e)
+/* --- publishing --- */
+
+/* Waits while too much is unconfirmed, on either kind of route. */
+static enum err wait_room(struct endpoint *e)
 {
-	if (e->client != NULL)
-		client_join(e->client);
-	local_end(e->local, clock_ms());
-	local_free(e->local);
-	e->local = NULL;
+	struct client_state s;
+	enum err err = ERR_OK;
+
+	if (publisher_is_ahead(e->me->config, e->ahead_messages,
+			       e->ahead_bytes) &&
+	    (err = endpoint_flush(e, INT64_MAX)) == ERR_OK)
+		e->ahead_messages = e->ahead_bytes = 0;
+	while (err == ERR_OK && (s = client_state(e->client)).full)
+		err = wait_confirmed(e, &(struct route){ 0 }, s.confirmed + 1,
+				     INT64_MAX);
+	return err;
 }
 
-void endpoint_free(struct endpoint *e)
+/* Asks now and then also below the limit, because a stop leaves no time to ask
+ * about hours. */
+static void count_ahead(struct endpoint *e, const struct line *v, size_t n)
 {
-	if (e == NULL)
-		return;
-	endpoint_join(e);
-	embedded_end(e->stand_in);
-	client_free(e->client);
-	free(e);
+	if (e->ahead_messages > 0 && clock_ms() >= e->ask_ms) {
+		(void)hub_ask_taken(e->me->hub);
+		e->ask_ms = clock_ms() + ASK_MS;
+	}
+	e->ahead_messages += n;
+	e->ahead_bytes += publisher_weight(v, n);
+}
+
+enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n)
+{
+	count_ahead(e, v, n);
+	return wait_room(e);
+}
+
+enum err endpoint_send(struct endpoint *e, const struct line *v, size_t n,
+		       size_t *sent)
+{
+	enum err err = e->stopped ? ERR_STOPPED : wait_room(e);
+	struct range said;
+
+	*sent = 0;
+	if (err != ERR_OK)
+		return err;
+	if (hold(e).direct) {
+		count_ahead(e, v, n);
+		err = publisher_send_lines(e->me, v, n, true, &said);
+		*sent = (size_t)(said.last + 1 - said.first);
+	} else {
+		err = client_send(e->client, v, n, sent);
+	}
+	endpoint_release(e);
+	return err;
 }

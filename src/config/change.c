@@ -4,6 +4,7 @@
 #include "config/table.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -78,6 +79,35 @@ bool config_next_change(const struct config *a, const struct config *b,
 		if (other_seed(a, b, (*at)++ - config_key_count, setting))
 			return true;
 	return false;
+}
+
+bool config_next_chosen(const struct config *c, size_t *at,
+			char setting[CONFIG_SETTING_MAX])
+{
+	struct config *defaults = malloc(sizeof *defaults);
+	bool found = false;
+
+	while (defaults != NULL && !found && *at < config_key_count) {
+		const struct config_key *k = &config_keys[(*at)++];
+
+		found = config_value_read(k, defaults, k->preset) == ERR_OK &&
+			!same_value(k, c, defaults);
+		if (found)
+			snprintf(setting, CONFIG_SETTING_MAX, "%s.%s",
+				 k->section, k->name);
+	}
+	free(defaults);
+	return found;
+}
+
+void config_print_value(const struct config *c, const char *setting,
+			struct buf *out)
+{
+	int n = (int)strcspn(setting, ".");
+	char section[CONFIG_SETTING_MAX];
+
+	snprintf(section, sizeof section, "%.*s", n, setting);
+	config_value_print(config_key_find(section, setting + n + 1), c, out);
 }
 
 static void keep_seed(struct config *c, const struct config *from,

@@ -10,7 +10,6 @@
 #include "base/buf.h"
 #include "config/config.h"
 
-#define CONFIG_KEYS_MAX 96 /* rows, for arrays with one entry per key */
 #define CONFIG_SEEDS_SECTION "seeds"
 #define CONFIG_COMMENT_CURE                                              \
 	"a comment behind a value begins with a blank and ';', or with " \

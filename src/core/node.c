@@ -39,6 +39,7 @@ struct node *node_new(const struct node_options *o)
 	s = step_of(n, 0, NULL);
 	n->n.config = o->config;
 	n->n.self = o->self;
+	n->n.standby = o->standby;
 	n->n.learn_address = o->learn_address;
 	rng_init(&n->n.rng, o->rng_seed);
 	n->n.nonces = rng_u64(&n->n.rng) & (NONCE_MAX - 1);
@@ -204,6 +205,41 @@ static void on_link_event(struct step *s, const struct event *ev)
 	}
 }
 
+static void on_request_of_user(struct step *s, const struct event *ev)
+{
+	switch (ev->kind) {
+	case EV_OUTPUT:
+		gossip_on_output(s, ev->output_slow);
+		break;
+	case EV_PUBLISH:
+		gossip_on_publish(s, &ev->publish);
+		break;
+	case EV_SYNC:
+		sync_begin(s);
+		break;
+	case EV_SUBSCRIBE:
+		dating_subscribe(s, ev->since_ms);
+		break;
+	case EV_FIND:
+		find_begin(s, &ev->find);
+		break;
+	case EV_CONFIG:
+		configure(s, ev->config);
+		break;
+	case EV_STOP:
+		stop(s);
+		break;
+	case EV_MOVE:
+		overlay_move(s, ev->port);
+		break;
+	case EV_DIAL:
+		overlay_introduce(s, &ev->dial);
+		break;
+	default:
+		break;
+	}
+}
+
 /* What neighbors are told does not change who they are. */
 static bool concerns_membership(const struct event *ev)
 {
@@ -263,27 +299,8 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 	case EV_DRAINED:
 		on_link_event(&s, ev);
 		break;
-	case EV_OUTPUT:
-		gossip_on_output(&s, ev->output_slow);
-		break;
-	case EV_PUBLISH:
-		gossip_on_publish(&s, &ev->publish);
-		break;
-	case EV_SYNC:
-		sync_begin(&s);
-		break;
-	case EV_SUBSCRIBE:
-		dating_subscribe(&s, ev->since_ms);
-		break;
-	case EV_FIND:
-		find_begin(&s, &ev->find);
-		break;
-	case EV_CONFIG:
-		configure(&s, ev->config);
-		break;
-	case EV_STOP:
-		stop(&s);
-		break;
+	default:
+		on_request_of_user(&s, ev);
 	}
 	if (concerns_membership(ev))
 		n->m.due_ms = earlier(registration_deadline(&s),
@@ -309,6 +326,11 @@ int64_t node_deadline_ms(const struct node *n)
 const struct identity *node_self(const struct node *n)
 {
 	return &n->n.self;
+}
+
+const struct identity *node_run(const struct node *n)
+{
+	return own_run(&n->n);
 }
 
 uint64_t node_next_seq(const struct node *n)

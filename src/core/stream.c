@@ -8,7 +8,7 @@ struct outlook node_outlook(const struct node *n)
 {
 	const struct gossip *g = &n->g;
 	bool looked = g->missed.look_ms == NEVER_MS;
-	struct outlook o = { .self = n->n.self,
+	struct outlook o = { .self = *own_run(&n->n),
 			     .end = g->store.arrived,
 			     .end_bytes = g->store.arrived_bytes,
 			     .revision = g->store.urgent,
@@ -254,6 +254,17 @@ void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 	c->followed = n->g.store.revision;
 }
 
+void node_held(const struct node *n, struct buf *ranges)
+{
+	for (const struct origin *r = n->g.origins.oldest; r != NULL;
+	     r = r->next)
+		for (size_t i = 0; i < r->held.n; i++)
+			buf_add(ranges,
+				&(struct range){ r->id, r->held.v[i].first,
+						 r->held.v[i].last },
+				sizeof(struct range));
+}
+
 void node_keep_from(struct node *n, uint64_t place)
 {
 	n->g.settling.read_to = place;
@@ -287,7 +298,8 @@ enum fate node_fate(struct node *n, struct range *r)
 							  : FATE_UNKNOWN;
 	}
 	if (ranges_overlap(&o->covered, r->first, r->last, &v) && cut_at(r, v))
-		return o->held.n > 0 && o->held.v[0].first < r->first
+		return o->held.n > 0 && o->held.v[0].first < r->first &&
+				       ranges_has(&o->absent, r->first)
 			       ? FATE_LOST
 			       : FATE_GONE;
 	v = (struct span){ 1, timeline_head(&o->timeline).seq };

@@ -26,6 +26,7 @@ struct sub {
 	struct cond room;
 	void (*wake)(void *ctx);
 	void *wake_ctx;
+	unsigned waking; /* calls of it that are under way */
 	struct ledger ledger;
 	struct event_queue queue;
 	/* Needs no place in the queue, so that it can report a lack of memory.
@@ -166,6 +167,9 @@ void sub_connect(struct sub *s, void (*wake)(void *ctx), void *ctx)
 void sub_disconnect(struct sub *s)
 {
 	mutex_lock(&s->mu);
+	s->wake = NULL;
+	while (s->waking > 0)
+		cond_wait(&s->room, &s->mu);
 	if (sub_is_current(s))
 		s->complete_ms = clock_ms();
 	if (s->ledger.since == 0)
@@ -210,9 +214,15 @@ static void unlock_and_wake(struct sub *s) RELEASES(s->mu)
 	publish_state(s);
 	if (s->level >= before)
 		wake = NULL;
-	mutex_unlock(&s->mu);
-	if (wake != NULL)
+	if (wake != NULL) {
+		s->waking++;
+		mutex_unlock(&s->mu);
 		wake(ctx);
+		mutex_lock(&s->mu);
+		s->waking--;
+		cond_broadcast(&s->room);
+	}
+	mutex_unlock(&s->mu);
 }
 
 size_t sub_read(struct sub *s, struct sub_event *out, size_t max, size_t bytes)

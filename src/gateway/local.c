@@ -32,6 +32,7 @@ struct local {
 	struct unix_socket socket;
 	struct interest woken, called; /* in wake_fd and in the socket */
 	int64_t accept_ms; /* out of descriptors: not before */
+	int64_t restore_ms; /* when to check that the socket exists */
 	struct host host;
 	/* The open question to the neighbors: do they have all up to that seq?
 	 */
@@ -184,6 +185,18 @@ static void accept_guest(struct local *l)
 		l->accept_ms = clock_ms() + TICK_MS;
 }
 
+static void restore_socket(struct local *l)
+{
+	if (clock_ms() < l->restore_ms)
+		return;
+	l->restore_ms = clock_ms() + UNIX_SOCKET_LOOK_MS / 2;
+	if (!unix_socket_restore(&l->socket))
+		return;
+	l->called.wanted = 0; /* epoll has dropped the old one */
+	log_warn(l->host.me->log, "clients", "%s was removed; created it again",
+		 l->socket.path);
+}
+
 static void dismiss(struct local *l, bool all)
 {
 	for (size_t i = l->n; i-- > 0;) {
@@ -243,7 +256,7 @@ static void wait_for_work(struct local *l)
 			 !g->accepted || g->waits || g->skipped.len > 0;
 	}
 	n = epoll_wait(l->epoll_fd, seen, LOCAL_CLIENTS_MAX,
-		       ticks ? TICK_MS : -1);
+		       ticks ? TICK_MS : UNIX_SOCKET_LOOK_MS);
 	for (int i = 0; i < n; i++)
 		((struct interest *)seen[i].data.ptr)->seen = seen[i].events;
 	if (l->woken.seen != 0)
@@ -292,6 +305,7 @@ static void *run(void *arg)
 			guest_feed(&l->host, l->guests[i]);
 		if (is_done(l))
 			return NULL;
+		restore_socket(l);
 		wait_for_work(l);
 		hear_guests(l);
 		if (l->called.seen != 0)

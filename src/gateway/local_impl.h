@@ -24,6 +24,14 @@ struct host {
 	uint64_t given_bytes; /* in the store, of all clients so far */
 };
 
+/* require_signed also applies to messages that are published here. */
+static inline bool hides_own(const struct host *h)
+{
+	const struct config *c = h->me->config;
+
+	return c->security.require_signed && !c->security.sign;
+}
+
 /* Events of a descriptor. */
 struct interest {
 	uint32_t wanted, seen;

@@ -62,17 +62,23 @@ static void on_follow(struct host *h, struct guest *g,
 {
 	const struct config *c = h->me->config;
 	struct message reply = { .type = MSG_PEER_REPLY };
+	char ids[KEYS_IDS_MAX];
 
+	keys_ids(h->me->to_peers.keys, ids);
 	g->accepted =
 		!h->is_daemon || (is_our_network(c, m) && can_serve(c, m));
 	g->ended = !g->accepted;
 	g->reads = g->accepted && m->receive;
 	subscribe(g, m);
+	if (g->accepted && !g->cursor.fresh)
+		hub_fetch_since(h->me->hub, g->cursor.since_ms);
 	g->data_max = m->data_max;
 	reply.peer_reply = (struct msg_peer_reply){
 		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
 		.id = h->now.self,
-		.neighbors = hub_neighbor_count(h->me->hub)
+		.neighbors = hub_neighbor_count(h->me->hub),
+		.keys = { ids, strlen(ids) },
+		.require_signed = c->security.require_signed
 	};
 	framed_say(&g->conn, &reply);
 	guest_feed(h, g); /* before another client publishes */
@@ -173,6 +179,13 @@ static void on_control(struct host *h, struct guest *g, const struct message *m)
 		on_doubts(h, g, &m->have.ranges);
 	else if (m->type == MSG_PRUNE || m->type == MSG_GRAFT)
 		g->paused = m->type == MSG_PRUNE;
+	else if (m->type == MSG_LIVELINESS)
+		framed_say(
+			&g->conn,
+			&(struct message){ .type = MSG_LIVELINESS_REPLY,
+					   .liveliness_reply = {
+						   .nonce = m->liveliness.nonce,
+						   .id = h->now.self } });
 	else if (m->type == MSG_BYE)
 		g->ended = true;
 	else
@@ -203,10 +216,14 @@ static bool say_numbers(void *ctx, const struct range *numbers)
 
 static void publish(struct host *h, struct guest *g, struct intake *in)
 {
-	struct proxy proxy = { say_numbers, in, .is_news = h->is_daemon };
+	struct proxy proxy = { say_numbers, in,
+			       .is_news = h->is_daemon && !hides_own(h) };
 	struct range said;
 	enum err e = publisher_send_for(h->me, &proxy, in->lines, in->n, &said);
 
+	if (h->is_daemon && hides_own(h))
+		reject_note(&h->me->rejects, REJECT_UNSIGNED, NULL,
+			    "a local client: this daemon does not sign");
 	if (said.last >= said.first) {
 		g->given = h->given = said.last;
 		in->numbers.first = said.last + 1;

@@ -160,7 +160,7 @@ static void collect(void *ctx, const struct sub_event *e)
 static void send_next(struct host *h, struct guest *g)
 {
 	struct buf events = { 0 };
-	const struct sub_event *v;
+	struct sub_event *v;
 	size_t n;
 
 	g->cursor.put = collect;
@@ -170,8 +170,11 @@ static void send_next(struct host *h, struct guest *g)
 	g->more = hub_read(h->me->hub, &g->cursor);
 	g->cursor.ctx = NULL;
 	g->conn.out.failed |= events.failed;
-	v = (const void *)events.data;
+	v = (void *)events.data;
 	n = events.len / sizeof *v;
+	for (size_t i = 0; i < n && hides_own(h); i++)
+		if (v[i].batch != NULL && v[i].batch->key[0] == '\0')
+			v[i].kind = SUB_SKIPPED;
 	for (size_t i = 0; i < n;)
 		i += send_events(g, v + i, n - i);
 	for (size_t i = 0; i < n; i++)

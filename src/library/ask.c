@@ -13,9 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-static struct member *member_of(const seedpeer *p)
+static struct member *member_of(seedpeer *p)
 {
-	return endpoint_member(p->parts.endpoint);
+	return &p->parts.member;
 }
 
 static int show_peers(void *ctx, const struct prompt_request *q, struct buf *b)
@@ -95,6 +95,7 @@ int seedpeer_ask(seedpeer *p, const char *command, char **json)
 {
 	struct buf answer = { 0 };
 	int rc = handle_check_running(p);
+	bool member;
 
 	if (json == NULL)
 		return failure(EINVAL, "the place for the answer is NULL");
@@ -103,10 +104,12 @@ int seedpeer_ask(seedpeer *p, const char *command, char **json)
 		return rc;
 	if (command == NULL || !utf8_valid(command, strlen(command)))
 		return failure(EINVAL, "a command must be UTF-8 text");
-	if (member_of(p) != NULL)
+	member = endpoint_hold(p->parts.endpoint) != NULL;
+	if (member)
 		rc = prompt_run(commands, p, command, strlen(command), true,
 				&answer);
-	else
+	endpoint_release(p->parts.endpoint);
+	if (!member)
 		rc = ask_daemon(p, command, &answer);
 	if (rc >= 0 && buf_text(&answer) == NULL)
 		rc = failure_of(ERR_NOMEM);

@@ -12,6 +12,7 @@ struct events {
 	struct sub *sub;
 	int fd; /* eventfd */
 	atomic_bool stopped;
+	struct seedpeer_event *_Atomic notice; /* follows the queued events */
 	atomic_bool busy; /* `current` is not used up, or is being read */
 
 	struct mutex take_mu; /* guards these three */
@@ -30,7 +31,7 @@ static void update_fd(void *events)
 	bool waiting;
 
 	mutex_lock(&q->fd_mu);
-	waiting = !sub_is_empty(q->sub) || q->busy;
+	waiting = !sub_is_empty(q->sub) || q->busy || q->notice != NULL;
 	if (q->readable && !waiting)
 		(void)!eventfd_read(q->fd, &count);
 	/* events_stop takes no lock, so that read may have undone its write. */
@@ -107,6 +108,26 @@ static struct seedpeer_event *convert(struct events *q) NEEDS(q->take_mu)
 	return copy;
 }
 
+void events_cut_off(struct events *q, const char *why)
+{
+	struct seedpeer_event e = { .kind = SEEDPEER_CUT_OFF,
+				    .origin = "",
+				    .data = why,
+				    .size = strlen(why) };
+
+	free(atomic_exchange(&q->notice, event_copy(&e, 0)));
+	update_fd(q);
+}
+
+static enum err take_notice(struct events *q, struct seedpeer_event **out)
+{
+	*out = atomic_exchange(&q->notice, NULL);
+	if (*out == NULL)
+		return ERR_NOT_FOUND;
+	update_fd(q);
+	return ERR_OK;
+}
+
 static enum err take_locked(struct events *q, struct seedpeer_event **out)
 	NEEDS(q->take_mu)
 {
@@ -114,7 +135,7 @@ static enum err take_locked(struct events *q, struct seedpeer_event **out)
 
 	if (!q->busy) {
 		if (sub_is_empty(q->sub))
-			return ERR_NOT_FOUND;
+			return take_notice(q, out);
 		q->busy = true;
 		(void)sub_read(q->sub, e, 1, SIZE_MAX); /* its only reader */
 		if (e->kind != SUB_MISSED)
@@ -186,6 +207,7 @@ void events_free(struct events *q)
 	if (q == NULL)
 		return;
 	batch_release(q->current.batch);
+	free(q->notice);
 	sub_free(q->sub);
 	files_close(q->fd);
 	mutex_destroy(&q->fd_mu);

@@ -18,6 +18,7 @@ struct sub *events_sub(const struct events *q);
 /* The next event, to be freed with free(). ERR_NOT_FOUND: none waits.
  * ERR_NOMEM: it stays queued. */
 enum err MUST_CHECK events_take(struct events *q, struct seedpeer_event **out);
+void events_cut_off(struct events *q, const char *why);
 /* Readable while an event waits, and after events_stop. */
 int events_fd(const struct events *q);
 void events_stop(struct events *q); /* safe in a signal handler */

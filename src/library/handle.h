@@ -19,13 +19,17 @@ struct setup {
 	void *log_ctx;
 };
 
-/* All that a start makes; constant until the end. */
+/* All that a start makes. */
 struct parts {
 	struct log *log;
 	struct events *events;
 	struct seed *seed;
-	struct member *member; /* NULL: it attached to a daemon */
+	struct member member; /* runs while the handle is no client */
+	struct upkeep upkeep;
 	struct endpoint *endpoint;
+	pthread_t supervisor;
+	bool has_supervisor;
+	int end_fd; /* eventfd: ends that thread */
 };
 
 struct seedpeer {

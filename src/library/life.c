@@ -1,6 +1,7 @@
 /* Making, starting and ending a handle. */
 #include "io/clock.h"
 #include "io/complain.h"
+#include "io/files.h"
 #include "library/events.h"
 #include "library/failure.h"
 #include "library/setup.h"
@@ -9,6 +10,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 
 #define LAST_FLUSH_MS 600 /* leaving takes up to 1.2 s more */
 
@@ -51,7 +53,7 @@ static int configure(seedpeer *p)
 }
 
 /* The seed starts first, so that it answers the member's first question. */
-static int start_member(seedpeer *p, struct sub *sub)
+static int start_member(seedpeer *p)
 {
 	struct parts *parts = &p->parts;
 	struct complaint said = { .text = "" };
@@ -62,8 +64,7 @@ static int start_member(seedpeer *p, struct sub *sub)
 		status = embedded_seed_start(&parts->seed, &p->options.config,
 					     p->setup.seed, parts->log);
 	if (status == EXIT_DONE)
-		status = embedded_start(&parts->member, &p->options, sub,
-					parts->log);
+		status = embedded_start(&parts->member, &p->options);
 	complain_into(NULL);
 	if (status == EXIT_CONFIG)
 		return failure_said(EINVAL, said.text);
@@ -75,40 +76,103 @@ static int start_member(seedpeer *p, struct sub *sub)
 	return 0;
 }
 
-static int attach_or_join(seedpeer *p, struct sub *sub)
+static bool join(void *ctx)
+{
+	seedpeer *p = ctx;
+
+	if (start_member(p) == 0)
+		return true;
+	log_warn(p->parts.log, "start", "%s", seedpeer_error());
+	return false;
+}
+
+static void leave(void *ctx)
+{
+	seedpeer *p = ctx;
+
+	embedded_end(&p->parts.member);
+}
+
+static void notify(void *ctx, enum notice what, const char *text)
+{
+	seedpeer *p = ctx;
+
+	log_warn(p->parts.log, "daemon", "%s", text);
+	if (what != NOTICE_IGNORED && p->options.receive)
+		events_cut_off(p->parts.events, text);
+}
+
+static int attach_or_join(seedpeer *p)
 {
 	struct buf why = { 0 };
-	enum err e = endpoint_attach(p->parts.endpoint, &why);
+	enum err e = endpoint_choose(p->parts.endpoint, &why);
 	int rc;
 
 	if (e == ERR_NOT_FOUND)
-		rc = start_member(p, sub);
-	else if (e == ERR_REFUSED)
-		rc = failure_said(EACCES, buf_said(&why));
+		rc = start_member(p);
+	else if (e == ERR_REFUSED || e == ERR_TIMEOUT)
+		rc = failure_said(e == ERR_REFUSED ? EACCES : ETIMEDOUT,
+				  buf_said(&why));
 	else
 		rc = failure_of(e);
 	buf_free(&why);
 	return rc;
 }
 
+static void *supervise(void *arg)
+{
+	struct parts *parts = arg;
+	struct pollfd fds[1 + ENDPOINT_FDS] = { { parts->end_fd, POLLIN, 0 } };
+
+	for (;;) {
+		int wait_ms = endpoint_watch(parts->endpoint, fds + 1);
+
+		if (poll(fds, 1 + ENDPOINT_FDS, wait_ms) > 0 &&
+		    fds[0].revents != 0)
+			return NULL;
+		endpoint_tend(parts->endpoint, fds + 1);
+	}
+}
+
+static int start_supervisor(struct parts *parts)
+{
+	enum err e;
+
+	parts->end_fd = eventfd(0, EFD_CLOEXEC);
+	if (parts->end_fd < 0)
+		return failure_of(ERR_SYSTEM);
+	endpoint_start(parts->endpoint, parts->end_fd);
+	e = thread_start(&parts->supervisor, supervise, parts, "supervisor");
+	parts->has_supervisor = e == ERR_OK;
+	if (e != ERR_OK)
+		files_close(parts->end_fd);
+	return failure_of(e);
+}
+
 static int start_parts(seedpeer *p)
 {
 	const struct options *o = &p->options;
 	struct parts *parts = &p->parts;
-	struct endpoint_options eo = { .options = o, .log = parts->log };
+	struct endpoint_options eo = { .options = o,
+				       .upkeep = &parts->upkeep,
+				       .join = join,
+				       .leave = leave,
+				       .notify = notify,
+				       .ctx = p,
+				       .cancel = &p->stopped };
 	int rc;
 
 	parts->events = events_new(o);
 	if (parts->events == NULL)
 		return failure_of(ERR_SYSTEM);
-	eo.sub = events_sub(parts->events);
+	parts->member.sub = o->receive ? events_sub(parts->events) : NULL;
+	parts->member.log = parts->log;
+	upkeep_init(&parts->upkeep, &parts->member, o);
 	parts->endpoint = endpoint_new(&eo);
 	if (parts->endpoint == NULL)
 		return failure_of(ERR_SYSTEM);
-	rc = attach_or_join(p, o->receive ? eo.sub : NULL);
-	if (rc < 0)
-		return rc;
-	return failure_of(endpoint_start(parts->endpoint, parts->member));
+	rc = attach_or_join(p);
+	return rc < 0 ? rc : start_supervisor(parts);
 }
 
 static void stop_parts(const struct parts *parts)
@@ -122,8 +186,14 @@ static void stop_parts(const struct parts *parts)
 static void end_parts(struct parts *parts)
 {
 	stop_parts(parts);
+	if (parts->has_supervisor) {
+		(void)!eventfd_write(parts->end_fd, 1);
+		thread_join(parts->supervisor);
+		files_close(parts->end_fd);
+	}
 	endpoint_free(parts->endpoint);
-	embedded_end(parts->member);
+	embedded_end(&parts->member);
+	upkeep_end(&parts->upkeep);
 	embedded_seed_end(parts->seed);
 	events_free(parts->events);
 	log_close(parts->log);

@@ -19,13 +19,18 @@ static int64_t deadline_of(int timeout_ms)
 
 static int publishing_failure(seedpeer *p, enum err e)
 {
+	struct buf why = { 0 };
+	int rc;
+
 	if (e != ERR_TIMEOUT)
 		return failure_of(e);
 	if (endpoint_is_linked(p->parts.endpoint))
 		return failure(ETIMEDOUT,
 			       "no neighbor has confirmed the messages yet");
-	return failure(ETIMEDOUT, "no neighbor, %s",
-		       endpoint_trouble(p->parts.endpoint));
+	endpoint_trouble(p->parts.endpoint, &why);
+	rc = failure(ETIMEDOUT, "no neighbor, %s", buf_said(&why));
+	buf_free(&why);
+	return rc;
 }
 
 static int check_messages(const seedpeer *p, const struct iovec *v, int n)

@@ -31,7 +31,7 @@ __all__ = ["AsyncPeer", "Event", "Lost", "Message", "Peer", "Stopped"]
 
 _SONAME = "libseedpeer.so.0"
 _LIBRARY_DIRECTORY = "."  # relative to this file; the installation sets it
-_MESSAGE, _LOST = 1, 2
+_MESSAGE, _LOST, _CUT_OFF = 1, 2, 3
 _LEVELS = (logging.ERROR, logging.WARNING, logging.INFO, logging.DEBUG)
 _INT_MAX = 2**31 - 1
 
@@ -141,7 +141,10 @@ def _milliseconds(seconds: float | None) -> int:
 
 
 def _convert(e: _Event) -> Event | None:
-    """None for a kind that is newer than this file."""
+    """None for a kind that is only logged, or is newer than this file."""
+    if e.kind == _CUT_OFF:
+        reason = ctypes.string_at(e.data, e.size).decode(errors="replace")
+        logging.getLogger("seedpeer").warning("%s", reason)
     if e.kind == _MESSAGE:
         return Message(ctypes.string_at(e.data, e.size), e.origin.decode(), e.incarnation,
                        e.seq, e.time_ms, e.hops, e.key and e.key.decode(),

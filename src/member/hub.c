@@ -231,6 +231,16 @@ void hub_on_seed(struct hub *h, const struct config_seed *who,
 	hub_done(h, &w);
 }
 
+void hub_move(struct hub *h, uint16_t port)
+{
+	hub_step(h, &(struct event){ .kind = EV_MOVE, .port = port });
+}
+
+void hub_dial(struct hub *h, const struct addr *a)
+{
+	hub_step(h, &(struct event){ .kind = EV_DIAL, .dial = *a });
+}
+
 struct link_limits hub_link_limits(const struct config *c)
 {
 	return (struct link_limits){ .outbox_max = c->gossip.outbox_max,
@@ -261,7 +271,7 @@ uint64_t hub_next_seq(struct hub *h, struct identity *self)
 	uint64_t seq;
 
 	mutex_lock(&h->mu);
-	*self = *node_self(h->node);
+	*self = *node_run(h->node);
 	seq = node_next_seq(h->node);
 	mutex_unlock(&h->mu);
 	return seq;
@@ -286,7 +296,7 @@ static enum err publish_locked(struct hub *h, struct batch *b, struct work *w,
 
 	if (h->stopping)
 		return ERR_STOPPED;
-	if (!identity_equal(&b->run, node_self(h->node)))
+	if (!identity_equal(&b->run, node_run(h->node)))
 		return ERR_REFUSED;
 	hub_step_locked(h, &ev, w);
 	*sent = (size_t)(node_next_seq(h->node) - b->first);

@@ -20,13 +20,23 @@ struct outlook hub_watch(struct hub *h, struct watch *w)
 	return o;
 }
 
+void hub_fetch_since(struct hub *h, int64_t since_ms)
+{
+	hub_step(h,
+		 &(struct event){ .kind = EV_SUBSCRIBE, .since_ms = since_ms });
+}
+
+void hub_held(struct hub *h, struct buf *ranges)
+{
+	mutex_lock(&h->mu);
+	node_held(h->node, ranges);
+	mutex_unlock(&h->mu);
+}
+
 bool hub_read(struct hub *h, struct cursor *c)
 {
 	bool more;
 
-	if (!c->begun && !c->fresh)
-		hub_step(h, &(struct event){ .kind = EV_SUBSCRIBE,
-					     .since_ms = c->since_ms });
 	mutex_lock(&h->mu);
 	more = node_read(h->node, clock_ms(), c);
 	mutex_unlock(&h->mu);

@@ -1,5 +1,6 @@
 #include "member/identity.h"
 
+#include "io/clock.h"
 #include "io/complain.h"
 #include "io/files.h"
 #include "io/state.h"
@@ -64,16 +65,23 @@ int identity_open(struct member *me, const struct options *o)
 {
 	const char *dir = me->config->peer.state_dir, *text;
 	struct buf why = { 0 };
+	int64_t began_ms = clock_ms();
 	bool goes_on;
 	enum err e;
 
+	if (me->reserved.state_dir)
+		dir = "";
 	if (*dir == '\0' && me->config->security.sign && options_publishes(o)) {
-		complain("peer: " OPTIONS_SIGN_NEEDS_STATE "\n");
+		complain("peer: " OPTIONS_SIGN_NEEDS_STATE "%s\n",
+			 me->reserved.state_dir ? "; this one is the daemon's"
+						: "");
 		return EXIT_CONFIG;
 	}
 	if (*dir == '\0')
 		return EXIT_DONE;
-	e = state_open(&me->state, dir, &why);
+	while ((e = state_open(&me->state, dir, &why)) != ERR_OK &&
+	       errno == EWOULDBLOCK && marker_await(o, began_ms))
+		buf_reset(&why);
 	goes_on = e != ERR_OK && does_without(o);
 	if (e == ERR_OK)
 		e = read_signer(me, &why);

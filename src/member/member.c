@@ -1,8 +1,10 @@
 #include "member/member.h"
 
+#include "io/clock.h"
 #include "io/complain.h"
 #include "io/evidence.h"
 #include "io/pool.h"
+#include "io/state.h"
 #include "member/address.h"
 #include "member/dialer.h"
 #include "member/door.h"
@@ -68,6 +70,7 @@ static int open_server(struct member *me, const struct options *o,
 				   .serve = door_serve,
 				   .ctx = me,
 				   .rejects = &me->rejects };
+	int64_t began_ms = clock_ms();
 	char text[ADDR_TEXT_MAX];
 	enum err e;
 
@@ -81,10 +84,13 @@ static int open_server(struct member *me, const struct options *o,
 			 c.listen.port);
 		c.listen.port = 0;
 	}
-	me->moved = o->any_port;
-	if (o->any_port)
+	me->moved = me->reserved.port;
+	if (me->reserved.port)
 		c.listen.port = 0;
 	e = server_open(&me->server, &c, &me->bound);
+	while (e == ERR_SYSTEM && errno == EADDRINUSE &&
+	       marker_await(o, began_ms))
+		e = server_open(&me->server, &c, &me->bound);
 	if (e == ERR_SYSTEM && errno == EADDRINUSE && may_move(o)) {
 		c.listen.port = 0;
 		e = server_open(&me->server, &c, &me->bound);
@@ -102,9 +108,10 @@ int member_open(struct member *me, const struct options *o,
 	struct buf why = { 0 };
 	int status;
 
-	me->config = &o->config;
+	me->opened = true;
+	me->standby = options_may_attach(o);
 	me->only_publishes = o->send && !o->receive && !o->hooks_given &&
-			     o->trace_id == NULL;
+			     o->trace_id == NULL && !me->takes_over;
 	me->no_key_fd = -1;
 	mutex_init(&me->publish_mu);
 	history_init(&me->history);
@@ -153,6 +160,8 @@ int member_identify(struct member *me, const struct places *listen,
 	me->evidence = evidence_new(EVIDENCE_ADDRS);
 	if (me->evidence == NULL)
 		return fail("start", err_text(ERR_NOMEM));
+	out->standby = me->standby;
+	out->takes_over = me->takes_over;
 	out->sends_only = me->only_publishes;
 	memory_begin(me, out);
 	return EXIT_DONE;
@@ -200,6 +209,46 @@ enum err member_start(struct member *me)
 	return hub_start(me->hub);
 }
 
+/* --- making way for a daemon ------------------------------------------- */
+
+static bool move_port(struct member *me)
+{
+	struct places listen = { .n = 0 };
+	struct buf why = { 0 };
+	struct addr bound;
+
+	if (address_listen(me->config, &listen, &why) == EXIT_DONE) {
+		listen.v[0].port = 0;
+		me->moved = server_move(me->server, listen.v, listen.n,
+					&bound) == ERR_OK;
+	}
+	buf_free(&why);
+	if (!me->moved)
+		return false;
+	me->bound = bound;
+	seeds_rename(me->seeds);
+	hub_move(me->hub, bound.port);
+	log_event(me->log, LOG_INFO, KIND_START, WAY_NONE, "address", &bound,
+		  "moved here, so that the daemon can start");
+	return true;
+}
+
+/* The state_dir remembers the port, so the daemon will ask for that, too. */
+void member_release(struct member *me, const struct options *o)
+{
+	bool state = me->reserved.state_dir && me->state != NULL;
+
+	if (state)
+		memory_end(me);
+	if ((me->reserved.port || state) && !me->moved && may_move(o) &&
+	    !move_port(me))
+		return;
+	if (state) {
+		state_close(me->state);
+		me->state = NULL;
+	}
+}
+
 /* --- stopping (R15) --------------------------------------------------- */
 
 void member_leave(struct member *me)
@@ -244,6 +293,12 @@ void member_join(struct member *me)
 
 void member_free(struct member *me)
 {
+	const size_t kept = offsetof(struct member, hub);
+
+	if (!me->opened)
+		return;
+	if (me->sub != NULL)
+		sub_disconnect(me->sub);
 	if (me->server != NULL) {
 		server_stop(me->server);
 		server_join(me->server);
@@ -256,4 +311,5 @@ void member_free(struct member *me)
 	identity_close(me);
 	if (me->no_key_fd >= 0)
 		close(me->no_key_fd);
+	memset((char *)me + kept, 0, sizeof *me - kept);
 }

@@ -38,7 +38,8 @@ struct standing {
 struct seeds {
 	struct member *me;
 	on_seed *ended;
-	char about[ABOUT_MAX + 1];
+	char abouts[2][ABOUT_MAX + 1]; /* at the start, and after a move */
+	const char *_Atomic about;
 	struct pool *pools[POOLS];
 	struct mutex mu;
 	struct standing standings[CONFIG_SEEDS_MAX]; /* (mu) */
@@ -492,6 +493,19 @@ void seeds_report(struct seeds *s, const struct effect *e)
 
 /* --- life ------------------------------------------------------------- */
 
+void seeds_rename(struct seeds *s)
+{
+	struct about about = s->me->config->peer.about;
+	char *text = s->abouts[s->about != NULL];
+
+	if (s->me->reserved.name)
+		about.name[0] = '\0';
+	if (s->me->reserved.tags)
+		about.tags[0] = '\0';
+	about_join(&about, text);
+	s->about = text;
+}
+
 enum err seeds_start(struct seeds **out, struct member *me, on_seed *ended)
 {
 	struct seeds *s = calloc(1, sizeof *s);
@@ -501,7 +515,7 @@ enum err seeds_start(struct seeds **out, struct member *me, on_seed *ended)
 		return ERR_NOMEM;
 	s->me = me;
 	s->ended = ended;
-	about_join(&me->config->peer.about, s->about);
+	seeds_rename(s);
 	s->moved_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	mutex_init(&s->mu);
 	seeds_configure(s, me->config);

@@ -26,12 +26,14 @@ static void spread_seed_names(void *ctx, struct config *c)
 {
 	const struct member *me = ctx;
 
-	seeds_spread(me->seeds, c);
+	if (me->seeds != NULL)
+		seeds_spread(me->seeds, c);
 }
 
 void upkeep_init(struct upkeep *u, struct member *me, const struct options *o)
 {
 	u->me = me;
+	me->config = &o->config;
 	renewal_init(&u->renewal, me);
 	reload_init(&u->reload, o, fixed, foreign);
 	u->reload.complete = spread_seed_names;
@@ -53,6 +55,10 @@ static void configure(struct member *me, const struct config *c)
 {
 	if (c == NULL)
 		return;
+	if (me->hub == NULL) { /* a client, at present */
+		me->config = c;
+		return;
+	}
 	hub_configure(me->hub, c);
 	server_limit(me->server, c->peer.connections_max,
 		     c->peer.per_source_max);

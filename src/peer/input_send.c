@@ -76,9 +76,12 @@ size_t next_messages(struct input *in, struct line *v, size_t max)
 
 void input_say_alone(const struct peer *p)
 {
+	struct buf why = { 0 };
+
+	endpoint_trouble(p->endpoint, &why);
 	complain("peer: no neighbor within %g s, %s\n",
-		 (double)p->options->wait_ms / 1000,
-		 endpoint_trouble(p->endpoint));
+		 (double)p->options->wait_ms / 1000, buf_said(&why));
+	buf_free(&why);
 }
 
 /* Publishes them, waiting for a neighbor if there is none. */
@@ -100,7 +103,7 @@ static void note_taken(struct input *in, enum err e)
 	struct endpoint *net = in->peer->endpoint;
 
 	if (e == ERR_OK && in->stopped &&
-	    (in->peer->attached || endpoint_is_linked(net)))
+	    (!endpoint_is_member(net) || endpoint_is_linked(net)))
 		in->unproven = endpoint_flush(net, INT64_MAX) != ERR_OK;
 	in->unsent += endpoint_unsent(net);
 	in->untaken = e == ERR_STOPPED && in->unsent == 0;
@@ -122,9 +125,7 @@ void run_send(struct input *in)
 	size_t n;
 
 	/* Several neighbors are better than the first: one may just leave. */
-	if (!in->peer->attached)
-		hub_wait_settled(in->peer->member.hub,
-				 clock_ms() + SEND_SETTLE_MS);
+	endpoint_wait_settled(in->peer->endpoint, clock_ms() + SEND_SETTLE_MS);
 	while (e == ERR_OK && (n = next_messages(in, lines, PUBLISH_MAX)) > 0) {
 		e = send_lines(in, lines, n);
 		if (e == ERR_NOMEM)

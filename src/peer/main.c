@@ -1,5 +1,6 @@
 /* bin/peer: a table of contents. Options, names, signals, start, wait, stop. */
 #include "base/crypto.h"
+#include "io/clock.h"
 #include "io/complain.h"
 #include "io/control.h"
 #include "io/heap.h"
@@ -39,6 +40,7 @@ static void reload(struct peer *p)
 	c = upkeep_reload(&p->upkeep);
 	if (c == NULL)
 		return;
+	endpoint_reconsider(p->endpoint);
 	output_limit(p->output, c->gossip.output_max);
 	sub_configure(p->sub, p->options->topics, c->gossip.output_max);
 	if (hooks_configure(p->hooks, &c->hooks) != ERR_OK)
@@ -50,8 +52,7 @@ static bool on_signal(struct peer *p, int signal_fd)
 {
 	switch (signals_read(signal_fd)) {
 	case WISH_REOPEN:
-		if (!p->attached)
-			reload(p);
+		reload(p);
 		return false;
 	case WISH_STATUS:
 		peer_log_status(p);
@@ -73,35 +74,47 @@ static int watched_output(const struct peer *p)
 	return p->options->receive ? output_fd(p->output) : -1;
 }
 
-/* Of two times to wait, -1: for ever. */
-static int sooner(int a, int b)
+/* A daemon restores its marker, and a client feeds the watchdog in place of a
+ * member's thread. Returns how long until the next time. */
+static int keep_alive(struct peer *p, struct heartbeat *beat, int64_t *mark_ms)
 {
-	if (a < 0 || b < 0)
-		return a > b ? a : b;
-	return a < b ? a : b;
+	if (p->attached) {
+		heartbeat_go_on(beat);
+		return clock_left(beat->due_ms);
+	}
+	if (!options_is_daemon(p->options))
+		return -1;
+	if (clock_ms() >= *mark_ms) {
+		(void)marker_write(p->options, p->member.config);
+		*mark_ms = clock_ms() + MARKER_WAIT_MS;
+	}
+	return clock_left(*mark_ms);
 }
 
 /* Until a signal or a part of the peer wants it to end. */
 static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 {
 	struct chatter chatter;
+	struct heartbeat beat;
+	int64_t mark_ms = 0;
 
+	heartbeat_init(&beat);
 	chatter_init(&chatter, p);
 	for (;;) {
-		struct pollfd fds[4 + UPKEEP_FDS] = {
+		struct pollfd fds[4 + ENDPOINT_FDS] = {
 			{ .fd = signal_fd, .events = POLLIN },
 			{ .fd = p->finish_fd, .events = POLLIN },
 			{ .fd = watched_output(p), .events = 0 },
 			{ .fd = printed_fd(p), .events = POLLIN },
 		};
-		int upkeep =
-			p->attached ? -1 : upkeep_watch(&p->upkeep, fds + 4);
-		int wait =
-			sooner(sooner(upkeep, printed_wait(p)),
-			       sooner(chatter_wait(&chatter), quiet_wait(p)));
-		int n = poll(fds, p->attached ? 4 : 4 + UPKEEP_FDS,
-			     sooner(wait, member_hooks_update(members)));
+		int n, wait = endpoint_watch(p->endpoint, fds + 4);
 
+		wait = clock_sooner(wait, keep_alive(p, &beat, &mark_ms));
+		wait = clock_sooner(wait, printed_wait(p));
+		wait = clock_sooner(wait, chatter_wait(&chatter));
+		wait = clock_sooner(wait, quiet_wait(p));
+		wait = clock_sooner(wait, member_hooks_update(members));
+		n = poll(fds, 4 + ENDPOINT_FDS, wait);
 		if (n < 0 && errno != EINTR)
 			return;
 		if (n > 0 && fds[1].revents != 0)
@@ -112,8 +125,7 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 			peer_finish(p, EXIT_DONE);
 			return;
 		}
-		if (!p->attached)
-			upkeep_go_on(&p->upkeep);
+		endpoint_tend(p->endpoint, fds + 4);
 		chatter_say(&chatter);
 		quiet_look(p);
 		printed_look(p);
@@ -163,6 +175,7 @@ int main(int argc, char **argv)
 		peer_free(peer);
 		return status;
 	}
+	peer->signal_fd = signal_fd;
 	if (peer_start(peer) != ERR_OK)
 		return EXIT_FAILED;
 	notify_ready();

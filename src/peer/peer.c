@@ -55,67 +55,117 @@ static int fail(const char *what, const char *why)
 /* --- opening: names and sockets --------------------------------------- */
 
 /* One that only sends is gone before anybody asks. */
-static int open_http(struct peer *p)
+static int open_http(struct peer *p, bool quiet)
 {
 	const struct options *o = p->options;
 
-	return o->send && !o->receive
+	return (o->send && !o->receive) || p->member.reserved.http
 		       ? EXIT_DONE
 		       : http_open(&p->http, "peer", &p->member.config->http,
-				   o->receive);
+				   quiet);
 }
 
-/* Tells the node, or the client, what --since-last has printed before. */
-static int resume(struct peer *p, struct node_options *no)
+/* A reader that started before the marker existed may have the address. So may
+ * a seed, which keeps it; therefore the wait is short. */
+static int claim_http(struct peer *p)
 {
-	enum err e = printed_open(p, no);
+	int status = open_http(p, true);
 
-	if (e == ERR_OK)
-		e = sub_resume(p->sub, no);
-	if (e == ERR_OK && !p->attached)
-		e = hub_new(&p->member.hub, &p->member, no);
-	p->start = *no;
+	if (status != EXIT_DONE || p->http != NULL)
+		return status;
+	if (p->member.config->http.listen[0] != '\0')
+		poll(NULL, 0, 2 * MARKER_LOOK_MS);
+	return open_http(p, false);
+}
+
+static int start_status(enum err e)
+{
 	return e == ERR_OK ? EXIT_DONE
 			   : fail("start", e == ERR_SYSTEM ? strerror(errno)
 							   : err_text(e));
 }
 
-static int open_as_member(struct peer *p)
+/* Tells the subscription what --since-last has printed before. The checkpoint
+ * has a lock of its own, so that a daemon can use the same directory. */
+static int resume(struct peer *p, struct buf *why)
 {
-	struct node_options no = { 0 };
-	struct places listen = { .n = 0 };
-	int status = member_open(&p->member, p->options, &listen);
+	enum err e;
 
-	if (status == EXIT_DONE)
-		status = open_http(p);
-	if (status == EXIT_DONE)
-		status = member_identify(&p->member, &listen, &no);
-	return status == EXIT_DONE ? resume(p, &no) : status;
+	if (p->options->since_last &&
+	    state_share(&p->checkpoint, p->member.config->peer.state_dir,
+			"printed.lock", why) != ERR_OK)
+		return EXIT_CONFIG;
+	e = printed_open(p, &p->start);
+	return start_status(e == ERR_OK ? sub_resume(p->sub, &p->start) : e);
 }
 
-static int open_as_client(struct peer *p, struct buf *why)
+/* All of the member but its hub. */
+static int open_member(struct peer *p)
 {
 	const struct options *o = p->options;
-	struct node_options no = { .self = { (uint64_t)clock_wall_ms(),
-					     endpoint_daemon_address(
-						     p->endpoint) } };
+	struct places listen = { .n = 0 };
+	int status = member_open(&p->member, o, &listen);
 
-	p->attached = true;
-	p->member.config = &o->config;
-	buf_reset(why);
-	if (o->since_last &&
-	    state_open(&p->member.state, o->config.peer.state_dir, why) !=
-		    ERR_OK)
-		return EXIT_CONFIG;
-	memory_open(&p->member);
-	return resume(p, &no);
+	p->start = (struct node_options){ 0 };
+	if (status == EXIT_DONE)
+		status = options_is_daemon(o) && marker_write(o, &o->config)
+				 ? claim_http(p)
+				 : open_http(p, o->receive);
+	return status == EXIT_DONE
+		       ? member_identify(&p->member, &listen, &p->start)
+		       : status;
 }
 
-static void on_stranded(void *ctx)
+static int open_hub(struct peer *p)
 {
-	complain("peer: the daemon of this machine has stopped, and this "
-		 "program cannot join the network without it\n");
-	peer_finish(ctx, EXIT_UNREACHABLE);
+	return start_status(hub_new(&p->member.hub, &p->member, &p->start));
+}
+
+static int open_as_member(struct peer *p, struct buf *why)
+{
+	int status = open_member(p);
+
+	if (status == EXIT_DONE)
+		status = resume(p, why);
+	return status == EXIT_DONE ? open_hub(p) : status;
+}
+
+/* It needs the state_dir only to learn which run was its own last one. */
+static int open_as_client(struct peer *p, struct buf *why)
+{
+	struct member *me = &p->member;
+
+	p->attached = true;
+	p->start.self =
+		(struct identity){ (uint64_t)clock_wall_ms(),
+				   endpoint_daemon_address(p->endpoint) };
+	if (p->options->since_last && !me->reserved.state_dir &&
+	    state_open(&me->state, me->config->peer.state_dir, why) != ERR_OK)
+		return EXIT_CONFIG;
+	memory_open(me);
+	state_close(me->state);
+	me->state = NULL;
+	return resume(p, why);
+}
+
+static bool on_join(void *ctx);
+static void on_leave(void *ctx);
+
+static void on_release(void *ctx)
+{
+	struct peer *p = ctx;
+
+	if (!p->member.reserved.http)
+		return;
+	http_close(p->http);
+	p->http = NULL;
+}
+
+static void on_notice(void *ctx, enum notice what, const char *text)
+{
+	complain("peer: %s\n", text);
+	if (what == NOTICE_CUT_OFF)
+		peer_finish(ctx, EXIT_UNREACHABLE);
 }
 
 static void on_news(void *ctx, const struct news *n)
@@ -162,9 +212,12 @@ static bool subscribe(struct peer *p)
 static int open_endpoint(struct peer *p)
 {
 	struct endpoint_options o = { .options = p->options,
-				      .sub = p->sub,
-				      .observer = p->member.observer,
-				      .stranded = on_stranded };
+				      .upkeep = &p->upkeep,
+				      .join = on_join,
+				      .leave = on_leave,
+				      .release = on_release,
+				      .notify = on_notice,
+				      .ctx = p };
 	struct buf why = { 0 };
 	int status = EXIT_FAILED;
 	enum err e;
@@ -172,10 +225,13 @@ static int open_endpoint(struct peer *p)
 	p->endpoint = endpoint_new(&o);
 	if (p->endpoint == NULL)
 		return fail("start", strerror(errno));
-	e = endpoint_attach(p->endpoint, &why);
-	if (e != ERR_REFUSED)
-		status = e == ERR_OK ? open_as_client(p, &why)
-				     : open_as_member(p);
+	e = endpoint_choose(p->endpoint, &why);
+	if (e == ERR_OK)
+		status = open_as_client(p, &why);
+	else if (e == ERR_NOT_FOUND)
+		status = open_as_member(p, &why);
+	else if (e == ERR_TIMEOUT)
+		status = EXIT_UNREACHABLE;
 	if (why.len > 0)
 		complain("peer: %s\n", buf_said(&why));
 	buf_free(&why);
@@ -192,6 +248,7 @@ int peer_open(struct peer **out, const struct peer_options *o)
 	p->member.observer = (struct observer){ p, on_news, on_published };
 	p->options = o->options;
 	upkeep_init(&p->upkeep, &p->member, p->options);
+	p->signal_fd = -1;
 	p->given = o->given;
 	p->in_fd = o->in_fd;
 	p->out_fd = o->out_fd;
@@ -308,7 +365,7 @@ static enum err start_member(struct peer *p)
 		return e;
 	/* Before anybody is answered: who hears us can ask us. */
 	start_control(p);
-	if (p->control != NULL && !p->options->send && !p->options->receive)
+	if (p->control != NULL && options_is_daemon(p->options))
 		p->local = local_listen(&p->member);
 	e = server_start(p->member.server);
 	return e == ERR_OK ? peer_http_start(p) : e;
@@ -317,11 +374,9 @@ static enum err start_member(struct peer *p)
 static enum err start_threads(struct peer *p)
 {
 	const struct options *o = p->options;
-	enum err e =
-		endpoint_start(p->endpoint, p->attached ? NULL : &p->member);
+	enum err e = p->attached ? ERR_OK : start_member(p);
 
-	if (e == ERR_OK && !p->attached)
-		e = start_member(p);
+	endpoint_start(p->endpoint, p->signal_fd);
 	if (e == ERR_OK && (o->send || !o->receive))
 		e = input_start(&p->input, p);
 	return e;
@@ -363,7 +418,7 @@ static void wait_taken(struct peer *p, int64_t deadline_ms)
 {
 	while (clock_ms() < deadline_ms && p->input != NULL &&
 	       input_busy(p->input) && endpoint_is_linked(p->endpoint))
-		poll(NULL, 0, POLL_MS);
+		endpoint_linger(p->endpoint, POLL_MS);
 }
 
 /* Good-byes are said when no connection and no conversation is left; hooks have
@@ -391,6 +446,14 @@ static void leave_network(struct peer *p, int signal_fd, int64_t deadline_ms)
 	local_free(p->local);
 }
 
+static void join_member(struct peer *p)
+{
+	map_close(p->map);
+	p->map = NULL;
+	member_join(&p->member);
+	memory_end(&p->member);
+}
+
 static void join_threads(struct peer *p)
 {
 	int done = EXIT_DONE;
@@ -398,12 +461,8 @@ static void join_threads(struct peer *p)
 	if (p->input != NULL && !input_join(p->input))
 		atomic_compare_exchange_strong(&p->status, &done, EXIT_FAILED);
 	p->input = NULL;
-	if (p->attached)
-		return;
-	map_close(p->map);
-	p->map = NULL;
-	member_join(&p->member);
-	memory_end(&p->member);
+	if (!p->attached)
+		join_member(p);
 }
 
 static void stop_output(struct peer *p)
@@ -432,7 +491,7 @@ int peer_join(struct peer *p, int signal_fd)
 	if (p->output != NULL)
 		printed_look(p);
 	endpoint_stop(p->endpoint);
-	endpoint_join(p->endpoint);
+	endpoint_close(p->endpoint);
 	if (!p->attached)
 		leave_network(p, signal_fd, begun_ms + LEAVE_MS);
 	join_threads(p);
@@ -453,10 +512,8 @@ void peer_free(struct peer *p)
 	map_close(p->map);
 	printed_end(p);
 	endpoint_free(p->endpoint);
-	if (p->attached)
-		state_close(p->member.state);
-	else if (p->member.config != NULL)
-		member_free(&p->member);
+	state_close(p->checkpoint);
+	member_free(&p->member);
 	if (p->output != NULL)
 		output_free(p->output);
 	sub_free(p->sub);
@@ -466,4 +523,37 @@ void peer_free(struct peer *p)
 		close(p->finish_fd);
 	control_free(p->control);
 	free(p);
+}
+
+/* --- between client and member ------------------------------------------ */
+
+/* Such a pipeline has no log, hooks or control socket. */
+static bool on_join(void *ctx)
+{
+	struct peer *p = ctx;
+
+	p->member.memory = (struct memory){ 0 };
+	p->attached = false;
+	if (open_member(p) == EXIT_DONE && open_hub(p) == EXIT_DONE &&
+	    start_status(peer_network_start(p)) == EXIT_DONE &&
+	    start_status(start_member(p)) == EXIT_DONE)
+		return true;
+	on_leave(p);
+	return false;
+}
+
+static void on_leave(void *ctx)
+{
+	struct peer *p = ctx;
+
+	map_stop(p->map);
+	http_close(p->http);
+	p->http = NULL;
+	if (p->member.hub != NULL) {
+		server_stop_listening(p->member.server);
+		leave_network(p, -1, clock_ms() + LEAVE_MS);
+		join_member(p);
+	}
+	member_free(&p->member);
+	p->attached = true;
 }

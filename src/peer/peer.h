@@ -24,9 +24,8 @@ struct local;
 
 struct peer {
 	struct endpoint *endpoint;
-	/* A pipeline that uses the local daemon: of `member` only config and
-	 * state are in use then. */
-	bool attached;
+	/* Its member does not run at present; main changes that. */
+	atomic_bool attached;
 	struct member member;
 	struct local *local; /* NULL: it serves no clients */
 	const struct options *options;
@@ -42,6 +41,8 @@ struct peer {
 	struct http *http;       /* NULL: off */
 	struct hooks *hooks;     /* NULL: none, as in a pipeline */
 	struct printed *printed; /* NULL: without --since-last */
+	struct state *checkpoint; /* the directory of that */
+	int signal_fd;            /* for main to set before the start; or -1 */
 	struct upkeep upkeep;    /* main only; owns what the config points to */
 	int64_t started_ms;
 	int finish_fd;     /* eventfd: somebody wants the peer to end */

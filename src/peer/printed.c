@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "io/state.h"
 #include "io/thread.h"
+#include "member/hub.h"
 #include "peer/output.h"
 
 #include <errno.h>
@@ -13,6 +14,7 @@
 #include <unistd.h>
 
 #define FILE_NAME "printed"
+#define SHARED_NAME "printed.shared"
 #define HEAD "seedpeer-printed-1 " /* and since when */
 #define FILE_MAX (UINT64_C(16) << 20)
 #define GROWN_BYTES (UINT64_C(1) << 20) /* then it is written anew, shorter */
@@ -50,7 +52,7 @@ struct printed {
 static void warn(struct peer *p, const char *what)
 {
 	log_warn(p->member.log, "state", "%s: %s",
-		 state_path(p->member.state, FILE_NAME), what);
+		 state_path(p->checkpoint, FILE_NAME), what);
 }
 
 /* --- marks -------------------------------------------------------------- */
@@ -271,7 +273,7 @@ static bool load(struct peer *p, struct buf *out)
 {
 	struct printed *t = p->printed;
 	struct buf text = { 0 };
-	enum err e = state_read(p->member.state, FILE_NAME, FILE_MAX, &text);
+	enum err e = state_read(p->checkpoint, FILE_NAME, FILE_MAX, &text);
 
 	if (e == ERR_NOMEM ||
 	    (e == ERR_SYSTEM && (errno == EMFILE || errno == ENFILE))) {
@@ -284,7 +286,7 @@ static bool load(struct peer *p, struct buf *out)
 	if (!t->absent && (e != ERR_OK || !read_lines(t, &text, out))) {
 		warn(p, "damaged; now it is " FILE_NAME
 			".bad, and some messages may be printed again");
-		state_set_aside(p->member.state, FILE_NAME);
+		state_set_aside(p->checkpoint, FILE_NAME);
 		t->absent = true;
 	}
 	if (t->absent && t->until == 0)
@@ -327,7 +329,7 @@ static void write_anew(struct peer *p, struct buf *all)
 	add_lines(&text, all, 0);
 	errno = ENOMEM;
 	good = !all->failed && !text.failed &&
-	       state_write(p->member.state, FILE_NAME, text.data, text.len) ==
+	       state_write(p->checkpoint, FILE_NAME, text.data, text.len) ==
 		       ERR_OK;
 	note_result(p, good);
 	if (good) {
@@ -348,8 +350,8 @@ static void add_to_file(struct peer *p)
 		add_head(&text, t);
 	add_lines(&text, &t->unwritten, t->until);
 	errno = ENOMEM;
-	good = !text.failed && state_append(p->member.state, FILE_NAME,
-					    text.data, text.len) == ERR_OK;
+	good = !text.failed && state_append(p->checkpoint, FILE_NAME, text.data,
+					    text.len) == ERR_OK;
 	note_result(p, good);
 	/* What there is no room for is printed once more, next time. */
 	if (good || t->unwritten.len > PENDING_MAX)
@@ -381,7 +383,11 @@ static void add_own(struct peer *p, const struct identity *self)
 	struct mark m = { .range = { *self, 1, SEQ_MAX } };
 	const struct facts *last = &p->member.memory.last;
 
-	if (last->port == 0 || last->published == 0)
+	/* The last run in a directory that a daemon uses was the daemon's. */
+	if (p->member.reserved.state_dir)
+		(void)!state_append(p->checkpoint, SHARED_NAME, "", 0);
+	if (last->port == 0 || last->published == 0 ||
+	    state_has(p->checkpoint, SHARED_NAME))
 		return;
 	m.range.run.incarnation = last->incarnation;
 	if (last->port != p->member.bound.port)
@@ -471,7 +477,8 @@ int printed_wait(const struct peer *p)
 
 void printed_look(struct peer *p)
 {
-	if (p->printed != NULL && endpoint_is_current(p->endpoint) &&
+	if (p->printed != NULL && sub_is_current(p->sub) &&
+	    (p->attached || hub_stats(p->member.hub).current) &&
 	    output_is_empty(p->output))
 		p->printed->until = (uint64_t)clock_wall_ms();
 }

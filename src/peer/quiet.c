@@ -11,22 +11,25 @@
 
 static bool awaits_audit(const struct peer *p)
 {
-	const struct member *me = endpoint_member(p->endpoint);
-
-	return me != NULL && (p->options->ordered || p->options->since_last) &&
+	return !p->attached &&
+	       (p->options->ordered || p->options->since_last) &&
 	       clock_ms() < p->started_ms + AUDIT_MS &&
-	       hub_stats(me->hub).auditing;
+	       hub_stats(p->member.hub).auditing;
 }
 
 int quiet_wait(const struct peer *p)
 {
 	const struct options *o = p->options;
+	int64_t since_ms = endpoint_steady_ms(p->endpoint);
 
-	if (!o->receive || o->send || !o->wait_given)
+	/* Without a daemon, silence proves nothing. */
+	if (!o->receive || o->send || !o->wait_given || since_ms == INT64_MAX)
 		return -1;
 	if (awaits_audit(p))
 		return STEP_MS;
-	return clock_left(output_last_ms(p->output) + o->wait_ms);
+	if (output_last_ms(p->output) > since_ms)
+		since_ms = output_last_ms(p->output);
+	return clock_left(since_ms + o->wait_ms);
 }
 
 void quiet_look(struct peer *p)

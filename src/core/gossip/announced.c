@@ -15,7 +15,8 @@ static bool is_history(struct step *s, uint8_t slot, const struct msg_have *m)
 	struct gossip *g = s->g;
 
 	if (limits(s->n)->catch_up || g->history_over || !m->all ||
-	    s->n->links[slot].ages || g->owed.earliest_ms < g->owed.since_ms)
+	    g->owed.takes_over || s->n->links[slot].ages ||
+	    g->owed.earliest_ms < g->owed.since_ms)
 		return false;
 	if (s->now > g->history_ms) {
 		g->history_over = true;
@@ -68,7 +69,7 @@ void announced_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 			have_known(s, r, v->first, v->last, slot);
 			settled_note(r, slot, v->first, v->last);
 		}
-		if (identity_equal(&v->run, &s->n->self))
+		if (identity_equal(&v->run, own_run(s->n)))
 			bad |= v->last > s->n->stats.published;
 		else if (!(history && skip(s, v)) &&
 			 !pull_announce(s, &left, &a, &looks)) {

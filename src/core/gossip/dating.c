@@ -173,7 +173,7 @@ void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 		const struct run_ages *a = &m->ages.v[i];
 		bool displaces = origins_find(o, &a->run) == NULL &&
 				 origins_count(o) >= o->max;
-		struct origin *r = identity_equal(&a->run, &s->n->self)
+		struct origin *r = identity_equal(&a->run, own_run(s->n))
 					   ? NULL
 					   : record_for(s, a);
 

@@ -110,7 +110,7 @@ static void cut_to_fit(const struct step *s, struct slice *v)
 static bool publish(struct step *s, const struct slice *v, uint8_t flags)
 {
 	struct neighbors *n = s->n;
-	struct origin *r = gossip_record(s, &n->self);
+	struct origin *r = gossip_record(s, own_run(n));
 	struct way way = { .flags = flags };
 
 	if (r != NULL && r->covered.n == 0 && v->first > 1)
@@ -154,8 +154,8 @@ void gossip_on_publish(struct step *s, const struct slice *v)
 static void deliver(struct step *s, struct origin *r, struct slice v,
 		    const struct pulled *p)
 {
-	if (p->history && !r->dated && r->live_from == 0 &&
-	    s->now < s->g->history_ms) {
+	if (p->history && !s->g->owed.takes_over && !r->dated &&
+	    r->live_from == 0 && s->now < s->g->history_ms) {
 		r->start = larger(r->start, v.last);
 		store_revise(&s->g->store, r);
 	}
@@ -341,7 +341,7 @@ static void on_uncovered(struct step *s, struct origin *r, uint8_t slot,
 {
 	struct neighbors *n = s->n;
 
-	if (identity_equal(&v->batch->run, &n->self)) {
+	if (identity_equal(&v->batch->run, own_run(n))) {
 		n->stats.conflicts +=
 			slice_count(v); /* I never published that */
 		return;

@@ -122,6 +122,7 @@ struct owed {
 	int64_t earliest_ms; /* of all consumers, local clients included */
 	bool started;
 	bool sends_only;  /* see struct node_options */
+	bool takes_over;  /* likewise */
 	bool old_history; /* a neighbor announced its store without ages */
 };
 

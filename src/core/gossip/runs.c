@@ -57,7 +57,7 @@ struct origin *gossip_record(struct step *s, const struct identity *id)
 	r = origins_add(&g->origins, id);
 	if (r == NULL)
 		return NULL;
-	r->pinned = identity_equal(id, &s->n->self);
+	r->pinned = identity_equal(id, own_run(s->n));
 	r->active_ms = s->now;
 	if (r->retired > 0)
 		store_revise(&g->store, r);
@@ -86,6 +86,7 @@ static bool take_range(struct step *s, const struct range *v)
 
 bool runs_resume(struct step *s, const struct node_options *o)
 {
+	s->g->owed.takes_over = o->takes_over;
 	s->g->owed.sends_only = o->sends_only;
 	s->g->taken_since = o->taken_since;
 	s->g->missed.taken_ms = o->taken_ms;

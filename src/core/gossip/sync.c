@@ -47,7 +47,7 @@ static void resend(struct step *s, uint8_t slot)
 	struct neighbors *n = s->n;
 	struct gossip *g = s->g;
 	struct span *again = &s->g->links[slot].again;
-	const struct origin *own = origins_find(&g->origins, &n->self);
+	const struct origin *own = origins_find(&g->origins, own_run(n));
 	struct span what = { g->taken + 1, g->taken + RESEND_MESSAGES };
 	struct budget left = { RESEND_MESSAGES, RESEND_BYTES };
 
@@ -129,7 +129,7 @@ void sync_on_have(struct step *s, const struct range_list *ranges)
 	for (size_t i = 0; i < ranges->n; i++) {
 		const struct range *v = &ranges->v[i];
 
-		if (identity_equal(&v->run, &n->self) &&
+		if (identity_equal(&v->run, own_run(n)) &&
 		    v->first <= *taken + 1 && v->last > *taken &&
 		    v->last <= n->stats.published)
 			*taken = v->last;

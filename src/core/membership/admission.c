@@ -115,10 +115,12 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 	}
 	s->n->links[slot].from = ev->from;
 	s->n->links[slot].ages = ev->request->ages;
+	s->n->links[slot].standby = ev->request->standby;
 	s->n->links[slot].no_history = s->n->links[slot].sends_only =
 		ev->request->says_history && !ev->request->history;
 	known_note(&s->m->known, &ev->request->id.addr, false);
 	e = answer(s, ev->conn, PEER_ACCEPTED);
+	e->say.peer_reply.standby = s->n->standby && ev->request->ages;
 	e->say.peer_reply.ages = ev->request->ages;
 	e->link = slot;
 	s->m->overlay.lonely_rounds = 0;
@@ -167,7 +169,8 @@ void admission_on_request(struct step *s, const struct ev_request *ev)
 		answer(s, ev->conn, PEER_BUSY);
 	else if (slot != LINK_NONE)
 		on_known(s, ev, slot);
-	else if (links_host_full(n, a) || links_host_full(n, &ev->from))
+	else if (links_kind_full(n, a, ev->request->standby) ||
+		 links_kind_full(n, &ev->from, ev->request->standby))
 		refuse_busy(s, ev);
 	else if (links_count(n) < n->config->overlay.links_max ||
 		 (ev->request->urgent && make_room(s)))
@@ -216,6 +219,7 @@ static void adopt(struct step *s, const struct dial *d,
 	}
 	s->n->links[slot].from = d->to.addr;
 	s->n->links[slot].ages = ev->reply->ages;
+	s->n->links[slot].standby = ev->reply->standby;
 	s->n->links[slot].info.rtt_ms = ev->rtt_ms;
 	known_note(&s->m->known, &d->to.addr, true);
 	e = effects_add(s->out, EF_ADOPT);
@@ -255,8 +259,9 @@ static void on_accepted(struct step *s, const struct dial *d,
 		}
 		link_remove(s, slot, UNLINK_BYE_SENT, BYE_DUPLICATE);
 	}
-	if (links_count(n) >= max || links_host_full(n, &id->addr) ||
-	    links_host_full(n, &d->to.addr) || n->stopped)
+	if (links_count(n) >= max ||
+	    links_kind_full(n, &id->addr, ev->reply->standby) ||
+	    links_kind_full(n, &d->to.addr, ev->reply->standby) || n->stopped)
 		refuse_dialed(s, ev->conn, BYE_BUSY);
 	else
 		adopt(s, d, ev);

@@ -146,6 +146,7 @@ bool overlay_dial(struct step *s, const struct candidate *to,
 		.neighbors = links_count(n),
 		.urgent = d->urgent,
 		.ages = true,
+		.standby = n->standby,
 	};
 	memcpy(e->dial.request.network, n->config->peer.network, NETWORK_MAX);
 	return true;

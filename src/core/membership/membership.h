@@ -153,6 +153,8 @@ void overlay_lose(struct step *s, uint8_t slot, enum unlink_cause cause);
 /* We cannot keep a link ourselves: a polite Bye, and no hurry to dial again. */
 void overlay_give_up(struct step *s, uint8_t slot);
 void overlay_renew(struct step *s, uint8_t slot);
+void overlay_move(struct step *s, uint16_t port);             /* EV_MOVE */
+void overlay_introduce(struct step *s, const struct addr *a); /* EV_DIAL */
 void overlay_on_peer_list(struct step *s, uint8_t slot,
 			  const struct msg_peer_list *list);
 void overlay_on_get_peer_list(struct step *s, uint8_t slot,

@@ -218,6 +218,30 @@ void overlay_renew(struct step *s, uint8_t slot)
 	overlay_fill(s);
 }
 
+/* Messages that were published keep their name, and so do later ones. */
+void overlay_move(struct step *s, uint16_t port)
+{
+	struct neighbors *n = s->n;
+
+	if (n->stats.published > 0)
+		n->run = *own_run(n);
+	n->self.addr.port = port;
+	s->m->registration.registered = 0;
+	s->m->registration.outdated = s->m->registration.round.pending;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (n->links[i].up)
+			overlay_renew(s, i);
+	overlay_ask_seeds(s, ROUND_REPAIR);
+}
+
+void overlay_introduce(struct step *s, const struct addr *a)
+{
+	if (links_by_addr(s->n, a) == LINK_NONE &&
+	    overlay_dial_to(s, a) == NULL)
+		overlay_dial(s, &(struct candidate){ *a, s->n->self.addr },
+			     DIAL_ROTATE);
+}
+
 /* --- lists over links ------------------------------------------------- */
 
 /* One answer to one question: a neighbor must not make us dial whom it likes,

@@ -31,17 +31,34 @@ uint8_t links_by_addr(const struct neighbors *n, const struct addr *a)
 
 /* Off loopback one host may not fill our links (eclipse): neither the one it
  * claims to be nor the one where it is. */
-bool links_host_full(const struct neighbors *n, const struct addr *a)
+static unsigned count_host(const struct neighbors *n, const struct addr *a,
+			   bool standby)
 {
 	unsigned count = 0;
 
 	if (addr_is_loopback(a) || addr_is_none(a))
-		return false;
+		return 0;
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
-		count += n->links[i].up &&
+		count += n->links[i].up && n->links[i].standby == standby &&
 			 (addr_same_host(&n->links[i].info.id.addr, a) ||
 			  addr_same_host(&n->links[i].from, a));
-	return count >= n->config->overlay.per_host_max;
+	return count;
+}
+
+bool links_host_full(const struct neighbors *n, const struct addr *a)
+{
+	return count_host(n, a, false) + count_host(n, a, true) >=
+	       n->config->overlay.per_host_max;
+}
+
+/* Standbys have an allowance of their own, so that they cannot crowd out the
+ * daemon of their host, and always reach it to hand over their messages. */
+bool links_kind_full(const struct neighbors *n, const struct addr *a,
+		     bool standby)
+{
+	if (standby != n->standby && addr_same_host(a, &n->self.addr))
+		return false;
+	return count_host(n, a, standby) >= n->config->overlay.per_host_max;
 }
 
 uint8_t link_add(struct step *s, const struct identity *id, const char *key,

@@ -49,18 +49,25 @@ struct link_state {
 	bool no_history; /* it wants nothing that was said before it came */
 	bool sends_only; /* the same, for the life of the link */
 	bool ages;       /* both ends send and read `ages` */
+	bool standby;    /* see struct node_options */
 };
 
 struct neighbors {
 	const struct config *config;
 	struct identity self;
-	bool learn_address, stopped;
+	struct identity run; /* after EV_MOVE: the name of its messages */
+	bool learn_address, stopped, standby;
 	struct rng rng;
 	uint64_t nonces;
 	struct link_state links[LINK_SLOTS];
 	link_set up; /* as links[].up says */
 	struct node_stats stats;
 };
+
+static inline const struct identity *own_run(const struct neighbors *n)
+{
+	return n->run.incarnation != 0 ? &n->run : &n->self;
+}
 
 static inline link_set link_bit(uint8_t slot)
 {
@@ -72,6 +79,9 @@ unsigned links_count(const struct neighbors *n);
 unsigned links_dialed(const struct neighbors *n);
 uint8_t links_by_addr(const struct neighbors *n, const struct addr *a);
 bool links_host_full(const struct neighbors *n, const struct addr *a);
+/* The same for a peer that is known to be a standby, or not. */
+bool links_kind_full(const struct neighbors *n, const struct addr *a,
+		     bool standby);
 /* A new link in a free slot, or LINK_NONE. key, via: may be NULL. */
 uint8_t link_add(struct step *s, const struct identity *id, const char *key,
 		 bool dialed, uint64_t neighbors, const struct addr *via);

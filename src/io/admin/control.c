@@ -33,7 +33,7 @@ struct control {
 	const struct prompt_command *commands; /* (c) */
 	void *ctx;                             /* (c) */
 	int64_t patience_ms;                   /* (c) */
-	struct unix_socket socket;             /* (c) */
+	struct unix_socket socket;             /* of the thread that accepts */
 	pthread_t thread;   /* (c) accepts */
 	struct waker waker; /* of that */
 	struct pool *pool;  /* (c) a thread for each client */
@@ -225,6 +225,8 @@ static void *run(void *arg)
 
 		if (fd >= 0)
 			let_in(c, fd);
+		else if (errno == EAGAIN)
+			(void)unix_socket_restore(&c->socket);
 		else if (errno != EINTR && errno != ECONNABORTED)
 			waker_sleep(&c->waker, clock_ms() + REST_MS);
 	}

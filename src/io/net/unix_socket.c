@@ -3,6 +3,7 @@
 #include "io/files.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -129,6 +130,7 @@ static bool permit(int dir, const char *path, enum clients who)
 
 static enum err listen_at(struct unix_socket *s, int dir, enum clients who)
 {
+	struct timeval look = { .tv_sec = UNIX_SOCKET_LOOK_MS / 1000 };
 	enum err e = ERR_SYSTEM;
 
 	s->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -138,6 +140,8 @@ static enum err listen_at(struct unix_socket *s, int dir, enum clients who)
 		e = take_name(s->fd, s->path);
 	if (e == ERR_OK &&
 	    (lstat(s->path, &s->made) != 0 || !permit(dir, s->path, who) ||
+	     setsockopt(s->fd, SOL_SOCKET, SO_RCVTIMEO, &look, sizeof look) !=
+		     0 ||
 	     listen(s->fd, BACKLOG) != 0))
 		e = ERR_SYSTEM;
 	return e;
@@ -150,7 +154,7 @@ enum err unix_socket_listen(struct unix_socket *s, const char *directory,
 	int dir = -1;
 	enum err e = directory_open(directory, &dir, why);
 
-	*s = (struct unix_socket){ .fd = -1 };
+	*s = (struct unix_socket){ .fd = -1, .who = who };
 	if (e != ERR_OK)
 		return e;
 	s->path = unix_socket_path(directory, kind, name);
@@ -164,6 +168,33 @@ enum err unix_socket_listen(struct unix_socket *s, const char *directory,
 					      : err_text(e));
 	unix_socket_close(s);
 	return e;
+}
+
+bool unix_socket_restore(struct unix_socket *s)
+{
+	struct unix_socket next = { .fd = -1, .path = s->path };
+	struct buf why = { 0 };
+	char *directory;
+	int dir = -1;
+	bool done;
+
+	if (s->path == NULL || lstat(s->path, &next.made) == 0 ||
+	    errno != ENOENT)
+		return false;
+	directory = strndup(s->path, (size_t)(strrchr(s->path, '/') - s->path));
+	done = directory != NULL &&
+	       directory_open(directory, &dir, &why) == ERR_OK &&
+	       listen_at(&next, dir, s->who) == ERR_OK &&
+	       dup3(next.fd, s->fd, O_CLOEXEC) >= 0;
+	if (done)
+		s->made = next.made;
+	else if (next.made.st_ino != 0)
+		(void)unlink(s->path);
+	files_close(next.fd);
+	files_close(dir);
+	free(directory);
+	buf_free(&why);
+	return done;
 }
 
 void unix_socket_close(struct unix_socket *s)

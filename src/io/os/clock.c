@@ -45,6 +45,13 @@ int clock_left(int64_t then_ms)
 	return left < INT_MAX ? (int)left : INT_MAX;
 }
 
+int clock_sooner(int a, int b)
+{
+	if (a < 0 || b < 0)
+		return a > b ? a : b;
+	return a < b ? a : b;
+}
+
 int64_t clock_wall_ms(void)
 {
 	return read_us(CLOCK_REALTIME) / 1000;

@@ -14,12 +14,30 @@
 #define NAME_ROOM (STATE_NAME_MAX + 7)
 
 struct state {
-	int fd;         /* of the directory; locked */
+	int fd;         /* of the directory */
+	int lock_fd;    /* -1: the directory itself is locked */
 	size_t name_at; /* in path, behind the directory and its slash */
 	char path[];    /* with room for NAME_ROOM */
 };
 
+static bool lock(struct state *s, const char *name)
+{
+	if (name == NULL)
+		return flock(s->fd, LOCK_EX | LOCK_NB) == 0;
+	s->lock_fd = openat(s->fd, name,
+			    O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	/* A full or read-only disk cannot take a new file. */
+	return s->lock_fd >= 0 ? flock(s->lock_fd, LOCK_EX | LOCK_NB) == 0
+			       : errno == ENOSPC || errno == EROFS;
+}
+
 enum err state_open(struct state **out, const char *path, struct buf *why)
+{
+	return state_share(out, path, NULL, why);
+}
+
+enum err state_share(struct state **out, const char *path,
+		     const char *lock_name, struct buf *why)
 {
 	struct state *s = calloc(1, sizeof *s + strlen(path) + 1 + NAME_ROOM);
 	enum err e;
@@ -28,10 +46,10 @@ enum err state_open(struct state **out, const char *path, struct buf *why)
 		buf_str(why, err_text(ERR_NOMEM));
 		return ERR_NOMEM;
 	}
-	s->fd = -1;
+	s->fd = s->lock_fd = -1;
 	s->name_at = (size_t)snprintf(s->path, strlen(path) + 2, "%s/", path);
 	e = directory_open(path, &s->fd, why);
-	if (e == ERR_OK && flock(s->fd, LOCK_EX | LOCK_NB) != 0)
+	if (e == ERR_OK && !lock(s, lock_name))
 		e = files_explain(why, path,
 				  errno == EWOULDBLOCK ? "another daemon has it"
 						       : strerror(errno));
@@ -44,8 +62,10 @@ enum err state_open(struct state **out, const char *path, struct buf *why)
 
 void state_close(struct state *s)
 {
-	if (s != NULL)
-		files_close(s->fd);
+	if (s == NULL)
+		return;
+	files_close(s->fd);
+	files_close(s->lock_fd);
 	free(s);
 }
 

@@ -423,6 +423,19 @@ static void choose_retention(struct reading *r)
 	buf_free(&setter);
 }
 
+static void note_sources(struct reading *r, char *const *envp)
+{
+	char setting[CONFIG_SETTING_MAX];
+
+	for (size_t at = 0; config_next_chosen(&r->o->config, &at, setting);) {
+		if (variable_of(envp, setting) != NULL)
+			r->o->sources[at - 1] = SOURCE_ENVIRONMENT;
+		for (size_t i = 0; i < r->setting_count; i++)
+			if (option_sets(&r->settings[i], setting))
+				r->o->sources[at - 1] = SOURCE_OPTION;
+	}
+}
+
 /* --- all of them ------------------------------------------------------ */
 
 bool options_publishes(const struct options *o)
@@ -430,6 +443,11 @@ bool options_publishes(const struct options *o)
 	bool only_prints = o->receive && !o->send && !o->log_dir_given;
 
 	return !o->list && !o->doctor && !o->map && !o->members && !only_prints;
+}
+
+bool options_is_daemon(const struct options *o)
+{
+	return !o->send && !o->receive;
 }
 
 bool options_may_attach(const struct options *o)
@@ -515,6 +533,7 @@ int sources_load(struct reading *r, char *const *envp)
 		status = contradiction(r, envp, &fault);
 	choose_directories(r, envp);
 	choose_retention(r);
+	note_sources(r, envp);
 	/* Who only asks needs no seeds. */
 	if (status == GO_ON && r->o->to == NULL &&
 	    options_check(r->o, &r->o->config, &fault) != ERR_OK)

@@ -177,6 +177,25 @@ enum err keys_read(const char *path, struct keyring *out, struct buf *why)
 	return e;
 }
 
+size_t keys_peek(const char *path, struct key_id out[KEYRING_MAX])
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	char text[KEYRING_TEXT_MAX];
+	struct buf why = { 0 };
+	struct keyring ring;
+	size_t n = 0, count = 0;
+
+	if (fd >= 0 && read_all(fd, path, text, &n, &why) == ERR_OK &&
+	    parse(path, text, n, &ring, &why) == ERR_OK)
+		for (; count < ring.n; count++)
+			out[count] = ring.v[count].id;
+	files_close(fd);
+	crypto_wipe(text, sizeof text);
+	keyring_wipe(&ring);
+	buf_free(&why);
+	return count;
+}
+
 enum err keys_open(struct keys **out, const char *path, struct buf *why)
 {
 	struct keys *k = calloc(1, sizeof *k);
@@ -254,23 +273,33 @@ const char *keys_security(const struct keys *k, const struct config *c)
 	return c->security.insecure ? "insecure" : "loopback";
 }
 
-void keys_log(struct keys *k, struct log *log)
+void keys_ids(struct keys *k, char ids[KEYS_IDS_MAX])
 {
-	char ids[KEYRING_MAX * (KEY_ID_TEXT + 1) + 1] = "";
 	struct keyring ring;
 
+	ids[0] = '\0';
 	if (k == NULL)
 		return;
 	keys_copy(k, &ring);
 	for (size_t i = 0; i < ring.n; i++) {
 		char *at = ids + i * (KEY_ID_TEXT + 1);
 
-		*at = ' ';
-		key_id_format(&ring.v[i].id, at + 1);
+		if (i > 0)
+			at[-1] = ' ';
+		key_id_format(&ring.v[i].id, at);
 	}
 	keyring_wipe(&ring);
+}
+
+void keys_log(struct keys *k, struct log *log)
+{
+	char ids[KEYS_IDS_MAX];
+
+	if (k == NULL)
+		return;
+	keys_ids(k, ids);
 	log_event(log, LOG_INFO, KIND_START, WAY_NONE, "keys", NULL,
-		  "the first to dial with:%s", ids);
+		  "the first to dial with: %s", ids);
 }
 
 bool keys_reload_logged(struct keys *k, struct log *log)

@@ -503,6 +503,26 @@ enum err server_start(struct server *s)
 	return e;
 }
 
+enum err server_move(struct server *s, const struct addr *addrs, size_t n,
+		     struct addr *bound)
+{
+	struct listener next;
+	enum err e = listener_open(&next, addrs, n, bound);
+
+	if (e != ERR_OK)
+		return e;
+	waker_stop(&s->waker);
+	if (s->started)
+		thread_join(s->thread);
+	s->started = false;
+	listener_close(&s->listener);
+	s->listener = next;
+	waker_destroy(&s->waker);
+	waker_init(&s->waker);
+	e = waker_watch(&s->waker, next.fds[0]);
+	return e == ERR_OK ? server_start(s) : e;
+}
+
 struct server_stats server_stats(struct server *s)
 {
 	struct server_stats stats;

@@ -1,0 +1,51 @@
+/* Shared by endpoint.c, which publishes and waits, and supervisor.c, which
+ * changes between client and member. */
+#ifndef CLIENT_ENDPOINT_IMPL_H
+#define CLIENT_ENDPOINT_IMPL_H
+
+#include "client/client.h"
+#include "client/endpoint.h"
+
+/* Where messages are published. It changes only while no thread holds it. */
+struct route {
+	struct member *member; /* NULL: none runs */
+	/* Through the member itself. Otherwise through the client, which talks
+	 * to a daemon, or to a member that took over its backlog. */
+	bool direct;
+	unsigned number; /* grows with each change */
+};
+
+struct endpoint {
+	struct endpoint_options o;
+	struct member *me; /* o.upkeep->me */
+	struct client *client;
+	_Atomic enum role role;
+	atomic_bool stopped;
+	/* Published directly since a neighbor had all: */
+	_Atomic uint64_t ahead_messages, ahead_bytes;
+	_Atomic int64_t ask_ms;
+
+	struct mutex mu; /* route.mu */
+	struct cond changed;
+	struct route route;
+	unsigned holders;
+	bool frozen; /* new holders wait */
+
+	/* Of the supervising thread: */
+	struct local *local; /* the member's end of the client's connection */
+	int stop_fd;
+	bool started, ending;
+	bool warned;      /* of an ignored setting */
+	int64_t role_ms;  /* since when it has that role */
+	int64_t look_ms;  /* when to decide again */
+	int64_t retry_ms; /* after a failed join */
+};
+
+/* Waits a moment until no thread holds the route, and keeps them out. Returns
+ * false if one is still busy. route_thaw is due either way. */
+bool route_freeze(struct endpoint *e, int64_t deadline_ms);
+void route_thaw(struct endpoint *e);
+/* The daemon's socket, as far as its name is known. */
+void endpoint_name_socket(struct endpoint *e, struct buf *out);
+
+#endif

@@ -1,0 +1,36 @@
+/* Whether a pipeline or library handle is a client of the local daemon or a
+ * member of the network. docs/local.md has the same table. Pure. */
+#ifndef CLIENT_ROLE_H
+#define CLIENT_ROLE_H
+
+#include <stdbool.h>
+
+enum role {
+	ROLE_STARTING,
+	ROLE_CLIENT,
+	ROLE_MEMBER,
+	ROLE_WAITING, /* for a daemon */
+	ROLE_CUT_OFF, /* the same, for longer than --wait */
+	ROLE_REFUSED
+};
+
+/* What the daemons of this machine offer, from worst to best. */
+enum offer {
+	OFFER_NONE,    /* none answers */
+	OFFER_UNFIT,   /* no permission, another network, or less security */
+	OFFER_PARTIAL, /* it would ignore a setting of the program */
+	OFFER_FULL
+};
+
+struct situation {
+	bool pinned; /* its options ask for a member */
+	bool can_join;
+	enum offer offer;
+	bool handed_over; /* the daemon holds all that this member holds */
+	bool grace_over;  /* the time for a restart of the daemon */
+	bool wait_over;
+};
+
+enum role role_next(enum role now, const struct situation *s);
+
+#endif

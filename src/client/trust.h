@@ -1,0 +1,19 @@
+/* Checks that a daemon protects messages as the client's own key_file would.
+ * Each function returns NULL, or the reason to refuse the daemon. */
+#ifndef CLIENT_TRUST_H
+#define CLIENT_TRUST_H
+
+#include "config/config.h"
+#include "wire/message.h"
+
+/* The process behind the socket must belong to root, to this user, or to the
+ * owner of the key file. */
+const char *trust_owner(const struct config *c, int fd);
+/* The daemon must have one of the keys, or any key if this user cannot read
+ * them. A daemon before 0.3.0 is asked for its status, which may block. */
+const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
+		       const char *name);
+/* Whether the key file is out of this user's reach for joining the network. */
+bool trust_lacks_key(const struct config *c);
+
+#endif

@@ -1,0 +1,263 @@
+#include "io/marker.h"
+
+#include "base/crypto.h"
+#include "io/clock.h"
+#include "io/files.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PREFIX "daemon-"
+#define HEAD "seedpeer-marker 1\n"
+#define RETRY_MS 20
+#define TEXT_MAX 65536
+
+static bool begins_with(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* All other settings are applied by a client itself, are checked when it
+ * attaches, or do not concern a pipeline. */
+static bool describes_member(const char *setting)
+{
+	static const char *const others[] = { "seeds.",
+					      "seed.",
+					      "log.",
+					      "control.",
+					      "hooks.",
+					      "security.",
+					      "http.public",
+					      "http.page",
+					      "http.hosts",
+					      "peer.network",
+					      "peer.message_interval",
+					      "gossip.catch_up",
+					      "gossip.max_data",
+					      "gossip.max_output" };
+
+	for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+		if (begins_with(setting, others[i]))
+			return false;
+	return true;
+}
+
+static uint16_t port_of(const char *address)
+{
+	char host[HOST_MAX];
+	uint16_t port = 0;
+
+	return hostport_split(address, true, host, &port) == ERR_OK ? port : 0;
+}
+
+/* --- lines --- */
+
+static void add_path(struct buf *b, const char *key, const char *path)
+{
+	char *real = realpath(path, NULL);
+
+	path = real != NULL ? real : path;
+	buf_fmt(b, "%s=", key);
+	buf_visible(b, path, strlen(path));
+	buf_char(b, '\n');
+	free(real);
+}
+
+static void add_setting(struct buf *b, const struct config *c,
+			const char *setting)
+{
+	if (strcmp(setting, "peer.state_dir") == 0) {
+		add_path(b, setting, c->peer.state_dir);
+		return;
+	}
+	buf_fmt(b, "%s=", setting);
+	config_print_value(c, setting, b);
+	buf_char(b, '\n');
+}
+
+static void read_file(int dir, const char *name, struct buf *out)
+{
+	int fd = openat(dir, name,
+			O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+
+	if (fd >= 0)
+		(void)!files_read_all(fd, TEXT_MAX, out);
+	files_close(fd);
+}
+
+/* --- the daemon's side --- */
+
+static void describe(const struct options *o, const struct config *c,
+		     struct buf *b)
+{
+	char setting[CONFIG_SETTING_MAX];
+
+	buf_str(b, HEAD);
+	if (o->config_path != NULL)
+		add_path(b, "file", o->config_path);
+	buf_fmt(b, "port=%u\n", port_of(c->peer.listen));
+	for (size_t at = 0; config_next_chosen(c, &at, setting);)
+		if (describes_member(setting))
+			add_setting(b, c, setting);
+}
+
+/* A daemon replaces its own marker: it is known by its state_dir, or else by
+ * its listen address and name. */
+static void name_marker(const struct config *c, struct buf *name)
+{
+	char hex[HASH_HEX + 1];
+	struct hash hash;
+
+	if (*c->peer.state_dir != '\0')
+		buf_str(name, c->peer.state_dir);
+	else
+		buf_fmt(name, "%s %s", c->peer.listen, c->peer.about.name);
+	hash = hash_of(name->data, name->len);
+	hash_format(&hash, hex);
+	name->len = 0;
+	buf_fmt(name, PREFIX "%.8s", hex);
+}
+
+static bool replace(int dir, const char *name, const struct buf *text)
+{
+	char temp[32];
+	bool good;
+	int fd;
+
+	snprintf(temp, sizeof temp, ".marker-%ld", (long)getpid());
+	fd = openat(dir, temp,
+		    O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC,
+		    0600);
+	good = fd >= 0 && fchmod(fd, 0644) == 0 &&
+	       write(fd, text->data, text->len) == (ssize_t)text->len &&
+	       renameat(dir, temp, dir, name) == 0;
+	files_close(fd);
+	if (!good)
+		(void)unlinkat(dir, temp, 0);
+	return good;
+}
+
+/* A directory that cannot be used is reported for the control socket. */
+bool marker_write(const struct options *o, const struct config *c)
+{
+	struct buf name = { 0 }, text = { 0 }, old = { 0 };
+	bool written = false;
+	int dir = -1;
+
+	name_marker(c, &name);
+	describe(o, c, &text);
+	if (buf_text(&name) != NULL && !text.failed &&
+	    directory_open(c->control.directory, &dir, &old) == ERR_OK) {
+		read_file(dir, name.data, &old);
+		written = (old.len != text.len ||
+			   memcmp(old.data, text.data, text.len) != 0) &&
+			  replace(dir, name.data, &text);
+	}
+	files_close(dir);
+	buf_free(&name);
+	buf_free(&text);
+	buf_free(&old);
+	return written;
+}
+
+bool marker_await(const struct options *o, int64_t began_ms)
+{
+	if (!options_is_daemon(o) || clock_ms() >= began_ms + MARKER_WAIT_MS)
+		return false;
+	(void)marker_write(o, &o->config);
+	poll(NULL, 0, RETRY_MS);
+	return true;
+}
+
+/* --- the side of other programs --- */
+
+struct check {
+	const struct options *options;
+	const struct config *config;
+	struct buf markers; /* the text of all */
+	struct buf line;    /* to be looked for, behind a newline */
+	bool same_file;     /* a daemon loaded this program's file */
+};
+
+static struct buf *new_line(struct check *k)
+{
+	buf_reset(&k->line);
+	buf_char(&k->line, '\n');
+	return &k->line;
+}
+
+static bool has_line(const struct check *k)
+{
+	return !k->line.failed && memmem(k->markers.data, k->markers.len,
+					 k->line.data, k->line.len) != NULL;
+}
+
+/* Whether it would be lost on a client. Port 0 asks for nothing. */
+static bool needs_member(const struct check *k, const char *setting)
+{
+	const struct options *o = k->options;
+
+	if (strcmp(setting, "peer.listen") == 0)
+		return port_of(k->config->peer.listen) != 0;
+	if (strcmp(setting, "http.listen") == 0)
+		return port_of(k->config->http.listen) != 0 && o->receive &&
+		       o->invocation.argv != NULL;
+	return strcmp(setting, "peer.state_dir") != 0 || !o->since_last;
+}
+
+static void check_setting(struct check *k, const char *setting,
+			  enum source source, struct reserved *r)
+{
+	bool listen = strcmp(setting, "peer.listen") == 0, equal, shared;
+
+	if (listen)
+		buf_fmt(new_line(k), "port=%u\n",
+			port_of(k->config->peer.listen));
+	else
+		add_setting(new_line(k), k->config, setting);
+	equal = has_line(k);
+	shared = equal || (k->same_file && source == SOURCE_FILE);
+	if (!shared && needs_member(k, setting))
+		snprintf(r->unshared, sizeof r->unshared, "%s", setting);
+	if (!shared || source == SOURCE_OPTION)
+		return;
+	r->port |= listen && port_of(k->config->peer.listen) != 0;
+	r->http |= strcmp(setting, "http.listen") == 0 &&
+		   port_of(k->config->http.listen) != 0;
+	r->state_dir |= strcmp(setting, "peer.state_dir") == 0 && equal;
+	r->name |= strcmp(setting, "peer.name") == 0;
+	r->tags |= strcmp(setting, "peer.tags") == 0;
+}
+
+struct reserved marker_check(const struct options *o, const struct config *c)
+{
+	struct check k = { .options = o, .config = c };
+	DIR *dir = opendir(c->control.directory);
+	char setting[CONFIG_SETTING_MAX];
+	struct reserved r = { 0 };
+
+	if (dir == NULL)
+		return r;
+	for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+		if (begins_with(e->d_name, PREFIX))
+			read_file(dirfd(dir), e->d_name, &k.markers);
+	closedir(dir);
+	r.marked = k.markers.len > 0;
+	if (r.marked && o->config_path != NULL) {
+		add_path(new_line(&k), "file", o->config_path);
+		k.same_file = has_line(&k);
+	}
+	for (size_t at = 0; r.marked && config_next_chosen(c, &at, setting);)
+		if (describes_member(setting))
+			check_setting(&k, setting,
+				      (enum source)o->sources[at - 1], &r);
+	buf_free(&k.markers);
+	buf_free(&k.line);
+	return r;
+}
