@@ -29,6 +29,7 @@
  *   keys.mu       the keys of the key file               -
  *   hooks.mu      the commands of the hooks              -
  *   printed.mu    what stdout took and no file says yet  -
+ *   route.mu      whether a program is client or member  client.mu
  *   client.mu     the backlog of a local client          -
  *   control.mu    who asked the daemon to leave          -
  *   evidence.mu   what is known of other peers           -
