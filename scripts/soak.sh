@@ -4,6 +4,7 @@
 # usage: scripts/soak.sh [PART...]      all of them without one: some three hours
 #   slow        the long system tests: hundreds of cuts, pauses and restarts
 #   hostile     every kind of bad frame and liar, not a sample
+#   clients     a daemon and its clients start in every order, and it stays away
 #   released    the system and library tests of 0.2.0, with today's programs
 #   asan tsan   all process tests on a build with these sanitizers
 #   torture     every fault at once, for 30 minutes on each of these builds
@@ -19,8 +20,8 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(slow hostile released asan tsan torture faults fuzzing networks figures
-	coverage fresh)
+PARTS=(slow hostile clients released asan tsan torture faults fuzzing networks
+	figures coverage fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -57,6 +58,13 @@ slow() {
 hostile() {
 	plain
 	SEEDPEER_FULL=1 stage 'a hostile world' processes gcc tests/hostile -n 3
+}
+
+# These tests sleep most of the time, so many run at once.
+clients() {
+	stage 'build with gcc' build gcc gcc '' all
+	SEEDPEER_FULL=1 stage 'every start order' with_hosts \
+		processes gcc tests/system/soak_start_order.py -rfEs -n 16
 }
 
 # The release's tests run unchanged, in its own source tree. Its C test programs

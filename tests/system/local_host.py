@@ -1,0 +1,87 @@
+"""One machine: a daemon and other programs that share a configuration file."""
+
+import json
+import os
+import sys
+from pathlib import Path
+from subprocess import PIPE
+
+from net import BIN, PEER, SLOW, wait_until
+
+LIBRARY_CHAT = str(Path(__file__).with_name("library_chat.py"))
+KEY, OTHER_KEY = "c" * 43 + "=", "g" * 43 + "="
+LONG_WAIT = 100 * SLOW
+OBEY_FILE_MODES = ["setpriv", "--bounding-set=-all"] if os.geteuid() == 0 else []
+
+
+def as_environment(settings):
+    """Unlike --set, a variable does not by itself make a pipeline a member."""
+    return {f"SEEDPEER_{key.replace('.', '_').upper()}": str(value)
+            for key, value in (settings or {}).items()}
+
+
+class LocalHost:
+    def __init__(self, net, listen, name="host", prefix=()):
+        """prefix: the command that enters the host's network namespace."""
+        self.net, self.listen = net, listen
+        self.port = int(listen.rpartition(":")[2])
+        self.directory = net.directory / name
+        self.directory.mkdir()
+        self.prefix = [*prefix, "env", "-C", name]
+        self.socket = self.directory / "run" / f"local-{self.port}.sock"
+        self.settings = {}
+        self.configure({**net.common, "peer.listen": listen, "control.directory": "run"})
+
+    def configure(self, settings):
+        self.settings.update(settings)
+        self.write_config("config.ini", self.settings)
+
+    def write_config(self, name, settings):
+        entries = ["[{}]\n{} = {}\n".format(*key.split("."), value)
+                   for key, value in sorted(settings.items())]
+        (self.directory / name).write_text(self.net.config.read_text() + "".join(entries))
+
+    def key_file(self, name, *keys, mode=0o600):
+        """Returns the setting that names the new file."""
+        path = self.directory / name
+        if not path.exists():
+            path.write_text("".join(f"{key}\n" for key in keys))
+            path.chmod(mode)
+        return {"security.key_file": str(path)}
+
+    def start(self, argv, name, settings=None, has_key=True, env=None, **how):
+        env = {**as_environment(settings), **(env or {})}
+        if not has_key:
+            env.update(as_environment(self.key_file("unreadable", KEY, mode=0)))
+            argv = OBEY_FILE_MODES + argv
+        return self.net.start(self.prefix + argv, name, env=env, **how)
+
+    def daemon(self, *options, wait=True, program=PEER, **how):
+        daemon = self.start([program, "--log-dir", "logs", *options], "daemon", **how)
+        daemon.address = self.listen
+        daemon.log_path = self.directory / "logs" / "clients" / f"output_{self.port}.log"
+        if wait:
+            wait_until(lambda: self.status() and self.socket.exists(), 20, "the daemon answers")
+        return daemon
+
+    def pipeline(self, *options, **how):
+        return self.start([PEER, *options], "pipeline", stdin=PIPE, **how)
+
+    def chat(self, kind, wait=LONG_WAIT, **how):
+        """A "pipeline" or "library" program that publishes its stdin and prints all else."""
+        if kind == "pipeline":
+            return self.pipeline("--send", "--receive", "--wait", str(wait), **how)
+        return self.start([sys.executable, LIBRARY_CHAT, str(wait)], kind, stdin=PIPE,
+                          env={"PYTHONPATH": str(BIN / "lib")}, **how)
+
+    def ask(self, *options):
+        """The JSON objects that `peer` prints with these options; none if it fails."""
+        done = self.net.run(*self.prefix, PEER, "--json", *options)
+        return [] if done.returncode else list(map(json.loads, done.stdout.splitlines()))
+
+    def status(self):
+        """The daemon's status; empty while it does not answer."""
+        return next(iter(self.ask("--to", str(self.port), "status")), {})
+
+    def wait_clients(self, count):
+        wait_until(lambda: self.status().get("clients") == count, 20, f"{count} clients")
