@@ -53,7 +53,10 @@ SAMPLES = [
     f'"reporter":{ADDRESS},"reason":"left","lease":{ID}}}',
     '{"type":"Death Reply","verdict":"verifying"}',
     f'{{"type":"Peer Request","address":{ADDRESS},"incarnation":7,'
-    '"neighbors":3,"urgent":true,"history":false,"ages":true}',
+    '"neighbors":3,"urgent":true,"history":false,"ages":true,"standby":true}',
+    f'{{"type":"Peer Reply","verdict":"accepted","address":{ADDRESS},'
+    '"incarnation":7,"neighbors":3,"standby":true,"keys":"0a1b2c3d",'
+    '"require_signed":true}',
     f'{{"type":"Peer Reply","verdict":"busy","address":{ADDRESS},'
     f'"incarnation":7,"neighbors":3,"redirect":[{ADDRESS}],"ages":true}}',
     '{"type":"Liveliness","nonce":4503599627370496}',
@@ -213,6 +216,8 @@ def judge(text, tree, body, why, scan, decoded, encoded):
     wrong = check_rules(text, value)
     expected = schema.judge(value)
     if value.get("type") == "Follow" and has_escape(text, "seeds", "topics"):
+        expected = "malformed"
+    if value.get("type") == "Peer Reply" and has_escape(text, "keys"):
         expected = "malformed"
     if wrong is None and DECODED.get(decoded) != expected:
         return f"the codec says {DECODED.get(decoded)} to what is {expected}"

@@ -355,10 +355,22 @@ const char *seeds_trouble(struct seeds *s)
 	return SEEDS_ALONE "and none of 3 seeds answers";
 }
 
-const char *endpoint_trouble(struct endpoint *e)
+void endpoint_wait_settled(struct endpoint *e, int64_t deadline_ms)
 {
 	(void)e;
-	return "and none of 3 seeds answers";
+	(void)deadline_ms;
+}
+
+bool endpoint_is_member(const struct endpoint *e)
+{
+	(void)e;
+	return true;
+}
+
+void endpoint_trouble(struct endpoint *e, struct buf *out)
+{
+	(void)e;
+	buf_str(out, "and none of 3 seeds answers");
 }
 
 enum err endpoint_flush(struct endpoint *e, int64_t deadline_ms)

@@ -163,6 +163,15 @@ const struct identity *node_self(const struct node *n)
 	return &self;
 }
 
+const struct identity *node_run(const struct node *n)
+{
+	return &self;
+}
+
+void node_held(const struct node *n, struct buf *ranges)
+{
+}
+
 uint64_t node_next_seq(const struct node *n)
 {
 	return next_seq;

@@ -30,12 +30,12 @@ static void open_room(struct fixture *f)
 	f->options.since_last = true;
 	f->peer.options = &f->options;
 	f->node.self.incarnation = 100;
-	assert_ok(state_open(&f->peer.member.state, f->dir, &why));
+	assert_ok(state_open(&f->peer.checkpoint, f->dir, &why));
 }
 
 static void close_room(struct fixture *f)
 {
-	state_close(f->peer.member.state);
+	state_close(f->peer.checkpoint);
 	room_remove(f->dir);
 }
 
@@ -99,13 +99,13 @@ static void expect_five(struct fixture *f)
 /* In the way of every new file, as a full disk is. */
 static void block_new_file(struct fixture *f)
 {
-	assert_int_equal(mkdir(state_path(f->peer.member.state, "printed.new"), 0700),
+	assert_int_equal(mkdir(state_path(f->peer.checkpoint, "printed.new"), 0700),
 			 0);
 }
 
 static void unblock_new_file(struct fixture *f)
 {
-	assert_int_equal(rmdir(state_path(f->peer.member.state, "printed.new")), 0);
+	assert_int_equal(rmdir(state_path(f->peer.checkpoint, "printed.new")), 0);
 }
 
 /* Nothing more of that resource; what it was. */
@@ -163,7 +163,7 @@ FIXTURE_TEST(the_file_tells_until_when_all_was_printed)
 		add_line(&b, old ? "seedpeer-printed-1 50 "
 				 : "seedpeer-printed-1 50 60 ");
 		add_line(&b, old ? "10.0.0.1:1 7 1 5 " : line);
-		assert_ok(state_write(f->peer.member.state, "printed", b.data, b.len));
+		assert_ok(state_write(f->peer.checkpoint, "printed", b.data, b.len));
 		buf_free(&b);
 		for (unsigned again = 0; again < 2; again++) {
 			int64_t ago_ms;
@@ -221,7 +221,7 @@ static void expect_good_file(struct fixture *f)
 	f->node.self.incarnation = 200;
 	begin(f);
 	assert_int_equal(f->node.taken_since, 100);
-	assert_false(state_has(f->peer.member.state, "printed.bad"));
+	assert_false(state_has(f->peer.checkpoint, "printed.bad"));
 }
 
 FIXTURE_TEST(the_first_file_may_come_late)
