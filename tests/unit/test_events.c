@@ -3,6 +3,8 @@
 #include "frames.h"
 #include "scarce.h"
 
+#include "io/clock.h"
+
 #include <poll.h>
 
 #define ROOM 4000 /* for about ten short messages */
@@ -82,7 +84,8 @@ TEST_WITH(losses_that_cannot_be_named_are_still_reported, begin, end)
 {
 	tell((struct sub_event){ .kind = SUB_CURRENT });
 	tell((struct sub_event){ .kind = SUB_BEHIND });
-	tell((struct sub_event){ .kind = SUB_CURRENT, .period.to_ms = 2 });
+	tell((struct sub_event){ .kind = SUB_CURRENT,
+				 .period.to_ms = clock_ms() });
 	expect(SEEDPEER_LOST, 0, 0);
 	assert_false(is_readable());
 }

@@ -381,7 +381,8 @@ FIXTURE_TEST(missed_period_is_printed_as_json_or_on_stderr)
 	start(f, 1 << 20, 0, true);
 	put(f, (struct sub_event){ .kind = SUB_CURRENT });
 	put(f, (struct sub_event){ .kind = SUB_BEHIND });
-	put(f, (struct sub_event){ .kind = SUB_CURRENT, .period.to_ms = 2 });
+	put(f, (struct sub_event){ .kind = SUB_CURRENT,
+				   .period.to_ms = clock_ms() });
 	print(f, 1, "one");
 	assert_non_null(strstr(line_of(f), "missed"));
 	assert_non_null(strstr(line_of(f), "one"));
