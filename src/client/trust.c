@@ -25,6 +25,23 @@ static uid_t owner_of(const char *path)
 	return st.st_uid;
 }
 
+/* Only root creates entries in /run, so the owner of a service's directory
+ * there is root's choice. That service may get its key as a credential, and a
+ * client may have a copy of the key: then no key file names the daemon's user.
+ */
+static bool owns_service_directory(uid_t uid, const char *path)
+{
+	char *real = realpath(path, NULL);
+	struct stat st, run;
+	bool owns = real != NULL && stat(real, &st) == 0 && st.st_uid == uid &&
+		    strcmp(dirname(real), "/run") == 0 &&
+		    stat("/run", &run) == 0 && run.st_uid == 0 &&
+		    ((st.st_mode | run.st_mode) & (S_IWGRP | S_IWOTH)) == 0;
+
+	free(real);
+	return owns;
+}
+
 const char *trust_owner(const struct config *c, int fd)
 {
 	socklen_t size = sizeof(struct ucred);
@@ -33,7 +50,8 @@ const char *trust_owner(const struct config *c, int fd)
 	if (*c->security.key_file == '\0' ||
 	    (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
 	     (peer.uid == 0 || peer.uid == geteuid() ||
-	      peer.uid == owner_of(c->security.key_file))))
+	      peer.uid == owner_of(c->security.key_file) ||
+	      owns_service_directory(peer.uid, c->control.directory))))
 		return NULL;
 	return "the daemon belongs to neither root, this user nor the owner of "
 	       "the key file";
