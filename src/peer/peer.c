@@ -73,7 +73,8 @@ static int claim_http(struct peer *p)
 
 	if (status != EXIT_DONE || p->http != NULL)
 		return status;
-	if (p->member.config->http.listen[0] != '\0')
+	if (p->member.config->http.listen[0] != '\0' &&
+	    marker_write(p->options, p->member.config))
 		poll(NULL, 0, 2 * MARKER_LOOK_MS);
 	return open_http(p, false);
 }
@@ -108,12 +109,15 @@ static int open_member(struct peer *p)
 
 	p->start = (struct node_options){ 0 };
 	if (status == EXIT_DONE)
-		status = options_is_daemon(o) && marker_write(o, &o->config)
-				 ? claim_http(p)
-				 : open_http(p, o->receive);
-	return status == EXIT_DONE
-		       ? member_identify(&p->member, &listen, &p->start)
-		       : status;
+		status = member_identify(&p->member, &listen, &p->start);
+	if (status != EXIT_DONE)
+		return status;
+	if (!options_is_daemon(o))
+		return open_http(p, o->receive);
+	status = claim_http(p);
+	if (status == EXIT_DONE)
+		(void)marker_write(o, &o->config);
+	return status;
 }
 
 static int open_hub(struct peer *p)

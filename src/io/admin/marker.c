@@ -62,8 +62,13 @@ static void add_path(struct buf *b, const char *key, const char *path)
 {
 	char *real = realpath(path, NULL);
 
-	path = real != NULL ? real : path;
 	buf_fmt(b, "%s=", key);
+	if (real != NULL) {
+		path = real;
+	} else if (*path != '/' && (real = realpath(".", NULL)) != NULL) {
+		buf_visible(b, real, strlen(real)); /* it does not exist yet */
+		buf_char(b, '/');
+	}
 	buf_visible(b, path, strlen(path));
 	buf_char(b, '\n');
 	free(real);
