@@ -16,6 +16,8 @@ enum signal_wish { WISH_NOTHING, WISH_END, WISH_REOPEN, WISH_STATUS };
  * writing what was closed still fails. And SIGINT and SIGTERM end also the
  * first process of a container. */
 void signals_begin(void);
+/* Keeps SIGHUP and SIGUSR1 pending during a start that may wait. */
+void signals_defer(void);
 /* Blocks them and returns a descriptor that is readable when one came, or -1
  * with errno. */
 int signals_block(void);

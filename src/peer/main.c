@@ -165,6 +165,7 @@ int main(int argc, char **argv)
 	if (status != EXIT_DONE)
 		return status;
 	po.given = given.count > 0 ? &given : NULL;
+	signals_defer();
 	status = peer_open(&peer, &po);
 	if (status != EXIT_DONE)
 		return status;

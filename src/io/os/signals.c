@@ -57,6 +57,11 @@ static void mask_both(int how, int a, int b)
 	pthread_sigmask(how, &set, NULL);
 }
 
+void signals_defer(void)
+{
+	mask_both(SIG_BLOCK, SIGHUP, SIGUSR1);
+}
+
 int signals_block(void)
 {
 	sigset_t set;
