@@ -7,6 +7,7 @@
 #include "gateway/local.h"
 #include "io/clock.h"
 #include "io/state.h"
+#include "member/identity.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -68,8 +69,11 @@ static bool can_join(const struct endpoint *e, enum offer offer)
 	if (trust_lacks_key(c))
 		return !expected && access(c->security.key_file, F_OK) != 0 &&
 		       errno == ENOENT;
-	return !must_sign(e) || has_signing_key(e) || !expected ||
-	       (offer == OFFER_UNFIT && e->role == ROLE_STARTING);
+	if (!must_sign(e) || has_signing_key(e) || !expected)
+		return true;
+	return e->role == ROLE_STARTING &&
+	       (offer == OFFER_UNFIT ||
+		(e->me->reserved.state_dir && identity_is_readable(c)));
 }
 
 static void prepare_link(const struct endpoint *e, struct attach *a,
@@ -192,6 +196,8 @@ static void explain_cut_off(struct endpoint *e, struct buf *why)
 	buf_str(why, ", and this program cannot join the network without it");
 	if (trust_lacks_key(e->me->config))
 		buf_str(why, ": this user cannot use the key file");
+	else if (must_sign(e))
+		buf_str(why, ": to sign, it needs a state_dir of its own");
 }
 
 /* For a program without a connection and without a member. */

@@ -28,11 +28,32 @@ static enum err make_file(struct state *s, struct buf *why)
 	return e;
 }
 
+#define PATH_SIZE (CONFIG_TEXT_MAX + sizeof "/" FILE_NAME)
+
+static const char *path_of(const struct config *c, char path[PATH_SIZE])
+{
+	snprintf(path, PATH_SIZE, "%s/%s", c->peer.state_dir, FILE_NAME);
+	return path;
+}
+
+bool identity_is_readable(const struct config *c)
+{
+	char path[PATH_SIZE];
+	struct buf why = { 0 };
+	struct keyring ring;
+	enum err e = keys_read(path_of(c, path), &ring, &why);
+
+	keyring_wipe(&ring);
+	buf_free(&why);
+	return e == ERR_OK;
+}
+
 /* Whoever has lost it makes a new one by removing the file; a damaged one is
  * not replaced in silence, for others know this peer by it. */
 static enum err read_signer(struct member *me, struct buf *why)
 {
 	struct signer *signer = malloc(sizeof *signer);
+	char path[PATH_SIZE];
 	struct keyring ring;
 	enum err e = ERR_OK;
 
@@ -40,10 +61,10 @@ static enum err read_signer(struct member *me, struct buf *why)
 		buf_str(why, err_text(ERR_NOMEM));
 		return ERR_NOMEM;
 	}
-	if (!state_has(me->state, FILE_NAME))
+	if (me->state != NULL && !state_has(me->state, FILE_NAME))
 		e = make_file(me->state, why);
 	if (e == ERR_OK)
-		e = keys_read(state_path(me->state, FILE_NAME), &ring, why);
+		e = keys_read(path_of(me->config, path), &ring, why);
 	if (e != ERR_OK) {
 		free(signer);
 		return e;
@@ -72,6 +93,12 @@ int identity_open(struct member *me, const struct options *o)
 	if (me->reserved.state_dir)
 		dir = "";
 	if (*dir == '\0' && me->config->security.sign && options_publishes(o)) {
+		/* It signs as the daemon would, and only reads the key. */
+		goes_on = me->reserved.state_dir &&
+			  read_signer(me, &why) == ERR_OK;
+		buf_free(&why);
+		if (goes_on)
+			return EXIT_DONE;
 		complain("peer: " OPTIONS_SIGN_NEEDS_STATE "%s\n",
 			 me->reserved.state_dir ? "; this one is the daemon's"
 						: "");
@@ -96,7 +123,7 @@ int identity_open(struct member *me, const struct options *o)
 enum err identity_check(const struct options *o, struct buf *why)
 {
 	const char *dir = o->config.peer.state_dir;
-	char path[CONFIG_TEXT_MAX + sizeof "/" FILE_NAME];
+	char path[PATH_SIZE];
 	struct keyring ring;
 	struct stat st;
 	enum err e;
@@ -104,7 +131,7 @@ enum err identity_check(const struct options *o, struct buf *why)
 	if (*dir == '\0' || does_without(o))
 		return ERR_OK;
 	e = directory_check(dir, why);
-	snprintf(path, sizeof path, "%s/%s", dir, FILE_NAME);
+	path_of(&o->config, path);
 	if (e != ERR_OK || (lstat(path, &st) != 0 && errno == ENOENT))
 		return e;
 	e = keys_read(path, &ring, why);

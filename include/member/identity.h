@@ -11,6 +11,8 @@ int identity_open(struct member *me, const struct options *o);
 /* What that would say, in *why, without making anything. A daemon that runs has
  * the state_dir for itself: that is no fault here. */
 enum err MUST_CHECK identity_check(const struct options *o, struct buf *why);
+/* Whether this user can read the key in the state_dir. Takes no lock. */
+bool identity_is_readable(const struct config *c);
 void identity_close(struct member *me);
 
 #endif
