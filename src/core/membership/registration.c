@@ -229,8 +229,7 @@ static bool is_outdated(struct step *s, const struct ev_seed *ev)
 		return false;
 	if (learn_address(s, ev))
 		return true;
-	return !ev->list->reachable &&
-	       (s->m->registration.outdated & seed_bit(ev->seed)) != 0;
+	return (s->m->registration.outdated & seed_bit(ev->seed)) != 0;
 }
 
 /* False: the seed refused, and named nobody. It names them to anybody who does
