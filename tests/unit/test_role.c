@@ -1,0 +1,78 @@
+/* role_next against a table in which each situation matches exactly one row. */
+#include "client/role.h"
+
+#include "test.h"
+
+/* Roles and offers by their initials, in the order of the enums; X: cut off. */
+static const char roles[] = "SCMWX", offers[] = "NUPF";
+
+enum { PINNED, CAN_JOIN, HANDED_OVER, GRACE_OVER, WAIT_OVER, FLAGS };
+
+static const struct row {
+	const char *roles, *offers;
+	const char *flags; /* in the order above: yes, no, or either */
+	enum role next;
+} table[] = {
+	{ "SCMWX", "NUPF", "y....", ROLE_MEMBER },
+	/* A member moves only to a daemon that holds its messages. */
+	{ "M", "NUP", "n....", ROLE_MEMBER },
+	{ "M", "F", "n.n..", ROLE_MEMBER },
+	{ "M", "F", "n.y..", ROLE_CLIENT },
+	/* A usable daemon is there. */
+	{ "SCWX", "F", "n....", ROLE_CLIENT },
+	{ "SCWX", "P", "ny...", ROLE_MEMBER },
+	{ "SCWX", "P", "nn...", ROLE_CLIENT },
+	/* There is none at the start. */
+	{ "S", "NU", "ny...", ROLE_MEMBER },
+	{ "S", "U", "nn...", ROLE_REFUSED },
+	{ "S", "N", "nn..n", ROLE_WAITING },
+	{ "S", "N", "nn..y", ROLE_CUT_OFF },
+	/* There is none later. */
+	{ "CWX", "NU", "ny.y.", ROLE_MEMBER },
+	{ "CWX", "NU", "ny.nn", ROLE_WAITING },
+	{ "CWX", "NU", "ny.ny", ROLE_CUT_OFF },
+	{ "CWX", "NU", "nn..n", ROLE_WAITING },
+	{ "CWX", "NU", "nn..y", ROLE_CUT_OFF },
+};
+
+static bool matches(const struct row *r, enum role now, enum offer offer,
+		    unsigned flags)
+{
+	for (unsigned i = 0; i < FLAGS; i++)
+		if (r->flags[i] == ((flags >> i & 1) != 0 ? 'n' : 'y'))
+			return false;
+	return strchr(r->roles, roles[now]) != NULL &&
+	       strchr(r->offers, offers[offer]) != NULL;
+}
+
+static void check(enum role now, enum offer offer, unsigned flags)
+{
+	struct situation s = { .offer = offer,
+			       .pinned = flags >> PINNED & 1,
+			       .can_join = flags >> CAN_JOIN & 1,
+			       .handed_over = flags >> HANDED_OVER & 1,
+			       .grace_over = flags >> GRACE_OVER & 1,
+			       .wait_over = flags >> WAIT_OVER & 1 };
+	unsigned rows = 0;
+
+	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
+		if (!matches(r, now, offer, flags))
+			continue;
+		rows++;
+		if (role_next(now, &s) != r->next)
+			fail_msg("role %c, offer %c, flags %s: got role %d",
+				 roles[now], offers[offer], r->flags,
+				 role_next(now, &s));
+	}
+	assert_int_equal(rows, 1);
+}
+
+/* ROLE_REFUSED is final: the program does not ask again. */
+TEST(next_role_matches_the_table_in_every_situation)
+{
+	for (enum role now = ROLE_STARTING; now < ROLE_REFUSED; now++)
+		for (enum offer offer = OFFER_NONE; offer <= OFFER_FULL;
+		     offer++)
+			for (unsigned flags = 0; flags < 1u << FLAGS; flags++)
+				check(now, offer, flags);
+}
