@@ -179,7 +179,7 @@ $(BUILD)/sim: $(SIM) $(PURE)
 # puts in the place of the operating system it defines itself. replay_NAME runs
 # inputs that are there, fuzz_NAME (clang; see scripts/fuzz.sh) finds new ones.
 # CJSON= is a directory with cJSON.c, to be instrumented, too.
-FUZZ_TARGETS := frame node seed config console
+FUZZ_TARGETS := frame node seed config console local marker
 fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/transport/inbox.o $(BUILD)/member/detail.o
 fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/registry.o registry/changes.o tables/index.o tables/slab.o) \
                 $(addprefix $(BUILD)/io/,$(addprefix transport/,inbox.o talk.o greeting.o reject.o) os/waker.o log/figures.o) \
@@ -193,6 +193,10 @@ $(BUILD)/fuzz/replay_console $(BUILD)/fuzz/fuzz_console: FUZZ_LINK := \
 fuzz_config  := $(BASE) $(CONFIG)
 fuzz_node    := $(PURE) $(BUILD)/unit/scarce.o
 $(BUILD)/fuzz/replay_node $(BUILD)/fuzz/fuzz_node: FUZZ_LINK := $(SCARCE)
+fuzz_marker  := $(IO) $(PURE)
+fuzz_local   := $(BUILD)/fuzzing/local_world.o $(BUILD)/unit/scarce.o $(MEMBER) $(IO) $(PURE)
+$(BUILD)/fuzz/replay_local $(BUILD)/fuzz/fuzz_local: FUZZ_LINK = $(SCARCE) -Wl,--wrap=accept4 \
+  $(shell sed -n 's/^FAKE.[^,]*, \([a-z0-9_]*\),.*/-Wl,--wrap=\1/p' tests/fuzz/local_world.c)
 ifdef CJSON
 FUZZ_LIBS := $(BUILD)/fuzzing/cJSON.o $(filter-out -lcjson,$(LDLIBS))
 $(BUILD)/fuzzing/cJSON.o: $(CJSON)/cJSON.c $(BUILD)/flags
