@@ -118,6 +118,8 @@ static void on_holes(struct host *h, struct guest *g,
 	struct range lost[PIECES_MAX];
 	size_t n = 0, looks = 0;
 
+	if (holes->n == 0)
+		return;
 	for (const struct range *v = holes->v; v < holes->v + holes->n; v++)
 		for (struct range r = *v;
 		     r.first <= v->last && looks++ < PIECES_MAX;
@@ -155,6 +157,8 @@ static void on_doubts(struct host *h, struct guest *g,
 {
 	size_t looks = 0;
 
+	if (doubts->n == 0)
+		return;
 	for (const struct range *v = doubts->v; v < doubts->v + doubts->n; v++)
 		for (struct range r = *v; r.first <= v->last;
 		     r.first = r.last + 1) {
