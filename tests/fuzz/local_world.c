@@ -16,6 +16,9 @@
 #include <unistd.h>
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
+#ifndef __clang__ /* glibc 2.36 declares the array of poll as write-only */
+#pragma GCC diagnostic ignored "-Wmaybe-uninitialized"
+#endif
 
 /* The Makefile passes --wrap to the linker for each of these. */
 #define FAKE(type, name, ...)           \
