@@ -67,6 +67,14 @@ TEST(daemon_admits_standbys_of_its_own_host_beyond_the_limit)
 	fixture_free(f);
 }
 
+TEST(standbys_of_one_host_admit_each_other_beyond_the_limit)
+{
+	struct fixture *f = fixture_on_host(true);
+
+	assert_int_equal(admitted(f, OWN_HOST, true, 5), 5);
+	fixture_free(f);
+}
+
 TEST(standby_that_only_claims_the_daemons_host_is_limited)
 {
 	struct fixture *f = fixture_on_host(false);
@@ -101,7 +109,7 @@ TEST(standby_with_a_full_host_links_to_its_daemon_once)
 	struct fixture *f = fixture_on_host(true);
 	uint32_t number;
 
-	assert_int_equal(admitted(f, OWN_HOST, true, 3), 2);
+	assert_int_equal(admitted(f, OWN_HOST, true, 2), 2);
 	dial(f, daemon.addr);
 	assert_true(effect_one(f, EF_DIAL)->dial.request.standby);
 	number = effect_one(f, EF_DIAL)->dial.id;

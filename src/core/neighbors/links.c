@@ -52,11 +52,12 @@ bool links_host_full(const struct neighbors *n, const struct addr *a)
 }
 
 /* Standbys have an allowance of their own, so that they cannot crowd out the
- * daemon of their host, and always reach it to hand over their messages. */
+ * daemon of their host, and always reach it to hand over their messages. They
+ * also reach each other, or those that start late would form an island. */
 bool links_kind_full(const struct neighbors *n, const struct addr *a,
 		     bool standby)
 {
-	if (standby != n->standby && addr_same_host(a, &n->self.addr))
+	if ((standby || n->standby) && addr_same_host(a, &n->self.addr))
 		return false;
 	return count_host(n, a, standby) >= n->config->overlay.per_host_max;
 }
