@@ -109,18 +109,24 @@ static int start_program(struct run *r, int in, int out)
 	return error;
 }
 
+static void feed(struct run *r);
+
+/* The pipe is filled first, so that input that fits is complete even if this
+ * process is killed while the program starts. */
 static enum err start(struct run *r)
 {
-	int in[2] = { -1, -1 }, out[2] = { -1, -1 }, error;
+	int in[2] = { -1, -1 }, out[2] = { -1, -1 }, error = 0;
 
 	if (pipe2(in, O_CLOEXEC) != 0 || pipe2(out, O_CLOEXEC) != 0 ||
 	    fcntl(in[1], F_SETFL, O_NONBLOCK) != 0)
 		error = errno;
-	else
+	r->in_fd = in[1];
+	if (error == 0) {
+		feed(r);
 		error = start_program(r, in[0], out[1]);
+	}
 	close_fd(&in[0]);
 	close_fd(&out[1]);
-	r->in_fd = in[1];
 	r->out_fd = out[0];
 	if (error == 0) {
 		r->pid_fd = (int)syscall(SYS_pidfd_open, r->pid, 0);
