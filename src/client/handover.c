@@ -1,5 +1,6 @@
 #include "client/handover.h"
 
+#include "delivery/subscription.h"
 #include "io/clock.h"
 #include "member/hub.h"
 
@@ -8,6 +9,8 @@
 #define QUESTION_RANGES 128
 #define ASK_MS 50 /* the daemon does not answer for messages on their way */
 #define PATIENCE_MS 500
+/* The daemon confirms what it evicted or skipped only after a second. */
+#define EVICTED_MS 1300
 
 /* Asks about the first of the ranges, and returns how many are confirmed. */
 static size_t ask(struct attach *a, struct range *v, size_t n)
@@ -37,9 +40,22 @@ static size_t ask(struct attach *a, struct range *v, size_t n)
 	return done;
 }
 
+/* A consumer that lags still needs the messages that only this store holds. */
+static int64_t deadline(struct member *me)
+{
+	bool lags = me->sub != NULL && !sub_is_current(me->sub);
+
+	return clock_ms() + (lags ? PATIENCE_MS : EVICTED_MS);
+}
+
+static bool is_stopped(const struct attach *a)
+{
+	return poll(&(struct pollfd){ a->stop_fd, POLLIN, 0 }, 1, 0) > 0;
+}
+
 bool handover(struct member *me, struct attach *daemon)
 {
-	int64_t deadline_ms = clock_ms() + PATIENCE_MS;
+	int64_t deadline_ms = deadline(me);
 	struct buf held = { 0 };
 	size_t n = 0, done = 0;
 	struct range *v;
@@ -50,12 +66,13 @@ bool handover(struct member *me, struct attach *daemon)
 	for (size_t i = 0; i < held.len / sizeof *v; i++)
 		if (!identity_equal(&v[i].run, &daemon->daemon))
 			v[n++] = v[i];
-	for (bool dialed = false; done < n && clock_ms() < deadline_ms;) {
+	for (bool dialed = false;
+	     done < n && clock_ms() < deadline_ms && !is_stopped(daemon);) {
 		size_t more = ask(daemon, v + done, n - done);
 
 		done += more;
 		if (more > 0)
-			deadline_ms = clock_ms() + PATIENCE_MS;
+			deadline_ms = deadline(me);
 		else if (!dialed)
 			hub_dial(me->hub, &daemon->daemon.addr);
 		dialed |= more == 0;
