@@ -115,10 +115,13 @@ class Site:
             assert not extra, f"{reader.name} also printed {extra}"
 
     def start_in_order(self, order, pause):
-        """Returns the seconds from the last start until the host has settled."""
+        """Returns the seconds from the last start until the host has settled. A daemon that
+        precedes the seeds retries them with a back-off of up to 30 s, which does not count."""
         for i, group in enumerate(order):
             self.publish_for(pause if i else 0)
             getattr(self, f"start_{group}")()
+        if order.index("daemon") < order.index("seeds"):
+            wait_until(lambda: self.daemon.log_has(f" in  .*:{SEED_PORT}"), 45, "a seed answers")
         return self.settle()
 
     def interrupt_daemon(self, seconds, end):
