@@ -6,7 +6,7 @@
 #include "client/attach.h"
 #include "member/member.h"
 
-/* Links the member to the daemon, and waits up to half a second without
+/* Links the member to the daemon, and waits up to 1.3 s without
  * progress. Returns whether the daemon has all that the member held at the
  * call. */
 bool handover(struct member *me, struct attach *daemon);

@@ -112,6 +112,21 @@ def test_a_member_hands_the_only_copy_of_a_message_to_the_daemon(local, far):
     wait_until(lambda: reader.lines() == [b"only copy"], 20)
 
 
+def test_a_member_moves_to_a_daemon_that_skips_its_history(local, far):
+    local.configure({"gossip.catch_up": "no"})
+    sender = local.pipeline("--send")
+    relay(sender, b"history", far)
+    local.daemon()
+    wait_only_member(local, far)
+    relay(sender, b"news", far)
+
+
+def test_a_sender_signs_with_the_key_of_its_stopped_daemon(local, far):
+    local.configure({**IDENTITY, "security.sign": "yes"})
+    local.daemon().ends()
+    relay(local.pipeline("--send"), b"signed", far)
+
+
 def test_a_since_last_reader_shares_the_state_dir_with_a_later_daemon(local, far):
     local.configure(IDENTITY)
     reader = local.pipeline("--receive", "--since-last", "--count", "2")
