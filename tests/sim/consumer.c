@@ -73,8 +73,10 @@ static bool node_reported(const struct consumer *c, uint32_t number)
 static void on_gap(struct consumer *c, const struct sub_event *e,
 		   uint32_t number)
 {
-	/* History that the store evicts under a reader is reported. */
-	bool overtaken = e->evicted && !c->cursor.skips && *newest_of(c, e) > 0;
+	/* A hole in history that a reader has begun is reported if the store
+	 * evicted it under the reader, or if the reader expects order. */
+	bool overtaken = (e->evicted || c->ordered) && !c->cursor.skips &&
+			 *newest_of(c, e) > 0;
 
 	if (traffic_has(c->got, number))
 		breach(c, "gets a gap for what was delivered", number);
