@@ -173,7 +173,7 @@ static void send_next(struct host *h, struct guest *g)
 	v = (void *)events.data;
 	n = events.len / sizeof *v;
 	for (size_t i = 0; i < n && hides_own(h); i++)
-		if (v[i].batch != NULL && v[i].batch->key[0] == '\0')
+		if (v[i].kind == SUB_MESSAGES && v[i].batch->key[0] == '\0')
 			v[i].kind = SUB_SKIPPED;
 	for (size_t i = 0; i < n;)
 		i += send_events(g, v + i, n - i);
