@@ -231,9 +231,9 @@ TEST(seqs_from_before_a_new_address_are_history)
 	struct fixture *f = two_neighbors(true);
 	const struct run_ages *a;
 
-	publish(f, "x");
+	batch_release(publish(f, "x").batch);
 	f->node->n.self.addr.ip[3]++;
-	publish(f, "x");
+	batch_release(publish(f, "x").batch);
 	a = said_to(f, 0, MSG_HAVE, 0)->have.ages.v;
 	assert_int_equal(a->stamps[0].seq, 1);
 	assert_int_equal(a->stamps[0].ms, SEQ_MAX);
