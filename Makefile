@@ -144,11 +144,10 @@ $(BUILD)/unit/all.a: $(LIB) $(LIBRARY)
 	@mkdir -p $(@D)
 	@rm -f $@
 	@$(AR) rcs $@ $^
-# -Og: optimizing the inline fixtures takes longer than running the tests.
 $(BUILD)/unit/%.o: tests/unit/%.c Makefile $(BUILD)/flags
 	@mkdir -p $(@D)
 	@$(SAY) "  CC  $<"
-	@$(CC) $(ALL_CFLAGS) -Og -Itests -Itests/unit -MMD -MP -c -o $@ $<
+	@$(CC) $(ALL_CFLAGS) -Itests -Itests/unit -MMD -MP -c -o $@ $<
 # tests/unit/scarce.c stands before malloc and can make it fail.
 SCARCE := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(BUILD)/unit/test_inbox: SCARCE += -Wl,--wrap=channel_open
