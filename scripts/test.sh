@@ -10,7 +10,7 @@
 #            clang; as root, the unit and process tests again as the user
 #            nobody; at most 15 minutes
 #
-# What takes longer is in scripts/soak.sh. Warnings are errors only with --full.
+# Longer tests are in scripts/soak.sh. Warnings are errors only with --full.
 # Every build has its own place, build/NAME, so bin/ and whatever runs from it
 # stay as they are.
 # The first failure is printed and ends it. Whatever it started is stopped by

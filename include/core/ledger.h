@@ -1,4 +1,4 @@
-/* What one consumer has received. The ledger passes on each message once,
+/* The delivery record of a consumer. The ledger passes on each message once,
  * however often sources replay it, reduces gaps to the messages that the
  * consumer lacks and is owed, and restores the order of each run on request.
  * Pure. Zero-initialize it and set the first group of fields. */

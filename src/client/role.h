@@ -14,7 +14,7 @@ enum role {
 	ROLE_REFUSED
 };
 
-/* What the daemons of this machine offer, from worst to best. */
+/* The suitability of a local daemon, from worst to best. */
 enum offer {
 	OFFER_NONE,    /* none answers */
 	OFFER_UNFIT,   /* no permission, another network, or less security */
