@@ -223,6 +223,17 @@ class Process:
     def running(self):
         return self.popen.poll() is None
 
+    def stopped(self):
+        """Is it stopped, or about to be? Only then is SIGCONT safe: at an exit it would cancel
+        the stop that LeakSanitizer waits for, and the process would hang."""
+        with contextlib.suppress(OSError):
+            status = Path(f"/proc/{self.pid}/status").read_text()
+            pending = int(re.search(r"^ShdPnd:\s*(\w+)", status, re.M).group(1), 16)
+            return bool(pending >> (signal.SIGSTOP - 1) & 1) or any(
+                "State:\tT" in task.read_text()
+                for task in Path(f"/proc/{self.pid}/task").glob("*/status"))
+        return False
+
     def can_stop(self):
         """Has it begun far enough to leave on a SIGTERM? Before that the signal just ends it."""
         with contextlib.suppress(OSError):
@@ -478,7 +489,8 @@ class Net:
         running = [p for p in self.processes if p.running()]
         problems = []
         for p in running:
-            p.send_signal(signal.SIGCONT)
+            if p.stopped():
+                p.send_signal(signal.SIGCONT)
             try:
                 wait_until(p.can_stop, 10)
             except AssertionError as never:
