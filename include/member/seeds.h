@@ -33,6 +33,23 @@ const char *seeds_trouble(struct seeds *s);
 /* Does every seed that answered a Register list me, and has one done so?
  * *seen_as: the address the last one saw; none yet: addr_is_none. */
 bool seeds_reach_me(struct seeds *s, struct addr *seen_as);
+
+/* Whether the network has other members. A later value overrides an earlier one
+ * when the seeds disagree. */
+enum company {
+	COMPANY_UNKNOWN,
+	COMPANY_NONE,   /* a complete list names no other member */
+	COMPANY_OTHERS, /* a list names another member */
+	COMPANY_REFUSED /* a seed refuses this peer's key or network */
+};
+
+/* Judges by each seed's latest answer, unless a later attempt failed. Up to
+ * date when on_seed is called. Any thread, with or without node.mu. */
+enum company seeds_company(struct seeds *s);
+/* Discards COMPANY_NONE until a request sent after this call is answered. Any
+ * thread, with or without node.mu. */
+void seeds_doubt(struct seeds *s);
+
 /* Conversations under way. */
 size_t seeds_busy(struct seeds *s);
 void seeds_stop(struct seeds *s);

@@ -31,6 +31,8 @@ struct standing {
 	bool listed; /* said that it lists me, */
 	bool alone;  /* and nobody else */
 	bool held;
+	enum company company;
+	uint64_t doubts; /* seeds.doubts when `company` was requested */
 	struct hash value;
 	size_t count; /* seeds that its name stands for; 0: not known */
 };
@@ -40,6 +42,7 @@ struct seeds {
 	on_seed *ended;
 	char abouts[2][ABOUT_MAX + 1]; /* at the start, and after a move */
 	const char *_Atomic about;
+	_Atomic uint64_t doubts; /* calls of seeds_doubt */
 	struct pool *pools[POOLS];
 	struct mutex mu;
 	struct standing standings[CONFIG_SEEDS_MAX]; /* (mu) */
@@ -57,6 +60,7 @@ struct seed_job {
 	struct addr own;         /* likewise the address of this peer */
 	enum seed_question question;
 	struct message request;
+	uint64_t doubts; /* seeds.doubts when the request was sent */
 };
 
 /* --- standings -------------------------------------------------------- */
@@ -220,6 +224,69 @@ static bool note_answer(struct seeds *s, const struct config_seed *seed,
 	}
 	mutex_unlock(&s->mu);
 	return news;
+}
+
+/* --- company ---------------------------------------------------------- */
+
+/* The count includes entries that the sample omits while they are verified. */
+static enum company company_in(const struct msg_peer_list *list,
+			       const struct addr *own)
+{
+	bool lists_self = list->registered && list->reachable;
+
+	for (size_t i = 0; i < list->peers.n; i++) {
+		if (!addr_equal(&list->peers.v[i], own))
+			return COMPANY_OTHERS;
+		lists_self = true;
+	}
+	if (list->count > 1)
+		return COMPANY_OTHERS;
+	if (list->incomplete || (list->count == 1 && !lists_self))
+		return COMPANY_UNKNOWN;
+	return COMPANY_NONE;
+}
+
+static void note_company(const struct seed_job *j, enum err e,
+			 const struct message *reply)
+{
+	enum company company = COMPANY_UNKNOWN;
+	struct standing *standing;
+
+	if (e == ERR_OK && reply->type != MSG_PEER_LIST)
+		return;
+	if (e == ERR_OK)
+		company = company_in(&reply->peer_list, &j->own);
+	else if (e == ERR_KEY || e == ERR_NETWORK)
+		company = COMPANY_REFUSED;
+	mutex_lock(&j->seeds->mu);
+	standing = standing_locked(j->seeds, &j->seed);
+	if (standing != NULL) {
+		standing->company = company;
+		standing->doubts = j->doubts;
+	}
+	mutex_unlock(&j->seeds->mu);
+}
+
+enum company seeds_company(struct seeds *s)
+{
+	enum company result = COMPANY_UNKNOWN;
+
+	mutex_lock(&s->mu);
+	for (size_t i = 0; i < s->count; i++) {
+		const struct standing *standing = &s->standings[i];
+		bool stale = standing->company == COMPANY_NONE &&
+			     standing->doubts != s->doubts;
+
+		if (!stale && standing->company > result)
+			result = standing->company;
+	}
+	mutex_unlock(&s->mu);
+	return result;
+}
+
+void seeds_doubt(struct seeds *s)
+{
+	s->doubts++;
 }
 
 /* --- jobs ------------------------------------------------------------- */
@@ -411,6 +478,7 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 		j->request.reg.has_lease = known.held;
 		j->request.reg.lease = known.value;
 	}
+	j->doubts = j->seeds->doubts;
 	e = seed_talk(&j->seed, &as, &j->request,
 		      j->question == ASK_DEATH ? MSG_DEATH_REPLY
 					       : MSG_PEER_LIST,
@@ -425,6 +493,7 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 	if (e == ERR_OK && j->question == ASK_REGISTER &&
 	    !reply.peer_list.registered)
 		e = ERR_SYNTAX; /* no answer to a Register */
+	note_company(j, e, &reply);
 	log_answer(j, &who, e, &reply);
 	note_report(j, e, &reply);
 	if (e == ERR_OK && j->question == ASK_REGISTER &&
