@@ -17,7 +17,7 @@
 struct spawn {
 	char *const *argv; /* the program is looked for in PATH */
 	char *const *envp;
-	const void *input; /* its stdin */
+	const void *input; /* its stdin, complete before it starts */
 	size_t input_bytes;
 	size_t output_max; /* more is read, and thrown away */
 	int64_t timeout_ms;

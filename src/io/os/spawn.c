@@ -1,12 +1,15 @@
 #include "io/spawn.h"
 
 #include "io/clock.h"
+#include "io/files.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -35,8 +38,7 @@ struct run {
 	struct spawn_end *end;
 	pid_t pid;  /* and its group: free for others only once we reaped it */
 	int pid_fd; /* readable when it ended; -1: none */
-	int in_fd, out_fd; /* our ends of the pipes; -1: closed */
-	size_t written;
+	int out_fd; /* our end of the pipe; -1: closed */
 	enum stage stage;
 	int64_t deadline_ms; /* of the stage, or of those it left behind */
 	bool ended;
@@ -44,8 +46,7 @@ struct run {
 
 static void close_fd(int *fd)
 {
-	if (*fd >= 0)
-		close(*fd);
+	files_close(*fd);
 	*fd = -1;
 }
 
@@ -109,52 +110,65 @@ static int start_program(struct run *r, int in, int out)
 	return error;
 }
 
-static void feed(struct run *r);
+/* Returns the read end of a pipe that holds the whole input, or -1. */
+static int input_pipe(const struct spawn *s)
+{
+	int ends[2];
 
-/* The pipe is filled first, so that input that fits is complete even if this
- * process is killed while the program starts. */
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return -1;
+	if (s->input_bytes > PIPE_BUF)
+		(void)fcntl(ends[1], F_SETPIPE_SZ, (int)s->input_bytes);
+	if (s->input_bytes > 0 && (fcntl(ends[1], F_SETFL, O_NONBLOCK) != 0 ||
+				   write(ends[1], s->input, s->input_bytes) !=
+					   (ssize_t)s->input_bytes))
+		close_fd(&ends[0]);
+	close_fd(&ends[1]);
+	return ends[0];
+}
+
+/* Returns a file in memory that holds the whole input, or -1 with errno. */
+static int input_file(const struct spawn *s)
+{
+	int fd = memfd_create("input", MFD_CLOEXEC);
+
+	for (size_t done = 0; fd >= 0 && done < s->input_bytes;) {
+		ssize_t n = pwrite(fd, (const char *)s->input + done,
+				   s->input_bytes - done, (off_t)done);
+
+		if (n >= 0)
+			done += (size_t)n;
+		else if (errno != EINTR)
+			close_fd(&fd);
+	}
+	return fd;
+}
+
+/* The input is written first, so that the program gets all of it even if this
+ * process is killed. */
 static enum err start(struct run *r)
 {
-	int in[2] = { -1, -1 }, out[2] = { -1, -1 }, error = 0;
+	int in = input_pipe(r->s), out[2] = { -1, -1 }, error;
 
-	if (pipe2(in, O_CLOEXEC) != 0 || pipe2(out, O_CLOEXEC) != 0 ||
-	    fcntl(in[1], F_SETFL, O_NONBLOCK) != 0)
+	if (in < 0)
+		in = input_file(r->s);
+	if (in < 0 || pipe2(out, O_CLOEXEC) != 0)
 		error = errno;
-	r->in_fd = in[1];
-	if (error == 0) {
-		feed(r);
-		error = start_program(r, in[0], out[1]);
-	}
-	close_fd(&in[0]);
+	else
+		error = start_program(r, in, out[1]);
+	close_fd(&in);
 	close_fd(&out[1]);
 	r->out_fd = out[0];
 	if (error == 0) {
 		r->pid_fd = (int)syscall(SYS_pidfd_open, r->pid, 0);
 		return ERR_OK;
 	}
-	close_fd(&r->in_fd);
 	close_fd(&r->out_fd);
 	errno = error;
 	return ERR_SYSTEM;
 }
 
-/* --- its input and output --------------------------------------------- */
-
-/* What the pipe takes. A program need not read its input. */
-static void feed(struct run *r)
-{
-	size_t left = r->s->input_bytes - r->written;
-	ssize_t n = 0;
-
-	if (left > 0)
-		n = write(r->in_fd, (const char *)r->s->input + r->written,
-			  left);
-	if (n > 0)
-		r->written += (size_t)n;
-	if ((n < 0 && errno != EAGAIN && errno != EINTR) ||
-	    r->written == r->s->input_bytes)
-		close_fd(&r->in_fd);
-}
+/* --- its output ------------------------------------------------------- */
 
 /* Who prints without end costs little of a processor, and is not held up. */
 static void collect(struct run *r)
@@ -227,7 +241,6 @@ static void wait_and_serve(struct run *r)
 {
 	int left = clock_left(r->deadline_ms);
 	struct pollfd fds[] = {
-		{ .fd = r->in_fd, .events = POLLOUT },
 		{ .fd = r->out_fd, .events = POLLIN },
 		{ .fd = r->pid_fd, .events = POLLIN },
 		{ .fd = r->end->stopped ? -1 : r->s->stop_fd,
@@ -236,13 +249,11 @@ static void wait_and_serve(struct run *r)
 
 	if (left > LOOK_MS && r->pid_fd < 0 && !r->ended)
 		left = LOOK_MS;
-	if (poll(fds, 4, left) <= 0)
+	if (poll(fds, 3, left) <= 0)
 		return;
 	if (fds[0].revents != 0)
-		feed(r);
-	if (fds[1].revents != 0)
 		collect(r);
-	if (fds[3].revents != 0) {
+	if (fds[2].revents != 0) {
 		r->end->stopped = true;
 		if (r->ended)
 			r->deadline_ms = clock_ms() + grace_ms(r);
@@ -281,7 +292,6 @@ static void clear_away(struct run *r)
 		while (waitpid(r->pid, &r->end->status, 0) < 0 &&
 		       errno == EINTR)
 			;
-	close_fd(&r->in_fd);
 	close_fd(&r->out_fd);
 	close_fd(&r->pid_fd);
 }
