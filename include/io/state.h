@@ -36,6 +36,8 @@ enum err MUST_CHECK state_write(struct state *s, const char *name,
  * it, a machine without power may. ERR_SYSTEM with errno: nothing was added. */
 enum err MUST_CHECK state_append(struct state *s, const char *name,
 				 const void *bytes, size_t n);
+/* Waits until appended bytes are on the disk. ERR_SYSTEM with errno. */
+enum err MUST_CHECK state_sync(struct state *s, const char *name);
 /* All of it, appended to `out`. ERR_NOT_FOUND; ERR_TOO_LONG: more than max;
  * ERR_NOMEM; ERR_SYSTEM with errno. */
 enum err MUST_CHECK state_read(struct state *s, const char *name, size_t max,

@@ -153,6 +153,16 @@ enum err state_append(struct state *s, const char *name, const void *bytes,
 	return good ? ERR_OK : ERR_SYSTEM;
 }
 
+enum err state_sync(struct state *s, const char *name)
+{
+	int fd = openat(s->fd, name,
+			O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	bool good = fd >= 0 && is_on_disk(fd);
+
+	files_close(fd);
+	return good ? ERR_OK : ERR_SYSTEM;
+}
+
 /* Whatever stands there under that name: a pipe would have us wait. */
 enum err state_read(struct state *s, const char *name, size_t max,
 		    struct buf *out)
