@@ -124,6 +124,7 @@ struct config_hooks {
 };
 
 struct config_seed_role {
+	char state_dir[CONFIG_TEXT_MAX]; /* empty: the list is not saved */
 	bool allow_foreign;
 	int64_t period_ms; /* renewal, at least */
 	uint64_t lease_periods;

@@ -41,6 +41,7 @@ struct registry_entry {
 	struct identity id;
 	struct hash lease;
 	bool verifying;
+	bool recovered; /* see registry_recover; `lease` is not valid */
 	bool lapsed; /* its lease had run out at `now` */
 	int64_t expires_ms;
 };
@@ -66,6 +67,17 @@ enum err MUST_CHECK registry_put_about(struct registry *r,
 				       const struct identity *id,
 				       const struct hash *lease,
 				       const char *about, int64_t now_ms);
+/* Lists a proven run that has not registered here, and so holds no lease. It
+ * counts as recovered until the next registry_put. Never replaces an entry, but
+ * supplies a missing name. Returns whether the run was added. */
+bool registry_recover(struct registry *r, const struct member_record *m,
+		      int64_t now_ms);
+size_t registry_recovered(const struct registry *r);
+/* A recovered run cannot prove that it leaves. After this call, its removal is
+ * recorded as a leave instead of a death. Ignored for other runs. */
+void registry_note_leave(struct registry *r, const struct identity *id);
+/* The number of changes so far. */
+uint64_t registry_changes(const struct registry *r);
 /* Extends the lease of a known run; ERR_NOT_FOUND when it is not known. A
  * renewal does not end a verification that is under way (R14). */
 enum err MUST_CHECK registry_renew(struct registry *r,

@@ -239,6 +239,8 @@ COUNT("hooks", "at_once", hooks.at_once, 1, 16, "1",
 	"Commands that run at a time; with 1 they keep the order of events",
 	"choice"),
 
+PATH_OR_NONE("seed", "state_dir", seed.state_dir,
+	"Directory in which a seed saves its list, under seed-NAME", "choice"),
 BOOL("seed", "allow_foreign", seed.allow_foreign, "no",
 	"Let a peer register an address of another host",
 	"choice: safe without a key"),

@@ -3,7 +3,7 @@
 #include "io/evidence.h"
 #include "io/pool.h"
 #include "io/seed_names.h"
-#include "member/seed_talk.h"
+#include "io/seed_talk.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include "io/server.h"
 #include "io/talk.h"
 #include "member/address.h"
-#include "member/seed_talk.h"
+#include "io/seed_talk.h"
 #include "peer/outside.h"
 
 #include <errno.h>

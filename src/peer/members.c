@@ -31,6 +31,13 @@ static int no_seed(void)
 	return EXIT_UNREACHABLE;
 }
 
+static void warn_if_incomplete(struct watch *w)
+{
+	if (watch_is_incomplete(w))
+		complain("peer: the list may be incomplete: a seed has just "
+			 "started\n");
+}
+
 /* --- lines ------------------------------------------------------------- */
 
 struct widths {
@@ -164,6 +171,7 @@ int members_list(const struct options *o, struct keys *keys, struct buf *out)
 		return fail(e);
 	while (state == WATCH_READING)
 		state = watch_wait(w, clock_ms() + READY_MS);
+	warn_if_incomplete(w);
 	if (state == WATCH_READY)
 		watch_each(w, collect, &table);
 	watch_close(w);
@@ -286,6 +294,7 @@ static int follow(struct follower *f)
 
 			complain("peer: following %zu member%s\n", n,
 				 n == 1 ? "" : "s");
+			warn_if_incomplete(f->watch);
 			notify_ready();
 			f->ready = true;
 		}

@@ -4,7 +4,7 @@
 #include "io/exits.h"
 #include "io/thread.h"
 #include "map/map.h"
-#include "member/seed_talk.h"
+#include "io/seed_talk.h"
 #include "peer/members.h"
 
 #include <errno.h>
@@ -115,6 +115,10 @@ static int list(const struct options *o, struct keys *keys, struct buf *b)
 			print_list_json(b, &c->seeds[i], &v[i].who, l);
 		else
 			print_list_text(b, &c->seeds[i], &v[i].who, l, v[i].e);
+		if (l != NULL && l->incomplete)
+			complain("peer: the list of seed %s may be incomplete: "
+				 "it has just started\n",
+				 c->seeds[i].name);
 		any |= l != NULL;
 		message_clear(&v[i].reply);
 	}

@@ -2,7 +2,7 @@
 
 #include "io/clock.h"
 #include "io/pool.h"
-#include "member/seed_talk.h"
+#include "io/seed_talk.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -11,6 +11,8 @@
 #define DIALS_AT_ONCE 64
 #define DIALS_QUEUED 4096
 #define RETRY_MS 1000
+#define RECOVERY_POLL_MS 50
+#define RECOVERY_POLLS 20
 
 /* One seed, and the thread that asks it. */
 struct source {
@@ -21,6 +23,8 @@ struct source {
 	struct waker waker;
 	struct talk talk;
 	bool connected, tried;
+	bool incomplete; /* by its last answer */
+	unsigned recovery_polls;
 	enum err trouble; /* the last one that was logged */
 };
 
@@ -38,6 +42,7 @@ struct watch {
 	size_t untried;   /* sources whose first reading goes on */
 	int64_t tried_ms; /* when the last one ended */
 	bool answered;
+	uint64_t complete, incomplete; /* a bit for each seed that answers */
 };
 
 /* --- dialing a peer ---------------------------------------------------- */
@@ -129,6 +134,16 @@ static enum err ask_seed(struct source *s, const struct message *question,
 	return e;
 }
 
+/* The first reading waits briefly for a seed that recovers its list, so that
+ * old members do not appear as joins. Returns whether to ask again. */
+static bool await_recovery(struct source *s)
+{
+	return s->incomplete && !s->tried &&
+	       s->recovery_polls++ < RECOVERY_POLLS &&
+	       waker_sleep(&s->waker, clock_ms() + RECOVERY_POLL_MS) !=
+		       ERR_STOPPED;
+}
+
 /* Asks until the seed has no more to say. */
 static enum err catch_up(struct source *s, int64_t *pause_ms)
 {
@@ -144,6 +159,11 @@ static enum err catch_up(struct source *s, int64_t *pause_ms)
 		e = ask_seed(s, &question, &reply);
 		if (e != ERR_OK)
 			break;
+		s->incomplete = reply.peer_list.incomplete;
+		if (await_recovery(s)) {
+			message_clear(&reply);
+			continue;
+		}
 		mutex_lock(&w->mu);
 		if (network_differs(w->network, reply.peer_list.network))
 			e = ERR_NETWORK;
@@ -177,11 +197,18 @@ static void log_trouble(struct source *s, enum err e)
 static void end_round(struct source *s, enum err e)
 {
 	struct watch *w = s->watch;
+	uint64_t bit = UINT64_C(1) << s->number;
 	bool all_tried;
 
 	mutex_lock(&w->mu);
+	w->complete &= ~bit;
+	w->incomplete &= ~bit;
 	if (e != ERR_OK)
 		roster_no_answer(w->roster, s->number);
+	else if (s->incomplete)
+		w->incomplete |= bit;
+	else
+		w->complete |= bit;
 	roster_tick(w->roster, clock_ms());
 	w->answered |= e == ERR_OK || e == ERR_TOO_LONG;
 	all_tried = !s->tried && --w->untried == 0;
@@ -265,6 +292,7 @@ enum err watch_configure(struct watch *w, const struct config *c)
 	stop_sources(w);
 	mutex_lock(&w->mu);
 	roster_forget_seeds(w->roster);
+	w->complete = w->incomplete = 0;
 	w->untried = c->seed_count;
 	mutex_unlock(&w->mu);
 	return start_sources(w, c);
@@ -330,6 +358,19 @@ enum watch_state watch_wait(struct watch *w, int64_t deadline_ms)
 	       cond_wait_until(&w->progress, &w->mu, deadline_ms));
 	mutex_unlock(&w->mu);
 	return state;
+}
+
+/* Each peer is listed by a majority, so half of the lists name all peers. */
+bool watch_is_incomplete(struct watch *w)
+{
+	bool incomplete;
+
+	mutex_lock(&w->mu);
+	incomplete =
+		w->incomplete != 0 &&
+		2 * __builtin_popcountll(w->complete) < (int)w->source_count;
+	mutex_unlock(&w->mu);
+	return incomplete;
 }
 
 size_t watch_each(struct watch *w, roster_taker *take, void *ctx)

@@ -2,6 +2,7 @@
 
 #include "base/crypto.h"
 #include "io/complain.h"
+#include "io/files.h"
 #include "io/http.h"
 #include "io/listener.h"
 #include "map/map.h"
@@ -131,7 +132,7 @@ static bool start_on(struct seed_daemon *d, struct addr *a, size_t n,
 	if (e != ERR_OK)
 		return failed(p, e, "");
 	listener_close(&l);
-	so.name = file_name(d, a, name);
+	so.name = so.list_name = file_name(d, a, name);
 	e = open_log(d, so.name);
 	if (e != ERR_OK)
 		return failed(p, e, "log: ");
@@ -277,9 +278,10 @@ static const char *const foreign[] = { "peer",   "overlay", "liveness",
 
 static void prepare_reload(struct seed_daemon *d)
 {
+	d->fixed[0] = "seed.state_dir";
 	if (d->name && !d->options.listen_given) {
 		snprintf(d->own, sizeof d->own, "seeds.%s", d->name);
-		d->fixed[0] = d->own;
+		d->fixed[1] = d->own;
 	}
 	reload_init(&d->reload, &d->options, d->fixed, foreign);
 }
@@ -287,7 +289,7 @@ static void prepare_reload(struct seed_daemon *d)
 /* A connection needs one descriptor, and one more while it dials back. */
 static void raise_descriptor_limit(const struct config_seed_role *c)
 {
-	rlim_t want = 2 * c->connections_max + c->verify_max + 64;
+	rlim_t want = 2 * c->connections_max + 2 * c->verify_max + 64;
 	struct rlimit l;
 
 	if (getrlimit(RLIMIT_NOFILE, &l) != 0 || l.rlim_cur >= want)
@@ -323,6 +325,14 @@ int seed_daemon_start(struct seed_daemon *d)
 	return status;
 }
 
+static int check_state_dir(const char *path)
+{
+	if (*path == '\0' || directory_would_do(path))
+		return EXIT_DONE;
+	complain("seed: [seed] state_dir: %s: %s\n", path, strerror(errno));
+	return EXIT_CONFIG;
+}
+
 int seed_daemon_check(struct seed_daemon *d)
 {
 	const struct config *c = &d->options.config;
@@ -330,6 +340,8 @@ int seed_daemon_check(struct seed_daemon *d)
 	int status = keys_start(&keys, "seed", c->security.key_file);
 
 	keys_close(keys);
+	if (status == EXIT_DONE)
+		status = check_state_dir(c->seed.state_dir);
 	if (status == EXIT_DONE)
 		status = http_check("seed", &c->http);
 	if (status == EXIT_DONE)

@@ -15,7 +15,7 @@ struct seed_daemon {
 	struct options options; /* read by options_read */
 	struct reload reload;
 	char own[CONFIG_SETTING_MAX]; /* "seeds.NAME", where it listens */
-	const char *fixed[2];
+	const char *fixed[3];
 	const char *name;  /* its entry of [seeds], NULL: none */
 	struct keys *keys; /* NULL: none */
 	struct log *log;

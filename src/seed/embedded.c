@@ -49,9 +49,9 @@ static int start_at(struct seed **s, const struct config_seed *entry,
 int embedded_seed_start(struct seed **s, const struct config *c,
 			const char *name, struct log *log)
 {
-	struct seed_options o = { .config = c,
-				  .log = log,
-				  .watches_keys = true };
+	struct seed_options o = {
+		.config = c, .log = log, .list_name = name, .watches_keys = true
+	};
 	size_t entry = config_seed_find(c, name);
 	int status;
 

@@ -4,6 +4,7 @@
 #include "io/control.h"
 #include "io/evidence.h"
 #include "io/notify.h"
+#include "seed/recovery.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -49,6 +50,7 @@ static void *sweep(void *arg)
 		if (waker_sleep(&s->sweeper_waker, until_ms) == ERR_STOPPED)
 			return NULL;
 		verify_lapsed(s);
+		recovery_recheck(s->recovery);
 		if (s->watches_keys)
 			reload_keys(s);
 		heartbeat_go_on(&beat);
@@ -85,18 +87,20 @@ static enum err open_server(struct seed *s, const struct seed_options *o)
 	return server_open(&s->server, &sc, &s->self.addr);
 }
 
-static enum err start_threads(struct seed *s, const char *name)
+static enum err start_threads(struct seed *s, const struct seed_options *o)
 {
 	enum err e =
 		pool_start(&s->verifiers, "verify", s->config->seed.verify_max,
 			   s->config->seed.verify_queue);
 
+	if (e == ERR_OK && o->list_name != NULL)
+		e = recovery_start(s, o->list_name);
 	if (e == ERR_OK)
 		e = thread_start(&s->sweeper, sweep, s, "sweeper");
 	s->sweeping = e == ERR_OK;
 	/* Before anybody is answered: who hears us can ask us. */
-	if (e == ERR_OK && name != NULL)
-		s->control = seed_remote_start(s, name);
+	if (e == ERR_OK && o->name != NULL)
+		s->control = seed_remote_start(s, o->name);
 	return e == ERR_OK ? server_start(s->server) : e;
 }
 
@@ -123,7 +127,7 @@ enum err seed_start(struct seed **out, const struct seed_options *o)
 	if (s->registry && s->evidence)
 		e = open_server(s, o);
 	if (e == ERR_OK)
-		e = start_threads(s, o->name);
+		e = start_threads(s, o);
 	if (e != ERR_OK) {
 		saved = errno;
 		seed_stop(s);
@@ -153,6 +157,7 @@ void seed_stop(struct seed *s)
 	if (s->server)
 		server_stop(s->server);
 	control_stop(s->control);
+	recovery_stop(s->recovery);
 	waker_stop(&s->sweeper_waker);
 	if (s->verifiers)
 		pool_stop(s->verifiers);
@@ -167,6 +172,7 @@ void seed_join(struct seed *s)
 		server_join(s->server);
 	if (s->sweeping)
 		thread_join(s->sweeper);
+	recovery_join(s->recovery);
 	if (s->verifiers)
 		pool_join(s->verifiers);
 	registry_free(s->registry);

@@ -25,6 +25,7 @@
 struct evidence;
 struct http;
 struct map;
+struct recovery;
 
 /* All since the start, any thread. */
 struct seed_counters {
@@ -43,6 +44,7 @@ struct seed {
 	struct control *control;   /* (c) NULL: it cannot be asked (--to) */
 	bool watches_keys;         /* (c) */
 	struct pool *verifiers;    /* (c) */
+	struct recovery *recovery; /* (c) may be NULL */
 	struct mutex mu;           /* registry.mu of the lock order */
 	struct registry *registry; /* (r) */
 	struct seed_counters counters; /* (a) */
@@ -60,6 +62,7 @@ struct seed_options {
 	const struct addr *listen;   /* all of one name; read by seed_start */
 	size_t listen_count;
 	const char *name; /* of its socket; NULL: none */
+	const char *list_name; /* of its saved list; NULL: no recovery at all */
 	bool watches_keys; /* reads the key file again at each sweep */
 };
 

@@ -11,6 +11,7 @@
 #include "io/evidence.h"
 #include "io/sock.h"
 #include "io/talk.h"
+#include "seed/recovery.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -51,6 +52,7 @@ static void fill_list_locked(struct exchange *x, const struct addr *asker,
 	list->peers.v = x->sample;
 	list->peers.n = registry_sample(r, asker, clock_ms(), want, x->sample);
 	list->count = registry_count(r);
+	list->incomplete = recovery_is_incomplete(x->seed->recovery);
 	list->period_ms = (uint64_t)registry_period_ms(r);
 	memcpy(list->network, x->seed->config->peer.network, NETWORK_MAX);
 }
@@ -65,8 +67,8 @@ static bool renew_locked(struct exchange *x) NEEDS(x->seed->mu)
 	struct registry_entry e;
 	int64_t now_ms = clock_ms();
 
-	if (registry_renew(r, &reg->id, now_ms) != ERR_OK ||
-	    registry_get(r, &reg->id.addr, now_ms, &e) != ERR_OK)
+	if (registry_get(r, &reg->id.addr, now_ms, &e) != ERR_OK ||
+	    e.recovered || registry_renew(r, &reg->id, now_ms) != ERR_OK)
 		return false;
 	if (reg->has_lease && crypto_equal(&reg->lease, &e.lease))
 		list->lease = e.lease;
@@ -132,10 +134,12 @@ static enum err list_proven_locked(struct exchange *x,
 
 	/* Another connection was faster: with this run, or with a newer one
 	 * that came up after the proof. */
-	if (now == MATCH_SAME)
-		return renew_locked(x) ? ERR_OK : ERR_NOT_FOUND;
+	if (now == MATCH_SAME && renew_locked(x))
+		return ERR_OK;
 	if (now == MATCH_OLDER && before != MATCH_OLDER)
 		return ERR_NOT_FOUND;
+	if (now == MATCH_NEW)
+		recovery_note_join(x->seed->recovery, reg);
 	e = registry_put_about(r, &reg->id, lease, reg->about, clock_ms());
 	if (e == ERR_OK) {
 		x->out.peer_list.reachable = true;
@@ -334,7 +338,7 @@ static void answer_look(struct exchange *x)
 static bool shows_lease(const struct msg_death *d,
 			const struct registry_entry *e)
 {
-	return d->reason == DEATH_LEFT && d->has_lease &&
+	return d->reason == DEATH_LEFT && d->has_lease && !e->recovered &&
 	       crypto_equal(&d->lease, &e->lease);
 }
 
@@ -361,6 +365,8 @@ static enum death_verdict judge_locked(const struct exchange *x,
 		atomic_fetch_add(&x->seed->counters.deaths_confirmed, 1);
 		return VERDICT_REMOVED;
 	}
+	if (d->reason == DEATH_LEFT)
+		registry_note_leave(r, &e.id);
 	*begun = registry_verify_begin(r, &e.id, &x->conn->remote, now_ms) ==
 		 ERR_OK;
 	return VERDICT_VERIFYING;

@@ -3,7 +3,7 @@
 #include "sockets.h"
 
 #include "io/talk.h"
-#include "member/seed_talk.h"
+#include "io/seed_talk.h"
 
 #include <netdb.h>
 

@@ -69,8 +69,7 @@ void registration_renew_now(struct step *s);
 void registration_renew_if_few(struct step *s);
 void registration_plan_retry(struct step *s); /* after each round */
 /* [overlay] repair, doubled for each failure, up to repair_max. */
-int64_t registration_back_off(const struct config_overlay *c,
-			      unsigned failures);
+int64_t registration_back_off(const struct step *s, unsigned failures);
 /* EV_CONFIG took the place of `old`. */
 void registration_configured(struct step *s, const struct config *old);
 void registration_send_deaths(struct step *s);

@@ -45,7 +45,7 @@ static void plan_repair(struct step *s)
 	if (o->repair_ms != NEVER_MS || s->m->registration.round.active)
 		return;
 	if (o->attempt > 0)
-		wait = registration_back_off(c, o->attempt - 1);
+		wait = registration_back_off(s, o->attempt - 1);
 	o->attempt++;
 	o->repair_ms = s->now + rng_jitter(&s->n->rng, wait, REPAIR_JITTER);
 }

@@ -7,6 +7,8 @@
 #define PERIOD_MIN_MS 10
 #define PERIOD_MAX_MS (24 * 3600 * INT64_C(1000))
 #define RENEW_JITTER 10 /* percent; keeps a thousand peers out of step */
+#define EAGER_ROUNDS 150 /* five minutes by default */
+#define EAGER_DOUBLINGS 2
 
 static unsigned seed_count(const struct neighbors *n)
 {
@@ -80,10 +82,15 @@ static void ask_seed(struct step *s, unsigned seed)
 		ask(s, seed, ASK_REGISTER);
 }
 
-int64_t registration_back_off(const struct config_overlay *c, unsigned failures)
+int64_t registration_back_off(const struct step *s, unsigned failures)
 {
+	const struct config_overlay *c = &s->n->config->overlay;
 	int64_t ms = c->repair_ms;
 
+	/* No seed has answered yet: they may be booting, too. */
+	if (s->m->registration.period_ms == 0 && failures > EAGER_DOUBLINGS &&
+	    failures < EAGER_ROUNDS)
+		failures = EAGER_DOUBLINGS;
 	for (; failures > 0 && ms < c->repair_max_ms; failures--)
 		ms *= 2;
 	return ms < c->repair_max_ms ? ms : c->repair_max_ms;
@@ -95,7 +102,7 @@ void registration_plan_retry(struct step *s)
 {
 	struct registration *g = &s->m->registration;
 	const struct config_overlay *c = &s->n->config->overlay;
-	int64_t wait = registration_back_off(c, g->failures);
+	int64_t wait = registration_back_off(s, g->failures);
 
 	if (count_bits(g->registered) >= majority(s->n)) {
 		g->failures = 0;
@@ -243,6 +250,8 @@ static bool on_register_answer(struct step *s, const struct ev_seed *ev)
 		g->registered |= bit;
 	else
 		g->registered &= ~bit;
+	if (g->period_ms == 0) /* the first answer restarts the back-off */
+		g->failures = s->m->overlay.attempt = 0;
 	plan_renewal(s, (int64_t)ev->list->period_ms);
 	return ev->list->reachable || ev->list->peers.n > 0 ||
 	       ev->list->count == 0;

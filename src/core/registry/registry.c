@@ -21,7 +21,7 @@
 #include <string.h>
 
 #define REGISTERS_PER_S 5000 /* what one seed should have to answer */
-#define PLACES_MAX ((1u << 30) - 1)
+#define PLACES_MAX ((1u << 28) - 1)
 #define NEVER_MS INT64_MIN
 #define NOBODY SLAB_NONE
 #define HIDES_MAX LINK_SLOTS /* a peer has no more neighbors to lose */
@@ -40,7 +40,9 @@ struct entry {
 	char *about;         /* or NULL */
 	struct hash lease;
 	struct addr addr;        /* the key */
-	uint32_t place : 30;     /* index in dense */
+	uint32_t place : 28;     /* index in dense */
+	uint32_t recovered : 1;  /* it has not registered here */
+	uint32_t leaving : 1;    /* recovered, and said to have left */
 	uint32_t checking : 1;   /* somebody looks whether it lives */
 	uint32_t lease_runs : 1; /* it hangs in the order of leases, */
 	uint32_t before, after;  /* between these slots, or NOBODY */
@@ -67,6 +69,7 @@ struct registry {
 	uint32_t *dense;
 	size_t dense_cap;
 	size_t end[GROUPS]; /* where each group ends in dense */
+	size_t recovered;   /* entries with that flag */
 	struct changes changes;
 };
 
@@ -438,7 +441,14 @@ static void note_change(struct registry *r, const struct entry *e,
 {
 	struct identity id = entry_id(e);
 
-	changes_add(&r->changes, &id, state);
+	changes_add(&r->changes, &id,
+		    state == MEMBER_DEAD && e->leaving ? MEMBER_LEFT : state);
+}
+
+static void clear_recovered(struct registry *r, struct entry *e)
+{
+	r->recovered -= e->recovered;
+	e->recovered = e->leaving = false;
 }
 
 static void entry_delete(struct registry *r, struct entry *e,
@@ -447,6 +457,7 @@ static void entry_delete(struct registry *r, struct entry *e,
 	uint32_t slot = slot_of(r, e);
 
 	note_change(r, e, why);
+	clear_recovered(r, e);
 	free(e->about);
 	check_stop(r, e);
 	lease_stop(r, e);
@@ -476,6 +487,7 @@ static struct registry_entry show(const struct entry *e, int64_t now_ms)
 	return (struct registry_entry){ .id = entry_id(e),
 					.lease = e->lease,
 					.verifying = e->checking,
+					.recovered = e->recovered,
 					.lapsed = e->expires_ms <= now_ms,
 					.expires_ms = e->expires_ms };
 }
@@ -507,6 +519,7 @@ enum err registry_put(struct registry *r, const struct identity *id,
 	} else if (!same) {
 		note_change(r, e, MEMBER_DEAD);
 	}
+	clear_recovered(r, e);
 	e->incarnation = id->incarnation;
 	e->lease = *lease;
 	lease_start(r, e, now_ms);
@@ -537,6 +550,46 @@ enum err registry_put_about(struct registry *r, const struct identity *id,
 	else
 		free(copy);
 	return err;
+}
+
+bool registry_recover(struct registry *r, const struct member_record *m,
+		      int64_t now_ms)
+{
+	static const struct hash no_lease;
+	const char *about = m->about[0] != '\0' ? m->about : NULL;
+	struct entry *e = entry_of_run(r, &m->id);
+
+	if (e && e->recovered && !e->about && about) {
+		e->about = strndup(about, ABOUT_MAX);
+		note_change(r, e, MEMBER_LISTED);
+	}
+	if (entry_find(r, &m->id.addr) ||
+	    registry_put_about(r, &m->id, &no_lease, about, now_ms) != ERR_OK)
+		return false;
+	e = entry_of_run(r, &m->id);
+	if (e) {
+		e->recovered = true;
+		r->recovered++;
+	}
+	return e != NULL;
+}
+
+size_t registry_recovered(const struct registry *r)
+{
+	return r->recovered;
+}
+
+void registry_note_leave(struct registry *r, const struct identity *id)
+{
+	struct entry *e = entry_of_run(r, id);
+
+	if (e && e->recovered)
+		e->leaving = true;
+}
+
+uint64_t registry_changes(const struct registry *r)
+{
+	return r->changes.count;
 }
 
 enum err registry_renew(struct registry *r, const struct identity *id,

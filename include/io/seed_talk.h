@@ -1,6 +1,6 @@
 /* One question to one seed. Blocks; no peer needed. */
-#ifndef MEMBER_SEED_TALK_H
-#define MEMBER_SEED_TALK_H
+#ifndef IO_SEED_TALK_H
+#define IO_SEED_TALK_H
 
 #include "io/talk.h"
 #include "io/waker.h"
@@ -10,7 +10,7 @@
 struct asker {
 	const struct greeting *greeting;
 	const struct addr *from;
-	size_t *count; /* NULL, or for how many seeds its name stands */
+	size_t *count;     /* NULL, or for how many seeds its name stands */
 	struct talk *keep; /* NULL, or the connection: open after ERR_OK */
 };
 

@@ -1,4 +1,4 @@
-#include "member/seed_talk.h"
+#include "io/seed_talk.h"
 
 #include "io/clock.h"
 #include "io/seed_names.h"

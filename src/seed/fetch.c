@@ -1,0 +1,68 @@
+#include "seed/fetch.h"
+
+#include "io/clock.h"
+
+static void take_page(const struct fetch *f, const struct addr *source,
+		      const struct msg_peer_list *page)
+{
+	size_t n = page->has_members ? page->members.n : page->peers.n;
+
+	for (size_t i = 0; i < n; i++) {
+		struct member_record m = { .state = MEMBER_LISTED };
+
+		if (page->has_members)
+			m = page->members.v[i];
+		else
+			m.id.addr = page->peers.v[i];
+		/* Another host's loopback address means nothing here. */
+		if (!addr_is_loopback(&m.id.addr) || addr_is_loopback(source))
+			f->take(f->ctx, &m);
+	}
+}
+
+static enum err check_page(const struct fetch *f, uint32_t after,
+			   const struct msg_peer_list *page)
+{
+	if (network_differs(f->config->peer.network, page->network))
+		return ERR_NETWORK;
+	if (page->next != 0 &&
+	    (page->next <= after || page->members.n < MEMBERS_MAX))
+		return ERR_SYNTAX;
+	return ERR_OK;
+}
+
+enum err fetch_list(const struct fetch *f, const struct config_seed *seed,
+		    struct waker *w)
+{
+	int64_t timeout_ms = f->config->overlay.seed_timeout_ms;
+	struct message reply, request = { .type = MSG_GET_PEER_LIST };
+	struct msg_get_peer_list *query = &request.get_peer_list;
+	const struct msg_peer_list *page = &reply.peer_list;
+	struct addr anywhere = { 0 }, source;
+	struct talk talk;
+	struct asker as = { f->greeting, &anywhere, NULL, &talk };
+	bool partial = false;
+	enum err e;
+
+	query->want = WANT_LIST_MAX;
+	query->has_after = true;
+	e = seed_talk(seed, &as, &request, MSG_PEER_LIST, w, timeout_ms, &reply,
+		      &source);
+	if (e != ERR_OK)
+		return e;
+	while (e == ERR_OK) {
+		e = check_page(f, query->after, page);
+		if (e == ERR_OK)
+			take_page(f, &source, page);
+		partial |= page->incomplete ||
+			   (!page->has_members && page->count > WANT_LIST_MAX);
+		query->after = page->next;
+		message_clear(&reply);
+		if (e != ERR_OK || query->after == 0)
+			break;
+		e = talk_ask(&talk, &request, MSG_PEER_LIST, &reply,
+			     clock_ms() + timeout_ms);
+	}
+	talk_close(&talk);
+	return e == ERR_OK && partial ? ERR_NOT_FOUND : e;
+}

@@ -1,0 +1,166 @@
+#include "seed/list_file.h"
+
+#include "io/state.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FILE_NAME "members"
+#define FILE_MAX ((size_t)1 << 30)
+#define MAGIC "seedpeer-members "
+#define VERSION 1
+#define NETWORK "network "
+
+struct list_file {
+	struct state *state;
+	struct log *log;
+	char network[NETWORK_MAX];
+	struct buf text; /* of the next commit */
+	bool newer;      /* a later release wrote the file */
+	bool failing;    /* the last commit failed, and that was logged */
+};
+
+struct list_file *list_file_open(const struct config *c, const char *name,
+				 struct log *log)
+{
+	char path[CONFIG_TEXT_MAX + 128];
+	struct buf why = { 0 };
+	struct list_file *f;
+
+	if (c->seed.state_dir[0] == '\0' || name == NULL)
+		return NULL;
+	snprintf(path, sizeof path, "%s/seed-%s", c->seed.state_dir, name);
+	f = calloc(1, sizeof *f);
+	if (f != NULL && state_open(&f->state, path, &why) == ERR_OK) {
+		f->log = log;
+		memcpy(f->network, c->peer.network, NETWORK_MAX);
+		return f;
+	}
+	log_warn(log, "state", "the list will not be saved: %s",
+		 f != NULL ? buf_said(&why) : err_text(ERR_NOMEM));
+	buf_free(&why);
+	free(f);
+	return NULL;
+}
+
+void list_file_close(struct list_file *f)
+{
+	if (f == NULL)
+		return;
+	state_close(f->state);
+	buf_free(&f->text);
+	free(f);
+}
+
+static void warn(struct list_file *f, const char *result, const char *reason)
+{
+	log_warn(f->log, "state", "%s %s: %s", state_path(f->state, FILE_NAME),
+		 result, reason);
+}
+
+/* Consumes a line and returns the part after the prefix, or NULL. */
+static char *next_line(char **text, const char *prefix)
+{
+	char *line = strsep(text, "\n");
+
+	if (*text == NULL || strncmp(line, prefix, strlen(prefix)) != 0)
+		return NULL;
+	return line + strlen(prefix);
+}
+
+static bool parse_member(char *line, struct member_record *m)
+{
+	const char *address = strsep(&line, " ");
+	const char *number = strsep(&line, " ");
+
+	if (line == NULL || strlen(line) > ABOUT_MAX || !about_is_valid(line))
+		return false;
+	snprintf(m->about, sizeof m->about, "%s", line);
+	return addr_parse(address, strlen(address), &m->id.addr) &&
+	       decimal_read(number, strlen(number), SEQ_MAX,
+			    &m->id.incarnation) &&
+	       m->id.incarnation != 0;
+}
+
+static enum err parse(const struct list_file *f, char *text,
+		      list_file_taker *take, void *ctx)
+{
+	char *line = next_line(&text, MAGIC);
+	uint64_t version;
+
+	if (line == NULL ||
+	    !decimal_read(line, strlen(line), UINT32_MAX, &version))
+		return ERR_SYNTAX;
+	if (version > VERSION)
+		return ERR_VERSION;
+	line = next_line(&text, NETWORK);
+	if (line != NULL && network_differs(f->network, line))
+		return ERR_NETWORK;
+	while (line != NULL && strcmp(text, "end\n") != 0) {
+		struct member_record m = { .state = MEMBER_LISTED };
+
+		line = next_line(&text, "");
+		if (line == NULL || !parse_member(line, &m))
+			return ERR_SYNTAX;
+		take(ctx, &m);
+	}
+	return line != NULL ? ERR_OK : ERR_SYNTAX;
+}
+
+bool list_file_read(struct list_file *f, list_file_taker *take, void *ctx)
+{
+	struct buf text = { 0 };
+	enum err e = state_read(f->state, FILE_NAME, FILE_MAX, &text);
+
+	if (e == ERR_OK) {
+		buf_char(&text, '\0');
+		e = text.failed ? ERR_NOMEM : parse(f, text.data, take, ctx);
+	}
+	if (e == ERR_SYNTAX || e == ERR_TOO_LONG) {
+		warn(f, "is damaged", "renamed to " FILE_NAME ".bad");
+		state_set_aside(f->state, FILE_NAME);
+	} else if (e == ERR_VERSION) {
+		warn(f, "is not used", "a newer release wrote it");
+		f->newer = true;
+	} else if (e != ERR_OK && e != ERR_NOT_FOUND) {
+		warn(f, "is not restored",
+		     e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	}
+	buf_free(&text);
+	return e == ERR_OK;
+}
+
+static void add_header(struct list_file *f)
+{
+	if (f->text.len == 0)
+		buf_fmt(&f->text, MAGIC "%d\n" NETWORK "%s\n", VERSION,
+			f->network);
+}
+
+void list_file_add(struct list_file *f, const struct member_record *m)
+{
+	add_header(f);
+	buf_fmt(&f->text, "%s %" PRIu64 " %s\n", addr_text(&m->id.addr).s,
+		m->id.incarnation, m->about);
+}
+
+bool list_file_commit(struct list_file *f)
+{
+	enum err e = ERR_OK;
+
+	add_header(f);
+	buf_str(&f->text, "end\n");
+	if (f->text.failed)
+		e = ERR_NOMEM;
+	else if (!f->newer)
+		e = state_write(f->state, FILE_NAME, f->text.data, f->text.len);
+	if (e != ERR_OK && !f->failing)
+		warn(f, "is not saved",
+		     e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	f->failing = e != ERR_OK;
+	buf_free(&f->text);
+	return e == ERR_OK;
+}

@@ -1,0 +1,34 @@
+/* The file in which a seed saves its list. One thread at a time.
+ *
+ *     seedpeer-members 1
+ *     network NAME
+ *     ADDRESS INCARNATION ABOUT     once for each member
+ *     end
+ */
+#ifndef SEED_LIST_FILE_H
+#define SEED_LIST_FILE_H
+
+#include "config/config.h"
+#include "io/log.h"
+#include "wire/message.h"
+
+struct list_file;
+
+typedef void list_file_taker(void *ctx, const struct member_record *m);
+
+/* Locks seed-NAME in [seed] state_dir. NULL if that is not set, or after a
+ * warning if it cannot be used. */
+struct list_file *list_file_open(const struct config *c, const char *name,
+				 struct log *log);
+void list_file_close(struct list_file *f); /* accepts NULL */
+
+/* Passes each saved member to `take`. Returns whether a whole list was read. A
+ * damaged file is renamed; one of a newer release is never written. */
+bool list_file_read(struct list_file *f, list_file_taker *take, void *ctx);
+
+/* Collects a member for the next commit. */
+void list_file_add(struct list_file *f, const struct member_record *m);
+/* Replaces the file atomically. False: try again later. */
+bool list_file_commit(struct list_file *f);
+
+#endif

@@ -1,0 +1,386 @@
+#include "seed/recovery.h"
+
+#include "io/clock.h"
+#include "io/evidence.h"
+#include "io/seed_names.h"
+#include "seed/fetch.h"
+#include "seed/saver.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define RECHECKS_MAX 32        /* in one sweep */
+#define RECHECKS_PER_PERIOD 12 /* of one peer, at most */
+#define RECHECK_SCAN_MAX 4096
+
+/* (r) registry.mu, (s) the sweeper only; the rest is constant or atomic. */
+struct recovery {
+	struct seed *seed;
+	struct pool *pool;
+	struct list_file *file; /* or NULL */
+	struct saver *saver;    /* or NULL */
+	int64_t started_ms;
+	bool restored;               /* the file held a whole list */
+	struct registry *candidates; /* (r) not verified yet */
+	atomic_size_t pending;       /* tasks that keep the list incomplete */
+	atomic_size_t seeds;         /* this one included */
+	atomic_size_t fetched;       /* complete lists of other seeds */
+	atomic_bool missed;          /* a member is known to have been missed */
+	uint32_t recheck_cursor;     /* (s) */
+	int64_t pass_ended_ms;       /* (s) of the rechecks */
+};
+
+struct task {
+	struct job job; /* first: the job is cast back */
+	struct recovery *recovery;
+	/* Returns false to be tried again. */
+	bool (*attempt)(struct task *t, struct waker *w);
+	bool pending; /* counted in recovery.pending */
+	union {
+		struct config_seed source;
+		struct member_record member;
+	};
+};
+
+/* --- tasks ------------------------------------------------------------- */
+
+static void end_pending(struct task *t)
+{
+	if (t->pending)
+		t->recovery->pending--;
+	t->pending = false;
+}
+
+/* A retry goes to the end of the queue, behind all first attempts. */
+static void run_task(struct job *job, struct waker *w, bool stopped)
+{
+	struct task *t = (struct task *)(void *)job;
+	struct recovery *r = t->recovery;
+	int64_t retry_ms = clock_ms() + r->seed->config->seed.verify_retry_ms;
+
+	if (!stopped && !t->attempt(t, w) &&
+	    waker_sleep(w, retry_ms) != ERR_STOPPED &&
+	    pool_submit(r->pool, job) == ERR_OK)
+		return;
+	end_pending(t);
+	free(t);
+}
+
+static void submit(struct recovery *r, const struct task *task)
+{
+	struct task *t = malloc(sizeof *t);
+
+	if (t != NULL) {
+		*t = *task;
+		t->job.run = run_task;
+		t->recovery = r;
+		r->pending += t->pending;
+		if (pool_submit(r->pool, &t->job) == ERR_OK)
+			return;
+		end_pending(t);
+		free(t);
+	}
+	if (task->pending)
+		r->missed = true;
+}
+
+/* Silence is tolerated as long as after a reported death. */
+static bool may_retry(const struct recovery *r)
+{
+	const struct config_seed_role *c = &r->seed->config->seed;
+
+	return clock_ms() <
+	       r->started_ms + c->verify_connect_ms + c->verify_reply_ms;
+}
+
+/* An answer from another run counts as a refusal. Fills in an incarnation of
+ * 0. */
+static enum probe_outcome probe(struct seed *s, struct identity *id,
+				struct waker *w)
+{
+	int64_t ms = s->config->seed.verify_connect_ms;
+	struct probe_limits limits = { ms, ms, 2 * ms };
+	struct identity found;
+	enum probe_outcome outcome =
+		probe_run(NULL, &s->to_peers, &id->addr, w, &limits, &found);
+
+	if (outcome != PROBE_ALIVE)
+		return outcome;
+	if (id->incarnation == 0)
+		id->incarnation = found.incarnation;
+	return identity_equal(id, &found) ? PROBE_ALIVE : PROBE_REFUSED;
+}
+
+/* --- candidates -------------------------------------------------------- */
+
+static bool verify_candidate(struct task *t, struct waker *w)
+{
+	struct recovery *r = t->recovery;
+	struct member_record m = t->member;
+	struct seed *s = r->seed;
+	enum probe_outcome outcome = probe(s, &m.id, w);
+	bool listed;
+
+	if (waker_stopped(w) || (outcome != PROBE_ALIVE &&
+				 outcome != PROBE_REFUSED && may_retry(r)))
+		return false;
+	mutex_lock(&s->mu);
+	listed = outcome == PROBE_ALIVE &&
+		 registry_recover(s->registry, &m, clock_ms());
+	if (t->member.id.incarnation != 0)
+		registry_remove(r->candidates, &m.id);
+	end_pending(t);
+	mutex_unlock(&s->mu);
+	if (listed)
+		log_event(s->log, LOG_INFO, KIND_START, WAY_NONE, "recovered",
+			  &m.id.addr, "incarnation %" PRIu64 " %s",
+			  m.id.incarnation, m.about);
+	evidence_note(s->evidence, &m.id.addr,
+		      "dialed to recover the list at start: %s",
+		      probe_outcome_name(outcome));
+	return true;
+}
+
+static bool add_candidate_locked(struct recovery *r,
+				 const struct member_record *m)
+{
+	static const struct hash no_lease;
+
+	if (m->id.incarnation == 0)
+		return registry_match(r->seed->registry, &m->id) == MATCH_NEW;
+	if (registry_match(r->seed->registry, &m->id) == MATCH_SAME) {
+		/* It may have come from a seed that knows no names. */
+		registry_recover(r->seed->registry, m, clock_ms());
+		return false;
+	}
+	return registry_match(r->candidates, &m->id) != MATCH_SAME &&
+	       registry_put_about(r->candidates, &m->id, &no_lease, m->about,
+				  0) == ERR_OK;
+}
+
+static void add_candidate(void *ctx, const struct member_record *m)
+{
+	struct recovery *r = ctx;
+	bool added;
+
+	if (addr_equal(&m->id.addr, &r->seed->self.addr))
+		return;
+	mutex_lock(&r->seed->mu);
+	added = add_candidate_locked(r, m);
+	mutex_unlock(&r->seed->mu);
+	if (added)
+		submit(r, &(struct task){ .attempt = verify_candidate,
+					  .pending = true,
+					  .member = *m });
+}
+
+/* --- the other seeds --------------------------------------------------- */
+
+/* Adds a task for each further seed that the name stands for. */
+static void spread_name(struct task *t, size_t count)
+{
+	struct task sibling;
+
+	t->source.of = (uint8_t)count;
+	sibling = *t;
+	while (++sibling.source.nth < count) {
+		t->recovery->seeds++;
+		submit(t->recovery, &sibling);
+	}
+}
+
+static enum err resolve(struct task *t, struct waker *w, bool *is_self)
+{
+	static const struct addr anywhere;
+	struct addr v[SOCK_RESOLVE_MAX];
+	size_t n, count;
+	enum err e =
+		seed_names_look_up(&t->source, &anywhere, w, v, &n, &count);
+
+	if (e == ERR_OK && count > 1 && t->source.of <= 1) {
+		spread_name(t, count);
+		e = seed_names_look_up(&t->source, &anywhere, w, v, &n, &count);
+	}
+	for (size_t i = 0; e == ERR_OK && i < n; i++)
+		*is_self |= addr_equal(&v[i], &t->recovery->seed->self.addr);
+	return e;
+}
+
+static bool fetch_source(struct task *t, struct waker *w)
+{
+	struct recovery *r = t->recovery;
+	struct seed *s = r->seed;
+	struct fetch how = { s->config, &s->to_us, add_candidate, r };
+	bool is_self = false;
+	enum err e = resolve(t, w, &is_self);
+
+	if (is_self)
+		return true;
+	if (e == ERR_OK)
+		e = fetch_list(&how, &t->source, w);
+	log_event(s->log, LOG_DEBUG, KIND_PLAIN, WAY_NONE, "recovery", NULL,
+		  "complete list of seed %s: %s", t->source.name, err_text(e));
+	r->fetched += e == ERR_OK;
+	end_pending(t); /* a new network must not wait for absent seeds */
+	return !may_retry(r) ||
+	       (e != ERR_NOT_FOUND && e != ERR_TIMEOUT && e != ERR_UNREACHED);
+}
+
+/* --- completeness ------------------------------------------------------ */
+
+/* Each peer is listed by a majority, so this many lists name all peers. */
+static bool fetched_enough(const struct recovery *r)
+{
+	return r->fetched >= (r->seeds + 1) / 2;
+}
+
+bool recovery_is_incomplete(const struct recovery *r)
+{
+	int64_t period_ms;
+
+	if (r == NULL)
+		return false;
+	if (r->pending > 0)
+		return true;
+	/* All peers have renewed after one period and its jitter. */
+	period_ms = registry_period_ms(r->seed->registry);
+	if (clock_ms() > r->started_ms + period_ms + period_ms / 10)
+		return false;
+	return r->missed || (r->file == NULL && !fetched_enough(r) &&
+			     registry_recovered(r->seed->registry) > 0);
+}
+
+/* A lease from before this run shows that the network is not new. */
+void recovery_note_join(struct recovery *r, const struct msg_register *reg)
+{
+	if (r != NULL && reg->has_lease && r->pending == 0 && !r->restored &&
+	    !fetched_enough(r) &&
+	    reg->id.incarnation < r->seed->self.incarnation)
+		r->missed = true;
+}
+
+/* --- rechecks ---------------------------------------------------------- */
+
+/* A peer that hangs or is cut off is reported by its neighbors. */
+static bool recheck_member(struct task *t, struct waker *w)
+{
+	struct seed *s = t->recovery->seed;
+	struct identity *id = &t->member.id;
+	enum err e;
+
+	if (probe(s, id, w) != PROBE_REFUSED || waker_stopped(w))
+		return true;
+	mutex_lock(&s->mu);
+	e = registry_verify_begin(s->registry, id, NULL, clock_ms());
+	mutex_unlock(&s->mu);
+	if (e == ERR_OK)
+		(void)!verify_submit(s, id, VERIFY_LAPSE);
+	return true;
+}
+
+static bool next_entry(struct recovery *r, struct registry_entry *entry)
+{
+	struct seed *s = r->seed;
+	int64_t pause_ms = s->config->seed.period_ms / RECHECKS_PER_PERIOD;
+	bool found;
+
+	if (clock_ms() < r->pass_ended_ms + pause_ms)
+		return false;
+	mutex_lock(&s->mu);
+	found = registry_recovered(s->registry) > 0 &&
+		registry_list(s->registry, &r->recheck_cursor, 0, 1, entry) > 0;
+	mutex_unlock(&s->mu);
+	if (!found) {
+		r->recheck_cursor = 0;
+		r->pass_ended_ms = clock_ms();
+	}
+	return found;
+}
+
+void recovery_recheck(struct recovery *r)
+{
+	size_t busy = r != NULL ? pool_busy(r->pool) : RECHECKS_MAX;
+	struct registry_entry entry;
+
+	for (int i = 0; i < RECHECK_SCAN_MAX && busy < RECHECKS_MAX &&
+			next_entry(r, &entry);
+	     i++) {
+		if (!entry.recovered || entry.verifying)
+			continue;
+		submit(r, &(struct task){ .attempt = recheck_member,
+					  .member.id = entry.id });
+		busy++;
+	}
+}
+
+/* --- start and end ----------------------------------------------------- */
+
+static enum err restore(struct recovery *r, const char *name)
+{
+	struct seed *s = r->seed;
+	struct saver_options how = { .mu = &s->mu,
+				     .candidates = r->candidates,
+				     .listed = s->registry };
+
+	how.file = r->file = list_file_open(s->config, name, s->log);
+	if (r->file == NULL)
+		return ERR_OK;
+	r->restored = list_file_read(r->file, add_candidate, r);
+	return saver_start(&r->saver, &how);
+}
+
+/* Without a lookup, so that the only seed of a new network is complete from
+ * its first answer on. */
+static bool is_own_address(const struct seed *s, const struct config_seed *seed)
+{
+	return strcmp(hostport_text(seed->host, seed->port).s,
+		      addr_text(&s->self.addr).s) == 0;
+}
+
+enum err recovery_start(struct seed *s, const char *name)
+{
+	const struct config *c = s->config;
+	struct registry_config limits = { .peers_max = c->seed.peers_max };
+	struct recovery *r = calloc(1, sizeof *r);
+	enum err e;
+
+	if (r == NULL)
+		return ERR_NOMEM;
+	s->recovery = r;
+	r->seed = s;
+	r->started_ms = r->pass_ended_ms = clock_ms();
+	r->seeds = c->seed_count;
+	crypto_random(&limits.rng_seed, sizeof limits.rng_seed);
+	r->candidates = registry_new(&limits);
+	if (r->candidates == NULL)
+		return ERR_NOMEM;
+	e = pool_start(&r->pool, "recovery", c->seed.verify_max,
+		       c->seed.peers_max + CONFIG_SEEDS_MAX);
+	if (e != ERR_OK)
+		return e;
+	for (size_t i = 0; i < c->seed_count; i++)
+		if (!is_own_address(s, &c->seeds[i]))
+			submit(r, &(struct task){ .attempt = fetch_source,
+						  .pending = true,
+						  .source = c->seeds[i] });
+	return restore(r, name);
+}
+
+void recovery_stop(struct recovery *r)
+{
+	if (r != NULL && r->pool != NULL)
+		pool_stop(r->pool);
+}
+
+void recovery_join(struct recovery *r)
+{
+	if (r == NULL)
+		return;
+	if (r->pool != NULL)
+		pool_join(r->pool);
+	saver_close(r->saver);
+	list_file_close(r->file);
+	registry_free(r->candidates);
+	free(r);
+}

@@ -1,0 +1,97 @@
+#include "seed/saver.h"
+
+#include "io/clock.h"
+#include "io/waker.h"
+
+#include <stdlib.h>
+
+#define PAUSE_MS 250
+#define MEMBERS_PER_MS 2 /* a long list is written less often */
+
+struct saver {
+	struct saver_options options;
+	struct waker waker;
+	pthread_t thread;
+	uint64_t saved_changes;
+	struct member_record page[MEMBERS_MAX];
+};
+
+static size_t add_list(struct saver *s, const struct registry *list)
+{
+	struct msg_get_peer_list request = { .has_after = true };
+	struct msg_peer_list reply;
+	size_t count = 0;
+
+	do {
+		mutex_lock(s->options.mu);
+		registry_members(list, &request, s->page, &reply);
+		mutex_unlock(s->options.mu);
+		for (size_t i = 0; i < reply.members.n; i++)
+			list_file_add(s->options.file, &s->page[i]);
+		count += reply.members.n;
+		request.after = reply.next;
+	} while (reply.next != 0);
+	return count;
+}
+
+/* Returns the number of members written. */
+static size_t save_if_changed(struct saver *s)
+{
+	const struct saver_options *o = &s->options;
+	uint64_t changes;
+	size_t count;
+
+	mutex_lock(o->mu);
+	changes = registry_changes(o->candidates) + registry_changes(o->listed);
+	mutex_unlock(o->mu);
+	if (changes == s->saved_changes)
+		return 0;
+	/* In this order, a candidate that is listed meanwhile is not missed. */
+	count = add_list(s, o->candidates);
+	count += add_list(s, o->listed);
+	if (list_file_commit(o->file))
+		s->saved_changes = changes;
+	return count;
+}
+
+static void *run(void *arg)
+{
+	struct saver *s = arg;
+	size_t count = 0;
+	enum err e;
+
+	do {
+		int64_t pause_ms = PAUSE_MS + (int64_t)(count / MEMBERS_PER_MS);
+
+		e = waker_sleep(&s->waker, clock_ms() + pause_ms);
+		count = save_if_changed(s);
+	} while (e != ERR_STOPPED);
+	return NULL;
+}
+
+enum err saver_start(struct saver **out, const struct saver_options *o)
+{
+	struct saver *s = calloc(1, sizeof *s);
+
+	if (s == NULL)
+		return ERR_NOMEM;
+	s->options = *o;
+	waker_init(&s->waker);
+	if (thread_start(&s->thread, run, s, "saver") != ERR_OK) {
+		waker_destroy(&s->waker);
+		free(s);
+		return ERR_SYSTEM;
+	}
+	*out = s;
+	return ERR_OK;
+}
+
+void saver_close(struct saver *s)
+{
+	if (s == NULL)
+		return;
+	waker_stop(&s->waker);
+	thread_join(s->thread);
+	waker_destroy(&s->waker);
+	free(s);
+}

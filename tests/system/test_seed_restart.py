@@ -1,0 +1,127 @@
+"""A restarted seed recovers its list from its file and from the other seeds."""
+
+import client
+import pytest
+from members import changes, command, follow, listed
+from net import PEER, SEED, wait_until
+
+WEB = {"peer.name": "büro-1", "peer.tags": "role=web,zone=b"}
+SAVED = "state/seed-node1/members"
+
+
+def incomplete(seed):
+    return client.request(seed.address, "Get Peer List").get("incomplete", False)
+
+
+def start_complete(net, number):
+    seed = net.seed(number)
+    wait_until(lambda: not incomplete(seed))
+    return seed
+
+
+@pytest.mark.sanitize
+def test_a_rolling_restart_keeps_members_and_causes_no_events(net):
+    net.set_up(3, seed__verify_retry="50ms")
+    net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
+    seeds = [net.seed(i) for i in range(3)]
+    web, other = net.peer(settings=WEB), net.peer()
+    net.wait_connected([web, other])
+    before, follower = listed(net), follow(net, "--json")
+    for number, seed in enumerate(seeds):
+        seed.kill()
+        start_complete(net, number)
+    assert len(before) == 2 and listed(net) == before
+    assert net.run(*command(net)).stderr == b""
+    last = net.fake()
+    last.register(net.seeds[0])
+    assert changes(follower, 1) == [("listed", last.address, "")]
+    assert net.send([b"hello"]).returncode == 0
+
+
+@pytest.mark.sanitize
+def test_the_saved_list_restores_only_runs_that_answer(net):
+    seed, = net.start_seeds(1, seed__state_dir="state")
+    alive, dead, replaced = net.fake(), net.fake(), net.fake()
+    for fake in alive, dead, replaced:
+        fake.register(seed.address, about="büro-1 zone=b")
+    before, path = listed(net), net.directory / SAVED
+    wait_until(lambda: path.exists() and replaced.address in path.read_text())
+    seed.kill()
+    dead.stop()
+    replaced.incarnation += 1
+    start_complete(net, 0)
+    assert listed(net) == {alive.address: before[alive.address]}
+
+    def leave(lease):
+        return client.request(seed.address, "Death", reason="left", lease=lease, **alive.who)
+
+    assert leave(client.NO_LEASE)["verdict"] == "verifying"
+    assert leave(alive.register(seed.address)["lease"])["verdict"] == "removed"
+
+
+def test_an_unverified_member_is_kept_in_the_file_and_makes_the_list_incomplete(net):
+    seed, = net.start_seeds(1, seed__state_dir="state", seed__verify_connect="300ms",
+                            seed__verify_retry="50ms", seed__verify_reply="1m")
+    slow = net.fake()
+    slow.register(seed.address)
+    slow.mute = True
+    for _ in range(2):
+        assert seed.ends() == 0
+        seed = net.seed(0)
+    for option in "--members", "--list":
+        done = net.run(PEER, "-c", str(net.config), option)
+        assert done.returncode == 0 and b"may be incomplete" in done.stderr
+        assert slow.address.encode() not in done.stdout
+    slow.mute = False
+    wait_until(lambda: not incomplete(seed))
+    assert net.listed(0) == {slow.address}
+
+
+def test_recovered_members_that_end_are_removed(net):
+    net.set_up(2, seed__verify_retry="50ms", seed__period="2s", seed__lease_periods=1000)
+    first = net.seed(0)
+    polite, silent = net.fake(), net.fake()
+    polite.register(first.address), silent.register(first.address)
+    second = start_complete(net, 1)
+    first.kill()
+    follower = follow(net, "--json")
+    client.request(second.address, "Death", reason="left", **polite.who)
+    polite.stop(), silent.stop()
+    assert sorted(changes(follower, 2)) == [("dead", silent.address, ""),
+                                            ("left", polite.address, "")]
+
+
+def test_a_lease_shows_a_seed_without_sources_that_it_lost_its_list(net):
+    seed, = net.start_seeds(1)
+    member = net.fake(incarnation=1)
+    answer = member.register(seed.address)
+    assert "incomplete" not in answer
+    seed.kill()
+    net.seed(0)
+    assert member.register(seed.address, lease=answer["lease"])["incomplete"]
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("text, warning, kept_as", [
+    ("", "is damaged", "members.bad"),
+    ("seedpeer-members 1\nnetwork \n", "is damaged", "members.bad"),
+    ("seedpeer-members 1\nnetwork \n{} 1 \x1b\nend\n", "is damaged", "members.bad"),
+    ("seedpeer-members 1\nnetwork other\n{} 1 \nend\n", "is not restored", None),
+    ("seedpeer-members 2\n", "newer release", "members")])
+def test_a_seed_runs_without_a_file_that_it_cannot_use(net, text, warning, kept_as):
+    text = text.format(net.fake(incarnation=1).address)
+    path = net.directory / SAVED
+    path.parent.mkdir(mode=0o700, parents=True)
+    path.write_text(text)
+    net.set_up(1, seed__state_dir="state", peer__network="ours")
+    seed = start_complete(net, 0)
+    assert net.fake().register(seed.address)["count"] == 1
+    assert seed.ends() == 0 and seed.log_has(warning)
+    assert kept_as is None or path.with_name(kept_as).read_text() == text
+
+
+def test_an_unusable_state_directory_is_reported(net):
+    seed, = net.start_seeds(1, seed__state_dir="config.ini/state")
+    wait_until(lambda: seed.log_has("will not be saved"))
+    done = net.run(SEED, "-c", str(net.config), "--check", *net.options({}))
+    assert done.returncode == 78 and b"state_dir" in done.stderr
