@@ -1,4 +1,5 @@
-/* One question to one seed. Blocks; no peer needed. */
+/* One question to one seed. Blocks; no peer needed.
+ * Moved from member/seed_talk.h. */
 #ifndef IO_SEED_TALK_H
 #define IO_SEED_TALK_H
 

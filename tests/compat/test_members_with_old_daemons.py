@@ -25,3 +25,11 @@ def test_old_and_new_peers_are_members(net, releases, released, second):
     new.kill()
     assert sorted(changes(follower, 2)) == [("dead", new.address, name),
                                             ("listed", late.address, "")]
+
+
+def test_a_new_seed_recovers_the_list_of_an_old_one(net, releases):
+    net.set_up(2)
+    member = net.fake()
+    member.register(releases.seed(OLD, 0).address)
+    releases.seed(NEW, 1)
+    wait_until(lambda: net.listed(1) == {member.address})

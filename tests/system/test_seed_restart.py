@@ -10,7 +10,7 @@ SAVED = "state/seed-node1/members"
 
 
 def incomplete(seed):
-    return client.request(seed.address, "Get Peer List").get("incomplete", False)
+    return client.request(seed.address, "Get Peer List").fields.get("incomplete", False)
 
 
 def start_complete(net, number):
@@ -32,8 +32,7 @@ def test_a_rolling_restart_keeps_members_and_causes_no_events(net):
         start_complete(net, number)
     assert len(before) == 2 and listed(net) == before
     assert net.run(*command(net)).stderr == b""
-    last = net.fake()
-    last.register(net.seeds[0])
+    last = net.peer()
     assert changes(follower, 1) == [("listed", last.address, "")]
     assert net.send([b"hello"]).returncode == 0
 
@@ -95,7 +94,7 @@ def test_a_lease_shows_a_seed_without_sources_that_it_lost_its_list(net):
     seed, = net.start_seeds(1)
     member = net.fake(incarnation=1)
     answer = member.register(seed.address)
-    assert "incomplete" not in answer
+    assert "incomplete" not in answer.fields
     seed.kill()
     net.seed(0)
     assert member.register(seed.address, lease=answer["lease"])["incomplete"]

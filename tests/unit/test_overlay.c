@@ -670,7 +670,7 @@ TEST(pauses_between_repairs_double_up_to_thirty_seconds)
 
 		fixture_renew(f, chance);
 		start(f);
-		seed_silent(f, (struct question){ 0, ASK_REGISTER });
+		seed_lists(f, (struct question){ 0, ASK_REGISTER }, NULL, 0);
 		f->node->m.registration.renew_ms = INT64_MAX / 2;
 		for (unsigned i = 0; i < 12; i++) {
 			int64_t since = f->now;
@@ -684,6 +684,19 @@ TEST(pauses_between_repairs_double_up_to_thirty_seconds)
 		}
 		fixture_free(f);
 	}
+}
+
+TEST(seeds_that_never_answered_are_retried_quickly_for_some_minutes)
+{
+	struct fixture *f = fixture_new(1);
+	int64_t started = f->now;
+
+	start(f);
+	do
+		seed_silent(f, (struct question){ 0, ASK_REGISTER });
+	while (tick_until(f, EF_SEED, 3001) && f->now - started < 600000);
+	assert_in_range(f->now - started, 240000, 360000);
+	fixture_free(f);
 }
 
 TEST(a_loss_is_repaired_at_once_whatever_the_pause_was)

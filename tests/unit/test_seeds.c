@@ -213,3 +213,55 @@ SEEDS_TEST(a_name_that_lost_an_address_loses_an_entry)
 	seeds_spread(f->seeds, c);
 	assert_int_equal(c->seed_count, 2);
 }
+
+/* Answers one request as the first seed; hangs up if the list is NULL. */
+static enum company company_after(struct fixture *f, int listener,
+				  const struct msg_peer_list *list, bool doubt)
+{
+	struct effect ask = { .kind = EF_SEED, .seed.question = ASK_LIST };
+	struct message m = { 0 }, reply = { .type = MSG_PEER_LIST };
+	int fd = -1, before = atomic_load(&lists);
+	struct addr remote;
+	struct talk t;
+
+	seeds_ask(f->seeds, &ask);
+	assert_ok(sock_accept(listener, &fd, &remote));
+	talk_accept(&t, NULL, fd, NULL, FRAME_BODY_STRANGER_MAX);
+	assert_ok(talk_recv(&t, &m, SOON));
+	message_clear(&m);
+	if (doubt)
+		seeds_doubt(f->seeds);
+	if (list != NULL) {
+		reply.peer_list = *list;
+		assert_ok(talk_send(&t, &reply, SOON));
+	}
+	talk_close(&t);
+	sock_close(fd);
+	EVENTUALLY(atomic_load(&lists) > before);
+	return seeds_company(f->seeds);
+}
+
+SEEDS_TEST(company_follows_the_latest_answer)
+{
+	struct fixture *f = *state;
+	struct addr any = f->full.addr, bound;
+	struct msg_peer_list empty = { 0 }, partial = { .incomplete = true };
+	struct msg_peer_list one = { .count = 1, .peers = { &bound, 1 } };
+	struct msg_peer_list other = { .network = "other" };
+	int fd = -1;
+
+	any.port = 0;
+	assert_ok(sock_listen(&any, &fd, &bound));
+	f->config.seeds[0].port = bound.port;
+	f->config.overlay.seed_timeout_ms = PATIENCE_MS;
+	strcpy(f->config.peer.network, "ours");
+	seeds_configure(f->seeds, &f->config);
+	assert_int_equal(company_after(f, fd, &empty, false), COMPANY_NONE);
+	assert_int_equal(company_after(f, fd, &empty, true), COMPANY_UNKNOWN);
+	assert_int_equal(company_after(f, fd, &one, true), COMPANY_OTHERS);
+	assert_int_equal(company_after(f, fd, NULL, false), COMPANY_UNKNOWN);
+	assert_int_equal(company_after(f, fd, &other, false), COMPANY_REFUSED);
+	assert_int_equal(company_after(f, fd, &partial, false),
+			 COMPANY_UNKNOWN);
+	sock_close(fd);
+}

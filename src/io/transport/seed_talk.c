@@ -1,3 +1,5 @@
+/* One question to one seed.
+ * Moved from member/seed_talk.c. */
 #include "io/seed_talk.h"
 
 #include "io/clock.h"
