@@ -121,6 +121,7 @@ struct config_hooks {
 	char message_topic[TOPIC_FILTER_MAX];
 	int64_t timeout_ms;
 	uint64_t at_once;
+	bool resume;
 };
 
 struct config_seed_role {

@@ -22,6 +22,9 @@ enum err MUST_CHECK state_open(struct state **s, const char *path,
  * directory does not use. Both leave EWOULDBLOCK in errno for a held lock. */
 enum err MUST_CHECK state_share(struct state **s, const char *path,
 				const char *lock_name, struct buf *why);
+/* Another handle of the directory, for another thread and other files. It holds
+ * no lock. ERR_NOMEM; ERR_SYSTEM with errno. */
+enum err MUST_CHECK state_copy(struct state **out, const struct state *s);
 void state_close(struct state *s); /* NULL is fine */
 
 /* The path of a file in it; valid until the next call. */

@@ -8,7 +8,12 @@
  *   map.mu        which survey follows which message     survey.mu
  *   survey.mu     a round of questions, its answers      node.mu, registry.mu,
  *                                                        queue.mu
- *   watch.mu      the roster of the members              node.mu, queue.mu
+ *   watch.mu      the roster of the members              node.mu, queue.mu,
+ *                                                        view.mu
+ *   view.mu       the members that the hooks know        queue.mu
+ *   saved.mu      the file of these members              -
+ *   feed.mu       the hooks' backlog and checkpoint      node.mu, sub.mu,
+ *                                                        hooks.mu, queue.mu
  *   publish.mu    one publisher at a time, its seq       node.mu, outbox.mu,
  *                                                        history.mu
  *   node.mu       the node and the links of a peer       outbox.mu, queue.mu,
@@ -39,7 +44,8 @@
  * What a lower part calls upwards (a link that drained, an output that caught
  * up) it calls holding none of these.
  * log.mu and evidence.mu are leaves: they may be taken under any other.
- * No lock is held over a call that can block; the one exception is a warning
+ * Only hook threads take saved.mu and feed.mu, and hold them over disk writes.
+ * No other lock is held over a call that can block, except for a warning
  * of a peer without a log (--send, --receive): stderr may take up to 100 ms
  * for it.
  */

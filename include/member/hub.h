@@ -98,6 +98,15 @@ enum err MUST_CHECK hub_find(struct hub *h, const char *hex, size_t digits,
  * me->sub. from_now: without history, whatever catch_up says. */
 void hub_subscribe(struct hub *h, struct sub *sub, bool from_now);
 
+struct join_progress {
+	struct outlook outlook;
+	int64_t linked_ms; /* since when it has had neighbors, if it has any */
+	bool settled;      /* the first round of dials is over */
+	bool stopping;
+};
+
+struct join_progress hub_progress(struct hub *h);
+
 #define HUB_THROTTLE_MS 20
 
 /* A look at the member for local clients. */

@@ -11,6 +11,9 @@
 struct subscriber {
 	struct sub *sub;
 	struct cursor cursor;
+	/* It is owed messages from before the node's start, which the effects
+	 * leave out with catch_up = no. So it always reads the store. */
+	bool predates;
 	bool follows; /* it had read everything before this step, and has room
 		       */
 };

@@ -73,7 +73,9 @@ void hub_subscribe(struct hub *h, struct sub *sub, bool from_now)
 	sub_connect(sub, refill, h);
 	hub_begin(h, &w);
 	h->subs[h->sub_count++] =
-		(struct subscriber){ .sub = sub, .cursor = c };
+		(struct subscriber){ .sub = sub,
+				     .cursor = c,
+				     .predates = h->me->begun && !from_now };
 	hub_step_locked(h, &ev, &w);
 	hub_done(h, &w);
 }

@@ -16,7 +16,7 @@ struct checkpoint {
 	const char *name;
 	const char *verb;       /* for warnings, such as "printed" */
 	struct log *const *log; /* it may be opened later */
-	int output_fd;  /* synced before the file is compacted; or -1 */
+	int output_fd;          /* synced before the file is compacted; or -1 */
 	uint64_t since; /* the consumer's start, unless the file has one */
 
 	/* When the consumer last had everything, in ms since 1970; 0: unknown.

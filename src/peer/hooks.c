@@ -1,10 +1,15 @@
 #include "peer/hooks.h"
 
+#include "peer/hooks_feed.h"
 #include "peer/hooks_impl.h"
+#include "peer/hooks_roster.h"
 
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
+
+#define POLL_MS 20
 
 /* False: it was taken out of the configuration meanwhile. */
 static bool get_command(struct hooks *h, enum hook what, struct command *c,
@@ -58,15 +63,38 @@ static void drop(struct hooks *h, uint64_t n)
 			 "too slow, its queue is full: events are dropped");
 }
 
-static void run_call(struct call *n)
+/* Returns false if the stop interrupted it. */
+static bool run_call(struct call *n)
 {
 	struct command command;
 	int64_t timeout_ms;
+	bool done = true;
 
 	if (get_command(n->hooks, n->news.what, &command, &timeout_ms))
-		run_command(n, &command, timeout_ms);
+		done = run_command(n, &command, timeout_ms);
 	if (is_half_empty(n->hooks))
 		sum_up(n->hooks);
+	return done;
+}
+
+static bool is_paused(const struct hooks *h)
+{
+	return h->finishing && h->resume;
+}
+
+/* The member is saved as uncertain while its hook runs. */
+static void run_and_save(struct call *n)
+{
+	struct member_record m = { .id = n->news.who,
+				   .state = MEMBER_REPORTED };
+
+	about_join(&n->about, m.about);
+	hook_roster_save(n->hooks->roster, &m);
+	if (!run_call(n))
+		return;
+	m.state =
+		n->news.what == HOOK_MEMBER_JOIN ? MEMBER_LISTED : MEMBER_DEAD;
+	hook_roster_save(n->hooks->roster, &m);
 }
 
 static void run_news(struct job *j, struct waker *w, bool stopped)
@@ -77,8 +105,10 @@ static void run_news(struct job *j, struct waker *w, bool stopped)
 	atomic_fetch_sub(place_of(n), 1);
 	if (stopped)
 		(void)count_dropped(n->hooks, 1);
-	else
-		run_call(n);
+	else if (!n->saved)
+		(void)run_call(n);
+	else if (!is_paused(n->hooks))
+		run_and_save(n);
 	free(n);
 }
 
@@ -89,7 +119,7 @@ static bool wants(const struct hooks *h, enum hook what)
 		1u << what) != 0;
 }
 
-static void queue(struct hooks *h, const struct news *what, const char *about)
+static bool queue(struct hooks *h, const struct news *what, const char *about)
 {
 	struct call like = { .job.run = run_news,
 			     .hooks = h,
@@ -100,31 +130,44 @@ static void queue(struct hooks *h, const struct news *what, const char *about)
 
 	if (n == NULL) {
 		drop(h, 1);
-		return;
+		return false;
 	}
 	*n = like;
+	n->saved = is_of_member(n) && h->roster != NULL;
 	if (about != NULL)
 		n->about = about_split(about);
 	atomic_fetch_add(place_of(n), 1);
-	if (pool_submit(h->pool, &n->job) != ERR_OK)
-		run_news(&n->job, NULL, true); /* no thread, or the end */
+	if (pool_submit(h->pool, &n->job) == ERR_OK)
+		return true;
+	run_news(&n->job, NULL, true); /* no thread, or the end */
+	return false;
 }
 
 void hooks_run(struct hooks *h, const struct news *n)
 {
 	if (wants(h, n->what))
-		queue(h, n, NULL);
+		(void)queue(h, n, NULL);
 }
 
-void hooks_run_member(struct hooks *h, const struct member_record *m)
+bool hooks_run_member(struct hooks *h, const struct member_record *m)
 {
 	struct news n = { .what = m->state == MEMBER_LISTED ? HOOK_MEMBER_JOIN
 							    : HOOK_MEMBER_DEATH,
 			  .who = m->id,
 			  .how = member_state_name(m->state) };
 
-	if (wants(h, n.what))
-		queue(h, &n, m->about);
+	if (!wants(h, n.what) && h->roster == NULL)
+		return true;
+	return queue(h, &n, m->about);
+}
+
+enum err hooks_load_members(struct hooks *h, struct member_view *view)
+{
+	struct hook_roster *roster = NULL;
+	enum err e = hook_roster_open(&roster, &h->peer->member, view);
+
+	h->roster = roster;
+	return e;
 }
 
 /* --- messages and gaps -------------------------------------------------- */
@@ -137,28 +180,64 @@ static void end_reader(struct hooks *h, struct call *n)
 	mutex_unlock(&h->mu);
 }
 
-/* Runs the hook for the next event of the subscription. One event for each job
- * lets the other hooks take turns with a backlog of messages. */
-static void run_event(struct job *j, struct waker *w, bool stopped)
+static void on_ready(void *hooks);
+
+static void run_message(struct call *n)
 {
-	struct call *n = (struct call *)j;
 	struct sub_event *e = &n->event;
 	struct hooks *h = n->hooks;
 
-	(void)w;
-	if (!stopped && sub_read(h->sub, e, 1, 0) > 0) {
-		sub_notify(h->sub); /* for at_once above 1 */
-		n->news.what = e->batch != NULL ? HOOK_MESSAGE : HOOK_LOST;
-		n->news.who = e->range.run;
-		n->time_ms = clock_wall_ms();
-		if (e->evicted)
-			drop(h, sub_event_count(e));
-		run_call(n);
-		batch_release(e->batch);
-	}
+	n->news.what = e->batch != NULL ? HOOK_MESSAGE : HOOK_LOST;
+	n->news.who = e->range.run;
+	n->time_ms = clock_wall_ms();
+	if (e->evicted)
+		drop(h, sub_event_count(e));
+	if (run_call(n))
+		feed_done(h->feed, e, h->resume);
+	batch_release(e->batch);
+}
+
+/* Waits in a pool of its own, so that other hooks run meanwhile. */
+static void retry_later(struct job *j, struct waker *w, bool stopped)
+{
+	struct call *n = (struct call *)j;
+	struct hooks *h = n->hooks;
+
+	if (!stopped)
+		(void)!waker_sleep(w, clock_ms() + POLL_MS);
 	end_reader(h, n);
 	if (!stopped)
+		on_ready(h);
+}
+
+/* Runs the hook for the next event of the feed. One event for each job lets the
+ * other hooks take turns with a backlog of messages. */
+static void run_event(struct job *j, struct waker *w, bool stopped)
+{
+	struct call *n = (struct call *)j;
+	struct hooks *h = n->hooks;
+
+	if (stopped || is_paused(h)) {
+		end_reader(h, n);
+		return;
+	}
+	switch (feed_next(h->feed, &n->event)) {
+	case FEED_EVENT:
+		on_ready(h); /* for at_once above 1 */
+		run_message(n);
+		end_reader(h, n);
+		on_ready(h);
+		break;
+	case FEED_EMPTY:
+		end_reader(h, n);
 		sub_notify(h->sub);
+		break;
+	case FEED_WAIT:
+		j->run = retry_later;
+		if (pool_submit(h->timer, j) != ERR_OK)
+			retry_later(j, w, false);
+		break;
+	}
 }
 
 /* After a failure the events stay queued, and the next call tries again. */
@@ -168,7 +247,7 @@ static void on_ready(void *hooks)
 	struct call *n = NULL;
 
 	mutex_lock(&h->mu);
-	if (h->readers < h->config.at_once)
+	if (h->readers < h->config.at_once && !is_paused(h))
 		n = calloc(1, sizeof *n);
 	h->readers += n != NULL;
 	mutex_unlock(&h->mu);
@@ -180,7 +259,11 @@ static void on_ready(void *hooks)
 		end_reader(h, n);
 }
 
-/* A hook that a reload adds gets no history. */
+static bool has_state(const struct peer *p)
+{
+	return options_is_daemon(p->options) && p->member.state != NULL;
+}
+
 static enum err subscribe(struct hooks *h, const struct config_hooks *c)
 {
 	struct peer *p = h->peer;
@@ -189,19 +272,33 @@ static enum err subscribe(struct hooks *h, const struct config_hooks *c)
 						   ? c->message_topic
 						   : TOPIC_FILTER_NONE,
 				 .max_bytes = HOOKS_BYTES_MAX,
+				 .checkpoint = has_state(p),
 				 .ready = on_ready,
 				 .ctx = h };
+	struct hook_feed *feed = NULL;
+	struct sub *sub;
+	enum err e;
 
 	if (h->sub != NULL)
 		sub_configure(h->sub, o.filter, o.max_bytes);
 	if (h->sub != NULL || (!wants(h, HOOK_MESSAGE) && !wants(h, HOOK_LOST)))
 		return ERR_OK;
-	h->sub = sub_new(&o);
-	if (h->sub == NULL ||
-	    (!p->member.begun && sub_resume(h->sub, &p->start) != ERR_OK))
-		return ERR_NOMEM;
-	hub_subscribe(p->member.hub, h->sub, p->member.begun);
+	sub = sub_new(&o);
+	e = sub != NULL ? feed_open(&feed, p, sub) : ERR_NOMEM;
+	if (e != ERR_OK) {
+		sub_free(sub);
+		return e;
+	}
+	h->sub = sub;
+	h->feed = feed;
+	feed_connect(feed);
 	return ERR_OK;
+}
+
+void hooks_connect(struct hooks *h)
+{
+	if (h != NULL && h->feed != NULL)
+		feed_connect(h->feed);
 }
 
 /* --- start and stop --------------------------------------------------- */
@@ -221,6 +318,7 @@ enum err hooks_configure(struct hooks *h, const struct config_hooks *c)
 	h->config = *c;
 	mutex_unlock(&h->mu);
 	atomic_store(&h->wanted, wanted);
+	h->resume = c->resume && has_state(h->peer);
 	pool_limit(h->pool, (size_t)c->at_once, UNLIMITED);
 	return subscribe(h, c);
 }
@@ -246,12 +344,26 @@ enum err hooks_start(struct hooks **out, struct peer *p)
 	}
 	mutex_init(&h->mu);
 	*out = h;
-	return hooks_configure(h, c);
+	e = pool_start(&h->timer, "hook-wait", 1, UNLIMITED);
+	return e == ERR_OK ? hooks_configure(h, c) : e;
+}
+
+bool hooks_resume(const struct hooks *h)
+{
+	return h->resume;
 }
 
 size_t hooks_busy(struct hooks *h)
 {
-	return h != NULL ? pool_busy(h->pool) : 0;
+	size_t n;
+
+	if (h == NULL || h->timer == NULL)
+		return 0;
+	/* A job may move to the other pool meanwhile. */
+	n = pool_busy(h->pool);
+	if (n == 0)
+		n = pool_busy(h->timer);
+	return n > 0 ? n : pool_busy(h->pool);
 }
 
 void hooks_tell(struct hooks *h, struct figures *f)
@@ -270,26 +382,46 @@ void hooks_tell(struct hooks *h, struct figures *f)
 	figures_add(f, all);
 }
 
+void hooks_finish(struct hooks *h)
+{
+	int64_t deadline_ms = clock_ms() + HOOKS_FINISH_MS;
+
+	if (h == NULL)
+		return;
+	h->finishing = true;
+	if (h->resume && hooks_busy(h) > 0)
+		log_event(h->peer->member.log, LOG_INFO, KIND_PLAIN, WAY_NONE,
+			  "hook", NULL, "%s", "waiting for running hooks");
+	while (h->resume && hooks_busy(h) > 0 && clock_ms() < deadline_ms)
+		poll(NULL, 0, POLL_MS);
+}
+
 void hooks_stop(struct hooks *h)
 {
 	if (h == NULL)
 		return;
 	(void)!eventfd_write(h->stop_fd, 1);
 	pool_stop(h->pool);
+	if (h->timer != NULL)
+		pool_stop(h->timer);
 }
 
 void hooks_join(struct hooks *h)
 {
-	struct sub_event e;
+	uint64_t left;
 
 	if (h == NULL)
 		return;
-	while (h->sub != NULL && sub_read(h->sub, &e, 1, SIZE_MAX) > 0) {
-		if (e.batch != NULL || e.evicted)
-			(void)count_dropped(h, sub_event_count(&e));
-		batch_release(e.batch);
-	}
+	/* Jobs of each pool submit to the other. */
+	while (hooks_busy(h) > 0)
+		poll(NULL, 0, 1);
+	left = feed_close(h->feed);
+	if (!h->resume)
+		(void)count_dropped(h, left);
+	if (h->timer != NULL)
+		pool_join(h->timer);
 	pool_join(h->pool);
+	hook_roster_close(h->roster);
 	sum_up(h);
 	sub_free(h->sub);
 	close(h->stop_fd);

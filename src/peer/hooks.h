@@ -11,6 +11,7 @@
 #ifndef PEER_HOOKS_H
 #define PEER_HOOKS_H
 
+#include "core/member_view.h"
 #include "io/figures.h"
 #include "peer/peer.h"
 
@@ -21,6 +22,7 @@
 			       */
 #define HOOKS_OUTPUT_MAX 8192 /* of a run, logged */
 #define HOOKS_LINES_MAX 100   /* the same in lines */
+#define HOOKS_FINISH_MS 5000
 
 struct hooks;
 
@@ -30,13 +32,26 @@ enum err MUST_CHECK hooks_start(struct hooks **h, struct peer *p);
 enum err MUST_CHECK hooks_configure(struct hooks *h,
 				    const struct config_hooks *c);
 
+/* The member has started. Main thread. */
+void hooks_connect(struct hooks *h);
+/* Whether [hooks] resume is in effect. */
+bool hooks_resume(const struct hooks *h);
+/* Reads the members that the hooks have seen, and saves changes from now on.
+ * Main thread, once. */
+enum err MUST_CHECK hooks_load_members(struct hooks *h,
+				       struct member_view *view);
+
 /* Runs the command for that, if there is one. */
 void hooks_run(struct hooks *h, const struct news *n);
-void hooks_run_member(struct hooks *h, const struct member_record *m);
+/* Returns false if the event was dropped. */
+bool hooks_run_member(struct hooks *h, const struct member_record *m);
 
-/* Events that wait or run. */
+/* Above 0 while events wait or run. */
 size_t hooks_busy(struct hooks *h);
 void hooks_tell(struct hooks *h, struct figures *f);
+/* The peer is about to stop. With resume, messages and member events are left
+ * for the next start, and running hooks get HOOKS_FINISH_MS to end. */
+void hooks_finish(struct hooks *h);
 /* What waits is dropped, what runs is told to end and killed SPAWN_HURRY_MS
  * later. Never blocks. */
 void hooks_stop(struct hooks *h);

@@ -5,11 +5,14 @@
 #include "wire/codec.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
+
+#define SIGNAL_LAG_MS 200
 
 extern char **environ;
 
@@ -252,7 +255,23 @@ static bool read_message(struct call *n, struct message *m)
 	return true;
 }
 
-void run_command(struct call *n, const struct command *c, int64_t timeout_ms)
+/* A service manager may signal all processes at once, and the hook may end
+ * before the main thread has seen its own signal. */
+static bool was_interrupted(struct hooks *h, const struct spawn_end *end)
+{
+	int by = WIFSIGNALED(end->status) ? WTERMSIG(end->status)
+					  : WEXITSTATUS(end->status) - 128;
+
+	if (end->timed_out)
+		return false;
+	if (end->stopped || (by != SIGTERM && by != SIGKILL))
+		return end->stopped;
+	if (!h->finishing)
+		poll(NULL, 0, SIGNAL_LAG_MS);
+	return h->finishing;
+}
+
+bool run_command(struct call *n, const struct command *c, int64_t timeout_ms)
 {
 	struct env env;
 	struct spawn s = { .argv = c->argv,
@@ -267,7 +286,7 @@ void run_command(struct call *n, const struct command *c, int64_t timeout_ms)
 	if (!read_message(n, &m) || env_make(&env, n) != ERR_OK) {
 		message_clear(&m);
 		cannot_run(n, c->argv[0], err_text(ERR_NOMEM));
-		return;
+		return true;
 	}
 	s.envp = env.v;
 	s.input = m.message.data;
@@ -279,4 +298,5 @@ void run_command(struct call *n, const struct command *c, int64_t timeout_ms)
 	buf_free(&end.output);
 	free(env.v);
 	message_clear(&m);
+	return !was_interrupted(n->hooks, &end);
 }

@@ -11,11 +11,15 @@
 struct hooks {
 	struct peer *peer;          /* (c) constant */
 	struct pool *pool;          /* (c) */
+	struct pool *timer;         /* (c) retries a feed that waits */
 	int stop_fd;                /* (c) eventfd */
 	struct mutex mu;            /* hooks.mu */
 	struct config_hooks config; /* (mu) */
 	atomic_uint wanted;         /* a bit for each hook with a command */
 	struct sub *_Atomic sub;    /* from the first hook that needs one */
+	struct hook_feed *_Atomic feed;     /* likewise */
+	struct hook_roster *_Atomic roster; /* NULL: members are not saved */
+	atomic_bool resume, finishing;
 	size_t readers;             /* (mu) jobs that read it */
 	atomic_size_t others;       /* events that wait and are no message */
 	atomic_size_t members; /* the same for joins and deaths of members */
@@ -32,6 +36,7 @@ struct call {
 	struct sub_event event;  /* MESSAGE: a single one; LOST */
 	struct plain_text topic; /* in that */
 	struct about about;      /* of a member */
+	bool saved;              /* the roster records this event */
 };
 
 static inline bool is_of_member(const struct call *n)
@@ -40,6 +45,7 @@ static inline bool is_of_member(const struct call *n)
 	       n->news.what == HOOK_MEMBER_DEATH;
 }
 
-void run_command(struct call *n, const struct command *c, int64_t timeout_ms);
+/* Returns false if the stop of the peer interrupted the command. */
+bool run_command(struct call *n, const struct command *c, int64_t timeout_ms);
 
 #endif

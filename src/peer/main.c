@@ -44,7 +44,8 @@ static void reload(struct peer *p)
 	output_limit(p->output, c->gossip.output_max);
 	sub_configure(p->sub, p->options->topics, c->gossip.output_max);
 	if (hooks_configure(p->hooks, &c->hooks) != ERR_OK)
-		log_warn(p->member.log, "hook", "out of memory; reload again");
+		log_warn(p->member.log, "hook",
+			 "out of memory or descriptors; reload again");
 }
 
 /* True if it is time to leave. */
@@ -140,7 +141,7 @@ int main(int argc, char **argv)
 	struct peer_options po = { .options = &options,
 				   .in_fd = STDIN_FILENO,
 				   .out_fd = STDOUT_FILENO };
-	struct member_hooks members = { 0 };
+	struct member_hooks members;
 	struct peer *peer = NULL;
 	int signal_fd, status;
 
@@ -180,9 +181,10 @@ int main(int argc, char **argv)
 	if (peer_start(peer) != ERR_OK)
 		return EXIT_FAILED;
 	notify_ready();
-	members.peer = peer;
+	member_hooks_init(&members, peer);
 	run(peer, &members, signal_fd);
 	member_hooks_end(&members);
+	hooks_finish(peer->hooks);
 	peer_stop(peer);
 	return peer_join(peer, signal_fd);
 }

@@ -367,6 +367,7 @@ static enum err start_member(struct peer *p)
 
 	if (e != ERR_OK)
 		return e;
+	hooks_connect(p->hooks);
 	/* Before anybody is answered: who hears us can ask us. */
 	start_control(p);
 	if (p->control != NULL && options_is_daemon(p->options))

@@ -137,7 +137,8 @@ class Machines:
         for i, directory in ((1, "run"), (2, "run2"), (3, "run3")):
             self.here(f"192.0.2.{i}:4000")
             self.peers.append(self.net.peer(port=self.ports[f"192.0.2.{i}:4000"],
-                                            settings={"control.directory": directory}))
+                                            settings={"control.directory": directory,
+                                                      "peer.state_dir": f"state{i}"}))
         wait_until(lambda: len(self.peers[0].try_neighbors() or ()) == 2, 15)
 
     def reload(self):

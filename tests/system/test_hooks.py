@@ -173,7 +173,7 @@ def test_slow_hook_delays_no_message_and_loses_only_what_the_store_evicts(net, s
     slow = net.peer("--receive", wait=True, settings=hooks(
         "sh -c 'echo $SEEDPEER_SEQ >>ran; until [ -e go ]; do sleep 0.02; done'", "message",
         lost="sh -c 'seq $SEEDPEER_FIRST $SEEDPEER_LAST >>lost'", timeout="1h"))
-    lines = [b"%64000d" % i for i in range(300)]
+    lines = [b"%64000d" % i for i in range(340)]
     assert net.send(lines).returncode == 0
     wait_until(lambda: sorted(slow.lines()) == lines, 20)
     for name in "ran", "lost", "go":
@@ -181,9 +181,9 @@ def test_slow_hook_delays_no_message_and_loses_only_what_the_store_evicts(net, s
 
     def seqs(name):
         return [int(seq) for seq in (net.directory / name).read_text().split()]
-    wait_until(lambda: len(seqs("ran") + seqs("lost")) >= 300, 30, "each was run or reported")
-    assert sorted(seqs("ran") + seqs("lost")) == list(range(1, 301))
-    assert slow.status()["hooks_dropped"] == len(seqs("lost")) <= 300 - 16 * 2**20 // 64000
+    wait_until(lambda: len(seqs("ran") + seqs("lost")) >= 340, 30, "each was run or reported")
+    assert sorted(seqs("ran") + seqs("lost")) == list(range(1, 341))
+    assert slow.status()["hooks_dropped"] == len(seqs("lost")) <= 340 - 16 * 2**20 // 64000
     assert bool(seqs("lost")) == evicts
     for line in (r"hook too slow, its queue is full", r"hook \d+ events were dropped"):
         assert bool(slow.log_has(line)) == evicts

@@ -139,6 +139,42 @@ FIXTURE_TEST(the_next_run_knows_what_was_printed)
 	printed_end(&f->peer);
 }
 
+static struct fixture *watched;
+static off_t size_at_sync;
+
+static off_t checkpoint_size(struct fixture *f)
+{
+	struct stat st;
+
+	return stat(state_path(f->peer.checkpoint, "printed"), &st) == 0
+		       ? st.st_size
+		       : 0;
+}
+
+/* Replaces the function of libc. */
+int fdatasync(int fd)
+{
+	if (watched != NULL && fd == watched->peer.out_fd)
+		size_at_sync = checkpoint_size(watched);
+	return 0;
+}
+
+FIXTURE_TEST(an_output_file_is_synced_before_the_checkpoint_is_replaced)
+{
+	FILE *out = tmpfile();
+
+	f->peer.out_fd = fileno(out);
+	begin(f);
+	note(f, 1, 1, 5);
+	printed_go_on(&f->peer, true);
+	note(f, 1, 6, 9);
+	watched = f;
+	printed_end(&f->peer);
+	watched = NULL;
+	fclose(out);
+	assert_true(size_at_sync > checkpoint_size(f));
+}
+
 /* A line as it stands in the file, with the hash at its end. */
 static void add_line(struct buf *b, const char *line)
 {

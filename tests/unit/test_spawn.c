@@ -53,14 +53,14 @@ TEST(a_program_gets_its_input_and_its_output_comes_back)
 
 TEST(what_is_more_than_a_pipe_holds_is_fed_and_collected_or_left)
 {
-	static const char input[1 << 20];
+	static const char input[2 << 20]; /* above pipe-max-size */
 	static const struct {
 		const char *script;
 		size_t input_bytes, output_max;
 		uint64_t bytes; /* of the output, of which some are kept: */
 		const char *kept;
 	} cases[] = {
-		{ "wc -c", sizeof input, 1000, 8, "1048576\n" },
+		{ "wc -c", sizeof input, 1000, 8, "2097152\n" },
 		{ "exec <&-; echo ok", sizeof input, 1000, 3, "ok\n" },
 		{ "echo ok", sizeof input, 1000, 3, "ok\n" },
 		{ "yes | head -c 300000", 0, 7, 300000, "y\ny\ny\ny" },

@@ -60,6 +60,24 @@ enum err state_share(struct state **out, const char *path,
 	return e;
 }
 
+enum err state_copy(struct state **out, const struct state *s)
+{
+	struct state *copy = calloc(1, sizeof *s + s->name_at + NAME_ROOM);
+
+	if (copy == NULL)
+		return ERR_NOMEM;
+	copy->lock_fd = -1;
+	copy->name_at = s->name_at;
+	memcpy(copy->path, s->path, s->name_at);
+	copy->fd = openat(s->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (copy->fd < 0) {
+		state_close(copy);
+		return ERR_SYSTEM;
+	}
+	*out = copy;
+	return ERR_OK;
+}
+
 void state_close(struct state *s)
 {
 	if (s == NULL)

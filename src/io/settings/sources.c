@@ -456,6 +456,16 @@ bool options_may_attach(const struct options *o)
 	       o->config.control.clients != CLIENTS_NO;
 }
 
+static bool hooks_lack_state(const struct options *o, const struct config *c)
+{
+	bool any = false;
+
+	for (unsigned i = 0; i < HOOKS; i++)
+		any |= c->hooks.command[i][0] != '\0';
+	return any && c->hooks.resume && c->peer.state_dir[0] == '\0' &&
+	       options_is_daemon(o) && options_publishes(o) && !o->print_config;
+}
+
 enum err options_check(const struct options *o, struct config *c,
 		       struct config_fault *fault)
 {
@@ -464,6 +474,13 @@ enum err options_check(const struct options *o, struct config *c,
 	if (o->invocation.program == PROGRAM_SEED)
 		return config_check_seeds(c, fault);
 	e = config_check(c, fault);
+	if (e == ERR_OK && hooks_lack_state(o, c)) {
+		*fault = (struct config_fault){
+			.why = "[hooks] resume needs a [peer] state_dir",
+			.keys = { "hooks.resume", "hooks.resume" },
+		};
+		return ERR_RANGE;
+	}
 	if (e != ERR_OK || !c->security.sign || c->peer.state_dir[0] != '\0' ||
 	    !options_publishes(o) || o->print_config ||
 	    (options_may_attach(o) && !o->check))

@@ -1,0 +1,150 @@
+#define HASH_NONFATAL_OOM 1
+
+#include "core/member_view.h"
+
+#include <stdlib.h>
+#include <uthash.h>
+
+struct view_entry {
+	char address[ADDR_TEXT_MAX];
+	struct member_record record;
+	bool marked;
+	UT_hash_handle hh;
+};
+
+static struct view_entry *find(const struct member_view *v,
+			       const struct identity *id)
+{
+	char address[ADDR_TEXT_MAX];
+	struct view_entry *e;
+
+	addr_format(&id->addr, address);
+	HASH_FIND_STR(v->table, address, e);
+	return e;
+}
+
+static struct view_entry *add(struct member_view *v,
+			      const struct member_record *m)
+{
+	struct view_entry *e = calloc(1, sizeof *e);
+
+	if (e == NULL)
+		return NULL;
+	addr_format(&m->id.addr, e->address);
+	e->record = *m;
+	HASH_ADD_STR(v->table, address, e);
+	if (e->hh.tbl != NULL)
+		return e;
+	free(e);
+	return NULL;
+}
+
+static void forget(struct member_view *v, struct view_entry *e)
+{
+	HASH_DEL(v->table, e);
+	free(e);
+}
+
+/* Seeds of 0.1.0 give no incarnation. */
+static bool is_run(const struct view_entry *e, const struct identity *id)
+{
+	return e != NULL &&
+	       (e->record.id.incarnation == id->incarnation ||
+		e->record.id.incarnation == 0 || id->incarnation == 0);
+}
+
+void member_view_free(struct member_view *v)
+{
+	struct view_entry *e = v->table, *next;
+
+	HASH_CLEAR(hh, v->table);
+	for (; e != NULL; e = next) {
+		next = e->hh.next;
+		free(e);
+	}
+}
+
+bool member_view_restore(struct member_view *v, const struct member_record *m)
+{
+	struct view_entry *e = find(v, &m->id);
+	bool gone = m->state == MEMBER_LEFT || m->state == MEMBER_DEAD;
+
+	if (e == NULL)
+		return gone || add(v, m) != NULL;
+	if (!gone)
+		e->record = *m;
+	else if (is_run(e, &m->id))
+		forget(v, e);
+	return true;
+}
+
+void member_view_dump(const struct member_view *v)
+{
+	for (const struct view_entry *e = v->table; e != NULL; e = e->hh.next)
+		(void)v->emit(v->ctx, &e->record);
+}
+
+static bool emit_death(struct member_view *v, struct view_entry *e,
+		       enum member_state how)
+{
+	struct member_record m = e->record;
+
+	m.state = how;
+	if (!v->emit(v->ctx, &m))
+		return false;
+	forget(v, e);
+	return true;
+}
+
+static void apply_join(struct member_view *v, struct view_entry *e,
+		       const struct member_record *m)
+{
+	if (is_run(e, &m->id)) {
+		e->marked = true;
+		if (e->record.state != MEMBER_LISTED && v->emit(v->ctx, m))
+			e->record = *m;
+		return;
+	}
+	if (e != NULL && !emit_death(v, e, MEMBER_DEAD))
+		return;
+	e = add(v, m);
+	if (e == NULL)
+		return;
+	e->marked = true;
+	if (!v->emit(v->ctx, m))
+		forget(v, e);
+}
+
+void member_view_apply(struct member_view *v, const struct member_record *m)
+{
+	struct view_entry *e = find(v, &m->id);
+
+	if (m->state == MEMBER_LISTED)
+		apply_join(v, e, m);
+	else if (is_run(e, &m->id))
+		(void)emit_death(v, e, m->state);
+}
+
+void member_view_unmark(struct member_view *v)
+{
+	for (struct view_entry *e = v->table; e != NULL; e = e->hh.next)
+		e->marked = false;
+}
+
+void member_view_mark(struct member_view *v, const struct identity *id)
+{
+	struct view_entry *e = find(v, id);
+
+	if (is_run(e, id))
+		e->marked = true;
+}
+
+void member_view_sweep(struct member_view *v)
+{
+	for (struct view_entry *e = v->table, *next;
+	     e != NULL && v->table != NULL; e = next) {
+		next = e->hh.next;
+		if (!e->marked)
+			(void)emit_death(v, e, MEMBER_DEAD);
+	}
+}

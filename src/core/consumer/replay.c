@@ -1,0 +1,113 @@
+#include "core/replay.h"
+
+#include <stdlib.h>
+
+#define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
+
+struct rank {
+	uint64_t section;
+	int64_t time_ms;
+};
+
+struct item {
+	struct sub_event event;
+	struct rank rank;
+};
+
+static struct item *items(const struct replay *r, size_t *n)
+{
+	*n = r->items.len / sizeof(struct item);
+	return (void *)r->items.data;
+}
+
+bool replay_reserve(struct replay *r)
+{
+	r->items.failed = false;
+	return buf_reserve(&r->items, sizeof(struct item));
+}
+
+void replay_add(struct replay *r, const struct sub_event *e, int64_t time_ms)
+{
+	struct item item = { *e,
+			     { e->batch != NULL ? r->section : 0, time_ms } };
+
+	buf_add(&r->items, &item, sizeof item);
+	r->count++;
+	r->bytes += sub_event_bytes(e, 0);
+}
+
+void replay_barrier(struct replay *r)
+{
+	r->section++;
+}
+
+static int compare_ranks(const struct rank *a, const struct rank *b)
+{
+	return a->section != b->section ? COMPARE(a->section, b->section)
+					: COMPARE(a->time_ms, b->time_ms);
+}
+
+/* SUB_MISSED has no run, and comes first. */
+static int by_seq(const void *a, const void *b)
+{
+	const struct sub_event *x = &((const struct item *)a)->event;
+	const struct sub_event *y = &((const struct item *)b)->event;
+	int order;
+
+	if (x->kind == SUB_MISSED || y->kind == SUB_MISSED)
+		return (y->kind == SUB_MISSED) - (x->kind == SUB_MISSED);
+	order = identity_compare(&x->range.run, &y->range.run);
+	return order != 0 ? order : COMPARE(x->range.first, y->range.first);
+}
+
+static int by_rank(const void *a, const void *b)
+{
+	const struct item *x = a, *y = b;
+	int order = compare_ranks(&x->rank, &y->rank);
+
+	return order != 0 ? order : by_seq(a, b);
+}
+
+static void sort(struct item *v, size_t n)
+{
+	qsort(v, n, sizeof *v, by_seq);
+	/* No event may rank before its predecessor in the same run. */
+	for (size_t i = 1; i < n; i++)
+		if (v[i - 1].event.kind != SUB_MISSED &&
+		    identity_equal(&v[i - 1].event.range.run,
+				   &v[i].event.range.run) &&
+		    compare_ranks(&v[i].rank, &v[i - 1].rank) < 0)
+			v[i].rank = v[i - 1].rank;
+	qsort(v, n, sizeof *v, by_rank);
+}
+
+void replay_sort(struct replay *r, replay_filter *keep, void *ctx)
+{
+	size_t n, kept = 0;
+	struct item *v = items(r, &n);
+
+	for (size_t i = r->taken; i < n; i++)
+		if (keep(ctx, &v[i].event))
+			v[kept++] = v[i];
+		else
+			batch_release(v[i].event.batch);
+	r->items.len = kept * sizeof *v;
+	r->taken = 0;
+	if (kept > 1)
+		sort(v, kept);
+}
+
+bool replay_take(struct replay *r, struct sub_event *out)
+{
+	size_t n;
+	const struct item *v = items(r, &n);
+	bool any = r->taken < n;
+
+	if (any)
+		*out = v[r->taken++].event;
+	if (r->taken == n) {
+		buf_free(&r->items);
+		*r = (struct replay){ 0 };
+	}
+	return any;
+}

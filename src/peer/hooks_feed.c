@@ -1,0 +1,310 @@
+#include "peer/hooks_feed.h"
+
+#include "core/replay.h"
+#include "io/clock.h"
+#include "member/hub.h"
+#include "peer/checkpoint.h"
+#include "wire/codec.h"
+
+#include <stdlib.h>
+
+#define LINK_WAIT_MS 2000     /* from the start until there is a neighbor */
+#define BACKLOG_WAIT_MS 10000 /* from then until its backlog has arrived */
+#define SKIPS_MAX 4096 /* read at a time, so that other hooks get a turn */
+
+struct hook_feed {
+	struct member *me;
+	struct sub *sub;
+	struct state *state; /* NULL: nothing is recorded */
+	int64_t opened_ms;
+	uint64_t count_max, bytes_max; /* of the backlog */
+	bool resumes;   /* from the checkpoint of an earlier run */
+	bool from_now;  /* a reload added the hook, which gets no history */
+	bool connected; /* main thread */
+
+	struct mutex mu; /* feed.mu, for the rest */
+	struct checkpoint handled;
+	/* Messages that were part of a backlog. The journal has them in the
+	 * order of fetching, so they are sorted again when they are restored.
+	 */
+	struct checkpoint sorted;
+	/* Range sets as of the start; freed after the first sort. */
+	struct buf restored, was_handled, was_sorted;
+	struct replay backlog;
+	bool collecting, caught_up;
+	size_t running; /* events that were taken and are not done */
+};
+
+/* --- range sets: sorted arrays of disjoint ranges --- */
+
+static int compare_ranges(const void *a, const void *b)
+{
+	const struct range *x = a, *y = b;
+	int order = identity_compare(&x->run, &y->run);
+
+	return order != 0 ? order : (x->first > y->last) - (x->last < y->first);
+}
+
+static void set_sort(struct buf *set)
+{
+	if (set->len > 0)
+		qsort(set->data, set->len / sizeof(struct range),
+		      sizeof(struct range), compare_ranges);
+}
+
+static bool set_has(const struct buf *set, const struct range *r)
+{
+	return set->len > 0 && bsearch(r, set->data, set->len / sizeof *r,
+				       sizeof *r, compare_ranges) != NULL;
+}
+
+static void free_sets(struct hook_feed *f)
+{
+	buf_free(&f->restored);
+	buf_free(&f->was_handled);
+	buf_free(&f->was_sorted);
+}
+
+/* --- the backlog; mu is held --- */
+
+/* Reads the next event that needs a hook, and records the skipped ones. */
+static bool read_event(struct hook_feed *f, struct sub_event *e)
+{
+	for (int i = 0; i < SKIPS_MAX && sub_read(f->sub, e, 1, 0) > 0; i++) {
+		if (e->kind != SUB_SKIPPED)
+			return true;
+		checkpoint_add(&f->handled, &e->range);
+	}
+	return false;
+}
+
+/* Without memory it is 0, and the message follows its predecessor. */
+static int64_t publication_ms(const struct sub_event *e)
+{
+	struct message m;
+	int64_t time_ms;
+
+	if (codec_open(e->batch, e->range.first, &m) != ERR_OK)
+		return 0;
+	time_ms = m.message.time_ms;
+	message_clear(&m);
+	return time_ms;
+}
+
+/* A restored message that had arrived live keeps its place. */
+static void add_to_backlog(struct hook_feed *f, const struct sub_event *e)
+{
+	if (e->batch == NULL) {
+		replay_add(&f->backlog, e, 0);
+	} else if (set_has(&f->was_sorted, &e->range)) {
+		replay_add(&f->backlog, e, publication_ms(e));
+	} else if (set_has(&f->restored, &e->range)) {
+		replay_barrier(&f->backlog);
+		replay_add(&f->backlog, e, 0);
+		replay_barrier(&f->backlog);
+	} else {
+		checkpoint_add(&f->sorted, &e->range);
+		replay_add(&f->backlog, e, publication_ms(e));
+	}
+}
+
+/* Empties the subscription, which refills from the store. Returns false if the
+ * backlog is full. */
+static bool collect(struct hook_feed *f)
+{
+	struct sub_event e;
+
+	while (!sub_is_empty(f->sub)) {
+		if (f->backlog.count >= f->count_max ||
+		    f->backlog.bytes >= f->bytes_max ||
+		    !replay_reserve(&f->backlog))
+			return false;
+		if (read_event(f, &e))
+			add_to_backlog(f, &e);
+	}
+	return true;
+}
+
+/* The journal alone does not make a hook run twice for a message. */
+static bool is_due(void *ctx, const struct sub_event *e)
+{
+	struct hook_feed *f = ctx;
+
+	return e->batch == NULL || !set_has(&f->restored, &e->range) ||
+	       !set_has(&f->was_handled, &e->range);
+}
+
+/* A member that starts without neighbors runs its hooks meanwhile, and collects
+ * again when it gets one. */
+static void catch_up(struct hook_feed *f)
+{
+	struct join_progress p = hub_progress(f->me->hub);
+	int64_t now_ms = clock_ms();
+	bool wait;
+
+	if (p.outlook.linked) {
+		f->collecting = true;
+		f->caught_up = p.outlook.current ||
+			       now_ms - p.linked_ms >= BACKLOG_WAIT_MS;
+		wait = !f->caught_up;
+	} else {
+		wait = !p.settled && now_ms - f->opened_ms < LINK_WAIT_MS;
+	}
+	if (!f->collecting)
+		return;
+	if (!collect(f))
+		f->caught_up = true;
+	(void)checkpoint_flush(&f->sorted);
+	if (wait && !f->caught_up && !p.stopping)
+		return;
+	f->collecting = false;
+	replay_sort(&f->backlog, is_due, f);
+	free_sets(f);
+}
+
+static void note_if_complete(struct hook_feed *f)
+{
+	if (f->running == 0 && f->backlog.count == 0 &&
+	    sub_is_current(f->sub) && sub_is_empty(f->sub))
+		f->handled.until = (uint64_t)clock_wall_ms();
+}
+
+/* --- reading --- */
+
+enum feed_result feed_next(struct hook_feed *f, struct sub_event *out)
+{
+	enum feed_result result = FEED_EMPTY;
+
+	mutex_lock(&f->mu);
+	if (!f->caught_up)
+		catch_up(f);
+	if (f->collecting)
+		result = FEED_WAIT;
+	else if (replay_take(&f->backlog, out) || read_event(f, out))
+		result = FEED_EVENT;
+	f->running += result == FEED_EVENT;
+	note_if_complete(f);
+	(void)checkpoint_flush(&f->handled);
+	mutex_unlock(&f->mu);
+	return result;
+}
+
+void feed_done(struct hook_feed *f, const struct sub_event *e, bool sync)
+{
+	mutex_lock(&f->mu);
+	f->running--;
+	if (e->kind != SUB_MISSED)
+		checkpoint_add(&f->handled, &e->range);
+	else if ((uint64_t)e->period.to_ms > f->handled.until)
+		f->handled.until = (uint64_t)e->period.to_ms;
+	note_if_complete(f);
+	if (sync)
+		checkpoint_sync(&f->handled);
+	else
+		(void)checkpoint_flush(&f->handled);
+	mutex_unlock(&f->mu);
+}
+
+/* --- start and end --- */
+
+static struct checkpoint file_named(struct hook_feed *f, const char *name)
+{
+	return (struct checkpoint){ .state = f->state,
+				    .name = name,
+				    .verb = "handled",
+				    .log = &f->me->log,
+				    .output_fd = -1,
+				    .since = (uint64_t)clock_wall_ms() };
+}
+
+static enum err open_checkpoints(struct hook_feed *f)
+{
+	struct node_options position = { 0 };
+	bool first = !state_has(f->state, "hooks.handled");
+
+	f->handled = file_named(f, "hooks.handled");
+	f->sorted = file_named(f, "hooks.sorted");
+	f->resumes = f->me->config->hooks.resume && !first;
+	f->from_now &= !f->resumes;
+	hub_held(f->me->hub, &f->restored);
+	if (f->from_now)
+		checkpoint_add_all(&f->handled, &f->restored);
+	if (first)
+		checkpoint_add_all(&f->sorted, &f->restored);
+	if (f->restored.failed ||
+	    checkpoint_open(&f->sorted, &f->was_sorted, NULL) != ERR_OK ||
+	    checkpoint_open(&f->handled, &f->was_handled, &position) !=
+		    ERR_OK ||
+	    (f->resumes && sub_resume(f->sub, &position) != ERR_OK))
+		return ERR_NOMEM;
+	set_sort(&f->restored);
+	set_sort(&f->was_handled);
+	set_sort(&f->was_sorted);
+	return ERR_OK;
+}
+
+enum err feed_open(struct hook_feed **out, struct peer *p, struct sub *sub)
+{
+	const struct config_gossip *c = &p->member.config->gossip;
+	struct hook_feed *f = malloc(sizeof *f);
+	enum err e = ERR_OK;
+
+	if (f == NULL)
+		return ERR_NOMEM;
+	/* Room for a restored store and a fetched one. */
+	*f = (struct hook_feed){ .me = &p->member,
+				 .sub = sub,
+				 .opened_ms = clock_ms(),
+				 .count_max = 2 * c->store_messages,
+				 .bytes_max = 2 * c->store_bytes,
+				 .from_now = p->member.begun,
+				 .collecting = true };
+	mutex_init(&f->mu);
+	if (options_is_daemon(p->options) && f->me->state != NULL) {
+		e = state_copy(&f->state, f->me->state);
+		if (e == ERR_OK)
+			e = open_checkpoints(f);
+	} else if (!f->from_now) {
+		e = sub_resume(sub, &p->start);
+	}
+	if (e == ERR_OK)
+		*out = f;
+	else
+		(void)feed_close(f);
+	return e;
+}
+
+/* A subscription from before the member's start sets the time from which the
+ * member itself counts losses, so one that resumes has to come after it. */
+void feed_connect(struct hook_feed *f)
+{
+	if (f->connected || (f->resumes && !f->me->begun))
+		return;
+	f->connected = true;
+	hub_subscribe(f->me->hub, f->sub, f->from_now);
+}
+
+uint64_t feed_close(struct hook_feed *f)
+{
+	struct sub_event e;
+	uint64_t left = 0;
+
+	if (f == NULL)
+		return 0;
+	note_if_complete(f);
+	while (replay_take(&f->backlog, &e) ||
+	       sub_read(f->sub, &e, 1, SIZE_MAX) > 0) {
+		if (e.kind == SUB_SKIPPED)
+			checkpoint_add(&f->handled, &e.range);
+		else if (e.batch != NULL || e.evicted)
+			left += sub_event_count(&e);
+		batch_release(e.batch);
+	}
+	checkpoint_close(&f->handled);
+	checkpoint_close(&f->sorted);
+	free_sets(f);
+	state_close(f->state);
+	mutex_destroy(&f->mu);
+	free(f);
+	return left;
+}

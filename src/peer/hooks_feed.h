@@ -1,0 +1,34 @@
+/* Decides which message or loss the hooks get next, and records in the
+ * state_dir which ones they have handled (docs/hooks.md).
+ *
+ * After a start, events are collected until the neighbors' backlog has arrived,
+ * and are then sorted. Later events pass in order of arrival. Any thread that
+ * holds no lock; calls may wait for the disk. */
+#ifndef PEER_HOOKS_FEED_H
+#define PEER_HOOKS_FEED_H
+
+#include "peer/peer.h"
+
+struct hook_feed;
+
+enum feed_result {
+	FEED_EVENT,
+	FEED_EMPTY, /* the subscription calls `ready` when there is more */
+	FEED_WAIT   /* events are held back: ask again soon */
+};
+
+/* Borrows the subscription, which has no source yet. Main thread. ERR_NOMEM;
+ * ERR_SYSTEM with errno. */
+enum err MUST_CHECK feed_open(struct hook_feed **out, struct peer *p,
+			      struct sub *sub);
+/* Subscribes to the hub. Call it after feed_open, and again once the member has
+ * started. Main thread. */
+void feed_connect(struct hook_feed *f);
+/* The event is one message or a loss. The caller releases its batch. */
+enum feed_result feed_next(struct hook_feed *f, struct sub_event *out);
+/* The hook for this event has ended. sync: wait for the disk. */
+void feed_done(struct hook_feed *f, const struct sub_event *e, bool sync);
+/* Frees it, and returns how many messages were still waiting. NULL is fine. */
+uint64_t feed_close(struct hook_feed *f);
+
+#endif

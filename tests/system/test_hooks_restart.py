@@ -1,0 +1,127 @@
+"""Hooks across restarts of their daemon."""
+
+import os
+import signal
+
+import client
+import pytest
+from net import PEER, SLOW, wait_until
+
+# Logs the first word of a message or a member event, then waits while hold.WORD exists.
+HOOK = """read -r word rest
+word=${word:-$SEEDPEER_EVENT:$SEEDPEER_MEMBER_NAME}
+echo $$ >pid
+echo $word >>ran
+while [ -e hold.$word ]; do sleep 0.02; done
+"""
+
+
+def start(net, events=("message", "lost"), resume="yes", **settings):
+    (net.directory / "hook").write_text(HOOK)
+    (net.directory / "ran").write_text("")
+    return net.peer(wait=True, settings={
+        "peer.state_dir": "state", "hooks.resume": resume,
+        **{f"hooks.{event}": "sh hook" for event in events},
+        **{key.replace("__", "."): value for key, value in settings.items()}})
+
+
+def expect(net, words):
+    """The hook has run for exactly these words since the last start."""
+    def ran():
+        return (net.directory / "ran").read_text().split()
+    wait_until(lambda: len(ran()) >= len(words.split()), 20, words)
+    assert ran() == words.split()
+
+
+def publisher(net, peer):
+    """Returns say(text, **fields), which waits until the peer has the message."""
+    fake = net.fake()
+    link = fake.link(peer.address, 5 * SLOW)
+
+    def say(*texts, **fields):
+        before = peer.status()["delivered"]
+        for text in texts:
+            link.send_bytes(client.frame(fake.next_message(text, **fields)))
+        wait_until(lambda: peer.status()["delivered"] >= before + len(texts), 10)
+    return say
+
+
+@pytest.mark.parametrize("stop,repeated", [
+    pytest.param("graceful", "", marks=pytest.mark.sanitize), ("crash", "b"), ("group", "b")])
+def test_resume_repeats_only_an_interrupted_hook(net, stop, repeated):
+    net.start_seeds(1)
+    say = publisher(net, net.peer(wait=True))
+    hold = net.directory / "hold.b"
+    hold.touch()
+    peer = start(net, gossip__catch_up="no")
+    say("a", "b", "c")
+    expect(net, "a b")
+    if stop == "crash":
+        peer.kill()
+    else:
+        peer.send_signal(signal.SIGTERM)
+        wait_until(lambda: peer.log_has("waiting for running hooks"), 10)
+    if stop == "group":
+        os.kill(int((net.directory / "pid").read_text()), signal.SIGTERM)
+    hold.unlink()
+    peer.wait()
+    say("d")
+    start(net, gossip__catch_up="no")
+    expect(net, f"{repeated} c d")
+
+
+def test_a_backlog_larger_than_the_queue_runs_in_order_of_publication(net):
+    net.start_seeds(1, gossip__max_data="1M")
+    keeper = net.peer(wait=True)
+    for first in 1, 0:
+        say = publisher(net, keeper)
+        for n in range(first, 24, 2):
+            say(f"{n}\n" + "x" * 900000, time=1000 + n)
+    start(net, resume="no")
+    expect(net, " ".join(map(str, range(24))))
+
+
+@pytest.mark.sanitize
+def test_member_hooks_catch_up_at_start(net):
+    def member(name):
+        peer = net.peer(wait=True, settings={"peer.name": name})
+        wait_until(lambda: peer.address in net.known(), 10)
+        return peer
+
+    events = "member_join", "member_death"
+    net.start_seeds(1)
+    member("stays")
+    peer = start(net, events)
+    expect(net, "member_join:stays")
+    leaves = member("leaves")
+    expect(net, "member_join:stays member_join:leaves")
+    assert (peer.ends(), leaves.ends()) == (0, 0)
+    member("new")
+    with open(net.directory / "state/hooks.members", "a") as saved:
+        saved.write("damaged line\n+ 127.0")
+    peer = start(net, events)
+    expect(net, "member_death:leaves member_join:new")
+    assert (net.directory / "state/hooks.members.bad").exists()
+
+
+def test_a_hook_gets_its_whole_message_after_the_daemon_is_killed(net):
+    net.start_seeds(1, gossip__max_data="1M")
+    peer = net.peer(wait=True, settings={"hooks.message": (
+        "sh -c 'touch size; until [ -e go ]; do sleep 0.02; done; wc -c >size'")})
+    size = net.directory / "size"
+    publisher(net, peer)("x" * 500000)
+    wait_until(size.exists, 10)
+    peer.kill()
+    (net.directory / "go").touch()
+    assert int(wait_until(size.read_text, 10)) == 500000
+
+
+def test_resume_needs_a_state_dir_only_for_a_daemon_with_a_hook(net):
+    net.set_up(1)
+    net.config.write_text(net.config.read_text() + "[hooks]\nresume = yes\n")
+    check = PEER, "--check", "--set", "hooks.message=true"
+    assert net.run(PEER, "--check").returncode == 0
+    assert net.run(*check, "--receive").returncode == 0
+    assert net.run(*check, "--set", "peer.state_dir=state").returncode == 0
+    refused = net.run(*check)
+    assert refused.returncode != 0 and b"resume needs a [peer] state_dir" in refused.stderr

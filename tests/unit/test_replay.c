@@ -1,0 +1,72 @@
+#include "core/replay.h"
+
+#include "transcript.h"
+
+static struct replay replay;
+
+static void add(const char *events, int64_t time_ms)
+{
+	while (*events != '\0') {
+		struct sub_event e = parse_event(&events);
+
+		assert_true(replay_reserve(&replay));
+		replay_add(&replay, &e, time_ms);
+	}
+}
+
+static bool is_not_nine(void *ctx, const struct sub_event *e)
+{
+	(void)ctx;
+	return e->batch == NULL || e->range.first != 9;
+}
+
+static void sort_and_take(size_t n)
+{
+	struct sub_event e;
+
+	replay_sort(&replay, is_not_nine, NULL);
+	while (n-- > 0 && replay_take(&replay, &e)) {
+		transcribe(NULL, &e);
+		batch_release(e.batch);
+	}
+}
+
+TEST(runs_are_merged_by_time_and_filtered)
+{
+	add("b1", 10);
+	add("b3 b2", 30);
+	add("a1 c9", 20);
+	add("a2", 40);
+	sort_and_take(SIZE_MAX);
+	assert_transcript("b1 a1 b2 b3 a2");
+	assert_int_equal(replay.count, 0);
+}
+
+TEST(a_clock_that_went_back_does_not_reorder_a_run)
+{
+	add("a1", 30);
+	add("a4", 10);
+	add("b1", 20);
+	add("!a2-3 missed", 0);
+	sort_and_take(SIZE_MAX);
+	assert_transcript("missed b1 a1 !a2-3 a4");
+}
+
+TEST(a_barrier_outranks_time_but_not_seq)
+{
+	add("a1 b2", 50);
+	replay_barrier(&replay);
+	add("b1", 20);
+	add("c1", 10);
+	sort_and_take(SIZE_MAX);
+	assert_transcript("a1 c1 b1 b2");
+}
+
+TEST(events_can_be_added_to_a_partly_taken_backlog)
+{
+	add("a1 a2", 20);
+	sort_and_take(1);
+	add("b1", 10);
+	sort_and_take(SIZE_MAX);
+	assert_transcript("a1 b1 a2");
+}
