@@ -32,15 +32,15 @@ ifdef SAN
 SANFLAGS := -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer
 endif
 comma   := ,
-LIBS    := libcjson inih libsodium libmicrohttpd
+LIBS    := libcjson inih libsodium libmicrohttpd sqlite3
 # For the prompt (src/peer/editor.c); without it the terminal's own lines do.
 EDIT    := $(shell $(PKG_CONFIG) --libs libedit 2>/dev/null)
 ALL_CFLAGS := -std=c11 -D_GNU_SOURCE $(WIDE) -DSEEDPEER_VERSION='"$(VERSION)"' \
               -Iinclude -Isrc $(WARN) $(shell $(PKG_CONFIG) --cflags $(LIBS) 2>/dev/null) \
               $(if $(EDIT),-DHAVE_LIBEDIT) -pthread $(SANFLAGS) $(CPPFLAGS) $(CFLAGS)
 LINK    := $(CC) -pthread $(SANFLAGS) $(CFLAGS) $(LDFLAGS)
-# libmicrohttpd is loaded on demand (src/io/admin/mhd.c).
-LDLIBS  := $(patsubst -lmicrohttpd,-ldl,$(shell $(PKG_CONFIG) --libs $(LIBS) 2>/dev/null))
+# libmicrohttpd and SQLite are loaded on demand (src/io/admin/mhd.c, src/journal/sqlite.c).
+LDLIBS  := $(patsubst -lmicrohttpd,-ldl,$(filter-out -lsqlite3,$(shell $(PKG_CONFIG) --libs $(LIBS) 2>/dev/null)))
 
 # These call us again; demo, test, bench and fuzz install what is missing before.
 ifneq ($(filter-out demo test bench coverage fuzz inject clean uninstall deb dist,$(or $(MAKECMDGOALS),all)),)
@@ -70,7 +70,7 @@ WIRE := $(call objects,wire)
 CORE := $(call objects,core)
 IO   := $(call objects,io)
 SEED_ROOM := $(call objects,seed)
-MEMBER := $(foreach part,delivery member gateway client,$(call objects,$(part)))
+MEMBER := $(foreach part,delivery journal member gateway client,$(call objects,$(part)))
 LIBRARY := $(call objects,library)
 PEER_ROOM := $(call objects,peer)
 MAP  := $(call objects,map) $(BUILD)/map/page_files.o

@@ -11,9 +11,10 @@
 #   core         base, config, core, wire/message.h, wire/batch.h
 #   io           base, config, wire, io
 #   map          base, config, wire, io, map
-#   seed         all but delivery, member, gateway, client and peer
+#   seed         all but delivery, journal, member, gateway, client and peer
 #   delivery     base, config, wire, core, io, delivery
-#   member       the same, and member
+#   journal      base, config, wire, core, io, journal
+#   member       as delivery, and journal and member
 #   gateway      the same, and gateway
 #   client       the same, and client
 #   library      as client, and seed; no other room includes it
@@ -39,7 +40,8 @@
 # An include line names the room. include/ knows nothing of headers private to
 # src/, and no room those of another; but the simulator's checks look inside of
 # the core. cJSON is included by src/wire/codec.c, inih by src/config/read.c,
-# libsodium by src/base/crypto.c, libmicrohttpd by src/io/admin/mhd.h, and by
+# libsodium by src/base/crypto.c, libmicrohttpd by src/io/admin/mhd.h,
+# SQLite by src/journal/sqlite.h, and by
 # nobody else; base, config, wire and core include no header of the operating system
 # that is about files, clocks, threads or connections. A .c file starts with its
 # own header. No function has more than 70 lines; the 90th percentile is printed
@@ -64,8 +66,10 @@ allowed() {
 	map:base/* | map:config/* | map:wire/* | map:io/* | map:map/*) ;;
 	member:base/* | member:config/* | member:wire/* | member:core/*) ;;
 	member:io/* | member:delivery/* | member:member/*) ;;
-	delivery:member/*) return 1 ;;
-	delivery:*) allowed member "$2" ;;
+	member:journal/*) ;;
+	delivery:member/* | delivery:journal/*) return 1 ;;
+	journal:member/* | journal:delivery/* | seed:journal/*) return 1 ;;
+	delivery:* | journal:*) allowed member "$2" ;;
 	gateway:gateway/*) ;;
 	gateway:*) allowed member "$2" ;;
 	library:library/* | library:seed/*) ;;
@@ -127,6 +131,7 @@ foreign_ok() {
 	ini.h | inih/*) [ "$1" = src/config/read.c ] ;;
 	sodium.h | sodium/*) [ "$1" = src/base/crypto.c ] ;;
 	microhttpd.h) [ "$1" = src/io/admin/mhd.h ] ;;
+	sqlite3.h) [ "$1" = src/journal/sqlite.h ] ;;
 	histedit.h) [ "$1" = src/peer/editor.c ] ;;
 	unistd.h | fcntl.h | time.h | poll.h | signal.h | pthread.h | \
 		threads.h | netdb.h | dirent.h | sys/socket.h | sys/time.h | \

@@ -27,6 +27,7 @@ libcjson      libcjson-dev                cjson-devel              cjson-dev    
 inih          libinih-dev                 inih-devel               inih-dev                libinih
 libsodium     libsodium-dev               libsodium-devel          libsodium-dev           libsodium
 libmicrohttpd libmicrohttpd-dev           libmicrohttpd-devel      libmicrohttpd-dev       libmicrohttpd
+sqlite3       libsqlite3-dev              sqlite-devel             sqlite-dev              sqlite
 uthash        uthash-dev                  uthash-devel             uthash-dev              uthash
 '
 # It builds without, and nothing is installed for these alone.

@@ -19,6 +19,8 @@ void crypto_random(void *out, size_t n);
 /* SipHash of the bytes: for tables whose keys strangers choose. Without the
  * secret nobody can find keys that meet in one place. */
 uint64_t hash_keyed(uint64_t secret, const void *bytes, size_t n);
+/* Detects damage, but not tampering. */
+uint32_t crypto_checksum(const void *bytes, size_t n);
 /* For leases: takes the same time whatever differs. */
 bool crypto_equal(const struct hash *a, const struct hash *b);
 

@@ -69,16 +69,26 @@ void endpoint_free(struct endpoint *e); /* closes; NULL is fine */
 void endpoint_stop(struct endpoint *e);
 /* Publishes up to PUBLISH_MAX messages of at most [gossip] max_data bytes;
  * after an error the first *sent of them. Waits while too much is unconfirmed.
- * ERR_TIMEOUT: no neighbor for wait_ms meanwhile; ERR_STOPPED; ERR_NOMEM. */
+ * ERR_TIMEOUT: no acknowledgement for wait_ms meanwhile; ERR_STOPPED;
+ * ERR_NOMEM. */
 enum err MUST_CHECK endpoint_send(struct endpoint *e, const struct line *v,
 				  size_t n, size_t *sent);
 /* The same wait for a daemon, which publishes through its member. */
 enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n);
-/* Waits until a neighbor has all that was published. ERR_STOPPED; ERR_TIMEOUT
- * at the deadline, or, if there is none, after wait_ms without a neighbor. */
+/* Waits until all that was published is acknowledged (docs/delivery.md).
+ * ERR_STOPPED; ERR_TIMEOUT at the deadline, or, if there is none, after wait_ms
+ * without any acknowledgement; ERR_RESET, once, if the fate of some messages is
+ * known only to the journal of a daemon that has not returned. */
 enum err MUST_CHECK endpoint_flush(struct endpoint *e, int64_t deadline_ms);
-/* Messages that endpoint_send took and no daemon has published yet. */
-uint64_t endpoint_unsent(struct endpoint *e);
+
+/* Of the messages that endpoint_send took; final after endpoint_close. */
+struct balance {
+	uint64_t unsent;      /* certainly not published */
+	uint64_t unconfirmed; /* they may have gone out */
+	bool queued;          /* some are only in this machine's journal */
+};
+
+struct balance endpoint_balance(struct endpoint *e);
 
 /* Waits until a member's first dials are over. */
 void endpoint_wait_settled(struct endpoint *e, int64_t deadline_ms);

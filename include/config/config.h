@@ -24,7 +24,7 @@
 #define CONFIG_TEXT_MAX 4096    /* a path */
 #define CONFIG_FILE_MAX 1048576 /* nobody writes more by hand */
 #define CONFIG_LOG_STDERR "stderr"         /* as [log] directory: no files */
-#define CONFIG_KEYS_MAX 96 /* rows, for arrays with one entry per key */
+#define CONFIG_KEYS_MAX 112 /* rows, for arrays with one entry per key */
 #define CONFIG_LOG_DIRECTORY "bin"         /* these two: beside ./config.ini; */
 #define CONFIG_CONTROL_DIRECTORY "bin/run" /* else io/places.h has others */
 #define CONFIG_WHY_MAX 320 /* a reason, with the start of the value */
@@ -116,6 +116,12 @@ struct config_gossip {
 	uint64_t output_max; /* bytes queued for stdout */
 };
 
+struct config_store {
+	bool persist;
+	int64_t sync_ms; /* 0: before every acknowledgement */
+	int64_t max_age_ms;
+};
+
 struct config_hooks {
 	char command[HOOKS][COMMAND_MAX]; /* command_split takes it; or empty */
 	char message_topic[TOPIC_FILTER_MAX];
@@ -173,6 +179,7 @@ struct config {
 	struct config_overlay overlay;
 	struct config_liveness liveness;
 	struct config_gossip gossip;
+	struct config_store store;
 	struct config_hooks hooks;
 	struct config_seed_role seed;
 	struct config_log log;

@@ -35,7 +35,11 @@ enum event_kind {
 		    * max_candidates and max_runs */
 	EV_MOVE,   /* this peer listens on another port now */
 	EV_DIAL,   /* the user wants a link to that peer */
-	EV_STOP    /* leave; the last one */
+	/* Whether this daemon is the only member. Its messages then count as
+	 * acknowledged, until it gets a neighbor that keeps messages. */
+	EV_SINGLE,
+	EV_RESTORE, /* see core/persist.h */
+	EV_STOP     /* leave; the last one */
 };
 
 enum seed_question { ASK_REGISTER, ASK_LIST, ASK_DEATH };
@@ -79,6 +83,8 @@ struct ev_messages {
 	bool refused;        /* their origin did not say that (R18) */
 };
 
+struct ev_restore;
+
 struct event {
 	enum event_kind kind;
 	uint8_t link; /* MESSAGES, CONTROL, HEARD, DOWN, CHECKED, FULL, DRAINED */
@@ -92,6 +98,8 @@ struct event {
 		int64_t since_ms; /* EV_SUBSCRIBE: when */
 		uint16_t port;    /* EV_MOVE */
 		struct addr dial; /* EV_DIAL */
+		bool single;      /* EV_SINGLE */
+		const struct ev_restore *restore;
 		bool bytes_wait;  /* EV_CHECKED */
 		bool output_slow; /* EV_OUTPUT */
 		struct slice publish; /* from seq node_next_seq on */

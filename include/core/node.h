@@ -32,6 +32,8 @@ struct node_options {
 	bool sends_only;    /* it asks for no history, so it learns no ages */
 	bool standby;       /* it leaves when its host has a daemon again */
 	bool takes_over;    /* from a daemon: its consumer started earlier */
+	bool transient;     /* it only publishes, so it acknowledges nothing */
+	bool journaled;     /* see core/persist.h */
 	uint64_t rng_seed;
 	/* What node_known gave at the end of an earlier run; read by node_new.
 	 */

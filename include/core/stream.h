@@ -43,6 +43,10 @@ struct outlook {
 	uint64_t revision; /* a cursor with a lower one has gaps to read */
 	uint64_t published, taken; /* own seqs; taken: a neighbor has them */
 	bool linked;               /* to a neighbor */
+	bool kept;                 /* to one that keeps messages */
+	bool single;               /* see EV_SINGLE */
+	/* With a journal these include earlier runs; without, the size is 0. */
+	uint64_t unacked, unacked_bytes;
 	bool told;     /* one neighbor has announced its whole store, */
 	bool informed; /* all have, */
 	bool current;  /* and all of that has arrived */

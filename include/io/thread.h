@@ -15,7 +15,8 @@
  *   feed.mu       the hooks' backlog and checkpoint      node.mu, sub.mu,
  *                                                        hooks.mu, queue.mu
  *   publish.mu    one publisher at a time, its seq       node.mu, outbox.mu,
- *                                                        history.mu
+ *                                                        history.mu, journal.mu
+ *   journal.mu    orders and progress of its thread      -
  *   node.mu       the node and the links of a peer       outbox.mu, queue.mu,
  *                                                        history.mu, seeds.mu,
  *                                                        waker.mu, keys.mu,
@@ -47,7 +48,7 @@
  * Only hook threads take saved.mu and feed.mu, and hold them over disk writes.
  * No other lock is held over a call that can block, except for a warning
  * of a peer without a log (--send, --receive): stderr may take up to 100 ms
- * for it.
+ * for it. publish.mu is held for up to a second while the journal commits.
  */
 #ifndef IO_THREAD_H
 #define IO_THREAD_H

@@ -10,6 +10,7 @@
 #define MEMBER_HUB_H
 
 #include "core/node.h"
+#include "core/persist.h"
 #include "core/stream.h"
 #include "io/link.h"
 #include "member/member.h"
@@ -67,12 +68,18 @@ void hub_configure(struct hub *h, const struct config *c);
 
 /* Who publishes, and the seq of his next message. */
 uint64_t hub_next_seq(struct hub *h, struct identity *self);
+
+struct publication {
+	struct saved_batch messages; /* a whole batch; row 0: no journal */
+	bool committed;              /* to that row */
+	bool is_news; /* subscriptions get them like those of others */
+};
+
 /* Own messages from that seq on. The caller holds publish_mu since
  * hub_next_seq. ERR_REFUSED: it has learned another address meanwhile, and they
  * are nobody's; ERR_STOPPED: the peer is stopping; ERR_NOMEM. Then only the
- * first *sent of them (may be none) were sent. is_news: subscriptions get them
- * like those of others. */
-enum err MUST_CHECK hub_publish(struct hub *h, struct batch *b, bool is_news,
+ * first *sent of them (may be none) were sent. */
+enum err MUST_CHECK hub_publish(struct hub *h, const struct publication *p,
 				size_t *sent);
 /* Waits while a neighbor that was sent the last own messages is far behind, at
  * most [gossip] publish_wait; then it is EV_FULL. The caller holds no lock. */
@@ -108,6 +115,7 @@ struct join_progress {
 struct join_progress hub_progress(struct hub *h);
 
 #define HUB_THROTTLE_MS 20
+#define HUB_ALONE_MS 1000 /* a daemon waits this long for a neighbor */
 
 /* A look at the member for local clients. */
 struct watch {
@@ -121,6 +129,8 @@ struct watch {
 	bool found_none; /* the first dials are over and brought no neighbor */
 };
 
+/* Both first decide whether a daemon is a single machine (EV_SINGLE). */
+struct outlook hub_outlook(struct hub *h);
 struct outlook hub_watch(struct hub *h, struct watch *w);
 /* Announces a client that started earlier, so that catch_up = no skips nothing
  * that it is owed. */
@@ -129,6 +139,8 @@ void hub_fetch_since(struct hub *h, int64_t since_ms);
 bool hub_read(struct hub *h, struct cursor *c);
 void hub_held(struct hub *h, struct buf *ranges);
 enum fate hub_fate(struct hub *h, struct range *r);
+/* As in core/persist.h. */
+uint64_t hub_announced(struct hub *h, const struct identity *run);
 
 size_t hub_neighbor_count(struct hub *h);
 struct identity hub_self(struct hub *h);

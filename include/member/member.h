@@ -21,6 +21,7 @@
 
 struct evidence;
 struct hub;
+struct journal;
 struct places;
 struct pool;
 struct seeds;
@@ -74,12 +75,14 @@ struct member {
 	struct greeting to_peers,
 		to_seeds;      /* without keys, if there are none */
 	struct state *state;   /* NULL: nothing outlives it */
+	struct journal *journal; /* NULL: messages are in memory only */
 	struct signer *signer; /* NULL: it proves nothing */
 	struct memory memory;  /* main's */
 	struct addr bound;     /* where it listens, */
 	bool moved;            /* and not where it was told to */
 	bool opened;
-	bool standby;
+	bool is_daemon, standby, transient;
+	atomic_bool had_keeper; /* as a neighbor, in this or an earlier run */
 	bool begun;            /* the node had its EV_START */
 	/* eventfd, written when someone who was dialed has none of our keys:
 	 * main looks whether the key file has other ones (renewal.h) */

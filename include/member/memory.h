@@ -22,6 +22,7 @@ struct facts {
 	uint64_t published;
 	struct known_peer known[KNOWN_MAX];
 	size_t known_count;
+	bool only_senders; /* none of them, ever, kept messages */
 };
 
 struct memory {

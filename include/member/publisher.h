@@ -3,6 +3,7 @@
 #ifndef MEMBER_PUBLISHER_H
 #define MEMBER_PUBLISHER_H
 
+#include "core/stream.h"
 #include "member/member.h"
 
 #define PUBLISH_MAX 256 /* lines at a time: of 256 bytes, 64 KiB */
@@ -14,8 +15,9 @@ struct line {
 };
 
 /* *said is the message. ERR_TOO_LONG: more than [gossip] max_data.
- * ERR_STOPPED: not sent, the peer is ending. ERR_NOMEM. wait: as long as
- * neighbors are far behind, at most [gossip] publish_wait. */
+ * ERR_STOPPED: not sent, the peer is ending. ERR_FULL: see publisher_is_full.
+ * ERR_NOMEM. wait: as long as neighbors are far behind, at most [gossip]
+ * publish_wait. */
 enum err MUST_CHECK publisher_send(struct member *me, const struct line *line,
 				   bool wait, struct range *said);
 /* The same of up to PUBLISH_MAX messages at once, in that order, with a wait
@@ -27,9 +29,11 @@ enum err MUST_CHECK publisher_send_lines(struct member *me,
 
 /* A local client for which messages are published. */
 struct proxy {
-	/* Hears their numbers first, under publish_mu. False: publish nothing.
-	 */
-	bool (*numbered)(void *ctx, const struct range *numbers);
+	/* Hears their numbers first, under publish_mu, and the id of the
+	 * journal that will commit them, or 0. If that fails it is called
+	 * again, with neither. False: publish nothing. */
+	bool (*numbered)(void *ctx, const struct range *numbers,
+			 uint64_t journal);
 	void *ctx;
 	bool is_news; /* to the member's subscriptions */
 };
@@ -49,5 +53,7 @@ uint64_t publisher_weight(const struct line *lines, size_t n);
  * copy. So a publisher waits while more than half a store is unconfirmed. */
 bool publisher_is_ahead(const struct config *c, uint64_t messages,
 			uint64_t weight);
+/* The same limit for all that a journal holds unacknowledged. */
+bool publisher_is_full(const struct member *me, const struct outlook *o);
 
 #endif

@@ -31,6 +31,19 @@ uint64_t hash_keyed(uint64_t secret, const void *bytes, size_t n)
 	return v;
 }
 
+/* Poly1305 with a fixed key is the fastest checksum that libsodium has. */
+uint32_t crypto_checksum(const void *bytes, size_t n)
+{
+	static const uint8_t key[] = "Seed and Peer journal checksum 1";
+	uint8_t tag[crypto_onetimeauth_BYTES];
+
+	_Static_assert(sizeof key == crypto_onetimeauth_KEYBYTES + 1,
+		       "and a NUL");
+	crypto_onetimeauth(tag, bytes, n, key);
+	return (uint32_t)tag[0] << 24 | (uint32_t)tag[1] << 16 |
+	       (uint32_t)tag[2] << 8 | tag[3];
+}
+
 void crypto_random(void *out, size_t n)
 {
 	randombytes_buf(out, n);

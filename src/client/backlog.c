@@ -144,15 +144,24 @@ static void tidy(struct backlog *b)
 		buf_free(&b->frames);
 }
 
+void backlog_note_journal(struct backlog *b, uint64_t journal)
+{
+	b->journal = b->numbered == 0 || journal == b->journal ? journal : 0;
+}
+
 bool backlog_receipt(struct backlog *b, enum receipt_state state,
 		     const struct range *r)
 {
+	uint64_t before = b->confirmed;
+
 	if (state == RECEIPT_NUMBERED)
 		return note_numbers(b, r);
 	if (state == RECEIPT_DROPPED && !b->in_doubt)
 		withdraw_last(b, r);
 	else
-		settle_first(b, r, state == RECEIPT_TAKEN);
+		settle_first(b, r, state != RECEIPT_DROPPED);
+	if (state == RECEIPT_UNKNOWN)
+		b->abandoned += b->confirmed - before;
 	tidy(b);
 	return true;
 }

@@ -17,6 +17,8 @@ struct backlog {
 	bool in_doubt;      /* those are from a connection that has ended */
 	uint64_t added, confirmed;     /* messages so far */
 	uint64_t numbered, unnumbered; /* messages from front to sent */
+	uint64_t journal;   /* that has all numbered ones that went out; or 0 */
+	uint64_t abandoned; /* of `confirmed`: their fate stays unknown */
 };
 
 void backlog_free(struct backlog *b);
@@ -25,6 +27,8 @@ enum err MUST_CHECK backlog_add(struct backlog *b, const struct line *l);
 /* Appends the next frames for the daemon; none while any are in doubt, which
  * keeps the order. */
 void backlog_send(struct backlog *b, struct buf *out);
+/* Before the ranges of a `numbered` receipt, which may have none. */
+void backlog_note_journal(struct backlog *b, uint64_t journal);
 /* False: the receipt makes no sense, or memory is short. */
 bool backlog_receipt(struct backlog *b, enum receipt_state state,
 		     const struct range *r);

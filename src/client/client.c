@@ -27,6 +27,7 @@ struct client {
 	struct cond confirmed;
 	struct backlog backlog;
 	struct client_state state;
+	uint64_t unanswered; /* messages, at client_close */
 	bool woken; /* the thread will look at the backlog */
 };
 
@@ -37,10 +38,16 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 	const struct observer *o = &c->program->observer;
 	bool good = true;
 
+	mutex_lock(&c->mu);
+	if (m->state == RECEIPT_NUMBERED)
+		backlog_note_journal(&c->backlog, m->journal);
+	else if (m->state == RECEIPT_TAKEN)
+		c->state.queued = m->queued;
+	mutex_unlock(&c->mu);
 	for (size_t i = 0; i < m->ranges.n && good; i++) {
 		mutex_lock(&c->mu);
 		good = backlog_receipt(&c->backlog, m->state, &m->ranges.v[i]);
-		if (m->state == RECEIPT_TAKEN)
+		if (m->state != RECEIPT_NUMBERED)
 			cond_broadcast(&c->confirmed);
 		mutex_unlock(&c->mu);
 		if (m->state == RECEIPT_NUMBERED && o->published != NULL)
@@ -72,9 +79,6 @@ static bool hear(struct client *c)
 	c->link.skip &= c->incoming.skip;
 	c->pinged = false;
 	c->ping_ms = clock_ms() + c->program->config->liveness.interval_ms;
-	mutex_lock(&c->mu);
-	c->state.heard_ms = clock_ms();
-	mutex_unlock(&c->mu);
 	return good && e == ERR_NOT_FOUND;
 }
 
@@ -94,6 +98,7 @@ static int speak(struct client *c)
 	backlog_send(&c->backlog, &conn->out);
 	c->woken = conn->out.len > 0;
 	doubts.have.ranges = backlog_doubts(&c->backlog);
+	doubts.have.journal = c->backlog.journal;
 	mutex_unlock(&c->mu);
 	asks = doubts.have.ranges.n > 0 ||
 	       (c->link.receive && sub_has_holes(c->incoming.sub));
@@ -169,6 +174,9 @@ enum client_news client_tend(struct client *c,
 	if (good)
 		return check_liveness(c);
 	client_close(c);
+	mutex_lock(&c->mu);
+	c->unanswered = 0; /* the daemon has ended it, and numbers first */
+	mutex_unlock(&c->mu);
 	return CLIENT_CLOSED;
 }
 
@@ -186,7 +194,8 @@ static void note_connection(struct client *c, bool connected)
 	mutex_lock(&c->mu);
 	c->state = (struct client_state){ .connected = connected,
 					  .port = c->link.port,
-					  .heard_ms = clock_ms() };
+					  .queued = c->state.queued };
+	c->unanswered = c->backlog.unnumbered;
 	if (!connected)
 		backlog_disconnect(&c->backlog);
 	mutex_unlock(&c->mu);
@@ -263,7 +272,9 @@ struct client_state client_state(struct client *c)
 	s.full = backlog_is_full(&c->backlog);
 	s.added = c->backlog.added;
 	s.confirmed = c->backlog.confirmed;
-	s.unsent = s.added - s.confirmed - c->backlog.numbered;
+	s.unsent = s.added - s.confirmed - c->backlog.numbered -
+		   c->backlog.unnumbered - c->unanswered;
+	s.abandoned = c->backlog.abandoned;
 	mutex_unlock(&c->mu);
 	return s;
 }

@@ -17,8 +17,9 @@ struct client_state {
 	bool connected;
 	uint16_t port;                     /* of the last daemon; 0: none */
 	bool full;                         /* the backlog */
-	uint64_t added, confirmed, unsent; /* messages */
-	int64_t heard_ms;                  /* the last frame from the daemon */
+	bool queued; /* the last acknowledgement was by a journal alone */
+	/* Messages, as in struct backlog. unsent: no daemon can have them. */
+	uint64_t added, confirmed, abandoned, unsent;
 };
 
 enum client_news {
@@ -40,7 +41,8 @@ enum client_news client_tend(struct client *c,
 			     const struct pollfd fds[CLIENT_FDS]);
 /* Asks the daemon to close the connection, after its last receipts. */
 void client_hang_up(struct client *c);
-/* Closes it without reading those. */
+/* Closes it without reading those, so that the daemon may still publish what it
+ * was sent. */
 void client_close(struct client *c);
 
 /* Adds to the backlog, without waiting. */

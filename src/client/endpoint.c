@@ -11,6 +11,8 @@
 
 #define STEP_MS 50  /* waits check this often for a stop and a new route */
 #define ASK_MS 5000 /* neighbors are asked this often what they have */
+/* A daemon or a new member needs this long, however short --wait is. */
+#define ANSWER_MS 2000
 
 /* --- the route --- */
 
@@ -71,9 +73,22 @@ uint16_t endpoint_daemon(struct endpoint *e)
 	return e->role == ROLE_CLIENT ? client_state(e->client).port : 0;
 }
 
-uint64_t endpoint_unsent(struct endpoint *e)
+struct balance endpoint_balance(struct endpoint *e)
 {
-	return client_state(e->client).unsent;
+	struct route r = hold(e);
+	struct client_state s = client_state(e->client);
+	struct balance b = { .unsent = s.unsent,
+			     .unconfirmed = s.added - s.confirmed - s.unsent +
+					    s.abandoned,
+			     .queued = s.queued };
+
+	if (r.direct) {
+		struct outlook o = hub_outlook(r.member->hub);
+
+		b.unconfirmed += o.published - o.taken;
+	}
+	endpoint_release(e);
+	return b;
 }
 
 void endpoint_name_socket(struct endpoint *e, struct buf *out)
@@ -123,56 +138,55 @@ static int64_t next_step(int64_t deadline_ms)
 	return deadline_ms < step_ms ? deadline_ms : step_ms;
 }
 
-/* Is there a neighbor, or a daemon that works or may return? A daemon confirms
- * or gives up its neighbors within its own timeouts; one that is silent for
- * longer hangs. */
-static bool has_hope(struct endpoint *e, int64_t began_ms)
+/* Returns how many messages are confirmed. A member is replaced only after a
+ * daemon has all of its messages. */
+static uint64_t wait_step(struct endpoint *e, const struct route *r,
+			  uint64_t count, int64_t step_ms)
 {
-	const struct config *c = e->me->config;
-	struct client_state s = client_state(e->client);
-
-	if (e->role == ROLE_MEMBER)
-		return endpoint_is_linked(e);
-	if (!s.connected)
-		return e->role != ROLE_CUT_OFF;
-	return clock_ms() - (s.heard_ms > began_ms ? s.heard_ms : began_ms) <
-	       c->liveness.timeout_ms + c->gossip.publish_wait_ms;
+	if (!r->direct)
+		return client_wait_confirmed(e->client, count, step_ms)
+			       ? count
+			       : client_state(e->client).confirmed;
+	if (hold(e).number == r->number &&
+	    !hub_wait_taken(r->member->hub, count, step_ms))
+		count = hub_outlook(r->member->hub).taken;
+	endpoint_release(e);
+	return count;
 }
 
-/* A member is replaced only after a daemon has all of its messages. */
-static bool wait_step(struct endpoint *e, const struct route *r, uint64_t count,
-		      int64_t step_ms)
+static bool is_overdue(struct endpoint *e, int64_t progress_ms)
 {
-	bool confirmed;
+	int64_t now_ms = clock_ms();
 
-	if (!r->direct)
-		return client_wait_confirmed(e->client, count, step_ms);
-	confirmed = hold(e).number != r->number ||
-		    hub_wait_taken(r->member->hub, count, step_ms);
-	endpoint_release(e);
-	return confirmed;
+	if (now_ms - progress_ms < e->o.options->wait_ms)
+		return false;
+	return e->role == ROLE_CUT_OFF ||
+	       (now_ms - progress_ms >= ANSWER_MS &&
+		(now_ms - e->role_ms >= ANSWER_MS || e->role != ROLE_MEMBER));
 }
 
 /* count: of the client's messages, or on a direct route a seq. */
 static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 			       uint64_t count, int64_t deadline_ms)
 {
-	int64_t began_ms = clock_ms(), hope_ms = began_ms;
+	int64_t progress_ms = clock_ms();
+	uint64_t confirmed, before = 0;
 
-	while (!wait_step(e, r, count, next_step(deadline_ms))) {
+	while ((confirmed = wait_step(e, r, count, next_step(deadline_ms))) <
+	       count) {
+		if (confirmed > before)
+			progress_ms = clock_ms();
+		before = confirmed;
 		if (e->stopped)
 			return ERR_STOPPED;
-		if (clock_ms() >= deadline_ms)
-			return ERR_TIMEOUT;
-		if (deadline_ms != INT64_MAX || has_hope(e, began_ms))
-			hope_ms = clock_ms();
-		else if (clock_ms() - hope_ms >= e->o.options->wait_ms)
+		if (deadline_ms != INT64_MAX ? clock_ms() >= deadline_ms
+					     : is_overdue(e, progress_ms))
 			return ERR_TIMEOUT;
 	}
 	return ERR_OK;
 }
 
-enum err endpoint_flush(struct endpoint *e, int64_t deadline_ms)
+static enum err wait_all(struct endpoint *e, int64_t deadline_ms)
 {
 	struct route r = hold(e);
 	uint64_t count = r.direct ? hub_ask_taken(r.member->hub)
@@ -180,6 +194,17 @@ enum err endpoint_flush(struct endpoint *e, int64_t deadline_ms)
 
 	endpoint_release(e);
 	return wait_confirmed(e, &r, count, deadline_ms);
+}
+
+enum err endpoint_flush(struct endpoint *e, int64_t deadline_ms)
+{
+	enum err err = wait_all(e, deadline_ms);
+	uint64_t abandoned = client_state(e->client).abandoned;
+
+	if (err == ERR_OK &&
+	    atomic_exchange(&e->reported, abandoned) < abandoned)
+		return ERR_RESET;
+	return err;
 }
 
 void endpoint_wait_settled(struct endpoint *e, int64_t deadline_ms)
@@ -225,7 +250,7 @@ static enum err wait_room(struct endpoint *e)
 
 	if (publisher_is_ahead(e->me->config, e->ahead_messages,
 			       e->ahead_bytes) &&
-	    (err = endpoint_flush(e, INT64_MAX)) == ERR_OK)
+	    (err = wait_all(e, INT64_MAX)) == ERR_OK)
 		e->ahead_messages = e->ahead_bytes = 0;
 	while (err == ERR_OK && (s = client_state(e->client)).full)
 		err = wait_confirmed(e, &(struct route){ 0 }, s.confirmed + 1,

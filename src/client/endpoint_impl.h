@@ -20,6 +20,8 @@ struct endpoint {
 	struct member *me; /* o.upkeep->me */
 	struct client *client;
 	_Atomic enum role role;
+	_Atomic int64_t role_ms;   /* since when it has that role */
+	_Atomic uint64_t reported; /* abandoned messages, by endpoint_flush */
 	atomic_bool stopped;
 	/* Published directly since a neighbor had all: */
 	_Atomic uint64_t ahead_messages, ahead_bytes;
@@ -36,7 +38,6 @@ struct endpoint {
 	int stop_fd;
 	bool started, ending;
 	bool warned;      /* of an ignored setting */
-	int64_t role_ms;  /* since when it has that role */
 	int64_t look_ms;  /* when to decide again */
 	int64_t retry_ms; /* after a failed join */
 };

@@ -55,7 +55,8 @@ static void on_control(struct incoming *in, const struct message *m)
 		e.evicted = m->not_found.evicted;
 		put_each(in, &m->not_found.ranges, e);
 	} else if (m->type == MSG_RECEIPT &&
-		   m->receipt.state != RECEIPT_TAKEN) {
+		   (m->receipt.state == RECEIPT_NUMBERED ||
+		    m->receipt.state == RECEIPT_DROPPED)) {
 		e.kind = m->receipt.state == RECEIPT_NUMBERED ? SUB_OWN
 							      : SUB_NOT_OWN;
 		put_each(in, &m->receipt.ranges, e);

@@ -102,11 +102,13 @@ static enum offer find_daemon(struct endpoint *e, struct attach *a,
 	return OFFER_PARTIAL;
 }
 
-/* A long --wait must not stall a program that can go on without the daemon. */
+/* A long --wait must not stall a program that can go on without the daemon.
+ * Pending messages leave half of it for the member. */
 static struct situation assess(struct endpoint *e, struct attach *a,
 			       struct buf *why)
 {
 	struct situation s = { .pinned = !options_may_attach(e->o.options) };
+	struct client_state client = client_state(e->client);
 	int64_t waited_ms;
 
 	if (s.pinned)
@@ -117,7 +119,9 @@ static struct situation assess(struct endpoint *e, struct attach *a,
 	waited_ms = clock_ms() - e->role_ms;
 	s.wait_over =
 		e->role == ROLE_CUT_OFF || waited_ms >= e->o.options->wait_ms;
-	s.grace_over = s.wait_over || waited_ms >= OPTIONS_WAIT_MS;
+	s.grace_over = s.wait_over || waited_ms >= OPTIONS_WAIT_MS ||
+		       (client.confirmed < client.added &&
+			waited_ms >= e->o.options->wait_ms / 2);
 	return s;
 }
 

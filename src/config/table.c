@@ -10,6 +10,7 @@ static const char *const levels[] = { "error", "warn", "info", "debug", NULL };
 static const char *const colors[] = { "always", "auto", "never", NULL };
 static const char *const formats[] = { "text", "json", NULL };
 static const char *const clients[] = { "no", "auto", "user", "group", "all", NULL };
+static const char *const always[] = { "always", NULL };
 static const char *const pages[] = { "no", "look", "talk", NULL };
 /* clang-format on */
 
@@ -42,6 +43,9 @@ static const char *const pages[] = { "no", "look", "talk", NULL };
 #define DURATION_OR_OFF(section, name, field, min, max, ...)           \
 	ROW(section, name, KIND_DURATION, field, min, max, true, NULL, \
 	    __VA_ARGS__)
+#define DURATION_OR_ALWAYS(section, name, field, min, max, ...)          \
+	ROW(section, name, KIND_DURATION, field, min, max, true, always, \
+	    __VA_ARGS__)
 #define SIZE(section, name, field, min, max, ...) \
 	ROW(section, name, KIND_SIZE, field, min, max, false, NULL, __VA_ARGS__)
 #define COUNT(section, name, field, min, max, ...)                   \
@@ -62,6 +66,7 @@ static const char *const pages[] = { "no", "look", "talk", NULL };
 #define MINUTE 60000u
 #define HOUR (60u * MINUTE)
 #define DAY (24u * HOUR)
+#define DECADE ((uint64_t)3650 * 24 * 3600000)
 #define KB ((uint64_t)1024)
 #define MB (1024 * KB)
 #define GB (1024 * MB)
@@ -76,6 +81,7 @@ const struct config_section config_sections[] = {
 	{ "overlay", "Links between peers, and their repair." },
 	{ "liveness", "How a peer notices that another one is gone." },
 	{ "gossip", "How messages spread, and the memory they may take." },
+	{ "store", "The journal, in which a daemon with a state_dir keeps its messages." },
 	{ "hooks", "Commands that a peer runs on events, without a shell." },
 	{ "seed", "A seed." },
 	{ "log", "Logs of both programs." },
@@ -216,6 +222,15 @@ SIZE("gossip", "slow_bytes", gossip.slow_bytes, 1, GB, "64K",
 	"guess"),
 SIZE("gossip", "max_output", gossip.output_max, 64 * KB, MEMORY_MAX(4 * GB), "32M",
 	"Bytes queued for stdout", "guess"),
+
+BOOL("store", "persist", store.persist, "yes",
+	"Keep the journal; no: keep messages in memory only", "choice"),
+DURATION_OR_ALWAYS("store", "sync", store.sync_ms, SHORTEST, HOUR, "1s",
+	"Longest time from a commit to its fsync; always: before every acknowledgement",
+	"choice"),
+DURATION("store", "max_age", store.max_age_ms, SHORTEST, DECADE, "168h",
+	"Do not restore older messages, unless they were never acknowledged",
+	"choice"),
 
 COMMAND_OR_NONE("hooks", "message", hooks.command[HOOK_MESSAGE],
 	"Run when a message arrives, which is on stdin", "choice"),

@@ -37,7 +37,8 @@ struct config_key {
 	size_t offset, size; /* of the field in struct config */
 	uint64_t min, max;
 	bool off; /* 0 is allowed though below min: it turns the thing off */
-	const char *const *words; /* of a choice, NULL behind the last */
+	const char *const *words; /* of a choice, NULL behind the last; of a
+				     duration, the name of 0 */
 	const char *preset; /* the built-in default, as a person writes it */
 	const char *text;   /* what it is for */
 	/* Why this default: "measured" where others did worse, a paper, a

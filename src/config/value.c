@@ -21,12 +21,16 @@ static const struct unit durations[] = {
 	{ { "m", "min", "mins", "minute", "minutes" }, 60000 },
 	{ { "s", "sec", "secs", "second", "seconds" }, 1000 },
 	{ { "ms", "msec", "msecs", "millisecond", "milliseconds" }, 1 },
+	/* Never printed: releases before 0.3.0 cannot read it. */
+	{ { "d", "day", "days" }, 86400000 },
+	{ { NULL }, 0 },
 };
 static const struct unit sizes[] = {
 	{ { "G", "GB", "GiB" }, 1073741824 },
 	{ { "M", "MB", "MiB" }, 1048576 },
 	{ { "K", "KB", "KiB" }, 1024 },
 	{ { "", "B", "byte", "bytes" }, 1 },
+	{ { NULL }, 0 },
 };
 static const char *const truths[] = { "no", "yes", "false", "true", "off",
 				      "on", "0",   "1",     NULL };
@@ -72,7 +76,7 @@ static enum err read_fraction(const char **p, uint64_t factor, uint64_t *out)
 /* 0: there is no such unit. */
 static uint64_t unit_factor(const struct unit *units, const char *name)
 {
-	for (size_t i = 0; i < 4; i++)
+	for (size_t i = 0; units[i].factor != 0; i++)
 		for (size_t k = 0; units[i].names[k] != NULL; k++)
 			if (strcasecmp(units[i].names[k], name) == 0)
 				return units[i].factor;
@@ -258,6 +262,8 @@ static enum err read_number(const struct config_key *k, const char *text,
 {
 	enum err err;
 
+	if (k->words != NULL && parse_word(k->words, text, out) == ERR_OK)
+		return ERR_OK;
 	if (k->kind == KIND_DURATION)
 		err = parse_amount(text, durations, "s", out);
 	else if (k->kind == KIND_SIZE)
@@ -329,7 +335,8 @@ void config_value_print(const struct config_key *k, const struct config *c,
 		buf_str(out, field);
 	else if (k->kind == KIND_BOOL)
 		buf_str(out, truths[*(const bool *)field]);
-	else if (k->kind == KIND_CHOICE)
+	else if (k->kind == KIND_CHOICE ||
+		 (k->words != NULL && *(const uint64_t *)field == 0))
 		buf_str(out, k->words[*(const uint64_t *)field]);
 	else
 		print_number(k->kind, *(const uint64_t *)field, out);
@@ -375,7 +382,8 @@ void config_value_range(const struct config_key *k, struct buf *out)
 		break;
 	default:
 		if (k->off)
-			buf_str(out, "0 or ");
+			buf_fmt(out, "%s or ",
+				k->words != NULL ? k->words[0] : "0");
 		print_number(k->kind, k->min, out);
 		buf_str(out, " to ");
 		print_number(k->kind, k->max, out);

@@ -40,6 +40,7 @@ struct node *node_new(const struct node_options *o)
 	n->n.config = o->config;
 	n->n.self = o->self;
 	n->n.standby = o->standby;
+	n->n.transient = o->transient;
 	n->n.learn_address = o->learn_address;
 	rng_init(&n->n.rng, o->rng_seed);
 	n->n.nonces = rng_u64(&n->n.rng) & (NONCE_MAX - 1);
@@ -132,7 +133,7 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 	case MSG_HAVE:
 		dating_on_have(s, slot, &m->have);
 		announced_on_have(s, slot, &m->have);
-		sync_on_have(s, &m->have.ranges);
+		sync_on_have(s, slot, &m->have.ranges);
 		missed_on_have(s, slot, &m->have);
 		break;
 	case MSG_GRAFT:
@@ -217,6 +218,12 @@ static void on_request_of_user(struct step *s, const struct event *ev)
 	case EV_SYNC:
 		sync_begin(s);
 		break;
+	case EV_SINGLE:
+		sync_set_single(s, ev->single);
+		break;
+	case EV_RESTORE:
+		restore_step(s, ev->restore);
+		break;
 	case EV_SUBSCRIBE:
 		dating_subscribe(s, ev->since_ms);
 		break;
@@ -255,6 +262,8 @@ static bool concerns_membership(const struct event *ev)
 	case EV_OUTPUT:
 	case EV_PUBLISH:
 	case EV_SYNC:
+	case EV_SINGLE:
+	case EV_RESTORE:
 	case EV_SUBSCRIBE:
 	case EV_FIND:
 		return false;

@@ -15,8 +15,14 @@ struct outlook node_outlook(const struct node *n)
 			     .published = n->n.stats.published,
 			     .taken = g->taken,
 			     .linked = n->n.up != 0,
+			     .kept = links_keepers(&n->n) != 0,
+			     .single = g->single,
+			     .unacked = g->store.unacked,
+			     .unacked_bytes = g->store.unacked_bytes,
 			     .told = looked || g->missed.told };
 
+	if (!g->store.unsaved.enabled && g->syncing)
+		o.unacked = o.published - o.taken;
 	o.informed = looked && o.linked && g->unnoted == 0;
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		o.informed &= !n->n.links[i].up || !g->links[i].telling;

@@ -15,8 +15,8 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 
-#define ALONE_MS 2000   /* without a neighbor, then the daemon counts as one */
-#define CUT_OFF_MS 5000 /* and then unconfirmed messages count as dropped */
+#define CUT_OFF_MS 5000 /* without a neighbor, then none is waited for */
+#define ENDING_MS 200   /* for a neighbor's answer during a stop */
 #define TELL_MS 50     /* a first neighbor that announces nothing has nothing */
 #define FOLLOW_MS 5000 /* for a client's first frame */
 #define TICK_MS 50     /* these times are checked this often */
@@ -34,10 +34,6 @@ struct local {
 	int64_t accept_ms; /* out of descriptors: not before */
 	int64_t restore_ms; /* when to check that the socket exists */
 	struct host host;
-	/* The open question to the neighbors: do they have all up to that seq?
-	 */
-	uint64_t asked, asked_bytes, safe_bytes;
-	int64_t asked_ms;
 	bool throttled;       /* for a reader that is lagging */
 	int64_t published_ms; /* the last batch of any client */
 	size_t n, first; /* guests, and whose turn it is to publish */
@@ -81,13 +77,15 @@ static void wait_room(struct job *j, struct waker *w, bool stopped)
 static bool has_room(const struct local *l)
 {
 	const struct host *h = &l->host;
-	uint64_t ahead = h->given > h->safe ? h->given - h->safe : 0;
+	const struct acks *a = &h->acks;
+	uint64_t ahead = a->given > h->now.taken ? a->given - h->now.taken : 0;
 
 	return !l->congested &&
 	       (!l->throttled ||
 		clock_ms() - l->published_ms >= HUB_THROTTLE_MS) &&
 	       !publisher_is_ahead(h->me->config, ahead,
-				   h->given_bytes - l->safe_bytes);
+				   a->given_bytes - a->taken_bytes) &&
+	       !publisher_is_full(h->me, &h->now);
 }
 
 static void after_publishing(struct local *l)
@@ -101,28 +99,22 @@ static void after_publishing(struct local *l)
 	l->host.may_publish = has_room(l);
 }
 
-/* Keeps one question open while messages of clients are unconfirmed. Local
- * readers get those only afterwards: if this process were killed before, their
- * publisher would repeat them, and the readers would print them twice. */
-static void confirm(struct local *l, bool alone)
+static void confirm(struct local *l)
 {
 	struct host *h = &l->host;
-	uint64_t safe = alone ? h->now.published : h->now.taken;
+	struct acks_input in = {
+		.node = &h->now,
+		.journal = &h->journal,
+		.sync_always = h->me->config->store.sync_ms == 0,
+		.now_ms = clock_ms(),
+		.patience_ms = l->end_ms != 0 ? ENDING_MS : ACKS_PATIENCE_MS
+	};
 
-	h->safe = safe > h->safe ? safe : h->safe;
-	if (h->safe >= h->given) {
-		l->safe_bytes = l->asked_bytes = h->given_bytes;
-	} else if (h->safe >= l->asked) {
-		l->safe_bytes = l->asked_bytes;
-		l->asked = h->given;
-		l->asked_bytes = h->given_bytes;
-		l->asked_ms = clock_ms();
+	h->journal = journal_state(h->me->journal);
+	if (acks_update(&h->acks, &in))
 		hub_ask_taken(h->me->hub);
-	}
-	if (h->safe >= h->given || clock_ms() - l->asked_ms >= CUT_OFF_MS)
-		h->shown = h->now.published;
-	else
-		h->shown = h->safe;
+	if (h->acks.queued > h->acks.safe)
+		journal_hurry(h->me->journal, h->acks.queued);
 }
 
 static void look_at_member(struct local *l)
@@ -141,17 +133,15 @@ static void look_at_member(struct local *l)
 	}
 	l->throttled = w.throttled;
 	h->now = hub_watch(h->me->hub, &w);
+	alone = h->now.single || (h->is_daemon && w.alone_ms >= HUB_ALONE_MS);
 	/* The first member of a network has no neighbor to wait for. */
-	alone = h->is_daemon &&
-		(w.alone_ms >= ALONE_MS ||
-		 (w.found_none && seeds_trouble(h->me->seeds) == NULL));
 	h->linked_ms =
 		alone && w.found_none && seeds_trouble(h->me->seeds) == NULL
 			? w.alone_ms
 			: w.linked_ms;
 	h->cut_off = w.alone_ms >= CUT_OFF_MS;
 	h->ready = alone || h->now.told || w.linked_ms >= TELL_MS;
-	confirm(l, alone);
+	confirm(l);
 	h->may_publish = l->end_ms == 0 &&
 			 (alone || (h->ready && h->now.linked)) && has_room(l);
 }
@@ -234,7 +224,7 @@ static bool needs_ticks(const struct local *l)
 	const struct host *h = &l->host;
 	bool steady = (h->ready && h->now.linked) || h->cut_off;
 
-	return l->end_ms != 0 || l->throttled || h->safe < h->given ||
+	return l->end_ms != 0 || l->throttled || h->acks.safe < h->acks.given ||
 	       (l->n > 0 && !steady);
 }
 
@@ -284,7 +274,9 @@ static void hear_guests(struct local *l)
 
 static bool is_done(struct local *l)
 {
-	bool due = l->host.safe < l->host.given && l->host.now.linked;
+	const struct host *h = &l->host;
+	bool due = h->acks.safe < h->acks.given &&
+		   (h->now.linked || h->journal.id != 0);
 
 	if (l->end_ms == 0)
 		return false;

@@ -5,6 +5,7 @@
 #define GATEWAY_LOCAL_IMPL_H
 
 #include "base/topic.h"
+#include "gateway/acks.h"
 #include "io/framed.h"
 #include "member/hub.h"
 
@@ -18,10 +19,8 @@ struct host {
 	bool may_publish;
 	int64_t linked_ms; /* for how long; of a first member, since its start
 			    */
-	/* Own seqs: the last one given to a client; up to which they outlive
-	 * this process, as far as possible; up to which readers get them. */
-	uint64_t given, safe, shown;
-	uint64_t given_bytes; /* in the store, of all clients so far */
+	struct acks acks;
+	struct journal_state journal;
 };
 
 /* require_signed also applies to messages that are published here. */
@@ -65,7 +64,8 @@ struct guest {
 bool guest_hear(struct host *h, struct guest *g);
 /* Sends the next part of the stream, and confirms what is safe. */
 void guest_feed(struct host *h, struct guest *g);
-void guest_receipt(struct guest *g, enum receipt_state state,
+/* r may be NULL. */
+void guest_receipt(struct guest *g, struct msg_receipt m,
 		   const struct range *r);
 /* Whether it is reading, but so far behind that publishers should wait. */
 bool guest_is_lagging(const struct host *h, const struct guest *g);

@@ -135,26 +135,36 @@ static void on_holes(struct host *h, struct guest *g,
 }
 
 /* Says what became of the first messages of *r, and cuts it to those. False:
- * that is not known yet. */
-static bool judge(struct host *h, struct guest *g, struct range *r)
+ * that is not known yet. Of journaled messages only that journal can say that
+ * they never went out, and it needs no neighbor for it. */
+static bool judge(struct host *h, struct guest *g, uint64_t journal,
+		  struct range *r)
 {
 	enum fate fate = hub_fate(h->me->hub, r);
+	bool exact = journal != 0 && journal == h->journal.id;
+	struct msg_receipt m = { .state = RECEIPT_TAKEN };
 
-	if (fate == FATE_WANTED || (fate != FATE_HELD && !is_sure(h, g)))
+	if (fate == FATE_WANTED ||
+	    (fate != FATE_HELD && !exact && !is_sure(h, g)))
 		return false;
-	if (fate < FATE_LOST && identity_equal(&r->run, &h->now.self) &&
-	    r->last > h->safe)
+	if (fate >= FATE_LOST)
+		m.state = exact || journal == 0 ? RECEIPT_DROPPED
+						: RECEIPT_UNKNOWN;
+	else if (identity_equal(&r->run, &h->now.self) &&
+		 r->last > h->acks.safe)
 		return false;
-	guest_receipt(g, fate >= FATE_LOST ? RECEIPT_DROPPED : RECEIPT_TAKEN,
-		      r);
+	else
+		m.queued = exact && h->now.unacked > 0 && !h->now.kept &&
+			   !h->now.single;
+	guest_receipt(g, m, r);
 	return true;
 }
 
 /* Have: an earlier connection gave these numbers to the client's messages, and
  * ended before it confirmed them. They are answered in order. */
-static void on_doubts(struct host *h, struct guest *g,
-		      const struct range_list *doubts)
+static void on_doubts(struct host *h, struct guest *g, const struct msg_have *m)
 {
+	const struct range_list *doubts = &m->ranges;
 	size_t looks = 0;
 
 	if (doubts->n == 0)
@@ -163,7 +173,8 @@ static void on_doubts(struct host *h, struct guest *g,
 		for (struct range r = *v; r.first <= v->last;
 		     r.first = r.last + 1) {
 			r.last = v->last;
-			if (looks++ == PIECES_MAX || !judge(h, g, &r))
+			if (looks++ == PIECES_MAX ||
+			    !judge(h, g, m->journal, &r))
 				return;
 		}
 }
@@ -180,7 +191,7 @@ static void on_control(struct host *h, struct guest *g, const struct message *m)
 	else if (m->type == MSG_GET_DATA)
 		on_holes(h, g, &m->get_data.ranges);
 	else if (m->type == MSG_HAVE)
-		on_doubts(h, g, &m->have.ranges);
+		on_doubts(h, g, &m->have);
 	else if (m->type == MSG_PRUNE || m->type == MSG_GRAFT)
 		g->paused = m->type == MSG_PRUNE;
 	else if (m->type == MSG_LIVELINESS)
@@ -208,13 +219,18 @@ struct intake {
 
 /* The client must have the numbers before anybody has the messages: if this
  * process is killed, it asks the next daemon about them. */
-static bool say_numbers(void *ctx, const struct range *numbers)
+static bool say_numbers(void *ctx, const struct range *numbers,
+			uint64_t journal)
 {
 	struct intake *in = ctx;
 	const struct buf *unsent = &in->guest->conn.out;
 
-	in->numbers = *numbers;
-	guest_receipt(in->guest, RECEIPT_NUMBERED, numbers);
+	if (numbers != NULL)
+		in->numbers = *numbers;
+	guest_receipt(in->guest,
+		      (struct msg_receipt){ .state = RECEIPT_NUMBERED,
+					    .journal = journal },
+		      numbers);
 	return unsent->len == 0 && !unsent->failed;
 }
 
@@ -229,14 +245,16 @@ static void publish(struct host *h, struct guest *g, struct intake *in)
 		reject_note(&h->me->rejects, REJECT_UNSIGNED, NULL,
 			    "a local client: this daemon does not sign");
 	if (said.last >= said.first) {
-		g->given = h->given = said.last;
+		g->given = h->acks.given = said.last;
 		in->numbers.first = said.last + 1;
 	}
 	/* After an error the client connects again and repeats the rest. */
 	if (e != ERR_OK && in->numbers.first <= in->numbers.last)
-		guest_receipt(g, RECEIPT_DROPPED, &in->numbers);
+		guest_receipt(g,
+			      (struct msg_receipt){ .state = RECEIPT_DROPPED },
+			      &in->numbers);
 	g->ended |= e != ERR_OK;
-	h->given_bytes += publisher_weight(in->lines, in->n);
+	h->acks.given_bytes += publisher_weight(in->lines, in->n);
 	for (size_t i = 0; i < in->n; i++)
 		free(in->memory[i]);
 }

@@ -12,13 +12,11 @@
 
 _Static_assert(STREAM_SLICES <= FRAMED_SLICES, "a read is sent at once");
 
-void guest_receipt(struct guest *g, enum receipt_state state,
-		   const struct range *r)
+void guest_receipt(struct guest *g, struct msg_receipt m, const struct range *r)
 {
-	struct message m = { .type = MSG_RECEIPT,
-			     .receipt = { state, { r, 1 } } };
-
-	framed_say(&g->conn, &m);
+	m.ranges = (struct range_list){ r, r != NULL };
+	framed_say(&g->conn,
+		   &(struct message){ .type = MSG_RECEIPT, .receipt = m });
 }
 
 static void say_have(struct guest *g, struct msg_have have)
@@ -165,7 +163,7 @@ static void send_next(struct host *h, struct guest *g)
 
 	g->cursor.put = collect;
 	g->cursor.ctx = &events;
-	g->cursor.unshown = h->shown + 1;
+	g->cursor.unshown = h->acks.shown + 1;
 	g->cursor.alone = h->cut_off && h->is_daemon;
 	g->more = hub_read(h->me->hub, &g->cursor);
 	g->cursor.ctx = NULL;
@@ -228,10 +226,15 @@ static void stream(struct host *h, struct guest *g)
 void guest_feed(struct host *h, struct guest *g)
 {
 	framed_flush(&g->conn);
-	if (g->confirmed < g->given && g->confirmed < h->safe) {
-		g->confirmed = h->safe;
-		guest_receipt(g, RECEIPT_TAKEN,
-			      &(struct range){ h->now.self, 1, h->safe });
+	if (g->confirmed < g->given && g->confirmed < h->acks.safe) {
+		struct msg_receipt m = { .state = RECEIPT_TAKEN,
+					 .queued =
+						 h->acks.safe > h->now.taken &&
+						 g->given > h->now.taken };
+
+		g->confirmed = h->acks.safe;
+		guest_receipt(g, m,
+			      &(struct range){ h->now.self, 1, h->acks.safe });
 	}
 	g->more = false;
 	/* A client with messages to publish needs room for their numbers. */

@@ -22,6 +22,11 @@ static int publishing_failure(seedpeer *p, enum err e)
 	struct buf why = { 0 };
 	int rc;
 
+	if (e == ERR_RESET)
+		return failure(
+			ECONNRESET,
+			"some messages are unconfirmed: the daemon ended while "
+			"it published them, and its journal is unavailable");
 	if (e != ERR_TIMEOUT)
 		return failure_of(e);
 	if (endpoint_is_linked(p->parts.endpoint))

@@ -311,10 +311,11 @@ static void mark_locked(struct hub *h, enum sub_kind kind, struct range r)
 			&(struct sub_event){ .kind = kind, .range = r });
 }
 
-enum err hub_publish(struct hub *h, struct batch *b, bool is_news, size_t *sent)
+enum err hub_publish(struct hub *h, const struct publication *p, size_t *sent)
 {
+	struct batch *b = p->messages.v.batch;
 	struct range own = { b->run, b->first,
-			     is_news ? 0 : b->first + b->n - 1 };
+			     p->is_news ? 0 : b->first + b->n - 1 };
 	struct work w;
 	enum err e;
 
@@ -322,6 +323,9 @@ enum err hub_publish(struct hub *h, struct batch *b, bool is_news, size_t *sent)
 	hub_begin(h, &w);
 	mark_locked(h, SUB_OWN, own);
 	e = publish_locked(h, b, &w, sent);
+	if (p->messages.row != 0)
+		node_assign_row(h->node, &p->messages,
+				p->committed && e == ERR_OK);
 	own.first += *sent;
 	mark_locked(h, SUB_NOT_OWN, own);
 	if (*sent > 0)
@@ -409,7 +413,7 @@ enum err hub_new(struct hub **out, struct member *me,
 	if (h == NULL)
 		return ERR_NOMEM;
 	h->me = me;
-	h->watch_fd = -1;
+	h->watch_fd = h->journal_fd = -1;
 	h->read_to = STREAM_NO_READER;
 	h->unlinked_ms = clock_ms();
 	h->node = node_new(o);
@@ -468,6 +472,9 @@ enum err hub_start(struct hub *h)
 
 	if (h->me->sub != NULL)
 		hub_subscribe(h, h->me->sub, false);
+	mutex_lock(&h->mu);
+	h->started_ms = h->unlinked_ms = clock_ms();
+	mutex_unlock(&h->mu);
 	hub_step(h, &ev);
 	e = thread_start(&h->ticker, run_ticker, h, "liveness");
 	h->has_ticker = e == ERR_OK;

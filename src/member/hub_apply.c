@@ -211,6 +211,8 @@ static void enter_locked(struct hub *h, struct link *l, uint8_t slot,
 	l->slot = slot;
 	if (node_neighbor_count(h->node) == 1)
 		h->linked_ms = clock_ms();
+	if (node_outlook(h->node).kept)
+		h->me->had_keeper = h->kept = true;
 	announce_locked(h, l, HOOK_JOIN, "join", how);
 	evidence_note(h->me->evidence, &l->who, "%s, a neighbor now", how);
 	cond_broadcast(&h->changed);
@@ -266,6 +268,9 @@ static void unlink_locked(struct hub *h, struct work *w, const struct effect *e)
 	h->starved &= (link_set) ~(1u << e->link);
 	l->slot = LINK_NONE;
 	h->unlinked_ms = w->now_ms;
+	if (h->kept && h->me->is_daemon)
+		seeds_doubt(h->me->seeds);
+	h->kept = node_outlook(h->node).kept;
 	if (e->unlink.cause == UNLINK_BYE_SENT)
 		bye_locked(h, w, l, e->unlink.bye);
 	announce_locked(h, l, HOOK_LEAVE, left ? "leave" : "lost",
@@ -528,7 +533,8 @@ void hub_step_locked(struct hub *h, const struct event *ev, struct work *w)
 		else
 			apply_locked(h, e, w);
 	}
-	if (ev->kind == EV_PUBLISH || h->effects.dropped != h->dropped)
+	if (ev->kind == EV_PUBLISH || ev->kind == EV_RESTORE ||
+	    h->effects.dropped != h->dropped)
 		feed_locked(h, NULL, w->now_ms);
 	else
 		feed_locked(h, &h->effects, w->now_ms);
@@ -587,6 +593,10 @@ void hub_end(struct hub *h, struct work *w)
 	if (h->watch_fd >= 0)
 		(void)!eventfd_write(h->watch_fd, 1);
 	h->watch_fd = -1;
+	if (h->journal_fd >= 0 && node_urgency(h->node) > h->journal_knows) {
+		(void)!eventfd_write(h->journal_fd, 1);
+		h->journal_fd = -1;
+	}
 	mutex_unlock(&h->mu);
 	work_flush(w);
 	for (size_t i = 0; i < sub_count; i++)

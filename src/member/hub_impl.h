@@ -34,7 +34,9 @@ struct hub {
 	struct cond changed;   /* links, answers, stop: for who waits */
 	int64_t tick_ms;       /* (n) when the ticker will look next */
 	int watch_fd;          /* (n) see struct watch */
-	uint64_t read_to;      /* (n) likewise */
+	int journal_fd;        /* (n) see hub_urgency */
+	enum urgency journal_knows; /* (n) likewise */
+	uint64_t read_to;           /* (n) see struct watch */
 	atomic_bool throttled; /* likewise; changes under mu */
 	struct subscriber subs[HUB_SUBS]; /* (n); a `sub` never changes */
 	size_t sub_count;                 /* (n) */
@@ -45,6 +47,8 @@ struct hub {
 	uint64_t finds;        /* (n) answers so far */
 	bool finding;          /* (n) somebody waits for one */
 	bool settled;          /* (n) EF_SETTLED came */
+	int64_t started_ms;    /* (n) 0: not yet */
+	bool kept;             /* (n) as in struct outlook */
 	bool stopping;         /* (n) */
 	_Atomic int64_t pings_ms; /* see hub_ping_level */
 	pthread_t ticker;      /* (t) */

@@ -2,11 +2,45 @@
 #include "member/hub_impl.h"
 
 #include "io/clock.h"
+#include "member/seeds.h"
+
+/* A daemon that has had company needs the seeds' word that it has none now. */
+static bool is_single_locked(struct hub *h) NEEDS(h->mu)
+{
+	enum company company = seeds_company(h->me->seeds);
+
+	if (company == COMPANY_REFUSED)
+		return false;
+	return (company == COMPANY_NONE && h->settled) ||
+	       (!h->me->had_keeper &&
+		clock_ms() - h->started_ms >= HUB_ALONE_MS);
+}
+
+struct outlook hub_outlook(struct hub *h)
+{
+	struct event ev = { .kind = EV_SINGLE };
+	struct outlook o;
+	struct work w;
+
+	hub_begin(h, &w);
+	o = node_outlook(h->node);
+	if (!h->me->is_daemon || o.kept || h->started_ms == 0 || h->stopping ||
+	    is_single_locked(h) == o.single) {
+		mutex_unlock(&h->mu);
+		return o;
+	}
+	ev.single = !o.single;
+	hub_step_locked(h, &ev, &w);
+	o = node_outlook(h->node);
+	hub_done(h, &w);
+	return o;
+}
 
 struct outlook hub_watch(struct hub *h, struct watch *w)
 {
 	struct outlook o;
 
+	(void)hub_outlook(h);
 	mutex_lock(&h->mu);
 	o = node_outlook(h->node);
 	h->read_to = w->read_to;

@@ -109,6 +109,8 @@ int member_open(struct member *me, const struct options *o,
 	int status;
 
 	me->opened = true;
+	me->is_daemon = options_is_daemon(o);
+	me->transient = o->send && !o->receive && !o->hooks_given;
 	me->standby = options_may_attach(o);
 	me->only_publishes = o->send && !o->receive && !o->hooks_given &&
 			     o->trace_id == NULL && !me->takes_over;
@@ -161,6 +163,9 @@ int member_identify(struct member *me, const struct places *listen,
 	if (me->evidence == NULL)
 		return fail("start", err_text(ERR_NOMEM));
 	out->standby = me->standby;
+	out->transient = me->transient;
+	out->journaled =
+		me->is_daemon && me->state != NULL && me->config->store.persist;
 	out->takes_over = me->takes_over;
 	out->sends_only = me->only_publishes;
 	memory_begin(me, out);

@@ -34,6 +34,8 @@ void facts_format(struct buf *b, const struct facts *f)
 	add_number(b, "port", f->port);
 	add_number(b, "incarnation", f->incarnation);
 	add_number(b, "published", f->published);
+	if (f->only_senders)
+		add_number(b, "only_senders", 1);
 	for (size_t i = 0; i < f->known_count; i++) {
 		addr_format(&f->known[i].addr, text);
 		buf_fmt(b, "%s %s\n",
@@ -89,6 +91,8 @@ static bool read_line(const char *line, size_t n, struct facts *f)
 		good = decimal_read(value, left, SEQ_MAX / 2, &f->incarnation);
 	} else if (is_word(line, word, "published")) {
 		good = decimal_read(value, left, SEQ_MAX, &f->published);
+	} else if (is_word(line, word, "only_senders")) {
+		f->only_senders = true;
 	} else if ((is_word(line, word, "dialed") ||
 		    is_word(line, word, "accepted")) &&
 		   f->known_count < KNOWN_MAX) {
@@ -177,6 +181,7 @@ void memory_begin(struct member *me, struct node_options *o)
 		o->self.incarnation = now.incarnation + 1;
 	o->known = me->memory.last.known;
 	o->known_count = me->memory.last.known_count;
+	me->had_keeper = now.known_count > 0 && !now.only_senders;
 	now.port = me->bound.port;
 	now.incarnation = o->self.incarnation;
 	now.published = 0;
@@ -192,6 +197,7 @@ static void look(struct member *me)
 	now.published = hub_next_seq(me->hub, &self) - 1;
 	now.incarnation = self.incarnation;
 	now.known_count = hub_known(me->hub, now.known);
+	now.only_senders = now.known_count > 0 && !me->had_keeper;
 	write_facts(me, &now);
 }
 

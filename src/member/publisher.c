@@ -1,13 +1,16 @@
 #include "member/publisher.h"
 
 #include "io/clock.h"
-#include "member/hub.h"
+#include "member/hub_journal.h"
+#include "member/journal.h"
 #include "wire/codec.h"
 #include "wire/proof.h"
 
+#include <poll.h>
 #include <string.h>
 
 #define LINE_OVERHEAD 256 /* in the store, about */
+#define FULL_STEP_MS 10
 
 void publisher_fill(struct msg_message *m, const struct line *l)
 {
@@ -31,6 +34,12 @@ bool publisher_is_ahead(const struct config *c, uint64_t messages,
 {
 	return messages > c->gossip.store_messages / 2 ||
 	       weight > c->gossip.store_bytes / 2;
+}
+
+bool publisher_is_full(const struct member *me, const struct outlook *o)
+{
+	return me->journal != NULL && !o->single &&
+	       publisher_is_ahead(me->config, o->unacked, o->unacked_bytes);
 }
 
 /* A line as others will see it, at the end of the buffer. */
@@ -85,14 +94,37 @@ static void log_published(struct member *me, const struct line *l, uint64_t seq)
 		  (int)shown, (const char *)l->text);
 }
 
+static bool tell(const struct proxy *proxy, const struct range *numbers,
+		 uint64_t journal)
+{
+	return proxy == NULL || proxy->numbered(proxy->ctx, numbers, journal);
+}
+
+/* Commits before sending, so that after a crash a message is in the journal or
+ * nowhere. */
 static enum err hand_in(struct member *me, const struct proxy *proxy,
 			struct batch *b, size_t *count)
 {
 	struct range numbers = { b->run, b->first, b->first + b->n - 1 };
+	struct publication p = { .messages = { .v = batch_all(b), .own = true },
+				 .is_news = proxy != NULL && proxy->is_news };
+	uint64_t journal = journal_id(me->journal);
+	enum err e = ERR_REFUSED;
 
-	if (proxy != NULL && !proxy->numbered(proxy->ctx, &numbers))
-		return ERR_REFUSED;
-	return hub_publish(me->hub, b, proxy != NULL && proxy->is_news, count);
+	if (!tell(proxy, &numbers, journal))
+		return e;
+	if (journal == 0)
+		return hub_publish(me->hub, &p, count);
+	p.messages.row = hub_reserve_row(me->hub);
+	p.messages.came_ms = clock_ms();
+	p.committed = journal_commit(me->journal, &p.messages);
+	if (p.committed || tell(proxy, NULL, 0))
+		e = hub_publish(me->hub, &p, count);
+	else
+		hub_drop_row(me->hub, &p.messages);
+	if (e != ERR_OK)
+		journal_retract(me->journal, b->first + *count);
+	return e;
 }
 
 /* What could be made is sent, also if that is not all. */
@@ -150,10 +182,28 @@ enum err publisher_send_lines(struct member *me, const struct line *lines,
 	return e;
 }
 
+/* Without a neighbor there is nothing to wait for. */
+static bool wait_for_room(struct member *me, int64_t wait_ms)
+{
+	int64_t deadline_ms = clock_ms() + wait_ms;
+	struct outlook o = hub_outlook(me->hub);
+
+	for (; publisher_is_full(me, &o); o = hub_outlook(me->hub)) {
+		if (!o.kept || clock_ms() >= deadline_ms)
+			return false;
+		(void)hub_ask_taken(me->hub);
+		poll(NULL, 0, FULL_STEP_MS);
+	}
+	return true;
+}
+
 enum err publisher_send(struct member *me, const struct line *line, bool wait,
 			struct range *said)
 {
 	if (line->bytes > me->config->gossip.data_max)
 		return ERR_TOO_LONG;
+	if (me->journal != NULL &&
+	    !wait_for_room(me, wait ? me->config->gossip.publish_wait_ms : 0))
+		return ERR_FULL;
 	return publisher_send_lines(me, line, 1, wait, said);
 }

@@ -2,6 +2,7 @@
 
 #include "io/clock.h"
 #include "member/hub.h"
+#include "member/journal.h"
 #include "member/seeds.h"
 
 /* What the seeds saw when this peer registered. */
@@ -75,6 +76,25 @@ static void tell_numbers(struct member *me, const struct node_stats *s,
 	figures_add(f, all);
 }
 
+static void tell_journal(struct member *me, struct figures *f)
+{
+	struct journal_state s = journal_state(me->journal);
+	const char *state = s.id == 0   ? s.trouble
+			    : s.stalled ? "the disk is stalled"
+					: "ok";
+	/* clang-format off */
+	const struct figure all[] = {
+	GAUGE("unacknowledged", "messages_unacknowledged", "Messages published here that no neighbor has yet", hub_outlook(me->hub).unacked),
+	GAUGE("journal_up", "journal_up", "1 if the journal is being written", s.id != 0 && !s.stalled),
+	COUNTER("journal_failures", "journal_failures", "Times that the journal became unwritable", s.failures),
+	{ 0 }
+	};
+	/* clang-format on */
+
+	figures_add(f, all);
+	figures_text(f, "journal", me->journal != NULL ? state : "off");
+}
+
 void report_figures(struct member *me, int64_t started_ms, uint64_t dropped,
 		    struct figures *f)
 {
@@ -96,6 +116,7 @@ void report_figures(struct member *me, int64_t started_ms, uint64_t dropped,
 	tell_keys(me, f);
 	stats.lost += dropped;
 	tell_numbers(me, &stats, f);
+	tell_journal(me, f);
 }
 
 void report_rejected(struct member *me, struct figures *f)

@@ -14,6 +14,7 @@ static const char *const fixed[] = {
 	"peer.state_dir",
 	"overlay.max_candidates",
 	"gossip.max_runs",
+	"store.persist",
 	"security.sign",
 	"security.require_signed",
 	"control.clients",

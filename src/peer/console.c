@@ -114,6 +114,9 @@ static int do_send(void *ctx, const struct prompt_request *q, struct buf *b)
 		buf_fmt(b, "not sent: %zu bytes, at most %llu are allowed\n",
 			line.bytes,
 			(unsigned long long)p->member.config->gossip.data_max);
+	else if (e == ERR_FULL)
+		buf_str(b, "not sent: unacknowledged messages fill half of the "
+			   "store\n");
 	else if (e != ERR_OK)
 		buf_fmt(b, "not sent: %s\n", err_text(e));
 	else if (!q->json && !hub_wait_neighbor(p->member.hub, 0))

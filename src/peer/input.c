@@ -65,20 +65,31 @@ bool input_busy(const struct input *in)
 	return in->peer->options->send && !atomic_load(&in->sent);
 }
 
+static void report(const struct input *in, uint64_t count, const char *fate)
+{
+	if (count > 0)
+		complain("peer: %llu %s%s %s\n", (unsigned long long)count,
+			 in->peer->given != NULL ? "message" : "line",
+			 count == 1 ? "" : "s", fate);
+}
+
 bool input_join(struct input *in)
 {
-	bool in_send = in->peer->options->send, all;
+	const struct options *o = in->peer->options;
+	struct balance b = { 0 };
+	bool all;
 
 	thread_join(in->thread);
-	all = in->unsent == 0 && in->refused == 0 && !in->untaken &&
-	      !in->broken;
-	if (in->unsent > 0)
-		complain("peer: %llu %s%s not published\n",
-			 (unsigned long long)in->unsent,
-			 in->peer->given != NULL ? "message" : "line",
-			 in->unsent == 1 ? "" : "s");
-	if (in->untaken || in->unproven)
-		complain("peer: no neighbor said that it has all messages\n");
+	if (o->send && !o->trace)
+		b = endpoint_balance(in->peer->endpoint);
+	b.unsent += in->unsent;
+	all = b.unsent + b.unconfirmed + in->refused == 0 && !in->broken;
+	report(in, b.unsent, "not published");
+	report(in, b.unconfirmed,
+	       "unconfirmed: no neighbor said that it has all messages");
+	if (b.queued)
+		complain("peer: queued on this machine until a neighbor "
+			 "answers\n");
 	input_free(in);
-	return all || !in_send;
+	return all || !o->send;
 }

@@ -43,8 +43,6 @@ struct input {
 	bool broken;   /* which was no end but an error */
 	bool stopped;
 	uint64_t line_number, refused, unsent;
-	bool untaken;     /* published, but nobody said he has it; */
-	bool unproven;    /* or not in the moment that a stop leaves */
 	atomic_bool sent; /* (any thread) --send has nothing more to do */
 };
 

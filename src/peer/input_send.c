@@ -96,22 +96,28 @@ static enum err send_lines(struct input *in, const struct line *v, size_t n)
 	return e;
 }
 
-/* Told to stop, it waits for that as long as it may. On a bad road the proof
- * may take longer than the messages did: it is said, and no failure. */
-static void note_taken(struct input *in, enum err e)
+static void explain(struct input *in, enum err e)
 {
-	struct endpoint *net = in->peer->endpoint;
+	const struct peer *p = in->peer;
 
-	if (e == ERR_OK && in->stopped &&
-	    (!endpoint_is_member(net) || endpoint_is_linked(net)))
-		in->unproven = endpoint_flush(net, INT64_MAX) != ERR_OK;
-	in->unsent += endpoint_unsent(net);
-	in->untaken = e == ERR_STOPPED && in->unsent == 0;
+	if (e == ERR_RESET)
+		complain("peer: the daemon ended while it published, and its "
+			 "journal is unavailable\n");
+	else if (e == ERR_TIMEOUT && !endpoint_is_linked(p->endpoint))
+		input_say_alone(p);
+	else if (e == ERR_TIMEOUT)
+		complain(
+			"peer: no acknowledgement within %g s: %s\n",
+			(double)p->options->wait_ms / 1000,
+			endpoint_is_member(p->endpoint)
+				? "no neighbor that keeps messages answers"
+				: "the daemon of this machine does not answer, "
+				  "or has no neighbor that does");
 }
 
 int status_of(struct input *in, enum err e)
 {
-	if (e == ERR_TIMEOUT)
+	if (e == ERR_TIMEOUT || e == ERR_RESET)
 		return EXIT_UNREACHABLE;
 	return e != ERR_OK || in->refused > 0 || in->unsent > 0 || in->broken
 		       ? EXIT_FAILED
@@ -133,11 +139,10 @@ void run_send(struct input *in)
 	}
 	if (e != ERR_OK || in->stopped || in->broken)
 		in->unsent += count_unsent(in);
-	else
+	if (e ==
+	    ERR_OK) /* after a signal, too, for as long as the stop allows */
 		e = endpoint_flush(in->peer->endpoint, INT64_MAX);
-	if (e == ERR_TIMEOUT)
-		input_say_alone(in->peer);
-	note_taken(in, e);
+	explain(in, e);
 	atomic_store(&in->sent, true);
 	if (e != ERR_OK || in->broken || !in->peer->options->receive)
 		peer_finish(in->peer, status_of(in, e));

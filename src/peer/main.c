@@ -144,6 +144,7 @@ int main(int argc, char **argv)
 	struct member_hooks members;
 	struct peer *peer = NULL;
 	int signal_fd, status;
+	enum err e;
 
 	heap_settle();
 	signals_begin();
@@ -178,8 +179,9 @@ int main(int argc, char **argv)
 		return status;
 	}
 	peer->signal_fd = signal_fd;
-	if (peer_start(peer) != ERR_OK)
-		return EXIT_FAILED;
+	e = peer_start(peer);
+	if (e != ERR_OK)
+		return e == ERR_VERSION ? EXIT_CONFIG : EXIT_FAILED;
 	notify_ready();
 	member_hooks_init(&members, peer);
 	run(peer, &members, signal_fd);

@@ -9,6 +9,7 @@
 #include "map/map.h"
 #include "member/address.h"
 #include "member/hub.h"
+#include "member/journal.h"
 #include "gateway/local.h"
 #include "peer/console.h"
 #include "peer/hooks.h"
@@ -327,6 +328,8 @@ static enum err start_parts(struct peer *p)
 		return e;
 	if (e == ERR_OK)
 		e = open_log(p);
+	if (e == ERR_OK && p->start.journaled)
+		e = journal_open(&p->member);
 	if (e == ERR_OK)
 		e = start_hooks(p);
 	if (e == ERR_OK)
@@ -398,8 +401,7 @@ enum err peer_start(struct peer *p)
 	if (e == ERR_OK)
 		return ERR_OK;
 	saved = errno;
-	(void)fail("start", e == ERR_SYSTEM ? strerror(saved) : err_text(e));
-	peer_finish(p, EXIT_FAILED);
+	peer_finish(p, e == ERR_VERSION ? EXIT_CONFIG : start_status(e));
 	peer_stop(p);
 	(void)peer_join(p, -1);
 	errno = saved;
@@ -456,6 +458,7 @@ static void join_member(struct peer *p)
 	map_close(p->map);
 	p->map = NULL;
 	member_join(&p->member);
+	journal_close(&p->member);
 	memory_end(&p->member);
 }
 

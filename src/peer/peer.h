@@ -62,8 +62,8 @@ int peer_open(struct peer **p, const struct peer_options *o);
  * is well, without listening or leaving a trace. Returns how to exit. */
 int peer_check(const struct options *o);
 /* Joins the network. On anything but ERR_OK (ERR_SYSTEM with errno,
- * ERR_NOMEM) that has been said on stderr, and all of it has ended and is
- * freed. */
+ * ERR_NOMEM, ERR_VERSION of the journal) that has been said on stderr, and all
+ * of it has ended and is freed. */
 enum err MUST_CHECK peer_start(struct peer *p);
 /* It takes no more: neither connections nor input. Idempotent, never blocks. */
 void peer_stop(struct peer *p);

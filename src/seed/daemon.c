@@ -273,8 +273,8 @@ static int start_http(struct seed_daemon *d)
 }
 
 /* The file is that of the peers, too. */
-static const char *const foreign[] = { "peer",   "overlay", "liveness",
-				       "gossip", "hooks",   NULL };
+static const char *const foreign[] = { "peer",  "overlay", "liveness", "gossip",
+				       "store", "hooks",   NULL };
 
 static void prepare_reload(struct seed_daemon *d)
 {

@@ -65,6 +65,7 @@ void announced_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 		struct range left = *v;
 
 		if (r != NULL) {
+			r->announced = larger(r->announced, v->last);
 			note_heard(r, slot);
 			have_known(s, r, v->first, v->last, slot);
 			settled_note(r, slot, v->first, v->last);

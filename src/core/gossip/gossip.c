@@ -19,6 +19,7 @@ void gossip_init(struct step *s)
 		   c->runs_max < WANTS_MAX ? (uint32_t)c->runs_max : WANTS_MAX,
 		   secret);
 	g->flush_ms = g->owed.since_ms = g->owed.earliest_ms = NEVER_MS;
+	g->probe_ms = NEVER_MS;
 	g->settling.read_to = UINT64_MAX;
 	g->retired_ms = INT64_MIN;
 	g->history_link = LINK_NONE;
@@ -120,6 +121,9 @@ static bool publish(struct step *s, const struct slice *v, uint8_t flags)
 	dating_took(s, r, v, true);
 	n->stats.published += slice_count(v);
 	sync_queued(s, spread(s, r, v, &way), v);
+	custody_watch(s, r);
+	if (s->g->single)
+		sync_pump(s);
 	return true;
 }
 
@@ -248,6 +252,10 @@ static void on_news(struct step *s, struct origin *r, uint8_t slot,
 		return;
 	}
 	n->stats.recovered += recovery ? slice_count(v) : 0;
+	r->announced = larger(r->announced, v->last);
+	if (ev->hops == 0 && slot < LINK_SLOTS)
+		s->g->store.unsaved.urgent |=
+			n->links[slot].standby || n->links[slot].transient;
 	p = pull_took(s, slot, v);
 	live = !recovery || p.graft; /* said now, not before we came */
 	dating_took(s, r, v,
@@ -290,7 +298,7 @@ static bool is_by_its_key(const struct step *s, const struct origin *r,
 }
 
 /* What is refused leaves no trace: else it would speak for the run, too. */
-static bool is_impostor(const struct step *s, struct origin *r,
+bool gossip_is_impostor(const struct step *s, struct origin *r,
 			const struct batch *b)
 {
 	const char *signer = b->key;
@@ -350,7 +358,7 @@ static void on_uncovered(struct step *s, struct origin *r, uint8_t slot,
 		r = gossip_record(s, &v->batch->run);
 	if (r == NULL) {
 		not_taken(s, slot, v);
-	} else if (is_impostor(s, r, v->batch)) {
+	} else if (gossip_is_impostor(s, r, v->batch)) {
 		n->stats.impostors += slice_count(v);
 		refuse(s, slot, v);
 	} else {
@@ -435,6 +443,8 @@ void gossip_link_up(struct step *s, uint8_t slot)
 	};
 	if (s->n->links[slot].ages)
 		s->g->owed.links |= link_bit(slot);
+	if (!s->n->links[slot].transient)
+		sync_set_single(s, false);
 	audit_link_up(s, slot);
 	missed_link_up(s);
 	tree_link_up(s, slot);
@@ -515,6 +525,7 @@ void gossip_tick(struct step *s)
 	pull_tick(s);
 	audit_tick(s);
 	missed_tick(s);
+	sync_tick(s);
 }
 
 static int64_t earlier(int64_t a, int64_t b)
@@ -527,7 +538,7 @@ int64_t gossip_deadline(const struct step *s)
 	const struct gossip *g = s->g;
 	int64_t due = earlier(g->flush_ms, pull_deadline(s));
 
-	due = earlier(due, audit_deadline(s));
+	due = earlier(earlier(due, g->probe_ms), audit_deadline(s));
 	/* Asked after every batch: what is rare costs no more than a look. */
 	if (g->unnoted != 0)
 		due = earlier(due, unnoted_deadline(s));

@@ -133,7 +133,13 @@ struct audit {
 	int64_t linked_ms; /* since when there is a neighbor */
 };
 
+struct custody {
+	struct origin *runs; /* own ones with unacknowledged messages */
+	link_set awaited;    /* the link that they were pushed to */
+};
+
 struct gossip {
+	struct custody custody;
 	struct owed owed;
 	struct audit audit;
 	struct feed links[LINK_SLOTS];
@@ -164,6 +170,8 @@ struct gossip {
 	uint64_t taken; /* own seqs up to here are known to be with others */
 	uint64_t resent_to; /* own seqs up to here were sent once more */
 	bool syncing;
+	bool single;       /* see EV_SINGLE */
+	int64_t probe_ms;  /* when to look for a relay again; NEVER_MS */
 	uint64_t sync_seq; /* EF_SYNCED when taken is here */
 };
 
@@ -179,6 +187,9 @@ void gossip_on_messages(struct step *s, uint8_t slot,
 			const struct ev_messages *ev);
 void gossip_on_not_found(struct step *s, uint8_t slot,
 			 const struct msg_not_found *m);
+/* Applies R18 to new messages; if they pass, their key becomes the run's. */
+bool gossip_is_impostor(const struct step *s, struct origin *r,
+			const struct batch *b);
 void gossip_tick(struct step *s);
 int64_t gossip_deadline(const struct step *s);
 
@@ -443,6 +454,21 @@ void sync_pinged(struct step *s, uint8_t slot);
 /* The answer to an open Liveliness came. */
 void sync_answered(struct step *s, uint8_t slot);
 /* A neighbor holds these, some of them maybe our own. */
-void sync_on_have(struct step *s, const struct range_list *ranges);
+void sync_on_have(struct step *s, uint8_t slot,
+		  const struct range_list *ranges);
+void sync_set_single(struct step *s, bool single);
+void sync_tick(struct step *s);
+
+/* --- custody.c: unacknowledged messages of earlier runs (R23) ----------- */
+
+/* Call it when an own run has got messages. */
+void custody_watch(struct step *s, struct origin *r);
+void custody_forget(struct step *s, struct origin *r);
+void custody_pump(struct step *s);
+void custody_answered(struct step *s, uint8_t slot);
+
+/* --- restore.c: the journal's contents --------------------------------- */
+
+void restore_step(struct step *s, const struct ev_restore *ev);
 
 #endif

@@ -99,9 +99,10 @@ struct origin *origins_surplus(const struct origins *o)
 	for (unsigned i = 0; r != NULL && i < LOOKED_AT; i++, r = r->next) {
 		if (r->pinned)
 			continue;
-		if (r->covered.n <= 1 && (!r->dated || r->audit.prev == NULL))
+		if (r->custody_prev == NULL && r->covered.n <= 1 &&
+		    (!r->dated || r->audit.prev == NULL))
 			return r;
-		if (first == NULL)
+		if (first == NULL || first->custody_prev != NULL)
 			first = r;
 	}
 	return first;

@@ -77,6 +77,14 @@ struct origin {
 	uint32_t heap_pos;
 	uint64_t revision; /* 0: it is not among the store's `revised` */
 	struct origin *revised_prev, *revised_next;
+	/* With a journal. */
+	bool own;           /* this or an earlier run of this daemon */
+	bool saved;         /* the journal has a record of it */
+	uint64_t acked;     /* own: a neighbor has all up to this seq */
+	uint64_t pushed;    /* the same, once the open ping is answered */
+	uint64_t announced; /* see node_announced */
+	struct origin *unsaved_prev, *unsaved_next;
+	struct origin *custody_prev, *custody_next;
 	/* */
 	struct origin *prev, *next; /* by use, longest idle first */
 	UT_hash_handle hh;

@@ -9,6 +9,7 @@
 void runs_drop_messages(struct step *s, struct origin *r)
 {
 	audit_forget(s, r);
+	custody_forget(s, r);
 	have_forget_run(s, r);
 	store_drop_run(&s->g->store, r);
 }
@@ -58,6 +59,7 @@ struct origin *gossip_record(struct step *s, const struct identity *id)
 	if (r == NULL)
 		return NULL;
 	r->pinned = identity_equal(id, own_run(s->n));
+	r->own = r->pinned && g->store.unsaved.enabled;
 	r->active_ms = s->now;
 	if (r->retired > 0)
 		store_revise(&g->store, r);
@@ -88,6 +90,7 @@ bool runs_resume(struct step *s, const struct node_options *o)
 {
 	s->g->owed.takes_over = o->takes_over;
 	s->g->owed.sends_only = o->sends_only;
+	s->g->store.unsaved.enabled = s->g->store.guards = o->journaled;
 	s->g->taken_since = o->taken_since;
 	s->g->missed.taken_ms = o->taken_ms;
 	s->g->resumes = o->taken_count > 0;

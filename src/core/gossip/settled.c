@@ -80,8 +80,9 @@ static bool is_settled(const struct step *s, const struct stored *e)
 {
 	const struct neighbors *n = s->n;
 
-	if (n->up == 0 || e->v.last > e->run->told ||
-	    e->place > s->g->settling.read_to ||
+	if (n->up == 0 || (e->run->pinned && links_witnesses(n) == 0) ||
+	    (e->run->own && e->v.last > e->run->acked) ||
+	    e->v.last > e->run->told || e->place > s->g->settling.read_to ||
 	    s->now < s->g->settling.keep_until_ms)
 		return false;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)

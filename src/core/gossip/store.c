@@ -24,6 +24,7 @@ void store_free(struct store *s)
 	slab_free(&s->entries);
 	index_free(&s->by_id);
 	free(s->heap);
+	unsaved_free(&s->unsaved);
 }
 
 uint64_t store_size(const struct slice *v)
@@ -182,6 +183,50 @@ const struct stored *store_find(const struct origin *run, uint64_t seq)
 	return e != NULL && e->v.last >= seq ? e : NULL;
 }
 
+/* --- acknowledgements and rows of the journal ------------------------- */
+
+/* sign: 1 for messages that come, -1 for those that go. */
+static void count_unacked(struct store *s, const struct origin *run,
+			  struct slice v, int sign)
+{
+	if (!run->own || v.last <= run->acked)
+		return;
+	if (v.first <= run->acked)
+		v.first = run->acked + 1;
+	s->unacked += (uint64_t)sign * slice_count(&v);
+	s->unacked_bytes += (uint64_t)sign * store_size(&v);
+}
+
+void store_acknowledge(struct store *s, struct origin *run, uint64_t seq)
+{
+	const struct shelf *f = &run->shelf;
+
+	if (!run->own || seq <= run->acked)
+		return;
+	for (uint32_t i = count_before(f, seq); i > 0; i--) {
+		struct slice v = f->v[f->start + i - 1]->v;
+
+		if (v.last <= run->acked)
+			break;
+		v.last = v.last < seq ? v.last : seq;
+		count_unacked(s, run, v, -1);
+	}
+	run->acked = seq;
+	unsaved_note_run(&s->unsaved, run);
+}
+
+void store_set_row(struct store *s, const struct origin *run, uint64_t seq,
+		   int64_t row, uint32_t saved_bytes)
+{
+	const struct shelf *f = &run->shelf;
+	struct stored *e = f->v[f->start + count_before(f, seq) - 1];
+
+	e->row = row;
+	e->saved_bytes = saved_bytes;
+	if (saved_bytes > 0 && s->unsaved.next == e)
+		s->unsaved.next = e->next;
+}
+
 /* --- ids, when they are asked for ------------------------------------- */
 
 static uint64_t id_hash(const struct store *s, const struct hash *id)
@@ -262,6 +307,7 @@ static void list_revised(struct store *s, struct origin *run)
 	unlist(s, run);
 	DL_APPEND2(s->revised, run, revised_prev, revised_next);
 	run->revision = ++s->revision;
+	unsaved_note_run(&s->unsaved, run);
 }
 
 void store_revise(struct store *s, struct origin *run)
@@ -278,6 +324,10 @@ static void remove_entry(struct store *s, struct stored *e)
 	run->held_oldest = e->newer;
 	if (s->unnamed == e)
 		s->unnamed = e->next;
+	if (s->unsaved.next == e)
+		s->unsaved.next = e->next;
+	if (e->saved_bytes > 0)
+		unsaved_drop_row(&s->unsaved, e->row, e->saved_bytes);
 	DL_DELETE(s->first, e);
 	shelf_remove(&run->shelf, e);
 	batch_release(e->v.batch);
@@ -315,6 +365,7 @@ static void drop_oldest(struct store *s, struct origin *run, uint64_t n)
 	if (gone.last > run->gone)
 		run->gone = gone.last;
 	list_revised(s, run);
+	count_unacked(s, run, gone, -1);
 	s->count -= n;
 	s->bytes -= bytes;
 	run->held_bytes -= bytes;
@@ -336,8 +387,39 @@ static bool has_one(const struct origin *run)
 	       slice_count(&run->held_oldest->v) == 1;
 }
 
+static bool is_guarded(const struct store *s, const struct stored *e)
+{
+	return (e->run->own && e->v.first > e->run->acked) ||
+	       (e == s->growing && slice_count(&e->v) == 1);
+}
+
+/* The largest run at or below that place in the heap that may lose a message.
+ */
+static const struct origin *largest_unguarded(const struct store *s,
+					      uint32_t pos)
+{
+	const struct origin *left, *right;
+
+	if (pos >= s->heap_n)
+		return NULL;
+	if (!is_guarded(s, s->heap[pos]->held_oldest))
+		return s->heap[pos];
+	left = largest_unguarded(s, 2 * pos + 1);
+	right = largest_unguarded(s, 2 * pos + 2);
+	if (left == NULL || right == NULL)
+		return left != NULL ? left : right;
+	return left->held_bytes >= right->held_bytes ? left : right;
+}
+
 const struct stored *store_first_to_go(const struct store *s)
 {
+	const struct origin *run =
+		s->guards && s->unacked > 0 ? largest_unguarded(s, 0) : NULL;
+
+	if (run != NULL)
+		return has_one(run) && !is_guarded(s, s->first)
+			       ? s->first
+			       : run->held_oldest;
 	if (s->heap_n == 0)
 		return NULL;
 	return has_one(s->heap[0])
@@ -357,6 +439,7 @@ void store_drop_run(struct store *s, struct origin *run)
 	while (run->held_oldest != NULL)
 		drop_oldest(s, run, slice_count(&run->held_oldest->v));
 	unlist(s, run);
+	unsaved_drop_run(&s->unsaved, run);
 }
 
 static bool fits(const struct store *s, const struct slice *v)
@@ -401,6 +484,7 @@ static void extend(struct store *s, struct stored *e, uint64_t last)
 	struct slice more = { e->v.batch, e->v.last + 1, last };
 
 	e->v.last = last;
+	count_unacked(s, e->run, more, 1);
 	e->run->held_bytes += store_size(&more);
 	heap_up(s, e->run->heap_pos, e->run);
 	s->count += slice_count(&more);
@@ -424,6 +508,11 @@ static void add(struct store *s, struct stored *e)
 	DL_APPEND(s->first, e);
 	if (s->unnamed == NULL)
 		s->unnamed = e;
+	e->row = ++s->unsaved.rows;
+	if (s->unsaved.enabled && s->unsaved.next == NULL)
+		s->unsaved.next = e;
+	if (!run->saved)
+		unsaved_note_run(&s->unsaved, run);
 }
 
 /* What makes way does not depend on how many come together: it is as if each

@@ -17,6 +17,7 @@
 #include "base/crypto.h"
 #include "core/index.h"
 #include "core/gossip/origins.h"
+#include "core/gossip/unsaved.h"
 #include "core/tables/slab.h"
 #include "wire/batch.h"
 
@@ -43,6 +44,8 @@ struct stored {
 	struct stored *newer;       /* the next one of its run to have come */
 	struct stored *prev, *next; /* among all, by arrival */
 	uint32_t number;            /* in the slab, and in by_id */
+	uint32_t saved_bytes;       /* in its row of the journal; 0: none yet */
+	int64_t row;
 };
 
 struct store {
@@ -64,6 +67,11 @@ struct store {
 	 * that it overtakes. */
 	struct origin *revised;
 	uint64_t revision, urgent;
+	/* Messages of `own` runs beyond `acked`. While they are guarded, they
+	 * are evicted only if there is nothing else. */
+	uint64_t unacked, unacked_bytes;
+	bool guards;
+	struct unsaved unsaved;
 };
 
 void store_init(struct store *s, uint64_t count_max, uint64_t bytes_max,
@@ -95,5 +103,10 @@ void store_note_gone(struct store *s, int64_t newest_ms);
 void store_note_unnamed(struct store *s, int64_t newest_ms);
 /* Makes every cursor look at the run again. */
 void store_revise(struct store *s, struct origin *run);
+/* A neighbor has the messages of an own run up to that seq. */
+void store_acknowledge(struct store *s, struct origin *run, uint64_t seq);
+/* The entry with that message, which is held, belongs in an existing row. */
+void store_set_row(struct store *s, const struct origin *run, uint64_t seq,
+		   int64_t row, uint32_t saved_bytes);
 
 #endif

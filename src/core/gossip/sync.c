@@ -10,6 +10,7 @@
 
 #define RESEND_MESSAGES 256 /* then the answer is awaited */
 #define RESEND_BYTES 1048576
+#define PROBE_MS 250
 
 void sync_queued(struct step *s, link_set to, const struct slice *v)
 {
@@ -72,7 +73,7 @@ static void resend(struct step *s, uint8_t slot)
 
 static uint8_t draw_link(const struct step *s)
 {
-	link_set usable = tree_usable(s);
+	link_set usable = tree_usable(s) & links_witnesses(s->n);
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if (usable & link_bit(i))
@@ -80,24 +81,59 @@ static uint8_t draw_link(const struct step *s)
 	return LINK_NONE;
 }
 
-void sync_pump(struct step *s)
+/* Passes the acknowledgements on to the store. */
+static void settle(struct step *s)
+{
+	struct gossip *g = s->g;
+	struct origin *own;
+
+	if (g->single)
+		g->taken = s->n->stats.published;
+	if (g->store.unacked == 0)
+		return;
+	own = origins_find(&g->origins, own_run(s->n));
+	if (own != NULL)
+		store_acknowledge(&g->store, own, g->taken);
+}
+
+/* A publisher among other publishers asks them until one reaches a keeper. */
+static bool needs_relay(const struct step *s)
+{
+	return s->g->syncing && s->n->transient && s->n->up != 0 &&
+	       links_witnesses(s->n) == 0;
+}
+
+void sync_tick(struct step *s)
+{
+	if (s->now < s->g->probe_ms)
+		return;
+	s->g->probe_ms = NEVER_MS;
+	for (uint8_t i = 0; i < LINK_SLOTS && needs_relay(s); i++)
+		if (s->n->links[i].up && !s->n->links[i].pinging)
+			link_ping(s, i);
+}
+
+void sync_set_single(struct step *s, bool single)
+{
+	s->g->single = single && links_keepers(s->n) == 0;
+	s->g->store.guards = !s->g->single;
+	if (s->g->single)
+		sync_pump(s);
+}
+
+static void seek_proof(struct step *s)
 {
 	struct neighbors *n = s->n;
 	struct gossip *g = s->g;
+	link_set witnesses = links_witnesses(n);
 	bool hope = false;
 	uint8_t slot;
 
-	if (!g->syncing)
-		return;
-	if (g->taken >= g->sync_seq) {
-		g->syncing = false;
-		effects_add(s->out, EF_SYNCED);
-		return;
-	}
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		struct span sent = proof(s, i);
 
-		if (!n->links[i].up || !covers(&sent, g->taken + 1))
+		if ((witnesses & link_bit(i)) == 0 ||
+		    !covers(&sent, g->taken + 1))
 			continue;
 		hope = true;
 		if (!n->links[i].pinging ||
@@ -111,22 +147,42 @@ void sync_pump(struct step *s)
 	}
 }
 
+void sync_pump(struct step *s)
+{
+	struct gossip *g = s->g;
+
+	settle(s);
+	custody_pump(s);
+	if (!g->syncing)
+		return;
+	if (g->taken >= g->sync_seq) {
+		g->syncing = false;
+		effects_add(s->out, EF_SYNCED);
+	} else if (!needs_relay(s)) {
+		seek_proof(s);
+	} else if (g->probe_ms == NEVER_MS) {
+		g->probe_ms = s->now + PROBE_MS;
+	}
+}
+
 void sync_answered(struct step *s, uint8_t slot)
 {
 	struct gossip *g = s->g;
 	const struct span *p = &s->g->links[slot].pinged;
 
-	if (covers(p, g->taken + 1))
+	custody_answered(s, slot);
+	if (covers(p, g->taken + 1) &&
+	    (links_witnesses(s->n) & link_bit(slot)) != 0)
 		g->taken = p->last;
 	sync_pump(s);
 }
 
-void sync_on_have(struct step *s, const struct range_list *ranges)
+void sync_on_have(struct step *s, uint8_t slot, const struct range_list *ranges)
 {
 	struct neighbors *n = s->n;
 	uint64_t *taken = &s->g->taken;
 
-	for (size_t i = 0; i < ranges->n; i++) {
+	for (size_t i = 0; i < ranges->n && !n->links[slot].transient; i++) {
 		const struct range *v = &ranges->v[i];
 
 		if (identity_equal(&v->run, own_run(n)) &&

@@ -147,6 +147,7 @@ bool overlay_dial(struct step *s, const struct candidate *to,
 		.urgent = d->urgent,
 		.ages = true,
 		.standby = n->standby,
+		.says_keeps = n->transient,
 	};
 	memcpy(e->dial.request.network, n->config->peer.network, NETWORK_MAX);
 	return true;

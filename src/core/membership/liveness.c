@@ -31,6 +31,9 @@ void liveness_on_ask(struct step *s, uint8_t slot,
 		.id = s->n->self,
 		.neighbors = links_count(s->n),
 	};
+	if (s->n->transient && s->n->links[slot].transient)
+		reply->liveliness_reply.keeper_hops =
+			links_keeper_hops(s->n, slot);
 }
 
 bool liveness_on_reply(struct step *s, uint8_t slot,
@@ -41,6 +44,7 @@ bool liveness_on_reply(struct step *s, uint8_t slot,
 	int64_t rtt = s->now - l->ping_ms, old = l->info.rtt_ms;
 
 	l->info.neighbors = m->neighbors;
+	l->keeper_hops = (uint8_t)m->keeper_hops;
 	if (!l->pinging || m->nonce != l->ping_nonce)
 		return false;
 	l->pinging = false;

@@ -7,6 +7,43 @@ link_set links_up(const struct neighbors *n)
 	return n->up;
 }
 
+link_set links_keepers(const struct neighbors *n)
+{
+	link_set set = 0;
+
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (n->links[i].up && !n->links[i].transient)
+			set |= link_bit(i);
+	return set;
+}
+
+link_set links_witnesses(const struct neighbors *n)
+{
+	link_set set = links_keepers(n);
+
+	if (set != 0 || !n->transient)
+		return set;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (n->links[i].up && n->links[i].keeper_hops > 0)
+			set |= link_bit(i);
+	return set;
+}
+
+uint8_t links_keeper_hops(const struct neighbors *n, uint8_t except)
+{
+	uint8_t least = KEEPER_HOPS_MAX;
+
+	if ((links_keepers(n) & ~link_bit(except)) != 0)
+		return 1;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		uint8_t hops = n->links[i].keeper_hops;
+
+		if (i != except && n->links[i].up && hops > 0 && hops < least)
+			least = hops;
+	}
+	return least < KEEPER_HOPS_MAX ? (uint8_t)(least + 1) : 0;
+}
+
 unsigned links_count(const struct neighbors *n)
 {
 	return (unsigned)__builtin_popcount(n->up);

@@ -50,13 +50,15 @@ struct link_state {
 	bool sends_only; /* the same, for the life of the link */
 	bool ages;       /* both ends send and read `ages` */
 	bool standby;    /* see struct node_options */
+	bool transient;  /* likewise */
+	uint8_t keeper_hops; /* of such a peer, as it last said */
 };
 
 struct neighbors {
 	const struct config *config;
 	struct identity self;
 	struct identity run; /* after EV_MOVE: the name of its messages */
-	bool learn_address, stopped, standby;
+	bool learn_address, stopped, standby, transient;
 	struct rng rng;
 	uint64_t nonces;
 	struct link_state links[LINK_SLOTS];
@@ -75,6 +77,13 @@ static inline link_set link_bit(uint8_t slot)
 }
 
 link_set links_up(const struct neighbors *n);
+/* The neighbors that keep messages. */
+link_set links_keepers(const struct neighbors *n);
+/* Those whose acknowledgement counts (R23): the keepers. A transient peer
+ * without any may rely on transient neighbors that are near a keeper. */
+link_set links_witnesses(const struct neighbors *n);
+/* The distance to a keeper, other than over that link; 0: none is near. */
+uint8_t links_keeper_hops(const struct neighbors *n, uint8_t except);
 unsigned links_count(const struct neighbors *n);
 unsigned links_dialed(const struct neighbors *n);
 uint8_t links_by_addr(const struct neighbors *n, const struct addr *a);

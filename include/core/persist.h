@@ -1,0 +1,80 @@
+/* The store of a node as a journal sees it: the changes to write, and what is
+ * read back at the next start (EV_RESTORE).
+ *
+ * Each batch in the store has a row number, in order of arrival. The record of
+ * a run names only messages that have left the store. A row that was never
+ * written is therefore fetched again, and any prefix of the changes is a
+ * consistent state. Pure; times are the node's. */
+#ifndef CORE_PERSIST_H
+#define CORE_PERSIST_H
+
+#include "base/buf.h"
+#include "core/ranges.h"
+#include "wire/batch.h"
+
+struct node;
+
+struct saved_batch {
+	int64_t row; /* restored rows are numbered up to 0, new ones from 1 */
+	struct slice v;
+	int64_t came_ms;
+	struct addr from;
+	uint8_t hops;
+	bool own; /* published by a run of this daemon */
+};
+
+struct saved_run {
+	struct identity id;
+	bool own, dated;
+	uint64_t acked; /* of an own run: a neighbor has all up to this seq */
+	uint64_t undated;
+	int64_t active_ms;
+	struct ranges evicted, absent; /* absent: given up or skipped */
+	size_t stamp_count;
+	struct stamp stamps[STAMPS_MAX];
+};
+
+/* All runs first, then their batches by row, then an event with neither. */
+struct ev_restore {
+	const struct saved_run *run;
+	const struct saved_batch *batch;
+	bool continues;     /* the row of the previous batch */
+	bool refused;       /* by the current rules for signatures */
+	int64_t unnamed_ms; /* in the last event: see struct store_changes */
+};
+
+/* Zero-initialize it. */
+struct store_changes {
+	struct buf dropped_runs; /* struct identity */
+	struct buf dropped_rows; /* int64_t */
+	struct buf runs;         /* struct saved_run */
+	struct buf batches;      /* struct saved_batch, each with a reference */
+	uint64_t own_seq;   /* with these, own messages up to here are saved */
+	int64_t unnamed_ms; /* the newest message of all forgotten runs */
+};
+
+enum urgency {
+	SAVE_NOTHING,
+	SAVE_LAZILY, /* only records have changed */
+	SAVE_SOON,
+	SAVE_NOW /* much has gathered, or its publisher has no journal */
+};
+
+enum urgency node_urgency(const struct node *n);
+/* Takes the next few MiB of changes, which count as saved from now on. */
+void node_take_changes(struct node *n, struct store_changes *out);
+void store_changes_free(struct store_changes *c);
+void saved_run_free(struct saved_run *r);
+/* The journal was replaced, so everything has to be written again. */
+void node_mark_unsaved(struct node *n);
+
+/* A row for own messages, which are committed before EV_PUBLISH. */
+int64_t node_reserve_row(struct node *n);
+/* After that event, or in its place: gives the row to the messages that were
+ * published, or drops it if there are none. */
+void node_assign_row(struct node *n, const struct saved_batch *b,
+		     bool committed);
+/* The highest seq of a run that a neighbor has announced or sent. */
+uint64_t node_announced(struct node *n, const struct identity *run);
+
+#endif

@@ -1,0 +1,40 @@
+/* Keeps a daemon's store on disk (docs/journal.md). One thread does all the
+ * writing and holds no lock meanwhile, so a slow disk never stalls gossip.
+ * Every function accepts NULL, which stands for a member without a journal. */
+#ifndef MEMBER_JOURNAL_H
+#define MEMBER_JOURNAL_H
+
+#include "core/persist.h"
+#include "member/member.h"
+
+#define JOURNAL_STALL_MS 1000 /* a slower write is not waited for */
+
+struct journal_state {
+	uint64_t id;  /* 0: there is none, or it has failed */
+	bool stalled; /* the write in progress exceeds JOURNAL_STALL_MS */
+	/* Own messages up to these seqs survive a crash, and a power loss. */
+	uint64_t committed, synced;
+	uint64_t failures;
+	char trouble[160]; /* the reason of a failure that lasts */
+};
+
+/* Restores the store and sets me->journal; call it before member_start. A
+ * failing disk is no error. ERR_VERSION, with the reason on stderr; ERR_NOMEM;
+ * ERR_SYSTEM with errno. */
+enum err MUST_CHECK journal_open(struct member *me);
+/* Writes and syncs the rest, once the member's other threads have ended. */
+void journal_close(struct member *me);
+
+struct journal_state journal_state(struct journal *j);
+/* Its id if a commit can be expected to succeed, otherwise 0. */
+uint64_t journal_id(struct journal *j);
+/* Commits own messages before they are published; under publish_mu. Returns
+ * false if the disk fails or stalls. They are then written later. */
+bool journal_commit(struct journal *j, const struct saved_batch *b);
+/* Messages from that seq on could not be published after all. Waits until their
+ * row is gone, because their publisher will repeat them. */
+void journal_retract(struct journal *j, uint64_t seq);
+/* Asks for an fsync that covers that seq. The hub's watch hears of it. */
+void journal_hurry(struct journal *j, uint64_t seq);
+
+#endif

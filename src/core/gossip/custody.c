@@ -1,0 +1,83 @@
+/* Hands over the messages of earlier runs that no neighbor has acknowledged
+ * (R23). A neighbor that fetches them does not say so, and one without catch_up
+ * does not fetch them. They are therefore pushed, oldest first, and a ping
+ * proves their arrival. sync.c does the same for the current run. */
+#include "core/gossip/gossip.h"
+
+#include <utlist.h>
+
+#define PUSH_MESSAGES 1024 /* then the answer is awaited */
+#define PUSH_BYTES 524288
+
+void custody_watch(struct step *s, struct origin *r)
+{
+	if (r->own && r->custody_prev == NULL &&
+	    ranges_newest(&r->held) > r->acked)
+		DL_APPEND2(s->g->custody.runs, r, custody_prev, custody_next);
+}
+
+void custody_forget(struct step *s, struct origin *r)
+{
+	if (r->custody_prev != NULL)
+		DL_DELETE2(s->g->custody.runs, r, custody_prev, custody_next);
+	r->custody_prev = NULL;
+}
+
+/* The ages must go first, or the messages would look new. */
+static link_set choose_link(const struct step *s, uint8_t *slot)
+{
+	link_set usable = tree_usable(s) & links_keepers(s->n);
+
+	for (*slot = 0; *slot < LINK_SLOTS; ++*slot)
+		if ((usable & link_bit(*slot)) != 0 &&
+		    !s->g->links[*slot].walk.active)
+			return link_bit(*slot);
+	return 0;
+}
+
+static void push(struct step *s, link_set to, struct origin *r,
+		 struct budget *left)
+{
+	struct span v;
+
+	while (left->messages > 0 && left->bytes > 0 &&
+	       ranges_overlap(&r->held, r->pushed + 1, SEQ_MAX, &v))
+		r->pushed = v.first - 1 +
+			    larger(gossip_resend(s, to, r, &v, left), 1);
+}
+
+void custody_pump(struct step *s)
+{
+	struct budget left = { PUSH_MESSAGES, PUSH_BYTES };
+	struct custody *c = &s->g->custody;
+	uint8_t slot;
+	link_set to;
+
+	if (c->runs == NULL || (c->awaited & tree_usable(s)) != 0)
+		return;
+	c->awaited = 0;
+	to = choose_link(s, &slot);
+	for (struct origin *r = c->runs, *next; r != NULL; r = next) {
+		next = r->custody_next;
+		r->pushed = r->acked;
+		if (ranges_newest(&r->held) <= r->acked)
+			custody_forget(s, r);
+		else if (to != 0 && !identity_equal(&r->id, own_run(s->n)))
+			push(s, to, r, &left);
+	}
+	if (left.messages == PUSH_MESSAGES)
+		return;
+	c->awaited = to;
+	link_ping(s, slot);
+}
+
+void custody_answered(struct step *s, uint8_t slot)
+{
+	struct custody *c = &s->g->custody;
+
+	if (c->awaited != link_bit(slot))
+		return;
+	c->awaited = 0;
+	for (struct origin *r = c->runs; r != NULL; r = r->custody_next)
+		store_acknowledge(&s->g->store, r, r->pushed);
+}

@@ -1,0 +1,140 @@
+/* Puts the contents of a journal back into the store. That usually precedes
+ * EV_START, but a journal that could not be read then joins a running node. */
+#include "core/gossip/gossip.h"
+
+#include "core/persist.h"
+
+/* Marks those messages as seen that are not yet. */
+static void cover(struct step *s, struct origin *r, struct span all,
+		  bool absent)
+{
+	for (struct span v = { 0, all.first - 1 };
+	     ranges_gap(&r->covered, v.last + 1, all.last, &v);) {
+		if (ranges_insert(&r->covered, v.first, v.last) != ERR_OK)
+			return;
+		if (absent)
+			owed_note_absent(s, r, v);
+		r->gone = larger(r->gone, v.last);
+		pull_forget(s, &r->id, v.first, v.last);
+		store_revise(&s->g->store, r);
+	}
+}
+
+/* Whatever the clock says, a restored message is older than this run. */
+static void add_stamp(struct origin *r, struct stamp m)
+{
+	timeline_add(&r->timeline, m);
+	r->start = larger(r->start, m.seq);
+}
+
+/* Messages that a running node has fetched need no acknowledgement. */
+static struct origin *record_of(struct step *s, const struct identity *id,
+				bool own)
+{
+	struct origin *r = NULL;
+
+	if (!identity_equal(id, own_run(s->n)))
+		r = gossip_record(s, id);
+	if (r != NULL && own && !r->own) {
+		r->acked = ranges_newest(&r->covered);
+		r->own = r->dated = true;
+	}
+	return r;
+}
+
+static void restore_run(struct step *s, const struct saved_run *saved)
+{
+	struct origin *r = record_of(s, &saved->id, saved->own);
+
+	if (r == NULL)
+		return;
+	r->saved = true;
+	r->dated |= saved->dated;
+	r->undated = larger(r->undated, saved->undated);
+	r->active_ms = saved->active_ms;
+	store_acknowledge(&s->g->store, r, saved->acked);
+	for (size_t i = 0; i < saved->stamp_count; i++)
+		add_stamp(r, saved->stamps[i]);
+	for (size_t i = 0; i < saved->evicted.n; i++)
+		cover(s, r, saved->evicted.v[i], false);
+	for (size_t i = 0; i < saved->absent.n; i++)
+		cover(s, r, saved->absent.v[i], true);
+}
+
+static bool is_expired(const struct step *s, const struct origin *r,
+		       const struct saved_batch *b)
+{
+	return s->now - b->came_ms > s->n->config->store.max_age_ms &&
+	       (!r->own || b->v.last <= r->acked);
+}
+
+static bool put(struct step *s, struct origin *r, const struct saved_batch *b,
+		struct span v)
+{
+	struct passage came = { b->hops, b->came_ms, b->from };
+	struct slice some = { b->v.batch, v.first, v.last };
+
+	if (ranges_insert(&r->covered, v.first, v.last) != ERR_OK)
+		return false;
+	if (store_put(&s->g->store, &some, r, &came) != ERR_OK) {
+		(void)!ranges_remove(&r->covered, v.first, v.last);
+		return false;
+	}
+	pull_forget(s, &r->id, v.first, v.last);
+	origins_touch(&s->g->origins, r);
+	r->active_ms = b->came_ms;
+	return true;
+}
+
+/* Returns whether an entry has taken over the row. */
+static bool restore_batch(struct step *s, const struct ev_restore *ev)
+{
+	const struct saved_batch *b = ev->batch;
+	struct origin *r = record_of(s, &b->v.batch->run, b->own);
+	struct span all = { b->v.first, b->v.last };
+	bool used = ev->continues;
+
+	if (r == NULL)
+		return used;
+	add_stamp(r, (struct stamp){ all.last, b->came_ms });
+	if (ev->refused || gossip_is_impostor(s, r, b->v.batch))
+		cover(s, r, all, true);
+	else if (is_expired(s, r, b))
+		cover(s, r, all, false);
+	for (struct span v = { 0, all.first - 1 };
+	     ranges_gap(&r->covered, v.last + 1, all.last, &v);) {
+		if (!put(s, r, b, v) || used)
+			continue;
+		store_set_row(&s->g->store, r, v.last, b->row,
+			      slice_bytes(&b->v));
+		used = true;
+	}
+	custody_watch(s, r);
+	return used;
+}
+
+static void finish(struct step *s, int64_t unnamed_ms)
+{
+	store_note_unnamed(&s->g->store, unnamed_ms);
+	for (struct origin *r = s->g->origins.oldest; r != NULL; r = r->next) {
+		if (r->held.n == 0)
+			store_note_gone(&s->g->store,
+					timeline_head(&r->timeline).ms);
+		audit_watch(s, r);
+	}
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if ((tree_usable(s) & link_bit(i)) != 0)
+			have_walk(s, i);
+	custody_pump(s);
+}
+
+void restore_step(struct step *s, const struct ev_restore *ev)
+{
+	if (ev->run != NULL)
+		restore_run(s, ev->run);
+	else if (ev->batch == NULL)
+		finish(s, ev->unnamed_ms);
+	else if (!restore_batch(s, ev))
+		unsaved_drop_row(&s->g->store.unsaved, ev->batch->row,
+				 slice_bytes(&ev->batch->v));
+}

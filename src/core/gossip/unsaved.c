@@ -1,0 +1,36 @@
+#include "core/gossip/unsaved.h"
+
+#include <utlist.h>
+
+void unsaved_free(struct unsaved *u)
+{
+	buf_free(&u->dropped_runs);
+	buf_free(&u->dropped_rows);
+}
+
+void unsaved_note_run(struct unsaved *u, struct origin *r)
+{
+	if (u->enabled && r->unsaved_prev == NULL)
+		DL_APPEND2(u->runs, r, unsaved_prev, unsaved_next);
+}
+
+void unsaved_unlist(struct unsaved *u, struct origin *r)
+{
+	if (r->unsaved_prev != NULL)
+		DL_DELETE2(u->runs, r, unsaved_prev, unsaved_next);
+	r->unsaved_prev = NULL;
+}
+
+void unsaved_drop_run(struct unsaved *u, struct origin *r)
+{
+	unsaved_unlist(u, r);
+	if (r->saved)
+		buf_add(&u->dropped_runs, &r->id, sizeof r->id);
+	r->saved = false;
+}
+
+void unsaved_drop_row(struct unsaved *u, int64_t row, uint64_t bytes)
+{
+	buf_add(&u->dropped_rows, &row, sizeof row);
+	u->dropped_bytes += bytes;
+}

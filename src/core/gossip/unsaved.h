@@ -1,0 +1,26 @@
+/* The changes of a store that its journal has yet to take (core/persist.h).
+ * The lists are bounded by what the journal holds. If one has no memory, an
+ * obsolete row or record stays on disk until the next start. Pure. */
+#ifndef CORE_UNSAVED_H
+#define CORE_UNSAVED_H
+
+#include "base/buf.h"
+#include "core/gossip/origins.h"
+
+struct unsaved {
+	bool enabled;
+	bool urgent;         /* a publisher relies on this journal */
+	int64_t rows;        /* numbered so far */
+	struct stored *next; /* all entries before it are saved */
+	struct origin *runs; /* whose records have changed */
+	struct buf dropped_runs, dropped_rows;
+	uint64_t dropped_bytes;
+};
+
+void unsaved_free(struct unsaved *u);
+void unsaved_note_run(struct unsaved *u, struct origin *r);
+void unsaved_unlist(struct unsaved *u, struct origin *r);
+void unsaved_drop_run(struct unsaved *u, struct origin *r);
+void unsaved_drop_row(struct unsaved *u, int64_t row, uint64_t bytes);
+
+#endif

@@ -1,0 +1,187 @@
+#include "core/persist.h"
+
+#include "core/node_parts.h"
+
+#define URGENT_BYTES (UINT64_C(1) << 20)
+#define TAKE_BYTES (UINT64_C(4) << 20)
+
+enum urgency node_urgency(const struct node *n)
+{
+	const struct store *s = &n->g.store;
+	const struct unsaved *u = &s->unsaved;
+
+	if (u->dropped_bytes >= URGENT_BYTES ||
+	    (u->next != NULL &&
+	     (u->urgent || s->arrived_bytes - u->next->offset >= URGENT_BYTES)))
+		return SAVE_NOW;
+	if (u->next != NULL || u->dropped_rows.len > 0)
+		return SAVE_SOON;
+	return u->runs != NULL || u->dropped_runs.len > 0 ? SAVE_LAZILY
+							  : SAVE_NOTHING;
+}
+
+void saved_run_free(struct saved_run *r)
+{
+	ranges_free(&r->evicted);
+	ranges_free(&r->absent);
+}
+
+void store_changes_free(struct store_changes *c)
+{
+	struct saved_batch *batches = (void *)c->batches.data;
+	struct saved_run *runs = (void *)c->runs.data;
+
+	for (size_t i = 0; i < c->batches.len / sizeof *batches; i++)
+		batch_release(batches[i].v.batch);
+	for (size_t i = 0; i < c->runs.len / sizeof *runs; i++)
+		saved_run_free(&runs[i]);
+	buf_free(&c->dropped_runs);
+	buf_free(&c->dropped_rows);
+	buf_free(&c->runs);
+	buf_free(&c->batches);
+	*c = (struct store_changes){ 0 };
+}
+
+/* --- taking changes; without memory the rest waits for the next time --- */
+
+static bool take_entry(struct stored *e, struct store_changes *out)
+{
+	struct saved_batch b = { .row = e->row,
+				 .v = e->v,
+				 .came_ms = e->came.at_ms,
+				 .from = e->came.from,
+				 .hops = e->came.hops,
+				 .own = e->run->own };
+
+	buf_add(&out->batches, &b, sizeof b);
+	if (out->batches.failed)
+		return false;
+	batch_hold(b.v.batch);
+	e->saved_bytes = slice_bytes(&e->v);
+	return true;
+}
+
+static bool list_gone(const struct origin *r, struct saved_run *out)
+{
+	for (size_t i = 0; i < r->covered.n; i++) {
+		struct span v, seen = r->covered.v[i];
+
+		for (uint64_t seq = seen.first;
+		     ranges_gap(&r->held, seq, seen.last, &v);
+		     seq = v.last + 1) {
+			bool absent = ranges_cut(&r->absent, &v);
+
+			if (ranges_insert(absent ? &out->absent : &out->evicted,
+					  v.first, v.last) != ERR_OK)
+				return false;
+		}
+	}
+	return true;
+}
+
+/* A row is rewritten once a third of it is evicted, which bounds disk use. */
+static bool take_run(struct origin *r, struct store_changes *out)
+{
+	struct stored *oldest = r->held_oldest;
+	struct saved_run saved = { .id = r->id,
+				   .own = r->own,
+				   .dated = r->dated,
+				   .acked = r->acked,
+				   .undated = r->undated,
+				   .active_ms = r->active_ms,
+				   .stamp_count = r->timeline.n };
+
+	for (size_t i = 0; i < saved.stamp_count; i++)
+		saved.stamps[i] = r->timeline.v[i];
+	if (!list_gone(r, &saved) || !buf_reserve(&out->runs, sizeof saved)) {
+		saved_run_free(&saved);
+		return false;
+	}
+	buf_add(&out->runs, &saved, sizeof saved);
+	r->saved = true;
+	if (oldest != NULL &&
+	    slice_bytes(&oldest->v) < oldest->saved_bytes / 3 * 2)
+		(void)take_entry(oldest, out);
+	return true;
+}
+
+static void take_entries(struct node *n, struct store_changes *out)
+{
+	struct unsaved *u = &n->g.store.unsaved;
+
+	for (uint64_t bytes = 0; u->next != NULL; u->next = u->next->next) {
+		struct stored *e = u->next;
+
+		if (e->saved_bytes == 0) {
+			if (bytes >= TAKE_BYTES || !take_entry(e, out))
+				return;
+			bytes += e->saved_bytes;
+		}
+		if (e->run->pinned)
+			out->own_seq = e->v.last;
+	}
+	out->own_seq = n->n.stats.published;
+	u->urgent = false;
+}
+
+void node_take_changes(struct node *n, struct store_changes *out)
+{
+	struct store *s = &n->g.store;
+	struct unsaved *u = &s->unsaved;
+
+	out->unnamed_ms = s->unnamed_ms;
+	out->dropped_runs = u->dropped_runs;
+	u->dropped_runs = (struct buf){ 0 };
+	while (u->runs != NULL) {
+		if (!take_run(u->runs, out))
+			return;
+		unsaved_unlist(u, u->runs);
+	}
+	out->dropped_rows = u->dropped_rows;
+	u->dropped_rows = (struct buf){ 0 };
+	u->dropped_bytes = 0;
+	take_entries(n, out);
+}
+
+void node_mark_unsaved(struct node *n)
+{
+	struct store *s = &n->g.store;
+
+	unsaved_free(&s->unsaved);
+	s->unsaved.next = s->first;
+	for (struct stored *e = s->first; e != NULL; e = e->next) {
+		e->row = ++s->unsaved.rows;
+		e->saved_bytes = 0;
+	}
+	for (struct origin *r = n->g.origins.oldest; r != NULL; r = r->next)
+		unsaved_note_run(&s->unsaved, r);
+}
+
+/* --- own messages --- */
+
+int64_t node_reserve_row(struct node *n)
+{
+	return ++n->g.store.unsaved.rows;
+}
+
+/* If the batch became several entries, the first one gets the row, and the
+ * others are written as well. Restoring ignores the overlap. */
+void node_assign_row(struct node *n, const struct saved_batch *b,
+		     bool committed)
+{
+	struct origin *r = origins_find(&n->g.origins, &b->v.batch->run);
+	const struct stored *e = r != NULL ? store_find(r, b->v.first) : NULL;
+
+	if (e != NULL)
+		store_set_row(&n->g.store, r, b->v.first, b->row,
+			      committed ? slice_bytes(&e->v) : 0);
+	else
+		unsaved_drop_row(&n->g.store.unsaved, b->row, URGENT_BYTES);
+}
+
+uint64_t node_announced(struct node *n, const struct identity *run)
+{
+	const struct origin *r = origins_find(&n->g.origins, run);
+
+	return r != NULL ? r->announced : 0;
+}

@@ -1,0 +1,33 @@
+/* When the messages of local clients are acknowledged, and when local readers
+ * see them (docs/delivery.md). All numbers are seqs of this run. Pure;
+ * zero-initialize it. */
+#ifndef GATEWAY_ACKS_H
+#define GATEWAY_ACKS_H
+
+#include "core/stream.h"
+#include "member/journal.h"
+
+#define ACKS_PATIENCE_MS 1000 /* for a neighbor's answer */
+
+struct acks {
+	uint64_t given, given_bytes; /* to clients; the caller advances these */
+	uint64_t safe;               /* acknowledged */
+	uint64_t shown;              /* to local readers */
+	uint64_t queued;             /* to be acknowledged by an fsync alone */
+	uint64_t taken_bytes;        /* given_bytes that a neighbor has */
+	/* The open question: does a neighbor have all up to that seq? */
+	uint64_t asked, asked_bytes;
+	int64_t asked_ms;
+};
+
+struct acks_input {
+	const struct outlook *node;
+	const struct journal_state *journal;
+	bool sync_always;
+	int64_t now_ms, patience_ms;
+};
+
+/* Returns whether the neighbors have to be asked. */
+bool acks_update(struct acks *a, const struct acks_input *in);
+
+#endif

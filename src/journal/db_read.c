@@ -1,0 +1,218 @@
+/* Reads the records of runs and the batches, and checks them like input from
+ * the network. */
+#include "journal/db_impl.h"
+
+#include "base/crypto.h"
+#include "io/clock.h"
+#include "wire/codec.h"
+#include "wire/gather.h"
+#include "wire/proof.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct loader {
+	struct db *db;
+	db_reader *read;
+	void *ctx;
+	int64_t latest_ms;
+	bool damaged; /* a row was left out */
+	/* The row in hand. */
+	struct saved_batch batch;
+	struct ev_restore event;
+	struct gather gather;
+	bool verified;
+};
+
+static int64_t local_ms(const struct loader *l, int64_t stored_ms)
+{
+	int64_t ms = stored_ms - l->db->offset_ms;
+
+	return ms < l->latest_ms ? ms : l->latest_ms;
+}
+
+/* --- runs --- */
+
+/* Reads a seq and another number. Returns false at the end, or with *bad. */
+static bool next_pair(const char **text, struct stamp *out, bool *bad)
+{
+	char *middle, *end;
+
+	if (**text == '\0')
+		return false;
+	out->seq = strtoull(*text, &middle, 10);
+	out->ms = strtoll(middle, &end, 10);
+	*text = end;
+	*bad |= end == middle || out->seq == 0 || out->seq > SEQ_MAX ||
+		out->ms < -DB_NUMBER_MAX || out->ms > DB_NUMBER_MAX;
+	return !*bad;
+}
+
+/* Returns false when out of memory. */
+static bool read_ranges(const char *text, struct ranges *set, bool *bad)
+{
+	for (struct stamp pair; next_pair(&text, &pair, bad);) {
+		uint64_t last = (uint64_t)pair.ms;
+
+		*bad = last < pair.seq || last > SEQ_MAX;
+		if (!*bad && ranges_insert(set, pair.seq, last) != ERR_OK)
+			return false;
+	}
+	return true;
+}
+
+static uint64_t read_seq(sqlite3_stmt *row, int column, bool *bad)
+{
+	uint64_t seq = (uint64_t)sql.column_int64(row, column);
+
+	*bad |= seq > SEQ_MAX;
+	return seq;
+}
+
+static enum err read_run(struct loader *l, sqlite3_stmt *row)
+{
+	const char *origin = db_text(row, 0), *timeline = db_text(row, 9);
+	struct saved_run r = { .own = sql.column_int64(row, 2) != 0,
+			       .dated = sql.column_int64(row, 4) != 0 };
+	bool bad = !addr_parse(origin, strlen(origin), &r.id.addr), complete;
+
+	r.id.incarnation = read_seq(row, 1, &bad);
+	bad |= r.id.incarnation == 0;
+	r.acked = read_seq(row, 3, &bad);
+	r.undated = read_seq(row, 5, &bad);
+	r.active_ms = local_ms(l, db_number(row, 6, &bad));
+	for (struct stamp m;
+	     r.stamp_count < STAMPS_MAX && next_pair(&timeline, &m, &bad);)
+		r.stamps[r.stamp_count++] =
+			(struct stamp){ m.seq, local_ms(l, m.ms) };
+	complete = read_ranges(db_text(row, 7), &r.evicted, &bad) &&
+		   read_ranges(db_text(row, 8), &r.absent, &bad);
+	if (complete && !bad)
+		l->read(l->ctx, &(struct ev_restore){ .run = &r });
+	saved_run_free(&r);
+	return !complete ? ERR_NOMEM : bad ? ERR_SYNTAX : ERR_OK;
+}
+
+/* --- batches --- */
+
+static enum err pass_gathered(struct loader *l)
+{
+	struct batch *b = gather_take(&l->gather);
+
+	if (b == NULL)
+		return ERR_NOMEM;
+	batch_mark(b, 0, l->batch.hops);
+	l->batch.v = batch_all(b);
+	l->read(l->ctx, &l->event);
+	l->event.continues = true;
+	batch_release(b);
+	return ERR_OK;
+}
+
+/* The settings may have changed since the message was written. */
+static bool is_refused(const struct loader *l, struct msg_message *m)
+{
+	const struct config_security *c = &(*l->db->config)->security;
+
+	m->is_signed &= c->sign || c->require_signed;
+	return m->is_signed ? !l->verified && !proof_holds(m)
+			    : c->require_signed;
+}
+
+static enum err add_frame(struct loader *l, const uint8_t *frame,
+			  const struct frame_head *head)
+{
+	const char *why;
+	struct message m;
+	enum err e =
+		codec_decode_frame(head, frame + FRAME_HEAD_BYTES, &m, &why);
+	bool refused;
+
+	if (e != ERR_OK)
+		return e;
+	if (m.type != MSG_MESSAGE) {
+		message_clear(&m);
+		return ERR_SYNTAX;
+	}
+	refused = is_refused(l, &m.message);
+	if ((l->gather.n > 0 && refused != l->event.refused) ||
+	    !gather_add(&l->gather, frame, head, &m.message)) {
+		e = pass_gathered(l);
+		(void)gather_add(&l->gather, frame, head, &m.message);
+	}
+	l->event.refused = refused;
+	message_clear(&m);
+	return e;
+}
+
+static enum err read_frames(struct loader *l, const uint8_t *frames,
+			    size_t left)
+{
+	enum err e = ERR_OK;
+
+	l->gather.n = 0;
+	l->event = (struct ev_restore){ .batch = &l->batch };
+	while (e == ERR_OK && left > 0) {
+		struct frame_head head;
+
+		if (left < FRAME_HEAD_BYTES ||
+		    frame_head_read(frames, FRAME_BODY_MAX, &head) != ERR_OK ||
+		    head.body_bytes > left - FRAME_HEAD_BYTES)
+			return ERR_SYNTAX;
+		e = add_frame(l, frames, &head);
+		frames += FRAME_HEAD_BYTES + head.body_bytes;
+		left -= FRAME_HEAD_BYTES + head.body_bytes;
+	}
+	return e == ERR_OK ? pass_gathered(l) : e;
+}
+
+static enum err read_batch(struct loader *l, sqlite3_stmt *row)
+{
+	const char *from = db_text(row, 2);
+	const uint8_t *frames = sql.column_blob(row, 7);
+	size_t bytes = (size_t)sql.column_bytes(row, 7);
+	bool bad = frames == NULL ||
+		   crypto_checksum(frames, bytes) != sql.column_int64(row, 6);
+
+	l->batch =
+		(struct saved_batch){ .hops = (uint8_t)sql.column_int64(row, 3),
+				      .own = sql.column_int64(row, 4) != 0 };
+	l->batch.row = db_number(row, 0, &bad) - l->db->last_row;
+	l->batch.came_ms = local_ms(l, db_number(row, 1, &bad));
+	l->verified = sql.column_int64(row, 5) != 0;
+	bad |= *from != '\0' && !addr_parse(from, strlen(from), &l->batch.from);
+	return bad ? ERR_SYNTAX : read_frames(l, frames, bytes);
+}
+
+/* --- tables --- */
+
+static int read_table(struct loader *l, enum statement which,
+		      enum err (*read_row)(struct loader *, sqlite3_stmt *))
+{
+	sqlite3_stmt *row = l->db->statements[which];
+	enum err e = ERR_OK;
+	int rc;
+
+	while (e != ERR_NOMEM && sql.step(row) == SQLITE_ROW) {
+		e = read_row(l, row);
+		l->damaged |= e != ERR_OK;
+	}
+	rc = sql.reset(row);
+	return e == ERR_NOMEM ? SQLITE_NOMEM : rc;
+}
+
+enum err db_load(struct db *d, db_reader *read, void *ctx)
+{
+	struct loader l = {
+		.db = d, .read = read, .ctx = ctx, .latest_ms = clock_ms() - 1
+	};
+	int rc = read_table(&l, GET_RUNS, read_run);
+
+	if (rc == SQLITE_OK)
+		rc = read_table(&l, GET_BATCHES, read_batch);
+	if (rc == SQLITE_OK && l.damaged)
+		rc = SQLITE_CORRUPT;
+	read(ctx, &(struct ev_restore){ .unnamed_ms = d->unnamed_ms });
+	d->loaded = rc == SQLITE_OK;
+	return db_result(d, rc);
+}

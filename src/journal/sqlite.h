@@ -1,0 +1,40 @@
+/* SQLite, loaded on demand, so that clients and short-lived pipelines do not
+ * pay for it at start-up. */
+#ifndef JOURNAL_SQLITE_H
+#define JOURNAL_SQLITE_H
+
+#include <sqlite3.h>
+
+#define SQL_FUNCTIONS(X)     \
+	X(bind_blob)         \
+	X(bind_int64)        \
+	X(bind_text)         \
+	X(close)             \
+	X(column_blob)       \
+	X(column_bytes)      \
+	X(column_int64)      \
+	X(column_text)       \
+	X(db_config)         \
+	X(errstr)            \
+	X(exec)              \
+	X(file_control)      \
+	X(finalize)          \
+	X(open_v2)           \
+	X(prepare_v2)        \
+	X(reset)             \
+	X(step)              \
+	X(wal_checkpoint_v2) \
+	X(wal_hook)
+
+#define SQL_POINTER(name) __typeof__(sqlite3_##name) *(name);
+
+/* sql.NAME is sqlite3_NAME once sql_load has succeeded. */
+extern struct sql_functions {
+	SQL_FUNCTIONS(SQL_POINTER)
+} sql;
+
+/* Returns NULL, or the loader's error text. Must not run in two threads at once
+ * until it has succeeded. */
+const char *sql_load(void);
+
+#endif

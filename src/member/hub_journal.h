@@ -1,0 +1,20 @@
+/* core/persist.h under node.mu, for the journal and the publisher. */
+#ifndef MEMBER_HUB_JOURNAL_H
+#define MEMBER_HUB_JOURNAL_H
+
+#include "member/hub.h"
+
+/* wake_fd is written once when the urgency rises to SAVE_SOON or beyond; -1
+ * cancels that. */
+enum urgency hub_urgency(struct hub *h, int wake_fd);
+void hub_take_changes(struct hub *h, struct store_changes *out);
+void hub_mark_unsaved(struct hub *h);
+void hub_restore(void *hub, const struct ev_restore *ev);
+int64_t hub_reserve_row(struct hub *h);
+void hub_drop_row(struct hub *h, const struct saved_batch *b);
+/* Makes the thread of the local clients look again. */
+void hub_wake_watch(struct hub *h);
+/* Asks the neighbors about own messages that no client waits for. */
+void hub_seek_acknowledgement(struct hub *h);
+
+#endif

@@ -1,0 +1,448 @@
+#include "member/journal.h"
+
+#include "io/clock.h"
+#include "io/complain.h"
+#include "io/files.h"
+#include "journal/db.h"
+#include "member/hub_journal.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+
+/* Each commit rewrites whole pages, so a trickle of messages is grouped. */
+#define GROUP_MS 100
+#define UPKEEP_MS 1000
+#define RETRY_MS 2000
+
+struct journal {
+	struct member *me;
+	int wake_fd;
+	pthread_t thread;
+	/* Of that thread: */
+	struct db *db;
+	bool open;
+	struct store_changes changes; /* kept for the retry if they fail */
+	bool has_changes;
+	int64_t group_ms, sync_ms, upkeep_ms, retry_ms; /* when each is due */
+
+	struct mutex mu; /* journal.mu, for the rest */
+	struct cond done;
+	struct journal_state state;
+	struct saved_batch
+		own;     /* with a reference, until the thread takes it */
+	int64_t own_row; /* the last one that was committed */
+	uint64_t wanted; /* see journal_hurry */
+	uint64_t flushes_asked, flushes_done;
+	int64_t busy_ms; /* since when the thread works; INT64_MAX: it waits */
+	bool closing;
+};
+
+/* One round of the thread. */
+struct orders {
+	struct saved_batch own;
+	uint64_t flushes;
+	bool flush, sync, closing;
+};
+
+/* --- writing --- */
+
+static void schedule_sync(struct journal *j)
+{
+	if (j->sync_ms == INT64_MAX)
+		j->sync_ms = clock_ms() + j->me->config->store.sync_ms;
+}
+
+static enum err sync_now(struct journal *j)
+{
+	enum err e = j->sync_ms != INT64_MAX ? db_sync(j->db) : ERR_OK;
+
+	j->sync_ms = INT64_MAX;
+	mutex_lock(&j->mu);
+	if (e == ERR_OK)
+		j->state.synced = j->state.committed;
+	mutex_unlock(&j->mu);
+	hub_wake_watch(j->me->hub);
+	return e;
+}
+
+static enum err write_own(struct journal *j, const struct saved_batch *b)
+{
+	enum err e = db_append(j->db, b);
+
+	if (e != ERR_OK)
+		return e;
+	schedule_sync(j);
+	mutex_lock(&j->mu);
+	if (b->v.first == j->state.committed + 1)
+		j->state.committed = b->v.last;
+	mutex_unlock(&j->mu);
+	if (j->me->config->store.sync_ms == 0 && (e = sync_now(j)) != ERR_OK)
+		return e;
+	mutex_lock(&j->mu);
+	j->own_row = b->row;
+	mutex_unlock(&j->mu);
+	cond_broadcast(&j->done);
+	return ERR_OK;
+}
+
+static enum err write_changes(struct journal *j)
+{
+	enum err e;
+
+	if (!j->has_changes)
+		hub_take_changes(j->me->hub, &j->changes);
+	e = db_apply(j->db, &j->changes);
+	j->has_changes = e != ERR_OK;
+	if (e != ERR_OK)
+		return e;
+	schedule_sync(j);
+	j->group_ms = clock_ms() + GROUP_MS;
+	mutex_lock(&j->mu);
+	if (j->changes.own_seq > j->state.committed)
+		j->state.committed = j->changes.own_seq;
+	mutex_unlock(&j->mu);
+	store_changes_free(&j->changes);
+	return ERR_OK;
+}
+
+/* --- failures --- */
+
+static enum err open_and_load(struct journal *j)
+{
+	enum err e = db_open(j->db);
+
+	if (e != ERR_OK || db_is_loaded(j->db))
+		return e;
+	store_changes_free(&j->changes);
+	j->has_changes = false;
+	mutex_lock(&j->mu);
+	j->state.committed = j->state.synced = 0;
+	mutex_unlock(&j->mu);
+	hub_mark_unsaved(j->me->hub);
+	return db_load(j->db, hub_restore, j->me->hub);
+}
+
+static bool set_aside(struct journal *j, enum err e)
+{
+	struct buf name = { 0 };
+	bool moved;
+
+	db_close(j->db);
+	moved = db_set_aside(j->db, e == ERR_SYNTAX ? "damaged" : "foreign",
+			     &name);
+	if (moved)
+		log_warn(j->me->log, "journal",
+			 "%s: %s; moved it to %s and started a new journal",
+			 db_path(j->db), db_error(j->db), buf_said(&name));
+	buf_free(&name);
+	return moved;
+}
+
+/* Logs only the beginning and the end of a failure. */
+static void set_health(struct journal *j, bool good)
+{
+	bool was_good;
+
+	j->open = good;
+	j->retry_ms = clock_ms() + RETRY_MS;
+	mutex_lock(&j->mu);
+	was_good = j->state.trouble[0] == '\0';
+	j->state.id = good ? db_id(j->db) : 0;
+	j->state.failures += was_good && !good;
+	snprintf(j->state.trouble, sizeof j->state.trouble, "%s",
+		 good ? "" : db_error(j->db));
+	cond_broadcast(&j->done);
+	mutex_unlock(&j->mu);
+	if (!good)
+		db_close(j->db);
+	if (was_good && !good)
+		log_warn(j->me->log, "journal",
+			 "%s: %s; keeping messages in memory until it can be "
+			 "written",
+			 db_path(j->db), db_error(j->db));
+	else if (good && !was_good)
+		log_event(j->me->log, LOG_INFO, KIND_START, WAY_NONE, "journal",
+			  NULL, "%s is being written again", db_path(j->db));
+}
+
+/* The journal counts as working once it has caught up, so that a disk with a
+ * little space left does not turn it on and off. */
+static enum err connect_db(struct journal *j)
+{
+	int64_t deadline_ms = clock_ms() + 5 * (int64_t)RETRY_MS;
+	enum err e = open_and_load(j);
+
+	if ((e == ERR_SYNTAX || e == ERR_NETWORK) && set_aside(j, e))
+		e = open_and_load(j);
+	for (bool more = true; e == ERR_OK && more;) {
+		more = j->has_changes;
+		e = db_tidy(j->db);
+		if (e == ERR_OK)
+			e = write_changes(j);
+		more |= hub_urgency(j->me->hub, -1) >= SAVE_SOON &&
+			clock_ms() < deadline_ms;
+	}
+	return e == ERR_OK ? sync_now(j) : e;
+}
+
+/* --- the thread --- */
+
+static struct orders take_orders(struct journal *j)
+{
+	struct orders o;
+
+	mutex_lock(&j->mu);
+	o = (struct orders){ .own = j->own,
+			     .flushes = j->flushes_asked,
+			     .flush = j->flushes_asked > j->flushes_done,
+			     .sync = j->wanted > j->state.synced,
+			     .closing = j->closing };
+	j->own.v.batch = NULL;
+	j->busy_ms = clock_ms();
+	mutex_unlock(&j->mu);
+	return o;
+}
+
+static void finish_orders(struct journal *j, const struct orders *o)
+{
+	int64_t took_ms;
+
+	batch_release(o->own.v.batch);
+	mutex_lock(&j->mu);
+	took_ms = clock_ms() - j->busy_ms;
+	j->busy_ms = INT64_MAX;
+	j->flushes_done = o->flushes;
+	if (o->flush)
+		cond_broadcast(&j->done);
+	mutex_unlock(&j->mu);
+	if (took_ms > 3 * (int64_t)JOURNAL_STALL_MS)
+		log_warn(j->me->log, "journal",
+			 "%s: the disk stalled for %lld s", db_path(j->db),
+			 (long long)(took_ms / 1000));
+}
+
+static bool are_changes_due(struct journal *j, bool upkeep)
+{
+	enum urgency u = hub_urgency(j->me->hub, -1);
+
+	return u == SAVE_NOW || (u == SAVE_SOON && clock_ms() >= j->group_ms) ||
+	       (upkeep && (u != SAVE_NOTHING || db_is_outdated(j->db)));
+}
+
+static enum err work(struct journal *j, const struct orders *o, bool upkeep)
+{
+	enum err e = o->own.v.batch != NULL ? write_own(j, &o->own) : ERR_OK;
+
+	if (e == ERR_OK && (o->flush || are_changes_due(j, upkeep)))
+		e = write_changes(j);
+	if (e == ERR_OK && (o->sync || o->closing || clock_ms() >= j->sync_ms))
+		e = sync_now(j);
+	if (e == ERR_OK && upkeep)
+		e = db_check(j->db);
+	return e == ERR_OK ? db_tidy(j->db) : e;
+}
+
+static void wait_for_work(struct journal *j)
+{
+	int wait_ms = clock_left(j->upkeep_ms);
+	eventfd_t times;
+
+	if (j->open) {
+		enum urgency u = hub_urgency(j->me->hub, j->wake_fd);
+
+		wait_ms = clock_sooner(wait_ms, clock_left(j->sync_ms));
+		if (u >= SAVE_SOON)
+			wait_ms = clock_sooner(
+				wait_ms,
+				u == SAVE_NOW ? 0 : clock_left(j->group_ms));
+	}
+	if (poll(&(struct pollfd){ j->wake_fd, POLLIN, 0 }, 1, wait_ms) > 0)
+		(void)!eventfd_read(j->wake_fd, &times);
+}
+
+static void *run(void *arg)
+{
+	struct journal *j = arg;
+
+	for (;;) {
+		struct orders o = take_orders(j);
+		bool upkeep = o.closing || clock_ms() >= j->upkeep_ms;
+		enum err e = j->open ? work(j, &o, upkeep) : ERR_OK;
+
+		if (e == ERR_SYNTAX)
+			(void)set_aside(j, e);
+		if (e != ERR_OK)
+			set_health(j, false);
+		else if (!j->open && (o.closing || clock_ms() >= j->retry_ms))
+			set_health(j, connect_db(j) == ERR_OK);
+		finish_orders(j, &o);
+		if (upkeep) {
+			j->upkeep_ms = clock_ms() + UPKEEP_MS;
+			hub_seek_acknowledgement(j->me->hub);
+		}
+		if (!o.closing)
+			wait_for_work(j);
+		else if (!j->open || hub_urgency(j->me->hub, -1) < SAVE_SOON)
+			return NULL;
+	}
+}
+
+/* --- other threads --- */
+
+static void wake(struct journal *j)
+{
+	(void)!eventfd_write(j->wake_fd, 1);
+}
+
+static bool is_stalled_locked(struct journal *j) NEEDS(j->mu)
+{
+	return j->busy_ms <= clock_ms() - JOURNAL_STALL_MS;
+}
+
+struct journal_state journal_state(struct journal *j)
+{
+	struct journal_state s = { 0 };
+
+	if (j == NULL)
+		return s;
+	mutex_lock(&j->mu);
+	s = j->state;
+	s.stalled = is_stalled_locked(j);
+	mutex_unlock(&j->mu);
+	return s;
+}
+
+uint64_t journal_id(struct journal *j)
+{
+	struct journal_state s;
+
+	if (j == NULL)
+		return 0;
+	s = journal_state(j);
+	return s.stalled ? 0 : s.id;
+}
+
+bool journal_commit(struct journal *j, const struct saved_batch *b)
+{
+	int64_t deadline_ms = clock_ms() + JOURNAL_STALL_MS;
+	bool committed;
+
+	if (j == NULL)
+		return false;
+	mutex_lock(&j->mu);
+	j->own = *b;
+	batch_hold(b->v.batch);
+	mutex_unlock(&j->mu);
+	wake(j);
+	mutex_lock(&j->mu);
+	while (j->own_row != b->row && j->state.id != 0 &&
+	       !is_stalled_locked(j) &&
+	       cond_wait_until(&j->done, &j->mu, deadline_ms))
+		;
+	committed = j->own_row == b->row;
+	batch_release(j->own.v.batch);
+	j->own.v.batch = NULL;
+	mutex_unlock(&j->mu);
+	return committed;
+}
+
+void journal_retract(struct journal *j, uint64_t seq)
+{
+	int64_t deadline_ms = clock_ms() + JOURNAL_STALL_MS;
+
+	if (j == NULL)
+		return;
+	mutex_lock(&j->mu);
+	j->flushes_asked++;
+	wake(j);
+	while (j->flushes_done < j->flushes_asked &&
+	       cond_wait_until(&j->done, &j->mu, deadline_ms))
+		;
+	if (j->state.committed >= seq)
+		j->state.committed = seq - 1;
+	if (j->state.synced >= seq)
+		j->state.synced = seq - 1;
+	mutex_unlock(&j->mu);
+}
+
+void journal_hurry(struct journal *j, uint64_t seq)
+{
+	if (j == NULL)
+		return;
+	mutex_lock(&j->mu);
+	if (seq > j->wanted) {
+		j->wanted = seq;
+		wake(j);
+	}
+	mutex_unlock(&j->mu);
+}
+
+/* --- life --- */
+
+static void journal_free(struct journal *j)
+{
+	(void)hub_urgency(j->me->hub, -1);
+	store_changes_free(&j->changes);
+	db_free(j->db);
+	files_close(j->wake_fd);
+	cond_destroy(&j->done);
+	mutex_destroy(&j->mu);
+	free(j);
+}
+
+static enum err start(struct journal *j)
+{
+	enum err e;
+
+	mutex_init(&j->mu);
+	cond_init(&j->done);
+	j->sync_ms = j->busy_ms = INT64_MAX;
+	j->db = db_new(&j->me->config);
+	j->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	if (j->db == NULL || j->wake_fd < 0)
+		return ERR_SYSTEM;
+	e = connect_db(j);
+	if (e == ERR_VERSION) {
+		db_close(j->db);
+		complain("peer: %s: %s; upgrade, or set [store] persist = no\n",
+			 db_path(j->db), db_error(j->db));
+		return e;
+	}
+	set_health(j, e == ERR_OK);
+	return thread_start(&j->thread, run, j, "journal");
+}
+
+enum err journal_open(struct member *me)
+{
+	struct journal *j = calloc(1, sizeof *j);
+	enum err e;
+
+	if (j == NULL)
+		return ERR_NOMEM;
+	j->me = me;
+	e = start(j);
+	if (e == ERR_OK)
+		me->journal = j;
+	else
+		journal_free(j);
+	return e;
+}
+
+void journal_close(struct member *me)
+{
+	struct journal *j = me->journal;
+
+	if (j == NULL)
+		return;
+	mutex_lock(&j->mu);
+	j->closing = true;
+	mutex_unlock(&j->mu);
+	wake(j);
+	thread_join(j->thread);
+	journal_free(j);
+	me->journal = NULL;
+}
