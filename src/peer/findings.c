@@ -2,8 +2,12 @@
 
 #include "core/event.h"
 #include "io/exits.h"
+#include "io/control.h"
 #include "io/files.h"
+#include "io/unix_socket.h"
 
+#include <dirent.h>
+#include <stdlib.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -115,6 +119,48 @@ static void look_at_state(struct findings *f, const struct config *c)
 	buf_free(&why);
 }
 
+/* The daemon holds its journal exclusively, so its status has to tell. */
+static void look_at_journal(struct findings *f, char *socket, const char *port)
+{
+	static const char key[] = "\"journal\":\"";
+	struct buf answer = { 0 };
+	const char *state = NULL;
+	int status;
+
+	if (control_call(socket, "status", &status, &answer) == ERR_OK)
+		state = strstr(buf_said(&answer), key);
+	state = state != NULL ? state + strlen(key) : "off\"";
+	if (strncmp(state, "ok\"", 3) == 0)
+		findings_add(f, FINDING_OK, "journal", NULL,
+			     "daemon %s keeps its messages on disk", port);
+	else if (strncmp(state, "off\"", 4) != 0)
+		findings_add(f, FINDING_WRONG, "journal",
+			     "make its state_dir writable, with free space; "
+			     "the daemon retries by itself",
+			     "daemon %s keeps messages in memory only: %.*s",
+			     port, (int)strcspn(state, "\""), state);
+	buf_free(&answer);
+}
+
+static void look_at_daemons(struct findings *f, const char *directory)
+{
+	struct dirent **entries = NULL;
+	int n = scandir(directory, &entries, NULL, alphasort);
+
+	for (int i = 0; i < n; i++) {
+		const char *port = unix_socket_name("peer", entries[i]->d_name);
+		char *socket =
+			port != NULL ? unix_socket_path(directory, "peer", port)
+				     : NULL;
+
+		if (socket != NULL)
+			look_at_journal(f, socket, port);
+		free(socket);
+		free(entries[i]);
+	}
+	free(entries);
+}
+
 /* A link has a reader and a writer; any other connection has one thread. */
 void doctor_look_at_host(struct findings *f, const struct config *c)
 {
@@ -131,4 +177,5 @@ void doctor_look_at_host(struct findings *f, const struct config *c)
 			      "lower [peer] max_connections");
 	look_at_logs(f, c);
 	look_at_state(f, c);
+	look_at_daemons(f, c->control.directory);
 }
