@@ -54,7 +54,7 @@ endif
 LDLIBS  += $(if $(EDIT),-Wl$(comma)--as-needed $(EDIT))
 # Other flags, other objects: what they were built with stands in a file that
 # is written only when that changes.
-FLAGS   := $(strip $(LINK) $(ALL_CFLAGS))
+FLAGS   := $(strip $(LINK) $(ALL_CFLAGS) $(UNIT_CFLAGS))
 ifneq ($(strip $(file <$(BUILD)/flags)),$(FLAGS))
 $(shell mkdir -p $(BUILD))
 $(file >$(BUILD)/flags,$(FLAGS))
@@ -144,10 +144,11 @@ $(BUILD)/unit/all.a: $(LIB) $(LIBRARY)
 	@mkdir -p $(@D)
 	@rm -f $@
 	@$(AR) rcs $@ $^
+# UNIT_CFLAGS= applies to the tests only, not to the code under test.
 $(BUILD)/unit/%.o: tests/unit/%.c Makefile $(BUILD)/flags
 	@mkdir -p $(@D)
 	@$(SAY) "  CC  $<"
-	@$(CC) $(ALL_CFLAGS) -Itests -Itests/unit -MMD -MP -c -o $@ $<
+	@$(CC) $(ALL_CFLAGS) $(UNIT_CFLAGS) -Itests -Itests/unit -MMD -MP -c -o $@ $<
 # tests/unit/scarce.c stands before malloc and can make it fail.
 SCARCE := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(BUILD)/unit/test_inbox: SCARCE += -Wl,--wrap=channel_open

@@ -2,6 +2,7 @@
 # Builds a release, for the tests that compare this version with it.
 #
 # usage: scripts/released.sh VERSION   prints the directory with its source and bin/
+#        scripts/released.sh --list    prints the versions
 #
 # docs/formats.md names the commit of each release. The source comes from the git
 # history and is built with its own Makefile, once, in build/released/VERSION.
@@ -17,6 +18,10 @@ releases() {
 		docs/formats.md
 }
 
+if [ "$*" = --list ]; then
+	releases | cut -d' ' -f1
+	exit
+fi
 version=${1-}
 commit=$(releases | awk -v version="$version" '$1 == version { print $2 }')
 if [ $# != 1 ] || [ -z "$commit" ]; then

@@ -2,6 +2,7 @@
 # leaves no process behind. To be sourced by bash, from the top directory.
 # shellcheck shell=bash disable=SC2034
 . scripts/lib.sh
+. scripts/background.sh
 
 UNIT_SECONDS=300    # one unit test program that hangs
 SYSTEM_SECONDS=3600 # all process tests of one build; each has its own limit
@@ -51,6 +52,7 @@ finish() {
 		wait_for 10 has_ended "$child" || :
 		kill -KILL -- "-$child" 2>/dev/null || :
 	fi
+	stop_background
 	for pid in $(marked); do
 		kill -KILL "$pid" 2>/dev/null || :
 	done
@@ -90,6 +92,7 @@ stage() {
 	printf '\n== %s\n' "$name"
 	"$@" || fail "$name"
 	times+=("$(printf '%6s s  %s' "$(seconds_since "$begin")" "$name")")
+	check_background
 }
 
 nothing_left() {
@@ -113,12 +116,16 @@ summary() {
 # --- the stages; a build is named by its directory under build/
 
 # build NAME CC SANITIZERS TARGET...: warnings are errors if prepare said so,
-# except for gcc with sanitizers, which change what it sees.
+# except for gcc with sanitizers, which change what it sees. The flags favor
+# compile time: -g1 is enough for stack traces, and optimizing the unit tests
+# takes longer than running them.
 build() {
-	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3
+	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3 level=-O2
 	shift 3
+	[ -z "$sanitizers" ] || level=-O1
 	[ "$cc$sanitizers" = "$cc" ] || [ "$cc" = clang ] || how=(WARN=-w)
 	run make -s -j"$(nproc)" BUILD="build/$name" BIN="build/$name/bin" \
+		CFLAGS="${CFLAGS-$level -g1 -pipe}" UNIT_CFLAGS=-O0 \
 		CC="$cc" SAN="$sanitizers" "${how[@]}" "$@"
 }
 

@@ -52,14 +52,40 @@ process_tests() {
 		-m hosts -n $WORKERS
 }
 
+# Without the git history (status 3), the tests that need a release are skipped.
+build_releases() {
+	local version
+	for version in $(scripts/released.sh --list); do
+		scripts/released.sh "$version" || [ $? = 3 ] || return 1
+	done
+}
+
+# Sets threaded to the unit test programs that start threads.
+find_threaded() {
+	mapfile -t threaded < <(nm -AD build/gcc/unit/test_*[!.]? |
+		sed -n 's/:.* pthread_create.*//p')
+}
+
+# These stages only compute, and fill the time in which the others wait.
+queue_background() {
+	background 'build the releases' build_releases
+	background 'structure' checks
+	background 'simulated networks' simulated gcc --fixed
+	[ $tier = --full ] || return 0
+	find_threaded
+	background 'build with gcc (asan)' \
+		build asan gcc address,undefined all unit replays
+	background 'build with clang (tsan)' build tsan clang thread \
+		all library-tests "${threaded[@]/gcc/tsan}"
+	background 'linters' scripts/lint.sh
+}
+
 quick() {
-	stage 'build with gcc' build gcc gcc '' all unit sim replays benchmarks
-	stage 'structure' checks
 	stage 'unit tests' unit gcc
 	stage 'kept fuzz inputs' replay gcc
-	stage 'simulated networks' simulated gcc --fixed
-	stage 'old and new versions' processes gcc tests/compat -n $WORKERS
 	process_tests
+	await 'build the releases'
+	stage 'old and new versions' processes gcc tests/compat -n $WORKERS
 }
 
 # Root passes every permission check, and so hides what fails for other users.
@@ -75,32 +101,26 @@ sanitized() {
 }
 
 sanitizers() {
-	local program threaded=()
 	settle_addresses
 	export SEEDPEER_SLOW=$SLOW
-	stage 'build with gcc (asan)' \
-		build asan gcc address,undefined all unit replays
+	await 'build with gcc (asan)'
 	stage 'unit tests (asan)' unit asan
 	stage 'kept fuzz inputs (asan)' replay asan
 	sanitized asan
 
-	for program in build/gcc/unit/test_*[!.]?; do
-		# To its end: grep -q would stop nm halfway, which counts as no.
-		! nm -D "$program" | grep ' pthread_create' >/dev/null ||
-			threaded+=("$program")
-	done
-	stage 'build with clang (tsan)' build tsan clang thread \
-		all library-tests "${threaded[@]/gcc/tsan}"
+	await 'build with clang (tsan)'
 	stage 'unit tests (tsan)' unit tsan "${threaded[@]}"
 	sanitized tsan
 }
 
 prepare $tier
-[ $tier = --test ] || stage 'linters' run scripts/lint.sh
+stage 'build with gcc' build gcc gcc '' all unit sim replays benchmarks
+queue_background
 quick
 [ $tier = --test ] || {
 	[ $EUID != 0 ] || as_nobody gcc unprivileged
 	stage 'the page in a browser' with_hosts processes gcc tests/browser
 	sanitizers
 }
+await
 summary
