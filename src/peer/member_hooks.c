@@ -66,7 +66,7 @@ static void mark(void *ctx, const struct member_record *record)
  * repeated, because a list may be incomplete and the queue may be full. */
 static void compare(struct member_hooks *m)
 {
-	bool complete = !watch_is_incomplete(m->watch);
+	bool complete = watch_knows_all(m->watch);
 
 	update_self(m);
 	mutex_lock(&m->mu);

@@ -373,6 +373,16 @@ bool watch_is_incomplete(struct watch *w)
 	return incomplete;
 }
 
+bool watch_knows_all(struct watch *w)
+{
+	bool all;
+
+	mutex_lock(&w->mu);
+	all = 2 * __builtin_popcountll(w->complete) >= (int)w->source_count;
+	mutex_unlock(&w->mu);
+	return all;
+}
+
 size_t watch_each(struct watch *w, roster_taker *take, void *ctx)
 {
 	size_t n;

@@ -30,6 +30,8 @@ enum watch_state { WATCH_READING, WATCH_READY, WATCH_NO_SEED };
 enum watch_state watch_wait(struct watch *w, int64_t deadline_ms);
 /* Whether members may be missing because seeds are recovering their lists. */
 bool watch_is_incomplete(struct watch *w);
+/* Whether enough seeds gave complete lists that no member can be missing. */
+bool watch_knows_all(struct watch *w);
 size_t watch_each(struct watch *w, roster_taker *take, void *ctx);
 /* Stops its threads and frees it. NULL is fine. */
 void watch_close(struct watch *w);

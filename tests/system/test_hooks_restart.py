@@ -104,6 +104,18 @@ def test_member_hooks_catch_up_at_start(net):
     assert (net.directory / "state/hooks.members.bad").exists()
 
 
+def test_a_missing_member_is_not_dead_while_most_seeds_are_unreachable(net):
+    net.set_up(3)
+    net.seed(0)
+    other = net.peer(wait=True, settings={"peer.name": "listed"})
+    wait_until(lambda: other.address in net.listed(0), 10)
+    (net.directory / "state").mkdir(mode=0o700)
+    (net.directory / "state/hooks.members").write_text(
+        "seedpeer-members-1\n+ 127.0.0.1:1 7 missing\n")
+    start(net, ("member_join", "member_death"))
+    expect(net, "member_join:listed")
+
+
 def test_a_hook_gets_its_whole_message_after_the_daemon_is_killed(net):
     net.start_seeds(1, gossip__max_data="1M")
     peer = net.peer(wait=True, settings={"hooks.message": (

@@ -2,6 +2,7 @@
 
 #include "core/member_view.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <uthash.h>
 
@@ -41,6 +42,7 @@ static struct view_entry *add(struct member_view *v,
 
 static void forget(struct member_view *v, struct view_entry *e)
 {
+	assert((e == v->table) == (e->hh.prev == NULL));
 	HASH_DEL(v->table, e);
 	free(e);
 }
