@@ -131,7 +131,8 @@ static bool is_due(void *ctx, const struct sub_event *e)
 	struct hook_feed *f = ctx;
 
 	return e->batch == NULL || !set_has(&f->restored, &e->range) ||
-	       !set_has(&f->was_handled, &e->range);
+	       !set_has(&f->was_handled, &e->range) ||
+	       e->range.first <= hub_announced(f->me->hub, &e->range.run);
 }
 
 /* A member that starts without neighbors runs its hooks meanwhile, and collects

@@ -70,6 +70,39 @@ def test_resume_repeats_only_an_interrupted_hook(net, stop, repeated):
     expect(net, f"{repeated} c d")
 
 
+def test_a_single_machine_runs_only_the_unhandled_part_of_its_journal(net):
+    net.start_seeds(1)
+    hold = net.directory / "hold.b"
+    hold.touch()
+    peer = start(net, resume="no")
+    assert net.send([b"a", b"b", b"c"]).returncode == 0
+    expect(net, "a b")
+    peer.send_signal(signal.SIGTERM)
+    assert peer.wait() == 0
+    hold.unlink()
+    start(net, resume="no")
+    expect(net, "b c")
+
+
+def test_history_is_replayed_in_the_order_in_which_the_hook_got_it(net):
+    net.start_seeds(1)
+    keeper = net.peer(wait=True)
+    one, two = publisher(net, keeper), publisher(net, keeper)
+    one("a", time=1001)
+    one("c", time=1003)
+    two("b", time=1002)
+    peer = start(net, resume="no")
+    expect(net, "a b c")
+    one("d", time=3000)
+    expect(net, "a b c d")
+    two("e", time=2000)  # its clock is behind
+    expect(net, "a b c d e")
+    assert peer.ends() == 0
+    two("f", time=2001)
+    start(net, resume="no")
+    expect(net, "a b c d e f")
+
+
 def test_a_backlog_larger_than_the_queue_runs_in_order_of_publication(net):
     net.start_seeds(1, gossip__max_data="1M")
     keeper = net.peer(wait=True)
