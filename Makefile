@@ -245,7 +245,7 @@ $(BUILD)/inject: $(INJECT) $(LIB)
 
 # scripts/bench.sh: the yardsticks have nothing of ours in them, the others look
 # at the hot functions, or put load on a seed. Each is one file.
-YARDS := $(addprefix $(BUILD)/bench/,floor_flood floor_tree nats_node)
+YARDS := $(addprefix $(BUILD)/bench/,floor_flood floor_tree nats_node jetstream_client)
 BENCHES := $(patsubst tests/bench/%.c,$(BUILD)/bench/%,$(wildcard tests/bench/*.c))
 $(YARDS): $(BUILD)/bench/%: tests/bench/%.c tests/bench/floor.h $(BUILD)/flags
 	@mkdir -p $(@D)
@@ -274,7 +274,7 @@ ifndef SEEDPEER_BIN
 endif
 	SEEDPEER_BIN=$(or $(SEEDPEER_BIN),$(TORTURED)/bin) tests/torture/torture.py \
 	  --minutes $(MINUTES) --peers $(PEERS) --slow $(SLOW) \
-	  $(if $(SEED),--seed $(SEED)) $(if $(RATE),--rate $(RATE))
+	  $(if $(SEED),--seed $(SEED)) $(if $(RATE),--rate $(RATE)) $(if $(SETUP),--setup $(SETUP))
 
 demo: ; ./scripts/demo.sh
 test: ; ./scripts/test.sh

@@ -4,7 +4,7 @@ this needs and calls it.
 
 usage: bench.py --bin DIR --yards DIR [OPTION]...
   --bin DIR         bin/seed and bin/peer to be measured
-  --yards DIR       floor_flood, floor_tree, nats_node and micro
+  --yards DIR       floor_flood, floor_tree, nats_node, jetstream_client and micro
   --rounds N        how often everything is measured; medians count (5)
   --quick           one round and small sizes: does it work?
   --only ROW,...    some groups of rows: {groups}
@@ -28,6 +28,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+import durable
 import extras
 import machine
 import report
@@ -37,7 +38,7 @@ from drive import drive, prepare
 from network import Failed
 from phases import client
 
-EXTRAS = {"micro": extras.micro, "seed": extras.seed}
+EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal}
 
 
 def options(argv):

@@ -1,0 +1,141 @@
+"""Three servers on 127.0.0.1 for durable.py: our daemons, or NATS JetStream.
+
+A cluster has start(), and gives the commands of its clients: sender() and reader(i).
+"""
+
+import contextlib
+import json
+import shutil
+import socket
+import subprocess
+import time
+
+from network import Failed
+
+SERVERS = range(3)
+WAIT_SECONDS = 60
+NATS_SERVER = shutil.which("nats-server") or shutil.which("/usr/sbin/nats-server")
+
+
+class Cluster:
+    def __init__(self, directory, base):
+        self.directory, self.base = directory, base
+        self.processes = []
+        self.errors = directory / "errors"
+
+    def spawn(self, argv, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL):
+        with self.errors.open("ab") as errors:
+            self.processes.append(subprocess.Popen(
+                [str(word) for word in argv], stdin=stdin, stdout=stdout, stderr=errors,
+                cwd=self.directory))
+        return self.processes[-1]
+
+    def wait(self, condition, what, pause=0.05):
+        """Returns the first true result. Fails as soon as a process has failed."""
+        deadline = time.monotonic() + WAIT_SECONDS
+        while not (result := condition()):
+            if time.monotonic() > deadline or any(p.poll() for p in self.processes):
+                raise Failed(f"waiting for {what}: {self.errors.read_text()[-1000:]}")
+            time.sleep(pause)
+        return result
+
+    def close(self):
+        for process in self.processes:
+            process.kill()
+            process.wait()
+
+
+class Daemons(Cluster):
+    """A seed and three daemons with a key and default settings."""
+
+    def __init__(self, directory, base, programs, persist):
+        super().__init__(directory, base)
+        self.programs, self.persist = programs, persist
+
+    def command(self, i, *options, program="peer"):
+        return [self.programs / program, "-c", "config.ini", "--log-level", "warn",
+                "--set", f"control.directory=run{i}", *options]
+
+    def status(self, i):
+        done = subprocess.run(self.command(i, "--to", str(self.base + i), "status"),
+                              cwd=self.directory, capture_output=True, check=False)
+        return json.loads(done.stdout) if done.returncode == 0 else {}
+
+    def start(self):
+        key = self.directory / "key"
+        key.touch(0o600)
+        key.write_bytes(subprocess.check_output([self.programs / "peer", "--genkey"]))
+        (self.directory / "config.ini").write_text(
+            f"[seeds]\ns = 127.0.0.1:{self.base - 1}\n[security]\nkey_file = key\n"
+            + ("" if self.persist else "[store]\npersist = no\n"))
+        self.spawn(self.command("s", "--log-dir", "log", "s", program="seed"))
+        self.wait(lambda: any(self.directory.glob("runs/*.sock")), "the seed")
+        for i in SERVERS:
+            self.spawn(self.command(i, "--log-dir", "log", "-l", f"127.0.0.1:{self.base + i}",
+                                    "--set", f"peer.state_dir=state{i}"))
+            self.wait(lambda: self.status(i).get("neighbors") == i, f"the links of daemon {i}")
+
+    def sender(self):
+        return self.command(0, "--send")
+
+    def reader(self, i):
+        return self.command(i, "--receive")
+
+    def verify(self, count):
+        """A program that joins by itself, or a failing journal, would measure something else."""
+        for i in SERVERS:
+            status = self.status(i)
+            if (bool(status["journal_up"]) != self.persist or not status["clients"]
+                    or status["published"] != (count if i == 0 else 0)):
+                raise Failed(f"daemon {i} did not run as intended: {status}")
+
+
+class JetStream(Cluster):
+    """A stream in files with three replicas. Other choices favor its speed: no TLS, no size
+    limit, the publisher at the leader, and consumers in memory that acknowledge nothing."""
+
+    def __init__(self, directory, base, yards):
+        super().__init__(directory, base)
+        self.client = yards / "jetstream_client"
+
+    def try_request(self, subject, body):
+        """The API's answer, or None while the cluster is not ready."""
+        text = json.dumps(body)
+        with contextlib.suppress(OSError), \
+                socket.create_connection(("127.0.0.1", self.base), 1) as server, \
+                server.makefile("rb") as lines:
+            server.sendall(('CONNECT {"verbose":false}\r\nSUB r 1\r\n'
+                            f"PUB $JS.API.{subject} r {len(text)}\r\n{text}\r\n").encode())
+            for line in lines:
+                if line.startswith(b"{"):
+                    answer = json.loads(line)
+                    return None if "error" in answer else answer
+        return None
+
+    def request(self, subject, **body):
+        return self.wait(lambda: self.try_request(subject, body), subject)
+
+    def start(self):
+        routes = [f"nats://127.0.0.1:{self.base + len(SERVERS) + i}" for i in SERVERS]
+        for i in SERVERS:
+            self.spawn([NATS_SERVER, "-a", "127.0.0.1", "-p", self.base + i, "-n", i, "-js",
+                        "-sd", f"state{i}", "--cluster_name", "bench", "--cluster", routes[i],
+                        "--routes", ",".join(routes)])
+        self.request("STREAM.CREATE.b", name="b", subjects=["b"], storage="file", num_replicas=3)
+
+    def sender(self):
+        leader = self.request("STREAM.INFO.b")["cluster"]["leader"]
+        return [self.client, "send", self.base + int(leader), "b"]
+
+    def reader(self, i):
+        """Connects to the server that runs the consumer, which saves a hop."""
+        consumer = self.request(f"CONSUMER.DURABLE.CREATE.b.c{i}", stream_name="b", config={
+            "durable_name": f"c{i}", "deliver_subject": f"d{i}", "ack_policy": "none",
+            "flow_control": True, "idle_heartbeat": 5 * 10**9, "num_replicas": 1,
+            "mem_storage": True})
+        return [self.client, "receive", self.base + int(consumer["cluster"]["leader"]), f"d{i}"]
+
+    def verify(self, count):
+        stream = self.request("STREAM.INFO.b")
+        if stream["state"]["messages"] != count or len(stream["cluster"]["replicas"]) != 2:
+            raise Failed(f"the stream did not run as intended: {stream}")
