@@ -81,8 +81,8 @@ int seedpeer_send(seedpeer *p, const char *topic, const void *data,
  * n if an error came after the first. */
 int seedpeer_sendv(seedpeer *p, const char *topic, const struct iovec *v,
 		   int n);
-/* Waits until a neighbor has all that was published. Without a time limit it
- * gives up when there was no neighbor for "wait". */
+/* Waits until all that was published is acknowledged. Without a time limit it
+ * gives up after "wait" without any acknowledgement. */
 int seedpeer_flush(seedpeer *p, int timeout_ms);
 
 /* 0 and the next event, or -ETIMEDOUT, or -EINTR. The event is the caller's

@@ -63,7 +63,7 @@ keys() {
 	function limit(x) {
 		gsub(/MEMORY_MAX\(|[ *)]/, "", x)
 		sub(/SHORTEST/, "10ms", x); sub(/HOUR/, "1h", x); sub(/DAY/, "24h", x)
-		sub(/B$/, "", x)
+		sub(/DECADE/, "87600h", x); sub(/B$/, "", x)
 		return (x ~ /^[KMG]$/ ? 1 : "") x
 	}
 	function range(kind, a) {
@@ -77,7 +77,8 @@ keys() {
 		if (kind ~ /^(PATH|NAME|COMMAND)/)
 			return "a " tolower(substr(kind, 1, index(kind "_", "_") - 1)) \
 				(kind ~ /NONE/ ? " or empty" : "")
-		return (kind ~ /OFF/ ? "0 or " : "") limit(a[3]) " to " limit(a[4])
+		return (kind ~ /OFF/ ? "0 or " : kind ~ /ALWAYS/ ? "always or " : "") \
+			limit(a[3]) " to " limit(a[4])
 	}
 	/^words/ {
 		for (i = 4; i < NF - 2; i += 2) words[$2] = words[$2] (i > 4 ? ", " : "") $i

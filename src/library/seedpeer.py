@@ -232,7 +232,7 @@ class Peer:
             del left[:self._call(_lib.seedpeer_sendv, _topic(topic), vector, len(left))]
 
     def flush(self, timeout: float | None = None) -> None:
-        """Waits until a neighbor has all that was published, or raises TimeoutError."""
+        """Waits until all that was published is acknowledged, or raises TimeoutError."""
         self._call(_lib.seedpeer_flush, _milliseconds(timeout))
 
     def receive(self, timeout: float | None = None) -> Event:

@@ -32,6 +32,7 @@ struct standing {
 	bool alone;  /* and nobody else */
 	bool held;
 	enum company company;
+	bool reached;    /* its host answered, if only with a refusal */
 	uint64_t doubts; /* seeds.doubts when `company` was requested */
 	struct hash value;
 	size_t count; /* seeds that its name stands for; 0: not known */
@@ -262,14 +263,18 @@ static void note_company(const struct seed_job *j, enum err e,
 	standing = standing_locked(j->seeds, &j->seed);
 	if (standing != NULL) {
 		standing->company = company;
+		standing->reached = e == ERR_OK || e == ERR_REFUSED;
 		standing->doubts = j->doubts;
 	}
 	mutex_unlock(&j->seeds->mu);
 }
 
+/* A seed that is cut off together with this peer lists no other member either,
+ * so the hosts of most seeds must be within reach. */
 enum company seeds_company(struct seeds *s)
 {
 	enum company result = COMPANY_UNKNOWN;
+	size_t reached = 0;
 
 	mutex_lock(&s->mu);
 	for (size_t i = 0; i < s->count; i++) {
@@ -279,7 +284,10 @@ enum company seeds_company(struct seeds *s)
 
 		if (!stale && standing->company > result)
 			result = standing->company;
+		reached += standing->reached && standing->doubts == s->doubts;
 	}
+	if (result == COMPANY_NONE && reached <= s->count / 2)
+		result = COMPANY_UNKNOWN;
 	mutex_unlock(&s->mu);
 	return result;
 }

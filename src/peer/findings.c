@@ -7,10 +7,10 @@
 #include "io/unix_socket.h"
 
 #include <dirent.h>
-#include <stdlib.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 

@@ -206,20 +206,17 @@ void mutex_unlock(struct mutex *m) UNCHECKED
 
 void complain(const char *fmt, ...)
 {
-	static const char unsent[] = "peer: %llu %s%s not published\n";
 	char text[COMPLAIN_MAX];
 	va_list args;
 	int n;
 
 	va_start(args, fmt);
-	if (strcmp(fmt, unsent) == 0)
-		world.unsent = va_arg(args, unsigned long long);
-	else if (strstr(fmt, "not sent") != NULL)
-		world.refused++;
-	va_end(args);
-	va_start(args, fmt);
 	n = vsnprintf(text, sizeof text, fmt, args);
 	va_end(args);
+	if (strstr(text, " not published\n") != NULL)
+		world.unsent = strtoull(text + strlen("peer: "), NULL, 10);
+	else if (strstr(fmt, "not sent") != NULL)
+		world.refused++;
 	assert_in_range(n, 1, sizeof text - 1);
 	assert_int_equal(text[n - 1], '\n');
 }
@@ -400,10 +397,10 @@ enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n)
 	return endpoint_wait_linked(e);
 }
 
-uint64_t endpoint_unsent(struct endpoint *e)
+struct balance endpoint_balance(struct endpoint *e)
 {
 	(void)e;
-	return 0;
+	return (struct balance){ 0 };
 }
 
 /* The next line of what was typed that is not too long. */

@@ -374,9 +374,11 @@ FAKE(uint64_t, hub_next_seq, struct hub *h, struct identity *self)
 	return node_next_seq(world.f->node);
 }
 
-FAKE(enum err, hub_publish, struct hub *h, struct batch *b, bool is_news,
+FAKE(enum err, hub_publish, struct hub *h, const struct publication *p,
      size_t *sent)
 {
+	struct batch *b = p->messages.v.batch;
+
 	publish_batch(world.f, b);
 	*sent = b->n;
 	return ERR_OK;

@@ -396,7 +396,9 @@ static struct batch *message(size_t n)
 static enum err publish_it(struct fixture *f, struct batch *b)
 {
 	size_t sent;
-	enum err e = hub_publish(f->peer.member.hub, b, false, &sent);
+	enum err e = hub_publish(
+		f->peer.member.hub,
+		&(struct publication){ .messages.v = batch_all(b) }, &sent);
 
 	assert_int_equal(sent, e == ERR_OK);
 	return e;
@@ -533,7 +535,11 @@ FIXTURE_TEST(a_publisher_hears_how_many_of_a_batch_were_sent)
 	assert_non_null(b);
 	b->run = self;
 	takes_max = 2;
-	assert_int_equal(hub_publish(f->peer.member.hub, b, false, &sent), ERR_NOMEM);
+	assert_int_equal(
+		hub_publish(f->peer.member.hub,
+			    &(struct publication){ .messages.v = batch_all(b) },
+			    &sent),
+		ERR_NOMEM);
 	assert_int_equal(sent, 2);
 	batch_release(b);
 }

@@ -128,9 +128,9 @@ static const struct row rows[] = {
 	{ "json", NULL, OPT_JSON, FOR_SEED, FLAG(json), NULL, NULL,
 	  "with --to: a JSON object per line" },
 	{ "wait", "SECONDS", OPT_WAIT, FOR_PEER, FLAG(wait_given), NULL, NULL,
-	  "with --send: give up after so long without a\n"
-	  "neighbor (default 10); with --receive alone:\n"
-	  "leave after so long without a message" },
+	  "with --send: give up after so long without an\n"
+	  "acknowledgement (default 10); with --receive\n"
+	  "alone: leave after so long without a message" },
 	{ "to", "[PORT] COMMAND", OPT_TO, FOR_PEER, 0, NULL, NULL,
 	  "run a prompt command in the peer at PORT (or with\n"
 	  "that socket, a path), and print what it says; no\n"
