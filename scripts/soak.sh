@@ -95,17 +95,20 @@ tsan() {
 		processes tsan tests/system tests/hostile -n $WORKERS
 }
 
-# tortured NAME: half an hour, with the programs of that build.
+# tortured NAME SETUP: 15 minutes, with the programs of that build.
 tortured() {
 	SEEDPEER_BIN=build/$1/bin run "${wrap[@]}" "$python" \
-		tests/torture/torture.py --minutes 30 --slow $SLOW && nothing_left
+		tests/torture/torture.py --minutes 15 --slow $SLOW --setup "$2" &&
+		nothing_left
 }
 
 torture() {
 	asan_build
-	stage 'torture (asan)' tortured asan
+	stage 'torture, daemons (asan)' tortured asan daemons
+	stage 'torture, members (asan)' tortured asan members
 	tsan_build
-	stage 'torture (tsan)' tortured tsan
+	stage 'torture, daemons (tsan)' tortured tsan daemons
+	stage 'torture, members (tsan)' tortured tsan members
 }
 
 faults() {

@@ -97,6 +97,7 @@ def stranger(world, chance, beat):
     """Is accepted, publishes, and is gone with a reset; who heard it passes it on. It leaves
     out numbers that nobody will ever find."""
     with client.FakePeer(host=world.hosts.observer) as fake:
+        world.strangers.add((fake.address, fake.incarnation))
         links = _join(world, chance, fake)
         for i in range(chance.choice((1, 30, 300))):
             said = client.frame(fake.next_message(f"stranger says {i}"))

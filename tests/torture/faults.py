@@ -87,7 +87,7 @@ class Faults:
             "seed kill -9": (world.live_seeds, self.kill),
             "stop, short": (world.everybody, self.stop),
             "stop, long": (world.everybody, self.stop),
-            "output unread": (world.peers, self.leave_unread),
+            "output unread": (world.outputs, self.leave_unread),
             "burst": (world.publishers, self.burst),
         }[step.kind]
         those = those()

@@ -163,6 +163,9 @@ class Judge:
 
     # --- all of it
 
+    def finish(self):
+        """Further checks after the last round."""
+
     def settle(self):
         """Quiet: waits until all is whole, at most so long, and notes what is not."""
         whole = (self.wait(self.not_there, 30, "everybody answers") and

@@ -28,6 +28,13 @@ WEIGHTS = {
     "stranger": 4,        # joins, publishes and is gone
     "black hole": 3,      # joins, answers, and forwards nothing
 }
+DAEMON_WEIGHTS = {
+    **WEIGHTS,
+    "clients SIGTERM": 6,  # the --since-last of one or two machines
+    "clients kill -9": 6,  # and their --send
+    "all SIGTERM": 2,      # all daemons, seeds and these clients at once
+    "all kill -9": 3,
+}
 
 
 @dataclass
@@ -60,10 +67,10 @@ def _beats(chance, kind):
     return chance.choice((0, chance.uniform(0, 0.5), chance.uniform(0, 2)))
 
 
-def steps(seed, seconds, interval):
+def steps(seed, seconds, interval, table):
     """One about every `interval` seconds."""
     chance = random.Random(f"torture {seed}")
-    kinds, weights = list(WEIGHTS), list(WEIGHTS.values())
+    kinds, weights = list(table), list(table.values())
     out, at = [], interval
     while at < seconds:
         kind = chance.choices(kinds, weights)[0]

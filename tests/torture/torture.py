@@ -2,10 +2,15 @@
 """Twenty peers and three seeds, all of whom are made to suffer, and must keep every promise.
 
 usage: tests/torture/torture.py [--minutes 30] [--seed N] [--peers 20] [--rate R] [--slow S]
+                                [--setup daemons|members]
+
+daemons   (default) a key, daemons with journals, and clients and resuming hooks on them
+          (machines.py); also restarts of all at once (durability.py)
+members   no key and no journal; every peer is a pipeline that joins by itself (world.py)
 
 Peers publish all the time, while they are killed, stopped, asked to leave and started
 again, cut off from one another, lied to and flooded, and the seeds as well (plan.py).
-Two fifths of the peers are never ended. Every five minutes, and at the end, it is quiet,
+Two fifths of the peers are never ended singly. Every five minutes, and at the end, it is quiet,
 and then everything must be there once, in one network, with nothing left over (judge.py).
 
 With root, ip and nft every peer and seed is a host of its own (tests/system/hosts.py);
@@ -38,12 +43,16 @@ for name, value in {
 import hosts as netns  # noqa: E402
 import net  # noqa: E402
 import plan  # noqa: E402
+from durability import DurabilityJudge, Restarts  # noqa: E402
 from faults import Faults  # noqa: E402
 from judge import Judge  # noqa: E402
+from machines import Machines  # noqa: E402
 from world import World  # noqa: E402
 
 ROUND = 300     # seconds between two quiet times
 INTERVAL = 1.4  # from step to step
+SETUPS = {"daemons": (Machines, DurabilityJudge, Restarts, plan.DAEMON_WEIGHTS),
+          "members": (World, Judge, Faults, plan.WEIGHTS)}
 
 
 class Loopback:
@@ -88,7 +97,9 @@ def options():
     p.add_argument("--peers", type=int, default=20)
     p.add_argument("--rate", type=float, default=20, help="lines a second, of all together")
     p.add_argument("--slow", type=float, default=1, help="stretches all times but the total")
+    p.add_argument("--setup", choices=SETUPS, default="daemons")
     o = p.parse_args()
+    o.world, o.judge, o.faults, o.weights = SETUPS[o.setup]
     if not 5 <= o.peers <= 200 or o.minutes <= 0 or o.slow < 1:
         p.error("5 to 200 peers, a positive time, and at least --slow 1")
     o.wrap = []
@@ -128,7 +139,7 @@ def hurt(world, faults, steps):
 
 def run(world, o, beat):
     """All rounds, up to the first problem; then SIGTERM to all at once."""
-    judge, faults = Judge(world), Faults(world, beat)
+    judge, faults = o.judge(world), o.faults(world, beat)
     for s in world.seeds:
         world.start_seed(s)
     for p in world.places:
@@ -136,7 +147,7 @@ def run(world, o, beat):
     world.thread.start()
     judge.settle()
     judge.measure_base()
-    steps = plan.steps(o.seed, o.minutes * 60, INTERVAL)
+    steps = plan.steps(o.seed, o.minutes * 60, INTERVAL, o.weights)
     rounds = int(steps[-1].at // ROUND) + 1 if steps else 0
     for i in range(rounds):
         world.rate = o.rate
@@ -148,6 +159,8 @@ def run(world, o, beat):
         if world.problems:
             break
         say(f"{i + 1} of {rounds} rounds: {world.counts['delivered']} deliveries, all well")
+    if not world.problems:
+        judge.finish()
     for daemon in world.everybody():
         world.terminate(daemon)
     while any(p.daemon.running() for p in world.places + world.seeds):
@@ -162,9 +175,10 @@ def say(text):
 def table(world, o, seconds):
     c, stops = world.counts, sorted(world.stop_seconds) or [0.0]
     rows = [("random seed", f"{o.seed}, {seconds / 60:.1f} minutes, {o.peers} peers, 3 seeds"),
+            ("setup", o.setup),
             ("programs", str(net.BIN)),
             ("hosts", world.hosts.why_not or f"{world.hosts.n} network namespaces"),
-            *((kind, c[kind]) for kind in plan.WEIGHTS),
+            *((kind, c[kind]) for kind in o.weights),
             ("peers, seeds killed", f"{c['peers killed']}, {c['seeds killed']}"),
             ("SIGTERMs of processes", f"{len(stops)}: {c['exit 0']} exit 0, "
              f"{c['exit 1, unsent lines told']} exit 1 with unsent lines told"),
@@ -172,7 +186,7 @@ def table(world, o, seconds):
              f"p99 {stops[int(len(stops) * 0.99)]:.2f} s, longest {stops[-1]:.2f} s"),
             ("messages published", f"{len(world.ids)} heard of"),
             *((what, c[what]) for what in
-              ("delivered", "lost", "delivered twice", "sanitizer reports"))]
+              (*world.COUNTS, "delivered", "lost", "delivered twice", "sanitizer reports"))]
     say("\n".join(f"{name:30} {value}" for name, value in rows))
 
 
@@ -185,7 +199,7 @@ def torture(o, directory):
     n = o.peers + 3
     where = Loopback(n, why_not) if why_not else Apart(n)
     beat = 2.0 * o.slow
-    world, begin = World(where, directory, o, settings(beat, not why_not)), time.monotonic()
+    world, begin = o.world(where, directory, o, settings(beat, not why_not)), time.monotonic()
     try:
         run(world, o, beat)
     finally:
@@ -210,7 +224,7 @@ def main():
     if problems:
         say("\n".join(["", *problems[:20]]))
         say(f"\nFAILED: {len(problems)} problems; logs are in {directory}. The same plan again:\n"
-            f"  SEEDPEER_BIN={net.BIN} tests/torture/torture.py --seed {o.seed} "
+            f"  SEEDPEER_BIN={net.BIN} tests/torture/torture.py --seed {o.seed} --setup {o.setup} "
             f"--minutes {o.minutes:g} --peers {o.peers} --rate {o.rate:g} --slow {o.slow:g}")
         return 1
     shutil.rmtree(directory)

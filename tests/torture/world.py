@@ -25,8 +25,7 @@ from net import PEER, REPORT, SEED, Patience, Process
 PENDING_MAX = 1 << 18  # bytes that wait for a peer that does not read its stdin
 TERM_SECONDS = 2.0     # a daemon says "stop" so soon after SIGTERM
 HANG_SECONDS = 30
-UNSENT = re.compile(r"^peer: (\d+ lines? not published|no neighbor said that it has all messages)$",
-                    re.M)
+UNSENT = re.compile(r"^peer: \d+ lines? (not published$|unconfirmed: )", re.M)
 
 
 def text(name, n):
@@ -104,6 +103,8 @@ class Place:
 
 
 class World:
+    COUNTS = ()  # further rows of the summary
+
     def __init__(self, hosts, directory, options, settings):
         self.hosts = hosts
         self.directory = directory
@@ -114,6 +115,7 @@ class World:
         self.stop_seconds = []
         self.ids = {}           # (run, seq): id, of every message anybody delivered
         self.steady_heard = {}  # run: seqs that a peer delivered which lives throughout
+        self.strangers = set()  # their runs
         self.over = threading.Event()
         self.selector = selectors.DefaultSelector()
         self.rate = 0.0         # lines a second, all publishers together
@@ -140,10 +142,13 @@ class World:
         process.log_path = self.directory / logs / log
         return process
 
+    def seed_options(self, place):
+        return []
+
     def start_seed(self, place):
         place.generation += 1
         name = f"node{place.number}"
-        place.daemon = Daemon(place, self._start(place, "seed", [SEED, name],
+        place.daemon = Daemon(place, self._start(place, "seed", [SEED, name, *self.seed_options(place)],
                                                  f"servers/output_{name}.log"))
 
     def start_peer(self, place, other_port=False, catches_up=True):
@@ -173,6 +178,9 @@ class World:
 
     def publishers(self):
         return [p for p in self.peers() if p.place.sends]
+
+    def outputs(self):
+        return self.peers()
 
     def mortal(self):
         return [p for p in self.peers() if not p.place.steady]
