@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Shows a whole network at work: installs what is missing, builds, starts the
-# seeds of config.ini and some peers, and hands you one more at its prompt. That
-# one also shows the network in a browser, at the address that is printed.
+# seeds of config.ini and some peers, shows that a message survives a crash of
+# all peers, and hands you one more at its prompt. That one also shows the
+# network in a browser, at the address that is printed.
 #
 # usage: scripts/demo.sh [--peers N] [--seconds S]
 #   --peers N     this many peers in the background (default 5)
@@ -60,6 +61,7 @@ uncolored() { sed 's/\x1b\[[0-9;]*m//g'; }
 # --- start and stop
 
 DAEMON_OPTIONS=(--set peer.message_interval=30s) # time to read what is said
+SEED_OPTIONS=() # if the seeds have moved
 logs=bin # where the daemons log
 directory=$(mktemp -d "${TMPDIR:-/tmp}/seedpeer-demo.XXXXXX")
 
@@ -92,8 +94,9 @@ choose_ports() {
 	logs=$directory
 	DAEMON_OPTIONS+=(--log-dir "$logs")
 	while read -r name address; do
-		DAEMON_OPTIONS+=(--set "seeds.$name=127.0.0.1:$(free_port)")
+		SEED_OPTIONS+=(--set "seeds.$name=127.0.0.1:$(free_port)")
 	done <<<"$entries"
+	DAEMON_OPTIONS+=("${SEED_OPTIONS[@]}")
 }
 
 # The peer that is yours shows the network..
@@ -102,6 +105,21 @@ choose_page() {
 	! port_taken $page || page=$(free_port)
 	PAGE_OPTIONS=(--set "http.listen=127.0.0.1:$page" --set http.page=talk)
 }
+
+# A peer keeps its port and its state_dir, and so its journal, over a restart.
+ports=()
+start_journaled_peers() {
+	local i
+	for ((i = 1; i <= 10#$peers; i++)); do
+		ports[i]=${ports[i]-$(free_port)}
+		start "peer $i" "$directory/peer$i.err" \
+			bin/peer "${DAEMON_OPTIONS[@]}" -l "127.0.0.1:${ports[i]}" \
+			--set "peer.state_dir=$directory/state$i" || return 1
+		wait_for 10 peer_status "${ports[i]}" >/dev/null || return 1
+	done
+}
+
+peer_status() { bin/peer --to "$1" status 2>/dev/null; }
 
 start_network() {
 	local seeds
@@ -113,12 +131,44 @@ start_network() {
 	choose_ports
 	seed_count=$(wc -l <<<"$seeds")
 	caption "Starting $seed_count seeds and $peers peers"
-	start_seeds "$directory" && start_peers "$peers" "$directory" || exit 1
+	start_seeds "$directory" && start_journaled_peers || exit 1
+}
+
+list_processes() {
+	local line pid role name log
+	caption 'Running now'
 	for line in "${STARTED[@]}"; do
 		read -r pid _ role name log <<<"$line"
 		printf '%s %s  pid %s  log %s\n' "$role" "$name" "$pid" \
 			"${log#"$PWD/"}"
 	done | indent
+}
+
+# --- a restart of all peers
+
+client() {
+	timeout --foreground 15 bin/peer "${SEED_OPTIONS[@]}" --log-level warn \
+		--set peer.message_interval=0 "$@" </dev/null
+}
+
+show_restart() {
+	local begin outcome=yes got note="written before the crash, number $$"
+	caption 'A message survives a crash of all peers'
+	echo "    \$ bin/peer --send --topic demo '$note'"
+	client --send --topic demo "$note" 2>&1 | indent || outcome=NO
+	echo '    kill -KILL every peer and seed: the message is now only on disk'
+	begin=$(now_ms)
+	signal_started KILL
+	wait_for 5 none_runs || exit 1
+	STARTED=()
+	echo '    start them again, each peer with the journal in its state_dir'
+	start_seeds "$directory" && start_journaled_peers || exit 1
+	echo '    $ bin/peer --receive --topic demo --count 1'
+	got=$(client --receive --topic demo --count 1) || outcome=NO
+	[ "$got" = "$note" ] || outcome=NO
+	echo "    ${got:-(the message did not arrive)}"
+	result $outcome 'a message survived a crash of all peers' \
+		"$(seconds_since "$begin") s"
 }
 
 # --- with a terminal: one peer at its prompt
@@ -192,7 +242,7 @@ for_each_peer() {
 }
 
 is_listed() { grep -q ":$2\"" <<<"$lists"; }
-has_neighbor() { grep -q 'Peer Reply.*accepted' "$3"; }
+has_neighbor() { [[ $(peer_status "$2") == *'"neighbors":'[1-9]* ]]; }
 has_text() { [ "$1" = yours ] || grep -qF "$text" "$3"; }
 
 all_joined() {
@@ -299,6 +349,8 @@ tour_end() {
 build_programs || exit 1
 choose_page
 start_network
+show_restart
+list_processes
 [ -n "$tour" ] || prompt
 begin=$(now_ms)
 start_talking_peer
