@@ -5,6 +5,7 @@
 #   slow        the long system tests: hundreds of cuts, pauses and restarts
 #   hostile     every kind of bad frame and liar, not a sample
 #   clients     a daemon and its clients start in every order, and it stays away
+#   journal     kills, power loss, a stalled disk, old and full journals
 #   released    the system and library tests of 0.2.0, with today's programs
 #   asan tsan   all process tests on a build with these sanitizers
 #   torture     every fault at once, for 30 minutes on each of these builds
@@ -20,8 +21,8 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(slow hostile clients released asan tsan torture faults fuzzing networks
-	figures coverage fresh)
+PARTS=(slow hostile clients journal released asan tsan torture faults fuzzing
+	networks figures coverage fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -65,6 +66,13 @@ clients() {
 	stage 'build with gcc' build gcc gcc '' all
 	SEEDPEER_FULL=1 stage 'every start order' with_hosts \
 		processes gcc tests/system/soak_start_order.py -rfEs -n 16
+}
+
+# One at a time, because some of them measure.
+journal() {
+	stage 'build with gcc' build gcc gcc '' all
+	SEEDPEER_FULL=1 stage 'the journal' \
+		processes gcc tests/system/soak_journal.py -rfEs
 }
 
 # The release's tests run unchanged, in its own source tree. Its C test programs

@@ -1,0 +1,145 @@
+"""A machine whose daemon has a journal, and a disk that can fail under it."""
+
+import contextlib
+import json
+import sqlite3
+import struct
+
+from fixtures import preloaded
+from local_host import OBEY_FILE_MODES, LocalHost
+from net import PEER, SLOW, free_port, wait_until
+
+QUEUED = "queued on this machine"
+UNDO_HEADER = struct.Struct("qqq")
+
+
+def numbered(prefix, count):
+    return [f"{prefix}{i}" for i in range(count)]
+
+
+class JournalHost(LocalHost):
+    def __init__(self, net, name="host", faulty_disk=False, **settings):
+        super().__init__(net, f"{net.host}:{free_port(net.host)}", name, OBEY_FILE_MODES)
+        self.set(peer__state_dir="state", **settings)
+        self.journal = self.directory / "state" / "messages.db"
+        self.env = preloaded("disk_shim", self.directory) if faulty_disk else {}
+        self.process = None
+
+    def set(self, **settings):
+        self.configure({key.replace("__", "."): value for key, value in settings.items()})
+
+    def up(self, **how):
+        self.process = self.daemon(env=self.env, **how)
+        return self
+
+    def down(self):
+        assert self.process.ends(seconds=20) == 0
+
+    def restart(self, **settings):
+        self.down()
+        self.set(**settings)
+        self.up()
+
+    def wait_status(self, **expected):
+        def actual():
+            status = self.status()
+            return {key: status.get(key) for key in expected}
+        try:
+            wait_until(lambda: actual() == expected, 30)
+        except AssertionError:
+            assert actual() == expected
+
+    def run(self, *options, **how):
+        return self.net.run(*self.prefix, PEER, *options, timeout=100, **how)
+
+    def send(self, lines, status=0):
+        """Publishes through the daemon, checks the exit status and returns stderr."""
+        done = self.run("--send", "--wait", str(1 if status else 30 * SLOW),
+                        input="".join(f"{line}\n" for line in lines).encode())
+        assert done.returncode == status, done.stderr
+        return done.stderr.decode()
+
+    def stored(self):
+        """The messages in the store, as a new reader gets them."""
+        count = self.status()["store_messages"]
+        return self.ask("--receive", "--count", str(count)) if count else []
+
+    def texts(self):
+        return [message["data"] for message in self.stored()]
+
+    def expect(self, lines):
+        self.wait_status(store_messages=len(lines))
+        assert sorted(self.texts()) == sorted(lines)
+
+    def diagnosis(self):
+        """The findings of --doctor that concern the journal."""
+        findings = map(json.loads, self.run("--doctor", "--json").stdout.splitlines())
+        return [finding for finding in findings if "journal" in finding.values()]
+
+    def sql(self, script):
+        with contextlib.closing(sqlite3.connect(self.journal)) as db:
+            db.executescript(script)
+
+    def age_journal(self, days):
+        self.sql(f"UPDATE meta SET skew = skew - {days * 86400000}")
+
+    @contextlib.contextmanager
+    def disk(self, fault, number=0):
+        """See disk_shim.c."""
+        path = self.directory / f"disk.{fault}"
+        path.write_bytes(bytes(number))
+        try:
+            yield
+        finally:
+            path.unlink()
+
+    def lose_power(self, survives=lambda: False):
+        """Kills the daemon and undoes unsynced writes. Returns how many."""
+        self.process.kill()
+        return sum(undo_writes(path, survives) for path in self.journal.parent.glob("*.undo"))
+
+
+def read_undo_records(data):
+    at = 0
+    while at + UNDO_HEADER.size <= len(data):
+        file_size, offset, length = UNDO_HEADER.unpack_from(data, at)
+        at += UNDO_HEADER.size + length
+        if at <= len(data):
+            yield file_size, offset, data[at - length:at]
+
+
+def undo_writes(undo, survives):
+    records = list(read_undo_records(undo.read_bytes()))
+    lost = [record for record in records if not survives()]
+    undo.unlink()
+    with contextlib.suppress(FileNotFoundError), open(undo.with_suffix(""), "r+b") as file:
+        for _, offset, before in reversed(lost):
+            file.seek(offset)
+            file.write(before)
+        if lost and len(lost) == len(records):
+            file.truncate(lost[0][0])
+    return len(lost)
+
+
+def single(net, **options):
+    net.start_seeds(1)
+    return JournalHost(net, **options).up()
+
+
+def pair(net, **options):
+    """Two linked machines and their seed. The options apply to the first."""
+    seed, = net.start_seeds(1)
+    other = JournalHost(net, "other").up()
+    wait_until(lambda: other.listen in net.known(), 20, "the seed lists it")
+    host = JournalHost(net, **options).up()
+    host.wait_status(neighbors=1)
+    return host, other, seed
+
+
+def cut_off(net, **options):
+    """Like pair(), but the second machine and the seed are down."""
+    host, other, seed = pair(net, **options)
+    seed.kill()
+    other.down()
+    host.wait_status(neighbors=0)
+    return host, other

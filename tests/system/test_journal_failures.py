@@ -1,0 +1,123 @@
+"""A journal that is unwritable, damaged, too new, or from another network."""
+
+import errno
+
+import pytest
+from journal_host import QUEUED, JournalHost, cut_off, pair, single
+from local_host import KEY
+from net import SLOW
+
+
+def check_failure_is_reported(host, reason):
+    host.wait_status(journal_up=0, journal_failures=1)
+    assert reason in host.status()["journal"]
+    assert any(reason in finding["text"] for finding in host.diagnosis())
+
+
+def check_recovery(host, lines):
+    host.wait_status(journal="ok", journal_up=1, journal_failures=1)
+    assert host.process.log_text().count("keeping messages in memory") == 1
+    host.process.kill()
+    host.up().expect(lines)
+
+
+@pytest.mark.parametrize("error,reason", [(errno.ENOSPC, "full"), (errno.EIO, "I/O error")])
+def test_the_daemon_runs_on_while_writes_fail(net, error, reason):
+    host, other, _ = pair(net, faulty_disk=True)
+    host.send(["before"])
+    with host.disk("errno", error):
+        host.send(["ours"])
+        other.send(["theirs"])
+        check_failure_is_reported(host, reason)
+        host.wait_status(store_messages=3)
+        other.down()
+    check_recovery(host, ["before", "ours", "theirs"])
+
+
+def test_a_read_only_journal_is_restored_once_it_is_writable(net):
+    host = single(net)
+    host.send(["before"])
+    host.down()
+    host.journal.chmod(0o400)
+    host.up().send(["meanwhile"])
+    check_failure_is_reported(host, "Permission denied")
+    host.journal.chmod(0o600)
+    check_recovery(host, ["before", "meanwhile"])
+
+
+def test_a_stalled_disk_delays_the_acknowledgement_but_not_delivery(net):
+    host, other, _ = pair(net, faulty_disk=True)
+    with host.disk("stall"):
+        sender = host.pipeline("--send", "--wait", str(60 * SLOW), "ours")
+        other.send(["theirs"])
+        for machine in (host, other):
+            machine.expect(["ours", "theirs"])
+        host.wait_status(journal="the disk is stalled", journal_up=0)
+        assert sender.running()
+    assert sender.wait() == 0
+
+
+def test_a_queued_message_survives_a_power_loss(net):
+    host, _ = cut_off(net, faulty_disk=True, store__sync="1h")
+    with host.disk("volatile"):
+        assert QUEUED in host.send(["queued"])
+        host.lose_power()
+    assert host.up().status()["unacknowledged"] == 1
+
+
+def test_a_damaged_file_is_moved_aside_and_the_daemon_catches_up(net):
+    host, other, _ = pair(net)
+    other.send(["kept"])
+    host.down()
+    damaged = b"x" * 100 + host.journal.read_bytes()[100:]
+    host.journal.write_bytes(damaged)
+    host.up().expect(["kept"])
+    host.wait_status(journal="ok")
+    assert host.journal.with_suffix(".db.damaged-1").read_bytes() == damaged
+    assert host.process.log_has("moved it to messages.db.damaged-1")
+
+
+@pytest.mark.sanitize
+def test_intact_rows_of_a_damaged_file_are_salvaged(net):
+    host = single(net)
+    for text in ("first", "second", "third"):
+        host.send([text])
+    host.down()
+    damaged = host.journal.read_bytes().replace(b"second", b"sekond")
+    host.journal.write_bytes(damaged)
+    host.up().process.kill()
+    assert host.up().texts() == ["first", "third"]
+    assert host.journal.with_suffix(".db.damaged-1").read_bytes() == damaged
+
+
+def test_a_newer_schema_is_left_untouched(net):
+    host = single(net)
+    host.down()
+    host.sql("PRAGMA user_version = 1000")
+    before = host.journal.read_bytes()
+    assert host.up(wait=False, expect=78).process.wait() == 78
+    assert "schema version 1000 is newer" in host.process.err()
+    host.set(store__persist="no")
+    host.up().down()
+    assert host.journal.read_bytes() == before
+
+
+@pytest.mark.parametrize("keyed,change,reason", [
+    (True, {"peer__network": "blue"}, "another name"),
+    (True, {"security__key_file": ""}, "written with a key"),
+    (False, "seeds", "other seeds"),
+    (True, "seeds", None)])
+def test_a_journal_is_restored_only_into_its_own_network(net, keyed, change, reason):
+    net.set_up(1)
+    if keyed:
+        net.set_key(KEY)
+    host = JournalHost(net, peer__network="red").up()
+    assert host.run("--to", str(host.port), "send", "private").returncode == 0
+    if change == "seeds":
+        net.set_up(1)
+        change = {}
+    host.restart(**change)
+    host.wait_status(journal="ok", store_messages=0 if reason else 1)
+    if reason:
+        assert host.process.log_has(reason)
+        assert b"private" in host.journal.with_suffix(".db.foreign-1").read_bytes()
