@@ -88,13 +88,13 @@ ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
 int fsync(int fd)
 {
 	char path[PATH_MAX];
+	bool is_journal = undo_path(fd, path);
 
-	if (undo_path(fd, path)) {
-		if (disk_fails())
-			return -1;
+	if ((is_journal && disk_fails()) || syscall(SYS_fsync, fd) != 0)
+		return -1;
+	if (is_journal)
 		unlink(path);
-	}
-	return (int)syscall(SYS_fsync, fd);
+	return 0;
 }
 
 int fdatasync(int fildes)

@@ -180,9 +180,9 @@ def test_a_daemon_returns_with_an_old_journal(net, days, network):
     other.wait_clients(1)
     lines = []
 
-    def send(machine, prefix):
-        machine.send(numbered(prefix, 40))
-        lines.extend(numbered(prefix, 40))
+    def send(machine, prefix, count=40):
+        machine.send(numbered(prefix, count))
+        lines.extend(numbered(prefix, count))
         wait_until(lambda: len(running.lines()) >= len(lines), 30, "the reader keeps up")
     send(host, "own")
     send(other, "foreign")
@@ -197,9 +197,9 @@ def test_a_daemon_returns_with_an_old_journal(net, days, network):
     fresh = [other.pipeline("--receive", "--json", settings={"gossip.catch_up": "no"}),
              net.peer("--receive", "--json", settings={"gossip.catch_up": "no"}, wait=True)]
     other.wait_status(clients=2, neighbors=1)
-    send(host.up(), "new")
+    send(host.up(), "new", 10)  # too few to be evicted before they are read
     holds(running.running, 35)  # a gap is reported after lost_after
-    for reader, expected in [(running, lines)] + [(reader, lines[-40:]) for reader in fresh]:
+    for reader, expected in [(running, lines)] + [(reader, lines[-10:]) for reader in fresh]:
         events = [json.loads(line).get("data", line.decode()) for line in reader.lines()]
         assert sorted(events) == sorted(expected)
 
