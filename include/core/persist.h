@@ -21,6 +21,7 @@ struct saved_batch {
 	struct addr from;
 	uint8_t hops;
 	bool own; /* published by a run of this daemon */
+	bool single; /* as a single machine, so no neighbor has to get it */
 };
 
 struct saved_run {
@@ -69,7 +70,7 @@ void saved_run_free(struct saved_run *r);
 void node_mark_unsaved(struct node *n);
 
 /* A row for own messages, which are committed before EV_PUBLISH. */
-int64_t node_reserve_row(struct node *n);
+void node_reserve_row(struct node *n, struct saved_batch *b);
 /* After that event, or in its place: gives the row to the messages that were
  * published, or drops it if there are none. */
 void node_assign_row(struct node *n, const struct saved_batch *b,

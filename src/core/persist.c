@@ -159,9 +159,11 @@ void node_mark_unsaved(struct node *n)
 
 /* --- own messages --- */
 
-int64_t node_reserve_row(struct node *n)
+void node_reserve_row(struct node *n, struct saved_batch *b)
 {
-	return ++n->g.store.unsaved.rows;
+	b->row = ++n->g.store.unsaved.rows;
+	b->own = true;
+	b->single = n->g.single;
 }
 
 /* If the batch became several entries, the first one gets the row, and the

@@ -176,7 +176,8 @@ static enum err read_batch(struct loader *l, sqlite3_stmt *row)
 
 	l->batch =
 		(struct saved_batch){ .hops = (uint8_t)sql.column_int64(row, 3),
-				      .own = sql.column_int64(row, 4) != 0 };
+				      .own = sql.column_int64(row, 4) != 0,
+				      .single = sql.column_int64(row, 4) == 2 };
 	l->batch.row = db_number(row, 0, &bad) - l->db->last_row;
 	l->batch.came_ms = local_ms(l, db_number(row, 1, &bad));
 	l->verified = sql.column_int64(row, 5) != 0;

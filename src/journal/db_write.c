@@ -75,7 +75,7 @@ static int put_batch(struct db *d, const struct saved_batch *b)
 	bind_number(&c, b->came_ms + d->offset_ms);
 	bind_text(&c, addr_is_none(&b->from) ? "" : addr_text(&b->from).s);
 	bind_number(&c, b->hops);
-	bind_number(&c, b->own);
+	bind_number(&c, b->own + b->single);
 	bind_number(&c, batch->key[0] != '\0');
 	bind_number(&c, crypto_checksum(frames, slice_bytes(&b->v)));
 	(void)sql.bind_blob(c.statement, ++c.bound, frames,

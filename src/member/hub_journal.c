@@ -29,10 +29,9 @@ void hub_mark_unsaved(struct hub *h)
 	mutex_unlock(&h->mu);
 }
 
-void hub_restore(void *hub, const struct ev_restore *ev)
+void hub_restore(struct hub *h, const struct ev_restore *ev)
 {
 	const struct saved_batch *b = ev->batch;
-	struct hub *h = hub;
 	struct work w;
 	uint64_t end;
 
@@ -46,14 +45,12 @@ void hub_restore(void *hub, const struct ev_restore *ev)
 	hub_done(h, &w);
 }
 
-int64_t hub_reserve_row(struct hub *h)
+void hub_reserve_row(struct hub *h, struct saved_batch *b)
 {
-	int64_t row;
-
+	b->came_ms = clock_ms();
 	mutex_lock(&h->mu);
-	row = node_reserve_row(h->node);
+	node_reserve_row(h->node, b);
 	mutex_unlock(&h->mu);
-	return row;
 }
 
 void hub_drop_row(struct hub *h, const struct saved_batch *b)

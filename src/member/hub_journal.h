@@ -9,8 +9,8 @@
 enum urgency hub_urgency(struct hub *h, int wake_fd);
 void hub_take_changes(struct hub *h, struct store_changes *out);
 void hub_mark_unsaved(struct hub *h);
-void hub_restore(void *hub, const struct ev_restore *ev);
-int64_t hub_reserve_row(struct hub *h);
+void hub_restore(struct hub *h, const struct ev_restore *ev);
+void hub_reserve_row(struct hub *h, struct saved_batch *b);
 void hub_drop_row(struct hub *h, const struct saved_batch *b);
 /* Makes the thread of the local clients look again. */
 void hub_wake_watch(struct hub *h);

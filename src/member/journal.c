@@ -27,6 +27,7 @@ struct journal {
 	bool open;
 	struct store_changes changes; /* kept for the retry if they fail */
 	bool has_changes;
+	uint64_t refused; /* messages, by the load in progress */
 	int64_t group_ms, sync_ms, upkeep_ms, retry_ms; /* when each is due */
 
 	struct mutex mu; /* journal.mu, for the rest */
@@ -111,6 +112,21 @@ static enum err write_changes(struct journal *j)
 
 /* --- failures --- */
 
+static void restore(void *ctx, const struct ev_restore *ev)
+{
+	struct journal *j = ctx;
+
+	hub_restore(j->me->hub, ev);
+	if (ev->batch != NULL && ev->refused)
+		j->refused += slice_count(&ev->batch->v);
+	if (ev->batch != NULL || j->refused == 0)
+		return;
+	log_warn(j->me->log, "journal",
+		 "%s: dropped %llu messages without a valid signature",
+		 db_path(j->db), (unsigned long long)j->refused);
+	j->refused = 0;
+}
+
 static enum err open_and_load(struct journal *j)
 {
 	enum err e = db_open(j->db);
@@ -123,7 +139,7 @@ static enum err open_and_load(struct journal *j)
 	j->state.committed = j->state.synced = 0;
 	mutex_unlock(&j->mu);
 	hub_mark_unsaved(j->me->hub);
-	return db_load(j->db, hub_restore, j->me->hub);
+	return db_load(j->db, restore, j);
 }
 
 static bool set_aside(struct journal *j, enum err e)

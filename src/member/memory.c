@@ -211,7 +211,8 @@ void memory_go_on(struct member *me)
 	if (me->state == NULL || clock_ms() < me->memory.next_ms)
 		return;
 	look(me);
-	me->memory.next_ms = clock_ms() + LOOK_MS;
+	me->memory.next_ms =
+		clock_ms() + (me->had_keeper ? LOOK_MS : FIRST_LOOK_MS);
 }
 
 void memory_end(struct member *me)

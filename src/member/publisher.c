@@ -106,7 +106,7 @@ static enum err hand_in(struct member *me, const struct proxy *proxy,
 			struct batch *b, size_t *count)
 {
 	struct range numbers = { b->run, b->first, b->first + b->n - 1 };
-	struct publication p = { .messages = { .v = batch_all(b), .own = true },
+	struct publication p = { .messages.v = batch_all(b),
 				 .is_news = proxy != NULL && proxy->is_news };
 	uint64_t journal = journal_id(me->journal);
 	enum err e = ERR_REFUSED;
@@ -115,8 +115,7 @@ static enum err hand_in(struct member *me, const struct proxy *proxy,
 		return e;
 	if (journal == 0)
 		return hub_publish(me->hub, &p, count);
-	p.messages.row = hub_reserve_row(me->hub);
-	p.messages.came_ms = clock_ms();
+	hub_reserve_row(me->hub, &p.messages);
 	p.committed = journal_commit(me->journal, &p.messages);
 	if (p.committed || tell(proxy, NULL, 0))
 		e = hub_publish(me->hub, &p, count);

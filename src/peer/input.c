@@ -83,13 +83,15 @@ bool input_join(struct input *in)
 	if (o->send && !o->trace)
 		b = endpoint_balance(in->peer->endpoint);
 	b.unsent += in->unsent;
-	all = b.unsent + b.unconfirmed + in->refused == 0 && !in->broken;
+	all = b.unsent + in->refused == 0 &&
+	      (b.unconfirmed == 0 || in->interrupted) && !in->broken;
 	report(in, b.unsent, "not published");
 	report(in, b.unconfirmed,
 	       "unconfirmed: no neighbor said that it has all messages");
 	if (b.queued)
-		complain("peer: queued on this machine until a neighbor "
-			 "answers\n");
+		complain("peer: %squeued on this machine until a neighbor "
+			 "answers\n",
+			 all ? "" : "earlier messages are ");
 	input_free(in);
 	return all || !o->send;
 }

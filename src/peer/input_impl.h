@@ -43,6 +43,9 @@ struct input {
 	bool broken;   /* which was no end but an error */
 	bool stopped;
 	uint64_t line_number, refused, unsent;
+	/* A member was stopped before its input ended. Its neighbors may be
+	 * stopping too, so a missing acknowledgement is no failure. */
+	bool interrupted;
 	atomic_bool sent; /* (any thread) --send has nothing more to do */
 };
 

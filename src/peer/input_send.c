@@ -106,13 +106,13 @@ static void explain(struct input *in, enum err e)
 	else if (e == ERR_TIMEOUT && !endpoint_is_linked(p->endpoint))
 		input_say_alone(p);
 	else if (e == ERR_TIMEOUT)
-		complain(
-			"peer: no acknowledgement within %g s: %s\n",
-			(double)p->options->wait_ms / 1000,
-			endpoint_is_member(p->endpoint)
-				? "no neighbor that keeps messages answers"
-				: "the daemon of this machine does not answer, "
-				  "or has no neighbor that does");
+		complain("peer: no acknowledgement within %g s: %s\n",
+			 (double)p->options->wait_ms / 1000,
+			 endpoint_is_member(p->endpoint)
+				 ? "no neighbor that keeps messages answers"
+				 : "the daemon of this machine does not "
+				   "answer, or can neither pass on nor store "
+				   "messages; try --doctor");
 }
 
 int status_of(struct input *in, enum err e)
@@ -126,12 +126,13 @@ int status_of(struct input *in, enum err e)
 
 void run_send(struct input *in)
 {
+	struct endpoint *net = in->peer->endpoint;
 	struct line lines[PUBLISH_MAX];
 	enum err e = ERR_OK;
 	size_t n;
 
 	/* Several neighbors are better than the first: one may just leave. */
-	endpoint_wait_settled(in->peer->endpoint, clock_ms() + SEND_SETTLE_MS);
+	endpoint_wait_settled(net, clock_ms() + SEND_SETTLE_MS);
 	while (e == ERR_OK && (n = next_messages(in, lines, PUBLISH_MAX)) > 0) {
 		e = send_lines(in, lines, n);
 		if (e == ERR_NOMEM)
@@ -139,9 +140,11 @@ void run_send(struct input *in)
 	}
 	if (e != ERR_OK || in->stopped || in->broken)
 		in->unsent += count_unsent(in);
-	if (e ==
-	    ERR_OK) /* after a signal, too, for as long as the stop allows */
-		e = endpoint_flush(in->peer->endpoint, INT64_MAX);
+	in->interrupted = e == ERR_OK && in->stopped && endpoint_is_member(net);
+	if (e == ERR_OK && !in->interrupted)
+		e = endpoint_flush(net, INT64_MAX);
+	else if (e == ERR_OK && endpoint_is_linked(net))
+		(void)!endpoint_flush(net, INT64_MAX);
 	explain(in, e);
 	atomic_store(&in->sent, true);
 	if (e != ERR_OK || in->broken || !in->peer->options->receive)

@@ -14,6 +14,7 @@
 #include "io/evidence.h"
 #include "io/sock.h"
 #include "seed/probe.h"
+#include "seed/recovery.h"
 #include "seed/seed.h"
 #include "wire/codec.h"
 
@@ -827,4 +828,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_registry();
 	registry_free(world.seed.registry);
 	return 0;
+}
+
+/* --- in place of the recovery after a restart --- */
+
+bool recovery_is_incomplete(const struct recovery *r)
+{
+	(void)r;
+	return false;
+}
+
+void recovery_note_join(struct recovery *r, const struct msg_register *reg)
+{
+	(void)r;
+	(void)reg;
 }

@@ -311,7 +311,7 @@ def test_a_sender_gives_up_on_a_daemon_that_hangs(net):
     pause(daemon)
     sender.say("stuck\n")
     sender.popen.stdin.close()
-    assert sender.wait() == 69 and "1 line not published" in sender.err()
+    assert sender.wait() == 69 and "1 line unconfirmed" in sender.err()
 
 
 def test_a_key_change_does_not_concern_the_pipelines(net):

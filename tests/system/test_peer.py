@@ -273,7 +273,7 @@ def test_who_publishes_says_that_nobody_took_the_last_lines(follower):
     sender.say("lost\n" * 60)
     published(sender, 61)
     assert sender.ends(seconds=2.5) == 0  # it was told to
-    assert sender.err() == "peer: no neighbor said that it has all messages\n"
+    assert sender.err().endswith(" unconfirmed: no neighbor said that it has all messages\n")
 
 
 def test_who_publishes_waits_a_moment_for_a_slow_neighbor(follower):

@@ -98,3 +98,24 @@ TEST_WITH(more_numbers_than_messages_are_refused, set_up, tear_down)
 {
 	assert_false(receipt(RECEIPT_NUMBERED, 1, 23, 24));
 }
+
+TEST_WITH(message_of_unknown_fate_is_not_repeated, set_up, tear_down)
+{
+	backlog_disconnect(&b);
+	receipt(RECEIPT_TAKEN, 1, 11, 13);
+	receipt(RECEIPT_UNKNOWN, 1, 21, 22);
+	assert_int_equal(b.abandoned, 2);
+	expect_sent("f");
+}
+
+TEST_WITH(journal_counts_only_if_it_has_all_open_numbers, set_up, tear_down)
+{
+	backlog_note_journal(&b, 7);
+	assert_int_equal(b.journal, 0);
+	receipt(RECEIPT_TAKEN, 1, 1, 22);
+	backlog_note_journal(&b, 7);
+	receipt(RECEIPT_NUMBERED, 1, 23, 23);
+	assert_int_equal(b.journal, 7);
+	backlog_note_journal(&b, 0);
+	assert_int_equal(b.journal, 0);
+}

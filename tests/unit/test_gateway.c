@@ -17,9 +17,10 @@ static void ignore(void *ctx)
 /* The client is also the reader: the stream includes its own messages. */
 static void publish_and_read(struct member *me, struct seen *seen)
 {
-	struct host h = {
-		.me = me, .is_daemon = true, .may_publish = true, .shown = 1
-	};
+	struct host h = { .me = me,
+			  .is_daemon = true,
+			  .may_publish = true,
+			  .acks.shown = 1 };
 	struct guest g = { .accepted = true, .reads = true, .data_max = 1 };
 	struct message m = { .type = MSG_MESSAGE,
 			     .message = { .origin = number_id(1),

@@ -256,6 +256,10 @@ SEEDS_TEST(company_follows_the_latest_answer)
 	f->config.overlay.seed_timeout_ms = PATIENCE_MS;
 	strcpy(f->config.peer.network, "ours");
 	seeds_configure(f->seeds, &f->config);
+	/* One seed of two is no majority. */
+	assert_int_equal(company_after(f, fd, &empty, false), COMPANY_UNKNOWN);
+	f->config.seed_count = 1;
+	seeds_configure(f->seeds, &f->config);
 	assert_int_equal(company_after(f, fd, &empty, false), COMPANY_NONE);
 	assert_int_equal(company_after(f, fd, &empty, true), COMPANY_UNKNOWN);
 	assert_int_equal(company_after(f, fd, &one, true), COMPANY_OTHERS);

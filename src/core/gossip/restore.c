@@ -83,6 +83,8 @@ static bool put(struct step *s, struct origin *r, const struct saved_batch *b,
 	pull_forget(s, &r->id, v.first, v.last);
 	origins_touch(&s->g->origins, r);
 	r->active_ms = b->came_ms;
+	if (s->n->config->gossip.catch_up)
+		s->n->stats.delivered += slice_count(&some);
 	return true;
 }
 
@@ -97,12 +99,17 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 	if (r == NULL)
 		return used;
 	add_stamp(r, (struct stamp){ all.last, b->came_ms });
+	if (b->single)
+		store_acknowledge(&s->g->store, r, all.last);
 	if (ev->refused || gossip_is_impostor(s, r, b->v.batch))
 		cover(s, r, all, true);
 	else if (is_expired(s, r, b))
 		cover(s, r, all, false);
 	for (struct span v = { 0, all.first - 1 };
 	     ranges_gap(&r->covered, v.last + 1, all.last, &v);) {
+		if (v.first <= r->acked && r->acked < v.last &&
+		    store_fits(&s->g->store, &b->v) < slice_count(&b->v))
+			v.first = r->acked + 1; /* only those may exceed it */
 		if (!put(s, r, b, v) || used)
 			continue;
 		store_set_row(&s->g->store, r, v.last, b->row,

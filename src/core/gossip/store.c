@@ -448,9 +448,15 @@ static bool fits(const struct store *s, const struct slice *v)
 	       s->bytes + store_size(v) <= s->bytes_max;
 }
 
+static bool may_evict(const struct store *s)
+{
+	return s->guards && s->unacked > 0 ? largest_unguarded(s, 0) != NULL
+					   : s->count > 0;
+}
+
 static void make_room(struct store *s, const struct slice *v)
 {
-	while (!fits(s, v))
+	while (!fits(s, v) && may_evict(s))
 		drop_oldest(s, store_first_to_go(s)->run, 1);
 }
 
@@ -543,7 +549,8 @@ enum err store_put(struct store *s, const struct slice *v, struct origin *run,
 	struct stored *e;
 	uint32_t number;
 
-	if (store_size(v) > s->bytes_max || slice_count(v) > s->count_max)
+	if ((store_size(v) > s->bytes_max || slice_count(v) > s->count_max) &&
+	    !(s->guards && run->own && v->first > run->acked))
 		return ERR_TOO_LONG;
 	make_room(s, &first);
 	kept = slice_keep(v);

@@ -68,7 +68,7 @@ struct store {
 	struct origin *revised;
 	uint64_t revision, urgent;
 	/* Messages of `own` runs beyond `acked`. While they are guarded, they
-	 * are evicted only if there is nothing else. */
+	 * stay even beyond the limits, which may have been lowered. */
 	uint64_t unacked, unacked_bytes;
 	bool guards;
 	struct unsaved unsaved;

@@ -1,0 +1,51 @@
+#include "gateway/acks.h"
+
+#include "test.h"
+
+struct row {
+	const char *name;
+	uint64_t journal, committed, synced, taken;
+	bool kept, always;
+	int64_t waited_ms;
+	uint64_t safe, shown, queued;
+};
+
+/* Ten messages were published. */
+static const struct row rows[] = {
+	/* clang-format off */
+	{ "memory, neighbor has some",  0,  0, 0,  4, true,  false,    0,  4,  4,  0 },
+	{ "memory, cut off",            0,  0, 0,  0, false, false,  999,  0,  0,  0 },
+	{ "memory, cut off for 1 s",    0,  0, 0,  0, false, false, 1000,  0, 10,  0 },
+	{ "failed journal",             0, 10, 9,  0, false, false, 1000,  0, 10,  0 },
+	{ "journal, neighbor has all",  7, 10, 0, 10, true,  false,    0, 10, 10,  0 },
+	{ "journal, answer pending",    7, 10, 9,  0, true,  false,  999,  0, 10,  0 },
+	{ "journal, silent neighbor",   7, 10, 9,  0, true,  false, 1000,  9, 10, 10 },
+	{ "journal, no neighbor",       7, 10, 3,  0, false, false,    0,  3, 10, 10 },
+	{ "stalled disk",               7,  6, 0, 10, true,  false, 5000,  6, 10,  0 },
+	{ "sync = always",              7, 10, 2, 10, true,  true,     0,  2, 10,  0 },
+	/* clang-format on */
+};
+
+TEST(acknowledgement_follows_the_table)
+{
+	for (const struct row *r = rows; r < rows + sizeof rows / sizeof *r;
+	     r++) {
+		struct outlook node = { .published = 10,
+					.taken = r->taken,
+					.kept = r->kept };
+		struct journal_state journal = { .id = r->journal,
+						 .committed = r->committed,
+						 .synced = r->synced };
+		struct acks_input in = { &node, &journal, r->always, 50,
+					 ACKS_PATIENCE_MS };
+		struct acks a = { .given = 10 };
+
+		assert_int_equal(acks_update(&a, &in), r->taken < 10);
+		in.now_ms += r->waited_ms;
+		assert_false(acks_update(&a, &in));
+		if (a.safe != r->safe || a.shown != r->shown ||
+		    a.queued != r->queued)
+			fail_msg("%s: safe %d, shown %d, queued %d", r->name,
+				 (int)a.safe, (int)a.shown, (int)a.queued);
+	}
+}

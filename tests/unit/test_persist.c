@@ -1,0 +1,277 @@
+#include "core/persist.h"
+
+#include "ages_fixture.h"
+#include "core/stream.h"
+#include "transcript.h"
+
+#define ROWS 4096
+#define RUNS 64
+
+/* A journal in memory. */
+static struct {
+	struct saved_batch rows[ROWS];
+	struct saved_run runs[RUNS];
+	size_t run_count;
+	int64_t base, last;
+	unsigned restarts;
+} disk;
+
+static void drop_row(int64_t id)
+{
+	assert_in_range(id, 0, ROWS - 1);
+	batch_release(disk.rows[id].v.batch);
+	disk.rows[id].v.batch = NULL;
+}
+
+static void save_run(struct saved_run *r)
+{
+	size_t i = 0;
+
+	while (i < disk.run_count && !identity_equal(&disk.runs[i].id, &r->id))
+		i++;
+	assert_true(i < RUNS);
+	disk.run_count += i == disk.run_count;
+	saved_run_free(&disk.runs[i]);
+	disk.runs[i] = *r;
+	*r = (struct saved_run){ 0 };
+}
+
+static void save(struct fixture *f)
+{
+	struct store_changes c = { 0 };
+
+	node_take_changes(f->node, &c);
+	for (size_t i = 0; i < c.dropped_rows.len / sizeof(int64_t); i++)
+		drop_row(disk.base + ((int64_t *)c.dropped_rows.data)[i]);
+	for (size_t i = 0; i < c.runs.len / sizeof *disk.runs; i++)
+		save_run((struct saved_run *)c.runs.data + i);
+	for (size_t i = 0; i < c.batches.len / sizeof *disk.rows; i++) {
+		struct saved_batch *b =
+			(struct saved_batch *)c.batches.data + i;
+		int64_t id = disk.base + b->row;
+
+		drop_row(id);
+		disk.rows[id] = *b;
+		batch_hold(b->v.batch);
+		disk.last = id > disk.last ? id : disk.last;
+	}
+	store_changes_free(&c);
+	assert_int_equal(node_urgency(f->node), SAVE_NOTHING);
+}
+
+static void restore(struct fixture *f, struct ev_restore ev)
+{
+	node_step(f->node, f->now,
+		  &(struct event){ .kind = EV_RESTORE, .restore = &ev },
+		  &f->fx);
+}
+
+static void renew(struct fixture *f, struct node_options o)
+{
+	o.config = &f->config;
+	o.self = number_id(SELF);
+	o.self.incarnation += disk.restarts++;
+	node_free(f->node);
+	f->node = node_new(&o);
+	f->shadow = 0;
+}
+
+static void restart(struct fixture *f, int64_t downtime_ms)
+{
+	renew(f, (struct node_options){ .journaled = true });
+	f->now += downtime_ms;
+	disk.base = disk.last;
+	for (size_t i = 0; i < disk.run_count; i++)
+		restore(f, (struct ev_restore){ .run = &disk.runs[i] });
+	for (int64_t id = 1; id <= disk.last; id++) {
+		disk.rows[id].row = id - disk.base;
+		if (disk.rows[id].v.batch != NULL)
+			restore(f,
+				(struct ev_restore){ .batch = &disk.rows[id] });
+	}
+	restore(f, (struct ev_restore){ .unnamed_ms = INT64_MIN });
+	start(f);
+}
+
+static struct fixture *with_store_of(uint64_t messages)
+{
+	struct fixture *f = fixture_new(1);
+
+	f->config.gossip.store_messages = messages;
+	restart(f, 0);
+	link_with_ages(f, 0);
+	return f;
+}
+
+static void finish(struct fixture *f)
+{
+	for (int64_t id = 0; id < ROWS; id++)
+		drop_row(id);
+	for (size_t i = 0; i < disk.run_count; i++)
+		saved_run_free(&disk.runs[i]);
+	memset(&disk, 0, sizeof disk);
+	fixture_free(f);
+}
+
+static void read_since(struct fixture *f, int64_t since_ms)
+{
+	struct cursor c = { .put = transcribe, .since_ms = since_ms };
+
+	transcript[0] = '\0';
+	assert_false(node_read(f->node, f->now, &c));
+}
+
+TEST(restart_keeps_order_and_evictions)
+{
+	struct fixture *f = with_store_of(4);
+
+	play(f, "0 sends a1-2 b1 a4 a3");
+	save(f);
+	restart(f, 1000);
+	read_since(f, START_MS);
+	assert_transcript("!a1 a2 b1 a4 a3");
+	read_since(f, f->now);
+	assert_transcript("<a1 a2 b1 a4 a3");
+	link_with_ages(f, 0);
+	play(f, "0 sends a1-4 known");
+	finish(f);
+}
+
+TEST(message_that_was_not_written_is_fetched_again)
+{
+	struct fixture *f = with_store_of(4);
+
+	play(f, "0 sends a1-2");
+	save(f);
+	drop_row(2);
+	restart(f, 1000);
+	link_with_ages(f, 0);
+	play(f, "0 holds a1-2; ask 0 a2");
+	finish(f);
+}
+
+TEST(unacknowledged_messages_outlast_a_smaller_store_and_max_age)
+{
+	struct fixture *f = with_store_of(4);
+
+	play(f, "publish; publish; publish; 0 sends a1-9 together; 0 has me1");
+	assert_int_equal(node_outlook(f->node).unacked, 2);
+	save(f);
+	f->config.gossip.store_messages = 1;
+	restart(f, f->config.store.max_age_ms + 1);
+	assert_int_equal(stats(f).store_messages, 2);
+	assert_int_equal(node_outlook(f->node).unacked, 2);
+	finish(f);
+}
+
+TEST(earlier_run_is_pushed_until_a_keeper_answers)
+{
+	struct fixture *f = with_store_of(9);
+
+	play(f, "publish; publish");
+	save(f);
+	restart(f, 1000);
+	play(f, "up 0 publisher");
+	assert_int_equal(sent_to(f), 0);
+	link_with_ages(f, 1);
+	assert_int_equal(sent_count(f, 1), 2);
+	link_with_ages(f, 2);
+	play(f, "1 drops");
+	assert_int_equal(sent_count(f, 2), 2);
+	assert_int_equal(node_outlook(f->node).unacked, 2);
+	answer_ping(f, 2);
+	save(f);
+	restart(f, 1000);
+	assert_int_equal(node_outlook(f->node).unacked, 0);
+	finish(f);
+}
+
+TEST(single_machine_acknowledges_until_it_has_a_keeper)
+{
+	struct fixture *f = with_store_of(2);
+
+	play(f, "0 drops");
+	step(f, &(struct event){ .kind = EV_SINGLE, .single = true });
+	play(f, "publish; publish; up 1 publisher; publish; up 2; publish");
+	assert_int_equal(node_outlook(f->node).taken, 3);
+	assert_int_equal(node_outlook(f->node).unacked, 1);
+	finish(f);
+}
+
+TEST(publisher_acknowledges_only_if_it_is_near_a_keeper)
+{
+	struct message m = { .type = MSG_LIVELINESS_REPLY };
+	struct fixture *f = fixture_new(1);
+
+	renew(f, (struct node_options){ .transient = true });
+	start(f);
+	play(f, "up 0 publisher; publish; 0 has me1");
+	step_kind(f, EV_SYNC);
+	for (uint64_t hops = 0; hops <= 1; hops++) {
+		assert_true(wait_said(f, MSG_LIVELINESS, 250));
+		m.liveliness_reply.nonce = f->node->n.links[0].ping_nonce;
+		m.liveliness_reply.keeper_hops = hops;
+		hear(f, 0, &m);
+		assert_int_equal(node_outlook(f->node).taken, hops);
+	}
+	finish(f);
+}
+
+/* A digest of the store's messages in their order. Checks its counter, too. */
+static uint64_t digest(const struct fixture *f)
+{
+	const struct store *s = &f->node->g.store;
+	uint64_t sum = 0, unacked = 0;
+
+	for (const struct stored *e = s->first; e != NULL; e = e->next)
+		for (uint64_t seq = e->v.first; seq <= e->v.last; seq++) {
+			sum = hash_keyed(sum, batch_body(e->v.batch, seq),
+					 batch_body_bytes(e->v.batch, seq));
+			unacked += e->run->own && seq > e->run->acked;
+		}
+	assert_int_equal(s->unacked, unacked);
+	return sum + unacked;
+}
+
+static void act_at_random(struct fixture *f, struct rng *rng, int next[3])
+{
+	int choice = (int)rng_below(rng, 7), count = 1 + (int)rng_below(rng, 9);
+
+	if (choice < 3) {
+		play(f, "0 sends %c%d-%d together", 'a' + choice, next[choice],
+		     next[choice] + count - 1);
+		next[choice] += count;
+	} else if (choice == 3) {
+		save(f);
+	} else if (count == 1 || node_outlook(f->node).unacked > 12) {
+		step_kind(f, EV_SYNC);
+		answer_ping(f, 0);
+	} else {
+		play(f, "publish");
+	}
+}
+
+TEST(journal_mirrors_the_store_through_random_histories)
+{
+	struct fixture *f = with_store_of(24);
+	int next[3] = { 1, 1, 1 };
+	struct rng rng;
+
+	rng_init(&rng, 30);
+	for (int round = 0; round < 50; round++) {
+		uint64_t before, on_disk = 0;
+
+		for (uint64_t i = rng_below(&rng, 60); i > 0; i--)
+			act_at_random(f, &rng, next);
+		save(f);
+		for (int64_t id = 1; id <= disk.last; id++)
+			if (disk.rows[id].v.batch != NULL)
+				on_disk += slice_count(&disk.rows[id].v);
+		assert_in_range(on_disk, stats(f).store_messages, 36);
+		before = digest(f);
+		restart(f, 10);
+		assert_int_equal(digest(f), before);
+		link_with_ages(f, 0);
+	}
+	finish(f);
+}
