@@ -5,7 +5,7 @@ import errno
 import pytest
 from journal_host import QUEUED, JournalHost, cut_off, pair, single
 from local_host import KEY
-from net import SLOW
+from net import SLOW, wait_until
 
 
 def check_failure_is_reported(host, reason):
@@ -16,6 +16,7 @@ def check_failure_is_reported(host, reason):
 
 def check_recovery(host, lines):
     host.wait_status(journal="ok", journal_up=1, journal_failures=1)
+    wait_until(lambda: host.process.log_has("is being written again"))
     assert host.process.log_text().count("keeping messages in memory") == 1
     host.process.kill()
     host.up().expect(lines)
@@ -74,7 +75,7 @@ def test_a_damaged_file_is_moved_aside_and_the_daemon_catches_up(net):
     host.up().expect(["kept"])
     host.wait_status(journal="ok")
     assert host.journal.with_suffix(".db.damaged-1").read_bytes() == damaged
-    assert host.process.log_has("moved it to messages.db.damaged-1")
+    wait_until(lambda: host.process.log_has("moved it to messages.db.damaged-1"))
 
 
 @pytest.mark.sanitize
@@ -119,5 +120,5 @@ def test_a_journal_is_restored_only_into_its_own_network(net, keyed, change, rea
     host.restart(**change)
     host.wait_status(journal="ok", store_messages=0 if reason else 1)
     if reason:
-        assert host.process.log_has(reason)
+        wait_until(lambda: host.process.log_has(reason))
         assert b"private" in host.journal.with_suffix(".db.foreign-1").read_bytes()
