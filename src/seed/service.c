@@ -355,11 +355,15 @@ static enum death_verdict judge_locked(const struct exchange *x,
 
 	if (registry_get(r, &d->id.addr, now_ms, &e) != ERR_OK)
 		return VERDICT_UNKNOWN;
-	if (d->id.incarnation > e.id.incarnation)
-		return VERDICT_UNKNOWN;
 	if (d->id.incarnation != 0 && d->id.incarnation < e.id.incarnation)
 		return VERDICT_ALIVE;
 	*target = e.id;
+	/* A later run has had the address, so the listed one is in doubt. */
+	if (d->id.incarnation > e.id.incarnation) {
+		*begun = registry_verify_begin(r, &e.id, &x->conn->remote,
+					       now_ms) == ERR_OK;
+		return VERDICT_UNKNOWN;
+	}
 	if (shows_lease(d, &e)) {
 		registry_remove(r, &e.id);
 		atomic_fetch_add(&x->seed->counters.deaths_confirmed, 1);

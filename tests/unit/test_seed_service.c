@@ -536,12 +536,14 @@ SEED_TEST(who_leaves_with_its_lease_is_gone_at_once)
 	later.incarnation = 1001;
 	assert_int_equal(say_death(&later, DEATH_LEFT, &p->lease),
 			 VERDICT_UNKNOWN);
+	EVENTUALLY(status("deaths_refuted") ==
+		   1); /* the listed run is verified */
 	assert_int_equal(say_death(&p->id, DEATH_LEFT, &p->lease),
 			 VERDICT_REMOVED);
 	assert_int_equal(known(), 0);
 	assert_int_equal(say_death(&p->id, DEATH_LEFT, &p->lease),
 			 VERDICT_UNKNOWN);
-	assert_int_equal(p->asked, 1);
+	assert_int_equal(p->asked, 2);
 	assert_int_equal(status("deaths"), 3);
 	assert_int_equal(status("deaths_confirmed"), 1);
 	assert_true(KNOWS(p, "Z reported as left by ", ": removed\n"));
