@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #define POLL_MS 20
 
@@ -77,23 +78,62 @@ static bool run_call(struct call *n)
 	return done;
 }
 
+static bool wants(const struct hooks *h, enum hook what)
+{
+	return h != NULL &&
+	       (atomic_load_explicit(&h->wanted, memory_order_relaxed) &
+		1u << what) != 0;
+}
+
 static bool is_paused(const struct hooks *h)
 {
 	return h->finishing && h->resume;
 }
 
-/* The member is saved as uncertain while its hook runs. */
+static void add_unfinished(struct hooks *h, struct call *n)
+{
+	mutex_lock(&h->mu);
+	DL_APPEND(h->unfinished, n);
+	mutex_unlock(&h->mu);
+}
+
+static void remove_unfinished(struct hooks *h, struct call *n)
+{
+	mutex_lock(&h->mu);
+	DL_DELETE(h->unfinished, n);
+	mutex_unlock(&h->mu);
+}
+
+/* Jobs start in order, so all earlier calls already have a worker. */
+static bool is_first_for_address(struct hooks *h, const struct call *n)
+{
+	const struct call *at;
+	bool first = true;
+
+	mutex_lock(&h->mu);
+	for (at = h->unfinished; first && at != n; at = at->next)
+		first = !addr_equal(&at->news.who.addr, &n->news.who.addr);
+	mutex_unlock(&h->mu);
+	return first;
+}
+
+/* The member is saved as uncertain while its hook runs. Without a join hook it
+ * stays so, for one that is added later. */
 static void run_and_save(struct call *n)
 {
 	struct member_record m = { .id = n->news.who,
 				   .state = MEMBER_REPORTED };
+	bool joins = n->news.what == HOOK_MEMBER_JOIN;
 
+	while (!is_first_for_address(n->hooks, n))
+		poll(NULL, 0, POLL_MS);
+	if (is_paused(n->hooks))
+		return;
 	about_join(&n->about, m.about);
 	hook_roster_save(n->hooks->roster, &m);
-	if (!run_call(n))
+	if ((joins && !wants(n->hooks, HOOK_MEMBER_JOIN)) || !run_call(n))
 		return;
-	m.state =
-		n->news.what == HOOK_MEMBER_JOIN ? MEMBER_LISTED : MEMBER_DEAD;
+	m.state = joins ? MEMBER_LISTED : MEMBER_DEAD;
 	hook_roster_save(n->hooks->roster, &m);
 }
 
@@ -107,16 +147,11 @@ static void run_news(struct job *j, struct waker *w, bool stopped)
 		(void)count_dropped(n->hooks, 1);
 	else if (!n->saved)
 		(void)run_call(n);
-	else if (!is_paused(n->hooks))
+	else
 		run_and_save(n);
+	if (n->saved)
+		remove_unfinished(n->hooks, n);
 	free(n);
-}
-
-static bool wants(const struct hooks *h, enum hook what)
-{
-	return h != NULL &&
-	       (atomic_load_explicit(&h->wanted, memory_order_relaxed) &
-		1u << what) != 0;
 }
 
 static bool queue(struct hooks *h, const struct news *what, const char *about)
@@ -134,6 +169,8 @@ static bool queue(struct hooks *h, const struct news *what, const char *about)
 	}
 	*n = like;
 	n->saved = is_of_member(n) && h->roster != NULL;
+	if (n->saved)
+		add_unfinished(h, n);
 	if (about != NULL)
 		n->about = about_split(about);
 	atomic_fetch_add(place_of(n), 1);

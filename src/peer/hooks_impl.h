@@ -19,6 +19,7 @@ struct hooks {
 	struct sub *_Atomic sub;    /* from the first hook that needs one */
 	struct hook_feed *_Atomic feed;     /* likewise */
 	struct hook_roster *_Atomic roster; /* NULL: members are not saved */
+	struct call *unfinished; /* (mu) saved calls, the oldest first */
 	atomic_bool resume, finishing;
 	size_t readers;             /* (mu) jobs that read it */
 	atomic_size_t others;       /* events that wait and are no message */
@@ -37,6 +38,7 @@ struct call {
 	struct plain_text topic; /* in that */
 	struct about about;      /* of a member */
 	bool saved;              /* the roster records this event */
+	struct call *prev, *next; /* in hooks.unfinished */
 };
 
 static inline bool is_of_member(const struct call *n)

@@ -170,3 +170,31 @@ def test_resume_needs_a_state_dir_only_for_a_daemon_with_a_hook(net):
     assert net.run(*check, "--set", "peer.state_dir=state").returncode == 0
     refused = net.run(*check)
     assert refused.returncode != 0 and b"resume needs a [peer] state_dir" in refused.stderr
+
+
+@pytest.mark.sanitize
+def test_hooks_for_one_member_do_not_overlap(net):
+    net.start_seeds(1)
+    hold = net.directory / "hold.member_join:slow"
+    hold.touch()
+    start(net, ("member_join", "member_death"), hooks__at_once=4)
+    slow = net.peer(wait=True, settings={"peer.name": "slow"})
+    expect(net, "member_join:slow")
+    assert slow.ends() == 0
+    net.peer(wait=True, settings={"peer.name": "other"})
+    expect(net, "member_join:slow member_join:other")
+    net.peer(wait=True, settings={"peer.name": "last"})  # in a later poll than the death
+    expect(net, "member_join:slow member_join:other member_join:last")
+    hold.unlink()
+    expect(net, "member_join:slow member_join:other member_join:last member_death:slow")
+
+
+def test_a_join_hook_that_is_added_later_gets_the_existing_members(net):
+    net.start_seeds(1)
+    net.peer(wait=True, settings={"peer.name": "early"})
+    peer = start(net, ("member_death",))
+    roster = net.directory / "state" / "hooks.members"
+    wait_until(lambda: roster.exists() and "early" in roster.read_text(), 10)
+    assert peer.ends() == 0
+    start(net, ("member_join", "member_death"))
+    expect(net, "member_join:early")
