@@ -67,7 +67,7 @@ FIELDS = {
              "count": MUST, "peers": MUST, "hops": OPTIONAL, "age": OPTIONAL, "from": OPTIONAL},
 }
 # `false` is written for these; every other flag is left out when false.
-WRITTEN_FALSE = ("urgent", "reachable", "history")
+WRITTEN_FALSE = ("urgent", "reachable", "history", "keeps")
 
 
 class Ended(Exception):
