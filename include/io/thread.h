@@ -14,6 +14,9 @@
  *   saved.mu      the file of these members              -
  *   feed.mu       the hooks' backlog and checkpoint      node.mu, sub.mu,
  *                                                        hooks.mu, queue.mu
+ *   drain.mu      the order of queued single sends       burst.mu, route.mu,
+ *                                                        publish.mu
+ *   burst.mu      their queue                            -
  *   publish.mu    one publisher at a time, its seq       node.mu, outbox.mu,
  *                                                        history.mu, journal.mu
  *   journal.mu    orders and progress of its thread      -

@@ -14,6 +14,7 @@
 struct client {
 	const struct member *program;
 	int wake_fd;
+	atomic_bool was_full;
 	/* Of the thread that tends it: */
 	struct attach link;
 	struct incoming incoming;
@@ -241,12 +242,19 @@ enum err client_send(struct client *c, const struct line *v, size_t n,
 	mutex_lock(&c->mu);
 	for (*sent = 0; *sent < n && e == ERR_OK; *sent += e == ERR_OK)
 		e = backlog_add(&c->backlog, &v[*sent]);
+	atomic_store_explicit(&c->was_full, backlog_is_full(&c->backlog),
+			      memory_order_relaxed);
 	woken = c->woken;
 	c->woken = true;
 	mutex_unlock(&c->mu);
 	if (!woken)
 		wake(c);
 	return e;
+}
+
+bool client_is_full(const struct client *c)
+{
+	return c->was_full;
 }
 
 bool client_wait_confirmed(struct client *c, uint64_t count,

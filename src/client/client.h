@@ -48,6 +48,7 @@ void client_close(struct client *c);
 /* Adds to the backlog, without waiting. */
 enum err MUST_CHECK client_send(struct client *c, const struct line *v,
 				size_t n, size_t *sent);
+bool client_is_full(const struct client *c); /* as of the last client_send */
 /* False at the deadline, if fewer messages are confirmed. */
 bool client_wait_confirmed(struct client *c, uint64_t count,
 			   int64_t deadline_ms);

@@ -77,7 +77,7 @@ struct balance endpoint_balance(struct endpoint *e)
 {
 	struct route r = hold(e);
 	struct client_state s = client_state(e->client);
-	struct balance b = { .unsent = s.unsent,
+	struct balance b = { .unsent = s.unsent + burst_queued(e->burst),
 			     .unconfirmed = s.added - s.confirmed - s.unsent +
 					    s.abandoned,
 			     .queued = s.queued };
@@ -188,12 +188,13 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 
 static enum err wait_all(struct endpoint *e, int64_t deadline_ms)
 {
+	enum err err = burst_drain(e->burst);
 	struct route r = hold(e);
 	uint64_t count = r.direct ? hub_ask_taken(r.member->hub)
 				  : client_state(e->client).added;
 
 	endpoint_release(e);
-	return wait_confirmed(e, &r, count, deadline_ms);
+	return err == ERR_OK ? wait_confirmed(e, &r, count, deadline_ms) : err;
 }
 
 enum err endpoint_flush(struct endpoint *e, int64_t deadline_ms)
@@ -252,9 +253,17 @@ static enum err wait_room(struct endpoint *e)
 			       e->ahead_bytes) &&
 	    (err = wait_all(e, INT64_MAX)) == ERR_OK)
 		e->ahead_messages = e->ahead_bytes = 0;
+	if (!e->congested)
+		return err;
+	e->congested = false;
+	if (hold(e).direct)
+		hub_wait_room(e->me->hub);
+	endpoint_release(e);
 	while (err == ERR_OK && (s = client_state(e->client)).full)
 		err = wait_confirmed(e, &(struct route){ 0 }, s.confirmed + 1,
 				     INT64_MAX);
+	if (err != ERR_OK)
+		e->congested = true;
 	return err;
 }
 
@@ -276,22 +285,37 @@ enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n)
 	return wait_room(e);
 }
 
+enum err route_publish(void *endpoint, const struct line *v, size_t n,
+		       size_t *sent)
+{
+	struct endpoint *e = endpoint;
+	struct range said;
+	enum err err;
+	bool full;
+
+	if (hold(e).direct) {
+		count_ahead(e, v, n);
+		err = publisher_send_lines(e->me, v, n, false, &said);
+		*sent = (size_t)(said.last + 1 - said.first);
+		full = !hub_has_room(e->me->hub);
+	} else {
+		err = client_send(e->client, v, n, sent);
+		full = client_is_full(e->client);
+	}
+	endpoint_release(e);
+	if (full)
+		e->congested = true;
+	return err;
+}
+
+/* A client's backlog does its own batching. */
 enum err endpoint_send(struct endpoint *e, const struct line *v, size_t n,
 		       size_t *sent)
 {
 	enum err err = e->stopped ? ERR_STOPPED : wait_room(e);
-	struct range said;
 
 	*sent = 0;
 	if (err != ERR_OK)
 		return err;
-	if (hold(e).direct) {
-		count_ahead(e, v, n);
-		err = publisher_send_lines(e->me, v, n, true, &said);
-		*sent = (size_t)(said.last + 1 - said.first);
-	} else {
-		err = client_send(e->client, v, n, sent);
-	}
-	endpoint_release(e);
-	return err;
+	return burst_send(e->burst, v, n, e->role == ROLE_MEMBER, sent);
 }

@@ -3,6 +3,7 @@
 #ifndef CLIENT_ENDPOINT_IMPL_H
 #define CLIENT_ENDPOINT_IMPL_H
 
+#include "client/burst.h"
 #include "client/client.h"
 #include "client/endpoint.h"
 
@@ -19,6 +20,8 @@ struct endpoint {
 	struct endpoint_options o;
 	struct member *me; /* o.upkeep->me */
 	struct client *client;
+	struct burst *burst;
+	atomic_bool congested; /* at the last look, a neighbor or the backlog */
 	_Atomic enum role role;
 	_Atomic int64_t role_ms;   /* since when it has that role */
 	_Atomic uint64_t reported; /* abandoned messages, by endpoint_flush */
@@ -46,6 +49,9 @@ struct endpoint {
  * false if one is still busy. route_thaw is due either way. */
 bool route_freeze(struct endpoint *e, int64_t deadline_ms);
 void route_thaw(struct endpoint *e);
+/* The burst's sink. */
+enum err route_publish(void *endpoint, const struct line *v, size_t n,
+		       size_t *sent);
 /* The daemon's socket, as far as its name is known. */
 void endpoint_name_socket(struct endpoint *e, struct buf *out);
 

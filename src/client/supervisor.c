@@ -390,7 +390,9 @@ struct endpoint *endpoint_new(const struct endpoint_options *o)
 	e->stop_fd = -1;
 	e->role_ms = clock_ms();
 	e->client = client_new(e->me);
-	if (e->client == NULL) {
+	e->burst = e->client != NULL ? burst_new(route_publish, e) : NULL;
+	if (e->burst == NULL) {
+		client_free(e->client);
 		free(e);
 		return NULL;
 	}
@@ -401,6 +403,7 @@ struct endpoint *endpoint_new(const struct endpoint_options *o)
 
 void endpoint_close(struct endpoint *e)
 {
+	(void)burst_drain(e->burst);
 	client_close(e->client);
 	end_pair(e);
 }
@@ -410,6 +413,7 @@ void endpoint_free(struct endpoint *e)
 	if (e == NULL)
 		return;
 	endpoint_close(e);
+	burst_free(e->burst);
 	client_free(e->client);
 	cond_destroy(&e->changed);
 	mutex_destroy(&e->mu);

@@ -1,0 +1,186 @@
+#include "client/burst.h"
+
+#include "io/clock.h"
+#include "io/pool.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define QUEUE_BYTES 66560 /* 64 KiB of data, and their topics */
+
+struct queue {
+	size_t n, used;
+	struct line lines[PUBLISH_MAX];
+	char bytes[QUEUE_BYTES];
+};
+
+struct burst {
+	struct job job; /* first */
+	struct pool *pool;
+	burst_sink *sink;
+	void *ctx;
+	atomic_size_t queued; /* in both queues */
+	/* When the last call returned, and the least that a message of its own
+	 * has cost lately. */
+	_Atomic int64_t returned_us, cost_us;
+
+	struct mutex drain_mu; /* drain.mu: one call of the sink at a time */
+	struct queue *draining;
+	struct mutex mu; /* burst.mu */
+	struct queue *filling;
+	bool scheduled;         /* the worker will look at it */
+	struct queue queues[2]; /* last: their pages are touched only if used */
+};
+
+static enum err empty_locked(struct burst *b) NEEDS(b->drain_mu)
+{
+	struct queue *q = b->draining;
+	size_t sent = 0;
+	enum err e = q->n > 0 ? b->sink(b->ctx, q->lines, q->n, &sent) : ERR_OK;
+
+	b->queued -= sent;
+	q->n -= sent;
+	memmove(q->lines, q->lines + sent, q->n * sizeof *q->lines);
+	return e;
+}
+
+static enum err drain_locked(struct burst *b) NEEDS(b->drain_mu)
+{
+	struct queue *empty = b->draining;
+	enum err e = empty_locked(b);
+
+	if (e != ERR_OK)
+		return e;
+	empty->used = 0;
+	mutex_lock(&b->mu);
+	b->draining = b->filling;
+	b->filling = empty;
+	mutex_unlock(&b->mu);
+	return empty_locked(b);
+}
+
+enum err burst_drain(struct burst *b)
+{
+	enum err e;
+
+	if (b->queued == 0)
+		return ERR_OK;
+	mutex_lock(&b->drain_mu);
+	e = drain_locked(b);
+	mutex_unlock(&b->drain_mu);
+	return e;
+}
+
+static void work(struct job *job, struct waker *w, bool stopped)
+{
+	struct burst *b = (struct burst *)(void *)job;
+
+	(void)w;
+	for (bool more = !stopped; more;) {
+		more = burst_drain(b) == ERR_OK;
+		mutex_lock(&b->mu);
+		b->scheduled = more = more && b->filling->n > 0;
+		mutex_unlock(&b->mu);
+	}
+}
+
+static const char *copy(struct queue *q, const void *bytes, size_t n)
+{
+	q->used += n;
+	return n > 0 ? memcpy(q->bytes + q->used - n, bytes, n) : "";
+}
+
+/* Returns false if the queue is full. */
+static bool enqueue(struct burst *b, const struct line *l)
+{
+	struct queue *q;
+	bool fits, wakes;
+
+	mutex_lock(&b->mu);
+	q = b->filling;
+	fits = q->n < PUBLISH_MAX &&
+	       q->used + l->bytes + l->topic.n <= QUEUE_BYTES;
+	wakes = fits && !b->scheduled;
+	if (fits) {
+		q->lines[q->n] = *l;
+		q->lines[q->n].text = copy(q, l->text, l->bytes);
+		q->lines[q->n++].topic.at = copy(q, l->topic.at, l->topic.n);
+		b->queued++;
+		b->scheduled = true;
+	}
+	mutex_unlock(&b->mu);
+	if (wakes && pool_submit(b->pool, &b->job) != ERR_OK)
+		work(&b->job, NULL, false);
+	return fits;
+}
+
+/* A call that was preempted says little, so the estimate rises slowly. */
+static void note_cost(struct burst *b, int64_t began_us)
+{
+	int64_t now_us = clock_us(), cost_us = now_us - began_us;
+
+	b->cost_us = cost_us <= b->cost_us ? cost_us : b->cost_us + 1;
+	b->returned_us = now_us;
+}
+
+enum err burst_send(struct burst *b, const struct line *v, size_t n,
+		    bool may_queue, size_t *sent)
+{
+	bool small = may_queue && n == 1 && v->bytes < QUEUE_BYTES / 3;
+	int64_t now_us = small ? clock_us() : 0;
+	enum err e = ERR_OK;
+
+	if (small && (b->queued > 0 || now_us - b->returned_us < b->cost_us)) {
+		for (; e == ERR_OK && !enqueue(b, v); now_us = clock_us())
+			e = burst_drain(b);
+		atomic_store_explicit(&b->returned_us, now_us,
+				      memory_order_relaxed);
+		*sent = e == ERR_OK;
+		return e;
+	}
+	*sent = 0;
+	e = burst_drain(b);
+	if (e == ERR_OK)
+		e = b->sink(b->ctx, v, n, sent);
+	if (small)
+		note_cost(b, now_us);
+	return e;
+}
+
+size_t burst_queued(const struct burst *b)
+{
+	return b->queued;
+}
+
+struct burst *burst_new(burst_sink *sink, void *ctx)
+{
+	struct burst *b = malloc(sizeof *b);
+
+	if (b == NULL)
+		return NULL;
+	memset(b, 0, offsetof(struct burst, queues));
+	if (pool_start(&b->pool, "burst", 1, 1) != ERR_OK) {
+		free(b);
+		return NULL;
+	}
+	b->job.run = work;
+	b->sink = sink;
+	b->ctx = ctx;
+	b->draining = &b->queues[0];
+	b->filling = &b->queues[1];
+	b->draining->n = b->filling->n = b->filling->used = 0;
+	mutex_init(&b->drain_mu);
+	mutex_init(&b->mu);
+	return b;
+}
+
+void burst_free(struct burst *b)
+{
+	if (b == NULL)
+		return;
+	pool_stop(b->pool);
+	pool_join(b->pool);
+	mutex_destroy(&b->mu);
+	mutex_destroy(&b->drain_mu);
+	free(b);
+}
