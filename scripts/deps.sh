@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Installs what building needs and this machine has not got.
 #
-# usage: scripts/deps.sh [--test | --full | --soak | --bench | --lint]
+# usage: scripts/deps.sh [--check | --test | --full | --soak | --bench | --lint]
+#   --check  installs nothing; names the packages that building lacks
 #   --test   also what scripts/test.sh needs: cmocka, pytest, mandoc, ip and nft
 #            for networks of its own
 #   --full   and what its --full needs: clang, the runtimes of the sanitizers,
 #            the linters, and on Debian musl-gcc and a browser
-#   --soak   and what scripts/soak.sh needs: llvm-cov; on Debian dpkg-source, for
+#   --soak   and what scripts/soak.sh needs: llvm-cov, venv; on Debian dpkg-source, for
 #            the source of cJSON, and debootstrap
 #   --bench  also what scripts/bench.sh cannot do without: python3
 #   --lint   also what scripts/lint.sh needs: clang-tidy, shellcheck, flake8, mypy
@@ -66,6 +67,7 @@ selenium      python3-selenium            -                        -            
 SOAK_TABLE=$FULL_TABLE'
 llvm-cov      llvm                        llvm                     llvm                    llvm
 dpkg-source   dpkg-dev                    -                        -                       -
+venv          python3-venv                python3                  python3                 python
 debootstrap   debootstrap                 -                        -                       -
 '
 
@@ -100,6 +102,7 @@ have() {
 	llvm-cov) command -v "$(clang -print-prog-name=llvm-cov 2>/dev/null)" >/dev/null ;;
 	selenium) ! command -v apt-get >/dev/null ||
 		/usr/bin/python3 -c 'import selenium' 2>/dev/null ;;
+	venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
 	flake8 | mypy) /usr/bin/python3 -m "$1" --version >/dev/null 2>&1 ;;
 	clang | clang-tidy | ip | mandoc | nft | python3 | shellcheck)
 		command -v "$1" >/dev/null ;;
@@ -181,14 +184,14 @@ install() {
 [ "$(uname -s)" = Linux ] || die "Seed and Peer runs on Linux only"
 table=$BUILD_TABLE
 case ${1-} in
-'') ;;
+'' | --check) ;;
 --test) table+=$TEST_TABLE ;;
 --full) table+=$FULL_TABLE ;;
 --soak) table+=$SOAK_TABLE ;;
 --bench) table+=$BENCH_TABLE ;;
 --lint) table+=$CMOCKA$LINTERS ;;
 *)
-	say "usage: scripts/deps.sh [--test | --full | --soak | --bench | --lint]"
+	say "usage: scripts/deps.sh [--check | --test | --full | --soak | --bench | --lint]"
 	exit 2
 	;;
 esac
@@ -196,7 +199,7 @@ esac
 lacking=$(missing "$table")
 [ -n "$lacking" ] || exit 0
 extra=$(missing "$EXTRA_TABLE")
-[ -z "$extra" ] || lacking+=$'\n'$extra
+[ -z "$extra" ] || [ "${1-}" = --check ] || lacking+=$'\n'$extra
 
 column=0 n=1
 for manager in apt-get dnf apk pacman; do
@@ -210,6 +213,7 @@ things=$(awk '{ print $1 }' <<<"$lacking" | tr '\n' ' ')
 [ $column != 0 ] || die "please install: $things"
 read -ra names <<<"$(packages $column "$lacking")"
 shown=${names[*]}
+[ "${1-}" != --check ] || die "please install with $manager: $shown"
 if [ "$(id -u)" != 0 ] && ! command -v sudo >/dev/null; then
 	die "please install as root: ${shown//clang-runtimes/libclang-rt-dev}"
 fi

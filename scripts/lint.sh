@@ -5,6 +5,7 @@
 #   C        clang-tidy with the checks in .clang-tidy
 #   shell    shellcheck
 #   Python   flake8; mypy --strict, too, outside of tests/
+#   Markdown   mypy --strict on the Python blocks; those of a page form one program
 #   JavaScript   eslint with the rules in .eslintrc.json
 #   --self-test   proves that each of them finds a fault
 #
@@ -42,6 +43,7 @@ language() {
 	*.c | *.h) echo c ;;
 	*.sh | *.bash) echo shell ;;
 	*.py) echo python ;;
+	*.md) ! grep -qx '```python' "$1" || echo markdown ;;
 	*.js) ! command -v eslint >/dev/null || echo javascript ;;
 	*.*) ;;
 	*)
@@ -103,6 +105,14 @@ start() {
 	{ "$@" >"$work/$started.said" 2>&1 || mv "$work/$started".{said,failed}; } &
 }
 
+# check_examples PAGE: other lines become blank, so findings have the page's line numbers.
+check_examples() {
+	local program
+	program=$(awk '/^```/ { code = 0 } { print code ? $0 : "" } /^```python$/ { code = 1 }' "$1")
+	MYPYPATH=src/library $PYTHON -m mypy --strict --no-error-summary --follow-imports=silent \
+		--cache-dir=/dev/null -c "$program" | sed "s|^<string>|$1|"
+}
+
 start_all() {
 	local flags c shell python javascript source file of_unit
 	mapfile -t flags <"$work/compiler_flags"
@@ -119,6 +129,9 @@ start_all() {
 	done
 	[ ${#source[@]} = 0 ] || start $PYTHON -m mypy --strict --no-error-summary \
 		--follow-imports=skip --cache-dir=/dev/null "${source[@]}"
+	while read -r file; do
+		start check_examples "$file"
+	done < <(sed -n 's/^markdown //p' "$work/files")
 	[ ${#shell[@]} = 0 ] || start shellcheck -x -P SCRIPTDIR -f gcc "${shell[@]}"
 	[ ${#python[@]} = 0 ] || start $PYTHON -m flake8 "${python[@]}"
 	[ ${#javascript[@]} = 0 ] || start eslint -f unix "${javascript[@]}"
@@ -184,6 +197,8 @@ self_test() {
 	plant tests/new.py "$python" F401
 	plant new.py "$python" no-untyped-def
 	! command -v eslint >/dev/null || plant new.js "$javascript" no-unused-vars
+	# shellcheck disable=SC2016 # a Markdown fence
+	plant new.md 'Text.\n```python\nn: int = ""\n```\nMore text.\n' '3: .*assignment'
 	plant old.c "$c"
 	plant old.sh "$shell"
 	plant old.py "$python"

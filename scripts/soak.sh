@@ -7,6 +7,7 @@
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   released    the system and library tests of 0.2.0, with today's programs
+#   pip         pip install from a git URL and from a wheel
 #   asan tsan   all process tests on a build with these sanitizers
 #   torture     every fault at once, for 30 minutes on each of these builds
 #   faults      every system call and allocation fails once
@@ -21,7 +22,7 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(slow hostile clients journal released asan tsan torture faults fuzzing
+PARTS=(slow hostile clients journal released pip asan tsan torture faults fuzzing
 	networks figures coverage fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
@@ -89,6 +90,11 @@ released() {
 	PYTHONPATH=$PWD/tests/compat stage "the tests of $version" \
 		processes released/mixed $source/tests/system \
 		-p expected_differences -rfEx -n $WORKERS
+}
+
+pip() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'pip install' processes gcc tests/system/soak_pip.py -rfEs
 }
 
 asan() {
