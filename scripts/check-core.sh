@@ -36,6 +36,7 @@ foreign() {
 	case $1 in
 	wire/codec.o) echo 'cJSON_[A-Za-z0-9_]+' ;;
 	config/read.o) echo 'ini_[a-z_]+' ;;
+	base/payload64.o) echo '__cpu_model' ;;
 	base/crypto.o) echo '(sodium|crypto|randombytes)(_[a-z0-9_]+)?' ;;
 	esac
 }

@@ -4,7 +4,7 @@
 #define IO_FRAMED_H
 
 #include "io/inbox.h"
-#include "wire/batch.h"
+#include "wire/codec.h"
 
 #define FRAMED_SLICES 64 /* sent at a time */
 
@@ -12,6 +12,7 @@ struct framed {
 	int fd;
 	struct channel channel; /* a plain one */
 	struct inbox inbox;
+	struct opening opening;
 	struct buf out; /* not written yet; `failed`: a frame is missing */
 	bool deaf;      /* the other side reads no more: output is dropped */
 };

@@ -18,6 +18,7 @@
 
 #define LOG_FLUSH_MS 100
 #define LOG_BUFFER_MAX 1048576 /* lines beyond this are dropped, counted */
+#define LOG_DETAILS_MAX 1024   /* longer ones are cut */
 #define LOG_TEXT_MAX 80        /* bytes of a user's message shown in a line */
 
 /* What an event is about; decides its color. */
@@ -66,6 +67,12 @@ void log_event(struct log *l, enum log_level level, enum log_kind kind,
 void log_text(struct log *l, enum log_level level, enum log_kind kind,
 	      enum log_way way, const char *what, const struct addr *who,
 	      const char *text, size_t n);
+/* Fills in the details of a line, and returns their length. */
+typedef size_t log_describer(void *ctx, size_t index,
+			     char text[LOG_DETAILS_MAX]);
+/* n lines "Message" at LOG_INFO: from a neighbor, or sent if that is NULL. */
+void log_messages(struct log *l, const struct addr *from, size_t n,
+		  log_describer *describe, void *ctx);
 /* Reopens the file at the next write (SIGHUP). */
 void log_reopen(struct log *l);
 /* Takes another level and max_size; the rest stays as it was opened. */

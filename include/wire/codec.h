@@ -35,6 +35,9 @@ enum err MUST_CHECK codec_open(const struct batch *b, uint64_t seq,
 const uint8_t *codec_data(const struct batch *b, uint64_t seq, size_t *n,
 			  struct message *m);
 
+/* Copies the first n bytes of them. False: no memory. */
+bool codec_copy_data(const struct batch *b, uint64_t seq, void *out, size_t n);
+
 /* A new batch of that one frame. The text is deterministic: "type" first, then the
  * fields in the order of protocol.md, no white space. ERR_NOMEM; ERR_TOO_LONG when
  * the body or a list would exceed its limit; ERR_RANGE for a value that the decoder
@@ -51,6 +54,9 @@ bool codec_wants_base64(const void *data, size_t n);
 
 /* How the last Message of a connection began, up to its seq. Zero at first. */
 struct opening {
+	/* The base64 of an unsigned Message is only checked; its data is NULL.
+	 */
+	bool skims;
 	struct identity run;
 	size_t n;
 	char text[ADDR_TEXT_MAX + 80]; /* 51 of JSON, and 16 digits */
@@ -60,5 +66,8 @@ struct opening {
  * same run as the last. False says nothing about the body. */
 bool codec_read_next(struct opening *last, const void *body, size_t n,
 		     struct message *out);
+/* The time of a Message in a batch. False: no memory. */
+bool codec_read_time(struct opening *last, const struct batch *b, uint64_t seq,
+		     int64_t *time_ms);
 
 #endif

@@ -61,16 +61,23 @@ void buf_char(struct buf *b, char c)
 		b->data[b->len++] = c;
 }
 
+#define PAIRS(tens)                                                         \
+	tens "0" tens "1" tens "2" tens "3" tens "4" tens "5" tens "6" tens \
+	     "7" tens "8" tens "9"
+
 size_t decimal_write(char out[DECIMAL_MAX], uint64_t v)
 {
-	char digits[DECIMAL_MAX];
-	size_t i = sizeof digits, n;
+	static const char pairs[] =
+		PAIRS("0") PAIRS("1") PAIRS("2") PAIRS("3") PAIRS("4")
+			PAIRS("5") PAIRS("6") PAIRS("7") PAIRS("8") PAIRS("9");
+	size_t n = 1, i;
 
-	do
-		digits[--i] = (char)('0' + v % 10);
-	while ((v /= 10) != 0);
-	n = sizeof digits - i;
-	memcpy(out, digits + i, n);
+	for (uint64_t limit = 10; n < DECIMAL_MAX && v >= limit; limit *= 10)
+		n++;
+	for (i = n; i >= 2; i -= 2, v /= 100)
+		memcpy(out + i - 2, pairs + v % 100 * 2, 2);
+	if (i > 0)
+		out[0] = (char)('0' + v);
 	return n;
 }
 
@@ -242,26 +249,83 @@ static bool misleads(const unsigned char *p, size_t len)
 	       (point >= 0x2066 && point <= 0x2069);
 }
 
+/* How each byte is shown unless it is part of a longer character. */
+#define PRINTS(c) ((c) >= 0x20 && (c) < 0x7f)
+#define HEX(n) ((n) < 10 ? '0' + (n) : 'a' + (n)-10)
+#define LETTER(c)            \
+	((c) == '\b'   ? 'b' \
+	 : (c) == '\t' ? 't' \
+	 : (c) == '\n' ? 'n' \
+	 : (c) == '\f' ? 'f' \
+	 : (c) == '\r' ? 'r' \
+		       : 'x')
+#define SHOWN(c)                                                               \
+	{                                                                      \
+		{ PRINTS(c) ? (c) : '\\', LETTER(c), HEX((c) / 16),            \
+		  HEX((c) % 16) },                                             \
+			PRINTS(c)          ? 1                                 \
+			: LETTER(c) != 'x' ? 2                                 \
+					   : 4,                                \
+			(c) >= 0xc2 && (c) <= 0xf4, (c) >= 0x80 && (c) <= 0xbf \
+	}
+#define SHOWN4(c) SHOWN(c), SHOWN((c) + 1), SHOWN((c) + 2), SHOWN((c) + 3)
+#define SHOWN16(c) SHOWN4(c), SHOWN4((c) + 4), SHOWN4((c) + 8), SHOWN4((c) + 12)
+#define SHOWN64(c) \
+	SHOWN16(c), SHOWN16((c) + 16), SHOWN16((c) + 32), SHOWN16((c) + 48)
+
+static const struct shown {
+	uint8_t text[4];
+	uint16_t length;
+	bool leads, continues; /* a character of UTF-8 */
+} shown[256] = { SHOWN64(0), SHOWN64(64), SHOWN64(128), SHOWN64(192) };
+
+/* Returns 0 unless p begins with a harmless character of several bytes. */
+static size_t wide_length(const unsigned char *p, size_t n)
+{
+	size_t len = utf8_sequence(p, n);
+
+	return (p[0] == 0xc2 && p[1] < 0xa0) || misleads(p, len) ? 0 : len;
+}
+
+/* Adding 1 finds DEL, and subtracting a blank finds the control characters. */
+static size_t printable_words(const unsigned char *p, size_t n)
+{
+	const uint64_t ones = UINT64_MAX / 255;
+	size_t i = 0;
+
+	for (; n - i >= WORD_BYTES; i += WORD_BYTES) {
+		uint64_t w = word_load(p + i);
+
+		if (word_beyond_ascii(w | (w + ones) | (w - ' ' * ones)) != 0)
+			break;
+	}
+	return i;
+}
+
 void buf_visible(struct buf *b, const void *bytes, size_t n)
 {
 	const unsigned char *p = bytes;
+	size_t i = printable_words(p, n), len;
+	char *at;
 
-	for (size_t i = 0; i < n;) {
-		size_t len = utf8_sequence(p + i, n - i);
-		bool c1 = len == 2 && p[i] == 0xc2 && p[i + 1] < 0xa0;
+	buf_add(b, p, i);
+	if (i == n || !buf_reserve(b, 4 * (n - i)))
+		return;
+	for (at = b->data + b->len; i < n; i++) {
+		const struct shown *s = &shown[p[i]];
 
-		if (len > 0 && p[i] >= 0x20 && p[i] != 0x7f && !c1 &&
-		    !misleads(p + i, len)) {
-			buf_add(b, p + i, len);
-			i += len;
-		} else if (short_escape(p[i]) != 0) {
-			buf_add(b, (char[]){ '\\', short_escape(p[i]) }, 2);
-			i++;
+		/* Both bytes at once: random data makes each unpredictable. */
+		if (i + 1 < n && (s->leads & shown[p[i + 1]].continues) &&
+		    (len = wide_length(p + i, n - i)) > 0) {
+			for (size_t end = i + len - 1; i < end; i++)
+				*at++ = (char)p[i];
+			*at++ = (char)p[i];
 		} else {
-			buf_fmt(b, "\\x%02x", p[i]);
-			i++;
+			memcpy(at, s->text, sizeof s->text);
+			at += s->length;
 		}
 	}
+	b->len = (size_t)(at - b->data);
 }
 
 void buf_excerpt(struct buf *b, const void *bytes, size_t n, size_t max)

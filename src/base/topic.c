@@ -51,9 +51,24 @@ static const char *fault(const char *text, size_t n, bool pattern)
 	return why;
 }
 
+/* Words of letters and digits, in one pass: each message is checked. */
+static bool is_simple(const char *text, size_t n)
+{
+	char last = '.';
+
+	for (size_t i = 0; i < n; last = text[i++]) {
+		unsigned c = (unsigned char)text[i];
+
+		if ((c | 32) - 'a' > 'z' - 'a' && c - '0' > 9 &&
+		    (c != '.' || last == '.'))
+			return false;
+	}
+	return last != '.' && n <= TOPIC_MAX;
+}
+
 const char *topic_fault(const char *text, size_t n)
 {
-	return fault(text, n, false);
+	return is_simple(text, n) ? NULL : fault(text, n, false);
 }
 
 /* Moves *filter to its next pattern and returns the length; 0 at the end. */

@@ -21,6 +21,7 @@ struct loader {
 	struct saved_batch batch;
 	struct ev_restore event;
 	struct gather gather;
+	struct opening opening;
 	bool verified;
 };
 
@@ -124,8 +125,10 @@ static enum err add_frame(struct loader *l, const uint8_t *frame,
 {
 	const char *why;
 	struct message m;
-	enum err e =
-		codec_decode_frame(head, frame + FRAME_HEAD_BYTES, &m, &why);
+	const uint8_t *body = frame + FRAME_HEAD_BYTES;
+	enum err e = codec_read_next(&l->opening, body, head->body_bytes, &m)
+			     ? ERR_OK
+			     : codec_decode_frame(head, body, &m, &why);
 	bool refused;
 
 	if (e != ERR_OK)
@@ -204,9 +207,11 @@ static int read_table(struct loader *l, enum statement which,
 
 enum err db_load(struct db *d, db_reader *read, void *ctx)
 {
-	struct loader l = {
-		.db = d, .read = read, .ctx = ctx, .latest_ms = clock_ms() - 1
-	};
+	struct loader l = { .db = d,
+			    .opening.skims = true,
+			    .read = read,
+			    .ctx = ctx,
+			    .latest_ms = clock_ms() - 1 };
 	int rc = read_table(&l, GET_RUNS, read_run);
 
 	if (rc == SQLITE_OK)

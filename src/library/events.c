@@ -41,12 +41,13 @@ static void update_fd(void *events)
 	mutex_unlock(&q->fd_mu);
 }
 
-/* Copies n bytes and a NUL to *at, and moves *at behind them. */
+/* Copies n bytes, if there are any, and a NUL to *at, and moves *at behind
+ * them. */
 static const char *place(char **at, const void *bytes, size_t n)
 {
 	char *copy = *at;
 
-	if (n > 0)
+	if (bytes != NULL)
 		memcpy(copy, bytes, n);
 	copy[n] = '\0';
 	*at += n + 1;
@@ -82,7 +83,6 @@ static struct seedpeer_event *convert(struct events *q) NEEDS(q->take_mu)
 	const struct range *r = &q->current.range;
 	struct seedpeer_event *copy,
 		e = { .kind = SEEDPEER_LOST, .origin = "" };
-	struct message m;
 
 	if (q->current.kind == SUB_MISSED)
 		return event_copy(&e, 0);
@@ -92,20 +92,18 @@ static struct seedpeer_event *convert(struct events *q) NEEDS(q->take_mu)
 	e.last = b != NULL ? r->first : r->last;
 	if (b == NULL)
 		return event_copy(&e, 0);
-	if (!codec_read_next(&q->opening, batch_body(b, e.seq),
-			     batch_body_bytes(b, e.seq), &m) &&
-	    codec_open(b, e.seq, &m) != ERR_OK)
+	if (!codec_read_time(&q->opening, b, e.seq, &e.time_ms))
 		return NULL;
 	e.kind = SEEDPEER_MESSAGE;
 	e.hops = b->hops;
 	e.key = b->key;
-	e.data = m.message.data;
-	e.size = m.message.data_bytes;
-	e.time_ms = m.message.time_ms;
-	e.topic = m.message.topic.at;
-	copy = event_copy(&e, m.message.topic.n);
-	message_clear(&m);
-	return copy;
+	e.size = batch_item(b, e.seq)->data_bytes;
+	e.topic = batch_topic(b, e.seq).at;
+	copy = event_copy(&e, batch_topic(b, e.seq).n);
+	if (copy != NULL && codec_copy_data(b, e.seq, copy + 1, e.size))
+		return copy;
+	free(copy);
+	return NULL;
 }
 
 void events_cut_off(struct events *q, const char *why)

@@ -1,8 +1,10 @@
 #include "member/publisher.h"
 
+#include "base/payload64.h"
 #include "io/clock.h"
 #include "member/hub_journal.h"
 #include "member/journal.h"
+#include "member/message_log.h"
 #include "wire/codec.h"
 #include "wire/proof.h"
 
@@ -69,6 +71,9 @@ static enum err make_batch(struct member *me, const struct line *lines,
 	uint32_t made = 0;
 	enum err e = ERR_OK;
 
+	(void)buf_reserve(&b,
+			  payload64_size((size_t)publisher_weight(lines, n)));
+	b.failed = false; /* then it grows as far as it can */
 	while (made < n && e == ERR_OK) {
 		e = add_line(me, &lines[made], m, &b, &items[made]);
 		made += e == ERR_OK;
@@ -83,15 +88,6 @@ static enum err make_batch(struct member *me, const struct line *lines,
 	if (m->is_signed)
 		memcpy((*out)->key, m->key, SIGN_KEY_TEXT);
 	return e;
-}
-
-static void log_published(struct member *me, const struct line *l, uint64_t seq)
-{
-	size_t shown = l->bytes < LOG_TEXT_MAX ? l->bytes : LOG_TEXT_MAX;
-
-	log_event(me->log, LOG_INFO, KIND_MESSAGE, WAY_OUT, "Message", NULL,
-		  "seq=%llu bytes=%zu %.*s", (unsigned long long)seq, l->bytes,
-		  (int)shown, (const char *)l->text);
 }
 
 static bool tell(const struct proxy *proxy, const struct range *numbers,
@@ -150,6 +146,10 @@ static enum err publish(struct member *me, const struct proxy *proxy,
 			    m.time_ms);
 	}
 	mutex_unlock(&me->publish_mu);
+	if (count > 0)
+		message_log(me->log,
+			    &(struct slice){ b, sent->first, sent->last },
+			    NULL);
 	batch_release(b);
 	return e != ERR_OK ? e : unmade;
 }
@@ -166,8 +166,6 @@ enum err publisher_send_for(struct member *me, const struct proxy *proxy,
 	sent = (size_t)(said->last + 1 - said->first);
 	if (sent > 0 && me->observer.published != NULL)
 		me->observer.published(me->observer.ctx, said);
-	for (size_t i = 0; i < sent && log_wants(me->log, LOG_INFO); i++)
-		log_published(me, &lines[i], said->first + i);
 	return e;
 }
 

@@ -8,6 +8,7 @@
 #include "io/sock.h"
 #include "member/detail.h"
 #include "member/hub.h"
+#include "member/message_log.h"
 #include "wire/codec.h"
 #include "wire/gather.h"
 
@@ -170,6 +171,7 @@ static void collect(struct member *me, struct link *l, struct reading *r)
 	enum err e = ERR_OK;
 
 	r->breach = ERR_OK;
+	r->opening.skims = true;
 	for (unsigned i = 0; i < FRAMES_MAX && r->n + 2 < ARRIVALS; i++) {
 		e = next(me, l, r);
 		if (e == ERR_UNKNOWN)
@@ -190,65 +192,20 @@ static void collect(struct member *me, struct link *l, struct reading *r)
 
 /* --- telling people --------------------------------------------------- */
 
-static char *add(char *at, const char *text, size_t n)
-{
-	memcpy(at, text, n);
-	return at + n;
-}
-
-static char *add_number(char *at, const char *name, uint64_t v)
-{
-	at = add(at, name, strlen(name));
-	return at + decimal_write(at, v);
-}
-
-/* Without printf: at full speed these lines are a third of all work. */
-static void log_message(struct member *me, const struct link *l,
-			const struct batch *of, uint64_t seq)
-{
-	char text[ADDR_TEXT_MAX + 3 * DECIMAL_MAX + 64 + LOG_TEXT_MAX];
-	struct message m;
-	size_t n;
-	const uint8_t *data = codec_data(of, seq, &n, &m);
-	char *at = text;
-
-	at = add(at, "origin=", strlen("origin="));
-	at += addr_format(&of->run.addr, at);
-	at = add_number(at, " seq=", seq);
-	at = add_number(at, " hops=", of->hops);
-	at = add_number(at, " bytes=", n);
-	*at++ = ' ';
-	if (data != NULL)
-		at = add(at, (const char *)data,
-			 n < LOG_TEXT_MAX ? n : LOG_TEXT_MAX);
-	log_text(me->log, LOG_INFO, KIND_MESSAGE, WAY_IN, "Message", &l->who,
-		 text, (size_t)(at - text));
-	message_clear(&m);
-}
-
-static bool is_news(const struct buf *news, const struct batch *of,
-		    uint64_t seq)
+static void log_batch(struct member *me, const struct link *l,
+		      const struct arrival *a, const struct buf *news)
 {
 	const struct slice *v = (const void *)news->data;
+	uint64_t others = a->messages->n;
 
 	for (size_t n = news->len / sizeof *v; n > 0; n--, v++)
-		if (v->batch == of && v->first <= seq && seq <= v->last)
-			return true;
-	return false;
-}
-
-static void log_messages(struct member *me, const struct link *l,
-			 const struct arrival *a, const struct buf *news)
-{
-	const struct slice all = batch_all(a->messages);
-
-	for (uint64_t seq = all.first; seq <= all.last; seq++)
-		if (is_news(news, all.batch, seq))
-			log_message(me, l, all.batch, seq);
-		else
-			log_event(me->log, LOG_DEBUG, KIND_MESSAGE, WAY_IN,
-				  "Message", &l->who, "%s",
-				  a->refused ? "refused" : "a copy");
+		if (v->batch == a->messages) {
+			message_log(me->log, v, &l->who);
+			others -= slice_count(v);
+		}
+	for (; others > 0 && log_wants(me->log, LOG_DEBUG); others--)
+		log_event(me->log, LOG_DEBUG, KIND_MESSAGE, WAY_IN, "Message",
+			  &l->who, "%s", a->refused ? "refused" : "a copy");
 }
 
 static void log_arrival(struct member *me, const struct link *l,
@@ -258,7 +215,7 @@ static void log_arrival(struct member *me, const struct link *l,
 	const char *name = message_name(type);
 
 	if (a->messages != NULL)
-		log_messages(me, l, a, news);
+		log_batch(me, l, a, news);
 	else if (type == MSG_LIVELINESS || type == MSG_LIVELINESS_REPLY)
 		log_event(me->log, hub_ping_level(me->hub), KIND_LIVELINESS,
 			  WAY_IN, name, &l->who, "%s", "");

@@ -1,5 +1,6 @@
 #include "peer/format.h"
 
+#include "base/payload64.h"
 #include "io/clock.h"
 #include "io/complain.h"
 #include "wire/codec.h"
@@ -9,7 +10,7 @@
 
 static void json_data(struct buf *b, const struct msg_message *m)
 {
-	size_t n = base64_size(m->data_bytes);
+	size_t n = payload64_size(m->data_bytes);
 
 	if (!m->base64) { /* then it is text, the codec saw to it */
 		buf_json(b, m->data, m->data_bytes);
@@ -17,7 +18,7 @@ static void json_data(struct buf *b, const struct msg_message *m)
 	}
 	buf_char(b, '"');
 	if (buf_reserve(b, n + 1)) {
-		base64_encode(m->data, m->data_bytes, b->data + b->len);
+		payload64_encode(m->data, m->data_bytes, b->data + b->len);
 		b->len += n;
 	}
 	buf_str(b, "\",\"encoding\":\"base64\"");

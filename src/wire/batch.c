@@ -83,16 +83,39 @@ struct batch *slice_keep(const struct slice *v)
 		       : slice_copy(v, b->flags, b->hops);
 }
 
+/* Topics tend to differ at their ends. */
+static inline bool same_topic(struct plain_text a, struct plain_text b)
+{
+	size_t n = a.n;
+
+	if (a.n != b.n)
+		return false;
+	while (n > 0 && a.at[n - 1] == b.at[n - 1])
+		n--;
+	return n == 0;
+}
+
+/* Usually the filter is one topic, or a message has that of the one before. */
 bool slice_filter(struct slice *v, const char *filter)
 {
-	struct plain_text topic = batch_topic(v->batch, v->first);
-	bool passes = topic_passes(filter, topic.at, topic.n);
+	struct plain_text known = batch_topic(v->batch, v->first);
+	struct plain_text name = { filter, strcspn(filter, " \t*>") };
+	bool literal = filter[name.n] == '\0', passes;
+	uint64_t seq = v->first + 1;
 
-	for (uint64_t seq = v->first + 1; *filter != '\0' && seq <= v->last;
-	     seq++) {
-		topic = batch_topic(v->batch, seq);
-		if (topic_passes(filter, topic.at, topic.n) != passes)
-			v->last = seq - 1;
+	if (*filter == '\0')
+		return true;
+	passes = literal ? same_topic(known, name)
+			 : topic_passes(filter, known.at, known.n);
+	for (; seq <= v->last; seq++) {
+		struct plain_text topic = batch_topic(v->batch, seq);
+
+		if (literal ? same_topic(topic, name) != passes
+			    : !same_topic(topic, known) &&
+				      topic_passes(filter, topic.at, topic.n) !=
+					      passes)
+			break;
 	}
+	v->last = seq - 1;
 	return passes;
 }

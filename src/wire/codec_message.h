@@ -22,6 +22,10 @@ enum err MUST_CHECK message_read_data(const struct scan_text *text, bool base64,
 /* False: the string is no topic, and *out stays. */
 bool message_read_topic(const struct scan_text *text, struct plain_text *out);
 
+/* Reads no further than the time. False says nothing about the body. */
+bool message_read_time(struct opening *last, const void *body, size_t n,
+		       int64_t *time_ms);
+
 /* Are these all digits of base64, or its padding? NULL has none. */
 bool message_is_digits(const void *text, size_t n);
 

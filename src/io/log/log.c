@@ -16,7 +16,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DETAILS_MAX 1024  /* longer ones are cut */
 #define BUFFER_KEPT 65536 /* bytes of an empty buffer */
 
 /* (l) mu, which is log.mu of the lock order; (f) flusher once it runs;
@@ -72,17 +71,6 @@ struct event {
 	size_t details_bytes;
 };
 
-static void add_details(struct buf *b, const struct event *e)
-{
-	for (size_t i = 0; i < e->details_bytes; i++) {
-		if (e->details[i] < 0x20 || e->details[i] > 0x7e) {
-			buf_visible(b, e->details, e->details_bytes);
-			return;
-		}
-	}
-	buf_add(b, e->details, e->details_bytes); /* nearly always */
-}
-
 static void format_text(struct buf *b, const char *time, const struct event *e)
 {
 	buf_str(b, time);
@@ -96,7 +84,7 @@ static void format_text(struct buf *b, const char *time, const struct event *e)
 	}
 	if (e->details_bytes > 0) {
 		buf_char(b, ' ');
-		add_details(b, e);
+		buf_visible(b, e->details, e->details_bytes);
 	}
 }
 
@@ -275,7 +263,7 @@ void log_event(struct log *l, enum log_level level, enum log_kind kind,
 	       enum log_way way, const char *what, const struct addr *who,
 	       const char *fmt, ...)
 {
-	char details[DETAILS_MAX];
+	char details[LOG_DETAILS_MAX];
 	va_list args;
 	int n;
 
@@ -284,10 +272,75 @@ void log_event(struct log *l, enum log_level level, enum log_kind kind,
 	va_start(args, fmt);
 	n = vsnprintf(details, sizeof details, fmt, args);
 	va_end(args);
-	if (n >= DETAILS_MAX)
+	if (n >= LOG_DETAILS_MAX)
 		n = (int)utf8_shorten(details, sizeof details);
 	log_text(l, level, kind, way, what, who, details,
 		 n > 0 ? (size_t)n : 0);
+}
+
+/* ---- many lines at once ------------------------------------------------- */
+
+static void submit_block(struct log *l, struct buf *block, size_t lines)
+{
+	bool first;
+
+	mutex_lock(&l->mu);
+	first = l->lines.len == 0;
+	if (!block->failed && l->lines.len + block->len <= LOG_BUFFER_MAX &&
+	    buf_reserve(&l->lines, block->len))
+		buf_add(&l->lines, block->data, block->len);
+	else
+		l->lost += lines;
+	l->lines.failed = false;
+	if (first || l->lines.len > LOG_BUFFER_MAX / 2)
+		cond_signal(&l->wake);
+	mutex_unlock(&l->mu);
+}
+
+static void log_block(struct log *l, const struct event *e, size_t n,
+		      log_describer *describe, void *ctx)
+{
+	const char *end = l->color ? "\x1b[0m\n" : "\n";
+	struct buf head = { 0 }, block = { 0 };
+	char text[LOG_DETAILS_MAX];
+
+	buf_str(&head, l->color ? colors[KIND_MESSAGE] : "");
+	format(l, e, &head);
+	buf_char(&head, ' ');
+	block.failed = head.failed;
+	buf_reserve(&block, n * (head.len + 4 * LOG_TEXT_MAX));
+	for (size_t i = 0; i < n; i++) {
+		buf_add(&block, head.data, head.len);
+		buf_visible(&block, text, describe(ctx, i, text));
+		buf_str(&block, end);
+	}
+	submit_block(l, &block, n);
+	buf_free(&block);
+	buf_free(&head);
+}
+
+void log_messages(struct log *l, const struct addr *from, size_t n,
+		  log_describer *describe, void *ctx)
+{
+	struct event e = { .level = LOG_INFO,
+			   .way = from != NULL ? WAY_IN : WAY_OUT,
+			   .what = "Message" };
+	char text[LOG_DETAILS_MAX];
+
+	if (!log_wants(l, LOG_INFO))
+		return;
+	if (l->format != FORMAT_TEXT || l->take != NULL || l->mirror ||
+	    l->to_stderr) {
+		for (size_t i = 0; i < n; i++)
+			log_text(l, e.level, KIND_MESSAGE, e.way, e.what, from,
+				 text, describe(ctx, i, text));
+		return;
+	}
+	if (from != NULL) {
+		addr_format(from, text);
+		e.who = text;
+	}
+	log_block(l, &e, n, describe, ctx);
 }
 
 /* ---- the file, only the flusher ---------------------------------------- */
@@ -522,8 +575,10 @@ static void swap(struct buf *a, struct buf *b)
 /* After a burst the memory goes back. */
 static void forget(struct buf *b)
 {
+	bool busy = b->len > LOG_BUFFER_MAX / 2;
+
 	buf_reset(b);
-	if (b->cap > BUFFER_KEPT)
+	if (b->cap > BUFFER_KEPT && !busy)
 		buf_free(b);
 }
 

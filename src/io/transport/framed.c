@@ -34,6 +34,10 @@ enum err framed_next(struct framed *f, struct frame *out, const char **why)
 
 	do {
 		e = inbox_next(&f->inbox, &out->head, &out->bytes);
+		if (e == ERR_OK &&
+		    codec_read_next(&f->opening, out->bytes + FRAME_HEAD_BYTES,
+				    out->head.body_bytes, &out->m))
+			return ERR_OK;
 		if (e == ERR_OK)
 			e = codec_decode_frame(&out->head,
 					       out->bytes + FRAME_HEAD_BYTES,

@@ -1,0 +1,49 @@
+#include "member/message_log.h"
+
+#include "wire/codec.h"
+
+#include <string.h>
+
+struct lines {
+	struct slice v;
+	bool received;
+	char head[ADDR_TEXT_MAX + 16]; /* up to the seq */
+};
+
+static inline char *add_number(char *at, const char *name, uint64_t value)
+{
+	at = stpcpy(at, name);
+	return at + decimal_write(at, value);
+}
+
+static size_t describe(void *ctx, size_t index, char text[LOG_DETAILS_MAX])
+{
+	const struct lines *l = ctx;
+	const struct batch *b = l->v.batch;
+	uint64_t seq = l->v.first + index;
+	size_t bytes = batch_item(b, seq)->data_bytes;
+	size_t shown = bytes < LOG_TEXT_MAX ? bytes : LOG_TEXT_MAX;
+	char *at = add_number(text, l->head, seq);
+
+	if (l->received)
+		at = add_number(at, " hops=", b->hops);
+	at = add_number(at, " bytes=", bytes);
+	*at++ = ' ';
+	if (codec_copy_data(b, seq, at, shown))
+		at += shown;
+	return (size_t)(at - text);
+}
+
+void message_log(struct log *log, const struct slice *v,
+		 const struct addr *from)
+{
+	struct lines l = { *v, from != NULL, "seq=" };
+
+	if (!log_wants(log, LOG_INFO))
+		return;
+	if (from != NULL)
+		(void)stpcpy(stpcpy(stpcpy(l.head, "origin="),
+				    addr_text(&v->batch->run.addr).s),
+			     " seq=");
+	log_messages(log, from, (size_t)slice_count(v), describe, &l);
+}

@@ -1,0 +1,13 @@
+/* The log line of each message. At full speed these are most of a daemon's
+ * work, so a batch shares one time stamp and takes the log's lock once. */
+#ifndef MEMBER_MESSAGE_LOG_H
+#define MEMBER_MESSAGE_LOG_H
+
+#include "io/log.h"
+#include "wire/batch.h"
+
+/* from: the neighbor, or NULL for messages that were published here. */
+void message_log(struct log *log, const struct slice *v,
+		 const struct addr *from);
+
+#endif
