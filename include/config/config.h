@@ -228,6 +228,9 @@ struct config_fault {
  * none, and who needs it is refused. After all sources. */
 enum err MUST_CHECK config_go_home(struct config *c, const char *home,
 				   struct config_fault *fault);
+/* Whether a text, valid or not, is meant for this project: it has [seeds], or
+ * one of our keys outside of [log] and [http], which many programs have. */
+bool config_is_ours(const char *text, size_t len);
 
 /* SEEDPEER_SECTION_KEY=value (and SEEDPEER_SEEDS_NAME) from envp; a variable
  * that names a section of ours and no key of it is refused, others are left

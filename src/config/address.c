@@ -1,10 +1,11 @@
 /* The addresses of a configuration, and what is wrong with others. */
 #include "config/table.h"
 
+#include "base/ascii.h"
+
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 static const char digits[] = "0123456789.";
 
@@ -65,7 +66,7 @@ static bool has_other_letters(const char *text)
 
 static bool is_word(const char *text, const char *const *words)
 {
-	while (*words != NULL && strcasecmp(text, *words) != 0)
+	while (*words != NULL && ascii_casecmp(text, *words) != 0)
 		words++;
 	return *words != NULL;
 }
@@ -115,7 +116,7 @@ const char *config_hostport_cure(const char *text)
 	if (strchr(text, '%') != NULL)
 		return "link-local addresses, which need a zone like %eth0, "
 		       "do not work: take a global one, or a name";
-	if (strncasecmp(text, "[::ffff:", 8) == 0)
+	if (ascii_ncasecmp(text, "[::ffff:", 8) == 0)
 		return "write the IPv4 address in it without ::ffff: and "
 		       "brackets";
 	if (!bracketed && colon != NULL && strchr(colon + 1, ':') != NULL)

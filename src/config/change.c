@@ -1,12 +1,12 @@
 /* What is different between two configurations. */
 #include "config/config.h"
 
+#include "base/ascii.h"
 #include "config/table.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 static bool same_value(const struct config_key *k, const struct config *a,
 		       const struct config *b)
@@ -31,7 +31,7 @@ size_t config_seed_find(const struct config *c, const char *name)
 bool config_seed_same(const struct config_seed *a, const struct config_seed *b)
 {
 	return a->port == b->port && a->nth == b->nth && a->of == b->of &&
-	       strcasecmp(a->host, b->host) == 0;
+	       ascii_casecmp(a->host, b->host) == 0;
 }
 
 size_t config_seed_place(const struct config *c, const struct config_seed *s)

@@ -1,11 +1,11 @@
 #include "config/config.h"
 
+#include "base/ascii.h"
 #include "config/table.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #define SHOWN_MAX 60       /* bytes of a refused value that a message repeats */
 #define INTERVAL_MIN_MS 10 /* of liveness, where nobody set it */
@@ -138,7 +138,7 @@ static enum err key_unknown(struct config *c, const char *section,
 	if (near != NULL)
 		buf_fmt(&b, "; did you mean %s in [%s]?", near->name,
 			near->section);
-	else if (strcasecmp(section, "seed") == 0)
+	else if (ascii_casecmp(section, "seed") == 0)
 		buf_str(&b, "; addresses of seeds belong in [seeds]");
 	explain(c, &b, why);
 	return ERR_UNKNOWN;
@@ -254,7 +254,7 @@ bool config_text_sets(const char *text, const char *setting)
 	if (split_setting(text, section, key) == NULL)
 		return false;
 	snprintf(name, sizeof name, "%s.%s", section, key);
-	return strcasecmp(name, setting) == 0;
+	return ascii_casecmp(name, setting) == 0;
 }
 
 static void blame(struct config_fault *fault, size_t i, const char *section,

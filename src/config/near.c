@@ -1,9 +1,10 @@
 /* Which key, section or variable somebody meant who wrote another one. */
 #include "config/table.h"
 
+#include "base/ascii.h"
+
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #define NAME_MAX_BYTES 64
 #define PREFIX "seedpeer"
@@ -106,7 +107,7 @@ const struct config_key *config_key_near_variable(const char *variable)
 {
 	char typed[NAME_MAX_BYTES];
 
-	if (strncasecmp(variable, PREFIX, 4) != 0)
+	if (ascii_ncasecmp(variable, PREFIX, 4) != 0)
 		return NULL;
 	squash(variable, typed);
 	return find(PREFIX, typed);

@@ -6,6 +6,7 @@
  * the key, without blanks and comments; the value waits here. It asks for line
  * after line through reader_line, which therefore also knows where an error is.
  */
+#include "base/ascii.h"
 #include "base/typed.h"
 #include "base/utf8.h"
 #include "config/table.h"
@@ -13,7 +14,6 @@
 #include <ini.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #define KEY_SHOWN 100 /* longer than any key, and than a message repeats */
 
@@ -264,8 +264,8 @@ static bool is_name(const char *p, size_t n, const char *name, size_t name_n,
 		    bool exact)
 {
 	typed_trim(&p, &n);
-	return n == name_n &&
-	       (exact ? memcmp(p, name, n) == 0 : strncasecmp(p, name, n) == 0);
+	return n == name_n && (exact ? memcmp(p, name, n) == 0
+				     : ascii_ncasecmp(p, name, n) == 0);
 }
 
 static size_t part_before(const char *line, size_t n, char end)
@@ -273,6 +273,27 @@ static size_t part_before(const char *line, size_t n, char end)
 	const char *p = memchr(line, end, n);
 
 	return p != NULL ? (size_t)(p - line) : 0;
+}
+
+bool config_is_ours(const char *text, size_t len)
+{
+	static const char seeds[] = "[" CONFIG_SEEDS_SECTION "]";
+	char setting[CONFIG_SETTING_MAX];
+
+	for (size_t i = 0; i + strlen(seeds) <= len; i++)
+		if (ascii_ncasecmp(text + i, seeds, strlen(seeds)) == 0)
+			return true;
+	for (size_t i = 0; i < config_key_count; i++) {
+		const struct config_key *k = &config_keys[i];
+
+		if (strcmp(k->section, "log") == 0 ||
+		    strcmp(k->section, "http") == 0)
+			continue;
+		snprintf(setting, sizeof setting, "%s.%s", k->section, k->name);
+		if (config_line_of(text, len, setting) > 0)
+			return true;
+	}
+	return false;
 }
 
 unsigned config_line_of(const char *text, size_t len, const char *setting)
@@ -397,7 +418,7 @@ static void warn_near(const char *variable, size_t n, struct buf *message)
 	snprintf(name, sizeof name, "%.*s",
 		 (int)(n < sizeof name ? n : sizeof name - 1), variable);
 	k = config_key_near_variable(name);
-	seeds = strcasecmp(name, "SEEDPEER_SEEDS") == 0;
+	seeds = ascii_casecmp(name, "SEEDPEER_SEEDS") == 0;
 	if (k == NULL && !seeds)
 		return;
 	buf_fmt(message, "%senvironment ", message->len > 0 ? "\n" : "");

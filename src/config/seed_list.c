@@ -2,8 +2,9 @@
  */
 #include "config/config.h"
 
+#include "base/ascii.h"
+
 #include <string.h>
-#include <strings.h>
 
 void config_seeds_print(const struct config *c, struct buf *out)
 {
@@ -17,7 +18,7 @@ static bool is_named(const struct config_seed *s, const char *word, size_t n)
 {
 	struct hostport_text t = hostport_text(s->host, s->port);
 
-	return strlen(t.s) == n && strncasecmp(t.s, word, n) == 0;
+	return strlen(t.s) == n && ascii_ncasecmp(t.s, word, n) == 0;
 }
 
 bool config_seeds_meet(const struct config *c, const char *list, size_t n)

@@ -1,8 +1,9 @@
 #include "config/table.h"
 
+#include "base/ascii.h"
+
 #include <assert.h>
 #include <string.h>
-#include <strings.h>
 
 /* One line each, for scripts/manual.sh. */
 /* clang-format off */
@@ -343,14 +344,14 @@ static_assert(sizeof config_keys / sizeof config_keys[0] <= CONFIG_KEYS_MAX,
 const char *config_section_find(const char *name)
 {
 	for (size_t i = 0; i < config_section_count; i++)
-		if (strcasecmp(config_sections[i].name, name) == 0)
+		if (ascii_casecmp(config_sections[i].name, name) == 0)
 			return config_sections[i].name;
 	return NULL;
 }
 
 bool config_is_seeds(const char *section)
 {
-	return strcasecmp(section, CONFIG_SEEDS_SECTION) == 0;
+	return ascii_casecmp(section, CONFIG_SEEDS_SECTION) == 0;
 }
 
 const struct config_key *config_key_find(const char *section, const char *name)
@@ -358,8 +359,8 @@ const struct config_key *config_key_find(const char *section, const char *name)
 	for (size_t i = 0; i < config_key_count; i++) {
 		const struct config_key *k = &config_keys[i];
 
-		if (strcasecmp(k->section, section) == 0 &&
-		    strcasecmp(k->name, name) == 0)
+		if (ascii_casecmp(k->section, section) == 0 &&
+		    ascii_casecmp(k->name, name) == 0)
 			return k;
 	}
 	return NULL;

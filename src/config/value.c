@@ -1,9 +1,9 @@
+#include "base/ascii.h"
 #include "base/typed.h"
 #include "base/utf8.h"
 #include "config/table.h"
 
 #include <string.h>
-#include <strings.h>
 
 #define BLANKS " \t"
 #define HOST_LETTERS                                             \
@@ -78,7 +78,7 @@ static uint64_t unit_factor(const struct unit *units, const char *name)
 {
 	for (size_t i = 0; units[i].factor != 0; i++)
 		for (size_t k = 0; units[i].names[k] != NULL; k++)
-			if (strcasecmp(units[i].names[k], name) == 0)
+			if (ascii_casecmp(units[i].names[k], name) == 0)
 				return units[i].factor;
 	return 0;
 }
@@ -154,7 +154,7 @@ static enum err parse_word(const char *const *words, const char *text,
 			   uint64_t *out)
 {
 	for (size_t i = 0; words[i] != NULL; i++)
-		if (strcasecmp(words[i], text) == 0) {
+		if (ascii_casecmp(words[i], text) == 0) {
 			*out = i;
 			return ERR_OK;
 		}

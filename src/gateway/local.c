@@ -1,10 +1,11 @@
 #include "gateway/local.h"
 
+#include "gateway/local_impl.h"
 #include "io/clock.h"
+#include "io/clofork.h"
 #include "io/pool.h"
 #include "io/sock.h"
 #include "io/unix_socket.h"
-#include "gateway/local_impl.h"
 #include "member/publisher.h"
 #include "member/seeds.h"
 
@@ -373,9 +374,9 @@ struct local *local_pair(struct member *me, int *fd)
 
 	if (l != NULL &&
 	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0 &&
-	    admit(l, pair[0]) &&
+	    admit(l, clofork_mark(pair[0])) &&
 	    thread_start(&l->thread, run, l, "local") == ERR_OK) {
-		*fd = pair[1];
+		*fd = clofork_mark(pair[1]);
 		return l;
 	}
 	sock_close(pair[1]);

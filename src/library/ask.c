@@ -6,6 +6,7 @@
 #include "library/events.h"
 #include "library/failure.h"
 #include "library/handle.h"
+#include "member/census.h"
 #include "member/report.h"
 
 #include <errno.h>
@@ -33,6 +34,26 @@ static void tell_figures(void *ctx, struct figures *f)
 	report_rejected(member_of(p), f);
 }
 
+static bool is_ending(void *ctx)
+{
+	seedpeer *p = ctx;
+
+	return atomic_load(&p->stopped);
+}
+
+static int show_members(void *ctx, const struct prompt_request *q,
+			struct buf *b)
+{
+	const struct member *me = member_of(ctx);
+	struct census_options o = { .config = me->config,
+				    .keys = me->to_seeds.keys,
+				    .log = me->log,
+				    .cancelled = is_ending,
+				    .ctx = ctx };
+
+	return census_command(&o, q, b);
+}
+
 static int show_status(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	(void)q;
@@ -51,6 +72,7 @@ static int show_why(void *ctx, const struct prompt_request *q, struct buf *b)
 
 static const struct prompt_command commands[] = {
 	{ "peers", "peers", "the neighbors", show_peers },
+	{ "members", "members", "all members of the network", show_members },
 	{ "status", "status", "all counters", show_status },
 	{ "why", "why ADDRESS", "what is known of a peer", show_why },
 	{ NULL, NULL, NULL, NULL },
@@ -83,7 +105,9 @@ static int ask_daemon(seedpeer *p, const char *command, struct buf *answer)
 /* The answer is {"error":"SENTENCE"} and a newline. */
 static int command_failure(int status, const char *answer)
 {
-	int number = status == EXIT_USAGE ? EINVAL : EIO;
+	int number = status == EXIT_USAGE         ? EINVAL
+		     : status == EXIT_UNREACHABLE ? ETIMEDOUT
+						  : EIO;
 	const char *begin = strstr(answer, ":\""), *end = strrchr(answer, '"');
 
 	if (begin == NULL || end < begin + 2)
@@ -113,6 +137,8 @@ int seedpeer_ask(seedpeer *p, const char *command, char **json)
 		rc = ask_daemon(p, command, &answer);
 	if (rc >= 0 && buf_text(&answer) == NULL)
 		rc = failure_of(ERR_NOMEM);
+	else if (rc > 0 && is_ending(p))
+		rc = failure_of(ERR_STOPPED);
 	else if (rc > 0)
 		rc = command_failure(rc, answer.data);
 	if (rc == 0)

@@ -2,6 +2,7 @@
 
 #include "base/crypto.h"
 #include "io/clock.h"
+#include "io/clofork.h"
 #include "io/guest.h"
 #include "library/failure.h"
 
@@ -19,8 +20,9 @@ static void count_fork(void)
 static void prepare(void)
 {
 	guest_begin();
-	prepared = pthread_atfork(NULL, NULL, count_fork) == 0 ? crypto_init()
-							       : ERR_NOMEM;
+	prepared = clofork_init() && pthread_atfork(NULL, NULL, count_fork) == 0
+			   ? crypto_init()
+			   : ERR_NOMEM;
 }
 
 int handle_prepare(void)

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/auxv.h>
@@ -155,6 +156,45 @@ int seedpeer_log(seedpeer *p, int level, log_taker *take, void *ctx)
 	return 0;
 }
 
+static int anchor(char path[CONFIG_TEXT_MAX], const char *directory)
+{
+	char full[CONFIG_TEXT_MAX];
+	int n;
+
+	if (path[0] == '\0' || path[0] == '/')
+		return 0;
+	n = snprintf(full, sizeof full, "%s/%s",
+		     strcmp(directory, "/") == 0 ? "" : directory, path);
+	if (n < 0 || n >= (int)sizeof full)
+		return failure(ENAMETOOLONG,
+			       "the absolute path is too long: %s", path);
+	memcpy(path, full, (size_t)n + 1);
+	return 0;
+}
+
+/* Makes paths absolute, so that the program can change its directory. They stay
+ * relative if this user cannot reach the current directory by name. */
+static int anchor_paths(struct options *o)
+{
+	struct config *c = &o->config;
+	char *paths[] = { o->given_file, c->control.directory,
+			  c->peer.state_dir, c->seed.state_dir,
+			  c->security.key_file };
+	char here[CONFIG_TEXT_MAX];
+	int rc = 0;
+
+	if (getcwd(here, sizeof here) == NULL || access(here, X_OK) != 0)
+		return 0;
+	if (o->config_path != NULL && o->config_path[0] != '/') {
+		snprintf(o->given_file, sizeof o->given_file, "%s",
+			 o->config_path);
+		o->config_path = o->given_file;
+	}
+	for (size_t i = 0; rc == 0 && i < sizeof paths / sizeof *paths; i++)
+		rc = anchor(paths[i], here);
+	return rc;
+}
+
 int setup_read(const struct setup *s, struct options *o, struct buf *warnings)
 {
 	/* A setuid program must not be configured by the user who calls it. */
@@ -176,5 +216,5 @@ int setup_read(const struct setup *s, struct options *o, struct buf *warnings)
 	o->listen_given = s->listen_given;
 	o->own_peer = s->own_peer || s->seed != NULL;
 	o->config.log.level = s->log_level;
-	return 0;
+	return anchor_paths(o);
 }

@@ -1,6 +1,7 @@
 #include "peer/console.h"
 
 #include "io/evidence.h"
+#include "member/census.h"
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/report.h"
@@ -214,6 +215,26 @@ static int show_trace(void *ctx, const struct prompt_request *all,
 	return tracer_show(ctx, digits, q.bytes, q.json, b);
 }
 
+static bool is_ending(void *ctx)
+{
+	struct peer *p = ctx;
+
+	return atomic_load(&p->status) >= 0;
+}
+
+static int show_members(void *ctx, const struct prompt_request *q,
+			struct buf *b)
+{
+	const struct member *me = &((struct peer *)ctx)->member;
+	struct census_options o = { .config = me->config,
+				    .keys = me->to_seeds.keys,
+				    .log = me->log,
+				    .cancelled = is_ending,
+				    .ctx = ctx };
+
+	return census_command(&o, q, b);
+}
+
 static int show_status(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	(void)q;
@@ -264,6 +285,7 @@ const struct prompt_command console_commands[] = {
 	{ "trace", "trace ID",
 	  "the way a message took: who had it when, and from whom",
 	  show_trace },
+	{ "members", "members", "all members of the network", show_members },
 	{ "status", "status", "all counters, as one line of JSON",
 	  show_status },
 	{ "why", "why ADDRESS",

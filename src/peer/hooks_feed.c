@@ -2,8 +2,8 @@
 
 #include "core/replay.h"
 #include "io/clock.h"
+#include "member/checkpoint.h"
 #include "member/hub.h"
-#include "peer/checkpoint.h"
 #include "wire/codec.h"
 
 #include <stdlib.h>

@@ -5,7 +5,8 @@
 #include "io/notify.h"
 #include "io/signals.h"
 #include "io/thread.h"
-#include "peer/watch.h"
+#include "member/census.h"
+#include "member/watch.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -31,70 +32,7 @@ static int no_seed(void)
 	return EXIT_UNREACHABLE;
 }
 
-static void warn_if_incomplete(struct watch *w)
-{
-	if (watch_is_incomplete(w))
-		complain("peer: the list may be incomplete: a seed has just "
-			 "started\n");
-}
-
 /* --- lines ------------------------------------------------------------- */
-
-struct widths {
-	size_t name, address;
-};
-
-static size_t characters(const char *text)
-{
-	size_t n = 0;
-
-	for (; *text != '\0'; text++)
-		n += (*text & 0xc0) != 0x80;
-	return n;
-}
-
-static const char *or_dash(const char *text)
-{
-	return text[0] != '\0' ? text : "-";
-}
-
-static void add_column(struct buf *b, const char *text, size_t width)
-{
-	size_t n = characters(text);
-
-	buf_fmt(b, "%s%*s  ", text, n < width ? (int)(width - n) : 0, "");
-}
-
-static void add_text(struct buf *b, const struct member_record *m,
-		     struct widths widths)
-{
-	struct about about = about_split(m->about);
-	char since[CLOCK_TEXT_MAX] = "-";
-
-	if (m->id.incarnation != 0)
-		clock_format((int64_t)m->id.incarnation, since);
-	add_column(b, or_dash(about.name), widths.name);
-	add_column(b, addr_text(&m->id.addr).s, widths.address);
-	buf_fmt(b, "%-24s  %s\n", since, or_dash(about.tags));
-}
-
-/* The rest of an object that the caller has opened. */
-static void add_json(struct buf *b, const struct member_record *m)
-{
-	struct about about = about_split(m->about);
-
-	buf_str(b, "\"name\":");
-	buf_json(b, about.name, strlen(about.name));
-	buf_fmt(b,
-		",\"address\":\"%s\",\"since_ms\":", addr_text(&m->id.addr).s);
-	if (m->id.incarnation != 0)
-		buf_u64(b, m->id.incarnation);
-	else
-		buf_str(b, "null");
-	buf_str(b, ",\"tags\":");
-	about_tags_json(about.tags, b);
-	buf_str(b, "}\n");
-}
 
 static void add_change(struct buf *b, const struct member_record *m, bool json)
 {
@@ -106,78 +44,29 @@ static void add_change(struct buf *b, const struct member_record *m, bool json)
 		buf_fmt(b, "{\"event\":\"%s\",\"how\":\"%s\",\"time_ms\":%lld,",
 			joins ? "join" : "death", how,
 			(long long)clock_wall_ms());
-		add_json(b, m);
+		census_record_json(b, m);
 	} else {
 		clock_format(clock_wall_ms(), now);
 		buf_fmt(b, "%s  %s  ", now, joins ? "join" : how);
-		add_text(b, m, (struct widths){ 0 });
+		census_record_text(b, m);
 	}
 }
 
 /* --- the list ---------------------------------------------------------- */
 
-struct table {
-	struct buf records; /* of struct member_record */
-	struct widths widths;
-};
-
-static void collect(void *ctx, const struct member_record *m)
-{
-	struct table *t = ctx;
-	size_t name = characters(about_split(m->about).name);
-	size_t address = strlen(addr_text(&m->id.addr).s);
-
-	buf_add(&t->records, m, sizeof *m);
-	if (name > t->widths.name)
-		t->widths.name = name;
-	if (address > t->widths.address)
-		t->widths.address = address;
-}
-
-static int by_address(const void *a, const void *b)
-{
-	const struct member_record *x = a, *y = b;
-
-	return addr_compare(&x->id.addr, &y->id.addr);
-}
-
-static void add_table(struct buf *out, struct table *t, bool json)
-{
-	struct member_record *v = (void *)t->records.data;
-	size_t n = t->records.len / sizeof *v;
-
-	if (n > 0)
-		qsort(v, n, sizeof *v, by_address);
-	for (size_t i = 0; i < n; i++) {
-		if (json) {
-			buf_char(out, '{');
-			add_json(out, &v[i]);
-		} else {
-			add_text(out, &v[i], t->widths);
-		}
-	}
-	out->failed |= t->records.failed;
-}
-
 int members_list(const struct options *o, struct keys *keys, struct buf *out)
 {
-	struct watch_options how = { .keys = keys };
-	enum watch_state state = WATCH_READING;
-	struct table table = { 0 };
-	struct watch *w;
-	enum err e = watch_start(&w, &o->config, &how);
+	struct census_options how = { .config = &o->config, .keys = keys };
+	struct census list;
+	enum err e = census_take(&list, &how);
 
 	if (e != ERR_OK)
-		return fail(e);
-	while (state == WATCH_READING)
-		state = watch_wait(w, clock_ms() + READY_MS);
-	warn_if_incomplete(w);
-	if (state == WATCH_READY)
-		watch_each(w, collect, &table);
-	watch_close(w);
-	add_table(out, &table, o->json);
-	buf_free(&table.records);
-	return state == WATCH_READY ? EXIT_DONE : no_seed();
+		return e == ERR_NOT_FOUND ? no_seed() : fail(e);
+	if (list.incomplete)
+		complain("peer: " CENSUS_INCOMPLETE "\n");
+	census_print(&list, o->json, out);
+	census_free(&list);
+	return EXIT_DONE;
 }
 
 /* --- following --------------------------------------------------------- */
@@ -294,7 +183,8 @@ static int follow(struct follower *f)
 
 			complain("peer: following %zu member%s\n", n,
 				 n == 1 ? "" : "s");
-			warn_if_incomplete(f->watch);
+			if (watch_is_incomplete(f->watch))
+				complain("peer: " CENSUS_INCOMPLETE "\n");
 			notify_ready();
 			f->ready = true;
 		}

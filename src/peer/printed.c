@@ -3,8 +3,8 @@
 #include "io/clock.h"
 #include "io/state.h"
 #include "io/thread.h"
+#include "member/checkpoint.h"
 #include "member/hub.h"
-#include "peer/checkpoint.h"
 #include "peer/output.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 #include "io/control.h"
 
+#include "base/ascii.h"
 #include "base/utf8.h"
 #include "io/clock.h"
 #include "io/complain.h"
@@ -12,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 /* Longer than a command takes, but for `send`: see patience. */
@@ -75,7 +75,7 @@ static bool is_alive(const char *path)
 	enum err e = unix_socket_connect(path, LOOK_MS, &fd);
 
 	if (e == ERR_OK)
-		close(fd);
+		sock_close(fd);
 	return e != ERR_REFUSED;
 }
 
@@ -185,7 +185,7 @@ static int find_address(const struct question *q, const struct options *o,
 		const struct config_seed *s = &o->config.seeds[i];
 
 		if (o->invocation.program == PROGRAM_SEED && s->port == port &&
-		    strcasecmp(s->host, host) == 0)
+		    ascii_casecmp(s->host, host) == 0)
 			memcpy(name, s->name, sizeof s->name);
 	}
 	return -1;

@@ -1,9 +1,9 @@
 #include "io/prompt.h"
 
+#include "base/ascii.h"
 #include "base/typed.h"
 
 #include <string.h>
-#include <strings.h>
 
 #define USAGE_COLUMN 14 /* of help */
 #define NAME_SHOWN 40   /* bytes of an unknown command */
@@ -40,7 +40,7 @@ static bool is(const char *name, const char *text, size_t n)
 /* The same in any mix of small letters and capitals. */
 static bool is_word(const char *name, const char *text, size_t n)
 {
-	return n == strlen(name) && strncasecmp(name, text, n) == 0;
+	return n == strlen(name) && ascii_ncasecmp(name, text, n) == 0;
 }
 
 static void help_row(const char *usage, const char *help, bool json,

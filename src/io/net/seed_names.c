@@ -1,9 +1,10 @@
 #include "io/seed_names.h"
 
+#include "base/ascii.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #define NAME_MAX_LEFT (CONFIG_NAME_MAX - 4) /* "/64" follows */
 
@@ -52,7 +53,7 @@ enum err seed_names_look_up(const struct config_seed *seed,
 
 static bool same_name(const struct config_seed *a, const struct config_seed *b)
 {
-	return a->port == b->port && strcasecmp(a->host, b->host) == 0;
+	return a->port == b->port && ascii_casecmp(a->host, b->host) == 0;
 }
 
 void seed_names_spread(struct config *c, const struct config_seed *seed,

@@ -1,6 +1,7 @@
 #include "io/sock.h"
 
 #include "io/clock.h"
+#include "io/clofork.h"
 #include "io/thread.h"
 
 #include <errno.h>
@@ -164,7 +165,7 @@ enum err sock_listen(const struct addr *a, int *fd, struct addr *bound)
 	union name name;
 	socklen_t len = name_from_addr(a, &name);
 	struct addr real = { 0 };
-	int s = socket(domain_of(a), SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int s = clofork_socket(domain_of(a));
 
 	if (s < 0)
 		return ERR_SYSTEM;
@@ -189,7 +190,8 @@ enum err sock_accept(int listener, int *fd, struct addr *remote)
 
 	do {
 		len = sizeof name;
-		s = accept4(listener, &name.any, &len, SOCK_CLOEXEC);
+		s = clofork_mark(
+			accept4(listener, &name.any, &len, SOCK_CLOEXEC));
 	} while (s < 0 && errno == EINTR);
 	if (s < 0)
 		return ERR_SYSTEM;
@@ -203,7 +205,7 @@ enum err sock_accept(int listener, int *fd, struct addr *remote)
 
 enum err sock_open(const struct addr *to, int *fd)
 {
-	int s = socket(domain_of(to), SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int s = clofork_socket(domain_of(to));
 
 	if (s < 0)
 		return ERR_SYSTEM;
@@ -539,9 +541,5 @@ void sock_shutdown(int fd)
 
 void sock_close(int fd)
 {
-	int saved = errno;
-
-	if (fd >= 0)
-		close(fd); /* never again on EINTR: Linux has closed it */
-	errno = saved;
+	clofork_close(fd);
 }

@@ -1,6 +1,8 @@
 #include "io/unix_socket.h"
 
+#include "io/clofork.h"
 #include "io/files.h"
+#include "io/guest.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -55,7 +57,7 @@ static bool name_of(const char *path, union name *out)
 	return true;
 }
 
-enum err unix_socket_connect(const char *path, int64_t wait_ms, int *fd)
+static enum err connect_to(const char *path, int64_t wait_ms, int *fd)
 {
 	struct timeval t = { .tv_sec = (time_t)(wait_ms / 1000),
 			     .tv_usec = (suseconds_t)(wait_ms % 1000 * 1000) };
@@ -64,7 +66,7 @@ enum err unix_socket_connect(const char *path, int64_t wait_ms, int *fd)
 
 	if (!name_of(path, &name))
 		return ERR_TOO_LONG;
-	s = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	s = clofork_socket(AF_UNIX);
 	if (s < 0)
 		return ERR_SYSTEM;
 	/* While its backlog is full, connect waits; so long. */
@@ -77,6 +79,24 @@ enum err unix_socket_connect(const char *path, int64_t wait_ms, int *fd)
 	if (errno == ENOENT || errno == ECONNREFUSED)
 		return ERR_REFUSED;
 	return errno == EAGAIN ? ERR_TIMEOUT : ERR_SYSTEM;
+}
+
+/* The library makes paths absolute, so they may not fit a socket address. */
+enum err unix_socket_connect(const char *path, int64_t wait_ms, int *fd)
+{
+	enum err e = connect_to(path, wait_ms, fd);
+	char alias[32];
+	int file;
+
+	if (e != ERR_TOO_LONG || !is_guest())
+		return e;
+	file = open(path, O_PATH | O_CLOEXEC);
+	if (file < 0)
+		return errno == ENOENT ? ERR_REFUSED : ERR_SYSTEM;
+	snprintf(alias, sizeof alias, "/proc/self/fd/%d", file);
+	e = connect_to(alias, wait_ms, fd);
+	files_close(file);
+	return e;
 }
 
 /* Takes the name, from a dead one if need be. Two that start at the same

@@ -1,5 +1,7 @@
 #include "io/files.h"
 
+#include "io/clofork.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -29,11 +31,7 @@ enum err files_read_all(int fd, size_t max, struct buf *out)
 
 void files_close(int fd)
 {
-	int saved = errno;
-
-	if (fd >= 0)
-		close(fd);
-	errno = saved;
+	clofork_close(fd);
 }
 
 enum err files_explain(struct buf *why, const char *path, const char *what)

@@ -1,5 +1,6 @@
 #include "io/state.h"
 
+#include "io/clofork.h"
 #include "io/files.h"
 
 #include <errno.h>
@@ -23,12 +24,13 @@ struct state {
 static bool lock(struct state *s, const char *name)
 {
 	if (name == NULL)
-		return flock(s->fd, LOCK_EX | LOCK_NB) == 0;
+		return flock(clofork_mark(s->fd), LOCK_EX | LOCK_NB) == 0;
 	s->lock_fd = openat(s->fd, name,
 			    O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 	/* A full or read-only disk cannot take a new file. */
-	return s->lock_fd >= 0 ? flock(s->lock_fd, LOCK_EX | LOCK_NB) == 0
-			       : errno == ENOSPC || errno == EROFS;
+	return s->lock_fd >= 0
+		       ? flock(clofork_mark(s->lock_fd), LOCK_EX | LOCK_NB) == 0
+		       : errno == ENOSPC || errno == EROFS;
 }
 
 enum err state_open(struct state **out, const char *path, struct buf *why)
@@ -82,6 +84,9 @@ void state_close(struct state *s)
 {
 	if (s == NULL)
 		return;
+	/* A child that was just forked may still share the lock. */
+	if (s->fd >= 0)
+		(void)flock(s->lock_fd >= 0 ? s->lock_fd : s->fd, LOCK_UN);
 	files_close(s->fd);
 	files_close(s->lock_fd);
 	free(s);

@@ -4,6 +4,8 @@
 #include "io/guest.h"
 
 #include <errno.h>
+#include <link.h>
+#include <locale.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -86,6 +88,28 @@ bool cond_wait_until(struct cond *c, struct mutex *m, int64_t deadline_ms)
 	return true;
 }
 
+/* Set once, by inspect_process. */
+static size_t tls_bytes;
+static locale_t c_locale;
+
+static int add_tls(struct dl_phdr_info *object, size_t size, void *ctx)
+{
+	(void)size;
+	(void)ctx;
+	for (size_t i = 0; i < object->dlpi_phnum; i++)
+		if (object->dlpi_phdr[i].p_type == PT_TLS)
+			tls_bytes += object->dlpi_phdr[i].p_memsz +
+				     2 * object->dlpi_phdr[i].p_align;
+	return 0;
+}
+
+/* glibc takes the program's thread-local data out of each thread's stack. */
+static void inspect_process(void)
+{
+	dl_iterate_phdr(add_tls, NULL);
+	c_locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
+}
+
 struct start {
 	void *(*run)(void *);
 	void *arg;
@@ -99,6 +123,7 @@ static void *begin(void *p)
 	struct start s = *(struct start *)p;
 
 	free(p);
+	uselocale(c_locale);
 	pthread_setname_np(pthread_self(), s.name);
 	return s.run(s.arg);
 }
@@ -125,17 +150,20 @@ static int create(pthread_t *t, const pthread_attr_t *attr, struct start *s)
 enum err thread_start(pthread_t *t, void *(*run)(void *), void *arg,
 		      const char *name)
 {
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
 	struct start *s = calloc(1, sizeof *s);
 	pthread_attr_t attr;
 	int rc;
 
 	if (s == NULL)
 		return ERR_SYSTEM;
+	if (is_guest())
+		must(pthread_once(&once, inspect_process));
 	s->run = run;
 	s->arg = arg;
 	strncpy(s->name, name, sizeof s->name - 1);
 	must(pthread_attr_init(&attr));
-	must(pthread_attr_setstacksize(&attr, THREAD_STACK_BYTES));
+	must(pthread_attr_setstacksize(&attr, THREAD_STACK_BYTES + tls_bytes));
 	rc = create(t, &attr, s);
 	pthread_attr_destroy(&attr);
 	if (rc != 0) {

@@ -2,16 +2,16 @@
  */
 #include "io/settings/reading.h"
 
+#include "base/ascii.h"
 #include "io/complain.h"
 #include "io/files.h"
+#include "io/guest.h"
 #include "io/places.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -119,6 +119,14 @@ static void warn(const struct reading *r, struct buf *lines)
 	buf_free(lines);
 }
 
+/* The library's host program may have a ./config.ini of its own. */
+static bool is_foreign(const struct reading *r, const char *path)
+{
+	return is_guest() && r->path == NULL &&
+	       strcmp(path, OPTIONS_FILE) == 0 &&
+	       !config_is_ours(r->text.data, r->text.len);
+}
+
 /* optional: a file that is not there is no error. */
 static int read_config(struct reading *r, const char *path, bool optional)
 {
@@ -133,8 +141,14 @@ static int read_config(struct reading *r, const char *path, bool optional)
 		buf_free(&message);
 	} else if (config_read(&r->o->config, path, r->text.data, r->text.len,
 			       &message) != ERR_OK) {
+		if (is_foreign(r, path)) {
+			buf_str(&message,
+				" (skipped as another program's file)");
+			buf_reset(&r->text);
+		} else {
+			status = EXIT_CONFIG;
+		}
 		reading_complain(r, &message);
-		status = EXIT_CONFIG;
 	} else {
 		warn(r, &message);
 		r->o->config_path = path;
@@ -191,8 +205,8 @@ static int setting_error(const struct reading *r, const struct setting *s,
 
 static bool begins_with(const char *text, const char *start)
 {
-	return strncasecmp(text + strspn(text, " \t"), start, strlen(start)) ==
-	       0;
+	return ascii_ncasecmp(text + strspn(text, " \t"), start,
+			      strlen(start)) == 0;
 }
 
 /* Most settings describe a member, so a pipeline that is given one runs its
@@ -257,12 +271,12 @@ static const char *variable_of(char *const *envp, const char *setting)
 	size_t n = (size_t)snprintf(name, sizeof name, "SEEDPEER_%s=", setting);
 
 	for (size_t i = 0; i < n; i++) {
-		name[i] = (char)toupper((unsigned char)name[i]);
+		name[i] = (char)ascii_upper((unsigned char)name[i]);
 		if (name[i] == '.' || name[i] == '-')
 			name[i] = '_';
 	}
 	for (; envp != NULL && *envp != NULL; envp++)
-		if (strncasecmp(*envp, name, n) == 0)
+		if (ascii_ncasecmp(*envp, name, n) == 0)
 			return *envp;
 	return NULL;
 }

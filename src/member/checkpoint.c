@@ -1,5 +1,5 @@
 /* Split from printed.c. */
-#include "peer/checkpoint.h"
+#include "member/checkpoint.h"
 
 #include "base/crypto.h"
 #include "io/clock.h"
@@ -307,8 +307,7 @@ static void write_anew(struct checkpoint *t, struct buf *all)
 	add_lines(&text, all, 0);
 	errno = ENOMEM;
 	good = !all->failed && !text.failed && sync_output(t) &&
-	       state_write(t->state, t->name, text.data, text.len) ==
-		       ERR_OK;
+	       state_write(t->state, t->name, text.data, text.len) == ERR_OK;
 	note_result(t, good);
 	if (good) {
 		buf_reset(&t->unwritten);
@@ -327,8 +326,8 @@ static void add_to_file(struct checkpoint *t)
 		add_head(&text, t);
 	add_lines(&text, &t->unwritten, t->until);
 	errno = ENOMEM;
-	good = !text.failed && state_append(t->state, t->name, text.data,
-					    text.len) == ERR_OK;
+	good = !text.failed &&
+	       state_append(t->state, t->name, text.data, text.len) == ERR_OK;
 	note_result(t, good);
 	/* What there is no room for is printed once more, next time. */
 	if (good || t->unwritten.len > PENDING_MAX)

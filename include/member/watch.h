@@ -2,8 +2,8 @@
  * seed, and a pool for dials. It needs no running peer. One thread calls these
  * functions.
  */
-#ifndef PEER_WATCH_H
-#define PEER_WATCH_H
+#ifndef MEMBER_WATCH_H
+#define MEMBER_WATCH_H
 
 #include "core/roster.h"
 #include "io/keys.h"

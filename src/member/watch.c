@@ -1,4 +1,4 @@
-#include "peer/watch.h"
+#include "member/watch.h"
 
 #include "io/clock.h"
 #include "io/pool.h"
@@ -215,9 +215,10 @@ static void end_round(struct source *s, enum err e)
 	s->tried = true;
 	if (all_tried) {
 		w->tried_ms = clock_ms();
-		log_event(w->options.log, LOG_INFO, KIND_PLAIN, WAY_NONE,
-			  "members", NULL, "following %zu",
-			  roster_each(w->roster, NULL, NULL));
+		if (w->options.changed != NULL)
+			log_event(w->options.log, LOG_INFO, KIND_PLAIN,
+				  WAY_NONE, "members", NULL, "following %zu",
+				  roster_each(w->roster, NULL, NULL));
 		cond_signal(&w->progress);
 	}
 	mutex_unlock(&w->mu);

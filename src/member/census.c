@@ -1,0 +1,181 @@
+#include "member/census.h"
+
+#include "io/clock.h"
+#include "member/watch.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define POLL_MS 20
+
+static void collect(void *records, const struct member_record *m)
+{
+	buf_add(records, m, sizeof *m);
+}
+
+static int by_address(const void *a, const void *b)
+{
+	const struct member_record *x = a, *y = b;
+
+	return addr_compare(&x->id.addr, &y->id.addr);
+}
+
+static enum err await_list(struct watch *w, const struct census_options *o)
+{
+	enum watch_state state;
+
+	while ((state = watch_wait(w, clock_ms() + POLL_MS)) == WATCH_READING)
+		if (o->cancelled != NULL && o->cancelled(o->ctx))
+			return ERR_STOPPED;
+	return state == WATCH_READY ? ERR_OK : ERR_NOT_FOUND;
+}
+
+static enum err copy_list(struct watch *w, struct census *out)
+{
+	struct buf records = { 0 };
+
+	out->incomplete = watch_is_incomplete(w);
+	out->certain = watch_knows_all(w);
+	watch_each(w, collect, &records);
+	if (records.failed) {
+		buf_free(&records);
+		return ERR_NOMEM;
+	}
+	out->members = (void *)records.data;
+	out->count = records.len / sizeof *out->members;
+	if (out->count > 0)
+		qsort(out->members, out->count, sizeof *out->members,
+		      by_address);
+	return ERR_OK;
+}
+
+enum err census_take(struct census *out, const struct census_options *o)
+{
+	struct watch_options how = { .keys = o->keys, .log = o->log };
+	struct watch *w = NULL;
+	enum err e = watch_start(&w, o->config, &how);
+
+	*out = (struct census){ 0 };
+	if (e == ERR_OK)
+		e = await_list(w, o);
+	if (e == ERR_OK)
+		e = copy_list(w, out);
+	watch_close(w);
+	return e;
+}
+
+void census_free(struct census *c)
+{
+	free(c->members);
+	*c = (struct census){ 0 };
+}
+
+struct widths {
+	size_t name, address;
+};
+
+static size_t characters(const char *text)
+{
+	size_t n = 0;
+
+	for (; *text != '\0'; text++)
+		n += (*text & 0xc0) != 0x80;
+	return n;
+}
+
+static const char *or_dash(const char *text)
+{
+	return text[0] != '\0' ? text : "-";
+}
+
+static void add_column(struct buf *b, const char *text, size_t width)
+{
+	size_t n = characters(text);
+
+	buf_fmt(b, "%s%*s  ", text, n < width ? (int)(width - n) : 0, "");
+}
+
+static void add_text(struct buf *b, const struct member_record *m,
+		     struct widths widths)
+{
+	struct about about = about_split(m->about);
+	char since[CLOCK_TEXT_MAX] = "-";
+
+	if (m->id.incarnation != 0)
+		clock_format((int64_t)m->id.incarnation, since);
+	add_column(b, or_dash(about.name), widths.name);
+	add_column(b, addr_text(&m->id.addr).s, widths.address);
+	buf_fmt(b, "%-24s  %s\n", since, or_dash(about.tags));
+}
+
+void census_record_json(struct buf *b, const struct member_record *m)
+{
+	struct about about = about_split(m->about);
+
+	buf_str(b, "\"name\":");
+	buf_json(b, about.name, strlen(about.name));
+	buf_fmt(b,
+		",\"address\":\"%s\",\"since_ms\":", addr_text(&m->id.addr).s);
+	if (m->id.incarnation != 0)
+		buf_u64(b, m->id.incarnation);
+	else
+		buf_str(b, "null");
+	buf_str(b, ",\"tags\":");
+	about_tags_json(about.tags, b);
+	buf_str(b, "}\n");
+}
+
+void census_record_text(struct buf *b, const struct member_record *m)
+{
+	add_text(b, m, (struct widths){ 0 });
+}
+
+void census_print(const struct census *c, bool json, struct buf *out)
+{
+	struct widths widths = { 0 };
+
+	for (size_t i = 0; i < c->count; i++) {
+		size_t name = characters(about_split(c->members[i].about).name);
+		size_t address = strlen(addr_text(&c->members[i].id.addr).s);
+
+		if (name > widths.name)
+			widths.name = name;
+		if (address > widths.address)
+			widths.address = address;
+	}
+	for (size_t i = 0; i < c->count; i++) {
+		if (json) {
+			buf_char(out, '{');
+			census_record_json(out, &c->members[i]);
+		} else {
+			add_text(out, &c->members[i], widths);
+		}
+	}
+}
+
+int census_command(const struct census_options *o,
+		   const struct prompt_request *q, struct buf *out)
+{
+	struct census list;
+	enum err e;
+
+	if (prompt_word(q).bytes > 0) {
+		buf_str(out, "usage: members\n");
+		return EXIT_USAGE;
+	}
+	e = census_take(&list, o);
+	if (e == ERR_NOT_FOUND) {
+		buf_str(out, "no seed answers\n");
+		return EXIT_UNREACHABLE;
+	}
+	if (e != ERR_OK) {
+		buf_fmt(out, "no member list: %s\n", err_text(e));
+		return EXIT_FAILED;
+	}
+	census_print(&list, q->json, out);
+	if (list.incomplete)
+		buf_str(out, q->json ? "{\"incomplete\":true}\n"
+				     : CENSUS_INCOMPLETE "\n");
+	census_free(&list);
+	return EXIT_DONE;
+}
