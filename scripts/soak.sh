@@ -94,7 +94,8 @@ released() {
 
 pip() {
 	stage 'build with gcc' build gcc gcc '' all
-	stage 'pip install' processes gcc tests/system/soak_pip.py -rfEs
+	SEEDPEER_SLOW=$SLOW stage 'pip install' \
+		processes gcc tests/system/soak_pip.py -rfEs
 }
 
 asan() {

@@ -7,7 +7,8 @@ usage: bench.py --bin DIR --yards DIR [OPTION]...
   --yards DIR       floor_flood, floor_tree, nats_node, jetstream_client and micro
   --rounds N        how often everything is measured; medians count (5)
   --quick           one round and small sizes: does it work?
-  --only ROW,...    some groups of rows: {groups}
+  --only ROW,...    some groups of rows: {groups};
+                    library selects all library-* rows
   --out DIR         for bench.json, bench.svg and bench.txt (build/bench)
   --against DIR     other programs, in turns with those of --bin: one more column
   --system NAME=COMMAND, --boot NAME=COMMAND
@@ -30,6 +31,7 @@ from pathlib import Path
 
 import durable
 import extras
+import library
 import machine
 import report
 import rows
@@ -38,7 +40,8 @@ from drive import drive, prepare
 from network import Failed
 from phases import client
 
-EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal}
+EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
+          **library.ROWS}
 
 
 def options(argv):
@@ -63,7 +66,9 @@ def options(argv):
     if given.help:
         print(parser.epilog.strip())
         sys.exit(0)
-    unknown = set(given.only or ()) - {*rows.groups(), *EXTRAS}
+    if "library" in (given.only or ()):
+        given.only += library.ROWS
+    unknown = set(given.only or ()) - {"library", *rows.groups(), *EXTRAS}
     if unknown:
         parser.error(f"--only: no row {', '.join(sorted(unknown))}")
     given.only = given.only or [*rows.groups(), *EXTRAS]

@@ -1,72 +1,164 @@
-#!/usr/bin/env python3
-"""Messages a second from one publisher to three receivers: the library against bin/peer.
+"""The rows of `--only library`: libseedpeer against libnats and zenoh-c.
 
-usage: make all library-tests && tests/bench/library.py [ROUNDS]
-
-All four are members, in processes of their own. The time runs from the first message until
-the last receiver has all. The ways take turns.
+One program publishes binary messages, one call for each. Subscribers check that every message
+arrives once and intact. The networks of a row run side by side and take turns, after one turn
+to warm up. A turn repeats bursts, each of which ends when all subscribers have received it.
 """
 
-import statistics
+import contextlib
+import os
+import shlex
 import subprocess
 import sys
 import tempfile
 import time
+from dataclasses import dataclass
+from functools import cache, partial
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "system"))
-from net import BIN, Net, free_port, wait_until  # noqa: E402
+from clusters import NATS_SERVER
+from durable import require_disk
+from library_networks import Nats, Seedpeer, Zenoh
+from rows import Bar, Row
 
-COUNT = 50_000
-LINES = (b"x" * 256 + b"\n") * COUNT
-PIPES = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-
-
-def start(net, way, sends):
-    if way == "pipes":
-        return net.peer("--send" if sends else "--receive", logs=False, **PIPES)
-    address = f"127.0.0.1:{free_port('127.0.0.1')}"
-    p = net.start([str(BIN / "tests/pump"), way if sends else "receive", str(COUNT),
-                   "peer.listen", address], "pump", **PIPES)
-    p.address = address
-    return p
+CLIENTS = Path(__file__).resolve().parent / "clients"
+TURN_SECONDS = 0.8
+# A burst fits into our store, and into the buffer that NATS allows a subscriber.
+BURST_MESSAGES, BURST_BYTES = 50_000, 32 << 20
+NO_SLOWER = Bar("ratio", "<=", 1.1)  # than --against, with a margin for noise
 
 
-def measure(net, way):
-    net.start_seeds(1)
-    peers = []
-    for i in range(4):
-        peers.append(start(net, way, i == 0))
-        wait_until(lambda: len(net.listed(0)) == len(peers))
-    wait_until(lambda: all(len(p.neighbors()) == 3 for p in peers))
-    given, expected = (LINES, LINES) if way == "pipes" else (b"go", b"done\n")
-    readers = [subprocess.Popen(["dd", "bs=64K", f"count={len(expected)}", "status=none",
-                                 "iflag=count_bytes,fullblock", "of=/dev/null"],
-                                stdin=p.popen.stdout) for p in peers[1:]]
-    begin = time.monotonic()
-    peers[0].say(given)
-    for reader in readers:
-        reader.wait()
-    seconds = time.monotonic() - begin
-    if way != "pipes":
-        peers[0].popen.stdout.readline()
-    assert all(p.running() and p.ends() == 0 for p in peers), net.tails()
-    return COUNT / seconds
+@dataclass(frozen=True)
+class Case:
+    title: str
+    must: float = None
+    aim: float = None
+    hosts: tuple = (1,)  # of the subscribers; the publisher is on host 0
+    size: int = 256
+    topics: int = 1
+    daemons: int = 0  # without any, the programs are members
+    deployed: bool = False  # with a key and the default log
+    journal: bool = False
+    python: bool = False
+    trip: int = 0  # measures the time until the last of this many messages is echoed
+
+    @property
+    def references(self):
+        if self.python:
+            return ["Peer"]
+        return ["NATS"] if self.daemons or self.trip else ["NATS", "zenoh"]
 
 
-def main():
-    rates = {"send": [], "sendv": [], "pipes": []}
-    for way in list(rates) * int(sys.argv[1] if len(sys.argv) > 1 else 9):
-        with tempfile.TemporaryDirectory() as directory:
-            net = Net("127.0.0.1", Path(directory))
-            try:
-                rates[way].append(measure(net, way))
-            finally:
-                net.close()
-    for way, all_rates in rates.items():
-        print(f"{way:6} median {statistics.median(all_rates):9,.0f}"
-              f"  ({min(all_rates):,.0f} to {max(all_rates):,.0f})")
+EIGHT = (1,) * 8
+DEPLOYED = {"hosts": (0, 1, 2), "daemons": 3, "deployed": True}
+CASES = {
+    "library-one": Case("members 1:1, 256 B", 1.0),
+    "library-eight": Case("members 1:8, 256 B", 1.0, hosts=EIGHT),
+    "library-one-16k": Case("members 1:1, 16 KiB", 1.2, size=16384),
+    "library-eight-16k": Case("members 1:8, 16 KiB", 1.2, hosts=EIGHT, size=16384),
+    "library-daemons": Case("daemons 1:8, 256 B", 1.0, 1.5, hosts=EIGHT, daemons=2),
+    "library-hosts": Case("3 hosts, key, log", 0.75, 1.2, **DEPLOYED),
+    "library-journals": Case("3 hosts, key, log, journals", journal=True, **DEPLOYED),
+    "library-topics": Case("100 clients, a topic each", 0.9, 2, hosts=(1,) * 100, topics=100,
+                           daemons=2),
+    "library-async": Case("AsyncPeer", 0.5, 0.8, daemons=2, python=True),
+    "library-trip": Case("members, round trip", trip=1),
+    "library-ten": Case("members, last of ten", trip=10),
+    "library-daemons-trip": Case("daemons, round trip", trip=1, daemons=2),
+    "library-daemons-ten": Case("daemons, last of ten", trip=10, daemons=2),
+}
 
 
-if __name__ == "__main__":
-    main()
+def package_flags(package):
+    """The compiler's flags for a library; none if it is not installed."""
+    flags = shlex.split(subprocess.run(["pkg-config", "--cflags", "--libs", package],
+                                       capture_output=True, text=True, check=False).stdout)
+    return flags + [f"-Wl,-rpath,{flag[2:]}" for flag in flags if flag.startswith("-L")]
+
+
+@cache
+def build_client(directory, transport, *flags):
+    program = directory.resolve() / f"client_{transport}"
+    subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-O2", "-pthread", "-o", program,
+                    CLIENTS / "client.c", CLIENTS / f"{transport}.c", *flags], check=True)
+    return [program]
+
+
+def systems(case, given):
+    """The constructors of a row's networks, by name."""
+    programs, found = given.bin.resolve(), {}
+    if case.python:
+        script = [sys.executable, CLIENTS / "client.py"]
+        command = [*script, "AsyncPeer"]
+        found["Peer"] = partial(Seedpeer, command=[*script, "Peer"], programs=programs)
+    else:
+        command = build_client(given.out, "seedpeer", f"-I{CLIENTS.parents[2]}/include",
+                               programs / "lib/libseedpeer.so.0")
+    found["ours"] = partial(Seedpeer, command=command, programs=programs)
+    if given.against:
+        found["other"] = partial(Seedpeer, command=command, programs=given.against.resolve())
+    if "NATS" in case.references and NATS_SERVER and (flags := package_flags("libnats")):
+        found["NATS"] = partial(Nats, command=build_client(given.out, "nats", *flags))
+    if "zenoh" in case.references and (flags := package_flags("zenohc")):
+        found["zenoh"] = partial(Zenoh, command=build_client(given.out, "zenoh", *flags))
+    return found
+
+
+def turn(network, scale):
+    """Returns deliveries per second, or the microseconds of a round trip."""
+    case = network.case
+    if case.trip:
+        return network.ask("trips", int(1000 * scale), case.trip) / 1000
+    count = int(min(BURST_MESSAGES, BURST_BYTES / case.size) * scale / case.topics)
+    begin, deliveries = time.monotonic(), 0
+    while not deliveries or time.monotonic() - begin < TURN_SECONDS * scale:
+        deliveries += network.burst(count)
+    delivered = time.monotonic()
+    network.ask("flush")
+    return deliveries / ((time.monotonic() if case.journal else delivered) - begin)
+
+
+def measure(case, given):
+    """Returns the figures of all rounds, by system."""
+    if case.journal:
+        require_disk(given.out)
+    scale, networks = 0.01 if given.quick else 1, {}
+    with contextlib.ExitStack() as stack:
+        for i, (name, create) in enumerate(systems(case, given).items()):
+            directory = stack.enter_context(tempfile.TemporaryDirectory(dir=given.out))
+            network = networks[name] = create(Path(directory), given.base + 10 * i, case)
+            stack.callback(network.close)
+            network.start()
+            turn(network, scale)
+        results = {name: [] for name in networks}
+        for number in range(given.rounds):
+            for name in reversed(networks) if number % 2 else networks:
+                results[name].append(turn(networks[name], scale))
+        for network in networks.values():
+            network.verify()
+        return results
+
+
+def table(case, results):
+    def row(reference, bar=None):
+        known = reference in results
+        return Row("library", f"{case.title} / {reference}{'' if known else ' (not installed)'}",
+                   "us" if case.trip else "/s", None, bar=bar if known else None,
+                   values=results["ours"], references=results.get(reference, []),
+                   others=results.get("other", []))
+
+    rows = [row(case.references[0], case.must and Bar("ratio", ">=", case.must, case.aim))]
+    if "zenoh" in results:
+        rows.append(row("zenoh"))
+    if case.trip and "other" in results:
+        rows.append(row("other", NO_SLOWER))
+    return rows
+
+
+def run(case, given):
+    given.out.mkdir(parents=True, exist_ok=True)
+    results = measure(case, given)
+    return table(case, results), results
+
+
+ROWS = {name: partial(run, case) for name, case in CASES.items()}
