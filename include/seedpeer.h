@@ -70,7 +70,7 @@ int seedpeer_log(seedpeer *p, int level,
 int seedpeer_start(seedpeer *p);
 /* Makes waiting and later calls return -ECANCELED. Safe in a signal handler. */
 void seedpeer_stop(seedpeer *p);
-/* Leaves the network within 2 s. No other call may be under way. */
+/* Flushes and leaves within 2 s. No other call may be under way. */
 void seedpeer_free(seedpeer *p);
 
 /* Publishes a message; waits while too many are unconfirmed. topic: such as
@@ -96,6 +96,33 @@ int seedpeer_fd(seedpeer *p);
 /* Runs a command such as "peers" or "status". *json has an object per line; the
  * caller frees it with free(). */
 int seedpeer_ask(seedpeer *p, const char *command, char **json);
+
+/* --- for event loops, since 0.3.0 --- */
+
+typedef struct seedpeer_task seedpeer_task;
+
+enum seedpeer_operation {
+	SEEDPEER_START = 1,
+	SEEDPEER_ROOM,       /* waits until a send is worth another try */
+	SEEDPEER_FLUSH,      /* uses timeout_ms */
+	SEEDPEER_ASK,        /* uses command, which is NULL otherwise */
+	SEEDPEER_LAST_FLUSH, /* that of seedpeer_free, with a result */
+	SEEDPEER_FREE
+};
+
+/* As seedpeer_send and seedpeer_sendv, with -EAGAIN instead of a wait. */
+int seedpeer_try_send(seedpeer *p, const char *topic, const void *data,
+		      size_t size);
+int seedpeer_try_sendv(seedpeer *p, const char *topic, const struct iovec *v,
+		       int n);
+/* Begins an operation in the background. The task may outlive the handle. */
+int seedpeer_begin(seedpeer *p, int operation, const char *command,
+		   int timeout_ms, seedpeer_task **task);
+/* For poll only: readable once the operation is complete. */
+int seedpeer_task_fd(const seedpeer_task *task);
+/* Frees the task and returns its result, or abandons it with -EINPROGRESS.
+ * json: NULL, or as in seedpeer_ask. */
+int seedpeer_finish(seedpeer_task *task, char **json);
 
 #pragma GCC visibility pop
 #ifdef __cplusplus

@@ -81,6 +81,20 @@ enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n);
  * known only to the journal of a daemon that has not returned. */
 enum err MUST_CHECK endpoint_flush(struct endpoint *e, int64_t deadline_ms);
 
+/* The limits of a wait. */
+struct patience {
+	int64_t deadline_ms;
+	const atomic_bool *cancel; /* gives ERR_STOPPED once set; or NULL */
+	bool ignores_stop;         /* endpoint_stop does not end it */
+};
+
+enum err MUST_CHECK endpoint_flush_with(struct endpoint *e, struct patience w);
+/* endpoint_send in two halves. The first gives ERR_FULL instead of waiting. */
+enum err MUST_CHECK endpoint_try_send(struct endpoint *e, const struct line *v,
+				      size_t n, size_t *sent);
+enum err MUST_CHECK endpoint_wait_room(struct endpoint *e,
+				       const atomic_bool *cancel);
+
 /* Of the messages that endpoint_send took; final after endpoint_close. */
 struct balance {
 	uint64_t unsent;      /* certainly not published */

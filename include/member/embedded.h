@@ -9,5 +9,7 @@
 int embedded_start(struct member *me, const struct options *o);
 /* Leaves the network and frees the member, within 1.2 s. Idempotent. */
 void embedded_end(struct member *me);
+/* The same, but stops waiting for the neighbors at the deadline. */
+void embedded_end_by(struct member *me, int64_t deadline_ms);
 
 #endif

@@ -167,9 +167,9 @@ static bool is_overdue(struct endpoint *e, int64_t progress_ms)
 
 /* count: of the client's messages, or on a direct route a seq. */
 static enum err wait_confirmed(struct endpoint *e, const struct route *r,
-			       uint64_t count, int64_t deadline_ms)
+			       uint64_t count, struct patience w)
 {
-	int64_t progress_ms = clock_ms();
+	int64_t progress_ms = clock_ms(), deadline_ms = w.deadline_ms;
 	uint64_t confirmed, before = 0;
 
 	while ((confirmed = wait_step(e, r, count, next_step(deadline_ms))) <
@@ -177,7 +177,8 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 		if (confirmed > before)
 			progress_ms = clock_ms();
 		before = confirmed;
-		if (e->stopped)
+		if ((e->stopped && !w.ignores_stop) ||
+		    (w.cancel != NULL && *w.cancel))
 			return ERR_STOPPED;
 		if (deadline_ms != INT64_MAX ? clock_ms() >= deadline_ms
 					     : is_overdue(e, progress_ms))
@@ -186,7 +187,7 @@ static enum err wait_confirmed(struct endpoint *e, const struct route *r,
 	return ERR_OK;
 }
 
-static enum err wait_all(struct endpoint *e, int64_t deadline_ms)
+static enum err wait_all(struct endpoint *e, struct patience w)
 {
 	enum err err = burst_drain(e->burst);
 	struct route r = hold(e);
@@ -194,14 +195,22 @@ static enum err wait_all(struct endpoint *e, int64_t deadline_ms)
 				  : client_state(e->client).added;
 
 	endpoint_release(e);
-	return err == ERR_OK ? wait_confirmed(e, &r, count, deadline_ms) : err;
+	return err == ERR_OK ? wait_confirmed(e, &r, count, w) : err;
 }
 
 enum err endpoint_flush(struct endpoint *e, int64_t deadline_ms)
 {
-	enum err err = wait_all(e, deadline_ms);
+	return endpoint_flush_with(
+		e, (struct patience){ .deadline_ms = deadline_ms });
+}
+
+enum err endpoint_flush_with(struct endpoint *e, struct patience w)
+{
+	enum err err = wait_all(e, w);
 	uint64_t abandoned = client_state(e->client).abandoned;
 
+	if (w.cancel != NULL && *w.cancel)
+		return ERR_STOPPED; /* keeps ERR_RESET for the next flush */
 	if (err == ERR_OK &&
 	    atomic_exchange(&e->reported, abandoned) < abandoned)
 		return ERR_RESET;
@@ -244,14 +253,15 @@ void endpoint_stop(struct endpoint *e)
 /* --- publishing --- */
 
 /* Waits while too much is unconfirmed, on either kind of route. */
-static enum err wait_room(struct endpoint *e)
+static enum err wait_room(struct endpoint *e, const atomic_bool *cancel)
 {
+	struct patience w = { .deadline_ms = INT64_MAX, .cancel = cancel };
 	struct client_state s;
 	enum err err = ERR_OK;
 
 	if (publisher_is_ahead(e->me->config, e->ahead_messages,
 			       e->ahead_bytes) &&
-	    (err = wait_all(e, INT64_MAX)) == ERR_OK)
+	    (err = wait_all(e, w)) == ERR_OK)
 		e->ahead_messages = e->ahead_bytes = 0;
 	if (!e->congested)
 		return err;
@@ -261,7 +271,7 @@ static enum err wait_room(struct endpoint *e)
 	endpoint_release(e);
 	while (err == ERR_OK && (s = client_state(e->client)).full)
 		err = wait_confirmed(e, &(struct route){ 0 }, s.confirmed + 1,
-				     INT64_MAX);
+				     w);
 	if (err != ERR_OK)
 		e->congested = true;
 	return err;
@@ -282,7 +292,7 @@ static void count_ahead(struct endpoint *e, const struct line *v, size_t n)
 enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n)
 {
 	count_ahead(e, v, n);
-	return wait_room(e);
+	return wait_room(e, NULL);
 }
 
 enum err route_publish(void *endpoint, const struct line *v, size_t n,
@@ -312,10 +322,28 @@ enum err route_publish(void *endpoint, const struct line *v, size_t n,
 enum err endpoint_send(struct endpoint *e, const struct line *v, size_t n,
 		       size_t *sent)
 {
-	enum err err = e->stopped ? ERR_STOPPED : wait_room(e);
+	enum err err = e->stopped ? ERR_STOPPED : wait_room(e, NULL);
 
 	*sent = 0;
 	if (err != ERR_OK)
 		return err;
 	return burst_send(e->burst, v, n, e->role == ROLE_MEMBER, sent);
+}
+
+enum err endpoint_try_send(struct endpoint *e, const struct line *v, size_t n,
+			   size_t *sent)
+{
+	*sent = 0;
+	if (e->congested || e->frozen ||
+	    publisher_is_ahead(e->me->config, e->ahead_messages,
+			       e->ahead_bytes))
+		return ERR_FULL;
+	return burst_send(e->burst, v, n, e->role == ROLE_MEMBER, sent);
+}
+
+enum err endpoint_wait_room(struct endpoint *e, const atomic_bool *cancel)
+{
+	(void)hold(e); /* waits for a change of the route */
+	endpoint_release(e);
+	return wait_room(e, cancel);
 }

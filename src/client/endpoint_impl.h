@@ -34,7 +34,7 @@ struct endpoint {
 	struct cond changed;
 	struct route route;
 	unsigned holders;
-	bool frozen; /* new holders wait */
+	atomic_bool frozen; /* new holders wait */
 
 	/* Of the supervising thread: */
 	struct local *local; /* the member's end of the client's connection */

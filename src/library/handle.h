@@ -39,6 +39,12 @@ struct seedpeer {
 	int64_t started_ms;
 	unsigned forks; /* that had led to this process at the start */
 	atomic_bool started, stopped, has_sent;
+	atomic_uint references;    /* the program's, and one for each task */
+	_Atomic int64_t ending_ms; /* when the last flush began, or 0 */
+	struct mutex taker_mu;
+	bool muted;          /* the log function must not be called any more */
+	seedpeer *next_open; /* see open_handles.h */
+	seedpeer_task *exit_task;
 };
 
 /* Prepares the library, once in a process. 0 or a failure, as below. */

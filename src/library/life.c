@@ -1,9 +1,13 @@
 /* Making, starting and ending a handle. */
+#include "library/life.h"
+
 #include "io/clock.h"
 #include "io/complain.h"
 #include "io/files.h"
+#include "library/open_handles.h"
 #include "library/events.h"
 #include "library/failure.h"
+#include "library/messages.h"
 #include "library/setup.h"
 #include "member/embedded.h"
 #include "seed/embedded.h"
@@ -12,7 +16,10 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
-#define LAST_FLUSH_MS 600 /* leaving takes up to 1.2 s more */
+/* Both count from the start of the last flush. Closing takes 0.2 s more. */
+#define LAST_FLUSH_MS 1600
+#define LEFT_MS 1750
+#define TASKS_MS 100 /* for stopped tasks to return */
 
 unsigned seedpeer_version(void)
 {
@@ -28,23 +35,36 @@ seedpeer *seedpeer_new(void)
 {
 	seedpeer *p = calloc(1, sizeof *p);
 
-	if (p == NULL)
+	if (p == NULL) {
 		(void)failure_of(ERR_NOMEM);
-	else
-		setup_init(&p->setup);
+		return NULL;
+	}
+	setup_init(&p->setup);
+	mutex_init(&p->taker_mu);
+	p->references = 1;
 	return p;
+}
+
+static void take_log(void *ctx, int level, const char *line)
+{
+	seedpeer *p = ctx;
+
+	mutex_lock(&p->taker_mu);
+	if (!p->muted)
+		p->setup.log_take(p->setup.log_ctx, level, line);
+	mutex_unlock(&p->taker_mu);
 }
 
 static int configure(seedpeer *p)
 {
 	struct log_options log = { .path = "",
 				   .config = &p->options.config.log,
-				   .take = p->setup.log_take,
-				   .ctx = p->setup.log_ctx };
+				   .take = take_log,
+				   .ctx = p };
 	struct buf warnings = { 0 };
 	int rc = setup_read(&p->setup, &p->options, &warnings);
 
-	if (rc == 0 && log.take != NULL)
+	if (rc == 0 && p->setup.log_take != NULL)
 		rc = failure_of(log_open(&p->parts.log, &log));
 	if (rc == 0 && warnings.len > 0)
 		log_warn(p->parts.log, "config", "%s", buf_said(&warnings));
@@ -183,7 +203,7 @@ static void stop_parts(const struct parts *parts)
 		events_stop(parts->events);
 }
 
-static void end_parts(struct parts *parts)
+static void end_parts(struct parts *parts, int64_t deadline_ms)
 {
 	stop_parts(parts);
 	if (parts->has_supervisor) {
@@ -192,7 +212,7 @@ static void end_parts(struct parts *parts)
 		files_close(parts->end_fd);
 	}
 	endpoint_free(parts->endpoint);
-	embedded_end(&parts->member);
+	embedded_end_by(&parts->member, deadline_ms);
 	upkeep_end(&parts->upkeep);
 	embedded_seed_end(parts->seed);
 	events_free(parts->events);
@@ -212,10 +232,11 @@ int seedpeer_start(seedpeer *p)
 	if (rc == 0)
 		rc = start_parts(p);
 	if (rc < 0) {
-		end_parts(&p->parts);
+		end_parts(&p->parts, INT64_MAX);
 		return rc;
 	}
 	handle_mark_started(p);
+	open_handles_add(p);
 	if (atomic_load(&p->stopped)) /* before there were parts to stop */
 		stop_parts(&p->parts);
 	return 0;
@@ -234,16 +255,56 @@ void seedpeer_stop(seedpeer *p)
 	errno = saved;
 }
 
+int life_last_flush(seedpeer *p)
+{
+	int64_t unset = 0;
+
+	atomic_compare_exchange_strong(&p->ending_ms, &unset, clock_ms());
+	if (!atomic_load(&p->has_sent))
+		return 0;
+	return messages_last_flush(p, p->ending_ms + LAST_FLUSH_MS);
+}
+
+void life_retain(seedpeer *p)
+{
+	p->references++;
+}
+
+void life_release(seedpeer *p)
+{
+	if (--p->references > 0)
+		return;
+	open_handles_remove(p); /* an abandoned start may have added it */
+	atomic_store(&p->started, false);
+	end_parts(&p->parts, p->ending_ms + LEFT_MS);
+	setup_free(&p->setup);
+	mutex_destroy(&p->taker_mu);
+	free(p);
+}
+
+/* A task that hangs, as in a name look-up, frees the handle later. */
+static void wait_for_tasks(seedpeer *p)
+{
+	int64_t deadline_ms = clock_ms() + TASKS_MS;
+
+	while (p->references > 1 && clock_ms() < deadline_ms)
+		poll(NULL, 0, 1);
+	if (p->references == 1)
+		return;
+	mutex_lock(&p->taker_mu);
+	p->muted = true;
+	mutex_unlock(&p->taker_mu);
+}
+
 void seedpeer_free(seedpeer *p)
 {
 	/* In a child the locks may be held by threads that it does not have. */
 	if (p == NULL || handle_is_inherited(p))
 		return;
-	atomic_store(&p->started, false);
-	if (atomic_load(&p->has_sent))
-		(void)!endpoint_flush(p->parts.endpoint,
-				      clock_ms() + LAST_FLUSH_MS);
-	end_parts(&p->parts);
-	setup_free(&p->setup);
-	free(p);
+	seedpeer_stop(p);
+	if (life_last_flush(p) < 0)
+		log_warn(p->parts.log, "stop", "%s", seedpeer_error());
+	open_handles_remove(p);
+	wait_for_tasks(p);
+	life_release(p);
 }

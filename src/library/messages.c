@@ -1,11 +1,13 @@
 /* Publishing and receiving. */
+#include "library/messages.h"
+
 #include "io/clock.h"
 #include "library/events.h"
 #include "library/failure.h"
-#include "library/handle.h"
 
 #include <errno.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,6 +24,8 @@ static int publishing_failure(seedpeer *p, enum err e)
 	struct buf why = { 0 };
 	int rc;
 
+	if (e == ERR_FULL)
+		return failure(EAGAIN, "too many messages are unconfirmed");
 	if (e == ERR_RESET)
 		return failure(
 			ECONNRESET,
@@ -56,7 +60,7 @@ static int check_messages(const seedpeer *p, const struct iovec *v, int n)
 
 /* Publishes one batch from v[*done] on, and advances *done. */
 static enum err send_batch(seedpeer *p, struct plain_text topic,
-			   const struct iovec *v, int n, int *done)
+			   const struct iovec *v, int n, bool waits, int *done)
 {
 	struct line lines[PUBLISH_MAX];
 	size_t count = 0, bytes = 0, sent = 0;
@@ -70,12 +74,14 @@ static enum err send_batch(seedpeer *p, struct plain_text topic,
 		bytes += v[i].iov_len;
 	}
 	atomic_store(&p->has_sent, true);
-	e = endpoint_send(p->parts.endpoint, lines, count, &sent);
+	e = (waits ? endpoint_send : endpoint_try_send)(p->parts.endpoint,
+							lines, count, &sent);
 	*done += (int)(e == ERR_OK ? count : sent);
 	return e;
 }
 
-int seedpeer_sendv(seedpeer *p, const char *topic, const struct iovec *v, int n)
+static int send_all(seedpeer *p, const char *topic, const struct iovec *v,
+		    int n, bool waits)
 {
 	struct plain_text name = { topic, topic != NULL ? strlen(topic) : 0 };
 	const char *why = topic != NULL ? topic_fault(topic, name.n) : NULL;
@@ -89,26 +95,78 @@ int seedpeer_sendv(seedpeer *p, const char *topic, const struct iovec *v, int n)
 		return failure(EINVAL, "the list of messages is not valid");
 	rc = check_messages(p, v, n);
 	while (rc == 0 && done < n)
-		rc = publishing_failure(p, send_batch(p, name, v, n, &done));
+		rc = publishing_failure(
+			p, send_batch(p, name, v, n, waits, &done));
 	return done > 0 ? done : rc;
+}
+
+int seedpeer_sendv(seedpeer *p, const char *topic, const struct iovec *v, int n)
+{
+	return send_all(p, topic, v, n, true);
+}
+
+int seedpeer_try_sendv(seedpeer *p, const char *topic, const struct iovec *v,
+		       int n)
+{
+	return send_all(p, topic, v, n, false);
 }
 
 int seedpeer_send(seedpeer *p, const char *topic, const void *data, size_t size)
 {
 	struct iovec one = { (void *)(uintptr_t)data, size };
-	int rc = seedpeer_sendv(p, topic, &one, 1);
+	int rc = send_all(p, topic, &one, 1, true);
 
 	return rc < 0 ? rc : 0;
 }
 
-int seedpeer_flush(seedpeer *p, int timeout_ms)
+int seedpeer_try_send(seedpeer *p, const char *topic, const void *data,
+		      size_t size)
 {
+	struct iovec one = { (void *)(uintptr_t)data, size };
+	int rc = send_all(p, topic, &one, 1, false);
+
+	return rc < 0 ? rc : 0;
+}
+
+int messages_wait_room(seedpeer *p, const atomic_bool *cancel)
+{
+	int rc = handle_check_running(p);
+
+	if (rc < 0)
+		return rc;
+	return publishing_failure(
+		p, endpoint_wait_room(p->parts.endpoint, cancel));
+}
+
+int messages_flush(seedpeer *p, int timeout_ms, const atomic_bool *cancel)
+{
+	struct patience w = { deadline_of(timeout_ms), cancel, false };
 	int rc = handle_check_running(p);
 
 	if (rc < 0 || !atomic_load(&p->has_sent))
 		return rc;
-	return publishing_failure(
-		p, endpoint_flush(p->parts.endpoint, deadline_of(timeout_ms)));
+	return publishing_failure(p, endpoint_flush_with(p->parts.endpoint, w));
+}
+
+int seedpeer_flush(seedpeer *p, int timeout_ms)
+{
+	return messages_flush(p, timeout_ms, NULL);
+}
+
+int messages_last_flush(seedpeer *p, int64_t deadline_ms)
+{
+	struct patience w = { deadline_ms, NULL, true };
+	int rc = publishing_failure(p,
+				    endpoint_flush_with(p->parts.endpoint, w));
+	struct balance b = endpoint_balance(p->parts.endpoint);
+	unsigned long long count = b.unsent + b.unconfirmed;
+	char why[400];
+
+	if (rc == 0 || count == 0)
+		return 0;
+	snprintf(why, sizeof why, "%s", seedpeer_error());
+	return failure(-rc, "%llu %s unconfirmed and may be lost: %s", count,
+		       count == 1 ? "message is" : "messages are", why);
 }
 
 static enum err take(seedpeer *p, const struct seedpeer_event **event)

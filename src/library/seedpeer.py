@@ -20,12 +20,16 @@ import json
 import logging
 import math
 import os
+import select
+import struct
+import sys
 import threading
 import time
-from collections.abc import Iterable, Mapping
+import weakref
+from collections.abc import Callable, Generator, Iterable, Mapping
 from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64, c_void_p
 from dataclasses import dataclass
-from typing import Any, Union
+from typing import Any, TypeVar, Union
 
 __all__ = ["AsyncPeer", "Event", "Lost", "Message", "Peer", "Stopped"]
 
@@ -34,6 +38,16 @@ _LIBRARY_DIRECTORY = "."  # relative to this file; the installation sets it
 _MESSAGE, _LOST, _CUT_OFF = 1, 2, 3
 _LEVELS = (logging.ERROR, logging.WARNING, logging.INFO, logging.DEBUG)
 _INT_MAX = 2**31 - 1
+_START, _ROOM, _FLUSH, _ASK, _LAST_FLUSH, _FREE = range(1, 7)
+_FREE_SECONDS = 2.0  # exceeded only if a log handler blocks, or itself closes the peer
+_TURN_SECONDS = 0.001  # a busy AsyncPeer yields to the loop this often
+_ASYNC_TASKS = 16  # concurrent flushes of an AsyncPeer, and as many commands
+_BATCH = 1024
+
+_T = TypeVar("_T")
+# An operation that yields whenever it has to wait: a descriptor, and a limit in seconds.
+# Peer and AsyncPeer run the same operations and differ only in how they wait.
+_Steps = Generator[tuple[int, Union[float, None]], None, _T]
 
 
 @dataclass
@@ -85,16 +99,16 @@ _SIGNATURES: dict[str, list[Any]] = {  # the result, then the arguments
     "load": [c_int, c_void_p, c_char_p],
     "seed": [c_int, c_void_p, c_char_p],
     "log": [c_int, c_void_p, c_int, _LogTaker, c_void_p],
-    "start": [c_int, c_void_p],
+    "begin": [c_int, c_void_p, c_int, c_char_p, c_int, POINTER(c_void_p)],
+    "task_fd": [c_int, c_void_p],
+    "finish": [c_int, c_void_p, POINTER(c_void_p)],
     "stop": [None, c_void_p],
     "free": [None, c_void_p],
-    "send": [c_int, c_void_p, c_char_p, c_char_p, c_size_t],
-    "sendv": [c_int, c_void_p, c_char_p, POINTER(_Iovec), c_int],
-    "flush": [c_int, c_void_p, c_int],
+    "try_send": [c_int, c_void_p, c_char_p, c_char_p, c_size_t],
+    "try_sendv": [c_int, c_void_p, c_char_p, POINTER(_Iovec), c_int],
     "receive": [c_int, c_void_p, POINTER(POINTER(_Event)), c_int],
     "release": [None, POINTER(_Event)],
     "fd": [c_int, c_void_p],
-    "ask": [c_int, c_void_p, c_char_p, POINTER(c_void_p)],
 }
 
 
@@ -112,6 +126,7 @@ def _load() -> ctypes.CDLL:
 
 
 _lib = _load()
+_poll = ctypes.CFUNCTYPE(c_int, c_char_p, ctypes.c_ulong, c_int)(("poll", ctypes.CDLL(None)))
 _free = ctypes.CFUNCTYPE(None, c_void_p)(("free", ctypes.CDLL(None)))
 
 
@@ -127,6 +142,8 @@ def _text(value: object) -> bytes:
 
 
 def _topic(topic: str | None) -> bytes | None:
+    if isinstance(topic, str) and topic.isascii() and "\0" not in topic:
+        return topic.encode()
     return None if topic is None else _text(topic)
 
 
@@ -152,8 +169,276 @@ def _convert(e: _Event) -> Event | None:
     return Lost(e.origin.decode(), e.incarnation, e.seq, e.last) if e.kind == _LOST else None
 
 
+def _check(result: int) -> int:
+    if result < 0:
+        kind = Stopped if result == -errno.ECANCELED else OSError
+        raise kind(-result, _lib.seedpeer_error().decode(errors="replace"))
+    return result
+
+
+def _wait(fd: int, seconds: float | None) -> None:
+    if hasattr(select, "poll"):  # gevent replaces it, and eventlet removes it
+        poller = select.poll()
+        poller.register(fd, select.POLLIN)
+        poller.poll(_milliseconds(seconds))
+    else:
+        select.select([fd], [], [], seconds)
+
+
+def _wait_in_finalizer(fd: int, seconds: float | None) -> None:
+    """The garbage collector must not switch greenlets."""
+    pollfd = ctypes.create_string_buffer(struct.pack("ihh", fd, select.POLLIN, 0))
+    while _poll(pollfd, 1, _milliseconds(seconds)) < 0:
+        pass
+
+
+async def _wait_async(fd: int, seconds: float | None) -> None:
+    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    with contextlib.ExitStack() as undo:
+        fd = os.dup(fd)  # a loop has one reader per descriptor
+        undo.callback(os.close, fd)
+        loop.add_reader(fd, ready.set)
+        undo.callback(loop.remove_reader, fd)
+        if seconds is not None:
+            undo.callback(loop.call_later(seconds, ready.set).cancel)
+        await ready.wait()
+
+
+def _run(steps: _Steps[_T], wait: Callable[[int, float | None], None] = _wait) -> _T:
+    try:
+        while True:
+            wait(*next(steps))
+    except StopIteration as end:
+        result: _T = end.value
+        return result
+    finally:
+        steps.close()
+
+
+async def _run_async(steps: _Steps[_T]) -> _T:
+    try:
+        while True:
+            await _wait_async(*next(steps))
+    except StopIteration as end:
+        result: _T = end.value
+        return result
+    finally:
+        steps.close()
+
+
+def _finish(task: c_void_p, seconds: float | None = None) -> _Steps[bytes]:
+    answer = c_void_p()
+    try:
+        yield _lib.seedpeer_task_fd(task), seconds
+    finally:
+        result = _lib.seedpeer_finish(task, byref(answer))
+        text = ctypes.string_at(answer) if answer else b""
+        _free(answer)
+    _check(result)
+    return text
+
+
+def _vector(messages: Iterable[Data]) -> list[_Iovec]:
+    if isinstance(messages, str):
+        raise TypeError("expected several messages, not one str")
+    return [_Iovec(raw, len(raw)) for raw in map(_bytes, messages)]
+
+
+class _Descriptor:
+    """A duplicate that stays open while anything waits for it, even after close()."""
+
+    def __init__(self, fd: int) -> None:
+        self.fd = os.dup(fd)
+        weakref.finalize(self, os.close, self.fd).atexit = False
+
+
+class _Handle:
+    """A handle of the library. None of its C calls waits.
+
+    Threads, signal handlers and finalizers may enter at any point, so it relies on atomic list
+    operations instead of a lock."""
+
+    def __init__(self) -> None:
+        self._pointer = _lib.seedpeer_new()
+        if not self._pointer:
+            raise MemoryError
+        self._unfreed = [self._pointer]  # whoever pops it frees it
+        self._calls: list[None] = []  # one for each call under way
+        self._closed = False
+        self._events: _Descriptor | None = None
+        _open.add(self)
+        _close_with_worker()
+
+    def start(self, owner: object, settings: Settings | None,
+              config: str | os.PathLike[str] | None, seed: str | None,
+              logger: logging.Logger | None) -> _Steps[None]:
+        try:
+            self._configure(settings or {}, config, seed)
+            if logger is not None:
+                self._log_to(logger)
+            yield from self.task(_START)
+            self._events = _Descriptor(self.call(_lib.seedpeer_fd))
+        except BaseException:
+            self._collect()
+            raise
+        if seed is None:  # a seed is useful without a reference
+            weakref.finalize(owner, self._collect).atexit = False
+
+    def _configure(self, settings: Settings, config: object, seed: str | None) -> None:
+        if config is not None:
+            self.call(_lib.seedpeer_load, _text(config))
+        for key, value in settings.items():
+            several = value if key == "topic" and isinstance(value, (list, tuple)) else None
+            for one in several or [value]:
+                self.call(_lib.seedpeer_set, _text(key), _text(one))
+        if seed is not None:
+            self.call(_lib.seedpeer_seed, _text(seed))
+
+    def _log_to(self, logger: logging.Logger) -> None:
+        def take(_: object, level: int, line: bytes) -> None:
+            logger.log(_LEVELS[level], "%s", line.decode(errors="replace"))
+        _log_takers[self] = _LogTaker(take)
+        level = sum(map(logger.isEnabledFor, _LEVELS[1:]))
+        self.call(_lib.seedpeer_log, level, _log_takers[self], None)
+
+    def call(self, function: Any, *arguments: object, allow: int = 0) -> int:
+        """Raises for every failure but the errno `allow`."""
+        if self._closed:
+            raise Stopped(errno.ECANCELED, "the peer is closed")
+        try:
+            self._calls.append(None)
+            if self._closed:  # by another thread, which has not seen this call
+                raise Stopped(errno.ECANCELED, "the peer is closed")
+            result: int = function(self._pointer, *arguments) or 0
+            return result if result >= 0 or result == -allow else _check(result)
+        finally:
+            self._calls.pop()
+            if self._closed:
+                _run(self._free_if_idle())
+
+    def task(self, operation: int, command: bytes | None = None,
+             timeout: float | None = None) -> _Steps[bytes]:
+        task = c_void_p()
+        self.call(_lib.seedpeer_begin, operation, command, _milliseconds(timeout), byref(task))
+        return (yield from _finish(task))
+
+    def try_send(self, raw: bytes, topic: bytes | None) -> bool:
+        return self.call(_lib.seedpeer_try_send, topic, raw, len(raw), allow=errno.EAGAIN) == 0
+
+    def send(self, messages: list[_Iovec], topic: bytes | None) -> _Steps[None]:
+        vector, done = (_Iovec * len(messages))(*messages), 0
+        while done < len(vector):
+            # The first call checks all sizes, so that nothing is published if one is wrong.
+            count = min(len(vector) - done, _BATCH) if done else len(vector)
+            sent = self.call(_lib.seedpeer_try_sendv, topic, byref(vector[done]), count,
+                             allow=errno.EAGAIN)
+            if sent < 0:
+                yield from self.task(_ROOM)
+            else:
+                done += sent
+
+    def take(self) -> Event | None:
+        pointer = POINTER(_Event)()
+        try:
+            self.call(_lib.seedpeer_receive, byref(pointer), 0, allow=errno.ETIMEDOUT)
+            return _convert(pointer.contents) if pointer else None
+        finally:
+            if pointer:
+                _lib.seedpeer_release(pointer)
+
+    def receive(self, timeout: float | None) -> _Steps[Event]:
+        deadline = None if timeout is None else time.monotonic() + timeout
+        while events := self._events:
+            yield events.fd, None if deadline is None else max(deadline - time.monotonic(), 0)
+            if event := self.take():
+                return event
+            if deadline is not None and time.monotonic() >= deadline:
+                raise TimeoutError(errno.ETIMEDOUT, "timed out")
+        raise Stopped(errno.ECANCELED, "the peer is closed")
+
+    def ask(self, command: str) -> _Steps[list[dict[str, Any]]]:
+        answer = yield from self.task(_ASK, _text(command))
+        return [json.loads(line) for line in answer.splitlines()]
+
+    def stop(self) -> None:
+        with contextlib.suppress(Stopped):
+            self.call(_lib.seedpeer_stop)
+
+    def close(self) -> _Steps[None]:
+        """If the flush is interrupted, the next close resumes it, at exit at the latest."""
+        self.stop()
+        try:
+            yield from self.task(_LAST_FLUSH)
+        except OSError as error:
+            if not self._closed and error.errno not in (errno.ECHILD, errno.ENOTCONN):
+                logging.getLogger("seedpeer").warning("seedpeer: close: %s", error.strerror)
+        self._closed, self._events = True, None
+        _open.discard(self)
+        yield from self._free_if_idle()
+
+    def _collect(self) -> None:
+        _run(self.close(), _wait_in_finalizer)
+
+    def _free_if_idle(self) -> _Steps[None]:
+        if self._calls:
+            return
+        try:
+            pointer, task = self._unfreed.pop(), c_void_p()
+        except IndexError:
+            return
+        with contextlib.suppress(BlockingIOError):  # it goes on in the background
+            if _lib.seedpeer_begin(pointer, _FREE, None, -1, byref(task)) < 0:
+                _lib.seedpeer_free(pointer)
+            else:
+                yield from _finish(task, _FREE_SECONDS)
+            _log_takers.pop(self, None)
+
+
+_open: set[_Handle] = set()
+_log_takers: dict[_Handle, object] = {}  # kept until the library cannot call them any more
+_workers: set[int] = set()  # the processes in which _close_with_worker took effect
+
+
+@atexit.register
+def _close_all() -> None:
+    """Closes in parallel, so that all peers share the 2 s."""
+    closing = [handle.close() for handle in _open.copy()]
+    while waits := [wait for steps in closing if (wait := next(steps, None))]:
+        for wait in waits:
+            _wait(*wait)
+
+
+def _close_with_worker(_: object = None) -> None:
+    """A child of multiprocessing skips atexit, but runs that module's finalizers."""
+    util = sys.modules.get("multiprocessing.util")
+    if util is None or os.getpid() in _workers:
+        return
+    if util.process.parent_process() is not None:
+        _workers.add(os.getpid())
+        util.Finalize(None, _close_after_threads, exitpriority=-1000)
+    elif getattr(util.process.current_process(), "_inheriting", False):
+        util.register_after_fork(_Handle, _close_with_worker)  # it still imports __main__
+
+
+def _close_after_threads() -> None:
+    """Those finalizers may run while other threads of the child still publish."""
+    def others() -> list[threading.Thread]:
+        ours = threading.current_thread(), threading.main_thread()
+        return [t for t in threading.enumerate() if not t.daemon and t not in ours and t.is_alive()]
+
+    def close() -> None:
+        while threads := others():
+            threads[0].join()
+        _close_all()
+
+    if others():
+        threading.Thread(target=close, daemon=False).start()
+    else:
+        _close_all()
+
+
 class Peer:
-    """A started peer, until close() or the end of the program. Any thread may use it.
+    """A started peer, until it is closed or collected, or the program ends. Thread-safe.
 
     settings: keys of seedpeer.ini(5), such as {"seeds.a": "127.0.0.1:5345"}; "receive", "wait",
               "ordered", and "topic" with a pattern or a list of them
@@ -165,120 +450,42 @@ class Peer:
     def __init__(self, settings: Settings | None = None, *,
                  config: str | os.PathLike[str] | None = None, seed: str | None = None,
                  logger: logging.Logger | None = None) -> None:
-        self._lock = threading.RLock()  # a signal handler may call in
-        self._holders = 1  # calls under way, and one until close(); the last frees the handle
-        self._closed = False
-        self._handle = _lib.seedpeer_new()
-        if not self._handle:
-            raise MemoryError
-        atexit.register(self.close)
-        try:
-            if config is not None:
-                self._call(_lib.seedpeer_load, _text(config))
-            for key, value in (settings or {}).items():
-                several = value if key == "topic" and isinstance(value, (list, tuple)) else None
-                for one in several or [value]:
-                    self._call(_lib.seedpeer_set, _text(key), _text(one))
-            if seed is not None:
-                self._call(_lib.seedpeer_seed, _text(seed))
-            if logger is not None:
-                self._log_to(logger)
-            self._call(_lib.seedpeer_start)
-        except BaseException:
-            self.close()
-            raise
-
-    def _log_to(self, logger: logging.Logger) -> None:
-        def take(_: object, level: int, line: bytes) -> None:
-            logger.log(_LEVELS[level], "%s", line.decode(errors="replace"))
-        self._log_taker = _LogTaker(take)  # must live as long as the handle
-        level = sum(map(logger.isEnabledFor, _LEVELS[1:]))
-        self._call(_lib.seedpeer_log, level, self._log_taker, None)
-
-    def _call(self, function: Any, *arguments: object) -> int:
-        with self._lock:
-            self._holders += 1
-        try:
-            if self._closed:
-                raise Stopped(errno.ECANCELED, "the peer is closed")
-            result: int = function(self._handle, *arguments) or 0
-            if result < 0:
-                kind = Stopped if result == -errno.ECANCELED else OSError
-                raise kind(-result, _lib.seedpeer_error().decode(errors="replace"))
-            return result
-        finally:
-            self._let_go()
-
-    def _let_go(self) -> None:
-        with self._lock:
-            self._holders -= 1
-            if self._holders > 0:
-                return
-            handle, self._handle = self._handle, None
-        _lib.seedpeer_free(handle)
+        self._handle = _Handle()
+        _run(self._handle.start(self, settings, config, seed, logger))
 
     def send(self, data: Data, *, topic: str | None = None) -> None:
         """Publishes a message; text goes as UTF-8."""
-        raw = _bytes(data)
-        self._call(_lib.seedpeer_send, _topic(topic), raw, len(raw))
+        raw, name = _bytes(data), _topic(topic)
+        while not self._handle.try_send(raw, name):
+            _run(self._handle.task(_ROOM))
 
     def send_many(self, messages: Iterable[Data], *, topic: str | None = None) -> None:
         """Publishes several, faster. After an error the first of them may be out."""
-        if isinstance(messages, str):
-            raise TypeError("expected several messages, not one str")
-        left = [_Iovec(raw, len(raw)) for raw in map(_bytes, messages)]
-        while left:
-            vector = (_Iovec * len(left))(*left)
-            del left[:self._call(_lib.seedpeer_sendv, _topic(topic), vector, len(left))]
+        _run(self._handle.send(_vector(messages), _topic(topic)))
 
     def flush(self, timeout: float | None = None) -> None:
         """Waits until all that was published is acknowledged, or raises TimeoutError."""
-        self._call(_lib.seedpeer_flush, _milliseconds(timeout))
+        _run(self._handle.task(_FLUSH, timeout=timeout))
 
     def receive(self, timeout: float | None = None) -> Event:
         """The next event, or TimeoutError after so many seconds."""
-        deadline = None if timeout is None else time.monotonic() + timeout
-        while True:
-            left = None if deadline is None else deadline - time.monotonic()
-            pointer = POINTER(_Event)()
-            try:
-                self._call(_lib.seedpeer_receive, byref(pointer), _milliseconds(left))
-                event = _convert(pointer.contents)
-            except InterruptedError:
-                continue
-            finally:
-                _lib.seedpeer_release(pointer)
-            if event is not None:
-                return event
+        return self._handle.take() or _run(self._handle.receive(timeout))
 
     def ask(self, command: str) -> list[dict[str, Any]]:
         """The answer to "peers", "status" or "why ADDRESS"."""
-        answer = c_void_p()
-        try:
-            self._call(_lib.seedpeer_ask, _text(command), byref(answer))
-            return [json.loads(line) for line in ctypes.string_at(answer).splitlines()]
-        finally:
-            _free(answer)
+        return _run(self._handle.ask(command))
 
     def fileno(self) -> int:
         """For select: readable while an event waits, and after stop()."""
-        return self._call(_lib.seedpeer_fd)
+        return self._handle.call(_lib.seedpeer_fd)
 
     def stop(self) -> None:
         """Ends loops over the peer; other calls raise Stopped."""
-        with contextlib.suppress(Stopped):
-            self._call(_lib.seedpeer_stop)
+        self._handle.stop()
 
     def close(self) -> None:
-        """Leaves the network, and stops the calls that are under way."""
-        with self._lock:
-            if self._closed:
-                return
-            self._closed = True
-            if self._holders > 1:
-                _lib.seedpeer_stop(self._handle)
-        atexit.unregister(self.close)
-        self._let_go()
+        """Stops other calls, flushes and leaves, within 2 s. Warns of unconfirmed messages."""
+        _run(self._handle.close())
 
     def __enter__(self) -> Peer:
         return self
@@ -296,52 +503,100 @@ class Peer:
             raise StopIteration from None
 
 
+class _Queues:
+    """The calls of an AsyncPeer that wait for their turn in one event loop."""
+
+    def __init__(self) -> None:
+        self.sends = asyncio.Lock()
+        self.flushes = asyncio.Semaphore(_ASYNC_TASKS)
+        self.commands = asyncio.Semaphore(_ASYNC_TASKS)
+
+
 class AsyncPeer:
-    """Peer for asyncio, with the same arguments and methods. Calls that may wait run in the
-    loop's executor, so a cancelled send may still publish. A cancelled receive loses nothing.
-    The constructor blocks while the peer starts."""
+    """Peer for asyncio, with the same arguments and methods. Sends are published in the order in
+    which they start. A cancelled send may have published already, but never does so later.
+    A cancelled receive loses nothing. The constructor blocks while the peer starts; open()
+    does not."""
 
     def __init__(self, settings: Settings | None = None, *,
                  config: str | os.PathLike[str] | None = None, seed: str | None = None,
                  logger: logging.Logger | None = None) -> None:
-        self._peer = Peer(settings, config=config, seed=seed, logger=logger)
+        _run(self._prepare().start(self, settings, config, seed, logger))
+
+    @classmethod
+    async def open(cls, settings: Settings | None = None, *,
+                   config: str | os.PathLike[str] | None = None, seed: str | None = None,
+                   logger: logging.Logger | None = None) -> AsyncPeer:
+        """Starts a peer while the loop goes on."""
+        peer = cls.__new__(cls)
+        await _run_async(peer._prepare().start(peer, settings, config, seed, logger))
+        return peer
+
+    def _prepare(self) -> _Handle:
+        self._handle = _Handle()
+        self._loops: weakref.WeakValueDictionary[object, _Queues] = weakref.WeakValueDictionary()
+        self._senders: list[None] = []  # one for each send that waits
+        self._turn_ends = 0.0
+        return self._handle
+
+    def _queues(self) -> _Queues:
+        """They last while a caller keeps the result."""
+        return self._loops.setdefault(asyncio.get_running_loop(), _Queues())
+
+    async def _end_turn(self) -> None:
+        await asyncio.sleep(0)
+        self._turn_ends = time.monotonic() + _TURN_SECONDS
 
     async def send(self, data: Data, *, topic: str | None = None) -> None:
-        await asyncio.to_thread(self._peer.send, data, topic=topic)
+        raw = _bytes(data)
+        if self._senders or not self._handle.try_send(raw, _topic(topic)):
+            await self._send_in_order([raw], topic)
+        elif time.monotonic() >= self._turn_ends:
+            await self._end_turn()
 
     async def send_many(self, messages: Iterable[Data], *, topic: str | None = None) -> None:
-        await asyncio.to_thread(self._peer.send_many, messages, topic=topic)
+        await self._send_in_order(messages, topic)
+        await self._end_turn()
+
+    async def _send_in_order(self, messages: Iterable[Data], topic: str | None) -> None:
+        steps, queues = self._handle.send(_vector(messages), _topic(topic)), self._queues()
+        self._senders.append(None)
+        try:
+            async with queues.sends:
+                await _run_async(steps)
+        finally:
+            self._senders.pop()
 
     async def flush(self, timeout: float | None = None) -> None:
-        await asyncio.to_thread(self._peer.flush, timeout)
+        """Also covers the sends that still wait for room."""
+        queues, began = self._queues(), time.monotonic()
+        if self._senders:
+            try:
+                await asyncio.wait_for(self._send_in_order([], None), timeout)
+            except asyncio.TimeoutError:
+                raise TimeoutError(errno.ETIMEDOUT, "earlier sends still wait") from None
+        async with queues.flushes:
+            left = None if timeout is None else began + timeout - time.monotonic()
+            await _run_async(self._handle.task(_FLUSH, timeout=left))
 
     async def ask(self, command: str) -> list[dict[str, Any]]:
-        return await asyncio.to_thread(self._peer.ask, command)
+        queues = self._queues()
+        async with queues.commands:
+            return await _run_async(self._handle.ask(command))
 
     async def receive(self) -> Event:
         """The next event; asyncio.wait_for sets a time limit."""
-        await asyncio.sleep(0)  # a full queue must not starve the other tasks
-        while True:
-            with contextlib.suppress(TimeoutError):
-                return self._peer.receive(0)
-            await self._readable()
-
-    async def _readable(self) -> None:
-        # A copy, since a loop has one reader per descriptor, and close() closes the original.
-        fd = os.dup(self._peer.fileno())
-        loop, ready = asyncio.get_running_loop(), asyncio.Event()
-        try:
-            loop.add_reader(fd, ready.set)
-            await ready.wait()
-        finally:
-            loop.remove_reader(fd)
-            os.close(fd)
+        if time.monotonic() >= self._turn_ends:
+            await self._end_turn()
+        if event := self._handle.take():
+            return event
+        return await _run_async(self._handle.receive(None))
 
     def stop(self) -> None:
-        self._peer.stop()
+        self._handle.stop()
 
     async def close(self) -> None:
-        await asyncio.to_thread(self._peer.close)
+        await _run_async(self._handle.close())
 
     async def __aenter__(self) -> AsyncPeer:
         return self

@@ -40,10 +40,12 @@ int embedded_start(struct member *me, const struct options *o)
 	return status;
 }
 
-static void leave(struct member *me)
+static void leave(struct member *me, int64_t limit_ms)
 {
 	int64_t deadline_ms = clock_ms() + LEAVE_MS;
 
+	if (limit_ms < deadline_ms)
+		deadline_ms = limit_ms;
 	server_stop_listening(me->server);
 	member_leave(me);
 	while (member_busy(me) && clock_ms() < deadline_ms)
@@ -55,7 +57,12 @@ static void leave(struct member *me)
 
 void embedded_end(struct member *me)
 {
+	embedded_end_by(me, INT64_MAX);
+}
+
+void embedded_end_by(struct member *me, int64_t deadline_ms)
+{
 	if (me->hub != NULL)
-		leave(me);
+		leave(me, deadline_ms);
 	member_free(me);
 }

@@ -13,6 +13,7 @@ from net import BIN, SLOW, free_port, wait_until
 SHARED = BIN / "lib/libseedpeer.so.0"
 EXPORTED = {f"seedpeer_{name}" for name in "ask error fd flush free load log new receive release "
             "seed send sendv set start stop version".split()}
+ADDED = {f"seedpeer_{name}" for name in "begin finish task_fd try_send try_sendv".split()}
 plain = pytest.mark.skipif(SLOW > 1, reason="a sanitizer has threads and symbols of its own")
 
 
@@ -93,8 +94,9 @@ def test_only_the_public_functions_are_exported():
     def symbols(*argv):
         listed = subprocess.check_output(["nm", "-P", "--defined-only", *argv], text=True)
         return set(re.findall(r"^(?!__x86)(\S+) [B-Z] ", listed, re.M))
-    assert symbols("-D", SHARED) == {f"{name}@@SEEDPEER_0" for name in EXPORTED}
-    assert symbols("-g", BIN / "lib/libseedpeer.a") == EXPORTED
+    assert symbols("-D", SHARED) == {f"{name}@@SEEDPEER_0" for name in EXPORTED} | {
+        f"{name}@@SEEDPEER_0.3" for name in ADDED}
+    assert symbols("-g", BIN / "lib/libseedpeer.a") == EXPORTED | ADDED
     needed = subprocess.check_output(["readelf", "-d", SHARED], text=True)
     assert not re.search("microhttpd|libedit", needed)
 

@@ -1,0 +1,161 @@
+/* Runs a call that may wait on a thread, and signals its end on a descriptor.
+ */
+#include "io/files.h"
+#include "library/failure.h"
+#include "library/life.h"
+#include "library/messages.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+struct seedpeer_task {
+	seedpeer *peer;
+	int operation, timeout_ms, fd, result;
+	pid_t pid;
+	pthread_t thread;
+	/* Set by the thread at its end and by seedpeer_finish. The second of
+	 * them frees the task; while the call runs, it means cancellation. */
+	atomic_bool over;
+	char *json;
+	char error[512];
+	char command[];
+};
+
+static void task_free(seedpeer_task *t)
+{
+	files_close(t->fd);
+	free(t->json);
+	free(t);
+}
+
+static int perform(seedpeer_task *t)
+{
+	switch (t->operation) {
+	case SEEDPEER_START:
+		return seedpeer_start(t->peer);
+	case SEEDPEER_ROOM:
+		return messages_wait_room(t->peer, &t->over);
+	case SEEDPEER_FLUSH:
+		return messages_flush(t->peer, t->timeout_ms, &t->over);
+	case SEEDPEER_ASK:
+		return seedpeer_ask(t->peer, t->command, &t->json);
+	default:
+		return life_last_flush(t->peer);
+	}
+}
+
+static void *run(void *task)
+{
+	seedpeer_task *t = task;
+
+	if (t->operation == SEEDPEER_FREE) {
+		life_release(t->peer);
+		seedpeer_free(t->peer);
+	} else {
+		t->result = perform(t);
+		snprintf(t->error, sizeof t->error, "%s", seedpeer_error());
+		life_release(t->peer);
+	}
+	if (atomic_exchange(&t->over, true))
+		task_free(t);
+	else
+		(void)!eventfd_write(t->fd, 1);
+	return NULL;
+}
+
+static int check(const seedpeer *p, int operation, const char *command)
+{
+	if (operation < SEEDPEER_START || operation > SEEDPEER_FREE)
+		return failure(EINVAL, "unknown operation %d", operation);
+	if ((operation == SEEDPEER_ASK) != (command != NULL))
+		return failure(EINVAL, "SEEDPEER_ASK needs a command, and "
+				       "other operations take none");
+	if (operation == SEEDPEER_START)
+		return handle_check_new(p);
+	if (operation == SEEDPEER_FREE && p != NULL && !p->started)
+		return 0;
+	return handle_check_started(p);
+}
+
+static int launch(seedpeer_task *t)
+{
+	int rc;
+
+	t->pid = getpid();
+	t->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	if (t->fd < 0)
+		return failure_of(ERR_SYSTEM);
+	life_retain(t->peer);
+	rc = failure_of(thread_start(&t->thread, run, t, "task"));
+	if (rc < 0)
+		life_release(t->peer);
+	return rc;
+}
+
+int seedpeer_begin(seedpeer *p, int operation, const char *command,
+		   int timeout_ms, seedpeer_task **task)
+{
+	size_t bytes = command != NULL ? strlen(command) + 1 : 0;
+	int rc = check(p, operation, command);
+	seedpeer_task *t;
+
+	if (task == NULL)
+		return failure(EINVAL, "the place for the task is NULL");
+	*task = NULL;
+	if (rc == 0)
+		rc = handle_prepare();
+	if (rc < 0)
+		return rc;
+	t = calloc(1, sizeof *t + bytes);
+	if (t == NULL)
+		return failure_of(ERR_NOMEM);
+	t->peer = p;
+	t->operation = operation;
+	t->timeout_ms = timeout_ms;
+	if (command != NULL)
+		memcpy(t->command, command, bytes);
+	rc = launch(t);
+	if (rc < 0)
+		task_free(t);
+	else
+		*task = t;
+	return rc;
+}
+
+int seedpeer_task_fd(const seedpeer_task *task)
+{
+	if (task == NULL)
+		return failure(EINVAL, "the task is NULL");
+	if (task->pid != getpid())
+		return failure(ECHILD,
+			       "the task belongs to the parent process");
+	return task->fd;
+}
+
+int seedpeer_finish(seedpeer_task *task, char **json)
+{
+	int rc = seedpeer_task_fd(task);
+	pthread_t thread;
+
+	if (json != NULL)
+		*json = NULL;
+	if (task == NULL || rc < 0)
+		return rc;
+	thread = task->thread;
+	if (!atomic_exchange(&task->over, true)) {
+		pthread_detach(thread);
+		return failure(EINPROGRESS, "the operation did not complete");
+	}
+	thread_join(thread);
+	rc = task->result < 0 ? failure(-task->result, "%s", task->error) : 0;
+	if (json != NULL) {
+		*json = task->json;
+		task->json = NULL;
+	}
+	task_free(task);
+	return rc;
+}
