@@ -54,7 +54,8 @@ const char *seedpeer_error(void);
 /* NULL: out of memory. */
 seedpeer *seedpeer_new(void);
 /* A key of seedpeer.ini(5), such as "seeds.a"; or "receive", "wait", "ordered",
- * or "topic", which adds a pattern to receive, such as "cache.*". */
+ * "since_last", or "topic", which adds a pattern to receive, such as "cache.*".
+ */
 int seedpeer_set(seedpeer *p, const char *key, const char *value);
 /* Uses this configuration file instead of looking for one. */
 int seedpeer_load(seedpeer *p, const char *path);
@@ -90,11 +91,14 @@ int seedpeer_flush(seedpeer *p, int timeout_ms);
 int seedpeer_receive(seedpeer *p, const struct seedpeer_event **event,
 		     int timeout_ms);
 void seedpeer_release(const struct seedpeer_event *event);
+/* With "since_last": records all events that seedpeer_receive has returned, so
+ * that the next run does not get them. It also works after seedpeer_stop. */
+int seedpeer_commit(seedpeer *p);
 /* For poll only: readable while an event waits, and after seedpeer_stop. */
 int seedpeer_fd(seedpeer *p);
 
-/* Runs a command such as "peers" or "status". *json has an object per line; the
- * caller frees it with free(). */
+/* Runs a command such as "members" or "status". *json has an object per line;
+ * the caller frees it with free(). */
 int seedpeer_ask(seedpeer *p, const char *command, char **json);
 
 /* --- for event loops, since 0.3.0 --- */

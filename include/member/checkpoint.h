@@ -26,6 +26,7 @@ struct checkpoint {
 	uint64_t grown; /* bytes appended since the last compaction */
 	bool absent;    /* the first line is yet to be written */
 	bool failed;    /* the last write did */
+	int error;      /* its errno */
 };
 
 /* Reads or creates the file. Fills `ranges` with struct range, and the fields

@@ -1,5 +1,6 @@
 /* seedpeer_ask: commands for the member in this process, or for the daemon. */
 #include "base/utf8.h"
+#include "io/clock.h"
 #include "io/control.h"
 #include "io/evidence.h"
 #include "io/unix_socket.h"
@@ -10,9 +11,12 @@
 #include "member/report.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define RECONNECT_MS 2000
 
 static struct member *member_of(seedpeer *p)
 {
@@ -78,10 +82,22 @@ static const struct prompt_command commands[] = {
 	{ NULL, NULL, NULL, NULL },
 };
 
+/* With since_last, a client reconnects just after its start. */
+static uint16_t daemon_port(seedpeer *p)
+{
+	uint16_t port;
+
+	while ((port = endpoint_daemon(p->parts.endpoint)) == 0 &&
+	       p->options.since_last && !is_ending(p) &&
+	       clock_ms() < p->started_ms + RECONNECT_MS)
+		poll(NULL, 0, 1);
+	return port;
+}
+
 /* The command's exit status, or a failure. */
 static int ask_daemon(seedpeer *p, const char *command, struct buf *answer)
 {
-	unsigned port = endpoint_daemon(p->parts.endpoint);
+	unsigned port = daemon_port(p);
 	char name[8], *path;
 	int rc = 0;
 	enum err e;

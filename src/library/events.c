@@ -10,6 +10,8 @@
 
 struct events {
 	struct sub *sub;
+	void (*taken)(void *ctx, const struct sub_event *e); /* or NULL */
+	void *ctx;
 	int fd; /* eventfd */
 	atomic_bool stopped;
 	struct seedpeer_event *_Atomic notice; /* follows the queued events */
@@ -131,18 +133,24 @@ static enum err take_locked(struct events *q, struct seedpeer_event **out)
 {
 	struct sub_event *e = &q->current;
 
-	if (!q->busy) {
+	while (!q->busy) {
 		if (sub_is_empty(q->sub))
 			return take_notice(q, out);
 		q->busy = true;
 		(void)sub_read(q->sub, e, 1, SIZE_MAX); /* its only reader */
-		if (e->kind != SUB_MISSED)
+		if (e->kind == SUB_SKIPPED) {
+			q->taken(q->ctx, e);
+			q->busy = false;
+		} else if (e->kind != SUB_MISSED) {
 			addr_format(&e->range.run.addr, q->origin);
+		}
 		update_fd(q);
 	}
 	*out = convert(q);
 	if (*out == NULL)
 		return ERR_NOMEM;
+	if (q->taken != NULL)
+		q->taken(q->ctx, e);
 	if (e->batch != NULL && e->range.first++ < e->range.last)
 		return ERR_OK;
 	batch_release(e->batch);
@@ -169,6 +177,7 @@ struct events *events_new(const struct options *o)
 				  .filter = o->topics,
 				  .max_bytes = o->config.gossip.output_max,
 				  .ordered = o->ordered,
+				  .checkpoint = o->since_last,
 				  .ready = update_fd,
 				  .ctx = q };
 
@@ -182,6 +191,19 @@ struct events *events_new(const struct options *o)
 		return q;
 	events_free(q);
 	return NULL;
+}
+
+void events_observe(struct events *q,
+		    void (*taken)(void *ctx, const struct sub_event *e),
+		    void *ctx)
+{
+	q->taken = taken;
+	q->ctx = ctx;
+}
+
+bool events_are_taken(struct events *q)
+{
+	return sub_is_empty(q->sub) && !q->busy;
 }
 
 struct sub *events_sub(const struct events *q)

@@ -18,6 +18,12 @@ struct sub *events_sub(const struct events *q);
 /* The next event, to be freed with free(). ERR_NOT_FOUND: none waits.
  * ERR_NOMEM: it stays queued. */
 enum err MUST_CHECK events_take(struct events *q, struct seedpeer_event **out);
+/* Calls `taken` for each event that is taken or skipped; of SUB_MESSAGES only
+ * the first is taken. Required with since_last, before there is a source. */
+void events_observe(struct events *q,
+		    void (*taken)(void *ctx, const struct sub_event *e),
+		    void *ctx);
+bool events_are_taken(struct events *q); /* none waits */
 void events_cut_off(struct events *q, const char *why);
 /* Readable while an event waits, and after events_stop. */
 int events_fd(const struct events *q);

@@ -13,6 +13,7 @@ struct setup {
 	char *seed;          /* NULL: it runs no seed */
 	char topics[TOPIC_FILTER_MAX];
 	bool receive, ordered, own_peer, listen_given;
+	bool since_last, state_given;
 	int64_t wait_ms;
 	enum log_level log_level;
 	log_taker *log_take; /* NULL: no log */
@@ -23,6 +24,7 @@ struct setup {
 struct parts {
 	struct log *log;
 	struct events *events;
+	struct resume *resume; /* NULL without since_last */
 	struct seed *seed;
 	struct member member; /* runs while the handle is no client */
 	struct upkeep upkeep;

@@ -8,6 +8,7 @@
 #include "library/events.h"
 #include "library/failure.h"
 #include "library/messages.h"
+#include "library/resume.h"
 #include "library/setup.h"
 #include "member/embedded.h"
 #include "seed/embedded.h"
@@ -84,7 +85,8 @@ static int start_member(seedpeer *p)
 		status = embedded_seed_start(&parts->seed, &p->options.config,
 					     p->setup.seed, parts->log);
 	if (status == EXIT_DONE)
-		status = embedded_start(&parts->member, &p->options);
+		status = embedded_start(&parts->member, &p->options,
+					resume_as_member, p);
 	complain_into(NULL);
 	if (status == EXIT_CONFIG)
 		return failure_said(EINVAL, said.text);
@@ -130,6 +132,8 @@ static int attach_or_join(seedpeer *p)
 
 	if (e == ERR_NOT_FOUND)
 		rc = start_member(p);
+	else if (e == ERR_OK)
+		rc = resume_as_client(p);
 	else if (e == ERR_REFUSED || e == ERR_TIMEOUT)
 		rc = failure_said(e == ERR_REFUSED ? EACCES : ETIMEDOUT,
 				  buf_said(&why));
@@ -147,6 +151,7 @@ static void *supervise(void *arg)
 	for (;;) {
 		int wait_ms = endpoint_watch(parts->endpoint, fds + 1);
 
+		wait_ms = clock_sooner(wait_ms, resume_tend(parts));
 		if (poll(fds, 1 + ENDPOINT_FDS, wait_ms) > 0 &&
 		    fds[0].revents != 0)
 			return NULL;
@@ -215,6 +220,7 @@ static void end_parts(struct parts *parts, int64_t deadline_ms)
 	embedded_end_by(&parts->member, deadline_ms);
 	upkeep_end(&parts->upkeep);
 	embedded_seed_end(parts->seed);
+	resume_free(parts->resume);
 	events_free(parts->events);
 	log_close(parts->log);
 	*parts = (struct parts){ 0 };

@@ -31,7 +31,7 @@ from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64,
 from dataclasses import dataclass
 from typing import Any, TypeVar, Union
 
-__all__ = ["AsyncPeer", "Event", "Lost", "Message", "Peer", "Stopped"]
+__all__ = ["AsyncPeer", "Event", "Lost", "Member", "Members", "Message", "Peer", "Stopped"]
 
 _SONAME = "libseedpeer.so.0"
 _LIBRARY_DIRECTORY = "."  # relative to this file; the installation sets it
@@ -72,6 +72,27 @@ class Lost:
     last: int
 
 
+@dataclass
+class Member:
+    name: str
+    address: str
+    since_ms: int | None
+    tags: dict[str, str]
+
+
+class Members(list[Member]):
+    """The members, by address. incomplete: some may be missing, as a seed has just started."""
+
+    incomplete = False
+
+
+def _members(rows: list[dict[str, Any]]) -> Members:
+    members = Members(Member(row["name"], row["address"], row["since_ms"], row["tags"])
+                      for row in rows if "address" in row)
+    members.incomplete = any(row.get("incomplete") for row in rows)
+    return members
+
+
 Event = Union[Message, Lost]
 Data = Union[str, bytes, bytearray, memoryview]
 Settings = Mapping[str, object]
@@ -108,6 +129,7 @@ _SIGNATURES: dict[str, list[Any]] = {  # the result, then the arguments
     "try_sendv": [c_int, c_void_p, c_char_p, POINTER(_Iovec), c_int],
     "receive": [c_int, c_void_p, POINTER(POINTER(_Event)), c_int],
     "release": [None, POINTER(_Event)],
+    "commit": [c_int, c_void_p],
     "fd": [c_int, c_void_p],
 }
 
@@ -253,7 +275,7 @@ class _Descriptor:
 
 
 class _Handle:
-    """A handle of the library. None of its C calls waits.
+    """A handle of the library. None of its C calls waits for the network.
 
     Threads, signal handlers and finalizers may enter at any point, so it relies on atomic list
     operations instead of a lock."""
@@ -441,7 +463,7 @@ class Peer:
     """A started peer, until it is closed or collected, or the program ends. Thread-safe.
 
     settings: keys of seedpeer.ini(5), such as {"seeds.a": "127.0.0.1:5345"}; "receive", "wait",
-              "ordered", and "topic" with a pattern or a list of them
+              "ordered", "since_last", and "topic" with a pattern or a list of them
     config:   the configuration file, in place of the one that `peer` would find
     seed:     the entry of [seeds] that this process also serves
     logger:   gets the log, at the level that it has now
@@ -470,6 +492,14 @@ class Peer:
     def receive(self, timeout: float | None = None) -> Event:
         """The next event, or TimeoutError after so many seconds."""
         return self._handle.take() or _run(self._handle.receive(timeout))
+
+    def commit(self) -> None:
+        """With "since_last": the next run does not get the events received so far."""
+        self._handle.call(_lib.seedpeer_commit)
+
+    def members(self) -> Members:
+        """The members of the network, or TimeoutError if no seed answers."""
+        return _members(self.ask("members"))
 
     def ask(self, command: str) -> list[dict[str, Any]]:
         """The answer to "peers", "status" or "why ADDRESS"."""
@@ -578,6 +608,12 @@ class AsyncPeer:
         async with queues.flushes:
             left = None if timeout is None else began + timeout - time.monotonic()
             await _run_async(self._handle.task(_FLUSH, timeout=left))
+
+    async def commit(self) -> None:
+        self._handle.call(_lib.seedpeer_commit)
+
+    async def members(self) -> Members:
+        return _members(await self.ask("members"))
 
     async def ask(self, command: str) -> list[dict[str, Any]]:
         queues = self._queues()

@@ -16,7 +16,6 @@
 static const char *const need_a_member[] = {
 	"peer.listen",
 	"peer.advertise",
-	"peer.state_dir",
 	"security.sign",
 	"security.require_signed",
 	"peer.name",
@@ -75,6 +74,7 @@ static int add_setting(seedpeer *p, const char *key, const char *text)
 		s->settings.failed = false;
 		return failure_of(ERR_NOMEM);
 	}
+	s->state_given |= config_text_sets(text, "peer.state_dir");
 	s->listen_given |= config_text_sets(text, "peer.listen");
 	for (const char *const *name = need_a_member; *name != NULL; name++)
 		s->own_peer |= config_text_sets(text, *name);
@@ -95,6 +95,8 @@ int seedpeer_set(seedpeer *p, const char *key, const char *value)
 		return set_flag(&p->setup.receive, key, value);
 	if (strcmp(key, "ordered") == 0)
 		return set_flag(&p->setup.ordered, key, value);
+	if (strcmp(key, "since_last") == 0)
+		return set_flag(&p->setup.since_last, key, value);
 	if (strcmp(key, "topic") == 0)
 		return add_topic(&p->setup, value);
 	if (strcmp(key, "wait") == 0)
@@ -208,13 +210,20 @@ int setup_read(const struct setup *s, struct options *o, struct buf *warnings)
 		return failure_of(e);
 	if (e != ERR_OK)
 		return failure_said(EINVAL, buf_said(warnings));
+	if (s->since_last && !s->receive)
+		return failure(EINVAL, "since_last: needs receive = yes");
+	if (s->since_last && o->config.peer.state_dir[0] == '\0')
+		return failure(EINVAL, "since_last: needs a [peer] state_dir");
+	o->since_last = s->since_last;
+	o->config.gossip.catch_up |= s->since_last;
 	o->send = true;
 	o->receive = s->receive;
 	o->ordered = s->receive && s->ordered;
 	memcpy(o->topics, s->topics, sizeof o->topics);
 	o->wait_ms = s->wait_ms;
 	o->listen_given = s->listen_given;
-	o->own_peer = s->own_peer || s->seed != NULL;
+	o->own_peer = s->own_peer || s->seed != NULL ||
+		      (s->state_given && !s->since_last);
 	o->config.log.level = s->log_level;
 	return anchor_paths(o);
 }

@@ -267,6 +267,7 @@ static bool load(struct checkpoint *t, struct buf *out)
 
 static void note_result(struct checkpoint *t, bool good)
 {
+	t->error = good ? 0 : errno;
 	if (!good && !t->failed)
 		log_warn(*t->log, "state", "%s: %s",
 			 state_path(t->state, t->name), strerror(errno));

@@ -21,7 +21,8 @@ static int status_of(enum err e)
 	return EXIT_FAILED;
 }
 
-int embedded_start(struct member *me, const struct options *o)
+int embedded_start(struct member *me, const struct options *o,
+		   embedded_prepare *prepare, void *ctx)
 {
 	struct places listen = { .n = 0 };
 	struct node_options node = { 0 };
@@ -29,6 +30,8 @@ int embedded_start(struct member *me, const struct options *o)
 
 	if (status == EXIT_DONE)
 		status = member_identify(me, &listen, &node);
+	if (status == EXIT_DONE)
+		status = prepare(ctx, &node);
 	if (status == EXIT_DONE)
 		status = status_of(hub_new(&me->hub, me, &node));
 	if (status == EXIT_DONE)

@@ -1,5 +1,6 @@
 #include "peer/peer.h"
 
+#include "gateway/local.h"
 #include "io/clock.h"
 #include "io/complain.h"
 #include "io/control.h"
@@ -8,9 +9,9 @@
 #include "io/state.h"
 #include "map/map.h"
 #include "member/address.h"
+#include "member/bookmark.h"
 #include "member/hub.h"
 #include "member/journal.h"
-#include "gateway/local.h"
 #include "peer/console.h"
 #include "peer/hooks.h"
 #include "peer/input.h"
@@ -94,8 +95,7 @@ static int resume(struct peer *p, struct buf *why)
 	enum err e;
 
 	if (p->options->since_last &&
-	    state_share(&p->checkpoint, p->member.config->peer.state_dir,
-			"printed.lock", why) != ERR_OK)
+	    bookmark_lock(&p->checkpoint, &p->member, why) != ERR_OK)
 		return EXIT_CONFIG;
 	e = printed_open(p, &p->start);
 	return start_status(e == ERR_OK ? sub_resume(p->sub, &p->start) : e);
@@ -144,12 +144,8 @@ static int open_as_client(struct peer *p, struct buf *why)
 	p->start.self =
 		(struct identity){ (uint64_t)clock_wall_ms(),
 				   endpoint_daemon_address(p->endpoint) };
-	if (p->options->since_last && !me->reserved.state_dir &&
-	    state_open(&me->state, me->config->peer.state_dir, why) != ERR_OK)
+	if (p->options->since_last && bookmark_recall(me, why) != ERR_OK)
 		return EXIT_CONFIG;
-	memory_open(me);
-	state_close(me->state);
-	me->state = NULL;
 	return resume(p, why);
 }
 

@@ -3,7 +3,7 @@
 #include "io/clock.h"
 #include "io/state.h"
 #include "io/thread.h"
-#include "member/checkpoint.h"
+#include "member/bookmark.h"
 #include "member/hub.h"
 #include "peer/output.h"
 
@@ -11,9 +11,6 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define FILE_NAME "printed"
-#define SHARED_NAME "printed.shared"
-#define PENDING_MAX (UINT64_C(4) << 20) /* bytes; for a disk that hangs */
 #define PAUSE_MS 2 /* between writes: what a kill -9 has printed again */
 #define RETRY_MS 2000
 
@@ -42,25 +39,6 @@ static void take_pending(struct printed *t)
 
 /* --- its life ------------------------------------------------------------- */
 
-/* What this peer said itself, in the run before, it does not print either; also
- * if that one was without --since-last, and noted nothing. */
-static void add_own(struct peer *p, const struct identity *self)
-{
-	struct range own = { *self, 1, SEQ_MAX };
-	const struct facts *last = &p->member.memory.last;
-
-	/* The last run in a directory that a daemon uses was the daemon's. */
-	if (p->member.reserved.state_dir)
-		(void)!state_append(p->checkpoint, SHARED_NAME, "", 0);
-	if (last->port == 0 || last->published == 0 ||
-	    state_has(p->checkpoint, SHARED_NAME))
-		return;
-	own.run.incarnation = last->incarnation;
-	if (last->port != p->member.bound.port)
-		own.run.addr.port = last->port;
-	checkpoint_add(&p->printed->file, &own);
-}
-
 enum err printed_open(struct peer *p, struct node_options *o)
 {
 	struct printed *t;
@@ -75,13 +53,9 @@ enum err printed_open(struct peer *p, struct node_options *o)
 	if (t->wake_fd < 0)
 		return ERR_SYSTEM;
 	t->file = (struct checkpoint){ .state = p->checkpoint,
-				       .name = FILE_NAME,
 				       .verb = "printed",
-				       .log = &p->member.log,
-				       .output_fd = p->out_fd,
-				       .since = o->self.incarnation };
-	add_own(p, &o->self);
-	return checkpoint_open(&t->file, &t->taken, o);
+				       .output_fd = p->out_fd };
+	return bookmark_open(&t->file, &p->member, &t->taken, o);
 }
 
 void printed_begun(struct peer *p)
@@ -93,20 +67,11 @@ void printed_begun(struct peer *p)
 void printed_note(struct peer *p, const struct range *r)
 {
 	struct printed *t = p->printed;
-	struct range *last;
 	bool first;
-	size_t n;
 
 	mutex_lock(&t->mu);
-	last = (void *)t->pending.data;
-	n = t->pending.len / sizeof *last;
-	last = n > 0 ? &last[n - 1] : NULL;
-	first = last == NULL;
-	if (last != NULL && identity_equal(&last->run, &r->run) &&
-	    last->last + 1 == r->first)
-		last->last = r->last;
-	else if (t->pending.len < PENDING_MAX)
-		buf_add(&t->pending, r, sizeof *r);
+	first = t->pending.len == 0;
+	bookmark_note(&t->pending, r);
 	mutex_unlock(&t->mu);
 	if (first)
 		(void)!eventfd_write(t->wake_fd, 1);

@@ -13,7 +13,7 @@ from net import BIN, SLOW, free_port, wait_until
 SHARED = BIN / "lib/libseedpeer.so.0"
 EXPORTED = {f"seedpeer_{name}" for name in "ask error fd flush free load log new receive release "
             "seed send sendv set start stop version".split()}
-ADDED = {f"seedpeer_{name}" for name in "begin finish task_fd try_send try_sendv".split()}
+ADDED = {f"seedpeer_{name}" for name in "begin commit finish task_fd try_send try_sendv".split()}
 plain = pytest.mark.skipif(SLOW > 1, reason="a sanitizer has threads and symbols of its own")
 
 
