@@ -293,6 +293,46 @@ static void guest(void)
 	CHECK(count_descriptors() == descriptors);
 }
 
+static int complete(seedpeer_task *task, char **json)
+{
+	struct pollfd fd = { seedpeer_task_fd(task), POLLIN, 0 };
+
+	CHECK(poll(&fd, 1, PATIENCE_MS) == 1);
+	return seedpeer_finish(task, json);
+}
+
+/* Without a neighbor, so that no flush succeeds. */
+static void tasks(void)
+{
+	seedpeer *p = seedpeer_new();
+	seedpeer_task *task;
+	char *json;
+
+	FAILS(seedpeer_begin(p, 0, NULL, -1, &task), EINVAL, "unknown");
+	FAILS(seedpeer_begin(p, SEEDPEER_ASK, NULL, -1, &task), EINVAL,
+	      "command");
+	OK(seedpeer_begin(p, SEEDPEER_START, NULL, -1, &task));
+	OK(complete(task, NULL));
+	OK(seedpeer_try_send(p, NULL, "x", 1));
+	OK(seedpeer_begin(p, SEEDPEER_ASK, "status", -1, &task));
+	OK(complete(task, &json));
+	CHECK(strstr(json, "published") != NULL);
+	free(json);
+	OK(seedpeer_begin(p, SEEDPEER_FLUSH, NULL, PATIENCE_MS, &task));
+	FAILS(seedpeer_finish(task, NULL), EINPROGRESS, "not complete");
+	OK(seedpeer_begin(p, SEEDPEER_FLUSH, NULL, PATIENCE_MS, &task));
+	seedpeer_free(p);
+	FAILS(complete(task, NULL), ECANCELED, "stopped");
+}
+
+static void unfreed(void)
+{
+	seedpeer *p = start();
+
+	for (int i = 0; i < 100; i++)
+		OK(seedpeer_send(p, NULL, "last", 4));
+}
+
 int main(int argc, char **argv)
 {
 	static const struct {
@@ -300,6 +340,8 @@ int main(int argc, char **argv)
 		void (*play)(void);
 	} scenes[] = { { "talk", talk },
 		       { "threads", threads },
+		       { "tasks", tasks },
+		       { "unfreed", unfreed },
 		       { "slow", slow },
 		       { "forked", forked },
 		       { "wrong_setup", wrong_setup },

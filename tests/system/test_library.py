@@ -53,7 +53,7 @@ def test_two_handles_in_one_process(net, seed, scene, way):
 
 
 @pytest.mark.sanitize
-@pytest.mark.parametrize("scene", ["wrong_setup", "wrong_use"])
+@pytest.mark.parametrize("scene", ["wrong_setup", "wrong_use", "tasks"])
 def test_a_mistake_gets_a_number_and_a_sentence(net, scene):
     net.set_up(1)
     play(net, "calls", scene)
@@ -87,6 +87,17 @@ def test_handles_go_on_as_members_when_their_daemon_is_gone(net, seed):
     daemon.kill()
     sender.say("go")
     finish(sender, reader)
+
+
+@plain
+def test_exit_flushes_an_open_handle_or_warns(net):
+    net.set_up(1)
+    assert b"100 messages are unconfirmed" in net.run(program("calls"), "unfreed").stderr
+    net.seed(0)
+    reader = net.peer("--receive", wait=True)
+    wait_until(lambda: net.listed(0))
+    play(net, "calls", "unfreed")
+    wait_until(lambda: reader.lines() == [b"last"] * 100)
 
 
 @plain

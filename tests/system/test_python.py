@@ -133,6 +133,55 @@ def test_tasks_share_a_peer_and_may_be_cancelled(seedpeer):
     asyncio.run(asyncio.wait_for(main(), T))
 
 
+def test_a_forgotten_peer_flushes_and_leaves(seedpeer, start):
+    reader = start(seed="node1")
+    seedpeer.Peer().send("last")
+    assert reader.receive(T).data == b"last"
+    wait_until(lambda: not reader.ask("peers"))
+
+
+def test_waiting_sends_keep_their_order_and_a_cancelled_one_is_dropped(seedpeer, start):
+    async def main():
+        async with await seedpeer.AsyncPeer.open({"gossip.store_messages": 100},
+                                                 seed="node1") as peer:
+            sends = [asyncio.create_task(peer.send_many([str(i)] * 10)) for i in range(30)]
+            sends.append(asyncio.create_task(peer.send("end")))
+            await asyncio.sleep(0)
+            assert sends.pop(20).cancel()
+            reader = start({"ordered": True})
+            await peer.flush(T)
+            assert all(send.done() for send in sends)
+            return [reader.receive(T).data for _ in range(291)]
+    assert asyncio.run(main())[::10] == [b"%d" % i for i in range(30) if i != 20] + [b"end"]
+
+
+def test_a_signal_interrupts_a_flush_and_exit_warns(net):
+    net.set_up(1)
+    done = net.run(sys.executable, "-c", """if True:
+        import signal, sys, seedpeer
+        peer = seedpeer.Peer()
+        peer.send("alone")
+        signal.signal(signal.SIGALRM, lambda *_: sys.exit(7))
+        signal.setitimer(signal.ITIMER_REAL, 0.1)
+        peer.flush(600)
+        """, env=ENV, timeout=T)
+    assert (done.returncode, done.stderr.count(b"1 message is unconfirmed")) == (7, 1)
+
+
+def test_a_multiprocessing_child_flushes_after_its_threads(net, start):
+    reader = start(seed="node1")
+    done = net.run(sys.executable, "-c", """if True:
+        import multiprocessing, seedpeer, threading
+        def job():
+            global peer
+            peer = seedpeer.Peer()
+            threading.Thread(target=lambda: (threading.main_thread().join(),
+                                             peer.send("late"))).start()
+        multiprocessing.get_context("fork").Process(target=job).start()
+        """, env=ENV, timeout=T)
+    assert (done.stderr, reader.receive(T).data) == (b"", b"late")
+
+
 def test_a_child_starts_its_own_peer_and_a_signal_reaches_a_waiting_parent(net):
     net.set_up(1)
     p = net.start([sys.executable, "-uWignore", "-c", """if True:
