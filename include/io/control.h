@@ -21,6 +21,8 @@
 #include "io/prompt.h"
 #include "io/options.h"
 
+#include <stdatomic.h>
+
 /* A message of 64 KiB, and each of its bytes six in JSON: \u001f. */
 #define CONTROL_LINE_MAX (512 * 1024)
 #define CONTROL_CLIENTS_MAX 16   /* at a time; others wait to be accepted */
@@ -60,8 +62,10 @@ int control_ask(const struct options *o, const char *program,
 		const struct prompt_command *commands);
 /* The same for a program: runs a command (UTF-8) at that socket, and adds the
  * JSON lines of the answer to *out. *status: the command's exit status. Errors
- * as control_connect; ERR_SYNTAX: no whole answer. Any thread. */
-enum err MUST_CHECK control_call(char *path, const char *command, int *status,
+ * as control_connect; ERR_SYNTAX: no whole answer; ERR_STOPPED: *cancel (may be
+ * NULL) was set. Any thread. */
+enum err MUST_CHECK control_call(char *path, const char *command,
+				 const atomic_bool *cancel, int *status,
 				 struct buf *out);
 
 #endif

@@ -117,7 +117,7 @@ const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
 				     : NO_KEY;
 	path = unix_socket_path(c->control.directory, "peer", name);
 	if (path == NULL ||
-	    control_call(path, "status", &status, &answer) != ERR_OK ||
+	    control_call(path, "status", NULL, &status, &answer) != ERR_OK ||
 	    buf_text(&answer) == NULL)
 		buf_reset(&answer);
 	fault = judge_status(c, answer.len > 0 ? answer.data : "");

@@ -109,8 +109,10 @@ static int ask_daemon(seedpeer *p, const char *command, struct buf *answer)
 				name);
 	if (path == NULL)
 		return failure_of(ERR_NOMEM);
-	e = control_call(path, command, &rc, answer);
-	if (e == ERR_SYSTEM)
+	e = control_call(path, command, &p->stopped, &rc, answer);
+	if (e == ERR_STOPPED)
+		rc = failure_of(e);
+	else if (e == ERR_SYSTEM)
 		rc = failure(errno, "%s: %s", path, strerror(errno));
 	else if (e != ERR_OK)
 		rc = failure(EAGAIN, "%s: %s", path, err_text(e));

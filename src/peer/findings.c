@@ -127,7 +127,7 @@ static void look_at_journal(struct findings *f, char *socket, const char *port)
 	const char *state = NULL;
 	int status;
 
-	if (control_call(socket, "status", &status, &answer) == ERR_OK)
+	if (control_call(socket, "status", NULL, &status, &answer) == ERR_OK)
 		state = strstr(buf_said(&answer), key);
 	state = state != NULL ? state + strlen(key) : "off\"";
 	if (strncmp(state, "ok\"", 3) == 0)

@@ -124,6 +124,21 @@ def test_a_reader_resumes_behind_its_last_commit(net, seed, clients):
     assert read("") == "6"
 
 
+@pytest.mark.parametrize("clients", [{}, {"control.clients": "no"}], ids=["client", "member"])
+def test_stop_ends_the_wait_for_the_member_list(net, seed, clients):
+    daemon = start_daemon(net)
+    python(net, f"""
+        import pytest, seedpeer, signal, threading
+        p = Peer({clients})
+        os.kill({seed.pid}, signal.SIGSTOP)
+        os.kill({daemon.pid}, signal.SIGSTOP)
+        threading.Timer(0.1, p.stop).start()
+        pytest.raises(seedpeer.Stopped, p.members)
+    """)
+    seed.kill()
+    daemon.kill()
+
+
 def test_checkpoint_errors_are_reported(net, seed):
     python(net, """
         from pytest import raises

@@ -17,11 +17,13 @@
 
 /* Longer than a command takes, but for `send`: see patience. */
 #define ASK_MS 30000
+#define CANCEL_MS 50
 #define LOOK_MS 1000
 #define READ_BYTES 65536
 #define FOUND_MAX 256 /* running daemons of which one line can tell */
 
 struct question {
+	const atomic_bool *cancel; /* or NULL */
 	const char *program;
 	int64_t patience_ms; /* for the answer */
 	char *path;          /* of the socket */
@@ -241,6 +243,21 @@ static enum err receive_all(int fd, struct buf *b, int64_t deadline_ms)
 	return e == ERR_CLOSED ? ERR_OK : e;
 }
 
+static enum err await_answer(struct question *q, int fd)
+{
+	int64_t deadline_ms = clock_ms() + q->patience_ms;
+	enum err e = ERR_TIMEOUT;
+
+	if (q->cancel == NULL)
+		return receive_all(fd, &q->answer, deadline_ms);
+	while (e == ERR_TIMEOUT && clock_ms() < deadline_ms) {
+		if (atomic_load(q->cancel))
+			return ERR_STOPPED;
+		e = receive_all(fd, &q->answer, clock_ms() + CANCEL_MS);
+	}
+	return e;
+}
+
 static enum err talk(struct question *q)
 {
 	int fd = -1;
@@ -250,7 +267,7 @@ static enum err talk(struct question *q)
 		return e;
 	e = sock_send(fd, q->request.data, q->request.len, clock_ms() + ASK_MS);
 	if (e == ERR_OK)
-		e = receive_all(fd, &q->answer, clock_ms() + q->patience_ms);
+		e = await_answer(q, fd);
 	sock_close(fd);
 	return e == ERR_REFUSED ? ERR_RESET : e;
 }
@@ -279,10 +296,12 @@ static bool take_head(struct buf *answer, int *status, size_t *bytes)
 	return true;
 }
 
-enum err control_call(char *path, const char *command, int *status,
-		      struct buf *out)
+enum err control_call(char *path, const char *command,
+		      const atomic_bool *cancel, int *status, struct buf *out)
 {
-	struct question q = { .patience_ms = ASK_MS, .path = path };
+	struct question q = { .patience_ms = ASK_MS,
+			      .path = path,
+			      .cancel = cancel };
 	size_t bytes = 0;
 	enum err e;
 
