@@ -5,6 +5,7 @@
 #include <string.h>
 
 #define SEND_BYTES 65536
+#define KEPT_BYTES (1 << 20) /* of an empty backlog */
 
 void backlog_free(struct backlog *b)
 {
@@ -140,7 +141,7 @@ static void tidy(struct backlog *b)
 	b->front -= b->start;
 	b->sent -= b->start;
 	b->start = 0;
-	if (b->frames.len == 0)
+	if (b->frames.len == 0 && b->frames.cap > KEPT_BYTES)
 		buf_free(&b->frames);
 }
 
