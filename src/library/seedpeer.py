@@ -25,6 +25,7 @@ import struct
 import sys
 import threading
 import time
+import types
 import weakref
 from collections.abc import Callable, Generator, Iterable, Mapping
 from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64, c_void_p
@@ -43,6 +44,7 @@ _FREE_SECONDS = 2.0  # exceeded only if a log handler blocks, or itself closes t
 _TURN_SECONDS = 0.001  # a busy AsyncPeer yields to the loop this often
 _ASYNC_TASKS = 16  # concurrent flushes of an AsyncPeer, and as many commands
 _BATCH = 1024
+_QUICK_FLUSH_MS = 2  # a flush that ends this soon is not worth the thread of a task
 
 _T = TypeVar("_T")
 # An operation that yields whenever it has to wait: a descriptor, and a limit in seconds.
@@ -127,6 +129,7 @@ _SIGNATURES: dict[str, list[Any]] = {  # the result, then the arguments
     "free": [None, c_void_p],
     "try_send": [c_int, c_void_p, c_char_p, c_char_p, c_size_t],
     "try_sendv": [c_int, c_void_p, c_char_p, POINTER(_Iovec), c_int],
+    "flush": [c_int, c_void_p, c_int],
     "receive": [c_int, c_void_p, POINTER(POINTER(_Event)), c_int],
     "release": [None, POINTER(_Event)],
     "commit": [c_int, c_void_p],
@@ -487,7 +490,10 @@ class Peer:
 
     def flush(self, timeout: float | None = None) -> None:
         """Waits until all that was published is acknowledged, or raises TimeoutError."""
-        _run(self._handle.task(_FLUSH, timeout=timeout))
+        green = not isinstance(getattr(select, "poll", None), types.BuiltinFunctionType)
+        quick_ms = 0 if green or timeout == 0 else _QUICK_FLUSH_MS
+        if self._handle.call(_lib.seedpeer_flush, quick_ms, allow=errno.ETIMEDOUT) < 0:
+            _run(self._handle.task(_FLUSH, timeout=timeout))
 
     def receive(self, timeout: float | None = None) -> Event:
         """The next event, or TimeoutError after so many seconds."""
