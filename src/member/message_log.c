@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#define BINARY_SHOWN 8 /* unprintable bytes of a message that is no text */
+
 struct lines {
 	struct slice v;
 	bool received;
@@ -14,6 +16,16 @@ static inline char *add_number(char *at, const char *name, uint64_t value)
 {
 	at = stpcpy(at, name);
 	return at + decimal_write(at, value);
+}
+
+/* Text in another encoding stays readable, and noise is cut short. */
+static size_t binary_excerpt(const char *data, size_t n)
+{
+	size_t i = 0;
+
+	for (unsigned unprintable = 0; i < n && unprintable < BINARY_SHOWN; i++)
+		unprintable += (uint8_t)(data[i] - ' ') > '~' - ' ';
+	return i;
 }
 
 static size_t describe(void *ctx, size_t index, char text[LOG_DETAILS_MAX])
@@ -30,7 +42,9 @@ static size_t describe(void *ctx, size_t index, char text[LOG_DETAILS_MAX])
 	at = add_number(at, " bytes=", bytes);
 	*at++ = ' ';
 	if (codec_copy_data(b, seq, at, shown))
-		at += shown;
+		at += batch_item(b, seq)->base64_at > 0
+			      ? binary_excerpt(at, shown)
+			      : shown;
 	return (size_t)(at - text);
 }
 

@@ -4,10 +4,16 @@
 #include "wire/codec.h"
 
 #include <poll.h>
+#include <sys/socket.h>
+
+/* The kernel doubles it. Several batches fit, so few are copied to `out`. */
+#define SOCKET_BYTES 212992
 
 void framed_open(struct framed *f, int fd)
 {
 	*f = (struct framed){ .fd = fd };
+	(void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &(int){ SOCKET_BYTES },
+			 sizeof(int));
 	channel_init_plain(&f->channel);
 	inbox_init(&f->inbox, &f->channel, FRAME_BODY_MAX);
 }

@@ -85,23 +85,25 @@ static void learn(struct inbox *in, size_t asked, size_t got)
 /* Opens the whole records that arrived, in place. */
 static enum err open_records(struct inbox *in)
 {
-	for (;;) {
-		uint8_t *at = (uint8_t *)in->raw.data + in->opened, *plain;
-		size_t n = in->raw.len - in->opened, used = 0, plain_n = 0;
-		enum err e;
+	uint8_t *raw = (uint8_t *)in->raw.data, *plain;
+	size_t next = in->opened;
+	enum err e = ERR_OK;
 
-		if (n == 0)
-			return ERR_OK;
-		e = channel_open(in->channel, at, n, &used, &plain, &plain_n);
+	while (next < in->raw.len) {
+		size_t used = 0, plain_n = 0;
+
+		e = channel_open(in->channel, raw + next, in->raw.len - next,
+				 &used, &plain, &plain_n);
 		if (e != ERR_OK || used == 0)
-			return e;
-		if (plain != at)
-			memmove(at, plain, plain_n);
-		if (plain_n != used)
-			memmove(at + plain_n, at + used, n - used);
+			break;
+		if (plain != raw + in->opened)
+			memmove(raw + in->opened, plain, plain_n);
 		in->opened += plain_n;
-		in->raw.len -= used - plain_n;
+		next += used;
 	}
+	memmove(raw + in->opened, raw + next, in->raw.len - next);
+	in->raw.len -= next - in->opened;
+	return e;
 }
 
 enum err inbox_fill(struct inbox *in, int fd, int64_t deadline_ms, size_t *got)
