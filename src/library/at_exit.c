@@ -1,44 +1,29 @@
 /* Flushes the handles that are still open when the process exits. */
 #include "io/clock.h"
+#include "library/failure.h"
+#include "library/life.h"
 #include "library/open_handles.h"
 
-#include <errno.h>
 #include <poll.h>
-#include <stdio.h>
-#include <unistd.h>
 
 #define EXIT_MS 1900
 
-/* No call is left to return it, and the log function's context may be gone. */
-static void report(int rc)
-{
-	if (rc < 0)
-		dprintf(STDERR_FILENO, "seedpeer: flush at exit: %s\n",
-			seedpeer_error());
-}
-
-static int finish_by(seedpeer_task *task, int64_t deadline_ms)
-{
-	struct pollfd fd = { seedpeer_task_fd(task), POLLIN, 0 };
-
-	while (poll(&fd, 1, clock_left(deadline_ms)) < 0 && errno == EINTR)
-		;
-	return seedpeer_finish(task, NULL);
-}
-
-/* Uses tasks because a signal handler may call exit while this thread holds a
- * lock of the handle. */
+/* A signal handler may call exit while this thread holds a lock of the handle
+ * or of malloc, so this thread only waits. */
 static void flush_all(seedpeer *first)
 {
 	int64_t deadline_ms = clock_ms() + EXIT_MS;
 
 	for (seedpeer *p = first; p != NULL; p = p->next_open)
 		if (p->has_sent)
-			report(seedpeer_begin(p, SEEDPEER_LAST_FLUSH, NULL, -1,
-					      &p->exit_task));
-	for (seedpeer *p = first; p != NULL; p = p->next_open)
-		if (p->exit_task != NULL)
-			report(finish_by(p->exit_task, deadline_ms));
+			life_begin_exit(p);
+	for (seedpeer *p = first; p != NULL; p = p->next_open) {
+		while (p->exit_pending && clock_ms() < deadline_ms)
+			poll(NULL, 0, 1);
+		if (p->exit_pending)
+			failure_print("flush at exit",
+				      "timed out; messages may be lost");
+	}
 }
 
 /* Runs after the program's atexit functions. */

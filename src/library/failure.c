@@ -2,9 +2,11 @@
 
 #include <errno.h>
 #include <seedpeer.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 static _Thread_local char sentence[512];
 
@@ -54,4 +56,18 @@ int failure_said(int number, const char *line)
 {
 	line = after("--set ", after("peer: ", line));
 	return failure(number, "%.*s", (int)strcspn(line, "\n"), line);
+}
+
+void failure_print(const char *when, const char *text)
+{
+	char line[sizeof sentence + 64];
+	sigset_t sigpipe, before;
+
+	snprintf(line, sizeof line, "seedpeer: %s: %s\n", when, text);
+	sigemptyset(&sigpipe);
+	sigaddset(&sigpipe, SIGPIPE);
+	pthread_sigmask(SIG_BLOCK, &sigpipe, &before);
+	if (write(STDERR_FILENO, line, strlen(line)) < 0 && errno == EPIPE)
+		sigtimedwait(&sigpipe, NULL, &(struct timespec){ 0 });
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
 }

@@ -10,5 +10,7 @@ int failure(int number, const char *fmt, ...) PRINTF_LIKE(2, 3);
 int failure_of(enum err e);
 /* The same for a line that was written for bin/peer's stderr. */
 int failure_said(int number, const char *line);
+/* Writes to stderr, without allocating and without raising SIGPIPE. */
+void failure_print(const char *when, const char *text);
 
 #endif

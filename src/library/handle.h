@@ -31,7 +31,8 @@ struct parts {
 	struct endpoint *endpoint;
 	pthread_t supervisor;
 	bool has_supervisor;
-	int end_fd; /* eventfd: ends that thread */
+	int exit_fd; /* asks the supervisor for the flush at exit */
+	int end_fd;  /* eventfd: ends that thread */
 };
 
 struct seedpeer {
@@ -46,7 +47,8 @@ struct seedpeer {
 	struct mutex taker_mu;
 	bool muted;          /* the log function must not be called any more */
 	seedpeer *next_open; /* see open_handles.h */
-	seedpeer_task *exit_task;
+	atomic_bool exit_pending; /* see life_begin_exit */
+	atomic_bool warned; /* a flush has timed out since the last send */
 };
 
 /* Prepares the library, once in a process. 0 or a failure, as below. */

@@ -143,34 +143,66 @@ static int attach_or_join(seedpeer *p)
 	return rc;
 }
 
-static void *supervise(void *arg)
+/* The log function's context may be gone by now. */
+static void *flush_for_exit(void *handle)
 {
-	struct parts *parts = arg;
-	struct pollfd fds[1 + ENDPOINT_FDS] = { { parts->end_fd, POLLIN, 0 } };
+	seedpeer *p = handle;
+
+	if (life_last_flush(p) < 0)
+		failure_print("flush at exit", seedpeer_error());
+	p->exit_pending = false;
+	life_release(p);
+	return NULL;
+}
+
+void life_begin_exit(seedpeer *p)
+{
+	life_retain(p);
+	p->exit_pending = true;
+	(void)!eventfd_write(p->parts.exit_fd, 1);
+}
+
+static void *supervise(void *handle)
+{
+	struct parts *parts = &((seedpeer *)handle)->parts;
+	struct pollfd fds[2 + ENDPOINT_FDS] = { { parts->end_fd, POLLIN, 0 },
+						{ parts->exit_fd, POLLIN, 0 } };
+	pthread_t flusher;
 
 	for (;;) {
-		int wait_ms = endpoint_watch(parts->endpoint, fds + 1);
+		int wait_ms = endpoint_watch(parts->endpoint, fds + 2);
 
 		wait_ms = clock_sooner(wait_ms, resume_tend(parts));
-		if (poll(fds, 1 + ENDPOINT_FDS, wait_ms) > 0 &&
+		if (poll(fds, 2 + ENDPOINT_FDS, wait_ms) > 0 &&
 		    fds[0].revents != 0)
 			return NULL;
-		endpoint_tend(parts->endpoint, fds + 1);
+		if (fds[1].revents != 0) {
+			fds[1] = (struct pollfd){ .fd = -1 };
+			if (thread_start(&flusher, flush_for_exit, handle,
+					 "exit") == ERR_OK)
+				pthread_detach(flusher);
+		}
+		endpoint_tend(parts->endpoint, fds + 2);
 	}
 }
 
-static int start_supervisor(struct parts *parts)
+static int start_supervisor(seedpeer *p)
 {
-	enum err e;
+	struct parts *parts = &p->parts;
+	enum err e = ERR_SYSTEM;
 
 	parts->end_fd = eventfd(0, EFD_CLOEXEC);
-	if (parts->end_fd < 0)
-		return failure_of(ERR_SYSTEM);
-	endpoint_start(parts->endpoint, parts->end_fd);
-	e = thread_start(&parts->supervisor, supervise, parts, "supervisor");
+	parts->exit_fd = eventfd(0, EFD_CLOEXEC);
+	if (parts->end_fd >= 0 && parts->exit_fd >= 0) {
+		endpoint_start(parts->endpoint, parts->end_fd);
+		e = thread_start(&parts->supervisor, supervise, p,
+				 "supervisor");
+	}
 	parts->has_supervisor = e == ERR_OK;
-	if (e != ERR_OK)
+	if (e != ERR_OK) {
 		files_close(parts->end_fd);
+		files_close(parts->exit_fd);
+	}
 	return failure_of(e);
 }
 
@@ -197,7 +229,7 @@ static int start_parts(seedpeer *p)
 	if (parts->endpoint == NULL)
 		return failure_of(ERR_SYSTEM);
 	rc = attach_or_join(p);
-	return rc < 0 ? rc : start_supervisor(parts);
+	return rc < 0 ? rc : start_supervisor(p);
 }
 
 static void stop_parts(const struct parts *parts)
@@ -214,6 +246,7 @@ static void end_parts(struct parts *parts, int64_t deadline_ms)
 	if (parts->has_supervisor) {
 		(void)!eventfd_write(parts->end_fd, 1);
 		thread_join(parts->supervisor);
+		files_close(parts->exit_fd);
 		files_close(parts->end_fd);
 	}
 	endpoint_free(parts->endpoint);
@@ -302,14 +335,26 @@ static void wait_for_tasks(seedpeer *p)
 	mutex_unlock(&p->taker_mu);
 }
 
+/* Uses stderr only if the program has no other way to learn of the loss. */
+static void flush_for_free(seedpeer *p)
+{
+	bool warned = p->warned;
+
+	if (life_last_flush(p) == 0)
+		return;
+	if (p->parts.log != NULL && p->setup.log_level >= LOG_WARN)
+		log_warn(p->parts.log, "stop", "%s", seedpeer_error());
+	else if (!warned)
+		failure_print("last flush", seedpeer_error());
+}
+
 void seedpeer_free(seedpeer *p)
 {
 	/* In a child the locks may be held by threads that it does not have. */
 	if (p == NULL || handle_is_inherited(p))
 		return;
 	seedpeer_stop(p);
-	if (life_last_flush(p) < 0)
-		log_warn(p->parts.log, "stop", "%s", seedpeer_error());
+	flush_for_free(p);
 	open_handles_remove(p);
 	wait_for_tasks(p);
 	life_release(p);

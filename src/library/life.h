@@ -10,5 +10,8 @@ void life_release(seedpeer *p);
 /* The flush of seedpeer_free, also for a stopped handle. All calls share one
  * deadline. 0 or a failure. */
 int life_last_flush(seedpeer *p);
+/* Has another thread flush, report on stderr, and clear exit_pending. Safe in a
+ * signal handler. */
+void life_begin_exit(seedpeer *p);
 
 #endif

@@ -76,6 +76,8 @@ static enum err send_batch(seedpeer *p, struct plain_text topic,
 	atomic_store(&p->has_sent, true);
 	e = (waits ? endpoint_send : endpoint_try_send)(p->parts.endpoint,
 							lines, count, &sent);
+	if (sent > 0)
+		atomic_store_explicit(&p->warned, false, memory_order_relaxed);
 	*done += (int)(e == ERR_OK ? count : sent);
 	return e;
 }
@@ -145,7 +147,10 @@ int messages_flush(seedpeer *p, int timeout_ms, const atomic_bool *cancel)
 
 	if (rc < 0 || !atomic_load(&p->has_sent))
 		return rc;
-	return publishing_failure(p, endpoint_flush_with(p->parts.endpoint, w));
+	rc = publishing_failure(p, endpoint_flush_with(p->parts.endpoint, w));
+	if (rc == -ETIMEDOUT)
+		p->warned = true;
+	return rc;
 }
 
 int seedpeer_flush(seedpeer *p, int timeout_ms)
@@ -164,6 +169,7 @@ int messages_last_flush(seedpeer *p, int64_t deadline_ms)
 
 	if (rc == 0 || count == 0)
 		return 0;
+	p->warned = true;
 	snprintf(why, sizeof why, "%s", seedpeer_error());
 	return failure(-rc, "%llu %s unconfirmed and may be lost: %s", count,
 		       count == 1 ? "message is" : "messages are", why);

@@ -314,6 +314,7 @@ static void tasks(void)
 	OK(seedpeer_begin(p, SEEDPEER_START, NULL, -1, &task));
 	OK(complete(task, NULL));
 	OK(seedpeer_try_send(p, NULL, "x", 1));
+	FAILS(seedpeer_flush(p, 0), ETIMEDOUT, "no neighbor");
 	OK(seedpeer_begin(p, SEEDPEER_ASK, "status", -1, &task));
 	OK(complete(task, &json));
 	CHECK(strstr(json, "published") != NULL);
@@ -333,20 +334,28 @@ static void unfreed(void)
 		OK(seedpeer_send(p, NULL, "last", 4));
 }
 
+static void unflushed(void)
+{
+	seedpeer *p = start();
+
+	OK(seedpeer_send(p, NULL, "x", 1));
+	FAILS(seedpeer_flush(p, 0), ETIMEDOUT, "no neighbor");
+	OK(seedpeer_send(p, NULL, "y", 1));
+	seedpeer_free(p);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct {
 		const char *name;
 		void (*play)(void);
-	} scenes[] = { { "talk", talk },
-		       { "threads", threads },
-		       { "tasks", tasks },
-		       { "unfreed", unfreed },
-		       { "slow", slow },
-		       { "forked", forked },
-		       { "wrong_setup", wrong_setup },
-		       { "wrong_use", wrong_use },
-		       { "guest", guest } };
+	} scenes[] = {
+		{ "talk", talk },           { "threads", threads },
+		{ "tasks", tasks },         { "unfreed", unfreed },
+		{ "unflushed", unflushed }, { "slow", slow },
+		{ "forked", forked },       { "wrong_setup", wrong_setup },
+		{ "wrong_use", wrong_use }, { "guest", guest }
+	};
 
 	CHECK(argc == 2 && seedpeer_version() >= 100);
 	for (size_t i = 0; i < sizeof scenes / sizeof scenes[0]; i++)

@@ -100,6 +100,38 @@ def test_exit_flushes_an_open_handle_or_warns(net):
     wait_until(lambda: reader.lines() == [b"last"] * 100)
 
 
+def test_free_without_a_log_function_warns_on_stderr(net):
+    net.set_up(1)
+    assert b"2 messages are unconfirmed" in net.run(program("calls"), "unflushed").stderr
+
+
+@plain
+def test_exit_from_a_signal_handler_inside_malloc_does_not_hang(net):
+    """malloc_stats writes to stderr with the arena locked, which here raises SIGPIPE."""
+    net.set_up(1)
+    subprocess.run(["cc", "-xc", "-", f"-I{Path(__file__).parents[2]}/include", f"-L{BIN}/lib",
+                    f"-Wl,-rpath,{BIN}/lib", "-lseedpeer", "-o", net.directory / "quit"],
+                   check=True, input=b"""
+        #include <malloc.h>
+        #include <seedpeer.h>
+        #include <signal.h>
+        #include <stdlib.h>
+        #include <unistd.h>
+        static void quit(int number) { dup2(1, 2); exit(7); }
+        int main(void) {
+            seedpeer *p = seedpeer_new();
+            int ends[2];
+            if (seedpeer_start(p) || seedpeer_send(p, NULL, "x", 1) || pipe(ends))
+                return 1;
+            close(ends[0]);
+            dup2(ends[1], 2);
+            signal(SIGPIPE, quit);
+            malloc_stats();
+        }""")
+    done = net.run("./quit")
+    assert done.returncode == 7 and b"may be lost" in done.stdout
+
+
 @plain
 def test_only_the_public_functions_are_exported():
     def symbols(*argv):
