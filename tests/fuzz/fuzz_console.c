@@ -12,6 +12,7 @@
 #include "base/utf8.h"
 #include "io/clock.h"
 #include "io/complain.h"
+#include "member/census.h"
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/seeds.h"
@@ -561,4 +562,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	assert_true(world.finished <= 1);
 	history_free(&p->member.history);
 	return 0;
+}
+
+int census_command(const struct census_options *o,
+		   const struct prompt_request *q, struct buf *out)
+{
+	(void)o;
+	(void)q;
+	buf_str(out, "no seed answers\n");
+	return EXIT_UNREACHABLE;
 }

@@ -335,8 +335,8 @@ FAKE(enum err, keys_read, const char *path, struct keyring *out,
 	return world.key_unreadable ? ERR_SYSTEM : ERR_OK;
 }
 
-FAKE(enum err, control_call, char *path, const char *command, int *status,
-     struct buf *out)
+FAKE(enum err, control_call, char *path, const char *command,
+     const atomic_bool *cancel, int *status, struct buf *out)
 {
 	if (world.status.len == 0)
 		return ERR_REFUSED;
