@@ -1,8 +1,9 @@
 /* The store of a node as a journal sees it: the changes to write, and what is
  * read back at the next start (EV_RESTORE).
  *
- * Each batch in the store has a row number, in order of arrival. The record of
- * a run names only messages that have left the store. A row that was never
+ * Each message has a position, which ascends in order of arrival and survives a
+ * restart. The row of a batch is the position of its last message. The record
+ * of a run names only messages that have left the store. A row that was never
  * written is therefore fetched again, and any prefix of the changes is a
  * consistent state. Pure; times are the node's. */
 #ifndef CORE_PERSIST_H
@@ -41,7 +42,8 @@ struct ev_restore {
 	const struct saved_batch *batch;
 	bool continues;     /* the row of the previous batch */
 	bool refused;       /* by the current rules for signatures */
-	int64_t unnamed_ms; /* in the last event: see struct store_changes */
+	int64_t unnamed_ms,
+		lost; /* in the last event: see struct store_changes */
 };
 
 /* Zero-initialize it. */
@@ -52,6 +54,7 @@ struct store_changes {
 	struct buf batches;      /* struct saved_batch, each with a reference */
 	uint64_t own_seq;   /* with these, own messages up to here are saved */
 	int64_t unnamed_ms; /* the newest message of all forgotten runs */
+	int64_t lost; /* the highest position that is gone; or INT64_MIN */
 };
 
 enum urgency {
@@ -64,6 +67,7 @@ enum urgency {
 enum urgency node_urgency(const struct node *n);
 /* Takes the next few MiB of changes, which count as saved from now on. */
 void node_take_changes(struct node *n, struct store_changes *out);
+void node_note_committed(struct node *n); /* those changes are */
 void store_changes_free(struct store_changes *c);
 void saved_run_free(struct saved_run *r);
 /* The journal was replaced, so everything has to be written again. */
@@ -71,6 +75,8 @@ void node_mark_unsaved(struct node *n);
 
 /* A row for own messages, which are committed before EV_PUBLISH. */
 void node_reserve_row(struct node *n, struct saved_batch *b);
+/* Right before that event, so that the messages get the row's positions. */
+void node_claim_row(struct node *n, const struct saved_batch *b);
 /* After that event, or in its place: gives the row to the messages that were
  * published, or drops it if there are none. */
 void node_assign_row(struct node *n, const struct saved_batch *b,

@@ -24,9 +24,11 @@ struct cursor {
 	bool old_client;  /* it expects SUB_CURRENT to cover all evicted runs */
 	uint64_t unshown; /* own messages from this seq on wait; 0: none do */
 	bool alone;       /* SUB_CURRENT need not wait for neighbors */
+	bool committed;   /* messages wait until the journal has them */
 
 	bool begun, current;
 	uint64_t place;      /* read up to here */
+	int64_t position;    /* the same, as in core/persist.h */
 	uint64_t began;      /* the end of the stream at the first read */
 	uint64_t offset;     /* the later of these two, in bytes */
 	uint64_t revision;   /* of the store, at the last look for gaps */
@@ -61,6 +63,10 @@ enum fate {
 };
 
 struct outlook node_outlook(const struct node *n);
+/* Begins a cursor, and sets its start: behind that position, or afresh if it is
+ * NULL or was never reached. Returns whether nothing after it has been lost. */
+bool node_seek(struct node *n, int64_t now_ms, struct cursor *c,
+	       const int64_t *position);
 /* Passes on new gaps, then up to STREAM_SLICES slices of about 64 KiB in all.
  * Returns whether more messages can be read. */
 bool node_read(struct node *n, int64_t now_ms, struct cursor *c);

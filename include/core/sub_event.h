@@ -24,6 +24,8 @@ struct sub_event {
 	enum claim claim; /* GAP, from the source */
 	bool evicted;     /* GAP: they reached the store, but were not read */
 	struct batch *batch; /* MESSAGES; otherwise NULL */
+	int64_t offset; /* MESSAGES from node_read: their positions minus seqs
+			 */
 	union {
 		struct range range;
 		struct period period; /* MISSED, CURRENT */

@@ -10,10 +10,21 @@
 #include "config/config.h"
 #include "core/persist.h"
 
+#define DB_STARTS_MAX 256
+
 struct db;
 
+/* Earlier runs of the daemon, the latest first. */
+struct db_starts {
+	size_t n;
+	struct {
+		uint64_t incarnation;
+		int64_t base; /* its position 0, as a position of this run */
+	} v[DB_STARTS_MAX];
+};
+
 /* `config` is where the current configuration can be found. */
-struct db *db_new(const struct config *_Atomic *config);
+struct db *db_new(const struct config *_Atomic *config, uint64_t incarnation);
 void db_free(struct db *d);
 const char *db_path(const struct db *d);
 const char *db_error(const struct db *d);
@@ -26,6 +37,7 @@ void db_close(struct db *d); /* idempotent */
 bool db_set_aside(struct db *d, const char *label, struct buf *name);
 /* A random number that identifies the file. */
 uint64_t db_id(const struct db *d);
+const struct db_starts *db_starts(const struct db *d);
 /* False until the file with that id has been read by db_load. */
 bool db_is_loaded(const struct db *d);
 

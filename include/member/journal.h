@@ -26,6 +26,9 @@ enum err MUST_CHECK journal_open(struct member *me);
 void journal_close(struct member *me);
 
 struct journal_state journal_state(struct journal *j);
+/* Translates a position of an earlier run of this daemon into one of this run.
+ */
+bool journal_locate(struct journal *j, uint64_t run, int64_t *position);
 /* Its id if a commit can be expected to succeed, otherwise 0. */
 uint64_t journal_id(struct journal *j);
 /* Commits own messages before they are published; under publish_mu. Returns

@@ -4,6 +4,8 @@
 
 #define URGENT_BYTES (UINT64_C(1) << 20)
 #define TAKE_BYTES (UINT64_C(4) << 20)
+/* Positions for the messages that arrive while own ones are committed. */
+#define COMMIT_ROOM (INT64_C(1) << 20)
 
 enum urgency node_urgency(const struct node *n)
 {
@@ -115,6 +117,8 @@ static void take_entries(struct node *n, struct store_changes *out)
 		if (e->saved_bytes == 0) {
 			if (bytes >= TAKE_BYTES || !take_entry(e, out))
 				return;
+			if (bytes == 0)
+				u->writing = e->place;
 			bytes += e->saved_bytes;
 		}
 		if (e->run->pinned)
@@ -130,6 +134,7 @@ void node_take_changes(struct node *n, struct store_changes *out)
 	struct unsaved *u = &s->unsaved;
 
 	out->unnamed_ms = s->unnamed_ms;
+	out->lost = u->lost;
 	out->dropped_runs = u->dropped_runs;
 	u->dropped_runs = (struct buf){ 0 };
 	while (u->runs != NULL) {
@@ -143,16 +148,19 @@ void node_take_changes(struct node *n, struct store_changes *out)
 	take_entries(n, out);
 }
 
+void node_note_committed(struct node *n)
+{
+	n->g.store.unsaved.writing = UINT64_MAX;
+}
+
 void node_mark_unsaved(struct node *n)
 {
 	struct store *s = &n->g.store;
 
 	unsaved_free(&s->unsaved);
 	s->unsaved.next = s->first;
-	for (struct stored *e = s->first; e != NULL; e = e->next) {
-		e->row = ++s->unsaved.rows;
+	for (struct stored *e = s->first; e != NULL; e = e->next)
 		e->saved_bytes = 0;
-	}
 	for (struct origin *r = n->g.origins.oldest; r != NULL; r = r->next)
 		unsaved_note_run(&s->unsaved, r);
 }
@@ -161,24 +169,35 @@ void node_mark_unsaved(struct node *n)
 
 void node_reserve_row(struct node *n, struct saved_batch *b)
 {
-	b->row = ++n->g.store.unsaved.rows;
+	b->row = n->g.store.unsaved.rows + COMMIT_ROOM;
 	b->own = true;
 	b->single = n->g.single;
 }
 
-/* If the batch became several entries, the first one gets the row, and the
- * others are written as well. Restoring ignores the overlap. */
+void node_claim_row(struct node *n, const struct saved_batch *b)
+{
+	int64_t before = b->row - (int64_t)slice_count(&b->v);
+
+	if (before > n->g.store.unsaved.rows)
+		n->g.store.unsaved.rows = before;
+}
+
+/* If the batch became several entries, the last one has the row, and the others
+ * are written as well. Restoring ignores the overlap. */
 void node_assign_row(struct node *n, const struct saved_batch *b,
 		     bool committed)
 {
 	struct origin *r = origins_find(&n->g.origins, &b->v.batch->run);
-	const struct stored *e = r != NULL ? store_find(r, b->v.first) : NULL;
+	const struct stored *e = r != NULL ? store_find(r, b->v.last) : NULL;
+	struct unsaved *u = &n->g.store.unsaved;
 
-	if (e != NULL)
-		store_set_row(&n->g.store, r, b->v.first, b->row,
-			      committed ? slice_bytes(&e->v) : 0);
-	else
-		unsaved_drop_row(&n->g.store.unsaved, b->row, URGENT_BYTES);
+	if (e == NULL || e->row != b->row)
+		unsaved_drop_row(u, b->row, URGENT_BYTES);
+	else if (committed)
+		store_set_row(&n->g.store, r, b->v.last, b->row,
+			      slice_bytes(&e->v));
+	if (u->rows < b->row)
+		u->rows = b->row;
 }
 
 uint64_t node_announced(struct node *n, const struct identity *run)

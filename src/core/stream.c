@@ -140,6 +140,48 @@ static void begin(const struct gossip *g, int64_t now_ms, struct cursor *c)
 	c->behind_ms = INT64_MIN;
 }
 
+/* A batch that was read in part is read again; the ledger drops that part. */
+static void skip_to(const struct store *s, struct cursor *c)
+{
+	for (const struct stored *e = s->first; e != NULL; e = e->next) {
+		uint64_t unread = e->row > c->position
+					  ? (uint64_t)(e->row - c->position)
+					  : 0;
+		struct sub_event seen = { .kind = SUB_SKIPPED };
+
+		if (unread >= slice_count(&e->v))
+			return;
+		seen.range = (struct range){ e->run->id, e->v.first,
+					     e->v.last - unread };
+		c->put(c->ctx, &seen);
+		c->since_ms = e->came.at_ms;
+		if (unread == 0)
+			c->place = e->place;
+	}
+}
+
+bool node_seek(struct node *n, int64_t now_ms, struct cursor *c,
+	       const int64_t *position)
+{
+	const struct store *s = &n->g.store;
+	bool resumes = position != NULL && *position <= s->unsaved.rows;
+
+	c->fresh = true;
+	c->since_ms = now_ms;
+	c->skips &= !resumes;
+	begin(&n->g, now_ms, c);
+	if (!resumes) {
+		c->position = c->skips || s->first == NULL
+				      ? s->unsaved.rows
+				      : s->first->row - (int64_t)slice_count(
+								&s->first->v);
+		return false;
+	}
+	c->position = *position;
+	skip_to(s, c);
+	return s->unsaved.lost <= *position;
+}
+
 /* Continues behind the last message read. If that left the store, the reader is
  * among the oldest messages, and the search from the start is short. */
 static const struct stored *next_entry(struct gossip *g, const struct cursor *c)
@@ -169,6 +211,7 @@ static void put_entry(struct cursor *c, const struct slice *v, int64_t came_ms)
 {
 	struct sub_event e = sub_event_of(v);
 
+	e.offset = c->position - (int64_t)v->last;
 	c->run = e.range.run;
 	c->seq = v->last;
 	c->came_ms = came_ms;
@@ -184,10 +227,14 @@ static bool read_entries(struct gossip *g, struct cursor *c)
 		if (e->run->pinned && c->unshown != 0 &&
 		    e->v.last >= c->unshown)
 			return false;
+		if (c->committed && (e->saved_bytes == 0 ||
+				     e->place >= g->store.unsaved.writing))
+			return false;
 		if (count++ == STREAM_SLICES || bytes >= READ_BYTES)
 			return true;
 		jump(g, c, e->place - slice_count(&e->v));
 		c->place = e->place;
+		c->position = e->row;
 		c->offset = larger(c->offset, e->offset);
 		put_entry(c, &e->v, e->came.at_ms);
 		bytes += slice_bytes(&e->v);
@@ -226,6 +273,8 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 		survey(g, c);
 	if (!node_is_at_end(n, c) && read_entries(g, c))
 		return true;
+	if (node_is_at_end(n, c) && c->position < g->store.unsaved.lost)
+		c->position = g->store.unsaved.lost;
 	if (!c->current && node_is_at_end(n, c) &&
 	    (c->alone || node_outlook(n).current))
 		put_current(g, c);

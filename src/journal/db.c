@@ -38,11 +38,18 @@ static const char schema[] =
 	"PRAGMA user_version = 1;"
 	"COMMIT";
 
+/* A file without this table is valid. */
+static const char starts_schema[] =
+	"CREATE TABLE IF NOT EXISTS starts (incarnation INTEGER UNIQUE,"
+	" base INTEGER, lost INTEGER)";
+
 static const char *const statements[STATEMENTS] = {
 	[GET_META] = ("SELECT *, (SELECT time FROM batches ORDER BY id DESC "
 		      "LIMIT 1) FROM meta"),
 	[GET_RUNS] = "SELECT * FROM runs ORDER BY time",
 	[GET_BATCHES] = "SELECT * FROM batches ORDER BY id",
+	[GET_STARTS] = "SELECT * FROM starts ORDER BY rowid DESC",
+	[PUT_START] = "REPLACE INTO starts VALUES (?,?,?)",
 	[PUT_META] = "REPLACE INTO meta VALUES (?,?,?,?,?,?,?)",
 	[PUT_RUN] = "REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?)",
 	[PUT_BATCH] = "REPLACE INTO batches VALUES (?,?,?,?,?,?,?,?)",
@@ -146,6 +153,8 @@ static int prepare(struct db *d, bool is_new)
 	(void)sql.wal_hook(d->handle, on_commit, d);
 	if (rc == SQLITE_OK && is_new)
 		rc = db_exec(d, schema);
+	if (rc == SQLITE_OK)
+		rc = db_exec(d, starts_schema);
 	for (size_t i = 0; i < STATEMENTS && rc == SQLITE_OK; i++)
 		rc = sql.prepare_v2(d->handle, statements[i], -1,
 				    &d->statements[i], NULL);
@@ -202,6 +211,37 @@ static void initialize(struct db *d)
 	d->unnamed_ms = INT64_MIN;
 }
 
+/* This run's positions follow all that are in the file. Adding to last_row
+ * keeps them apart from those restored from a file that this one has replaced.
+ */
+static int read_starts(struct db *d)
+{
+	sqlite3_stmt *row = d->statements[GET_STARTS];
+	struct db_starts *s = &d->starts;
+	int64_t highest = 0;
+	bool bad = false;
+	int rc = query(d,
+		       "SELECT max(n) FROM (SELECT max(id) n FROM batches "
+		       "UNION SELECT max(base, lost) FROM starts)",
+		       &highest);
+
+	d->last_row += highest;
+	d->lost = INT64_MIN;
+	for (s->n = 0; s->n < DB_STARTS_MAX && sql.step(row) == SQLITE_ROW;
+	     s->n++) {
+		s->v[s->n].incarnation = (uint64_t)db_number(row, 0, &bad);
+		s->v[s->n].base = db_number(row, 1, &bad) - d->last_row;
+		if (s->n == 0)
+			d->lost = db_number(row, 2, &bad) - d->last_row;
+	}
+	if (sql.reset(row) == SQLITE_CORRUPT || bad)
+		return SQLITE_CORRUPT;
+	if (rc == SQLITE_OK && s->n == DB_STARTS_MAX)
+		(void)db_exec(d, "DELETE FROM starts WHERE rowid = (SELECT "
+				 "min(rowid) FROM starts)");
+	return rc;
+}
+
 static enum err read_meta(struct db *d)
 {
 	sqlite3_stmt *meta = d->statements[GET_META];
@@ -213,8 +253,7 @@ static enum err read_meta(struct db *d)
 		initialize(d);
 	if (e != ERR_OK || d->loaded)
 		return e;
-	return db_result(d,
-			 query(d, "SELECT max(id) FROM batches", &d->last_row));
+	return db_result(d, read_starts(d));
 }
 
 enum err db_open(struct db *d)
@@ -319,13 +358,14 @@ enum err db_check(struct db *d)
 
 /* --- life --- */
 
-struct db *db_new(const struct config *_Atomic *config)
+struct db *db_new(const struct config *_Atomic *config, uint64_t incarnation)
 {
 	struct db *d = calloc(1, sizeof *d);
 
 	if (d == NULL)
 		return NULL;
 	d->config = config;
+	d->incarnation = incarnation;
 	snprintf(d->path, sizeof d->path, "%s/" DB_NAME,
 		 (*config)->peer.state_dir);
 	return d;
@@ -354,6 +394,11 @@ const char *db_error(const struct db *d)
 uint64_t db_id(const struct db *d)
 {
 	return d->id;
+}
+
+const struct db_starts *db_starts(const struct db *d)
+{
+	return &d->starts;
 }
 
 bool db_is_loaded(const struct db *d)

@@ -13,6 +13,8 @@ enum statement {
 	GET_META,
 	GET_RUNS,
 	GET_BATCHES,
+	GET_STARTS,
+	PUT_START,
 	PUT_META,
 	PUT_RUN,
 	PUT_BATCH,
@@ -28,6 +30,9 @@ struct db {
 	uint64_t id;
 	bool loaded;
 	int64_t last_row; /* the id of the node's row 0 */
+	uint64_t incarnation;
+	int64_t lost; /* as in struct store_changes */
+	struct db_starts starts;
 	/* The file has a clock of its own, which never goes back and counts the
 	 * time between runs. */
 	int64_t offset_ms; /* that clock minus clock_ms */

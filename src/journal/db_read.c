@@ -218,7 +218,8 @@ enum err db_load(struct db *d, db_reader *read, void *ctx)
 		rc = read_table(&l, GET_BATCHES, read_batch);
 	if (rc == SQLITE_OK && l.damaged)
 		rc = SQLITE_CORRUPT;
-	read(ctx, &(struct ev_restore){ .unnamed_ms = d->unnamed_ms });
+	read(ctx, &(struct ev_restore){ .unnamed_ms = d->unnamed_ms,
+					.lost = d->lost });
 	d->loaded = rc == SQLITE_OK;
 	return db_result(d, rc);
 }

@@ -155,6 +155,19 @@ static int put_meta(struct db *d, int64_t unnamed_ms)
 	return run(&c);
 }
 
+static int put_start(struct db *d, int64_t lost)
+{
+	struct call c = { .statement = d->statements[PUT_START] };
+
+	if (d->described != NULL && lost == d->lost)
+		return SQLITE_OK;
+	d->lost = lost;
+	bind_number(&c, (int64_t)d->incarnation);
+	bind_number(&c, d->last_row);
+	bind_number(&c, lost != INT64_MIN ? d->last_row + lost : 0);
+	return run(&c);
+}
+
 /* --- transactions; closing the file rolls a failed one back --- */
 
 enum err db_append(struct db *d, const struct saved_batch *b)
@@ -182,6 +195,8 @@ enum err db_apply(struct db *d, const struct store_changes *c)
 	for (size_t i = 0;
 	     rc == SQLITE_OK && i < c->batches.len / sizeof *batches; i++)
 		rc = put_batch(d, &batches[i]);
+	if (rc == SQLITE_OK)
+		rc = put_start(d, c->lost);
 	if (rc == SQLITE_OK)
 		rc = put_meta(d, c->unnamed_ms);
 	return db_result(d, rc == SQLITE_OK ? db_exec(d, "COMMIT") : rc);

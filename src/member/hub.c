@@ -322,6 +322,8 @@ enum err hub_publish(struct hub *h, const struct publication *p, size_t *sent)
 	*sent = 0;
 	hub_begin(h, &w);
 	mark_locked(h, SUB_OWN, own);
+	if (p->messages.row != 0)
+		node_claim_row(h->node, &p->messages);
 	e = publish_locked(h, b, &w, sent);
 	if (p->messages.row != 0)
 		node_assign_row(h->node, &p->messages,
@@ -413,7 +415,7 @@ enum err hub_new(struct hub **out, struct member *me,
 	if (h == NULL)
 		return ERR_NOMEM;
 	h->me = me;
-	h->watch_fd = h->journal_fd = -1;
+	h->watch_fd = h->journal_fd = h->feed_fd = -1;
 	h->read_to = STREAM_NO_READER;
 	h->unlinked_ms = clock_ms();
 	h->node = node_new(o);

@@ -582,6 +582,13 @@ void hub_begin(struct hub *h, struct work *w)
 	w->n = 0;
 }
 
+static void wake_once(int *fd)
+{
+	if (*fd >= 0)
+		(void)!eventfd_write(*fd, 1);
+	*fd = -1;
+}
+
 void hub_end(struct hub *h, struct work *w)
 {
 	size_t sub_count = h->sub_count;
@@ -590,13 +597,10 @@ void hub_end(struct hub *h, struct work *w)
 	if (h->me->sub != NULL)
 		look_at_output_locked(h, w);
 	retime_locked(h);
-	if (h->watch_fd >= 0)
-		(void)!eventfd_write(h->watch_fd, 1);
-	h->watch_fd = -1;
-	if (h->journal_fd >= 0 && node_urgency(h->node) > h->journal_knows) {
-		(void)!eventfd_write(h->journal_fd, 1);
-		h->journal_fd = -1;
-	}
+	wake_once(&h->watch_fd);
+	wake_once(&h->feed_fd);
+	if (h->journal_fd >= 0 && node_urgency(h->node) > h->journal_knows)
+		wake_once(&h->journal_fd);
 	mutex_unlock(&h->mu);
 	work_flush(w);
 	for (size_t i = 0; i < sub_count; i++)

@@ -22,6 +22,15 @@ void hub_take_changes(struct hub *h, struct store_changes *out)
 	mutex_unlock(&h->mu);
 }
 
+void hub_note_committed(struct hub *h)
+{
+	struct work w;
+
+	hub_begin(h, &w);
+	node_note_committed(h->node);
+	hub_done(h, &w);
+}
+
 void hub_mark_unsaved(struct hub *h)
 {
 	mutex_lock(&h->mu);

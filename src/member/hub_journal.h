@@ -8,6 +8,7 @@
  * cancels that. */
 enum urgency hub_urgency(struct hub *h, int wake_fd);
 void hub_take_changes(struct hub *h, struct store_changes *out);
+void hub_note_committed(struct hub *h);
 void hub_mark_unsaved(struct hub *h);
 void hub_restore(struct hub *h, const struct ev_restore *ev);
 void hub_reserve_row(struct hub *h, struct saved_batch *b);

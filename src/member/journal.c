@@ -33,6 +33,7 @@ struct journal {
 	struct mutex mu; /* journal.mu, for the rest */
 	struct cond done;
 	struct journal_state state;
+	struct db_starts starts;
 	struct saved_batch
 		own;     /* with a reference, until the thread takes it */
 	int64_t own_row; /* the last one that was committed */
@@ -106,6 +107,7 @@ static enum err write_changes(struct journal *j)
 	if (j->changes.own_seq > j->state.committed)
 		j->state.committed = j->changes.own_seq;
 	mutex_unlock(&j->mu);
+	hub_note_committed(j->me->hub);
 	store_changes_free(&j->changes);
 	return ERR_OK;
 }
@@ -137,6 +139,7 @@ static enum err open_and_load(struct journal *j)
 	j->has_changes = false;
 	mutex_lock(&j->mu);
 	j->state.committed = j->state.synced = 0;
+	j->starts = *db_starts(j->db);
 	mutex_unlock(&j->mu);
 	hub_mark_unsaved(j->me->hub);
 	return db_load(j->db, restore, j);
@@ -173,6 +176,7 @@ static void set_health(struct journal *j, bool good)
 		 good ? "" : db_error(j->db));
 	cond_broadcast(&j->done);
 	mutex_unlock(&j->mu);
+	hub_wake_watch(j->me->hub);
 	if (!good)
 		db_close(j->db);
 	if (was_good && !good)
@@ -332,6 +336,28 @@ struct journal_state journal_state(struct journal *j)
 	return s;
 }
 
+/* Positions that a power loss took from a run belong to the next one. */
+bool journal_locate(struct journal *j, uint64_t run, int64_t *position)
+{
+	int64_t end = 0;
+	bool found = false;
+
+	if (j == NULL)
+		return false;
+	mutex_lock(&j->mu);
+	for (size_t i = 0; i < j->starts.n && !found; i++) {
+		int64_t base = j->starts.v[i].base;
+
+		found = j->starts.v[i].incarnation == run;
+		if (found)
+			*position =
+				base + *position < end ? base + *position : end;
+		end = base;
+	}
+	mutex_unlock(&j->mu);
+	return found;
+}
+
 uint64_t journal_id(struct journal *j)
 {
 	struct journal_state s;
@@ -417,7 +443,7 @@ static enum err start(struct journal *j)
 	mutex_init(&j->mu);
 	cond_init(&j->done);
 	j->sync_ms = j->busy_ms = INT64_MAX;
-	j->db = db_new(&j->me->config);
+	j->db = db_new(&j->me->config, hub_self(j->me->hub).incarnation);
 	j->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (j->db == NULL || j->wake_fd < 0)
 		return ERR_SYSTEM;

@@ -230,7 +230,7 @@ static void run_message(struct call *n)
 	if (e->evicted)
 		drop(h, sub_event_count(e));
 	if (run_call(n))
-		feed_done(h->feed, e, h->resume);
+		hooks_feed_done(h->feed, e, h->resume);
 	batch_release(e->batch);
 }
 
@@ -258,7 +258,7 @@ static void run_event(struct job *j, struct waker *w, bool stopped)
 		end_reader(h, n);
 		return;
 	}
-	switch (feed_next(h->feed, &n->event)) {
+	switch (hooks_feed_next(h->feed, &n->event)) {
 	case FEED_EVENT:
 		on_ready(h); /* for at_once above 1 */
 		run_message(n);
@@ -321,21 +321,21 @@ static enum err subscribe(struct hooks *h, const struct config_hooks *c)
 	if (h->sub != NULL || (!wants(h, HOOK_MESSAGE) && !wants(h, HOOK_LOST)))
 		return ERR_OK;
 	sub = sub_new(&o);
-	e = sub != NULL ? feed_open(&feed, p, sub) : ERR_NOMEM;
+	e = sub != NULL ? hooks_feed_open(&feed, p, sub) : ERR_NOMEM;
 	if (e != ERR_OK) {
 		sub_free(sub);
 		return e;
 	}
 	h->sub = sub;
 	h->feed = feed;
-	feed_connect(feed);
+	hooks_feed_connect(feed);
 	return ERR_OK;
 }
 
 void hooks_connect(struct hooks *h)
 {
 	if (h != NULL && h->feed != NULL)
-		feed_connect(h->feed);
+		hooks_feed_connect(h->feed);
 }
 
 /* --- start and stop --------------------------------------------------- */
@@ -452,7 +452,7 @@ void hooks_join(struct hooks *h)
 	/* Jobs of each pool submit to the other. */
 	while (hooks_busy(h) > 0)
 		poll(NULL, 0, 1);
-	left = feed_close(h->feed);
+	left = hooks_feed_close(h->feed);
 	if (!h->resume)
 		(void)count_dropped(h, left);
 	if (h->timer != NULL)

@@ -172,7 +172,7 @@ static void note_if_complete(struct hook_feed *f)
 
 /* --- reading --- */
 
-enum feed_result feed_next(struct hook_feed *f, struct sub_event *out)
+enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out)
 {
 	enum feed_result result = FEED_EMPTY;
 
@@ -190,7 +190,7 @@ enum feed_result feed_next(struct hook_feed *f, struct sub_event *out)
 	return result;
 }
 
-void feed_done(struct hook_feed *f, const struct sub_event *e, bool sync)
+void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync)
 {
 	mutex_lock(&f->mu);
 	f->running--;
@@ -244,7 +244,8 @@ static enum err open_checkpoints(struct hook_feed *f)
 	return ERR_OK;
 }
 
-enum err feed_open(struct hook_feed **out, struct peer *p, struct sub *sub)
+enum err hooks_feed_open(struct hook_feed **out, struct peer *p,
+			 struct sub *sub)
 {
 	const struct config_gossip *c = &p->member.config->gossip;
 	struct hook_feed *f = malloc(sizeof *f);
@@ -271,13 +272,13 @@ enum err feed_open(struct hook_feed **out, struct peer *p, struct sub *sub)
 	if (e == ERR_OK)
 		*out = f;
 	else
-		(void)feed_close(f);
+		(void)hooks_feed_close(f);
 	return e;
 }
 
 /* A subscription from before the member's start sets the time from which the
  * member itself counts losses, so one that resumes has to come after it. */
-void feed_connect(struct hook_feed *f)
+void hooks_feed_connect(struct hook_feed *f)
 {
 	if (f->connected || (f->resumes && !f->me->begun))
 		return;
@@ -285,7 +286,7 @@ void feed_connect(struct hook_feed *f)
 	hub_subscribe(f->me->hub, f->sub, f->from_now);
 }
 
-uint64_t feed_close(struct hook_feed *f)
+uint64_t hooks_feed_close(struct hook_feed *f)
 {
 	struct sub_event e;
 	uint64_t left = 0;

@@ -4,7 +4,7 @@
 #include "core/stream.h"
 #include "transcript.h"
 
-#define ROWS 4096
+#define ROWS 16384
 #define RUNS 64
 
 /* A journal in memory. */
@@ -55,6 +55,7 @@ static void save(struct fixture *f)
 		batch_hold(b->v.batch);
 		disk.last = id > disk.last ? id : disk.last;
 	}
+	node_note_committed(f->node);
 	store_changes_free(&c);
 	assert_int_equal(node_urgency(f->node), SAVE_NOTHING);
 }
@@ -89,7 +90,8 @@ static void restart(struct fixture *f, int64_t downtime_ms)
 			restore(f,
 				(struct ev_restore){ .batch = &disk.rows[id] });
 	}
-	restore(f, (struct ev_restore){ .unnamed_ms = INT64_MIN });
+	restore(f, (struct ev_restore){ .unnamed_ms = INT64_MIN,
+					.lost = INT64_MIN });
 	start(f);
 }
 
@@ -214,6 +216,58 @@ TEST(publisher_acknowledges_only_if_it_is_near_a_keeper)
 		hear(f, 0, &m);
 		assert_int_equal(node_outlook(f->node).taken, hops);
 	}
+	finish(f);
+}
+
+/* Returns whether nothing after the position was lost. */
+static bool resume_at(struct fixture *f, int64_t position)
+{
+	struct cursor c = { .put = transcribe, .committed = true };
+	bool complete;
+
+	transcript[0] = '\0';
+	complete = node_seek(f->node, f->now, &c, &position);
+	assert_false(node_read(f->node, f->now, &c));
+	return complete;
+}
+
+TEST(position_resumes_committed_messages_after_a_restart)
+{
+	struct fixture *f = with_store_of(5);
+
+	play(f, "0 sends b1 a1-3 together");
+	save(f);
+	play(f, "0 sends b2");
+	assert_true(resume_at(f, 2));
+	assert_transcript("-b1 -a1 a1-3");
+	restart(f, 10);
+	assert_true(resume_at(f, 2 - disk.base));
+	assert_transcript("-b1 -a1 a1-3");
+	link_with_ages(f, 0);
+	play(f, "0 sends a4-5");
+	assert_true(resume_at(f, 2 - disk.base));
+	play(f, "0 sends a6");
+	assert_false(resume_at(f, 2 - disk.base));
+	finish(f);
+}
+
+TEST(message_that_arrives_during_a_commit_keeps_its_order)
+{
+	struct fixture *f = with_store_of(5);
+	struct letter own = letter_new(node_run(f->node), 1, "x");
+	struct saved_batch b = { .v = batch_all(own.batch) };
+
+	node_reserve_row(f->node, &b);
+	play(f, "0 sends a1");
+	node_claim_row(f->node, &b);
+	publish_batch(f, own.batch);
+	node_assign_row(f->node, &b, true);
+	assert_true(resume_at(f, 0));
+	assert_transcript("");
+	save(f);
+	assert_true(resume_at(f, b.row - 1));
+	assert_transcript("-a1 m1");
+	letter_free(&own);
 	finish(f);
 }
 

@@ -66,6 +66,7 @@ void owed_give_up(struct step *s, struct origin *r, struct span v)
 	uint64_t start = larger(owed_start(g, r, g->owed.since_ms), r->undated);
 
 	owed_note_absent(s, r, v);
+	unsaved_note_lost(&g->store.unsaved, ++g->store.unsaved.rows);
 	if (r->held.n == 0)
 		store_note_gone(&g->store, timeline_head(&r->timeline).ms);
 	v.first = larger(v.first, start + 1);

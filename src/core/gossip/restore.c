@@ -105,6 +105,8 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 		cover(s, r, all, true);
 	else if (is_expired(s, r, b))
 		cover(s, r, all, false);
+	if (ev->refused || is_expired(s, r, b))
+		unsaved_note_lost(&s->g->store.unsaved, b->row);
 	for (struct span v = { 0, all.first - 1 };
 	     ranges_gap(&r->covered, v.last + 1, all.last, &v);) {
 		if (v.first <= r->acked && r->acked < v.last &&
@@ -120,9 +122,10 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 	return used;
 }
 
-static void finish(struct step *s, int64_t unnamed_ms)
+static void finish(struct step *s, const struct ev_restore *ev)
 {
-	store_note_unnamed(&s->g->store, unnamed_ms);
+	unsaved_note_lost(&s->g->store.unsaved, ev->lost);
+	store_note_unnamed(&s->g->store, ev->unnamed_ms);
 	for (struct origin *r = s->g->origins.oldest; r != NULL; r = r->next) {
 		if (r->held.n == 0)
 			store_note_gone(&s->g->store,
@@ -140,7 +143,7 @@ void restore_step(struct step *s, const struct ev_restore *ev)
 	if (ev->run != NULL)
 		restore_run(s, ev->run);
 	else if (ev->batch == NULL)
-		finish(s, ev->unnamed_ms);
+		finish(s, ev);
 	else if (!restore_batch(s, ev))
 		unsaved_drop_row(&s->g->store.unsaved, ev->batch->row,
 				 slice_bytes(&ev->batch->v));

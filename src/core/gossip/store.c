@@ -11,6 +11,8 @@ void store_init(struct store *s, uint64_t count_max, uint64_t bytes_max,
 	s->entries = slab_of(sizeof(struct stored));
 	s->count_max = count_max;
 	s->bytes_max = bytes_max;
+	s->unsaved.lost = INT64_MIN;
+	s->unsaved.writing = UINT64_MAX;
 	s->secret = secret | 1;
 	s->gone_ms = s->unnamed_ms = STORE_NOTHING_GONE;
 }
@@ -366,6 +368,8 @@ static void drop_oldest(struct store *s, struct origin *run, uint64_t n)
 		run->gone = gone.last;
 	list_revised(s, run);
 	count_unacked(s, run, gone, -1);
+	unsaved_note_lost(&s->unsaved,
+			  e->row - (int64_t)(e->v.last - gone.last));
 	s->count -= n;
 	s->bytes -= bytes;
 	run->held_bytes -= bytes;
@@ -490,6 +494,7 @@ static void extend(struct store *s, struct stored *e, uint64_t last)
 	struct slice more = { e->v.batch, e->v.last + 1, last };
 
 	e->v.last = last;
+	e->row = s->unsaved.rows += (int64_t)slice_count(&more);
 	count_unacked(s, e->run, more, 1);
 	e->run->held_bytes += store_size(&more);
 	heap_up(s, e->run->heap_pos, e->run);
@@ -514,7 +519,6 @@ static void add(struct store *s, struct stored *e)
 	DL_APPEND(s->first, e);
 	if (s->unnamed == NULL)
 		s->unnamed = e;
-	e->row = ++s->unsaved.rows;
 	if (s->unsaved.enabled && s->unsaved.next == NULL)
 		s->unsaved.next = e;
 	if (!run->saved)

@@ -10,12 +10,20 @@
 struct unsaved {
 	bool enabled;
 	bool urgent;         /* a publisher relies on this journal */
-	int64_t rows;        /* numbered so far */
+	int64_t rows;        /* the last position so far */
+	int64_t lost;        /* the highest one that was evicted or given up */
+	uint64_t writing; /* the first place that is taken but not committed */
 	struct stored *next; /* all entries before it are saved */
 	struct origin *runs; /* whose records have changed */
 	struct buf dropped_runs, dropped_rows;
 	uint64_t dropped_bytes;
 };
+
+static inline void unsaved_note_lost(struct unsaved *u, int64_t position)
+{
+	if (position > u->lost)
+		u->lost = position;
+}
 
 void unsaved_free(struct unsaved *u);
 void unsaved_note_run(struct unsaved *u, struct origin *r);
