@@ -63,12 +63,13 @@ static bool is_simple(const char *text, size_t n)
 		    (c != '.' || last == '.'))
 			return false;
 	}
-	return last != '.' && n <= TOPIC_MAX;
+	return last != '.';
 }
 
 const char *topic_fault(const char *text, size_t n)
 {
-	return is_simple(text, n) ? NULL : fault(text, n, false);
+	return n <= TOPIC_MAX && is_simple(text, n) ? NULL
+						    : fault(text, n, false);
 }
 
 /* Moves *filter to its next pattern and returns the length; 0 at the end. */

@@ -3,6 +3,7 @@
 #include "peer/console.h"
 #include "peer/editor.h"
 #include "peer/input_impl.h"
+#include "wire/json_line.h"
 
 #define READ_BYTES 65536
 #define FRONT_MS 200      /* a job behind others looks so often for its turn */
@@ -16,11 +17,19 @@ bool was_stopped(struct input *in)
 	return in->stopped;
 }
 
+/* With --receive or --trace, --json applies to the output only. */
+static bool reads_json(const struct options *o)
+{
+	return o->send && o->json && !o->receive && !o->trace;
+}
+
 /* Longer lines are refused, not cut. */
 size_t line_max(const struct input *in)
 {
 	const struct peer *p = in->peer;
 
+	if (reads_json(p->options))
+		return JSON_LINE_MAX(p->member.config->gossip.data_max);
 	return (size_t)p->member.config->gossip.data_max +
 	       (p->options->send ? 0 : strlen("send "));
 }
@@ -144,6 +153,33 @@ void refuse_line(struct input *in, size_t n, bool whole)
 		 whole ? "" : " or more", line_max(in));
 }
 
+/* Replaces a line of JSON by its message. Returns false if it has none. */
+static bool decode_line(struct input *in, struct line *line)
+{
+	char *text = in->buf.data + ((const char *)line->text - in->buf.data);
+	const char *why = "its data exceeds [gossip] max_data", *fault;
+	struct msg_message m;
+	enum err e;
+
+	if (line->bytes == 0 || (line->bytes == 1 && *text == '\r'))
+		return false;
+	if (line->bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
+		memset(text, ' ', 3); /* a byte order mark */
+	e = json_line_read(text, line->bytes, &m, &fault);
+	if (e == ERR_OK &&
+	    m.data_bytes <= in->peer->member.config->gossip.data_max) {
+		*line = (struct line){ m.data, m.data_bytes, m.topic };
+		return true;
+	}
+	if (e != ERR_OK)
+		why = e == ERR_NOT_FOUND ? "it reports an event, such as a gap"
+					 : fault;
+	in->refused += e != ERR_NOT_FOUND;
+	complain("peer: line %llu not sent: %s\n",
+		 (unsigned long long)in->line_number, why);
+	return false;
+}
+
 enum taken { TAKEN_LINE, TAKEN_NONE, TAKEN_MORE };
 
 /* The next line of what is read already, without its newline; the last one may
@@ -182,7 +218,8 @@ static enum taken take_line(struct input *in, struct line *line)
 			continue;
 		}
 		*line = (struct line){ .text = p, .bytes = len };
-		return TAKEN_LINE;
+		if (!reads_json(in->peer->options) || decode_line(in, line))
+			return TAKEN_LINE;
 	}
 }
 

@@ -70,7 +70,8 @@ size_t next_messages(struct input *in, struct line *v, size_t max)
 					   : next_lines(in, v, max);
 
 	for (size_t i = 0; i < n; i++)
-		v[i].topic = topic;
+		if (in->peer->given != NULL || v[i].topic.n == 0)
+			v[i].topic = topic;
 	return n;
 }
 

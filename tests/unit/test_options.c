@@ -304,11 +304,12 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		{ "seed --list=1", "unknown option --list" },
 		{ "seed --wait 7", "unknown option --wait" },
 		/* What does not go together. */
-		{ "peer --json",
-		  "--json needs --receive, --list, --doctor, --map, --members, --trace "
-		  "or --to" },
-		{ "peer --send --json",
-		  "--json needs --receive, --list, --doctor, --map, --members, --trace "
+		{ "peer --json", "--json needs --receive, --list, --doctor, "
+				 "--map, --members, --trace "
+				 "or --to" },
+		{ "peer --send --json text",
+		  "--json needs --receive, --list, --doctor, --map, --members, "
+		  "--trace "
 		  "or --to" },
 		{ "seed --json", "--json needs --to" },
 		{ "peer --to 5001 --send peers",

@@ -124,7 +124,8 @@ static const struct row rows[] = {
 	  "print a new key, a line for key_file, and exit" },
 	{ "json", NULL, OPT_JSON, FOR_PEER, FLAG(json), NULL, NULL,
 	  "with --receive, --list, --members, --doctor,\n"
-	  "--map, --trace or --to: a JSON object per line" },
+	  "--map, --trace or --to: a JSON object per line;\n"
+	  "with --send alone: read such objects from stdin" },
 	{ "json", NULL, OPT_JSON, FOR_SEED, FLAG(json), NULL, NULL,
 	  "with --to: a JSON object per line" },
 	{ "wait", "SECONDS", OPT_WAIT, FOR_PEER, FLAG(wait_given), NULL, NULL,
@@ -499,7 +500,8 @@ static int check_usage(const struct reading *r)
 	if (status != GO_ON)
 		return status;
 	if (o->json && !o->receive && !o->list && !o->doctor && !o->map &&
-	    !o->members && !o->trace && o->to == NULL)
+	    !o->members && !o->trace && o->to == NULL &&
+	    (!o->send || o->file != NULL || o->message_count > 0))
 		return usage_error(r, "--json needs ",
 				   r->program == PROGRAM_PEER
 					   ? "--receive, --list, --doctor, "

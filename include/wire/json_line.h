@@ -1,0 +1,17 @@
+/* Reads the objects that `peer --receive --json` writes. Pure. */
+#ifndef WIRE_JSON_LINE_H
+#define WIRE_JSON_LINE_H
+
+#include "wire/message.h"
+
+/* The longest line for so much data: all of it escaped, and the other fields.
+ */
+#define JSON_LINE_MAX(data_max) (6 * (size_t)(data_max) + 4096)
+
+/* Decodes the data and the topic into the line itself, and points *out to them.
+ * ERR_NOT_FOUND: it is an event, such as a gap. ERR_SYNTAX, with a static *why.
+ */
+enum err MUST_CHECK json_line_read(char *line, size_t n,
+				   struct msg_message *out, const char **why);
+
+#endif

@@ -1,0 +1,70 @@
+#include "wire/json_line.h"
+
+#include "base/topic.h"
+#include "wire/codec_message.h"
+
+#include <string.h>
+
+/* Tools write null for a field that their input lacks. */
+static const struct scan_member *find(const struct scan_members *all,
+				      const char *key)
+{
+	for (const struct scan_member *m = all->v; m < all->v + all->n; m++)
+		if (scan_text_is(&m->key, key, strlen(key)))
+			return m->kind != 'n' ? m : NULL;
+	return NULL;
+}
+
+static const char *read_topic(const struct scan_member *m,
+			      char topic[TOPIC_MAX], size_t *n)
+{
+	*n = 0;
+	if (m == NULL)
+		return NULL;
+	if (m->kind != '"')
+		return "\"topic\" must be a string";
+	*n = scan_text_copy(&m->value, topic, TOPIC_MAX);
+	return *n > 0 ? topic_fault(topic, *n) : NULL;
+}
+
+static const char *read_data(const struct scan_members *all, struct message *m)
+{
+	const struct scan_member *data = find(all, "data"),
+				 *encoding = find(all, "encoding");
+	enum err e;
+
+	if (data == NULL || data->kind != '"')
+		return "\"data\" must be a string";
+	if (encoding != NULL && !scan_text_is(&encoding->value, "base64", 6))
+		return "\"encoding\" must be \"base64\", or absent";
+	e = message_read_data(&data->value, encoding != NULL, m);
+	if (e == ERR_SYNTAX)
+		return encoding != NULL
+			       ? "\"data\" is not base64, or exceeds 1 MiB"
+			       : "\"data\" exceeds 1 MiB";
+	return e == ERR_OK ? NULL : err_text(e);
+}
+
+enum err json_line_read(char *line, size_t n, struct msg_message *out,
+			const char **why)
+{
+	struct message m = { .type = MSG_MESSAGE };
+	struct scan_members all;
+	char topic[TOPIC_MAX];
+
+	if (scan_members(line, n, &all, why) != ERR_OK)
+		return ERR_SYNTAX;
+	if (find(&all, "event") != NULL && find(&all, "data") == NULL)
+		return ERR_NOT_FOUND;
+	*why = read_topic(find(&all, "topic"), topic, &out->topic.n);
+	if (*why == NULL)
+		*why = read_data(&all, &m);
+	if (*why == NULL && m.message.data != NULL) {
+		out->data_bytes = m.message.data_bytes;
+		out->data = memmove(line, m.message.data, out->data_bytes);
+		out->topic.at =
+			memcpy(line + out->data_bytes, topic, out->topic.n);
+	}
+	message_clear(&m);
+	return *why == NULL ? ERR_OK : ERR_SYNTAX;
+}
