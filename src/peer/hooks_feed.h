@@ -19,16 +19,16 @@ enum feed_result {
 
 /* Borrows the subscription, which has no source yet. Main thread. ERR_NOMEM;
  * ERR_SYSTEM with errno. */
-enum err MUST_CHECK feed_open(struct hook_feed **out, struct peer *p,
-			      struct sub *sub);
-/* Subscribes to the hub. Call it after feed_open, and again once the member has
- * started. Main thread. */
-void feed_connect(struct hook_feed *f);
+enum err MUST_CHECK hooks_feed_open(struct hook_feed **out, struct peer *p,
+				    struct sub *sub);
+/* Subscribes to the hub. Call it after hooks_feed_open, and again once the
+ * member has started. Main thread. */
+void hooks_feed_connect(struct hook_feed *f);
 /* The event is one message or a loss. The caller releases its batch. */
-enum feed_result feed_next(struct hook_feed *f, struct sub_event *out);
+enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out);
 /* The hook for this event has ended. sync: wait for the disk. */
-void feed_done(struct hook_feed *f, const struct sub_event *e, bool sync);
+void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync);
 /* Frees it, and returns how many messages were still waiting. NULL is fine. */
-uint64_t feed_close(struct hook_feed *f);
+uint64_t hooks_feed_close(struct hook_feed *f);
 
 #endif
