@@ -314,4 +314,4 @@ clean:
 # Kept after use. Were all targets named so, make would take a header that was
 # moved as up to date, and keep objects that were built with the old one.
 .SECONDARY: $(TESTS:%=%.o)
--include $(wildcard $(BUILD)/*/*.d $(BUILD)/core/*/*.d $(BUILD)/io/*/*.d)
+-include $(wildcard $(BUILD)/*/*.d $(BUILD)/core/*/*.d $(BUILD)/io/*/*.d $(BUILD)/peer/*/*.d)

@@ -6,6 +6,7 @@
 #   hostile     every kind of bad frame and liar, not a sample
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
+#   queries     receipts and queries with 100 members
 #   released    the system and library tests of 0.2.0, with today's programs
 #   pip         pip install from a git URL and from a wheel
 #   asan tsan   all process tests on a build with these sanitizers
@@ -23,7 +24,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(slow hostile clients journal released pip asan tsan torture faults fuzzing
-	networks figures coverage fresh)
+	queries networks figures coverage fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -74,6 +75,11 @@ journal() {
 	stage 'build with gcc' build gcc gcc '' all
 	SEEDPEER_FULL=1 stage 'the journal' \
 		processes gcc tests/system/soak_journal.py -rfEs
+}
+
+queries() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'receipts and queries' processes gcc tests/system/soak_queries.py -rfEs
 }
 
 # The release's tests run unchanged, in its own source tree. Its C test programs

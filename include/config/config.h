@@ -130,6 +130,16 @@ struct config_hooks {
 	bool resume;
 };
 
+#define CONFIG_QUERIES_MAX 16
+#define CONFIG_QUERY_PING "ping" /* built in */
+
+struct config_query {
+	char name[CONFIG_NAME_MAX];
+	char command[COMMAND_MAX]; /* empty: the entry is free */
+};
+
+enum relay_for { RELAY_FOR_USER, RELAY_FOR_GROUP };
+
 struct config_seed_role {
 	char state_dir[CONFIG_TEXT_MAX]; /* empty: the list is not saved */
 	bool allow_foreign;
@@ -156,6 +166,7 @@ struct config_log {
 struct config_control {
 	char directory[CONFIG_TEXT_MAX]; /* of the sockets */
 	int64_t clients;                 /* enum clients */
+	int64_t queries;                 /* enum relay_for */
 };
 
 struct config_security {
@@ -181,6 +192,7 @@ struct config {
 	struct config_gossip gossip;
 	struct config_store store;
 	struct config_hooks hooks;
+	struct config_query queries[CONFIG_QUERIES_MAX];
 	struct config_seed_role seed;
 	struct config_log log;
 	struct config_control control;
@@ -274,6 +286,10 @@ size_t config_seed_place(const struct config *c, const struct config_seed *s);
  * names one of them. */
 void config_seeds_print(const struct config *c, struct buf *out);
 bool config_seeds_meet(const struct config *c, const char *list, size_t n);
+
+/* The entry of [queries] with that name, in any case; or NULL. */
+const struct config_query *config_query_find(const struct config *c,
+					     const char *name);
 
 /* Without a key only loopback is served, unless [security] insecure. */
 bool config_may_listen(const struct config *c, const struct addr *a);

@@ -30,12 +30,19 @@
 
 struct control;
 
+/* Serves the JSON requests whose command begins with CONTROL_RELAY, and gets
+ * the rest of it. owner: the client is root or the daemon's user. */
+#define CONTROL_RELAY "relay "
+typedef int control_relay(void *ctx, const char *text, bool owner,
+			  struct buf *out);
+
 struct control_config {
 	const char *directory;      /* made when it is not there */
 	const char *program, *name; /* peer, 5001: peer-5001.sock in it */
 	const struct prompt_command *commands; /* outlive it */
 	void *ctx;                             /* of the commands */
 	int64_t patience_ms;                   /* CONTROL_PATIENCE_MS */
+	control_relay *relay;                  /* or NULL */
 };
 
 /* The socket of a daemon that is dead is replaced. On anything but ERR_OK *why
@@ -67,5 +74,9 @@ int control_ask(const struct options *o, const char *program,
 enum err MUST_CHECK control_call(char *path, const char *command,
 				 const atomic_bool *cancel, int *status,
 				 struct buf *out);
+/* The same for a command that may take patience_ms. */
+enum err MUST_CHECK control_call_within(char *path, const char *command,
+					int64_t patience_ms, int *status,
+					struct buf *out);
 
 #endif

@@ -46,6 +46,10 @@ struct options {
 	bool send, receive, json, list; /* peer, like the rest */
 	bool since_last;                /* config.peer.state_dir is set then */
 	bool doctor;
+	bool confirm;
+	const char *query; /* its name, or NULL; its data is in `messages` */
+	char tags[ABOUT_TAGS_MAX + 1]; /* that the asked members must have */
+	uint64_t expect;               /* 0: not given */
 	bool members, follow;
 	bool map;             /* print the network */
 	bool trace;           /* where messages go; sets `send`, too */

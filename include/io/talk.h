@@ -57,6 +57,11 @@ enum err MUST_CHECK talk_open_from(struct talk *t, const struct greeting *g,
 				   const struct addr *from,
 				   const struct addr *to, struct waker *w,
 				   int64_t deadline_ms);
+/* The same with each key in turn: while a key is replaced, some members have
+ * only the old one and some only the new one. */
+enum err MUST_CHECK talk_open_any(struct talk *t, const struct greeting *g,
+				  const struct addr *from, const struct addr *to,
+				  struct waker *w, int64_t deadline_ms);
 /* The greeting alone, after a talk_open without g: with a deadline of its own,
  * for whoever must not take a slow member for a host that is not there; and with
  * another key than the first (greeting_dial). */

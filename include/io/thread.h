@@ -40,6 +40,7 @@
  *   keys.mu       the keys of the key file               -
  *   hooks.mu      the commands of the hooks              -
  *   printed.mu    what stdout took and no file says yet  -
+ *   published.mu  the messages that --confirm asks for   -
  *   route.mu      whether a program is client or member  client.mu
  *   client.mu     the backlog of a local client          -
  *   control.mu    who asked the daemon to leave          -

@@ -80,6 +80,7 @@ struct member {
 	struct memory memory;  /* main's */
 	struct addr bound;     /* where it listens, */
 	bool moved;            /* and not where it was told to */
+	atomic_uint queries;   /* programs that run for a Query */
 	bool opened;
 	bool is_daemon, standby, transient;
 	atomic_bool had_keeper; /* as a neighbor, in this or an earlier run */

@@ -78,7 +78,11 @@ bool config_next_change(const struct config *a, const struct config *b,
 	while (*at < n)
 		if (other_seed(a, b, (*at)++ - config_key_count, setting))
 			return true;
-	return false;
+	if ((*at)++ > n ||
+	    memcmp(a->queries, b->queries, sizeof a->queries) == 0)
+		return false;
+	snprintf(setting, CONFIG_SETTING_MAX, "queries.*");
+	return true;
 }
 
 bool config_next_chosen(const struct config *c, size_t *at,

@@ -188,6 +188,8 @@ enum err config_set(struct config *c, const char *section, const char *key,
 	enum err err = ERR_NOMEM;
 
 	*why = "";
+	if (config_is_queries(section))
+		return config_query_set(c, key, value, why);
 	if (k == NULL && !config_is_seeds(section))
 		return key_unknown(c, section, key, why);
 	if (k != NULL && config_is_command(k))

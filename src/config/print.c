@@ -45,6 +45,16 @@ static void print_seeds(const struct printing *p)
 	}
 }
 
+static void print_queries(const struct printing *p)
+{
+	for (size_t i = 0; i < CONFIG_QUERIES_MAX; i++) {
+		const struct config_query *q = &p->config->queries[i];
+
+		if (q->command[0] != '\0')
+			buf_fmt(p->out, "%s = %s\n", q->name, q->command);
+	}
+}
+
 static void print_key(const struct printing *p, const struct config_key *k)
 {
 	const char *value = (const char *)p->config + k->offset;
@@ -87,6 +97,8 @@ void config_print(const struct config *c, config_setter *setter, void *ctx,
 		buf_fmt(out, "\n# %s\n[%s]\n", s->text, s->name);
 		if (config_is_seeds(s->name))
 			print_seeds(&p);
+		if (config_is_queries(s->name))
+			print_queries(&p);
 		for (size_t j = 0; j < config_key_count; j++)
 			if (strcmp(config_keys[j].section, s->name) == 0)
 				print_key(&p, &config_keys[j]);

@@ -186,6 +186,8 @@ static bool first_time(struct reader *r, const char *section, const char *key)
 		r->seen[k - config_keys] = true;
 		return !seen;
 	}
+	if (config_is_queries(section))
+		return config_query_find(r->config, key) == NULL;
 	if (!config_is_seeds(section))
 		return true;
 	for (size_t i = 0; i < r->seed_count; i++)

@@ -11,6 +11,7 @@ static const char *const levels[] = { "error", "warn", "info", "debug", NULL };
 static const char *const colors[] = { "always", "auto", "never", NULL };
 static const char *const formats[] = { "text", "json", NULL };
 static const char *const clients[] = { "no", "auto", "user", "group", "all", NULL };
+static const char *const askers[] = { "user", "group", NULL };
 static const char *const always[] = { "always", NULL };
 static const char *const pages[] = { "no", "look", "talk", NULL };
 /* clang-format on */
@@ -84,6 +85,7 @@ const struct config_section config_sections[] = {
 	{ "gossip", "How messages spread, and the memory they may take." },
 	{ "store", "The journal, in which a daemon with a state_dir keeps its messages." },
 	{ "hooks", "Commands that a peer runs on events, without a shell." },
+	{ "queries", "Programs that a daemon runs for --query, NAME = COMMAND, without a shell." },
 	{ "seed", "A seed." },
 	{ "log", "Logs of both programs." },
 	{ "control", "Sockets through which --to and pipelines use a running daemon." },
@@ -312,6 +314,9 @@ PATH("control", "directory", control.directory, CONFIG_CONTROL_DIRECTORY,
 	"choice"),
 CHOICE("control", "clients", control.clients, clients, "auto",
 	"Users whose pipelines use the daemon; auto: those who may control it",
+	"choice"),
+CHOICE("control", "queries", control.queries, askers, "user",
+	"Relay --query for root and the daemon's user, or also for its group",
 	"choice"),
 
 PATH_OR_NONE("security", "key_file", security.key_file,

@@ -58,6 +58,10 @@ extern const size_t config_section_count;
 /* In capitals, too. The name as the table has it; NULL: there is none. */
 const char *config_section_find(const char *name);
 bool config_is_seeds(const char *section);
+bool config_is_queries(const char *section);
+/* config_set for [queries]; an empty value removes the entry. */
+enum err config_query_set(struct config *c, const char *name, const char *value,
+			  const char **why);
 const struct config_key *config_key_find(const char *section, const char *name);
 
 /* The key that somebody meant who wrote another name, section or variable;

@@ -99,24 +99,6 @@ static enum err look(struct talk *t, const struct question *q,
 	return e;
 }
 
-/* While a key is replaced some have only the old one, some only the new one. */
-static enum err open_talk(struct talk *t, const struct question *q,
-			  const struct greeting *g, const struct addr *to,
-			  int64_t deadline_ms)
-{
-	enum err e = ERR_KEY;
-
-	for (size_t nth = 0; e == ERR_KEY; nth++) {
-		e = talk_open_from(t, NULL, q->from, to, q->waker, deadline_ms);
-		if (e != ERR_OK)
-			return e;
-		e = talk_hail(t, g, nth, deadline_ms);
-		if (e != ERR_OK)
-			talk_close(t);
-	}
-	return e == ERR_NOT_FOUND ? ERR_KEY : e; /* no key is left */
-}
-
 /* Tries n addresses until one answers. Without any, e is the result. */
 static struct answer *ask(const struct question *q, const struct greeting *g,
 			  const struct addr *v, size_t n, enum err e)
@@ -130,7 +112,7 @@ static struct answer *ask(const struct question *q, const struct greeting *g,
 		struct talk t;
 
 		a->who = v[i];
-		e = open_talk(&t, q, g, &v[i], deadline_ms);
+		e = talk_open_any(&t, g, q->from, &v[i], q->waker, deadline_ms);
 		if (e == ERR_OK) {
 			e = look(&t, q, deadline_ms, a);
 			talk_close(&t);

@@ -4,6 +4,7 @@
 #include "io/sock.h"
 #include "io/talk.h"
 #include "member/hub.h"
+#include "member/query.h"
 #include "member/reader.h"
 #include "member/why.h"
 
@@ -13,6 +14,7 @@ struct visitor {
 	struct member *me;
 	struct conn *conn;
 	struct talk talk;
+	int64_t invited_ms; /* when it was allowed to send a Query; or 0 */
 	bool known; /* it said something before: its routine is for debug */
 };
 
@@ -33,16 +35,22 @@ static enum err answer(struct visitor *v, const struct message *m)
 	return talk_send(&v->talk, m, clock_ms() + SEND_MS);
 }
 
-static enum err answer_liveliness(struct visitor *v, uint64_t nonce)
+static enum err answer_liveliness(struct visitor *v,
+				  const struct msg_liveliness *m)
 {
 	struct neighbor neighbors[LINK_SLOTS];
 	struct message reply = { .type = MSG_LIVELINESS_REPLY,
 				 .liveliness_reply = {
-					 .nonce = nonce,
+					 .nonce = m->nonce,
+					 .queries = m->queries,
 					 .id = hub_self(v->me->hub),
 					 .neighbors = hub_neighbors(
 						 v->me->hub, neighbors) } };
 
+	if (m->queries) {
+		v->invited_ms = clock_ms();
+		v->talk.inbox.body_max = QUERY_BODY_MAX;
+	}
 	return answer(v, &reply);
 }
 
@@ -67,6 +75,7 @@ static enum err answer_look(struct visitor *v, const struct msg_look *m)
 	struct message view;
 
 	hub_view(v->me->hub, m, peers, &view);
+	view.view.sends_only = m->names_message && v->me->only_publishes;
 	return answer(v, &view);
 }
 
@@ -124,11 +133,16 @@ static bool serve_one(struct visitor *v, const struct message *m)
 	log_asked(v, m);
 	switch (m->type) {
 	case MSG_LIVELINESS:
-		return answer_liveliness(v, m->liveliness.nonce) == ERR_OK;
+		return answer_liveliness(v, &m->liveliness) == ERR_OK;
 	case MSG_GET_PEER_LIST:
 		return answer_list(v, m->get_peer_list.want) == ERR_OK;
 	case MSG_LOOK:
 		return answer_look(v, &m->look) == ERR_OK;
+	case MSG_QUERY:
+		if (server_stand(v->conn, CONN_BUSY))
+			query_serve(v->me, &v->talk, &v->conn->remote,
+				    &m->query, v->invited_ms);
+		return false;
 	case MSG_PEER_REQUEST:
 		introduce(v, &m->peer_request);
 		return false;

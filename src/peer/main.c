@@ -7,6 +7,7 @@
 #include "io/notify.h"
 #include "io/seed_names.h"
 #include "io/signals.h"
+#include "peer/ask/command.h"
 #include "peer/chatter.h"
 #include "peer/console.h"
 #include "peer/doctor.h"
@@ -138,6 +139,7 @@ int main(int argc, char **argv)
 {
 	static struct options options;
 	static struct given given;
+	static struct published published;
 	struct peer_options po = { .options = &options,
 				   .in_fd = STDIN_FILENO,
 				   .out_fd = STDOUT_FILENO };
@@ -163,6 +165,10 @@ int main(int argc, char **argv)
 		return outside_print(&options);
 	if (options.doctor)
 		return doctor_run(&options);
+	if (options.query != NULL)
+		return command_query(&options);
+	mutex_init(&published.mu);
+	po.published = options.confirm ? &published : NULL;
 	status = given_read(&given, &options);
 	if (status != EXIT_DONE)
 		return status;
@@ -188,5 +194,8 @@ int main(int argc, char **argv)
 	member_hooks_end(&members);
 	hooks_finish(peer->hooks);
 	peer_stop(peer);
-	return peer_join(peer, signal_fd);
+	status = peer_join(peer, signal_fd);
+	if (status == EXIT_DONE && options.confirm)
+		return command_confirm(&options, &published);
+	return status;
 }

@@ -12,6 +12,7 @@
 #include "member/bookmark.h"
 #include "member/hub.h"
 #include "member/journal.h"
+#include "peer/ask/relay.h"
 #include "peer/console.h"
 #include "peer/hooks.h"
 #include "peer/input.h"
@@ -185,6 +186,8 @@ static void on_published(void *ctx, const struct range *said)
 
 	if (p->printed != NULL)
 		printed_note(p, said);
+	if (p->published != NULL)
+		published_add(p->published, said, !p->attached);
 }
 
 static void on_ready(void *ctx)
@@ -251,6 +254,7 @@ int peer_open(struct peer **out, const struct peer_options *o)
 	upkeep_init(&p->upkeep, &p->member, p->options);
 	p->signal_fd = -1;
 	p->given = o->given;
+	p->published = o->published;
 	p->in_fd = o->in_fd;
 	p->out_fd = o->out_fd;
 	atomic_init(&p->status, -1);
@@ -350,6 +354,7 @@ static void start_control(struct peer *p)
 				    .program = "peer",
 				    .name = port,
 				    .commands = console_commands,
+				    .relay = relay_serve,
 				    .ctx = p,
 				    .patience_ms = CONTROL_PATIENCE_MS };
 

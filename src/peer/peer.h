@@ -21,6 +21,7 @@ struct printed;
 struct control;
 struct map;
 struct local;
+struct published;
 
 struct peer {
 	struct endpoint *endpoint;
@@ -34,6 +35,8 @@ struct peer {
 	struct sub *sub;   /* of stdout; without --receive it stays empty */
 	struct node_options
 		start; /* with the checkpoint, until it has started */
+	struct published *published; /* NULL: without --confirm */
+	atomic_uint relays;          /* requests that it is relaying */
 	struct output *output;
 	struct input *input;     /* NULL: nobody reads stdin */
 	struct control *control; /* NULL: it cannot be asked (--to) */
@@ -53,6 +56,7 @@ struct peer_options {
 	const struct options *options; /* outlives the peer */
 	const struct given *given;     /* likewise, or NULL */
 	int in_fd, out_fd;             /* likewise open */
+	struct published *published;   /* filled for --confirm; or NULL */
 };
 
 /* Looks up names and listens, without a thread so far: whoever comes waits.

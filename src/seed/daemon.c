@@ -274,7 +274,8 @@ static int start_http(struct seed_daemon *d)
 
 /* The file is that of the peers, too. */
 static const char *const foreign[] = { "peer",  "overlay", "liveness", "gossip",
-				       "store", "hooks",   NULL };
+				       "store", "hooks",   "queries",
+				       NULL };
 
 static void prepare_reload(struct seed_daemon *d)
 {

@@ -161,6 +161,11 @@ static const struct {
 			.age_ms = 8 } } },
 	{ "{'type':'Receipt','state':'dropped','ranges':[]}",
 	  { .type = MSG_RECEIPT, .receipt.state = RECEIPT_DROPPED } },
+	{ "{'type':'Query','name':'up','within_ms':5,'data':'aGk='}",
+	  { .type = MSG_QUERY, .query = { "up", 5, { "aGk=", 4 } } } },
+	{ "{'type':'Answer','verdict':'failed','status':3}",
+	  { .type = MSG_ANSWER,
+	    .answer = { ANSWER_FAILED, true, .status = 3 } } },
 	{ "{'type':'Look'}", { .type = MSG_LOOK } },
 	{ "{'type':'View'," ID ",'version':'0.1.0','time':2,'count':3,"
 	  "'peers':['1.2.3.4:5','[::1]:65535'],"
@@ -207,7 +212,7 @@ static enum err rewrite(const void *body, size_t n, struct batch **out,
 	}
 	/* No other message may point into its body. */
 	if (m.type != MSG_MESSAGE && m.type != MSG_IDENTITY &&
-	    m.type != MSG_FOLLOW)
+	    m.type != MSG_FOLLOW && m.type != MSG_QUERY && m.type != MSG_ANSWER)
 		memset(copy, 0, n);
 	assert_int_equal(codec_encode(&m, out), ERR_OK);
 	message_clear(&m);

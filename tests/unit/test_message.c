@@ -13,7 +13,7 @@ TEST(names_every_type_as_the_protocol_does)
 		names, "?, Register, Get Peer List, Peer List, Death, "
 		       "Death Reply, Peer Request, Peer Reply, Liveliness, "
 		       "Liveliness Reply, Message, Have, getData, Not Found, "
-		       "Graft, Prune, Bye, Identity, Look, View, Follow, "
+		       "Graft, Prune, Bye, Identity, Look, View, Query, Answer, Follow, "
 		       "Receipt, ?, ");
 }
 

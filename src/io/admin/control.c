@@ -33,6 +33,7 @@ struct control {
 	const struct prompt_command *commands; /* (c) */
 	void *ctx;                             /* (c) */
 	int64_t patience_ms;                   /* (c) */
+	control_relay *relay;                  /* (c) */
 	struct unix_socket socket;             /* of the thread that accepts */
 	pthread_t thread;   /* (c) accepts */
 	struct waker waker; /* of that */
@@ -80,6 +81,15 @@ static const char *read_request(const char *line, size_t n, struct request *q)
 	return there ? NULL : "no \"command\" in it";
 }
 
+static bool is_owner(int fd)
+{
+	struct ucred client;
+	socklen_t size = sizeof client;
+
+	return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &client, &size) == 0 &&
+	       (client.uid == 0 || client.uid == geteuid());
+}
+
 /* The answer to a line, into text; see prompt_run. */
 static int run_line(struct control *c, const struct client *k, size_t n,
 		    struct buf *text)
@@ -99,8 +109,13 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 	why = read_request(k->in.data, n, &q);
 	if (why != NULL)
 		buf_fmt(text, "no request: %s\n", why);
-	else if (q.command.failed)
+	else if (buf_text(&q.command) == NULL)
 		text->failed = true;
+	else if (c->relay != NULL && strncmp(q.command.data, CONTROL_RELAY,
+					     strlen(CONTROL_RELAY)) == 0)
+		status = c->relay(c->ctx,
+				  q.command.data + strlen(CONTROL_RELAY),
+				  is_owner(k->fd), text);
 	else
 		status = prompt_run(c->commands, c->ctx, q.command.data,
 				    q.command.len, q.json, text);
@@ -261,6 +276,7 @@ enum err control_start(struct control **out,
 	}
 	c->commands = config->commands;
 	c->ctx = config->ctx;
+	c->relay = config->relay;
 	c->patience_ms = config->patience_ms;
 	waker_init(&c->waker);
 	mutex_init(&c->mu);

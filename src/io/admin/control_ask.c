@@ -296,12 +296,9 @@ static bool take_head(struct buf *answer, int *status, size_t *bytes)
 	return true;
 }
 
-enum err control_call(char *path, const char *command,
-		      const atomic_bool *cancel, int *status, struct buf *out)
+static enum err call(struct question q, const char *command, int *status,
+		     struct buf *out)
 {
-	struct question q = { .patience_ms = ASK_MS,
-			      .path = path,
-			      .cancel = cancel };
 	size_t bytes = 0;
 	enum err e;
 
@@ -317,6 +314,24 @@ enum err control_call(char *path, const char *command,
 	buf_free(&q.request);
 	buf_free(&q.answer);
 	return e;
+}
+
+enum err control_call(char *path, const char *command,
+		      const atomic_bool *cancel, int *status, struct buf *out)
+{
+	struct question q = { .patience_ms = ASK_MS,
+			      .path = path,
+			      .cancel = cancel };
+
+	return call(q, command, status, out);
+}
+
+enum err control_call_within(char *path, const char *command,
+			     int64_t patience_ms, int *status, struct buf *out)
+{
+	struct question q = { .patience_ms = patience_ms, .path = path };
+
+	return call(q, command, status, out);
 }
 
 static int print_answer(struct question *q)

@@ -52,14 +52,15 @@ static void close_fd(int *fd)
 
 /* --- starting --------------------------------------------------------- */
 
-static int set_files(posix_spawn_file_actions_t *files, int in, int out)
+static int set_files(posix_spawn_file_actions_t *files, int in, int out,
+		     bool inherits_stderr)
 {
 	int error = posix_spawn_file_actions_adddup2(files, in, STDIN_FILENO);
 
 	if (error == 0)
 		error = posix_spawn_file_actions_adddup2(files, out,
 							 STDOUT_FILENO);
-	if (error == 0)
+	if (error == 0 && !inherits_stderr)
 		error = posix_spawn_file_actions_adddup2(files, out,
 							 STDERR_FILENO);
 
@@ -100,7 +101,7 @@ static int start_program(struct run *r, int in, int out)
 	error = posix_spawnattr_init(&attr);
 	if (error == 0) {
 		set_attributes(&attr);
-		error = set_files(&files, in, out);
+		error = set_files(&files, in, out, r->s->inherits_stderr);
 		if (error == 0)
 			error = posix_spawnp(&r->pid, r->s->argv[0], &files,
 					     &attr, r->s->argv, r->s->envp);

@@ -41,6 +41,10 @@ enum {
 	OPT_MEMBERS,
 	OPT_FOLLOW,
 	OPT_TRACE,
+	OPT_CONFIRM,
+	OPT_QUERY,
+	OPT_TAG,
+	OPT_EXPECT,
 };
 
 #define FLAG(f) offsetof(struct options, f)
@@ -111,6 +115,19 @@ static const struct row rows[] = {
 	{ "follow", NULL, OPT_FOLLOW, FOR_PEER, FLAG(follow), NULL, NULL,
 	  "with --members: print joins and deaths as they\n"
 	  "happen, instead of the list" },
+	{ "confirm", NULL, OPT_CONFIRM, FOR_PEER, FLAG(confirm), NULL, NULL,
+	  "with --send: wait until every member has the\n"
+	  "messages, and name those that do not" },
+	{ "query", "NAME", OPT_QUERY, FOR_PEER, 0, NULL, NULL,
+	  "run the program NAME of [queries] on every member,\n"
+	  "with MESSAGE or --file on its stdin, and print the\n"
+	  "results; takes --wait and --json" },
+	{ "tag", "KEY=VALUE", OPT_TAG, FOR_PEER, 0, NULL, NULL,
+	  "with --query or --confirm: ask only members with\n"
+	  "this tag; repeatable" },
+	{ "expect", "N", OPT_EXPECT, FOR_PEER, 0, NULL, NULL,
+	  "with --query or --confirm: fail unless at least N\n"
+	  "members succeed (default 1)" },
 	{ "doctor", NULL, OPT_DOCTOR, FOR_PEER, FLAG(doctor), NULL, NULL,
 	  "look for what is wrong here and at the seeds, say\n"
 	  "the cure, and exit (10: a fault was found)" },
@@ -146,6 +163,16 @@ static const struct row rows[] = {
 	  "print this and exit" },
 };
 #define ROWS (sizeof rows / sizeof rows[0])
+
+/* Abbreviations that later options would have made ambiguous. */
+static const struct option abbreviations[] = {
+	{ "t", required_argument, NULL, OPT_TO },
+	{ "con", required_argument, NULL, 'c' },
+	{ "conf", required_argument, NULL, 'c' },
+	{ "confi", required_argument, NULL, 'c' },
+	{ 0 },
+};
+#define LONGS (ROWS + sizeof abbreviations / sizeof abbreviations[0])
 
 static const char *name_of(enum program program)
 {
@@ -288,7 +315,7 @@ static const struct row *row_of(int who, int letter)
  * is no option, without it that word is put behind them. Each program knows the
  * options of the other one too, to refuse them: else it would take the peer's
  * --list for an abbreviation of --listen. */
-static void describe(struct option longs[ROWS + 2], char letters[2 * ROWS + 3])
+static void describe(struct option longs[LONGS], char letters[2 * ROWS + 3])
 {
 	size_t k = 0;
 
@@ -307,9 +334,7 @@ static void describe(struct option longs[ROWS + 2], char letters[2 * ROWS + 3])
 		if (row->value)
 			letters[k++] = ':';
 	}
-	/* It was short for --to before there was --trace. */
-	longs[ROWS] = (struct option){ "t", required_argument, NULL, OPT_TO };
-	longs[ROWS + 1] = (struct option){ 0 };
+	memcpy(longs + ROWS, abbreviations, sizeof abbreviations);
 	letters[k] = '\0';
 }
 
@@ -406,6 +431,50 @@ static int check_topics(const struct reading *r)
 	return GO_ON;
 }
 
+static int take_tag(const struct reading *r, const char *value)
+{
+	char *tags = r->o->tags;
+	size_t used = strlen(tags), room = sizeof r->o->tags - used;
+	int n = snprintf(tags + used, room, "%s%s", used > 0 ? "," : "", value);
+	const char *why = about_tags_fault(tags);
+
+	if (*value == '\0')
+		why = "write KEY=VALUE";
+	if ((size_t)n >= room)
+		why = "longer than the tags of any member";
+	return why == NULL ? GO_ON : usage_error(r, "--tag: ", "", why);
+}
+
+static int take_expect(const struct reading *r, const char *value)
+{
+	if (config_parse_count(value, &r->o->expect) == ERR_OK &&
+	    r->o->expect > 0)
+		return GO_ON;
+	return usage_error(r, "--expect must be 1 or more, not '", value, "'");
+}
+
+static int check_query(const struct reading *r)
+{
+	const struct options *o = r->o;
+	bool asks = o->confirm || o->query != NULL;
+	const char *why = NULL;
+
+	if (o->confirm && (!o->send || o->receive || o->trace))
+		why = "--confirm needs --send, without --receive or --trace";
+	else if (!asks && (o->expect > 0 || *o->tags != '\0'))
+		why = "--tag and --expect need --query or --confirm";
+	else if (asks && o->wait_ms == 0)
+		why = "--query and --confirm need a --wait above 0";
+	else if (o->query == NULL)
+		return GO_ON;
+	else if (*o->query == '-' ||
+		 !network_is_name(o->query, strlen(o->query)))
+		return usage_error(r, "--query: '", o->query, "' is no name");
+	else if (o->message_count > 1)
+		why = "--query takes its data as one argument; use quotes";
+	return why == NULL ? GO_ON : usage_error(r, why, "", "");
+}
+
 static int take(struct reading *r, int letter, const char *value)
 {
 	const struct row *row = row_of(1 << r->program, letter);
@@ -430,6 +499,12 @@ static int take(struct reading *r, int letter, const char *value)
 	else if (row->letter == OPT_TOPIC)
 		return topic_error(r, value,
 				   topic_filter_add(r->o->topics, value));
+	else if (row->letter == OPT_QUERY)
+		r->o->query = value;
+	else if (row->letter == OPT_TAG)
+		return take_tag(r, value);
+	else if (row->letter == OPT_EXPECT)
+		return take_expect(r, value);
 	else if (row->letter == OPT_COUNT)
 		return take_count(r, value);
 	else if (row->letter == OPT_WAIT)
@@ -449,6 +524,7 @@ static int check_jobs(const struct reading *r)
 		{ "--to", o->to != NULL },
 		{ "--doctor", o->doctor },
 		{ "--list", o->list },
+		{ "--query", o->query != NULL },
 		{ "--map", o->map },
 		{ "--members", o->members },
 		{ "--send", o->send && !o->trace },
@@ -497,10 +573,13 @@ static int check_usage(const struct reading *r)
 
 	if (status == GO_ON)
 		status = check_topics(r);
+	if (status == GO_ON)
+		status = check_query(r);
 	if (status != GO_ON)
 		return status;
 	if (o->json && !o->receive && !o->list && !o->doctor && !o->map &&
-	    !o->members && !o->trace && o->to == NULL &&
+	    !o->members && !o->trace && o->to == NULL && o->query == NULL &&
+	    !o->confirm &&
 	    (!o->send || o->file != NULL || o->message_count > 0))
 		return usage_error(r, "--json needs ",
 				   r->program == PROGRAM_PEER
@@ -512,7 +591,8 @@ static int check_usage(const struct reading *r)
 		return usage_error(r, "--follow needs --members", "", "");
 	if (o->count > 0 && !o->receive)
 		return usage_error(r, "--count needs --receive", "", "");
-	if (o->file != NULL && (!o->send || o->message_count > 0))
+	if (o->file != NULL &&
+	    ((!o->send && o->query == NULL) || o->message_count > 0))
 		return usage_error(r, "--file needs --send", "",
 				   ", and no other message");
 	if (o->since_last && !o->receive)
@@ -529,7 +609,7 @@ static int take_operands(struct reading *r, int n, char **operands)
 		r->o->word_count = n;
 		return GO_ON;
 	}
-	if (r->o->send) {
+	if (r->o->send || r->o->query != NULL) {
 		r->o->messages = operands;
 		r->o->message_count = n;
 		return GO_ON;
@@ -582,7 +662,7 @@ static int find_text(struct reading *r, int argc, char **argv,
 
 static int read_arguments(struct reading *r, int argc, char **argv)
 {
-	struct option longs[ROWS + 2];
+	struct option longs[LONGS];
 	char letters[2 * ROWS + 3];
 	int letter, status, end = argc;
 

@@ -456,7 +456,8 @@ bool options_publishes(const struct options *o)
 {
 	bool only_prints = o->receive && !o->send && !o->log_dir_given;
 
-	return !o->list && !o->doctor && !o->map && !o->members && !only_prints;
+	return !o->list && !o->doctor && !o->map && !o->members &&
+	       o->query == NULL && !only_prints;
 }
 
 bool options_is_daemon(const struct options *o)
@@ -512,7 +513,7 @@ static void tell_file(const struct reading *r)
 {
 	const struct options *o = r->o;
 	bool for_script = o->send || o->receive || o->list || o->doctor ||
-			  o->map || o->members;
+			  o->map || o->members || o->query != NULL;
 	struct buf b = { 0 };
 
 	if (r->why != NULL || o->to != NULL || o->check || o->print_config ||

@@ -86,6 +86,23 @@ enum err talk_hail(struct talk *t, const struct greeting *g, size_t nth,
 	return explain(t, e);
 }
 
+enum err talk_open_any(struct talk *t, const struct greeting *g,
+		       const struct addr *from, const struct addr *to,
+		       struct waker *w, int64_t deadline_ms)
+{
+	enum err e = ERR_KEY;
+
+	for (size_t nth = 0; e == ERR_KEY; nth++) {
+		e = talk_open_from(t, NULL, from, to, w, deadline_ms);
+		if (e != ERR_OK)
+			return e;
+		e = talk_hail(t, g, nth, deadline_ms);
+		if (e != ERR_OK)
+			talk_close(t);
+	}
+	return e == ERR_NOT_FOUND ? ERR_KEY : e; /* no key is left */
+}
+
 void talk_accept(struct talk *t, const struct greeting *g, int fd,
 		 struct waker *w, uint32_t body_max)
 {

@@ -1,0 +1,66 @@
+/* The section [queries], whose keys are names that the user chooses. */
+#include "base/ascii.h"
+#include "base/utf8.h"
+#include "config/table.h"
+
+#include <stdio.h>
+#include <string.h>
+
+bool config_is_queries(const char *section)
+{
+	return ascii_casecmp(section, "queries") == 0;
+}
+
+const struct config_query *config_query_find(const struct config *c,
+					     const char *name)
+{
+	for (size_t i = 0; i < CONFIG_QUERIES_MAX; i++)
+		if (ascii_casecmp(c->queries[i].name, name) == 0)
+			return &c->queries[i];
+	return NULL;
+}
+
+/* Returns the reason for a refusal, or NULL. */
+static const char *store(struct config *c, const char *name, const char *text)
+{
+	const struct config_query *found = config_query_find(c, name);
+	struct config_query entry = { 0 };
+	struct command command;
+
+	if (*name == '-' || !network_is_name(name, strlen(name)))
+		return "a query's name must be 1 to 31 of A-Z a-z 0-9 . _ -";
+	if (ascii_casecmp(name, CONFIG_QUERY_PING) == 0)
+		return "the query ping is built in";
+	if (*text == '~')
+		return "write the path of a query's program in full";
+	if (*text != '\0') {
+		if (command_split(text, &command) != ERR_OK ||
+		    strpbrk(text, "\r\n") != NULL ||
+		    !utf8_valid(text, strlen(text)))
+			return "a query must be a command of up to 1023 plain "
+			       "characters, quotes in pairs";
+		(void)snprintf(entry.name, sizeof entry.name, "%s", name);
+		(void)snprintf(entry.command, sizeof entry.command, "%s", text);
+	}
+	if (found == NULL)
+		found = config_query_find(c, "");
+	if (found == NULL)
+		return "more than 16 queries";
+	c->queries[found - c->queries] = entry;
+	return NULL;
+}
+
+enum err config_query_set(struct config *c, const char *name, const char *value,
+			  const char **why)
+{
+	struct buf text = { 0 };
+	const char *warning = typed_command(value, &text);
+	const char *fault = buf_text(&text) != NULL
+				    ? store(c, name, buf_text(&text))
+				    : err_text(ERR_NOMEM);
+
+	buf_free(&text);
+	if (fault != NULL || warning != NULL)
+		*why = fault != NULL ? fault : warning;
+	return fault != NULL ? ERR_SYNTAX : ERR_OK;
+}

@@ -1,0 +1,12 @@
+/* --query and --confirm. Main thread; both return an exit status. */
+#ifndef PEER_ASK_COMMAND_H
+#define PEER_ASK_COMMAND_H
+
+#include "io/options.h"
+#include "peer/ask/request.h"
+
+int command_query(struct options *o);
+/* After the sender has left the network. */
+int command_confirm(struct options *o, const struct published *sent);
+
+#endif

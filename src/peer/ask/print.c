@@ -1,0 +1,72 @@
+#include "peer/ask/print.h"
+
+#include "base/utf8.h"
+#include "member/census.h"
+#include "member/query.h"
+
+#include <string.h>
+
+void columns_fit(struct columns *c, const struct member_record *m)
+{
+	int name = (int)strlen(about_split(m->about).name);
+	int address = (int)strlen(addr_text(&m->id.addr).s);
+
+	if (name > c->name)
+		c->name = name;
+	if (address > c->address)
+		c->address = address;
+}
+
+void result_text(const struct result *r, struct columns c, struct buf *out)
+{
+	struct about about = about_split(r->member->about);
+	size_t n = r->output.len;
+
+	buf_fmt(out, "%-*s  %-*s  %s", c.name,
+		*about.name != '\0' ? about.name : "-", c.address,
+		addr_text(&r->member->id.addr).s, r->word);
+	if (r->status != 0)
+		buf_fmt(out, " (status %u)", (unsigned)r->status);
+	if (r->truncated)
+		buf_str(out, " (truncated)");
+	if (n > 0) {
+		buf_str(out, "  ");
+		buf_visible(out, r->output.data,
+			    n - (r->output.data[n - 1] == '\n'));
+	}
+	buf_char(out, '\n');
+}
+
+/* JSON does not escape DEL and the C1 controls. */
+static bool is_text(const struct buf *b)
+{
+	const unsigned char *p = (const unsigned char *)b->data;
+
+	for (size_t i = 0; i < b->len; i++)
+		if (p[i] == 0x7f || (i > 0 && p[i - 1] == 0xc2 && p[i] < 0xa0))
+			return false;
+	return utf8_valid(p, b->len);
+}
+
+void result_json(const struct result *r, struct buf *out)
+{
+	struct buf text = { 0 };
+
+	buf_fmt(out, "{\"result\":\"%s\",", r->word);
+	if (r->has_status)
+		buf_fmt(out, "\"status\":%u,", (unsigned)r->status);
+	buf_str(out, "\"data\":");
+	if (r->output.len == 0) {
+		buf_str(out, "\"\"");
+	} else if (is_text(&r->output)) {
+		buf_json(out, r->output.data, r->output.len);
+	} else {
+		(void)query_encode(&r->output, &text);
+		buf_json(out, text.data, text.len);
+		buf_str(out, ",\"encoding\":\"base64\"");
+	}
+	buf_fmt(out, ",\"truncated\":%s,", r->truncated ? "true" : "false");
+	census_record_json(out, r->member);
+	out->failed |= text.failed;
+	buf_free(&text);
+}

@@ -1,0 +1,15 @@
+/* One line for the result of a member, without control characters. */
+#ifndef PEER_ASK_PRINT_H
+#define PEER_ASK_PRINT_H
+
+#include "peer/ask/call.h"
+
+struct columns {
+	int name, address;
+};
+
+void columns_fit(struct columns *c, const struct member_record *m);
+void result_text(const struct result *r, struct columns c, struct buf *out);
+void result_json(const struct result *r, struct buf *out);
+
+#endif

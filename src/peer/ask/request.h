@@ -1,0 +1,29 @@
+/* A question to all members, for --query and --confirm. */
+#ifndef PEER_ASK_REQUEST_H
+#define PEER_ASK_REQUEST_H
+
+#include "io/talk.h"
+
+struct request {
+	const char *name;           /* of the query; NULL: collect receipts */
+	struct plain_text data;     /* base64 */
+	const struct range *ranges; /* the messages to confirm */
+	size_t range_count;
+	struct identity self; /* a run that is not asked */
+	const char *tags;
+	uint64_t expect;
+	int64_t deadline_ms;
+	bool json;
+};
+
+/* The messages that --send has published. */
+struct published {
+	struct mutex mu; /* a leaf of the lock order */
+	struct buf ranges;
+	struct identity self; /* if it was a member */
+};
+
+void published_add(struct published *p, const struct range *r, bool as_member);
+bool request_selects(const struct request *q, const struct member_record *m);
+
+#endif

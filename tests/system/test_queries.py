@@ -1,0 +1,155 @@
+"""--query and --send --confirm."""
+
+import base64
+import json
+import os
+import shutil
+import signal
+import tempfile
+from pathlib import Path
+
+import client
+import pytest
+from net import PEER, ms, passed, wait_until
+
+
+def command(net, *options):
+    return [PEER, "-c", str(net.config), *options]
+
+
+def ask(net, *options, **how):
+    """The exit status, and {address: result}."""
+    done = net.run(*command(net, "--json", "--query", *options), **how)
+    return done.returncode, {r["address"]: r for r in map(json.loads, done.stdout.splitlines())}
+
+
+def words(done):
+    return {line.split()[1]: line.split()[2] for line in done.stdout.decode().splitlines()}
+
+
+def start(net, *settings, keyed=True):
+    net.set_up(1)
+    if keyed:
+        net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
+    with net.config.open("a") as config:  # a pipeline with --set does not use the daemon
+        for setting, value in net.common.items():
+            config.write("[{}]\n{} = {}\n".format(*setting.split("."), value))
+    net.seed(0)
+    peers = [net.peer(settings=s) for s in settings]
+    wait_until(lambda: len(net.known()) == len(peers))
+    return peers
+
+
+@pytest.mark.sanitize
+def test_each_member_gets_its_own_result(net):
+    programs = ["cat", "sh -c 'echo hidden >&2; exit 3'", "/missing", "sleep 60", "yes", ""]
+    peers = start(net, *({"queries.q": p, "peer.tags": f"n={'1' * (i + 1)},a=b"}
+                         for i, p in enumerate(programs)))
+    peers.append(net.peer("--receive", settings={"queries.q": "false", "peer.tags": "n=1,a=b"}))
+    wait_until(lambda: len(net.known()) == len(peers))
+    data = bytes(range(256)) * 256
+    status, found = ask(net, "q", "--file", "-", "--wait", ms(1500), input=data)
+    results = [found[p.address] for p in peers]
+    assert status == 1
+    assert [(r["result"], r.get("status")) for r in results] == [
+        ("ok", 0), ("failed", 3), ("failed", 127), ("timeout", None), ("timeout", None),
+        ("no-handler", None), ("skipped", None)]
+    assert base64.b64decode(results[0]["data"]) == data
+    assert results[1]["data"] == ""
+    tagged = command(net, "--query", "q", "\x1b[2J\nx", "--tag", "a=b", "--tag", "n=1")
+    done = net.run(*tagged)
+    assert done.returncode == 0
+    assert rb"ok  \x1b[2J\nx" in done.stdout
+    assert net.run(*tagged, "--expect", "2").returncode == 1
+    assert b"at most 65536" in net.run(*command(net, "--query", "q", "x" * 65537)).stderr
+    assert peers[-1].out() == b""
+
+
+def test_a_reload_adds_a_query_and_long_output_is_truncated(net):
+    (peer,) = start(net, {})
+    net.config.write_text(net.config.read_text() + "[queries]\nlong = seq 20000\n")
+    peer.send_signal(signal.SIGHUP)
+    wait_until(lambda: ask(net, "long")[0] == 0)
+    result = ask(net, "long")[1][peer.address]
+    assert (len(result["data"]), result["truncated"]) == (65536, True)
+
+
+def test_a_busy_member_still_gossips_and_a_restart_repeats_nothing(net):
+    settings = {"queries.q": "sh -c 'echo >>ran; while echo; do sleep 0.1; done'"}
+    (peer,) = start(net, settings)
+    ran = net.directory / "ran"
+    ran.touch()
+    askers = [net.start(command(net, "--query", "q", "--wait", "60"), "asker", expect=1)
+              for _ in range(4)]
+    wait_until(lambda: len(ran.read_text()) == len(askers))
+    assert ask(net, "q")[1][peer.address]["result"] == "busy"
+    assert net.run(*command(net, "--send", "--confirm", "x")).returncode == 0
+    peer.kill()
+    net.peer(settings=settings, port=client.split_address(peer.address)[1])
+    wait_until(lambda: ask(net, "ping")[0] == 0)
+    for asker in askers:
+        asker.wait()
+        assert b"disconnected" in asker.out()
+    assert len(ran.read_text()) == len(askers)
+
+
+def test_a_delayed_question_expires(net):
+    (peer,) = start(net, {"queries.q": "touch ran"}, keyed=False)
+    for within_ms, verdict in (50, "expired"), (60000, "ok"):
+        with client.Conn(peer.address, timeout=20) as conn:
+            conn.send_bytes(client.frame(b'{"type":"Liveliness","nonce":1,"queries":true}'))
+            assert conn.recv(20)["queries"]
+            wait_until(passed(0.06))
+            conn.send_bytes(client.frame(b'{"type":"Query","name":"q","within_ms":%d}' % within_ms))
+            assert conn.recv(20)["verdict"] == verdict
+        assert (net.directory / "ran").exists() == (verdict == "ok")
+
+
+@pytest.mark.sanitize
+def test_confirm_names_the_members_without_the_message(net):
+    net.wait_connected(start(net, {}, {}))
+    for route in [], ["--set", "control.clients=no"]:
+        options = command(net, "--send", "--confirm", *route)
+        done = net.run(*options, input=b"x\n" * 200)
+        assert (done.returncode, done.stdout) == (0, b"")
+        assert b"2 of 2 members confirmed" in done.stderr
+    strict = net.peer(settings={"security.require_signed": "yes", "control.clients": "no"})
+    wait_until(lambda: strict.address in net.known())
+    done = net.run(*command(net, "--send", "--confirm", "unsigned", "--wait", ms(1500)))
+    assert (done.returncode, words(done)) == (1, {strict.address: "unconfirmed"})
+
+
+def test_require_signed_needs_an_identity(net):
+    (peer,) = start(net, {"security.require_signed": "yes", "peer.state_dir": "state",
+                          "queries.q": "printenv SEEDPEER_QUERY_KEY"})
+    assert ask(net, "q")[1][peer.address]["result"] == "refused"
+    for setting in "peer.state_dir=state", "security.require_signed=yes":
+        key = ask(net, "q", "--set", setting)[1][peer.address]["data"].strip()
+        assert key
+        wait_until(lambda key=key: key in peer.log_text())
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="switches users")
+@pytest.mark.parametrize("who", ["user", "group"])
+def test_the_daemon_relays_for_its_group(net, who):
+    with tempfile.TemporaryDirectory(dir="/tmp") as home:
+        os.chown(home, 0, 65534)
+        Path(home).chmod(0o2750)
+        net.common["control.directory"] = home
+        net.wait_connected(start(net, *[{"control.queries": who, "queries.q": "cat"}] * 2))
+        user = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups",
+                shutil.copy(PEER, home), "-c", shutil.copy(net.config, home)]
+        assert b"2 of 2 members confirmed" in net.run(*user, "--send", "--confirm", "x").stderr
+        done = net.run(*user, "--query", "q", "hi")
+        expected = (0, 2) if who == "group" else (1, 0)
+        assert (done.returncode, done.stdout.count(b"ok  hi\n")) == expected
+        assert (b"queries = group" in done.stderr) == (who == "user")
+
+
+def test_bad_options_and_settings(net):
+    net.set_up(1)
+    for options, status in {"--confirm": 2, "--tag a=b": 2, "--query a/b": 2, "--query q a b": 2,
+                            "--query q --tag a": 2, "--query q --send": 2, "--query q": 69,
+                            "--set queries.ping=true": 78, "--set queries.q='": 78,
+                            "--conf config.ini --check": 0}.items():
+        assert net.run(*command(net, *options.split())).returncode == status, options
