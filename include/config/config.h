@@ -181,6 +181,7 @@ struct config_http {
 	bool open;                 /* beyond loopback, too */
 	int64_t page;              /* enum http_page: the map of the network */
 	char hosts[1024];          /* names it may be asked by, with blanks */
+	char token_file[CONFIG_TEXT_MAX]; /* empty: no /v1 */
 };
 
 struct config {

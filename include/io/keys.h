@@ -35,6 +35,9 @@ bool keys_reload_logged(struct keys *k, struct log *log);
 /* What such a file holds, once; the caller wipes it. */
 enum err MUST_CHECK keys_read(const char *path, struct keyring *out,
 			      struct buf *why);
+/* Checks the type, owner and mode of an open file that holds a secret. */
+enum err MUST_CHECK keys_check_private(int fd, const char *path,
+				       struct buf *why);
 void keys_close(struct keys *k); /* wipes them; NULL is fine */
 
 /* "keyed"; else "loopback", or "insecure" if everybody may be let in. */

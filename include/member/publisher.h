@@ -36,6 +36,7 @@ struct proxy {
 			 uint64_t journal);
 	void *ctx;
 	bool is_news; /* to the member's subscriptions */
+	struct hash *ids; /* receives those of the sent messages; or NULL */
 };
 
 /* Like publisher_send_lines without a wait. ERR_REFUSED: the numbers are void.

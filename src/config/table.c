@@ -339,6 +339,9 @@ CHOICE("http", "page", http.page, pages, "no",
 HOSTS("http", "hosts", http.hosts,
 	"Names with a dot by which a browser may ask for that page",
 	"choice: safe"),
+PATH_OR_NONE("http", "token_file", http.token_file,
+	"File with the bearer token of the API at /v1; empty: no API",
+	"choice: safe"),
 };
 /* clang-format on */
 

@@ -173,6 +173,8 @@ const struct page_file *page_find(const char *path, struct page_file *out)
 	const char *name = strcmp(path, "/") == 0 ? "index.html" : path + 1;
 	const char *at = map_page_files;
 
+	if (path[0] != '/')
+		return NULL;
 	while (*at != '\0') {
 		const char *size = at + strlen(at) + 1;
 

@@ -146,6 +146,9 @@ static enum err publish(struct member *me, const struct proxy *proxy,
 			    m.time_ms);
 	}
 	mutex_unlock(&me->publish_mu);
+	if (proxy != NULL && proxy->ids != NULL)
+		for (size_t i = 0; i < count; i++)
+			proxy->ids[i] = batch_id(b, b->first + i);
 	if (count > 0)
 		message_log(me->log,
 			    &(struct slice){ b, sent->first, sent->last },

@@ -13,6 +13,7 @@
 #include "member/hub.h"
 #include "member/journal.h"
 #include "peer/ask/relay.h"
+#include "peer/api/api.h"
 #include "peer/console.h"
 #include "peer/hooks.h"
 #include "peer/input.h"
@@ -116,7 +117,9 @@ static int open_member(struct peer *p)
 		return status;
 	if (!options_is_daemon(o))
 		return open_http(p, o->receive);
-	status = claim_http(p);
+	status = api_open(&p->api, &p->member);
+	if (status == EXIT_DONE)
+		status = claim_http(p);
 	if (status == EXIT_DONE)
 		(void)marker_write(o, &o->config);
 	return status;
@@ -276,6 +279,8 @@ int peer_check(const struct options *o)
 
 	if (status == EXIT_DONE && (!o->send || o->receive))
 		status = http_check("peer", &o->config.http);
+	if (status == EXIT_DONE && options_is_daemon(o))
+		status = api_check(&o->config.http);
 	return status == EXIT_DONE ? options_print_check(o) : status;
 }
 
@@ -452,6 +457,7 @@ static void leave_network(struct peer *p, int signal_fd, int64_t deadline_ms)
 	hooks_stop(p->hooks);
 	control_join(p->control);
 	local_free(p->local);
+	api_join(p->api);
 }
 
 static void join_member(struct peer *p)
@@ -518,6 +524,7 @@ int peer_join(struct peer *p, int signal_fd)
 void peer_free(struct peer *p)
 {
 	http_close(p->http);
+	api_free(p->api);
 	map_close(p->map);
 	printed_end(p);
 	endpoint_free(p->endpoint);

@@ -17,6 +17,7 @@ struct input;
 struct hooks;
 struct given;
 struct http;
+struct api;
 struct printed;
 struct control;
 struct map;
@@ -42,6 +43,7 @@ struct peer {
 	struct control *control; /* NULL: it cannot be asked (--to) */
 	struct map *map;         /* of the network, for who looks */
 	struct http *http;       /* NULL: off */
+	struct api *api;         /* NULL: no /v1 */
 	struct hooks *hooks;     /* NULL: none, as in a pipeline */
 	struct printed *printed; /* NULL: without --since-last */
 	struct state *checkpoint; /* the directory of that */

@@ -5,6 +5,7 @@
 #include "member/hub.h"
 #include "member/report.h"
 #include "member/seeds.h"
+#include "peer/api/api.h"
 #include "peer/hooks.h"
 #include "peer/output.h"
 
@@ -38,6 +39,7 @@ enum err peer_http_start(struct peer *p)
 	struct http_pages pages = { .ctx = p,
 				    .figures = tell,
 				    .trouble = trouble,
+				    .api = api_handlers(p->api),
 				    .more = { p->map, map_answer } };
 
 	return http_start(p->http, &pages, p->member.log);

@@ -36,6 +36,7 @@ static bool describes_member(const char *setting)
 					      "http.public",
 					      "http.page",
 					      "http.hosts",
+					      "http.token_file",
 					      "peer.network",
 					      "peer.message_interval",
 					      "gossip.catch_up",

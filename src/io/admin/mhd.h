@@ -6,14 +6,23 @@
 
 #include <microhttpd.h>
 
-#define MHD_FUNCTIONS(X)                                                       \
-	X(add_response_header)                                                 \
-	X(create_response_from_buffer)                                         \
-	X(destroy_response)                                                    \
-	X(get_connection_info)                                                 \
-	X(lookup_connection_value)                                             \
-	X(queue_response)                                                      \
-	X(start_daemon)                                                        \
+#define MHD_FUNCTIONS(X)                 \
+	X(add_response_header)           \
+	X(create_response_from_buffer)   \
+	X(add_connection)                \
+	X(create_response_from_callback) \
+	X(get_connection_values_n)       \
+	X(get_daemon_info)               \
+	X(get_timeout)                   \
+	X(resume_connection)             \
+	X(run)                           \
+	X(set_connection_option)         \
+	X(suspend_connection)            \
+	X(destroy_response)              \
+	X(get_connection_info)           \
+	X(lookup_connection_value)       \
+	X(queue_response)                \
+	X(start_daemon)                  \
 	X(stop_daemon)
 
 #define MHD_POINTER(name) __typeof__(MHD_##name) *(name);

@@ -9,7 +9,8 @@
 /* Neither program can change these while it runs. */
 static const char *const fixed_everywhere[] = {
 	"log.directory",     "log.color",   "log.format",  "security.insecure",
-	"control.directory", "http.listen", "http.public", NULL,
+	"control.directory", "http.listen", "http.public", "http.token_file",
+	NULL,
 };
 
 void reload_init(struct reload *r, const struct options *first,

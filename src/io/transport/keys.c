@@ -92,7 +92,7 @@ static bool is_guarded(int fd)
 
 /* --- the file ----------------------------------------------------------- */
 
-static enum err check_file(int fd, const char *path, struct buf *why)
+enum err keys_check_private(int fd, const char *path, struct buf *why)
 {
 	struct stat st;
 	bool guarded;
@@ -115,6 +115,17 @@ static enum err check_file(int fd, const char *path, struct buf *why)
 			(unsigned)(st.st_mode & 07777));
 		return ERR_SYSTEM;
 	}
+	return ERR_OK;
+}
+
+static enum err check_file(int fd, const char *path, struct buf *why)
+{
+	struct stat st;
+
+	if (keys_check_private(fd, path, why) != ERR_OK)
+		return ERR_SYSTEM;
+	if (fstat(fd, &st) != 0)
+		return files_explain(why, path, strerror(errno));
 	if (st.st_size == 0)
 		return files_explain(why, path,
 				     "is empty; peer --genkey makes a key");

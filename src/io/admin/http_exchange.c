@@ -1,0 +1,201 @@
+#include "io/admin/http_exchange.h"
+
+#include "io/admin/http_pages.h"
+
+#include <string.h>
+
+/* Some answers contain texts of other peers, so browsers get a strict policy.
+ */
+static bool add_headers(struct MHD_Response *r, const struct http_answer *a)
+{
+	const char *const headers[][2] = {
+		{ "Content-Type", a->type },
+		{ "Connection", "close" },
+		{ "Cache-Control", "no-store" },
+		{ "X-Content-Type-Options", "nosniff" },
+		{ "Content-Security-Policy",
+		  "default-src 'none'; script-src 'self'; style-src 'self'; "
+		  "connect-src 'self'; img-src 'self'; base-uri 'none'; "
+		  "form-action 'none'; frame-ancestors 'none'" },
+		{ "Allow",
+		  a->status == HTTP_METHOD_NOT_ALLOWED ? a->allow : NULL },
+		{ "WWW-Authenticate",
+		  a->status == HTTP_UNAUTHORIZED ? "Bearer" : NULL },
+		{ "X-Accel-Buffering", a->stream ? "no" : NULL },
+	};
+	size_t n = sizeof headers / sizeof headers[0];
+
+	for (size_t i = 0; i < n; i++)
+		if (headers[i][1] != NULL &&
+		    mhd.add_response_header(r, headers[i][0], headers[i][1]) !=
+			    MHD_YES)
+			return false;
+	return true;
+}
+
+static void suspend(struct http_exchange *x)
+{
+	x->suspended = true;
+	mhd.suspend_connection(x->connection);
+}
+
+static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
+{
+	struct http_exchange *x = ctx;
+	struct http_answer *a = &x->answer;
+	size_t n;
+
+	(void)position;
+	if (a->body.len == 0 && x->ending)
+		return MHD_CONTENT_READER_END_OF_STREAM;
+	if (a->body.len == 0 && !a->task->poll(a->task, a, false)) {
+		suspend(x);
+		return 0;
+	}
+	if (a->body.failed)
+		return MHD_CONTENT_READER_END_WITH_ERROR;
+	n = a->body.len < max ? a->body.len : max;
+	memcpy(out, a->body.data, n);
+	buf_drop(&a->body, n);
+	if (a->body.len == 0)
+		buf_free(&a->body);
+	return (ssize_t)n;
+}
+
+static enum MHD_Result send_answer(struct http_exchange *x)
+{
+	struct http_answer *a = &x->answer;
+	enum MHD_Result result = MHD_NO;
+	struct MHD_Response *r;
+
+	if (a->body.failed)
+		return MHD_NO;
+	if (a->stream) {
+		mhd.set_connection_option(x->connection,
+					  MHD_CONNECTION_OPTION_TIMEOUT, 0U);
+		r = mhd.create_response_from_callback(MHD_SIZE_UNKNOWN,
+						      HTTP_CHUNK_BYTES,
+						      read_stream, x, NULL);
+	} else {
+		r = mhd.create_response_from_buffer(a->body.len, a->body.data,
+						    MHD_RESPMEM_PERSISTENT);
+	}
+	if (r == NULL)
+		return MHD_NO;
+	if (add_headers(r, a))
+		result = mhd.queue_response(x->connection, a->status, r);
+	mhd.destroy_response(r);
+	return result;
+}
+
+struct visit {
+	http_visitor *visitor;
+	void *ctx;
+	const char *fault;
+};
+
+static enum MHD_Result visit_argument(void *ctx, enum MHD_ValueKind kind,
+				      const char *name, size_t name_bytes,
+				      const char *value, size_t value_bytes)
+{
+	struct visit *v = ctx;
+	const char *text = value != NULL ? value : "";
+
+	(void)kind;
+	if (strlen(name) != name_bytes || strlen(text) != value_bytes)
+		v->fault = "a parameter contains a NUL byte";
+	else if (name_bytes + value_bytes > 0)
+		v->fault = v->visitor(v->ctx, name, text);
+	return v->fault == NULL ? MHD_YES : MHD_NO;
+}
+
+const char *http_each_argument(const struct http_request *q,
+			       http_visitor *visitor, void *ctx)
+{
+	struct visit v = { visitor, ctx, NULL };
+
+	mhd.get_connection_values_n((struct MHD_Connection *)q->connection,
+				    MHD_GET_ARGUMENT_KIND, visit_argument, &v);
+	return v.fault;
+}
+
+const char *http_argument(const struct http_request *q, const char *name)
+{
+	return mhd.lookup_connection_value(
+		(struct MHD_Connection *)q->connection, MHD_GET_ARGUMENT_KIND,
+		name);
+}
+
+static enum http_method method_of(const char *name)
+{
+	if (strcmp(name, "GET") == 0 || strcmp(name, "HEAD") == 0)
+		return HTTP_GET;
+	return strcmp(name, "POST") == 0 ? HTTP_POST : HTTP_OTHER;
+}
+
+static const char *header(struct MHD_Connection *c, const char *name)
+{
+	return mhd.lookup_connection_value(c, MHD_HEADER_KIND, name);
+}
+
+void http_exchange_begin(struct http_exchange *x, const char *method,
+			 const char *path)
+{
+	struct MHD_Connection *c = x->connection;
+
+	x->request = (struct http_request){
+		.method = method_of(method),
+		.path = path,
+		.host = header(c, "Host"),
+		.content_type = header(c, "Content-Type"),
+		.authorization = header(c, "Authorization"),
+		.last_event_id = header(c, "Last-Event-ID"),
+		.connection = c,
+	};
+	x->request.body_limit = http_body_limit(x->pages, &x->request);
+}
+
+void http_exchange_upload(struct http_exchange *x, const char *piece, size_t n)
+{
+	size_t room = x->request.body_limit - x->upload.len;
+
+	buf_add(&x->upload, piece, n < room ? n : room);
+	x->request.body_bytes += n;
+}
+
+enum MHD_Result http_exchange_answer(struct http_exchange *x)
+{
+	struct http_answer *a = &x->answer;
+
+	if (a->task != NULL) /* it has been resumed */
+		return send_answer(x);
+	x->request.body = buf_text(&x->upload);
+	if (x->request.body == NULL || x->ending)
+		return MHD_NO;
+	*a = (struct http_answer){ .status = HTTP_OK, .allow = "GET, HEAD" };
+	http_route(x->pages, &x->request, a);
+	buf_free(&x->upload);
+	if (a->task == NULL || a->stream)
+		return send_answer(x);
+	suspend(x);
+	return MHD_YES;
+}
+
+void http_exchange_poll(struct http_exchange *x)
+{
+	struct http_answer *a = &x->answer;
+
+	if (x->suspended &&
+	    (a->task->poll(a->task, a, x->ending) || x->ending)) {
+		x->suspended = false;
+		mhd.resume_connection(x->connection);
+	}
+}
+
+void http_exchange_clear(struct http_exchange *x)
+{
+	if (x->answer.task != NULL)
+		x->answer.task->release(x->answer.task);
+	buf_free(&x->answer.body);
+	buf_free(&x->upload);
+}

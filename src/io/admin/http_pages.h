@@ -1,0 +1,13 @@
+/* The routes of the HTTP server. */
+#ifndef IO_ADMIN_HTTP_PAGES_H
+#define IO_ADMIN_HTTP_PAGES_H
+
+#include "io/http.h"
+
+/* The number of bytes to keep of this request's body. */
+size_t http_body_limit(const struct http_pages *p,
+		       const struct http_request *q);
+void http_route(const struct http_pages *p, const struct http_request *q,
+		struct http_answer *a);
+
+#endif

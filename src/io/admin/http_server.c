@@ -1,0 +1,304 @@
+#include "io/admin/http_server.h"
+
+#include "io/admin/http_exchange.h"
+#include "io/clock.h"
+#include "io/sock.h"
+#include "io/thread.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+
+/* Connections without a task; one more evicts the oldest. API clients connect
+ * in bursts, so they get more room, and time to send their requests. */
+#define PLAIN_MAX 64
+#define API_PLAIN_MAX 256
+#define API_GRACE_MS 1000
+#define CLIENTS_MAX (2 * API_PLAIN_MAX + HTTP_TASKS_MAX)
+
+#define IDLE_S 5U
+#define ACCEPT_BURST 16
+#define ACCEPT_PAUSE_MS 50
+#define SWEEP_MS 500
+#define DRAIN_MS 300
+#define DRAIN_STEP_MS 10
+#define FLUSH_RUNS 4 /* to resume, and to send the head, body and end */
+/* For each connection, touched as needed. A browser sends all cookies of the
+ * host, and the library stores them twice. */
+#define MEMORY_BYTES ((size_t)128 * 1024)
+
+struct client {
+	struct http_exchange exchange;
+	size_t index;
+	int fd;
+	int64_t since_us;
+};
+
+struct http_server {
+	struct MHD_Daemon *daemon;
+	struct http_pages pages;
+	pthread_t thread;
+	int listener, stop_fd, epoll_fd;
+	int64_t accept_ms, sweep_ms, step_ms; /* when each is next due */
+	size_t count;
+	struct client *clients[CLIENTS_MAX];
+};
+
+/* Runs for the head, for each piece of the body, and at the end. Even a refusal
+ * waits for the end, or a client that is still sending might not see it. */
+static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
+				  const char *path, const char *method,
+				  const char *version, const char *piece,
+				  size_t *piece_size, void **state)
+{
+	struct client *c =
+		mhd.get_connection_info(connection,
+					MHD_CONNECTION_INFO_SOCKET_CONTEXT)
+			->socket_context;
+
+	(void)ctx;
+	(void)version;
+	if (c == NULL)
+		return MHD_NO;
+	if (*state == NULL)
+		http_exchange_begin(&c->exchange, method, path);
+	else if (*piece_size > 0)
+		http_exchange_upload(&c->exchange, piece, *piece_size);
+	else
+		return http_exchange_answer(&c->exchange);
+	*state = c;
+	*piece_size = 0;
+	return MHD_YES;
+}
+
+static struct client *add_client(struct http_server *s,
+				 struct MHD_Connection *connection)
+{
+	struct client *c = s->count < CLIENTS_MAX ? calloc(1, sizeof *c) : NULL;
+
+	if (c == NULL)
+		return NULL;
+	c->exchange.pages = &s->pages;
+	c->exchange.connection = connection;
+	c->fd = mhd.get_connection_info(connection,
+					MHD_CONNECTION_INFO_CONNECTION_FD)
+			->connect_fd;
+	c->since_us = clock_us();
+	c->index = s->count++;
+	s->clients[c->index] = c;
+	return c;
+}
+
+static void on_connection(void *ctx, struct MHD_Connection *connection,
+			  void **own, enum MHD_ConnectionNotificationCode code)
+{
+	struct http_server *s = ctx;
+	struct client *c = *own;
+
+	if (code == MHD_CONNECTION_NOTIFY_STARTED) {
+		*own = add_client(s, connection);
+	} else if (c != NULL) {
+		s->clients[c->index] = s->clients[--s->count];
+		s->clients[c->index]->index = c->index;
+		http_exchange_clear(&c->exchange);
+		free(c);
+	}
+}
+
+/* The connection that a new one would evict, or NULL if there is room. */
+static struct client *find_victim(const struct http_server *s)
+{
+	size_t plain = 0,
+	       max = s->pages.api != NULL ? API_PLAIN_MAX : PLAIN_MAX;
+	struct client *oldest = NULL;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct client *c = s->clients[i];
+
+		if (c->exchange.answer.task != NULL || c->exchange.ending)
+			continue;
+		plain++;
+		if (oldest == NULL || c->since_us < oldest->since_us)
+			oldest = c;
+	}
+	return plain >= max ? oldest : NULL;
+}
+
+static bool accept_client(struct http_server *s)
+{
+	struct client *victim = find_victim(s);
+	struct sockaddr_storage from;
+	socklen_t size = sizeof from;
+	bool full = victim != NULL && s->pages.api != NULL &&
+		    (clock_us() - victim->since_us) / 1000 < API_GRACE_MS;
+	int fd = full ? -1
+		      : accept4(s->listener, (struct sockaddr *)&from, &size,
+				SOCK_CLOEXEC | SOCK_NONBLOCK);
+
+	if (fd < 0) {
+		if (full || (errno != EAGAIN && errno != ECONNABORTED))
+			s->accept_ms = clock_ms() + ACCEPT_PAUSE_MS;
+		return false;
+	}
+	if (victim != NULL) {
+		victim->exchange.ending = true;
+		sock_shutdown(victim->fd);
+	}
+	/* On failure the library closes the descriptor. */
+	return mhd.add_connection(s->daemon, fd, (struct sockaddr *)&from,
+				  size) == MHD_YES;
+}
+
+/* The library does not watch suspended connections. */
+static void end_closed_streams(struct http_server *s)
+{
+	s->sweep_ms = clock_ms() + SWEEP_MS;
+	for (size_t i = 0; i < s->count; i++) {
+		struct http_exchange *x = &s->clients[i]->exchange;
+		struct pollfd p = { s->clients[i]->fd, POLLRDHUP, 0 };
+
+		if (x->suspended && x->answer.stream && poll(&p, 1, 0) > 0)
+			x->ending = true;
+	}
+}
+
+/* Returns whether a deferred answer is still pending. */
+static bool step(struct http_server *s, bool stopping)
+{
+	const struct http_api *api = s->pages.api;
+	bool pending = false;
+	eventfd_t times;
+	int wait_ms;
+
+	(void)!eventfd_read(api->wake_fd, &times);
+	wait_ms = api->step(api->ctx, stopping);
+	s->step_ms = wait_ms < 0 ? INT64_MAX : clock_ms() + wait_ms;
+	if (clock_ms() >= s->sweep_ms)
+		end_closed_streams(s);
+	for (size_t i = 0; i < s->count; i++) {
+		struct http_exchange *x = &s->clients[i]->exchange;
+
+		http_exchange_poll(x);
+		pending |= x->suspended && !x->answer.stream;
+	}
+	return pending;
+}
+
+/* The library aborts if it is stopped with a suspended connection. */
+static void drain(struct http_server *s)
+{
+	int64_t deadline_ms = clock_ms() + DRAIN_MS;
+
+	while (step(s, true) && clock_ms() < deadline_ms)
+		poll(NULL, 0, DRAIN_STEP_MS);
+	for (size_t i = 0; i < s->count; i++) {
+		s->clients[i]->exchange.ending = true;
+		http_exchange_poll(&s->clients[i]->exchange);
+	}
+	for (int i = 0; i < FLUSH_RUNS; i++)
+		mhd.run(s->daemon);
+}
+
+static int timeout_ms(const struct http_server *s, bool paused)
+{
+	int ms = paused ? clock_left(s->accept_ms) : -1;
+	MHD_UNSIGNED_LONG_LONG library_ms;
+
+	if (mhd.get_timeout(s->daemon, &library_ms) == MHD_YES)
+		ms = clock_sooner(ms, (int)library_ms);
+	if (s->step_ms != INT64_MAX)
+		ms = clock_sooner(ms, clock_left(s->step_ms));
+	return ms;
+}
+
+/* Returns false when the server has to stop. */
+static bool serve_once(struct http_server *s)
+{
+	enum { STOP, ACCEPT, WAKE, LIBRARY, COUNT };
+	const struct http_api *api = s->pages.api;
+	bool paused = clock_ms() < s->accept_ms;
+	struct pollfd fds[COUNT] = {
+		[STOP] = { s->stop_fd, POLLIN, 0 },
+		[ACCEPT] = { paused ? -1 : s->listener, POLLIN, 0 },
+		[WAKE] = { api != NULL ? api->wake_fd : -1, POLLIN, 0 },
+		[LIBRARY] = { s->epoll_fd, POLLIN, 0 },
+	};
+
+	if (poll(fds, COUNT, timeout_ms(s, paused)) < 0)
+		poll(NULL, 0, ACCEPT_PAUSE_MS);
+	for (int i = 0; fds[ACCEPT].revents != 0 && i < ACCEPT_BURST; i++)
+		if (!accept_client(s))
+			break;
+	if (api != NULL && (fds[WAKE].revents != 0 || clock_ms() >= s->step_ms))
+		(void)step(s, false);
+	mhd.run(s->daemon);
+	return fds[STOP].revents == 0;
+}
+
+static void *run(void *arg)
+{
+	struct http_server *s = arg;
+
+	while (serve_once(s))
+		;
+	if (s->pages.api != NULL)
+		drain(s);
+	return NULL;
+}
+
+static bool start_library(struct http_server *s)
+{
+	s->daemon = mhd.start_daemon(
+		MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET |
+			MHD_ALLOW_SUSPEND_RESUME,
+		0, NULL, NULL, on_request, s, MHD_OPTION_NOTIFY_CONNECTION,
+		on_connection, s, MHD_OPTION_CONNECTION_LIMIT,
+		(unsigned)CLIENTS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_S,
+		MHD_OPTION_CONNECTION_MEMORY_LIMIT, MEMORY_BYTES,
+		MHD_OPTION_END);
+	if (s->daemon == NULL)
+		return false;
+	s->epoll_fd = mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)
+			      ->epoll_fd;
+	return true;
+}
+
+static void destroy(struct http_server *s)
+{
+	int saved = errno;
+
+	if (s->daemon != NULL)
+		mhd.stop_daemon(s->daemon);
+	sock_close(s->stop_fd);
+	free(s);
+	errno = saved;
+}
+
+struct http_server *http_server_start(int listener,
+				      const struct http_pages *pages)
+{
+	struct http_server *s = calloc(1, sizeof *s);
+
+	if (s == NULL)
+		return NULL;
+	s->pages = *pages;
+	s->listener = listener;
+	s->step_ms = INT64_MAX;
+	s->stop_fd = eventfd(0, EFD_CLOEXEC);
+	if (s->stop_fd >= 0 && fcntl(listener, F_SETFL, O_NONBLOCK) == 0 &&
+	    start_library(s) &&
+	    thread_start(&s->thread, run, s, "http") == ERR_OK)
+		return s;
+	destroy(s);
+	return NULL;
+}
+
+void http_server_stop(struct http_server *s)
+{
+	(void)!eventfd_write(s->stop_fd, 1);
+	thread_join(s->thread);
+	destroy(s);
+}

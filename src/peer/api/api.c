@@ -1,0 +1,141 @@
+#include "peer/api/api.h"
+
+#include "io/complain.h"
+#include "io/exits.h"
+#include "io/files.h"
+#include "member/feed.h"
+#include "peer/api/routes.h"
+#include "peer/api/token.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+
+#define WORKERS 2 /* one publishes, one asks the seeds */
+#define POST_TICK_MS 50
+#define STREAM_TICK_MS 500
+
+static size_t body_limit(void *ctx, const struct http_request *q)
+{
+	struct api *api = ctx;
+
+	if (token_fault(&api->token, q->authorization) != NULL)
+		return 0;
+	return (size_t)api->me->config->gossip.data_max;
+}
+
+static void answer(void *ctx, const struct http_request *q,
+		   struct http_answer *a)
+{
+	struct api *api = ctx;
+	const char *fault = token_fault(&api->token, q->authorization);
+	bool messages = strcmp(q->path, "/v1/messages") == 0;
+
+	a->type = "application/json";
+	if (messages)
+		a->allow = "GET, HEAD, POST";
+	if (fault != NULL)
+		http_error(a, HTTP_UNAUTHORIZED, "unauthorized", fault);
+	else if (!messages && strcmp(q->path, "/v1/members") != 0)
+		http_error(a, HTTP_NOT_FOUND, "not_found",
+			   "the routes are /v1/messages and /v1/members");
+	else if (messages && q->method == HTTP_POST)
+		api_publish(api, q, a);
+	else if (q->method != HTTP_GET)
+		http_error(a, HTTP_METHOD_NOT_ALLOWED, "bad_method",
+			   "method not allowed");
+	else if (messages)
+		api_subscribe(api, q, a);
+	else
+		api_members(api, q, a);
+	if (a->task != NULL)
+		(void)!eventfd_write(api->http.wake_fd, 1);
+}
+
+static int step(void *ctx, bool stopping)
+{
+	struct api *api = ctx;
+	bool watches = !stopping && api->streams + api->requests > 0;
+
+	api->stopping = stopping;
+	feed_watch(api->me, watches ? api->http.wake_fd : -1);
+	if (posts_step(api->posts, stopping))
+		return POST_TICK_MS;
+	return watches ? STREAM_TICK_MS : -1;
+}
+
+static bool is_enabled(const struct config_http *c)
+{
+	if (c->token_file[0] != '\0' && c->listen[0] == '\0')
+		complain("peer: [http] token_file has no effect: [http] listen "
+			 "is empty\n");
+	return c->token_file[0] != '\0' && c->listen[0] != '\0';
+}
+
+static int load_token(const struct config_http *c, struct hash *token)
+{
+	struct buf why = { 0 };
+	enum err e = token_read(c->token_file, token, &why);
+
+	if (e != ERR_OK)
+		complain("peer: [http] token_file: %s\n", buf_said(&why));
+	buf_free(&why);
+	return e == ERR_OK ? EXIT_DONE : EXIT_CONFIG;
+}
+
+int api_check(const struct config_http *c)
+{
+	struct hash token;
+
+	return is_enabled(c) ? load_token(c, &token) : EXIT_DONE;
+}
+
+static bool init(struct api *api, struct member *me)
+{
+	int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
+	api->me = me;
+	api->http = (struct http_api){ api, fd, step, body_limit, answer };
+	if (fd >= 0 &&
+	    pool_start(&api->pool, "api", WORKERS, WORKERS) == ERR_OK)
+		api->posts = posts_new(me, api->pool, fd);
+	return api->posts != NULL;
+}
+
+int api_open(struct api **out, struct member *me)
+{
+	*out = NULL;
+	if (!is_enabled(&me->config->http))
+		return EXIT_DONE;
+	*out = calloc(1, sizeof **out);
+	if (*out != NULL && init(*out, me))
+		return load_token(&me->config->http, &(*out)->token);
+	complain("peer: start: %s\n", strerror(errno));
+	return EXIT_FAILED;
+}
+
+const struct http_api *api_handlers(struct api *api)
+{
+	return api != NULL ? &api->http : NULL;
+}
+
+void api_join(struct api *api)
+{
+	if (api == NULL || api->pool == NULL)
+		return;
+	pool_stop(api->pool);
+	pool_join(api->pool);
+	api->pool = NULL;
+}
+
+void api_free(struct api *api)
+{
+	if (api == NULL)
+		return;
+	api_join(api);
+	posts_free(api->posts);
+	census_free(&api->census.list);
+	files_close(api->http.wake_fd);
+	free(api);
+}

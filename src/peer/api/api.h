@@ -1,0 +1,20 @@
+/* The HTTP API of a daemon (docs/http.md). A NULL api is one that is turned
+ * off. */
+#ifndef PEER_API_API_H
+#define PEER_API_API_H
+
+#include "io/http.h"
+#include "member/member.h"
+
+struct api;
+
+/* Both read the token, and return an exit status with the reason on stderr.
+ * Even after an error, api_free is due. */
+int api_open(struct api **out, struct member *me);
+int api_check(const struct config_http *c);
+const struct http_api *api_handlers(struct api *api);
+/* Ends its workers, once the server is closed and the member has left. */
+void api_join(struct api *api);
+void api_free(struct api *api);
+
+#endif

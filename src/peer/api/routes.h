@@ -1,0 +1,41 @@
+/* The routes of the API and their shared state, which belongs to the server's
+ * thread. */
+#ifndef PEER_API_ROUTES_H
+#define PEER_API_ROUTES_H
+
+#include "gateway/posts.h"
+#include "io/http.h"
+#include "member/census.h"
+
+#define API_STREAMS_MAX 512
+#define API_REQUESTS_MAX (HTTP_TASKS_MAX - API_STREAMS_MAX)
+
+/* One census at a time serves all requests that wait for it. */
+struct api_census {
+	struct job job; /* must be first */
+	struct api *api;
+	atomic_bool running; /* then the result belongs to the worker */
+	struct census list;
+	enum err error;
+	size_t waiting;
+};
+
+struct api {
+	struct http_api http;
+	struct member *me;
+	struct hash token;
+	struct pool *pool;
+	struct posts *posts;
+	struct api_census census;
+	size_t streams, requests; /* open tasks */
+	atomic_bool stopping;
+};
+
+void api_publish(struct api *api, const struct http_request *q,
+		 struct http_answer *a);
+void api_subscribe(struct api *api, const struct http_request *q,
+		   struct http_answer *a);
+void api_members(struct api *api, const struct http_request *q,
+		 struct http_answer *a);
+
+#endif

@@ -1,0 +1,13 @@
+/* The bearer token. Only its hash is kept, and compared in constant time. */
+#ifndef PEER_API_TOKEN_H
+#define PEER_API_TOKEN_H
+
+#include "base/buf.h"
+#include "base/crypto.h"
+
+enum err MUST_CHECK token_read(const char *path, struct hash *out,
+			       struct buf *why);
+/* The reason to refuse this Authorization header (NULL: absent), or NULL. */
+const char *token_fault(const struct hash *token, const char *header);
+
+#endif
