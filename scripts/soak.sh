@@ -7,6 +7,7 @@
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   queries     receipts and queries with 100 members
+#   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   released    the system and library tests of 0.2.0, with today's programs
 #   pip         pip install from a git URL and from a wheel
 #   asan tsan   all process tests on a build with these sanitizers
@@ -25,6 +26,8 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(slow hostile clients journal released pip asan tsan torture faults fuzzing
 	queries networks figures coverage fresh)
+PARTS=(slow hostile clients journal http released pip asan tsan torture faults fuzzing
+	networks figures coverage fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -80,6 +83,9 @@ journal() {
 queries() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'receipts and queries' processes gcc tests/system/soak_queries.py -rfEs
+http() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'the HTTP API' processes gcc tests/system/soak_http.py -rfEsP
 }
 
 # The release's tests run unchanged, in its own source tree. Its C test programs

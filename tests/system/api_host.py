@@ -1,0 +1,91 @@
+"""A daemon with the HTTP API, and a client for it."""
+
+import contextlib
+import http.client
+import json
+import re
+from pathlib import Path
+
+from journal_host import JournalHost
+from net import SLOW, free_port
+
+TOKEN = "a-token-for-the-tests"
+AUTH = {"Authorization": f"Bearer {TOKEN}"}
+MESSAGES = "/v1/messages"
+
+
+def examples(language):
+    page = Path(__file__).parents[2] / "docs" / "http.md"
+    return re.findall(rf"```{language}\n(.*?)```", page.read_text(), re.S)
+
+
+class Stream:
+    def __init__(self, response):
+        assert response.getheader("Content-Type") == "text/event-stream"
+        self.response, self.last_id = response, None
+
+    def event(self):
+        """The data of the next event; a heartbeat's is empty."""
+        for line in self.response:
+            name, _, value = line.decode().rstrip("\n").partition(": ")
+            if name == "id":
+                self.last_id = value
+            elif name == "data":
+                return json.loads(value)
+        raise EOFError
+
+    def next(self):
+        for _ in range(6):
+            if event := self.event():
+                return event
+        raise AssertionError("only heartbeats arrive")
+
+
+class ApiHost(JournalHost):
+    def __init__(self, net, **options):
+        self.web = f"{net.host}:{free_port(net.host)}"
+        super().__init__(net, http__listen=self.web, http__token_file="token", **options)
+        self.key_file("token", TOKEN)
+        self.example_env = {"URL": f"http://{self.web}", "TOKEN": TOKEN, "no_proxy": "*"}
+
+    @contextlib.contextmanager
+    def request(self, method, path, body=None, headers=AUTH):
+        with contextlib.closing(http.client.HTTPConnection(self.web, timeout=30 * SLOW)) as link:
+            link.request(method, path, body, headers)
+            with link.getresponse() as response:
+                yield response
+
+    def call(self, *request):
+        with self.request(*request) as response:
+            return response.status, json.load(response)
+
+    def post(self, body, query=""):
+        status, answer = self.call("POST", MESSAGES + query, body)
+        assert status == 200, answer
+        return answer
+
+    @contextlib.contextmanager
+    def stream(self, query="", last_id=""):
+        headers = {**AUTH, "Last-Event-ID": last_id}
+        with self.request("GET", MESSAGES + query, None, headers) as response:
+            yield Stream(response)
+
+    def is_healthy(self):
+        with self.request("GET", "/healthz", None, {}) as response:
+            return response.status == 200
+
+    def cpu_ticks(self):
+        fields = Path(f"/proc/{self.process.pid}/stat").read_text().split()
+        return int(fields[13]) + int(fields[14])
+
+
+def alone(net, **options):
+    net.start_seeds(1)
+    return ApiHost(net, **options).up()
+
+
+def linked(net, **options):
+    host = alone(net, **options)
+    other = JournalHost(net, "other").up()
+    host.wait_status(neighbors=1)
+    return host, other
