@@ -10,7 +10,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from api_host import examples, linked
+from api_host import MESSAGES, ApiHost, examples, linked
+from journal_host import JournalHost
 from net import wait_until
 
 
@@ -47,6 +48,7 @@ def test_eventsource_gets_each_acknowledged_message_once_across_kills(net):
             host.up()
             list(posts)
     catch_up()
+    reader.kill()
     seen = collections.Counter(json.loads(line).get("id") for line in reader.lines())
     print(f"{len(acknowledged)} acknowledged, {sum(seen.values())} received")
     assert None not in seen and set(seen.values()) == {1} and set(acknowledged) <= set(seen)
@@ -74,3 +76,38 @@ def test_a_stalled_stream_affects_no_other(net):
         print("MiB:", [round(size) for size in memory[::25]])
         assert memory[-1] - memory[25] < 16 and max(health) < 1
         assert any("event" in stalled.next() for _ in range(2000))
+
+
+def test_a_post_times_out_unpublished_while_an_idle_stream_stays_open(net):
+    seed, = net.start_seeds(1)
+    host, other = ApiHost(net, store__persist="no").up(), JournalHost(net, "other").up()
+    host.wait_status(neighbors=1)
+    host.post("linked")
+    seed.kill()
+    other.down()
+    host.wait_status(neighbors=0)
+    assert host.call("GET", "/v1/members")[1]["error"] == "no seed answers"
+    with host.stream("?catch_up=no") as stream:
+        before = host.cpu_ticks()
+        assert host.call("POST", MESSAGES, "refused")[1]["code"] == "not_published"
+        assert host.cpu_ticks() - before < 50
+        net.seed(0)
+        other.up()
+        host.post("accepted")
+        assert stream.next()["data"] == "accepted"
+
+
+def test_every_request_of_a_burst_is_answered(net):
+    host, _ = linked(net)
+    script = """
+        const request = { method: "POST", body: "x",
+                          headers: { Authorization: `Bearer ${process.env.TOKEN}` } };
+        await Promise.all(Array.from({ length: 1000 }, async () => {
+          const response = await fetch(`${process.env.URL}/v1/messages`, request);
+          console.log((await response.json()).code ?? "ok");
+        }));"""
+    done = net.run("node", "--input-type=module", "-e", script, env=host.example_env)
+    codes = collections.Counter(done.stdout.decode().split())
+    print(codes)
+    assert codes["ok"] + codes["not_published"] == 1000, done.stderr
+    assert host.status()["store_messages"] == codes["ok"] >= 512

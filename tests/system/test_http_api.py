@@ -34,7 +34,10 @@ def payload(event):
 
 @pytest.mark.sanitize
 def test_payloads_reach_streams_clients_hooks_and_neighbors(net):
-    host, other = linked(net, hooks__message="echo >> hooked")
+    hook, hooked = net.directory / "hook", net.directory / "hooked"
+    hook.write_text(f"#!/bin/sh\necho >> '{hooked}'\n")
+    hook.chmod(0o700)
+    host, other = linked(net, hooks__message=hook)
     with host.stream("?topic=a.*&topic=b") as stream:
         ids = [host.post("filtered", "?topic=c")["id"]]
         for body in PAYLOADS:
@@ -44,7 +47,6 @@ def test_payloads_reach_streams_clients_hooks_and_neighbors(net):
     for machine in (host, other):
         machine.wait_status(store_messages=len(ids))
         assert [message["id"] for message in machine.stored()] == ids
-    hooked = host.directory / "hooked"
     wait_until(lambda: hooked.exists() and len(hooked.read_text()) == len(ids))
     assert host.call("GET", "/v1/members")[1]["members"] == host.ask("--members")
 
@@ -129,7 +131,7 @@ def test_the_server_rests_while_it_is_out_of_descriptors(net):
     host = alone(net)
     wait_until(host.is_healthy)
     limits = resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE)
-    resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE, (4, limits[1]))
+    resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE, (8, limits[1]))
     with ThreadPoolExecutor() as pool:
         before, health = host.cpu_ticks(), pool.submit(host.call, "GET", "/status")
         holds(lambda: not health.done() and host.cpu_ticks() - before < 15, 0.5)
