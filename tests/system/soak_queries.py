@@ -1,12 +1,17 @@
-"""Receipts and queries with 100 members."""
+"""Receipts and queries with 100 members, and across a cut."""
 
+import contextlib
+import select
 import signal
+import socket
+import socketserver
 import statistics
 import subprocess
+import threading
 import time
 from pathlib import Path
 
-from net import SLOW, wait_until
+from net import SLOW, free_port, wait_until
 from test_queries import command, start, words
 
 RELEASED = Path(__file__).parents[2] / "scripts" / "released.sh"
@@ -31,7 +36,8 @@ def test_100_members(net, figures):
         peers.pop().ends()
     wait_until(lambda: len(net.known()) == len(peers))
     for _ in range(5):
-        net.start([f"{source}/bin/peer", *command(net, "--set", "control.directory=old")[1:]], "old")
+        net.start([f"{source}/bin/peer", *command(net, "--set", "control.directory=old")[1:]],
+                  "old")
     wait_until(lambda: len(net.known()) == len(peers) + 5)
     expected = dict.fromkeys(net.known(), "unsupported") | {p.address: "ok" for p in peers}
     stopped, killed = peers[-2:]
@@ -41,3 +47,34 @@ def test_100_members(net, figures):
     assert words(net.run(*query)) == expected | down
     assert words(net.run(*confirm, "--wait", "4")) == down
     stopped.send_signal(signal.SIGCONT)
+
+
+def test_a_question_that_a_cut_delays_never_runs(net):
+    port, healed = free_port(net.host), threading.Event()
+
+    class Wire(socketserver.BaseRequestHandler):
+        def handle(self):
+            with contextlib.suppress(OSError), socket.create_connection((net.host, port)) as far:
+                other = {far: self.request, self.request: far}
+                while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
+                    if b'"Query"' in data:
+                        healed.wait()
+                    other[source].sendall(data)
+
+    start(net, keyed=False)
+    with socketserver.ThreadingTCPServer((net.host, 0), Wire) as wire:
+        wire.daemon_threads = True
+        threading.Thread(target=wire.serve_forever, daemon=True).start()
+        address = "{}:{}".format(*wire.server_address)
+        settings = {"queries.q": "sh -c 'echo >>ran'"}
+        peer = net.peer("-a", address, port=port, settings=settings)
+        peer.log_path = peer.log_path.with_name(f"output_{wire.server_address[1]}.log")
+        wait_until(net.known)
+        assert words(net.run(*command(net, "--query", "q", "--wait", "2"))) == {address: "timeout"}
+        healed.set()
+        wait_until(lambda: peer.log_has("q: expired"))
+        late = net.peer(settings=settings)
+        wait_until(lambda: late.address in net.known())
+        assert net.run(*command(net, "--query", "q")).returncode == 0
+        assert (net.directory / "ran").read_text() == "\n\n"
+        wire.shutdown()
