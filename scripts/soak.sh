@@ -25,9 +25,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(slow hostile clients journal released pip asan tsan torture faults fuzzing
-	queries networks figures coverage fresh)
-PARTS=(slow hostile clients journal http released pip asan tsan torture faults fuzzing
-	networks figures coverage fresh)
+	queries http networks figures coverage fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -83,6 +81,8 @@ journal() {
 queries() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'receipts and queries' processes gcc tests/system/soak_queries.py -rfEs
+}
+
 http() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'the HTTP API' processes gcc tests/system/soak_http.py -rfEsP
