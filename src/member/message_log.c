@@ -2,29 +2,44 @@
 
 #include "wire/codec.h"
 
+#include <stdio.h>
 #include <string.h>
 
-#define BINARY_SHOWN 8 /* unprintable bytes of a message that is no text */
+#define BINARY_SHOWN 4 /* unprintable bytes of a message that is no text */
+#define BINARY_STEP 24 /* bytes that are decoded first, which usually suffice \
+			*/
+
+/* Of a fixed size, which is copied faster than a string. */
+struct piece {
+	char text[ADDR_TEXT_MAX + 24];
+	size_t n;
+};
 
 struct lines {
 	struct slice v;
-	bool received;
-	char head[ADDR_TEXT_MAX + 16]; /* up to the seq */
+	struct piece before, after; /* the seq */
 };
 
-static inline char *add_number(char *at, const char *name, uint64_t value)
+static inline char *add_number(char *at, const struct piece *name,
+			       uint64_t value)
 {
-	at = stpcpy(at, name);
-	return at + decimal_write(at, value);
+	memcpy(at, name->text, sizeof name->text);
+	return at + name->n + decimal_write(at + name->n, value);
 }
 
 /* Text in another encoding stays readable, and noise is cut short. */
-static size_t binary_excerpt(const char *data, size_t n)
+static size_t add_binary(const struct batch *b, uint64_t seq, char *at,
+			 size_t n)
 {
 	size_t i = 0;
 
-	for (unsigned unprintable = 0; i < n && unprintable < BINARY_SHOWN; i++)
-		unprintable += (uint8_t)(data[i] - ' ') > '~' - ' ';
+	(void)codec_copy_data(b, seq, at, n < BINARY_STEP ? n : BINARY_STEP);
+	for (unsigned unprintable = 0; i < n && unprintable < BINARY_SHOWN;
+	     i++) {
+		if (i == BINARY_STEP)
+			(void)codec_copy_data(b, seq, at, n);
+		unprintable += (uint8_t)(at[i] - ' ') > '~' - ' ';
+	}
 	return i;
 }
 
@@ -35,29 +50,30 @@ static size_t describe(void *ctx, size_t index, char text[LOG_DETAILS_MAX])
 	uint64_t seq = l->v.first + index;
 	size_t bytes = batch_item(b, seq)->data_bytes;
 	size_t shown = bytes < LOG_TEXT_MAX ? bytes : LOG_TEXT_MAX;
-	char *at = add_number(text, l->head, seq);
+	char *at =
+		add_number(add_number(text, &l->before, seq), &l->after, bytes);
 
-	if (l->received)
-		at = add_number(at, " hops=", b->hops);
-	at = add_number(at, " bytes=", bytes);
 	*at++ = ' ';
-	if (codec_copy_data(b, seq, at, shown))
-		at += batch_item(b, seq)->base64_at > 0
-			      ? binary_excerpt(at, shown)
-			      : shown;
+	if (batch_item(b, seq)->base64_at > 0)
+		at += add_binary(b, seq, at, shown);
+	else if (codec_copy_data(b, seq, at, shown))
+		at += shown;
 	return (size_t)(at - text);
 }
 
 void message_log(struct log *log, const struct slice *v,
 		 const struct addr *from)
 {
-	struct lines l = { *v, from != NULL, "seq=" };
+	struct lines l = { *v, { "seq=", 4 }, { " bytes=", 7 } };
 
 	if (!log_wants(log, LOG_INFO))
 		return;
-	if (from != NULL)
-		(void)stpcpy(stpcpy(stpcpy(l.head, "origin="),
-				    addr_text(&v->batch->run.addr).s),
-			     " seq=");
+	if (from != NULL) {
+		l.before.n = (size_t)snprintf(
+			l.before.text, sizeof l.before.text,
+			"origin=%s seq=", addr_text(&v->batch->run.addr).s);
+		l.after.n = (size_t)snprintf(l.after.text, sizeof l.after.text,
+					     " hops=%u bytes=", v->batch->hops);
+	}
 	log_messages(log, from, (size_t)slice_count(v), describe, &l);
 }
