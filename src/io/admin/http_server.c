@@ -16,7 +16,7 @@
  * in bursts, so they get more room, and time to send their requests. */
 #define PLAIN_MAX 64
 #define API_PLAIN_MAX 256
-#define API_GRACE_MS 1000
+#define API_GRACE_MS 5000
 #define CLIENTS_MAX (2 * API_PLAIN_MAX + HTTP_TASKS_MAX)
 
 #define IDLE_S 5U
