@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import os
 import resource
 import shutil
 import signal
@@ -97,7 +98,7 @@ def test_only_a_journal_acknowledges_without_the_neighbor(net, persist):
     other.send(["linked"])
     assert not host.post("taken")["queued"]
     other.process.send_signal(signal.SIGSTOP)
-    wait_until(other.process.stopped)
+    os.waitid(os.P_PID, other.process.pid, os.WSTOPPED | os.WNOWAIT)
     with ThreadPoolExecutor() as pool:
         if persist == "yes":
             assert host.post("queued")["queued"]
