@@ -34,7 +34,7 @@ __(u?div|u?mod|u?divmod|mul|ashl|ashr|lshr)[sdt]i[34]
 # room/name.o and what it alone may import.
 foreign() {
 	case $1 in
-	wire/codec.o) echo 'cJSON_[A-Za-z0-9_]+' ;;
+	wire/codec.o) echo 'cJSON_[A-Za-z0-9_]+|newlocale|freelocale|strtod_l' ;;
 	config/read.o) echo 'ini_[a-z_]+' ;;
 	base/payload64.o) echo '__cpu_model' ;;
 	base/crypto.o) echo '(sodium|crypto|randombytes)(_[a-z0-9_]+)?' ;;

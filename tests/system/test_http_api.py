@@ -122,7 +122,7 @@ def test_streams_are_limited_never_evicted_and_ended_by_a_stop(net):
         assert all(stream.next()["data"] == "to all" for stream in streams)
         for stream in streams[100:]:
             stream.response.close()
-        wait_until(lambda: host.process.fds() < 200)
+        wait_until(lambda: host.status()["fds"] < 200)
         host.down()
         with pytest.raises(EOFError):
             streams[0].next()
