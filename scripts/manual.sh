@@ -88,7 +88,7 @@ keys() {
 		sub(/.*[ \/{]/, "", $1); sub(/\(/, "", $1)
 		split($5, a, /, */)
 		keys[$2] = keys[$2] ".It Cm " $4 "\n" $(NF - 3) "\n(" range($1, a) "; default " \
-			(NF == 11 ? $6 : "empty") ", " $(NF - 1) ").\n" }
+			(NF == 11 ? $6 : "empty") ").\n" }
 	END {
 		for (i = 1; i <= n; i++) {
 			print ".Ss [" section[i] "]\\&\n" text[i]

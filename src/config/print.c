@@ -63,11 +63,10 @@ static void print_key(const struct printing *p, const struct config_key *k)
 
 	buf_fmt(out, "# %s\n# ", k->text);
 	config_value_range(k, out);
-	buf_fmt(out, "; default %s (%s)", *k->preset ? k->preset : "empty",
-		k->origin);
+	buf_fmt(out, "; default %s", *k->preset ? k->preset : "empty");
 	if (!add_setter(p, k->section, k->name, "; set by ") &&
 	    memcmp(value, preset, k->size) != 0)
-		buf_str(out, "; worked out");
+		buf_str(out, "; derived");
 	buf_fmt(out, "\n%s =", k->name);
 	if (!config_is_text(k) || *value != '\0')
 		buf_char(out, ' ');
@@ -84,13 +83,10 @@ void config_print(const struct config *c, config_setter *setter, void *ctx,
 	};
 
 	config_init(&p.defaults);
-	buf_str(out,
-		"# The configuration in force. Each key has its range, its "
-		"default with where that\n"
-		"# comes from, and what set another value. Measured: "
-		"other defaults did worse.\n"
-		"# Durations: 250ms, 5s, 2m, 1h; a bare number is "
-		"seconds. Sizes: 64K, 4M, 1G.\n");
+	buf_str(out, "# Effective configuration, with the range, default and "
+		     "source of each value.\n"
+		     "# Durations: 250ms, 5s, 2m, 1h; a bare number is "
+		     "seconds. Sizes: 64K, 4M, 1G.\n");
 	for (size_t i = 0; i < config_section_count; i++) {
 		const struct config_section *s = &config_sections[i];
 

@@ -652,7 +652,7 @@ static void change(const struct config_key *k)
 	const char *word = k->words != NULL ? k->words[0] : "";
 	const char *other = k->words != NULL ? k->words[1] : "";
 	char low[32], high[32];
-	const char *const values[] = { low,  high,  "yes",         "no",
+	const char *const values[] = { low,  high,  "yes",          "no",
 				       word, other, "a.example:17", "a=b" };
 	const char *unit = k->kind == KIND_DURATION ? "ms" : "", *why = "";
 	struct config before = config;
@@ -703,16 +703,16 @@ CONFIG_TEST(what_was_printed_says_who_set_it)
 	sets("seeds.a=127.0.0.1:1");
 	sets("liveness.timeout=3s");
 	text = print();
-	assert_non_null(strstr(text, "default 64 (guess); set by x.ini:7\n"
+	assert_non_null(strstr(text, "default 64; set by x.ini:7\n"
 				     "max_connections = 64\n"));
-	assert_non_null(strstr(text, "default 5s (guess); worked out\n"
+	assert_non_null(strstr(text, "default 5s; derived\n"
 				     "interval = 1s\n"));
-	assert_non_null(strstr(text, "default 30s (guess)\n"
+	assert_non_null(strstr(text, "default 30s\n"
 				     "busy_interval = 30s\n"));
 	free(text);
 }
 
-/* A line "# 10ms to 1h; default 3s (guess)" over that key. */
+/* A line "# 10ms to 1h; default 3s" over that key. */
 static void check_reference(const struct config_key *k, const char *line)
 {
 	char low[80], high[80], preset[80], text[200];

@@ -236,7 +236,7 @@ OPTIONS_TEST(print_config_names_what_set_a_value)
 		  "; set by --since-last\ncatch_up = yes\n" },
 		{ "", "; set by environment SEEDPEER_LOG_LEVEL\n"
 		      "level = warn\n" },
-		{ "", "; worked out\ndirectory = /run/x\n" },
+		{ "", "; derived\ndirectory = /run/x\n" },
 	};
 	char *envp[] = { "SEEDPEER_LOG_LEVEL=warn", "RUNTIME_DIRECTORY=/run/x",
 			 NULL };
@@ -287,15 +287,15 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		{ "peer --json -l", "option -l needs a value" },
 		{ "peer --state-dir x", "unknown option --state-dir; did you "
 					"mean --set peer.state_dir=VALUE?" },
-		{ "peer -check",
-		  "an option of several letters begins with --, not '-check'" },
+		{ "peer -check", "long options begin with --, not '-check'" },
 		{ "seed \xe2\x80\x93"
 		  "check",
 		  "'\xe2\x80\x93"
 		  "check' begins with a long dash; options begin "
 		  "with --" },
 		{ "peer --set log.level debug",
-		  "--set takes one word, SECTION.KEY=VALUE, not 'log.level'" },
+		  "--set takes one argument, SECTION.KEY=VALUE, not "
+		  "'log.level'" },
 		{ "seed --log-dir", "option --log-dir needs a value" },
 		/* Options of the peer. */
 		{ "seed --send", "unknown option --send" },
@@ -313,9 +313,11 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		  "or --to" },
 		{ "seed --json", "--json needs --to" },
 		{ "peer --to 5001 --send peers",
-		  "--to does not go with --send" },
-		{ "peer --map --receive", "--map does not go with --receive" },
-		{ "peer --trace --list", "--trace does not go with --list" },
+		  "--to cannot be combined with --send" },
+		{ "peer --map --receive",
+		  "--map cannot be combined with --receive" },
+		{ "peer --trace --list",
+		  "--trace cannot be combined with --list" },
 		{ "peer --trace=12ab34 hello",
 		  "--trace=12ab34 publishes nothing" },
 		{ "peer --file x",
@@ -324,9 +326,10 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		  "--file needs --send, and no other message" },
 		{ "peer --count 3", "--count needs --receive" },
 		{ "peer --list --count 3", "--count needs --receive" },
-		{ "peer --list --send", "--list does not go with --send" },
+		{ "peer --list --send",
+		  "--list cannot be combined with --send" },
 		{ "peer --receive --list",
-		  "--list does not go with --receive" },
+		  "--list cannot be combined with --receive" },
 		/* Arguments: a seed has one, its name. */
 		{ "peer node1", "unexpected argument 'node1'" },
 		{ "seed node1 no\tde2", "unexpected argument 'no\\tde2'" },

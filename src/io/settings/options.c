@@ -55,16 +55,18 @@ static const struct row rows[] = {
 	{ "config", "FILE", 'c', FOR_BOTH, 0, NULL, NULL,
 	  "read FILE (default: the first of ./" OPTIONS_FILE ",\n"
 	  "~/.config/seedpeer/" OPTIONS_FILE " and\n" //
-	  OPTIONS_FILE_SYSTEM " that is there)" },
+	  OPTIONS_FILE_SYSTEM " that exists)" },
 	{ "listen", "HOST:PORT", 'l', FOR_SEED, FLAG(listen_given), "peer",
-	  "listen", "listen here (default: the address of NAME)" },
+	  "listen", "address to listen on (default: that of NAME)" },
 	{ "listen", "HOST:PORT", 'l', FOR_PEER, FLAG(listen_given), "peer",
-	  "listen", "listen here (default 127.0.0.1:0, any free port)" },
+	  "listen",
+	  "address to listen on (default 127.0.0.1:0; port 0\n"
+	  "selects a free port)" },
 	{ "advertise", "HOST:PORT", 'a', FOR_SEED, 0, "peer", "advertise",
-	  "ignored by a seed; accepted as by bin/peer" },
+	  "ignored; accepted for compatibility" },
 	{ "advertise", "HOST:PORT", 'a', FOR_PEER, 0, "peer", "advertise",
-	  "address that others dial (default: that of -l,\n"
-	  "or the address a seed saw when that is a wildcard)" },
+	  "address that other peers connect to (default: that\n"
+	  "of -l or, for a wildcard, the one a seed observes)" },
 	{ "log-dir", "DIR", OPT_LOG_DIR, FOR_SEED, FLAG(log_dir_given), "log",
 	  "directory",
 	  "write DIR/servers/output_NAME.log (default: bin\n"
@@ -78,21 +80,21 @@ static const struct row rows[] = {
 	{ "log-level", "LEVEL", OPT_LOG_LEVEL, FOR_BOTH, 0, "log", "level",
 	  "error, warn, info or debug (default info)" },
 	{ "set", "SECTION.KEY=VALUE", OPT_SET, FOR_BOTH, 0, NULL, NULL,
-	  "set any key of the configuration; repeatable" },
+	  "override a configuration key; repeatable" },
 	{ "check", NULL, OPT_CHECK, FOR_BOTH, FLAG(check), NULL, NULL,
 	  "check the configuration and exit" },
 	{ "print-config", NULL, OPT_PRINT_CONFIG, FOR_BOTH, FLAG(print_config),
-	  NULL, NULL, "print the configuration and exit" },
+	  NULL, NULL, "print the effective configuration and exit" },
 	{ "no-color", NULL, OPT_NO_COLOR, FOR_BOTH, FLAG(no_color), NULL, NULL,
-	  "no colors, neither in logs nor on a terminal" },
+	  "disable colors in logs and on the terminal" },
 	{ "send", NULL, OPT_SEND, FOR_PEER, FLAG(send), NULL, NULL,
-	  "publish each MESSAGE, or when there is none every\n"
-	  "line of stdin, then leave" },
+	  "publish each MESSAGE, or each line of stdin if\n"
+	  "none is given, and exit" },
 	{ "file", "PATH", OPT_FILE, FOR_PEER, 0, NULL, NULL,
 	  "with --send: publish this file as one message\n"
 	  "(-: all of stdin)" },
 	{ "receive", NULL, OPT_RECEIVE, FOR_PEER, FLAG(receive), NULL, NULL,
-	  "print every message on stdout, a line each" },
+	  "print received messages on stdout, one per line" },
 	{ "topic", "TOPIC", OPT_TOPIC, FOR_PEER, 0, NULL, NULL,
 	  "with --send: the topic of the messages, as a.b.c;\n"
 	  "with --receive: print only this topic, where * is\n"
@@ -101,14 +103,14 @@ static const struct row rows[] = {
 	  "with --receive: print the messages of each origin\n"
 	  "in the order in which they were sent" },
 	{ "count", "N", OPT_COUNT, FOR_PEER, 0, NULL, NULL,
-	  "with --receive: leave after N messages (default:\n"
-	  "never)" },
+	  "with --receive: exit after N messages (default:\n"
+	  "no limit)" },
 	{ "since-last", NULL, OPT_SINCE_LAST, FOR_PEER, FLAG(since_last), NULL,
 	  NULL,
-	  "with --receive: go on where the last one ended,\n"
-	  "as [peer] state_dir remembers" },
+	  "with --receive: resume from the checkpoint saved\n"
+	  "in [peer] state_dir" },
 	{ "list", NULL, OPT_LIST, FOR_PEER, FLAG(list), NULL, NULL,
-	  "print what every seed has in its list, and exit" },
+	  "print each seed's peer list and exit" },
 	{ "members", NULL, OPT_MEMBERS, FOR_PEER, FLAG(members), NULL, NULL,
 	  "print all live peers with name, address, start\n"
 	  "time and tags, and exit" },
@@ -129,16 +131,16 @@ static const struct row rows[] = {
 	  "with --query or --confirm: fail unless at least N\n"
 	  "members succeed (default 1)" },
 	{ "doctor", NULL, OPT_DOCTOR, FOR_PEER, FLAG(doctor), NULL, NULL,
-	  "look for what is wrong here and at the seeds, say\n"
-	  "the cure, and exit (10: a fault was found)" },
+	  "diagnose this host and the seeds, suggest fixes,\n"
+	  "and exit (status 10 if a problem was found)" },
 	{ "map", NULL, OPT_MAP, FOR_PEER, FLAG(map), NULL, NULL,
-	  "print who is linked to whom, for Graphviz, and\n"
-	  "exit: peer --map | dot -Tsvg >map.svg" },
+	  "print the topology in Graphviz format and exit:\n"
+	  "peer --map | dot -Tsvg >map.svg" },
 	{ "trace", "[=ID]", OPT_TRACE, FOR_PEER, FLAG(trace), NULL, NULL,
-	  "publish like --send, and print the way of each\n"
-	  "message as a tree; or that of the message ID" },
+	  "publish like --send and print each message's path\n"
+	  "as a tree; with ID, trace an earlier message" },
 	{ "genkey", NULL, OPT_GENKEY, FOR_PEER, FLAG(genkey), NULL, NULL,
-	  "print a new key, a line for key_file, and exit" },
+	  "print a new network key for key_file and exit" },
 	{ "json", NULL, OPT_JSON, FOR_PEER, FLAG(json), NULL, NULL,
 	  "with --receive, --list, --members, --doctor,\n"
 	  "--map, --trace or --to: a JSON object per line;\n"
@@ -146,21 +148,21 @@ static const struct row rows[] = {
 	{ "json", NULL, OPT_JSON, FOR_SEED, FLAG(json), NULL, NULL,
 	  "with --to: a JSON object per line" },
 	{ "wait", "SECONDS", OPT_WAIT, FOR_PEER, FLAG(wait_given), NULL, NULL,
-	  "with --send: give up after so long without an\n"
-	  "acknowledgement (default 10); with --receive\n"
-	  "alone: leave after so long without a message" },
+	  "with --send: acknowledgement timeout (default 10);\n"
+	  "with --query or --confirm: reply timeout; with\n"
+	  "--receive alone: exit after this much idle time" },
 	{ "to", "[PORT] COMMAND", OPT_TO, FOR_PEER, 0, NULL, NULL,
-	  "run a prompt command in the peer at PORT (or with\n"
-	  "that socket, a path), and print what it says; no\n"
-	  "PORT: in the only one that runs. See --to help" },
+	  "run a command in a running peer, selected by PORT\n"
+	  "or socket path (optional if only one is running);\n"
+	  "--to help lists the commands" },
 	{ "to", "[NAME] COMMAND", OPT_TO, FOR_SEED, 0, NULL, NULL,
-	  "run a command in the seed NAME (or with that\n"
-	  "socket, a path), and print what it says; no NAME:\n"
-	  "in the only one that runs. See --to help" },
+	  "run a command in a running seed, selected by NAME\n"
+	  "or socket path (optional if only one is running);\n"
+	  "--to help lists the commands" },
 	{ "version", NULL, 'V', FOR_BOTH, FLAG(version), NULL, NULL,
 	  "print the version and exit" },
 	{ "help", NULL, 'h', FOR_BOTH, FLAG(help), NULL, NULL,
-	  "print this and exit" },
+	  "print this help and exit" },
 };
 #define ROWS (sizeof rows / sizeof rows[0])
 
@@ -252,23 +254,24 @@ static int print_help(const struct reading *r)
 	add_command(&b, r);
 	if (peer)
 		buf_str(&b, " [OPTIONS] [MESSAGE...]\n"
-			    "Joins the network through the seeds, gossips, and "
-			    "takes commands on stdin.\n\n");
+			    "Join a gossip network, relay its messages, and "
+			    "read commands from stdin.\n\n");
 	else
 		buf_str(&b, " [OPTIONS] [NAME]\n"
-			    "Keeps the list of the peers. NAME is an entry of "
-			    "[seeds]; without it: the\n"
-			    "first entry whose address is free.\n\n");
+			    "Maintain the list of live peers. NAME is an entry "
+			    "of [seeds]; the default is\n"
+			    "the first entry whose address is available.\n\n");
 	for (size_t i = 0; i < ROWS; i++)
 		if (rows[i].who & (1 << r->program))
 			add_row(&b, &rows[i]);
-	buf_str(&b, "\nAn option goes before SEEDPEER_SECTION_KEY in the "
-		    "environment, that before the\nfile, that before the "
-		    "built-in defaults.\n");
-	buf_str(&b,
-		"Exit status: 0 done, 1 failed, 2 wrong usage, 69 nobody "
-		"reachable,\n74 stdout cannot be written, 78 wrong "
-		"configuration; of --to also\n7: no such daemon is running.\n");
+	buf_str(&b, "\n"
+		    "Precedence: options, environment (SEEDPEER_SECTION_KEY), "
+		    "file, defaults.\n");
+	buf_str(&b, "Exit status: 0 success, 1 failure, 2 usage error, 7 "
+		    "daemon not running (--to),\n"
+		    "10 problem found (peer --doctor), 69 unreachable or "
+		    "unacknowledged,\n"
+		    "74 cannot write to stdout, 78 configuration error.\n");
 	buf_str(&b, peer ? "Example: echo hello | " : "Example: ");
 	add_command(&b, r);
 	buf_str(&b, peer ? " --send\n" : " --log-level debug node1\n");
@@ -395,8 +398,9 @@ static int take_wait(const struct reading *r, const char *value)
 	int64_t ms = 0;
 
 	if (config_parse_duration(value, &ms) != ERR_OK || ms > day_ms)
-		return usage_error(r, "--wait must be a time up to 24h, not '",
-				   value, "'");
+		return usage_error(
+			r, "--wait must be a duration of at most 24h, not '",
+			value, "'");
 	r->o->wait_ms = ms;
 	return GO_ON;
 }
@@ -441,7 +445,7 @@ static int take_tag(const struct reading *r, const char *value)
 	if (*value == '\0')
 		why = "write KEY=VALUE";
 	if ((size_t)n >= room)
-		why = "longer than the tags of any member";
+		why = "the tags are too long";
 	return why == NULL ? GO_ON : usage_error(r, "--tag: ", "", why);
 }
 
@@ -469,7 +473,8 @@ static int check_query(const struct reading *r)
 		return GO_ON;
 	else if (*o->query == '-' ||
 		 !network_is_name(o->query, strlen(o->query)))
-		return usage_error(r, "--query: '", o->query, "' is no name");
+		return usage_error(r, "--query: '", o->query,
+				   "' is not a valid name");
 	else if (o->message_count > 1)
 		why = "--query takes its data as one argument; use quotes";
 	return why == NULL ? GO_ON : usage_error(r, why, "", "");
@@ -536,7 +541,8 @@ static int check_jobs(const struct reading *r)
 		if (!jobs[i].given)
 			continue;
 		if (first != NULL && strcmp(first, "--send") != 0)
-			return usage_error(r, first, " does not go with ",
+			return usage_error(r, first,
+					   " cannot be combined with ",
 					   jobs[i].name);
 		first = jobs[i].name;
 	}
@@ -623,7 +629,7 @@ static int take_operands(struct reading *r, int n, char **operands)
 		if (r->settings[i].row->letter == OPT_SET &&
 		    strchr(r->settings[i].value, '=') == NULL)
 			return usage_error(r,
-					   "--set takes one word, "
+					   "--set takes one argument, "
 					   "SECTION.KEY=VALUE, not '",
 					   r->settings[i].value, "'");
 	if (n > max)
@@ -679,8 +685,7 @@ static int read_arguments(struct reading *r, int argc, char **argv)
 			return option_error(r, letter, argv);
 		if (optarg != NULL && lacks_dash(argv[optind - 1], optarg))
 			return usage_error(r,
-					   "an option of several letters "
-					   "begins with --, not '",
+					   "long options begin with --, not '",
 					   argv[optind - 1], "'");
 		status = take(r, letter, optarg);
 		if (status != GO_ON)
