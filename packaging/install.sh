@@ -32,7 +32,7 @@ case $#${1-} in
 	;;
 esac
 if ! [[ $P =~ ^[A-Za-z0-9._-]*$ ]]; then
-	echo "install.sh: PROGRAM_PREFIX is no part of a name: $P" >&2
+	echo "install.sh: PROGRAM_PREFIX may contain only letters, digits and ._-: $P" >&2
 	exit 2
 fi
 if ! [[ $PREFIX =~ ^/[A-Za-z0-9._/+~@-]*$ ]]; then # units take no other
@@ -40,8 +40,14 @@ if ! [[ $PREFIX =~ ^/[A-Za-z0-9._/+~@-]*$ ]]; then # units take no other
 	exit 2
 fi
 
+# announce ACTION: reports a change to this machine outside PREFIX
+announce() {
+	[ -n "$DESTDIR" ] || echo "install.sh: outside $PREFIX: $1" >&2
+}
+
 # remove TARGET, and the directories that are ours alone
 remove() {
+	[[ $1 == "${PREFIX%/}"/* || ! -e $1 ]] || announce "removing $1"
 	rm -f "$DESTDIR$1"
 	case $1 in
 	*/seedpeer/*) rmdir "$DESTDIR$(dirname "$1")" 2>/dev/null || : ;;
@@ -54,6 +60,7 @@ put() {
 		[ $# = 3 ] || cat >/dev/null
 		remove "$2"
 	else
+		[[ $2 == "${PREFIX%/}"/* ]] || announce "writing $2"
 		install -D -m "$1" "${3:-/dev/stdin}" "$DESTDIR$2"
 	fi
 }
@@ -104,7 +111,6 @@ put_page() {
 }
 
 put_library() {
-	local example
 	put 644 "$LIBDIR/libseedpeer.so.0" "$BIN/lib/libseedpeer.so.0"
 	put_link libseedpeer.so.0 "$LIBDIR/libseedpeer.so"
 	put 644 "$LIBDIR/libseedpeer.a" "$BIN/lib/libseedpeer.a"
@@ -113,12 +119,27 @@ put_library() {
 		-e "s,@VERSION@,$(sed -n 's/^VERSION := //p' Makefile)," packaging/seedpeer.pc |
 		put 644 "$LIBDIR/pkgconfig/seedpeer.pc"
 	put_page seedpeer.3 seedpeer.3
-	for example in hello.c chat.c cache.py; do
-		put 644 "$PREFIX/share/doc/seedpeer/examples/$example" docs/examples/$example
-	done
 	if [ -z "$DESTDIR" ] && [ -w /etc/ld.so.cache ]; then
+		announce 'updating the linker cache (ldconfig)'
 		PATH=$PATH:/sbin ldconfig
 	fi
+}
+
+# put_documents: all pages, and the files that they link to
+put_documents() {
+	local file directory=$PREFIX/share/doc/seedpeer
+	for file in docs/examples/*.* docs/plots/*.{svg,jsonl} docs/*.png; do
+		put 644 "$directory/${file#docs/}" "$file"
+	done
+	for file in hooks.conf hooks.rules; do
+		named packaging/systemd/$file | put 644 "$PREFIX/share/seedpeer/$file"
+	done
+	for file in README.md CHANGELOG.md LICENSE; do
+		sed 's,](docs/,](,g' $file | put 644 "$directory/$file"
+	done
+	for file in docs/*.md; do
+		described "$file" | put 644 "$directory/${file#docs/}"
+	done
 }
 
 # put_python: as a package, since type checkers ignore the types of a lone module
@@ -161,6 +182,7 @@ put_services() {
 	put 644 "$PREFIX/lib/sysusers.d/seedpeer.conf" packaging/systemd/sysusers.conf
 	# A package does that on the machine it comes to.
 	if [ -z "$DESTDIR$uninstall" ] && command -v systemd-sysusers >/dev/null; then
+		id seedpeer >/dev/null 2>&1 || announce 'creating the user and group seedpeer'
 		systemd-sysusers "$PREFIX/lib/sysusers.d/seedpeer.conf"
 	fi
 	named packaging/logrotate.conf | put 644 /etc/logrotate.d/seedpeer
@@ -181,7 +203,7 @@ put_own_config() {
 		directory=/etc/seedpeer
 	fi
 	[ -n "$uninstall" ] ||
-		echo "install.sh: you may not write to /etc: no services; the configuration is $directory/config.ini" >&2
+		echo "install.sh: /etc is not writable, so no services were installed; the configuration is $directory/config.ini" >&2
 }
 
 put_programs
@@ -195,12 +217,7 @@ named packaging/completion/seedpeer.bash |
 	put 644 "$PREFIX/share/bash-completion/completions/${P}peer"
 put_link "${P}peer" "$PREFIX/share/bash-completion/completions/${P}seed"
 named packaging/completion/seedpeer.zsh | put 644 "$ZSH_DIR/_${P}peer"
-for document in README.md CHANGELOG.md LICENSE; do # of the source
-	put 644 "$PREFIX/share/doc/seedpeer/$document" $document
-done
-for document in delivery library operating protocol rules security; do
-	described docs/$document.md | put 644 "$PREFIX/share/doc/seedpeer/$document.md"
-done
+put_documents
 if [ -n "$DESTDIR" ] || [ -w /etc ]; then
 	put_services
 else

@@ -35,6 +35,10 @@ uthash        uthash-dev                  uthash-devel             uthash-dev   
 EXTRA_TABLE='
 libedit       libedit-dev                 libedit-devel            libedit-dev             libedit
 '
+# For `make deb`; --check does not require it.
+PACKAGE_TABLE='
+dpkg-source   dpkg-dev                    -                        -                       -
+'
 BENCH_TABLE='
 python3       python3                     python3                  python3                 python
 '
@@ -184,7 +188,8 @@ install() {
 [ "$(uname -s)" = Linux ] || die "Seed and Peer runs on Linux only"
 table=$BUILD_TABLE
 case ${1-} in
-'' | --check) ;;
+'') table+=$PACKAGE_TABLE ;;
+--check) ;;
 --test) table+=$TEST_TABLE ;;
 --full) table+=$FULL_TABLE ;;
 --soak) table+=$SOAK_TABLE ;;

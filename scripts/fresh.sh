@@ -23,7 +23,7 @@ ACCOUNT=newcomer
 
 # shellcheck disable=SC2016 # the shell in the root expands it
 DEFAULT_COMMAND='./scripts/demo.sh && ./scripts/test.sh || exit
-	sudo apt-get install -qq --no-install-recommends dpkg-dev && deb=$(make -s deb) &&
+	scripts/deps.sh && deb=$(make -s deb) &&
 		sudo apt-get install -qq --reinstall "$deb" && cd /tmp || exit
 	for name in node1 node2 node3; do seedpeer-seed $name & done
 	seedpeer-peer --receive --count 1 >heard &

@@ -21,7 +21,7 @@ BIN=${SEEDPEER_BIN:+$(readlink -f "$SEEDPEER_BIN")}
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 for tool in dpkg-deb dpkg-shlibdeps dpkg-buildflags; do
 	command -v $tool >/dev/null || {
-		echo "build.sh: $tool is missing; it comes with dpkg-dev" >&2
+		echo "build.sh: $tool is missing; install dpkg-dev, or run scripts/deps.sh" >&2
 		exit 1
 	}
 done
@@ -76,9 +76,9 @@ mv "$doc/CHANGELOG.md" "$doc/NEWS"
 		"$(sed -n 's/^Copyright (c) //p' LICENSE)"
 	sed -e '1,/^Copyright/d' -e '/./,$!d' -e 's/^$/./' -e 's/^/ /' LICENSE
 } >"$doc/copyright"
-# The rest and the manual pages say what a machine needs; these are of the source.
-rm "$doc/LICENSE" "$doc/README.md" "$doc/protocol.md" "$doc/rules.md"
-find "$doc" "$root/usr/share/man" -type f ! -name copyright ! -path '*/examples/*' -exec gzip -9n {} +
+rm "$doc/LICENSE" "$doc/README.md" "$doc/picture.png"
+# The other pages stay uncompressed, so that the links between them work.
+find "$doc"/{changelog,NEWS} "$root/usr/share/man" -type f -exec gzip -9n {} +
 find "$root/usr/share/man" "$doc" -type f -exec chmod 644 {} +
 
 # split PACKAGE PATH...: moves these out of the main package
@@ -121,15 +121,18 @@ pack() {
 }
 
 split libseedpeer0 "$lib/libseedpeer.so.0"
-split python3-seedpeer usr/lib/python3 usr/share/doc/seedpeer/examples/cache.py
-split libseedpeer-dev "$lib" usr/include usr/share/man/man3 usr/share/doc/seedpeer/examples
-mv "$doc/library.md.gz" "$stage/libseedpeer0/usr/share/doc/libseedpeer0"
+split python3-seedpeer usr/lib/python3
+split libseedpeer-dev "$lib" usr/include usr/share/man/man3
 echo "libseedpeer 0 libseedpeer0 (>= $version)" >"$stage/libseedpeer0/DEBIAN/shlibs"
 echo 'activate-noawait ldconfig' >"$stage/libseedpeer0/DEBIAN/triggers"
 install -m 755 packaging/debian/python3-seedpeer.prerm "$stage/python3-seedpeer/DEBIAN/prerm"
 for script in postinst prerm postrm; do
 	install -m 755 packaging/debian/$script "$root/DEBIAN/$script"
 done
+# Every site edits config.ini. As a conffile it would make dpkg prompt whenever the
+# default changes, so postinst creates it from this template.
+mkdir -p "$root/usr/share/seedpeer"
+mv "$root/etc/seedpeer/config.ini" "$root/usr/share/seedpeer"
 (cd "$root" && find etc -type f -printf '/%p\n' | LC_ALL=C sort) >"$root/DEBIAN/conffiles"
 arch=$(dpkg --print-architecture)
 pack seedpeer "$arch" seedpeer/usr/bin/seedpeer-{peer,seed}

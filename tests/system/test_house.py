@@ -401,7 +401,7 @@ def test_the_debian_package_is_small_and_right(net, tmp_path):
     control = (root / "DEBIAN/control").read_text()
     assert re.search("^Depends:.*libsodium", control, re.M)
     print(re.search("^Installed-Size: .*", control, re.M)[0], "KiB")
-    assert {"usr/bin/seedpeer-seed", "usr/bin/seedpeer-peer", "etc/seedpeer/config.ini",
+    assert {"usr/bin/seedpeer-seed", "usr/bin/seedpeer-peer", "usr/share/seedpeer/config.ini",
             "usr/share/man/man8/seedpeer-seed.8.gz", "usr/share/doc/seedpeer/copyright",
             "usr/lib/systemd/system/seedpeer-seed@.service"} <= set(files(root))
     for name in ("seed", "peer"):
