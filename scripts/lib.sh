@@ -57,7 +57,7 @@ build_programs() {
 		echo "$0: /proc is not mounted (mount -t proc proc /proc)" >&2
 		return 1
 	fi
-	scripts/deps.sh || return 1
+	scripts/deps.sh --check 2>/dev/null || scripts/deps.sh || return 1
 	make -q >/dev/null 2>&1 || echo "Building bin/seed and bin/peer ..."
 	if ! log=$(make -s -j"$(nproc)" 2>&1); then
 		printf '%s\n' "$log" >&2
