@@ -62,7 +62,7 @@ def test_a_daemon_that_starts_again(page, net):
     page.open(url)
     page.wait(count(".peer.up", 4))
     assert first.ends() == 0
-    page.wait("all('#status')[0].textContent.startsWith('no answer since')")
+    page.wait("all('#status')[0].textContent.startsWith('disconnected since')")
     again = net.peer(settings=settings, port=first.address.rpartition(":")[2], wait=True)
     net.wait_connected([again, *others])
     page.wait(f"all('#status')[0].textContent === 'live' && {count('.peer.up', 4)}")
@@ -77,7 +77,7 @@ def test_a_daemon_that_is_stopped_and_continued(page, net):
     page.open(url)
     page.wait(count(".peer.up", 2))
     peer.send_signal(signal.SIGSTOP)
-    page.wait("all('#status')[0].textContent.startsWith('no answer since')")
+    page.wait("all('#status')[0].textContent.startsWith('disconnected since')")
     peer.send_signal(signal.SIGCONT)
     page.wait("all('#status')[0].textContent === 'live'")
 
@@ -112,7 +112,7 @@ def test_released_peers_are_shown_as_older(page, net, releases, key):
     wait_until(lambda: page.text("#counts").startswith(
         f"4 peers, {len({frozenset((a, b)) for a in edges for b in edges[a]})} links"))
     page.say("hello")
-    wait_until(lambda: "2 peers of an older version cannot tell" in page.text("#sentence"))
+    wait_until(lambda: "2 peers of an older version cannot be traced" in page.text("#sentence"))
 
 
 def test_a_cut_as_a_teacher_makes_it_and_its_end(page, net):

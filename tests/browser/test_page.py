@@ -60,6 +60,20 @@ def test_what_users_write_stays_text_and_is_followed(page, mock):
     assert page.positions() == before
 
 
+def test_names_tags_and_topics_are_shown_as_text(page, mock):
+    network = mock(4)
+    first, second, third, _ = network.network.peers.values()
+    first.update(name="<img src=x>", tags={"role": "<img>"})
+    second["name"] = third["name"] = "web"
+    network.network.say("hello", topic="<img>.a")
+    page.open(network.url)
+    page.wait("all('.peer').length === 4")
+    assert page.text(".peer .name") == "<img src=x> web :4002 web :4003 :4004"
+    assert "role=<img>" in page.text("#rows")
+    assert page.text("#messages small").endswith("from <img src=x> · <img>.a")
+    assert page.run("return all('img').length") == 0
+
+
 def test_a_death_is_seen_and_the_others_stay(page, mock):
     network = mock(8)
     page.open(network.url)
@@ -76,9 +90,9 @@ def test_a_daemon_that_stops_and_returns(page, mock):
     page.open(network.url)
     page.wait("all('#status')[0].textContent === 'live'")
     network.close()
-    page.wait("/^no answer since [0-9]+:[0-9]+$/.test(all('#status')[0].textContent)")
+    page.wait("/^disconnected since [0-9]+:[0-9]+$/.test(all('#status')[0].textContent)")
     page.say("lost?")
-    page.wait("all('#say-error')[0].textContent === 'The daemon does not answer.'")
+    page.wait("all('#say-error')[0].textContent === 'The daemon is unreachable.'")
     assert page.run("return all('#text')[0].value") == "lost?"
     mock(9, network.port)
     page.wait("all('#status')[0].textContent === 'live' && all('.peer').length === 9")
@@ -96,9 +110,9 @@ def test_what_to_look_at(page, mock):
     network.network.links -= {link for link in network.network.links if "127.0.0.1:4008" in link}
     page.open(network.url)
     page.wait("all('#concerns li').length >= 6")
-    for text in (":4002 does not answer", ":4003 has a wrong clock", ":4005 answers slowly",
-                 ":4006 runs an older version", ":4007 runs another version than 0.1.0",
-                 ":4008 is cut off"):
+    for text in (":4002 is unreachable", ":4003 has clock skew", ":4005 responds slowly",
+                 ":4006 runs an older version", ":4007 runs a version other than 0.1.0",
+                 ":4008 is partitioned"):
         assert text in page.text("#concerns")
     page.run("all('#concerns button').find(b => b.textContent.includes('clock')).click()")
     assert page.run("return all('.peer.marked').map(p => p.dataset.address)") == ["127.0.0.1:4003"]

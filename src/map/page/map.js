@@ -1,7 +1,8 @@
 // Asks the daemon for the network and for the way of a message, and keeps what is chosen.
 
 import { byId, clockTime, duration, number, plural, setText } from "./dom.js";
-import { byNumber, newNetwork, present, shortName, STATES, update } from "./network.js";
+import { byNumber, newNetwork, present, shortName, stateText, tagsText,
+	update } from "./network.js";
 import { drawConcerns, drawEvents, drawMessages, drawTable, messageKey, messageText,
 	newTable } from "./panels.js";
 import { draw, newPicture } from "./picture.js";
@@ -34,7 +35,7 @@ async function ask(path, options = {}) {
 	}
 }
 
-const reason = error => (error.status ? error.message : "The daemon does not answer.");
+const reason = error => (error.status ? error.message : "The daemon is unreachable.");
 
 // Each second; less often for a large network, and never for a tab that nobody sees.
 async function watch() {
@@ -47,7 +48,7 @@ async function watch() {
 		drawHead();
 	}, SILENT_MS);
 	try {
-		const answer = await ask("/map");
+		const answer = await ask("map");
 		hurried = !answer.again && !hurried && answer.age_ms > OLD_MS;
 		if (answer.again)
 			wait = answer.wait_ms;
@@ -70,7 +71,7 @@ async function follow(trace, times) {
 	let isGone = false;
 	try {
 		const { message } = trace;
-		const answer = await ask(`/trace?${new URLSearchParams({ origin: message.origin,
+		const answer = await ask(`trace?${new URLSearchParams({ origin: message.origin,
 			incarnation: message.incarnation, seq: message.seq })}`);
 		if (view.trace !== trace)
 			return;
@@ -112,7 +113,7 @@ async function say(event) {
 		return;
 	byId("send").disabled = true;
 	try {
-		const id = await ask("/say", { method: "POST", body: new TextEncoder().encode(text),
+		const id = await ask("say", { method: "POST", body: new TextEncoder().encode(text),
 			headers: { "Content-Type": "application/octet-stream" } });
 		byId("text").value = "";
 		setText(byId("say-error"), "");
@@ -163,7 +164,7 @@ function messageSentence({ message, arrivals, error }) {
 	return `${quoted} reached ${number(arrivals.length)} of ${plural(all, "peer")} in ` +
 		`${duration(Math.max(...arrivals.map(({ ms = 0 }) => ms)))}` +
 		`${steps.length ? `: ${steps.join(", ")}` : ""}.` +
-		(old ? ` ${plural(old, "peer")} of an older version cannot tell.` : "");
+		(old ? ` ${plural(old, "peer")} of an older version cannot be traced.` : "");
 }
 
 function peerSentence(peer) {
@@ -171,12 +172,13 @@ function peerSentence(peer) {
 	const lists = peer.seeds.map(i => network.seeds[i].name);
 	const names = peer.neighbors.map(a => shortName(network, a)).sort(byNumber);
 	const state = peer.a === network.via ? "serves this page" :
-		peer.state === "up" ? `answers in ${duration(peer.rtt_us / 1000)}` :
-		peer.state === "gone" ? `left at ${clockTime(peer.since)}` :
-			`${STATES[peer.state]}${peer.state === "silent" && peer.why ? ` (${peer.why})` : ""}`;
+		peer.state === "up" ? `responds in ${duration(peer.rtt_us / 1000)}` :
+		peer.state === "gone" ? `left at ${clockTime(peer.since)}` : `is ${stateText(peer)}`;
 	const links = names.length > 6 ? `${names.length} peers` : names.join(", ");
-	return `${peer.a} ${state}. ` + (links ? `Linked to ${links}. ` : "") +
-		(lists.length ? `Listed by ${lists.join(", ")}.` : "On no seed’s list.");
+	const tags = tagsText(peer);
+	return `${peer.name ? `${peer.name} (${peer.a})` : peer.a} ${state}. ` +
+		(tags ? `Tags: ${tags}. ` : "") + (links ? `Linked to ${links}. ` : "") +
+		(lists.length ? `Listed by ${lists.join(", ")}.` : "Not listed by any seed.");
 }
 
 function sentence() {
@@ -186,15 +188,15 @@ function sentence() {
 		return peerSentence(network.peers.get(chosen));
 	if (seed)
 		return `Seed ${seed.name} at ${seed.a} ` + (seed.up ?
-			`lists ${plural(seed.count, "peer")}, marked here.` : "does not answer.");
+			`lists ${plural(seed.count, "peer")}, marked here.` : "is unreachable.");
 	if (view.concern && view.marked)
 		return `Marked: ${plural(view.marked.size, "peer")}.`;
 	if (trace)
 		return messageSentence(trace);
 	if (!network.complete)
-		return "Looking for the network …";
-	return present(network).length > 1 ? "Choose a peer, a seed or a message to see more of it." :
-		"Start more peers with bin/peer: they appear here.";
+		return "Discovering the network …";
+	return present(network).length > 1 ? "Select a peer, a seed or a message for details." :
+		"Other peers appear here when they join.";
 }
 
 // --- drawing all
@@ -208,9 +210,9 @@ function drawHead() {
 	const counts = [plural(up, "peer"), plural(links, "link"), plural(seeds, "seed")];
 	setText(byId("name"), network.network);
 	setText(byId("counts"), network.complete ? counts.join(", ") +
-		(silent ? `, ${silent} not answering` : "") +
+		(silent ? `, ${silent} unreachable` : "") +
 		(network.omitted ? `, ${plural(network.omitted, "more peer")} not shown` : "") : "");
-	setText(byId("status"), silentSince ? `no answer since ${clockTime(silentSince).slice(0, -3)}` :
+	setText(byId("status"), silentSince ? `disconnected since ${clockTime(silentSince).slice(0, -3)}` :
 		network.complete ? "live" : "connecting");
 	document.body.classList.toggle("unanswered", silentSince > 0);
 }

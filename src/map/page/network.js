@@ -9,8 +9,16 @@ const WRONG_CLOCK_MS = 1000;
 const EVENTS = 100;
 const LIST_MOST = 1000; // a seed hands out no more: who is missing there may well be on its list
 
-export const STATES = { up: "answers", asked: "has not answered yet", silent: "does not answer",
-	gone: "gone" };
+export const STATES = { up: "up", asked: "pending", silent: "unreachable", gone: "gone" };
+
+const REASONS = { "no answer": "timed out", "refused": "connection refused",
+	"another key": "key mismatch" };
+
+export const stateText = ({ state, why }) =>
+	STATES[state] + (state === "silent" && why ? ` (${REASONS[why] || why})` : "");
+
+export const tagsText = peer =>
+	Object.entries(peer.tags || {}).map(([key, value]) => `${key}=${value}`).join(", ");
 
 export const isAway = peer => peer.state === "silent" || peer.state === "gone";
 
@@ -52,6 +60,8 @@ function updatePeer(network, fresh, addresses, now) {
 	const peer = { ...fresh, state, neighbors: (fresh.links || []).map(i => addresses[i]),
 		seeds: fresh.seeds || [], since: old && old.state === state ? old.since : now,
 		isLate: Boolean(old) && old.state === "asked" };
+	if (old && !fresh.up)
+		Object.assign(peer, { name: old.name, tags: old.tags });
 	network.peers.set(fresh.a, peer);
 	if (!old || old.state === "gone")
 		return "joined";
@@ -145,8 +155,8 @@ function reportSeeds(network, fresh, now) {
 	const before = new Map(network.seeds.map(seed => [seed.a, seed.up]));
 	for (const seed of fresh) {
 		if (before.has(seed.a) && before.get(seed.a) !== seed.up)
-			report(network, now, `Seed ${seed.name} ${seed.up ? "answers again" :
-				"does not answer"}`, !seed.up);
+			report(network, now, `Seed ${seed.name} ${seed.up ? "is reachable again" :
+				"is unreachable"}`, !seed.up);
 	}
 }
 
@@ -159,17 +169,17 @@ export function update(network, answer, now) {
 		omitted: answer.omitted || 0, maySay: answer.may_say });
 	network.usualRtt = median(answer.peers.filter(peer => peer.up).map(peer => peer.rtt_us || 0));
 	const peers = updatePeers(network, answer, now);
-	network.shorten = shortener([...network.peers.keys()]);
+	network.shorten = labeler(network.peers);
 	const links = updateLinks(network, now);
 	if (network.complete) {
 		const tell = (list, one, many, bad) => list.length &&
 			report(network, now, some(network, list, one, many), bad);
-		reportLinks(network, links.ended, now, "ended");
+		reportLinks(network, links.ended, now, "closed");
 		tell(peers.joined, "joined", "joined");
-		tell(peers.back, "answers again", "answer again");
-		tell(peers.restarted, "started again", "started again");
-		reportLinks(network, links.linked, now, "began");
-		tell(peers.silent, "does not answer", "do not answer", true);
+		tell(peers.back, "is reachable again", "are reachable again");
+		tell(peers.restarted, "restarted", "restarted");
+		reportLinks(network, links.linked, now, "opened");
+		tell(peers.silent, "is unreachable", "are unreachable", true);
 		tell(peers.gone, "is gone", "are gone", true);
 	}
 	network.complete = true;
@@ -192,6 +202,20 @@ function shortener(addresses) {
 		same = first.lastIndexOf(".", same - 1);
 	const shared = first.slice(0, Math.max(same, 0));
 	return address => (address.startsWith(shared) ? address.slice(shared.length) : address);
+}
+
+// A peer's name, with its short address if the name is not unique.
+function labeler(peers) {
+	const shorten = shortener([...peers.keys()]);
+	const uses = new Map();
+	for (const { name } of peers.values())
+		uses.set(name, (uses.get(name) || 0) + 1);
+	return address => {
+		const { name } = peers.get(address) || {};
+		if (!name)
+			return shorten(address);
+		return uses.get(name) > 1 ? `${name} ${shorten(address)}` : name;
+	};
 }
 
 export const shortName = (network, address) =>
@@ -244,18 +268,18 @@ export function concerns(network) {
 	const add = (key, list, one, many) => list.length &&
 		found.push({ key, text: some(network, list, one, many), peers: list.map(peer => peer.a) });
 	for (const seed of network.seeds.filter(s => !s.up))
-		found.push({ key: seed.a, text: `Seed ${seed.name} does not answer`, peers: [] });
+		found.push({ key: seed.a, text: `Seed ${seed.name} is unreachable`, peers: [] });
 	add("silent", present(network).filter(peer => peer.state === "silent"),
-		"does not answer", "do not answer");
+		"is unreachable", "are unreachable");
 	add("cut", up.filter(peer => !largest.has(peer.a)),
-		"is cut off from the others", "are cut off from the others");
+		"is partitioned from the others", "are partitioned from the others");
 	if (network.seeds.some(seed => seed.up) && network.seeds.every(s => !(s.count > LIST_MOST)))
 		add("unlisted", up.filter(peer => peer.seeds.length === 0),
-			"is on no seed’s list", "are on no seed’s list");
-	add("slow", up.filter(peer => isSlow(network, peer)), "answers slowly", "answer slowly");
-	add("clock", up.filter(hasWrongClock), "has a wrong clock", "have wrong clocks");
+			"is not listed by any seed", "are not listed by any seed");
+	add("slow", up.filter(peer => isSlow(network, peer)), "responds slowly", "respond slowly");
+	add("clock", up.filter(hasWrongClock), "has clock skew", "have clock skew");
 	add("older", up.filter(peer => !peer.version), "runs an older version", "run an older version");
 	add("version", up.filter(peer => peer.version && peer.version !== version),
-		`runs another version than ${version}`, `run other versions than ${version}`);
+		`runs a version other than ${version}`, `run versions other than ${version}`);
 	return found;
 }

@@ -1,7 +1,8 @@
 // What stands beside and below the picture: messages, what to look at, what happened, the table.
 
 import { byId, clockTime, duration, fill, make, plural, setText, visible } from "./dom.js";
-import { byNumber, concerns, hasWrongClock, isAway, isSlow, shortName, STATES } from "./network.js";
+import { byNumber, concerns, hasWrongClock, isAway, isSlow, shortName, stateText,
+	tagsText } from "./network.js";
 
 const ROWS = 500;
 
@@ -33,7 +34,7 @@ export const messageKey = ({ origin, incarnation, seq }) => `${origin} ${incarna
 
 export function messageText(message) {
 	if (message.text === undefined)
-		return `${plural(message.size, "byte")}${message.binary ? ", not text" : ""}`;
+		return `${plural(message.size, "byte")}${message.binary ? ", binary" : ""}`;
 	return visible(message.text) + (message.cut ? " …" : "");
 }
 
@@ -54,7 +55,8 @@ export function drawMessages({ network, message }, choose) {
 		button.setAttribute("aria-pressed", item.key === chosen);
 		setText(button.firstChild, messageText(item));
 		const origin = shortName(network, item.origin);
-		setText(button.lastChild, `${clockTime(item.time)} from ${origin}`);
+		setText(button.lastChild, `${clockTime(item.time)} from ${origin}` +
+			(item.topic ? ` · ${item.topic}` : ""));
 	}));
 }
 
@@ -88,23 +90,24 @@ function clockText(peer) {
 	if (peer.clock_ms === undefined)
 		return "";
 	const seconds = (Math.abs(peer.clock_ms) / 1000).toFixed(1);
-	return hasWrongClock(peer) ? `${seconds} s ${peer.clock_ms > 0 ? "ahead" : "behind"}` : "right";
+	return hasWrongClock(peer) ? `${seconds} s ${peer.clock_ms > 0 ? "ahead" : "behind"}` : "in sync";
 }
 
-const stateText = peer =>
-	STATES[peer.state] + (peer.state === "silent" && peer.why ? `: ${peer.why}` : "");
 const versionText = peer => peer.version || (peer.state === "up" ? "older" : "");
 
 const isTimed = peer => peer.state === "up" && peer.rtt_us !== undefined;
 
 const COLUMNS = [
-	{ name: "Peer", text: peer => peer.a },
+	{ name: "Peer", text: peer => peer.name || peer.a },
+	{ name: "Address", text: peer => (peer.name ? peer.a : "") },
+	{ name: "Tags", text: tagsText },
 	{ name: "State", text: stateText, bad: isAway },
 	{ name: "Neighbors", text: peer => String(peer.neighbors.length) },
-	{ name: "Answers in",
+	{ name: "Round trip",
 		text: (peer, network) => (peer.a === network.via ? "serves this page" :
 			isTimed(peer) ? duration(peer.rtt_us / 1000) : ""),
-		order: peer => (isTimed(peer) ? peer.rtt_us : Infinity), bad: isSlow },
+		order: peer => (isTimed(peer) ? peer.rtt_us : Infinity),
+		bad: (peer, network) => isSlow(network, peer) },
 	{ name: "Clock", text: clockText, order: peer => peer.clock_ms || 0, bad: hasWrongClock },
 	{ name: "Version", text: versionText },
 	{ name: "Seeds", text: (peer, network) => `${peer.seeds.length} of ${network.seeds.length}` },
@@ -117,7 +120,7 @@ function arrivalText(network, arrival) {
 	if (!arrival)
 		return "";
 	if (arrival.hops === 0)
-		return "sent it";
+		return "origin";
 	return plural(arrival.hops, "hop") +
 		(arrival.ms === undefined ? "" : `, ${duration(arrival.ms)}`) +
 		(arrival.from ? `, from ${shortName(network, arrival.from)}` : "");
@@ -175,12 +178,15 @@ function updateRow(row, { key, peer, cells }, { network, chosen }) {
 
 export function drawTable(view, choose) {
 	const found = rows(view);
+	const peers = [...view.network.peers.values()];
+	byId("table").classList.toggle("named", peers.some(peer => peer.name));
+	byId("table").classList.toggle("tagged", peers.some(tagsText));
 	byId("table").classList.toggle("traced", Boolean(view.trace));
 	[...byId("columns").children].forEach((th, i) => th.setAttribute("aria-sort",
 		i !== sorting.column ? "none" : sorting.down ? "descending" : "ascending"));
 	whenStill(byId("rows"), () => fill(byId("rows"), found.slice(0, ROWS),
 		item => createRow(item, choose), (row, item) => updateRow(row, item, view)));
 	setText(byId("more"), found.length > ROWS ?
-		`${plural(found.length - ROWS, "more peer")}: find them by name.` :
+		`${plural(found.length - ROWS, "more peer")}: search to narrow the list.` :
 		found.length || !byId("find").value ? "" : "No peer matches.");
 }

@@ -2,6 +2,7 @@
 // path, so that a thousand of them cost little.
 
 import { fill, makeSvg, plural, set, setText } from "./dom.js";
+import { abbreviate, inset, placeLabels } from "./labels.js";
 import { FEW, newPlaces, rings, settle, spot } from "./layout.js";
 import { isAway, linkKind, shortName, STATES } from "./network.js";
 
@@ -107,8 +108,12 @@ function createPeer(picture, { key }) {
 	return peer;
 }
 
+const labelText = (network, peer) =>
+	abbreviate(shortName(network, peer.a)) + (isAway(peer) ? ` ${STATES[peer.state]}` : "");
+
 function describe(peer, arrival) {
-	return `${peer.a}, ${STATES[peer.state]}, ${plural(peer.neighbors.length, "neighbor")}` +
+	return (peer.name ? `${peer.name}, ` : "") +
+		`${peer.a}, ${STATES[peer.state]}, ${plural(peer.neighbors.length, "neighbor")}` +
 		(arrival ? `, has the message after ${plural(arrival.hops, "hop")}` : "");
 }
 
@@ -121,6 +126,7 @@ function drawPeer(picture, element, peer, hops) {
 	const above = picture.at.size <= FEW && y < picture.center.y - 1;
 	const classes = ["peer", peer.state, has && "has", arrival && arrival.hops === 0 && "origin",
 		peer.a === network.via && "via", peer.a === chosen && "chosen",
+		picture.labels.has(peer.a) && "labeled",
 		marked && (marked.has(peer.a) ? "marked" : "unmarked")];
 	set(element, { class: classes.filter(Boolean).join(" "), "aria-label": describe(peer, arrival),
 		"aria-pressed": peer.a === chosen,
@@ -129,8 +135,10 @@ function drawPeer(picture, element, peer, hops) {
 	set(area, { r: radius + 5 });
 	set(dot, { r: radius, "stroke-width": Math.min(2.5, radius / 4) });
 	setText(number, has && radius >= 8 ? String(arrival.hops) : "");
-	set(name, { y: above ? -radius - 8 : radius + 17 });
-	setText(name, shortName(network, peer.a) + (isAway(peer) ? ` ${peer.state}` : ""));
+	const label = labelText(network, peer);
+	set(name, picture.labels.get(peer.a) ||
+		{ x: inset(label, x, picture.width), y: above ? -radius - 8 : radius + 17 });
+	setText(name, label);
 }
 
 function createSeed(picture, { key }) {
@@ -153,7 +161,7 @@ function drawSeeds(picture, { network, chosen }) {
 		set(element, { transform: `translate(${x} 30)`,
 			class: `seed ${seed.up ? "up" : "silent"}${isChosen ? " chosen" : ""}`,
 			"aria-label": `Seed ${seed.name} ` +
-				(seed.up ? `lists ${plural(seed.count, "peer")}` : "does not answer") });
+				(seed.up ? `lists ${plural(seed.count, "peer")}` : "is unreachable") });
 		setText(element.children[1], seed.up ? String(seed.count) : "×");
 		setText(element.children[2], seed.name);
 	});
@@ -191,6 +199,9 @@ export function draw(picture, view) {
 		picture.moved = performance.now();
 	}
 	picture.targets = next;
+	picture.labels = placeLabels(picture, [...network.peers.values()]
+		.filter(peer => peer.name && addresses.length > FEW)
+		.map(peer => [peer.a, labelText(network, peer)]));
 	for (const a of [...picture.at.keys()].filter(address => !next.has(address)))
 		picture.at.delete(a);
 	picture.svg.classList.toggle("traced", Boolean(trace));

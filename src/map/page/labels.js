@@ -1,0 +1,43 @@
+// Shortens the labels of peers, and places those of a crowded picture without overlaps.
+
+const LENGTH_MAX = 18;
+const CHARACTER_WIDTH = 7.2; // an estimate, because measuring would force a layout in each frame
+const HEIGHT = 13;
+const PEERS_MAX = 120;
+
+// Keeps both ends: host names often differ only in their last characters.
+export function abbreviate(text) {
+	const characters = [...text];
+	return characters.length <= LENGTH_MAX ? text :
+		[...characters.slice(0, LENGTH_MAX - 8), "…", ...characters.slice(-7)].join("");
+}
+
+const halfWidth = text => text.length * CHARACTER_WIDTH / 2;
+
+// The horizontal offset that keeps a label centered at x inside the picture.
+export const inset = (text, x, width) =>
+	Math.max(halfWidth(text) + 4, Math.min(x, width - halfWidth(text) - 4)) - x;
+
+const overlap = (a, b) => Math.abs(a.x - b.x) < a.rx + b.rx && Math.abs(a.y - b.y) < a.ry + b.ry;
+
+// labels: [address, text] pairs. Returns a Map from address to the offset of the label's
+// baseline from its peer, for the labels that fit.
+export function placeLabels({ targets, radius, width }, labels) {
+	const placed = new Map();
+	if (targets.size > PEERS_MAX)
+		return placed;
+	const taken = [...targets.values()].map(at => ({ ...at, rx: radius, ry: radius }));
+	for (const [address, text] of labels) {
+		const { x, y } = targets.get(address);
+		const [rx, ry] = [halfWidth(text), HEIGHT / 2];
+		const [beside, below] = [radius + rx + 3, radius + ry + 3];
+		const box = [[0, below], [0, -below], [beside, 0], [-beside, 0]]
+			.map(([dx, dy]) => ({ x: x + dx + inset(text, x + dx, width), y: y + dy, rx, ry }))
+			.find(candidate => !taken.some(other => overlap(candidate, other)));
+		if (box) {
+			taken.push(box);
+			placed.set(address, { x: box.x - x, y: box.y - y + 4 });
+		}
+	}
+	return placed;
+}
