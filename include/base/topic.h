@@ -16,6 +16,9 @@ const char *topic_filter_fault(const char *filter);
 const char *topic_filter_add(char filter[TOPIC_FILTER_MAX],
 			     const char *pattern);
 
+/* A warning for a valid filter that looks like a mistake, or NULL. */
+const char *topic_filter_warning(const char *filter);
+
 /* An empty filter passes everything. A message without a topic (n is 0) passes
  * no other. */
 bool topic_passes(const char *filter, const char *topic, size_t n);

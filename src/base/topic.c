@@ -104,6 +104,18 @@ const char *topic_filter_add(char filter[TOPIC_FILTER_MAX], const char *pattern)
 	return NULL;
 }
 
+const char *topic_filter_warning(const char *filter)
+{
+	static const char separators[] = "./" BLANKS;
+
+	for (const char *p = filter; (p = strchr(p, '+')) != NULL; p++)
+		if ((p == filter || strchr(separators, p[-1]) != NULL) &&
+		    strchr(separators, p[1]) != NULL)
+			return "+ is not a wildcard and matches only itself; "
+			       "use * between dots, as in home.*.temp";
+	return NULL;
+}
+
 static bool matches(const char *pattern, size_t m, const char *topic, size_t n)
 {
 	size_t p = 0, t = 0;

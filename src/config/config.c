@@ -202,6 +202,8 @@ enum err config_set(struct config *c, const char *section, const char *key,
 		err = seed_set(c, key, text.data, why);
 	else
 		err = key_set(c, k, text.data, why);
+	if (err == ERR_OK && k != NULL && k->kind == KIND_TOPICS)
+		warning = topic_filter_warning(text.data);
 	buf_free(&text);
 	if (err == ERR_OK && warning != NULL)
 		*why = warning;

@@ -153,6 +153,8 @@ enum err config_parse_count(const char *text, uint64_t *out)
 static enum err parse_word(const char *const *words, const char *text,
 			   uint64_t *out)
 {
+	if (ascii_casecmp(text, "warning") == 0)
+		text = "warn";
 	for (size_t i = 0; words[i] != NULL; i++)
 		if (ascii_casecmp(words[i], text) == 0) {
 			*out = i;

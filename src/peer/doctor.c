@@ -352,11 +352,29 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 	message_clear(&a->reply);
 }
 
+/* Two entries for one seed would count twice toward a majority. */
+static void find_duplicate_seeds(struct doctor *d, const struct seed_answer *v)
+{
+	const struct config_seed *seeds = d->config->seeds;
+
+	for (size_t i = 0; i < d->config->seed_count; i++)
+		for (size_t k = 0; k < i; k++)
+			if (v[i].e == ERR_OK &&
+			    addr_equal(&v[i].who, &v[k].who))
+				findings_add(&d->findings, FINDING_WRONG,
+					     "seeds",
+					     "remove one of them from [seeds]",
+					     "%s and %s are the same seed, %s",
+					     seeds[k].name, seeds[i].name,
+					     addr_text(&v[i].who).s);
+}
+
 static void look_at_seeds(struct doctor *d)
 {
 	struct seed_answer v[CONFIG_SEEDS_MAX];
 
 	outside_ask_seeds(d->config, &d->to_seeds, &d->self.addr, v);
+	find_duplicate_seeds(d, v);
 	for (size_t i = 0; i < d->config->seed_count; i++)
 		look_at_seed(d, i, &v[i]);
 	if (d->clocks > 0)

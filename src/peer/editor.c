@@ -151,7 +151,8 @@ static unsigned char complete(EditLine *line, int key)
 	if (memchr(l->buffer, ' ', n) != NULL)
 		return el_insertstr(line, "\t") == 0 ? CC_REFRESH : CC_ERROR;
 	name = find_command(owner(line)->options.commands, l->buffer, n);
-	if (n == 0 || name == NULL || el_insertstr(line, name + n) != 0 ||
+	if (n == 0 || name == NULL ||
+	    (name[n] != '\0' && el_insertstr(line, name + n) != 0) ||
 	    el_insertstr(line, " ") != 0)
 		return CC_REFRESH_BEEP;
 	return CC_REFRESH;

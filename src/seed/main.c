@@ -39,10 +39,12 @@ int main(int argc, char **argv)
 
 	heap_settle();
 	signals_begin();
-	signal_fd = signals_block();
+	signals_defer();
+	/* Reading may block, so SIGINT and SIGTERM still end the process. */
 	status = options_read(&d.options, PROGRAM_SEED, argc, argv, environ);
 	if (status >= 0)
 		return status;
+	signal_fd = signals_block();
 	if (d.options.check) {
 		signals_let_kill();
 		return seed_daemon_check(&d);

@@ -134,6 +134,7 @@ CONFIG_TEST(reads_every_form_of_a_value)
 		    "yes|false -> no|true -> yes|off -> no|on -> yes|no|"
 		    "1 -> yes|0 -> no|YES -> yes|False -> no|On -> yes");
 	prints_each("log.level", "debug|Info -> info|WARN -> warn");
+	prints_each("log.level", "Warning -> warn");
 	prints_each("log.directory",
 		    "/a;b=1: x#y|\xc3\xa9|/a #1|/a ;b -> /a|/a # b -> /a|"
 		    "'/a b' -> /a b|\xe2\x80\x9e/a\xe2\x80\x9c -> /a|"

@@ -287,7 +287,8 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		{ "peer --json -l", "option -l needs a value" },
 		{ "peer --state-dir x", "unknown option --state-dir; did you "
 					"mean --set peer.state_dir=VALUE?" },
-		{ "peer -check", "long options begin with --, not '-check'" },
+		{ "peer -check",
+		  "long options begin with two dashes, not '-check'" },
 		{ "seed \xe2\x80\x93"
 		  "check",
 		  "'\xe2\x80\x93"

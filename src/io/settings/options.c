@@ -418,11 +418,23 @@ static int topic_error(const struct reading *r, const char *topic,
 	return usage_error(r, "--topic '", shown, after);
 }
 
+static void warn_of_topics(const struct reading *r)
+{
+	const char *warning = topic_filter_warning(r->o->topics);
+	struct buf b = { 0 };
+
+	if (warning == NULL || !r->o->receive)
+		return;
+	buf_fmt(&b, "%s: warning: --topic: %s", r->name, warning);
+	reading_complain(r, &b);
+}
+
 static int check_topics(const struct reading *r)
 {
 	const struct options *o = r->o;
 	size_t first = strcspn(o->topics, " ");
 
+	warn_of_topics(r);
 	if (o->ordered && !o->receive)
 		return usage_error(r, "--ordered needs --receive", "", "");
 	if (first > 0 && !o->send && !o->receive)
@@ -684,9 +696,9 @@ static int read_arguments(struct reading *r, int argc, char **argv)
 		if (letter == ':' || letter == '?')
 			return option_error(r, letter, argv);
 		if (optarg != NULL && lacks_dash(argv[optind - 1], optarg))
-			return usage_error(r,
-					   "long options begin with --, not '",
-					   argv[optind - 1], "'");
+			return usage_error(
+				r, "long options begin with two dashes, not '",
+				argv[optind - 1], "'");
 		status = take(r, letter, optarg);
 		if (status != GO_ON)
 			return status;
