@@ -160,6 +160,7 @@ struct config_log {
 	int64_t level;                   /* enum log_level */
 	int64_t color;                   /* enum log_color, for the files */
 	int64_t format;                  /* enum log_format */
+	bool data;                       /* message texts are logged */
 	uint64_t max_size;
 };
 

@@ -15,6 +15,7 @@ struct census_options {
 	struct log *log;              /* NULL: warnings go to stderr */
 	bool (*cancelled)(void *ctx); /* polled every 20 ms; or NULL */
 	void *ctx;
+	int64_t deadline_ms; /* then a partial list will do; 0: none */
 };
 
 struct census {
@@ -30,6 +31,10 @@ enum err MUST_CHECK census_take(struct census *out,
 				const struct census_options *o);
 void census_free(struct census *c);
 
+/* Appends the name of the member at that address, and its tags if wanted, each
+ * after two spaces. Nothing if it has none, or if c is NULL. */
+void census_label(const struct census *c, const struct addr *who, bool tags,
+		  struct buf *out);
 /* A line for each member. */
 void census_print(const struct census *c, bool json, struct buf *out);
 void census_record_text(struct buf *b, const struct member_record *m);

@@ -61,6 +61,8 @@ int seeds_moved_fd(const struct seeds *s);
 bool seeds_have_moved(struct seeds *s);
 /* and this gives a configuration the right number. */
 void seeds_spread(struct seeds *s, struct config *c);
+/* The name and tags that it registers with (base/about.h). Takes no lock. */
+const char *seeds_about(const struct seeds *s);
 /* Registers without the name and tags that are reserved now. Once at most. */
 void seeds_rename(struct seeds *s);
 

@@ -306,6 +306,8 @@ CHOICE("log", "color", log.color, colors, "always",
 	"Colors in the log files", "choice"),
 CHOICE("log", "format", log.format, formats, "text",
 	"Format of log lines", "choice"),
+BOOL("log", "data", log.data, "yes",
+	"Include the beginning of each message's text in the log", "choice"),
 SIZE("log", "max_size", log.max_size, 4 * KB, 64 * GB, "10M",
 	"Size at which a log file is rotated; one old file is kept", "guess"),
 

@@ -25,7 +25,7 @@ static struct member *member_of(seedpeer *p)
 
 static int show_peers(void *ctx, const struct prompt_request *q, struct buf *b)
 {
-	report_peers(member_of(ctx), q->json, b);
+	report_peers(member_of(ctx), q->json, NULL, b);
 	return EXIT_DONE;
 }
 

@@ -70,8 +70,8 @@ enum err map_print(struct map *m, bool json, struct buf *out)
 	struct shown s;
 	enum err e = ERR_NOT_FOUND;
 
-	survey_wait(&m->network);
-	if (survey_open(&m->network, &s) && s.heard) {
+	survey_wait(&m->network, &s);
+	if (s.heard) {
 		e = ERR_OK;
 		if (json)
 			buf_char(out, '{');
@@ -169,9 +169,8 @@ enum err map_print_trace(struct map *m, const struct msg_look *what,
 		if (!all)
 			poll(NULL, 0, AGAIN_MS);
 		buf_reset(out);
-		survey_wait(s);
-		if (survey_open(s, &shown))
-			e = put_trace(&shown, json, out, &all);
+		survey_wait(s, &shown);
+		e = put_trace(&shown, json, out, &all);
 		survey_close(s);
 	} while (!all && !atomic_load(&m->stopped) && clock_ms() < deadline_ms);
 	mutex_lock(&m->mu);

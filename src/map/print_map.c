@@ -91,6 +91,16 @@ static void put_links(struct buf *b, const struct picture *p,
 	buf_char(b, ']');
 }
 
+static void put_about(struct buf *b, const char *text)
+{
+	struct about about = about_split(text);
+
+	buf_str(b, ",\"name\":");
+	buf_json(b, about.name, strlen(about.name));
+	buf_str(b, ",\"tags\":");
+	about_tags_json(about.tags, b);
+}
+
 static void put_peer(struct buf *b, const struct picture *p,
 		     const struct peer_seen *peer)
 {
@@ -108,6 +118,8 @@ static void put_peer(struct buf *b, const struct picture *p,
 				    a->wall_ms));
 	if (v != NULL && v->version[0] != '\0')
 		buf_fmt(b, ",\"version\":\"%s\"", v->version);
+	if (v != NULL && v->about[0] != '\0')
+		put_about(b, v->about);
 	put_listing(b, peer->listed);
 	put_links(b, p, v);
 	buf_char(b, '}');
@@ -181,6 +193,20 @@ static void put_edges(struct buf *b, const struct picture *p, size_t at)
 	}
 }
 
+/* A valid name or tag has no character that is special in a quoted label. */
+static void put_label(struct buf *b, const struct peer_seen *peer)
+{
+	const struct msg_view *v = picture_view(&peer->target);
+	struct about about;
+
+	if (v == NULL || v->about[0] == '\0')
+		return;
+	about = about_split(v->about);
+	buf_fmt(b, " [label=\"%s%s%s%s%s\"]", about.name,
+		about.name[0] != '\0' ? "\\n" : "", addr_text(&peer->addr).s,
+		about.tags[0] != '\0' ? "\\n" : "", about.tags);
+}
+
 static void put_node(struct buf *b, const struct target *t)
 {
 	if (picture_view(t) != NULL)
@@ -203,6 +229,7 @@ void print_map_dot(const struct shown *s, struct buf *out)
 	buf_str(out, "\tnode [shape=ellipse];\n");
 	for (size_t i = 0; i < p->peer_count; i++) {
 		buf_fmt(out, "\t\"%s\"", addr_text(&p->peers[i].addr).s);
+		put_label(out, &p->peers[i]);
 		put_node(out, &p->peers[i].target);
 	}
 	for (size_t i = 0; i < p->peer_count; i++)

@@ -75,7 +75,7 @@ static void answer_trace(struct map *m, const struct http_request *q,
 			 &what.origin.incarnation) ||
 	    !read_number(http_argument(q, "seq"), &what.seq)) {
 		http_say(a, HTTP_BAD_REQUEST,
-			 "write /trace?origin=HOST:PORT&incarnation=N&seq=N");
+			 "usage: /trace?origin=HOST:PORT&incarnation=N&seq=N");
 		return;
 	}
 	a->type = "application/json";
@@ -101,16 +101,16 @@ static bool may_say(const struct map *m, const struct http_request *q,
 
 	if (map_config(m)->http.page != PAGE_TALK)
 		http_say(a, HTTP_FORBIDDEN,
-			 "only looking is allowed; set [http] page = talk");
+			 "the page is read-only; set [http] page = talk");
 	else if (m->host.say == NULL)
 		http_say(a, HTTP_UNAVAILABLE,
-			 "a seed carries no messages; ask a peer's page");
+			 "a seed carries no messages; use a peer's page");
 	else if (q->content_type == NULL ||
 		 strcasecmp(q->content_type, type) != 0)
 		http_say(a, HTTP_UNSUPPORTED_TYPE,
-			 "send it as application/octet-stream");
+			 "Content-Type must be application/octet-stream");
 	else if (q->body_bytes == 0)
-		http_say(a, HTTP_BAD_REQUEST, "there is nothing to send");
+		http_say(a, HTTP_BAD_REQUEST, "the message is empty");
 	else if (q->body_bytes > HTTP_BODY_MAX)
 		http_say(a, HTTP_TOO_LARGE,
 			 "the message has more than 4,096 bytes");

@@ -410,7 +410,7 @@ void survey_close(struct survey *s)
 	mutex_unlock(&s->mu);
 }
 
-void survey_wait(struct survey *s)
+void survey_wait(struct survey *s, struct shown *out)
 {
 	int64_t deadline_ms = clock_ms() + WAIT_MS;
 
@@ -420,7 +420,10 @@ void survey_wait(struct survey *s)
 		cond_wait_until(&s->changed, &s->mu, clock_ms() + LONG_MS);
 		call_more_locked(s);
 	}
-	mutex_unlock(&s->mu);
+	s->looked_ms = clock_ms();
+	out->heard = s->heard;
+	if (!show(&s->now, s->looked_ms, out))
+		picture_finish(&s->now);
 }
 
 bool survey_turn_to(struct survey *s, const struct msg_look *what)

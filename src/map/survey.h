@@ -44,8 +44,9 @@ void survey_free(struct survey *s); /* when no worker is left */
  * nothing is yet, ask again. To be closed in any case. */
 bool survey_open(struct survey *s, struct shown *out) ACQUIRES(s->mu);
 void survey_close(struct survey *s) RELEASES(s->mu);
-/* A new round, and waits until everybody was asked, some seconds at most. */
-void survey_wait(struct survey *s);
+/* Like survey_open, but runs a new round and waits for it, some seconds at
+ * most. *out is that round, however long it took. */
+void survey_wait(struct survey *s, struct shown *out) ACQUIRES(s->mu);
 /* Follows another message from now on. False: it is at work. */
 bool survey_turn_to(struct survey *s, const struct msg_look *what);
 /* After pool_stop: no worker is left, or one does not wake up (false). */

@@ -24,9 +24,12 @@ static enum err await_list(struct watch *w, const struct census_options *o)
 {
 	enum watch_state state;
 
-	while ((state = watch_wait(w, clock_ms() + POLL_MS)) == WATCH_READING)
+	while ((state = watch_wait(w, clock_ms() + POLL_MS)) == WATCH_READING) {
 		if (o->cancelled != NULL && o->cancelled(o->ctx))
 			return ERR_STOPPED;
+		if (o->deadline_ms != 0 && clock_ms() >= o->deadline_ms)
+			return ERR_OK;
+	}
 	return state == WATCH_READY ? ERR_OK : ERR_NOT_FOUND;
 }
 
@@ -68,6 +71,23 @@ void census_free(struct census *c)
 {
 	free(c->members);
 	*c = (struct census){ 0 };
+}
+
+void census_label(const struct census *c, const struct addr *who, bool tags,
+		  struct buf *out)
+{
+	const struct member_record key = { .id.addr = *who }, *m = NULL;
+	struct about about;
+
+	if (c != NULL && c->count > 0)
+		m = bsearch(&key, c->members, c->count, sizeof key, by_address);
+	if (m == NULL)
+		return;
+	about = about_split(m->about);
+	if (about.name[0] != '\0')
+		buf_fmt(out, "  %s", about.name);
+	if (tags && about.tags[0] != '\0')
+		buf_fmt(out, "  %s", about.tags);
 }
 
 struct widths {

@@ -167,6 +167,8 @@ void hub_view_locked(struct hub *h, int64_t now_ms, const struct msg_look *m,
 	node_view(h->node, now_ms, m, peers, &out->view);
 	memcpy(out->view.version, SEEDPEER_VERSION, sizeof SEEDPEER_VERSION);
 	out->view.time_ms = clock_wall_ms();
+	if (h->me->seeds != NULL)
+		strcpy(out->view.about, seeds_about(h->me->seeds));
 }
 
 void hub_show_locked(struct hub *h, struct link *l, const struct msg_look *m,

@@ -18,6 +18,7 @@ struct piece {
 struct lines {
 	struct slice v;
 	struct piece before, after; /* the seq */
+	bool data;
 };
 
 static inline char *add_number(char *at, const struct piece *name,
@@ -53,6 +54,8 @@ static size_t describe(void *ctx, size_t index, char text[LOG_DETAILS_MAX])
 	char *at =
 		add_number(add_number(text, &l->before, seq), &l->after, bytes);
 
+	if (!l->data)
+		return (size_t)(at - text);
 	*at++ = ' ';
 	if (batch_item(b, seq)->base64_at > 0)
 		at += add_binary(b, seq, at, shown);
@@ -61,12 +64,14 @@ static size_t describe(void *ctx, size_t index, char text[LOG_DETAILS_MAX])
 	return (size_t)(at - text);
 }
 
-void message_log(struct log *log, const struct slice *v,
+void message_log(const struct member *me, const struct slice *v,
 		 const struct addr *from)
 {
-	struct lines l = { *v, { "seq=", 4 }, { " bytes=", 7 } };
+	struct lines l = {
+		*v, { "seq=", 4 }, { " bytes=", 7 }, me->config->log.data
+	};
 
-	if (!log_wants(log, LOG_INFO))
+	if (!log_wants(me->log, LOG_INFO))
 		return;
 	if (from != NULL) {
 		l.before.n = (size_t)snprintf(
@@ -75,5 +80,5 @@ void message_log(struct log *log, const struct slice *v,
 		l.after.n = (size_t)snprintf(l.after.text, sizeof l.after.text,
 					     " hops=%u bytes=", v->batch->hops);
 	}
-	log_messages(log, from, (size_t)slice_count(v), describe, &l);
+	log_messages(me->log, from, (size_t)slice_count(v), describe, &l);
 }

@@ -3,11 +3,11 @@
 #ifndef MEMBER_MESSAGE_LOG_H
 #define MEMBER_MESSAGE_LOG_H
 
-#include "io/log.h"
+#include "member/member.h"
 #include "wire/batch.h"
 
 /* from: the neighbor, or NULL for messages that were published here. */
-void message_log(struct log *log, const struct slice *v,
+void message_log(const struct member *me, const struct slice *v,
 		 const struct addr *from);
 
 #endif

@@ -150,8 +150,7 @@ static enum err publish(struct member *me, const struct proxy *proxy,
 		for (size_t i = 0; i < count; i++)
 			proxy->ids[i] = batch_id(b, b->first + i);
 	if (count > 0)
-		message_log(me->log,
-			    &(struct slice){ b, sent->first, sent->last },
+		message_log(me, &(struct slice){ b, sent->first, sent->last },
 			    NULL);
 	batch_release(b);
 	return e != ERR_OK ? e : unmade;

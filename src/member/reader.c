@@ -200,7 +200,7 @@ static void log_batch(struct member *me, const struct link *l,
 
 	for (size_t n = news->len / sizeof *v; n > 0; n--, v++)
 		if (v->batch == a->messages) {
-			message_log(me->log, v, &l->who);
+			message_log(me, v, &l->who);
 			others -= slice_count(v);
 		}
 	for (; others > 0 && log_wants(me->log, LOG_DEBUG); others--)

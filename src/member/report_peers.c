@@ -24,11 +24,11 @@ static void show_neighbor(struct buf *b, const struct neighbor *v,
 		v->dialed ? "dialed" : "accepted");
 	report_time(b, since_ms);
 	if (v->rtt_ms < 0)
-		buf_str(b, "  rtt -\n");
+		buf_str(b, "  rtt -");
 	else if (v->rtt_ms == 0)
-		buf_str(b, "  rtt <1 ms\n");
+		buf_str(b, "  rtt <1 ms");
 	else
-		buf_fmt(b, "  rtt %lld ms\n", (long long)v->rtt_ms);
+		buf_fmt(b, "  rtt %lld ms", (long long)v->rtt_ms);
 }
 
 static void neighbor_json(struct buf *b, const struct neighbor *v,
@@ -43,9 +43,9 @@ static void neighbor_json(struct buf *b, const struct neighbor *v,
 		address, (unsigned long long)v->id.incarnation,
 		v->dialed ? "true" : "false", (long long)since_ms);
 	if (v->rtt_ms < 0)
-		buf_str(b, "null}\n");
+		buf_str(b, "null}");
 	else
-		buf_fmt(b, "%lld}\n", (long long)v->rtt_ms);
+		buf_fmt(b, "%lld}", (long long)v->rtt_ms);
 }
 
 /* What a seed said of it is all that is known. */
@@ -58,7 +58,8 @@ static void show_alone(struct buf *b, struct member *me)
 			    : "and no seed knows another peer");
 }
 
-void report_peers(struct member *me, bool json, struct buf *b)
+void report_peers(struct member *me, bool json, const struct census *names,
+		  struct buf *b)
 {
 	struct neighbor v[LINK_SLOTS];
 	size_t n = hub_neighbors(me->hub, v);
@@ -68,7 +69,11 @@ void report_peers(struct member *me, bool json, struct buf *b)
 		show_alone(b, me);
 	else if (!json)
 		buf_fmt(b, "%zu neighbor%s\n", n, n == 1 ? "" : "s");
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
 		(json ? neighbor_json
 		      : show_neighbor)(b, &v[i], began_ms + v[i].since_ms);
+		if (!json)
+			census_label(names, &v[i].id.addr, true, b);
+		buf_char(b, '\n');
+	}
 }

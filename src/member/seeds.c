@@ -570,6 +570,11 @@ void seeds_report(struct seeds *s, const struct effect *e)
 
 /* --- life ------------------------------------------------------------- */
 
+const char *seeds_about(const struct seeds *s)
+{
+	return s->about;
+}
+
 void seeds_rename(struct seeds *s)
 {
 	struct about about = s->me->config->peer.about;

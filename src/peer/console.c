@@ -1,5 +1,6 @@
 #include "peer/console.h"
 
+#include "io/clock.h"
 #include "io/evidence.h"
 #include "member/census.h"
 #include "member/hub.h"
@@ -12,24 +13,59 @@
 #include "wire/codec.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #define TEXT_SHOWN 200 /* bytes of a message in the list of `2` */
 #define ID_SHOWN 12    /* hex digits: enough for `get` */
 #define PREFIX_MIN 6
+#define NAMES_WAIT_MS 500
+
+static bool is_ending(void *ctx)
+{
+	struct peer *p = ctx;
+
+	return atomic_load(&p->status) >= 0;
+}
+
+static struct census_options census_options_of(struct peer *p)
+{
+	return (struct census_options){ .config = p->member.config,
+					.keys = p->member.to_seeds.keys,
+					.log = p->member.log,
+					.cancelled = is_ending,
+					.ctx = p };
+}
+
+/* Empty unless the answer goes to a terminal and a seed responds in time. */
+static struct census fetch_names(struct peer *p, const struct prompt_request *q)
+{
+	struct census_options o = census_options_of(p);
+	struct census names = { 0 };
+
+	o.deadline_ms = clock_ms() + NAMES_WAIT_MS;
+	if (q->terminal)
+		(void)!census_take(&names, &o);
+	return names;
+}
 
 static int show_peers(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	struct peer *p = ctx;
+	struct census names = fetch_names(p, q);
 
-	report_peers(&p->member, q->json, b);
+	report_peers(&p->member, q->json, &names, b);
+	census_free(&names);
 	return EXIT_DONE;
 }
 
-static void show_message(struct buf *b, const struct history_entry *e)
+/* names: NULL for the format that scripts parse, without name and topic. */
+static void show_message(struct buf *b, const struct history_entry *e,
+			 const struct census *names)
 {
 	const struct batch *of = e->v.batch;
 	uint64_t seq = e->v.first;
 	char id[HASH_HEX + 1], origin[ADDR_TEXT_MAX];
+	struct plain_text topic = batch_topic(of, seq);
 	struct hash hash = batch_id(of, seq);
 	struct message m;
 	size_t n, shown;
@@ -39,9 +75,12 @@ static void show_message(struct buf *b, const struct history_entry *e)
 	addr_format(&of->run.addr, origin);
 	buf_str(b, "  ");
 	report_time(b, e->wall_ms);
-	buf_fmt(b, "  %-8s  %s  seq %llu  %.*s  hops %u  ",
-		e->sent ? "sent" : "received", origin, (unsigned long long)seq,
+	buf_fmt(b, "  %-8s  %s", e->sent ? "sent" : "received", origin);
+	census_label(names, &of->run.addr, false, b);
+	buf_fmt(b, "  seq %llu  %.*s  hops %u  ", (unsigned long long)seq,
 		ID_SHOWN, id, (unsigned)of->hops);
+	if (names != NULL && topic.n > 0)
+		buf_fmt(b, "[%.*s]  ", (int)topic.n, topic.at);
 	shown = n < TEXT_SHOWN ? n : TEXT_SHOWN;
 	if (data != NULL)
 		buf_visible(b, data, shown);
@@ -59,15 +98,20 @@ static int show_messages(void *ctx, const struct prompt_request *q,
 			 struct buf *b)
 {
 	struct peer *p = ctx;
+	struct census names = fetch_names(p, q);
 	struct history_entry v[HISTORY_MAX];
 	unsigned n = history_copy(&p->member.history, v);
 
 	if (!q->json)
 		buf_fmt(b, "%u message%s\n", n, n == 1 ? "" : "s");
 	for (unsigned i = 0; i < n; i++) {
-		(q->json ? message_json : show_message)(b, &v[i]);
+		if (q->json)
+			message_json(b, &v[i]);
+		else
+			show_message(b, &v[i], q->terminal ? &names : NULL);
 		batch_release(v[i].v.batch);
 	}
+	census_free(&names);
 	return EXIT_DONE;
 }
 
@@ -215,22 +259,10 @@ static int show_trace(void *ctx, const struct prompt_request *all,
 	return tracer_show(ctx, digits, q.bytes, q.json, b);
 }
 
-static bool is_ending(void *ctx)
-{
-	struct peer *p = ctx;
-
-	return atomic_load(&p->status) >= 0;
-}
-
 static int show_members(void *ctx, const struct prompt_request *q,
 			struct buf *b)
 {
-	const struct member *me = &((struct peer *)ctx)->member;
-	struct census_options o = { .config = me->config,
-				    .keys = me->to_seeds.keys,
-				    .log = me->log,
-				    .cancelled = is_ending,
-				    .ctx = ctx };
+	struct census_options o = census_options_of(ctx);
 
 	return census_command(&o, q, b);
 }
@@ -271,27 +303,26 @@ static int leave(void *ctx, const struct prompt_request *q, struct buf *b)
 
 const struct prompt_command console_commands[] = {
 	{ "peers", "1, peers",
-	  "the neighbors: address, who dialed, since when, round-trip time",
+	  "list the neighbors: address, direction, start, round-trip time",
 	  show_peers },
-	{ "messages", "2, messages", "the last messages, newest last",
+	{ "messages", "2, messages", "list recent messages, newest last",
 	  show_messages },
 	{ "exit", "3, exit", "leave the network (also leave, quit, Ctrl-C)",
 	  leave },
 	{ "send", "send TEXT",
-	  "publish TEXT to everybody; with a topic: send -t TOPIC TEXT",
+	  "publish TEXT to all peers; with a topic: send -t TOPIC TEXT",
 	  do_send },
-	{ "get", "get ID", "show a message by its id, or the beginning of it",
-	  do_get },
-	{ "trace", "trace ID",
-	  "the way a message took: who had it when, and from whom",
+	{ "get", "get ID", "show a message by its id or an id prefix", do_get },
+	{ "trace", "trace ID", "show the path of a message, with arrival times",
 	  show_trace },
-	{ "members", "members", "all members of the network", show_members },
-	{ "status", "status", "all counters, as one line of JSON",
+	{ "members", "members", "list all members of the network",
+	  show_members },
+	{ "status", "status", "print all counters as one line of JSON",
 	  show_status },
 	{ "why", "why ADDRESS",
-	  "what is known of a peer, and why its link ended", show_evidence },
+	  "show a peer's history, and why its link closed", show_evidence },
 	{ "loglevel", "loglevel [L]",
-	  "show or set what is logged: error, warn, info or debug",
+	  "show or set the log level: error, warn, info or debug",
 	  set_log_level },
 	{ "1", NULL, NULL, show_peers },
 	{ "2", NULL, NULL, show_messages },
@@ -304,7 +335,10 @@ const struct prompt_command console_commands[] = {
 bool console_line(struct peer *p, const char *line, size_t n)
 {
 	struct buf b = { 0 };
-	int status = prompt_run(console_commands, p, line, n, false, &b);
+	int status =
+		isatty(p->out_fd)
+			? prompt_run_terminal(console_commands, p, line, n, &b)
+			: prompt_run(console_commands, p, line, n, false, &b);
 
 	if (b.len > 0 || b.failed)
 		output_text(p->output, &b);

@@ -61,6 +61,10 @@ static void put_message(struct buf *b, const struct slice *one, bool text)
 		(unsigned long long)m.message.origin.incarnation,
 		(unsigned long long)m.message.seq, (long long)m.message.time_ms,
 		m.message.data_bytes);
+	if (m.message.topic.n > 0) {
+		buf_str(b, ",\"topic\":");
+		buf_json(b, m.message.topic.at, m.message.topic.n);
+	}
 	if (text)
 		put_text(b, &m.message);
 	buf_char(b, '}');
@@ -105,7 +109,7 @@ int tracer_follow(struct peer *p, const struct range *said, bool json,
 		return EXIT_DONE;
 	buf_fmt(out, "%s\n",
 		e == ERR_NOT_FOUND ? "no peer holds that message any more"
-		: e == ERR_FULL    ? "too many messages are followed; try again"
+		: e == ERR_FULL    ? "too many traces are running; try again"
 				   : err_text(e));
 	return EXIT_FAILED;
 }

@@ -226,6 +226,9 @@ static void write_value(struct writer *w, const struct field *f,
 	case KIND_DIGITS:
 		write_digits(w, *(const char *const *)at, f->hi);
 		break;
+	case KIND_ABOUT_ARRAY:
+		write_about(w, at);
+		break;
 	case KIND_ABOUT:
 		write_about(w, *(const char *const *)at);
 		break;
@@ -243,7 +246,7 @@ static void write_value(struct writer *w, const struct field *f,
 
 static bool is_written(const struct field *f, const struct message *m)
 {
-	static const char zero[NETWORK_MAX]; /* the largest of these */
+	static const char zero[ABOUT_MAX + 1]; /* the largest of these */
 	const bool *flag = (const bool *)((const char *)m + f->flag);
 
 	switch (f->presence) {

@@ -23,8 +23,9 @@ enum kind {
 	KIND_RUNS,
 	KIND_MEMBERS,
 	KIND_AGES,
-	KIND_ABOUT, /* a pointer to a text of base/about.h */
-	KIND_DATA,  /* with "encoding" behind it */
+	KIND_ABOUT,       /* a pointer to a text of base/about.h */
+	KIND_ABOUT_ARRAY, /* the same text, stored in the struct */
+	KIND_DATA,        /* with "encoding" behind it */
 };
 
 enum presence {

@@ -564,6 +564,27 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	return 0;
 }
 
+enum err census_take(struct census *out, const struct census_options *o)
+{
+	(void)o;
+	*out = (struct census){ 0 };
+	return ERR_NOT_FOUND;
+}
+
+void census_free(struct census *c)
+{
+	(void)c;
+}
+
+void census_label(const struct census *c, const struct addr *who, bool tags,
+		  struct buf *out)
+{
+	(void)c;
+	(void)who;
+	(void)tags;
+	(void)out;
+}
+
 int census_command(const struct census_options *o,
 		   const struct prompt_request *q, struct buf *out)
 {

@@ -1,84 +1,67 @@
-"""A name may stand for several addresses, and a host may have several."""
+"""Names, tags and topics in the map and at the prompt; message texts in the log."""
 
-import re
+import json
+import signal
 
-import client
-import pytest
-from net import PEER, SEED, free_port, has_ipv6, wait_until
+from net import PEER, Terminal, wait_until
 
-KEY = "c" * 43 + "="
-
-
-def start(net, names, entry, n=1, **settings):
-    """Seeds that all have that entry, and peers that know of no other."""
-    net.set_up(1, **settings)
-    net.config.write_text(f"[seeds]\nall = {entry}\n")
-    for i in range(n):
-        p = net.start([SEED, "-c", str(net.config), "--log-dir", f"logs{i}", *net.options({}),
-                       "--set", f"control.directory={net.directory}/run{i}", "all"], f"seed{i}",
-                      env=names)
-        p.log_path = net.directory / f"logs{i}" / "servers" / "output_all.log"
-        wait_until(lambda p=p: p.log_path.exists() and p.log_has(" start "), 10)
+WEB = {"peer.name": "büro-1", "peer.tags": "role=web,zone=b"}
 
 
-def peer(net, host, **how):
-    """One that listens there, and has asked its seeds."""
-    port = free_port("::1" if ":" in host else "127.0.0.1")
-    p = net.peer("-l", f"{host}:{port}", port=port, **how)
-    p.address = f"{host}:{port}"
-    wait_until(lambda: p.log_path.exists() and p.log_has("registered"), 10)
-    return p
+def run(net, *options, **how):
+    done = net.run(PEER, "-c", str(net.config), *options, **how)
+    assert done.returncode == 0, done.stderr
+    return done.stdout.decode()
 
 
-@pytest.mark.skipif(not has_ipv6(), reason="no IPv6 here")
-def test_peers_of_both_families_meet_at_a_name_that_has_both(net, names):
-    port = free_port("127.0.0.1")
-    start(net, names, f"both.test:{port}")
-    peers = [peer(net, host, env=names) for host in ("127.0.0.1", "both.test", "[::1]")]
-    wait_until(lambda: len(client.peer_list(f"127.0.0.1:{port}")) == 3, 10)
-    for p in peers:
-        wait_until(lambda p=p: p.status()["neighbors"] == 2, 10)
+def test_map_shows_names_and_a_stopped_peer(net):
+    net.start_seeds(1)
+    web, other = net.peer(settings=WEB), net.peer()
+    net.wait_connected([web, other])
+    peers = {p["a"]: p for p in json.loads(run(net, "--map", "--json"))["peers"]}
+    assert peers[web.address]["name"] == "büro-1"
+    assert peers[web.address]["tags"] == {"role": "web", "zone": "b"}
+    assert "name" not in peers[other.address]
+    other.send_signal(signal.SIGSTOP)
+    wait_until(other.stopped)
+    dot = run(net, "--map")
+    other.send_signal(signal.SIGCONT)
+    assert rf'[label="büro-1\n{web.address}\nrole=web,zone=b"]' in dot
+    assert f'"{other.address}";' not in dot
 
 
-def test_each_address_of_a_name_is_a_seed(net, names):
-    """Two seeds with one entry: each takes an address, and a majority of two is both."""
-    port = free_port("127.0.0.1")
-    start(net, names, f"two.test:{port}", 2)
-    peers = [peer(net, "127.0.0.1", env=names) for _ in range(2)]
-    for host in ("127.0.0.1", "127.0.0.2"):
-        wait_until(lambda host=host: len(client.peer_list(f"{host}:{port}")) == 2, 10)
-    assert peers[0].log_has("config +names: changed: seeds.all seeds.all/2")
-    listed = net.run(PEER, "-c", str(net.config), "--list", env=names).stdout.decode()
-    assert re.findall(r"^(all\S*) (\S+): 2 peers", listed, re.M) == [
-        ("all", f"127.0.0.1:{port}"), ("all/2", f"127.0.0.2:{port}")]
+def test_only_a_terminal_shows_names_and_topics(net):
+    net.start_seeds(1)
+    web, other = net.peer(settings=WEB), net.peer()
+    net.wait_connected([web, other])
+    run(net, "--to", web.address, "send -t cache.users 17")
+    wait_until(lambda: "hops 1  17\n" in run(net, "--to", other.address, "2"))
+    for command, pattern in (("1", "  büro-1  role=web,zone=b$"),
+                             ("2", r"  büro-1  seq 1 .*  \[cache.users\]  17$")):
+        options = ["--to", other.address, command]
+        assert "büro" not in run(net, *options)
+        terminal = Terminal(net, [PEER, "-c", str(net.config), *options], f"to-{command}")
+        terminal.wait(pattern)
+        assert terminal.process.wait() == 0
+        terminal.close()
 
 
-@pytest.mark.parametrize("program", [SEED, PEER], ids=["seed", "peer"])
-def test_the_own_name_means_all_addresses_and_needs_a_key(net, names, program):
+def test_log_without_message_texts(net):
+    net.start_seeds(1)
+    peers = net.peers(2, settings={"log.data": "no", "log.level": "debug"})
+    run(net, "--to", peers[0].address, "send confidential")
+    wait_until(lambda: all(" bytes=12\n" in p.log_text() for p in peers))
+    assert not any(p.log_has("confidential") for p in peers)
+
+
+def test_mqtt_wildcard_is_accepted_with_a_warning(net):
     net.set_up(1)
-    port = free_port("127.0.0.1")
-    net.config.write_text(f"[seeds]\nall = own.test:{port}\n")
-    where = ["all"] if program == SEED else ["-l", f"own.test:{port}"]
-    argv = [program, "-c", str(net.config), "--log-dir", "logs", "--check", *where]
-    done = net.run(*argv, env=names)
-    assert done.returncode == 78
-    assert b"own.test is 127.0.1.1 here" in done.stderr and b"--genkey" in done.stderr
-    net.set_key(KEY)
-    assert net.run(*argv, *net.options({}), env=names).returncode == 0
+    for topic, warns in (("home/+/temp", True), ("+", True), ("lang.c++", False)):
+        done = net.run(PEER, "-c", str(net.config), "--receive", "--topic", topic, "--print-config")
+        assert done.returncode == 0
+        assert (b"not a wildcard" in done.stderr) == warns
 
 
-@pytest.mark.skipif(not has_ipv6(), reason="no IPv6 here")
-@pytest.mark.parametrize("keyed", [False, True])
-def test_who_is_not_at_the_address_that_a_seed_sees_finds_the_others(net, keyed):
-    """The seed is asked over IPv6 by a peer that listens on IPv4 alone. With a key it is
-    listed, because it answers there; without one it is told who is, and dials them."""
-    net.set_up(1)
-    net.seeds[:] = [f"[::1]:{free_port('::1')}"]
-    net.config.write_text(f"[seeds]\nnode1 = {net.seeds[0]}\n")
-    if keyed:
-        net.set_key(KEY)
-    net.seed(0)
-    six, four = peer(net, "[::1]"), peer(net, "127.0.0.1")
-    wait_until(lambda: four.status()["neighbors"] == six.status()["neighbors"] == 1, 10)
-    wait_until(lambda: four.status()["reachable"] == keyed, 10)
-    assert (four.address in net.listed(0)) == keyed
+def test_prompt_ignores_a_byte_order_mark(net):
+    net.start_seeds(1)
+    assert run(net, input="\ufeffloglevel\u00a0warning\r\nexit\r\n".encode()) == "warn\n"

@@ -54,7 +54,7 @@ static void drop(struct client *k)
 
 struct request {
 	struct buf command;
-	bool json;
+	bool json, terminal;
 };
 
 /* NULL, or what is wrong with it. */
@@ -71,6 +71,8 @@ static const char *read_request(const char *line, size_t n, struct request *q)
 
 		if (scan_text_is(&m->key, "json", 4))
 			q->json = m->kind == 't';
+		if (scan_text_is(&m->key, "terminal", 8))
+			q->terminal = m->kind == 't';
 		if (!scan_text_is(&m->key, "command", 7) || m->kind != '"')
 			continue;
 		there = true;
@@ -116,6 +118,10 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 		status = c->relay(c->ctx,
 				  q.command.data + strlen(CONTROL_RELAY),
 				  is_owner(k->fd), text);
+	else if (q.terminal && !q.json)
+		status =
+			prompt_run_terminal(c->commands, c->ctx, q.command.data,
+					    q.command.len, text);
 	else
 		status = prompt_run(c->commands, c->ctx, q.command.data,
 				    q.command.len, q.json, text);

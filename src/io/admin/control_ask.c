@@ -153,6 +153,8 @@ static void add_request(struct buf *b, const char *first,
 		b->failed = true;
 	else
 		buf_json(b, line.data, line.len);
+	if (isatty(STDOUT_FILENO))
+		buf_str(b, ",\"terminal\":true");
 	buf_fmt(b, ",\"json\":%s}\n", o->json ? "true" : "false");
 	buf_free(&line);
 }

@@ -21,13 +21,13 @@ static struct words split(const char *line, size_t n)
 
 	while (n > 0 && (line[n - 1] == '\r' || line[n - 1] == '\n'))
 		n--;
-	while (i < n && (line[i] == ' ' || line[i] == '\t'))
-		i++;
+	while (i < n && typed_blank(line + i, n - i) > 0)
+		i += typed_blank(line + i, n - i);
 	w.name = line + i;
-	while (i < n && line[i] != ' ' && line[i] != '\t')
+	while (i < n && typed_blank(line + i, n - i) == 0)
 		i++;
 	w.name_n = (size_t)(line + i - w.name);
-	w.q.text = line + (i < n ? i + 1 : n);
+	w.q.text = line + (i < n ? i + typed_blank(line + i, n - i) : n);
 	w.q.bytes = (size_t)(line + n - w.q.text);
 	return w;
 }
@@ -108,6 +108,15 @@ int prompt_run(const struct prompt_command *table, void *ctx, const char *line,
 	return status;
 }
 
+int prompt_run_terminal(const struct prompt_command *table, void *ctx,
+			const char *line, size_t n, struct buf *out)
+{
+	struct words w = split(line, n);
+
+	w.q.terminal = true;
+	return w.name_n > 0 ? run(table, ctx, &w, out) : EXIT_DONE;
+}
+
 bool prompt_knows(const struct prompt_command *table, const char *name)
 {
 	if (*name >= '0' && *name <= '9')
@@ -136,6 +145,8 @@ int prompt_loglevel(struct log *l, const struct prompt_request *q,
 		buf_str(out, "there is no log\n");
 		return EXIT_FAILED;
 	}
+	if (is_word("warning", word.text, word.bytes))
+		word.bytes = strlen("warn");
 	if (word.bytes > 0) {
 		while (level <= LOG_DEBUG &&
 		       !is_word(log_level_name((enum log_level)level),
