@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Shows a whole network at work: installs what is missing, builds, starts the
+# Runs a local network: installs missing dependencies, builds, starts the
 # seeds of config.ini and some peers, shows that a message survives a crash of
-# all peers, and hands you one more at its prompt. That one also shows the
-# network in a browser, at the address that is printed.
+# all peers, and opens the prompt of one more peer. That peer also serves a
+# page that shows the network; its URL is printed.
 #
 # usage: scripts/demo.sh [--peers N] [--seconds S]
 #   --peers N     this many peers in the background (default 5)
@@ -10,9 +10,9 @@
 #                 the tour has ended, whichever is later
 #
 # Without a terminal it plays the tour too, in at most 30 s once built: shows
-# `1` and `2`, sends a message, kills a peer, and looks whether everybody
-# noticed. Everything it started is stopped when it ends, or at Ctrl-C.
-# exit status: 0 all of it worked, 1 something did not, 2 wrong usage.
+# `1` and `2`, sends a message, kills a peer, and checks that the seeds
+# remove it. Everything it started is stopped when it ends, or at Ctrl-C.
+# exit status: 0 success, 1 a step failed, 2 usage error.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
@@ -90,7 +90,7 @@ choose_ports() {
 		! port_taken "${address##*:}" || taken+=" ${address##*:}"
 	done <<<"$entries"
 	[ -n "$taken" ] || return 0
-	echo "Another network has port$taken: this one takes free ports, logs in $directory."
+	echo "Ports in use:$taken. Using free ports instead; logs are in $directory."
 	logs=$directory
 	DAEMON_OPTIONS+=(--log-dir "$logs")
 	while read -r name address; do
@@ -103,7 +103,8 @@ choose_ports() {
 choose_page() {
 	page=8080
 	! port_taken $page || page=$(free_port)
-	PAGE_OPTIONS=(--set "http.listen=127.0.0.1:$page" --set http.page=talk)
+	PAGE_OPTIONS=(--set "http.listen=127.0.0.1:$page" --set http.page=talk
+		--set peer.name=you)
 }
 
 # A peer keeps its port and its state_dir, and so its journal, over a restart.
@@ -114,6 +115,7 @@ start_journaled_peers() {
 		ports[i]=${ports[i]-$(free_port)}
 		start "peer $i" "$directory/peer$i.err" \
 			bin/peer "${DAEMON_OPTIONS[@]}" -l "127.0.0.1:${ports[i]}" \
+			--set "peer.name=peer-$i" \
 			--set "peer.state_dir=$directory/state$i" || return 1
 		wait_for 10 peer_status "${ports[i]}" >/dev/null || return 1
 	done
@@ -136,7 +138,7 @@ start_network() {
 
 list_processes() {
 	local line pid role name log
-	caption 'Running now'
+	caption 'Running processes'
 	for line in "${STARTED[@]}"; do
 		read -r pid _ role name log <<<"$line"
 		printf '%s %s  pid %s  log %s\n' "$role" "$name" "$pid" \
@@ -176,12 +178,12 @@ show_restart() {
 has_ended() { ! proc_start "$1" >/dev/null; }
 
 prompt() {
-	caption 'And one peer for you'
+	caption 'Your peer'
 	cat <<-END | indent
-		See the network, and write to it, in a browser:  http://127.0.0.1:$page/
+		View the network and publish in a browser:  http://127.0.0.1:$page/
 
-		1 lists its neighbors, 2 the messages, 3 leaves and stops everything.
-		send hello     publishes a message; every peer's log will have it:
+		1 lists its neighbors, 2 the messages, 3 exits and stops everything.
+		send hello     publishes a message; every peer logs it:
 		               tail -f $logs/clients/output_*.log in another terminal
 		Kill a peer (kill -9 PID) and watch $logs/servers/output_*.log.
 	END
@@ -263,7 +265,7 @@ page_shows() {
 tour_page() {
 	local begin outcome=yes
 	begin=$(now_ms)
-	caption 'The same in a browser'
+	caption 'The network in a browser'
 	echo "    http://127.0.0.1:$page/"
 	wait_for 10 page_shows $((peers + 1)) || outcome=NO
 	result $outcome 'the page in a browser shows all peers' \
@@ -273,23 +275,23 @@ tour_page() {
 tour_join() {
 	local begin outcome=yes
 	begin=$(now_ms)
-	caption "Each peer registers with more than half of the seeds and dials others"
+	caption "Each peer registers with a majority of the seeds and connects to other peers"
 	wait_for 10 all_joined || outcome=NO
 	while read -r line; do
-		echo "seed $(json_field seed <<<"$line") knows $(json_field count <<<"$line") peers"
+		echo "seed $(json_field seed <<<"$line") lists $(json_field count <<<"$line") peers"
 	done <<<"$lists" | indent
 	result $outcome "$((peers + 1)) peers are listed and have neighbors" \
 		"$(seconds_since "$begin") s"
-	caption 'What a peer says of its neighbors'
+	caption 'One peer lists its neighbors'
 	show 1 || result NO 'the peer answers at its prompt'
 }
 
 tour_message() {
 	local begin outcome=yes line role name log
 	text="hello from the demo, number $$"
-	caption 'One peer publishes a message, all others get it'
+	caption 'One peer publishes a message, and all others receive it'
 	begin=$(now_ms)
-	show "send $text" || result NO 'the peer takes a message'
+	show "send $text" || result NO 'the peer accepts a message'
 	wait_for 5 for_each_peer has_text || outcome=NO
 	result $outcome "the message reached all $peers other peers" \
 		"$(seconds_since "$begin") s"
@@ -328,19 +330,19 @@ tour_death() {
 	wait_for 10 dropped "$port" || outcome=NO
 	took=$(seconds_since "$begin")
 	if [ $outcome = yes ]; then
-		echo "    no seed lists it any more, $took s later; they were told:"
+		echo "    all seeds removed it within $took s; from their logs:"
 		wait_for 1 death_lines "$port" | tail -n 2 | uncolored | indent || :
 	fi
-	result $outcome 'every seed dropped the killed peer' "$took s"
+	result $outcome 'every seed removed the killed peer' "$took s"
 }
 
 tour_end() {
 	local begin outcome=yes
 	printf '3\n' >&4
-	caption 'Everybody leaves'
+	caption 'Shutting down'
 	begin=$(now_ms)
 	stop_started && [ $FORCED = 0 ] || outcome=NO
-	result $outcome 'all processes ended when asked' \
+	result $outcome 'all processes shut down gracefully' \
 		"$(seconds_since "$begin") s"
 }
 
@@ -363,6 +365,6 @@ tour_death
 		sleep 0.1
 	done
 tour_end
-caption 'Seen'
+caption 'Summary'
 printf '%s\n' "${results[@]}" | indent
 exit $failed

@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# A network to play with: the seeds of config.ini and some peers, running in
-# the background until they are told to stop.
+# A local test network: the seeds of config.ini and some peers, running in
+# the background until `down`.
 #
 # usage: scripts/network.sh up [--peers N] | status | down
-#   up       builds, then starts the seeds, but those that run already, and
+#   up       builds, then starts the seeds that are not yet running, and
 #            N peers (default 5); does nothing if it is up already
-#   status   lists the processes and what each seed knows
+#   status   lists the processes and each seed's peer count
 #   down     stops what `up` started, and nothing else; fine if nothing runs
 #
-# What runs is noted in bin/run/network.pids with each process's start time;
+# Processes are recorded in bin/run/network.pids with their start times;
 # a pid that belongs to another process by now is never signalled.
-# exit status: 0 done, or for status: all run; 1 failed, or some have ended;
-# 2 wrong usage; 3 status: the network is not up.
+# exit status: 0 success; 1 failure, or (status) some processes have exited;
+# 2 usage error; 3 status: the network is not up.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
@@ -33,7 +33,7 @@ undo() {
 	local code=$?
 	set +e
 	trap '' INT TERM HUP PIPE
-	echo 'Not up: stopping what was started' >&2
+	echo 'Startup failed; stopping the started processes' >&2
 	load
 	stop_started && rm -f $state
 	exit $((code ? code : 1))
@@ -51,7 +51,7 @@ look_at_seeds() {
 	running=$(seed_lists | grep '"up":true' | json_field seed | tr '\n' ' ') || :
 	while read -r name address; do
 		if [[ " $running" != *" $name "* ]] && port_taken "${address##*:}"; then
-			echo "$address of seed $name is taken, and no seed answers there. Nothing started." >&2
+			echo "$address of seed $name is in use by another program. Nothing was started." >&2
 			exit 1
 		fi
 	done <<<"$entries"
@@ -60,7 +60,7 @@ look_at_seeds() {
 up() {
 	load
 	if ! none_runs; then
-		echo "The network is up already ($(started_that_run | wc -l) processes)."
+		echo "The network is already running ($(started_that_run | wc -l) processes)."
 		return 0
 	fi
 	build_programs
@@ -71,11 +71,11 @@ up() {
 	trap undo EXIT
 	trap 'exit 130' INT
 	trap 'exit 143' TERM HUP PIPE
-	[ -z "$running" ] || echo "These seeds run already, the peers join them: $running"
+	[ -z "$running" ] || echo "Using the seeds that are already running: $running"
 	start_seeds $directory "$running" && start_peers "$1" $directory || exit 1
 	trap - EXIT INT TERM HUP PIPE
 	status
-	echo 'bin/peer joins it, scripts/network.sh down stops it.'
+	echo 'Join it with bin/peer; stop it with scripts/network.sh down.'
 }
 
 status() {
@@ -90,13 +90,13 @@ status() {
 		if proc_is "$pid" "$ticks"; then
 			echo "$role $name  pid $pid  ${log#"$PWD/"}"
 		else
-			echo "$role $name  has ended  ${log#"$PWD/"}"
+			echo "$role $name  exited  ${log#"$PWD/"}"
 			ended=1
 		fi
 	done
 	while read -r list; do
 		[ -z "$list" ] ||
-			echo "seed $(json_field seed <<<"$list") knows $(json_field count <<<"$list") peers"
+			echo "seed $(json_field seed <<<"$list") lists $(json_field count <<<"$list") peers"
 	done <<<"$(seed_lists)"
 	return $ended
 }
@@ -104,7 +104,7 @@ status() {
 down() {
 	load
 	if ! stop_started; then
-		echo 'Some processes do not end; see scripts/network.sh status' >&2
+		echo 'Some processes did not exit; see scripts/network.sh status' >&2
 		return 1
 	fi
 	rm -f $state $directory/*.err

@@ -239,7 +239,7 @@ static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
 		return status;
 	}
 	if (e == ERR_RANGE)
-		buf_str(b, "several ids begin like that; give more digits\n");
+		buf_str(b, "ambiguous id; give more digits\n");
 	else if (e == ERR_NOT_FOUND && q->bytes < HASH_HEX)
 		buf_str(b, "not held here; the neighbors can be asked for a "
 			   "whole id of 32 digits\n");

@@ -16,7 +16,7 @@ def run(net, *options, **how):
 
 def test_map_shows_names_and_a_stopped_peer(net):
     net.start_seeds(1)
-    web, other = net.peer(settings=WEB), net.peer()
+    web, other = net.peer(settings={**WEB, "liveness.timeout": "60s"}), net.peer()
     net.wait_connected([web, other])
     peers = {p["a"]: p for p in json.loads(run(net, "--map", "--json"))["peers"]}
     assert peers[web.address]["name"] == "büro-1"
@@ -27,7 +27,7 @@ def test_map_shows_names_and_a_stopped_peer(net):
     dot = run(net, "--map")
     other.send_signal(signal.SIGCONT)
     assert rf'[label="büro-1\n{web.address}\nrole=web,zone=b"]' in dot
-    assert f'"{other.address}";' not in dot
+    assert f'"{other.address}" [style=dashed' in dot
 
 
 def test_only_a_terminal_shows_names_and_topics(net):

@@ -5,10 +5,11 @@ const CHARACTER_WIDTH = 7.2; // an estimate, because measuring would force a lay
 const HEIGHT = 13;
 const PEERS_MAX = 120;
 
-// Keeps both ends: host names often differ only in their last characters.
+// A long name loses its domain, then its middle: host names often differ only at the end.
 export function abbreviate(text) {
-	const characters = [...text];
-	return characters.length <= LENGTH_MAX ? text :
+	const host = text.length > LENGTH_MAX ? text.replace(/(\.[a-z][\w-]*){2,}$/i, "…") : text;
+	const characters = [...host];
+	return characters.length <= LENGTH_MAX ? host :
 		[...characters.slice(0, LENGTH_MAX - 8), "…", ...characters.slice(-7)].join("");
 }
 

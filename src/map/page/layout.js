@@ -130,11 +130,13 @@ export function rings(arrivals, addresses, width) {
 	const places = new Map(missing.map((address, i) =>
 		[address, polar(1, 2 * Math.PI * (i + 0.5) / missing.length)]));
 	const reach = missing.length ? 0.86 : 1;
+	const step = Math.min(0.85 * width, reach / (last + 1)); // keeps the outer rings apart
 	let inside = 0;
 	for (let hops = 0; hops <= last; hops++) {
 		const ring = nodes.filter(node => node.hops === hops).sort((a, b) => a.angle - b.angle);
 		inside += ring.length;
-		const radius = reach * (hops / last + Math.sqrt(inside / nodes.length)) / 2;
+		const even = reach * (hops / last + Math.sqrt(inside / nodes.length)) / 2;
+		const radius = Math.min(even, reach - (last - hops) * step);
 		spread(ring, Math.min(width / radius, 2 * Math.PI / ring.length));
 		for (const { a, angle } of ring)
 			places.set(a, polar(hops ? radius : 0, angle));

@@ -154,16 +154,12 @@ function messageSentence({ message, arrivals, error }) {
 	const quoted = `“${text.length > 60 ? `${text.slice(0, 60)}…` : text}”`;
 	if (!arrivals.length)
 		return error || `${quoted} is on its way …`;
-	const counts = [];
-	for (const { hops } of arrivals)
-		counts[hops] = (counts[hops] || 0) + 1;
-	const steps = [...counts.entries()].slice(1).map(([hops, n = 0]) =>
-		`${number(n)} after ${hops === 1 ? "one hop" : hops}`);
+	const depth = Math.max(...arrivals.map(({ hops }) => hops));
 	const all = Math.max(arrivals.length, present(view.network).length);
 	const old = present(view.network).filter(peer => peer.state === "up" && !peer.version).length;
 	return `${quoted} reached ${number(arrivals.length)} of ${plural(all, "peer")} in ` +
 		`${duration(Math.max(...arrivals.map(({ ms = 0 }) => ms)))}` +
-		`${steps.length ? `: ${steps.join(", ")}` : ""}.` +
+		`${depth ? `, within ${plural(depth, "hop")}` : ""}.` +
 		(old ? ` ${plural(old, "peer")} of an older version cannot be traced.` : "");
 }
 
