@@ -46,6 +46,9 @@ struct options {
 	bool send, receive, json, list; /* peer, like the rest */
 	bool since_last;                /* config.peer.state_dir is set then */
 	bool doctor;
+	bool init;                /* the seed hosts are in `words` */
+	const char *join;         /* the join file, or NULL */
+	const char *setup_listen; /* --listen with either of them, or NULL */
 	bool confirm;
 	const char *query; /* its name, or NULL; its data is in `messages` */
 	char tags[ABOUT_TAGS_MAX + 1]; /* that the asked members must have */

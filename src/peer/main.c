@@ -19,6 +19,7 @@
 #include "peer/peer.h"
 #include "peer/printed.h"
 #include "peer/quiet.h"
+#include "peer/setup/setup.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -159,6 +160,8 @@ int main(int argc, char **argv)
 		return control_ask(&options, "peer", console_commands);
 	if (crypto_init() != ERR_OK)
 		return fail("libsodium", "no randomness");
+	if (options.init || options.join != NULL)
+		return setup_run(&options);
 	if (options.list || options.doctor || options.map || options.members)
 		seed_names_spread_all(&options.config);
 	if (options.list || options.map || options.members)

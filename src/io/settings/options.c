@@ -45,6 +45,8 @@ enum {
 	OPT_QUERY,
 	OPT_TAG,
 	OPT_EXPECT,
+	OPT_INIT,
+	OPT_JOIN,
 };
 
 #define FLAG(f) offsetof(struct options, f)
@@ -139,6 +141,13 @@ static const struct row rows[] = {
 	{ "trace", "[=ID]", OPT_TRACE, FOR_PEER, FLAG(trace), NULL, NULL,
 	  "publish like --send and print each message's path\n"
 	  "as a tree; with ID, trace an earlier message" },
+	{ "init", NULL, OPT_INIT, FOR_PEER, FLAG(init), NULL, NULL,
+	  "create a network whose seeds are the arguments,\n"
+	  "HOST[:PORT]...: write the key, the configuration\n"
+	  "and a join file, and start the services" },
+	{ "join", "FILE", OPT_JOIN, FOR_PEER, 0, NULL, NULL,
+	  "set up this machine from the join file that\n"
+	  "--init wrote (-: stdin)" },
 	{ "genkey", NULL, OPT_GENKEY, FOR_PEER, FLAG(genkey), NULL, NULL,
 	  "print a new network key for key_file and exit" },
 	{ "json", NULL, OPT_JSON, FOR_PEER, FLAG(json), NULL, NULL,
@@ -169,6 +178,7 @@ static const struct row rows[] = {
 /* Abbreviations that later options would have made ambiguous. */
 static const struct option abbreviations[] = {
 	{ "t", required_argument, NULL, OPT_TO },
+	{ "j", no_argument, NULL, OPT_JSON },
 	{ "con", required_argument, NULL, 'c' },
 	{ "conf", required_argument, NULL, 'c' },
 	{ "confi", required_argument, NULL, 'c' },
@@ -509,6 +519,8 @@ static int take(struct reading *r, int letter, const char *value)
 		r->path = value;
 	else if (row->letter == OPT_TO)
 		r->o->to = value;
+	else if (row->letter == OPT_JOIN)
+		r->o->join = value;
 	else if (row->letter == OPT_FILE)
 		r->o->file = value;
 	else if (row->letter == OPT_TRACE)
@@ -537,6 +549,8 @@ static int check_jobs(const struct reading *r)
 		const char *name;
 		bool given;
 	} jobs[] = {
+		{ "--init", o->init },
+		{ "--join", o->join != NULL },
 		{ "--trace", o->trace },
 		{ "--to", o->to != NULL },
 		{ "--doctor", o->doctor },
@@ -622,7 +636,7 @@ static int take_operands(struct reading *r, int n, char **operands)
 {
 	int max = r->program == PROGRAM_SEED ? 1 : 0;
 
-	if (r->o->to != NULL) {
+	if (r->o->to != NULL || r->o->init) {
 		r->o->words = operands;
 		r->o->word_count = n;
 		return GO_ON;
@@ -707,6 +721,25 @@ static int read_arguments(struct reading *r, int argc, char **argv)
 	return status == GO_ON ? check_usage(r) : status;
 }
 
+/* --init and --join write the configuration instead of loading it. */
+static int take_setup(const struct reading *r)
+{
+	struct options *o = r->o;
+	bool other = o->check || o->print_config || o->genkey;
+
+	for (size_t i = 0; i < r->setting_count; i++) {
+		other |= r->settings[i].row->letter != 'l';
+		o->setup_listen = r->settings[i].value;
+	}
+	if (other)
+		return usage_error(r, o->init ? "--init" : "--join", "",
+				   " accepts only --config and --listen");
+	if (o->init && o->word_count == 0)
+		return usage_error(r, "--init needs the seed hosts", "", "");
+	o->config_path = r->path;
+	return GO_ON;
+}
+
 static int run(struct reading *r, int argc, char **argv, char *const *envp)
 {
 	int status = read_arguments(r, argc, argv);
@@ -721,6 +754,8 @@ static int run(struct reading *r, int argc, char **argv, char *const *envp)
 			SEEDPEER_VERSION);
 		return print_out(r->name, &b);
 	}
+	if (r->o->init || r->o->join != NULL)
+		return take_setup(r);
 	if (r->o->genkey)
 		return print_new_key(r);
 	status = sources_load(r, envp);

@@ -1,0 +1,178 @@
+#include "peer/setup/hosts.h"
+
+#include "io/listener.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PEER_PORT 4000
+
+struct host {
+	struct addr address; /* a wildcard for Debian's 127.0.1.1 */
+	bool local, ipv4;
+};
+
+static bool can_listen(struct addr a, uint16_t port)
+{
+	struct addr bound;
+	int fd;
+
+	a.port = port;
+	if (sock_listen(&a, &fd, &bound) != ERR_OK)
+		return false;
+	sock_close(fd);
+	return true;
+}
+
+static bool resolve(struct plan *p, const char *name, uint16_t port,
+		    struct host *h)
+{
+	struct addr v[SOCK_RESOLVE_MAX];
+	size_t n;
+	bool itself;
+	enum err e = listener_resolve(name, port, v, &n, &itself);
+
+	if (e != ERR_OK) {
+		buf_fmt(&p->why, "cannot resolve host '%s': %s", name,
+			err_text(e));
+		return false;
+	}
+	*h = (struct host){ .address = v[0] };
+	for (size_t i = n; i-- > 0;) {
+		h->ipv4 |= v[i].family == ADDR_V4;
+		if (can_listen(v[i], 0)) {
+			h->local = true;
+			h->address = v[i];
+		}
+	}
+	return true;
+}
+
+static bool check_port(struct plan *p, const struct addr *a, const char *option)
+{
+	if (can_listen(*a, a->port))
+		return true;
+	buf_fmt(&p->why, "cannot listen on %s: %s; free the port, or use %s",
+		addr_text(a).s, strerror(errno), option);
+	return false;
+}
+
+static bool check_seed(struct plan *p, const struct host *hosts, size_t i)
+{
+	const struct config_seed *seeds = p->config.seeds;
+	const struct addr *a = &hosts[i].address;
+
+	if (strspn(seeds[i].host, "0.:") == strlen(seeds[i].host) ||
+	    (addr_is_loopback(a) && !p->loopback)) {
+		buf_fmt(&p->why,
+			"other machines cannot reach '%s' at %s; use its "
+			"network address",
+			seeds[i].host, addr_text(a).s);
+		return false;
+	}
+	for (size_t k = 0; k < i; k++) {
+		if (addr_equal(a, &hosts[k].address)) {
+			buf_fmt(&p->why, "'%s' and '%s' are the same seed",
+				seeds[k].host, seeds[i].host);
+			return false;
+		}
+	}
+	return !hosts[i].local || check_port(p, a, "--init HOST:PORT");
+}
+
+/* A peer learns its address from the seeds, but a seed at 127.0.1.1 sees only
+ * loopback. */
+static void advertise_interface(struct config_peer *peer)
+{
+	struct ifaddrs *all;
+
+	if (getifaddrs(&all) != 0)
+		return;
+	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
+		char text[INET_ADDRSTRLEN];
+		struct sockaddr_in in;
+
+		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET ||
+		    (i->ifa_flags & (IFF_RUNNING | IFF_LOOPBACK)) !=
+			    IFF_RUNNING)
+			continue;
+		memcpy(&in, i->ifa_addr, sizeof in);
+		snprintf(peer->advertise, sizeof peer->advertise, "%s:0",
+			 inet_ntop(AF_INET, &in.sin_addr, text, sizeof text));
+		break;
+	}
+	freeifaddrs(all);
+}
+
+static void choose_name(char name[ABOUT_NAME_MAX + 1])
+{
+	char host[HOST_MAX] = "";
+
+	(void)!gethostname(host, sizeof host - 1);
+	snprintf(name, ABOUT_NAME_MAX + 1, "%.*s", ABOUT_NAME_MAX, host);
+	if (about_name_fault(name) != NULL)
+		*name = '\0';
+}
+
+static bool choose_address(struct plan *p, const struct host *hosts)
+{
+	struct config_peer *peer = &p->config.peer;
+	struct host own = { .address.family = ADDR_V4 };
+	const char *given = p->options->setup_listen;
+	bool only_itself = true;
+	char name[HOST_MAX];
+	uint16_t port;
+
+	for (size_t i = 0; i < p->config.seed_count; i++) {
+		only_itself &= addr_is_wildcard(&hosts[i].address);
+		if (!hosts[i].ipv4)
+			own.address.family = ADDR_V6;
+		if (p->loopback)
+			own = hosts[i];
+	}
+	own.address.port = PEER_PORT;
+	if (given != NULL &&
+	    hostport_split(given, true, name, &port) != ERR_OK) {
+		buf_fmt(&p->why, "--listen needs HOST:PORT, not '%s'", given);
+		return false;
+	}
+	if (given != NULL && !resolve(p, name, port, &own))
+		return false;
+	addr_format(&own.address, peer->listen);
+	if (only_itself && addr_is_wildcard(&own.address))
+		advertise_interface(peer);
+	for (size_t i = 0; i < p->config.seed_count; i++) {
+		if (p->local[i] && hosts[i].address.port == own.address.port) {
+			buf_str(&p->why, "the seed and the peer need different "
+					 "ports; use --listen HOST:PORT");
+			return false;
+		}
+	}
+	return check_port(p, &own.address, "--listen HOST:PORT");
+}
+
+bool hosts_plan(struct plan *p)
+{
+	struct host hosts[CONFIG_SEEDS_MAX] = { 0 };
+	struct config *c = &p->config;
+
+	p->loopback = true;
+	for (size_t i = 0; i < c->seed_count; i++) {
+		if (!resolve(p, c->seeds[i].host, c->seeds[i].port, &hosts[i]))
+			return false;
+		p->local[i] = hosts[i].local;
+		p->loopback &= addr_is_loopback(&hosts[i].address);
+	}
+	if (!p->new_config)
+		return true;
+	for (size_t i = 0; i < c->seed_count; i++)
+		if (!check_seed(p, hosts, i))
+			return false;
+	choose_name(c->peer.about.name);
+	return choose_address(p, hosts);
+}

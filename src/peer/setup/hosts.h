@@ -1,0 +1,11 @@
+/* The place of this machine among the seed hosts. */
+#ifndef PEER_SETUP_HOSTS_H
+#define PEER_SETUP_HOSTS_H
+
+#include "peer/setup/plan.h"
+
+/* Resolves the seeds and finds the local ones. For a new configuration it also
+ * chooses the peer's name and addresses, and checks that the ports are free. */
+bool hosts_plan(struct plan *p);
+
+#endif

@@ -1,0 +1,146 @@
+#include "peer/setup/join_file.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define MAGIC "seedpeer-join "
+#define HEADER MAGIC "1\n"
+#define CHECK_BYTES (sizeof "check \n" - 1 + (size_t)HASH_HEX)
+#define SEED_PORT "5345"
+
+bool join_add_seed(struct config *c, const char *host, struct buf *why)
+{
+	const char *colon = strrchr(host, ':');
+	const char *reason = err_text(ERR_NOMEM);
+	char name[CONFIG_NAME_MAX];
+	struct buf address = { 0 };
+	size_t count = c->seed_count;
+	bool ok;
+
+	if (colon == NULL || strchr(colon, ']') != NULL)
+		buf_fmt(&address, "%s:" SEED_PORT, host);
+	else if (*host != '[' && colon != strchr(host, ':'))
+		buf_fmt(&address, "[%s]:" SEED_PORT, host);
+	else
+		buf_str(&address, host);
+	snprintf(name, sizeof name, "node%zu", count + 1);
+	ok = buf_text(&address) != NULL &&
+	     config_set(c, "seeds", name, address.data, &reason) == ERR_OK &&
+	     c->seed_count > count;
+	if (!ok)
+		buf_fmt(why, "invalid host '%.80s': %s", host, reason);
+	buf_free(&address);
+	return ok;
+}
+
+void join_format_keys(const struct keyring *keys, const char *prefix,
+		      struct buf *out)
+{
+	char text[KEY_TEXT + 1];
+
+	for (size_t i = 0; i < keys->n; i++) {
+		base64_encode(keys->v[i].secret, KEY_BYTES, text);
+		buf_fmt(out, "%s%s\n", prefix, text);
+	}
+	crypto_wipe(text, sizeof text);
+}
+
+static void format_check(const char *text, size_t n, char out[CHECK_BYTES + 1])
+{
+	struct hash hash = hash_of(text, n);
+	char hex[HASH_HEX + 1];
+
+	hash_format(&hash, hex);
+	snprintf(out, CHECK_BYTES + 1, "check %s\n", hex);
+}
+
+void join_format(const struct config *c, const struct keyring *keys,
+		 struct buf *out)
+{
+	char check[CHECK_BYTES + 1];
+
+	buf_str(out, HEADER);
+	for (size_t i = 0; i < c->seed_count; i++)
+		buf_fmt(out, "seed %s\n",
+			hostport_text(c->seeds[i].host, c->seeds[i].port).s);
+	join_format_keys(keys, "key ", out);
+	format_check(out->data, out->len, check);
+	buf_str(out, check);
+}
+
+/* Removes CRs, indentation, empty lines and a byte order mark. */
+static void normalize(const struct buf *text, struct buf *out)
+{
+	for (size_t at = 0; at < text->len;) {
+		const char *line = text->data + at;
+		const char *end = memchr(line, '\n', text->len - at);
+		size_t n = end != NULL ? (size_t)(end - line) : text->len - at;
+
+		at += n + 1;
+		typed_trim(&line, &n);
+		if (n > 0) {
+			buf_add(out, line, n);
+			buf_char(out, '\n');
+		}
+	}
+}
+
+static const char *verify(struct buf *text)
+{
+	size_t body = text->len > CHECK_BYTES ? text->len - CHECK_BYTES : 0;
+	char check[CHECK_BYTES + 1];
+
+	if (buf_text(text) == NULL)
+		return err_text(ERR_NOMEM);
+	if (text->len == 0)
+		return "the join file is empty";
+	if (strncmp(text->data, MAGIC, strlen(MAGIC)) != 0)
+		return "not a join file; --init writes one";
+	if (strncmp(text->data, HEADER, strlen(HEADER)) != 0)
+		return "unsupported join file version; upgrade this machine";
+	format_check(text->data, body, check);
+	if (strcmp(text->data + body, check) != 0)
+		return "the join file is damaged or incomplete; copy it again";
+	return NULL;
+}
+
+static bool parse_lines(char *text, struct config *c, struct keyring *keys,
+			struct buf *why)
+{
+	struct buf lines = { 0 };
+	const char *reason = "";
+	unsigned number;
+	bool ok = true;
+
+	while (ok && text != NULL) {
+		const char *line = strsep(&text, "\n");
+
+		if (strncmp(line, "seed ", 5) == 0)
+			ok = join_add_seed(c, line + 5, why);
+		else if (strncmp(line, "key ", 4) == 0)
+			buf_fmt(&lines, "%s\n", line + 4);
+	}
+	if (ok && keyring_parse(lines.len > 0 ? lines.data : "", lines.len,
+				keys, &number, &reason) != ERR_OK) {
+		buf_fmt(why, "invalid key in the join file: %s", reason);
+		ok = false;
+	}
+	buf_free(&lines);
+	return ok;
+}
+
+bool join_parse(const struct buf *text, struct config *c, struct keyring *keys,
+		struct buf *why)
+{
+	struct buf clean = { 0 };
+	const char *reason;
+	bool ok;
+
+	normalize(text, &clean);
+	reason = verify(&clean);
+	if (reason != NULL)
+		buf_str(why, reason);
+	ok = reason == NULL && parse_lines(clean.data, c, keys, why);
+	buf_free(&clean);
+	return ok;
+}

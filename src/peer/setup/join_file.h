@@ -1,0 +1,21 @@
+/* The join file: the seeds and keys of a network, as text with a checksum.
+ * docs/operating.md describes the format. */
+#ifndef PEER_SETUP_JOIN_FILE_H
+#define PEER_SETUP_JOIN_FILE_H
+
+#include "base/keyring.h"
+#include "config/config.h"
+
+#define JOIN_FILE_MAX 65536
+
+/* Appends HOST or HOST:PORT to the seeds of c. */
+bool join_add_seed(struct config *c, const char *host, struct buf *why);
+/* One line for each key, after the prefix. */
+void join_format_keys(const struct keyring *keys, const char *prefix,
+		      struct buf *out);
+void join_format(const struct config *c, const struct keyring *keys,
+		 struct buf *out);
+bool join_parse(const struct buf *text, struct config *c, struct keyring *keys,
+		struct buf *why);
+
+#endif

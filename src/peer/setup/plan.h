@@ -1,0 +1,28 @@
+/* The plan for setting up a machine. It is completed and validated before
+ * anything is written. Functions that return false leave the cause in `why`. */
+#ifndef PEER_SETUP_PLAN_H
+#define PEER_SETUP_PLAN_H
+
+#include "base/keyring.h"
+#include "io/options.h"
+
+#include <limits.h>
+#include <sys/types.h>
+
+struct plan {
+	const struct options *options;
+	struct config config;
+	struct keyring keys;
+	bool system; /* systemd services, instead of a user's own files */
+	uid_t uid;   /* the owner of the key, or -1 */
+	gid_t gid;
+	char stem[PATH_MAX]; /* this program's path without the final "peer" */
+	char config_path[PATH_MAX], key_path[PATH_MAX], join_path[PATH_MAX];
+	bool new_config, new_key;
+	struct buf config_text, sample_text; /* the new and the replaced one */
+	bool local[CONFIG_SEEDS_MAX];        /* the seeds on this machine */
+	bool loopback;                       /* no other machine can join */
+	struct buf why;
+};
+
+#endif

@@ -1,0 +1,242 @@
+#include "peer/setup/prepare.h"
+
+#include "io/files.h"
+#include "io/places.h"
+#include "peer/setup/hosts.h"
+#include "peer/setup/join_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define RUN_DIRECTORY "/run/seedpeer"
+
+static bool fail(struct plan *p, const char *path, const char *reason)
+{
+	(void)files_explain(&p->why, path, reason);
+	return false;
+}
+
+static bool is_absent(const char *path)
+{
+	struct stat st;
+
+	return lstat(path, &st) != 0 && errno == ENOENT;
+}
+
+static bool read_file(struct plan *p, const char *path, size_t max,
+		      struct buf *out)
+{
+	int fd = strcmp(path, "-") == 0
+			 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+			 : open(path, O_RDONLY | O_CLOEXEC);
+	enum err e = fd >= 0 ? files_read_all(fd, max, out) : ERR_SYSTEM;
+
+	files_close(fd);
+	if (e == ERR_OK && buf_text(out) == NULL)
+		e = ERR_NOMEM;
+	return e == ERR_OK ||
+	       fail(p, path, e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+}
+
+static bool choose_paths(struct plan *p)
+{
+	const char *given =
+		p->system ? OPTIONS_FILE_SYSTEM : p->options->config_path;
+	char *path = p->config_path;
+	char cwd[PATH_MAX] = "";
+	int n;
+
+	if (given == NULL) {
+		if (!places_config(environ, path, PATH_MAX))
+			return fail(p, "HOME", "not set; use -c FILE");
+	} else if (*given != '/' && getcwd(cwd, sizeof cwd) == NULL) {
+		return fail(p, given, strerror(errno));
+	} else if (snprintf(path, PATH_MAX, "%s%s%s", cwd,
+			    *cwd != '\0' ? "/" : "", given) >= PATH_MAX) {
+		return fail(p, given, strerror(ENAMETOOLONG));
+	}
+	n = (int)(strrchr(path, '/') - path);
+	if (snprintf(p->key_path, PATH_MAX, "%.*s/key", n, path) >= PATH_MAX ||
+	    snprintf(p->join_path, PATH_MAX, "%.*s/join", n, path) >= PATH_MAX)
+		return fail(p, path, strerror(ENAMETOOLONG));
+	return true;
+}
+
+static bool read_network(struct plan *p)
+{
+	const struct options *o = p->options;
+	struct config_fault fault;
+	struct buf text = { 0 };
+	bool ok = true;
+
+	config_init(&p->config);
+	if (o->join != NULL)
+		ok = read_file(p, o->join, JOIN_FILE_MAX, &text) &&
+		     join_parse(&text, &p->config, &p->keys, &p->why);
+	for (int i = 0; ok && i < o->word_count; i++)
+		ok = join_add_seed(&p->config, o->words[i], &p->why);
+	buf_free(&text);
+	return ok && (config_check_seeds(&p->config, &fault) == ERR_OK ||
+		      fail(p, "invalid seeds", fault.why));
+}
+
+/* Whether c has exactly the settings that an installation of any release has.
+ */
+static bool is_sample(const struct config *c)
+{
+	static const char text[] = "[seeds]\nnode1 = 127.0.0.1:5345\n"
+				   "node2 = 127.0.0.1:5281\n"
+				   "node3 = 127.0.0.1:5061\n";
+	static struct config sample;
+	char setting[CONFIG_SETTING_MAX];
+	struct buf why = { 0 };
+	size_t at = 0;
+	enum err e;
+
+	config_init(&sample);
+	e = config_read(&sample, "", text, sizeof text - 1, &why);
+	buf_free(&why);
+	if (strcmp(c->control.directory, RUN_DIRECTORY) == 0)
+		config_keep(&sample, c, "control.directory");
+	return e == ERR_OK && !config_next_change(&sample, c, &at, setting);
+}
+
+static bool same_seeds(const struct config *a, const struct config *b)
+{
+	for (size_t i = 0; i < a->seed_count; i++)
+		if (config_seed_place(b, &a->seeds[i]) == b->seed_count)
+			return false;
+	return a->seed_count == b->seed_count;
+}
+
+static bool parse_config(struct plan *p, const struct buf *text,
+			 struct config *c)
+{
+	config_init(c);
+	if (text->failed)
+		return fail(p, p->config_path, err_text(ERR_NOMEM));
+	if (config_read(c, p->config_path, text->data, text->len, &p->why) !=
+	    ERR_OK)
+		return false;
+	buf_reset(&p->why); /* warnings */
+	return true;
+}
+
+/* An edited configuration is kept, so it must describe the same network. */
+static bool check_existing(struct plan *p)
+{
+	static struct config old;
+	const char *path = p->config_path;
+
+	p->new_config = is_absent(path);
+	if (p->new_config)
+		return true;
+	if (!read_file(p, path, CONFIG_FILE_MAX, &p->sample_text) ||
+	    !parse_config(p, &p->sample_text, &old))
+		return false;
+	p->new_config = is_sample(&old);
+	if (p->new_config)
+		return true;
+	if (!same_seeds(&old, &p->config))
+		return fail(
+			p, path,
+			"already configured with other seeds; edit [seeds], "
+			"or move the file away");
+	if (*old.security.key_file != '/')
+		return fail(p, path,
+			    "already configured without an absolute [security] "
+			    "key_file; set one, or move the file away");
+	p->config = old;
+	snprintf(p->key_path, PATH_MAX, "%s", old.security.key_file);
+	return true;
+}
+
+static bool parse_keys(struct plan *p, const char *text, size_t n)
+{
+	const char *reason = "";
+	unsigned line;
+
+	return keyring_parse(text, n, &p->keys, &line, &reason) == ERR_OK ||
+	       fail(p, p->key_path, reason);
+}
+
+static bool generate_key(struct plan *p)
+{
+	char key[KEY_TEXT + 1];
+	bool ok;
+
+	if (!p->new_config)
+		return fail(p, p->key_path,
+			    "the key of this configuration is missing; restore "
+			    "it with --join, or create one with --genkey");
+	keyring_generate(key);
+	ok = parse_keys(p, key, KEY_TEXT);
+	crypto_wipe(key, sizeof key);
+	return ok;
+}
+
+static bool choose_key(struct plan *p)
+{
+	struct key_id wanted = p->keys.v[0].id;
+	bool joins = p->options->join != NULL;
+	struct buf text = { 0 };
+	struct stat st;
+	bool ok;
+
+	p->new_key = is_absent(p->key_path);
+	if (p->new_key)
+		return joins || generate_key(p);
+	ok = read_file(p, p->key_path, KEYRING_TEXT_MAX, &text) &&
+	     parse_keys(p, text.data, text.len);
+	buf_free(&text);
+	if (ok && joins && keyring_find(&p->keys, &wanted) == NULL)
+		return fail(p, p->key_path,
+			    "holds a different key; use a current join file, "
+			    "or move the key away");
+	if (!ok || !p->new_config || stat(p->key_path, &st) != 0)
+		return ok;
+	if (p->system && st.st_uid != p->uid)
+		return fail(p, p->key_path, "must belong to the user seedpeer");
+	return (st.st_mode & 077) == 0 ||
+	       fail(p, p->key_path, "must have mode 0600");
+}
+
+static bool format_config(struct plan *p)
+{
+	struct config *c = &p->config;
+	struct buf *b = &p->config_text;
+	char state[PATH_MAX];
+
+	buf_str(b, "# See seedpeer.ini(5), or --print-config.\n\n[seeds]\n");
+	for (size_t i = 0; i < c->seed_count; i++)
+		buf_fmt(b, "%s = %s\n", c->seeds[i].name,
+			hostport_text(c->seeds[i].host, c->seeds[i].port).s);
+	buf_fmt(b, "\n[peer]\nname = %s\nlisten = %s\n", c->peer.about.name,
+		c->peer.listen);
+	if (*c->peer.advertise != '\0')
+		buf_fmt(b, "advertise = %s\n", c->peer.advertise);
+	places_state(environ, state, sizeof state);
+	if (p->system) /* the units pass the state directories */
+		buf_str(b, "\n[control]\ndirectory = " RUN_DIRECTORY "\n");
+	else
+		buf_fmt(b,
+			"state_dir = %s/peer\n\n[seed]\nstate_dir = %s/seed\n"
+			"\n[control]\ndirectory = %s/run\n",
+			state, state, state);
+	buf_fmt(b, "\n[security]\nkey_file = %s\n\n[hooks]\nresume = yes\n",
+		p->key_path);
+	return parse_config(p, b, c) &&
+	       (strcmp(c->security.key_file, p->key_path) == 0 ||
+		fail(p, p->key_path, "not a valid path in a configuration"));
+}
+
+bool prepare_plan(struct plan *p)
+{
+	return choose_paths(p) && read_network(p) && check_existing(p) &&
+	       choose_key(p) && hosts_plan(p) &&
+	       (!p->new_config || format_config(p));
+}

@@ -1,0 +1,146 @@
+#include "peer/setup/services.h"
+
+#include <glob.h>
+#include <pwd.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define UNIT_MAX 512
+#define ENABLED "/etc/systemd/system/multi-user.target.wants/"
+
+static bool run(char *const *argv)
+{
+	int status;
+	pid_t pid;
+
+	fflush(stdout);
+	return posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ) == 0 &&
+	       waitpid(pid, &status, 0) == pid && status == 0;
+}
+
+/* Units have the same prefix as the programs. */
+static void name_unit(const struct plan *p, const char *program,
+		      const char *instance, char unit[UNIT_MAX])
+{
+	snprintf(unit, UNIT_MAX, "%.255s%s@%.64s.service", basename(p->stem),
+		 program, instance);
+}
+
+bool services_find(struct plan *p)
+{
+	ssize_t n = readlink("/proc/self/exe", p->stem, sizeof p->stem - 1);
+	const struct passwd *user;
+	char unit[UNIT_MAX];
+
+	p->stem[n > 4 && strcmp(p->stem + n - 4, "peer") == 0 ? n - 4 : 0] = 0;
+	p->uid = (uid_t)-1;
+	p->gid = (gid_t)-1;
+	p->system = p->options->config_path == NULL && geteuid() == 0 &&
+		    access("/run/systemd/system", F_OK) == 0;
+	if (!p->system)
+		return true;
+	name_unit(p, "peer", "", unit);
+	user = getpwnam("seedpeer");
+	if (user == NULL ||
+	    !run((char *[]){ "sh", "-c", "systemctl cat -- \"$0\" >/dev/null",
+			     unit, NULL })) {
+		buf_fmt(&p->why,
+			"%s or its user is missing; install the package, or "
+			"use -c FILE for a setup without services",
+			unit);
+		return false;
+	}
+	p->uid = user->pw_uid;
+	p->gid = user->pw_gid;
+	return true;
+}
+
+static bool start(struct plan *p, char *unit)
+{
+	char *verb = p->new_config || p->new_key ? "restart" : "start";
+
+	if (!run((char *[]){ "systemctl", "--quiet", "enable", unit, NULL }) ||
+	    !run((char *[]){ "systemctl", verb, unit, NULL })) {
+		buf_fmt(&p->why, "cannot start %s; see journalctl -u %s", unit,
+			unit);
+		return false;
+	}
+	printf("Running %s\n", unit);
+	return true;
+}
+
+/* An instance that is already enabled owns the port and the state. */
+static bool start_peer(struct plan *p)
+{
+	char pattern[sizeof ENABLED + UNIT_MAX];
+	char unit[UNIT_MAX];
+	glob_t found = { 0 };
+
+	name_unit(p, "peer", "*", unit);
+	snprintf(pattern, sizeof pattern, ENABLED "%s", unit);
+	if (glob(pattern, 0, NULL, &found) == 0)
+		snprintf(unit, sizeof unit, "%s", basename(found.gl_pathv[0]));
+	else
+		name_unit(p, "peer", "any", unit);
+	globfree(&found);
+	return start(p, unit);
+}
+
+bool services_start(struct plan *p)
+{
+	char unit[UNIT_MAX];
+
+	for (size_t i = 0; i < p->config.seed_count; i++) {
+		name_unit(p, "seed", p->config.seeds[i].name, unit);
+		if (p->local[i] && !start(p, unit))
+			return false;
+	}
+	if (!start_peer(p))
+		return false;
+	putchar('\n');
+	if (run((char *[]){ "/proc/self/exe", "-c", p->config_path, "--doctor",
+			    NULL }))
+		puts("--doctor found no problems.");
+	else
+		puts("--doctor found problems. Seeds are unreachable until "
+		     "their hosts have run --join.");
+	return true;
+}
+
+static void print_quoted(const char *word)
+{
+	if (strpbrk(word, " \t\n!\"#$&'()*;<>?[\\]`{|}") == NULL) {
+		fputs(word, stdout);
+		return;
+	}
+	putchar('\'');
+	for (; *word != '\0'; word++) {
+		if (*word == '\'')
+			fputs("'\\'", stdout);
+		putchar(*word);
+	}
+	putchar('\'');
+}
+
+static void print_command(const struct plan *p, const char *program,
+			  const char *argument, const char *end)
+{
+	fputs("    ", stdout);
+	print_quoted(p->stem);
+	printf("%s -c ", program);
+	print_quoted(p->config_path);
+	printf(" %s%s\n", argument, end);
+}
+
+void services_print_commands(const struct plan *p)
+{
+	puts("\nNo services were started. Start and check the daemons with:");
+	for (size_t i = 0; i < p->config.seed_count; i++)
+		if (p->local[i])
+			print_command(p, "seed", p->config.seeds[i].name, " &");
+	print_command(p, "peer", "</dev/null", " &");
+	print_command(p, "peer", "--doctor", "");
+}

@@ -1,0 +1,172 @@
+#include "peer/setup/setup.h"
+
+#include "io/files.h"
+#include "io/places.h"
+#include "peer/setup/join_file.h"
+#include "peer/setup/prepare.h"
+#include "peer/setup/services.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum file_kind { FILE_KEY, FILE_PRIVATE, FILE_PUBLIC };
+
+static bool fill(const struct plan *p, int fd, const struct buf *text,
+		 enum file_kind kind)
+{
+	errno = text->failed ? ENOMEM : ENOSPC; /* a short write sets none */
+	return !text->failed &&
+	       write(fd, text->data, text->len) == (ssize_t)text->len &&
+	       (kind != FILE_KEY || fchown(fd, p->uid, p->gid) == 0) &&
+	       fchmod(fd, kind == FILE_PUBLIC ? 0644 : 0600) == 0 &&
+	       fsync(fd) == 0;
+}
+
+/* Atomic. A key is linked into place, which cannot replace another one. */
+static bool write_file(struct plan *p, const char *path, const struct buf *text,
+		       enum file_kind kind)
+{
+	char temp[PATH_MAX + 16];
+	int fd;
+	bool ok;
+
+	snprintf(temp, sizeof temp, "%s.XXXXXX", path);
+	errno = directory_make_parents(path);
+	fd = errno == 0 ? mkostemp(temp, O_CLOEXEC) : -1;
+	ok = fd >= 0 && fill(p, fd, text, kind) &&
+	     (kind == FILE_KEY ? link(temp, path) : rename(temp, path)) == 0;
+	if (ok)
+		printf("Wrote %s\n", path);
+	else
+		buf_fmt(&p->why, "cannot write %s: %s", path, strerror(errno));
+	if (fd >= 0)
+		(void)unlink(temp);
+	files_close(fd);
+	return ok;
+}
+
+/* The sample may have comments of the user's. */
+static bool write_config(struct plan *p)
+{
+	char backup[PATH_MAX + 8];
+
+	snprintf(backup, sizeof backup, "%s.orig", p->config_path);
+	if (p->sample_text.len > 0 && access(backup, F_OK) != 0 &&
+	    !write_file(p, backup, &p->sample_text, FILE_PUBLIC))
+		return false;
+	return write_file(p, p->config_path, &p->config_text, FILE_PUBLIC);
+}
+
+/* In this order, repeating an interrupted setup completes it. */
+static bool write_files(struct plan *p)
+{
+	struct buf key = { 0 };
+	struct buf join = { 0 };
+	bool ok;
+
+	join_format_keys(&p->keys, "", &key);
+	join_format(&p->config, &p->keys, &join);
+	if (!p->new_key)
+		printf("Kept %s\n", p->key_path);
+	if (!p->new_config)
+		printf("Kept %s\n", p->config_path);
+	ok = (!p->new_key || write_file(p, p->key_path, &key, FILE_KEY)) &&
+	     (!p->new_config || write_config(p)) &&
+	     (!p->options->init ||
+	      write_file(p, p->join_path, &join, FILE_PRIVATE));
+	buf_free(&key);
+	buf_free(&join);
+	return ok;
+}
+
+static void print_network(const struct plan *p)
+{
+	const struct config *c = &p->config;
+	const char *port = strrchr(c->peer.listen, ':') + 1;
+	bool seed = false;
+
+	if (p->loopback) {
+		puts("All seeds are on loopback: no other machine can join.");
+		return;
+	}
+	fputs("Open these TCP ports to the other machines: ", stdout);
+	for (size_t i = 0; i < c->seed_count; i++) {
+		if (p->local[i])
+			printf("%u (seed), ", c->seeds[i].port);
+		seed |= p->local[i];
+	}
+	printf("%s (peer)\n", strcmp(port, "0") == 0 ? "any" : port);
+	if (!seed)
+		puts("This machine has no seed's address, and runs only a "
+		     "peer.");
+	if (*c->peer.advertise != '\0')
+		printf("Check that they can reach [peer] advertise = %s\n",
+		       c->peer.advertise);
+	if (p->options->init)
+		printf("The join file contains the key. For each other machine:"
+		       "\n    ssh HOST %speer --join - <%s\n",
+		       basename(p->stem), p->join_path);
+}
+
+static void warn_if_shadowed(const struct plan *p, const char *path)
+{
+	char real[PATH_MAX];
+	char ours[PATH_MAX];
+
+	if (p->options->config_path == NULL && realpath(path, real) != NULL &&
+	    realpath(p->config_path, ours) != NULL && strcmp(real, ours) != 0)
+		printf("Warning: commands run here without -c read %s "
+		       "instead.\n",
+		       real);
+}
+
+static bool apply(struct plan *p)
+{
+	char own[PATH_MAX];
+
+	if (p->system)
+		umask(022); /* the service must be able to enter the directory
+			     */
+	if (!write_files(p))
+		return false;
+	warn_if_shadowed(p, OPTIONS_FILE);
+	if (places_config(environ, own, sizeof own))
+		warn_if_shadowed(p, own);
+	if (!p->new_config && p->options->setup_listen != NULL)
+		puts("--listen does not change an existing configuration.");
+	print_network(p);
+	if (p->system)
+		return services_start(p);
+	services_print_commands(p);
+	return true;
+}
+
+int setup_run(const struct options *o)
+{
+	static struct plan p;
+	struct buf shown = { 0 };
+	int status = EXIT_CONFIG;
+
+	(void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); /* no key in a core dump */
+	p.options = o;
+	if (services_find(&p) && prepare_plan(&p))
+		status = apply(&p) ? EXIT_DONE : EXIT_FAILED;
+	fflush(stdout);
+	if (status != EXIT_DONE) {
+		buf_visible(&shown, p.why.data, p.why.len);
+		fprintf(stderr, "peer: %s\n%s", buf_said(&shown),
+			status == EXIT_CONFIG ? "Nothing was changed.\n" : "");
+	}
+	keyring_wipe(&p.keys);
+	buf_free(&p.config_text);
+	buf_free(&p.sample_text);
+	buf_free(&p.why);
+	buf_free(&shown);
+	return status;
+}
