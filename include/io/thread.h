@@ -74,7 +74,7 @@
 #define NEEDS(m) THREAD_ATTR(requires_capability(m))
 #define UNCHECKED THREAD_ATTR(no_thread_safety_analysis)
 
-/* cJSON at its depth limit overflows 128 KiB (faults.md 0.2); 1,000 threads
+/* cJSON at its depth limit overflows 128 KiB; 1,000 threads
  * with this much cost 10 MB resident. */
 #define THREAD_STACK_BYTES (256 * 1024)
 

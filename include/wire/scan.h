@@ -1,4 +1,4 @@
-/* The strict look at a body before anything else reads it (faults.md: cJSON
+/* The strict look at a body before anything else reads it (cJSON
  * accepts much that is not JSON, and recursion as deep as a stranger likes).
  *
  * Accepts exactly one JSON object: depth <= SCAN_DEPTH_MAX, <= SCAN_VALUES_MAX
