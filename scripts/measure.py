@@ -384,12 +384,12 @@ def two(rows, name, key, series, dash=""):
 MODES = (("tree", "tree"), ("flood", "flood"))
 CRASHED = "% of all peers, at once"
 DASHED = "5 3"
-HOWS = (("process", "processes end"), ("host", "hosts fall silent"))
+HOWS = (("process", "processes crash"), ("host", "hosts fail"))
 
 
 def plot_redundancy(rows):
     lines = two(rows, "size", "redundancy", MODES)
-    panel = Panel(*WHOLE, "copies too many per delivery (linear below 0.01, logarithmic above)",
+    panel = Panel(*WHOLE, "duplicates per delivery (linear below 0.01, logarithmic above)",
                   "peers", each_place(lines, count, True), Axis([0, 0.01, 0.1, 1, 10], plain, 0.01),
                   copies, lines)
     return draw("Redundancy against size", f"10 publishers; {runs_note(rows, 'size')}", [panel])
@@ -425,7 +425,7 @@ def plot_crash_latency(rows):
 
 def plot_crash_redundancy(rows):
     lines = two(rows, "crash", after("redundancy"), HOWS)
-    panel = Panel(*WHOLE, "copies too many per delivery", CRASHED, each_place(lines, percents),
+    panel = Panel(*WHOLE, "duplicates per delivery", CRASHED, each_place(lines, percents),
                   linear(lines, plain), copies, lines)
     return draw("Redundancy after a crash", crash_note(rows), [panel])
 
@@ -435,7 +435,7 @@ def plot_churn(rows):
     late = two(rows, "churn", "p99_ms", HOWS) + two(rows, "churn", "median_ms", HOWS, DASHED)
     below = "% of the peers, a second"
     return draw("Churn", f"{peers_of(rows, 'churn')} peers; {runs_note(rows, 'churn')}",
-                [Panel(*LEFT, "copies too many per delivery", below, each_place(many, plain),
+                [Panel(*LEFT, "duplicates per delivery", below, each_place(many, plain),
                        linear(many, plain), copies, many),
                  Panel(*RIGHT, "99th percentile, median (dashed)", below, each_place(late, plain),
                        linear(late, tick_millis), millis, late)])
@@ -446,7 +446,7 @@ def plot_whole_crash(rows):
     panel = Panel(*WHOLE, "after the crash (linear below 0.1 s, logarithmic above)", CRASHED,
                   each_place(lines, percents), Axis([0, 0.1, 1, 10, 60], "{:g} s".format, 0.1),
                   whole, lines)
-    return draw("One component again after a crash",
+    return draw("Reconnection after a crash",
                 f"{peers_of(rows, 'crash')} peers; {runs_note(rows, 'crash')}", [panel])
 
 
@@ -456,11 +456,11 @@ def plot_whole_split(rows):
     parts = [Line("network split", PURPLE, "",
                   points(rows, "partition", "partition", "one_component_after_s"))]
     y = linear(seeds + parts, "{:g} s".format)
-    return draw("One component again after a split", runs_note(rows, "partition"),
-                [Panel(*LEFT, "seeds split; after the healing", "peers",
+    return draw("Reconnection after a split", runs_note(rows, "partition"),
+                [Panel(*LEFT, "seeds split; after healing", "peers",
                        each_place(seeds, thousands, True), y, whole, seeds),
                  Panel(*RIGHT, f"network split, {peers_of(rows, 'partition')} peers",
-                       "seconds it lasted", each_place(parts, plain, True), y, whole, parts)])
+                       "duration in seconds", each_place(parts, plain, True), y, whole, parts)])
 
 
 PLOTS = {
@@ -508,7 +508,7 @@ def table_size(rows):
                ("have_per_delivery", two_digits), ("bytes_per_delivery", count),
                ("median_ms", millis), ("p99_ms", millis), ("last_median_ms", millis),
                ("max_hops", count))
-    head = ["peers", "how", "redundancy", "with first messages", "`Have` per delivery",
+    head = ["peers", "mode", "redundancy", "with first messages", "`Have` per delivery",
             "bytes per delivery", "median", "99th percentile", "last peer", "most hops"]
     return table(head, [[count(x), series, *cells(rows, "size", series, x, columns)]
                         for series, x in places(rows, "size")])
@@ -518,71 +518,10 @@ def table_crash(rows):
     columns = ((after("redundancy"), copies), ("getdata_per_delivery", copies),
                (after("median_ms"), millis), (after("p99_ms"), millis),
                (after("max_ms"), millis), ("one_component_after_s", whole))
-    head = ["crashed", "how", "redundancy", "`getData` per delivery", "median",
-            "99th percentile", "slowest", "one component after"]
+    head = ["crashed", "failure", "redundancy", "`getData` per delivery", "median",
+            "99th percentile", "slowest", "reconnected"]
     return table(head, [[f"{x * 100:g} %", series, *cells(rows, "crash", series, x, columns)]
                         for series, x in places(rows, "crash")])
-
-
-def table_churn(rows):
-    columns = (("redundancy", copies), ("getdata_per_delivery", copies),
-               ("median_ms", millis), ("p99_ms", millis), ("max_ms", millis),
-               ("joiner_first_p50_ms", millis), ("joiner_first_p99_ms", millis))
-    head = ["a second", "how", "redundancy", "`getData` per delivery", "median",
-            "99th percentile", "slowest", "first message, median", "99th percentile"]
-    return table(head, [[f"{x:g} %", series, *cells(rows, "churn", series, x, columns)]
-                        for series, x in places(rows, "churn")])
-
-
-def table_split(rows):
-    kinds = (("seed-split", "30", "seeds split for 30 s, {:,} peers"),
-             ("seed-split", "120", "seeds split for 120 s, {:,} peers"),
-             ("partition", "partition", "network split for {} s, 1,000 peers"))
-    out = []
-    for name, series, label in kinds:
-        for p in points(rows, name, series, "one_component_after_s"):
-            out.append([label.format(p.x), whole(p.mid), whole(p.lo), whole(p.hi)])
-    return table(["what", "one component after", "smallest", "largest"], out)
-
-
-# What the model said: set, series, x, peers, its figures (redundancy, median
-# and 99th percentile in ms; or seconds to one component), remark.
-MODEL = (
-    ("size", "tree", 100, 100, (0, 118, 189), "tree, nothing happens"),
-    ("size", "flood", 100, 100, (5.5996, 124, 195), "flood, nothing happens"),
-    ("size", "tree", 1000, 1000, (0.0002, 151, 241), "tree, nothing happens"),
-    ("size", "flood", 1000, 1000, (5.8092, 158, 248), "flood, nothing happens"),
-    ("size", "tree", 10000, 10000, (0.0002, 240, 318), "tree, nothing happens"),
-    ("size", "flood", 10000, 10000, (5.9789, 248, 320), "flood, nothing happens"),
-    ("crash", "process", 0.3, 10000, (0.350, 565, 920), "30 % of the processes end"),
-    ("crash", "process", 0.5, 10000, (0.288, 706, 1240), "50 % of the processes end"),
-    ("crash", "host", 0.3, 10000, (0.248, 650, 1306), "30 % of the hosts fall silent"),
-    ("churn", "process", 1, 10000, (0.101, 224, 662), "1 % of the processes replaced each second"),
-    ("churn", "host", 1, 10000, (0.099, 220, 686), "1 % of the hosts replaced each second"),
-    ("crash", "process", 0.1, 10000, 0.10, "10 % of the processes end"),
-    ("crash", "process", 0.3, 10000, 0.44, "30 % of the processes end"),
-    ("crash", "process", 0.5, 10000, 0.58, "50 % of the processes end"),
-    ("crash", "process", 0.7, 10000, 0.70, "70 % of the processes end"),
-    ("seed-split", "120", 100, 100, 2.0, "seeds split while peers join, healed"),
-    ("seed-split", "120", 1000, 1000, 1.0, "seeds split while peers join, healed"),
-)
-DELIVERY = ((after("redundancy"), copies), (after("median_ms"), count), (after("p99_ms"), count))
-CONNECTED = (("one_component_after_s", whole),)
-
-
-def table_model(rows):
-    out = []
-    for name, series, x, peers, said, what in MODEL:
-        if not any(r["set"] == name and int(option(r, "peers")) == peers for r in rows):
-            continue
-        columns = DELIVERY if isinstance(said, tuple) else CONNECTED
-        said = said if isinstance(said, tuple) else (said,)
-        model = [text_of(v) for v, (_, text_of) in zip(said, columns)]
-        real = cells(rows, name, series, x, columns)
-        unit = " ms" if len(model) == 3 else ""
-        out.append([f"{peers:,} peers, {what}", " / ".join(model) + unit,
-                    " / ".join(real) + unit])
-    return table(["what", "model", "measured"], out)
 
 
 def total(rows, key):
@@ -596,8 +535,8 @@ def summary(rows):
     most = max((r["figures"]["degree_max"] for r in rows), default=0)
     said = textwrap.fill(
         f"{len(rows)} runs, {deliveries:,} deliveries: {total(rows, 'lost'):,} messages lost, "
-        f"{total(rows, 'duplicates'):,} delivered twice, {broken} runs in which a rule was "
-        f"broken. The lowest reliability of a run is {least:.6f}; at the end of the runs no "
+        f"{total(rows, 'duplicates'):,} delivered twice, {broken} runs that violated an "
+        f"invariant. The lowest reliability of a run is {least:.6f}; at the end of the runs no "
         f"peer had more than {most} links.", 80) + "\n"
     if max((int(option(r, "peers")) for r in rows), default=0) <= QUICK_PEERS:
         said += "\n**A quick run, with fewer and smaller networks (`--quick`).**\n"
@@ -617,9 +556,6 @@ PARTS = {
     "size": table_size,
     "crash-counted": crash_counted,
     "crash": table_crash,
-    "churn": table_churn,
-    "split": table_split,
-    "model": table_model,
 }
 
 

@@ -208,7 +208,7 @@ def _other_rows(sizes):
         row("n16", "join: start to first delivery", "ms", "n16/join/ms", "<=", 50),
         row("kill", "kill -9: the last neighbor notices", "ms", "kill/kill/noticed_ms", "<=", 10,
             "ours_logged"),
-        row("kill", "kill -9: the seed has removed it", "s", "kill/kill/removed_s", "<=", 1.5,
+        row("kill", "kill -9: omitted from samples", "s", "kill/kill/removed_s", "<=", 1.5,
             "ours_logged"),
         *(row("growth", f"{peers} peers, CPU a delivery", "us",
               f"growth{peers}/throughput/cpu_us") for peers in sizes.growth),
