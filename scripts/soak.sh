@@ -17,6 +17,7 @@
 #   networks    a thousand simulated networks
 #   figures     the simulator's figures in docs/results.md, measured again
 #   coverage    which lines and branches the quick tests reach
+#   systemd     setup, key rotation, upgrade and reboot of three containers
 #   fresh       the two commands and the package on a fresh Debian machine
 #
 # The first failure is printed and ends it; what the parts print says how to
@@ -25,7 +26,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(slow hostile clients journal released pip asan tsan torture faults fuzzing
-	queries http networks figures coverage fresh)
+	queries http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -162,6 +163,7 @@ figures() {
 }
 
 coverage() { stage 'coverage' run scripts/coverage.sh; }
+systemd() { stage 'three machines with systemd' run scripts/systemd.sh; }
 fresh() { stage 'a fresh machine' run scripts/fresh.sh; }
 
 [ $# != 0 ] || set -- "${PARTS[@]}"

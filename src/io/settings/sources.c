@@ -475,6 +475,10 @@ static bool hooks_lack_state(const struct options *o, const struct config *c)
 {
 	bool any = false;
 
+	/* The unit that runs this file passes a state_dir. */
+	if (o->check && o->config_path != NULL &&
+	    strcmp(o->config_path, OPTIONS_FILE_SYSTEM) == 0)
+		return false;
 	for (unsigned i = 0; i < HOOKS; i++)
 		any |= c->hooks.command[i][0] != '\0';
 	return any && c->hooks.resume && c->peer.state_dir[0] == '\0' &&

@@ -1,0 +1,135 @@
+# shellcheck shell=bash
+# Three Debian containers with systemd and ssh, on a private network without a
+# route to the outside. Sourced by scripts/systemd.sh.
+
+WORK=$PWD/build/systemd
+HOSTS=(alpha beta gamma)
+declare -A containers=() # the pid of systemd-nspawn for each host
+bridge=
+
+die() {
+	echo "${0##*/}: $*" >&2
+	exit 1
+}
+
+eventually() {
+	local deadline=$((SECONDS + 60))
+	until "$@" &>/dev/null; do
+		if [ $SECONDS -ge $deadline ]; then
+			"$@" || die "timed out: $*"
+		fi
+		sleep 0.2
+	done
+}
+
+# on HOST SCRIPT: as root, in its home directory.
+on() {
+	local init
+	init=$(pgrep -P "${containers[$1]}" -x systemd) || return
+	timeout 120 nsenter -t "$init" -m -u -i -n -p -r -w env -i HOME=/root \
+		PATH=/usr/sbin:/usr/bin:/sbin:/bin bash -eo pipefail -c "cd; $2" </dev/null
+}
+
+on_all() {
+	local host
+	for host in "${HOSTS[@]}"; do
+		on "$host" "$1" || return
+	done
+}
+
+install_base() {
+	local mirror base=$WORK/base
+	local packages=systemd,systemd-sysv,systemd-container,dbus,openssh-server,openssh-client
+	packages+=,libcjson1,libinih1,libsodium23,libmicrohttpd12,libedit2,libsqlite3-0
+	[ ! -x "$base/usr/sbin/sshd" ] || [ -d "$base/debootstrap" ] || return 0
+	. /etc/os-release
+	[ "$VERSION_CODENAME" = bookworm ] || packages=${packages/httpd12/httpd12t64}
+	# shellcheck disable=SC2016 # apt-get replaces the names
+	mirror=$(apt-get indextargets --format '$(REPO_URI)' "Release: $VERSION_CODENAME" | sed -n 1p)
+	rm -rf "$base"
+	debootstrap --variant=minbase --include="$packages" "$VERSION_CODENAME" "$base" "$mirror" \
+		>"$base.log" || die "debootstrap failed; see $base.log"
+}
+
+configure_base() {
+	local base=$WORK/base
+	: >"$base/etc/machine-id"
+	rm -rf "$base"/{var/lib/dbus/machine-id,root/.ssh,var/cache/apt/archives/*.deb}
+	: >"$base/etc/apt/sources.list"
+	: >"$base/etc/resolv.conf"
+	mkdir -m 700 "$base/root/.ssh"
+	chroot "$base" sh -ec 'systemctl --quiet enable systemd-networkd
+		cd /root/.ssh
+		ssh-keygen -q -t ed25519 -N "" -f id_ed25519
+		cp id_ed25519.pub authorized_keys
+		sed "s/^/* /" /etc/ssh/ssh_host_ed25519_key.pub >known_hosts'
+}
+
+# create HOST NUMBER: its own name is 127.0.1.1, as Debian's installer has it.
+create() {
+	local root=$WORK/$1
+	rm -rf "$root"
+	cp -a "$WORK/base" "$root"
+	echo "$1" >"$root/etc/hostname"
+	printf '%s\n' '127.0.0.1 localhost' 192.0.2.{'1 alpha','2 beta','3 gamma'} |
+		sed "s/.* $1/127.0.1.1 $1/" >"$root/etc/hosts"
+	printf '[Match]\nName=host0\n[Network]\nAddress=192.0.2.%s/24\n' "$2" \
+		>"$root/etc/systemd/network/10-host0.network"
+}
+
+# cgroups HOST: its subtrees of our own cgroups, in a unified or hybrid hierarchy.
+cgroups() {
+	local unified=/sys/fs/cgroup
+	[ ! -d $unified/unified ] || unified+=/unified
+	sed -nE -e "s,^0::(.*),$unified\\1/seedpeer-$$-$1,p" \
+		-e "s,^[0-9]+:name=systemd:(.*),/sys/fs/cgroup/systemd\\1/seedpeer-$$-$1,p" /proc/$$/cgroup
+}
+
+exec_container() {
+	local group libraries=("$WORK"/base/usr/lib/*-linux-*/systemd)
+	for group in $(cgroups "$1"); do
+		mkdir -p "$group"
+		echo $BASHPID >"$group/cgroup.procs"
+	done
+	exec nsenter -t "$bridge" -n unshare -m sh -ec 'mount -t tmpfs tmpfs /run; exec "$@"' sh \
+		env LD_LIBRARY_PATH="${libraries[0]}" "$WORK/base/usr/bin/systemd-nspawn" \
+		-D "$WORK/$1" --boot --network-bridge=br0 --register=no --keep-unit \
+		--link-journal=no --resolv-conf=off --console=read-only
+}
+
+boot_all() {
+	local host
+	unshare -n sh -ec 'ip link add br0 up type bridge; exec sleep infinity' &
+	bridge=$!
+	eventually grep -x sleep "/proc/$bridge/comm"
+	for host in "${HOSTS[@]}"; do
+		exec_container "$host" &>"$WORK/$host.log" </dev/null &
+		containers[$host]=$!
+	done
+	eventually on_all 'systemctl is-active multi-user.target; hostname -I | grep 192'
+}
+
+# systemd-nspawn turns SIGTERM into an orderly shutdown.
+shut_down_all() {
+	local host group
+	[ -n "$bridge" ] || return 0
+	kill "${containers[@]}" || :
+	for host in "${!containers[@]}"; do
+		wait "${containers[$host]}" || :
+		for group in $(cgroups "$host"); do
+			find "$group" -depth -type d -delete || :
+		done
+	done
+	kill "$bridge"
+	wait "$bridge" || :
+	containers=() bridge=
+}
+
+new_machines() {
+	local i
+	shut_down_all
+	for i in "${!HOSTS[@]}"; do
+		create "${HOSTS[i]}" $((i + 1))
+	done
+	boot_all
+}

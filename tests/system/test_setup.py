@@ -1,0 +1,143 @@
+"""--init and --join without services; scripts/systemd.sh covers those."""
+
+import hashlib
+import os
+import shlex
+import socket
+from pathlib import Path
+
+import pytest
+from net import PEER, free_port, wait_until
+
+KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+HOST = "127.0.0.1"
+SAMPLE = (Path(__file__).parents[2] / "config.ini").read_text().replace(
+    "\nmessage_interval", "\n#message_interval") + "[control]\ndirectory = /run/seedpeer\n"
+
+
+def address():
+    return f"{HOST}:{free_port(HOST)}"
+
+
+def version_1(*lines):
+    """A join file as 0.3.0 writes it. Every later release must accept this."""
+    text = "".join(f"{line}\n" for line in ("seedpeer-join 1", *lines)).encode()
+    return text + f"check {hashlib.blake2b(text, digest_size=16).hexdigest()}\n".encode()
+
+
+class Machine:
+    def __init__(self, net, name):
+        self.net, self.home = net, net.directory / name
+        self.config, self.key, self.join = (self.home / f for f in ("config.ini", "key", "join"))
+
+    def run(self, *options, **how):
+        return self.net.run(PEER, "-c", self.config, "-l", address(), *options,
+                            env={"XDG_STATE_HOME": str(self.home)}, **how)
+
+    def set_up(self, *options, **how):
+        done = self.run(*options, **how)
+        assert done.returncode == 0, done.stderr
+        return done.stdout.decode()
+
+    def files(self):
+        return {path: path.read_bytes() for path in self.home.glob("*")}
+
+    def refuses(self, cause, *options, status=78, **how):
+        before = self.files()
+        done = self.run(*options, **how)
+        assert done.returncode == status and cause in done.stderr.decode(), done.stderr
+        assert self.files() == before
+
+
+@pytest.fixture
+def machine(net):
+    return Machine(net, "ann's pc")
+
+
+def test_the_printed_commands_start_a_network(net, machine):
+    other = Machine(net, "b")
+    printed = machine.set_up("--init", address()) + other.set_up("--join", machine.join)
+    assert [path.stat().st_mode & 0o777 for path in (machine.key, machine.join)] == [0o600] * 2
+    seed, first, _, second = (shlex.split(line.replace("</dev/null", ""))[:-1]
+                              for line in printed.splitlines() if line.endswith("&"))
+    for name, argv in {"seed": seed, "first": first, "second": second}.items():
+        net.start([*argv, "--log-dir", name], name)
+    peer = PEER, "-c", other.config
+    name = socket.gethostname()[:63].encode()
+    wait_until(lambda: [line.split()[0] for line in
+                        net.run(*peer, "--members").stdout.splitlines()].count(name) == 2)
+    assert net.run(*peer, "--send", "--confirm", "--expect", "2", "hello").returncode == 0
+    assert b"\nresume = yes" in net.run(*peer, "--print-config").stdout
+
+
+@pytest.mark.skipif(os.geteuid() == 0 and Path("/run/systemd/system").exists(),
+                    reason="would set up this machine's services")
+def test_a_user_gets_files_of_their_own(net):
+    done = net.run(PEER, "--init", address(), "-l", address(),
+                   env={"XDG_CONFIG_HOME": str(net.directory)})
+    assert done.returncode == 0 and (net.directory / "seedpeer/join").exists()
+
+
+@pytest.mark.sanitize
+def test_bad_hosts_change_nothing(machine):
+    seed = address()
+    machine.refuses("needs the seed hosts", "--init", status=2)
+    machine.refuses("accepts only", "--init", seed, "--check", status=2)
+    # The resolver rejects a label of this length without asking a server.
+    machine.refuses("x" * 64, "--init", seed, "x" * 64 + ".invalid")
+    for host in ("", "a,b", "a b", "a:99999", "http://a", "a\nb"):
+        machine.refuses("invalid host", "--init", host)
+    machine.refuses("invalid seeds", "--init", seed, seed)
+    machine.refuses("cannot reach", "--init", seed, "192.0.2.1")
+    machine.refuses("different ports", "--init", seed, "-l", seed)
+    with socket.create_server((HOST, 0)) as taken:
+        machine.refuses("cannot listen", "--init", f"{HOST}:{taken.getsockname()[1]}")
+
+
+@pytest.mark.sanitize
+def test_a_bad_join_file_changes_nothing(machine):
+    seed = f"seed {address()}"
+    good = version_1(seed, f"key {KEY}")
+    for cause, text in [("empty", b""), ("not a join file", KEY.encode()),
+                        ("damaged", good[:20]), ("damaged", good[:-2]), ("damaged", good * 2),
+                        ("damaged", good.replace(b"AAEC", b"AAED")),
+                        ("version", good.replace(b"join 1", b"join 2")),
+                        ("invalid key", version_1(seed)), ("seeds", version_1(f"key {KEY}"))]:
+        machine.refuses(cause, "--join", "-", input=text)
+    machine.refuses("No such file", "--join", "missing")
+
+
+def test_version_1_is_read_after_pasting_and_written_back(machine):
+    seed = address()
+    text = version_1(f"seed {seed}", f"key {KEY}")
+    machine.set_up("--join", "-", input=b"\xef\xbb\xbf" + text.replace(b"\n", b"\r\n\r\n  "))
+    assert machine.key.read_text() == KEY + "\n"
+    machine.set_up("--init", seed)
+    assert machine.join.read_bytes() == text
+
+
+@pytest.mark.sanitize
+def test_an_existing_setup_is_kept(machine):
+    seed = address()
+    machine.set_up("--init", seed)
+    machine.config.write_text(machine.config.read_text() + "[log]\nlevel = debug\n")
+    before = machine.files()
+    machine.set_up("--init", seed)
+    machine.refuses("other seeds", "--init", address())
+    machine.refuses("different key", "--join", "-", input=version_1(f"seed {seed}", f"key {KEY}"))
+    machine.key.unlink()
+    machine.refuses("missing", "--init", seed)
+    machine.set_up("--join", machine.join)
+    assert machine.files() == before
+
+
+def test_only_an_unchanged_sample_is_replaced(machine):
+    seed = address()
+    machine.home.mkdir()
+    for cause, edit in [("already configured", "[log]\nlevel = debug\n"), ("config.ini:", "?\n")]:
+        machine.config.write_text(SAMPLE + edit)
+        machine.refuses(cause, "--init", seed)
+    machine.config.write_text(SAMPLE)
+    machine.set_up("--init", seed)
+    assert seed in machine.config.read_text()
+    assert (machine.home / "config.ini.orig").read_text() == SAMPLE
