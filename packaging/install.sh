@@ -86,7 +86,8 @@ named() {
 # an option, or stands in bin/
 described() {
 	sed -E -e "s,\\<(bin/)?(seed|peer)( --?[a-z]),$P\\2\\3,g" -e "s,\\<bin/(seed|peer)\\>,$P\\1,g" \
-		-e "s,\\<(seed|peer)(@|\\([1-9]\\)),$P\\1\\2,g" "$1"
+		-e "s,\\<(seed|peer)(@|\\([1-9]\\)),$P\\1\\2,g" \
+		-e "s,\\<seedpeer-$P(seed|peer)\\>,$P\\1,g" "$1"
 }
 
 # put_programs: two files, or one with two names (see packaging/one.c)
