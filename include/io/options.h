@@ -49,6 +49,7 @@ struct options {
 	bool init;                /* the seed hosts are in `words` */
 	const char *join;         /* the join file, or NULL */
 	const char *setup_listen; /* --listen with either of them, or NULL */
+	bool skip_key; /* --check: the key file is private to the service */
 	bool confirm;
 	const char *query; /* its name, or NULL; its data is in `messages` */
 	char tags[ABOUT_TAGS_MAX + 1]; /* that the asked members must have */

@@ -137,7 +137,8 @@ int member_check(const struct options *o)
 	struct places listen = { .n = 0 };
 	struct keys *keys;
 	struct addr a;
-	int status = keys_start(&keys, "peer", c->security.key_file);
+	const char *key_file = o->skip_key ? "" : c->security.key_file;
+	int status = keys_start(&keys, "peer", key_file);
 
 	keys_close(keys);
 	if (status == EXIT_DONE && identity_check(o, &why) != ERR_OK)

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Each peer registers with a majority of the seeds, so any two of them have
  * peers in common. That what they told has none may be chance, unless about so
@@ -101,8 +102,8 @@ static void say_deaf(struct doctor *d, const struct addr *listen, enum err e)
 {
 	if (e == ERR_SYSTEM && errno == EADDRINUSE)
 		findings_add(&d->findings, FINDING_NOTE, "listen", NULL,
-			     "%s is taken; if a peer runs there, its status "
-			     "tells whether the seeds reach it",
+			     "%s is in use; if a peer runs there, its status "
+			     "shows whether the seeds reach it",
 			     addr_text(listen).s);
 	else
 		findings_add(&d->findings, FINDING_WRONG, "listen",
@@ -142,7 +143,7 @@ static void look_at_address(struct doctor *d)
 			     buf_said(&why));
 	else if (d->ear != NULL && server_start(d->ear) == ERR_OK)
 		findings_add(&d->findings, FINDING_OK, "listen", NULL,
-			     "others dial %s", addr_text(&d->self.addr).s);
+			     "advertised as %s", addr_text(&d->self.addr).s);
 	else
 		good = false;
 	if (!good)
@@ -193,19 +194,19 @@ static const char *cure_of(enum err e, bool keyed)
 		return "start it, or correct its entry in [seeds]";
 	case ERR_TIMEOUT:
 	case ERR_UNREACHED:
-		return "is its host up, and does a firewall let us through?";
+		return "check its host and the firewall";
 	case ERR_KEY:
 	case ERR_CLOSED:
 	case ERR_RESET:
-		return keyed ? "it has another key, or none: the same "
-			       "[security] key_file belongs everywhere"
-			     : "it may want a key: set [security] key_file";
+		return keyed ? "it has another key, or none: use the same "
+			       "[security] key_file on all hosts"
+			     : "it may require a key: set [security] key_file";
 	case ERR_NETWORK:
 		return "correct its entry in [seeds], or [peer] network";
 	case ERR_VERSION:
 	case ERR_SYNTAX:
 	case ERR_RANGE:
-		return "this is no seed, or one of another version";
+		return "it is not a seed, or its version is incompatible";
 	default:
 		return NULL;
 	}
@@ -276,16 +277,17 @@ static void say_verdict(struct doctor *d, const char *about, const char *where,
 	addr_format_host(&said->you, you);
 	if (said->reachable)
 		findings_add(&d->findings, FINDING_OK, about, NULL,
-			     "%s sees me as %s, dials me back, knows %llu "
-			     "peers",
+			     "%s sees this host as %s, can connect back, "
+			     "knows %llu peers",
 			     where, you, (unsigned long long)said->count - 1);
 	else
 		findings_add(&d->findings, FINDING_WRONG, about,
-			     same ? "let connections to that port in, or say "
-				    "with --advertise what others can dial"
-				  : "say that address with --listen or "
+			     same ? "open that port in the firewall, or set "
+				    "a reachable address with --advertise"
+				  : "set that address with --listen or "
 				    "--advertise",
-			     "%s sees me as %s and cannot dial me back at %s",
+			     "%s sees this host as %s and cannot "
+			     "connect back to %s",
 			     where, you, addr_text(&d->self.addr).s);
 }
 
@@ -304,9 +306,9 @@ static void look_at_clock(struct doctor *d, size_t seed)
 		return; /* a release that does not tell */
 	if (llabs(ahead_ms) > CLOCKS_MS + half_ms) {
 		findings_add(&d->findings, FINDING_WRONG, "clock",
-			     "let both hosts ask a time server; until then "
-			     "times in logs and messages mislead",
-			     "that of seed %s is %lld.%lld s %s ours",
+			     "synchronize both hosts with NTP; until then "
+			     "timestamps are unreliable",
+			     "seed %s is %lld.%lld s %s this host",
 			     d->config->seeds[seed].name,
 			     llabs(ahead_ms) / 1000, llabs(ahead_ms) / 100 % 10,
 			     ahead_ms > 0 ? "ahead of" : "behind");
@@ -429,7 +431,8 @@ static void compare_lists(struct doctor *d)
 	}
 	if (strangers == 0 && answered > 1)
 		findings_add(&d->findings, FINDING_OK, "lists", NULL,
-			     "those of %zu seeds fit together", answered);
+			     "the peer lists of %zu seeds are consistent",
+			     answered);
 }
 
 /* --- all of it --------------------------------------------------------- */
@@ -444,30 +447,39 @@ static bool look_at_key(struct doctor *d)
 	d->to_seeds = (struct greeting){ keys, CHANNEL_TO_SEED };
 	d->to_peers = (struct greeting){ keys, CHANNEL_TO_PEER };
 	if (!good)
-		findings_add(&d->findings, FINDING_WRONG, "key", NULL, "%s",
-			     buf_said(&why));
+		findings_add(&d->findings, FINDING_WRONG, "key",
+			     access(path, R_OK) != 0 && errno == EACCES
+				     ? "it must belong to the daemon's user"
+				     : NULL,
+			     "%s", buf_said(&why));
 	else if (keys != NULL)
 		findings_add(&d->findings, FINDING_OK, "key", NULL, "%s", path);
 	else if (d->config->security.insecure)
 		findings_add(&d->findings, FINDING_NOTE, "key",
-			     "peer --genkey makes one for [security] key_file",
-			     "none, so whoever reaches this peer may join");
+			     "create a [security] key_file with --genkey",
+			     "none, so any host that reaches this peer can join");
 	else
 		findings_add(&d->findings, FINDING_OK, "key", NULL,
-			     "none, good for a network on this host");
+			     "none; not required on loopback");
 	buf_free(&why);
 	return good;
 }
 
-int doctor_run(const struct options *o)
+static void examine(const struct config *c, const char *config_path,
+		    struct findings *f)
 {
 	struct doctor *d = calloc(1, sizeof *d);
-	int status;
 
-	if (d == NULL)
-		return EXIT_FAILED;
-	d->config = &o->config;
-	d->findings.json = o->json;
+	if (d == NULL) {
+		f->out.failed = true;
+		return;
+	}
+	if (config_path != NULL && access(config_path, R_OK) != 0)
+		findings_add(f, FINDING_WRONG, "config",
+			     "make it readable for the daemon's user", "%s: %s",
+			     config_path, strerror(errno));
+	d->config = c;
+	d->findings = *f;
 	doctor_look_at_host(&d->findings, d->config);
 	if (look_at_key(d)) {
 		look_at_address(d);
@@ -475,10 +487,31 @@ int doctor_run(const struct options *o)
 		compare_lists(d);
 	}
 	close_ear(d);
-	status = findings_print(&d->findings);
+	*f = d->findings;
 	for (size_t i = 0; i < d->config->seed_count; i++)
 		free(d->lists[i].v);
 	keys_close(d->to_seeds.keys);
 	free(d);
-	return status;
+}
+
+int doctor_run(const struct options *o)
+{
+	struct findings f = { .json = o->json };
+
+	examine(&o->config, o->config_path, &f);
+	return findings_print(&f);
+}
+
+int doctor_report(const struct config *c, const char *config_path, bool json,
+		  struct buf *out)
+{
+	struct findings f = { .json = json };
+
+	findings_add(&f, FINDING_NOTE, "daemon", NULL,
+		     "checked by the local daemon, with its current settings");
+	examine(c, config_path, &f);
+	buf_add(out, f.out.data, f.out.len);
+	out->failed |= f.out.failed;
+	buf_free(&f.out);
+	return f.wrong > 0 ? EXIT_FINDINGS : EXIT_DONE;
 }

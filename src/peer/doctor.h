@@ -26,6 +26,10 @@ int findings_print(struct findings *f);
 /* Prints what it found, with the cure; returns the exit status. */
 int doctor_run(const struct options *o);
 
+/* The same inside a daemon: adds the findings to *out. Any thread. */
+int doctor_report(const struct config *c, const char *config_path, bool json,
+		  struct buf *out);
+
 /* Of that the part about this host. */
 void doctor_look_at_host(struct findings *f, const struct config *c);
 

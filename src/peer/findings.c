@@ -4,6 +4,7 @@
 #include "io/exits.h"
 #include "io/control.h"
 #include "io/files.h"
+#include "io/service_user.h"
 #include "io/unix_socket.h"
 
 #include <dirent.h>
@@ -13,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #define TEXT_MAX 1024 /* longer ones, with a long path, are cut */
 
@@ -95,11 +97,16 @@ static void look_at_logs(struct findings *f, const struct config *c)
 	snprintf(path, sizeof path, "%s/clients", c->log.directory);
 	if (strcmp(c->log.directory, CONFIG_LOG_STDERR) == 0)
 		findings_add(f, FINDING_OK, "log", NULL, "stderr");
+	else if (strcmp(c->log.directory, SERVICE_LOGS) == 0 &&
+		 access(SERVICE_LOGS, F_OK) != 0 && errno == ENOENT)
+		findings_add(f, FINDING_NOTE, "log", NULL,
+			     "systemd creates %s when the service starts",
+			     SERVICE_LOGS);
 	else if (directory_would_do(path))
 		findings_add(f, FINDING_OK, "log", NULL, "%s", path);
 	else
 		findings_add(f, FINDING_WRONG, "log",
-			     "give it to this user, or choose another",
+			     "make it writable for the daemon's user",
 			     "%s: %s", path, strerror(errno));
 }
 
@@ -114,7 +121,7 @@ static void look_at_state(struct findings *f, const struct config *c)
 		findings_add(f, FINDING_OK, "state", NULL, "%s", path);
 	else
 		findings_add(f, FINDING_WRONG, "state",
-			     "choose a directory that is this user's alone",
+			     "use a directory private to the daemon's user",
 			     "%s", buf_said(&why));
 	buf_free(&why);
 }

@@ -6,8 +6,10 @@
 #include "io/heap.h"
 #include "io/notify.h"
 #include "io/seed_names.h"
+#include "io/service_user.h"
 #include "io/signals.h"
 #include "peer/ask/command.h"
+#include "peer/ask/inspect.h"
 #include "peer/chatter.h"
 #include "peer/console.h"
 #include "peer/doctor.h"
@@ -136,6 +138,26 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 	}
 }
 
+/* Reads --file before root gives up its privileges. Returns -1 to continue. */
+static int prepare(struct options *o, struct given *given)
+{
+	bool publishes = o->send && !o->check && o->query == NULL;
+	int status = publishes ? given_read(given, o) : EXIT_DONE;
+
+	return status == EXIT_DONE ? service_user_prepare(o) : status;
+}
+
+/* Returns the exit status, or -1 if the command needs a peer. */
+static int inspect(struct options *o, const struct given *given)
+{
+	int status = inspect_ask(o, given);
+
+	if (status >= 0 || !(o->list || o->doctor || o->map || o->members))
+		return status;
+	seed_names_spread_all(&o->config);
+	return o->doctor ? doctor_run(o) : outside_print(o);
+}
+
 int main(int argc, char **argv)
 {
 	static struct options options;
@@ -152,6 +174,8 @@ int main(int argc, char **argv)
 	heap_settle();
 	signals_begin();
 	status = options_read(&options, PROGRAM_PEER, argc, argv, environ);
+	if (status < 0)
+		status = prepare(&options, &given);
 	if (status >= 0)
 		return status;
 	if (options.check)
@@ -162,19 +186,13 @@ int main(int argc, char **argv)
 		return fail("libsodium", "no randomness");
 	if (options.init || options.join != NULL)
 		return setup_run(&options);
-	if (options.list || options.doctor || options.map || options.members)
-		seed_names_spread_all(&options.config);
-	if (options.list || options.map || options.members)
-		return outside_print(&options);
-	if (options.doctor)
-		return doctor_run(&options);
+	status = inspect(&options, &given);
+	if (status >= 0)
+		return status;
 	if (options.query != NULL)
 		return command_query(&options);
 	mutex_init(&published.mu);
 	po.published = options.confirm ? &published : NULL;
-	status = given_read(&given, &options);
-	if (status != EXIT_DONE)
-		return status;
 	po.given = given.count > 0 ? &given : NULL;
 	signals_defer();
 	status = peer_open(&peer, &po);

@@ -97,10 +97,9 @@ static void print_list_text(struct buf *b, const struct config_seed *seed,
 		buf_fmt(b, "  %s\n", addr_text(&list->peers.v[i]).s);
 }
 
-/* This and `map` fill *b, and return how to exit once that is printed. */
-static int list(const struct options *o, struct keys *keys, struct buf *b)
+int outside_list(const struct config *c, struct keys *keys, bool json,
+		 struct buf *b, struct buf *notice)
 {
-	const struct config *c = &o->config;
 	const struct greeting g = { keys, CHANNEL_TO_SEED };
 	struct seed_answer v[CONFIG_SEEDS_MAX];
 	struct addr anywhere = { 0 };
@@ -111,18 +110,31 @@ static int list(const struct options *o, struct keys *keys, struct buf *b)
 		const struct msg_peer_list *l =
 			v[i].e == ERR_OK ? &v[i].reply.peer_list : NULL;
 
-		if (o->json)
+		if (json)
 			print_list_json(b, &c->seeds[i], &v[i].who, l);
 		else
 			print_list_text(b, &c->seeds[i], &v[i].who, l, v[i].e);
 		if (l != NULL && l->incomplete)
-			complain("peer: the list of seed %s may be incomplete: "
-				 "it has just started\n",
-				 c->seeds[i].name);
+			buf_fmt(notice,
+				"%sthe list of seed %s may be incomplete: "
+				"it has just started",
+				notice->len > 0 ? "; " : "", c->seeds[i].name);
 		any |= l != NULL;
 		message_clear(&v[i].reply);
 	}
 	return any ? EXIT_DONE : EXIT_UNREACHABLE;
+}
+
+/* This and `map` fill *b, and return how to exit once that is printed. */
+static int list(const struct options *o, struct keys *keys, struct buf *b)
+{
+	struct buf notice = { 0 };
+	int status = outside_list(&o->config, keys, o->json, b, &notice);
+
+	if (notice.len > 0)
+		complain("peer: %s\n", buf_said(&notice));
+	buf_free(&notice);
+	return status;
 }
 
 /* --- --map ------------------------------------------------------------- */
@@ -146,7 +158,7 @@ static int map(const struct options *o, struct keys *keys, struct buf *b)
 		map_close(m);
 	}
 	if (e == ERR_NOT_FOUND) {
-		complain("peer: no seed answers; peer --doctor may know why\n");
+		complain("peer: no seed answers; run peer --doctor\n");
 		return EXIT_UNREACHABLE;
 	}
 	if (e != ERR_OK)

@@ -20,6 +20,11 @@ struct seed_answer {
 void outside_ask_seeds(const struct config *c, const struct greeting *g,
 		       const struct addr *from, struct seed_answer *v);
 
+/* Adds the output of --list to *b, and a warning, if any, to *notice. Returns
+ * the exit status. Any thread. */
+int outside_list(const struct config *c, struct keys *keys, bool json,
+		 struct buf *b, struct buf *notice);
+
 /* Prints what --list, --map or --members asks for; returns the exit status. */
 int outside_print(const struct options *o);
 

@@ -338,7 +338,8 @@ int seed_daemon_check(struct seed_daemon *d)
 {
 	const struct config *c = &d->options.config;
 	struct keys *keys;
-	int status = keys_start(&keys, "seed", c->security.key_file);
+	const char *key_file = d->options.skip_key ? "" : c->security.key_file;
+	int status = keys_start(&keys, "seed", key_file);
 
 	keys_close(keys);
 	if (status == EXIT_DONE)

@@ -3,6 +3,7 @@
 #include "io/control.h"
 #include "io/heap.h"
 #include "io/notify.h"
+#include "io/service_user.h"
 #include "io/signals.h"
 #include "seed/daemon.h"
 #include "seed/seed.h"
@@ -42,6 +43,8 @@ int main(int argc, char **argv)
 	signals_defer();
 	/* Reading may block, so SIGINT and SIGTERM still end the process. */
 	status = options_read(&d.options, PROGRAM_SEED, argc, argv, environ);
+	if (status < 0)
+		status = service_user_prepare(&d.options);
 	if (status >= 0)
 		return status;
 	signal_fd = signals_block();

@@ -29,13 +29,13 @@ def test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_t
     wait_until(lambda: net.known() == {good.address}, 10, "it is listed")
     assert doctor(net) == (0, {})
     assert net.known() == {good.address}  # the doctor is forgotten
-    assert f"ok     seed node1: {net.seeds[0]} sees me as " in net.run(
+    assert f"ok     seed node1: {net.seeds[0]} sees this host as " in net.run(
         PEER, "-c", str(net.config), "--doctor").stdout.decode()
 
     nowhere = f"127.0.0.1:{free_port(net.host)}"
     status, wrong = doctor(net, "--advertise", nowhere)
     assert status == 10
-    assert f"cannot dial me back at {nowhere}" in wrong["seed node1"]["text"]
+    assert f"cannot connect back to {nowhere}" in wrong["seed node1"]["text"]
     lost = net.peer("--advertise", nowhere, wait=True)
     lost.log_path = good.log_path.with_name(f"output_{nowhere.rpartition(':')[2]}.log")
     wait_until(lambda: lost.log_has("node1 cannot reach this peer"), 10, "the log tells")
@@ -89,7 +89,7 @@ def test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compar
     count, behind = 1000000, 3600
     wrong = doctor(net)[1]
     assert set(wrong) == {"seed node0", "seed node1", "clock"}
-    assert re.search(r"^that of seed node[01] is (3[56]\d\d\.\d s|\d+ \w+) behind ours",
+    assert re.search(r"^seed node[01] is (3[56]\d\d\.\d s|\d+ \w+) behind this host",
                      wrong["clock"]["text"])
 
 

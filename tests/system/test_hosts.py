@@ -179,7 +179,7 @@ def test_a_daemon_needs_no_streams_and_no_terminal(net):
     os.close(write)
     wait_until(lambda: b"{" in p.out(), 10)
     p.send_signal(signal.SIGHUP)
-    wait_until(lambda: p.log_has("config .*nothing new"), 10)
+    wait_until(lambda: p.log_has("config .*unchanged"), 10)
     wait_until(lambda: silent.status()["delivered"] == 1, 10)
     deaf = closed(net, ">&-", "--receive")
     deaf.expect = 74

@@ -54,13 +54,13 @@ def test_what_is_wrong_or_needs_a_restart_is_named_and_changes_nothing(net):
     seed, = net.start_seeds(1)
     a = net.peer(wait=True)
     good = net.config.read_text()
-    assert reload(a) == [f"{net.config}: nothing new"]
+    assert reload(a) == [f"{net.config}: unchanged"]
     net.config.write_text(good + "[overlay]\ndials = many\n")
     [line] = reload(a)
     assert line.startswith(f"{net.config}:4: dials must be ")
-    assert line.endswith("; the old configuration stays")
+    assert line.endswith("; keeping the old configuration")
     net.config.unlink()
-    assert reload(a) == [f"{net.config}: No such file or directory; the old configuration stays"]
+    assert reload(a) == [f"{net.config}: No such file or directory; keeping the old configuration"]
     write(net, [0], f"[peer]\nstate_dir = {net.directory}/state\n[log]\nlevel = error\n"
                     "[security]\nsign = yes\nrequire_signed = yes\n[seed]\nperiod = 5s\n")
     assert reload(a, 2) == [

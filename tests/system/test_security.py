@@ -357,7 +357,7 @@ def rotate(net, processes, old, new):
     """As docs/security.md says: add the new one, dial with it, forget the old one."""
     for keys in ((old, new), (new, old), (new,)):
         net.set_key(*keys)
-        hup(processes, rf"keys +the first to dial with: {noise.key_id(keys[0]).hex()}")
+        hup(processes, rf"keys +loaded, primary first: {noise.key_id(keys[0]).hex()}")
 
 
 def renewed(peers, key):
@@ -408,7 +408,7 @@ def test_who_is_left_without_a_common_key_reads_the_file_again(net):
     receiver = net.peer("--receive", wait=True)
     new = noise.make_key()
     net.set_key(new)
-    hup(net.processes[:1], rf"keys +the first to dial with: {noise.key_id(new).hex()}")
+    hup(net.processes[:1], rf"keys +loaded, primary first: {noise.key_id(new).hex()}")
     speaker = net.peer(stdin=-1)
     net.wait_connected([receiver, speaker], 30)
     speaker.say("send heard\n")
@@ -423,4 +423,4 @@ def test_a_bad_file_leaves_the_old_keys(net):
     hup(net.processes, r"keys +keeping the old keys: .*key:1: not a key")
     assert client.identity(peer.address)[0] == peer.address
     write(path, key + "\n")
-    hup(net.processes, r"keys +the first to dial with")
+    hup(net.processes, r"keys +loaded, primary first")

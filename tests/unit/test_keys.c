@@ -121,7 +121,7 @@ FIXTURE_TEST(what_is_wrong_leaves_the_old_ones)
 		mode_t mode;
 		const char *why;
 	} bad[] = {
-		{ KEY_2, 0640, "(mode 0640); chmod 600 it" },
+		{ KEY_2, 0640, "(mode 0640); run chmod 600 on it" },
 		{ KEY_2, 0602, "(mode 0602)" },
 		{ "", 0600, "is empty" },
 		{ "x\n", 0600, "/key:1: not a key" },

@@ -141,7 +141,7 @@ void reload_end(struct reload *r)
 
 static void say_refused(struct log *log, const char *why)
 {
-	log_warn(log, "config", "%s; the old configuration stays", why);
+	log_warn(log, "config", "%s; keeping the old configuration", why);
 }
 
 static const struct config *take(struct reload *r, struct config *c,
@@ -170,7 +170,7 @@ static const struct config *take(struct reload *r, struct config *c,
 				  (int)fresh.len, fresh.data);
 	} else if (fixed.len == 0) {
 		log_event(log, LOG_INFO, KIND_START, WAY_NONE, "config", NULL,
-			  "%s: nothing new", path);
+			  "%s: unchanged", path);
 	}
 	buf_free(&fresh);
 	buf_free(&fixed);

@@ -105,13 +105,13 @@ enum err keys_check_private(int fd, const char *path, struct buf *why)
 	if (st.st_uid != geteuid() && st.st_uid != 0 && !guarded)
 		return files_explain(
 			why, path,
-			"belongs to somebody else; copy it to a file of the "
-			"user who runs this");
+			"belongs to another user; it must belong to the "
+			"user who runs this program");
 	if ((st.st_mode & (guarded ? 022 : 077)) != 0) {
 		buf_visible(why, path, strlen(path));
 		buf_fmt(why,
 			": others may read or write it (mode %04o); "
-			"chmod 600 it",
+			"run chmod 600 on it",
 			(unsigned)(st.st_mode & 07777));
 		return ERR_SYSTEM;
 	}
@@ -128,7 +128,7 @@ static enum err check_file(int fd, const char *path, struct buf *why)
 		return files_explain(why, path, strerror(errno));
 	if (st.st_size == 0)
 		return files_explain(why, path,
-				     "is empty; peer --genkey makes a key");
+				     "is empty; create a key with --genkey");
 	if (st.st_size > KEYRING_TEXT_MAX)
 		return files_explain(why, path, "is too long for three keys");
 	return ERR_OK;
@@ -310,7 +310,16 @@ void keys_log(struct keys *k, struct log *log)
 		return;
 	keys_ids(k, ids);
 	log_event(log, LOG_INFO, KIND_START, WAY_NONE, "keys", NULL,
-		  "the first to dial with: %s", ids);
+		  "loaded, primary first: %s", ids);
+}
+
+static bool is_credential(const char *path)
+{
+	int fd = open(path, O_PATH | O_CLOEXEC);
+	bool found = fd >= 0 && is_below_credentials(fd);
+
+	files_close(fd);
+	return found;
 }
 
 bool keys_reload_logged(struct keys *k, struct log *log)
@@ -324,6 +333,10 @@ bool keys_reload_logged(struct keys *k, struct log *log)
 			 buf_said(&why));
 	else
 		keys_log(k, log);
+	if (!changed && is_credential(k->path))
+		log_warn(log, "keys", "%s",
+			 "systemd copies credentials only at startup: restart "
+			 "the service to add or revoke a key");
 	buf_free(&why);
 	return changed;
 }

@@ -3,6 +3,7 @@
 #include "io/clock.h"
 #include "io/control.h"
 #include "io/unix_socket.h"
+#include "peer/ask/inspect.h"
 #include "peer/ask/round.h"
 #include "peer/peer.h"
 #include "wire/codec.h"
@@ -162,6 +163,9 @@ int relay_serve(void *ctx, const char *text, bool owner, struct buf *out)
 
 	if (atomic_fetch_add(&p->relays, 1) >= RELAYS_MAX)
 		buf_str(out, "the daemon is relaying too many requests");
+	else if (copy != NULL && strstr(copy, INSPECT_PREFIX) == copy)
+		status = inspect_serve(p, copy + strlen(INSPECT_PREFIX), &lines,
+				       out);
 	else if (!read_request(copy, &q, &have))
 		buf_str(out, "the request is malformed or too long to relay");
 	else if (q.name != NULL && !owner &&

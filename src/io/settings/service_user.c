@@ -1,0 +1,143 @@
+#include "io/service_user.h"
+
+#include "io/complain.h"
+#include "io/exits.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <grp.h>
+#include <libgen.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define UNITS "/etc/systemd/system/*peer@*.service"
+
+static bool is_owned_by(const char *path, uid_t uid)
+{
+	struct stat st;
+
+	return stat(path, &st) == 0 && st.st_uid == uid;
+}
+
+static bool is_system_file(const char *path)
+{
+	struct stat a, b;
+
+	return path != NULL && stat(path, &a) == 0 &&
+	       stat(OPTIONS_FILE_SYSTEM, &b) == 0 && a.st_dev == b.st_dev &&
+	       a.st_ino == b.st_ino;
+}
+
+static bool loads_credential(const char *unit)
+{
+	static const char key[] = "LoadCredential";
+	FILE *file = fopen(unit, "re");
+	bool found = false;
+	char line[256];
+
+	if (file == NULL)
+		return false;
+	while (!found && fgets(line, sizeof line, file) != NULL)
+		found = strstr(line, key) == line + strspn(line, " \t");
+	(void)fclose(file);
+	return found;
+}
+
+/* Then systemd reads the key as root, on behalf of the service. */
+static bool uses_credentials(void)
+{
+	glob_t units = { 0 };
+	bool found = false;
+
+	(void)glob(UNITS, 0, NULL, &units);
+	(void)glob(UNITS ".d/*.conf", GLOB_APPEND, NULL, &units);
+	for (size_t i = 0; i < units.gl_pathc && !found; i++)
+		found = loads_credential(units.gl_pathv[i]);
+	globfree(&units);
+	return found;
+}
+
+static bool is_in_group(gid_t gid)
+{
+	int n = getgroups(0, NULL);
+	gid_t *groups = n > 0 ? calloc((size_t)n, sizeof *groups) : NULL;
+	bool found = getegid() == gid;
+
+	n = groups != NULL ? getgroups(n, groups) : 0;
+	for (int i = 0; i < n; i++)
+		found |= groups[i] == gid;
+	free(groups);
+	return found;
+}
+
+/* True, with a notice, if the path is correctly closed to the caller. */
+static bool skip_private(const char *program, const char *path, uid_t owner)
+{
+	char copy[CONFIG_TEXT_MAX], *at = copy;
+	struct stat st;
+
+	if (access(path, R_OK) == 0 || errno != EACCES)
+		return false;
+	(void)snprintf(copy, sizeof copy, "%s", path);
+	for (; stat(at, &st) != 0; at = dirname(at))
+		if (strchr(at + 1, '/') == NULL)
+			return false;
+	if (st.st_uid != owner && !(st.st_uid == 0 && uses_credentials()))
+		return false;
+	complain("%s: %s is private to the service and was not checked\n",
+		 program, path);
+	return true;
+}
+
+static void limit_check(const char *program, struct options *o, uid_t owner)
+{
+	struct config *c = &o->config;
+	char *paths[] = { c->http.token_file, c->peer.state_dir,
+			  c->seed.state_dir };
+
+	o->skip_key = skip_private(program, c->security.key_file, owner);
+	for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+		if (skip_private(program, paths[i], owner))
+			*paths[i] = '\0';
+}
+
+static int become(const char *program, uid_t uid, gid_t gid)
+{
+	if (initgroups(SERVICE_USER, gid) == 0 && setgid(gid) == 0 &&
+	    setuid(uid) == 0)
+		return -1;
+	complain("%s: cannot switch to the user " SERVICE_USER ": %s\n",
+		 program, strerror(errno));
+	return EXIT_FAILED;
+}
+
+int service_user_prepare(struct options *o)
+{
+	const char *program =
+		o->invocation.program == PROGRAM_SEED ? "seed" : "peer";
+	const struct passwd *user = NULL;
+	bool owns_key, diagnoses;
+
+	if (o->check || o->doctor || o->list || o->map || o->members ||
+	    o->trace)
+		user = getpwnam(SERVICE_USER);
+	if (user == NULL)
+		return -1;
+	owns_key = is_owned_by(o->config.security.key_file, user->pw_uid);
+	if (geteuid() != 0 && geteuid() != user->pw_uid) {
+		if (o->check && is_in_group(user->pw_gid))
+			limit_check(program, o, user->pw_uid);
+		return -1;
+	}
+	diagnoses = o->doctor && (owns_key || is_system_file(o->config_path));
+	if (diagnoses && !o->log_dir_given)
+		memcpy(o->config.log.directory, SERVICE_LOGS,
+		       sizeof SERVICE_LOGS);
+	if (geteuid() == 0 && (owns_key || (diagnoses && !uses_credentials())))
+		return become(program, user->pw_uid, user->pw_gid);
+	return -1;
+}
