@@ -63,6 +63,12 @@ def check_pages(stage):
             if "referenced manual not found" not in line and "mandoc.db" not in line] == []
 
 
+def check_links(root):
+    links = [page.parent / link for page in root.glob("usr/share/doc/seedpeer/*.md")
+             for link in re.findall(r"\]\(([\w./-]+)[#)]", page.read_text())]
+    assert links and [link for link in links if not link.exists()] == []
+
+
 def check_unit(path):
     """It is valid, and gives little away."""
     name, text = path.name.split("@")[0], path.read_text()
@@ -88,6 +94,7 @@ def test_an_installation_under_other_names_fits_together_and_can_be_taken_back(n
             check_unit(stage / f"usr/lib/systemd/system/x-{name}@.service")
     if shutil.which("mandoc"):
         check_pages(stage)
+    check_links(stage)
     assert complete(stage, "x-", "peer", "--set", "gossip.tr") == ["gossip.tree="]
     page = stage / "usr/share/zsh/site-functions/_x-peer"
     assert page.read_text().startswith("#compdef x-seed x-peer\n")
@@ -145,7 +152,9 @@ def test_a_user_who_may_not_write_to_etc_installs_at_home(tmp_path):
     for more, said in (([], 1), (["--uninstall"], 0)):
         done = subprocess.run([*closed, ROOT / "packaging/install.sh", *more], text=True, cwd=ROOT,
                               stderr=subprocess.PIPE, timeout=T, env=env)
-        assert (done.returncode, done.stderr.count("\n")) == (0, said), done.stderr
+        outside = f"{'removing' if more else 'writing'} {config}" in done.stderr
+        assert outside == (config != system)
+        assert (done.returncode, done.stderr.count("\n")) == (0, said + outside), done.stderr
         assert (home / ".local/bin/peer").exists() == (not more)
         if not more:
             assert str(config) in done.stderr
@@ -398,6 +407,8 @@ def test_the_debian_package_is_small_and_right(net, tmp_path):
     deb = make(tmp_path, "deb").splitlines()[0]  # behind it: its size
     root = tmp_path / "root"
     subprocess.run(["dpkg-deb", "-R", deb, root], check=True)
+    check_links(root)
+    assert "config.ini" not in (root / "DEBIAN/conffiles").read_text()
     control = (root / "DEBIAN/control").read_text()
     assert re.search("^Depends:.*libsodium", control, re.M)
     print(re.search("^Installed-Size: .*", control, re.M)[0], "KiB")

@@ -1,10 +1,9 @@
 #include "peer/ask/inspect.h"
 
-#include "client/attach.h"
+#include "client/locate.h"
 #include "client/trust.h"
 #include "io/complain.h"
 #include "io/control.h"
-#include "io/unix_socket.h"
 #include "map/map.h"
 #include "member/census.h"
 #include "member/publisher.h"
@@ -31,25 +30,6 @@ struct session {
 	const struct options *options;
 	char *socket;
 };
-
-/* Returns the control socket of a daemon of the same network, or NULL. */
-static char *find_socket(const struct options *o)
-{
-	struct attach a = { .options = o, .config = &o->config, .stop_fd = -1 };
-	char port[DECIMAL_MAX + 1] = "";
-	struct buf why = { 0 };
-	bool found = attach_daemon(&a, &why) >= OFFER_PARTIAL;
-
-	if (!found)
-		complain("peer: cannot use the key or a local daemon: %s\n",
-			 why.len > 0 ? buf_said(&why) : "none is running");
-	buf_free(&why);
-	if (!found)
-		return NULL;
-	framed_close(&a.conn);
-	(void)decimal_write(port, a.port);
-	return unix_socket_path(o->config.control.directory, "peer", port);
-}
 
 static int print_answer(const char *text, int status)
 {
@@ -152,13 +132,18 @@ int inspect_ask(const struct options *o, const struct given *given)
 {
 	const char *verb = verb_of(o);
 	struct session s = { .options = o };
+	struct buf why = { 0 };
 	int status;
 
 	/* A missing key file is a configuration error for every user. */
 	if (verb == NULL || !trust_lacks_key(&o->config) ||
 	    (access(o->config.security.key_file, F_OK) != 0 && errno != EACCES))
 		return -1;
-	s.socket = find_socket(o);
+	s.socket = locate_control_socket(o, &why);
+	if (s.socket == NULL)
+		complain("peer: cannot use the key or a local daemon: %s\n",
+			 buf_said(&why));
+	buf_free(&why);
 	if (s.socket == NULL)
 		return -1;
 	if (o->trace && o->trace_id == NULL)
