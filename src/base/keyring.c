@@ -39,16 +39,17 @@ static enum err take_line(struct keyring *r, const char *text, size_t n,
 	typed_trim(&text, &n);
 	if (n == 0)
 		return ERR_OK;
-	*why = "this is UTF-16, or no text at all: save the file as UTF-8";
+	*why = "the file is UTF-16 or binary: save the file as UTF-8";
 	if (memchr(text, '\0', n) != NULL)
 		return ERR_SYNTAX;
-	*why = "not a key: 44 characters of base64, as --genkey prints";
+	*why = "not a key: expected 44 base64 characters, as printed by "
+	       "--genkey";
 	if (n != KEY_TEXT ||
 	    base64_decode(text, n, k.secret, sizeof k.secret, &got) != ERR_OK ||
 	    got != KEY_BYTES)
 		return ERR_SYNTAX;
 	k.id = key_id_of(k.secret);
-	*why = "the same key twice";
+	*why = "duplicate key";
 	if (keyring_find(r, &k.id) != NULL)
 		return ERR_SYNTAX;
 	*why = "more than 3 keys";
@@ -78,7 +79,7 @@ enum err keyring_parse(const char *text, size_t n, struct keyring *out,
 	}
 	if (e == ERR_OK && out->n == 0) {
 		*line = 0;
-		*why = "there is no key in it";
+		*why = "the file contains no key";
 		e = ERR_RANGE;
 	}
 	if (e != ERR_OK)

@@ -16,9 +16,10 @@ static size_t word_length(const char *text, size_t n)
 static const char *character_fault(unsigned char c, bool pattern)
 {
 	if (c == ' ' || c == '\t')
-		return "a topic has no blanks: put dots between its words";
+		return "no blanks are allowed in a topic: separate words with "
+		       "dots";
 	if (c < ' ' || c == 0x7f)
-		return "a topic has no control characters";
+		return "no control characters are allowed in a topic";
 	if (c == '*' || c == '>')
 		return pattern ? "* must be a whole word, and > the whole last "
 				 "word"
@@ -36,7 +37,7 @@ static const char *fault(const char *text, size_t n, bool pattern)
 	const char *why = NULL;
 
 	if (n == 0 || n > TOPIC_MAX)
-		return "a topic has 1 to 255 bytes";
+		return "a topic must be 1 to 255 bytes long";
 	for (size_t at = 0, len; at <= n && why == NULL; at += len + 1) {
 		len = word_length(text + at, n - at);
 		if (len == 0)
@@ -97,7 +98,7 @@ const char *topic_filter_add(char filter[TOPIC_FILTER_MAX], const char *pattern)
 	if (why != NULL)
 		return why;
 	if (used + 1 + n >= TOPIC_FILTER_MAX)
-		return "all topics together have at most 1,023 bytes";
+		return "the topics exceed 1,023 bytes in total";
 	if (used > 0)
 		filter[used++] = ' ';
 	memcpy(filter + used, pattern, n + 1);

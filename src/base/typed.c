@@ -175,12 +175,12 @@ static const char *shell_meaning(const char *p, size_t n, bool first)
 	if (typed_dash(p, n))
 		return "a word begins with a long dash; options begin with -";
 	if (digits < n && strchr("|&<>", p[digits]) != NULL)
-		return "no shell runs this: |, <, > and & are plain words "
-		       "unless you write sh -c '...'";
+		return "commands run without a shell: |, <, > and & are "
+		       "literal arguments unless you use sh -c '...'";
 	if ((n > 1 && p[0] == '$') || p[0] == '`' ||
 	    (!first && starts(p, n, "~/")))
-		return "no shell runs this: $NAME and ~ stay as they are "
-		       "unless you write sh -c '...'";
+		return "commands run without a shell: $NAME and ~ are not "
+		       "expanded unless you use sh -c '...'";
 	return NULL;
 }
 
@@ -211,8 +211,8 @@ static size_t copy_piece(const char *p, size_t n, bool starts_word,
 const char *typed_command(const char *text, struct buf *out)
 {
 	static const char half[] =
-		"the text after ';' is not run: two commands need "
-		"sh -c '...; ...', and a comment has a line of its own";
+		"the text after ';' is not run: use sh -c '...; ...' for two "
+		"commands, or put the comment on its own line";
 	const char *first = text, *said = NULL;
 	size_t n = strlen(text), i = 0;
 

@@ -98,7 +98,8 @@ static enum offer find_daemon(struct endpoint *e, struct attach *a,
 	offer = attach_daemon(a, why);
 	if (offer != OFFER_FULL || *unshared == '\0')
 		return offer;
-	buf_fmt(why, "%s is ignored: the daemon has another value", unshared);
+	buf_fmt(why, "%s is ignored: the daemon uses a different value",
+		unshared);
 	return OFFER_PARTIAL;
 }
 

@@ -79,7 +79,7 @@ static const char *part_cure(const char *text, const char *port)
 	char host[HOST_MAX];
 
 	if (port[0] == '0' && port[1] != '\0')
-		return "a port does not begin with a 0";
+		return "a port must not have a leading zero";
 	if (port[0] == '\0' || strspn(port, digits) != strlen(port) ||
 	    strlen(port) > 5 || n >= sizeof host)
 		return "";
@@ -88,8 +88,8 @@ static const char *part_cure(const char *text, const char *port)
 	if (is_word(host, any))
 		return "write 0.0.0.0 or [::] for all addresses of a machine";
 	if (strspn(host, digits) == n && !host_valid(host, false))
-		return "an IPv4 address is four numbers up to 255, and no "
-		       "number begins with a 0";
+		return "an IPv4 address is four numbers up to 255, without "
+		       "leading zeros";
 	return "";
 }
 
@@ -105,25 +105,24 @@ const char *config_hostport_cure(const char *text)
 	if (strpbrk(text, ";#") != NULL)
 		return CONFIG_COMMENT_CURE;
 	if (is_word(text, none))
-		return "for none leave it empty";
+		return "leave it empty to disable it";
 	if (strstr(text, "://") != NULL)
-		return "that is a URL: write what follows the :// alone";
+		return "that is a URL: use only the part after ://";
 	if (strpbrk(text, " ,/") != NULL)
-		return "write one address, without blanks and without a path";
+		return "expected one address, without spaces or a path";
 	if (has_other_letters(text))
-		return "a name with letters beyond a to z has an ASCII form, "
-		       "which begins with xn--";
+		return "use the ASCII form (xn--) of an internationalized name";
 	if (strchr(text, '%') != NULL)
 		return "link-local addresses, which need a zone like %eth0, "
-		       "do not work: take a global one, or a name";
+		       "are not supported: use a global address or a name";
 	if (ascii_ncasecmp(text, "[::ffff:", 8) == 0)
-		return "write the IPv4 address in it without ::ffff: and "
+		return "use the plain IPv4 address, without ::ffff: and "
 		       "brackets";
 	if (!bracketed && colon != NULL && strchr(colon + 1, ':') != NULL)
-		return "an IPv6 address stands in brackets, like [::1]:5345";
+		return "an IPv6 address must be in brackets, like [::1]:5345";
 	if (strspn(text, "0123456789") == strlen(text))
 		return "the host is missing, like 127.0.0.1:5345";
 	if (colon == NULL || (bracketed && strstr(text, "]:") == NULL))
-		return "the port is missing, like :5345 at its end";
+		return "the port is missing: append one, like :5345";
 	return part_cure(text, strrchr(text, ':') + 1);
 }

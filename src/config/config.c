@@ -105,8 +105,8 @@ static enum err seed_set(struct config *c, const char *name, const char *value,
 	if (err != ERR_OK)
 		return seed_refuse(c, name, value, err, why);
 	if (is_wildcard_host(seed.host)) {
-		*why = "nobody can dial a wildcard address; a seed listens on "
-		       "one with -l HOST:PORT";
+		*why = "peers cannot connect to a wildcard address; to listen "
+		       "on one, start the seed with -l HOST:PORT";
 		return ERR_RANGE;
 	}
 	if (at == CONFIG_SEEDS_MAX) {
@@ -276,15 +276,15 @@ static const char *replace(const struct config_key *k, char *field,
 
 	if (n == 0)
 		return "the home directory for ~ is unknown ($HOME is not "
-		       "set): write the path in full";
+		       "set): use an absolute path";
 	while (n > 0 && home[n - 1] == '/')
 		n--;
 	if (n == 0 && rest == 1)
 		n = 1; /* / itself */
 	if (n + rest > k->size ||
 	    (config_is_command(k) && strpbrk(home, " \t\"'\\;#") != NULL))
-		return "your home directory cannot stand there: write the path "
-		       "in full";
+		return "the path of the home directory is not valid here: use "
+		       "an absolute path";
 	snprintf(path, sizeof path, "%.*s%s", (int)n, home, field + 1);
 	memcpy(field, path, n + rest);
 	return NULL;
@@ -408,7 +408,8 @@ enum err config_check(struct config *c, struct config_fault *fault)
 					  rules[i].b);
 	if (!is_wildcard(c->peer.advertise))
 		return config_check_seeds(c, fault);
-	fault->why = "[peer] advertise: nobody can dial a wildcard address";
+	fault->why =
+		"[peer] advertise: peers cannot connect to a wildcard address";
 	blame(fault, 0, "peer", "advertise");
 	return ERR_RANGE;
 }

@@ -32,13 +32,13 @@ static const char *store(struct config *c, const char *name, const char *text)
 	if (ascii_casecmp(name, CONFIG_QUERY_PING) == 0)
 		return "the query ping is built in";
 	if (*text == '~')
-		return "write the path of a query's program in full";
+		return "use an absolute path for a query's program";
 	if (*text != '\0') {
 		if (command_split(text, &command) != ERR_OK ||
 		    strpbrk(text, "\r\n") != NULL ||
 		    !utf8_valid(text, strlen(text)))
-			return "a query must be a command of up to 1023 plain "
-			       "characters, quotes in pairs";
+			return "a query must be a command of up to 1023 "
+			       "printable characters, quotes in pairs";
 		(void)snprintf(entry.name, sizeof entry.name, "%s", name);
 		(void)snprintf(entry.command, sizeof entry.command, "%s", text);
 	}

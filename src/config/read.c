@@ -74,14 +74,13 @@ static bool bytes_valid(struct reader *r, const char *line, size_t len)
 			continue;
 		if (c == '\r')
 			return refuse(r, ERR_SYNTAX,
-				      "a line end of CR alone: save the file "
-				      "with LF or CR LF at the end of lines");
+				      "CR line endings are not supported: save "
+				      "the file with LF or CR LF");
 		snprintf(why, sizeof why, "control character 0x%02x", c);
 		return refuse(r, ERR_SYNTAX, why);
 	}
 	return utf8_valid(line, len) ||
-	       refuse(r, ERR_SYNTAX,
-		      "bytes that are no UTF-8: save the file as UTF-8");
+	       refuse(r, ERR_SYNTAX, "invalid UTF-8: save the file as UTF-8");
 }
 
 static bool fits(struct reader *r, int n, size_t cap)
@@ -99,12 +98,13 @@ static bool take_section(struct reader *r, const char *line, char *out,
 	size_t n, left;
 
 	if (end == NULL)
-		return refuse(r, ERR_SYNTAX, "section without its ']'");
+		return refuse(r, ERR_SYNTAX,
+			      "missing ']' after the section name");
 	rest = end + 1;
 	left = strlen(rest);
 	typed_trim(&rest, &left);
 	if (left > 0 && *rest != ';' && *rest != '#')
-		return refuse(r, ERR_SYNTAX, "text behind the ']'");
+		return refuse(r, ERR_SYNTAX, "unexpected text after ']'");
 	n = (size_t)(end - name);
 	typed_trim(&name, &n);
 	if (n == 0)
@@ -136,8 +136,8 @@ static bool simplify(struct reader *r, const char *line, char *out, size_t cap)
 			      "':' before the '=': write key = value");
 	if (line[key] != '=')
 		return refuse(r, ERR_SYNTAX,
-			      "neither [section] nor key = value; a value "
-			      "cannot go on in a new line");
+			      "expected [section] or key = value; a value "
+			      "cannot span lines");
 	if (key == 0)
 		return refuse(r, ERR_SYNTAX, "no key before the '='");
 	r->value = line + key + 1;
@@ -251,7 +251,7 @@ enum err config_read(struct config *c, const char *name, const char *text,
 	if (bad < 0)
 		refuse(&r, ERR_NOMEM, err_text(ERR_NOMEM));
 	else if (bad > 0)
-		refuse(&r, ERR_SYNTAX, "not understood");
+		refuse(&r, ERR_SYNTAX, "invalid syntax");
 	if (r.err == ERR_OK)
 		*c = next;
 	buf_free(&r.text);

@@ -11,9 +11,9 @@
 #include "config/config.h"
 
 #define CONFIG_SEEDS_SECTION "seeds"
-#define CONFIG_COMMENT_CURE                                              \
-	"a comment behind a value begins with a blank and ';', or with " \
-	"a '#' between two blanks"
+#define CONFIG_COMMENT_CURE                                       \
+	"an inline comment begins with a space and ';', or with " \
+	"a '#' between two spaces"
 
 enum config_kind {
 	KIND_TEXT,      /* a path; min: 1 for a command, max: 1 when it may be

@@ -415,10 +415,10 @@ void config_value_form(const struct config_key *k, struct buf *out)
 		buf_fmt(out, " (up to %zu letters, digits, '.', '-' and '_')",
 			k->size - 1);
 	if (k->kind == KIND_HOSTS)
-		buf_str(out, " (of hosts, with blanks between them)");
+		buf_str(out, " (space-separated host names)");
 	if (k->kind == KIND_TEXT)
-		buf_fmt(out, " of up to %zu plain characters%s", k->size - 1,
-			k->min ? ", quotes in pairs" : "");
+		buf_fmt(out, " of up to %zu printable characters%s",
+			k->size - 1, k->min ? ", quotes in pairs" : "");
 }
 
 static const char *text_cure(const struct config_key *k, const char *text)
@@ -426,14 +426,16 @@ static const char *text_cure(const struct config_key *k, const char *text)
 	bool command = config_is_command(k);
 
 	if (strlen(text) >= k->size)
-		return command ? "put so long a command in a script" : "";
+		return command ? "the command is too long: put it in a script"
+			       : "";
 	if (!command && strchr("\"'", text[0]) != NULL)
-		return "a quote needs its other half";
+		return "unmatched quote";
 	if (!command && text[0] == '~')
-		return "only ~/ is your home directory: write others in full";
+		return "only ~/ is expanded to a home directory: use an "
+		       "absolute path";
 	if (!command && text[0] == '$')
-		return "variables are not replaced here: write the path in "
-		       "full, or ~/ for your home directory";
+		return "variables are not expanded here: use an absolute path, "
+		       "or ~/ for your home directory";
 	return "";
 }
 
@@ -456,13 +458,13 @@ const char *config_value_cure(const struct config_key *k, const char *text)
 	case KIND_TEXT:
 		return text_cure(k, text);
 	case KIND_DURATION:
-		return comma ? "write a point, like 1.5s"
+		return comma ? "use a decimal point, like 1.5s"
 			     : "write it like 250ms, 1.5s or 2m";
 	case KIND_SIZE:
-		return comma ? "write a point, like 1.5M"
+		return comma ? "use a decimal point, like 1.5M"
 			     : "write it like 64K or 4M";
 	case KIND_COUNT:
-		return comma ? "write digits alone" : "";
+		return comma ? "use digits only" : "";
 	default:
 		return "";
 	}

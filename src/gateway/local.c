@@ -32,12 +32,12 @@ struct local {
 	/* The rest belongs to that thread. */
 	struct unix_socket socket;
 	struct interest woken, called; /* in wake_fd and in the socket */
-	int64_t accept_ms; /* out of descriptors: not before */
+	int64_t accept_ms;             /* out of descriptors: not before */
 	int64_t restore_ms; /* when to check that the socket exists */
 	struct host host;
 	bool throttled;       /* for a reader that is lagging */
 	int64_t published_ms; /* the last batch of any client */
-	size_t n, first; /* guests, and whose turn it is to publish */
+	size_t n, first;      /* guests, and whose turn it is to publish */
 	struct guest *guests[LOCAL_CLIENTS_MAX];
 };
 
@@ -156,7 +156,7 @@ static bool admit(struct local *l, int fd)
 
 	if (g == NULL) {
 		reject_note(&l->host.me->rejects, REJECT_CONNECTIONS, NULL,
-			    "no room for another local client");
+			    "too many local clients");
 		sock_close(fd);
 		return false;
 	}

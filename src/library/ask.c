@@ -78,7 +78,8 @@ static const struct prompt_command commands[] = {
 	{ "peers", "peers", "the neighbors", show_peers },
 	{ "members", "members", "all members of the network", show_members },
 	{ "status", "status", "all counters", show_status },
-	{ "why", "why ADDRESS", "what is known of a peer", show_why },
+	{ "why", "why ADDRESS", "show the recorded events of a peer",
+	  show_why },
 	{ NULL, NULL, NULL, NULL },
 };
 
@@ -103,7 +104,7 @@ static int ask_daemon(seedpeer *p, const char *command, struct buf *answer)
 	enum err e;
 
 	if (port == 0)
-		return failure(EAGAIN, "the daemon is gone; try again");
+		return failure(EAGAIN, "the daemon disconnected; try again");
 	snprintf(name, sizeof name, "%u", port);
 	path = unix_socket_path(p->options.config.control.directory, "peer",
 				name);
@@ -140,7 +141,8 @@ int seedpeer_ask(seedpeer *p, const char *command, char **json)
 	bool member;
 
 	if (json == NULL)
-		return failure(EINVAL, "the place for the answer is NULL");
+		return failure(EINVAL,
+			       "the output pointer for the answer is NULL");
 	*json = NULL;
 	if (rc < 0)
 		return rc;

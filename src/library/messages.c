@@ -210,7 +210,8 @@ int seedpeer_receive(seedpeer *p, const struct seedpeer_event **event,
 	enum err e;
 
 	if (event == NULL)
-		return failure(EINVAL, "the place for the event is NULL");
+		return failure(EINVAL,
+			       "the output pointer for the event is NULL");
 	*event = NULL;
 	if (rc < 0)
 		return rc;

@@ -55,7 +55,8 @@ static int set_wait(struct setup *s, const char *value)
 	int64_t ms = 0;
 
 	if (config_parse_duration(value, &ms) != ERR_OK || ms > WAIT_MAX_MS)
-		return failure(EINVAL, "wait: must be a time up to 24h");
+		return failure(EINVAL,
+			       "wait: must be a duration of at most 24h");
 	s->wait_ms = ms;
 	return 0;
 }
@@ -151,7 +152,7 @@ int seedpeer_log(seedpeer *p, int level, log_taker *take, void *ctx)
 	if (rc < 0)
 		return rc;
 	if (level < SEEDPEER_ERROR || level > SEEDPEER_DEBUG)
-		return failure(EINVAL, "%d is no log level", level);
+		return failure(EINVAL, "%d is not a valid log level", level);
 	p->setup.log_level = (enum log_level)level;
 	p->setup.log_take = take;
 	p->setup.log_ctx = ctx;

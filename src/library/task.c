@@ -104,7 +104,8 @@ int seedpeer_begin(seedpeer *p, int operation, const char *command,
 	seedpeer_task *t;
 
 	if (task == NULL)
-		return failure(EINVAL, "the place for the task is NULL");
+		return failure(EINVAL,
+			       "the output pointer for the task is NULL");
 	*task = NULL;
 	if (rc == 0)
 		rc = handle_prepare();

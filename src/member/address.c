@@ -40,9 +40,10 @@ int address_listen(const struct config *c, struct places *listen,
 		buf_fmt(why, LISTENER_OWN_NAME, host);
 	else
 		buf_fmt(why,
-			"will not listen on %s: without a key anybody there "
-			"could read and publish; set [security] key_file "
-			"(peer --genkey makes a key), or insecure = yes",
+			"will not listen on %s: without a key, anyone who can "
+			"connect could read and publish; set [security] "
+			"key_file (peer --genkey generates a key), or insecure "
+			"= yes",
 			text);
 	return status;
 }

@@ -253,8 +253,8 @@ static bool load(struct checkpoint *t, struct buf *out)
 	t->absent = e == ERR_NOT_FOUND;
 	if (!t->absent && (e != ERR_OK || !read_lines(t, &text, out))) {
 		log_warn(*t->log, "state",
-			 "%s: damaged; now it is %s.bad, and some messages may "
-			 "be %s again",
+			 "%s: damaged; renamed to %s.bad, and some messages "
+			 "may be %s again",
 			 state_path(t->state, t->name), t->name, t->verb);
 		state_set_aside(t->state, t->name);
 		t->absent = true;

@@ -170,8 +170,7 @@ void door_serve(void *ctx, struct conn *c)
 		if (e == ERR_UNKNOWN) {
 			/* No introduction: the deadline stays. */
 			reject_note(&v.me->rejects, REJECT_UNKNOWN, &c->remote,
-				    "a type this version does not "
-				    "know");
+				    "unknown message type");
 			if (!talk_is_late(&v.talk, deadline_ms))
 				continue;
 			e = ERR_TIMEOUT;

@@ -81,8 +81,8 @@ static void note_life(struct hub *h, const struct link *l,
 static void look_at_path_locked(struct hub *h, struct link *l, struct work *w)
 	NEEDS(h->mu)
 {
-	static const char advice[] = "large packets do not get through: check "
-				     "the MTU on the way";
+	static const char advice[] =
+		"large packets do not get through: check the path MTU";
 	struct event ev = { .kind = EV_DOWN,
 			    .link = l->slot,
 			    .down = DOWN_RENEW };
@@ -90,7 +90,7 @@ static void look_at_path_locked(struct hub *h, struct link *l, struct work *w)
 	if (!path_is_blocked(l->fd) || !path_narrow(&l->who))
 		return;
 	log_event(h->me->log, LOG_WARN, KIND_WARNING, WAY_NONE, "path", &l->who,
-		  "%s; trying short ones", advice);
+		  "%s; trying smaller packets", advice);
 	evidence_note(h->me->evidence, &l->who, "%s", advice);
 	link_break(l);
 	hub_step_locked(h, &ev, w);
@@ -200,7 +200,7 @@ static void drained_locked(struct hub *h, struct link *l, struct work *w)
 	}
 	if (atomic_exchange(&l->behind, false))
 		log_event(h->me->log, LOG_INFO, KIND_PEER, WAY_NONE, "drained",
-			  &l->who, "%s", "takes messages again");
+			  &l->who, "%s", "is reading messages again");
 	hub_step_locked(h, &ev, w);
 }
 

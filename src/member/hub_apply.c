@@ -257,7 +257,7 @@ static void unlink_locked(struct hub *h, struct work *w, const struct effect *e)
 		[UNLINK_BYE_GOT] = "said Bye",
 		[UNLINK_SILENT] = "silent",
 		[UNLINK_RESET] = "closed",
-		[UNLINK_BREACH] = "broke the protocol",
+		[UNLINK_BREACH] = "protocol violation",
 		[UNLINK_SLOW] = "too slow",
 	};
 	struct link *l = h->links[e->link];
@@ -303,8 +303,8 @@ static void lose_locked(struct hub *h, const struct range *r) NEEDS(h->mu)
 	if (h->me->sub == NULL || h->me->log != NULL)
 		log_event(h->me->log, LOG_WARN, KIND_WARNING, WAY_NONE, "lost",
 			  &r->run.addr,
-			  "%llu messages, seq %llu to %llu: nobody has them "
-			  "any more",
+			  "%llu messages, seq %llu to %llu: no longer "
+			  "available from any peer",
 			  (unsigned long long)(r->last - r->first + 1),
 			  (unsigned long long)r->first,
 			  (unsigned long long)r->last);
@@ -321,7 +321,8 @@ static void miss_locked(struct hub *h, const struct effect *e, struct work *w)
 	clock_format(e->missed.to_ms + to_wall, to);
 	if (h->me->log != NULL)
 		log_warn(h->me->log, "missed",
-			 "messages from %s to %s that nobody has any more",
+			 "messages from %s to %s are no longer available from "
+			 "any peer",
 			 from, to);
 }
 
@@ -467,7 +468,8 @@ void hub_full_locked(struct hub *h, link_set full, struct work *w)
 		if ((full & 1u << i) != 0 && l != NULL &&
 		    !atomic_exchange(&l->behind, true))
 			log_event(h->me->log, LOG_INFO, KIND_PEER, WAY_NONE,
-				  "behind", &l->who, "%zu bytes wait for it",
+				  "behind", &l->who,
+				  "%zu bytes are queued for it",
 				  link_backlog(l));
 	}
 	follow_up_locked(h, full, &(struct event){ .kind = EV_FULL }, w);

@@ -100,8 +100,9 @@ int identity_open(struct member *me, const struct options *o)
 		if (goes_on)
 			return EXIT_DONE;
 		complain("peer: " OPTIONS_SIGN_NEEDS_STATE "%s\n",
-			 me->reserved.state_dir ? "; this one is the daemon's"
-						: "");
+			 me->reserved.state_dir
+				 ? "; this directory is reserved for the daemon"
+				 : "");
 		return EXIT_CONFIG;
 	}
 	if (*dir == '\0')

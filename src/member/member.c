@@ -79,8 +79,8 @@ static int open_server(struct member *me, const struct options *o,
 		c.listen.port = me->memory.last.port;
 		if (server_open(&me->server, &c, &me->bound) == ERR_OK)
 			return EXIT_DONE;
-		complain("peer: port %u, where it was before, is taken; it "
-			 "gets another one\n",
+		complain("peer: port %u, where it was before, is taken; using "
+			 "another port\n",
 			 c.listen.port);
 		c.listen.port = 0;
 	}
@@ -189,8 +189,8 @@ static void log_start(struct member *me)
 			  &self.addr, "%s", me->signer->key);
 	if (me->to_peers.keys == NULL && me->config->security.insecure)
 		log_warn(me->log, "insecure",
-			 "no key: everybody who reaches this port can "
-			 "read and publish");
+			 "no key: anyone who can connect to this port can read "
+			 "and publish");
 }
 
 enum err member_start(struct member *me)
@@ -235,7 +235,7 @@ static bool move_port(struct member *me)
 	seeds_rename(me->seeds);
 	hub_move(me->hub, bound.port);
 	log_event(me->log, LOG_INFO, KIND_START, WAY_NONE, "address", &bound,
-		  "moved here, so that the daemon can start");
+		  "moved to this port so that the daemon can start");
 	return true;
 }
 

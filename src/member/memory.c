@@ -142,8 +142,8 @@ void memory_open(struct member *me)
 	if (e != ERR_NOT_FOUND &&
 	    (e != ERR_OK || !facts_parse(b.data, b.len, f))) {
 		*f = (struct facts){ 0 };
-		warn(me, "damaged, or not of a peer; now it is " FILE_NAME
-			 ".bad, and this peer begins anew");
+		warn(me, "damaged, or not a peer's state; renamed to " FILE_NAME
+			 ".bad; starting with empty state");
 		state_set_aside(me->state, FILE_NAME);
 	}
 	buf_free(&b);

@@ -101,7 +101,7 @@ static bool is_genuine(struct member *me, const struct link *l,
 
 	if (look && m->message.is_signed && !proof_holds(&m->message)) {
 		reject_note(&me->rejects, REJECT_FORGED, &l->who,
-			    "a message with a wrong signature");
+			    "a message with an invalid signature");
 		return false;
 	}
 	if (c->require_signed && !m->message.is_signed) {
@@ -175,9 +175,8 @@ static void collect(struct member *me, struct link *l, struct reading *r)
 	for (unsigned i = 0; i < FRAMES_MAX && r->n + 2 < ARRIVALS; i++) {
 		e = next(me, l, r);
 		if (e == ERR_UNKNOWN)
-			reject_note(
-				&me->rejects, REJECT_UNKNOWN, &l->who,
-				"a type of message this version does not know");
+			reject_note(&me->rejects, REJECT_UNKNOWN, &l->who,
+				    "unknown message type");
 		else if (e != ERR_OK)
 			break;
 		r->whole = true;
@@ -366,8 +365,7 @@ static bool read_some(struct member *me, struct link *l, struct reading *r,
 	pace_note(pace, c, got, r->whole, partial);
 	if (!pace_lost(pace, c, l))
 		return true;
-	let_go(me, l, REJECT_STALLED, "began a frame and did not go on",
-	       DOWN_BREACH);
+	let_go(me, l, REJECT_STALLED, "stalled mid-frame", DOWN_BREACH);
 	return false;
 }
 

@@ -21,7 +21,7 @@ static void tell_verdict(struct member *me, struct figures *f)
 static void tell_keys(struct member *me, struct figures *f)
 {
 	static const struct figure group =
-		GAUGE("keys", "links", "Links by the key they use", 0);
+		GAUGE("keys", "links", "Links, by network key", 0);
 	struct key_id v[LINK_SLOTS];
 	size_t n = hub_link_keys(me->hub, v), same;
 
@@ -48,25 +48,25 @@ static void tell_numbers(struct member *me, const struct node_stats *s,
 	struct neighbor neighbors[LINK_SLOTS];
 	/* clang-format off */
 	const struct figure all[] = {
-	GAUGE("neighbors", "neighbors", "Peers it is linked to", hub_neighbors(me->hub, neighbors)),
-	GAUGE("clients", "local_clients", "Programs on this machine that use it", c->clients),
+	GAUGE("neighbors", "neighbors", "Connected neighbors", hub_neighbors(me->hub, neighbors)),
+	GAUGE("clients", "local_clients", "Connected local clients", c->clients),
 	GAUGE("threads", "threads", "Threads of the process", figures_threads()),
 	GAUGE("fds", "open_fds", "File descriptors in use", figures_fds()),
-	COUNTER("published", "messages_published", "Messages of its own", s->published),
-	COUNTER("delivered", "messages_delivered", "Messages of others, each counted once", s->delivered),
-	COUNTER("duplicates", "messages_duplicate", "Messages that came once more", s->duplicates),
-	COUNTER("forwarded", "messages_forwarded", "Messages passed on to a neighbor", s->forwarded),
-	COUNTER("recovered", "messages_recovered", "Messages that came because it asked for them", s->recovered),
-	COUNTER("lost", "messages_lost", "Messages that nobody had any more", s->lost),
-	COUNTER("conflicts", "conflicts", "Messages that contradict one of the same number", s->conflicts),
+	COUNTER("published", "messages_published", "Messages published by this peer", s->published),
+	COUNTER("delivered", "messages_delivered", "Unique messages received from other peers", s->delivered),
+	COUNTER("duplicates", "messages_duplicate", "Duplicate messages received", s->duplicates),
+	COUNTER("forwarded", "messages_forwarded", "Messages forwarded to a neighbor", s->forwarded),
+	COUNTER("recovered", "messages_recovered", "Messages received on request", s->recovered),
+	COUNTER("lost", "messages_lost", "Messages no longer available from any peer", s->lost),
+	COUNTER("conflicts", "conflicts", "Messages that conflict with one of the same sequence number", s->conflicts),
 	COUNTER("have_sent", "have_sent", "Announcements to neighbors", s->have_sent),
 	COUNTER("getdata_sent", "getdata_sent", "Requests for messages", s->getdata_sent),
-	COUNTER("prunes", "prunes", "Links taken out of a tree", s->prunes),
-	COUNTER("grafts", "grafts", "Links put back into a tree", s->grafts),
-	GAUGE("store_messages", "store_messages", "Messages kept for others", s->store_messages),
-	GAUGE("store_bytes", "store_bytes", "Memory of the messages kept for others", s->store_bytes),
-	COUNTER("deaths_reported", "deaths_reported", "Peers it reported dead to the seeds", s->deaths_reported),
-	GAUGE("outbox_bytes", "outbox_bytes", "Bytes that wait for neighbors to take them", hub_outbox_bytes(me->hub)),
+	COUNTER("prunes", "prunes", "Links pruned from a broadcast tree", s->prunes),
+	COUNTER("grafts", "grafts", "Links grafted onto a broadcast tree", s->grafts),
+	GAUGE("store_messages", "store_messages", "Messages in the store", s->store_messages),
+	GAUGE("store_bytes", "store_bytes", "Memory used by the message store", s->store_bytes),
+	COUNTER("deaths_reported", "deaths_reported", "Peers reported dead to the seeds", s->deaths_reported),
+	GAUGE("outbox_bytes", "outbox_bytes", "Bytes queued for neighbors", hub_outbox_bytes(me->hub)),
 	COUNTER("bytes_in", "received_bytes", "Bytes received from peers", atomic_load(&c->bytes_in)),
 	COUNTER("bytes_out", "sent_bytes", "Bytes sent to peers", atomic_load(&c->bytes_out)),
 	{ 0 }
@@ -102,7 +102,7 @@ void report_figures(struct member *me, int64_t started_ms, uint64_t dropped,
 	struct node_stats stats = hub_stats(me->hub);
 	/* clang-format off */
 	const struct figure run[] = {
-	GAUGE("incarnation", "incarnation", "Number of this run, larger than of all before", self.incarnation),
+	GAUGE("incarnation", "incarnation", "Incarnation number, which increases with each start", self.incarnation),
 	GAUGE("uptime_ms", "uptime_seconds", "Time since the start", (uint64_t)(clock_ms() - started_ms)),
 	{ 0 }
 	};

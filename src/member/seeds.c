@@ -337,7 +337,7 @@ static void log_verdict(struct seed_job *j, const struct addr *who,
 	else
 		log_event(log, LOG_WARN, KIND_WARNING, WAY_IN, "Peer List", who,
 			  "%s cannot reach this peer at %s and does not list "
-			  "it; it sees me as %s (--doctor tells more)",
+			  "it; it sees me as %s (run --doctor for details)",
 			  j->seed.name, addr_text(own).s, seen);
 }
 

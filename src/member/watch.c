@@ -185,11 +185,11 @@ static void log_trouble(struct source *s, enum err e)
 		return;
 	if (e == ERR_TOO_LONG)
 		log_warn(log, "members",
-			 "seed %s is of an older version and names only %d of "
+			 "seed %s runs an older version and lists only %d of "
 			 "its peers; members and changes may be missing",
 			 s->seed.name, WANT_LIST_MAX);
 	else if (s->trouble == ERR_OK)
-		log_warn(log, "members", "seed %s gives no list: %s",
+		log_warn(log, "members", "seed %s returned no list: %s",
 			 s->seed.name, err_text(e));
 	s->trouble = e;
 }

@@ -26,8 +26,8 @@ void why_unlinked(struct member *me, const struct addr *who,
 {
 	static const char *const causes[] = {
 		[UNLINK_RESET] = "closed without a Bye",
-		[UNLINK_BREACH] = "it broke the protocol",
-		[UNLINK_SLOW] = "too slow for what it is sent",
+		[UNLINK_BREACH] = "protocol violation",
+		[UNLINK_SLOW] = "too slow to read its queue",
 	};
 	char usual[32] = "unknown";
 
@@ -61,7 +61,7 @@ void why_stranger(struct member *me, const struct addr *who,
 
 	if (!network_differs(ours, network))
 		return;
-	snprintf(text, sizeof text, "of network %s, this peer is of %s",
+	snprintf(text, sizeof text, "in network %s, this peer is in %s",
 		 network, ours);
 	reject_note(&me->rejects, REJECT_NETWORK, who, text);
 	evidence_note(me->evidence, who, "no neighbor: %s", text);

@@ -123,9 +123,10 @@ void output_format_gap(struct buf *b, const struct range *r, bool nobody,
 		return;
 	complain("peer: %llu messages %s: %s seq %llu to %llu\n",
 		 (unsigned long long)range_size(r),
-		 nobody ? "lost in the network, nobody has them any more"
-			     : "not printed, stdout was not read or "
-			       "memory is short",
+		 nobody ? "lost in the network, no longer available from any "
+			  "peer"
+			: "not printed, stdout was not read or "
+			  "memory is short",
 		 origin, (unsigned long long)r->first,
 		 (unsigned long long)r->last);
 }
@@ -144,7 +145,7 @@ void output_format_missed(struct buf *b, const struct period *v, bool json)
 	}
 	clock_format(v->from_ms, from);
 	clock_format(v->to_ms, to);
-	complain("peer: messages from %s to %s lost in the network, nobody "
-		 "has them any more\n",
+	complain("peer: messages from %s to %s lost in the network, no longer "
+		 "available from any peer\n",
 		 from, to);
 }

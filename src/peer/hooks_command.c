@@ -29,7 +29,8 @@ static const char *const names[HOOKS] = { "message",     "join", "leave",
 	X(SELF)                                                             \
 	X(TIME_MS)                                                          \
 	X(ADDRESS)                                                          \
-	X(HOW) X(NEIGHBORS) X(ORIGIN) X(INCARNATION) X(SEQ) X(ID) X(HOPS)   \
+	X(HOW)                                                              \
+	X(NEIGHBORS) X(ORIGIN) X(INCARNATION) X(SEQ) X(ID) X(HOPS)          \
 		X(ORIGIN_KEY) X(TOPIC) X(FIRST) X(LAST) X(FROM_MS) X(TO_MS) \
 			X(MEMBER_NAME) X(MEMBER_TAGS)
 #define VAR(name) VAR_##name,
@@ -206,7 +207,7 @@ static const char *failure(const struct spawn_end *end, char text[64])
 	if (end->undead)
 		return "cannot be killed, it hangs in the kernel";
 	if (end->timed_out)
-		return "took longer than [hooks] timeout and was ended";
+		return "exceeded [hooks] timeout and was terminated";
 	if (end->stopped)
 		return "was ended, this peer stops";
 	if (WIFSIGNALED(status))

@@ -183,7 +183,7 @@ int main(int argc, char **argv)
 	if (options.to != NULL)
 		return control_ask(&options, "peer", console_commands);
 	if (crypto_init() != ERR_OK)
-		return fail("libsodium", "no randomness");
+		return fail("libsodium", "no source of random numbers");
 	if (options.init || options.join != NULL)
 		return setup_run(&options);
 	status = inspect(&options, &given);

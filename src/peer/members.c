@@ -28,7 +28,7 @@ static int fail(enum err e)
 
 static int no_seed(void)
 {
-	complain("peer: no seed answers; peer --doctor may know why\n");
+	complain("peer: no seed answers; run peer --doctor for details\n");
 	return EXIT_UNREACHABLE;
 }
 
@@ -140,8 +140,8 @@ static int wait_and_print(struct follower *f)
 
 	(void)!eventfd_read(f->news_fd, &times);
 	if (!peek_lines(f, lines, &n)) {
-		complain(
-			"peer: stdout is too slow: no room for more changes\n");
+		complain("peer: stdout is too slow: the queue of changes is "
+			 "full\n");
 		return EXIT_OUTPUT;
 	}
 	fds[0].events = n > 0 ? POLLOUT : 0;

@@ -41,21 +41,21 @@ struct output {
 	bool never_blocks; /* (c) to write: anybody may; else the thread */
 	struct mutex mu;
 	struct cond work;
-	struct cond room;        /* see output_has_room */
-	struct buf text;         /* (q) of the prompt */
-	bool writing;            /* (q) */
-	bool stuck; /* (q) stdout took less than all: the thread's turn */
+	struct cond room; /* see output_has_room */
+	struct buf text;  /* (q) of the prompt */
+	bool writing;     /* (q) */
+	bool stuck;       /* (q) stdout took less than all: the thread's turn */
 	/* See output_last_ms; INT64_MAX while `out` is being written. */
 	_Atomic int64_t last_ms;
 	_Atomic uint64_t lost; /* for want of memory to format them */
-	bool closing;     /* (q) */
-	int64_t deadline_ms; /* (q) valid when closing */
-	bool ended;          /* (q) nothing is printed any more */
-	uint64_t printed;    /* (w) */
-	struct buf out;      /* (w) formatted, */
-	size_t done;         /* (w) and written so far */
-	struct buf told;     /* (w) struct told each, if somebody asks */
-	pthread_t thread;    /* (c) */
+	bool closing;          /* (q) */
+	int64_t deadline_ms;   /* (q) valid when closing */
+	bool ended;            /* (q) nothing is printed any more */
+	uint64_t printed;      /* (w) */
+	struct buf out;        /* (w) formatted, */
+	size_t done;           /* (w) and written so far */
+	struct buf told;       /* (w) struct told each, if somebody asks */
+	pthread_t thread;      /* (c) */
 };
 
 /* --- what is to be written -------------------------------------------- */
@@ -107,7 +107,8 @@ void output_text(struct output *o, struct buf *b)
 	if (failed)
 		complain("peer: no memory to show an answer\n");
 	else if (full)
-		complain("peer: no room to show %zu bytes\n", b->len);
+		complain("peer: the output queue is full: dropped %zu bytes\n",
+			 b->len);
 	buf_free(b);
 	output_flush(o);
 }

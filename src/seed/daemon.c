@@ -34,7 +34,7 @@ static int say_unknown_name(const struct config *c, const char *name)
 
 	buf_fmt(&b, "%sseed: no entry '", complain_mark());
 	buf_visible(&b, name, strlen(name));
-	buf_str(&b, "' in [seeds], there are:");
+	buf_str(&b, "' in [seeds]; the entries are:");
 	for (size_t i = 0; i < c->seed_count; i++)
 		buf_fmt(&b, "%s %s", i == 0 ? "" : ",", c->seeds[i].name);
 	buf_char(&b, '\n');
@@ -46,9 +46,9 @@ static int say_unknown_name(const struct config *c, const char *name)
 
 static int say_not_loopback(const struct addr *a)
 {
-	complain("seed: %s is not loopback, and without a key anybody who "
-		 "reaches it can join; set [security] key_file (peer --genkey "
-		 "makes a key), or insecure = yes\n",
+	complain("seed: %s is not loopback, and without a key anyone who can "
+		 "connect can join; set [security] key_file (peer --genkey "
+		 "generates a key), or insecure = yes\n",
 		 addr_text(a).s);
 	return EXIT_CONFIG;
 }
@@ -63,7 +63,7 @@ static int say_own_name(const char *host)
 static int say_failed(const struct place *p, bool among)
 {
 	complain("seed: %scannot start on %s: %s%s\n",
-		 among ? "no entry of [seeds] is free, the last one: " : "",
+		 among ? "no entry of [seeds] is free; last error: " : "",
 		 hostport_text(p->host, p->port).s, p->part, p->why);
 	return p->nowhere && !among ? EXIT_CONFIG : EXIT_FAILED;
 }
@@ -256,8 +256,9 @@ static void log_start(struct seed_daemon *d)
 		  (int)getpid());
 	keys_log(d->keys, d->log);
 	if (d->keys == NULL && d->options.config.security.insecure)
-		log_warn(d->log, "insecure", "%s",
-			 "no key: everybody who reaches this port can join");
+		log_warn(
+			d->log, "insecure", "%s",
+			"no key: anyone who can connect to this port can join");
 }
 
 static int start_http(struct seed_daemon *d)
@@ -274,8 +275,7 @@ static int start_http(struct seed_daemon *d)
 
 /* The file is that of the peers, too. */
 static const char *const foreign[] = { "peer",  "overlay", "liveness", "gossip",
-				       "store", "hooks",   "queries",
-				       NULL };
+				       "store", "hooks",   "queries",  NULL };
 
 static void prepare_reload(struct seed_daemon *d)
 {

@@ -90,7 +90,7 @@ enum probe_outcome probe_run(struct log *log, const struct greeting *g,
 		e = talk_hail(&t, g, 0, end_ms);
 		if (e == ERR_OK) {
 			log_event(log, LOG_INFO, KIND_LIVELINESS, WAY_OUT,
-				  "Liveliness", to, "are you there");
+				  "Liveliness", to, "liveness probe");
 			e = ask(&t, end_ms, found);
 		}
 		talk_close(&t);

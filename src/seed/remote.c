@@ -101,16 +101,17 @@ static int loglevel(void *ctx, const struct prompt_request *q, struct buf *out)
 }
 
 const struct prompt_command seed_commands[] = {
-	{ "list", "list",
-	  "the peers: address, state, what is left of the lease", list },
+	{ "list", "list", "list the peers: address, state, remaining lease",
+	  list },
 	{ "status", "status", "all counters, as one line of JSON", status },
 	{ "why", "why ADDRESS",
-	  "what is known of a peer, and why it is not in the list",
+	  "show the recorded events of a peer, and why it is not in the list",
 	  show_evidence },
 	{ "forget", "forget ADDR",
-	  "take a peer off the list; if it lives, it will be back", forget },
+	  "remove a peer from the list; a live peer will register again",
+	  forget },
 	{ "loglevel", "loglevel [L]",
-	  "show or set what is logged: error, warn, info or debug", loglevel },
+	  "show or set the log level: error, warn, info or debug", loglevel },
 	{ NULL, NULL, NULL, NULL },
 };
 

@@ -180,7 +180,7 @@ static void register_new(struct exchange *x, enum registry_match before)
 	if (e == ERR_OK)
 		say_joined(x);
 	else if (e == ERR_FULL)
-		refuse(x, REJECT_FULL, "no room for another peer");
+		refuse(x, REJECT_FULL, "peer limit reached");
 	else if (e == ERR_NOMEM)
 		refuse(x, REJECT_MEMORY, "no memory for another peer");
 	else if (before == MATCH_OLDER)
@@ -209,8 +209,8 @@ static bool is_stranger(struct exchange *x)
 
 	if (!network_differs(ours, theirs))
 		return false;
-	snprintf(text, sizeof text, "of network %s, this seed is of %s", theirs,
-		 ours);
+	snprintf(text, sizeof text, "in network %s, this seed is in %s",
+		 theirs, ours);
 	refuse(x, REJECT_NETWORK, text);
 	return true;
 }
@@ -426,7 +426,7 @@ static void answer_death(struct exchange *x)
 	if (begun && verify_submit(s, &target, VERIFY_DEATH) != ERR_OK) {
 		v = VERDICT_BUSY;
 		evidence_note(s->evidence, &target.addr,
-			      "not checked: too many checks wait");
+			      "not checked: the probe queue is full");
 	}
 	if (v == VERDICT_REMOVED)
 		log_event(s->log, LOG_INFO, KIND_DEATH, WAY_NONE, "leave",
@@ -549,7 +549,7 @@ void service_serve(void *ctx, struct conn *c)
 		if (e == ERR_UNKNOWN) {
 			/* No request: the deadline stays. */
 			reject_note(&s->rejects, REJECT_UNKNOWN, &c->remote,
-				    "a type of message it does not know");
+				    "unknown message type");
 			more = clock_ms() < deadline_ms;
 			continue;
 		}

@@ -9,12 +9,12 @@ void seed_tell(void *ctx, struct figures *f)
 	/* clang-format off */
 	const struct figure all[] = {
 	GAUGE("count", "listed_peers", "Peers in the list", seed_count_listed(s)),
-	COUNTER("registers", "registers", "Registers answered, renewals among them", atomic_load(&c->registers)),
+	COUNTER("registers", "registers", "Registrations answered, including renewals", atomic_load(&c->registers)),
 	COUNTER("lists", "lists", "Peer lists sent", atomic_load(&c->lists)),
 	COUNTER("deaths", "deaths", "Deaths reported by peers", atomic_load(&c->deaths)),
 	COUNTER("deaths_confirmed", "deaths_confirmed", "Reported peers that were dead", atomic_load(&c->deaths_confirmed)),
 	COUNTER("deaths_refuted", "deaths_refuted", "Reported peers that were alive", atomic_load(&c->deaths_refuted)),
-	GAUGE("connections", "connections", "Connections now", net.connections),
+	GAUGE("connections", "connections", "Open connections", net.connections),
 	COUNTER("refused", "connections_refused", "Connections closed for lack of resources", net.refused),
 	GAUGE("threads", "threads", "Threads of the process", figures_threads()),
 	GAUGE("fds", "open_fds", "File descriptors in use", figures_fds()),

@@ -179,7 +179,7 @@ static place scan_string(struct scan *s, place p)
 	for (p++; p != NULL; p = scan_escape(s, p + 1)) {
 		p = skip_plain(p, s->end);
 		if (p == s->end)
-			return refuse(s, "string without end");
+			return refuse(s, "unterminated string");
 		if (*p == '"')
 			return p + 1;
 		if (*p < 0x20)
@@ -475,7 +475,7 @@ static inline place scan_key(struct scan *s, place p,
 		return NULL;
 	bit = UINT64_C(1) << m->hash % 64;
 	if ((*seen & bit) != 0 && is_among(all, m))
-		return refuse(s, "a key twice in one object");
+		return refuse(s, "duplicate key in an object");
 	*seen |= bit;
 	p = skip_space(s, behind);
 	return is_at(s, p, ':') ? p + 1 : refuse(s, "colon expected");

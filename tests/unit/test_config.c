@@ -192,13 +192,14 @@ CONFIG_TEST(refuses_every_other_form)
 CONFIG_TEST(a_refusal_names_the_cure)
 {
 	static const char *const t[][2] = {
-		{ "liveness.timeout=1,5s", "'1,5s': write a point, like 1.5s" },
+		{ "liveness.timeout=1,5s",
+		  "'1,5s': use a decimal point, like 1.5s" },
 		{ "liveness.timeout=5s;dead", "a comment behind a value" },
 		{ "seeds.a=a:1 #mine", "a comment behind a value" },
 		{ "liveness.timeout=soon", "write it like 250ms" },
 		{ "gossip.max_data=1,5M", "write a point" },
 		{ "gossip.max_data=64 kilo", "write it like 64K" },
-		{ "overlay.dials=1,000", "write digits alone" },
+		{ "overlay.dials=1,000", "use digits only" },
 		{ "seeds.a=tcp://a:1", "write what follows the :// alone" },
 		{ "peer.listen=a:1/x", "without a path" },
 		{ "seeds.a=\xc3\xa9.example:1", "begins with xn--" },
@@ -208,12 +209,13 @@ CONFIG_TEST(a_refusal_names_the_cure)
 		{ "seeds.a=[::1]", "the port is missing" },
 		{ "seeds.a=a.example", "the port is missing" },
 		{ "seeds.a=10.0.0.01:1", "no number begins with a 0" },
-		{ "seeds.a=10.0.0.1:01", "a port does not begin with a 0" },
+		{ "seeds.a=10.0.0.1:01",
+		  "a port must not have a leading zero" },
 		{ "seeds.a=5345", "the host is missing" },
 		{ "peer.listen=:5345", "write 0.0.0.0 or [::]" },
 		{ "peer.listen=*:5345", "write 0.0.0.0 or [::]" },
-		{ "http.listen=Off", "for none leave it empty" },
-		{ "log.directory=\"/a", "a quote needs its other half" },
+		{ "http.listen=Off", "leave it empty to disable it" },
+		{ "log.directory=\"/a", "unmatched quote" },
 		{ "log.directory=~bob/a", "write others in full" },
 		{ "log.directory=${HOME}/a", "variables are not replaced" },
 		{ "peer.lisen=a:1", "did you mean listen in [peer]?" },
@@ -436,7 +438,7 @@ static const struct bad_file {
 	{ "\n\n[pear]\n", 3, "unknown section [pear]" },
 	{ "[pear]\n", 1, "did you mean [peer]?" },
 	{ "[peer\n", 1, "without its ']'" },
-	{ "[peer] listen = a:1\n", 1, "text behind the ']'" },
+	{ "[peer] listen = a:1\n", 1, "unexpected text after ']'" },
 	{ "[peerpeerpeerpeerpeerpeerpeerpeerpeerpeerpeerpeerpeer]\n", 1,
 	  "unknown section" },
 	{ "# x\n\nlisten = a:1\n[peer]\n", 3, "before the first [section]" },
@@ -612,10 +614,9 @@ CONFIG_TEST(the_name_of_a_file_cannot_play_with_the_terminal)
 
 	assert_int_not_equal(
 		config_read(&config, "a\x1b[2Jb", "x", 1, &message), ERR_OK);
-	assert_string_equal(
-		buf_text(&message),
-		"a\\x1b[2Jb:1: neither [section] nor key = value; a "
-		"value cannot go on in a new line");
+	assert_string_equal(buf_text(&message),
+			    "a\\x1b[2Jb:1: expected [section] or key = value; "
+			    "a value cannot span lines");
 	buf_free(&message);
 }
 
@@ -952,8 +953,8 @@ CONFIG_TEST(a_bad_variable_is_named)
 				    "mean listen in [peer]?" },
 		{ "LOG_=1", "unknown key '' in [log]" },
 		{ "SEEDS_A=[::]:1",
-		  "nobody can dial a wildcard address; a seed listens on one "
-		  "with -l HOST:PORT" },
+		  "peers cannot connect to a wildcard address; to listen on "
+		  "one, start the seed with -l HOST:PORT" },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(bad); i++) {

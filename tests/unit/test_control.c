@@ -262,7 +262,7 @@ TEST(without_a_log_there_is_no_level)
 	struct buf b = { 0 };
 
 	assert_int_equal(prompt_loglevel(NULL, &q, &b), EXIT_FAILED);
-	assert_string_equal(buf_text(&b), "there is no log\n");
+	assert_string_equal(buf_text(&b), "logging is disabled\n");
 	buf_free(&b);
 }
 
@@ -283,7 +283,7 @@ FIXTURE_TEST(a_line_gets_text_and_an_object_a_status_before_it)
 	};
 	for (size_t i = 0; i < COUNT_OF(cases); i++)
 		assert_string_equal(answer_to(cases[i].line), cases[i].want);
-	assert_non_null(strstr(answer_to("{}\n"), "no \"command\" in it"));
+	assert_non_null(strstr(answer_to("{}\n"), "missing \"command\""));
 	assert_non_null(strstr(answer_to("{\"command\":1}\n"), "in it"));
 	assert_non_null(strstr(answer_to("{\"command\n"), "no request: "));
 	assert_non_null(strstr(answer_to("\x01\xff{\n"), "unknown command"));

@@ -15,7 +15,8 @@
 static void tell(void *ctx, struct figures *f)
 {
 	static const struct figure group =
-		COUNTER("rejected", "rejected", "Refusals, by reason", 0);
+		COUNTER("rejected", "rejected",
+			"Rejected connections and requests, by reason", 0);
 	static const struct figure all[] = {
 		COUNTER("published", "messages_published", "Own messages",
 			UINT64_MAX),
@@ -55,7 +56,9 @@ static const struct {
 	       "seedpeer_uptime_seconds 61.005\n")                         \
 	METRIC("news", "As news in the status", "untyped", "seedpeer_news 3\n")
 	{ true, true,
-	  NUMBERS METRIC("rejected_total", "Refusals, by reason", "counter",
+	  NUMBERS METRIC("rejected_total",
+			 "Rejected connections and requests, by reason",
+			 "counter",
 			 "seedpeer_rejected_total{reason=\"full\"} 1\n"
 			 "seedpeer_rejected_total{reason=\"key\"} 21\n") },
 	{ false, true, NUMBERS }, /* a group without parts is no metric */

@@ -258,8 +258,7 @@ FIXTURE_TEST(goes_to_stderr_where_no_file_can_be_opened_or_none_is_wanted)
 
 		f->options.path = places[i][0];
 		snprintf(first, sizeof first,
-			 "log %s: cannot be opened, its lines go to stderr: "
-			 "%s\n",
+			 "log %s: cannot be opened, logging to stderr: %s\n",
 			 places[i][0], places[i][1]);
 		expect_on_stderr(f, first);
 	}

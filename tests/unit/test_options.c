@@ -637,7 +637,7 @@ OPTIONS_TEST(a_link_to_nothing_is_an_error)
 	unlink("config.ini");
 	assert_int_equal(symlink("disk/x.ini", "config.ini"), 0);
 	says(run("peer --set seeds.a=a:1"), EXIT_CONFIG,
-	     "config.ini: is a link to disk/x.ini, which is not there\n");
+	     "config.ini: is a link to disk/x.ini, which does not exist\n");
 }
 
 OPTIONS_TEST(a_pipe_is_not_read_a_second_time)

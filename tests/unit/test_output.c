@@ -394,8 +394,8 @@ FIXTURE_TEST(missed_period_is_printed_as_json_or_on_stderr)
 	buf_free(&b);
 	assert_string_equal(caught_stderr(),
 			    "peer: messages from 2025-11-24T16:00:00.000Z to "
-			    "2025-11-24T16:01:00.500Z lost in the network, "
-			    "nobody has them any more\n");
+			    "2025-11-24T16:01:00.500Z lost in the network, no "
+			    "longer available from any peer\n");
 }
 
 FIXTURE_TEST(what_is_lost_stands_in_its_place_or_on_stderr)
@@ -415,9 +415,10 @@ FIXTURE_TEST(what_is_lost_stands_in_its_place_or_on_stderr)
 		assert_int_equal(output_lost(f->output), 0); /* not here */
 		stop(f, SOON);
 	}
-	assert_string_equal(release_stderr(),
-			    "peer: 3 messages lost in the network, nobody has "
-			    "them any more: 127.0.0.1:4000 seq 2 to 4\n");
+	assert_string_equal(
+		release_stderr(),
+		"peer: 3 messages lost in the network, no longer available "
+		"from any peer: 127.0.0.1:4000 seq 2 to 4\n");
 }
 
 FIXTURE_TEST(evicted_messages_enter_the_checkpoint_only_through_a_daemon)

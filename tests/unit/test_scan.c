@@ -137,7 +137,7 @@ TEST(refuses_everything_else_and_says_why)
 		assert_scan(bad.v[i], ERR_SYNTAX);
 	assert_scan("{'a':1}", ERR_SYNTAX);
 	assert_int_equal(scan("{\"a\":1,\"a\":2}", 13, &why), ERR_SYNTAX);
-	assert_string_equal(why, "a key twice in one object");
+	assert_string_equal(why, "duplicate key in an object");
 }
 
 TEST(refuses_a_nul_byte_anywhere)

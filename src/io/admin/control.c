@@ -35,10 +35,10 @@ struct control {
 	int64_t patience_ms;                   /* (c) */
 	control_relay *relay;                  /* (c) */
 	struct unix_socket socket;             /* of the thread that accepts */
-	pthread_t thread;   /* (c) accepts */
-	struct waker waker; /* of that */
-	struct pool *pool;  /* (c) a thread for each client */
-	struct mutex mu;    /* control.mu of the lock order */
+	pthread_t thread;                      /* (c) accepts */
+	struct waker waker;                    /* of that */
+	struct pool *pool; /* (c) a thread for each client */
+	struct mutex mu;   /* control.mu of the lock order */
 	struct client
 		*leavers; /* (l) have their answer, and wait for our end */
 };
@@ -80,7 +80,7 @@ static const char *read_request(const char *line, size_t n, struct request *q)
 			q->command.len = scan_text_copy(
 				&m->value, q->command.data, m->value.n);
 	}
-	return there ? NULL : "no \"command\" in it";
+	return there ? NULL : "missing \"command\"";
 }
 
 static bool is_owner(int fd)
@@ -110,14 +110,14 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 				  text);
 	why = read_request(k->in.data, n, &q);
 	if (why != NULL)
-		buf_fmt(text, "no request: %s\n", why);
+		buf_fmt(text, "invalid request: %s\n", why);
 	else if (buf_text(&q.command) == NULL)
 		text->failed = true;
 	else if (c->relay != NULL && strncmp(q.command.data, CONTROL_RELAY,
 					     strlen(CONTROL_RELAY)) == 0)
-		status = c->relay(c->ctx,
-				  q.command.data + strlen(CONTROL_RELAY),
-				  is_owner(k->fd), text);
+		status =
+			c->relay(c->ctx, q.command.data + strlen(CONTROL_RELAY),
+				 is_owner(k->fd), text);
 	else if (q.terminal && !q.json)
 		status =
 			prompt_run_terminal(c->commands, c->ctx, q.command.data,
@@ -304,7 +304,7 @@ struct control *control_begin(const struct control_config *config,
 	struct buf why = { 0 };
 
 	if (control_start(&c, config, &why) != ERR_OK && log != NULL)
-		log_warn(log, "control", "cannot be asked by --to: %s",
+		log_warn(log, "control", "--to is unavailable: %s",
 			 buf_said(&why));
 	buf_free(&why);
 	return c;

@@ -126,7 +126,7 @@ static int find_only_one(struct question *q, const char *directory)
 		complain("%s: none is running in %s\n", q->program, directory);
 		status = EXIT_NOT_RUNNING;
 	} else if (n > 1) {
-		buf_str(&names, "; say which one behind --to");
+		buf_str(&names, "; select one after --to");
 		status = usage(q, "several are running: ",
 			       names.failed ? "" : buf_text(&names), "");
 	}
@@ -183,7 +183,7 @@ static int find_address(const struct question *q, const struct options *o,
 	if (sock_resolve(host, port, found, &n) != ERR_OK || n == 0 ||
 	    !is_here(&found[0]))
 		return usage(q, "--to: ", o->to,
-			     " is not on this machine; ask it there");
+			     " is not on this machine; run the command there");
 	snprintf(name, CONFIG_NAME_MAX, "%u", (unsigned)port);
 	for (size_t i = 0; i < o->config.seed_count; i++) {
 		const struct config_seed *s = &o->config.seeds[i];
@@ -347,7 +347,8 @@ static int print_answer(struct question *q)
 	printed = print(q, q->answer.data, there < bytes ? there : bytes);
 	if (printed != EXIT_DONE)
 		return printed;
-	return there < bytes ? fail(q, EXIT_FAILED, "it ended while answering")
+	return there < bytes ? fail(q, EXIT_FAILED,
+				    "it closed the connection during the reply")
 			     : status;
 }
 

@@ -42,8 +42,8 @@ static int find_place(const char *program, const struct config_http *c,
 	if (!addr_is_loopback(&addrs[0]) && !c->open)
 		return refuse(
 			EXIT_CONFIG, program, c->listen,
-			"not loopback, and whoever reaches it could read "
-			"the status; set [http] public = yes to allow it");
+			"not loopback, which exposes the status without "
+			"authentication; set [http] public = yes to allow it");
 	*out = addrs[0];
 	return EXIT_DONE;
 }

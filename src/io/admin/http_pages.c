@@ -51,7 +51,7 @@ static void answer_page(const struct http_pages *p,
 		return;
 	if (!ours)
 		http_say(a, HTTP_NOT_FOUND,
-			 "there are /metrics, /healthz and /status");
+			 "the routes are /metrics, /healthz and /status");
 	else if (q->method != HTTP_GET)
 		http_say(a, HTTP_METHOD_NOT_ALLOWED, "only GET");
 	else if (health)

@@ -142,7 +142,7 @@ int prompt_loglevel(struct log *l, const struct prompt_request *q,
 	int level = LOG_ERROR;
 
 	if (l == NULL) {
-		buf_str(out, "there is no log\n");
+		buf_str(out, "logging is disabled\n");
 		return EXIT_FAILED;
 	}
 	if (is_word("warning", word.text, word.bytes))
@@ -153,7 +153,8 @@ int prompt_loglevel(struct log *l, const struct prompt_request *q,
 				word.text, word.bytes))
 			level++;
 		if (level > LOG_DEBUG) {
-			buf_str(out, "a level is error, warn, info or debug\n");
+			buf_str(out, "the level must be error, warn, info or "
+				     "debug\n");
 			return EXIT_USAGE;
 		}
 		log_set_level(l, (enum log_level)level);

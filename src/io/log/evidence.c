@@ -273,7 +273,7 @@ int evidence_ask(struct evidence *e, const char *address, size_t n, bool json,
 		buf_str(out, "no address: ");
 		buf_excerpt(out, address, n, TEXT_SHOWN);
 		buf_str(out,
-			" (write it as the lists do, like 127.0.0.1:5000)\n");
+			" (expected a numeric address, like 127.0.0.1:5000)\n");
 		return EXIT_USAGE;
 	}
 	if (evidence_print(e, &about, json, out))

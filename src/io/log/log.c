@@ -408,7 +408,7 @@ static void rotate(struct log *l)
 			return;
 	}
 	/* Bounded all the same: without an older file there is only one. */
-	say(l, "cannot be rotated, starting it over");
+	say(l, "cannot be rotated, truncating it");
 	if (l->fd >= 0 && ftruncate(l->fd, 0) == 0)
 		l->size = 0;
 }
@@ -715,8 +715,8 @@ static void choose_place(struct log *l, const struct log_options *o)
 	l->fd = open_file(l);
 	if (l->fd >= 0)
 		return;
-	say(l, prompts ? "cannot be opened, its warnings go here"
-		       : "cannot be opened, its lines go to stderr");
+	say(l, prompts ? "cannot be opened, logging warnings to stderr"
+		       : "cannot be opened, logging to stderr");
 	use_stderr(l);
 	if (prompts && log_wants(l, LOG_INFO))
 		log_set_level(l, LOG_WARN);

@@ -111,15 +111,15 @@ static const char *fault(int fd)
 	if (fd < 0 || fstat(fd, &st) != 0)
 		return strerror(errno);
 	if (st.st_uid != geteuid())
-		return "belongs to somebody else; name a new directory, which "
-		       "is made for you";
+		return "belongs to another user; specify a new directory, "
+		       "which will be created";
 	shared = (st.st_mode & (S_ISVTX | S_ISGID)) != 0 ||
 		 st.st_gid != getegid();
 	if ((st.st_mode & 022) != 0)
-		return shared ? "is shared with others, who may write to it; "
-				"name a new directory in it, which is made for "
-				"you alone"
-			      : "others may write to it; chmod 700 it";
+		return shared ? "is shared and writable by other users; "
+				"specify a new subdirectory, which will be "
+				"created with mode 700"
+			      : "is writable by other users; chmod 700 it";
 	return NULL;
 }
 

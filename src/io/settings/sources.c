@@ -68,7 +68,7 @@ static enum err not_opened(const char *path, int error, struct buf *why)
 	if (n >= 0) {
 		buf_str(why, "is a link to ");
 		buf_visible(why, target, (size_t)n);
-		buf_str(why, ", which is not there");
+		buf_str(why, ", which does not exist");
 		return ERR_SYSTEM;
 	}
 	buf_str(why, strerror(error));
@@ -89,7 +89,7 @@ static enum err read_file(const char *path, bool again, struct buf *text,
 	if (again && is_pipe(fd)) {
 		close(fd);
 		buf_str(why, "is a pipe, which cannot be read a second time; "
-			     "start with a file to change it later");
+			     "use a regular file to allow reloads");
 		return ERR_SYSTEM;
 	}
 	e = files_read_all(fd, CONFIG_FILE_MAX, text);

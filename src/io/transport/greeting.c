@@ -88,9 +88,11 @@ static enum err explain(enum err e, struct greeted *out)
 	case ERR_RESET:
 		return not_ours(out, "wrong secret for key %s");
 	case ERR_UNKNOWN:
-		return not_ours(out, "key %s, but seed and peer are mixed up");
+		return not_ours(
+			out,
+			"key %s, but the roles of seed and peer do not match");
 	case ERR_VERSION:
-		return not_ours(out, "a hello of another version");
+		return not_ours(out, "handshake of another version");
 	default:
 		return not_ours(out, "connected without a key");
 	}

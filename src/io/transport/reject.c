@@ -59,17 +59,19 @@ void reject_talk(struct rejects *r, const struct addr *who,
 		reject_note(r, REJECT_MEMORY, who, "no memory for a request");
 	else if (e == ERR_TIMEOUT && first)
 		reject_note(r, REJECT_HANDSHAKE, who,
-			    partial ? "half a request, then silence"
-				    : "no request in time");
+			    partial ? "timed out with an incomplete request"
+				    : "timed out waiting for a request");
 	else if (partial &&
 		 (e == ERR_TIMEOUT || e == ERR_CLOSED || e == ERR_RESET))
-		reject_note(r, REJECT_TRUNCATED, who, "ended inside a frame");
+		reject_note(r, REJECT_TRUNCATED, who,
+			    "connection closed mid-frame");
 }
 
 void reject_tell(struct rejects *r, struct figures *f)
 {
 	static const struct figure group =
-		COUNTER("rejected", "rejected", "Refusals, by reason", 0);
+		COUNTER("rejected", "rejected",
+			"Rejected connections and requests, by reason", 0);
 
 	figures_open(f, &group, "reason");
 	for (int i = 0; i < REJECT_REASONS; i++)

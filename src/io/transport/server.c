@@ -314,7 +314,7 @@ static void note_evicted(struct server *s, const struct addr *who)
 {
 	if (!addr_is_none(who))
 		reject_note(s->config.rejects, REJECT_EVICTED, who,
-			    "makes way for a newcomer");
+			    "evicted for a new connection");
 }
 
 /* Somebody's descriptor for somebody else. */
@@ -396,7 +396,7 @@ static void welcome(struct server *s, int fd, const struct addr *remote)
 	if (found)
 		seat(s, fd, remote);
 	else
-		refuse(s, fd, remote, why, "every place is in use");
+		refuse(s, fd, remote, why, "connection limit reached");
 }
 
 /* Out of descriptors. accept would fail at once, again and again; with the

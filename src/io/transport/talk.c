@@ -204,7 +204,7 @@ static enum err on_identity(struct talk *t, const struct msg_identity *m)
 {
 	struct proof_link link = { t->channel.hash, !t->dialed };
 
-	t->why = "proves its identity twice";
+	t->why = "duplicate identity proof";
 	if (t->proven.key[0] != '\0')
 		return ERR_SYNTAX;
 	t->why = "an identity that is not proven";
