@@ -51,8 +51,8 @@ commands() {
 	echo .El
 }
 
-# Of rows { "section", "text" }, then KIND("section", "key", field, limits, "default", "text",
-# "origin") with or without a default, as --print-config says it.
+# Of rows { "section", "text" }, then KIND("section", "key", field, limits, "default", "text")
+# with or without a default, as --print-config says it.
 keys() {
 	local source=src/config/table.c
 	{
@@ -87,8 +87,8 @@ keys() {
 	NF > 5 {
 		sub(/.*[ \/{]/, "", $1); sub(/\(/, "", $1)
 		split($5, a, /, */)
-		keys[$2] = keys[$2] ".It Cm " $4 "\n" $(NF - 3) "\n(" range($1, a) "; default " \
-			(NF == 11 ? $6 : "empty") ").\n" }
+		keys[$2] = keys[$2] ".It Cm " $4 "\n" $(NF - 1) "\n(" range($1, a) "; default " \
+			(NF == 9 ? $6 : "empty") ").\n" }
 	END {
 		for (i = 1; i <= n; i++) {
 			print ".Ss [" section[i] "]\\&\n" text[i]

@@ -41,9 +41,6 @@ struct config_key {
 				     duration, the name of 0 */
 	const char *preset; /* the built-in default, as a person writes it */
 	const char *text;   /* what it is for */
-	/* Why this default: "measured" where others did worse, a paper, a
-	 * "guess", or a "choice" of taste or safety. */
-	const char *origin;
 };
 
 struct config_section {

@@ -189,7 +189,7 @@ static void log_trouble(struct source *s, enum err e)
 			 "its peers; members and changes may be missing",
 			 s->seed.name, WANT_LIST_MAX);
 	else if (s->trouble == ERR_OK)
-		log_warn(log, "members", "seed %s returned no list: %s",
+		log_warn(log, "members", "seed %s gives no list: %s",
 			 s->seed.name, err_text(e));
 	s->trouble = e;
 }

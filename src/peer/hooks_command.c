@@ -24,15 +24,16 @@ static const char *const names[HOOKS] = { "message",     "join", "leave",
 
 /* Their names behind SEEDPEER_. None begins like a key of ours (PEER_LISTEN),
  * so that a hook may start a peer. */
-#define ALL_VARS(X)                                                         \
-	X(EVENT)                                                            \
-	X(SELF)                                                             \
-	X(TIME_MS)                                                          \
-	X(ADDRESS)                                                          \
-	X(HOW)                                                              \
-	X(NEIGHBORS) X(ORIGIN) X(INCARNATION) X(SEQ) X(ID) X(HOPS)          \
-		X(ORIGIN_KEY) X(TOPIC) X(FIRST) X(LAST) X(FROM_MS) X(TO_MS) \
-			X(MEMBER_NAME) X(MEMBER_TAGS)
+#define ALL_VARS(X)                                                          \
+	X(EVENT)                                                             \
+	X(SELF)                                                              \
+	X(TIME_MS)                                                           \
+	X(ADDRESS)                                                           \
+	X(HOW)                                                               \
+	X(NEIGHBORS)                                                         \
+	X(ORIGIN) X(INCARNATION) X(SEQ) X(ID) X(HOPS) X(ORIGIN_KEY) X(TOPIC) \
+		X(FIRST) X(LAST) X(FROM_MS) X(TO_MS) X(MEMBER_NAME)          \
+			X(MEMBER_TAGS)
 #define VAR(name) VAR_##name,
 enum var { ALL_VARS(VAR) VARS };
 #undef VAR
@@ -207,7 +208,7 @@ static const char *failure(const struct spawn_end *end, char text[64])
 	if (end->undead)
 		return "cannot be killed, it hangs in the kernel";
 	if (end->timed_out)
-		return "exceeded [hooks] timeout and was terminated";
+		return "took longer than [hooks] timeout and was terminated";
 	if (end->stopped)
 		return "was ended, this peer stops";
 	if (WIFSIGNALED(status))

@@ -209,8 +209,8 @@ static bool is_stranger(struct exchange *x)
 
 	if (!network_differs(ours, theirs))
 		return false;
-	snprintf(text, sizeof text, "in network %s, this seed is in %s",
-		 theirs, ours);
+	snprintf(text, sizeof text, "in network %s, this seed is in %s", theirs,
+		 ours);
 	refuse(x, REJECT_NETWORK, text);
 	return true;
 }

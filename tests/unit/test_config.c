@@ -182,7 +182,7 @@ CONFIG_TEST(refuses_every_other_form)
 	refuses("peer.advertise=example.org:0", "or empty (port 1 to 65535)");
 	refuses_each("log.directory", "directory must be a path",
 		     "|;a|a\nb|a\tb|a\x7f|a\x1b[2J|\"a|'a|a\xff|~b|$HOME/a");
-	refuses_each("http.hosts", "names or empty (of hosts",
+	refuses_each("http.hosts", "names or empty (space-separated",
 		     "a, b|http://a|a:80|.a|a -b|\xc3\xa9|*.a");
 	refuses_each("hooks.join", "a command or empty",
 		     "a 'b|a \"b|a \\|a\nb|;a");
@@ -194,21 +194,21 @@ CONFIG_TEST(a_refusal_names_the_cure)
 	static const char *const t[][2] = {
 		{ "liveness.timeout=1,5s",
 		  "'1,5s': use a decimal point, like 1.5s" },
-		{ "liveness.timeout=5s;dead", "a comment behind a value" },
-		{ "seeds.a=a:1 #mine", "a comment behind a value" },
+		{ "liveness.timeout=5s;dead", "an inline comment" },
+		{ "seeds.a=a:1 #mine", "an inline comment" },
 		{ "liveness.timeout=soon", "write it like 250ms" },
-		{ "gossip.max_data=1,5M", "write a point" },
+		{ "gossip.max_data=1,5M", "use a decimal point" },
 		{ "gossip.max_data=64 kilo", "write it like 64K" },
 		{ "overlay.dials=1,000", "use digits only" },
-		{ "seeds.a=tcp://a:1", "write what follows the :// alone" },
-		{ "peer.listen=a:1/x", "without a path" },
-		{ "seeds.a=\xc3\xa9.example:1", "begins with xn--" },
+		{ "seeds.a=tcp://a:1", "only the part after ://" },
+		{ "peer.listen=a:1/x", "or a path" },
+		{ "seeds.a=\xc3\xa9.example:1", "(xn--)" },
 		{ "seeds.a=[fe80::1%eth0]:1", "a zone like %eth0" },
-		{ "seeds.a=[::FFFF:1.2.3.4]:1", "write the IPv4 address" },
+		{ "seeds.a=[::FFFF:1.2.3.4]:1", "the plain IPv4 address" },
 		{ "seeds.a=::1:1", "in brackets, like [::1]:5345" },
 		{ "seeds.a=[::1]", "the port is missing" },
 		{ "seeds.a=a.example", "the port is missing" },
-		{ "seeds.a=10.0.0.01:1", "no number begins with a 0" },
+		{ "seeds.a=10.0.0.01:1", "without leading zeros" },
 		{ "seeds.a=10.0.0.1:01",
 		  "a port must not have a leading zero" },
 		{ "seeds.a=5345", "the host is missing" },
@@ -216,8 +216,8 @@ CONFIG_TEST(a_refusal_names_the_cure)
 		{ "peer.listen=*:5345", "write 0.0.0.0 or [::]" },
 		{ "http.listen=Off", "leave it empty to disable it" },
 		{ "log.directory=\"/a", "unmatched quote" },
-		{ "log.directory=~bob/a", "write others in full" },
-		{ "log.directory=${HOME}/a", "variables are not replaced" },
+		{ "log.directory=~bob/a", "only ~/ is expanded" },
+		{ "log.directory=${HOME}/a", "variables are not expanded" },
 		{ "peer.lisen=a:1", "did you mean listen in [peer]?" },
 		{ "peer.max-links=4", "did you mean max_links in [overlay]?" },
 		{ "seed.node1=a:1", "addresses of seeds belong in [seeds]" },
@@ -232,8 +232,8 @@ CONFIG_TEST(a_refusal_names_the_cure)
 CONFIG_TEST(what_only_a_shell_does_is_a_warning)
 {
 	static const char *const t[][2] = {
-		{ "a ; b", "two commands need" },
-		{ "a; b", "two commands need" },
+		{ "a ; b", "for two commands" },
+		{ "a; b", "for two commands" },
 		{ "a | b", "|, <, > and &" },
 		{ "a 2>/dev/null", "|, <, > and &" },
 		{ "a && b", "|, <, > and &" },
@@ -283,7 +283,7 @@ CONFIG_TEST(a_path_may_have_4095_bytes)
 	memset(text + n, 'a', CONFIG_TEXT_MAX - 1);
 	sets(text);
 	text[n + CONFIG_TEXT_MAX - 1] = 'a';
-	refuses(text, "up to 4095 plain characters, not 'aaa");
+	refuses(text, "up to 4095 printable characters, not 'aaa");
 }
 
 CONFIG_TEST(a_reason_shows_the_value_short_and_harmless)
@@ -425,30 +425,30 @@ static const struct bad_file {
 	const char *reason;
 } bad_files[] = {
 	/* Not a line at all. */
-	{ "[peer]\nlisten = a\rb\n", 2, "a line end of CR alone" },
-	{ "[peer]\rlisten = a:1\r", 1, "a line end of CR alone" },
+	{ "[peer]\nlisten = a\rb\n", 2, "CR line endings" },
+	{ "[peer]\rlisten = a:1\r", 1, "CR line endings" },
 	{ "# a\x1b[31m\n", 1, "control character 0x1b" },
 	{ "\n\f\n", 2, "control character 0x0c" },
 	{ "[peer]\nlisten = a:1\x7f\n", 2, "control character 0x7f" },
 	{ "\xff\xfe[peer]\n", 1, "this is UTF-16" },
-	{ "\xe9[peer]\n", 1, "bytes that are no UTF-8" },
-	{ "[log]\ndirectory = caf\xe9\n", 2, "no UTF-8" },
+	{ "\xe9[peer]\n", 1, "invalid UTF-8" },
+	{ "[log]\ndirectory = caf\xe9\n", 2, "invalid UTF-8" },
 	/* Sections. */
 	{ "[]\n", 1, "section without a name" },
 	{ "\n\n[pear]\n", 3, "unknown section [pear]" },
 	{ "[pear]\n", 1, "did you mean [peer]?" },
-	{ "[peer\n", 1, "without its ']'" },
+	{ "[peer\n", 1, "missing ']'" },
 	{ "[peer] listen = a:1\n", 1, "unexpected text after ']'" },
 	{ "[peerpeerpeerpeerpeerpeerpeerpeerpeerpeerpeerpeerpeer]\n", 1,
 	  "unknown section" },
 	{ "# x\n\nlisten = a:1\n[peer]\n", 3, "before the first [section]" },
 	/* What is no key = value. */
-	{ "[peer]\nlisten\n", 2, "neither [section] nor key = value" },
-	{ "[peer]\n# listen\nlisten a\n", 3, "neither" },
+	{ "[peer]\nlisten\n", 2, "expected [section]" },
+	{ "[peer]\n# listen\nlisten a\n", 3, "expected" },
 	{ "[peer]\n= a:1\n", 2, "no key before the '='" },
 	{ "[peer]\nlisten: 127.0.0.1:1\n", 2, "':' before the '='" },
 	{ "[seeds]\n127.0.0.1:5345\n", 2, "':' before the '='" },
-	{ "[seeds]\na = a:1\n  b\n", 3, "cannot go on in a new line" },
+	{ "[seeds]\na = a:1\n  b\n", 3, "cannot span lines" },
 	/* Keys. */
 	{ "[peer]\nlisen = a:1\n", 2, "unknown key 'lisen' in [peer]" },
 	{ "[peer]\n\"listen\" = a:1\n", 2, "unknown key" },
@@ -723,7 +723,7 @@ static void check_reference(const struct config_key *k, const char *line)
 	struct config before = config;
 
 	assert_non_null(value);
-	assert_int_equal(sscanf(value, "; default %79s (", preset), 1);
+	assert_int_equal(sscanf(value, "; default %79[^;]", preset), 1);
 	snprintf(text, sizeof text, "%s.%s=%s", k->section, k->name,
 		 strcmp(preset, "empty") == 0 ? "" : preset);
 	sets(text);
@@ -929,7 +929,7 @@ CONFIG_TEST(a_leading_tilde_is_the_home_directory)
 	sets("hooks.join=~/bin/join -v");
 	assert_int_equal(config_go_home(&config, NULL, &fault), ERR_NOT_FOUND);
 	assert_string_equal(fault.keys[0], "peer.state_dir");
-	assert_non_null(strstr(fault.why, "write the path in full"));
+	assert_non_null(strstr(fault.why, "use an absolute path"));
 	assert_int_equal(config_go_home(&config, "/home/a/", &fault), ERR_OK);
 	assert_string_equal(config.peer.state_dir, "/home/a/state");
 	assert_string_equal(config.log.directory, "/home/a");

@@ -284,8 +284,8 @@ FIXTURE_TEST(a_line_gets_text_and_an_object_a_status_before_it)
 	for (size_t i = 0; i < COUNT_OF(cases); i++)
 		assert_string_equal(answer_to(cases[i].line), cases[i].want);
 	assert_non_null(strstr(answer_to("{}\n"), "missing \"command\""));
-	assert_non_null(strstr(answer_to("{\"command\":1}\n"), "in it"));
-	assert_non_null(strstr(answer_to("{\"command\n"), "no request: "));
+	assert_non_null(strstr(answer_to("{\"command\":1}\n"), "missing"));
+	assert_non_null(strstr(answer_to("{\"command\n"), "invalid request: "));
 	assert_non_null(strstr(answer_to("\x01\xff{\n"), "unknown command"));
 }
 
@@ -413,6 +413,6 @@ FIXTURE_TEST(neither_another_file_nor_a_directory_of_others_is_used)
 	expect_refused(ERR_SYSTEM, "File exists");
 	assert_int_equal(unlink(path), 0); /* it is still there */
 	assert_int_equal(chmod(directory, 0777), 0);
-	expect_refused(ERR_SYSTEM, "others may write to it");
+	expect_refused(ERR_SYSTEM, "writable by other users");
 	assert_int_equal(chmod(directory, 0700), 0);
 }

@@ -133,7 +133,7 @@ FIXTURE_TEST(nor_does_who_means_another_kind)
 {
 	f->dialer.role = CHANNEL_TO_SEED;
 	assert_greets(f, ERR_KEY);
-	assert_non_null(strstr(f->far.why, "seed and peer are mixed up"));
+	assert_non_null(strstr(f->far.why, "wrong role (seed or peer)"));
 }
 
 FIXTURE_TEST(who_says_less_than_a_hello_is_waited_for_and_let_go)

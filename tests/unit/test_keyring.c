@@ -57,7 +57,7 @@ TEST(refuses_what_is_none)
 		  "not a key", ERR_SYNTAX, 3 },
 		{ "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB", "not a key",
 		  ERR_SYNTAX, 1 },
-		{ KEY_1 "\n" KEY_2 "\n" KEY_1, "twice", ERR_SYNTAX, 3 },
+		{ KEY_1 "\n" KEY_2 "\n" KEY_1, "duplicate", ERR_SYNTAX, 3 },
 		{ KEY_0 "\n" KEY_1 "\n" KEY_2 "\n" KEY_3, "more than 3",
 		  ERR_RANGE, 4 },
 	};

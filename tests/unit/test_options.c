@@ -376,7 +376,7 @@ OPTIONS_TEST(a_count_and_a_wait_have_one_form)
 		     "|0|x|-1|1.5|1K|1;2|99999999999999999999",
 		     "--count must be 1 or more, not '");
 	refuses_each("--send --wait", "|x|-1|5secs.|25h|0.0001",
-		     "must be a time up to 24h, not '");
+		     "must be a duration of at most 24h, not '");
 	goes_on(run("peer --send --wait 5SEC --receive --count \t1"));
 	assert_int_equal(options.wait_ms, 5000);
 	assert_int_equal(options.count, 1);
@@ -501,7 +501,7 @@ OPTIONS_TEST(a_wrong_value_is_told_with_where_it_stands)
 		{ "peer --set liveness.interval=1m",
 		  "peer: --set liveness.interval: [liveness] timeout must be" },
 		{ "peer -l a:1 -a 0.0.0.0:1",
-		  "peer: --advertise: [peer] advertise: nobody can dial a" },
+		  "peer: --advertise: [peer] advertise: peers cannot" },
 		{ "peer --set seeds.node2=127.0.0.1:5345",
 		  "peer: --set seeds.node2: seeds node1 and node2 have the" },
 		/* Of a file. */
@@ -608,9 +608,9 @@ OPTIONS_TEST(what_may_be_a_mistake_is_told_and_taken)
 	write_file("config.ini", SEEDS "[hooks]\njoin = a ; b\nleave = a | b");
 	assert_int_equal(run_with("peer --set hooks.death=$A", envp), -1);
 	assert_int_equal(strncmp(err, "config.ini:5: ", 14), 0);
-	assert_non_null(strstr(err, "\nconfig.ini:6: no shell runs this"));
+	assert_non_null(strstr(err, "\nconfig.ini:6: commands run without"));
 	assert_non_null(strstr(err, "\nenvironment SEEDPEER_KEY_FILE: "));
-	assert_non_null(strstr(err, "\npeer: --set hooks.death: no shell"));
+	assert_non_null(strstr(err, "\npeer: --set hooks.death: commands run"));
 	assert_string_equal(options.config.hooks.command[HOOK_JOIN], "a");
 	/* Who only asks a daemon is spared. */
 	goes_on(run_with("peer --set hooks.death=$A --to peers", envp));

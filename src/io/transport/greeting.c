@@ -88,9 +88,8 @@ static enum err explain(enum err e, struct greeted *out)
 	case ERR_RESET:
 		return not_ours(out, "wrong secret for key %s");
 	case ERR_UNKNOWN:
-		return not_ours(
-			out,
-			"key %s, but the roles of seed and peer do not match");
+		return not_ours(out,
+				"key %s, but the wrong role (seed or peer)");
 	case ERR_VERSION:
 		return not_ours(out, "handshake of another version");
 	default:
