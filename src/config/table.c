@@ -78,7 +78,7 @@ static const char *const pages[] = { "no", "look", "talk", NULL };
 
 /* clang-format off */
 const struct config_section config_sections[] = {
-	{ "seeds", "Seed addresses, NAME = HOST:PORT. Use the same list on every host." },
+	{ "seeds", "Seed addresses, NAME = HOST:PORT; use the same list on every host." },
 	{ "peer", "Addresses, identity and state of a peer." },
 	{ "overlay", "Links between peers, and their repair." },
 	{ "liveness", "Failure detection between neighbors." },
