@@ -29,7 +29,7 @@ static const char *word_fault(const char *text, size_t n)
 {
 	for (size_t at = 0, bytes; at < n; at += bytes) {
 		if (typed_blank(text + at, n - at) > 0)
-			return "spaces are not allowed";
+			return "blanks are not allowed";
 		bytes = letter_bytes(text + at, n - at);
 		if (bytes == 0)
 			return "use letters, digits and . - _ : / @ +";

@@ -12,7 +12,7 @@ EXPECTED = {
     "[300-64000-262]":
         "it expects a slow hook to lose messages that the store still has",
     "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
-        "it compares the old manual with today's descriptions of catch_up and history",
+        "it compares the old manual with today's reworded descriptions of the keys",
     "test_library.py::test_only_the_public_functions_are_exported":
         "the library has new functions, under a new symbol version",
     "test_local.py::test_a_sender_gives_up_on_a_daemon_that_hangs":
