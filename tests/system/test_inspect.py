@@ -45,3 +45,13 @@ def test_a_reload_warns_that_credentials_are_not_refreshed(net):
     daemon = host.daemon(env={"CREDENTIALS_DIRECTORY": str(host.directory)})
     daemon.send_signal(signal.SIGHUP)
     wait_until(lambda: daemon.log_has("restart the service to add or revoke"), 10, "the warning")
+
+
+def test_the_check_before_a_reload_skips_hidden_credentials(net):
+    net.set_up(1)
+    hidden = "/run/credentials/absent.service/key"
+    for env, key, status in ((["MAINPID=1"], hidden, 0), ([], hidden, 78),
+                             (["MAINPID=1"], "missing", 78)):
+        done = net.run("env", *env, PEER, "-c", str(net.config), "--check",
+                       "--set", f"security.key_file={key}")
+        assert done.returncode == status, done

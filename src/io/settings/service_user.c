@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define CREDENTIALS "/run/credentials/"
 #define UNITS "/etc/systemd/system/*peer@*.service"
 
 static bool is_owned_by(const char *path, uid_t uid)
@@ -105,6 +106,21 @@ static void limit_check(const char *program, struct options *o, uid_t owner)
 			*paths[i] = '\0';
 }
 
+/* systemd 252 hides a unit's credentials from its ExecReload= commands. They
+ * cannot have changed since the daemon validated them at startup. */
+static bool is_hidden_credential(const char *path)
+{
+	return getenv("MAINPID") != NULL && strstr(path, CREDENTIALS) == path &&
+	       access(path, R_OK) != 0;
+}
+
+static void skip_credentials(struct options *o)
+{
+	o->skip_key = is_hidden_credential(o->config.security.key_file);
+	if (is_hidden_credential(o->config.http.token_file))
+		*o->config.http.token_file = '\0';
+}
+
 static int become(const char *program, uid_t uid, gid_t gid)
 {
 	if (initgroups(SERVICE_USER, gid) == 0 && setgid(gid) == 0 &&
@@ -122,6 +138,8 @@ int service_user_prepare(struct options *o)
 	const struct passwd *user = NULL;
 	bool owns_key, diagnoses;
 
+	if (o->check)
+		skip_credentials(o);
 	if (o->check || o->doctor || o->list || o->map || o->members ||
 	    o->trace)
 		user = getpwnam(SERVICE_USER);
