@@ -279,7 +279,7 @@ static int print_help(const struct reading *r)
 		    "file, defaults.\n");
 	buf_str(&b, "Exit status: 0 success, 1 failure, 2 usage error, 7 "
 		    "daemon not running (--to),\n"
-		    "10 problem found (peer --doctor), 69 unreachable or "
+		    "10 problem found (peer only), 69 unreachable or "
 		    "unacknowledged,\n"
 		    "74 cannot write to stdout, 78 configuration error.\n");
 	buf_str(&b, peer ? "Example: echo hello | " : "Example: ");
