@@ -158,16 +158,16 @@ static const struct row rows[] = {
 	  "with --to: a JSON object per line" },
 	{ "wait", "SECONDS", OPT_WAIT, FOR_PEER, FLAG(wait_given), NULL, NULL,
 	  "with --send: acknowledgement timeout (default 10);\n"
-	  "with --query or --confirm: reply timeout; with\n"
-	  "--receive alone: exit after this much idle time" },
+	  "with --query or --confirm: reply timeout;\n"
+	  "with --receive alone: exit when idle for this long" },
 	{ "to", "[PORT] COMMAND", OPT_TO, FOR_PEER, 0, NULL, NULL,
 	  "run a command in a running peer, selected by PORT\n"
 	  "or socket path (optional if only one is running);\n"
-	  "--to help lists the commands" },
+	  "see --to help for the commands" },
 	{ "to", "[NAME] COMMAND", OPT_TO, FOR_SEED, 0, NULL, NULL,
 	  "run a command in a running seed, selected by NAME\n"
 	  "or socket path (optional if only one is running);\n"
-	  "--to help lists the commands" },
+	  "see --to help for the commands" },
 	{ "version", NULL, 'V', FOR_BOTH, FLAG(version), NULL, NULL,
 	  "print the version and exit" },
 	{ "help", NULL, 'h', FOR_BOTH, FLAG(help), NULL, NULL,
