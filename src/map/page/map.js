@@ -208,7 +208,8 @@ function drawHead() {
 	setText(byId("counts"), network.complete ? counts.join(", ") +
 		(silent ? `, ${silent} unreachable` : "") +
 		(network.omitted ? `, ${plural(network.omitted, "more peer")} not shown` : "") : "");
-	setText(byId("status"), silentSince ? `disconnected since ${clockTime(silentSince).slice(0, -3)}` :
+	setText(byId("status"), silentSince ?
+		`disconnected since ${clockTime(silentSince).slice(0, -3)}` :
 		network.complete ? "live" : "connecting");
 	document.body.classList.toggle("unanswered", silentSince > 0);
 }

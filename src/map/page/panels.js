@@ -90,7 +90,8 @@ function clockText(peer) {
 	if (peer.clock_ms === undefined)
 		return "";
 	const seconds = (Math.abs(peer.clock_ms) / 1000).toFixed(1);
-	return hasWrongClock(peer) ? `${seconds} s ${peer.clock_ms > 0 ? "ahead" : "behind"}` : "in sync";
+	return hasWrongClock(peer) ? `${seconds} s ${peer.clock_ms > 0 ? "ahead" : "behind"}` :
+		"in sync";
 }
 
 const versionText = peer => peer.version || (peer.state === "up" ? "older" : "");
