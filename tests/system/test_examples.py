@@ -29,6 +29,9 @@ NOT_RUN = {
     "docs/operating.md": {
         "# make deb ": "installs packages",
         "# make install ": "test_house.py does",
+        "# apt install ": "installs packages",
+        "# seedpeer-peer --init ": "changes the machine; soak.sh systemd runs it",
+        "# ssh ": "needs other machines",
         "# cd /var/lib/seedpeer && runuser ": "is a shell to type into; here is the test's own",
         "# install -Dm644 ": "needs systemd",
         "# systemctl daemon-reload ": "needs systemd",
