@@ -145,19 +145,40 @@ remember() {
 	[ -z "$STATE_FILE" ] || echo "$1 $ticks $2 $3" >>"$STATE_FILE"
 }
 
+# start_lines: "LOG:LINE" for each start that the configured logs record.
+start_lines() {
+	local directory
+	directory=$(bin/peer "${DAEMON_OPTIONS[@]}" --print-config 2>/dev/null |
+		sed -n '/^\[log\]/,/^\[/s/^directory = "\{0,1\}\([^"]*\).*/\1/p') || :
+	grep -asH -e 'Z --  start ' -e '"event":"start"' \
+		"$(realpath -m "${directory:-bin}")"/{servers,clients}/output_*.log || :
+}
+
+# find_log PID EARLIER: a daemon that holds a key hides its descriptors from all
+# but root. Its log is then the one with a start line that is not in EARLIER.
+find_log() {
+	local line
+	proc_log "$1" && return 0
+	[ ! -r "/proc/$1/fd" ] || return 1
+	line=$(start_lines | grep -avxFf <(printf '%s\n' "$2")) || return 1
+	echo "${line%%.log:*}.log"
+}
+
 has_log_or_ended() {
-	proc_log "$1" >/dev/null || ! proc_start "$1" >/dev/null
+	find_log "$@" >/dev/null || ! proc_start "$1" >/dev/null
 }
 
 # start LABEL ERRORS COMMAND...: a daemon in a session of its own, so that a
 # Ctrl-C at this terminal is not for it. Waits until its log is open.
 start() {
-	local label=$1 errors=$2 pid log
+	local label=$1 errors=$2 pid log earlier
 	shift 2
+	earlier=$(start_lines)
 	setsid "$@" <"$START_IN" >"$START_OUT" 2>"$errors" &
 	pid=$!
 	disown $pid # its end is no news for this shell to print
-	if wait_for 10 has_log_or_ended $pid && log=$(proc_log $pid) &&
+	if wait_for 10 has_log_or_ended $pid "$earlier" &&
+		log=$(find_log $pid "$earlier") &&
 		remember $pid "$label" "$log"; then
 		return 0
 	fi
