@@ -37,11 +37,13 @@ struct news {
 	size_t neighbors; /* JOIN, LEAVE: as many are left */
 };
 
-/* The program around a member. Either function may be NULL. */
+/* The program around a member. Any function may be NULL. */
 struct observer {
 	void *ctx;
 	void (*hear)(void *ctx, const struct news *n); /* under node.mu */
 	void (*published)(void *ctx, const struct range *said);
+	/* The daemon lost these; they are published again under new numbers. */
+	void (*withdrawn)(void *ctx, const struct range *numbers);
 };
 
 struct counters {

@@ -53,6 +53,8 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 		mutex_unlock(&c->mu);
 		if (m->state == RECEIPT_NUMBERED && o->published != NULL)
 			o->published(o->ctx, &m->ranges.v[i]);
+		if (m->state == RECEIPT_DROPPED && o->withdrawn != NULL)
+			o->withdrawn(o->ctx, &m->ranges.v[i]);
 	}
 	return good;
 }

@@ -193,6 +193,14 @@ static void on_published(void *ctx, const struct range *said)
 		published_add(p->published, said, !p->attached);
 }
 
+static void on_withdrawn(void *ctx, const struct range *numbers)
+{
+	struct peer *p = ctx;
+
+	if (p->published != NULL)
+		published_remove(p->published, numbers);
+}
+
 static void on_ready(void *ctx)
 {
 	struct peer *p = ctx;
@@ -252,7 +260,8 @@ int peer_open(struct peer **out, const struct peer_options *o)
 
 	if (p == NULL)
 		return fail("start", err_text(ERR_NOMEM));
-	p->member.observer = (struct observer){ p, on_news, on_published };
+	p->member.observer =
+		(struct observer){ p, on_news, on_published, on_withdrawn };
 	p->options = o->options;
 	upkeep_init(&p->upkeep, &p->member, p->options);
 	p->signal_fd = -1;

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import client
 import pytest
+from journal_host import pair
 from net import PEER, ms, passed, wait_until
 
 
@@ -117,6 +118,23 @@ def test_confirm_names_the_members_without_the_message(net):
     wait_until(lambda: strict.address in net.known())
     done = net.run(*command(net, "--send", "--confirm", "unsigned", "--wait", ms(1500)))
     assert (done.returncode, words(done)) == (1, {strict.address: "unconfirmed"})
+
+
+def test_confirm_follows_a_message_that_is_repeated_after_a_crash(net):
+    host, other, _ = pair(net, store__persist="no")
+    host.send(["linked"])
+    other.process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, other.process.pid, os.WSTOPPED | os.WNOWAIT)
+    sender = host.pipeline("--send", "--confirm", "--wait", ms(20000), "repeated")
+    host.wait_status(store_messages=2)
+    sender.send_signal(signal.SIGSTOP)
+    host.process.kill()
+    other.process.kill()
+    other.up()
+    host.up().wait_status(neighbors=1)
+    sender.send_signal(signal.SIGCONT)
+    assert (sender.wait(60), sender.out()) == (0, b"")
+    assert other.texts().count("repeated") == 1
 
 
 def test_require_signed_needs_an_identity(net):

@@ -20,6 +20,36 @@ void published_add(struct published *p, const struct range *r, bool as_member)
 	mutex_unlock(&p->mu);
 }
 
+static void add_part(struct buf *b, struct range r, uint64_t first,
+		     uint64_t last)
+{
+	r.first = r.first > first ? r.first : first;
+	r.last = r.last < last ? r.last : last;
+	if (r.first <= r.last)
+		buf_add(b, &r, sizeof r);
+}
+
+void published_remove(struct published *p, const struct range *r)
+{
+	struct buf kept = { 0 };
+	const struct range *v;
+
+	mutex_lock(&p->mu);
+	v = (const void *)p->ranges.data;
+	for (size_t i = 0; i < p->ranges.len / sizeof *v; i++) {
+		if (identity_equal(&v[i].run, &r->run)) {
+			add_part(&kept, v[i], 1, r->first - 1);
+			add_part(&kept, v[i], r->last + 1, SEQ_MAX);
+		} else {
+			buf_add(&kept, &v[i], sizeof *v);
+		}
+	}
+	kept.failed |= p->ranges.failed;
+	buf_free(&p->ranges);
+	p->ranges = kept;
+	mutex_unlock(&p->mu);
+}
+
 bool request_selects(const struct request *q, const struct member_record *m)
 {
 	char tags[ABOUT_MAX], wanted[ABOUT_MAX];

@@ -24,6 +24,7 @@ struct published {
 };
 
 void published_add(struct published *p, const struct range *r, bool as_member);
+void published_remove(struct published *p, const struct range *r);
 bool request_selects(const struct request *q, const struct member_record *m);
 
 #endif
