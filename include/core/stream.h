@@ -19,6 +19,9 @@ struct cursor {
 	void (*put)(void *ctx, const struct sub_event *e);
 	void *ctx;
 	int64_t since_ms; /* the start of the consumer */
+	/* A resumed consumer started this long before since_ms. Messages from
+	 * that period are still owed if they never arrived here. */
+	int64_t earlier_ms;
 	bool fresh;       /* that is now: all that the node knows is history */
 	bool skips;       /* the history is not wanted */
 	bool old_client;  /* it expects SUB_CURRENT to cover all evicted runs */

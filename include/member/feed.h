@@ -7,7 +7,7 @@
 
 #include "member/member.h"
 
-#define FEED_ID_MAX 48
+#define FEED_ID_MAX 64
 
 struct feed_reader;
 

@@ -37,10 +37,13 @@ static void put_gaps(const struct gossip *g, const struct cursor *c,
 {
 	for (struct span v = gone; v.first <= gone.last; v.first = v.last + 1) {
 		struct sub_event e = { .kind = SUB_GAP };
+		bool absent;
 
 		v.last = gone.last;
-		e.evicted = !ranges_cut(&r->absent, &v) && c->begun;
-		e.claim = owed_claim(g, r, since_ms, &v);
+		absent = ranges_cut(&r->absent, &v);
+		e.evicted = !absent && c->begun;
+		e.claim = owed_claim(
+			g, r, absent ? since_ms - c->earlier_ms : since_ms, &v);
 		e.range = (struct range){ r->id, v.first, v.last };
 		c->put(c->ctx, &e);
 	}
@@ -66,7 +69,8 @@ static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
 	if (r->held.n > 0 || head == 0 || (c->old_client && c->skips))
 		return false;
 	return (c->fresh && !c->begun) ||
-	       (g->taken_since == 0 && head <= owed_start(g, r, c->since_ms) &&
+	       (g->taken_since == 0 &&
+		head <= owed_start(g, r, c->since_ms - c->earlier_ms) &&
 		!ranges_gap(&r->absent, 1, head, &v));
 }
 

@@ -17,6 +17,7 @@ struct feed_reader {
 	struct sub *sub;
 	struct cursor cursor;
 	int64_t position;     /* of the last event that was passed on */
+	int64_t started_ms;   /* wall time of the first connection */
 	struct period missed; /* to_ms is 0 if there is none to report */
 };
 
@@ -32,21 +33,31 @@ static void put(void *ctx, const struct sub_event *e)
 			       : e);
 }
 
-/* Translates an id into a position of this run. */
-static bool locate(const struct feed_reader *f, const char *id,
-		   int64_t *position)
+/* Reads a number and the colon after it. */
+static bool read_field(const char **text, uint64_t *out)
 {
-	const char *colon = strchr(id, ':');
-	uint64_t run;
+	const char *start = *text, *colon = strchr(start, ':');
+
+	if (colon == NULL)
+		return false;
+	*text = colon + 1;
+	return decimal_read(start, (size_t)(colon - start), SEQ_MAX, out);
+}
+
+/* Translates an id, RUN:STARTED:POSITION, into a position of this run. */
+static bool locate(struct feed_reader *f, const char *id, int64_t *position)
+{
+	uint64_t run, started_ms;
 	char *end;
 
-	if (colon == NULL ||
-	    !decimal_read(id, (size_t)(colon - id), SEQ_MAX, &run))
+	if (!read_field(&id, &run) || !read_field(&id, &started_ms))
 		return false;
-	*position = strtoll(colon + 1, &end, 10);
-	if (end == colon + 1 || *end != '\0' || *position < -POSITION_MAX ||
+	*position = strtoll(id, &end, 10);
+	if (end == id || *end != '\0' || *position < -POSITION_MAX ||
 	    *position > POSITION_MAX)
 		return false;
+	if ((int64_t)started_ms < f->started_ms)
+		f->started_ms = (int64_t)started_ms;
 	return run == f->run || journal_locate(f->me->journal, run, position);
 }
 
@@ -54,13 +65,23 @@ static void begin(struct feed_reader *f, const char *last_id)
 {
 	struct hub *h = f->me->hub;
 	int64_t position, now_ms = clock_ms(), wall_ms = clock_wall_ms();
-	bool known = last_id != NULL && locate(f, last_id, &position), complete;
+	int64_t start_ms;
+	bool known, complete;
 
+	f->started_ms = wall_ms;
+	known = last_id != NULL && locate(f, last_id, &position);
 	mutex_lock(&h->mu);
 	complete = node_seek(h->node, now_ms, &f->cursor,
 			     known ? &position : NULL);
 	mutex_unlock(&h->mu);
 	f->position = f->cursor.position;
+	start_ms = now_ms - (wall_ms - f->started_ms);
+	if (known && start_ms < f->cursor.since_ms)
+		f->cursor.earlier_ms = f->cursor.since_ms - start_ms;
+	if (known)
+		hub_fetch_since(h, start_ms);
+	else
+		f->started_ms = wall_ms;
 	if (last_id == NULL || complete)
 		return;
 	f->missed.to_ms = wall_ms;
@@ -87,8 +108,6 @@ struct feed_reader *feed_open(struct member *me, const char *filter,
 	f->run = hub_self(me->hub).incarnation;
 	f->cursor = (struct cursor){ .put = put, .ctx = f, .skips = !catch_up };
 	begin(f, last_id);
-	if (f->cursor.since_ms < sub_since_ms(f->sub))
-		hub_fetch_since(me->hub, f->cursor.since_ms);
 	return f;
 }
 
@@ -115,7 +134,8 @@ bool feed_next(struct feed_reader *f, struct sub_event *e, char id[FEED_ID_MAX])
 		f->position = f->cursor.position;
 	else if (any && e->kind == SUB_MESSAGES)
 		f->position = e->offset + (int64_t)e->range.last;
-	snprintf(id, FEED_ID_MAX, "%" PRIu64 ":%" PRId64, f->run, f->position);
+	snprintf(id, FEED_ID_MAX, "%" PRIu64 ":%" PRId64 ":%" PRId64, f->run,
+		 f->started_ms, f->position);
 	return any;
 }
 

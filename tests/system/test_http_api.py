@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from api_host import AUTH, MESSAGES, TOKEN, ApiHost, alone, examples, linked
+from journal_host import JournalHost, numbered
 from net import holds, wait_until
 
 PAYLOADS = [b"a\n\nb\r\n\r\n", b"data: x\n\nid: 7\n", bytes(range(256)), b"", b"\xff" * 65536]
@@ -89,6 +90,32 @@ def test_a_stream_resumes_after_a_crash(net):
         assert [second.next()["data"] for _ in range(2)] == ["before", "after"]
     with host.stream(last_id="unknown") as third:
         assert third.next()["event"] == "missed"
+
+
+def test_a_stream_without_any_message_resumes_at_a_daemon_that_skips_history(net):
+    host, other = linked(net, gossip__catch_up="no")
+    with host.stream() as first:
+        assert first.event() == {}
+    host.down()
+    other.send(["meanwhile"])
+    host.up().wait_status(neighbors=1)
+    with host.stream(last_id=first.last_id) as second:
+        assert second.next()["data"] == "meanwhile"
+
+
+def test_a_stream_that_resumes_twice_learns_of_an_earlier_loss(net):
+    host = alone(net)
+    with host.stream() as first:
+        assert first.event() == {}
+    host.down()
+    other = JournalHost(net, "other", gossip__store_messages=100).up()
+    other.send(numbered("m", 150))
+    with host.up().stream(last_id=first.last_id) as second:
+        event = second.next()
+    with host.stream(last_id=second.last_id) as third:
+        while "event" not in event:
+            event = third.next()
+    assert event["event"] == "missed" or (event["first"], event["last"]) == (1, 50)
 
 
 @pytest.mark.sanitize
