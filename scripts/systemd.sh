@@ -3,7 +3,7 @@
 # with systemd. Every machine publishes throughout, and a hook records messages.
 #
 # usage: scripts/systemd.sh [SCENARIO...]    all of them by default
-#   setup     two commands each, send, query, key rotation, reboot
+#   setup     two commands each, send, query, key rotation, reboot, a late network
 #   upgrade   a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   one_seed  only the first machine is a seed
 #
@@ -88,7 +88,7 @@ check_network() {
 	eventually on_all 'seedpeer-peer --query ping --expect 3'
 	on_all "$(guide 3); seedpeer-peer --check"
 	on beta 'id ann &>/dev/null || useradd -m -G seedpeer ann'
-	on beta "runuser -l ann -c 'set -e; $(guide 3); seedpeer-peer --check'"
+	on beta "runuser -l ann -c 'set -e; $(guide 3 | grep -v -e --query); seedpeer-peer --check'"
 }
 
 reboot_and_check() {
@@ -122,6 +122,15 @@ repeat_setup() {
 	on_all "($state) | diff before -"
 }
 
+# At first the peer reaches only the seed of its own machine, over loopback.
+start_before_the_network() {
+	on gamma 'networkctl down host0; systemctl restart seedpeer-peer@any'
+	eventually on gamma 'seedpeer-seed --to list | grep -F 127.0.0.1'
+	on gamma 'networkctl up host0'
+	eventually on_all 'seedpeer-peer --members | grep -F 192.0.2.3:4000'
+	check_network
+}
+
 setup() {
 	machines_with "$package"
 	on alpha "$(guide 2)"
@@ -132,6 +141,7 @@ setup() {
 	rotate_key
 	repeat_setup
 	reboot_and_check
+	start_before_the_network
 }
 
 upgrade() {

@@ -317,6 +317,25 @@ TEST(a_wildcard_listener_learns_again_when_no_seed_lists_it)
 	fixture_free(f);
 }
 
+/* It started before the network was up, and reached only the local seed. */
+TEST(a_wildcard_listener_gives_up_loopback_although_a_seed_lists_it)
+{
+	struct fixture *f = fixture_new(2);
+	struct addr seen = host_addr(7, 40000);
+	struct addr home = { { 127, 0, 0, 1 }, .port = 1, .family = ADDR_V4 };
+
+	f->node->n.learn_address = true;
+	f->node->n.self.addr = home;
+	start(f);
+	answer_seen_as(f, 0, home, true, 60000);
+	answer_seen_as(f, 1, seen, false, 60000);
+	assert_true(addr_same_host(&node_self(f->node)->addr, &seen));
+	assert_true(tick_until(f, EF_DEATH, 300));
+	assert_true(addr_equal(&effect_one(f, EF_DEATH)->death.death.id.addr,
+			       &home));
+	fixture_free(f);
+}
+
 /* Anybody may ask whom a seed knows, also who is not listed. */
 TEST(a_seed_that_refuses_and_names_nobody_is_asked_for_the_others)
 {

@@ -213,12 +213,16 @@ static bool learn_address(struct step *s, const struct ev_seed *ev)
 	struct neighbors *n = s->n;
 	struct registration *g = &s->m->registration;
 	uint16_t port = n->self.addr.port;
+	/* A local seed that lists a loopback address is no reason to keep it. */
+	bool listed = (g->registered & ~seed_bit(ev->seed)) != 0 &&
+		      !addr_is_loopback(&n->self.addr);
 
 	if (!n->learn_address || ev->list->reachable || g->round.learned ||
-	    (g->registered & ~seed_bit(ev->seed)) != 0 ||
-	    you->family != n->self.addr.family ||
+	    listed || you->family != n->self.addr.family ||
 	    addr_same_host(you, &n->self.addr) || addr_is_loopback(you))
 		return false;
+	if (addr_is_loopback(&n->self.addr) && g->registered != 0)
+		registration_report(s, &n->self, DEATH_LEFT);
 	g->round.learned = true;
 	g->registered = 0;
 	g->outdated = g->round.pending;
