@@ -87,6 +87,7 @@ check_delivery() {
 check_network() {
 	eventually on_all 'seedpeer-peer --query ping --expect 3'
 	on_all "$(guide 3); seedpeer-peer --check"
+	on alpha 'seedpeer-peer --trace hello'
 	on beta 'id ann &>/dev/null || useradd -m -G seedpeer ann'
 	on beta "runuser -l ann -c 'set -e; $(guide 3 | grep -v -e --query); seedpeer-peer --check'"
 }

@@ -87,7 +87,7 @@ static bool check_seed(struct plan *p, const struct host *hosts, size_t i)
 
 /* A peer learns its address from the seeds, but a seed at 127.0.1.1 sees only
  * loopback. */
-static void advertise_interface(struct config_peer *peer)
+static void advertise_interface(struct config_peer *peer, uint16_t port)
 {
 	struct ifaddrs *all;
 
@@ -102,8 +102,9 @@ static void advertise_interface(struct config_peer *peer)
 			    IFF_RUNNING)
 			continue;
 		memcpy(&in, i->ifa_addr, sizeof in);
-		snprintf(peer->advertise, sizeof peer->advertise, "%s:0",
-			 inet_ntop(AF_INET, &in.sin_addr, text, sizeof text));
+		snprintf(peer->advertise, sizeof peer->advertise, "%s:%u",
+			 inet_ntop(AF_INET, &in.sin_addr, text, sizeof text),
+			 port);
 		break;
 	}
 	freeifaddrs(all);
@@ -144,8 +145,9 @@ static bool choose_address(struct plan *p, const struct host *hosts)
 	if (given != NULL && !resolve(p, name, port, &own))
 		return false;
 	addr_format(&own.address, peer->listen);
-	if (only_itself && addr_is_wildcard(&own.address))
-		advertise_interface(peer);
+	if (only_itself && own.address.port != 0 &&
+	    addr_is_wildcard(&own.address))
+		advertise_interface(peer, own.address.port);
 	for (size_t i = 0; i < p->config.seed_count; i++) {
 		if (p->local[i] && hosts[i].address.port == own.address.port) {
 			buf_str(&p->why, "the seed and the peer need different "
