@@ -29,6 +29,19 @@ EXPECTED |= {
                  "test_who_only_publishes_asks_for_no_history")
     for host in ("v4", "v6")
 }
+EXPECTED |= dict.fromkeys((
+    "test_doctor.py::"
+    "test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_told",
+    "test_doctor.py::"
+    "test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compared",
+), "it matches the old wording of --doctor's explanations")
+EXPECTED |= dict.fromkeys((
+    "test_hosts.py::test_a_daemon_needs_no_streams_and_no_terminal",
+    "test_reload.py::test_what_is_wrong_or_needs_a_restart_is_named_and_changes_nothing",
+    "test_security.py::test_a_key_is_changed_while_all_goes_on",
+    "test_security.py::test_who_is_left_without_a_common_key_reads_the_file_again",
+    "test_security.py::test_a_bad_file_leaves_the_old_keys",
+), "it matches the old wording of the log lines about a reload")
 if os.geteuid() != 0:  # these fail with the programs of 0.2.0, too
     EXPECTED |= {
         "test_security.py::test_members_hear_each_other_and_the_key_is_nowhere_to_be_seen":
