@@ -91,10 +91,11 @@ static void advance(struct backlog *b, uint64_t count, bool taken)
 	b->confirmed += count;
 }
 
+/* A daemon that learns a new address continues its numbers under it. */
 static bool covers(const struct range *r, const struct identity *run,
 		   uint64_t seq)
 {
-	return identity_equal(&r->run, run) && r->first <= seq &&
+	return r->run.incarnation == run->incarnation && r->first <= seq &&
 	       seq <= r->last;
 }
 

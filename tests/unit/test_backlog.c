@@ -119,3 +119,12 @@ TEST_WITH(journal_counts_only_if_it_has_all_open_numbers, set_up, tear_down)
 	backlog_note_journal(&b, 0);
 	assert_int_equal(b.journal, 0);
 }
+
+TEST_WITH(receipt_under_a_new_address_settles_earlier_numbers, set_up,
+	  tear_down)
+{
+	struct range moved = { { 1, { .family = ADDR_V4, .port = 9 } }, 1, 22 };
+
+	assert_true(backlog_receipt(&b, RECEIPT_TAKEN, &moved));
+	assert_int_equal(b.confirmed, 5);
+}
