@@ -141,3 +141,31 @@ def test_only_an_unchanged_sample_is_replaced(machine):
     machine.set_up("--init", seed)
     assert seed in machine.config.read_text()
     assert (machine.home / "config.ini.orig").read_text() == SAMPLE
+    machine.config.write_text(SAMPLE + "# a note\n")
+    machine.set_up("--init", seed)
+    assert (machine.home / "config.ini.orig").read_text() == SAMPLE
+    assert (machine.home / "config.ini.orig.2").read_text() == SAMPLE + "# a note\n"
+
+
+@pytest.mark.sanitize
+def test_init_overwrites_no_other_file(machine):
+    seed = address()
+    machine.home.mkdir()
+    for cause, text in [("not a join file", b"notes\n"), ("not a join file", b""),
+                        ("existing network", version_1(f"seed {seed}", f"key {KEY}"))]:
+        machine.join.write_bytes(text)
+        machine.refuses(cause, "--init", seed)
+    machine.join.unlink()
+    for name in ("key", "join", "new/"):
+        machine.config = f"{machine.home}/{name}"
+        machine.refuses("needs a file name", "--init", seed)
+
+
+def test_two_setups_of_one_user_share_no_state(machine):
+    directories = set()
+    for name in "ab":
+        machine.config = machine.home / name / "config.ini"
+        machine.set_up("--init", address())
+        directories |= {line for line in machine.config.read_text().splitlines()
+                        if line.startswith(("state_dir", "directory"))}
+    assert len(directories) == 6

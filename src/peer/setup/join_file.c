@@ -3,8 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MAGIC "seedpeer-join "
-#define HEADER MAGIC "1\n"
+#define HEADER JOIN_MAGIC "1\n"
 #define CHECK_BYTES (sizeof "check \n" - 1 + (size_t)HASH_HEX)
 #define SEED_PORT "5345"
 
@@ -94,7 +93,7 @@ static const char *verify(struct buf *text)
 		return err_text(ERR_NOMEM);
 	if (text->len == 0)
 		return "the join file is empty";
-	if (strncmp(text->data, MAGIC, strlen(MAGIC)) != 0)
+	if (strncmp(text->data, JOIN_MAGIC, strlen(JOIN_MAGIC)) != 0)
 		return "not a join file; --init writes one";
 	if (strncmp(text->data, HEADER, strlen(HEADER)) != 0)
 		return "unsupported join file version; upgrade this machine";

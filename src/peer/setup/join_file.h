@@ -6,6 +6,7 @@
 #include "base/keyring.h"
 #include "config/config.h"
 
+#define JOIN_MAGIC "seedpeer-join "
 #define JOIN_FILE_MAX 65536
 
 /* Appends HOST or HOST:PORT to the seeds of c. */

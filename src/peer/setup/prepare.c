@@ -63,6 +63,10 @@ static bool choose_paths(struct plan *p)
 	if (snprintf(p->key_path, PATH_MAX, "%.*s/key", n, path) >= PATH_MAX ||
 	    snprintf(p->join_path, PATH_MAX, "%.*s/join", n, path) >= PATH_MAX)
 		return fail(p, path, strerror(ENAMETOOLONG));
+	if (path[n + 1] == '\0' || strcmp(path, p->key_path) == 0 ||
+	    strcmp(path, p->join_path) == 0)
+		return fail(p, path,
+			    "-c needs a file name other than 'key' and 'join'");
 	return true;
 }
 
@@ -205,6 +209,40 @@ static bool choose_key(struct plan *p)
 	       fail(p, p->key_path, "must have mode 0600");
 }
 
+/* --init replaces only a join file, and not one with the last copy of a key. */
+static bool check_join_file(struct plan *p)
+{
+	const char *path = p->join_path;
+	struct buf text = { 0 };
+	bool ok;
+
+	if (!p->options->init || is_absent(path))
+		return true;
+	ok = read_file(p, path, JOIN_FILE_MAX, &text) &&
+	     (strstr(text.data, JOIN_MAGIC) != NULL ||
+	      fail(p, path, "exists and is not a join file; move it away"));
+	buf_free(&text);
+	if (ok && p->new_key)
+		return fail(p, path,
+			    "belongs to an existing network; use it with "
+			    "--join, or move it away");
+	return ok;
+}
+
+/* Networks that shared a journal would deliver each other's messages. */
+static void choose_state(const struct plan *p, char state[PATH_MAX])
+{
+	struct hash hash = hash_of(p->config_path, strlen(p->config_path));
+	char hex[HASH_HEX + 1];
+	size_t n;
+
+	places_state(environ, state, PATH_MAX);
+	n = strlen(state);
+	hash_format(&hash, hex);
+	if (p->options->config_path != NULL)
+		snprintf(state + n, PATH_MAX - n, "/%.8s", hex);
+}
+
 static bool format_config(struct plan *p)
 {
 	struct config *c = &p->config;
@@ -219,7 +257,7 @@ static bool format_config(struct plan *p)
 		c->peer.listen);
 	if (*c->peer.advertise != '\0')
 		buf_fmt(b, "advertise = %s\n", c->peer.advertise);
-	places_state(environ, state, sizeof state);
+	choose_state(p, state);
 	if (p->system) /* the units pass the state directories */
 		buf_str(b, "\n[control]\ndirectory = " RUN_DIRECTORY "\n");
 	else
@@ -237,6 +275,6 @@ static bool format_config(struct plan *p)
 bool prepare_plan(struct plan *p)
 {
 	return choose_paths(p) && read_network(p) && check_existing(p) &&
-	       choose_key(p) && hosts_plan(p) &&
+	       choose_key(p) && check_join_file(p) && hosts_plan(p) &&
 	       (!p->new_config || format_config(p));
 }

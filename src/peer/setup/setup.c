@@ -32,7 +32,7 @@ static bool fill(const struct plan *p, int fd, const struct buf *text,
 static bool write_file(struct plan *p, const char *path, const struct buf *text,
 		       enum file_kind kind)
 {
-	char temp[PATH_MAX + 16];
+	char temp[PATH_MAX + 32];
 	int fd;
 	bool ok;
 
@@ -54,10 +54,13 @@ static bool write_file(struct plan *p, const char *path, const struct buf *text,
 /* The sample may have comments of the user's. */
 static bool write_config(struct plan *p)
 {
-	char backup[PATH_MAX + 8];
+	char backup[PATH_MAX + 24];
 
 	snprintf(backup, sizeof backup, "%s.orig", p->config_path);
-	if (p->sample_text.len > 0 && access(backup, F_OK) != 0 &&
+	for (unsigned i = 2; access(backup, F_OK) == 0; i++)
+		snprintf(backup, sizeof backup, "%s.orig.%u", p->config_path,
+			 i);
+	if (p->sample_text.len > 0 &&
 	    !write_file(p, backup, &p->sample_text, FILE_PUBLIC))
 		return false;
 	return write_file(p, p->config_path, &p->config_text, FILE_PUBLIC);
