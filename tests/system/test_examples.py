@@ -27,15 +27,13 @@ NOT_RUN = {
         "./scripts/demo.sh ": "installs packages",
     },
     "docs/operating.md": {
-        "# make deb ": "installs packages",
-        "# make install ": "test_house.py does",
         "# apt install ": "installs packages",
-        "# seedpeer-peer --init ": "changes the machine; soak.sh systemd runs it",
         "# ssh ": "needs other machines",
         "# cd /var/lib/seedpeer && runuser ": "is a shell to type into; here is the test's own",
         "# install -Dm644 ": "needs systemd",
         "# systemctl daemon-reload ": "needs systemd",
         "# sed s/app.service/": "needs polkit",
+        "seedpeer-join 1": PRINTED,
         "config needs a restart": PRINTED,
         "2026-12-17T08:45:20.": PRINTED,
         "ben: yes": PRINTED,
@@ -118,7 +116,7 @@ class Machines:
         self.etc.mkdir()
         net.config = self.etc / "config.ini"
         (net.directory / "config.ini").symlink_to(net.config)
-        net.names, net.seeds = ["alpha", "beta", "gamma"], [
+        net.names, net.seeds = ["node1", "node2", "node3"], [
             self.here(f"192.0.2.{i}:5345") for i in (1, 2, 3)]
 
     def here(self, text):
@@ -130,9 +128,18 @@ class Machines:
         text = re.sub(r"192\.0\.2\.\d+:\d+", address, text)
         for there, place in (("/etc/seedpeer", self.etc), ("-u seedpeer -- ", ""),
                              ("/run/seedpeer", self.net.directory / "run"), ("runuser ", ""),
-                             ("install -o seedpeer", "install")):
+                             ("seedpeer-peer ", "peer ")):
             text = text.replace(there, str(place))
         return text
+
+    def init(self):
+        """With -c, --init starts no services. The directories are then set as for services."""
+        net = self.net
+        done = net.run(daemons.PEER, "-c", net.config, "-l", self.here("192.0.2.1:4000"),
+                       "--init", *net.seeds)
+        assert done.returncode == 0, done.stderr
+        text = re.sub(r"(?m)^(state_dir|name) = .*\n", "", net.config.read_text())
+        net.config.write_text(re.sub(r"(?m)^directory = .*", "directory = run", text))
 
     def enable(self):
         """All but the seed beta."""
@@ -161,15 +168,14 @@ def test_the_examples_of_the_operating_manual_work(net):
     with contextlib.closing(Reader(net, f"{daemons.BIN}:{os.environ['PATH']}")) as reader:
         for text, command in Document("docs/operating.md").commands():
             command = machines.here(command)
-            if text.startswith("[seeds]"):
-                net.config.write_text(command + "\n")
+            if re.search(r" --(init|join) ", text):  # never typed: it would set up this machine
+                machines.init()
+                machines.enable()
             elif text.startswith("["):
                 (net.directory / "more.ini").write_text(f"{net.config.read_text()}{command}\n")
                 assert net.run(daemons.PEER, "-c", "more.ini", "--check").returncode == 0, text
             elif text.startswith("#!"):
                 (machines.etc / "on-message").write_text(command + "\n")
-            elif text.startswith("# systemctl enable"):
-                machines.enable()
             elif text.startswith("# systemctl reload"):
                 machines.reload()
             elif text.startswith("name=ann"):
