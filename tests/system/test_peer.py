@@ -599,6 +599,7 @@ def test_a_line_at_the_prompt_can_be_edited_and_has_no_limit(net, terminal, monk
     heard("xsend a\x1b[1~\x1b[3~\x1bOFb\n", "ab")  # Home, Delete, End
     heard("send a\x1b[5~\x1b[15;2~\x1b[[A\x1b[200~b\x1b[201~\n", "ab")  # keys without a function
     heard("sen\td\te\n", "d\te")
+    heard("send\tcomplete\n", "complete")
     heard("send \u00e9\u20ac\n", "\u00e9\u20ac")
     heard("send " + "long" * 1500 + "\n", "long" * 1500)
     t.type("send half")
