@@ -18,7 +18,8 @@ def stays(command):
         return "--count" not in command
     if "--members" in command:
         return "--follow" in command
-    ends = re.search(r"--(send|query|list|check|doctor|map|trace|print-config|genkey|to)\b", command)
+    ends = re.search(r"--(send|query|list|check|doctor|map|trace|print-config|genkey|to)\b",
+                     command)
     return not ends and re.search(r"\b(seed|peer)\b", command)
 
 
