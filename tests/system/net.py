@@ -213,6 +213,15 @@ class Process:
     def send_signal(self, number):
         if self.popen.poll() is None:
             os.kill(self.pid, number)
+            if number == signal.SIGSTOP:
+                wait_until(self.frozen, 10, f"{self.name} has stopped")
+
+    def frozen(self):
+        """After SIGSTOP the other threads run on until the one that got it is scheduled."""
+        with contextlib.suppress(OSError):
+            return all(re.search(r"State:\t[TZ]", task.read_text())
+                       for task in Path(f"/proc/{self.pid}/task").glob("*/status"))
+        return False
 
     def kill(self):
         """SIGKILL, as a crash; reaped at once."""
