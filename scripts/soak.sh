@@ -8,7 +8,7 @@
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   queries     receipts and queries with 100 members
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
-#   released    the system and library tests of 0.2.0, with today's programs
+#   released    the system and library tests of 0.2.0 and later, with today's programs
 #   pip         pip install from a git URL and from a wheel
 #   asan tsan   all process tests on a build with these sanitizers
 #   torture     every fault at once, for 30 minutes on each of these builds
@@ -91,18 +91,25 @@ http() {
 
 # The release's tests run unchanged, in its own source tree. Its C test programs
 # load the library in ../lib, so their copies use today's.
-released() {
-	local version=0.2.0 mixed=build/released/mixed
+tests_of_release() {
+	local version=$1 mixed=build/released/mixed
 	local source=build/released/$version
-	stage 'build with gcc' build gcc gcc '' all benchmarks
-	stage "build $version" run scripts/released.sh $version
+	stage "build $version" run scripts/released.sh "$version"
 	rm -rf $mixed
 	mkdir -p $mixed/bin
-	cp -a build/gcc/bin/{seed,peer,lib} $source/bin/tests $mixed/bin
+	cp -a build/gcc/bin/{seed,peer,lib} "$source/bin/tests" $mixed/bin
 	cp -a build/gcc/bench $mixed
 	PYTHONPATH=$PWD/tests/compat stage "the tests of $version" \
-		processes released/mixed $source/tests/system \
-		-p expected_differences -rfEx -n $WORKERS
+		processes released/mixed "$source/tests/system" \
+		-p expected_differences --release "$version" -rfEx -n $WORKERS
+}
+
+released() {
+	local version
+	stage 'build with gcc' build gcc gcc '' all benchmarks
+	for version in $(scripts/released.sh --list); do
+		[ "$version" = 0.1.0 ] || tests_of_release "$version"
+	done
 }
 
 pip() {

@@ -1,4 +1,4 @@
-"""The pytest plugin of `scripts/soak.sh released`: tests of 0.2.0 that fail with today's programs.
+"""The pytest plugin of `scripts/soak.sh released`: released tests that fail with today's programs.
 
 If a listed test passes or does not exist, the whole run fails."""
 
@@ -6,8 +6,10 @@ import os
 
 import pytest
 
-# "FILE::TEST[PARAMETERS]": why its failure breaks no program that was written for 0.2.0
-EXPECTED = {
+# For each release, "FILE::TEST[PARAMETERS]": why its failure breaks no program written for it
+EXPECTED = {}
+
+EXPECTED["0.2.0"] = {
     "test_hooks.py::test_a_slow_hook_delays_no_message_and_what_it_misses_is_counted"
     "[300-64000-262]":
         "it expects a slow hook to lose messages that the store still has",
@@ -22,20 +24,20 @@ EXPECTED = {
     "test_since_last.py::test_runs_that_are_gone_whole_are_told_of_once":
         "evicted runs are reported as gaps, which readers already handle, instead of `missed`",
 }
-EXPECTED |= {
+EXPECTED["0.2.0"] |= {
     f"test_protocol_document.py::{test}[{host}]":
         "it rejects the new field `ages` of Peer Request; peers ignore unknown fields"
     for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
                  "test_who_only_publishes_asks_for_no_history")
     for host in ("v4", "v6")
 }
-EXPECTED |= dict.fromkeys((
+EXPECTED["0.2.0"] |= dict.fromkeys((
     "test_doctor.py::"
     "test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_told",
     "test_doctor.py::"
     "test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compared",
 ), "it matches the old wording of --doctor's explanations")
-EXPECTED |= dict.fromkeys((
+EXPECTED["0.2.0"] |= dict.fromkeys((
     "test_hosts.py::test_a_daemon_needs_no_streams_and_no_terminal",
     "test_reload.py::test_what_is_wrong_or_needs_a_restart_is_named_and_changes_nothing",
     "test_security.py::test_a_key_is_changed_while_all_goes_on",
@@ -43,21 +45,31 @@ EXPECTED |= dict.fromkeys((
     "test_security.py::test_a_bad_file_leaves_the_old_keys",
 ), "it matches the old wording of the log lines about a reload")
 if os.geteuid() != 0:  # these fail with the programs of 0.2.0, too
-    EXPECTED |= {
+    EXPECTED["0.2.0"] |= {
         "test_security.py::test_members_hear_each_other_and_the_key_is_nowhere_to_be_seen":
             "only root may read the environment of a daemon that has a key",
         "test_security.py::test_others_may_read_a_key_only_on_a_read_only_mount_of_its_own":
             "it needs root's right to remount, and a user who owns /etc/passwd",
     }
 
+EXPECTED["0.3.0"] = {}
+
+
+def pytest_addoption(parser):
+    parser.addoption("--release", choices=list(EXPECTED), help="the release whose tests run")
+
+
+def expected(config):
+    return EXPECTED[config.getoption("release")]
+
 
 def name_of(test):
     return test.nodeid.split("tests/system/", 1)[-1]
 
 
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
     for item in items:
-        if reason := EXPECTED.get(name_of(item)):
+        if reason := expected(config).get(name_of(item)):
             item.add_marker(pytest.mark.xfail(reason=reason))
 
 
@@ -66,6 +78,6 @@ def pytest_sessionfinish(session):
         return
     reporter = session.config.pluginmanager.get_plugin("terminalreporter")
     reports = reporter.getreports("xfailed") + reporter.getreports("skipped")
-    for name in sorted(EXPECTED.keys() - set(map(name_of, reports))):
+    for name in sorted(expected(session.config).keys() - set(map(name_of, reports))):
         reporter.write_line(f"\n{name} is listed in {__file__}, but passed or did not run")
         session.exitstatus = session.exitstatus or pytest.ExitCode.TESTS_FAILED

@@ -144,7 +144,7 @@ def test_exit_statuses_are_the_same(net, releases):
     net.set_up(1)
     help_ = releases.run(OLD, "peer", "--help").stdout.decode()
     told = re.search(r"Exit status: .*?(?=\nExample)", help_, re.S)[0] + \
-        re.search(r"\(\d+: (there is something|a fault was found)\)", help_)[0]
+        re.search(r"\d+(: there is something|: a fault was found| if a problem was)", help_)[0]
     seen = set()
     with socket.create_server((net.host, 0)) as taken, open("/dev/full", "wb") as full:
         listen = ["-l", f"{net.host}:{taken.getsockname()[1]}"]

@@ -17,9 +17,10 @@ TEXTS = ["some/where", "sh -c 'a  b'"]
 # What the help calls a value, and one.
 VALUES = {"FILE": "other.ini", "HOST:PORT": "127.0.0.1:7001", "DIR": "some/where",
           "LEVEL": "debug", "SECTION.KEY=VALUE": "overlay.dials=3", "N": "3", "SECONDS": "2",
-          "PATH": "other.ini", "TOPIC": "a.b"}
+          "PATH": "other.ini", "TOPIC": "a.b", "NAME": "uptime", "KEY=VALUE": "role=web"}
 # Options that are valid only beside others.
-NEEDS = {"file": ["--send"], "follow": ["--members"],
+NEEDS = {"file": ["--send"], "follow": ["--members"], "confirm": ["--send"],
+         **dict.fromkeys(["tag", "expect"], ["--send", "--confirm"]),
          **dict.fromkeys(["json", "count", "since-last", "topic", "ordered"],
                          ["--receive", "--set", "peer.state_dir=state"])}
 OPTION = re.compile(r"^  (?:(-\w), |    )--([\w-]+)(?:\[=\w+\])?(?: (\S.*?))?(?:  .*)?$", re.M)
@@ -125,12 +126,14 @@ def options_of(releases, version, program):
 
 @PROGRAMS
 def test_every_option_is_taken_and_sets_the_same(net, releases, program):
-    """Those that go with --to are in test_daemons.py."""
+    """Those that go with --to are in test_daemons.py. --init and --join set up the machine, so
+    the release's own tests cover them."""
     net.set_up(1)
     (net.directory / "other.ini").write_text("[seeds]\nelsewhere = 127.0.0.1:7002\n")
     options = options_of(releases, OLD, program)
     assert {"config", "listen", "to", "json", "help"} <= options.keys()
-    del options["to"]
+    for name in "to", "init", "join":
+        options.pop(name, None)
     if program == "seed":
         del options["json"]
     for name, (letter, value) in options.items():

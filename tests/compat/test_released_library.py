@@ -7,8 +7,6 @@ import pytest
 from net import BIN
 from releases import since
 
-pytestmark = since("0.2.0")
-
 
 @pytest.fixture
 def mixed(tmp_path, released):
@@ -30,17 +28,31 @@ def run_scene(net, mixed, scene):
     assert (done.returncode, done.stderr.decode()) == (0, "")
 
 
+@since("0.2.0")
 @pytest.mark.parametrize("scene", ["talk", "slow"])
 def test_a_c_program_sends_and_receives(net, seed, mixed, scene):
     run_scene(net, mixed, scene)
 
 
+@since("0.3.0")
+def test_a_c_program_forks(net, seed, mixed):
+    run_scene(net, mixed, "forked")
+
+
+@since("0.3.0")
+def test_a_c_program_uses_tasks(net, mixed):
+    net.set_up(1)
+    run_scene(net, mixed, "tasks")
+
+
+@since("0.2.0")
 @pytest.mark.parametrize("scene", ["wrong_setup", "wrong_use"])
 def test_a_c_program_gets_the_same_errors(net, mixed, scene):
     net.set_up(1)
     run_scene(net, mixed, scene)
 
 
+@since("0.2.0")
 def test_the_python_module_passes_its_own_tests(net, released, mixed):
     done = net.run(sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider",
                    f"--basetemp={net.directory / 'tmp'}", released / "tests/system/test_python.py",

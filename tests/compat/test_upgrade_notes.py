@@ -1,4 +1,4 @@
-"""The upgrade notes of CHANGELOG.md: where 0.1.0 and 0.2.0 differ, today behaves as 0.2.0."""
+"""The upgrade notes of CHANGELOG.md: where releases differ, today behaves as the latest one."""
 
 import json
 from subprocess import PIPE
