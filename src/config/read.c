@@ -381,6 +381,22 @@ static void add_capitals(struct buf *b, const char *name)
 				    : *name);
 }
 
+/* Returns whether every variable that begins with this section is reserved.
+ * Other programs may already use the prefix of a section that is added later,
+ * so this list never grows. */
+static bool reserves_prefix(const char *section)
+{
+	static const char *const sections[] = { "seeds",    "peer",   "overlay",
+						"liveness", "gossip", "hooks",
+						"seed",     "log",    "control",
+						"security", "http" };
+
+	for (size_t i = 0; i < sizeof sections / sizeof *sections; i++)
+		if (strcmp(section, sections[i]) == 0)
+			return true;
+	return false;
+}
+
 /* *taken: it is one of ours, or of somebody else who has a right to it. */
 static enum err read_variable(struct config *c, const char *name,
 			      const char *value, bool *taken, const char **why)
@@ -400,14 +416,18 @@ static enum err read_variable(struct config *c, const char *name,
 		return ERR_OK;
 	*key++ = '\0';
 	seeds = config_is_seeds(text);
-	if (config_section_find(text) == NULL)
+	if (!reserves_prefix(text) && !config_is_queries(text) &&
+	    config_key_find(text, key) == NULL)
 		return ERR_OK;
 	*taken = true;
 	if (is_service_link(key) && !(seeds && is_seed_place(value)))
 		return ERR_OK;
 	if (seeds)
 		match_seed(c, key);
-	return config_set(c, text, key, value, why);
+	if (!config_is_queries(text))
+		return config_set(c, text, key, value, why);
+	*taken = config_set(c, text, key, value, why) == ERR_OK;
+	return ERR_OK;
 }
 
 /* Names a variable that sets nothing, though somebody wants it to. */
@@ -464,7 +484,7 @@ enum err config_read_env(struct config *c, char *const *envp,
 		buf_fmt(message, "%senvironment ",
 			message->len > 0 ? "\n" : "");
 		buf_visible(message, *envp, n);
-		buf_fmt(message, ": %s", why);
+		buf_fmt(message, ": %s%s", why, taken ? "" : "; ignored");
 		if (err != ERR_OK)
 			return err;
 	}

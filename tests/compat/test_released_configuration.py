@@ -153,3 +153,14 @@ def test_every_variable_is_still_read(releases, released):
     for program in ("seed", "peer"):
         old, new = (Path(releases.program(version, program)).read_bytes() for version in (OLD, NEW))
         assert [name for name in names if name.encode() in old and name.encode() not in new] == []
+
+
+@PROGRAMS
+def test_a_new_section_tolerates_the_variables_of_other_programs(net, releases, program):
+    net.set_up(1)
+    printed = releases.run(NEW, program, "--print-config").stdout.decode()
+    for section in re.findall(r"^\[(\w+)\]$", printed, re.M):
+        for value in "/srv/a", "~/it's":
+            variable = {f"SEEDPEER_{section.upper()}_WRAPPER_HOME": value}
+            old, new = releases.run_both(program, "--check", env=variable)
+            assert new.returncode in (0, old.returncode), variable

@@ -889,11 +889,28 @@ CONFIG_TEST(the_environment_of_others_is_left_alone)
 	assert_memory_equal(&config, &before, sizeof config);
 }
 
+CONFIG_TEST(a_variable_that_is_no_valid_query_is_ignored_with_a_warning)
+{
+	char *envp[] = { "SEEDPEER_QUERIES_PING=1",
+			 "SEEDPEER_QUERIES_UP=uptime", NULL };
+	struct buf message = { 0 };
+
+	assert_int_equal(config_read_env(&config, envp, &message), ERR_OK);
+	assert_string_equal(buf_text(&message),
+			    "environment SEEDPEER_QUERIES_PING: the query ping "
+			    "is built in; ignored");
+	assert_null(config_query_find(&config, "ping"));
+	assert_string_equal(config_query_find(&config, "up")->command,
+			    "uptime");
+	buf_free(&message);
+}
+
 CONFIG_TEST(a_variable_that_is_nearly_ours_is_named)
 {
 	static const char *const t[][2] = {
 		{ "SEEDPEER_KEY_FILE", "SEEDPEER_SECURITY_KEY_FILE" },
 		{ "SEEDPEER_LOGLEVEL", "SEEDPEER_LOG_LEVEL" },
+		{ "SEEDPEER_STORE_PERSIT", "SEEDPEER_STORE_PERSIST" },
 		{ "SEEDPEER_SEEDS", "SEEDPEER_SEEDS_NAME=HOST:PORT" },
 		{ "SEEDPEER__LOG__LEVEL", "SEEDPEER_LOG_LEVEL" },
 		{ "seedpeer_log_level", "SEEDPEER_LOG_LEVEL" },
@@ -951,6 +968,7 @@ CONFIG_TEST(a_bad_variable_is_named)
 				"not ''" },
 		{ "PEER_LISEN=a:1", "unknown key 'lisen' in [peer]; did you "
 				    "mean listen in [peer]?" },
+		{ "STORE_PERSIST=of", "persist must be yes or no, not 'of'" },
 		{ "LOG_=1", "unknown key '' in [log]" },
 		{ "SEEDS_A=[::]:1",
 		  "peers cannot connect to a wildcard address; to listen on "
