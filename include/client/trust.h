@@ -7,7 +7,8 @@
 #include "wire/message.h"
 
 /* The process behind the socket must belong to root, to this user, to the
- * owner of the key file, or to that of a control directory in /run. */
+ * owner of the key file, or to that of a control directory in /run. Or it must
+ * have both access to the key and a control directory of its own. */
 const char *trust_owner(const struct config *c, int fd);
 /* The daemon must have one of the keys, or any key if this user cannot read
  * them. A daemon before 0.3.0 is asked for its status, which may block. */

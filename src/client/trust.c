@@ -4,13 +4,23 @@
 #include "io/keys.h"
 #include "io/unix_socket.h"
 
+#include <endian.h>
+#include <errno.h>
 #include <libgen.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define NO_KEY "the daemon runs without a key"
+#define GROUPS_MAX 1024
+#define ACL_ENTRIES_MAX 64
+#define LINKS_MAX 8
+
+/* The tags of system.posix_acl_access that name a user or a group. */
+enum { TAG_USER = 0x02, TAG_OWNING_GROUP = 0x04, TAG_GROUP = 0x08 };
 
 /* The owner of a directory that hides the file stands in for that of the file.
  */
@@ -42,6 +52,125 @@ static bool owns_service_directory(uid_t uid, const char *path)
 	return owns;
 }
 
+/* Returns whether the process behind fd is in the group. */
+static bool is_in_group(int fd, const struct ucred *peer, gid_t group)
+{
+	gid_t groups[GROUPS_MAX];
+	socklen_t size = sizeof groups;
+
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size) != 0)
+		size = 0;
+	for (size_t i = 0; i < size / sizeof *groups; i++)
+		if (groups[i] == group)
+			return true;
+	return peer->gid == group;
+}
+
+/* Returns whether the process behind fd may read a file, or enter a directory,
+ * that is closed to other users: as its owner, by its group or by its ACL. */
+static bool is_admitted(int fd, const struct ucred *peer, const char *path,
+			const struct stat *st)
+{
+	unsigned right = S_ISDIR(st->st_mode) ? S_IXOTH : S_IROTH;
+	struct {
+		uint32_t version;
+		struct {
+			uint16_t tag, rights;
+			uint32_t id;
+		} v[ACL_ENTRIES_MAX];
+	} acl;
+	ssize_t size;
+
+	if ((st->st_mode & right) != 0)
+		return false;
+	if (st->st_uid == peer->uid)
+		return true;
+	if ((st->st_mode & (right << 3)) == 0) /* with an ACL: its mask */
+		return false;
+	size = getxattr(path, "system.posix_acl_access", &acl, sizeof acl);
+	if (size < (ssize_t)sizeof acl.version)
+		return errno != ERANGE && is_in_group(fd, peer, st->st_gid);
+	for (size_t i = 0; i < (size_t)size / sizeof *acl.v; i++) {
+		unsigned tag = le16toh(acl.v[i].tag);
+		uint32_t id = tag == TAG_OWNING_GROUP ? st->st_gid
+						      : le32toh(acl.v[i].id);
+
+		if ((le16toh(acl.v[i].rights) & right) != 0 &&
+		    (tag == TAG_USER
+			     ? id == peer->uid
+			     : (tag == TAG_OWNING_GROUP || tag == TAG_GROUP) &&
+				       is_in_group(fd, peer, id)))
+			return true;
+	}
+	return false;
+}
+
+/* Returns whether the process behind fd is admitted to the key file, or to the
+ * directory that hides it from this user. Follows symbolic links into that. */
+static bool reaches_key(int fd, const struct ucred *peer, const char *key_file)
+{
+	char path[PATH_MAX], target[PATH_MAX], *at = strcpy(path, key_file);
+	struct stat st;
+
+	for (int links = 0; stat(at, &st) != 0;) {
+		ssize_t n = readlink(at, target, sizeof target - 1);
+		const char *slash = strrchr(at, '/');
+		size_t keep;
+
+		if (n < 0 && (errno != EACCES || slash == NULL))
+			return false;
+		if (n < 0) {
+			at = dirname(at);
+			continue;
+		}
+		keep = *target == '/' || slash == NULL
+			       ? 0
+			       : (size_t)(slash - at) + 1;
+		if (++links > LINKS_MAX || keep + (size_t)n >= sizeof path)
+			return false;
+		memcpy(at + keep, target, (size_t)n);
+		at[keep + (size_t)n] = '\0';
+	}
+	return is_admitted(fd, peer, at, &st);
+}
+
+/* Returns whether only root and this user can change the directory or a step of
+ * its path. In a sticky directory such as /tmp, the step must be root's. */
+static bool is_exclusive(uid_t uid, const char *directory)
+{
+	char path[PATH_MAX], *at = strcpy(path, directory);
+	bool step_is_roots = false;
+	struct stat st;
+
+	for (;; at = dirname(at)) {
+		if (lstat(at, &st) != 0 || (st.st_uid != 0 && st.st_uid != uid))
+			return false;
+		if (S_ISDIR(st.st_mode) &&
+		    (st.st_mode & (S_IWGRP | S_IWOTH)) != 0 &&
+		    !((st.st_mode & S_ISVTX) != 0 && step_is_roots))
+			return false;
+		if (strcmp(at, "/") == 0 || strcmp(at, "//") == 0 ||
+		    strcmp(at, ".") == 0)
+			return true;
+		/* After a trailing slash, lstat has followed a link. */
+		step_is_roots = st.st_uid == 0 && at[strlen(at) - 1] != '/';
+	}
+}
+
+/* Returns whether root has given the process behind fd both access to the key
+ * and the control directory. Neither proves enough alone: a group such as
+ * ssl-cert has members that cannot read this key. */
+static bool is_appointed(int fd, const struct ucred *peer,
+			 const struct config *c)
+{
+	char real[PATH_MAX];
+
+	return reaches_key(fd, peer, c->security.key_file) &&
+	       realpath(c->control.directory, real) != NULL &&
+	       is_exclusive(peer->uid, real) &&
+	       is_exclusive(peer->uid, c->control.directory);
+}
+
 const char *trust_owner(const struct config *c, int fd)
 {
 	socklen_t size = sizeof(struct ucred);
@@ -51,7 +180,8 @@ const char *trust_owner(const struct config *c, int fd)
 	    (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
 	     (peer.uid == 0 || peer.uid == geteuid() ||
 	      peer.uid == owner_of(c->security.key_file) ||
-	      owns_service_directory(peer.uid, c->control.directory))))
+	      owns_service_directory(peer.uid, c->control.directory) ||
+	      is_appointed(fd, &peer, c))))
 		return NULL;
 	return "the daemon belongs to neither root, this user nor the owner of "
 	       "the key file";

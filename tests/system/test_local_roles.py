@@ -5,6 +5,7 @@ import shutil
 import signal
 import socket
 import stat
+import struct
 import tempfile
 from pathlib import Path
 from subprocess import PIPE
@@ -251,6 +252,54 @@ def test_another_users_daemon_is_used_only_if_it_owns_the_key(home_of_nobody, ne
     wait_only_member(local, far, clients=0)
     relay(local.chat("pipeline", settings={} if owns_key else net.common), b"hello", far)
     assert local.status()["published"] == int(owns_key)
+
+
+SERVICE, KEY_GROUP = 4321, 4322
+
+
+def allow_by_acl(directory, uid):
+    """As `setfacl -m u:UID:x`, on a directory of mode 0700."""
+    entries = (0x01, 7, -1), (0x02, 1, uid), (0x04, 0, -1), (0x10, 1, -1), (0x20, 0, -1)
+    value = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+    try:
+        os.setxattr(directory, "system.posix_acl_access", value)
+    except OSError as error:
+        pytest.skip(f"no ACLs here: {error}")
+
+
+@pytest.mark.parametrize("setup, status", [
+    ("group", 0), ("supplementary-group", 0), ("acl", 0), ("symbolic-link", 0),
+    ("other-group", 1), ("acl-of-another-user", 1), ("shared-control-directory", 1)])
+def test_a_client_trusts_the_daemon_that_may_enter_the_keys_directory(home_of_nobody, net, local,
+                                                                      setup, status):
+    """The daemon has a copy of the key, so that it also starts where it may not enter."""
+    top, private, state = home_of_nobody, home_of_nobody / "private", home_of_nobody / "state"
+    os.chown(top, 0, 0)
+    top.chmod(0o777 if setup == "shared-control-directory" else 0o755)
+    for directory, owner, mode in (private, 0, 0o710), (state, SERVICE, 0o755):
+        directory.mkdir()
+        directory.chmod(mode)
+        os.chown(directory, owner, KEY_GROUP)
+        os.chown(shutil.copy(net.directory / "key", directory), SERVICE, 0)
+    if setup.startswith("acl"):
+        allow_by_acl(private, SERVICE if setup == "acl" else SERVICE + 1)
+    (top / "link").symlink_to("private/key")
+    local.configure({"security.key_file": top / "link" if "link" in setup else private / "key",
+                     "control.directory": state / "run", "control.clients": "all",
+                     "log.directory": "stderr"})
+    for path in PEER, local.directory / "config.ini":
+        os.chmod(shutil.copy(path, top), 0o755)
+
+    def peer_as(uid, gid, groups="--clear-groups"):
+        return ["setpriv", f"--reuid={uid}", f"--regid={gid}", groups,
+                "env", "-C", str(top), "./peer"]
+    groups = {"supplementary-group": [SERVICE, f"--groups=7,{KEY_GROUP}"],
+              "other-group": [SERVICE], "acl": [SERVICE]}.get(setup, [KEY_GROUP])
+    net.start([*peer_as(SERVICE, *groups), "--set", f"security.key_file={state}/key"], "daemon")
+    wait_until(lambda: local.status().get("neighbors") and list(state.glob(ANY_SOCKET)), 20)
+    done = net.run(*peer_as(NOBODY, NOBODY), "--send", "hello")
+    assert (done.returncode, b"belongs to neither" in done.stderr) == (status, status == 1)
+    assert local.status()["published"] == 1 - status
 
 
 def test_require_signed_hides_unsigned_local_messages_from_readers_and_hooks(net, local, far):
