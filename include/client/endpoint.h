@@ -15,7 +15,7 @@
 struct endpoint;
 
 enum notice {
-	NOTICE_IGNORED, /* a setting, because the program cannot join */
+	NOTICE_IGNORED, /* a setting that is left to the daemon */
 	NOTICE_SILENT,  /* the daemon hangs */
 	NOTICE_CUT_OFF  /* none came within --wait; the search goes on */
 };

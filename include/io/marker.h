@@ -15,6 +15,8 @@ struct reserved {
 	bool port, http, state_dir, name, tags;
 	/* A setting of the program that no daemon here shares, or "". */
 	char unshared[CONFIG_SETTING_MAX];
+	/* Reserved settings that the program would use, as "a, b"; or "". */
+	char withheld[80];
 };
 
 /* Writes the marker unless it is up to date. Returns whether it did. */

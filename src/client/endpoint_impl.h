@@ -40,9 +40,10 @@ struct endpoint {
 	struct local *local; /* the member's end of the client's connection */
 	int stop_fd;
 	bool started, ending;
-	bool warned;      /* of an ignored setting */
-	int64_t look_ms;  /* when to decide again */
-	int64_t retry_ms; /* after a failed join */
+	bool warned;           /* of an ignored setting */
+	int64_t unreserved_ms; /* the last look with nothing withheld */
+	int64_t look_ms;       /* when to decide again */
+	int64_t retry_ms;      /* after a failed join */
 };
 
 /* Waits a moment until no thread holds the route, and keeps them out. Returns

@@ -49,6 +49,8 @@ static void read_markers(struct endpoint *e)
 	struct reserved *r = &e->me->reserved;
 
 	*r = marker_check(e->o.options, e->me->config);
+	if (*r->withheld == '\0')
+		e->unreserved_ms = clock_ms();
 	if (!r->marked && e->me->takes_over)
 		r->marked = r->port = r->http = r->state_dir = r->name =
 			r->tags = true;
@@ -205,6 +207,27 @@ static void explain_cut_off(struct endpoint *e, struct buf *why)
 		buf_str(why, ": to sign, it needs a state_dir of its own");
 }
 
+/* Warns once that this member runs without the settings that a marker reserves.
+ * One that only publishes beside a running daemon loses nothing by that. */
+static void warn_withheld(struct endpoint *e, bool no_daemon)
+{
+	const char *directory = e->me->config->control.directory;
+	struct buf text = { 0 };
+
+	if (e->warned || *e->me->reserved.withheld == '\0' ||
+	    !(no_daemon || e->o.options->receive))
+		return;
+	e->warned = true;
+	buf_fmt(&text,
+		"running without the settings reserved for this machine's "
+		"daemon: %s; if that daemon is retired, remove its marker, ",
+		e->me->reserved.withheld);
+	buf_visible(&text, directory, strlen(directory));
+	buf_str(&text, "/daemon-*");
+	e->o.notify(e->o.ctx, NOTICE_IGNORED, buf_said(&text));
+	buf_free(&text);
+}
+
 /* For a program without a connection and without a member. */
 static void decide(struct endpoint *e, struct buf *why)
 {
@@ -228,6 +251,8 @@ static void decide(struct endpoint *e, struct buf *why)
 		e->warned = true;
 		e->o.notify(e->o.ctx, NOTICE_IGNORED, buf_said(why));
 	}
+	if (next == ROLE_MEMBER)
+		warn_withheld(e, !s.pinned && s.offer == OFFER_NONE);
 	if (next == ROLE_CLIENT) {
 		e->me->takes_over = true;
 		client_begin(e->client);
@@ -266,6 +291,9 @@ static void look_as_member(struct endpoint *e, struct buf *why)
 	member_release(e->me, e->o.options);
 	connect_pair(e);
 	if (!try_to_move(e, why)) {
+		/* The daemon of a new marker may still be starting. */
+		if (clock_ms() - e->unreserved_ms > 2 * MARKER_WAIT_MS)
+			warn_withheld(e, false);
 		e->look_ms =
 			clock_ms() + (why->len > 0 ? UNFIT_MS : MARKER_LOOK_MS);
 		return;

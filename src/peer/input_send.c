@@ -107,13 +107,16 @@ static void explain(struct input *in, enum err e)
 	else if (e == ERR_TIMEOUT && !endpoint_is_linked(p->endpoint))
 		input_say_alone(p);
 	else if (e == ERR_TIMEOUT)
-		complain("peer: no acknowledgement within %g s: %s\n",
-			 (double)p->options->wait_ms / 1000,
-			 endpoint_is_member(p->endpoint)
-				 ? "no neighbor that keeps messages answers"
-				 : "the daemon of this machine does not "
-				   "answer, or can neither pass on nor store "
-				   "messages; try --doctor");
+		complain(
+			"peer: no acknowledgement within %g s: %s\n"
+			"peer: to wait out a longer stall, raise --wait, up to "
+			"24h\n",
+			(double)p->options->wait_ms / 1000,
+			endpoint_is_member(p->endpoint)
+				? "no neighbor that keeps messages answers"
+				: "the daemon of this machine does not "
+				  "answer, or can neither pass on nor store "
+				  "messages; try --doctor");
 }
 
 int status_of(struct input *in, enum err e)

@@ -6,13 +6,15 @@ import signal
 import socket
 import stat
 import struct
+import sys
 import tempfile
 from pathlib import Path
 from subprocess import PIPE
 
 import pytest
 from local_host import KEY, OTHER_KEY, LocalHost
-from net import PEER, SLOW, free_port, holds, wait_until
+from net import BIN, PEER, SLOW, free_port, holds, wait_until
+from test_local import pause
 
 NOBODY = 65534
 BOTH_KINDS = pytest.mark.parametrize("kind", ["pipeline", "library"])
@@ -103,6 +105,50 @@ def test_the_identity_of_a_stopped_daemon_is_taken_only_by_option(local, far, op
     assert not list(state.iterdir())
 
 
+def test_a_reader_names_the_settings_that_a_marker_withholds(net, local, far):
+    local.configure({**IDENTITY, "http.listen": free_address(net)})
+    local.daemon().ends()
+    reader = local.pipeline("--receive")
+    relay(far, b"hello", reader)
+    warning, = reader.err().splitlines()
+    assert all(s in warning for s in [*IDENTITY, "peer.listen", "http.listen", "run/daemon-*"])
+    reader.ends()
+    for marker in local.directory.glob("run/daemon-*"):
+        marker.unlink()
+    reader = local.pipeline("--receive")
+    wait_until(lambda: members(local).get(local.listen, {}).get("name") == "web1", 20)
+    assert reader.err() == ""
+
+
+def test_the_library_logs_the_settings_that_a_marker_withholds(net, local):
+    local.configure({**IDENTITY, "http.listen": free_address(net)})
+    local.daemon().ends()
+    code = "import logging, seedpeer; seedpeer.Peer(logger=logging.getLogger()).close()"
+    program = local.start([sys.executable, "-c", code], "library",
+                          env={"PYTHONPATH": str(BIN / "lib")})
+    assert program.wait() == 0 and "peer.name" in program.err()
+    assert "http.listen" not in program.err()  # the library never serves HTTP
+
+
+def test_a_sender_warns_of_the_marker_only_without_a_daemon(local, far):
+    def warns(*options):
+        sender = local.pipeline("--send", "hello", *options)
+        assert sender.wait() == 0
+        return "run/daemon-*" in sender.err()
+    daemon = local.daemon()
+    assert not warns() and not warns("--set", "overlay.dials=3")
+    daemon.ends()
+    assert warns()
+
+
+def test_a_member_warns_when_a_later_daemon_takes_its_settings(local, far):
+    reader = local.pipeline("--receive", "--set", "overlay.dials=3")
+    relay(far, b"hello", reader)
+    assert reader.err() == ""
+    local.daemon().ends()
+    wait_until(lambda: "run/daemon-*" in reader.err(), 30)
+
+
 def test_a_member_hands_the_only_copy_of_a_message_to_the_daemon(local, far):
     program = local.chat("pipeline")
     relay(program, b"only copy", far)
@@ -191,6 +237,23 @@ def test_a_reader_warns_of_a_hung_daemon_and_resumes(local, far):
     wait_until(lambda: f"{local.socket.name}: the daemon does not answer" in reader.err())
     daemon.send_signal(signal.SIGCONT)
     relay(far, b"after", reader)
+
+
+@pytest.mark.parametrize("stalled", ["daemon", "neighbor"])
+def test_a_blocked_sender_names_the_option_that_outlasts_a_stall(local, far, stalled):
+    local.configure({"liveness.timeout": "60s"})
+    process = local.daemon() if stalled == "daemon" else far
+    senders = [local.pipeline("--send", "--wait", wait, expect=status)
+               for wait, status in ((str(2 * SLOW), 69), ("24h", 0))]
+    for i, sender in enumerate(senders):
+        relay(sender, b"linked %d" % i, far)
+    pause(process)
+    for sender in senders:
+        sender.say("blocked\n")
+        sender.popen.stdin.close()
+    assert senders[0].wait(30) == 69 and "raise --wait" in senders[0].err()
+    process.send_signal(signal.SIGCONT)
+    assert senders[1].wait(30) == 0
 
 
 # --- Attaching never weakens security

@@ -217,6 +217,18 @@ static bool needs_member(const struct check *k, const char *setting)
 	return strcmp(setting, "peer.state_dir") != 0 || !o->since_last;
 }
 
+/* Sets the flag, and lists the setting if the program would have used it. */
+static void reserve(const struct check *k, const char *setting, bool *flag,
+		    struct reserved *r)
+{
+	size_t n = strlen(r->withheld);
+
+	*flag = true;
+	if (needs_member(k, setting))
+		snprintf(r->withheld + n, sizeof r->withheld - n, "%s%s",
+			 n > 0 ? ", " : "", setting);
+}
+
 static void check_setting(struct check *k, const char *setting,
 			  enum source source, struct reserved *r)
 {
@@ -233,12 +245,17 @@ static void check_setting(struct check *k, const char *setting,
 		snprintf(r->unshared, sizeof r->unshared, "%s", setting);
 	if (!shared || source == SOURCE_OPTION)
 		return;
-	r->port |= listen && port_of(k->config->peer.listen) != 0;
-	r->http |= strcmp(setting, "http.listen") == 0 &&
-		   port_of(k->config->http.listen) != 0;
-	r->state_dir |= strcmp(setting, "peer.state_dir") == 0 && equal;
-	r->name |= strcmp(setting, "peer.name") == 0;
-	r->tags |= strcmp(setting, "peer.tags") == 0;
+	if (listen && port_of(k->config->peer.listen) != 0)
+		reserve(k, setting, &r->port, r);
+	else if (strcmp(setting, "http.listen") == 0 &&
+		 port_of(k->config->http.listen) != 0)
+		reserve(k, setting, &r->http, r);
+	else if (strcmp(setting, "peer.state_dir") == 0 && equal)
+		reserve(k, setting, &r->state_dir, r);
+	else if (strcmp(setting, "peer.name") == 0)
+		reserve(k, setting, &r->name, r);
+	else if (strcmp(setting, "peer.tags") == 0)
+		reserve(k, setting, &r->tags, r);
 }
 
 struct reserved marker_check(const struct options *o, const struct config *c)
