@@ -61,7 +61,10 @@ int seedpeer_set(seedpeer *p, const char *key, const char *value);
 int seedpeer_load(seedpeer *p, const char *path);
 /* Also runs the seed with this name in [seeds]. */
 int seedpeer_seed(seedpeer *p, const char *name);
-/* Passes log lines up to this level to `take`, on a thread of the library. */
+#define SEEDPEER_MUTE (-1) /* since 0.4.0 */
+/* Passes log lines up to this level to `take`, on a thread of the library.
+ * With p NULL and SEEDPEER_MUTE, stops all handles from calling `take`, and
+ * returns -EBUSY while a call is still in progress. */
 int seedpeer_log(seedpeer *p, int level,
 		 void (*take)(void *ctx, int level, const char *line),
 		 void *ctx);

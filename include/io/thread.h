@@ -25,7 +25,7 @@
  *                                                        waker.mu, keys.mu,
  *                                                        sub.mu
  *   exit.mu       the library's open handles             -
- *   taker.mu      calls of a program's log function      any
+ *   taker.mu      its handles with a log function        -
  *   take.mu       the library's next event               node.mu, sub.mu, fd.mu
  *   fd.mu         whether its descriptor is readable     -
  *   sub.mu        ledger and queue of a subscription     -

@@ -44,9 +44,10 @@ struct seedpeer {
 	atomic_bool started, stopped, has_sent;
 	atomic_uint references;    /* the program's, and one for each task */
 	_Atomic int64_t ending_ms; /* when the last flush began, or 0 */
-	struct mutex taker_mu;
-	bool muted;          /* the log function must not be called any more */
-	seedpeer *next_open; /* see open_handles.h */
+	atomic_bool muted; /* the log function must not be called any more */
+	atomic_bool in_log_function;
+	seedpeer *next_logging;   /* see log_function.c */
+	seedpeer *next_open;      /* see open_handles.h */
 	atomic_bool exit_pending; /* see life_begin_exit */
 	atomic_bool warned; /* a flush has timed out since the last send */
 };

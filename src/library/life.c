@@ -7,6 +7,7 @@
 #include "library/open_handles.h"
 #include "library/events.h"
 #include "library/failure.h"
+#include "library/log_function.h"
 #include "library/messages.h"
 #include "library/resume.h"
 #include "library/setup.h"
@@ -41,26 +42,15 @@ seedpeer *seedpeer_new(void)
 		return NULL;
 	}
 	setup_init(&p->setup);
-	mutex_init(&p->taker_mu);
 	p->references = 1;
 	return p;
-}
-
-static void take_log(void *ctx, int level, const char *line)
-{
-	seedpeer *p = ctx;
-
-	mutex_lock(&p->taker_mu);
-	if (!p->muted)
-		p->setup.log_take(p->setup.log_ctx, level, line);
-	mutex_unlock(&p->taker_mu);
 }
 
 static int configure(seedpeer *p)
 {
 	struct log_options log = { .path = "",
 				   .config = &p->options.config.log,
-				   .take = take_log,
+				   .take = log_function_call,
 				   .ctx = p };
 	struct buf warnings = { 0 };
 	int rc = setup_read(&p->setup, &p->options, &warnings);
@@ -316,8 +306,8 @@ void life_release(seedpeer *p)
 	open_handles_remove(p); /* an abandoned start may have added it */
 	atomic_store(&p->started, false);
 	end_parts(&p->parts, p->ending_ms + LEFT_MS);
+	log_function_remove(p);
 	setup_free(&p->setup);
-	mutex_destroy(&p->taker_mu);
 	free(p);
 }
 
@@ -330,9 +320,8 @@ static void wait_for_tasks(seedpeer *p)
 		poll(NULL, 0, 1);
 	if (p->references == 1)
 		return;
-	mutex_lock(&p->taker_mu);
-	p->muted = true;
-	mutex_unlock(&p->taker_mu);
+	while (log_function_mute(p))
+		poll(NULL, 0, 1);
 }
 
 /* Uses stderr only if the program has no other way to learn of the loss. */

@@ -38,9 +38,11 @@ _SONAME = "libseedpeer.so.0"
 _LIBRARY_DIRECTORY = "."  # relative to this file; the installation sets it
 _MESSAGE, _LOST, _CUT_OFF = 1, 2, 3
 _LEVELS = (logging.ERROR, logging.WARNING, logging.INFO, logging.DEBUG)
+_MUTE = -1  # in place of a level
 _INT_MAX = 2**31 - 1
 _START, _ROOM, _FLUSH, _ASK, _LAST_FLUSH, _FREE = range(1, 7)
 _FREE_SECONDS = 2.0  # exceeded only if a log handler blocks, or itself closes the peer
+_MUTE_SECONDS = 0.5  # at exit, for a log handler to return
 _TURN_SECONDS = 0.001  # a busy AsyncPeer yields to the loop this often
 _ASYNC_TASKS = 16  # concurrent flushes of an AsyncPeer, and as many commands
 _BATCH = 1024
@@ -292,6 +294,7 @@ class _Handle:
         self._closed = False
         self._events: _Descriptor | None = None
         _open.add(self)
+        _allocated.add(self)
         _close_with_worker()
 
     def start(self, owner: object, settings: Settings | None,
@@ -325,6 +328,8 @@ class _Handle:
         _log_takers[self] = _LogTaker(take)
         level = sum(map(logger.isEnabledFor, _LEVELS[1:]))
         self.call(_lib.seedpeer_log, level, _log_takers[self], None)
+        if _muted:
+            _mute(_log_takers[self])
 
     def call(self, function: Any, *arguments: object, allow: int = 0) -> int:
         """Raises for every failure but the errno `allow`."""
@@ -411,26 +416,58 @@ class _Handle:
             pointer, task = self._unfreed.pop(), c_void_p()
         except IndexError:
             return
-        with contextlib.suppress(BlockingIOError):  # it goes on in the background
+        try:
             if _lib.seedpeer_begin(pointer, _FREE, None, -1, byref(task)) < 0:
                 _lib.seedpeer_free(pointer)
             else:
                 yield from _finish(task, _FREE_SECONDS)
             _log_takers.pop(self, None)
+        except BlockingIOError:
+            pass  # it goes on in the background
+        finally:
+            _allocated.discard(self)
 
 
 _open: set[_Handle] = set()
+_allocated: set[_Handle] = set()  # by this process, and not yet freed
 _log_takers: dict[_Handle, object] = {}  # kept until the library cannot call them any more
 _workers: set[int] = set()  # the processes in which _close_with_worker took effect
+_muted = False  # the interpreter is about to shut down
+os.register_at_fork(after_in_child=_allocated.clear)
+
+
+def _mute(taker: object) -> bool:
+    """Stops the library from calling a log function. Returns whether a call is in progress."""
+    return bool(_lib.seedpeer_log(None, _MUTE, taker, None) == -errno.EBUSY)
+
+
+def _wait_while(condition: Callable[[], object], deadline: float) -> None:
+    while condition() and time.monotonic() < deadline:
+        time.sleep(0.001)
+
+
+@atexit.register
+def _mute_all() -> None:
+    """Keeps the library's threads out of the finalizing interpreter, which they would crash.
+
+    Runs after _close_all, even if that was interrupted or could not free every handle."""
+    global _muted
+    _muted = True
+    takers = _log_takers.copy().values()
+    _wait_while(lambda: sum(map(_mute, takers)), time.monotonic() + _MUTE_SECONDS)
 
 
 @atexit.register
 def _close_all() -> None:
     """Closes in parallel, so that all peers share the 2 s."""
+    deadline = time.monotonic() + _FREE_SECONDS
     closing = [handle.close() for handle in _open.copy()]
     while waits := [wait for steps in closing if (wait := next(steps, None))]:
-        for wait in waits:
-            _wait(*wait)
+        began = time.monotonic()
+        for fd, seconds in waits:
+            _wait(fd, None if seconds is None else max(began + seconds - time.monotonic(), 0))
+    # A handle that was closed during another thread's call is freed by that thread.
+    _wait_while(lambda: any(handle._closed for handle in _allocated.copy()), deadline)
 
 
 def _close_with_worker(_: object = None) -> None:

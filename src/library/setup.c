@@ -1,6 +1,7 @@
 #include "library/setup.h"
 
 #include "library/failure.h"
+#include "library/log_function.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -146,16 +147,20 @@ int seedpeer_seed(seedpeer *p, const char *name)
 
 int seedpeer_log(seedpeer *p, int level, log_taker *take, void *ctx)
 {
-	int rc = handle_check_new(p);
+	int rc;
 
 	_Static_assert((int)SEEDPEER_DEBUG == (int)LOG_DEBUG, "same levels");
+	if (level == SEEDPEER_MUTE && p == NULL && take != NULL)
+		return log_function_mute_all(take)
+			       ? failure(EBUSY, "the log function is running")
+			       : 0;
+	rc = handle_check_new(p);
 	if (rc < 0)
 		return rc;
 	if (level < SEEDPEER_ERROR || level > SEEDPEER_DEBUG)
 		return failure(EINVAL, "%d is not a valid log level", level);
 	p->setup.log_level = (enum log_level)level;
-	p->setup.log_take = take;
-	p->setup.log_ctx = ctx;
+	log_function_set(p, take, ctx);
 	return 0;
 }
 

@@ -1,0 +1,127 @@
+"""How a Python program with open peers ends."""
+
+import sys
+import textwrap
+
+import pytest
+
+from net import BIN, SLOW
+
+pytestmark = pytest.mark.skipif(SLOW > 1, reason="Python cannot load a sanitized library")
+
+PRELUDE = """
+import atexit, ctypes, logging, os, sys, threading, time
+early = []  # functions that run after the atexit functions of seedpeer
+atexit.register(lambda: [function() for function in early])
+import seedpeer
+
+logger = logging.getLogger("peer")
+logger.setLevel(logging.DEBUG)
+
+def wait_until(condition):
+    while not condition():
+        time.sleep(0.001)
+
+def hold_a_call(peer, until):
+    '''Keeps a daemon thread inside a call, as if it had been descheduled there.'''
+    threading.Thread(target=peer._handle.call, args=[lambda _: until()], daemon=True).start()
+    wait_until(lambda: peer._handle._calls)
+
+def free_after_the_interpreter(peer):
+    '''Makes the library log its last lines when Python is gone.'''
+    ctypes.CDLL(None).__cxa_atexit(seedpeer._lib.seedpeer_free,
+                                   ctypes.c_void_p(peer._handle._pointer), None)
+
+def while_finalizing(function):
+    class Stream:
+        def flush(self):
+            if sys.is_finalizing():
+                sys.stdout = sys.__stdout__
+                function()
+    sys.stdout = Stream()
+"""
+
+
+@pytest.fixture
+def run(net):
+    """Runs a program that must succeed, and returns its stdout and stderr."""
+    def run(program, timeout=60):
+        done = net.run(sys.executable, "-u", "-c", PRELUDE + textwrap.dedent(program),
+                       env={"PYTHONPATH": str(BIN / "lib")}, timeout=timeout)
+        assert done.returncode == 0, done.stderr.decode()
+        return done.stdout.decode(), done.stderr.decode()
+    net.set_up(1)
+    return run
+
+
+@pytest.mark.parametrize("kind", ["Peer", "AsyncPeer"])
+def test_a_peer_that_cannot_be_freed_stops_logging(run, kind):
+    assert run(f"""
+        peer = seedpeer.{kind}(seed="node1", logger=logger)
+        hold_a_call(peer, threading.Event().wait)
+        free_after_the_interpreter(peer)
+        """) == ("", "")
+
+
+def test_a_peer_started_during_exit_does_not_log(run):
+    assert run("""
+        early.append(lambda: free_after_the_interpreter(seedpeer.Peer(seed="node1", logger=logger)))
+        """) == ("", "")
+
+
+def test_an_interrupted_exit_stops_logging(run):
+    _, errors = run("""
+        def interrupt(*_):
+            raise KeyboardInterrupt
+        peer = seedpeer.Peer(seed="node1", logger=logger)
+        peer._handle.stop = interrupt
+        free_after_the_interpreter(peer)
+        """)
+    assert "KeyboardInterrupt" in errors
+
+
+def test_exit_waits_for_the_thread_that_frees_a_peer(run):
+    assert run("""
+        seedpeer._FREE_SECONDS = 50
+        peer = seedpeer.Peer(seed="node1", logger=logger)
+        hold_a_call(peer, lambda: wait_until(lambda: peer._handle._closed) or time.sleep(0.2))
+        early.append(lambda: print("unfreed:", len(seedpeer._log_takers)))
+        """) == ("unfreed: 0\n", "")
+
+
+def test_a_blocked_logger_may_wake_while_the_interpreter_finalizes(run):
+    assert run("""
+        gate = threading.Lock()
+        gate.acquire()
+        logger.addFilter(lambda _: gate.acquire())
+        peer = seedpeer.Peer(seed="node1", logger=logger)
+
+        @while_finalizing
+        def wake():
+            gate.release()
+            wait_until(lambda: len(os.listdir("/proc/self/task")) == 1)
+            print("freed")
+        """) == ("freed\n", "")
+
+
+def test_blocked_loggers_share_one_timeout(run):
+    """One after the other, they would take 40 s."""
+    run("""
+        logger.addFilter(lambda _: threading.Event().wait())
+        peers = [seedpeer.Peer(logger=logger) for _ in range(20)]
+        """, timeout=30)
+
+
+def test_a_forked_child_does_not_wait_for_the_threads_of_its_parent(run):
+    run("""
+        entered, resume = threading.Event(), threading.Event()
+        logger.addFilter(lambda _: entered.set() or resume.wait())
+        peer = seedpeer.Peer(seed="node1", logger=logger)
+        entered.wait()
+        hold_a_call(peer, resume.wait)
+        if os.fork() == 0:
+            seedpeer._FREE_SECONDS = seedpeer._MUTE_SECONDS = 600
+            sys.exit()
+        assert os.wait()[1] == 0
+        resume.set()
+        """)
