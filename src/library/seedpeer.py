@@ -25,7 +25,9 @@ import struct
 import sys
 import threading
 import time
+import traceback
 import types
+import warnings
 import weakref
 from collections.abc import Callable, Generator, Iterable, Mapping
 from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64, c_void_p
@@ -309,8 +311,9 @@ class _Handle:
         except BaseException:
             self._collect()
             raise
+        _owners[self] = weakref.ref(owner)
         if seed is None:  # a seed is useful without a reference
-            weakref.finalize(owner, self._collect).atexit = False
+            weakref.finalize(owner, self._collect_and_warn).atexit = False
 
     def _configure(self, settings: Settings, config: object, seed: str | None) -> None:
         if config is not None:
@@ -396,6 +399,7 @@ class _Handle:
 
     def close(self) -> _Steps[None]:
         """If the flush is interrupted, the next close resumes it, at exit at the latest."""
+        _owners.pop(self, None)
         self.stop()
         try:
             yield from self.task(_LAST_FLUSH)
@@ -408,6 +412,13 @@ class _Handle:
 
     def _collect(self) -> None:
         _run(self.close(), _wait_in_finalizer)
+
+    def _collect_and_warn(self) -> None:
+        unclosed = self in _owners
+        self._collect()
+        if unclosed:
+            warnings.warn("seedpeer: a peer was closed because it was garbage collected; "
+                          "keep a reference to it, or call close()", RuntimeWarning, stacklevel=3)
 
     def _free_if_idle(self) -> _Steps[None]:
         if self._calls:
@@ -429,10 +440,12 @@ class _Handle:
 
 
 _open: set[_Handle] = set()
+_owners: dict[_Handle, weakref.ref[object]] = {}  # started by this process; close() not called
 _allocated: set[_Handle] = set()  # by this process, and not yet freed
 _log_takers: dict[_Handle, object] = {}  # kept until the library cannot call them any more
 _workers: set[int] = set()  # the processes in which _close_with_worker took effect
 _muted = False  # the interpreter is about to shut down
+os.register_at_fork(after_in_child=_owners.clear)
 os.register_at_fork(after_in_child=_allocated.clear)
 
 
@@ -457,9 +470,21 @@ def _mute_all() -> None:
     _wait_while(lambda: sum(map(_mute, takers)), time.monotonic() + _MUTE_SECONDS)
 
 
+def _close_subclasses() -> None:
+    """Calls close() of each open Peer whose class overrides it, newest first."""
+    for handle, reference in reversed(_owners.copy().items()):
+        peer = reference()
+        if isinstance(peer, Peer) and type(peer).close is not Peer.close and handle in _owners:
+            try:
+                peer.close()
+            except BaseException:  # even after sys.exit(), the other peers must be flushed
+                traceback.print_exc()
+
+
 @atexit.register
 def _close_all() -> None:
     """Closes in parallel, so that all peers share the 2 s."""
+    _close_subclasses()
     deadline = time.monotonic() + _FREE_SECONDS
     closing = [handle.close() for handle in _open.copy()]
     while waits := [wait for steps in closing if (wait := next(steps, None))]:

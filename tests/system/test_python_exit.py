@@ -125,3 +125,50 @@ def test_a_forked_child_does_not_wait_for_the_threads_of_its_parent(run):
         assert os.wait()[1] == 0
         resume.set()
         """)
+
+
+@pytest.mark.parametrize("kind", ["Peer", "AsyncPeer"])
+def test_a_collected_peer_warns_at_the_line_that_dropped_it(run, kind):
+    out, errors = run(f"""
+        seedpeer.{kind}(); print(sys._getframe().f_lineno, end="")
+        """)
+    assert errors.startswith(f"<string>:{out}: RuntimeWarning: seedpeer: a peer was closed")
+
+
+def test_a_peer_that_is_closed_kept_or_inherited_does_not_warn(run):
+    _, errors = run("""
+        seedpeer.Peer().close()
+        seedpeer.Peer(seed="node1")
+        kept = seedpeer.Peer()
+        if os.fork() == 0:
+            del kept
+            sys.exit()
+        os.wait()
+        """)
+    assert "RuntimeWarning" not in errors
+
+
+def test_exit_calls_close_of_a_subclass_once(run):
+    out, errors = run("""
+        class Service(seedpeer.Peer):
+            def __init__(self, name):
+                super().__init__()
+                self.name = name
+
+            def close(self):
+                print(self.name)
+                if self.name == "failing":
+                    raise ValueError("no goodbye")
+                self.send("goodbye")
+                self.flush(50)
+                super().close()
+
+        reader = seedpeer.Peer(seed="node1")
+        services = [Service(name) for name in ("oldest", "closed", "failing", "newest")]
+        services[1].close()
+        if os.fork() == 0:
+            sys.exit()
+        os.wait()
+        """)
+    assert out.split() == ["closed", "newest", "failing", "oldest"]
+    assert errors.count("Traceback") == 1 and "ValueError: no goodbye" in errors
