@@ -122,11 +122,14 @@ struct config_store {
 	int64_t max_age_ms;
 };
 
+enum replay_from { REPLAY_SURVIVORS, REPLAY_ANY };
+
 struct config_hooks {
 	char command[HOOKS][COMMAND_MAX]; /* command_split takes it; or empty */
 	char message_topic[TOPIC_FILTER_MAX];
 	int64_t timeout_ms;
 	uint64_t at_once;
+	uint64_t replay; /* enum replay_from */
 	bool resume;
 };
 
@@ -202,6 +205,7 @@ struct config {
 	struct config_http http;
 	char why[CONFIG_WHY_MAX]; /* scratch: the last reason of a refusal */
 	bool interval_set;        /* of liveness; else it follows the timeout */
+	bool replay_set;          /* of hooks; else it follows resume */
 };
 
 void config_init(struct config *c);

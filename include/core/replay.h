@@ -29,4 +29,17 @@ void replay_sort(struct replay *r, replay_filter *keep, void *ctx);
 /* The caller releases the batch. Returns false if no event is left. */
 bool replay_take(struct replay *r, struct sub_event *out);
 
+/* A range set is a buf with a sorted array of disjoint struct range. */
+
+/* Orders ranges by run and seq. Returns 0 if they overlap. */
+int range_compare(const struct range *a, const struct range *b);
+void range_set_sort(struct buf *set);
+/* Returns the index of the first range that is not before *r. */
+size_t range_set_seek(const struct buf *set, const struct range *r);
+/* Returns whether the set has any message of *r. */
+bool range_set_has(const struct buf *set, const struct range *r);
+/* Appends to `out` the messages of `set` that are not in `minus`. */
+void range_set_subtract(struct buf *out, const struct buf *set,
+			const struct buf *minus);
+
 #endif

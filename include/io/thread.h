@@ -13,7 +13,8 @@
  *   view.mu       the members that the hooks know        queue.mu
  *   saved.mu      the file of these members              -
  *   feed.mu       the hooks' backlog and checkpoint      node.mu, sub.mu,
- *                                                        hooks.mu, queue.mu
+ *                                                        hooks.mu, queue.mu,
+ *                                                        survivors.mu
  *   drain.mu      the order of queued single sends       burst.mu, route.mu,
  *                                                        publish.mu
  *   burst.mu      their queue                            -
@@ -23,7 +24,8 @@
  *   node.mu       the node and the links of a peer       outbox.mu, queue.mu,
  *                                                        history.mu, seeds.mu,
  *                                                        waker.mu, keys.mu,
- *                                                        sub.mu
+ *                                                        sub.mu, hooks.mu,
+ *                                                        survivors.mu
  *   exit.mu       the library's open handles             -
  *   taker.mu      its handles with a log function        -
  *   take.mu       the library's next event               node.mu, sub.mu, fd.mu
@@ -39,6 +41,7 @@
  *   waker.mu      the descriptor a thread is blocked on  -
  *   keys.mu       the keys of the key file               -
  *   hooks.mu      the commands of the hooks              -
+ *   survivors.mu  handled messages that are announced    -
  *   printed.mu    what stdout took and no file says yet  -
  *   published.mu  the messages that --confirm asks for   -
  *   route.mu      whether a program is client or member  client.mu

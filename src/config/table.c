@@ -13,6 +13,7 @@ static const char *const formats[] = { "text", "json", NULL };
 static const char *const clients[] = { "no", "auto", "user", "group", "all", NULL };
 static const char *const askers[] = { "user", "group", NULL };
 static const char *const always[] = { "always", NULL };
+static const char *const replays[] = { "survivors", "any", NULL };
 static const char *const pages[] = { "no", "look", "talk", NULL };
 /* clang-format on */
 
@@ -235,6 +236,8 @@ COMMAND_OR_NONE("hooks", "member_join", hooks.command[HOOK_MEMBER_JOIN],
 	"Run when any peer joins the network"),
 COMMAND_OR_NONE("hooks", "member_death", hooks.command[HOOK_MEMBER_DEATH],
 	"Run when any peer leaves the network or dies"),
+CHOICE("hooks", "replay", hooks.replay, replays, "survivors",
+	"Neighbors that make handled messages run again; any if resume is set to no"),
 BOOL("hooks", "resume", hooks.resume, "no",
 	"Resume a daemon's hooks after a restart; needs [peer] state_dir"),
 DURATION("hooks", "timeout", hooks.timeout_ms, SHORTEST, HOUR, "30s",

@@ -96,6 +96,26 @@ static void look_at_path_locked(struct hub *h, struct link *l, struct work *w)
 	hub_step_locked(h, &ev, w);
 }
 
+void hub_read_inventories(struct hub *h, inventory_reader *reader, void *ctx)
+{
+	mutex_lock(&h->mu);
+	h->inventory = reader;
+	h->inventory_ctx = ctx;
+	mutex_unlock(&h->mu);
+}
+
+static void pass_inventory_locked(struct hub *h, uint8_t slot,
+				  const struct msg_have *m) NEEDS(h->mu)
+{
+	struct neighbor v[LINK_SLOTS];
+
+	if (h->inventory == NULL || !m->all)
+		return;
+	for (size_t i = node_neighbors(h->node, v); i-- > 0;)
+		if (v[i].link == slot)
+			h->inventory(h->inventory_ctx, &v[i].id, &m->ranges);
+}
+
 static void arrive_locked(struct hub *h, struct link *l,
 			  const struct arrival *a, struct work *w) NEEDS(h->mu)
 {
@@ -105,6 +125,8 @@ static void arrive_locked(struct hub *h, struct link *l,
 	arrival_event(&ev, l, a);
 	if (control)
 		note_life(h, l, &a->control);
+	if (control && a->control.type == MSG_HAVE)
+		pass_inventory_locked(h, l->slot, &a->control.have);
 	hub_step_locked(h, &ev, w);
 	if (control && a->control.type == MSG_LIVELINESS &&
 	    l->slot != LINK_NONE)

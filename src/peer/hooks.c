@@ -180,8 +180,15 @@ static bool queue(struct hooks *h, const struct news *what, const char *about)
 	return false;
 }
 
+static void on_ready(void *hooks);
+
 void hooks_run(struct hooks *h, const struct news *n)
 {
+	if (h != NULL && n->what == HOOK_JOIN && h->survivors &&
+	    h->feed != NULL) {
+		h->joined = true;
+		on_ready(h);
+	}
 	if (wants(h, n->what))
 		(void)queue(h, n, NULL);
 }
@@ -217,20 +224,24 @@ static void end_reader(struct hooks *h, struct call *n)
 	mutex_unlock(&h->mu);
 }
 
-static void on_ready(void *hooks);
-
 static void run_message(struct call *n)
 {
 	struct sub_event *e = &n->event;
 	struct hooks *h = n->hooks;
+	bool durable = h->survivors && e->batch != NULL;
+	/* The command may reboot the machine and never end. One that starts
+	 * during the stop cannot have caused it, and may run again. */
+	bool ahead = durable && !h->finishing;
 
 	n->news.what = e->batch != NULL ? HOOK_MESSAGE : HOOK_LOST;
 	n->news.who = e->range.run;
 	n->time_ms = clock_wall_ms();
 	if (e->evicted)
 		drop(h, sub_event_count(e));
+	if (ahead)
+		hooks_feed_commit(h->feed, e);
 	if (run_call(n))
-		hooks_feed_done(h->feed, e, h->resume);
+		hooks_feed_done(h->feed, e, h->resume || (durable && !ahead));
 	batch_release(e->batch);
 }
 
@@ -267,7 +278,10 @@ static void run_event(struct job *j, struct waker *w, bool stopped)
 		break;
 	case FEED_EMPTY:
 		end_reader(h, n);
-		sub_notify(h->sub);
+		if (atomic_exchange(&h->joined, false))
+			on_ready(h);
+		else
+			sub_notify(h->sub);
 		break;
 	case FEED_WAIT:
 		j->run = retry_later;
@@ -356,6 +370,7 @@ enum err hooks_configure(struct hooks *h, const struct config_hooks *c)
 	mutex_unlock(&h->mu);
 	atomic_store(&h->wanted, wanted);
 	h->resume = c->resume && has_state(h->peer);
+	h->survivors = hooks_need_survivors(c) && has_state(h->peer);
 	pool_limit(h->pool, (size_t)c->at_once, UNLIMITED);
 	return subscribe(h, c);
 }

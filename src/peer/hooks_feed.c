@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "member/checkpoint.h"
 #include "member/hub.h"
+#include "peer/hooks_survivors.h"
 #include "wire/codec.h"
 
 #include <stdlib.h>
@@ -30,33 +31,11 @@ struct hook_feed {
 	struct checkpoint sorted;
 	/* Range sets as of the start; freed after the first sort. */
 	struct buf restored, was_handled, was_sorted;
+	struct survivors *survivors; /* NULL: any neighbor causes a replay */
 	struct replay backlog;
 	bool collecting, caught_up;
 	size_t running; /* events that were taken and are not done */
 };
-
-/* --- range sets: sorted arrays of disjoint ranges --- */
-
-static int compare_ranges(const void *a, const void *b)
-{
-	const struct range *x = a, *y = b;
-	int order = identity_compare(&x->run, &y->run);
-
-	return order != 0 ? order : (x->first > y->last) - (x->last < y->first);
-}
-
-static void set_sort(struct buf *set)
-{
-	if (set->len > 0)
-		qsort(set->data, set->len / sizeof(struct range),
-		      sizeof(struct range), compare_ranges);
-}
-
-static bool set_has(const struct buf *set, const struct range *r)
-{
-	return set->len > 0 && bsearch(r, set->data, set->len / sizeof *r,
-				       sizeof *r, compare_ranges) != NULL;
-}
 
 static void free_sets(struct hook_feed *f)
 {
@@ -67,13 +46,23 @@ static void free_sets(struct hook_feed *f)
 
 /* --- the backlog; mu is held --- */
 
-/* Reads the next event that needs a hook, and records the skipped ones. */
+static bool is_allowed(struct hook_feed *f, const struct sub_event *e)
+{
+	return e->batch == NULL || f->survivors == NULL ||
+	       survivors_allow(f->survivors, &e->range);
+}
+
+/* Reads the next event that needs a hook, and records the skipped ones. The
+ * backlog is filtered when it is sorted, after the inventories have arrived. */
 static bool read_event(struct hook_feed *f, struct sub_event *e)
 {
 	for (int i = 0; i < SKIPS_MAX && sub_read(f->sub, e, 1, 0) > 0; i++) {
-		if (e->kind != SUB_SKIPPED)
+		if (e->kind == SUB_SKIPPED)
+			checkpoint_add(&f->handled, &e->range);
+		else if (f->collecting || is_allowed(f, e))
 			return true;
-		checkpoint_add(&f->handled, &e->range);
+		else
+			batch_release(e->batch);
 	}
 	return false;
 }
@@ -96,9 +85,9 @@ static void add_to_backlog(struct hook_feed *f, const struct sub_event *e)
 {
 	if (e->batch == NULL) {
 		replay_add(&f->backlog, e, 0);
-	} else if (set_has(&f->was_sorted, &e->range)) {
+	} else if (range_set_has(&f->was_sorted, &e->range)) {
 		replay_add(&f->backlog, e, publication_ms(e));
-	} else if (set_has(&f->restored, &e->range)) {
+	} else if (range_set_has(&f->restored, &e->range)) {
 		replay_barrier(&f->backlog);
 		replay_add(&f->backlog, e, 0);
 		replay_barrier(&f->backlog);
@@ -130,8 +119,10 @@ static bool is_due(void *ctx, const struct sub_event *e)
 {
 	struct hook_feed *f = ctx;
 
-	return e->batch == NULL || !set_has(&f->restored, &e->range) ||
-	       !set_has(&f->was_handled, &e->range) ||
+	if (f->survivors != NULL)
+		return is_allowed(f, e);
+	return e->batch == NULL || !range_set_has(&f->restored, &e->range) ||
+	       !range_set_has(&f->was_handled, &e->range) ||
 	       e->range.first <= hub_announced(f->me->hub, &e->range.run);
 }
 
@@ -144,8 +135,11 @@ static void catch_up(struct hook_feed *f)
 	bool wait;
 
 	if (p.outlook.linked) {
+		bool seeking = f->survivors != NULL &&
+			       survivors_seek(f->survivors, now_ms);
+
 		f->collecting = true;
-		f->caught_up = p.outlook.current ||
+		f->caught_up = (p.outlook.current && !seeking) ||
 			       now_ms - p.linked_ms >= BACKLOG_WAIT_MS;
 		wait = !f->caught_up;
 	} else {
@@ -179,6 +173,8 @@ enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out)
 	mutex_lock(&f->mu);
 	if (!f->caught_up)
 		catch_up(f);
+	if (f->caught_up && f->survivors != NULL)
+		survivors_save(f->survivors);
 	if (f->collecting)
 		result = FEED_WAIT;
 	else if (replay_take(&f->backlog, out) || read_event(f, out))
@@ -190,14 +186,25 @@ enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out)
 	return result;
 }
 
+void hooks_feed_commit(struct hook_feed *f, const struct sub_event *e)
+{
+	mutex_lock(&f->mu);
+	checkpoint_add(&f->handled, &e->range);
+	checkpoint_sync(&f->handled);
+	mutex_unlock(&f->mu);
+}
+
 void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync)
 {
 	mutex_lock(&f->mu);
 	f->running--;
-	if (e->kind != SUB_MISSED)
+	if (e->kind == SUB_MISSED) {
+		if ((uint64_t)e->period.to_ms > f->handled.until)
+			f->handled.until = (uint64_t)e->period.to_ms;
+	} else if (e->batch != NULL || f->survivors == NULL) {
+		/* With survivors, a lost message runs if it turns up. */
 		checkpoint_add(&f->handled, &e->range);
-	else if ((uint64_t)e->period.to_ms > f->handled.until)
-		f->handled.until = (uint64_t)e->period.to_ms;
+	}
 	note_if_complete(f);
 	if (sync)
 		checkpoint_sync(&f->handled);
@@ -238,10 +245,20 @@ static enum err open_checkpoints(struct hook_feed *f)
 		    ERR_OK ||
 	    (f->resumes && sub_resume(f->sub, &position) != ERR_OK))
 		return ERR_NOMEM;
-	set_sort(&f->restored);
-	set_sort(&f->was_handled);
-	set_sort(&f->was_sorted);
+	range_set_sort(&f->restored);
+	range_set_sort(&f->was_handled);
+	range_set_sort(&f->was_sorted);
 	return ERR_OK;
+}
+
+static enum err open_survivors(struct hook_feed *f)
+{
+	struct checkpoint like = file_named(f, NULL);
+
+	if (!hooks_need_survivors(&f->me->config->hooks))
+		return ERR_OK;
+	return survivors_open(&f->survivors, f->me->hub, &like, &f->was_handled,
+			      f->from_now);
 }
 
 enum err hooks_feed_open(struct hook_feed **out, struct peer *p,
@@ -266,6 +283,8 @@ enum err hooks_feed_open(struct hook_feed **out, struct peer *p,
 		e = state_copy(&f->state, f->me->state);
 		if (e == ERR_OK)
 			e = open_checkpoints(f);
+		if (e == ERR_OK)
+			e = open_survivors(f);
 	} else if (!f->from_now) {
 		e = sub_resume(sub, &p->start);
 	}
@@ -298,12 +317,13 @@ uint64_t hooks_feed_close(struct hook_feed *f)
 	       sub_read(f->sub, &e, 1, SIZE_MAX) > 0) {
 		if (e.kind == SUB_SKIPPED)
 			checkpoint_add(&f->handled, &e.range);
-		else if (e.batch != NULL || e.evicted)
+		else if (e.batch != NULL ? is_allowed(f, &e) : e.evicted)
 			left += sub_event_count(&e);
 		batch_release(e.batch);
 	}
 	checkpoint_close(&f->handled);
 	checkpoint_close(&f->sorted);
+	survivors_close(f->survivors);
 	free_sets(f);
 	state_close(f->state);
 	mutex_destroy(&f->mu);

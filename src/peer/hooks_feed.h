@@ -17,6 +17,12 @@ enum feed_result {
 	FEED_WAIT   /* events are held back: ask again soon */
 };
 
+/* Returns whether only neighbors that stayed up cause a replay. */
+static inline bool hooks_need_survivors(const struct config_hooks *c)
+{
+	return !c->resume && c->replay == REPLAY_SURVIVORS;
+}
+
 /* Borrows the subscription, which has no source yet. Main thread. ERR_NOMEM;
  * ERR_SYSTEM with errno. */
 enum err MUST_CHECK hooks_feed_open(struct hook_feed **out, struct peer *p,
@@ -26,6 +32,8 @@ enum err MUST_CHECK hooks_feed_open(struct hook_feed **out, struct peer *p,
 void hooks_feed_connect(struct hook_feed *f);
 /* The event is one message or a loss. The caller releases its batch. */
 enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out);
+/* Records a message as handled before its hook runs, and waits for the disk. */
+void hooks_feed_commit(struct hook_feed *f, const struct sub_event *e);
 /* The hook for this event has ended. sync: wait for the disk. */
 void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync);
 /* Frees it, and returns how many messages were still waiting. NULL is fine. */

@@ -21,6 +21,8 @@ struct hooks {
 	struct hook_roster *_Atomic roster; /* NULL: members are not saved */
 	struct call *unfinished; /* (mu) saved calls, the oldest first */
 	atomic_bool resume, finishing;
+	atomic_bool survivors; /* [hooks] replay = survivors is in effect */
+	atomic_bool joined;    /* the feed may have a new neighbor to save */
 	size_t readers;             /* (mu) jobs that read it */
 	atomic_size_t others;       /* events that wait and are no message */
 	atomic_size_t members; /* the same for joins and deaths of members */

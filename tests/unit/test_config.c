@@ -676,6 +676,7 @@ static void change(const struct config_key *k)
 CONFIG_TEST(what_was_printed_reads_back_the_same)
 {
 	sets("liveness.interval=5s"); /* else the timeout changes it, too */
+	sets("hooks.replay=survivors"); /* likewise resume */
 	for (size_t changed = 0; changed <= config_key_count; changed++) {
 		struct config before;
 		char *text, *again;
@@ -696,6 +697,16 @@ CONFIG_TEST(what_was_printed_reads_back_the_same)
 		free(again);
 		free(text);
 	}
+}
+
+CONFIG_TEST(replay_follows_an_explicit_resume_unless_it_is_set)
+{
+	assert_int_equal(config.hooks.replay, REPLAY_SURVIVORS);
+	sets("hooks.resume=no");
+	assert_int_equal(config.hooks.replay, REPLAY_ANY);
+	sets("hooks.replay=survivors");
+	sets("hooks.resume=no");
+	assert_int_equal(config.hooks.replay, REPLAY_SURVIVORS);
 }
 
 CONFIG_TEST(what_was_printed_says_who_set_it)

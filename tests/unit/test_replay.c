@@ -70,3 +70,27 @@ TEST(events_can_be_added_to_a_partly_taken_backlog)
 	sort_and_take(SIZE_MAX);
 	assert_transcript("a1 b1 a2");
 }
+
+TEST(range_sets_are_subtracted)
+{
+	const struct identity a = { .incarnation = 1 },
+			      b = { .incarnation = 2 };
+	const struct range all[] = { { b, 1, 5 }, { a, 12, 20 }, { a, 1, 9 } };
+	const struct range cuts[] = { { a, 1, 2 }, { a, 4, 4 }, { a, 8, 13 } };
+	struct buf set = { 0 }, minus = { 0 }, rest = { 0 };
+	char got[22] = "";
+
+	buf_add(&set, all, sizeof all);
+	buf_add(&minus, cuts, sizeof cuts);
+	range_set_sort(&set);
+	range_set_subtract(&rest, &set, &minus);
+	for (uint64_t seq = 1; seq < sizeof got; seq++)
+		got[seq - 1] = ".x"[range_set_has(
+			&rest, &(struct range){ a, seq, seq })];
+	assert_string_equal(got, "..x.xxx......xxxxxxx.");
+	assert_true(range_set_has(&rest, &all[0]));
+	assert_int_equal(rest.len, 4 * sizeof(struct range));
+	buf_free(&set);
+	buf_free(&minus);
+	buf_free(&rest);
+}

@@ -111,3 +111,79 @@ bool replay_take(struct replay *r, struct sub_event *out)
 	}
 	return any;
 }
+
+/* --- range sets --- */
+
+int range_compare(const struct range *a, const struct range *b)
+{
+	int order = identity_compare(&a->run, &b->run);
+
+	return order != 0 ? order : (a->first > b->last) - (a->last < b->first);
+}
+
+static int by_range(const void *a, const void *b)
+{
+	return range_compare(a, b);
+}
+
+static const struct range *members(const struct buf *set, size_t *n)
+{
+	*n = set->len / sizeof(struct range);
+	return (const void *)set->data;
+}
+
+void range_set_sort(struct buf *set)
+{
+	if (set->len > 0)
+		qsort(set->data, set->len / sizeof(struct range),
+		      sizeof(struct range), by_range);
+}
+
+size_t range_set_seek(const struct buf *set, const struct range *r)
+{
+	size_t low = 0, high;
+	const struct range *v = members(set, &high);
+
+	while (low < high) {
+		size_t middle = low + (high - low) / 2;
+
+		if (range_compare(&v[middle], r) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+bool range_set_has(const struct buf *set, const struct range *r)
+{
+	size_t n, i = range_set_seek(set, r);
+	const struct range *v = members(set, &n);
+
+	return i < n && range_compare(&v[i], r) == 0;
+}
+
+void range_set_subtract(struct buf *out, const struct buf *set,
+			const struct buf *minus)
+{
+	size_t n, cut_count;
+	const struct range *v = members(set, &n);
+	const struct range *cuts = members(minus, &cut_count);
+
+	for (size_t i = 0; i < n; i++) {
+		struct range rest = v[i];
+
+		for (size_t j = range_set_seek(minus, &v[i]);
+		     j < cut_count && range_compare(&cuts[j], &v[i]) == 0;
+		     j++) {
+			struct range before = { rest.run, rest.first,
+						cuts[j].first - 1 };
+
+			if (before.first <= before.last)
+				buf_add(out, &before, sizeof before);
+			rest.first = cuts[j].last + 1;
+		}
+		if (rest.first <= rest.last)
+			buf_add(out, &rest, sizeof rest);
+	}
+}

@@ -1,0 +1,199 @@
+"""Which handled messages run again after a restart, when [hooks] resume is not set."""
+
+import pytest
+from net import PEER, SLOW, wait_until
+from test_hooks_restart import HOOK, expect, publisher
+
+
+def start(net, *options, **settings):
+    """Starts the daemon with the hook."""
+    (net.directory / "hook").write_text(HOOK)
+    (net.directory / "ran").write_text("")
+    return net.peer(*options, wait=True, settings={
+        "peer.state_dir": "state", "hooks.message": "sh hook",
+        **{key.replace("__", "."): value for key, value in settings.items()}})
+
+
+def keeper(net, name="keeper"):
+    """Starts a daemon with a journal."""
+    return net.peer(wait=True, settings={"peer.state_dir": name})
+
+
+def saved(net, neighbor):
+    """Waits until the daemon has saved this neighbor, which it does after its backlog."""
+    path = net.directory / "state/hooks.neighbors"
+    wait_until(lambda: f"{neighbor.address} " in path.read_text(), 20, "a saved neighbor")
+
+
+def handle(net, other, *words):
+    """Publishes the words, and waits until the hook has run for them."""
+    saved(net, other)
+    publisher(net, other)(*words)
+    expect(net, " ".join(words))
+
+
+def expect_replay(net, peer, other, words=""):
+    """Checks that the hook has run for only these words when a new message reaches it."""
+    saved(net, other)
+    net.wait_connected([peer, other])
+    publisher(net, other)("new")
+    expect(net, f"{words} new")
+
+
+def stop(*daemons):
+    for daemon in daemons:
+        assert daemon.ends(seconds=10) == 0
+
+
+@pytest.mark.parametrize("persist", ["yes", "no"])
+@pytest.mark.parametrize("killed", [pytest.param(False, marks=pytest.mark.sanitize), True])
+def test_a_restart_of_all_runs_only_unhandled_messages(net, killed, persist):
+    net.start_seeds(1)
+    others = [keeper(net, name) for name in ("one", "two")]
+    peer = start(net, store__persist=persist)
+    handle(net, others[0], "reboot")
+    peer.kill() if killed else stop(peer)
+    publisher(net, others[0])("unhandled")
+    stop(*others)
+    others = [keeper(net, name) for name in ("one", "two")]
+    expect_replay(net, start(net, store__persist=persist), others[0], "unhandled")
+
+
+def test_a_neighbor_that_starts_after_the_backlog_replays_nothing(net):
+    net.start_seeds(1)
+    late, peer = keeper(net), start(net, store__persist="no")
+    handle(net, late, "reboot")
+    stop(peer, late)
+    empty, peer = net.peer(wait=True), start(net, store__persist="no")
+    saved(net, empty)
+    late = keeper(net)
+    wait_until(lambda: peer.status()["delivered"] == 1, 20)
+    expect_replay(net, peer, late)
+
+
+def test_a_restart_of_all_ends_the_replay_of_earlier_messages_for_good(net):
+    net.start_seeds(1)
+    other, peer = keeper(net), start(net)
+    handle(net, other, "reboot")
+    stop(peer, other)
+    other, peer = keeper(net), start(net)
+    handle(net, other, "later")
+    stop(peer)
+    start(net)
+    expect(net, "later")
+
+
+@pytest.mark.sanitize
+def test_a_neighbor_that_stayed_up_causes_a_replay(net):
+    net.start_seeds(1)
+    first, peer = keeper(net), start(net)
+    handle(net, first, "a", "b")
+    stop(first)
+    second = keeper(net)
+    saved(net, second)
+    for _ in range(2):
+        peer.kill()
+        peer = start(net)
+        expect(net, "a b")
+
+
+def test_a_neighbor_that_stayed_up_replays_only_what_it_holds(net):
+    net.start_seeds(1)
+    other, peer = keeper(net), start(net)
+    handle(net, other, "reboot")
+    stays = net.fake()
+    stays.link(peer.address, 5 * SLOW)
+    saved(net, stays)
+    stop(peer, other)
+    other, peer = keeper(net), start(net)
+    stays.link(peer.address, 5 * SLOW).send("Have", ranges=[], all=True)
+    expect_replay(net, peer, other)
+
+
+@pytest.mark.parametrize("step", [-10**9, 1, 10**9])
+def test_another_incarnation_is_a_restart_whatever_the_clocks_say(net, step):
+    net.start_seeds(1)
+    peer, fake = start(net), net.fake()
+    link = fake.link(peer.address, 5 * SLOW)
+    link.send("Message", origin=fake.address, incarnation=fake.incarnation, seq=1, time=1,
+              data="reboot")
+    expect(net, "reboot")
+    stop(peer)
+    held = [[fake.address, fake.incarnation, 1, 1]]
+    fake.incarnation += step
+    peer = start(net)
+    fake.link(peer.address, 5 * SLOW).send("Have", ranges=held, all=True)
+    publisher(net, peer)("new")
+    expect(net, "new")
+
+
+def test_former_neighbors_are_dialed_if_only_new_ones_hold_the_messages(net):
+    net.start_seeds(1)
+    peer, former, origin = start(net), net.fake(), net.fake()
+    link = former.link(peer.address, 5 * SLOW)
+    link.send("Message", origin=origin.address, incarnation=7, seq=1, time=1, data="a")
+    expect(net, "a")
+    stop(peer)
+    inventory = {"ranges": [[origin.address, 7, 1, 1]], "all": True}
+    answer = former.answer
+
+    def answer_and_announce(link, got):
+        answer(link, got)
+        if got.type == "Peer Request":
+            link.send("Have", **inventory)
+    former.answer = answer_and_announce
+    (net.directory / "state/memory").unlink()  # it would be dialed as a known peer
+    peer = start(net)
+    net.fake().link(peer.address, 5 * SLOW).send("Have", **inventory)
+    expect(net, "a")
+
+
+@pytest.mark.parametrize("killed", [False, True])
+def test_a_hook_that_takes_its_daemon_down_does_not_run_again(net, killed):
+    net.start_seeds(1)
+    hold = net.directory / "hold.reboot"
+    hold.touch()
+    other, peer = keeper(net), start(net)
+    saved(net, other)
+    publisher(net, other)("reboot", "queued")
+    expect(net, "reboot")
+    peer.kill() if killed else stop(peer)
+    hold.unlink()
+    stop(other)
+    other = keeper(net)
+    expect_replay(net, start(net), other, "queued")
+
+
+def test_a_message_that_was_reported_lost_runs_if_it_turns_up(net):
+    net.start_seeds(1, gossip__hole_wait="100ms", gossip__lost_after="200ms",
+                    gossip__ask_max="100ms")
+    peer, fake = start(net, hooks__lost="sh hook", store__persist="no"), net.fake()
+    run = {"origin": fake.address, "incarnation": fake.incarnation, "time": 1}
+    link = fake.link(peer.address, 5 * SLOW)
+    link.send("Message", **run, seq=1, data="a")
+    expect(net, "a")
+    link.send("Message", **run, seq=3, data="c")
+    asked = link.wait("getData", 10 * SLOW, lambda got: got.fields.get("ranges"))
+    link.send("Not Found", ranges=asked["ranges"])
+    expect(net, "a c lost:")
+    stop(peer)
+    peer = start(net, store__persist="no")
+    net.fake().link(peer.address, 5 * SLOW).send("Message", **run, seq=2, data="b")
+    expect(net, "b")
+
+
+@pytest.mark.parametrize("options,replayed", [((), ""), (("--set", "hooks.resume=no"), "reboot")])
+@pytest.mark.parametrize("printed", [False, True])
+def test_only_an_explicit_resume_no_replays_from_journals(net, options, replayed, printed):
+    net.start_seeds(1)
+    if printed:
+        net.config.write_bytes(net.run(PEER, *options, "--print-config").stdout)
+        options = ()
+    other, peer = keeper(net), start(net, *options)
+    publisher(net, other)("reboot")
+    expect(net, "reboot")
+    stop(peer, other)
+    other, peer = keeper(net), start(net, *options)
+    net.wait_connected([peer, other])
+    publisher(net, other)("new")
+    expect(net, f"{replayed} new")
