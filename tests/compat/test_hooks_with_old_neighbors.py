@@ -1,0 +1,26 @@
+"""Whether a neighbor stayed up is known without its help."""
+
+import pytest
+from releases import NEW, OLD, since
+from test_hooks_replay import expect_replay, handle, keeper, start, stop
+from test_hooks_restart import expect
+
+
+@since("0.2.0")
+@pytest.mark.parametrize("persist", ["yes", "no"])
+def test_an_old_neighbor_causes_a_replay_only_if_it_stayed_up(net, releases, persist):
+    def old_keeper():
+        releases.version = OLD
+        daemon = keeper(net)
+        releases.version = NEW
+        return daemon
+
+    net.start_seeds(1)
+    other, peer = old_keeper(), start(net, store__persist=persist)
+    handle(net, other, "a")
+    stop(peer)
+    peer = start(net, store__persist=persist)
+    expect(net, "a")
+    stop(peer, other)
+    other = old_keeper()
+    expect_replay(net, start(net, store__persist=persist), other)
