@@ -30,6 +30,7 @@ enum effect_kind {
 	EF_NOT_FOUND, /* nobody has it */
 	EF_JOINED,    /* the first round with the seeds is over */
 	EF_SETTLED,   /* and so are the first dials */
+	EF_RENAMED,   /* the run's identity was used before; see `lost` (R24) */
 	EF_ADDRESS    /* a seed told me my address: self changed */
 };
 
@@ -84,6 +85,7 @@ struct effect {
 			struct slice v; /* FOUND: one message */
 			struct hash id; /* FOUND, NOT_FOUND */
 		} found;
+		/* RENAMED: to be published again, if there are any */
 		struct range lost;
 		struct period missed; /* in the node's time */
 		struct {

@@ -1,10 +1,12 @@
 /* The delivery record of a consumer. The ledger passes on each message once,
  * however often sources replay it, reduces gaps to the messages that the
- * consumer lacks and is owed, and restores the order of each run on request.
- * Pure. Zero-initialize it and set the first group of fields. */
+ * consumer lacks and is owed, and restores the order on request: within each
+ * run, and among the runs at one address. Pure. Zero-initialize it and set the
+ * first group of fields. */
 #ifndef CORE_LEDGER_H
 #define CORE_LEDGER_H
 
+#include "core/lineage.h"
 #include "core/sub_event.h"
 
 struct retired;
@@ -27,6 +29,7 @@ struct ledger {
 	bool behind; /* between SUB_BEHIND and SUB_CURRENT */
 	uint64_t held;
 	struct track *table, *by_use, *with_holes;
+	struct lineage lineage;    /* only if order matters */
 	struct retired *forgotten; /* how far those runs were complete */
 };
 

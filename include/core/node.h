@@ -15,6 +15,10 @@
 #include "core/effect.h"
 #include "core/event.h"
 
+/* An incarnation that cannot be the start time exceeds the previous one by a
+ * random step of up to this much (R24). */
+#define INCARNATION_STEP (UINT64_C(1) << 24)
+
 struct node;
 
 /* A peer that it was linked to. One that was dialed was there; of others only
@@ -86,7 +90,7 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 int64_t node_deadline_ms(const struct node *n);
 
 const struct identity *node_self(const struct node *n);
-/* The origin of its messages: the same, except after EV_MOVE. */
+/* The origin of its messages: the same, except after EV_MOVE or EF_RENAMED. */
 const struct identity *node_run(const struct node *n);
 /* Sequence number the next EV_PUBLISH must begin with. Messages for which there
  * was no memory are not published, and do not count. */
@@ -96,6 +100,9 @@ size_t node_neighbor_count(const struct node *n);
 /* Those it was linked to, the latest first; returns how many. */
 size_t node_known(const struct node *n, struct known_peer out[KNOWN_MAX]);
 struct node_stats node_stats(const struct node *n);
+/* Finds a stored message. It is borrowed until the next step. */
+bool node_message(struct node *n, const struct identity *run, uint64_t seq,
+		  struct slice *out);
 /* The answer to a Look, but for version and time. Its list is `peers`. */
 void node_view(struct node *n, int64_t now_ms, const struct msg_look *m,
 	       struct addr peers[LINK_SLOTS], struct msg_view *out);

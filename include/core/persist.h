@@ -10,8 +10,11 @@
 #define CORE_PERSIST_H
 
 #include "base/buf.h"
+#include "core/downtime.h"
 #include "core/ranges.h"
 #include "wire/batch.h"
+
+#define SAVE_BYTES (UINT64_C(4) << 20) /* are taken at a time, at least */
 
 struct node;
 
@@ -36,8 +39,10 @@ struct saved_run {
 	struct stamp stamps[STAMPS_MAX];
 };
 
-/* All runs first, then their batches by row, then an event with neither. */
+/* The downtimes first, then all runs, then their batches by row, then an event
+ * with none of these. The downtimes may be updated later. */
 struct ev_restore {
+	const struct downtimes *downtimes;
 	const struct saved_run *run;
 	const struct saved_batch *batch;
 	bool continues;     /* the row of the previous batch */
@@ -70,7 +75,7 @@ void node_take_changes(struct node *n, struct store_changes *out);
 void node_note_committed(struct node *n); /* those changes are */
 void store_changes_free(struct store_changes *c);
 void saved_run_free(struct saved_run *r);
-/* The journal was replaced, so everything has to be written again. */
+/* Makes everything be written again: the journal is new, or has lost writes. */
 void node_mark_unsaved(struct node *n);
 
 /* A row for own messages, which are committed before EV_PUBLISH. */

@@ -11,9 +11,10 @@ enum sub_kind {
 	/* Only to the consumer: */
 	SUB_MISSED, /* a loss without numbers; `period` is in ms since 1970 */
 	/* Only from the source: */
-	SUB_OWN,     /* the consumer published these */
-	SUB_NOT_OWN, /* that failed, and the numbers may be used again */
-	SUB_BEHIND,  /* the store evicted unread messages */
+	SUB_OWN,      /* the consumer published these */
+	SUB_NOT_OWN,  /* that failed, and the numbers may be used again */
+	SUB_EXPECTED, /* these come before later runs at the same address */
+	SUB_BEHIND,   /* the store evicted unread messages */
 	/* The source has passed on all that it has. Runs that it cannot name
 	 * were active until period.to_ms; INT64_MIN if there are none. */
 	SUB_CURRENT

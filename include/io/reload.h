@@ -28,6 +28,8 @@ struct reload {
 	const char *const *foreign;  /* sections of the other program */
 	/* Completes one that was read, or the one in force; NULL: nothing to. */
 	void (*complete)(void *ctx, struct config *c);
+	/* Returns why one cannot be taken over, or NULL. May be NULL itself. */
+	const char *(*objection)(void *ctx, const struct config *c);
 	void *ctx;
 	const struct config *now;
 	struct config *made; /* the same; NULL: it is the first one */

@@ -9,6 +9,7 @@
 
 #include "config/config.h"
 #include "core/persist.h"
+#include "io/keys.h"
 
 #define DB_STARTS_MAX 256
 
@@ -23,8 +24,10 @@ struct db_starts {
 	} v[DB_STARTS_MAX];
 };
 
-/* `config` is where the current configuration can be found. */
-struct db *db_new(const struct config *_Atomic *config, uint64_t incarnation);
+/* `config` is where the current configuration can be found. keys may be NULL.
+ */
+struct db *db_new(const struct config *_Atomic *config, struct keys *keys,
+		  uint64_t incarnation);
 void db_free(struct db *d);
 const char *db_path(const struct db *d);
 const char *db_error(const struct db *d);
@@ -32,17 +35,16 @@ const char *db_error(const struct db *d);
 /* Creates the file if need be. */
 enum err MUST_CHECK db_open(struct db *d);
 void db_close(struct db *d); /* idempotent */
-/* Renames a closed file to a new name that contains `label`, and appends that
- * to *name. Returns false with errno. */
-bool db_set_aside(struct db *d, const char *label, struct buf *name);
 /* A random number that identifies the file. */
 uint64_t db_id(const struct db *d);
 const struct db_starts *db_starts(const struct db *d);
-/* False until the file with that id has been read by db_load. */
+const struct downtimes *db_downtimes(const struct db *d);
+/* False until the file with that id has been read to its end. */
 bool db_is_loaded(const struct db *d);
 
 typedef void db_reader(void *ctx, const struct ev_restore *ev);
-/* Passes on all that is intact, and the last event also after an error. */
+/* Passes on all that is intact, and the last event also after an error. The
+ * next call continues where this one failed. */
 enum err MUST_CHECK db_load(struct db *d, db_reader *read, void *ctx);
 
 /* Each is one transaction, which survives the process but not a power loss. */
@@ -50,13 +52,36 @@ enum err MUST_CHECK db_append(struct db *d, const struct saved_batch *b);
 enum err MUST_CHECK db_apply(struct db *d, const struct store_changes *c);
 /* Makes all transactions survive a power loss. */
 enum err MUST_CHECK db_sync(struct db *d);
-/* Whether the wall clock was set or the seeds have changed, so that db_apply is
+/* Notes whether the wall clock was set. If a seed has `accepted` the current
+ * seeds and keys, they become the file's network. Returns whether db_apply is
  * due even without changes. */
-bool db_is_outdated(const struct db *d);
+bool db_refresh(struct db *d, bool accepted);
 /* Checkpoints a full log. */
 enum err MUST_CHECK db_tidy(struct db *d);
-/* Fails if the file has been removed or replaced, and shrinks one that has
- * become too large. */
+/* Fails if the file or its log was removed, replaced or truncated, and shrinks
+ * a file that has become too large if the disk has room for that. */
 enum err MUST_CHECK db_check(struct db *d);
+
+/* --- recovery --- */
+
+/* Whether transactions that had succeeded may be missing from the file. */
+bool db_lost_writes(const struct db *d);
+void db_forget_lost_writes(struct db *d);
+/* Whether the last error was a failed read. */
+bool db_is_unreadable(const struct db *d);
+/* Passes on the rows of a damaged file that db_load could not reach. Unreadable
+ * pages are an error, unless `bad_sectors` is set and they are few. */
+enum err MUST_CHECK db_salvage(struct db *d, bool bad_sectors, db_reader *read,
+			       void *ctx);
+/* Makes db_open create a successor beside the file, if the disk has room for so
+ * many bytes of messages. */
+enum err MUST_CHECK db_begin_successor(struct db *d, uint64_t bytes);
+/* Closes the successor, and puts it in the file's place. If the old file is
+ * worth keeping, its new name is appended to *aside. */
+enum err MUST_CHECK db_install_successor(struct db *d, struct buf *aside);
+/* Closes and renames the file to a new name that contains `label`, and appends
+ * that to *name. */
+enum err MUST_CHECK db_set_aside(struct db *d, const char *label,
+				 struct buf *name);
 
 #endif

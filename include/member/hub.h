@@ -68,6 +68,9 @@ void hub_configure(struct hub *h, const struct config *c);
 
 /* Who publishes, and the seq of his next message. */
 uint64_t hub_next_seq(struct hub *h, struct identity *self);
+/* Takes the next message that was published under an identity that had been
+ * used before (R24). The caller releases its batch. */
+bool hub_take_clashed(struct hub *h, struct slice *out);
 
 struct publication {
 	struct saved_batch messages; /* a whole batch; row 0: no journal */

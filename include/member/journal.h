@@ -11,6 +11,7 @@
 
 struct journal_state {
 	uint64_t id;  /* 0: there is none, or it has failed */
+	bool failing; /* the latter */
 	bool stalled; /* the write in progress exceeds JOURNAL_STALL_MS */
 	/* Own messages up to these seqs survive a crash, and a power loss. */
 	uint64_t committed, synced;

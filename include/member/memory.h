@@ -29,6 +29,7 @@ struct memory {
 	struct facts last;   /* of the run before */
 	struct hash written; /* what the file says */
 	int64_t next_ms;     /* when to look for changes */
+	bool unread;         /* the disk failed, so `last` may be wrong */
 	bool failed;         /* to write it, last time */
 };
 

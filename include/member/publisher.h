@@ -56,5 +56,7 @@ bool publisher_is_ahead(const struct config *c, uint64_t messages,
 			uint64_t weight);
 /* The same limit for all that a journal holds unacknowledged. */
 bool publisher_is_full(const struct member *me, const struct outlook *o);
+/* Publishes the messages of hub_take_clashed again. */
+void publisher_repeat_clashed(struct member *me);
 
 #endif

@@ -15,6 +15,7 @@ struct upkeep {
 	struct member *me;
 	struct renewal renewal;
 	struct reload reload;
+	bool refused; /* the last reload described another network */
 };
 
 /* The options are those of member_open. */

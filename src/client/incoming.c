@@ -36,6 +36,13 @@ static void on_have(struct incoming *in, const struct msg_have *m)
 	struct sub_event e = { .kind = m->more ? SUB_BEHIND : SUB_CURRENT };
 
 	put_each(in, &m->ranges, (struct sub_event){ .kind = SUB_SKIPPED });
+	for (size_t i = 0; i < m->ages.n; i++) {
+		const struct run_ages *a = &m->ages.v[i];
+		struct range all = { a->run, 1, a->stamps[a->n - 1].seq };
+
+		sub_put(in->sub, &(struct sub_event){ .kind = SUB_EXPECTED,
+						      .range = all });
+	}
 	e.period.to_ms =
 		m->says_gone ? clock_ms() - (int64_t)m->gone_ms : INT64_MIN;
 	if (m->all)

@@ -380,6 +380,17 @@ struct node_stats node_stats(const struct node *n)
 	return stats;
 }
 
+bool node_message(struct node *n, const struct identity *run, uint64_t seq,
+		  struct slice *out)
+{
+	const struct origin *r = origins_find(&n->g.origins, run);
+	const struct stored *e = r != NULL ? store_find(r, seq) : NULL;
+
+	if (e != NULL)
+		*out = (struct slice){ e->v.batch, seq, seq };
+	return e != NULL;
+}
+
 void node_view(struct node *n, int64_t now_ms, const struct msg_look *m,
 	       struct addr peers[LINK_SLOTS], struct msg_view *out)
 {

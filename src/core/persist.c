@@ -3,7 +3,6 @@
 #include "core/node_parts.h"
 
 #define URGENT_BYTES (UINT64_C(1) << 20)
-#define TAKE_BYTES (UINT64_C(4) << 20)
 /* Positions for the messages that arrive while own ones are committed. */
 #define COMMIT_ROOM (INT64_C(1) << 20)
 
@@ -114,8 +113,8 @@ static void take_entries(struct node *n, struct store_changes *out)
 	for (uint64_t bytes = 0; u->next != NULL; u->next = u->next->next) {
 		struct stored *e = u->next;
 
-		if (e->saved_bytes == 0) {
-			if (bytes >= TAKE_BYTES || !take_entry(e, out))
+		if (e->saved_bytes == 0 || e->place <= u->again) {
+			if (bytes >= SAVE_BYTES || !take_entry(e, out))
 				return;
 			if (bytes == 0)
 				u->writing = e->place;
@@ -157,10 +156,8 @@ void node_mark_unsaved(struct node *n)
 {
 	struct store *s = &n->g.store;
 
-	unsaved_free(&s->unsaved);
 	s->unsaved.next = s->first;
-	for (struct stored *e = s->first; e != NULL; e = e->next)
-		e->saved_bytes = 0;
+	s->unsaved.again = s->arrived;
 	for (struct origin *r = n->g.origins.oldest; r != NULL; r = r->next)
 		unsaved_note_run(&s->unsaved, r);
 }

@@ -58,6 +58,19 @@ static void put_skipped(const struct cursor *c, const struct origin *r,
 					    .range = { r->id, 1, last } });
 }
 
+/* Names the messages of a run that has a successor at its address. Each of them
+ * must follow as a message, or as skipped, or in a gap. */
+static void put_expected(const struct cursor *c, const struct origin *r,
+			 uint64_t skipped)
+{
+	uint64_t head = timeline_head(&r->timeline).seq;
+
+	if (r->kin.later != NULL && head > skipped && !c->old_client)
+		c->put(c->ctx,
+		       &(struct sub_event){ .kind = SUB_EXPECTED,
+					    .range = { r->id, 1, head } });
+}
+
 /* A network may remember thousands of runs that are nothing but evicted
  * history. The store revises such a run if it gets a message again. */
 static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
@@ -66,7 +79,8 @@ static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
 	uint64_t head = timeline_head(&r->timeline).seq;
 	struct span v;
 
-	if (r->held.n > 0 || head == 0 || (c->old_client && c->skips))
+	if (r->held.n > 0 || head == 0 || (c->old_client && c->skips) ||
+	    (c->begun && r->kin.later != NULL && !c->old_client))
 		return false;
 	return (c->fresh && !c->begun) ||
 	       (g->taken_since == 0 &&
@@ -81,8 +95,14 @@ static void survey_run(const struct gossip *g, const struct cursor *c,
 {
 	int64_t since_ms = c->fresh && !c->begun ? NEVER_MS : c->since_ms;
 	uint64_t skipped = c->skips ? owed_start(g, r, since_ms) : 0;
+	bool irrelevant = is_irrelevant(g, c, r);
+	struct span missing;
 
-	if (is_irrelevant(g, c, r))
+	if (!irrelevant ||
+	    ranges_gap(&r->covered, 1, timeline_head(&r->timeline).seq,
+		       &missing))
+		put_expected(c, r, skipped);
+	if (irrelevant)
 		return;
 	/* The ledger may have forgotten the run, too, so only one that has its
 	 * beginning can tell what it lacks. SUB_CURRENT covers the others. */
@@ -183,7 +203,13 @@ bool node_seek(struct node *n, int64_t now_ms, struct cursor *c,
 	}
 	c->position = *position;
 	skip_to(s, c);
-	return s->unsaved.lost <= *position;
+	if (s->unsaved.lost > *position)
+		return false;
+	/* Expired messages may be fetched again, to later positions. */
+	for (const struct origin *r = n->g.origins.oldest; r != NULL;
+	     r = r->next)
+		put_skipped(c, r, r->expired);
+	return true;
 }
 
 /* Continues behind the last message read. If that left the store, the reader is
@@ -292,9 +318,12 @@ static void follow_entry(struct gossip *g, struct cursor *c,
 {
 	const struct origin *r = NULL;
 
-	if (c->skips && c->revision < g->store.urgent)
+	if (c->revision < g->store.urgent)
 		r = origins_find(&g->origins, &v->batch->run);
-	if (r != NULL && v->first <= owed_start(g, r, c->since_ms))
+	if (r != NULL && origin_before(r) != NULL &&
+	    origin_before(r)->revision > c->revision)
+		put_expected(c, origin_before(r), 0);
+	if (r != NULL && c->skips && v->first <= owed_start(g, r, c->since_ms))
 		put_skipped(c, r, owed_start(g, r, c->since_ms));
 	put_entry(c, v, now_ms);
 }

@@ -33,7 +33,9 @@ bool acks_update(struct acks *a, const struct acks_input *in)
 	bool overdue = open && in->now_ms - a->asked_ms >= in->patience_ms;
 
 	if (j->id == 0) {
-		advance(&a->safe, taken, taken);
+		/* A single machine counts its own messages as taken. */
+		if (!j->failing || in->node->kept)
+			advance(&a->safe, taken, taken);
 	} else {
 		if (overdue || (open && !in->node->kept))
 			a->queued = a->given;

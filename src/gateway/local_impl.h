@@ -44,6 +44,7 @@ struct guest {
 	bool waits; /* its next frame is a Message that cannot be taken yet */
 	bool ended;
 	uint64_t data_max;
+	struct identity run;       /* of its oldest unconfirmed message */
 	uint64_t given, confirmed; /* its last seq; `safe` as it was told */
 	/* The stream. */
 	bool reads, paused;

@@ -245,6 +245,8 @@ static void publish(struct host *h, struct guest *g, struct intake *in)
 		reject_note(&h->me->rejects, REJECT_UNSIGNED, NULL,
 			    "a local client: this daemon does not sign");
 	if (said.last >= said.first) {
+		if (g->confirmed >= g->given)
+			g->run = said.run;
 		g->given = h->acks.given = said.last;
 		in->numbers.first = said.last + 1;
 	}

@@ -113,6 +113,14 @@ static size_t send_gaps(struct guest *g, const struct sub_event *e, size_t n)
 	return count;
 }
 
+static size_t send_expected(struct guest *g, const struct sub_event *e)
+{
+	struct run_ages head = { e->range.run, 0, 1, { { e->range.last, 0 } } };
+
+	say_have(g, (struct msg_have){ .ages = { &head, 1 }, .more = true });
+	return 1;
+}
+
 static size_t send_state(struct guest *g, const struct sub_event *e)
 {
 	struct msg_have have = { .all = true, .more = e->kind == SUB_BEHIND };
@@ -140,6 +148,8 @@ static size_t send_events(struct guest *g, const struct sub_event *e, size_t n)
 	if (e->kind == SUB_MESSAGES)
 		return *g->topics != '\0' ? send_filtered(g, e)
 					  : send_messages(g, e, n);
+	if (e->kind == SUB_EXPECTED)
+		return send_expected(g, e);
 	return e->kind == SUB_GAP ? send_gaps(g, e, n) : send_state(g, e);
 }
 
@@ -233,6 +243,10 @@ void guest_feed(struct host *h, struct guest *g)
 						 g->given > h->now.taken };
 
 		g->confirmed = h->acks.safe;
+		if (g->run.incarnation != h->now.self.incarnation) /* R24 */
+			guest_receipt(
+				g, m,
+				&(struct range){ g->run, 1, h->acks.safe });
 		guest_receipt(g, m,
 			      &(struct range){ h->now.self, 1, h->acks.safe });
 	}

@@ -3,6 +3,7 @@
 #include "base/crypto.h"
 #include "io/clock.h"
 #include "journal/db_impl.h"
+#include "journal/raw.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,9 +13,8 @@
 #include <unistd.h>
 
 #define SCHEMA_VERSION 1
-#define PAGE_BYTES 16384
 #define LOG_PAGES 768 /* then the log is checkpointed */
-#define ROUNDING_MS 2 /* of two clocks; in doubt a message is newer */
+#define VACUUM_RETRY_MS 600000
 
 /* Without the exclusive lock an outside reader would make the log grow. */
 static const char settings[] = "PRAGMA page_size = 16384;"
@@ -38,75 +38,29 @@ static const char schema[] =
 	"PRAGMA user_version = 1;"
 	"COMMIT";
 
-/* A file without this table is valid. */
-static const char starts_schema[] =
+/* A file without these tables is valid. db_salvage tells all tables apart by
+ * their number of columns. */
+static const char optional_schema[] =
 	"CREATE TABLE IF NOT EXISTS starts (incarnation INTEGER UNIQUE,"
-	" base INTEGER, lost INTEGER)";
+	" base INTEGER, lost INTEGER);"
+	"CREATE TABLE IF NOT EXISTS context (id INTEGER PRIMARY KEY, keys TEXT,"
+	" boot INTEGER, downtimes TEXT)";
 
 static const char *const statements[STATEMENTS] = {
 	[GET_META] = ("SELECT *, (SELECT time FROM batches ORDER BY id DESC "
-		      "LIMIT 1) FROM meta"),
+		      "LIMIT 1) FROM meta LEFT JOIN context "
+		      "ON context.id = meta.id"),
 	[GET_RUNS] = "SELECT * FROM runs ORDER BY time",
-	[GET_BATCHES] = "SELECT * FROM batches ORDER BY id",
+	[GET_BATCHES] = "SELECT * FROM batches WHERE id > ? ORDER BY id",
 	[GET_STARTS] = "SELECT * FROM starts ORDER BY rowid DESC",
 	[PUT_START] = "REPLACE INTO starts VALUES (?,?,?)",
 	[PUT_META] = "REPLACE INTO meta VALUES (?,?,?,?,?,?,?)",
+	[PUT_CONTEXT] = "REPLACE INTO context VALUES (?,?,?,?)",
 	[PUT_RUN] = "REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?)",
 	[PUT_BATCH] = "REPLACE INTO batches VALUES (?,?,?,?,?,?,?,?)",
 	[DROP_RUN] = "DELETE FROM runs WHERE origin = ? AND incarnation = ?",
 	[DROP_BATCH] = "DELETE FROM batches WHERE id = ?",
 };
-
-/* --- statements and their results --- */
-
-static enum err fail(struct db *d, enum err e, const char *reason)
-{
-	snprintf(d->error, sizeof d->error, "%s", reason);
-	return e;
-}
-
-/* Our statements are valid, so SQLITE_ERROR means that a table is not. */
-enum err db_result(struct db *d, int rc)
-{
-	if (rc == SQLITE_OK || rc == SQLITE_DONE)
-		return ERR_OK;
-	if (rc == SQLITE_CORRUPT || rc == SQLITE_NOTADB || rc == SQLITE_ERROR)
-		return fail(d, ERR_SYNTAX, "the file is damaged");
-	return fail(d, ERR_SYSTEM, sql.errstr(rc));
-}
-
-int db_exec(struct db *d, const char *text)
-{
-	return sql.exec(d->handle, text, NULL, NULL, NULL);
-}
-
-const char *db_text(sqlite3_stmt *row, int column)
-{
-	const char *text = (const char *)sql.column_text(row, column);
-
-	return text != NULL ? text : "";
-}
-
-int64_t db_number(sqlite3_stmt *row, int column, bool *bad)
-{
-	int64_t value = sql.column_int64(row, column);
-
-	*bad |= value < -DB_NUMBER_MAX || value > DB_NUMBER_MAX;
-	return *bad ? 0 : value;
-}
-
-static int query(struct db *d, const char *text, int64_t *value)
-{
-	sqlite3_stmt *row = NULL;
-	int rc = sql.prepare_v2(d->handle, text, -1, &row, NULL);
-	bool bad = false;
-
-	if (rc != SQLITE_OK)
-		return rc;
-	*value = sql.step(row) == SQLITE_ROW ? db_number(row, 0, &bad) : 0;
-	rc = sql.finalize(row);
-	return bad ? SQLITE_CORRUPT : rc;
-}
 
 /* --- opening --- */
 
@@ -127,23 +81,49 @@ static void checkpoint_on_close(struct db *d, bool wanted)
 			    !wanted, (int *)NULL);
 }
 
+static int connect_to(struct db *d, const char *path)
+{
+	int rc = sql.open_v2(path, &d->handle,
+			     SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+
+	if (rc != SQLITE_OK)
+		return rc;
+	(void)sql.extended_result_codes(d->handle, 1);
+	checkpoint_on_close(d, false);
+	return db_exec(d, "PRAGMA locking_mode = EXCLUSIVE");
+}
+
 /* SQLite would create the file for all to read; its log inherits the mode. */
 static enum err connect_file(struct db *d, int64_t *version)
 {
-	int rc, fd = open(d->path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	int rc, fd = open(d->in_use, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
 	if (fd < 0)
-		return fail(d, ERR_SYSTEM, strerror(errno));
+		return db_fail(d, ERR_SYSTEM, strerror(errno));
 	close(fd);
-	rc = sql.open_v2(d->path, &d->handle,
-			 SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
-	if (rc == SQLITE_OK) {
-		checkpoint_on_close(d, false);
-		rc = db_exec(d, "PRAGMA locking_mode = EXCLUSIVE");
-	}
+	rc = connect_to(d, d->in_use);
 	if (rc == SQLITE_OK)
-		rc = query(d, "PRAGMA user_version", version);
-	return db_result(d, rc);
+		rc = db_query(d, "PRAGMA user_version", version);
+	if (rc != SQLITE_OK || *version <= SCHEMA_VERSION)
+		return db_result(d, rc);
+	snprintf(d->error, sizeof d->error,
+		 "its schema version %lld is newer than this release can read "
+		 "(%d)",
+		 (long long)*version, SCHEMA_VERSION);
+	return ERR_VERSION;
+}
+
+/* SQLite would silently drop all transactions behind a bad frame. */
+static enum err check_log(struct db *d)
+{
+	enum err e = raw_check_log(d->in_use, DB_PAGE_BYTES);
+
+	d->only_log_damaged = e == ERR_SYNTAX;
+	if (e == ERR_SYNTAX)
+		return db_fail(d, e, "its -wal file is damaged");
+	return db_result(d, e == ERR_OK      ? SQLITE_OK
+			    : e == ERR_NOMEM ? SQLITE_NOMEM
+					     : SQLITE_IOERR_READ);
 }
 
 static int prepare(struct db *d, bool is_new)
@@ -154,133 +134,55 @@ static int prepare(struct db *d, bool is_new)
 	if (rc == SQLITE_OK && is_new)
 		rc = db_exec(d, schema);
 	if (rc == SQLITE_OK)
-		rc = db_exec(d, starts_schema);
+		rc = db_exec(d, optional_schema);
 	for (size_t i = 0; i < STATEMENTS && rc == SQLITE_OK; i++)
 		rc = sql.prepare_v2(d->handle, statements[i], -1,
 				    &d->statements[i], NULL);
 	return rc;
 }
 
-static const char *foreign_reason(const struct config *c, sqlite3_stmt *meta)
-{
-	const char *seeds = db_text(meta, 2);
-
-	if (network_differs(db_text(meta, 1), c->peer.network))
-		return "it belongs to a network with another name";
-	if (sql.column_int64(meta, 3) != 0)
-		return *c->security.key_file == '\0'
-			       ? "it was written with a key, and none is set"
-			       : NULL;
-	return config_seeds_meet(c, seeds, strlen(seeds))
-		       ? NULL
-		       : "it belongs to a network with other seeds";
-}
-
-/* The wall clock tells the downtime, unless it has gone back. */
-static enum err adopt(struct db *d, sqlite3_stmt *meta)
-{
-	const char *foreign = foreign_reason(*d->config, meta);
-	bool bad = false;
-	uint64_t id = (uint64_t)db_number(meta, 0, &bad);
-	int64_t then_ms = db_number(meta, 4, &bad);
-	int64_t now_ms =
-		clock_wall_ms() - db_number(meta, 5, &bad) - ROUNDING_MS;
-	int64_t newest_ms = db_number(meta, 7, &bad);
-	int64_t unnamed_ms = db_number(meta, 6, &bad);
-
-	if (bad || id == 0 || id > SEQ_MAX)
-		return db_result(d, SQLITE_CORRUPT);
-	if (id == d->id)
-		return ERR_OK;
-	if (foreign != NULL)
-		return fail(d, ERR_NETWORK, foreign);
-	d->id = id;
-	d->loaded = false;
-	then_ms = newest_ms > then_ms ? newest_ms : then_ms;
-	d->offset_ms = (now_ms > then_ms ? now_ms : then_ms) - clock_ms();
-	d->unnamed_ms = unnamed_ms != 0 ? unnamed_ms - d->offset_ms : INT64_MIN;
-	return ERR_OK;
-}
-
-static void initialize(struct db *d)
-{
-	crypto_random(&d->id, sizeof d->id);
-	d->id = d->id % SEQ_MAX + 1;
-	d->loaded = false;
-	d->offset_ms = clock_wall_ms() - clock_ms();
-	d->unnamed_ms = INT64_MIN;
-}
-
-/* This run's positions follow all that are in the file. Adding to last_row
- * keeps them apart from those restored from a file that this one has replaced.
- */
-static int read_starts(struct db *d)
-{
-	sqlite3_stmt *row = d->statements[GET_STARTS];
-	struct db_starts *s = &d->starts;
-	int64_t highest = 0;
-	bool bad = false;
-	int rc = query(d,
-		       "SELECT max(n) FROM (SELECT max(id) n FROM batches "
-		       "UNION SELECT max(base, lost) FROM starts)",
-		       &highest);
-
-	d->last_row += highest;
-	d->lost = INT64_MIN;
-	for (s->n = 0; s->n < DB_STARTS_MAX && sql.step(row) == SQLITE_ROW;
-	     s->n++) {
-		s->v[s->n].incarnation = (uint64_t)db_number(row, 0, &bad);
-		s->v[s->n].base = db_number(row, 1, &bad) - d->last_row;
-		if (s->n == 0)
-			d->lost = db_number(row, 2, &bad) - d->last_row;
-	}
-	if (sql.reset(row) == SQLITE_CORRUPT || bad)
-		return SQLITE_CORRUPT;
-	if (rc == SQLITE_OK && s->n == DB_STARTS_MAX)
-		(void)db_exec(d, "DELETE FROM starts WHERE rowid = (SELECT "
-				 "min(rowid) FROM starts)");
-	return rc;
-}
-
-static enum err read_meta(struct db *d)
-{
-	sqlite3_stmt *meta = d->statements[GET_META];
-	int rc = sql.step(meta);
-	enum err e = rc == SQLITE_ROW ? adopt(d, meta) : db_result(d, rc);
-
-	(void)sql.reset(meta);
-	if (rc == SQLITE_DONE)
-		initialize(d);
-	if (e != ERR_OK || d->loaded)
-		return e;
-	return db_result(d, read_starts(d));
-}
-
 enum err db_open(struct db *d)
 {
 	const char *unloadable = sql_load();
+	bool first = d->id == 0, successor = strcmp(d->in_use, d->path) != 0;
+	bool had_log;
+	struct buf aside = { 0 };
 	int64_t version = 0;
 	enum err e;
 
 	if (unloadable != NULL)
-		return fail(d, ERR_SYSTEM, unloadable);
-	e = connect_file(d, &version);
-	if (e == ERR_OK && version > SCHEMA_VERSION) {
-		snprintf(d->error, sizeof d->error,
-			 "its schema version %lld is newer than this release "
-			 "can read (%d)",
-			 (long long)version, SCHEMA_VERSION);
-		return ERR_VERSION;
-	}
+		return db_fail(d, ERR_SYSTEM, unloadable);
+	if (first && !successor)
+		db_discard_successor(d);
+	e = successor ? ERR_OK : db_finish_succession(d, &aside);
+	buf_free(&aside);
+	(void)db_watch_files(d); /* notes lost writes */
+	/* Emptying the log makes room on a full disk. It also keeps new frames
+	 * from following ones that a failed fsync left only in the cache. */
+	had_log = d->log.size > 0;
+	if (e == ERR_OK)
+		e = connect_file(d, &version);
+	if (e == ERR_OK && first && !successor)
+		e = check_log(d);
 	if (e == ERR_OK)
 		e = db_result(d, prepare(d, version == 0));
-	d->described = NULL;
-	/* On a full disk, emptying the log makes room for the retry. */
-	d->log_pages = d->loaded ? LOG_PAGES : 0;
-	return e == ERR_OK ? read_meta(d) : e;
+	d->log_pages = had_log ? LOG_PAGES : 0;
+	d->file = d->log = (struct file_mark){ 0 };
+	if (e == ERR_OK)
+		e = db_watch_files(d);
+	return e == ERR_OK ? db_read_meta(d) : e;
 }
 
-void db_close(struct db *d)
+/* Through SQLite's own descriptor, because closing another drops its locks. */
+static int sync_log(struct db *d)
+{
+	sqlite3_file *log = db_file(d, true);
+
+	return log != NULL ? log->pMethods->xSync(log, SQLITE_SYNC_NORMAL)
+			   : SQLITE_OK;
+}
+
+static void disconnect(struct db *d)
 {
 	if (d->handle == NULL)
 		return;
@@ -292,82 +194,215 @@ void db_close(struct db *d)
 	d->handle = NULL;
 }
 
-/* The log goes first: SQLite would delete one that it finds without its file.
- */
-bool db_set_aside(struct db *d, const char *label, struct buf *name)
+/* The sync comes first, because a write-back error may not outlast the
+ * descriptor. */
+void db_close(struct db *d)
 {
-	char aside[sizeof d->path + 64], from[sizeof aside],
-		to[sizeof aside + 4];
-	unsigned number = 0;
-
-	do
-		snprintf(aside, sizeof aside, "%s.%s-%u", d->path, label,
-			 ++number);
-	while (access(aside, F_OK) == 0);
-	snprintf(from, sizeof from, "%s-wal", d->path);
-	snprintf(to, sizeof to, "%s-wal", aside);
-	buf_str(name, strrchr(aside, '/') + 1);
-	return (rename(from, to) == 0 || errno == ENOENT) &&
-	       rename(d->path, aside) == 0;
+	d->lost_writes |= db_is_loaded(d) && sync_log(d) != SQLITE_OK;
+	disconnect(d);
+	if (strcmp(d->in_use, d->path) != 0)
+		db_discard_successor(d);
+	memcpy(d->in_use, d->path, sizeof d->path);
 }
 
 /* --- upkeep --- */
 
-/* Through SQLite's own descriptor, because closing another drops its locks. */
 enum err db_sync(struct db *d)
 {
-	sqlite3_file *log = NULL;
-	int rc = sql.file_control(d->handle, "main",
-				  SQLITE_FCNTL_JOURNAL_POINTER, &log);
+	enum err e = db_result(d, sync_log(d));
 
-	if (rc == SQLITE_OK && log != NULL && log->pMethods != NULL)
-		rc = log->pMethods->xSync(log, SQLITE_SYNC_NORMAL);
-	return db_result(d, rc);
+	return e == ERR_OK ? db_watch_files(d) : e;
 }
 
-static int checkpoint(struct db *d)
+static enum err checkpoint(struct db *d, int mode)
 {
+	enum err e = db_watch_files(d);
+
+	if (e != ERR_OK)
+		return e;
 	d->log_pages = 0;
-	return sql.wal_checkpoint_v2(d->handle, NULL, SQLITE_CHECKPOINT_PASSIVE,
-				     NULL, NULL);
+	return db_result(
+		d, sql.wal_checkpoint_v2(d->handle, NULL, mode, NULL, NULL));
 }
 
 enum err db_tidy(struct db *d)
 {
-	return d->log_pages < LOG_PAGES ? ERR_OK : db_result(d, checkpoint(d));
+	return d->log_pages < LOG_PAGES
+		       ? ERR_OK
+		       : checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
+}
+
+/* Copies all rows through the log, and empties that again. Running out of space
+ * only postpones it. */
+static enum err vacuum(struct db *d)
+{
+	enum err e = checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
+	int rc = e == ERR_OK ? db_exec(d, "VACUUM") : SQLITE_OK;
+
+	d->vacuum_ms = clock_ms() + VACUUM_RETRY_MS;
+	if (e == ERR_OK && rc != SQLITE_FULL && rc != SQLITE_NOMEM &&
+	    rc != SQLITE_IOERR_WRITE)
+		e = db_result(d, rc);
+	if (e == ERR_OK)
+		e = checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE);
+	if (e == ERR_OK && rc == SQLITE_OK)
+		d->vacuum_ms = 0;
+	d->file.size = d->log.size = 0;
+	return e;
 }
 
 /* Free pages exceed the store only after store_bytes was lowered. */
 enum err db_check(struct db *d)
 {
-	uint64_t store_pages = (*d->config)->gossip.store_bytes / PAGE_BYTES;
-	int64_t free_pages = 0;
-	int rc, moved = 0;
+	uint64_t store = (*d->config)->gossip.store_bytes / DB_PAGE_BYTES;
+	int64_t pages = 0, free_pages = 0;
+	enum err e = db_watch_files(d);
 
-	(void)sql.file_control(d->handle, "main", SQLITE_FCNTL_HAS_MOVED,
-			       &moved);
-	if (moved)
-		return fail(d, ERR_SYSTEM, "the file was removed or replaced");
-	rc = query(d, "PRAGMA freelist_count", &free_pages);
-	if (rc == SQLITE_OK &&
-	    (uint64_t)free_pages > store_pages + LOG_PAGES / 2 &&
-	    (rc = db_exec(d, "VACUUM")) == SQLITE_OK)
-		rc = checkpoint(d);
-	return db_result(d, rc);
+	if (e == ERR_OK)
+		e = db_result(
+			d, db_query(d, "PRAGMA freelist_count", &free_pages));
+	if (e != ERR_OK || (uint64_t)free_pages <= store + LOG_PAGES / 2 ||
+	    clock_ms() < d->vacuum_ms)
+		return e;
+	e = db_result(d, db_query(d, "PRAGMA page_count", &pages));
+	return e == ERR_OK && db_has_room(d, (uint64_t)(pages - free_pages) *
+						     DB_PAGE_BYTES)
+		       ? vacuum(d)
+		       : e;
+}
+
+/* --- recovery --- */
+
+static bool has_valid_frames(const struct raw_row *batch)
+{
+	const struct raw_value *frames = &batch->v[7];
+
+	return frames->kind == RAW_BLOB &&
+	       crypto_checksum(frames->bytes, (size_t)frames->number) ==
+		       batch->v[6].number;
+}
+
+/* Inserts a row into the table that has so many columns. */
+static bool insert_row(void *ctx, const struct raw_row *row)
+{
+	static const enum statement tables[RAW_COLUMNS_MAX + 1] = {
+		[4] = PUT_CONTEXT,
+		[7] = PUT_META,
+		[8] = PUT_BATCH,
+		[10] = PUT_RUN
+	};
+	struct db *d = ctx;
+	struct call c = { .statement = d->statements[tables[row->n]] };
+
+	if (tables[row->n] == 0 ||
+	    (tables[row->n] == PUT_BATCH && !has_valid_frames(row)))
+		return true;
+	for (int i = 0; i < (int)row->n; i++) {
+		/* The key of a run begins with its second column. */
+		const struct raw_value *v =
+			&row->v[tables[row->n] == PUT_RUN && i < 2 ? 1 - i : i];
+
+		if (v->kind == RAW_TEXT)
+			(void)sql.bind_text(c.statement, i + 1,
+					    (const char *)v->bytes,
+					    (int)v->number, SQLITE_STATIC);
+		else if (v->kind == RAW_BLOB)
+			(void)sql.bind_blob(c.statement, i + 1, v->bytes,
+					    (int)v->number, SQLITE_STATIC);
+		else
+			(void)sql.bind_int64(c.statement, i + 1, v->number);
+	}
+	return call_run(&c) != SQLITE_NOMEM;
+}
+
+/* Copies all rows that can be found into a database in memory. */
+static enum err copy_rows(struct db *d, bool bad_sectors)
+{
+	struct raw_scan scan = { DB_PAGE_BYTES, insert_row, d, 0, 0 };
+	int rc = connect_to(d, ":memory:");
+	enum err e;
+
+	if (rc == SQLITE_OK)
+		rc = prepare(d, true);
+	if (rc != SQLITE_OK)
+		return db_result(d, rc);
+	e = raw_scan(d->path, &scan);
+	if (e != ERR_OK)
+		return db_fail(d, ERR_SYSTEM,
+			       e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	if (scan.failed_reads > (bad_sectors ? 4 + scan.reads / 100 : 0) ||
+	    (bad_sectors && scan.failed_reads == 0))
+		return db_result(d, SQLITE_IOERR_READ);
+	return ERR_OK;
+}
+
+enum err db_salvage(struct db *d, bool bad_sectors, db_reader *read, void *ctx)
+{
+	char reason[sizeof d->error];
+	enum err e;
+
+	snprintf(reason, sizeof reason, "%s",
+		 bad_sectors ? "a part of it is unreadable" : d->error);
+	db_close(d);
+	e = copy_rows(d, bad_sectors);
+	if (e == ERR_OK && !db_is_loaded(d)) {
+		e = db_read_meta(d);
+		if (e == ERR_SYNTAX && db_exec(d, "DELETE FROM meta") == 0)
+			e = db_read_meta(d);
+		if (e == ERR_OK)
+			e = db_load(d, read, ctx);
+	}
+	disconnect(d);
+	return e == ERR_OK || e == ERR_SYNTAX ? db_fail(d, ERR_OK, reason) : e;
+}
+
+enum err db_install_successor(struct db *d, struct buf *aside)
+{
+	enum err e = checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
+
+	disconnect(d);
+	if (e == ERR_OK)
+		e = db_seal_successor(d);
+	db_close(d);
+	return e == ERR_OK ? db_finish_succession(d, aside) : e;
+}
+
+enum err db_set_aside(struct db *d, const char *label, struct buf *name)
+{
+	db_close(d);
+	return db_rename_aside(d, label, name);
+}
+
+bool db_lost_writes(const struct db *d)
+{
+	return d->lost_writes;
+}
+
+void db_forget_lost_writes(struct db *d)
+{
+	d->lost_writes = false;
+}
+
+bool db_is_unreadable(const struct db *d)
+{
+	return d->unreadable;
 }
 
 /* --- life --- */
 
-struct db *db_new(const struct config *_Atomic *config, uint64_t incarnation)
+struct db *db_new(const struct config *_Atomic *config, struct keys *keys,
+		  uint64_t incarnation)
 {
 	struct db *d = calloc(1, sizeof *d);
 
 	if (d == NULL)
 		return NULL;
 	d->config = config;
+	d->keys = keys;
 	d->incarnation = incarnation;
 	snprintf(d->path, sizeof d->path, "%s/" DB_NAME,
 		 (*config)->peer.state_dir);
+	memcpy(d->in_use, d->path, sizeof d->path);
 	return d;
 }
 
@@ -377,7 +412,8 @@ void db_free(struct db *d)
 		return;
 	if (d->handle != NULL)
 		checkpoint_on_close(d, true);
-	db_close(d);
+	disconnect(d);
+	buf_free(&d->seeds);
 	free(d);
 }
 
@@ -401,7 +437,12 @@ const struct db_starts *db_starts(const struct db *d)
 	return &d->starts;
 }
 
+const struct downtimes *db_downtimes(const struct db *d)
+{
+	return &d->downtimes;
+}
+
 bool db_is_loaded(const struct db *d)
 {
-	return d->loaded;
+	return d->progress == READ_ALL;
 }

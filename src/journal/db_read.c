@@ -16,7 +16,6 @@ struct loader {
 	db_reader *read;
 	void *ctx;
 	int64_t latest_ms;
-	bool damaged; /* a row was left out */
 	/* The row in hand. */
 	struct saved_batch batch;
 	struct ev_restore event;
@@ -199,7 +198,9 @@ static int read_table(struct loader *l, enum statement which,
 
 	while (e != ERR_NOMEM && sql.step(row) == SQLITE_ROW) {
 		e = read_row(l, row);
-		l->damaged |= e != ERR_OK;
+		l->db->left_out |= e != ERR_OK && e != ERR_NOMEM;
+		if (which == GET_BATCHES && e != ERR_NOMEM)
+			l->db->read_to = sql.column_int64(row, 0);
 	}
 	rc = sql.reset(row);
 	return e == ERR_NOMEM ? SQLITE_NOMEM : rc;
@@ -212,14 +213,20 @@ enum err db_load(struct db *d, db_reader *read, void *ctx)
 			    .read = read,
 			    .ctx = ctx,
 			    .latest_ms = clock_ms() - 1 };
-	int rc = read_table(&l, GET_RUNS, read_run);
+	int rc = SQLITE_OK;
 
-	if (rc == SQLITE_OK)
+	read(ctx, &(struct ev_restore){ .downtimes = &d->downtimes });
+	if (d->progress == READ_STARTS)
+		rc = read_table(&l, GET_RUNS, read_run);
+	if (rc == SQLITE_OK) {
+		d->progress = READ_RUNS;
+		(void)sql.bind_int64(d->statements[GET_BATCHES], 1, d->read_to);
 		rc = read_table(&l, GET_BATCHES, read_batch);
-	if (rc == SQLITE_OK && l.damaged)
-		rc = SQLITE_CORRUPT;
+	}
 	read(ctx, &(struct ev_restore){ .unnamed_ms = d->unnamed_ms,
 					.lost = d->lost });
-	d->loaded = rc == SQLITE_OK;
-	return db_result(d, rc);
+	if (rc != SQLITE_OK)
+		return db_result(d, rc);
+	d->progress = READ_ALL;
+	return db_result(d, d->left_out ? SQLITE_CORRUPT : SQLITE_OK);
 }

@@ -5,25 +5,26 @@
 
 #include <sqlite3.h>
 
-#define SQL_FUNCTIONS(X)     \
-	X(bind_blob)         \
-	X(bind_int64)        \
-	X(bind_text)         \
-	X(close)             \
-	X(column_blob)       \
-	X(column_bytes)      \
-	X(column_int64)      \
-	X(column_text)       \
-	X(db_config)         \
-	X(errstr)            \
-	X(exec)              \
-	X(file_control)      \
-	X(finalize)          \
-	X(open_v2)           \
-	X(prepare_v2)        \
-	X(reset)             \
-	X(step)              \
-	X(wal_checkpoint_v2) \
+#define SQL_FUNCTIONS(X)         \
+	X(bind_blob)             \
+	X(bind_int64)            \
+	X(bind_text)             \
+	X(close)                 \
+	X(column_blob)           \
+	X(column_bytes)          \
+	X(column_int64)          \
+	X(column_text)           \
+	X(db_config)             \
+	X(errstr)                \
+	X(exec)                  \
+	X(extended_result_codes) \
+	X(file_control)          \
+	X(finalize)              \
+	X(open_v2)               \
+	X(prepare_v2)            \
+	X(reset)                 \
+	X(step)                  \
+	X(wal_checkpoint_v2)     \
 	X(wal_hook)
 
 #define SQL_POINTER(name) __typeof__(sqlite3_##name) *(name);

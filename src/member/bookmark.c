@@ -1,5 +1,7 @@
 #include "member/bookmark.h"
 
+#include "io/clock.h"
+
 #define FILE_NAME "printed"
 #define SHARED_NAME "printed.shared"
 #define LOCK_NAME "printed.lock"
@@ -50,9 +52,12 @@ static void add_own(struct checkpoint *t, const struct member *me,
 enum err bookmark_open(struct checkpoint *t, const struct member *me,
 		       struct buf *ranges, struct node_options *o)
 {
+	uint64_t now_ms = (uint64_t)clock_wall_ms();
+
 	t->name = FILE_NAME;
 	t->log = &me->log;
-	t->since = o->self.incarnation;
+	/* An incarnation is ahead of a clock that was set back. */
+	t->since = o->self.incarnation < now_ms ? o->self.incarnation : now_ms;
 	add_own(t, me, &o->self);
 	return checkpoint_open(t, ranges, o);
 }

@@ -299,6 +299,20 @@ uint64_t hub_next_seq(struct hub *h, struct identity *self)
 	return seq;
 }
 
+bool hub_take_clashed(struct hub *h, struct slice *out)
+{
+	struct range *r = &h->clashed;
+	bool found = false;
+
+	mutex_lock(&h->mu);
+	while (!found && r->last != 0 && r->first <= r->last)
+		found = node_message(h->node, &r->run, r->first++, out);
+	if (found)
+		batch_hold(out->batch);
+	mutex_unlock(&h->mu);
+	return found;
+}
+
 /* The slots of touched links; node.mu is held. */
 static link_set slots_locked(const struct work *w)
 {

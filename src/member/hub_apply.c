@@ -364,6 +364,19 @@ static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 	}
 }
 
+static void note_clash_locked(struct hub *h, const struct range *r) NEEDS(h->mu)
+{
+	log_warn(h->me->log, "incarnation",
+		 "%llu was used before, as after a restored snapshot; "
+		 "publishing as %llu",
+		 (unsigned long long)r->run.incarnation,
+		 (unsigned long long)node_run(h->node)->incarnation);
+	if (r->first > r->last)
+		return;
+	h->clashed = *r;
+	(void)!eventfd_write(h->me->no_key_fd, 1); /* wakes the upkeep */
+}
+
 static void check_locked(struct hub *h, const struct effect *e, link_set *quiet,
 			 link_set *waiting) NEEDS(h->mu)
 {
@@ -430,6 +443,9 @@ static void apply_locked(struct hub *h, const struct effect *e, struct work *w)
 		break;
 	case EF_LOST:
 		lose_locked(h, &e->lost);
+		break;
+	case EF_RENAMED:
+		note_clash_locked(h, &e->lost);
 		break;
 	case EF_MISSED:
 		miss_locked(h, e, w);

@@ -47,6 +47,7 @@ struct hub {
 	int64_t unlinked_ms; /* (n) the last one left, or the start */
 	struct hash found_id;  /* (n) last answer to EV_FIND */
 	struct slice found;    /* (n) without a batch: nobody had it */
+	struct range clashed;  /* (n) see hub_take_clashed; last 0: none */
 	uint64_t finds;        /* (n) answers so far */
 	bool finding;          /* (n) somebody waits for one */
 	bool settled;          /* (n) EF_SETTLED came */

@@ -88,6 +88,7 @@ int identity_open(struct member *me, const struct options *o)
 	struct buf why = { 0 };
 	int64_t began_ms = clock_ms();
 	bool goes_on;
+	int status;
 	enum err e;
 
 	if (me->reserved.state_dir)
@@ -113,12 +114,14 @@ int identity_open(struct member *me, const struct options *o)
 	goes_on = e != ERR_OK && does_without(o);
 	if (e == ERR_OK)
 		e = read_signer(me, &why);
+	/* A service is restarted after EXIT_FAILED, so the disk may recover. */
+	status = e == ERR_SYSTEM && errno == EIO ? EXIT_FAILED : EXIT_CONFIG;
 	text = buf_text(&why);
 	if (e != ERR_OK && (!goes_on || o->receive))
 		complain("peer: %s%s\n", text != NULL ? text : dir,
 			 goes_on ? "; running without saved state" : "");
 	buf_free(&why);
-	return e == ERR_OK || goes_on ? EXIT_DONE : EXIT_CONFIG;
+	return e == ERR_OK || goes_on ? EXIT_DONE : status;
 }
 
 enum err identity_check(const struct options *o, struct buf *why)

@@ -17,6 +17,8 @@
 #define GROUP_MS 100
 #define UPKEEP_MS 1000
 #define RETRY_MS 2000
+#define BAD_SECTOR_MS 30000 /* a read error that lasts this long is permanent \
+			     */
 
 struct journal {
 	struct member *me;
@@ -27,6 +29,8 @@ struct journal {
 	bool open;
 	struct store_changes changes; /* kept for the retry if they fail */
 	bool has_changes;
+	char damage[160];   /* why the file has to be replaced, or empty */
+	int64_t patient_ms; /* until then read errors are only retried */
 	uint64_t refused; /* messages, by the load in progress */
 	int64_t group_ms, sync_ms, upkeep_ms, retry_ms; /* when each is due */
 
@@ -133,32 +137,90 @@ static enum err open_and_load(struct journal *j)
 {
 	enum err e = db_open(j->db);
 
-	if (e != ERR_OK || db_is_loaded(j->db))
+	if (e != ERR_OK || (db_is_loaded(j->db) && !db_lost_writes(j->db)))
 		return e;
-	store_changes_free(&j->changes);
-	j->has_changes = false;
+	db_forget_lost_writes(j->db);
+	j->changes.own_seq = 0;
 	mutex_lock(&j->mu);
 	j->state.committed = j->state.synced = 0;
 	j->starts = *db_starts(j->db);
 	mutex_unlock(&j->mu);
 	hub_mark_unsaved(j->me->hub);
-	return db_load(j->db, restore, j);
+	return db_is_loaded(j->db) ? ERR_OK : db_load(j->db, restore, j);
 }
 
-static bool set_aside(struct journal *j, enum err e)
+/* Writes until little is left, and at least all that the store held before. */
+static enum err catch_up(struct journal *j)
+{
+	uint64_t rounds = 2 + hub_stats(j->me->hub).store_bytes / SAVE_BYTES;
+	enum err e = ERR_OK;
+
+	for (bool more = true; e == ERR_OK && more;) {
+		more = j->has_changes;
+		e = db_tidy(j->db);
+		if (e == ERR_OK)
+			e = write_changes(j);
+		more |= hub_urgency(j->me->hub, -1) >= SAVE_SOON &&
+			rounds-- > 0;
+	}
+	return e == ERR_OK ? sync_now(j) : e;
+}
+
+static void log_new_file(struct journal *j, const char *reason, struct buf *old)
+{
+	log_warn(j->me->log, "journal", "%s: %s; %s%s%sstarted a new journal",
+		 db_path(j->db), reason, old->len > 0 ? "moved it to " : "",
+		 buf_said(old), old->len > 0 ? " and " : "");
+}
+
+static enum err replace_foreign(struct journal *j)
 {
 	struct buf name = { 0 };
-	bool moved;
+	enum err e = db_set_aside(j->db, "foreign", &name);
 
-	db_close(j->db);
-	moved = db_set_aside(j->db, e == ERR_SYNTAX ? "damaged" : "foreign",
-			     &name);
-	if (moved)
-		log_warn(j->me->log, "journal",
-			 "%s: %s; moved it to %s and started a new journal",
-			 db_path(j->db), db_error(j->db), buf_said(&name));
+	if (e == ERR_OK)
+		log_new_file(j, db_error(j->db), &name);
 	buf_free(&name);
-	return moved;
+	return e == ERR_OK ? open_and_load(j) : e;
+}
+
+/* Writes the store to a new file, which then takes the damaged one's place. */
+static enum err replace_damaged(struct journal *j)
+{
+	struct buf name = { 0 };
+	enum err e =
+		db_begin_successor(j->db, hub_stats(j->me->hub).store_bytes);
+
+	if (e == ERR_OK)
+		e = open_and_load(j);
+	if (e == ERR_OK)
+		e = catch_up(j);
+	if (e == ERR_OK)
+		e = db_install_successor(j->db, &name);
+	if (e == ERR_OK) {
+		log_new_file(j, j->damage, &name);
+		j->damage[0] = '\0';
+	}
+	buf_free(&name);
+	return e == ERR_OK ? open_and_load(j) : e;
+}
+
+/* Reads what is left of a file that has failed with e. Read errors are damage
+ * only if they last, and concern few pages. */
+static enum err salvage(struct journal *j, enum err e)
+{
+	bool unreadable = e == ERR_SYSTEM && db_is_unreadable(j->db);
+
+	if (e != ERR_SYNTAX && (!unreadable || clock_ms() < j->patient_ms))
+		return e;
+	j->patient_ms = clock_ms() + BAD_SECTOR_MS;
+	if (unreadable || !db_is_loaded(j->db))
+		e = db_salvage(j->db, unreadable, restore, j);
+	if (e != ERR_OK && e != ERR_SYNTAX)
+		return e;
+	snprintf(j->damage, sizeof j->damage, "%s", db_error(j->db));
+	db_close(j->db);
+	return ERR_OK;
 }
 
 /* Logs only the beginning and the end of a failure. */
@@ -193,20 +255,29 @@ static void set_health(struct journal *j, bool good)
  * little space left does not turn it on and off. */
 static enum err connect_db(struct journal *j)
 {
-	int64_t deadline_ms = clock_ms() + 5 * (int64_t)RETRY_MS;
-	enum err e = open_and_load(j);
+	enum err e = ERR_OK;
 
-	if ((e == ERR_SYNTAX || e == ERR_NETWORK) && set_aside(j, e))
+	if (j->damage[0] == '\0') {
 		e = open_and_load(j);
-	for (bool more = true; e == ERR_OK && more;) {
-		more = j->has_changes;
-		e = db_tidy(j->db);
-		if (e == ERR_OK)
-			e = write_changes(j);
-		more |= hub_urgency(j->me->hub, -1) >= SAVE_SOON &&
-			clock_ms() < deadline_ms;
+		e = salvage(j, e == ERR_OK ? catch_up(j) : e);
+		if (e == ERR_OK && j->damage[0] == '\0')
+			return e;
 	}
-	return e == ERR_OK ? sync_now(j) : e;
+	if (e == ERR_NETWORK)
+		e = replace_foreign(j);
+	else if (e == ERR_OK)
+		e = replace_damaged(j);
+	return e == ERR_OK ? catch_up(j) : e;
+}
+
+/* Damage and lost writes are repaired at once, because acknowledged messages
+ * may be in memory only. */
+static void on_failure(struct journal *j, enum err e)
+{
+	j->patient_ms = clock_ms() + BAD_SECTOR_MS;
+	set_health(j, false);
+	if (salvage(j, e) == ERR_OK || db_lost_writes(j->db))
+		j->retry_ms = 0;
 }
 
 /* --- the thread --- */
@@ -245,12 +316,22 @@ static void finish_orders(struct journal *j, const struct orders *o)
 			 (long long)(took_ms / 1000));
 }
 
+/* Returns whether the file's description of itself has changed. */
+static bool refresh(struct journal *j)
+{
+	if (!db_refresh(j->db, j->me->accepted))
+		return false;
+	hub_restore(j->me->hub,
+		    &(struct ev_restore){ .downtimes = db_downtimes(j->db) });
+	return true;
+}
+
 static bool are_changes_due(struct journal *j, bool upkeep)
 {
 	enum urgency u = hub_urgency(j->me->hub, -1);
 
-	return u == SAVE_NOW || (u == SAVE_SOON && clock_ms() >= j->group_ms) ||
-	       (upkeep && (u != SAVE_NOTHING || db_is_outdated(j->db)));
+	return (upkeep && (refresh(j) || u != SAVE_NOTHING)) || u == SAVE_NOW ||
+	       (u == SAVE_SOON && clock_ms() >= j->group_ms);
 }
 
 static enum err work(struct journal *j, const struct orders *o, bool upkeep)
@@ -293,11 +374,9 @@ static void *run(void *arg)
 		bool upkeep = o.closing || clock_ms() >= j->upkeep_ms;
 		enum err e = j->open ? work(j, &o, upkeep) : ERR_OK;
 
-		if (e == ERR_SYNTAX)
-			(void)set_aside(j, e);
 		if (e != ERR_OK)
-			set_health(j, false);
-		else if (!j->open && (o.closing || clock_ms() >= j->retry_ms))
+			on_failure(j, e);
+		if (!j->open && (o.closing || clock_ms() >= j->retry_ms))
 			set_health(j, connect_db(j) == ERR_OK);
 		finish_orders(j, &o);
 		if (upkeep) {
@@ -331,6 +410,7 @@ struct journal_state journal_state(struct journal *j)
 		return s;
 	mutex_lock(&j->mu);
 	s = j->state;
+	s.failing = s.id == 0;
 	s.stalled = is_stalled_locked(j);
 	mutex_unlock(&j->mu);
 	return s;
@@ -443,7 +523,9 @@ static enum err start(struct journal *j)
 	mutex_init(&j->mu);
 	cond_init(&j->done);
 	j->sync_ms = j->busy_ms = INT64_MAX;
-	j->db = db_new(&j->me->config, hub_self(j->me->hub).incarnation);
+	j->patient_ms = clock_ms() + BAD_SECTOR_MS;
+	j->db = db_new(&j->me->config, j->me->to_peers.keys,
+		       hub_self(j->me->hub).incarnation);
 	j->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (j->db == NULL || j->wake_fd < 0)
 		return ERR_SYSTEM;

@@ -139,8 +139,11 @@ void memory_open(struct member *me)
 	if (me->state == NULL)
 		return;
 	e = state_read(me->state, FILE_NAME, FILE_MAX, &b);
-	if (e != ERR_NOT_FOUND &&
-	    (e != ERR_OK || !facts_parse(b.data, b.len, f))) {
+	me->memory.unread = e == ERR_SYSTEM && errno == EIO;
+	if (me->memory.unread) {
+		warn(me, "cannot be read; starting with empty state");
+	} else if (e != ERR_NOT_FOUND &&
+		   (e != ERR_OK || !facts_parse(b.data, b.len, f))) {
 		*f = (struct facts){ 0 };
 		warn(me, "damaged, or not a peer's state; renamed to " FILE_NAME
 			 ".bad; starting with empty state");
@@ -174,14 +177,19 @@ static void write_facts(struct member *me, const struct facts *f)
 void memory_begin(struct member *me, struct node_options *o)
 {
 	struct facts now = me->memory.last;
+	uint64_t chance;
 
 	if (me->state == NULL)
 		return;
+	/* Random, because a restored disk has the same number each time. */
+	crypto_random(&chance, sizeof chance);
 	if (o->self.incarnation <= now.incarnation)
-		o->self.incarnation = now.incarnation + 1;
+		o->self.incarnation =
+			now.incarnation + 1 + chance % INCARNATION_STEP;
 	o->known = me->memory.last.known;
 	o->known_count = me->memory.last.known_count;
-	me->had_keeper = now.known_count > 0 && !now.only_senders;
+	me->had_keeper =
+		me->memory.unread || (now.known_count > 0 && !now.only_senders);
 	now.port = me->bound.port;
 	now.incarnation = o->self.incarnation;
 	now.published = 0;

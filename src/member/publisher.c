@@ -206,3 +206,21 @@ enum err publisher_send(struct member *me, const struct line *line, bool wait,
 		return ERR_FULL;
 	return publisher_send_lines(me, line, 1, wait, said);
 }
+
+void publisher_repeat_clashed(struct member *me)
+{
+	for (struct slice v; hub_take_clashed(me->hub, &v);
+	     batch_release(v.batch)) {
+		struct message m;
+		struct range sent;
+
+		if (codec_open(v.batch, v.first, &m) != ERR_OK)
+			continue;
+		(void)!publisher_send_lines(
+			me,
+			&(struct line){ m.message.data, m.message.data_bytes,
+					m.message.topic },
+			1, false, &sent);
+		message_clear(&m);
+	}
+}

@@ -1,6 +1,7 @@
 #include "member/upkeep.h"
 
 #include "member/hub.h"
+#include "member/publisher.h"
 #include "member/seeds.h"
 
 /* These need a restart: the member's address and identity, the sizes of tables,
@@ -25,10 +26,32 @@ static const char *const foreign[] = { "seed", NULL };
 
 static void spread_seed_names(void *ctx, struct config *c)
 {
-	const struct member *me = ctx;
+	const struct upkeep *u = ctx;
 
-	if (me->seeds != NULL)
-		seeds_spread(me->seeds, c);
+	if (u->me->seeds != NULL)
+		seeds_spread(u->me->seeds, c);
+}
+
+/* Objects to other seeds together with other keys, which would carry the store
+ * into another network. */
+static const char *check_network(void *ctx, const struct config *next)
+{
+	struct upkeep *u = ctx;
+	struct keys *keys = u->me->to_peers.keys;
+	struct key_id ids[KEYRING_MAX];
+	size_t n = keys != NULL ? keys_peek(next->security.key_file, ids) : 0;
+
+	for (size_t i = 0; i < next->seed_count; i++)
+		if (config_seed_place(u->me->config, &next->seeds[i]) <
+		    u->me->config->seed_count)
+			return NULL;
+	for (size_t i = 0; i < n; i++)
+		if (keys_have(keys, &ids[i]))
+			return NULL;
+	u->refused = n > 0;
+	return u->refused ? "all seeds and all keys have changed, and joining "
+			    "another network needs a restart"
+			  : NULL;
 }
 
 void upkeep_init(struct upkeep *u, struct member *me, const struct options *o)
@@ -38,7 +61,8 @@ void upkeep_init(struct upkeep *u, struct member *me, const struct options *o)
 	renewal_init(&u->renewal, me);
 	reload_init(&u->reload, o, fixed, foreign);
 	u->reload.complete = spread_seed_names;
-	u->reload.ctx = me;
+	u->reload.objection = check_network;
+	u->reload.ctx = u;
 }
 
 int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS])
@@ -71,19 +95,26 @@ static void configure(struct member *me, const struct config *c)
 
 void upkeep_go_on(struct upkeep *u)
 {
+	enum company company = seeds_company(u->me->seeds);
+
+	u->me->accepted = company == COMPANY_NONE || company == COMPANY_OTHERS;
 	if (seeds_have_moved(u->me->seeds))
 		configure(u->me, reload_complete(&u->reload, u->me->log));
 	renewal_look(&u->renewal);
 	renewal_go_on(&u->renewal);
+	publisher_repeat_clashed(u->me);
 	memory_go_on(u->me);
 }
 
 const struct config *upkeep_reload(struct upkeep *u)
 {
-	const struct config *c = reload_read(&u->reload, u->me->log);
+	const struct config *c;
 
+	u->me->accepted = u->refused = false;
+	c = reload_read(&u->reload, u->me->log);
 	configure(u->me, c);
-	renewal_reload(&u->renewal);
+	if (!u->refused)
+		renewal_reload(&u->renewal);
 	return c;
 }
 

@@ -142,8 +142,8 @@ static void look_at_journal(struct findings *f, char *socket, const char *port)
 			     "daemon %s keeps its messages on disk", port);
 	else if (strncmp(state, "off\"", 4) != 0)
 		findings_add(f, FINDING_WRONG, "journal",
-			     "make its state_dir writable, with free space; "
-			     "the daemon retries by itself",
+			     "make its state_dir readable and writable, with "
+			     "free space; the daemon retries by itself",
 			     "daemon %s keeps messages in memory only: %.*s",
 			     port, (int)strcspn(state, "\""), state);
 	buf_free(&answer);

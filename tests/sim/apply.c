@@ -273,6 +273,9 @@ static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 	case EF_SYNCED:
 		peers_synced(s, peer);
 		break;
+	case EF_RENAMED:
+		check_failed(s, "R24", "peer %u gave up its identity", peer);
+		break;
 	case EF_FOUND:
 	case EF_NOT_FOUND:
 	case EF_SETTLED:

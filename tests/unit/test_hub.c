@@ -219,6 +219,13 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 	return false;
 }
 
+bool node_message(struct node *n, const struct identity *run, uint64_t seq,
+		  struct slice *out)
+{
+	(void)n, (void)run, (void)seq, (void)out;
+	return false;
+}
+
 void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 		 const struct effects *step)
 {

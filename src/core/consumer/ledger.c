@@ -17,6 +17,7 @@
 
 /* One run. */
 struct track {
+	struct kin kin; /* must be first */
 	struct identity run;
 	struct holdback *held;
 	struct ranges had;  /* delivered or skipped */
@@ -25,6 +26,8 @@ struct track {
 	 * far ahead of the stream, with a hole before each. */
 	struct ranges excluded;
 	uint64_t newest;   /* seq that was passed on in order */
+	uint64_t expected; /* later runs at its address wait up to this seq */
+	bool waits;        /* for an earlier run at its address */
 	bool resumed;      /* it is in the checkpoint */
 	bool from_start;   /* see is_owed */
 	bool unsigned_had; /* the last message had no signature */
@@ -40,11 +43,13 @@ struct track {
 
 static bool next_hole(const struct track *t, uint64_t from, struct span *hole)
 {
-	if (t->done.n == 0)
-		return false;
-	if (!t->from_start && t->held == NULL && from < t->done.v[0].first)
+	uint64_t last = ranges_newest(&t->done);
+
+	if (t->expected == 0 && !t->from_start && t->held == NULL &&
+	    t->done.n > 0 && from < t->done.v[0].first)
 		from = t->done.v[0].first;
-	return ranges_gap(&t->done, from, ranges_newest(&t->done), hole);
+	return ranges_gap(&t->done, from,
+			  last > t->expected ? last : t->expected, hole);
 }
 
 static void list_holes(struct ledger *l, struct track *t, bool any)
@@ -92,13 +97,46 @@ static void release(struct ledger *l, struct track *t, uint64_t seq)
 	}
 }
 
+static struct track *successor(const struct track *t)
+{
+	return (struct track *)t->kin.later;
+}
+
+static bool holds_up_successor(const struct track *t)
+{
+	return t != NULL &&
+	       (t->waits || t->held != NULL || complete_to(t) < t->expected);
+}
+
+/* Passes on what is in order now, of the run and of its successors. */
+static void release_lineage(struct ledger *l, struct track *t)
+{
+	for (struct track *next; t != NULL; t = next) {
+		if (!t->waits)
+			release(l, t, complete_to(t));
+		next = successor(t);
+		if (next == NULL || next->waits == holds_up_successor(t))
+			return;
+		next->waits = !next->waits;
+	}
+}
+
+/* Whether messages of the run or of a successor wait for its holes. */
+static bool holds_up_messages(const struct track *t)
+{
+	while (t->held == NULL && successor(t) != NULL && successor(t)->waits)
+		t = successor(t);
+	return t->held != NULL;
+}
+
 /* Messages for which there is no memory to wait become a gap. */
 static void pass_on(struct ledger *l, struct track *t,
 		    const struct sub_event *e)
 {
 	if (l->held_max == 0 || e->kind == SUB_SKIPPED)
 		l->emit(l->ctx, e);
-	else if (t->held == NULL && e->range.last <= complete_to(t))
+	else if (!t->waits && t->held == NULL &&
+		 e->range.last <= complete_to(t))
 		emit_in_order(l, t, e);
 	else if (!holdback_add(&t->held, &l->held, e))
 		l->emit(l->ctx, &(struct sub_event){ .kind = SUB_GAP,
@@ -184,7 +222,7 @@ static void tidy(struct ledger *l, struct track *t)
 	if (middle > 0 &&
 	    (middle <= complete_to(t) || excluded->n >= EXCLUDED_MAX))
 		(void)!ranges_remove(excluded, 1, middle);
-	release(l, t, complete_to(t));
+	release_lineage(l, t);
 	list_holes(l, t, next_hole(t, 1, &hole));
 }
 
@@ -211,6 +249,7 @@ static void forget(struct ledger *l, struct track *t)
 	list_holes(l, t, false);
 	DL_DELETE(l->by_use, t);
 	HASH_DEL(l->table, t);
+	lineage_remove(&l->lineage, &t->kin);
 	while (holdback_take(&t->held, &l->held, SEQ_MAX, &e))
 		batch_release(e.batch);
 	ranges_free(&t->had);
@@ -257,6 +296,7 @@ static void forget_oldest(struct ledger *l)
 	for (struct span v = { 0, 0 }; next_hole(t, v.last + 1, &v);)
 		(void)give_up(l, t, v);
 	release(l, t, SEQ_MAX);
+	release_lineage(l, t);
 	remember(l, t);
 	forget(l, t);
 }
@@ -273,12 +313,17 @@ static struct track *add_track(struct ledger *l, const struct identity *run,
 	t->run = *run;
 	t->from_start =
 		l->behind || (l->since != 0 && run->incarnation > l->since);
-	HASH_ADD_BYHASHVALUE(hh, l->table, run, IDENTITY_BYTES, hash, t);
+	if (l->held_max == 0 ||
+	    lineage_add(&l->lineage, &t->kin, &t->run, l->secret))
+		HASH_ADD_BYHASHVALUE(hh, l->table, run, IDENTITY_BYTES, hash,
+				     t);
 	if (t->hh.tbl == NULL) {
+		lineage_remove(&l->lineage, &t->kin);
 		free(t);
 		return NULL;
 	}
 	recall(l, t);
+	t->waits = holds_up_successor((struct track *)t->kin.earlier);
 	return t;
 }
 
@@ -300,18 +345,32 @@ static struct track *track_of(struct ledger *l, const struct identity *run)
 	return t;
 }
 
+/* A source that overtook the consumer may have forgotten the expected runs. */
+static void drop_expectations(struct ledger *l)
+{
+	for (struct track *t = l->with_holes, *next; t != NULL; t = next) {
+		next = t->hole_next;
+		t->expected = 0;
+		tidy(l, t);
+	}
+}
+
 /* --- the interface --- */
 
 bool ledger_put(struct ledger *l, const struct sub_event *e)
 {
 	const struct range *r = &e->range;
 	struct track *t;
-	bool good;
+	bool good = true;
 
 	if (e->kind == SUB_BEHIND || e->kind == SUB_CURRENT) {
+		if (l->behind && e->kind == SUB_CURRENT)
+			drop_expectations(l);
 		l->behind = e->kind == SUB_BEHIND;
 		return true;
 	}
+	if (e->kind == SUB_EXPECTED && l->held_max == 0)
+		return true;
 	t = track_of(l, &r->run);
 	if (t == NULL)
 		return false;
@@ -321,6 +380,8 @@ bool ledger_put(struct ledger *l, const struct sub_event *e)
 		good = ranges_insert(&t->excluded, r->first, r->last) == ERR_OK;
 	else if (e->kind == SUB_NOT_OWN)
 		good = ranges_remove(&t->excluded, r->first, r->last) == ERR_OK;
+	else if (e->kind == SUB_EXPECTED)
+		t->expected = r->last;
 	else
 		good = enter(l, t, e);
 	tidy(l, t);
@@ -351,7 +412,7 @@ bool ledger_limit(struct ledger *l, uint64_t bytes)
 		struct span v;
 
 		next = t->hole_next;
-		while (t->held != NULL && l->held > bytes &&
+		while (l->held > bytes && holds_up_messages(t) &&
 		       next_hole(t, 1, &v)) {
 			if (!give_up(l, t, v))
 				return false;

@@ -4,6 +4,14 @@
 
 #define IDLE_MS (INT64_C(7) * 24 * 3600 * 1000) /* evicted runs are named */
 
+int64_t ages_since(const struct step *s, int64_t then_ms)
+{
+	int64_t oldest_ms = s->now - (int64_t)SEQ_MAX;
+
+	return downtimes_age(&s->g->owed.downtimes,
+			     then_ms > oldest_ms ? then_ms : oldest_ms, s->now);
+}
+
 static void describe(const struct step *s, const struct origin *r,
 		     struct run_ages *out)
 {
@@ -12,9 +20,8 @@ static void describe(const struct step *s, const struct origin *r,
 	out->n = r->timeline.n;
 	for (size_t i = 0; i < out->n; i++) {
 		struct stamp m = r->timeline.v[i];
-		uint64_t age = m.ms < s->now ? (uint64_t)(s->now - m.ms) : 0;
 
-		m.ms = (int64_t)(age < SEQ_MAX ? age : SEQ_MAX);
+		m.ms = ages_since(s, m.ms);
 		out->stamps[i] = m;
 	}
 }
@@ -65,7 +72,7 @@ bool ages_walk(struct step *s, uint8_t slot, struct walk *w)
 	     w->at = w->at->hh.next) {
 		int64_t last_ms = timeline_head(&w->at->timeline).ms;
 
-		if (w->at->held.n == 0 && last_ms < s->now - IDLE_MS)
+		if (w->at->held.n == 0 && ages_since(s, last_ms) > IDLE_MS)
 			store_note_unnamed(&s->g->store, last_ms);
 		else if (!ages_add(s, &out, w->at))
 			break;

@@ -137,8 +137,21 @@ static void give_up(struct step *s, struct origin *r, struct span v)
 		return;
 	if (!r->dated)
 		r->undated = larger(r->undated, v.last);
-	if (ranges_add(&r->covered, v.first, v.last, NULL) == ERR_OK)
+	if (ranges_add(&r->covered, v.first, v.last, NULL) != ERR_OK)
+		return;
+	if (v.last <= r->expired) /* their loss was noted at the restore */
+		owed_note_absent(s, r, v);
+	else
 		owed_give_up(s, r, v);
+}
+
+/* Gives up the expired messages that no neighbor offers. */
+static void give_up_expired(struct step *s)
+{
+	for (struct origin *r = s->g->audit.runs; r != NULL; r = r->audit.next)
+		for (struct span v = { 0, 0 };
+		     next_unoffered(s, r, r->expired, &v);)
+			give_up(s, r, v);
 }
 
 /* Denied history needs no proof: no consumer is owed it, and ordered ones wait
@@ -188,6 +201,9 @@ void audit_tick(struct step *s)
 {
 	if (s->now < audit_deadline(s))
 		return;
+	if (s->now >= s->g->audit.expiry_ms &&
+	    (s->n->up == 0 || is_informed(s)))
+		give_up_expired(s);
 	if (is_informed(s))
 		give_verdicts(s, false);
 	if (!is_informed(s) || !is_any_verdict_due(s)) {

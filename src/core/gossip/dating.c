@@ -4,6 +4,7 @@
 #include "core/gossip/gossip.h"
 
 #define IN_FLIGHT_MS 1000 /* younger messages reach the neighbors anyway */
+#define RECENT_MS 10000   /* older ones have done so, or were relayed */
 
 /* --- catch_up = no --- */
 
@@ -68,9 +69,25 @@ static bool may_date(const struct step *s, const struct origin *r)
 		timeline_before(&r->timeline, o->since_ms) > 0);
 }
 
+/* Tells how far the previous run at a new run's address went, so that ordered
+ * consumers wait for its last messages if the new ones overtake them. */
+static void add_predecessor(struct step *s, struct ages_out *out,
+			    const struct origin *r)
+{
+	const struct origin *before = origin_before(r);
+
+	if (r->timeline.n == 0 && before != NULL &&
+	    timeline_head(&before->timeline).ms > s->now - RECENT_MS)
+		(void)ages_add(s, out, before);
+}
+
 void dating_took(struct step *s, struct origin *r, const struct slice *v,
 		 bool dates)
 {
+	struct ages_out out = { .to = s->n->up };
+
+	add_predecessor(s, &out, r);
+	ages_flush(s, &out);
 	timeline_add(&r->timeline, (struct stamp){ v->last, s->now });
 	r->dated = r->dated || r->pinned || (dates && may_date(s, r));
 	audit_watch(s, r);
@@ -173,10 +190,13 @@ void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 		const struct run_ages *a = &m->ages.v[i];
 		bool displaces = origins_find(o, &a->run) == NULL &&
 				 origins_count(o) >= o->max;
-		struct origin *r = identity_equal(&a->run, own_run(s->n))
-					   ? NULL
-					   : record_for(s, a);
+		struct origin *r = NULL;
 
+		if (!identity_equal(&a->run, own_run(s->n)) ||
+		    clash_check(s, a))
+			r = record_for(s, a);
+		if (r != NULL && !displaces)
+			add_predecessor(s, &relay, r);
 		if (r != NULL && merge(s, r, a) && !displaces)
 			(void)ages_add(s, &relay, r);
 	}

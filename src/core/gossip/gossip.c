@@ -401,6 +401,7 @@ void gossip_on_messages(struct step *s, uint8_t slot,
 		find_came(s, &left);
 	if (r != NULL && begins_to_sign(s, r, left.batch->key))
 		begin_anew(s, r, left.batch->key);
+	/* Also skipped ones: their sender counts on them being kept (R23). */
 	if (r != NULL && owed_reopen(r, left.first, left.last))
 		audit_watch(s, r);
 	while (left.first <= left.last) {

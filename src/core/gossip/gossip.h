@@ -9,6 +9,7 @@
 #ifndef CORE_GOSSIP_H
 #define CORE_GOSSIP_H
 
+#include "core/downtime.h"
 #include "core/neighbors/neighbors.h"
 #include "core/gossip/origins.h"
 #include "core/gossip/store.h"
@@ -120,6 +121,7 @@ struct owed {
 	link_set links;      /* that carry ages */
 	int64_t since_ms;    /* the start of this peer's own consumers */
 	int64_t earliest_ms; /* of all consumers, local clients included */
+	struct downtimes downtimes;
 	bool started;
 	bool sends_only;  /* see struct node_options */
 	bool takes_over;  /* likewise */
@@ -131,6 +133,7 @@ struct audit {
 	int64_t begun_ms, due_ms;
 	link_set awaited;  /* pinged, and not answered yet */
 	int64_t linked_ms; /* since when there is a neighbor */
+	int64_t expiry_ms; /* until then expired messages wait for a link */
 };
 
 struct custody {
@@ -233,6 +236,8 @@ struct ages_out {
 	size_t n, cap, values;
 };
 
+/* The age to tell a neighbor, which leaves out unproven downtime. */
+int64_t ages_since(const struct step *s, int64_t then_ms);
 /* Returns false when out of memory. */
 bool ages_add(struct step *s, struct ages_out *a, const struct origin *r);
 void ages_flush(struct step *s, struct ages_out *a);
@@ -254,6 +259,12 @@ void dating_renamed(struct step *s, struct origin *r, uint64_t last);
  * Records what it had announced as news, so that the loss is reported. */
 void dating_denied(struct step *s, uint8_t slot, const struct range_list *list);
 void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
+
+/* --- clash.c: an identity that was used before (R24) --------------------- */
+
+/* Checks a neighbor's ages of the own run. If they describe messages that this
+ * process did not publish, it renames the run and returns true. */
+bool clash_check(struct step *s, const struct run_ages *a);
 
 /* --- audit.c: giving up messages (R22) ----------------------------------- */
 

@@ -32,9 +32,7 @@ void missed_say(const struct step *s, uint8_t slot, struct msg_have *m)
 	m->says_gone = !looked || gone_ms != STORE_NOTHING_GONE;
 	if (!looked || !m->says_gone)
 		return;
-	if (gone_ms < s->now - (int64_t)SEQ_MAX)
-		gone_ms = s->now - (int64_t)SEQ_MAX;
-	m->gone_ms = gone_ms < s->now ? (uint64_t)(s->now - gone_ms) : 1;
+	m->gone_ms = larger((uint64_t)ages_since(s, gone_ms), 1);
 }
 
 void missed_on_have(struct step *s, uint8_t slot, const struct msg_have *m)

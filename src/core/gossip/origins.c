@@ -77,7 +77,10 @@ struct origin *origins_add(struct origins *o, const struct identity *id)
 		return NULL;
 	}
 	DL_APPEND(o->oldest, r);
-	return r;
+	if (lineage_add(&o->lineage, &r->kin, &r->id, o->secret))
+		return r;
+	origins_remove(o, r);
+	return NULL;
 }
 
 void origins_touch(struct origins *o, struct origin *r)
@@ -114,6 +117,7 @@ void origins_remove(struct origins *o, struct origin *r)
 		o->last = NULL;
 	DL_DELETE(o->oldest, r);
 	HASH_DELETE(hh, o->table, r);
+	lineage_remove(&o->lineage, &r->kin);
 	ranges_free(&r->covered);
 	ranges_free(&r->known);
 	ranges_free(&r->absent);

@@ -11,6 +11,7 @@
 
 #include "base/addr.h"
 #include "core/event.h"
+#include "core/lineage.h"
 #include "core/ranges.h"
 #include "core/tables/retired.h"
 #include "core/gossip/timeline.h"
@@ -35,6 +36,7 @@ struct run_audit {
 };
 
 struct origin {
+	struct kin kin; /* must be first */
 	struct identity id;
 	uint64_t number; /* no other run ever has it; from 1 on */
 	bool pinned;
@@ -52,6 +54,7 @@ struct origin {
 	uint64_t start;   /* published before this peer started */
 	uint64_t undated; /* missing, and of unknown age */
 	uint64_t skipped; /* not fetched, with catch_up = no */
+	uint64_t expired; /* not restored because of max_age */
 	uint64_t retired; /* covered by an earlier record of the run */
 	uint64_t gone;    /* evicted or absent */
 	uint64_t loss_revision; /* of the store, at the last EF_LOST */
@@ -95,9 +98,16 @@ struct origins {
 	struct origin *oldest;  /* utlist head */
 	struct origin *last;    /* found: messages of a run come in a row */
 	struct retired retired; /* those that went */
+	struct lineage lineage;
 	uint64_t max, made;
 	uint64_t secret;
 };
+
+/* The previous run at the same address, or NULL. */
+static inline struct origin *origin_before(const struct origin *r)
+{
+	return (struct origin *)r->kin.earlier;
+}
 
 /* secret: a random number that nobody knows. */
 void origins_init(struct origins *o, uint64_t max, uint64_t secret);

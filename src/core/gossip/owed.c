@@ -12,7 +12,9 @@
 uint64_t owed_start(const struct gossip *g, const struct origin *r,
 		    int64_t since_ms)
 {
-	return larger(timeline_before(&r->timeline, since_ms),
+	int64_t ms = downtimes_rewind(&g->owed.downtimes, since_ms);
+
+	return larger(timeline_before(&r->timeline, ms),
 		      since_ms >= g->owed.since_ms ? r->start : 0);
 }
 
@@ -51,7 +53,6 @@ bool owed_reopen(struct origin *r, uint64_t first, uint64_t last)
 {
 	struct span v = { 0, 0 };
 
-	first = larger(first, r->skipped + 1);
 	while (first <= last && r->covered.n < RANGES_SPANS_MAX - 1 &&
 	       ranges_overlap(&r->absent, first, last, &v) &&
 	       ranges_remove(&r->absent, v.first, v.last) == ERR_OK &&

@@ -439,7 +439,8 @@ bool pull_announce(struct step *s, struct range *v,
 		return true;
 	if (left.first <= gone)
 		left.first = gone + 1;
-	if (r != NULL && owed_reopen(r, left.first, left.last))
+	if (r != NULL &&
+	    owed_reopen(r, larger(left.first, r->skipped + 1), left.last))
 		audit_watch(s, r);
 	whole = wants_announce(&s->g->wants, &v->run,
 			       r != NULL ? &r->covered : NULL, &left, a, looks);

@@ -4,6 +4,8 @@
 
 #include "core/persist.h"
 
+#define LINK_WAIT_MS 2000
+
 /* Marks those messages as seen that are not yet. */
 static void cover(struct step *s, struct origin *r, struct span all,
 		  bool absent)
@@ -64,8 +66,21 @@ static void restore_run(struct step *s, const struct saved_run *saved)
 static bool is_expired(const struct step *s, const struct origin *r,
 		       const struct saved_batch *b)
 {
-	return s->now - b->came_ms > s->n->config->store.max_age_ms &&
+	int64_t limit_ms = s->now - s->n->config->store.max_age_ms;
+
+	return b->came_ms < downtimes_rewind(&s->g->owed.downtimes, limit_ms) &&
 	       (!r->own || b->v.last <= r->acked);
+}
+
+/* Leaves messages missing, because the clock may be wrong. They are fetched
+ * again if a neighbor has them, and audit.c gives them up otherwise. */
+static void expire(struct step *s, struct origin *r,
+		   const struct saved_batch *b)
+{
+	r->expired = larger(r->expired, b->v.last);
+	r->gone = larger(r->gone, b->v.last);
+	unsaved_note_lost(&s->g->store.unsaved, b->row);
+	s->g->audit.expiry_ms = s->now + LINK_WAIT_MS;
 }
 
 static bool put(struct step *s, struct origin *r, const struct saved_batch *b,
@@ -101,11 +116,13 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 	add_stamp(r, (struct stamp){ all.last, b->came_ms });
 	if (b->single)
 		store_acknowledge(&s->g->store, r, all.last);
-	if (ev->refused || gossip_is_impostor(s, r, b->v.batch))
+	if (ev->refused || gossip_is_impostor(s, r, b->v.batch)) {
 		cover(s, r, all, true);
-	else if (is_expired(s, r, b))
-		cover(s, r, all, false);
-	if (ev->refused || is_expired(s, r, b))
+	} else if (is_expired(s, r, b)) {
+		expire(s, r, b);
+		return used;
+	}
+	if (ev->refused)
 		unsaved_note_lost(&s->g->store.unsaved, b->row);
 	for (struct span v = { 0, all.first - 1 };
 	     ranges_gap(&r->covered, v.last + 1, all.last, &v);) {
@@ -140,7 +157,9 @@ static void finish(struct step *s, const struct ev_restore *ev)
 
 void restore_step(struct step *s, const struct ev_restore *ev)
 {
-	if (ev->run != NULL)
+	if (ev->downtimes != NULL)
+		s->g->owed.downtimes = *ev->downtimes;
+	else if (ev->run != NULL)
 		restore_run(s, ev->run);
 	else if (ev->batch == NULL)
 		finish(s, ev);

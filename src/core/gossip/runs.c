@@ -63,6 +63,8 @@ struct origin *gossip_record(struct step *s, const struct identity *id)
 	r->active_ms = s->now;
 	if (r->retired > 0)
 		store_revise(&g->store, r);
+	if (origin_before(r) != NULL) /* ordered consumers have to finish it */
+		store_revise(&g->store, origin_before(r));
 	runs_follow(s, r);
 	tree_plant(s, r);
 	return r;

@@ -13,6 +13,7 @@ struct unsaved {
 	int64_t rows;        /* the last position so far */
 	int64_t lost;        /* the highest one that was evicted or given up */
 	uint64_t writing; /* the first place that is taken but not committed */
+	uint64_t again; /* entries up to this place are written even if saved */
 	struct stored *next; /* all entries before it are saved */
 	struct origin *runs; /* whose records have changed */
 	struct buf dropped_runs, dropped_rows;

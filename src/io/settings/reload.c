@@ -149,8 +149,14 @@ static const struct config *take(struct reload *r, struct config *c,
 {
 	struct buf fresh = { 0 }, fixed = { 0 };
 	const struct config *next = NULL;
+	const char *objection =
+		r->objection != NULL ? r->objection(r->ctx, c) : NULL;
 	struct config_fault fault;
 
+	if (objection != NULL) {
+		say_refused(log, objection);
+		return NULL;
+	}
 	if (r->complete != NULL)
 		r->complete(r->ctx, c);
 	sort_out(r, c, &fresh, &fixed);

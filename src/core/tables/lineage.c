@@ -1,0 +1,63 @@
+#define HASH_NONFATAL_OOM 1
+
+#include "core/lineage.h"
+
+#include "base/crypto.h"
+
+#define STEPS_MAX 1024 /* a run with more successors is placed too late */
+
+static void add_latest(struct lineage *l, struct kin *k, unsigned hash)
+{
+	HASH_ADD_KEYPTR_BYHASHVALUE(hh, l->latest, &k->run->addr,
+				    sizeof k->run->addr, hash, k);
+}
+
+static void remove_latest(struct lineage *l, struct kin *k)
+{
+	if (k != NULL && k->hh.tbl != NULL) {
+		HASH_DELETE(hh, l->latest, k);
+		k->hh.tbl = NULL;
+	}
+}
+
+bool lineage_add(struct lineage *l, struct kin *k, const struct identity *run,
+		 uint64_t secret)
+{
+	unsigned hash =
+		(unsigned)hash_keyed(secret, &run->addr, sizeof run->addr);
+	struct kin *at;
+
+	HASH_FIND_BYHASHVALUE(hh, l->latest, &run->addr, sizeof run->addr, hash,
+			      at);
+	k->run = run;
+	for (int i = 0; i < STEPS_MAX && at != NULL &&
+			at->run->incarnation > run->incarnation;
+	     i++) {
+		k->later = at;
+		at = at->earlier;
+	}
+	if (k->later != NULL) {
+		k->later->earlier = k;
+	} else {
+		add_latest(l, k, hash);
+		if (k->hh.tbl == NULL)
+			return false;
+		remove_latest(l, at);
+	}
+	k->earlier = at;
+	if (at != NULL)
+		at->later = k;
+	return true;
+}
+
+/* Without memory, later runs will not find the earlier ones. */
+void lineage_remove(struct lineage *l, struct kin *k)
+{
+	if (k->earlier != NULL)
+		k->earlier->later = k->later;
+	if (k->later != NULL)
+		k->later->earlier = k->earlier;
+	if (k->hh.tbl != NULL && k->earlier != NULL)
+		add_latest(l, k->earlier, k->hh.hashv);
+	remove_latest(l, k);
+}

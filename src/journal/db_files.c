@@ -1,0 +1,158 @@
+/* The names of the journal's files. A damaged file stays in place until its
+ * successor is complete, so that no crash or full disk in between loses the
+ * rows that were salvaged:
+ *
+ *   messages.db.new     the successor, while it is being written
+ *   messages.db.ready   the same, complete; any start installs it */
+#include "journal/db_impl.h"
+
+#include "io/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define RESERVE_MAX (UINT64_C(16) << 20) /* for the log, and other programs */
+#define RESERVE_MIN (UINT64_C(512) << 10)
+
+struct name {
+	char s[DB_PATH_MAX + 32];
+};
+
+static struct name with_suffix(const char *path, const char *suffix)
+{
+	struct name name;
+
+	snprintf(name.s, sizeof name.s, "%.*s%s", DB_PATH_MAX, path, suffix);
+	return name;
+}
+
+static enum err fail_with_errno(struct db *d)
+{
+	return db_fail(d, ERR_SYSTEM, strerror(errno));
+}
+
+/* Returns whether the file is the same, and has not shrunk below `kept`. */
+static bool follow_file(const char *path, struct file_mark *mark, off_t kept)
+{
+	struct file_mark before = *mark;
+	struct stat st;
+
+	*mark = (struct file_mark){ 0 };
+	if (stat(path, &st) == 0)
+		*mark = (struct file_mark){ st.st_ino, st.st_size };
+	return before.inode == 0 ||
+	       (mark->inode == before.inode &&
+		(mark->size >= before.size || mark->size == kept));
+}
+
+enum err db_watch_files(struct db *d)
+{
+	bool file = follow_file(d->in_use, &d->file, -1);
+	bool log = follow_file(with_suffix(d->in_use, "-wal").s, &d->log,
+			       DB_LOG_KEPT);
+
+	if (file && log)
+		return ERR_OK;
+	d->lost_writes = true;
+	return db_fail(d, ERR_SYSTEM,
+		       file ? "its -wal file was removed or truncated"
+			    : "the file was removed or replaced");
+}
+
+bool db_has_room(const struct db *d, uint64_t bytes)
+{
+	struct statvfs disk;
+
+	bytes += RESERVE_MIN + (bytes < RESERVE_MAX ? bytes : RESERVE_MAX);
+	return statvfs((*d->config)->peer.state_dir, &disk) != 0 ||
+	       disk.f_blocks == 0 ||
+	       (uint64_t)disk.f_bavail * disk.f_frsize >= bytes;
+}
+
+static bool sync_directory(const struct db *d)
+{
+	int fd = open((*d->config)->peer.state_dir,
+		      O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool good = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
+
+	files_close(fd);
+	return good;
+}
+
+static bool move(const char *from, const char *to)
+{
+	return rename(from, to) == 0 || errno == ENOENT;
+}
+
+/* The log goes first: SQLite would delete one that it finds without its file.
+ */
+enum err db_rename_aside(struct db *d, const char *label, struct buf *name)
+{
+	struct name aside;
+	unsigned number = 0;
+	char suffix[24];
+
+	do {
+		snprintf(suffix, sizeof suffix, ".%s-%u", label, ++number);
+		aside = with_suffix(d->path, suffix);
+	} while (access(aside.s, F_OK) == 0);
+	d->file = d->log = (struct file_mark){ 0 };
+	if (!move(with_suffix(d->path, "-wal").s,
+		  with_suffix(aside.s, "-wal").s) ||
+	    !move(d->path, aside.s))
+		return fail_with_errno(d);
+	buf_str(name, strrchr(aside.s, '/') + 1);
+	return ERR_OK;
+}
+
+void db_discard_successor(struct db *d)
+{
+	(void)unlink(with_suffix(d->path, ".new").s);
+	(void)unlink(with_suffix(d->path, ".new-wal").s);
+	d->file = d->log = (struct file_mark){ 0 };
+}
+
+enum err db_begin_successor(struct db *d, uint64_t bytes)
+{
+	db_discard_successor(d);
+	if (!db_has_room(d, bytes + bytes / 4))
+		return db_fail(d, ERR_SYSTEM,
+			       "the file is damaged, and the disk is too full "
+			       "for a new one");
+	snprintf(d->in_use, sizeof d->in_use, "%.*s.new", DB_PATH_MAX - 8,
+		 d->path);
+	return ERR_OK;
+}
+
+enum err db_seal_successor(struct db *d)
+{
+	if (rename(with_suffix(d->path, ".new").s,
+		   with_suffix(d->path, ".ready").s) != 0 ||
+	    !sync_directory(d))
+		return fail_with_errno(d);
+	db_discard_successor(d);
+	return ERR_OK;
+}
+
+/* A power loss can leave a log with a hole, which is not worth keeping. */
+enum err db_finish_succession(struct db *d, struct buf *aside)
+{
+	struct name ready = with_suffix(d->path, ".ready");
+
+	if (access(ready.s, F_OK) != 0)
+		return ERR_OK;
+	if (!d->only_log_damaged && access(d->path, F_OK) == 0 &&
+	    db_rename_aside(d, "damaged", aside) != ERR_OK)
+		return ERR_SYSTEM;
+	if ((unlink(with_suffix(d->path, "-wal").s) != 0 && errno != ENOENT) ||
+	    !sync_directory(d) || rename(ready.s, d->path) != 0 ||
+	    !sync_directory(d))
+		return fail_with_errno(d);
+	d->only_log_damaged = false;
+	return ERR_OK;
+}
