@@ -1,6 +1,7 @@
 /* Throws the wall clock of a process, and no other clock: preloaded, it adds to
  * CLOCK_REALTIME the seconds that stand in the file named by CLOCK_SHIM (a
- * mapped int64_t, so a test can throw it while the process runs). */
+ * mapped int64_t, so a test can throw it while the process runs). If a second
+ * number there is not 0, the clock stands still at that time. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdint.h>
@@ -19,7 +20,8 @@ __attribute__((constructor)) static void map_offset(void)
 	void *p = MAP_FAILED;
 
 	if (fd >= 0) {
-		p = mmap(NULL, sizeof *offset, PROT_READ, MAP_SHARED, fd, 0);
+		p = mmap(NULL, 2 * sizeof *offset, PROT_READ, MAP_SHARED, fd,
+			 0);
 		close(fd);
 	}
 	if (p != MAP_FAILED)
@@ -32,5 +34,7 @@ int clock_gettime(clockid_t id, struct timespec *t)
 
 	if (e == 0 && id == CLOCK_REALTIME && offset != NULL)
 		t->tv_sec += *offset;
+	if (e == 0 && id == CLOCK_REALTIME && offset != NULL && offset[1] != 0)
+		*t = (struct timespec){ .tv_sec = (time_t)offset[1] };
 	return e;
 }

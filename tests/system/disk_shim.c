@@ -2,6 +2,11 @@
  * directory control it while the process runs:
  *
  *   disk.errno      writes and syncs fail; its size is the error number
+ *   disk.CALL       read, write, sync, truncate or rename fails with EIO: once
+ *                   if the file is empty, otherwise until it is removed. Each
+ *                   failure creates disk.failed. With disk.volatile, a failed
+ *                   sync loses its writes, as on Linux
+ *   disk.sector     reads of the file fail at the offset that is its size
  *   disk.stall      writes and syncs wait until it is removed
  *   disk.volatile   FILE.undo records the bytes that were overwritten since the
  *                   last sync of FILE, so that a test can put them back */
@@ -19,6 +24,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #define SUFFIX ".undo"
@@ -42,6 +48,18 @@ static bool undo_path(int fd, char path[PATH_MAX])
 	return strstr(path, "/messages.db") != NULL;
 }
 
+static bool call_fails(const char *control)
+{
+	struct stat fault;
+
+	if (stat(control, &fault) != 0 ||
+	    (fault.st_size == 0 && unlink(control) != 0))
+		return false;
+	close(open("disk.failed", O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+	errno = EIO;
+	return true;
+}
+
 static bool disk_fails(void)
 {
 	struct stat fault;
@@ -52,6 +70,11 @@ static bool disk_fails(void)
 		return false;
 	errno = (int)fault.st_size;
 	return true;
+}
+
+static ssize_t read_at(int fd, void *buf, size_t n, off64_t offset)
+{
+	return preadv64(fd, &(struct iovec){ buf, n }, 1, offset);
 }
 
 static void record_undo(const char *path, int fd, size_t n, off64_t offset)
@@ -65,11 +88,82 @@ static void record_undo(const char *path, int fd, size_t n, off64_t offset)
 	r->file_size = file.st_size;
 	r->offset = offset;
 	r->length = (int64_t)n;
-	if (pread64(fd, r->bytes, n, offset) < 0 ||
+	if (read_at(fd, r->bytes, n, offset) < 0 ||
 	    write(undo, r, sizeof *r + n) < 0)
 		abort();
 	free(r);
 	close(undo);
+}
+
+/* Undoes the records of the file `undo`, the last one first. */
+static void undo_writes(int undo, int fd)
+{
+	struct undo_record r;
+	char *bytes;
+
+	if (read(undo, &r, sizeof r) != (ssize_t)sizeof r)
+		return;
+	bytes = malloc((size_t)r.length);
+	if (bytes == NULL || read(undo, bytes, (size_t)r.length) != r.length)
+		abort();
+	undo_writes(undo, fd);
+	if (pwrite(fd, bytes, (size_t)r.length, (off_t)r.offset) < 0)
+		abort();
+	free(bytes);
+}
+
+static int fail_sync(const char *path, int fd)
+{
+	int undo = open(path, O_RDONLY | O_CLOEXEC);
+
+	if (undo >= 0) {
+		undo_writes(undo, fd);
+		close(undo);
+		unlink(path);
+	}
+	errno = EIO;
+	return -1;
+}
+
+static bool is_bad_sector(const char *path, size_t n, off64_t offset)
+{
+	struct stat bad;
+
+	errno = EIO;
+	return strstr(path, "/messages.db" SUFFIX) != NULL &&
+	       stat("disk.sector", &bad) == 0 && offset <= bad.st_size &&
+	       bad.st_size < offset + (off64_t)n;
+}
+
+ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
+{
+	char path[PATH_MAX];
+
+	if (undo_path(fd, path) &&
+	    (call_fails("disk.read") || is_bad_sector(path, nbytes, offset)))
+		return -1;
+	return read_at(fd, buf, nbytes, offset);
+}
+
+ssize_t pread64(int fd, void *buf, size_t nbytes, off64_t offset)
+{
+	return pread(fd, buf, nbytes, (off_t)offset);
+}
+
+int ftruncate64(int fd, off64_t length)
+{
+	char path[PATH_MAX];
+
+	if (undo_path(fd, path) && call_fails("disk.truncate"))
+		return -1;
+	return ftruncate(fd, (off_t)length);
+}
+
+int rename(const char *old, const char *new)
+{
+	if (strstr(old, "/messages.db") != NULL && call_fails("disk.rename"))
+		return -1;
+	return renameat(AT_FDCWD, old, AT_FDCWD, new);
 }
 
 ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
@@ -77,7 +171,7 @@ ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
 	char path[PATH_MAX];
 
 	if (undo_path(fd, path)) {
-		if (disk_fails())
+		if (disk_fails() || call_fails("disk.write"))
 			return -1;
 		if (access("disk.volatile", F_OK) == 0)
 			record_undo(path, fd, n, offset);
@@ -90,6 +184,8 @@ int fsync(int fd)
 	char path[PATH_MAX];
 	bool is_journal = undo_path(fd, path);
 
+	if (is_journal && call_fails("disk.sync"))
+		return fail_sync(path, fd);
 	if ((is_journal && disk_fails()) || syscall(SYS_fsync, fd) != 0)
 		return -1;
 	if (is_journal)

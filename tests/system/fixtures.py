@@ -8,6 +8,7 @@ import signal
 import struct
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -115,13 +116,15 @@ def names(tmp_path):
 
 @pytest.fixture
 def clock(tmp_path):
-    """clock(seconds) throws the wall clock of all that were started with clock.env."""
+    """clock(seconds) throws the wall clock of all that were started with clock.env.
+    clock.freeze(seconds) stops it so far from now."""
     library, offset = preloaded("clock_shim", tmp_path), tmp_path / "offset"
-    offset.write_bytes(struct.pack("q", 0))
+    offset.write_bytes(struct.pack("qq", 0, 0))
 
-    def throw(seconds):
+    def throw(seconds, frozen=0):
         with open(offset, "r+b") as f:
-            f.write(struct.pack("q", int(seconds)))
+            f.write(struct.pack("qq", int(seconds), int(frozen)))
+    throw.freeze = lambda seconds: throw(0, time.time() + seconds)
     throw.env = {**library, "CLOCK_SHIM": str(offset)}
     return throw
 

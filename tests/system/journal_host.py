@@ -52,9 +52,9 @@ class JournalHost(LocalHost):
     def run(self, *options, **how):
         return self.net.run(*self.prefix, PEER, *options, timeout=100, **how)
 
-    def send(self, lines, status=0):
+    def send(self, lines, status=0, wait=1):
         """Publishes through the daemon, checks the exit status and returns stderr."""
-        done = self.run("--send", "--wait", str(1 if status else 30 * SLOW),
+        done = self.run("--send", "--wait", str(wait if status else 30 * SLOW),
                         input="".join(f"{line}\n" for line in lines).encode())
         assert done.returncode == status, done.stderr
         return done.stderr.decode()
@@ -91,7 +91,7 @@ class JournalHost(LocalHost):
         try:
             yield
         finally:
-            path.unlink()
+            path.unlink(missing_ok=True)
 
     def lose_power(self, survives=lambda: False):
         """Kills the daemon and undoes unsynced writes. Returns how many."""

@@ -183,3 +183,64 @@ LEDGER_TEST(hole_inside_history_is_a_gap_when_ordered)
 	ledger.held_max = ORDERED;
 	check("<a1 a2 a4 <a3", "-a1 a2 <a3 a4");
 }
+
+static void order_runs(void)
+{
+	ledger.held_max = ORDERED;
+	ledger.runs_max = 9;
+}
+
+LEDGER_TEST(runs_at_one_address_are_delivered_oldest_first)
+{
+	order_runs();
+	check(">A1-2 >a1-3 B1 A1-2 b1 a1-2", "b1 a1-2");
+	check("a3", "a3 A1-2 B1");
+	check("B2", "B2");
+	assert_null(ledger.with_holes);
+}
+
+LEDGER_TEST(later_run_follows_the_gap_of_an_earlier_one)
+{
+	struct range hole;
+
+	order_runs();
+	check(">a1-3 a1 A1 !A2 A3", "a1");
+	assert_int_equal(ledger_holes(&ledger, 0, &hole, 1), 0);
+	assert_int_equal(ledger_holes(&ledger, 1000, &hole, 1), 1);
+	assert_true(hole.first == 2 && hole.last == 3);
+	check("!a2-3", "!a2-3 A1 !A2 A3");
+}
+
+LEDGER_TEST(later_run_waits_for_messages_that_are_held_back)
+{
+	order_runs();
+	check("a2 A1", "");
+	check("a1", "a1 a2 A1");
+}
+
+LEDGER_TEST(limit_gives_up_only_runs_that_hold_up_messages)
+{
+	order_runs();
+	check(">a1-2 >b1 A1", "");
+	assert_true(ledger_limit(&ledger, 0));
+	assert_transcript("!a1-2 A1");
+}
+
+LEDGER_TEST(expectations_end_when_the_source_may_have_forgotten_them)
+{
+	order_runs();
+	check(">a1-2 A1 current", "");
+	check("behind current", "A1");
+}
+
+LEDGER_TEST(forgotten_run_releases_its_successor)
+{
+	ledger.held_max = ORDERED;
+	check(">a1 A1 b1", "!a1 A1 b1");
+}
+
+LEDGER_TEST(unordered_consumer_ignores_expectations)
+{
+	check(">a1-2 A1 a1", "A1 a1");
+	assert_null(ledger.with_holes);
+}

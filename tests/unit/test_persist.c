@@ -166,6 +166,80 @@ TEST(unacknowledged_messages_outlast_a_smaller_store_and_max_age)
 	finish(f);
 }
 
+static struct fixture *with_expired_messages(void)
+{
+	struct fixture *f = with_store_of(9);
+
+	play(f, "0 sends a1-2");
+	save(f);
+	restart(f, f->config.store.max_age_ms + 1);
+	assert_int_equal(stats(f).store_messages, 0);
+	return f;
+}
+
+TEST(expired_messages_are_fetched_again_without_a_gap)
+{
+	struct fixture *f = with_expired_messages();
+
+	play(f, "pass 1000");
+	read_since(f, START_MS);
+	assert_transcript("");
+	link_with_ages(f, 0);
+	play(f, "0 holds a1-2; ask 0 a1-2; 0 sends a1-2 recovery together");
+	read_since(f, START_MS);
+	assert_transcript("a1-2");
+	finish(f);
+}
+
+TEST(expired_messages_become_a_gap_until_a_neighbor_offers_them)
+{
+	struct fixture *f = with_expired_messages();
+
+	play(f, "pass 2600");
+	read_since(f, START_MS);
+	assert_transcript("!a1-2");
+	save(f);
+	restart(f, 10);
+	link_with_ages(f, 0);
+	play(f, "0 holds a1-2; ask 0 a1-2");
+	finish(f);
+}
+
+TEST(unproven_downtime_is_left_out_of_the_ages_that_are_sent)
+{
+	struct fixture *f = with_store_of(9);
+	struct downtimes down = { 0 };
+	const struct ages_list *ages = NULL;
+
+	play(f, "0 sends a1; pass 500");
+	save(f);
+	downtimes_add(&down, (struct downtime){ f->now, f->now + 90000, 0 });
+	restart(f, 90000);
+	restore(f, (struct ev_restore){ .downtimes = &down });
+	link_with_ages(f, 0);
+	for (size_t i = 0; i < f->fx.n; i++)
+		if (f->fx.v[i].say.type == MSG_HAVE && ages == NULL)
+			ages = &f->fx.v[i].say.have.ages;
+	assert_non_null(ages);
+	assert_int_equal(ages->v[0].stamps[0].ms, 500);
+	finish(f);
+}
+
+TEST(everything_is_written_again_and_evicted_rows_are_still_dropped)
+{
+	struct fixture *f = with_store_of(2);
+
+	play(f, "0 sends a1-2");
+	save(f);
+	drop_row(2);
+	node_mark_unsaved(f->node);
+	play(f, "0 sends a3");
+	save(f);
+	assert_null(disk.rows[1].v.batch);
+	assert_non_null(disk.rows[2].v.batch);
+	finish(f);
+}
+
 TEST(earlier_run_is_pushed_until_a_keeper_answers)
 {
 	struct fixture *f = with_store_of(9);

@@ -4,6 +4,7 @@
  *   a1-4 b2     messages             !a1    a gap that is owed
  *   -a1         skipped              <a1    a gap in the history
  *   +a1 /a1     own, not own         ?a1    a gap of unknown age
+ *   >a1-4       expected before later runs; A to H follow a at its address
  *   behind current missed            !a1*   evicted before it was read
  */
 #ifndef TRANSCRIPT_H
@@ -22,7 +23,8 @@ static const struct notation {
 	{ "missed", .kind = SUB_MISSED }, { "-", .kind = SUB_SKIPPED },
 	{ "+", .kind = SUB_OWN },         { "/", .kind = SUB_NOT_OWN },
 	{ "!", SUB_GAP, CLAIM_OWED },     { "<", SUB_GAP, CLAIM_HISTORY },
-	{ "?", SUB_GAP, CLAIM_UNKNOWN },  { "", .kind = SUB_MESSAGES },
+	{ "?", SUB_GAP, CLAIM_UNKNOWN },  { ">", .kind = SUB_EXPECTED },
+	{ "", .kind = SUB_MESSAGES },
 };
 
 /* Not on the heap, so that it also works while allocations fail. */
@@ -42,7 +44,11 @@ static inline void transcribe(void *ctx, const struct sub_event *e)
 		n++;
 	if (strlen(n->prefix) <= 1) {
 		int run = e->range.run.addr.port - other_run(1).addr.port;
+		uint64_t later =
+			e->range.run.incarnation - other_run(1).incarnation;
 
+		if (run == 0 && later > 0)
+			run = 'A' - 'a' + (int)later - 1;
 		snprintf(range, sizeof range, "%c%d-%d",
 			 run < 8 ? 'a' + run : 'm', (int)e->range.first,
 			 (int)e->range.last);
@@ -70,7 +76,10 @@ static inline struct sub_event parse_event(const char **text)
 	*text += strlen(n->prefix);
 	e = (struct sub_event){ n->kind, n->claim, .period.to_ms = INT64_MIN };
 	if (strlen(n->prefix) <= 1) {
-		e.range.run = other_run((unsigned)(**text - 'a' + 1));
+		e.range.run = other_run(
+			**text < 'a' ? 1 : (unsigned)(**text - 'a' + 1));
+		e.range.run.incarnation +=
+			**text < 'a' ? (unsigned)(**text - 'A' + 1) : 0;
 		e.range.first = e.range.last = strtoull(*text + 1, &end, 10);
 		if (*end == '-')
 			e.range.last = strtoull(end + 1, &end, 10);

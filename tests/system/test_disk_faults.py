@@ -1,0 +1,188 @@
+"""No fault of the disk loses an acknowledged message, and the daemon reports each truthfully."""
+
+import contextlib
+import os
+import random
+import shutil
+import sqlite3
+
+import pytest
+from journal_host import QUEUED, cut_off, numbered, single
+from net import wait_until
+
+BLOCK, PAGE = 4096, 16384
+
+
+def bulk(count, size=60000):
+    return [text.ljust(size, ".") for text in numbered("bulk", count)]
+
+
+def overwrite(path, offset, data=bytes(BLOCK)):
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        file.write(data)
+
+
+def set_aside(host):
+    return sorted(path.name for path in host.journal.parent.glob("messages.db.*-[0-9]"))
+
+
+def check_report(host, working):
+    host.wait_status(journal_up=int(working))
+    assert (host.status()["journal"] == "ok") == working
+    finding, = host.diagnosis()
+    assert ("memory only" not in finding["text"]) == working
+
+
+def try_to_send(host, lines, wait):
+    """Returns the lines if they were acknowledged."""
+    done = host.run("--send", "--wait", str(wait),
+                    input="".join(f"{line}\n" for line in lines).encode())
+    assert done.returncode in (0, 69), done.stderr
+    return [] if done.returncode else lines
+
+
+def provoke(host, call, running, wait):
+    """Makes the daemon use that call, and returns what it acknowledged meanwhile."""
+    if call == "rename":
+        overwrite(host.journal, 0)
+        if running:
+            os.truncate(f"{host.journal}-wal", 0)
+    if not running:
+        host.up()
+    # Only a checkpoint reads and truncates while the daemon runs.
+    needs_checkpoint = running and call in ("read", "truncate")
+    return try_to_send(host, bulk(220) if needs_checkpoint else ["meanwhile"], wait)
+
+
+@pytest.mark.parametrize("running", [False, True], ids=["at the start", "while running"])
+@pytest.mark.parametrize("lasting", [False, True], ids=["once", "for a while"])
+@pytest.mark.parametrize("call", ["read", "write", "sync", "truncate", "rename"])
+def test_a_failing_call(net, call, lasting, running):
+    host, _ = cut_off(net, faulty_disk=True)
+    acknowledged = numbered("before", 20)
+    assert QUEUED in host.send(acknowledged)
+    if not running and call == "rename":
+        host.down()  # which empties the log, so that the damage counts
+    elif not running:
+        host.process.kill()
+    with host.disk("volatile"):
+        with host.disk(call, lasting):
+            acknowledged += provoke(host, call, running, wait=2 if lasting else 30)
+            wait_until((host.directory / "disk.failed").exists, 30, "the call fails")
+            if lasting:
+                check_report(host, working=False)
+                host.send(["refused"], status=69)
+                check_report(host, working=False)
+        check_report(host, working=True)
+        host.send(["after"])
+        host.lose_power()
+    assert set(host.up().texts()) >= {*acknowledged, "after"}
+    check_report(host, working=True)
+    assert set_aside(host) == ["messages.db.damaged-1"] * (call == "rename")
+
+
+def test_a_single_machine_does_not_acknowledge_without_its_journal(net):
+    host = single(net, faulty_disk=True)
+    host.send(["before"])
+    with host.disk("write", 1):
+        assert "1 line unconfirmed" in host.send(["doubtful"], status=69)
+        waiting = host.pipeline("--send", "--wait", "60", "patient")
+        host.wait_status(store_messages=3)
+        assert waiting.running()
+    assert waiting.wait() == 0
+    host.process.kill()
+    host.up().expect(["before", "doubtful", "patient"])
+
+
+@pytest.mark.parametrize("failing", [False, True], ids=["open", "closed"])
+@pytest.mark.parametrize("name", ["messages.db", "messages.db-wal"])
+@pytest.mark.parametrize("harm", [os.unlink, lambda path: os.truncate(path, 0)],
+                         ids=["removed", "truncated"])
+def test_a_file_that_is_cleared_away_is_written_again(net, harm, name, failing):
+    host = single(net, faulty_disk=True)
+    host.send(["before"])
+    with host.disk("write", 1) if failing else contextlib.nullcontext():
+        if failing:
+            host.send(["doubtful"], status=69)
+        harm(host.journal.with_name(name))
+    host.send(["after"])
+    host.process.kill()
+    host.up().expect(["before", *["doubtful"] * failing, "after"])
+
+
+def fill(host, count):
+    """Queues lines of 3 kB, one to a row."""
+    lines = bulk(count, 3000)
+    for line in lines:
+        assert host.run("--to", str(host.port), "send", line).returncode == 0
+    host.send(["last"])
+    return lines + ["last"]
+
+
+@pytest.mark.sanitize
+def test_each_bad_page_costs_only_its_rows(net):
+    host, _ = cut_off(net)
+    lines = fill(host, 12) + bulk(1, 40000)
+    host.send(lines[-1:])
+    host.down()
+    intact = host.journal.read_bytes()
+    chance = random.Random(1)
+    for offset in range(0, len(intact), PAGE):
+        host.journal.write_bytes(intact)
+        page = intact[offset:offset + PAGE]
+        spared = [line for line in lines[:-1] if line[:7].encode() not in page]
+        if b"." * 4000 not in page:
+            spared.append(lines[-1])
+        overwrite(host.journal, offset, chance.choice([bytes(PAGE), chance.randbytes(PAGE)]))
+        host.up().down()
+        assert set(spared) <= set(host.up().texts()) <= set(lines), f"page at {offset}"
+        assert host.status()["unacknowledged"] >= len(spared)
+        check_report(host, working=True)
+        host.down()
+
+
+@pytest.mark.parametrize("offset", [0, 20 * PAGE], ids=["header", "middle"])
+def test_a_bad_block_in_the_log_costs_no_later_rows(net, offset):
+    host, _ = cut_off(net)
+    lines = fill(host, 30)
+    host.process.kill()
+    overwrite(f"{host.journal}-wal", offset)
+    kept = set(host.up().texts())
+    assert kept <= set(lines) and len(kept) >= len(lines) - 5 and "last" in kept
+    wait_until(lambda: host.process.log_has("damaged"))
+
+
+def test_a_damaged_file_stays_until_its_successor_is_complete(net):
+    host, _ = cut_off(net, faulty_disk=True)
+    host.send(["queued"])
+    host.down()
+    overwrite(host.journal, 0)
+    with host.disk("write", 1):
+        check_report(host.up(), working=False)
+        host.process.kill()
+    assert set_aside(host) == []
+    host.up().expect(["queued"])
+
+
+def test_an_interrupted_replacement_is_finished(net):
+    host = single(net)
+    host.send(["kept"])
+    host.down()
+    shutil.copy(host.journal, f"{host.journal}.ready")
+    overwrite(host.journal, 0, bytes(host.journal.stat().st_size))
+    host.up().expect(["kept"])
+    assert set_aside(host) == ["messages.db.damaged-1"]
+
+
+def test_a_smaller_store_shrinks_the_file(net):
+    host = single(net, gossip__store_bytes="32M", log__data="no")
+    host.send(bulk(500))
+    host.restart(gossip__store_bytes="4M")
+    wait_until(lambda: sum(path.stat().st_size for path in host.journal.parent.glob("messages.*"))
+               < 10 << 20, 30, "the files shrink")
+    host.send(["after"])
+    host.wait_status(journal="ok", journal_failures=0)
+    host.down()
+    with contextlib.closing(sqlite3.connect(host.journal)) as db:
+        assert db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
