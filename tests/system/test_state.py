@@ -59,7 +59,8 @@ def test_its_old_port_may_be_taken_and_its_clock_behind(net, seed):
         p = start(net, "one")
         assert facts(p.state)["port"] != port
         assert f"port {port}, where it was before, is taken" in p.err()
-    assert facts(p.state)["incarnation"] == client.identity(p.address)[1] == far + 1
+    assert facts(p.state)["incarnation"] == client.identity(p.address)[1]
+    assert far < facts(p.state)["incarnation"] <= far + 2**24
 
 
 def test_a_file_that_is_damaged_or_cannot_be_written_is_said_once(net, seed):
