@@ -52,7 +52,13 @@ if os.geteuid() != 0:  # these fail with the programs of 0.2.0, too
             "it needs root's right to remount, and a user who owns /etc/passwd",
     }
 
-EXPECTED["0.3.0"] = {}
+EXPECTED["0.3.0"] = {
+    "test_journal_failures.py::test_a_read_only_journal_is_restored_once_it_is_writable":
+        "it expects status 0 for a message that is in the memory of one daemon only",
+}
+for differences in EXPECTED.values():
+    differences["test_state.py::test_its_old_port_may_be_taken_and_its_clock_behind"] = (
+        "it expects the stored incarnation plus 1, which a restored disk would repeat")
 
 
 def pytest_addoption(parser):
