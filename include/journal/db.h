@@ -73,11 +73,13 @@ bool db_is_unreadable(const struct db *d);
  * pages are an error, unless `bad_sectors` is set and they are few. */
 enum err MUST_CHECK db_salvage(struct db *d, bool bad_sectors, db_reader *read,
 			       void *ctx);
+/* After that: false if only the log had a hole, so that the file can stay. */
+bool db_needs_successor(const struct db *d);
 /* Makes db_open create a successor beside the file, if the disk has room for so
  * many bytes of messages. */
 enum err MUST_CHECK db_begin_successor(struct db *d, uint64_t bytes);
-/* Closes the successor, and puts it in the file's place. If the old file is
- * worth keeping, its new name is appended to *aside. */
+/* Closes the successor, and puts it in the file's place. The old file's new
+ * name is appended to *aside. */
 enum err MUST_CHECK db_install_successor(struct db *d, struct buf *aside);
 /* Closes and renames the file to a new name that contains `label`, and appends
  * that to *name. */

@@ -131,6 +131,7 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		overlay_on_bye(s, slot, m->bye.reason);
 		break;
 	case MSG_HAVE:
+		clash_on_ages(s, slot, &m->have.ages);
 		dating_on_have(s, slot, &m->have);
 		announced_on_have(s, slot, &m->have);
 		sync_on_have(s, slot, &m->have.ranges);

@@ -44,7 +44,7 @@ static const char optional_schema[] =
 	"CREATE TABLE IF NOT EXISTS starts (incarnation INTEGER UNIQUE,"
 	" base INTEGER, lost INTEGER);"
 	"CREATE TABLE IF NOT EXISTS context (id INTEGER PRIMARY KEY, keys TEXT,"
-	" boot INTEGER, downtimes TEXT)";
+	" boot INTEGER, downtimes TEXT, network TEXT, seeds TEXT)";
 
 static const char *const statements[STATEMENTS] = {
 	[GET_META] = ("SELECT *, (SELECT time FROM batches ORDER BY id DESC "
@@ -55,7 +55,7 @@ static const char *const statements[STATEMENTS] = {
 	[GET_STARTS] = "SELECT * FROM starts ORDER BY rowid DESC",
 	[PUT_START] = "REPLACE INTO starts VALUES (?,?,?)",
 	[PUT_META] = "REPLACE INTO meta VALUES (?,?,?,?,?,?,?)",
-	[PUT_CONTEXT] = "REPLACE INTO context VALUES (?,?,?,?)",
+	[PUT_CONTEXT] = "REPLACE INTO context VALUES (?,?,?,?,?,?)",
 	[PUT_RUN] = "REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?)",
 	[PUT_BATCH] = "REPLACE INTO batches VALUES (?,?,?,?,?,?,?,?)",
 	[DROP_RUN] = "DELETE FROM runs WHERE origin = ? AND incarnation = ?",
@@ -63,6 +63,11 @@ static const char *const statements[STATEMENTS] = {
 };
 
 /* --- opening --- */
+
+static bool is_successor(const struct db *d)
+{
+	return strcmp(d->in_use, d->path) != 0;
+}
 
 static int on_commit(void *ctx, sqlite3 *handle, const char *name, int pages)
 {
@@ -144,7 +149,7 @@ static int prepare(struct db *d, bool is_new)
 enum err db_open(struct db *d)
 {
 	const char *unloadable = sql_load();
-	bool first = d->id == 0, successor = strcmp(d->in_use, d->path) != 0;
+	bool first = d->id == 0, successor = is_successor(d);
 	bool had_log;
 	struct buf aside = { 0 };
 	int64_t version = 0;
@@ -153,7 +158,7 @@ enum err db_open(struct db *d)
 	if (unloadable != NULL)
 		return db_fail(d, ERR_SYSTEM, unloadable);
 	if (first && !successor)
-		db_discard_successor(d);
+		db_discard_leftovers(d);
 	e = successor ? ERR_OK : db_finish_succession(d, &aside);
 	buf_free(&aside);
 	(void)db_watch_files(d); /* notes lost writes */
@@ -200,7 +205,7 @@ void db_close(struct db *d)
 {
 	d->lost_writes |= db_is_loaded(d) && sync_log(d) != SQLITE_OK;
 	disconnect(d);
-	if (strcmp(d->in_use, d->path) != 0)
+	if (is_successor(d))
 		db_discard_successor(d);
 	memcpy(d->in_use, d->path, sizeof d->path);
 }
@@ -227,7 +232,7 @@ static enum err checkpoint(struct db *d, int mode)
 
 enum err db_tidy(struct db *d)
 {
-	return d->log_pages < LOG_PAGES
+	return d->log_pages < (is_successor(d) ? 1 : LOG_PAGES)
 		       ? ERR_OK
 		       : checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
 }
@@ -286,7 +291,7 @@ static bool has_valid_frames(const struct raw_row *batch)
 static bool insert_row(void *ctx, const struct raw_row *row)
 {
 	static const enum statement tables[RAW_COLUMNS_MAX + 1] = {
-		[4] = PUT_CONTEXT,
+		[6] = PUT_CONTEXT,
 		[7] = PUT_META,
 		[8] = PUT_BATCH,
 		[10] = PUT_RUN
@@ -330,11 +335,22 @@ static enum err copy_rows(struct db *d, bool bad_sectors)
 	if (e != ERR_OK)
 		return db_fail(d, ERR_SYSTEM,
 			       e == ERR_SYSTEM ? strerror(errno) : err_text(e));
-	if (scan.failed_reads > (bad_sectors ? 4 + scan.reads / 100 : 0) ||
-	    (bad_sectors && scan.failed_reads == 0))
+	if (bad_sectors ? scan.failed_reads == 0 ||
+				  scan.failed_reads > 4 + scan.reads / 4
+			: scan.failed_reads > 0)
 		return db_result(d, SQLITE_IOERR_READ);
 	return ERR_OK;
 }
+
+/* Replaces a lost or invalid row of meta, so that the network is still known.
+ */
+static const char restore_meta[] =
+	"DELETE FROM meta WHERE id NOT BETWEEN 1 AND 1 << 53"
+	" OR max(time, skew, forgotten) > 1 << 60"
+	" OR min(time, skew, forgotten) < -1 << 60;"
+	"INSERT OR IGNORE INTO meta SELECT id, network, seeds, keys <> '', 0, "
+	"0, 0"
+	" FROM context";
 
 enum err db_salvage(struct db *d, bool bad_sectors, db_reader *read, void *ctx)
 {
@@ -346,13 +362,14 @@ enum err db_salvage(struct db *d, bool bad_sectors, db_reader *read, void *ctx)
 	db_close(d);
 	e = copy_rows(d, bad_sectors);
 	if (e == ERR_OK && !db_is_loaded(d)) {
-		e = db_read_meta(d);
-		if (e == ERR_SYNTAX && db_exec(d, "DELETE FROM meta") == 0)
+		e = db_result(d, db_exec(d, restore_meta));
+		if (e == ERR_OK)
 			e = db_read_meta(d);
 		if (e == ERR_OK)
 			e = db_load(d, read, ctx);
 	}
 	disconnect(d);
+	d->lost_writes = true;
 	return e == ERR_OK || e == ERR_SYNTAX ? db_fail(d, ERR_OK, reason) : e;
 }
 
@@ -373,6 +390,11 @@ enum err db_set_aside(struct db *d, const char *label, struct buf *name)
 	return db_rename_aside(d, label, name);
 }
 
+bool db_needs_successor(const struct db *d)
+{
+	return !d->only_log_damaged;
+}
+
 bool db_lost_writes(const struct db *d)
 {
 	return d->lost_writes;
@@ -380,7 +402,7 @@ bool db_lost_writes(const struct db *d)
 
 void db_forget_lost_writes(struct db *d)
 {
-	d->lost_writes = false;
+	d->lost_writes = d->only_log_damaged = false;
 }
 
 bool db_is_unreadable(const struct db *d)

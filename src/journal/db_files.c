@@ -16,7 +16,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define RESERVE_MAX (UINT64_C(16) << 20) /* for the log, and other programs */
+#define RESERVE_MAX (UINT64_C(6) << 20) /* for a log, and other programs */
 #define RESERVE_MIN (UINT64_C(512) << 10)
 
 struct name {
@@ -64,14 +64,19 @@ enum err db_watch_files(struct db *d)
 			    : "the file was removed or replaced");
 }
 
+static uint64_t with_reserve(uint64_t bytes)
+{
+	return bytes + RESERVE_MIN +
+	       (bytes < RESERVE_MAX ? bytes : RESERVE_MAX);
+}
+
 bool db_has_room(const struct db *d, uint64_t bytes)
 {
 	struct statvfs disk;
 
-	bytes += RESERVE_MIN + (bytes < RESERVE_MAX ? bytes : RESERVE_MAX);
 	return statvfs((*d->config)->peer.state_dir, &disk) != 0 ||
 	       disk.f_blocks == 0 ||
-	       (uint64_t)disk.f_bavail * disk.f_frsize >= bytes;
+	       (uint64_t)disk.f_bavail * disk.f_frsize >= with_reserve(bytes);
 }
 
 static bool sync_directory(const struct db *d)
@@ -117,13 +122,36 @@ void db_discard_successor(struct db *d)
 	d->file = d->log = (struct file_mark){ 0 };
 }
 
+static int64_t modified_ms(const struct stat *st)
+{
+	return (int64_t)st->st_mtim.tv_sec * 1000 +
+	       st->st_mtim.tv_nsec / 1000000;
+}
+
+/* An older release may have used the directory since. */
+void db_discard_leftovers(struct db *d)
+{
+	struct name ready = with_suffix(d->path, ".ready");
+	struct stat file, successor;
+
+	db_discard_successor(d);
+	if (stat(ready.s, &successor) == 0 && stat(d->path, &file) == 0 &&
+	    modified_ms(&file) > modified_ms(&successor))
+		(void)unlink(ready.s);
+}
+
 enum err db_begin_successor(struct db *d, uint64_t bytes)
 {
 	db_discard_successor(d);
-	if (!db_has_room(d, bytes + bytes / 4))
-		return db_fail(d, ERR_SYSTEM,
-			       "the file is damaged, and the disk is too full "
-			       "for a new one");
+	if (!db_has_room(d, bytes + bytes / 8)) {
+		snprintf(d->error, sizeof d->error,
+			 "the file is damaged, and a new one needs %llu MiB of "
+			 "free space",
+			 (unsigned long long)(with_reserve(bytes + bytes / 8) >>
+					      20) +
+				 1);
+		return ERR_SYSTEM;
+	}
 	snprintf(d->in_use, sizeof d->in_use, "%.*s.new", DB_PATH_MAX - 8,
 		 d->path);
 	return ERR_OK;
@@ -139,20 +167,18 @@ enum err db_seal_successor(struct db *d)
 	return ERR_OK;
 }
 
-/* A power loss can leave a log with a hole, which is not worth keeping. */
 enum err db_finish_succession(struct db *d, struct buf *aside)
 {
 	struct name ready = with_suffix(d->path, ".ready");
 
 	if (access(ready.s, F_OK) != 0)
 		return ERR_OK;
-	if (!d->only_log_damaged && access(d->path, F_OK) == 0 &&
+	if (access(d->path, F_OK) == 0 &&
 	    db_rename_aside(d, "damaged", aside) != ERR_OK)
 		return ERR_SYSTEM;
 	if ((unlink(with_suffix(d->path, "-wal").s) != 0 && errno != ENOENT) ||
 	    !sync_directory(d) || rename(ready.s, d->path) != 0 ||
 	    !sync_directory(d))
 		return fail_with_errno(d);
-	d->only_log_damaged = false;
 	return ERR_OK;
 }

@@ -114,5 +114,7 @@ enum err db_rename_aside(struct db *d, const char *label, struct buf *name);
 /* Makes the closed successor the one to be installed, also after a crash. */
 enum err db_seal_successor(struct db *d);
 void db_discard_successor(struct db *d);
+/* The same at the start; also a finished one that is older than the file. */
+void db_discard_leftovers(struct db *d);
 
 #endif

@@ -208,7 +208,7 @@ static enum err parse_meta(struct db *d, sqlite3_stmt *row)
 	m.skew_ms = db_number(row, 5, &bad);
 	m.unnamed_ms = db_number(row, 6, &bad);
 	m.boot_ms = db_number(row, 9, &bad);
-	m.newest_ms = db_number(row, 11, &bad);
+	m.newest_ms = db_number(row, 13, &bad);
 	if (bad || m.id == 0 || m.id > SEQ_MAX)
 		return db_result(d, SQLITE_CORRUPT);
 	return adopt(d, &m);
@@ -297,6 +297,8 @@ static int put_context(struct db *d)
 	call_text(&c, d->key_ids);
 	call_number(&c, d->offset_ms);
 	call_text(&c, buf_text(&text));
+	call_text(&c, (*d->config)->peer.network);
+	call_text(&c, buf_text(&d->seeds));
 	buf_free(&text);
 	return call_run(&c);
 }

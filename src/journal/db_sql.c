@@ -56,7 +56,9 @@ enum err db_result(struct db *d, int rc)
 	kind = failed_with(d, ENOSPC) || failed_with(d, EDQUOT) ? SQLITE_FULL
 								: rc;
 	(void)db_fail(d, ERR_SYSTEM, sql.errstr(kind));
-	d->unreadable = rc == SQLITE_IOERR_READ || rc == SQLITE_IOERR_CORRUPTFS;
+	/* The read of the header at the opening has no extended code. */
+	d->unreadable = rc == SQLITE_IOERR || rc == SQLITE_IOERR_READ ||
+			rc == SQLITE_IOERR_CORRUPTFS;
 	/* Linux reports a failed write-back once, and does not repeat it. */
 	d->lost_writes |= rc == SQLITE_IOERR_FSYNC;
 	return ERR_SYSTEM;

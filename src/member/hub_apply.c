@@ -367,8 +367,8 @@ static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 static void note_clash_locked(struct hub *h, const struct range *r) NEEDS(h->mu)
 {
 	log_warn(h->me->log, "incarnation",
-		 "%llu was used before, as after a restored snapshot; "
-		 "publishing as %llu",
+		 "%llu or a larger one was used before at this address, as "
+		 "after a restored snapshot; publishing as %llu",
 		 (unsigned long long)r->run.incarnation,
 		 (unsigned long long)node_run(h->node)->incarnation);
 	if (r->first > r->last)

@@ -168,9 +168,9 @@ static enum err catch_up(struct journal *j)
 
 static void log_new_file(struct journal *j, const char *reason, struct buf *old)
 {
-	log_warn(j->me->log, "journal", "%s: %s; %s%s%sstarted a new journal",
-		 db_path(j->db), reason, old->len > 0 ? "moved it to " : "",
-		 buf_said(old), old->len > 0 ? " and " : "");
+	log_warn(j->me->log, "journal",
+		 "%s: %s; moved it to %s and started a new journal",
+		 db_path(j->db), reason, buf_said(old));
 }
 
 static enum err replace_foreign(struct journal *j)
@@ -197,10 +197,10 @@ static enum err replace_damaged(struct journal *j)
 		e = catch_up(j);
 	if (e == ERR_OK)
 		e = db_install_successor(j->db, &name);
-	if (e == ERR_OK) {
+	if (name.len > 0)
 		log_new_file(j, j->damage, &name);
+	if (e == ERR_OK)
 		j->damage[0] = '\0';
-	}
 	buf_free(&name);
 	return e == ERR_OK ? open_and_load(j) : e;
 }
@@ -218,9 +218,15 @@ static enum err salvage(struct journal *j, enum err e)
 		e = db_salvage(j->db, unreadable, restore, j);
 	if (e != ERR_OK && e != ERR_SYNTAX)
 		return e;
-	snprintf(j->damage, sizeof j->damage, "%s", db_error(j->db));
 	db_close(j->db);
-	return ERR_OK;
+	if (db_needs_successor(j->db)) {
+		snprintf(j->damage, sizeof j->damage, "%s", db_error(j->db));
+		return ERR_OK;
+	}
+	log_warn(j->me->log, "journal", "%s: %s; kept the rows that are intact",
+		 db_path(j->db), db_error(j->db));
+	e = open_and_load(j);
+	return e == ERR_OK ? catch_up(j) : e;
 }
 
 /* Logs only the beginning and the end of a failure. */

@@ -40,6 +40,8 @@ def test_boots_from_one_snapshot_with_a_frozen_clock(net, clock, frozen_at):
         host.send(sent[-3:])
         other.expect(sent)
         host.down()
+    ordered = other.ask("--receive", "--ordered", "--count", str(len(sent)))
+    assert [message["data"] for message in ordered] == sent
 
 
 def test_a_queue_under_a_used_identity_is_published_again(net, clock):
@@ -135,6 +137,18 @@ def test_a_journal_needs_a_seed_or_a_key_in_common(net, steps, kept):
         host.restart()
     host.wait_status(journal="ok", store_messages=int(kept))
     assert host.journal.with_suffix(".db.foreign-1").exists() != kept
+
+
+def test_a_journal_whose_description_is_damaged_still_knows_its_network(net):
+    host = keyed_host(net)
+    host.down()
+    with open(host.journal, "r+b") as file:
+        file.seek(16384)
+        file.write(bytes(4096))
+    net.set_up(1)
+    net.set_key(OTHER_KEY)
+    host.set()
+    host.up().wait_status(journal="ok", store_messages=0)
 
 
 def test_a_journal_follows_changes_that_a_seed_has_accepted(net):

@@ -165,12 +165,36 @@ def test_a_damaged_file_stays_until_its_successor_is_complete(net):
     host.up().expect(["queued"])
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("offset", [1, PAGE], ids=["header", "description"])
+def test_a_sector_that_stays_unreadable_is_damage(net, offset):
+    host, _ = cut_off(net, faulty_disk=True)
+    host.send(["queued"])
+    host.down()
+    with host.disk("sector", offset):
+        check_report(host.up(), working=False)
+        wait_until(lambda: set_aside(host), 60, "the file is replaced")
+    host.expect(["queued"])
+
+
+def test_a_successor_that_is_older_than_the_file_is_discarded(net):
+    host = single(net)
+    host.down()
+    shutil.copy(host.journal, host.directory / "earlier")
+    host.up().send(["kept"])
+    host.down()
+    os.utime(shutil.copy(host.directory / "earlier", f"{host.journal}.ready"), (0, 0))
+    host.up().expect(["kept"])
+    assert set_aside(host) == []
+
+
 def test_an_interrupted_replacement_is_finished(net):
     host = single(net)
     host.send(["kept"])
     host.down()
-    shutil.copy(host.journal, f"{host.journal}.ready")
-    overwrite(host.journal, 0, bytes(host.journal.stat().st_size))
+    intact = host.journal.read_bytes()
+    overwrite(host.journal, 0, bytes(len(intact)))
+    host.journal.with_suffix(".db.ready").write_bytes(intact)
     host.up().expect(["kept"])
     assert set_aside(host) == ["messages.db.damaged-1"]
 

@@ -88,6 +88,20 @@ def test_restored_messages_obey_require_signed(net):
     assert message["data"] == "signed" and message["origin_key"]
 
 
+def test_a_neighbor_does_not_acknowledge_what_it_drops_as_unsigned(net):
+    host, other, _ = pair(net)
+    other.restart(security__require_signed="yes")
+    host.wait_status(neighbors=1)
+    assert QUEUED in host.send(["unsigned"])
+    host.restart()
+    host.wait_status(neighbors=1)
+    assert QUEUED in host.send(["too"])
+    assert host.status()["unacknowledged"] == 2
+    other.restart(security__require_signed="no")
+    other.expect(["unsigned", "too"])
+    host.wait_status(unacknowledged=0)
+
+
 def test_messages_older_than_max_age_are_not_restored(net):
     host = single(net)
     for text, restored in (("old", ["old"]), ("new", ["new"])):

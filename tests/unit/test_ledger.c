@@ -211,6 +211,13 @@ LEDGER_TEST(later_run_follows_the_gap_of_an_earlier_one)
 	check("!a2-3", "!a2-3 A1 !A2 A3");
 }
 
+LEDGER_TEST(message_after_its_gap_is_dropped_once_a_later_run_has_begun)
+{
+	order_runs();
+	check("!a1-2 A1", "!a1-2 A1");
+	check("a1-3", "a3");
+}
+
 LEDGER_TEST(later_run_waits_for_messages_that_are_held_back)
 {
 	order_runs();

@@ -67,23 +67,43 @@ static uint64_t complete_to(const struct track *t)
 	return t->done.n > 0 && t->done.v[0].first == 1 ? t->done.v[0].last : 0;
 }
 
+static struct track *predecessor(const struct track *t)
+{
+	return (struct track *)t->kin.earlier;
+}
+
+/* Makes the gaps of the earlier runs at the address final. One that has passed
+ * on a message has done that for those before it. */
+static void close_predecessors(struct track *t)
+{
+	for (bool last = false; !last && (t = predecessor(t)) != NULL;) {
+		last = t->newest > 0;
+		if (complete_to(t) > t->newest)
+			t->newest = complete_to(t);
+	}
+}
+
 /* A message that arrives after its gap is dropped if it would break the order.
  * A gap leaves out the messages that arrived while it waited. */
 static void emit_in_order(struct ledger *l, struct track *t,
 			  const struct sub_event *e)
 {
 	struct span v = { 0, e->range.first - 1 };
-	struct sub_event gap = *e;
+	struct sub_event part = *e;
 
-	if (e->batch != NULL && e->range.first > t->newest) {
+	if (e->batch != NULL && e->range.last > t->newest) {
+		if (t->newest == 0)
+			close_predecessors(t);
+		if (part.range.first <= t->newest)
+			part.range.first = t->newest + 1;
 		t->newest = e->range.last;
-		l->emit(l->ctx, e);
+		l->emit(l->ctx, &part);
 	}
 	while (e->batch == NULL &&
 	       ranges_gap(&t->had, v.last + 1, e->range.last, &v)) {
-		gap.range.first = v.first;
-		gap.range.last = v.last;
-		l->emit(l->ctx, &gap);
+		part.range.first = v.first;
+		part.range.last = v.last;
+		l->emit(l->ctx, &part);
 	}
 }
 
@@ -323,7 +343,7 @@ static struct track *add_track(struct ledger *l, const struct identity *run,
 		return NULL;
 	}
 	recall(l, t);
-	t->waits = holds_up_successor((struct track *)t->kin.earlier);
+	t->waits = holds_up_successor(predecessor(t));
 	return t;
 }
 

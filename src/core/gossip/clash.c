@@ -1,56 +1,113 @@
-/* Detects that an earlier process published under this run's identity (R24).
- * That happens when a disk is restored and the clock repeats itself, or when a
- * virtual machine resumes twice from one snapshot. All peers would drop the new
- * messages as duplicates. */
+/* Detects that an earlier process used this run's identity, or a later one at
+ * its address (R24). That happens when a disk is restored and the clock repeats
+ * itself, or when a virtual machine resumes twice from one snapshot. All peers
+ * would drop the new messages as duplicates, or order them before older ones.
+ */
 #include "core/gossip/gossip.h"
 
 #define SLACK_MS 100
-#define DRIFT 500 /* two clocks differ by at most one part in so many */
+#define EARLY_MS                                                     \
+	2000 /* after the first link, clocks cannot have drifted far \
+	      */
+#define INCARNATION_MAX (SEQ_MAX / 4)
 
-/* Returns the highest seq after `floor` that the neighbor knew before this
- * process published it, or 0. */
-static uint64_t last_foreign(const struct step *s, const struct origin *own,
-			     const struct run_ages *a, uint64_t floor)
-{
-	for (size_t i = a->n; i-- > 0 && a->stamps[i].seq > floor;) {
-		struct stamp m = a->stamps[i];
-		const struct stored *e =
-			own != NULL ? store_find(own, m.seq) : NULL;
-
-		if (m.seq > s->n->stats.published ||
-		    (e != NULL &&
-		     s->now - e->came.at_ms + SLACK_MS < m.ms - m.ms / DRIFT))
-			return m.seq;
-	}
-	return 0;
-}
-
-static void rename_run(struct step *s, struct origin *own)
+/* Continues under an incarnation beyond `used`, and has the messages `again`
+ * published once more. */
+static void rename_run(struct step *s, uint64_t used, struct span again)
 {
 	struct identity next = *own_run(s->n);
+	struct origin *own = origins_find(&s->g->origins, &next);
 
+	effects_add(s->out, EF_RENAMED)->lost =
+		(struct range){ next, again.first, again.last };
 	if (own != NULL)
 		own->pinned = false;
+	next.incarnation = used;
 	do
 		next.incarnation += 1 + rng_below(&s->n->rng, INCARNATION_STEP);
 	while (origins_find(&s->g->origins, &next) != NULL);
 	s->n->run = next;
 	s->g->resent_to = s->n->stats.published;
+	s->g->suspects.last = 0;
 }
 
-/* Before the first links, `taken` proves nothing: a single machine sets it. */
-bool clash_check(struct step *s, const struct run_ages *a)
+/* Returns the highest seq from `first` on that the neighbor seems to have known
+ * before this process published it, or 0. */
+static uint64_t last_suspect(const struct step *s, const struct run_ages *a,
+			     uint64_t first, int64_t slack_ms)
 {
-	struct origin *own = origins_find(&s->g->origins, &a->run);
-	uint64_t floor = s->now < s->g->history_ms ? 0 : s->g->taken;
-	uint64_t last = last_foreign(s, own, a, floor);
-	uint64_t published = s->n->stats.published;
+	const struct origin *own = origins_find(&s->g->origins, &a->run);
 
-	if (last == 0)
-		return false;
-	effects_add(s->out, EF_RENAMED)->lost =
-		(struct range){ a->run, floor + 1,
-				last < published ? last : published };
-	rename_run(s, own);
-	return true;
+	for (size_t i = a->n; own != NULL && i-- > 0;) {
+		struct stamp m = a->stamps[i];
+		const struct stored *e = store_find(own, m.seq);
+
+		if (m.seq >= first && e != NULL &&
+		    s->now - e->came.at_ms + slack_ms < m.ms)
+			return m.seq;
+	}
+	return 0;
+}
+
+/* Asks for the neighbor's copy of the last suspect, since a wrong clock or a
+ * paused machine has the same signs. */
+static void ask_for_proof(struct step *s, uint8_t slot, struct span suspects)
+{
+	struct range *v = effects_room(s->out, sizeof *v);
+
+	if (v == NULL)
+		return;
+	*v = (struct range){ *own_run(s->n), suspects.last, suspects.last };
+	say(s, link_bit(slot), MSG_GET_DATA)->get_data.ranges =
+		(struct range_list){ v, 1 };
+	s->g->links[slot].asked_ms = s->now;
+	s->g->suspects = suspects;
+}
+
+/* At the first links, `taken` proves nothing: a single machine sets it. */
+static void check_own(struct step *s, uint8_t slot, const struct run_ages *a,
+		      uint64_t used)
+{
+	int64_t linked_ms = s->now - s->g->missed.begun_ms;
+	/* A neighbor that has left may return with wrong ages. */
+	bool early = linked_ms < EARLY_MS && s->g->settling.keep_until_ms == 0;
+	struct span v = { s->now < s->g->history_ms ? 1 : s->g->taken + 1,
+			  s->n->stats.published };
+	bool certain = a->stamps[a->n - 1].seq > v.last;
+
+	if (!certain)
+		v.last = last_suspect(s, a, v.first,
+				      SLACK_MS + (early ? linked_ms : 0));
+	if (certain || (early && v.last > 0))
+		rename_run(s, used, v);
+	else if (v.last > 0)
+		ask_for_proof(s, slot, v);
+}
+
+void clash_on_ages(struct step *s, uint8_t slot, const struct ages_list *list)
+{
+	const struct identity own = *own_run(s->n);
+	const struct run_ages *same = NULL;
+	uint64_t used = own.incarnation;
+
+	for (size_t i = 0; i < list->n; i++) {
+		const struct run_ages *a = &list->v[i];
+
+		if (!addr_equal(&a->run.addr, &own.addr))
+			continue;
+		if (a->run.incarnation == own.incarnation)
+			same = a;
+		if (a->run.incarnation < INCARNATION_MAX)
+			used = larger(used, a->run.incarnation);
+	}
+	if (same != NULL)
+		check_own(s, slot, same, used);
+	else if (used > own.incarnation && s->n->stats.published == 0)
+		rename_run(s, used, (struct span){ 1, 0 });
+}
+
+void clash_on_conflict(struct step *s, const struct origin *r, uint64_t seq)
+{
+	if (r->pinned && seq == s->g->suspects.last)
+		rename_run(s, r->id.incarnation, s->g->suspects);
 }

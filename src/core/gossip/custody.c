@@ -26,7 +26,7 @@ void custody_forget(struct step *s, struct origin *r)
 /* The ages must go first, or the messages would look new. */
 static link_set choose_link(const struct step *s, uint8_t *slot)
 {
-	link_set usable = tree_usable(s) & links_keepers(s->n);
+	link_set usable = tree_usable(s) & links_witnesses(s->n);
 
 	for (*slot = 0; *slot < LINK_SLOTS; ++*slot)
 		if ((usable & link_bit(*slot)) != 0 &&

@@ -190,11 +190,10 @@ void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 		const struct run_ages *a = &m->ages.v[i];
 		bool displaces = origins_find(o, &a->run) == NULL &&
 				 origins_count(o) >= o->max;
-		struct origin *r = NULL;
+		struct origin *r = identity_equal(&a->run, own_run(s->n))
+					   ? NULL
+					   : record_for(s, a);
 
-		if (!identity_equal(&a->run, own_run(s->n)) ||
-		    clash_check(s, a))
-			r = record_for(s, a);
 		if (r != NULL && !displaces)
 			add_predecessor(s, &relay, r);
 		if (r != NULL && merge(s, r, a) && !displaces)

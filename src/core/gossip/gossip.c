@@ -212,6 +212,7 @@ static void on_covered(struct step *s, struct origin *r, uint8_t slot,
 	if (!cut_to_copies(r, v)) {
 		v->last = v->first;
 		s->n->stats.conflicts++;
+		clash_on_conflict(s, r, v->first);
 		return;
 	}
 	s->n->stats.duplicates += slice_count(v);

@@ -172,6 +172,7 @@ struct gossip {
 	unsigned finding; /* so many of them are used */
 	uint64_t taken; /* own seqs up to here are known to be with others */
 	uint64_t resent_to; /* own seqs up to here were sent once more */
+	struct span suspects; /* own seqs that clash.c has asked about */
 	bool syncing;
 	bool single;       /* see EV_SINGLE */
 	int64_t probe_ms;  /* when to look for a relay again; NEVER_MS */
@@ -262,9 +263,10 @@ void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
 
 /* --- clash.c: an identity that was used before (R24) --------------------- */
 
-/* Checks a neighbor's ages of the own run. If they describe messages that this
- * process did not publish, it renames the run and returns true. */
-bool clash_check(struct step *s, const struct run_ages *a);
+/* Renames the own run if a neighbor's ages show that its identity is used. */
+void clash_on_ages(struct step *s, uint8_t slot, const struct ages_list *list);
+/* A copy of that message has arrived with another body. */
+void clash_on_conflict(struct step *s, const struct origin *r, uint64_t seq);
 
 /* --- audit.c: giving up messages (R22) ----------------------------------- */
 

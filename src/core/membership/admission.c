@@ -121,10 +121,13 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 	s->n->links[slot].transient = ev->request->says_keeps
 					      ? !ev->request->keeps
 					      : s->n->links[slot].sends_only;
+	s->n->links[slot].require_signed = ev->request->require_signed;
 	known_note(&s->m->known, &ev->request->id.addr, false);
 	e = answer(s, ev->conn, PEER_ACCEPTED);
 	e->say.peer_reply.standby = s->n->standby && ev->request->ages;
 	e->say.peer_reply.says_keeps = s->n->transient && ev->request->ages;
+	e->say.peer_reply.require_signed =
+		s->n->config->security.require_signed && ev->request->ages;
 	e->say.peer_reply.ages = ev->request->ages;
 	e->link = slot;
 	s->m->overlay.lonely_rounds = 0;
@@ -226,6 +229,7 @@ static void adopt(struct step *s, const struct dial *d,
 	s->n->links[slot].standby = ev->reply->standby;
 	s->n->links[slot].transient =
 		ev->reply->says_keeps && !ev->reply->keeps;
+	s->n->links[slot].require_signed = ev->reply->require_signed;
 	s->n->links[slot].info.rtt_ms = ev->rtt_ms;
 	known_note(&s->m->known, &d->to.addr, true);
 	e = effects_add(s->out, EF_ADOPT);

@@ -148,6 +148,7 @@ bool overlay_dial(struct step *s, const struct candidate *to,
 		.ages = true,
 		.standby = n->standby,
 		.says_keeps = n->transient,
+		.require_signed = n->config->security.require_signed,
 	};
 	memcpy(e->dial.request.network, n->config->peer.network, NETWORK_MAX);
 	return true;

@@ -21,6 +21,9 @@ link_set links_witnesses(const struct neighbors *n)
 {
 	link_set set = links_keepers(n);
 
+	for (uint8_t i = 0; i < LINK_SLOTS && !n->config->security.sign; i++)
+		if (n->links[i].require_signed)
+			set &= (link_set)~link_bit(i);
 	if (set != 0 || !n->transient)
 		return set;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)

@@ -51,6 +51,7 @@ struct link_state {
 	bool ages;       /* both ends send and read `ages` */
 	bool standby;    /* see struct node_options */
 	bool transient;  /* likewise */
+	bool require_signed;
 	uint8_t keeper_hops; /* of such a peer, as it last said */
 };
 
@@ -79,8 +80,9 @@ static inline link_set link_bit(uint8_t slot)
 link_set links_up(const struct neighbors *n);
 /* The neighbors that keep messages. */
 link_set links_keepers(const struct neighbors *n);
-/* Those whose acknowledgement counts (R23): the keepers. A transient peer
- * without any may rely on transient neighbors that are near a keeper. */
+/* Those whose acknowledgement counts (R23): the keepers that accept this peer's
+ * messages. A transient peer without any may rely on transient neighbors that
+ * are near a keeper. */
 link_set links_witnesses(const struct neighbors *n);
 /* The distance to a keeper, other than over that link; 0: none is near. */
 uint8_t links_keeper_hops(const struct neighbors *n, uint8_t except);
