@@ -63,7 +63,8 @@ endif
 
 SAY     := $(if $(findstring s,$(firstword -$(MAKEFLAGS))),:,echo) # make -s
 
-objects = $(patsubst src/%.c,$(BUILD)/%.o,$(wildcard src/$(1)/*.c src/$(1)/*/*.c))
+SOURCES := $(sort $(shell find src -name '*.c'))
+objects = $(patsubst src/%.c,$(BUILD)/%.o,$(filter src/$(1)/%,$(SOURCES)))
 BASE := $(call objects,base)
 CONFIG := $(call objects,config)
 WIRE := $(call objects,wire)
@@ -79,7 +80,8 @@ TESTS := $(patsubst tests/unit/test_%.c,$(BUILD)/unit/test_%,$(wildcard tests/un
 
 all: $(BIN)/seed $(BIN)/peer library
 
-$(BIN)/seed: $(SEED_ROOM) $(MAP) $(IO) $(PURE)
+# A program takes from an archive only what it calls.
+$(BIN)/seed: $(SEED_ROOM) $(MAP) $(BUILD)/library/parts.a
 $(BIN)/peer: $(PEER_ROOM) $(MEMBER) $(MAP) $(IO) $(PURE)
 $(BIN)/seed $(BIN)/peer:
 	@mkdir -p $(@D)
@@ -314,4 +316,4 @@ clean:
 # Kept after use. Were all targets named so, make would take a header that was
 # moved as up to date, and keep objects that were built with the old one.
 .SECONDARY: $(TESTS:%=%.o)
--include $(wildcard $(BUILD)/*/*.d $(BUILD)/core/*/*.d $(BUILD)/io/*/*.d $(BUILD)/peer/*/*.d)
+-include $(sort $(wildcard $(BUILD)/*/*.d $(patsubst src/%.c,$(BUILD)/%.d,$(SOURCES))))
