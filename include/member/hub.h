@@ -121,7 +121,7 @@ struct join_progress hub_progress(struct hub *h);
 #define HUB_ALONE_MS 1000 /* a daemon waits this long for a neighbor */
 
 /* A look at the member for local clients. */
-struct watch {
+struct reader_watch {
 	int fd; /* eventfd, written once when the node takes its next step; or
 		   -1 */
 	uint64_t read_to; /* see node_keep_from */
@@ -134,7 +134,7 @@ struct watch {
 
 /* Both first decide whether a daemon is a single machine (EV_SINGLE). */
 struct outlook hub_outlook(struct hub *h);
-struct outlook hub_watch(struct hub *h, struct watch *w);
+struct outlook hub_watch(struct hub *h, struct reader_watch *w);
 /* Announces a client that started earlier, so that catch_up = no skips nothing
  * that it is owed. */
 void hub_fetch_since(struct hub *h, int64_t since_ms);

@@ -121,7 +121,7 @@ static void confirm(struct local *l)
 static void look_at_member(struct local *l)
 {
 	struct host *h = &l->host;
-	struct watch w = { .fd = l->n > 0 ? l->wake_fd : -1,
+	struct reader_watch w = { .fd = l->n > 0 ? l->wake_fd : -1,
 			   .read_to = STREAM_NO_READER };
 	bool alone;
 

@@ -33,11 +33,11 @@ struct hub {
 	struct cond tick;      /* the deadline moved, or stop */
 	struct cond changed;   /* links, answers, stop: for who waits */
 	int64_t tick_ms;       /* (n) when the ticker will look next */
-	int watch_fd;          /* (n) see struct watch */
+	int watch_fd;          /* (n) see struct reader_watch */
 	int feed_fd;           /* (n) see feed_watch */
 	int journal_fd;        /* (n) see hub_urgency */
 	enum urgency journal_knows; /* (n) likewise */
-	uint64_t read_to;           /* (n) see struct watch */
+	uint64_t read_to;           /* (n) see struct reader_watch */
 	atomic_bool throttled; /* likewise; changes under mu */
 	struct subscriber subs[HUB_SUBS]; /* (n); a `sub` never changes */
 	size_t sub_count;                 /* (n) */

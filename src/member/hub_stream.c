@@ -36,7 +36,7 @@ struct outlook hub_outlook(struct hub *h)
 	return o;
 }
 
-struct outlook hub_watch(struct hub *h, struct watch *w)
+struct outlook hub_watch(struct hub *h, struct reader_watch *w)
 {
 	struct outlook o;
 

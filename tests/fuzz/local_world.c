@@ -357,7 +357,7 @@ FAKE(const char *, seeds_trouble, struct seeds *s)
 	return NULL;
 }
 
-FAKE(struct outlook, hub_watch, struct hub *h, struct watch *w)
+FAKE(struct outlook, hub_watch, struct hub *h, struct reader_watch *w)
 {
 	struct outlook o = node_outlook(world.f->node);
 
