@@ -11,7 +11,7 @@
 #
 # Files count that git tracks or would add. Those in scripts/lint-exempt.txt do
 # not: they existed in that release. A file that is moved or split from one of
-# them is entered there, and two lines at its head say where it comes from.
+# them is entered there; the head of a split one says where it comes from.
 # exit status: 0 no findings, 1 findings or no way to look, 2 wrong usage.
 set -euo pipefail
 

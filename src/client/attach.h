@@ -5,8 +5,8 @@
 #define CLIENT_ATTACH_H
 
 #include "client/role.h"
-#include "io/framed.h"
-#include "io/options.h"
+#include "io/settings/options.h"
+#include "io/transport/framed.h"
 
 struct attach {
 	const struct options *options;

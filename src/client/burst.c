@@ -1,7 +1,7 @@
 #include "client/burst.h"
 
-#include "io/clock.h"
-#include "io/pool.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
 
 #include <stdlib.h>
 #include <string.h>

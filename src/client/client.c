@@ -2,8 +2,8 @@
 
 #include "client/backlog.h"
 #include "client/incoming.h"
-#include "io/clock.h"
-#include "io/files.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
 
 #include <stdlib.h>
 #include <sys/eventfd.h>

@@ -2,7 +2,7 @@
 
 #include "client/endpoint_impl.h"
 #include "gateway/local.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/seeds.h"
 

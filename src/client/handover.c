@@ -1,7 +1,7 @@
 #include "client/handover.h"
 
 #include "delivery/subscription.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub.h"
 
 #include <poll.h>

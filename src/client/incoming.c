@@ -1,6 +1,6 @@
 #include "client/incoming.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #define HOLES_MAX 256 /* in one question */
 

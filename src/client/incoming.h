@@ -5,7 +5,7 @@
 #define CLIENT_INCOMING_H
 
 #include "delivery/subscription.h"
-#include "io/framed.h"
+#include "io/transport/framed.h"
 #include "wire/gather.h"
 
 struct incoming {

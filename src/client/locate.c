@@ -1,7 +1,7 @@
 #include "client/locate.h"
 
 #include "client/attach.h"
-#include "io/unix_socket.h"
+#include "io/net/unix_socket.h"
 
 char *locate_control_socket(const struct options *o, struct buf *why)
 {

@@ -5,8 +5,8 @@
 #include "client/handover.h"
 #include "client/trust.h"
 #include "gateway/local.h"
-#include "io/clock.h"
-#include "io/state.h"
+#include "io/os/clock.h"
+#include "io/os/state.h"
 #include "member/identity.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 #include "client/trust.h"
 
-#include "io/control.h"
-#include "io/keys.h"
-#include "io/unix_socket.h"
+#include "io/admin/control.h"
+#include "io/net/unix_socket.h"
+#include "io/transport/keys.h"
 
 #include <endian.h>
 #include <errno.h>

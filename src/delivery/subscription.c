@@ -1,10 +1,10 @@
 #include "delivery/subscription.h"
 
 #include "base/topic.h"
-#include "core/ledger.h"
+#include "core/consumer/ledger.h"
 #include "delivery/queue.h"
-#include "io/clock.h"
-#include "io/thread.h"
+#include "io/os/clock.h"
+#include "io/os/thread.h"
 
 #include <stdio.h>
 #include <stdlib.h>

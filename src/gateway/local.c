@@ -1,11 +1,11 @@
 #include "gateway/local.h"
 
 #include "gateway/local_impl.h"
-#include "io/clock.h"
-#include "io/clofork.h"
-#include "io/pool.h"
-#include "io/sock.h"
-#include "io/unix_socket.h"
+#include "io/net/sock.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/clofork.h"
+#include "io/os/pool.h"
 #include "member/publisher.h"
 #include "member/seeds.h"
 

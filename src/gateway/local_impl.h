@@ -6,7 +6,7 @@
 
 #include "base/topic.h"
 #include "gateway/acks.h"
-#include "io/framed.h"
+#include "io/transport/framed.h"
 #include "member/hub.h"
 
 /* The member as its clients see it. */

@@ -2,7 +2,7 @@
  * questions about messages. */
 #include "gateway/local_impl.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/publisher.h"
 
 #include <stdlib.h>

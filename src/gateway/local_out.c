@@ -1,7 +1,7 @@
 /* The frames that a local client is sent: the stream, and receipts. */
 #include "gateway/local_impl.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/publisher.h"
 
 #define SKIPPED_MS 100    /* other topics wake a client at most this often */

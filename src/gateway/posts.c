@@ -1,7 +1,7 @@
 #include "gateway/posts.h"
 
 #include "gateway/acks.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub.h"
 
 #include <stdlib.h>

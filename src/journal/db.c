@@ -1,7 +1,7 @@
 #include "journal/db.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "journal/db_impl.h"
 #include "journal/raw.h"
 

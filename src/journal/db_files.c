@@ -6,7 +6,7 @@
  *   messages.db.ready   the same, complete; any start installs it */
 #include "journal/db_impl.h"
 
-#include "io/files.h"
+#include "io/os/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,7 +3,7 @@
 #include "journal/db_impl.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "wire/codec.h"
 #include "wire/gather.h"
 #include "wire/proof.h"

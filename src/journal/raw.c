@@ -1,7 +1,7 @@
 #include "journal/raw.h"
 
 #include "base/buf.h"
-#include "io/files.h"
+#include "io/os/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

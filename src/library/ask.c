@@ -1,9 +1,9 @@
 /* seedpeer_ask: commands for the member in this process, or for the daemon. */
 #include "base/utf8.h"
-#include "io/clock.h"
-#include "io/control.h"
-#include "io/evidence.h"
-#include "io/unix_socket.h"
+#include "io/admin/control.h"
+#include "io/log/evidence.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
 #include "library/events.h"
 #include "library/failure.h"
 #include "library/handle.h"

@@ -1,5 +1,5 @@
 /* Flushes the handles that are still open when the process exits. */
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "library/failure.h"
 #include "library/life.h"
 #include "library/open_handles.h"

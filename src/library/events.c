@@ -1,7 +1,7 @@
 #include "library/events.h"
 
-#include "io/files.h"
-#include "io/thread.h"
+#include "io/os/files.h"
+#include "io/os/thread.h"
 #include "wire/codec.h"
 
 #include <stdlib.h>

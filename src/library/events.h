@@ -4,7 +4,7 @@
 #define LIBRARY_EVENTS_H
 
 #include "delivery/subscription.h"
-#include "io/options.h"
+#include "io/settings/options.h"
 
 #include <seedpeer.h>
 

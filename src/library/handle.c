@@ -1,9 +1,9 @@
 #include "library/handle.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
-#include "io/clofork.h"
-#include "io/guest.h"
+#include "io/os/clock.h"
+#include "io/os/clofork.h"
+#include "io/os/guest.h"
 #include "library/failure.h"
 
 #include <errno.h>

@@ -1,14 +1,14 @@
 /* Making, starting and ending a handle. */
 #include "library/life.h"
 
-#include "io/clock.h"
-#include "io/complain.h"
-#include "io/files.h"
-#include "library/open_handles.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
 #include "library/events.h"
 #include "library/failure.h"
 #include "library/log_function.h"
 #include "library/messages.h"
+#include "library/open_handles.h"
 #include "library/resume.h"
 #include "library/setup.h"
 #include "member/embedded.h"

@@ -1,7 +1,7 @@
 /* Publishing and receiving. */
 #include "library/messages.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "library/events.h"
 #include "library/failure.h"
 

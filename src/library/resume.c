@@ -1,7 +1,7 @@
 #include "library/resume.h"
 
-#include "io/clock.h"
-#include "io/complain.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
 #include "library/events.h"
 #include "library/failure.h"
 #include "member/bookmark.h"

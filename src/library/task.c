@@ -1,6 +1,6 @@
 /* Runs a call that may wait on a thread, and signals its end on a descriptor.
  */
-#include "io/files.h"
+#include "io/os/files.h"
 #include "library/failure.h"
 #include "library/life.h"
 #include "library/messages.h"

@@ -1,12 +1,12 @@
 #include "map/ask.h"
 
-#include "io/clock.h"
-#include "io/seed_names.h"
-#include "io/talk.h"
+#include "io/net/seed_names.h"
+#include "io/os/clock.h"
+#include "io/transport/talk.h"
 
 #include <stdlib.h>
 
-#define ASK_MS 1000 /* more for those that are far away: see io/talk.h */
+#define ASK_MS 1000 /* more for those that are far away: see io/transport/talk.h */
 
 struct answer *answer_own(const struct message *reply)
 {

@@ -4,8 +4,8 @@
 #define MAP_ASK_H
 
 #include "config/config.h"
-#include "io/greeting.h"
-#include "io/waker.h"
+#include "io/os/waker.h"
+#include "io/transport/greeting.h"
 #include "wire/message.h"
 
 /* What came of it. Counted: pictures share it under the lock of their survey.

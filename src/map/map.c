@@ -1,6 +1,6 @@
 #include "map/map.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "map/map_impl.h"
 #include "map/print.h"
 

@@ -1,6 +1,6 @@
 #include "map/survey.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #include <stdlib.h>
 #include <string.h>

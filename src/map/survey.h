@@ -9,7 +9,7 @@
 #ifndef MAP_SURVEY_H
 #define MAP_SURVEY_H
 
-#include "io/pool.h"
+#include "io/os/pool.h"
 #include "map/map.h"
 #include "map/picture.h"
 

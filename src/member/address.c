@@ -1,8 +1,8 @@
 #include "member/address.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
-#include "io/listener.h"
+#include "io/net/listener.h"
+#include "io/os/clock.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 #include "member/bookmark.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #define FILE_NAME "printed"
 #define SHARED_NAME "printed.shared"

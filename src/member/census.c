@@ -1,6 +1,6 @@
 #include "member/census.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/watch.h"
 
 #include <stdlib.h>

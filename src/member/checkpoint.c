@@ -2,7 +2,7 @@
 #include "member/checkpoint.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #ifndef MEMBER_DETAIL_H
 #define MEMBER_DETAIL_H
 
-#include "io/log.h"
+#include "io/log/log.h"
 #include "wire/message.h"
 
 #define DETAIL_MAX 160 /* numbers of 20 digits and an IPv6 address fit */

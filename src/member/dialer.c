@@ -1,9 +1,9 @@
 #include "member/dialer.h"
 
-#include "io/clock.h"
-#include "io/evidence.h"
-#include "io/pool.h"
-#include "io/talk.h"
+#include "io/log/evidence.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/talk.h"
 #include "member/why.h"
 
 #include <stdlib.h>

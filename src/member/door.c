@@ -1,8 +1,8 @@
 #include "member/door.h"
 
-#include "io/clock.h"
-#include "io/sock.h"
-#include "io/talk.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/transport/talk.h"
 #include "member/hub.h"
 #include "member/query.h"
 #include "member/reader.h"

@@ -5,7 +5,7 @@
 #ifndef MEMBER_DOOR_H
 #define MEMBER_DOOR_H
 
-#include "io/server.h"
+#include "io/transport/server.h"
 #include "member/member.h"
 
 /* The serve function of the peer's server; ctx is the struct member. */

@@ -1,7 +1,7 @@
 #include "member/embedded.h"
 
-#include "io/clock.h"
-#include "io/complain.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
 #include "member/address.h"
 #include "member/hub.h"
 

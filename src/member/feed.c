@@ -1,6 +1,6 @@
 #include "member/feed.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub_impl.h"
 #include "member/journal.h"
 

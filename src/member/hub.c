@@ -1,9 +1,9 @@
 #include "member/hub.h"
 
-#include "io/clock.h"
-#include "io/evidence.h"
-#include "io/notify.h"
-#include "io/sock.h"
+#include "io/admin/notify.h"
+#include "io/log/evidence.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
 #include "member/hub_impl.h"
 #include "member/seeds.h"
 

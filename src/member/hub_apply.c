@@ -3,9 +3,9 @@
  * take it after that. */
 #include "member/hub_impl.h"
 
-#include "io/clock.h"
-#include "io/evidence.h"
-#include "io/sock.h"
+#include "io/log/evidence.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
 #include "member/detail.h"
 #include "member/dialer.h"
 #include "member/seeds.h"

@@ -1,6 +1,6 @@
 #include "member/hub_journal.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub_impl.h"
 
 enum urgency hub_urgency(struct hub *h, int wake_fd)

@@ -1,7 +1,7 @@
 /* The stream of core/stream.h, read under node.mu. */
 #include "member/hub_impl.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/seeds.h"
 
 /* A daemon that has had company needs the seeds' word that it has none now. */

@@ -2,7 +2,7 @@
  * for a neighbor, and for answers. */
 #include "member/hub_impl.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #include <string.h>
 

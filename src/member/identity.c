@@ -1,9 +1,9 @@
 #include "member/identity.h"
 
-#include "io/clock.h"
-#include "io/complain.h"
-#include "io/files.h"
-#include "io/state.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "io/os/state.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 #include "member/journal.h"
 
-#include "io/clock.h"
-#include "io/complain.h"
-#include "io/files.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
 #include "journal/db.h"
 #include "member/hub_journal.h"
 

@@ -1,7 +1,7 @@
 #include "member/memory.h"
 
-#include "io/clock.h"
-#include "io/state.h"
+#include "io/os/clock.h"
+#include "io/os/state.h"
 #include "member/hub.h"
 #include "member/member.h"
 

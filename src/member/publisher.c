@@ -1,7 +1,7 @@
 #include "member/publisher.h"
 
 #include "base/payload64.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub_journal.h"
 #include "member/journal.h"
 #include "member/message_log.h"

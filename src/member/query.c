@@ -2,8 +2,8 @@
 
 #include "base/ascii.h"
 #include "base/payload64.h"
-#include "io/clock.h"
-#include "io/spawn.h"
+#include "io/os/clock.h"
+#include "io/os/spawn.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -3,8 +3,8 @@
 #ifndef MEMBER_READER_H
 #define MEMBER_READER_H
 
-#include "io/link.h"
-#include "io/talk.h"
+#include "io/transport/link.h"
+#include "io/transport/talk.h"
 #include "member/member.h"
 
 /* A link over the connection of a talk; who the neighbor says it is. */

@@ -1,7 +1,7 @@
 #include "member/renewal.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub.h"
 
 #include <sys/eventfd.h>

@@ -1,6 +1,6 @@
 #include "member/report.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/journal.h"
 #include "member/seeds.h"

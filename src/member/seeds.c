@@ -1,9 +1,9 @@
 #include "member/seeds.h"
 
-#include "io/evidence.h"
-#include "io/pool.h"
-#include "io/seed_names.h"
-#include "io/seed_talk.h"
+#include "io/log/evidence.h"
+#include "io/net/seed_names.h"
+#include "io/os/pool.h"
+#include "io/transport/seed_talk.h"
 
 #include <stdio.h>
 #include <stdlib.h>

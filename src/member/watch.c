@@ -1,8 +1,8 @@
 #include "member/watch.h"
 
-#include "io/clock.h"
-#include "io/pool.h"
-#include "io/seed_talk.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/seed_talk.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

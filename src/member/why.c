@@ -1,6 +1,6 @@
 #include "member/why.h"
 
-#include "io/evidence.h"
+#include "io/log/evidence.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* "Why was it declared dead?": the end of a link as evidence (io/evidence.h).
+/* "Why was it declared dead?": the end of a link as evidence (io/log/evidence.h).
  * Any thread. */
 #ifndef MEMBER_WHY_H
 #define MEMBER_WHY_H

@@ -1,6 +1,6 @@
 #include "peer/chatter.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/publisher.h"
 

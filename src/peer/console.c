@@ -1,7 +1,7 @@
 #include "peer/console.h"
 
-#include "io/clock.h"
-#include "io/evidence.h"
+#include "io/log/evidence.h"
+#include "io/os/clock.h"
 #include "member/census.h"
 #include "member/hub.h"
 #include "member/publisher.h"

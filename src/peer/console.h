@@ -3,7 +3,7 @@
 #ifndef PEER_CONSOLE_H
 #define PEER_CONSOLE_H
 
-#include "io/prompt.h"
+#include "io/admin/prompt.h"
 #include "peer/peer.h"
 
 #include <stddef.h>

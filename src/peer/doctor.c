@@ -1,12 +1,12 @@
 #include "peer/doctor.h"
 
 #include "core/node.h"
-#include "io/clock.h"
-#include "io/greeting.h"
-#include "io/server.h"
-#include "io/talk.h"
+#include "io/os/clock.h"
+#include "io/transport/greeting.h"
+#include "io/transport/seed_talk.h"
+#include "io/transport/server.h"
+#include "io/transport/talk.h"
 #include "member/address.h"
-#include "io/seed_talk.h"
 #include "peer/outside.h"
 
 #include <errno.h>

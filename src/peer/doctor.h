@@ -5,7 +5,7 @@
 #define PEER_DOCTOR_H
 
 #include "base/buf.h"
-#include "io/options.h"
+#include "io/settings/options.h"
 
 /* What was found: a line each for people, or an object for programs. */
 enum finding { FINDING_OK, FINDING_NOTE, FINDING_WRONG };

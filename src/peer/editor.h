@@ -5,7 +5,7 @@
 #ifndef PEER_EDITOR_H
 #define PEER_EDITOR_H
 
-#include "io/prompt.h"
+#include "io/admin/prompt.h"
 
 struct editor;
 

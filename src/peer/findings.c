@@ -1,11 +1,11 @@
 #include "peer/doctor.h"
 
 #include "core/event.h"
-#include "io/exits.h"
-#include "io/control.h"
-#include "io/files.h"
-#include "io/service_user.h"
-#include "io/unix_socket.h"
+#include "io/admin/control.h"
+#include "io/net/unix_socket.h"
+#include "io/os/exits.h"
+#include "io/os/files.h"
+#include "io/settings/service_user.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,8 +1,8 @@
 #include "peer/format.h"
 
 #include "base/payload64.h"
-#include "io/clock.h"
-#include "io/complain.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
 #include "wire/codec.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "peer/given.h"
 
-#include "io/complain.h"
-#include "io/files.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

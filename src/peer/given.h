@@ -4,7 +4,7 @@
 #define PEER_GIVEN_H
 
 #include "base/buf.h"
-#include "io/options.h"
+#include "io/settings/options.h"
 
 #include <stddef.h>
 

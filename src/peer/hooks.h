@@ -11,8 +11,8 @@
 #ifndef PEER_HOOKS_H
 #define PEER_HOOKS_H
 
-#include "core/member_view.h"
-#include "io/figures.h"
+#include "core/consumer/member_view.h"
+#include "io/log/figures.h"
 #include "peer/peer.h"
 
 #define HOOKS_BYTES_MAX 16777216

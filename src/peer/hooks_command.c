@@ -1,6 +1,6 @@
 /* Runs one hook: its environment, its process, and what the log says of it.
  * Split from hooks.c. */
-#include "io/spawn.h"
+#include "io/os/spawn.h"
 #include "peer/hooks_impl.h"
 #include "wire/codec.h"
 

@@ -1,7 +1,7 @@
 #include "peer/hooks_feed.h"
 
-#include "core/replay.h"
-#include "io/clock.h"
+#include "core/consumer/replay.h"
+#include "io/os/clock.h"
 #include "member/checkpoint.h"
 #include "member/hub.h"
 #include "peer/hooks_survivors.h"

@@ -3,8 +3,8 @@
 #ifndef PEER_HOOKS_IMPL_H
 #define PEER_HOOKS_IMPL_H
 
-#include "io/clock.h"
-#include "io/pool.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
 #include "member/hub.h"
 #include "peer/hooks.h"
 

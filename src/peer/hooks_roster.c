@@ -2,7 +2,7 @@
  * The sign is ? when a hook starts, + after a join, and - after a death. */
 #include "peer/hooks_roster.h"
 
-#include "io/state.h"
+#include "io/os/state.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #ifndef PEER_HOOKS_ROSTER_H
 #define PEER_HOOKS_ROSTER_H
 
-#include "core/member_view.h"
+#include "core/consumer/member_view.h"
 #include "member/member.h"
 
 struct hook_roster;

@@ -1,6 +1,6 @@
 #include "peer/hooks_survivors.h"
 
-#include "core/replay.h"
+#include "core/consumer/replay.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "peer/input.h"
 
-#include "io/files.h"
+#include "io/os/files.h"
 #include "peer/input_impl.h"
 
 #include <fcntl.h>

@@ -3,9 +3,9 @@
 #ifndef PEER_INPUT_IMPL_H
 #define PEER_INPUT_IMPL_H
 
-#include "io/clock.h"
-#include "io/complain.h"
-#include "io/thread.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/thread.h"
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "peer/input.h"

@@ -1,6 +1,6 @@
 #include "peer/member_hooks.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/watch.h"
 #include "peer/hooks.h"

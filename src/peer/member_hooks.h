@@ -3,7 +3,7 @@
 #ifndef PEER_MEMBER_HOOKS_H
 #define PEER_MEMBER_HOOKS_H
 
-#include "core/member_view.h"
+#include "core/consumer/member_view.h"
 #include "peer/peer.h"
 
 struct member_hooks {

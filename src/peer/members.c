@@ -1,10 +1,10 @@
 #include "peer/members.h"
 
-#include "io/clock.h"
-#include "io/complain.h"
-#include "io/notify.h"
-#include "io/signals.h"
-#include "io/thread.h"
+#include "io/admin/notify.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/signals.h"
+#include "io/os/thread.h"
 #include "member/census.h"
 #include "member/watch.h"
 

@@ -3,8 +3,8 @@
 #ifndef PEER_MEMBERS_H
 #define PEER_MEMBERS_H
 
-#include "io/keys.h"
-#include "io/options.h"
+#include "io/settings/options.h"
+#include "io/transport/keys.h"
 
 int members_list(const struct options *o, struct keys *keys, struct buf *out);
 /* Writes to stdout until a signal comes or the reader is gone. */

@@ -1,9 +1,9 @@
 #include "peer/output.h"
 
-#include "io/clock.h"
-#include "io/complain.h"
-#include "io/files.h"
-#include "io/thread.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "io/os/thread.h"
 #include "peer/format.h"
 
 #include <errno.h>

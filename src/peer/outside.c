@@ -1,10 +1,10 @@
 #include "peer/outside.h"
 
-#include "io/complain.h"
-#include "io/exits.h"
-#include "io/thread.h"
+#include "io/os/complain.h"
+#include "io/os/exits.h"
+#include "io/os/thread.h"
+#include "io/transport/seed_talk.h"
 #include "map/map.h"
-#include "io/seed_talk.h"
 #include "peer/members.h"
 
 #include <errno.h>

@@ -3,8 +3,8 @@
 #ifndef PEER_OUTSIDE_H
 #define PEER_OUTSIDE_H
 
-#include "io/greeting.h"
-#include "io/options.h"
+#include "io/settings/options.h"
+#include "io/transport/greeting.h"
 #include "wire/message.h"
 
 /* Of --list: what a seed answers to "whom do you know?". */

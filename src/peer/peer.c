@@ -1,12 +1,12 @@
 #include "peer/peer.h"
 
 #include "gateway/local.h"
-#include "io/clock.h"
-#include "io/complain.h"
-#include "io/control.h"
-#include "io/http.h"
-#include "io/signals.h"
-#include "io/state.h"
+#include "io/admin/control.h"
+#include "io/admin/http.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/signals.h"
+#include "io/os/state.h"
 #include "map/map.h"
 #include "member/address.h"
 #include "member/bookmark.h"
@@ -358,7 +358,7 @@ static bool leaves_traces(const struct options *o)
 	return (!o->send && !o->receive) || o->log_dir_given;
 }
 
-/* Its commands for others than its prompt (io/control.h). A peer that cannot
+/* Its commands for others than its prompt (io/admin/control.h). A peer that cannot
  * have a socket does without, and says so in its log. */
 static void start_control(struct peer *p)
 {

@@ -1,8 +1,8 @@
 #include "peer/printed.h"
 
-#include "io/clock.h"
-#include "io/state.h"
-#include "io/thread.h"
+#include "io/os/clock.h"
+#include "io/os/state.h"
+#include "io/os/thread.h"
 #include "member/bookmark.h"
 #include "member/hub.h"
 #include "peer/output.h"

@@ -1,7 +1,7 @@
 #include "peer/quiet.h"
 
-#include "io/clock.h"
-#include "io/complain.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
 #include "member/hub.h"
 #include "peer/input.h"
 #include "peer/output.h"

@@ -1,6 +1,6 @@
 #include "peer/status.h"
 
-#include "io/http.h"
+#include "io/admin/http.h"
 #include "map/map.h"
 #include "member/hub.h"
 #include "member/report.h"

@@ -1,10 +1,10 @@
 #include "seed/daemon.h"
 
 #include "base/crypto.h"
-#include "io/complain.h"
-#include "io/files.h"
-#include "io/http.h"
-#include "io/listener.h"
+#include "io/admin/http.h"
+#include "io/net/listener.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
 #include "map/map.h"
 
 #include <errno.h>

@@ -6,9 +6,9 @@
 #ifndef SEED_DAEMON_H
 #define SEED_DAEMON_H
 
-#include "io/log.h"
-#include "io/options.h"
-#include "io/reload.h"
+#include "io/log/log.h"
+#include "io/settings/options.h"
+#include "io/settings/reload.h"
 #include "seed/seed.h"
 
 struct seed_daemon {

@@ -1,7 +1,7 @@
 #include "seed/embedded.h"
 
-#include "io/complain.h"
-#include "io/listener.h"
+#include "io/net/listener.h"
+#include "io/os/complain.h"
 #include "seed/seed.h"
 
 #include <errno.h>

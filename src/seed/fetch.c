@@ -1,6 +1,6 @@
 #include "seed/fetch.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 static void take_page(const struct fetch *f, const struct addr *source,
 		      const struct msg_peer_list *page)

@@ -2,7 +2,7 @@
 #ifndef SEED_FETCH_H
 #define SEED_FETCH_H
 
-#include "io/seed_talk.h"
+#include "io/transport/seed_talk.h"
 
 struct fetch {
 	const struct config *config;

@@ -1,6 +1,6 @@
 #include "seed/list_file.h"
 
-#include "io/state.h"
+#include "io/os/state.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -9,7 +9,7 @@
 #define SEED_LIST_FILE_H
 
 #include "config/config.h"
-#include "io/log.h"
+#include "io/log/log.h"
 #include "wire/message.h"
 
 struct list_file;

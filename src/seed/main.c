@@ -1,10 +1,10 @@
 /* bin/seed: keeps the list of the peers. Signals are blocked before any thread
  * exists, so that all of them wait for main. */
-#include "io/control.h"
-#include "io/heap.h"
-#include "io/notify.h"
-#include "io/service_user.h"
-#include "io/signals.h"
+#include "io/admin/control.h"
+#include "io/admin/notify.h"
+#include "io/os/heap.h"
+#include "io/os/signals.h"
+#include "io/settings/service_user.h"
 #include "seed/daemon.h"
 #include "seed/seed.h"
 

@@ -1,5 +1,5 @@
 /* The HTTP pages of a seed. */
-#include "io/http.h"
+#include "io/admin/http.h"
 #include "map/map.h"
 #include "seed/seed.h"
 

@@ -1,8 +1,8 @@
 #include "seed/probe.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
-#include "io/talk.h"
+#include "io/os/clock.h"
+#include "io/transport/talk.h"
 
 #include <inttypes.h>
 

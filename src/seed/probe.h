@@ -7,9 +7,9 @@
 #define SEED_PROBE_H
 
 #include "base/addr.h"
-#include "io/greeting.h"
-#include "io/log.h"
-#include "io/waker.h"
+#include "io/log/log.h"
+#include "io/os/waker.h"
+#include "io/transport/greeting.h"
 
 enum probe_outcome {
 	PROBE_ALIVE,   /* somebody answered, see *found */

@@ -1,8 +1,8 @@
 #include "seed/recovery.h"
 
-#include "io/clock.h"
-#include "io/evidence.h"
-#include "io/seed_names.h"
+#include "io/log/evidence.h"
+#include "io/net/seed_names.h"
+#include "io/os/clock.h"
 #include "seed/fetch.h"
 #include "seed/saver.h"
 

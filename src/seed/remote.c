@@ -1,8 +1,8 @@
 #include "seed/seed.h"
 
-#include "io/clock.h"
-#include "io/control.h"
-#include "io/evidence.h"
+#include "io/admin/control.h"
+#include "io/log/evidence.h"
+#include "io/os/clock.h"
 
 /* entries at a time, so that nobody waits for the lock */
 #define LIST_MAX 256

@@ -1,7 +1,7 @@
 #include "seed/saver.h"
 
-#include "io/clock.h"
-#include "io/waker.h"
+#include "io/os/clock.h"
+#include "io/os/waker.h"
 
 #include <stdlib.h>
 

@@ -3,8 +3,8 @@
 #ifndef SEED_SAVER_H
 #define SEED_SAVER_H
 
-#include "core/registry.h"
-#include "io/thread.h"
+#include "core/registry/registry.h"
+#include "io/os/thread.h"
 #include "seed/list_file.h"
 
 /* All of these must outlive the saver. */

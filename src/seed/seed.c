@@ -1,9 +1,9 @@
 #include "seed/seed.h"
 
-#include "io/clock.h"
-#include "io/control.h"
-#include "io/evidence.h"
-#include "io/notify.h"
+#include "io/admin/control.h"
+#include "io/admin/notify.h"
+#include "io/log/evidence.h"
+#include "io/os/clock.h"
 #include "seed/recovery.h"
 
 #include <errno.h>

@@ -10,14 +10,14 @@
 
 #include "base/buf.h"
 #include "config/config.h"
-#include "core/registry.h"
-#include "io/greeting.h"
-#include "io/log.h"
-#include "io/pool.h"
-#include "io/prompt.h"
-#include "io/reject.h"
-#include "io/server.h"
-#include "io/thread.h"
+#include "core/registry/registry.h"
+#include "io/admin/prompt.h"
+#include "io/log/log.h"
+#include "io/os/pool.h"
+#include "io/os/thread.h"
+#include "io/transport/greeting.h"
+#include "io/transport/reject.h"
+#include "io/transport/server.h"
 #include "seed/probe.h"
 
 #include <stdatomic.h>

@@ -7,10 +7,10 @@
 #include "seed/seed.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
-#include "io/evidence.h"
-#include "io/sock.h"
-#include "io/talk.h"
+#include "io/log/evidence.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/transport/talk.h"
 #include "seed/recovery.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-#include "io/figures.h"
+#include "io/log/figures.h"
 #include "seed/seed.h"
 
 void seed_tell(void *ctx, struct figures *f)

@@ -1,7 +1,7 @@
 #include "seed/seed.h"
 
-#include "io/clock.h"
-#include "io/evidence.h"
+#include "io/log/evidence.h"
+#include "io/os/clock.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  * how long until 1 % of all have expired, been checked and removed; and the
  * slowest single call of all.
  */
-#include "core/registry.h"
+#include "core/registry/registry.h"
 
 #include <malloc.h>
 #include <stdio.h>

@@ -9,9 +9,9 @@
  */
 #include "base/crypto.h"
 #include "core/node.h"
-#include "io/clock.h"
-#include "io/link.h"
-#include "io/talk.h"
+#include "io/os/clock.h"
+#include "io/transport/link.h"
+#include "io/transport/talk.h"
 #include "wire/codec.h"
 #include "../unit/scan_object.h"
 

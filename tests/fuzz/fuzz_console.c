@@ -10,8 +10,8 @@
 #include "fuzz.h"
 
 #include "base/utf8.h"
-#include "io/clock.h"
-#include "io/complain.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
 #include "member/census.h"
 #include "member/hub.h"
 #include "member/publisher.h"

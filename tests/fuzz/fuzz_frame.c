@@ -11,8 +11,8 @@
 
 #include "oracle.h"
 
-#include "io/inbox.h"
-#include "io/sock.h"
+#include "io/net/sock.h"
+#include "io/transport/inbox.h"
 #include "member/detail.h"
 #include "wire/gather.h"
 

@@ -13,7 +13,7 @@
 
 #include "node_fixture.h"
 
-#include "core/ledger.h"
+#include "core/consumer/ledger.h"
 #include "core/stream.h"
 #include "wire/gather.h"
 

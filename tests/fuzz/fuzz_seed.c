@@ -10,9 +10,9 @@
 #include "fuzz.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
-#include "io/evidence.h"
-#include "io/sock.h"
+#include "io/log/evidence.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
 #include "seed/probe.h"
 #include "seed/recovery.h"
 #include "seed/seed.h"

@@ -1,11 +1,11 @@
 #include "local_world.h"
 
-#include "io/clock.h"
-#include "io/control.h"
-#include "io/files.h"
-#include "io/pool.h"
-#include "io/sock.h"
-#include "io/unix_socket.h"
+#include "io/admin/control.h"
+#include "io/net/sock.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "io/os/pool.h"
 #include "member/hub.h"
 #include "member/seeds.h"
 

@@ -1,9 +1,9 @@
 #include "inject/run.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
-#include "io/talk.h"
-#include "io/figures.h"
+#include "io/log/figures.h"
+#include "io/os/clock.h"
+#include "io/transport/talk.h"
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/seeds.h"

@@ -4,7 +4,7 @@
 #ifndef SIM_AWAY_H
 #define SIM_AWAY_H
 
-#include "core/ranges.h"
+#include "core/tables/ranges.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
 #include "sim/consumer.h"
 
-#include "core/ledger.h"
+#include "core/consumer/ledger.h"
 #include "core/stream.h"
 #include "sim/sim.h"
 

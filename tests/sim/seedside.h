@@ -9,7 +9,7 @@
 
 #include "base/rng.h"
 #include "core/effect.h"
-#include "core/registry.h"
+#include "core/registry/registry.h"
 #include "sim/queue.h"
 
 struct check_job;

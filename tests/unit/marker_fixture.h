@@ -4,7 +4,7 @@
 
 #include "test.h"
 
-#include "io/marker.h"
+#include "io/admin/marker.h"
 
 #include <dirent.h>
 #include <unistd.h>

@@ -2,9 +2,9 @@
 #ifndef SOCKETS_H
 #define SOCKETS_H
 
-#include "io/clock.h"
-#include "io/sock.h"
-#include "io/thread.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/os/thread.h"
 
 #include "test.h"
 

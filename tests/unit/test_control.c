@@ -1,4 +1,4 @@
-#include "io/control.h"
+#include "io/admin/control.h"
 
 #include "sockets.h"
 

@@ -1,4 +1,4 @@
-#include "core/downtime.h"
+#include "core/tables/downtime.h"
 
 #include "test.h"
 

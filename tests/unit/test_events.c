@@ -3,7 +3,7 @@
 #include "frames.h"
 #include "scarce.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #include <poll.h>
 

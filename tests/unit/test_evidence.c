@@ -1,6 +1,6 @@
-#include "io/evidence.h"
+#include "io/log/evidence.h"
 
-#include "io/exits.h"
+#include "io/os/exits.h"
 
 #include "scarce.h"
 #include "test.h"

@@ -1,11 +1,11 @@
 /* Two ends of a connection, with keys: greeting, talk, inbox and link. */
-#include "io/greeting.h"
+#include "io/transport/greeting.h"
 
 #include "frames.h"
 #include "sockets.h"
 
-#include "io/link.h"
-#include "io/talk.h"
+#include "io/transport/link.h"
+#include "io/transport/talk.h"
 
 #include <fcntl.h>
 

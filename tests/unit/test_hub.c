@@ -6,7 +6,7 @@
 #include "scarce.h"
 #include "sockets.h"
 
-#include "io/talk.h"
+#include "io/transport/talk.h"
 #include "member/reader.h"
 #include "peer/output.h"
 #include "wire/codec.h"

@@ -1,4 +1,4 @@
-#include "io/inbox.h"
+#include "io/transport/inbox.h"
 
 #include "frames.h"
 #include "scarce.h"

@@ -2,7 +2,7 @@
 #include "test.h"
 
 #include "base/rng.h"
-#include "core/index.h"
+#include "core/tables/index.h"
 
 #define ENTRIES 3000
 

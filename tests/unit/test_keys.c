@@ -1,8 +1,8 @@
-#include "io/keys.h"
+#include "io/transport/keys.h"
 
 #include "sockets.h"
 
-#include "io/exits.h"
+#include "io/os/exits.h"
 
 #include <errno.h>
 #include <sys/prctl.h>

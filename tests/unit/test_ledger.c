@@ -1,4 +1,4 @@
-#include "core/ledger.h"
+#include "core/consumer/ledger.h"
 
 #include "transcript.h"
 

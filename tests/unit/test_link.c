@@ -1,9 +1,9 @@
-#include "io/link.h"
+#include "io/transport/link.h"
 
 #include "frames.h"
 #include "sockets.h"
 
-#include "io/talk.h"
+#include "io/transport/talk.h"
 
 #include <netinet/tcp.h>
 

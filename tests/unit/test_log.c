@@ -1,7 +1,7 @@
-#include "io/log.h"
+#include "io/log/log.h"
 
-#include "io/complain.h"
-#include "io/reject.h"
+#include "io/os/complain.h"
+#include "io/transport/reject.h"
 
 #include "sockets.h"
 

@@ -1,7 +1,7 @@
 /* What a daemon's marker reserves, and which settings make a program join. */
 #include "marker_fixture.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #include <glob.h>
 #include <sys/stat.h>

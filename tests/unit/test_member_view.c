@@ -1,4 +1,4 @@
-#include "core/member_view.h"
+#include "core/consumer/member_view.h"
 
 #include "test.h"
 

@@ -1,4 +1,4 @@
-#include "io/notify.h"
+#include "io/admin/notify.h"
 
 #include "sockets.h"
 

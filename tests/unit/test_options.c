@@ -1,4 +1,4 @@
-#include "io/options.h"
+#include "io/settings/options.h"
 
 #include "sockets.h"
 #include "texts.h"

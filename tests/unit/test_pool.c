@@ -1,4 +1,4 @@
-#include "io/pool.h"
+#include "io/os/pool.h"
 
 #include "sockets.h"
 

@@ -1,9 +1,9 @@
 #include "peer/printed.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
-#include "io/options.h"
-#include "io/state.h"
+#include "io/os/clock.h"
+#include "io/os/state.h"
+#include "io/settings/options.h"
 #include "peer/peer.h"
 
 #include "scarce.h"

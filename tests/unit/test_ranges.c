@@ -2,7 +2,7 @@
 #include "test.h"
 
 #include "base/rng.h"
-#include "core/ranges.h"
+#include "core/tables/ranges.h"
 
 #define NUMBERS 6000
 

@@ -1,4 +1,4 @@
-#include "io/reload.h"
+#include "io/settings/reload.h"
 
 #include "test.h"
 

@@ -1,4 +1,4 @@
-#include "core/replay.h"
+#include "core/consumer/replay.h"
 
 #include "transcript.h"
 

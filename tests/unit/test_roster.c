@@ -1,7 +1,7 @@
 /* A roster that reads three real registries, on a virtual clock. */
-#include "core/registry.h"
 #include "core/registry/changes.h"
-#include "core/roster.h"
+#include "core/registry/registry.h"
+#include "core/registry/roster.h"
 #include "scarce.h"
 #include "test.h"
 

@@ -1,7 +1,7 @@
 /* A whole seed but for its main, asked through real sockets on loopback. Its
  * peers are small servers that answer a Liveliness as they are told. */
-#include "io/evidence.h"
-#include "io/talk.h"
+#include "io/log/evidence.h"
+#include "io/transport/talk.h"
 #include "seed/seed.h"
 
 #include "sockets.h"

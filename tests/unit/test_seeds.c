@@ -2,8 +2,8 @@
 
 #include "sockets.h"
 
-#include "io/talk.h"
-#include "io/seed_talk.h"
+#include "io/transport/seed_talk.h"
+#include "io/transport/talk.h"
 
 #include <netdb.h>
 

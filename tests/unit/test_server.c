@@ -1,4 +1,4 @@
-#include "io/server.h"
+#include "io/transport/server.h"
 
 #include "sockets.h"
 

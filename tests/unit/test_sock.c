@@ -1,4 +1,4 @@
-#include "io/sock.h"
+#include "io/net/sock.h"
 
 #include "sockets.h"
 

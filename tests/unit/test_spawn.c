@@ -1,4 +1,4 @@
-#include "io/spawn.h"
+#include "io/os/spawn.h"
 
 #include "sockets.h"
 

@@ -1,4 +1,4 @@
-#include "io/state.h"
+#include "io/os/state.h"
 
 #include "sockets.h"
 

@@ -3,7 +3,7 @@
 #include "transcript.h"
 
 #include "base/topic.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #define WALL_MS 5000000 /* the wall clock is ahead by this much */
 #define GAP_BYTES ((size_t)256)

@@ -1,4 +1,4 @@
-#include "io/talk.h"
+#include "io/transport/talk.h"
 
 #include "sockets.h"
 

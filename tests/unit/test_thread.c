@@ -1,4 +1,4 @@
-#include "io/thread.h"
+#include "io/os/thread.h"
 
 #include "sockets.h"
 

@@ -1,4 +1,4 @@
-#include "core/gossip/timeline.h"
+#include "core/tables/timeline.h"
 
 #include "scarce.h"
 #include "test.h"

@@ -1,4 +1,4 @@
-#include "io/waker.h"
+#include "io/os/waker.h"
 
 #include "sockets.h"
 

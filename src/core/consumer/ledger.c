@@ -1,9 +1,9 @@
 #define HASH_NONFATAL_OOM 1
 
-#include "core/ledger.h"
+#include "core/consumer/ledger.h"
 
 #include "core/consumer/holdback.h"
-#include "core/ranges.h"
+#include "core/tables/ranges.h"
 #include "core/tables/retired.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #define HASH_NONFATAL_OOM 1
 
-#include "core/member_view.h"
+#include "core/consumer/member_view.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -9,11 +9,11 @@
 #ifndef CORE_GOSSIP_H
 #define CORE_GOSSIP_H
 
-#include "core/downtime.h"
-#include "core/neighbors/neighbors.h"
 #include "core/gossip/origins.h"
 #include "core/gossip/store.h"
 #include "core/gossip/wants.h"
+#include "core/neighbors/neighbors.h"
+#include "core/tables/downtime.h"
 
 #define FINDS_CAP 4        /* people waiting for a message by id */
 #define LOOKS 8192         /* stretches looked at for one Have */

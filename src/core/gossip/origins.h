@@ -11,10 +11,10 @@
 
 #include "base/addr.h"
 #include "core/event.h"
-#include "core/lineage.h"
-#include "core/ranges.h"
+#include "core/tables/lineage.h"
+#include "core/tables/ranges.h"
 #include "core/tables/retired.h"
-#include "core/gossip/timeline.h"
+#include "core/tables/timeline.h"
 
 #include <uthash.h>
 

@@ -15,9 +15,9 @@
 #define CORE_STORE_H
 
 #include "base/crypto.h"
-#include "core/index.h"
 #include "core/gossip/origins.h"
 #include "core/gossip/unsaved.h"
+#include "core/tables/index.h"
 #include "core/tables/slab.h"
 #include "wire/batch.h"
 

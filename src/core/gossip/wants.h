@@ -13,7 +13,7 @@
 #define CORE_WANTS_H
 
 #include "core/event.h"
-#include "core/ranges.h"
+#include "core/tables/ranges.h"
 
 #include <uthash.h>
 

@@ -1,4 +1,4 @@
-/* The table behind core/registry.h.
+/* The table behind core/registry/registry.h.
  *
  * One dense array of slot numbers holds all entries in three groups, so that
  * each question is answered by a part of it: the first part is what samples are
@@ -10,11 +10,11 @@
  * to 21 in the index; it is kept for reuse until registry_free. Each host off
  * loopback takes 28 and 11 to 21 bytes more.
  */
-#include "core/registry.h"
+#include "core/registry/registry.h"
 
 #include "core/event.h"
-#include "core/index.h"
 #include "core/registry/changes.h"
+#include "core/tables/index.h"
 #include "core/tables/slab.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Decides which runs live. Where the seeds agree, they are believed; otherwise
  * the run is dialed. An address has at most one live run. */
-#include "core/roster.h"
+#include "core/registry/roster.h"
 
 #include "core/registry/roster_impl.h"
 

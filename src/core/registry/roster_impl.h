@@ -5,8 +5,8 @@
 #define CORE_ROSTER_IMPL_H
 
 #include "config/config.h"
-#include "core/index.h"
-#include "core/roster.h"
+#include "core/registry/roster.h"
+#include "core/tables/index.h"
 #include "core/tables/slab.h"
 
 enum read_phase {

@@ -1,4 +1,4 @@
-#include "core/index.h"
+#include "core/tables/index.h"
 
 #include <stdlib.h>
 

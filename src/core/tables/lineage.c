@@ -1,6 +1,6 @@
 #define HASH_NONFATAL_OOM 1
 
-#include "core/lineage.h"
+#include "core/tables/lineage.h"
 
 #include "base/crypto.h"
 

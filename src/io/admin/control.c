@@ -1,10 +1,10 @@
-#include "io/control.h"
+#include "io/admin/control.h"
 
-#include "io/clock.h"
-#include "io/files.h"
-#include "io/pool.h"
-#include "io/sock.h"
-#include "io/unix_socket.h"
+#include "io/net/sock.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "io/os/pool.h"
 #include "wire/scan.h"
 
 #include <errno.h>

@@ -1,11 +1,11 @@
-#include "io/control.h"
+#include "io/admin/control.h"
 
 #include "base/ascii.h"
 #include "base/utf8.h"
-#include "io/clock.h"
-#include "io/complain.h"
-#include "io/sock.h"
-#include "io/unix_socket.h"
+#include "io/net/sock.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,10 +1,10 @@
-#include "io/http.h"
+#include "io/admin/http.h"
 
-#include "io/complain.h"
-#include "io/exits.h"
 #include "io/admin/http_server.h"
 #include "io/admin/mhd.h"
-#include "io/sock.h"
+#include "io/net/sock.h"
+#include "io/os/complain.h"
+#include "io/os/exits.h"
 
 #include <errno.h>
 #include <stdlib.h>

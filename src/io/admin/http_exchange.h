@@ -3,8 +3,8 @@
 #ifndef IO_ADMIN_HTTP_EXCHANGE_H
 #define IO_ADMIN_HTTP_EXCHANGE_H
 
+#include "io/admin/http.h"
 #include "io/admin/mhd.h"
-#include "io/http.h"
 
 struct http_exchange {
 	const struct http_pages *pages;

@@ -2,7 +2,7 @@
 #ifndef IO_ADMIN_HTTP_PAGES_H
 #define IO_ADMIN_HTTP_PAGES_H
 
-#include "io/http.h"
+#include "io/admin/http.h"
 
 /* The number of bytes to keep of this request's body. */
 size_t http_body_limit(const struct http_pages *p,

@@ -1,9 +1,9 @@
 #include "io/admin/http_server.h"
 
 #include "io/admin/http_exchange.h"
-#include "io/clock.h"
-#include "io/sock.h"
-#include "io/thread.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/os/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>

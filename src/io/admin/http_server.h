@@ -3,7 +3,7 @@
 #ifndef IO_ADMIN_HTTP_SERVER_H
 #define IO_ADMIN_HTTP_SERVER_H
 
-#include "io/http.h"
+#include "io/admin/http.h"
 
 struct http_server;
 

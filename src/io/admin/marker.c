@@ -1,8 +1,8 @@
-#include "io/marker.h"
+#include "io/admin/marker.h"
 
 #include "base/crypto.h"
-#include "io/clock.h"
-#include "io/files.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
 
 #include <dirent.h>
 #include <fcntl.h>

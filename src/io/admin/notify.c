@@ -1,9 +1,9 @@
-#include "io/notify.h"
+#include "io/admin/notify.h"
 
 #include "config/config.h"
-#include "io/clock.h"
-#include "io/files.h"
-#include "io/guest.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "io/os/guest.h"
 
 #include <errno.h>
 #include <stdatomic.h>

@@ -1,4 +1,4 @@
-#include "io/prompt.h"
+#include "io/admin/prompt.h"
 
 #include "base/ascii.h"
 #include "base/typed.h"

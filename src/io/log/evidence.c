@@ -1,9 +1,9 @@
-#include "io/evidence.h"
+#include "io/log/evidence.h"
 
 #include "base/utf8.h"
-#include "io/clock.h"
-#include "io/exits.h"
-#include "io/thread.h"
+#include "io/os/clock.h"
+#include "io/os/exits.h"
+#include "io/os/thread.h"
 
 #include <stdarg.h>
 #include <stdio.h>

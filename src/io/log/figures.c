@@ -1,4 +1,4 @@
-#include "io/figures.h"
+#include "io/log/figures.h"
 
 #include <dirent.h>
 #include <string.h>

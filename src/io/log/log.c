@@ -1,10 +1,10 @@
-#include "io/log.h"
+#include "io/log/log.h"
 
 #include "base/utf8.h"
-#include "io/clock.h"
-#include "io/complain.h"
-#include "io/files.h"
-#include "io/thread.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "io/os/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>

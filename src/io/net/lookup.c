@@ -1,4 +1,4 @@
-#include "io/lookup.h"
+#include "io/net/lookup.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>

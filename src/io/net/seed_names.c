@@ -1,4 +1,4 @@
-#include "io/seed_names.h"
+#include "io/net/seed_names.h"
 
 #include "base/ascii.h"
 

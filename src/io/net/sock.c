@@ -1,8 +1,8 @@
-#include "io/sock.h"
+#include "io/net/sock.h"
 
-#include "io/clock.h"
-#include "io/clofork.h"
-#include "io/thread.h"
+#include "io/os/clock.h"
+#include "io/os/clofork.h"
+#include "io/os/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>

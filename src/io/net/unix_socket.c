@@ -1,8 +1,8 @@
-#include "io/unix_socket.h"
+#include "io/net/unix_socket.h"
 
-#include "io/clofork.h"
-#include "io/files.h"
-#include "io/guest.h"
+#include "io/os/clofork.h"
+#include "io/os/files.h"
+#include "io/os/guest.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #include <limits.h>
 #include <string.h>

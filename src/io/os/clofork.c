@@ -1,7 +1,7 @@
-#include "io/clofork.h"
+#include "io/os/clofork.h"
 
 #include "base/buf.h"
-#include "io/guest.h"
+#include "io/os/guest.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -1,7 +1,7 @@
-#include "io/complain.h"
+#include "io/os/complain.h"
 
-#include "io/clock.h"
-#include "io/guest.h"
+#include "io/os/clock.h"
+#include "io/os/guest.h"
 
 #include <errno.h>
 #include <poll.h>

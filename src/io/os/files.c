@@ -1,6 +1,6 @@
-#include "io/files.h"
+#include "io/os/files.h"
 
-#include "io/clofork.h"
+#include "io/os/clofork.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "io/guest.h"
+#include "io/os/guest.h"
 
 #include <stdatomic.h>
 

@@ -1,6 +1,6 @@
-#include "io/heap.h"
+#include "io/os/heap.h"
 
-#include "io/guest.h"
+#include "io/os/guest.h"
 
 #include <malloc.h>
 #include <stdatomic.h>

@@ -1,6 +1,6 @@
-#include "io/pool.h"
+#include "io/os/pool.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #include <errno.h>
 #include <stdlib.h>

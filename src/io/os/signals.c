@@ -1,4 +1,4 @@
-#include "io/signals.h"
+#include "io/os/signals.h"
 
 #include <fcntl.h>
 #include <pthread.h>

@@ -1,7 +1,7 @@
-#include "io/spawn.h"
+#include "io/os/spawn.h"
 
-#include "io/clock.h"
-#include "io/files.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
-#include "io/state.h"
+#include "io/os/state.h"
 
-#include "io/clofork.h"
-#include "io/files.h"
+#include "io/os/clofork.h"
+#include "io/os/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
-#include "io/thread.h"
+#include "io/os/thread.h"
 
-#include "io/clock.h"
-#include "io/guest.h"
+#include "io/os/clock.h"
+#include "io/os/guest.h"
 
 #include <errno.h>
 #include <link.h>

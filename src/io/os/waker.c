@@ -1,4 +1,4 @@
-#include "io/waker.h"
+#include "io/os/waker.h"
 
 #include <sys/socket.h>
 

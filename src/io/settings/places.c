@@ -1,4 +1,4 @@
-#include "io/places.h"
+#include "io/settings/places.h"
 
 #include <stdio.h>
 #include <string.h>

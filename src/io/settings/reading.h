@@ -4,7 +4,7 @@
 #define IO_READING_H
 
 #include "base/buf.h"
-#include "io/options.h"
+#include "io/settings/options.h"
 
 #define GO_ON (-1) /* not an exit status */
 

@@ -1,6 +1,6 @@
-#include "io/reload.h"
+#include "io/settings/reload.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #include <stdio.h>
 #include <stdlib.h>

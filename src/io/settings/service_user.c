@@ -1,7 +1,7 @@
-#include "io/service_user.h"
+#include "io/settings/service_user.h"
 
-#include "io/complain.h"
-#include "io/exits.h"
+#include "io/os/complain.h"
+#include "io/os/exits.h"
 
 #include <errno.h>
 #include <glob.h>

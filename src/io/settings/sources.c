@@ -3,10 +3,10 @@
 #include "io/settings/reading.h"
 
 #include "base/ascii.h"
-#include "io/complain.h"
-#include "io/files.h"
-#include "io/guest.h"
-#include "io/places.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "io/os/guest.h"
+#include "io/settings/places.h"
 
 #include <errno.h>
 #include <fcntl.h>

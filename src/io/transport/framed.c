@@ -1,6 +1,6 @@
-#include "io/framed.h"
+#include "io/transport/framed.h"
 
-#include "io/sock.h"
+#include "io/net/sock.h"
 #include "wire/codec.h"
 
 #include <poll.h>

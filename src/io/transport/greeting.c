@@ -1,6 +1,6 @@
-#include "io/greeting.h"
+#include "io/transport/greeting.h"
 
-#include "io/sock.h"
+#include "io/net/sock.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
-#include "io/inbox.h"
+#include "io/transport/inbox.h"
 
-#include "io/sock.h"
+#include "io/net/sock.h"
 
 #include <stdio.h>
 #include <string.h>

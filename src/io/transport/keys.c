@@ -1,10 +1,10 @@
-#include "io/keys.h"
+#include "io/transport/keys.h"
 
-#include "io/complain.h"
-#include "io/exits.h"
-#include "io/files.h"
-#include "io/guest.h"
-#include "io/thread.h"
+#include "io/os/complain.h"
+#include "io/os/exits.h"
+#include "io/os/files.h"
+#include "io/os/guest.h"
+#include "io/os/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>

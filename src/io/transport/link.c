@@ -1,8 +1,8 @@
-#include "io/link.h"
+#include "io/transport/link.h"
 
-#include "io/clock.h"
-#include "io/sock.h"
-#include "io/talk.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/transport/talk.h"
 
 #include <stdlib.h>
 #include <string.h>

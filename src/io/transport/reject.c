@@ -1,6 +1,6 @@
-#include "io/reject.h"
+#include "io/transport/reject.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 
 #define REJECT_TEXT(name, text) text,
 static const char *const reasons[] = { REJECT_LIST(REJECT_TEXT) };

@@ -1,11 +1,11 @@
 /* One question to one seed.
  * Moved from member/seed_talk.c. */
-#include "io/seed_talk.h"
+#include "io/transport/seed_talk.h"
 
-#include "io/clock.h"
-#include "io/seed_names.h"
-#include "io/sock.h"
-#include "io/talk.h"
+#include "io/net/seed_names.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/transport/talk.h"
 
 enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 		   const struct message *m, enum message_type want,

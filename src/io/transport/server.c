@@ -1,9 +1,9 @@
-#include "io/server.h"
+#include "io/transport/server.h"
 
-#include "io/clock.h"
-#include "io/listener.h"
-#include "io/pool.h"
-#include "io/sock.h"
+#include "io/net/listener.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
-#include "io/talk.h"
+#include "io/transport/talk.h"
 
-#include "io/clock.h"
-#include "io/sock.h"
+#include "io/net/sock.h"
+#include "io/os/clock.h"
 #include "wire/codec.h"
 
 #include <string.h>

@@ -1,8 +1,8 @@
-#include "io/writer.h"
+#include "io/transport/writer.h"
 
-#include "io/clock.h"
-#include "io/files.h"
-#include "io/thread.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "io/os/thread.h"
 
 #include <poll.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 #include "peer/api/api.h"
 
-#include "io/complain.h"
-#include "io/exits.h"
-#include "io/files.h"
+#include "io/os/complain.h"
+#include "io/os/exits.h"
+#include "io/os/files.h"
 #include "member/feed.h"
 #include "peer/api/routes.h"
 #include "peer/api/token.h"

@@ -3,7 +3,7 @@
 #ifndef PEER_API_API_H
 #define PEER_API_API_H
 
-#include "io/http.h"
+#include "io/admin/http.h"
 #include "member/member.h"
 
 struct api;

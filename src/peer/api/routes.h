@@ -4,7 +4,7 @@
 #define PEER_API_ROUTES_H
 
 #include "gateway/posts.h"
-#include "io/http.h"
+#include "io/admin/http.h"
 #include "member/census.h"
 
 #define API_STREAMS_MAX 512

@@ -2,7 +2,7 @@
 #include "peer/api/routes.h"
 
 #include "base/topic.h"
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/feed.h"
 #include "peer/format.h"
 

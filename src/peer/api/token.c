@@ -1,7 +1,7 @@
 #include "peer/api/token.h"
 
-#include "io/files.h"
-#include "io/keys.h"
+#include "io/os/files.h"
+#include "io/transport/keys.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 #include "peer/ask/call.h"
 
-#include "io/clock.h"
+#include "io/os/clock.h"
 #include "member/query.h"
 
 #include <string.h>

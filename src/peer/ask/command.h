@@ -2,7 +2,7 @@
 #ifndef PEER_ASK_COMMAND_H
 #define PEER_ASK_COMMAND_H
 
-#include "io/options.h"
+#include "io/settings/options.h"
 #include "peer/ask/request.h"
 
 int command_query(struct options *o);

@@ -2,8 +2,8 @@
 
 #include "client/locate.h"
 #include "client/trust.h"
-#include "io/complain.h"
-#include "io/control.h"
+#include "io/admin/control.h"
+#include "io/os/complain.h"
 #include "map/map.h"
 #include "member/census.h"
 #include "member/publisher.h"

@@ -1,8 +1,8 @@
 #include "peer/ask/relay.h"
 
-#include "io/clock.h"
-#include "io/control.h"
-#include "io/unix_socket.h"
+#include "io/admin/control.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
 #include "peer/ask/inspect.h"
 #include "peer/ask/round.h"
 #include "peer/peer.h"

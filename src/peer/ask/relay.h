@@ -9,7 +9,7 @@
 #ifndef PEER_ASK_RELAY_H
 #define PEER_ASK_RELAY_H
 
-#include "io/options.h"
+#include "io/settings/options.h"
 #include "peer/ask/request.h"
 
 /* Returns like round_run. */

@@ -2,7 +2,7 @@
 #ifndef PEER_ASK_REQUEST_H
 #define PEER_ASK_REQUEST_H
 
-#include "io/talk.h"
+#include "io/transport/talk.h"
 
 struct request {
 	const char *name;           /* of the query; NULL: collect receipts */

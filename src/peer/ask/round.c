@@ -1,7 +1,7 @@
 #include "peer/ask/round.h"
 
-#include "io/clock.h"
-#include "io/pool.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
 #include "peer/ask/print.h"
 
 #include <poll.h>

@@ -1,6 +1,6 @@
 #include "peer/setup/hosts.h"
 
-#include "io/listener.h"
+#include "io/net/listener.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

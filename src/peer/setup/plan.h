@@ -4,7 +4,7 @@
 #define PEER_SETUP_PLAN_H
 
 #include "base/keyring.h"
-#include "io/options.h"
+#include "io/settings/options.h"
 
 #include <limits.h>
 #include <sys/types.h>

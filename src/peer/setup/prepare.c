@@ -1,7 +1,7 @@
 #include "peer/setup/prepare.h"
 
-#include "io/files.h"
-#include "io/places.h"
+#include "io/os/files.h"
+#include "io/settings/places.h"
 #include "peer/setup/hosts.h"
 #include "peer/setup/join_file.h"
 

@@ -1,7 +1,7 @@
 #include "peer/setup/setup.h"
 
-#include "io/files.h"
-#include "io/places.h"
+#include "io/os/files.h"
+#include "io/settings/places.h"
 #include "peer/setup/join_file.h"
 #include "peer/setup/prepare.h"
 #include "peer/setup/services.h"

@@ -2,7 +2,7 @@
 #ifndef PEER_SETUP_SETUP_H
 #define PEER_SETUP_SETUP_H
 
-#include "io/options.h"
+#include "io/settings/options.h"
 
 /* Returns the exit status. */
 int setup_run(const struct options *o);

@@ -1,0 +1,81 @@
+#include "core/tables/timeline.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void timeline_free(struct timeline *t)
+{
+	free(t->v);
+	*t = (struct timeline){ 0 };
+}
+
+struct stamp timeline_head(const struct timeline *t)
+{
+	return t->n > 0 ? t->v[t->n - 1] : (struct stamp){ 0, INT64_MIN };
+}
+
+uint64_t timeline_before(const struct timeline *t, int64_t ms)
+{
+	size_t i = t->n;
+
+	while (i > 0 && t->v[i - 1].ms >= ms)
+		i--;
+	return i > 0 ? t->v[i - 1].seq : 0;
+}
+
+/* Drops the stamp whose neighbors are closest, relative to their age. */
+static void thin(struct timeline *t)
+{
+	int64_t newest_ms = timeline_head(t).ms;
+	size_t victim = 0;
+	double least = 0;
+
+	for (size_t i = 1; i + 1 < t->n; i++) {
+		double cost = (double)(t->v[i + 1].ms - t->v[i - 1].ms) /
+			      (double)(newest_ms - t->v[i + 1].ms + 1);
+
+		if (victim == 0 || cost < least) {
+			victim = i;
+			least = cost;
+		}
+	}
+	t->n--;
+	memmove(t->v + victim, t->v + victim + 1,
+		(t->n - victim) * sizeof *t->v);
+}
+
+/* Makes room for one more stamp. The last step is to STAMPS_MAX + 1. */
+static bool reserve(struct timeline *t, uint64_t seq)
+{
+	uint8_t cap = t->cap < 4 ? (uint8_t)(3 * t->cap + 1) : STAMPS_MAX + 1;
+	struct stamp *v;
+
+	if (t->n < t->cap)
+		return true;
+	v = realloc(t->v, cap * sizeof *v);
+	if (v != NULL) {
+		t->v = v;
+		t->cap = cap;
+	} else if (t->n > 1 || (t->n == 1 && seq >= t->v[0].seq)) {
+		thin(t);
+	}
+	return t->n < t->cap;
+}
+
+void timeline_add(struct timeline *t, struct stamp m)
+{
+	size_t first, end;
+
+	if (timeline_before(t, m.ms + 1) >= m.seq || !reserve(t, m.seq))
+		return;
+	/* It replaces the stamps that claim no more messages, no earlier. */
+	for (first = t->n; first > 0 && t->v[first - 1].ms >= m.ms;)
+		first--;
+	for (end = first; end < t->n && t->v[end].seq <= m.seq;)
+		end++;
+	memmove(t->v + first + 1, t->v + end, (t->n - end) * sizeof *t->v);
+	t->v[first] = m;
+	t->n = (uint8_t)(t->n - (end - first) + 1);
+	if (t->n > STAMPS_MAX)
+		thin(t);
+}

@@ -1,0 +1,46 @@
+/* Publishes single messages for a thread that must not block, and acknowledges
+ * them like those of local clients. Only that thread calls these functions; a
+ * worker commits the waiting messages in batches. */
+#ifndef GATEWAY_POSTS_H
+#define GATEWAY_POSTS_H
+
+#include "io/os/pool.h"
+#include "member/publisher.h"
+
+enum post_state {
+	POST_WAITING,
+	POST_PUBLISHING, /* the worker reads it */
+	POST_PUBLISHED,
+	POST_ACKNOWLEDGED,
+	POST_FAILED /* it was not published */
+};
+
+struct post {
+	enum post_state state;
+	const char *obstacle; /* WAITING, FAILED: the reason; static */
+	struct hash id;
+	struct identity origin;
+	uint64_t seq;
+	bool queued; /* acknowledged by the disk alone */
+	/* Private: */
+	bool released;
+	struct post *next;
+	struct line line;
+	char bytes[];
+};
+
+struct posts;
+
+/* The worker writes to the eventfd when a step is due. NULL: out of memory. */
+struct posts *posts_new(struct member *me, struct pool *pool, int wake_fd);
+/* After the pool has been joined. Accepts NULL. */
+void posts_free(struct posts *s);
+/* Copies a valid line. NULL: out of memory. */
+struct post *posts_add(struct posts *s, const struct line *line);
+/* A post that is still waiting will never be published. */
+void post_release(struct post *p);
+/* Advances all posts. Returns whether any are left; then call it again when the
+ * node or the journal changes, and several times a second. */
+bool posts_step(struct posts *s, bool stopping);
+
+#endif

@@ -1,0 +1,29 @@
+/* The marker that a daemon leaves in [control] directory. It lists the settings
+ * that describe the daemon as a member, and outlives it, so that other programs
+ * of the machine know which of their settings are the daemon's. Any thread. */
+#ifndef IO_MARKER_H
+#define IO_MARKER_H
+
+#include "io/settings/options.h"
+
+#define MARKER_LOOK_MS 500  /* programs notice a new marker within this, */
+#define MARKER_WAIT_MS 3000 /* and a daemon waits this long for their port */
+
+/* The parts of a program's configuration that it has to leave to a daemon. */
+struct reserved {
+	bool marked; /* a daemon runs here, or has */
+	bool port, http, state_dir, name, tags;
+	/* A setting of the program that no daemon here shares, or "". */
+	char unshared[CONFIG_SETTING_MAX];
+	/* Reserved settings that the program would use, as "a, b"; or "". */
+	char withheld[80];
+};
+
+/* Writes the marker unless it is up to date. Returns whether it did. */
+bool marker_write(const struct options *o, const struct config *c);
+/* For a resource that has been in use since began_ms: a daemon writes its
+ * marker, pauses and returns true while a program may still release it. */
+bool marker_await(const struct options *o, int64_t began_ms);
+struct reserved marker_check(const struct options *o, const struct config *c);
+
+#endif

@@ -1,0 +1,17 @@
+/* Inspection of the system service by root and by the group "seedpeer".
+ * Main thread, before any other exists. */
+#ifndef IO_SERVICE_USER_H
+#define IO_SERVICE_USER_H
+
+#include "io/settings/options.h"
+
+#define SERVICE_USER "seedpeer"
+#define SERVICE_LOGS "/var/log/seedpeer"
+
+/* Prepares --check, --doctor, --list, --map, --members and --trace; ignores
+ * other commands. Root becomes the service's user if the configuration is the
+ * service's. For the group, --check omits that user's private files. Returns
+ * -1 to continue, or the exit status. */
+int service_user_prepare(struct options *o);
+
+#endif

@@ -1,0 +1,46 @@
+/* Frames over a Unix socket, for a thread that waits in poll: no function
+ * blocks. One thread at a time; the struct must not move. */
+#ifndef IO_FRAMED_H
+#define IO_FRAMED_H
+
+#include "io/transport/inbox.h"
+#include "wire/codec.h"
+
+#define FRAMED_SLICES 64 /* sent at a time */
+
+struct framed {
+	int fd;
+	struct channel channel; /* a plain one */
+	struct inbox inbox;
+	struct opening opening;
+	struct buf out; /* not written yet; `failed`: a frame is missing */
+	bool deaf;      /* the other side reads no more: output is dropped */
+};
+
+/* A frame that was read. It lies in the inbox until framed_fill. */
+struct frame {
+	struct frame_head head;
+	const uint8_t *bytes; /* header first */
+	struct message m;     /* to be cleared */
+};
+
+void framed_open(struct framed *f, int fd);
+void framed_close(struct framed *f); /* fd is -1 afterwards */
+
+/* Reads what the socket has. False: the connection has ended. */
+bool framed_fill(struct framed *f);
+/* Skips types of later versions. ERR_NOT_FOUND: more bytes are needed; any
+ * other error is final, with a reason in *why. */
+enum err MUST_CHECK framed_next(struct framed *f, struct frame *out,
+				const char **why);
+/* Makes the last frame the next one again. */
+void framed_put_back(struct framed *f, const struct frame *last);
+
+/* These write what the socket takes, and keep the rest for framed_flush. */
+void framed_say(struct framed *f, const struct message *m);
+void framed_send(struct framed *f, const struct slice *v, size_t n);
+void framed_flush(struct framed *f);
+/* Would a short frame reach the other side at once? */
+bool framed_is_clear(const struct framed *f);
+
+#endif

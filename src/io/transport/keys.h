@@ -1,0 +1,57 @@
+/* The keys this process has, as its key file gives them; keys_reload reads it
+ * again. Whoever has them does not let its memory out: no core is dumped, and
+ * no other process of this user may look into it.
+ *
+ * Any thread.
+ */
+#ifndef IO_KEYS_H
+#define IO_KEYS_H
+
+#include "base/buf.h"
+#include "base/keyring.h"
+#include "io/log/log.h"
+
+struct keys;
+
+/* On anything but ERR_OK *why says in a sentence what is wrong with the file:
+ * it must be a regular one of ours or root's that nobody else can read or
+ * write, with one to three keys in it. Others may own and read one that a
+ * service manager guards: a file for systemd's LoadCredential=, a
+ * secret of Docker or Kubernetes. */
+enum err MUST_CHECK keys_open(struct keys **k, const char *path,
+			      struct buf *why);
+/* The same for a program that starts: an empty path means no keys (NULL).
+ * EXIT_DONE, or how to exit, and the sentence is on stderr. */
+int keys_start(struct keys **k, const char *program, const char *path);
+/* The same again; when it fails the old keys stay. *changed: there are other
+ * ones now, or another one is the first. */
+enum err MUST_CHECK keys_reload(struct keys *k, bool *changed, struct buf *why);
+/* The next keys_reload reads this file instead. ERR_NOMEM: it does not. The
+ * thread that reloads. */
+enum err MUST_CHECK keys_move(struct keys *k, const char *path);
+/* The same, for a SIGHUP: what came of it is in the log. True: the keys are
+ * other ones now. */
+bool keys_reload_logged(struct keys *k, struct log *log);
+/* What such a file holds, once; the caller wipes it. */
+enum err MUST_CHECK keys_read(const char *path, struct keyring *out,
+			      struct buf *why);
+/* Checks the type, owner and mode of an open file that holds a secret. */
+enum err MUST_CHECK keys_check_private(int fd, const char *path,
+				       struct buf *why);
+void keys_close(struct keys *k); /* wipes them; NULL is fine */
+
+/* "keyed"; else "loopback", or "insecure" if everybody may be let in. */
+const char *keys_security(const struct keys *k, const struct config *c);
+/* The ids of the keys in a file, whoever owns it. Returns how many; 0 if it
+ * cannot be read. */
+size_t keys_peek(const char *path, struct key_id out[KEYRING_MAX]);
+#define KEYS_IDS_MAX (KEYRING_MAX * (KEY_ID_TEXT + 1))
+/* Their ids with blanks between them; empty for NULL. */
+void keys_ids(struct keys *k, char ids[KEYS_IDS_MAX]);
+/* Their ids, in one line. NULL: nothing. */
+void keys_log(struct keys *k, struct log *log);
+/* A copy; the caller wipes it. */
+void keys_copy(struct keys *k, struct keyring *out);
+bool keys_have(struct keys *k, const struct key_id *id);
+
+#endif

@@ -1,0 +1,27 @@
+/* One question to one seed. Blocks; no peer needed.
+ * Moved from member/seed_talk.h. */
+#ifndef IO_SEED_TALK_H
+#define IO_SEED_TALK_H
+
+#include "io/os/waker.h"
+#include "io/transport/talk.h"
+#include "wire/message.h"
+
+/* As whom and from where a seed is asked. */
+struct asker {
+	const struct greeting *greeting;
+	const struct addr *from;
+	size_t *count;     /* NULL, or for how many seeds its name stands */
+	struct talk *keep; /* NULL, or the connection: open after ERR_OK */
+};
+
+/* Asks at each address of the seed's name, until one answers; the timeout
+ * begins when they are known. *who is the one that was asked last. w may be
+ * NULL. */
+enum err MUST_CHECK seed_talk(const struct config_seed *seed,
+			      const struct asker *as, const struct message *m,
+			      enum message_type want, struct waker *w,
+			      int64_t timeout_ms, struct message *reply,
+			      struct addr *who);
+
+#endif

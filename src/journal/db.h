@@ -1,0 +1,89 @@
+/* The journal's file, messages.db (docs/journal.md). One thread at a time; all
+ * functions may wait for the disk. Times are clock_ms times.
+ *
+ * Errors: ERR_SYNTAX, the file is damaged; ERR_VERSION, it is of a later
+ * release; ERR_NETWORK, of another network; ERR_SYSTEM, anything that may pass.
+ * db_error has the reason, and the file must be closed. */
+#ifndef JOURNAL_DB_H
+#define JOURNAL_DB_H
+
+#include "config/config.h"
+#include "core/persist.h"
+#include "io/transport/keys.h"
+
+#define DB_STARTS_MAX 256
+
+struct db;
+
+/* Earlier runs of the daemon, the latest first. */
+struct db_starts {
+	size_t n;
+	struct {
+		uint64_t incarnation;
+		int64_t base; /* its position 0, as a position of this run */
+	} v[DB_STARTS_MAX];
+};
+
+/* `config` is where the current configuration can be found. keys may be NULL.
+ */
+struct db *db_new(const struct config *_Atomic *config, struct keys *keys,
+		  uint64_t incarnation);
+void db_free(struct db *d);
+const char *db_path(const struct db *d);
+const char *db_error(const struct db *d);
+
+/* Creates the file if need be. */
+enum err MUST_CHECK db_open(struct db *d);
+void db_close(struct db *d); /* idempotent */
+/* A random number that identifies the file. */
+uint64_t db_id(const struct db *d);
+const struct db_starts *db_starts(const struct db *d);
+const struct downtimes *db_downtimes(const struct db *d);
+/* False until the file with that id has been read to its end. */
+bool db_is_loaded(const struct db *d);
+
+typedef void db_reader(void *ctx, const struct ev_restore *ev);
+/* Passes on all that is intact, and the last event also after an error. The
+ * next call continues where this one failed. */
+enum err MUST_CHECK db_load(struct db *d, db_reader *read, void *ctx);
+
+/* Each is one transaction, which survives the process but not a power loss. */
+enum err MUST_CHECK db_append(struct db *d, const struct saved_batch *b);
+enum err MUST_CHECK db_apply(struct db *d, const struct store_changes *c);
+/* Makes all transactions survive a power loss. */
+enum err MUST_CHECK db_sync(struct db *d);
+/* Notes whether the wall clock was set. If a seed has `accepted` the current
+ * seeds and keys, they become the file's network. Returns whether db_apply is
+ * due even without changes. */
+bool db_refresh(struct db *d, bool accepted);
+/* Checkpoints a full log. */
+enum err MUST_CHECK db_tidy(struct db *d);
+/* Fails if the file or its log was removed, replaced or truncated, and shrinks
+ * a file that has become too large if the disk has room for that. */
+enum err MUST_CHECK db_check(struct db *d);
+
+/* --- recovery --- */
+
+/* Whether transactions that had succeeded may be missing from the file. */
+bool db_lost_writes(const struct db *d);
+void db_forget_lost_writes(struct db *d);
+/* Whether the last error was a failed read. */
+bool db_is_unreadable(const struct db *d);
+/* Passes on the rows of a damaged file that db_load could not reach. Unreadable
+ * pages are an error, unless `bad_sectors` is set and they are few. */
+enum err MUST_CHECK db_salvage(struct db *d, bool bad_sectors, db_reader *read,
+			       void *ctx);
+/* After that: false if only the log had a hole, so that the file can stay. */
+bool db_needs_successor(const struct db *d);
+/* Makes db_open create a successor beside the file, if the disk has room for so
+ * many bytes of messages. */
+enum err MUST_CHECK db_begin_successor(struct db *d, uint64_t bytes);
+/* Closes the successor, and puts it in the file's place. The old file's new
+ * name is appended to *aside. */
+enum err MUST_CHECK db_install_successor(struct db *d, struct buf *aside);
+/* Closes and renames the file to a new name that contains `label`, and appends
+ * that to *name. */
+enum err MUST_CHECK db_set_aside(struct db *d, const char *label,
+				 struct buf *name);
+
+#endif

@@ -1,0 +1,29 @@
+/* Which address this peer listens on, and which one others are to dial. */
+#ifndef MEMBER_ADDRESS_H
+#define MEMBER_ADDRESS_H
+
+#include "core/node.h"
+#include "io/net/sock.h"
+#include "io/os/exits.h"
+
+/* The addresses of one name. */
+struct places {
+	struct addr v[SOCK_RESOLVE_MAX];
+	size_t n;
+};
+
+/* All return an exit status, and in *why a sentence about what is wrong, or,
+ * with EXIT_DONE, worth knowing. May block in name look-ups; main thread,
+ * before any other. */
+int address_listen(const struct config *c, struct places *listen,
+		   struct buf *why);
+/* That of [peer] advertise, if it is set. */
+int address_advertised(const struct config *c, struct addr *self,
+		       struct buf *why);
+/* Fills in the node's identity, config, and source of chance. bound is the
+ * first place it listens at, with its real port. */
+int address_self(const struct config *c, const struct places *listen,
+		 const struct addr *bound, struct node_options *out,
+		 struct buf *why);
+
+#endif

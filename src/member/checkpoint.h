@@ -1,0 +1,45 @@
+/* A file in the state_dir that lists ranges of messages, one on each line.
+ * Ranges are appended, and the file is compacted and synced from time to time.
+ * A write error is logged once, and the next write tries again.
+ *
+ * Zero-initialize the struct and set the first group of fields. One thread at a
+ * time; calls may wait for the disk. */
+#ifndef MEMBER_CHECKPOINT_H
+#define MEMBER_CHECKPOINT_H
+
+#include "core/node.h"
+#include "io/log/log.h"
+#include "io/os/state.h"
+
+struct checkpoint {
+	struct state *state; /* borrowed; NULL: nothing is recorded */
+	const char *name;
+	const char *verb;       /* for warnings, such as "printed" */
+	struct log *const *log; /* it may be opened later */
+	int output_fd;          /* synced before the file is compacted; or -1 */
+	uint64_t since; /* the consumer's start, unless the file has one */
+
+	/* When the consumer last had everything, in ms since 1970; 0: unknown.
+	 * The consumer updates it. */
+	uint64_t until;
+	struct buf unwritten;
+	uint64_t grown; /* bytes appended since the last compaction */
+	bool absent;    /* the first line is yet to be written */
+	bool failed;    /* the last write did */
+	int error;      /* its errno */
+};
+
+/* Reads or creates the file. Fills `ranges` with struct range, and the fields
+ * `taken*` of *o (may be NULL), which point into it. ERR_NOMEM. */
+enum err MUST_CHECK checkpoint_open(struct checkpoint *t, struct buf *ranges,
+				    struct node_options *o);
+/* These two only buffer. Without memory a range is left out. */
+void checkpoint_add(struct checkpoint *t, const struct range *r);
+void checkpoint_add_all(struct checkpoint *t, const struct buf *ranges);
+/* Appends the buffered ranges. Returns false if some remain. */
+bool checkpoint_flush(struct checkpoint *t);
+/* The same, and waits until they are on the disk. */
+void checkpoint_sync(struct checkpoint *t);
+void checkpoint_close(struct checkpoint *t);
+
+#endif

@@ -1,0 +1,39 @@
+/* Keeps a roster (core/registry/roster.h) current: a thread and a connection for each
+ * seed, and a pool for dials. It needs no running peer. One thread calls these
+ * functions.
+ */
+#ifndef MEMBER_WATCH_H
+#define MEMBER_WATCH_H
+
+#include "core/registry/roster.h"
+#include "io/transport/keys.h"
+
+struct watch_options {
+	struct keys *keys;     /* NULL: none */
+	struct log *log;       /* NULL: warnings go to stderr */
+	roster_taker *changed; /* under watch.mu: it only queues; or NULL */
+	void *ctx;
+};
+
+struct watch;
+
+/* Keeps no pointer into c. ERR_NOMEM, ERR_SYSTEM. */
+enum err MUST_CHECK watch_start(struct watch **out, const struct config *c,
+				const struct watch_options *o);
+/* Other seeds and timeouts; the members stay. ERR_NOMEM, ERR_SYSTEM: some seeds
+ * are not asked until the next call. */
+enum err MUST_CHECK watch_configure(struct watch *w, const struct config *c);
+
+enum watch_state { WATCH_READING, WATCH_READY, WATCH_NO_SEED };
+
+/* Waits, until then at most, for the first list. */
+enum watch_state watch_wait(struct watch *w, int64_t deadline_ms);
+/* Whether members may be missing because seeds are recovering their lists. */
+bool watch_is_incomplete(struct watch *w);
+/* Whether enough seeds gave complete lists that no member can be missing. */
+bool watch_knows_all(struct watch *w);
+size_t watch_each(struct watch *w, roster_taker *take, void *ctx);
+/* Stops its threads and frees it. NULL is fine. */
+void watch_close(struct watch *w);
+
+#endif
