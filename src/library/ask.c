@@ -7,8 +7,8 @@
 #include "library/events.h"
 #include "library/failure.h"
 #include "library/handle.h"
-#include "member/census.h"
 #include "member/report.h"
+#include "roster/snapshot.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -49,13 +49,13 @@ static int show_members(void *ctx, const struct prompt_request *q,
 			struct buf *b)
 {
 	const struct member *me = member_of(ctx);
-	struct census_options o = { .config = me->config,
+	struct snapshot_options o = { .config = me->config,
 				    .keys = me->to_seeds.keys,
 				    .log = me->log,
 				    .cancelled = is_ending,
 				    .ctx = ctx };
 
-	return census_command(&o, q, b);
+	return snapshot_command(&o, q, b);
 }
 
 static int show_status(void *ctx, const struct prompt_request *q, struct buf *b)

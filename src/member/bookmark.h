@@ -3,7 +3,7 @@
 #ifndef MEMBER_BOOKMARK_H
 #define MEMBER_BOOKMARK_H
 
-#include "member/checkpoint.h"
+#include "delivery/checkpoint.h"
 #include "member/member.h"
 
 /* For a client: reads from the state_dir which run was its own last one. On

@@ -4,13 +4,13 @@
 #define MEMBER_REPORT_H
 
 #include "io/log/figures.h"
-#include "member/census.h"
 #include "member/member.h"
+#include "roster/snapshot.h"
 
 /* HH:MM:SS */
 void report_time(struct buf *b, int64_t wall_ms);
 /* A line for each neighbor. names: for the text form; or NULL. */
-void report_peers(struct member *me, bool json, const struct census *names,
+void report_peers(struct member *me, bool json, const struct snapshot *names,
 		  struct buf *b);
 /* dropped: messages that the observer had no room for. */
 void report_figures(struct member *me, int64_t started_ms, uint64_t dropped,

@@ -58,7 +58,7 @@ static void show_alone(struct buf *b, struct member *me)
 			    : "and no seed knows another peer");
 }
 
-void report_peers(struct member *me, bool json, const struct census *names,
+void report_peers(struct member *me, bool json, const struct snapshot *names,
 		  struct buf *b)
 {
 	struct neighbor v[LINK_SLOTS];
@@ -73,7 +73,7 @@ void report_peers(struct member *me, bool json, const struct census *names,
 		(json ? neighbor_json
 		      : show_neighbor)(b, &v[i], began_ms + v[i].since_ms);
 		if (!json)
-			census_label(names, &v[i].id.addr, true, b);
+			snapshot_label(names, &v[i].id.addr, true, b);
 		buf_char(b, '\n');
 	}
 }

@@ -1,15 +1,15 @@
 #include "peer/console.h"
 
+#include "delivery/format.h"
 #include "io/log/evidence.h"
 #include "io/os/clock.h"
-#include "member/census.h"
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/report.h"
-#include "peer/format.h"
 #include "peer/network.h"
 #include "peer/output.h"
 #include "peer/status.h"
+#include "roster/snapshot.h"
 #include "wire/codec.h"
 
 #include <string.h>
@@ -27,9 +27,9 @@ static bool is_ending(void *ctx)
 	return atomic_load(&p->status) >= 0;
 }
 
-static struct census_options census_options_of(struct peer *p)
+static struct snapshot_options snapshot_options_of(struct peer *p)
 {
-	return (struct census_options){ .config = p->member.config,
+	return (struct snapshot_options){ .config = p->member.config,
 					.keys = p->member.to_seeds.keys,
 					.log = p->member.log,
 					.cancelled = is_ending,
@@ -37,30 +37,30 @@ static struct census_options census_options_of(struct peer *p)
 }
 
 /* Empty unless the answer goes to a terminal and a seed responds in time. */
-static struct census fetch_names(struct peer *p, const struct prompt_request *q)
+static struct snapshot fetch_names(struct peer *p, const struct prompt_request *q)
 {
-	struct census_options o = census_options_of(p);
-	struct census names = { 0 };
+	struct snapshot_options o = snapshot_options_of(p);
+	struct snapshot names = { 0 };
 
 	o.deadline_ms = clock_ms() + NAMES_WAIT_MS;
 	if (q->terminal)
-		(void)!census_take(&names, &o);
+		(void)!snapshot_take(&names, &o);
 	return names;
 }
 
 static int show_peers(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	struct peer *p = ctx;
-	struct census names = fetch_names(p, q);
+	struct snapshot names = fetch_names(p, q);
 
 	report_peers(&p->member, q->json, &names, b);
-	census_free(&names);
+	snapshot_free(&names);
 	return EXIT_DONE;
 }
 
 /* names: NULL for the format that scripts parse, without name and topic. */
 static void show_message(struct buf *b, const struct history_entry *e,
-			 const struct census *names)
+			 const struct snapshot *names)
 {
 	const struct batch *of = e->v.batch;
 	uint64_t seq = e->v.first;
@@ -76,7 +76,7 @@ static void show_message(struct buf *b, const struct history_entry *e,
 	buf_str(b, "  ");
 	report_time(b, e->wall_ms);
 	buf_fmt(b, "  %-8s  %s", e->sent ? "sent" : "received", origin);
-	census_label(names, &of->run.addr, false, b);
+	snapshot_label(names, &of->run.addr, false, b);
 	buf_fmt(b, "  seq %llu  %.*s  hops %u  ", (unsigned long long)seq,
 		ID_SHOWN, id, (unsigned)of->hops);
 	if (names != NULL && topic.n > 0)
@@ -98,7 +98,7 @@ static int show_messages(void *ctx, const struct prompt_request *q,
 			 struct buf *b)
 {
 	struct peer *p = ctx;
-	struct census names = fetch_names(p, q);
+	struct snapshot names = fetch_names(p, q);
 	struct history_entry v[HISTORY_MAX];
 	unsigned n = history_copy(&p->member.history, v);
 
@@ -111,7 +111,7 @@ static int show_messages(void *ctx, const struct prompt_request *q,
 			show_message(b, &v[i], q->terminal ? &names : NULL);
 		batch_release(v[i].v.batch);
 	}
-	census_free(&names);
+	snapshot_free(&names);
 	return EXIT_DONE;
 }
 
@@ -262,9 +262,9 @@ static int show_trace(void *ctx, const struct prompt_request *all,
 static int show_members(void *ctx, const struct prompt_request *q,
 			struct buf *b)
 {
-	struct census_options o = census_options_of(ctx);
+	struct snapshot_options o = snapshot_options_of(ctx);
 
-	return census_command(&o, q, b);
+	return snapshot_command(&o, q, b);
 }
 
 static int show_status(void *ctx, const struct prompt_request *q, struct buf *b)

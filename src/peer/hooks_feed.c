@@ -1,8 +1,8 @@
 #include "peer/hooks_feed.h"
 
 #include "core/consumer/replay.h"
+#include "delivery/checkpoint.h"
 #include "io/os/clock.h"
-#include "member/checkpoint.h"
 #include "member/hub.h"
 #include "peer/hooks_survivors.h"
 #include "wire/codec.h"

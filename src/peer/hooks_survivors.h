@@ -7,7 +7,7 @@
 #ifndef PEER_HOOKS_SURVIVORS_H
 #define PEER_HOOKS_SURVIVORS_H
 
-#include "member/checkpoint.h"
+#include "delivery/checkpoint.h"
 #include "member/hub.h"
 
 struct survivors;

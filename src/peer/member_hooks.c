@@ -2,8 +2,8 @@
 
 #include "io/os/clock.h"
 #include "member/hub.h"
-#include "member/watch.h"
 #include "peer/hooks.h"
+#include "roster/watch.h"
 
 #define RETRY_MS 1000
 #define FIRST_LIST_MS 50 /* between checks for the first list */

@@ -5,8 +5,8 @@
 #include "io/os/complain.h"
 #include "io/os/signals.h"
 #include "io/os/thread.h"
-#include "member/census.h"
-#include "member/watch.h"
+#include "roster/snapshot.h"
+#include "roster/watch.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -44,11 +44,11 @@ static void add_change(struct buf *b, const struct member_record *m, bool json)
 		buf_fmt(b, "{\"event\":\"%s\",\"how\":\"%s\",\"time_ms\":%lld,",
 			joins ? "join" : "death", how,
 			(long long)clock_wall_ms());
-		census_record_json(b, m);
+		snapshot_record_json(b, m);
 	} else {
 		clock_format(clock_wall_ms(), now);
 		buf_fmt(b, "%s  %s  ", now, joins ? "join" : how);
-		census_record_text(b, m);
+		snapshot_record_text(b, m);
 	}
 }
 
@@ -56,16 +56,16 @@ static void add_change(struct buf *b, const struct member_record *m, bool json)
 
 int members_list(const struct options *o, struct keys *keys, struct buf *out)
 {
-	struct census_options how = { .config = &o->config, .keys = keys };
-	struct census list;
-	enum err e = census_take(&list, &how);
+	struct snapshot_options how = { .config = &o->config, .keys = keys };
+	struct snapshot list;
+	enum err e = snapshot_take(&list, &how);
 
 	if (e != ERR_OK)
 		return e == ERR_NOT_FOUND ? no_seed() : fail(e);
 	if (list.incomplete)
-		complain("peer: " CENSUS_INCOMPLETE "\n");
-	census_print(&list, o->json, out);
-	census_free(&list);
+		complain("peer: " SNAPSHOT_INCOMPLETE "\n");
+	snapshot_print(&list, o->json, out);
+	snapshot_free(&list);
 	return EXIT_DONE;
 }
 
@@ -184,7 +184,7 @@ static int follow(struct follower *f)
 			complain("peer: following %zu member%s\n", n,
 				 n == 1 ? "" : "s");
 			if (watch_is_incomplete(f->watch))
-				complain("peer: " CENSUS_INCOMPLETE "\n");
+				complain("peer: " SNAPSHOT_INCOMPLETE "\n");
 			notify_ready();
 			f->ready = true;
 		}

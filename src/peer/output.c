@@ -1,10 +1,10 @@
 #include "peer/output.h"
 
+#include "delivery/format.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
 #include "io/os/thread.h"
-#include "peer/format.h"
 
 #include <errno.h>
 #include <fcntl.h>

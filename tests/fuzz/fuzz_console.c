@@ -10,19 +10,19 @@
 #include "fuzz.h"
 
 #include "base/utf8.h"
+#include "delivery/format.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
-#include "member/census.h"
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/seeds.h"
 #include "peer/console.h"
 #include "peer/editor.h"
-#include "peer/format.h"
 #include "peer/input.h"
 #include "peer/network.h"
 #include "peer/output.h"
 #include "peer/status.h"
+#include "roster/snapshot.h"
 #include "wire/codec.h"
 
 #include <poll.h>
@@ -564,19 +564,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	return 0;
 }
 
-enum err census_take(struct census *out, const struct census_options *o)
+enum err snapshot_take(struct snapshot *out, const struct snapshot_options *o)
 {
 	(void)o;
-	*out = (struct census){ 0 };
+	*out = (struct snapshot){ 0 };
 	return ERR_NOT_FOUND;
 }
 
-void census_free(struct census *c)
+void snapshot_free(struct snapshot *c)
 {
 	(void)c;
 }
 
-void census_label(const struct census *c, const struct addr *who, bool tags,
+void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 		  struct buf *out)
 {
 	(void)c;
@@ -585,7 +585,7 @@ void census_label(const struct census *c, const struct addr *who, bool tags,
 	(void)out;
 }
 
-int census_command(const struct census_options *o,
+int snapshot_command(const struct snapshot_options *o,
 		   const struct prompt_request *q, struct buf *out)
 {
 	(void)o;

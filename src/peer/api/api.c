@@ -135,7 +135,7 @@ void api_free(struct api *api)
 		return;
 	api_join(api);
 	posts_free(api->posts);
-	census_free(&api->census.list);
+	snapshot_free(&api->snapshot.list);
 	files_close(api->http.wake_fd);
 	free(api);
 }

@@ -18,24 +18,24 @@ static bool is_stopping(void *ctx)
 
 static void take_census(struct job *job, struct waker *w, bool stopped)
 {
-	struct api_census *c = (void *)job;
+	struct api_snapshot *c = (void *)job;
 	struct api *api = c->api;
-	struct census_options o = { .config = api->me->config,
+	struct snapshot_options o = { .config = api->me->config,
 				    .keys = api->me->to_seeds.keys,
 				    .log = api->me->log,
 				    .cancelled = is_stopping,
 				    .ctx = api };
 
 	(void)w;
-	census_free(&c->list);
-	c->error = stopped ? ERR_STOPPED : census_take(&c->list, &o);
+	snapshot_free(&c->list);
+	c->error = stopped ? ERR_STOPPED : snapshot_take(&c->list, &o);
 	c->running = false;
 	(void)!eventfd_write(api->http.wake_fd, 1);
 }
 
 static void start_census(struct api *api)
 {
-	struct api_census *c = &api->census;
+	struct api_snapshot *c = &api->snapshot;
 	enum err e;
 
 	c->job.run = take_census;
@@ -48,12 +48,12 @@ static void start_census(struct api *api)
 	}
 }
 
-static void add_list(struct buf *b, const struct census *list)
+static void add_list(struct buf *b, const struct snapshot *list)
 {
 	buf_str(b, "{\"members\":[");
 	for (size_t i = 0; i < list->count; i++) {
 		buf_str(b, i > 0 ? ",{" : "{");
-		census_record_json(b, &list->members[i]);
+		snapshot_record_json(b, &list->members[i]);
 		if (!b->failed)
 			b->len--; /* its newline */
 	}
@@ -70,7 +70,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 			 bool last)
 {
 	struct request *r = (void *)task;
-	struct api_census *c = &r->api->census;
+	struct api_snapshot *c = &r->api->snapshot;
 
 	if (last)
 		refuse(a, "the daemon is stopping");
@@ -105,7 +105,7 @@ static void start(struct api *api, struct http_answer *a)
 	*r = (struct request){ { poll_request, release }, api };
 	api->requests++;
 	a->task = &r->task;
-	if (api->census.waiting++ == 0)
+	if (api->snapshot.waiting++ == 0)
 		start_census(api);
 }
 

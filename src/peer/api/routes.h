@@ -5,17 +5,17 @@
 
 #include "gateway/posts.h"
 #include "io/admin/http.h"
-#include "member/census.h"
+#include "roster/snapshot.h"
 
 #define API_STREAMS_MAX 512
 #define API_REQUESTS_MAX (HTTP_TASKS_MAX - API_STREAMS_MAX)
 
-/* One census at a time serves all requests that wait for it. */
-struct api_census {
+/* One snapshot at a time serves all requests that wait for it. */
+struct api_snapshot {
 	struct job job; /* must be first */
 	struct api *api;
 	atomic_bool running; /* then the result belongs to the worker */
-	struct census list;
+	struct snapshot list;
 	enum err error;
 	size_t waiting;
 };
@@ -26,7 +26,7 @@ struct api {
 	struct hash token;
 	struct pool *pool;
 	struct posts *posts;
-	struct api_census census;
+	struct api_snapshot snapshot;
 	size_t streams, requests; /* open tasks */
 	atomic_bool stopping;
 };

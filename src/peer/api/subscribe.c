@@ -2,9 +2,9 @@
 #include "peer/api/routes.h"
 
 #include "base/topic.h"
+#include "delivery/format.h"
 #include "io/os/clock.h"
 #include "member/feed.h"
-#include "peer/format.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -68,7 +68,7 @@ static int route(struct options *o, const struct request *q, struct buf *lines,
 		 struct buf *summary)
 {
 	struct config *c = &o->config;
-	struct round_options how = { .census.config = c, .progress = progress };
+	struct round_options how = { .snapshot.config = c, .progress = progress };
 	struct signer signer;
 	int status;
 
@@ -81,11 +81,11 @@ static int route(struct options *o, const struct request *q, struct buf *lines,
 		status = relay_ask(o, q, lines, summary);
 	} else {
 		seed_names_spread_all(c);
-		status = keys_start(&how.census.keys, "peer",
+		status = keys_start(&how.snapshot.keys, "peer",
 				    c->security.key_file);
 		if (status == EXIT_DONE)
 			status = round_run(q, &how, lines, summary);
-		keys_close(how.census.keys);
+		keys_close(how.snapshot.keys);
 	}
 	signer_wipe(&signer);
 	return status;

@@ -5,11 +5,11 @@
 #include "io/admin/control.h"
 #include "io/os/complain.h"
 #include "map/map.h"
-#include "member/census.h"
 #include "member/publisher.h"
 #include "peer/doctor.h"
 #include "peer/network.h"
 #include "peer/outside.h"
+#include "roster/snapshot.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -174,17 +174,17 @@ static int conclude(const struct inspection *q, enum err e)
 
 static int serve_members(const struct inspection *q)
 {
-	struct census_options how = { .config = &q->config,
+	struct snapshot_options how = { .config = &q->config,
 				      .keys = q->peer->member.to_seeds.keys };
-	struct census list;
-	enum err e = census_take(&list, &how);
+	struct snapshot list;
+	enum err e = snapshot_take(&list, &how);
 
 	if (e != ERR_OK)
 		return conclude(q, e);
 	if (list.incomplete)
-		buf_str(q->notice, CENSUS_INCOMPLETE);
-	census_print(&list, q->json, q->lines);
-	census_free(&list);
+		buf_str(q->notice, SNAPSHOT_INCOMPLETE);
+	snapshot_print(&list, q->json, q->lines);
+	snapshot_free(&list);
 	return EXIT_DONE;
 }
 

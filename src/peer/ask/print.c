@@ -1,8 +1,8 @@
 #include "peer/ask/print.h"
 
 #include "base/utf8.h"
-#include "member/census.h"
 #include "member/query.h"
+#include "roster/snapshot.h"
 
 #include <string.h>
 
@@ -66,7 +66,7 @@ void result_json(const struct result *r, struct buf *out)
 		buf_str(out, ",\"encoding\":\"base64\"");
 	}
 	buf_fmt(out, ",\"truncated\":%s,", r->truncated ? "true" : "false");
-	census_record_json(out, r->member);
+	snapshot_record_json(out, r->member);
 	out->failed |= text.failed;
 	buf_free(&text);
 }

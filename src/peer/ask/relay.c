@@ -151,7 +151,7 @@ int relay_serve(void *ctx, const char *text, bool owner, struct buf *out)
 	struct peer *p = ctx;
 	const struct member *me = &p->member;
 	struct round_options how = {
-		.census = { me->config, me->to_seeds.keys, me->log, is_ending,
+		.snapshot = { me->config, me->to_seeds.keys, me->log, is_ending,
 			    p },
 		.signer = me->signer,
 	};

@@ -74,8 +74,8 @@ static void collect(struct round *r, const struct round_options *o,
 {
 	while (r->done < r->total) {
 		(void)poll(NULL, 0, POLL_MS);
-		if (o->census.cancelled != NULL &&
-		    o->census.cancelled(o->census.ctx))
+		if (o->snapshot.cancelled != NULL &&
+		    o->snapshot.cancelled(o->snapshot.ctx))
 			pool_stop(r->pool);
 		for (struct task *t = r->tasks; t < r->tasks + r->total; t++)
 			if (!t->reported && atomic_load(&t->finished))
@@ -101,7 +101,7 @@ static int summarize(const struct round *r, bool incomplete, struct buf *out)
 		buf_fmt(out, "; expected at least %llu",
 			(unsigned long long)q->expect);
 	if (incomplete)
-		buf_str(out, "; " CENSUS_INCOMPLETE);
+		buf_str(out, "; " SNAPSHOT_INCOMPLETE);
 	return r->ok == asked && r->ok >= q->expect ? EXIT_DONE : EXIT_FAILED;
 }
 
@@ -112,12 +112,12 @@ int round_run(const struct request *q, const struct round_options *o,
 	int64_t listed_by_ms = clock_ms() + ROUND_LIST_MS;
 	struct round r = {
 		.caller.request = &extended,
-		.caller.greeting = { o->census.keys, CHANNEL_TO_PEER },
+		.caller.greeting = { o->snapshot.keys, CHANNEL_TO_PEER },
 		.caller.signer = o->signer,
-		.caller.dial_ms = o->census.config->overlay.dial_timeout_ms,
+		.caller.dial_ms = o->snapshot.config->overlay.dial_timeout_ms,
 	};
-	struct census list;
-	enum err e = census_take(&list, &o->census);
+	struct snapshot list;
+	enum err e = snapshot_take(&list, &o->snapshot);
 	int status = e == ERR_NOT_FOUND ? EXIT_UNREACHABLE : EXIT_FAILED;
 
 	extended.deadline_ms += ROUND_LIST_MS - clock_left(listed_by_ms);
@@ -139,6 +139,6 @@ int round_run(const struct request *q, const struct round_options *o,
 			e == ERR_NOT_FOUND ? "no seed answers" : err_text(e));
 	}
 	free(r.tasks);
-	census_free(&list);
+	snapshot_free(&list);
 	return status;
 }

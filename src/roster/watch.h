@@ -2,8 +2,8 @@
  * seed, and a pool for dials. It needs no running peer. One thread calls these
  * functions.
  */
-#ifndef MEMBER_WATCH_H
-#define MEMBER_WATCH_H
+#ifndef ROSTER_WATCH_H
+#define ROSTER_WATCH_H
 
 #include "core/registry/roster.h"
 #include "io/transport/keys.h"

@@ -1,4 +1,4 @@
-#include "peer/format.h"
+#include "delivery/format.h"
 
 #include "base/payload64.h"
 #include "io/os/clock.h"

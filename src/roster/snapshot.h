@@ -1,15 +1,15 @@
 /* The member list at one moment, fetched from the seeds. It needs no running
  * member. Any thread that holds no lock. */
-#ifndef MEMBER_CENSUS_H
-#define MEMBER_CENSUS_H
+#ifndef ROSTER_SNAPSHOT_H
+#define ROSTER_SNAPSHOT_H
 
 #include "core/registry/roster.h"
 #include "io/admin/prompt.h"
 #include "io/transport/keys.h"
 
-#define CENSUS_INCOMPLETE "the list may be incomplete: a seed has just started"
+#define SNAPSHOT_INCOMPLETE "the list may be incomplete: a seed has just started"
 
-struct census_options {
+struct snapshot_options {
 	const struct config *config;
 	struct keys *keys;            /* NULL: none */
 	struct log *log;              /* NULL: warnings go to stderr */
@@ -18,7 +18,7 @@ struct census_options {
 	int64_t deadline_ms; /* then a partial list will do; 0: none */
 };
 
-struct census {
+struct snapshot {
 	struct member_record *members; /* sorted by address */
 	size_t count;
 	bool incomplete; /* seeds are recovering their lists */
@@ -27,21 +27,21 @@ struct census {
 
 /* Blocks until each seed has answered or timed out. After an error *out is
  * empty. ERR_NOT_FOUND: no seed answers; ERR_STOPPED, ERR_NOMEM, ERR_SYSTEM. */
-enum err MUST_CHECK census_take(struct census *out,
-				const struct census_options *o);
-void census_free(struct census *c);
+enum err MUST_CHECK snapshot_take(struct snapshot *out,
+				const struct snapshot_options *o);
+void snapshot_free(struct snapshot *c);
 
 /* Appends the name of the member at that address, and its tags if wanted, each
  * after two spaces. Nothing if it has none, or if c is NULL. */
-void census_label(const struct census *c, const struct addr *who, bool tags,
+void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 		  struct buf *out);
 /* A line for each member. */
-void census_print(const struct census *c, bool json, struct buf *out);
-void census_record_text(struct buf *b, const struct member_record *m);
+void snapshot_print(const struct snapshot *c, bool json, struct buf *out);
+void snapshot_record_text(struct buf *b, const struct member_record *m);
 /* The rest of an object that the caller has opened. */
-void census_record_json(struct buf *b, const struct member_record *m);
+void snapshot_record_json(struct buf *b, const struct member_record *m);
 /* The command `members`. Returns an exit status. */
-int census_command(const struct census_options *o,
+int snapshot_command(const struct snapshot_options *o,
 		   const struct prompt_request *q, struct buf *out);
 
 #endif

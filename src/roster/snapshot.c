@@ -1,7 +1,7 @@
-#include "member/census.h"
+#include "roster/snapshot.h"
 
 #include "io/os/clock.h"
-#include "member/watch.h"
+#include "roster/watch.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +20,7 @@ static int by_address(const void *a, const void *b)
 	return addr_compare(&x->id.addr, &y->id.addr);
 }
 
-static enum err await_list(struct watch *w, const struct census_options *o)
+static enum err await_list(struct watch *w, const struct snapshot_options *o)
 {
 	enum watch_state state;
 
@@ -33,7 +33,7 @@ static enum err await_list(struct watch *w, const struct census_options *o)
 	return state == WATCH_READY ? ERR_OK : ERR_NOT_FOUND;
 }
 
-static enum err copy_list(struct watch *w, struct census *out)
+static enum err copy_list(struct watch *w, struct snapshot *out)
 {
 	struct buf records = { 0 };
 
@@ -52,13 +52,13 @@ static enum err copy_list(struct watch *w, struct census *out)
 	return ERR_OK;
 }
 
-enum err census_take(struct census *out, const struct census_options *o)
+enum err snapshot_take(struct snapshot *out, const struct snapshot_options *o)
 {
 	struct watch_options how = { .keys = o->keys, .log = o->log };
 	struct watch *w = NULL;
 	enum err e = watch_start(&w, o->config, &how);
 
-	*out = (struct census){ 0 };
+	*out = (struct snapshot){ 0 };
 	if (e == ERR_OK)
 		e = await_list(w, o);
 	if (e == ERR_OK)
@@ -67,13 +67,13 @@ enum err census_take(struct census *out, const struct census_options *o)
 	return e;
 }
 
-void census_free(struct census *c)
+void snapshot_free(struct snapshot *c)
 {
 	free(c->members);
-	*c = (struct census){ 0 };
+	*c = (struct snapshot){ 0 };
 }
 
-void census_label(const struct census *c, const struct addr *who, bool tags,
+void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 		  struct buf *out)
 {
 	const struct member_record key = { .id.addr = *who }, *m = NULL;
@@ -128,7 +128,7 @@ static void add_text(struct buf *b, const struct member_record *m,
 	buf_fmt(b, "%-24s  %s\n", since, or_dash(about.tags));
 }
 
-void census_record_json(struct buf *b, const struct member_record *m)
+void snapshot_record_json(struct buf *b, const struct member_record *m)
 {
 	struct about about = about_split(m->about);
 
@@ -145,12 +145,12 @@ void census_record_json(struct buf *b, const struct member_record *m)
 	buf_str(b, "}\n");
 }
 
-void census_record_text(struct buf *b, const struct member_record *m)
+void snapshot_record_text(struct buf *b, const struct member_record *m)
 {
 	add_text(b, m, (struct widths){ 0 });
 }
 
-void census_print(const struct census *c, bool json, struct buf *out)
+void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 {
 	struct widths widths = { 0 };
 
@@ -166,24 +166,24 @@ void census_print(const struct census *c, bool json, struct buf *out)
 	for (size_t i = 0; i < c->count; i++) {
 		if (json) {
 			buf_char(out, '{');
-			census_record_json(out, &c->members[i]);
+			snapshot_record_json(out, &c->members[i]);
 		} else {
 			add_text(out, &c->members[i], widths);
 		}
 	}
 }
 
-int census_command(const struct census_options *o,
+int snapshot_command(const struct snapshot_options *o,
 		   const struct prompt_request *q, struct buf *out)
 {
-	struct census list;
+	struct snapshot list;
 	enum err e;
 
 	if (prompt_word(q).bytes > 0) {
 		buf_str(out, "usage: members\n");
 		return EXIT_USAGE;
 	}
-	e = census_take(&list, o);
+	e = snapshot_take(&list, o);
 	if (e == ERR_NOT_FOUND) {
 		buf_str(out, "no seed answers\n");
 		return EXIT_UNREACHABLE;
@@ -192,10 +192,10 @@ int census_command(const struct census_options *o,
 		buf_fmt(out, "no member list: %s\n", err_text(e));
 		return EXIT_FAILED;
 	}
-	census_print(&list, q->json, out);
+	snapshot_print(&list, q->json, out);
 	if (list.incomplete)
 		buf_str(out, q->json ? "{\"incomplete\":true}\n"
-				     : CENSUS_INCOMPLETE "\n");
-	census_free(&list);
+				     : SNAPSHOT_INCOMPLETE "\n");
+	snapshot_free(&list);
 	return EXIT_DONE;
 }

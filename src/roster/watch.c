@@ -1,4 +1,4 @@
-#include "member/watch.h"
+#include "roster/watch.h"
 
 #include "io/os/clock.h"
 #include "io/os/pool.h"

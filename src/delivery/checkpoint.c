@@ -1,5 +1,5 @@
 /* Split from printed.c. */
-#include "member/checkpoint.h"
+#include "delivery/checkpoint.h"
 
 #include "base/crypto.h"
 #include "io/os/clock.h"

@@ -4,8 +4,8 @@
  *
  * Zero-initialize the struct and set the first group of fields. One thread at a
  * time; calls may wait for the disk. */
-#ifndef MEMBER_CHECKPOINT_H
-#define MEMBER_CHECKPOINT_H
+#ifndef DELIVERY_CHECKPOINT_H
+#define DELIVERY_CHECKPOINT_H
 
 #include "core/node.h"
 #include "io/log/log.h"

@@ -1,6 +1,6 @@
 /* Messages and losses as --receive prints them. */
-#ifndef PEER_FORMAT_H
-#define PEER_FORMAT_H
+#ifndef DELIVERY_FORMAT_H
+#define DELIVERY_FORMAT_H
 
 #include "base/buf.h"
 #include "core/effect.h"
