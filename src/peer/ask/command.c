@@ -8,7 +8,8 @@
 #include "io/os/signals.h"
 #include "member/query.h"
 #include "peer/ask/relay.h"
-#include "peer/ask/round.h"
+#include "peer/verdict.h"
+#include "query/round.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -84,7 +85,8 @@ static int route(struct options *o, const struct request *q, struct buf *lines,
 		status = keys_start(&how.snapshot.keys, "peer",
 				    c->security.key_file);
 		if (status == EXIT_DONE)
-			status = round_run(q, &how, lines, summary);
+			status = exit_status_of(
+				round_run(q, &how, lines, summary));
 		keys_close(how.snapshot.keys);
 	}
 	signer_wipe(&signer);

@@ -3,7 +3,7 @@
 #define PEER_ASK_COMMAND_H
 
 #include "io/settings/options.h"
-#include "peer/ask/request.h"
+#include "query/request.h"
 
 int command_query(struct options *o);
 /* After the sender has left the network. */

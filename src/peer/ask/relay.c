@@ -4,8 +4,9 @@
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
 #include "peer/ask/inspect.h"
-#include "peer/ask/round.h"
 #include "peer/peer.h"
+#include "peer/verdict.h"
+#include "query/round.h"
 #include "wire/codec.h"
 
 #include <errno.h>
@@ -174,7 +175,7 @@ int relay_serve(void *ctx, const char *text, bool owner, struct buf *out)
 			"the daemon relays queries only for root and its own "
 			"user, unless it has [control] queries = group");
 	else
-		status = round_run(&q, &how, &lines, out);
+		status = exit_status_of(round_run(&q, &how, &lines, out));
 	atomic_fetch_sub(&p->relays, 1);
 	buf_char(out, '\n');
 	buf_add(out, lines.data, lines.len);

@@ -10,9 +10,9 @@
 #define PEER_ASK_RELAY_H
 
 #include "io/settings/options.h"
-#include "peer/ask/request.h"
+#include "query/request.h"
 
-/* Returns like round_run. */
+/* Does what round_run does, and returns an exit status. */
 int relay_ask(const struct options *o, const struct request *q,
 	      struct buf *lines, struct buf *summary);
 /* A control_relay; ctx is the struct peer. */

@@ -1,4 +1,4 @@
-#include "peer/ask/request.h"
+#include "query/request.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* A question to all members, for --query and --confirm. */
-#ifndef PEER_ASK_REQUEST_H
-#define PEER_ASK_REQUEST_H
+#ifndef QUERY_REQUEST_H
+#define QUERY_REQUEST_H
 
 #include "io/transport/talk.h"
 

@@ -1,8 +1,8 @@
 /* The conversation with one member. It blocks. */
-#ifndef PEER_ASK_CALL_H
-#define PEER_ASK_CALL_H
+#ifndef QUERY_CALL_H
+#define QUERY_CALL_H
 
-#include "peer/ask/request.h"
+#include "query/request.h"
 
 #include <semaphore.h>
 

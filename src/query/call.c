@@ -1,4 +1,4 @@
-#include "peer/ask/call.h"
+#include "query/call.h"
 
 #include "io/os/clock.h"
 #include "member/query.h"

@@ -1,8 +1,8 @@
 /* One line for the result of a member, without control characters. */
-#ifndef PEER_ASK_PRINT_H
-#define PEER_ASK_PRINT_H
+#ifndef QUERY_PRINT_H
+#define QUERY_PRINT_H
 
-#include "peer/ask/call.h"
+#include "query/call.h"
 
 struct columns {
 	int name, address;

@@ -1,4 +1,4 @@
-#include "peer/ask/print.h"
+#include "query/print.h"
 
 #include "base/utf8.h"
 #include "member/query.h"

@@ -1,8 +1,8 @@
-#include "peer/ask/round.h"
+#include "query/round.h"
 
 #include "io/os/clock.h"
 #include "io/os/pool.h"
-#include "peer/ask/print.h"
+#include "query/print.h"
 
 #include <poll.h>
 #include <stdatomic.h>
@@ -87,7 +87,8 @@ static void collect(struct round *r, const struct round_options *o,
 	pool_join(r->pool);
 }
 
-static int summarize(const struct round *r, bool incomplete, struct buf *out)
+static enum err summarize(const struct round *r, bool incomplete,
+			  struct buf *out)
 {
 	const struct request *q = r->caller.request;
 	size_t asked = r->total - r->skipped;
@@ -102,11 +103,11 @@ static int summarize(const struct round *r, bool incomplete, struct buf *out)
 			(unsigned long long)q->expect);
 	if (incomplete)
 		buf_str(out, "; " SNAPSHOT_INCOMPLETE);
-	return r->ok == asked && r->ok >= q->expect ? EXIT_DONE : EXIT_FAILED;
+	return r->ok == asked && r->ok >= q->expect ? ERR_OK : ERR_REFUSED;
 }
 
-int round_run(const struct request *q, const struct round_options *o,
-	      struct buf *lines, struct buf *summary)
+enum err round_run(const struct request *q, const struct round_options *o,
+		   struct buf *lines, struct buf *summary)
 {
 	struct request extended = *q;
 	int64_t listed_by_ms = clock_ms() + ROUND_LIST_MS;
@@ -118,7 +119,6 @@ int round_run(const struct request *q, const struct round_options *o,
 	};
 	struct snapshot list;
 	enum err e = snapshot_take(&list, &o->snapshot);
-	int status = e == ERR_NOT_FOUND ? EXIT_UNREACHABLE : EXIT_FAILED;
 
 	extended.deadline_ms += ROUND_LIST_MS - clock_left(listed_by_ms);
 	r.tasks = calloc(list.count + 1, sizeof *r.tasks);
@@ -133,12 +133,12 @@ int round_run(const struct request *q, const struct round_options *o,
 				submit(&r, &list.members[i]);
 		collect(&r, o, lines);
 		sem_destroy(&r.caller.dials);
-		status = summarize(&r, list.incomplete, summary);
+		e = summarize(&r, list.incomplete, summary);
 	} else {
 		buf_fmt(summary, "no member was asked: %s",
 			e == ERR_NOT_FOUND ? "no seed answers" : err_text(e));
 	}
 	free(r.tasks);
 	snapshot_free(&list);
-	return status;
+	return e;
 }

@@ -1,8 +1,8 @@
 /* Puts a request to all members that it selects, and collects the results. */
-#ifndef PEER_ASK_ROUND_H
-#define PEER_ASK_ROUND_H
+#ifndef QUERY_ROUND_H
+#define QUERY_ROUND_H
 
-#include "peer/ask/request.h"
+#include "query/request.h"
 #include "roster/snapshot.h"
 
 /* Up to this much time for the member list is added to the deadline, so that a
@@ -16,8 +16,9 @@ struct round_options {
 	void (*progress)(struct buf *lines, size_t done, size_t total);
 };
 
-/* Returns an exit status. The summary is one line without its newline. */
-int round_run(const struct request *q, const struct round_options *o,
-	      struct buf *lines, struct buf *summary);
+/* ERR_NOT_FOUND: no seed answers; ERR_REFUSED: not all members succeeded, or
+ * too few. The summary is one line without its newline. */
+enum err round_run(const struct request *q, const struct round_options *o,
+		   struct buf *lines, struct buf *summary);
 
 #endif

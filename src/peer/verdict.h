@@ -1,0 +1,11 @@
+/* Turns the errors of the lower modules into exit statuses and lines on stderr.
+ */
+#ifndef PEER_VERDICT_H
+#define PEER_VERDICT_H
+
+#include "base/buf.h"
+#include "io/os/exits.h"
+
+int exit_status_of(enum err e);
+
+#endif
