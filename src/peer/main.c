@@ -1,5 +1,7 @@
 /* bin/peer: a table of contents. Options, names, signals, start, wait, stop. */
 #include "base/crypto.h"
+#include "hooks/hooks.h"
+#include "hooks/members.h"
 #include "io/admin/control.h"
 #include "io/admin/notify.h"
 #include "io/net/seed_names.h"
@@ -14,8 +16,6 @@
 #include "peer/console.h"
 #include "peer/doctor.h"
 #include "peer/given.h"
-#include "peer/hooks.h"
-#include "peer/member_hooks.h"
 #include "peer/output.h"
 #include "peer/outside.h"
 #include "peer/peer.h"
@@ -210,7 +210,7 @@ int main(int argc, char **argv)
 	if (e != ERR_OK)
 		return e == ERR_VERSION ? EXIT_CONFIG : EXIT_FAILED;
 	notify_ready();
-	member_hooks_init(&members, peer);
+	member_hooks_init(&members, &peer->member, peer->hooks);
 	run(peer, &members, signal_fd);
 	member_hooks_end(&members);
 	hooks_finish(peer->hooks);

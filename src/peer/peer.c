@@ -1,6 +1,7 @@
 #include "peer/peer.h"
 
 #include "gateway/local.h"
+#include "hooks/hooks.h"
 #include "io/admin/control.h"
 #include "io/admin/http.h"
 #include "io/os/clock.h"
@@ -15,7 +16,6 @@
 #include "peer/api/api.h"
 #include "peer/ask/relay.h"
 #include "peer/console.h"
-#include "peer/hooks.h"
 #include "peer/input.h"
 #include "peer/network.h"
 #include "peer/output.h"
@@ -322,7 +322,7 @@ static enum err start_hooks(struct peer *p)
 
 	if ((o->send || o->receive) && !o->hooks_given)
 		return ERR_OK;
-	return hooks_start(&p->hooks, p);
+	return hooks_start(&p->hooks, &p->member, &p->start);
 }
 
 static enum err start_parts(struct peer *p)

@@ -1,6 +1,6 @@
 /* After its header the file is a log of lines "SIGN ADDRESS INCARNATION ABOUT".
  * The sign is ? when a hook starts, + after a join, and - after a death. */
-#include "peer/hooks_roster.h"
+#include "hooks/members_file.h"
 
 #include "io/os/state.h"
 

@@ -13,7 +13,7 @@
 
 #include "core/consumer/member_view.h"
 #include "io/log/figures.h"
-#include "peer/peer.h"
+#include "member/member.h"
 
 #define HOOKS_BYTES_MAX 16777216
 #define HOOKS_OTHERS_MAX 256
@@ -26,8 +26,11 @@
 
 struct hooks;
 
-/* If *h was set, it has to be stopped and joined even after an error. */
-enum err MUST_CHECK hooks_start(struct hooks **h, struct peer *p);
+/* If *h was set, it has to be stopped and joined even after an error. *start
+ * has the checkpoint of a pipeline, and stays valid until the member has
+ * started. */
+enum err MUST_CHECK hooks_start(struct hooks **h, struct member *me,
+				const struct node_options *start);
 /* From the next run on these commands and limits. Main thread. */
 enum err MUST_CHECK hooks_configure(struct hooks *h,
 				    const struct config_hooks *c);

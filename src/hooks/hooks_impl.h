@@ -3,28 +3,29 @@
 #ifndef PEER_HOOKS_IMPL_H
 #define PEER_HOOKS_IMPL_H
 
+#include "hooks/hooks.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
 #include "member/hub.h"
-#include "peer/hooks.h"
 
 struct hooks {
-	struct peer *peer;          /* (c) constant */
-	struct pool *pool;          /* (c) */
-	struct pool *timer;         /* (c) retries a feed that waits */
-	int stop_fd;                /* (c) eventfd */
-	struct mutex mu;            /* hooks.mu */
-	struct config_hooks config; /* (mu) */
-	atomic_uint wanted;         /* a bit for each hook with a command */
-	struct sub *_Atomic sub;    /* from the first hook that needs one */
-	struct hook_feed *_Atomic feed;     /* likewise */
+	struct member *me;                /* (c) constant */
+	const struct node_options *start; /* (c) see hooks_start */
+	struct pool *pool;                /* (c) */
+	struct pool *timer;               /* (c) retries a feed that waits */
+	int stop_fd;                      /* (c) eventfd */
+	struct mutex mu;                  /* hooks.mu */
+	struct config_hooks config;       /* (mu) */
+	atomic_uint wanted;             /* a bit for each hook with a command */
+	struct sub *_Atomic sub;        /* from the first hook that needs one */
+	struct hook_feed *_Atomic feed; /* likewise */
 	struct hook_roster *_Atomic roster; /* NULL: members are not saved */
 	struct call *unfinished; /* (mu) saved calls, the oldest first */
 	atomic_bool resume, finishing;
 	atomic_bool survivors; /* [hooks] replay = survivors is in effect */
 	atomic_bool joined;    /* the feed may have a new neighbor to save */
-	size_t readers;             /* (mu) jobs that read it */
-	atomic_size_t others;       /* events that wait and are no message */
+	size_t readers;        /* (mu) jobs that read it */
+	atomic_size_t others;  /* events that wait and are no message */
 	atomic_size_t members; /* the same for joins and deaths of members */
 	atomic_uint_fast64_t run, failed, dropped;
 	atomic_uint_fast64_t unsaid; /* dropped, and not yet summed up */
@@ -35,11 +36,11 @@ struct call {
 	struct job job; /* the first: a job is cast back */
 	struct hooks *hooks;
 	struct news news;
-	int64_t time_ms;       /* since 1970 */
-	struct sub_event event;  /* MESSAGE: a single one; LOST */
-	struct plain_text topic; /* in that */
-	struct about about;      /* of a member */
-	bool saved;              /* the roster records this event */
+	int64_t time_ms;          /* since 1970 */
+	struct sub_event event;   /* MESSAGE: a single one; LOST */
+	struct plain_text topic;  /* in that */
+	struct about about;       /* of a member */
+	bool saved;               /* the roster records this event */
 	struct call *prev, *next; /* in hooks.unfinished */
 };
 

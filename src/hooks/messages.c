@@ -1,10 +1,10 @@
-#include "peer/hooks_feed.h"
+#include "hooks/messages.h"
 
 #include "core/consumer/replay.h"
 #include "delivery/checkpoint.h"
+#include "hooks/survivors.h"
 #include "io/os/clock.h"
 #include "member/hub.h"
-#include "peer/hooks_survivors.h"
 #include "wire/codec.h"
 
 #include <stdlib.h>
@@ -261,32 +261,32 @@ static enum err open_survivors(struct hook_feed *f)
 			      f->from_now);
 }
 
-enum err hooks_feed_open(struct hook_feed **out, struct peer *p,
-			 struct sub *sub)
+enum err hooks_feed_open(struct hook_feed **out, struct member *me,
+			 const struct node_options *start, struct sub *sub)
 {
-	const struct config_gossip *c = &p->member.config->gossip;
+	const struct config_gossip *c = &me->config->gossip;
 	struct hook_feed *f = malloc(sizeof *f);
 	enum err e = ERR_OK;
 
 	if (f == NULL)
 		return ERR_NOMEM;
 	/* Room for a restored store and a fetched one. */
-	*f = (struct hook_feed){ .me = &p->member,
+	*f = (struct hook_feed){ .me = me,
 				 .sub = sub,
 				 .opened_ms = clock_ms(),
 				 .count_max = 2 * c->store_messages,
 				 .bytes_max = 2 * c->store_bytes,
-				 .from_now = p->member.begun,
+				 .from_now = me->begun,
 				 .collecting = true };
 	mutex_init(&f->mu);
-	if (options_is_daemon(p->options) && f->me->state != NULL) {
+	if (me->is_daemon && f->me->state != NULL) {
 		e = state_copy(&f->state, f->me->state);
 		if (e == ERR_OK)
 			e = open_checkpoints(f);
 		if (e == ERR_OK)
 			e = open_survivors(f);
 	} else if (!f->from_now) {
-		e = sub_resume(sub, &p->start);
+		e = sub_resume(sub, start);
 	}
 	if (e == ERR_OK)
 		*out = f;

@@ -1,8 +1,7 @@
-#include "peer/member_hooks.h"
+#include "hooks/members.h"
 
 #include "io/os/clock.h"
 #include "member/hub.h"
-#include "peer/hooks.h"
 #include "roster/watch.h"
 
 #define RETRY_MS 1000
@@ -18,7 +17,7 @@ static bool run_hook(void *ctx, const struct member_record *record)
 {
 	const struct member_hooks *m = ctx;
 
-	return hooks_run_member(m->peer->hooks, record);
+	return hooks_run_member(m->hooks, record);
 }
 
 /* Joins wait for the first comparison, so that they follow the deaths of the
@@ -40,7 +39,7 @@ static void apply(void *ctx, const struct member_record *record)
 /* The address of a running peer can change. */
 static void update_self(struct member_hooks *m)
 {
-	struct identity self = hub_self(m->peer->member.hub);
+	struct identity self = hub_self(m->me->hub);
 
 	mutex_lock(&m->mu);
 	m->self = self.addr;
@@ -99,7 +98,7 @@ static int compare_when_due(struct member_hooks *m)
 static enum err load_view(struct member_hooks *m)
 {
 	struct member_view view = { .emit = run_hook, .ctx = m };
-	enum err e = hooks_load_members(m->peer->hooks, &view);
+	enum err e = hooks_load_members(m->hooks, &view);
 
 	if (e != ERR_OK) {
 		member_view_free(&view);
@@ -119,26 +118,27 @@ static void stop_watching(struct member_hooks *m)
 	m->compared = false;
 }
 
-void member_hooks_init(struct member_hooks *m, struct peer *p)
+void member_hooks_init(struct member_hooks *m, struct member *me,
+		       struct hooks *hooks)
 {
-	*m = (struct member_hooks){ .peer = p };
+	*m = (struct member_hooks){ .me = me, .hooks = hooks };
 	mutex_init(&m->mu);
 }
 
 int member_hooks_update(struct member_hooks *m)
 {
-	const struct member *me = &m->peer->member;
+	const struct member *me = m->me;
 	const struct config *c = me->config;
 	struct watch_options how = { me->to_seeds.keys, me->log, on_change, m };
 	enum err e = ERR_OK;
 
-	if (m->peer->hooks == NULL ||
+	if (m->hooks == NULL ||
 	    (c->hooks.command[HOOK_MEMBER_JOIN][0] == '\0' &&
 	     c->hooks.command[HOOK_MEMBER_DEATH][0] == '\0')) {
 		stop_watching(m);
 		return -1;
 	}
-	if (!m->resumes && hooks_resume(m->peer->hooks))
+	if (!m->resumes && hooks_resume(m->hooks))
 		e = load_view(m);
 	if (e == ERR_OK)
 		e = m->watch != NULL ? watch_configure(m->watch, c)

@@ -1,7 +1,7 @@
 /* Runs one hook: its environment, its process, and what the log says of it.
  * Split from hooks.c. */
+#include "hooks/hooks_impl.h"
 #include "io/os/spawn.h"
-#include "peer/hooks_impl.h"
 #include "wire/codec.h"
 
 #include <errno.h>
@@ -24,16 +24,16 @@ static const char *const names[HOOKS] = { "message",     "join", "leave",
 
 /* Their names behind SEEDPEER_. None begins like a key of ours (PEER_LISTEN),
  * so that a hook may start a peer. */
-#define ALL_VARS(X)                                                          \
-	X(EVENT)                                                             \
-	X(SELF)                                                              \
-	X(TIME_MS)                                                           \
-	X(ADDRESS)                                                           \
-	X(HOW)                                                               \
-	X(NEIGHBORS)                                                         \
-	X(ORIGIN) X(INCARNATION) X(SEQ) X(ID) X(HOPS) X(ORIGIN_KEY) X(TOPIC) \
-		X(FIRST) X(LAST) X(FROM_MS) X(TO_MS) X(MEMBER_NAME)          \
-			X(MEMBER_TAGS)
+#define ALL_VARS(X)                                                         \
+	X(EVENT)                                                            \
+	X(SELF)                                                             \
+	X(TIME_MS)                                                          \
+	X(ADDRESS)                                                          \
+	X(HOW)                                                              \
+	X(NEIGHBORS)                                                        \
+	X(ORIGIN)                                                           \
+	X(INCARNATION) X(SEQ) X(ID) X(HOPS) X(ORIGIN_KEY) X(TOPIC) X(FIRST) \
+		X(LAST) X(FROM_MS) X(TO_MS) X(MEMBER_NAME) X(MEMBER_TAGS)
 #define VAR(name) VAR_##name,
 enum var { ALL_VARS(VAR) VARS };
 #undef VAR
@@ -81,7 +81,7 @@ static void set_message(struct env *e, const struct batch *b, uint64_t seq)
 static void set_news(struct env *e, const struct call *n)
 {
 	const struct identity *run = &n->news.who;
-	struct identity self = hub_self(n->hooks->peer->member.hub);
+	struct identity self = hub_self(n->hooks->me->hub);
 
 	set(e, VAR_EVENT, "%s", names[n->news.what]);
 	set(e, VAR_SELF, "%s", addr_text(&self.addr).s);
@@ -166,7 +166,7 @@ static void say(const struct call *n, enum log_level level, const char *fmt,
 	va_start(args, fmt);
 	vsnprintf(text, sizeof text, fmt, args);
 	va_end(args);
-	log_event(n->hooks->peer->member.log, level,
+	log_event(n->hooks->me->log, level,
 		  level == LOG_WARN ? KIND_WARNING : KIND_PLAIN, WAY_NONE,
 		  "hook", NULL, "%s %s", names[n->news.what], text);
 }
@@ -188,8 +188,8 @@ static void log_output(const struct call *n, enum log_level level,
 		buf_fmt(&b, "%s: ", names[n->news.what]);
 		buf_add(&b, at, line);
 		if (!b.failed)
-			log_text(n->hooks->peer->member.log, level, KIND_PLAIN,
-				 WAY_NONE, "hook", NULL, b.data, b.len);
+			log_text(n->hooks->me->log, level, KIND_PLAIN, WAY_NONE,
+				 "hook", NULL, b.data, b.len);
 		at += used;
 		left -= used;
 	}

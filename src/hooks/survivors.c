@@ -1,4 +1,4 @@
-#include "peer/hooks_survivors.h"
+#include "hooks/survivors.h"
 
 #include "core/consumer/replay.h"
 

@@ -1,7 +1,7 @@
 /* The file `hooks.members` in the state_dir: the members that the member hooks
  * have seen. Errors are logged. Any thread that may wait for the disk. */
-#ifndef PEER_HOOKS_ROSTER_H
-#define PEER_HOOKS_ROSTER_H
+#ifndef HOOKS_MEMBERS_FILE_H
+#define HOOKS_MEMBERS_FILE_H
 
 #include "core/consumer/member_view.h"
 #include "member/member.h"

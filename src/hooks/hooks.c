@@ -1,8 +1,8 @@
-#include "peer/hooks.h"
+#include "hooks/hooks.h"
 
-#include "peer/hooks_feed.h"
-#include "peer/hooks_impl.h"
-#include "peer/hooks_roster.h"
+#include "hooks/hooks_impl.h"
+#include "hooks/members_file.h"
+#include "hooks/messages.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -44,8 +44,8 @@ static void sum_up(struct hooks *h)
 	uint64_t n = atomic_exchange(&h->unsaid, 0);
 
 	if (n > 0)
-		log_warn(h->peer->member.log, "hook",
-			 "%llu events were dropped", (unsigned long long)n);
+		log_warn(h->me->log, "hook", "%llu events were dropped",
+			 (unsigned long long)n);
 }
 
 /* Returns how many were unsaid before. */
@@ -59,8 +59,8 @@ static uint64_t count_dropped(struct hooks *h, uint64_t n)
  * that would be on stderr, which may take its time: not under node.mu. */
 static void drop(struct hooks *h, uint64_t n)
 {
-	if (count_dropped(h, n) == 0 && h->peer->member.log != NULL)
-		log_warn(h->peer->member.log, "hook", "%s",
+	if (count_dropped(h, n) == 0 && h->me->log != NULL)
+		log_warn(h->me->log, "hook", "%s",
 			 "too slow, its queue is full: events are dropped");
 }
 
@@ -208,7 +208,7 @@ bool hooks_run_member(struct hooks *h, const struct member_record *m)
 enum err hooks_load_members(struct hooks *h, struct member_view *view)
 {
 	struct hook_roster *roster = NULL;
-	enum err e = hook_roster_open(&roster, &h->peer->member, view);
+	enum err e = hook_roster_open(&roster, h->me, view);
 
 	h->roster = roster;
 	return e;
@@ -310,20 +310,19 @@ static void on_ready(void *hooks)
 		end_reader(h, n);
 }
 
-static bool has_state(const struct peer *p)
+static bool has_state(const struct member *me)
 {
-	return options_is_daemon(p->options) && p->member.state != NULL;
+	return me->is_daemon && me->state != NULL;
 }
 
 static enum err subscribe(struct hooks *h, const struct config_hooks *c)
 {
-	struct peer *p = h->peer;
-	struct sub_options o = { .config = p->member.config,
+	struct sub_options o = { .config = h->me->config,
 				 .filter = wants(h, HOOK_MESSAGE)
 						   ? c->message_topic
 						   : TOPIC_FILTER_NONE,
 				 .max_bytes = HOOKS_BYTES_MAX,
-				 .checkpoint = has_state(p),
+				 .checkpoint = has_state(h->me),
 				 .ready = on_ready,
 				 .ctx = h };
 	struct hook_feed *feed = NULL;
@@ -335,7 +334,8 @@ static enum err subscribe(struct hooks *h, const struct config_hooks *c)
 	if (h->sub != NULL || (!wants(h, HOOK_MESSAGE) && !wants(h, HOOK_LOST)))
 		return ERR_OK;
 	sub = sub_new(&o);
-	e = sub != NULL ? hooks_feed_open(&feed, p, sub) : ERR_NOMEM;
+	e = sub != NULL ? hooks_feed_open(&feed, h->me, h->start, sub)
+			: ERR_NOMEM;
 	if (e != ERR_OK) {
 		sub_free(sub);
 		return e;
@@ -369,21 +369,23 @@ enum err hooks_configure(struct hooks *h, const struct config_hooks *c)
 	h->config = *c;
 	mutex_unlock(&h->mu);
 	atomic_store(&h->wanted, wanted);
-	h->resume = c->resume && has_state(h->peer);
-	h->survivors = hooks_need_survivors(c) && has_state(h->peer);
+	h->resume = c->resume && has_state(h->me);
+	h->survivors = hooks_need_survivors(c) && has_state(h->me);
 	pool_limit(h->pool, (size_t)c->at_once, UNLIMITED);
 	return subscribe(h, c);
 }
 
-enum err hooks_start(struct hooks **out, struct peer *p)
+enum err hooks_start(struct hooks **out, struct member *me,
+		     const struct node_options *start)
 {
-	const struct config_hooks *c = &p->member.config->hooks;
+	const struct config_hooks *c = &me->config->hooks;
 	struct hooks *h = calloc(1, sizeof *h);
 	enum err e;
 
 	if (h == NULL)
 		return ERR_NOMEM;
-	h->peer = p;
+	h->me = me;
+	h->start = start;
 	h->stop_fd = eventfd(0, EFD_CLOEXEC);
 	e = h->stop_fd < 0 ? ERR_SYSTEM
 			   : pool_start(&h->pool, "hook", (size_t)c->at_once,
@@ -442,8 +444,8 @@ void hooks_finish(struct hooks *h)
 		return;
 	h->finishing = true;
 	if (h->resume && hooks_busy(h) > 0)
-		log_event(h->peer->member.log, LOG_INFO, KIND_PLAIN, WAY_NONE,
-			  "hook", NULL, "%s", "waiting for running hooks");
+		log_event(h->me->log, LOG_INFO, KIND_PLAIN, WAY_NONE, "hook",
+			  NULL, "%s", "waiting for running hooks");
 	while (h->resume && hooks_busy(h) > 0 && clock_ms() < deadline_ms)
 		poll(NULL, 0, POLL_MS);
 }

@@ -4,8 +4,8 @@
  * A survivor is a run that an earlier run of this daemon was linked to, or
  * handled a message of. No clocks are compared. Calls need feed.mu, except for
  * the first and the last. */
-#ifndef PEER_HOOKS_SURVIVORS_H
-#define PEER_HOOKS_SURVIVORS_H
+#ifndef HOOKS_SURVIVORS_H
+#define HOOKS_SURVIVORS_H
 
 #include "delivery/checkpoint.h"
 #include "member/hub.h"

@@ -4,10 +4,10 @@
  * After a start, events are collected until the neighbors' backlog has arrived,
  * and are then sorted. Later events pass in order of arrival. Any thread that
  * holds no lock; calls may wait for the disk. */
-#ifndef PEER_HOOKS_FEED_H
-#define PEER_HOOKS_FEED_H
+#ifndef HOOKS_MESSAGES_H
+#define HOOKS_MESSAGES_H
 
-#include "peer/peer.h"
+#include "member/member.h"
 
 struct hook_feed;
 
@@ -25,7 +25,8 @@ static inline bool hooks_need_survivors(const struct config_hooks *c)
 
 /* Borrows the subscription, which has no source yet. Main thread. ERR_NOMEM;
  * ERR_SYSTEM with errno. */
-enum err MUST_CHECK hooks_feed_open(struct hook_feed **out, struct peer *p,
+enum err MUST_CHECK hooks_feed_open(struct hook_feed **out, struct member *me,
+				    const struct node_options *start,
 				    struct sub *sub);
 /* Subscribes to the hub. Call it after hooks_feed_open, and again once the
  * member has started. Main thread. */
