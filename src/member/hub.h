@@ -140,6 +140,11 @@ struct outlook hub_watch(struct hub *h, struct reader_watch *w);
 void hub_fetch_since(struct hub *h, int64_t since_ms);
 /* As in core/stream.h. The cursor's `put` runs under node.mu. */
 bool hub_read(struct hub *h, struct cursor *c);
+/* Begins a cursor; see node_seek. */
+bool hub_seek(struct hub *h, int64_t now_ms, struct cursor *c,
+	      const int64_t *position);
+/* Has the eventfd written once, at the next change of the node; -1 cancels. */
+void hub_wake_on_change(struct hub *h, int eventfd);
 void hub_held(struct hub *h, struct buf *ranges);
 enum fate hub_fate(struct hub *h, struct range *r);
 /* As in core/persist.h. */

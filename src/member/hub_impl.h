@@ -34,7 +34,7 @@ struct hub {
 	struct cond changed;   /* links, answers, stop: for who waits */
 	int64_t tick_ms;       /* (n) when the ticker will look next */
 	int watch_fd;          /* (n) see struct reader_watch */
-	int feed_fd;           /* (n) see feed_watch */
+	int feed_fd;           /* (n) see hub_wake_on_change */
 	int journal_fd;        /* (n) see hub_urgency */
 	enum urgency journal_knows; /* (n) likewise */
 	uint64_t read_to;           /* (n) see struct reader_watch */

@@ -36,6 +36,19 @@ struct outlook hub_outlook(struct hub *h)
 	return o;
 }
 
+struct join_progress hub_progress(struct hub *h)
+{
+	struct join_progress p;
+
+	mutex_lock(&h->mu);
+	p = (struct join_progress){ .outlook = node_outlook(h->node),
+				    .linked_ms = h->linked_ms,
+				    .settled = h->settled,
+				    .stopping = h->stopping };
+	mutex_unlock(&h->mu);
+	return p;
+}
+
 struct outlook hub_watch(struct hub *h, struct reader_watch *w)
 {
 	struct outlook o;
@@ -75,6 +88,24 @@ bool hub_read(struct hub *h, struct cursor *c)
 	more = node_read(h->node, clock_ms(), c);
 	mutex_unlock(&h->mu);
 	return more;
+}
+
+bool hub_seek(struct hub *h, int64_t now_ms, struct cursor *c,
+	      const int64_t *position)
+{
+	bool complete;
+
+	mutex_lock(&h->mu);
+	complete = node_seek(h->node, now_ms, c, position);
+	mutex_unlock(&h->mu);
+	return complete;
+}
+
+void hub_wake_on_change(struct hub *h, int eventfd)
+{
+	mutex_lock(&h->mu);
+	h->feed_fd = eventfd;
+	mutex_unlock(&h->mu);
 }
 
 static void put(void *sub, const struct sub_event *e)

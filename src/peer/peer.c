@@ -1,5 +1,6 @@
 #include "peer/peer.h"
 
+#include "gateway/http/api.h"
 #include "gateway/local.h"
 #include "hooks/hooks.h"
 #include "io/admin/control.h"
@@ -13,7 +14,6 @@
 #include "member/bookmark.h"
 #include "member/hub.h"
 #include "member/journal.h"
-#include "peer/api/api.h"
 #include "peer/ask/relay.h"
 #include "peer/console.h"
 #include "peer/input.h"

@@ -1,12 +1,12 @@
 #include "peer/status.h"
 
+#include "gateway/http/api.h"
 #include "hooks/hooks.h"
 #include "io/admin/http.h"
 #include "map/map.h"
 #include "member/hub.h"
 #include "member/report.h"
 #include "member/seeds.h"
-#include "peer/api/api.h"
 #include "peer/output.h"
 
 static void tell(void *ctx, struct figures *f)

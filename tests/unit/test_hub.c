@@ -226,6 +226,13 @@ bool node_message(struct node *n, const struct identity *run, uint64_t seq,
 	return false;
 }
 
+bool node_seek(struct node *n, int64_t now_ms, struct cursor *c,
+	       const int64_t *position)
+{
+	(void)n, (void)now_ms, (void)c, (void)position;
+	return false;
+}
+
 void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 		 const struct effects *step)
 {

@@ -1,11 +1,11 @@
-#include "peer/api/api.h"
+#include "gateway/http/api.h"
 
+#include "gateway/http/routes.h"
+#include "gateway/http/token.h"
 #include "io/os/complain.h"
 #include "io/os/exits.h"
 #include "io/os/files.h"
-#include "member/feed.h"
-#include "peer/api/routes.h"
-#include "peer/api/token.h"
+#include "member/hub.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -59,7 +59,7 @@ static int step(void *ctx, bool stopping)
 	bool watches = !stopping && api->streams + api->requests > 0;
 
 	api->stopping = stopping;
-	feed_watch(api->me, watches ? api->http.wake_fd : -1);
+	hub_wake_on_change(api->me->hub, watches ? api->http.wake_fd : -1);
 	if (posts_step(api->posts, stopping))
 		return POST_TICK_MS;
 	return watches ? STREAM_TICK_MS : -1;

@@ -1,4 +1,4 @@
-#include "peer/api/token.h"
+#include "gateway/http/token.h"
 
 #include "io/os/files.h"
 #include "io/transport/keys.h"

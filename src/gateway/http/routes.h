@@ -1,9 +1,9 @@
 /* The routes of the API and their shared state, which belongs to the server's
  * thread. */
-#ifndef PEER_API_ROUTES_H
-#define PEER_API_ROUTES_H
+#ifndef GATEWAY_HTTP_ROUTES_H
+#define GATEWAY_HTTP_ROUTES_H
 
-#include "gateway/posts.h"
+#include "gateway/http/posts.h"
 #include "io/admin/http.h"
 #include "roster/snapshot.h"
 

@@ -1,8 +1,8 @@
 /* Publishes single messages for a thread that must not block, and acknowledges
  * them like those of local clients. Only that thread calls these functions; a
  * worker commits the waiting messages in batches. */
-#ifndef GATEWAY_POSTS_H
-#define GATEWAY_POSTS_H
+#ifndef GATEWAY_HTTP_POSTS_H
+#define GATEWAY_HTTP_POSTS_H
 
 #include "io/os/pool.h"
 #include "member/publisher.h"

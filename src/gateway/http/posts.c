@@ -1,4 +1,4 @@
-#include "gateway/posts.h"
+#include "gateway/http/posts.h"
 
 #include "gateway/acks.h"
 #include "io/os/clock.h"

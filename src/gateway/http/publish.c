@@ -1,5 +1,5 @@
 /* POST /v1/messages */
-#include "peer/api/routes.h"
+#include "gateway/http/routes.h"
 
 #include "base/topic.h"
 #include "io/os/clock.h"

@@ -2,8 +2,8 @@
  * checkpoint: a run of this daemon, and a position in its store. With a journal
  * it yields only committed messages, and its ids outlive a restart. One thread
  * at a time for each reader; nothing blocks. */
-#ifndef MEMBER_FEED_H
-#define MEMBER_FEED_H
+#ifndef GATEWAY_HTTP_EVENT_STREAM_H
+#define GATEWAY_HTTP_EVENT_STREAM_H
 
 #include "member/member.h"
 
@@ -20,8 +20,5 @@ struct feed_reader *feed_open(struct member *me, const char *filter,
 bool feed_next(struct feed_reader *f, struct sub_event *e,
 	       char id[FEED_ID_MAX]);
 void feed_close(struct feed_reader *f); /* NULL is fine */
-/* The eventfd is written once, at the next step of the node or commit of the
- * journal. There is one for all readers; -1 cancels it. */
-void feed_watch(struct member *me, int eventfd);
 
 #endif

@@ -1,10 +1,10 @@
 /* GET /v1/messages: a subscription as server-sent events. */
-#include "peer/api/routes.h"
+#include "gateway/http/routes.h"
 
 #include "base/topic.h"
 #include "delivery/format.h"
+#include "gateway/http/event_stream.h"
 #include "io/os/clock.h"
-#include "member/feed.h"
 
 #include <stdlib.h>
 #include <string.h>

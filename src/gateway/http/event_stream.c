@@ -1,7 +1,7 @@
-#include "member/feed.h"
+#include "gateway/http/event_stream.h"
 
 #include "io/os/clock.h"
-#include "member/hub_impl.h"
+#include "member/hub.h"
 #include "member/journal.h"
 
 #include <inttypes.h>
@@ -70,10 +70,7 @@ static void begin(struct feed_reader *f, const char *last_id)
 
 	f->started_ms = wall_ms;
 	known = last_id != NULL && locate(f, last_id, &position);
-	mutex_lock(&h->mu);
-	complete = node_seek(h->node, now_ms, &f->cursor,
-			     known ? &position : NULL);
-	mutex_unlock(&h->mu);
+	complete = hub_seek(h, now_ms, &f->cursor, known ? &position : NULL);
 	f->position = f->cursor.position;
 	start_ms = now_ms - (wall_ms - f->started_ms);
 	if (known && start_ms < f->cursor.since_ms)
@@ -144,11 +141,4 @@ void feed_close(struct feed_reader *f)
 	if (f != NULL)
 		sub_free(f->sub);
 	free(f);
-}
-
-void feed_watch(struct member *me, int eventfd)
-{
-	mutex_lock(&me->hub->mu);
-	me->hub->feed_fd = eventfd;
-	mutex_unlock(&me->hub->mu);
 }

@@ -1,5 +1,5 @@
 /* GET /v1/members */
-#include "peer/api/routes.h"
+#include "gateway/http/routes.h"
 
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -21,10 +21,10 @@ static void take_census(struct job *job, struct waker *w, bool stopped)
 	struct api_snapshot *c = (void *)job;
 	struct api *api = c->api;
 	struct snapshot_options o = { .config = api->me->config,
-				    .keys = api->me->to_seeds.keys,
-				    .log = api->me->log,
-				    .cancelled = is_stopping,
-				    .ctx = api };
+				      .keys = api->me->to_seeds.keys,
+				      .log = api->me->log,
+				      .cancelled = is_stopping,
+				      .ctx = api };
 
 	(void)w;
 	snapshot_free(&c->list);

@@ -1,7 +1,7 @@
 /* The HTTP API of a daemon (docs/http.md). A NULL api is one that is turned
  * off. */
-#ifndef PEER_API_API_H
-#define PEER_API_API_H
+#ifndef GATEWAY_HTTP_API_H
+#define GATEWAY_HTTP_API_H
 
 #include "io/admin/http.h"
 #include "member/member.h"

@@ -1,6 +1,6 @@
 /* The bearer token. Only its hash is kept, and compared in constant time. */
-#ifndef PEER_API_TOKEN_H
-#define PEER_API_TOKEN_H
+#ifndef GATEWAY_HTTP_TOKEN_H
+#define GATEWAY_HTTP_TOKEN_H
 
 #include "base/buf.h"
 #include "base/crypto.h"
