@@ -33,7 +33,7 @@ SANFLAGS := -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer
 endif
 comma   := ,
 LIBS    := libcjson inih libsodium libmicrohttpd sqlite3
-# For the prompt (src/peer/editor.c); without it the terminal's own lines do.
+# For the prompt (src/peer/stdio/editor.c); without it the terminal's own lines do.
 EDIT    := $(shell $(PKG_CONFIG) --libs libedit 2>/dev/null)
 ALL_CFLAGS := -std=c11 -D_GNU_SOURCE $(WIDE) -DSEEDPEER_VERSION='"$(VERSION)"' \
               -Iinclude -Isrc $(WARN) $(shell $(PKG_CONFIG) --cflags $(LIBS) 2>/dev/null) \
@@ -190,7 +190,7 @@ fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/re
                 $(addprefix $(BUILD)/seed/,service.o verify.o)
 $(BUILD)/fuzz/replay_seed $(BUILD)/fuzz/fuzz_seed: FUZZ_LINK := -Wl,--wrap=crypto_random
 fuzz_console := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/io/,os/clock.o admin/prompt.o log/evidence.o os/files.o os/clofork.o os/guest.o) \
-                $(filter %/console.o $(BUILD)/peer/input%,$(PEER_ROOM)) $(addprefix $(BUILD)/member/,history.o report_peers.o)
+                $(filter %/console.o $(BUILD)/peer/stdio/input%,$(PEER_ROOM)) $(addprefix $(BUILD)/member/,history.o report_peers.o)
 $(BUILD)/fuzz/replay_console $(BUILD)/fuzz/fuzz_console: FUZZ_LINK := \
   -Wl,--wrap=read,--wrap=poll,--wrap=open,--wrap=close,--wrap=eventfd,--wrap=isatty,--wrap=tcgetpgrp \
   -Wl,--wrap=clock_ms,--wrap=clock_wall_ms

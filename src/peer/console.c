@@ -6,9 +6,9 @@
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/report.h"
-#include "peer/network.h"
-#include "peer/output.h"
+#include "peer/map_host.h"
 #include "peer/status.h"
+#include "peer/stdio/output.h"
 #include "roster/snapshot.h"
 #include "wire/codec.h"
 

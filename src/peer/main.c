@@ -15,13 +15,13 @@
 #include "peer/chatter.h"
 #include "peer/console.h"
 #include "peer/doctor.h"
-#include "peer/given.h"
-#include "peer/output.h"
 #include "peer/outside.h"
 #include "peer/peer.h"
 #include "peer/printed.h"
-#include "peer/quiet.h"
 #include "peer/setup/setup.h"
+#include "peer/stdio/arguments.h"
+#include "peer/stdio/idle.h"
+#include "peer/stdio/output.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -117,7 +117,7 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 		wait = clock_sooner(wait, keep_alive(p, &beat, &mark_ms));
 		wait = clock_sooner(wait, printed_wait(p));
 		wait = clock_sooner(wait, chatter_wait(&chatter));
-		wait = clock_sooner(wait, quiet_wait(p));
+		wait = clock_sooner(wait, idle_wait(p));
 		wait = clock_sooner(wait, member_hooks_update(members));
 		n = poll(fds, 4 + ENDPOINT_FDS, wait);
 		if (n < 0 && errno != EINTR)
@@ -132,7 +132,7 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 		}
 		endpoint_tend(p->endpoint, fds + 4);
 		chatter_say(&chatter);
-		quiet_look(p);
+		idle_look(p);
 		printed_look(p);
 		printed_go_on(p, n > 0 && fds[3].revents != 0);
 	}

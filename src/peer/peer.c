@@ -16,11 +16,11 @@
 #include "member/journal.h"
 #include "peer/ask/relay.h"
 #include "peer/console.h"
-#include "peer/input.h"
-#include "peer/network.h"
-#include "peer/output.h"
+#include "peer/map_host.h"
 #include "peer/printed.h"
 #include "peer/status.h"
+#include "peer/stdio/input.h"
+#include "peer/stdio/output.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -5,7 +5,7 @@
 #include "io/os/thread.h"
 #include "member/bookmark.h"
 #include "member/hub.h"
-#include "peer/output.h"
+#include "peer/stdio/output.h"
 
 #include <stdlib.h>
 #include <sys/eventfd.h>

@@ -7,7 +7,7 @@
 #include "member/hub.h"
 #include "member/report.h"
 #include "member/seeds.h"
-#include "peer/output.h"
+#include "peer/stdio/output.h"
 
 static void tell(void *ctx, struct figures *f)
 {

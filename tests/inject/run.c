@@ -8,9 +8,9 @@
 #include "member/publisher.h"
 #include "member/seeds.h"
 #include "peer/console.h"
-#include "peer/output.h"
 #include "peer/outside.h"
 #include "peer/peer.h"
+#include "peer/stdio/output.h"
 #include "seed/daemon.h"
 
 #include <errno.h>

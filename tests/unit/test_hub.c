@@ -8,7 +8,7 @@
 
 #include "io/transport/talk.h"
 #include "member/reader.h"
-#include "peer/output.h"
+#include "peer/stdio/output.h"
 #include "wire/codec.h"
 
 #include <fcntl.h>

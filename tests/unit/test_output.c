@@ -1,4 +1,4 @@
-#include "peer/output.h"
+#include "peer/stdio/output.h"
 
 #include "frames.h"
 #include "sockets.h"

@@ -7,7 +7,7 @@
 #include "map/map.h"
 #include "member/publisher.h"
 #include "peer/doctor.h"
-#include "peer/network.h"
+#include "peer/map_host.h"
 #include "peer/outside.h"
 #include "roster/snapshot.h"
 

@@ -8,8 +8,8 @@
 #ifndef PEER_ASK_INSPECT_H
 #define PEER_ASK_INSPECT_H
 
-#include "peer/given.h"
 #include "peer/peer.h"
+#include "peer/stdio/arguments.h"
 
 #define INSPECT_PREFIX "inspect\n"
 

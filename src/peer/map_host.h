@@ -1,7 +1,7 @@
 /* The map of the network (map/map.h): what it needs of a peer, and where
  * messages went, for people and for --trace. */
-#ifndef PEER_NETWORK_H
-#define PEER_NETWORK_H
+#ifndef PEER_MAP_HOST_H
+#define PEER_MAP_HOST_H
 
 #include "peer/peer.h"
 

@@ -1,4 +1,4 @@
-#include "peer/editor.h"
+#include "peer/stdio/editor.h"
 
 #ifdef HAVE_LIBEDIT
 

@@ -1,7 +1,7 @@
 /* What --send publishes instead of the lines of stdin: the arguments, or a
  * file. Main thread, before the peer exists. */
-#ifndef PEER_GIVEN_H
-#define PEER_GIVEN_H
+#ifndef PEER_STDIO_ARGUMENTS_H
+#define PEER_STDIO_ARGUMENTS_H
 
 #include "base/buf.h"
 #include "io/settings/options.h"

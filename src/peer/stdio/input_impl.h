@@ -8,8 +8,8 @@
 #include "io/os/thread.h"
 #include "member/hub.h"
 #include "member/publisher.h"
-#include "peer/input.h"
-#include "peer/output.h"
+#include "peer/stdio/input.h"
+#include "peer/stdio/output.h"
 
 #include <errno.h>
 #include <poll.h>

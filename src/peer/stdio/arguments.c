@@ -1,4 +1,4 @@
-#include "peer/given.h"
+#include "peer/stdio/arguments.h"
 
 #include "io/os/complain.h"
 #include "io/os/files.h"

@@ -1,7 +1,7 @@
 /* --send: every line is a message.
  * Split from input.c. */
-#include "peer/given.h"
-#include "peer/input_impl.h"
+#include "peer/stdio/arguments.h"
+#include "peer/stdio/input_impl.h"
 
 #define COUNT_REST_BYTES                                     \
 	(64 * 1048576) /* read only to say what was not sent \

@@ -18,7 +18,7 @@ struct output_config {
 	int fd;
 	struct sub *sub;  /* its `ready` is to call output_flush */
 	size_t max_bytes; /* of text that waits */
-	uint64_t count; /* end the peer after so many messages; 0: never */
+	uint64_t count;   /* end the peer after so many messages; 0: never */
 	bool json;
 	struct peer *peer; /* told when the output ends (peer_finish) */
 	/* stdout took these, or was told that nobody has them; or NULL. Whoever

@@ -1,10 +1,10 @@
-#include "peer/quiet.h"
+#include "peer/stdio/idle.h"
 
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "member/hub.h"
-#include "peer/input.h"
-#include "peer/output.h"
+#include "peer/stdio/input.h"
+#include "peer/stdio/output.h"
 
 #define AUDIT_MS 1500 /* after the start, a short --wait waits for gaps */
 #define STEP_MS 50
@@ -17,7 +17,7 @@ static bool awaits_audit(const struct peer *p)
 	       hub_stats(p->member.hub).auditing;
 }
 
-int quiet_wait(const struct peer *p)
+int idle_wait(const struct peer *p)
 {
 	const struct options *o = p->options;
 	int64_t since_ms = endpoint_steady_ms(p->endpoint);
@@ -32,11 +32,11 @@ int quiet_wait(const struct peer *p)
 	return clock_left(since_ms + o->wait_ms);
 }
 
-void quiet_look(struct peer *p)
+void idle_look(struct peer *p)
 {
 	const struct options *o = p->options;
 
-	if (quiet_wait(p) != 0)
+	if (idle_wait(p) != 0)
 		return;
 	if (!sub_has_heard(p->sub) && !endpoint_is_linked(p->endpoint)) {
 		input_say_alone(p);

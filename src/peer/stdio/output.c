@@ -1,4 +1,4 @@
-#include "peer/output.h"
+#include "peer/stdio/output.h"
 
 #include "delivery/format.h"
 #include "io/os/clock.h"

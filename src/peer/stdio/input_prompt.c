@@ -1,12 +1,12 @@
 /* The prompt: every line is a command.
  * Split from input.c. */
 #include "peer/console.h"
-#include "peer/editor.h"
-#include "peer/input_impl.h"
+#include "peer/stdio/editor.h"
+#include "peer/stdio/input_impl.h"
 
-#define SETTLE_MS 5000     /* commands of a script wait for the join so long */
-#define TAKEN_BYTES 256   /* a terminal that is ready takes without blocking */
-#define WRITTEN_MS 5      /* and the editor so often whether all is printed */
+#define SETTLE_MS 5000  /* commands of a script wait for the join so long */
+#define TAKEN_BYTES 256 /* a terminal that is ready takes without blocking */
+#define WRITTEN_MS 5    /* and the editor so often whether all is printed */
 
 /* A script may ask faster than anybody reads the answers. */
 static void wait_read(struct input *in)

@@ -1,7 +1,7 @@
-#include "peer/input.h"
+#include "peer/stdio/input.h"
 
 #include "io/os/files.h"
-#include "peer/input_impl.h"
+#include "peer/stdio/input_impl.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

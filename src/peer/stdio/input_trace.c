@@ -1,7 +1,7 @@
 /* --trace: shows the way that a message takes.
  * Split from input.c. */
-#include "peer/input_impl.h"
-#include "peer/network.h"
+#include "peer/map_host.h"
+#include "peer/stdio/input_impl.h"
 
 /* What was said before comes from the neighbors a moment after the join. */
 static int trace_old(struct input *in, struct buf *b)

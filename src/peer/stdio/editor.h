@@ -2,8 +2,8 @@
  * of commands, lines of any length. By libedit; where that or the terminal
  * cannot do it there is none, and the terminal's own line must do. The thread
  * that opened it. */
-#ifndef PEER_EDITOR_H
-#define PEER_EDITOR_H
+#ifndef PEER_STDIO_EDITOR_H
+#define PEER_STDIO_EDITOR_H
 
 #include "io/admin/prompt.h"
 

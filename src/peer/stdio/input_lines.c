@@ -1,12 +1,12 @@
 /* Reads stdin and cuts it into lines.
  * Split from input.c. */
 #include "peer/console.h"
-#include "peer/editor.h"
-#include "peer/input_impl.h"
+#include "peer/stdio/editor.h"
+#include "peer/stdio/input_impl.h"
 #include "wire/json_line.h"
 
 #define READ_BYTES 65536
-#define FRONT_MS 200      /* a job behind others looks so often for its turn */
+#define FRONT_MS 200 /* a job behind others looks so often for its turn */
 
 bool was_stopped(struct input *in)
 {

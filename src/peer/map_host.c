@@ -1,4 +1,4 @@
-#include "peer/network.h"
+#include "peer/map_host.h"
 
 #include "base/utf8.h"
 #include "map/map.h"
