@@ -37,7 +37,7 @@ gateway/                 +query/ gateway
 client/                  +gateway/
 library/                 +client/ client seed
 peer/                    +client/ client map query hooks gateway/http
-peer/                    peer peer/api peer/ask peer/stdio peer/cmd peer/setup
+peer/                    peer peer/stdio peer/cmd peer/setup
 tests/sim/               config wire core core/tables core/consumer core/registry sim
 tests/sim/check.c        !core/node_parts.h
 wire/codec.c             !cjson/cJSON.h !cJSON.h
@@ -45,7 +45,7 @@ config/read.c            !ini.h
 base/crypto.c            !sodium.h
 io/admin/mhd.h           !microhttpd.h
 journal/sqlite.h         !sqlite3.h
-peer/(stdio/)?editor.c   !histedit.h
+peer/stdio/editor.c      !histedit.h
 '
 IMPURE=' unistd.h fcntl.h time.h poll.h signal.h pthread.h threads.h netdb.h dirent.h
 	sys/socket.h sys/time.h sys/stat.h sys/epoll.h sys/ioctl.h '

@@ -28,8 +28,11 @@ struct attach {
  * least, and prefers one that has a neighbor. *why explains a daemon that is
  * there and offers less than OFFER_FULL. */
 enum offer attach_daemon(struct attach *a, struct buf *why);
-/* The same over a connection to a member in this process, which it takes over.
- */
+/* Finds such a daemon without waiting for one. Returns the path of its control
+ * socket, which the caller frees, or NULL with the reason in *why. */
+char *attach_locate(const struct options *o, struct buf *why);
+/* Does what attach_daemon does, over a connection to a member in this process,
+ * which it takes over. */
 bool attach_member(struct attach *a, int fd);
 /* Writes what is queued and waits for the next frame. Returns false at the
  * deadline, at the stop, and at the end of the connection. */

@@ -10,12 +10,12 @@
 #include "io/os/heap.h"
 #include "io/os/signals.h"
 #include "io/settings/service_user.h"
-#include "peer/ask/command.h"
-#include "peer/ask/inspect.h"
 #include "peer/chatter.h"
+#include "peer/cmd/doctor.h"
+#include "peer/cmd/inspect.h"
+#include "peer/cmd/query.h"
+#include "peer/cmd/remote.h"
 #include "peer/console.h"
-#include "peer/doctor.h"
-#include "peer/outside.h"
 #include "peer/peer.h"
 #include "peer/printed.h"
 #include "peer/setup/setup.h"
@@ -150,12 +150,12 @@ static int prepare(struct options *o, struct given *given)
 /* Returns the exit status, or -1 if the command needs a peer. */
 static int inspect(struct options *o, const struct given *given)
 {
-	int status = inspect_ask(o, given);
+	int status = remote_inspect(o, given);
 
 	if (status >= 0 || !(o->list || o->doctor || o->map || o->members))
 		return status;
 	seed_names_spread_all(&o->config);
-	return o->doctor ? doctor_run(o) : outside_print(o);
+	return o->doctor ? doctor_run(o) : inspect_print(o);
 }
 
 int main(int argc, char **argv)

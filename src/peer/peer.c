@@ -14,13 +14,14 @@
 #include "member/bookmark.h"
 #include "member/hub.h"
 #include "member/journal.h"
-#include "peer/ask/relay.h"
 #include "peer/console.h"
 #include "peer/map_host.h"
 #include "peer/printed.h"
+#include "peer/relay.h"
 #include "peer/status.h"
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
+#include "query/request.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -7,8 +7,8 @@
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/seeds.h"
+#include "peer/cmd/inspect.h"
 #include "peer/console.h"
-#include "peer/outside.h"
 #include "peer/peer.h"
 #include "peer/stdio/output.h"
 #include "seed/daemon.h"
@@ -437,7 +437,7 @@ static bool print_lists(void)
 	options.list = true;
 	do {
 		fault_spare_end();
-		status = outside_print(&options);
+		status = inspect_print(&options);
 		fault_spare();
 	} while (try_again(status == EXIT_DONE, begun));
 	return status == EXIT_DONE;

@@ -1,4 +1,4 @@
-#include "peer/members.h"
+#include "peer/cmd/members.h"
 
 #include "io/admin/notify.h"
 #include "io/os/clock.h"

@@ -1,7 +1,6 @@
-/* --list and --map: the network as somebody sees it who is not in it. Main
- * thread, no peer needed. */
-#ifndef PEER_OUTSIDE_H
-#define PEER_OUTSIDE_H
+/* --list: asks each seed for its list. It needs no peer. */
+#ifndef PEER_CMD_LIST_H
+#define PEER_CMD_LIST_H
 
 #include "io/settings/options.h"
 #include "io/transport/greeting.h"
@@ -17,15 +16,14 @@ struct seed_answer {
 
 /* Asks all seeds of c at the same time, so that silent ones cost one time-out
  * together; v has room for each. */
-void outside_ask_seeds(const struct config *c, const struct greeting *g,
-		       const struct addr *from, struct seed_answer *v);
+void list_ask_seeds(const struct config *c, const struct greeting *g,
+		    const struct addr *from, struct seed_answer *v);
 
 /* Adds the output of --list to *b, and a warning, if any, to *notice. Returns
  * the exit status. Any thread. */
-int outside_list(const struct config *c, struct keys *keys, bool json,
-		 struct buf *b, struct buf *notice);
-
-/* Prints what --list, --map or --members asks for; returns the exit status. */
-int outside_print(const struct options *o);
+int list_format(const struct config *c, struct keys *keys, bool json,
+		struct buf *b, struct buf *notice);
+/* The same with the warning on stderr. */
+int list_command(const struct options *o, struct keys *keys, struct buf *b);
 
 #endif

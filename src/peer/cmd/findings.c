@@ -1,4 +1,4 @@
-#include "peer/doctor.h"
+#include "peer/cmd/doctor.h"
 
 #include "core/event.h"
 #include "io/admin/control.h"
@@ -106,8 +106,8 @@ static void look_at_logs(struct findings *f, const struct config *c)
 		findings_add(f, FINDING_OK, "log", NULL, "%s", path);
 	else
 		findings_add(f, FINDING_WRONG, "log",
-			     "make it writable for the daemon's user",
-			     "%s: %s", path, strerror(errno));
+			     "make it writable for the daemon's user", "%s: %s",
+			     path, strerror(errno));
 }
 
 static void look_at_state(struct findings *f, const struct config *c)

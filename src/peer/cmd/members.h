@@ -1,7 +1,7 @@
 /* --members: prints the members of the network, or their joins and deaths.
  * Main thread, no peer needed. Both return the exit status. */
-#ifndef PEER_MEMBERS_H
-#define PEER_MEMBERS_H
+#ifndef PEER_CMD_MEMBERS_H
+#define PEER_CMD_MEMBERS_H
 
 #include "io/settings/options.h"
 #include "io/transport/keys.h"

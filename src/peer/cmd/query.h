@@ -1,6 +1,6 @@
 /* --query and --confirm. Main thread; both return an exit status. */
-#ifndef PEER_ASK_COMMAND_H
-#define PEER_ASK_COMMAND_H
+#ifndef PEER_CMD_QUERY_H
+#define PEER_CMD_QUERY_H
 
 #include "io/settings/options.h"
 #include "query/request.h"

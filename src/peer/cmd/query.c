@@ -1,4 +1,4 @@
-#include "peer/ask/command.h"
+#include "peer/cmd/query.h"
 
 #include "client/trust.h"
 #include "io/net/seed_names.h"
@@ -7,7 +7,7 @@
 #include "io/os/files.h"
 #include "io/os/signals.h"
 #include "member/query.h"
-#include "peer/ask/relay.h"
+#include "peer/cmd/remote.h"
 #include "peer/verdict.h"
 #include "query/round.h"
 
@@ -69,7 +69,8 @@ static int route(struct options *o, const struct request *q, struct buf *lines,
 		 struct buf *summary)
 {
 	struct config *c = &o->config;
-	struct round_options how = { .snapshot.config = c, .progress = progress };
+	struct round_options how = { .snapshot.config = c,
+				     .progress = progress };
 	struct signer signer;
 	int status;
 
@@ -79,7 +80,7 @@ static int route(struct options *o, const struct request *q, struct buf *lines,
 	    (q->name != NULL && c->security.require_signed &&
 	     how.signer == NULL)) {
 		show("asking through the local daemon ");
-		status = relay_ask(o, q, lines, summary);
+		status = remote_ask(o, q, lines, summary);
 	} else {
 		seed_names_spread_all(c);
 		status = keys_start(&how.snapshot.keys, "peer",

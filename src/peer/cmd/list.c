@@ -1,17 +1,11 @@
-#include "peer/outside.h"
+#include "peer/cmd/list.h"
 
 #include "io/os/complain.h"
-#include "io/os/exits.h"
 #include "io/os/thread.h"
 #include "io/transport/seed_talk.h"
-#include "map/map.h"
-#include "peer/members.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
-
-/* --- --list ------------------------------------------------------------ */
 
 /* One for each seed. */
 struct question {
@@ -37,8 +31,8 @@ static void *ask(void *arg)
 	return NULL;
 }
 
-void outside_ask_seeds(const struct config *c, const struct greeting *g,
-		       const struct addr *from, struct seed_answer *v)
+void list_ask_seeds(const struct config *c, const struct greeting *g,
+		    const struct addr *from, struct seed_answer *v)
 {
 	struct question q[CONFIG_SEEDS_MAX];
 
@@ -97,15 +91,15 @@ static void print_list_text(struct buf *b, const struct config_seed *seed,
 		buf_fmt(b, "  %s\n", addr_text(&list->peers.v[i]).s);
 }
 
-int outside_list(const struct config *c, struct keys *keys, bool json,
-		 struct buf *b, struct buf *notice)
+int list_format(const struct config *c, struct keys *keys, bool json,
+		struct buf *b, struct buf *notice)
 {
 	const struct greeting g = { keys, CHANNEL_TO_SEED };
 	struct seed_answer v[CONFIG_SEEDS_MAX];
 	struct addr anywhere = { 0 };
 	bool any = false;
 
-	outside_ask_seeds(c, &g, &anywhere, v);
+	list_ask_seeds(c, &g, &anywhere, v);
 	for (size_t i = 0; i < c->seed_count; i++) {
 		const struct msg_peer_list *l =
 			v[i].e == ERR_OK ? &v[i].reply.peer_list : NULL;
@@ -125,69 +119,13 @@ int outside_list(const struct config *c, struct keys *keys, bool json,
 	return any ? EXIT_DONE : EXIT_UNREACHABLE;
 }
 
-/* This and `map` fill *b, and return how to exit once that is printed. */
-static int list(const struct options *o, struct keys *keys, struct buf *b)
+int list_command(const struct options *o, struct keys *keys, struct buf *b)
 {
 	struct buf notice = { 0 };
-	int status = outside_list(&o->config, keys, o->json, b, &notice);
+	int status = list_format(&o->config, keys, o->json, b, &notice);
 
 	if (notice.len > 0)
 		complain("peer: %s\n", buf_said(&notice));
 	buf_free(&notice);
-	return status;
-}
-
-/* --- --map ------------------------------------------------------------- */
-
-static const struct config *config(void *ctx)
-{
-	return ctx;
-}
-
-static int map(const struct options *o, struct keys *keys, struct buf *b)
-{
-	const struct map_host host = { .ctx = (void *)&o->config,
-				       .to_peers = { keys, CHANNEL_TO_PEER },
-				       .to_seeds = { keys, CHANNEL_TO_SEED },
-				       .config = config };
-	struct map *m;
-	enum err e = map_new(&m, &host);
-
-	if (e == ERR_OK) {
-		e = map_print(m, o->json, b);
-		map_close(m);
-	}
-	if (e == ERR_NOT_FOUND) {
-		complain("peer: no seed answers; run peer --doctor\n");
-		return EXIT_UNREACHABLE;
-	}
-	if (e != ERR_OK)
-		complain("peer: %s\n", err_text(e));
-	return e == ERR_OK ? EXIT_DONE : EXIT_FAILED;
-}
-
-/* --- all of them ------------------------------------------------------- */
-
-int outside_print(const struct options *o)
-{
-	struct keys *keys;
-	struct buf b = { 0 };
-	int status = keys_start(&keys, "peer", o->config.security.key_file);
-
-	if (status == EXIT_DONE && o->members)
-		status = o->follow ? members_follow(o, keys)
-				   : members_list(o, keys, &b);
-	else if (status == EXIT_DONE)
-		status = (o->list ? list : map)(o, keys, &b);
-	keys_close(keys);
-	if (b.failed) {
-		complain("peer: %s\n", err_text(ERR_NOMEM));
-		status = EXIT_FAILED;
-	} else if (status != EXIT_FAILED && b.len > 0 &&
-		   (fwrite(b.data, 1, b.len, stdout) != b.len ||
-		    fflush(stdout) != 0)) {
-		status = EXIT_OUTPUT;
-	}
-	buf_free(&b);
 	return status;
 }

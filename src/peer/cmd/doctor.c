@@ -1,4 +1,4 @@
-#include "peer/doctor.h"
+#include "peer/cmd/doctor.h"
 
 #include "core/node.h"
 #include "io/os/clock.h"
@@ -7,7 +7,7 @@
 #include "io/transport/server.h"
 #include "io/transport/talk.h"
 #include "member/address.h"
-#include "peer/outside.h"
+#include "peer/cmd/list.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -375,7 +375,7 @@ static void look_at_seeds(struct doctor *d)
 {
 	struct seed_answer v[CONFIG_SEEDS_MAX];
 
-	outside_ask_seeds(d->config, &d->to_seeds, &d->self.addr, v);
+	list_ask_seeds(d->config, &d->to_seeds, &d->self.addr, v);
 	find_duplicate_seeds(d, v);
 	for (size_t i = 0; i < d->config->seed_count; i++)
 		look_at_seed(d, i, &v[i]);
@@ -455,9 +455,10 @@ static bool look_at_key(struct doctor *d)
 	else if (keys != NULL)
 		findings_add(&d->findings, FINDING_OK, "key", NULL, "%s", path);
 	else if (d->config->security.insecure)
-		findings_add(&d->findings, FINDING_NOTE, "key",
-			     "create a [security] key_file with --genkey",
-			     "none, so any host that reaches this peer can join");
+		findings_add(
+			&d->findings, FINDING_NOTE, "key",
+			"create a [security] key_file with --genkey",
+			"none, so any host that reaches this peer can join");
 	else
 		findings_add(&d->findings, FINDING_OK, "key", NULL,
 			     "none; not required on loopback");

@@ -1,0 +1,31 @@
+#include "peer/cmd/map.h"
+
+#include "io/os/complain.h"
+#include "map/map.h"
+
+static const struct config *config(void *ctx)
+{
+	return ctx;
+}
+
+int map_command(const struct options *o, struct keys *keys, struct buf *b)
+{
+	const struct map_host host = { .ctx = (void *)&o->config,
+				       .to_peers = { keys, CHANNEL_TO_PEER },
+				       .to_seeds = { keys, CHANNEL_TO_SEED },
+				       .config = config };
+	struct map *m;
+	enum err e = map_new(&m, &host);
+
+	if (e == ERR_OK) {
+		e = map_print(m, o->json, b);
+		map_close(m);
+	}
+	if (e == ERR_NOT_FOUND) {
+		complain("peer: no seed answers; run peer --doctor\n");
+		return EXIT_UNREACHABLE;
+	}
+	if (e != ERR_OK)
+		complain("peer: %s\n", err_text(e));
+	return e == ERR_OK ? EXIT_DONE : EXIT_FAILED;
+}

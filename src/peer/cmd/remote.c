@@ -1,0 +1,265 @@
+#include "peer/cmd/remote.h"
+
+#include "client/attach.h"
+#include "client/endpoint.h"
+#include "client/trust.h"
+#include "io/admin/control.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "peer/relay.h"
+#include "query/round.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define ANSWER_MS 120000
+#define GRACE_MS (ROUND_LIST_MS + 2000)
+
+struct answer {
+	int status;
+	struct buf notice, output;
+};
+
+/* Runs a command at a control socket, and frees it. Returns NULL, or the reason
+ * why there is no answer. */
+static const char *call(char *socket, struct buf *command, int64_t patience_ms,
+			struct answer *a)
+{
+	struct buf *out = &a->output;
+	enum err e =
+		buf_text(command) == NULL
+			? ERR_NOMEM
+			: control_call_within(socket, command->data,
+					      patience_ms, &a->status, out);
+
+	if (e == ERR_OK && buf_text(out) == NULL)
+		e = ERR_NOMEM;
+	if (e == ERR_OK && a->status != EXIT_USAGE) {
+		size_t n = strcspn(out->data, "\n");
+
+		buf_add(&a->notice, out->data, n);
+		buf_drop(out, n + (n < out->len));
+	}
+	buf_free(command);
+	if (e == ERR_OK)
+		return NULL;
+	return e == ERR_SYSTEM ? strerror(errno) : err_text(e);
+}
+
+/* --- inspection --- */
+
+struct session {
+	const struct options *options;
+	char *socket;
+};
+
+static int print_answer(struct answer *a)
+{
+	if (a->status == EXIT_USAGE) {
+		complain("peer: the local daemon is too old for this request, "
+			 "or the message is too long to relay\n");
+		return EXIT_FAILED;
+	}
+	if (a->notice.len > 0)
+		complain("peer: %s\n", buf_said(&a->notice));
+	if (fputs(buf_said(&a->output), stdout) < 0 || fflush(stdout) != 0)
+		return EXIT_OUTPUT;
+	return a->status;
+}
+
+/* argument: NULL stands for one that there was no memory for. */
+static int inspect(const struct session *s, const char *verb,
+		   const char *argument)
+{
+	const struct options *o = s->options;
+	struct buf command = { 0 };
+	struct answer a = { 0 };
+	int status = EXIT_UNREACHABLE;
+	const char *fault;
+
+	buf_fmt(&command, CONTROL_RELAY INSPECT_PREFIX "%s\n%s\n%.*s\n%s", verb,
+		o->json ? "json" : "text", (int)strcspn(o->topics, " "),
+		o->topics, argument != NULL ? argument : "");
+	command.failed |= argument == NULL;
+	fault = call(s->socket, &command, ANSWER_MS, &a);
+	if (fault == NULL)
+		status = print_answer(&a);
+	else
+		complain("peer: %s: %s\n", s->socket, fault);
+	buf_free(&a.notice);
+	buf_free(&a.output);
+	return status;
+}
+
+/* status: of the earlier messages. Returns that of all so far. */
+static int trace_one(const struct session *s, const char *data, size_t n,
+		     int status)
+{
+	static const char digits[] = "0123456789abcdef";
+	struct buf hex = { 0 };
+	int result;
+
+	for (size_t i = 0; i < n; i++) {
+		buf_char(&hex, digits[(uint8_t)data[i] >> 4]);
+		buf_char(&hex, digits[(uint8_t)data[i] & 15]);
+	}
+	result = inspect(s, "publish", buf_text(&hex));
+	buf_free(&hex);
+	return result != EXIT_DONE ? result : status;
+}
+
+static int trace_all(const struct session *s, const struct given *g)
+{
+	int status = EXIT_DONE;
+	char *line = NULL;
+	size_t size = 0;
+
+	if (g->is_file)
+		return trace_one(s, g->file.data, g->file.len, status);
+	for (size_t i = 0; i < g->count; i++)
+		status = trace_one(s, g->arguments[i], strlen(g->arguments[i]),
+				   status);
+	while (g->count == 0 && status <= EXIT_FAILED) {
+		ssize_t n = getline(&line, &size, stdin);
+
+		if (n < 0 && !feof(stdin)) {
+			complain("peer: cannot read stdin: %s\n",
+				 strerror(errno));
+			status = EXIT_FAILED;
+		}
+		if (n <= 0)
+			break;
+		status = trace_one(s, line, (size_t)n - (line[n - 1] == '\n'),
+				   status);
+	}
+	free(line);
+	return status;
+}
+
+static const char *verb_of(const struct options *o)
+{
+	if (o->members)
+		return o->follow ? NULL : "members";
+	if (o->list || o->map)
+		return o->list ? "list" : "map";
+	if (o->doctor)
+		return "doctor";
+	return o->trace ? "trace" : NULL;
+}
+
+int remote_inspect(const struct options *o, const struct given *given)
+{
+	const char *verb = verb_of(o);
+	struct session s = { .options = o };
+	struct buf why = { 0 };
+	int status;
+
+	/* A missing key file is a configuration error for every user. */
+	if (verb == NULL || !trust_lacks_key(&o->config) ||
+	    (access(o->config.security.key_file, F_OK) != 0 && errno != EACCES))
+		return -1;
+	s.socket = attach_locate(o, &why);
+	if (s.socket == NULL)
+		complain("peer: cannot use the key or a local daemon: %s\n",
+			 buf_said(&why));
+	buf_free(&why);
+	if (s.socket == NULL)
+		return -1;
+	if (o->trace && o->trace_id == NULL)
+		status = trace_all(&s, given);
+	else
+		status = inspect(&s, verb, o->trace ? o->trace_id : "");
+	free(s.socket);
+	return status;
+}
+
+/* --- queries and receipts --- */
+
+static void ignore_notice(void *ctx, enum notice what, const char *text)
+{
+	(void)ctx;
+	(void)what;
+	(void)text;
+}
+
+/* Returns the control socket of the daemon that --send would use, or NULL.
+ * Unlike attach_locate, it waits for one that is restarting. */
+static char *find_daemon(const struct options *o, struct buf *why)
+{
+	static struct options sender;
+	struct member member = { 0 };
+	struct upkeep upkeep;
+	struct endpoint_options how = { .options = &sender,
+					.upkeep = &upkeep,
+					.notify = ignore_notice };
+	char port[DECIMAL_MAX + 1] = "";
+	struct endpoint *e;
+
+	sender = *o;
+	sender.send = true;
+	sender.own_peer = false;
+	upkeep_init(&upkeep, &member, &sender);
+	e = endpoint_new(&how);
+	if (e != NULL && endpoint_choose(e, why) == ERR_OK)
+		(void)decimal_write(port, endpoint_daemon(e));
+	else if (why->len == 0)
+		buf_str(why, "cannot read the key, and no daemon relays");
+	endpoint_free(e);
+	upkeep_end(&upkeep);
+	return *port != '\0' ? unix_socket_path(o->config.control.directory,
+						"peer", port)
+			     : NULL;
+}
+
+static void write_request(const struct request *q, struct buf *b)
+{
+	buf_fmt(b, CONTROL_RELAY "%lld\n%llu\n%d\n%s\n%s\n",
+		(long long)q->deadline_ms, (unsigned long long)q->expect,
+		q->json, q->tags, q->name != NULL ? q->name : "");
+	if (q->name != NULL) {
+		buf_add(b, q->data.at, q->data.n);
+		return;
+	}
+	buf_str(b, "{\"type\":\"Have\",\"ranges\":[");
+	for (size_t i = 0; i < q->range_count; i++) {
+		const struct range *r = &q->ranges[i];
+
+		buf_fmt(b, "%s[\"%s\",%llu,%llu,%llu]", i > 0 ? "," : "",
+			addr_text(&r->run.addr).s,
+			(unsigned long long)r->run.incarnation,
+			(unsigned long long)r->first,
+			(unsigned long long)r->last);
+	}
+	buf_str(b, "]}");
+}
+
+int remote_ask(const struct options *o, const struct request *q,
+	       struct buf *lines, struct buf *summary)
+{
+	char *path = find_daemon(o, summary);
+	struct buf command = { 0 };
+	struct answer a = { 0 };
+	const char *fault;
+
+	if (path == NULL)
+		return EXIT_UNREACHABLE;
+	write_request(q, &command);
+	fault = call(path, &command, clock_left(q->deadline_ms) + GRACE_MS, &a);
+	if (fault != NULL) {
+		buf_fmt(&a.notice, "no results from %s: %s", path, fault);
+		a.status = EXIT_UNREACHABLE;
+	} else if (a.status == EXIT_USAGE) {
+		buf_str(&a.notice, "the local daemon is too old to relay");
+		buf_reset(&a.output);
+		a.status = EXIT_FAILED;
+	}
+	buf_free(summary);
+	*summary = a.notice;
+	*lines = a.output;
+	free(path);
+	return a.status;
+}

@@ -1,0 +1,16 @@
+/* Runs commands through the local daemon, for users who cannot read the key.
+ * peer/relay.h has the format. Main thread; both return an exit status. */
+#ifndef PEER_CMD_REMOTE_H
+#define PEER_CMD_REMOTE_H
+
+#include "peer/stdio/arguments.h"
+#include "query/request.h"
+
+/* --members, --list, --map, --trace and --doctor. Returns -1 if this process
+ * must do the work itself. */
+int remote_inspect(const struct options *o, const struct given *given);
+/* --query and --confirm, as round_run. *lines must be empty. */
+int remote_ask(const struct options *o, const struct request *q,
+	       struct buf *lines, struct buf *summary);
+
+#endif

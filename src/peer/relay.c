@@ -1,0 +1,205 @@
+#include "peer/relay.h"
+
+#include "io/admin/control.h"
+#include "map/map.h"
+#include "peer/cmd/doctor.h"
+#include "peer/cmd/list.h"
+#include "peer/map_host.h"
+#include "peer/verdict.h"
+#include "query/round.h"
+#include "wire/codec.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define RELAYS_MAX (CONTROL_CLIENTS_MAX / 2)
+#define NO_SEED "no seed responds; run --doctor"
+
+/* --- inspection --- */
+
+enum { VERB, FORMAT, TOPIC, ARGUMENT, INSPECT_PARTS };
+
+struct inspection {
+	struct peer *peer;
+	struct config config; /* a copy: a reload may free the original */
+	char *parts[INSPECT_PARTS];
+	bool json;
+	struct buf *lines, *notice;
+};
+
+static int conclude(const struct inspection *q, enum err e)
+{
+	if (e != ERR_OK)
+		buf_str(q->notice, e == ERR_NOT_FOUND ? NO_SEED : err_text(e));
+	return exit_status_of(e);
+}
+
+static int serve_members(const struct inspection *q)
+{
+	struct snapshot_options how = { .config = &q->config,
+					.keys = q->peer->member.to_seeds.keys };
+	struct snapshot list;
+	enum err e = snapshot_take(&list, &how);
+
+	if (e != ERR_OK)
+		return conclude(q, e);
+	if (list.incomplete)
+		buf_str(q->notice, SNAPSHOT_INCOMPLETE);
+	snapshot_print(&list, q->json, q->lines);
+	snapshot_free(&list);
+	return EXIT_DONE;
+}
+
+static int serve_publish(const struct inspection *q)
+{
+	char *data = q->parts[ARGUMENT], *topic = q->parts[TOPIC];
+	struct line line = { data, strlen(data) / 2, { topic, strlen(topic) } };
+	struct range sent;
+	enum err e;
+
+	if (strspn(data, "0123456789abcdef") != strlen(data) ||
+	    strlen(data) % 2 != 0 ||
+	    (*topic != '\0' && topic_fault(topic, line.topic.n) != NULL))
+		return conclude(q, ERR_SYNTAX);
+	for (size_t i = 0; i < line.bytes; i++) {
+		const char pair[] = { data[2 * i], data[2 * i + 1], '\0' };
+
+		data[i] = (char)strtoul(pair, NULL, 16);
+	}
+	e = publisher_send(&q->peer->member, &line, true, &sent);
+	if (e == ERR_OK)
+		(void)tracer_follow(q->peer, &sent, q->json, q->lines);
+	else
+		buf_str(q->notice, "message not sent: ");
+	return conclude(q, e);
+}
+
+static int dispatch(const struct inspection *q)
+{
+	const char *verb = q->parts[VERB], *id = q->parts[ARGUMENT];
+	struct peer *p = q->peer;
+
+	if (id == NULL)
+		return conclude(q, ERR_SYNTAX);
+	if (strcmp(verb, "members") == 0)
+		return serve_members(q);
+	if (strcmp(verb, "list") == 0)
+		return list_format(&q->config, p->member.to_seeds.keys, q->json,
+				   q->lines, q->notice);
+	if (strcmp(verb, "map") == 0)
+		return conclude(q, map_print(p->map, q->json, q->lines));
+	if (strcmp(verb, "doctor") == 0)
+		return doctor_report(&q->config, p->options->config_path,
+				     q->json, q->lines);
+	if (strcmp(verb, "publish") == 0)
+		return serve_publish(q);
+	if (strcmp(verb, "trace") == 0 && *id != '\0' &&
+	    id[strspn(id, "0123456789abcdefABCDEF")] == '\0')
+		return tracer_show(p, id, strlen(id), q->json, q->lines);
+	return conclude(q, ERR_SYNTAX);
+}
+
+static int inspect_serve(struct peer *p, char *text, struct buf *lines,
+			 struct buf *notice)
+{
+	struct inspection *q = calloc(1, sizeof *q);
+	int status;
+
+	if (q == NULL) {
+		buf_str(notice, err_text(ERR_NOMEM));
+		return EXIT_FAILED;
+	}
+	q->peer = p;
+	q->config = *p->member.config;
+	q->lines = lines;
+	q->notice = notice;
+	for (int i = 0; i < INSPECT_PARTS; i++)
+		q->parts[i] = strsep(&text, "\n");
+	q->json = q->parts[FORMAT] != NULL &&
+		  strcmp(q->parts[FORMAT], "json") == 0;
+	status = dispatch(q);
+	free(q);
+	return status;
+}
+
+/* --- queries and receipts --- */
+
+enum { DEADLINE, EXPECT, JSON, TAGS, NAME, DATA, PARTS };
+
+/* The request points into text and *have. */
+static bool read_request(char *text, struct request *q, struct message *have)
+{
+	uint64_t numbers[TAGS];
+	char *parts[PARTS];
+
+	for (int i = 0; i < PARTS; i++) {
+		parts[i] = strsep(&text, "\n");
+		if (parts[i] == NULL ||
+		    (i < TAGS && !decimal_read(parts[i], strlen(parts[i]),
+					       INT64_MAX, &numbers[i])))
+			return false;
+	}
+	*q = (struct request){
+		.deadline_ms = (int64_t)numbers[DEADLINE],
+		.expect = numbers[EXPECT],
+		.json = numbers[JSON] != 0,
+		.tags = parts[TAGS],
+		.data = { parts[DATA], strlen(parts[DATA]) },
+	};
+	if (*parts[NAME] != '\0') {
+		q->name = parts[NAME];
+		return network_is_name(q->name, strlen(q->name));
+	}
+	if (codec_decode(q->data.at, q->data.n, have, NULL) != ERR_OK ||
+	    have->type != MSG_HAVE)
+		return false;
+	q->ranges = have->have.ranges.v;
+	q->range_count = have->have.ranges.n;
+	return q->range_count > 0;
+}
+
+static bool is_ending(void *ctx)
+{
+	struct peer *p = ctx;
+
+	return atomic_load(&p->status) >= 0;
+}
+
+int relay_serve(void *ctx, const char *text, bool owner, struct buf *out)
+{
+	struct peer *p = ctx;
+	const struct member *me = &p->member;
+	struct round_options how = {
+		.snapshot = { me->config, me->to_seeds.keys, me->log, is_ending,
+			      p },
+		.signer = me->signer,
+	};
+	char *copy = strdup(text);
+	struct message have = { 0 };
+	struct buf lines = { 0 };
+	int status = EXIT_FAILED;
+	struct request q;
+
+	if (atomic_fetch_add(&p->relays, 1) >= RELAYS_MAX)
+		buf_str(out, "the daemon is relaying too many requests");
+	else if (copy != NULL && strstr(copy, INSPECT_PREFIX) == copy)
+		status = inspect_serve(p, copy + strlen(INSPECT_PREFIX), &lines,
+				       out);
+	else if (!read_request(copy, &q, &have))
+		buf_str(out, "the request is malformed or too long to relay");
+	else if (q.name != NULL && !owner &&
+		 me->config->control.queries != RELAY_FOR_GROUP)
+		buf_str(out,
+			"the daemon relays queries only for root and its own "
+			"user, unless it has [control] queries = group");
+	else
+		status = exit_status_of(round_run(&q, &how, &lines, out));
+	atomic_fetch_sub(&p->relays, 1);
+	buf_char(out, '\n');
+	buf_add(out, lines.data, lines.len);
+	out->failed |= lines.failed;
+	buf_free(&lines);
+	message_clear(&have);
+	free(copy);
+	return status;
+}
