@@ -1,5 +1,9 @@
 #include "gateway/acks.h"
 
+#include "io/os/clock.h"
+#include "member/hub.h"
+#include "member/publisher.h"
+
 /* Raises *seq to the smaller of the two. */
 static void advance(uint64_t *seq, uint64_t a, uint64_t b)
 {
@@ -48,4 +52,31 @@ bool acks_update(struct acks *a, const struct acks_input *in)
 	if (overdue || a->shown >= a->given)
 		a->shown = in->node->published;
 	return asks;
+}
+
+struct journal_state acks_step(struct acks *a, struct member *me,
+			       const struct outlook *node, int64_t patience_ms)
+{
+	struct journal_state journal = journal_state(me->journal);
+	struct acks_input in = { .node = node,
+				 .journal = &journal,
+				 .sync_always = me->config->store.sync_ms == 0,
+				 .now_ms = clock_ms(),
+				 .patience_ms = patience_ms };
+
+	if (acks_update(a, &in))
+		hub_ask_taken(me->hub);
+	if (a->queued > a->safe)
+		journal_hurry(me->journal, a->queued);
+	return journal;
+}
+
+bool acks_window_is_full(const struct acks *a, const struct member *me,
+			 const struct outlook *node)
+{
+	uint64_t ahead = a->given > node->taken ? a->given - node->taken : 0;
+
+	return publisher_is_full(me, node) ||
+	       publisher_is_ahead(me->config, ahead,
+				  a->given_bytes - a->taken_bytes);
 }

@@ -1,6 +1,6 @@
 /* When the messages of local clients are acknowledged, and when local readers
- * see them (docs/delivery.md). All numbers are seqs of this run. Pure;
- * zero-initialize it. */
+ * see them (docs/delivery.md). All numbers are seqs of this run.
+ * Zero-initialize it. */
 #ifndef GATEWAY_ACKS_H
 #define GATEWAY_ACKS_H
 
@@ -27,7 +27,14 @@ struct acks_input {
 	int64_t now_ms, patience_ms;
 };
 
-/* Returns whether the neighbors have to be asked. */
+/* Returns whether the neighbors have to be asked. Pure. */
 bool acks_update(struct acks *a, const struct acks_input *in);
+/* Calls acks_update, and asks the neighbors and the journal for what is due.
+ * Returns the state of the journal that it went by. */
+struct journal_state acks_step(struct acks *a, struct member *me,
+			       const struct outlook *node, int64_t patience_ms);
+/* Whether so much is unacknowledged that publishers have to wait. */
+bool acks_window_is_full(const struct acks *a, const struct member *me,
+			 const struct outlook *node);
 
 #endif

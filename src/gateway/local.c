@@ -78,15 +78,11 @@ static void wait_room(struct job *j, struct waker *w, bool stopped)
 static bool has_room(const struct local *l)
 {
 	const struct host *h = &l->host;
-	const struct acks *a = &h->acks;
-	uint64_t ahead = a->given > h->now.taken ? a->given - h->now.taken : 0;
 
 	return !l->congested &&
 	       (!l->throttled ||
 		clock_ms() - l->published_ms >= HUB_THROTTLE_MS) &&
-	       !publisher_is_ahead(h->me->config, ahead,
-				   a->given_bytes - a->taken_bytes) &&
-	       !publisher_is_full(h->me, &h->now);
+	       !acks_window_is_full(&h->acks, h->me, &h->now);
 }
 
 static void after_publishing(struct local *l)
@@ -98,24 +94,6 @@ static void after_publishing(struct local *l)
 			l->congested = false;
 	}
 	l->host.may_publish = has_room(l);
-}
-
-static void confirm(struct local *l)
-{
-	struct host *h = &l->host;
-	struct acks_input in = {
-		.node = &h->now,
-		.journal = &h->journal,
-		.sync_always = h->me->config->store.sync_ms == 0,
-		.now_ms = clock_ms(),
-		.patience_ms = l->end_ms != 0 ? ENDING_MS : ACKS_PATIENCE_MS
-	};
-
-	h->journal = journal_state(h->me->journal);
-	if (acks_update(&h->acks, &in))
-		hub_ask_taken(h->me->hub);
-	if (h->acks.queued > h->acks.safe)
-		journal_hurry(h->me->journal, h->acks.queued);
 }
 
 static void look_at_member(struct local *l)
@@ -142,7 +120,8 @@ static void look_at_member(struct local *l)
 			: w.linked_ms;
 	h->cut_off = w.alone_ms >= CUT_OFF_MS;
 	h->ready = alone || h->now.told || w.linked_ms >= TELL_MS;
-	confirm(l);
+	h->journal = acks_step(&h->acks, h->me, &h->now,
+			       l->end_ms != 0 ? ENDING_MS : ACKS_PATIENCE_MS);
 	h->may_publish = l->end_ms == 0 &&
 			 (alone || (h->ready && h->now.linked)) && has_room(l);
 }

@@ -1,6 +1,7 @@
 /* The frames that a local client is sent: the stream, and receipts. */
 #include "gateway/local_impl.h"
 
+#include "core/consumer/replay.h"
 #include "io/os/clock.h"
 #include "member/publisher.h"
 
@@ -41,16 +42,9 @@ static void say_skipped(struct guest *g, bool more)
 
 static void note_skipped(struct guest *g, const struct range *r)
 {
-	struct range *v = (void *)g->skipped.data;
-	size_t n = g->skipped.len / sizeof *v;
-
-	for (size_t i = n; i > 0 && n - i < 8; i--)
-		if (v[i - 1].last + 1 == r->first &&
-		    identity_equal(&v[i - 1].run, &r->run)) {
-			v[i - 1].last = r->last;
-			return;
-		}
-	if (n == RANGES_MAX)
+	if (range_list_extend(&g->skipped, r))
+		return;
+	if (g->skipped.len == RANGES_MAX * sizeof *r)
 		say_skipped(g, true);
 	if (g->skipped.len == 0)
 		g->skipped_ms = clock_ms();

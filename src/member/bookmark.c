@@ -1,12 +1,12 @@
 #include "member/bookmark.h"
 
+#include "core/consumer/replay.h"
 #include "io/os/clock.h"
 
 #define FILE_NAME "printed"
 #define SHARED_NAME "printed.shared"
 #define LOCK_NAME "printed.lock"
 #define LIST_MAX (UINT64_C(4) << 20) /* bytes */
-#define RECENT 16
 
 enum err bookmark_recall(struct member *me, struct buf *why)
 {
@@ -64,16 +64,8 @@ enum err bookmark_open(struct checkpoint *t, const struct member *me,
 
 void bookmark_note(struct buf *ranges, const struct range *r)
 {
-	struct range *v = (void *)ranges->data;
-	size_t n = ranges->len / sizeof *v;
-
-	for (size_t i = n; i > 0 && n - i < RECENT; i--) {
-		if (v[i - 1].last + 1 == r->first &&
-		    identity_equal(&v[i - 1].run, &r->run)) {
-			v[i - 1].last = r->last;
-			return;
-		}
-	}
+	if (range_list_extend(ranges, r))
+		return;
 	if (ranges->len < LIST_MAX)
 		buf_add(ranges, r, sizeof *r);
 	else

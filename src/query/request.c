@@ -1,21 +1,16 @@
 #include "query/request.h"
 
+#include "core/consumer/replay.h"
+
 #include <stdio.h>
 #include <string.h>
 
 void published_add(struct published *p, const struct range *r, bool as_member)
 {
-	struct range *last = NULL;
-
 	mutex_lock(&p->mu);
 	if (as_member)
 		p->self = r->run;
-	if (p->ranges.len > 0)
-		last = (void *)(p->ranges.data + p->ranges.len - sizeof *last);
-	if (last != NULL && identity_equal(&last->run, &r->run) &&
-	    last->last + 1 == r->first)
-		last->last = r->last;
-	else
+	if (!range_list_extend(&p->ranges, r))
 		buf_add(&p->ranges, r, sizeof *r);
 	mutex_unlock(&p->mu);
 }

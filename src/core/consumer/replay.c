@@ -187,3 +187,19 @@ void range_set_subtract(struct buf *out, const struct buf *set,
 			buf_add(out, &rest, sizeof rest);
 	}
 }
+
+bool range_list_extend(struct buf *list, const struct range *r)
+{
+	const size_t recent = 16; /* runs take turns */
+	struct range *v = (void *)list->data;
+	size_t n = list->len / sizeof *v;
+
+	for (size_t i = n; i > 0 && n - i < recent; i--) {
+		if (v[i - 1].last + 1 == r->first &&
+		    identity_equal(&v[i - 1].run, &r->run)) {
+			v[i - 1].last = r->last;
+			return true;
+		}
+	}
+	return false;
+}

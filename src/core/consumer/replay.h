@@ -41,5 +41,8 @@ bool range_set_has(const struct buf *set, const struct range *r);
 /* Appends to `out` the messages of `set` that are not in `minus`. */
 void range_set_subtract(struct buf *out, const struct buf *set,
 			const struct buf *minus);
+/* Extends one of the last entries of a list of struct range by *r. Returns
+ * false if *r continues none of them. */
+bool range_list_extend(struct buf *list, const struct range *r);
 
 #endif

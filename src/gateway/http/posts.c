@@ -108,20 +108,15 @@ static void submit_batch(struct posts *s)
 }
 
 /* The reason why nothing can be published now, or NULL. */
-static const char *find_obstacle(const struct posts *s,
-				 const struct acks_input *in)
+static const char *find_obstacle(const struct posts *s, const struct outlook *o,
+				 bool journaled)
 {
-	const struct outlook *o = in->node;
-	const struct acks *a = &s->acks;
-	uint64_t ahead = a->given > o->taken ? a->given - o->taken : 0;
-	bool may_queue = in->journal->id != 0 &&
-			 in->now_ms - s->started_ms >= HUB_ALONE_MS;
+	bool may_queue =
+		journaled && clock_ms() - s->started_ms >= HUB_ALONE_MS;
 
 	if (!o->linked && !o->single && !may_queue)
 		return "the daemon has no neighbor";
-	if (publisher_is_full(s->me, o) ||
-	    publisher_is_ahead(s->me->config, ahead,
-			       a->given_bytes - a->taken_bytes))
+	if (acks_window_is_full(&s->acks, s->me, o))
 		return "half of the store is waiting for a neighbor";
 	return s->working || s->count > 0 ? BUSY : NULL;
 }
@@ -129,21 +124,13 @@ static const char *find_obstacle(const struct posts *s,
 static void advance(struct posts *s, bool stopping)
 {
 	struct outlook node = hub_outlook(s->me->hub);
-	struct journal_state journal = journal_state(s->me->journal);
-	struct acks_input in = {
-		.node = &node,
-		.journal = &journal,
-		.sync_always = s->me->config->store.sync_ms == 0,
-		.now_ms = clock_ms(),
-		.patience_ms = stopping ? STOP_PATIENCE_MS : ACKS_PATIENCE_MS,
-	};
-	const char *obstacle;
+	struct journal_state journal =
+		acks_step(&s->acks, s->me, &node,
+			  stopping ? STOP_PATIENCE_MS : ACKS_PATIENCE_MS);
+	const char *obstacle =
+		stopping ? "the daemon is stopping"
+			 : find_obstacle(s, &node, journal.id != 0);
 
-	if (acks_update(&s->acks, &in))
-		hub_ask_taken(s->me->hub);
-	if (s->acks.queued > s->acks.safe)
-		journal_hurry(s->me->journal, s->acks.queued);
-	obstacle = stopping ? "the daemon is stopping" : find_obstacle(s, &in);
 	for (struct post *p = s->head; p != NULL; p = p->next) {
 		if (p->state == POST_WAITING)
 			p->obstacle = obstacle != NULL ? obstacle : BUSY;
