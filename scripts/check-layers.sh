@@ -38,6 +38,8 @@ client/                  +gateway/
 library/                 +client/ client seed
 peer/                    +client/ client map query hooks gateway/http
 peer/                    peer peer/stdio peer/cmd peer/setup
+(io|peer|seed)/          !io/os/exits.h !io/settings/options.h
+(io|peer|seed)/          !io/settings/reading.h !io/settings/service_user.h
 tests/sim/               config wire core core/tables core/consumer core/registry sim
 tests/sim/check.c        !core/node_parts.h
 wire/codec.c             !cjson/cJSON.h !cJSON.h
@@ -200,6 +202,8 @@ self_test() {
 		src/gateway/http/a.c private #include "member/hub_impl.h"\n
 		src/core/gossip/a.c membership.h #include "core/membership/membership.h"\n
 		src/core/membership/a.c node_parts.h #include "core/node_parts.h"\n
+		src/member/d.c exits.h #include "io/os/exits.h"\n
+		src/library/a.c options.h #include "io/settings/options.h"\n
 		src/core/c.c cJSON #include <cjson/cJSON.h>\n
 		src/io/net/c.c sodium #include <sodium.h>\n
 		src/peer/c.c ini.h #include "ini.h"\n

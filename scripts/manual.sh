@@ -22,7 +22,7 @@ rows() {
 # What the preprocessor would do to those texts.
 paths() {
 	sed -nE 's/^#define ((OPTIONS_FILE|CONFIG_)\w*) ("[^"]*").*/s|\\<\1\\>|\3|g/p' \
-		src/io/settings/options.h src/config/config.h
+		src/io/settings/{options,profile}.h src/config/config.h
 }
 
 # Of rows { "name", "VALUE" or NULL, 'letter' or OPT_NAME, FOR_WHOM, ..., "text" }.

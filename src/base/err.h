@@ -31,6 +31,7 @@
 	X(UNREACHED, "not reachable")          \
 	X(KEY, "no key in common")             \
 	X(NETWORK, "of another network")       \
+	X(CONFIG, "invalid configuration")     \
 	X(TIMEOUT, "timed out")                \
 	X(STOPPED, "stopping")                 \
 	X(SYSTEM, "system error")

@@ -5,11 +5,11 @@
 #define CLIENT_ATTACH_H
 
 #include "client/role.h"
-#include "io/settings/options.h"
+#include "io/settings/profile.h"
 #include "io/transport/framed.h"
 
 struct attach {
-	const struct options *options;
+	const struct profile *profile;
 	const struct config *config;
 	bool receive; /* the stream is wanted, */
 	bool skip;    /* without its history */
@@ -30,7 +30,7 @@ struct attach {
 enum offer attach_daemon(struct attach *a, struct buf *why);
 /* Finds such a daemon without waiting for one. Returns the path of its control
  * socket, which the caller frees, or NULL with the reason in *why. */
-char *attach_locate(const struct options *o, struct buf *why);
+char *attach_locate(const struct profile *o, struct buf *why);
 /* Does what attach_daemon does, over a connection to a member in this process,
  * which it takes over. */
 bool attach_member(struct attach *a, int fd);

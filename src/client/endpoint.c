@@ -158,7 +158,7 @@ static bool is_overdue(struct endpoint *e, int64_t progress_ms)
 {
 	int64_t now_ms = clock_ms();
 
-	if (now_ms - progress_ms < e->o.options->wait_ms)
+	if (now_ms - progress_ms < e->o.profile->wait_ms)
 		return false;
 	return e->role == ROLE_CUT_OFF ||
 	       (now_ms - progress_ms >= ANSWER_MS &&
@@ -228,7 +228,7 @@ void endpoint_wait_settled(struct endpoint *e, int64_t deadline_ms)
 
 enum err endpoint_wait_linked(struct endpoint *e)
 {
-	int64_t deadline_ms = clock_ms() + e->o.options->wait_ms;
+	int64_t deadline_ms = clock_ms() + e->o.profile->wait_ms;
 
 	while (!e->stopped) {
 		struct member *me = endpoint_hold(e);

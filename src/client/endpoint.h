@@ -15,6 +15,7 @@
 struct endpoint;
 
 enum notice {
+	NOTICE_START, /* a warning of its member's start, or why that failed */
 	NOTICE_IGNORED, /* a setting that is left to the daemon */
 	NOTICE_SILENT,  /* the daemon hangs */
 	NOTICE_CUT_OFF  /* none came within --wait; the search goes on */
@@ -23,7 +24,7 @@ enum notice {
 /* The pointers outlive the endpoint. The supervising thread calls the
  * functions. */
 struct endpoint_options {
-	const struct options *options;
+	const struct profile *profile;
 	/* Of the program's member, whose config, sub and observer a daemon
 	 * serves, too. */
 	struct upkeep *upkeep;

@@ -25,7 +25,7 @@ _Static_assert(ENDPOINT_FDS == CLIENT_FDS + UPKEEP_FDS, "both can be in use");
 
 static bool must_sign(const struct endpoint *e)
 {
-	return e->o.options->send && e->me->config->security.sign;
+	return e->o.profile->publishes && e->me->config->security.sign;
 }
 
 /* Readers may know a publisher by the key in its own state_dir. */
@@ -48,14 +48,13 @@ static void read_markers(struct endpoint *e)
 {
 	struct reserved *r = &e->me->reserved;
 
-	*r = marker_check(e->o.options, e->me->config);
+	*r = marker_check(e->o.profile, e->me->config);
 	if (*r->withheld == '\0')
 		e->unreserved_ms = clock_ms();
 	if (!r->marked && e->me->takes_over)
 		r->marked = r->port = r->http = r->state_dir = r->name =
 			r->tags = true;
-	if (must_sign(e) && options_may_attach(e->o.options) &&
-	    has_signing_key(e))
+	if (must_sign(e) && e->o.profile->may_attach && has_signing_key(e))
 		strcpy(r->unshared, "peer.state_dir");
 }
 
@@ -81,7 +80,7 @@ static bool can_join(const struct endpoint *e, enum offer offer)
 static void prepare_link(const struct endpoint *e, struct attach *a,
 			 bool stream)
 {
-	a->options = e->o.options;
+	a->profile = e->o.profile;
 	a->config = e->me->config;
 	a->stop_fd = e->stop_fd;
 	a->receive = stream && e->me->sub != NULL;
@@ -110,7 +109,7 @@ static enum offer find_daemon(struct endpoint *e, struct attach *a,
 static struct situation assess(struct endpoint *e, struct attach *a,
 			       struct buf *why)
 {
-	struct situation s = { .pinned = !options_may_attach(e->o.options) };
+	struct situation s = { .pinned = !e->o.profile->may_attach };
 	struct client_state client = client_state(e->client);
 	int64_t waited_ms;
 
@@ -121,10 +120,10 @@ static struct situation assess(struct endpoint *e, struct attach *a,
 		     can_join(e, s.offer);
 	waited_ms = clock_ms() - e->role_ms;
 	s.wait_over =
-		e->role == ROLE_CUT_OFF || waited_ms >= e->o.options->wait_ms;
-	s.grace_over = s.wait_over || waited_ms >= OPTIONS_WAIT_MS ||
+		e->role == ROLE_CUT_OFF || waited_ms >= e->o.profile->wait_ms;
+	s.grace_over = s.wait_over || waited_ms >= PROFILE_WAIT_MS ||
 		       (client.confirmed < client.added &&
-			waited_ms >= e->o.options->wait_ms / 2);
+			waited_ms >= e->o.profile->wait_ms / 2);
 	return s;
 }
 
@@ -138,7 +137,7 @@ static void set_role(struct endpoint *e, enum role role)
 		e->role_ms = now_ms;
 	e->role = role;
 	pause_ms = RETRY_FIRST_MS + (now_ms - e->role_ms) / 8;
-	if (role == ROLE_CLIENT || options_is_daemon(e->o.options))
+	if (role == ROLE_CLIENT || e->o.profile->daemon)
 		e->look_ms = INT64_MAX;
 	else if (role == ROLE_MEMBER)
 		e->look_ms = now_ms + MARKER_LOOK_MS;
@@ -183,7 +182,7 @@ static void connect_pair(struct endpoint *e)
 static bool join(struct endpoint *e)
 {
 	if (!e->o.join(e->o.ctx)) {
-		e->retry_ms = clock_ms() + OPTIONS_WAIT_MS;
+		e->retry_ms = clock_ms() + PROFILE_WAIT_MS;
 		return false;
 	}
 	(void)route_freeze(e, INT64_MAX);
@@ -198,7 +197,7 @@ static void explain_cut_off(struct endpoint *e, struct buf *why)
 	if (why->len == 0) {
 		endpoint_name_socket(e, why);
 		buf_fmt(why, ": no daemon within %g s",
-			(double)e->o.options->wait_ms / 1000);
+			(double)e->o.profile->wait_ms / 1000);
 	}
 	buf_str(why, ", and this program cannot join the network without it");
 	if (trust_lacks_key(e->me->config))
@@ -215,7 +214,7 @@ static void warn_withheld(struct endpoint *e, bool no_daemon)
 	struct buf text = { 0 };
 
 	if (e->warned || *e->me->reserved.withheld == '\0' ||
-	    !(no_daemon || e->o.options->receive))
+	    !(no_daemon || e->o.profile->subscribes))
 		return;
 	e->warned = true;
 	buf_fmt(&text,
@@ -288,7 +287,7 @@ static void look_as_member(struct endpoint *e, struct buf *why)
 	read_markers(e);
 	if (e->o.release != NULL)
 		e->o.release(e->o.ctx);
-	member_release(e->me, e->o.options);
+	member_release(e->me, e->o.profile);
 	connect_pair(e);
 	if (!try_to_move(e, why)) {
 		/* The daemon of a new marker may still be starting. */
@@ -307,7 +306,7 @@ static void look_as_member(struct endpoint *e, struct buf *why)
 
 enum err endpoint_choose(struct endpoint *e, struct buf *why)
 {
-	if (options_is_daemon(e->o.options))
+	if (e->o.profile->daemon)
 		set_role(e, ROLE_MEMBER);
 	while (e->role == ROLE_STARTING || e->role == ROLE_WAITING) {
 		if (e->role == ROLE_WAITING)
@@ -330,7 +329,7 @@ void endpoint_start(struct endpoint *e, int stop_fd)
 	e->stop_fd = stop_fd;
 	if (e->role == ROLE_MEMBER) {
 		set_route(e, e->me);
-	} else if (e->o.options->since_last) {
+	} else if (e->o.profile->since_last) {
 		/* The checkpoint was read after the first Follow. */
 		client_close(e->client);
 		set_role(e, ROLE_WAITING);

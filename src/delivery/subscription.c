@@ -322,6 +322,19 @@ struct sub *sub_new(const struct sub_options *o)
 	return s;
 }
 
+struct sub *sub_new_for(const struct profile *p, void (*ready)(void *ctx),
+			void *ctx)
+{
+	return sub_new(&(struct sub_options){
+		.config = p->config,
+		.filter = p->topics,
+		.max_bytes = p->config->gossip.output_max,
+		.ordered = p->ordered,
+		.checkpoint = p->since_last,
+		.ready = ready,
+		.ctx = ctx });
+}
+
 void sub_free(struct sub *s)
 {
 	if (s == NULL)

@@ -11,6 +11,7 @@
 
 #include "core/node.h"
 #include "core/sub_event.h"
+#include "io/settings/profile.h"
 
 struct sub;
 
@@ -36,6 +37,9 @@ enum sub_level {
 
 /* The subscription starts now. Returns NULL when out of memory. */
 struct sub *sub_new(const struct sub_options *o);
+/* The same for the subscription of a program. */
+struct sub *sub_new_for(const struct profile *p, void (*ready)(void *ctx),
+			void *ctx);
 /* After its source has ended. NULL is fine. */
 void sub_free(struct sub *s);
 /* Continues from a checkpoint (the fields `taken*`), before it has a source. */

@@ -170,23 +170,16 @@ enum err events_take(struct events *q, struct seedpeer_event **out)
 	return e;
 }
 
-struct events *events_new(const struct options *o)
+struct events *events_new(const struct profile *o)
 {
 	struct events *q = calloc(1, sizeof *q);
-	struct sub_options so = { .config = &o->config,
-				  .filter = o->topics,
-				  .max_bytes = o->config.gossip.output_max,
-				  .ordered = o->ordered,
-				  .checkpoint = o->since_last,
-				  .ready = update_fd,
-				  .ctx = q };
 
 	if (q == NULL)
 		return NULL;
 	mutex_init(&q->take_mu);
 	mutex_init(&q->fd_mu);
 	q->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	q->sub = q->fd >= 0 ? sub_new(&so) : NULL;
+	q->sub = q->fd >= 0 ? sub_new_for(o, update_fd, q) : NULL;
 	if (q->sub != NULL)
 		return q;
 	events_free(q);

@@ -4,14 +4,13 @@
 #define LIBRARY_EVENTS_H
 
 #include "delivery/subscription.h"
-#include "io/settings/options.h"
 
 #include <seedpeer.h>
 
 struct events;
 
 /* NULL with errno. */
-struct events *events_new(const struct options *o);
+struct events *events_new(const struct profile *o);
 void events_free(struct events *q); /* NULL is fine */
 struct sub *events_sub(const struct events *q);
 

@@ -45,17 +45,16 @@ int failure_of(enum err e)
 	}
 }
 
-static const char *after(const char *prefix, const char *text)
+int failure_of_start(enum err e, struct buf *why)
 {
-	size_t n = strlen(prefix);
+	int number = e == ERR_CONFIG    ? EINVAL
+		     : e == ERR_REFUSED ? EACCES /* by the local daemon */
+					: -failure_of(e);
 
-	return strncmp(text, prefix, n) == 0 ? text + n : text;
-}
-
-int failure_said(int number, const char *line)
-{
-	line = after("--set ", after("peer: ", line));
-	return failure(number, "%.*s", (int)strcspn(line, "\n"), line);
+	if (number != 0 && e != ERR_STOPPED && why->len > 0)
+		(void)failure(number, "%s", buf_said(why));
+	buf_free(why);
+	return -number;
 }
 
 void failure_print(const char *when, const char *text)

@@ -2,14 +2,15 @@
 #ifndef LIBRARY_FAILURE_H
 #define LIBRARY_FAILURE_H
 
-#include "base/err.h"
+#include "base/buf.h"
 
 /* Notes the sentence and returns -number. */
 int failure(int number, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* The same for an error of the lower modules; 0 for ERR_OK. */
 int failure_of(enum err e);
-/* The same for a line that was written for bin/peer's stderr. */
-int failure_said(int number, const char *line);
+/* The same for an error of the start, with its reason in *why, which it frees.
+ */
+int failure_of_start(enum err e, struct buf *why);
 /* Writes to stderr, without allocating and without raising SIGPIPE. */
 void failure_print(const char *when, const char *text);
 

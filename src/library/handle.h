@@ -2,7 +2,7 @@
 #ifndef LIBRARY_HANDLE_H
 #define LIBRARY_HANDLE_H
 
-#include "client/endpoint.h"
+#include "client/runtime.h"
 
 #include <seedpeer.h>
 
@@ -24,11 +24,8 @@ struct setup {
 struct parts {
 	struct log *log;
 	struct events *events;
-	struct resume *resume; /* NULL without since_last */
 	struct seed *seed;
-	struct member member; /* runs while the handle is no client */
-	struct upkeep upkeep;
-	struct endpoint *endpoint;
+	struct runtime run;
 	pthread_t supervisor;
 	bool has_supervisor;
 	int exit_fd; /* asks the supervisor for the flush at exit */
@@ -37,7 +34,8 @@ struct parts {
 
 struct seedpeer {
 	struct setup setup;
-	struct options options;
+	struct profile profile;
+	char config_path[CONFIG_TEXT_MAX]; /* made absolute */
 	struct parts parts;
 	int64_t started_ms;
 	unsigned forks; /* that had led to this process at the start */
@@ -47,8 +45,8 @@ struct seedpeer {
 	atomic_bool muted; /* the log function must not be called any more */
 	atomic_bool in_log_function;
 	seedpeer *next_logging;   /* see log_function.c */
-	seedpeer *next_open;      /* see open_handles.h */
-	atomic_bool exit_pending; /* see life_begin_exit */
+	seedpeer *next_open;      /* see lifecycle.c */
+	atomic_bool exit_pending; /* likewise */
 	atomic_bool warned; /* a flush has timed out since the last send */
 };
 

@@ -33,10 +33,10 @@ static int publishing_failure(seedpeer *p, enum err e)
 			"it published them, and its journal is unavailable");
 	if (e != ERR_TIMEOUT)
 		return failure_of(e);
-	if (endpoint_is_linked(p->parts.endpoint))
+	if (endpoint_is_linked(p->parts.run.endpoint))
 		return failure(ETIMEDOUT,
 			       "no neighbor has confirmed the messages yet");
-	endpoint_trouble(p->parts.endpoint, &why);
+	endpoint_trouble(p->parts.run.endpoint, &why);
 	rc = failure(ETIMEDOUT, "no neighbor, %s", buf_said(&why));
 	buf_free(&why);
 	return rc;
@@ -44,7 +44,7 @@ static int publishing_failure(seedpeer *p, enum err e)
 
 static int check_messages(const seedpeer *p, const struct iovec *v, int n)
 {
-	size_t max = p->options.config.gossip.data_max;
+	size_t max = p->profile.config->gossip.data_max;
 
 	for (int i = 0; i < n; i++) {
 		if (v[i].iov_base == NULL && v[i].iov_len > 0)
@@ -74,7 +74,7 @@ static enum err send_batch(seedpeer *p, struct plain_text topic,
 		bytes += v[i].iov_len;
 	}
 	atomic_store(&p->has_sent, true);
-	e = (waits ? endpoint_send : endpoint_try_send)(p->parts.endpoint,
+	e = (waits ? endpoint_send : endpoint_try_send)(p->parts.run.endpoint,
 							lines, count, &sent);
 	if (sent > 0)
 		atomic_store_explicit(&p->warned, false, memory_order_relaxed);
@@ -137,7 +137,7 @@ int messages_wait_room(seedpeer *p, const atomic_bool *cancel)
 	if (rc < 0)
 		return rc;
 	return publishing_failure(
-		p, endpoint_wait_room(p->parts.endpoint, cancel));
+		p, endpoint_wait_room(p->parts.run.endpoint, cancel));
 }
 
 int messages_flush(seedpeer *p, int timeout_ms, const atomic_bool *cancel)
@@ -147,7 +147,8 @@ int messages_flush(seedpeer *p, int timeout_ms, const atomic_bool *cancel)
 
 	if (rc < 0 || !atomic_load(&p->has_sent))
 		return rc;
-	rc = publishing_failure(p, endpoint_flush_with(p->parts.endpoint, w));
+	rc = publishing_failure(p,
+				endpoint_flush_with(p->parts.run.endpoint, w));
 	if (rc == -ETIMEDOUT)
 		p->warned = true;
 	return rc;
@@ -161,9 +162,9 @@ int seedpeer_flush(seedpeer *p, int timeout_ms)
 int messages_last_flush(seedpeer *p, int64_t deadline_ms)
 {
 	struct patience w = { deadline_ms, NULL, true };
-	int rc = publishing_failure(p,
-				    endpoint_flush_with(p->parts.endpoint, w));
-	struct balance b = endpoint_balance(p->parts.endpoint);
+	int rc = publishing_failure(
+		p, endpoint_flush_with(p->parts.run.endpoint, w));
+	struct balance b = endpoint_balance(p->parts.run.endpoint);
 	unsigned long long count = b.unsent + b.unconfirmed;
 	char why[400];
 
@@ -215,7 +216,7 @@ int seedpeer_receive(seedpeer *p, const struct seedpeer_event **event,
 	*event = NULL;
 	if (rc < 0)
 		return rc;
-	if (!p->options.receive)
+	if (!p->profile.subscribes)
 		return failure(EINVAL, "the peer was set to receive = no");
 	e = take(p, event);
 	if (e == ERR_NOT_FOUND)
@@ -236,4 +237,25 @@ int seedpeer_fd(seedpeer *p)
 	int rc = handle_check_started(p);
 
 	return rc < 0 ? rc : events_fd(p->parts.events);
+}
+
+int seedpeer_commit(seedpeer *p)
+{
+	int rc = handle_check_started(p);
+	struct buf path = { 0 };
+	enum err e;
+
+	if (rc < 0)
+		return rc;
+	if (p->parts.run.resume == NULL)
+		return failure(EINVAL, "a commit needs since_last = yes");
+	e = resume_commit(p->parts.run.resume, &path);
+	rc = errno;
+	if (e == ERR_SYSTEM)
+		rc = failure(rc, "%s: %s", buf_said(&path), strerror(rc));
+	else if (e == ERR_FULL)
+		rc = failure(ENOMEM, "too many events for one commit; some "
+				     "will be received again");
+	buf_free(&path);
+	return e == ERR_OK ? 0 : rc;
 }

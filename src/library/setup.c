@@ -26,7 +26,7 @@ static const char *const need_a_member[] = {
 
 void setup_init(struct setup *s)
 {
-	*s = (struct setup){ .receive = true, .wait_ms = OPTIONS_WAIT_MS };
+	*s = (struct setup){ .receive = true, .wait_ms = PROFILE_WAIT_MS };
 }
 
 void setup_free(struct setup *s)
@@ -66,10 +66,16 @@ static int set_wait(struct setup *s, const char *value)
 static int add_setting(seedpeer *p, const char *key, const char *text)
 {
 	struct setup *s = &p->setup;
+	struct config *trial = malloc(sizeof *trial);
 	const char *why = "";
+	enum err e;
 
-	config_init(&p->options.config);
-	if (config_set_text(&p->options.config, text, &why) != ERR_OK)
+	if (trial == NULL)
+		return failure_of(ERR_NOMEM);
+	config_init(trial);
+	e = config_set_text(trial, text, &why);
+	free(trial);
+	if (e != ERR_OK)
 		return failure(EINVAL, "%s: %s", key, why);
 	buf_add(&s->settings, text, strlen(text) + 1);
 	if (s->settings.failed) {
@@ -182,10 +188,10 @@ static int anchor(char path[CONFIG_TEXT_MAX], const char *directory)
 
 /* Makes paths absolute, so that the program can change its directory. They stay
  * relative if this user cannot reach the current directory by name. */
-static int anchor_paths(struct options *o)
+static int anchor_paths(seedpeer *p, struct config *c)
 {
-	struct config *c = &o->config;
-	char *paths[] = { o->given_file, c->control.directory,
+	struct profile *o = &p->profile;
+	char *paths[] = { p->config_path, c->control.directory,
 			  c->peer.state_dir, c->seed.state_dir,
 			  c->security.key_file };
 	char here[CONFIG_TEXT_MAX];
@@ -194,42 +200,51 @@ static int anchor_paths(struct options *o)
 	if (getcwd(here, sizeof here) == NULL || access(here, X_OK) != 0)
 		return 0;
 	if (o->config_path != NULL && o->config_path[0] != '/') {
-		snprintf(o->given_file, sizeof o->given_file, "%s",
+		snprintf(p->config_path, sizeof p->config_path, "%s",
 			 o->config_path);
-		o->config_path = o->given_file;
+		o->config_path = p->config_path;
 	}
 	for (size_t i = 0; rc == 0 && i < sizeof paths / sizeof *paths; i++)
 		rc = anchor(paths[i], here);
 	return rc;
 }
 
-int setup_read(const struct setup *s, struct options *o, struct buf *warnings)
+static void describe(const struct setup *s, struct profile *o)
 {
+	bool own_member = s->own_peer || s->seed != NULL ||
+			  (s->state_given && !s->since_last);
+
+	o->publishes = o->needs_identity = true;
+	o->subscribes = s->receive;
+	o->may_attach = !own_member && o->config->control.clients != CLIENTS_NO;
+	o->may_move = !s->listen_given;
+	o->topics = s->topics;
+	o->ordered = s->receive && s->ordered;
+	o->since_last = s->since_last;
+	o->wait_ms = s->wait_ms;
+}
+
+int setup_read(seedpeer *p, struct buf *warnings)
+{
+	const struct setup *s = &p->setup;
 	/* A setuid program must not be configured by the user who calls it. */
 	bool wary = getauxval(AT_SECURE) != 0;
 	const char *path =
 		s->path == NULL && wary ? OPTIONS_FILE_SYSTEM : s->path;
-	enum err e = options_read_settings(o, path, &s->settings,
-					   wary ? NULL : environ, warnings);
+	struct config *c = NULL;
+	enum err e = profile_read(&p->profile, &c, path, &s->settings,
+				  wary ? NULL : environ, warnings);
 
 	if (e == ERR_NOMEM)
 		return failure_of(e);
 	if (e != ERR_OK)
-		return failure_said(EINVAL, buf_said(warnings));
+		return failure(EINVAL, "%s", buf_said(warnings));
 	if (s->since_last && !s->receive)
 		return failure(EINVAL, "since_last: needs receive = yes");
-	if (s->since_last && o->config.peer.state_dir[0] == '\0')
+	if (s->since_last && c->peer.state_dir[0] == '\0')
 		return failure(EINVAL, "since_last: needs a [peer] state_dir");
-	o->since_last = s->since_last;
-	o->config.gossip.catch_up |= s->since_last;
-	o->send = true;
-	o->receive = s->receive;
-	o->ordered = s->receive && s->ordered;
-	memcpy(o->topics, s->topics, sizeof o->topics);
-	o->wait_ms = s->wait_ms;
-	o->listen_given = s->listen_given;
-	o->own_peer = s->own_peer || s->seed != NULL ||
-		      (s->state_given && !s->since_last);
-	o->config.log.level = s->log_level;
-	return anchor_paths(o);
+	c->gossip.catch_up |= s->since_last;
+	c->log.level = s->log_level;
+	describe(s, &p->profile);
+	return anchor_paths(p, c);
 }

@@ -8,6 +8,6 @@ void setup_init(struct setup *s);
 void setup_free(struct setup *s);
 /* Reads the file and the environment, and lays the settings over them. 0 or a
  * failure. *warnings gets what is doubtful in the file. */
-int setup_read(const struct setup *s, struct options *o, struct buf *warnings);
+int setup_read(seedpeer *p, struct buf *warnings);
 
 #endif

@@ -2,7 +2,7 @@
  */
 #include "io/os/files.h"
 #include "library/failure.h"
-#include "library/life.h"
+#include "library/lifecycle.h"
 #include "library/messages.h"
 
 #include <errno.h>

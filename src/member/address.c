@@ -6,35 +6,35 @@
 
 #include <string.h>
 
-/* what: to do with it. A service that ends with EXIT_CONFIG is not started
+/* what: to do with it. A service that ends with ERR_CONFIG is not started
  * again, and a name server may just be late. */
-static int explain(enum err e, const char *what, const char *text,
-		   struct buf *why)
+static enum err explain(enum err e, const char *what, const char *text,
+			struct buf *why)
 {
 	if (e == ERR_OK)
-		return EXIT_DONE;
+		return ERR_OK;
 	buf_fmt(why, "cannot %s %s: %s", what, text, err_text(e));
-	return e == ERR_RESOLVER ? EXIT_FAILED : EXIT_CONFIG;
+	return e == ERR_RESOLVER ? e : ERR_CONFIG;
 }
 
-int address_listen(const struct config *c, struct places *listen,
-		   struct buf *why)
+enum err address_listen(const struct config *c, struct places *listen,
+			struct buf *why)
 {
 	const char *text = c->peer.listen;
 	char host[HOST_MAX] = "";
 	bool itself = false;
 	uint16_t port;
 	enum err e = hostport_split(text, true, host, &port);
-	int status;
+	enum err status;
 
 	if (e == ERR_OK)
 		e = listener_resolve(host, port, listen->v, &listen->n,
 				     &itself);
 	status = explain(e, "listen on", text, why);
-	for (size_t i = 0; status == EXIT_DONE && i < listen->n; i++)
+	for (size_t i = 0; status == ERR_OK && i < listen->n; i++)
 		if (!config_may_listen(c, &listen->v[i]))
-			status = EXIT_CONFIG;
-	if (e != ERR_OK || status == EXIT_DONE)
+			status = ERR_CONFIG;
+	if (e != ERR_OK || status == ERR_OK)
 		return status;
 	if (itself)
 		buf_fmt(why, LISTENER_OWN_NAME, host);
@@ -131,8 +131,8 @@ static void most_common(const struct config *c, const struct places *listen,
 	self->port = port;
 }
 
-int address_advertised(const struct config *c, struct addr *self,
-		       struct buf *why)
+enum err address_advertised(const struct config *c, struct addr *self,
+			    struct buf *why)
 {
 	const char *text = c->peer.advertise;
 	struct addr addrs[SOCK_RESOLVE_MAX];
@@ -142,7 +142,7 @@ int address_advertised(const struct config *c, struct addr *self,
 	enum err e;
 
 	if (*text == '\0')
-		return EXIT_DONE;
+		return ERR_OK;
 	e = hostport_split(text, true, host, &port);
 	if (e == ERR_OK)
 		e = sock_resolve(host, port, addrs, &n);
@@ -151,14 +151,14 @@ int address_advertised(const struct config *c, struct addr *self,
 	return explain(e, "advertise", text, why);
 }
 
-int address_self(const struct config *c, const struct places *listen,
-		 const struct addr *bound, struct node_options *out,
-		 struct buf *why)
+enum err address_self(const struct config *c, const struct places *listen,
+		      const struct addr *bound, struct node_options *out,
+		      struct buf *why)
 {
 	struct addr self = *bound;
-	int status = address_advertised(c, &self, why);
+	enum err status = address_advertised(c, &self, why);
 
-	if (status != EXIT_DONE)
+	if (status != ERR_OK)
 		return status;
 	out->config = c;
 	out->self.incarnation = (uint64_t)clock_wall_ms();
@@ -174,5 +174,5 @@ int address_self(const struct config *c, const struct places *listen,
 		most_common(c, listen, &self);
 	}
 	out->self.addr = self;
-	return EXIT_DONE;
+	return ERR_OK;
 }

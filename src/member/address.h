@@ -4,7 +4,6 @@
 
 #include "core/node.h"
 #include "io/net/sock.h"
-#include "io/os/exits.h"
 
 /* The addresses of one name. */
 struct places {
@@ -12,18 +11,18 @@ struct places {
 	size_t n;
 };
 
-/* All return an exit status, and in *why a sentence about what is wrong, or,
- * with EXIT_DONE, worth knowing. May block in name look-ups; main thread,
- * before any other. */
-int address_listen(const struct config *c, struct places *listen,
-		   struct buf *why);
+/* All return ERR_CONFIG or ERR_RESOLVER, and in *why a sentence about what is
+ * wrong, or, with ERR_OK, worth knowing. May block in name look-ups; main
+ * thread, before any other. */
+enum err address_listen(const struct config *c, struct places *listen,
+			struct buf *why);
 /* That of [peer] advertise, if it is set. */
-int address_advertised(const struct config *c, struct addr *self,
-		       struct buf *why);
+enum err address_advertised(const struct config *c, struct addr *self,
+			    struct buf *why);
 /* Fills in the node's identity, config, and source of chance. bound is the
  * first place it listens at, with its real port. */
-int address_self(const struct config *c, const struct places *listen,
-		 const struct addr *bound, struct node_options *out,
-		 struct buf *why);
+enum err address_self(const struct config *c, const struct places *listen,
+		      const struct addr *bound, struct node_options *out,
+		      struct buf *why);
 
 #endif

@@ -1,7 +1,6 @@
 #include "member/identity.h"
 
 #include "io/os/clock.h"
-#include "io/os/complain.h"
 #include "io/os/files.h"
 #include "io/os/state.h"
 
@@ -76,57 +75,56 @@ static enum err read_signer(struct member *me, struct buf *why)
 }
 
 /* In a pipeline beside a daemon of the same configuration, which has it. */
-static bool does_without(const struct options *o)
+static bool does_without(const struct profile *o)
 {
-	return (o->send || o->receive) && !o->since_last &&
-	       (!o->config.security.sign || !options_publishes(o));
+	return !o->daemon && !o->since_last &&
+	       (!o->config->security.sign || !o->needs_identity);
 }
 
-int identity_open(struct member *me, const struct options *o)
+/* It signs as the daemon would, and only reads the key. */
+static enum err borrow_signer(struct member *me, struct buf *why)
 {
-	const char *dir = me->config->peer.state_dir, *text;
-	struct buf why = { 0 };
+	if (me->reserved.state_dir && read_signer(me, why) == ERR_OK)
+		return ERR_OK;
+	buf_reset(why);
+	buf_str(why, PROFILE_SIGN_NEEDS_STATE);
+	if (me->reserved.state_dir)
+		buf_str(why, "; this directory is reserved for the daemon");
+	return ERR_CONFIG;
+}
+
+enum err identity_open(struct member *me, const struct profile *o,
+		       struct buf *why)
+{
+	const char *dir =
+		me->reserved.state_dir ? "" : me->config->peer.state_dir;
 	int64_t began_ms = clock_ms();
-	bool goes_on;
-	int status;
 	enum err e;
 
-	if (me->reserved.state_dir)
-		dir = "";
-	if (*dir == '\0' && me->config->security.sign && options_publishes(o)) {
-		/* It signs as the daemon would, and only reads the key. */
-		goes_on = me->reserved.state_dir &&
-			  read_signer(me, &why) == ERR_OK;
-		buf_free(&why);
-		if (goes_on)
-			return EXIT_DONE;
-		complain("peer: " OPTIONS_SIGN_NEEDS_STATE "%s\n",
-			 me->reserved.state_dir
-				 ? "; this directory is reserved for the daemon"
-				 : "");
-		return EXIT_CONFIG;
-	}
 	if (*dir == '\0')
-		return EXIT_DONE;
-	while ((e = state_open(&me->state, dir, &why)) != ERR_OK &&
+		return me->config->security.sign && o->needs_identity
+			       ? borrow_signer(me, why)
+			       : ERR_OK;
+	while ((e = state_open(&me->state, dir, why)) != ERR_OK &&
 	       errno == EWOULDBLOCK && marker_await(o, began_ms))
-		buf_reset(&why);
-	goes_on = e != ERR_OK && does_without(o);
+		buf_reset(why);
+	if (e != ERR_OK && does_without(o)) {
+		buf_str(why, "; running without saved state\n");
+		if (!o->subscribes)
+			buf_reset(why);
+		return ERR_OK;
+	}
 	if (e == ERR_OK)
-		e = read_signer(me, &why);
-	/* A service is restarted after EXIT_FAILED, so the disk may recover. */
-	status = e == ERR_SYSTEM && errno == EIO ? EXIT_FAILED : EXIT_CONFIG;
-	text = buf_text(&why);
-	if (e != ERR_OK && (!goes_on || o->receive))
-		complain("peer: %s%s\n", text != NULL ? text : dir,
-			 goes_on ? "; running without saved state" : "");
-	buf_free(&why);
-	return e == ERR_OK || goes_on ? EXIT_DONE : status;
+		e = read_signer(me, why);
+	/* A service is restarted after a system error, so the disk may recover.
+	 */
+	return e == ERR_OK || (e == ERR_SYSTEM && errno == EIO) ? e
+								: ERR_CONFIG;
 }
 
-enum err identity_check(const struct options *o, struct buf *why)
+enum err identity_check(const struct profile *o, struct buf *why)
 {
-	const char *dir = o->config.peer.state_dir;
+	const char *dir = o->config->peer.state_dir;
 	char path[PATH_SIZE];
 	struct keyring ring;
 	struct stat st;
@@ -135,7 +133,7 @@ enum err identity_check(const struct options *o, struct buf *why)
 	if (*dir == '\0' || does_without(o))
 		return ERR_OK;
 	e = directory_check(dir, why);
-	path_of(&o->config, path);
+	path_of(o->config, path);
 	if (e != ERR_OK || (lstat(path, &st) != 0 && errno == ENOENT))
 		return e;
 	e = keys_read(path, &ring, why);

@@ -1,7 +1,6 @@
 #include "member/journal.h"
 
 #include "io/os/clock.h"
-#include "io/os/complain.h"
 #include "io/os/files.h"
 #include "journal/db.h"
 #include "member/hub_journal.h"
@@ -522,7 +521,7 @@ static void journal_free(struct journal *j)
 	free(j);
 }
 
-static enum err start(struct journal *j)
+static enum err start(struct journal *j, struct buf *why)
 {
 	enum err e;
 
@@ -538,15 +537,15 @@ static enum err start(struct journal *j)
 	e = connect_db(j);
 	if (e == ERR_VERSION) {
 		db_close(j->db);
-		complain("peer: %s: %s; upgrade, or set [store] persist = no\n",
-			 db_path(j->db), db_error(j->db));
+		buf_fmt(why, "%s: %s; upgrade, or set [store] persist = no",
+			db_path(j->db), db_error(j->db));
 		return e;
 	}
 	set_health(j, e == ERR_OK);
 	return thread_start(&j->thread, run, j, "journal");
 }
 
-enum err journal_open(struct member *me)
+enum err journal_open(struct member *me, struct buf *why)
 {
 	struct journal *j = calloc(1, sizeof *j);
 	enum err e;
@@ -554,7 +553,7 @@ enum err journal_open(struct member *me)
 	if (j == NULL)
 		return ERR_NOMEM;
 	j->me = me;
-	e = start(j);
+	e = start(j, why);
 	if (e == ERR_OK)
 		me->journal = j;
 	else

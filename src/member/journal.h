@@ -20,9 +20,9 @@ struct journal_state {
 };
 
 /* Restores the store and sets me->journal; call it before member_start. A
- * failing disk is no error. ERR_VERSION, with the reason on stderr; ERR_NOMEM;
+ * failing disk is no error. ERR_VERSION, with the reason in *why; ERR_NOMEM;
  * ERR_SYSTEM with errno. */
-enum err MUST_CHECK journal_open(struct member *me);
+enum err MUST_CHECK journal_open(struct member *me, struct buf *why);
 /* Writes and syncs the rest, once the member's other threads have ended. */
 void journal_close(struct member *me);
 

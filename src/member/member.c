@@ -2,7 +2,6 @@
 
 #include "io/log/evidence.h"
 #include "io/os/clock.h"
-#include "io/os/complain.h"
 #include "io/os/pool.h"
 #include "io/os/state.h"
 #include "member/address.h"
@@ -21,42 +20,16 @@
 
 /* --- opening: names and sockets --------------------------------------- */
 
-static int fail(const char *what, const char *why)
+static enum err open_keys(const char *path, struct keys **keys, struct buf *why)
 {
-	complain("peer: %s: %s\n", what, why);
-	return EXIT_FAILED;
+	*keys = NULL;
+	return *path == '\0' || keys_open(keys, path, why) == ERR_OK
+		       ? ERR_OK
+		       : ERR_CONFIG;
 }
 
-/* The sentence in *why, if there is one; and status. */
-static int explained(int status, struct buf *why)
-{
-	if (status != EXIT_DONE || why->len > 0)
-		complain("peer: %s\n", buf_text(why) != NULL
-					       ? buf_text(why)
-					       : err_text(ERR_NOMEM));
-	buf_free(why);
-	return status;
-}
-
-static int open_keys(struct member *me)
-{
-	struct keys *keys;
-	int status = keys_start(&keys, "peer", me->config->security.key_file);
-
-	me->to_peers = (struct greeting){ keys, CHANNEL_TO_PEER };
-	me->to_seeds = (struct greeting){ keys, CHANNEL_TO_SEED };
-	return status;
-}
-
-/* In a pipeline beside the daemon of the same configuration, which has the port
- * that stands there; nobody has to find this one. */
-static bool may_move(const struct options *o)
-{
-	return (o->send || o->receive) && !o->listen_given;
-}
-
-static int open_server(struct member *me, const struct options *o,
-		       const struct places *where)
+static enum err open_server(struct member *me, const struct profile *o,
+			    const struct places *where, struct buf *why)
 {
 	const struct addr *listen = &where->v[0];
 	struct server_config c = { .name = "peer",
@@ -71,17 +44,17 @@ static int open_server(struct member *me, const struct options *o,
 				   .ctx = me,
 				   .rejects = &me->rejects };
 	int64_t began_ms = clock_ms();
-	char text[ADDR_TEXT_MAX];
 	enum err e;
 
 	/* Others, and people, know it by its address. */
 	if (listen->port == 0 && me->memory.last.port != 0) {
 		c.listen.port = me->memory.last.port;
 		if (server_open(&me->server, &c, &me->bound) == ERR_OK)
-			return EXIT_DONE;
-		complain("peer: port %u, where it was before, is taken; using "
-			 "another port\n",
-			 c.listen.port);
+			return ERR_OK;
+		buf_fmt(why,
+			"port %u, where it was before, is taken; using "
+			"another port\n",
+			c.listen.port);
 		c.listen.port = 0;
 	}
 	me->moved = me->reserved.port;
@@ -91,78 +64,75 @@ static int open_server(struct member *me, const struct options *o,
 	while (e == ERR_SYSTEM && errno == EADDRINUSE &&
 	       marker_await(o, began_ms))
 		e = server_open(&me->server, &c, &me->bound);
-	if (e == ERR_SYSTEM && errno == EADDRINUSE && may_move(o)) {
+	if (e == ERR_SYSTEM && errno == EADDRINUSE && o->may_move) {
 		c.listen.port = 0;
 		e = server_open(&me->server, &c, &me->bound);
 		me->moved = true;
 	}
-	if (e == ERR_OK)
-		return EXIT_DONE;
-	addr_format(listen, text);
-	return fail(text, e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	if (e != ERR_OK)
+		buf_fmt(why, "%s: %s", addr_text(listen).s,
+			e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	return e;
 }
 
-int member_open(struct member *me, const struct options *o,
-		struct places *listen)
+enum err member_open(struct member *me, const struct profile *o,
+		     struct places *listen, struct buf *why)
 {
-	struct buf why = { 0 };
-	int status;
+	struct keys *keys;
+	enum err e = open_keys(me->config->security.key_file, &keys, why);
 
 	me->opened = true;
-	me->is_daemon = options_is_daemon(o);
-	me->transient = o->send && !o->receive && !o->hooks_given;
-	me->standby = options_may_attach(o);
-	me->only_publishes = o->send && !o->receive && !o->hooks_given &&
-			     o->trace_id == NULL && !me->takes_over;
+	me->is_daemon = o->daemon;
+	me->transient = o->publishes && !o->subscribes && !o->has_hooks;
+	me->standby = o->may_attach;
+	me->only_publishes =
+		me->transient && !o->needs_history && !me->takes_over;
 	me->no_key_fd = -1;
+	me->to_peers = (struct greeting){ keys, CHANNEL_TO_PEER };
+	me->to_seeds = (struct greeting){ keys, CHANNEL_TO_SEED };
 	mutex_init(&me->publish_mu);
 	history_init(&me->history);
-	status = open_keys(me);
-	if (status == EXIT_DONE)
-		status = identity_open(me, o);
-	if (status == EXIT_DONE)
+	if (e == ERR_OK)
+		e = identity_open(me, o, why);
+	if (e == ERR_OK)
 		memory_open(me);
-	if (status == EXIT_DONE)
-		status = explained(address_listen(me->config, listen, &why),
-				   &why);
-	if (status == EXIT_DONE)
-		status = open_server(me, o, listen);
-	return status;
+	if (e == ERR_OK)
+		e = address_listen(me->config, listen, why);
+	return e == ERR_OK ? open_server(me, o, listen, why) : e;
 }
 
-int member_check(const struct options *o)
+enum err member_check(const struct profile *o, bool skip_key, struct buf *why)
 {
-	const struct config *c = &o->config;
-	struct buf why = { 0 };
+	const struct config *c = o->config;
 	struct places listen = { .n = 0 };
 	struct keys *keys;
 	struct addr a;
-	const char *key_file = o->skip_key ? "" : c->security.key_file;
-	int status = keys_start(&keys, "peer", key_file);
+	enum err e =
+		open_keys(skip_key ? "" : c->security.key_file, &keys, why);
 
 	keys_close(keys);
-	if (status == EXIT_DONE && identity_check(o, &why) != ERR_OK)
-		status = explained(EXIT_CONFIG, &why);
-	if (status == EXIT_DONE)
-		status = explained(address_listen(c, &listen, &why), &why);
-	if (status == EXIT_DONE)
-		status = explained(address_advertised(c, &a, &why), &why);
-	return status;
+	if (e == ERR_OK && identity_check(o, why) != ERR_OK)
+		e = ERR_CONFIG;
+	if (e == ERR_OK)
+		e = address_listen(c, &listen, why);
+	return e == ERR_OK ? address_advertised(c, &a, why) : e;
 }
 
-int member_identify(struct member *me, const struct places *listen,
-		    struct node_options *out)
+enum err member_identify(struct member *me, const struct places *listen,
+			 struct node_options *out, struct buf *why)
 {
-	struct buf why = { 0 };
-	int status = address_self(me->config, listen, &me->bound, out, &why);
+	size_t before = why->len;
+	enum err e = address_self(me->config, listen, &me->bound, out, why);
 
-	if (explained(status, &why) != EXIT_DONE)
-		return status;
+	if (e != ERR_OK)
+		return e;
+	if (why->len > before)
+		buf_char(why, '\n');
 	if (me->moved) /* what is advertised is the daemon's port */
 		out->self.addr.port = me->bound.port;
 	me->evidence = evidence_new(EVIDENCE_ADDRS);
 	if (me->evidence == NULL)
-		return fail("start", err_text(ERR_NOMEM));
+		return ERR_NOMEM;
 	out->standby = me->standby;
 	out->transient = me->transient;
 	out->journaled =
@@ -170,7 +140,7 @@ int member_identify(struct member *me, const struct places *listen,
 	out->takes_over = me->takes_over;
 	out->sends_only = me->only_publishes;
 	memory_begin(me, out);
-	return EXIT_DONE;
+	return ERR_OK;
 }
 
 /* --- starting: threads ------------------------------------------------ */
@@ -223,7 +193,7 @@ static bool move_port(struct member *me)
 	struct buf why = { 0 };
 	struct addr bound;
 
-	if (address_listen(me->config, &listen, &why) == EXIT_DONE) {
+	if (address_listen(me->config, &listen, &why) == ERR_OK) {
 		listen.v[0].port = 0;
 		me->moved = server_move(me->server, listen.v, listen.n,
 					&bound) == ERR_OK;
@@ -240,13 +210,13 @@ static bool move_port(struct member *me)
 }
 
 /* The state_dir remembers the port, so the daemon will ask for that, too. */
-void member_release(struct member *me, const struct options *o)
+void member_release(struct member *me, const struct profile *o)
 {
 	bool state = me->reserved.state_dir && me->state != NULL;
 
 	if (state)
 		memory_end(me);
-	if ((me->reserved.port || state) && !me->moved && may_move(o) &&
+	if ((me->reserved.port || state) && !me->moved && o->may_move &&
 	    !move_port(me))
 		return;
 	if (state) {

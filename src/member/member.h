@@ -20,6 +20,7 @@
 #include <stdatomic.h>
 
 struct evidence;
+struct figures;
 struct hub;
 struct journal;
 struct places;
@@ -37,13 +38,18 @@ struct news {
 	size_t neighbors; /* JOIN, LEAVE: as many are left */
 };
 
-/* The program around a member. Any function may be NULL. */
+/* The program around a member. Any function but `dropped` may be NULL. */
 struct observer {
 	void *ctx;
 	void (*hear)(void *ctx, const struct news *n); /* under node.mu */
 	void (*published)(void *ctx, const struct range *said);
 	/* The daemon lost these; they are published again under new numbers. */
 	void (*withdrawn)(void *ctx, const struct range *numbers);
+	bool (*is_ending)(void *ctx);
+	/* For `status`: the messages that it had no room for, and its own
+	 * figures. */
+	uint64_t (*dropped)(void *ctx);
+	void (*figures)(void *ctx, struct figures *f);
 };
 
 struct counters {
@@ -58,6 +64,7 @@ struct member {
 	bool only_publishes; /* it does nothing with what was said before */
 	struct log *log;     /* NULL: warnings go to stderr */
 	struct reserved reserved; /* for the daemon of this machine */
+	int64_t started_ms;       /* of the program */
 	bool takes_over;          /* the program was its client */
 	/* member_free zeroes the rest, so that it can be opened again. */
 	struct hub *hub;
@@ -94,23 +101,27 @@ struct member {
 };
 
 /* In zeroed memory, with the first group of fields: looks up names and listens,
- * without a thread so far; callers wait. EXIT_DONE, or how to exit; the reason
- * is on stderr. Either way member_free is due in the end. */
-int member_open(struct member *me, const struct options *o,
-		struct places *listen);
+ * without a thread so far; callers wait. ERR_CONFIG, ERR_RESOLVER, ERR_NOMEM,
+ * ERR_SYSTEM with errno. *why, empty before, gets warnings, each with a
+ * newline, and then the reason of an error, if that needs one. Either way
+ * member_free is due in the end. */
+enum err MUST_CHECK member_open(struct member *me, const struct profile *o,
+				struct places *listen, struct buf *why);
 /* --check: what would keep it from that, without listening or leaving a
- * trace. */
-int member_check(const struct options *o);
+ * trace. skip_key: the key file is private to the service. */
+enum err MUST_CHECK member_check(const struct profile *o, bool skip_key,
+				 struct buf *why);
 /* Who it is and what it remembers, for hub_new. Returns like member_open. */
-int member_identify(struct member *me, const struct places *listen,
-		    struct node_options *out);
+enum err MUST_CHECK member_identify(struct member *me,
+				    const struct places *listen,
+				    struct node_options *out, struct buf *why);
 /* Joins the network, but answers nobody before server_start. Also after an
  * error (ERR_SYSTEM with errno, ERR_NOMEM) it has to be left and joined. */
 enum err MUST_CHECK member_start(struct member *me);
 
 /* Gives up the port and the state_dir if they have become `reserved`, and keeps
  * its messages. For the thread that stops it. */
-void member_release(struct member *me, const struct options *o);
+void member_release(struct member *me, const struct profile *o);
 
 /* Says good-bye to everybody (R15). Never blocks. */
 void member_leave(struct member *me);

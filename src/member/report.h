@@ -1,21 +1,29 @@
-/* The answers of a member to `peers` and `status`. Any thread that holds no
+/* The commands that the prompt and the library share. Any thread that holds no
  * lock. */
 #ifndef MEMBER_REPORT_H
 #define MEMBER_REPORT_H
 
+#include "io/admin/prompt.h"
 #include "io/log/figures.h"
 #include "member/member.h"
 #include "roster/snapshot.h"
 
+/* Handlers for a table of struct prompt_command. The context is a struct
+ * member, or a struct that begins with one. */
+int report_peers(void *member, const struct prompt_request *q, struct buf *b);
+int report_members(void *member, const struct prompt_request *q, struct buf *b);
+int report_status(void *member, const struct prompt_request *q, struct buf *b);
+int report_why(void *member, const struct prompt_request *q, struct buf *b);
+/* All figures of `status` and /metrics. */
+void report_figures(void *member, struct figures *f);
+
+/* How this member asks the seeds for the member list. */
+struct snapshot_options report_snapshot_options(const struct member *me);
+/* The member list if the answer goes to a terminal and a seed responds in time;
+ * otherwise empty. */
+struct snapshot report_names(const struct member *me,
+			     const struct prompt_request *q);
 /* HH:MM:SS */
 void report_time(struct buf *b, int64_t wall_ms);
-/* A line for each neighbor. names: for the text form; or NULL. */
-void report_peers(struct member *me, bool json, const struct snapshot *names,
-		  struct buf *b);
-/* dropped: messages that the observer had no room for. */
-void report_figures(struct member *me, int64_t started_ms, uint64_t dropped,
-		    struct figures *f);
-/* The group that ends a status, after the program's own figures. */
-void report_rejected(struct member *me, struct figures *f);
 
 #endif

@@ -95,15 +95,16 @@ static void tell_journal(struct member *me, struct figures *f)
 	figures_text(f, "journal", me->journal != NULL ? state : "off");
 }
 
-void report_figures(struct member *me, int64_t started_ms, uint64_t dropped,
-		    struct figures *f)
+void report_figures(void *member, struct figures *f)
 {
+	struct member *me = member;
+	const struct observer *program = &me->observer;
 	struct identity self = hub_self(me->hub);
 	struct node_stats stats = hub_stats(me->hub);
 	/* clang-format off */
 	const struct figure run[] = {
 	GAUGE("incarnation", "incarnation", "Incarnation number, which increases with each start", self.incarnation),
-	GAUGE("uptime_ms", "uptime_seconds", "Time since the start", (uint64_t)(clock_ms() - started_ms)),
+	GAUGE("uptime_ms", "uptime_seconds", "Time since the start", (uint64_t)(clock_ms() - me->started_ms)),
 	{ 0 }
 	};
 	/* clang-format on */
@@ -114,18 +115,22 @@ void report_figures(struct member *me, int64_t started_ms, uint64_t dropped,
 	figures_text(f, "security",
 		     keys_security(me->to_peers.keys, me->config));
 	tell_keys(me, f);
-	stats.lost += dropped;
+	stats.lost += program->dropped(program->ctx);
 	tell_numbers(me, &stats, f);
 	tell_journal(me, f);
-}
-
-void report_rejected(struct member *me, struct figures *f)
-{
-	struct node_stats stats = hub_stats(me->hub);
-
+	if (program->figures != NULL)
+		program->figures(program->ctx, f);
 	reject_tell(&me->rejects, f);
 	figures_part(f, "out_of_place", stats.rejected);
 	figures_part(f, "starved", stats.starved);
 	figures_part(f, "impostor", stats.impostors);
 	figures_close(f);
+}
+
+int report_status(void *member, const struct prompt_request *q, struct buf *b)
+{
+	(void)q;
+	figures_print(report_figures, member, false, b);
+	buf_char(b, '\n');
+	return PROMPT_DONE;
 }

@@ -54,12 +54,12 @@ static const char *check_network(void *ctx, const struct config *next)
 			  : NULL;
 }
 
-void upkeep_init(struct upkeep *u, struct member *me, const struct options *o)
+void upkeep_init(struct upkeep *u, struct member *me, const struct profile *o)
 {
 	u->me = me;
-	me->config = &o->config;
+	me->config = o->config;
 	renewal_init(&u->renewal, me);
-	reload_init(&u->reload, o, fixed, foreign);
+	reload_init(&u->reload, o->options, fixed, foreign);
 	u->reload.complete = spread_seed_names;
 	u->reload.objection = check_network;
 	u->reload.ctx = u;

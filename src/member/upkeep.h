@@ -18,8 +18,8 @@ struct upkeep {
 	bool refused; /* the last reload described another network */
 };
 
-/* The options are those of member_open. */
-void upkeep_init(struct upkeep *u, struct member *me, const struct options *o);
+/* The profile is that of member_open. */
+void upkeep_init(struct upkeep *u, struct member *me, const struct profile *o);
 /* After member_start: fills in what to poll, and returns poll's timeout. */
 int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS]);
 /* After each poll: does what is due. */

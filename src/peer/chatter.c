@@ -18,7 +18,7 @@ static int64_t interval_ms(const struct chatter *c)
 
 	if (p->options->send || p->options->receive)
 		return 0;
-	return p->member.config->peer.message_interval_ms;
+	return p->run.member.config->peer.message_interval_ms;
 }
 
 int chatter_wait(const struct chatter *c)
@@ -39,7 +39,7 @@ void chatter_say(struct chatter *c)
 	if (chatter_wait(c) != 0)
 		return;
 	c->said_ms = clock_ms();
-	self = hub_self(c->peer->member.hub);
+	self = hub_self(c->peer->run.member.hub);
 	addr_format(&self.addr, address);
 	c->number++;
 	n = snprintf(text, sizeof text, "%s from %s, number %llu",
@@ -47,7 +47,7 @@ void chatter_say(struct chatter *c)
 		     (unsigned long long)c->number);
 	/* A demo message that cannot be sent is no loss. */
 	(void)!publisher_send(
-		&c->peer->member,
+		&c->peer->run.member,
 		&(struct line){ .text = text, .bytes = (size_t)n }, false,
 		&said);
 }

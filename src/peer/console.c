@@ -1,13 +1,11 @@
 #include "peer/console.h"
 
 #include "delivery/format.h"
-#include "io/log/evidence.h"
 #include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/report.h"
 #include "peer/map_host.h"
-#include "peer/status.h"
 #include "peer/stdio/output.h"
 #include "roster/snapshot.h"
 #include "wire/codec.h"
@@ -18,45 +16,6 @@
 #define TEXT_SHOWN 200 /* bytes of a message in the list of `2` */
 #define ID_SHOWN 12    /* hex digits: enough for `get` */
 #define PREFIX_MIN 6
-#define NAMES_WAIT_MS 500
-
-static bool is_ending(void *ctx)
-{
-	struct peer *p = ctx;
-
-	return atomic_load(&p->status) >= 0;
-}
-
-static struct snapshot_options snapshot_options_of(struct peer *p)
-{
-	return (struct snapshot_options){ .config = p->member.config,
-					.keys = p->member.to_seeds.keys,
-					.log = p->member.log,
-					.cancelled = is_ending,
-					.ctx = p };
-}
-
-/* Empty unless the answer goes to a terminal and a seed responds in time. */
-static struct snapshot fetch_names(struct peer *p, const struct prompt_request *q)
-{
-	struct snapshot_options o = snapshot_options_of(p);
-	struct snapshot names = { 0 };
-
-	o.deadline_ms = clock_ms() + NAMES_WAIT_MS;
-	if (q->terminal)
-		(void)!snapshot_take(&names, &o);
-	return names;
-}
-
-static int show_peers(void *ctx, const struct prompt_request *q, struct buf *b)
-{
-	struct peer *p = ctx;
-	struct snapshot names = fetch_names(p, q);
-
-	report_peers(&p->member, q->json, &names, b);
-	snapshot_free(&names);
-	return EXIT_DONE;
-}
 
 /* names: NULL for the format that scripts parse, without name and topic. */
 static void show_message(struct buf *b, const struct history_entry *e,
@@ -98,9 +57,9 @@ static int show_messages(void *ctx, const struct prompt_request *q,
 			 struct buf *b)
 {
 	struct peer *p = ctx;
-	struct snapshot names = fetch_names(p, q);
+	struct snapshot names = report_names(&p->run.member, q);
 	struct history_entry v[HISTORY_MAX];
-	unsigned n = history_copy(&p->member.history, v);
+	unsigned n = history_copy(&p->run.member.history, v);
 
 	if (!q->json)
 		buf_fmt(b, "%u message%s\n", n, n == 1 ? "" : "s");
@@ -154,17 +113,18 @@ static int do_send(void *ctx, const struct prompt_request *q, struct buf *b)
 		buf_fmt(b, "not sent: %s\n", why);
 		return EXIT_USAGE;
 	}
-	e = publisher_send(&p->member, &line, true, &said);
+	e = publisher_send(&p->run.member, &line, true, &said);
 	if (e == ERR_TOO_LONG)
 		buf_fmt(b, "not sent: %zu bytes, at most %llu are allowed\n",
 			line.bytes,
-			(unsigned long long)p->member.config->gossip.data_max);
+			(unsigned long long)
+				p->run.member.config->gossip.data_max);
 	else if (e == ERR_FULL)
 		buf_str(b, "not sent: unacknowledged messages fill half of the "
 			   "store\n");
 	else if (e != ERR_OK)
 		buf_fmt(b, "not sent: %s\n", err_text(e));
-	else if (!q->json && !hub_wait_neighbor(p->member.hub, 0))
+	else if (!q->json && !hub_wait_neighbor(p->run.member.hub, 0))
 		buf_str(b, "nobody is linked yet: kept for later neighbors\n");
 	return e == ERR_OK ? EXIT_DONE : EXIT_FAILED;
 }
@@ -232,7 +192,7 @@ static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
 
 	if (!take_id(q, digits, b))
 		return EXIT_USAGE;
-	e = hub_find(p->member.hub, digits, q->bytes, &found, &id);
+	e = hub_find(p->run.member.hub, digits, q->bytes, &found, &id);
 	if (e == ERR_OK) {
 		status = show_found(b, &found, &id, q->json);
 		batch_release(found.batch);
@@ -259,38 +219,12 @@ static int show_trace(void *ctx, const struct prompt_request *all,
 	return tracer_show(ctx, digits, q.bytes, q.json, b);
 }
 
-static int show_members(void *ctx, const struct prompt_request *q,
-			struct buf *b)
-{
-	struct snapshot_options o = snapshot_options_of(ctx);
-
-	return snapshot_command(&o, q, b);
-}
-
-static int show_status(void *ctx, const struct prompt_request *q, struct buf *b)
-{
-	(void)q;
-	peer_status(ctx, b);
-	buf_char(b, '\n');
-	return EXIT_DONE;
-}
-
-static int show_evidence(void *ctx, const struct prompt_request *q,
-			 struct buf *b)
-{
-	struct prompt_request word = prompt_word(q);
-	const struct peer *p = ctx;
-
-	return evidence_ask(p->member.evidence, word.text, word.bytes, q->json,
-			    b);
-}
-
 static int set_log_level(void *ctx, const struct prompt_request *q,
 			 struct buf *b)
 {
 	const struct peer *p = ctx;
 
-	return prompt_loglevel(p->member.log, q, b);
+	return prompt_loglevel(p->run.member.log, q, b);
 }
 
 static int leave(void *ctx, const struct prompt_request *q, struct buf *b)
@@ -304,7 +238,7 @@ static int leave(void *ctx, const struct prompt_request *q, struct buf *b)
 const struct prompt_command console_commands[] = {
 	{ "peers", "1, peers",
 	  "list the neighbors: address, direction, start, round-trip time",
-	  show_peers },
+	  report_peers },
 	{ "messages", "2, messages", "list recent messages, newest last",
 	  show_messages },
 	{ "exit", "3, exit", "leave the network (also leave, quit, Ctrl-C)",
@@ -316,15 +250,15 @@ const struct prompt_command console_commands[] = {
 	{ "trace", "trace ID", "show the path of a message, with arrival times",
 	  show_trace },
 	{ "members", "members", "list all members of the network",
-	  show_members },
+	  report_members },
 	{ "status", "status", "print all counters as one line of JSON",
-	  show_status },
+	  report_status },
 	{ "why", "why ADDRESS",
-	  "show a peer's history, and why its link closed", show_evidence },
+	  "show a peer's history, and why its link closed", report_why },
 	{ "loglevel", "loglevel [L]",
 	  "show or set the log level: error, warn, info or debug",
 	  set_log_level },
-	{ "1", NULL, NULL, show_peers },
+	{ "1", NULL, NULL, report_peers },
 	{ "2", NULL, NULL, show_messages },
 	{ "3", NULL, NULL, leave },
 	{ "leave", NULL, NULL, leave },

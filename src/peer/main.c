@@ -17,7 +17,6 @@
 #include "peer/cmd/remote.h"
 #include "peer/console.h"
 #include "peer/peer.h"
-#include "peer/printed.h"
 #include "peer/setup/setup.h"
 #include "peer/stdio/arguments.h"
 #include "peer/stdio/idle.h"
@@ -40,15 +39,15 @@ static void reload(struct peer *p)
 {
 	const struct config *c;
 
-	log_reopen(p->member.log);
-	c = upkeep_reload(&p->upkeep);
+	log_reopen(p->run.member.log);
+	c = upkeep_reload(&p->run.upkeep);
 	if (c == NULL)
 		return;
-	endpoint_reconsider(p->endpoint);
+	endpoint_reconsider(p->run.endpoint);
 	output_limit(p->output, c->gossip.output_max);
 	sub_configure(p->sub, p->options->topics, c->gossip.output_max);
 	if (hooks_configure(p->hooks, &c->hooks) != ERR_OK)
-		log_warn(p->member.log, "hook",
+		log_warn(p->run.member.log, "hook",
 			 "out of memory or descriptors; reload again");
 }
 
@@ -83,14 +82,14 @@ static int watched_output(const struct peer *p)
  * member's thread. Returns how long until the next time. */
 static int keep_alive(struct peer *p, struct heartbeat *beat, int64_t *mark_ms)
 {
-	if (p->attached) {
+	if (p->run.attached) {
 		heartbeat_go_on(beat);
 		return clock_left(beat->due_ms);
 	}
-	if (!options_is_daemon(p->options))
+	if (!p->profile.daemon)
 		return -1;
 	if (clock_ms() >= *mark_ms) {
-		(void)marker_write(p->options, p->member.config);
+		(void)marker_write(&p->profile, p->run.member.config);
 		*mark_ms = clock_ms() + MARKER_WAIT_MS;
 	}
 	return clock_left(*mark_ms);
@@ -106,20 +105,18 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 	heartbeat_init(&beat);
 	chatter_init(&chatter, p);
 	for (;;) {
-		struct pollfd fds[4 + ENDPOINT_FDS] = {
+		struct pollfd fds[3 + RUNTIME_FDS] = {
 			{ .fd = signal_fd, .events = POLLIN },
 			{ .fd = p->finish_fd, .events = POLLIN },
 			{ .fd = watched_output(p), .events = 0 },
-			{ .fd = printed_fd(p), .events = POLLIN },
 		};
-		int n, wait = endpoint_watch(p->endpoint, fds + 4);
+		int n, wait = runtime_watch(&p->run, fds + 3);
 
 		wait = clock_sooner(wait, keep_alive(p, &beat, &mark_ms));
-		wait = clock_sooner(wait, printed_wait(p));
 		wait = clock_sooner(wait, chatter_wait(&chatter));
 		wait = clock_sooner(wait, idle_wait(p));
 		wait = clock_sooner(wait, member_hooks_update(members));
-		n = poll(fds, 4 + ENDPOINT_FDS, wait);
+		n = poll(fds, 3 + RUNTIME_FDS, wait);
 		if (n < 0 && errno != EINTR)
 			return;
 		if (n > 0 && fds[1].revents != 0)
@@ -130,11 +127,9 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 			peer_finish(p, EXIT_DONE);
 			return;
 		}
-		endpoint_tend(p->endpoint, fds + 4);
+		runtime_tend(&p->run, fds + 3);
 		chatter_say(&chatter);
 		idle_look(p);
-		printed_look(p);
-		printed_go_on(p, n > 0 && fds[3].revents != 0);
 	}
 }
 
@@ -169,7 +164,6 @@ int main(int argc, char **argv)
 	struct member_hooks members;
 	struct peer *peer = NULL;
 	int signal_fd, status;
-	enum err e;
 
 	heap_settle();
 	signals_begin();
@@ -206,16 +200,16 @@ int main(int argc, char **argv)
 		return status;
 	}
 	peer->signal_fd = signal_fd;
-	e = peer_start(peer);
-	if (e != ERR_OK)
-		return e == ERR_VERSION ? EXIT_CONFIG : EXIT_FAILED;
+	status = peer_start(peer);
+	if (status != EXIT_DONE)
+		return status;
 	notify_ready();
-	member_hooks_init(&members, &peer->member, peer->hooks);
+	member_hooks_init(&members, &peer->run.member, peer->hooks);
 	run(peer, &members, signal_fd);
 	member_hooks_end(&members);
 	hooks_finish(peer->hooks);
 	peer_stop(peer);
-	status = peer_join(peer, signal_fd);
+	status = peer_join(peer);
 	if (status == EXIT_DONE && options.confirm)
 		return command_confirm(&options, &published);
 	return status;

@@ -16,7 +16,7 @@ static const struct config *config(void *ctx)
 {
 	const struct peer *p = ctx;
 
-	return p->member.config;
+	return p->run.member.config;
 }
 
 static void view(void *ctx, const struct msg_look *m,
@@ -24,7 +24,7 @@ static void view(void *ctx, const struct msg_look *m,
 {
 	struct peer *p = ctx;
 
-	hub_view(p->member.hub, m, room, out);
+	hub_view(p->run.member.hub, m, room, out);
 }
 
 /* --- messages --------------------------------------------------------- */
@@ -76,7 +76,7 @@ static void messages(void *ctx, bool texts, struct buf *out)
 {
 	struct peer *p = ctx;
 	struct history_entry v[HISTORY_MAX];
-	unsigned n = history_copy(&p->member.history, v);
+	unsigned n = history_copy(&p->run.member.history, v);
 
 	buf_char(out, '[');
 	for (unsigned i = 0; i < n && i < MESSAGES_SHOWN; i++) {
@@ -92,7 +92,7 @@ static enum err say(void *ctx, const void *data, size_t n, struct range *said)
 {
 	struct peer *p = ctx;
 
-	return publisher_send(&p->member,
+	return publisher_send(&p->run.member,
 			      &(struct line){ .text = data, .bytes = n }, false,
 			      said);
 }
@@ -125,7 +125,7 @@ int tracer_show(struct peer *p, const char *hex, size_t digits, bool json,
 
 	for (n = 0; n < digits && n < sizeof lower; n++)
 		lower[n] = (char)tolower((unsigned char)hex[n]);
-	e = hub_find(p->member.hub, lower, n, &found, &id);
+	e = hub_find(p->run.member.hub, lower, n, &found, &id);
 	if (e == ERR_OK) {
 		struct range said = { found.batch->run, found.first,
 				      found.first };
@@ -145,8 +145,8 @@ int tracer_show(struct peer *p, const char *hex, size_t digits, bool json,
 enum err peer_network_start(struct peer *p)
 {
 	const struct map_host host = { .ctx = p,
-				       .to_peers = p->member.to_peers,
-				       .to_seeds = p->member.to_seeds,
+				       .to_peers = p->run.member.to_peers,
+				       .to_seeds = p->run.member.to_seeds,
 				       .config = config,
 				       .view = view,
 				       .messages = messages,

@@ -9,8 +9,8 @@
 #ifndef PEER_PEER_H
 #define PEER_PEER_H
 
-#include "client/endpoint.h"
-#include "member/upkeep.h"
+#include "client/runtime.h"
+#include "io/settings/options.h"
 
 struct output;
 struct input;
@@ -18,24 +18,19 @@ struct hooks;
 struct given;
 struct http;
 struct api;
-struct printed;
 struct control;
 struct map;
 struct local;
 struct published;
 
 struct peer {
-	struct endpoint *endpoint;
-	/* Its member does not run at present; main changes that. */
-	atomic_bool attached;
-	struct member member;
+	struct runtime run; /* must be first: see member/report.h */
+	struct profile profile;
 	struct local *local; /* NULL: it serves no clients */
 	const struct options *options;
 	const struct given *given; /* NULL: --send publishes lines of stdin */
 	int in_fd, out_fd; /* its stdin and stdout; the caller's to close */
 	struct sub *sub;   /* of stdout; without --receive it stays empty */
-	struct node_options
-		start; /* with the checkpoint, until it has started */
 	struct published *published; /* NULL: without --confirm */
 	atomic_uint relays;          /* requests that it is relaying */
 	struct output *output;
@@ -45,11 +40,8 @@ struct peer {
 	struct http *http;       /* NULL: off */
 	struct api *api;         /* NULL: no /v1 */
 	struct hooks *hooks;     /* NULL: none, as in a pipeline */
-	struct printed *printed; /* NULL: without --since-last */
-	struct state *checkpoint; /* the directory of that */
-	int signal_fd;            /* for main to set before the start; or -1 */
-	struct upkeep upkeep;    /* main only; owns what the config points to */
-	int64_t started_ms;
+	int signal_fd;           /* for main to set before the start; or -1 */
+	bool stopping;           /* main only */
 	int finish_fd;     /* eventfd: somebody wants the peer to end */
 	atomic_int status; /* exit status; the first who wants to end sets it */
 };
@@ -67,17 +59,16 @@ int peer_open(struct peer **p, const struct peer_options *o);
 /* --check: says what of the configuration would keep it from that, or that all
  * is well, without listening or leaving a trace. Returns how to exit. */
 int peer_check(const struct options *o);
-/* Joins the network. On anything but ERR_OK (ERR_SYSTEM with errno,
- * ERR_NOMEM, ERR_VERSION of the journal) that has been said on stderr, and all
- * of it has ended and is freed. */
-enum err MUST_CHECK peer_start(struct peer *p);
+/* Joins the network. On anything but EXIT_DONE the reason has been said on
+ * stderr, and all of it has ended and is freed. */
+int peer_start(struct peer *p);
 /* It takes no more: neither connections nor input. Idempotent, never blocks. */
 void peer_stop(struct peer *p);
 /* After peer_stop: gives --send a moment, says good-bye to everybody (R15),
  * gives that and stdout their time, waits for all threads, frees it; a SIGINT
- * or SIGTERM that comes meanwhile over signal_fd (-1: none) lets the next one
+ * or SIGTERM that comes meanwhile over signal_fd lets the next one
  * kill. Returns the exit status. */
-int peer_join(struct peer *p, int signal_fd);
+int peer_join(struct peer *p);
 /* One that was opened and never started. */
 void peer_free(struct peer *p);
 

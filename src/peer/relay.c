@@ -2,6 +2,7 @@
 
 #include "io/admin/control.h"
 #include "map/map.h"
+#include "member/report.h"
 #include "peer/cmd/doctor.h"
 #include "peer/cmd/list.h"
 #include "peer/map_host.h"
@@ -36,8 +37,9 @@ static int conclude(const struct inspection *q, enum err e)
 
 static int serve_members(const struct inspection *q)
 {
-	struct snapshot_options how = { .config = &q->config,
-					.keys = q->peer->member.to_seeds.keys };
+	struct snapshot_options how = {
+		.config = &q->config, .keys = q->peer->run.member.to_seeds.keys
+	};
 	struct snapshot list;
 	enum err e = snapshot_take(&list, &how);
 
@@ -66,7 +68,7 @@ static int serve_publish(const struct inspection *q)
 
 		data[i] = (char)strtoul(pair, NULL, 16);
 	}
-	e = publisher_send(&q->peer->member, &line, true, &sent);
+	e = publisher_send(&q->peer->run.member, &line, true, &sent);
 	if (e == ERR_OK)
 		(void)tracer_follow(q->peer, &sent, q->json, q->lines);
 	else
@@ -84,8 +86,8 @@ static int dispatch(const struct inspection *q)
 	if (strcmp(verb, "members") == 0)
 		return serve_members(q);
 	if (strcmp(verb, "list") == 0)
-		return list_format(&q->config, p->member.to_seeds.keys, q->json,
-				   q->lines, q->notice);
+		return list_format(&q->config, p->run.member.to_seeds.keys,
+				   q->json, q->lines, q->notice);
 	if (strcmp(verb, "map") == 0)
 		return conclude(q, map_print(p->map, q->json, q->lines));
 	if (strcmp(verb, "doctor") == 0)
@@ -110,7 +112,7 @@ static int inspect_serve(struct peer *p, char *text, struct buf *lines,
 		return EXIT_FAILED;
 	}
 	q->peer = p;
-	q->config = *p->member.config;
+	q->config = *p->run.member.config;
 	q->lines = lines;
 	q->notice = notice;
 	for (int i = 0; i < INSPECT_PARTS; i++)
@@ -158,20 +160,12 @@ static bool read_request(char *text, struct request *q, struct message *have)
 	return q->range_count > 0;
 }
 
-static bool is_ending(void *ctx)
-{
-	struct peer *p = ctx;
-
-	return atomic_load(&p->status) >= 0;
-}
-
 int relay_serve(void *ctx, const char *text, bool owner, struct buf *out)
 {
 	struct peer *p = ctx;
-	const struct member *me = &p->member;
+	const struct member *me = &p->run.member;
 	struct round_options how = {
-		.snapshot = { me->config, me->to_seeds.keys, me->log, is_ending,
-			      p },
+		.snapshot = report_snapshot_options(me),
 		.signer = me->signer,
 	};
 	char *copy = strdup(text);

@@ -1,13 +1,31 @@
 #include "peer/verdict.h"
 
+#include "io/os/complain.h"
+
+#include <errno.h>
+#include <string.h>
+
 int exit_status_of(enum err e)
 {
 	switch (e) {
 	case ERR_OK:
 		return EXIT_DONE;
 	case ERR_NOT_FOUND: /* no seed answers */
+	case ERR_TIMEOUT:   /* no daemon does */
 		return EXIT_UNREACHABLE;
+	case ERR_CONFIG:
+	case ERR_VERSION: /* of the journal */
+		return EXIT_CONFIG;
 	default:
 		return EXIT_FAILED;
 	}
+}
+
+int start_verdict(enum err e, struct buf *why)
+{
+	if (e != ERR_OK && why->len == 0)
+		complain("peer: start: %s\n",
+			 e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	complain_lines("peer", why);
+	return exit_status_of(e);
 }

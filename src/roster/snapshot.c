@@ -172,30 +172,3 @@ void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 		}
 	}
 }
-
-int snapshot_command(const struct snapshot_options *o,
-		   const struct prompt_request *q, struct buf *out)
-{
-	struct snapshot list;
-	enum err e;
-
-	if (prompt_word(q).bytes > 0) {
-		buf_str(out, "usage: members\n");
-		return EXIT_USAGE;
-	}
-	e = snapshot_take(&list, o);
-	if (e == ERR_NOT_FOUND) {
-		buf_str(out, "no seed answers\n");
-		return EXIT_UNREACHABLE;
-	}
-	if (e != ERR_OK) {
-		buf_fmt(out, "no member list: %s\n", err_text(e));
-		return EXIT_FAILED;
-	}
-	snapshot_print(&list, q->json, out);
-	if (list.incomplete)
-		buf_str(out, q->json ? "{\"incomplete\":true}\n"
-				     : SNAPSHOT_INCOMPLETE "\n");
-	snapshot_free(&list);
-	return EXIT_DONE;
-}

@@ -4,7 +4,6 @@
 #define ROSTER_SNAPSHOT_H
 
 #include "core/registry/roster.h"
-#include "io/admin/prompt.h"
 #include "io/transport/keys.h"
 
 #define SNAPSHOT_INCOMPLETE "the list may be incomplete: a seed has just started"
@@ -40,8 +39,5 @@ void snapshot_print(const struct snapshot *c, bool json, struct buf *out);
 void snapshot_record_text(struct buf *b, const struct member_record *m);
 /* The rest of an object that the caller has opened. */
 void snapshot_record_json(struct buf *b, const struct member_record *m);
-/* The command `members`. Returns an exit status. */
-int snapshot_command(const struct snapshot_options *o,
-		   const struct prompt_request *q, struct buf *out);
 
 #endif

@@ -299,8 +299,18 @@ static void raise_descriptor_limit(const struct config_seed_role *c)
 	setrlimit(RLIMIT_NOFILE, &l);
 }
 
+/* Prints and frees *why; returns the exit status. */
+static int verdict(enum err e, struct buf *why)
+{
+	complain_lines("seed", why);
+	if (e == ERR_OK)
+		return EXIT_DONE;
+	return e == ERR_CONFIG ? EXIT_CONFIG : EXIT_FAILED;
+}
+
 int seed_daemon_start(struct seed_daemon *d)
 {
+	struct buf why = { 0 };
 	int status;
 
 	if (crypto_init() != ERR_OK) {
@@ -311,8 +321,9 @@ int seed_daemon_start(struct seed_daemon *d)
 	status = keys_start(&d->keys, "seed",
 			    d->options.config.security.key_file);
 	if (status == EXIT_DONE)
-		status = http_open(&d->http, "seed", &d->options.config.http,
-				   false);
+		status = verdict(http_open(&d->http, &d->options.config.http,
+					   false, &why),
+				 &why);
 	if (status == EXIT_DONE)
 		status = start(d);
 	if (status == SEED_DAEMON_RUNS) {
@@ -337,6 +348,7 @@ static int check_state_dir(const char *path)
 int seed_daemon_check(struct seed_daemon *d)
 {
 	const struct config *c = &d->options.config;
+	struct buf why = { 0 };
 	struct keys *keys;
 	const char *key_file = d->options.skip_key ? "" : c->security.key_file;
 	int status = keys_start(&keys, "seed", key_file);
@@ -345,7 +357,7 @@ int seed_daemon_check(struct seed_daemon *d)
 	if (status == EXIT_DONE)
 		status = check_state_dir(c->seed.state_dir);
 	if (status == EXIT_DONE)
-		status = http_check("seed", &c->http);
+		status = verdict(http_check(&c->http, &why), &why);
 	if (status == EXIT_DONE)
 		status = start(d);
 	return status == SEED_DAEMON_RUNS ? options_print_check(&d->options)

@@ -1,23 +1,23 @@
 #include "seed/embedded.h"
 
 #include "io/net/listener.h"
-#include "io/os/complain.h"
 #include "seed/seed.h"
 
 #include <errno.h>
 #include <string.h>
 
-static int refuse(const struct config_seed *entry, int status, const char *why)
+static enum err refuse(const struct config_seed *entry, enum err e,
+		       const char *reason, struct buf *why)
 {
-	complain("seed %s cannot start on %s, port %u: %s\n", entry->name,
-		 entry->host, (unsigned)entry->port, why);
-	return status;
+	buf_fmt(why, "seed %s cannot start on %s, port %u: %s", entry->name,
+		entry->host, (unsigned)entry->port, reason);
+	return e;
 }
 
 /* A name may stand for several seeds: this one takes the first address that is
  * free. An address of the other family would be the same seed again. */
-static int start_at(struct seed **s, const struct config_seed *entry,
-		    struct seed_options o)
+static enum err start_at(struct seed **s, const struct config_seed *entry,
+			 struct seed_options o, struct buf *why)
 {
 	struct addr v[SOCK_RESOLVE_MAX];
 	int taken_family = 0;
@@ -26,45 +26,52 @@ static int start_at(struct seed **s, const struct config_seed *entry,
 	enum err e = listener_resolve(entry->host, entry->port, v, &n, &itself);
 
 	if (e == ERR_NOT_FOUND)
-		return refuse(entry, EXIT_CONFIG, "no such host");
+		return refuse(entry, ERR_CONFIG, "no such host", why);
 	for (size_t i = 0; i < n; i++) {
 		if (taken_family != 0 && v[i].family != taken_family)
 			continue;
 		if (!config_may_listen(o.config, &v[i]))
-			return refuse(entry, EXIT_CONFIG,
+			return refuse(entry, ERR_CONFIG,
 				      "without a key only loopback is served; "
-				      "set [security] key_file, or insecure");
+				      "set [security] key_file, or insecure",
+				      why);
 		o.listen = &v[i];
 		o.listen_count = n - i;
 		e = seed_start(s, &o);
 		if (e == ERR_OK)
-			return EXIT_DONE;
+			return e;
 		if (e == ERR_SYSTEM && errno == EADDRINUSE)
 			taken_family = v[i].family;
 	}
-	return refuse(entry, EXIT_FAILED,
-		      e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	return refuse(entry, e == ERR_OK ? ERR_RESOLVER : e,
+		      e == ERR_SYSTEM ? strerror(errno) : err_text(e), why);
 }
 
-int embedded_seed_start(struct seed **s, const struct config *c,
-			const char *name, struct log *log)
+enum err embedded_seed_start(struct seed **s, const struct config *c,
+			     const char *name, struct log *log, struct buf *why)
 {
 	struct seed_options o = {
 		.config = c, .log = log, .list_name = name, .watches_keys = true
 	};
 	size_t entry = config_seed_find(c, name);
-	int status;
+	const char *key_file = c->security.key_file;
+	struct buf reason = { 0 };
+	enum err e = ERR_CONFIG;
+	int error;
 
-	if (entry == c->seed_count) {
-		complain("no entry '%s' in [seeds]\n", name);
-		return EXIT_CONFIG;
-	}
-	status = keys_start(&o.keys, "seed", c->security.key_file);
-	if (status == EXIT_DONE)
-		status = start_at(s, &c->seeds[entry], o);
-	if (status != EXIT_DONE)
+	if (entry == c->seed_count)
+		buf_fmt(why, "no entry '%s' in [seeds]", name);
+	else if (*key_file != '\0' &&
+		 keys_open(&o.keys, key_file, &reason) != ERR_OK)
+		buf_fmt(why, "seed: %s", buf_said(&reason));
+	else
+		e = start_at(s, &c->seeds[entry], o, why);
+	error = errno;
+	if (e != ERR_OK)
 		keys_close(o.keys);
-	return status;
+	buf_free(&reason);
+	errno = error;
+	return e;
 }
 
 void embedded_seed_end(struct seed *s)

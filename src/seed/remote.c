@@ -3,6 +3,7 @@
 #include "io/admin/control.h"
 #include "io/log/evidence.h"
 #include "io/os/clock.h"
+#include "io/os/exits.h"
 
 /* entries at a time, so that nobody waits for the lock */
 #define LIST_MAX 256

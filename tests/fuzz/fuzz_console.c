@@ -15,10 +15,10 @@
 #include "io/os/complain.h"
 #include "member/hub.h"
 #include "member/publisher.h"
+#include "member/report.h"
 #include "member/seeds.h"
 #include "peer/console.h"
 #include "peer/map_host.h"
-#include "peer/status.h"
 #include "peer/stdio/editor.h"
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
@@ -245,10 +245,12 @@ bool output_has_room(struct output *o, int64_t deadline_ms)
 	return true;
 }
 
-void peer_status(struct peer *p, struct buf *out)
+int report_status(void *member, const struct prompt_request *q, struct buf *b)
 {
-	(void)p;
-	buf_str(out, "{}");
+	(void)member;
+	(void)q;
+	buf_str(b, "{}\n");
+	return EXIT_DONE;
 }
 
 /* Only the socket asks for JSON, and this peer has no log. */
@@ -316,7 +318,7 @@ enum err hub_find(struct hub *h, const char *hex, size_t digits,
 {
 	static const enum err errors[] = { ERR_NOT_FOUND, ERR_RANGE,
 					   ERR_STOPPED };
-	const struct history *all = &world.peer.member.history;
+	const struct history *all = &world.peer.run.member.history;
 	unsigned i = take(&world.choices, 8);
 
 	(void)h;
@@ -506,7 +508,8 @@ static void remember(unsigned number)
 	assert_int_equal(codec_encode(&m, &b), ERR_OK);
 	batch_mark(b, 0, (uint8_t)number);
 	v = batch_all(b);
-	history_add(&world.peer.member.history, &v, number % 2, clock_wall_ms());
+	history_add(&world.peer.run.member.history, &v, number % 2,
+		    clock_wall_ms());
 	batch_release(b);
 }
 
@@ -527,9 +530,9 @@ static void create(const uint8_t *data, size_t size)
 	world.terminal = (mode & 4) != 0;
 	world.piece = pieces[mode >> 3 & 3];
 	world.peer.options = &world.options;
-	world.peer.member.config = &config;
+	world.peer.run.member.config = &config;
 	world.line_max = longest[longer];
-	history_init(&world.peer.member.history);
+	history_init(&world.peer.run.member.history);
 	/* Messages, of the same bytes that are typed and chosen from later. */
 	world.choices = in;
 	for (unsigned i = 0; i < (mode >> 5) % 4; i++)
@@ -560,7 +563,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		assert_true(world.finished == 1 || world.options.receive);
 	}
 	assert_true(world.finished <= 1);
-	history_free(&p->member.history);
+	history_free(&p->run.member.history);
 	return 0;
 }
 
@@ -585,11 +588,11 @@ void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 	(void)out;
 }
 
-int snapshot_command(const struct snapshot_options *o,
-		   const struct prompt_request *q, struct buf *out)
+/* No seed answers here. */
+void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 {
-	(void)o;
-	(void)q;
-	buf_str(out, "no seed answers\n");
-	return EXIT_UNREACHABLE;
+	(void)c;
+	(void)json;
+	(void)out;
+	fail();
 }

@@ -19,7 +19,7 @@
 #include "client/handover.h"
 #include "gateway/local.h"
 
-static struct options options;
+static struct profile profile;
 static struct client *client;
 static struct tape input;
 static uint64_t numbered; /* messages whose numbers a client was told */
@@ -218,7 +218,7 @@ static bool attach(struct attach *a)
 
 	world.check = check_client_frame;
 	world.idle = play;
-	a->options = &options;
+	a->profile = &profile;
 	a->config = &world.f->config;
 	a->stop_fd = -1;
 	offer = attach_daemon(a, &why);
@@ -258,14 +258,14 @@ static void run_client(void)
 
 	world.member.sub =
 		sub_new(&(struct sub_options){ .config = &world.f->config,
-					       .filter = options.topics,
+					       .filter = profile.topics,
 					       .max_bytes = 512,
-					       .ordered = options.ordered,
-					       .checkpoint = options.since_last,
+					       .ordered = profile.ordered,
+					       .checkpoint = profile.since_last,
 					       .ready = ignore });
 	client = client_new(&world.member);
 	link = client_link(client);
-	link->receive = options.receive;
+	link->receive = profile.subscribes;
 	link->since_ms = START_MS;
 	while (world.script.n > 0) {
 		if (link->conn.fd < 0 && attach(link)) {
@@ -319,11 +319,11 @@ static void configure(struct config *c, unsigned member, unsigned program)
 		strcpy(c->security.key_file, "/dev/null");
 	world.key_unreadable = (member & 16) != 0;
 	world.foreign_daemon = (member & 32) != 0;
-	options.send = true;
-	options.receive = (program & 1) == 0;
-	options.ordered = (program & 2) != 0;
-	options.since_last = (program & 4) != 0;
-	strcpy(options.topics, (program & 8) != 0 ? "a.*" : "");
+	profile.publishes = true;
+	profile.subscribes = (program & 1) == 0;
+	profile.ordered = (program & 2) != 0;
+	profile.since_last = (program & 4) != 0;
+	profile.topics = (program & 8) != 0 ? "a.*" : "";
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -135,7 +135,7 @@ static bool linked(const void *arg)
 	struct neighbor v[LINK_SLOTS];
 	const struct party *m = arg;
 
-	return hub_neighbors(m->peer->member.hub, v) > 0;
+	return hub_neighbors(m->peer->run.member.hub, v) > 0;
 }
 
 static size_t registered(void)
@@ -265,8 +265,8 @@ static bool start_peer(struct party *m, const char *setting)
 	status = read_options(&m->options, PROGRAM_PEER, line);
 	if (status < 0)
 		status = peer_open(&p, &po);
-	if (status == EXIT_DONE && peer_start(p) != ERR_OK)
-		status = EXIT_FAILED;
+	if (status == EXIT_DONE)
+		status = peer_start(p);
 	fault_spare();
 	if (status == EXIT_DONE)
 		m->peer = p;
@@ -326,7 +326,7 @@ static bool publish(enum who by, const void *data, size_t n)
 
 	do {
 		fault_spare_end();
-		e = publisher_send(&members[by].peer->member,
+		e = publisher_send(&members[by].peer->run.member,
 				   &(struct line){ .text = data, .bytes = n },
 				   true, &said);
 		fault_spare();
@@ -473,7 +473,7 @@ static bool visit(void)
 				 .liveliness = { .nonce = 1 } };
 	struct message list = { .type = MSG_GET_PEER_LIST,
 				.get_peer_list = { .want = 8 } };
-	const struct addr *anna = &members[ANNA].peer->member.bound;
+	const struct addr *anna = &members[ANNA].peer->run.member.bound;
 
 	return ask(anna, &alive, MSG_LIVELINESS_REPLY) &&
 	       ask(anna, &list, MSG_PEER_LIST) &&
@@ -488,8 +488,8 @@ static bool lie_about_anna(void)
 	int64_t begun = clock_ms();
 	bool ok;
 
-	m.death.id = hub_self(members[ANNA].peer->member.hub);
-	m.death.reporter = members[BERT].peer->member.bound;
+	m.death.id = hub_self(members[ANNA].peer->run.member.hub);
+	m.death.reporter = members[BERT].peer->run.member.bound;
 	m.death.reason = DEATH_SILENT;
 	do
 		ok = ask(&seed_addr, &m, MSG_DEATH_REPLY) &&
@@ -503,7 +503,7 @@ static bool write_status(void)
 	fault_spare_end();
 	peer_log_status(members[ANNA].peer);
 	seed_daemon_log_status(&home_seed);
-	log_reopen(members[ANNA].peer->member.log);
+	log_reopen(members[ANNA].peer->run.member.log);
 	fault_spare();
 	return true;
 }
@@ -516,7 +516,7 @@ static void stop_member(struct party *m)
 	peer_finish(m->peer, EXIT_DONE);
 	peer_stop(m->peer);
 	/* What it still has to say to stdout fits into the pipe. */
-	(void)peer_join(m->peer, -1);
+	(void)peer_join(m->peer);
 	fault_spare();
 	m->peer = NULL;
 }

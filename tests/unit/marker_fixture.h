@@ -5,6 +5,7 @@
 #include "test.h"
 
 #include "io/admin/marker.h"
+#include "io/settings/options.h"
 
 #include <dirent.h>
 #include <unistd.h>
@@ -72,6 +73,15 @@ static inline void load(struct options *o, const char *file,
 	o->config_path = strcpy(o->given_file, path_of(file));
 	buf_free(&settings);
 	buf_free(&why);
+}
+
+/* Valid until the next call. */
+static inline const struct profile *profile_of(const struct options *o)
+{
+	static struct profile profile;
+
+	profile = options_profile(o);
+	return &profile;
 }
 
 #endif

@@ -1,5 +1,7 @@
 #include "io/admin/control.h"
 
+#include "io/os/exits.h"
+
 #include "sockets.h"
 
 #include <sys/stat.h>

@@ -17,13 +17,11 @@ static struct events *q;
 
 static int begin(void **state)
 {
-	static const struct options options = { .receive = true,
-						.config.gossip.output_max =
-							ROOM,
-						.config.gossip.runs_max = 8 };
+	static const struct config config = { .gossip.output_max = ROOM,
+					      .gossip.runs_max = 8 };
 
 	(void)state;
-	q = events_new(&options);
+	q = events_new(&(struct profile){ .config = &config, .topics = "" });
 	return q == NULL;
 }
 

@@ -306,9 +306,9 @@ static void open_link(struct fixture *f, size_t i)
 	talk_accept(&t, NULL, fd[0], NULL, FRAME_BODY_STRANGER_MAX);
 	f->links[i] = link_new(&t, &limits, NULL, on_drained);
 	assert_non_null(f->links[i]);
-	f->links[i]->owner = &f->peer.member;
-	assert_true(
-		hub_on_request(f->peer.member.hub, f->links[i], &self.addr, &request));
+	f->links[i]->owner = &f->peer.run.member;
+	assert_true(hub_on_request(f->peer.run.member.hub, f->links[i],
+				   &self.addr, &request));
 }
 
 static void open_hub(struct fixture *f)
@@ -321,7 +321,7 @@ static void open_hub(struct fixture *f)
 	c->outbox_max = OUTBOX_BYTES;
 	c->outbox_high = 65536;
 	c->publish_wait_ms = c->forward_wait_ms = c->slow_ms = PATIENCE_MS;
-	f->peer.member.config = &f->config;
+	f->peer.run.member.config = &f->config;
 	f->peer.options = &f->options;
 	node = (struct node){ .on = { [EV_REQUEST] = ACCEPT } };
 	for (size_t i = 0; i < COUNT_OF(events); i++)
@@ -333,10 +333,10 @@ static void open_hub(struct fixture *f)
 	copies = 1;
 	o.self.addr = local_addr(ADDR_V4);
 	o.self.addr.port = 4000;
-	assert_ok(hub_new(&f->peer.member.hub, &f->peer.member, &o));
+	assert_ok(hub_new(&f->peer.run.member.hub, &f->peer.run.member, &o));
 	assert_ok(writer_start(&f->writer));
-	f->peer.member.writer = f->writer;
-	history_init(&f->peer.member.history);
+	f->peer.run.member.writer = f->writer;
+	history_init(&f->peer.run.member.history);
 	big = batch_of_frame(0, 'b', BIG_BYTES);
 	open_link(f, 0);
 	open_link(f, 1);
@@ -351,15 +351,15 @@ static void close_hub(struct fixture *f)
 		output_close(f->peer.output, clock_ms());
 		output_free(f->peer.output);
 	}
-	hub_free(f->peer.member.hub);
-	sub_free(f->peer.member.sub);
+	hub_free(f->peer.run.member.hub);
+	sub_free(f->peer.run.member.sub);
 	for (size_t i = 0; i < 2; i++) {
 		link_release(f->links[i]);
 		sock_close(f->near[i]);
 		sock_close(f->far[i]);
 		close(f->output[i]);
 	}
-	history_free(&f->peer.member.history);
+	history_free(&f->peer.run.member.history);
 	batch_release(big);
 }
 
@@ -367,7 +367,7 @@ FIXTURE(open_hub, close_hub);
 
 static struct sub *subscribe(struct fixture *f, void (*ready)(void *peer))
 {
-	struct member *me = &f->peer.member;
+	struct member *me = &f->peer.run.member;
 
 	me->sub = sub_new(&(struct sub_options){ .config = &f->config,
 						 .filter = "",
@@ -411,7 +411,7 @@ static enum err publish_it(struct fixture *f, struct batch *b)
 {
 	size_t sent;
 	enum err e = hub_publish(
-		f->peer.member.hub,
+		f->peer.run.member.hub,
 		&(struct publication){ .messages.v = batch_all(b) }, &sent);
 
 	assert_int_equal(sent, e == ERR_OK);
@@ -431,7 +431,7 @@ static void hear(struct fixture *f, size_t n)
 {
 	struct arrival a = { .messages = message(n) };
 
-	hub_on_arrivals(f->peer.member.hub, f->links[1], &a, 1, NULL);
+	hub_on_arrivals(f->peer.run.member.hub, f->links[1], &a, 1, NULL);
 	batch_release(a.messages);
 }
 
@@ -489,13 +489,13 @@ static void expect_told_by_tick(struct fixture *f, int links)
 {
 	assert_int_equal(count(EV_FULL), 0);
 	atomic_store(&deadline_ms, 0);
-	assert_ok(hub_start(f->peer.member.hub));
+	assert_ok(hub_start(f->peer.run.member.hub));
 	EVENTUALLY(count(EV_FULL) == links);
 	node.on[EV_PUBLISH] = NOTHING;
 	publish(f);
 	assert_int_equal(count(EV_FULL), links);
-	hub_stop(f->peer.member.hub);
-	hub_join(f->peer.member.hub);
+	hub_stop(f->peer.run.member.hub);
+	hub_join(f->peer.run.member.hub);
 }
 
 FIXTURE_TEST(when_an_effect_found_no_memory_every_link_is_told)
@@ -550,7 +550,7 @@ FIXTURE_TEST(a_publisher_hears_how_many_of_a_batch_were_sent)
 	b->run = self;
 	takes_max = 2;
 	assert_int_equal(
-		hub_publish(f->peer.member.hub,
+		hub_publish(f->peer.run.member.hub,
 			    &(struct publication){ .messages.v = batch_all(b) },
 			    &sent),
 		ERR_NOMEM);
@@ -585,7 +585,7 @@ FIXTURE_TEST(a_neighbor_is_not_dead_because_we_have_no_memory)
 	scarce_after(0, true);
 	link_flush(f->links[0]);
 	assert_true(scarce_end() > 0);
-	reader_run(&f->peer.member, f->links[0]);
+	reader_run(&f->peer.run.member, f->links[0]);
 	assert_int_equal(cause, DOWN_LOCAL);
 }
 
@@ -601,11 +601,11 @@ FIXTURE_TEST(a_publisher_waits_once_for_a_neighbor_that_is_stuck)
 	stuff(f->near[0]);
 	publish(f);
 	assert_int_equal(count(EV_FULL), 0);
-	hub_wait_room(f->peer.member.hub);
+	hub_wait_room(f->peer.run.member.hub);
 	assert_int_equal(count(EV_FULL), 1);
 	f->config.gossip.publish_wait_ms = 2 * PATIENCE_MS;
 	publish(f);
-	hub_wait_room(f->peer.member.hub);
+	hub_wait_room(f->peer.run.member.hub);
 	assert_true(clock_ms() < until_ms);
 	assert_int_equal(count(EV_FULL), 1);
 }
@@ -656,7 +656,7 @@ FIXTURE_TEST(nobody_waits_for_whom_he_did_not_send_to_or_who_makes_room)
 	hear(f, 10); /* fits, less than three eighths of an outbox */
 	targets = 2;
 	publish(f);
-	hub_wait_room(f->peer.member.hub);
+	hub_wait_room(f->peer.run.member.hub);
 	assert_true(clock_ms() < until_ms);
 	for (int i = 0; i < 40; i++)
 		hear(f, 10); /* half an outbox and one more: fits */
@@ -708,7 +708,7 @@ FIXTURE_TEST(what_was_said_before_a_link_is_read_arrives)
 	stuff(f->near[0]);
 	publish(f);
 	assert_ok(thread_start(&far, expect_bye, f, "far"));
-	reader_run(&f->peer.member, f->links[0]);
+	reader_run(&f->peer.run.member, f->links[0]);
 	assert_int_equal(pthread_join(far, &found), 0);
 	assert_non_null(found);
 }
@@ -722,7 +722,8 @@ FIXTURE_TEST(a_watched_link_is_told_when_it_drained)
 	copies = 3;
 	stuff(f->near[0]);
 	publish(f);
-	hub_on_drained(f->peer.member.hub, f->links[0]); /* late: before it was full */
+	hub_on_drained(f->peer.run.member.hub,
+		       f->links[0]); /* late: before it was full */
 	assert_int_equal(count(EV_DRAINED), 0);
 	assert_true(atomic_load(&f->links[0]->behind));
 	link_use_writer(f->links[0], f->writer);
@@ -730,7 +731,8 @@ FIXTURE_TEST(a_watched_link_is_told_when_it_drained)
 	assert_false(atomic_load(&f->links[0]->behind));
 	node.on[EV_PUBLISH] = SEND_AND_GO;
 	publish(f);
-	hub_on_drained(f->peer.member.hub, f->links[0]); /* it is none any more */
+	hub_on_drained(f->peer.run.member.hub,
+		       f->links[0]); /* it is none any more */
 	assert_int_equal(count(EV_DRAINED), 1);
 }
 
@@ -801,7 +803,7 @@ FIXTURE_TEST(a_reader_waits_a_little_for_who_reads_the_output)
 	open_output(f);
 	node.on[EV_MESSAGES] = DELIVER;
 	do { /* until the pipe and a 64th of the queue are full */
-		assert_true(sub_level(f->peer.member.sub) < SUB_HIGH);
+		assert_true(sub_level(f->peer.run.member.sub) < SUB_HIGH);
 		begun = clock_ms();
 		hear(f, 10);
 	} while (clock_ms() - begun < 15);
@@ -820,7 +822,7 @@ FIXTURE_TEST(a_gap_stands_in_its_place)
 
 	open_output(f);
 	node.on[EV_MESSAGES] = DELIVER_THEN_LOSE;
-	hub_on_arrivals(f->peer.member.hub, f->links[1], a, 2, &news);
+	hub_on_arrivals(f->peer.run.member.hub, f->links[1], a, 2, &news);
 	assert_non_null(fgets(line, sizeof line, in));
 	assert_non_null(strstr(line, "\"data\""));
 	assert_non_null(fgets(line, sizeof line, in));

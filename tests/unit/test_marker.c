@@ -28,7 +28,7 @@ static int teardown(void **state)
 static bool mark(const char *setting)
 {
 	load(&options, "config", setting, NULL);
-	return marker_write(&options, &options.config);
+	return marker_write(profile_of(&options), &options.config);
 }
 
 static struct reserved check(const char *file, const char *setting,
@@ -36,7 +36,7 @@ static struct reserved check(const char *file, const char *setting,
 {
 	load(&options, file, setting, variable);
 	options.receive = true;
-	return marker_check(&options, &options.config);
+	return marker_check(profile_of(&options), &options.config);
 }
 
 static void expect_unshared(const char *file, const char *setting,
@@ -130,10 +130,11 @@ MARKER_TEST(marker_is_readable_by_all_despite_the_umask)
 MARKER_TEST(only_a_daemon_waits_for_a_port_and_not_for_ever)
 {
 	load(&options, "config", NULL, NULL);
-	assert_false(marker_await(&options, clock_ms() - MARKER_WAIT_MS));
-	assert_true(marker_await(&options, INT64_MAX / 2));
+	assert_false(marker_await(profile_of(&options),
+				  clock_ms() - MARKER_WAIT_MS));
+	assert_true(marker_await(profile_of(&options), INT64_MAX / 2));
 	assert_true(check("config", NULL, NULL).marked);
-	assert_false(marker_await(&options, INT64_MAX / 2));
+	assert_false(marker_await(profile_of(&options), INT64_MAX / 2));
 }
 
 MARKER_TEST(truncated_marker_does_not_reserve_the_port)

@@ -425,7 +425,7 @@ FIXTURE_TEST(evicted_messages_enter_the_checkpoint_only_through_a_daemon)
 {
 	catch_stderr();
 	for (int attached = 1; attached >= 0; attached--) {
-		f->peer.attached = attached;
+		f->peer.run.attached = attached;
 		atomic_store(&told, 0);
 		start(f, 1 << 20, 0, true);
 		put(f, (struct sub_event){ SUB_SKIPPED,

@@ -1,5 +1,7 @@
 #include "io/settings/reload.h"
 
+#include "io/settings/options.h"
+
 #include "test.h"
 
 #include <unistd.h>

@@ -2,12 +2,9 @@
 
 #include "gateway/http/routes.h"
 #include "gateway/http/token.h"
-#include "io/os/complain.h"
-#include "io/os/exits.h"
 #include "io/os/files.h"
 #include "member/hub.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -65,30 +62,32 @@ static int step(void *ctx, bool stopping)
 	return watches ? STREAM_TICK_MS : -1;
 }
 
-static bool is_enabled(const struct config_http *c)
+static bool is_enabled(const struct config_http *c, struct buf *why)
 {
 	if (c->token_file[0] != '\0' && c->listen[0] == '\0')
-		complain("peer: [http] token_file has no effect: [http] listen "
-			 "is empty\n");
+		buf_str(why,
+			"[http] token_file has no effect: [http] listen is "
+			"empty\n");
 	return c->token_file[0] != '\0' && c->listen[0] != '\0';
 }
 
-static int load_token(const struct config_http *c, struct hash *token)
+static enum err load_token(const struct config_http *c, struct hash *token,
+			   struct buf *why)
 {
-	struct buf why = { 0 };
-	enum err e = token_read(c->token_file, token, &why);
+	struct buf reason = { 0 };
+	enum err e = token_read(c->token_file, token, &reason);
 
 	if (e != ERR_OK)
-		complain("peer: [http] token_file: %s\n", buf_said(&why));
-	buf_free(&why);
-	return e == ERR_OK ? EXIT_DONE : EXIT_CONFIG;
+		buf_fmt(why, "[http] token_file: %s", buf_said(&reason));
+	buf_free(&reason);
+	return e == ERR_OK ? e : ERR_CONFIG;
 }
 
-int api_check(const struct config_http *c)
+enum err api_check(const struct config_http *c, struct buf *why)
 {
 	struct hash token;
 
-	return is_enabled(c) ? load_token(c, &token) : EXIT_DONE;
+	return is_enabled(c, why) ? load_token(c, &token, why) : ERR_OK;
 }
 
 static bool init(struct api *api, struct member *me)
@@ -103,16 +102,15 @@ static bool init(struct api *api, struct member *me)
 	return api->posts != NULL;
 }
 
-int api_open(struct api **out, struct member *me)
+enum err api_open(struct api **out, struct member *me, struct buf *why)
 {
 	*out = NULL;
-	if (!is_enabled(&me->config->http))
-		return EXIT_DONE;
+	if (!is_enabled(&me->config->http, why))
+		return ERR_OK;
 	*out = calloc(1, sizeof **out);
-	if (*out != NULL && init(*out, me))
-		return load_token(&me->config->http, &(*out)->token);
-	complain("peer: start: %s\n", strerror(errno));
-	return EXIT_FAILED;
+	return *out != NULL && init(*out, me)
+		       ? load_token(&me->config->http, &(*out)->token, why)
+		       : ERR_SYSTEM;
 }
 
 const struct http_api *api_handlers(struct api *api)

@@ -8,10 +8,11 @@
 
 struct api;
 
-/* Both read the token, and return an exit status with the reason on stderr.
- * Even after an error, api_free is due. */
-int api_open(struct api **out, struct member *me);
-int api_check(const struct config_http *c);
+/* Both read the token, and return like member_open. Even after an error,
+ * api_free is due. */
+enum err MUST_CHECK api_open(struct api **out, struct member *me,
+			     struct buf *why);
+enum err MUST_CHECK api_check(const struct config_http *c, struct buf *why);
 const struct http_api *api_handlers(struct api *api);
 /* Ends its workers, once the server is closed and the member has left. */
 void api_join(struct api *api);

@@ -16,7 +16,7 @@ static bool is_stopping(void *ctx)
 	return api->stopping;
 }
 
-static void take_census(struct job *job, struct waker *w, bool stopped)
+static void take_snapshot(struct job *job, struct waker *w, bool stopped)
 {
 	struct api_snapshot *c = (void *)job;
 	struct api *api = c->api;
@@ -33,12 +33,12 @@ static void take_census(struct job *job, struct waker *w, bool stopped)
 	(void)!eventfd_write(api->http.wake_fd, 1);
 }
 
-static void start_census(struct api *api)
+static void start_snapshot(struct api *api)
 {
 	struct api_snapshot *c = &api->snapshot;
 	enum err e;
 
-	c->job.run = take_census;
+	c->job.run = take_snapshot;
 	c->api = api;
 	c->running = true;
 	e = pool_submit(api->pool, &c->job);
@@ -106,7 +106,7 @@ static void start(struct api *api, struct http_answer *a)
 	api->requests++;
 	a->task = &r->task;
 	if (api->snapshot.waiting++ == 0)
-		start_census(api);
+		start_snapshot(api);
 }
 
 static const char *read_parameter(void *ctx, const char *name,

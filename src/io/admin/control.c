@@ -3,6 +3,7 @@
 #include "io/net/sock.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
+#include "io/os/exits.h"
 #include "io/os/files.h"
 #include "io/os/pool.h"
 #include "wire/scan.h"

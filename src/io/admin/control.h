@@ -19,7 +19,6 @@
 #define IO_CONTROL_H
 
 #include "io/admin/prompt.h"
-#include "io/settings/options.h"
 
 #include <stdatomic.h>
 
@@ -29,6 +28,7 @@
 #define CONTROL_PATIENCE_MS 5000 /* for a whole line; then for its answer */
 
 struct control;
+struct options;
 
 /* Serves the JSON requests whose command begins with CONTROL_RELAY, and gets
  * the rest of it. owner: the client is root or the daemon's user. */

@@ -6,6 +6,7 @@
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
+#include "io/settings/options.h"
 
 #include <dirent.h>
 #include <errno.h>

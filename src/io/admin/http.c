@@ -3,8 +3,6 @@
 #include "io/admin/http_server.h"
 #include "io/admin/mhd.h"
 #include "io/net/sock.h"
-#include "io/os/complain.h"
-#include "io/os/exits.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -16,16 +14,16 @@ struct http {
 	struct addr bound;
 };
 
-static int refuse(int status, const char *program, const char *listen,
-		  const char *why)
+static enum err refuse(enum err e, const struct config_http *c,
+		       const char *reason, struct buf *why)
 {
-	complain("%s: [http] listen = %s: %s\n", program, listen, why);
-	return status;
+	buf_fmt(why, "[http] listen = %s: %s", c->listen, reason);
+	return e;
 }
 
 /* The key of the network is no help here: whoever reaches it may ask. */
-static int find_place(const char *program, const struct config_http *c,
-		      struct addr *out)
+static enum err find_place(const struct config_http *c, struct addr *out,
+			   struct buf *why)
 {
 	struct addr addrs[SOCK_RESOLVE_MAX];
 	char host[HOST_MAX];
@@ -36,67 +34,65 @@ static int find_place(const char *program, const struct config_http *c,
 	if (e == ERR_OK)
 		e = sock_resolve(host, port, addrs, &n);
 	if (e == ERR_RESOLVER)
-		return refuse(EXIT_FAILED, program, c->listen, err_text(e));
+		return refuse(e, c, err_text(e), why);
 	if (e != ERR_OK)
-		return refuse(EXIT_CONFIG, program, c->listen, "no such host");
+		return refuse(ERR_CONFIG, c, "no such host", why);
 	if (!addr_is_loopback(&addrs[0]) && !c->open)
 		return refuse(
-			EXIT_CONFIG, program, c->listen,
+			ERR_CONFIG, c,
 			"not loopback, which exposes the status without "
-			"authentication; set [http] public = yes to allow it");
+			"authentication; set [http] public = yes to allow it",
+			why);
 	*out = addrs[0];
-	return EXIT_DONE;
+	return ERR_OK;
 }
 
-/* Finds the address and loads the library. Returns an exit status. */
-static int prepare(const char *program, const struct config_http *c,
-		   struct addr *out)
+/* Finds the address and loads the library. */
+static enum err prepare(const struct config_http *c, struct addr *out,
+			struct buf *why)
 {
-	int status = find_place(program, c, out);
-	const char *error = status == EXIT_DONE ? mhd_load() : NULL;
+	enum err e = find_place(c, out, why);
+	const char *error = e == ERR_OK ? mhd_load() : NULL;
 
-	return error == NULL ? status
-			     : refuse(EXIT_FAILED, program, c->listen, error);
+	return error == NULL ? e : refuse(ERR_SYSTEM, c, error, why);
 }
 
-int http_check(const char *program, const struct config_http *c)
+enum err http_check(const struct config_http *c, struct buf *why)
 {
 	struct addr place;
 
-	return c->listen[0] == '\0' ? EXIT_DONE : prepare(program, c, &place);
+	return c->listen[0] == '\0' ? ERR_OK : prepare(c, &place, why);
 }
 
-int http_open(struct http **out, const char *program,
-	      const struct config_http *c, bool quiet)
+enum err http_open(struct http **out, const struct config_http *c, bool quiet,
+		   struct buf *why)
 {
 	struct addr place;
 	struct http *h;
-	int status;
+	enum err e;
 
 	*out = NULL;
 	if (c->listen[0] == '\0' && c->page != PAGE_NO && !quiet)
-		complain("%s: [http] page is not shown: [http] listen is "
-			 "empty\n",
-			 program);
+		buf_str(why,
+			"[http] page is not shown: [http] listen is empty\n");
 	if (c->listen[0] == '\0')
-		return EXIT_DONE;
+		return ERR_OK;
 	h = calloc(1, sizeof *h);
 	if (h == NULL)
-		return refuse(EXIT_FAILED, program, c->listen,
-			      err_text(ERR_NOMEM));
+		return refuse(ERR_NOMEM, c, err_text(ERR_NOMEM), why);
 	h->fd = -1;
-	status = prepare(program, c, &place);
+	e = prepare(c, &place, why);
 	/* A seed and the peers of a machine share a configuration: the second
 	 * one to start runs without HTTP. */
-	if (status == EXIT_DONE &&
-	    sock_listen(&place, &h->fd, &h->bound) != ERR_OK && !quiet)
-		complain("%s: [http] listen = %s: %s; running without HTTP\n",
-			 program, c->listen, strerror(errno));
+	if (e == ERR_OK && sock_listen(&place, &h->fd, &h->bound) != ERR_OK &&
+	    !quiet)
+		buf_fmt(why, "[http] listen = %s: %s; running without HTTP\n",
+			c->listen, strerror(errno));
 	if (h->fd >= 0)
 		*out = h;
 	else
 		free(h);
-	return status;
+	return e;
 }
 
 enum err http_start(struct http *h, const struct http_pages *p, struct log *log)

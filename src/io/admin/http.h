@@ -97,12 +97,12 @@ struct http_pages {
 struct http;
 
 /* Listens as configured; *h is NULL when that is nowhere, or when the place is
- * taken, which is said on stderr unless `quiet`. May look up a name.
- * EXIT_DONE, or how to exit: said on stderr, for the program of that name. */
-int http_open(struct http **h, const char *program, const struct config_http *c,
-	      bool quiet);
+ * taken, which adds a warning line to *why unless `quiet`. May look up a name.
+ * ERR_CONFIG, or a failure of the system; *why has the reason. */
+enum err MUST_CHECK http_open(struct http **h, const struct config_http *c,
+			      bool quiet, struct buf *why);
 /* What that would say of the configuration, without listening. */
-int http_check(const char *program, const struct config_http *c);
+enum err MUST_CHECK http_check(const struct config_http *c, struct buf *why);
 /* Begins to answer, and says in the log where. Signals must be blocked. NULL is
  * fine. ERR_SYSTEM with errno. */
 enum err MUST_CHECK http_start(struct http *h, const struct http_pages *p,

@@ -99,7 +99,7 @@ static void read_file(int dir, const char *name, struct buf *out)
 
 /* --- the daemon's side --- */
 
-static void describe(const struct options *o, const struct config *c,
+static void describe(const struct profile *o, const struct config *c,
 		     struct buf *b)
 {
 	char setting[CONFIG_SETTING_MAX];
@@ -150,7 +150,7 @@ static bool replace(int dir, const char *name, const struct buf *text)
 }
 
 /* A directory that cannot be used is reported for the control socket. */
-bool marker_write(const struct options *o, const struct config *c)
+bool marker_write(const struct profile *o, const struct config *c)
 {
 	struct buf name = { 0 }, text = { 0 }, old = { 0 };
 	bool written = false;
@@ -172,11 +172,11 @@ bool marker_write(const struct options *o, const struct config *c)
 	return written;
 }
 
-bool marker_await(const struct options *o, int64_t began_ms)
+bool marker_await(const struct profile *o, int64_t began_ms)
 {
-	if (!options_is_daemon(o) || clock_ms() >= began_ms + MARKER_WAIT_MS)
+	if (!o->daemon || clock_ms() >= began_ms + MARKER_WAIT_MS)
 		return false;
-	(void)marker_write(o, &o->config);
+	(void)marker_write(o, o->config);
 	poll(NULL, 0, RETRY_MS);
 	return true;
 }
@@ -184,7 +184,7 @@ bool marker_await(const struct options *o, int64_t began_ms)
 /* --- the side of other programs --- */
 
 struct check {
-	const struct options *options;
+	const struct profile *profile;
 	const struct config *config;
 	struct buf markers; /* the text of all */
 	struct buf line;    /* to be looked for, behind a newline */
@@ -207,13 +207,12 @@ static bool has_line(const struct check *k)
 /* Whether it would be lost on a client. Port 0 asks for nothing. */
 static bool needs_member(const struct check *k, const char *setting)
 {
-	const struct options *o = k->options;
+	const struct profile *o = k->profile;
 
 	if (strcmp(setting, "peer.listen") == 0)
 		return port_of(k->config->peer.listen) != 0;
 	if (strcmp(setting, "http.listen") == 0)
-		return port_of(k->config->http.listen) != 0 && o->receive &&
-		       o->invocation.argv != NULL;
+		return port_of(k->config->http.listen) != 0 && o->has_http;
 	return strcmp(setting, "peer.state_dir") != 0 || !o->since_last;
 }
 
@@ -258,9 +257,9 @@ static void check_setting(struct check *k, const char *setting,
 		reserve(k, setting, &r->tags, r);
 }
 
-struct reserved marker_check(const struct options *o, const struct config *c)
+struct reserved marker_check(const struct profile *o, const struct config *c)
 {
-	struct check k = { .options = o, .config = c };
+	struct check k = { .profile = o, .config = c };
 	DIR *dir = opendir(c->control.directory);
 	char setting[CONFIG_SETTING_MAX];
 	struct reserved r = { 0 };

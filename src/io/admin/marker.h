@@ -4,7 +4,7 @@
 #ifndef IO_MARKER_H
 #define IO_MARKER_H
 
-#include "io/settings/options.h"
+#include "io/settings/profile.h"
 
 #define MARKER_LOOK_MS 500  /* programs notice a new marker within this, */
 #define MARKER_WAIT_MS 3000 /* and a daemon waits this long for their port */
@@ -20,10 +20,10 @@ struct reserved {
 };
 
 /* Writes the marker unless it is up to date. Returns whether it did. */
-bool marker_write(const struct options *o, const struct config *c);
+bool marker_write(const struct profile *o, const struct config *c);
 /* For a resource that has been in use since began_ms: a daemon writes its
  * marker, pauses and returns true while a program may still release it. */
-bool marker_await(const struct options *o, int64_t began_ms);
-struct reserved marker_check(const struct options *o, const struct config *c);
+bool marker_await(const struct profile *o, int64_t began_ms);
+struct reserved marker_check(const struct profile *o, const struct config *c);
 
 #endif

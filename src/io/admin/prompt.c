@@ -2,8 +2,15 @@
 
 #include "base/ascii.h"
 #include "base/typed.h"
+#include "io/os/exits.h"
 
 #include <string.h>
+
+_Static_assert((int)PROMPT_DONE == EXIT_DONE &&
+		       (int)PROMPT_FAILED == EXIT_FAILED &&
+		       (int)PROMPT_USAGE == EXIT_USAGE &&
+		       (int)PROMPT_UNREACHABLE == EXIT_UNREACHABLE,
+	       "same numbers");
 
 #define USAGE_COLUMN 14 /* of help */
 #define NAME_SHOWN 40   /* bytes of an unknown command */

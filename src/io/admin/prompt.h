@@ -10,7 +10,6 @@
 
 #include "base/buf.h"
 #include "io/log/log.h"
-#include "io/os/exits.h"
 
 struct prompt_request {
 	const char *text; /* behind the command and one blank; any bytes */
@@ -22,8 +21,15 @@ struct prompt_request {
 /* The same for a command that takes a word: without the blanks around it. */
 struct prompt_request prompt_word(const struct prompt_request *q);
 
-/* Besides an exit status: done, and the daemon is leaving. */
-#define PROMPT_LEAVE (-1)
+/* The result of a command. Except for the first, it becomes the exit status of
+ * --to. */
+enum {
+	PROMPT_LEAVE = -1, /* done, and the daemon is leaving */
+	PROMPT_DONE = 0,
+	PROMPT_FAILED = 1,
+	PROMPT_USAGE = 2,
+	PROMPT_UNREACHABLE = 69
+};
 
 /* A table ends with a row without a name. */
 struct prompt_command {

@@ -62,16 +62,8 @@ const char *complain_mark(void)
 	return complain_to_journal() ? "<3>" : "";
 }
 
-static _Thread_local struct complaint *kept;
-
-void complain_into(struct complaint *c)
-{
-	kept = c;
-}
-
 void complain(const char *fmt, ...)
 {
-	int error = errno;
 	char text[COMPLAIN_MAX];
 	int mark = snprintf(text, sizeof text, "%s", complain_mark()), n;
 	int room = (int)sizeof text - mark;
@@ -84,11 +76,19 @@ void complain(const char *fmt, ...)
 		n = room - 1;
 		text[mark + n - 1] = '\n';
 	}
-	if (n > 0 && kept != NULL) {
-		kept->error = error;
-		text[strcspn(text, "\n")] = '\0';
-		strcpy(kept->text, text + mark);
-	} else if (n > 0) {
+	if (n > 0)
 		(void)complain_bytes(STDERR_FILENO, text, (size_t)(mark + n));
+}
+
+void complain_lines(const char *program, struct buf *text)
+{
+	const char *line = text->len > 0 ? buf_said(text) : "";
+
+	while (*line != '\0') {
+		int n = (int)strcspn(line, "\n");
+
+		complain("%s: %.*s\n", program, n, line);
+		line += n + (line[n] == '\n');
 	}
+	buf_free(text);
 }

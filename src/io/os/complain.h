@@ -4,21 +4,14 @@
 #ifndef IO_COMPLAIN_H
 #define IO_COMPLAIN_H
 
-#include "base/err.h"
+#include "base/buf.h"
 
 #define COMPLAIN_WAIT_MS 100
 #define COMPLAIN_MAX 512 /* longer words are cut, the newline stays */
 
 void complain(const char *fmt, ...) PRINTF_LIKE(1, 2);
-
-struct complaint {
-	char text[COMPLAIN_MAX]; /* without the newline */
-	int error;               /* errno at that moment */
-};
-
-/* Keeps this thread's latest complaint in *c instead of writing it; NULL ends
- * that. */
-void complain_into(struct complaint *c);
+/* Prints each line of *text after the program's name, and frees *text. */
+void complain_lines(const char *program, struct buf *text);
 /* Under systemd stderr is the journal, to which "<3>" in front of a line says
  * how grave it is (3: an error). complain does it by itself. */
 bool complain_to_journal(void);

@@ -42,7 +42,8 @@
  *   keys.mu       the keys of the key file               -
  *   hooks.mu      the commands of the hooks              -
  *   survivors.mu  handled messages that are announced    -
- *   printed.mu    what stdout took and no file says yet  -
+ *   checkpoint.mu the file of since_last                 resume.mu
+ *   resume.mu     the ranges that wait for that file     -
  *   published.mu  the messages that --confirm asks for   -
  *   route.mu      whether a program is client or member  client.mu
  *   client.mu     the backlog of a local client          -
@@ -55,6 +56,7 @@
  * up) it calls holding none of these.
  * log.mu and evidence.mu are leaves: they may be taken under any other.
  * Only hook threads take saved.mu and feed.mu, and hold them over disk writes.
+ * So do a commit and the supervising thread with checkpoint.mu.
  * No other lock is held over a call that can block, except for a warning
  * of a peer without a log (--send, --receive): stderr may take up to 100 ms
  * for it. publish.mu is held for up to a second while the journal commits.

@@ -778,7 +778,7 @@ static enum err reading_begin(struct reading *r, const struct invocation *how)
 {
 	struct options *o = r->o;
 
-	*o = (struct options){ .wait_ms = OPTIONS_WAIT_MS, .invocation = *how };
+	*o = (struct options){ .wait_ms = PROFILE_WAIT_MS, .invocation = *how };
 	config_init(&o->config);
 	r->program = how->program;
 	r->name = name_of(how->program);
@@ -840,6 +840,7 @@ enum err options_read_settings(struct options *o, const char *path,
 	for (size_t i = 0; i < settings->len; i++)
 		how.argc += text[i] == '\0';
 	e = reading_begin(&r, &how);
+	r.name = NULL;
 	for (int i = 0; e == ERR_OK && i < how.argc; i++) {
 		(void)take(&r, OPT_SET, text);
 		text += strlen(text) + 1;

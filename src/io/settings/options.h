@@ -8,18 +8,12 @@
 #ifndef IO_OPTIONS_H
 #define IO_OPTIONS_H
 
-#include "config/config.h"
 #include "io/os/exits.h"
+#include "io/settings/profile.h"
 
 #define OPTIONS_FILE "config.ini" /* in the current directory */
-#define OPTIONS_FILE_SYSTEM "/etc/seedpeer/config.ini"
-#define OPTIONS_WAIT_MS 10000
-#define OPTIONS_SIGN_NEEDS_STATE \
-	"[security] sign needs a [peer] state_dir for the key"
 
 enum program { PROGRAM_SEED, PROGRAM_PEER };
-
-enum source { SOURCE_FILE, SOURCE_ENVIRONMENT, SOURCE_OPTION };
 
 /* How the program was called. */
 struct invocation {
@@ -91,6 +85,8 @@ bool options_publishes(const struct options *o);
 bool options_is_daemon(const struct options *o);
 /* A pipeline that uses the local daemon, if there is one. */
 bool options_may_attach(const struct options *o);
+/* What the lower modules need to know. It points into *o. */
+struct profile options_profile(const struct options *o);
 
 /* --check found nothing wrong: says so. Returns the exit status. */
 int options_print_check(const struct options *o);

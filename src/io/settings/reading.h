@@ -26,7 +26,7 @@ struct setting {
 struct reading {
 	struct options *o;
 	enum program program;
-	const char *name;         /* of the program */
+	const char *name;         /* of the program; NULL: the library */
 	const char *command;      /* how it was called, or NULL */
 	const char *path;         /* of -c, or NULL */
 	struct buf text;          /* of the file that was read */

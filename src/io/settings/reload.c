@@ -1,6 +1,7 @@
 #include "io/settings/reload.h"
 
 #include "io/os/clock.h"
+#include "io/settings/options.h"
 
 #include <stdio.h>
 #include <stdlib.h>

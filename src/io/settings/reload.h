@@ -10,7 +10,8 @@
 #define IO_RELOAD_H
 
 #include "io/log/log.h"
-#include "io/settings/options.h"
+
+struct options;
 
 #define RELOAD_KEPT_MS 60000
 #define RELOAD_KEPT_MIN 16  /* a process that was stopped is later than that */

@@ -37,7 +37,8 @@ static int config_error(const struct reading *r, bool option,
 {
 	struct buf b = { 0 };
 
-	if (option || before == NULL)
+	option &= r->name != NULL;
+	if (option || (before == NULL && r->name != NULL))
 		buf_fmt(&b, "%s: ", r->name);
 	if (before != NULL) {
 		buf_str(&b, option ? "--" : "");
@@ -200,7 +201,8 @@ static int setting_error(const struct reading *r, const struct setting *s,
 		return config_error(r, true, s->row->name, why);
 	snprintf(name, sizeof name, "%s %.*s", s->row->name, (int)key,
 		 s->value);
-	return config_error(r, true, name, why);
+	return config_error(
+		r, true, r->name != NULL ? name : strchr(name, ' ') + 1, why);
 }
 
 static bool begins_with(const char *text, const char *start)
@@ -505,7 +507,7 @@ enum err options_check(const struct options *o, struct config *c,
 	    (options_may_attach(o) && !o->check))
 		return e;
 	*fault = (struct config_fault){
-		.why = OPTIONS_SIGN_NEEDS_STATE,
+		.why = PROFILE_SIGN_NEEDS_STATE,
 		.keys = { "security.sign", "security.sign" },
 	};
 	return ERR_RANGE;

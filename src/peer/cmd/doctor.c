@@ -118,15 +118,14 @@ static bool prepare(struct doctor *d, struct buf *why)
 	struct node_options no = { 0 };
 	enum err e;
 
-	if (address_listen(d->config, &d->listen, why) != EXIT_DONE)
+	if (address_listen(d->config, &d->listen, why) != ERR_OK)
 		return false;
 	e = open_ear(d);
 	if (e != ERR_OK) {
 		say_deaf(d, &d->listen.v[0], e);
 		return true;
 	}
-	if (address_self(d->config, &d->listen, &d->bound, &no, why) !=
-	    EXIT_DONE)
+	if (address_self(d->config, &d->listen, &d->bound, &no, why) != ERR_OK)
 		return false;
 	d->self = no.self;
 	d->may_learn = no.learn_address;

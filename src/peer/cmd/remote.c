@@ -154,6 +154,7 @@ static const char *verb_of(const struct options *o)
 int remote_inspect(const struct options *o, const struct given *given)
 {
 	const char *verb = verb_of(o);
+	struct profile profile = options_profile(o);
 	struct session s = { .options = o };
 	struct buf why = { 0 };
 	int status;
@@ -162,7 +163,7 @@ int remote_inspect(const struct options *o, const struct given *given)
 	if (verb == NULL || !trust_lacks_key(&o->config) ||
 	    (access(o->config.security.key_file, F_OK) != 0 && errno != EACCES))
 		return -1;
-	s.socket = attach_locate(o, &why);
+	s.socket = attach_locate(&profile, &why);
 	if (s.socket == NULL)
 		complain("peer: cannot use the key or a local daemon: %s\n",
 			 buf_said(&why));
@@ -191,9 +192,10 @@ static void ignore_notice(void *ctx, enum notice what, const char *text)
 static char *find_daemon(const struct options *o, struct buf *why)
 {
 	static struct options sender;
+	struct profile profile;
 	struct member member = { 0 };
 	struct upkeep upkeep;
-	struct endpoint_options how = { .options = &sender,
+	struct endpoint_options how = { .profile = &profile,
 					.upkeep = &upkeep,
 					.notify = ignore_notice };
 	char port[DECIMAL_MAX + 1] = "";
@@ -202,7 +204,8 @@ static char *find_daemon(const struct options *o, struct buf *why)
 	sender = *o;
 	sender.send = true;
 	sender.own_peer = false;
-	upkeep_init(&upkeep, &member, &sender);
+	profile = options_profile(&sender);
+	upkeep_init(&upkeep, &member, &profile);
 	e = endpoint_new(&how);
 	if (e != NULL && endpoint_choose(e, why) == ERR_OK)
 		(void)decimal_write(port, endpoint_daemon(e));

@@ -11,16 +11,16 @@
 
 static bool awaits_audit(const struct peer *p)
 {
-	return !p->attached &&
+	return !p->run.attached &&
 	       (p->options->ordered || p->options->since_last) &&
-	       clock_ms() < p->started_ms + AUDIT_MS &&
-	       hub_stats(p->member.hub).auditing;
+	       clock_ms() < p->run.member.started_ms + AUDIT_MS &&
+	       hub_stats(p->run.member.hub).auditing;
 }
 
 int idle_wait(const struct peer *p)
 {
 	const struct options *o = p->options;
-	int64_t since_ms = endpoint_steady_ms(p->endpoint);
+	int64_t since_ms = endpoint_steady_ms(p->run.endpoint);
 
 	/* Without a daemon, silence proves nothing. */
 	if (!o->receive || o->send || !o->wait_given || since_ms == INT64_MAX)
@@ -38,7 +38,7 @@ void idle_look(struct peer *p)
 
 	if (idle_wait(p) != 0)
 		return;
-	if (!sub_has_heard(p->sub) && !endpoint_is_linked(p->endpoint)) {
+	if (!sub_has_heard(p->sub) && !endpoint_is_linked(p->run.endpoint)) {
 		input_say_alone(p);
 		peer_finish(p, EXIT_UNREACHABLE);
 	} else if (o->count > 0) {

@@ -81,7 +81,7 @@ bool input_join(struct input *in)
 
 	thread_join(in->thread);
 	if (o->send && !o->trace)
-		b = endpoint_balance(in->peer->endpoint);
+		b = endpoint_balance(in->peer->run.endpoint);
 	b.unsent += in->unsent;
 	all = b.unsent + in->refused == 0 &&
 	      (b.unconfirmed == 0 || in->interrupted) && !in->broken;

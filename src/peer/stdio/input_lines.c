@@ -29,8 +29,8 @@ size_t line_max(const struct input *in)
 	const struct peer *p = in->peer;
 
 	if (reads_json(p->options))
-		return JSON_LINE_MAX(p->member.config->gossip.data_max);
-	return (size_t)p->member.config->gossip.data_max +
+		return JSON_LINE_MAX(p->run.member.config->gossip.data_max);
+	return (size_t)p->run.member.config->gossip.data_max +
 	       (p->options->send ? 0 : strlen("send "));
 }
 
@@ -167,7 +167,7 @@ static bool decode_line(struct input *in, struct line *line)
 		memset(text, ' ', 3); /* a byte order mark */
 	e = json_line_read(text, line->bytes, &m, &fault);
 	if (e == ERR_OK &&
-	    m.data_bytes <= in->peer->member.config->gossip.data_max) {
+	    m.data_bytes <= in->peer->run.member.config->gossip.data_max) {
 		*line = (struct line){ m.data, m.data_bytes, m.topic };
 		return true;
 	}

@@ -100,8 +100,9 @@ static void run_commands(struct input *in)
 		show_prompt(in);
 		wait_read(in);
 		/* Most of a script is `send`. */
-		if (endpoint_is_linked(in->peer->endpoint))
-			(void)endpoint_keep_pace(in->peer->endpoint, &line, 1);
+		if (endpoint_is_linked(in->peer->run.endpoint))
+			(void)endpoint_keep_pace(in->peer->run.endpoint, &line,
+						 1);
 	}
 	show(in, "\n");             /* the shell's prompt wants its own line */
 	if (in->typed && in->ended) /* by Ctrl-D, or the window was closed */
@@ -117,7 +118,8 @@ void run_prompt(struct input *in)
 	show_prompt(in);
 	/* A script's first command means a peer that has joined. */
 	if (!in->terminal)
-		hub_wait_settled(in->peer->member.hub, clock_ms() + SETTLE_MS);
+		hub_wait_settled(in->peer->run.member.hub,
+				 clock_ms() + SETTLE_MS);
 	run_commands(in);
 	editor_close(in->editor);
 }

@@ -79,7 +79,7 @@ void input_say_alone(const struct peer *p)
 {
 	struct buf why = { 0 };
 
-	endpoint_trouble(p->endpoint, &why);
+	endpoint_trouble(p->run.endpoint, &why);
 	complain("peer: no neighbor within %g s, %s\n",
 		 (double)p->options->wait_ms / 1000, buf_said(&why));
 	buf_free(&why);
@@ -88,11 +88,11 @@ void input_say_alone(const struct peer *p)
 /* Publishes them, waiting for a neighbor if there is none. */
 static enum err send_lines(struct input *in, const struct line *v, size_t n)
 {
-	enum err e = endpoint_wait_linked(in->peer->endpoint);
+	enum err e = endpoint_wait_linked(in->peer->run.endpoint);
 	size_t sent = 0;
 
 	if (e == ERR_OK)
-		e = endpoint_send(in->peer->endpoint, v, n, &sent);
+		e = endpoint_send(in->peer->run.endpoint, v, n, &sent);
 	in->unsent += n - sent;
 	return e;
 }
@@ -104,7 +104,7 @@ static void explain(struct input *in, enum err e)
 	if (e == ERR_RESET)
 		complain("peer: the daemon ended while it published, and its "
 			 "journal is unavailable\n");
-	else if (e == ERR_TIMEOUT && !endpoint_is_linked(p->endpoint))
+	else if (e == ERR_TIMEOUT && !endpoint_is_linked(p->run.endpoint))
 		input_say_alone(p);
 	else if (e == ERR_TIMEOUT)
 		complain(
@@ -112,7 +112,7 @@ static void explain(struct input *in, enum err e)
 			"peer: to wait out a longer stall, raise --wait, up to "
 			"24h\n",
 			(double)p->options->wait_ms / 1000,
-			endpoint_is_member(p->endpoint)
+			endpoint_is_member(p->run.endpoint)
 				? "no neighbor that keeps messages answers"
 				: "the daemon of this machine does not "
 				  "answer, or can neither pass on nor store "
@@ -130,7 +130,7 @@ int status_of(struct input *in, enum err e)
 
 void run_send(struct input *in)
 {
-	struct endpoint *net = in->peer->endpoint;
+	struct endpoint *net = in->peer->run.endpoint;
 	struct line lines[PUBLISH_MAX];
 	enum err e = ERR_OK;
 	size_t n;

@@ -24,10 +24,10 @@ static enum err trace_line(struct input *in, const struct line *line,
 {
 	struct peer *p = in->peer;
 	struct range said;
-	enum err e = endpoint_wait_linked(p->endpoint);
+	enum err e = endpoint_wait_linked(p->run.endpoint);
 
 	if (e == ERR_OK)
-		e = publisher_send(&p->member, line, false, &said);
+		e = publisher_send(&p->run.member, line, false, &said);
 	if (e == ERR_OK)
 		(void)tracer_follow(p, &said, p->options->json, b);
 	return e;
@@ -41,7 +41,7 @@ void run_trace(struct input *in)
 	struct line line;
 	int status = EXIT_DONE;
 
-	hub_wait_settled(in->peer->member.hub, clock_ms() + SEND_SETTLE_MS);
+	hub_wait_settled(in->peer->run.member.hub, clock_ms() + SEND_SETTLE_MS);
 	if (o->trace_id != NULL) {
 		status = trace_old(in, &b);
 		output_text(in->peer->output, &b);

@@ -277,7 +277,7 @@ static void print_message(struct output *o, struct batch *b, uint64_t seq)
 static void print_event(struct output *o, const struct sub_event *e)
 {
 	const struct range *r = &e->range;
-	bool final = !e->evicted || o->config.peer->attached;
+	bool final = !e->evicted || o->config.peer->run.attached;
 	size_t before = o->out.len;
 
 	if (e->kind == SUB_MESSAGES) {

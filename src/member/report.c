@@ -1,10 +1,34 @@
 #include "member/report.h"
 
+#include "io/log/evidence.h"
 #include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/seeds.h"
 
 #include <string.h>
+
+#define NAMES_WAIT_MS 500
+
+struct snapshot_options report_snapshot_options(const struct member *me)
+{
+	return (struct snapshot_options){ .config = me->config,
+					  .keys = me->to_seeds.keys,
+					  .log = me->log,
+					  .cancelled = me->observer.is_ending,
+					  .ctx = me->observer.ctx };
+}
+
+struct snapshot report_names(const struct member *me,
+			     const struct prompt_request *q)
+{
+	struct snapshot_options o = report_snapshot_options(me);
+	struct snapshot names = { 0 };
+
+	o.deadline_ms = clock_ms() + NAMES_WAIT_MS;
+	if (q->terminal)
+		(void)!snapshot_take(&names, &o);
+	return names;
+}
 
 void report_time(struct buf *b, int64_t wall_ms)
 {
@@ -58,9 +82,11 @@ static void show_alone(struct buf *b, struct member *me)
 			    : "and no seed knows another peer");
 }
 
-void report_peers(struct member *me, bool json, const struct snapshot *names,
-		  struct buf *b)
+int report_peers(void *member, const struct prompt_request *q, struct buf *b)
 {
+	struct member *me = member;
+	struct snapshot names = report_names(me, q);
+	bool json = q->json;
 	struct neighbor v[LINK_SLOTS];
 	size_t n = hub_neighbors(me->hub, v);
 	int64_t began_ms = clock_wall_ms() - clock_ms();
@@ -73,7 +99,45 @@ void report_peers(struct member *me, bool json, const struct snapshot *names,
 		(json ? neighbor_json
 		      : show_neighbor)(b, &v[i], began_ms + v[i].since_ms);
 		if (!json)
-			snapshot_label(names, &v[i].id.addr, true, b);
+			snapshot_label(&names, &v[i].id.addr, true, b);
 		buf_char(b, '\n');
 	}
+	snapshot_free(&names);
+	return PROMPT_DONE;
+}
+
+int report_members(void *member, const struct prompt_request *q,
+		   struct buf *out)
+{
+	struct snapshot_options o = report_snapshot_options(member);
+	struct snapshot list;
+	enum err e;
+
+	if (prompt_word(q).bytes > 0) {
+		buf_str(out, "usage: members\n");
+		return PROMPT_USAGE;
+	}
+	e = snapshot_take(&list, &o);
+	if (e == ERR_NOT_FOUND) {
+		buf_str(out, "no seed answers\n");
+		return PROMPT_UNREACHABLE;
+	}
+	if (e != ERR_OK) {
+		buf_fmt(out, "no member list: %s\n", err_text(e));
+		return PROMPT_FAILED;
+	}
+	snapshot_print(&list, q->json, out);
+	if (list.incomplete)
+		buf_str(out, q->json ? "{\"incomplete\":true}\n"
+				     : SNAPSHOT_INCOMPLETE "\n");
+	snapshot_free(&list);
+	return PROMPT_DONE;
+}
+
+int report_why(void *member, const struct prompt_request *q, struct buf *b)
+{
+	struct prompt_request word = prompt_word(q);
+	const struct member *me = member;
+
+	return evidence_ask(me->evidence, word.text, word.bytes, q->json, b);
 }

@@ -1,10 +1,8 @@
-#include "peer/printed.h"
+#include "client/resume.h"
 
 #include "base/crypto.h"
 #include "io/os/clock.h"
 #include "io/os/state.h"
-#include "io/settings/options.h"
-#include "peer/peer.h"
 
 #include "scarce.h"
 #include "sockets.h"
@@ -16,8 +14,11 @@
 
 /* A receiver that was never started: only its memory of what it printed. */
 struct fixture {
-	struct peer peer;
-	struct options options;
+	struct member member;
+	struct config config;
+	struct resume *resume;
+	struct state *files; /* the test's own view of the directory */
+	int output_fd;
 	struct node_options node; /* what the last open told it */
 	char dir[ROOM_MAX];
 };
@@ -27,15 +28,21 @@ static void open_room(struct fixture *f)
 	struct buf why = { 0 };
 
 	room_make(f->dir);
-	f->options.since_last = true;
-	f->peer.options = &f->options;
+	config_init(&f->config);
+	strcpy(f->config.peer.state_dir, f->dir);
+	f->member.config = &f->config;
+	f->member.opened = true;
+	f->member.sub = sub_new(
+		&(struct sub_options){ .config = &f->config, .filter = "" });
+	f->output_fd = -1;
 	f->node.self.incarnation = 100;
-	assert_ok(state_open(&f->peer.checkpoint, f->dir, &why));
+	assert_ok(state_open(&f->files, f->dir, &why));
 }
 
 static void close_room(struct fixture *f)
 {
-	state_close(f->peer.checkpoint);
+	state_close(f->files);
+	sub_free(f->member.sub);
 	room_remove(f->dir);
 }
 
@@ -51,16 +58,30 @@ static struct range range_of(unsigned run, uint64_t first, uint64_t last)
 	return r;
 }
 
+static bool is_idle(void *ctx)
+{
+	(void)ctx;
+	return false;
+}
+
 static void begin(struct fixture *f)
 {
-	assert_int_equal(printed_open(&f->peer, &f->node), ERR_OK);
+	struct resume_options o = { "printed", f->output_fd, 0, is_idle, NULL };
+	struct buf why = { 0 };
+
+	assert_ok(resume_open(&f->resume, &o, &f->member, &f->node, &why));
+}
+
+static void go_on(struct fixture *f)
+{
+	resume_tend(f->resume, &(struct pollfd){ .revents = POLLIN });
 }
 
 static void note(struct fixture *f, unsigned run, uint64_t first, uint64_t last)
 {
 	struct range r = range_of(run, first, last);
 
-	printed_note(&f->peer, &r);
+	resume_record(f->resume, &r);
 }
 
 /* Of that run exactly first .. last is known to have been printed. */
@@ -86,26 +107,25 @@ static void note_five(struct fixture *f)
 {
 	begin(f);
 	note(f, 1, 1, 5);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 }
 
 static void expect_five(struct fixture *f)
 {
 	begin(f);
 	expect(f, 1, 1, 5);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 }
 
 /* In the way of every new file, as a full disk is. */
 static void block_new_file(struct fixture *f)
 {
-	assert_int_equal(mkdir(state_path(f->peer.checkpoint, "printed.new"), 0700),
-			 0);
+	assert_int_equal(mkdir(state_path(f->files, "printed.new"), 0700), 0);
 }
 
 static void unblock_new_file(struct fixture *f)
 {
-	assert_int_equal(rmdir(state_path(f->peer.checkpoint, "printed.new")), 0);
+	assert_int_equal(rmdir(state_path(f->files, "printed.new")), 0);
 }
 
 /* Nothing more of that resource; what it was. */
@@ -131,12 +151,12 @@ FIXTURE_TEST(the_next_run_knows_what_was_printed)
 	/* Each "echo ... | peer --send" is a run. */
 	for (unsigned run = 3; run <= 60000; run++)
 		note(f, run, 1, 1);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 	begin(f);
 	assert_int_equal(f->node.taken_count, 60000);
 	expect(f, 1, 1, 9);
 	expect(f, 2, 1, 1);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 }
 
 static struct fixture *watched;
@@ -146,15 +166,13 @@ static off_t checkpoint_size(struct fixture *f)
 {
 	struct stat st;
 
-	return stat(state_path(f->peer.checkpoint, "printed"), &st) == 0
-		       ? st.st_size
-		       : 0;
+	return stat(state_path(f->files, "printed"), &st) == 0 ? st.st_size : 0;
 }
 
 /* Replaces the function of libc. */
 int fdatasync(int fd)
 {
-	if (watched != NULL && fd == watched->peer.out_fd)
+	if (watched != NULL && fd == watched->output_fd)
 		size_at_sync = checkpoint_size(watched);
 	return 0;
 }
@@ -163,13 +181,13 @@ FIXTURE_TEST(an_output_file_is_synced_before_the_checkpoint_is_replaced)
 {
 	FILE *out = tmpfile();
 
-	f->peer.out_fd = fileno(out);
+	f->output_fd = fileno(out);
 	begin(f);
 	note(f, 1, 1, 5);
-	printed_go_on(&f->peer, true);
+	go_on(f);
 	note(f, 1, 6, 9);
 	watched = f;
-	printed_end(&f->peer);
+	resume_close(f->resume);
 	watched = NULL;
 	fclose(out);
 	assert_true(size_at_sync > checkpoint_size(f));
@@ -199,7 +217,7 @@ FIXTURE_TEST(the_file_tells_until_when_all_was_printed)
 		add_line(&b, old ? "seedpeer-printed-1 50 "
 				 : "seedpeer-printed-1 50 60 ");
 		add_line(&b, old ? "10.0.0.1:1 7 1 5 " : line);
-		assert_ok(state_write(f->peer.checkpoint, "printed", b.data, b.len));
+		assert_ok(state_write(f->files, "printed", b.data, b.len));
 		buf_free(&b);
 		for (unsigned again = 0; again < 2; again++) {
 			int64_t ago_ms;
@@ -212,7 +230,7 @@ FIXTURE_TEST(the_file_tells_until_when_all_was_printed)
 				assert_int_equal(f->node.taken_ms, INT64_MAX);
 			else
 				assert_in_range(ago_ms, 3600000, 3660000);
-			printed_end(&f->peer);
+			resume_close(f->resume);
 		}
 	}
 }
@@ -220,16 +238,16 @@ FIXTURE_TEST(the_file_tells_until_when_all_was_printed)
 FIXTURE_TEST(own_runs_count_only_if_they_said_something)
 {
 	f->node.self.addr = range_of(1, 1, 1).run.addr;
-	f->peer.member.memory.last = (struct facts){ .port = 5, .incarnation = 98 };
+	f->member.memory.last = (struct facts){ .port = 5, .incarnation = 98 };
 	begin(f);
 	assert_int_equal(f->node.taken_count, 0);
-	printed_end(&f->peer);
-	f->peer.member.memory.last.incarnation = 99;
-	f->peer.member.memory.last.published = 1;
+	resume_close(f->resume);
+	f->member.memory.last.incarnation = 99;
+	f->member.memory.last.published = 1;
 	begin(f);
 	assert_int_equal(f->node.taken_count, 1);
 	assert_int_equal(f->node.taken[0].run.incarnation, 99);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 }
 
 /* That is tried again only when there is more: else it would be read, and
@@ -240,15 +258,15 @@ FIXTURE_TEST(also_when_the_file_cannot_be_written_anew)
 	block_new_file(f);
 	for (unsigned run = 0; run < 50000; run++)
 		note(f, run, 1, 1);
-	printed_go_on(&f->peer, true);
-	assert_int_equal(printed_wait(&f->peer), -1);
+	go_on(f);
+	assert_int_equal(resume_watch(f->resume, &(struct pollfd){ 0 }), -1);
 	note(f, 50000, 1, 5);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 	unblock_new_file(f);
 	begin(f);
 	expect(f, 0, 1, 1);
 	expect(f, 50000, 1, 5);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 }
 
 /* The runs that began since the first start are followed. */
@@ -257,7 +275,7 @@ static void expect_good_file(struct fixture *f)
 	f->node.self.incarnation = 200;
 	begin(f);
 	assert_int_equal(f->node.taken_since, 100);
-	assert_false(state_has(f->peer.checkpoint, "printed.bad"));
+	assert_false(state_has(f->files, "printed.bad"));
 }
 
 FIXTURE_TEST(the_first_file_may_come_late)
@@ -266,14 +284,14 @@ FIXTURE_TEST(the_first_file_may_come_late)
 	begin(f);
 	for (unsigned run = 1; run <= 2; run++) {
 		note(f, run, 1, 5);
-		printed_go_on(&f->peer, true);
+		go_on(f);
 	}
-	printed_end(&f->peer);
+	resume_close(f->resume);
 	unblock_new_file(f);
 	expect_good_file(f);
 	expect(f, 1, 1, 5);
 	expect(f, 2, 1, 5);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 }
 
 FIXTURE_TEST(a_full_disk_leaves_no_damaged_file)
@@ -285,12 +303,12 @@ FIXTURE_TEST(a_full_disk_leaves_no_damaged_file)
 	note_five(f);
 	begin(f);
 	note(f, 1, 1, 5);
-	printed_go_on(&f->peer, true);
+	go_on(f);
 	assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 	expect_good_file(f);
 	expect(f, 1, 1, 5);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 }
 
 FIXTURE_TEST(without_memory_or_descriptors_it_forgets_nothing_old)
@@ -303,13 +321,13 @@ FIXTURE_TEST(without_memory_or_descriptors_it_forgets_nothing_old)
 		begin(f);
 		note(f, 2, 1, 1);
 		scarce_after(n, false);
-		printed_end(&f->peer);
+		resume_close(f->resume);
 		failed = scarce_end();
 		expect_five(f);
 	}
 	begin(f);
 	before = forbid(RLIMIT_NOFILE);
-	printed_end(&f->peer);
+	resume_close(f->resume);
 	assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
 	expect_five(f);
 }

@@ -1,0 +1,58 @@
+#include "io/settings/profile.h"
+
+#include "io/settings/options.h"
+
+#include <stdlib.h>
+
+struct profile options_profile(const struct options *o)
+{
+	bool daemon = options_is_daemon(o);
+
+	return (struct profile){
+		.config = &o->config,
+		.config_path = o->config_path,
+		.sources = o->sources,
+		.options = o,
+		.daemon = daemon,
+		.publishes = o->send,
+		.subscribes = o->receive,
+		.needs_identity = options_publishes(o),
+		.needs_history = o->trace_id != NULL,
+		.may_attach = options_may_attach(o),
+		.may_move = !daemon && !o->listen_given,
+		/* A pipeline leaves no files unless it is told where. */
+		.has_log = daemon || o->log_dir_given,
+		/* A hook that publishes would call itself without end. */
+		.has_hooks = daemon || o->hooks_given,
+		/* One that only sends is gone before anybody asks. */
+		.has_http = daemon || o->receive,
+		.topics = o->topics,
+		.ordered = o->ordered,
+		.since_last = o->since_last,
+		.wait_ms = o->wait_ms,
+	};
+}
+
+enum err profile_read(struct profile *p, struct config **config,
+		      const char *path, const struct buf *settings,
+		      char *const *envp, struct buf *why)
+{
+	struct options *o = calloc(1, sizeof *o);
+	enum err e;
+
+	if (o == NULL)
+		return ERR_NOMEM;
+	e = options_read_settings(o, path, settings, envp, why);
+	*config = &o->config;
+	*p = (struct profile){ .config = &o->config,
+			       .config_path = o->config_path,
+			       .sources = o->sources,
+			       .options = o };
+	return e;
+}
+
+void profile_free(struct profile *p)
+{
+	free((void *)p->options);
+	*p = (struct profile){ 0 };
+}

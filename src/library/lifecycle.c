@@ -1,0 +1,402 @@
+/* Makes, starts and ends a handle, also at the exit of the process. */
+#include "library/lifecycle.h"
+
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "library/events.h"
+#include "library/failure.h"
+#include "library/log_function.h"
+#include "library/messages.h"
+#include "library/setup.h"
+#include "seed/embedded.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+
+/* Both count from the start of the last flush. Closing takes 0.2 s more. */
+#define LAST_FLUSH_MS 1600
+#define LEFT_MS 1750
+#define TASKS_MS 100 /* for stopped tasks to return */
+#define EXIT_WAIT_MS 1900
+#define CHECKPOINT_MS 100 /* between writes of what needs no commit */
+
+/* --- the handles that are open --- */
+
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* exit.mu */
+static seedpeer *handles;
+
+static void forget_in_child(void)
+{
+	mutex_init(&mu);
+	handles = NULL;
+}
+
+__attribute__((constructor)) static void watch_forks(void)
+{
+	(void)pthread_atfork(NULL, NULL, forget_in_child);
+}
+
+static void open_handles_add(seedpeer *p)
+{
+	mutex_lock(&mu);
+	p->next_open = handles;
+	handles = p;
+	mutex_unlock(&mu);
+}
+
+static void open_handles_remove(seedpeer *p)
+{
+	seedpeer **at = &handles;
+
+	mutex_lock(&mu);
+	while (*at != NULL && *at != p)
+		at = &(*at)->next_open;
+	if (*at != NULL)
+		*at = p->next_open;
+	mutex_unlock(&mu);
+}
+
+/* --- starting --- */
+
+unsigned seedpeer_version(void)
+{
+	char *at;
+	unsigned long major = strtoul(SEEDPEER_VERSION, &at, 10);
+	unsigned long minor = strtoul(at + 1, &at, 10);
+	unsigned long patch = strtoul(at + 1, NULL, 10);
+
+	return (unsigned)(major * 10000 + minor * 100 + patch);
+}
+
+seedpeer *seedpeer_new(void)
+{
+	seedpeer *p = calloc(1, sizeof *p);
+
+	if (p == NULL) {
+		(void)failure_of(ERR_NOMEM);
+		return NULL;
+	}
+	setup_init(&p->setup);
+	p->references = 1;
+	return p;
+}
+
+static int configure(seedpeer *p)
+{
+	struct log_options log = { .path = "",
+				   .take = log_function_call,
+				   .ctx = p };
+	struct buf warnings = { 0 };
+	int rc = setup_read(p, &warnings);
+
+	if (rc == 0 && p->setup.log_take != NULL) {
+		log.config = &p->profile.config->log;
+		rc = failure_of(log_open(&p->parts.log, &log));
+	}
+	if (rc == 0 && warnings.len > 0)
+		log_warn(p->parts.log, "config", "%s", buf_said(&warnings));
+	buf_free(&warnings);
+	return rc;
+}
+
+static void notify(void *ctx, enum notice what, const char *text)
+{
+	seedpeer *p = ctx;
+
+	log_warn(p->parts.log, what == NOTICE_START ? "start" : "daemon", "%s",
+		 text);
+	if ((what == NOTICE_SILENT || what == NOTICE_CUT_OFF) &&
+	    p->profile.subscribes)
+		events_cut_off(p->parts.events, text);
+}
+
+static void on_published(void *ctx, const struct range *range)
+{
+	resume_record(((seedpeer *)ctx)->parts.run.resume, range);
+}
+
+/* Neighbors may still have the messages that a member's own store evicted, so
+ * such a gap stays out of the checkpoint. */
+static void on_taken(void *ctx, const struct sub_event *e)
+{
+	struct runtime *run = &((seedpeer *)ctx)->parts.run;
+	struct range range = e->range;
+	bool final = e->kind == SUB_GAP &&
+		     !(e->evicted && endpoint_is_member(run->endpoint));
+
+	if (e->kind == SUB_MESSAGES)
+		range.last = range.first;
+	if (e->kind == SUB_SKIPPED)
+		resume_record(run->resume, &range);
+	else
+		resume_note(run->resume,
+			    e->kind == SUB_MESSAGES || final ? &range : NULL);
+}
+
+static bool is_idle(void *ctx)
+{
+	return events_are_taken(((seedpeer *)ctx)->parts.events);
+}
+
+static bool is_ending(void *ctx)
+{
+	return ((seedpeer *)ctx)->stopped;
+}
+
+static uint64_t dropped(void *ctx)
+{
+	return sub_evicted(events_sub(((seedpeer *)ctx)->parts.events));
+}
+
+/* The log function's context may be gone by now. */
+static void *flush_for_exit(void *handle)
+{
+	seedpeer *p = handle;
+
+	if (life_last_flush(p) < 0)
+		failure_print("flush at exit", seedpeer_error());
+	p->exit_pending = false;
+	life_release(p);
+	return NULL;
+}
+
+/* Has another thread flush, report on stderr, and clear exit_pending. Safe in a
+ * signal handler. */
+static void begin_exit(seedpeer *p)
+{
+	life_retain(p);
+	p->exit_pending = true;
+	(void)!eventfd_write(p->parts.exit_fd, 1);
+}
+
+static void *supervise(void *handle)
+{
+	struct parts *parts = &((seedpeer *)handle)->parts;
+	struct pollfd fds[2 + RUNTIME_FDS] = { { parts->end_fd, POLLIN, 0 },
+					       { parts->exit_fd, POLLIN, 0 } };
+	pthread_t flusher;
+
+	for (;;) {
+		int wait_ms = runtime_watch(&parts->run, fds + 2);
+
+		if (parts->run.resume != NULL) /* to see the program catch up */
+			wait_ms = clock_sooner(wait_ms, CHECKPOINT_MS);
+		if (poll(fds, 2 + RUNTIME_FDS, wait_ms) > 0 &&
+		    fds[0].revents != 0)
+			return NULL;
+		if (fds[1].revents != 0) {
+			fds[1] = (struct pollfd){ .fd = -1 };
+			if (thread_start(&flusher, flush_for_exit, handle,
+					 "exit") == ERR_OK)
+				pthread_detach(flusher);
+		}
+		runtime_tend(&parts->run, fds + 2);
+	}
+}
+
+/* The seed starts first, so that it answers the member's first question. */
+static enum err start_runtime(seedpeer *p, struct buf *why)
+{
+	struct parts *parts = &p->parts;
+	struct runtime_options o = {
+		.profile = &p->profile,
+		.sub = events_sub(parts->events),
+		.log = parts->log,
+		.observer = { .ctx = p,
+			      .published = on_published,
+			      .is_ending = is_ending,
+			      .dropped = dropped },
+		.resume = { "received", -1, CHECKPOINT_MS, is_idle, p },
+		.cancel = &p->stopped,
+		.ctx = p,
+		.notify = notify,
+	};
+	enum err e = ERR_OK;
+
+	if (p->profile.since_last)
+		events_observe(parts->events, on_taken, p);
+	if (p->setup.seed != NULL)
+		e = embedded_seed_start(&parts->seed, p->profile.config,
+					p->setup.seed, parts->log, why);
+	if (e == ERR_OK)
+		e = runtime_open(&parts->run, &o, why);
+	return e == ERR_OK ? runtime_start(&parts->run, parts->end_fd, why) : e;
+}
+
+static int start_parts(seedpeer *p)
+{
+	struct parts *parts = &p->parts;
+	struct buf why = { 0 };
+	enum err e = ERR_SYSTEM;
+
+	parts->events = events_new(&p->profile);
+	if (parts->events == NULL)
+		return failure_of(e);
+	parts->end_fd = eventfd(0, EFD_CLOEXEC);
+	parts->exit_fd = eventfd(0, EFD_CLOEXEC);
+	if (parts->end_fd >= 0 && parts->exit_fd >= 0)
+		e = start_runtime(p, &why);
+	if (e == ERR_OK)
+		e = thread_start(&parts->supervisor, supervise, p,
+				 "supervisor");
+	parts->has_supervisor = e == ERR_OK;
+	return failure_of_start(e, &why);
+}
+
+static void stop_parts(const struct parts *parts)
+{
+	if (parts->run.endpoint != NULL)
+		endpoint_stop(parts->run.endpoint);
+	if (parts->events != NULL)
+		events_stop(parts->events);
+}
+
+static void end_parts(seedpeer *p, int64_t limit_ms)
+{
+	struct parts *parts = &p->parts;
+	int64_t deadline_ms;
+
+	stop_parts(parts);
+	if (parts->has_supervisor) {
+		(void)!eventfd_write(parts->end_fd, 1);
+		thread_join(parts->supervisor);
+	}
+	deadline_ms = clock_ms() + RUNTIME_LEAVE_MS;
+	runtime_stop(&parts->run,
+		     deadline_ms < limit_ms ? deadline_ms : limit_ms);
+	runtime_free(&parts->run);
+	embedded_seed_end(parts->seed);
+	if (parts->events != NULL) {
+		files_close(parts->exit_fd);
+		files_close(parts->end_fd);
+	}
+	events_free(parts->events);
+	log_close(parts->log);
+	profile_free(&p->profile);
+	*parts = (struct parts){ 0 };
+}
+
+int seedpeer_start(seedpeer *p)
+{
+	int rc = handle_check_new(p);
+
+	if (rc < 0)
+		return rc;
+	rc = handle_prepare();
+	if (rc == 0)
+		rc = configure(p);
+	if (rc == 0)
+		rc = start_parts(p);
+	if (rc < 0) {
+		end_parts(p, INT64_MAX);
+		return rc;
+	}
+	handle_mark_started(p);
+	open_handles_add(p);
+	if (atomic_load(&p->stopped)) /* before there were parts to stop */
+		stop_parts(&p->parts);
+	return 0;
+}
+
+/* --- ending --- */
+
+void seedpeer_stop(seedpeer *p)
+{
+	int saved = errno;
+
+	/* A child shares the descriptors, and would wake its parent. */
+	if (p == NULL || handle_is_inherited(p))
+		return;
+	atomic_store(&p->stopped, true);
+	if (atomic_load(&p->started))
+		stop_parts(&p->parts);
+	errno = saved;
+}
+
+int life_last_flush(seedpeer *p)
+{
+	int64_t unset = 0;
+
+	atomic_compare_exchange_strong(&p->ending_ms, &unset, clock_ms());
+	if (!atomic_load(&p->has_sent))
+		return 0;
+	return messages_last_flush(p, p->ending_ms + LAST_FLUSH_MS);
+}
+
+void life_retain(seedpeer *p)
+{
+	p->references++;
+}
+
+void life_release(seedpeer *p)
+{
+	if (--p->references > 0)
+		return;
+	open_handles_remove(p); /* an abandoned start may have added it */
+	atomic_store(&p->started, false);
+	end_parts(p, p->ending_ms + LEFT_MS);
+	log_function_remove(p);
+	setup_free(&p->setup);
+	free(p);
+}
+
+/* A task that hangs, as in a name look-up, frees the handle later. */
+static void wait_for_tasks(seedpeer *p)
+{
+	int64_t deadline_ms = clock_ms() + TASKS_MS;
+
+	while (p->references > 1 && clock_ms() < deadline_ms)
+		poll(NULL, 0, 1);
+	if (p->references == 1)
+		return;
+	while (log_function_mute(p))
+		poll(NULL, 0, 1);
+}
+
+/* Uses stderr only if the program has no other way to learn of the loss. */
+static void flush_for_free(seedpeer *p)
+{
+	bool warned = p->warned;
+
+	if (life_last_flush(p) == 0)
+		return;
+	if (p->parts.log != NULL && p->setup.log_level >= LOG_WARN)
+		log_warn(p->parts.log, "stop", "%s", seedpeer_error());
+	else if (!warned)
+		failure_print("last flush", seedpeer_error());
+}
+
+void seedpeer_free(seedpeer *p)
+{
+	/* In a child the locks may be held by threads that it does not have. */
+	if (p == NULL || handle_is_inherited(p))
+		return;
+	seedpeer_stop(p);
+	flush_for_free(p);
+	open_handles_remove(p);
+	wait_for_tasks(p);
+	life_release(p);
+}
+
+/* Flushes the open handles, after the program's atexit functions. A signal
+ * handler may call exit while this thread holds a lock of a handle or of
+ * malloc, so this thread only waits. */
+__attribute__((destructor)) static void flush_at_exit(void)
+{
+	int64_t deadline_ms;
+
+	mutex_lock(&mu);
+	deadline_ms = clock_ms() + EXIT_WAIT_MS;
+	for (seedpeer *p = handles; p != NULL; p = p->next_open)
+		if (p->has_sent)
+			begin_exit(p);
+	for (seedpeer *p = handles; p != NULL; p = p->next_open) {
+		while (p->exit_pending && clock_ms() < deadline_ms)
+			poll(NULL, 0, 1);
+		if (p->exit_pending)
+			failure_print("flush at exit",
+				      "timed out; messages may be lost");
+	}
+	mutex_unlock(&mu);
+}
