@@ -289,8 +289,8 @@ static int put_context(struct db *d)
 		const struct downtime *p = &d->downtimes.v[i];
 
 		buf_fmt(&text, "%s%lld %lld %lld", i > 0 ? " " : "",
-			(long long)(p->from_ms + d->offset_ms),
-			(long long)(p->to_ms + d->offset_ms),
+			(long long)p->from_ms + d->offset_ms,
+			(long long)p->to_ms + d->offset_ms,
 			(long long)p->refuted_ms);
 	}
 	call_number(&c, (int64_t)d->id);
