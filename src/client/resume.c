@@ -14,7 +14,6 @@
 #define SHARED_NAME "printed.shared"
 #define LOCK_NAME "printed.lock"
 #define LIST_MAX (UINT64_C(4) << 20) /* bytes */
-#define RETRY_MS 2000
 
 /* The buffers hold struct range. */
 struct resume {
@@ -151,7 +150,7 @@ void resume_tend(struct resume *r, const struct pollfd *fd)
 	(void)collect(r, &r->recorded);
 	r->due = !checkpoint_flush(&r->file);
 	mutex_unlock(&r->file_mu);
-	r->next_ms = clock_ms() + (r->due ? RETRY_MS : r->o.pause_ms);
+	r->next_ms = clock_ms() + (r->due ? r->o.retry_ms : r->o.pause_ms);
 }
 
 /* --- life --- */

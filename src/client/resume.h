@@ -18,6 +18,7 @@ struct resume_options {
 	const char *verb; /* for warnings, such as "printed" */
 	int output_fd;    /* synced before the file is compacted; or -1 */
 	int64_t pause_ms; /* between writes */
+	int64_t retry_ms; /* after a failed one */
 	/* Whether the consumer has taken all that its subscription held. */
 	bool (*is_idle)(void *ctx);
 	void *ctx;

@@ -35,6 +35,7 @@ static enum err open_checkpoint(struct runtime *r, struct buf *why)
 
 	if (!r->o.profile->since_last || r->resume != NULL)
 		return ERR_OK;
+	(void)conclude(r, ERR_OK, why); /* earlier warnings come first */
 	e = resume_open(&r->resume, &r->o.resume, &r->member, &r->start, why);
 	return e == ERR_OK ? sub_resume(r->o.sub, &r->start) : e;
 }
@@ -208,10 +209,16 @@ void runtime_stop(struct runtime *r, int64_t deadline_ms)
 	stop_member(r, deadline_ms);
 }
 
-void runtime_free(struct runtime *r)
+void runtime_end_checkpoint(struct runtime *r)
 {
 	resume_close(r->resume);
-	endpoint_free(r->endpoint);
+	r->resume = NULL;
+}
+
+void runtime_free(struct runtime *r)
+{
+	endpoint_free(r->endpoint); /* it may publish, and record that */
+	runtime_end_checkpoint(r);
 	member_free(&r->member);
 	upkeep_end(&r->upkeep);
 }

@@ -70,6 +70,8 @@ void runtime_tend(struct runtime *r, const struct pollfd fds[RUNTIME_FDS]);
 /* Ends the connection or the member, whose good-byes get until the deadline. */
 void runtime_stop(struct runtime *r, int64_t deadline_ms);
 /* Writes the rest of the checkpoint, once the consumer has ended. */
+void runtime_end_checkpoint(struct runtime *r);
+/* Does that too, if it is still due. */
 void runtime_free(struct runtime *r);
 
 #endif

@@ -34,6 +34,7 @@
 #define FLUSH_MS 400  /* then stdout has this long to take the rest */
 #define POLL_MS 5     /* how often the stop looks whether all is said */
 #define RECORD_MS 2   /* of --since-last: what a kill -9 has printed again */
+#define RETRY_MS 2000 /* after a failed write of that record */
 
 void peer_log_status(struct peer *p)
 {
@@ -257,7 +258,8 @@ static enum err open_runtime(struct peer *p, struct buf *why)
 		.sub = p->sub,
 		.observer = { p, on_news, on_published, on_withdrawn, is_ending,
 			      dropped, tell_figures },
-		.resume = { "printed", p->out_fd, RECORD_MS, is_idle, p },
+		.resume = { "printed", p->out_fd, RECORD_MS, RETRY_MS, is_idle,
+			    p },
 		.ctx = p,
 		.opened = on_opened,
 		.started = on_started,
@@ -416,6 +418,7 @@ int peer_join(struct peer *p)
 	local_end(p->local, begun_ms + TAKE_MS);
 	runtime_stop(&p->run, begun_ms + LEAVE_MS);
 	stop_output(p);
+	runtime_end_checkpoint(&p->run);
 	hooks_join(p->hooks);
 	p->hooks = NULL;
 	status = atomic_load(&p->status);

@@ -66,7 +66,9 @@ static bool is_idle(void *ctx)
 
 static void begin(struct fixture *f)
 {
-	struct resume_options o = { "printed", f->output_fd, 0, is_idle, NULL };
+	struct resume_options o = {
+		"printed", f->output_fd, 0, 0, is_idle, NULL
+	};
 	struct buf why = { 0 };
 
 	assert_ok(resume_open(&f->resume, &o, &f->member, &f->node, &why));

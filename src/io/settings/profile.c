@@ -47,7 +47,8 @@ enum err profile_read(struct profile *p, struct config **config,
 	*p = (struct profile){ .config = &o->config,
 			       .config_path = o->config_path,
 			       .sources = o->sources,
-			       .options = o };
+			       .options = o,
+			       .has_hooks = o->hooks_given };
 	return e;
 }
 
