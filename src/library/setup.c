@@ -68,15 +68,16 @@ static int add_setting(seedpeer *p, const char *key, const char *text)
 	struct setup *s = &p->setup;
 	struct config *trial = malloc(sizeof *trial);
 	const char *why = "";
-	enum err e;
+	int rc = 0;
 
 	if (trial == NULL)
 		return failure_of(ERR_NOMEM);
 	config_init(trial);
-	e = config_set_text(trial, text, &why);
-	free(trial);
-	if (e != ERR_OK)
-		return failure(EINVAL, "%s: %s", key, why);
+	if (config_set_text(trial, text, &why) != ERR_OK)
+		rc = failure(EINVAL, "%s: %s", key, why);
+	free(trial); /* `why` may point into it */
+	if (rc < 0)
+		return rc;
 	buf_add(&s->settings, text, strlen(text) + 1);
 	if (s->settings.failed) {
 		s->settings.failed = false;
