@@ -77,6 +77,8 @@ journal() {
 	stage 'build with gcc' build gcc gcc '' all
 	SEEDPEER_FULL=1 stage 'the journal' \
 		processes gcc tests/system/soak_journal.py -rfEs
+	SEEDPEER_FULL=1 stage 'disk faults' \
+		processes gcc tests/system/test_disk_faults.py -n $WORKERS
 }
 
 queries() {

@@ -1,6 +1,7 @@
 """No fault of the disk loses an acknowledged message, and the daemon reports each truthfully."""
 
 import contextlib
+import itertools
 import os
 import random
 import shutil
@@ -55,9 +56,20 @@ def provoke(host, call, running, wait):
     return try_to_send(host, bulk(220) if needs_checkpoint else ["meanwhile"], wait)
 
 
-@pytest.mark.parametrize("running", [False, True], ids=["at the start", "while running"])
-@pytest.mark.parametrize("lasting", [False, True], ids=["once", "for a while"])
-@pytest.mark.parametrize("call", ["read", "write", "sync", "truncate", "rename"])
+def faults():
+    """Every combination. The quick tests have each call, duration and moment at least once."""
+    quick = {("read", False, False), ("write", True, True), ("sync", False, False),
+             ("sync", False, True), ("truncate", False, True), ("rename", False, False)}
+    calls = ["read", "write", "sync", "truncate", "rename"]
+    for cell in itertools.product(calls, [False, True], [False, True]):
+        call, lasting, running = cell
+        name = [call, "for a while" if lasting else "once",
+                "while running" if running else "at the start"]
+        yield pytest.param(*cell, id="-".join(name),
+                           marks=() if cell in quick else pytest.mark.slow)
+
+
+@pytest.mark.parametrize("call, lasting, running", faults())
 def test_a_failing_call(net, call, lasting, running):
     host, _ = cut_off(net, faulty_disk=True)
     acknowledged = numbered("before", 20)
