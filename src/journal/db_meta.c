@@ -1,5 +1,5 @@
-/* What the file says about itself: its network, its clock, and the runs that
- * wrote it. */
+/* Reads and writes the journal's metadata: its network, its clock, and the runs
+ * that wrote it. */
 #include "journal/db_impl.h"
 
 #include "base/crypto.h"

@@ -1,4 +1,4 @@
-/* What a peer serves by HTTP: status, metrics, health, map and API. */
+/* Serves a peer's HTTP pages: status, metrics, health, map and API. */
 #ifndef PEER_STATUS_H
 #define PEER_STATUS_H
 

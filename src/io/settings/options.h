@@ -85,7 +85,7 @@ bool options_publishes(const struct options *o);
 bool options_is_daemon(const struct options *o);
 /* A pipeline that uses the local daemon, if there is one. */
 bool options_may_attach(const struct options *o);
-/* What the lower modules need to know. It points into *o. */
+/* Derives the profile for the lower modules. It points into *o. */
 struct profile options_profile(const struct options *o);
 
 /* --check found nothing wrong: says so. Returns the exit status. */

@@ -1,6 +1,6 @@
-/* What kind of program runs a member or a client. The modules below bin/peer
- * and the library read this instead of the command line. It is filled in once.
- */
+/* Describes the program that runs a member or a client. The modules below
+ * bin/peer and the library read this instead of the command line. It is filled
+ * in once. */
 #ifndef IO_SETTINGS_PROFILE_H
 #define IO_SETTINGS_PROFILE_H
 
