@@ -127,9 +127,14 @@ class Site:
     def interrupt_daemon(self, seconds, end):
         """Returns the seconds from the daemon's return until the host has settled."""
         gives_up = seconds > DEFAULT_WAIT
+        # A line whose commit is interrupted stays unconfirmed unless the daemon returns in time.
+        must_be_idle = gives_up and end == "kill"
+        if must_be_idle:
+            wait_until(lambda: not self.fault(len(self.sent)), 15, "all messages so far")
         reader = self.host.pipeline("--receive", has_key=False, expect=69 if gives_up else 0)
         self.host.wait_clients(len(self.clients) + 1)
-        self.publish()
+        if not must_be_idle:
+            self.publish()
         getattr(self.daemon, end)()
         self.publish_for(seconds)
         if gives_up:
