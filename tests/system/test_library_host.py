@@ -1,6 +1,7 @@
 """The library inside a demanding program; its member list and its checkpoint."""
 
 import json
+import signal
 import subprocess
 import sys
 import textwrap
@@ -127,10 +128,10 @@ def test_a_reader_resumes_behind_its_last_commit(net, seed, clients):
 @pytest.mark.parametrize("clients", [{}, {"control.clients": "no"}], ids=["client", "member"])
 def test_stop_ends_the_wait_for_the_member_list(net, seed, clients):
     daemon = start_daemon(net)
+    seed.send_signal(signal.SIGSTOP)  # waits until all its threads have stopped
     python(net, f"""
         import pytest, seedpeer, signal, threading
         p = Peer({clients})
-        os.kill({seed.pid}, signal.SIGSTOP)
         os.kill({daemon.pid}, signal.SIGSTOP)
         threading.Timer(0.1, p.stop).start()
         pytest.raises(seedpeer.Stopped, p.members)

@@ -589,6 +589,8 @@ def test_a_line_at_the_prompt_can_be_edited_and_has_no_limit(net, terminal, monk
     net.wait_connected([t.process, receiver])
 
     def heard(keys, text):
+        # Between two lines the terminal itself would handle the erase key.
+        wait_until(lambda: t.read() and not termios.tcgetattr(t.master)[3] & termios.ICANON, 10)
         before = len(receiver.lines())
         t.type(keys)
         wait_until(lambda: t.read() and receiver.lines()[before:] == [text.encode()], 10, text[:20])
