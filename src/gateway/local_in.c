@@ -67,6 +67,7 @@ static void on_follow(struct host *h, struct guest *g,
 	keys_ids(h->me->to_peers.keys, ids);
 	g->accepted =
 		!h->is_daemon || (is_our_network(c, m) && can_serve(c, m));
+	h->me->counters.clients += g->accepted; /* before the client knows */
 	g->ended = !g->accepted;
 	g->reads = g->accepted && m->receive;
 	subscribe(g, m);
@@ -82,7 +83,6 @@ static void on_follow(struct host *h, struct guest *g,
 	};
 	framed_say(&g->conn, &reply);
 	guest_feed(h, g); /* before another client publishes */
-	h->me->counters.clients += g->accepted;
 }
 
 /* --- questions; the client repeats those that get no answer --- */
