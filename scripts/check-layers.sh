@@ -47,6 +47,7 @@ config/read.c            !ini.h
 base/crypto.c            !sodium.h
 io/admin/mhd.h           !microhttpd.h
 journal/sqlite.h         !sqlite3.h
+journal/blocks.c         !xxhash.h
 peer/stdio/editor.c      !histedit.h
 '
 IMPURE=' unistd.h fcntl.h time.h poll.h signal.h pthread.h threads.h netdb.h dirent.h

@@ -30,6 +30,7 @@ libsodium     libsodium-dev               libsodium-devel          libsodium-dev
 libmicrohttpd libmicrohttpd-dev           libmicrohttpd-devel      libmicrohttpd-dev       libmicrohttpd
 sqlite3       libsqlite3-dev              sqlite-devel             sqlite-dev              sqlite
 uthash        uthash-dev                  uthash-devel             uthash-dev              uthash
+libxxhash     libxxhash-dev               xxhash-devel             xxhash-dev              xxhash
 '
 # It builds without, and nothing is installed for these alone.
 EXTRA_TABLE='

@@ -2,20 +2,32 @@
 
 #include "core/node_parts.h"
 
-#define URGENT_BYTES (UINT64_C(1) << 20)
+#define DROP_BYTES (UINT64_C(32) << 10)
 /* Positions for the messages that arrive while own ones are committed. */
 #define COMMIT_ROOM (INT64_C(1) << 20)
+
+/* Deleting rows one by one would rewrite pages for each message. Until then the
+ * record of their run says that they are evicted. */
+static bool are_drops_due(const struct store *s)
+{
+	const struct unsaved *u = &s->unsaved;
+
+	return u->dropped_rows.len > 0 &&
+	       (u->dropped_bytes >= DROP_BYTES ||
+		u->dropped_bytes >= s->bytes / 64 || u->dropped_runs.len > 0);
+}
 
 enum urgency node_urgency(const struct node *n)
 {
 	const struct store *s = &n->g.store;
 	const struct unsaved *u = &s->unsaved;
 
-	if (u->dropped_bytes >= URGENT_BYTES ||
+	if (u->dropped_bytes >= UNSAVED_URGENT ||
 	    (u->next != NULL &&
-	     (u->urgent || s->arrived_bytes - u->next->offset >= URGENT_BYTES)))
+	     (u->urgent ||
+	      s->arrived_bytes - u->next->offset >= UNSAVED_URGENT)))
 		return SAVE_NOW;
-	if (u->next != NULL || u->dropped_rows.len > 0)
+	if (u->next != NULL || are_drops_due(s))
 		return SAVE_SOON;
 	return u->runs != NULL || u->dropped_runs.len > 0 ? SAVE_LAZILY
 							  : SAVE_NOTHING;
@@ -80,7 +92,8 @@ static bool list_gone(const struct origin *r, struct saved_run *out)
 	return true;
 }
 
-/* A row is rewritten once a third of it is evicted, which bounds disk use. */
+/* A row is rewritten once a third of it is evicted, which bounds disk use. A
+ * row that is a small part of its run wastes little, and is left as it is. */
 static bool take_run(struct origin *r, struct store_changes *out)
 {
 	struct stored *oldest = r->held_oldest;
@@ -101,7 +114,8 @@ static bool take_run(struct origin *r, struct store_changes *out)
 	buf_add(&out->runs, &saved, sizeof saved);
 	r->saved = true;
 	if (oldest != NULL &&
-	    slice_bytes(&oldest->v) < oldest->saved_bytes / 3 * 2)
+	    slice_bytes(&oldest->v) < oldest->saved_bytes / 3 * 2 &&
+	    oldest->saved_bytes > r->held_bytes / 4)
 		(void)take_entry(oldest, out);
 	return true;
 }
@@ -131,6 +145,7 @@ void node_take_changes(struct node *n, struct store_changes *out)
 {
 	struct store *s = &n->g.store;
 	struct unsaved *u = &s->unsaved;
+	bool drops = are_drops_due(s);
 
 	out->unnamed_ms = s->unnamed_ms;
 	out->lost = u->lost;
@@ -141,9 +156,11 @@ void node_take_changes(struct node *n, struct store_changes *out)
 			return;
 		unsaved_unlist(u, u->runs);
 	}
-	out->dropped_rows = u->dropped_rows;
-	u->dropped_rows = (struct buf){ 0 };
-	u->dropped_bytes = 0;
+	if (drops) {
+		out->dropped_rows = u->dropped_rows;
+		u->dropped_rows = (struct buf){ 0 };
+		u->dropped_bytes = 0;
+	}
 	take_entries(n, out);
 }
 
@@ -189,7 +206,7 @@ void node_assign_row(struct node *n, const struct saved_batch *b,
 	struct unsaved *u = &n->g.store.unsaved;
 
 	if (e == NULL || e->row != b->row)
-		unsaved_drop_row(u, b->row, URGENT_BYTES);
+		unsaved_drop_row(u, b->row, UNSAVED_URGENT);
 	else if (committed)
 		store_set_row(&n->g.store, r, b->v.last, b->row,
 			      slice_bytes(&e->v));

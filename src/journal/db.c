@@ -1,7 +1,7 @@
 #include "journal/db.h"
 
 #include "base/crypto.h"
-#include "io/os/clock.h"
+#include "io/os/files.h"
 #include "journal/db_impl.h"
 #include "journal/raw.h"
 
@@ -12,13 +12,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SCHEMA_VERSION 1
-#define LOG_PAGES 768 /* then the log is checkpointed */
-#define VACUUM_RETRY_MS 600000
+#define SCHEMA_VERSION 2 /* a journal without blocks has version 1 */
+#define PAGE_BYTES 4096
 
-/* Without the exclusive lock an outside reader would make the log grow. */
-static const char settings[] = "PRAGMA page_size = 16384;"
-			       "PRAGMA journal_mode = WAL;"
+/* Each commit writes whole pages, so they are small. */
+static const char layout[] = "PRAGMA page_size = 4096;"
+			     "PRAGMA auto_vacuum = INCREMENTAL";
+
+static const char settings[] = "PRAGMA journal_mode = WAL;"
 			       "PRAGMA synchronous = NORMAL;"
 			       "PRAGMA journal_size_limit = 20000000;"
 			       "PRAGMA secure_delete = OFF;"
@@ -44,7 +45,8 @@ static const char optional_schema[] =
 	"CREATE TABLE IF NOT EXISTS starts (incarnation INTEGER UNIQUE,"
 	" base INTEGER, lost INTEGER);"
 	"CREATE TABLE IF NOT EXISTS context (id INTEGER PRIMARY KEY, keys TEXT,"
-	" boot INTEGER, downtimes TEXT, network TEXT, seeds TEXT)";
+	" boot INTEGER, downtimes TEXT, network TEXT, seeds TEXT);"
+	"CREATE TABLE IF NOT EXISTS blocks (synced INTEGER)";
 
 static const char *const statements[STATEMENTS] = {
 	[GET_META] = ("SELECT *, (SELECT time FROM batches ORDER BY id DESC "
@@ -53,18 +55,27 @@ static const char *const statements[STATEMENTS] = {
 	[GET_RUNS] = "SELECT * FROM runs ORDER BY time",
 	[GET_BATCHES] = "SELECT * FROM batches WHERE id > ? ORDER BY id",
 	[GET_STARTS] = "SELECT * FROM starts ORDER BY rowid DESC",
+	[GET_REFS] = ("SELECT id, checksum, frames FROM batches "
+		      "WHERE checksum < 0"),
+	[GET_REF] = ("SELECT checksum, CASE WHEN checksum < 0 THEN frames END "
+		     "FROM batches WHERE id = ?"),
+	[COUNT_PAGES] = "PRAGMA page_count",
+	[COUNT_FREE_PAGES] = "PRAGMA freelist_count",
 	[PUT_START] = "REPLACE INTO starts VALUES (?,?,?)",
+	[PUT_LOST] = "UPDATE starts SET lost = ?3 WHERE incarnation = ?1",
 	[PUT_META] = "REPLACE INTO meta VALUES (?,?,?,?,?,?,?)",
 	[PUT_CONTEXT] = "REPLACE INTO context VALUES (?,?,?,?,?,?)",
 	[PUT_RUN] = "REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?)",
 	[PUT_BATCH] = "REPLACE INTO batches VALUES (?,?,?,?,?,?,?,?)",
+	[PUT_REF] = "UPDATE batches SET checksum = ?, frames = ? WHERE id = ?",
+	[PUT_SYNCED] = "REPLACE INTO blocks (rowid, synced) VALUES (1, ?)",
 	[DROP_RUN] = "DELETE FROM runs WHERE origin = ? AND incarnation = ?",
 	[DROP_BATCH] = "DELETE FROM batches WHERE id = ?",
 };
 
 /* --- opening --- */
 
-static bool is_successor(const struct db *d)
+bool db_is_successor(const struct db *d)
 {
 	return strcmp(d->in_use, d->path) != 0;
 }
@@ -86,6 +97,7 @@ static void checkpoint_on_close(struct db *d, bool wanted)
 			    !wanted, (int *)NULL);
 }
 
+/* Without the exclusive lock an outside reader would make the log grow. */
 static int connect_to(struct db *d, const char *path)
 {
 	int rc = sql.open_v2(path, &d->handle,
@@ -99,29 +111,36 @@ static int connect_to(struct db *d, const char *path)
 }
 
 /* SQLite would create the file for all to read; its log inherits the mode. */
-static enum err connect_file(struct db *d, int64_t *version)
+static int create_file(const char *path)
 {
-	int rc, fd = open(d->in_use, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+	return open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+}
+
+static enum err connect_file(struct db *d)
+{
+	int rc, fd = create_file(d->in_use);
 
 	if (fd < 0)
-		return db_fail(d, ERR_SYSTEM, strerror(errno));
+		return db_fail_with_errno(d);
 	close(fd);
 	rc = connect_to(d, d->in_use);
 	if (rc == SQLITE_OK)
-		rc = db_query(d, "PRAGMA user_version", version);
-	if (rc != SQLITE_OK || *version <= SCHEMA_VERSION)
+		rc = db_query(d, "PRAGMA user_version", &d->version);
+	if (rc == SQLITE_OK)
+		rc = db_query(d, "PRAGMA page_size", &d->page_bytes);
+	if (rc != SQLITE_OK || d->version <= SCHEMA_VERSION)
 		return db_result(d, rc);
 	snprintf(d->error, sizeof d->error,
 		 "its schema version %lld is newer than this release can read "
 		 "(%d)",
-		 (long long)*version, SCHEMA_VERSION);
+		 (long long)d->version, SCHEMA_VERSION);
 	return ERR_VERSION;
 }
 
 /* SQLite would silently drop all transactions behind a bad frame. */
 static enum err check_log(struct db *d)
 {
-	enum err e = raw_check_log(d->in_use, DB_PAGE_BYTES);
+	enum err e = raw_check_log(d->in_use, (size_t)d->page_bytes);
 
 	d->only_log_damaged = e == ERR_SYNTAX;
 	if (e == ERR_SYNTAX)
@@ -133,9 +152,17 @@ static enum err check_log(struct db *d)
 
 static int prepare(struct db *d, bool is_new)
 {
-	int rc = db_exec(d, settings);
+	int64_t auto_vacuum = 0;
+	int rc = is_new ? db_exec(d, layout) : SQLITE_OK;
 
+	if (rc == SQLITE_OK)
+		rc = db_exec(d, settings);
 	(void)sql.wal_hook(d->handle, on_commit, d);
+	if (rc == SQLITE_OK)
+		rc = db_query(d, "PRAGMA auto_vacuum", &auto_vacuum);
+	d->can_shrink = auto_vacuum != 0;
+	if (rc == SQLITE_OK && is_new)
+		rc = db_query(d, "PRAGMA page_size", &d->page_bytes);
 	if (rc == SQLITE_OK && is_new)
 		rc = db_exec(d, schema);
 	if (rc == SQLITE_OK)
@@ -146,49 +173,51 @@ static int prepare(struct db *d, bool is_new)
 	return rc;
 }
 
+static enum err open_files(struct db *d, bool first)
+{
+	enum err e = connect_file(d);
+
+	if (e == ERR_OK && first)
+		e = check_log(d);
+	if (e == ERR_OK)
+		e = db_result(d, prepare(d, d->version == 0));
+	if (e == ERR_OK)
+		e = db_open_blocks(d);
+	db_forget_files(d);
+	return e == ERR_OK ? db_watch_files(d) : e;
+}
+
 enum err db_open(struct db *d)
 {
 	const char *unloadable = sql_load();
-	bool first = d->id == 0, successor = is_successor(d);
+	bool successor = db_is_successor(d), first = d->id == 0 && !successor;
 	bool had_log;
 	struct buf aside = { 0 };
-	int64_t version = 0;
 	enum err e;
 
 	if (unloadable != NULL)
 		return db_fail(d, ERR_SYSTEM, unloadable);
-	if (first && !successor)
+	if (first)
 		db_discard_leftovers(d);
 	e = successor ? ERR_OK : db_finish_succession(d, &aside);
 	buf_free(&aside);
 	(void)db_watch_files(d); /* notes lost writes */
-	/* Emptying the log makes room on a full disk. It also keeps new frames
-	 * from following ones that a failed fsync left only in the cache. */
 	had_log = d->log.size > 0;
 	if (e == ERR_OK)
-		e = connect_file(d, &version);
-	if (e == ERR_OK && first && !successor)
-		e = check_log(d);
+		e = open_files(d, first);
+	/* Emptying the log makes room on a full disk. It also keeps new frames
+	 * from following ones that a failed fsync left only in the cache. */
+	d->log_is_old = had_log;
 	if (e == ERR_OK)
-		e = db_result(d, prepare(d, version == 0));
-	d->log_pages = had_log ? LOG_PAGES : 0;
-	d->file = d->log = (struct file_mark){ 0 };
-	if (e == ERR_OK)
-		e = db_watch_files(d);
-	return e == ERR_OK ? db_read_meta(d) : e;
-}
-
-/* Through SQLite's own descriptor, because closing another drops its locks. */
-static int sync_log(struct db *d)
-{
-	sqlite3_file *log = db_file(d, true);
-
-	return log != NULL ? log->pMethods->xSync(log, SQLITE_SYNC_NORMAL)
-			   : SQLITE_OK;
+		e = db_read_meta(d);
+	return e == ERR_OK && db_is_loaded(d) ? db_claim_blocks(d) : e;
 }
 
 static void disconnect(struct db *d)
 {
+	blocks_close(&d->blocks);
+	d->blocks_max = 0;
+	d->log_is_old = false;
 	if (d->handle == NULL)
 		return;
 	for (size_t i = 0; i < STATEMENTS; i++) {
@@ -203,88 +232,83 @@ static void disconnect(struct db *d)
  * descriptor. */
 void db_close(struct db *d)
 {
-	d->lost_writes |= db_is_loaded(d) && sync_log(d) != SQLITE_OK;
+	d->lost_writes |= !db_sync_to_close(d);
 	disconnect(d);
-	if (is_successor(d))
+	if (db_is_successor(d))
 		db_discard_successor(d);
 	memcpy(d->in_use, d->path, sizeof d->path);
 }
 
-/* --- upkeep --- */
+/* --- conversion --- */
 
-enum err db_sync(struct db *d)
+static bool write_copy(struct db *d, const char *path)
 {
-	enum err e = db_result(d, sync_log(d));
+	struct call c = { 0 };
+	int fd = create_file(path);
+	bool good = fd >= 0 && db_exec(d, layout) == SQLITE_OK &&
+		    sql.prepare_v2(d->handle, "VACUUM INTO ?", -1, &c.statement,
+				   NULL) == SQLITE_OK;
 
-	return e == ERR_OK ? db_watch_files(d) : e;
+	if (good) {
+		call_text(&c, path);
+		good = call_run(&c) == SQLITE_OK && fsync(fd) == 0;
+	}
+	(void)sql.finalize(c.statement);
+	files_close(fd);
+	return good;
 }
 
-static enum err checkpoint(struct db *d, int mode)
+/* Both files are complete when one replaces the other. */
+enum err db_convert(struct db *d)
 {
-	enum err e = db_watch_files(d);
+	struct db_name copy = db_name(d->path, DB_SUCCESSOR);
+	enum err e = db_checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE);
 
-	if (e != ERR_OK)
-		return e;
-	d->log_pages = 0;
-	return db_result(
-		d, sql.wal_checkpoint_v2(d->handle, NULL, mode, NULL, NULL));
-}
-
-enum err db_tidy(struct db *d)
-{
-	return d->log_pages < (is_successor(d) ? 1 : LOG_PAGES)
-		       ? ERR_OK
-		       : checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
-}
-
-/* Copies all rows through the log, and empties that again. Running out of space
- * only postpones it. */
-static enum err vacuum(struct db *d)
-{
-	enum err e = checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
-	int rc = e == ERR_OK ? db_exec(d, "VACUUM") : SQLITE_OK;
-
-	d->vacuum_ms = clock_ms() + VACUUM_RETRY_MS;
-	if (e == ERR_OK && rc != SQLITE_FULL && rc != SQLITE_NOMEM &&
-	    rc != SQLITE_IOERR_WRITE)
-		e = db_result(d, rc);
-	if (e == ERR_OK)
-		e = checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE);
-	if (e == ERR_OK && rc == SQLITE_OK)
-		d->vacuum_ms = 0;
-	d->file.size = d->log.size = 0;
+	if (e == ERR_OK && write_copy(d, copy.s)) {
+		db_close(d);
+		e = db_replace_file(d, DB_SUCCESSOR);
+		if (e == ERR_OK)
+			e = db_open(d);
+	}
+	(void)unlink(copy.s);
 	return e;
-}
-
-/* Free pages exceed the store only after store_bytes was lowered. */
-enum err db_check(struct db *d)
-{
-	uint64_t store = (*d->config)->gossip.store_bytes / DB_PAGE_BYTES;
-	int64_t pages = 0, free_pages = 0;
-	enum err e = db_watch_files(d);
-
-	if (e == ERR_OK)
-		e = db_result(
-			d, db_query(d, "PRAGMA freelist_count", &free_pages));
-	if (e != ERR_OK || (uint64_t)free_pages <= store + LOG_PAGES / 2 ||
-	    clock_ms() < d->vacuum_ms)
-		return e;
-	e = db_result(d, db_query(d, "PRAGMA page_count", &pages));
-	return e == ERR_OK && db_has_room(d, (uint64_t)(pages - free_pages) *
-						     DB_PAGE_BYTES)
-		       ? vacuum(d)
-		       : e;
 }
 
 /* --- recovery --- */
 
-static bool has_valid_frames(const struct raw_row *batch)
-{
-	const struct raw_value *frames = &batch->v[7];
+struct salvage {
+	struct db *db;
+	struct raw_scan scan;
+	struct buf frames;
+};
 
-	return frames->kind == RAW_BLOB &&
-	       crypto_checksum(frames->bytes, (size_t)frames->number) ==
-		       batch->v[6].number;
+/* Binds the frames themselves, also if the row has only their reference. */
+static enum err bind_frames(struct salvage *s, const struct raw_row *batch,
+			    struct call *c)
+{
+	struct db_frames f = { batch->v[6].number, batch->v[7].bytes,
+			       (size_t)batch->v[7].number };
+	enum err e = batch->v[7].kind == RAW_BLOB
+			     ? db_resolve_frames(s->db, &f, &s->frames)
+			     : ERR_SYNTAX;
+
+	s->scan.reads += f.checksum < 0;
+	s->scan.failed_reads += e == ERR_SYSTEM;
+	if (e == ERR_OK && f.checksum < 0)
+		f.checksum = crypto_checksum(f.bytes, f.n);
+	if (e == ERR_OK)
+		call_frames(c, f);
+	return e;
+}
+
+static void bind_value(struct call *c, const struct raw_value *v)
+{
+	if (v->kind >= RAW_TEXT)
+		(void)sql.bind_text(c->statement, ++c->bound,
+				    (const char *)v->bytes, (int)v->number,
+				    SQLITE_STATIC);
+	else
+		call_number(c, v->number);
 }
 
 /* Inserts a row into the table that has so many columns. */
@@ -296,50 +320,46 @@ static bool insert_row(void *ctx, const struct raw_row *row)
 		[8] = PUT_BATCH,
 		[10] = PUT_RUN
 	};
-	struct db *d = ctx;
-	struct call c = { .statement = d->statements[tables[row->n]] };
+	struct salvage *s = ctx;
+	enum statement table = tables[row->n];
+	struct call c = { .statement = s->db->statements[table] };
+	enum err e = ERR_OK;
 
-	if (tables[row->n] == 0 ||
-	    (tables[row->n] == PUT_BATCH && !has_valid_frames(row)))
+	if (table == 0)
 		return true;
-	for (int i = 0; i < (int)row->n; i++) {
-		/* The key of a run begins with its second column. */
-		const struct raw_value *v =
-			&row->v[tables[row->n] == PUT_RUN && i < 2 ? 1 - i : i];
-
-		if (v->kind == RAW_TEXT)
-			(void)sql.bind_text(c.statement, i + 1,
-					    (const char *)v->bytes,
-					    (int)v->number, SQLITE_STATIC);
-		else if (v->kind == RAW_BLOB)
-			(void)sql.bind_blob(c.statement, i + 1, v->bytes,
-					    (int)v->number, SQLITE_STATIC);
-		else
-			(void)sql.bind_int64(c.statement, i + 1, v->number);
-	}
-	return call_run(&c) != SQLITE_NOMEM;
+	/* The key of a run begins with its second column. */
+	for (size_t i = 0; i < (table == PUT_BATCH ? 6 : row->n); i++)
+		bind_value(&c, &row->v[table == PUT_RUN && i < 2 ? 1 - i : i]);
+	if (table == PUT_BATCH)
+		e = bind_frames(s, row, &c);
+	return e == ERR_OK ? call_run(&c) != SQLITE_NOMEM : e != ERR_NOMEM;
 }
 
 /* Copies all rows that can be found into a database in memory. */
 static enum err copy_rows(struct db *d, bool bad_sectors)
 {
-	struct raw_scan scan = { DB_PAGE_BYTES, insert_row, d, 0, 0 };
+	struct salvage s = { .db = d, .scan = { PAGE_BYTES, insert_row, &s } };
 	int rc = connect_to(d, ":memory:");
+	size_t failed;
 	enum err e;
 
 	if (rc == SQLITE_OK)
 		rc = prepare(d, true);
-	if (rc != SQLITE_OK)
-		return db_result(d, rc);
-	e = raw_scan(d->path, &scan);
+	e = rc == SQLITE_OK ? db_open_blocks(d) : db_result(d, rc);
 	if (e != ERR_OK)
-		return db_fail(d, ERR_SYSTEM,
-			       e == ERR_SYSTEM ? strerror(errno) : err_text(e));
-	if (bad_sectors ? scan.failed_reads == 0 ||
-				  scan.failed_reads > 4 + scan.reads / 4
-			: scan.failed_reads > 0)
+		return e;
+	e = raw_scan(d->path, &s.scan);
+	if (e != ERR_OK)
+		e = db_fail(d, ERR_SYSTEM,
+			    e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	buf_free(&s.frames);
+	blocks_close(&d->blocks); /* no row refers to it any more */
+	failed = s.scan.failed_reads;
+	if (e == ERR_OK &&
+	    (bad_sectors ? failed == 0 || failed > 4 + s.scan.reads / 4
+			 : failed > 0))
 		return db_result(d, SQLITE_IOERR_READ);
-	return ERR_OK;
+	return e;
 }
 
 /* Replaces a lost or invalid row of meta, so that the network is still known.
@@ -375,7 +395,7 @@ enum err db_salvage(struct db *d, bool bad_sectors, db_reader *read, void *ctx)
 
 enum err db_install_successor(struct db *d, struct buf *aside)
 {
-	enum err e = checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
+	enum err e = db_checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
 
 	disconnect(d);
 	if (e == ERR_OK)
@@ -421,6 +441,7 @@ struct db *db_new(const struct config *_Atomic *config, struct keys *keys,
 		return NULL;
 	d->config = config;
 	d->keys = keys;
+	d->blocks.fd = -1;
 	d->incarnation = incarnation;
 	snprintf(d->path, sizeof d->path, "%s/" DB_NAME,
 		 (*config)->peer.state_dir);
@@ -432,10 +453,11 @@ void db_free(struct db *d)
 {
 	if (d == NULL)
 		return;
-	if (d->handle != NULL)
+	if (d->handle != NULL && db_sync_to_close(d))
 		checkpoint_on_close(d, true);
 	disconnect(d);
 	buf_free(&d->seeds);
+	buf_free(&d->ref);
 	free(d);
 }
 

@@ -47,19 +47,27 @@ typedef void db_reader(void *ctx, const struct ev_restore *ev);
  * next call continues where this one failed. */
 enum err MUST_CHECK db_load(struct db *d, db_reader *read, void *ctx);
 
-/* Each is one transaction, which survives the process but not a power loss. */
+/* Returns how many rows db_load has skipped since the last call, because a
+ * power loss came before their frames were synced. */
+uint64_t db_take_unsynced_rows(struct db *d);
+
+/* Each is one transaction, which survives the process but not a power loss.
+ * The row of db_append must be new. */
 enum err MUST_CHECK db_append(struct db *d, const struct saved_batch *b);
 enum err MUST_CHECK db_apply(struct db *d, const struct store_changes *c);
 /* Makes all transactions survive a power loss. */
 enum err MUST_CHECK db_sync(struct db *d);
+/* Transactions before this time are synced. */
+int64_t db_synced_ms(const struct db *d);
 /* Notes whether the wall clock was set. If a seed has `accepted` the current
  * seeds and keys, they become the file's network. Returns whether db_apply is
  * due even without changes. */
 bool db_refresh(struct db *d, bool accepted);
-/* Checkpoints a full log. */
+/* Call it between transactions. Checkpoints a full log, keeps the files within
+ * their bound, and syncs during a burst. Waits if the disk cannot keep up. */
 enum err MUST_CHECK db_tidy(struct db *d);
-/* Fails if the file or its log was removed, replaced or truncated, and shrinks
- * a file that has become too large if the disk has room for that. */
+/* Fails if a file was removed, replaced or truncated. Returns free pages to the
+ * disk, and converts a file of 0.3.0 if the disk has room for a copy. */
 enum err MUST_CHECK db_check(struct db *d);
 
 /* --- recovery --- */

@@ -19,21 +19,12 @@
 #define RESERVE_MAX (UINT64_C(6) << 20) /* for a log, and other programs */
 #define RESERVE_MIN (UINT64_C(512) << 10)
 
-struct name {
-	char s[DB_PATH_MAX + 32];
-};
-
-static struct name with_suffix(const char *path, const char *suffix)
+struct db_name db_name(const char *path, const char *suffix)
 {
-	struct name name;
+	struct db_name name;
 
 	snprintf(name.s, sizeof name.s, "%.*s%s", DB_PATH_MAX, path, suffix);
 	return name;
-}
-
-static enum err fail_with_errno(struct db *d)
-{
-	return db_fail(d, ERR_SYSTEM, strerror(errno));
 }
 
 /* Returns whether the file is the same, and has not shrunk below `kept`. */
@@ -53,15 +44,24 @@ static bool follow_file(const char *path, struct file_mark *mark, off_t kept)
 enum err db_watch_files(struct db *d)
 {
 	bool file = follow_file(d->in_use, &d->file, -1);
-	bool log = follow_file(with_suffix(d->in_use, "-wal").s, &d->log,
-			       DB_LOG_KEPT);
+	bool log =
+		follow_file(db_name(d->in_use, DB_LOG).s, &d->log, DB_LOG_KEPT);
+	bool blocks =
+		d->blocks.fd < 0 || follow_file(db_name(d->in_use, DB_BLOCKS).s,
+						&d->block_file, -1);
 
-	if (file && log)
+	if (file && log && blocks)
 		return ERR_OK;
 	d->lost_writes = true;
 	return db_fail(d, ERR_SYSTEM,
-		       file ? "its -wal file was removed or truncated"
-			    : "the file was removed or replaced");
+		       !file  ? "the file was removed or replaced"
+		       : !log ? "its -wal file was removed or truncated"
+			      : "its -blocks file was removed or truncated");
+}
+
+void db_forget_files(struct db *d)
+{
+	d->file = d->log = d->block_file = (struct file_mark){ 0 };
 }
 
 static uint64_t with_reserve(uint64_t bytes)
@@ -70,13 +70,19 @@ static uint64_t with_reserve(uint64_t bytes)
 	       (bytes < RESERVE_MAX ? bytes : RESERVE_MAX);
 }
 
-bool db_has_room(const struct db *d, uint64_t bytes)
+uint64_t db_free_space(const struct db *d)
 {
 	struct statvfs disk;
 
-	return statvfs((*d->config)->peer.state_dir, &disk) != 0 ||
-	       disk.f_blocks == 0 ||
-	       (uint64_t)disk.f_bavail * disk.f_frsize >= with_reserve(bytes);
+	if (statvfs((*d->config)->peer.state_dir, &disk) != 0 ||
+	    disk.f_blocks == 0)
+		return DB_NUMBER_MAX;
+	return (uint64_t)disk.f_bavail * disk.f_frsize;
+}
+
+bool db_has_room(const struct db *d, uint64_t bytes)
+{
+	return db_free_space(d) >= with_reserve(bytes);
 }
 
 static bool sync_directory(const struct db *d)
@@ -89,6 +95,15 @@ static bool sync_directory(const struct db *d)
 	return good;
 }
 
+bool db_create_blocks(struct db *d)
+{
+	struct db_name name = db_name(d->in_use, DB_BLOCKS);
+
+	d->block_file.inode = 0;
+	return blocks_open(&d->blocks, name.s, true) == ERR_OK &&
+	       follow_file(name.s, &d->block_file, -1) && sync_directory(d);
+}
+
 static bool move(const char *from, const char *to)
 {
 	return rename(from, to) == 0 || errno == ENOENT;
@@ -98,28 +113,29 @@ static bool move(const char *from, const char *to)
  */
 enum err db_rename_aside(struct db *d, const char *label, struct buf *name)
 {
-	struct name aside;
+	struct db_name aside;
 	unsigned number = 0;
 	char suffix[24];
 
 	do {
 		snprintf(suffix, sizeof suffix, ".%s-%u", label, ++number);
-		aside = with_suffix(d->path, suffix);
+		aside = db_name(d->path, suffix);
 	} while (access(aside.s, F_OK) == 0);
-	d->file = d->log = (struct file_mark){ 0 };
-	if (!move(with_suffix(d->path, "-wal").s,
-		  with_suffix(aside.s, "-wal").s) ||
+	db_forget_files(d);
+	if (!move(db_name(d->path, DB_LOG).s, db_name(aside.s, DB_LOG).s) ||
+	    !move(db_name(d->path, DB_BLOCKS).s,
+		  db_name(aside.s, DB_BLOCKS).s) ||
 	    !move(d->path, aside.s))
-		return fail_with_errno(d);
+		return db_fail_with_errno(d);
 	buf_str(name, strrchr(aside.s, '/') + 1);
 	return ERR_OK;
 }
 
 void db_discard_successor(struct db *d)
 {
-	(void)unlink(with_suffix(d->path, ".new").s);
-	(void)unlink(with_suffix(d->path, ".new-wal").s);
-	d->file = d->log = (struct file_mark){ 0 };
+	(void)unlink(db_name(d->path, DB_SUCCESSOR).s);
+	(void)unlink(db_name(d->path, DB_SUCCESSOR DB_LOG).s);
+	db_forget_files(d);
 }
 
 static int64_t modified_ms(const struct stat *st)
@@ -131,7 +147,7 @@ static int64_t modified_ms(const struct stat *st)
 /* An older release may have used the directory since. */
 void db_discard_leftovers(struct db *d)
 {
-	struct name ready = with_suffix(d->path, ".ready");
+	struct db_name ready = db_name(d->path, ".ready");
 	struct stat file, successor;
 
 	db_discard_successor(d);
@@ -152,33 +168,38 @@ enum err db_begin_successor(struct db *d, uint64_t bytes)
 				 1);
 		return ERR_SYSTEM;
 	}
-	snprintf(d->in_use, sizeof d->in_use, "%.*s.new", DB_PATH_MAX - 8,
-		 d->path);
+	snprintf(d->in_use, sizeof d->in_use, "%.*s" DB_SUCCESSOR,
+		 DB_PATH_MAX - 8, d->path);
 	return ERR_OK;
 }
 
 enum err db_seal_successor(struct db *d)
 {
-	if (rename(with_suffix(d->path, ".new").s,
-		   with_suffix(d->path, ".ready").s) != 0 ||
+	if (rename(db_name(d->path, DB_SUCCESSOR).s,
+		   db_name(d->path, ".ready").s) != 0 ||
 	    !sync_directory(d))
-		return fail_with_errno(d);
+		return db_fail_with_errno(d);
 	db_discard_successor(d);
+	return ERR_OK;
+}
+
+enum err db_replace_file(struct db *d, const char *suffix)
+{
+	db_forget_files(d);
+	if ((unlink(db_name(d->path, DB_LOG).s) != 0 && errno != ENOENT) ||
+	    !sync_directory(d) ||
+	    rename(db_name(d->path, suffix).s, d->path) != 0 ||
+	    !sync_directory(d))
+		return db_fail_with_errno(d);
 	return ERR_OK;
 }
 
 enum err db_finish_succession(struct db *d, struct buf *aside)
 {
-	struct name ready = with_suffix(d->path, ".ready");
-
-	if (access(ready.s, F_OK) != 0)
+	if (access(db_name(d->path, ".ready").s, F_OK) != 0)
 		return ERR_OK;
 	if (access(d->path, F_OK) == 0 &&
 	    db_rename_aside(d, "damaged", aside) != ERR_OK)
 		return ERR_SYSTEM;
-	if ((unlink(with_suffix(d->path, "-wal").s) != 0 && errno != ENOENT) ||
-	    !sync_directory(d) || rename(ready.s, d->path) != 0 ||
-	    !sync_directory(d))
-		return fail_with_errno(d);
-	return ERR_OK;
+	return db_replace_file(d, ".ready");
 }

@@ -1,17 +1,22 @@
 /* Shared by db.c (the connection), db_meta.c (the network and the clock),
- * db_read.c and db_write.c (the rows), db_files.c (the files) and db_sql.c.
+ * db_read.c and db_write.c (the rows), db_blocks.c (their frames), db_sync.c,
+ * db_space.c (the size of the files), db_files.c (their names) and db_sql.c.
  * Functions that return int return SQLite's extended result codes. */
 #ifndef JOURNAL_DB_IMPL_H
 #define JOURNAL_DB_IMPL_H
 
+#include "journal/blocks.h"
 #include "journal/db.h"
 #include "journal/sqlite.h"
 
+#include <pthread.h>
 #include <sys/types.h>
 
 #define DB_NAME "messages.db"
+#define DB_LOG "-wal"
+#define DB_BLOCKS "-blocks"
+#define DB_SUCCESSOR ".new"
 #define DB_NUMBER_MAX (INT64_C(1) << 60) /* sums of two cannot overflow */
-#define DB_PAGE_BYTES 16384
 #define DB_LOG_KEPT 20000000 /* SQLite truncates a larger log to this size */
 #define DB_PATH_MAX (CONFIG_TEXT_MAX + 64)
 
@@ -20,11 +25,18 @@ enum statement {
 	GET_RUNS,
 	GET_BATCHES,
 	GET_STARTS,
+	GET_REFS,
+	GET_REF,
+	COUNT_PAGES,
+	COUNT_FREE_PAGES,
 	PUT_START,
+	PUT_LOST,
 	PUT_META,
 	PUT_CONTEXT,
 	PUT_RUN,
 	PUT_BATCH,
+	PUT_REF,
+	PUT_SYNCED,
 	DROP_RUN,
 	DROP_BATCH,
 	STATEMENTS
@@ -39,15 +51,29 @@ struct file_mark {
 	off_t size;
 };
 
+/* One fsync of the block file and the log. While it is running, its thread
+ * owns `failed` and `took_ms`. */
+struct sync_job {
+	pthread_t thread;
+	int block_fd, log_fd;
+	uint64_t serial, bytes; /* of the writes to blocks that it covers */
+	int64_t began_ms, took_ms;
+	bool running, failed;
+	atomic_bool done;
+};
+
 struct db {
 	const struct config *_Atomic *config;
 	struct keys *keys;
 	sqlite3 *handle; /* NULL: closed */
 	sqlite3_stmt *statements[STATEMENTS];
+	int64_t version, page_bytes;
+	bool can_shrink; /* otherwise it has the layout of 0.3.0 */
 	uint64_t id;
 	enum progress progress;
 	int64_t read_to;  /* the id of the last batch that was read */
 	bool left_out;    /* a row was invalid */
+	uint64_t unsynced_rows; /* see db_take_unsynced_rows */
 	int64_t last_row; /* the id of the node's row 0 */
 	uint64_t incarnation;
 	int64_t lost; /* as in struct store_changes */
@@ -61,9 +87,20 @@ struct db {
 	struct buf seeds; /* of the file's network, like key_ids */
 	char key_ids[KEYS_IDS_MAX];
 	bool outdated; /* the tables meta and context are */
-	int log_pages;
-	int64_t vacuum_ms; /* no VACUUM before */
-	struct file_mark file, log;
+	int64_t log_pages, checkpoint_ms;
+	bool log_is_old;        /* it predates this connection */
+	uint64_t bytes;         /* of the database, */
+	int64_t measured_pages; /* when the log had so many */
+	int64_t convert_ms;     /* no db_convert before */
+	struct blocks blocks;
+	uint64_t blocks_max, blocks_disk_max; /* limits of that file's growth */
+	struct buf ref;                       /* to the last write */
+	struct sync_job job;
+	uint64_t unsynced_bytes; /* in blocks, since that job began */
+	int64_t unsynced_ms;     /* when the first of them was written */
+	uint64_t synced_serial, bytes_per_ms;
+	int64_t synced_ms;
+	struct file_mark file, log, block_file;
 	bool lost_writes, unreadable;
 	bool only_log_damaged;
 	char error[160];
@@ -77,10 +114,60 @@ struct call {
 	int bound, rc;
 };
 
+/* The columns `checksum` and `frames` of a batch. */
+struct db_frames {
+	int64_t checksum;
+	const uint8_t *bytes;
+	size_t n;
+};
+
+struct db_name {
+	char s[DB_PATH_MAX + 32];
+};
+
+/* --- db.c --- */
+
+bool db_is_successor(const struct db *d);
+/* Replaces a file that cannot shrink by a copy in the current layout. If no
+ * copy can be made, it stays in use. */
+enum err db_convert(struct db *d);
+
+/* --- db_blocks.c --- */
+
+struct db_frames db_column_frames(sqlite3_stmt *row, int checksum_column);
+void call_frames(struct call *c, struct db_frames f);
+/* Verifies the frames, and reads them into `space` if they are in blocks.
+ * ERR_SYNTAX: they are damaged; ERR_NOT_FOUND: they never reached the disk;
+ * ERR_SYSTEM: they are unreadable; ERR_NOMEM. */
+enum err db_resolve_frames(struct db *d, struct db_frames *f,
+			   struct buf *space);
+enum err db_open_blocks(struct db *d);
+/* Finds the blocks that are in use. Must precede the first write. */
+enum err db_claim_blocks(struct db *d);
+/* Drops the blocks of a row that is about to be deleted or replaced. */
+int db_release_row(struct db *d, int64_t id, bool *existed);
+/* Turns the frames in *f into the columns of a row. */
+int db_place_frames(struct db *d, bool replaces, struct db_frames *f);
+enum err db_compact_blocks(struct db *d);
+
+/* --- db_sync.c --- */
+
+/* Starts, collects or waits for a sync, as the unsynced blocks require. */
+enum err db_pace(struct db *d);
+/* Returns false if writes may be lost. */
+bool db_sync_to_close(struct db *d);
+
+/* --- db_space.c --- */
+
+enum err db_checkpoint(struct db *d, int mode);
+/* Notes the size of the database, and the free space of the disk. */
+enum err db_measure(struct db *d);
+
 /* --- db_sql.c: statements and their results --- */
 
-/* These two note the reason of a failure. */
+/* These three note the reason of a failure. */
 enum err db_fail(struct db *d, enum err e, const char *reason);
+enum err db_fail_with_errno(struct db *d);
 enum err db_result(struct db *d, int rc);
 int db_exec(struct db *d, const char *statements);
 /* Runs a statement that returns one number. */
@@ -104,12 +191,20 @@ int db_write_meta(struct db *d, const struct store_changes *c);
 
 /* --- db_files.c --- */
 
-/* Fails if the file or its log is not what it was at the last call. */
+struct db_name db_name(const char *path, const char *suffix);
+/* Fails if one of the files is not what it was at the last call. */
 enum err db_watch_files(struct db *d);
+void db_forget_files(struct db *d);
+uint64_t db_free_space(const struct db *d);
 bool db_has_room(const struct db *d, uint64_t bytes);
+/* Returns false with errno. */
+bool db_create_blocks(struct db *d);
+/* Puts the file with that suffix in the place of the closed file and its log.
+ */
+enum err db_replace_file(struct db *d, const char *suffix);
 /* Puts a finished successor in the file's place, if there is one. */
 enum err db_finish_succession(struct db *d, struct buf *aside);
-/* Renames the closed file and its log; see db_set_aside. */
+/* Renames the closed files; see db_set_aside. */
 enum err db_rename_aside(struct db *d, const char *label, struct buf *name);
 /* Makes the closed successor the one to be installed, also after a crash. */
 enum err db_seal_successor(struct db *d);

@@ -303,9 +303,12 @@ static int put_context(struct db *d)
 	return call_run(&c);
 }
 
+/* An update writes one page less than a replacement. */
 static int put_start(struct db *d)
 {
-	struct call c = { .statement = d->statements[PUT_START] };
+	struct call c = {
+		.statement = d->statements[d->outdated ? PUT_START : PUT_LOST]
+	};
 
 	call_number(&c, (int64_t)d->incarnation);
 	call_number(&c, d->last_row);

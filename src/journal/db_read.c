@@ -2,7 +2,6 @@
  * the network. */
 #include "journal/db_impl.h"
 
-#include "base/crypto.h"
 #include "io/os/clock.h"
 #include "wire/codec.h"
 #include "wire/gather.h"
@@ -22,6 +21,7 @@ struct loader {
 	struct gather gather;
 	struct opening opening;
 	bool verified;
+	struct buf frames; /* if they are in blocks */
 };
 
 static int64_t local_ms(const struct loader *l, int64_t stored_ms)
@@ -171,11 +171,13 @@ static enum err read_frames(struct loader *l, const uint8_t *frames,
 static enum err read_batch(struct loader *l, sqlite3_stmt *row)
 {
 	const char *from = db_text(row, 2);
-	const uint8_t *frames = sql.column_blob(row, 7);
-	size_t bytes = (size_t)sql.column_bytes(row, 7);
-	bool bad = frames == NULL ||
-		   crypto_checksum(frames, bytes) != sql.column_int64(row, 6);
+	struct db_frames frames = db_column_frames(row, 6);
+	enum err e = db_resolve_frames(l->db, &frames, &l->frames);
+	bool bad = false;
 
+	l->db->unsynced_rows += e == ERR_NOT_FOUND;
+	if (e != ERR_OK)
+		return e == ERR_NOT_FOUND ? ERR_OK : e;
 	l->batch =
 		(struct saved_batch){ .hops = (uint8_t)sql.column_int64(row, 3),
 				      .own = sql.column_int64(row, 4) != 0,
@@ -184,7 +186,7 @@ static enum err read_batch(struct loader *l, sqlite3_stmt *row)
 	l->batch.came_ms = local_ms(l, db_number(row, 1, &bad));
 	l->verified = sql.column_int64(row, 5) != 0;
 	bad |= *from != '\0' && !addr_parse(from, strlen(from), &l->batch.from);
-	return bad ? ERR_SYNTAX : read_frames(l, frames, bytes);
+	return bad ? ERR_SYNTAX : read_frames(l, frames.bytes, frames.n);
 }
 
 /* --- tables --- */
@@ -193,17 +195,20 @@ static int read_table(struct loader *l, enum statement which,
 		      enum err (*read_row)(struct loader *, sqlite3_stmt *))
 {
 	sqlite3_stmt *row = l->db->statements[which];
-	enum err e = ERR_OK;
-	int rc;
 
-	while (e != ERR_NOMEM && sql.step(row) == SQLITE_ROW) {
-		e = read_row(l, row);
-		l->db->left_out |= e != ERR_OK && e != ERR_NOMEM;
-		if (which == GET_BATCHES && e != ERR_NOMEM)
+	while (sql.step(row) == SQLITE_ROW) {
+		enum err e = read_row(l, row);
+
+		if (e == ERR_NOMEM || e == ERR_SYSTEM) {
+			(void)sql.reset(row);
+			return e == ERR_NOMEM ? SQLITE_NOMEM
+					      : SQLITE_IOERR_READ;
+		}
+		l->db->left_out |= e != ERR_OK;
+		if (which == GET_BATCHES)
 			l->db->read_to = sql.column_int64(row, 0);
 	}
-	rc = sql.reset(row);
-	return e == ERR_NOMEM ? SQLITE_NOMEM : rc;
+	return sql.reset(row);
 }
 
 enum err db_load(struct db *d, db_reader *read, void *ctx)
@@ -214,6 +219,7 @@ enum err db_load(struct db *d, db_reader *read, void *ctx)
 			    .ctx = ctx,
 			    .latest_ms = clock_ms() - 1 };
 	int rc = SQLITE_OK;
+	enum err e;
 
 	read(ctx, &(struct ev_restore){ .downtimes = &d->downtimes });
 	if (d->progress == READ_STARTS)
@@ -225,8 +231,18 @@ enum err db_load(struct db *d, db_reader *read, void *ctx)
 	}
 	read(ctx, &(struct ev_restore){ .unnamed_ms = d->unnamed_ms,
 					.lost = d->lost });
+	buf_free(&l.frames);
 	if (rc != SQLITE_OK)
 		return db_result(d, rc);
+	e = d->left_out ? db_result(d, SQLITE_CORRUPT) : db_claim_blocks(d);
 	d->progress = READ_ALL;
-	return db_result(d, d->left_out ? SQLITE_CORRUPT : SQLITE_OK);
+	return e;
+}
+
+uint64_t db_take_unsynced_rows(struct db *d)
+{
+	uint64_t rows = d->unsynced_rows;
+
+	d->unsynced_rows = 0;
+	return rows;
 }

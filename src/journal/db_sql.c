@@ -3,12 +3,18 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 
 enum err db_fail(struct db *d, enum err e, const char *reason)
 {
 	snprintf(d->error, sizeof d->error, "%s", reason);
 	d->unreadable = false;
 	return e;
+}
+
+enum err db_fail_with_errno(struct db *d)
+{
+	return db_fail(d, ERR_SYSTEM, strerror(errno));
 }
 
 sqlite3_file *db_file(struct db *d, bool log)

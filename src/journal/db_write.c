@@ -1,8 +1,6 @@
 /* Writes batches and the records of runs. */
 #include "journal/db_impl.h"
 
-#include "base/crypto.h"
-
 static void bind_and_free(struct call *c, struct buf *text)
 {
 	call_text(c, buf_text(text));
@@ -32,23 +30,31 @@ static void bind_ranges(struct call *c, const struct ranges *set)
 
 /* --- rows --- */
 
-static int put_batch(struct db *d, const struct saved_batch *b)
+static int put_batch(struct db *d, const struct saved_batch *b, bool replaces)
 {
 	const struct batch *batch = b->v.batch;
-	const uint8_t *frames =
-		batch->bytes + batch_item(batch, b->v.first)->at;
+	struct db_frames frames = { .bytes = batch->bytes +
+					     batch_item(batch, b->v.first)->at,
+				    .n = slice_bytes(&b->v) };
 	struct call c = { .statement = d->statements[PUT_BATCH] };
 
+	c.rc = db_place_frames(d, replaces, &frames);
 	call_number(&c, d->last_row + b->row);
 	call_number(&c, b->came_ms + d->offset_ms);
 	call_text(&c, addr_is_none(&b->from) ? "" : addr_text(&b->from).s);
 	call_number(&c, b->hops);
 	call_number(&c, b->own + b->single);
 	call_number(&c, batch->key[0] != '\0');
-	call_number(&c, crypto_checksum(frames, slice_bytes(&b->v)));
-	(void)sql.bind_blob(c.statement, ++c.bound, frames,
-			    (int)slice_bytes(&b->v), SQLITE_STATIC);
+	call_frames(&c, frames);
 	return call_run(&c);
+}
+
+static int save_batch(struct db *d, const struct saved_batch *b)
+{
+	bool existed;
+	int rc = db_release_row(d, d->last_row + b->row, &existed);
+
+	return rc == SQLITE_OK ? put_batch(d, b, existed) : rc;
 }
 
 static int put_run(struct db *d, const struct saved_run *r)
@@ -82,7 +88,9 @@ static int drop_run(struct db *d, const struct identity *id)
 static int drop_batch(struct db *d, int64_t row)
 {
 	struct call c = { .statement = d->statements[DROP_BATCH] };
+	bool existed;
 
+	c.rc = db_release_row(d, d->last_row + row, &existed);
 	call_number(&c, d->last_row + row);
 	return call_run(&c);
 }
@@ -93,7 +101,7 @@ enum err db_append(struct db *d, const struct saved_batch *b)
 {
 	enum err e = db_watch_files(d);
 
-	return e == ERR_OK ? db_result(d, put_batch(d, b)) : e;
+	return e == ERR_OK ? db_result(d, put_batch(d, b, false)) : e;
 }
 
 enum err db_apply(struct db *d, const struct store_changes *c)
@@ -118,7 +126,7 @@ enum err db_apply(struct db *d, const struct store_changes *c)
 		rc = put_run(d, &runs[i]);
 	for (size_t i = 0;
 	     rc == SQLITE_OK && i < c->batches.len / sizeof *batches; i++)
-		rc = put_batch(d, &batches[i]);
+		rc = save_batch(d, &batches[i]);
 	if (rc == SQLITE_OK)
 		rc = db_write_meta(d, c);
 	return db_result(d, rc == SQLITE_OK ? db_exec(d, "COMMIT") : rc);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #define PAGE_MAX 65536
+#define LARGE_PAGE 16384
 #define LOG_HEAD 32
 #define FRAME_HEAD 24
 #define ROW_MAX (UINT64_C(64) << 20)
@@ -297,12 +298,33 @@ static off_t size_of(int fd)
 	return fstat(fd, &st) == 0 ? st.st_size : 0;
 }
 
+/* Without a header, the large pages of 0.3.0 show in the first tables, whose
+ * rows lie near the end of their page. */
+static void find_page_size(struct image *m)
+{
+	for (off_t i = 1; i < 8; i++)
+		if (pread(m->fd, m->page, 10, i * LARGE_PAGE) == 10 &&
+		    (m->page[0] == TABLE_LEAF || m->page[0] == INDEX_LEAF) &&
+		    big_endian(m->page + 8, 2) >= LARGE_PAGE / 2)
+			m->page_bytes = LARGE_PAGE;
+	if (read_at(m, m->fd, m->page, 18, 0))
+		note_page_size(m, big_endian(m->page + 16, 2));
+}
+
+/* Such a page is no b-tree page, but can begin like a branch. */
+static bool is_pointer_map(const struct image *m, size_t number)
+{
+	return (number - 2) % (m->page_bytes / 5 + 1) == 0 &&
+	       m->page[0] == INDEX_BRANCH;
+}
+
 static bool scan_pages(struct image *m, off_t log_bytes)
 {
 	read_log(m, log_bytes);
 	skip_free_pages(m);
 	for (size_t number = 2; number <= m->pages; number++)
-		if (read_page(m, number, m->page) && !scan_page(m))
+		if (read_page(m, number, m->page) &&
+		    !is_pointer_map(m, number) && !scan_page(m))
 			return false;
 	return true;
 }
@@ -314,8 +336,7 @@ static enum err scan_file(struct image *m, const char *path)
 	m->fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (m->fd < 0)
 		return ERR_SYSTEM;
-	if (read_at(m, m->fd, m->page, 18, 0))
-		note_page_size(m, big_endian(m->page + 16, 2));
+	find_page_size(m);
 	m->pages = (size_t)((size_of(m->fd) + size_of(m->log_fd)) /
 			    (off_t)m->page_bytes);
 	m->places = calloc(m->pages + 1, sizeof *m->places);

@@ -117,6 +117,23 @@ static enum err write_changes(struct journal *j)
 
 /* --- failures --- */
 
+static void log_dropped(struct journal *j)
+{
+	uint64_t rows = db_take_unsynced_rows(j->db);
+
+	if (rows > 0)
+		log_warn(j->me->log, "journal",
+			 "%s: the machine stopped before %llu batches were "
+			 "synced; their messages are fetched again if a "
+			 "neighbor has them",
+			 db_path(j->db), (unsigned long long)rows);
+	if (j->refused > 0)
+		log_warn(j->me->log, "journal",
+			 "%s: dropped %llu messages without a valid signature",
+			 db_path(j->db), (unsigned long long)j->refused);
+	j->refused = 0;
+}
+
 static void restore(void *ctx, const struct ev_restore *ev)
 {
 	struct journal *j = ctx;
@@ -124,12 +141,8 @@ static void restore(void *ctx, const struct ev_restore *ev)
 	hub_restore(j->me->hub, ev);
 	if (ev->batch != NULL && ev->refused)
 		j->refused += slice_count(&ev->batch->v);
-	if (ev->batch != NULL || j->refused == 0)
-		return;
-	log_warn(j->me->log, "journal",
-		 "%s: dropped %llu messages without a valid signature",
-		 db_path(j->db), (unsigned long long)j->refused);
-	j->refused = 0;
+	if (ev->batch == NULL)
+		log_dropped(j);
 }
 
 static enum err open_and_load(struct journal *j)
@@ -339,6 +352,17 @@ static bool are_changes_due(struct journal *j, bool upkeep)
 	       (u == SAVE_SOON && clock_ms() >= j->group_ms);
 }
 
+/* A sync that db_tidy has completed postpones the next one. */
+static enum err tidy(struct journal *j)
+{
+	enum err e = db_tidy(j->db);
+	int64_t due_ms = db_synced_ms(j->db) + j->me->config->store.sync_ms;
+
+	if (j->sync_ms < due_ms)
+		j->sync_ms = due_ms;
+	return e;
+}
+
 static enum err work(struct journal *j, const struct orders *o, bool upkeep)
 {
 	enum err e = o->own.v.batch != NULL ? write_own(j, &o->own) : ERR_OK;
@@ -349,7 +373,7 @@ static enum err work(struct journal *j, const struct orders *o, bool upkeep)
 		e = sync_now(j);
 	if (e == ERR_OK && upkeep)
 		e = db_check(j->db);
-	return e == ERR_OK ? db_tidy(j->db) : e;
+	return e == ERR_OK ? tidy(j) : e;
 }
 
 static void wait_for_work(struct journal *j)

@@ -197,12 +197,16 @@ void memory_begin(struct member *me, struct node_options *o)
 	me->memory.next_ms = clock_ms() + FIRST_LOOK_MS;
 }
 
-static void look(struct member *me)
+/* The next run only asks whether `published` is 0, so a daemon does not rewrite
+ * the file for each change of it. */
+static void look(struct member *me, bool ending)
 {
 	struct facts now = { .port = me->bound.port };
 	struct identity self;
 
 	now.published = hub_next_seq(me->hub, &self) - 1;
+	if (me->is_daemon && !ending && now.published > 1)
+		now.published = 1;
 	now.incarnation = self.incarnation;
 	now.known_count = hub_known(me->hub, now.known);
 	now.only_senders = now.known_count > 0 && !me->had_keeper;
@@ -218,7 +222,7 @@ void memory_go_on(struct member *me)
 {
 	if (me->state == NULL || clock_ms() < me->memory.next_ms)
 		return;
-	look(me);
+	look(me, false);
 	me->memory.next_ms =
 		clock_ms() + (me->had_keeper ? LOOK_MS : FIRST_LOOK_MS);
 }
@@ -226,5 +230,5 @@ void memory_go_on(struct member *me)
 void memory_end(struct member *me)
 {
 	if (me->state != NULL)
-		look(me);
+		look(me, true);
 }

@@ -3,8 +3,9 @@
 import time
 from pathlib import Path
 
-from journal_host import JournalHost, single
+from journal_host import JournalHost, bulk, overwrite, single
 from local_host import KEY
+from net import wait_until
 from releases import only
 
 
@@ -38,3 +39,46 @@ def test_a_downgrade_leaves_the_journal_for_the_next_upgrade(net, released):
     assert files() == before
     assert host.up().texts() == ["before"]
     assert not list(host.journal.parent.glob("*.bad"))
+
+
+def journal_of(net, released, lines, **settings):
+    net.start_seeds(1)
+    host = JournalHost(net, log__data="no", **settings)
+    host.up(program=str(released / "bin" / "peer")).send(lines)
+    return host
+
+
+@only("0.3.0")
+def test_a_released_journal_is_converted_whole(net, released):
+    lines = bulk(100)
+    host = journal_of(net, released, lines)
+    host.process.kill()
+    host.up().expect(lines)
+    host.down()
+    assert host.query("PRAGMA page_size") == 4096 and host.set_aside() == []
+    assert host.journal.stat().st_mode & 0o777 == 0o600
+    host.up(program=str(released / "bin" / "peer")).expect(lines)
+    host.down()
+    host.up().send(bulk(1, prefix="new"))
+    host.down()
+    refusal = host.up(program=str(released / "bin" / "peer"), wait=False, expect=78).process
+    assert refusal.wait() == 78
+    host.up().expect(lines + bulk(1, prefix="new"))
+
+
+@only("0.3.0")
+def test_a_converted_journal_stays_within_its_bound(net, released):
+    host = journal_of(net, released, bulk(700), gossip__store_bytes="32M")
+    host.restart()
+    for burst in "abc":
+        host.send(bulk(500, prefix=burst))
+        assert host.disk_use() < (2 * 32 + 32) << 20
+    wait_until(lambda: host.journal.stat().st_size < 16 << 20, 30, "free pages are returned")
+
+
+@only("0.3.0")
+def test_a_released_journal_without_its_header_is_salvaged(net, released):
+    host = journal_of(net, released, bulk(3))
+    host.down()
+    overwrite(host.journal, 0)
+    host.up().expect(bulk(3))

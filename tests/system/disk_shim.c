@@ -7,6 +7,7 @@
  *                   failure creates disk.failed. With disk.volatile, a failed
  *                   sync loses its writes, as on Linux
  *   disk.sector     reads of the file fail at the offset that is its size
+ *   disk.block      the same for the block file
  *   disk.stall      writes and syncs wait until it is removed
  *   disk.volatile   FILE.undo records the bytes that were overwritten since the
  *                   last sync of FILE, so that a test can put them back */
@@ -127,12 +128,13 @@ static int fail_sync(const char *path, int fd)
 
 static bool is_bad_sector(const char *path, size_t n, off64_t offset)
 {
+	const char *control =
+		strstr(path, "-blocks") != NULL ? "disk.block" : "disk.sector";
 	struct stat bad;
 
 	errno = EIO;
-	return strstr(path, "/messages.db" SUFFIX) != NULL &&
-	       stat("disk.sector", &bad) == 0 && offset <= bad.st_size &&
-	       bad.st_size < offset + (off64_t)n;
+	return strstr(path, "-wal") == NULL && stat(control, &bad) == 0 &&
+	       offset <= bad.st_size && bad.st_size < offset + (off64_t)n;
 }
 
 ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
@@ -156,7 +158,12 @@ int ftruncate64(int fd, off64_t length)
 
 	if (undo_path(fd, path) && call_fails("disk.truncate"))
 		return -1;
-	return ftruncate(fd, (off_t)length);
+	return (int)syscall(SYS_ftruncate, fd, (off_t)length);
+}
+
+int ftruncate(int fd, off_t length)
+{
+	return ftruncate64(fd, length);
 }
 
 int rename(const char *old, const char *new)
@@ -166,17 +173,33 @@ int rename(const char *old, const char *new)
 	return renameat(AT_FDCWD, old, AT_FDCWD, new);
 }
 
-ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
+static bool may_write(int fd, size_t n, off64_t offset)
 {
 	char path[PATH_MAX];
 
-	if (undo_path(fd, path)) {
-		if (disk_fails() || call_fails("disk.write"))
-			return -1;
-		if (access("disk.volatile", F_OK) == 0)
-			record_undo(path, fd, n, offset);
-	}
-	return pwrite(fd, buf, n, (off_t)offset);
+	if (!undo_path(fd, path))
+		return true;
+	if (disk_fails() || call_fails("disk.write"))
+		return false;
+	if (access("disk.volatile", F_OK) == 0)
+		record_undo(path, fd, n, offset);
+	return true;
+}
+
+ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
+{
+	return may_write(fd, n, offset) ? pwrite(fd, buf, n, (off_t)offset)
+					: -1;
+}
+
+ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
+{
+	size_t n = 0;
+
+	for (int i = 0; i < count; i++)
+		n += iovec[i].iov_len;
+	return may_write(fd, n, offset) ? pwritev2(fd, iovec, count, offset, 0)
+					: -1;
 }
 
 int fsync(int fd)

@@ -17,11 +17,23 @@ def numbered(prefix, count):
     return [f"{prefix}{i}" for i in range(count)]
 
 
+def bulk(count, size=60000, prefix="bulk"):
+    """Lines that by default are large enough for the block file."""
+    return [text.ljust(size, ".") for text in numbered(prefix, count)]
+
+
+def overwrite(path, offset, data=bytes(4096)):
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        file.write(data)
+
+
 class JournalHost(LocalHost):
     def __init__(self, net, name="host", faulty_disk=False, **settings):
         super().__init__(net, f"{net.host}:{free_port(net.host)}", name, OBEY_FILE_MODES)
         self.set(peer__state_dir="state", **settings)
         self.journal = self.directory / "state" / "messages.db"
+        self.blocks = self.journal.with_name("messages.db-blocks")
         self.env = preloaded("disk_shim", self.directory) if faulty_disk else {}
         self.process = None
 
@@ -79,6 +91,20 @@ class JournalHost(LocalHost):
     def sql(self, script):
         with contextlib.closing(sqlite3.connect(self.journal)) as db:
             db.executescript(script)
+
+    def query(self, text):
+        with contextlib.closing(sqlite3.connect(self.journal)) as db:
+            return db.execute(text).fetchone()[0]
+
+    def disk_use(self):
+        sizes = []
+        for path in self.journal.parent.glob("messages.*"):
+            with contextlib.suppress(FileNotFoundError):
+                sizes.append(path.stat().st_size)
+        return sum(sizes)
+
+    def set_aside(self):
+        return sorted(path.name for path in self.journal.parent.glob("messages.db.*-[0-9]"))
 
     def age_journal(self, days):
         self.sql(f"UPDATE meta SET skew = skew - {days * 86400000}")

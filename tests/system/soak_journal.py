@@ -57,9 +57,9 @@ def check_exactly_once(reader, lines):
     assert [line for line in lines if counts[line] != 1] == []
 
 
-@pytest.mark.parametrize("batch", range(4))
+@pytest.mark.parametrize("batch, size", [(0, 0), (1, 0), (2, 20000), (3, 20000)])
 @pytest.mark.parametrize("setup", [pair, cut_off])
-def test_kills_of_a_publishing_daemon(net, figures, setup, batch):
+def test_kills_of_a_publishing_daemon(net, figures, setup, batch, size):
     net.set_key(KEY)
     host, other, *_ = setup(net, log__level="warn")
     chance, lines = random.Random(batch), []
@@ -69,14 +69,14 @@ def test_kills_of_a_publishing_daemon(net, figures, setup, batch):
 
     def publish():
         if len(lines) < limit:
-            lines.append(f"m{len(lines)}")
+            lines.append(f"m{len(lines)}".ljust(size, "."))
             sender.say(lines[-1] + "\n")
     for _ in range(25):
         limit = len(lines) + 1
         publish()
         wait_until(lambda: host.status()["published"] > 0, 30, "the daemon publishes")
-        limit += 2000
-        with Repeated(publish, 0.0001):
+        limit += 50 if size else 2000
+        with Repeated(publish, 0.002 if size else 0.0001):
             time.sleep(chance.uniform(0.01, 0.2))
             host.process.kill()
         host.up()
@@ -87,7 +87,8 @@ def test_kills_of_a_publishing_daemon(net, figures, setup, batch):
         other.up()
     other.expect(lines)
     check_exactly_once(local, lines)
-    figures(f"25 kills, {setup.__name__}: {len(lines)} messages, 0 lost, 0 twice")
+    figures(f"25 kills, {setup.__name__}: {len(lines)} {'large' if size else 'small'} messages, "
+            "0 lost, 0 twice")
 
 
 def send_until_power_loss(host, names, chance):
@@ -95,7 +96,7 @@ def send_until_power_loss(host, names, chance):
     acknowledged, deadline = {}, None
     while deadline is None or time.monotonic() < deadline:
         name = str(next(names))
-        sender = host.pipeline("--send", "--wait", "60", name.ljust(30000))
+        sender = host.pipeline("--send", "--wait", "60", name.ljust(chance.choice([3000, 30000])))
         while sender.running() and (deadline is None or time.monotonic() < deadline):
             time.sleep(0.001)
         if sender.popen.poll() is not None:
@@ -204,16 +205,12 @@ def test_a_daemon_returns_with_an_old_journal(net, days, network):
         assert sorted(events) == sorted(expected)
 
 
-def disk_use(host):
-    return sum(path.stat().st_size for path in host.journal.parent.glob("messages.*"))
-
-
 @pytest.mark.parametrize("mib", [64, 640])
 def test_start_time_and_disk_use_of_a_full_journal(net, figures, mib):
     host = single(net, gossip__store_bytes=f"{mib}M", gossip__store_messages=mib * 4096,
                   log__level="warn")
     sizes = []
-    with Repeated(lambda: sizes.append(disk_use(host)), 0.02), subprocess.Popen(
+    with Repeated(lambda: sizes.append(host.disk_use()), 0.02), subprocess.Popen(
             ["seq", "-f", "%0256.0f", str(mib * 6000)], stdout=subprocess.PIPE) as source:
         sender = host.start([PEER, "--send", "--wait", "60"], "sender", stdin=source.stdout)
         source.stdout.close()

@@ -8,24 +8,10 @@ import shutil
 import sqlite3
 
 import pytest
-from journal_host import QUEUED, cut_off, numbered, single
+from journal_host import QUEUED, bulk, cut_off, numbered, overwrite, single
 from net import wait_until
 
-BLOCK, PAGE = 4096, 16384
-
-
-def bulk(count, size=60000):
-    return [text.ljust(size, ".") for text in numbered("bulk", count)]
-
-
-def overwrite(path, offset, data=bytes(BLOCK)):
-    with open(path, "r+b") as file:
-        file.seek(offset)
-        file.write(data)
-
-
-def set_aside(host):
-    return sorted(path.name for path in host.journal.parent.glob("messages.db.*-[0-9]"))
+PAGE = 4096
 
 
 def check_report(host, working):
@@ -43,7 +29,7 @@ def try_to_send(host, lines, wait):
     return [] if done.returncode else lines
 
 
-def provoke(host, call, running, wait):
+def provoke(host, call, running, size, wait):
     """Makes the daemon use that call, and returns what it acknowledged meanwhile."""
     if call == "rename":
         overwrite(host.journal, 0)
@@ -51,28 +37,32 @@ def provoke(host, call, running, wait):
             os.truncate(f"{host.journal}-wal", 0)
     if not running:
         host.up()
-    # Only a checkpoint reads and truncates while the daemon runs.
-    needs_checkpoint = running and call in ("read", "truncate")
-    return try_to_send(host, bulk(220) if needs_checkpoint else ["meanwhile"], wait)
+    elif call in ("read", "truncate"):
+        # Only a checkpoint makes these calls. A lost log causes one, and the rewriting another.
+        os.truncate(f"{host.journal}-wal", 0)
+    return try_to_send(host, bulk(1, size), wait)
 
 
 def faults():
-    """Every combination. The quick tests have each call, duration and moment at least once."""
-    quick = {("read", False, False), ("write", True, True), ("sync", False, False),
-             ("sync", False, True), ("truncate", False, True), ("rename", False, False)}
+    """Every combination. The quick tests have each call, duration, moment and size."""
+    small, large = 10, 30000
+    quick = {("read", False, False, large), ("write", True, True, large),
+             ("sync", False, False, small), ("sync", False, True, large),
+             ("truncate", False, True, small), ("rename", False, False, large)}
     calls = ["read", "write", "sync", "truncate", "rename"]
-    for cell in itertools.product(calls, [False, True], [False, True]):
-        call, lasting, running = cell
+    for cell in itertools.product(calls, [False, True], [False, True], [small, large]):
+        call, lasting, running, size = cell
         name = [call, "for a while" if lasting else "once",
-                "while running" if running else "at the start"]
+                "while running" if running else "at the start",
+                "rows" if size == small else "blocks"]
         yield pytest.param(*cell, id="-".join(name),
                            marks=() if cell in quick else pytest.mark.slow)
 
 
-@pytest.mark.parametrize("call, lasting, running", faults())
-def test_a_failing_call(net, call, lasting, running):
+@pytest.mark.parametrize("call, lasting, running, size", faults())
+def test_a_failing_call(net, call, lasting, running, size):
     host, _ = cut_off(net, faulty_disk=True)
-    acknowledged = numbered("before", 20)
+    acknowledged = bulk(20, size, "before")
     assert QUEUED in host.send(acknowledged)
     if not running and call == "rename":
         host.down()  # which empties the log, so that the damage counts
@@ -80,18 +70,19 @@ def test_a_failing_call(net, call, lasting, running):
         host.process.kill()
     with host.disk("volatile"):
         with host.disk(call, lasting):
-            acknowledged += provoke(host, call, running, wait=2 if lasting else 30)
+            acknowledged += provoke(host, call, running, size, wait=2 if lasting else 30)
             wait_until((host.directory / "disk.failed").exists, 30, "the call fails")
             if lasting:
                 check_report(host, working=False)
                 host.send(["refused"], status=69)
                 check_report(host, working=False)
         check_report(host, working=True)
-        host.send(["after"])
+        acknowledged += bulk(1, size, "after")
+        host.send(acknowledged[-1:])
         host.lose_power()
-    assert set(host.up().texts()) >= {*acknowledged, "after"}
+    assert set(host.up().texts()) >= set(acknowledged)
     check_report(host, working=True)
-    assert set_aside(host) == ["messages.db.damaged-1"] * (call == "rename")
+    assert host.set_aside() == ["messages.db.damaged-1"] * (call == "rename")
 
 
 def test_a_single_machine_does_not_acknowledge_without_its_journal(net):
@@ -135,7 +126,7 @@ def fill(host, count):
 @pytest.mark.sanitize
 def test_each_bad_page_costs_only_its_rows(net):
     host, _ = cut_off(net)
-    lines = fill(host, 12) + bulk(1, 40000)
+    lines = fill(host, 6) + bulk(1, 12000)
     host.send(lines[-1:])
     host.down()
     intact = host.journal.read_bytes()
@@ -144,7 +135,7 @@ def test_each_bad_page_costs_only_its_rows(net):
         host.journal.write_bytes(intact)
         page = intact[offset:offset + PAGE]
         spared = [line for line in lines[:-1] if line[:7].encode() not in page]
-        if b"." * 4000 not in page:
+        if b"bulk0" not in page and b"." * 3500 not in page:
             spared.append(lines[-1])
         overwrite(host.journal, offset, chance.choice([bytes(PAGE), chance.randbytes(PAGE)]))
         host.up().down()
@@ -154,7 +145,7 @@ def test_each_bad_page_costs_only_its_rows(net):
         host.down()
 
 
-@pytest.mark.parametrize("offset", [0, 20 * PAGE], ids=["header", "middle"])
+@pytest.mark.parametrize("offset", [0, 40 * PAGE], ids=["header", "middle"])
 def test_a_bad_block_in_the_log_costs_no_later_rows(net, offset):
     host, _ = cut_off(net)
     lines = fill(host, 30)
@@ -173,7 +164,7 @@ def test_a_damaged_file_stays_until_its_successor_is_complete(net):
     with host.disk("write", 1):
         check_report(host.up(), working=False)
         host.process.kill()
-    assert set_aside(host) == []
+    assert host.set_aside() == []
     host.up().expect(["queued"])
 
 
@@ -185,7 +176,7 @@ def test_a_sector_that_stays_unreadable_is_damage(net, offset):
     host.down()
     with host.disk("sector", offset):
         check_report(host.up(), working=False)
-        wait_until(lambda: set_aside(host), 60, "the file is replaced")
+        wait_until(lambda: host.set_aside(), 60, "the file is replaced")
     host.expect(["queued"])
 
 
@@ -197,7 +188,7 @@ def test_a_successor_that_is_older_than_the_file_is_discarded(net):
     host.down()
     os.utime(shutil.copy(host.directory / "earlier", f"{host.journal}.ready"), (0, 0))
     host.up().expect(["kept"])
-    assert set_aside(host) == []
+    assert host.set_aside() == []
 
 
 def test_an_interrupted_replacement_is_finished(net):
@@ -208,15 +199,14 @@ def test_an_interrupted_replacement_is_finished(net):
     overwrite(host.journal, 0, bytes(len(intact)))
     host.journal.with_suffix(".db.ready").write_bytes(intact)
     host.up().expect(["kept"])
-    assert set_aside(host) == ["messages.db.damaged-1"]
+    assert host.set_aside() == ["messages.db.damaged-1"]
 
 
 def test_a_smaller_store_shrinks_the_file(net):
     host = single(net, gossip__store_bytes="32M", log__data="no")
     host.send(bulk(500))
     host.restart(gossip__store_bytes="4M")
-    wait_until(lambda: sum(path.stat().st_size for path in host.journal.parent.glob("messages.*"))
-               < 10 << 20, 30, "the files shrink")
+    wait_until(lambda: host.disk_use() < 10 << 20, 30, "the files shrink")
     host.send(["after"])
     host.wait_status(journal="ok", journal_failures=0)
     host.down()

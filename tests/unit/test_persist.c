@@ -240,6 +240,28 @@ TEST(everything_is_written_again_and_evicted_rows_are_still_dropped)
 	finish(f);
 }
 
+TEST(evicted_rows_of_a_large_store_are_dropped_together)
+{
+	struct fixture *f = with_store_of(300);
+
+	for (int seq = 1; seq <= 301; seq++) {
+		play(f, "0 sends a%d", seq);
+		save(f);
+	}
+	assert_non_null(disk.rows[1].v.batch);
+	restart(f, 10);
+	assert_int_equal(stats(f).store_messages, 300);
+	save(f);
+	assert_null(disk.rows[1].v.batch);
+	link_with_ages(f, 0);
+	for (int seq = 302; seq <= 330; seq++) {
+		play(f, "0 sends a%d", seq);
+		save(f);
+	}
+	assert_null(disk.rows[2].v.batch);
+	finish(f);
+}
+
 TEST(earlier_run_is_pushed_until_a_keeper_answers)
 {
 	struct fixture *f = with_store_of(9);

@@ -165,5 +165,5 @@ void restore_step(struct step *s, const struct ev_restore *ev)
 		finish(s, ev);
 	else if (!restore_batch(s, ev))
 		unsaved_drop_row(&s->g->store.unsaved, ev->batch->row,
-				 slice_bytes(&ev->batch->v));
+				 UNSAVED_URGENT);
 }

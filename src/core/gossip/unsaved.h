@@ -7,6 +7,8 @@
 #include "base/buf.h"
 #include "core/gossip/origins.h"
 
+#define UNSAVED_URGENT (UINT64_C(1) << 20) /* bytes; they are saved at once */
+
 struct unsaved {
 	bool enabled;
 	bool urgent;         /* a publisher relies on this journal */

@@ -1,0 +1,143 @@
+/* Keeps the files within twice store_bytes plus 32 MiB. The database and the
+ * block file share that, except for the log and the transaction in progress. */
+#include "journal/db_impl.h"
+
+#include "io/os/clock.h"
+
+#define MIB (UINT64_C(1) << 20)
+#define SHARED_EXTRA (8 * MIB)
+#define OVERSIZE (2 * MIB)      /* then the block file is compacted */
+#define DISK_RESERVE (16 * MIB) /* which the block file does not grow into */
+#define FREE_PAGES_MAX (4 * MIB)
+#define VACUUM_STEP (8 * MIB)
+#define MEASURE_PAGES 128 /* the database can grow by these unnoticed */
+#define CONVERT_RETRY_MS 600000
+
+#define LOG_MAX (8 * MIB)
+/* A quiet log is reused early. Syncing a file that has grown would also write
+ * the file system's journal, which costs several times as much. */
+#define QUIET_LOG_MAX (MIB / 4)
+#define QUIET_MS 20000
+
+static uint64_t less(uint64_t a, uint64_t b)
+{
+	return a > b ? a - b : 0;
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+/* Runs a statement that counts pages. */
+static enum err count_bytes(struct db *d, enum statement which, uint64_t *bytes)
+{
+	sqlite3_stmt *row = d->statements[which];
+
+	*bytes = sql.step(row) == SQLITE_ROW
+			 ? (uint64_t)(sql.column_int64(row, 0) * d->page_bytes)
+			 : 0;
+	return db_result(d, sql.reset(row));
+}
+
+enum err db_measure(struct db *d)
+{
+	d->blocks_disk_max =
+		blocks_size(&d->blocks) + less(db_free_space(d), DISK_RESERVE);
+	d->measured_pages = d->log_pages;
+	return count_bytes(d, COUNT_PAGES, &d->bytes);
+}
+
+enum err db_checkpoint(struct db *d, int mode)
+{
+	enum err e = db_watch_files(d);
+
+	if (e != ERR_OK)
+		return e;
+	d->measured_pages -= d->log_pages;
+	d->log_pages = 0;
+	d->log_is_old = false;
+	d->checkpoint_ms = clock_ms();
+	if (mode == SQLITE_CHECKPOINT_TRUNCATE)
+		d->file.size = d->log.size = 0;
+	return db_result(
+		d, sql.wal_checkpoint_v2(d->handle, NULL, mode, NULL, NULL));
+}
+
+static bool is_checkpoint_due(const struct db *d)
+{
+	uint64_t bytes = (uint64_t)(d->log_pages * d->page_bytes);
+
+	return bytes >= (db_is_successor(d) ? 1 : LOG_MAX) ||
+	       (bytes >= QUIET_LOG_MAX &&
+		clock_ms() - d->checkpoint_ms >= QUIET_MS);
+}
+
+/* A database that cannot shrink would not leave the block file any room, and a
+ * successor has to be a single file. */
+static enum err limit_blocks(struct db *d)
+{
+	uint64_t size = blocks_size(&d->blocks), share;
+	enum err e = ERR_OK;
+
+	if (d->log_pages - d->measured_pages >= MEASURE_PAGES)
+		e = db_measure(d);
+	share = less(2 * (*d->config)->gossip.store_bytes + SHARED_EXTRA,
+		     d->bytes);
+	d->blocks_max = d->can_shrink && !db_is_successor(d)
+				? smaller(share, d->blocks_disk_max)
+				: 0;
+	if (e == ERR_OK && size > share + OVERSIZE &&
+	    blocks_bytes(&d->blocks, BLOCK_USED) < size - size / 8)
+		return db_compact_blocks(d);
+	return e;
+}
+
+enum err db_tidy(struct db *d)
+{
+	enum err e = is_checkpoint_due(d)
+			     ? db_checkpoint(d, SQLITE_CHECKPOINT_PASSIVE)
+			     : ERR_OK;
+
+	if (e == ERR_OK)
+		e = limit_blocks(d);
+	return e == ERR_OK ? db_pace(d) : e;
+}
+
+/* Returns some free pages to the disk. The pages that move need room in the
+ * log. */
+static enum err shrink(struct db *d, uint64_t free_bytes)
+{
+	uint64_t step = smaller(VACUUM_STEP, db_free_space(d) / 4);
+	uint64_t pages = smaller(free_bytes, step) / (uint64_t)d->page_bytes;
+	struct buf text = { 0 };
+	enum err e;
+
+	if (pages == 0)
+		return ERR_OK;
+	buf_fmt(&text, "PRAGMA incremental_vacuum(%u)", (unsigned)pages);
+	e = db_result(d, buf_text(&text) != NULL ? db_exec(d, text.data)
+						 : SQLITE_NOMEM);
+	buf_free(&text);
+	return e == ERR_OK ? db_checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE) : e;
+}
+
+enum err db_check(struct db *d)
+{
+	uint64_t free_bytes = 0;
+	enum err e = db_watch_files(d);
+
+	if (e == ERR_OK)
+		e = db_measure(d);
+	if (e == ERR_OK)
+		e = count_bytes(d, COUNT_FREE_PAGES, &free_bytes);
+	if (e != ERR_OK)
+		return e;
+	if (d->can_shrink)
+		return free_bytes > FREE_PAGES_MAX ? shrink(d, free_bytes) : e;
+	if (clock_ms() < d->convert_ms ||
+	    !db_has_room(d, d->bytes - free_bytes))
+		return e;
+	d->convert_ms = clock_ms() + CONVERT_RETRY_MS;
+	return db_convert(d);
+}
