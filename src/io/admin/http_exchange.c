@@ -1,16 +1,21 @@
 #include "io/admin/http_exchange.h"
 
 #include "io/admin/http_pages.h"
+#include "io/os/clock.h"
 
 #include <string.h>
+#include <strings.h>
+
+#define BURST_MS 100 /* between an answer and the next POST */
 
 /* Some answers contain texts of other peers, so browsers get a strict policy.
  */
-static bool add_headers(struct MHD_Response *r, const struct http_answer *a)
+static bool add_headers(struct MHD_Response *r, const struct http_exchange *x)
 {
+	const struct http_answer *a = &x->answer;
 	const char *const headers[][2] = {
 		{ "Content-Type", a->type },
-		{ "Connection", "close" },
+		{ "Connection", x->stays ? NULL : "close" },
 		{ "Cache-Control", "no-store" },
 		{ "X-Content-Type-Options", "nosniff" },
 		{ "Content-Security-Policy",
@@ -49,6 +54,8 @@ static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 	if (a->body.len == 0 && x->ending)
 		return MHD_CONTENT_READER_END_OF_STREAM;
 	if (a->body.len == 0 && !a->task->poll(a->task, a, false)) {
+		if (x->hung_up)
+			return MHD_CONTENT_READER_END_OF_STREAM;
 		suspend(x);
 		return 0;
 	}
@@ -62,14 +69,26 @@ static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 	return (ssize_t)n;
 }
 
+static void set_stays(struct http_exchange *x, bool stays)
+{
+	x->kept->count -= x->stays;
+	x->stays = stays && x->kept->count < HTTP_KEPT_MAX;
+	x->kept->count += x->stays;
+}
+
 static enum MHD_Result send_answer(struct http_exchange *x)
 {
 	struct http_answer *a = &x->answer;
 	enum MHD_Result result = MHD_NO;
+	bool posted = x->request.method == HTTP_POST && a->task != NULL &&
+		      a->status == HTTP_OK;
 	struct MHD_Response *r;
 
 	if (a->body.failed)
 		return MHD_NO;
+	if (posted)
+		x->kept->posted_ms = clock_ms();
+	set_stays(x, posted && x->may_stay && !x->ending);
 	if (a->stream) {
 		mhd.set_connection_option(x->connection,
 					  MHD_CONNECTION_OPTION_TIMEOUT, 0U);
@@ -82,7 +101,7 @@ static enum MHD_Result send_answer(struct http_exchange *x)
 	}
 	if (r == NULL)
 		return MHD_NO;
-	if (add_headers(r, a))
+	if (add_headers(r, x))
 		result = mhd.queue_response(x->connection, a->status, r);
 	mhd.destroy_response(r);
 	return result;
@@ -138,6 +157,21 @@ static const char *header(struct MHD_Connection *c, const char *name)
 	return mhd.lookup_connection_value(c, MHD_HEADER_KIND, name);
 }
 
+/* Programs written for 0.3.0 may rely on "Connection: close": a script reads to
+ * the end of the stream, and a simple library does not expect its idle
+ * connection to end when the daemon restarts. So a client has to ask for an
+ * open connection, or be a library that posts in quick succession. */
+static bool may_stay(const struct http_exchange *x)
+{
+	const char *wish = header(x->connection, "Connection");
+
+	if (wish != NULL)
+		return strcasecmp(wish, "keep-alive") == 0;
+	return clock_ms() - x->kept->posted_ms < BURST_MS &&
+	       (header(x->connection, "User-Agent") != NULL ||
+		header(x->connection, "Accept-Encoding") != NULL);
+}
+
 void http_exchange_begin(struct http_exchange *x, const char *method,
 			 const char *path)
 {
@@ -152,6 +186,7 @@ void http_exchange_begin(struct http_exchange *x, const char *method,
 		.last_event_id = header(c, "Last-Event-ID"),
 		.connection = c,
 	};
+	x->may_stay = may_stay(x);
 	x->request.body_limit = http_body_limit(x->pages, &x->request);
 }
 
@@ -185,6 +220,7 @@ void http_exchange_poll(struct http_exchange *x)
 {
 	struct http_answer *a = &x->answer;
 
+	x->ending |= x->suspended && x->hung_up;
 	if (x->suspended &&
 	    (a->task->poll(a->task, a, x->ending) || x->ending)) {
 		x->suspended = false;
@@ -192,10 +228,17 @@ void http_exchange_poll(struct http_exchange *x)
 	}
 }
 
-void http_exchange_clear(struct http_exchange *x)
+void http_exchange_finish(struct http_exchange *x)
 {
 	if (x->answer.task != NULL)
 		x->answer.task->release(x->answer.task);
 	buf_free(&x->answer.body);
 	buf_free(&x->upload);
+	x->answer.task = NULL;
+}
+
+void http_exchange_clear(struct http_exchange *x)
+{
+	http_exchange_finish(x);
+	set_stays(x, false);
 }

@@ -1,4 +1,4 @@
-/* The single request of a connection and its answer, which is immediate,
+/* The current request of a connection and its answer, which is immediate,
  * deferred or a stream. For the server's thread. */
 #ifndef IO_ADMIN_HTTP_EXCHANGE_H
 #define IO_ADMIN_HTTP_EXCHANGE_H
@@ -6,12 +6,24 @@
 #include "io/admin/http.h"
 #include "io/admin/mhd.h"
 
+#define HTTP_KEPT_MAX 128
+
+/* The connections that stay open after a POST. */
+struct http_kept {
+	size_t count;
+	int64_t posted_ms; /* when the last POST of any client succeeded */
+};
+
 struct http_exchange {
+	struct http_kept *kept;
 	const struct http_pages *pages;
 	struct MHD_Connection *connection;
 	struct http_request request;
 	struct http_answer answer;
 	struct buf upload;
+	bool may_stay; /* the client will handle an open connection */
+	bool stays;    /* it is one of the kept ones */
+	bool hung_up;  /* a stream ends once it has caught up */
 	bool suspended;
 	bool ending; /* the next poll resumes it for good */
 };
@@ -22,6 +34,8 @@ void http_exchange_upload(struct http_exchange *x, const char *piece, size_t n);
 enum MHD_Result http_exchange_answer(struct http_exchange *x);
 /* Resumes a suspended connection if its task has something to send. */
 void http_exchange_poll(struct http_exchange *x);
+/* Prepares for the next request, if there is one. */
+void http_exchange_finish(struct http_exchange *x);
 void http_exchange_clear(struct http_exchange *x);
 
 #endif

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 
@@ -17,12 +18,12 @@
 #define PLAIN_MAX 64
 #define API_PLAIN_MAX 256
 #define API_GRACE_MS 5000
-#define CLIENTS_MAX (2 * API_PLAIN_MAX + HTTP_TASKS_MAX)
+#define CLIENTS_MAX (2 * API_PLAIN_MAX + HTTP_TASKS_MAX + HTTP_KEPT_MAX)
 
 #define IDLE_S 5U
 #define ACCEPT_BURST 16
 #define ACCEPT_PAUSE_MS 50
-#define SWEEP_MS 500
+#define HANG_UPS 64 /* handled at a time */
 #define DRAIN_MS 300
 #define DRAIN_STEP_MS 10
 #define FLUSH_RUNS 4 /* to resume, and to send the head, body and end */
@@ -42,10 +43,25 @@ struct http_server {
 	struct http_pages pages;
 	pthread_t thread;
 	int listener, stop_fd, epoll_fd;
-	int64_t accept_ms, sweep_ms, step_ms; /* when each is next due */
+	int streams_fd; /* epoll; the library does not watch suspended streams
+			 */
+	int64_t accept_ms, step_ms; /* when each is next due */
+	struct http_kept kept;
 	size_t count;
 	struct client *clients[CLIENTS_MAX];
 };
+
+static enum MHD_Result answer(struct http_server *s, struct client *c)
+{
+	enum MHD_Result result = http_exchange_answer(&c->exchange);
+	struct epoll_event hang_up = { EPOLLRDHUP | EPOLLONESHOT,
+				       { .ptr = c } };
+
+	/* If this fails, the next heartbeat notices a closed stream. */
+	if (c->exchange.answer.stream)
+		(void)epoll_ctl(s->streams_fd, EPOLL_CTL_ADD, c->fd, &hang_up);
+	return result;
+}
 
 /* Runs for the head, for each piece of the body, and at the end. Even a refusal
  * waits for the end, or a client that is still sending might not see it. */
@@ -59,19 +75,39 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 					MHD_CONNECTION_INFO_SOCKET_CONTEXT)
 			->socket_context;
 
-	(void)ctx;
 	(void)version;
 	if (c == NULL)
 		return MHD_NO;
+	if (*state == NULL && c->exchange.stays)
+		mhd.set_connection_option(
+			connection, MHD_CONNECTION_OPTION_TIMEOUT, IDLE_S);
 	if (*state == NULL)
 		http_exchange_begin(&c->exchange, method, path);
 	else if (*piece_size > 0)
 		http_exchange_upload(&c->exchange, piece, *piece_size);
 	else
-		return http_exchange_answer(&c->exchange);
+		return answer(ctx, c);
 	*state = c;
 	*piece_size = 0;
 	return MHD_YES;
+}
+
+/* A kept connection has no timeout, which could coincide with its next POST.
+ * The kernel finds out if the client's machine is gone. */
+static void on_completed(void *ctx, struct MHD_Connection *connection,
+			 void **state, enum MHD_RequestTerminationCode code)
+{
+	struct client *c = *state;
+
+	(void)ctx;
+	if (c == NULL || !c->exchange.stays ||
+	    code != MHD_REQUEST_TERMINATED_COMPLETED_OK)
+		return;
+	http_exchange_finish(&c->exchange);
+	mhd.set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT,
+				  0U);
+	(void)setsockopt(c->fd, SOL_SOCKET, SO_KEEPALIVE, &(int){ 1 },
+			 sizeof(int));
 }
 
 static struct client *add_client(struct http_server *s,
@@ -81,6 +117,7 @@ static struct client *add_client(struct http_server *s,
 
 	if (c == NULL)
 		return NULL;
+	c->exchange.kept = &s->kept;
 	c->exchange.pages = &s->pages;
 	c->exchange.connection = connection;
 	c->fd = mhd.get_connection_info(connection,
@@ -103,6 +140,9 @@ static void on_connection(void *ctx, struct MHD_Connection *connection,
 	} else if (c != NULL) {
 		s->clients[c->index] = s->clients[--s->count];
 		s->clients[c->index]->index = c->index;
+		if (c->exchange.answer.stream)
+			(void)epoll_ctl(s->streams_fd, EPOLL_CTL_DEL, c->fd,
+					NULL);
 		http_exchange_clear(&c->exchange);
 		free(c);
 	}
@@ -118,7 +158,8 @@ static struct client *find_victim(const struct http_server *s)
 	for (size_t i = 0; i < s->count; i++) {
 		struct client *c = s->clients[i];
 
-		if (c->exchange.answer.task != NULL || c->exchange.ending)
+		if (c->exchange.answer.task != NULL || c->exchange.ending ||
+		    c->exchange.stays)
 			continue;
 		plain++;
 		if (oldest == NULL || c->since_us < oldest->since_us)
@@ -152,16 +193,16 @@ static bool accept_client(struct http_server *s)
 				  size) == MHD_YES;
 }
 
-/* The library does not watch suspended connections. */
 static void end_closed_streams(struct http_server *s)
 {
-	s->sweep_ms = clock_ms() + SWEEP_MS;
-	for (size_t i = 0; i < s->count; i++) {
-		struct http_exchange *x = &s->clients[i]->exchange;
-		struct pollfd p = { s->clients[i]->fd, POLLRDHUP, 0 };
+	struct epoll_event events[HANG_UPS];
+	int n = epoll_wait(s->streams_fd, events, HANG_UPS, 0);
 
-		if (x->suspended && x->answer.stream && poll(&p, 1, 0) > 0)
-			x->ending = true;
+	for (int i = 0; i < n; i++) {
+		struct client *c = events[i].data.ptr;
+
+		c->exchange.hung_up = true;
+		http_exchange_poll(&c->exchange);
 	}
 }
 
@@ -176,8 +217,6 @@ static bool step(struct http_server *s, bool stopping)
 	(void)!eventfd_read(api->wake_fd, &times);
 	wait_ms = api->step(api->ctx, stopping);
 	s->step_ms = wait_ms < 0 ? INT64_MAX : clock_ms() + wait_ms;
-	if (clock_ms() >= s->sweep_ms)
-		end_closed_streams(s);
 	for (size_t i = 0; i < s->count; i++) {
 		struct http_exchange *x = &s->clients[i]->exchange;
 
@@ -217,18 +256,21 @@ static int timeout_ms(const struct http_server *s, bool paused)
 /* Returns false when the server has to stop. */
 static bool serve_once(struct http_server *s)
 {
-	enum { STOP, ACCEPT, WAKE, LIBRARY, COUNT };
+	enum { STOP, ACCEPT, WAKE, STREAMS, LIBRARY, COUNT };
 	const struct http_api *api = s->pages.api;
 	bool paused = clock_ms() < s->accept_ms;
 	struct pollfd fds[COUNT] = {
 		[STOP] = { s->stop_fd, POLLIN, 0 },
 		[ACCEPT] = { paused ? -1 : s->listener, POLLIN, 0 },
 		[WAKE] = { api != NULL ? api->wake_fd : -1, POLLIN, 0 },
+		[STREAMS] = { s->streams_fd, POLLIN, 0 },
 		[LIBRARY] = { s->epoll_fd, POLLIN, 0 },
 	};
 
 	if (poll(fds, COUNT, timeout_ms(s, paused)) < 0)
 		poll(NULL, 0, ACCEPT_PAUSE_MS);
+	if (fds[STREAMS].revents != 0)
+		end_closed_streams(s);
 	for (int i = 0; fds[ACCEPT].revents != 0 && i < ACCEPT_BURST; i++)
 		if (!accept_client(s))
 			break;
@@ -258,7 +300,7 @@ static bool start_library(struct http_server *s)
 		on_connection, s, MHD_OPTION_CONNECTION_LIMIT,
 		(unsigned)CLIENTS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_S,
 		MHD_OPTION_CONNECTION_MEMORY_LIMIT, MEMORY_BYTES,
-		MHD_OPTION_END);
+		MHD_OPTION_NOTIFY_COMPLETED, on_completed, s, MHD_OPTION_END);
 	if (s->daemon == NULL)
 		return false;
 	s->epoll_fd = mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)
@@ -273,6 +315,7 @@ static void destroy(struct http_server *s)
 	if (s->daemon != NULL)
 		mhd.stop_daemon(s->daemon);
 	sock_close(s->stop_fd);
+	sock_close(s->streams_fd);
 	free(s);
 	errno = saved;
 }
@@ -288,8 +331,9 @@ struct http_server *http_server_start(int listener,
 	s->listener = listener;
 	s->step_ms = INT64_MAX;
 	s->stop_fd = eventfd(0, EFD_CLOEXEC);
-	if (s->stop_fd >= 0 && fcntl(listener, F_SETFL, O_NONBLOCK) == 0 &&
-	    start_library(s) &&
+	s->streams_fd = epoll_create1(EPOLL_CLOEXEC);
+	if (s->stop_fd >= 0 && s->streams_fd >= 0 &&
+	    fcntl(listener, F_SETFL, O_NONBLOCK) == 0 && start_library(s) &&
 	    thread_start(&s->thread, run, s, "http") == ERR_OK)
 		return s;
 	destroy(s);
