@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#define SEND_BYTES 98304
+#define SEND_BYTES 262144
 #define KEPT_BYTES (1 << 20) /* of an empty backlog */
 
 void backlog_free(struct backlog *b)

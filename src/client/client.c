@@ -19,6 +19,7 @@ struct client {
 	struct attach link;
 	struct incoming incoming;
 	bool unread; /* frames may have come with the reply to Follow */
+	bool settled; /* messages, of which waiting threads have yet to hear */
 	int64_t ask_ms;
 	/* When to ping a quiet daemon, or, if pinged, to call it silent. */
 	int64_t ping_ms;
@@ -29,7 +30,9 @@ struct client {
 	struct backlog backlog;
 	struct client_state state;
 	uint64_t unanswered; /* messages, at client_close */
+	uint64_t burst_began; /* messages before the last burst */
 	bool woken; /* the thread will look at the backlog */
+	bool lent;  /* it leaves the socket to a publisher */
 };
 
 /* --- one connection --- */
@@ -48,9 +51,8 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 	for (size_t i = 0; i < m->ranges.n && good; i++) {
 		mutex_lock(&c->mu);
 		good = backlog_receipt(&c->backlog, m->state, &m->ranges.v[i]);
-		if (m->state != RECEIPT_NUMBERED)
-			cond_broadcast(&c->confirmed);
 		mutex_unlock(&c->mu);
+		c->settled |= m->state != RECEIPT_NUMBERED;
 		if (m->state == RECEIPT_NUMBERED && o->published != NULL)
 			o->published(o->ctx, &m->ranges.v[i]);
 		if (m->state == RECEIPT_DROPPED && o->withdrawn != NULL)
@@ -138,6 +140,15 @@ static enum client_news check_liveness(struct client *c)
 	return CLIENT_FINE;
 }
 
+static void lend_socket(struct client *c, bool lent)
+{
+	const struct framed *conn = &c->link.conn;
+
+	mutex_lock(&c->mu);
+	c->lent = lent && conn->out.len == 0 && !conn->deaf;
+	mutex_unlock(&c->mu);
+}
+
 int client_watch(struct client *c, struct pollfd fds[CLIENT_FDS])
 {
 	struct framed *conn = &c->link.conn;
@@ -146,6 +157,7 @@ int client_watch(struct client *c, struct pollfd fds[CLIENT_FDS])
 	fds[0] = fds[1] = (struct pollfd){ .fd = -1 };
 	if (conn->fd < 0)
 		return -1;
+	lend_socket(c, false);
 	wait_ms = speak(c);
 	fds[0] = (struct pollfd){ conn->fd,
 				  conn->out.len > 0 ? POLLIN | POLLOUT : POLLIN,
@@ -153,7 +165,17 @@ int client_watch(struct client *c, struct pollfd fds[CLIENT_FDS])
 	fds[1] = (struct pollfd){ c->wake_fd, POLLIN, 0 };
 	if (c->unread || conn->out.failed)
 		return 0;
+	lend_socket(c, true);
 	return clock_sooner(wait_ms, pings(c) ? clock_left(c->ping_ms) : -1);
+}
+
+static enum client_news close_ended(struct client *c)
+{
+	client_close(c);
+	mutex_lock(&c->mu);
+	c->unanswered = 0; /* the daemon has ended it, and numbers first */
+	mutex_unlock(&c->mu);
+	return CLIENT_CLOSED;
 }
 
 /* A write that fails ends nothing: the daemon's last receipts are still to be
@@ -162,11 +184,14 @@ enum client_news client_tend(struct client *c,
 			     const struct pollfd fds[CLIENT_FDS])
 {
 	struct framed *conn = &c->link.conn;
-	bool good = !conn->out.failed;
 	eventfd_t times;
+	enum client_news news;
+	bool good;
 
 	if (conn->fd < 0)
 		return CLIENT_FINE;
+	lend_socket(c, false);
+	good = !conn->out.failed;
 	if (fds[1].revents != 0)
 		(void)!eventfd_read(c->wake_fd, &times);
 	if (c->unread)
@@ -174,13 +199,13 @@ enum client_news client_tend(struct client *c,
 	else if ((fds[0].revents & ~POLLOUT) != 0)
 		good &= framed_fill(conn) && hear(c);
 	c->unread = false;
-	if (good)
-		return check_liveness(c);
-	client_close(c);
-	mutex_lock(&c->mu);
-	c->unanswered = 0; /* the daemon has ended it, and numbers first */
-	mutex_unlock(&c->mu);
-	return CLIENT_CLOSED;
+	news = good ? check_liveness(c) : close_ended(c);
+	/* First, because a woken publisher may run at once. */
+	lend_socket(c, good);
+	if (c->settled)
+		cond_broadcast(&c->confirmed);
+	c->settled = false;
+	return news;
 }
 
 /* --- one connection after the other --- */
@@ -227,6 +252,7 @@ void client_close(struct client *c)
 {
 	if (c->link.conn.fd < 0)
 		return;
+	lend_socket(c, false);
 	framed_close(&c->link.conn);
 	if (c->link.receive)
 		sub_disconnect(c->incoming.sub);
@@ -235,21 +261,47 @@ void client_close(struct client *c)
 
 /* --- other threads --- */
 
+/* Writes the backlog in place of the thread. Returns whether all is written. */
+static bool write_locked(struct client *c) NEEDS(c->mu)
+{
+	struct framed *conn = &c->link.conn;
+
+	backlog_send(&c->backlog, &conn->out);
+	framed_flush(conn);
+	return conn->out.len == 0 && !conn->out.failed &&
+	       c->backlog.sent == c->backlog.frames.len;
+}
+
+/* Returns whether the publisher sends one message at a time, each after the
+ * previous one is confirmed. */
+static bool is_lockstep_locked(struct client *c) NEEDS(c->mu)
+{
+	uint64_t added = c->backlog.added, burst = added - c->burst_began;
+
+	if (c->backlog.confirmed < added)
+		return false;
+	c->burst_began = added;
+	return burst <= 1;
+}
+
+/* In lockstep the publisher writes for itself, which saves a wake-up. In a
+ * burst the thread writes, many messages at a time. */
 enum err client_send(struct client *c, const struct line *v, size_t n,
 		     size_t *sent)
 {
 	enum err e = ERR_OK;
-	bool woken;
+	bool writes, wakes;
 
 	mutex_lock(&c->mu);
+	writes = is_lockstep_locked(c) && c->lent && !c->woken;
 	for (*sent = 0; *sent < n && e == ERR_OK; *sent += e == ERR_OK)
 		e = backlog_add(&c->backlog, &v[*sent]);
 	atomic_store_explicit(&c->was_full, backlog_is_full(&c->backlog),
 			      memory_order_relaxed);
-	woken = c->woken;
-	c->woken = true;
+	wakes = writes ? !write_locked(c) : !c->woken;
+	c->woken |= wakes;
 	mutex_unlock(&c->mu);
-	if (!woken)
+	if (wakes)
 		wake(c);
 	return e;
 }

@@ -14,6 +14,7 @@ struct outlook node_outlook(const struct node *n)
 			     .revision = g->store.urgent,
 			     .published = n->n.stats.published,
 			     .taken = g->taken,
+			     .asked = g->sync_seq,
 			     .linked = n->n.up != 0,
 			     .kept = links_keepers(&n->n) != 0,
 			     .single = g->single,

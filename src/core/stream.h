@@ -47,6 +47,7 @@ struct outlook {
 	uint64_t end, end_bytes; /* of the stream */
 	uint64_t revision; /* a cursor with a lower one has gaps to read */
 	uint64_t published, taken; /* own seqs; taken: a neighbor has them */
+	uint64_t asked;            /* the neighbors, for those up to this seq */
 	bool linked;               /* to a neighbor */
 	bool kept;                 /* to one that keeps messages */
 	bool single;               /* see EV_SINGLE */

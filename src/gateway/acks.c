@@ -64,7 +64,7 @@ struct journal_state acks_step(struct acks *a, struct member *me,
 				 .now_ms = clock_ms(),
 				 .patience_ms = patience_ms };
 
-	if (acks_update(a, &in))
+	if (acks_update(a, &in) && node->asked < a->given)
 		hub_ask_taken(me->hub);
 	if (a->queued > a->safe)
 		journal_hurry(me->journal, a->queued);

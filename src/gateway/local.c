@@ -21,6 +21,8 @@
 #define TELL_MS 50     /* a first neighbor that announces nothing has nothing */
 #define FOLLOW_MS 5000 /* for a client's first frame */
 #define TICK_MS 50     /* these times are checked this often */
+#define TURN_CLIENTS \
+	16 /* with more, a link would wait too long for take_turn */
 
 struct local {
 	struct job job; /* first: waits for slow neighbors */
@@ -29,12 +31,13 @@ struct local {
 	_Atomic int64_t end_ms; /* 0: not ending */
 	int wake_fd, epoll_fd;
 	pthread_t thread;
-	/* The rest belongs to that thread. */
+	/* The rest belongs to that thread, or to take_turn. */
 	struct unix_socket socket;
 	struct interest woken, called; /* in wake_fd and in the socket */
 	int64_t accept_ms;             /* out of descriptors: not before */
 	int64_t restore_ms; /* when to check that the socket exists */
 	struct host host;
+	bool ticks;           /* the current wait is that short */
 	bool throttled;       /* for a reader that is lagging */
 	int64_t published_ms; /* the last batch of any client */
 	size_t n, first;      /* guests, and whose turn it is to publish */
@@ -208,12 +211,10 @@ static bool needs_ticks(const struct local *l)
 	       (l->n > 0 && !steady);
 }
 
-static void wait_for_work(struct local *l)
+/* Returns whether the wait needs a timeout of one tick. */
+static bool update_interests(struct local *l)
 {
-	struct epoll_event seen[LOCAL_CLIENTS_MAX];
 	bool rests = clock_ms() < l->accept_ms, ticks = rests || needs_ticks(l);
-	eventfd_t times;
-	int n;
 
 	ticks |= !want(l, l->wake_fd, &l->woken, EPOLLIN);
 	ticks |= !want(l, l->socket.fd, &l->called,
@@ -225,8 +226,41 @@ static void wait_for_work(struct local *l)
 			       events_of(&l->host, g)) ||
 			 !g->accepted || g->waits || g->skipped.len > 0;
 	}
+	return ticks;
+}
+
+static void feed_guests(struct local *l)
+{
+	look_at_member(l);
+	for (size_t i = 0; i < l->n; i++)
+		guest_feed(&l->host, l->guests[i]);
+}
+
+/* Runs on a link's thread while this one waits. */
+static void take_turn(void *arg)
+{
+	struct local *l = arg;
+	bool failed = false;
+
+	feed_guests(l);
+	for (size_t i = 0; i < l->n; i++)
+		failed |= l->guests[i]->conn.out.failed;
+	if ((update_interests(l) && !l->ticks) || failed)
+		wake(l);
+}
+
+static void wait_for_work(struct local *l)
+{
+	struct epoll_event seen[LOCAL_CLIENTS_MAX];
+	bool lends = l->n <= TURN_CLIENTS && l->end_ms == 0;
+	eventfd_t times;
+	int n;
+
+	l->ticks = update_interests(l);
+	hub_watcher_sleeps(l->host.me->hub, lends ? take_turn : NULL, l);
 	n = epoll_wait(l->epoll_fd, seen, LOCAL_CLIENTS_MAX,
-		       ticks ? TICK_MS : UNIX_SOCKET_LOOK_MS);
+		       l->ticks ? TICK_MS : UNIX_SOCKET_LOOK_MS);
+	hub_watcher_wakes(l->host.me->hub);
 	for (int i = 0; i < n; i++)
 		((struct interest *)seen[i].data.ptr)->seen = seen[i].events;
 	if (l->woken.seen != 0)
@@ -272,9 +306,7 @@ static void *run(void *arg)
 
 	for (;;) {
 		dismiss(l, false);
-		look_at_member(l);
-		for (size_t i = 0; i < l->n; i++)
-			guest_feed(&l->host, l->guests[i]);
+		feed_guests(l);
 		if (is_done(l))
 			return NULL;
 		restore_socket(l);

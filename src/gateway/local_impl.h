@@ -1,6 +1,6 @@
 /* Shared by local.c (the socket, the thread, the state of the member),
  * local_in.c (what a client says) and local_out.c (what it is sent). All of it
- * belongs to that thread. */
+ * belongs to that thread, or to a link's thread that takes its turn. */
 #ifndef GATEWAY_LOCAL_IMPL_H
 #define GATEWAY_LOCAL_IMPL_H
 

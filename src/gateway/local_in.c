@@ -74,6 +74,7 @@ static void on_follow(struct host *h, struct guest *g,
 	if (g->accepted && !g->cursor.fresh)
 		hub_fetch_since(h->me->hub, g->cursor.since_ms);
 	g->data_max = m->data_max;
+	g->conn.opening.passes = !c->security.sign;
 	reply.peer_reply = (struct msg_peer_reply){
 		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
 		.id = h->now.self,
@@ -280,7 +281,8 @@ static bool take(struct host *h, struct guest *g, struct message *m,
 		return false;
 	in->lines[in->n] = (struct line){ .text = m->message.data,
 					  .bytes = m->message.data_bytes,
-					  .topic = m->message.topic };
+					  .topic = m->message.topic,
+					  .encoded = m->message.encoded };
 	in->memory[in->n++] = m->memory;
 	m->memory = NULL;
 	return true;
@@ -289,13 +291,15 @@ static bool take(struct host *h, struct guest *g, struct message *m,
 bool guest_hear(struct host *h, struct guest *g)
 {
 	uint64_t share = h->me->config->gossip.store_messages / 4 + 1;
-	struct intake in = { .guest = g,
-			     .numbers.first = 1,
-			     .max = share < PUBLISH_MAX ? share : PUBLISH_MAX };
+	struct intake in; /* its arrays are too large to be zeroed each time */
 	const char *why = err_text(ERR_NOMEM);
 	struct frame f;
 	enum err e = ERR_OK;
 
+	in.guest = g;
+	in.numbers = (struct range){ .first = 1 };
+	in.n = 0;
+	in.max = share < PUBLISH_MAX ? share : PUBLISH_MAX;
 	g->waits = false;
 	while (!g->waits && !g->ended &&
 	       (e = framed_next(&g->conn, &f, &why)) == ERR_OK) {

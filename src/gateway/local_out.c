@@ -7,7 +7,8 @@
 
 #define SKIPPED_MS 100    /* other topics wake a client at most this often */
 #define TURN_READS 32     /* of the store, for one client at a time, */
-#define TURN_BYTES 32768  /* or until so much has passed its filter */
+#define TURN_BYTES 196608 /* or until so much has passed its filter */
+#define DIRECT_BYTES 16384 /* of one slice are sent without a copy */
 #define PACE_BYTES 524288 /* a client that takes less than this */
 #define PACE_MS 500       /* in this time counts as stopped */
 
@@ -78,9 +79,13 @@ static size_t send_filtered(struct guest *g, const struct sub_event *e)
 			all = false;
 			continue;
 		}
-		buf_add(&g->conn.out,
-			v.batch->bytes + batch_item(v.batch, v.first)->at,
-			slice_bytes(&v));
+		if (slice_bytes(&v) >= DIRECT_BYTES)
+			framed_send(&g->conn, &v, 1);
+		else
+			buf_add(&g->conn.out,
+				v.batch->bytes +
+					batch_item(v.batch, v.first)->at,
+				slice_bytes(&v));
 		g->pace_bytes += slice_bytes(&v);
 	}
 	if (!all)

@@ -4,6 +4,7 @@
 #include "io/os/thread.h"
 #include "wire/codec.h"
 
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -23,24 +24,42 @@ struct events {
 	struct opening opening;
 
 	struct mutex fd_mu;
-	bool readable; /* fd is */
+	bool readable;       /* fd is, or will be once */
+	atomic_uint raising; /* these writes are done */
 };
 
+static void lower_locked(struct events *q) NEEDS(q->fd_mu)
+{
+	eventfd_t count;
+
+	for (bool late = q->raising > 0;
+	     eventfd_read(q->fd, &count) != 0 && late; late = q->raising > 0)
+		poll(&(struct pollfd){ q->fd, POLLIN, 0 }, 1, 1);
+	/* events_stop takes no lock, so that read may have undone its write. */
+	if (q->stopped)
+		(void)!eventfd_write(q->fd, 1);
+}
+
+/* Raises the descriptor outside the lock, which the woken thread needs at once.
+ */
 static void update_fd(void *events)
 {
 	struct events *q = events;
-	eventfd_t count;
-	bool waiting;
+	bool waiting, raises;
 
 	mutex_lock(&q->fd_mu);
 	waiting = !sub_is_empty(q->sub) || q->busy || q->notice != NULL;
+	raises = waiting && !q->readable;
 	if (q->readable && !waiting)
-		(void)!eventfd_read(q->fd, &count);
-	/* events_stop takes no lock, so that read may have undone its write. */
-	if (waiting != q->readable && (waiting || q->stopped))
-		(void)!eventfd_write(q->fd, 1);
+		lower_locked(q);
 	q->readable = waiting;
+	if (raises)
+		q->raising++;
 	mutex_unlock(&q->fd_mu);
+	if (!raises)
+		return;
+	(void)!eventfd_write(q->fd, 1);
+	q->raising--;
 }
 
 /* Copies n bytes, if there are any, and a NUL to *at, and moves *at behind

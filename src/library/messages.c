@@ -68,9 +68,11 @@ static enum err send_batch(seedpeer *p, struct plain_text topic,
 
 	for (int i = *done; i < n && count < PUBLISH_MAX && bytes < BATCH_BYTES;
 	     i++) {
-		lines[count].topic = topic;
-		lines[count].text = v[i].iov_len > 0 ? v[i].iov_base : "";
-		lines[count++].bytes = v[i].iov_len;
+		lines[count++] =
+			(struct line){ .text = v[i].iov_len > 0 ? v[i].iov_base
+								: "",
+				       .bytes = v[i].iov_len,
+				       .topic = topic };
 		bytes += v[i].iov_len;
 	}
 	atomic_store(&p->has_sent, true);

@@ -135,16 +135,26 @@ static void arrive_locked(struct hub *h, struct link *l,
 		hub_show_locked(h, l, &a->control.look, w);
 }
 
+#define TURN_FRAMES                                               \
+	16 /* more are a burst, and the next read should not wait \
+	    */
+
 void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 		     size_t n, struct buf *news)
 {
+	size_t frames = 0;
 	struct work w;
 
 	hub_begin(h, &w);
 	w.news = news;
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
 		arrive_locked(h, l, &v[i], &w);
-	hub_end(h, &w);
+		frames += v[i].messages != NULL ? v[i].messages->n : 1;
+	}
+	if (frames <= TURN_FRAMES)
+		hub_end_with_turn(h, &w);
+	else
+		hub_end(h, &w);
 	hub_wait_forwarded(h, &w);
 	if (w.delivered)
 		hub_wait_consumers(h);
@@ -368,6 +378,8 @@ enum err hub_publish(struct hub *h, const struct publication *p, size_t *sent)
 	mark_locked(h, SUB_NOT_OWN, own);
 	if (*sent > 0)
 		h->published_to = slots_locked(&w);
+	if (*sent > 0 && p->asks && node_outlook(h->node).taken + 1 == b->first)
+		hub_step_locked(h, &(struct event){ .kind = EV_SYNC }, &w);
 	hub_done(h, &w);
 	return e;
 }
@@ -462,6 +474,7 @@ enum err hub_new(struct hub **out, struct member *me,
 	effects_init(&h->effects);
 	mutex_init(&h->mu);
 	cond_init(&h->tick);
+	cond_init(&h->turn_done);
 	cond_init(&h->changed);
 	*out = h;
 	return ERR_OK;
@@ -551,6 +564,7 @@ void hub_free(struct hub *h)
 	effects_free(&h->effects);
 	node_free(h->node);
 	cond_destroy(&h->tick);
+	cond_destroy(&h->turn_done);
 	cond_destroy(&h->changed);
 	mutex_destroy(&h->mu);
 	free(h);

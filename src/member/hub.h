@@ -75,6 +75,9 @@ bool hub_take_clashed(struct hub *h, struct slice *out);
 struct publication {
 	struct saved_batch messages; /* a whole batch; row 0: no journal */
 	bool committed;              /* to that row */
+	/* If no earlier message is unacknowledged, the question whether a
+	 * neighbor has them leaves in the same packet. */
+	bool asks;
 	bool is_news; /* subscriptions get them like those of others */
 };
 
@@ -135,6 +138,12 @@ struct reader_watch {
 /* Both first decide whether a daemon is a single machine (EV_SINGLE). */
 struct outlook hub_outlook(struct hub *h);
 struct outlook hub_watch(struct hub *h, struct reader_watch *w);
+/* The watcher is about to wait. A link's thread that has read a few frames may
+ * then call `turn` in its place, which saves a wake-up. It holds no lock, and
+ * must call hub_watch again. NULL: always wake the watcher. */
+void hub_watcher_sleeps(struct hub *h, void (*turn)(void *ctx), void *ctx);
+/* Waits until no turn is running, and cancels the write to the eventfd. */
+void hub_watcher_wakes(struct hub *h);
 /* Announces a client that started earlier, so that catch_up = no skips nothing
  * that it is owed. */
 void hub_fetch_since(struct hub *h, int64_t since_ms);

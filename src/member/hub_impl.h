@@ -18,6 +18,11 @@ struct subscriber {
 		       */
 };
 
+struct turn {
+	void (*run)(void *ctx);
+	void *ctx;
+};
+
 /* Locking key: (c) constant, (n) mu, (t) set before the ticker runs. */
 struct hub {
 	struct member *me;              /* (c) */
@@ -34,6 +39,9 @@ struct hub {
 	struct cond changed;   /* links, answers, stop: for who waits */
 	int64_t tick_ms;       /* (n) when the ticker will look next */
 	int watch_fd;          /* (n) see struct reader_watch */
+	struct turn turn;      /* (n) see hub_watcher_sleeps */
+	bool turn_runs;        /* (n) */
+	struct cond turn_done;
 	int feed_fd;           /* (n) see hub_wake_on_change */
 	int journal_fd;        /* (n) see hub_urgency */
 	enum urgency journal_knows; /* (n) likewise */
@@ -74,6 +82,8 @@ struct work {
 void hub_begin(struct hub *h, struct work *w) ACQUIRES(h->mu);
 /* Unlocks; sends and prints what the sockets and stdout take. */
 void hub_end(struct hub *h, struct work *w) RELEASES(h->mu);
+/* The same, and takes the turn of a watcher that sleeps. */
+void hub_end_with_turn(struct hub *h, struct work *w) RELEASES(h->mu);
 /* The same, and work_release. */
 void hub_done(struct hub *h, struct work *w) RELEASES(h->mu);
 /* A section with one step. */

@@ -67,6 +67,41 @@ struct outlook hub_watch(struct hub *h, struct reader_watch *w)
 	return o;
 }
 
+void hub_watcher_sleeps(struct hub *h, void (*turn)(void *ctx), void *ctx)
+{
+	mutex_lock(&h->mu);
+	h->turn = (struct turn){ turn, ctx };
+	mutex_unlock(&h->mu);
+}
+
+void hub_watcher_wakes(struct hub *h)
+{
+	mutex_lock(&h->mu);
+	h->turn.run = NULL;
+	while (h->turn_runs)
+		cond_wait(&h->turn_done, &h->mu);
+	h->watch_fd = -1;
+	mutex_unlock(&h->mu);
+}
+
+void hub_end_with_turn(struct hub *h, struct work *w)
+{
+	struct turn turn = h->turn;
+
+	if (turn.run == NULL || h->turn_runs || h->watch_fd < 0) {
+		hub_end(h, w);
+		return;
+	}
+	h->turn_runs = true;
+	h->watch_fd = -1;
+	hub_end(h, w);
+	turn.run(turn.ctx);
+	mutex_lock(&h->mu);
+	h->turn_runs = false;
+	mutex_unlock(&h->mu);
+	cond_signal(&h->turn_done);
+}
+
 void hub_fetch_since(struct hub *h, int64_t since_ms)
 {
 	hub_step(h,

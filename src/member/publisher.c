@@ -19,7 +19,8 @@ void publisher_fill(struct msg_message *m, const struct line *l)
 	m->data = (const uint8_t *)l->text;
 	m->data_bytes = l->bytes;
 	m->topic = l->topic;
-	m->base64 = codec_wants_base64(l->text, l->bytes);
+	m->encoded = l->encoded;
+	m->base64 = l->encoded || codec_wants_base64(l->text, l->bytes);
 }
 
 uint64_t publisher_weight(const struct line *lines, size_t n)
@@ -103,6 +104,7 @@ static enum err hand_in(struct member *me, const struct proxy *proxy,
 {
 	struct range numbers = { b->run, b->first, b->first + b->n - 1 };
 	struct publication p = { .messages.v = batch_all(b),
+				 .asks = proxy != NULL,
 				 .is_news = proxy != NULL && proxy->is_news };
 	uint64_t journal = journal_id(me->journal);
 	enum err e = ERR_REFUSED;
@@ -219,7 +221,7 @@ void publisher_repeat_clashed(struct member *me)
 		(void)!publisher_send_lines(
 			me,
 			&(struct line){ m.message.data, m.message.data_bytes,
-					m.message.topic },
+					m.message.topic, false },
 			1, false, &sent);
 		message_clear(&m);
 	}

@@ -6,12 +6,14 @@
 #include "core/stream.h"
 #include "member/member.h"
 
-#define PUBLISH_MAX 256 /* lines at a time: of 256 bytes, 64 KiB */
+#define PUBLISH_MAX 704 /* lines at a time: a full read of 256-byte lines */
 
 struct line {
 	const void *text;
 	size_t bytes;
 	struct plain_text topic; /* without a topic_fault; n is 0: none */
+	bool encoded; /* as in struct msg_message; such a line cannot be signed
+		       */
 };
 
 /* *said is the message. ERR_TOO_LONG: more than [gossip] max_data.

@@ -17,7 +17,7 @@
 #include <string.h>
 
 #define ARRIVALS 32    /* handed over at once, */
-#define FRAMES_MAX 512 /* of so many frames */
+#define FRAMES_MAX 1024 /* of so many frames */
 #define BUSY 64        /* Messages in a row: more will come */
 
 /* What was read, on its way to the hub. */

@@ -89,7 +89,8 @@ static const char *take_topic(struct line *l)
 		return "usage: send -t TOPIC TEXT";
 	*l = (struct line){ blank + 1,
 			    (size_t)(end - blank - 1),
-			    { at, (size_t)(blank - at) } };
+			    { at, (size_t)(blank - at) },
+			    false };
 	if (l->topic.n != 2 || memcmp(at, "\"\"", 2) != 0)
 		return topic_fault(at, l->topic.n);
 	l->topic.n = 0;

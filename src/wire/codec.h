@@ -57,6 +57,8 @@ struct opening {
 	/* The base64 of an unsigned Message is only checked; its data is NULL.
 	 */
 	bool skims;
+	/* Data that is evidently no text stays `encoded`, for codec_append. */
+	bool passes;
 	struct identity run;
 	size_t n;
 	char text[ADDR_TEXT_MAX + 80]; /* 51 of JSON, and 16 digits */

@@ -6,7 +6,9 @@
 
 #include "wire/batch.h"
 
-#define GATHER_MAX 352 /* Messages in a batch: a full read of 256-byte lines */
+#define GATHER_MAX                                                \
+	704 /* Messages in a batch: a full read of 256-byte lines \
+	     */
 
 struct gather {
 	const uint8_t *start; /* the frames, where they were received */

@@ -255,6 +255,7 @@ struct msg_message {
 			      * them */
 	size_t data_bytes;   /* 0 .. DATA_MAX */
 	bool base64;         /* the bytes travel as base64 */
+	bool encoded;        /* `data` is that base64, not the bytes */
 	uint8_t base64_at;   /* where that begins in the frame; 0: not known */
 	bool is_signed; /* by its origin, with the two below (wire/proof) */
 	const char *key, *signature;

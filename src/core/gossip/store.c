@@ -341,11 +341,14 @@ static void remove_entry(struct store *s, struct stored *e)
 	store_note_gone(s, run->active_ms);
 }
 
-/* What is left must not hold memory that is many times as large; but of the
- * newest entry more may follow. */
+/* Copies the rest of an entry that would hold much more memory than it needs.
+ * That is not worth it if its batch is a small part of the run, or if the entry
+ * is still growing. */
 static void shrink(const struct store *s, struct stored *e)
 {
-	struct batch *b = e != s->growing ? slice_keep(&e->v) : NULL;
+	struct slice all = batch_all(e->v.batch);
+	bool wastes = slice_bytes(&all) > e->run->held_bytes / 16;
+	struct batch *b = wastes && e != s->growing ? slice_keep(&e->v) : NULL;
 
 	if (b == NULL)
 		return;
@@ -525,12 +528,49 @@ static void add(struct store *s, struct stored *e)
 		unsaved_note_run(&s->unsaved, run);
 }
 
+/* Returns the bytes of the second largest run. */
+static uint64_t rival_bytes(const struct store *s)
+{
+	uint64_t left = s->heap_n > 1 ? s->heap[1]->held_bytes : 0;
+	uint64_t right = s->heap_n > 2 ? s->heap[2]->held_bytes : 0;
+
+	return left > right ? left : right;
+}
+
+static bool fits_without(const struct store *s, const struct slice *v,
+			 const struct slice *gone)
+{
+	return s->count - slice_count(gone) + slice_count(v) <= s->count_max &&
+	       s->bytes - store_size(gone) + store_size(v) <= s->bytes_max;
+}
+
+/* Evicts the same messages as make_room would one by one, as long as they are
+ * older ones of the entry's own run, which remains the largest. */
+static void make_room_in_bulk(struct store *s, const struct stored *e,
+			      const struct slice *v)
+{
+	struct origin *run = e->run;
+
+	while (!fits(s, v) && s->heap[0] == run && run->held_oldest != e) {
+		struct slice gone = run->held_oldest->v;
+
+		if ((run->own && gone.last > run->acked) ||
+		    run->held_bytes <= rival_bytes(s) + store_size(&gone))
+			return;
+		do
+			gone.last--;
+		while (gone.last >= gone.first && fits_without(s, v, &gone));
+		drop_oldest(s, run, slice_count(&gone) + 1);
+	}
+}
+
 /* What makes way does not depend on how many come together: it is as if each
  * came alone. */
 static void add_rest(struct store *s, struct stored *e, uint64_t last)
 {
 	struct slice one = { e->v.batch, e->v.last + 1, last };
 
+	make_room_in_bulk(s, e, &one);
 	if (fits(s, &one)) {
 		extend(s, e, last);
 		return;

@@ -173,7 +173,8 @@ struct post *posts_add(struct posts *s, const struct line *line)
 		memcpy(p->bytes + line->bytes, line->topic.at, line->topic.n);
 	p->line = (struct line){ p->bytes,
 				 line->bytes,
-				 { p->bytes + line->bytes, line->topic.n } };
+				 { p->bytes + line->bytes, line->topic.n },
+				 false };
 	p->obstacle = BUSY;
 	*s->tail = p;
 	s->tail = &p->next;

@@ -11,7 +11,7 @@
 #include "wire/channel.h"
 #include "wire/frame.h"
 
-#define INBOX_READ_BYTES 131072 /* most taken from the kernel at a time */
+#define INBOX_READ_BYTES 262144 /* most taken from the kernel at a time */
 #define INBOX_IDLE_BYTES 4096   /* what a quiet connection keeps */
 #define INBOX_BREACH_MAX 48     /* "protocol version 255 instead of 1" */
 

@@ -168,7 +168,7 @@ static bool decode_line(struct input *in, struct line *line)
 	e = json_line_read(text, line->bytes, &m, &fault);
 	if (e == ERR_OK &&
 	    m.data_bytes <= in->peer->run.member.config->gossip.data_max) {
-		*line = (struct line){ m.data, m.data_bytes, m.topic };
+		*line = (struct line){ m.data, m.data_bytes, m.topic, false };
 		return true;
 	}
 	if (e != ERR_OK)

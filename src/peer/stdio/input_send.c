@@ -55,8 +55,9 @@ static size_t next_given(struct input *in, struct line *v, size_t max)
 		const char *text = g->is_file ? g->file.data
 					      : g->arguments[in->line_number];
 
-		v[n].text = text != NULL ? text : "";
-		v[n].bytes = g->is_file ? g->file.len : strlen(text);
+		v[n] = (struct line){ .text = text != NULL ? text : "",
+				      .bytes = g->is_file ? g->file.len
+							  : strlen(text) };
 		in->line_number++;
 	}
 	return n;

@@ -38,7 +38,7 @@ void run_trace(struct input *in)
 	const struct options *o = in->peer->options;
 	struct buf b = { 0 };
 	enum err e = ERR_OK;
-	struct line line;
+	struct line line = { 0 };
 	int status = EXIT_DONE;
 
 	hub_wait_settled(in->peer->run.member.hub, clock_ms() + SEND_SETTLE_MS);
