@@ -32,16 +32,18 @@ from pathlib import Path
 import durable
 import extras
 import library
+import lockstep
 import machine
 import report
 import rows
 import systems
+import wear
 from drive import drive, prepare
 from network import Failed
 from phases import client
 
 EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
-          **library.ROWS}
+          "lockstep": lockstep.lockstep, "wear": wear.wear, **library.ROWS}
 
 
 def options(argv):

@@ -1,4 +1,4 @@
-"""Three servers on 127.0.0.1 for durable.py: our daemons, or NATS JetStream.
+"""Three servers on 127.0.0.1 for the durable rows: our daemons, or NATS JetStream.
 
 A cluster has start(), and gives the commands of its clients: sender() and reader(i).
 """
@@ -14,6 +14,7 @@ from network import Failed
 
 SERVERS = range(3)
 WAIT_SECONDS = 60
+TOKEN = "the-token-of-the-benchmark"
 NATS_SERVER = shutil.which("nats-server") or shutil.which("/usr/sbin/nats-server")
 
 
@@ -46,15 +47,15 @@ class Cluster:
 
 
 class Daemons(Cluster):
-    """A seed and three daemons with a key and default settings."""
+    """A seed and three daemons with a key. Daemon i has its files in host{i}."""
 
-    def __init__(self, directory, base, programs, persist):
+    def __init__(self, directory, base, programs, persist=True, log_level="warn", http=False):
         super().__init__(directory, base)
-        self.programs, self.persist = programs, persist
+        self.programs, self.persist, self.log_level = programs, persist, log_level
+        self.web = f"127.0.0.1:{base + len(SERVERS)}" if http else None
 
     def command(self, i, *options, program="peer"):
-        return [self.programs / program, "-c", "config.ini", "--log-level", "warn",
-                "--set", f"control.directory=run{i}", *options]
+        return [self.programs / program, "-c", f"host{i}.ini", *options]
 
     def status(self, i):
         done = subprocess.run(self.command(i, "--to", str(self.base + i), "status"),
@@ -62,18 +63,29 @@ class Daemons(Cluster):
         return json.loads(done.stdout) if done.returncode == 0 else {}
 
     def start(self):
-        key = self.directory / "key"
-        key.touch(0o600)
-        key.write_bytes(subprocess.check_output([self.programs / "peer", "--genkey"]))
-        (self.directory / "config.ini").write_text(
-            f"[seeds]\ns = 127.0.0.1:{self.base - 1}\n[security]\nkey_file = key\n"
-            + ("" if self.persist else "[store]\npersist = no\n"))
+        for name, secret in (("key", subprocess.check_output([self.programs / "peer", "--genkey"])),
+                             ("token", TOKEN.encode())):
+            (self.directory / name).touch(0o600)
+            (self.directory / name).write_bytes(secret)
+        for i in ("s", *SERVERS):
+            (self.directory / f"host{i}.ini").write_text(
+                f"[seeds]\ns = 127.0.0.1:{self.base - 1}\n[security]\nkey_file = key\n"
+                f"[control]\ndirectory = run{i}\n"
+                + ("" if self.persist else "[store]\npersist = no\n"))
         self.spawn(self.command("s", "--log-dir", "log", "s", program="seed"))
         self.wait(lambda: any(self.directory.glob("runs/*.sock")), "the seed")
         for i in SERVERS:
-            self.spawn(self.command(i, "--log-dir", "log", "-l", f"127.0.0.1:{self.base + i}",
-                                    "--set", f"peer.state_dir=state{i}"))
+            api = [f"http.listen={self.web}", "http.token_file=token"] if self.web else []
+            settings = [f"peer.state_dir=host{i}/state", *(api if i == 0 else [])]
+            self.spawn(self.command(i, "--log-dir", f"host{i}/log", "--log-level", self.log_level,
+                                    "-l", f"127.0.0.1:{self.base + i}",
+                                    *(f"--set={setting}" for setting in settings)))
             self.wait(lambda: self.status(i).get("neighbors") == i, f"the links of daemon {i}")
+
+    def require_journals(self):
+        for status in map(self.status, SERVERS):
+            if not status["journal_up"] or status["journal_failures"]:
+                raise Failed(f"a journal failed: {status}")
 
     def sender(self):
         return self.command(0, "--send")
@@ -121,11 +133,14 @@ class JetStream(Cluster):
             self.spawn([NATS_SERVER, "-a", "127.0.0.1", "-p", self.base + i, "-n", i, "-js",
                         "-sd", f"state{i}", "--cluster_name", "bench", "--cluster", routes[i],
                         "--routes", ",".join(routes)])
-        self.request("STREAM.CREATE.b", name="b", subjects=["b"], storage="file", num_replicas=3)
+        self.request("STREAM.CREATE.b", name="b", subjects=["b", "0"], storage="file",
+                     num_replicas=3)
+
+    def leader_port(self):
+        return self.base + int(self.request("STREAM.INFO.b")["cluster"]["leader"])
 
     def sender(self):
-        leader = self.request("STREAM.INFO.b")["cluster"]["leader"]
-        return [self.client, "send", self.base + int(leader), "b"]
+        return [self.client, "send", self.leader_port(), "b"]
 
     def reader(self, i):
         """Connects to the server that runs the consumer, which saves a hop."""

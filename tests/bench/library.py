@@ -57,8 +57,8 @@ CASES = {
     "library-one-16k": Case("members 1:1, 16 KiB", 1.2, size=16384),
     "library-eight-16k": Case("members 1:8, 16 KiB", 1.2, hosts=EIGHT, size=16384),
     "library-daemons": Case("daemons 1:8, 256 B", 1.0, 1.5, hosts=EIGHT, daemons=2),
-    "library-hosts": Case("3 hosts, key, log", 0.75, 1.2, **DEPLOYED),
-    "library-journals": Case("3 hosts, key, log, journals", journal=True, **DEPLOYED),
+    "library-hosts": Case("3 hosts, key, log", 1.05, 1.6, **DEPLOYED),
+    "library-journals": Case("3 hosts, key, log, journals", 0.8, 1.2, journal=True, **DEPLOYED),
     "library-topics": Case("100 clients, a topic each", 0.9, 2, hosts=(1,) * 100, topics=100,
                            daemons=2),
     "library-async": Case("AsyncPeer", 0.5, 0.8, daemons=2, python=True),
@@ -66,6 +66,8 @@ CASES = {
     "library-ten": Case("members, last of ten", trip=10),
     "library-daemons-trip": Case("daemons, round trip", trip=1, daemons=2),
     "library-daemons-ten": Case("daemons, last of ten", trip=10, daemons=2),
+    "library-journals-trip": Case("3 hosts, journals, round trip", trip=1, daemons=3,
+                                  deployed=True, journal=True),
 }
 
 
@@ -84,6 +86,11 @@ def build_client(directory, transport, *flags):
     return [program]
 
 
+def seedpeer_client(given):
+    return build_client(given.out, "seedpeer", f"-I{CLIENTS.parents[2]}/include",
+                        given.bin.resolve() / "lib/libseedpeer.so.0")
+
+
 def systems(case, given):
     """The constructors of a row's networks, by name."""
     programs, found = given.bin.resolve(), {}
@@ -92,8 +99,7 @@ def systems(case, given):
         command = [*script, "AsyncPeer"]
         found["Peer"] = partial(Seedpeer, command=[*script, "Peer"], programs=programs)
     else:
-        command = build_client(given.out, "seedpeer", f"-I{CLIENTS.parents[2]}/include",
-                               programs / "lib/libseedpeer.so.0")
+        command = seedpeer_client(given)
     found["ours"] = partial(Seedpeer, command=command, programs=programs)
     if given.against:
         found["other"] = partial(Seedpeer, command=command, programs=given.against.resolve())

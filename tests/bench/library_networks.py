@@ -98,7 +98,7 @@ class Seedpeer(Clients):
         key = self.directory / "key"
         key.touch(0o600)
         key.write_bytes(subprocess.check_output([self.programs / "peer", "--genkey"]))
-        for host in {"s", 0, *self.case.hosts}:
+        for host in {"s", 0, *self.case.hosts, *range(self.case.daemons)}:
             self.configure(host)
         self.spawn([self.programs / "seed", "-c", "s.ini", "--log-dir", "log", "s"])
         self.wait(lambda: any(self.directory.glob("runs/*.sock")), "the seed")

@@ -8,6 +8,8 @@
  *           with its total when it has them all
  *   trips   COUNT times sends WIDTH messages and waits for the echo of the
  *           last; answers with the median in nanoseconds
+ *   steps   COUNT times sends a message and waits for its acknowledgement;
+ *           answers with the total in nanoseconds
  *   flush   waits for acknowledgements
  * Exits with status 1 if a message is repeated, damaged or misrouted.
  */
@@ -129,6 +131,17 @@ static int64_t median_trip(uint32_t count, uint32_t width)
 	return times[count / 2];
 }
 
+static int64_t time_steps(uint32_t count)
+{
+	int64_t begin = now_ns();
+
+	for (uint32_t i = 0; i < count; i++) {
+		publish(topics[0], (struct header){ .kind = FILLER });
+		transport_flush();
+	}
+	return now_ns() - begin;
+}
+
 static int64_t execute(char *line)
 {
 	char *rest = line + strcspn(line, " ");
@@ -139,6 +152,8 @@ static int64_t execute(char *line)
 		errx(2, "too large: %s", line);
 	if (strncmp(line, "trips", 5) == 0 && count <= MAX_TRIPS)
 		return median_trip(count, width);
+	if (strncmp(line, "steps", 5) == 0)
+		return time_steps(count);
 	if (strncmp(line, "probe", 5) == 0)
 		send_burst(PROBE, 1, width);
 	else if (strncmp(line, "burst", 5) == 0)

@@ -1,5 +1,5 @@
-/* The transport for libnats. Its settings are a URL, and "asap" or "buffered".
- */
+/* The transport for libnats. Its settings are a URL, and "asap", "buffered",
+ * or "stream", which makes each send wait for JetStream's acknowledgement. */
 #include "transport.h"
 
 #if __has_include(<nats/nats.h>) /* the linters also run without it */
@@ -8,6 +8,7 @@
 #include <string.h>
 
 static natsConnection *connection;
+static jsCtx *stream;
 static receiver *deliver;
 
 static void check(natsStatus status)
@@ -36,9 +37,11 @@ void transport_open(char **settings, const char *topic, receiver *receive)
 	check(natsOptions_Create(&options));
 	check(natsOptions_SetURL(options, settings[0]));
 	check(natsOptions_SetSendAsap(options,
-				      strcmp(settings[1], "asap") == 0));
+				      strcmp(settings[1], "buffered") != 0));
 	check(natsConnection_Connect(&connection, options));
 	natsOptions_Destroy(options);
+	if (strcmp(settings[1], "stream") == 0)
+		check(natsConnection_JetStream(&stream, connection, NULL));
 	if (!topic)
 		return;
 	check(natsConnection_Subscribe(&subscription, connection, topic,
@@ -49,7 +52,12 @@ void transport_open(char **settings, const char *topic, receiver *receive)
 
 void transport_send(const char *topic, const void *data, size_t size)
 {
-	check(natsConnection_Publish(connection, topic, data, (int)size));
+	if (stream)
+		check(js_Publish(NULL, stream, topic, data, (int)size, NULL,
+				 NULL));
+	else
+		check(natsConnection_Publish(connection, topic, data,
+					     (int)size));
 }
 
 void transport_end_burst(void)
@@ -59,6 +67,7 @@ void transport_end_burst(void)
 
 void transport_flush(void)
 {
-	check(natsConnection_Flush(connection));
+	if (!stream)
+		check(natsConnection_Flush(connection));
 }
 #endif
