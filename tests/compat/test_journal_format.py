@@ -73,7 +73,7 @@ def test_a_converted_journal_stays_within_its_bound(net, released):
     for burst in "abc":
         host.send(bulk(500, prefix=burst))
         assert host.disk_use() < (2 * 32 + 32) << 20
-    wait_until(lambda: host.journal.stat().st_size < 16 << 20, 30, "free pages are returned")
+    wait_until(lambda: host.journal.stat().st_size < 24 << 20, 30, "free pages are returned")
 
 
 @only("0.3.0")

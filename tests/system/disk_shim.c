@@ -128,13 +128,17 @@ static int fail_sync(const char *path, int fd)
 
 static bool is_bad_sector(const char *path, size_t n, off64_t offset)
 {
-	const char *control =
-		strstr(path, "-blocks") != NULL ? "disk.block" : "disk.sector";
+	const char *control = NULL;
 	struct stat bad;
 
+	if (strstr(path, "/messages.db" SUFFIX) != NULL)
+		control = "disk.sector";
+	if (strstr(path, "/messages.db-blocks" SUFFIX) != NULL)
+		control = "disk.block";
+	if (control == NULL || stat(control, &bad) != 0)
+		return false;
 	errno = EIO;
-	return strstr(path, "-wal") == NULL && stat(control, &bad) == 0 &&
-	       offset <= bad.st_size && bad.st_size < offset + (off64_t)n;
+	return offset <= bad.st_size && bad.st_size < offset + (off64_t)n;
 }
 
 ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)

@@ -8,7 +8,7 @@ import shutil
 import sqlite3
 
 import pytest
-from journal_host import QUEUED, bulk, cut_off, numbered, overwrite, single
+from journal_host import QUEUED, bulk, cut_off, overwrite, single
 from net import wait_until
 
 PAGE = 4096
@@ -38,7 +38,8 @@ def provoke(host, call, running, size, wait):
     if not running:
         host.up()
     elif call in ("read", "truncate"):
-        # Only a checkpoint makes these calls. A lost log causes one, and the rewriting another.
+        # Only a repair makes these calls: it reads the rows, and cuts off unused blocks.
+        host.send(bulk(1, prefix="unused"))
         os.truncate(f"{host.journal}-wal", 0)
     return try_to_send(host, bulk(1, size), wait)
 
@@ -169,7 +170,7 @@ def test_a_damaged_file_stays_until_its_successor_is_complete(net):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("offset", [1, PAGE], ids=["header", "description"])
+@pytest.mark.parametrize("offset", [1, 2 * PAGE], ids=["header", "description"])
 def test_a_sector_that_stays_unreadable_is_damage(net, offset):
     host, _ = cut_off(net, faulty_disk=True)
     host.send(["queued"])

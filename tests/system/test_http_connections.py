@@ -17,48 +17,48 @@ def post(link, headers):
 
 
 @pytest.fixture
-def host(net):
+def api(net):
     return alone(net)
 
 
 @pytest.fixture
-def link(host):
-    with contextlib.closing(http.client.HTTPConnection(host.web, timeout=30)) as connection:
+def link(api):
+    with contextlib.closing(http.client.HTTPConnection(api.web, timeout=30)) as connection:
         yield connection
 
 
-def test_a_library_keeps_its_connection_only_in_a_burst(host, link):
+def test_a_library_keeps_its_connection_only_in_a_burst(api, link):
     assert not post(link, {})
     assert sum(post(link, {}) for _ in range(50)) >= 25
-    host.wait_status(published=51)
+    api.wait_status(published=51)
 
 
 @pytest.mark.slow
-def test_a_kept_connection_outlasts_the_idle_timeout(host, link):
+def test_a_kept_connection_outlasts_the_idle_timeout(api, link):
     assert post(link, {"Connection": "keep-alive"})
     first = link.sock
-    holds(host.is_healthy, 6)
+    holds(api.is_healthy, 6)
     assert post(link, {"Connection": "keep-alive"}) and link.sock is first
 
 
-def test_a_script_can_read_to_the_end(host):
-    request = (f"POST {MESSAGES} HTTP/1.1\r\nHost: {host.web}\r\n"
+def test_a_script_can_read_to_the_end(api):
+    request = (f"POST {MESSAGES} HTTP/1.1\r\nHost: {api.web}\r\n"
                f"Authorization: Bearer {TOKEN}\r\nContent-Length: 1\r\n\r\nx")
     for _ in range(5):
-        with socket.create_connection(host.web.rsplit(":", 1), 30) as script:
+        with socket.create_connection(api.web.rsplit(":", 1), 30) as script:
             script.sendall(request.encode())
             assert b"Connection: close" in script.makefile("rb").read()
 
 
-def test_kept_connections_are_limited(host):
+def test_kept_connections_are_limited(api):
     with contextlib.ExitStack() as stack:
-        links = [stack.enter_context(contextlib.closing(http.client.HTTPConnection(host.web)))
+        links = [stack.enter_context(contextlib.closing(http.client.HTTPConnection(api.web)))
                  for _ in range(130)]
         assert sum(post(link, {"Connection": "keep-alive"}) for link in links) == 128
-        assert host.is_healthy()
+        assert api.is_healthy()
 
 
-def test_closed_streams_free_their_slots_at_once(host):
+def test_closed_streams_free_their_slots_at_once(api):
     for _ in range(700):
-        with host.stream("?catch_up=no"):
+        with api.stream("?catch_up=no"):
             pass
