@@ -20,6 +20,7 @@ struct client {
 	struct incoming incoming;
 	bool unread; /* frames may have come with the reply to Follow */
 	bool settled; /* messages, of which waiting threads have yet to hear */
+	bool heard;   /* frames, in this turn */
 	int64_t ask_ms;
 	/* When to ping a quiet daemon, or, if pinged, to call it silent. */
 	int64_t ping_ms;
@@ -79,9 +80,9 @@ static bool hear(struct client *c)
 	if (receives) {
 		good &= incoming_deliver(&c->incoming);
 		sub_notify(c->incoming.sub);
-		sub_wait_room(c->incoming.sub);
 	}
 	c->link.skip &= c->incoming.skip;
+	c->heard = true;
 	c->pinged = false;
 	c->ping_ms = clock_ms() + c->program->config->liveness.interval_ms;
 	return good && e == ERR_NOT_FOUND;
@@ -204,7 +205,9 @@ enum client_news client_tend(struct client *c,
 	lend_socket(c, good);
 	if (c->settled)
 		cond_broadcast(&c->confirmed);
-	c->settled = false;
+	if (c->heard && c->link.receive)
+		sub_wait_room(c->incoming.sub);
+	c->settled = c->heard = false;
 	return news;
 }
 

@@ -41,12 +41,12 @@ static const char schema[] =
 
 /* A file without these tables is valid. db_salvage tells all tables apart by
  * their number of columns. */
-static const char optional_schema[] =
-	"CREATE TABLE IF NOT EXISTS starts (incarnation INTEGER UNIQUE,"
-	" base INTEGER, lost INTEGER);"
-	"CREATE TABLE IF NOT EXISTS context (id INTEGER PRIMARY KEY, keys TEXT,"
-	" boot INTEGER, downtimes TEXT, network TEXT, seeds TEXT);"
-	"CREATE TABLE IF NOT EXISTS blocks (synced INTEGER)";
+static const char *const optional_tables[] = {
+	"starts (incarnation INTEGER UNIQUE, base INTEGER, lost INTEGER)",
+	("context (id INTEGER PRIMARY KEY, keys TEXT, boot INTEGER,"
+	 " downtimes TEXT, network TEXT, seeds TEXT)"),
+	"blocks (synced INTEGER)", NULL
+};
 
 static const char *const statements[STATEMENTS] = {
 	[GET_META] = ("SELECT *, (SELECT time FROM batches ORDER BY id DESC "
@@ -150,6 +150,27 @@ static enum err check_log(struct db *d)
 					     : SQLITE_IOERR_READ);
 }
 
+/* A full disk must not keep an older file from being read. */
+static int add_optional_tables(struct db *d)
+{
+	char text[160];
+	int rc = SQLITE_OK;
+
+	d->lacks_tables = false;
+	for (size_t i = 0; optional_tables[i] != NULL && rc == SQLITE_OK; i++) {
+		snprintf(text, sizeof text, "CREATE TABLE IF NOT EXISTS %s",
+			 optional_tables[i]);
+		rc = db_exec(d, text);
+		if (rc != SQLITE_FULL && rc != SQLITE_IOERR_WRITE)
+			continue;
+		snprintf(text, sizeof text, "CREATE TEMP TABLE %s",
+			 optional_tables[i]);
+		rc = db_exec(d, text);
+		d->lacks_tables = true;
+	}
+	return rc;
+}
+
 static int prepare(struct db *d, bool is_new)
 {
 	int64_t auto_vacuum = 0;
@@ -166,7 +187,7 @@ static int prepare(struct db *d, bool is_new)
 	if (rc == SQLITE_OK && is_new)
 		rc = db_exec(d, schema);
 	if (rc == SQLITE_OK)
-		rc = db_exec(d, optional_schema);
+		rc = add_optional_tables(d);
 	for (size_t i = 0; i < STATEMENTS && rc == SQLITE_OK; i++)
 		rc = sql.prepare_v2(d->handle, statements[i], -1,
 				    &d->statements[i], NULL);

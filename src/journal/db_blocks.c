@@ -134,6 +134,8 @@ enum err db_claim_blocks(struct db *d)
 	enum err e = d->log_is_old ? db_checkpoint(d, SQLITE_CHECKPOINT_PASSIVE)
 				   : ERR_OK;
 
+	if (e == ERR_OK && d->lacks_tables)
+		e = db_result(d, SQLITE_FULL);
 	if (e == ERR_OK)
 		e = commit_and_trim(d, visit_rows(d, claim_row));
 	return e == ERR_OK ? db_measure(d) : e;

@@ -69,6 +69,7 @@ struct db {
 	sqlite3_stmt *statements[STATEMENTS];
 	int64_t version, page_bytes;
 	bool can_shrink; /* otherwise it has the layout of 0.3.0 */
+	bool lacks_tables; /* temporary ones stand in, so it can only be read */
 	uint64_t id;
 	enum progress progress;
 	int64_t read_to;  /* the id of the last batch that was read */
@@ -94,6 +95,7 @@ struct db {
 	int64_t convert_ms;     /* no db_convert before */
 	struct blocks blocks;
 	uint64_t blocks_max, blocks_disk_max; /* limits of that file's growth */
+	bool disk_is_short;
 	struct buf ref;                       /* to the last write */
 	struct sync_job job;
 	uint64_t unsynced_bytes; /* in blocks, since that job began */

@@ -42,8 +42,11 @@ static enum err count_bytes(struct db *d, enum statement which, uint64_t *bytes)
 
 enum err db_measure(struct db *d)
 {
+	uint64_t space = db_free_space(d);
+
 	d->blocks_disk_max =
-		blocks_size(&d->blocks) + less(db_free_space(d), DISK_RESERVE);
+		blocks_size(&d->blocks) + less(space, DISK_RESERVE);
+	d->disk_is_short = space < DISK_RESERVE - OVERSIZE;
 	d->measured_pages = d->log_pages;
 	return count_bytes(d, COUNT_PAGES, &d->bytes);
 }
@@ -73,11 +76,20 @@ static bool is_checkpoint_due(const struct db *d)
 		clock_ms() - d->checkpoint_ms >= QUIET_MS);
 }
 
+static bool needs_compaction(const struct db *d, uint64_t share)
+{
+	uint64_t size = blocks_size(&d->blocks);
+	uint64_t unused = size - blocks_bytes(&d->blocks, BLOCK_USED);
+
+	return (size > share + OVERSIZE && unused > size / 8) ||
+	       (d->disk_is_short && unused > 2 * SAVE_BYTES);
+}
+
 /* A database that cannot shrink would not leave the block file any room, and a
  * successor has to be a single file. */
 static enum err limit_blocks(struct db *d)
 {
-	uint64_t size = blocks_size(&d->blocks), share;
+	uint64_t share;
 	enum err e = ERR_OK;
 
 	if (d->log_pages - d->measured_pages >= MEASURE_PAGES)
@@ -87,8 +99,7 @@ static enum err limit_blocks(struct db *d)
 	d->blocks_max = d->can_shrink && !db_is_successor(d)
 				? smaller(share, d->blocks_disk_max)
 				: 0;
-	if (e == ERR_OK && size > share + OVERSIZE &&
-	    blocks_bytes(&d->blocks, BLOCK_USED) < size - size / 8)
+	if (e == ERR_OK && needs_compaction(d, share))
 		return db_compact_blocks(d);
 	return e;
 }
@@ -135,8 +146,9 @@ enum err db_check(struct db *d)
 		return e;
 	if (d->can_shrink)
 		return free_bytes > FREE_PAGES_MAX ? shrink(d, free_bytes) : e;
+	/* Rows of just over half a page take twice their size in the copy. */
 	if (clock_ms() < d->convert_ms ||
-	    !db_has_room(d, d->bytes - free_bytes))
+	    !db_has_room(d, 2 * (d->bytes - free_bytes)))
 		return e;
 	d->convert_ms = clock_ms() + CONVERT_RETRY_MS;
 	return db_convert(d);

@@ -1,5 +1,6 @@
 """Stored journals open in this version, and 0.2.0 leaves them alone."""
 
+import errno
 import time
 from pathlib import Path
 
@@ -82,3 +83,13 @@ def test_a_released_journal_without_its_header_is_salvaged(net, released):
     host.down()
     overwrite(host.journal, 0)
     host.up().expect(bulk(3))
+
+
+@only("0.3.0")
+def test_a_released_journal_is_read_on_a_full_disk(net, released):
+    host = journal_of(net, released, bulk(3), faulty_disk=True)
+    host.down()
+    with host.disk("errno", errno.ENOSPC):
+        host.up().expect(bulk(3))
+        host.wait_status(journal_up=0)
+    host.wait_status(journal="ok")

@@ -368,6 +368,14 @@ FAKE(struct outlook, hub_watch, struct hub *h, struct reader_watch *w)
 	return o;
 }
 
+FAKE(void, hub_watcher_sleeps, struct hub *h, void (*turn)(void *), void *ctx)
+{
+}
+
+FAKE(void, hub_watcher_wakes, struct hub *h)
+{
+}
+
 FAKE(uint64_t, hub_next_seq, struct hub *h, struct identity *self)
 {
 	*self = *node_run(world.f->node);

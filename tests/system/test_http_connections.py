@@ -42,7 +42,7 @@ def test_a_kept_connection_outlasts_the_idle_timeout(api, link):
 
 
 def test_a_script_can_read_to_the_end(api):
-    request = (f"POST {MESSAGES} HTTP/1.1\r\nHost: {api.web}\r\n"
+    request = (f"POST {MESSAGES} HTTP/1.1\r\nHost: {api.web}\r\nUser-Agent: script\r\n"
                f"Authorization: Bearer {TOKEN}\r\nContent-Length: 1\r\n\r\nx")
     for _ in range(5):
         with socket.create_connection(api.web.rsplit(":", 1), 30) as script:

@@ -168,8 +168,7 @@ static bool may_stay(const struct http_exchange *x)
 	if (wish != NULL)
 		return strcasecmp(wish, "keep-alive") == 0;
 	return clock_ms() - x->kept->posted_ms < BURST_MS &&
-	       (header(x->connection, "User-Agent") != NULL ||
-		header(x->connection, "Accept-Encoding") != NULL);
+	       header(x->connection, "Accept-Encoding") != NULL;
 }
 
 void http_exchange_begin(struct http_exchange *x, const char *method,
