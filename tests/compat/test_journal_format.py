@@ -4,6 +4,7 @@ import errno
 import time
 from pathlib import Path
 
+import pytest
 from journal_host import JournalHost, bulk, overwrite, single
 from local_host import KEY
 from net import wait_until
@@ -67,6 +68,7 @@ def test_a_released_journal_is_converted_whole(net, released):
     host.up().expect(lines + bulk(1, prefix="new"))
 
 
+@pytest.mark.slow
 @only("0.3.0")
 def test_a_converted_journal_stays_within_its_bound(net, released):
     host = journal_of(net, released, bulk(700), gossip__store_bytes="32M")

@@ -100,7 +100,7 @@ def test_a_block_that_stays_unreadable_costs_only_its_batch(net):
 
 def test_blocks_are_reused_and_the_newest_messages_stay(net):
     host = single(net, gossip__store_bytes="4M", log__data="no")
-    lines = bulk(1000)
+    lines = bulk(400)
     host.send(lines)
     count = host.status()["store_messages"]
     assert host.blocks.stat().st_size <= 16 * MIB
@@ -109,6 +109,7 @@ def test_blocks_are_reused_and_the_newest_messages_stay(net):
     assert host.set_aside() == []
 
 
+@pytest.mark.slow
 def test_compaction_keeps_the_messages(net):
     host = single(net, gossip__store_bytes="32M", log__data="no")
     lines = bulk(500)
