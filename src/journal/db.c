@@ -1,6 +1,7 @@
 #include "journal/db.h"
 
 #include "base/crypto.h"
+#include "io/os/clock.h"
 #include "io/os/files.h"
 #include "journal/db_impl.h"
 #include "journal/raw.h"
@@ -14,6 +15,7 @@
 
 #define SCHEMA_VERSION 2 /* a journal without blocks has version 1 */
 #define PAGE_BYTES 4096
+#define CONVERT_RETRY_MS 600000
 
 /* Each commit writes whole pages, so they are small. */
 static const char layout[] = "PRAGMA page_size = 4096;"
@@ -74,11 +76,6 @@ static const char *const statements[STATEMENTS] = {
 };
 
 /* --- opening --- */
-
-bool db_is_successor(const struct db *d)
-{
-	return strcmp(d->in_use, d->path) != 0;
-}
 
 static int on_commit(void *ctx, sqlite3 *handle, const char *name, int pages)
 {
@@ -231,7 +228,7 @@ enum err db_open(struct db *d)
 	d->log_is_old = had_log;
 	if (e == ERR_OK)
 		e = db_read_meta(d);
-	return e == ERR_OK && db_is_loaded(d) ? db_claim_blocks(d) : e;
+	return e == ERR_OK && db_is_loaded(d) ? db_prepare_writes(d) : e;
 }
 
 static void disconnect(struct db *d)
@@ -279,8 +276,9 @@ static bool write_copy(struct db *d, const char *path)
 	return good;
 }
 
-/* Both files are complete when one replaces the other. */
-enum err db_convert(struct db *d)
+/* Replaces a file that cannot shrink by a copy in the current layout. Both are
+ * complete at that moment. If no copy can be made, the file stays in use. */
+static enum err convert(struct db *d)
 {
 	struct db_name copy = db_name(d->path, DB_SUCCESSOR);
 	enum err e = db_checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE);
@@ -293,6 +291,17 @@ enum err db_convert(struct db *d)
 	}
 	(void)unlink(copy.s);
 	return e;
+}
+
+enum err db_check(struct db *d)
+{
+	bool convertible;
+	enum err e = db_shrink(d, &convertible);
+
+	if (!convertible || clock_ms() < d->convert_ms)
+		return e;
+	d->convert_ms = clock_ms() + CONVERT_RETRY_MS;
+	return convert(d);
 }
 
 /* --- recovery --- */

@@ -94,7 +94,7 @@ static int claim_row(struct db *d, sqlite3_stmt *row, struct buf *space)
 			d->blocks.serial = block_ref_serial(ref);
 		return SQLITE_OK;
 	}
-	d->lost_writes |= db_is_loaded(d);
+	d->lost_writes |= d->progress == READ_ALL;
 	call_number(&drop, sql.column_int64(row, 0));
 	return call_run(&drop);
 }
@@ -131,14 +131,7 @@ static enum err commit_and_trim(struct db *d, int rc)
 
 enum err db_claim_blocks(struct db *d)
 {
-	enum err e = d->log_is_old ? db_checkpoint(d, SQLITE_CHECKPOINT_PASSIVE)
-				   : ERR_OK;
-
-	if (e == ERR_OK && d->lacks_tables)
-		e = db_result(d, SQLITE_FULL);
-	if (e == ERR_OK)
-		e = commit_and_trim(d, visit_rows(d, claim_row));
-	return e == ERR_OK ? db_measure(d) : e;
+	return commit_and_trim(d, visit_rows(d, claim_row));
 }
 
 /* --- writing --- */

@@ -27,6 +27,11 @@ struct db_name db_name(const char *path, const char *suffix)
 	return name;
 }
 
+bool db_is_successor(const struct db *d)
+{
+	return strcmp(d->in_use, d->path) != 0;
+}
+
 /* Returns whether the file is the same, and has not shrunk below `kept`. */
 static bool follow_file(const char *path, struct file_mark *mark, off_t kept)
 {

@@ -92,7 +92,7 @@ struct db {
 	bool log_is_old;        /* it predates this connection */
 	uint64_t bytes;         /* of the database, */
 	int64_t measured_pages; /* when the log had so many */
-	int64_t convert_ms;     /* no db_convert before */
+	int64_t convert_ms;     /* no conversion before */
 	struct blocks blocks;
 	uint64_t blocks_max, blocks_disk_max; /* limits of that file's growth */
 	bool disk_is_short;
@@ -127,13 +127,6 @@ struct db_name {
 	char s[DB_PATH_MAX + 32];
 };
 
-/* --- db.c --- */
-
-bool db_is_successor(const struct db *d);
-/* Replaces a file that cannot shrink by a copy in the current layout. If no
- * copy can be made, it stays in use. */
-enum err db_convert(struct db *d);
-
 /* --- db_blocks.c --- */
 
 struct db_frames db_column_frames(sqlite3_stmt *row, int checksum_column);
@@ -144,7 +137,7 @@ void call_frames(struct call *c, struct db_frames f);
 enum err db_resolve_frames(struct db *d, struct db_frames *f,
 			   struct buf *space);
 enum err db_open_blocks(struct db *d);
-/* Finds the blocks that are in use. Must precede the first write. */
+/* Finds the blocks that are in use. */
 enum err db_claim_blocks(struct db *d);
 /* Drops the blocks of a row that is about to be deleted or replaced. */
 int db_release_row(struct db *d, int64_t id, bool *existed);
@@ -162,8 +155,11 @@ bool db_sync_to_close(struct db *d);
 /* --- db_space.c --- */
 
 enum err db_checkpoint(struct db *d, int mode);
-/* Notes the size of the database, and the free space of the disk. */
-enum err db_measure(struct db *d);
+/* Must follow the load, or the opening of a loaded file, before any write. */
+enum err db_prepare_writes(struct db *d);
+/* Returns free pages to the disk. *convertible: the file cannot do that, and
+ * the disk has room for a copy. */
+enum err db_shrink(struct db *d, bool *convertible);
 
 /* --- db_sql.c: statements and their results --- */
 
@@ -196,6 +192,7 @@ int db_write_meta(struct db *d, const struct store_changes *c);
 struct db_name db_name(const char *path, const char *suffix);
 /* Fails if one of the files is not what it was at the last call. */
 enum err db_watch_files(struct db *d);
+bool db_is_successor(const struct db *d);
 void db_forget_files(struct db *d);
 uint64_t db_free_space(const struct db *d);
 bool db_has_room(const struct db *d, uint64_t bytes);

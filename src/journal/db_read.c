@@ -234,7 +234,7 @@ enum err db_load(struct db *d, db_reader *read, void *ctx)
 	buf_free(&l.frames);
 	if (rc != SQLITE_OK)
 		return db_result(d, rc);
-	e = d->left_out ? db_result(d, SQLITE_CORRUPT) : db_claim_blocks(d);
+	e = d->left_out ? db_result(d, SQLITE_CORRUPT) : db_prepare_writes(d);
 	d->progress = READ_ALL;
 	return e;
 }

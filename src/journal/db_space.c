@@ -11,7 +11,6 @@
 #define FREE_PAGES_MAX (4 * MIB)
 #define VACUUM_STEP (8 * MIB)
 #define MEASURE_PAGES 128 /* the database can grow by these unnoticed */
-#define CONVERT_RETRY_MS 600000
 
 #define LOG_MAX (8 * MIB)
 /* A quiet log is reused early. Syncing a file that has grown would also write
@@ -40,7 +39,7 @@ static enum err count_bytes(struct db *d, enum statement which, uint64_t *bytes)
 	return db_result(d, sql.reset(row));
 }
 
-enum err db_measure(struct db *d)
+static enum err measure(struct db *d)
 {
 	uint64_t space = db_free_space(d);
 
@@ -65,6 +64,18 @@ enum err db_checkpoint(struct db *d, int mode)
 		d->file.size = d->log.size = 0;
 	return db_result(
 		d, sql.wal_checkpoint_v2(d->handle, NULL, mode, NULL, NULL));
+}
+
+enum err db_prepare_writes(struct db *d)
+{
+	enum err e = d->log_is_old ? db_checkpoint(d, SQLITE_CHECKPOINT_PASSIVE)
+				   : ERR_OK;
+
+	if (e == ERR_OK && d->lacks_tables)
+		e = db_result(d, SQLITE_FULL);
+	if (e == ERR_OK)
+		e = db_claim_blocks(d);
+	return e == ERR_OK ? measure(d) : e;
 }
 
 static bool is_checkpoint_due(const struct db *d)
@@ -93,7 +104,7 @@ static enum err limit_blocks(struct db *d)
 	enum err e = ERR_OK;
 
 	if (d->log_pages - d->measured_pages >= MEASURE_PAGES)
-		e = db_measure(d);
+		e = measure(d);
 	share = less(2 * (*d->config)->gossip.store_bytes + SHARED_EXTRA,
 		     d->bytes);
 	d->blocks_max = d->can_shrink && !db_is_successor(d)
@@ -133,23 +144,19 @@ static enum err shrink(struct db *d, uint64_t free_bytes)
 	return e == ERR_OK ? db_checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE) : e;
 }
 
-enum err db_check(struct db *d)
+enum err db_shrink(struct db *d, bool *convertible)
 {
 	uint64_t free_bytes = 0;
 	enum err e = db_watch_files(d);
 
 	if (e == ERR_OK)
-		e = db_measure(d);
+		e = measure(d);
 	if (e == ERR_OK)
 		e = count_bytes(d, COUNT_FREE_PAGES, &free_bytes);
-	if (e != ERR_OK)
-		return e;
-	if (d->can_shrink)
-		return free_bytes > FREE_PAGES_MAX ? shrink(d, free_bytes) : e;
-	/* Rows of just over half a page take twice their size in the copy. */
-	if (clock_ms() < d->convert_ms ||
-	    !db_has_room(d, 2 * (d->bytes - free_bytes)))
-		return e;
-	d->convert_ms = clock_ms() + CONVERT_RETRY_MS;
-	return db_convert(d);
+	/* Rows of just over half a page take twice their size in a copy. */
+	*convertible = e == ERR_OK && !d->can_shrink &&
+		       db_has_room(d, 2 * (d->bytes - free_bytes));
+	return e == ERR_OK && d->can_shrink && free_bytes > FREE_PAGES_MAX
+		       ? shrink(d, free_bytes)
+		       : e;
 }

@@ -101,7 +101,7 @@ bool db_sync_to_close(struct db *d)
 	bool failed = join_job(d) && d->job.failed;
 
 	d->job.bytes = d->unsynced_bytes = 0;
-	return (!db_is_loaded(d) || sync_files(d, d->blocks.fd >= 0)) &&
+	return (d->progress != READ_ALL || sync_files(d, d->blocks.fd >= 0)) &&
 	       !failed;
 }
 
