@@ -37,7 +37,7 @@ def test_a_library_keeps_its_connection_only_in_a_burst(api, link):
 def test_a_kept_connection_outlasts_the_idle_timeout(api, link):
     assert post(link, {"Connection": "keep-alive"})
     first = link.sock
-    holds(api.is_healthy, 6)
+    holds(api.is_healthy, 9)
     assert post(link, {"Connection": "keep-alive"}) and link.sock is first
 
 
@@ -48,6 +48,15 @@ def test_a_script_can_read_to_the_end(api):
         with socket.create_connection(api.web.rsplit(":", 1), 30) as script:
             script.sendall(request.encode())
             assert b"Connection: close" in script.makefile("rb").read()
+
+
+@pytest.mark.slow
+def test_a_script_that_asks_for_keep_alive_reaches_the_end(api):
+    request = (f"POST {MESSAGES} HTTP/1.1\r\nHost: {api.web}\r\nConnection: keep-alive\r\n"
+               f"Authorization: Bearer {TOKEN}\r\nContent-Length: 1\r\n\r\nx")
+    with socket.create_connection(api.web.rsplit(":", 1), 30) as script:
+        script.sendall(request.encode())
+        assert b'"seq"' in script.makefile("rb").read()
 
 
 def test_kept_connections_are_limited(api):

@@ -175,7 +175,11 @@ void http_exchange_begin(struct http_exchange *x, const char *method,
 			 const char *path)
 {
 	struct MHD_Connection *c = x->connection;
+	const char *encoding = header(c, "Accept-Encoding");
 
+	/* The header marks Python's http.client, which fails on a timeout. */
+	x->reuses = x->stays ||
+		    (encoding != NULL && strcmp(encoding, "identity") == 0);
 	x->request = (struct http_request){
 		.method = method_of(method),
 		.path = path,

@@ -23,6 +23,7 @@ struct http_exchange {
 	struct buf upload;
 	bool may_stay; /* the client will handle an open connection */
 	bool stays;    /* it is one of the kept ones */
+	bool reuses;   /* the client is known not to wait for the end */
 	bool hung_up;  /* a stream ends once it has caught up */
 	bool suspended;
 	bool ending; /* the next poll resumes it for good */

@@ -21,6 +21,8 @@
 #define CLIENTS_MAX (2 * API_PLAIN_MAX + HTTP_TASKS_MAX + HTTP_KEPT_MAX)
 
 #define IDLE_S 5U
+/* Ends a kept connection whose client waits for that; no common period. */
+#define UNUSED_S 7U
 #define ACCEPT_BURST 16
 #define ACCEPT_PAUSE_MS 50
 #define HANG_UPS 64 /* handled at a time */
@@ -92,8 +94,8 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 	return MHD_YES;
 }
 
-/* A kept connection has no timeout, which could coincide with its next POST.
- * The kernel finds out if the client's machine is gone. */
+/* A connection that is being reused has no timeout, which could coincide with
+ * its next POST. The kernel finds out if the client's machine is gone. */
 static void on_completed(void *ctx, struct MHD_Connection *connection,
 			 void **state, enum MHD_RequestTerminationCode code)
 {
@@ -105,7 +107,7 @@ static void on_completed(void *ctx, struct MHD_Connection *connection,
 		return;
 	http_exchange_finish(&c->exchange);
 	mhd.set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT,
-				  0U);
+				  c->exchange.reuses ? 0U : UNUSED_S);
 	(void)setsockopt(c->fd, SOL_SOCKET, SO_KEEPALIVE, &(int){ 1 },
 			 sizeof(int));
 }
