@@ -21,8 +21,8 @@
 #define TELL_MS 50     /* a first neighbor that announces nothing has nothing */
 #define FOLLOW_MS 5000 /* for a client's first frame */
 #define TICK_MS 50     /* these times are checked this often */
-#define TURN_CLIENTS \
-	16 /* with more, a link would wait too long for take_turn */
+/* With more clients, a link would wait too long for take_turn. */
+#define TURN_CLIENTS 16
 
 struct local {
 	struct job job; /* first: waits for slow neighbors */

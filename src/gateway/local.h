@@ -1,6 +1,7 @@
 /* Serves the programs of this machine, which publish and receive through this
  * member instead of joining the network themselves (docs/local.md). One thread
- * serves all clients and never waits for one of them. */
+ * serves all clients and never waits for one of them. While it sleeps, a link's
+ * thread may pass on what it has just received. */
 #ifndef GATEWAY_LOCAL_H
 #define GATEWAY_LOCAL_H
 

@@ -9,6 +9,9 @@
 
 #include <stdlib.h>
 
+/* More frames are a burst, and the next read should not wait for clients. */
+#define TURN_FRAMES 16
+
 /* A step about a connection: is it a neighbor's link afterwards? */
 static bool step_about(struct hub *h, const struct event *ev, struct link *l)
 {
@@ -134,10 +137,6 @@ static void arrive_locked(struct hub *h, struct link *l,
 	if (control && a->control.type == MSG_LOOK)
 		hub_show_locked(h, l, &a->control.look, w);
 }
-
-#define TURN_FRAMES                                               \
-	16 /* more are a burst, and the next read should not wait \
-	    */
 
 void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 		     size_t n, struct buf *news)

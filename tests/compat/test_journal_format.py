@@ -79,6 +79,22 @@ def test_a_converted_journal_stays_within_its_bound(net, released):
     wait_until(lambda: host.journal.stat().st_size < 24 << 20, 30, "free pages are returned")
 
 
+@pytest.mark.slow
+@only("0.3.0")
+def test_a_kill_during_the_conversion_loses_nothing(net, released):
+    lines = bulk(500)
+    host = journal_of(net, released, lines)
+    host.down()
+    copy = host.journal.with_name("messages.db.new")
+    daemon, deadline = host.up(wait=False).process, time.monotonic() + 30
+    while not copy.exists():  # wait_until would poll too slowly
+        assert time.monotonic() < deadline
+    daemon.kill()
+    host.up().expect(lines)
+    host.down()
+    assert host.query("PRAGMA page_size") == 4096 and not copy.exists()
+
+
 @only("0.3.0")
 def test_a_released_journal_without_its_header_is_salvaged(net, released):
     host = journal_of(net, released, bulk(3))

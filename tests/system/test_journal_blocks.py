@@ -1,8 +1,11 @@
 """Large batches go to the block file: they survive, damage is reported, and space is bounded."""
 
 import os
+import subprocess
+from pathlib import Path
 
 import pytest
+from api_host import ApiHost
 from journal_host import bulk, cut_off, overwrite, single
 from net import wait_until
 
@@ -120,3 +123,25 @@ def test_compaction_keeps_the_messages(net):
     host.process.kill()
     host.up().expect(lines[-count:])
     assert count > 60 and host.set_aside() == []
+
+
+@pytest.mark.slow
+def test_unused_blocks_are_given_back_when_the_disk_is_short(net):
+    mounts = ["unshare", "-m" if os.getuid() == 0 else "-rm", "sh", "-c",
+              'mkdir -p small && mount -t tmpfs -o size=48m,mode=700 tmpfs small && exec "$@"', "-"]
+    if subprocess.run([*mounts, "true"], cwd=net.directory, check=False).returncode != 0:
+        pytest.skip("cannot mount here")
+    net.start_seeds(1)
+    host = ApiHost(net, gossip__store_bytes="24M", log__data="no", store__sync="always")
+    host.set(peer__state_dir=net.directory / "small")
+    host.prefix[:0] = mounts
+    host.up(wait=False)
+    del host.prefix[:len(mounts)]
+    host.wait_status(journal="ok")
+    blocks = Path(f"/proc/{host.process.pid}/root{net.directory}/small/messages.db-blocks")
+    host.send(bulk(400))
+    assert blocks.stat().st_size > 20 * MIB
+    for _ in range(7000):  # small batches go into the database, which needs that space
+        host.post("y" * 3700)
+    wait_until(lambda: blocks.stat().st_size < 12 * MIB, 30, "the block file shrinks")
+    host.wait_status(journal="ok")

@@ -750,6 +750,45 @@ TEST(carries_data_of_every_length_up_to_the_limit)
 	free(data);
 }
 
+/* Returns whether the data was passed on as base64; the frame must be equal. */
+static bool passes_through(const void *data, size_t n)
+{
+	struct message m = message(1, 1, 1, data, n), read;
+	struct opening opening = { .passes = true };
+	struct batch_item items[2];
+	struct buf again = { 0 };
+	struct batch *b = NULL;
+	bool encoded;
+
+	m.message.base64 = true;
+	assert_int_equal(codec_encode(&m, &b), ERR_OK);
+	assert_true(codec_read_next(&opening, body_of(b), body_size(b), &read));
+	assert_int_equal(read.message.data_bytes, n);
+	assert_int_equal(codec_append(&again, &read.message, items), ERR_OK);
+	assert_int_equal(again.len, FRAME_HEAD_BYTES + body_size(b));
+	assert_memory_equal(again.data + FRAME_HEAD_BYTES, body_of(b),
+			    body_size(b));
+	encoded = read.message.encoded;
+	message_clear(&read);
+	buf_free(&again);
+	batch_release(b);
+	return encoded;
+}
+
+TEST(passes_base64_through_only_if_it_is_no_text)
+{
+	uint8_t data[100];
+
+	memset(data, 0xff, sizeof data);
+	for (size_t n = 1; n <= sizeof data; n++)
+		assert_int_equal(passes_through(data, n), n >= 24);
+	for (size_t at = 0; at < 30; at++) { /* a character across the sample */
+		memset(data, 'x', sizeof data);
+		memcpy(data + at, "\xf0\x9f\x8c\xb1", 4);
+		assert_false(passes_through(data, sizeof data));
+	}
+}
+
 TEST(carries_whatever_a_user_gives)
 {
 	struct rng r;
