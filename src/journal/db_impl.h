@@ -88,7 +88,7 @@ struct db {
 	struct buf seeds; /* of the file's network, like key_ids */
 	char key_ids[KEYS_IDS_MAX];
 	bool outdated; /* the tables meta and context are */
-	int64_t log_pages, checkpoint_ms;
+	int64_t log_pages, synced_pages, checkpoint_ms;
 	bool log_is_old;        /* it predates this connection */
 	uint64_t bytes;         /* of the database, */
 	int64_t measured_pages; /* when the log had so many */

@@ -57,7 +57,7 @@ enum err db_checkpoint(struct db *d, int mode)
 	if (e != ERR_OK)
 		return e;
 	d->measured_pages -= d->log_pages;
-	d->log_pages = 0;
+	d->log_pages = d->synced_pages = 0;
 	d->log_is_old = false;
 	d->checkpoint_ms = clock_ms();
 	if (mode == SQLITE_CHECKPOINT_TRUNCATE)

@@ -11,6 +11,8 @@
 
 #define BUDGET_MIN (UINT64_C(12) << 20)
 #define DROPPED_MAX (UINT64_C(16) << 20) /* of blocks, which a sync frees */
+#define LOG_AHEAD_BYTES (1 << 20) /* so that a checkpoint has little to sync \
+				   */
 #define MEASURABLE_BYTES (UINT64_C(1) << 20)
 
 /* SQLite has no lock on its log that closing this descriptor could drop. */
@@ -18,7 +20,7 @@ static void *run_job(void *arg)
 {
 	struct sync_job *job = arg;
 
-	job->failed = fdatasync(job->block_fd) != 0;
+	job->failed = job->block_fd >= 0 && fdatasync(job->block_fd) != 0;
 	job->failed |= fdatasync(job->log_fd) != 0;
 	job->took_ms = clock_ms() - job->began_ms;
 	files_close(job->log_fd);
@@ -34,6 +36,7 @@ static void prepare_job(struct db *d)
 				    .bytes = d->unsynced_bytes,
 				    .began_ms = clock_ms() };
 	d->unsynced_bytes = 0;
+	d->synced_pages = d->log_pages;
 	blocks_advance(&d->blocks, BLOCK_DROPPED, BLOCK_SYNCING);
 }
 
@@ -143,6 +146,8 @@ static bool must_wait(const struct db *d)
 static bool should_start(const struct db *d)
 {
 	return d->unsynced_bytes > budget(d) / 2 ||
+	       (d->log_pages - d->synced_pages) * d->page_bytes >=
+		       LOG_AHEAD_BYTES ||
 	       blocks_bytes(&d->blocks, BLOCK_DROPPED) >= DROPPED_MAX ||
 	       (d->unsynced_bytes >= MEASURABLE_BYTES &&
 		clock_ms() - d->unsynced_ms > (*d->config)->store.sync_ms / 2);

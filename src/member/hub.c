@@ -11,6 +11,7 @@
 
 /* More frames are a burst, and the next read should not wait for clients. */
 #define TURN_FRAMES 16
+#define PATH_LOOK_MS 10 /* a publisher pings after each message */
 
 /* A step about a connection: is it a neighbor's link afterwards? */
 static bool step_about(struct hub *h, const struct event *ev, struct link *l)
@@ -90,6 +91,9 @@ static void look_at_path_locked(struct hub *h, struct link *l, struct work *w)
 			    .link = l->slot,
 			    .down = DOWN_RENEW };
 
+	if (w->now_ms < l->path_ms)
+		return;
+	l->path_ms = w->now_ms + PATH_LOOK_MS;
 	if (!path_is_blocked(l->fd) || !path_narrow(&l->who))
 		return;
 	log_event(h->me->log, LOG_WARN, KIND_WARNING, WAY_NONE, "path", &l->who,

@@ -41,6 +41,8 @@ struct hub {
 	int watch_fd;          /* (n) see struct reader_watch */
 	struct turn turn;      /* (n) see hub_watcher_sleeps */
 	bool turn_runs;        /* (n) */
+	bool turn_may_repeat;  /* (n) it runs for the first time */
+	bool turn_repeats;     /* (n) more has arrived while it runs */
 	struct cond turn_done;
 	int feed_fd;           /* (n) see hub_wake_on_change */
 	int journal_fd;        /* (n) see hub_urgency */

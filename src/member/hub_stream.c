@@ -84,22 +84,28 @@ void hub_watcher_wakes(struct hub *h)
 	mutex_unlock(&h->mu);
 }
 
+/* Another link leaves its turn to the one that is running, but only once, so
+ * that this one returns to its socket. */
 void hub_end_with_turn(struct hub *h, struct work *w)
 {
 	struct turn turn = h->turn;
+	bool takes = turn.run != NULL && !h->turn_runs && h->watch_fd >= 0;
 
-	if (turn.run == NULL || h->turn_runs || h->watch_fd < 0) {
-		hub_end(h, w);
-		return;
+	if (takes || h->turn_may_repeat) {
+		h->turn_repeats = !takes;
+		h->turn_runs = h->turn_may_repeat = true;
+		h->watch_fd = -1;
 	}
-	h->turn_runs = true;
-	h->watch_fd = -1;
 	hub_end(h, w);
-	turn.run(turn.ctx);
-	mutex_lock(&h->mu);
-	h->turn_runs = false;
-	mutex_unlock(&h->mu);
-	cond_signal(&h->turn_done);
+	for (bool runs = takes; runs;) {
+		turn.run(turn.ctx);
+		mutex_lock(&h->mu);
+		runs = h->turn_runs = h->turn_repeats;
+		h->turn_repeats = h->turn_may_repeat = false;
+		mutex_unlock(&h->mu);
+	}
+	if (takes)
+		cond_signal(&h->turn_done);
 }
 
 void hub_fetch_since(struct hub *h, int64_t since_ms)
