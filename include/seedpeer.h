@@ -25,13 +25,25 @@ typedef struct seedpeer seedpeer;
 enum seedpeer_kind {
 	SEEDPEER_MESSAGE = 1,
 	SEEDPEER_LOST = 2,
-	SEEDPEER_CUT_OFF = 3 /* from the daemon, for now; data has the reason */
+	SEEDPEER_CUT_OFF =
+		3,         /* from the daemon, for now; data has the reason */
+	SEEDPEER_VALUE = 4 /* only after seedpeer_follow */
 };
 enum seedpeer_level {
 	SEEDPEER_ERROR,
 	SEEDPEER_WARN,
 	SEEDPEER_INFO,
 	SEEDPEER_DEBUG
+};
+
+/* Later versions may add fields at the end. */
+struct seedpeer_value {
+	const char *key;
+	const void *data; /* followed by a NUL that size does not count */
+	size_t size;
+	uint64_t version;
+	const char *writer; /* its name, or else its address */
+	int deleted;        /* only in an event */
 };
 
 /* Later versions may add fields at the end, and kinds: skip unknown ones. */
@@ -44,6 +56,7 @@ struct seedpeer_event {
 	int64_t time_ms;                 /* since 1970, by the origin's clock */
 	const char *key;                 /* the verified signer, or NULL */
 	const char *topic;               /* or NULL */
+	const struct seedpeer_value *value; /* of VALUE; since 0.4.0 */
 };
 
 /* major * 10000 + minor * 100 + patch */
@@ -104,6 +117,22 @@ int seedpeer_fd(seedpeer *p);
  * the caller frees it with free(). */
 int seedpeer_ask(seedpeer *p, const char *command, char **json);
 
+/* --- values, since 0.4.0; they need the daemon of this machine --- */
+
+/* These two return once the write is acknowledged. */
+int seedpeer_put(seedpeer *p, const char *key, const void *data, size_t size);
+int seedpeer_delete(seedpeer *p, const char *key);
+/* -ENOENT: the key has no value. The caller frees *value with free(). */
+int seedpeer_get(seedpeer *p, const char *key, struct seedpeer_value **value);
+/* Lends each matching value to `take`, sorted by key, and returns how many.
+ * patterns: such as "app.> db.*", or NULL for all. */
+int seedpeer_list(seedpeer *p, const char *patterns,
+		  void (*take)(void *ctx, const struct seedpeer_value *value),
+		  void *ctx);
+/* Makes seedpeer_receive return the matching values, and then their changes,
+ * even with "receive" set to "no". Once for a handle. */
+int seedpeer_follow(seedpeer *p, const char *patterns);
+
 /* --- for event loops, since 0.3.0 --- */
 
 typedef struct seedpeer_task seedpeer_task;
@@ -114,7 +143,13 @@ enum seedpeer_operation {
 	SEEDPEER_FLUSH,      /* uses timeout_ms */
 	SEEDPEER_ASK,        /* uses command, which is NULL otherwise */
 	SEEDPEER_LAST_FLUSH, /* that of seedpeer_free, with a result */
-	SEEDPEER_FREE
+	SEEDPEER_FREE,
+	/* Since 0.4.0, for seedpeer_begin_value: */
+	SEEDPEER_PUT,
+	SEEDPEER_DELETE,
+	SEEDPEER_GET, /* these two give json, as peer --json prints it */
+	SEEDPEER_LIST,
+	SEEDPEER_FOLLOW
 };
 
 /* As seedpeer_send and seedpeer_sendv, with -EAGAIN instead of a wait. */
@@ -125,6 +160,9 @@ int seedpeer_try_sendv(seedpeer *p, const char *topic, const struct iovec *v,
 /* Begins an operation in the background. The task may outlive the handle. */
 int seedpeer_begin(seedpeer *p, int operation, const char *command,
 		   int timeout_ms, seedpeer_task **task);
+/* The same for values. key: the patterns, for the last two. */
+int seedpeer_begin_value(seedpeer *p, int operation, const char *key,
+			 const void *data, size_t size, seedpeer_task **task);
 /* For poll only: readable once the operation is complete. */
 int seedpeer_task_fd(const seedpeer_task *task);
 /* Frees the task and returns its result, or abandons it with -EINPROGRESS.

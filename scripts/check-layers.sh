@@ -19,9 +19,10 @@ LINES_MAX=70
 # rows that name it. Headers named *_impl.h never leave their folder.
 LAYERS='
 .                        base
-core/                    config wire/message.h wire/batch.h core core/tables
+core/                    config wire/message.h wire/batch.h wire/record.h core core/tables
 core/(membership|gossip) core/neighbors
-core/[a-z_]+\.[ch]       core/neighbors core/membership core/gossip !core/node_parts.h
+core/values/             core/neighbors
+core/[a-z_]+\.[ch]       core/neighbors core/membership core/gossip core/values !core/node_parts.h
 io/                      config io/os
 io/(transport|admin)/    wire io/log io/net
 io/(settings|admin)/     io/log io/settings
@@ -32,8 +33,9 @@ delivery/                +journal/
 seed/                    +journal/ map
 member/                  +journal/ journal roster delivery
 query/                   +member/ member
-hooks/                   +query/
-gateway/                 +query/ gateway
+values/                  +query/
+hooks/                   +query/ values
+gateway/                 +query/ values gateway
 client/                  +gateway/
 library/                 +client/ client seed
 peer/                    +client/ client map query hooks gateway/http

@@ -88,3 +88,11 @@ size_t payload64_scan(const char *text, size_t n, size_t *bytes)
 	*bytes += rest - 1;
 	return whole + 4;
 }
+
+void payload64_add(struct buf *b, const void *bytes, size_t n)
+{
+	if (n == 0 || !buf_reserve(b, payload64_size(n) + 1))
+		return;
+	payload64_encode(bytes, n, b->data + b->len);
+	b->len += payload64_size(n);
+}

@@ -3,7 +3,7 @@
 #ifndef BASE_PAYLOAD64_H
 #define BASE_PAYLOAD64_H
 
-#include "base/err.h"
+#include "base/buf.h"
 
 static inline size_t payload64_size(size_t bytes)
 {
@@ -12,6 +12,7 @@ static inline size_t payload64_size(size_t bytes)
 
 /* Writes payload64_size(n) characters, and no NUL. */
 void payload64_encode(const void *bytes, size_t n, char *out);
+void payload64_add(struct buf *b, const void *bytes, size_t n);
 /* Returns the length of the longest valid base64 that the text begins with, and
  * in *bytes its decoded size. */
 size_t payload64_scan(const char *text, size_t n, size_t *bytes);

@@ -144,3 +144,11 @@ bool topic_passes(const char *filter, const char *topic, size_t n)
 		passes = matches(filter, m, topic, n);
 	return passes;
 }
+
+const char *topic_key_fault(const char *key, size_t n)
+{
+	if (n > 0 && n <= TOPIC_MAX && topic_fault(key, n) == NULL)
+		return NULL;
+	return "a key is up to 255 bytes of words with dots between them; a "
+	       "word has ASCII letters, digits and - _ : / @ + =";
+}

@@ -12,6 +12,7 @@
 
 /* These return NULL, or the reason for a refusal in static storage. */
 const char *topic_fault(const char *text, size_t n);
+const char *topic_key_fault(const char *key, size_t n); /* of a value */
 const char *topic_filter_fault(const char *filter);
 const char *topic_filter_add(char filter[TOPIC_FILTER_MAX],
 			     const char *pattern);

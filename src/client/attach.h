@@ -13,6 +13,7 @@ struct attach {
 	const struct config *config;
 	bool receive; /* the stream is wanted, */
 	bool skip;    /* without its history */
+	bool values;  /* it uses nothing else */
 	bool resumes; /* a subscription that started at since_ms */
 	int64_t since_ms;
 	int stop_fd; /* readable: wait no longer */

@@ -48,6 +48,7 @@ enum hook {
 	HOOK_LOST,
 	HOOK_MEMBER_JOIN,
 	HOOK_MEMBER_DEATH,
+	HOOK_VALUE,
 	HOOKS
 };
 
@@ -120,13 +121,14 @@ struct config_store {
 	bool persist;
 	int64_t sync_ms; /* 0: before every acknowledgement */
 	int64_t max_age_ms;
+	uint64_t values_max; /* bytes */
 };
 
 enum replay_from { REPLAY_SURVIVORS, REPLAY_ANY };
 
 struct config_hooks {
 	char command[HOOKS][COMMAND_MAX]; /* command_split takes it; or empty */
-	char message_topic[TOPIC_FILTER_MAX];
+	char message_topic[TOPIC_FILTER_MAX], value_keys[TOPIC_FILTER_MAX];
 	int64_t timeout_ms;
 	uint64_t at_once;
 	uint64_t replay; /* enum replay_from */

@@ -31,7 +31,8 @@ enum effect_kind {
 	EF_JOINED,    /* the first round with the seeds is over */
 	EF_SETTLED,   /* and so are the first dials */
 	EF_RENAMED,   /* the run's identity was used before; see `lost` (R24) */
-	EF_ADDRESS    /* a seed told me my address: self changed */
+	EF_ADDRESS,   /* a seed told me my address: self changed */
+	EF_VALUES     /* the table of values or its outlook may have changed */
 };
 
 enum unlink_cause {

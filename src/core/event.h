@@ -39,6 +39,7 @@ enum event_kind {
 	 * acknowledged, until it gets a neighbor that keeps messages. */
 	EV_SINGLE,
 	EV_RESTORE, /* see core/persist.h */
+	EV_VALUES,  /* the shell has changed the table of values */
 	EV_STOP     /* leave; the last one */
 };
 

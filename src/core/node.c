@@ -5,9 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void on_link_up(struct step *s, uint8_t slot)
+{
+	gossip_link_up(s, slot);
+	exchange_link_up(s, slot);
+}
+
 /* What membership has to say to gossip. */
 static const struct listener listener = {
-	.up = gossip_link_up,
+	.up = on_link_up,
 	.down = gossip_link_down,
 	.lost = settled_keep,
 	.pinged = sync_pinged,
@@ -24,6 +30,7 @@ static struct step step_of(struct node *n, int64_t now_ms, struct effects *out)
 	return (struct step){ .n = &n->n,
 			      .m = &n->m,
 			      .g = &n->g,
+			      .x = n->x,
 			      .tell = &listener,
 			      .now = now_ms,
 			      .out = out };
@@ -36,6 +43,7 @@ struct node *node_new(const struct node_options *o)
 
 	if (n == NULL)
 		return NULL;
+	n->x = o->values ? exchange_new(o->rng_seed) : NULL;
 	s = step_of(n, 0, NULL);
 	n->n.config = o->config;
 	n->n.self = o->self;
@@ -47,7 +55,8 @@ struct node *node_new(const struct node_options *o)
 	n->m.registration.renew_ms = NEVER_MS;
 	known_init(&n->m.known, o);
 	gossip_init(&s);
-	if (!overlay_init(&s) || !runs_resume(&s, o)) {
+	if (!overlay_init(&s) || !runs_resume(&s, o) ||
+	    (o->values && n->x == NULL)) {
 		node_free(n);
 		return NULL;
 	}
@@ -65,6 +74,7 @@ void node_free(struct node *n)
 	gossip_free(&s);
 	overlay_free(&s);
 	registration_free(&s);
+	exchange_free(n->x);
 	free(n);
 }
 
@@ -100,6 +110,7 @@ static void tick(struct step *s)
 		registration_renew_now(s); /* it may have been taken for dead */
 	overlay_tick(s);
 	gossip_tick(s);
+	exchange_tick(s, candidates_dialed(s) > 0);
 }
 
 /* Frames that are no Message, from a neighbor. */
@@ -142,6 +153,10 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		break;
 	case MSG_PRUNE:
 		tree_on_prune(s, slot, &m->graft);
+		break;
+	case MSG_SUMS:
+	case MSG_VALUES:
+		exchange_on_frame(s, slot, m);
 		break;
 	case MSG_LOOK: /* the shell answers, from node_view */
 		break;
@@ -198,9 +213,11 @@ static void on_link_event(struct step *s, const struct event *ev)
 		break;
 	case EV_FULL:
 		gossip_link_full(s, ev->link);
+		exchange_link_full(s, ev->link);
 		break;
 	case EV_DRAINED:
 		gossip_link_drained(s, ev->link);
+		exchange_link_drained(s, ev->link);
 		break;
 	default:
 		break;
@@ -230,6 +247,9 @@ static void on_request_of_user(struct step *s, const struct event *ev)
 		break;
 	case EV_FIND:
 		find_begin(s, &ev->find);
+		break;
+	case EV_VALUES:
+		exchange_changed(s);
 		break;
 	case EV_CONFIG:
 		configure(s, ev->config);
@@ -267,6 +287,7 @@ static bool concerns_membership(const struct event *ev)
 	case EV_RESTORE:
 	case EV_SUBSCRIBE:
 	case EV_FIND:
+	case EV_VALUES:
 		return false;
 	default:
 		return true;
@@ -329,7 +350,7 @@ int64_t node_deadline_ms(const struct node *n)
 
 	if (n->n.stopped)
 		return NEVER_MS;
-	return earlier(n->m.due_ms,
+	return earlier(earlier(n->m.due_ms, n->x ? n->x->due_ms : NEVER_MS),
 		       earlier(liveness_deadline(&s), gossip_deadline(&s)));
 }
 
@@ -379,6 +400,18 @@ struct node_stats node_stats(const struct node *n)
 			wants_next(&n->g.wants) == NULL;
 	stats.auditing = n->g.audit.runs != NULL;
 	return stats;
+}
+
+struct value_table *node_values(struct node *n)
+{
+	return &n->x->table;
+}
+
+struct value_outlook node_value_outlook(const struct node *n)
+{
+	struct step s = look_at(n, 0);
+
+	return exchange_outlook(&s);
 }
 
 bool node_message(struct node *n, const struct identity *run, uint64_t seq,

@@ -20,6 +20,7 @@
 #define INCARNATION_STEP (UINT64_C(1) << 24)
 
 struct node;
+struct value_table;
 
 /* A peer that it was linked to. One that was dialed was there; of others only
  * their own word says where they are. */
@@ -38,6 +39,7 @@ struct node_options {
 	bool takes_over;    /* from a daemon: its consumer started earlier */
 	bool transient;     /* it only publishes, so it acknowledges nothing */
 	bool journaled;     /* see core/persist.h */
+	bool values;        /* it holds them */
 	uint64_t rng_seed;
 	/* What node_known gave at the end of an earlier run; read by node_new.
 	 */
@@ -79,6 +81,17 @@ struct node_stats {
 	bool auditing; /* missing messages have yet to be fetched or given up */
 };
 
+struct value_outlook {
+	uint64_t taken; /* a neighbor has the local writes up to this serial */
+	bool shared;    /* a neighbor could acknowledge a write */
+	bool answered;  /* one has sent all that it has */
+	bool complete;  /* as in the table */
+	bool full;      /* records of neighbors are being refused */
+	/* Set by the shell: */
+	bool single; /* see EV_SINGLE */
+	bool alone;  /* the seeds say that there is no other member */
+};
+
 /* NULL when out of memory. */
 struct node *node_new(const struct node_options *o);
 void node_free(struct node *n);
@@ -100,6 +113,9 @@ size_t node_neighbor_count(const struct node *n);
 /* Those it was linked to, the latest first; returns how many. */
 size_t node_known(const struct node *n, struct known_peer out[KNOWN_MAX]);
 struct node_stats node_stats(const struct node *n);
+/* For a node with values. After a change of the table, EV_VALUES is due. */
+struct value_table *node_values(struct node *n);
+struct value_outlook node_value_outlook(const struct node *n);
 /* Finds a stored message. It is borrowed until the next step. */
 bool node_message(struct node *n, const struct identity *run, uint64_t seq,
 		  struct slice *out);

@@ -4,11 +4,13 @@
 
 #include "core/gossip/gossip.h"
 #include "core/membership/membership.h"
+#include "core/values/exchange.h"
 
 struct node {
 	struct neighbors n;
 	struct membership m;
 	struct gossip g;
+	struct exchange *x; /* or NULL */
 };
 
 #endif

@@ -39,6 +39,11 @@ struct saved_run {
 	struct stamp stamps[STAMPS_MAX];
 };
 
+struct saved_value {
+	struct bytes encoded; /* a valid record */
+	uint64_t handled;     /* as in struct value */
+};
+
 /* The downtimes first, then all runs, then their batches by row, then an event
  * with none of these. The downtimes may be updated later. */
 struct ev_restore {
@@ -49,6 +54,9 @@ struct ev_restore {
 	bool refused;       /* by the current rules for signatures */
 	int64_t unnamed_ms,
 		lost; /* in the last event: see struct store_changes */
+	/* A file of values gives only these, and the second one last. */
+	const struct saved_value *value;
+	bool complete;
 };
 
 /* Zero-initialize it. */

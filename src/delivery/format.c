@@ -8,19 +8,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void json_data(struct buf *b, const struct msg_message *m)
+void output_json_data(struct buf *b, struct bytes data, bool base64)
 {
-	size_t n = payload64_size(m->data_bytes);
-
-	if (!m->base64) { /* then it is text, the codec saw to it */
-		buf_json(b, m->data, m->data_bytes);
+	if (!base64) {
+		buf_json(b, data.at, data.n);
 		return;
 	}
 	buf_char(b, '"');
-	if (buf_reserve(b, n + 1)) {
-		payload64_encode(m->data, m->data_bytes, b->data + b->len);
-		b->len += n;
-	}
+	payload64_add(b, data.at, data.n);
 	buf_str(b, "\",\"encoding\":\"base64\"");
 }
 
@@ -48,7 +43,9 @@ void output_json(struct buf *b, const struct slice *one, int hops)
 		buf_char(b, ',');
 	}
 	buf_str(b, "\"data\":");
-	json_data(b, &m.message);
+	output_json_data(b,
+			 (struct bytes){ m.message.data, m.message.data_bytes },
+			 m.message.base64);
 	if (of->key[0] != '\0')
 		buf_fmt(b, ",\"origin_key\":\"%s\"", of->key);
 	if (m.message.topic.n > 0)

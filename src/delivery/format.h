@@ -12,6 +12,9 @@ void output_format(struct buf *b, const struct slice *one, bool json,
 /* Its object without the closing brace, so that others may add to it. */
 #define OUTPUT_NO_HOPS (-1) /* nobody counted */
 void output_json(struct buf *b, const struct slice *one, int hops);
+/* The value of "data", and "encoding" if need be. Without base64 the bytes must
+ * be text. */
+void output_json_data(struct buf *b, struct bytes data, bool base64);
 /* A line of JSON, or one on stderr. nobody: no peer has the messages; otherwise
  * this process dropped them. */
 void output_format_gap(struct buf *b, const struct range *r, bool nobody,

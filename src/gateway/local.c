@@ -329,6 +329,10 @@ void local_free(struct local *l)
 		pool_stop(l->pool);
 		pool_join(l->pool);
 	}
+	if (l->host.value_clients != NULL) {
+		pool_stop(l->host.value_clients);
+		pool_join(l->host.value_clients);
+	}
 	dismiss(l, true);
 	unix_socket_close(&l->socket);
 	sock_close(l->wake_fd);
@@ -349,7 +353,9 @@ static struct local *local_new(struct member *me, bool is_daemon)
 	l->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	l->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	if (l->wake_fd >= 0 && l->epoll_fd >= 0 &&
-	    pool_start(&l->pool, "local", 1, 1) == ERR_OK)
+	    pool_start(&l->pool, "local", 1, 1) == ERR_OK &&
+	    pool_start(&l->host.value_clients, "value-client",
+		       LOCAL_CLIENTS_MAX, 0) == ERR_OK)
 		return l;
 	local_free(l);
 	return NULL;
@@ -402,6 +408,7 @@ void local_end(struct local *l, int64_t deadline_ms)
 	l->end_ms = deadline_ms;
 	wake(l);
 	thread_join(l->thread);
+	pool_stop(l->host.value_clients);
 	dismiss(l, true);
 	look_at_member(l); /* without clients this ends the watch */
 }

@@ -6,12 +6,14 @@
 
 #include "base/topic.h"
 #include "gateway/acks.h"
+#include "io/os/pool.h"
 #include "io/transport/framed.h"
 #include "member/hub.h"
 
 /* The member as its clients see it. */
 struct host {
 	struct member *me;
+	struct pool *value_clients;
 	bool is_daemon; /* else it ends together with its only client */
 	struct outlook now;
 	bool ready;   /* it knows what was said before, or is alone */

@@ -2,6 +2,7 @@
  * questions about messages. */
 #include "gateway/local_impl.h"
 
+#include "gateway/value_clients.h"
 #include "io/os/clock.h"
 #include "member/publisher.h"
 
@@ -67,6 +68,20 @@ static void on_follow(struct host *h, struct guest *g,
 	keys_ids(h->me->to_peers.keys, ids);
 	g->accepted =
 		!h->is_daemon || (is_our_network(c, m) && can_serve(c, m));
+	reply.peer_reply = (struct msg_peer_reply){
+		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
+		.id = h->now.self,
+		.neighbors = hub_neighbor_count(h->me->hub),
+		.keys = { ids, strlen(ids) },
+		.require_signed = c->security.require_signed,
+		.values = m->values && h->me->values != NULL
+	};
+	if (g->accepted && reply.peer_reply.values) {
+		value_client_serve(h->me, h->value_clients, g->conn.fd, &reply);
+		g->accepted = false;
+		g->ended = true;
+		return;
+	}
 	h->me->counters.clients += g->accepted; /* before the client knows */
 	g->ended = !g->accepted;
 	g->reads = g->accepted && m->receive;
@@ -75,13 +90,6 @@ static void on_follow(struct host *h, struct guest *g,
 		hub_fetch_since(h->me->hub, g->cursor.since_ms);
 	g->data_max = m->data_max;
 	g->conn.opening.passes = !c->security.sign;
-	reply.peer_reply = (struct msg_peer_reply){
-		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
-		.id = h->now.self,
-		.neighbors = hub_neighbor_count(h->me->hub),
-		.keys = { ids, strlen(ids) },
-		.require_signed = c->security.require_signed
-	};
 	framed_say(&g->conn, &reply);
 	guest_feed(h, g); /* before another client publishes */
 }

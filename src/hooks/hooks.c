@@ -12,19 +12,6 @@
 
 #define POLL_MS 20
 
-/* False: it was taken out of the configuration meanwhile. */
-static bool get_command(struct hooks *h, enum hook what, struct command *c,
-			int64_t *timeout_ms)
-{
-	bool there;
-
-	mutex_lock(&h->mu);
-	there = command_split(h->config.command[what], c) == ERR_OK;
-	*timeout_ms = h->config.timeout_ms;
-	mutex_unlock(&h->mu);
-	return there;
-}
-
 /* --- the queue -------------------------------------------------------- */
 
 /* Events of members and of neighbors have a limit each. */
@@ -67,12 +54,8 @@ static void drop(struct hooks *h, uint64_t n)
 /* Returns false if the stop interrupted it. */
 static bool run_call(struct call *n)
 {
-	struct command command;
-	int64_t timeout_ms;
-	bool done = true;
+	bool done = run_command(n);
 
-	if (get_command(n->hooks, n->news.what, &command, &timeout_ms))
-		done = run_command(n, &command, timeout_ms);
 	if (is_half_empty(n->hooks))
 		sum_up(n->hooks);
 	return done;
@@ -348,8 +331,11 @@ static enum err subscribe(struct hooks *h, const struct config_hooks *c)
 
 void hooks_connect(struct hooks *h)
 {
-	if (h != NULL && h->feed != NULL)
+	if (h == NULL)
+		return;
+	if (h->feed != NULL)
 		hooks_feed_connect(h->feed);
+	value_hook_start(h);
 }
 
 /* --- start and stop --------------------------------------------------- */
@@ -372,6 +358,7 @@ enum err hooks_configure(struct hooks *h, const struct config_hooks *c)
 	h->resume = c->resume && has_state(h->me);
 	h->survivors = hooks_need_survivors(c) && has_state(h->me);
 	pool_limit(h->pool, (size_t)c->at_once, UNLIMITED);
+	value_hook_start(h);
 	return subscribe(h, c);
 }
 
@@ -446,7 +433,8 @@ void hooks_finish(struct hooks *h)
 	if (h->resume && hooks_busy(h) > 0)
 		log_event(h->me->log, LOG_INFO, KIND_PLAIN, WAY_NONE, "hook",
 			  NULL, "%s", "waiting for running hooks");
-	while (h->resume && hooks_busy(h) > 0 && clock_ms() < deadline_ms)
+	while (((h->resume && hooks_busy(h) > 0) || h->values.calls > 0) &&
+	       clock_ms() < deadline_ms)
 		poll(NULL, 0, POLL_MS);
 }
 
@@ -469,6 +457,7 @@ void hooks_join(struct hooks *h)
 	/* Jobs of each pool submit to the other. */
 	while (hooks_busy(h) > 0)
 		poll(NULL, 0, 1);
+	value_hook_end(h);
 	left = hooks_feed_close(h->feed);
 	if (!h->resume)
 		(void)count_dropped(h, left);

@@ -49,6 +49,9 @@ void hooks_run(struct hooks *h, const struct news *n);
 /* Returns false if the event was dropped. */
 bool hooks_run_member(struct hooks *h, const struct member_record *m);
 
+/* Resumes a hook that found no thread or memory. Main thread, now and then. */
+void hooks_retry(struct hooks *h);
+
 /* Above 0 while events wait or run. */
 size_t hooks_busy(struct hooks *h);
 void hooks_tell(struct hooks *h, struct figures *f);

@@ -16,9 +16,9 @@
 
 extern char **environ;
 
-static const char *const names[HOOKS] = { "message",     "join", "leave",
-					  "death",       "lost", "member_join",
-					  "member_death" };
+static const char *const names[HOOKS] = { "message",      "join", "leave",
+					  "death",        "lost", "member_join",
+					  "member_death", "value" };
 
 /* --- the environment of a run ----------------------------------------- */
 
@@ -32,8 +32,13 @@ static const char *const names[HOOKS] = { "message",     "join", "leave",
 	X(HOW)                                                              \
 	X(NEIGHBORS)                                                        \
 	X(ORIGIN)                                                           \
-	X(INCARNATION) X(SEQ) X(ID) X(HOPS) X(ORIGIN_KEY) X(TOPIC) X(FIRST) \
-		X(LAST) X(FROM_MS) X(TO_MS) X(MEMBER_NAME) X(MEMBER_TAGS)
+	X(INCARNATION)                                                      \
+	X(SEQ)                                                              \
+	X(ID)                                                               \
+	X(HOPS)                                                             \
+	X(ORIGIN_KEY) X(TOPIC) X(FIRST) X(LAST) X(FROM_MS) X(TO_MS)         \
+		X(MEMBER_NAME) X(MEMBER_TAGS) X(VALUE_KEY) X(VALUE_DELETED) \
+			X(VALUE_VERSION) X(VALUE_WRITER)
 #define VAR(name) VAR_##name,
 enum var { ALL_VARS(VAR) VARS };
 #undef VAR
@@ -78,6 +83,15 @@ static void set_message(struct env *e, const struct batch *b, uint64_t seq)
 		set(e, VAR_ORIGIN_KEY, "%s", b->key);
 }
 
+static void set_value(struct env *e, const struct record *r)
+{
+	set(e, VAR_VALUE_KEY, "%.*s", (int)r->key.n, r->key.at);
+	set(e, VAR_VALUE_WRITER, "%.*s", (int)r->writer.n, r->writer.at);
+	set_number(e, VAR_VALUE_VERSION, r->version);
+	if (r->deleted)
+		set_number(e, VAR_VALUE_DELETED, 1);
+}
+
 static void set_news(struct env *e, const struct call *n)
 {
 	const struct identity *run = &n->news.who;
@@ -86,6 +100,10 @@ static void set_news(struct env *e, const struct call *n)
 	set(e, VAR_EVENT, "%s", names[n->news.what]);
 	set(e, VAR_SELF, "%s", addr_text(&self.addr).s);
 	set_number(e, VAR_TIME_MS, (uint64_t)n->time_ms);
+	if (n->value != NULL) {
+		set_value(e, n->value);
+		return;
+	}
 	if (n->news.what == HOOK_MESSAGE) {
 		set_message(e, n->event.batch, n->event.range.first);
 		if (n->topic.n > 0)
@@ -273,7 +291,7 @@ static bool was_interrupted(struct hooks *h, const struct spawn_end *end)
 	return h->finishing;
 }
 
-bool run_command(struct call *n, const struct command *c, int64_t timeout_ms)
+static bool execute(struct call *n, const struct command *c, int64_t timeout_ms)
 {
 	struct env env;
 	struct spawn s = { .argv = c->argv,
@@ -291,8 +309,9 @@ bool run_command(struct call *n, const struct command *c, int64_t timeout_ms)
 		return true;
 	}
 	s.envp = env.v;
-	s.input = m.message.data;
-	s.input_bytes = m.message.data_bytes;
+	s.input = n->value != NULL ? n->value->data.at : m.message.data;
+	s.input_bytes =
+		n->value != NULL ? n->value->data.n : m.message.data_bytes;
 	if (spawn_run(&s, &end) == ERR_OK)
 		log_end_of(n, &end, clock_ms() - begun_ms);
 	else
@@ -301,4 +320,26 @@ bool run_command(struct call *n, const struct command *c, int64_t timeout_ms)
 	free(env.v);
 	message_clear(&m);
 	return !was_interrupted(n->hooks, &end);
+}
+
+/* False: it was taken out of the configuration meanwhile. */
+static bool get_command(struct hooks *h, enum hook what, struct command *c,
+			int64_t *timeout_ms)
+{
+	bool there;
+
+	mutex_lock(&h->mu);
+	there = command_split(h->config.command[what], c) == ERR_OK;
+	*timeout_ms = h->config.timeout_ms;
+	mutex_unlock(&h->mu);
+	return there;
+}
+
+bool run_command(struct call *n)
+{
+	struct command command;
+	int64_t timeout_ms;
+
+	return !get_command(n->hooks, n->news.what, &command, &timeout_ms) ||
+	       execute(n, &command, timeout_ms);
 }

@@ -7,6 +7,20 @@
 #include "io/os/clock.h"
 #include "io/os/pool.h"
 #include "member/hub.h"
+#include "values/values.h"
+
+/* The state of the hook `value`. Its job is queued or runs while calls > 0, and
+ * owns the last three fields. */
+struct value_feed {
+	struct job job; /* must be first */
+	struct value_watch watch;
+	atomic_uint calls;
+	atomic_bool rewinds; /* all values are to be looked at again */
+	atomic_bool stalled; /* for lack of resources; see hooks_retry */
+	uint64_t position;
+	struct buf record; /* the next one, until `serial` is synced */
+	uint64_t serial;
+};
 
 struct hooks {
 	struct member *me;                /* (c) constant */
@@ -20,6 +34,7 @@ struct hooks {
 	struct sub *_Atomic sub;        /* from the first hook that needs one */
 	struct hook_feed *_Atomic feed; /* likewise */
 	struct hook_roster *_Atomic roster; /* NULL: members are not saved */
+	struct value_feed values;
 	struct call *unfinished; /* (mu) saved calls, the oldest first */
 	atomic_bool resume, finishing;
 	atomic_bool survivors; /* [hooks] replay = survivors is in effect */
@@ -40,6 +55,7 @@ struct call {
 	struct sub_event event;   /* MESSAGE: a single one; LOST */
 	struct plain_text topic;  /* in that */
 	struct about about;       /* of a member */
+	const struct record *value; /* VALUE */
 	bool saved;               /* the roster records this event */
 	struct call *prev, *next; /* in hooks.unfinished */
 };
@@ -50,7 +66,15 @@ static inline bool is_of_member(const struct call *n)
 	       n->news.what == HOOK_MEMBER_DEATH;
 }
 
-/* Returns false if the stop of the peer interrupted the command. */
-bool run_command(struct call *n, const struct command *c, int64_t timeout_ms);
+/* Runs the command that is configured for the event, if any. Returns false if
+ * the stop of the peer interrupted it. */
+bool run_command(struct call *n);
+
+/* --- value_hook.c --- */
+
+/* Looks at all values, with the current command and filter. Main thread. */
+void value_hook_start(struct hooks *h);
+/* Once the pool is idle. */
+void value_hook_end(struct hooks *h);
 
 #endif

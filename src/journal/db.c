@@ -13,7 +13,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SCHEMA_VERSION 2 /* a journal without blocks has version 1 */
 #define PAGE_BYTES 4096
 #define CONVERT_RETRY_MS 600000
 
@@ -21,16 +20,26 @@
 static const char layout[] = "PRAGMA page_size = 4096;"
 			     "PRAGMA auto_vacuum = INCREMENTAL";
 
-static const char settings[] = "PRAGMA journal_mode = WAL;"
-			       "PRAGMA synchronous = NORMAL;"
-			       "PRAGMA journal_size_limit = 20000000;"
-			       "PRAGMA secure_delete = OFF;"
-			       "PRAGMA temp_store = MEMORY";
+#define SETTINGS                                \
+	"PRAGMA journal_mode = WAL;"            \
+	"PRAGMA synchronous = NORMAL;"          \
+	"PRAGMA journal_size_limit = 20000000;" \
+	"PRAGMA temp_store = MEMORY;"
+#define META_TABLE                                                \
+	"meta (id INTEGER PRIMARY KEY, network TEXT, seeds TEXT," \
+	" keyed INTEGER, time INTEGER, skew INTEGER, forgotten INTEGER)"
+#define CONTEXT_TABLE                                               \
+	"context (id INTEGER PRIMARY KEY, keys TEXT, boot INTEGER," \
+	" downtimes TEXT, network TEXT, seeds TEXT)"
+#define COMMON_STATEMENTS                                        \
+	[COUNT_PAGES] = "PRAGMA page_count",                     \
+	[COUNT_FREE_PAGES] = "PRAGMA freelist_count",            \
+	[PUT_META] = "REPLACE INTO meta VALUES (?,?,?,?,?,?,?)", \
+	[PUT_CONTEXT] = "REPLACE INTO context VALUES (?,?,?,?,?,?)"
 
 static const char schema[] =
 	"BEGIN;"
-	"CREATE TABLE meta (id INTEGER PRIMARY KEY, network TEXT, seeds TEXT,"
-	" keyed INTEGER, time INTEGER, skew INTEGER, forgotten INTEGER);"
+	"CREATE TABLE " META_TABLE ";"
 	"CREATE TABLE runs (origin TEXT, incarnation INTEGER, own INTEGER,"
 	" acknowledged INTEGER, dated INTEGER, undated INTEGER, time INTEGER,"
 	" evicted TEXT, absent TEXT, timeline TEXT,"
@@ -45,9 +54,7 @@ static const char schema[] =
  * their number of columns. */
 static const char *const optional_tables[] = {
 	"starts (incarnation INTEGER UNIQUE, base INTEGER, lost INTEGER)",
-	("context (id INTEGER PRIMARY KEY, keys TEXT, boot INTEGER,"
-	 " downtimes TEXT, network TEXT, seeds TEXT)"),
-	"blocks (synced INTEGER)", NULL
+	(CONTEXT_TABLE), "blocks (synced INTEGER)", NULL
 };
 
 static const char *const statements[STATEMENTS] = {
@@ -61,18 +68,50 @@ static const char *const statements[STATEMENTS] = {
 		      "WHERE checksum < 0"),
 	[GET_REF] = ("SELECT checksum, CASE WHEN checksum < 0 THEN frames END "
 		     "FROM batches WHERE id = ?"),
-	[COUNT_PAGES] = "PRAGMA page_count",
-	[COUNT_FREE_PAGES] = "PRAGMA freelist_count",
+	COMMON_STATEMENTS,
 	[PUT_START] = "REPLACE INTO starts VALUES (?,?,?)",
 	[PUT_LOST] = "UPDATE starts SET lost = ?3 WHERE incarnation = ?1",
-	[PUT_META] = "REPLACE INTO meta VALUES (?,?,?,?,?,?,?)",
-	[PUT_CONTEXT] = "REPLACE INTO context VALUES (?,?,?,?,?,?)",
 	[PUT_RUN] = "REPLACE INTO runs VALUES (?,?,?,?,?,?,?,?,?,?)",
 	[PUT_BATCH] = "REPLACE INTO batches VALUES (?,?,?,?,?,?,?,?)",
 	[PUT_REF] = "UPDATE batches SET checksum = ?, frames = ? WHERE id = ?",
 	[PUT_SYNCED] = "REPLACE INTO blocks (rowid, synced) VALUES (1, ?)",
 	[DROP_RUN] = "DELETE FROM runs WHERE origin = ? AND incarnation = ?",
 	[DROP_BATCH] = "DELETE FROM batches WHERE id = ?",
+};
+
+static const char values_schema[] =
+	"BEGIN;"
+	"CREATE TABLE " META_TABLE ";"
+	"CREATE TABLE " CONTEXT_TABLE ";"
+	"CREATE TABLE records (key TEXT UNIQUE, record BLOB, checksum INTEGER,"
+	" handled INTEGER);"
+	"CREATE TABLE state (complete INTEGER);"
+	"PRAGMA user_version = 1;"
+	"COMMIT";
+
+static const char *const values_statements[STATEMENTS] = {
+	[GET_META] = ("SELECT *, 0 FROM meta LEFT JOIN context "
+		      "ON context.id = meta.id"),
+	[GET_RECORDS] = "SELECT * FROM records",
+	COMMON_STATEMENTS,
+	[PUT_RECORD] =
+		("INSERT INTO records VALUES (?1,?2,?3,?4) ON CONFLICT (key) "
+		 "DO UPDATE SET record = ?2, checksum = ?3, "
+		 "handled = coalesce(?4, handled)"),
+	[PUT_COMPLETE] = "REPLACE INTO state (rowid, complete) VALUES (1, ?)",
+};
+
+static const struct format {
+	const char *name;
+	int version; /* the highest; a journal without blocks has version 1 */
+	const char *settings, *schema;
+	const char *const *statements;
+} formats[] = {
+	[DB_MESSAGES] = { "messages.db", 2,
+			  SETTINGS "PRAGMA secure_delete = OFF", schema,
+			  statements },
+	[DB_VALUES] = { "values.db", 1, SETTINGS "PRAGMA secure_delete = ON",
+			values_schema, values_statements },
 };
 
 /* --- opening --- */
@@ -125,12 +164,12 @@ static enum err connect_file(struct db *d)
 		rc = db_query(d, "PRAGMA user_version", &d->version);
 	if (rc == SQLITE_OK)
 		rc = db_query(d, "PRAGMA page_size", &d->page_bytes);
-	if (rc != SQLITE_OK || d->version <= SCHEMA_VERSION)
+	if (rc != SQLITE_OK || d->version <= formats[d->kind].version)
 		return db_result(d, rc);
 	snprintf(d->error, sizeof d->error,
 		 "its schema version %lld is newer than this release can read "
 		 "(%d)",
-		 (long long)d->version, SCHEMA_VERSION);
+		 (long long)d->version, formats[d->kind].version);
 	return ERR_VERSION;
 }
 
@@ -170,11 +209,12 @@ static int add_optional_tables(struct db *d)
 
 static int prepare(struct db *d, bool is_new)
 {
+	const struct format *f = &formats[d->kind];
 	int64_t auto_vacuum = 0;
 	int rc = is_new ? db_exec(d, layout) : SQLITE_OK;
 
 	if (rc == SQLITE_OK)
-		rc = db_exec(d, settings);
+		rc = db_exec(d, f->settings);
 	(void)sql.wal_hook(d->handle, on_commit, d);
 	if (rc == SQLITE_OK)
 		rc = db_query(d, "PRAGMA auto_vacuum", &auto_vacuum);
@@ -182,12 +222,13 @@ static int prepare(struct db *d, bool is_new)
 	if (rc == SQLITE_OK && is_new)
 		rc = db_query(d, "PRAGMA page_size", &d->page_bytes);
 	if (rc == SQLITE_OK && is_new)
-		rc = db_exec(d, schema);
-	if (rc == SQLITE_OK)
+		rc = db_exec(d, f->schema);
+	if (rc == SQLITE_OK && d->kind == DB_MESSAGES)
 		rc = add_optional_tables(d);
 	for (size_t i = 0; i < STATEMENTS && rc == SQLITE_OK; i++)
-		rc = sql.prepare_v2(d->handle, statements[i], -1,
-				    &d->statements[i], NULL);
+		if (f->statements[i] != NULL)
+			rc = sql.prepare_v2(d->handle, f->statements[i], -1,
+					    &d->statements[i], NULL);
 	return rc;
 }
 
@@ -345,6 +386,7 @@ static void bind_value(struct call *c, const struct raw_value *v)
 static bool insert_row(void *ctx, const struct raw_row *row)
 {
 	static const enum statement tables[RAW_COLUMNS_MAX + 1] = {
+		[4] = PUT_RECORD,
 		[6] = PUT_CONTEXT,
 		[7] = PUT_META,
 		[8] = PUT_BATCH,
@@ -355,7 +397,7 @@ static bool insert_row(void *ctx, const struct raw_row *row)
 	struct call c = { .statement = s->db->statements[table] };
 	enum err e = ERR_OK;
 
-	if (table == 0)
+	if (table == 0 || c.statement == NULL)
 		return true;
 	/* The key of a run begins with its second column. */
 	for (size_t i = 0; i < (table == PUT_BATCH ? 6 : row->n); i++)
@@ -462,19 +504,20 @@ bool db_is_unreadable(const struct db *d)
 
 /* --- life --- */
 
-struct db *db_new(const struct config *_Atomic *config, struct keys *keys,
-		  uint64_t incarnation)
+struct db *db_new(enum db_kind kind, const struct config *_Atomic *config,
+		  struct keys *keys, uint64_t incarnation)
 {
 	struct db *d = calloc(1, sizeof *d);
 
 	if (d == NULL)
 		return NULL;
+	d->kind = kind;
 	d->config = config;
 	d->keys = keys;
 	d->blocks.fd = -1;
 	d->incarnation = incarnation;
-	snprintf(d->path, sizeof d->path, "%s/" DB_NAME,
-		 (*config)->peer.state_dir);
+	snprintf(d->path, sizeof d->path, "%s/%s", (*config)->peer.state_dir,
+		 formats[kind].name);
 	memcpy(d->in_use, d->path, sizeof d->path);
 	return d;
 }

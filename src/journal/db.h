@@ -1,5 +1,5 @@
-/* The journal's file, messages.db (docs/journal.md). One thread at a time; all
- * functions may wait for the disk. Times are clock_ms times.
+/* A file of the journal: messages.db (docs/journal.md) or values.db. One thread
+ * at a time; all functions may wait for the disk. Times are clock_ms times.
  *
  * Errors: ERR_SYNTAX, the file is damaged; ERR_VERSION, it is of a later
  * release; ERR_NETWORK, of another network; ERR_SYSTEM, anything that may pass.
@@ -15,6 +15,8 @@
 
 struct db;
 
+enum db_kind { DB_MESSAGES, DB_VALUES };
+
 /* Earlier runs of the daemon, the latest first. */
 struct db_starts {
 	size_t n;
@@ -26,8 +28,8 @@ struct db_starts {
 
 /* `config` is where the current configuration can be found. keys may be NULL.
  */
-struct db *db_new(const struct config *_Atomic *config, struct keys *keys,
-		  uint64_t incarnation);
+struct db *db_new(enum db_kind kind, const struct config *_Atomic *config,
+		  struct keys *keys, uint64_t incarnation);
 void db_free(struct db *d);
 const char *db_path(const struct db *d);
 const char *db_error(const struct db *d);
@@ -69,6 +71,22 @@ enum err MUST_CHECK db_tidy(struct db *d);
 /* Fails if a file was removed, replaced or truncated. Returns free pages to the
  * disk, and converts a file of 0.3.0 if the disk has room for a copy. */
 enum err MUST_CHECK db_check(struct db *d);
+
+/* --- values.db --- */
+
+struct value_changes {
+	struct bytes records;
+	const uint64_t
+		*handled; /* one for each; NULL keeps those of the rows */
+	bool has_state, complete; /* the second is saved only with the first */
+};
+
+/* One transaction, like db_apply. */
+enum err MUST_CHECK db_save_values(struct db *d, const struct value_changes *c);
+/* Checkpoints and truncates the log, which removes replaced data from it. */
+enum err MUST_CHECK db_empty_log(struct db *d);
+/* Notes that as the reason of a failure, and returns the error. */
+enum err db_out_of_memory(struct db *d);
 
 /* --- recovery --- */
 

@@ -69,8 +69,11 @@ enum err db_resolve_frames(struct db *d, struct db_frames *f, struct buf *space)
 enum err db_open_blocks(struct db *d)
 {
 	int64_t synced = 0;
-	int rc = db_query(d, "SELECT max(synced) FROM blocks", &synced);
+	int rc;
 
+	if (d->kind != DB_MESSAGES)
+		return ERR_OK;
+	rc = db_query(d, "SELECT max(synced) FROM blocks", &synced);
 	if (blocks_open(&d->blocks, db_name(d->in_use, DB_BLOCKS).s, false) !=
 	    ERR_OK)
 		return db_fail_with_errno(d);

@@ -1,6 +1,7 @@
 /* Shared by db.c (the connection), db_meta.c (the network and the clock),
  * db_read.c and db_write.c (the rows), db_blocks.c (their frames), db_sync.c,
- * db_space.c (the size of the files), db_files.c (their names) and db_sql.c.
+ * db_space.c (the size of the files), db_files.c (their names), db_values.c
+ * (the rows of values.db) and db_sql.c.
  * Functions that return int return SQLite's extended result codes. */
 #ifndef JOURNAL_DB_IMPL_H
 #define JOURNAL_DB_IMPL_H
@@ -12,7 +13,6 @@
 #include <pthread.h>
 #include <sys/types.h>
 
-#define DB_NAME "messages.db"
 #define DB_LOG "-wal"
 #define DB_BLOCKS "-blocks"
 #define DB_SUCCESSOR ".new"
@@ -22,6 +22,9 @@
 
 enum statement {
 	GET_META,
+	GET_RECORDS,
+	PUT_RECORD,
+	PUT_COMPLETE,
 	GET_RUNS,
 	GET_BATCHES,
 	GET_STARTS,
@@ -63,6 +66,7 @@ struct sync_job {
 };
 
 struct db {
+	enum db_kind kind;
 	const struct config *_Atomic *config;
 	struct keys *keys;
 	sqlite3 *handle; /* NULL: closed */
@@ -184,8 +188,14 @@ int call_run(struct call *c);
 
 /* Checks that the file belongs to this network, and takes over its clock. */
 enum err db_read_meta(struct db *d);
+/* Updates the tables meta and context if they are outdated. */
+int db_write_network(struct db *d);
 /* Updates the tables meta, context and starts, within a transaction. */
 int db_write_meta(struct db *d, const struct store_changes *c);
+
+/* --- db_values.c --- */
+
+enum err db_load_values(struct db *d, db_reader *read, void *ctx);
 
 /* --- db_files.c --- */
 

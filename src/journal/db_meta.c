@@ -257,7 +257,8 @@ enum err db_read_meta(struct db *d)
 	if (rc == SQLITE_DONE)
 		initialize(d);
 	d->outdated = true;
-	if (e != ERR_OK || d->progress != READ_NOTHING)
+	if (e != ERR_OK || d->progress != READ_NOTHING ||
+	    d->kind != DB_MESSAGES)
 		return e;
 	return db_result(d, read_starts(d));
 }
@@ -314,6 +315,16 @@ static int put_start(struct db *d)
 	call_number(&c, d->last_row);
 	call_number(&c, d->lost != INT64_MIN ? d->last_row + d->lost : 0);
 	return call_run(&c);
+}
+
+int db_write_network(struct db *d)
+{
+	int rc = d->outdated ? put_meta(d) : SQLITE_OK;
+
+	if (d->outdated && rc == SQLITE_OK)
+		rc = put_context(d);
+	d->outdated = false;
+	return rc;
 }
 
 int db_write_meta(struct db *d, const struct store_changes *c)

@@ -221,6 +221,8 @@ enum err db_load(struct db *d, db_reader *read, void *ctx)
 	int rc = SQLITE_OK;
 	enum err e;
 
+	if (d->kind == DB_VALUES)
+		return db_load_values(d, read, ctx);
 	read(ctx, &(struct ev_restore){ .downtimes = &d->downtimes });
 	if (d->progress == READ_STARTS)
 		rc = read_table(&l, GET_RUNS, read_run);

@@ -73,7 +73,7 @@ enum err db_prepare_writes(struct db *d)
 
 	if (e == ERR_OK && d->lacks_tables)
 		e = db_result(d, SQLITE_FULL);
-	if (e == ERR_OK)
+	if (e == ERR_OK && d->kind == DB_MESSAGES)
 		e = db_claim_blocks(d);
 	return e == ERR_OK ? measure(d) : e;
 }

@@ -17,6 +17,11 @@ enum err db_fail_with_errno(struct db *d)
 	return db_fail(d, ERR_SYSTEM, strerror(errno));
 }
 
+enum err db_out_of_memory(struct db *d)
+{
+	return db_fail(d, ERR_SYSTEM, err_text(ERR_NOMEM));
+}
+
 sqlite3_file *db_file(struct db *d, bool log)
 {
 	sqlite3_file *file = NULL;

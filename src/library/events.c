@@ -9,6 +9,8 @@
 #include <string.h>
 #include <sys/eventfd.h>
 
+#define VALUES_MAX 512 /* that wait for the program */
+
 struct events {
 	struct sub *sub;
 	void (*taken)(void *ctx, const struct sub_event *e); /* or NULL */
@@ -18,7 +20,11 @@ struct events {
 	struct seedpeer_event *_Atomic notice; /* follows the queued events */
 	atomic_bool busy; /* `current` is not used up, or is being read */
 
-	struct mutex take_mu; /* guards these three */
+	atomic_size_t value_count; /* changes under take_mu */
+
+	struct mutex take_mu;                      /* guards this group */
+	struct seedpeer_event *values[VALUES_MAX]; /* a ring */
+	size_t first_value;
 	struct sub_event current;
 	char origin[ADDR_TEXT_MAX]; /* of that */
 	struct opening opening;
@@ -48,7 +54,8 @@ static void update_fd(void *events)
 	bool waiting, raises;
 
 	mutex_lock(&q->fd_mu);
-	waiting = !sub_is_empty(q->sub) || q->busy || q->notice != NULL;
+	waiting = !sub_is_empty(q->sub) || q->busy || q->notice != NULL ||
+		  q->value_count > 0;
 	raises = waiting && !q->readable;
 	if (q->readable && !waiting)
 		lower_locked(q);
@@ -127,6 +134,50 @@ static struct seedpeer_event *convert(struct events *q) NEEDS(q->take_mu)
 	return NULL;
 }
 
+void *events_copy_value(const struct record *r, size_t before)
+{
+	struct seedpeer_value *v;
+	char *all = calloc(1, before + sizeof *v + r->encoded.n), *at;
+
+	if (all == NULL)
+		return NULL;
+	v = (void *)(all + before);
+	at = (char *)(v + 1);
+	*v = (struct seedpeer_value){ .size = r->data.n,
+				      .version = r->version,
+				      .deleted = r->deleted };
+	v->data = place(&at, r->data.at, r->data.n);
+	v->key = place(&at, r->key.at, r->key.n);
+	v->writer = place(&at, r->writer.at, r->writer.n);
+	return all;
+}
+
+bool events_add_value(struct events *q, const struct record *r)
+{
+	struct seedpeer_event *e = q->value_count < VALUES_MAX
+					   ? events_copy_value(r, sizeof *e)
+					   : NULL;
+
+	if (e == NULL)
+		return false;
+	*e = (struct seedpeer_event){ SEEDPEER_VALUE, .data = "", .origin = "",
+				      .value = (void *)(e + 1) };
+	mutex_lock(&q->take_mu);
+	q->values[(q->first_value + q->value_count++) % VALUES_MAX] = e;
+	mutex_unlock(&q->take_mu);
+	update_fd(q);
+	return true;
+}
+
+static enum err take_value(struct events *q, struct seedpeer_event **out)
+	NEEDS(q->take_mu)
+{
+	*out = q->values[q->first_value++ % VALUES_MAX];
+	q->value_count--;
+	update_fd(q);
+	return ERR_OK;
+}
+
 void events_cut_off(struct events *q, const char *why)
 {
 	struct seedpeer_event e = { .kind = SEEDPEER_CUT_OFF,
@@ -184,7 +235,7 @@ enum err events_take(struct events *q, struct seedpeer_event **out)
 	enum err e;
 
 	mutex_lock(&q->take_mu);
-	e = take_locked(q, out);
+	e = q->value_count > 0 ? take_value(q, out) : take_locked(q, out);
 	mutex_unlock(&q->take_mu);
 	return e;
 }
@@ -240,6 +291,8 @@ void events_free(struct events *q)
 		return;
 	batch_release(q->current.batch);
 	free(q->notice);
+	for (size_t i = 0; i < q->value_count; i++)
+		free(q->values[(q->first_value + i) % VALUES_MAX]);
 	sub_free(q->sub);
 	files_close(q->fd);
 	mutex_destroy(&q->fd_mu);

@@ -4,6 +4,7 @@
 #define LIBRARY_EVENTS_H
 
 #include "delivery/subscription.h"
+#include "wire/record.h"
 
 #include <seedpeer.h>
 
@@ -23,6 +24,11 @@ void events_observe(struct events *q,
 		    void (*taken)(void *ctx, const struct sub_event *e),
 		    void *ctx);
 bool events_are_taken(struct events *q); /* none waits */
+/* Returns false if its queue is full, or memory is short. */
+bool events_add_value(struct events *q, const struct record *r);
+/* Returns an allocation that has a struct seedpeer_value and its texts after
+ * `before` bytes; NULL when out of memory. */
+void *events_copy_value(const struct record *r, size_t before);
 void events_cut_off(struct events *q, const char *why);
 /* Readable while an event waits, and after events_stop. */
 int events_fd(const struct events *q);

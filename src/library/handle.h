@@ -20,6 +20,8 @@ struct setup {
 	void *log_ctx;
 };
 
+#define IDLE_VALUE_CLIENTS 4
+
 /* All that a start makes. */
 struct parts {
 	struct log *log;
@@ -30,6 +32,9 @@ struct parts {
 	bool has_supervisor;
 	int exit_fd; /* asks the supervisor for the flush at exit */
 	int end_fd;  /* eventfd: ends that thread */
+	int stop_fd; /* eventfd: ends the calls for values */
+	struct follower *_Atomic follower; /* or NULL */
+	struct value_client *_Atomic value_clients[IDLE_VALUE_CLIENTS];
 };
 
 struct seedpeer {

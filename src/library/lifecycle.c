@@ -8,6 +8,7 @@
 #include "library/log_function.h"
 #include "library/messages.h"
 #include "library/setup.h"
+#include "library/values.h"
 #include "seed/embedded.h"
 
 #include <errno.h>
@@ -236,7 +237,8 @@ static int start_parts(seedpeer *p)
 		return failure_of(e);
 	parts->end_fd = eventfd(0, EFD_CLOEXEC);
 	parts->exit_fd = eventfd(0, EFD_CLOEXEC);
-	if (parts->end_fd >= 0 && parts->exit_fd >= 0)
+	parts->stop_fd = eventfd(0, EFD_CLOEXEC);
+	if (parts->end_fd >= 0 && parts->exit_fd >= 0 && parts->stop_fd >= 0)
 		e = start_runtime(p, &why);
 	if (e == ERR_OK)
 		e = thread_start(&parts->supervisor, supervise, p,
@@ -249,8 +251,10 @@ static void stop_parts(const struct parts *parts)
 {
 	if (parts->run.endpoint != NULL)
 		endpoint_stop(parts->run.endpoint);
-	if (parts->events != NULL)
-		events_stop(parts->events);
+	if (parts->events == NULL)
+		return;
+	events_stop(parts->events);
+	(void)!eventfd_write(parts->stop_fd, 1);
 }
 
 static void end_parts(seedpeer *p, int64_t limit_ms)
@@ -269,6 +273,8 @@ static void end_parts(seedpeer *p, int64_t limit_ms)
 	runtime_free(&parts->run);
 	embedded_seed_end(parts->seed);
 	if (parts->events != NULL) {
+		values_end(parts);
+		files_close(parts->stop_fd);
 		files_close(parts->exit_fd);
 		files_close(parts->end_fd);
 	}

@@ -218,7 +218,7 @@ int seedpeer_receive(seedpeer *p, const struct seedpeer_event **event,
 	*event = NULL;
 	if (rc < 0)
 		return rc;
-	if (!p->profile.subscribes)
+	if (!p->profile.subscribes && p->parts.follower == NULL)
 		return failure(EINVAL, "the peer was set to receive = no");
 	e = take(p, event);
 	if (e == ERR_NOT_FOUND)

@@ -1,4 +1,4 @@
-"""Publish and receive the messages of a Seed and Peer network.
+"""Publish and receive the messages of a Seed and Peer network, and use its values.
 
     with seedpeer.Peer() as peer:
         peer.send("hello")
@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import base64
 import contextlib
 import ctypes
 import errno
@@ -34,15 +35,16 @@ from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64,
 from dataclasses import dataclass
 from typing import Any, TypeVar, Union
 
-__all__ = ["AsyncPeer", "Event", "Lost", "Member", "Members", "Message", "Peer", "Stopped"]
+__all__ = ["AsyncPeer", "Event", "Lost", "Member", "Members", "Message", "Peer", "Stopped", "Value"]
 
 _SONAME = "libseedpeer.so.0"
 _LIBRARY_DIRECTORY = "."  # relative to this file; the installation sets it
-_MESSAGE, _LOST, _CUT_OFF = 1, 2, 3
+_MESSAGE, _LOST, _CUT_OFF, _VALUE = 1, 2, 3, 4
 _LEVELS = (logging.ERROR, logging.WARNING, logging.INFO, logging.DEBUG)
 _MUTE = -1  # in place of a level
 _INT_MAX = 2**31 - 1
 _START, _ROOM, _FLUSH, _ASK, _LAST_FLUSH, _FREE = range(1, 7)
+_PUT, _DELETE, _GET, _LIST, _FOLLOW = range(7, 12)
 _FREE_SECONDS = 2.0  # exceeded only if a log handler blocks, or itself closes the peer
 _MUTE_SECONDS = 0.5  # at exit, for a log handler to return
 _TURN_SECONDS = 0.001  # a busy AsyncPeer yields to the loop this often
@@ -99,7 +101,21 @@ def _members(rows: list[dict[str, Any]]) -> Members:
     return members
 
 
-Event = Union[Message, Lost]
+@dataclass
+class Value:
+    key: str
+    data: bytes
+    version: int
+    writer: str  # its name, or else its address
+    deleted: bool = False  # only as an event
+
+
+def _value(row: dict[str, Any]) -> Value:
+    data = base64.b64decode(row["data"]) if "encoding" in row else row["data"].encode()
+    return Value(row["key"], data, row["version"], row["writer"])
+
+
+Event = Union[Message, Lost, Value]
 Data = Union[str, bytes, bytearray, memoryview]
 Settings = Mapping[str, object]
 
@@ -108,10 +124,16 @@ class Stopped(OSError):
     """The peer was stopped or closed."""
 
 
+class _Value(ctypes.Structure):
+    _fields_ = [("key", c_char_p), ("data", c_void_p), ("size", c_size_t), ("version", c_uint64),
+                ("writer", c_char_p), ("deleted", c_int)]
+
+
 class _Event(ctypes.Structure):
     _fields_ = [("kind", c_int), ("hops", c_int), ("data", c_void_p), ("size", c_size_t),
                 ("origin", c_char_p), ("incarnation", c_uint64), ("seq", c_uint64),
-                ("last", c_uint64), ("time_ms", c_int64), ("key", c_char_p), ("topic", c_char_p)]
+                ("last", c_uint64), ("time_ms", c_int64), ("key", c_char_p), ("topic", c_char_p),
+                ("value", POINTER(_Value))]
 
 
 class _Iovec(ctypes.Structure):
@@ -138,6 +160,7 @@ _SIGNATURES: dict[str, list[Any]] = {  # the result, then the arguments
     "release": [None, POINTER(_Event)],
     "commit": [c_int, c_void_p],
     "fd": [c_int, c_void_p],
+    "begin_value": [c_int, c_void_p, c_int, c_char_p, c_char_p, c_size_t, POINTER(c_void_p)],
 }
 
 
@@ -176,6 +199,10 @@ def _topic(topic: str | None) -> bytes | None:
     return None if topic is None else _text(topic)
 
 
+def _patterns(patterns: Iterable[str]) -> bytes:
+    return b" ".join(map(_text, patterns))
+
+
 def _bytes(data: Data) -> bytes:
     if isinstance(data, bytes):
         return data
@@ -195,6 +222,10 @@ def _convert(e: _Event) -> Event | None:
         return Message(ctypes.string_at(e.data, e.size), e.origin.decode(), e.incarnation,
                        e.seq, e.time_ms, e.hops, e.key and e.key.decode(),
                        e.topic and e.topic.decode())
+    if e.kind == _VALUE:
+        v = e.value.contents
+        return Value(v.key.decode(), ctypes.string_at(v.data, v.size), v.version,
+                     v.writer.decode(), bool(v.deleted))
     return Lost(e.origin.decode(), e.incarnation, e.seq, e.last) if e.kind == _LOST else None
 
 
@@ -393,6 +424,18 @@ class _Handle:
         answer = yield from self.task(_ASK, _text(command))
         return [json.loads(line) for line in answer.splitlines()]
 
+    def value_task(self, operation: int, key: bytes, raw: bytes = b"") -> _Steps[list[Value]]:
+        task = c_void_p()
+        self.call(_lib.seedpeer_begin_value, operation, key, raw, len(raw), byref(task))
+        answer = yield from _finish(task)
+        return [_value(json.loads(line)) for line in answer.splitlines()]
+
+    def get(self, key: str) -> _Steps[bytes | None]:
+        try:
+            return (yield from self.value_task(_GET, _text(key)))[0].data
+        except FileNotFoundError:
+            return None
+
     def stop(self) -> None:
         with contextlib.suppress(Stopped):
             self.call(_lib.seedpeer_stop)
@@ -565,6 +608,25 @@ class Peer:
         """With "since_last": the next run does not get the events received so far."""
         self._handle.call(_lib.seedpeer_commit)
 
+    def put(self, key: str, data: Data) -> None:
+        """Sets a value on all machines, and waits for the acknowledgement."""
+        _run(self._handle.value_task(_PUT, _text(key), _bytes(data)))
+
+    def delete(self, key: str) -> None:
+        _run(self._handle.value_task(_DELETE, _text(key)))
+
+    def get(self, key: str) -> bytes | None:
+        """The data under that key, or None."""
+        return _run(self._handle.get(key))
+
+    def values(self, *patterns: str) -> list[Value]:
+        """The values whose keys match, such as "app.>", or all; sorted by key."""
+        return _run(self._handle.value_task(_LIST, _patterns(patterns)))
+
+    def follow(self, *patterns: str) -> None:
+        """Adds the matching values, and then their changes, to the events. Once for a peer."""
+        _run(self._handle.value_task(_FOLLOW, _patterns(patterns)))
+
     def members(self) -> Members:
         """The members of the network, or TimeoutError if no seed answers."""
         return _members(self.ask("members"))
@@ -680,13 +742,32 @@ class AsyncPeer:
     async def commit(self) -> None:
         self._handle.call(_lib.seedpeer_commit)
 
+    async def _limited(self, steps: _Steps[_T]) -> _T:
+        queues = self._queues()
+        async with queues.commands:
+            return await _run_async(steps)
+
+    async def put(self, key: str, data: Data) -> None:
+        """A cancelled put or delete may still take effect."""
+        await self._limited(self._handle.value_task(_PUT, _text(key), _bytes(data)))
+
+    async def delete(self, key: str) -> None:
+        await self._limited(self._handle.value_task(_DELETE, _text(key)))
+
+    async def get(self, key: str) -> bytes | None:
+        return await self._limited(self._handle.get(key))
+
+    async def values(self, *patterns: str) -> list[Value]:
+        return await self._limited(self._handle.value_task(_LIST, _patterns(patterns)))
+
+    async def follow(self, *patterns: str) -> None:
+        await self._limited(self._handle.value_task(_FOLLOW, _patterns(patterns)))
+
     async def members(self) -> Members:
         return _members(await self.ask("members"))
 
     async def ask(self, command: str) -> list[dict[str, Any]]:
-        queues = self._queues()
-        async with queues.commands:
-            return await _run_async(self._handle.ask(command))
+        return await self._limited(self._handle.ask(command))
 
     async def receive(self) -> Event:
         """The next event; asyncio.wait_for sets a time limit."""

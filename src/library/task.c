@@ -4,6 +4,7 @@
 #include "library/failure.h"
 #include "library/lifecycle.h"
 #include "library/messages.h"
+#include "library/values.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -22,7 +23,8 @@ struct seedpeer_task {
 	atomic_bool over;
 	char *json;
 	char error[512];
-	char command[];
+	size_t size;    /* of the data, which follows the NUL of the command */
+	char command[]; /* or a key */
 };
 
 static void task_free(seedpeer_task *t)
@@ -34,6 +36,12 @@ static void task_free(seedpeer_task *t)
 
 static int perform(seedpeer_task *t)
 {
+	struct bytes data = { (uint8_t *)t->command + strlen(t->command) + 1,
+			      t->size };
+
+	if (t->operation >= SEEDPEER_PUT)
+		return values_perform(t->peer, t->operation, t->command, data,
+				      &t->json);
 	switch (t->operation) {
 	case SEEDPEER_START:
 		return seedpeer_start(t->peer);
@@ -96,11 +104,17 @@ static int launch(seedpeer_task *t)
 	return rc;
 }
 
-int seedpeer_begin(seedpeer *p, int operation, const char *command,
-		   int timeout_ms, seedpeer_task **task)
+struct order {
+	int operation, timeout_ms;
+	const char *command;
+	struct bytes data;
+};
+
+/* rc: the result of checking the order. */
+static int begin(seedpeer *p, const struct order *o, int rc,
+		 seedpeer_task **task)
 {
-	size_t bytes = command != NULL ? strlen(command) + 1 : 0;
-	int rc = check(p, operation, command);
+	size_t bytes = o->command != NULL ? strlen(o->command) + 1 : 1;
 	seedpeer_task *t;
 
 	if (task == NULL)
@@ -111,20 +125,48 @@ int seedpeer_begin(seedpeer *p, int operation, const char *command,
 		rc = handle_prepare();
 	if (rc < 0)
 		return rc;
-	t = calloc(1, sizeof *t + bytes);
+	t = calloc(1, sizeof *t + bytes + o->data.n);
 	if (t == NULL)
 		return failure_of(ERR_NOMEM);
 	t->peer = p;
-	t->operation = operation;
-	t->timeout_ms = timeout_ms;
-	if (command != NULL)
-		memcpy(t->command, command, bytes);
+	t->operation = o->operation;
+	t->timeout_ms = o->timeout_ms;
+	t->size = o->data.n;
+	if (o->command != NULL)
+		memcpy(t->command, o->command, bytes);
+	if (t->size > 0)
+		memcpy(t->command + bytes, o->data.at, t->size);
 	rc = launch(t);
 	if (rc < 0)
 		task_free(t);
 	else
 		*task = t;
 	return rc;
+}
+
+int seedpeer_begin(seedpeer *p, int operation, const char *command,
+		   int timeout_ms, seedpeer_task **task)
+{
+	struct order o = { operation, timeout_ms, .command = command };
+
+	return begin(p, &o, check(p, operation, command), task);
+}
+
+int seedpeer_begin_value(seedpeer *p, int operation, const char *key,
+			 const void *data, size_t size, seedpeer_task **task)
+{
+	/* One byte too many is enough for the refusal. */
+	struct order o = { operation,
+			   -1,
+			   key,
+			   { data, size > VALUE_MAX ? VALUE_MAX + 1 : size } };
+	int rc = handle_check_started(p);
+
+	if (operation < SEEDPEER_PUT || operation > SEEDPEER_FOLLOW)
+		rc = failure(EINVAL, "unknown operation %d", operation);
+	else if (data == NULL && size > 0)
+		rc = failure(EINVAL, "the data of a value is NULL");
+	return begin(p, &o, rc, task);
 }
 
 int seedpeer_task_fd(const seedpeer_task *task)

@@ -1,5 +1,7 @@
 #include "member/detail.h"
 
+#include "wire/record.h"
+
 #include <stdio.h>
 
 /* The first of them tells most: lists are short, or of one origin. */
@@ -33,6 +35,18 @@ static void put_runs(char *out, const struct run_list *l, const char *flag)
 			 addr_text(&l->v[0].addr).s, flag);
 }
 
+/* Names a key, and never data. */
+static void put_records(char *out, struct bytes rest)
+{
+	struct record first = { .key.at = "" }, r;
+	size_t n = record_next(&rest, &first);
+
+	while (record_next(&rest, &r))
+		n++;
+	snprintf(out, DETAIL_MAX, "records=%zu%s%.*s", n, n > 0 ? " key=" : "",
+		 (int)first.key.n, first.key.at);
+}
+
 void detail_print(const struct message *m, char out[DETAIL_MAX])
 {
 	out[0] = '\0';
@@ -62,6 +76,13 @@ void detail_print(const struct message *m, char out[DETAIL_MAX])
 	case MSG_PRUNE:
 		put_runs(out, &m->graft.runs, m->graft.all ? " all" : "");
 		break;
+	case MSG_SUMS:
+		snprintf(out, DETAIL_MAX, "round=%llu",
+			 (unsigned long long)m->sums.round);
+		break;
+	case MSG_VALUES:
+		put_records(out, m->values.records);
+		break;
 	default:
 		break;
 	}
@@ -70,11 +91,14 @@ void detail_print(const struct message *m, char out[DETAIL_MAX])
 void detail_log(struct log *log, enum log_way way, const struct addr *who,
 		const struct message *m)
 {
+	bool news = way == WAY_IN && m->type == MSG_VALUES &&
+		    m->values.records.n > 0;
+	enum log_level level = news ? LOG_INFO : LOG_DEBUG;
 	char text[DETAIL_MAX];
 
-	if (!log_wants(log, LOG_DEBUG))
+	if (!log_wants(log, level))
 		return;
 	detail_print(m, text);
-	log_event(log, LOG_DEBUG, KIND_PLAIN, way, message_name(m->type), who,
-		  "%s", text);
+	log_event(log, level, news ? KIND_MESSAGE : KIND_PLAIN, way,
+		  message_name(m->type), who, "%s", text);
 }

@@ -344,6 +344,8 @@ static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 
 	if (e->kind == EF_SYNCED) {
 		cond_broadcast(&h->changed);
+	} else if (e->kind == EF_VALUES && h->on_values.run != NULL) {
+		h->on_values.run(h->on_values.ctx);
 	} else if (e->kind == EF_SETTLED) {
 		h->settled = true;
 		cond_broadcast(&h->changed);
@@ -456,6 +458,7 @@ static void apply_locked(struct hub *h, const struct effect *e, struct work *w)
 	case EF_SETTLED:
 	case EF_JOINED:
 	case EF_ADDRESS:
+	case EF_VALUES:
 		note_locked(h, e);
 		break;
 	}

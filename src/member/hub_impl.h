@@ -44,6 +44,7 @@ struct hub {
 	bool turn_may_repeat;  /* (n) it runs for the first time */
 	bool turn_repeats;     /* (n) more has arrived while it runs */
 	struct cond turn_done;
+	struct turn on_values; /* (n) see hub_observe_values */
 	int feed_fd;           /* (n) see hub_wake_on_change */
 	int journal_fd;        /* (n) see hub_urgency */
 	enum urgency journal_knows; /* (n) likewise */

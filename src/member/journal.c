@@ -2,7 +2,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/files.h"
-#include "journal/db.h"
+#include "journal/mirror.h"
 #include "member/hub_journal.h"
 
 #include <errno.h>
@@ -15,9 +15,6 @@
 /* Each commit rewrites whole pages, so a trickle of messages is grouped. */
 #define GROUP_MS 100
 #define UPKEEP_MS 1000
-#define RETRY_MS 2000
-#define BAD_SECTOR_MS 30000 /* a read error that lasts this long is permanent \
-			     */
 
 struct journal {
 	struct member *me;
@@ -25,13 +22,11 @@ struct journal {
 	pthread_t thread;
 	/* Of that thread: */
 	struct db *db;
-	bool open;
+	struct mirror file;
 	struct store_changes changes; /* kept for the retry if they fail */
 	bool has_changes;
-	char damage[160];   /* why the file has to be replaced, or empty */
-	int64_t patient_ms; /* until then read errors are only retried */
 	uint64_t refused; /* messages, by the load in progress */
-	int64_t group_ms, sync_ms, upkeep_ms, retry_ms; /* when each is due */
+	int64_t group_ms, sync_ms, upkeep_ms; /* when each is due */
 
 	struct mutex mu; /* journal.mu, for the rest */
 	struct cond done;
@@ -145,26 +140,28 @@ static void restore(void *ctx, const struct ev_restore *ev)
 		log_dropped(j);
 }
 
-static enum err open_and_load(struct journal *j)
+static void unsave(void *ctx)
 {
-	enum err e = db_open(j->db);
+	struct journal *j = ctx;
 
-	if (e != ERR_OK || (db_is_loaded(j->db) && !db_lost_writes(j->db)))
-		return e;
-	db_forget_lost_writes(j->db);
 	j->changes.own_seq = 0;
 	mutex_lock(&j->mu);
 	j->state.committed = j->state.synced = 0;
 	j->starts = *db_starts(j->db);
 	mutex_unlock(&j->mu);
 	hub_mark_unsaved(j->me->hub);
-	return db_is_loaded(j->db) ? ERR_OK : db_load(j->db, restore, j);
+}
+
+static uint64_t store_bytes(void *ctx)
+{
+	return hub_stats(((struct journal *)ctx)->me->hub).store_bytes;
 }
 
 /* Writes until little is left, and at least all that the store held before. */
-static enum err catch_up(struct journal *j)
+static enum err catch_up(void *ctx)
 {
-	uint64_t rounds = 2 + hub_stats(j->me->hub).store_bytes / SAVE_BYTES;
+	struct journal *j = ctx;
+	uint64_t rounds = 2 + store_bytes(j) / SAVE_BYTES;
 	enum err e = ERR_OK;
 
 	for (bool more = true; e == ERR_OK && more;) {
@@ -178,125 +175,23 @@ static enum err catch_up(struct journal *j)
 	return e == ERR_OK ? sync_now(j) : e;
 }
 
-static void log_new_file(struct journal *j, const char *reason, struct buf *old)
+static void report(void *ctx, const char *trouble)
 {
-	log_warn(j->me->log, "journal",
-		 "%s: %s; moved it to %s and started a new journal",
-		 db_path(j->db), reason, buf_said(old));
-}
+	struct journal *j = ctx;
 
-static enum err replace_foreign(struct journal *j)
-{
-	struct buf name = { 0 };
-	enum err e = db_set_aside(j->db, "foreign", &name);
-
-	if (e == ERR_OK)
-		log_new_file(j, db_error(j->db), &name);
-	buf_free(&name);
-	return e == ERR_OK ? open_and_load(j) : e;
-}
-
-/* Writes the store to a new file, which then takes the damaged one's place. */
-static enum err replace_damaged(struct journal *j)
-{
-	struct buf name = { 0 };
-	enum err e =
-		db_begin_successor(j->db, hub_stats(j->me->hub).store_bytes);
-
-	if (e == ERR_OK)
-		e = open_and_load(j);
-	if (e == ERR_OK)
-		e = catch_up(j);
-	if (e == ERR_OK)
-		e = db_install_successor(j->db, &name);
-	if (name.len > 0)
-		log_new_file(j, j->damage, &name);
-	if (e == ERR_OK)
-		j->damage[0] = '\0';
-	buf_free(&name);
-	return e == ERR_OK ? open_and_load(j) : e;
-}
-
-/* Reads what is left of a file that has failed with e. Read errors are damage
- * only if they last, and concern few pages. */
-static enum err salvage(struct journal *j, enum err e)
-{
-	bool unreadable = e == ERR_SYSTEM && db_is_unreadable(j->db);
-
-	if (e != ERR_SYNTAX && (!unreadable || clock_ms() < j->patient_ms))
-		return e;
-	j->patient_ms = clock_ms() + BAD_SECTOR_MS;
-	if (unreadable || !db_is_loaded(j->db))
-		e = db_salvage(j->db, unreadable, restore, j);
-	if (e != ERR_OK && e != ERR_SYNTAX)
-		return e;
-	db_close(j->db);
-	if (db_needs_successor(j->db)) {
-		snprintf(j->damage, sizeof j->damage, "%s", db_error(j->db));
-		return ERR_OK;
-	}
-	log_warn(j->me->log, "journal", "%s: %s; kept the rows that are intact",
-		 db_path(j->db), db_error(j->db));
-	e = open_and_load(j);
-	return e == ERR_OK ? catch_up(j) : e;
-}
-
-/* Logs only the beginning and the end of a failure. */
-static void set_health(struct journal *j, bool good)
-{
-	bool was_good;
-
-	j->open = good;
-	j->retry_ms = clock_ms() + RETRY_MS;
 	mutex_lock(&j->mu);
-	was_good = j->state.trouble[0] == '\0';
-	j->state.id = good ? db_id(j->db) : 0;
-	j->state.failures += was_good && !good;
+	j->state.id = trouble == NULL ? db_id(j->db) : 0;
+	j->state.failures += trouble != NULL && j->state.trouble[0] == '\0';
 	snprintf(j->state.trouble, sizeof j->state.trouble, "%s",
-		 good ? "" : db_error(j->db));
+		 trouble != NULL ? trouble : "");
 	cond_broadcast(&j->done);
 	mutex_unlock(&j->mu);
 	hub_wake_watch(j->me->hub);
-	if (!good)
-		db_close(j->db);
-	if (was_good && !good)
-		log_warn(j->me->log, "journal",
-			 "%s: %s; keeping messages in memory until it can be "
-			 "written",
-			 db_path(j->db), db_error(j->db));
-	else if (good && !was_good)
-		log_event(j->me->log, LOG_INFO, KIND_START, WAY_NONE, "journal",
-			  NULL, "%s is being written again", db_path(j->db));
 }
 
-/* The journal counts as working once it has caught up, so that a disk with a
- * little space left does not turn it on and off. */
-static enum err connect_db(struct journal *j)
-{
-	enum err e = ERR_OK;
-
-	if (j->damage[0] == '\0') {
-		e = open_and_load(j);
-		e = salvage(j, e == ERR_OK ? catch_up(j) : e);
-		if (e == ERR_OK && j->damage[0] == '\0')
-			return e;
-	}
-	if (e == ERR_NETWORK)
-		e = replace_foreign(j);
-	else if (e == ERR_OK)
-		e = replace_damaged(j);
-	return e == ERR_OK ? catch_up(j) : e;
-}
-
-/* Damage and lost writes are repaired at once, because acknowledged messages
- * may be in memory only. */
-static void on_failure(struct journal *j, enum err e)
-{
-	j->patient_ms = clock_ms() + BAD_SECTOR_MS;
-	set_health(j, false);
-	if (salvage(j, e) == ERR_OK || db_lost_writes(j->db))
-		j->retry_ms = 0;
-}
+static const struct mirrored store = { "journal",   "messages", "journal",
+				       restore,     unsave,     catch_up,
+				       store_bytes, report };
 
 /* --- the thread --- */
 
@@ -381,7 +276,7 @@ static void wait_for_work(struct journal *j)
 	int wait_ms = clock_left(j->upkeep_ms);
 	eventfd_t times;
 
-	if (j->open) {
+	if (j->file.open) {
 		enum urgency u = hub_urgency(j->me->hub, j->wake_fd);
 
 		wait_ms = clock_sooner(wait_ms, clock_left(j->sync_ms));
@@ -401,12 +296,13 @@ static void *run(void *arg)
 	for (;;) {
 		struct orders o = take_orders(j);
 		bool upkeep = o.closing || clock_ms() >= j->upkeep_ms;
-		enum err e = j->open ? work(j, &o, upkeep) : ERR_OK;
+		enum err e = j->file.open ? work(j, &o, upkeep) : ERR_OK;
 
 		if (e != ERR_OK)
-			on_failure(j, e);
-		if (!j->open && (o.closing || clock_ms() >= j->retry_ms))
-			set_health(j, connect_db(j) == ERR_OK);
+			mirror_fail(&j->file, e);
+		if (!j->file.open &&
+		    (o.closing || clock_ms() >= j->file.retry_ms))
+			mirror_retry(&j->file);
 		finish_orders(j, &o);
 		if (upkeep) {
 			j->upkeep_ms = clock_ms() + UPKEEP_MS;
@@ -414,7 +310,8 @@ static void *run(void *arg)
 		}
 		if (!o.closing)
 			wait_for_work(j);
-		else if (!j->open || hub_urgency(j->me->hub, -1) < SAVE_SOON)
+		else if (!j->file.open ||
+			 hub_urgency(j->me->hub, -1) < SAVE_SOON)
 			return NULL;
 	}
 }
@@ -552,21 +449,16 @@ static enum err start(struct journal *j, struct buf *why)
 	mutex_init(&j->mu);
 	cond_init(&j->done);
 	j->sync_ms = j->busy_ms = INT64_MAX;
-	j->patient_ms = clock_ms() + BAD_SECTOR_MS;
-	j->db = db_new(&j->me->config, j->me->to_peers.keys,
+	j->db = db_new(DB_MESSAGES, &j->me->config, j->me->to_peers.keys,
 		       hub_self(j->me->hub).incarnation);
 	j->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (j->db == NULL || j->wake_fd < 0)
 		return ERR_SYSTEM;
-	e = connect_db(j);
-	if (e == ERR_VERSION) {
-		db_close(j->db);
-		buf_fmt(why, "%s: %s; upgrade, or set [store] persist = no",
-			db_path(j->db), db_error(j->db));
-		return e;
-	}
-	set_health(j, e == ERR_OK);
-	return thread_start(&j->thread, run, j, "journal");
+	j->file = (struct mirror){
+		.db = j->db, .log = j->me->log, .memory = &store, .ctx = j
+	};
+	e = mirror_start(&j->file, why);
+	return e == ERR_OK ? thread_start(&j->thread, run, j, "journal") : e;
 }
 
 enum err journal_open(struct member *me, struct buf *why)

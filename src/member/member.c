@@ -137,6 +137,7 @@ enum err member_identify(struct member *me, const struct places *listen,
 	out->transient = me->transient;
 	out->journaled =
 		me->is_daemon && me->state != NULL && me->config->store.persist;
+	out->values = me->is_daemon;
 	out->takes_over = me->takes_over;
 	out->sends_only = me->only_publishes;
 	memory_begin(me, out);

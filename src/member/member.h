@@ -28,6 +28,7 @@ struct pool;
 struct seeds;
 struct state;
 struct talk;
+struct values;
 struct writer;
 
 /* Something that happened to another peer. */
@@ -85,6 +86,7 @@ struct member {
 		to_seeds;      /* without keys, if there are none */
 	struct state *state;   /* NULL: nothing outlives it */
 	struct journal *journal; /* NULL: messages are in memory only */
+	struct values *values;   /* NULL: it is no daemon */
 	struct signer *signer; /* NULL: it proves nothing */
 	struct memory memory;  /* main's */
 	struct addr bound;     /* where it listens, */

@@ -5,6 +5,7 @@
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/report.h"
+#include "peer/console_values.h"
 #include "peer/map_host.h"
 #include "peer/stdio/output.h"
 #include "roster/snapshot.h"
@@ -181,10 +182,9 @@ static bool take_id(const struct prompt_request *q, char id[HASH_HEX],
 	return false;
 }
 
-static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
+static int get_message(struct peer *p, const struct prompt_request *q,
+		       struct buf *b)
 {
-	const struct prompt_request word = prompt_word(all), *q = &word;
-	struct peer *p = ctx;
 	char digits[HASH_HEX];
 	struct slice found;
 	struct hash id;
@@ -207,6 +207,33 @@ static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
 	else
 		buf_str(b, "no such message\n");
 	return EXIT_FAILED;
+}
+
+/* An id names its message, as long as there is one. A word without a dot may be
+ * a mistyped id, and keeps that error. */
+static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
+{
+	const struct prompt_request q = prompt_word(all);
+	struct buf reason;
+	int status;
+
+	if (memchr(q.text, '.', q.bytes) != NULL)
+		return console_get(ctx, &q, true, b);
+	status = get_message(ctx, &q, b);
+	if (status == EXIT_DONE)
+		return status;
+	reason = *b;
+	*b = (struct buf){ 0 };
+	if (console_get(ctx, &q, false, b) == EXIT_DONE) {
+		status = EXIT_DONE;
+	} else {
+		buf_reset(b);
+		buf_fmt(b, "%s%s",
+			status == EXIT_USAGE ? "no such value, and " : "",
+			buf_said(&reason));
+	}
+	buf_free(&reason);
+	return status;
 }
 
 static int show_trace(void *ctx, const struct prompt_request *all,
@@ -247,7 +274,13 @@ const struct prompt_command console_commands[] = {
 	{ "send", "send TEXT",
 	  "publish TEXT to all peers; with a topic: send -t TOPIC TEXT",
 	  do_send },
-	{ "get", "get ID", "show a message by its id or an id prefix", do_get },
+	{ "put", "put KEY TEXT", "set a value on all machines", console_put },
+	{ "get", "get KEY, get ID",
+	  "show a value, or a message by its id or an id prefix", do_get },
+	{ "delete", "delete KEY", "delete a value on all machines",
+	  console_delete },
+	{ "values", "values [PATTERN]", "list the values, as in: values app.>",
+	  console_values },
 	{ "trace", "trace ID", "show the path of a message, with arrival times",
 	  show_trace },
 	{ "members", "members", "list all members of the network",

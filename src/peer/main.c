@@ -15,6 +15,7 @@
 #include "peer/cmd/inspect.h"
 #include "peer/cmd/query.h"
 #include "peer/cmd/remote.h"
+#include "peer/cmd/values.h"
 #include "peer/console.h"
 #include "peer/peer.h"
 #include "peer/setup/setup.h"
@@ -130,6 +131,7 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 		runtime_tend(&p->run, fds + 3);
 		chatter_say(&chatter);
 		idle_look(p);
+		hooks_retry(p->hooks);
 	}
 }
 
@@ -185,6 +187,8 @@ int main(int argc, char **argv)
 		return status;
 	if (options.query != NULL)
 		return command_query(&options);
+	if (options_use_values(&options))
+		return command_values(&options);
 	mutex_init(&published.mu);
 	po.published = options.confirm ? &published : NULL;
 	po.given = given.count > 0 ? &given : NULL;

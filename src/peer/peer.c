@@ -20,6 +20,7 @@
 #include "peer/stdio/output.h"
 #include "peer/verdict.h"
 #include "query/request.h"
+#include "values/values.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -134,6 +135,7 @@ static void tell_figures(void *ctx, struct figures *f)
 {
 	struct peer *p = ctx;
 
+	values_tell(p->run.member.values, f);
 	hooks_tell(p->hooks, f);
 }
 
@@ -348,6 +350,8 @@ static enum err start_parts(struct peer *p, struct buf *why)
 		e = open_log(me, why);
 	if (e == ERR_OK && p->run.start.journaled)
 		e = journal_open(me, why);
+	if (e == ERR_OK && p->run.start.values)
+		e = values_open(me, p->run.start.journaled, why);
 	if (e == ERR_OK && p->profile.has_hooks)
 		e = hooks_start(&p->hooks, me, &p->run.start);
 	return e;
@@ -421,6 +425,7 @@ int peer_join(struct peer *p)
 	runtime_end_checkpoint(&p->run);
 	hooks_join(p->hooks);
 	p->hooks = NULL;
+	values_close(&p->run.member);
 	status = atomic_load(&p->status);
 	log_event(p->run.member.log, LOG_INFO, KIND_START, WAY_NONE, "stop",
 		  NULL, "status %d", status);

@@ -1,6 +1,7 @@
 #include "wire/codec.h"
 
 #include "base/buf.h"
+#include "base/payload64.h"
 #include "wire/codec_message.h"
 #include "wire/schema.h"
 
@@ -99,6 +100,13 @@ static void write_string(struct writer *w, const struct plain_text *t)
 		fail(w, ERR_RANGE);
 	else
 		buf_json(&w->buf, t->at, t->n);
+}
+
+static void write_bytes(struct writer *w, const struct bytes *b)
+{
+	buf_char(&w->buf, '"');
+	payload64_add(&w->buf, b->at, b->n);
+	buf_char(&w->buf, '"');
 }
 
 static void write_word(struct writer *w, const struct field *f, uint64_t v)
@@ -228,6 +236,10 @@ static void write_value(struct writer *w, const struct field *f,
 		break;
 	case KIND_ABOUT_ARRAY:
 		write_about(w, at);
+		break;
+	case KIND_BYTES:
+	case KIND_RECORDS:
+		write_bytes(w, at);
 		break;
 	case KIND_ABOUT:
 		write_about(w, *(const char *const *)at);

@@ -68,3 +68,33 @@ enum err json_line_read(char *line, size_t n, struct msg_message *out,
 	message_clear(&m);
 	return *why == NULL ? ERR_OK : ERR_SYNTAX;
 }
+
+const char *json_line_read_value(const char *line, size_t n,
+				 struct buf *records)
+{
+	struct message m = { .type = MSG_MESSAGE };
+	const struct scan_member *name, *deleted;
+	struct scan_members all;
+	char key[TOPIC_MAX];
+	struct record r = { .key.at = key };
+	const char *why;
+
+	if (scan_members(line, n, &all, &why) != ERR_OK)
+		return why;
+	name = find(&all, "key");
+	if (name == NULL || name->kind != '"')
+		return "\"key\" must be a string";
+	r.key.n = scan_text_copy(&name->value, key, sizeof key);
+	deleted = find(&all, "deleted");
+	r.deleted = deleted != NULL && deleted->kind == 't';
+	why = topic_key_fault(key, r.key.n);
+	if (why == NULL && !r.deleted)
+		why = read_data(&all, &m);
+	r.data = (struct bytes){ m.message.data, m.message.data_bytes };
+	if (r.data.n > VALUE_MAX)
+		why = "\"data\" exceeds 64 KiB";
+	if (why == NULL)
+		record_add(records, &r);
+	message_clear(&m);
+	return why;
+}

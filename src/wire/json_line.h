@@ -1,8 +1,8 @@
-/* Reads the objects that `peer --receive --json` writes. Pure. */
+/* Reads the objects that `peer --json` writes for messages and values. Pure. */
 #ifndef WIRE_JSON_LINE_H
 #define WIRE_JSON_LINE_H
 
-#include "wire/message.h"
+#include "wire/record.h"
 
 /* The longest line for so much data: all of it escaped, and the other fields.
  */
@@ -13,5 +13,9 @@
  */
 enum err MUST_CHECK json_line_read(char *line, size_t n,
 				   struct msg_message *out, const char **why);
+/* Appends an object of --values as a record without version and writer. Returns
+ * NULL, or why it is invalid. */
+const char *json_line_read_value(const char *line, size_t n,
+				 struct buf *records);
 
 #endif

@@ -31,6 +31,7 @@
 #define HOPS_MAX 255
 #define QUERY_DATA_MAX 65536 /* decoded bytes in a Query or an Answer */
 #define QUERY_MS_MAX 300000
+#define VALUE_BUCKETS 256
 /* A public key and a signature, in base64: so they stand in the body, and
  * nothing ends them. */
 #define SIGN_KEY_TEXT 44
@@ -60,7 +61,11 @@
 	X(QUERY, "Query")                       \
 	X(ANSWER, "Answer")                     \
 	X(FOLLOW, "Follow")                     \
-	X(RECEIPT, "Receipt")
+	X(RECEIPT, "Receipt")                   \
+	X(SUMS, "Sums")                         \
+	X(VALUES, "Values")                     \
+	X(VALUE_REQUEST, "Value Request")       \
+	X(VALUE_REPLY, "Value Reply")
 
 enum message_type {
 #define MESSAGE_ENUM(name, text) MSG_##name,
@@ -90,6 +95,11 @@ enum receipt_state {
  */
 struct plain_text {
 	const char *at;
+	size_t n;
+};
+
+struct bytes {
+	const uint8_t *at;
 	size_t n;
 };
 
@@ -214,6 +224,7 @@ struct msg_peer_request {
 	bool standby; /* it leaves when its host has a daemon again */
 	bool says_keeps, keeps; /* messages of others; yes if it does not say */
 	bool require_signed;
+	bool values; /* it holds them, and sends Sums */
 };
 
 struct msg_peer_reply {
@@ -226,6 +237,7 @@ struct msg_peer_reply {
 	bool standby;
 	bool says_keeps, keeps;
 	bool require_signed;
+	bool values; /* as the request or the Follow offered */
 	/* Only for local clients: ids; `at` is NULL before 0.3.0. */
 	struct plain_text keys;
 };
@@ -363,6 +375,7 @@ struct msg_follow {
 	struct plain_text topics; /* a filter; n is 0: none */
 	bool says_age;            /* since 0.3.0 */
 	uint64_t age_ms;          /* of the subscription */
+	bool values;              /* it sends nothing but Value Requests */
 };
 
 /* Tells a local client what became of its messages. */
@@ -372,6 +385,60 @@ struct msg_receipt {
 	uint64_t journal; /* numbered: the id of the journal that gets them
 			     first */
 	bool queued;      /* taken: by that journal, and by no neighbor yet */
+};
+
+/* Begins an exchange of values (R25). */
+struct msg_sums {
+	uint64_t round;
+	struct bytes sums; /* a hash for each bucket; none if all are zero */
+	bool again;        /* the receiver is to send its Sums again too */
+	bool complete;     /* the sender has had all values of the network */
+};
+
+/* The last three numbers are 0 where they do not apply. */
+struct msg_values {
+	uint64_t number;      /* counts these frames of a link from 1 */
+	struct bytes records; /* see wire/record.h */
+	uint64_t round;       /* these Sums are answered in full */
+	uint64_t serial;      /* to be acknowledged, as `taken` */
+	uint64_t taken;
+};
+
+/* Those from VALUE_PUT on are writes. */
+enum value_action {
+	VALUE_GET,
+	VALUE_LIST,
+	VALUE_FOLLOW,
+	VALUE_PUT,
+	VALUE_DELETE,
+	VALUE_IMPORT
+};
+
+struct msg_value_request {
+	enum value_action action;
+	struct plain_text keys; /* a key, or a filter */
+	struct bytes
+		data; /* to put; or records to import, with distinct keys */
+	uint64_t wait_ms;
+};
+
+enum value_status {
+	VALUE_OK,
+	VALUE_MISSING,
+	VALUE_INVALID,
+	VALUE_TOO_LARGE,
+	VALUE_FULL,
+	VALUE_REFUSED,
+	VALUE_UNKNOWN,    /* the table may be incomplete */
+	VALUE_FAILED,     /* something is unavailable; nothing was written */
+	VALUE_UNCONFIRMED /* it may have been written */
+};
+
+struct msg_value_reply {
+	enum value_status status;
+	struct plain_text reason;
+	struct bytes records;
+	bool more, queued;
 };
 
 struct message {
@@ -400,6 +467,10 @@ struct message {
 		struct msg_answer answer;
 		struct msg_follow follow;
 		struct msg_receipt receipt;
+		struct msg_sums sums;
+		struct msg_values values;
+		struct msg_value_request value_request;
+		struct msg_value_reply value_reply;
 	};
 };
 

@@ -23,6 +23,8 @@ enum kind {
 	KIND_RUNS,
 	KIND_MEMBERS,
 	KIND_AGES,
+	KIND_BYTES,       /* struct bytes as base64; `hi` of them, if set */
+	KIND_RECORDS,     /* the same, with valid records */
 	KIND_ABOUT,       /* a pointer to a text of base/about.h */
 	KIND_ABOUT_ARRAY, /* the same text, stored in the struct */
 	KIND_DATA,        /* with "encoding" behind it */

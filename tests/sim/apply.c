@@ -281,6 +281,7 @@ static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 	case EF_SETTLED:
 	case EF_MISSED:
 	case EF_ADDRESS:
+	case EF_VALUES:
 		break; /* for people */
 	}
 }

@@ -20,6 +20,7 @@ static const struct path64 {
 
 #define PAYLOAD64_PORTABLE
 #define payload64_encode portable_encode
+#define payload64_add portable_add
 #define payload64_scan portable_scan
 #define payload64_decode portable_decode
 #include "base/payload64.c" /* NOLINT(bugprone-suspicious-include) */

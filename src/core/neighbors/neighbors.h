@@ -14,6 +14,7 @@
 
 struct membership; /* who is a neighbor */
 struct gossip;     /* what they are told */
+struct exchange;   /* of values */
 
 struct step;
 
@@ -32,6 +33,7 @@ struct step {
 	struct neighbors *n;
 	struct membership *m;
 	struct gossip *g;
+	struct exchange *x; /* NULL: it holds no values */
 	const struct listener *tell;
 	int64_t now;
 	struct effects *out;
@@ -52,6 +54,7 @@ struct link_state {
 	bool standby;    /* see struct node_options */
 	bool transient;  /* likewise */
 	bool require_signed;
+	bool values;         /* both ends hold values */
 	uint8_t keeper_hops; /* of such a peer, as it last said */
 };
 

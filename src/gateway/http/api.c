@@ -10,6 +10,7 @@
 #include <sys/eventfd.h>
 
 #define WORKERS 2 /* one publishes, one asks the seeds */
+#define VALUES_ROUTE "/v1/values"
 #define POST_TICK_MS 50
 #define STREAM_TICK_MS 500
 
@@ -19,7 +20,32 @@ static size_t body_limit(void *ctx, const struct http_request *q)
 
 	if (token_fault(&api->token, q->authorization) != NULL)
 		return 0;
+	if (q->method == HTTP_PUT)
+		return VALUE_MAX;
 	return (size_t)api->me->config->gossip.data_max;
+}
+
+static bool is_below(const char *path, const char *route)
+{
+	size_t n = strlen(route);
+
+	return strncmp(path, route, n) == 0 &&
+	       (path[n] == '/' || path[n] == '\0');
+}
+
+static void answer_values(struct api *api, const struct http_request *q,
+			  struct http_answer *a)
+{
+	const char *rest = q->path + strlen(VALUES_ROUTE);
+	bool writes = q->method == HTTP_PUT || q->method == HTTP_DELETE;
+
+	if (*rest == '/')
+		a->allow = "GET, HEAD, PUT, DELETE";
+	if (q->method == HTTP_GET || (writes && *rest == '/'))
+		api_values(api, *rest == '/' ? rest + 1 : NULL, q, a);
+	else
+		http_error(a, HTTP_METHOD_NOT_ALLOWED, "bad_method",
+			   "method not allowed");
 }
 
 static void answer(void *ctx, const struct http_request *q,
@@ -34,9 +60,12 @@ static void answer(void *ctx, const struct http_request *q,
 		a->allow = "GET, HEAD, POST";
 	if (fault != NULL)
 		http_error(a, HTTP_UNAUTHORIZED, "unauthorized", fault);
+	else if (is_below(q->path, VALUES_ROUTE))
+		answer_values(api, q, a);
 	else if (!messages && strcmp(q->path, "/v1/members") != 0)
 		http_error(a, HTTP_NOT_FOUND, "not_found",
-			   "the routes are /v1/messages and /v1/members");
+			   "the routes are /v1/messages, /v1/values and "
+			   "/v1/members");
 	else if (messages && q->method == HTTP_POST)
 		api_publish(api, q, a);
 	else if (q->method != HTTP_GET)
@@ -57,7 +86,11 @@ static int step(void *ctx, bool stopping)
 
 	api->stopping = stopping;
 	hub_wake_on_change(api->me->hub, watches ? api->http.wake_fd : -1);
-	if (posts_step(api->posts, stopping))
+	if (watches && api->value_requests > 0)
+		values_watch(api->me->values, &api->watch);
+	else
+		values_unwatch(api->me->values, &api->watch);
+	if (posts_step(api->posts, stopping) || api->value_requests > 0)
 		return POST_TICK_MS;
 	return watches ? STREAM_TICK_MS : -1;
 }
@@ -95,6 +128,8 @@ static bool init(struct api *api, struct member *me)
 	int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 
 	api->me = me;
+	api->watch = (struct value_watch){ .wake = values_wake_fd,
+					   .ctx = &api->http.wake_fd };
 	api->http = (struct http_api){ api, fd, step, body_limit, answer };
 	if (fd >= 0 &&
 	    pool_start(&api->pool, "api", WORKERS, WORKERS) == ERR_OK)

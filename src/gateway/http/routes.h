@@ -6,6 +6,7 @@
 #include "gateway/http/posts.h"
 #include "io/admin/http.h"
 #include "roster/snapshot.h"
+#include "values/values.h"
 
 #define API_STREAMS_MAX 512
 #define API_REQUESTS_MAX (HTTP_TASKS_MAX - API_STREAMS_MAX)
@@ -28,6 +29,8 @@ struct api {
 	struct posts *posts;
 	struct api_snapshot snapshot;
 	size_t streams, requests; /* open tasks */
+	size_t value_requests;    /* of the latter */
+	struct value_watch watch;
 	atomic_bool stopping;
 };
 
@@ -37,5 +40,8 @@ void api_subscribe(struct api *api, const struct http_request *q,
 		   struct http_answer *a);
 void api_members(struct api *api, const struct http_request *q,
 		 struct http_answer *a);
+/* key: NULL for the list. */
+void api_values(struct api *api, const char *key, const struct http_request *q,
+		struct http_answer *a);
 
 #endif

@@ -34,10 +34,12 @@ enum http_status {
 	HTTP_TOO_LARGE = 413,
 	HTTP_UNSUPPORTED_TYPE = 415,
 	HTTP_MISDIRECTED = 421,
-	HTTP_UNAVAILABLE = 503
+	HTTP_UNAVAILABLE = 503,
+	HTTP_NO_STORAGE = 507
 };
 
-enum http_method { HTTP_GET, HTTP_POST, HTTP_OTHER }; /* HEAD is a GET */
+/* HEAD is a GET. */
+enum http_method { HTTP_GET, HTTP_POST, HTTP_PUT, HTTP_DELETE, HTTP_OTHER };
 
 struct http_request {
 	enum http_method method;

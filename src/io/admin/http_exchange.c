@@ -149,6 +149,10 @@ static enum http_method method_of(const char *name)
 {
 	if (strcmp(name, "GET") == 0 || strcmp(name, "HEAD") == 0)
 		return HTTP_GET;
+	if (strcmp(name, "PUT") == 0)
+		return HTTP_PUT;
+	if (strcmp(name, "DELETE") == 0)
+		return HTTP_DELETE;
 	return strcmp(name, "POST") == 0 ? HTTP_POST : HTTP_OTHER;
 }
 

@@ -171,3 +171,14 @@ enum err directory_check(const char *path, struct buf *why)
 	files_close(dir);
 	return wrong == NULL ? ERR_OK : files_explain(why, path, wrong);
 }
+
+enum err files_read_path(const char *path, size_t max, struct buf *out)
+{
+	int fd = strcmp(path, "-") == 0
+			 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+			 : open(path, O_RDONLY | O_CLOEXEC);
+	enum err e = fd < 0 ? ERR_SYSTEM : files_read_all(fd, max, out);
+
+	files_close(fd);
+	return e;
+}

@@ -7,6 +7,9 @@
 /* All that is left of fd, behind what is in out. ERR_TOO_LONG: more than max
  * bytes, of which some are there; ERR_NOMEM; ERR_SYSTEM with errno. */
 enum err MUST_CHECK files_read_all(int fd, size_t max, struct buf *out);
+/* The same for a path, where - is stdin. */
+enum err MUST_CHECK files_read_path(const char *path, size_t max,
+				    struct buf *out);
 void files_close(int fd); /* -1 is fine; keeps errno */
 /* "PATH: what is wrong". Returns ERR_SYSTEM. */
 enum err files_explain(struct buf *why, const char *path, const char *what);

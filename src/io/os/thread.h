@@ -25,7 +25,8 @@
  *                                                        history.mu, seeds.mu,
  *                                                        waker.mu, keys.mu,
  *                                                        sub.mu, hooks.mu,
- *                                                        survivors.mu
+ *                                                        survivors.mu,
+ * values.mu values.mu     queued writes, watches of values       queue.mu
  *   exit.mu       the library's open handles             -
  *   taker.mu      its handles with a log function        -
  *   take.mu       the library's next event               node.mu, sub.mu, fd.mu

@@ -47,6 +47,10 @@ enum {
 	OPT_EXPECT,
 	OPT_INIT,
 	OPT_JOIN,
+	OPT_PUT, /* from here on, the values in the help are operands */
+	OPT_GET,
+	OPT_DELETE,
+	OPT_VALUES,
 };
 
 #define FLAG(f) offsetof(struct options, f)
@@ -93,8 +97,8 @@ static const struct row rows[] = {
 	  "publish each MESSAGE, or each line of stdin if\n"
 	  "none is given, and exit" },
 	{ "file", "PATH", OPT_FILE, FOR_PEER, 0, NULL, NULL,
-	  "with --send: publish this file as one message\n"
-	  "(-: all of stdin)" },
+	  "with --send or --put: this file is the message or\n"
+	  "the value (-: all of stdin)" },
 	{ "receive", NULL, OPT_RECEIVE, FOR_PEER, FLAG(receive), NULL, NULL,
 	  "print received messages on stdout, one per line" },
 	{ "topic", "TOPIC", OPT_TOPIC, FOR_PEER, 0, NULL, NULL,
@@ -111,6 +115,17 @@ static const struct row rows[] = {
 	  NULL,
 	  "with --receive: resume from the checkpoint saved\n"
 	  "in [peer] state_dir" },
+	{ "put", "KEY VALUE", OPT_PUT, FOR_PEER, FLAG(put), NULL, NULL,
+	  "set a value on all machines, and exit; with --json:\n"
+	  "write the objects of --values --json from stdin" },
+	{ "get", "KEY", OPT_GET, FOR_PEER, FLAG(get), NULL, NULL,
+	  "print a value and exit (status 1 if there is none)" },
+	{ "delete", "KEY", OPT_DELETE, FOR_PEER, FLAG(delete), NULL, NULL,
+	  "delete a value on all machines, and exit" },
+	{ "values", "[PATTERN...]", OPT_VALUES, FOR_PEER, FLAG(values), NULL,
+	  NULL,
+	  "print the values whose keys match, as in 'app.>',\n"
+	  "and exit" },
 	{ "list", NULL, OPT_LIST, FOR_PEER, FLAG(list), NULL, NULL,
 	  "print each seed's peer list and exit" },
 	{ "members", NULL, OPT_MEMBERS, FOR_PEER, FLAG(members), NULL, NULL,
@@ -118,7 +133,8 @@ static const struct row rows[] = {
 	  "time and tags, and exit" },
 	{ "follow", NULL, OPT_FOLLOW, FOR_PEER, FLAG(follow), NULL, NULL,
 	  "with --members: print joins and deaths as they\n"
-	  "happen, instead of the list" },
+	  "happen, instead of the list; with --values: go on\n"
+	  "to print each change" },
 	{ "confirm", NULL, OPT_CONFIRM, FOR_PEER, FLAG(confirm), NULL, NULL,
 	  "with --send: wait until every member has the\n"
 	  "messages, and name those that do not" },
@@ -152,13 +168,14 @@ static const struct row rows[] = {
 	  "print a new network key for key_file and exit" },
 	{ "json", NULL, OPT_JSON, FOR_PEER, FLAG(json), NULL, NULL,
 	  "with --receive, --list, --members, --doctor,\n"
-	  "--map, --trace or --to: a JSON object per line;\n"
-	  "with --send alone: read such objects from stdin" },
+	  "--map, --trace, --get, --values or --to: a JSON\n"
+	  "object per line; with --send alone or --put: read\n"
+	  "such objects from stdin" },
 	{ "json", NULL, OPT_JSON, FOR_SEED, FLAG(json), NULL, NULL,
 	  "with --to: a JSON object per line" },
 	{ "wait", "SECONDS", OPT_WAIT, FOR_PEER, FLAG(wait_given), NULL, NULL,
 	  "with --send: acknowledgement timeout (default 10);\n"
-	  "with --query or --confirm: reply timeout;\n"
+	  "with --query, --confirm or values: reply timeout;\n"
 	  "with --receive alone: exit when idle for this long" },
 	{ "to", "[PORT] COMMAND", OPT_TO, FOR_PEER, 0, NULL, NULL,
 	  "run a command in a running peer, selected by PORT\n"
@@ -179,6 +196,11 @@ static const struct row rows[] = {
 static const struct option abbreviations[] = {
 	{ "t", required_argument, NULL, OPT_TO },
 	{ "j", no_argument, NULL, OPT_JSON },
+	{ "v", no_argument, NULL, 'V' },
+	{ "p", no_argument, NULL, OPT_PRINT_CONFIG },
+	{ "g", no_argument, NULL, OPT_GENKEY },
+	{ "ge", no_argument, NULL, OPT_GENKEY },
+	{ "d", no_argument, NULL, OPT_DOCTOR },
 	{ "con", required_argument, NULL, 'c' },
 	{ "conf", required_argument, NULL, 'c' },
 	{ "confi", required_argument, NULL, 'c' },
@@ -336,7 +358,8 @@ static void describe(struct option longs[LONGS], char letters[2 * ROWS + 3])
 	letters[k++] = ':'; /* tell a missing value from an unknown option */
 	for (size_t i = 0; i < ROWS; i++) {
 		const struct row *row = &rows[i];
-		int has = row->value == NULL         ? no_argument
+		int has = row->value == NULL || row->letter >= OPT_PUT
+				  ? no_argument
 			  : row->letter == OPT_TRACE ? optional_argument
 						     : required_argument;
 
@@ -558,6 +581,10 @@ static int check_jobs(const struct reading *r)
 		{ "--query", o->query != NULL },
 		{ "--map", o->map },
 		{ "--members", o->members },
+		{ "--put", o->put },
+		{ "--get", o->get },
+		{ "--delete", o->delete },
+		{ "--values", o->values },
 		{ "--send", o->send && !o->trace },
 		{ "--receive", o->receive },
 	};
@@ -598,11 +625,56 @@ static int check_trace(const struct reading *r)
 	return GO_ON;
 }
 
+static const char *value_usage_fault(const struct options *o)
+{
+	int n = o->word_count;
+
+	if (*o->topics != '\0' || o->ordered || o->count > 0 || o->since_last ||
+	    o->confirm || o->expect > 0 || *o->tags != '\0')
+		return "options for messages do not apply to values";
+	if (o->follow && !o->values)
+		return "--follow needs --members or --values";
+	if (o->file != NULL && !o->put)
+		return "--file needs --send or --put";
+	if (o->put && (o->json ? n > 0 || o->file != NULL
+			       : n != (o->file != NULL ? 1 : 2)))
+		return "write --put KEY VALUE, --put KEY --file PATH, or --put "
+		       "--json";
+	if (o->get && n != 1)
+		return "--get takes one key";
+	return o->delete &&(n != 1 || o->json)
+		       ? "--delete takes one key, and no --json"
+		       : NULL;
+}
+
+static int check_values(const struct reading *r)
+{
+	struct options *o = r->o;
+	const char *why = value_usage_fault(o);
+	char after[200];
+
+	if (why != NULL && !o->help)
+		return usage_error(r, why, "", "");
+	for (int i = 0; i < o->word_count && (i == 0 || o->values); i++) {
+		const char *word = o->words[i];
+
+		why = o->values ? topic_filter_add(o->topics, word)
+				: topic_key_fault(word, strlen(word));
+		if (why == NULL)
+			continue;
+		snprintf(after, sizeof after, "': %s", why);
+		return usage_error(r, "'", word, after);
+	}
+	return GO_ON;
+}
+
 static int check_usage(const struct reading *r)
 {
 	const struct options *o = r->o;
 	int status = check_jobs(r);
 
+	if (status == GO_ON && options_use_values(o))
+		return check_values(r);
 	if (status == GO_ON)
 		status = check_topics(r);
 	if (status == GO_ON)
@@ -620,7 +692,8 @@ static int check_usage(const struct reading *r)
 					   : "--to",
 				   "");
 	if (o->follow && !o->members)
-		return usage_error(r, "--follow needs --members", "", "");
+		return usage_error(r, "--follow needs --members or --values",
+				   "", "");
 	if (o->count > 0 && !o->receive)
 		return usage_error(r, "--count needs --receive", "", "");
 	if (o->file != NULL &&
@@ -636,7 +709,7 @@ static int take_operands(struct reading *r, int n, char **operands)
 {
 	int max = r->program == PROGRAM_SEED ? 1 : 0;
 
-	if (r->o->to != NULL || r->o->init) {
+	if (r->o->to != NULL || r->o->init || options_use_values(r->o)) {
 		r->o->words = operands;
 		r->o->word_count = n;
 		return GO_ON;

@@ -49,6 +49,8 @@ struct options {
 	char tags[ABOUT_TAGS_MAX + 1]; /* that the asked members must have */
 	uint64_t expect;               /* 0: not given */
 	bool members, follow;
+	bool put, get, delete; /* the key and the value are in `words` */
+	bool values;           /* the patterns are in `topics` */
 	bool map;             /* print the network */
 	bool trace;           /* where messages go; sets `send`, too */
 	const char *trace_id; /* a message that was sent already, or NULL */
@@ -81,6 +83,8 @@ enum err MUST_CHECK options_check(const struct options *o, struct config *c,
 /* A peer that may publish: with [security] sign it needs a key. Others only
  * print, or ask: there is no prompt, no --send, and no socket for --to. */
 bool options_publishes(const struct options *o);
+/* --put, --get, --delete or --values. */
+bool options_use_values(const struct options *o);
 /* A peer that is no pipeline. */
 bool options_is_daemon(const struct options *o);
 /* A pipeline that uses the local daemon, if there is one. */

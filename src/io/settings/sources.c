@@ -454,12 +454,17 @@ static void note_sources(struct reading *r, char *const *envp)
 
 /* --- all of them ------------------------------------------------------ */
 
+bool options_use_values(const struct options *o)
+{
+	return o->put || o->get || o->delete || o->values;
+}
+
 bool options_publishes(const struct options *o)
 {
 	bool only_prints = o->receive && !o->send && !o->log_dir_given;
 
 	return !o->list && !o->doctor && !o->map && !o->members &&
-	       o->query == NULL && !only_prints;
+	       o->query == NULL && !only_prints && !options_use_values(o);
 }
 
 bool options_is_daemon(const struct options *o)

@@ -126,26 +126,83 @@ static void look_at_state(struct findings *f, const struct config *c)
 	buf_free(&why);
 }
 
-/* The daemon holds its journal exclusively, so its status has to tell. */
-static void look_at_journal(struct findings *f, char *socket, const char *port)
-{
-	static const char key[] = "\"journal\":\"";
-	struct buf answer = { 0 };
-	const char *state = NULL;
-	int status;
+#define DISK_CURE                                                         \
+	"make its state_dir readable and writable, with free space; the " \
+	"daemon retries by itself"
+#define AHEAD_MS 60000
 
-	if (control_call(socket, "status", NULL, &status, &answer) == ERR_OK)
-		state = strstr(buf_said(&answer), key);
-	state = state != NULL ? state + strlen(key) : "off\"";
+/* Returns what follows that name in a status, or `missing`. */
+static const char *field_of(const char *status, const char *name,
+			    const char *missing)
+{
+	const char *at = strstr(status, name);
+
+	return at != NULL ? at + strlen(name) : missing;
+}
+
+static unsigned long long number_of(const char *status, const char *name)
+{
+	return strtoull(field_of(status, name, "0"), NULL, 10);
+}
+
+/* The daemon holds its journal exclusively, so its status has to tell. */
+static void look_at_journal(struct findings *f, const char *status,
+			    const char *port)
+{
+	const char *state = field_of(status, "\"journal\":\"", "off\"");
+
 	if (strncmp(state, "ok\"", 3) == 0)
 		findings_add(f, FINDING_OK, "journal", NULL,
 			     "daemon %s keeps its messages on disk", port);
 	else if (strncmp(state, "off\"", 4) != 0)
-		findings_add(f, FINDING_WRONG, "journal",
-			     "make its state_dir readable and writable, with "
-			     "free space; the daemon retries by itself",
+		findings_add(f, FINDING_WRONG, "journal", DISK_CURE,
 			     "daemon %s keeps messages in memory only: %.*s",
 			     port, (int)strcspn(state, "\""), state);
+}
+
+static void look_at_values(struct findings *f, const char *status,
+			   const char *port)
+{
+	const char *file = field_of(status, "\"values_file\":\"", "off\"");
+	unsigned long long count = number_of(status, "\"values\":");
+	unsigned long long bytes = number_of(status, "\"values_bytes\":");
+	unsigned long long full = number_of(status, "\"values_full\":");
+	unsigned long long ahead = number_of(status, "\"values_ahead_ms\":");
+
+	if (full > 0)
+		findings_add(f, FINDING_WRONG, "values",
+			     "delete values, or raise [store] max_values on "
+			     "all machines",
+			     "daemon %s has a full table of %llu values, %llu "
+			     "bytes%s",
+			     port, count, bytes,
+			     full > 1 ? ", and refuses those of other machines"
+				      : "");
+	else if (bytes > 0)
+		findings_add(f, FINDING_OK, "values", NULL,
+			     "daemon %s holds %llu values, %llu bytes", port,
+			     count, bytes);
+	if (strncmp(file, "ok\"", 3) != 0 && strncmp(file, "off\"", 4) != 0)
+		findings_add(f, FINDING_WRONG, "values", DISK_CURE,
+			     "daemon %s keeps values in memory only: %.*s",
+			     port, (int)strcspn(file, "\""), file);
+	if (ahead > AHEAD_MS)
+		findings_add(
+			f, FINDING_NOTE, "values", NULL,
+			"daemon %s holds a version that is %llu s ahead of its "
+			"clock; check the clocks of all machines",
+			port, ahead / 1000);
+}
+
+static void look_at_daemon(struct findings *f, char *socket, const char *port)
+{
+	struct buf answer = { 0 };
+	int status;
+
+	if (control_call(socket, "status", NULL, &status, &answer) == ERR_OK) {
+		look_at_journal(f, buf_said(&answer), port);
+		look_at_values(f, buf_said(&answer), port);
+	}
 	buf_free(&answer);
 }
 
@@ -161,7 +218,7 @@ static void look_at_daemons(struct findings *f, const char *directory)
 				     : NULL;
 
 		if (socket != NULL)
-			look_at_journal(f, socket, port);
+			look_at_daemon(f, socket, port);
 		free(socket);
 		free(entries[i]);
 	}

@@ -4,9 +4,7 @@
 #include "io/os/files.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 
 static int too_long(const char *what, const char *more, size_t n,
 		    uint64_t bytes_max)
@@ -19,13 +17,8 @@ static int too_long(const char *what, const char *more, size_t n,
 
 static int read_file(struct given *g, const char *path, uint64_t bytes_max)
 {
-	int fd = strcmp(path, "-") == 0
-			 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
-			 : open(path, O_RDONLY | O_CLOEXEC);
-	enum err e =
-		fd < 0 ? ERR_SYSTEM : files_read_all(fd, bytes_max, &g->file);
+	enum err e = files_read_path(path, bytes_max, &g->file);
 
-	files_close(fd);
 	if (e == ERR_NOMEM || e == ERR_SYSTEM) {
 		complain("peer: --file %s: %s\n", path,
 			 strerror(e == ERR_NOMEM ? ENOMEM : errno));

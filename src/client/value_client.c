@@ -1,0 +1,283 @@
+#include "client/value_client.h"
+
+#include "core/value_table.h"
+#include "delivery/value_format.h"
+#include "io/os/clock.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define RETRY_MS 20
+#define REPLY_MS 2000      /* for an answer that the daemon has at hand */
+#define WRITE_WAIT_MS 2000 /* at least, as for messages */
+
+struct value_client {
+	struct profile profile;
+	struct attach link;
+	/* For a follower: a hash of the record that it was last given for each
+	 * key, and in `handled` the last listing that had the key. */
+	struct value_table given;
+	uint64_t listings;
+};
+
+static bool is_stopped(const struct value_client *c, int wait_ms)
+{
+	return poll(&(struct pollfd){ c->link.stop_fd, POLLIN, 0 }, 1,
+		    wait_ms) > 0;
+}
+
+static struct value_result attach(struct value_client *c, int64_t deadline_ms)
+{
+	struct value_result r = { VALUE_OK };
+	struct buf why = { 0 };
+
+	while (c->link.conn.fd < 0 && r.status == VALUE_OK) {
+		enum offer offer = attach_daemon(&c->link, &why);
+		bool final = offer == OFFER_UNFIT || clock_ms() >= deadline_ms;
+
+		if (offer >= OFFER_PARTIAL)
+			break;
+		if (why.len == 0)
+			buf_fmt(&why, "none is running (no socket in %s)",
+				c->link.config->control.directory);
+		if (final || is_stopped(c, RETRY_MS))
+			r = value_failure(VALUE_FAILED,
+					  "values need a daemon on this "
+					  "machine: %s",
+					  buf_said(&why));
+		buf_reset(&why);
+	}
+	buf_free(&why);
+	return r;
+}
+
+/* Reads replies up to one without `more`. Returns false, and closes the
+ * connection, if that does not come. */
+static bool read_replies(struct value_client *c, int64_t deadline_ms,
+			 struct buf *out, struct value_result *r)
+{
+	const struct msg_value_reply *m;
+	struct frame f;
+
+	for (bool more = true; more;
+	     deadline_ms = clock_ms() + REPLY_MS + c->profile.wait_ms) {
+		if (!attach_next(&c->link, &f, deadline_ms)) {
+			framed_close(&c->link.conn);
+			return false;
+		}
+		m = &f.m.value_reply;
+		if (f.m.type == MSG_VALUE_REPLY) {
+			*r = value_failure(m->status, "%.*s", (int)m->reason.n,
+					   m->reason.n > 0 ? m->reason.at : "");
+			r->queued = m->queued;
+			more = m->more;
+			buf_add(out, m->records.at, m->records.n);
+		}
+		message_clear(&f.m);
+	}
+	if (out->failed)
+		*r = value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM));
+	return true;
+}
+
+/* A write may be repeated after a lost answer, because its caller has not seen
+ * it end. From then on, no failure proves that nothing was written. */
+static struct value_result call(struct value_client *c,
+				struct msg_value_request q, int64_t wait_ms,
+				struct buf *out)
+{
+	int64_t deadline_ms = clock_ms() + wait_ms;
+	struct value_result r;
+	bool sent, in_doubt = false;
+
+	while ((r = attach(c, deadline_ms)).status == VALUE_OK) {
+		q.wait_ms = (uint64_t)clock_left(deadline_ms);
+		framed_say(&c->link.conn,
+			   &(struct message){ .type = MSG_VALUE_REQUEST,
+					      .value_request = q });
+		sent = !c->link.conn.deaf;
+		buf_reset(out);
+		if (read_replies(c, deadline_ms + REPLY_MS, out, &r))
+			break;
+		in_doubt |= sent && q.action >= VALUE_PUT;
+		r = value_failure(VALUE_FAILED, "the daemon does not answer");
+		if (clock_ms() >= deadline_ms + REPLY_MS ||
+		    is_stopped(c, RETRY_MS))
+			break;
+	}
+	if (in_doubt && r.status != VALUE_OK && r.status != VALUE_UNCONFIRMED)
+		return value_failure(VALUE_UNCONFIRMED,
+				     "unconfirmed: the daemon did not answer; "
+				     "the write may still take effect");
+	return r;
+}
+
+struct value_result value_client_call(struct value_client *c,
+				      struct msg_value_request q,
+				      struct buf *out)
+{
+	struct value_result r = value_request_check(&q);
+	bool hasty =
+		q.action >= VALUE_PUT && c->profile.wait_ms < WRITE_WAIT_MS;
+
+	return r.status != VALUE_OK
+		       ? r
+		       : call(c, q, hasty ? WRITE_WAIT_MS : c->profile.wait_ms,
+			      out);
+}
+
+/* --- following --- */
+
+struct follower {
+	struct value_client *client;
+	value_taker *take;
+	void *ctx;
+	bool going, starved;
+};
+
+/* Writes a record to an empty buffer, and points *out to that copy. */
+static bool encode(struct follower *f, const struct record *r, struct buf *b,
+		   struct record *out)
+{
+	struct bytes copy;
+
+	record_add(b, r);
+	copy = bytes_of(b);
+	f->starved |= !record_next(&copy, out);
+	return !f->starved;
+}
+
+/* Returns whether the follower has not been given this record yet. A deletion
+ * is news only for a key that it knows. */
+static bool note(struct follower *f, const struct record *r)
+{
+	struct value_table *t = &f->client->given;
+	struct value *v = table_find(t, r->key);
+	struct hash id = hash_of(r->encoded.at, r->encoded.n);
+	struct record last = v != NULL ? value_record(v)
+				       : (struct record){ .deleted = true };
+	bool news = last.deleted ? !r->deleted
+				 : memcmp(last.data.at, id.b, sizeof id) != 0;
+	struct buf b = { 0 };
+
+	last = (struct record){ .key = r->key,
+				.data = { id.b, r->deleted ? 0 : sizeof id },
+				.version = last.version + 1,
+				.deleted = r->deleted };
+	if (news && encode(f, &last, &b, &last))
+		f->starved =
+			table_merge(t, &last, TABLE_UNLIMITED, &v) != ERR_OK;
+	if (v != NULL && !f->starved)
+		v->handled = f->client->listings;
+	buf_free(&b);
+	return news && !f->starved;
+}
+
+static void give(struct follower *f, const struct record *r)
+{
+	if (f->going && note(f, r))
+		f->going = f->take(f->ctx, r);
+}
+
+/* A key may be missing from a listing without a deletion, if the daemon has
+ * lost its table. */
+static void give_vanished(struct follower *f)
+{
+	const struct value *v;
+
+	for (uint64_t at = 0;
+	     (v = table_next(&f->client->given, &at)) != NULL;) {
+		struct record r = value_record(v);
+		struct buf b = { 0 };
+
+		if (r.deleted || v->handled == f->client->listings)
+			continue;
+		if (encode(f, &(struct record){ .key = r.key, .deleted = true },
+			   &b, &r))
+			give(f, &r);
+		buf_free(&b);
+	}
+}
+
+static void give_listing(struct follower *f, struct bytes all)
+{
+	struct buf sorted = { 0 };
+	size_t n = values_sort(all, true, &sorted);
+
+	f->client->listings++;
+	f->starved |= sorted.failed;
+	for (size_t i = 0; i < n; i++)
+		give(f, (const struct record *)(void *)sorted.data + i);
+	give_vanished(f);
+	buf_free(&sorted);
+}
+
+/* Returns when the connection ends. */
+static void give_changes(struct follower *f)
+{
+	struct frame frame;
+
+	while (f->going && !f->starved && (f->going = f->take(f->ctx, NULL)) &&
+	       attach_next(&f->client->link, &frame, INT64_MAX)) {
+		struct bytes rest = frame.m.value_reply.records;
+
+		for (struct record r;
+		     frame.m.type == MSG_VALUE_REPLY && record_next(&rest, &r);)
+			give(f, &r);
+		message_clear(&frame.m);
+	}
+}
+
+struct value_result value_client_follow(struct value_client *c,
+					const char *filter, value_taker *take,
+					void *ctx)
+{
+	struct msg_value_request q = { VALUE_FOLLOW, .keys = text_of(filter) };
+	struct follower f = { c, take, ctx, .going = true };
+	struct value_result r;
+
+	do {
+		struct buf all = { 0 };
+
+		r = value_client_call(c, q, &all);
+		if (r.status == VALUE_OK)
+			give_listing(&f, bytes_of(&all));
+		buf_free(&all);
+		if (r.status == VALUE_OK)
+			give_changes(&f);
+		framed_close(&c->link.conn);
+	} while (r.status == VALUE_OK && f.going && !f.starved &&
+		 !is_stopped(c, 0));
+	if (f.starved)
+		return value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM));
+	return is_stopped(c, 0) ? (struct value_result){ VALUE_OK } : r;
+}
+
+/* --- life --- */
+
+struct value_client *value_client_new(const struct profile *o, int stop_fd)
+{
+	struct value_client *c = calloc(1, sizeof *c);
+
+	if (c == NULL)
+		return NULL;
+	c->profile =
+		(struct profile){ .config = o->config, .wait_ms = o->wait_ms };
+	c->link = (struct attach){ .profile = &c->profile,
+				   .config = o->config,
+				   .values = true,
+				   .stop_fd = stop_fd,
+				   .conn.fd = -1 };
+	crypto_random(&c->given.secret, sizeof c->given.secret);
+	return c;
+}
+
+void value_client_free(struct value_client *c)
+{
+	if (c == NULL)
+		return;
+	framed_close(&c->link.conn);
+	table_free(&c->given);
+	free(c);
+}

@@ -1,0 +1,32 @@
+/* Uses the values of this machine's daemon, for commands and the library. Its
+ * calls block, and connect again if the daemon restarts. One thread at a time.
+ */
+#ifndef CLIENT_VALUE_CLIENT_H
+#define CLIENT_VALUE_CLIENT_H
+
+#include "client/attach.h"
+#include "wire/record.h"
+
+struct value_client;
+
+/* A readable stop_fd ends all calls; it may be -1. The profile's configuration
+ * must outlive the client. Returns NULL when out of memory. */
+struct value_client *value_client_new(const struct profile *o, int stop_fd);
+void value_client_free(struct value_client *c); /* accepts NULL */
+
+/* Waits for the daemon and for its answer as long as the profile says, whatever
+ * the request does. Puts the records into `out`, as values_read gives them. */
+struct value_result value_client_call(struct value_client *c,
+				      struct msg_value_request q,
+				      struct buf *out);
+
+/* Gets each change; NULL after a group of them. Returns whether to go on. */
+typedef bool value_taker(void *ctx, const struct record *r);
+/* Passes on the current values, sorted, and then their changes, also across
+ * restarts of the daemon. Returns VALUE_OK if it was ended. After a
+ * failure, another call continues where this one stopped. */
+struct value_result value_client_follow(struct value_client *c,
+					const char *filter, value_taker *take,
+					void *ctx);
+
+#endif

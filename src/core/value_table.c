@@ -1,0 +1,238 @@
+#include "core/value_table.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct change {
+	uint64_t serial;
+	size_t slot;
+};
+
+struct search {
+	const struct value_table *table;
+	struct plain_text key;
+};
+
+static struct value **slots(const struct value_table *t)
+{
+	return (void *)t->values.data;
+}
+
+static size_t slot_count(const struct value_table *t)
+{
+	return t->values.len / sizeof(struct value *);
+}
+
+struct record value_record(const struct value *v)
+{
+	struct record r = { 0 };
+
+	(void)record_next(&(struct bytes){ v->encoded, v->size }, &r);
+	return r;
+}
+
+void table_free(struct value_table *t)
+{
+	for (size_t i = 0; i < slot_count(t); i++)
+		free(slots(t)[i]);
+	buf_free(&t->values);
+	buf_free(&t->log);
+	index_free(&t->index);
+}
+
+/* --- reading --- */
+
+static bool has_key(const void *ctx, uint32_t slot)
+{
+	const struct search *s = ctx;
+	struct plain_text key = value_record(slots(s->table)[slot]).key;
+
+	return key.n == s->key.n && memcmp(key.at, s->key.at, key.n) == 0;
+}
+
+static uint32_t find_slot(const struct value_table *t, struct plain_text key)
+{
+	return index_find(&t->index, hash_keyed(t->secret, key.at, key.n),
+			  has_key, &(struct search){ t, key });
+}
+
+struct value *table_find(const struct value_table *t, struct plain_text key)
+{
+	uint32_t slot = find_slot(t, key);
+
+	return slot != INDEX_NONE ? slots(t)[slot] : NULL;
+}
+
+struct value *table_next(const struct value_table *t, uint64_t *serial)
+{
+	const struct change *log = (const void *)t->log.data;
+	size_t n = t->log.len / sizeof *log, low = 0;
+
+	for (size_t high = n; low < high;) {
+		size_t middle = low + (high - low) / 2;
+
+		if (log[middle].serial <= *serial)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	for (; low < n; low++) {
+		struct value *v = slots(t)[log[low].slot];
+
+		if (v->serial == log[low].serial) {
+			*serial = v->serial;
+			return v;
+		}
+	}
+	*serial = t->serial;
+	return NULL;
+}
+
+/* --- merging --- */
+
+/* Drops the superseded changes once they outnumber the others. */
+static void compact_log(struct value_table *t)
+{
+	struct change *log = (void *)t->log.data;
+	size_t n = t->log.len / sizeof *log, kept = 0;
+
+	if (n <= 2 * slot_count(t))
+		return;
+	for (size_t i = 0; i < n; i++)
+		if (slots(t)[log[i].slot]->serial == log[i].serial)
+			log[kept++] = log[i];
+	t->log.len = kept * sizeof *log;
+}
+
+static void toggle_sum(struct value_table *t, const struct value *v)
+{
+	for (size_t i = 0; i < HASH_BYTES; i++)
+		t->sums[v->bucket].b[i] ^= v->id.b[i];
+}
+
+/* Gives a new key its slot. */
+static bool add_key(struct value_table *t, struct plain_text key,
+		    struct value *v, uint32_t *slot)
+{
+	*slot = (uint32_t)slot_count(t);
+	t->values.failed = false;
+	if (!buf_reserve(&t->values, sizeof v) ||
+	    index_put(&t->index, hash_keyed(t->secret, key.at, key.n), *slot) !=
+		    ERR_OK)
+		return false;
+	buf_add(&t->values, &v, sizeof v);
+	v->bucket = hash_of(key.at, key.n).b[0];
+	t->bytes += VALUE_OVERHEAD;
+	return true;
+}
+
+static void replace(struct value_table *t, uint32_t slot, struct value *v)
+{
+	struct value *old = slots(t)[slot];
+
+	v->bucket = old->bucket;
+	v->handled = old->handled;
+	toggle_sum(t, old);
+	t->bytes -= old->size;
+	t->live -= !value_record(old).deleted;
+	free(old);
+	slots(t)[slot] = v;
+}
+
+static struct value *store(struct value_table *t, const struct record *r,
+			   uint32_t slot)
+{
+	struct value *v = malloc(sizeof *v + r->encoded.n);
+
+	t->log.failed = false;
+	if (v != NULL)
+		*v = (struct value){ .id = hash_of(r->encoded.at, r->encoded.n),
+				     .size = (uint32_t)r->encoded.n,
+				     .from = LINK_NONE };
+	if (v == NULL || !buf_reserve(&t->log, sizeof(struct change)) ||
+	    (slot == INDEX_NONE && !add_key(t, r->key, v, &slot))) {
+		free(v);
+		return NULL;
+	}
+	if (slots(t)[slot] != v)
+		replace(t, slot, v);
+	memcpy(v->encoded, r->encoded.at, v->size);
+	v->serial = ++t->serial;
+	buf_add(&t->log, &(struct change){ v->serial, slot },
+		sizeof(struct change));
+	compact_log(t);
+	toggle_sum(t, v);
+	t->bytes += v->size;
+	t->live += !r->deleted;
+	if (r->version > t->newest)
+		t->newest = r->version;
+	return v;
+}
+
+/* The larger version wins, and then the larger id. */
+static bool wins(const struct record *r, const struct value *old)
+{
+	uint64_t version = value_record(old).version;
+	struct hash id;
+
+	if (r->version != version)
+		return r->version > version;
+	if (r->encoded.n == old->size &&
+	    memcmp(r->encoded.at, old->encoded, old->size) == 0)
+		return false;
+	id = hash_of(r->encoded.at, r->encoded.n);
+	return memcmp(&id, &old->id, sizeof id) > 0;
+}
+
+static int64_t growth(const struct value *old, size_t size)
+{
+	return (int64_t)size +
+	       (old != NULL ? -(int64_t)old->size : VALUE_OVERHEAD);
+}
+
+/* A deletion of data always fits, even if its writer has a longer name. */
+static bool fits(uint64_t bytes, const struct value *old,
+		 const struct record *r, uint64_t limit)
+{
+	int64_t more = growth(old, r->encoded.n);
+
+	return more <= 0 || (r->deleted && old != NULL) ||
+	       bytes + (uint64_t)more <= (r->deleted ? 2 * limit : limit);
+}
+
+enum err table_merge(struct value_table *t, const struct record *r,
+		     uint64_t limit, struct value **out)
+{
+	uint32_t slot = find_slot(t, r->key);
+	const struct value *old = slot != INDEX_NONE ? slots(t)[slot] : NULL;
+
+	if (old != NULL && !wins(r, old))
+		return ERR_REFUSED;
+	if (!fits(t->bytes, old, r, limit))
+		return ERR_FULL;
+	*out = store(t, r, slot);
+	return *out != NULL ? ERR_OK : ERR_NOMEM;
+}
+
+enum err table_stamp(const struct value_table *t, struct bytes writes,
+		     const struct record *like, uint64_t limit, struct buf *out)
+{
+	uint64_t bytes = t->bytes;
+
+	for (struct record r; record_next(&writes, &r);) {
+		const struct value *old = table_find(t, r.key);
+		uint64_t next = old != NULL ? value_record(old).version + 1 : 0;
+
+		r.version = next > like->version ? next : like->version;
+		r.encoded.n += like->writer.n - r.writer.n;
+		r.writer = like->writer;
+		if (r.version > SEQ_MAX)
+			return ERR_RANGE;
+		if (!fits(bytes, old, &r, limit))
+			return ERR_FULL;
+		if (growth(old, r.encoded.n) > 0)
+			bytes += (uint64_t)growth(old, r.encoded.n);
+		record_add(out, &r);
+	}
+	return out->failed ? ERR_NOMEM : ERR_OK;
+}

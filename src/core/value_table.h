@@ -1,0 +1,63 @@
+/* The latest record of each key, and the order in which the keys changed.
+ *
+ * Each change has a serial number, so a neighbor, a follower, the hook and the
+ * disk each need only one number to know what they lack. Keys are never
+ * removed, because a deletion is a record too. Pure. */
+#ifndef CORE_VALUE_TABLE_H
+#define CORE_VALUE_TABLE_H
+
+#include "core/event.h"
+#include "core/tables/index.h"
+#include "wire/record.h"
+
+#define VALUE_OVERHEAD 96 /* memory for a key, besides its record */
+#define TABLE_UNLIMITED (UINT64_MAX / 2)
+
+struct value {
+	uint64_t serial;  /* of the change that brought it */
+	uint64_t handled; /* the hook's mark, which passes to the next record */
+	struct hash id;
+	uint32_t size;
+	uint8_t bucket;
+	uint8_t from; /* the link that brought it, or LINK_NONE */
+	bool on_disk; /* already when it was merged */
+	uint8_t encoded[];
+};
+
+/* Zero-initialize it, and set `secret`. */
+struct value_table {
+	uint64_t secret;      /* keys the index */
+	uint64_t serial;      /* of the last change */
+	uint64_t written;     /* the serial of the last local write */
+	uint64_t live, bytes; /* keys with data; memory, marks included */
+	uint64_t newest;      /* the highest version */
+	bool complete;        /* it has received all that the network had */
+	struct hash sums[VALUE_BUCKETS];
+	/* Private: */
+	struct buf values; /* struct value *, in order of creation */
+	struct buf log;    /* changes by serial, superseded ones included */
+	struct index index;
+};
+
+void table_free(struct value_table *t);
+/* Returns NULL if the key was never written. All pointers to values are valid
+ * until the next merge. */
+struct value *table_find(const struct value_table *t, struct plain_text key);
+/* Returns the first value that changed after *serial, and advances that. At the
+ * end it returns NULL, and *serial is that of the table. */
+struct value *table_next(const struct value_table *t, uint64_t *serial);
+struct record value_record(const struct value *v);
+/* Stores a valid record if it wins, and returns its value in *out.
+ * ERR_REFUSED: it does not win. ERR_FULL: it would grow the table beyond
+ * `limit`, or twice that for the deletion of an unknown key. ERR_NOMEM. */
+enum err MUST_CHECK table_merge(struct value_table *t, const struct record *r,
+				uint64_t limit, struct value **out);
+/* Turns writes to distinct keys into records that replace what the table has
+ * now, and appends them to `out`. `like` has their writer, and the clock as its
+ * version. The table does not change. ERR_FULL as above; ERR_RANGE: a key has
+ * the highest version; ERR_NOMEM. */
+enum err MUST_CHECK table_stamp(const struct value_table *t,
+				struct bytes writes, const struct record *like,
+				uint64_t limit, struct buf *out);
+
+#endif

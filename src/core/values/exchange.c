@@ -1,0 +1,311 @@
+#include "core/values/exchange.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define QUIET_MS 1000
+#define SCAN_MAX 8192 /* changes that one step looks at for a link */
+
+static bool has_values(const struct step *s, uint8_t slot)
+{
+	return s->x != NULL && s->n->links[slot].up && s->n->links[slot].values;
+}
+
+static bool is_trusted(const struct step *s, uint8_t slot)
+{
+	return !s->n->config->security.require_signed ||
+	       s->n->links[slot].info.key[0] != '\0';
+}
+
+static bool trusts_us(const struct step *s, uint8_t slot)
+{
+	return !s->n->links[slot].require_signed || s->n->config->security.sign;
+}
+
+static uint64_t remote_limit(const struct step *s)
+{
+	return 2 * s->n->config->store.values_max;
+}
+
+static void watch(struct step *s, uint8_t slot)
+{
+	effects_add(s->out, EF_WATCH)->link = slot;
+}
+
+/* --- sending --- */
+
+static void send_sums(struct step *s, uint8_t slot, bool again)
+{
+	struct value_link *l = &s->x->links[slot];
+	const struct value_table *t = &s->x->table;
+	struct msg_sums *m = &say(s, link_bit(slot), MSG_SUMS)->sums;
+
+	*m = (struct msg_sums){ .round = ++l->round,
+				.again = again,
+				.complete = t->complete };
+	if (t->bytes > 0)
+		m->sums = (struct bytes){ t->sums[0].b, sizeof t->sums };
+	l->awaited = true;
+	l->lacking = false;
+}
+
+static struct msg_values *say_values(struct step *s, uint8_t slot)
+{
+	struct msg_values *m = &say(s, link_bit(slot), MSG_VALUES)->values;
+
+	m->number = ++s->x->links[slot].sent;
+	return m;
+}
+
+/* A neighbor's table only moves forward, so it has all of a bucket whose sum it
+ * once had. */
+static bool is_needed(const struct exchange *x, uint8_t slot,
+		      const struct value *v)
+{
+	const struct value_link *l = &x->links[slot];
+
+	return (v->from != slot || v->serial <= l->start) &&
+	       memcmp(&x->table.sums[v->bucket], &l->sums[v->bucket],
+		      sizeof(struct hash)) != 0;
+}
+
+/* Advances the link's position by one part, and returns its records. They are
+ * measured first, so that they need one allocation. */
+static struct bytes take_part(struct step *s, uint8_t slot)
+{
+	struct value_link *l = &s->x->links[slot];
+	const struct value_table *t = &s->x->table;
+	const struct value *v;
+	uint64_t end = l->position;
+	size_t n = 0;
+	uint8_t *part;
+
+	for (size_t i = 0; i < SCAN_MAX && n < RECORDS_PART_BYTES &&
+			   (v = table_next(t, &end)) != NULL;
+	     i++)
+		n += is_needed(s->x, slot, v) ? v->size : 0;
+	part = n > 0 ? effects_room(s->out, n) : NULL;
+	for (size_t at = 0; part != NULL && at < n;) {
+		v = table_next(t, &l->position);
+		if (!is_needed(s->x, slot, v))
+			continue;
+		memcpy(part + at, v->encoded, v->size);
+		at += v->size;
+	}
+	if (part != NULL || n == 0)
+		l->position = end;
+	return (struct bytes){ part, part != NULL ? n : 0 };
+}
+
+/* A new table does not echo what its neighbors are still sending it. */
+static bool may_send(const struct step *s, uint8_t slot)
+{
+	const struct value_link *l = &s->x->links[slot];
+
+	return has_values(s, slot) && l->ready &&
+	       l->queued < RECORDS_PART_BYTES &&
+	       (s->x->table.complete || !l->complete || !l->awaited ||
+		!is_trusted(s, slot));
+}
+
+/* Only a frame that reaches the end of the changes proves anything, because a
+ * key that changes meanwhile moves there. */
+static void feed(struct step *s, uint8_t slot)
+{
+	struct value_link *l = &s->x->links[slot];
+	const struct value_table *t = &s->x->table;
+	struct bytes part = take_part(s, slot);
+	bool at_end = l->position == t->serial;
+	bool asks = at_end && t->written > s->x->taken && t->written > l->asked;
+
+	if (part.n > 0 || asks || (at_end && l->answers != 0)) {
+		struct msg_values *m = say_values(s, slot);
+
+		m->records = part;
+		m->round = at_end ? l->answers : 0;
+		m->serial = asks ? (l->asked = t->serial) : 0;
+		l->queued += part.n;
+	}
+	if (at_end)
+		l->answers = 0;
+	else
+		l->queued += RECORDS_PART_BYTES;
+	if (l->queued >= RECORDS_PART_BYTES)
+		watch(s, slot);
+}
+
+void exchange_changed(struct step *s)
+{
+	if (s->x == NULL)
+		return;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (may_send(s, i))
+			feed(s, i);
+	effects_add(s->out, EF_VALUES);
+}
+
+/* --- receiving --- */
+
+static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
+{
+	struct value_link *l = &s->x->links[slot];
+	const struct value_table *t = &s->x->table;
+
+	memset(l->sums, 0, sizeof l->sums);
+	if (m->sums.n == sizeof l->sums)
+		memcpy(l->sums, m->sums.at, sizeof l->sums);
+	l->ready = !l->overflowed && trusts_us(s, slot);
+	l->complete = m->complete;
+	l->answers = m->round;
+	l->start = t->serial;
+	l->asked = 0;
+	l->position =
+		memcmp(l->sums, t->sums, sizeof l->sums) == 0 ? t->serial : 0;
+	if (m->again)
+		send_sums(s, slot, false);
+}
+
+static void merge(struct step *s, uint8_t slot, struct bytes records)
+{
+	for (struct record r; record_next(&records, &r);) {
+		struct value *v;
+		enum err e = table_merge(&s->x->table, &r, remote_limit(s), &v);
+
+		if (e == ERR_OK)
+			v->from = slot;
+		s->x->full |= e == ERR_FULL;
+		s->x->links[slot].lacking |= e == ERR_FULL || e == ERR_NOMEM;
+	}
+}
+
+static void set_complete(struct value_table *t)
+{
+	t->serial += !t->complete; /* so that it is saved */
+	t->complete = true;
+}
+
+static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
+{
+	struct exchange *x = s->x;
+	struct value_link *l = &x->links[slot];
+
+	l->lacking |= m->number != l->received + 1;
+	l->received = m->number;
+	merge(s, slot, m->records);
+	if (m->taken > x->taken && m->taken <= x->table.serial)
+		x->taken = m->taken;
+	l->awaited &= m->round != l->round;
+	if (!l->awaited && !l->lacking && l->complete)
+		set_complete(&x->table);
+	if (!l->awaited && !l->lacking && m->serial != 0)
+		say_values(s, slot)->taken = m->serial;
+	if (!x->table.complete || (l->lacking && x->due_ms == NEVER_MS))
+		x->due_ms = s->now + QUIET_MS;
+}
+
+void exchange_on_frame(struct step *s, uint8_t slot, const struct message *m)
+{
+	if (!has_values(s, slot)) {
+		s->n->stats.rejected++;
+		return;
+	}
+	if (m->type == MSG_SUMS)
+		on_sums(s, slot, &m->sums);
+	else if (is_trusted(s, slot))
+		on_values(s, slot, &m->values);
+	exchange_changed(s);
+}
+
+/* --- links and time --- */
+
+void exchange_link_up(struct step *s, uint8_t slot)
+{
+	if (!has_values(s, slot))
+		return;
+	memset(&s->x->links[slot], 0, offsetof(struct value_link, sums));
+	send_sums(s, slot, false);
+}
+
+void exchange_link_full(struct step *s, uint8_t slot)
+{
+	if (!has_values(s, slot))
+		return;
+	s->x->links[slot].overflowed = true;
+	s->x->links[slot].ready = false;
+	watch(s, slot);
+}
+
+void exchange_link_drained(struct step *s, uint8_t slot)
+{
+	struct value_link *l;
+
+	if (!has_values(s, slot))
+		return;
+	l = &s->x->links[slot];
+	l->queued = 0;
+	if (l->overflowed)
+		send_sums(s, slot, true);
+	l->overflowed = false;
+	if (may_send(s, slot))
+		feed(s, slot);
+}
+
+/* Asks again for records that were not stored, once there is room. If no
+ * neighbor is complete, as in a new network, the table counts as complete when
+ * all of them have answered and nothing has arrived for a while. */
+void exchange_tick(struct step *s, bool dialing)
+{
+	struct exchange *x = s->x;
+	bool answered = false, open = false, room;
+
+	if (x == NULL || s->now < x->due_ms)
+		return;
+	room = x->table.bytes + RECORD_MAX + VALUE_OVERHEAD <= remote_limit(s);
+	x->full &= !room;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		if (!has_values(s, i) || !is_trusted(s, i))
+			continue;
+		if (x->links[i].lacking && !x->links[i].awaited && room)
+			send_sums(s, i, false);
+		answered = true;
+		open |= x->links[i].awaited || x->links[i].lacking;
+	}
+	if (answered && !open && !dialing)
+		set_complete(&x->table);
+	open |= x->full || (answered && !x->table.complete);
+	x->due_ms = open ? s->now + QUIET_MS : NEVER_MS;
+	exchange_changed(s);
+}
+
+struct value_outlook exchange_outlook(const struct step *s)
+{
+	struct value_outlook o = { .taken = s->x->taken,
+				   .complete = s->x->table.complete,
+				   .full = s->x->full };
+
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		if (!has_values(s, i) || !is_trusted(s, i))
+			continue;
+		o.shared |= trusts_us(s, i);
+		o.answered |= !s->x->links[i].awaited;
+	}
+	return o;
+}
+
+struct exchange *exchange_new(uint64_t secret)
+{
+	struct exchange *x = calloc(1, sizeof *x);
+
+	if (x != NULL) {
+		x->table.secret = secret;
+		x->due_ms = NEVER_MS;
+	}
+	return x;
+}
+
+void exchange_free(struct exchange *x)
+{
+	if (x != NULL)
+		table_free(&x->table);
+	free(x);
+}

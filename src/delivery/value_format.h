@@ -1,0 +1,27 @@
+/* Values as commands, the library and HTTP show them. */
+#ifndef DELIVERY_VALUE_FORMAT_H
+#define DELIVERY_VALUE_FORMAT_H
+
+#include "wire/record.h"
+
+#define VALUE_QUEUED "queued on this machine: no neighbor has it yet"
+
+/* Returns the data of the first record, if there is one. */
+struct bytes value_data(struct bytes records);
+/* Appends a line: a JSON object, or the key and its escaped data. */
+void value_format(struct buf *b, const struct record *r, bool json);
+/* Appends data for a terminal: its lines as they are, the last one ended, and
+ * control characters escaped. */
+void value_format_lines(struct buf *b, struct bytes data);
+/* Turns records in order of change into an array of struct record: the last one
+ * of each key, sorted by key, with or without deletions. It points into `all`.
+ * Returns their number; `sorted` has failed if memory is short. */
+size_t values_sort(struct bytes all, bool deletions, struct buf *sorted);
+/* Appends a line for each key that has data, in that order. */
+void values_format(struct buf *b, struct bytes all, bool json);
+/* The same as one object, {"values":[...]}. */
+void values_format_array(struct buf *b, struct bytes all);
+/* Returns the exit status of a command with that result. */
+int value_exit_status(enum value_status s);
+
+#endif

@@ -1,0 +1,170 @@
+#include "gateway/value_clients.h"
+
+#include "io/os/files.h"
+#include "io/transport/framed.h"
+#include "values/values.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+
+struct session {
+	struct job job; /* must be first */
+	struct member *me;
+	struct framed conn;
+	struct value_watch watch;
+	int wake_fd;
+	bool ended;
+};
+
+/* Sets the watch before the caller looks, so that it misses no change. */
+static bool keeps_waiting(struct session *s)
+{
+	if (!s->ended)
+		values_watch(s->me->values, &s->watch);
+	return !s->ended;
+}
+
+/* A client says nothing while it waits, so anything from it is its end. */
+static void wait_for_change(struct session *s, int timeout_ms)
+{
+	struct pollfd fds[2] = { { s->conn.fd, POLLIN, 0 },
+				 { s->wake_fd, POLLIN, 0 } };
+	eventfd_t times;
+
+	(void)poll(fds, 2, timeout_ms);
+	s->ended |= fds[0].revents != 0;
+	if (fds[1].revents != 0)
+		(void)!eventfd_read(s->wake_fd, &times);
+}
+
+static void flush(struct session *s)
+{
+	struct framed *conn = &s->conn;
+
+	while (conn->out.len > 0 && !conn->out.failed) {
+		(void)poll(&(struct pollfd){ conn->fd, POLLOUT, 0 }, 1, -1);
+		framed_flush(conn);
+	}
+	s->ended |= conn->deaf || conn->out.failed;
+}
+
+static void reply(struct session *s, const struct value_result *r,
+		  struct buf *records, bool more)
+{
+	struct message m = { .type = MSG_VALUE_REPLY,
+			     .value_reply = { .status = r->status,
+					      .queued = r->queued,
+					      .more = more } };
+
+	if (*r->reason != '\0')
+		m.value_reply.reason = text_of(r->reason);
+	if (records->len > 0)
+		m.value_reply.records = bytes_of(records);
+	s->ended |= records->failed;
+	if (!s->ended)
+		framed_say(&s->conn, &m);
+	buf_reset(records);
+	flush(s);
+}
+
+/* Sends the matching records, and for a follower each later change. */
+static void send_records(struct session *s, const struct value_call *c,
+			 bool follows, struct buf *records)
+{
+	uint64_t position = 0;
+
+	for (bool listed = false; (follows || !listed) && keeps_waiting(s);) {
+		bool more = values_read(c->values, &position, c->keys, records);
+
+		if (records->len > 0 || records->failed || (!more && !listed))
+			reply(s, &c->result, records, more);
+		listed |= !more;
+		if (!more && follows)
+			wait_for_change(s, -1);
+	}
+}
+
+/* A list is sent in parts, as to a follower, so that it needs no copy. */
+static void answer(struct session *s, struct msg_value_request q)
+{
+	bool follows = q.action == VALUE_FOLLOW;
+	struct buf records = { 0 };
+	struct value_call c;
+
+	if (q.action == VALUE_LIST)
+		q.action = VALUE_FOLLOW;
+	values_begin(&c, s->me->values, &q);
+	while (!values_poll(&c, !keeps_waiting(s), &records))
+		wait_for_change(s, VALUES_TICK_MS);
+	if (c.result.status == VALUE_OK && q.action == VALUE_FOLLOW)
+		send_records(s, &c, follows, &records);
+	else
+		reply(s, &c.result, &records, false);
+	values_unwatch(s->me->values, &s->watch);
+	buf_free(&records);
+}
+
+static void serve_next(struct session *s)
+{
+	const char *why = "it sent another frame than a Value Request";
+	struct frame f = { 0 };
+	enum err e = framed_next(&s->conn, &f, &why);
+
+	if (e == ERR_NOT_FOUND) {
+		(void)poll(&(struct pollfd){ s->conn.fd, POLLIN, 0 }, 1, -1);
+		s->ended = !framed_fill(&s->conn);
+	} else if (e == ERR_OK && f.m.type == MSG_VALUE_REQUEST) {
+		answer(s, f.m.value_request);
+	} else {
+		reject_note(&s->me->rejects, REJECT_MALFORMED, NULL, why);
+		s->ended = true;
+	}
+	message_clear(&f.m);
+}
+
+static void run(struct job *job, struct waker *w, bool stopped)
+{
+	struct session *s = (void *)job;
+
+	if (!stopped && waker_watch(w, s->conn.fd) == ERR_OK) {
+		s->me->counters.clients++;
+		flush(s);
+		while (!s->ended)
+			serve_next(s);
+		s->me->counters.clients--;
+		waker_unwatch(w);
+	}
+	framed_close(&s->conn);
+	files_close(s->wake_fd);
+	free(s);
+}
+
+void value_client_serve(struct member *me, struct pool *pool, int fd,
+			const struct message *accepted)
+{
+	struct session *s = calloc(1, sizeof *s);
+	struct batch *frame = NULL;
+
+	if (s == NULL)
+		return;
+	s->job.run = run;
+	s->me = me;
+	s->watch = (struct value_watch){ .wake = values_wake_fd,
+					 .ctx = &s->wake_fd };
+	s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	framed_open(&s->conn, fcntl(fd, F_DUPFD_CLOEXEC, 0));
+	if (codec_encode(accepted, &frame) == ERR_OK) {
+		struct slice all = batch_all(frame);
+
+		buf_add(&s->conn.out, frame->bytes, slice_bytes(&all));
+		batch_release(frame);
+	}
+	if (s->wake_fd >= 0 && s->conn.fd >= 0 && s->conn.out.len > 0 &&
+	    pool_submit(pool, &s->job) == ERR_OK)
+		return;
+	reject_note(&me->rejects, REJECT_CONNECTIONS, NULL,
+		    "too many local clients");
+	run(&s->job, NULL, true);
+}

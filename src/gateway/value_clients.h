@@ -1,0 +1,15 @@
+/* Serves the local clients that use values (docs/local.md), with a thread for
+ * each. */
+#ifndef GATEWAY_VALUE_CLIENTS_H
+#define GATEWAY_VALUE_CLIENTS_H
+
+#include "io/os/pool.h"
+#include "member/member.h"
+
+/* Takes over a duplicate of the descriptor, sends the reply on it, and serves
+ * it until the client leaves or the pool stops. If the pool is full or
+ * resources are short, the client gets no reply. */
+void value_client_serve(struct member *me, struct pool *pool, int fd,
+			const struct message *reply);
+
+#endif

@@ -1,0 +1,221 @@
+#include "library/values.h"
+
+#include "client/value_client.h"
+#include "delivery/value_format.h"
+#include "library/events.h"
+#include "library/failure.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+
+#define RETRY_MS 1000
+#define FULL_MS 10
+
+struct follower {
+	struct parts *parts;
+	struct value_client *client;
+	pthread_t thread;
+	char filter[TOPIC_FILTER_MAX];
+};
+
+/* --- calls: each has a connection to itself --- */
+
+static struct value_client *take_client(seedpeer *p)
+{
+	struct value_client *c = NULL;
+
+	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c == NULL; i++)
+		c = atomic_exchange(&p->parts.value_clients[i], NULL);
+	return c != NULL ? c : value_client_new(&p->profile, p->parts.stop_fd);
+}
+
+static int call(seedpeer *p, enum value_action action, const char *keys,
+		struct bytes data, struct buf *out)
+{
+	static const int numbers[] = {
+		[VALUE_MISSING] = ENOENT,     [VALUE_INVALID] = EINVAL,
+		[VALUE_TOO_LARGE] = EMSGSIZE, [VALUE_FULL] = ENOSPC,
+		[VALUE_REFUSED] = EPERM,      [VALUE_UNKNOWN] = EAGAIN,
+		[VALUE_FAILED] = EIO,         [VALUE_UNCONFIRMED] = ETIMEDOUT,
+	};
+	struct msg_value_request q = { action, text_of(keys), .data = data };
+	int rc = handle_check_running(p);
+	struct value_client *c = rc == 0 ? take_client(p) : NULL;
+	struct value_result r;
+
+	if (c == NULL)
+		return rc < 0 ? rc : failure_of(ERR_NOMEM);
+	r = data.at == NULL && data.n > 0
+		    ? value_failure(VALUE_INVALID, "the data is NULL")
+		    : value_client_call(c, q, out);
+	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c != NULL; i++)
+		c = atomic_exchange(&p->parts.value_clients[i], c);
+	value_client_free(c);
+	if (r.status == VALUE_OK)
+		return 0;
+	return p->stopped ? failure_of(ERR_STOPPED)
+			  : failure(numbers[r.status], "%s", r.reason);
+}
+
+int seedpeer_put(seedpeer *p, const char *key, const void *data, size_t size)
+{
+	return values_perform(p, SEEDPEER_PUT, key,
+			      (struct bytes){ data, size }, NULL);
+}
+
+int seedpeer_delete(seedpeer *p, const char *key)
+{
+	return values_perform(p, SEEDPEER_DELETE, key, (struct bytes){ 0 },
+			      NULL);
+}
+
+int seedpeer_get(seedpeer *p, const char *key, struct seedpeer_value **value)
+{
+	struct buf one = { 0 };
+	struct bytes found;
+	struct record r;
+	int rc;
+
+	if (value == NULL)
+		return failure(EINVAL,
+			       "the output pointer for the value is NULL");
+	rc = call(p, VALUE_GET, key, (struct bytes){ 0 }, &one);
+	found = bytes_of(&one);
+	*value = rc == 0 && record_next(&found, &r) ? events_copy_value(&r, 0)
+						    : NULL;
+	buf_free(&one);
+	return rc == 0 && *value == NULL ? failure_of(ERR_NOMEM) : rc;
+}
+
+int seedpeer_list(seedpeer *p, const char *patterns,
+		  void (*take)(void *ctx, const struct seedpeer_value *value),
+		  void *ctx)
+{
+	struct buf all = { 0 }, sorted = { 0 };
+	int rc = take != NULL ? call(p, VALUE_LIST, patterns,
+				     (struct bytes){ 0 }, &all)
+			      : failure(EINVAL, "the function is NULL");
+	size_t n = values_sort(bytes_of(&all), false, &sorted);
+
+	for (size_t i = 0; i < n && rc == 0 && !sorted.failed; i++) {
+		struct seedpeer_value *v = events_copy_value(
+			(struct record *)(void *)sorted.data + i, 0);
+
+		sorted.failed = v == NULL;
+		if (v != NULL)
+			take(ctx, v);
+		free(v);
+	}
+	if (sorted.failed)
+		rc = failure_of(ERR_NOMEM);
+	buf_free(&sorted);
+	buf_free(&all);
+	return rc < 0 ? rc : (int)n;
+}
+
+int values_perform(seedpeer *p, int operation, const char *keys,
+		   struct bytes data, char **json)
+{
+	static const enum value_action actions[] = { [SEEDPEER_PUT] = VALUE_PUT,
+						     [SEEDPEER_DELETE] =
+							     VALUE_DELETE,
+						     [SEEDPEER_GET] = VALUE_GET,
+						     [SEEDPEER_LIST] =
+							     VALUE_LIST };
+	struct buf all = { 0 }, text = { 0 };
+	int rc = operation == SEEDPEER_FOLLOW
+			 ? seedpeer_follow(p, keys)
+			 : call(p, actions[operation], keys, data, &all);
+
+	if (rc == 0 && json != NULL) {
+		values_format(&text, bytes_of(&all), true);
+		rc = buf_text(&text) != NULL ? 0 : failure_of(ERR_NOMEM);
+		*json = text.data;
+	}
+	buf_free(&all);
+	return rc;
+}
+
+/* --- following --- */
+
+/* Waits while the program is behind; the daemon then skips what is outdated. */
+static bool queue_change(void *follower, const struct record *r)
+{
+	struct parts *parts = ((struct follower *)follower)->parts;
+
+	while (r != NULL && !events_add_value(parts->events, r))
+		if (poll(&(struct pollfd){ parts->stop_fd, POLLIN, 0 }, 1,
+			 FULL_MS) > 0)
+			return false;
+	return true;
+}
+
+/* Reports an outage, and keeps trying. */
+static void *follow(void *follower)
+{
+	struct follower *f = follower;
+	struct events *events = f->parts->events;
+	struct value_result r;
+
+	do {
+		r = value_client_follow(f->client, f->filter, queue_change, f);
+		if (r.status != VALUE_OK)
+			events_cut_off(events, r.reason);
+	} while (poll(&(struct pollfd){ f->parts->stop_fd, POLLIN, 0 }, 1,
+		      RETRY_MS) <= 0);
+	return NULL;
+}
+
+static int start_follower(seedpeer *p, struct follower *f)
+{
+	struct follower *none = NULL;
+	enum err e;
+
+	if (!atomic_compare_exchange_strong(&p->parts.follower, &none, f))
+		return failure(EALREADY, "the peer already follows values");
+	e = thread_start(&f->thread, follow, f, "follower");
+	if (e != ERR_OK)
+		p->parts.follower = NULL;
+	return failure_of(e);
+}
+
+/* An empty list shows that the daemon serves values. */
+int seedpeer_follow(seedpeer *p, const char *patterns)
+{
+	struct msg_value_request q = { VALUE_FOLLOW,
+				       .keys = text_of(patterns) };
+	struct value_result r = value_request_check(&q);
+	struct buf none = { 0 };
+	struct follower *f;
+	int rc = r.status != VALUE_OK ? failure(EINVAL, "%s", r.reason)
+				      : call(p, VALUE_LIST, TOPIC_FILTER_NONE,
+					     q.data, &none);
+
+	if (rc < 0)
+		return rc;
+	f = malloc(sizeof *f);
+	if (f == NULL)
+		return failure_of(ERR_NOMEM);
+	*f = (struct follower){ &p->parts, .client = take_client(p) };
+	value_request_keys(&q, f->filter);
+	rc = f->client != NULL ? start_follower(p, f) : failure_of(ERR_NOMEM);
+	if (rc < 0) {
+		value_client_free(f->client);
+		free(f);
+	}
+	return rc;
+}
+
+void values_end(struct parts *parts)
+{
+	struct follower *f = parts->follower;
+
+	if (f != NULL) {
+		thread_join(f->thread);
+		value_client_free(f->client);
+		free(f);
+	}
+	for (size_t i = 0; i < IDLE_VALUE_CLIENTS; i++)
+		value_client_free(parts->value_clients[i]);
+}

@@ -1,0 +1,220 @@
+#include "peer/cmd/values.h"
+
+#include "client/value_client.h"
+#include "delivery/value_format.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "wire/json_line.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define IMPORT_PART_BYTES (512 << 10)
+
+static int conclude(const struct value_result *r, const char *key)
+{
+	if (r->status == VALUE_OK && r->queued)
+		complain("peer: " VALUE_QUEUED "\n");
+	else if (r->status != VALUE_OK)
+		complain("peer: %s%s%s\n", key, *key != '\0' ? ": " : "",
+			 r->reason);
+	return value_exit_status(r->status);
+}
+
+static int fail(const char *what, const char *why)
+{
+	complain("peer: %s: %s\n", what, why);
+	return EXIT_FAILED;
+}
+
+/* Writes and frees the buffer. A reader that has left is no error. */
+static int print(struct buf *b, bool flush)
+{
+	bool failed = b->failed;
+	bool good =
+		!failed &&
+		(b->len == 0 || fwrite(b->data, 1, b->len, stdout) == b->len) &&
+		(!flush || fflush(stdout) == 0);
+	int error = failed ? ENOMEM : errno;
+
+	buf_free(b);
+	if (good || error == EPIPE)
+		return good ? -1 : EXIT_DONE;
+	complain("peer: cannot write to stdout: %s\n", strerror(error));
+	return EXIT_OUTPUT;
+}
+
+static int print_records(const struct options *o, struct bytes records)
+{
+	struct bytes data = value_data(records);
+	struct buf text = { 0 };
+
+	if (!o->get || o->json)
+		values_format(&text, records, o->json);
+	else if (isatty(STDOUT_FILENO))
+		value_format_lines(&text, data);
+	else
+		buf_add(&text, data.at, data.n);
+	return print(&text, true) > 0 ? EXIT_OUTPUT : EXIT_DONE;
+}
+
+static int read_data(const struct options *o, struct buf *data)
+{
+	enum err e = ERR_OK;
+
+	if (o->file != NULL)
+		e = files_read_path(o->file, VALUE_MAX, data);
+	else if (o->put)
+		buf_str(data, o->words[1]);
+	if (data->failed || e == ERR_SYSTEM)
+		return fail(o->file != NULL ? o->file : "--put",
+			    strerror(errno));
+	return EXIT_DONE;
+}
+
+static int call(struct value_client *c, const struct options *o)
+{
+	struct buf data = { 0 }, records = { 0 };
+	int status = read_data(o, &data);
+	struct msg_value_request q = { o->put      ? VALUE_PUT
+				       : o->get    ? VALUE_GET
+				       : o->delete ? VALUE_DELETE
+						   : VALUE_LIST,
+				       text_of(o->values ? o->topics
+							 : o->words[0]),
+				       .data = bytes_of(&data) };
+
+	if (status == EXIT_DONE) {
+		struct value_result r = value_client_call(c, q, &records);
+
+		status = conclude(&r, o->values ? "" : q.keys.at);
+	}
+	if (status == EXIT_DONE)
+		status = print_records(o, bytes_of(&records));
+	buf_free(&data);
+	buf_free(&records);
+	return status;
+}
+
+/* --- following --- */
+
+struct printer {
+	bool json;
+	int status; /* -1 while stdout works */
+};
+
+static bool print_change(void *ctx, const struct record *r)
+{
+	struct printer *p = ctx;
+	struct buf line = { 0 };
+
+	if (r != NULL)
+		value_format(&line, r, p->json);
+	p->status = print(&line, r == NULL);
+	return p->status < 0;
+}
+
+static int follow(struct value_client *c, const struct options *o)
+{
+	struct printer p = { o->json, -1 };
+	struct value_result r =
+		value_client_follow(c, o->topics, print_change, &p);
+
+	return p.status >= 0 ? p.status : conclude(&r, "");
+}
+
+/* --- importing --- */
+
+/* Reads all of stdin first, so that a bad line changes nothing. */
+static int read_import(struct buf *records)
+{
+	size_t size = 0, number = 0;
+	const char *why = NULL;
+	char *line = NULL;
+	ssize_t n;
+
+	while (why == NULL && (n = getline(&line, &size, stdin)) >= 0) {
+		number++;
+		if (strspn(line, " \t\r\n") < (size_t)n)
+			why = json_line_read_value(line, (size_t)n, records);
+	}
+	free(line);
+	if (why == NULL)
+		return feof(stdin) ? EXIT_DONE : fail("stdin", strerror(errno));
+	complain("peer: nothing was imported: line %zu: %s\n", number, why);
+	return EXIT_FAILED;
+}
+
+static int write_parts(struct value_client *c, const struct record *v, size_t n)
+{
+	struct value_result r = { VALUE_OK };
+	struct msg_value_request q = { .action = VALUE_IMPORT };
+	struct buf part = { 0 }, none = { 0 };
+	size_t written = 0;
+
+	for (size_t i = 0; i < n && r.status == VALUE_OK; i++) {
+		record_add(&part, &v[i]);
+		if (part.len < IMPORT_PART_BYTES && i + 1 < n)
+			continue;
+		q.data = bytes_of(&part);
+		r = part.failed ? value_failure(VALUE_FAILED, "out of memory")
+				: value_client_call(c, q, &none);
+		written = r.status == VALUE_OK ? i + 1 : written;
+		buf_free(&part);
+	}
+	buf_free(&none);
+	if (r.status != VALUE_OK && written > 0)
+		complain("peer: only %zu values were written, up to the key "
+			 "%.*s\n",
+			 written, (int)v[written - 1].key.n,
+			 v[written - 1].key.at);
+	return conclude(&r, "");
+}
+
+static int import(struct value_client *c)
+{
+	struct buf records = { 0 }, sorted = { 0 };
+	int status = read_import(&records);
+	size_t n = values_sort(bytes_of(&records), true, &sorted);
+
+	if (records.failed || sorted.failed)
+		status = fail("stdin", strerror(ENOMEM));
+	if (status == EXIT_DONE)
+		status = write_parts(c, (const void *)sorted.data, n);
+	buf_free(&sorted);
+	buf_free(&records);
+	return status;
+}
+
+/* A pipe tells when its reader has left, without a write. */
+static int watched_output(void)
+{
+	struct stat st;
+
+	return fstat(STDOUT_FILENO, &st) == 0 && S_ISFIFO(st.st_mode) &&
+			       (fcntl(STDOUT_FILENO, F_GETFL) & O_ACCMODE) ==
+				       O_WRONLY
+		       ? STDOUT_FILENO
+		       : -1;
+}
+
+int command_values(const struct options *o)
+{
+	struct profile profile = options_profile(o);
+	struct value_client *c =
+		value_client_new(&profile, o->follow ? watched_output() : -1);
+	int status;
+
+	if (c == NULL)
+		return fail("values", err_text(ERR_NOMEM));
+	status = o->follow           ? follow(c, o)
+		 : o->put && o->json ? import(c)
+				     : call(c, o);
+	value_client_free(c);
+	return status;
+}

@@ -1,0 +1,78 @@
+#include "peer/console_values.h"
+
+#include "delivery/value_format.h"
+#include "peer/peer.h"
+#include "values/values.h"
+
+#include <poll.h>
+
+#define WAIT_MS 3000 /* less than the patience of --to */
+#define POLL_MS 2
+
+static int call(struct peer *p, const struct prompt_request *keys,
+		struct msg_value_request q, struct buf *b)
+{
+	struct buf records = { 0 };
+	struct value_call c;
+
+	q.keys = (struct plain_text){ keys->text, keys->bytes };
+	values_begin(&c, p->run.member.values, &q);
+	while (!values_poll(&c, false, &records))
+		poll(NULL, 0, POLL_MS);
+	if (c.result.status != VALUE_OK)
+		buf_fmt(b, "%s\n", c.result.reason);
+	else if (c.result.queued && !keys->json)
+		buf_str(b, VALUE_QUEUED "\n");
+	else if (q.action == VALUE_GET && !keys->json)
+		value_format_lines(b, value_data(bytes_of(&records)));
+	else
+		values_format(b, bytes_of(&records), keys->json);
+	b->failed |= records.failed;
+	buf_free(&records);
+	return value_exit_status(c.result.status);
+}
+
+int console_put(void *ctx, const struct prompt_request *q, struct buf *b)
+{
+	struct prompt_request key = prompt_word(q);
+	const char *end = q->text + q->bytes;
+	const char *blank = memchr(key.text, ' ', (size_t)(end - key.text));
+	struct msg_value_request put = { VALUE_PUT, .wait_ms = WAIT_MS };
+
+	if (blank == NULL) {
+		buf_str(b, "usage: put KEY TEXT\n");
+		return PROMPT_USAGE;
+	}
+	key.bytes = (size_t)(blank++ - key.text);
+	put.data =
+		(struct bytes){ (const uint8_t *)blank, (size_t)(end - blank) };
+	return call(ctx, &key, put, b);
+}
+
+int console_delete(void *ctx, const struct prompt_request *q, struct buf *b)
+{
+	struct msg_value_request delete = { VALUE_DELETE, .wait_ms = WAIT_MS };
+	struct prompt_request key = prompt_word(q);
+
+	return call(ctx, &key, delete, b);
+}
+
+int console_values(void *ctx, const struct prompt_request *q, struct buf *b)
+{
+	struct msg_value_request list = { VALUE_LIST, .wait_ms = WAIT_MS };
+	struct prompt_request filter = prompt_word(q);
+	int status = call(ctx, &filter, list, b);
+
+	if (b->len == 0 && q->terminal)
+		buf_str(b, "no values\n");
+	return status;
+}
+
+int console_get(void *ctx, const struct prompt_request *key, bool waits,
+		struct buf *b)
+{
+	struct msg_value_request get = { VALUE_GET,
+					 .wait_ms = waits ? WAIT_MS : 0 };
+
+	return call(ctx, key, get, b);
+}

@@ -1,0 +1,14 @@
+/* The prompt's commands for values. Their context is the struct peer. */
+#ifndef PEER_CONSOLE_VALUES_H
+#define PEER_CONSOLE_VALUES_H
+
+#include "io/admin/prompt.h"
+
+int console_put(void *ctx, const struct prompt_request *q, struct buf *b);
+int console_delete(void *ctx, const struct prompt_request *q, struct buf *b);
+int console_values(void *ctx, const struct prompt_request *q, struct buf *b);
+/* waits: for the table to be complete, if the key is not there. */
+int console_get(void *ctx, const struct prompt_request *key, bool waits,
+		struct buf *b);
+
+#endif

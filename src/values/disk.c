@@ -1,0 +1,279 @@
+/* Mirrors the table in values.db. */
+#include "values/values_impl.h"
+
+#include "io/os/clock.h"
+
+#include <stdio.h>
+
+#define PART_BYTES (1 << 20) /* of one commit */
+#define GROUP_MS 20          /* between commits of the neighbors' records */
+#define SCRUB_MS 1000        /* replaced data stays in the log this long */
+#define UPKEEP_MS 1000
+
+/* Copies of the records for one commit. */
+struct part {
+	struct buf records, marks;
+	uint64_t position;
+	bool at_end, complete;
+};
+
+static void add_value(struct part *p, const struct value *v)
+{
+	buf_add(&p->records, v->encoded, v->size);
+	buf_add(&p->marks, &v->handled, sizeof v->handled);
+}
+
+static void take_part(struct values *v, struct part *p)
+{
+	struct value_table *t = hub_lock_values(v->me->hub);
+	struct bytes marked = bytes_of(&v->marked);
+	const struct value *next;
+
+	for (struct record r; record_next(&marked, &r);)
+		add_value(p, table_find(t, r.key));
+	buf_reset(&v->marked);
+	p->position = v->disk.position;
+	while (p->records.len < PART_BYTES &&
+	       (next = table_next(t, &p->position)) != NULL)
+		if (!next->on_disk || next->serial <= v->disk.rewrite_to)
+			add_value(p, next);
+	p->at_end = p->position == t->serial;
+	p->complete = t->complete;
+	hub_unlock_values(v->me->hub);
+}
+
+static enum err commit(struct values *v, const struct value_changes *c)
+{
+	int64_t within_ms = v->me->config->store.sync_ms;
+
+	if (within_ms == 0 || within_ms > SCRUB_MS)
+		within_ms = SCRUB_MS;
+	if (v->disk.sync_ms == INT64_MAX)
+		v->disk.sync_ms = clock_ms() + within_ms;
+	v->disk.save_ms = clock_ms() + GROUP_MS;
+	return db_save_values(v->disk.file.db, c);
+}
+
+/* Commits the next part. The file says that it is complete only together with
+ * the last one. outdated: commit even without a change. */
+static enum err save_part(struct values *v, bool outdated, bool *at_end)
+{
+	struct value_disk *d = &v->disk;
+	struct part p = { 0 };
+	struct value_changes c;
+	enum err e = ERR_OK;
+
+	take_part(v, &p);
+	c = (struct value_changes){ bytes_of(&p.records),
+				    (const void *)p.marks.data,
+				    .complete = p.complete && p.at_end };
+	c.has_state = !d->has_state || (c.complete && !d->complete);
+	if (p.records.failed || p.marks.failed)
+		e = db_out_of_memory(d->file.db);
+	else if (c.records.n > 0 || c.has_state || outdated)
+		e = commit(v, &c);
+	if (e == ERR_OK) {
+		d->position = p.position;
+		d->saved = p.at_end ? p.position : d->saved;
+		d->complete = c.has_state ? c.complete : d->complete;
+		d->has_state = true;
+	}
+	*at_end = p.at_end;
+	buf_free(&p.records);
+	buf_free(&p.marks);
+	return e == ERR_OK ? db_tidy(d->file.db) : e;
+}
+
+static enum err sync_saved(struct values *v)
+{
+	enum err e = db_sync(v->disk.file.db);
+
+	if (e == ERR_OK)
+		v->synced = v->disk.saved;
+	values_notify(v);
+	return e;
+}
+
+/* --- for the recovery --- */
+
+static void restore(void *ctx, const struct ev_restore *ev)
+{
+	struct values *v = ctx;
+	struct value_table *t = hub_lock_values(v->me->hub);
+	struct bytes row = ev->value ? ev->value->encoded : (struct bytes){ 0 };
+	struct value *value;
+	struct record r;
+
+	if (record_next(&row, &r)) {
+		enum err e = table_merge(t, &r, TABLE_UNLIMITED, &value);
+
+		v->disk.short_of_memory |= e == ERR_NOMEM;
+		if (e == ERR_OK)
+			value->on_disk = true;
+		else
+			value = table_find(t, r.key);
+		if (value != NULL && value->handled == 0)
+			value->handled = ev->value->handled;
+	} else if (ev->complete && !v->disk.short_of_memory) {
+		t->complete = v->disk.complete = v->disk.has_state = true;
+	}
+	hub_unlock_values(v->me->hub);
+}
+
+static void unsave(void *ctx)
+{
+	struct values *v = ctx;
+
+	v->disk.rewrite_to = hub_lock_values(v->me->hub)->serial;
+	hub_unlock_values(v->me->hub);
+	v->disk.position = v->disk.saved = v->synced = 0;
+	v->disk.has_state = false;
+}
+
+static uint64_t table_bytes(void *ctx)
+{
+	struct values *v = ctx;
+	uint64_t bytes = hub_lock_values(v->me->hub)->bytes;
+
+	hub_unlock_values(v->me->hub);
+	return bytes;
+}
+
+static enum err catch_up(void *ctx)
+{
+	struct values *v = ctx;
+	uint64_t rounds = 2 + 2 * table_bytes(v) / PART_BYTES;
+	bool at_end = false;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && !at_end && rounds-- > 0)
+		e = save_part(v, true, &at_end);
+	return e == ERR_OK ? sync_saved(v) : e;
+}
+
+static void report(void *ctx, const char *trouble)
+{
+	struct values *v = ctx;
+
+	mutex_lock(&v->mu);
+	v->failures += trouble != NULL && !v->failing;
+	v->failing = trouble != NULL;
+	snprintf(v->trouble, sizeof v->trouble, "%s",
+		 v->failing ? trouble : "");
+	mutex_unlock(&v->mu);
+	if (v->me->begun) /* a late load may have added records */
+		hub_spread_values(v->me->hub);
+}
+
+static const struct mirrored table = {
+	"values", "values", "file",      restore,
+	unsave,   catch_up, table_bytes, report
+};
+
+/* --- for the thread --- */
+
+enum err disk_open(struct values *v, struct buf *why)
+{
+	struct member *me = v->me;
+
+	v->disk.sync_ms = INT64_MAX;
+	v->disk.file = (struct mirror){ .db = db_new(DB_VALUES, &me->config,
+						     me->to_peers.keys, 0),
+					.log = me->log,
+					.memory = &table,
+					.ctx = v };
+	return v->disk.file.db != NULL ? mirror_start(&v->disk.file, why)
+				       : ERR_NOMEM;
+}
+
+bool disk_commit(struct values *v, struct bytes records)
+{
+	struct value_changes c = { .records = records };
+	enum err e;
+
+	if (!v->disk.file.open)
+		return false;
+	e = commit(v, &c);
+	if (e == ERR_OK)
+		return true;
+	mirror_fail(&v->disk.file, e);
+	return false;
+}
+
+static enum err maintain(struct values *v, bool closing, bool *at_end)
+{
+	struct value_disk *d = &v->disk;
+	int64_t now_ms = clock_ms();
+	bool upkeep = now_ms >= d->upkeep_ms;
+	bool hurry = closing || v->wanted > v->synced;
+	bool outdated = upkeep && db_refresh(d->file.db, v->me->accepted);
+	enum err e = ERR_OK;
+
+	if (hurry || outdated || now_ms >= d->save_ms)
+		e = save_part(v, outdated, at_end);
+	if (e == ERR_OK && ((hurry && *at_end) || now_ms >= d->sync_ms))
+		e = sync_saved(v);
+	if (e == ERR_OK && now_ms >= d->sync_ms) {
+		e = db_empty_log(d->file.db);
+		d->sync_ms = INT64_MAX;
+	}
+	if (upkeep)
+		d->upkeep_ms = now_ms + UPKEEP_MS;
+	return e == ERR_OK && upkeep ? db_check(d->file.db) : e;
+}
+
+int64_t disk_work(struct values *v, bool closing)
+{
+	struct value_disk *d = &v->disk;
+	bool at_end = true, grouping = clock_ms() < d->save_ms;
+	int64_t due_ms;
+	enum err e;
+
+	if (!d->file.open && (closing || clock_ms() >= d->file.retry_ms))
+		mirror_retry(&d->file);
+	if (!d->file.open)
+		return d->file.retry_ms;
+	if (!grouping)
+		values_watch(v, &v->idle);
+	e = maintain(v, closing, &at_end);
+	if (e != ERR_OK) {
+		mirror_fail(&d->file, e);
+		return d->file.retry_ms;
+	}
+	if (!at_end)
+		return d->save_ms = 0;
+	due_ms = d->sync_ms < d->upkeep_ms ? d->sync_ms : d->upkeep_ms;
+	return grouping && d->save_ms < due_ms ? d->save_ms : due_ms;
+}
+
+bool disk_trouble(struct values *v, char out[sizeof v->trouble])
+{
+	bool stalled = v->busy_ms <= clock_ms() - VALUES_STALL_MS;
+
+	mutex_lock(&v->mu);
+	snprintf(out, sizeof v->trouble, "%s",
+		 v->failing ? v->trouble
+		 : stalled  ? "the disk is stalled"
+			    : "");
+	mutex_unlock(&v->mu);
+	return *out != '\0';
+}
+
+bool values_disk_is_failing(struct values *v)
+{
+	return v->failing;
+}
+
+bool values_sync(struct values *v, uint64_t serial)
+{
+	uint64_t wanted = v->wanted;
+
+	if (!v->persistent || v->synced >= serial)
+		return true;
+	while (wanted < serial &&
+	       !atomic_compare_exchange_weak(&v->wanted, &wanted, serial))
+		;
+	if (wanted < serial)
+		values_wake(v);
+	return false;
+}

@@ -1,0 +1,134 @@
+/* Starts and ends the thread of the values, and reports their figures. */
+#include "values/values_impl.h"
+
+#include "io/os/clock.h"
+#include "io/os/files.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+
+static void *run(void *arg)
+{
+	struct values *v = arg;
+	eventfd_t times;
+
+	for (;;) {
+		bool closing = v->closing;
+		int64_t due_ms = INT64_MAX;
+		int wait_ms;
+
+		v->busy_ms = clock_ms();
+		wait_ms = writes_work(v) ? VALUES_TICK_MS : -1;
+		if (wait_ms > 0)
+			values_watch(v, &v->idle);
+		if (v->persistent)
+			due_ms = disk_work(v, closing);
+		v->busy_ms = INT64_MAX;
+		if (closing && (due_ms != 0 || v->failing))
+			return NULL;
+		if (due_ms != INT64_MAX)
+			wait_ms = clock_sooner(wait_ms, clock_left(due_ms));
+		if (poll(&(struct pollfd){ v->wake_fd, POLLIN, 0 }, 1,
+			 wait_ms) > 0)
+			(void)!eventfd_read(v->wake_fd, &times);
+	}
+}
+
+static void values_free(struct values *v)
+{
+	hub_observe_values(v->me->hub, NULL, NULL);
+	db_free(v->disk.file.db);
+	buf_free(&v->marked);
+	files_close(v->wake_fd);
+	mutex_destroy(&v->mu);
+	free(v);
+}
+
+enum err values_open(struct member *me, bool persistent, struct buf *why)
+{
+	struct values *v = calloc(1, sizeof *v);
+	enum err e;
+
+	if (v == NULL)
+		return ERR_NOMEM;
+	v->me = me;
+	v->persistent = persistent;
+	v->busy_ms = INT64_MAX;
+	v->idle = (struct value_watch){ .wake = values_wake_fd,
+					.ctx = &v->wake_fd };
+	mutex_init(&v->mu);
+	v->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	e = v->wake_fd >= 0 ? ERR_OK : ERR_SYSTEM;
+	hub_observe_values(me->hub, values_notify, v);
+	if (e == ERR_OK && persistent)
+		e = disk_open(v, why);
+	if (e == ERR_OK)
+		e = thread_start(&v->thread, run, v, "values");
+	if (e == ERR_OK)
+		me->values = v;
+	else
+		values_free(v);
+	return e;
+}
+
+void values_close(struct member *me)
+{
+	struct values *v = me->values;
+
+	if (v == NULL)
+		return;
+	v->closing = true;
+	values_wake(v);
+	thread_join(v->thread);
+	values_free(v);
+	me->values = NULL;
+}
+
+static void tell_table(struct values *v, struct figures *f)
+{
+	struct value_outlook o = hub_value_outlook(v->me->hub);
+	const struct value_table *t = hub_lock_values(v->me->hub);
+	uint64_t limit = v->me->config->store.values_max;
+	int64_t ahead_ms = (int64_t)t->newest - clock_wall_ms();
+	/* clang-format off */
+	const struct figure all[] = {
+	GAUGE("values", "values", "Keys that have a value", t->live),
+	GAUGE("values_bytes", "values_bytes", "Memory used by values and deletion marks", t->bytes),
+	GAUGE("values_full", "values_full", "1 if a local write may not fit; 2 if values of other machines are refused", o.full ? 2 : t->bytes + RECORD_MAX + VALUE_OVERHEAD > limit),
+	GAUGE("values_complete", "values_complete", "1 once the values of the network have been received", o.complete || o.alone),
+	GAUGE("values_ahead_ms", "values_ahead_seconds", "How far the highest version is ahead of the clock", ahead_ms > 0 ? (uint64_t)ahead_ms : 0),
+	{ 0 }
+	};
+	/* clang-format on */
+
+	hub_unlock_values(v->me->hub);
+	figures_add(f, all);
+}
+
+static void tell_disk(struct values *v, struct figures *f)
+{
+	char trouble[sizeof v->trouble];
+	bool up = !disk_trouble(v, trouble) && v->persistent;
+	/* clang-format off */
+	const struct figure all[] = {
+	GAUGE("values_file_up", "values_file_up", "1 if values.db is being written", up),
+	COUNTER("values_file_failures", "values_file_failures", "Times that values.db became unwritable", v->failures),
+	{ 0 }
+	};
+	/* clang-format on */
+
+	figures_add(f, all);
+	figures_text(f, "values_file",
+		     up              ? "ok"
+		     : v->persistent ? trouble
+				     : "off");
+}
+
+void values_tell(struct values *v, struct figures *f)
+{
+	if (v == NULL)
+		return;
+	tell_table(v, f);
+	tell_disk(v, f);
+}

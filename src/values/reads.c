@@ -1,0 +1,169 @@
+/* Answers requests, and reads the table for followers and the hook. */
+#include "values/values_impl.h"
+
+#include "io/os/clock.h"
+
+#define SCAN_MAX 4096 /* changes that are looked at under one lock */
+
+/* The hook's marks are these, or a hash of the data that it has handled. */
+enum { MARK_ABSENT, MARK_RUNNING, MARK_HASHES };
+
+/* Fails if the table may lack values that the network has. */
+static struct value_result check_complete(struct values *v)
+{
+	struct value_outlook o = hub_value_outlook(v->me->hub);
+
+	if (o.full)
+		return value_failure(
+			VALUE_UNKNOWN,
+			"the table is full and lacks values of "
+			"other machines; raise [store] max_values");
+	if (o.complete || (o.alone && !v->failing))
+		return (struct value_result){ VALUE_OK };
+	return value_failure(
+		VALUE_UNKNOWN,
+		"the daemon has not yet received the values of the "
+		"network: %s",
+		o.shared ? "the exchange is still going on"
+			 : "no neighbor holds values");
+}
+
+static bool copy_value(struct values *v, struct plain_text key, struct buf *out)
+{
+	const struct value *found =
+		table_find(hub_lock_values(v->me->hub), key);
+	bool live = found != NULL && !value_record(found).deleted;
+
+	if (live)
+		buf_add(out, found->encoded, found->size);
+	hub_unlock_values(v->me->hub);
+	return live;
+}
+
+/* Looks again after the check, because the table may have been completed in
+ * between. */
+static struct value_result get(struct values *v, struct plain_text key,
+			       struct buf *out)
+{
+	struct value_result r = { VALUE_OK };
+
+	if (copy_value(v, key, out))
+		return r;
+	r = check_complete(v);
+	if (r.status != VALUE_OK || copy_value(v, key, out))
+		return r;
+	return value_failure(VALUE_MISSING, "no such value");
+}
+
+static bool passes(const struct value *v, const char *filter)
+{
+	struct plain_text key = value_record(v).key;
+
+	return topic_passes(filter, key.at, key.n);
+}
+
+bool values_read(struct values *v, uint64_t *position, const char *filter,
+		 struct buf *out)
+{
+	const struct value_table *t = hub_lock_values(v->me->hub);
+	size_t end = out->len + RECORDS_PART_BYTES;
+	const struct value *next;
+	bool more;
+
+	for (size_t i = 0; i < SCAN_MAX && out->len < end &&
+			   (next = table_next(t, position)) != NULL;
+	     i++)
+		if (passes(next, filter))
+			buf_add(out, next->encoded, next->size);
+	more = *position < t->serial;
+	hub_unlock_values(v->me->hub);
+	return more;
+}
+
+void values_begin(struct value_call *c, struct values *v,
+		  const struct msg_value_request *q)
+{
+	*c = (struct value_call){ v, q->action,
+				  .deadline_ms =
+					  clock_ms() + (int64_t)q->wait_ms,
+				  .result = value_request_check(q) };
+	if (v == NULL)
+		c->result = value_failure(VALUE_FAILED,
+					  "only a daemon holds values");
+	if (c->result.status == VALUE_OK && q->action >= VALUE_PUT)
+		write_begin(c, q);
+	else if (c->result.status == VALUE_OK)
+		value_request_keys(q, c->keys);
+}
+
+bool values_poll(struct value_call *c, bool abort, struct buf *out)
+{
+	bool expired = abort || clock_ms() >= c->deadline_ms;
+	struct value_result r;
+
+	if (c->write != NULL)
+		return write_poll(c, expired);
+	if (c->result.status != VALUE_OK)
+		return true;
+	r = c->action == VALUE_GET ? get(c->values, text_of(c->keys), out)
+				   : check_complete(c->values);
+	if (r.status == VALUE_UNKNOWN && !expired)
+		return false;
+	c->result = r;
+	for (uint64_t at = 0; r.status == VALUE_OK && c->action == VALUE_LIST &&
+			      values_read(c->values, &at, c->keys, out);)
+		;
+	return true;
+}
+
+/* --- the hook --- */
+
+static uint64_t mark_of(const struct record *r)
+{
+	uint64_t mark = 0;
+	struct hash hash;
+
+	if (r->deleted)
+		return MARK_ABSENT;
+	hash = hash_of(r->data.at, r->data.n);
+	for (size_t i = 0; i < 7; i++)
+		mark = mark << 8 | hash.b[i];
+	return MARK_HASHES + mark;
+}
+
+bool values_next_unhandled(struct values *v, uint64_t *position,
+			   const char *filter, struct buf *out)
+{
+	bool found = false, more = true;
+
+	while (more && !found) {
+		const struct value *next =
+			table_next(hub_lock_values(v->me->hub), position);
+
+		more = next != NULL;
+		if (more && passes(next, filter)) {
+			struct record r = value_record(next);
+
+			found = next->handled != mark_of(&r);
+		}
+		if (found)
+			buf_add(out, next->encoded, next->size);
+		hub_unlock_values(v->me->hub);
+	}
+	return found;
+}
+
+uint64_t values_mark(struct values *v, const struct record *r, bool handled)
+{
+	uint64_t mark = handled ? mark_of(r) : MARK_RUNNING, serial;
+	struct value_table *t = hub_lock_values(v->me->hub);
+
+	table_find(t, r->key)->handled = mark;
+	serial = ++t->serial;
+	if (v->persistent &&
+	    buf_reserve(&v->marked, RECORD_HEAD_BYTES + r->key.n))
+		record_add(&v->marked, &(struct record){ .key = r->key });
+	hub_unlock_values(v->me->hub);
+	values_wake(v);
+	return serial;
+}

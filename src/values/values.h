@@ -1,0 +1,82 @@
+/* The values of a daemon (docs/values.md): the one interface behind its
+ * clients, HTTP, the prompt and the hook. No function blocks, so a caller that
+ * has to wait sets a watch, and asks again when that wakes it or after
+ * VALUES_TICK_MS. Any thread that holds no lock. */
+#ifndef VALUES_VALUES_H
+#define VALUES_VALUES_H
+
+#include "io/log/figures.h"
+#include "member/member.h"
+#include "wire/record.h"
+
+#define VALUES_TICK_MS 50
+#define VALUES_WAIT_MS                                         \
+	10000 /* for callers that have no timeout of their own \
+	       */
+
+struct values;
+struct value_write;
+
+/* Sets me->values and restores the table, before the member starts. ERR_VERSION
+ * with *why; ERR_NOMEM; ERR_SYSTEM with errno. */
+enum err MUST_CHECK values_open(struct member *me, bool persistent,
+				struct buf *why);
+/* Saves the rest, once the member has stopped and no caller is left. */
+void values_close(struct member *me);
+/* Adds the figures of `status`. Accepts NULL. */
+void values_tell(struct values *v, struct figures *f);
+
+/* --- waiting --- */
+
+struct value_watch {
+	void (*wake)(void *ctx); /* runs under node.mu and values.mu */
+	void *ctx;
+	struct value_watch *prev, *next; /* private; zero at first */
+};
+
+/* Has the watch woken once, at the next change. Idempotent. */
+void values_watch(struct values *v, struct value_watch *w);
+void values_unwatch(struct values *v, struct value_watch *w);
+/* A `wake` whose context points to an eventfd. */
+void values_wake_fd(void *fd);
+
+/* --- requests --- */
+
+/* A request in progress. Its fields may be read. */
+struct value_call {
+	struct values *values;
+	enum value_action action;
+	char keys[TOPIC_FILTER_MAX];
+	int64_t deadline_ms;
+	struct value_write *write;
+	struct value_result result; /* once it has ended */
+};
+
+/* Copies what it needs of the request. v: NULL in a peer that is no daemon. */
+void values_begin(struct value_call *c, struct values *v,
+		  const struct msg_value_request *q);
+/* Returns whether the call has ended; `abort` ends it in any case. A get or a
+ * list then has appended its records. A follow only waits until the table is
+ * complete, and goes on with values_read. */
+bool values_poll(struct value_call *c, bool abort, struct buf *out);
+/* Appends a part of the records that changed after *position and pass the
+ * filter, deletions included, and advances the position. Returns whether more
+ * are left. A position begins at 0. */
+bool values_read(struct values *v, uint64_t *position, const char *filter,
+		 struct buf *out);
+
+/* --- the hook's marks --- */
+
+/* Appends the first record after *position that passes the filter and whose
+ * data the hook has not handled. Returns false if there is none. */
+bool values_next_unhandled(struct values *v, uint64_t *position,
+			   const char *filter, struct buf *out);
+/* Notes that the hook is about to run for the record, or has run. Returns the
+ * serial of that change. */
+uint64_t values_mark(struct values *v, const struct record *r, bool handled);
+/* Returns whether the changes up to that serial are synced, and otherwise asks
+ * for that. Without a disk they count as synced. */
+bool values_sync(struct values *v, uint64_t serial);
+bool values_disk_is_failing(struct values *v);
+
+#endif

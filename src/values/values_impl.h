@@ -1,0 +1,66 @@
+/* Shared by lifecycle.c (the thread), reads.c, writes.c, disk.c and watch.c,
+ * each of which calls only those after it. */
+#ifndef VALUES_VALUES_IMPL_H
+#define VALUES_VALUES_IMPL_H
+
+#include "journal/mirror.h"
+#include "member/hub_values.h"
+#include "values/values.h"
+
+#define VALUES_STALL_MS 1000
+
+/* What values.db has of the table, in serials of changes. */
+struct value_disk {
+	struct mirror file;  /* without a db if the values stay in memory */
+	uint64_t position;   /* how far the changes were committed */
+	uint64_t saved;      /* the same, when that last reached their end */
+	uint64_t rewrite_to; /* up to here `on_disk` is not to be trusted */
+	bool has_state, complete;            /* the row of `state` */
+	bool short_of_memory;                /* a restored record was dropped */
+	int64_t save_ms, sync_ms, upkeep_ms; /* when each is due */
+};
+
+struct values {
+	struct member *me;
+	bool persistent;
+	int wake_fd;
+	pthread_t thread;
+	struct value_disk disk;  /* of that thread */
+	struct value_watch idle; /* likewise */
+	struct buf marked;       /* under node.mu: records of changed marks */
+	_Atomic uint64_t synced, wanted; /* serials; see values_sync */
+	_Atomic int64_t busy_ms; /* since when the thread works, or INT64_MAX */
+	_Atomic uint64_t failures;
+	atomic_bool failing, closing;
+
+	struct mutex mu; /* values.mu, for the rest */
+	struct value_watch *watches;
+	struct value_write *queue;
+	char trouble[160];
+};
+
+/* --- watch.c --- */
+
+void values_notify(void *values);
+/* Wakes the thread. */
+void values_wake(struct values *v);
+
+/* --- disk.c, for the thread --- */
+
+enum err disk_open(struct values *v, struct buf *why);
+/* Commits records before they are in the table. Returns whether it could. */
+bool disk_commit(struct values *v, struct bytes records);
+/* Saves, syncs and recovers as is due. Returns when to call it again. */
+int64_t disk_work(struct values *v, bool closing);
+/* Copies the reason why the disk takes no writes, if so. Any thread. */
+bool disk_trouble(struct values *v, char out[sizeof v->trouble]);
+
+/* --- writes.c --- */
+
+/* Queues a valid write, or sets the call's result. */
+void write_begin(struct value_call *c, const struct msg_value_request *q);
+bool write_poll(struct value_call *c, bool expired);
+/* Carries out a queued write, on the thread. Returns whether it has to wait. */
+bool writes_work(struct values *v);
+
+#endif

@@ -1,0 +1,268 @@
+/* Local writes: each is committed, then merged and passed on, and then
+ * acknowledged like a message (docs/delivery.md). */
+#include "values/values_impl.h"
+
+#include "io/os/clock.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+#define PATIENCE_MS 1000 /* for a neighbor's acknowledgement */
+
+enum stage {
+	STAGE_QUEUED,
+	STAGE_COMMITTING, /* the thread owns all but `stage` and `abandoned` */
+	STAGE_MERGED,
+	STAGE_FAILED
+};
+
+struct value_write {
+	struct values *values;
+	struct value_write *prev, *next;
+	enum stage stage; /* under values.mu */
+	bool abandoned;   /* likewise; the thread has to free it */
+	bool committed;
+	uint64_t serial;
+	int64_t merged_ms;
+	struct value_result result;
+	struct buf records; /* as requested */
+};
+
+static void write_free(struct value_write *w)
+{
+	if (w != NULL)
+		buf_free(&w->records);
+	free(w);
+}
+
+/* --- on the thread --- */
+
+static struct value_result stamp(struct value_write *w, struct buf *out)
+{
+	struct member *me = w->values->me;
+	const struct config *c = me->config;
+	struct identity self = hub_self(me->hub);
+	struct addr_text address = addr_text(&self.addr);
+	const char *writer =
+		*c->peer.about.name != '\0' ? c->peer.about.name : address.s;
+	int64_t now_ms = clock_wall_ms();
+	struct record like = { .writer = { writer,
+					   strnlen(writer, WRITER_MAX) },
+			       .version = now_ms > 0 ? (uint64_t)now_ms : 0 };
+	enum err e =
+		table_stamp(hub_lock_values(me->hub), bytes_of(&w->records),
+			    &like, c->store.values_max, out);
+
+	hub_unlock_values(me->hub);
+	if (e == ERR_FULL)
+		return value_failure(VALUE_FULL,
+				     "not written: the table is full; [store] "
+				     "max_values is %llu bytes",
+				     (unsigned long long)c->store.values_max);
+	if (e == ERR_RANGE)
+		return value_failure(VALUE_REFUSED, "not written: the key has "
+						    "the highest version");
+	if (e != ERR_OK)
+		return value_failure(VALUE_FAILED, "not written: %s",
+				     err_text(e));
+	return (struct value_result){ VALUE_OK };
+}
+
+static void log_write(struct values *v, struct bytes records)
+{
+	for (struct record r; record_next(&records, &r);)
+		log_event(v->me->log, LOG_INFO, KIND_MESSAGE, WAY_NONE,
+			  r.deleted ? "delete" : "put", NULL, "%.*s",
+			  (int)r.key.n, r.key.at);
+}
+
+/* A record that loses here was replaced by a concurrent write. */
+static bool merge(struct value_write *w, struct bytes records)
+{
+	struct value_table *t = hub_lock_values(w->values->me->hub);
+	bool good = true;
+
+	for (struct record r; record_next(&records, &r);) {
+		struct value *value;
+		enum err e = table_merge(t, &r, TABLE_UNLIMITED, &value);
+
+		if (e == ERR_OK)
+			value->on_disk = w->committed;
+		good &= e != ERR_NOMEM;
+	}
+	w->serial = t->written = ++t->serial;
+	hub_unlock_values(w->values->me->hub);
+	w->merged_ms = clock_ms();
+	return good;
+}
+
+/* Returns whether anything could acknowledge a write now. A daemon that has
+ * just started first hears what its neighbors have, so as to replace that. */
+static bool may_write(struct values *v)
+{
+	struct value_outlook o = hub_value_outlook(v->me->hub);
+
+	if (!o.answered && !o.alone &&
+	    clock_ms() - v->me->started_ms < HUB_ALONE_MS)
+		return false;
+	return o.shared || (v->persistent ? !v->failing : o.single);
+}
+
+static enum stage carry_out(struct value_write *w)
+{
+	struct values *v = w->values;
+	struct buf records = { 0 };
+	enum stage stage = STAGE_FAILED;
+
+	w->result = stamp(w, &records);
+	if (w->result.status == VALUE_OK) {
+		w->committed = disk_commit(v, bytes_of(&records));
+		if (!w->committed && !may_write(v))
+			stage = STAGE_QUEUED;
+		else if (merge(w, bytes_of(&records)))
+			stage = STAGE_MERGED;
+		else
+			w->result = value_failure(VALUE_UNCONFIRMED,
+						  "unconfirmed: out of memory");
+	}
+	if (stage == STAGE_MERGED)
+		log_write(v, bytes_of(&records));
+	buf_free(&records);
+	return stage;
+}
+
+static struct value_write *take_next(struct values *v, bool allowed)
+{
+	struct value_write *w;
+
+	mutex_lock(&v->mu);
+	w = v->queue;
+	if (w != NULL && allowed) {
+		DL_DELETE(v->queue, w);
+		w->stage = STAGE_COMMITTING;
+	}
+	mutex_unlock(&v->mu);
+	return w;
+}
+
+/* One write at a time, so that the disk is served in between. */
+bool writes_work(struct values *v)
+{
+	struct value_write *w = take_next(v, false);
+	enum stage stage;
+
+	if (w == NULL || !may_write(v))
+		return w != NULL;
+	w = take_next(v, true);
+	if (w == NULL)
+		return false;
+	stage = carry_out(w);
+	mutex_lock(&v->mu);
+	w->stage = stage;
+	if (w->abandoned)
+		write_free(w);
+	else if (stage == STAGE_QUEUED)
+		DL_PREPEND(v->queue, w);
+	if (v->queue != NULL)
+		values_wake(v);
+	mutex_unlock(&v->mu);
+	hub_spread_values(v->me->hub);
+	return false;
+}
+
+/* --- for callers --- */
+
+void write_begin(struct value_call *c, const struct msg_value_request *q)
+{
+	struct values *v = c->values;
+	const struct config_security *security = &v->me->config->security;
+	struct value_write *w = calloc(1, sizeof *w);
+	struct record one = { .key = q->keys,
+			      .deleted = q->action == VALUE_DELETE };
+
+	if (!one.deleted)
+		one.data = q->data;
+	if (w != NULL && q->action == VALUE_IMPORT)
+		buf_add(&w->records, q->data.at, q->data.n);
+	else if (w != NULL)
+		record_add(&w->records, &one);
+	if (w == NULL || w->records.failed)
+		c->result = value_failure(VALUE_FAILED,
+					  "not written: out of memory");
+	else if (security->require_signed && !security->sign)
+		c->result = value_failure(VALUE_REFUSED,
+					  "not written: the daemon has "
+					  "require_signed, but does not sign");
+	if (c->result.status != VALUE_OK) {
+		write_free(w);
+		return;
+	}
+	c->write = w;
+	w->values = v;
+	mutex_lock(&v->mu);
+	DL_APPEND(v->queue, w);
+	mutex_unlock(&v->mu);
+	values_wake(v);
+}
+
+static bool is_acknowledged(struct value_write *w)
+{
+	struct values *v = w->values;
+	struct value_outlook o = hub_value_outlook(v->me->hub);
+	bool held = o.taken >= w->serial;
+
+	if (!v->persistent || v->failing)
+		return held || (!v->persistent && o.single);
+	w->result.queued = !held && !o.single;
+	if (w->committed && v->me->config->store.sync_ms != 0 &&
+	    !w->result.queued)
+		return true;
+	if (w->result.queued && o.shared &&
+	    clock_ms() - w->merged_ms < PATIENCE_MS)
+		return false;
+	return values_sync(v, w->serial);
+}
+
+static struct value_result explain_timeout(struct values *v, enum stage stage)
+{
+	const char *outcome =
+		stage == STAGE_QUEUED ? "not written" : "unconfirmed";
+	enum value_status status =
+		stage == STAGE_QUEUED ? VALUE_FAILED : VALUE_UNCONFIRMED;
+	char trouble[sizeof v->trouble];
+
+	if (disk_trouble(v, trouble))
+		return value_failure(status, "%s: values.db: %s", outcome,
+				     trouble);
+	return value_failure(status, "%s: %s", outcome,
+			     stage == STAGE_QUEUED
+				     ? "no neighbor holds values"
+				     : "no acknowledgement came in time; the "
+				       "write may still take effect");
+}
+
+bool write_poll(struct value_call *c, bool expired)
+{
+	struct value_write *w = c->write;
+	struct values *v = c->values;
+	enum stage stage;
+
+	mutex_lock(&v->mu);
+	stage = w->stage;
+	if (expired && stage == STAGE_QUEUED)
+		DL_DELETE(v->queue, w);
+	w->abandoned = expired && stage == STAGE_COMMITTING;
+	mutex_unlock(&v->mu);
+	if (stage == STAGE_FAILED ||
+	    (stage == STAGE_MERGED && is_acknowledged(w)))
+		c->result = w->result;
+	else if (expired)
+		c->result = explain_timeout(v, stage);
+	else
+		return false;
+	if (stage != STAGE_COMMITTING)
+		write_free(w);
+	c->write = NULL;
+	return true;
+}

@@ -1,0 +1,129 @@
+#include "wire/record.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+/* The head: version (8 bytes), deleted (1), and the lengths of the key (1), the
+ * writer (1) and the data (4). Numbers are big-endian. */
+enum { AT_DELETED = 8, AT_KEY_SIZE, AT_WRITER_SIZE, AT_DATA_SIZE };
+
+static uint64_t read_number(const uint8_t *at, size_t n)
+{
+	uint64_t v = 0;
+
+	for (size_t i = 0; i < n; i++)
+		v = v << 8 | at[i];
+	return v;
+}
+
+static void write_number(uint8_t *at, size_t n, uint64_t v)
+{
+	for (size_t i = n; i-- > 0; v >>= 8)
+		at[i] = (uint8_t)v;
+}
+
+struct value_result value_failure(enum value_status status, const char *format,
+				  ...)
+{
+	struct value_result r = { .status = status };
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(r.reason, sizeof r.reason, format, args);
+	va_end(args);
+	return r;
+}
+
+bool record_next(struct bytes *rest, struct record *out)
+{
+	const uint8_t *at = rest->at;
+	uint64_t size, data_size;
+
+	if (rest->n < RECORD_HEAD_BYTES)
+		return false;
+	data_size = read_number(at + AT_DATA_SIZE, 4);
+	size = RECORD_HEAD_BYTES + data_size + at[AT_KEY_SIZE] +
+	       at[AT_WRITER_SIZE];
+	if (size > rest->n)
+		return false;
+	out->version = read_number(at, 8);
+	out->deleted = at[AT_DELETED] != 0;
+	out->key = (struct plain_text){ (const char *)at + RECORD_HEAD_BYTES,
+					at[AT_KEY_SIZE] };
+	out->writer = (struct plain_text){ out->key.at + out->key.n,
+					   at[AT_WRITER_SIZE] };
+	out->data = (struct bytes){ at + size - data_size, (size_t)data_size };
+	out->encoded = (struct bytes){ at, (size_t)size };
+	*rest = (struct bytes){ at + size, rest->n - (size_t)size };
+	return true;
+}
+
+/* A writer needs no escapes in JSON, in a log or on a terminal. */
+static bool is_writer(struct plain_text t)
+{
+	for (size_t i = 0; i < t.n; i++)
+		if (t.at[i] <= ' ' || t.at[i] > '~' || t.at[i] == '"' ||
+		    t.at[i] == '\\')
+			return false;
+	return t.n <= WRITER_MAX;
+}
+
+bool records_are_valid(struct bytes all)
+{
+	for (struct record r; record_next(&all, &r);)
+		if (r.version > SEQ_MAX || r.encoded.at[AT_DELETED] > 1 ||
+		    r.data.n > (r.deleted ? 0 : VALUE_MAX) ||
+		    topic_key_fault(r.key.at, r.key.n) != NULL ||
+		    !is_writer(r.writer))
+			return false;
+	return all.n == 0;
+}
+
+void record_add(struct buf *b, const struct record *r)
+{
+	uint8_t head[RECORD_HEAD_BYTES];
+
+	write_number(head, 8, r->version);
+	head[AT_DELETED] = r->deleted;
+	head[AT_KEY_SIZE] = (uint8_t)r->key.n;
+	head[AT_WRITER_SIZE] = (uint8_t)r->writer.n;
+	write_number(head + AT_DATA_SIZE, 4, r->data.n);
+	buf_add(b, head, sizeof head);
+	buf_add(b, r->key.at, r->key.n);
+	buf_add(b, r->writer.at, r->writer.n);
+	buf_add(b, r->data.at, r->data.n);
+}
+
+void value_request_keys(const struct msg_value_request *q,
+			char out[TOPIC_FILTER_MAX])
+{
+	snprintf(out, TOPIC_FILTER_MAX, "%.*s", (int)q->keys.n,
+		 q->keys.n > 0 ? q->keys.at : "");
+}
+
+static const char *request_fault(const struct msg_value_request *q)
+{
+	char filter[TOPIC_FILTER_MAX];
+
+	if (q->action == VALUE_IMPORT)
+		return records_are_valid(q->data) ? NULL : "invalid records";
+	if (q->action != VALUE_LIST && q->action != VALUE_FOLLOW)
+		return topic_key_fault(q->keys.at, q->keys.n);
+	value_request_keys(q, filter);
+	return strlen(filter) == q->keys.n
+		       ? topic_filter_fault(filter)
+		       : "the patterns are too long, or contain a NUL";
+}
+
+struct value_result value_request_check(const struct msg_value_request *q)
+{
+	const char *fault = request_fault(q);
+
+	if (fault != NULL)
+		return value_failure(VALUE_INVALID, "%s", fault);
+	if (q->action == VALUE_PUT && q->data.n > VALUE_MAX)
+		return value_failure(VALUE_TOO_LARGE,
+				     "a value has at most %d bytes", VALUE_MAX);
+	return (struct value_result){ VALUE_OK };
+}

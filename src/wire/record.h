@@ -1,0 +1,59 @@
+/* A record is one write to a key: its data, or a deletion mark. It has the same
+ * bytes in frames, in memory and on disk (docs/protocol.md). Pure. */
+#ifndef WIRE_RECORD_H
+#define WIRE_RECORD_H
+
+#include "base/buf.h"
+#include "base/topic.h"
+#include "wire/message.h"
+
+#include <string.h>
+
+#define VALUE_MAX 65536
+#define WRITER_MAX 63
+#define RECORD_HEAD_BYTES 15
+#define RECORD_MAX (RECORD_HEAD_BYTES + TOPIC_MAX + WRITER_MAX + VALUE_MAX)
+/* A frame takes no further record once it has this many bytes of them. */
+#define RECORDS_PART_BYTES 65536
+
+/* A view of a record; it owns nothing. */
+struct record {
+	struct plain_text key, writer;
+	struct bytes data;
+	uint64_t version;
+	bool deleted;
+	struct bytes encoded; /* set by record_next; ignored by record_add */
+};
+
+/* How a read or a write has ended. */
+struct value_result {
+	enum value_status status;
+	bool queued;      /* acknowledged by the disk alone */
+	char reason[320]; /* unless it is VALUE_OK */
+};
+
+struct value_result value_failure(enum value_status status, const char *format,
+				  ...) PRINTF_LIKE(2, 3);
+
+/* Returns whether the bytes are a sequence of valid records. */
+bool records_are_valid(struct bytes all);
+/* Takes the first record off a valid sequence. Returns false at its end. */
+bool record_next(struct bytes *rest, struct record *out);
+/* Appends a record, whose parts must be within their limits. */
+void record_add(struct buf *b, const struct record *r);
+struct value_result value_request_check(const struct msg_value_request *q);
+/* Copies the keys of a valid request as a string. */
+void value_request_keys(const struct msg_value_request *q,
+			char out[TOPIC_FILTER_MAX]);
+
+static inline struct plain_text text_of(const char *text)
+{
+	return (struct plain_text){ text, text != NULL ? strlen(text) : 0 };
+}
+
+static inline struct bytes bytes_of(const struct buf *b)
+{
+	return (struct bytes){ (const uint8_t *)b->data, b->len };
+}
+
+#endif
