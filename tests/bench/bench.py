@@ -37,13 +37,15 @@ import machine
 import report
 import rows
 import systems
+import values
 import wear
 from drive import drive, prepare
 from network import Failed
 from phases import client
 
 EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
-          "lockstep": lockstep.lockstep, "wear": wear.wear, **library.ROWS}
+          "lockstep": lockstep.lockstep, "values": values.values, "wear": wear.wear,
+          **library.ROWS}
 
 
 def options(argv):

@@ -67,20 +67,31 @@ class Daemons(Cluster):
                              ("token", TOKEN.encode())):
             (self.directory / name).touch(0o600)
             (self.directory / name).write_bytes(secret)
-        for i in ("s", *SERVERS):
-            (self.directory / f"host{i}.ini").write_text(
-                f"[seeds]\ns = 127.0.0.1:{self.base - 1}\n[security]\nkey_file = key\n"
-                f"[control]\ndirectory = run{i}\n"
-                + ("" if self.persist else "[store]\npersist = no\n"))
+        self.configure("s")
         self.spawn(self.command("s", "--log-dir", "log", "s", program="seed"))
         self.wait(lambda: any(self.directory.glob("runs/*.sock")), "the seed")
         for i in SERVERS:
-            api = [f"http.listen={self.web}", "http.token_file=token"] if self.web else []
-            settings = [f"peer.state_dir=host{i}/state", *(api if i == 0 else [])]
-            self.spawn(self.command(i, "--log-dir", f"host{i}/log", "--log-level", self.log_level,
-                                    "-l", f"127.0.0.1:{self.base + i}",
-                                    *(f"--set={setting}" for setting in settings)))
+            self.start_daemon(i)
             self.wait(lambda: self.status(i).get("neighbors") == i, f"the links of daemon {i}")
+
+    def configure(self, i):
+        (self.directory / f"host{i}.ini").write_text(
+            f"[seeds]\ns = 127.0.0.1:{self.base - 1}\n[security]\nkey_file = key\n"
+            f"[control]\ndirectory = run{i}\n"
+            + ("" if self.persist else "[store]\npersist = no\n"))
+
+    def start_daemon(self, i):
+        self.configure(i)
+        api = [f"http.listen={self.web}", "http.token_file=token"] if self.web else []
+        settings = [f"peer.state_dir=host{i}/state", *(api if i == 0 else [])]
+        return self.spawn(self.command(
+            i, "--log-dir", f"host{i}/log", "--log-level", self.log_level,
+            "-l", f"127.0.0.1:{self.base + i}", *(f"--set={setting}" for setting in settings)))
+
+    def require_value_files(self, daemons=SERVERS):
+        for status in map(self.status, daemons):
+            if not status["values_file_up"] or status["values_file_failures"]:
+                raise Failed(f"values.db failed: {status}")
 
     def require_journals(self):
         for status in map(self.status, SERVERS):
@@ -133,6 +144,9 @@ class JetStream(Cluster):
             self.spawn([NATS_SERVER, "-a", "127.0.0.1", "-p", self.base + i, "-n", i, "-js",
                         "-sd", f"state{i}", "--cluster_name", "bench", "--cluster", routes[i],
                         "--routes", ",".join(routes)])
+        self.create_stream()
+
+    def create_stream(self):
         self.request("STREAM.CREATE.b", name="b", subjects=["b", "0"], storage="file",
                      num_replicas=3)
 
@@ -154,3 +168,17 @@ class JetStream(Cluster):
         stream = self.request("STREAM.INFO.b")
         if stream["state"]["messages"] != count or len(stream["cluster"]["replicas"]) != 2:
             raise Failed(f"the stream did not run as intended: {stream}")
+
+
+class Bucket(JetStream):
+    """The key-value bucket "v", in files with three replicas. Every replica answers gets."""
+
+    def create_stream(self):
+        self.request("STREAM.CREATE.KV_v", name="KV_v", subjects=["$KV.v.>"], storage="file",
+                     num_replicas=3, max_msgs_per_subject=1, discard="new", allow_direct=True,
+                     allow_rollup_hdrs=True, deny_delete=True)
+
+    def ports(self):
+        """Returns the servers' ports, the leader's first."""
+        leader = int(self.request("STREAM.INFO.KV_v")["cluster"]["leader"])
+        return [self.base + (leader + i) % len(SERVERS) for i in SERVERS]

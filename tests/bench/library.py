@@ -79,16 +79,19 @@ def package_flags(package):
 
 
 @cache
-def build_client(directory, transport, *flags):
+def build_client(directory, transport, *flags, main="client"):
     program = directory.resolve() / f"client_{transport}"
     subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-O2", "-pthread", "-o", program,
-                    CLIENTS / "client.c", CLIENTS / f"{transport}.c", *flags], check=True)
+                    CLIENTS / f"{main}.c", CLIENTS / f"{transport}.c", *flags], check=True)
     return [program]
 
 
+def seedpeer_flags(given):
+    return f"-I{CLIENTS.parents[2]}/include", given.bin.resolve() / "lib/libseedpeer.so.0"
+
+
 def seedpeer_client(given):
-    return build_client(given.out, "seedpeer", f"-I{CLIENTS.parents[2]}/include",
-                        given.bin.resolve() / "lib/libseedpeer.so.0")
+    return build_client(given.out, "seedpeer", *seedpeer_flags(given))
 
 
 def systems(case, given):

@@ -49,13 +49,13 @@ def posts(cluster, _, count):
         return count / (time.monotonic() - begin)
 
 
-def start_clusters(stack, given):
+def start_clusters(stack, given, against, reference):
     daemons = partial(Daemons, log_level="info", http=True)
     kinds = {"ours": partial(daemons, programs=given.bin.resolve())}
-    if given.against:
-        kinds["other"] = partial(daemons, programs=given.against.resolve())
+    if against:
+        kinds["other"] = partial(daemons, programs=against.resolve())
     if NATS_SERVER and package_flags("libnats"):
-        kinds["JetStream"] = partial(JetStream, yards=given.yards.resolve())
+        kinds["JetStream"] = partial(reference, yards=given.yards.resolve())
     clusters = {}
     for i, (name, create) in enumerate(kinds.items()):
         directory = stack.enter_context(tempfile.TemporaryDirectory(dir=given.out))
@@ -77,7 +77,7 @@ def lockstep(given):
     """Returns the rows, and the figures of all rounds."""
     require_disk(given.out)
     with contextlib.ExitStack() as stack:
-        clusters = start_clusters(stack, given)
+        clusters = start_clusters(stack, given, given.against, JetStream)
         flushed = alternate(flushes, clusters, given)
         clusters.pop("JetStream", None)
         posted = alternate(posts, clusters, given)

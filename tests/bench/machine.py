@@ -63,6 +63,10 @@ def resident_mib(pid):
     return round(int(_first(f"/proc/{pid}/status", "VmRSS:").split()[0]) / 1024, 1)
 
 
+def peak_mib(pid):
+    return round(int(_first(f"/proc/{pid}/status", "VmHWM:").split()[0]) / 1024, 1)
+
+
 def _first(path, start):
     try:
         with open(path, encoding="utf-8") as file:

@@ -102,10 +102,12 @@ class Sizes:
     joins: int = 3
     kills: int = 3
     settle_seconds: float = 1
+    catch_up: tuple = ((10_000, 1), (100_000, 5))  # values, and the seconds that they may take
 
 
 QUICK = Sizes(small=5_000, wide=1_000, large=100, idle_seconds=1, paced_seconds=1,
-              growth=(8, 16, 32), growth_deliveries=30_000, crowd=50, crowd_messages=100)
+              growth=(8, 16, 32), growth_deliveries=30_000, crowd=50, crowd_messages=100,
+              catch_up=((1_000, 1),))
 
 
 def jobs(sizes, foreign=()):

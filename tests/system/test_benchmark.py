@@ -22,6 +22,7 @@ import bench  # noqa: E402
 import drive  # noqa: E402
 import extras  # noqa: E402
 import figures  # noqa: E402
+import lockstep  # noqa: E402
 import nodes  # noqa: E402
 import report  # noqa: E402
 import rows  # noqa: E402
@@ -69,6 +70,19 @@ def test_a_small_benchmark_has_all_its_rows_and_loses_nothing(yards, tmp_path):
     assert found["delivered twice, in all runs"] == 0
     assert written["results"][0]["kill"]["ours_logged"]["kill"]["not_noticed"] == 0
     xml.parse(tmp_path / "bench.svg")
+
+
+@pytest.mark.slow
+def test_the_values_rows_need_no_reference(monkeypatch, tmp_path):
+    monkeypatch.setattr(lockstep, "NATS_SERVER", None)
+    monkeypatch.setattr(bench.values, "require_disk", lambda _: None)
+    given = bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "values",
+                           "--base", str(free_base(8) + 1), "--out", str(tmp_path)])
+    table, raw = bench.run(given)
+    assert raw["failures"] == []
+    assert [row.value > 0 for row in table] == [True] * 7
+    assert [(row.title.endswith("(not installed)"), row.bar) for row in table[:3]] == [
+        (True, None)] * 3
 
 
 def test_every_phase_measures_something():

@@ -19,8 +19,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "timing.h"
 #include "transport.h"
 
 enum { MAX_SIZE = 65536, MAX_TOPICS = 100, MAX_TRIPS = 1000 };
@@ -99,21 +99,6 @@ static void send_burst(enum kind kind, uint32_t count, uint32_t width)
 	transport_end_burst();
 }
 
-static int64_t now_ns(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return now.tv_sec * INT64_C(1000000000) + now.tv_nsec;
-}
-
-static int compare(const void *a, const void *b)
-{
-	int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
 static int64_t median_trip(uint32_t count, uint32_t width)
 {
 	int64_t times[MAX_TRIPS] = { 0 };
@@ -127,8 +112,7 @@ static int64_t median_trip(uint32_t count, uint32_t width)
 		sem_wait(&echoed);
 		times[i] = now_ns() - begin;
 	}
-	qsort(times, count, sizeof *times, compare);
-	return times[count / 2];
+	return median(times, count);
 }
 
 static int64_t time_steps(uint32_t count)
