@@ -23,6 +23,7 @@
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
 #include "roster/snapshot.h"
+#include "values/values.h"
 #include "wire/codec.h"
 
 #include <poll.h>
@@ -253,15 +254,35 @@ int report_status(void *member, const struct prompt_request *q, struct buf *b)
 	return EXIT_DONE;
 }
 
-/* Only the socket asks for JSON, and this peer has no log. */
-void output_json(struct buf *b, const struct slice *one, int hops)
+void values_begin(struct value_call *c, struct values *v,
+		  const struct msg_value_request *q)
 {
-	(void)b;
-	(void)one;
-	(void)hops;
-	fail();
+	*c = (struct value_call){ v, q->action,
+				  .result = value_request_check(q) };
 }
 
+/* Answers with what is typed next, as the data of a value. */
+bool values_poll(struct value_call *c, bool abort, struct buf *out)
+{
+	struct record r = { text_of("a.b"), text_of("writer"),
+			    .data = { world.typed.p, world.typed.n } };
+	unsigned outcome = take(&world.choices, 16);
+
+	(void)abort;
+	if (c->result.status != VALUE_OK)
+		return true;
+	if (r.data.n > VALUE_MAX)
+		r.data.n = VALUE_MAX;
+	if (outcome > VALUE_OK && outcome <= VALUE_UNCONFIRMED)
+		c->result = value_failure(outcome, "a reason");
+	else if (c->action >= VALUE_PUT)
+		c->result.queued = outcome % 2;
+	else if (outcome != 15)
+		record_add(out, &r);
+	return outcome != 15;
+}
+
+/* This peer has no log. */
 void log_set_level(struct log *l, enum log_level level)
 {
 	(void)l;

@@ -98,6 +98,10 @@ FAKE(enum err, pool_start, struct pool **p, const char *name, size_t threads,
 	return ERR_OK;
 }
 
+FAKE(void, pool_stop, struct pool *p)
+{
+}
+
 FAKE(enum err, pool_submit, struct pool *p, struct job *j)
 {
 	assert_null(gateway.job);

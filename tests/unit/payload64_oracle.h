@@ -10,6 +10,7 @@
 static __typeof__(payload64_encode) portable_encode;
 static __typeof__(payload64_scan) portable_scan;
 static __typeof__(payload64_decode) portable_decode;
+__typeof__(payload64_add) portable_add;
 
 static const struct path64 {
 	__typeof__(payload64_encode) *encode;

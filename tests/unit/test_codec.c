@@ -36,6 +36,8 @@
 	"IWAx6eqbNs4Cr6H1Mpvoy/RuG4orUVALmUHAVVkr+Nj9" \
 	"Qi98ncez5WiJNCwtX8EVEXLB2z339eWFtWkjeNu2Aw=="
 #define BYTES(text) (const uint8_t *)(text), sizeof(text) - 1
+#define RECORD "\0\0\0\0\0\0\0\1\0\1\1\0\0\0\1kwd"
+#define RECORDS "'records':'AAAAAAAAAAEAAQEAAAABa3dk'"
 #define LIST(array)                    \
 	{                              \
 		array, COUNT_OF(array) \
@@ -166,6 +168,29 @@ static const struct {
 	{ "{'type':'Answer','verdict':'failed','status':3}",
 	  { .type = MSG_ANSWER,
 	    .answer = { ANSWER_FAILED, true, .status = 3 } } },
+	{ "{'type':'Sums','round':2,'again':true}",
+	  { .type = MSG_SUMS, .sums = { 2, .again = true } } },
+	{ "{'type':'Sums','round':2,'complete':true}",
+	  { .type = MSG_SUMS, .sums = { 2, .complete = true } } },
+	{ "{'type':'Values','number':1," RECORDS ",'round':2,'serial':3,"
+	  "'taken':4}",
+	  { .type = MSG_VALUES, .values = { 1, { BYTES(RECORD) }, 2, 3, 4 } } },
+	{ "{'type':'Value Request','action':'put','keys':'a.b','data':'AP/+',"
+	  "'wait_ms':5}",
+	  { .type = MSG_VALUE_REQUEST,
+	    .value_request = { VALUE_PUT,
+			       { "a.b", 3 },
+			       { BYTES("\0\xff\xfe") },
+			       5 } } },
+	{ "{'type':'Value Reply','status':'too-large','reason':'why'," RECORDS
+	  ",'more':true}",
+	  { .type = MSG_VALUE_REPLY,
+	    .value_reply = { VALUE_TOO_LARGE,
+			     { "why", 3 },
+			     { BYTES(RECORD) },
+			     true } } },
+	{ "{'type':'Value Reply','status':'ok','queued':true}",
+	  { .type = MSG_VALUE_REPLY, .value_reply.queued = true } },
 	{ "{'type':'Look'}", { .type = MSG_LOOK } },
 	{ "{'type':'View'," ID ",'version':'0.1.0','time':2,'count':3,"
 	  "'peers':['1.2.3.4:5','[::1]:65535'],"
@@ -212,7 +237,9 @@ static enum err rewrite(const void *body, size_t n, struct batch **out,
 	}
 	/* No other message may point into its body. */
 	if (m.type != MSG_MESSAGE && m.type != MSG_IDENTITY &&
-	    m.type != MSG_FOLLOW && m.type != MSG_QUERY && m.type != MSG_ANSWER)
+	    m.type != MSG_FOLLOW && m.type != MSG_QUERY &&
+	    m.type != MSG_ANSWER && m.type != MSG_VALUE_REQUEST &&
+	    m.type != MSG_VALUE_REPLY)
 		memset(copy, 0, n);
 	assert_int_equal(codec_encode(&m, out), ERR_OK);
 	message_clear(&m);
@@ -379,6 +406,16 @@ TEST(says_what_is_wrong_with_a_body)
 		{ MESSAGE "null}", ERR_SYNTAX, "data:" },
 		{ MESSAGE "'','encoding':'base32'}", ERR_SYNTAX, "data:" },
 		{ MESSAGE "'','encoding':null}", ERR_SYNTAX, "data:" },
+		{ "{'type':'Sums','round':1,'sums':'AAAA'}", ERR_SYNTAX,
+		  "sums:" },
+		{ "{'type':'Values','number':1,'records':'AAAA'}", ERR_SYNTAX,
+		  "records:" },
+		{ "{'type':'Value Reply','status':'ok','records':'AAAA'}",
+		  ERR_SYNTAX, "records:" },
+		{ "{'type':'Value Request','action':'put','data':'AA'}",
+		  ERR_SYNTAX, "data:" },
+		{ "{'type':'Value Request','action':'swap'}", ERR_SYNTAX,
+		  "action:" },
 		/* What the scan refuses. */
 		{ "{'type':'Hello'", ERR_SYNTAX, "" },
 		{ LIVELINESS "1}x", ERR_SYNTAX, "" },
@@ -417,6 +454,18 @@ static const struct field {
 	{ MSG_PEER_LIST, .key = "reachable", .allowed = "true false" },
 	{ MSG_PEER_LIST, "period_ms", 0, SEQ_MAX, .optional = true },
 	{ MSG_PEER_LIST, .key = "lease" },
+	{ MSG_SUMS, .key = "round", 1, SEQ_MAX },
+	{ MSG_SUMS, "again", .allowed = "true false", .optional = true },
+	{ MSG_SUMS, "complete", .allowed = "true false", .optional = true },
+	{ MSG_VALUES, .key = "number", 1, SEQ_MAX },
+	{ MSG_VALUES, "records", .allowed = "''", .optional = true },
+	{ MSG_VALUES, "round", 0, SEQ_MAX, .optional = true },
+	{ MSG_VALUES, "serial", 0, SEQ_MAX, .optional = true },
+	{ MSG_VALUES, "taken", 0, SEQ_MAX, .optional = true },
+	{ MSG_VALUE_REQUEST, .key = "action" },
+	{ MSG_VALUE_REQUEST, "wait_ms", 0, COUNT_MAX, .optional = true },
+	{ MSG_VALUE_REPLY, .key = "status", .allowed = "'refused' 'unknown'" },
+	{ MSG_VALUE_REPLY, "more", .allowed = "true false", .optional = true },
 	{ MSG_DEATH, .key = "address" },
 	{ MSG_DEATH, .key = "incarnation", 0, SEQ_MAX },
 	{ MSG_DEATH, .key = "reporter", .optional = true },

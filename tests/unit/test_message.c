@@ -4,17 +4,19 @@
 
 TEST(names_every_type_as_the_protocol_does)
 {
-	char names[300] = "";
+	char names[400] = "";
 
 	for (int i = -1; i <= MSG_TYPES; i++)
 		sprintf(names + strlen(names), "%s, ",
 			message_name((enum message_type)i));
 	assert_string_equal(
-		names, "?, Register, Get Peer List, Peer List, Death, "
-		       "Death Reply, Peer Request, Peer Reply, Liveliness, "
-		       "Liveliness Reply, Message, Have, getData, Not Found, "
-		       "Graft, Prune, Bye, Identity, Look, View, Query, Answer, Follow, "
-		       "Receipt, ?, ");
+		names,
+		"?, Register, Get Peer List, Peer List, Death, "
+		"Death Reply, Peer Request, Peer Reply, Liveliness, "
+		"Liveliness Reply, Message, Have, getData, Not Found, "
+		"Graft, Prune, Bye, Identity, Look, View, Query, Answer, "
+		"Follow, "
+		"Receipt, Sums, Values, Value Request, Value Reply, ?, ");
 }
 
 TEST(names_every_reason_and_verdict)
