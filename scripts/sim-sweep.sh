@@ -2,10 +2,11 @@
 # Runs many simulated networks, each with its own troubles, and stops at the
 # first one that loses something or breaks a rule of docs/rules.md.
 #
-# usage: scripts/sim-sweep.sh [--from N] [--go-on] [COUNT]
+# usage: scripts/sim-sweep.sh [--values] [--from N] [--go-on] [COUNT]
 #          COUNT scenarios (default 50), numbered from N (default: by the
-#          time); --go-on: do not stop at a breach
-#        scripts/sim-sweep.sh --fixed
+#          time); --go-on: do not stop at a breach; --values: scenarios of
+#          another series, in which daemons write values
+#        scripts/sim-sweep.sh [--values] --fixed
 #          always the same few, for scripts/test.sh; under 40 s
 #
 # What happens in a scenario depends on nothing but its number. SIM names the
@@ -21,7 +22,7 @@ REGRESSIONS=(294 198 582 100 97 96 129) # --fixed runs these, too
 LIMIT=300 # seconds of real time for one
 
 usage() {
-	echo 'usage: scripts/sim-sweep.sh [--fixed | [--from N] [--go-on] [COUNT]]' >&2
+	echo 'usage: scripts/sim-sweep.sh [--values] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
 	exit 2
 }
 
@@ -45,6 +46,12 @@ pick() {
 # --- one scenario
 
 options=() # of the scenario being made
+
+# draw OPTION VALUE...: adds the option with one of the values
+draw() {
+	pick "${@:2}"
+	options+=("$1" "$REPLY")
+}
 
 # network: its size, and how far its peers are apart
 network() {
@@ -169,6 +176,26 @@ scenario() {
 	options+=(--seed "$1")
 }
 
+# value_scenario NUMBER: fills options; in half of them some peers hold no values
+value_scenario() {
+	chance_state=$(($1 * 2654435761 + 54321))
+	below 1000
+	pick 3 8 8 16 30
+	below "$REPLY"
+	options=(--peers $((REPLY + 2)) --messages 2 --warm 1)
+	draw --seeds 1 2 3
+	draw --latency 10-100 1-5 0-0 50-250
+	draw --writes 10 50 200
+	draw --keys 1 5 30 500
+	draw --value-data 10 10 1000 1000 65536
+	draw --value-faults 3 10 30
+	draw --wrong-clocks 0 0.2 1
+	draw --without-values 0 0 0 0.2 0.5 0.8
+	below 8
+	[ "$REPLY" != 0 ] || options+=(--through-codec)
+	options+=(--seed "$1")
+}
+
 # --- running them
 
 logs=$(mktemp -d)
@@ -177,8 +204,7 @@ trap 'rm -rf "$logs"' EXIT
 # figures FILE: what is worth seeing of one line of JSON
 figures() {
 	local key line=
-	for key in reliability redundancy p99_ms lost reported_lost missing_unsaid \
-		late_arrivals components hash; do
+	for key in "${shown[@]}" hash; do
 		line+=" $key=$(json_field $key <"$1")"
 	done
 	echo "$line"
@@ -187,7 +213,7 @@ figures() {
 # run_one NUMBER
 run_one() {
 	local out=$logs/$1 code=0 verdict=ok
-	scenario "$1"
+	$series "$1"
 	timeout -k 5 $LIMIT "$sim" "${options[@]}" --json \
 		>"$out" 2>"$out.err" || code=$?
 	[ $code = 0 ] || verdict="FAILED ($code)"
@@ -219,11 +245,17 @@ run_all() {
 
 # --- all of it
 
-from=$((EPOCHSECONDS % 1000000)) count=50 go_on= extra=()
+from=$((EPOCHSECONDS % 1000000)) count=50 go_on= extra=() series=scenario
+shown=(reliability redundancy p99_ms lost reported_lost missing_unsaid
+	late_arrivals components)
 while [ $# -gt 0 ]; do
 	case $1 in
 	--fixed) from=$FIXED_FROM count=$FIXED_COUNT extra=("${REGRESSIONS[@]}") ;;
 	--go-on) go_on=yes ;;
+	--values)
+		series=value_scenario
+		shown=(writes_taken peers_ended links_full converged_after_s)
+		;;
 	--from)
 		[ $# -ge 2 ] || usage
 		need_number "$1" "$2" 999999
@@ -238,6 +270,7 @@ while [ $# -gt 0 ]; do
 	esac
 	shift
 done
+[ $series = scenario ] || extra=()
 [ -n "${SIM-}" ] || make -s sim
 sim=${SIM-build/sim}
 begin=$(now_ms)

@@ -14,7 +14,7 @@
 #   torture     every fault at once, for 30 minutes on each of these builds
 #   faults      every system call and allocation fails once
 #   fuzzing     ten minutes for each target
-#   networks    a thousand simulated networks
+#   networks    a thousand simulated networks, and as many with values
 #   figures     the simulator's figures in docs/results.md, measured again
 #   coverage    which lines and branches the quick tests reach
 #   systemd     setup, key rotation, upgrade and reboot of three containers
@@ -159,6 +159,7 @@ fuzzing() { stage 'fuzzing' run scripts/fuzz.sh 600; }
 networks() {
 	plain
 	stage 'simulated networks' simulated gcc --from 1000 1000
+	stage 'simulated values' simulated gcc --values --from 1000 1000
 }
 
 # What changed since the page was written is shown; that is no failure.

@@ -71,6 +71,7 @@ queue_background() {
 	background 'build the releases' build_releases
 	background 'structure' checks
 	background 'simulated networks' simulated gcc --fixed
+	background 'simulated values' simulated gcc --values --fixed
 	[ $tier = --full ] || return 0
 	find_threaded
 	background 'build with gcc (asan)' \

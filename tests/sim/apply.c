@@ -102,6 +102,7 @@ static void enter(struct sim *s, uint32_t peer, uint32_t conn, unsigned side,
 	e->state = SIDE_LINKED;
 	e->slot = slot;
 	check_linked(s, conn, side);
+	values_linked(s, peer, slot);
 	if (p->linked_ms < 0) {
 		p->linked_ms = sim_now(s);
 		p->first_owed = s->traffic.n;
@@ -276,12 +277,14 @@ static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 	case EF_RENAMED:
 		check_failed(s, "R24", "peer %u gave up its identity", peer);
 		break;
+	case EF_VALUES:
+		values_changed(s, peer, about->conn);
+		break;
 	case EF_FOUND:
 	case EF_NOT_FOUND:
 	case EF_SETTLED:
 	case EF_MISSED:
 	case EF_ADDRESS:
-	case EF_VALUES:
 		break; /* for people */
 	}
 }

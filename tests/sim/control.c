@@ -33,6 +33,12 @@ static size_t list_of(struct message *m, const void ***list)
 	case MSG_PRUNE:
 		*list = (const void **)&m->graft.runs.v;
 		return m->graft.runs.n * sizeof(struct identity);
+	case MSG_SUMS:
+		*list = (const void **)&m->sums.sums.at;
+		return m->sums.sums.n;
+	case MSG_VALUES:
+		*list = (const void **)&m->values.records.at;
+		return m->values.records.n;
 	default:
 		*list = NULL;
 		return 0;

@@ -192,6 +192,8 @@ int main(int argc, char **argv)
 	consumers_check(s);
 	if (s->check.violations == 0 && s->config.gossip.tree)
 		probe(s, &r);
+	if (s->check.violations == 0 && s->options.writes > 0)
+		values_run(s);
 	report_print(s, &r);
 	well = s->check.violations == 0 && r.account.lost == 0;
 	sim_free(s);

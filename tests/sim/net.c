@@ -5,9 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KERNEL_BYTES 16384 /* that a connection takes besides an outbox */
 #define LITTLE_BYTES 16384 /* left to send: drained */
-#define FRAME_ROOM 64      /* counted on top of each frame, as the shell does */
 #define DRAIN_MS 2000      /* that a link is read after a Bye */
 
 void net_init(struct sim *s)

@@ -19,6 +19,8 @@
 struct sim;
 
 #define RETRY_MAX_MS 3000 /* until TCP notices that a split has healed */
+#define KERNEL_BYTES 16384 /* that a connection takes besides an outbox */
+#define FRAME_ROOM 64      /* counted on top of each frame, as the shell does */
 
 enum side_state {
 	SIDE_OPEN,   /* dialed or accepted, not a link yet */

@@ -1,6 +1,7 @@
 #include "sim/options.h"
 
 #include "base/buf.h"
+#include "wire/record.h"
 
 #include <getopt.h>
 #include <math.h>
@@ -12,6 +13,7 @@
 #define MESSAGES_MAX 100000000
 #define VISITORS_MAX 10000000 /* with an address each */
 #define VISITOR_MESSAGES_MAX 1000
+#define WRITES_MAX 1000000
 
 static const char help[] =
 	"usage: sim [options]\n"
@@ -50,6 +52,14 @@ static const char help[] =
 	"while peers join:\n"
 	"  --seed-split S        the seeds are two sets that know different\n"
 	"                        peers, until S seconds later\n"
+	"values, after the stream:\n"
+	"  --writes N            puts and deletions at random daemons (0)\n"
+	"  --keys N              (20)\n"
+	"  --value-data BYTES    of the largest values (100)\n"
+	"  --value-faults N      cuts, congested links, crashes, and restored\n"
+	"                        or lost disks between the writes (0)\n"
+	"  --wrong-clocks F      this share of the daemons has one\n"
+	"  --without-values F    this share of the peers holds none\n"
 	"run:\n"
 	"  --seed X              of all chance (1)\n"
 	"  --through-codec       control messages and Messages are encoded "
@@ -88,6 +98,12 @@ enum {
 	OPT_JOIN_STORM,
 	OPT_SEED_RESTART,
 	OPT_SEED_SPLIT,
+	OPT_WRITES,
+	OPT_KEYS,
+	OPT_VALUE_DATA,
+	OPT_VALUE_FAULTS,
+	OPT_WRONG_CLOCKS,
+	OPT_WITHOUT_VALUES,
 	OPT_SEED,
 	OPT_THROUGH_CODEC,
 	OPT_CONSUMERS,
@@ -122,6 +138,12 @@ static const struct option table[] = {
 	{ "join-storm", required_argument, NULL, OPT_JOIN_STORM },
 	{ "seed-restart", no_argument, NULL, OPT_SEED_RESTART },
 	{ "seed-split", required_argument, NULL, OPT_SEED_SPLIT },
+	{ "writes", required_argument, NULL, OPT_WRITES },
+	{ "keys", required_argument, NULL, OPT_KEYS },
+	{ "value-data", required_argument, NULL, OPT_VALUE_DATA },
+	{ "value-faults", required_argument, NULL, OPT_VALUE_FAULTS },
+	{ "wrong-clocks", required_argument, NULL, OPT_WRONG_CLOCKS },
+	{ "without-values", required_argument, NULL, OPT_WITHOUT_VALUES },
 	{ "seed", required_argument, NULL, OPT_SEED },
 	{ "through-codec", no_argument, NULL, OPT_THROUGH_CODEC },
 	{ "consumers", no_argument, NULL, OPT_CONSUMERS },
@@ -354,6 +376,32 @@ static void read_fault(struct options *o, int opt, const char *arg)
 	}
 }
 
+static void read_values(struct options *o, int opt, const char *arg)
+{
+	switch (opt) {
+	case OPT_WRITES:
+		o->writes = (uint32_t)read_count("writes", arg, 0, WRITES_MAX);
+		break;
+	case OPT_KEYS:
+		o->keys = (uint32_t)read_count("keys", arg, 1, WRITES_MAX);
+		break;
+	case OPT_VALUE_DATA:
+		o->value_bytes =
+			(uint32_t)read_count("value-data", arg, 0, VALUE_MAX);
+		break;
+	case OPT_VALUE_FAULTS:
+		o->value_faults = (uint32_t)read_count("value-faults", arg, 0,
+						       WRITES_MAX);
+		break;
+	case OPT_WRONG_CLOCKS:
+		o->wrong_clocks = read_plain("wrong-clocks", arg, 1);
+		break;
+	case OPT_WITHOUT_VALUES:
+		o->without_values = read_plain("without-values", arg, 1);
+		break;
+	}
+}
+
 static void read_run(struct options *o, int opt, const char *arg)
 {
 	switch (opt) {
@@ -429,6 +477,8 @@ void options_read(struct options *o, struct config *c, int argc, char **argv)
 			       .data_bytes = 100,
 			       .latency_min_ms = 10,
 			       .latency_max_ms = 100,
+			       .keys = 20,
+			       .value_bytes = 100,
 			       .seed = 1,
 			       .warm_ms = 10000 };
 	o->command = command_line(argc, argv);
@@ -439,6 +489,8 @@ void options_read(struct options *o, struct config *c, int argc, char **argv)
 			read_load(o, opt, optarg);
 		else if (opt >= OPT_CRASH && opt <= OPT_SEED_SPLIT)
 			read_fault(o, opt, optarg);
+		else if (opt >= OPT_WRITES && opt <= OPT_WITHOUT_VALUES)
+			read_values(o, opt, optarg);
 		else
 			read_run(o, opt, optarg);
 	}

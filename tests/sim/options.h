@@ -44,6 +44,9 @@ struct options {
 	int64_t partition_ms, seed_split_ms;
 	uint32_t join_storm;
 	bool seed_restart;
+	uint32_t writes, keys; /* of values; 0 writes: no peer holds any */
+	uint32_t value_bytes, value_faults;
+	double without_values, wrong_clocks;
 	int64_t warm_ms;
 	bool consumers, through_codec, full_checks, go_on, json;
 	char *command; /* the whole of it, to be repeated */

@@ -185,11 +185,14 @@ void peers_start(struct sim *s, uint32_t place)
 	p->got = sim_alloc(traffic_words(s), sizeof *p->got);
 	o.self = peers_identity(p);
 	o.rng_seed = rng_u64(&all->rng);
+	o.values = values_at(s, place);
 	p->node = node_new(&o);
 	if (p->node == NULL)
 		abort();
 	if (s->options.consumers)
 		p->consumer = consumer_new(s, number);
+	if (o.values)
+		values_start(s, number);
 	all->at[place] = number;
 	enter_living(all, number);
 	step_kind(s, number, EV_START);

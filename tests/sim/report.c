@@ -311,6 +311,13 @@ static void print_more(const struct sim *s, const struct report *r,
 	put_real(p, "steps_per_s", per((double)s->steps, wall), 0);
 }
 
+static void print_values(const struct replicas *all, struct pen *p)
+{
+	put_count(p, "writes", all->written);
+	put_count(p, "writes_taken", all->taken);
+	put_seconds(p, "converged_after_s", all->converged_ms);
+}
+
 void report_print(const struct sim *s, const struct report *r)
 {
 	struct pen p = { .json = s->options.json };
@@ -319,6 +326,8 @@ void report_print(const struct sim *s, const struct report *r)
 	print_delivery(s, r, &p);
 	print_network(s, r, &p, wall);
 	print_more(s, r, &p, wall);
+	if (s->options.writes > 0)
+		print_values(&s->replicas, &p);
 	if (p.json)
 		printf("}\n");
 }

@@ -122,6 +122,7 @@ struct sim *sim_new(int argc, char **argv)
 	traffic_init(s);
 	peers_init(s, faults_most_peers(s));
 	visitors_init(s);
+	values_init(s);
 	seedside_init(s);
 	return s;
 }
@@ -145,6 +146,7 @@ void sim_free(struct sim *s)
 	net_free(s);
 	peers_free(s);
 	visitors_free(s);
+	values_free(s);
 	seedside_free(s);
 	traffic_free(s);
 	effects_free(&s->effects);

@@ -16,6 +16,7 @@
 #include "sim/queue.h"
 #include "sim/seedside.h"
 #include "sim/traffic.h"
+#include "sim/values.h"
 #include "sim/visitors.h"
 
 #define SIM_START_MS 1000000
@@ -32,6 +33,7 @@ struct sim {
 	struct traffic traffic;
 	struct consumed consumed;
 	struct visitors visitors;
+	struct replicas replicas;
 	struct faults faults;
 	struct check check;
 	struct effects effects;

@@ -1,0 +1,300 @@
+/* The shell's part of values, and what must hold after each step. */
+#include "sim/values.h"
+
+#include "core/value_table.h"
+#include "sim/sim.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define DAY_MS 86400000
+#define SMALL_BYTES 100
+
+void values_init(struct sim *s)
+{
+	struct replicas *all = &s->replicas;
+
+	if (s->options.writes == 0)
+		return;
+	rng_init(&all->rng, s->options.seed ^ 0x76616c756573);
+	all->v = sim_alloc(s->peers.cap + VISITOR_SEATS, sizeof *all->v);
+	all->disks = sim_alloc(s->peers.cap, sizeof *all->disks);
+	all->backups = sim_alloc(s->peers.cap, sizeof *all->backups);
+	all->writes = sim_alloc(s->options.writes + 1, sizeof *all->writes);
+	all->converged_ms = -1;
+}
+
+void values_free(struct sim *s)
+{
+	struct replicas *all = &s->replicas;
+
+	for (uint32_t i = 0; all->v != NULL && i < s->peers.cap; i++) {
+		for (unsigned slot = 0; slot < LINK_SLOTS; slot++)
+			free(all->v[i].linked[slot].held);
+		free(all->v[i].now.held);
+		free(all->disks[i].held);
+		free(all->backups[i].held);
+	}
+	for (uint32_t i = 1; i <= all->written; i++)
+		buf_free(&all->writes[i].record);
+	free(all->v);
+	free(all->disks);
+	free(all->backups);
+	free(all->writes);
+}
+
+/* The share without values is spread evenly, but leaves at least two daemons.
+ */
+bool values_at(const struct sim *s, uint32_t place)
+{
+	double share = s->options.without_values;
+
+	return s->options.writes > 0 &&
+	       (place < 2 ||
+		(uint32_t)((place + 1) * share) == (uint32_t)(place * share));
+}
+
+void values_copy(const struct sim *s, struct image *to,
+		 const struct image *from)
+{
+	if (to->held == NULL)
+		to->held = sim_alloc(s->options.keys, sizeof *to->held);
+	for (uint32_t key = 0; key < s->options.keys; key++)
+		to->held[key] = from->held != NULL ? from->held[key] : 0;
+	to->complete = from->complete;
+}
+
+bool values_covers(const struct sim *s, uint32_t a, uint32_t b)
+{
+	const struct write *x = &s->replicas.writes[a];
+	const struct write *y = &s->replicas.writes[b];
+
+	if (a == 0 || b == 0)
+		return b == 0;
+	if (x->version != y->version)
+		return x->version > y->version;
+	return memcmp(&x->id, &y->id, sizeof x->id) >= 0;
+}
+
+/* --- starting and writing --------------------------------------------- */
+
+static struct record record_of(const struct write *w)
+{
+	struct bytes rest = bytes_of(&w->record);
+	struct record r;
+
+	if (!record_next(&rest, &r))
+		abort();
+	return r;
+}
+
+static void merge(struct sim *s, uint32_t peer, uint32_t number)
+{
+	struct record r = record_of(&s->replicas.writes[number]);
+	struct value *v;
+	enum err e = table_merge(node_values(s->peers.v[peer].node), &r,
+				 TABLE_UNLIMITED, &v);
+
+	if (e != ERR_OK)
+		check_failed(s, "R25", "peer %u does not store write %u: %s",
+			     peer, number, err_text(e));
+}
+
+void values_start(struct sim *s, uint32_t peer)
+{
+	static const int64_t skews[] = { -(int64_t)SIM_EPOCH_MS, -DAY_MS, -3000,
+					 3000, DAY_MS };
+	struct replicas *all = &s->replicas;
+	struct replica *r = &all->v[peer];
+	const struct peer *p = &s->peers.v[peer];
+
+	values_copy(s, &r->now, &all->disks[p->place]);
+	for (uint32_t key = 0; key < s->options.keys; key++)
+		if (r->now.held[key] != 0)
+			merge(s, peer, r->now.held[key]);
+	node_values(p->node)->complete = r->now.complete;
+	r->position = node_values(p->node)->serial;
+	if (sim_chance(&all->rng, 1000) < s->options.wrong_clocks * 1000)
+		r->skew_ms = skews[sim_chance(&all->rng,
+					      sizeof skews / sizeof *skews)];
+}
+
+/* Appends a request for that key: a quarter delete it, and a few are large. */
+static void draw_request(struct sim *s, uint32_t key, struct buf *out)
+{
+	static const uint8_t data[VALUE_MAX];
+	struct rng *rng = &s->replicas.rng;
+	uint32_t most = s->options.value_bytes;
+	struct record r = { .deleted = sim_chance(rng, 4) == 0 };
+	char name[16];
+
+	snprintf(name, sizeof name, "key.%u", key);
+	r.key = text_of(name);
+	if (most > SMALL_BYTES && sim_chance(rng, 8) != 0)
+		most = SMALL_BYTES;
+	if (!r.deleted)
+		r.data = (struct bytes){ data, sim_chance(rng, most + 1) };
+	record_add(out, &r);
+}
+
+static void write_one(struct sim *s, uint32_t peer)
+{
+	struct replicas *all = &s->replicas;
+	struct value_table *t = node_values(s->peers.v[peer].node);
+	struct write *w = &all->writes[++all->written];
+	struct record like = { .version = SIM_EPOCH_MS +
+					  (uint64_t)(sim_now(s) +
+						     all->v[peer].skew_ms) };
+	struct buf request = { 0 };
+	char writer[16];
+
+	snprintf(writer, sizeof writer, "%u", all->written);
+	like.writer = text_of(writer);
+	w->peer = peer;
+	w->key = sim_chance(&all->rng, s->options.keys);
+	draw_request(s, w->key, &request);
+	if (table_stamp(t, bytes_of(&request), &like, TABLE_UNLIMITED,
+			&w->record) != ERR_OK)
+		abort();
+	buf_free(&request);
+	w->version = record_of(w).version;
+	w->deleted = record_of(w).deleted;
+	w->id = hash_of(w->record.data, w->record.len);
+	merge(s, peer, all->written); /* it must replace what the writer saw */
+	w->serial = all->v[peer].written = t->written = ++t->serial;
+}
+
+void values_write(struct sim *s, uint32_t peer, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		write_one(s, peer);
+	peers_step(s, peer, &(struct event){ .kind = EV_VALUES },
+		   &(struct cause){ NOBODY, NOBODY, 0 });
+}
+
+/* --- checks ------------------------------------------------------------ */
+
+static const struct image *across(const struct sim *s, uint32_t peer,
+				  uint32_t conn)
+{
+	const struct side *ends = s->net.v[conn].side;
+
+	return &s->replicas.v[ends[ends[0].peer == peer].peer].now;
+}
+
+void values_linked(struct sim *s, uint32_t peer, uint8_t slot)
+{
+	if (values_at(s, s->peers.v[peer].place) &&
+	    !s->replicas.v[peer].now.complete)
+		values_copy(s, &s->replicas.v[peer].linked[slot],
+			    across(s, peer, s->peers.v[peer].conn[slot]));
+}
+
+/* Returns the write whose exact bytes a value has, or 0. */
+static uint32_t number_of(const struct sim *s, const struct value *v)
+{
+	struct plain_text writer = value_record(v).writer;
+	const struct buf *record;
+	uint32_t number = 0;
+
+	for (size_t i = 0; i < writer.n; i++)
+		number = 10 * number + (uint32_t)(writer.at[i] - '0');
+	if (number > s->replicas.written)
+		return 0;
+	record = &s->replicas.writes[number].record;
+	return record->len == v->size &&
+			       memcmp(record->data, v->encoded, v->size) == 0
+		       ? number
+		       : 0;
+}
+
+/* Checks that a table only moves forward, so that no deleted value returns. */
+static void check_change(struct sim *s, uint32_t peer, const struct value *v)
+{
+	struct replicas *all = &s->replicas;
+	uint32_t number = number_of(s, v);
+	uint32_t *held = &all->v[peer].now.held[all->writes[number].key];
+
+	if (number == 0)
+		check_failed(s, "R25", "peer %u has what nobody wrote", peer);
+	else if (!values_covers(s, number, *held))
+		check_failed(s, "R25",
+			     "peer %u goes back from %s %u to write %u", peer,
+			     all->writes[*held].deleted ? "deletion" : "write",
+			     *held, number);
+	*held = number;
+	all->changed_ms = sim_now(s);
+}
+
+/* Checks that the neighbor that acknowledges writes has them, or later ones. */
+static void check_acknowledged(struct sim *s, uint32_t peer, uint32_t conn,
+			       uint64_t taken)
+{
+	struct replicas *all = &s->replicas;
+
+	for (uint32_t i = 1; i <= all->written; i++) {
+		const struct write *w = &all->writes[i];
+
+		if (w->peer != peer || w->serial <= all->v[peer].taken ||
+		    w->serial > taken)
+			continue;
+		all->taken++;
+		if (conn == NOBODY ||
+		    !values_covers(s, across(s, peer, conn)->held[w->key], i))
+			check_failed(s, "R25",
+				     "write %u of peer %u is acknowledged, but "
+				     "the neighbor lacks it",
+				     i, peer);
+	}
+	all->v[peer].taken = taken;
+}
+
+static bool has_all(const struct sim *s, const struct image *a,
+		    const struct image *b)
+{
+	for (uint32_t key = 0; key < s->options.keys; key++)
+		if (!values_covers(s, a->held[key], b->held[key]))
+			return false;
+	return true;
+}
+
+/* Returns whether a table has what a complete neighbor had when their link
+ * began, or else what all its neighbors had. It must have one. */
+static bool may_be_complete(const struct sim *s, uint32_t peer)
+{
+	const struct peer *p = &s->peers.v[peer];
+	const struct replica *r = &s->replicas.v[peer];
+	bool any = false, lacks = false;
+
+	for (unsigned slot = 0; slot < LINK_SLOTS; slot++) {
+		const struct image *other;
+
+		if ((p->links & 1u << slot) == 0)
+			continue;
+		other = across(s, peer, p->conn[slot]);
+		if (other->held == NULL)
+			continue;
+		any = true;
+		if (!has_all(s, &r->now, &r->linked[slot]))
+			lacks = true;
+		else if (other->complete)
+			return true;
+	}
+	return any && !lacks;
+}
+
+void values_changed(struct sim *s, uint32_t peer, uint32_t conn)
+{
+	struct node *n = s->peers.v[peer].node;
+	struct replica *r = &s->replicas.v[peer];
+	struct value_outlook o = node_value_outlook(n);
+	const struct value *v;
+
+	while ((v = table_next(node_values(n), &r->position)) != NULL)
+		check_change(s, peer, v);
+	if (o.taken != r->taken)
+		check_acknowledged(s, peer, conn, o.taken);
+	if (o.complete && !r->now.complete && !may_be_complete(s, peer))
+		check_failed(s, "R25", "peer %u is complete too early", peer);
+	r->now.complete = o.complete;
+}

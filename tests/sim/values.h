@@ -1,0 +1,70 @@
+/* Values (R25): the daemons' disks and clocks, their writes, and the checks.
+ *
+ * Every write has a number, from 1, which its record carries as the writer. A
+ * table is thus known by one number for each key, where 0 is no record.
+ * values.c watches the tables, and values_run.c makes things happen.
+ */
+#ifndef SIM_VALUES_H
+#define SIM_VALUES_H
+
+#include "base/buf.h"
+#include "base/rng.h"
+#include "core/event.h"
+
+struct write {
+	struct buf record;
+	struct hash id;
+	uint64_t version;
+	uint64_t serial; /* in the writer's table */
+	uint32_t key, peer;
+	bool deleted;
+};
+
+struct image {
+	uint32_t *held; /* a write for each key */
+	bool complete;
+};
+
+/* Of one peer. It outlasts the process. */
+struct replica {
+	struct image now;                /* `held` is NULL without values */
+	struct image linked[LINK_SLOTS]; /* the neighbor, when the link began */
+	uint64_t position;               /* in the table's changes */
+	uint64_t taken, written;         /* serials */
+	int64_t skew_ms;                 /* of its clock */
+};
+
+struct replicas {
+	struct rng rng;
+	struct replica *v;             /* by peer */
+	struct image *disks, *backups; /* by place; a start reads the disk */
+	struct write *writes;
+	uint32_t written, taken;
+	int64_t changed_ms;   /* the last change of any table */
+	int64_t converged_ms; /* after the last write or fault; or -1 */
+};
+
+struct sim;
+
+void values_init(struct sim *s);
+void values_free(struct sim *s);
+/* Returns whether the peers at that place are daemons, which hold values. */
+bool values_at(const struct sim *s, uint32_t place);
+void values_copy(const struct sim *s, struct image *to,
+		 const struct image *from);
+/* Returns whether write a is write b, or wins against it. */
+bool values_covers(const struct sim *s, uint32_t a, uint32_t b);
+
+/* Restores the table of a new daemon from the disk of its place. */
+void values_start(struct sim *s, uint32_t peer);
+void values_linked(struct sim *s, uint32_t peer, uint8_t slot);
+/* Checks the changes of a step. conn: of the frame that caused it, or NOBODY.
+ */
+void values_changed(struct sim *s, uint32_t peer, uint32_t conn);
+/* Makes `count` random writes, and passes them on in one step. */
+void values_write(struct sim *s, uint32_t peer, uint32_t count);
+
+/* Runs all writes and faults, and checks that the tables converge. */
+void values_run(struct sim *s);
+
+#endif

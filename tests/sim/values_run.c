@@ -1,0 +1,231 @@
+/* Writes and faults in random order, after which the tables must converge. */
+#include "sim/sim.h"
+
+#include <stdlib.h>
+
+#define ABSENCE_MAX_MS 20000 /* of a daemon that has crashed */
+#define CUT_MAX_MS 40000
+#define CONGESTION_MAX_MS 3000
+#define SLACK_BYTES 20000 /* of a congested link's outbox */
+#define BURST_MAX 40
+#define STEADY_MS 5000 /* for frames that are still on their way */
+#define CONVERGE_MAX_MS 300000
+/* Daemons that others separate meet by chance, once a minute (R6). */
+#define MEET_MAX_MS 7200000
+
+struct plan {
+	int64_t heal_ms; /* of the present cut */
+	int64_t end_ms;  /* of all faults */
+};
+
+static uint32_t chance(struct sim *s, uint32_t n)
+{
+	return sim_chance(&s->replicas.rng, n);
+}
+
+/* Returns a time below that, more often short than long. */
+static int64_t draw_ms(struct sim *s, uint32_t most_ms)
+{
+	return chance(s, most_ms) >> chance(s, 8);
+}
+
+/* Returns when a fault that begins now will be over. */
+static int64_t draw_end(struct sim *s, struct plan *plan, uint32_t most_ms)
+{
+	int64_t end_ms = sim_now(s) + 1 + draw_ms(s, most_ms);
+
+	if (end_ms > plan->end_ms)
+		plan->end_ms = end_ms;
+	return end_ms;
+}
+
+static uint32_t draw_daemon(struct sim *s)
+{
+	for (unsigned tries = 0; tries < 100; tries++) {
+		uint32_t peer = peers_draw(s, &s->replicas.rng);
+
+		if (peer == NOBODY || values_at(s, s->peers.v[peer].place))
+			return peer;
+	}
+	return NOBODY;
+}
+
+static void run_until(struct sim *s, const struct plan *plan, int64_t ms)
+{
+	if (s->net.split && plan->heal_ms <= ms) {
+		sim_run(s, plan->heal_ms);
+		net_heal(s);
+	}
+	sim_run(s, ms);
+}
+
+/* --- faults ------------------------------------------------------------ */
+
+/* Cuts off that daemon, alone or with about half of the peers. */
+static void cut(struct sim *s, struct plan *plan, uint32_t peer)
+{
+	uint32_t side = chance(s, 2), others = chance(s, 2);
+
+	if (s->net.split)
+		return;
+	for (uint32_t i = 0; i < s->peers.n; i++)
+		s->peers.v[i].half =
+			(uint8_t)(side ^
+				  (i == peer || (others && chance(s, 2))));
+	net_split(s);
+	plan->heal_ms = draw_end(s, plan, CUT_MAX_MS);
+}
+
+/* Pauses a daemon, and fills the links to it with a frame that its node
+ * ignores. Frames behind that are lost, unless they are small enough. */
+static void congest(struct sim *s, struct plan *plan, uint32_t peer)
+{
+	const struct peer *p = &s->peers.v[peer];
+	struct control *c =
+		control_new(s, &(struct message){ .type = MSG_LOOK });
+
+	peers_pause(s, peer, draw_end(s, plan, CONGESTION_MAX_MS));
+	c->bytes = (uint32_t)s->config.gossip.outbox_max + KERNEL_BYTES -
+		   FRAME_ROOM - (uint32_t)draw_ms(s, SLACK_BYTES);
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if ((p->links & 1u << i) != 0)
+			net_control(s, p->conn[i],
+				    net_side(s, p->conn[i], peer, i),
+				    ITEM_CONTROL, c, 0);
+	control_release(c);
+}
+
+/* Ends a daemon, which will start again with that disk. */
+static void crash(struct sim *s, struct plan *plan, uint32_t peer,
+		  const struct image *disk)
+{
+	struct item it = { .kind = ITEM_START,
+			   .number = s->peers.v[peer].place };
+
+	values_copy(s, &s->replicas.disks[it.number], disk);
+	peers_end(s, peer, chance(s, 3) == 0 ? END_HOST : END_PROCESS);
+	s->faults.ended++;
+	queue_push(&s->queue, draw_end(s, plan, ABSENCE_MAX_MS), &it);
+}
+
+static void fault(struct sim *s, struct plan *plan, uint32_t peer)
+{
+	const struct replicas *all = &s->replicas;
+	const struct image disks[] = { all->v[peer].now,
+				       all->backups[s->peers.v[peer].place],
+				       { NULL, false } };
+	uint32_t kind = chance(s, 5);
+
+	if (kind < 3)
+		crash(s, plan, peer, &disks[kind]);
+	else if (kind == 3)
+		cut(s, plan, peer);
+	else
+		congest(s, plan, peer);
+}
+
+static void back_up(struct sim *s)
+{
+	uint32_t peer = draw_daemon(s);
+
+	if (peer != NOBODY)
+		values_copy(s, &s->replicas.backups[s->peers.v[peer].place],
+			    &s->replicas.v[peer].now);
+}
+
+static void write_and_disturb(struct sim *s)
+{
+	uint32_t writes = s->options.writes, faults = s->options.value_faults;
+	struct plan plan = { 0 };
+
+	while (s->check.violations == 0 && writes + faults > 0) {
+		uint32_t peer,
+			n = chance(s, 16) == 0 ? 1 + chance(s, BURST_MAX) : 1;
+
+		run_until(s, &plan, sim_now(s) + draw_ms(s, 2000));
+		if (chance(s, 4) == 0)
+			back_up(s);
+		peer = draw_daemon(s);
+		if (peer == NOBODY && sim_now(s) > plan.end_ms + PAUSE_MAX_MS)
+			break; /* none is left */
+		if (peer != NOBODY && chance(s, writes + faults) < faults) {
+			fault(s, &plan, peer);
+			faults--;
+		} else if (peer != NOBODY) {
+			n = n < writes ? n : writes;
+			values_write(s, peer, n);
+			writes -= n;
+		}
+	}
+	if (plan.end_ms > sim_now(s))
+		run_until(s, &plan, plan.end_ms);
+}
+
+/* --- the end ----------------------------------------------------------- */
+
+/* Raises each of `best` to the winner among the living daemons. */
+static void find_winners(const struct sim *s, uint32_t *best)
+{
+	for (uint32_t i = 0; i < s->peers.alive_n; i++) {
+		const uint32_t *held =
+			s->replicas.v[s->peers.alive[i]].now.held;
+
+		for (uint32_t key = 0; held != NULL && key < s->options.keys;
+		     key++)
+			if (!values_covers(s, best[key], held[key]))
+				best[key] = held[key];
+	}
+}
+
+/* Returns NULL, or what a daemon still lacks. */
+static const char *find_lack(const struct sim *s, const uint32_t *best,
+			     uint32_t *peer)
+{
+	uint32_t daemons = 0;
+
+	for (uint32_t i = 0; i < s->peers.alive_n; i++)
+		daemons += s->replicas.v[s->peers.alive[i]].now.held != NULL;
+	for (uint32_t i = 0; daemons > 1 && i < s->peers.alive_n; i++) {
+		const struct replica *r = &s->replicas.v[s->peers.alive[i]];
+
+		*peer = s->peers.alive[i];
+		if (r->now.held == NULL)
+			continue;
+		for (uint32_t key = 0; key < s->options.keys; key++)
+			if (r->now.held[key] != best[key])
+				return "a winning record";
+		if (!r->now.complete)
+			return "a complete table";
+		if (r->taken < r->written)
+			return "an acknowledgement";
+	}
+	return NULL;
+}
+
+void values_run(struct sim *s)
+{
+	struct replicas *all = &s->replicas;
+	uint32_t *best = sim_alloc(s->options.keys, sizeof *best),
+		 peer = NOBODY;
+	int64_t most_ms =
+		s->options.without_values > 0 ? MEET_MAX_MS : CONVERGE_MAX_MS;
+	int64_t begin_ms;
+	const char *lack;
+
+	write_and_disturb(s);
+	begin_ms = sim_now(s);
+	find_winners(s, best);
+	do {
+		sim_run(s, sim_now(s) + STEADY_MS);
+		find_winners(s, best);
+		lack = find_lack(s, best, &peer);
+	} while (s->check.violations == 0 && lack != NULL &&
+		 sim_now(s) < begin_ms + most_ms);
+	if (lack != NULL)
+		check_failed(s, "R25", "peer %u still lacks %s", peer, lack);
+	else
+		all->converged_ms = all->changed_ms > begin_ms
+					    ? all->changed_ms - begin_ms
+					    : 0;
+	free(best);
+}
