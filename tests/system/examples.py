@@ -16,10 +16,10 @@ def stays(command):
     """Does it run until somebody stops it?"""
     if "--receive" in command:
         return "--count" not in command
-    if "--members" in command:
+    if "--members" in command or "--values" in command:
         return "--follow" in command
-    ends = re.search(r"--(send|query|list|check|doctor|map|trace|print-config|genkey|to)\b",
-                     command)
+    ends = re.search(r"--(send|query|list|check|doctor|map|trace|print-config|genkey|to"
+                     r"|put|get|delete)\b", command)
     return not ends and re.search(r"\b(seed|peer)\b", command)
 
 

@@ -1,4 +1,4 @@
-"""The examples of README.md and docs/operating.md do what is said there.
+"""The examples of README.md, docs/values.md and docs/operating.md do what is said there.
 
 A document is read from top to bottom. A block of it is run, or stands in a table here with
 the reason why not; a new one does neither, and fails the test until somebody decides."""
@@ -26,6 +26,9 @@ NOT_RUN = {
     "README.md": {
         "./scripts/demo.sh ": "installs packages",
     },
+    "docs/values.md": {
+        '{"key":': PRINTED,
+    },
     "docs/operating.md": {
         "# apt install ": "installs packages",
         "# ssh ": "needs other machines",
@@ -37,7 +40,7 @@ NOT_RUN = {
         "config needs a restart": PRINTED,
         "2026-12-17T08:45:20.": PRINTED,
         "ben: yes": PRINTED,
-        "hook message: taking": PRINTED,
+        "hook value: taking": PRINTED,
         '{"id":': PRINTED,
     },
 }
@@ -96,7 +99,7 @@ def test_the_examples_of_the_readme_work(net):
     port = str(client.split_address(talks.address)[1])
     with contextlib.closing(Reader(net, os.environ["PATH"])) as reader:
         for text, command in Document("README.md").commands():
-            assert re.match(r"[$] |tail -F app.log ", text), f"neither run nor listed: {text}"
+            assert re.match(r"[$] |tail -F app.log |bin/peer --put ", text), f"neither run nor listed: {text}"
             for line in command.splitlines():
                 line = re.split(r"  +", line)[0]  # a comment is what follows
                 line = line.replace("tail -F", "cat").replace("--to 5001", f"--to {port}")
@@ -104,6 +107,21 @@ def test_the_examples_of_the_readme_work(net):
                 line = re.sub(r"192\.0\.2\.\d+:\d+", free, line)
                 reader.type(line if shutil.which("jq") else line.replace("jq -r .data", "cat"))
     assert reader.count >= 15
+
+
+@once
+@pytest.mark.slow
+def test_the_examples_of_values_work(net):
+    net.start_seeds(1)
+    net.peer(wait=True)
+    reader, printed = Reader(net, f"{daemons.BIN}:{os.environ['PATH']}"), []
+    for text, command in Document("docs/values.md").commands():
+        if text.startswith("["):
+            (net.directory / "more.ini").write_text(f"{net.config.read_text()}{command}\n")
+            assert net.run(daemons.PEER, "-c", "more.ini", "--check").returncode == 0, text
+        else:
+            printed.append(reader.type(command))
+    assert printed == ["", "42"]
 
 
 class Machines:
@@ -157,7 +175,7 @@ class Machines:
     def reload(self):
         for peer in self.peers:
             peer.send_signal(signal.SIGHUP)
-            wait_until(lambda p=peer: p.log_has("changed: hooks.message"), 5)
+            wait_until(lambda p=peer: p.log_has("changed: hooks.value"), 5)
 
 
 @once
@@ -175,7 +193,7 @@ def test_the_examples_of_the_operating_manual_work(net):
                 (net.directory / "more.ini").write_text(f"{net.config.read_text()}{command}\n")
                 assert net.run(daemons.PEER, "-c", "more.ini", "--check").returncode == 0, text
             elif text.startswith("#!"):
-                (machines.etc / "on-message").write_text(command + "\n")
+                (machines.etc / "on-value").write_text(command + "\n")
             elif text.startswith("# systemctl reload"):
                 machines.reload()
             elif text.startswith("name=ann"):
@@ -184,7 +202,8 @@ def test_the_examples_of_the_operating_manual_work(net):
             else:
                 assert re.match(r"# |peer |echo ", text), f"neither run nor listed: {text}"
                 reader.type(command, 10 if "--doctor" in command else 0)
-        wait_until(lambda: machines.peers[1].log_has("hook message: taking app.conf 7f3a$"), 10)
+        wait_until(lambda: all(peer.log_has("hook value: taking version 42$")
+                               for peer in machines.peers), 10)
         wait_until(lambda: not (net.directory / "cache" / "users:17").exists(), 10)
         kept = net.directory / "events.jsonl"
         wait_until(lambda: "ann: anybody there?" in kept.read_text(), 10)
