@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs a local network: installs missing dependencies, builds, starts the
-# seeds of config.ini and some peers, shows that a message survives a crash of
-# all peers, and opens the prompt of one more peer. That peer also serves a
-# page that shows the network; its URL is printed.
+# seeds of config.ini and some peers, shows that a message and a value survive
+# a crash of all peers, and opens the prompt of one more peer. That peer also
+# serves a page that shows the network; its URL is printed.
 #
 # usage: scripts/demo.sh [--peers N] [--seconds S]
 #   --peers N     this many peers in the background (default 5)
@@ -10,8 +10,9 @@
 #                 the tour has ended, whichever is later
 #
 # Without a terminal it plays the tour too, in at most 30 s once built: shows
-# `1` and `2`, sends a message, kills a peer, and checks that the seeds
-# remove it. Everything it started is stopped when it ends, or at Ctrl-C.
+# `1` and `2`, sends a message, reads the value, kills a peer, and checks that
+# the seeds remove it. Everything it started is stopped when it ends, or at
+# Ctrl-C.
 # exit status: 0 success, 1 a step failed, 2 usage error.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -154,11 +155,13 @@ client() {
 }
 
 show_restart() {
-	local begin outcome=yes got note="written before the crash, number $$"
-	caption 'A message survives a crash of all peers'
+	local begin outcome=yes stored=yes got note="written before the crash, number $$"
+	caption 'A message and a value survive a crash of all peers'
 	echo "    \$ bin/peer --send --topic demo '$note'"
 	client --send --topic demo "$note" 2>&1 | indent || outcome=NO
-	echo '    kill -KILL every peer and seed: the message is now only on disk'
+	echo '    $ bin/peer --put app.version 42'
+	client --put app.version 42 2>&1 | indent || stored=NO
+	echo '    kill -KILL every peer and seed: both are now only on disk'
 	begin=$(now_ms)
 	signal_started KILL
 	wait_for 5 none_runs || exit 1
@@ -171,6 +174,10 @@ show_restart() {
 	echo "    ${got:-(the message did not arrive)}"
 	result $outcome 'a message survived a crash of all peers' \
 		"$(seconds_since "$begin") s"
+	echo '    $ bin/peer --get app.version'
+	got=$(client --get app.version) && [ "$got" = 42 ] || stored=NO
+	echo "    ${got:-(the value is missing)}"
+	result $stored 'a value survived it too' "$(seconds_since "$begin") s"
 }
 
 # --- with a terminal: one peer at its prompt
@@ -185,6 +192,8 @@ prompt() {
 		1 lists its neighbors, 2 the messages, 3 exits and stops everything.
 		send hello     publishes a message; every peer logs it:
 		               tail -f $logs/clients/output_*.log in another terminal
+		put color red  sets a value on every peer; get color reads it,
+		               and values lists all of them
 		Kill a peer (kill -9 PID) and watch $logs/servers/output_*.log.
 	END
 	echo
@@ -305,6 +314,18 @@ tour_message() {
 	show 2 || result NO 'the peer answers at its prompt'
 }
 
+has_value() { [ "$(ask 'get app.version')" = 42 ]; }
+
+tour_value() {
+	local begin outcome=yes
+	caption 'The newest peer has the value that was set before it started'
+	begin=$(now_ms)
+	wait_for 5 has_value || outcome=NO
+	show 'get app.version' || outcome=NO
+	result $outcome 'a new peer received the value' \
+		"$(seconds_since "$begin") s"
+}
+
 # dropped PORT: every seed answers, and none lists it.
 dropped() {
 	local lists
@@ -359,6 +380,7 @@ start_talking_peer
 tour_join
 tour_page
 tour_message
+tour_value
 tour_death
 [ -z "$seconds" ] ||
 	while [ $(($(now_ms) - begin)) -lt $((10#$seconds * 1000)) ]; do
