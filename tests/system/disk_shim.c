@@ -10,7 +10,9 @@
  *   disk.block      the same for the block file
  *   disk.stall      writes and syncs wait until it is removed
  *   disk.volatile   FILE.undo records the bytes that were overwritten since the
- *                   last sync of FILE, so that a test can put them back */
+ *                   last sync of FILE, so that a test can put them back
+ *
+ * The variable DISK_SHIM_FILE names another database than messages.db. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -35,7 +37,19 @@ struct undo_record {
 	char bytes[];
 };
 
-/* Returns false unless the descriptor belongs to the journal. */
+/* Returns what follows the database's name in the path, or NULL. */
+static const char *after_name(const char *path)
+{
+	const char *chosen = getenv("DISK_SHIM_FILE");
+	const char *name = chosen != NULL ? chosen : "messages.db";
+	const char *slash = strrchr(path, '/');
+
+	if (slash == NULL || strncmp(slash + 1, name, strlen(name)) != 0)
+		return NULL;
+	return slash + 1 + strlen(name);
+}
+
+/* Returns false unless the descriptor belongs to the database. */
 static bool undo_path(int fd, char path[PATH_MAX])
 {
 	char name[32];
@@ -46,7 +60,7 @@ static bool undo_path(int fd, char path[PATH_MAX])
 	if (length < 0)
 		return false;
 	memcpy(path + length, SUFFIX, sizeof SUFFIX);
-	return strstr(path, "/messages.db") != NULL;
+	return after_name(path) != NULL;
 }
 
 static bool call_fails(const char *control)
@@ -131,9 +145,9 @@ static bool is_bad_sector(const char *path, size_t n, off64_t offset)
 	const char *control = NULL;
 	struct stat bad;
 
-	if (strstr(path, "/messages.db" SUFFIX) != NULL)
+	if (strcmp(after_name(path), SUFFIX) == 0)
 		control = "disk.sector";
-	if (strstr(path, "/messages.db-blocks" SUFFIX) != NULL)
+	if (strcmp(after_name(path), "-blocks" SUFFIX) == 0)
 		control = "disk.block";
 	if (control == NULL || stat(control, &bad) != 0)
 		return false;
@@ -172,7 +186,7 @@ int ftruncate(int fd, off_t length)
 
 int rename(const char *old, const char *new)
 {
-	if (strstr(old, "/messages.db") != NULL && call_fails("disk.rename"))
+	if (after_name(old) != NULL && call_fails("disk.rename"))
 		return -1;
 	return renameat(AT_FDCWD, old, AT_FDCWD, new);
 }

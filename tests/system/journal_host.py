@@ -83,10 +83,10 @@ class JournalHost(LocalHost):
         self.wait_status(store_messages=len(lines))
         assert sorted(self.texts()) == sorted(lines)
 
-    def diagnosis(self):
-        """The findings of --doctor that concern the journal."""
+    def diagnosis(self, subject="journal"):
+        """The findings of --doctor on that subject."""
         findings = map(json.loads, self.run("--doctor", "--json").stdout.splitlines())
-        return [finding for finding in findings if "journal" in finding.values()]
+        return [finding for finding in findings if subject in finding.values()]
 
     def sql(self, script):
         with contextlib.closing(sqlite3.connect(self.journal)) as db:
@@ -104,7 +104,8 @@ class JournalHost(LocalHost):
         return sum(sizes)
 
     def set_aside(self):
-        return sorted(path.name for path in self.journal.parent.glob("messages.db.*-[0-9]"))
+        pattern = f"{self.journal.name}.*-[0-9]"
+        return sorted(path.name for path in self.journal.parent.glob(pattern))
 
     def age_journal(self, days):
         self.sql(f"UPDATE meta SET skew = skew - {days * 86400000}")

@@ -1,0 +1,302 @@
+"""Values through the commands, the prompt and HTTP, and the answers to bad input."""
+
+import json
+import re
+from subprocess import PIPE
+
+import client
+import pytest
+from api_host import Stream
+from net import PEER, SLOW, wait_until
+from value_host import (Session, ValueHost, as_import, base64_of, cut_off, pair, record, single,
+                        value_link, values_frame)
+
+LARGEST = bytes(range(256)) * 256
+slow = pytest.mark.slow
+
+
+def block(*keys):
+    return dict.fromkeys(keys, "x" * 60000)
+
+
+def wait_lines(process, *expected):
+    wait_until(lambda: len(process.lines()) >= len(expected), 30, f"{expected} is printed")
+    assert [line.decode() for line in process.lines()] == list(expected)
+
+
+@pytest.mark.sanitize
+def test_the_commands(net):
+    host = single(net, peer__name="alpha")
+    for key, text in ("app.b", "two\nlines"), ("app.a", "old"), ("app.a", "grüß"), ("empty", ""):
+        done = host.succeeds("--put", key, text)
+        assert done.stdout + done.stderr == b""
+    host.succeeds("--put", "binary", "--file", "-", input=LARGEST)
+    assert [host.succeeds("--get", key).stdout for key in ("app.b", "empty", "binary")] == [
+        b"two\nlines", b"", LARGEST]
+    assert host.succeeds("--values", "empty", "app.>").stdout.decode() == (
+        "app.a = grüß\napp.b = two\\nlines\nempty = \n")
+    row, = host.ask("--get", "binary")
+    assert row.pop("version") > 10 ** 12
+    assert row == {"key": "binary", "data": base64_of(LARGEST), "encoding": "base64",
+                   "writer": "alpha"}
+    for key in "app.a", "never":
+        host.succeeds("--delete", key)
+        host.fails(1, f"{key}: no such value", "--get", key)
+    assert list(host.values()) == ["app.b", "binary", "empty"]
+
+
+def test_an_export_is_imported_as_new_writes(net):
+    host = single(net)
+    host.put({**block(*(f"large.{i}" for i in range(20))), "text": '"\x1b\n'})
+    host.succeeds("--put", "nul", "--file", "-", input=b"a\0b")
+    host.succeeds("--put", "binary", "--file", "-", input=LARGEST)
+    export, before = host.succeeds("--values", "--json").stdout, host.rows()
+    host.put({"text": "changed", "extra": "x"})
+    host.succeeds("--put", "--json", input=export + b'\n{"key":"extra","deleted":true}')
+    after = host.rows()
+    assert all(new.pop("version") > old.pop("version") for old, new in zip(before, after))
+    assert after == before and len(after) == 23
+
+
+def test_bad_input_changes_nothing(net):
+    host = single(net)
+    host.put({"a": "kept"})
+    before = host.rows()
+    for key in "", "a b", "a..b", "a.*", "ä", "k" * 256:
+        for options in ("--put", key, "x"), ("--get", key), ("--delete", key):
+            host.fails(2, "a key is up to 255 bytes", *options)
+    host.fails(2, "a.>.b", "--values", "a.>.b")
+    host.fails(2, "--put KEY VALUE", "--put", "a")
+    host.fails(2, "do not apply to values", "--put", "a", "x", "--topic", "t")
+    host.fails(1, "No such file", "--put", "a", "--file", "absent")
+    host.fails(1, "at most 65536 bytes", "--put", "a", "--file", "-", input=LARGEST + b"x")
+    for line in (b"{", b'{"key":"b"}', b'{"data":"x"}', as_import({"b c": "x"}),
+                 as_import({"k" * 256: "x"}), as_import({"b": "x" * 65537}),
+                 b'{"key":"b","data":"?","encoding":"base64"}'):
+        host.fails(1, "nothing was imported: line 2", "--put", "--json",
+                   input=as_import({"a": "changed"}) + line)
+    assert host.rows() == before
+
+
+def test_the_commands_need_a_daemon(net):
+    net.set_up(1)
+    host = ValueHost(net)
+    for options in ["--get", "a"], ["--values"], ["--values", "--follow"]:
+        host.fails(69, "values need a daemon on this machine", *options, "--wait", "0.05")
+
+
+@slow
+def test_a_write_waits_for_the_daemon_or_leaves_no_trace(net):
+    net.start_seeds(1)
+    host = ValueHost(net)
+    patient = host.pipeline("--put", "patient", "x", "--wait", str(60 * SLOW))
+    host.fails(69, "values need a daemon on this machine", "--put", "hasty", "x", "--wait", "0.1")
+    host.up()
+    assert patient.wait(30) == 0 and host.values() == {"patient": "x"}
+
+
+@slow
+def test_a_follower_gets_what_it_missed_during_a_restart(net):
+    host, other = pair(net)
+    host.put({"app.same": "1", "app.changed": "1", "app.deleted": "1", "app.old": "1", "db": "1"})
+    host.succeeds("--delete", "app.old")
+    text, objects = (host.pipeline("--values", "app.>", "--follow", "--wait", "100", *form)
+                     for form in ([], ["--json"]))
+    lines = ["app.changed = 1", "app.deleted = 1", "app.same = 1"]
+    wait_lines(text, *lines)
+    wait_until(lambda: len(objects.lines()) == 3)
+    other.wait_status(values=4)
+    host.process.kill()
+    other.put({"app.changed": "2", "db": "2"})
+    other.succeeds("--delete", "app.deleted")
+    host.up()
+    lines += ["app.changed = 2", "app.deleted deleted"]
+    wait_lines(text, *lines)
+    host.restart()
+    other.put({"app.new": "3"})
+    wait_lines(text, *lines, "app.new = 3")
+    wait_until(lambda: len(objects.lines()) == 6)
+    deletion = json.loads(objects.lines()[4])
+    assert deletion.pop("version")
+    assert deletion == {"key": "app.deleted", "deleted": True, "writer": other.listen}
+    for follower in text, objects:
+        follower.expect = None
+        follower.ends()
+        assert follower.err() == ""
+
+
+def test_the_prompt(net):
+    net.start_seeds(1)
+    host = ValueHost(net)
+    daemon = host.up(stdin=PIPE).process
+    host.wait_status(values_complete=1)
+
+    def answer(*words):
+        done = host.run("--to", str(host.port), *words)
+        return done.returncode, (done.stdout + done.stderr).decode()
+    daemon.say("put app.a two  words\nput plain 1\nput gone 2\ndelete gone\n")
+    daemon.prompt("values", r"\Aapp.a = two  words\nplain = 1\n\Z")
+    assert answer("get", "app.a") == (0, "two  words\n")
+    assert answer("get", "plain") == (0, "1\n")
+    assert answer("values", "app.>") == (0, "app.a = two  words\n")
+    for words, status, reason in [(("get", "app.b"), 1, "no such value"),
+                                  (("put", "app.a"), 2, "usage: put KEY TEXT"),
+                                  (("put", "a..b", "x"), 2, "a key is"),
+                                  (("delete", "app.*"), 2, "a key is")]:
+        got, text = answer(*words)
+        assert got == status and reason in text
+    assert host.values() == {"app.a": "two  words", "plain": "1"}
+
+
+@pytest.mark.sanitize
+def test_http(net):
+    host = single(net)
+    for key, data in ("app.b", LARGEST), ("app.a/x", b""), ("db", b"1"), ("app.gone", b"1"):
+        assert host.call("PUT", f"/v1/values/{key}", data) == (200, {"queued": False})
+    assert host.call("DELETE", "/v1/values/app.gone") == (200, {"queued": False})
+    with host.request("GET", "/v1/values/app.b") as response:
+        assert (response.status, response.read()) == (200, LARGEST)
+    before = host.rows()
+    assert host.call("GET", "/v1/values?key=app.%3E") == (200, {"values": before[:2]})
+    for status, *request in [(404, "GET", "/v1/values/app.gone"),
+                             (400, "PUT", "/v1/values/a..b", b"x"),
+                             (400, "DELETE", "/v1/values/"),
+                             (400, "PUT", "/v1/values/db?ttl=1", b"x"),
+                             (400, "GET", "/v1/values?key=a..b&follow=yes"),
+                             (413, "PUT", "/v1/values/db", LARGEST + b"x"),
+                             (405, "DELETE", "/v1/values"),
+                             (401, "PUT", "/v1/values/db", b"x", {}),
+                             (401, "GET", "/v1/values/db", None, {})]:
+        got, answer = host.call(*request)
+        assert got == status and answer["error"], request
+    assert host.rows() == before
+    with host.request("GET", "/v1/values?key=app.%3E&follow=yes") as response:
+        stream = Stream(response)
+        assert {row["key"]: "deleted" in row for row in iter(stream.event, {})} == {
+            "app.b": False, "app.a/x": False, "app.gone": True}
+        host.put({"db": "2", "app.c": "3"})
+        assert stream.next() == host.rows("app.c")[0]
+
+
+def metrics(host):
+    with host.request("GET", "/metrics") as response:
+        found = re.findall(r"^seedpeer_(values\w*) (\S+)$", response.read().decode(), re.M)
+    return {name: float(number) for name, number in found}
+
+
+def findings(host):
+    return "\n".join(finding["text"] for finding in host.diagnosis("values"))
+
+
+def test_a_full_table_refuses_only_growth(net):
+    host = single(net, store__max_values="128K")
+    host.put({"small": "1"})
+    size = host.status()["values_bytes"]
+    assert f"holds 1 values, {size} bytes" in findings(host)
+    assert metrics(host) == {"values": 1, "values_bytes": size, "values_full": 0,
+                             "values_complete": 1, "values_ahead_seconds": 0, "values_file_up": 1,
+                             "values_file_failures_total": 0}
+    host.put(block("a", "b"))
+    before = host.rows()
+    host.fails(1, "the table is full", "--put", "c", "--file", "-", input=LARGEST)
+    host.fails(1, "max_values", "--put", "--json", input=as_import({"b0": "x", **block("small")}))
+    assert host.call("PUT", "/v1/values/c", LARGEST)[0] == 507
+    assert host.rows() == before
+    assert metrics(host)["values_full"] == 1 and "full table of 3 values" in findings(host)
+    host.put({"a": "shorter"})
+    host.succeeds("--delete", "b")
+    host.put(block("c"))
+
+
+@slow
+def test_a_table_that_is_full_of_remote_values_says_so_and_recovers(net):
+    host, other = pair(net, store__max_values="128K")
+    other.put(block(*"abcdef"))
+    host.wait_status(values_full=2, values=4)
+    assert "refuses those of other machines" in findings(host)
+    wait_until(lambda: host.process.log_has("max_values"), 10, "the log says so")
+    host.fails(69, "the table is full", "--get", "f", "--wait", "0.1")
+    other.succeeds("--put", "--json", input=b"".join(
+        b'{"key":"%c","deleted":true}\n' % key for key in b"abcd"))
+    wait_until(lambda: host.status()["values_full"] < 2, 30, "there is room")
+    host.wait_values(block("e", "f"))
+
+
+@slow
+def test_a_new_machine_that_is_cut_off_knows_of_no_miss(net):
+    old, _ = cut_off(net)
+    old.put({"a": "real"})
+    old.restart()
+    old.fails(1, "no such value", "--get", "b")
+    old.down()
+    new = ValueHost(net, name="new").up()
+    for options in ["--get", "a"], ["--values"]:
+        new.fails(69, "has not yet received the values", *options, "--wait", "0.3")
+    assert new.status()["values_complete"] == 0
+    reader = new.pipeline("--get", "a", "--wait", "100")
+    old.up()
+    net.seed(0)
+    assert (reader.wait(60), reader.out()) == (0, b"real")
+
+
+@slow
+@pytest.mark.sanitize
+def test_malformed_frames_on_a_link_change_nothing(net):
+    (host, _), good = cut_off(net), record(b"good", b"x")
+    host.put({"a": "kept"})
+    frames = [values_frame(good, bad) for bad in (
+        record(b"a b"), record(b""), record(b"b", b"x")[:-1], record(b"b", LARGEST + b"x"),
+        record(b"b", b"x", deleted=1), record(b"b", deleted=2), record(b"b", version=1 << 53),
+        record(b"b", writer=b"\x1b"))]
+    frames += [values_frame(good, number=0), values_frame(records="?"),
+               client.frame({"type": "Sums", "round": 1, "sums": base64_of(bytes(4097))})]
+    for frame in frames:
+        link = value_link(host)
+        link.send_bytes(frame)
+        assert link.wait_end(10 * SLOW), frame[:200]
+        link.owner.stop()
+    wait_until(lambda: host.process.log_has("valid records"), 10, "the log names the fault")
+    unannounced = value_link(host, values=False)
+    unannounced.send_bytes(values_frame(good) + client.frame(
+        {"type": "Value Request", "action": "delete", "keys": "a"}))
+    unannounced.ping(10 * SLOW)
+    assert host.values() == {"a": "kept"}
+    assert not unannounced.seen("Sums") + unannounced.seen("Values")
+    value_link(host).send_bytes(values_frame(record(b"last", b"x", version=(1 << 53) - 1)))
+    host.wait_values({"a": "kept", "last": "x"})
+    assert "ahead of its clock" in findings(host)
+    host.fails(1, "the highest version", "--put", "last", "y")
+
+
+@pytest.mark.sanitize
+def test_bad_requests_on_the_local_socket_change_nothing(net):
+    host = single(net)
+    with Session(host) as session:
+        session.put("a", "kept")
+        for status, action, keys, data in [
+                ("invalid", "put", "a b", b"x"), ("invalid", "delete", "", b""),
+                ("too-large", "put", "a", LARGEST + b"x"), ("invalid", "list", "a " * 9000, b""),
+                ("invalid", "import", "", record(b"a", b"x") + b"rest")]:
+            reply = session.request(action=action, keys=keys, data=base64_of(data), wait_ms=1000)
+            assert reply["status"] == status and reply["reason"]
+    put = {"type": "Value Request", "action": "put", "keys": "a", "wait_ms": 1000}
+    for frame in (client.frame({**put, "action": "swap"}), client.frame({**put, "data": "?"}),
+                  client.frame(b"{]"), bytes(8), values_frame(record(b"b"))):
+        with Session(host) as session:
+            session.send_bytes(frame)
+            with pytest.raises(client.Ended):
+                session.recv()
+    host.wait_status(clients=0)
+    assert host.values() == {"a": "kept"}
+
+
+def test_released_abbreviations_keep_their_meaning(net):
+    net.set_up(1)
+
+    def output(option):
+        done = net.run(PEER, option)
+        return done.returncode, done.stdout
+    assert output("--v") == output("--version") and output("--p") == output("--print-config")
+    for option in "--g", "--ge":
+        assert re.fullmatch(rb"[\w+/]{43}=\n", output(option)[1])
+    assert b"seed" in output("--d")[1] and output("--d")[0] == output("--doctor")[0]

@@ -1,0 +1,74 @@
+"""The hook `value`."""
+
+import contextlib
+from pathlib import Path
+
+import pytest
+from net import wait_until
+from value_host import WITH_HOOK, ValueHost, single
+
+
+@pytest.mark.sanitize
+def test_it_runs_once_for_each_change_of_its_keys(net):
+    host, runs = single(net, hooks__value_keys="app.> db", **WITH_HOOK), []
+
+    def write(*options, run=None):
+        host.succeeds(*options)
+        runs.extend([run] if run else [])
+        host.wait_runs(*runs)
+    write("--put", "app.a", "1", run="app.a 1")
+    write("--put", "app.a", "1")
+    write("--put", "other", "1")
+    write("--delete", "app.never")
+    write("--put", "db", "", run="db ")
+    write("--delete", "db", run="db deleted")
+    write("--delete", "db")
+    with host.slow_run("app.b"):
+        for text in "skipped", "last":
+            write("--put", "app.b", text)
+    host.wait_runs(*runs, "app.b slow", "app.b last")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("end", ["ends", "kill"])
+def test_a_restart_repeats_only_an_interrupted_run(net, end):
+    host = single(net, **WITH_HOOK)
+    host.put({"done": "1", "gone": "1"})
+    host.wait_runs("done 1", "gone 1")
+    host.succeeds("--delete", "gone")
+    with host.slow_run("interrupted"):
+        host.down() if end == "ends" else host.process.kill()
+    host.up().put({"new": "1"})
+    wait_until(lambda: {"new 1", "interrupted slow"} <= set(host.runs()), 30)
+    later = [run for run in host.runs()[2:] if run != "interrupted slow"]
+    assert later == ["gone deleted", "new 1"]
+
+
+@pytest.mark.slow
+def test_a_run_that_a_kill_left_behind_does_not_overtake_a_newer_one(net):
+    def has_ended():
+        with contextlib.suppress(OSError):
+            return ") Z " in Path(f"/proc/{orphan}/stat").read_text()
+        return True
+    host = single(net, **WITH_HOOK)
+    with host.slow_run("a"):
+        orphan = int(wait_until((host.directory / "started").read_text))
+        host.put({"a": "newer"})
+        host.process.kill()
+        host.up()
+        with contextlib.suppress(AssertionError):  # the daemon may wait for the old run
+            wait_until(host.runs, 1)
+    wait_until(lambda: has_ended() and "a newer" in host.runs(), 30)
+    assert host.runs()[-1] == "a newer"
+
+
+@pytest.mark.slow
+def test_a_new_machine_runs_it_for_current_values_only(net):
+    old = single(net, name="old")
+    old.put({"a": "1", "gone": "1"})
+    old.put({"a": "2"})
+    old.succeeds("--delete", "gone")
+    new = ValueHost(net, **WITH_HOOK).up()
+    new.wait_runs("a 2")
+    old.succeeds("--delete", "a")
+    new.wait_runs("a 2", "a deleted")

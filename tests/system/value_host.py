@@ -1,0 +1,158 @@
+"""A machine that holds values, and the frames that carry them."""
+
+import base64
+import contextlib
+import json
+import os
+import socket
+import struct
+
+import client
+from api_host import ApiHost
+from net import SLOW, wait_until
+
+HOOK = """data=$(cat)
+while [ "$data" = slow ] && [ -e gate ]; do echo $$ >started; sleep 0.02; done
+echo "$SEEDPEER_VALUE_KEY ${SEEDPEER_VALUE_DELETED:+deleted}$data" >>runs
+"""
+WITH_HOOK = {"hooks__value": "/bin/sh hook.sh"}
+
+
+def record(key, data=b"", version=1, deleted=0, writer=b"fake"):
+    head = struct.pack(">QBBBI", version, deleted, len(key), len(writer), len(data))
+    return head + key + writer + data
+
+
+def base64_of(data):
+    return base64.b64encode(data).decode()
+
+
+def as_import(values):
+    return "".join(json.dumps({"key": key, "data": data}) + "\n"
+                   for key, data in values.items()).encode()
+
+
+class ValueHost(ApiHost):
+    """Its `journal`, and the file on its faulty disk, is values.db."""
+
+    def __init__(self, net, **options):
+        super().__init__(net, **options)
+        self.journal = self.journal.with_name("values.db")
+        self.env["DISK_SHIM_FILE"] = self.journal.name
+        (self.directory / "hook.sh").write_text(HOOK)
+
+    def succeeds(self, *options, **how):
+        done = self.run("--wait", str(30 * SLOW), *options, **how)
+        assert done.returncode == 0, done.stderr
+        return done
+
+    def fails(self, status, reason, *options, **how):
+        done = self.run(*options, **how)
+        assert (done.returncode, done.stdout) == (status, b""), done.stderr
+        assert reason in done.stderr.decode()
+
+    def put(self, values):
+        """Writes a dict of texts, and returns stderr."""
+        return self.succeeds("--put", "--json", input=as_import(values)).stderr.decode()
+
+    def rows(self, *patterns):
+        listing = self.succeeds("--json", "--values", *patterns).stdout
+        return list(map(json.loads, listing.splitlines()))
+
+    def values(self):
+        return {row["key"]: row["data"] for row in self.rows()}
+
+    def wait_values(self, expected):
+        with contextlib.suppress(AssertionError):
+            wait_until(lambda: self.values() == expected, 30)
+        assert self.values() == expected
+
+    def runs(self):
+        """The lines that the hook has written."""
+        path = self.directory / "runs"
+        return path.read_text().split("\n")[:-1] if path.exists() else []
+
+    def wait_runs(self, *expected):
+        wait_until(lambda: len(self.runs()) >= len(expected), 30, f"the hook runs for {expected}")
+        assert self.runs() == list(expected)
+
+    @contextlib.contextmanager
+    def slow_run(self, key):
+        """Sets the key to "slow", and holds the hook's run for it during the block."""
+        gate = self.directory / "gate"
+        gate.touch()
+        try:
+            self.put({key: "slow"})
+            wait_until(gate.with_name("started").exists, 30, "the hook starts")
+            yield
+        finally:
+            gate.unlink()
+
+    def files_with(self, data):
+        found = []
+        for path in self.journal.parent.iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                found += [path.name] * (data in path.read_bytes())
+        return found
+
+
+class Session(client.Conn):
+    """A local client of the values that writes the frames itself."""
+
+    def __init__(self, host):
+        self.timeout, self.held, self.sock = 40 * SLOW, b"", socket.socket(socket.AF_UNIX)
+        directory = os.open(host.socket.parent, os.O_RDONLY)  # the path may be long
+        self.sock.connect(f"/proc/self/fd/{directory}/{host.socket.name}")
+        os.close(directory)
+        self.send_bytes(client.frame({"type": "Follow", "seeds": host.net.seeds[0],
+                                      "values": True}))
+        assert self.recv()["values"]
+
+    def request(self, **fields):
+        self.send_bytes(client.frame({"type": "Value Request", **fields}))
+        return self.recv()
+
+    def put(self, key, text):
+        reply = self.request(action="put", keys=key, data=base64_of(text.encode()), wait_ms=30000)
+        assert reply["status"] == "ok", reply
+
+
+def value_link(host, values=True):
+    """Returns the link of a new fake neighbor, which has begun an exchange if it holds values."""
+    fake = host.net.fake()
+    link = fake._add(client.Link(fake, True, address=host.listen, timeout=10 * SLOW))
+    request = client.message("Peer Request", neighbors=4, **fake.who)
+    link.send_bytes(client.frame({**request, "values": values}))
+    assert link.wait("Peer Reply", 10 * SLOW)["verdict"] == "accepted"
+    if values:
+        link.wait("Sums", 10 * SLOW)
+    return link
+
+
+def values_frame(*records, **fields):
+    return client.frame({"type": "Values", "number": 1, "records": base64_of(b"".join(records)),
+                         **fields})
+
+
+def single(net, **options):
+    net.start_seeds(1)
+    return ValueHost(net, **options).up()
+
+
+def pair(net, **options):
+    """Two machines that have exchanged their tables. The options apply to the first."""
+    other = single(net, name="other")
+    wait_until(lambda: other.listen in net.known(), 20, "the seed lists it")
+    host = ValueHost(net, **options).up()
+    for machine in host, other:
+        machine.wait_status(neighbors=1, values_complete=1)
+    return host, other
+
+
+def cut_off(net, **options):
+    """Like pair(), but the second machine and the seed are down."""
+    host, other = pair(net, **options)
+    net.processes[0].kill()
+    other.down()
+    host.wait_status(neighbors=0)
+    return host, other
