@@ -199,6 +199,7 @@ struct fixture {
 	struct effects fx;
 	int64_t now;
 	unsigned number; /* whose address the node has */
+	bool values;     /* from the next fixture_renew on */
 	link_set shadow;
 	uint64_t conns; /* names of connections given out */
 	/* Every so many steps an allocation of the node fails (0: never), each
@@ -212,6 +213,7 @@ static inline void fixture_renew(struct fixture *f, uint64_t rng_seed)
 {
 	struct node_options o = { .config = &f->config,
 				  .self = number_id(f->number),
+				  .values = f->values,
 				  .rng_seed = rng_seed };
 
 	node_free(f->node);
@@ -266,6 +268,7 @@ static inline struct step fixture_step(struct fixture *f)
 	return (struct step){ .n = &f->node->n,
 			      .m = &f->node->m,
 			      .g = &f->node->g,
+			      .x = f->node->x,
 			      .tell = &listener,
 			      .now = f->now,
 			      .out = &f->fx };

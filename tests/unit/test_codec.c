@@ -1,6 +1,7 @@
 #include "wire/codec.h"
 
 #include "base/buf.h"
+#include "base/payload64.h"
 #include "base/rng.h"
 #include "texts.h"
 
@@ -651,6 +652,22 @@ TEST(keeps_every_integer_in_its_range)
 			assert_verdict(changed(f, number),
 				       k == 1 || k == 2 ? ERR_OK : ERR_SYNTAX);
 		}
+	}
+}
+
+TEST(takes_sums_only_for_every_bucket)
+{
+	static const uint8_t sums[VALUE_BUCKETS * HASH_BYTES + 1] = { 1 };
+
+	for (size_t n = sizeof sums - 2; n <= sizeof sums; n++) {
+		struct buf b = { 0 };
+
+		buf_str(&b, json("{'type':'Sums','round':1,'sums':'"));
+		payload64_add(&b, sums, n);
+		buf_str(&b, "\"}");
+		assert_verdict(buf_text(&b),
+			       n == sizeof sums - 1 ? ERR_OK : ERR_SYNTAX);
+		buf_free(&b);
 	}
 }
 

@@ -1,0 +1,284 @@
+/* One daemon, and neighbors whose frames the test writes (R25). */
+#include "node_fixture.h"
+#include "records.h"
+
+#define LARGE 60000
+#define RETRY_MS 1000
+
+static struct fixture *f;
+static uint64_t frames[LINK_SLOTS]; /* the last number that each has sent */
+
+static int setup(void **state)
+{
+	(void)state;
+	f = fixture_new(1);
+	f->values = true;
+	f->config.store.values_max = 128 * 1024;
+	fixture_relink(f, 0);
+	memset(frames, 0, sizeof frames);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	fixture_free(f);
+	return 0;
+}
+
+#define EXCHANGE_TEST(name) TEST_WITH(name, setup, teardown)
+
+static struct value_table *table(void)
+{
+	return node_values(f->node);
+}
+
+static struct value_outlook outlook(void)
+{
+	return node_value_outlook(f->node);
+}
+
+static void link_daemon(uint8_t slot, const char *key, bool require_signed)
+{
+	struct msg_peer_request m = { .id = number_id(slot),
+				      .neighbors = 8,
+				      .require_signed = require_signed,
+				      .values = true };
+
+	step(f, &(struct event){ .kind = EV_REQUEST,
+				 .request = { .conn = ++f->conns,
+					      .from = m.id.addr,
+					      .request = &m,
+					      .key = key } });
+	assert_int_equal(said_to(f, slot, MSG_SUMS, 0)->sums.round, 1);
+}
+
+static void hear_sums(uint8_t slot, struct msg_sums sums)
+{
+	hear(f, slot, &(struct message){ .type = MSG_SUMS, .sums = sums });
+}
+
+static void hear_values(uint8_t slot, struct msg_values values)
+{
+	values.number = ++frames[slot];
+	hear(f, slot,
+	     &(struct message){ .type = MSG_VALUES, .values = values });
+}
+
+static void hear_record(uint8_t slot, const char *key, uint64_t version,
+			size_t size)
+{
+	struct buf b = { 0 };
+
+	add_record(&b, key, version, size);
+	hear_values(slot, (struct msg_values){ .records = bytes_of(&b) });
+	buf_free(&b);
+}
+
+/* Links a daemon with an empty table, which has not answered yet. */
+static void meet(uint8_t slot, bool complete)
+{
+	link_daemon(slot, NULL, false);
+	hear_sums(slot, (struct msg_sums){ .round = 1, .complete = complete });
+}
+
+static void answer(uint8_t slot, uint64_t round)
+{
+	hear_values(slot, (struct msg_values){ .round = round });
+}
+
+static void put(const char *key, size_t size)
+{
+	assert_int_equal(merge_record(table(), key, 1, size, TABLE_UNLIMITED),
+			 ERR_OK);
+	table()->written = ++table()->serial;
+	step_kind(f, EV_VALUES);
+}
+
+static const struct msg_values *sent(uint8_t slot)
+{
+	const struct message *m = said_to(f, slot, MSG_VALUES, 0);
+
+	return m != NULL ? &m->values : NULL;
+}
+
+static bool is_acknowledged(uint8_t slot, uint64_t serial)
+{
+	hear_values(slot, (struct msg_values){ .serial = serial });
+	return sent(slot) != NULL && sent(slot)->taken == serial;
+}
+
+static void wait_ms(int64_t ms)
+{
+	(void)tick_heard_until(f, EF_LEAVE, ms);
+}
+
+EXCHANGE_TEST(keeps_values_from_a_peer_without_them)
+{
+	uint8_t slot = link_up(f, 0);
+
+	assert_false(effect_one(f, EF_VERDICT)->say.peer_reply.values);
+	assert_null(said(f, MSG_SUMS));
+	put("a", 1);
+	hear_sums(slot, (struct msg_sums){ .round = 1 });
+	assert_null(sent(slot));
+	hear_record(slot, "b", 1, 1);
+	assert_int_equal(stats(f).rejected, 2);
+	assert_int_equal(table()->live, 1);
+	assert_false(outlook().shared);
+}
+
+EXCHANGE_TEST(sends_only_the_buckets_that_differ)
+{
+	struct hash sums[VALUE_BUCKETS];
+
+	put("a", 1);
+	memcpy(sums, table()->sums, sizeof sums);
+	put("b", 1);
+	link_daemon(0, NULL, false);
+	hear_sums(0,
+		  (struct msg_sums){ 7, .sums = { sums[0].b, sizeof sums } });
+	assert_text(first_record(sent(0)->records).key, "b");
+	assert_int_equal(sent(0)->records.n,
+			 found_record(table(), "b").encoded.n);
+	assert_int_equal(sent(0)->round, 7);
+}
+
+EXCHANGE_TEST(passes_on_a_winning_record_but_not_back)
+{
+	meet(0, false);
+	meet(1, false);
+	hear_record(0, "a", 2, 1);
+	assert_null(sent(0));
+	assert_int_equal(first_record(sent(1)->records).version, 2);
+	hear_record(1, "a", 1, 1);
+	assert_null(said(f, MSG_VALUES));
+}
+
+EXCHANGE_TEST(sends_the_next_part_when_the_link_has_drained)
+{
+	put("a", LARGE);
+	put("b", LARGE);
+	put("c", LARGE);
+	meet(0, false);
+	assert_true(sent(0)->round == 0 && sent(0)->serial == 0);
+	assert_int_equal(effect_one(f, EF_WATCH)->link, 0);
+	put("d", 1);
+	assert_null(sent(0));
+	link_event(f, 0, EV_DRAINED);
+	assert_text(first_record(sent(0)->records).key, "c");
+	assert_true(sent(0)->round == 1 && sent(0)->serial == table()->serial);
+}
+
+EXCHANGE_TEST(takes_no_acknowledgement_of_what_was_not_written)
+{
+	uint64_t serial;
+
+	meet(0, false);
+	put("a", 1);
+	serial = sent(0)->serial;
+	hear_values(0, (struct msg_values){ .taken = serial + 1 });
+	assert_int_equal(outlook().taken, 0);
+	hear_values(0, (struct msg_values){ .taken = serial });
+	assert_int_equal(outlook().taken, table()->written);
+}
+
+EXCHANGE_TEST(asks_again_after_a_lost_frame)
+{
+	meet(0, true);
+	frames[0]++;
+	answer(0, 1);
+	assert_false(is_acknowledged(0, 5));
+	assert_false(outlook().complete);
+	assert_true(wait_said(f, MSG_SUMS, RETRY_MS));
+	answer(0, 1); /* of the earlier round */
+	assert_false(is_acknowledged(0, 5));
+	answer(0, 2);
+	assert_true(is_acknowledged(0, 5));
+	assert_true(outlook().complete);
+}
+
+EXCHANGE_TEST(starts_again_after_an_overflow)
+{
+	meet(0, false);
+	put("a", 1);
+	link_event(f, 0, EV_FULL);
+	put("b", 1);
+	assert_null(sent(0));
+	link_event(f, 0, EV_DRAINED);
+	assert_true(said_to(f, 0, MSG_SUMS, 0)->sums.again);
+	assert_null(sent(0));
+	hear_sums(0, (struct msg_sums){ .round = 2, .again = true });
+	assert_false(said_to(f, 0, MSG_SUMS, 0)->sums.again);
+	assert_text(first_record(sent(0)->records).key, "a");
+	assert_int_equal(sent(0)->serial, table()->serial);
+}
+
+EXCHANGE_TEST(asks_again_once_a_full_table_has_room)
+{
+	meet(0, true);
+	for (char key[] = "a"; *key <= 'e'; ++*key)
+		hear_record(0, key, 1, LARGE);
+	answer(0, 1);
+	assert_int_equal(table()->live, 4);
+	assert_true(outlook().full && !outlook().complete);
+	assert_false(is_acknowledged(0, 5));
+	assert_false(wait_said(f, MSG_SUMS, 3 * RETRY_MS));
+	hear_record(0, "a", 2, DELETED);
+	assert_true(wait_said(f, MSG_SUMS, RETRY_MS));
+	hear_record(0, "e", 1, LARGE);
+	answer(0, 2);
+	assert_true(!outlook().full && outlook().complete);
+	assert_true(is_acknowledged(0, 5));
+}
+
+EXCHANGE_TEST(takes_values_only_from_a_proved_neighbor_if_required)
+{
+	f->config.security.require_signed = true;
+	meet(0, true);
+	hear_record(0, "a", 1, 1);
+	answer(0, 1);
+	assert_false(is_acknowledged(0, 5));
+	wait_ms(3 * RETRY_MS);
+	assert_int_equal(table()->live, 0);
+	assert_false(outlook().shared || outlook().complete);
+	link_daemon(1, KEY_A, false);
+	hear_record(1, "a", 1, 1);
+	assert_text(first_record(sent(0)->records).key, "a");
+}
+
+EXCHANGE_TEST(sends_nothing_to_a_neighbor_that_would_refuse_it)
+{
+	link_daemon(0, NULL, true);
+	hear_sums(0, (struct msg_sums){ .round = 1 });
+	put("a", 1);
+	assert_null(sent(0));
+	assert_false(outlook().shared);
+}
+
+EXCHANGE_TEST(is_complete_with_the_answer_of_a_complete_neighbor)
+{
+	meet(0, false);
+	meet(1, true);
+	answer(0, 1);
+	hear_record(1, "a", 1, 1);
+	assert_false(outlook().complete);
+	answer(1, 1);
+	assert_true(outlook().complete);
+	link_daemon(2, NULL, false);
+	assert_true(said_to(f, 2, MSG_SUMS, 0)->sums.complete);
+}
+
+EXCHANGE_TEST(is_complete_in_a_new_network_when_all_have_answered)
+{
+	wait_ms(3 * RETRY_MS);
+	meet(0, false);
+	meet(1, false);
+	answer(0, 1);
+	wait_ms(3 * RETRY_MS);
+	answer(1, 1);
+	wait_ms(RETRY_MS - 1);
+	assert_false(outlook().complete);
+	wait_ms(1);
+	assert_true(outlook().complete);
+}

@@ -1,0 +1,138 @@
+#include "records.h"
+#include "scarce.h"
+
+/* The memory for a key of one letter with that much data. */
+#define COST(size) (VALUE_OVERHEAD + RECORD_HEAD_BYTES + 2 + (size))
+
+static enum err merge(struct value_table *t, const char *key, uint64_t version,
+		      size_t size)
+{
+	return merge_record(t, key, version, size, TABLE_UNLIMITED);
+}
+
+TEST(keeps_the_highest_version)
+{
+	struct value_table t = { 0 };
+
+	assert_null(table_find(&t, text_of("a")));
+	assert_int_equal(merge(&t, "a", 5, 10), ERR_OK);
+	assert_int_equal(merge(&t, "a", 5, 10), ERR_REFUSED);
+	assert_int_equal(merge(&t, "a", 4, DELETED), ERR_REFUSED);
+	assert_true(t.live == 1 && t.bytes == COST(10));
+	table_find(&t, text_of("a"))->handled = 77;
+	assert_int_equal(merge(&t, "a", 7, DELETED), ERR_OK);
+	assert_int_equal(merge(&t, "a", 6, 10), ERR_REFUSED);
+	assert_true(found_record(&t, "a").deleted);
+	assert_int_equal(table_find(&t, text_of("a"))->handled, 77);
+	assert_true(t.live == 0 && t.bytes == COST(0) && t.newest == 7);
+	table_free(&t);
+}
+
+TEST(has_the_same_winner_and_sums_in_any_order)
+{
+	struct value_table up = { .secret = 1 }, down = { .secret = 2 };
+
+	for (size_t size = 0; size < 20; size++) {
+		(void)merge(&up, "a", 1, size);
+		(void)merge(&down, "a", 1, 19 - size);
+	}
+	assert_int_equal(found_record(&up, "a").data.n,
+			 found_record(&down, "a").data.n);
+	assert_memory_equal(up.sums, down.sums, sizeof up.sums);
+	assert_int_equal(merge(&up, "a", 2, 0), ERR_OK);
+	assert_memory_not_equal(up.sums, down.sums, sizeof up.sums);
+	table_free(&up);
+	table_free(&down);
+}
+
+TEST(lists_each_key_at_its_last_change)
+{
+	struct value_table t = { 0 };
+	uint64_t at = 0;
+
+	assert_int_equal(merge(&t, "a", 1, 0), ERR_OK);
+	assert_int_equal(merge(&t, "b", 1, 0), ERR_OK);
+	assert_text(value_record(table_next(&t, &at)).key, "a");
+	for (uint64_t version = 2; version < 1000; version++)
+		assert_int_equal(merge(&t, "a", version, 0), ERR_OK);
+	assert_true(t.log.len < 200);
+	t.serial++; /* a change without a record */
+	assert_text(value_record(table_next(&t, &at)).key, "b");
+	assert_int_equal(value_record(table_next(&t, &at)).version, 999);
+	assert_null(table_next(&t, &at));
+	assert_int_equal(at, t.serial);
+	table_free(&t);
+}
+
+TEST(takes_only_what_shrinks_or_deletes_when_full)
+{
+	const uint64_t limit = COST(10);
+	struct value_table t = { 0 };
+
+	assert_int_equal(merge_record(&t, "a", 1, 11, limit), ERR_FULL);
+	assert_int_equal(merge_record(&t, "a", 1, 10, limit), ERR_OK);
+	assert_int_equal(merge_record(&t, "a", 2, 11, limit), ERR_FULL);
+	assert_int_equal(merge_record(&t, "b", 1, 0, limit), ERR_FULL);
+	assert_int_equal(merge_record(&t, "b", 1, DELETED, limit), ERR_OK);
+	assert_int_equal(merge_record(&t, "c", 1, DELETED, limit), ERR_FULL);
+	assert_int_equal(merge_record(&t, "a", 2, 9, 0), ERR_OK);
+	assert_int_equal(merge_record(&t, "a", 3, DELETED, 0), ERR_OK);
+	assert_int_equal(t.bytes, 2 * COST(0));
+	table_free(&t);
+}
+
+TEST(stamps_writes_above_the_clock_and_the_key)
+{
+	const struct record like = { .writer = text_of("me"), .version = 100 };
+	struct buf writes = { 0 }, out = { 0 };
+	struct value_table t = { 0 };
+	struct bytes rest;
+	struct record r;
+
+	assert_int_equal(merge(&t, "a", 500, 0), ERR_OK);
+	add_record(&writes, "a", 0, 0);
+	add_record(&writes, "b", 900, 5);
+	/* Each record grows by a byte for the longer writer. */
+	assert_int_equal(table_stamp(&t, bytes_of(&writes), &like,
+				     COST(1) + COST(6), &out),
+			 ERR_OK);
+	rest = bytes_of(&out);
+	assert_true(record_next(&rest, &r) && r.version == 501);
+	assert_true(record_next(&rest, &r) && r.version == 100);
+	assert_text(r.writer, "me");
+	assert_int_equal(t.serial, 1);
+	assert_int_equal(table_stamp(&t, bytes_of(&writes), &like,
+				     COST(1) + COST(5), &out),
+			 ERR_FULL);
+	assert_int_equal(merge(&t, "a", SEQ_MAX, 0), ERR_OK);
+	assert_int_equal(table_stamp(&t, bytes_of(&writes), &like,
+				     TABLE_UNLIMITED, &out),
+			 ERR_RANGE);
+	buf_free(&writes);
+	buf_free(&out);
+	table_free(&t);
+}
+
+TEST(is_unchanged_when_memory_runs_out)
+{
+	struct buf b = { 0 };
+	struct record r;
+	long failed = 1;
+
+	add_record(&b, "a", 1, 1);
+	r = first_record(bytes_of(&b));
+	for (long n = 0; failed > 0; n++) {
+		struct value_table t = { 0 };
+		struct value *v;
+		enum err e;
+
+		scarce_after(n, true);
+		e = table_merge(&t, &r, TABLE_UNLIMITED, &v);
+		failed = scarce_end();
+		assert_int_equal(e, failed > 0 ? ERR_NOMEM : ERR_OK);
+		assert_int_equal(t.bytes, failed > 0 ? 0 : COST(1));
+		assert_int_equal(merge(&t, "a", 2, 1), ERR_OK);
+		table_free(&t);
+	}
+	buf_free(&b);
+}
