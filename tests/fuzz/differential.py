@@ -37,7 +37,12 @@ DECODED = {ERR_OK: "message", ERR_SYNTAX: "malformed", ERR_UNKNOWN: "unknown"}
 
 ADDRESS, ID = '"127.0.0.1:4000"', '"00112233445566778899aabbccddeeff"'
 RANGES = f'[[{ADDRESS},7,1,9],["[::1]:5",8,2,9007199254740991]]'
+RECORDS = '"records":"AAAAAAAAAAEAAwEAAAADYS5id29uZQAAAAAAAAACAQEBAAAAAGN3"'
 SAMPLES = [
+    '{"type":"Sums","round":1,"sums":"","again":true,"complete":true}',
+    f'{{"type":"Values","number":1,{RECORDS},"round":2,"serial":3,"taken":4}}',
+    '{"type":"Value Request","action":"put","keys":"a.c","data":"eA==","wait_ms":5}',
+    f'{{"type":"Value Reply","status":"ok","reason":"why",{RECORDS},"more":true}}',
     f'{{"type":"Register","address":{ADDRESS},"incarnation":7,"want":3}}',
     f'{{"type":"Register","address":{ADDRESS},"incarnation":7,"lease":{ID}}}',
     '{"type":"Get Peer List","want":3}',

@@ -18,6 +18,7 @@
 #include "client/client.h"
 #include "client/handover.h"
 #include "gateway/local.h"
+#include "values/values_impl.h"
 
 static struct profile profile;
 static struct client *client;
@@ -158,10 +159,13 @@ static void play(void)
 static void check_gateway_frame(struct connection *c, const struct message *m)
 {
 	assert_int_equal(m->type == MSG_PEER_REPLY, c->frames == 0);
-	if (m->type == MSG_PEER_REPLY)
+	if (m->type == MSG_PEER_REPLY) {
 		c->accepted = m->peer_reply.verdict == PEER_ACCEPTED;
-	else
+		c->values = m->peer_reply.values;
+	} else {
 		assert_true(c->accepted);
+		assert_int_equal(m->type == MSG_VALUE_REPLY, c->values);
+	}
 	if (m->type == MSG_MESSAGE && world.f->config.security.require_signed)
 		assert_true(m->message.is_signed);
 	if (m->type == MSG_RECEIPT && m->receipt.state == RECEIPT_NUMBERED)
@@ -169,12 +173,25 @@ static void check_gateway_frame(struct connection *c, const struct message *m)
 			    m->receipt.ranges.v->first + 1;
 }
 
+/* Does the work of the values' thread, or else the next action. */
+static void serve_values(void)
+{
+	struct values *v = world.member.values;
+
+	if (v->queue == NULL || writes_work(v))
+		play();
+}
+
 static void run_gateway(void)
 {
+	struct values values = { .me = &world.member, .busy_ms = INT64_MAX };
 	struct local *l = local_listen(&world.member);
 	bool broke = false;
 
 	assert_non_null(l);
+	mutex_init(&values.mu);
+	world.member.values = &values;
+	world.serve = serve_values;
 	numbered = 0;
 	world.check = check_gateway_frame;
 	world.calling = true;
@@ -189,6 +206,8 @@ static void run_gateway(void)
 	}
 	local_end(l, world.f->now + 5);
 	local_free(l);
+	assert_true(values.queue == NULL && values.watches == NULL);
+	mutex_destroy(&values.mu);
 	assert_int_equal(world.member.counters.clients, 0);
 }
 
@@ -341,6 +360,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	end = take(&world.script, COUNT_OF(ends));
 	member = take(&world.script, 64);
 	configure(&world.f->config, member, take(&world.script, 16));
+	world.f->values = ends[end] == run_gateway;
 	fixture_relink(world.f, 0);
 	world.member.config = &world.f->config;
 	mutex_init(&world.member.publish_mu);

@@ -7,11 +7,13 @@
  * After every step the invariants I1, I5 and I10, the limits of every table,
  * and that effects make sense (node_fixture.h); of each message, that it is
  * delivered once (I3). A consumer reads the stream now and then, and in the end
- * must have an event for every message that was delivered.
+ * must have an event for every message that was delivered. Some nodes hold
+ * values, whose table must agree with its counts and sums.
  */
 #include "fuzz.h"
 
 #include "node_fixture.h"
+#include "records.h"
 
 #include "core/consumer/ledger.h"
 #include "core/stream.h"
@@ -25,6 +27,7 @@
 #define TOGETHER 20   /* messages in a batch */
 #define RUNS 39       /* of other peers */
 #define EVENTS_MAX 400
+#define VALUE_EVENTS 4 /* the last in the list of events */
 
 struct given {
 	struct identity run;
@@ -398,6 +401,7 @@ static void event_request(struct world *w)
 	m.neighbors = any_number(w, COUNT_MAX);
 	m.urgent = coin(w);
 	m.ages = m.neighbors % 2 == 0;
+	m.values = m.neighbors % 8 < 6;
 	m.says_history = m.neighbors % 16 > 13;
 	ev.request = (struct ev_request){ .conn = ++w->f.conns,
 					  .from = m.id.addr,
@@ -420,6 +424,7 @@ static void event_dialed(struct world *w)
 		r.id.addr = number_addr(1); /* no reply is without */
 	r.neighbors = any_number(w, COUNT_MAX);
 	r.ages = r.neighbors % 2 == 0;
+	r.values = r.neighbors % 8 < 6;
 	r.redirect = any_addrs(w, REDIRECT_MAX);
 	ev.dialed.dial = w->dials[which];
 	ev.dialed.result = take(&w->in, DIAL_FAILED + 1);
@@ -632,6 +637,103 @@ static void event_text(struct world *w)
 	message_clear(&m);
 }
 
+/* --- values ------------------------------------------------------------- */
+
+/* Draws a few records of a few keys. Some are large, so that the table fills.
+ */
+static void any_records(struct world *w, struct buf *out)
+{
+	for (unsigned n = take(&w->in, 4); n > 0; n--) {
+		char key[] = { (char)('a' + take(&w->in, 12)), '\0' };
+		uint64_t version = any_number(w, SEQ_MAX);
+		size_t size = take(&w->in, 8);
+
+		add_record(out, key, version,
+			   size == 7   ? DELETED
+			   : size == 6 ? VALUE_MAX
+				       : size);
+	}
+}
+
+static void event_sums(struct world *w, uint8_t link)
+{
+	struct message m = { .type = MSG_SUMS, .sums.round = any_seq(w) };
+	struct hash sums[VALUE_BUCKETS];
+	unsigned how = take(&w->in, 16);
+
+	memcpy(sums, node_values(w->f.node)->sums, sizeof sums);
+	sums[take(&w->in, VALUE_BUCKETS)].b[0] ^= how & 1;
+	if ((how & 2) != 0)
+		m.sums.sums = (struct bytes){ sums[0].b, sizeof sums };
+	m.sums.again = (how & 4) != 0;
+	m.sums.complete = (how & 8) != 0;
+	send(w, &(struct event){
+			.kind = EV_CONTROL, .link = link, .control = &m });
+}
+
+static void event_records(struct world *w, uint8_t link, struct bytes records)
+{
+	struct message m = { .type = MSG_VALUES, .values.records = records };
+
+	m.values.number = any_seq(w);
+	if (link != LINK_NONE && m.values.number > 8)
+		m.values.number = w->f.node->x->links[link].received + 1;
+	m.values.round = take(&w->in, 4);
+	m.values.serial = any_number(w, SEQ_MAX);
+	m.values.taken = any_number(w, SEQ_MAX);
+	send(w, &(struct event){
+			.kind = EV_CONTROL, .link = link, .control = &m });
+}
+
+static void event_write(struct world *w, struct bytes records)
+{
+	struct value_table *t = node_values(w->f.node);
+	struct value *v;
+
+	for (struct record r; record_next(&records, &r);)
+		if (table_merge(t, &r, w->f.config.store.values_max, &v) ==
+		    ERR_OK)
+			t->written = ++t->serial;
+	send(w, &(struct event){ .kind = EV_VALUES });
+}
+
+static void check_table(struct world *w)
+{
+	const struct value_table *t = node_values(w->f.node);
+	struct hash sums[VALUE_BUCKETS] = { 0 };
+	uint64_t at = 0, bytes = 0, live = 0;
+
+	for (const struct value *v; (v = table_next(t, &at)) != NULL;) {
+		assert_ptr_equal(table_find(t, value_record(v).key), v);
+		bytes += VALUE_OVERHEAD + v->size;
+		live += !value_record(v).deleted;
+		for (size_t i = 0; i < HASH_BYTES; i++)
+			sums[v->bucket].b[i] ^= v->id.b[i];
+	}
+	assert_true(t->bytes == bytes && t->live == live);
+	assert_true(memcmp(t->sums, sums, sizeof sums) == 0);
+	assert_true(bytes <= 4 * w->f.config.store.values_max);
+	assert_true(node_value_outlook(w->f.node).taken <= t->serial);
+}
+
+static void event_values(struct world *w)
+{
+	unsigned kind = take(&w->in, 3);
+	uint8_t link = any_link(w);
+	struct buf records = { 0 };
+
+	if (kind > 0)
+		any_records(w, &records);
+	if (kind == 0)
+		event_sums(w, link);
+	else if (kind == 1)
+		event_records(w, link, bytes_of(&records));
+	else
+		event_write(w, bytes_of(&records));
+	buf_free(&records);
+	check_table(w);
+}
+
 /* --- the user ----------------------------------------------------------- */
 
 static void event_publish(struct world *w)
@@ -710,6 +812,8 @@ static void configure(struct world *w)
 	c->gossip.store_bytes = 65536;
 	w->forgets = (s & 16) != 0;
 	c->gossip.runs_max = w->forgets ? 3 : 100;
+	w->f.values = s / 32 == 2 || s >= 248;
+	c->store.values_max = 131072;
 	w->f.steps = 0;
 	w->f.scarce_every = s >= 224 ? 3 : 0;
 }
@@ -732,6 +836,7 @@ static void create(struct world *w)
 
 	o.learn_address = (b & 1) != 0;
 	o.rng_seed = b / 2;
+	o.values = w->f.values;
 	w->f.node = node_new(&o);
 	assert_non_null(w->f.node);
 	w->f.now = START_MS;
@@ -755,7 +860,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		event_due,     event_time,    event_link,    event_request,
 		event_dialed,  event_seed,    event_message, event_control,
 		event_user,    event_checked, event_text,    event_stop,
-		event_control, event_message, event_round,   event_request
+		event_control, event_message, event_round,   event_request,
+		event_values,  event_values,  event_values,  event_values
 	};
 	struct world *w = &world;
 
@@ -764,7 +870,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	prepare_effects(w);
 	create(w);
 	for (unsigned i = 0; i < EVENTS_MAX && w->in.n > 0; i++)
-		events[take(&w->in, COUNT_OF(events))](w);
+		events[take(&w->in, COUNT_OF(events) -
+					    (w->f.values ? 0 : VALUE_EVENTS))](
+			w);
 	end_consumer(w);
 	node_free(w->f.node);
 	effects_free(&w->f.fx);

@@ -8,8 +8,10 @@
 #include "io/os/pool.h"
 #include "member/hub.h"
 #include "member/seeds.h"
+#include "values/values_impl.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -26,6 +28,7 @@
 	type __wrap_##name(__VA_ARGS__)
 
 #define OWN_UID 1000
+#define VALUE_POOL ((struct pool *)&world)
 
 enum { FIRST_FD = 1000000, LISTEN_FD = FIRST_FD + CONNECTIONS, OTHER_FD };
 
@@ -95,15 +98,38 @@ FAKE(void, thread_join, pthread_t t)
 FAKE(enum err, pool_start, struct pool **p, const char *name, size_t threads,
      size_t queue)
 {
+	if (strcmp(name, "value-client") == 0)
+		*p = VALUE_POOL;
 	return ERR_OK;
+}
+
+FAKE(void, pool_join, struct pool *p)
+{
 }
 
 FAKE(void, pool_stop, struct pool *p)
 {
 }
 
+/* A client of values is served at once and to its end, while the script goes
+ * on. */
+static void serve_values(struct job *j)
+{
+	struct waker waker;
+
+	waker_init(&waker);
+	world.idle = world.serve;
+	j->run(j, &waker, false);
+	world.idle = NULL;
+	waker_destroy(&waker);
+}
+
 FAKE(enum err, pool_submit, struct pool *p, struct job *j)
 {
+	if (p == VALUE_POOL) {
+		serve_values(j);
+		return ERR_OK;
+	}
 	assert_null(gateway.job);
 	gateway.job = j;
 	return ERR_OK;
@@ -189,9 +215,24 @@ FAKE(void, sock_close, int fd)
 	if (fd < 0 || fd == OTHER_FD)
 		return;
 	c = connection_of(fd);
+	if (c->copies-- > 0)
+		return;
 	buf_free(&c->in);
 	buf_free(&c->out);
 	*c = (struct connection){ 0 };
+}
+
+FAKE(int, fcntl, int fd, int command, ...)
+{
+	assert_int_equal(command, F_DUPFD_CLOEXEC);
+	connection_of(fd)->copies++;
+	return fd;
+}
+
+/* Its name where offsets have 32 bits by default. */
+FAKE(int, fcntl64, int fd, int command, ...)
+{
+	return __wrap_fcntl(fd, command);
 }
 
 FAKE(void, files_close, int fd)
@@ -243,9 +284,27 @@ static unsigned ready(int fd)
 	       (c->blocked ? 0u : POLLOUT);
 }
 
+/* Returns after one action, as if the table had changed. At the end of the
+ * script the client leaves. */
+static int poll_value_client(struct pollfd *fds)
+{
+	struct connection *c = connection_of(fds->fd);
+
+	if (world.script.n == 0) {
+		c->ended = true;
+		c->blocked = false;
+	}
+	if ((fds->events & (short)ready(fds->fd)) == 0)
+		world.serve();
+	fds->revents = (short)(fds->events & (short)ready(fds->fd));
+	return fds->revents != 0;
+}
+
 /* Only the first descriptor is ever a connection. */
 FAKE(int, poll, struct pollfd *fds, nfds_t n, int ms)
 {
+	if (world.idle != NULL && world.idle == world.serve)
+		return poll_value_client(fds);
 	while (n > 0) {
 		fds->revents = (short)(fds->events & (short)ready(fds->fd));
 		if (fds->revents != 0)
@@ -435,4 +494,33 @@ FAKE(size_t, hub_neighbor_count, struct hub *h)
 FAKE(bool, hub_has_room, struct hub *h)
 {
 	return !world.congested;
+}
+
+/* --- values, in memory --- */
+
+FAKE(struct value_table *, hub_lock_values, struct hub *h)
+{
+	return node_values(world.f->node);
+}
+
+FAKE(void, hub_unlock_values, struct hub *h)
+{
+}
+
+FAKE(void, hub_spread_values, struct hub *h)
+{
+	step_kind(world.f, EV_VALUES);
+}
+
+FAKE(struct value_outlook, hub_value_outlook, struct hub *h)
+{
+	struct value_outlook o = node_value_outlook(world.f->node);
+
+	o.single = o.alone = world.f->shadow == 0;
+	return o;
+}
+
+FAKE(struct identity, hub_self, struct hub *h)
+{
+	return *node_self(world.f->node);
 }

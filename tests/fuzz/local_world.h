@@ -16,7 +16,8 @@ struct connection {
 	struct buf in;  /* for the code under test to read */
 	struct buf out; /* an incomplete frame that it wrote */
 	size_t frames;  /* complete ones */
-	bool accepted;
+	int copies;     /* of its descriptor */
+	bool accepted, values;
 };
 
 struct world {
@@ -32,6 +33,7 @@ struct world {
 	/* Sees each frame that is written. */
 	void (*check)(struct connection *c, const struct message *m);
 	void (*idle)(void); /* runs while the code under test waits in poll */
+	void (*serve)(void); /* `idle` while a client of values is served */
 };
 
 extern struct world world;

@@ -4,6 +4,7 @@ import base64
 import functools
 import re
 import socket
+import struct
 
 SEQ_MAX = 2 ** 53 - 1
 COUNT_MAX = 2 ** 32 - 1
@@ -109,6 +110,28 @@ def is_base64(text):
         return False
 
 
+def decoded(check):
+    return lambda v: (isinstance(v, str) and is_base64(v) and
+                      check(base64.b64decode(v)))
+
+
+RECORD_HEAD = struct.Struct(">QBBBI")
+KEY = re.compile(rb"[\w:/@+=-]+(?:\.[\w:/@+=-]+)*")
+WRITER = re.compile(rb"[!#-\[\]-~]{0,63}")
+
+
+def records(rest):
+    while len(rest) >= RECORD_HEAD.size:
+        version, deleted, key, writer, data = RECORD_HEAD.unpack_from(rest)
+        rest = rest[RECORD_HEAD.size:]
+        if (version > SEQ_MAX or deleted > 1 or data > (0 if deleted else 65536) or
+                len(rest) < key + writer + data or not KEY.fullmatch(rest[:key]) or
+                not WRITER.fullmatch(rest[key:key + writer])):
+            return False
+        rest = rest[key + writer + data:]
+    return not rest
+
+
 def data_fits(m):
     if "encoding" not in m:
         return len(m["data"].encode()) <= DATA_MAX
@@ -140,13 +163,13 @@ SCHEMA = {
     "Peer Request": ({"address": address, "incarnation": incarnation,
                       "neighbors": count},
                      {"urgent": boolean, "history": boolean, "ages": boolean,
-                      "standby": boolean, "keeps": boolean}),
+                      "standby": boolean, "keeps": boolean, "values": boolean}),
     "Peer Reply": ({"verdict": word("accepted", "busy", "duplicate", "self"),
                     "address": address, "incarnation": incarnation,
                     "neighbors": count},
                    {"redirect": list_of(6, address), "ages": boolean,
                     "standby": boolean, "keeps": boolean, "keys": text,
-                    "require_signed": boolean}),
+                    "require_signed": boolean, "values": boolean}),
     "Liveliness": ({"nonce": nonce}, {}),
     "Liveliness Reply": ({"nonce": nonce, "address": address,
                           "incarnation": incarnation, "neighbors": count},
@@ -166,9 +189,25 @@ SCHEMA = {
                {"network": name, "max_data": integer(0, DATA_MAX),
                 "topics": text, "age": integer(0, SEQ_MAX),
                 **dict.fromkeys(["receive", "skip", "catch_up", "sign",
-                                 "require_signed"], boolean)}),
+                                 "require_signed", "values"], boolean)}),
     "Receipt": ({"state": word("numbered", "taken", "dropped", "unknown"),
                  "ranges": ranges}, {"journal": integer(0, SEQ_MAX), "queued": boolean}),
+    "Sums": ({"round": number},
+             {"sums": decoded(lambda b: len(b) in (0, 256 * 16)),
+              "again": boolean, "complete": boolean}),
+    "Values": ({"number": number},
+               {"records": decoded(records),
+                **dict.fromkeys(["round", "serial", "taken"],
+                                integer(0, SEQ_MAX))}),
+    "Value Request": ({"action": word("get", "list", "follow", "put", "delete",
+                                      "import")},
+                      {"keys": text, "data": decoded(lambda b: True),
+                       "wait_ms": count}),
+    "Value Reply": ({"status": word("ok", "missing", "invalid", "too-large",
+                                    "full", "refused", "unknown", "failed",
+                                    "unconfirmed")},
+                    {"reason": text, "records": decoded(records),
+                     "more": boolean, "queued": boolean}),
     "View": ({"address": address, "incarnation": incarnation,
               "time": integer(0, SEQ_MAX), "count": count,
               "peers": list_of(1000, address)},
