@@ -192,7 +192,7 @@ def test_a_full_table_refuses_only_growth(net):
     host = single(net, store__max_values="128K")
     host.put({"small": "1"})
     size = host.status()["values_bytes"]
-    assert f"holds 1 values, {size} bytes" in findings(host)
+    assert re.search(f"holds 1 values?, {size} bytes", findings(host))
     assert metrics(host) == {"values": 1, "values_bytes": size, "values_full": 0,
                              "values_complete": 1, "values_ahead_seconds": 0, "values_file_up": 1,
                              "values_file_failures_total": 0}

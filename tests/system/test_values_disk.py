@@ -64,7 +64,9 @@ def check_failing_call(net, call, lasting, running, size):
         acknowledged.update(some("after", 1, size))
         host.put(some("after", 1, size))
         host.lose_power()
-    assert host.up().values() in (acknowledged, {**acknowledged, **during})
+    assert host.up().lookup(acknowledged) == acknowledged
+    for key in "deleted", "refused":
+        assert host.run("--get", key, "--wait", "0.1").returncode in (1, 69)
     check_report(host, working=True)
     assert host.set_aside() == ["values.db.damaged-1"] * (call == "rename")
 
@@ -244,7 +246,7 @@ def crash_during_writes(host, rounds, crash, loses=False):
         acknowledged = {writer.key: writer.result() for writer in writers}
         writes += sum(acknowledged.values()) - sum(counts.values())
         counts = {key: number + 1 for key, number in acknowledged.items()}  # one is in doubt
-        held = {key: int(data) for key, data in host.up().values().items()}
+        held = {key: int(data) for key, data in host.up().lookup(sizes).items()}
         assert loses or all(acknowledged[key] <= held[key] <= counts[key] for key in sizes)
     assert host.set_aside() == []
     return held, writes

@@ -1,6 +1,8 @@
 """The hook `value`."""
 
 import contextlib
+import os
+import signal
 from pathlib import Path
 
 import pytest
@@ -30,18 +32,21 @@ def test_it_runs_once_for_each_change_of_its_keys(net):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("end", ["ends", "kill"])
+@pytest.mark.parametrize("end", ["stop", "kill"])
 def test_a_restart_repeats_only_an_interrupted_run(net, end):
     host = single(net, **WITH_HOOK)
     host.put({"done": "1", "gone": "1"})
     host.wait_runs("done 1", "gone 1")
     host.succeeds("--delete", "gone")
-    with host.slow_run("interrupted"):
-        host.down() if end == "ends" else host.process.kill()
+    with host.slow_run("interrupted") as run:
+        if end == "stop":
+            host.down()
+        else:  # as systemd ends a unit
+            host.process.kill()
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(run, signal.SIGKILL)
     host.up().put({"new": "1"})
-    wait_until(lambda: {"new 1", "interrupted slow"} <= set(host.runs()), 30)
-    later = [run for run in host.runs()[2:] if run != "interrupted slow"]
-    assert later == ["gone deleted", "new 1"]
+    host.wait_runs("done 1", "gone 1", "gone deleted", "interrupted slow", "new 1")
 
 
 @pytest.mark.slow
@@ -51,8 +56,7 @@ def test_a_run_that_a_kill_left_behind_does_not_overtake_a_newer_one(net):
             return ") Z " in Path(f"/proc/{orphan}/stat").read_text()
         return True
     host = single(net, **WITH_HOOK)
-    with host.slow_run("a"):
-        orphan = int(wait_until((host.directory / "started").read_text))
+    with host.slow_run("a") as orphan:
         host.put({"a": "newer"})
         host.process.kill()
         host.up()

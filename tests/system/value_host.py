@@ -62,6 +62,10 @@ class ValueHost(ApiHost):
     def values(self):
         return {row["key"]: row["data"] for row in self.rows()}
 
+    def lookup(self, keys):
+        """Like values(), but works after damage, when a cut-off machine cannot list."""
+        return {key: self.succeeds("--get", key).stdout.decode() for key in keys}
+
     def wait_values(self, expected):
         with contextlib.suppress(AssertionError):
             wait_until(lambda: self.values() == expected, 30)
@@ -78,13 +82,14 @@ class ValueHost(ApiHost):
 
     @contextlib.contextmanager
     def slow_run(self, key):
-        """Sets the key to "slow", and holds the hook's run for it during the block."""
-        gate = self.directory / "gate"
+        """Sets the key to "slow", and holds the hook's run for it during the block. Yields the
+        process id of that run."""
+        gate, started = self.directory / "gate", self.directory / "started"
+        started.write_text("")
         gate.touch()
         try:
             self.put({key: "slow"})
-            wait_until(gate.with_name("started").exists, 30, "the hook starts")
-            yield
+            yield int(wait_until(started.read_text, 30, "the hook starts"))
         finally:
             gate.unlink()
 
