@@ -16,9 +16,8 @@ struct value_client {
 	struct profile profile;
 	struct attach link;
 	/* For a follower: a hash of the record that it was last given for each
-	 * key, and in `handled` the last listing that had the key. */
+	 * key. */
 	struct value_table given;
-	uint64_t listings;
 };
 
 static bool is_stopped(const struct value_client *c, int wait_ms)
@@ -136,18 +135,6 @@ struct follower {
 	bool going, starved;
 };
 
-/* Writes a record to an empty buffer, and points *out to that copy. */
-static bool encode(struct follower *f, const struct record *r, struct buf *b,
-		   struct record *out)
-{
-	struct bytes copy;
-
-	record_add(b, r);
-	copy = bytes_of(b);
-	f->starved |= !record_next(&copy, out);
-	return !f->starved;
-}
-
 /* Returns whether the follower has not been given this record yet. A deletion
  * is news only for a key that it knows. */
 static bool note(struct follower *f, const struct record *r)
@@ -160,44 +147,26 @@ static bool note(struct follower *f, const struct record *r)
 	bool news = last.deleted ? !r->deleted
 				 : memcmp(last.data.at, id.b, sizeof id) != 0;
 	struct buf b = { 0 };
+	struct bytes copy;
 
 	last = (struct record){ .key = r->key,
 				.data = { id.b, r->deleted ? 0 : sizeof id },
 				.version = last.version + 1,
 				.deleted = r->deleted };
-	if (news && encode(f, &last, &b, &last))
-		f->starved =
-			table_merge(t, &last, TABLE_UNLIMITED, &v) != ERR_OK;
-	if (v != NULL && !f->starved)
-		v->handled = f->client->listings;
+	if (!news)
+		return false;
+	record_add(&b, &last);
+	copy = bytes_of(&b);
+	f->starved = !record_next(&copy, &last) ||
+		     table_merge(t, &last, TABLE_UNLIMITED, &v) != ERR_OK;
 	buf_free(&b);
-	return news && !f->starved;
+	return !f->starved;
 }
 
 static void give(struct follower *f, const struct record *r)
 {
-	if (f->going && note(f, r))
+	if (f->going && !f->starved && note(f, r))
 		f->going = f->take(f->ctx, r);
-}
-
-/* A key may be missing from a listing without a deletion, if the daemon has
- * lost its table. */
-static void give_vanished(struct follower *f)
-{
-	const struct value *v;
-
-	for (uint64_t at = 0;
-	     (v = table_next(&f->client->given, &at)) != NULL;) {
-		struct record r = value_record(v);
-		struct buf b = { 0 };
-
-		if (r.deleted || v->handled == f->client->listings)
-			continue;
-		if (encode(f, &(struct record){ .key = r.key, .deleted = true },
-			   &b, &r))
-			give(f, &r);
-		buf_free(&b);
-	}
 }
 
 static void give_listing(struct follower *f, struct bytes all)
@@ -205,11 +174,9 @@ static void give_listing(struct follower *f, struct bytes all)
 	struct buf sorted = { 0 };
 	size_t n = values_sort(all, true, &sorted);
 
-	f->client->listings++;
 	f->starved |= sorted.failed;
 	for (size_t i = 0; i < n; i++)
 		give(f, (const struct record *)(void *)sorted.data + i);
-	give_vanished(f);
 	buf_free(&sorted);
 }
 

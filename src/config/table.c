@@ -214,7 +214,7 @@ SIZE("gossip", "max_output", gossip.output_max, 64 * KB, MEMORY_MAX(4 * GB), "32
 	"Maximum size of the stdout queue"),
 
 BOOL("store", "persist", store.persist, "yes",
-	"Keep the journal; no: keep messages in memory only"),
+	"Keep the journal; no: keep messages and values in memory only"),
 DURATION_OR_ALWAYS("store", "sync", store.sync_ms, SHORTEST, HOUR, "1s",
 	"Maximum time from commit to fsync; always: before every acknowledgement"),
 DURATION("store", "max_age", store.max_age_ms, SHORTEST, DECADE, "168h",

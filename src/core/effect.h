@@ -59,6 +59,7 @@ struct effect {
 			uint8_t flags, hops; /* to be in the headers */
 		} send;
 		struct slice deliver;
+		bool overflows;     /* VALUES: the table has just become full */
 		struct message say; /* SAY, VERDICT */
 		struct {
 			uint32_t id;

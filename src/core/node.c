@@ -110,7 +110,8 @@ static void tick(struct step *s)
 		registration_renew_now(s); /* it may have been taken for dead */
 	overlay_tick(s);
 	gossip_tick(s);
-	exchange_tick(s, candidates_dialed(s) > 0);
+	exchange_tick(s, candidates_dialed(s) > 0 ||
+				 s->now < s->m->overlay.doubt_ms);
 }
 
 /* Frames that are no Message, from a neighbor. */

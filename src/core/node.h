@@ -84,11 +84,13 @@ struct node_stats {
 struct value_outlook {
 	uint64_t taken; /* a neighbor has the local writes up to this serial */
 	bool shared;    /* a neighbor could acknowledge a write */
-	bool answered;  /* one has sent all that it has */
+	bool informed;  /* in this run, one has sent all that it had */
+	bool awaiting;  /* one has yet to do that */
 	bool complete;  /* as in the table */
 	bool full;      /* records of neighbors are being refused */
 	/* Set by the shell: */
 	bool single; /* see EV_SINGLE */
+	bool starting; /* neighbors with newer values may be about to answer */
 	bool alone;  /* the seeds say that there is no other member */
 };
 

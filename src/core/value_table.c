@@ -40,6 +40,12 @@ void table_free(struct value_table *t)
 	index_free(&t->index);
 }
 
+void table_set_complete(struct value_table *t, bool complete)
+{
+	t->serial += t->complete != complete; /* so that it is saved */
+	t->complete = complete;
+}
+
 /* --- reading --- */
 
 static bool has_key(const void *ctx, uint32_t slot)

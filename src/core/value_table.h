@@ -47,6 +47,7 @@ struct value *table_find(const struct value_table *t, struct plain_text key);
  * end it returns NULL, and *serial is that of the table. */
 struct value *table_next(const struct value_table *t, uint64_t *serial);
 struct record value_record(const struct value *v);
+void table_set_complete(struct value_table *t, bool complete);
 /* Stores a valid record if it wins, and returns its value in *out.
  * ERR_REFUSED: it does not win. ERR_FULL: it would grow the table beyond
  * `limit`, or twice that for the deletion of an unknown key. ERR_NOMEM. */

@@ -86,7 +86,8 @@ static void send_records(struct session *s, const struct value_call *c,
 	}
 }
 
-/* A list is sent in parts, as to a follower, so that it needs no copy. */
+/* A list is sent in parts, as to a follower, so that it needs no copy. Even an
+ * incomplete one is sent, for whoever has to make room in a full table. */
 static void answer(struct session *s, struct msg_value_request q)
 {
 	bool follows = q.action == VALUE_FOLLOW;
@@ -98,7 +99,9 @@ static void answer(struct session *s, struct msg_value_request q)
 	values_begin(&c, s->me->values, &q);
 	while (!values_poll(&c, !keeps_waiting(s), &records))
 		wait_for_change(s, VALUES_TICK_MS);
-	if (c.result.status == VALUE_OK && q.action == VALUE_FOLLOW)
+	if (q.action == VALUE_FOLLOW &&
+	    (c.result.status == VALUE_OK ||
+	     (c.result.status == VALUE_UNKNOWN && !follows)))
 		send_records(s, &c, follows, &records);
 	else
 		reply(s, &c.result, &records, false);

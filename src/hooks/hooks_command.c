@@ -238,12 +238,13 @@ static const char *failure(const struct spawn_end *end, char text[64])
 	return text;
 }
 
-static void log_end_of(const struct call *n, const struct spawn_end *end,
+static void log_end_of(struct call *n, const struct spawn_end *end,
 		       int64_t took_ms)
 {
 	char text[64];
 	const char *why = failure(end, text);
 
+	n->succeeded = why == NULL;
 	log_output(n, why != NULL ? LOG_WARN : LOG_INFO, end);
 	if (end->left_others && !end->timed_out && !end->stopped)
 		say(n, LOG_WARN,
@@ -297,6 +298,7 @@ static bool execute(struct call *n, const struct command *c, int64_t timeout_ms)
 	struct spawn s = { .argv = c->argv,
 			   .output_max = HOOKS_OUTPUT_MAX,
 			   .timeout_ms = timeout_ms,
+			   .dies_with_us = n->value != NULL,
 			   .stop_fd = n->hooks->stop_fd };
 	struct spawn_end end = { 0 };
 	struct message m = { .type = MSG_MESSAGE };

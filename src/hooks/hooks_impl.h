@@ -56,6 +56,7 @@ struct call {
 	struct plain_text topic;  /* in that */
 	struct about about;       /* of a member */
 	const struct record *value; /* VALUE */
+	bool succeeded;             /* set by run_command */
 	bool saved;               /* the roster records this event */
 	struct call *prev, *next; /* in hooks.unfinished */
 };

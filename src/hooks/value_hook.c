@@ -28,6 +28,7 @@ static bool take_next(struct hooks *h)
 	return true;
 }
 
+/* A run that fails stays unhandled until the next reload, start or write. */
 static void run_record(struct hooks *h)
 {
 	struct bytes one = bytes_of(&h->values.record);
@@ -37,7 +38,7 @@ static void run_record(struct hooks *h)
 			     .time_ms = clock_wall_ms(),
 			     .value = &r };
 
-	if (record_next(&one, &r) && run_command(&call))
+	if (record_next(&one, &r) && run_command(&call) && call.succeeded)
 		(void)values_mark(h->me->values, &r, true);
 	buf_free(&h->values.record);
 }

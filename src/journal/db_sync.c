@@ -11,8 +11,8 @@
 
 #define BUDGET_MIN (UINT64_C(12) << 20)
 #define DROPPED_MAX (UINT64_C(16) << 20) /* of blocks, which a sync frees */
-#define LOG_AHEAD_BYTES (1 << 20) /* so that a checkpoint has little to sync \
-				   */
+/* The log is synced in such steps, so that a checkpoint has little left. */
+#define LOG_AHEAD_BYTES (1 << 20)
 #define MEASURABLE_BYTES (UINT64_C(1) << 20)
 
 /* SQLite has no lock on its log that closing this descriptor could drop. */

@@ -345,6 +345,11 @@ static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 	if (e->kind == EF_SYNCED) {
 		cond_broadcast(&h->changed);
 	} else if (e->kind == EF_VALUES && h->on_values.run != NULL) {
+		if (e->overflows)
+			log_warn(log, "values",
+				 "the table is full, so values of other "
+				 "machines are refused; raise [store] "
+				 "max_values");
 		h->on_values.run(h->on_values.ctx);
 	} else if (e->kind == EF_SETTLED) {
 		h->settled = true;

@@ -1,7 +1,10 @@
 #include "member/hub_values.h"
 
+#include "io/os/clock.h"
 #include "member/hub_impl.h"
 #include "member/seeds.h"
+
+#define START_MS 3000 /* the longest wait for the first exchange */
 
 struct value_table *hub_lock_values(struct hub *h) UNCHECKED
 {
@@ -32,12 +35,17 @@ struct value_outlook hub_value_outlook(struct hub *h)
 {
 	bool single = hub_outlook(h).single;
 	struct value_outlook o;
+	int64_t age_ms;
 
 	mutex_lock(&h->mu);
 	o = node_value_outlook(h->node);
 	o.single = single;
 	o.alone = single && h->settled &&
 		  seeds_company(h->me->seeds) == COMPANY_NONE;
+	age_ms = h->started_ms != 0 ? clock_ms() - h->started_ms : 0;
+	o.starting =
+		!o.informed && !o.alone &&
+		age_ms < (o.awaiting || !h->settled ? START_MS : HUB_ALONE_MS);
 	mutex_unlock(&h->mu);
 	return o;
 }

@@ -215,7 +215,7 @@ static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
 {
 	const struct prompt_request q = prompt_word(all);
 	struct buf reason;
-	int status;
+	int status, found;
 
 	if (memchr(q.text, '.', q.bytes) != NULL)
 		return console_get(ctx, &q, true, b);
@@ -224,12 +224,15 @@ static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
 		return status;
 	reason = *b;
 	*b = (struct buf){ 0 };
-	if (console_get(ctx, &q, false, b) == EXIT_DONE) {
+	found = console_get(ctx, &q, false, b);
+	if (found == EXIT_DONE) {
 		status = EXIT_DONE;
 	} else {
 		buf_reset(b);
 		buf_fmt(b, "%s%s",
-			status == EXIT_USAGE ? "no such value, and " : "",
+			status == EXIT_USAGE && found == EXIT_FAILED
+				? "no such value, and "
+				: "",
 			buf_said(&reason));
 	}
 	buf_free(&reason);
@@ -275,11 +278,12 @@ const struct prompt_command console_commands[] = {
 	  "publish TEXT to all peers; with a topic: send -t TOPIC TEXT",
 	  do_send },
 	{ "put", "put KEY TEXT", "set a value on all machines", console_put },
-	{ "get", "get KEY, get ID",
+	{ "get", "get KEY|ID",
 	  "show a value, or a message by its id or an id prefix", do_get },
 	{ "delete", "delete KEY", "delete a value on all machines",
 	  console_delete },
-	{ "values", "values [PATTERN]", "list the values, as in: values app.>",
+	{ "values", "values [PAT]",
+	  "list the values that match the patterns, as in: values app.>",
 	  console_values },
 	{ "trace", "trace ID", "show the path of a message, with arrival times",
 	  show_trace },

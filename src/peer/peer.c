@@ -135,7 +135,8 @@ static void tell_figures(void *ctx, struct figures *f)
 {
 	struct peer *p = ctx;
 
-	values_tell(p->run.member.values, f);
+	if (p->run.member.values != NULL)
+		values_tell(p->run.member.values, f);
 	hooks_tell(p->hooks, f);
 }
 

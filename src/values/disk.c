@@ -2,6 +2,7 @@
 #include "values/values_impl.h"
 
 #include "io/os/clock.h"
+#include "member/hub_journal.h"
 
 #include <stdio.h>
 
@@ -67,7 +68,8 @@ static enum err save_part(struct values *v, bool outdated, bool *at_end)
 	c = (struct value_changes){ bytes_of(&p.records),
 				    (const void *)p.marks.data,
 				    .complete = p.complete && p.at_end };
-	c.has_state = !d->has_state || (c.complete && !d->complete);
+	c.has_state =
+		d->complete != c.complete && (d->complete != 1 || !p.complete);
 	if (p.records.failed || p.marks.failed)
 		e = db_out_of_memory(d->file.db);
 	else if (c.records.n > 0 || c.has_state || outdated)
@@ -76,7 +78,6 @@ static enum err save_part(struct values *v, bool outdated, bool *at_end)
 		d->position = p.position;
 		d->saved = p.at_end ? p.position : d->saved;
 		d->complete = c.has_state ? c.complete : d->complete;
-		d->has_state = true;
 	}
 	*at_end = p.at_end;
 	buf_free(&p.records);
@@ -91,6 +92,7 @@ static enum err sync_saved(struct values *v)
 	if (e == ERR_OK)
 		v->synced = v->disk.saved;
 	values_notify(v);
+	hub_wake_watch(v->me->hub); /* for HTTP */
 	return e;
 }
 
@@ -115,7 +117,8 @@ static void restore(void *ctx, const struct ev_restore *ev)
 		if (value != NULL && value->handled == 0)
 			value->handled = ev->value->handled;
 	} else if (ev->complete && !v->disk.short_of_memory) {
-		t->complete = v->disk.complete = v->disk.has_state = true;
+		t->complete = true;
+		v->disk.complete = 1;
 	}
 	hub_unlock_values(v->me->hub);
 }
@@ -126,8 +129,9 @@ static void unsave(void *ctx)
 
 	v->disk.rewrite_to = hub_lock_values(v->me->hub)->serial;
 	hub_unlock_values(v->me->hub);
-	v->disk.position = v->disk.saved = v->synced = 0;
-	v->disk.has_state = false;
+	v->disk.position = v->disk.saved = 0;
+	v->disk.complete = -1;
+	v->synced = 0;
 }
 
 static uint64_t table_bytes(void *ctx)

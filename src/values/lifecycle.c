@@ -85,9 +85,11 @@ void values_close(struct member *me)
 	me->values = NULL;
 }
 
-static void tell_table(struct values *v, struct figures *f)
+void values_tell(struct values *v, struct figures *f)
 {
-	struct value_outlook o = hub_value_outlook(v->me->hub);
+	char trouble[sizeof v->trouble];
+	bool up = !disk_trouble(v, trouble) && v->persistent;
+	struct value_outlook o = values_outlook(v);
 	const struct value_table *t = hub_lock_values(v->me->hub);
 	uint64_t limit = v->me->config->store.values_max;
 	int64_t ahead_ms = (int64_t)t->newest - clock_wall_ms();
@@ -96,39 +98,18 @@ static void tell_table(struct values *v, struct figures *f)
 	GAUGE("values", "values", "Keys that have a value", t->live),
 	GAUGE("values_bytes", "values_bytes", "Memory used by values and deletion marks", t->bytes),
 	GAUGE("values_full", "values_full", "1 if a local write may not fit; 2 if values of other machines are refused", o.full ? 2 : t->bytes + RECORD_MAX + VALUE_OVERHEAD > limit),
-	GAUGE("values_complete", "values_complete", "1 once the values of the network have been received", o.complete || o.alone),
+	GAUGE("values_complete", "values_complete", "1 once the values of the network have been received", o.complete),
 	GAUGE("values_ahead_ms", "values_ahead_seconds", "How far the highest version is ahead of the clock", ahead_ms > 0 ? (uint64_t)ahead_ms : 0),
-	{ 0 }
-	};
-	/* clang-format on */
-
-	hub_unlock_values(v->me->hub);
-	figures_add(f, all);
-}
-
-static void tell_disk(struct values *v, struct figures *f)
-{
-	char trouble[sizeof v->trouble];
-	bool up = !disk_trouble(v, trouble) && v->persistent;
-	/* clang-format off */
-	const struct figure all[] = {
 	GAUGE("values_file_up", "values_file_up", "1 if values.db is being written", up),
 	COUNTER("values_file_failures", "values_file_failures", "Times that values.db became unwritable", v->failures),
 	{ 0 }
 	};
 	/* clang-format on */
 
+	hub_unlock_values(v->me->hub);
 	figures_add(f, all);
 	figures_text(f, "values_file",
 		     up              ? "ok"
 		     : v->persistent ? trouble
 				     : "off");
-}
-
-void values_tell(struct values *v, struct figures *f)
-{
-	if (v == NULL)
-		return;
-	tell_table(v, f);
-	tell_disk(v, f);
 }

@@ -9,50 +9,37 @@
 enum { MARK_ABSENT, MARK_RUNNING, MARK_HASHES };
 
 /* Fails if the table may lack values that the network has. */
-static struct value_result check_complete(struct values *v)
+static struct value_result check_complete(const struct values *v,
+					  struct value_outlook o)
 {
-	struct value_outlook o = hub_value_outlook(v->me->hub);
+	bool busy = o.starting || (o.awaiting && !(o.informed && o.complete));
 
 	if (o.full)
 		return value_failure(
 			VALUE_UNKNOWN,
 			"the table is full and lacks values of "
 			"other machines; raise [store] max_values");
-	if (o.complete || (o.alone && !v->failing))
+	if (o.complete && !busy && (o.informed || !v->failing))
 		return (struct value_result){ VALUE_OK };
 	return value_failure(
 		VALUE_UNKNOWN,
-		"the daemon has not yet received the values of the "
-		"network: %s",
-		o.shared ? "the exchange is still going on"
-			 : "no neighbor holds values");
+		"the daemon has not yet received the values of the network: %s",
+		busy       ? "the exchange is still going on"
+		: o.shared ? "its neighbors are new too, and a member is "
+			     "unreachable"
+			   : "no neighbor holds values");
 }
 
-static bool copy_value(struct values *v, struct plain_text key, struct buf *out)
+static bool copy_value(struct values *v, const char *key, struct buf *out)
 {
 	const struct value *found =
-		table_find(hub_lock_values(v->me->hub), key);
+		table_find(hub_lock_values(v->me->hub), text_of(key));
 	bool live = found != NULL && !value_record(found).deleted;
 
 	if (live)
 		buf_add(out, found->encoded, found->size);
 	hub_unlock_values(v->me->hub);
 	return live;
-}
-
-/* Looks again after the check, because the table may have been completed in
- * between. */
-static struct value_result get(struct values *v, struct plain_text key,
-			       struct buf *out)
-{
-	struct value_result r = { VALUE_OK };
-
-	if (copy_value(v, key, out))
-		return r;
-	r = check_complete(v);
-	if (r.status != VALUE_OK || copy_value(v, key, out))
-		return r;
-	return value_failure(VALUE_MISSING, "no such value");
 }
 
 static bool passes(const struct value *v, const char *filter)
@@ -99,18 +86,24 @@ void values_begin(struct value_call *c, struct values *v,
 bool values_poll(struct value_call *c, bool abort, struct buf *out)
 {
 	bool expired = abort || clock_ms() >= c->deadline_ms;
+	struct value_outlook o;
 	struct value_result r;
 
 	if (c->write != NULL)
 		return write_poll(c, expired);
 	if (c->result.status != VALUE_OK)
 		return true;
-	r = c->action == VALUE_GET ? get(c->values, text_of(c->keys), out)
-				   : check_complete(c->values);
-	if (r.status == VALUE_UNKNOWN && !expired)
+	o = values_outlook(c->values);
+	r = check_complete(c->values, o);
+	if (c->action == VALUE_GET && (expired || !o.starting) &&
+	    copy_value(c->values, c->keys, out))
+		return true;
+	if (r.status != VALUE_OK && !expired && !o.full)
 		return false;
-	c->result = r;
-	for (uint64_t at = 0; r.status == VALUE_OK && c->action == VALUE_LIST &&
+	c->result = r.status == VALUE_OK && c->action == VALUE_GET
+			    ? value_failure(VALUE_MISSING, "no such value")
+			    : r;
+	for (uint64_t at = 0; c->action == VALUE_LIST && r.status == VALUE_OK &&
 			      values_read(c->values, &at, c->keys, out);)
 		;
 	return true;

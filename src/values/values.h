@@ -10,9 +10,6 @@
 #include "wire/record.h"
 
 #define VALUES_TICK_MS 50
-#define VALUES_WAIT_MS                                         \
-	10000 /* for callers that have no timeout of their own \
-	       */
 
 struct values;
 struct value_write;
@@ -23,7 +20,7 @@ enum err MUST_CHECK values_open(struct member *me, bool persistent,
 				struct buf *why);
 /* Saves the rest, once the member has stopped and no caller is left. */
 void values_close(struct member *me);
-/* Adds the figures of `status`. Accepts NULL. */
+/* Adds the figures of `status`. */
 void values_tell(struct values *v, struct figures *f);
 
 /* --- waiting --- */

@@ -1,4 +1,4 @@
-/* Wakes the callers that wait for a change. */
+/* Tells callers how things stand, and wakes those that wait for a change. */
 #include "values/values_impl.h"
 
 #include <sys/eventfd.h>
@@ -48,4 +48,17 @@ void values_wake_fd(void *fd)
 void values_wake(struct values *v)
 {
 	values_wake_fd(&v->wake_fd);
+}
+
+struct value_outlook values_outlook(struct values *v)
+{
+	struct value_outlook o = hub_value_outlook(v->me->hub);
+
+	if (o.alone && !o.complete && !o.full && !v->failing) {
+		table_set_complete(hub_lock_values(v->me->hub),
+				   o.complete = true);
+		hub_unlock_values(v->me->hub);
+		values_wake(v);
+	}
+	return o;
 }

@@ -101,12 +101,10 @@ static bool merge(struct value_write *w, struct bytes records)
  * just started first hears what its neighbors have, so as to replace that. */
 static bool may_write(struct values *v)
 {
-	struct value_outlook o = hub_value_outlook(v->me->hub);
+	struct value_outlook o = values_outlook(v);
 
-	if (!o.answered && !o.alone &&
-	    clock_ms() - v->me->started_ms < HUB_ALONE_MS)
-		return false;
-	return o.shared || (v->persistent ? !v->failing : o.single);
+	return !o.starting &&
+	       (o.shared || (v->persistent ? !v->failing : o.single));
 }
 
 static enum stage carry_out(struct value_write *w)
@@ -232,6 +230,9 @@ static struct value_result explain_timeout(struct values *v, enum stage stage)
 		stage == STAGE_QUEUED ? VALUE_FAILED : VALUE_UNCONFIRMED;
 	char trouble[sizeof v->trouble];
 
+	if (stage == STAGE_QUEUED && values_outlook(v).starting)
+		return value_failure(status,
+				     "not written: the daemon is starting");
 	if (disk_trouble(v, trouble))
 		return value_failure(status, "%s: values.db: %s", outcome,
 				     trouble);

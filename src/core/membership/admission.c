@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#define DOUBT_MS 75000 /* longer than R6 takes to dial it again */
+
 /* Of another network, which got an address that ours had. */
 static bool is_stranger(const struct neighbors *n, const char *network)
 {
@@ -292,6 +294,8 @@ static void on_failed(struct step *s, const struct dial *d,
 		registration_report(s, &id, DEATH_REFUSED);
 	else if (result == DIAL_TIMEOUT)
 		registration_report(s, &id, DEATH_SILENT);
+	if (result == DIAL_TIMEOUT)
+		s->m->overlay.doubt_ms = s->now + DOUBT_MS;
 }
 
 static void on_self(struct step *s, const struct addr *a)

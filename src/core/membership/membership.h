@@ -109,6 +109,7 @@ struct overlay {
 	struct dial dials[DIALS_CAP];
 	struct leaver leavers[LINK_SLOTS]; /* the last one of each slot */
 	uint32_t dial_ids;
+	int64_t doubt_ms; /* until then a listed member counts as unreachable */
 	bool joining;           /* still on the first round of dials (R1) */
 	unsigned attempt;       /* of repair, since a lasting link was lost */
 	int64_t repair_ms;      /* next repair round; NEVER_MS: none due */

@@ -173,15 +173,28 @@ static void merge(struct step *s, uint8_t slot, struct bytes records)
 
 		if (e == ERR_OK)
 			v->from = slot;
+		if (e == ERR_FULL && !s->x->full)
+			effects_add(s->out, EF_VALUES)->overflows = true;
 		s->x->full |= e == ERR_FULL;
 		s->x->links[slot].lacking |= e == ERR_FULL || e == ERR_NOMEM;
 	}
 }
 
-static void set_complete(struct value_table *t)
+/* Handles the end of a neighbor's answer. A new neighbor's word counts only if
+ * it is the last one. */
+static void on_answer(struct step *s, uint8_t slot)
 {
-	t->serial += !t->complete; /* so that it is saved */
-	t->complete = true;
+	struct exchange *x = s->x;
+	struct value_link *l = &x->links[slot];
+	bool last = true;
+
+	l->awaited = false;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		last &= !has_values(s, i) || !is_trusted(s, i) ||
+			!x->links[i].awaited;
+	x->informed |= l->complete || last;
+	if (l->complete && !l->lacking && !x->full)
+		table_set_complete(&x->table, true);
 }
 
 static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
@@ -194,9 +207,10 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 	merge(s, slot, m->records);
 	if (m->taken > x->taken && m->taken <= x->table.serial)
 		x->taken = m->taken;
-	l->awaited &= m->round != l->round;
-	if (!l->awaited && !l->lacking && l->complete)
-		set_complete(&x->table);
+	if (x->full)
+		table_set_complete(&x->table, false);
+	if (m->round == l->round)
+		on_answer(s, slot);
 	if (!l->awaited && !l->lacking && m->serial != 0)
 		say_values(s, slot)->taken = m->serial;
 	if (!x->table.complete || (l->lacking && x->due_ms == NEVER_MS))
@@ -253,7 +267,7 @@ void exchange_link_drained(struct step *s, uint8_t slot)
 /* Asks again for records that were not stored, once there is room. If no
  * neighbor is complete, as in a new network, the table counts as complete when
  * all of them have answered and nothing has arrived for a while. */
-void exchange_tick(struct step *s, bool dialing)
+void exchange_tick(struct step *s, bool doubtful)
 {
 	struct exchange *x = s->x;
 	bool answered = false, open = false, room;
@@ -270,8 +284,9 @@ void exchange_tick(struct step *s, bool dialing)
 		answered = true;
 		open |= x->links[i].awaited || x->links[i].lacking;
 	}
-	if (answered && !open && !dialing)
-		set_complete(&x->table);
+	x->informed |= answered && !open;
+	if (answered && !open && !x->full && !doubtful)
+		table_set_complete(&x->table, true);
 	open |= x->full || (answered && !x->table.complete);
 	x->due_ms = open ? s->now + QUIET_MS : NEVER_MS;
 	exchange_changed(s);
@@ -281,13 +296,14 @@ struct value_outlook exchange_outlook(const struct step *s)
 {
 	struct value_outlook o = { .taken = s->x->taken,
 				   .complete = s->x->table.complete,
+				   .informed = s->x->informed,
 				   .full = s->x->full };
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		if (!has_values(s, i) || !is_trusted(s, i))
 			continue;
 		o.shared |= trusts_us(s, i);
-		o.answered |= !s->x->links[i].awaited;
+		o.awaiting |= s->x->links[i].awaited;
 	}
 	return o;
 }

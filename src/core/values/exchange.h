@@ -34,6 +34,7 @@ struct exchange {
 	struct value_link links[LINK_SLOTS];
 	uint64_t taken; /* a neighbor has all local writes up to this serial */
 	bool full;      /* records are being refused for lack of room */
+	bool informed;  /* see struct value_outlook */
 	int64_t due_ms; /* of the next tick */
 };
 
@@ -50,7 +51,7 @@ void exchange_link_drained(struct step *s, uint8_t slot);
 void exchange_on_frame(struct step *s, uint8_t slot, const struct message *m);
 /* Passes on the changes of the table, and tells the shell of them. */
 void exchange_changed(struct step *s);
-/* dialing: more neighbors may be about to answer. */
-void exchange_tick(struct step *s, bool dialing);
+/* doubtful: there may be members that have not been heard. */
+void exchange_tick(struct step *s, bool doubtful);
 
 #endif

@@ -86,11 +86,7 @@ static int step(void *ctx, bool stopping)
 
 	api->stopping = stopping;
 	hub_wake_on_change(api->me->hub, watches ? api->http.wake_fd : -1);
-	if (watches && api->value_requests > 0)
-		values_watch(api->me->values, &api->watch);
-	else
-		values_unwatch(api->me->values, &api->watch);
-	if (posts_step(api->posts, stopping) || api->value_requests > 0)
+	if (posts_step(api->posts, stopping) || api->requests > 0)
 		return POST_TICK_MS;
 	return watches ? STREAM_TICK_MS : -1;
 }
@@ -128,8 +124,6 @@ static bool init(struct api *api, struct member *me)
 	int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 
 	api->me = me;
-	api->watch = (struct value_watch){ .wake = values_wake_fd,
-					   .ctx = &api->http.wake_fd };
 	api->http = (struct http_api){ api, fd, step, body_limit, answer };
 	if (fd >= 0 &&
 	    pool_start(&api->pool, "api", WORKERS, WORKERS) == ERR_OK)

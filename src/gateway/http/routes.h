@@ -29,8 +29,6 @@ struct api {
 	struct posts *posts;
 	struct api_snapshot snapshot;
 	size_t streams, requests; /* open tasks */
-	size_t value_requests;    /* of the latter */
-	struct value_watch watch;
 	atomic_bool stopping;
 };
 

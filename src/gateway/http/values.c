@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#define WAIT_MS 10000
 #define HEARTBEAT_MS 5000
 
 struct request {
@@ -73,12 +74,15 @@ static bool poll_stream(struct http_task *task, struct http_answer *a,
 {
 	struct request *q = (void *)task;
 	struct buf *b = &a->body, records = { 0 };
-	bool more = true,
-	     beats = q->heartbeat_ms == 0
-			     ? values_poll(&q->call, false, NULL)
-			     : last || clock_ms() >= q->heartbeat_ms;
+	bool more = true, beats = last || clock_ms() >= q->heartbeat_ms;
 	struct bytes rest;
 
+	if (q->heartbeat_ms == 0) {
+		q->call.result.status =
+			VALUE_OK; /* a full table may get room */
+		beats = values_poll(&q->call, false, NULL) &&
+			q->call.result.status == VALUE_OK;
+	}
 	while (more && records.len == 0 && !records.failed)
 		more = values_read(q->call.values, &q->position, q->call.keys,
 				   &records);
@@ -105,7 +109,6 @@ static void release(struct http_task *task)
 		(void)values_poll(&q->call, true, NULL);
 	q->api->streams -= follows;
 	q->api->requests -= !follows;
-	q->api->value_requests -= !follows;
 	free(q);
 }
 
@@ -148,7 +151,6 @@ static void begin(struct api *api, const struct msg_value_request *request,
 	}
 	api->streams += follows;
 	api->requests += !follows;
-	api->value_requests += !follows;
 	a->task = &q->task;
 }
 
@@ -162,9 +164,13 @@ void api_values(struct api *api, const char *key, const struct http_request *q,
 				       text_of(key),
 				       { (const uint8_t *)q->body,
 					 q->body_bytes },
-				       VALUES_WAIT_MS } };
+				       WAIT_MS } };
 	const char *fault = http_each_argument(q, read_parameter, &p);
 
+	if (q->truncated)
+		fault = "the path contains a NUL byte";
+	if (q->conditional && q->method != HTTP_GET)
+		fault = "conditional writes are not supported";
 	if (key == NULL)
 		p.q.keys = text_of(p.filter);
 	if (fault != NULL)

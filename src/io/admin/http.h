@@ -46,6 +46,8 @@ struct http_request {
 	const char *path;                /* without the query */
 	const char *host, *content_type; /* NULL: not said */
 	const char *authorization, *last_event_id; /* likewise */
+	bool conditional; /* it has If-Match or If-None-Match */
+	bool truncated;   /* an escaped NUL has cut the path short */
 	const char *body;
 	size_t body_bytes, body_limit; /* bytes beyond the limit are not kept */
 	const void *connection;

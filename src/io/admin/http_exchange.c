@@ -191,6 +191,9 @@ void http_exchange_begin(struct http_exchange *x, const char *method,
 		.content_type = header(c, "Content-Type"),
 		.authorization = header(c, "Authorization"),
 		.last_event_id = header(c, "Last-Event-ID"),
+		.conditional =
+			header(c, "If-Match") || header(c, "If-None-Match"),
+		.truncated = x->has_nul,
 		.connection = c,
 	};
 	x->may_stay = may_stay(x);

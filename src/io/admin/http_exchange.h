@@ -25,6 +25,7 @@ struct http_exchange {
 	bool stays;    /* it is one of the kept ones */
 	bool reuses;   /* the client is known not to wait for the end */
 	bool hung_up;  /* a stream ends once it has caught up */
+	bool has_nul;  /* in the path, escaped */
 	bool suspended;
 	bool ending; /* the next poll resumes it for good */
 };

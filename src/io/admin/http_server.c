@@ -65,6 +65,27 @@ static enum MHD_Result answer(struct http_server *s, struct client *c)
 	return result;
 }
 
+static struct client *client_of(struct MHD_Connection *connection)
+{
+	return mhd
+		.get_connection_info(connection,
+				     MHD_CONNECTION_INFO_SOCKET_CONTEXT)
+		->socket_context;
+}
+
+/* Sees the target before it is unescaped. */
+static void *on_target(void *ctx, const char *target,
+		       struct MHD_Connection *connection)
+{
+	struct client *c = client_of(connection);
+
+	(void)ctx;
+	if (c != NULL && target != NULL)
+		c->exchange.has_nul =
+			memmem(target, strcspn(target, "?"), "%00", 3) != NULL;
+	return NULL;
+}
+
 /* Runs for the head, for each piece of the body, and at the end. Even a refusal
  * waits for the end, or a client that is still sending might not see it. */
 static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
@@ -72,10 +93,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 				  const char *version, const char *piece,
 				  size_t *piece_size, void **state)
 {
-	struct client *c =
-		mhd.get_connection_info(connection,
-					MHD_CONNECTION_INFO_SOCKET_CONTEXT)
-			->socket_context;
+	struct client *c = client_of(connection);
 
 	(void)version;
 	if (c == NULL)
@@ -302,7 +320,8 @@ static bool start_library(struct http_server *s)
 		on_connection, s, MHD_OPTION_CONNECTION_LIMIT,
 		(unsigned)CLIENTS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_S,
 		MHD_OPTION_CONNECTION_MEMORY_LIMIT, MEMORY_BYTES,
-		MHD_OPTION_NOTIFY_COMPLETED, on_completed, s, MHD_OPTION_END);
+		MHD_OPTION_NOTIFY_COMPLETED, on_completed, s,
+		MHD_OPTION_URI_LOG_CALLBACK, on_target, s, MHD_OPTION_END);
 	if (s->daemon == NULL)
 		return false;
 	s->epoll_fd = mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)

@@ -297,15 +297,29 @@ static void clear_away(struct run *r)
 	close_fd(&r->pid_fd);
 }
 
+/* Has the kernel kill the group when one end of the pipe closes before the
+ * other, as it does when this process dies. Group 0 undoes that. */
+static void tie(const int pipe_fds[2], pid_t group)
+{
+	for (int i = 0; i < 2 && pipe_fds[i] >= 0; i++) {
+		(void)fcntl(pipe_fds[i], F_SETOWN, -group);
+		(void)fcntl(pipe_fds[i], F_SETSIG, SIGKILL);
+		(void)fcntl(pipe_fds[i], F_SETFL, group != 0 ? O_ASYNC : 0);
+	}
+}
+
 enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 {
 	struct run r = { .s = s, .end = end, .pid_fd = -1 };
+	int lifeline[2] = { -1, -1 };
 	enum err e;
 
 	*end = (struct spawn_end){ 0 };
 	e = start(&r);
 	if (e != ERR_OK)
 		return e;
+	if (s->dies_with_us && pipe2(lifeline, O_CLOEXEC) == 0)
+		tie(lifeline, r.pid);
 	r.deadline_ms = clock_ms() + s->timeout_ms;
 	while (!is_over(&r)) {
 		wait_and_serve(&r);
@@ -315,6 +329,9 @@ enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 			press(&r);
 		}
 	}
+	tie(lifeline, 0);
+	close_fd(&lifeline[0]);
+	close_fd(&lifeline[1]);
 	clear_away(&r);
 	return ERR_OK;
 }

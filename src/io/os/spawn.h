@@ -22,6 +22,7 @@ struct spawn {
 	size_t output_max; /* more is read, and thrown away */
 	int64_t timeout_ms;
 	int stop_fd; /* readable, and left so: end it now */
+	bool dies_with_us;    /* even if this process is killed */
 	bool inherits_stderr; /* only stdout is collected */
 };
 

@@ -26,7 +26,8 @@
  *                                                        waker.mu, keys.mu,
  *                                                        sub.mu, hooks.mu,
  *                                                        survivors.mu,
- * values.mu values.mu     queued writes, watches of values       queue.mu
+ *                                                        values.mu
+ *   values.mu     queued writes, watches of values       queue.mu
  *   exit.mu       the library's open handles             -
  *   taker.mu      its handles with a log function        -
  *   take.mu       the library's next event               node.mu, sub.mu, fd.mu

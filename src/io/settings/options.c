@@ -116,8 +116,8 @@ static const struct row rows[] = {
 	  "with --receive: resume from the checkpoint saved\n"
 	  "in [peer] state_dir" },
 	{ "put", "KEY VALUE", OPT_PUT, FOR_PEER, FLAG(put), NULL, NULL,
-	  "set a value on all machines, and exit; with --json:\n"
-	  "write the objects of --values --json from stdin" },
+	  "set a value on all machines, and exit; with\n"
+	  "--json: write the objects of --values from stdin" },
 	{ "get", "KEY", OPT_GET, FOR_PEER, FLAG(get), NULL, NULL,
 	  "print a value and exit (status 1 if there is none)" },
 	{ "delete", "KEY", OPT_DELETE, FOR_PEER, FLAG(delete), NULL, NULL,
@@ -382,7 +382,11 @@ static int unknown_option(const struct reading *r, const char *name)
 	if (strncmp(name, "--", 2) == 0 && config_find_near(name, setting))
 		snprintf(more, sizeof more, "; did you mean --set %s=VALUE?",
 			 setting);
-	return usage_error(r, "unknown option ", name, more);
+	return usage_error(
+		r, "unknown option ", name,
+		r->o->put
+			? "; write --put -- KEY VALUE if a value begins with -"
+			: more);
 }
 
 /* "-check" is -c with the file "heck" to getopt. */
@@ -653,7 +657,7 @@ static int check_values(const struct reading *r)
 	const char *why = value_usage_fault(o);
 	char after[200];
 
-	if (why != NULL && !o->help)
+	if (why != NULL && (!o->help || o->word_count > 0))
 		return usage_error(r, why, "", "");
 	for (int i = 0; i < o->word_count && (i == 0 || o->values); i++) {
 		const char *word = o->words[i];

@@ -180,11 +180,12 @@ static void look_at_values(struct findings *f, const char *status,
 				      : "");
 	else if (bytes > 0)
 		findings_add(f, FINDING_OK, "values", NULL,
-			     "daemon %s holds %llu values, %llu bytes", port,
-			     count, bytes);
+			     "daemon %s holds %llu value%s, %llu bytes", port,
+			     count, count == 1 ? "" : "s", bytes);
 	if (strncmp(file, "ok\"", 3) != 0 && strncmp(file, "off\"", 4) != 0)
 		findings_add(f, FINDING_WRONG, "values", DISK_CURE,
-			     "daemon %s keeps values in memory only: %.*s",
+			     "daemon %s keeps values in memory only, and runs "
+			     "no value hook: %.*s",
 			     port, (int)strcspn(file, "\""), file);
 	if (ahead > AHEAD_MS)
 		findings_add(

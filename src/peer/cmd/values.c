@@ -94,8 +94,9 @@ static int call(struct value_client *c, const struct options *o)
 
 		status = conclude(&r, o->values ? "" : q.keys.at);
 	}
-	if (status == EXIT_DONE)
-		status = print_records(o, bytes_of(&records));
+	if ((status == EXIT_DONE || records.len > 0) &&
+	    print_records(o, bytes_of(&records)) != EXIT_DONE)
+		status = EXIT_OUTPUT;
 	buf_free(&data);
 	buf_free(&records);
 	return status;
