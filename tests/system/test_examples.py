@@ -99,7 +99,8 @@ def test_the_examples_of_the_readme_work(net):
     port = str(client.split_address(talks.address)[1])
     with contextlib.closing(Reader(net, os.environ["PATH"])) as reader:
         for text, command in Document("README.md").commands():
-            assert re.match(r"[$] |tail -F app.log |bin/peer --put ", text), f"neither run nor listed: {text}"
+            assert re.match(r"[$] |tail -F app.log |bin/peer --put ", text), (
+                f"neither run nor listed: {text}")
             for line in command.splitlines():
                 line = re.split(r"  +", line)[0]  # a comment is what follows
                 line = line.replace("tail -F", "cat").replace("--to 5001", f"--to {port}")
