@@ -2,6 +2,7 @@
 #include "sim/sim.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define ABSENCE_MAX_MS 20000 /* of a daemon that has crashed */
 #define CUT_MAX_MS 40000
@@ -9,6 +10,7 @@
 #define SLACK_BYTES 20000 /* of a congested link's outbox */
 #define BURST_MAX 40
 #define STEADY_MS 5000 /* for frames that are still on their way */
+#define STALLED_MS 9000
 #define CONVERGE_MAX_MS 300000
 /* Daemons that others separate meet by chance, once a minute (R6). */
 #define MEET_MAX_MS 7200000
@@ -202,6 +204,37 @@ static const char *find_lack(const struct sim *s, const uint32_t *best,
 	return NULL;
 }
 
+/* Checks that a link is enough for equal tables, without the help of later
+ * links, which would hide records that were lost on it. */
+static void check_neighbors(struct sim *s, uint32_t peer)
+{
+	const struct peer *p = &s->peers.v[peer];
+	const uint32_t *own = s->replicas.v[peer].now.held;
+	struct neighbor v[LINK_SLOTS];
+	size_t n = own != NULL ? node_neighbors(p->node, v) : 0;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct side *ends = s->net.v[p->conn[v[i].link]].side;
+		const struct side *far = &ends[ends[0].peer == peer];
+		const uint32_t *held = s->replicas.v[far->peer].now.held;
+
+		if (held != NULL && far->state == SIDE_LINKED &&
+		    v[i].since_ms + STALLED_MS < sim_now(s) &&
+		    memcmp(own, held, s->options.keys * sizeof *own) != 0)
+			check_failed(s, "R25",
+				     "the neighbors %u and %u stay different",
+				     peer, far->peer);
+	}
+}
+
+static void check_stalled(struct sim *s, int64_t begin_ms)
+{
+	if (begin_ms + STALLED_MS < sim_now(s) &&
+	    s->replicas.changed_ms + STALLED_MS < sim_now(s))
+		for (uint32_t i = 0; i < s->peers.alive_n; i++)
+			check_neighbors(s, s->peers.alive[i]);
+}
+
 void values_run(struct sim *s)
 {
 	struct replicas *all = &s->replicas;
@@ -217,6 +250,7 @@ void values_run(struct sim *s)
 	find_winners(s, best);
 	do {
 		sim_run(s, sim_now(s) + STEADY_MS);
+		check_stalled(s, begin_ms);
 		find_winners(s, best);
 		lack = find_lack(s, best, &peer);
 	} while (s->check.violations == 0 && lack != NULL &&
