@@ -214,7 +214,7 @@ static bool is_acknowledged(struct value_write *w)
 		return held || (!v->persistent && o.single);
 	w->result.queued = !held && !o.single;
 	if (w->committed && v->me->config->store.sync_ms != 0 &&
-	    !w->result.queued)
+	    (held || o.alone))
 		return true;
 	if (w->result.queued && o.shared &&
 	    clock_ms() - w->merged_ms < PATIENCE_MS)
