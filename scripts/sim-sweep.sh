@@ -205,7 +205,7 @@ trap 'rm -rf "$logs"' EXIT
 figures() {
 	local key line=
 	for key in "${shown[@]}" hash; do
-		line+=" $key=$(json_field $key <"$1")"
+		line+=" $key=$(json_field "$key" <"$1")"
 	done
 	echo "$line"
 }
@@ -245,7 +245,7 @@ run_all() {
 
 # --- all of it
 
-from=$((EPOCHSECONDS % 1000000)) count=50 go_on= extra=() series=scenario
+from=$((EPOCHSECONDS % 1000000)) count=50 go_on='' extra=() series=scenario
 shown=(reliability redundancy p99_ms lost reported_lost missing_unsaid
 	late_arrivals components)
 while [ $# -gt 0 ]; do

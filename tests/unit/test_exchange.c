@@ -217,15 +217,16 @@ EXCHANGE_TEST(starts_again_after_an_overflow)
 EXCHANGE_TEST(asks_again_once_a_full_table_has_room)
 {
 	meet(0, true);
+	answer(0, 1);
 	for (char key[] = "a"; *key <= 'e'; ++*key)
 		hear_record(0, key, 1, LARGE);
-	answer(0, 1);
 	assert_int_equal(table()->live, 4);
 	assert_true(outlook().full && !outlook().complete);
 	assert_false(is_acknowledged(0, 5));
 	assert_false(wait_said(f, MSG_SUMS, 3 * RETRY_MS));
 	hear_record(0, "a", 2, DELETED);
 	assert_true(wait_said(f, MSG_SUMS, RETRY_MS));
+	assert_false(outlook().complete);
 	hear_record(0, "e", 1, LARGE);
 	answer(0, 2);
 	assert_true(!outlook().full && outlook().complete);

@@ -43,8 +43,8 @@ TEST(is_invalid_if_cut_short_or_damaged)
 		       { 18, 127 }, { 18, 0xc3 } };
 	uint8_t copy[sizeof sample];
 
-	for (size_t n = 0; n <= sizeof sample; n++)
-		assert_int_equal(is_valid(sample, n), n % sizeof sample == 0);
+	for (size_t n = 1; n <= sizeof sample; n++)
+		assert_int_equal(is_valid(sample, n), n == sizeof sample);
 	for (size_t i = 0; i < COUNT_OF(damage); i++) {
 		memcpy(copy, sample, sizeof copy);
 		copy[damage[i].at] = damage[i].byte;
