@@ -6,6 +6,7 @@
 #   hostile     every kind of bad frame and liar, not a sample
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
+#   values      kills, power loss and disk faults during writes of values
 #   queries     receipts and queries with 100 members
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   released    the system and library tests of 0.2.0 and later, with today's programs
@@ -26,7 +27,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(slow hostile clients journal released pip asan tsan torture faults fuzzing
-	queries http networks figures coverage systemd fresh)
+	values queries http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -73,6 +74,12 @@ clients() {
 }
 
 # One at a time, because some of them measure.
+values() {
+	stage 'build with gcc' build gcc gcc '' all
+	SEEDPEER_FULL=1 stage 'values.db' \
+		processes gcc tests/system/soak_values.py -rfEs -n $WORKERS
+}
+
 journal() {
 	stage 'build with gcc' build gcc gcc '' all
 	SEEDPEER_FULL=1 stage 'the journal' \

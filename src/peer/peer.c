@@ -47,8 +47,8 @@ void peer_log_status(struct peer *p)
 	figures_print(report_figures, p, false, &b);
 	text = buf_text(&b);
 	if (text != NULL)
-		log_event(p->run.member.log, LOG_INFO, KIND_PLAIN, WAY_NONE,
-			  "status", NULL, "%s", text);
+		log_text(p->run.member.log, LOG_INFO, KIND_PLAIN, WAY_NONE,
+			 "status", NULL, text, b.len);
 	buf_free(&b);
 }
 

@@ -14,6 +14,7 @@ SHARED = BIN / "lib/libseedpeer.so.0"
 EXPORTED = {f"seedpeer_{name}" for name in "ask error fd flush free load log new receive release "
             "seed send sendv set start stop version".split()}
 ADDED = {f"seedpeer_{name}" for name in "begin commit finish task_fd try_send try_sendv".split()}
+VALUES = {f"seedpeer_{name}" for name in "begin_value delete follow get list put".split()}
 plain = pytest.mark.skipif(SLOW > 1, reason="a sanitizer has threads and symbols of its own")
 
 
@@ -138,8 +139,9 @@ def test_only_the_public_functions_are_exported():
         listed = subprocess.check_output(["nm", "-P", "--defined-only", *argv], text=True)
         return set(re.findall(r"^(?!__x86)(\S+) [B-Z] ", listed, re.M))
     assert symbols("-D", SHARED) == {f"{name}@@SEEDPEER_0" for name in EXPORTED} | {
-        f"{name}@@SEEDPEER_0.3" for name in ADDED}
-    assert symbols("-g", BIN / "lib/libseedpeer.a") == EXPORTED | ADDED
+        f"{name}@@SEEDPEER_0.3" for name in ADDED} | {
+        f"{name}@@SEEDPEER_0.4" for name in VALUES}
+    assert symbols("-g", BIN / "lib/libseedpeer.a") == EXPORTED | ADDED | VALUES
     needed = subprocess.check_output(["readelf", "-d", SHARED], text=True)
     assert not re.search("microhttpd|libedit", needed)
 

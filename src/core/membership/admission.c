@@ -158,7 +158,8 @@ static void on_known(struct step *s, const struct ev_request *ev, uint8_t slot)
 
 		if (overlay_dial_to(s, &c.addr) == NULL)
 			overlay_dial(s, &c, DIAL_CHECK);
-		refuse_busy(s, ev);
+		/* Its other former neighbors would only redirect it back. */
+		answer(s, ev->conn, PEER_BUSY);
 	} else if (claimed < known || !may_be_same(old, ev->key) ||
 		   !newer_wins(s, old, false)) {
 		answer(s, ev->conn, PEER_DUPLICATE);
