@@ -448,16 +448,23 @@ void hooks_stop(struct hooks *h)
 		pool_stop(h->timer);
 }
 
-void hooks_join(struct hooks *h)
+void hooks_wait(struct hooks *h)
 {
-	uint64_t left;
-
 	if (h == NULL)
 		return;
 	/* Jobs of each pool submit to the other. */
 	while (hooks_busy(h) > 0)
 		poll(NULL, 0, 1);
 	value_hook_end(h);
+}
+
+void hooks_join(struct hooks *h)
+{
+	uint64_t left;
+
+	if (h == NULL)
+		return;
+	hooks_wait(h);
 	left = hooks_feed_close(h->feed);
 	if (!h->resume)
 		(void)count_dropped(h, left);

@@ -61,6 +61,8 @@ void hooks_finish(struct hooks *h);
 /* What waits is dropped, what runs is told to end and killed SPAWN_HURRY_MS
  * later. Never blocks. */
 void hooks_stop(struct hooks *h);
+/* After hooks_stop: waits until none runs or uses the values any more. */
+void hooks_wait(struct hooks *h);
 /* After hooks_stop, and once nobody has news any more; frees it. */
 void hooks_join(struct hooks *h);
 

@@ -424,9 +424,11 @@ int peer_join(struct peer *p)
 	runtime_stop(&p->run, begun_ms + LEAVE_MS);
 	stop_output(p);
 	runtime_end_checkpoint(&p->run);
+	hooks_wait(p->hooks);
+	values_close(
+		&p->run.member); /* its steps feed the hooks' subscription */
 	hooks_join(p->hooks);
 	p->hooks = NULL;
-	values_close(&p->run.member);
 	status = atomic_load(&p->status);
 	log_event(p->run.member.log, LOG_INFO, KIND_START, WAY_NONE, "stop",
 		  NULL, "status %d", status);
