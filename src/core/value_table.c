@@ -122,11 +122,11 @@ static bool add_key(struct value_table *t, struct plain_text key,
 {
 	*slot = (uint32_t)slot_count(t);
 	t->values.failed = false;
-	if (!buf_reserve(&t->values, sizeof v) ||
+	if (!buf_reserve(&t->values, sizeof(struct value *)) ||
 	    index_put(&t->index, hash_keyed(t->secret, key.at, key.n), *slot) !=
 		    ERR_OK)
 		return false;
-	buf_add(&t->values, &v, sizeof v);
+	buf_add(&t->values, &v, sizeof(struct value *));
 	v->bucket = hash_of(key.at, key.n).b[0];
 	t->bytes += VALUE_OVERHEAD;
 	return true;

@@ -134,7 +134,7 @@ static int begin(seedpeer *p, const struct order *o, int rc,
 	t->size = o->data.n;
 	if (o->command != NULL)
 		memcpy(t->command, o->command, bytes);
-	if (t->size > 0)
+	if (o->data.at != NULL)
 		memcpy(t->command + bytes, o->data.at, t->size);
 	rc = launch(t);
 	if (rc < 0)

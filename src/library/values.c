@@ -93,11 +93,13 @@ int seedpeer_list(seedpeer *p, const char *patterns,
 		  void *ctx)
 {
 	struct buf all = { 0 }, sorted = { 0 };
-	int rc = take != NULL ? call(p, VALUE_LIST, patterns,
-				     (struct bytes){ 0 }, &all)
-			      : failure(EINVAL, "the function is NULL");
-	size_t n = values_sort(bytes_of(&all), false, &sorted);
+	size_t n;
+	int rc;
 
+	if (take == NULL)
+		return failure(EINVAL, "the function is NULL");
+	rc = call(p, VALUE_LIST, patterns, (struct bytes){ 0 }, &all);
+	n = values_sort(bytes_of(&all), false, &sorted);
 	for (size_t i = 0; i < n && rc == 0 && !sorted.failed; i++) {
 		struct seedpeer_value *v = events_copy_value(
 			(struct record *)(void *)sorted.data + i, 0);

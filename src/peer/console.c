@@ -231,7 +231,7 @@ static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
 		buf_reset(b);
 		buf_fmt(b, "%s%s",
 			status == EXIT_USAGE && found == EXIT_FAILED
-				? "no such value, and "
+				? "no such value or message: "
 				: "",
 			buf_said(&reason));
 	}

@@ -102,11 +102,13 @@ static void restore(void *ctx, const struct ev_restore *ev)
 {
 	struct values *v = ctx;
 	struct value_table *t = hub_lock_values(v->me->hub);
-	struct bytes row = ev->value ? ev->value->encoded : (struct bytes){ 0 };
+	struct saved_value row = { 0 };
 	struct value *value;
 	struct record r;
 
-	if (record_next(&row, &r)) {
+	if (ev->value != NULL)
+		row = *ev->value;
+	if (record_next(&row.encoded, &r)) {
 		enum err e = table_merge(t, &r, TABLE_UNLIMITED, &value);
 
 		v->disk.short_of_memory |= e == ERR_NOMEM;
@@ -115,7 +117,7 @@ static void restore(void *ctx, const struct ev_restore *ev)
 		else
 			value = table_find(t, r.key);
 		if (value != NULL && value->handled == 0)
-			value->handled = ev->value->handled;
+			value->handled = row.handled;
 	} else if (ev->complete && !v->disk.short_of_memory) {
 		t->complete = true;
 		v->disk.complete = 1;

@@ -192,7 +192,7 @@ void write_begin(struct value_call *c, const struct msg_value_request *q)
 		c->result = value_failure(VALUE_REFUSED,
 					  "not written: the daemon has "
 					  "require_signed, but does not sign");
-	if (c->result.status != VALUE_OK) {
+	if (w == NULL || c->result.status != VALUE_OK) {
 		write_free(w);
 		return;
 	}
