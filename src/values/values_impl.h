@@ -9,7 +9,7 @@
 
 #define VALUES_STALL_MS 1000
 
-/* What values.db has of the table, in serials of changes. */
+/* The progress of values.db, in serials of changes. */
 struct value_disk {
 	struct mirror file;  /* without a db if the values stay in memory */
 	uint64_t position;   /* how far the changes were committed */
