@@ -462,6 +462,13 @@ enum err db_salvage(struct db *d, bool bad_sectors, db_reader *read, void *ctx)
 	}
 	disconnect(d);
 	d->lost_writes = true;
+	/* Rows of values change in place, so the pages before a hole in the log
+	 * may have one that those after it have destroyed. Both are read. */
+	if (d->kind == DB_VALUES && d->only_log_damaged) {
+		d->progress = READ_NOTHING;
+		d->left_out = false;
+		d->salvaged = true;
+	}
 	return e == ERR_OK || e == ERR_SYNTAX ? db_fail(d, ERR_OK, reason) : e;
 }
 

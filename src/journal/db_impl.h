@@ -109,6 +109,7 @@ struct db {
 	struct file_mark file, log, block_file;
 	bool lost_writes, unreadable;
 	bool only_log_damaged;
+	bool salvaged; /* rows may be missing, whatever the file says */
 	char error[160];
 	char path[DB_PATH_MAX];
 	char in_use[DB_PATH_MAX]; /* that, or the path of its successor */

@@ -37,7 +37,8 @@ enum err db_load_values(struct db *d, db_reader *read, void *ctx)
 	d->progress = READ_ALL;
 	if (d->left_out)
 		return db_result(d, SQLITE_CORRUPT);
-	read(ctx, &(struct ev_restore){ .complete = complete != 0 });
+	read(ctx,
+	     &(struct ev_restore){ .complete = complete != 0 && !d->salvaged });
 	return db_prepare_writes(d);
 }
 

@@ -91,6 +91,22 @@ def check_cleared_file(net, harm, name, failing):
 
 
 @slow
+def test_a_hole_in_the_log_does_not_hide_the_previous_record(net):
+    host, old = single(net), {"a": "o" * 30000}
+    log = host.journal.with_name("values.db-wal")
+    while not log.exists() or b"n" * 4000 not in log.read_bytes():  # it is emptied every second
+        if not host.process.running():
+            host.up()
+        host.put(old)
+        host.restart()
+        host.put({"a": "n" * 30000})
+        host.put({"last": "x"})
+        host.process.kill()
+    overwrite(log, log.read_bytes().index(b"n" * 4000), bytes(1000))
+    assert host.up().values() == {**old, "last": "x"}
+
+
+@slow
 def test_a_removed_file_is_written_again(net):
     check_cleared_file(net, os.unlink, "values.db", failing=False)
 
