@@ -55,6 +55,8 @@ if os.geteuid() != 0:  # these fail with the programs of 0.2.0, too
 EXPECTED["0.3.0"] = {
     "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
         "it looks for the new key [hooks] replay in the old manual",
+    "test_library.py::test_only_the_public_functions_are_exported":
+        "the library has new functions, under a new symbol version",
     "test_journal_failures.py::test_a_read_only_journal_is_restored_once_it_is_writable":
         "it expects status 0 for a message that is in the memory of one daemon only",
 }

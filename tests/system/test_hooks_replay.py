@@ -135,16 +135,22 @@ def test_former_neighbors_are_dialed_if_only_new_ones_hold_the_messages(net):
     expect(net, "a")
     stop(peer)
     inventory = {"ranges": [[origin.address, 7, 1, 1]], "all": True}
-    answer = former.answer
 
-    def answer_and_announce(link, got):
-        answer(link, got)
-        if got.type == "Peer Request":
-            link.send("Have", **inventory)
-    former.answer = answer_and_announce
+    def announce(fake):
+        answer = fake.answer
+
+        def answer_and_announce(link, got):
+            answer(link, got)
+            if got.type == "Peer Request":
+                link.send("Have", **inventory)
+        fake.answer = answer_and_announce
+    # A listed neighbor is dialed at once. A daemon that is alone for a moment does not wait.
+    newcomer = net.fake()
+    newcomer.register(net.seeds[0])
+    announce(former)
+    announce(newcomer)
     (net.directory / "state/memory").unlink()  # it would be dialed as a known peer
-    peer = start(net)
-    net.fake().link(peer.address, 5 * SLOW).send("Have", **inventory)
+    start(net)
     expect(net, "a")
 
 
