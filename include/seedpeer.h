@@ -98,6 +98,12 @@ int seedpeer_send(seedpeer *p, const char *topic, const void *data,
  * n if an error came after the first. */
 int seedpeer_sendv(seedpeer *p, const char *topic, const struct iovec *v,
 		   int n);
+/* The same two for messages that no consumer is handed once ttl_ms have passed;
+ * since 0.4.0. -ENOTSUP: the daemon of this machine is older. */
+int seedpeer_send_ttl(seedpeer *p, const char *topic, const void *data,
+		      size_t size, int64_t ttl_ms);
+int seedpeer_sendv_ttl(seedpeer *p, const char *topic, const struct iovec *v,
+		       int n, int64_t ttl_ms);
 /* Waits until all that was published is acknowledged. Without a time limit it
  * gives up after "wait" without any acknowledgement. */
 int seedpeer_flush(seedpeer *p, int timeout_ms);
@@ -157,6 +163,9 @@ int seedpeer_try_send(seedpeer *p, const char *topic, const void *data,
 		      size_t size);
 int seedpeer_try_sendv(seedpeer *p, const char *topic, const struct iovec *v,
 		       int n);
+int seedpeer_try_sendv_ttl(seedpeer *p, const char *topic,
+			   const struct iovec *v, int n,
+			   int64_t ttl_ms); /* since 0.4.0 */
 /* Begins an operation in the background. The task may outlive the handle. */
 int seedpeer_begin(seedpeer *p, int operation, const char *command,
 		   int timeout_ms, seedpeer_task **task);

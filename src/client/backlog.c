@@ -1,5 +1,6 @@
 #include "client/backlog.h"
 
+#include "io/os/clock.h"
 #include "wire/codec.h"
 
 #include <string.h>
@@ -18,7 +19,7 @@ bool backlog_is_full(const struct backlog *b)
 	return b->frames.len - b->start >= BACKLOG_BYTES;
 }
 
-/* The daemon replaces origin, seq and time. */
+/* The daemon replaces origin and seq, and the time unless there is a TTL. */
 enum err backlog_add(struct backlog *b, const struct line *l)
 {
 	struct msg_message m = {
@@ -27,9 +28,11 @@ enum err backlog_add(struct backlog *b, const struct line *l)
 	struct batch_item items[2];
 	enum err e;
 
-	publisher_fill(&m, l);
+	publisher_fill(&m, l, l->ttl_ms != 0 ? clock_wall_ms() : 0);
 	e = codec_append(&b->frames, &m, items);
 	b->added += e == ERR_OK;
+	if (e == ERR_OK && l->ttl_ms != 0)
+		b->expiring = b->added;
 	return e;
 }
 

@@ -1,6 +1,6 @@
 /* The messages that a client has published and no neighbor is known to have.
  * They are kept as frames, so that the next daemon can be sent them again.
- * Pure; zero-initialize it. */
+ * Zero-initialize it. */
 #ifndef CLIENT_BACKLOG_H
 #define CLIENT_BACKLOG_H
 
@@ -17,6 +17,7 @@ struct backlog {
 	bool in_doubt;      /* those are from a connection that has ended */
 	uint64_t added, confirmed;     /* messages so far */
 	uint64_t numbered, unnumbered; /* messages from front to sent */
+	uint64_t expiring;             /* `added` at the last one with a TTL */
 	uint64_t journal;   /* that has all numbered ones that went out; or 0 */
 	uint64_t abandoned; /* of `confirmed`: their fate stays unknown */
 };

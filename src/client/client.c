@@ -88,6 +88,18 @@ static bool hear(struct client *c)
 	return good && e == ERR_NOT_FOUND;
 }
 
+static bool is_blocked_locked(const struct client *c) NEEDS(c->mu)
+{
+	return c->state.strips_ttl &&
+	       c->backlog.confirmed < c->backlog.expiring;
+}
+
+static void queue_backlog_locked(struct client *c) NEEDS(c->mu)
+{
+	if (!is_blocked_locked(c))
+		backlog_send(&c->backlog, &c->link.conn.out);
+}
+
 /* Queues what the daemon is to hear next. Returns poll's timeout. */
 static int speak(struct client *c)
 {
@@ -101,7 +113,7 @@ static int speak(struct client *c)
 	if (conn->out.len > 0 || conn->deaf)
 		return -1;
 	mutex_lock(&c->mu);
-	backlog_send(&c->backlog, &conn->out);
+	queue_backlog_locked(c);
 	c->woken = conn->out.len > 0;
 	doubts.have.ranges = backlog_doubts(&c->backlog);
 	doubts.have.journal = c->backlog.journal;
@@ -225,6 +237,8 @@ static void note_connection(struct client *c, bool connected)
 	mutex_lock(&c->mu);
 	c->state = (struct client_state){ .connected = connected,
 					  .port = c->link.port,
+					  .strips_ttl = connected &&
+							!c->link.takes_ttl,
 					  .queued = c->state.queued };
 	c->unanswered = c->backlog.unnumbered;
 	if (!connected)
@@ -269,7 +283,7 @@ static bool write_locked(struct client *c) NEEDS(c->mu)
 {
 	struct framed *conn = &c->link.conn;
 
-	backlog_send(&c->backlog, &conn->out);
+	queue_backlog_locked(c);
 	framed_flush(conn);
 	return conn->out.len == 0 && !conn->out.failed &&
 	       c->backlog.sent == c->backlog.frames.len;
@@ -298,7 +312,9 @@ enum err client_send(struct client *c, const struct line *v, size_t n,
 	mutex_lock(&c->mu);
 	writes = is_lockstep_locked(c) && c->lent && !c->woken;
 	for (*sent = 0; *sent < n && e == ERR_OK; *sent += e == ERR_OK)
-		e = backlog_add(&c->backlog, &v[*sent]);
+		e = v[*sent].ttl_ms != 0 && c->state.strips_ttl
+			    ? ERR_VERSION
+			    : backlog_add(&c->backlog, &v[*sent]);
 	atomic_store_explicit(&c->was_full, backlog_is_full(&c->backlog),
 			      memory_order_relaxed);
 	wakes = writes ? !write_locked(c) : !c->woken;
@@ -335,6 +351,7 @@ struct client_state client_state(struct client *c)
 	mutex_lock(&c->mu);
 	s = c->state;
 	s.full = backlog_is_full(&c->backlog);
+	s.blocked = is_blocked_locked(c);
 	s.added = c->backlog.added;
 	s.confirmed = c->backlog.confirmed;
 	s.unsent = s.added - s.confirmed - c->backlog.numbered -

@@ -18,6 +18,8 @@ struct client_state {
 	uint16_t port;                     /* of the last daemon; 0: none */
 	bool full;                         /* the backlog */
 	bool queued; /* the last acknowledgement was by a journal alone */
+	bool strips_ttl; /* the connected daemon would */
+	bool blocked;    /* for that reason the backlog is not sent */
 	/* Messages, as in struct backlog. unsent: no daemon can have them. */
 	uint64_t added, confirmed, abandoned, unsent;
 };
@@ -45,7 +47,7 @@ void client_hang_up(struct client *c);
  * was sent. */
 void client_close(struct client *c);
 
-/* Adds to the backlog, without waiting. */
+/* Adds to the backlog, without waiting. ERR_VERSION: see strips_ttl. */
 enum err MUST_CHECK client_send(struct client *c, const struct line *v,
 				size_t n, size_t *sent);
 bool client_is_full(const struct client *c); /* as of the last client_send */

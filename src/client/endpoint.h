@@ -11,6 +11,10 @@
 #include "member/upkeep.h"
 
 #define ENDPOINT_FDS 4
+/* The meaning of ERR_VERSION from a send or a flush. */
+#define ENDPOINT_NO_TTL                                                        \
+	"the daemon of this machine is older than 0.4.0, and would strip the " \
+	"TTL"
 
 struct endpoint;
 

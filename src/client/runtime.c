@@ -4,6 +4,7 @@
 #include "member/address.h"
 #include "member/hub.h"
 #include "member/journal.h"
+#include "member/message_log.h"
 
 #include <errno.h>
 #include <string.h>
@@ -161,6 +162,8 @@ enum err runtime_open(struct runtime *r, const struct runtime_options *o,
 	r->member.sub = o->profile->subscribes ? o->sub : NULL;
 	r->member.log = o->log;
 	r->member.started_ms = clock_ms();
+	if (o->sub != NULL)
+		sub_observe_expiry(o->sub, message_log_expired, &r->member);
 	upkeep_init(&r->upkeep, &r->member, o->profile);
 	r->endpoint = endpoint_new(&how);
 	e = r->endpoint != NULL ? endpoint_choose(r->endpoint, why)

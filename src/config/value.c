@@ -145,6 +145,16 @@ enum err config_parse_duration(const char *text, int64_t *ms)
 	return err;
 }
 
+int64_t config_parse_ttl(const char *text)
+{
+	int64_t ms = 0;
+
+	return config_parse_duration(text, &ms) == ERR_OK &&
+			       ms <= CONFIG_TTL_MAX_MS
+		       ? ms
+		       : 0;
+}
+
 enum err config_parse_count(const char *text, uint64_t *out)
 {
 	return parse_typed(text, false, out);

@@ -6,7 +6,7 @@
 
 enum sub_kind {
 	SUB_MESSAGES,
-	SUB_SKIPPED, /* not for this consumer: history, other topics, its own */
+	SUB_SKIPPED, /* history, other topics, its own, or expired */
 	SUB_GAP,     /* these cannot be delivered */
 	/* Only to the consumer: */
 	SUB_MISSED, /* a loss without numbers; `period` is in ms since 1970 */

@@ -51,6 +51,8 @@ void output_json(struct buf *b, const struct slice *one, int hops)
 	if (m.message.topic.n > 0)
 		buf_fmt(b, ",\"topic\":\"%.*s\"", (int)m.message.topic.n,
 			m.message.topic.at);
+	if (m.message.ttl_ms != 0)
+		buf_fmt(b, ",\"ttl_ms\":%lld", (long long)m.message.ttl_ms);
 	message_clear(&m);
 }
 

@@ -60,13 +60,16 @@ bool event_queue_push(struct event_queue *q, const struct sub_event *e)
 	return true;
 }
 
-/* Takes the first event, or as many of its messages as fit. */
+/* Takes the first event, or as many of its messages as fit. Messages that may
+ * expire are taken one at a time, so that each is checked at its turn. */
 static void pop_one(struct event_queue *q, struct sub_event *out, size_t bytes)
 {
 	struct sub_event *first = at(q, 0);
 	size_t whole = sub_event_bytes(first, OVERHEAD);
 
 	*out = *first;
+	if (out->batch != NULL && out->batch->expires)
+		bytes = 0;
 	if (out->batch != NULL && whole > bytes && sub_event_count(out) > 1) {
 		uint64_t n = sub_event_count(out) * bytes / whole;
 

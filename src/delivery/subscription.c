@@ -5,6 +5,7 @@
 #include "delivery/queue.h"
 #include "io/os/clock.h"
 #include "io/os/thread.h"
+#include "wire/codec.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,8 @@
 struct sub {
 	struct sub_options o; /* constant, except for max_bytes */
 	int64_t since_ms;
+	sub_expiry_taker *expired; /* or NULL */
+	void *expired_ctx;
 	/* Written under mu, read without it: */
 	_Atomic enum sub_level level;
 	atomic_bool empty, current, heard, has_holes;
@@ -225,6 +228,29 @@ static void unlock_and_wake(struct sub *s) RELEASES(s->mu)
 	mutex_unlock(&s->mu);
 }
 
+void sub_observe_expiry(struct sub *s, sub_expiry_taker *take, void *ctx)
+{
+	s->expired = take;
+	s->expired_ctx = ctx;
+}
+
+void sub_expire(struct sub *s, struct sub_event *e)
+{
+	int64_t expiry_ms, now_ms;
+
+	if (e->batch == NULL || !e->batch->expires)
+		return;
+	expiry_ms = codec_read_expiry(e->batch, e->range.first);
+	now_ms = clock_wall_ms();
+	if (now_ms < expiry_ms)
+		return;
+	batch_release(e->batch);
+	e->batch = NULL;
+	e->kind = SUB_SKIPPED;
+	if (s->expired != NULL)
+		s->expired(s->expired_ctx, &e->range, now_ms - expiry_ms);
+}
+
 size_t sub_read(struct sub *s, struct sub_event *out, size_t max, size_t bytes)
 {
 	size_t n = 1;
@@ -239,6 +265,8 @@ size_t sub_read(struct sub *s, struct sub_event *out, size_t max, size_t bytes)
 		n = event_queue_pop(&s->queue, out, max, bytes);
 	s->missed.to_ms = s->waited_ms = 0;
 	unlock_and_wake(s);
+	for (size_t i = 0; i < n; i++)
+		sub_expire(s, &out[i]);
 	return n;
 }
 

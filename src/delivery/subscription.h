@@ -46,8 +46,17 @@ void sub_free(struct sub *s);
 enum err MUST_CHECK sub_resume(struct sub *s, const struct node_options *o);
 /* Changes the filter and the limit; queued events stay. */
 void sub_configure(struct sub *s, const char *filter, size_t max_bytes);
-/* Takes up to max events of about `bytes` in all, but at least one message. The
- * caller releases their batches, and holds no lock that `ready` takes. */
+/* Is told of a message that expired late_ms ago. */
+typedef void sub_expiry_taker(void *ctx, const struct range *r,
+			      int64_t late_ms);
+/* Call it before the first sub_read. */
+void sub_observe_expiry(struct sub *s, sub_expiry_taker *take, void *ctx);
+/* Turns an event of sub_read into SUB_SKIPPED if its message has expired. For a
+ * consumer that has kept it waiting since. */
+void sub_expire(struct sub *s, struct sub_event *e);
+/* Takes up to max events of about `bytes` in all, but at least one message. An
+ * expired message comes as SUB_SKIPPED, even without `checkpoint`. The caller
+ * releases the batches, and holds no lock that `ready` takes. */
 size_t sub_read(struct sub *s, struct sub_event *out, size_t max, size_t bytes);
 bool sub_is_empty(struct sub *s);
 /* Whether the source has passed on all that it has. */

@@ -74,6 +74,7 @@ static void on_follow(struct host *h, struct guest *g,
 		.neighbors = hub_neighbor_count(h->me->hub),
 		.keys = { ids, strlen(ids) },
 		.require_signed = c->security.require_signed,
+		.ttl = true,
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {
@@ -287,10 +288,7 @@ static bool take(struct host *h, struct guest *g, struct message *m,
 	if (!h->may_publish || in->n == in->max ||
 	    (in->n == 0 && !framed_is_clear(&g->conn)))
 		return false;
-	in->lines[in->n] = (struct line){ .text = m->message.data,
-					  .bytes = m->message.data_bytes,
-					  .topic = m->message.topic,
-					  .encoded = m->message.encoded };
+	in->lines[in->n] = publisher_line(&m->message);
 	in->memory[in->n++] = m->memory;
 	m->memory = NULL;
 	return true;

@@ -5,6 +5,7 @@
 #include "hooks/survivors.h"
 #include "io/os/clock.h"
 #include "member/hub.h"
+#include "member/message_log.h"
 #include "wire/codec.h"
 
 #include <stdlib.h>
@@ -157,6 +158,18 @@ static void catch_up(struct hook_feed *f)
 	free_sets(f);
 }
 
+/* Takes the next event of the backlog that has not expired while it waited. */
+static bool take_backlog(struct hook_feed *f, struct sub_event *e)
+{
+	while (replay_take(&f->backlog, e)) {
+		sub_expire(f->sub, e);
+		if (e->kind != SUB_SKIPPED)
+			return true;
+		checkpoint_add(&f->handled, &e->range);
+	}
+	return false;
+}
+
 static void note_if_complete(struct hook_feed *f)
 {
 	if (f->running == 0 && f->backlog.count == 0 &&
@@ -177,7 +190,7 @@ enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out)
 		survivors_save(f->survivors);
 	if (f->collecting)
 		result = FEED_WAIT;
-	else if (replay_take(&f->backlog, out) || read_event(f, out))
+	else if (take_backlog(f, out) || read_event(f, out))
 		result = FEED_EVENT;
 	f->running += result == FEED_EVENT;
 	note_if_complete(f);
@@ -279,6 +292,7 @@ enum err hooks_feed_open(struct hook_feed **out, struct member *me,
 				 .from_now = me->begun,
 				 .collecting = true };
 	mutex_init(&f->mu);
+	sub_observe_expiry(sub, message_log_expired, me);
 	if (me->is_daemon && f->me->state != NULL) {
 		e = state_copy(&f->state, f->me->state);
 		if (e == ERR_OK)

@@ -209,7 +209,8 @@ static enum err take_locked(struct events *q, struct seedpeer_event **out)
 		q->busy = true;
 		(void)sub_read(q->sub, e, 1, SIZE_MAX); /* its only reader */
 		if (e->kind == SUB_SKIPPED) {
-			q->taken(q->ctx, e);
+			if (q->taken != NULL)
+				q->taken(q->ctx, e);
 			q->busy = false;
 		} else if (e->kind != SUB_MISSED) {
 			addr_format(&e->range.run.addr, q->origin);

@@ -26,6 +26,8 @@ static int publishing_failure(seedpeer *p, enum err e)
 
 	if (e == ERR_FULL)
 		return failure(EAGAIN, "too many messages are unconfirmed");
+	if (e == ERR_VERSION)
+		return failure(ENOTSUP, ENDPOINT_NO_TTL);
 	if (e == ERR_RESET)
 		return failure(
 			ECONNRESET,
@@ -58,8 +60,9 @@ static int check_messages(const seedpeer *p, const struct iovec *v, int n)
 	return 0;
 }
 
-/* Publishes one batch from v[*done] on, and advances *done. */
-static enum err send_batch(seedpeer *p, struct plain_text topic,
+/* Publishes one batch from v[*done] on, with the topic and the TTL of `like`,
+ * and advances *done. */
+static enum err send_batch(seedpeer *p, const struct line *like,
 			   const struct iovec *v, int n, bool waits, int *done)
 {
 	struct line lines[PUBLISH_MAX];
@@ -72,7 +75,8 @@ static enum err send_batch(seedpeer *p, struct plain_text topic,
 			(struct line){ .text = v[i].iov_len > 0 ? v[i].iov_base
 								: "",
 				       .bytes = v[i].iov_len,
-				       .topic = topic };
+				       .topic = like->topic,
+				       .ttl_ms = like->ttl_ms };
 		bytes += v[i].iov_len;
 	}
 	atomic_store(&p->has_sent, true);
@@ -85,9 +89,10 @@ static enum err send_batch(seedpeer *p, struct plain_text topic,
 }
 
 static int send_all(seedpeer *p, const char *topic, const struct iovec *v,
-		    int n, bool waits)
+		    int n, int64_t ttl_ms, bool waits)
 {
 	struct plain_text name = { topic, topic != NULL ? strlen(topic) : 0 };
+	struct line like = { .topic = name, .ttl_ms = ttl_ms > 0 ? ttl_ms : 0 };
 	const char *why = topic != NULL ? topic_fault(topic, name.n) : NULL;
 	int rc = handle_check_running(p), done = 0;
 
@@ -95,30 +100,50 @@ static int send_all(seedpeer *p, const char *topic, const struct iovec *v,
 		return rc;
 	if (why != NULL)
 		return failure(EINVAL, "%s", why);
+	if (ttl_ms == 0 || ttl_ms > CONFIG_TTL_MAX_MS)
+		return failure(EINVAL, "a TTL must be " CONFIG_TTL_RULE);
 	if (n < 0 || (n > 0 && v == NULL))
 		return failure(EINVAL, "the list of messages is not valid");
 	rc = check_messages(p, v, n);
 	while (rc == 0 && done < n)
 		rc = publishing_failure(
-			p, send_batch(p, name, v, n, waits, &done));
+			p, send_batch(p, &like, v, n, waits, &done));
 	return done > 0 ? done : rc;
 }
 
 int seedpeer_sendv(seedpeer *p, const char *topic, const struct iovec *v, int n)
 {
-	return send_all(p, topic, v, n, true);
+	return send_all(p, topic, v, n, -1, true);
 }
 
 int seedpeer_try_sendv(seedpeer *p, const char *topic, const struct iovec *v,
 		       int n)
 {
-	return send_all(p, topic, v, n, false);
+	return send_all(p, topic, v, n, -1, false);
+}
+
+int seedpeer_sendv_ttl(seedpeer *p, const char *topic, const struct iovec *v,
+		       int n, int64_t ttl_ms)
+{
+	return send_all(p, topic, v, n, ttl_ms, true);
+}
+
+int seedpeer_try_sendv_ttl(seedpeer *p, const char *topic,
+			   const struct iovec *v, int n, int64_t ttl_ms)
+{
+	return send_all(p, topic, v, n, ttl_ms, false);
 }
 
 int seedpeer_send(seedpeer *p, const char *topic, const void *data, size_t size)
 {
+	return seedpeer_send_ttl(p, topic, data, size, -1);
+}
+
+int seedpeer_send_ttl(seedpeer *p, const char *topic, const void *data,
+		      size_t size, int64_t ttl_ms)
+{
 	struct iovec one = { (void *)(uintptr_t)data, size };
-	int rc = send_all(p, topic, &one, 1, true);
+	int rc = send_all(p, topic, &one, 1, ttl_ms, true);
 
 	return rc < 0 ? rc : 0;
 }
@@ -127,7 +152,7 @@ int seedpeer_try_send(seedpeer *p, const char *topic, const void *data,
 		      size_t size)
 {
 	struct iovec one = { (void *)(uintptr_t)data, size };
-	int rc = send_all(p, topic, &one, 1, false);
+	int rc = send_all(p, topic, &one, 1, -1, false);
 
 	return rc < 0 ? rc : 0;
 }

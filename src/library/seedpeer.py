@@ -43,6 +43,7 @@ _MESSAGE, _LOST, _CUT_OFF, _VALUE = 1, 2, 3, 4
 _LEVELS = (logging.ERROR, logging.WARNING, logging.INFO, logging.DEBUG)
 _MUTE = -1  # in place of a level
 _INT_MAX = 2**31 - 1
+_TTL_MAX_SECONDS = 3650 * 86400
 _START, _ROOM, _FLUSH, _ASK, _LAST_FLUSH, _FREE = range(1, 7)
 _PUT, _DELETE, _GET, _LIST, _FOLLOW = range(7, 12)
 _FREE_SECONDS = 2.0  # exceeded only if a log handler blocks, or itself closes the peer
@@ -154,7 +155,7 @@ _SIGNATURES: dict[str, list[Any]] = {  # the result, then the arguments
     "stop": [None, c_void_p],
     "free": [None, c_void_p],
     "try_send": [c_int, c_void_p, c_char_p, c_char_p, c_size_t],
-    "try_sendv": [c_int, c_void_p, c_char_p, POINTER(_Iovec), c_int],
+    "try_sendv_ttl": [c_int, c_void_p, c_char_p, POINTER(_Iovec), c_int, ctypes.c_int64],
     "flush": [c_int, c_void_p, c_int],
     "receive": [c_int, c_void_p, POINTER(POINTER(_Event)), c_int],
     "release": [None, POINTER(_Event)],
@@ -211,6 +212,14 @@ def _bytes(data: Data) -> bytes:
 
 def _milliseconds(seconds: float | None) -> int:
     return -1 if seconds is None else math.ceil(min(max(seconds, 0) * 1000, _INT_MAX))
+
+
+def _ttl(seconds: float | None) -> int:
+    if seconds is None:
+        return -1
+    if not 0 < seconds <= _TTL_MAX_SECONDS:
+        raise ValueError("ttl must be above 0 seconds, and at most 3650 days")
+    return math.ceil(seconds * 1000)
 
 
 def _convert(e: _Event) -> Event | None:
@@ -389,13 +398,13 @@ class _Handle:
     def try_send(self, raw: bytes, topic: bytes | None) -> bool:
         return self.call(_lib.seedpeer_try_send, topic, raw, len(raw), allow=errno.EAGAIN) == 0
 
-    def send(self, messages: list[_Iovec], topic: bytes | None) -> _Steps[None]:
+    def send(self, messages: list[_Iovec], topic: bytes | None, ttl_ms: int) -> _Steps[None]:
         vector, done = (_Iovec * len(messages))(*messages), 0
         while done < len(vector):
             # The first call checks all sizes, so that nothing is published if one is wrong.
             count = min(len(vector) - done, _BATCH) if done else len(vector)
-            sent = self.call(_lib.seedpeer_try_sendv, topic, byref(vector[done]), count,
-                             allow=errno.EAGAIN)
+            sent = self.call(_lib.seedpeer_try_sendv_ttl, topic, byref(vector[done]), count,
+                             ttl_ms, allow=errno.EAGAIN)
             if sent < 0:
                 yield from self.task(_ROOM)
             else:
@@ -583,15 +592,19 @@ class Peer:
         self._handle = _Handle()
         _run(self._handle.start(self, settings, config, seed, logger))
 
-    def send(self, data: Data, *, topic: str | None = None) -> None:
-        """Publishes a message; text goes as UTF-8."""
+    def send(self, data: Data, *, topic: str | None = None, ttl: float | None = None) -> None:
+        """Publishes a message; text goes as UTF-8. No consumer gets it after `ttl` seconds."""
+        if ttl is not None:
+            self.send_many([data], topic=topic, ttl=ttl)
+            return
         raw, name = _bytes(data), _topic(topic)
         while not self._handle.try_send(raw, name):
             _run(self._handle.task(_ROOM))
 
-    def send_many(self, messages: Iterable[Data], *, topic: str | None = None) -> None:
+    def send_many(self, messages: Iterable[Data], *, topic: str | None = None,
+                  ttl: float | None = None) -> None:
         """Publishes several, faster. After an error the first of them may be out."""
-        _run(self._handle.send(_vector(messages), _topic(topic)))
+        _run(self._handle.send(_vector(messages), _topic(topic), _ttl(ttl)))
 
     def flush(self, timeout: float | None = None) -> None:
         """Waits until all that was published is acknowledged, or raises TimeoutError."""
@@ -707,19 +720,25 @@ class AsyncPeer:
         await asyncio.sleep(0)
         self._turn_ends = time.monotonic() + _TURN_SECONDS
 
-    async def send(self, data: Data, *, topic: str | None = None) -> None:
+    async def send(self, data: Data, *, topic: str | None = None,
+                   ttl: float | None = None) -> None:
         raw = _bytes(data)
-        if self._senders or not self._handle.try_send(raw, _topic(topic)):
+        if ttl is not None:
+            await self.send_many([raw], topic=topic, ttl=ttl)
+        elif self._senders or not self._handle.try_send(raw, _topic(topic)):
             await self._send_in_order([raw], topic)
         elif time.monotonic() >= self._turn_ends:
             await self._end_turn()
 
-    async def send_many(self, messages: Iterable[Data], *, topic: str | None = None) -> None:
-        await self._send_in_order(messages, topic)
+    async def send_many(self, messages: Iterable[Data], *, topic: str | None = None,
+                        ttl: float | None = None) -> None:
+        await self._send_in_order(messages, topic, ttl)
         await self._end_turn()
 
-    async def _send_in_order(self, messages: Iterable[Data], topic: str | None) -> None:
-        steps, queues = self._handle.send(_vector(messages), _topic(topic)), self._queues()
+    async def _send_in_order(self, messages: Iterable[Data], topic: str | None,
+                             ttl: float | None = None) -> None:
+        steps = self._handle.send(_vector(messages), _topic(topic), _ttl(ttl))
+        queues = self._queues()
         self._senders.append(None)
         try:
             async with queues.sends:

@@ -58,6 +58,13 @@ struct counters {
 	atomic_size_t clients; /* see gateway/local.h */
 };
 
+/* Messages that a consumer in this program was not handed. */
+struct expiries {
+	atomic_uint_fast64_t count;
+	_Atomic int64_t quota_ms; /* when `logged` starts again at 0 */
+	atomic_uint logged;
+};
+
 struct member {
 	struct observer observer;
 	struct sub *sub; /* the program's own, which sets the pace; or NULL */
@@ -67,6 +74,7 @@ struct member {
 	struct reserved reserved; /* for the daemon of this machine */
 	int64_t started_ms;       /* of the program */
 	bool takes_over;          /* the program was its client */
+	struct expiries expiries;
 	/* member_free zeroes the rest, so that it can be opened again. */
 	struct hub *hub;
 	struct server *server;

@@ -1,10 +1,13 @@
 #include "member/message_log.h"
 
+#include "io/os/clock.h"
 #include "wire/codec.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#define EXPIRED_LINES_MAX 10 /* in EXPIRED_QUOTA_MS */
+#define EXPIRED_QUOTA_MS 60000
 #define BINARY_SHOWN 4 /* unprintable bytes of a message that is no text */
 #define BINARY_STEP 24 /* bytes that are decoded first, which usually suffice \
 			*/
@@ -81,4 +84,27 @@ void message_log(const struct member *me, const struct slice *v,
 					     " hops=%u bytes=", v->batch->hops);
 	}
 	log_messages(me->log, from, (size_t)slice_count(v), describe, &l);
+}
+
+void message_log_expired(void *member, const struct range *r, int64_t late_ms)
+{
+	struct member *me = member;
+	struct expiries *x = &me->expiries;
+	unsigned line;
+
+	x->count++;
+	if (clock_ms() >= x->quota_ms) {
+		x->quota_ms = clock_ms() + EXPIRED_QUOTA_MS;
+		x->logged = 0;
+	}
+	line = ++x->logged;
+	if (line > EXPIRED_LINES_MAX)
+		return;
+	log_warn(me->log, "expired",
+		 "skipped message %llu of %s: its TTL ended %.1f s ago%s",
+		 (unsigned long long)r->first, addr_text(&r->run.addr).s,
+		 (double)late_ms / 1000,
+		 line < EXPIRED_LINES_MAX
+			 ? ""
+			 : "; no more are logged for a minute");
 }

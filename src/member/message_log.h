@@ -9,5 +9,8 @@
 /* from: the neighbor, or NULL for messages that were published here. */
 void message_log(const struct member *me, const struct slice *v,
 		 const struct addr *from);
+/* Counts and logs an expired message; a sub_expiry_taker for a struct member.
+ */
+void message_log_expired(void *member, const struct range *r, int64_t late_ms);
 
 #endif

@@ -14,13 +14,25 @@
 #define LINE_OVERHEAD 256 /* in the store, about */
 #define FULL_STEP_MS 10
 
-void publisher_fill(struct msg_message *m, const struct line *l)
+void publisher_fill(struct msg_message *m, const struct line *l, int64_t now_ms)
 {
+	m->time_ms = l->time_ms != 0 ? l->time_ms : now_ms;
+	m->ttl_ms = l->ttl_ms;
 	m->data = (const uint8_t *)l->text;
 	m->data_bytes = l->bytes;
 	m->topic = l->topic;
 	m->encoded = l->encoded;
 	m->base64 = l->encoded || codec_wants_base64(l->text, l->bytes);
+}
+
+struct line publisher_line(const struct msg_message *m)
+{
+	return (struct line){ .text = m->data,
+			      .bytes = m->data_bytes,
+			      .topic = m->topic,
+			      .encoded = m->encoded,
+			      .ttl_ms = m->ttl_ms,
+			      .time_ms = m->ttl_ms != 0 ? m->time_ms : 0 };
 }
 
 uint64_t publisher_weight(const struct line *lines, size_t n)
@@ -45,16 +57,14 @@ bool publisher_is_full(const struct member *me, const struct outlook *o)
 	       publisher_is_ahead(me->config, o->unacked, o->unacked_bytes);
 }
 
-/* A line as others will see it, at the end of the buffer. */
-static enum err add_line(struct member *me, const struct line *l,
-			 struct msg_message *m, struct buf *b,
-			 struct batch_item *item)
+/* Signs the message if configured, and appends it to the buffer. */
+static enum err add_message(struct member *me, struct msg_message *m,
+			    struct buf *b, struct batch_item *item)
 {
 	const struct signer *signer =
 		me->config->security.sign ? me->signer : NULL;
 	char signature[SIGNATURE_TEXT + 1], second[SIGNATURE_TEXT + 1];
 
-	publisher_fill(m, l);
 	if (signer != NULL) {
 		proof_sign(signer, m, signature);
 		proof_sign_topic(signer, m, second);
@@ -69,6 +79,8 @@ static enum err make_batch(struct member *me, const struct line *lines,
 	struct batch_item items[PUBLISH_MAX + 1];
 	struct buf b = { 0 };
 	uint64_t first = m->seq;
+	int64_t now_ms = m->time_ms;
+	bool expires = false;
 	uint32_t made = 0;
 	enum err e = ERR_OK;
 
@@ -76,16 +88,20 @@ static enum err make_batch(struct member *me, const struct line *lines,
 			  payload64_size((size_t)publisher_weight(lines, n)));
 	b.failed = false; /* then it grows as far as it can */
 	while (made < n && e == ERR_OK) {
-		e = add_line(me, &lines[made], m, &b, &items[made]);
+		publisher_fill(m, &lines[made], now_ms);
+		expires |= m->ttl_ms != 0;
+		e = add_message(me, m, &b, &items[made]);
 		made += e == ERR_OK;
 		m->seq++;
 	}
+	m->time_ms = now_ms;
 	*out = made > 0 ? batch_new((uint8_t *)b.data, items, made) : NULL;
 	buf_free(&b);
 	if (*out == NULL)
 		return e != ERR_OK ? e : ERR_NOMEM;
 	(*out)->run = m->origin;
 	(*out)->first = first;
+	(*out)->expires = expires;
 	if (m->is_signed)
 		memcpy((*out)->key, m->key, SIGN_KEY_TEXT);
 	return e;
@@ -215,14 +231,12 @@ void publisher_repeat_clashed(struct member *me)
 	     batch_release(v.batch)) {
 		struct message m;
 		struct range sent;
+		struct line line;
 
 		if (codec_open(v.batch, v.first, &m) != ERR_OK)
 			continue;
-		(void)!publisher_send_lines(
-			me,
-			&(struct line){ m.message.data, m.message.data_bytes,
-					m.message.topic, false },
-			1, false, &sent);
+		line = publisher_line(&m.message);
+		(void)!publisher_send_lines(me, &line, 1, false, &sent);
 		message_clear(&m);
 	}
 }

@@ -14,6 +14,8 @@ struct line {
 	struct plain_text topic; /* without a topic_fault; n is 0: none */
 	bool encoded; /* as in struct msg_message; such a line cannot be signed
 		       */
+	int64_t ttl_ms;  /* 0: none */
+	int64_t time_ms; /* when its TTL began, since 1970; 0: now */
 };
 
 /* *said is the message. ERR_TOO_LONG: more than [gossip] max_data.
@@ -48,8 +50,11 @@ enum err MUST_CHECK publisher_send_for(struct member *me,
 				       const struct line *lines, size_t n,
 				       struct range *said);
 
-/* Puts a line into a Message. */
-void publisher_fill(struct msg_message *m, const struct line *l);
+/* Puts a line into a Message, whose time is now_ms unless the line has one. */
+void publisher_fill(struct msg_message *m, const struct line *l,
+		    int64_t now_ms);
+/* Returns the line that publishes this Message anew, with the same expiry. */
+struct line publisher_line(const struct msg_message *m);
 /* About what these count for in the store. */
 uint64_t publisher_weight(const struct line *lines, size_t n);
 /* A neighbor that fell behind fetches from this store, which may hold the only

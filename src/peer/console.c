@@ -88,10 +88,9 @@ static const char *take_topic(struct line *l)
 	blank = memchr(at, ' ', (size_t)(end - at));
 	if (blank == NULL || blank + 1 == end)
 		return "usage: send -t TOPIC TEXT";
-	*l = (struct line){ blank + 1,
-			    (size_t)(end - blank - 1),
-			    { at, (size_t)(blank - at) },
-			    false };
+	*l = (struct line){ .text = blank + 1,
+			    .bytes = (size_t)(end - blank - 1),
+			    .topic = { at, (size_t)(blank - at) } };
 	if (l->topic.n != 2 || memcmp(at, "\"\"", 2) != 0)
 		return topic_fault(at, l->topic.n);
 	l->topic.n = 0;

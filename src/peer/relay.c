@@ -55,9 +55,9 @@ static int serve_members(const struct inspection *q)
 static int serve_publish(const struct inspection *q)
 {
 	char *data = q->parts[ARGUMENT], *topic = q->parts[TOPIC];
-	struct line line = {
-		data, strlen(data) / 2, { topic, strlen(topic) }, false
-	};
+	struct line line = { .text = data,
+			     .bytes = strlen(data) / 2,
+			     .topic = { topic, strlen(topic) } };
 	struct range sent;
 	enum err e;
 

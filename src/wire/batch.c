@@ -69,6 +69,7 @@ struct batch *slice_copy(const struct slice *v, uint8_t flags, uint8_t hops)
 	memcpy(b->key, old->key, sizeof b->key);
 	b->run = old->run;
 	b->signs_topics = old->signs_topics;
+	b->expires = old->expires;
 	b->first = v->first;
 	batch_mark(b, flags, hops);
 	return b;

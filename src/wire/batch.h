@@ -30,6 +30,7 @@ struct batch {
 	char key[SIGN_KEY_TEXT + 1]; /* that is known to have signed them; or ""
 				      */
 	bool signs_topics;           /* that key, with signature2 */
+	bool expires;                /* some of the Messages may have a TTL */
 	struct identity run; /* of Messages; for other types it says nothing */
 	uint64_t first;      /* seq of the first Message */
 	uint8_t *bytes;            /* the frames */

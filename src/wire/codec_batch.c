@@ -42,3 +42,19 @@ bool codec_read_time(struct opening *last, const struct batch *b, uint64_t seq,
 	message_clear(&m);
 	return true;
 }
+
+int64_t codec_read_expiry(const struct batch *b, uint64_t seq)
+{
+	int64_t expiry_ms = INT64_MAX;
+	struct message m;
+
+	if (!codec_read_next(&(struct opening){ .skims = true },
+			     batch_body(b, seq), batch_body_bytes(b, seq),
+			     &m) &&
+	    codec_open(b, seq, &m) != ERR_OK)
+		return expiry_ms;
+	if (m.message.ttl_ms != 0)
+		expiry_ms = m.message.time_ms + m.message.ttl_ms;
+	message_clear(&m);
+	return expiry_ms;
+}

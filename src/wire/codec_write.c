@@ -307,6 +307,7 @@ static enum err encode_message(const struct msg_message *m, struct batch **out)
 	if (e == ERR_OK) {
 		(*out)->run = m->origin;
 		(*out)->first = m->seq;
+		(*out)->expires = m->ttl_ms != 0;
 		if (m->is_signed)
 			memcpy((*out)->key, m->key, SIGN_KEY_TEXT);
 	}

@@ -17,7 +17,7 @@ struct gather {
 	struct identity run;
 	uint64_t first;
 	const char *key; /* that signed all; NULL: none, or nobody looked */
-	bool signs_topics;
+	bool signs_topics, expires;
 	struct batch_item items[GATHER_MAX + 1];
 };
 

@@ -3,6 +3,7 @@
 #include "base/topic.h"
 #include "wire/codec_message.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* Tools write null for a field that their input lacks. */
@@ -45,8 +46,25 @@ static const char *read_data(const struct scan_members *all, struct message *m)
 	return e == ERR_OK ? NULL : err_text(e);
 }
 
+/* Reads "ttl", a duration, or else "ttl_ms", which --receive prints. */
+static const char *read_ttl(const struct scan_members *all,
+			    char ttl[JSON_TTL_MAX])
+{
+	const struct scan_member *m = find(all, "ttl");
+	const char *unit = m != NULL ? "" : "ms";
+
+	*ttl = '\0';
+	if (m == NULL && (m = find(all, "ttl_ms")) == NULL)
+		return NULL;
+	if (m->value.n == 0 || m->value.n > JSON_TTL_MAX - sizeof "ms")
+		return "its TTL is not a duration";
+	(void)snprintf(ttl, JSON_TTL_MAX, "%.*s%s", (int)m->value.n,
+		       (const char *)m->value.at, unit);
+	return NULL;
+}
+
 enum err json_line_read(char *line, size_t n, struct msg_message *out,
-			const char **why)
+			char ttl[JSON_TTL_MAX], const char **why)
 {
 	struct message m = { .type = MSG_MESSAGE };
 	struct scan_members all;
@@ -57,6 +75,8 @@ enum err json_line_read(char *line, size_t n, struct msg_message *out,
 	if (find(&all, "event") != NULL && find(&all, "data") == NULL)
 		return ERR_NOT_FOUND;
 	*why = read_topic(find(&all, "topic"), topic, &out->topic.n);
+	if (*why == NULL)
+		*why = read_ttl(&all, ttl);
 	if (*why == NULL)
 		*why = read_data(&all, &m);
 	if (*why == NULL && m.message.data != NULL) {

@@ -8,11 +8,15 @@
  */
 #define JSON_LINE_MAX(data_max) (6 * (size_t)(data_max) + 4096)
 
+#define JSON_TTL_MAX 40
+
 /* Decodes the data and the topic into the line itself, and points *out to them.
+ * `ttl` receives the TTL as a duration for the caller to parse, or "".
  * ERR_NOT_FOUND: it is an event, such as a gap. ERR_SYNTAX, with a static *why.
  */
 enum err MUST_CHECK json_line_read(char *line, size_t n,
-				   struct msg_message *out, const char **why);
+				   struct msg_message *out,
+				   char ttl[JSON_TTL_MAX], const char **why);
 /* Appends an object of --values as a record without version and writer. Returns
  * NULL, or why it is invalid. */
 const char *json_line_read_value(const char *line, size_t n,

@@ -238,6 +238,7 @@ struct msg_peer_reply {
 	bool says_keeps, keeps;
 	bool require_signed;
 	bool values; /* as the request or the Follow offered */
+	bool ttl;    /* to a local client: its messages keep their TTL */
 	/* Only for local clients: ids; `at` is NULL before 0.3.0. */
 	struct plain_text keys;
 };
@@ -273,6 +274,7 @@ struct msg_message {
 	const char *key, *signature;
 	const char *signature2;  /* covers the topic, too; NULL: none */
 	struct plain_text topic; /* n is 0: none */
+	int64_t ttl_ms;          /* counted from time_ms; 0: it never expires */
 };
 
 struct msg_have {

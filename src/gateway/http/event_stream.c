@@ -3,6 +3,7 @@
 #include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/journal.h"
+#include "member/message_log.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -101,6 +102,7 @@ struct feed_reader *feed_open(struct member *me, const char *filter,
 		free(f);
 		return NULL;
 	}
+	sub_observe_expiry(f->sub, message_log_expired, me);
 	f->me = me;
 	f->run = hub_self(me->hub).incarnation;
 	f->cursor = (struct cursor){ .put = put, .ctx = f, .skips = !catch_up };
@@ -125,8 +127,11 @@ static bool take(struct feed_reader *f, struct sub_event *e)
 
 bool feed_next(struct feed_reader *f, struct sub_event *e, char id[FEED_ID_MAX])
 {
-	bool any = take(f, e);
+	bool any;
 
+	do
+		any = take(f, e);
+	while (any && e->kind == SUB_SKIPPED);
 	if (sub_is_empty(f->sub))
 		f->position = f->cursor.position;
 	else if (any && e->kind == SUB_MESSAGES)

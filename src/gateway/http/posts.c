@@ -171,10 +171,10 @@ struct post *posts_add(struct posts *s, const struct line *line)
 	memcpy(p->bytes, line->text, line->bytes);
 	if (line->topic.n > 0)
 		memcpy(p->bytes + line->bytes, line->topic.at, line->topic.n);
-	p->line = (struct line){ p->bytes,
-				 line->bytes,
-				 { p->bytes + line->bytes, line->topic.n },
-				 false };
+	p->line = *line;
+	p->line.text = p->bytes;
+	p->line.topic.at = p->bytes + line->bytes;
+	p->line.time_ms = line->ttl_ms != 0 ? clock_wall_ms() : 0;
 	p->obstacle = BUSY;
 	*s->tail = p;
 	s->tail = &p->next;

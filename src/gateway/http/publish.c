@@ -88,10 +88,16 @@ static void start(struct api *api, const struct line *line,
 static const char *read_parameter(void *ctx, const char *name,
 				  const char *value)
 {
-	struct plain_text *topic = ctx;
+	struct line *line = ctx;
+	struct plain_text *topic = &line->topic;
 
+	if (strcmp(name, "ttl") == 0) {
+		line->ttl_ms = config_parse_ttl(value);
+		return line->ttl_ms != 0 ? NULL
+					 : "ttl must be " CONFIG_TTL_RULE;
+	}
 	if (strcmp(name, "topic") != 0)
-		return "the only parameter is topic";
+		return "the parameters are topic and ttl";
 	if (topic->at != NULL)
 		return "a message has only one topic";
 	*topic = (struct plain_text){ value, strlen(value) };
@@ -112,7 +118,7 @@ void api_publish(struct api *api, const struct http_request *q,
 		 struct http_answer *a)
 {
 	struct line line = { .text = q->body, .bytes = q->body_bytes };
-	const char *fault = http_each_argument(q, read_parameter, &line.topic);
+	const char *fault = http_each_argument(q, read_parameter, &line);
 
 	if (fault != NULL)
 		http_error(a, HTTP_BAD_REQUEST, "bad_request", fault);

@@ -29,6 +29,7 @@ enum {
 	OPT_JSON,
 	OPT_COUNT,
 	OPT_TOPIC,
+	OPT_TTL,
 	OPT_ORDERED,
 	OPT_SINCE_LAST,
 	OPT_LIST,
@@ -105,6 +106,9 @@ static const struct row rows[] = {
 	  "with --send: the topic of the messages, as a.b.c;\n"
 	  "with --receive: print only this topic, where * is\n"
 	  "any word and > the rest; repeatable" },
+	{ "ttl", "DURATION", OPT_TTL, FOR_PEER, 0, NULL, NULL,
+	  "with --send: no hook or reader gets the messages\n"
+	  "after this time, such as 30s, 10m or 2d" },
 	{ "ordered", NULL, OPT_ORDERED, FOR_PEER, FLAG(ordered), NULL, NULL,
 	  "with --receive: print the messages of each origin\n"
 	  "in the order in which they were sent" },
@@ -442,6 +446,15 @@ static int take_wait(const struct reading *r, const char *value)
 	return GO_ON;
 }
 
+static int take_ttl(const struct reading *r, const char *value)
+{
+	r->o->ttl_ms = config_parse_ttl(value);
+	if (r->o->ttl_ms != 0)
+		return GO_ON;
+	return usage_error(r, "--ttl must be " CONFIG_TTL_RULE ", not '", value,
+			   "'");
+}
+
 static int topic_error(const struct reading *r, const char *topic,
 		       const char *why)
 {
@@ -565,6 +578,8 @@ static int take(struct reading *r, int letter, const char *value)
 		return take_count(r, value);
 	else if (row->letter == OPT_WAIT)
 		return take_wait(r, value);
+	else if (row->letter == OPT_TTL)
+		return take_ttl(r, value);
 	return GO_ON;
 }
 
@@ -677,6 +692,8 @@ static int check_usage(const struct reading *r)
 	const struct options *o = r->o;
 	int status = check_jobs(r);
 
+	if (status == GO_ON && o->ttl_ms != 0 && (!o->send || o->trace))
+		return usage_error(r, "--ttl needs --send", "", "");
 	if (status == GO_ON && options_use_values(o))
 		return check_values(r);
 	if (status == GO_ON)

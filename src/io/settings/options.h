@@ -57,6 +57,7 @@ struct options {
 	bool genkey;    /* dealt with in here */
 	uint64_t count; /* 0: no end */
 	int64_t wait_ms;
+	int64_t ttl_ms;                /* 0: none */
 	char topics[TOPIC_FILTER_MAX]; /* --send publishes with the first */
 	bool ordered;
 	bool wait_given;

@@ -158,17 +158,23 @@ static bool decode_line(struct input *in, struct line *line)
 {
 	char *text = in->buf.data + ((const char *)line->text - in->buf.data);
 	const char *why = "its data exceeds [gossip] max_data", *fault;
-	struct msg_message m;
+	struct msg_message m = { 0 };
+	char ttl[JSON_TTL_MAX];
 	enum err e;
 
 	if (line->bytes == 0 || (line->bytes == 1 && *text == '\r'))
 		return false;
 	if (line->bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
 		memset(text, ' ', 3); /* a byte order mark */
-	e = json_line_read(text, line->bytes, &m, &fault);
+	e = json_line_read(text, line->bytes, &m, ttl, &fault);
+	if (e == ERR_OK && *ttl != '\0' &&
+	    (m.ttl_ms = config_parse_ttl(ttl)) == 0) {
+		e = ERR_SYNTAX;
+		fault = "its TTL must be " CONFIG_TTL_RULE;
+	}
 	if (e == ERR_OK &&
 	    m.data_bytes <= in->peer->run.member.config->gossip.data_max) {
-		*line = (struct line){ m.data, m.data_bytes, m.topic, false };
+		*line = publisher_line(&m);
 		return true;
 	}
 	if (e != ERR_OK)

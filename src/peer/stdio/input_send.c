@@ -70,9 +70,12 @@ size_t next_messages(struct input *in, struct line *v, size_t max)
 	size_t n = in->peer->given != NULL ? next_given(in, v, max)
 					   : next_lines(in, v, max);
 
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < n; i++) {
 		if (in->peer->given != NULL || v[i].topic.n == 0)
 			v[i].topic = topic;
+		if (v[i].ttl_ms == 0)
+			v[i].ttl_ms = in->peer->options->ttl_ms;
+	}
 	return n;
 }
 
@@ -102,7 +105,9 @@ static void explain(struct input *in, enum err e)
 {
 	const struct peer *p = in->peer;
 
-	if (e == ERR_RESET)
+	if (e == ERR_VERSION)
+		complain("peer: " ENDPOINT_NO_TTL "\n");
+	else if (e == ERR_RESET)
 		complain("peer: the daemon ended while it published, and its "
 			 "journal is unavailable\n");
 	else if (e == ERR_TIMEOUT && !endpoint_is_linked(p->run.endpoint))
@@ -122,7 +127,7 @@ static void explain(struct input *in, enum err e)
 
 int status_of(struct input *in, enum err e)
 {
-	if (e == ERR_TIMEOUT || e == ERR_RESET)
+	if (e == ERR_TIMEOUT || e == ERR_RESET || e == ERR_VERSION)
 		return EXIT_UNREACHABLE;
 	return e != ERR_OK || in->refused > 0 || in->unsent > 0 || in->broken
 		       ? EXIT_FAILED
