@@ -21,7 +21,7 @@ LAYERS='
 .                        base
 core/                    config wire/message.h wire/batch.h wire/record.h core core/tables
 core/(membership|gossip) core/neighbors
-core/values/             core/neighbors
+core/values/             core/neighbors wire/machine.h
 core/[a-z_]+\.[ch]       core/neighbors core/membership core/gossip core/values !core/node_parts.h
 io/                      config io/os
 io/(transport|admin)/    wire io/log io/net

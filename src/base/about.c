@@ -108,6 +108,14 @@ struct about about_split(const char *text)
 	return a;
 }
 
+int about_compare_names(const char *a, const char *b)
+{
+	size_t m = strcspn(a, " "), n = strcspn(b, " ");
+	int order = memcmp(a, b, m < n ? m : n);
+
+	return order != 0 ? order : (m > n) - (m < n);
+}
+
 void about_tags_json(const char *tags, struct buf *out)
 {
 	buf_char(out, '{');

@@ -24,8 +24,10 @@ const char *about_tags_fault(const char *tags);
 bool about_is_valid(const char *text);
 
 void about_join(const struct about *a, char out[ABOUT_MAX + 1]);
-/* These two take valid texts. */
+/* These take valid texts. */
 struct about about_split(const char *text);
+/* Compares the names in two of them, like strcmp. */
+int about_compare_names(const char *a, const char *b);
 void about_tags_json(const char *tags, struct buf *out);
 
 #endif

@@ -26,7 +26,8 @@ static bool is_stopped(const struct value_client *c, int wait_ms)
 		    wait_ms) > 0;
 }
 
-static struct value_result attach(struct value_client *c, int64_t deadline_ms)
+static struct value_result attach(struct value_client *c, const char *need,
+				  int64_t deadline_ms)
 {
 	struct value_result r = { VALUE_OK };
 	struct buf why = { 0 };
@@ -42,9 +43,8 @@ static struct value_result attach(struct value_client *c, int64_t deadline_ms)
 				c->link.config->control.directory);
 		if (final || is_stopped(c, RETRY_MS))
 			r = value_failure(VALUE_FAILED,
-					  "values need a daemon on this "
-					  "machine: %s",
-					  buf_said(&why));
+					  "%s a daemon on this machine: %s",
+					  need, buf_said(&why));
 		buf_reset(&why);
 	}
 	buf_free(&why);
@@ -88,9 +88,11 @@ static struct value_result call(struct value_client *c,
 {
 	int64_t deadline_ms = clock_ms() + wait_ms;
 	struct value_result r;
+	const char *need =
+		q.action == VALUE_MACHINES ? "that needs" : "values need";
 	bool sent, in_doubt = false;
 
-	while ((r = attach(c, deadline_ms)).status == VALUE_OK) {
+	while ((r = attach(c, need, deadline_ms)).status == VALUE_OK) {
 		q.wait_ms = (uint64_t)clock_left(deadline_ms);
 		framed_say(&c->link.conn,
 			   &(struct message){ .type = MSG_VALUE_REQUEST,

@@ -66,6 +66,7 @@ struct config_peer {
 	char advertise[HOST_MAX + 8];    /* empty: worked out */
 	char network[NETWORK_MAX];       /* its name; empty: none */
 	struct about about;
+	bool remember; /* with a name and a state_dir, it is a known machine */
 	int64_t message_interval_ms;     /* 0: no demo messages */
 	char state_dir[CONFIG_TEXT_MAX]; /* empty: nothing outlives it */
 	uint64_t connections_max;

@@ -432,6 +432,9 @@ void node_view(struct node *n, int64_t now_ms, const struct msg_look *m,
 	struct step s = look_at(n, now_ms);
 
 	look_view(&s, m, peers, out);
+	out->says_value = m->names_value && s.x != NULL;
+	out->has_value = out->says_value &&
+			 table_has(&s.x->table, m->key, m->version, &m->id);
 }
 
 bool node_find(struct node *n, const char *hex, size_t digits,

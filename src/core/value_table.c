@@ -69,6 +69,18 @@ struct value *table_find(const struct value_table *t, struct plain_text key)
 	return slot != INDEX_NONE ? slots(t)[slot] : NULL;
 }
 
+bool table_has(const struct value_table *t, struct plain_text key,
+	       uint64_t version, const struct hash *id)
+{
+	const struct value *v = table_find(t, key);
+
+	if (v == NULL)
+		return false;
+	if (value_record(v).version != version)
+		return value_record(v).version > version;
+	return memcmp(&v->id, id, sizeof *id) >= 0;
+}
+
 struct value *table_next(const struct value_table *t, uint64_t *serial)
 {
 	const struct change *log = (const void *)t->log.data;
@@ -132,6 +144,17 @@ static bool add_key(struct value_table *t, struct plain_text key,
 	return true;
 }
 
+/* Adds the record to its count, or with -1 takes it off. */
+static void count(struct value_table *t, struct record r, int sign)
+{
+	if (r.deleted)
+		return;
+	if (is_machine_key(r.key))
+		t->machines += (size_t)sign;
+	else
+		t->live += (uint64_t)sign;
+}
+
 static void replace(struct value_table *t, uint32_t slot, struct value *v)
 {
 	struct value *old = slots(t)[slot];
@@ -140,7 +163,7 @@ static void replace(struct value_table *t, uint32_t slot, struct value *v)
 	v->handled = old->handled;
 	toggle_sum(t, old);
 	t->bytes -= old->size;
-	t->live -= !value_record(old).deleted;
+	count(t, value_record(old), -1);
 	free(old);
 	slots(t)[slot] = v;
 }
@@ -169,8 +192,8 @@ static struct value *store(struct value_table *t, const struct record *r,
 	compact_log(t);
 	toggle_sum(t, v);
 	t->bytes += v->size;
-	t->live += !r->deleted;
-	if (r->version > t->newest)
+	count(t, *r, 1);
+	if (r->version > t->newest && !is_machine_key(r->key))
 		t->newest = r->version;
 	return v;
 }

@@ -29,8 +29,9 @@ struct value_table {
 	uint64_t secret;      /* keys the index */
 	uint64_t serial;      /* of the last change */
 	uint64_t written;     /* the serial of the last local write */
-	uint64_t live, bytes; /* keys with data; memory, marks included */
-	uint64_t newest;      /* the highest version */
+	uint64_t live, bytes; /* values of users; memory of all records */
+	size_t machines;      /* known ones */
+	uint64_t newest;      /* the highest version of a value */
 	bool complete;        /* it has received all that the network had */
 	struct hash sums[VALUE_BUCKETS];
 	/* Private: */
@@ -46,6 +47,9 @@ struct value *table_find(const struct value_table *t, struct plain_text key);
 /* Returns the first value that changed after *serial, and advances that. At the
  * end it returns NULL, and *serial is that of the table. */
 struct value *table_next(const struct value_table *t, uint64_t *serial);
+/* Returns whether the key has that record, or one that wins against it. */
+bool table_has(const struct value_table *t, struct plain_text key,
+	       uint64_t version, const struct hash *id);
 struct record value_record(const struct value *v);
 void table_set_complete(struct value_table *t, bool complete);
 /* Stores a valid record if it wins, and returns its value in *out.

@@ -99,7 +99,7 @@ static void answer(struct session *s, struct msg_value_request q)
 	values_begin(&c, s->me->values, &q);
 	while (!values_poll(&c, !keeps_waiting(s), &records))
 		wait_for_change(s, VALUES_TICK_MS);
-	if (q.action == VALUE_FOLLOW &&
+	if ((q.action == VALUE_FOLLOW || q.action == VALUE_MACHINES) &&
 	    (c.result.status == VALUE_OK ||
 	     (c.result.status == VALUE_UNKNOWN && !follows)))
 		send_records(s, &c, follows, &records);

@@ -61,6 +61,10 @@ bool map_put_json(struct map *m, struct buf *out)
 		return false;
 	put_self(m, out);
 	put_messages(m, out);
+	if (m->host.absent != NULL) {
+		buf_str(out, ",\"absent\":");
+		m->host.absent(m->host.ctx, out);
+	}
 	buf_str(out, "}\n");
 	return true;
 }

@@ -25,6 +25,8 @@ struct map_host {
 		     struct addr room[WANT_LIST_MAX], struct message *out);
 	/* The newest messages, as a JSON array; NULL: it has none. */
 	void (*messages)(void *ctx, bool texts, struct buf *out);
+	/* The absent machines, as a JSON array; NULL: it knows none. */
+	void (*absent)(void *ctx, struct buf *out);
 	/* Publishes; *said is the message. NULL: it cannot. */
 	enum err (*say)(void *ctx, const void *data, size_t n,
 			struct range *said);

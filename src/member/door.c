@@ -43,6 +43,7 @@ static enum err answer_liveliness(struct visitor *v,
 				 .liveliness_reply = {
 					 .nonce = m->nonce,
 					 .queries = m->queries,
+					 .no_cancel = m->queries,
 					 .id = hub_self(v->me->hub),
 					 .neighbors = hub_neighbors(
 						 v->me->hub, neighbors) } };
@@ -76,6 +77,7 @@ static enum err answer_look(struct visitor *v, const struct msg_look *m)
 
 	hub_view(v->me->hub, m, peers, &view);
 	view.view.sends_only = m->names_message && v->me->only_publishes;
+	view.view.no_daemon = !v->me->is_daemon;
 	return answer(v, &view);
 }
 

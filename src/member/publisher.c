@@ -25,16 +25,6 @@ void publisher_fill(struct msg_message *m, const struct line *l, int64_t now_ms)
 	m->base64 = l->encoded || codec_wants_base64(l->text, l->bytes);
 }
 
-struct line publisher_line(const struct msg_message *m)
-{
-	return (struct line){ .text = m->data,
-			      .bytes = m->data_bytes,
-			      .topic = m->topic,
-			      .encoded = m->encoded,
-			      .ttl_ms = m->ttl_ms,
-			      .time_ms = m->ttl_ms != 0 ? m->time_ms : 0 };
-}
-
 uint64_t publisher_weight(const struct line *lines, size_t n)
 {
 	uint64_t weight = 0;

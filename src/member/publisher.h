@@ -18,6 +18,17 @@ struct line {
 	int64_t time_ms; /* when its TTL began, since 1970; 0: now */
 };
 
+/* Returns the line that publishes this Message anew, with the same expiry. */
+static inline struct line publisher_line(const struct msg_message *m)
+{
+	return (struct line){ .text = m->data,
+			      .bytes = m->data_bytes,
+			      .topic = m->topic,
+			      .encoded = m->encoded,
+			      .ttl_ms = m->ttl_ms,
+			      .time_ms = m->ttl_ms != 0 ? m->time_ms : 0 };
+}
+
 /* *said is the message. ERR_TOO_LONG: more than [gossip] max_data.
  * ERR_STOPPED: not sent, the peer is ending. ERR_FULL: see publisher_is_full.
  * ERR_NOMEM. wait: as long as neighbors are far behind, at most [gossip]
@@ -53,8 +64,6 @@ enum err MUST_CHECK publisher_send_for(struct member *me,
 /* Puts a line into a Message, whose time is now_ms unless the line has one. */
 void publisher_fill(struct msg_message *m, const struct line *l,
 		    int64_t now_ms);
-/* Returns the line that publishes this Message anew, with the same expiry. */
-struct line publisher_line(const struct msg_message *m);
 /* About what these count for in the store. */
 uint64_t publisher_weight(const struct line *lines, size_t n);
 /* A neighbor that fell behind fetches from this store, which may hold the only

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -26,6 +27,7 @@ struct execution {
 	const struct talk *talk;
 	const struct addr *from;
 	int64_t deadline_ms;
+	char name[CONFIG_NAME_MAX]; /* as configured */
 	struct command command;
 	char variables[VARIABLES][VARIABLE_MAX];
 	struct buf input;
@@ -69,7 +71,7 @@ static char **make_environment(struct execution *x)
 	if (all == NULL)
 		return NULL;
 	(void)snprintf(x->variables[0], VARIABLE_MAX, PREFIX "NAME=%s",
-		       x->query->name);
+		       x->name);
 	(void)snprintf(x->variables[1], VARIABLE_MAX, PREFIX "FROM=%s",
 		       addr_text(x->from).s);
 	(void)snprintf(x->variables[2], VARIABLE_MAX, PREFIX "KEY=%s",
@@ -77,9 +79,35 @@ static char **make_environment(struct execution *x)
 	for (n = 0; n < VARIABLES; n++)
 		all[n] = x->variables[n];
 	for (char **at = environ; *at != NULL; at++)
-		if (strncmp(*at, PREFIX, strlen(PREFIX)) != 0)
+		if (strstr(*at, PREFIX) != *at &&
+		    strstr(*at, "NOTIFY_SOCKET=") != *at)
 			all[n++] = *at;
 	return all;
+}
+
+/* Runs a program that neither the asker nor its deadline ends. The stop of the
+ * daemon still does, by shutting down a socket in place of the connection. */
+static enum err run_detached(struct execution *x, struct spawn *how)
+{
+	struct waker *w = x->talk->waker;
+	int pair[2], error;
+	enum err e;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+		return ERR_SYSTEM;
+	how->timeout_ms = QUERY_MS_MAX;
+	how->stop_fd = pair[0];
+	errno = ECANCELED;
+	e = waker_watch(w, pair[0]);
+	if (e == ERR_OK)
+		e = spawn_run(how, &x->end);
+	error = errno;
+	waker_unwatch(w);
+	(void)!waker_watch(w, x->talk->fd);
+	close(pair[0]);
+	close(pair[1]);
+	errno = error;
+	return e;
 }
 
 static enum answer_verdict run(struct execution *x)
@@ -92,11 +120,15 @@ static enum answer_verdict run(struct execution *x)
 			     .output_max = QUERY_DATA_MAX,
 			     .timeout_ms = clock_left(x->deadline_ms),
 			     .stop_fd = x->talk->fd,
-			     .inherits_stderr = true };
+			     .dies_with_us = true,
+			     .keeps_children = true,
+			     .errors_max = QUERY_STDERR_MAX };
 	struct spawn_end *end = &x->end;
 	int status = STATUS_NOT_STARTED;
 
-	if (environment == NULL || spawn_run(&how, end) != ERR_OK)
+	if (environment == NULL ||
+	    (x->query->no_cancel ? run_detached(x, &how)
+				 : spawn_run(&how, end)) != ERR_OK)
 		buf_fmt(&end->output, "cannot run %s: %s\n", how.argv[0],
 			strerror(errno));
 	else if (WIFSIGNALED(end->status))
@@ -132,6 +164,7 @@ static enum answer_verdict decide(struct member *me, struct execution *x)
 	if (entry == NULL ||
 	    command_split(entry->command, &x->command) != ERR_OK)
 		return ANSWER_NO_HANDLER;
+	memcpy(x->name, entry->name, sizeof x->name);
 	if (atomic_fetch_add(&me->queries, 1) < PROGRAMS_MAX)
 		verdict = run(x);
 	atomic_fetch_sub(&me->queries, 1);
@@ -145,17 +178,21 @@ void query_serve(struct member *me, struct talk *t, const struct addr *from,
 	struct execution x = {
 		.query = q, .talk = t, .from = from, .answer = &m.answer
 	};
-	struct buf text = { 0 };
+	struct buf text = { 0 }, errors = { 0 };
 
 	if (invited_ms != 0)
 		x.deadline_ms = invited_ms + (int64_t)q->within_ms;
 	m.answer.verdict = decide(me, &x);
 	m.answer.data = query_encode(&x.end.output, &text);
 	m.answer.truncated |= text.failed;
+	if (m.answer.verdict != ANSWER_OK)
+		m.answer.errors = query_encode(&x.end.errors, &errors);
 	log_event(me->log, LOG_INFO, KIND_PEER, WAY_OUT, "Answer", from,
 		  "%s: %s", q->name, answer_verdict_name(m.answer.verdict));
 	(void)!talk_send(t, &m, clock_ms() + SEND_MS);
 	buf_free(&text);
+	buf_free(&errors);
 	buf_free(&x.input);
+	buf_free(&x.end.errors);
 	buf_free(&x.end.output);
 }

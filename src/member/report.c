@@ -25,6 +25,7 @@ struct snapshot report_names(const struct member *me,
 	struct snapshot names = { 0 };
 
 	o.deadline_ms = clock_ms() + NAMES_WAIT_MS;
+	o.quiet = true;
 	if (q->terminal)
 		(void)!snapshot_take(&names, &o);
 	return names;
@@ -127,9 +128,9 @@ int report_members(void *member, const struct prompt_request *q,
 		return PROMPT_FAILED;
 	}
 	snapshot_print(&list, q->json, out);
-	if (list.incomplete)
-		buf_str(out, q->json ? "{\"incomplete\":true}\n"
-				     : SNAPSHOT_INCOMPLETE "\n");
+	if (list.doubt != NULL)
+		buf_fmt(out, "%s\n",
+			q->json ? "{\"incomplete\":true}" : list.doubt);
 	snapshot_free(&list);
 	return PROMPT_DONE;
 }

@@ -185,6 +185,8 @@ int main(int argc, char **argv)
 	status = inspect(&options, &given);
 	if (status >= 0)
 		return status;
+	if (options.forget != NULL)
+		return remote_forget(&options);
 	if (options.query != NULL)
 		return command_query(&options);
 	if (options_use_values(&options))

@@ -4,6 +4,7 @@
 #include "map/map.h"
 #include "member/hub.h"
 #include "member/publisher.h"
+#include "peer/absence.h"
 #include "wire/codec.h"
 
 #include <ctype.h>
@@ -25,6 +26,13 @@ static void view(void *ctx, const struct msg_look *m,
 	struct peer *p = ctx;
 
 	hub_view(p->run.member.hub, m, room, out);
+}
+
+static void absent(void *ctx, struct buf *out)
+{
+	struct peer *p = ctx;
+
+	absence_json(p->absence, out);
 }
 
 /* --- messages --------------------------------------------------------- */
@@ -102,7 +110,9 @@ static enum err say(void *ctx, const void *data, size_t n, struct range *said)
 int tracer_follow(struct peer *p, const struct range *said, bool json,
 		  struct buf *out)
 {
-	const struct msg_look what = { true, said->run, said->first };
+	const struct msg_look what = { .names_message = true,
+				       .origin = said->run,
+				       .seq = said->first };
 	enum err e = map_print_trace(p->map, &what, SPREAD_MS, json, out);
 
 	if (e == ERR_OK)
@@ -150,6 +160,8 @@ enum err peer_network_start(struct peer *p)
 				       .config = config,
 				       .view = view,
 				       .messages = messages,
+				       .absent = p->absence != NULL ? absent
+								    : NULL,
 				       .say = say };
 
 	return map_new(&p->map, &host);

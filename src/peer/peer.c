@@ -12,6 +12,7 @@
 #include "member/hub.h"
 #include "member/journal.h"
 #include "member/report.h"
+#include "peer/absence.h"
 #include "peer/console.h"
 #include "peer/map_host.h"
 #include "peer/relay.h"
@@ -137,6 +138,8 @@ static void tell_figures(void *ctx, struct figures *f)
 
 	if (p->run.member.values != NULL)
 		values_tell(p->run.member.values, f);
+	if (p->absence != NULL)
+		absence_tell(p->absence, f);
 	hooks_tell(p->hooks, f);
 }
 
@@ -245,6 +248,7 @@ static bool on_leaving(void *ctx, bool stopped)
 	control_join(p->control);
 	local_free(p->local);
 	api_join(p->api);
+	absence_stop(p->absence);
 	if (p->stopping)
 		join_input(p);
 	map_close(p->map);
@@ -353,6 +357,8 @@ static enum err start_parts(struct peer *p, struct buf *why)
 		e = journal_open(me, why);
 	if (e == ERR_OK && p->run.start.values)
 		e = values_open(me, p->run.start.journaled, why);
+	if (e == ERR_OK && p->run.start.values)
+		e = absence_new(&p->absence, me);
 	if (e == ERR_OK && p->profile.has_hooks)
 		e = hooks_start(&p->hooks, me, &p->run.start);
 	return e;
@@ -440,6 +446,7 @@ void peer_free(struct peer *p)
 {
 	http_close(p->http);
 	api_free(p->api);
+	absence_free(p->absence);
 	runtime_free(&p->run);
 	if (p->output != NULL)
 		output_free(p->output);

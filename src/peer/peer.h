@@ -19,6 +19,7 @@ struct given;
 struct http;
 struct api;
 struct control;
+struct absence;
 struct map;
 struct local;
 struct published;
@@ -32,6 +33,7 @@ struct peer {
 	int in_fd, out_fd; /* its stdin and stdout; the caller's to close */
 	struct sub *sub;   /* of stdout; without --receive it stays empty */
 	struct published *published; /* NULL: without --confirm */
+	struct absence *absence;     /* NULL: it is no daemon */
 	atomic_uint relays;          /* requests that it is relaying */
 	struct output *output;
 	struct input *input;     /* NULL: nobody reads stdin */

@@ -1,6 +1,9 @@
 #include "peer/relay.h"
 
+#include "base/payload64.h"
+#include "delivery/value_format.h"
 #include "io/admin/control.h"
+#include "io/os/clock.h"
 #include "map/map.h"
 #include "member/report.h"
 #include "peer/cmd/doctor.h"
@@ -8,13 +11,28 @@
 #include "peer/map_host.h"
 #include "peer/verdict.h"
 #include "query/round.h"
+#include "values/machines.h"
 #include "wire/codec.h"
 
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define RELAYS_MAX (CONTROL_CLIENTS_MAX / 2)
 #define NO_SEED "no seed responds; run --doctor"
+
+/* Returns false, with a notice, if --all needs machines that may be missing.
+ * The client has waited for them already. */
+static bool read_machines(const struct member *me, bool all,
+			  struct buf *records, struct buf *notice)
+{
+	struct value_result r = machines_read(me, clock_ms(), records);
+
+	if (!all || r.status == VALUE_OK)
+		return true;
+	buf_fmt(notice, "cannot read the known machines: %s", r.reason);
+	return false;
+}
 
 /* --- inspection --- */
 
@@ -35,21 +53,40 @@ static int conclude(const struct inspection *q, enum err e)
 	return exit_status_of(e);
 }
 
-static int serve_members(const struct inspection *q)
+static int serve_members(const struct inspection *q, bool all)
 {
-	struct snapshot_options how = {
-		.config = &q->config, .keys = q->peer->run.member.to_seeds.keys
-	};
+	const struct member *me = &q->peer->run.member;
+	struct snapshot_options how = report_snapshot_options(me);
+	struct buf machines = { 0 };
 	struct snapshot list;
-	enum err e = snapshot_take(&list, &how);
+	enum err e;
 
+	if (!read_machines(me, all, &machines, q->notice)) {
+		buf_free(&machines);
+		return EXIT_UNREACHABLE;
+	}
+	how.config = &q->config;
+	e = census_take(&list, &how, bytes_of(&machines), all);
+	buf_free(&machines);
 	if (e != ERR_OK)
 		return conclude(q, e);
-	if (list.incomplete)
-		buf_str(q->notice, SNAPSHOT_INCOMPLETE);
-	snapshot_print(&list, q->json, q->lines);
+	census_print(list, all, q->json, q->lines, q->notice);
 	snapshot_free(&list);
 	return EXIT_DONE;
+}
+
+static int serve_forget(const struct inspection *q)
+{
+	const char *name = q->parts[ARGUMENT];
+	struct value_result r;
+
+	if (*name == '\0' || about_name_fault(name) != NULL)
+		return conclude(q, ERR_SYNTAX);
+	r = machines_forget(&q->peer->run.member, name);
+	if (r.status != VALUE_OK || r.queued)
+		buf_str(q->notice,
+			r.status != VALUE_OK ? r.reason : VALUE_QUEUED);
+	return value_exit_status(r.status);
 }
 
 static int serve_publish(const struct inspection *q)
@@ -85,8 +122,10 @@ static int dispatch(const struct inspection *q)
 
 	if (id == NULL)
 		return conclude(q, ERR_SYNTAX);
-	if (strcmp(verb, "members") == 0)
-		return serve_members(q);
+	if (strcmp(verb, "members") == 0 || strcmp(verb, "machines") == 0)
+		return serve_members(q, strcmp(verb, "machines") == 0);
+	if (strcmp(verb, "forget") == 0)
+		return serve_forget(q);
 	if (strcmp(verb, "list") == 0)
 		return list_format(&q->config, p->run.member.to_seeds.keys,
 				   q->json, q->lines, q->notice);
@@ -130,9 +169,29 @@ static int inspect_serve(struct peer *p, char *text, struct buf *lines,
 
 enum { DEADLINE, EXPECT, JSON, TAGS, NAME, DATA, PARTS };
 
+/* Decodes the stamps into memory that *owner frees. */
+static bool read_stamps(struct request *q, struct message *owner)
+{
+	struct bytes rest;
+	size_t n = 0;
+
+	if (payload64_scan(q->data.at, q->data.n, &n) != q->data.n || n == 0 ||
+	    (owner->memory = malloc(n)) == NULL)
+		return false;
+	payload64_decode(q->data.at, n, owner->memory);
+	rest = q->stamps = (struct bytes){ owner->memory, n };
+	for (struct record r; record_next(&rest, &r);)
+		if (r.data.n != HASH_BYTES)
+			return false;
+	return records_are_valid(q->stamps);
+}
+
 /* The request points into text and *have. */
 static bool read_request(char *text, struct request *q, struct message *have)
 {
+	const char *flags = strstr(text, FLAGS_PREFIX) == text
+				    ? strsep(&text, "\n") + strlen(FLAGS_PREFIX)
+				    : "";
 	uint64_t numbers[TAGS];
 	char *parts[PARTS];
 
@@ -147,13 +206,19 @@ static bool read_request(char *text, struct request *q, struct message *have)
 		.deadline_ms = (int64_t)numbers[DEADLINE],
 		.expect = numbers[EXPECT],
 		.json = numbers[JSON] != 0,
+		.all = strchr(flags, 'a') != NULL,
+		.no_cancel = strchr(flags, 'n') != NULL,
 		.tags = parts[TAGS],
 		.data = { parts[DATA], strlen(parts[DATA]) },
 	};
+	if (flags[strspn(flags, "anw")] != '\0')
+		return false;
 	if (*parts[NAME] != '\0') {
 		q->name = parts[NAME];
 		return network_is_name(q->name, strlen(q->name));
 	}
+	if (strchr(flags, 'w') != NULL)
+		return read_stamps(q, have);
 	if (codec_decode(q->data.at, q->data.n, have, NULL) != ERR_OK ||
 	    have->type != MSG_HAVE)
 		return false;
@@ -162,14 +227,42 @@ static bool read_request(char *text, struct request *q, struct message *have)
 	return q->range_count > 0;
 }
 
-int relay_serve(void *ctx, const char *text, bool owner, struct buf *out)
+struct client {
+	const struct member *me;
+	int owner_fd;
+};
+
+/* Root and the daemon's user cancel a request by hanging up. */
+static bool is_cancelled(void *client)
+{
+	const struct client *c = client;
+
+	return c->me->observer.is_ending(c->me->observer.ctx) ||
+	       poll(&(struct pollfd){ .fd = c->owner_fd }, 1, 0) > 0;
+}
+
+static int run_request(struct client *c, const struct request *q,
+		       struct buf *lines, struct buf *notice)
+{
+	struct round_options how = { .snapshot = report_snapshot_options(c->me),
+				     .signer = c->me->signer };
+	struct buf machines = { 0 };
+	int status = EXIT_UNREACHABLE;
+
+	how.snapshot.cancelled = is_cancelled;
+	how.snapshot.ctx = c;
+	if (read_machines(c->me, q->all, &machines, notice)) {
+		how.machines = bytes_of(&machines);
+		status = exit_status_of(round_run(q, &how, lines, notice));
+	}
+	buf_free(&machines);
+	return status;
+}
+
+int relay_serve(void *ctx, const char *text, int owner_fd, struct buf *out)
 {
 	struct peer *p = ctx;
 	const struct member *me = &p->run.member;
-	struct round_options how = {
-		.snapshot = report_snapshot_options(me),
-		.signer = me->signer,
-	};
 	char *copy = strdup(text);
 	struct message have = { 0 };
 	struct buf lines = { 0 };
@@ -181,15 +274,16 @@ int relay_serve(void *ctx, const char *text, bool owner, struct buf *out)
 	else if (copy != NULL && strstr(copy, INSPECT_PREFIX) == copy)
 		status = inspect_serve(p, copy + strlen(INSPECT_PREFIX), &lines,
 				       out);
-	else if (!read_request(copy, &q, &have))
-		buf_str(out, "the request is malformed or too long to relay");
-	else if (q.name != NULL && !owner &&
+	else if (copy == NULL || !read_request(copy, &q, &have))
+		buf_str(out, RELAY_MALFORMED);
+	else if (q.name != NULL && owner_fd < 0 &&
 		 me->config->control.queries != RELAY_FOR_GROUP)
 		buf_str(out,
 			"the daemon relays queries only for root and its own "
 			"user, unless it has [control] queries = group");
 	else
-		status = exit_status_of(round_run(&q, &how, &lines, out));
+		status = run_request(&(struct client){ me, owner_fd }, &q,
+				     &lines, out);
 	atomic_fetch_sub(&p->relays, 1);
 	buf_char(out, '\n');
 	buf_add(out, lines.data, lines.len);

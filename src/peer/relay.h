@@ -1,22 +1,25 @@
 /* The daemon's side of the requests that it serves for users without the key.
  * They come over the control socket (peer/cmd/remote.h), as these lines:
  *
- *     relay DEADLINE / EXPECT / JSON / TAGS / NAME / DATA
+ *     relay [flags FLAGS /] DEADLINE / EXPECT / JSON / TAGS / NAME / DATA
  *     relay inspect / VERB / json or text / TOPIC / ARGUMENT
  *
  * The first is a query; for receipts NAME is empty and DATA is the body of a
- * Have. Its deadline is absolute, so a daemon that was stalled does not ask
- * late. In the second, ARGUMENT is a message ID for "trace", and hexadecimal
- * data for "publish". The answer is a line for stderr, which may be empty,
- * followed by the output. */
+ * Have. FLAGS has "a" for --all, "n" for --no-cancel, and "w" if DATA is the
+ * stamps of writes in base64. Its deadline is absolute, so a daemon that was
+ * stalled does not ask late. In the second, ARGUMENT is a message ID for
+ * "trace", a name for "forget", and hexadecimal data for "publish". The answer
+ * is a line for stderr, which may be empty, followed by the output. */
 #ifndef PEER_RELAY_H
 #define PEER_RELAY_H
 
 #include "base/buf.h"
 
 #define INSPECT_PREFIX "inspect\n"
+#define FLAGS_PREFIX "flags "
+#define RELAY_MALFORMED "the request is malformed or too long to relay"
 
 /* A control_relay; ctx is the struct peer. */
-int relay_serve(void *ctx, const char *text, bool owner, struct buf *out);
+int relay_serve(void *ctx, const char *text, int owner_fd, struct buf *out);
 
 #endif

@@ -1,32 +1,31 @@
 #include "query/call.h"
 
+#include "base/utf8.h"
 #include "io/os/clock.h"
 #include "member/query.h"
 
 #include <string.h>
 
 #define GRACE_MS 250 /* for the output of a program that timed out */
-#define LOOKS_MAX 64 /* in flight */
-#define RETRY_FIRST_MS 10
-#define RETRY_MAX_MS 320
 #define NO_ADDRESS "127.0.0.1:1" /* for Identity: an asker does not listen */
 
-static int64_t step_deadline(const struct caller *c)
+int64_t call_step_deadline(const struct caller *c)
 {
 	int64_t soon = clock_ms() + c->dial_ms;
 
 	return soon < c->request->deadline_ms ? soon : c->request->deadline_ms;
 }
 
-static enum err dial(struct caller *c, struct waker *w, const struct addr *to,
-		     struct talk *t)
+enum err call_dial(struct caller *c, struct waker *w, const struct addr *to,
+		   struct talk *t)
 {
 	const struct addr anywhere = { 0 };
 	enum err e;
 
 	while (sem_wait(&c->dials) != 0)
 		continue;
-	e = talk_open_any(t, &c->greeting, &anywhere, to, w, step_deadline(c));
+	e = talk_open_any(t, &c->greeting, &anywhere, to, w,
+			  call_step_deadline(c));
 	sem_post(&c->dials);
 	return e;
 }
@@ -38,7 +37,7 @@ static const char *announce(const struct caller *c, struct talk *t,
 	struct message ping = { .type = MSG_LIVELINESS,
 				.liveliness.queries = true };
 	struct identity self = { .incarnation = 1 };
-	int64_t deadline_ms = step_deadline(c);
+	int64_t deadline_ms = call_step_deadline(c);
 	struct message reply;
 
 	if (!addr_parse(NO_ADDRESS, strlen(NO_ADDRESS), &self.addr) ||
@@ -46,12 +45,31 @@ static const char *announce(const struct caller *c, struct talk *t,
 	    talk_ask(t, &ping, MSG_LIVELINESS_REPLY, &reply, deadline_ms) !=
 		    ERR_OK)
 		return "unreachable";
-	if (!reply.liveliness_reply.queries)
+	if (!reply.liveliness_reply.queries ||
+	    (c->request->no_cancel && !reply.liveliness_reply.no_cancel))
 		return "unsupported";
 	if (listed->incarnation != 0 &&
 	    listed->incarnation != reply.liveliness_reply.id.incarnation)
 		return "restarted";
 	return NULL;
+}
+
+/* Drops the part of a character that truncation has left at the end of text. */
+static void trim_end(struct buf *b)
+{
+	for (size_t cut = 0; cut < 4 && cut < b->len; cut++)
+		if (utf8_valid(b->data, b->len - cut)) {
+			b->len -= cut;
+			return;
+		}
+}
+
+/* The same at the start. */
+static void trim_start(struct buf *b)
+{
+	for (int cut = 0; cut < 3 && b->len > 0 && (*b->data & 0xc0) == 0x80;
+	     cut++)
+		buf_drop(b, 1);
 }
 
 static const char *query(const struct request *q, struct talk *t,
@@ -60,7 +78,8 @@ static const char *query(const struct request *q, struct talk *t,
 	int left_ms = clock_sooner(clock_left(q->deadline_ms), QUERY_MS_MAX);
 	struct message m = { .type = MSG_QUERY,
 			     .query = { .within_ms = (uint64_t)left_ms,
-					.data = q->data } };
+					.data = q->data,
+					.no_cancel = q->no_cancel } };
 	struct message reply;
 	enum err e;
 
@@ -73,87 +92,24 @@ static const char *query(const struct request *q, struct talk *t,
 	r->status = reply.answer.status;
 	r->truncated = !query_decode(reply.answer.data, &r->output) ||
 		       reply.answer.truncated;
+	if (r->truncated)
+		trim_end(&r->output);
+	(void)query_decode(reply.answer.errors, &r->errors);
+	trim_start(&r->errors);
+	r->no_daemon = reply.answer.verdict == ANSWER_SKIPPED;
 	return answer_verdict_name(reply.answer.verdict);
 }
 
-/* The first message that the member has not confirmed. */
-struct cursor {
-	size_t range;
-	uint64_t offset;
-	bool answered, sends_only;
-};
-
-/* Asks for the next messages. Returns whether the member has all of them. */
-static bool look(const struct caller *c, struct talk *t, struct cursor *at)
+void call_query(struct caller *c, const struct request *q, struct waker *w,
+		struct result *r)
 {
-	const struct range *r = &c->request->ranges[at->range];
-	struct message m = { .type = MSG_LOOK,
-			     .look = { true, r->run, r->first + at->offset } };
-	int64_t deadline_ms = step_deadline(c);
-	unsigned sent = 0;
-	bool holds = true;
-
-	for (; sent < LOOKS_MAX && m.look.seq <= r->last; sent++, m.look.seq++)
-		if (talk_send(t, &m, deadline_ms) != ERR_OK)
-			return false;
-	for (; sent > 0; sent--) {
-		if (talk_recv(t, &m, deadline_ms) != ERR_OK)
-			return false;
-		at->answered = true;
-		at->sends_only = m.type == MSG_VIEW && m.view.sends_only;
-		holds = holds && m.type == MSG_VIEW && m.view.holds_message;
-		at->offset += holds;
-		message_clear(&m);
-	}
-	if (r->first + at->offset > r->last) {
-		at->range++;
-		at->offset = 0;
-	}
-	return holds;
-}
-
-/* Look has no effect, so it is repeated, also over a restart of the member. */
-static const char *confirm(struct caller *c, struct waker *w,
-			   const struct addr *to)
-{
-	const struct request *q = c->request;
-	int pause_ms = RETRY_FIRST_MS;
-	struct cursor at = { 0 };
 	struct talk t;
 
-	while (clock_ms() < q->deadline_ms && !waker_stopped(w)) {
-		if (dial(c, w, to, &t) == ERR_OK) {
-			while (at.range < q->range_count &&
-			       clock_ms() < q->deadline_ms && look(c, &t, &at))
-				continue;
-			talk_close(&t);
-		}
-		if (at.sends_only)
-			return "skipped";
-		if (at.range == q->range_count)
-			return "ok";
-		(void)waker_sleep(
-			w,
-			clock_ms() + clock_sooner(pause_ms,
-						  clock_left(q->deadline_ms)));
-		pause_ms = clock_sooner(2 * pause_ms, RETRY_MAX_MS);
-	}
-	return at.answered ? "unconfirmed" : "unreachable";
-}
-
-void call_member(struct caller *c, struct waker *w, struct result *r)
-{
-	const struct identity *id = &r->member->id;
-	struct talk t;
-
-	if (c->request->name == NULL) {
-		r->word = confirm(c, w, &id->addr);
-	} else if (dial(c, w, &id->addr, &t) != ERR_OK) {
-		r->word = "unreachable";
-	} else {
-		r->word = announce(c, &t, id);
-		if (r->word == NULL)
-			r->word = query(c->request, &t, r);
-		talk_close(&t);
-	}
+	r->word = "unreachable";
+	if (call_dial(c, w, &r->member.id.addr, &t) != ERR_OK)
+		return;
+	r->word = announce(c, &t, &r->member.id);
+	if (r->word == NULL)
+		r->word = query(q, &t, r);
+	talk_close(&t);
 }

@@ -16,14 +16,19 @@ struct caller {
 };
 
 struct result {
-	const struct member_record *member;
+	struct member_record member; /* updated if an absent machine returns */
 	const char *word; /* static; see docs/queries.md */
-	bool has_status, truncated;
+	bool has_status, truncated, no_daemon;
 	uint32_t status;
-	struct buf output;
+	struct buf output, errors;
 };
 
-/* Fills in *r, of which `member` is set. */
-void call_member(struct caller *c, struct waker *w, struct result *r);
+/* Returns the deadline for one exchange that begins now. */
+int64_t call_step_deadline(const struct caller *c);
+enum err MUST_CHECK call_dial(struct caller *c, struct waker *w,
+			      const struct addr *to, struct talk *t);
+/* Runs the query q. Fills in *r, of which `member` is set. */
+void call_query(struct caller *c, const struct request *q, struct waker *w,
+		struct result *r);
 
 #endif

@@ -17,23 +17,27 @@ void columns_fit(struct columns *c, const struct member_record *m)
 		c->address = address;
 }
 
+static void add_output(struct buf *out, const char *label, const struct buf *b)
+{
+	if (b->len == 0)
+		return;
+	buf_str(out, label);
+	buf_visible(out, b->data, b->len - (b->data[b->len - 1] == '\n'));
+}
+
 void result_text(const struct result *r, struct columns c, struct buf *out)
 {
-	struct about about = about_split(r->member->about);
-	size_t n = r->output.len;
+	struct about about = about_split(r->member.about);
 
 	buf_fmt(out, "%-*s  %-*s  %s", c.name,
 		*about.name != '\0' ? about.name : "-", c.address,
-		addr_text(&r->member->id.addr).s, r->word);
+		addr_text(&r->member.id.addr).s, r->word);
 	if (r->status != 0)
 		buf_fmt(out, " (status %u)", (unsigned)r->status);
 	if (r->truncated)
 		buf_str(out, " (truncated)");
-	if (n > 0) {
-		buf_str(out, "  ");
-		buf_visible(out, r->output.data,
-			    n - (r->output.data[n - 1] == '\n'));
-	}
+	add_output(out, "  ", &r->output);
+	add_output(out, "  stderr: ", &r->errors);
 	buf_char(out, '\n');
 }
 
@@ -65,8 +69,13 @@ void result_json(const struct result *r, struct buf *out)
 		buf_json(out, text.data, text.len);
 		buf_str(out, ",\"encoding\":\"base64\"");
 	}
+	if (r->errors.len > 0) {
+		buf_str(out, ",\"stderr\":");
+		(is_text(&r->errors) ? buf_json : buf_json_visible)(
+			out, r->errors.data, r->errors.len);
+	}
 	buf_fmt(out, ",\"truncated\":%s,", r->truncated ? "true" : "false");
-	snapshot_record_json(out, r->member);
+	snapshot_record_json(out, &r->member);
 	out->failed |= text.failed;
 	buf_free(&text);
 }

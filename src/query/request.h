@@ -3,17 +3,21 @@
 #define QUERY_REQUEST_H
 
 #include "io/transport/talk.h"
+#include "wire/record.h"
 
 struct request {
 	const char *name;           /* of the query; NULL: collect receipts */
 	struct plain_text data;     /* base64 */
 	const struct range *ranges; /* the messages to confirm */
 	size_t range_count;
+	struct bytes stamps;  /* or the writes; see record_add_stamp */
 	struct identity self; /* a run that is not asked */
 	const char *tags;
 	uint64_t expect;
 	int64_t deadline_ms;
 	bool json;
+	bool all; /* absent machines count */
+	bool no_cancel;
 };
 
 /* The messages that --send has published. */

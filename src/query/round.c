@@ -3,6 +3,9 @@
 #include "io/os/clock.h"
 #include "io/os/pool.h"
 #include "query/print.h"
+#include "query/receipt.h"
+#include "roster/census.h"
+#include "wire/machine.h"
 
 #include <poll.h>
 #include <stdatomic.h>
@@ -23,20 +26,29 @@ struct task {
 
 struct round {
 	struct caller caller;
+	const struct round_options *options;
+	struct snapshot list;
 	struct pool *pool;
 	struct task *tasks;
 	struct columns columns;
-	size_t total, done, ok, skipped;
+	size_t total, done, ok, skipped, timeouts, absent;
+	struct buf absent_names;
 };
 
 static void work(struct job *j, struct waker *w, bool stopped)
 {
 	struct task *t = (struct task *)j;
+	const struct request *q = t->caller->request;
 
-	if (stopped)
+	if (t->result.member.state == MEMBER_ABSENT &&
+	    (stopped || q->name != NULL))
+		t->result.word = "absent";
+	else if (stopped)
 		t->result.word = "unreachable";
+	else if (q->name != NULL)
+		call_query(t->caller, q, w, &t->result);
 	else
-		call_member(t->caller, w, &t->result);
+		receipt_collect(t->caller, w, &t->result);
 	atomic_store(&t->finished, true);
 }
 
@@ -46,32 +58,76 @@ static void submit(struct round *r, const struct member_record *m)
 
 	t->job.run = work;
 	t->caller = &r->caller;
-	t->result.member = m;
+	t->result.member = *m;
 	columns_fit(&r->columns, m);
 	if (pool_submit(r->pool, &t->job) != ERR_OK)
 		work(&t->job, NULL, true);
 }
 
+/* Returns whether the member is a pipeline that has the name of a machine whose
+ * daemon is not running, as it does if it shares the daemon's configuration. */
+static bool hides_machine(const struct round *r, const struct result *result)
+{
+	const struct member_record *m = &result->member;
+
+	if (!result->no_daemon || m->state == MEMBER_ABSENT ||
+	    !machine_is_known(r->options->machines, m->about))
+		return false;
+	for (size_t i = 0; i < r->list.count; i++)
+		if (snapshot_by_name(&r->list.members[i], m) == 0 &&
+		    snapshot_by_address(&r->list.members[i], m) != 0)
+			return false;
+	return true;
+}
+
 static void report(struct round *r, struct task *t, struct buf *lines)
 {
 	const struct request *q = r->caller.request;
-	bool ok = strcmp(t->result.word, "ok") == 0;
-	bool skipped = strcmp(t->result.word, "skipped") == 0;
+	struct result *result = &t->result;
+	bool hides = hides_machine(r, result), ok, skipped;
 
+	if (hides && q->all) {
+		result->word = "absent";
+		result->member.state = MEMBER_ABSENT;
+	}
+	if (hides || result->member.state == MEMBER_ABSENT)
+		census_add_name(&r->absent_names, &r->absent,
+				result->member.about);
+	ok = strcmp(result->word, "ok") == 0;
+	skipped = strcmp(result->word, "skipped") == 0;
 	t->reported = true;
 	r->done++;
 	r->ok += ok;
 	r->skipped += skipped;
+	r->timeouts += strcmp(result->word, "timeout") == 0;
 	if (q->json)
-		result_json(&t->result, lines);
+		result_json(result, lines);
 	else if (q->name != NULL || (!ok && !skipped))
-		result_text(&t->result, r->columns, lines);
-	buf_free(&t->result.output);
+		result_text(result, r->columns, lines);
+	buf_free(&result->output);
+	buf_free(&result->errors);
 }
 
-static void collect(struct round *r, const struct round_options *o,
-		    struct buf *lines)
+static void submit_all(struct round *r)
 {
+	const struct request *q = r->caller.request;
+
+	for (size_t i = 0; i < r->list.count + r->list.absent; i++) {
+		const struct member_record *m = &r->list.members[i];
+
+		if (!request_selects(q, m))
+			continue;
+		if (q->all || m->state != MEMBER_ABSENT)
+			submit(r, m);
+		else
+			census_add_name(&r->absent_names, &r->absent, m->about);
+	}
+}
+
+static void collect(struct round *r, struct buf *lines)
+{
+	const struct round_options *o = r->options;
+
 	while (r->done < r->total) {
 		(void)poll(NULL, 0, POLL_MS);
 		if (o->snapshot.cancelled != NULL &&
@@ -87,11 +143,11 @@ static void collect(struct round *r, const struct round_options *o,
 	pool_join(r->pool);
 }
 
-static enum err summarize(const struct round *r, bool incomplete,
-			  struct buf *out)
+static enum err summarize(struct round *r, struct buf *out)
 {
 	const struct request *q = r->caller.request;
 	size_t asked = r->total - r->skipped;
+	bool partial = r->list.doubt != NULL && !r->list.searched;
 
 	buf_fmt(out, "%zu of %zu member%s %s", r->ok, asked,
 		asked == 1 ? "" : "s",
@@ -101,9 +157,15 @@ static enum err summarize(const struct round *r, bool incomplete,
 	if (asked < q->expect)
 		buf_fmt(out, "; expected at least %llu",
 			(unsigned long long)q->expect);
-	if (incomplete)
-		buf_str(out, "; " SNAPSHOT_INCOMPLETE);
-	return r->ok == asked && r->ok >= q->expect ? ERR_OK : ERR_REFUSED;
+	if (r->timeouts > 0 && q->no_cancel)
+		buf_fmt(out, ", %zu may still be running", r->timeouts);
+	if (r->list.doubt != NULL)
+		buf_fmt(out, "; %s", r->list.doubt);
+	if (r->absent > 0)
+		buf_fmt(out, "; %s%s", buf_said(&r->absent_names),
+			q->all ? "" : " (counted only with --all)");
+	return !partial && r->ok == asked && r->ok >= q->expect ? ERR_OK
+								: ERR_REFUSED;
 }
 
 enum err round_run(const struct request *q, const struct round_options *o,
@@ -116,29 +178,28 @@ enum err round_run(const struct request *q, const struct round_options *o,
 		.caller.greeting = { o->snapshot.keys, CHANNEL_TO_PEER },
 		.caller.signer = o->signer,
 		.caller.dial_ms = o->snapshot.config->overlay.dial_timeout_ms,
+		.options = o,
 	};
-	struct snapshot list;
-	enum err e = snapshot_take(&list, &o->snapshot);
+	enum err e = census_take(&r.list, &o->snapshot, o->machines, q->all);
+	size_t count = r.list.count + r.list.absent;
 
 	extended.deadline_ms += ROUND_LIST_MS - clock_left(listed_by_ms);
-	r.tasks = calloc(list.count + 1, sizeof *r.tasks);
+	r.tasks = calloc(count + 1, sizeof *r.tasks);
 	if (r.tasks == NULL)
 		e = ERR_NOMEM;
 	if (e == ERR_OK)
-		e = pool_start(&r.pool, "ask", CALLS_MAX, list.count);
+		e = pool_start(&r.pool, "ask", CALLS_MAX, count);
 	if (e == ERR_OK) {
 		sem_init(&r.caller.dials, 0, DIALS_MAX);
-		for (size_t i = 0; i < list.count; i++)
-			if (request_selects(q, &list.members[i]))
-				submit(&r, &list.members[i]);
-		collect(&r, o, lines);
+		submit_all(&r);
+		collect(&r, lines);
 		sem_destroy(&r.caller.dials);
-		e = summarize(&r, list.incomplete, summary);
+		e = summarize(&r, summary);
 	} else {
-		buf_fmt(summary, "no member was asked: %s",
-			e == ERR_NOT_FOUND ? "no seed answers" : err_text(e));
+		buf_fmt(summary, "no member was asked: %s", snapshot_error(e));
 	}
 	free(r.tasks);
-	snapshot_free(&list);
+	buf_free(&r.absent_names);
+	snapshot_free(&r.list);
 	return e;
 }

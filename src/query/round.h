@@ -11,13 +11,15 @@
 
 struct round_options {
 	struct snapshot_options snapshot;
+	struct bytes machines;       /* their records */
 	const struct signer *signer; /* or NULL */
 	/* May take the lines so far. Runs in the calling thread; or NULL. */
 	void (*progress)(struct buf *lines, size_t done, size_t total);
 };
 
 /* ERR_NOT_FOUND: no seed answers; ERR_REFUSED: not all members succeeded, or
- * too few. The summary is one line without its newline. */
+ * too few, or the list may lack some. The summary is one line without its
+ * newline. */
 enum err round_run(const struct request *q, const struct round_options *o,
 		   struct buf *lines, struct buf *summary);
 

@@ -13,11 +13,23 @@ static void collect(void *records, const struct member_record *m)
 	buf_add(records, m, sizeof *m);
 }
 
-static int by_address(const void *a, const void *b)
+int snapshot_by_address(const void *a, const void *b)
 {
 	const struct member_record *x = a, *y = b;
 
 	return addr_compare(&x->id.addr, &y->id.addr);
+}
+
+int snapshot_by_name(const void *a, const void *b)
+{
+	const struct member_record *x = a, *y = b;
+
+	return about_compare_names(x->about, y->about);
+}
+
+const char *snapshot_error(enum err e)
+{
+	return e == ERR_NOT_FOUND ? "no seed answers" : err_text(e);
 }
 
 static enum err await_list(struct watch *w, const struct snapshot_options *o)
@@ -30,14 +42,15 @@ static enum err await_list(struct watch *w, const struct snapshot_options *o)
 		if (o->deadline_ms != 0 && clock_ms() >= o->deadline_ms)
 			return ERR_OK;
 	}
-	return state == WATCH_READY ? ERR_OK : ERR_NOT_FOUND;
+	return state == WATCH_READY || o->deadline_ms != 0 ? ERR_OK
+							   : ERR_NOT_FOUND;
 }
 
 static enum err copy_list(struct watch *w, struct snapshot *out)
 {
 	struct buf records = { 0 };
 
-	out->incomplete = watch_is_incomplete(w);
+	out->doubt = watch_doubt(w);
 	out->certain = watch_knows_all(w);
 	watch_each(w, collect, &records);
 	if (records.failed) {
@@ -48,13 +61,15 @@ static enum err copy_list(struct watch *w, struct snapshot *out)
 	out->count = records.len / sizeof *out->members;
 	if (out->count > 0)
 		qsort(out->members, out->count, sizeof *out->members,
-		      by_address);
+		      snapshot_by_address);
 	return ERR_OK;
 }
 
 enum err snapshot_take(struct snapshot *out, const struct snapshot_options *o)
 {
-	struct watch_options how = { .keys = o->keys, .log = o->log };
+	struct watch_options how = { .keys = o->keys,
+				     .log = o->log,
+				     .quiet = o->quiet };
 	struct watch *w = NULL;
 	enum err e = watch_start(&w, o->config, &how);
 
@@ -80,7 +95,8 @@ void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 	struct about about;
 
 	if (c != NULL && c->count > 0)
-		m = bsearch(&key, c->members, c->count, sizeof key, by_address);
+		m = bsearch(&key, c->members, c->count, sizeof key,
+			    snapshot_by_address);
 	if (m == NULL)
 		return;
 	about = about_split(m->about);
@@ -123,6 +139,8 @@ static void add_text(struct buf *b, const struct member_record *m,
 
 	if (m->id.incarnation != 0)
 		clock_format((int64_t)m->id.incarnation, since);
+	if (m->state == MEMBER_ABSENT)
+		strcpy(since, "absent");
 	add_column(b, or_dash(about.name), widths.name);
 	add_column(b, addr_text(&m->id.addr).s, widths.address);
 	buf_fmt(b, "%-24s  %s\n", since, or_dash(about.tags));
@@ -142,7 +160,19 @@ void snapshot_record_json(struct buf *b, const struct member_record *m)
 		buf_str(b, "null");
 	buf_str(b, ",\"tags\":");
 	about_tags_json(about.tags, b);
-	buf_str(b, "}\n");
+	buf_str(b, m->state == MEMBER_ABSENT ? ",\"absent\":true}\n" : "}\n");
+}
+
+void snapshot_array(struct buf *b, const struct snapshot *c, size_t from)
+{
+	buf_char(b, '[');
+	for (size_t i = from; i < c->count + c->absent; i++) {
+		buf_str(b, i > from ? ",{" : "{");
+		snapshot_record_json(b, &c->members[i]);
+		if (!b->failed)
+			b->len--; /* its newline */
+	}
+	buf_char(b, ']');
 }
 
 void snapshot_record_text(struct buf *b, const struct member_record *m)
@@ -154,7 +184,7 @@ void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 {
 	struct widths widths = { 0 };
 
-	for (size_t i = 0; i < c->count; i++) {
+	for (size_t i = 0; i < c->count + c->absent; i++) {
 		size_t name = characters(about_split(c->members[i].about).name);
 		size_t address = strlen(addr_text(&c->members[i].id.addr).s);
 
@@ -163,7 +193,7 @@ void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 		if (address > widths.address)
 			widths.address = address;
 	}
-	for (size_t i = 0; i < c->count; i++) {
+	for (size_t i = 0; i < c->count + c->absent; i++) {
 		if (json) {
 			buf_char(out, '{');
 			snapshot_record_json(out, &c->members[i]);

@@ -6,36 +6,44 @@
 #include "core/registry/roster.h"
 #include "io/transport/keys.h"
 
-#define SNAPSHOT_INCOMPLETE "the list may be incomplete: a seed has just started"
-
 struct snapshot_options {
 	const struct config *config;
 	struct keys *keys;            /* NULL: none */
 	struct log *log;              /* NULL: warnings go to stderr */
 	bool (*cancelled)(void *ctx); /* polled every 20 ms; or NULL */
 	void *ctx;
-	int64_t deadline_ms; /* then a partial list will do; 0: none */
+	int64_t deadline_ms; /* then a partial or empty list will do; 0: none */
+	bool quiet;          /* no warnings about seeds */
 };
 
 struct snapshot {
 	struct member_record *members; /* sorted by address */
 	size_t count;
-	bool incomplete; /* seeds are recovering their lists */
+	size_t absent;     /* machines that follow those; see roster/census.h */
+	const char *doubt; /* why members may be missing; or NULL */
+	bool searched;     /* the census has made up for such a doubt */
 	bool certain;    /* at least half of the seeds gave a complete list */
 };
 
-/* Blocks until each seed has answered or timed out. After an error *out is
- * empty. ERR_NOT_FOUND: no seed answers; ERR_STOPPED, ERR_NOMEM, ERR_SYSTEM. */
+/* Blocks until enough seeds have answered, or all have timed out. After an
+ * error *out is empty. ERR_NOT_FOUND: no seed answers; ERR_STOPPED, ERR_NOMEM,
+ * ERR_SYSTEM. */
 enum err MUST_CHECK snapshot_take(struct snapshot *out,
 				const struct snapshot_options *o);
 void snapshot_free(struct snapshot *c);
+const char *snapshot_error(enum err e);
+/* Orders two struct member_record, for qsort and bsearch. */
+int snapshot_by_address(const void *a, const void *b);
+int snapshot_by_name(const void *a, const void *b);
 
 /* Appends the name of the member at that address, and its tags if wanted, each
  * after two spaces. Nothing if it has none, or if c is NULL. */
 void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 		  struct buf *out);
-/* A line for each member. */
+/* A line for each member and absent machine. */
 void snapshot_print(const struct snapshot *c, bool json, struct buf *out);
+/* The same as a JSON array, from that index on. */
+void snapshot_array(struct buf *b, const struct snapshot *c, size_t from);
 void snapshot_record_text(struct buf *b, const struct member_record *m);
 /* The rest of an object that the caller has opened. */
 void snapshot_record_json(struct buf *b, const struct member_record *m);

@@ -13,6 +13,8 @@
 #define RETRY_MS 1000
 #define RECOVERY_POLL_MS 50
 #define RECOVERY_POLLS 20
+#define STRAGGLER_MS 100 /* plus as long as the other seeds took */
+#define DOUBT "the list may be incomplete: "
 
 /* One seed, and the thread that asks it. */
 struct source {
@@ -39,10 +41,13 @@ struct watch {
 	struct mutex mu; /* watch.mu; guards the rest */
 	struct cond progress;
 	struct roster *roster;
+	size_t seed_count;
 	size_t untried;   /* sources whose first reading goes on */
 	int64_t tried_ms; /* when the last one ended */
+	int64_t started_ms, enough_ms; /* the latter ends the first reading */
 	bool answered;
 	uint64_t complete, incomplete; /* a bit for each seed that answers */
+	uint64_t stopped; /* and for each that refuses the connection */
 };
 
 /* --- dialing a peer ---------------------------------------------------- */
@@ -181,7 +186,7 @@ static void log_trouble(struct source *s, enum err e)
 {
 	struct log *log = s->watch->options.log;
 
-	if (e == s->trouble)
+	if (e == s->trouble || s->watch->options.quiet)
 		return;
 	if (e == ERR_TOO_LONG)
 		log_warn(log, "members",
@@ -194,6 +199,12 @@ static void log_trouble(struct source *s, enum err e)
 	s->trouble = e;
 }
 
+/* Each peer is listed by a majority, so half of the lists name all peers. */
+static bool knows_all_locked(const struct watch *w) NEEDS(w->mu)
+{
+	return 2 * __builtin_popcountll(w->complete) >= (int)w->seed_count;
+}
+
 static void end_round(struct source *s, enum err e)
 {
 	struct watch *w = s->watch;
@@ -203,6 +214,7 @@ static void end_round(struct source *s, enum err e)
 	mutex_lock(&w->mu);
 	w->complete &= ~bit;
 	w->incomplete &= ~bit;
+	w->stopped = e == ERR_REFUSED ? w->stopped | bit : w->stopped & ~bit;
 	if (e != ERR_OK)
 		roster_no_answer(w->roster, s->number);
 	else if (s->incomplete)
@@ -213,6 +225,11 @@ static void end_round(struct source *s, enum err e)
 	w->answered |= e == ERR_OK || e == ERR_TOO_LONG;
 	all_tried = !s->tried && --w->untried == 0;
 	s->tried = true;
+	if (w->options.changed == NULL && w->enough_ms == INT64_MAX &&
+	    knows_all_locked(w)) {
+		w->tried_ms = clock_ms();
+		w->enough_ms = 2 * w->tried_ms - w->started_ms + STRAGGLER_MS;
+	}
 	if (all_tried) {
 		w->tried_ms = clock_ms();
 		if (w->options.changed != NULL)
@@ -239,6 +256,8 @@ static void *follow_seed(void *arg)
 		log_trouble(s, e);
 		end_round(s, e);
 	} while (waker_sleep(&s->waker, clock_ms() + pause_ms) != ERR_STOPPED);
+	if (!s->tried && s->watch->options.changed == NULL)
+		log_trouble(s, ERR_TIMEOUT);
 	if (s->connected)
 		talk_close(&s->talk);
 	return NULL;
@@ -293,8 +312,8 @@ enum err watch_configure(struct watch *w, const struct config *c)
 	stop_sources(w);
 	mutex_lock(&w->mu);
 	roster_forget_seeds(w->roster);
-	w->complete = w->incomplete = 0;
-	w->untried = c->seed_count;
+	w->complete = w->incomplete = w->stopped = 0;
+	w->untried = w->seed_count = c->seed_count;
 	mutex_unlock(&w->mu);
 	return start_sources(w, c);
 }
@@ -319,6 +338,8 @@ enum err watch_start(struct watch **out, const struct config *c,
 	if (w == NULL)
 		return ERR_NOMEM;
 	w->options = *o;
+	w->started_ms = clock_ms();
+	w->enough_ms = INT64_MAX;
 	w->to_seeds = (struct greeting){ o->keys, CHANNEL_TO_SEED };
 	w->to_peers = (struct greeting){ o->keys, CHANNEL_TO_PEER };
 	memcpy(w->network, c->peer.network, NETWORK_MAX);
@@ -341,7 +362,7 @@ enum err watch_start(struct watch **out, const struct config *c,
 /* Many silent peers must not hold up the list for long. */
 static enum watch_state state_locked(struct watch *w) NEEDS(w->mu)
 {
-	if (w->untried > 0 ||
+	if ((w->untried > 0 && clock_ms() < w->enough_ms) ||
 	    (roster_dials(w->roster) > 0 &&
 	     clock_ms() < w->tried_ms + 2 * w->dial_timeout_ms))
 		return WATCH_READING;
@@ -361,17 +382,26 @@ enum watch_state watch_wait(struct watch *w, int64_t deadline_ms)
 	return state;
 }
 
-/* Each peer is listed by a majority, so half of the lists name all peers. */
-bool watch_is_incomplete(struct watch *w)
+/* A seed that is not running has no list, so it does not count. */
+const char *watch_doubt(struct watch *w)
 {
-	bool incomplete;
+	const char *doubt = NULL;
+	int complete, silent;
 
 	mutex_lock(&w->mu);
-	incomplete =
-		w->incomplete != 0 &&
-		2 * __builtin_popcountll(w->complete) < (int)w->source_count;
+	complete = __builtin_popcountll(w->complete);
+	silent = (int)w->seed_count - complete -
+		 __builtin_popcountll(w->stopped);
+	if (w->incomplete != 0)
+		doubt = DOUBT "a seed has just started";
+	else if (!w->answered)
+		doubt = DOUBT "no seed answers";
+	else if (silent > complete)
+		doubt = DOUBT "most seeds are unreachable or reject the key";
+	if (knows_all_locked(w))
+		doubt = NULL;
 	mutex_unlock(&w->mu);
-	return incomplete;
+	return doubt;
 }
 
 bool watch_knows_all(struct watch *w)
@@ -379,7 +409,7 @@ bool watch_knows_all(struct watch *w)
 	bool all;
 
 	mutex_lock(&w->mu);
-	all = 2 * __builtin_popcountll(w->complete) >= (int)w->source_count;
+	all = knows_all_locked(w);
 	mutex_unlock(&w->mu);
 	return all;
 }

@@ -13,6 +13,7 @@ struct watch_options {
 	struct log *log;       /* NULL: warnings go to stderr */
 	roster_taker *changed; /* under watch.mu: it only queues; or NULL */
 	void *ctx;
+	bool quiet; /* no warnings about seeds */
 };
 
 struct watch;
@@ -26,10 +27,11 @@ enum err MUST_CHECK watch_configure(struct watch *w, const struct config *c);
 
 enum watch_state { WATCH_READING, WATCH_READY, WATCH_NO_SEED };
 
-/* Waits, until then at most, for the first list. */
+/* Waits, until then at most, for the first list. Without `changed`, it does not
+ * wait long for a seed whose list is not needed. */
 enum watch_state watch_wait(struct watch *w, int64_t deadline_ms);
-/* Whether members may be missing because seeds are recovering their lists. */
-bool watch_is_incomplete(struct watch *w);
+/* Returns a static sentence if members may be missing, and otherwise NULL. */
+const char *watch_doubt(struct watch *w);
 /* Whether enough seeds gave complete lists that no member can be missing. */
 bool watch_knows_all(struct watch *w);
 size_t watch_each(struct watch *w, roster_taker *take, void *ctx);

@@ -42,10 +42,13 @@ static bool copy_value(struct values *v, const char *key, struct buf *out)
 	return live;
 }
 
+/* The records of machines pass only a filter that no user can give. */
 static bool passes(const struct value *v, const char *filter)
 {
 	struct plain_text key = value_record(v).key;
 
+	if (*filter == MACHINE_MARK || is_machine_key(key))
+		return *filter == MACHINE_MARK && is_machine_key(key);
 	return topic_passes(filter, key.at, key.n);
 }
 
@@ -79,6 +82,8 @@ void values_begin(struct value_call *c, struct values *v,
 					  "only a daemon holds values");
 	if (c->result.status == VALUE_OK && q->action >= VALUE_PUT)
 		write_begin(c, q);
+	else if (q->action == VALUE_MACHINES)
+		*c->keys = MACHINE_MARK;
 	else if (c->result.status == VALUE_OK)
 		value_request_keys(q, c->keys);
 }
@@ -90,7 +95,7 @@ bool values_poll(struct value_call *c, bool abort, struct buf *out)
 	struct value_result r;
 
 	if (c->write != NULL)
-		return write_poll(c, expired);
+		return write_poll(c, expired, out);
 	if (c->result.status != VALUE_OK)
 		return true;
 	o = values_outlook(c->values);

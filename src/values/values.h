@@ -53,8 +53,9 @@ struct value_call {
 void values_begin(struct value_call *c, struct values *v,
 		  const struct msg_value_request *q);
 /* Returns whether the call has ended; `abort` ends it in any case. A get or a
- * list then has appended its records. A follow only waits until the table is
- * complete, and goes on with values_read. */
+ * list then has appended its records, and a write the stamps that it asked for.
+ * VALUE_FOLLOW and VALUE_MACHINES only wait until the table is complete, and go
+ * on with values_read and the call's `keys`. */
 bool values_poll(struct value_call *c, bool abort, struct buf *out);
 /* Appends a part of the records that changed after *position and pass the
  * filter, deletions included, and advances the position. Returns whether more

@@ -61,7 +61,7 @@ bool disk_trouble(struct values *v, char out[sizeof v->trouble]);
 
 /* Queues a valid write, or sets the call's result. */
 void write_begin(struct value_call *c, const struct msg_value_request *q);
-bool write_poll(struct value_call *c, bool expired);
+bool write_poll(struct value_call *c, bool expired, struct buf *stamps);
 /* Carries out a queued write, on the thread. Returns whether it has to wait. */
 bool writes_work(struct values *v);
 

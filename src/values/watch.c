@@ -58,6 +58,7 @@ struct value_outlook values_outlook(struct values *v)
 		table_set_complete(hub_lock_values(v->me->hub),
 				   o.complete = true);
 		hub_unlock_values(v->me->hub);
+		hub_spread_values(v->me->hub);
 		values_wake(v);
 	}
 	return o;

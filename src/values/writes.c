@@ -22,17 +22,20 @@ struct value_write {
 	struct value_write *prev, *next;
 	enum stage stage; /* under values.mu */
 	bool abandoned;   /* likewise; the thread has to free it */
-	bool committed;
+	bool committed, wants_stamps;
 	uint64_t serial;
 	int64_t merged_ms;
 	struct value_result result;
 	struct buf records; /* as requested */
+	struct buf stamps;
 };
 
 static void write_free(struct value_write *w)
 {
-	if (w != NULL)
-		buf_free(&w->records);
+	if (w == NULL)
+		return;
+	buf_free(&w->records);
+	buf_free(&w->stamps);
 	free(w);
 }
 
@@ -73,8 +76,11 @@ static void log_write(struct values *v, struct bytes records)
 {
 	for (struct record r; record_next(&records, &r);)
 		log_event(v->me->log, LOG_INFO, KIND_MESSAGE, WAY_NONE,
-			  r.deleted ? "delete" : "put", NULL, "%.*s",
-			  (int)r.key.n, r.key.at);
+			  is_machine_key(r.key) ? "forget"
+			  : r.deleted           ? "delete"
+						: "put",
+			  NULL, "%.*s", (int)r.key.n - is_machine_key(r.key),
+			  r.key.at + is_machine_key(r.key));
 }
 
 /* A record that loses here was replaced by a concurrent write. */
@@ -89,7 +95,9 @@ static bool merge(struct value_write *w, struct bytes records)
 
 		if (e == ERR_OK)
 			value->on_disk = w->committed;
-		good &= e != ERR_NOMEM;
+		if (w->wants_stamps)
+			record_add_stamp(&w->stamps, &r);
+		good &= e != ERR_NOMEM && !w->stamps.failed;
 	}
 	w->serial = t->written = ++t->serial;
 	hub_unlock_values(w->values->me->hub);
@@ -177,7 +185,7 @@ void write_begin(struct value_call *c, const struct msg_value_request *q)
 	const struct config_security *security = &v->me->config->security;
 	struct value_write *w = calloc(1, sizeof *w);
 	struct record one = { .key = q->keys,
-			      .deleted = q->action == VALUE_DELETE };
+			      .deleted = q->action != VALUE_PUT };
 
 	if (!one.deleted)
 		one.data = q->data;
@@ -198,6 +206,7 @@ void write_begin(struct value_call *c, const struct msg_value_request *q)
 	}
 	c->write = w;
 	w->values = v;
+	w->wants_stamps = q->stamps;
 	mutex_lock(&v->mu);
 	DL_APPEND(v->queue, w);
 	mutex_unlock(&v->mu);
@@ -243,7 +252,7 @@ static struct value_result explain_timeout(struct values *v, enum stage stage)
 				       "write may still take effect");
 }
 
-bool write_poll(struct value_call *c, bool expired)
+bool write_poll(struct value_call *c, bool expired, struct buf *stamps)
 {
 	struct value_write *w = c->write;
 	struct values *v = c->values;
@@ -262,6 +271,8 @@ bool write_poll(struct value_call *c, bool expired)
 		c->result = explain_timeout(v, stage);
 	else
 		return false;
+	if (stage == STAGE_MERGED && w->wants_stamps)
+		buf_add(stamps, w->stamps.data, w->stamps.len);
 	if (stage != STAGE_COMMITTING)
 		write_free(w);
 	c->write = NULL;

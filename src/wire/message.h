@@ -30,6 +30,7 @@
 #define COUNT_MAX UINT64_C(4294967295)
 #define HOPS_MAX 255
 #define QUERY_DATA_MAX 65536 /* decoded bytes in a Query or an Answer */
+#define QUERY_STDERR_MAX 1024 /* decoded bytes in an Answer */
 #define QUERY_MS_MAX 300000
 #define VALUE_BUCKETS 256
 /* A public key and a signature, in base64: so they stand in the body, and
@@ -147,10 +148,11 @@ struct run_list {
 
 enum member_state {
 	MEMBER_LISTED,
-	MEMBER_PASSED,  /* was listed; a later change says how that ended */
-	MEMBER_LEFT,    /* it said so, with its lease */
-	MEMBER_DEAD,    /* the seed checked it and dropped it */
-	MEMBER_REPORTED /* as dead, to a seed that does not list it */
+	MEMBER_PASSED,   /* was listed; a later change says how that ended */
+	MEMBER_LEFT,     /* it said so, with its lease */
+	MEMBER_DEAD,     /* the seed checked it and dropped it */
+	MEMBER_REPORTED, /* as dead, to a seed that does not list it */
+	MEMBER_ABSENT /* a known machine that is no member; not on the wire */
 };
 
 /* A seed's word on one run. */
@@ -258,6 +260,7 @@ struct msg_liveliness_reply {
 	uint64_t keeper_hops; /* to a peer that keeps messages; 0: none is near
 			       */
 	bool queries;         /* the announced Query may be sent */
+	bool no_cancel;       /* that field of it is understood */
 };
 
 struct msg_message {
@@ -323,6 +326,10 @@ struct msg_look {
 	bool names_message; /* the run and seq of the one that is traced */
 	struct identity origin;
 	uint64_t seq;
+	bool names_value; /* by the stamp of its record */
+	struct plain_text key;
+	uint64_t version;
+	struct hash id;
 };
 
 /* What a daemon sees: its neighbors, or some of the peers a seed lists. */
@@ -339,12 +346,19 @@ struct msg_view {
 	struct addr from; /* the neighbor that brought it; or none */
 	bool sends_only;  /* it is not a recipient of that message */
 	char about[ABOUT_MAX + 1]; /* name and tags; or empty */
+	/* Since 0.4.0: */
+	bool says_through;
+	uint64_t
+		through; /* it has received all from that message to this seq */
+	bool says_value, has_value; /* the record of the Look, or a newer one */
+	bool no_daemon;             /* it is a pipeline or a library handle */
 };
 
 struct msg_query {
 	char name[NETWORK_MAX];
 	uint64_t within_ms;     /* after the Liveliness Reply */
 	struct plain_text data; /* base64 */
+	bool no_cancel;         /* the program outlasts the asker */
 };
 
 enum answer_verdict {
@@ -364,6 +378,7 @@ struct msg_answer {
 	uint32_t status;
 	struct plain_text data; /* base64 */
 	bool truncated;
+	struct plain_text errors; /* the end of its stderr, in base64 */
 };
 
 /* The first frame of a local client (docs/local.md). */
@@ -411,9 +426,11 @@ enum value_action {
 	VALUE_GET,
 	VALUE_LIST,
 	VALUE_FOLLOW,
+	VALUE_MACHINES, /* lists their records */
 	VALUE_PUT,
 	VALUE_DELETE,
-	VALUE_IMPORT
+	VALUE_IMPORT,
+	VALUE_FORGET /* deletes the record of a machine; not on the wire */
 };
 
 struct msg_value_request {
@@ -422,6 +439,7 @@ struct msg_value_request {
 	struct bytes
 		data; /* to put; or records to import, with distinct keys */
 	uint64_t wait_ms;
+	bool stamps; /* a write is answered with those of its records */
 };
 
 enum value_status {

@@ -59,22 +59,35 @@ bool record_next(struct bytes *rest, struct record *out)
 	return true;
 }
 
+static bool is_name(const char *text, size_t n)
+{
+	char name[ABOUT_NAME_MAX + 1];
+
+	(void)snprintf(name, sizeof name, "%.*s", (int)n, text);
+	return n > 0 && strlen(name) == n && about_name_fault(name) == NULL;
+}
+
 /* A writer needs no escapes in JSON, in a log or on a terminal. */
 static bool is_writer(struct plain_text t)
 {
 	for (size_t i = 0; i < t.n; i++)
 		if (t.at[i] <= ' ' || t.at[i] > '~' || t.at[i] == '"' ||
 		    t.at[i] == '\\')
-			return false;
+			return is_name(t.at, t.n);
 	return t.n <= WRITER_MAX;
+}
+
+static bool is_key(struct plain_text key)
+{
+	return is_machine_key(key) ? is_name(key.at + 1, key.n - 1)
+				   : topic_key_fault(key.at, key.n) == NULL;
 }
 
 bool records_are_valid(struct bytes all)
 {
 	for (struct record r; record_next(&all, &r);)
 		if (r.version > SEQ_MAX || r.encoded.at[AT_DELETED] > 1 ||
-		    r.data.n > (r.deleted ? 0 : VALUE_MAX) ||
-		    topic_key_fault(r.key.at, r.key.n) != NULL ||
+		    r.data.n > (r.deleted ? 0 : VALUE_MAX) || !is_key(r.key) ||
 		    !is_writer(r.writer))
 			return false;
 	return all.n == 0;
@@ -95,6 +108,15 @@ void record_add(struct buf *b, const struct record *r)
 	buf_add(b, r->data.at, r->data.n);
 }
 
+void record_add_stamp(struct buf *b, const struct record *r)
+{
+	struct hash id = hash_of(r->encoded.at, r->encoded.n);
+
+	record_add(b, &(struct record){ .key = r->key,
+					.data = { id.b, sizeof id },
+					.version = r->version });
+}
+
 void value_request_keys(const struct msg_value_request *q,
 			char out[TOPIC_FILTER_MAX])
 {
@@ -102,12 +124,26 @@ void value_request_keys(const struct msg_value_request *q,
 		 q->keys.n > 0 ? q->keys.at : "");
 }
 
+static bool is_import(struct bytes all)
+{
+	struct bytes rest = all;
+
+	for (struct record r; record_next(&rest, &r);)
+		if (is_machine_key(r.key))
+			return false;
+	return records_are_valid(all);
+}
+
 static const char *request_fault(const struct msg_value_request *q)
 {
 	char filter[TOPIC_FILTER_MAX];
 
 	if (q->action == VALUE_IMPORT)
-		return records_are_valid(q->data) ? NULL : "invalid records";
+		return is_import(q->data) ? NULL : "invalid records";
+	if (q->action == VALUE_FORGET)
+		return is_key(q->keys) ? NULL : "invalid name";
+	if (q->action == VALUE_MACHINES)
+		return NULL;
 	if (q->action != VALUE_LIST && q->action != VALUE_FOLLOW)
 		return topic_key_fault(q->keys.at, q->keys.n);
 	value_request_keys(q, filter);

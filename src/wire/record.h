@@ -16,6 +16,10 @@
 /* A frame takes no further record once it has this many bytes of them. */
 #define RECORDS_PART_BYTES 65536
 
+/* The key of a machine's record is this character and its name. No key of a
+ * user can have it. */
+#define MACHINE_MARK '$'
+
 /* A view of a record; it owns nothing. */
 struct record {
 	struct plain_text key, writer;
@@ -41,10 +45,17 @@ bool records_are_valid(struct bytes all);
 bool record_next(struct bytes *rest, struct record *out);
 /* Appends a record, whose parts must be within their limits. */
 void record_add(struct buf *b, const struct record *r);
+/* Appends the stamp of a record: a copy whose data is the record's id. */
+void record_add_stamp(struct buf *b, const struct record *r);
 struct value_result value_request_check(const struct msg_value_request *q);
 /* Copies the keys of a valid request as a string. */
 void value_request_keys(const struct msg_value_request *q,
 			char out[TOPIC_FILTER_MAX]);
+
+static inline bool is_machine_key(struct plain_text key)
+{
+	return key.n > 0 && key.at[0] == MACHINE_MARK;
+}
 
 static inline struct plain_text text_of(const char *text)
 {

@@ -40,9 +40,9 @@ static struct burst *begin(unsigned limit)
 static bool send_number(struct burst *b, unsigned number)
 {
 	static unsigned text[16384];
-	struct line l = {
-		text, number % 700 == 1 ? sizeof text : 400, { "a.b", 3 }, false
-	};
+	struct line l = { .text = text,
+			  .bytes = number % 700 == 1 ? sizeof text : 400,
+			  .topic = { "a.b", 3 } };
 	size_t sent;
 
 	text[0] = number;

@@ -1,5 +1,7 @@
 #include "core/values/exchange.h"
 
+#include "core/values/enroll.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -134,10 +136,25 @@ static void feed(struct step *s, uint8_t slot)
 		watch(s, slot);
 }
 
+/* Returns whether the daemon's own record is to be checked. That waits for the
+ * first exchange, which may bring it, unless the table is complete and empty.
+ */
+static bool may_enroll(const struct step *s)
+{
+	const struct config_peer *c = &s->n->config->peer;
+
+	return *c->about.name != '\0' && *c->state_dir != '\0' &&
+	       (s->x->informed ||
+		(s->x->table.complete && s->x->table.bytes == 0));
+}
+
 void exchange_changed(struct step *s)
 {
 	if (s->x == NULL)
 		return;
+	if (may_enroll(s))
+		enroll(&s->x->table, &s->n->config->peer, &s->n->self,
+		       &s->x->enrolled);
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if (may_send(s, i))
 			feed(s, i);

@@ -36,6 +36,7 @@ struct exchange {
 	bool full;      /* records are being refused for lack of room */
 	bool informed;  /* see struct value_outlook */
 	int64_t due_ms; /* of the next tick */
+	struct addr enrolled; /* the address that enroll.c has last checked */
 };
 
 /* Returns NULL when out of memory. */

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 
-#define WORKERS 2 /* one publishes, one asks the seeds */
+#define WORKERS 3 /* one publishes, two ask the seeds */
 #define VALUES_ROUTE "/v1/values"
 #define POST_TICK_MS 50
 #define STREAM_TICK_MS 500
@@ -162,7 +162,8 @@ void api_free(struct api *api)
 		return;
 	api_join(api);
 	posts_free(api->posts);
-	snapshot_free(&api->snapshot.list);
+	snapshot_free(&api->snapshots[0].list);
+	snapshot_free(&api->snapshots[1].list);
 	files_close(api->http.wake_fd);
 	free(api);
 }

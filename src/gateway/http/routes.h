@@ -15,9 +15,10 @@
 struct api_snapshot {
 	struct job job; /* must be first */
 	struct api *api;
+	bool all;            /* with the absent machines */
 	atomic_bool running; /* then the result belongs to the worker */
 	struct snapshot list;
-	enum err error;
+	struct value_result result;
 	size_t waiting;
 };
 
@@ -27,7 +28,7 @@ struct api {
 	struct hash token;
 	struct pool *pool;
 	struct posts *posts;
-	struct api_snapshot snapshot;
+	struct api_snapshot snapshots[2]; /* by `all` */
 	size_t streams, requests; /* open tasks */
 	atomic_bool stopping;
 };

@@ -118,7 +118,7 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 					     strlen(CONTROL_RELAY)) == 0)
 		status =
 			c->relay(c->ctx, q.command.data + strlen(CONTROL_RELAY),
-				 is_owner(k->fd), text);
+				 is_owner(k->fd) ? k->fd : -1, text);
 	else if (q.terminal && !q.json)
 		status =
 			prompt_run_terminal(c->commands, c->ctx, q.command.data,

@@ -31,9 +31,10 @@ struct control;
 struct options;
 
 /* Serves the JSON requests whose command begins with CONTROL_RELAY, and gets
- * the rest of it. owner: the client is root or the daemon's user. */
+ * the rest of it. owner_fd: the connection if the client is root or the
+ * daemon's user, and otherwise -1. */
 #define CONTROL_RELAY "relay "
-typedef int control_relay(void *ctx, const char *text, bool owner,
+typedef int control_relay(void *ctx, const char *text, int owner_fd,
 			  struct buf *out);
 
 struct control_config {

@@ -1,6 +1,7 @@
 #include "io/os/spawn.h"
 
 #include "io/os/clock.h"
+#include "io/os/complain.h"
 #include "io/os/files.h"
 
 #include <errno.h>
@@ -18,6 +19,7 @@
 #define PIPE_PIECES 4    /* as many as a pipe holds */
 #define FLOOD_PAUSE_MS 1 /* after each piece that is thrown away: 16 MB/s */
 #define LOOK_MS 20       /* how often we look where no pidfd can be had */
+#define LINGER_MS 500    /* for the output of children that are kept */
 #define KILL_MS 30000    /* SIGKILL waits for a slow disk; not for ever */
 
 #ifdef __GLIBC__ /* musl does not know __GLIBC_PREREQ */
@@ -39,6 +41,7 @@ struct run {
 	pid_t pid;  /* and its group: free for others only once we reaped it */
 	int pid_fd; /* readable when it ended; -1: none */
 	int out_fd; /* our end of the pipe; -1: closed */
+	int err_fd; /* the same for stderr, if that is apart */
 	enum stage stage;
 	int64_t deadline_ms; /* of the stage, or of those it left behind */
 	bool ended;
@@ -53,15 +56,15 @@ static void close_fd(int *fd)
 /* --- starting --------------------------------------------------------- */
 
 static int set_files(posix_spawn_file_actions_t *files, int in, int out,
-		     bool inherits_stderr)
+		     int err)
 {
 	int error = posix_spawn_file_actions_adddup2(files, in, STDIN_FILENO);
 
 	if (error == 0)
 		error = posix_spawn_file_actions_adddup2(files, out,
 							 STDOUT_FILENO);
-	if (error == 0 && !inherits_stderr)
-		error = posix_spawn_file_actions_adddup2(files, out,
+	if (error == 0 && err != STDERR_FILENO)
+		error = posix_spawn_file_actions_adddup2(files, err,
 							 STDERR_FILENO);
 
 #ifdef HAVE_CLOSEFROM
@@ -90,7 +93,7 @@ static void set_attributes(posix_spawnattr_t *attr)
 
 /* An errno. posix_spawn halts only this thread until the program runs, and
  * copies nothing of our memory. */
-static int start_program(struct run *r, int in, int out)
+static int start_program(struct run *r, int in, int out, int err)
 {
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attr;
@@ -101,7 +104,7 @@ static int start_program(struct run *r, int in, int out)
 	error = posix_spawnattr_init(&attr);
 	if (error == 0) {
 		set_attributes(&attr);
-		error = set_files(&files, in, out, r->s->inherits_stderr);
+		error = set_files(&files, in, out, err);
 		if (error == 0)
 			error = posix_spawnp(&r->pid, r->s->argv[0], &files,
 					     &attr, r->s->argv, r->s->envp);
@@ -149,22 +152,28 @@ static int input_file(const struct spawn *s)
  * process is killed. */
 static enum err start(struct run *r)
 {
-	int in = input_pipe(r->s), out[2] = { -1, -1 }, error;
+	int in = input_pipe(r->s), out[2] = { -1, -1 }, err[2] = { -1, -1 };
+	int error;
 
 	if (in < 0)
 		in = input_file(r->s);
-	if (in < 0 || pipe2(out, O_CLOEXEC) != 0)
+	if (in < 0 || pipe2(out, O_CLOEXEC) != 0 ||
+	    (r->s->errors_max > 0 && pipe2(err, O_CLOEXEC) != 0))
 		error = errno;
 	else
-		error = start_program(r, in, out[1]);
+		error = start_program(r, in, out[1],
+				      err[1] >= 0 ? err[1] : out[1]);
 	close_fd(&in);
 	close_fd(&out[1]);
+	close_fd(&err[1]);
 	r->out_fd = out[0];
+	r->err_fd = err[0];
 	if (error == 0) {
 		r->pid_fd = (int)syscall(SYS_pidfd_open, r->pid, 0);
 		return ERR_OK;
 	}
 	close_fd(&r->out_fd);
+	close_fd(&r->err_fd);
 	errno = error;
 	return ERR_SYSTEM;
 }
@@ -191,10 +200,47 @@ static void collect(struct run *r)
 		poll(NULL, 0, FLOOD_PAUSE_MS);
 }
 
+static void collect_errors(struct run *r)
+{
+	char piece[PIECE_BYTES];
+	struct buf *tail = &r->end->errors;
+	ssize_t n = read(r->err_fd, piece, sizeof piece);
+
+	if (n == 0 || (n < 0 && errno != EINTR))
+		close_fd(&r->err_fd);
+	if (n <= 0)
+		return;
+	(void)complain_bytes(STDERR_FILENO, piece, (size_t)n);
+	buf_add(tail, piece, (size_t)n);
+	if (tail->len > r->s->errors_max)
+		buf_drop(tail, tail->len - r->s->errors_max);
+}
+
+/* Leaves a pipe to a reader that is no child of ours, and that ends with the
+ * last writer. Closing it would kill a server at its next write. */
+static void detach_reader(const struct run *of, int fd, const char *script)
+{
+	char shell[] = "/bin/sh", flag[] = "-c";
+	char *argv[] = { shell, flag, (char *)(uintptr_t)script, NULL };
+	struct spawn s = { .argv = argv, .envp = of->s->envp };
+	struct run r = { .s = &s };
+
+	if (fd >= 0 && start_program(&r, fd, STDERR_FILENO, STDERR_FILENO) == 0)
+		while (waitpid(r.pid, NULL, 0) < 0 && errno == EINTR)
+			continue;
+}
+
 /* --- its end ---------------------------------------------------------- */
+
+static bool keeps_children(const struct run *r)
+{
+	return r->s->keeps_children && r->ended && r->stage == STAGE_WORK;
+}
 
 static int64_t grace_ms(const struct run *r)
 {
+	if (keeps_children(r))
+		return r->end->stopped ? 0 : LINGER_MS;
 	return r->end->stopped ? SPAWN_HURRY_MS : SPAWN_GRACE_MS;
 }
 
@@ -246,14 +292,17 @@ static void wait_and_serve(struct run *r)
 		{ .fd = r->pid_fd, .events = POLLIN },
 		{ .fd = r->end->stopped ? -1 : r->s->stop_fd,
 		  .events = POLLIN },
+		{ .fd = r->err_fd, .events = POLLIN },
 	};
 
 	if (left > LOOK_MS && r->pid_fd < 0 && !r->ended)
 		left = LOOK_MS;
-	if (poll(fds, 3, left) <= 0)
+	if (poll(fds, 4, left) <= 0)
 		return;
 	if (fds[0].revents != 0)
 		collect(r);
+	if (fds[3].revents != 0)
+		collect_errors(r);
 	if (fds[2].revents != 0) {
 		r->end->stopped = true;
 		if (r->ended)
@@ -272,28 +321,38 @@ static bool is_over(const struct run *r)
 
 /* What it left in the pipe, and the end of it. Usually that is read by now; not
  * when we were held up ourselves until the others' time was over. */
-static void collect_rest(struct run *r)
+static void collect_rest(struct run *r, const int *fd,
+			 void (*take)(struct run *r))
 {
-	struct pollfd out = { .fd = r->out_fd, .events = POLLIN };
+	struct pollfd pipe_end = { .fd = *fd, .events = POLLIN };
 
-	for (int i = 0; i <= PIPE_PIECES && r->out_fd >= 0; i++) {
-		if (poll(&out, 1, 0) <= 0)
+	for (int i = 0; i <= PIPE_PIECES && *fd >= 0; i++) {
+		if (poll(&pipe_end, 1, 0) <= 0)
 			return; /* others hold it open */
-		collect(r);
+		take(r);
 	}
 }
 
 static void clear_away(struct run *r)
 {
-	collect_rest(r);
+	collect_rest(r, &r->out_fd, collect);
+	collect_rest(r, &r->err_fd, collect_errors);
 	r->end->left_others = r->ended && r->out_fd >= 0;
 	r->end->undead = !r->ended;
-	kill(-r->pid, SIGKILL);
+	if (keeps_children(r)) {
+		detach_reader(r, r->out_fd,
+			      "exec 3<&0 >/dev/null 2>&1; cat <&3 &");
+		detach_reader(r, r->err_fd,
+			      "exec 3<&0; { cat; exec cat >/dev/null; } <&3 &");
+	} else {
+		kill(-r->pid, SIGKILL);
+	}
 	if (r->ended)
 		while (waitpid(r->pid, &r->end->status, 0) < 0 &&
 		       errno == EINTR)
 			;
 	close_fd(&r->out_fd);
+	close_fd(&r->err_fd);
 	close_fd(&r->pid_fd);
 }
 
@@ -324,6 +383,8 @@ enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 	while (!is_over(&r)) {
 		wait_and_serve(&r);
 		look_whether_ended(&r);
+		if (keeps_children(&r))
+			tie(lifeline, 0);
 		if (!r.ended && clock_ms() >= r.deadline_ms) {
 			end->timed_out |= r.stage == STAGE_WORK;
 			press(&r);

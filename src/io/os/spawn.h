@@ -1,10 +1,10 @@
 /* Runs a program with an input, collects what it prints, and sees to its end.
  *
  * It gets a session of its own, default signals, and no descriptor but the
- * standard ones. When the program ends, whatever it left behind in its process
- * group ends, too; who wants to stay uses setsid. So nobody is left, neither a
- * zombie, nor whoever holds the other end of a pipe. SIGPIPE must be ignored,
- * and SIGCHLD must not. Any thread that may block.
+ * standard ones. Unless `keeps_children`, whatever the program left behind in
+ * its process group ends with it; who wants to stay uses setsid. So nobody is
+ * left, neither a zombie, nor whoever holds the other end of a pipe. SIGPIPE
+ * must be ignored, and SIGCHLD must not. Any thread that may block.
  */
 #ifndef IO_SPAWN_H
 #define IO_SPAWN_H
@@ -23,11 +23,15 @@ struct spawn {
 	int64_t timeout_ms;
 	int stop_fd; /* readable, and left so: end it now */
 	bool dies_with_us;    /* even if this process is killed */
-	bool inherits_stderr; /* only stdout is collected */
+	bool keeps_children;  /* if the program exits by itself */
+	/* If set, its stderr is copied to ours, and this much of the end is
+	 * kept. */
+	size_t errors_max;
 };
 
 struct spawn_end {
 	struct buf output;     /* stdout and stderr; the caller's to free */
+	struct buf errors;     /* with errors_max; likewise */
 	uint64_t output_bytes; /* all that was printed */
 	int status;            /* as of waitpid */
 	bool timed_out;        /* it took longer than timeout_ms, */

@@ -28,6 +28,7 @@
  *                                                        survivors.mu,
  *                                                        values.mu
  *   values.mu     queued writes, watches of values       queue.mu
+ *   absence.mu    the last census of the machines        queue.mu
  *   exit.mu       the library's open handles             -
  *   taker.mu      its handles with a log function        -
  *   take.mu       the library's next event               node.mu, sub.mu, fd.mu

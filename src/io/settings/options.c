@@ -46,6 +46,9 @@ enum {
 	OPT_QUERY,
 	OPT_TAG,
 	OPT_EXPECT,
+	OPT_ALL,
+	OPT_NO_CANCEL,
+	OPT_FORGET,
 	OPT_INIT,
 	OPT_JOIN,
 	OPT_PUT, /* from here on, the values in the help are operands */
@@ -140,8 +143,8 @@ static const struct row rows[] = {
 	  "happen, instead of the list; with --values: go on\n"
 	  "to print each change" },
 	{ "confirm", NULL, OPT_CONFIRM, FOR_PEER, FLAG(confirm), NULL, NULL,
-	  "with --send: wait until every member has the\n"
-	  "messages, and name those that do not" },
+	  "with --send, --put or --delete: wait until every\n"
+	  "member has the data, and name those that do not" },
 	{ "query", "NAME", OPT_QUERY, FOR_PEER, 0, NULL, NULL,
 	  "run the program NAME of [queries] on every member,\n"
 	  "with MESSAGE or --file on its stdin, and print the\n"
@@ -152,6 +155,16 @@ static const struct row rows[] = {
 	{ "expect", "N", OPT_EXPECT, FOR_PEER, 0, NULL, NULL,
 	  "with --query or --confirm: fail unless at least N\n"
 	  "members succeed (default 1)" },
+	{ "no-cancel", NULL, OPT_NO_CANCEL, FOR_PEER, FLAG(no_cancel), NULL,
+	  NULL,
+	  "with --query: let the programs run to their end,\n"
+	  "even after Ctrl-C or --wait" },
+	{ "all", NULL, OPT_ALL, FOR_PEER, FLAG(all), NULL, NULL,
+	  "with --members, --confirm or --query: include\n"
+	  "known machines that are absent" },
+	{ "forget", "NAME", OPT_FORGET, FOR_PEER, 0, NULL, NULL,
+	  "remove an absent machine from the known ones,\n"
+	  "and exit" },
 	{ "doctor", NULL, OPT_DOCTOR, FOR_PEER, FLAG(doctor), NULL, NULL,
 	  "diagnose this host and the seeds, suggest fixes,\n"
 	  "and exit (status 10 if a problem was found)" },
@@ -205,6 +218,12 @@ static const struct option abbreviations[] = {
 	{ "g", no_argument, NULL, OPT_GENKEY },
 	{ "ge", no_argument, NULL, OPT_GENKEY },
 	{ "d", no_argument, NULL, OPT_DOCTOR },
+	{ "a", required_argument, NULL, 'a' },
+	{ "fo", no_argument, NULL, OPT_FOLLOW },
+	{ "n", no_argument, NULL, OPT_NO_COLOR },
+	{ "no", no_argument, NULL, OPT_NO_COLOR },
+	{ "no-", no_argument, NULL, OPT_NO_COLOR },
+	{ "no-c", no_argument, NULL, OPT_NO_COLOR },
 	{ "con", required_argument, NULL, 'c' },
 	{ "conf", required_argument, NULL, 'c' },
 	{ "confi", required_argument, NULL, 'c' },
@@ -519,14 +538,29 @@ static int take_expect(const struct reading *r, const char *value)
 	return usage_error(r, "--expect must be 1 or more, not '", value, "'");
 }
 
+static int take_forget(const struct reading *r, const char *name)
+{
+	r->o->forget = name;
+	if (*name != '\0' && about_name_fault(name) == NULL)
+		return GO_ON;
+	return usage_error(r, "--forget: '", name, "' is not a valid name");
+}
+
 static int check_query(const struct reading *r)
 {
 	const struct options *o = r->o;
 	bool asks = o->confirm || o->query != NULL;
 	const char *why = NULL;
 
-	if (o->confirm && (!o->send || o->receive || o->trace))
-		why = "--confirm needs --send, without --receive or --trace";
+	if (o->confirm && !o->put &&
+	    !o->delete &&(!o->send || o->receive || o->trace))
+		why = "--confirm needs --put, --delete, or --send without "
+		      "--receive or --trace";
+	else if (o->all && !asks && (!o->members || o->follow))
+		why = "--all needs --query, --confirm, or --members without "
+		      "--follow";
+	else if (o->no_cancel && o->query == NULL)
+		why = "--no-cancel needs --query";
 	else if (!asks && (o->expect > 0 || *o->tags != '\0'))
 		why = "--tag and --expect need --query or --confirm";
 	else if (asks && o->wait_ms == 0)
@@ -570,6 +604,8 @@ static int take(struct reading *r, int letter, const char *value)
 				   topic_filter_add(r->o->topics, value));
 	else if (row->letter == OPT_QUERY)
 		r->o->query = value;
+	else if (row->letter == OPT_FORGET)
+		return take_forget(r, value);
 	else if (row->letter == OPT_TAG)
 		return take_tag(r, value);
 	else if (row->letter == OPT_EXPECT)
@@ -600,6 +636,7 @@ static int check_jobs(const struct reading *r)
 		{ "--query", o->query != NULL },
 		{ "--map", o->map },
 		{ "--members", o->members },
+		{ "--forget", o->forget != NULL },
 		{ "--put", o->put },
 		{ "--get", o->get },
 		{ "--delete", o->delete },
@@ -644,24 +681,28 @@ static int check_trace(const struct reading *r)
 	return GO_ON;
 }
 
+bool options_import(const struct options *o)
+{
+	return o->put && o->json && o->word_count == 0 && o->file == NULL;
+}
+
 static const char *value_usage_fault(const struct options *o)
 {
 	int n = o->word_count;
 
-	if (*o->topics != '\0' || o->ordered || o->count > 0 || o->since_last ||
-	    o->confirm || o->expect > 0 || *o->tags != '\0')
+	if (*o->topics != '\0' || o->ordered || o->count > 0 || o->since_last)
 		return "options for messages do not apply to values";
 	if (o->follow && !o->values)
 		return "--follow needs --members or --values";
 	if (o->file != NULL && !o->put)
 		return "--file needs --send or --put";
-	if (o->put && (o->json ? n > 0 || o->file != NULL
-			       : n != (o->file != NULL ? 1 : 2)))
+	if (o->put && !options_import(o) &&
+	    (n != (o->file != NULL ? 1 : 2) || (o->json && !o->confirm)))
 		return "write --put KEY VALUE, --put KEY --file PATH, or --put "
 		       "--json";
 	if (o->get && n != 1)
 		return "--get takes one key";
-	return o->delete &&(n != 1 || o->json)
+	return o->delete &&(n != 1 || (o->json && !o->confirm))
 		       ? "--delete takes one key, and no --json"
 		       : NULL;
 }
@@ -694,12 +735,12 @@ static int check_usage(const struct reading *r)
 
 	if (status == GO_ON && o->ttl_ms != 0 && (!o->send || o->trace))
 		return usage_error(r, "--ttl needs --send", "", "");
+	if (status == GO_ON)
+		status = check_query(r);
 	if (status == GO_ON && options_use_values(o))
 		return check_values(r);
 	if (status == GO_ON)
 		status = check_topics(r);
-	if (status == GO_ON)
-		status = check_query(r);
 	if (status != GO_ON)
 		return status;
 	if (o->json && !o->receive && !o->list && !o->doctor && !o->map &&

@@ -44,7 +44,8 @@ struct options {
 	const char *join;         /* the join file, or NULL */
 	const char *setup_listen; /* --listen with either of them, or NULL */
 	bool skip_key; /* --check: the key file is private to the service */
-	bool confirm;
+	bool confirm, all, no_cancel;
+	const char *forget; /* the name of a machine, or NULL */
 	const char *query; /* its name, or NULL; its data is in `messages` */
 	char tags[ABOUT_TAGS_MAX + 1]; /* that the asked members must have */
 	uint64_t expect;               /* 0: not given */
@@ -86,6 +87,8 @@ enum err MUST_CHECK options_check(const struct options *o, struct config *c,
 bool options_publishes(const struct options *o);
 /* --put, --get, --delete or --values. */
 bool options_use_values(const struct options *o);
+/* --put that reads objects from stdin. */
+bool options_import(const struct options *o);
 /* A peer that is no pipeline. */
 bool options_is_daemon(const struct options *o);
 /* A pipeline that uses the local daemon, if there is one. */

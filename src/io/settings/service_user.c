@@ -159,3 +159,20 @@ int service_user_prepare(struct options *o)
 		return become(program, user->pw_uid, user->pw_gid);
 	return -1;
 }
+
+bool service_user_has_key(const struct options *o)
+{
+	const struct passwd *user =
+		geteuid() == 0 ? getpwnam(SERVICE_USER) : NULL;
+
+	return user != NULL &&
+	       is_owned_by(o->config.security.key_file, user->pw_uid);
+}
+
+int service_user_become(void)
+{
+	const struct passwd *user = getpwnam(SERVICE_USER);
+
+	return user != NULL ? become("peer", user->pw_uid, user->pw_gid)
+			    : EXIT_FAILED;
+}

@@ -13,5 +13,9 @@
  * service's. For the group, --check omits that user's private files. Returns
  * -1 to continue, or the exit status. */
 int service_user_prepare(struct options *o);
+/* Returns whether this is root and the key belongs to the service's user. */
+bool service_user_has_key(const struct options *o);
+/* Root becomes that user. Returns -1 to continue, or the exit status. */
+int service_user_become(void);
 
 #endif

@@ -9,7 +9,13 @@ const WRONG_CLOCK_MS = 1000;
 const EVENTS = 100;
 const LIST_MOST = 1000; // a seed hands out no more: who is missing there may well be on its list
 
-export const STATES = { up: "up", asked: "pending", silent: "unreachable", gone: "gone" };
+export const STATES = {
+	up : "up",
+	asked : "pending",
+	silent : "unreachable",
+	gone : "gone",
+	absent : "absent"
+};
 
 const REASONS = { "no answer": "timed out", "refused": "connection refused",
 	"another key": "key mismatch" };
@@ -20,11 +26,23 @@ export const stateText = ({ state, why }) =>
 export const tagsText = peer =>
 	Object.entries(peer.tags || {}).map(([key, value]) => `${key}=${value}`).join(", ");
 
-export const isAway = peer => peer.state === "silent" || peer.state === "gone";
+export const isAway = peer => ["silent", "gone", "absent"].includes(peer.state);
 
 export function newNetwork() {
-	return { via: "", role: "", network: "", peers: new Map(), links: new Map(), seeds: [],
-		omitted: 0, messages: [], maySay: false, events: [], complete: false };
+	return {
+		via : "",
+		role : "",
+		network : "",
+		peers : new Map(),
+		links : new Map(),
+		seeds : [],
+		omitted : 0,
+		absent : [],
+		messages : [],
+		maySay : false,
+		events : [],
+		complete : false
+	};
 }
 
 export function present(network) {
@@ -42,7 +60,11 @@ export const byNumber = new Intl.Collator("en", { numeric: true }).compare;
 
 // A few by name, many by number.
 function some(network, list, one, many) {
-	const names = list.map(peer => shortName(network, peer.a)).sort(byNumber).slice(0, 3);
+	const names = list.map(peer => (peer.state === "absent"
+						? peer.name
+						: shortName(network, peer.a)))
+			      .sort(byNumber)
+			      .slice(0, 3);
 	if (list.length === 1)
 		return `${names[0]} ${one}`;
 	const last = list.length > 3 ? `${list.length - 3} more` : names.pop();
@@ -160,6 +182,23 @@ function reportSeeds(network, fresh, now) {
 	}
 }
 
+// Returns the absent machines in the shape of peers. The daemon's list may be a
+// few seconds old, so those that the map shows as present are left out.
+function absentMachines(network, machines)
+{
+	const names = new Set(present(network).map(peer => peer.name));
+	return machines.filter(({ name }) => !names.has(name))
+		.map(({ name, address, tags }) => ({
+			     a : `absent ${name}`,
+			     name,
+			     address,
+			     tags,
+			     state : "absent",
+			     neighbors : [],
+			     seeds : []
+		     }));
+}
+
 // update(network, answer, now): takes in an answer of GET /map.
 export function update(network, answer, now) {
 	const { via, role, seeds, messages } = answer;
@@ -169,6 +208,7 @@ export function update(network, answer, now) {
 		omitted: answer.omitted || 0, maySay: answer.may_say });
 	network.usualRtt = median(answer.peers.filter(peer => peer.up).map(peer => peer.rtt_us || 0));
 	const peers = updatePeers(network, answer, now);
+	network.absent = absentMachines(network, answer.absent || []);
 	network.shorten = labeler(network.peers);
 	const links = updateLinks(network, now);
 	if (network.complete) {
@@ -269,6 +309,7 @@ export function concerns(network) {
 		found.push({ key, text: some(network, list, one, many), peers: list.map(peer => peer.a) });
 	for (const seed of network.seeds.filter(s => !s.up))
 		found.push({ key: seed.a, text: `Seed ${seed.name} is unreachable`, peers: [] });
+	add("absent", network.absent, "is absent", "are absent");
 	add("silent", present(network).filter(peer => peer.state === "silent"),
 		"is unreachable", "are unreachable");
 	add("cut", up.filter(peer => !largest.has(peer.a)),

@@ -8,6 +8,7 @@
 #include "io/transport/talk.h"
 #include "member/address.h"
 #include "peer/cmd/list.h"
+#include "roster/snapshot.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -22,6 +23,8 @@
 
 /* From so much on what several hosts log cannot be read as one story. */
 #define CLOCKS_MS 1000
+
+#define NAMES_MS 2000 /* for the member list */
 
 /* What one seed has in its list, sorted; of a long one a sample. */
 struct list {
@@ -434,6 +437,38 @@ static void compare_lists(struct doctor *d)
 			     answered);
 }
 
+/* Reports each name that several members have, as the clones of an image do. */
+static void look_at_names(struct doctor *d)
+{
+	struct snapshot_options o = { .config = d->config,
+				      .keys = d->to_seeds.keys,
+				      .deadline_ms = clock_ms() + NAMES_MS,
+				      .quiet = true };
+	const struct member_record *v;
+	struct snapshot list;
+
+	if (snapshot_take(&list, &o) != ERR_OK || list.count == 0)
+		return;
+	v = list.members;
+	qsort(list.members, list.count, sizeof *v, snapshot_by_name);
+	for (size_t i = 0, end; i < list.count; i = end) {
+		for (end = i + 1;
+		     end < list.count && snapshot_by_name(&v[i], &v[end]) == 0;)
+			end++;
+		if (end > i + 1 && *about_split(v[i].about).name != '\0')
+			findings_add(
+				&d->findings, FINDING_WRONG, "names",
+				"give each machine its own [peer] name, or "
+				"--all cannot tell when one of them is absent",
+				"%zu members are named %s: %s, %s%s", end - i,
+				about_split(v[i].about).name,
+				addr_text(&v[i].id.addr).s,
+				addr_text(&v[i + 1].id.addr).s,
+				end > i + 2 ? " and more" : "");
+	}
+	snapshot_free(&list);
+}
+
 /* --- all of it --------------------------------------------------------- */
 
 static bool look_at_key(struct doctor *d)
@@ -485,6 +520,7 @@ static void examine(const struct config *c, const char *config_path,
 		look_at_address(d);
 		look_at_seeds(d);
 		compare_lists(d);
+		look_at_names(d);
 	}
 	close_ear(d);
 	*f = d->findings;

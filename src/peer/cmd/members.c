@@ -5,7 +5,8 @@
 #include "io/os/complain.h"
 #include "io/os/signals.h"
 #include "io/os/thread.h"
-#include "roster/snapshot.h"
+#include "peer/cmd/machines.h"
+#include "roster/census.h"
 #include "roster/watch.h"
 
 #include <errno.h>
@@ -57,14 +58,20 @@ static void add_change(struct buf *b, const struct member_record *m, bool json)
 int members_list(const struct options *o, struct keys *keys, struct buf *out)
 {
 	struct snapshot_options how = { .config = &o->config, .keys = keys };
+	struct buf machines = { 0 }, notice = { 0 };
+	int status = machines_fetch(o, &machines);
 	struct snapshot list;
-	enum err e = snapshot_take(&list, &how);
+	enum err e = ERR_OK;
 
+	if (status == EXIT_DONE)
+		e = census_take(&list, &how, bytes_of(&machines), o->all);
+	buf_free(&machines);
 	if (e != ERR_OK)
 		return e == ERR_NOT_FOUND ? no_seed() : fail(e);
-	if (list.incomplete)
-		complain("peer: " SNAPSHOT_INCOMPLETE "\n");
-	snapshot_print(&list, o->json, out);
+	if (status != EXIT_DONE)
+		return status;
+	census_print(list, o->all, o->json, out, &notice);
+	complain_lines("peer", &notice);
 	snapshot_free(&list);
 	return EXIT_DONE;
 }
@@ -180,11 +187,12 @@ static int follow(struct follower *f)
 			return no_seed();
 		if (state == WATCH_READY && !f->ready) {
 			size_t n = watch_each(f->watch, NULL, NULL);
+			const char *doubt = watch_doubt(f->watch);
 
 			complain("peer: following %zu member%s\n", n,
 				 n == 1 ? "" : "s");
-			if (watch_is_incomplete(f->watch))
-				complain("peer: " SNAPSHOT_INCOMPLETE "\n");
+			if (doubt != NULL)
+				complain("peer: %s\n", doubt);
 			notify_ready();
 			f->ready = true;
 		}

@@ -1,22 +1,30 @@
 #include "peer/cmd/query.h"
 
+#include "client/attach.h"
 #include "client/trust.h"
 #include "io/net/seed_names.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
 #include "io/os/signals.h"
+#include "io/settings/service_user.h"
 #include "member/query.h"
+#include "peer/cmd/machines.h"
 #include "peer/cmd/remote.h"
 #include "peer/verdict.h"
 #include "query/round.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
+
+#define PIPED_MS 50 /* for the writer of a pipe that has just started */
 
 /* Replaces the progress line of a terminal. */
 static void show(const char *text)
@@ -65,15 +73,36 @@ static bool read_identity(const struct config *c, struct signer *out)
 	return found;
 }
 
-static int route(struct options *o, const struct request *q, struct buf *lines,
-		 struct buf *summary)
+/* Root asks through the daemon, whose identity programs may check. If that is
+ * down, root becomes the service's user. Returns -1, or the exit status. */
+static int stand_in_for_daemon(const struct options *o)
+{
+	struct profile profile = options_profile(o);
+	struct buf why = { 0 };
+	char *socket;
+	bool down;
+
+	if (!service_user_has_key(o))
+		return -1;
+	socket = attach_locate(&profile, &why);
+	down = socket == NULL;
+	free(socket);
+	buf_free(&why);
+	return down ? service_user_become() : -1;
+}
+
+static int route(struct options *o, const struct request *q,
+		 struct bytes machines, struct buf *lines, struct buf *summary)
 {
 	struct config *c = &o->config;
 	struct round_options how = { .snapshot.config = c,
+				     .machines = machines,
 				     .progress = progress };
 	struct signer signer;
-	int status;
+	int status = stand_in_for_daemon(o);
 
+	if (status >= 0)
+		return status;
 	if (q->name != NULL && read_identity(c, &signer))
 		how.signer = &signer;
 	if (trust_lacks_key(c) ||
@@ -96,8 +125,8 @@ static int route(struct options *o, const struct request *q, struct buf *lines,
 
 static int ask(struct options *o, struct request *q)
 {
-	struct buf lines = { 0 }, summary = { 0 };
-	int status;
+	struct buf machines = { 0 }, lines = { 0 }, summary = { 0 };
+	int status = machines_fetch(o, &machines);
 
 	/* A closed pipe must not end the programs that are still running. */
 	(void)signal(SIGPIPE, SIG_IGN);
@@ -105,7 +134,10 @@ static int ask(struct options *o, struct request *q)
 	q->expect = o->expect > 0 ? o->expect : 1;
 	q->deadline_ms = clock_ms() + o->wait_ms;
 	q->json = o->json;
-	status = route(o, q, &lines, &summary);
+	q->all = o->all;
+	q->no_cancel = o->no_cancel;
+	if (status == EXIT_DONE)
+		status = route(o, q, bytes_of(&machines), &lines, &summary);
 	print_lines(&lines);
 	if (summary.len > 0)
 		complain("peer: %s\n", buf_said(&summary));
@@ -113,6 +145,7 @@ static int ask(struct options *o, struct request *q)
 		complain("peer: cannot write all results to stdout\n");
 		status = EXIT_OUTPUT;
 	}
+	buf_free(&machines);
 	buf_free(&lines);
 	buf_free(&summary);
 	return status;
@@ -138,6 +171,21 @@ static const char *read_data(const struct options *o, struct buf *data)
 					  : NULL;
 }
 
+/* Warns of data that waits on stdin, without reading it: the command may be in
+ * a loop that does. */
+static void warn_of_stdin(const struct options *o)
+{
+	struct pollfd in = { STDIN_FILENO, POLLIN, 0 };
+	int bytes = 0;
+
+	if (o->file == NULL && o->message_count == 0 && !isatty(in.fd) &&
+	    poll(&in, 1, PIPED_MS) > 0 && ioctl(in.fd, FIONREAD, &bytes) == 0 &&
+	    bytes > 0)
+		complain(
+			"peer: warning: the data on stdin is not passed to the "
+			"query; add --file - for that, or </dev/null\n");
+}
+
 int command_query(struct options *o)
 {
 	struct buf data = { 0 }, text = { 0 };
@@ -148,6 +196,7 @@ int command_query(struct options *o)
 
 	if (data.failed || text.failed)
 		why = err_text(ERR_NOMEM);
+	warn_of_stdin(o);
 	if (why == NULL)
 		status = ask(o, &q);
 	else
@@ -171,4 +220,10 @@ int command_confirm(struct options *o, const struct published *sent)
 		return EXIT_FAILED;
 	}
 	return q.range_count > 0 ? ask(o, &q) : EXIT_DONE;
+}
+
+int command_confirm_writes(struct options *o, struct bytes stamps)
+{
+	return stamps.n > 0 ? ask(o, &(struct request){ .stamps = stamps })
+			    : EXIT_DONE;
 }

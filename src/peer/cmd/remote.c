@@ -1,5 +1,6 @@
 #include "peer/cmd/remote.h"
 
+#include "base/payload64.h"
 #include "client/attach.h"
 #include "client/endpoint.h"
 #include "client/trust.h"
@@ -7,6 +8,7 @@
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
+#include "peer/cmd/machines.h"
 #include "peer/relay.h"
 #include "query/round.h"
 
@@ -143,12 +145,42 @@ static int trace_all(const struct session *s, const struct given *g)
 static const char *verb_of(const struct options *o)
 {
 	if (o->members)
-		return o->follow ? NULL : "members";
+		return o->follow ? NULL : o->all ? "machines" : "members";
 	if (o->list || o->map)
 		return o->list ? "list" : "map";
 	if (o->doctor)
 		return "doctor";
 	return o->trace ? "trace" : NULL;
+}
+
+/* Waits for a daemon that knows the machines, or says why there is none. */
+static bool knows_machines(const struct options *o)
+{
+	struct buf records = { 0 };
+	int status = machines_fetch(o, &records);
+
+	buf_free(&records);
+	return status == EXIT_DONE;
+}
+
+int remote_forget(const struct options *o)
+{
+	struct profile profile = options_profile(o);
+	struct session s = { .options = o };
+	struct buf why = { 0 };
+	int status = EXIT_UNREACHABLE;
+
+	if (!knows_machines(o))
+		return status;
+	s.socket = attach_locate(&profile, &why);
+	if (s.socket != NULL)
+		status = inspect(&s, "forget", o->forget);
+	else
+		complain("peer: cannot use a local daemon: %s\n",
+			 buf_said(&why));
+	buf_free(&why);
+	free(s.socket);
+	return status;
 }
 
 int remote_inspect(const struct options *o, const struct given *given)
@@ -163,6 +195,8 @@ int remote_inspect(const struct options *o, const struct given *given)
 	if (verb == NULL || !trust_lacks_key(&o->config) ||
 	    (access(o->config.security.key_file, F_OK) != 0 && errno != EACCES))
 		return -1;
+	if (o->all && !knows_machines(o))
+		return EXIT_UNREACHABLE;
 	s.socket = attach_locate(&profile, &why);
 	if (s.socket == NULL)
 		complain("peer: cannot use the key or a local daemon: %s\n",
@@ -218,26 +252,45 @@ static char *find_daemon(const struct options *o, struct buf *why)
 			     : NULL;
 }
 
-static void write_request(const struct request *q, struct buf *b)
+/* Writes the ranges as a Have. Too many for that are joined, and then include
+ * the messages that other programs published between them. */
+static void write_ranges(const struct request *q, struct buf *b)
 {
-	buf_fmt(b, CONTROL_RELAY "%lld\n%llu\n%d\n%s\n%s\n",
-		(long long)q->deadline_ms, (unsigned long long)q->expect,
-		q->json, q->tags, q->name != NULL ? q->name : "");
-	if (q->name != NULL) {
-		buf_add(b, q->data.at, q->data.n);
-		return;
-	}
-	buf_str(b, "{\"type\":\"Have\",\"ranges\":[");
-	for (size_t i = 0; i < q->range_count; i++) {
-		const struct range *r = &q->ranges[i];
+	const struct range *end = q->ranges + q->range_count;
 
-		buf_fmt(b, "%s[\"%s\",%llu,%llu,%llu]", i > 0 ? "," : "",
-			addr_text(&r->run.addr).s,
+	buf_str(b, "{\"type\":\"Have\",\"ranges\":[");
+	for (const struct range *r = q->ranges; r < end; r++) {
+		const struct range *first = r;
+
+		while (q->range_count > RANGES_MAX && r + 1 < end &&
+		       identity_equal(&r[1].run, &r->run) &&
+		       r[1].first > r->last)
+			r++;
+		buf_fmt(b, "%s[\"%s\",%llu,%llu,%llu]",
+			first > q->ranges ? "," : "", addr_text(&r->run.addr).s,
 			(unsigned long long)r->run.incarnation,
-			(unsigned long long)r->first,
+			(unsigned long long)first->first,
 			(unsigned long long)r->last);
 	}
 	buf_str(b, "]}");
+}
+
+/* Leaves out the flags if there are none, for daemons of 0.3.0. */
+static void write_request(const struct request *q, struct buf *b)
+{
+	buf_str(b, CONTROL_RELAY);
+	if (q->all || q->no_cancel || q->stamps.n > 0)
+		buf_fmt(b, FLAGS_PREFIX "%s%s%s\n", q->all ? "a" : "",
+			q->no_cancel ? "n" : "", q->stamps.n > 0 ? "w" : "");
+	buf_fmt(b, "%lld\n%llu\n%d\n%s\n%s\n", (long long)q->deadline_ms,
+		(unsigned long long)q->expect, q->json, q->tags,
+		q->name != NULL ? q->name : "");
+	if (q->name != NULL)
+		buf_add(b, q->data.at, q->data.n);
+	else if (q->stamps.n > 0)
+		payload64_add(b, q->stamps.at, q->stamps.n);
+	else
+		write_ranges(q, b);
 }
 
 int remote_ask(const struct options *o, const struct request *q,
@@ -255,8 +308,11 @@ int remote_ask(const struct options *o, const struct request *q,
 	if (fault != NULL) {
 		buf_fmt(&a.notice, "no results from %s: %s", path, fault);
 		a.status = EXIT_UNREACHABLE;
-	} else if (a.status == EXIT_USAGE) {
-		buf_str(&a.notice, "the local daemon is too old to relay");
+	} else if (a.status == EXIT_USAGE ||
+		   strcmp(buf_said(&a.notice), RELAY_MALFORMED) == 0) {
+		buf_reset(&a.notice);
+		buf_str(&a.notice, "the local daemon is too old to relay this "
+				   "request, or it is too long");
 		buf_reset(&a.output);
 		a.status = EXIT_FAILED;
 	}

@@ -1,5 +1,5 @@
 /* Runs commands through the local daemon, for users who cannot read the key.
- * peer/relay.h has the format. Main thread; both return an exit status. */
+ * peer/relay.h has the format. Main thread; all return an exit status. */
 #ifndef PEER_CMD_REMOTE_H
 #define PEER_CMD_REMOTE_H
 
@@ -9,6 +9,8 @@
 /* --members, --list, --map, --trace and --doctor. Returns -1 if this process
  * must do the work itself. */
 int remote_inspect(const struct options *o, const struct given *given);
+/* --forget, which the daemon does for all users. */
+int remote_forget(const struct options *o);
 /* --query and --confirm, as round_run. *lines must be empty. */
 int remote_ask(const struct options *o, const struct request *q,
 	       struct buf *lines, struct buf *summary);

@@ -4,6 +4,7 @@
 #include "delivery/value_format.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
+#include "peer/cmd/query.h"
 #include "wire/json_line.h"
 
 #include <errno.h>
@@ -77,20 +78,23 @@ static int read_data(const struct options *o, struct buf *data)
 	return EXIT_DONE;
 }
 
-static int call(struct value_client *c, const struct options *o)
+static int call(struct value_client *c, const struct options *o,
+		struct buf *stamps)
 {
 	struct buf data = { 0 }, records = { 0 };
 	int status = read_data(o, &data);
-	struct msg_value_request q = { o->put      ? VALUE_PUT
-				       : o->get    ? VALUE_GET
-				       : o->delete ? VALUE_DELETE
-						   : VALUE_LIST,
-				       text_of(o->values ? o->topics
-							 : o->words[0]),
-				       .data = bytes_of(&data) };
+	struct msg_value_request q = {
+		o->put      ? VALUE_PUT
+		: o->get    ? VALUE_GET
+		: o->delete ? VALUE_DELETE
+			    : VALUE_LIST,
+		text_of(o->values ? o->topics : o->words[0]),
+		.data = bytes_of(&data), .stamps = o->confirm
+	};
 
 	if (status == EXIT_DONE) {
-		struct value_result r = value_client_call(c, q, &records);
+		struct value_result r =
+			value_client_call(c, q, o->confirm ? stamps : &records);
 
 		status = conclude(&r, o->values ? "" : q.keys.at);
 	}
@@ -151,11 +155,14 @@ static int read_import(struct buf *records)
 	return EXIT_FAILED;
 }
 
-static int write_parts(struct value_client *c, const struct record *v, size_t n)
+/* stamps: NULL if they are not wanted. */
+static int write_parts(struct value_client *c, const struct record *v, size_t n,
+		       struct buf *stamps)
 {
 	struct value_result r = { VALUE_OK };
-	struct msg_value_request q = { .action = VALUE_IMPORT };
-	struct buf part = { 0 }, none = { 0 };
+	struct msg_value_request q = { .action = VALUE_IMPORT,
+				       .stamps = stamps != NULL };
+	struct buf part = { 0 }, reply = { 0 };
 	size_t written = 0;
 
 	for (size_t i = 0; i < n && r.status == VALUE_OK; i++) {
@@ -164,11 +171,13 @@ static int write_parts(struct value_client *c, const struct record *v, size_t n)
 			continue;
 		q.data = bytes_of(&part);
 		r = part.failed ? value_failure(VALUE_FAILED, "out of memory")
-				: value_client_call(c, q, &none);
+				: value_client_call(c, q, &reply);
+		if (stamps != NULL)
+			buf_add(stamps, reply.data, reply.len);
 		written = r.status == VALUE_OK ? i + 1 : written;
 		buf_free(&part);
 	}
-	buf_free(&none);
+	buf_free(&reply);
 	if (r.status != VALUE_OK && written > 0)
 		complain("peer: only %zu values were written, up to the key "
 			 "%.*s\n",
@@ -177,7 +186,7 @@ static int write_parts(struct value_client *c, const struct record *v, size_t n)
 	return conclude(&r, "");
 }
 
-static int import(struct value_client *c)
+static int import(struct value_client *c, struct buf *stamps)
 {
 	struct buf records = { 0 }, sorted = { 0 };
 	int status = read_import(&records);
@@ -186,7 +195,7 @@ static int import(struct value_client *c)
 	if (records.failed || sorted.failed)
 		status = fail("stdin", strerror(ENOMEM));
 	if (status == EXIT_DONE)
-		status = write_parts(c, (const void *)sorted.data, n);
+		status = write_parts(c, (const void *)sorted.data, n, stamps);
 	buf_free(&sorted);
 	buf_free(&records);
 	return status;
@@ -204,18 +213,24 @@ static int watched_output(void)
 		       : -1;
 }
 
-int command_values(const struct options *o)
+int command_values(struct options *o)
 {
 	struct profile profile = options_profile(o);
 	struct value_client *c =
 		value_client_new(&profile, o->follow ? watched_output() : -1);
+	struct buf stamps = { 0 };
 	int status;
 
 	if (c == NULL)
 		return fail("values", err_text(ERR_NOMEM));
 	status = o->follow           ? follow(c, o)
-		 : o->put && o->json ? import(c)
-				     : call(c, o);
+		 : options_import(o) ? import(c, o->confirm ? &stamps : NULL)
+				     : call(c, o, &stamps);
 	value_client_free(c);
+	if (stamps.failed)
+		status = fail("cannot confirm", err_text(ERR_NOMEM));
+	if (status == EXIT_DONE)
+		status = command_confirm_writes(o, bytes_of(&stamps));
+	buf_free(&stamps);
 	return status;
 }

@@ -5,6 +5,6 @@
 #include "io/settings/options.h"
 
 /* Returns the exit status. */
-int command_values(const struct options *o);
+int command_values(struct options *o);
 
 #endif

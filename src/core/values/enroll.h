@@ -1,0 +1,13 @@
+/* Keeps the record that makes a daemon a known machine (R26). Pure. */
+#ifndef CORE_VALUES_ENROLL_H
+#define CORE_VALUES_ENROLL_H
+
+#include "core/value_table.h"
+#include "config/config.h"
+
+/* Writes or deletes the daemon's own record, if that is due. *checked, zero at
+ * the start, is the address for which the record was last made right. */
+void enroll(struct value_table *t, const struct config_peer *c,
+	    const struct identity *self, struct addr *checked);
+
+#endif

@@ -1,0 +1,348 @@
+#include "roster/census.h"
+
+#include "core/event.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/talk.h"
+#include "wire/machine.h"
+
+#include <poll.h>
+#include <stdlib.h>
+
+#define SEEDS_MS 350   /* for the lists, if the machines can stand in */
+#define CONNECT_MS 300 /* for an address that no member is linked to */
+#define PROBES_AT_ONCE 128
+#define PROBES_MAX 65536
+#define POLL_MS 2
+#define NAMES_SHOWN 10
+
+/* An array of struct member_record. */
+struct records {
+	struct member_record *v;
+	size_t n;
+};
+
+struct census {
+	const struct snapshot_options *options;
+	struct greeting greeting;
+	int64_t dial_ms;
+	bool crawls;
+	struct records machines; /* by name */
+	struct buf members; /* by address; MEMBER_DEAD: linked to, but gone */
+	size_t probed;
+};
+
+/* A Look at one address. */
+struct probe {
+	struct job job; /* must be first */
+	const struct census *census;
+	struct addr addr;
+	bool linked; /* a member has a neighbor there */
+	/* Results: */
+	enum err error;
+	struct member_record found;
+	bool no_daemon;
+	struct addr neighbors[LINK_SLOTS];
+	size_t neighbor_count;
+};
+
+static struct records records_of(const struct buf *b)
+{
+	return (struct records){ (void *)b->data,
+				 b->len / sizeof(struct member_record) };
+}
+
+static void sort(struct records r, int (*order)(const void *, const void *))
+{
+	if (r.n > 0)
+		qsort(r.v, r.n, sizeof *r.v, order);
+}
+
+static struct member_record *find_address(struct records r,
+					  const struct addr *a)
+{
+	struct member_record key = { .id.addr = *a };
+
+	return r.n > 0 ? bsearch(&key, r.v, r.n, sizeof key,
+				 snapshot_by_address)
+		       : NULL;
+}
+
+static struct member_record *find_machine(const struct census *c,
+					  const struct member_record *m)
+{
+	struct records r = c->machines;
+
+	return r.n > 0 ? bsearch(m, r.v, r.n, sizeof *m, snapshot_by_name)
+		       : NULL;
+}
+
+/* Marks the machines whose name a member has. */
+static void mark_present(struct census *c)
+{
+	struct records all = records_of(&c->members);
+
+	for (size_t i = 0; i < all.n; i++) {
+		struct member_record *machine = find_machine(c, &all.v[i]);
+
+		if (machine != NULL)
+			machine->state = MEMBER_LISTED;
+	}
+}
+
+/* --- probing --- */
+
+static void keep_view(struct probe *p, const struct msg_view *v)
+{
+	p->found.id = v->id;
+	memcpy(p->found.about, v->about, sizeof v->about);
+	p->no_daemon = v->no_daemon;
+	for (size_t i = 0; i < v->peers.n && i < LINK_SLOTS; i++)
+		p->neighbors[p->neighbor_count++] = v->peers.v[i];
+}
+
+static void run_probe(struct job *job, struct waker *w, bool stopped)
+{
+	struct probe *p = (void *)job;
+	const struct census *c = p->census;
+	int64_t deadline_ms =
+		clock_ms() + (p->linked ? c->dial_ms : CONNECT_MS);
+	struct message look = { .type = MSG_LOOK }, reply;
+	struct talk t;
+
+	p->error =
+		stopped ? ERR_STOPPED
+			: talk_open_any(&t, &c->greeting, &(struct addr){ 0 },
+					&p->addr, w, deadline_ms);
+	if (p->error != ERR_OK)
+		return;
+	p->error = talk_ask(&t, &look, MSG_VIEW, &reply, deadline_ms);
+	if (p->error == ERR_OK) {
+		keep_view(p, &reply.view);
+		message_clear(&reply);
+	}
+	talk_close(&t);
+}
+
+static enum err run_probes(const struct census *c, struct probe *v, size_t n)
+{
+	const struct snapshot_options *o = c->options;
+	struct pool *pool = NULL;
+	enum err e = pool_start(&pool, "census", PROBES_AT_ONCE, n);
+
+	if (e != ERR_OK)
+		return e;
+	for (size_t i = 0; i < n && e == ERR_OK; i++)
+		e = pool_submit(pool, &v[i].job);
+	while (e == ERR_OK && pool_busy(pool) > 0) {
+		(void)poll(NULL, 0, POLL_MS);
+		if (o->cancelled != NULL && o->cancelled(o->ctx))
+			e = ERR_STOPPED;
+	}
+	pool_stop(pool);
+	pool_join(pool);
+	return e;
+}
+
+/* --- what the probes have found --- */
+
+static bool is_machine_address(const struct census *c, const struct addr *a)
+{
+	for (size_t i = 0; i < c->machines.n; i++)
+		if (addr_equal(&c->machines.v[i].id.addr, a))
+			return true;
+	return false;
+}
+
+/* Adds a neighbor that has not answered as a member without a name, so that it
+ * is not left out silently. A known machine is reported by its name instead. */
+static void add_silent(struct census *c, const struct probe *p)
+{
+	bool gone = p->error == ERR_OK || p->error == ERR_REFUSED ||
+		    is_machine_address(c, &p->addr);
+	struct member_record m = { .id.addr = p->addr,
+				   .state =
+					   gone ? MEMBER_DEAD : MEMBER_LISTED };
+
+	buf_add(&c->members, &m, sizeof m);
+}
+
+/* Adds or updates the member that has answered, unless it is a stranger that
+ * now has the last address of a machine. `sorted` members were known before. */
+static bool add_found(struct census *c, const struct probe *p, size_t sorted)
+{
+	struct member_record *listed = find_address(
+		(struct records){ records_of(&c->members).v, sorted },
+		&p->found.id.addr);
+
+	if (listed == NULL && !p->linked &&
+	    (p->no_daemon || find_machine(c, &p->found) == NULL))
+		return false;
+	if (listed == NULL)
+		buf_add(&c->members, &p->found, sizeof p->found);
+	else if (*p->found.about != '\0')
+		*listed = p->found;
+	return true;
+}
+
+/* Sorts the records by address, and keeps one for each. */
+static void sort_unique(struct buf *b)
+{
+	struct records r = records_of(b);
+	size_t kept = 0;
+
+	sort(r, snapshot_by_address);
+	for (size_t i = 0; i < r.n; i++)
+		if (kept == 0 ||
+		    snapshot_by_address(&r.v[kept - 1], &r.v[i]) != 0)
+			r.v[kept++] = r.v[i];
+		else if (r.v[i].id.incarnation != 0)
+			r.v[kept - 1] = r.v[i];
+	b->len = kept * sizeof *r.v;
+}
+
+/* Takes in the results, and puts the neighbors that are new into `next`. */
+static void absorb(struct census *c, struct probe *v, size_t n,
+		   struct buf *next)
+{
+	size_t sorted = records_of(&c->members).n;
+
+	for (struct probe *p = v; p < v + n; p++) {
+		if (p->linked && !addr_equal(&p->addr, &p->found.id.addr))
+			add_silent(c, p);
+		if (p->error != ERR_OK || !add_found(c, p, sorted) ||
+		    !c->crawls)
+			p->neighbor_count = 0;
+	}
+	sort_unique(&c->members);
+	for (const struct probe *p = v; p < v + n; p++)
+		for (size_t i = 0; i < p->neighbor_count; i++) {
+			struct member_record m = { .id.addr = p->neighbors[i] };
+
+			if (find_address(records_of(&c->members), &m.id.addr) ==
+			    NULL)
+				buf_add(next, &m, sizeof m);
+		}
+}
+
+/* Probes the addresses in `targets`, and replaces them by the next ones. */
+static enum err probe_all(struct census *c, struct buf *targets, bool linked)
+{
+	struct records r;
+	struct probe *v;
+	enum err e;
+
+	sort_unique(targets);
+	r = records_of(targets);
+	c->probed += r.n;
+	if (c->probed > PROBES_MAX)
+		return ERR_FULL;
+	v = calloc(r.n + 1, sizeof *v);
+	if (v == NULL)
+		return ERR_NOMEM;
+	for (size_t i = 0; i < r.n; i++)
+		v[i] = (struct probe){
+			.job.run = run_probe, c, r.v[i].id.addr, linked
+		};
+	e = run_probes(c, v, r.n);
+	targets->len = 0;
+	if (e == ERR_OK)
+		absorb(c, v, r.n, targets);
+	free(v);
+	return e;
+}
+
+static enum err search(struct census *c)
+{
+	struct buf targets = { 0 };
+	enum err e = ERR_OK;
+
+	if (c->crawls)
+		buf_add(&targets, c->members.data, c->members.len);
+	for (size_t i = 0; i < c->machines.n; i++)
+		if (c->machines.v[i].state == MEMBER_ABSENT)
+			buf_add(&targets, &c->machines.v[i],
+				sizeof *c->machines.v);
+	for (bool linked = false; e == ERR_OK && targets.len > 0; linked = true)
+		e = probe_all(c, &targets, linked);
+	mark_present(c);
+	if (targets.failed)
+		e = ERR_NOMEM;
+	buf_free(&targets);
+	return e;
+}
+
+/* --- the result --- */
+
+/* Moves the members and the absent machines into *out. */
+static enum err conclude(struct census *c, struct snapshot *out)
+{
+	struct records all = records_of(&c->members);
+
+	out->count = 0;
+	for (size_t i = 0; i < all.n; i++)
+		if (all.v[i].state == MEMBER_LISTED)
+			all.v[out->count++] = all.v[i];
+	c->members.len = out->count * sizeof *all.v;
+	for (size_t i = 0; i < c->machines.n; i++)
+		if (c->machines.v[i].state == MEMBER_ABSENT)
+			buf_add(&c->members, &c->machines.v[i], sizeof *all.v);
+	free(out->members);
+	out->members = records_of(&c->members).v;
+	out->absent = records_of(&c->members).n - out->count;
+	return c->members.failed ? ERR_NOMEM : ERR_OK;
+}
+
+enum err census_take(struct snapshot *out, const struct snapshot_options *o,
+		     struct bytes machines, bool all)
+{
+	struct snapshot_options how = *o;
+	struct census c = { .options = o,
+			    .greeting = { o->keys, CHANNEL_TO_PEER },
+			    .dial_ms = o->config->overlay.dial_timeout_ms };
+	struct buf known = { 0 };
+	enum err e;
+
+	for (struct member_record m; machine_next(&machines, &m);)
+		buf_add(&known, &m, sizeof m);
+	c.machines = records_of(&known);
+	sort(c.machines, snapshot_by_name);
+	if (all && c.machines.n > 0)
+		how.deadline_ms = clock_ms() + SEEDS_MS;
+	e = snapshot_take(out, &how);
+	c.crawls = !out->certain;
+	buf_add(&c.members, out->members, out->count * sizeof *out->members);
+	mark_present(&c);
+	if (e == ERR_OK && how.deadline_ms != 0)
+		e = search(&c);
+	if ((conclude(&c, out) != ERR_OK || known.failed) && e == ERR_OK)
+		e = ERR_NOMEM;
+	out->searched = how.deadline_ms != 0;
+	if (e != ERR_OK)
+		snapshot_free(out);
+	buf_free(&known);
+	return e;
+}
+
+void census_add_name(struct buf *names, size_t *count, const char *about)
+{
+	if (++*count <= NAMES_SHOWN)
+		buf_fmt(names, "%s%s", *count > 1 ? ", " : "absent: ",
+			about_split(about).name);
+	else if (*count == NAMES_SHOWN + 1)
+		buf_str(names, " and more");
+}
+
+void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
+		  struct buf *notice)
+{
+	if (list.doubt != NULL)
+		buf_fmt(notice, "%s%s", list.doubt,
+			!all && list.absent > 0 ? "; " : "");
+	for (size_t named = 0; !all && named < list.absent;)
+		census_add_name(notice, &named,
+				list.members[list.count + named].about);
+	if (!all)
+		list.absent = 0;
+	snapshot_print(&list, json, lines);
+}

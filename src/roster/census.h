@@ -1,0 +1,24 @@
+/* The member list together with the known machines that it lacks
+ * (docs/machines.md). It blocks. Any thread that holds no lock. */
+#ifndef ROSTER_CENSUS_H
+#define ROSTER_CENSUS_H
+
+#include "roster/snapshot.h"
+#include "wire/record.h"
+
+/* Takes a snapshot, and appends the machines whose name no member has, sorted
+ * by name. machines: their records.
+ *
+ * With `all`, it first looks for those at their last address. If the seeds'
+ * lists may be incomplete, it also follows the links of each member to others,
+ * and so needs no seed. Errors are those of snapshot_take. */
+enum err MUST_CHECK census_take(struct snapshot *out,
+				const struct snapshot_options *o,
+				struct bytes machines, bool all);
+/* Appends a name to a list for stderr that has *count of them so far. */
+void census_add_name(struct buf *names, size_t *count, const char *about);
+/* The output of --members: its lines, and a sentence for stderr, or nothing. */
+void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
+		  struct buf *notice);
+
+#endif

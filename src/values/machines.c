@@ -1,0 +1,102 @@
+#include "values/machines.h"
+
+#include "io/os/clock.h"
+#include "member/hub_values.h"
+#include "member/report.h"
+#include "values/values.h"
+#include "wire/machine.h"
+
+#include <poll.h>
+
+#define POLL_MS 5
+
+static void call(const struct member *me, const struct msg_value_request *q,
+		 struct value_call *c)
+{
+	values_begin(c, me->values, q);
+	while (!values_poll(c, me->observer.is_ending(me->observer.ctx), NULL))
+		(void)poll(NULL, 0, POLL_MS);
+}
+
+size_t machines_count(const struct member *me)
+{
+	size_t count = hub_lock_values(me->hub)->machines;
+
+	hub_unlock_values(me->hub);
+	return count;
+}
+
+struct value_result machines_read(const struct member *me, int64_t deadline_ms,
+				  struct buf *records)
+{
+	struct msg_value_request q = { .action = VALUE_MACHINES,
+				       .wait_ms = (uint64_t)clock_left(
+					       deadline_ms) };
+	uint64_t position = 0;
+	struct value_call c;
+
+	call(me, &q, &c);
+	while (me->values != NULL &&
+	       values_read(me->values, &position, c.keys, records))
+		continue;
+	return records->failed
+		       ? value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM))
+		       : c.result;
+}
+
+struct value_result machines_census(const struct member *me, bool quiet,
+				    struct snapshot *out)
+{
+	struct snapshot_options o = report_snapshot_options(me);
+	struct buf records = { 0 };
+	struct value_result r =
+		machines_read(me, clock_ms() + MACHINES_WAIT_MS, &records);
+	enum err e = ERR_OK;
+
+	*out = (struct snapshot){ 0 };
+	o.quiet = quiet;
+	if (r.status == VALUE_OK)
+		e = census_take(out, &o, bytes_of(&records), true);
+	buf_free(&records);
+	return e == ERR_OK
+		       ? r
+		       : value_failure(VALUE_FAILED, "%s", snapshot_error(e));
+}
+
+static struct value_result check_absent(const struct member *me,
+					const char *name)
+{
+	struct snapshot list;
+	struct value_result r = machines_census(me, false, &list);
+
+	for (size_t i = 0; i < list.count; i++)
+		if (about_compare_names(list.members[i].about, name) == 0)
+			r = value_failure(
+				VALUE_REFUSED,
+				"%s is a live member, at %s; stop its daemon "
+				"first",
+				name, addr_text(&list.members[i].id.addr).s);
+	snapshot_free(&list);
+	return r;
+}
+
+/* A machine that was forgotten before is no error, but a misspelled one is. */
+struct value_result machines_forget(const struct member *me, const char *name)
+{
+	struct machine_key key = machine_key(name);
+	struct msg_value_request q = { VALUE_FORGET, text_of(key.s),
+				       .wait_ms = MACHINES_WAIT_MS };
+	struct value_result r = check_absent(me, name);
+	struct value_call c;
+	bool known;
+
+	if (r.status != VALUE_OK)
+		return r;
+	known = table_find(hub_lock_values(me->hub), q.keys) != NULL;
+	hub_unlock_values(me->hub);
+	if (!known)
+		return value_failure(VALUE_MISSING, "no machine is named %s",
+				     name);
+	call(me, &q, &c);
+	return c.result;
+}

@@ -1,0 +1,23 @@
+/* The known machines, as a daemon's table has them (docs/machines.md). These
+ * calls block. Any thread that holds no lock. */
+#ifndef VALUES_MACHINES_H
+#define VALUES_MACHINES_H
+
+#include "member/member.h"
+#include "roster/census.h"
+
+#define MACHINES_WAIT_MS 4000
+
+size_t machines_count(const struct member *me);
+/* Appends the records of the machines, after waiting until deadline_ms for a
+ * complete table. After a failure, some may be missing. */
+struct value_result machines_read(const struct member *me, int64_t deadline_ms,
+				  struct buf *records);
+/* Takes the census of --members --all. After a failure *out is empty. quiet: as
+ * for a snapshot. */
+struct value_result machines_census(const struct member *me, bool quiet,
+				    struct snapshot *out);
+/* Deletes the record of a machine, unless a live member has its name. */
+struct value_result machines_forget(const struct member *me, const char *name);
+
+#endif

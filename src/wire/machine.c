@@ -1,0 +1,59 @@
+#include "wire/machine.h"
+
+#include <stdio.h>
+
+struct machine_key machine_key(const char *name)
+{
+	struct machine_key key;
+
+	(void)snprintf(key.s, sizeof key.s, "%c%s", MACHINE_MARK, name);
+	return key;
+}
+
+struct machine_data machine_data(const struct addr *address, const char *tags)
+{
+	struct machine_data data;
+
+	(void)snprintf(data.s, sizeof data.s, "%s %s", addr_text(address).s,
+		       tags);
+	return data;
+}
+
+/* Ignores what follows a second blank, which later versions may add. */
+static bool read_machine(const struct record *r, struct member_record *out)
+{
+	struct machine_data data;
+	struct about about;
+	const char *tags;
+	size_t n;
+
+	(void)snprintf(data.s, sizeof data.s, "%.*s", (int)r->data.n,
+		       (const char *)r->data.at);
+	n = strcspn(data.s, " ");
+	tags = data.s + n + (data.s[n] == ' ');
+	(void)snprintf(about.name, sizeof about.name, "%.*s", (int)r->key.n - 1,
+		       r->key.at + 1);
+	(void)snprintf(about.tags, sizeof about.tags, "%.*s",
+		       (int)strcspn(tags, " "), tags);
+	*out = (struct member_record){ .state = MEMBER_ABSENT };
+	about_join(&about, out->about);
+	return addr_parse(data.s, n, &out->id.addr) &&
+	       about_is_valid(out->about);
+}
+
+bool machine_next(struct bytes *rest, struct member_record *out)
+{
+	for (struct record r; record_next(rest, &r);)
+		if (is_machine_key(r.key) && !r.deleted &&
+		    read_machine(&r, out))
+			return true;
+	return false;
+}
+
+bool machine_is_known(struct bytes records, const char *name)
+{
+	for (struct member_record m; machine_next(&records, &m);)
+		if (about_compare_names(m.about, name) == 0)
+			return true;
+	return false;
+}

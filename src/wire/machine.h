@@ -1,0 +1,24 @@
+/* The record that says that a machine belongs to the network. Its data is the
+ * machine's address, a blank, and its tags (docs/protocol.md). Pure. */
+#ifndef WIRE_MACHINE_H
+#define WIRE_MACHINE_H
+
+#include "wire/record.h"
+
+struct machine_key {
+	char s[1 + ABOUT_NAME_MAX + 1];
+};
+
+struct machine_data {
+	char s[ADDR_TEXT_MAX + 1 + ABOUT_TAGS_MAX];
+};
+
+struct machine_key machine_key(const char *name);
+struct machine_data machine_data(const struct addr *address, const char *tags);
+/* Takes the next machine off a sequence of records, as MEMBER_ABSENT. Skips
+ * deletions and unreadable data. Returns false at the end. */
+bool machine_next(struct bytes *rest, struct member_record *out);
+/* Returns whether the records have a machine of that name. */
+bool machine_is_known(struct bytes records, const char *name);
+
+#endif
