@@ -14,6 +14,7 @@
 #define RECOVERY_POLL_MS 50
 #define RECOVERY_POLLS 20
 #define STRAGGLER_MS 100 /* plus as long as the other seeds took */
+#define CHECK_MS 250     /* likewise */
 #define DOUBT "the list may be incomplete: "
 
 /* One seed, and the thread that asks it. */
@@ -58,10 +59,21 @@ struct check {
 	struct identity id;
 };
 
+/* Returns the time to connect to a run on which the seeds disagree. It is short
+ * for a single list, because somebody waits for that. */
+static int64_t check_ms(const struct watch *w)
+{
+	int64_t short_ms = CHECK_MS + clock_ms() - w->started_ms;
+
+	return w->options.changed == NULL && short_ms < w->dial_timeout_ms
+		       ? short_ms
+		       : w->dial_timeout_ms;
+}
+
 static enum roster_outcome ask_peer(const struct check *c, struct waker *waker,
 				    struct identity *found)
 {
-	int64_t deadline_ms = clock_ms() + c->watch->dial_timeout_ms;
+	int64_t deadline_ms = clock_ms() + check_ms(c->watch);
 	struct message question = { .type = MSG_LIVELINESS }, reply;
 	struct talk t;
 	enum err e = talk_open(&t, &c->watch->to_peers, &c->id.addr, waker,
