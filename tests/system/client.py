@@ -53,7 +53,7 @@ FIELDS = {
                          "time": OPTIONAL},
     "Message": {"origin": MUST, "incarnation": MUST, "seq": MUST, "time": MUST, "data": MUST,
                 "encoding": OPTIONAL, "topic": OPTIONAL, "key": OPTIONAL, "signature": OPTIONAL,
-                "signature2": OPTIONAL},
+                "signature2": OPTIONAL, "ttl": OPTIONAL},
     "Have": {"ranges": MUST, "all": OPTIONAL, "more": OPTIONAL, "gone": OPTIONAL,
              "ages": OPTIONAL},
     "getData": {"ranges": OPTIONAL, "id": OPTIONAL, "graft": OPTIONAL},
@@ -62,12 +62,14 @@ FIELDS = {
     "Prune": {"runs": MUST},
     "Bye": {"reason": MUST},
     "Identity": {"address": MUST, "incarnation": MUST, "key": MUST, "proof": MUST},
-    "Look": {"origin": OPTIONAL, "incarnation": OPTIONAL, "seq": OPTIONAL},
+    "Look": {"origin": OPTIONAL, "incarnation": OPTIONAL, "seq": OPTIONAL,
+             "key": OPTIONAL, "version": OPTIONAL, "id": OPTIONAL},
     "View": {"address": MUST, "incarnation": MUST, "version": OPTIONAL, "time": MUST,
-             "count": MUST, "peers": MUST, "hops": OPTIONAL, "age": OPTIONAL, "from": OPTIONAL},
+             "count": MUST, "peers": MUST, "hops": OPTIONAL, "age": OPTIONAL, "from": OPTIONAL,
+             "through": OPTIONAL, "has_value": OPTIONAL, "no_daemon": OPTIONAL},
 }
 # `false` is written for these; every other flag is left out when false.
-WRITTEN_FALSE = ("urgent", "reachable", "history", "keeps")
+WRITTEN_FALSE = ("urgent", "reachable", "history", "keeps", "has_value")
 
 
 class Ended(Exception):
