@@ -47,6 +47,7 @@ static inline struct batch *batch_from(struct msg_message m, uint32_t n)
 	assert_non_null(b);
 	b->run = m.origin;
 	b->first = first;
+	b->expires = m.ttl_ms != 0;
 	buf_free(&bytes);
 	free(items);
 	return b;

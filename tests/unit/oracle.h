@@ -79,7 +79,7 @@ static inline enum err oracle_decode(const void *body, size_t n,
 	struct msg_message *out = &m->message;
 	bool is_signed =
 		cJSON_GetObjectItemCaseSensitive(object, "key") != NULL;
-	uint64_t time_ms = 0;
+	uint64_t time_ms = 0, ttl_ms = 0;
 
 	assert_non_null(object);
 	*wrong = NULL;
@@ -107,6 +107,8 @@ static inline enum err oracle_decode(const void *body, size_t n,
 		*wrong = "signature";
 	out->is_signed = is_signed;
 	out->time_ms = (int64_t)time_ms;
+	if (oracle_integer(object, "ttl", 1, &ttl_ms))
+		out->ttl_ms = (int64_t)ttl_ms;
 	cJSON_Delete(object);
 	return *wrong != NULL         ? ERR_SYNTAX
 	       : m->type == MSG_TYPES ? ERR_UNKNOWN
@@ -122,6 +124,7 @@ static inline void assert_same_message(const struct message *a,
 	assert_true(identity_equal(&x->origin, &y->origin));
 	assert_true(x->seq == y->seq);
 	assert_true(x->time_ms == y->time_ms);
+	assert_true(x->ttl_ms == y->ttl_ms);
 	assert_int_equal(x->base64, y->base64);
 	assert_int_equal(x->is_signed, y->is_signed);
 	assert_non_null(x->data);

@@ -2,6 +2,9 @@
 
 #include "test.h"
 
+#include "io/os/clock.h"
+#include "wire/codec.h"
+
 static struct backlog b;
 
 /* One message for each letter. */
@@ -127,4 +130,51 @@ TEST_WITH(receipt_under_a_new_address_settles_earlier_numbers, set_up,
 
 	assert_true(backlog_receipt(&b, RECEIPT_TAKEN, &moved));
 	assert_int_equal(b.confirmed, 5);
+}
+
+/* Sends the backlog, which must be one message, and returns its time. */
+static int64_t sent_time(int64_t ttl_ms)
+{
+	int64_t time_ms;
+	struct buf out = { 0 };
+	struct message m;
+
+	backlog_send(&b, &out);
+	assert_true(out.len > FRAME_HEAD_BYTES);
+	assert_int_equal(codec_decode(out.data + FRAME_HEAD_BYTES,
+				      out.len - FRAME_HEAD_BYTES, &m, NULL),
+			 ERR_OK);
+	time_ms = m.message.time_ms;
+	assert_int_equal(m.message.ttl_ms, ttl_ms);
+	message_clear(&m);
+	buf_free(&out);
+	return time_ms;
+}
+
+TEST_WITH(ttl_counts_from_the_first_attempt, NULL, tear_down)
+{
+	int64_t before_ms = clock_wall_ms(), after_ms;
+
+	b = (struct backlog){ 0 };
+	assert_int_equal(
+		backlog_add(&b, &(struct line){ .text = "", .ttl_ms = 50 }),
+		ERR_OK);
+	after_ms = clock_wall_ms();
+	while (clock_wall_ms() == after_ms)
+		continue;
+	assert_in_range(sent_time(50), before_ms, after_ms);
+	backlog_disconnect(&b);
+	assert_in_range(sent_time(50), before_ms, after_ms);
+	add("a");
+	assert_int_equal(sent_time(0), 0);
+}
+
+TEST_WITH(last_message_with_a_ttl_is_noted, set_up, tear_down)
+{
+	assert_int_equal(b.expiring, 0);
+	assert_int_equal(
+		backlog_add(&b, &(struct line){ .text = "", .ttl_ms = 50 }),
+		ERR_OK);
+	add("h");
+	assert_int_equal(b.expiring, 7);
 }

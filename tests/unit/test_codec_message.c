@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/rng.h"
+#include "base/topic.h"
 #include "texts.h"
 #include "oracle.h"
 #include "scarce.h"
@@ -80,6 +81,72 @@ TEST(survives_every_allocation_that_fails)
 		}
 		message_clear(&m);
 	}
+}
+
+TEST(invalid_ttl_counts_as_none)
+{
+	static const struct {
+		const char *text;
+		int64_t ttl_ms;
+		bool fast;
+	} cases[] = {
+		{ START "'x','ttl':1}", 1, true },
+		{ START "'x','topic':'a','ttl':9007199254740991}", SEQ_MAX,
+		  true },
+		{ START "'x','ttl':5,'topic':'a'}", 5, false },
+		{ START "'x','ttl':1e3}", 1000, false },
+		{ START "'x','ttl':0}", 0, false },
+		{ START "'x','ttl':-1}", 0, false },
+		{ START "'x','ttl':1.5}", 0, false },
+		{ START "'x','ttl':'5'}", 0, false },
+		{ START "'x','ttl':9007199254740992}", 0, false },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(cases); i++) {
+		const char *text = json(cases[i].text);
+		struct message m;
+
+		assert_true(assert_agrees(text, strlen(text)));
+		assert_int_equal(message_read(text, strlen(text), &m),
+				 cases[i].fast);
+		assert_int_equal(codec_decode(text, strlen(text), &m, NULL),
+				 ERR_OK);
+		assert_int_equal(m.message.ttl_ms, cases[i].ttl_ms);
+		message_clear(&m);
+	}
+}
+
+TEST(ttl_fits_behind_the_longest_tail)
+{
+	struct message m = plain_message(1), back;
+	char letters[TOPIC_MAX + SIGNATURE_TEXT];
+	struct batch *b;
+
+	memset(letters, 'A', sizeof letters);
+	m.message.topic = (struct plain_text){ letters, TOPIC_MAX };
+	m.message.key = m.message.signature = m.message.signature2 = letters;
+	m.message.base64 = m.message.is_signed = true;
+	m.message.ttl_ms = m.message.time_ms = SEQ_MAX;
+	assert_int_equal(codec_encode(&m, &b), ERR_OK);
+	assert_true(b->expires);
+	assert_true(
+		message_read(batch_body(b, 7), batch_body_bytes(b, 7), &back));
+	assert_same_message(&back, &m);
+	assert_int_equal(codec_read_expiry(b, 7), 2 * SEQ_MAX);
+	message_clear(&back);
+	batch_release(b);
+}
+
+TEST(message_without_a_ttl_has_no_such_field_and_never_expires)
+{
+	struct message m = plain_message(1);
+	struct batch *b;
+
+	assert_int_equal(codec_encode(&m, &b), ERR_OK);
+	assert_false(b->expires);
+	assert_null(memmem(batch_body(b, 7), batch_body_bytes(b, 7), "ttl", 3));
+	assert_int_equal(codec_read_expiry(b, 7), INT64_MAX);
+	batch_release(b);
 }
 
 /* -- Against cJSON: bodies made of right and wrong pieces. -- */
@@ -171,6 +238,7 @@ static const struct member {
 	  "'AA=='|'AAA='|'AAAA'|'/wD+'|"
 	  "'\xf0\x9f\x98\x80 and seven words that do not fit one word'",
 	  ANYTHING },
+	{ "ttl", NULL, ODD_NUMBERS },
 	{ "encoding", "'base64'", "'Base64'" },
 };
 
@@ -228,6 +296,9 @@ static void make_plain(struct maker *k)
 	struct batch *b = NULL;
 
 	m.message.seq = 1 + (rng_u64(&k->r) >> rng_between(&k->r, 11, 63));
+	if (one_in(k, 2))
+		m.message.ttl_ms =
+			(int64_t)(rng_u64(&k->r) >> rng_between(&k->r, 11, 63));
 	m.message.origin.addr.port = (uint16_t)(1 + rng_below(&k->r, 65535));
 	m.message.origin.addr.ip[0] = (uint8_t)rng_below(&k->r, 256);
 	assert_int_equal(codec_encode(&m, &b), ERR_OK);

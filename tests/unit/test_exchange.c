@@ -283,3 +283,63 @@ EXCHANGE_TEST(is_complete_in_a_new_network_when_all_have_answered)
 	wait_ms(1);
 	assert_true(outlook().complete);
 }
+
+/* --- the daemon's own record (R26), and a Look for a record --- */
+
+static void configure_machine(const char *name, const char *state_dir)
+{
+	strcpy(f->config.peer.about.name, name);
+	strcpy(f->config.peer.state_dir, state_dir);
+}
+
+EXCHANGE_TEST(enrolls_after_the_first_exchange_which_may_bring_its_record)
+{
+	configure_machine("web", "state");
+	meet(0, true);
+	hear_record(0, "$web", SEQ_MAX - 9, 1);
+	assert_null(sent(0));
+	answer(0, 1);
+	assert_text(first_record(sent(0)->records).key, "$web");
+	assert_int_equal(first_record(sent(0)->records).version, SEQ_MAX - 8);
+	hear_record(0, "$web", SEQ_MAX - 5, DELETED);
+	assert_int_equal(first_record(sent(0)->records).version, SEQ_MAX - 4);
+}
+
+EXCHANGE_TEST(enrolls_only_with_a_name_and_a_state_dir)
+{
+	configure_machine("web", "");
+	meet(0, true);
+	answer(0, 1);
+	configure_machine("", "state");
+	step_kind(f, EV_VALUES);
+	assert_int_equal(table()->bytes, 0);
+	configure_machine("web", "state");
+	step_kind(f, EV_VALUES);
+	assert_int_equal(table()->machines, 1);
+}
+
+EXCHANGE_TEST(confirms_the_stamp_of_a_record_that_it_has)
+{
+	struct msg_look m = { .names_value = true, .key = text_of("a") };
+	struct buf record = { 0 }, stamp = { 0 };
+	struct addr peers[LINK_SLOTS];
+	struct msg_view view;
+	struct record r;
+
+	add_record(&record, "a", 5, LARGE);
+	r = first_record(bytes_of(&record));
+	record_add_stamp(&stamp, &r);
+	r = first_record(bytes_of(&stamp));
+	assert_int_equal(r.data.n, sizeof m.id);
+	memcpy(&m.id, r.data.at, sizeof m.id);
+	m.version = r.version;
+	meet(0, false);
+	for (uint64_t version = 4; version <= 6; version++) {
+		hear_record(0, "a", version, LARGE);
+		node_view(f->node, f->now, &m, peers, &view);
+		assert_true(view.says_value);
+		assert_int_equal(view.has_value, version >= 5);
+	}
+	buf_free(&record);
+	buf_free(&stamp);
+}

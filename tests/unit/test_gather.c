@@ -18,6 +18,7 @@ struct sent {
 struct stream {
 	struct buf bytes;
 	size_t at; /* the next one */
+	int64_t ttl_ms; /* of those that are put */
 };
 
 static void put(struct stream *s, const struct sent *v)
@@ -26,6 +27,7 @@ static void put(struct stream *s, const struct sent *v)
 					     .addr = { .family = ADDR_V4,
 						       .port = 1 } },
 				 .seq = v->seq,
+				 .ttl_ms = s->ttl_ms,
 				 .is_signed = v->key != NULL,
 				 .key = v->key,
 				 .signature = HALF HALF };
@@ -97,6 +99,33 @@ TEST(messages_that_follow_one_another_go_together)
 		if (!cases[i].goes) /* it begins the next batch */
 			assert_true(gather_next(&g, &s));
 		batch_release(cases[i].goes ? NULL : gather_take(&g));
+		buf_free(&s.bytes);
+	}
+}
+
+TEST(batch_expires_if_any_of_its_messages_does)
+{
+	static struct gather g;
+
+	for (uint64_t expiring = 1; expiring <= 4; expiring++) {
+		struct stream s = { .at = 0 };
+		struct batch *b, *copy;
+
+		for (uint64_t seq = 1; seq <= 3; seq++) {
+			s.ttl_ms = seq == expiring ? 9 : 0;
+			put(&s, &(struct sent){ .incarnation = 1, .seq = seq });
+		}
+		while (s.at < s.bytes.len)
+			assert_true(gather_next(&g, &s));
+		b = gather_take(&g);
+		copy = slice_copy(&(struct slice){ b, 1, 3 }, 0, 1);
+		assert_int_equal(b->expires, expiring <= 3);
+		assert_int_equal(copy->expires, b->expires);
+		for (uint64_t seq = 1; seq <= 3; seq++)
+			assert_int_equal(codec_read_expiry(copy, seq),
+					 seq == expiring ? 9 : INT64_MAX);
+		batch_release(copy);
+		batch_release(b);
 		buf_free(&s.bytes);
 	}
 }

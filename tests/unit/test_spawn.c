@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 
 static char *const no_env[] = { "PATH=/usr/bin:/bin", NULL };
@@ -161,6 +162,70 @@ TEST(what_it_leaves_behind_ends_with_it)
 	gone(&end);
 	end = run("sleep 100 >/dev/null 2>&1 & echo $!", (struct spawn){ 0 });
 	assert_false(end.left_others);
+	gone(&end);
+}
+
+/* Runs the script, and lets `copy` stand for our stderr meanwhile. */
+static struct spawn_end run_with_stderr(const char *script, struct spawn s,
+					int copy)
+{
+	int saved = dup(STDERR_FILENO);
+	struct spawn_end end;
+
+	dup2(copy, STDERR_FILENO);
+	end = run(script, s);
+	dup2(saved, STDERR_FILENO);
+	close(saved);
+	return end;
+}
+
+TEST(stderr_is_copied_whole_and_its_end_is_kept)
+{
+	int copy = memfd_create("stderr", MFD_CLOEXEC);
+	struct spawn_end end = run_with_stderr(
+		"yes | head -c 100000 >&2; echo out; printf last >&2",
+		(struct spawn){ .errors_max = 6 }, copy);
+
+	assert_string_equal(buf_text(&end.errors), "y\nlast");
+	assert_int_equal(lseek(copy, 0, SEEK_END), 100004);
+	buf_free(&end.errors);
+	printed(&end, "out\n");
+	close(copy);
+}
+
+/* The child waits for a signal, and then writes more than a pipe holds. */
+TEST(kept_child_outlives_the_program_and_can_still_write)
+{
+	int copy = memfd_create("stderr", MFD_CLOEXEC);
+	struct spawn_end end = run_with_stderr(
+		"trap 'go=1' USR1; me=$$; (trap 'go=1' USR1; kill -USR1 $me;"
+		" for i in $(seq 3000); do [ $go ] && break; sleep 0.01; done;"
+		" head -c 300000 /dev/zero && printf alive >&2) &"
+		"until [ $go ]; do sleep 0.01; done; echo $!",
+		(struct spawn){ .keeps_children = true, .errors_max = 10 },
+		copy);
+
+	assert_true(end.status == 0 && end.left_others && !end.timed_out);
+	assert_true(atoi(buf_text(&end.output)) > 1);
+	assert_int_equal(kill(atoi(buf_text(&end.output)), SIGUSR1), 0);
+	EVENTUALLY(lseek(copy, 0, SEEK_END) == 5);
+	buf_free(&end.errors);
+	gone(&end);
+	close(copy);
+}
+
+TEST(children_are_not_kept_after_a_timeout)
+{
+	struct spawn s = { .keeps_children = true, .timeout_ms = 100 };
+	struct spawn_end end;
+
+	do {
+		end = run("trap '' TERM; sleep 100 >/dev/null 2>&1 &"
+			  "trap - TERM; echo $!; wait",
+			  s);
+		s.timeout_ms *= 2;
+	} while (end.output.len == 0 && s.timeout_ms < PATIENCE_MS);
+	assert_true(end.timed_out);
 	gone(&end);
 }
 

@@ -267,3 +267,81 @@ SUB_TEST(source_waits_only_for_a_consumer_that_is_reading)
 	put("a6-30"); /* above half, neighbors are pruned instead */
 	assert_int_equal(waited_ms(), 0);
 }
+
+/* --- TTL --- */
+
+static int64_t late_ms; /* of the last expired message */
+
+static void note_expiry(void *count, const struct range *r, int64_t ms)
+{
+	*(uint64_t *)count += r->last - r->first + 1;
+	late_ms = ms;
+}
+
+/* Puts messages of run a, published now, in one batch. */
+static void put_expiring(uint64_t first, uint64_t last, int64_t ttl_ms)
+{
+	struct msg_message m = { .origin = other_run(1),
+				 .seq = first,
+				 .time_ms = clock_wall_ms(),
+				 .ttl_ms = ttl_ms,
+				 .data = (const uint8_t *)"" };
+	struct sub_event e = { SUB_MESSAGES, .range = { m.origin, first, last },
+			       .batch = batch_from(
+				       m, (uint32_t)(last - first + 1)) };
+
+	sub_put(sub, &e);
+	batch_release(e.batch);
+}
+
+SUB_TEST(each_message_is_checked_for_expiry_when_it_is_read)
+{
+	uint64_t expired = 0;
+
+	subscribe((struct sub_options){ 0 });
+	sub_observe_expiry(sub, note_expiry, &expired);
+	put_expiring(1, 3, 100);
+	put("a4-5");
+	now_ms += 99;
+	take(1, SIZE_MAX);
+	now_ms += 1;
+	take(1, SIZE_MAX);
+	assert_transcript("a1 -a2");
+	now_ms += 30;
+	while (!sub_is_empty(sub))
+		take(32, SIZE_MAX);
+	assert_transcript("-a3 a4-5");
+	assert_true(expired == 2 && late_ms == 30);
+	assert_int_equal(sub_level(sub), SUB_LOW);
+}
+
+SUB_TEST(expired_message_leaves_no_gap_for_an_ordered_consumer)
+{
+	subscribe((struct sub_options){ .ordered = true });
+	check("a1", "a1");
+	put_expiring(2, 2, 100);
+	now_ms += 100;
+	check("", "-a2");
+	check("a3", "a3");
+	assert_true(sub_is_empty(sub));
+}
+
+SUB_TEST(message_that_waits_after_it_was_read_expires_once)
+{
+	uint64_t expired = 0;
+	struct sub_event e;
+
+	subscribe((struct sub_options){ 0 });
+	sub_observe_expiry(sub, note_expiry, &expired);
+	put_expiring(1, 1, 100);
+	now_ms -= 1000; /* the publisher's clock is ahead */
+	assert_int_equal(sub_read(sub, &e, 1, SIZE_MAX), 1);
+	now_ms += 1099;
+	sub_expire(sub, &e);
+	assert_int_equal(e.kind, SUB_MESSAGES);
+	now_ms += 1;
+	sub_expire(sub, &e);
+	sub_expire(sub, &e);
+	assert_true(e.kind == SUB_SKIPPED && e.batch == NULL);
+	assert_int_equal(expired, 1);
+}

@@ -136,3 +136,37 @@ TEST(is_unchanged_when_memory_runs_out)
 	}
 	buf_free(&b);
 }
+
+TEST(has_a_record_if_its_own_is_the_same_or_wins)
+{
+	struct value_table t = { 0 };
+	const struct plain_text key = text_of("a");
+	struct hash id, lowest = { 0 }, highest;
+
+	memset(&highest, 0xff, sizeof highest);
+	assert_false(table_has(&t, key, 0, &lowest));
+	assert_int_equal(merge(&t, "a", 5, 1), ERR_OK);
+	id = table_find(&t, key)->id;
+	assert_true(table_has(&t, key, 5, &id));
+	assert_true(table_has(&t, key, 5, &lowest));
+	assert_true(table_has(&t, key, 4, &highest));
+	assert_false(table_has(&t, key, 5, &highest));
+	assert_false(table_has(&t, key, 6, &lowest));
+	assert_int_equal(merge(&t, "a", 6, DELETED), ERR_OK);
+	assert_true(table_has(&t, key, 5, &highest));
+	table_free(&t);
+}
+
+TEST(counts_machines_apart_from_values)
+{
+	struct value_table t = { 0 };
+
+	assert_int_equal(merge(&t, "a", 5, 1), ERR_OK);
+	assert_int_equal(merge(&t, "$a", 7, 1), ERR_OK);
+	assert_int_equal(merge(&t, "$a", 8, 1), ERR_OK);
+	assert_int_equal(merge(&t, "$b", 9, DELETED), ERR_OK);
+	assert_true(t.live == 1 && t.machines == 1 && t.newest == 5);
+	assert_int_equal(merge(&t, "$a", 9, DELETED), ERR_OK);
+	assert_true(t.live == 1 && t.machines == 0);
+	table_free(&t);
+}

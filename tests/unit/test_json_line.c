@@ -1,0 +1,64 @@
+/* Lines of --send --json. test_record.c has those of --put --json. */
+#include "wire/json_line.h"
+
+#include "texts.h"
+
+/* Returns the TTL of a line with these further members, or NULL if invalid. */
+static const char *ttl_of(const char *members)
+{
+	static char ttl[JSON_TTL_MAX];
+	struct msg_message m = { 0 };
+	const char *why = NULL;
+	char line[200];
+	int n = snprintf(line, sizeof line,
+			 "{%s\"data\":\"a\\nb\",\"topic\":\"t\"}",
+			 json(members));
+
+	strcpy(ttl, "stale");
+	if (json_line_read(line, (size_t)n, &m, ttl, &why) != ERR_OK) {
+		assert_non_null(strstr(why, "TTL"));
+		return NULL;
+	}
+	assert_true(m.data_bytes == 3 && m.topic.n == 1);
+	assert_memory_equal(m.data, "a\nb", 3);
+	return ttl;
+}
+
+TEST(ttl_is_a_duration_or_seconds_or_milliseconds)
+{
+	assert_string_equal(ttl_of("'ttl':'5m',"), "5m");
+	assert_string_equal(ttl_of("'ttl':1.5,"), "1.5");
+	assert_string_equal(ttl_of("'ttl_ms':250,"), "250ms");
+	assert_string_equal(ttl_of("'ttl_ms':250,'ttl':'1h',"), "1h");
+}
+
+TEST(null_is_no_ttl)
+{
+	assert_string_equal(ttl_of(""), "");
+	assert_string_equal(ttl_of("'ttl':null,"), "");
+	assert_string_equal(ttl_of("'ttl':null,'ttl_ms':7,"), "7ms");
+}
+
+TEST(empty_or_overlong_ttl_is_refused_and_never_cut)
+{
+	char members[100];
+
+	assert_null(ttl_of("'ttl':'',"));
+	snprintf(members, sizeof members, "'ttl_ms':1%0*d,", JSON_TTL_MAX - 4,
+		 0);
+	assert_string_equal(ttl_of(members) + JSON_TTL_MAX - 4, "0ms");
+	snprintf(members, sizeof members, "'ttl_ms':1%0*d,", JSON_TTL_MAX - 3,
+		 0);
+	assert_null(ttl_of(members));
+}
+
+TEST(ttl_of_another_type_does_not_pass_for_none)
+{
+	const char *list = "'ttl':true,|'ttl':false,|'ttl':[],|'ttl_ms':{},";
+
+	for (const char *members; (members = next_text(&list)) != NULL;) {
+		const char *ttl = ttl_of(members);
+
+		assert_true(ttl == NULL || strcspn(ttl, "tf[{") < strlen(ttl));
+	}
+}
