@@ -38,7 +38,18 @@ DECODED = {ERR_OK: "message", ERR_SYNTAX: "malformed", ERR_UNKNOWN: "unknown"}
 ADDRESS, ID = '"127.0.0.1:4000"', '"00112233445566778899aabbccddeeff"'
 RANGES = f'[[{ADDRESS},7,1,9],["[::1]:5",8,2,9007199254740991]]'
 RECORDS = '"records":"AAAAAAAAAAEAAwEAAAADYS5id29uZQAAAAAAAAACAQEBAAAAAGN3"'
+MACHINE = "AAAAAAAAAAEABQAAAAAOJHfDpGIxMC4wLjAuMToxIGE9" \
+    "YgAAAAAAAAABAAEEAAAAAGt3w6Ri"
 SAMPLES = [
+    f'{{"type":"Values","number":1,"records":"{MACHINE}"}}',
+    '{"type":"Value Request","action":"machines","stamps":true}',
+    f'{{"type":"Message","origin":{ADDRESS},"incarnation":7,"seq":1,'
+    '"time":1,"data":"x","ttl":5000}',
+    f'{{"type":"Look","key":"a.b","version":5,"id":{ID}}}',
+    f'{{"type":"View","address":{ADDRESS},"incarnation":7,"time":1,"count":0,'
+    '"peers":[],"through":9,"has_value":false,"no_daemon":true}',
+    '{"type":"Query","name":"ping","within_ms":5,"data":"eA==","no_cancel":true}',
+    '{"type":"Answer","verdict":"failed","status":3,"stderr":"eA=="}',
     '{"type":"Sums","round":1,"sums":"","again":true,"complete":true}',
     f'{{"type":"Values","number":1,{RECORDS},"round":2,"serial":3,"taken":4}}',
     '{"type":"Value Request","action":"put","keys":"a.c","data":"eA==","wait_ms":5}',
@@ -178,6 +189,9 @@ def check_rules(text, value):
 
 # --- the codec
 
+# Fields that must be written without an escape.
+PLAIN = {"Follow": ("seeds", "topics"), "Peer Reply": ("keys",), "Look": ("key",),
+         "Query": ("data",), "Answer": ("data", "stderr")}
 DEFAULTS = {"want": 32.0, "urgent": False, "redirect": []}
 
 
@@ -220,9 +234,8 @@ def judge(text, tree, body, why, scan, decoded, encoded):
         return "cJSON read other values than json"
     wrong = check_rules(text, value)
     expected = schema.judge(value)
-    if value.get("type") == "Follow" and has_escape(text, "seeds", "topics"):
-        expected = "malformed"
-    if value.get("type") == "Peer Reply" and has_escape(text, "keys"):
+    plain = PLAIN.get(value["type"]) if expected == "message" else None
+    if plain and has_escape(text, *plain):
         expected = "malformed"
     if wrong is None and DECODED.get(decoded) != expected:
         return f"the codec says {DECODED.get(decoded)} to what is {expected}"

@@ -15,6 +15,7 @@
 #include "io/transport/inbox.h"
 #include "member/detail.h"
 #include "wire/gather.h"
+#include "wire/machine.h"
 
 #define STREAM_MAX 65536
 #define CUT 0xff /* in no UTF-8 text */
@@ -98,6 +99,14 @@ static void check_topic(const struct batch *b, const struct msg_message *m)
 	assert_memory_equal(topic.at, m->topic.at, topic.n);
 }
 
+/* A machine's name and tags are printed without escapes. */
+static void check_machines(struct bytes records)
+{
+	for (struct member_record m; machine_next(&records, &m);)
+		assert_true(about_is_valid(m.about) &&
+			    *about_split(m.about).name != '\0');
+}
+
 static void check_message(struct message *m)
 {
 	struct batch *b = NULL;
@@ -111,6 +120,8 @@ static void check_message(struct message *m)
 	check_same(m, b);
 	if (m->type == MSG_MESSAGE)
 		check_topic(b, &m->message);
+	if (m->type == MSG_VALUES)
+		check_machines(m->values.records);
 	detail_print(m, text);
 	assert_true(strlen(text) < DETAIL_MAX);
 	if (m->type == MSG_MESSAGE)
@@ -134,6 +145,11 @@ static void check_item(const struct batch *b, uint64_t seq)
 	assert_int_equal(m.message.seq, seq);
 	assert_true(identity_equal(&m.message.origin, &b->run));
 	check_topic(b, &m.message);
+	assert_true(b->expires || m.message.ttl_ms == 0);
+	assert_int_equal(codec_read_expiry(b, seq),
+			 m.message.ttl_ms != 0
+				 ? m.message.time_ms + m.message.ttl_ms
+				 : INT64_MAX);
 	data = codec_data(b, seq, &n, &own);
 	assert_non_null(data);
 	assert_int_equal(n, m.message.data_bytes);

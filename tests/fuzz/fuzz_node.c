@@ -640,15 +640,16 @@ static void event_text(struct world *w)
 /* --- values ------------------------------------------------------------- */
 
 /* Draws a few records of a few keys. Some are large, so that the table fills.
- */
+ * The last key is that of the node's own machine. */
 static void any_records(struct world *w, struct buf *out)
 {
 	for (unsigned n = take(&w->in, 4); n > 0; n--) {
-		char key[] = { (char)('a' + take(&w->in, 12)), '\0' };
+		unsigned letter = take(&w->in, 12);
+		char key[] = { MACHINE_MARK, (char)('a' + letter), '\0' };
 		uint64_t version = any_number(w, SEQ_MAX);
 		size_t size = take(&w->in, 8);
 
-		add_record(out, key, version,
+		add_record(out, letter < 10 ? key + 1 : key, version,
 			   size == 7   ? DELETED
 			   : size == 6 ? VALUE_MAX
 				       : size);
@@ -701,16 +702,21 @@ static void check_table(struct world *w)
 {
 	const struct value_table *t = node_values(w->f.node);
 	struct hash sums[VALUE_BUCKETS] = { 0 };
-	uint64_t at = 0, bytes = 0, live = 0;
+	uint64_t at = 0, bytes = 0, live = 0, machines = 0;
 
 	for (const struct value *v; (v = table_next(t, &at)) != NULL;) {
 		assert_ptr_equal(table_find(t, value_record(v).key), v);
 		bytes += VALUE_OVERHEAD + v->size;
-		live += !value_record(v).deleted;
+		assert_true(records_are_valid(value_record(v).encoded));
+		if (is_machine_key(value_record(v).key))
+			machines += !value_record(v).deleted;
+		else
+			live += !value_record(v).deleted;
 		for (size_t i = 0; i < HASH_BYTES; i++)
 			sums[v->bucket].b[i] ^= v->id.b[i];
 	}
-	assert_true(t->bytes == bytes && t->live == live);
+	assert_true(t->bytes == bytes && t->live == live &&
+		    t->machines == machines);
 	assert_true(memcmp(t->sums, sums, sizeof sums) == 0);
 	assert_true(bytes <= 4 * w->f.config.store.values_max);
 	assert_true(node_value_outlook(w->f.node).taken <= t->serial);
@@ -814,6 +820,9 @@ static void configure(struct world *w)
 	c->gossip.runs_max = w->forgets ? 3 : 100;
 	w->f.values = s / 32 == 2 || s >= 248;
 	c->store.values_max = 131072;
+	strcpy(c->peer.about.name, (s & 1) != 0 ? "l" : "");
+	strcpy(c->peer.state_dir, "state");
+	c->peer.remember = (s & 2) == 0;
 	w->f.steps = 0;
 	w->f.scarce_every = s >= 224 ? 3 : 0;
 }

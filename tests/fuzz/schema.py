@@ -120,13 +120,28 @@ KEY = re.compile(rb"[\w:/@+=-]+(?:\.[\w:/@+=-]+)*")
 WRITER = re.compile(rb"[!#-\[\]-~]{0,63}")
 
 
+def machine_name(raw):
+    try:
+        return raw != b"" and b" " not in raw and about(raw.decode())
+    except UnicodeDecodeError:
+        return False
+
+
+def record_key(raw):
+    return machine_name(raw[1:]) if raw.startswith(b"$") else KEY.fullmatch(raw)
+
+
+def record_writer(raw):
+    return WRITER.fullmatch(raw) or machine_name(raw)
+
+
 def records(rest):
     while len(rest) >= RECORD_HEAD.size:
         version, deleted, key, writer, data = RECORD_HEAD.unpack_from(rest)
         rest = rest[RECORD_HEAD.size:]
         if (version > SEQ_MAX or deleted > 1 or data > (0 if deleted else 65536) or
-                len(rest) < key + writer + data or not KEY.fullmatch(rest[:key]) or
-                not WRITER.fullmatch(rest[key:key + writer])):
+                len(rest) < key + writer + data or not record_key(rest[:key]) or
+                not record_writer(rest[key:key + writer])):
             return False
         rest = rest[key + writer + data:]
     return not rest
@@ -169,11 +184,12 @@ SCHEMA = {
                     "neighbors": count},
                    {"redirect": list_of(6, address), "ages": boolean,
                     "standby": boolean, "keeps": boolean, "keys": text,
-                    "require_signed": boolean, "values": boolean}),
+                    "require_signed": boolean, "values": boolean, "ttl": boolean}),
     "Liveliness": ({"nonce": nonce}, {}),
     "Liveliness Reply": ({"nonce": nonce, "address": address,
                           "incarnation": incarnation, "neighbors": count},
-                         {"time": integer(0, SEQ_MAX), "keeper_hops": integer(0, 255)}),
+                         {"time": integer(0, SEQ_MAX), "keeper_hops": integer(0, 255),
+                          "queries": boolean, "no_cancel": boolean}),
     "Message": ({"origin": address, "incarnation": incarnation, "seq": number,
                  "time": integer(0, SEQ_MAX), "data": text}, {}),
     "Have": ({"ranges": ranges}, {"all": boolean, "more": boolean,
@@ -200,9 +216,9 @@ SCHEMA = {
                 **dict.fromkeys(["round", "serial", "taken"],
                                 integer(0, SEQ_MAX))}),
     "Value Request": ({"action": word("get", "list", "follow", "put", "delete",
-                                      "import")},
+                                      "import", "machines")},
                       {"keys": text, "data": decoded(lambda b: True),
-                       "wait_ms": count}),
+                       "wait_ms": count, "stamps": boolean}),
     "Value Reply": ({"status": word("ok", "missing", "invalid", "too-large",
                                     "full", "refused", "unknown", "failed",
                                     "unconfirmed")},
@@ -212,10 +228,19 @@ SCHEMA = {
               "time": integer(0, SEQ_MAX), "count": count,
               "peers": list_of(1000, address)},
              {"version": name, "hops": integer(0, 255),
-              "age": integer(0, SEQ_MAX), "from": address}),
+              "age": integer(0, SEQ_MAX), "from": address,
+              "through": integer(0, SEQ_MAX), "has_value": boolean,
+              "no_daemon": boolean}),
+    "Query": ({"name": name, "within_ms": integer(0, 300000)},
+              {"data": text, "no_cancel": boolean}),
+    "Answer": ({"verdict": word("ok", "failed", "timeout", "no-handler",
+                                "busy", "expired", "refused", "skipped")},
+               {"status": integer(0, 255), "data": text, "truncated": boolean,
+                "stderr": text}),
 }
 LOOK = ({}, {})
 LOOK_FOR = ({"origin": address, "incarnation": incarnation, "seq": number}, {})
+LOOK_VALUE = {"key": text, "version": integer(0, SEQ_MAX), "id": hash_}
 LIST = {"count": count, "peers": list_of(1000, address)}
 MEMBERS = {"count": count, "members": list_of(500, member), "next": count,
            "incarnation": incarnation, "changes": integer(0, SEQ_MAX)}
@@ -232,7 +257,8 @@ def schema_of(m):
         must = MEMBERS if "members" in m else LIST
         return {**must, **ANSWER} if "period_ms" in m else must, {}
     if kind == "Look":
-        return LOOK_FOR if "origin" in m else LOOK
+        must, may = LOOK_FOR if "origin" in m else LOOK
+        return {**must, **LOOK_VALUE} if "key" in m else must, may
     if kind in ("getData", "Not Found"):
         must = BY_ID if "id" in m else BY_RANGES
         return must, {"graft": boolean} if kind == "getData" else GAP
