@@ -2,11 +2,12 @@
 # Runs many simulated networks, each with its own troubles, and stops at the
 # first one that loses something or breaks a rule of docs/rules.md.
 #
-# usage: scripts/sim-sweep.sh [--values] [--from N] [--go-on] [COUNT]
+# usage: scripts/sim-sweep.sh [--values | --machines] [--from N] [--go-on] [COUNT]
 #          COUNT scenarios (default 50), numbered from N (default: by the
 #          time); --go-on: do not stop at a breach; --values: scenarios of
-#          another series, in which daemons write values
-#        scripts/sim-sweep.sh [--values] --fixed
+#          another series, in which daemons write values; --machines: of
+#          a third, in which known machines restart
+#        scripts/sim-sweep.sh [--values | --machines] --fixed
 #          always the same few, for scripts/test.sh; under 40 s
 #
 # What happens in a scenario depends on nothing but its number. SIM names the
@@ -18,11 +19,12 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 
 FIXED_FROM=1 FIXED_COUNT=30
+FIXED_MACHINES=6 # scenarios of --machines that --values --fixed runs, too
 REGRESSIONS=(294 198 582 100 97 96 129) # --fixed runs these, too
 LIMIT=300 # seconds of real time for one
 
 usage() {
-	echo 'usage: scripts/sim-sweep.sh [--values] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
+	echo 'usage: scripts/sim-sweep.sh [--values | --machines] [--fixed | [--from N] [--go-on] [COUNT]]' >&2
 	exit 2
 }
 
@@ -196,6 +198,20 @@ value_scenario() {
 	options+=(--seed "$1")
 }
 
+# machine_scenario NUMBER: fills options
+machine_scenario() {
+	chance_state=$(($1 * 2654435761 + 98765))
+	below 1000
+	pick 3 8 30 100
+	below "$REPLY"
+	options=(--machines --peers $((REPLY + 2)) --messages 2 --warm 1)
+	draw --seeds 1 2 3
+	draw --latency 10-100 1-5 0-0 50-250
+	below 4
+	[ "$REPLY" != 0 ] || options+=(--through-codec)
+	options+=(--seed "$1")
+}
+
 # --- running them
 
 logs=$(mktemp -d)
@@ -245,17 +261,23 @@ run_all() {
 
 # --- all of it
 
-from=$((EPOCHSECONDS % 1000000)) count=50 go_on='' extra=() series=scenario
+choose_machines() {
+	series=machine_scenario
+	shown=(start_writes start_known_s restart_writes half_lost_writes)
+}
+
+from=$((EPOCHSECONDS % 1000000)) count=50 go_on='' fixed='' extra=() series=scenario
 shown=(reliability redundancy p99_ms lost reported_lost missing_unsaid
 	late_arrivals components)
 while [ $# -gt 0 ]; do
 	case $1 in
-	--fixed) from=$FIXED_FROM count=$FIXED_COUNT extra=("${REGRESSIONS[@]}") ;;
+	--fixed) from=$FIXED_FROM count=$FIXED_COUNT extra=("${REGRESSIONS[@]}") fixed=yes ;;
 	--go-on) go_on=yes ;;
 	--values)
 		series=value_scenario
 		shown=(writes_taken peers_ended links_full converged_after_s)
 		;;
+	--machines) choose_machines ;;
 	--from)
 		[ $# -ge 2 ] || usage
 		need_number "$1" "$2" 999999
@@ -275,4 +297,9 @@ done
 sim=${SIM-build/sim}
 begin=$(now_ms)
 run_all "${extra[@]}" $(seq "$from" $((from + count - 1))) || exit 1
+if [ -n "$fixed" ] && [ $series = value_scenario ]; then
+	choose_machines
+	run_all $(seq $FIXED_MACHINES) || exit 1
+	count=$((count + FIXED_MACHINES))
+fi
 echo "$((count + ${#extra[@]})) scenarios in $(seconds_since "$begin") s, all well"

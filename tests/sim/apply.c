@@ -278,7 +278,10 @@ static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 		check_failed(s, "R24", "peer %u gave up its identity", peer);
 		break;
 	case EF_VALUES:
-		values_changed(s, peer, about->conn);
+		if (s->options.machines)
+			machines_changed(s, peer);
+		else
+			values_changed(s, peer, about->conn);
 		break;
 	case EF_FOUND:
 	case EF_NOT_FOUND:

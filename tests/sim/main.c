@@ -194,6 +194,8 @@ int main(int argc, char **argv)
 		probe(s, &r);
 	if (s->check.violations == 0 && s->options.writes > 0)
 		values_run(s);
+	if (s->options.machines)
+		machines_run(s);
 	report_print(s, &r);
 	well = s->check.violations == 0 && r.account.lost == 0;
 	sim_free(s);

@@ -60,6 +60,8 @@ static const char help[] =
 	"                        or lost disks between the writes (0)\n"
 	"  --wrong-clocks F      this share of the daemons has one\n"
 	"  --without-values F    this share of the peers holds none\n"
+	"  --machines            instead: all peers are known machines, and\n"
+	"                        restart with their tables and without\n"
 	"run:\n"
 	"  --seed X              of all chance (1)\n"
 	"  --through-codec       control messages and Messages are encoded "
@@ -104,6 +106,7 @@ enum {
 	OPT_VALUE_FAULTS,
 	OPT_WRONG_CLOCKS,
 	OPT_WITHOUT_VALUES,
+	OPT_MACHINES,
 	OPT_SEED,
 	OPT_THROUGH_CODEC,
 	OPT_CONSUMERS,
@@ -144,6 +147,7 @@ static const struct option table[] = {
 	{ "value-faults", required_argument, NULL, OPT_VALUE_FAULTS },
 	{ "wrong-clocks", required_argument, NULL, OPT_WRONG_CLOCKS },
 	{ "without-values", required_argument, NULL, OPT_WITHOUT_VALUES },
+	{ "machines", no_argument, NULL, OPT_MACHINES },
 	{ "seed", required_argument, NULL, OPT_SEED },
 	{ "through-codec", no_argument, NULL, OPT_THROUGH_CODEC },
 	{ "consumers", no_argument, NULL, OPT_CONSUMERS },
@@ -399,6 +403,9 @@ static void read_values(struct options *o, int opt, const char *arg)
 	case OPT_WITHOUT_VALUES:
 		o->without_values = read_plain("without-values", arg, 1);
 		break;
+	case OPT_MACHINES:
+		o->machines = true;
+		break;
 	}
 }
 
@@ -447,6 +454,12 @@ static char *command_line(int argc, char **argv)
 
 static void check(struct options *o)
 {
+	if (o->machines &&
+	    (o->peers < 2 || o->writes > 0 || o->crash.share > 0 ||
+	     o->churn.share > 0 || o->join_storm > 0 || o->visitors > 0))
+		refuse("--machines takes two or more peers that stay, and no "
+		       "writes",
+		       o->command);
 	if (o->publishers > o->peers)
 		o->publishers = o->peers;
 	if (o->hours > 0)
@@ -489,7 +502,7 @@ void options_read(struct options *o, struct config *c, int argc, char **argv)
 			read_load(o, opt, optarg);
 		else if (opt >= OPT_CRASH && opt <= OPT_SEED_SPLIT)
 			read_fault(o, opt, optarg);
-		else if (opt >= OPT_WRITES && opt <= OPT_WITHOUT_VALUES)
+		else if (opt >= OPT_WRITES && opt <= OPT_MACHINES)
 			read_values(o, opt, optarg);
 		else
 			read_run(o, opt, optarg);

@@ -47,6 +47,7 @@ struct options {
 	uint32_t writes, keys; /* of values; 0 writes: no peer holds any */
 	uint32_t value_bytes, value_faults;
 	double without_values, wrong_clocks;
+	bool machines; /* all peers are known machines, and restart */
 	int64_t warm_ms;
 	bool consumers, through_codec, full_checks, go_on, json;
 	char *command; /* the whole of it, to be repeated */

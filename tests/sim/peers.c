@@ -164,7 +164,7 @@ void peers_start(struct sim *s, uint32_t place)
 	struct peers *all = &s->peers;
 	uint32_t number = all->n;
 	struct peer *p = &all->v[number];
-	struct node_options o = { .config = &s->config };
+	struct node_options o = { .config = machines_config(s, place) };
 
 	if (all->n == all->cap)
 		overfull();
@@ -185,13 +185,15 @@ void peers_start(struct sim *s, uint32_t place)
 	p->got = sim_alloc(traffic_words(s), sizeof *p->got);
 	o.self = peers_identity(p);
 	o.rng_seed = rng_u64(&all->rng);
-	o.values = values_at(s, place);
+	o.values = s->options.machines || values_at(s, place);
 	p->node = node_new(&o);
 	if (p->node == NULL)
 		abort();
 	if (s->options.consumers)
 		p->consumer = consumer_new(s, number);
-	if (o.values)
+	if (s->options.machines)
+		machines_start(s, number);
+	else if (o.values)
 		values_start(s, number);
 	all->at[place] = number;
 	enter_living(all, number);

@@ -318,6 +318,22 @@ static void print_values(const struct replicas *all, struct pen *p)
 	put_seconds(p, "converged_after_s", all->converged_ms);
 }
 
+static void print_machines(const struct machines *all, struct pen *p)
+{
+	static const char *const names[PHASES][2] = {
+		{ "start_writes", "start_known_s" },
+		{ "restart_writes", "restart_known_s" },
+		{ "one_lost_writes", "one_lost_known_s" },
+		{ "half_lost_writes", "half_lost_known_s" },
+		{ "all_lost_writes", "all_lost_known_s" },
+	};
+
+	for (unsigned i = 0; i < PHASES; i++) {
+		put_count(p, names[i][0], all->results[i].writes);
+		put_seconds(p, names[i][1], all->results[i].known_ms);
+	}
+}
+
 void report_print(const struct sim *s, const struct report *r)
 {
 	struct pen p = { .json = s->options.json };
@@ -328,6 +344,8 @@ void report_print(const struct sim *s, const struct report *r)
 	print_more(s, r, &p, wall);
 	if (s->options.writes > 0)
 		print_values(&s->replicas, &p);
+	if (s->options.machines)
+		print_machines(&s->machines, &p);
 	if (p.json)
 		printf("}\n");
 }

@@ -123,6 +123,7 @@ struct sim *sim_new(int argc, char **argv)
 	peers_init(s, faults_most_peers(s));
 	visitors_init(s);
 	values_init(s);
+	machines_init(s);
 	seedside_init(s);
 	return s;
 }
@@ -147,6 +148,7 @@ void sim_free(struct sim *s)
 	peers_free(s);
 	visitors_free(s);
 	values_free(s);
+	machines_free(s);
 	seedside_free(s);
 	traffic_free(s);
 	effects_free(&s->effects);

@@ -10,6 +10,7 @@
 #include "sim/check.h"
 #include "sim/consumer.h"
 #include "sim/faults.h"
+#include "sim/machines.h"
 #include "sim/net.h"
 #include "sim/options.h"
 #include "sim/peers.h"
@@ -34,6 +35,7 @@ struct sim {
 	struct consumed consumed;
 	struct visitors visitors;
 	struct replicas replicas;
+	struct machines machines;
 	struct faults faults;
 	struct check check;
 	struct effects effects;
