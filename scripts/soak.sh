@@ -8,6 +8,7 @@
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   values      kills, power loss and disk faults during writes of values
 #   queries     receipts and queries with 100 members
+#   machines    --all with 100 machines and without seeds; distant receipts
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   released    the system and library tests of 0.2.0 and later, with today's programs
 #   pip         pip install from a git URL and from a wheel
@@ -27,7 +28,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(slow hostile clients journal released pip asan tsan torture faults fuzzing
-	values queries http networks figures coverage systemd fresh)
+	values queries machines http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -91,6 +92,12 @@ journal() {
 queries() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'receipts and queries' processes gcc tests/system/soak_queries.py -rfEs
+}
+
+machines() {
+	stage 'build with gcc' build gcc gcc '' all
+	SEEDPEER_FULL=1 stage 'known machines' with_hosts \
+		processes gcc tests/system/soak_machines.py -rfEs
 }
 
 http() {

@@ -1,0 +1,238 @@
+"""Known machines: --all, --forget, and where the absent ones are shown."""
+
+import contextlib
+import json
+import os
+import re
+import shutil
+import signal
+import tempfile
+import time
+from pathlib import Path
+
+import pytest
+from api_host import ApiHost
+from journal_host import JournalHost
+from local_host import KEY
+from net import PEER, SLOW, ms, wait_until
+
+pytestmark = pytest.mark.slow
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="switches users")
+NOBODY = 65534
+AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
+
+
+def machine(net, name, kind=JournalHost, **settings):
+    return kind(net, name=name, **{"peer__name": name, **settings})
+
+
+def is_listed(net, address):
+    return 2 * sum(address in listed for listed in net.lists()) > len(net.seeds)
+
+
+def gather(net, *hosts, machines=None):
+    """Starts the hosts, and waits until the seeds list them and each knows all machines."""
+    for host in hosts:
+        host.up()
+        wait_until(lambda host=host: is_listed(net, host.listen), 20, "a majority lists it")
+    for host in hosts:
+        host.wait_status(machines=len(hosts) if machines is None else machines, values_complete=1)
+    return hosts
+
+
+def switch_off(net, *hosts):
+    for host in hosts:
+        host.down()
+    wait_until(lambda: not net.known() & {host.listen for host in hosts}, 20, "they are unlisted")
+
+
+def rows(done):
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+def verdicts(done):
+    """Returns the exit status, and a sorted "NAME RESULT" for each result of --json."""
+    return done.returncode, sorted(f"{r['name'] or r['address']} {r['result']}"
+                                   for r in rows(done))
+
+
+def ping(host, *options):
+    return verdicts(host.run("--query", "ping", "--json", *options))
+
+
+def roll_call(host):
+    """Returns the sorted names of --members --all, with a question mark if absent."""
+    done = host.run("--members", "--all", "--json")
+    assert done.returncode == 0, done.stderr
+    return sorted(row["name"] + "?" * row.get("absent", False) for row in rows(done))
+
+
+def test_an_absent_machine_is_named_and_counts_only_with_all(net):
+    net.start_seeds(1)
+    a, b, c = gather(net, machine(net, "a", peer__tags="role=web"), machine(net, "büro"),
+                     machine(net, "c", peer__tags="role=db"))
+    assert ping(a, "--all") == (0, ["a ok", "büro ok", "c ok"])
+    assert b"absent" not in a.run("--members").stderr
+    switch_off(net, c)
+    for command in (["--members"], ["--query", "ping"], ["--send", "--confirm", "x"],
+                    ["--put", "k", "v", "--confirm"]):
+        done = a.run(*command)
+        assert done.returncode == 0 and b"absent: c" in done.stderr, command
+        assert c.listen.encode() not in done.stdout
+        done = a.run(*command, "--all", "--wait", ms(600))
+        assert done.returncode == (command != ["--members"]), command
+        assert re.search(rf"^c +{c.listen} +absent", done.stdout.decode(), re.M), command
+    assert b.ask("--members", "--all")[-1] == {"name": "c", "address": c.listen, "since_ms": None,
+                                               "tags": {"role": "db"}, "absent": True}
+    assert ping(a, "--all", "--tag", "role=web") == (0, ["a ok"])
+    assert ping(a, "--all", "--tag", "role=db") == (1, ["c absent"])
+    assert b"absent" not in a.run("--query", "ping", "--tag", "role=web").stderr
+    assert [row["key"] for row in a.ask("--values")] == ["k"]
+    assert a.run("--delete", "$c").returncode == 2
+
+
+@pytest.mark.sanitize
+def test_a_machine_is_known_until_it_is_forgotten_and_again_when_it_returns(net):
+    net.start_seeds(1)
+    a, b, c = gather(net, *(machine(net, name) for name in "abc"))
+    switch_off(net, c)
+    a.restart()
+    assert roll_call(a) == ["a", "b", "c?"]
+    for name, reason in ("b", b"is a live member"), ("d", b"no machine is named d"):
+        done = a.run("--forget", name)
+        assert done.returncode == 1 and reason in done.stderr
+    assert [a.run("--forget", "c").returncode for _ in range(2)] == [0, 0]
+    wait_until(lambda: ping(b, "--all") == (0, ["a ok", "b ok"]))
+    c.up()
+    b.wait_status(machines=3)
+    switch_off(net, c)
+    assert roll_call(b) == ["a", "b", "c?"]
+
+
+def test_only_named_daemons_with_a_state_are_remembered(net):
+    net.start_seeds(1)
+    stateless = machine(net, "stateless")
+    stateless.set(peer__state_dir="")
+    others = [machine(net, "guest", peer__remember="no"), JournalHost(net, "nameless")]
+    a, b, *_ = gather(net, machine(net, "a"), machine(net, "b"), *others, machines=2)
+    stateless.up().wait_status(machines=2)
+    switch_off(net, stateless, *others)
+    assert roll_call(a) == ["a", "b"]
+    b.restart(peer__name="renamed")
+    wait_until(lambda: ping(a, "--all") == (1, ["a ok", "b absent", "renamed ok"]))
+    b.restart(peer__remember="no")
+    a.wait_status(machines=2)
+    switch_off(net, b)
+    assert roll_call(a) == ["a", "b?"]
+
+
+def test_the_doctor_reports_clones_and_a_rebuilt_machine_takes_over_its_name(net):
+    net.start_seeds(1)
+    a, b = gather(net, machine(net, "a"), machine(net, "b"))
+    assert a.diagnosis("names") == []
+    clone, = gather(net, machine(net, "clone", peer__name="b"), machines=2)
+    done = a.run("--doctor")
+    finding, = re.findall(r"2 members are named b: .*", done.stdout.decode())
+    assert done.returncode == 10 and b.listen in finding and clone.listen in finding
+    switch_off(net, b)
+    assert ping(a, "--all") == (0, ["a ok", "b ok"])
+    switch_off(net, clone)
+    assert a.ask("--members", "--all")[-1]["address"] == clone.listen
+
+
+def test_a_pipeline_does_not_stand_in_for_its_machine(net):
+    net.start_seeds(1)
+    a, b = gather(net, machine(net, "a"), machine(net, "b"))
+    switch_off(net, b)
+    b.pipeline("--receive", "--set", "peer.name=b", "-l", f"{net.host}:0")
+    wait_until(lambda: len(net.known()) == 2)
+    assert ping(a, "--all") == (1, ["a ok", "b absent"])
+
+
+@pytest.mark.sanitize
+def test_all_asks_each_machine_once_without_seeds(net):
+    seeds = net.start_seeds(3)
+    a, b, c = gather(net, *(machine(net, name, queries__q="sh -c 'echo >>ran'") for name in "abc"))
+    switch_off(net, c)
+    for number, seed in enumerate(seeds):
+        seed.send_signal(signal.SIGSTOP) if number else seed.kill()
+    began = time.monotonic()
+    done = a.run("--query", "q", "--all", "--json")
+    assert time.monotonic() - began < 3 * SLOW  # a seed has 4 s to answer
+    assert verdicts(done) == (1, ["a ok", "b ok", "c absent"])
+    assert [(host.directory / "ran").read_text() for host in (a, b)] == ["\n", "\n"]
+    for seed in seeds[1:]:
+        seed.kill()
+    assert a.run("--query", "ping").returncode == 69
+    assert a.run("--forget", "b").returncode == 1
+    assert a.run("--forget", "c").returncode == 0
+    done = a.run("--send", "--confirm", "--all", "--json", "x")
+    assert verdicts(done) == (0, ["a ok", "b ok"]) and b"no seed answers" in done.stderr
+
+
+def test_http_shows_absent_machines(net):
+    def get(path):
+        with a.request("GET", path) as response:
+            return response.read().decode()
+
+    net.start_seeds(1)
+    a, b = gather(net, machine(net, "a", ApiHost, http__page="talk"), machine(net, "b"))
+    switch_off(net, b)
+    listed = a.ask("--members", "--all")
+    assert [row.get("absent") for row in listed] == [None, True]
+    for query, members in ("", listed[:1]), ("?all=no", listed[:1]), ("?all=yes", listed):
+        assert a.call("GET", "/v1/members" + query) == (200, {"members": members,
+                                                              "incomplete": False})
+    assert a.call("GET", "/v1/members?all=maybe")[0] == 400
+    wait_until(lambda: re.findall(r"(?m)^\w+_machines(\w*) (\d+)$", get("/metrics")) ==
+               [("", "2"), ("_absent", "1")], 20)
+    assert wait_until(lambda: json.loads(get("/map")).get("absent")) == listed[1:]
+    assert a.status()["machines_absent"] == 1
+
+
+@contextlib.contextmanager
+def user_without_the_key(net):
+    """Sets up a keyed network. Yields run(host, option, ...) for a user of the daemons' group."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as home:
+        os.chown(home, 0, NOBODY)
+        Path(home).chmod(0o2750)
+        net.set_up(1, control__directory=home, control__queries="group")
+        net.set_key(KEY)
+        program = shutil.copy(PEER, home)
+
+        def run(host, *options):
+            config = shutil.copy(host.directory / "config.ini", home)
+            return net.run(*AS_NOBODY, program, "-c", config, *options)
+        yield run
+
+
+@needs_root
+def test_the_daemon_relays_all_for_a_user_without_the_key(net):
+    with user_without_the_key(net) as run:
+        net.seed(0)
+        a = machine(net, "a", control__directory=net.common["control.directory"],
+                    queries__q="sh -c 'sleep 1; touch ended'")
+        a.socket = Path(net.common["control.directory"], a.socket.name)
+        a, b = gather(net, a, machine(net, "b"))
+        switch_off(net, b)
+        assert b"absent: b" in run(a, "--members").stderr
+        assert rows(run(a, "--members", "--all", "--json")) == a.ask("--members", "--all")
+        for command in (["--query", "ping"], ["--send", "--confirm", "x"],
+                        ["--put", "k", "v", "--confirm"]):
+            done = run(a, *command, "--all", "--json", "--wait", ms(600))
+            assert verdicts(done) == (1, ["a ok", "b absent"]), command
+        done = run(a, "--query", "q", "--no-cancel", "--json", "--wait", "0.5")
+        assert verdicts(done) == (1, ["a timeout"])
+        wait_until((a.directory / "ended").exists)
+        assert run(a, "--forget", "b").returncode == 0
+        assert roll_call(a) == ["a"]
+
+
+def test_bad_options_and_no_daemon(net):
+    net.start_seeds(1)
+    host = machine(net, "a")
+    for options, status in {"--all": 2, "--send --all x": 2, "--members --all --follow": 2,
+                            "--forget a/b,": 2, "--forget a --members": 2, "--forget a": 69,
+                            "--members --all": 69, "--query ping --all": 69, "--members": 0,
+                            "--set peer.remember=maybe": 78}.items():
+        assert host.run(*options.split(), "--wait", "0.1").returncode == status, options
