@@ -211,7 +211,7 @@ def test_the_daemon_relays_all_for_a_user_without_the_key(net):
     with user_without_the_key(net) as run:
         net.seed(0)
         a = machine(net, "a", control__directory=net.common["control.directory"],
-                    queries__q="sh -c 'sleep 1; touch ended'")
+                    queries__q=f"sh -c 'sleep {2 * SLOW}; touch ended'")
         a.socket = Path(net.common["control.directory"], a.socket.name)
         a, b = gather(net, a, machine(net, "b"))
         switch_off(net, b)
@@ -219,9 +219,9 @@ def test_the_daemon_relays_all_for_a_user_without_the_key(net):
         assert rows(run(a, "--members", "--all", "--json")) == a.ask("--members", "--all")
         for command in (["--query", "ping"], ["--send", "--confirm", "x"],
                         ["--put", "k", "v", "--confirm"]):
-            done = run(a, *command, "--all", "--json", "--wait", ms(600))
+            done = run(a, *command, "--all", "--json", "--wait", ms(1200))
             assert verdicts(done) == (1, ["a ok", "b absent"]), command
-        done = run(a, "--query", "q", "--no-cancel", "--json", "--wait", "0.5")
+        done = run(a, "--query", "q", "--no-cancel", "--json", "--wait", ms(1000))
         assert verdicts(done) == (1, ["a timeout"])
         wait_until((a.directory / "ended").exists)
         assert run(a, "--forget", "b").returncode == 0

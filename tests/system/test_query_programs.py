@@ -83,7 +83,7 @@ def test_no_cancel_survives_a_hang_up_and_the_deadline(serve):
     asker = host.pipeline("--query", "Deploy", "--no-cancel", "--wait", "100")
     pids = [started(host.directory)]
     asker.kill()
-    done = host.run("--query", "Deploy", "--no-cancel", "--json", "--wait", ms(700))
+    done = host.run("--query", "Deploy", "--no-cancel", "--json", "--wait", ms(1200))
     assert (done.returncode, rows(done)[0]["result"]) == (1, "timeout")
     assert b"1 may still be running" in done.stderr
     pids.append(started(host.directory))

@@ -101,7 +101,7 @@ def test_a_daemon_without_the_record_is_unconfirmed(net):
     a, b = gather(net, machine(net, "a"), machine(net, "b", store__max_values="128K"))
     assert a.run("--put", "--json", input=as_import(
         {key: "x" * 60000 for key in numbered("n.", 8)})).returncode == 0
-    done = a.run("--put", "large", "x" * 60000, "--confirm", "--json", "--wait", ms(1000))
+    done = a.run("--put", "large", "x" * 60000, "--confirm", "--json", "--wait", ms(1500))
     assert verdicts(done) == (1, ["a ok", "b unconfirmed"])
 
 

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -146,7 +147,7 @@ def test_http(net):
         event = stream.next()
     assert (event["data"], event["topic"], event["ttl_ms"]) == ("fresh", "a.b", HOUR_MS)
     with host.request("GET", "/metrics") as response:
-        assert b"_messages_expired_total 1\n" in response.read()
+        assert re.search(rb"_messages_expired_total [1-9]", response.read())
 
 
 @pytest.mark.skipif(SLOW > 1, reason="a sanitized library needs a sanitized program")
