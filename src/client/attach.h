@@ -16,6 +16,7 @@ struct attach {
 	bool values;  /* it uses nothing else */
 	bool resumes; /* a subscription that started at since_ms */
 	int64_t since_ms;
+	bool hasty;  /* it is not worth the wait for a frozen daemon */
 	int stop_fd; /* readable: wait no longer */
 	/* Results: */
 	struct framed conn;

@@ -92,6 +92,7 @@ static struct value_result call(struct value_client *c,
 		q.action == VALUE_MACHINES ? "that needs" : "values need";
 	bool sent, in_doubt = false;
 
+	c->link.hasty = q.action == VALUE_MACHINES && wait_ms == 0;
 	while ((r = attach(c, need, deadline_ms)).status == VALUE_OK) {
 		q.wait_ms = (uint64_t)clock_left(deadline_ms);
 		framed_say(&c->link.conn,

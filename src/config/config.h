@@ -73,6 +73,11 @@ struct config_peer {
 	uint64_t per_source_max; /* of those, off loopback */
 };
 
+static inline bool config_is_machine(const struct config_peer *c)
+{
+	return c->remember && *c->about.name != '\0' && *c->state_dir != '\0';
+}
+
 struct config_overlay {
 	uint64_t dials; /* links this peer opens itself */
 	uint64_t links_max;

@@ -42,7 +42,8 @@ static bool go_on(struct absence *a, bool stopped)
 static int64_t count(struct absence *a)
 {
 	struct snapshot list;
-	bool valid = machines_census(a->me, true, &list).status == VALUE_OK;
+	bool valid =
+		machines_census(a->me, CENSUS_SEARCH, &list).status == VALUE_OK;
 	int64_t period_ms = PERIOD_MEMBER_MS * (int64_t)list.count;
 
 	mutex_lock(&a->mu);
@@ -84,6 +85,7 @@ static bool ask_locked(struct absence *a) NEEDS(a->mu)
 
 void absence_tell(struct absence *a, struct figures *f)
 {
+	const struct config_peer *c = &a->me->config->peer;
 	size_t known = machines_count(a->me);
 	/* clang-format off */
 	struct figure all[] = {
@@ -96,7 +98,7 @@ void absence_tell(struct absence *a, struct figures *f)
 	mutex_lock(&a->mu);
 	if (known > 0 && ask_locked(a))
 		all[1].value = a->list.absent;
-	else if (known > 0)
+	else if (known > 0 || config_is_machine(c)) /* not known yet */
 		all[1] = all[2];
 	mutex_unlock(&a->mu);
 	figures_add(f, all);

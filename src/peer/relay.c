@@ -66,7 +66,8 @@ static int serve_members(const struct inspection *q, bool all)
 		return EXIT_UNREACHABLE;
 	}
 	how.config = &q->config;
-	e = census_take(&list, &how, bytes_of(&machines), all);
+	e = census_take(&list, &how, bytes_of(&machines),
+			all ? CENSUS_VERIFY : CENSUS_LISTED);
 	buf_free(&machines);
 	if (e != ERR_OK)
 		return conclude(q, e);

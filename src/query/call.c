@@ -32,7 +32,7 @@ enum err call_dial(struct caller *c, struct waker *w, const struct addr *to,
 
 /* Returns NULL if the Query may be sent, and otherwise the result. */
 static const char *announce(const struct caller *c, struct talk *t,
-			    const struct identity *listed)
+			    const struct identity *listed, bool *no_cancel)
 {
 	struct message ping = { .type = MSG_LIVELINESS,
 				.liveliness.queries = true };
@@ -45,8 +45,8 @@ static const char *announce(const struct caller *c, struct talk *t,
 	    talk_ask(t, &ping, MSG_LIVELINESS_REPLY, &reply, deadline_ms) !=
 		    ERR_OK)
 		return "unreachable";
-	if (!reply.liveliness_reply.queries ||
-	    (c->request->no_cancel && !reply.liveliness_reply.no_cancel))
+	*no_cancel = reply.liveliness_reply.no_cancel;
+	if (!reply.liveliness_reply.queries)
 		return "unsupported";
 	if (listed->incarnation != 0 &&
 	    listed->incarnation != reply.liveliness_reply.id.incarnation)
@@ -100,16 +100,32 @@ static const char *query(const struct request *q, struct talk *t,
 	return answer_verdict_name(reply.answer.verdict);
 }
 
-void call_query(struct caller *c, const struct request *q, struct waker *w,
-		struct result *r)
+/* Returns the result for a member that is too old for the request. Only a query
+ * tells whether it is a pipeline, of which nothing is expected. */
+static const char *judge_old(const struct request *q, struct talk *t,
+			     struct result *r)
 {
+	struct request ping = { .name = CONFIG_QUERY_PING,
+				.deadline_ms = q->deadline_ms };
+
+	(void)query(&ping, t, r);
+	return r->no_daemon ? "skipped" : "unsupported";
+}
+
+void call_query(struct caller *c, struct waker *w, struct result *r)
+{
+	const struct request *q = c->request;
+	bool no_cancel = false;
 	struct talk t;
 
 	r->word = "unreachable";
 	if (call_dial(c, w, &r->member.id.addr, &t) != ERR_OK)
 		return;
-	r->word = announce(c, &t, &r->member.id);
-	if (r->word == NULL)
+	r->word = announce(c, &t, &r->member.id, &no_cancel);
+	if (r->word == NULL &&
+	    (q->name == NULL || (q->no_cancel && !no_cancel)))
+		r->word = judge_old(q, &t, r);
+	else if (r->word == NULL)
 		r->word = query(q, &t, r);
 	talk_close(&t);
 }

@@ -27,8 +27,8 @@ struct result {
 int64_t call_step_deadline(const struct caller *c);
 enum err MUST_CHECK call_dial(struct caller *c, struct waker *w,
 			      const struct addr *to, struct talk *t);
-/* Runs the query q. Fills in *r, of which `member` is set. */
-void call_query(struct caller *c, const struct request *q, struct waker *w,
-		struct result *r);
+/* Runs the query, or for receipts judges a member that is too old for them.
+ * Fills in *r, of which `member` is set. */
+void call_query(struct caller *c, struct waker *w, struct result *r);
 
 #endif

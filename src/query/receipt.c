@@ -159,18 +159,6 @@ static void ask_until_done(struct receipt *r, struct waker *w)
 		talk_close(&t);
 }
 
-/* Returns the result for a member that is too old to hold values. Only a query
- * tells whether it is a pipeline, which is not expected to. */
-static const char *judge_old(struct caller *c, struct waker *w,
-			     struct result *out)
-{
-	struct request ping = { .name = CONFIG_QUERY_PING,
-				.deadline_ms = c->request->deadline_ms };
-
-	call_query(c, &ping, w, out);
-	return out->no_daemon ? "skipped" : "unsupported";
-}
-
 void receipt_collect(struct caller *c, struct waker *w, struct result *out)
 {
 	const struct request *q = c->request;
@@ -184,7 +172,7 @@ void receipt_collect(struct caller *c, struct waker *w, struct result *out)
 	if (out->word != NULL)
 		return;
 	if (r.no_values)
-		out->word = judge_old(c, w, out);
+		call_query(c, w, out);
 	else if (is_complete(&r))
 		out->word = "ok";
 	else if (out->member.state == MEMBER_ABSENT)

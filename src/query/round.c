@@ -46,7 +46,7 @@ static void work(struct job *j, struct waker *w, bool stopped)
 	else if (stopped)
 		t->result.word = "unreachable";
 	else if (q->name != NULL)
-		call_query(t->caller, q, w, &t->result);
+		call_query(t->caller, w, &t->result);
 	else
 		receipt_collect(t->caller, w, &t->result);
 	atomic_store(&t->finished, true);
@@ -64,8 +64,8 @@ static void submit(struct round *r, const struct member_record *m)
 		work(&t->job, NULL, true);
 }
 
-/* Returns whether the member is a pipeline that has the name of a machine whose
- * daemon is not running, as it does if it shares the daemon's configuration. */
+/* Returns whether the member is a pipeline that has taken the name and the
+ * address of a machine's daemon. The census has checked all other namesakes. */
 static bool hides_machine(const struct round *r, const struct result *result)
 {
 	const struct member_record *m = &result->member;
@@ -73,9 +73,10 @@ static bool hides_machine(const struct round *r, const struct result *result)
 	if (!result->no_daemon || m->state == MEMBER_ABSENT ||
 	    !machine_is_known(r->options->machines, m->about))
 		return false;
-	for (size_t i = 0; i < r->list.count; i++)
+	for (size_t i = 0; i < r->list.count + r->list.absent; i++)
 		if (snapshot_by_name(&r->list.members[i], m) == 0 &&
-		    snapshot_by_address(&r->list.members[i], m) != 0)
+		    (i >= r->list.count ||
+		     snapshot_by_address(&r->list.members[i], m) != 0))
 			return false;
 	return true;
 }
@@ -180,7 +181,8 @@ enum err round_run(const struct request *q, const struct round_options *o,
 		.caller.dial_ms = o->snapshot.config->overlay.dial_timeout_ms,
 		.options = o,
 	};
-	enum err e = census_take(&r.list, &o->snapshot, o->machines, q->all);
+	enum err e = census_take(&r.list, &o->snapshot, o->machines,
+				 q->all ? CENSUS_SEARCH : CENSUS_LISTED);
 	size_t count = r.list.count + r.list.absent;
 
 	extended.deadline_ms += ROUND_LIST_MS - clock_left(listed_by_ms);

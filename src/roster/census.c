@@ -11,6 +11,7 @@
 
 #define SEEDS_MS 350   /* for the lists, if the machines can stand in */
 #define CONNECT_MS 300 /* for an address that no member is linked to */
+#define LINKED_MS 1000 /* for the others */
 #define PROBES_AT_ONCE 128
 #define PROBES_MAX 65536
 #define POLL_MS 2
@@ -26,9 +27,13 @@ struct census {
 	const struct snapshot_options *options;
 	struct greeting greeting;
 	int64_t dial_ms;
+	enum census_depth depth;
 	bool crawls;
+	bool unlisted; /* a live machine was found that the seeds lack */
 	struct records machines; /* by name */
-	struct buf members; /* by address; MEMBER_DEAD: linked to, but gone */
+	/* By address. MEMBER_PASSED: no daemon; MEMBER_DEAD: linked to, but
+	 * gone. */
+	struct buf members;
 	size_t probed;
 };
 
@@ -41,7 +46,6 @@ struct probe {
 	/* Results: */
 	enum err error;
 	struct member_record found;
-	bool no_daemon;
 	struct addr neighbors[LINK_SLOTS];
 	size_t neighbor_count;
 };
@@ -77,15 +81,17 @@ static struct member_record *find_machine(const struct census *c,
 		       : NULL;
 }
 
-/* Marks the machines whose name a member has. */
+/* Marks the machines whose name a daemon has, as far as that is known. */
 static void mark_present(struct census *c)
 {
 	struct records all = records_of(&c->members);
 
+	for (size_t i = 0; i < c->machines.n; i++)
+		c->machines.v[i].state = MEMBER_ABSENT;
 	for (size_t i = 0; i < all.n; i++) {
 		struct member_record *machine = find_machine(c, &all.v[i]);
 
-		if (machine != NULL)
+		if (machine != NULL && all.v[i].state == MEMBER_LISTED)
 			machine->state = MEMBER_LISTED;
 	}
 }
@@ -96,7 +102,7 @@ static void keep_view(struct probe *p, const struct msg_view *v)
 {
 	p->found.id = v->id;
 	memcpy(p->found.about, v->about, sizeof v->about);
-	p->no_daemon = v->no_daemon;
+	p->found.state = v->no_daemon ? MEMBER_PASSED : MEMBER_LISTED;
 	for (size_t i = 0; i < v->peers.n && i < LINK_SLOTS; i++)
 		p->neighbors[p->neighbor_count++] = v->peers.v[i];
 }
@@ -106,7 +112,9 @@ static void run_probe(struct job *job, struct waker *w, bool stopped)
 	struct probe *p = (void *)job;
 	const struct census *c = p->census;
 	int64_t deadline_ms =
-		clock_ms() + (p->linked ? c->dial_ms : CONNECT_MS);
+		clock_ms() + (c->depth == CENSUS_PATIENT ? c->dial_ms
+			      : p->linked                ? LINKED_MS
+							 : CONNECT_MS);
 	struct message look = { .type = MSG_LOOK }, reply;
 	struct talk t;
 
@@ -176,8 +184,10 @@ static bool add_found(struct census *c, const struct probe *p, size_t sorted)
 		&p->found.id.addr);
 
 	if (listed == NULL && !p->linked &&
-	    (p->no_daemon || find_machine(c, &p->found) == NULL))
+	    (p->found.state != MEMBER_LISTED ||
+	     find_machine(c, &p->found) == NULL))
 		return false;
+	c->unlisted |= listed == NULL;
 	if (listed == NULL)
 		buf_add(&c->members, &p->found, sizeof p->found);
 	else if (*p->found.about != '\0')
@@ -252,6 +262,27 @@ static enum err probe_all(struct census *c, struct buf *targets, bool linked)
 	return e;
 }
 
+/* Adds the addresses that tell whether the daemons of the machines are there. A
+ * pipeline that shares a daemon's configuration has its name too. */
+static void add_suspects(const struct census *c, struct buf *targets)
+{
+	struct records all = records_of(&c->members);
+
+	for (size_t i = 0; i < c->machines.n; i++)
+		if (c->machines.v[i].state == MEMBER_ABSENT)
+			buf_add(targets, &c->machines.v[i], sizeof *all.v);
+	for (size_t i = 0; i < all.n; i++) {
+		const struct member_record *m = &all.v[i];
+		const struct member_record *machine = find_machine(c, m);
+
+		if (machine == NULL || (c->depth < CENSUS_VERIFY &&
+					snapshot_by_address(m, machine) == 0))
+			continue;
+		buf_add(targets, m, sizeof *m);
+		buf_add(targets, machine, sizeof *machine);
+	}
+}
+
 static enum err search(struct census *c)
 {
 	struct buf targets = { 0 };
@@ -259,10 +290,7 @@ static enum err search(struct census *c)
 
 	if (c->crawls)
 		buf_add(&targets, c->members.data, c->members.len);
-	for (size_t i = 0; i < c->machines.n; i++)
-		if (c->machines.v[i].state == MEMBER_ABSENT)
-			buf_add(&targets, &c->machines.v[i],
-				sizeof *c->machines.v);
+	add_suspects(c, &targets);
 	for (bool linked = false; e == ERR_OK && targets.len > 0; linked = true)
 		e = probe_all(c, &targets, linked);
 	mark_present(c);
@@ -281,8 +309,10 @@ static enum err conclude(struct census *c, struct snapshot *out)
 
 	out->count = 0;
 	for (size_t i = 0; i < all.n; i++)
-		if (all.v[i].state == MEMBER_LISTED)
-			all.v[out->count++] = all.v[i];
+		if (all.v[i].state != MEMBER_DEAD) {
+			all.v[out->count] = all.v[i];
+			all.v[out->count++].state = MEMBER_LISTED;
+		}
 	c->members.len = out->count * sizeof *all.v;
 	for (size_t i = 0; i < c->machines.n; i++)
 		if (c->machines.v[i].state == MEMBER_ABSENT)
@@ -294,10 +324,11 @@ static enum err conclude(struct census *c, struct snapshot *out)
 }
 
 enum err census_take(struct snapshot *out, const struct snapshot_options *o,
-		     struct bytes machines, bool all)
+		     struct bytes machines, enum census_depth depth)
 {
 	struct snapshot_options how = *o;
 	struct census c = { .options = o,
+			    .depth = depth,
 			    .greeting = { o->keys, CHANNEL_TO_PEER },
 			    .dial_ms = o->config->overlay.dial_timeout_ms };
 	struct buf known = { 0 };
@@ -307,7 +338,7 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 		buf_add(&known, &m, sizeof m);
 	c.machines = records_of(&known);
 	sort(c.machines, snapshot_by_name);
-	if (all && c.machines.n > 0)
+	if (depth > CENSUS_LISTED && c.machines.n > 0)
 		how.deadline_ms = clock_ms() + SEEDS_MS;
 	e = snapshot_take(out, &how);
 	c.crawls = !out->certain;
@@ -315,6 +346,10 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 	mark_present(&c);
 	if (e == ERR_OK && how.deadline_ms != 0)
 		e = search(&c);
+	if (e == ERR_OK && c.unlisted && !c.crawls) {
+		c.crawls = true;
+		e = search(&c);
+	}
 	if ((conclude(&c, out) != ERR_OK || known.failed) && e == ERR_OK)
 		e = ERR_NOMEM;
 	out->searched = how.deadline_ms != 0;

@@ -6,15 +6,22 @@
 #include "roster/snapshot.h"
 #include "wire/record.h"
 
-/* Takes a snapshot, and appends the machines whose name no member has, sorted
- * by name. machines: their records.
- *
- * With `all`, it first looks for those at their last address. If the seeds'
- * lists may be incomplete, it also follows the links of each member to others,
- * and so needs no seed. Errors are those of snapshot_take. */
+/* How hard a census looks. Each includes the one before. */
+enum census_depth {
+	CENSUS_LISTED, /* it compares names with the seeds' list */
+	/* It looks for the missing machines at their last address. If the list
+	 * may be incomplete, it follows the links of each member to others, and
+	 * so needs no seed. */
+	CENSUS_SEARCH,
+	CENSUS_VERIFY, /* no pipeline passes for its machine's daemon */
+	CENSUS_PATIENT /* each address has the whole dial timeout */
+};
+
+/* Takes a snapshot, and appends the machines whose name no daemon has, sorted
+ * by name. machines: their records. Errors are those of snapshot_take. */
 enum err MUST_CHECK census_take(struct snapshot *out,
 				const struct snapshot_options *o,
-				struct bytes machines, bool all);
+				struct bytes machines, enum census_depth depth);
 /* Appends a name to a list for stderr that has *count of them so far. */
 void census_add_name(struct buf *names, size_t *count, const char *about);
 /* The output of --members: its lines, and a sentence for stderr, or nothing. */

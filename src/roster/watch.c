@@ -45,7 +45,8 @@ struct watch {
 	size_t seed_count;
 	size_t untried;   /* sources whose first reading goes on */
 	int64_t tried_ms; /* when the last one ended */
-	int64_t started_ms, enough_ms; /* the latter ends the first reading */
+	int64_t started_ms;
+	_Atomic int64_t enough_ms; /* ends the first reading, once it is set */
 	bool answered;
 	uint64_t complete, incomplete; /* a bit for each seed that answers */
 	uint64_t stopped; /* and for each that refuses the connection */
@@ -268,7 +269,7 @@ static void *follow_seed(void *arg)
 		log_trouble(s, e);
 		end_round(s, e);
 	} while (waker_sleep(&s->waker, clock_ms() + pause_ms) != ERR_STOPPED);
-	if (!s->tried && s->watch->options.changed == NULL)
+	if (!s->tried && s->watch->enough_ms != INT64_MAX)
 		log_trouble(s, ERR_TIMEOUT);
 	if (s->connected)
 		talk_close(&s->talk);
@@ -407,7 +408,8 @@ const char *watch_doubt(struct watch *w)
 	if (w->incomplete != 0)
 		doubt = DOUBT "a seed has just started";
 	else if (!w->answered)
-		doubt = DOUBT "no seed answers";
+		doubt = w->untried > 0 ? DOUBT "no seed has answered in time"
+				       : DOUBT "no seed answers";
 	else if (silent > complete)
 		doubt = DOUBT "most seeds are unreachable or reject the key";
 	if (knows_all_locked(w))

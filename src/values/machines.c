@@ -44,7 +44,8 @@ struct value_result machines_read(const struct member *me, int64_t deadline_ms,
 		       : c.result;
 }
 
-struct value_result machines_census(const struct member *me, bool quiet,
+struct value_result machines_census(const struct member *me,
+				    enum census_depth depth,
 				    struct snapshot *out)
 {
 	struct snapshot_options o = report_snapshot_options(me);
@@ -54,9 +55,9 @@ struct value_result machines_census(const struct member *me, bool quiet,
 	enum err e = ERR_OK;
 
 	*out = (struct snapshot){ 0 };
-	o.quiet = quiet;
+	o.quiet = true;
 	if (r.status == VALUE_OK)
-		e = census_take(out, &o, bytes_of(&records), true);
+		e = census_take(out, &o, bytes_of(&records), depth);
 	buf_free(&records);
 	return e == ERR_OK
 		       ? r
@@ -67,9 +68,12 @@ static struct value_result check_absent(const struct member *me,
 					const char *name)
 {
 	struct snapshot list;
-	struct value_result r = machines_census(me, false, &list);
+	struct value_result r = machines_census(me, CENSUS_PATIENT, &list);
+	bool absent = false;
 
-	for (size_t i = 0; i < list.count; i++)
+	for (size_t i = list.count; i < list.count + list.absent; i++)
+		absent |= about_compare_names(list.members[i].about, name) == 0;
+	for (size_t i = 0; i < list.count && !absent; i++)
 		if (about_compare_names(list.members[i].about, name) == 0)
 			r = value_failure(
 				VALUE_REFUSED,

@@ -13,9 +13,10 @@ size_t machines_count(const struct member *me);
  * complete table. After a failure, some may be missing. */
 struct value_result machines_read(const struct member *me, int64_t deadline_ms,
 				  struct buf *records);
-/* Takes the census of --members --all. After a failure *out is empty. quiet: as
- * for a snapshot. */
-struct value_result machines_census(const struct member *me, bool quiet,
+/* Takes a census, without warnings about seeds. After a failure *out is empty.
+ */
+struct value_result machines_census(const struct member *me,
+				    enum census_depth depth,
 				    struct snapshot *out);
 /* Deletes the record of a machine, unless a live member has its name. */
 struct value_result machines_forget(const struct member *me, const char *name);

@@ -52,14 +52,22 @@ static const char *read_ttl(const struct scan_members *all,
 {
 	const struct scan_member *m = find(all, "ttl");
 	const char *unit = m != NULL ? "" : "ms";
+	char *dot;
 
 	*ttl = '\0';
 	if (m == NULL && (m = find(all, "ttl_ms")) == NULL)
 		return NULL;
 	if (m->value.n == 0 || m->value.n > JSON_TTL_MAX - sizeof "ms")
 		return "its TTL is not a duration";
-	(void)snprintf(ttl, JSON_TTL_MAX, "%.*s%s", (int)m->value.n,
-		       (const char *)m->value.at, unit);
+	(void)snprintf(ttl, JSON_TTL_MAX, "%.*s", (int)m->value.n,
+		       (const char *)m->value.at);
+	dot = strchr(ttl, '.');
+	/* A computed number has digits below a millisecond. */
+	if (dot != NULL && dot[1 + strspn(dot + 1, "0123456789")] == '\0')
+		dot[*unit != '\0'     ? 0
+		    : strlen(dot) < 4 ? strlen(dot)
+				      : 4] = '\0';
+	memcpy(ttl + strlen(ttl), unit, strlen(unit) + 1);
 	return NULL;
 }
 

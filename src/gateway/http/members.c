@@ -40,7 +40,7 @@ static void take_snapshot(struct job *job, struct waker *w, bool stopped)
 	if (stopped)
 		c->result = result_of(ERR_STOPPED);
 	else if (c->all)
-		c->result = machines_census(api->me, false, &c->list);
+		c->result = machines_census(api->me, CENSUS_VERIFY, &c->list);
 	else
 		c->result = result_of(snapshot_take(&c->list, &o));
 	c->running = false;

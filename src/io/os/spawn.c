@@ -214,6 +214,8 @@ static void collect_errors(struct run *r)
 	buf_add(tail, piece, (size_t)n);
 	if (tail->len > r->s->errors_max)
 		buf_drop(tail, tail->len - r->s->errors_max);
+	if (n == PIECE_BYTES)
+		poll(NULL, 0, FLOOD_PAUSE_MS);
 }
 
 /* Leaves a pipe to a reader that is no child of ours, and that ends with the

@@ -182,9 +182,8 @@ function sentence() {
 	const seed = network.seeds.find(one => one.a === chosen);
 	const machine = network.absent.find(one => one.a === chosen);
 	if (machine)
-		return `${machine.name} is absent. Its last address was ${
-			       machine.address}. ` +
-		       `If it is retired, run peer --forget ${machine.name}.`;
+		return `${machine.name} is absent. Its last address was ${machine.address}. ` +
+			`If it is retired, run peer --forget ${machine.name}.`;
 	if (network.peers.has(chosen))
 		return peerSentence(network.peers.get(chosen));
 	if (seed)
@@ -210,21 +209,10 @@ function drawHead() {
 	const seeds = network.seeds.length;
 	const counts = [plural(up, "peer"), plural(links, "link"), plural(seeds, "seed")];
 	setText(byId("name"), network.network);
-	setText(byId("counts"),
-		network.complete
-			? counts.join(", ") +
-				  (silent ? `, ${silent} unreachable` : "") +
-				  (network.absent.length
-					   ? `, ${
-						     number(network.absent
-								    .length)} absent`
-					   : "") +
-				  (network.omitted
-					   ? `, ${
-						     plural(network.omitted,
-							    "more peer")} not shown`
-					   : "")
-			: "");
+	setText(byId("counts"), network.complete ? counts.join(", ") +
+		(silent ? `, ${silent} unreachable` : "") +
+		(network.absent.length ? `, ${number(network.absent.length)} absent` : "") +
+		(network.omitted ? `, ${plural(network.omitted, "more peer")} not shown` : "") : "");
 	setText(byId("status"), silentSince ?
 		`disconnected since ${clockTime(silentSince).slice(0, -3)}` :
 		network.complete ? "live" : "connecting");

@@ -9,13 +9,8 @@ const WRONG_CLOCK_MS = 1000;
 const EVENTS = 100;
 const LIST_MOST = 1000; // a seed hands out no more: who is missing there may well be on its list
 
-export const STATES = {
-	up : "up",
-	asked : "pending",
-	silent : "unreachable",
-	gone : "gone",
-	absent : "absent"
-};
+export const STATES = { up: "up", asked: "pending", silent: "unreachable", gone: "gone",
+	absent: "absent" };
 
 const REASONS = { "no answer": "timed out", "refused": "connection refused",
 	"another key": "key mismatch" };
@@ -29,20 +24,8 @@ export const tagsText = peer =>
 export const isAway = peer => ["silent", "gone", "absent"].includes(peer.state);
 
 export function newNetwork() {
-	return {
-		via : "",
-		role : "",
-		network : "",
-		peers : new Map(),
-		links : new Map(),
-		seeds : [],
-		omitted : 0,
-		absent : [],
-		messages : [],
-		maySay : false,
-		events : [],
-		complete : false
-	};
+	return { via: "", role: "", network: "", peers: new Map(), links: new Map(), seeds: [],
+		omitted: 0, absent: [], messages: [], maySay: false, events: [], complete: false };
 }
 
 export function present(network) {
@@ -60,11 +43,8 @@ export const byNumber = new Intl.Collator("en", { numeric: true }).compare;
 
 // A few by name, many by number.
 function some(network, list, one, many) {
-	const names = list.map(peer => (peer.state === "absent"
-						? peer.name
-						: shortName(network, peer.a)))
-			      .sort(byNumber)
-			      .slice(0, 3);
+	const names = list.map(peer => (peer.state === "absent" ? peer.name : shortName(network, peer.a)))
+		.sort(byNumber).slice(0, 3);
 	if (list.length === 1)
 		return `${names[0]} ${one}`;
 	const last = list.length > 3 ? `${list.length - 3} more` : names.pop();
@@ -182,21 +162,12 @@ function reportSeeds(network, fresh, now) {
 	}
 }
 
-// Returns the absent machines in the shape of peers. The daemon's list may be a
-// few seconds old, so those that the map shows as present are left out.
-function absentMachines(network, machines)
-{
+// Returns the absent machines in the shape of peers. The daemon's list may be a few seconds
+// old, so those that the map shows as present are left out.
+function absentMachines(network, machines) {
 	const names = new Set(present(network).map(peer => peer.name));
-	return machines.filter(({ name }) => !names.has(name))
-		.map(({ name, address, tags }) => ({
-			     a : `absent ${name}`,
-			     name,
-			     address,
-			     tags,
-			     state : "absent",
-			     neighbors : [],
-			     seeds : []
-		     }));
+	return machines.filter(({ name }) => !names.has(name)).map(({ name, address, tags }) =>
+		({ a: `absent ${name}`, name, address, tags, state: "absent", neighbors: [], seeds: [] }));
 }
 
 // update(network, answer, now): takes in an answer of GET /map.

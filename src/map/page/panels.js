@@ -99,43 +99,22 @@ const versionText = peer => peer.version || (peer.state === "up" ? "older" : "")
 const isTimed = peer => peer.state === "up" && peer.rtt_us !== undefined;
 
 const COLUMNS = [
-	{ name : "Peer", text : peer => peer.name || peer.a },
-	{
-		name : "Address",
-		text : peer => peer.address || (peer.name ? peer.a : "")
-	},
-	{ name : "Tags", text : tagsText },
-	{ name : "State", text : stateText, bad : isAway },
-	{ name : "Neighbors", text : peer => String(peer.neighbors.length) },
-	{
-		name : "Round trip",
-		text : (peer, network) =>
-			(peer.a === network.via ? "serves this page"
-			 : isTimed(peer)        ? duration(peer.rtt_us / 1000)
-						: ""),
-		order : peer => (isTimed(peer) ? peer.rtt_us : Infinity),
-		bad : (peer, network) => isSlow(network, peer)
-	},
-	{
-		name : "Clock",
-		text : clockText,
-		order : peer => peer.clock_ms || 0,
-		bad : hasWrongClock
-	},
-	{ name : "Version", text : versionText },
-	{
-		name : "Seeds",
-		text : (peer, network) =>
-			`${peer.seeds.length} of ${network.seeds.length}`
-	},
-	{
-		name : "Message",
-		text : (peer, network, arrivals) =>
-			arrivalText(network, arrivals.get(peer.a)),
-		order : (peer, arrivals) =>
-			(arrivals.has(peer.a) ? arrivals.get(peer.a).hops
-					      : Infinity)
-	},
+	{ name: "Peer", text: peer => peer.name || peer.a },
+	{ name: "Address", text: peer => peer.address || (peer.name ? peer.a : "") },
+	{ name: "Tags", text: tagsText },
+	{ name: "State", text: stateText, bad: isAway },
+	{ name: "Neighbors", text: peer => String(peer.neighbors.length) },
+	{ name: "Round trip",
+		text: (peer, network) => (peer.a === network.via ? "serves this page" :
+			isTimed(peer) ? duration(peer.rtt_us / 1000) : ""),
+		order: peer => (isTimed(peer) ? peer.rtt_us : Infinity),
+		bad: (peer, network) => isSlow(network, peer) },
+	{ name: "Clock", text: clockText, order: peer => peer.clock_ms || 0, bad: hasWrongClock },
+	{ name: "Version", text: versionText },
+	{ name: "Seeds", text: (peer, network) => `${peer.seeds.length} of ${network.seeds.length}` },
+	{ name: "Message",
+		text: (peer, network, arrivals) => arrivalText(network, arrivals.get(peer.a)),
+		order: (peer, arrivals) => (arrivals.has(peer.a) ? arrivals.get(peer.a).hops : Infinity) },
 ];
 
 function arrivalText(network, arrival) {
@@ -172,29 +151,19 @@ function compare(arrivals) {
 		byNumber(a.key, b.key);
 }
 
-// Returns the peers and the absent machines. One that has just gone is shown
-// once, as absent.
-function everyone(network)
-{
+// Returns the peers and the absent machines. One that has just gone is shown once, as absent.
+function everyone(network) {
 	const absent = new Set(network.absent.map(({ name }) => name));
-	return [...network.peers.values() ]
-		.filter(({ name }) => !absent.has(name))
-		.concat(network.absent);
+	return [...network.peers.values()].filter(({ name }) => !absent.has(name)).concat(network.absent);
 }
 
 function rows({ network, arrivals, marked }) {
 	const wanted = byId("find").value.trim().toLowerCase();
 	return everyone(network)
 		.filter(peer => !marked || marked.has(peer.a))
-		.map(peer => ({
-			     key : peer.a,
-			     peer,
-			     cells : COLUMNS.map(
-				     ({ text }) =>
-					     text(peer, network, arrivals))
-		     }))
-		.filter(({ cells }) =>
-				cells.join(" ").toLowerCase().includes(wanted))
+		.map(peer => ({ key: peer.a, peer,
+			cells: COLUMNS.map(({ text }) => text(peer, network, arrivals)) }))
+		.filter(({ cells }) => cells.join(" ").toLowerCase().includes(wanted))
 		.sort(compare(arrivals));
 }
 

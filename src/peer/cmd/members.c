@@ -64,7 +64,8 @@ int members_list(const struct options *o, struct keys *keys, struct buf *out)
 	enum err e = ERR_OK;
 
 	if (status == EXIT_DONE)
-		e = census_take(&list, &how, bytes_of(&machines), o->all);
+		e = census_take(&list, &how, bytes_of(&machines),
+				o->all ? CENSUS_VERIFY : CENSUS_LISTED);
 	buf_free(&machines);
 	if (e != ERR_OK)
 		return e == ERR_NOT_FOUND ? no_seed() : fail(e);

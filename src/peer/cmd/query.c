@@ -24,6 +24,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#define CONFIRM_MIN_MS 1000 /* however short the TTL is */
 #define PIPED_MS 50 /* for the writer of a pipe that has just started */
 
 /* Replaces the progress line of a terminal. */
@@ -213,7 +214,12 @@ int command_confirm(struct options *o, const struct published *sent)
 		.range_count = sent->ranges.len / sizeof(struct range),
 		.self = sent->self,
 	};
+	int64_t ttl_ms =
+		o->ttl_ms > CONFIRM_MIN_MS ? o->ttl_ms : CONFIRM_MIN_MS;
 
+	/* A member that gets a message after that does not act on it. */
+	if (o->ttl_ms != 0 && ttl_ms < o->wait_ms)
+		o->wait_ms = ttl_ms;
 	signals_let_kill();
 	if (sent->ranges.failed) {
 		complain("peer: cannot confirm: out of memory\n");

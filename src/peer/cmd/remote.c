@@ -311,8 +311,12 @@ int remote_ask(const struct options *o, const struct request *q,
 	} else if (a.status == EXIT_USAGE ||
 		   strcmp(buf_said(&a.notice), RELAY_MALFORMED) == 0) {
 		buf_reset(&a.notice);
-		buf_str(&a.notice, "the local daemon is too old to relay this "
-				   "request, or it is too long");
+		buf_str(&a.notice,
+			q->stamps.n > 0
+				? "the values were written, but are too many "
+				  "to confirm through the daemon"
+				: "the local daemon is too old to relay this "
+				  "request");
 		buf_reset(&a.output);
 		a.status = EXIT_FAILED;
 	}
