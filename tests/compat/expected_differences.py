@@ -61,6 +61,10 @@ EXPECTED["0.3.0"] = {
         "it expects status 0 for a message that is in the memory of one daemon only",
 }
 for differences in EXPECTED.values():
+    differences |= dict.fromkeys((
+        "test_protocol_document.py::test_a_peer_takes_the_examples_and_passes_messages_on_unchanged"
+        f"[{host}]" for host in ("v4", "v6")
+    ), "it rejects the new fields of View; peers ignore unknown fields")
     differences["test_state.py::test_its_old_port_may_be_taken_and_its_clock_behind"] = (
         "it expects the stored incarnation plus 1, which a restored disk would repeat")
 
