@@ -9,7 +9,7 @@ import sqlite3
 
 import pytest
 from journal_host import QUEUED, bulk, cut_off, overwrite, single
-from net import wait_until
+from net import FULL, wait_until
 
 PAGE = 4096
 
@@ -101,8 +101,9 @@ def test_a_single_machine_does_not_acknowledge_without_its_journal(net):
 
 @pytest.mark.parametrize("failing", [False, True], ids=["open", "closed"])
 @pytest.mark.parametrize("name", ["messages.db", "messages.db-wal"])
-@pytest.mark.parametrize("harm", [os.unlink, lambda path: os.truncate(path, 0)],
-                         ids=["removed", "truncated"])
+@pytest.mark.parametrize("harm", [
+    pytest.param(os.unlink, id="removed"),
+    pytest.param(lambda path: os.truncate(path, 0), id="truncated", marks=pytest.mark.slow)])
 def test_a_file_that_is_cleared_away_is_written_again(net, harm, name, failing):
     host = single(net, faulty_disk=True)
     host.send(["before"])
@@ -132,7 +133,7 @@ def test_each_bad_page_costs_only_its_rows(net):
     host.down()
     intact = host.journal.read_bytes()
     chance = random.Random(1)
-    for offset in range(0, len(intact), PAGE):
+    for offset in range(0, len(intact), PAGE if FULL else 3 * PAGE):
         host.journal.write_bytes(intact)
         page = intact[offset:offset + PAGE]
         spared = [line for line in lines[:-1] if line[:7].encode() not in page]

@@ -103,6 +103,7 @@ def test_history_is_replayed_in_the_order_in_which_the_hook_got_it(net):
     expect(net, "a b c d e f")
 
 
+@pytest.mark.slow
 def test_a_backlog_larger_than_the_queue_runs_in_order_of_publication(net):
     net.start_seeds(1, gossip__max_data="1M")
     keeper = net.peer(wait=True)

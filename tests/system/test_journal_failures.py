@@ -22,7 +22,8 @@ def check_recovery(host, lines):
     host.up().expect(lines)
 
 
-@pytest.mark.parametrize("error,reason", [(errno.ENOSPC, "full"), (errno.EIO, "I/O error")])
+@pytest.mark.parametrize("error,reason", [
+    (errno.ENOSPC, "full"), pytest.param(errno.EIO, "I/O error", marks=pytest.mark.slow)])
 def test_the_daemon_runs_on_while_writes_fail(net, error, reason):
     host, other, _ = pair(net, faulty_disk=True)
     host.send(["before"])

@@ -50,6 +50,7 @@ def test_large_thread_local_data_leaves_room_on_the_stacks(net, seed):
     python(net, "Peer().close()", LD_PRELOAD=library)
 
 
+@pytest.mark.slow
 def test_keys_ignore_case_in_a_turkish_locale(net, seed):
     if net.run("localedef", "-i", "tr_TR", "-f", "ISO-8859-9", "./tr_TR").returncode != 0:
         pytest.skip("the locale sources are not installed")
@@ -100,7 +101,9 @@ def test_the_member_list_is_that_of_the_command_line(net):
     assert b"no seed answers" in net.run(*command).stdout
 
 
-@pytest.mark.parametrize("clients", [{}, {"control.clients": "no"}], ids=["client", "member"])
+@pytest.mark.parametrize("clients", [
+    pytest.param({}, id="client"),
+    pytest.param({"control.clients": "no"}, id="member", marks=pytest.mark.slow)])
 def test_a_reader_resumes_behind_its_last_commit(net, seed, clients):
     start_daemon(net)
     settings = {"since_last": True, "peer.state_dir": "reader", "ordered": True, **clients}

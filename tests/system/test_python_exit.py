@@ -54,7 +54,7 @@ def run(net):
     return run
 
 
-@pytest.mark.parametrize("kind", ["Peer", "AsyncPeer"])
+@pytest.mark.parametrize("kind", ["Peer", pytest.param("AsyncPeer", marks=pytest.mark.slow)])
 def test_a_peer_that_cannot_be_freed_stops_logging(run, kind):
     assert run(f"""
         peer = seedpeer.{kind}(seed="node1", logger=logger)

@@ -3,6 +3,7 @@
 import time
 
 import client
+import pytest
 from net import SLOW, wait_until
 
 RUNS = 66_000  # more than a peer has records for
@@ -22,6 +23,7 @@ def numbers(peer):
     return [int(line) for line in peer.lines()]
 
 
+@pytest.mark.slow
 def test_thousands_of_short_runs_are_printed_once_and_caught_up_with_quickly(net):
     """Somebody who was there throughout, and somebody who comes when all are in the store."""
     net.start_seeds(1)

@@ -6,8 +6,9 @@ from net import wait_until
 pytestmark = pytest.mark.hosts
 
 
-@pytest.mark.parametrize("order, end", [("seeds-pipelines-libraries-daemon", "kill"),
-                                        ("libraries-daemon-pipelines-seeds", "ends")])
+@pytest.mark.parametrize("order, end", [
+    ("seeds-pipelines-libraries-daemon", "kill"),
+    pytest.param("libraries-daemon-pipelines-seeds", "ends", marks=pytest.mark.slow)])
 def test_the_host_becomes_one_member_with_each_message_once(site, order, end):
     site.start_in_order(order.split("-"), pause=0.25)
     site.interrupt_daemon(1, end)

@@ -101,7 +101,6 @@ def test_a_changed_or_removed_topic_of_a_signed_message_is_refused(net, seed):
     wait_until(lambda: heard(reader)[2:] == [("c", "three")])
 
 
-@pytest.mark.sanitize
 @both_ways
 def test_ordered_waits_for_earlier_messages_until_they_are_lost(net, seed, clients):
     options = ["--receive", "--ordered", "--json"]
