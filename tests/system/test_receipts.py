@@ -62,7 +62,8 @@ def distant(host, port, round_trip):
 
 def test_a_reader_and_a_distant_member_confirm_10000_lines(net):
     net.start_seeds(1)
-    a, = gather(net, machine(net, "a"))
+    a = JournalHost(net).up()
+    wait_until(net.known)
     lines, port = numbered("line", 10000), free_port(net.host)
     forgetful = {"gossip.history": "64K", "gossip.store_messages": 1000}
     reader = net.peer("--receive", settings=forgetful, logs=False)
