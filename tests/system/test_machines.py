@@ -140,13 +140,16 @@ def test_the_doctor_reports_clones_and_a_rebuilt_machine_takes_over_its_name(net
     assert a.ask("--members", "--all")[-1]["address"] == clone.listen
 
 
-def test_a_pipeline_does_not_stand_in_for_its_machine(net):
+def test_pipelines_do_not_stand_in_for_their_machine(net):
     net.start_seeds(1)
     a, b = gather(net, machine(net, "a"), machine(net, "b"))
     switch_off(net, b)
-    b.pipeline("--receive", "--set", "peer.name=b", "-l", f"{net.host}:0")
-    wait_until(lambda: len(net.known()) == 2)
-    assert ping(a, "--all") == (1, ["a ok", "b absent"])
+    for count in 1, 2:
+        b.pipeline("--receive", "--set", "peer.name=b", "-l", f"{net.host}:0")
+        wait_until(lambda count=count: len(net.known()) == 1 + count)
+        assert ping(a, "--all") == (1, ["a ok", "b absent"] + ["b skipped"] * count)
+        assert roll_call(a) == ["a"] + ["b"] * count + ["b?"]
+    assert a.run("--forget", "b").returncode == 0
 
 
 @pytest.mark.sanitize
