@@ -338,6 +338,7 @@ def drain(fd, into):
     os.close(fd)
 
 
+@pytest.mark.slow
 def test_a_receiver_that_nobody_reads_stays_a_neighbor_and_loses_nothing(net):
     stalled(net, 3, 20_000)
 

@@ -71,6 +71,7 @@ def test_a_neighbor_that_starts_after_the_backlog_replays_nothing(net):
     expect_replay(net, peer, late)
 
 
+@pytest.mark.slow
 def test_a_restart_of_all_ends_the_replay_of_earlier_messages_for_good(net):
     net.start_seeds(1)
     other, peer = keeper(net), start(net)
@@ -170,6 +171,7 @@ def test_a_hook_that_takes_its_daemon_down_does_not_run_again(net, killed):
     expect_replay(net, start(net), other, "queued")
 
 
+@pytest.mark.slow
 def test_a_message_that_was_reported_lost_runs_if_it_turns_up(net):
     net.start_seeds(1, gossip__hole_wait="100ms", gossip__lost_after="200ms",
                     gossip__ask_max="100ms")

@@ -111,6 +111,7 @@ def test_evicted_runs_are_reported_once_as_gaps(net, seed):
         assert [m["event"] for m in printed(r) if "event" in m] == ["gap"] * gaps
 
 
+@pytest.mark.slow
 def test_forgotten_runs_are_reported_once_as_missed(net, seed):
     """Each message is of a run of its own, as from a script."""
     keepers = [net.peer(wait=True, settings={"gossip.max_runs": "5"}) for _ in range(2)]
