@@ -173,6 +173,28 @@ def test_all_asks_each_machine_once_without_seeds(net):
     assert verdicts(done) == (0, ["a ok", "b ok"]) and b"no seed answers" in done.stderr
 
 
+def test_all_finds_the_members_that_a_restarted_seed_has_lost(net):
+    seed, = net.start_seeds(1)
+    a, _, nameless = gather(net, machine(net, "a"), machine(net, "b"),
+                            JournalHost(net, "nameless"), machines=2)
+    seed.kill()
+    net.seed(0)
+    assert ping(a, "--all") == (0, [f"{nameless.listen} ok", "a ok", "b ok"])
+
+
+def test_a_stranger_at_the_last_address_is_not_asked_and_a_ttl_ends_the_wait(net):
+    net.start_seeds(1)
+    a, b = gather(net, machine(net, "a"), machine(net, "b"))
+    switch_off(net, b)
+    began = time.monotonic()
+    done = a.run("--send", "--confirm", "--all", "--json", "--ttl", "1s", "--wait", "1m", "x")
+    assert verdicts(done) == (1, ["a ok", "b absent"]) and time.monotonic() - began < 10
+    shutil.rmtree(b.directory / "state")
+    b.set(peer__name="stranger", peer__remember="no", seeds__node1=f"{net.host}:1")
+    b.up()
+    assert ping(a, "--all") == (1, ["a ok", "b absent"])
+
+
 def test_http_shows_absent_machines(net):
     def get(path):
         with a.request("GET", path) as response:
