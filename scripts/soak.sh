@@ -96,7 +96,7 @@ queries() {
 
 machines() {
 	plain
-	stage '1,000 simulated machines' simulated gcc --machines --peers 1000 --messages 2 --warm 1
+	stage '1,000 simulated machines' run build/gcc/sim --machines --peers 1000 --messages 2 --warm 1
 	SEEDPEER_FULL=1 stage 'known machines' with_hosts \
 		processes gcc tests/system/soak_machines.py -rfEs
 }

@@ -145,14 +145,17 @@ static void arrive_locked(struct hub *h, struct link *l,
 void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 		     size_t n, struct buf *news)
 {
-	size_t frames = 0;
+	size_t frames = 0, bytes = 0;
 	struct work w;
 
 	hub_begin(h, &w);
 	w.news = news;
 	for (size_t i = 0; i < n; i++) {
+		const struct batch *b = v[i].messages;
+
 		arrive_locked(h, l, &v[i], &w);
-		frames += v[i].messages != NULL ? v[i].messages->n : 1;
+		frames += b != NULL ? b->n : 1;
+		bytes += b != NULL ? b->items[b->n].at : 0;
 	}
 	if (frames <= TURN_FRAMES)
 		hub_end_with_turn(h, &w);
@@ -160,7 +163,7 @@ void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 		hub_end(h, &w);
 	hub_wait_forwarded(h, &w);
 	if (w.delivered)
-		hub_wait_consumers(h);
+		hub_wait_consumers(h, bytes);
 	work_release(&w);
 }
 

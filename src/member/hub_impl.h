@@ -120,6 +120,6 @@ void work_release(struct work *w);
  */
 void hub_wait_forwarded(struct hub *h, struct work *w);
 /* Likewise for consumers that are reading but have fallen behind. */
-void hub_wait_consumers(struct hub *h);
+void hub_wait_consumers(struct hub *h, size_t bytes);
 
 #endif

@@ -186,7 +186,7 @@ void hub_subscribe(struct hub *h, struct sub *sub, bool from_now)
 	hub_done(h, &w);
 }
 
-void hub_wait_consumers(struct hub *h)
+void hub_wait_consumers(struct hub *h, size_t bytes)
 {
 	int64_t deadline_ms;
 
@@ -194,7 +194,9 @@ void hub_wait_consumers(struct hub *h)
 		sub_wait_room(h->me->sub);
 	if (!h->throttled)
 		return;
-	deadline_ms = clock_ms() + HUB_THROTTLE_MS;
+	deadline_ms =
+		clock_ms() +
+		HUB_THROTTLE_MS * (int64_t)(1 + bytes / HUB_THROTTLE_BYTES);
 	mutex_lock(&h->mu);
 	while (h->throttled &&
 	       cond_wait_until(&h->changed, &h->mu, deadline_ms))

@@ -11,7 +11,7 @@ from test_receipts import as_input
 from test_ttl import HOUR_MS, read, send
 from test_values_library import seedpeer  # noqa: F401
 
-pytestmark = [pytest.mark.slow, only("0.3.0")]
+pytestmark = only("0.3.0")
 
 
 @pytest.fixture

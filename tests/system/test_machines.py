@@ -14,9 +14,8 @@ import pytest
 from api_host import ApiHost
 from journal_host import JournalHost
 from local_host import KEY
-from net import PEER, SLOW, ms, wait_until
+from net import PEER, SEED, SLOW, ms, wait_until
 
-pytestmark = pytest.mark.slow
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="switches users")
 NOBODY = 65534
 AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
@@ -109,6 +108,7 @@ def test_a_machine_is_known_until_it_is_forgotten_and_again_when_it_returns(net)
     assert roll_call(b) == ["a", "b", "c?"]
 
 
+@pytest.mark.slow
 def test_only_named_daemons_with_a_state_are_remembered(net):
     net.start_seeds(1)
     stateless = machine(net, "stateless")
@@ -182,6 +182,7 @@ def test_all_finds_the_members_that_a_restarted_seed_has_lost(net):
     assert ping(a, "--all") == (0, [f"{nameless.listen} ok", "a ok", "b ok"])
 
 
+@pytest.mark.slow
 def test_a_stranger_at_the_last_address_is_not_asked_and_a_ttl_ends_the_wait(net):
     net.start_seeds(1)
     a, b = gather(net, machine(net, "a"), machine(net, "b"))
@@ -190,11 +191,15 @@ def test_a_stranger_at_the_last_address_is_not_asked_and_a_ttl_ends_the_wait(net
     done = a.run("--send", "--confirm", "--all", "--json", "--ttl", "1s", "--wait", "1m", "x")
     assert verdicts(done) == (1, ["a ok", "b absent"]) and time.monotonic() - began < 10
     shutil.rmtree(b.directory / "state")
-    b.set(peer__name="stranger", peer__remember="no", seeds__node1=f"{net.host}:1")
+    b.set(peer__name="stranger", peer__remember="no")
     b.up()
+    wait_until(lambda: is_listed(net, b.listen))
+    net.run(SEED, "--to", "forget", b.listen)
+    assert not is_listed(net, b.listen)
     assert ping(a, "--all") == (1, ["a ok", "b absent"])
 
 
+@pytest.mark.slow
 def test_http_shows_absent_machines(net):
     def get(path):
         with a.request("GET", path) as response:
@@ -232,6 +237,7 @@ def user_without_the_key(net):
 
 
 @needs_root
+@pytest.mark.slow
 def test_the_daemon_relays_all_for_a_user_without_the_key(net):
     with user_without_the_key(net) as run:
         net.seed(0)

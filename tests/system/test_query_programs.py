@@ -14,7 +14,6 @@ from local_host import KEY
 from net import PEER, holds, ms, wait_until
 from test_machines import AS_NOBODY, NOBODY, needs_root, rows
 
-pytestmark = pytest.mark.slow
 
 # Both end at the latest when the test removes `gate`.
 WAITING = "echo $$ >pid; while [ -e gate ]; do sleep 0.02; done; touch ended"
@@ -78,6 +77,7 @@ def test_a_cancelled_program_ends_with_its_children(serve):
 
 
 @pytest.mark.sanitize
+@pytest.mark.slow
 def test_no_cancel_survives_a_hang_up_and_the_deadline(serve):
     host = serve(WAITING)
     asker = host.pipeline("--query", "Deploy", "--no-cancel", "--wait", "100")

@@ -15,7 +15,6 @@ from net import SLOW, free_port, ms, wait_until
 from test_machines import gather, machine, switch_off, verdicts
 from value_host import as_import
 
-pytestmark = pytest.mark.slow
 ASKING = ["--query", "ping"], ["--send", "--confirm", "x"]
 
 
@@ -97,6 +96,7 @@ def test_writes_are_confirmed_by_daemons(net):
     assert b"2 of 2 members confirmed, 1 skipped" in done.stderr
 
 
+@pytest.mark.slow
 def test_a_daemon_without_the_record_is_unconfirmed(net):
     net.start_seeds(1)
     a, b = gather(net, machine(net, "a"), machine(net, "b", store__max_values="128K"))
@@ -141,6 +141,7 @@ def test_seeds_that_reject_the_key_count_but_stopped_ones_do_not(net):
     assert_doubted(a, b"most seeds are unreachable or reject the key")
 
 
+@pytest.mark.slow
 def test_a_seed_that_is_recovering_its_list_fails_the_command(net):
     seed, = net.start_seeds(1, seed__state_dir="state", seed__verify_connect="1m",
                             seed__verify_reply="1m")

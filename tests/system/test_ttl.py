@@ -13,7 +13,6 @@ from journal_host import numbered, pair, single
 from net import BIN, SLOW, ms, passed, wait_until
 from test_values_library import seedpeer  # noqa: F401
 
-pytestmark = pytest.mark.slow
 HOUR_MS = 3600000
 
 HOOK = """read -r word
@@ -71,6 +70,7 @@ def wait_runs(host, *words):
 
 
 @pytest.mark.sanitize
+@pytest.mark.slow
 def test_a_returning_machine_stores_stale_commands_but_does_not_run_them(net):
     late, other, _ = pair(net, **WITH_HOOK)
     with_hook(late)
