@@ -230,10 +230,53 @@ size_t json_size(const void *bytes, size_t n)
 	return size;
 }
 
+/* Returns the code point at p if some readers end a line there, or a terminal
+ * acts on it: a C1 control, U+2028 or U+2029. Otherwise 0. */
+static unsigned line_breaker(const unsigned char *p, size_t n)
+{
+	if (n >= 2 && p[0] == 0xc2 && p[1] < 0xa0)
+		return p[1];
+	if (n >= 3 && p[0] == 0xe2 && p[1] == 0x80 && (p[2] | 1) == 0xa9)
+		return 0x2000u | (p[2] & 0x3fu);
+	return 0;
+}
+
+/* Escapes those in the JSON string that ends the buffer and begins at `start`.
+ */
+static void escape_line_breakers(struct buf *b, size_t start)
+{
+	const unsigned char *p = (const unsigned char *)b->data + start;
+	size_t n = b->len - start, done = 0;
+	struct buf out = { 0 };
+
+	for (size_t i = 0; i < n; i++) {
+		unsigned point = line_breaker(p + i, n - i);
+
+		if (point == 0)
+			continue;
+		buf_add(&out, p + done, i - done);
+		buf_fmt(&out, "\\u%04x", point);
+		done = i + (point < 0x100 ? 2 : 3);
+	}
+	if (done == 0)
+		return;
+	buf_add(&out, p + done, n - done);
+	b->len = start;
+	b->failed |= out.failed;
+	buf_add(b, out.data, out.len);
+	buf_free(&out);
+}
+
 void buf_json(struct buf *b, const void *bytes, size_t n)
 {
-	if (buf_reserve(b, json_size(bytes, n)))
-		b->len += json_write(b->data + b->len, bytes, n);
+	size_t start = b->len;
+
+	if (!buf_reserve(b, json_size(bytes, n)))
+		return;
+	b->len += json_write(b->data + start, bytes, n);
+	if (memchr(b->data + start, 0xc2, b->len - start) != NULL ||
+	    memchr(b->data + start, 0xe2, b->len - start) != NULL)
+		escape_line_breakers(b, start);
 }
 
 /* Line and paragraph separators, and what turns the direction of text: with

@@ -216,6 +216,8 @@ enum err config_set(struct config *c, const char *section, const char *key,
 		err = key_set(c, k, text.data, why);
 	if (err == ERR_OK && k != NULL && k->kind == KIND_TOPICS)
 		warning = topic_filter_warning(text.data);
+	if (err == ERR_OK && k != NULL && k->kind == KIND_DURATION)
+		warning = config_duration_warning(text.data);
 	buf_free(&text);
 	if (err == ERR_OK && warning != NULL)
 		*why = warning;

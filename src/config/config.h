@@ -279,6 +279,9 @@ unsigned config_line_of(const char *text, size_t len, const char *setting);
 /* The forms of the values, for options that are no keys: 250ms, 1.5s, 2m, 1h
  * (a bare number is seconds; exact in ms), and digits. */
 enum err MUST_CHECK config_parse_duration(const char *text, int64_t *ms);
+/* Returns a warning for a valid duration that may mean something else, or NULL.
+ */
+const char *config_duration_warning(const char *text);
 #define CONFIG_TTL_MAX_MS (INT64_C(3650) * 86400000)
 #define CONFIG_TTL_RULE "a duration from 1ms to 3650d"
 /* Returns the duration in ms, or 0 if it breaks that rule. */

@@ -21,8 +21,9 @@ static const struct unit durations[] = {
 	{ { "m", "min", "mins", "minute", "minutes" }, 60000 },
 	{ { "s", "sec", "secs", "second", "seconds" }, 1000 },
 	{ { "ms", "msec", "msecs", "millisecond", "milliseconds" }, 1 },
-	/* Never printed: releases before 0.3.0 cannot read it. */
+	/* Never printed: earlier releases cannot read them. */
 	{ { "d", "day", "days" }, 86400000 },
+	{ { "w", "week", "weeks" }, 604800000 },
 	{ { NULL }, 0 },
 };
 static const struct unit sizes[] = {
@@ -143,6 +144,14 @@ enum err config_parse_duration(const char *text, int64_t *ms)
 	if (err == ERR_OK)
 		*ms = (int64_t)v;
 	return err;
+}
+
+const char *config_duration_warning(const char *text)
+{
+	return strcmp(text + strspn(text, "0123456789." BLANKS), "M") == 0
+		       ? "M means minutes; for months, write days or weeks, as "
+			 "in 90d"
+		       : NULL;
 }
 
 int64_t config_parse_ttl(const char *text)
@@ -468,6 +477,8 @@ const char *config_value_cure(const struct config_key *k, const char *text)
 	case KIND_TEXT:
 		return text_cure(k, text);
 	case KIND_DURATION:
+		if (strpbrk(text, "oy") != NULL)
+			return "the units are ms, s, m, h, d and w, as in 90d";
 		return comma ? "use a decimal point, like 1.5s"
 			     : "write it like 250ms, 1.5s or 2m";
 	case KIND_SIZE:

@@ -192,12 +192,14 @@ static void say(const struct call *n, enum log_level level, const char *fmt,
 static void log_output(const struct call *n, enum log_level level,
 		       const struct spawn_end *end)
 {
+	bool shown = n->hooks->me->config->log.data;
 	const char *at = end->output.data;
 	size_t left = end->output.len;
 	struct buf b = { 0 };
 	uint64_t unsaid;
 
-	for (unsigned i = 0; i < HOOKS_LINES_MAX && left > 0; i++) {
+	/* Error messages tend to quote their input. */
+	for (unsigned i = 0; shown && i < HOOKS_LINES_MAX && left > 0; i++) {
 		const char *nl = memchr(at, '\n', left);
 		size_t line = nl != NULL ? (size_t)(nl - at) : left;
 		size_t used = nl != NULL ? line + 1 : line;
@@ -214,8 +216,9 @@ static void log_output(const struct call *n, enum log_level level,
 	buf_free(&b);
 	unsaid = end->output_bytes - (end->output.len - left);
 	if (unsaid > 0)
-		say(n, level, "printed %llu bytes more",
-		    (unsigned long long)unsaid);
+		say(n, level, "printed %llu bytes%s",
+		    (unsigned long long)unsaid,
+		    shown ? " more" : ", which [log] data = no hides");
 }
 
 /* How it ended, if that is a failure; else NULL. */

@@ -110,6 +110,12 @@ static const struct addr *source_of(const struct trace *t, size_t i)
 	return &picture_view(&t->picture->peers[t->v[i].place].target)->from;
 }
 
+static struct about about_of(const struct trace *t, size_t i)
+{
+	return about_split(
+		picture_view(&t->picture->peers[t->v[i].place].target)->about);
+}
+
 void print_trace_json(const struct trace *t, struct buf *out)
 {
 	buf_str(out, "{\"arrivals\":[");
@@ -125,6 +131,8 @@ void print_trace_json(const struct trace *t, struct buf *out)
 		if (!addr_is_none(source_of(t, i)))
 			buf_fmt(out, ",\"from\":\"%s\"",
 				addr_text(source_of(t, i)).s);
+		if (*about_of(t, i).name != '\0')
+			buf_fmt(out, ",\"name\":\"%s\"", about_of(t, i).name);
 		buf_char(out, '}');
 	}
 	buf_fmt(out, "],\"asked\":%zu}", t->asked);
@@ -145,6 +153,8 @@ static void put_row(const struct trace *t, size_t i, unsigned depth,
 		buf_fmt(out, "  %8.1f ms", (double)a->us / 1000);
 	if (a->parent == i && !addr_is_none(source_of(t, i)))
 		buf_fmt(out, "  from %s", addr_text(source_of(t, i)).s);
+	if (*about_of(t, i).name != '\0')
+		buf_fmt(out, "  %s", about_of(t, i).name);
 	buf_char(out, '\n');
 }
 

@@ -4,6 +4,7 @@
 #include "io/os/clock.h"
 #include "io/os/pool.h"
 #include "io/transport/talk.h"
+#include "member/seeds.h"
 #include "member/why.h"
 
 #include <stdlib.h>
@@ -46,6 +47,7 @@ static enum err ask(struct member *me, struct dial_job *j, struct talk *t,
 	log_event(me->log, LOG_INFO, KIND_PEER, WAY_OUT, "Peer Request", &j->to,
 		  "neighbors=%llu%s", (unsigned long long)j->request.neighbors,
 		  j->request.urgent ? " urgent" : "");
+	seeds_copy_name(me->seeds, m.peer_request.about);
 	e = talk_introduce(t, me->signer, &j->request.id, deadline);
 	if (e != ERR_OK)
 		return e;

@@ -93,7 +93,7 @@ static void introduce(struct visitor *v, const struct msg_peer_request *m)
 	    ERR_OK)
 		return;
 	why_stranger(me, &m->id.addr, m->network);
-	l = reader_link(me, &v->talk, &m->id);
+	l = reader_link(me, &v->talk, &m->id, m->about);
 	if (l == NULL) {
 		reject_note(&me->rejects, REJECT_MEMORY, &v->conn->remote,
 			    "no memory for a link");
@@ -221,7 +221,7 @@ void door_dialed(struct member *me, const struct ev_dialed *d, struct talk *t)
 		(void)hub_on_dialed(me->hub, d, NULL);
 		return;
 	}
-	l = reader_link(me, t, &d->reply->id);
+	l = reader_link(me, t, &d->reply->id, d->reply->about);
 	if (l == NULL) { /* out of memory: as if it had not answered */
 		(void)hub_on_dialed(me->hub, &unanswered, NULL);
 		return;

@@ -121,7 +121,7 @@ struct join_progress {
 struct join_progress hub_progress(struct hub *h);
 
 #define HUB_THROTTLE_MS 20 /* for each started */
-#define HUB_THROTTLE_BYTES 131072
+#define HUB_THROTTLE_BYTES 65536
 #define HUB_ALONE_MS 1000 /* a daemon waits this long for a neighbor */
 
 /* A look at the member for local clients. */

@@ -192,16 +192,21 @@ static void tell(const struct hub *h, const struct news *n)
 
 /* --- effects: links come and go --------------------------------------- */
 
+/* routine: a change of links, which says nothing about the neighbor. */
 static void announce_locked(struct hub *h, const struct link *l, enum hook what,
-			    const char *word, const char *how) NEEDS(h->mu)
+			    const char *word, const char *how, bool routine)
+	NEEDS(h->mu)
 {
 	const struct news n = { .what = what,
 				.who.addr = l->who,
 				.how = how,
 				.neighbors = node_neighbor_count(h->node) };
 
-	log_event(h->me->log, LOG_INFO, KIND_PEER, WAY_NONE, word, &l->who,
-		  "%s, %zu neighbors now", how, n.neighbors);
+	log_event(h->me->log, LOG_INFO,
+		  routine || h->stopping ? KIND_PEER : KIND_NEIGHBOR, WAY_NONE,
+		  word, &l->who, "%s, %zu neighbors now%s%s", how, n.neighbors,
+		  *l->name != '\0' ? ": " : "", l->name);
+	evidence_name(h->me->evidence, &l->who, l->name);
 	if (!h->stopping) /* else it is this peer that leaves */
 		tell(h, &n);
 }
@@ -215,7 +220,9 @@ static void enter_locked(struct hub *h, struct link *l, uint8_t slot,
 		h->linked_ms = clock_ms();
 	if (node_outlook(h->node).kept)
 		h->me->had_keeper = h->kept = true;
-	announce_locked(h, l, HOOK_JOIN, "join", how);
+	announce_locked(h, l, HOOK_JOIN, "join", how,
+			node_neighbor_count(h->node) >
+				h->me->config->overlay.dials);
 	evidence_note(h->me->evidence, &l->who, "%s, a neighbor now", how);
 	cond_broadcast(&h->changed);
 }
@@ -225,11 +232,13 @@ static void verdict_locked(struct hub *h, struct work *w,
 {
 	struct link *l = w->subject;
 	const struct msg_peer_reply *r = &e->say.peer_reply;
+	struct message reply = e->say;
 
 	log_event(h->me->log, LOG_INFO, KIND_PEER, WAY_OUT, "Peer Reply",
 		  &l->who, "%s, %zu redirects", peer_verdict_name(r->verdict),
 		  r->redirect.n);
-	tell_locked(h, w, l, &e->say);
+	seeds_copy_name(h->me->seeds, reply.peer_reply.about);
+	tell_locked(h, w, l, &reply);
 	if (e->link != LINK_NONE)
 		enter_locked(h, l, e->link, "accepted");
 }
@@ -276,7 +285,8 @@ static void unlink_locked(struct hub *h, struct work *w, const struct effect *e)
 	if (e->unlink.cause == UNLINK_BYE_SENT)
 		bye_locked(h, w, l, e->unlink.bye);
 	announce_locked(h, l, HOOK_LEAVE, left ? "leave" : "lost",
-			causes[e->unlink.cause]);
+			causes[e->unlink.cause],
+			left && e->unlink.bye != BYE_SHUTDOWN);
 	why_unlinked(h->me, &l->who, e, w->now_ms);
 	if (left)
 		link_finish(l);

@@ -43,7 +43,7 @@ static void on_drained(struct link *l)
 }
 
 struct link *reader_link(struct member *me, struct talk *t,
-			 const struct identity *who)
+			 const struct identity *who, const char *about)
 {
 	const char *key = talk_key_of(t, who);
 	struct link_limits limits = hub_link_limits(me->config);
@@ -53,6 +53,7 @@ struct link *reader_link(struct member *me, struct talk *t,
 	if (l == NULL)
 		return NULL;
 	l->who = who->addr;
+	memcpy(l->name, about_split(about).name, sizeof l->name);
 	if (key != NULL)
 		memcpy(l->key, key, sizeof l->key);
 	l->owner = me;

@@ -9,7 +9,7 @@
 
 /* A link over the connection of a talk; who the neighbor says it is. */
 struct link *reader_link(struct member *me, struct talk *t,
-			 const struct identity *who);
+			 const struct identity *who, const char *about);
 /* There is no thread for this link: says Bye and why in the log. */
 void reader_give_up(struct member *me, struct link *l);
 /* Of a stranger that was not accepted: sends the answer, reads what still

@@ -135,10 +135,35 @@ int report_members(void *member, const struct prompt_request *q,
 	return PROMPT_DONE;
 }
 
+/* Returns the address of the member with that name, or none. */
+static struct addr find_member(const struct member *me, const char *name,
+			       size_t n)
+{
+	struct snapshot list =
+		report_names(me, &(struct prompt_request){ .terminal = true });
+	struct addr found = { 0 };
+
+	for (size_t i = 0; i < list.count; i++)
+		if (strcspn(list.members[i].about, " ") == n &&
+		    memcmp(list.members[i].about, name, n) == 0)
+			found = list.members[i].id.addr;
+	snapshot_free(&list);
+	return found;
+}
+
 int report_why(void *member, const struct prompt_request *q, struct buf *b)
 {
 	struct prompt_request word = prompt_word(q);
 	const struct member *me = member;
+	struct addr_text text;
+	struct addr a = { 0 };
 
-	return evidence_ask(me->evidence, word.text, word.bytes, q->json, b);
+	if (word.bytes > 0 &&
+	    !evidence_resolve(me->evidence, word.text, word.bytes, &a))
+		a = find_member(me, word.text, word.bytes);
+	if (addr_is_none(&a))
+		return evidence_ask(me->evidence, word.text, word.bytes,
+				    q->json, b);
+	text = addr_text(&a);
+	return evidence_ask(me->evidence, text.s, strlen(text.s), q->json, b);
 }

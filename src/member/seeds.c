@@ -575,6 +575,12 @@ const char *seeds_about(const struct seeds *s)
 	return s->about;
 }
 
+void seeds_copy_name(const struct seeds *s, char out[ABOUT_MAX + 1])
+{
+	(void)snprintf(out, ABOUT_MAX + 1, "%s",
+		       s != NULL ? about_split(s->about).name : "");
+}
+
 void seeds_rename(struct seeds *s)
 {
 	struct about about = s->me->config->peer.about;

@@ -63,6 +63,8 @@ bool seeds_have_moved(struct seeds *s);
 void seeds_spread(struct seeds *s, struct config *c);
 /* The name and tags that it registers with (base/about.h). Takes no lock. */
 const char *seeds_about(const struct seeds *s);
+/* Copies that name alone, for a Peer Request or a Peer Reply. */
+void seeds_copy_name(const struct seeds *s, char out[ABOUT_MAX + 1]);
 /* Registers without the name and tags that are reserved now. Once at most. */
 void seeds_rename(struct seeds *s);
 

@@ -126,7 +126,7 @@ static int do_send(void *ctx, const struct prompt_request *q, struct buf *b)
 	else if (e != ERR_OK)
 		buf_fmt(b, "not sent: %s\n", err_text(e));
 	else if (!q->json && !hub_wait_neighbor(p->run.member.hub, 0))
-		buf_str(b, "nobody is linked yet: kept for later neighbors\n");
+		buf_str(b, "no neighbors yet: the message is kept for them\n");
 	return e == ERR_OK ? EXIT_DONE : EXIT_FAILED;
 }
 

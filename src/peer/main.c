@@ -155,6 +155,14 @@ static int inspect(struct options *o, const struct given *given)
 	return o->doctor ? doctor_run(o) : inspect_print(o);
 }
 
+/* Returns the status of a start that has failed. */
+static int give_up(const struct options *o, int status)
+{
+	if (status == EXIT_FAILED || status == EXIT_CONFIG)
+		setup_suggest(o);
+	return status;
+}
+
 int main(int argc, char **argv)
 {
 	static struct options options;
@@ -173,7 +181,7 @@ int main(int argc, char **argv)
 	if (status < 0)
 		status = prepare(&options, &given);
 	if (status >= 0)
-		return status;
+		return give_up(&options, status);
 	if (options.check)
 		return peer_check(&options);
 	if (options.to != NULL)
@@ -197,7 +205,7 @@ int main(int argc, char **argv)
 	signals_defer();
 	status = peer_open(&peer, &po);
 	if (status != EXIT_DONE)
-		return status;
+		return give_up(&options, status);
 	/* Up to here names are looked up, and a signal just ends it. */
 	signal_fd = signals_block();
 	if (signal_fd < 0) {

@@ -5,6 +5,8 @@
 #include "io/os/clock.h"
 #include "io/os/exits.h"
 
+#include <string.h>
+
 /* entries at a time, so that nobody waits for the lock */
 #define LIST_MAX 256
 
@@ -61,6 +63,32 @@ static int status(void *ctx, const struct prompt_request *q, struct buf *out)
 	return EXIT_DONE;
 }
 
+/* Reads an address, or finds that of a name: in the list, or else among the
+ * peers that were in it. */
+static bool resolve(struct seed *s, const struct prompt_request *word,
+		    struct addr *out)
+{
+	struct registry_entry v[LIST_MAX];
+	uint32_t cursor = 0;
+	size_t n = word->bytes;
+
+	if (addr_parse(word->text, word->bytes, out))
+		return true;
+	while (n > 0) {
+		mutex_lock(&s->mu);
+		n = registry_list(s->registry, &cursor, clock_ms(), LIST_MAX,
+				  v);
+		mutex_unlock(&s->mu);
+		for (size_t i = 0; i < n; i++)
+			if (strlen(v[i].name) == word->bytes &&
+			    memcmp(v[i].name, word->text, word->bytes) == 0) {
+				*out = v[i].id.addr;
+				return true;
+			}
+	}
+	return evidence_resolve(s->evidence, word->text, word->bytes, out);
+}
+
 static int forget(void *ctx, const struct prompt_request *q, struct buf *out)
 {
 	struct identity id = { .incarnation = 0 }; /* whichever is known */
@@ -68,8 +96,9 @@ static int forget(void *ctx, const struct prompt_request *q, struct buf *out)
 	struct seed *s = ctx;
 	bool known;
 
-	if (!addr_parse(word.text, word.bytes, &id.addr)) {
-		buf_str(out, "usage: forget HOST:PORT\n");
+	if (!resolve(s, &word, &id.addr)) {
+		buf_str(out,
+			"usage: forget HOST:PORT, or the name of a peer\n");
 		return EXIT_USAGE;
 	}
 	mutex_lock(&s->mu);
@@ -89,9 +118,15 @@ static int show_evidence(void *ctx, const struct prompt_request *q,
 			 struct buf *out)
 {
 	struct prompt_request word = prompt_word(q);
-	const struct seed *s = ctx;
+	struct seed *s = ctx;
+	struct addr_text text;
+	struct addr a;
 
-	return evidence_ask(s->evidence, word.text, word.bytes, q->json, out);
+	if (!resolve(s, &word, &a))
+		return evidence_ask(s->evidence, word.text, word.bytes, q->json,
+				    out);
+	text = addr_text(&a);
+	return evidence_ask(s->evidence, text.s, strlen(text.s), q->json, out);
 }
 
 static int loglevel(void *ctx, const struct prompt_request *q, struct buf *out)

@@ -159,6 +159,8 @@ static void say_joined(const struct exchange *x)
 		  &id->addr, "incarnation %" PRIu64 ", %" PRIu64 " known%s%s",
 		  id->incarnation, x->out.peer_list.count, about ? ": " : "",
 		  about ? about : "");
+	evidence_name(x->seed->evidence, &id->addr,
+		      about_split(about ? about : "").name);
 	evidence_note(x->seed->evidence, &id->addr,
 		      "listed, incarnation %" PRIu64, id->incarnation);
 }
@@ -411,6 +413,7 @@ static void note_death(const struct exchange *x, enum death_verdict v)
 static void answer_death(struct exchange *x)
 {
 	struct seed *s = x->seed;
+	struct registry_entry listed = { 0 };
 	struct identity target;
 	bool begun = false;
 	enum death_verdict v;
@@ -418,6 +421,8 @@ static void answer_death(struct exchange *x)
 	atomic_fetch_add(&s->counters.deaths, 1);
 	log_death(x);
 	mutex_lock(&x->seed->mu);
+	(void)!registry_get(s->registry, &x->in->death.id.addr, clock_ms(),
+			    &listed);
 	v = judge_locked(x, &target, &begun);
 	if (v == VERDICT_UNKNOWN)
 		registry_note_report(s->registry, &x->in->death.id);
@@ -429,9 +434,10 @@ static void answer_death(struct exchange *x)
 			      "not checked: the probe queue is full");
 	}
 	if (v == VERDICT_REMOVED)
-		log_event(s->log, LOG_INFO, KIND_DEATH, WAY_NONE, "leave",
-			  &target.addr, "incarnation %" PRIu64,
-			  target.incarnation);
+		log_event(s->log, LOG_INFO, KIND_REMOVAL, WAY_NONE, "leave",
+			  &target.addr, "incarnation %" PRIu64 "%s%s",
+			  target.incarnation, *listed.name != '\0' ? ": " : "",
+			  listed.name);
 	x->out.type = MSG_DEATH_REPLY;
 	x->out.death_reply.verdict = v;
 }

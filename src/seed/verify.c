@@ -68,9 +68,11 @@ static void settle(struct check *c, bool alive, const char *why)
 {
 	struct seed *s = c->seed;
 	const char *what = alive ? "kept" : "gone before";
-	bool removed;
+	struct registry_entry e = { 0 };
+	bool removed, named;
 
 	mutex_lock(&s->mu);
+	(void)!registry_get(s->registry, &c->id.addr, clock_ms(), &e);
 	removed = registry_verify_end(s->registry, &c->id, alive, clock_ms());
 	/* Who sees it in the list, or sees it gone, finds it counted. */
 	if (c->cause == VERIFY_DEATH)
@@ -80,9 +82,13 @@ static void settle(struct check *c, bool alive, const char *why)
 	mutex_unlock(&s->mu);
 	if (removed)
 		what = "lost";
-	log_event(s->log, LOG_INFO, removed ? KIND_DEATH : KIND_LIVELINESS,
-		  WAY_NONE, what, &c->id.addr, "incarnation %" PRIu64 ": %s",
-		  c->id.incarnation, why);
+	named = removed && *e.name != '\0';
+	log_event(s->log, LOG_INFO, removed ? KIND_REMOVAL : KIND_LIVELINESS,
+		  WAY_NONE, what, &c->id.addr,
+		  "incarnation %" PRIu64 ": %s%s%s", c->id.incarnation, why,
+		  named ? ": " : "", named ? e.name : "");
+	if (named)
+		evidence_name(s->evidence, &c->id.addr, e.name);
 	evidence_note(s->evidence, &c->id.addr, "%s: %s",
 		      removed ? "removed"
 		      : alive ? "kept"

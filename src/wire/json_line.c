@@ -71,6 +71,55 @@ static const char *read_ttl(const struct scan_members *all,
 	return NULL;
 }
 
+/* Returns whether the object is a report of a loss, as --receive prints it. */
+static bool is_loss(const struct scan_members *all)
+{
+	const struct scan_member *event = find(all, "event");
+
+	if (event == NULL || event->kind != '"' || find(all, "data") != NULL)
+		return false;
+	if (scan_text_is(&event->value, "gap", 3))
+		return find(all, "origin") != NULL &&
+		       find(all, "first") != NULL && find(all, "last") != NULL;
+	return scan_text_is(&event->value, "missed", 6) &&
+	       find(all, "from_ms") != NULL && find(all, "to_ms") != NULL;
+}
+
+/* Blanks the contents of nested objects and arrays, which are ignored anyway.
+ */
+static void flatten(char *line, size_t n)
+{
+	bool quoted = false, escaped = false;
+	size_t depth = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		char c = line[i];
+
+		depth -= !quoted && depth > 0 && (c == '}' || c == ']');
+		if (depth > 1)
+			line[i] = ' ';
+		depth += !quoted && (c == '{' || c == '[');
+		quoted ^= c == '"' && !escaped;
+		escaped = quoted && c == '\\' && !escaped;
+	}
+}
+
+/* Returns NULL, or why the line is no object. The limits that protect against
+ * frames do not apply to what a user has nested in it. */
+static const char *scan_line(char *line, size_t n, struct scan_members *all)
+{
+	const char *why;
+
+	if (scan_members(line, n, all, &why) == ERR_OK)
+		return NULL;
+	if (n > 0 && n <= 2 && (*line == '{' || *line == '['))
+		return "write one object per line, as jq -c does";
+	if (strstr(why, "too ") == NULL)
+		return why;
+	flatten(line, n);
+	return scan_members(line, n, all, &why) == ERR_OK ? NULL : why;
+}
+
 enum err json_line_read(char *line, size_t n, struct msg_message *out,
 			char ttl[JSON_TTL_MAX], const char **why)
 {
@@ -78,9 +127,10 @@ enum err json_line_read(char *line, size_t n, struct msg_message *out,
 	struct scan_members all;
 	char topic[TOPIC_MAX];
 
-	if (scan_members(line, n, &all, why) != ERR_OK)
+	*why = scan_line(line, n, &all);
+	if (*why != NULL)
 		return ERR_SYNTAX;
-	if (find(&all, "event") != NULL && find(&all, "data") == NULL)
+	if (is_loss(&all))
 		return ERR_NOT_FOUND;
 	*why = read_topic(find(&all, "topic"), topic, &out->topic.n);
 	if (*why == NULL)

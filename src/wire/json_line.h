@@ -12,7 +12,8 @@
 
 /* Decodes the data and the topic into the line itself, and points *out to them.
  * `ttl` receives the TTL as a duration for the caller to parse, or "".
- * ERR_NOT_FOUND: it is an event, such as a gap. ERR_SYNTAX, with a static *why.
+ * ERR_NOT_FOUND: it reports a gap or missed messages. ERR_SYNTAX, with a static
+ * *why.
  */
 enum err MUST_CHECK json_line_read(char *line, size_t n,
 				   struct msg_message *out,

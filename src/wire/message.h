@@ -227,6 +227,7 @@ struct msg_peer_request {
 	bool says_keeps, keeps; /* messages of others; yes if it does not say */
 	bool require_signed;
 	bool values; /* it holds them, and sends Sums */
+	char about[ABOUT_MAX + 1]; /* its name, for the log; or empty */
 };
 
 struct msg_peer_reply {
@@ -240,6 +241,7 @@ struct msg_peer_reply {
 	bool says_keeps, keeps;
 	bool require_signed;
 	bool values; /* as the request or the Follow offered */
+	char about[ABOUT_MAX + 1];
 	bool ttl;    /* to a local client: its messages keep their TTL */
 	/* Only for local clients: ids; `at` is NULL before 0.3.0. */
 	struct plain_text keys;

@@ -225,6 +225,14 @@ void log_event(struct log *l, enum log_level level, enum log_kind kind,
 	va_end(args);
 }
 
+void evidence_name(struct evidence *e, const struct addr *about,
+		   const char *name)
+{
+	(void)e;
+	assert_false(addr_is_none(about));
+	assert_true(about_name_fault(name) == NULL);
+}
+
 void evidence_note(struct evidence *e, const struct addr *about,
 		   const char *fmt, ...)
 {

@@ -484,12 +484,16 @@ enum registry_match registry_match(const struct registry *r,
 
 static struct registry_entry show(const struct entry *e, int64_t now_ms)
 {
-	return (struct registry_entry){ .id = entry_id(e),
-					.lease = e->lease,
-					.verifying = e->checking,
-					.recovered = e->recovered,
-					.lapsed = e->expires_ms <= now_ms,
-					.expires_ms = e->expires_ms };
+	struct registry_entry out = { .id = entry_id(e),
+				      .lease = e->lease,
+				      .verifying = e->checking,
+				      .recovered = e->recovered,
+				      .lapsed = e->expires_ms <= now_ms,
+				      .expires_ms = e->expires_ms };
+
+	if (e->about != NULL)
+		memcpy(out.name, about_split(e->about).name, sizeof out.name);
+	return out;
 }
 
 enum err registry_get(const struct registry *r, const struct addr *a,

@@ -44,6 +44,7 @@ struct registry_entry {
 	bool recovered; /* see registry_recover; `lease` is not valid */
 	bool lapsed; /* its lease had run out at `now` */
 	int64_t expires_ms;
+	char name[ABOUT_NAME_MAX + 1]; /* or empty */
 };
 
 struct registry *registry_new(const struct registry_config *c); /* or NULL */

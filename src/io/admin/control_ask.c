@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/utf8.h"
+#include "io/net/interfaces.h"
 #include "io/net/sock.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
@@ -160,18 +161,6 @@ static void add_request(struct buf *b, const char *first,
 	buf_free(&line);
 }
 
-/* Only an address of this machine can be left from. */
-static bool is_here(const struct addr *a)
-{
-	bool here = false;
-	int fd = -1;
-
-	if (sock_open(a, &fd) == ERR_OK)
-		here = sock_leave_from(fd, a) == ERR_OK;
-	sock_close(fd);
-	return here;
-}
-
 /* The name of the daemon at an address, as all lists print it: a peer has that
  * of its port, a seed that of its entry. -1, or how to exit. */
 static int find_address(const struct question *q, const struct options *o,
@@ -182,7 +171,7 @@ static int find_address(const struct question *q, const struct options *o,
 	size_t n = 0;
 
 	if (sock_resolve(host, port, found, &n) != ERR_OK || n == 0 ||
-	    !is_here(&found[0]))
+	    !interfaces_have(&found[0]))
 		return usage(q, "--to: ", o->to,
 			     " is not on this machine; run the command there");
 	snprintf(name, CONFIG_NAME_MAX, "%u", (unsigned)port);
@@ -196,12 +185,22 @@ static int find_address(const struct question *q, const struct options *o,
 	return -1;
 }
 
+/* Returns whether --to names this machine's peer, and no port. */
+static bool is_own_name(const struct options *o)
+{
+	return o->invocation.program == PROGRAM_PEER &&
+	       strcmp(o->to, o->config.peer.about.name) == 0 &&
+	       o->to[strspn(o->to, "0123456789")] != '\0';
+}
+
 /* -1, or how to exit. */
 static int prepare(struct question *q, const struct options *o,
 		   const struct prompt_command *commands)
 {
 	const char *directory = o->config.control.directory;
-	bool any = prompt_knows(commands, o->to);
+	/* A number is a port if a command follows it. */
+	bool any = prompt_knows(commands, o->to) &&
+		   (o->word_count == 0 || *o->to > '9');
 	char name[CONFIG_NAME_MAX], host[HOST_MAX];
 	const char *to = o->to + (o->to[0] == ':'); /* the page writes :PORT */
 	uint16_t port;
@@ -212,7 +211,7 @@ static int prepare(struct question *q, const struct options *o,
 	add_request(&q->request, any ? o->to : NULL, o);
 	if (q->request.failed)
 		return usage(q, "a command must be UTF-8 text", "", "");
-	if (any)
+	if (any || is_own_name(o))
 		return find_only_one(q, directory);
 	if (hostport_split(to, false, host, &port) == ERR_OK &&
 	    strchr(to, '/') == NULL) {

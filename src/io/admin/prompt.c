@@ -126,8 +126,6 @@ int prompt_run_terminal(const struct prompt_command *table, void *ctx,
 
 bool prompt_knows(const struct prompt_command *table, const char *name)
 {
-	if (*name >= '0' && *name <= '9')
-		return false;
 	for (const struct prompt_command *c = table; c->name != NULL; c++)
 		if (strcmp(c->name, name) == 0)
 			return true;

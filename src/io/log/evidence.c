@@ -1,5 +1,6 @@
 #include "io/log/evidence.h"
 
+#include "base/about.h"
 #include "base/utf8.h"
 #include "io/os/clock.h"
 #include "io/os/exits.h"
@@ -22,6 +23,7 @@ struct line {
 
 struct subject {
 	struct addr about;
+	char name[ABOUT_NAME_MAX + 1]; /* or empty */
 	unsigned count, cap;         /* of lines, */
 	struct line *lines;          /* oldest first */
 	struct subject *prev, *next; /* least recently noted first */
@@ -120,11 +122,43 @@ static struct subject *subject_locked(struct evidence *e, const struct addr *a)
 		if (s == NULL)
 			return NULL;
 		s->about = *a;
+		*s->name = '\0';
 		first = chain_locked(e, a);
 		LL_PREPEND2(*first, s, chain);
 	}
 	DL_APPEND(e->subjects, s);
 	return s;
+}
+
+void evidence_name(struct evidence *e, const struct addr *about,
+		   const char *name)
+{
+	struct subject *s;
+
+	if (e == NULL)
+		return;
+	mutex_lock(&e->mu);
+	s = subject_locked(e, about);
+	if (s != NULL)
+		(void)snprintf(s->name, sizeof s->name, "%s", name);
+	mutex_unlock(&e->mu);
+}
+
+bool evidence_resolve(struct evidence *e, const char *text, size_t n,
+		      struct addr *out)
+{
+	bool found = addr_parse(text, n, out);
+
+	if (found || e == NULL || n == 0)
+		return found;
+	mutex_lock(&e->mu);
+	for (const struct subject *s = e->subjects; s != NULL; s = s->next)
+		if (strlen(s->name) == n && memcmp(s->name, text, n) == 0) {
+			*out = s->about;
+			found = true;
+		}
+	mutex_unlock(&e->mu);
+	return found;
 }
 
 /* ---- lines ------------------------------------------------------------- */
@@ -269,11 +303,11 @@ int evidence_ask(struct evidence *e, const char *address, size_t n, bool json,
 		buf_str(out, "usage: why ADDRESS\n");
 		return EXIT_USAGE;
 	}
-	if (!addr_parse(address, n, &about)) {
+	if (!evidence_resolve(e, address, n, &about)) {
 		buf_str(out, "no address: ");
 		buf_excerpt(out, address, n, TEXT_SHOWN);
-		buf_str(out,
-			" (expected a numeric address, like 127.0.0.1:5000)\n");
+		buf_str(out, " (expected a numeric address, like "
+			     "127.0.0.1:5000, or a known name)\n");
 		return EXIT_USAGE;
 	}
 	if (evidence_print(e, &about, json, out))

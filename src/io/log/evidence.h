@@ -28,6 +28,13 @@ void evidence_free(struct evidence *e);
 void evidence_note(struct evidence *e, const struct addr *about,
 		   const char *fmt, ...) PRINTF_LIKE(3, 4);
 
+/* Notes the name of the peer at that address, which may be empty. */
+void evidence_name(struct evidence *e, const struct addr *about,
+		   const char *name);
+/* Reads an address, or finds the one that a name was last noted for. */
+bool evidence_resolve(struct evidence *e, const char *text, size_t n,
+		      struct addr *out);
+
 /* Oldest first, ended by a newline: a line each, wall time and text, or one
  * JSON object {"address", "evidence": [{"time", "text", "count", "since"}]}.
  * Harmless for a terminal. False: nothing is known, nothing was written. */

@@ -61,6 +61,8 @@ static const char *const colors[] = {
 	[KIND_PEER] = "\x1b[34m",
 	[KIND_MESSAGE] = "\x1b[33m",
 	[KIND_WARNING] = "\x1b[1;33m",
+	[KIND_NEIGHBOR] = "\x1b[34m",
+	[KIND_REMOVAL] = "\x1b[31m",
 };
 
 struct event {
@@ -143,12 +145,11 @@ static bool append_bounded(struct buf *b, const struct buf *line,
 /* What the journal takes for the level, in front of a line. */
 static const char *const journal_marks[] = { "<3>", "<4>", "<6>", "<7>" };
 
-/* What an operator looks for there; all the rest is in the file. Peers join a
- * seed by the thousand. */
+/* What an operator looks for there; all the rest is in the file. */
 static bool is_for_journal(const struct event *e, enum log_kind kind)
 {
-	return e->level <= LOG_WARN ||
-	       (kind == KIND_START && strcmp(e->what, "join") != 0);
+	return e->level <= LOG_WARN || kind == KIND_START ||
+	       kind == KIND_NEIGHBOR || kind == KIND_REMOVAL;
 }
 
 /* False: there was no room. */

@@ -5,10 +5,10 @@
  * 100 ms. If the disk is full that is said once on stderr, lines are dropped
  * and counted, and writing goes on when there is room. A NULL log is valid and
  * drops everything below LOG_WARN; the rest goes to stderr.
- * When stderr is systemd's journal, warnings, the start and the end stand
- * there, too. Where [log] directory is "stderr", or no file can be opened, all
- * lines go there instead. Any thread, also with other locks held (log.mu is a
- * leaf).
+ * When stderr is systemd's journal, warnings, the start, the end, joins and
+ * deaths go there too. Where [log] directory is "stderr", or no file can be
+ * opened, all lines go there instead. Any thread, also with other locks held
+ * (log.mu is a leaf).
  */
 #ifndef IO_LOG_H
 #define IO_LOG_H
@@ -29,7 +29,11 @@ enum log_kind {
 	KIND_LIVELINESS, /* green */
 	KIND_PEER,       /* blue: Peer Request, Peer Reply, links */
 	KIND_MESSAGE,    /* yellow */
-	KIND_WARNING     /* bold yellow */
+	KIND_WARNING,    /* bold yellow */
+	/* Like KIND_PEER and KIND_DEATH, for lines that belong in the journal:
+	 */
+	KIND_NEIGHBOR,
+	KIND_REMOVAL
 };
 
 enum log_way { WAY_IN, WAY_OUT, WAY_NONE };

@@ -51,6 +51,7 @@ enum {
 	OPT_FORGET,
 	OPT_INIT,
 	OPT_JOIN,
+	OPT_UPDATE,
 	OPT_PUT, /* from here on, the values in the help are operands */
 	OPT_GET,
 	OPT_DELETE,
@@ -181,6 +182,9 @@ static const struct row rows[] = {
 	{ "join", "FILE", OPT_JOIN, FOR_PEER, 0, NULL, NULL,
 	  "set up this machine from the join file that\n"
 	  "--init wrote (-: stdin)" },
+	{ "update", NULL, OPT_UPDATE, FOR_PEER, FLAG(update), NULL, NULL,
+	  "with --init or --join: change the seeds of a\n"
+	  "machine that is already set up" },
 	{ "genkey", NULL, OPT_GENKEY, FOR_PEER, FLAG(genkey), NULL, NULL,
 	  "print a new network key for key_file and exit" },
 	{ "json", NULL, OPT_JSON, FOR_PEER, FLAG(json), NULL, NULL,
@@ -452,6 +456,18 @@ static int take_count(const struct reading *r, const char *value)
 	return GO_ON;
 }
 
+static void warn_of_duration(const struct reading *r, const char *option,
+			     const char *value)
+{
+	const char *warning = config_duration_warning(value);
+	struct buf b = { 0 };
+
+	if (warning == NULL)
+		return;
+	buf_fmt(&b, "%s: warning: %s: %s", r->name, option, warning);
+	reading_complain(r, &b);
+}
+
 static int take_wait(const struct reading *r, const char *value)
 {
 	const int64_t day_ms = 86400000;
@@ -461,6 +477,7 @@ static int take_wait(const struct reading *r, const char *value)
 		return usage_error(
 			r, "--wait must be a duration of at most 24h, not '",
 			value, "'");
+	warn_of_duration(r, "--wait", value);
 	r->o->wait_ms = ms;
 	return GO_ON;
 }
@@ -468,6 +485,7 @@ static int take_wait(const struct reading *r, const char *value)
 static int take_ttl(const struct reading *r, const char *value)
 {
 	r->o->ttl_ms = config_parse_ttl(value);
+	warn_of_duration(r, "--ttl", value);
 	if (r->o->ttl_ms != 0)
 		return GO_ON;
 	return usage_error(r, "--ttl must be " CONFIG_TTL_RULE ", not '", value,
@@ -743,10 +761,18 @@ static int check_usage(const struct reading *r)
 		status = check_topics(r);
 	if (status != GO_ON)
 		return status;
+	if (o->json && o->send && !o->receive && !o->trace && !o->confirm &&
+	    (o->file != NULL || o->message_count > 0))
+		return usage_error(
+			r,
+			"--send --json reads one object per line from stdin, ",
+			"", "and takes no argument or --file");
+	if (o->update && !o->init && o->join == NULL)
+		return usage_error(r, "--update needs --init or --join", "",
+				   "");
 	if (o->json && !o->receive && !o->list && !o->doctor && !o->map &&
-	    !o->members && !o->trace && o->to == NULL && o->query == NULL &&
-	    !o->confirm &&
-	    (!o->send || o->file != NULL || o->message_count > 0))
+	    !o->members && o->to == NULL && o->query == NULL && !o->confirm &&
+	    !o->send)
 		return usage_error(r, "--json needs ",
 				   r->program == PROGRAM_PEER
 					   ? "--receive, --list, --doctor, "
@@ -867,8 +893,9 @@ static int take_setup(const struct reading *r)
 		o->setup_listen = r->settings[i].value;
 	}
 	if (other)
-		return usage_error(r, o->init ? "--init" : "--join", "",
-				   " accepts only --config and --listen");
+		return usage_error(
+			r, o->init ? "--init" : "--join", "",
+			" accepts only --config, --listen and --update");
 	if (o->init && o->word_count == 0)
 		return usage_error(r, "--init needs the seed hosts", "", "");
 	o->config_path = r->path;
@@ -925,6 +952,8 @@ static enum err reading_begin(struct reading *r, const struct invocation *how)
 static void reading_end(struct reading *r)
 {
 	buf_free(&r->text);
+	buf_free(&r->unit_text);
+	free((void *)r->unit_envp);
 	free(r->settings);
 }
 

@@ -40,6 +40,7 @@ struct options {
 	bool send, receive, json, list; /* peer, like the rest */
 	bool since_last;                /* config.peer.state_dir is set then */
 	bool doctor;
+	bool update;              /* with --init or --join */
 	bool init;                /* the seed hosts are in `words` */
 	const char *join;         /* the join file, or NULL */
 	const char *setup_listen; /* --listen with either of them, or NULL */

@@ -30,6 +30,8 @@ struct reading {
 	const char *command;      /* how it was called, or NULL */
 	const char *path;         /* of -c, or NULL */
 	struct buf text;          /* of the file that was read */
+	struct buf unit_text;     /* of a unit's .env file, */
+	char **unit_envp;         /* and its variables; or NULL */
 	struct setting *settings; /* room for argc of them */
 	size_t setting_count;
 	struct buf *why; /* takes what is wrong; NULL: stderr does */

@@ -7,10 +7,13 @@
 #include "io/os/files.h"
 #include "io/os/guest.h"
 #include "io/settings/places.h"
+#include "io/settings/unit_env.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -188,6 +191,60 @@ static int read_environment(struct reading *r, char *const *envp)
 		warn(r, &message);
 	buf_free(&message);
 	return GO_ON;
+}
+
+/* Reads one of the units' files. The only one also applies, through *envp. */
+static int read_unit_file(struct reading *r, const char *path, bool only,
+			  char *const **envp)
+{
+	static struct config copy;
+	struct buf why = { 0 };
+	int status = GO_ON;
+
+	copy = r->o->config;
+	buf_reset(&r->unit_text);
+	if (read_file(path, false, &r->unit_text, &why) != ERR_OK ||
+	    buf_text(&r->unit_text) == NULL) {
+		buf_str(&why, "; it was not checked");
+		(void)config_error(r, false, path, buf_said(&why));
+	} else {
+		free((void *)r->unit_envp);
+		r->unit_envp =
+			unit_env_parse(r->unit_text.data, only ? *envp : NULL);
+		if (r->unit_envp == NULL ||
+		    config_read_env(&copy, r->unit_envp, &why) != ERR_OK)
+			status = config_error(r, false, path, buf_said(&why));
+		else if (only)
+			*envp = r->unit_envp;
+	}
+	buf_free(&why);
+	return status;
+}
+
+/* Lets --check and --doctor see what the services get besides the system's
+ * file. Under a unit, which sets MAINPID, systemd has read it already. */
+static int read_unit_files(struct reading *r, char *const **envp)
+{
+	const struct options *o = r->o;
+	char pattern[sizeof OPTIONS_FILE_SYSTEM + CONFIG_NAME_MAX +
+		     sizeof "peer-.env"];
+	glob_t found = { 0 };
+	int status = GO_ON;
+
+	if ((!o->check && !o->doctor) || o->config_path == NULL ||
+	    strcmp(o->config_path, OPTIONS_FILE_SYSTEM) != 0 ||
+	    getenv("MAINPID") != NULL)
+		return status;
+	snprintf(pattern, sizeof pattern, "%.*s%s-%.*s.env",
+		 (int)(sizeof OPTIONS_FILE_SYSTEM - sizeof OPTIONS_FILE),
+		 OPTIONS_FILE_SYSTEM, r->name, CONFIG_NAME_MAX,
+		 o->name != NULL ? o->name : "*");
+	(void)glob(pattern, 0, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc && status == GO_ON; i++)
+		status = read_unit_file(r, found.gl_pathv[i],
+					found.gl_pathc == 1, envp);
+	globfree(&found);
+	return status;
 }
 
 /* The option as a person finds it again: --set with what it sets. */
@@ -464,7 +521,8 @@ bool options_publishes(const struct options *o)
 	bool only_prints = o->receive && !o->send && !o->log_dir_given;
 
 	return !o->list && !o->doctor && !o->map && !o->members &&
-	       o->query == NULL && !only_prints && !options_use_values(o);
+	       o->query == NULL && o->forget == NULL && !only_prints &&
+	       !options_use_values(o);
 }
 
 bool options_is_daemon(const struct options *o)
@@ -524,7 +582,8 @@ static void tell_file(const struct reading *r)
 {
 	const struct options *o = r->o;
 	bool for_script = o->send || o->receive || o->list || o->doctor ||
-			  o->map || o->members || o->query != NULL;
+			  o->map || o->members || o->query != NULL ||
+			  o->forget != NULL || options_use_values(o);
 	struct buf b = { 0 };
 
 	if (r->why != NULL || o->to != NULL || o->check || o->print_config ||
@@ -566,6 +625,8 @@ int sources_load(struct reading *r, char *const *envp)
 				     false);
 	else
 		status = read_default_config(r);
+	if (status == GO_ON)
+		status = read_unit_files(r, &envp);
 	if (status == GO_ON)
 		status = read_environment(r, envp);
 	if (status == GO_ON)

@@ -98,6 +98,7 @@ struct link {
 	atomic_bool behind; /* (o) to write: waiting for it is no use */
 	int64_t path_ms;    /* (o) when its path may be checked again */
 	struct addr who;    /* (o) the other end, for logs */
+	char name[ABOUT_NAME_MAX + 1]; /* (c) or empty */
 	char key[SIGN_KEY_TEXT + 1]; /* (o) that it proved to have; or "" */
 	void *owner;                 /* (o) */
 };

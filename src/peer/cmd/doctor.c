@@ -8,7 +8,6 @@
 #include "io/transport/talk.h"
 #include "member/address.h"
 #include "peer/cmd/list.h"
-#include "roster/snapshot.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -23,8 +22,6 @@
 
 /* From so much on what several hosts log cannot be read as one story. */
 #define CLOCKS_MS 1000
-
-#define NAMES_MS 2000 /* for the member list */
 
 /* What one seed has in its list, sorted; of a long one a sample. */
 struct list {
@@ -280,8 +277,9 @@ static void say_verdict(struct doctor *d, const char *about, const char *where,
 	if (said->reachable)
 		findings_add(&d->findings, FINDING_OK, about, NULL,
 			     "%s sees this host as %s, can connect back, "
-			     "knows %llu peers",
-			     where, you, (unsigned long long)said->count - 1);
+			     "knows %llu peer%s",
+			     where, you, (unsigned long long)said->count - 1,
+			     said->count == 2 ? "" : "s");
 	else
 		findings_add(&d->findings, FINDING_WRONG, about,
 			     same ? "open that port in the firewall, or set "
@@ -349,8 +347,9 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 		say_verdict(d, about, where, &said);
 	else
 		findings_add(&d->findings, FINDING_OK, about, NULL,
-			     "%s answers, knows %llu peers", where,
-			     (unsigned long long)said.count);
+			     "%s answers, knows %llu peer%s", where,
+			     (unsigned long long)said.count,
+			     said.count == 1 ? "" : "s");
 	if (e == ERR_OK)
 		look_at_clock(d, i);
 	message_clear(&a->reply);
@@ -437,38 +436,6 @@ static void compare_lists(struct doctor *d)
 			     answered);
 }
 
-/* Reports each name that several members have, as the clones of an image do. */
-static void look_at_names(struct doctor *d)
-{
-	struct snapshot_options o = { .config = d->config,
-				      .keys = d->to_seeds.keys,
-				      .deadline_ms = clock_ms() + NAMES_MS,
-				      .quiet = true };
-	const struct member_record *v;
-	struct snapshot list;
-
-	if (snapshot_take(&list, &o) != ERR_OK || list.count == 0)
-		return;
-	v = list.members;
-	qsort(list.members, list.count, sizeof *v, snapshot_by_name);
-	for (size_t i = 0, end; i < list.count; i = end) {
-		for (end = i + 1;
-		     end < list.count && snapshot_by_name(&v[i], &v[end]) == 0;)
-			end++;
-		if (end > i + 1 && *about_split(v[i].about).name != '\0')
-			findings_add(
-				&d->findings, FINDING_WRONG, "names",
-				"give each machine its own [peer] name, or "
-				"--all cannot tell when one of them is absent",
-				"%zu members are named %s: %s, %s%s", end - i,
-				about_split(v[i].about).name,
-				addr_text(&v[i].id.addr).s,
-				addr_text(&v[i + 1].id.addr).s,
-				end > i + 2 ? " and more" : "");
-	}
-	snapshot_free(&list);
-}
-
 /* --- all of it --------------------------------------------------------- */
 
 static bool look_at_key(struct doctor *d)
@@ -520,7 +487,7 @@ static void examine(const struct config *c, const char *config_path,
 		look_at_address(d);
 		look_at_seeds(d);
 		compare_lists(d);
-		look_at_names(d);
+		doctor_look_at_members(&d->findings, c, d->to_seeds.keys);
 	}
 	close_ear(d);
 	*f = d->findings;

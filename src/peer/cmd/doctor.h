@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "io/settings/options.h"
+#include "io/transport/keys.h"
 
 /* What was found: a line each for people, or an object for programs. */
 enum finding { FINDING_OK, FINDING_NOTE, FINDING_WRONG };
@@ -32,5 +33,8 @@ int doctor_report(const struct config *c, const char *config_path, bool json,
 
 /* Of that the part about this host. */
 void doctor_look_at_host(struct findings *f, const struct config *c);
+/* And the part about the members that the seeds list. */
+void doctor_look_at_members(struct findings *f, const struct config *c,
+			    struct keys *keys);
 
 #endif

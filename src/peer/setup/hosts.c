@@ -1,11 +1,9 @@
 #include "peer/setup/hosts.h"
 
+#include "io/net/interfaces.h"
 #include "io/net/listener.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <ifaddrs.h>
-#include <net/if.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -14,7 +12,7 @@
 
 struct host {
 	struct addr address; /* a wildcard for Debian's 127.0.1.1 */
-	bool local, ipv4;
+	bool resolved, local, ipv4;
 };
 
 static bool can_listen(struct addr a, uint16_t port)
@@ -42,10 +40,10 @@ static bool resolve(struct plan *p, const char *name, uint16_t port,
 			err_text(e));
 		return false;
 	}
-	*h = (struct host){ .address = v[0] };
+	*h = (struct host){ .address = v[0], .resolved = true };
 	for (size_t i = n; i-- > 0;) {
 		h->ipv4 |= v[i].family == ADDR_V4;
-		if (can_listen(v[i], 0)) {
+		if (interfaces_have(&v[i]) && can_listen(v[i], 0)) {
 			h->local = true;
 			h->address = v[i];
 		}
@@ -62,11 +60,28 @@ static bool check_port(struct plan *p, const struct addr *a, const char *option)
 	return false;
 }
 
+static bool is_kept(const struct plan *p, size_t i)
+{
+	return config_seed_place(&p->before, &p->config.seeds[i]) <
+	       p->before.seed_count;
+}
+
+/* Returns whether a seed that is about to be stopped has that port. */
+static bool frees_port(const struct plan *p, uint16_t port)
+{
+	for (size_t i = 0; i < p->before.seed_count; i++)
+		if (p->dropped[i] && p->before.seeds[i].port == port)
+			return true;
+	return false;
+}
+
 static bool check_seed(struct plan *p, const struct host *hosts, size_t i)
 {
 	const struct config_seed *seeds = p->config.seeds;
 	const struct addr *a = &hosts[i].address;
 
+	if (!hosts[i].resolved)
+		return true;
 	if (strspn(seeds[i].host, "0.:") == strlen(seeds[i].host) ||
 	    (addr_is_loopback(a) && !p->loopback)) {
 		buf_fmt(&p->why,
@@ -82,32 +97,29 @@ static bool check_seed(struct plan *p, const struct host *hosts, size_t i)
 			return false;
 		}
 	}
-	return !hosts[i].local || check_port(p, a, "--init HOST:PORT");
+	return !hosts[i].local || is_kept(p, i) || frees_port(p, a->port) ||
+	       check_port(p, a, "--init HOST:PORT");
 }
 
 /* A peer learns its address from the seeds, but a seed at 127.0.1.1 sees only
  * loopback. */
-static void advertise_interface(struct config_peer *peer, uint16_t port)
+static bool advertise_interface(struct plan *p, uint16_t port)
 {
-	struct ifaddrs *all;
+	struct addr v[INTERFACES_MAX];
+	size_t n = interfaces_outward(v);
 
-	if (getifaddrs(&all) != 0)
-		return;
-	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
-		char text[INET_ADDRSTRLEN];
-		struct sockaddr_in in;
-
-		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET ||
-		    (i->ifa_flags & (IFF_RUNNING | IFF_LOOPBACK)) !=
-			    IFF_RUNNING)
-			continue;
-		memcpy(&in, i->ifa_addr, sizeof in);
-		snprintf(peer->advertise, sizeof peer->advertise, "%s:%u",
-			 inet_ntop(AF_INET, &in.sin_addr, text, sizeof text),
-			 port);
-		break;
-	}
-	freeifaddrs(all);
+	for (size_t i = 0; i < n; i++)
+		v[i].port = port;
+	if (n == 1)
+		addr_format(&v[0], p->config.peer.advertise);
+	if (n <= 1)
+		return true;
+	buf_str(&p->why, "cannot tell at which address other machines reach "
+			 "this one; add");
+	for (size_t i = 0; i < n; i++)
+		buf_fmt(&p->why, "%s --listen %s", i > 0 ? " or" : "",
+			addr_text(&v[i]).s);
+	return false;
 }
 
 static void choose_name(char name[ABOUT_NAME_MAX + 1])
@@ -130,6 +142,8 @@ static bool choose_address(struct plan *p, const struct host *hosts)
 	uint16_t port;
 
 	for (size_t i = 0; i < p->config.seed_count; i++) {
+		if (!hosts[i].resolved)
+			continue;
 		only_itself &= addr_is_wildcard(&hosts[i].address);
 		if (!hosts[i].ipv4)
 			own.address.family = ADDR_V6;
@@ -146,8 +160,9 @@ static bool choose_address(struct plan *p, const struct host *hosts)
 		return false;
 	addr_format(&own.address, peer->listen);
 	if (only_itself && own.address.port != 0 &&
-	    addr_is_wildcard(&own.address))
-		advertise_interface(peer, own.address.port);
+	    addr_is_wildcard(&own.address) &&
+	    !advertise_interface(p, own.address.port))
+		return false;
 	for (size_t i = 0; i < p->config.seed_count; i++) {
 		if (p->local[i] && hosts[i].address.port == own.address.port) {
 			buf_str(&p->why, "the seed and the peer need different "
@@ -158,23 +173,58 @@ static bool choose_address(struct plan *p, const struct host *hosts)
 	return check_port(p, &own.address, "--listen HOST:PORT");
 }
 
+/* A name that does not resolve may be a typing error in the arguments. In a
+ * join file or a configuration it is a retired host, as long as most others do.
+ */
+static bool resolve_seeds(struct plan *p, struct host *hosts)
+{
+	const struct config *c = &p->config;
+	size_t missing = 0;
+
+	p->loopback = true;
+	for (size_t i = 0; i < c->seed_count; i++) {
+		if (resolve(p, c->seeds[i].host, c->seeds[i].port, &hosts[i])) {
+			p->local[i] = hosts[i].local;
+			p->loopback &= addr_is_loopback(&hosts[i].address);
+			continue;
+		}
+		if ((p->options->init && !is_kept(p, i)) ||
+		    2 * ++missing >= c->seed_count)
+			return false;
+		buf_fmt(&p->warnings, "Warning: %s\n", buf_said(&p->why));
+		buf_reset(&p->why);
+	}
+	return true;
+}
+
+static void find_dropped(struct plan *p)
+{
+	for (size_t i = 0; i < p->before.seed_count; i++) {
+		const struct config_seed *s = &p->before.seeds[i];
+		struct host h;
+
+		p->dropped[i] = config_seed_place(&p->config, s) ==
+					p->config.seed_count &&
+				resolve(p, s->host, s->port, &h) && h.local;
+		buf_reset(&p->why);
+	}
+}
+
 bool hosts_plan(struct plan *p)
 {
 	struct host hosts[CONFIG_SEEDS_MAX] = { 0 };
 	struct config *c = &p->config;
 
-	p->loopback = true;
-	for (size_t i = 0; i < c->seed_count; i++) {
-		if (!resolve(p, c->seeds[i].host, c->seeds[i].port, &hosts[i]))
-			return false;
-		p->local[i] = hosts[i].local;
-		p->loopback &= addr_is_loopback(&hosts[i].address);
-	}
-	if (!p->new_config)
+	if (!resolve_seeds(p, hosts))
+		return false;
+	if (!p->new_config && !p->new_seeds)
 		return true;
+	find_dropped(p);
 	for (size_t i = 0; i < c->seed_count; i++)
 		if (!check_seed(p, hosts, i))
 			return false;
+	if (p->new_seeds)
+		return true;
 	choose_name(c->peer.about.name);
 	return choose_address(p, hosts);
 }

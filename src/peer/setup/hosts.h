@@ -4,8 +4,9 @@
 
 #include "peer/setup/plan.h"
 
-/* Resolves the seeds and finds the local ones. For a new configuration it also
- * chooses the peer's name and addresses, and checks that the ports are free. */
+/* Resolves the seeds and finds the local ones. For new seeds it checks them.
+ * For a new configuration it also chooses the peer's name and addresses, and
+ * checks that the ports are free. */
 bool hosts_plan(struct plan *p);
 
 #endif

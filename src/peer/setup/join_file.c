@@ -67,7 +67,7 @@ void join_format(const struct config *c, const struct keyring *keys,
 	buf_str(out, check);
 }
 
-/* Removes CRs, indentation, empty lines and a byte order mark. */
+/* Removes CRs, indentation, empty lines, comments and a byte order mark. */
 static void normalize(const struct buf *text, struct buf *out)
 {
 	for (size_t at = 0; at < text->len;) {
@@ -77,7 +77,7 @@ static void normalize(const struct buf *text, struct buf *out)
 
 		at += n + 1;
 		typed_trim(&line, &n);
-		if (n > 0) {
+		if (n > 0 && *line != '#') {
 			buf_add(out, line, n);
 			buf_char(out, '\n');
 		}
@@ -95,6 +95,9 @@ static const char *verify(struct buf *text)
 		return "the join file is empty";
 	if (strncmp(text->data, JOIN_MAGIC, strlen(JOIN_MAGIC)) != 0)
 		return "not a join file; --init writes one";
+	if (strncmp(text->data, JOIN_MAGIC "1 ", strlen(HEADER)) == 0)
+		return "the join file has lost its line breaks; copy it again, "
+		       "in quotes if it is in a variable";
 	if (strncmp(text->data, HEADER, strlen(HEADER)) != 0)
 		return "unsupported join file version; upgrade this machine";
 	format_check(text->data, body, check);

@@ -19,6 +19,11 @@ struct plan {
 	char stem[PATH_MAX]; /* this program's path without the final "peer" */
 	char config_path[PATH_MAX], key_path[PATH_MAX], join_path[PATH_MAX];
 	bool new_config, new_key;
+	bool new_seeds; /* --update changes [seeds] of an existing file */
+	struct config
+		before; /* as that file has it; no seeds if there is none */
+	bool dropped[CONFIG_SEEDS_MAX]; /* local seeds of `before` that end */
+	struct buf warnings;            /* a line each */
 	struct buf config_text, sample_text; /* the new and the replaced one */
 	bool local[CONFIG_SEEDS_MAX];        /* the seeds on this machine */
 	bool loopback;                       /* no other machine can join */

@@ -4,6 +4,7 @@
 #include "io/settings/places.h"
 #include "peer/setup/hosts.h"
 #include "peer/setup/join_file.h"
+#include "peer/setup/seed_lines.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -70,6 +71,24 @@ static bool choose_paths(struct plan *p)
 	return true;
 }
 
+/* Adds the hosts of one argument, which commas may separate. */
+static bool add_hosts(struct plan *p, const char *word)
+{
+	struct buf host = { 0 };
+	bool ok;
+
+	do {
+		size_t n = strcspn(word, ",");
+
+		buf_reset(&host);
+		buf_add(&host, word, n);
+		ok = join_add_seed(&p->config, buf_said(&host), &p->why);
+		word += n + strspn(word + n, ", ");
+	} while (ok && *word != '\0');
+	buf_free(&host);
+	return ok;
+}
+
 static bool read_network(struct plan *p)
 {
 	const struct options *o = p->options;
@@ -82,7 +101,7 @@ static bool read_network(struct plan *p)
 		ok = read_file(p, o->join, JOIN_FILE_MAX, &text) &&
 		     join_parse(&text, &p->config, &p->keys, &p->why);
 	for (int i = 0; ok && i < o->word_count; i++)
-		ok = join_add_seed(&p->config, o->words[i], &p->why);
+		ok = add_hosts(p, o->words[i]);
 	buf_free(&text);
 	return ok && (config_check_seeds(&p->config, &fault) == ERR_OK ||
 		      fail(p, "invalid seeds", fault.why));
@@ -130,6 +149,25 @@ static bool parse_config(struct plan *p, const struct buf *text,
 	return true;
 }
 
+/* Plans the existing file with the new seeds. */
+static bool replace_seeds(struct plan *p)
+{
+	static struct config wanted;
+
+	wanted = p->config;
+	seed_lines_name(&p->before, &wanted);
+	seed_lines_replace(&p->sample_text, &p->before, &wanted,
+			   &p->config_text);
+	if (!parse_config(p, &p->config_text, &p->config))
+		return false;
+	if (!same_seeds(&p->config, &wanted))
+		return fail(p, p->config_path,
+			    "cannot change its [seeds]; edit them");
+	memcpy(p->config.seeds, wanted.seeds,
+	       sizeof wanted.seeds); /* their order */
+	return true;
+}
+
 /* An edited configuration is kept, so it must describe the same network. */
 static bool check_existing(struct plan *p)
 {
@@ -145,17 +183,20 @@ static bool check_existing(struct plan *p)
 	p->new_config = is_sample(&old);
 	if (p->new_config)
 		return true;
-	if (!same_seeds(&old, &p->config))
-		return fail(
-			p, path,
-			"already configured with other seeds; edit [seeds], "
-			"or move the file away");
+	p->before = old;
+	p->new_seeds = !same_seeds(&old, &p->config);
+	if (p->new_seeds && !p->options->update)
+		return fail(p, path,
+			    "already configured with other seeds; add --update "
+			    "to change them, or move the file away");
 	if (*old.security.key_file != '/')
 		return fail(p, path,
 			    "already configured without an absolute [security] "
 			    "key_file; set one, or move the file away");
-	p->config = old;
 	snprintf(p->key_path, PATH_MAX, "%s", old.security.key_file);
+	if (p->new_seeds)
+		return replace_seeds(p);
+	p->config = old;
 	return true;
 }
 
@@ -192,6 +233,14 @@ static bool choose_key(struct plan *p)
 	bool ok;
 
 	p->new_key = is_absent(p->key_path);
+	if (p->options->update && p->new_config && !joins)
+		return fail(p, p->config_path,
+			    "this machine is not set up; run --init --update "
+			    "on one that is");
+	if (p->new_seeds && p->new_key)
+		return fail(p, p->key_path,
+			    "is missing, and --update needs the key of the "
+			    "network");
 	if (p->new_key)
 		return joins || generate_key(p);
 	ok = read_file(p, p->key_path, KEYRING_TEXT_MAX, &text) &&

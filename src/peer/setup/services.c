@@ -1,14 +1,21 @@
 #include "peer/setup/services.h"
 
+#include "io/os/clock.h"
+#include "io/os/spawn.h"
+
 #include <glob.h>
 #include <pwd.h>
 #include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #define UNIT_MAX 512
+#define SHOW_MS 30000
 #define ENABLED "/etc/systemd/system/multi-user.target.wants/"
 
 static bool run(char *const *argv)
@@ -58,9 +65,64 @@ bool services_find(struct plan *p)
 	return true;
 }
 
+/* Returns how long ago the unit's process was started, or INT64_MAX. */
+static int64_t age_ms(char *unit)
+{
+	char *argv[] = {
+		"systemctl", "show",
+		"--value",   "--property=ExecMainStartTimestampMonotonic",
+		unit,        NULL
+	};
+	struct spawn how = { .argv = argv,
+			     .envp = environ,
+			     .output_max = DECIMAL_MAX,
+			     .timeout_ms = SHOW_MS,
+			     .stop_fd = -1 };
+	struct spawn_end end = { 0 };
+	int64_t started_ms = 0;
+	struct timespec now;
+
+	if (spawn_run(&how, &end) == ERR_OK)
+		started_ms = strtoll(buf_said(&end.output), NULL, 10) / 1000;
+	buf_free(&end.output);
+	if (started_ms <= 0 || clock_gettime(CLOCK_MONOTONIC, &now) != 0)
+		return INT64_MAX;
+	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000 - started_ms;
+}
+
+/* A time in the future says nothing, since the clock has been wrong. */
+static bool is_written_within(const char *path, int64_t ms)
+{
+	struct stat st;
+	int64_t ago_ms;
+
+	if (stat(path, &st) != 0)
+		return true;
+	ago_ms = clock_wall_ms() - (int64_t)st.st_ctim.tv_sec * 1000 -
+		 st.st_ctim.tv_nsec / 1000000;
+	return ago_ms >= 0 && ago_ms < ms;
+}
+
+/* Each of these starts a unit that is not running. New seeds need no restart.
+ */
+static char *verb_for(const struct plan *p, char *unit)
+{
+	int64_t ms;
+
+	if (p->new_config || p->new_key)
+		return "restart";
+	if (p->options->update)
+		return "reload-or-restart";
+	ms = age_ms(unit);
+	return is_written_within(p->config_path, ms) ||
+			       is_written_within(p->key_path, ms)
+		       ? "restart"
+		       : "start";
+}
+
 static bool start(struct plan *p, char *unit)
 {
-	char *verb = p->new_config || p->new_key ? "restart" : "start";
+	char *verb = verb_for(p, unit);
 
 	if (!run((char *[]){ "systemctl", "--quiet", "enable", unit, NULL }) ||
 	    !run((char *[]){ "systemctl", verb, unit, NULL })) {
@@ -87,6 +149,38 @@ static bool start_peer(struct plan *p)
 		name_unit(p, "peer", "any", unit);
 	globfree(&found);
 	return start(p, unit);
+}
+
+static bool is_enabled(const char *unit)
+{
+	char path[sizeof ENABLED + UNIT_MAX];
+	struct stat st;
+
+	snprintf(path, sizeof path, ENABLED "%s", unit);
+	return lstat(path, &st) == 0;
+}
+
+/* The name of a retired host may no longer resolve, even on that host. */
+bool services_stop_dropped(struct plan *p)
+{
+	char unit[UNIT_MAX];
+
+	for (size_t i = 0; i < p->before.seed_count; i++) {
+		const struct config_seed *s = &p->before.seeds[i];
+
+		name_unit(p, "seed", s->name, unit);
+		if (config_seed_place(&p->config, s) < p->config.seed_count ||
+		    (!p->dropped[i] && !is_enabled(unit)))
+			continue;
+		if (!run((char *[]){ "systemctl", "--quiet", "disable", "--now",
+				     unit, NULL })) {
+			buf_fmt(&p->why, "cannot stop %s; see journalctl -u %s",
+				unit, unit);
+			return false;
+		}
+		printf("Stopped %s\n", unit);
+	}
+	return true;
 }
 
 bool services_start(struct plan *p)
@@ -135,8 +229,29 @@ static void print_command(const struct plan *p, const char *program,
 	printf(" %s%s\n", argument, end);
 }
 
+static void print_update(const struct plan *p)
+{
+	puts("\nNo services were changed. Send SIGHUP to the running daemons.");
+	for (size_t i = 0; i < p->before.seed_count; i++)
+		if (p->dropped[i])
+			printf("Stop the seed %s.\n", p->before.seeds[i].name);
+	for (size_t i = 0; i < p->config.seed_count; i++) {
+		const struct config_seed *s = &p->config.seeds[i];
+
+		if (!p->local[i] ||
+		    config_seed_place(&p->before, s) < p->before.seed_count)
+			continue;
+		puts("Start the new seed with:");
+		print_command(p, "seed", s->name, " &");
+	}
+}
+
 void services_print_commands(const struct plan *p)
 {
+	if (p->new_seeds) {
+		print_update(p);
+		return;
+	}
 	puts("\nNo services were started. Start and check the daemons with:");
 	for (size_t i = 0; i < p->config.seed_count; i++)
 		if (p->local[i])

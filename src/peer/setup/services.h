@@ -6,7 +6,10 @@
 
 /* Chooses between systemd and the user's own files. */
 bool services_find(struct plan *p);
-/* Enables and starts the units, then runs --doctor. */
+/* Stops and disables the units of the seeds that --update removes. */
+bool services_stop_dropped(struct plan *p);
+/* Enables and starts the units, or has them use the current files, then runs
+ * --doctor. */
 bool services_start(struct plan *p);
 /* The equivalent without systemd, for the user to run. */
 void services_print_commands(const struct plan *p);

@@ -1,5 +1,7 @@
 #include "peer/setup/setup.h"
 
+#include "client/attach.h"
+#include "io/os/complain.h"
 #include "io/os/files.h"
 #include "io/settings/places.h"
 #include "peer/setup/join_file.h"
@@ -15,7 +17,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum file_kind { FILE_KEY, FILE_PRIVATE, FILE_PUBLIC };
+/* FILE_EDITED keeps the owner and the mode of the configuration. */
+enum file_kind { FILE_KEY, FILE_PRIVATE, FILE_PUBLIC, FILE_EDITED };
+
+static bool set_rights(const struct plan *p, int fd, enum file_kind kind)
+{
+	struct stat st;
+
+	if (kind == FILE_EDITED)
+		return stat(p->config_path, &st) == 0 &&
+		       fchown(fd, st.st_uid, st.st_gid) == 0 &&
+		       fchmod(fd, st.st_mode & 0777) == 0;
+	return (kind != FILE_KEY || fchown(fd, p->uid, p->gid) == 0) &&
+	       fchmod(fd, kind == FILE_PUBLIC ? 0644 : 0600) == 0;
+}
 
 static bool fill(const struct plan *p, int fd, const struct buf *text,
 		 enum file_kind kind)
@@ -23,9 +38,7 @@ static bool fill(const struct plan *p, int fd, const struct buf *text,
 	errno = text->failed ? ENOMEM : ENOSPC; /* a short write sets none */
 	return !text->failed &&
 	       write(fd, text->data, text->len) == (ssize_t)text->len &&
-	       (kind != FILE_KEY || fchown(fd, p->uid, p->gid) == 0) &&
-	       fchmod(fd, kind == FILE_PUBLIC ? 0644 : 0600) == 0 &&
-	       fsync(fd) == 0;
+	       set_rights(p, fd, kind) && fsync(fd) == 0;
 }
 
 /* Atomic. A key is linked into place, which cannot replace another one. */
@@ -66,6 +79,17 @@ static bool write_config(struct plan *p)
 	return write_file(p, p->config_path, &p->config_text, FILE_PUBLIC);
 }
 
+/* A configuration that is a symbolic link stays one. */
+static bool write_seeds(struct plan *p)
+{
+	char real[PATH_MAX];
+
+	return write_file(
+		p,
+		realpath(p->config_path, real) != NULL ? real : p->config_path,
+		&p->config_text, FILE_EDITED);
+}
+
 /* In this order, repeating an interrupted setup completes it. */
 static bool write_files(struct plan *p)
 {
@@ -77,10 +101,11 @@ static bool write_files(struct plan *p)
 	join_format(&p->config, &p->keys, &join);
 	if (!p->new_key)
 		printf("Kept %s\n", p->key_path);
-	if (!p->new_config)
+	if (!p->new_config && !p->new_seeds)
 		printf("Kept %s\n", p->config_path);
 	ok = (!p->new_key || write_file(p, p->key_path, &key, FILE_KEY)) &&
 	     (!p->new_config || write_config(p)) &&
+	     (!p->new_seeds || write_seeds(p)) &&
 	     (!p->options->init ||
 	      write_file(p, p->join_path, &join, FILE_PRIVATE));
 	buf_free(&key);
@@ -113,8 +138,9 @@ static void print_network(const struct plan *p)
 		       c->peer.advertise);
 	if (p->options->init)
 		printf("The join file contains the key. For each other machine:"
-		       "\n    ssh HOST %speer --join - <%s\n",
-		       basename(p->stem), p->join_path);
+		       "\n    ssh HOST %speer --join -%s <%s\n",
+		       basename(p->stem), p->options->update ? " --update" : "",
+		       p->join_path);
 }
 
 static void warn_if_shadowed(const struct plan *p, const char *path)
@@ -136,7 +162,10 @@ static bool apply(struct plan *p)
 	if (p->system)
 		umask(022); /* the service must be able to enter the directory
 			     */
-	if (!write_files(p))
+	if (p->warnings.len > 0)
+		fputs(buf_said(&p->warnings), stdout);
+	/* First, because afterwards no file names those seeds. */
+	if ((p->system && !services_stop_dropped(p)) || !write_files(p))
 		return false;
 	warn_if_shadowed(p, OPTIONS_FILE);
 	if (places_config(environ, own, sizeof own))
@@ -169,7 +198,31 @@ int setup_run(const struct options *o)
 	keyring_wipe(&p.keys);
 	buf_free(&p.config_text);
 	buf_free(&p.sample_text);
+	buf_free(&p.warnings);
 	buf_free(&p.why);
 	buf_free(&shown);
 	return status;
+}
+
+void setup_suggest(const struct options *o)
+{
+	const struct invocation *how = &o->invocation;
+	struct profile profile = options_profile(o);
+	const char *program = basename(how->argv[0]);
+	struct buf why = { 0 };
+	char *socket;
+
+	if (o->config_path == NULL || *o->config.security.key_file == '\0' ||
+	    (how->argc != 1 &&
+	     (how->argc != 3 || strcmp(how->argv[1], "-c") != 0)))
+		return;
+	socket = attach_locate(&profile, &why);
+	if (socket != NULL || strcmp(o->config_path, OPTIONS_FILE_SYSTEM) == 0)
+		complain("\nWithout options, %s starts a daemon, but this "
+			 "machine is set up with one. Try:\n"
+			 "    %s --members --all\n    %s --send TEXT\n    %s "
+			 "--receive\n    %s --to help\n    %s --doctor\n",
+			 program, program, program, program, program, program);
+	free(socket);
+	buf_free(&why);
 }

@@ -153,6 +153,13 @@ void refuse_line(struct input *in, size_t n, bool whole)
 		 whole ? "" : " or more", line_max(in));
 }
 
+static bool is_blank(const char *text, size_t n)
+{
+	while (n > 0 && memchr(" \t\r", text[n - 1], 3) != NULL)
+		n--;
+	return n == 0;
+}
+
 /* Replaces a line of JSON by its message. Returns false if it has none. */
 static bool decode_line(struct input *in, struct line *line)
 {
@@ -162,10 +169,10 @@ static bool decode_line(struct input *in, struct line *line)
 	char ttl[JSON_TTL_MAX];
 	enum err e;
 
-	if (line->bytes == 0 || (line->bytes == 1 && *text == '\r'))
-		return false;
 	if (line->bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
 		memset(text, ' ', 3); /* a byte order mark */
+	if (is_blank(text, line->bytes))
+		return false;
 	e = json_line_read(text, line->bytes, &m, ttl, &fault);
 	if (e == ERR_OK && *ttl != '\0' &&
 	    (m.ttl_ms = config_parse_ttl(ttl)) == 0) {

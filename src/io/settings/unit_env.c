@@ -1,0 +1,70 @@
+#include "io/settings/unit_env.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define BLANKS " \t\r"
+
+static size_t trimmed(const char *text, size_t n)
+{
+	while (n > 0 && strchr(BLANKS, text[n - 1]) != NULL)
+		n--;
+	return n;
+}
+
+/* Removes the quotes around a value, and the backslashes that escape. */
+static void copy_value(char *to, const char *value)
+{
+	const char *end = value + trimmed(value, strlen(value));
+	char quote = '\0';
+
+	if (end - value >= 2 && strchr("\"'", *value) != NULL &&
+	    end[-1] == *value) {
+		quote = *value++;
+		end--;
+	}
+	for (; value < end; value++) {
+		if (*value == '\\' && value + 1 < end && quote != '\'' &&
+		    (quote == '\0' || strchr("\"\\$`", value[1]) != NULL))
+			value++;
+		*to++ = *value;
+	}
+	*to = '\0';
+}
+
+/* Rewrites a line as NAME=VALUE. Returns NULL if it is no assignment. */
+static char *assignment(char *line)
+{
+	char *name = line + strspn(line, BLANKS), *equals = strchr(name, '=');
+	size_t n;
+
+	if (equals == NULL || *name == '#' || *name == ';')
+		return NULL;
+	n = trimmed(name, (size_t)(equals - name));
+	name[n] = '=';
+	copy_value(name + n + 1, equals + 1 + strspn(equals + 1, BLANKS));
+	return name;
+}
+
+char **unit_env_parse(char *text, char *const *others)
+{
+	size_t count = 0, lines = 1, n = 0;
+	char **all;
+
+	while (others != NULL && others[count] != NULL)
+		count++;
+	for (const char *at = text; (at = strchr(at, '\n')) != NULL; at++)
+		lines++;
+	all = (char **)calloc(lines + count + 1, sizeof *all);
+	if (all == NULL)
+		return NULL;
+	for (char *at = text; (at = strstr(at, "\\\n")) != NULL;)
+		memmove(at, at + 2, strlen(at + 2) + 1); /* a continued line */
+	while (text != NULL) {
+		all[n] = assignment(strsep(&text, "\n"));
+		n += all[n] != NULL;
+	}
+	for (size_t i = 0; i < count; i++)
+		all[n++] = others[i];
+	return all;
+}

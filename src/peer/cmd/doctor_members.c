@@ -1,0 +1,176 @@
+/* Checks that the listed members can be reached, and have distinct names. */
+#include "peer/cmd/doctor.h"
+
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/talk.h"
+#include "roster/snapshot.h"
+
+#include <poll.h>
+#include <stdlib.h>
+
+#define LIST_MS 2000
+#define DIALS_MAX 256
+#define DIALS_AT_ONCE 64
+#define SHOWN_MAX 5
+
+struct dial {
+	struct job job; /* must be first */
+	const struct snapshot_options *options;
+	const struct member_record *member;
+	enum err error; /* ERR_NOT_FOUND: another member answers there */
+};
+
+static void run_dial(struct job *job, struct waker *w, bool stopped)
+{
+	struct dial *d = (void *)job;
+	const struct greeting g = { d->options->keys, CHANNEL_TO_PEER };
+	const struct identity *id = &d->member->id;
+	int64_t deadline_ms =
+		clock_ms() + d->options->config->overlay.dial_timeout_ms;
+	struct message ping = { .type = MSG_LIVELINESS }, reply;
+	struct talk t;
+
+	d->error = stopped ? ERR_STOPPED
+			   : talk_open_any(&t, &g, &(struct addr){ 0 },
+					   &id->addr, w, deadline_ms);
+	if (d->error != ERR_OK)
+		return;
+	d->error =
+		talk_ask(&t, &ping, MSG_LIVELINESS_REPLY, &reply, deadline_ms);
+	if (d->error == ERR_OK &&
+	    !addr_equal(&reply.liveliness_reply.id.addr, &id->addr))
+		d->error = ERR_NOT_FOUND;
+	talk_close(&t);
+}
+
+static bool dial_all(struct dial *v, size_t n)
+{
+	struct pool *pool = NULL;
+	enum err e = pool_start(&pool, "doctor", DIALS_AT_ONCE, n);
+
+	if (e != ERR_OK)
+		return false;
+	for (size_t i = 0; i < n && e == ERR_OK; i++)
+		e = pool_submit(pool, &v[i].job);
+	while (pool_busy(pool) > 0)
+		(void)poll(NULL, 0, 1);
+	pool_stop(pool);
+	pool_join(pool);
+	return e == ERR_OK;
+}
+
+static bool take_list(struct snapshot *out, struct snapshot_options o)
+{
+	o.deadline_ms = clock_ms() + LIST_MS;
+	return snapshot_take(out, &o) == ERR_OK && out->count > 0;
+}
+
+static bool is_listed(const struct snapshot *list,
+		      const struct member_record *m)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (identity_equal(&list->members[i].id, &m->id))
+			return true;
+	return false;
+}
+
+static void report(struct findings *f, const struct dial *d)
+{
+	struct about about = about_split(d->member->about);
+
+	findings_add(f, FINDING_WRONG, "members",
+		     d->error == ERR_KEY
+			     ? "it has another key: use the same [security] "
+			       "key_file on all hosts, and reload it"
+			     : "if it is running, check the firewall, and its "
+			       "[peer] listen and advertise",
+		     "cannot reach %s%s%s: %s", about.name,
+		     *about.name != '\0' ? " at " : "",
+		     addr_text(&d->member->id.addr).s,
+		     d->error == ERR_NOT_FOUND ? "another member answers there"
+					       : err_text(d->error));
+}
+
+/* Reads the list again, so that a member that has just left is no finding. */
+static size_t report_failures(struct findings *f, const struct dial *v,
+			      size_t n)
+{
+	struct snapshot again = { 0 };
+	size_t failed = 0;
+	bool read = false;
+
+	for (const struct dial *d = v; d < v + n; d++) {
+		if (d->error == ERR_OK)
+			continue;
+		if (!read)
+			(void)take_list(&again, *d->options);
+		read = true;
+		if (is_listed(&again, d->member) && ++failed <= SHOWN_MAX)
+			report(f, d);
+	}
+	snapshot_free(&again);
+	return failed;
+}
+
+static void look_at_reach(struct findings *f, const struct snapshot_options *o,
+			  const struct snapshot *list)
+{
+	size_t n = list->count < DIALS_MAX ? list->count : DIALS_MAX, failed;
+	struct dial *v = calloc(n, sizeof *v);
+
+	for (size_t i = 0; v != NULL && i < n; i++)
+		v[i] = (struct dial){ .job.run = run_dial,
+				      o,
+				      &list->members[i * list->count / n] };
+	if (v == NULL || !dial_all(v, n)) {
+		findings_add(f, FINDING_NOTE, "members", NULL,
+			     "not checked, for lack of memory or threads");
+		free(v);
+		return;
+	}
+	failed = report_failures(f, v, n);
+	if (failed == 0 || failed > SHOWN_MAX)
+		findings_add(f, failed == 0 ? FINDING_OK : FINDING_WRONG,
+			     "members", NULL, "%zu of %zu%s can be reached",
+			     n - failed, n, n < list->count ? " sampled" : "");
+	free(v);
+}
+
+/* Reports each name that several members have, as the clones of an image do. */
+static void look_at_names(struct findings *f, struct snapshot *list)
+{
+	const struct member_record *v = list->members;
+
+	qsort(list->members, list->count, sizeof *v, snapshot_by_name);
+	for (size_t i = 0, end; i < list->count; i = end) {
+		for (end = i + 1; end < list->count &&
+				  snapshot_by_name(&v[i], &v[end]) == 0;)
+			end++;
+		if (end > i + 1 && *about_split(v[i].about).name != '\0')
+			findings_add(
+				f, FINDING_WRONG, "names",
+				"give each machine its own [peer] name, or "
+				"--all cannot tell when one of them is absent",
+				"%zu members are named %s: %s, %s%s", end - i,
+				about_split(v[i].about).name,
+				addr_text(&v[i].id.addr).s,
+				addr_text(&v[i + 1].id.addr).s,
+				end > i + 2 ? " and more" : "");
+	}
+}
+
+void doctor_look_at_members(struct findings *f, const struct config *c,
+			    struct keys *keys)
+{
+	struct snapshot_options o = { .config = c,
+				      .keys = keys,
+				      .quiet = true };
+	struct snapshot list;
+
+	if (take_list(&list, o)) {
+		look_at_reach(f, &o, &list);
+		look_at_names(f, &list);
+	}
+	snapshot_free(&list);
+}
