@@ -9,10 +9,11 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from api_host import AUTH, MESSAGES, TOKEN, ApiHost, alone, examples, linked
+from api_host import AUTH, MESSAGES, TOKEN, ApiHost, Stream, alone, examples, linked
 from journal_host import JournalHost, numbered
-from net import holds, wait_until
+from net import free_port, holds, wait_until
 
+NGINX = shutil.which("nginx", path=f"{os.defpath}:/usr/sbin")
 PAYLOADS = [b"a\n\nb\r\n\r\n", b"data: x\n\nid: 7\n", bytes(range(256)), b"", b"\xff" * 65536]
 REFUSALS = [
     (401, "no token", "GET", MESSAGES, None, {}),
@@ -179,3 +180,36 @@ def test_the_documented_examples(net, tool, language, command, expected):
     wait_until(lambda: any(expected.encode() in line for line in example.lines()), 30)
     host.down()
     assert example.wait() == 0
+
+
+@pytest.mark.skipif(not shutil.which("curl"), reason="curl is not installed")
+def test_the_documented_requests_for_values(net):
+    host = alone(net)
+    script = examples("sh")[0].splitlines()[0] + "\n" + examples("sh")[1]
+    example = net.start(["bash", "-ec", script], "curl", env=host.example_env)
+    wait_until(lambda: b"event: heartbeat" in example.out(), 30)
+    host.down()
+    assert example.wait() == 0
+    assert b'}\n42{"values":[{"key":"app.version","data":"42"' in example.out()
+    assert b'data: {"key":"app.version","deleted":true' in example.out()
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not NGINX, reason="nginx is not installed")
+def test_the_documented_proxy_adds_the_token_and_only_reads(net):
+    host = alone(net)
+    host.post("hello")
+    location = examples("nginx")[0].replace("127.0.0.1:9464", host.web).replace("TOKEN", TOKEN)
+    host.web = f"{net.host}:{free_port(net.host)}"
+    paths = "".join(f"{kind}_temp_path {kind};"
+                    for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    (net.directory / "nginx.conf").write_text(
+        "daemon off; master_process off; pid nginx.pid; events {}"
+        f"http {{ access_log off; {paths} server {{ listen {host.web}; {location} }} }}")
+    proxy = net.start([NGINX, "-p", str(net.directory), "-c", "nginx.conf", "-e", "stderr"], "web")
+    wait_until((net.directory / "nginx.pid").exists, 30)
+    with host.request("GET", MESSAGES, None, {}) as response:
+        assert Stream(response).next()["data"] == "hello"
+    with host.request("POST", MESSAGES, "x", {}) as response:
+        assert response.status == 403
+    assert proxy.ends(seconds=20) == 0

@@ -1,0 +1,23 @@
+"""docs/library.md names every call and class of the Python module."""
+
+import ast
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+PAGE = (ROOT / "docs" / "library.md").read_text(encoding="utf-8")
+MODULE = ast.parse((ROOT / "src" / "library" / "seedpeer.py").read_text(encoding="utf-8"))
+CLASSES = {node.name: node.body for node in MODULE.body if isinstance(node, ast.ClassDef)}
+
+
+def test_every_call_is_named():
+    calls = {node.name for node in CLASSES["Peer"] + CLASSES["AsyncPeer"]
+             if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))}
+    assert {name for name in calls
+            if not name.startswith("_") and not re.search(rf"[`.]{name}\(", PAGE)} == set()
+
+
+def test_events_are_shown_with_their_fields():
+    for name in ("Message", "Lost", "Member", "Value"):
+        fields = [node.target.id for node in CLASSES[name] if isinstance(node, ast.AnnAssign)]
+        assert f"`{name}({', '.join(fields)})`" in PAGE
