@@ -31,12 +31,10 @@ EXPECTED["0.2.0"] |= {
                  "test_who_only_publishes_asks_for_no_history")
     for host in ("v4", "v6")
 }
-EXPECTED["0.2.0"] |= dict.fromkeys((
+EXPECTED["0.2.0"][
     "test_doctor.py::"
-    "test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_told",
-    "test_doctor.py::"
-    "test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compared",
-), "it matches the old wording of --doctor's explanations")
+    "test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_told"
+] = "it matches the old wording of --doctor's explanations"
 EXPECTED["0.2.0"] |= dict.fromkeys((
     "test_hosts.py::test_a_daemon_needs_no_streams_and_no_terminal",
     "test_reload.py::test_what_is_wrong_or_needs_a_restart_is_named_and_changes_nothing",
@@ -59,6 +57,8 @@ EXPECTED["0.3.0"] = {
         "the library has new functions, under a new symbol version",
     "test_journal_failures.py::test_a_read_only_journal_is_restored_once_it_is_writable":
         "it expects status 0 for a message that is in the memory of one daemon only",
+    "test_send_json.py::test_objects_survive_a_round_trip":
+        "it expects status 0 for a line that is neither published nor a real report of a gap",
 }
 for differences in EXPECTED.values():
     differences |= dict.fromkeys((
@@ -67,6 +67,15 @@ for differences in EXPECTED.values():
     ), "it rejects the new fields of View; peers ignore unknown fields")
     differences["test_state.py::test_its_old_port_may_be_taken_and_its_clock_behind"] = (
         "it expects the stored incarnation plus 1, which a restored disk would repeat")
+
+# These would contact hosts that are not theirs, so they are skipped.
+NOT_RUN = {
+    "test_doctor.py::"
+    "test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compared":
+        "its seeds list made-up addresses in 10.0.0.0/8, which --doctor now dials",
+    "test_setup.py::test_bad_hosts_change_nothing":
+        "it expects `a,b` to be one invalid host, but both names are now looked up",
+}
 
 
 def pytest_addoption(parser):
@@ -83,7 +92,9 @@ def name_of(test):
 
 def pytest_collection_modifyitems(config, items):
     for item in items:
-        if reason := expected(config).get(name_of(item)):
+        if reason := NOT_RUN.get(name_of(item)):
+            item.add_marker(pytest.mark.skip(reason=reason))
+        elif reason := expected(config).get(name_of(item)):
             item.add_marker(pytest.mark.xfail(reason=reason))
 
 

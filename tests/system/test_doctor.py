@@ -4,6 +4,8 @@ import base64
 import json
 import re
 import resource
+import shutil
+import signal
 import socket
 import threading
 import time
@@ -71,10 +73,12 @@ def test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compar
     net.config.write_text("".join(["[seeds]\n"] + [f"node{i} = {fake.address}\n"
                                                    for i, fake in enumerate(crowds)]))
     count, behind = 1000, 0
+    closed = socket.socket()  # the doctor dials the listed members, and must reach no stranger
+    closed.bind(("", 0))
 
     def answer(link, got):
-        host = f"10.{crowds.index(link.owner)}"
-        peers = [f"{host}.{i // 250}.{i % 250}:4000" for i in range(1000)]
+        host = f"127.{crowds.index(link.owner) + 1}"
+        peers = [f"{host}.{i // 250}.{i % 250}:{closed.getsockname()[1]}" for i in range(1000)]
         if got.type == "Get Peer List":
             link.send("Peer List", count=count, peers=peers)
         elif got.type == "Register":
@@ -88,7 +92,9 @@ def test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compar
     assert "these are two networks" in doctor(net)[1]["lists"]["cure"]
     count, behind = 1000000, 3600
     wrong = doctor(net)[1]
-    assert set(wrong) == {"seed node0", "seed node1", "clock"}
+    closed.close()
+    assert set(wrong) == {"seed node0", "seed node1", "clock", "members"}
+    assert wrong["members"]["text"] == "0 of 256 sampled can be reached"
     assert re.search(r"^seed node[01] is (3[56]\d\d\.\d s|\d+ \w+) behind this host",
                      wrong["clock"]["text"])
 
@@ -115,3 +121,21 @@ def test_silent_seeds_cost_one_time_out_and_a_cut_list_says_so(net):
     assert net.run(PEER, *options, "--doctor", timeout=10).returncode == 10
     for s in listeners:
         s.close()
+
+
+def test_a_listed_member_that_cannot_be_reached_is_named(net):
+    net.set_up(1)
+    net.set_key(KEY)
+    net.seed(0)
+    own = shutil.copy(net.directory / "key", net.directory / "own")
+    peer = net.peer(settings={"peer.name": "web", "security.key_file": own})
+    wait_until(lambda: net.known() == {peer.address})
+    assert doctor(net) == (0, {})
+    own.write_text(OTHER + "\n")
+    peer.send_signal(signal.SIGHUP)
+    wrong = wait_until(lambda: doctor(net)[1])["members"]
+    assert f"cannot reach web at {peer.address}" in wrong["text"]
+    assert "another key" in wrong["cure"]
+    peer.kill()
+    status, wrong = doctor(net)
+    assert status == 10 and "firewall" in wrong["members"]["cure"]

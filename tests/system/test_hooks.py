@@ -219,3 +219,10 @@ def test_a_pipeline_runs_the_hooks_of_its_own_options_only(net):
     assert sorted(reader.lines()) == [b"answer 1", b"answer 2", b"ask", b"ask"]
     wait_until(lambda: peer.status()["hooks_run"] == 4, 5)
     assert (peer.status()["hooks_failed"], reader.status()["hooks_run"]) == (0, 0)
+
+
+def test_log_data_no_hides_what_a_hook_prints(net, seed):
+    peer = net.peer(wait=True, settings={**hooks(RUN, "message"), "log.data": "no"})
+    speak(net, peer)("echo secret; exit 3")
+    wait_until(lambda: peer.log_has(r"printed 7 bytes, which \[log\] data = no hides"))
+    assert "secret" not in peer.log_text() + peer.err()

@@ -1,9 +1,10 @@
 """Names, tags and topics in the map and at the prompt; message texts in the log."""
 
 import json
+import re
 import signal
 
-from net import PEER, Terminal, wait_until
+from net import PEER, SEED, Terminal, wait_until
 
 WEB = {"peer.name": "büro-1", "peer.tags": "role=web,zone=b"}
 
@@ -65,3 +66,52 @@ def test_mqtt_wildcard_is_accepted_with_a_warning(net):
 def test_prompt_ignores_a_byte_order_mark(net):
     net.start_seeds(1)
     assert run(net, input="\ufeffloglevel\u00a0warning\r\nexit\r\n".encode()) == "warn\n"
+
+
+def test_commands_take_and_show_names(net):
+    net.start_seeds(1)
+    web, other = net.peer(settings=WEB), net.peer(settings={"control.directory": "other"})
+    net.wait_connected([web, other])
+    assert re.search(rf"{web.address} .*  büro-1$", run(net, "--trace", "x"), re.M)
+    arrivals = json.loads(run(net, "--trace", "--json", "x"))["arrivals"]
+    assert [a["name"] for a in arrivals if "name" in a] == ["büro-1"]
+    assert other.address in run(net, "--set", "peer.name=büro-1", "--to", "büro-1", "peers")
+    assert other.address in run(net, "--to", "1")
+    run(net, "--to", "3")
+    assert web.wait() == 0
+    wait_until(lambda: "said Bye" in run(net, "--set", "control.directory=other",
+                                         "--to", "why", "büro-1"))
+    wait_until(lambda: net.gone(web.address))
+    known = net.run(SEED, "--to", "node1", "why", "büro-1", "--json").stdout
+    assert json.loads(known)["address"] == web.address
+
+
+def test_a_seed_forgets_by_name(net, seed):
+    web = net.peer(settings=WEB)
+    wait_until(lambda: net.known() == {web.address})
+    web.kill()
+    assert net.run(SEED, "--to", "node1", "forget", "büro").returncode == 2
+    assert net.run(SEED, "--to", "node1", "forget", "büro-1").returncode == 0
+    assert net.gone(web.address)
+
+
+def test_the_journal_of_systemd_names_who_comes_and_goes(net):
+    def with_journal(program, *options):
+        script = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/self/fd/2) exec "$@"'
+        return net.start(["sh", "-c", script, "sh", program, *options], "service")
+
+    def both_say(what, peer, name):
+        for service in services:
+            wait_until(lambda s=service: re.search(rf"^<6>--  {what} +{peer.address} .*: {name}$",
+                                                   s.err(), re.M), 20)
+    net.set_up(1)
+    services = [with_journal(SEED, "node1")]
+    wait_until(lambda: "start" in services[0].err())
+    services.append(with_journal(PEER, "-l", f"{net.host}:0"))
+    wait_until(net.known)
+    for name, what in [("web", "leave"), ("db", "lost")]:
+        peer = net.peer(settings={"peer.name": name})
+        both_say("join", peer, name)
+        peer.send_signal(signal.SIGTERM) if what == "leave" else peer.kill()
+        both_say(what, peer, name)
+    assert not any("Liveliness" in service.err() for service in services)

@@ -23,20 +23,21 @@ def receive(net, count):
 
 @pytest.mark.sanitize
 def test_objects_survive_a_round_trip(net):
-    objects = [{"data": "two\n\nlines", "topic": "a/b.c"}, {"data": ""},
+    objects = [{"data": "two\n\nlines\u2028\x85", "topic": "a/b.c"}, {"data": ""},
                {"data": "/wAK", "encoding": "base64"}, {"data": "é" * 32768}]
     saved_on_windows = "\ufeff" + "".join(json.dumps(o) + "\r\n" for o in objects) + "\r\n"
     assert send(net, saved_on_windows.encode()).returncode == 0
     printed, first = receive(net, 4)
-    assert first == objects
-    done = send(net, printed + b'{"event":"gap"}', "--topic", "other")
+    assert first == objects and len(printed.decode().splitlines()) == 4
+    missed = b'{"event":"missed","from_ms":1,"to_ms":2}'
+    done = send(net, printed + missed + b"\n \t\n", "--topic", "other")
     assert done.returncode == 0 and b"line 5" in done.stderr
     assert receive(net, 8)[1][4:] == [{"topic": "other", **o} for o in objects]
 
 
 @pytest.mark.sanitize
 def test_each_bad_line_is_named_and_the_rest_is_sent(net):
-    bad = [([1], "object"), ({}, "data"), ({"data": 1}, "data"),
+    bad = [([1], "object"), ({}, "data"), ({"data": 1}, "data"), ({"event": "gap"}, "data"),
            ({"data": "x", "encoding": "hex"}, "encoding"),
            ({"data": "x", "encoding": "base64"}, "not base64"),
            ({"data": "x", "topic": "a b"}, "topic"), ({"data": "x", "topic": "a" * 300}, "topic"),

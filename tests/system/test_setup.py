@@ -1,7 +1,8 @@
-"""--init and --join without services; scripts/systemd.sh covers those."""
+"""--init and --join without services; test_setup_services.py covers those."""
 
 import hashlib
 import os
+import re
 import shlex
 import socket
 from pathlib import Path
@@ -30,9 +31,9 @@ class Machine:
         self.net, self.home = net, net.directory / name
         self.config, self.key, self.join = (self.home / f for f in ("config.ini", "key", "join"))
 
-    def run(self, *options, **how):
+    def run(self, *options, env=None, **how):
         return self.net.run(PEER, "-c", self.config, "-l", address(), *options,
-                            env={"XDG_STATE_HOME": str(self.home)}, **how)
+                            env={"XDG_STATE_HOME": str(self.home), **(env or {})}, **how)
 
     def set_up(self, *options, **how):
         done = self.run(*options, **how)
@@ -85,7 +86,7 @@ def test_bad_hosts_change_nothing(machine):
     machine.refuses("accepts only", "--init", seed, "--check", status=2)
     # The resolver rejects a label of this length without asking a server.
     machine.refuses("x" * 64, "--init", seed, "x" * 64 + ".invalid")
-    for host in ("", "a,b", "a b", "a:99999", "http://a", "a\nb"):
+    for host in ("", "a b", "a:99999", "http://a", "a\nb"):
         machine.refuses("invalid host", "--init", host)
     machine.refuses("invalid seeds", "--init", seed, seed)
     machine.refuses("cannot reach", "--init", seed, "192.0.2.1")
@@ -169,3 +170,55 @@ def test_two_setups_of_one_user_share_no_state(machine):
         directories |= {line for line in machine.config.read_text().splitlines()
                         if line.startswith(("state_dir", "directory"))}
     assert len(directories) == 6
+
+
+@pytest.mark.sanitize
+def test_update_changes_only_the_seeds(net, machine):
+    kept, dropped, new = address(), address(), address()
+    other = Machine(net, "b")
+    machine.set_up("--init", f"{kept},{dropped}")
+    other.set_up("--join", machine.join, "--update")  # not set up yet
+    for each, options in [(machine, ["--init", kept, new]), (other, ["--join", machine.join])]:
+        text, key = each.config.read_text() + "# a note\n", each.key.read_bytes()
+        each.config.write_text(text)
+        each.config.chmod(0o640)
+        each.refuses("add --update", *options)
+        printed = each.set_up(*options, "--update")
+        assert "SIGHUP" in printed and "Stop the seed node2." in printed
+        assert [line.split()[-2] for line in printed.splitlines() if line[-1:] == "&"] == ["node2"]
+        assert each.config.read_text() == text.replace(dropped, new) != text
+        assert (each.config.stat().st_mode & 0o777, each.key.read_bytes()) == (0o640, key)
+
+
+@pytest.mark.sanitize
+def test_update_needs_the_existing_key(machine):
+    machine.refuses("not set up", "--init", "--update", address())
+    machine.set_up("--init", address())
+    machine.refuses("needs --init or --join", "--update", status=2)
+    machine.refuses("different key", "--join", "-", "--update",
+                    input=version_1(f"seed {address()}", f"key {KEY}"))
+    machine.key.unlink()
+    machine.refuses("needs the key", "--init", "--update", address())
+
+
+def test_a_minority_of_known_seeds_need_not_resolve(machine, names):
+    gone, a, b = "never.test:5000", address(), address()
+
+    def joining(*seeds):
+        return {"input": version_1(*(f"seed {s}" for s in seeds), f"key {KEY}"), "env": names}
+    machine.refuses("never.test", "--init", gone, a, b, env=names)
+    machine.refuses("never.test", "--join", "-", **joining(gone, a))
+    for printed in (machine.set_up("--join", "-", **joining(gone, a, b)),
+                    machine.set_up("--init", "--update", gone, a, address(), env=names)):
+        assert re.search("^Warning: .*never.test", printed, re.M)
+
+
+@pytest.mark.slow
+def test_a_bare_peer_says_what_to_run_instead(net, machine):
+    machine.set_up("--init", address())
+    peer = PEER, "-c", str(machine.config)
+    env = {"SEEDPEER_CONTROL_DIRECTORY": "run"}  # short enough for a socket
+    net.start([*peer, "--log-dir", "logs"], "daemon", env=env)
+    wait_until(lambda: net.run(*peer, "--to", "status", env=env).returncode == 0)
+    done = net.run(*peer, env=env)
+    assert done.returncode == 78 and b"\n    peer --members --all\n" in done.stderr

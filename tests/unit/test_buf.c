@@ -207,3 +207,24 @@ TEST(makes_every_pair_of_bytes_harmless)
 	}
 	buf_free(&b);
 }
+
+TEST(json_is_one_line_for_every_reader)
+{
+	static const char *const t[][2] = {
+		{ "\xc2\x80\xc2\x85\xc2\x9f", "\\u0080\\u0085\\u009f" },
+		{ "x\xe2\x80\xa8\n\xe2\x80\xa9y", "x\\u2028\\n\\u2029y" },
+		{ "\xc2\xa0\xc3\x85", "\xc2\xa0\xc3\x85" },
+		{ "\xe2\x80\xa7\xe2\x81\xa8", "\xe2\x80\xa7\xe2\x81\xa8" },
+	};
+	char expected[64];
+
+	for (size_t i = 0; i < COUNT_OF(t); i++) {
+		struct buf b = { 0 };
+
+		buf_str(&b, "\xc2\x85"); /* earlier text stays as it is */
+		buf_json(&b, t[i][0], strlen(t[i][0]));
+		snprintf(expected, sizeof expected, "\xc2\x85\"%s\"", t[i][1]);
+		assert_holds(&b, expected);
+		buf_free(&b);
+	}
+}

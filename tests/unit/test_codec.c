@@ -89,6 +89,10 @@ static const struct {
 			      "red",
 			      .says_history = true,
 			      .ages = true } } },
+	{ "{'type':'Peer Request'," ID ",'neighbors':0,'urgent':false,"
+	  "'about':'web'}",
+	  { .type = MSG_PEER_REQUEST,
+	    .peer_request = { { 1, A1 }, .about = "web" } } },
 	{ "{'type':'Peer Reply','verdict':'self'," ID ",'neighbors':2,"
 	  "'redirect':['1.2.3.4:5','[::1]:65535'],"
 	  "'network':'0123456789012345678901234567890','ages':true}",

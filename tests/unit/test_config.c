@@ -196,7 +196,9 @@ CONFIG_TEST(a_refusal_names_the_cure)
 		  "'1,5s': use a decimal point, like 1.5s" },
 		{ "liveness.timeout=5s;dead", "an inline comment" },
 		{ "seeds.a=a:1 #mine", "an inline comment" },
-		{ "liveness.timeout=soon", "write it like 250ms" },
+		{ "liveness.timeout=later", "write it like 250ms" },
+		{ "liveness.timeout=3mo",
+		  "the units are ms, s, m, h, d and w" },
 		{ "gossip.max_data=1,5M", "use a decimal point" },
 		{ "gossip.max_data=64 kilo", "write it like 64K" },
 		{ "overlay.dials=1,000", "use digits only" },
@@ -675,7 +677,7 @@ static void change(const struct config_key *k)
 
 CONFIG_TEST(what_was_printed_reads_back_the_same)
 {
-	sets("liveness.interval=5s"); /* else the timeout changes it, too */
+	sets("liveness.interval=5s");   /* else the timeout changes it, too */
 	sets("hooks.replay=survivors"); /* likewise resume */
 	for (size_t changed = 0; changed <= config_key_count; changed++) {
 		struct config before;
@@ -1099,4 +1101,24 @@ CONFIG_TEST(tests_may_run_with_very_short_times)
 	sets("overlay.report_delay=0");
 	sets("seeds.a=127.0.0.1:1");
 	assert_int_equal(config_check(&config, &fault), ERR_OK);
+}
+
+CONFIG_TEST(durations_have_weeks_but_no_months)
+{
+	const char *weeks = "2w|2 weeks|2W|14d", *why = NULL;
+	int64_t ms;
+
+	for (const char *text; (text = next_text(&weeks)) != NULL;) {
+		assert_int_equal(config_parse_duration(text, &ms), ERR_OK);
+		assert_int_equal(ms, 14 * 86400000);
+		assert_null(config_duration_warning(text));
+	}
+	assert_int_not_equal(config_parse_duration("3mo", &ms), ERR_OK);
+	assert_null(config_duration_warning("3m"));
+	assert_null(config_duration_warning("3MS"));
+	assert_non_null(config_duration_warning("1.5 M"));
+	assert_int_equal(config_set_text(&config, "liveness.timeout=3M", &why),
+			 ERR_OK);
+	assert_int_equal(config.liveness.timeout_ms, 180000);
+	assert_non_null(strstr(why, "M means minutes"));
 }

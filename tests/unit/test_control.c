@@ -248,12 +248,12 @@ TEST(help_shows_the_commands_that_are_for_people)
 	       "{\"command\":\"help\",\"help\":\"this list\"}\n");
 }
 
-TEST(a_number_is_no_name_of_a_command)
+TEST(only_whole_names_are_commands)
 {
 	assert_true(prompt_knows(table, "echo"));
 	assert_true(prompt_knows(table, "go"));
 	assert_true(prompt_knows(table, "help"));
-	assert_false(prompt_knows(table, "1"));
+	assert_true(prompt_knows(table, "1"));
 	assert_false(prompt_knows(table, "ech"));
 	assert_false(prompt_knows(table, ""));
 }

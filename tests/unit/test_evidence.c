@@ -237,3 +237,31 @@ EVIDENCE_TEST(threads_may_note_and_look_at_once)
 	for (int i = 0; i < 4; i++)
 		pthread_join(threads[i], NULL);
 }
+
+static void name(uint16_t port, const char *text)
+{
+	struct addr a = peer(port);
+
+	evidence_name(evidence, &a, text);
+}
+
+EVIDENCE_TEST(a_name_stands_for_its_latest_address)
+{
+	note(1, "first");
+	name(1, "web");
+	assert_answer("web", EXIT_DONE, "Z first\n");
+	assert_answer("we", EXIT_USAGE, "no address: we ");
+	note(2, "second");
+	name(2, "web");
+	assert_answer("web", EXIT_DONE, "Z second\n");
+	name(2, "");
+	assert_answer("web", EXIT_DONE, "Z first\n");
+}
+
+EVIDENCE_TEST(a_name_is_forgotten_with_its_address)
+{
+	name(1, "web");
+	for (uint16_t port = 2; port <= 5; port++)
+		note(port, "another");
+	assert_answer("web", EXIT_USAGE, "no address: web ");
+}

@@ -62,3 +62,56 @@ TEST(ttl_of_another_type_does_not_pass_for_none)
 		assert_true(ttl == NULL || strcspn(ttl, "tf[{") < strlen(ttl));
 	}
 }
+
+static struct msg_message message;
+static const char *fault;
+
+static enum err read_line(const char *text)
+{
+	static char line[1024];
+	char ttl[JSON_TTL_MAX];
+
+	strcpy(line, json(text));
+	return json_line_read(line, strlen(line), &message, ttl, &fault);
+}
+
+TEST(only_real_reports_of_a_loss_are_skipped)
+{
+	const char *others =
+		"{'event':'login'}|{'event':'gap'}|{'event':'missed'}|"
+		"{'event':'gap','origin':'a:1','first':1}|"
+		"{'event':'gap','from_ms':1,'to_ms':2}|"
+		"{'event':'gaps','origin':'a:1','first':1,'last':2}|"
+		"{'event':1,'from_ms':1,'to_ms':2}";
+
+	assert_int_equal(
+		read_line("{'event':'gap','origin':'a:1','first':1,'last':2}"),
+		ERR_NOT_FOUND);
+	assert_int_equal(read_line("{'event':'missed','from_ms':1,'to_ms':2}"),
+			 ERR_NOT_FOUND);
+	assert_int_equal(read_line("{'event':'missed','from_ms':1,'to_ms':2,"
+				   "'data':'x'}"),
+			 ERR_OK);
+	for (const char *line; (line = next_text(&others)) != NULL;) {
+		assert_int_equal(read_line(line), ERR_SYNTAX);
+		assert_non_null(strstr(fault, "data"));
+	}
+}
+
+TEST(other_members_may_be_nested_deeply)
+{
+	char line[512] = "{'x':";
+
+	memset(line + strlen(line), '[', 100);
+	strcat(line, "']\\'}'");
+	memset(line + strlen(line), ']', 100);
+	assert_int_equal(read_line(strcat(line, ",'data':'{[a'}")), ERR_OK);
+	assert_int_equal(message.data_bytes, 3);
+	assert_memory_equal(message.data, "{[a", 3);
+}
+
+TEST(an_indented_object_is_refused_with_the_cure)
+{
+	assert_int_equal(read_line("{"), ERR_SYNTAX);
+	assert_non_null(strstr(fault, "jq -c"));
+}

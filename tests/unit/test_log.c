@@ -543,7 +543,10 @@ static void expect_in_journal(struct fixture *f, const char *want)
 	start(f);
 	say(f->log, LOG_INFO, KIND_START, "start", "now");
 	say(f->log, LOG_INFO, KIND_MESSAGE, "Message", "by the thousand");
-	say(f->log, LOG_INFO, KIND_START, "join", "likewise");
+	say(f->log, LOG_INFO, KIND_PEER, "leave", "routine");
+	say(f->log, LOG_INFO, KIND_START, "join", "a");
+	say(f->log, LOG_INFO, KIND_NEIGHBOR, "lost", "b");
+	say(f->log, LOG_INFO, KIND_REMOVAL, "leave", "c");
 	say(f->log, LOG_WARN, KIND_WARNING, "insecure", "no key");
 	log_close(f->log);
 	say(NULL, LOG_ERROR, KIND_PLAIN, "x", "y");
@@ -554,6 +557,9 @@ static void expect_in_journal(struct fixture *f, const char *want)
 FIXTURE_TEST(the_journal_gets_what_matters_with_its_level)
 {
 	expect_in_journal(f, "<6>--  start now\n"
+			     "<6>--  join a\n"
+			     "<6>--  lost b\n"
+			     "<6>--  leave c\n"
 			     "<4>--  insecure no key\n"
 			     "<3>@ --  x y\n"); /* without a log */
 }
@@ -563,7 +569,10 @@ FIXTURE_TEST(the_journal_gets_all_lines_where_there_is_no_file)
 	strcpy(f->settings.directory, "stderr");
 	expect_in_journal(f, "<6>--  start now\n"
 			     "<6>--  Message by the thousand\n"
-			     "<6>--  join likewise\n"
+			     "<6>--  leave routine\n"
+			     "<6>--  join a\n"
+			     "<6>--  lost b\n"
+			     "<6>--  leave c\n"
 			     "<4>--  insecure no key\n"
 			     "<3>@ --  x y\n");
 }

@@ -309,9 +309,9 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 				 "--map, --members, --trace "
 				 "or --to" },
 		{ "peer --send --json text",
-		  "--json needs --receive, --list, --doctor, --map, --members, "
-		  "--trace "
-		  "or --to" },
+		  "--send --json reads one object per line from stdin, "
+		  "and takes no argument or --file" },
+		{ "peer --update", "--update needs --init or --join" },
 		{ "seed --json", "--json needs --to" },
 		{ "peer --to 5001 --send peers",
 		  "--to cannot be combined with --send" },
@@ -805,4 +805,12 @@ OPTIONS_TEST(only_a_daemon_without_a_history_setting_keeps_its_whole_store)
 	assert_false(options.config.gossip.keeps_all); /* the library */
 	write_file("config.ini", SEEDS "[gossip]\nhistory = 3M\n");
 	assert_false(keeps_all("peer", NULL));
+}
+
+OPTIONS_TEST(a_ttl_that_looks_like_months_is_minutes_with_a_warning)
+{
+	goes_on(run("peer --send --ttl 3m x"));
+	assert_int_equal(run("peer --send --ttl 3M x"), -1);
+	assert_int_equal(options.ttl_ms, 180000);
+	assert_non_null(strstr(err, "warning: --ttl: M means minutes"));
 }

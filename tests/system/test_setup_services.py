@@ -1,0 +1,145 @@
+"""Setup as root, in namespaces with their own /etc and interfaces, and with a mock systemctl.
+scripts/systemd.sh uses the real one."""
+
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+from net import PEER, SEED
+
+pytestmark = pytest.mark.hosts
+
+UNSHARE = ["unshare", "-mn" if os.geteuid() == 0 else "-rmn"]
+OWN = ("etc", "run", "var/log", "var/lib")
+PATH = os.environ["PATH"] + ":/usr/sbin:/sbin"
+POSTRM = Path(__file__).parents[2] / "packaging/debian/postrm"
+SYSTEMCTL = """#!/bin/sh
+[ "$1" != --quiet ] || shift
+case $1 in
+cat) ;;
+show) cat "/run/started/$4" ;;
+*) echo "$*" >>/run/calls ;;
+esac
+"""
+HOSTS = "127.0.1.1 own\n10.77.0.1 alpha\n10.77.0.2 beta\n10.77.0.3 gamma\n10.77.0.4 delta\n"
+
+
+class Machine:
+    """Each command gets new namespaces; the files last."""
+
+    def __init__(self, net, name, *addresses, **interfaces):
+        self.net, self.root = net, net.directory / name
+        self.interfaces = {f"eth{i}": a for i, a in enumerate(addresses)} | interfaces
+        self.files = self.root / "etc/seedpeer"
+        for directory in (*OWN, "run/systemd/system", "run/started", "run/bin"):
+            (self.root / directory).mkdir(parents=True)
+        for path, text in {"etc/passwd": "seedpeer:x:0:0::/:/bin/false\n", "etc/hosts": HOSTS,
+                           "etc/nsswitch.conf": "passwd: files\nhosts: files\n",
+                           "run/bin/systemctl": SYSTEMCTL}.items():
+            (self.root / path).write_text(text)
+        (self.root / "run/bin/systemctl").chmod(0o755)
+
+    def run(self, *argv, status=0, input=b""):
+        """Returns all output, and leaves the calls of systemctl in self.calls."""
+        links = ["link set lo up"]
+        for i, (name, address) in enumerate(self.interfaces.items()):
+            links += [f"link add {name} type veth peer name far{i}", f"link set far{i} up",
+                      f"address add {address}/32 dev {name}", f"link set {name} up"]
+        script = ['echo "$0" | ip -batch -', "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind",
+                  *(f"until ip link show {name} | grep -q 'state UP'; do :; done"
+                    for name in self.interfaces),
+                  *(f"mount -n --bind {self.root.name}/{path} /{path}" for path in OWN),
+                  "cd /run", ": >calls", 'exec "$@"']
+        done = self.net.run(*UNSHARE, "sh", "-ec", "\n".join(script), "\n".join(links), *argv,
+                            env={"PATH": f"/run/bin:{PATH}", "HOME": "/run"}, input=input)
+        said = (done.stdout + done.stderr).decode()
+        assert done.returncode == status, said
+        self.calls = [call.removesuffix(".service")
+                      for call in (self.root / "run/calls").read_text().splitlines()]
+        return said
+
+    def starts(self, unit):
+        time.sleep(0.02)  # files have coarse times
+        (self.root / f"run/started/{unit}.service").write_text(str(time.monotonic_ns() // 1000))
+        time.sleep(0.02)
+
+    def config(self):
+        return (self.files / "config.ini").read_text()
+
+    def join(self):
+        return (self.files / "join").read_bytes()
+
+
+@pytest.fixture(autouse=True)
+def namespaces():
+    probe = "ip link add near type veth peer name far && : >/proc/sys/net/ipv4/ip_nonlocal_bind"
+    if not shutil.which("unshare") or subprocess.run(
+            [*UNSHARE, "sh", "-c", probe], env={"PATH": PATH}, capture_output=True).returncode:
+        pytest.skip("no namespaces here")
+
+
+def test_a_replaced_seed_stops_and_its_successor_starts(net):
+    alpha, gamma, delta = (Machine(net, f"m{i}", f"10.77.0.{i}") for i in (1, 3, 4))
+    alpha.run(PEER, "--init", "alpha,beta,gamma")
+    assert alpha.calls == ["enable seed@node1", "restart seed@node1",
+                           "enable peer@any", "restart peer@any"]
+    for other in (gamma, delta):
+        other.run(PEER, "--join", "-", input=alpha.join())
+    reloaded = ["enable peer@any", "reload-or-restart peer@any"]
+    alpha.run(PEER, "--init", "--update", "alpha", "beta", "delta")
+    assert alpha.calls == ["enable seed@node1", "reload-or-restart seed@node1", *reloaded]
+    gamma.run(PEER, "--join", "-", "--update", input=alpha.join())
+    assert gamma.calls == ["disable --now seed@node3", *reloaded]
+    delta.run(PEER, "--join", "-", "--update", input=alpha.join())
+    assert delta.calls == ["enable seed@node3", "reload-or-restart seed@node3", *reloaded]
+
+
+def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
+    machine = Machine(net, "m", "10.77.0.1")
+    machine.run(PEER, "--init", "alpha")
+    for name in ("config.ini", "key"):
+        machine.starts("seed@node1")
+        (machine.files / name).write_bytes((machine.files / name).read_bytes())
+        machine.starts("peer@any")
+        machine.run(PEER, "--init", "alpha")
+        assert machine.calls[1::2] == ["restart seed@node1", "start peer@any"]
+
+
+def test_a_single_seed_advertises_neither_nat_nor_a_bridge(net):
+    machine = Machine(net, "m", "10.0.2.15", docker0="172.17.0.1", lan="10.77.0.1")
+    machine.run(PEER, "--init", "own")
+    assert "\nadvertise = 10.77.0.1:4000\n" in machine.config()
+
+
+def test_several_addresses_are_refused_with_a_cure(net):
+    machine = Machine(net, "m", "10.77.0.1", "10.78.0.1")
+    said = machine.run(PEER, "--init", "own", status=78)
+    assert "--listen 10.77.0.1:4000 or --listen 10.78.0.1:4000" in said
+    assert not machine.files.exists()
+    machine.run(PEER, "--init", "own", "--listen", "10.78.0.1:4000")
+    assert "\nlisten = 10.78.0.1:4000\n" in machine.config()
+
+
+def test_check_and_doctor_read_the_files_of_the_units(net):
+    machine = Machine(net, "m", "10.77.0.1")
+    machine.run(PEER, "--init", "alpha")
+    peer, seed = machine.files / "peer-any.env", machine.files / "seed-node1.env"
+    peer.write_text("SEEDPEER_HTTP_LISTEN=127.0.0.1:9464\n")
+    seed.write_text("SEEDPEER_LOG_LEVEL=loud\n")
+    machine.run(PEER, "--check")
+    assert "seed-node1.env" in machine.run(SEED, "--check", "node1", status=78)
+    peer.write_text("SEEDPEER_LOG_LEVEL=loud\n")
+    assert "peer-any.env" in machine.run(PEER, "--doctor", status=78)
+    peer.write_text("SEEDPEER_SECURITY_KEY_FILE=/run/nosuch\n")
+    assert "/run/nosuch" in machine.run(PEER, "--check", status=78)
+
+
+def test_purge_leaves_the_key_and_says_so(net):
+    machine = Machine(net, "m", "10.77.0.1")
+    machine.run(PEER, "--init", "alpha")
+    said = machine.run("sh", "-s", "purge", input=POSTRM.read_bytes())
+    assert sorted(os.listdir(machine.files)) == ["join", "key"]
+    assert "/etc/seedpeer/key\n" in said and "/etc/seedpeer/join\n" in said
