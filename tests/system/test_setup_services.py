@@ -123,6 +123,8 @@ def test_several_addresses_are_refused_with_a_cure(net):
     assert "\nlisten = 10.78.0.1:4000\n" in machine.config()
 
 
+@pytest.mark.skipif(os.geteuid() != 0 or Path("/proc/self/setgroups").read_text() == "deny\n",
+                    reason="switching to the user seedpeer needs root")
 def test_check_and_doctor_read_the_files_of_the_units(net):
     machine = Machine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha")
