@@ -1,9 +1,10 @@
 # shellcheck shell=bash
-# Three Debian containers with systemd and ssh, on a private network without a
+# Debian containers with systemd and ssh, on a private network without a
 # route to the outside. Sourced by scripts/systemd.sh.
 
 WORK=$PWD/build/systemd
-HOSTS=(alpha beta gamma)
+declare -A ADDRESSES=([alpha]=192.0.2.1 [beta]=192.0.2.2 [gamma]=192.0.2.3 [delta]=192.0.2.4)
+HOSTS=()                 # those that are running
 declare -A containers=() # the pid of systemd-nspawn for each host
 bridge=
 
@@ -38,23 +39,18 @@ on_all() {
 }
 
 install_base() {
-	local mirror base=$WORK/base
 	local packages=systemd,systemd-sysv,systemd-container,dbus,openssh-server,openssh-client
-	packages+=,libcjson1,libinih1,libsodium23,libmicrohttpd12,libedit2,libsqlite3-0
-	[ ! -x "$base/usr/sbin/sshd" ] || [ -d "$base/debootstrap" ] || return 0
+	packages+=,curl,procps,libcjson1,libinih1,libsodium23,libmicrohttpd12,libedit2,libsqlite3-0
+	[ ! -x "$WORK/base/usr/bin/curl" ] || return 0
 	. /etc/os-release
 	[ "$VERSION_CODENAME" = bookworm ] || packages=${packages/httpd12/httpd12t64}
-	# shellcheck disable=SC2016 # apt-get replaces the names
-	mirror=$(apt-get indextargets --format '$(REPO_URI)' "Release: $VERSION_CODENAME" | sed -n 1p)
-	rm -rf "$base"
-	debootstrap --variant=minbase --include="$packages" "$VERSION_CODENAME" "$base" "$mirror" \
-		>"$base.log" || die "debootstrap failed; see $base.log"
+	scripts/debootstrap.sh "$VERSION_CODENAME" "$packages" "$WORK/base"
 }
 
 configure_base() {
 	local base=$WORK/base
 	: >"$base/etc/machine-id"
-	rm -rf "$base"/{var/lib/dbus/machine-id,root/.ssh,var/cache/apt/archives/*.deb}
+	rm -rf "$base"/{var/lib/dbus/machine-id,root/.ssh}
 	: >"$base/etc/apt/sources.list"
 	: >"$base/etc/resolv.conf"
 	mkdir -m 700 "$base/root/.ssh"
@@ -65,15 +61,17 @@ configure_base() {
 		sed "s/^/* /" /etc/ssh/ssh_host_ed25519_key.pub >known_hosts'
 }
 
-# create HOST NUMBER: its own name is 127.0.1.1, as Debian's installer has it.
+# create HOST: its own name is 127.0.1.1, as Debian's installer has it.
 create() {
-	local root=$WORK/$1
+	local host root=$WORK/$1
 	rm -rf "$root"
 	cp -a "$WORK/base" "$root"
 	echo "$1" >"$root/etc/hostname"
-	printf '%s\n' '127.0.0.1 localhost' 192.0.2.{'1 alpha','2 beta','3 gamma'} |
-		sed "s/.* $1/127.0.1.1 $1/" >"$root/etc/hosts"
-	printf '[Match]\nName=host0\n[Network]\nAddress=192.0.2.%s/24\n' "$2" \
+	printf '%s\n' '127.0.0.1 localhost' "127.0.1.1 $1" >"$root/etc/hosts"
+	for host in "${!ADDRESSES[@]}"; do
+		[ "$host" = "$1" ] || echo "${ADDRESSES[$host]} $host" >>"$root/etc/hosts"
+	done
+	printf '[Match]\nName=host0\n[Network]\nAddress=%s/24\n' "${ADDRESSES[$1]}" \
 		>"$root/etc/systemd/network/10-host0.network"
 }
 
@@ -97,39 +95,59 @@ exec_container() {
 		--link-journal=no --resolv-conf=off --console=read-only
 }
 
-boot_all() {
+# boot HOST...
+boot() {
 	local host
-	unshare -n sh -ec 'ip link add br0 up type bridge; exec sleep infinity' &
-	bridge=$!
-	eventually grep -x sleep "/proc/$bridge/comm"
-	for host in "${HOSTS[@]}"; do
+	if [ -z "$bridge" ]; then
+		unshare -n sh -ec 'ip link add br0 up type bridge; exec sleep infinity' &
+		bridge=$!
+		eventually grep -x sleep "/proc/$bridge/comm"
+	fi
+	for host in "$@"; do
+		# The kernel removes the interface of an earlier boot with a delay.
+		eventually nsenter -t "$bridge" -n sh -c "! ip link show vb-$host"
 		exec_container "$host" &>"$WORK/$host.log" </dev/null &
 		containers[$host]=$!
+		HOSTS+=("$host")
 	done
 	eventually on_all 'systemctl is-active multi-user.target; hostname -I | grep 192'
 }
 
-# systemd-nspawn turns SIGTERM into an orderly shutdown.
-shut_down_all() {
-	local host group
-	[ -n "$bridge" ] || return 0
-	kill "${containers[@]}" || :
-	for host in "${!containers[@]}"; do
+# shut_down HOST...: systemd-nspawn turns SIGTERM into an orderly shutdown.
+shut_down() {
+	local host group i
+	for host in "$@"; do
+		kill "${containers[$host]}" || :
+	done
+	for host in "$@"; do
 		wait "${containers[$host]}" || :
+		unset "containers[$host]"
 		for group in $(cgroups "$host"); do
 			find "$group" -depth -type d -delete || :
 		done
+		for i in "${!HOSTS[@]}"; do
+			[ "${HOSTS[i]}" != "$host" ] || unset "HOSTS[i]"
+		done
 	done
-	kill "$bridge"
-	wait "$bridge" || :
-	containers=() bridge=
 }
 
+shut_down_all() {
+	[ -n "$bridge" ] || return 0
+	shut_down "${HOSTS[@]}"
+	kill "$bridge"
+	wait "$bridge" || :
+	bridge=
+}
+
+# new_machines HOST...: they replace all earlier ones.
 new_machines() {
-	local i
+	local host
 	shut_down_all
-	for i in "${!HOSTS[@]}"; do
-		create "${HOSTS[i]}" $((i + 1))
+	for host in "${!ADDRESSES[@]}"; do
+		rm -rf "${WORK:?}/$host"
 	done
-	boot_all
+	for host in "$@"; do
+		create "$host"
+	done
+	boot "$@"
 }

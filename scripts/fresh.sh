@@ -10,8 +10,8 @@
 #   COMMAND    run by sh in the clone; by default the two commands of the README,
 #              then the package is built and installed, and sends a message
 #
-# Packages come from the mirror that the host uses. Needs root, debootstrap and
-# git; processes and mounts end with the command.
+# scripts/debootstrap.sh installs the roots, and can keep them for the next run.
+# Needs root, debootstrap and git; processes and mounts end with the command.
 # exit status: 0 all worked, 1 something did not, 2 wrong usage.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -67,24 +67,10 @@ in_root() {
 # as_user ROOT COMMAND: in a login shell, with the PATH and limits of a user.
 as_user() { in_root "$1" runuser --login $ACCOUNT --command "$2"; }
 
-host_mirror() {
-	. /etc/os-release
-	# shellcheck disable=SC2016 # apt-get replaces the names
-	apt-get indextargets --format '$(REPO_URI) $(RELEASE)' \
-		'Created-By: Packages' 'Origin: Debian' |
-		awk -v suite="$VERSION_CODENAME" '$2 == suite && !seen++ { print $1 }'
-}
-
 # install_debian ROOT CODENAME
 install_debian() {
-	local root=$1 codename=$2
-	rm -rf "$root"
-	mkdir -p "$root"
-	if ! debootstrap --variant=minbase --include=git,ca-certificates,sudo \
-		"$codename" "$root" "$(host_mirror)" >"$root.log"; then
-		tail "$root.log" >&2
-		die "cannot install $codename"
-	fi
+	local root=$1
+	scripts/debootstrap.sh "$2" git,ca-certificates,sudo "$root"
 	cp -r /etc/apt/apt.conf* "$root/etc/apt/" # the mirror may need a proxy
 	cp /etc/hosts /etc/resolv.conf "$root/etc/"
 	echo "127.0.1.1 $HOSTNAME" >>"$root/etc/hosts" # sudo looks it up

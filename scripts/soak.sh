@@ -2,7 +2,7 @@
 # The long tests, for a change to that part, or before a release.
 #
 # usage: scripts/soak.sh [PART...]      all of them without one: some three hours
-#   slow        the long system tests: hundreds of cuts, pauses and restarts
+#   slow        the long tests: hundreds of cuts, pauses and restarts; earlier releases
 #   hostile     every kind of bad frame and liar, not a sample
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
@@ -19,7 +19,7 @@
 #   networks    a thousand simulated networks, and as many with values
 #   figures     the simulator's figures in docs/results.md, measured again
 #   coverage    which lines and branches the quick tests reach
-#   systemd     setup, key rotation, upgrade and reboot of three containers
+#   systemd     the manual's setup, monitoring and maintenance, in containers
 #   fresh       the two commands and the package on a fresh Debian machine
 #
 # The first failure is printed and ends it; what the parts print says how to
@@ -60,6 +60,8 @@ slow() {
 	plain
 	SEEDPEER_FULL=1 stage 'long system tests' \
 		processes gcc tests/system -m slow -n $WORKERS
+	SEEDPEER_FULL=1 stage 'long tests with earlier releases' \
+		processes gcc tests/compat -m slow -n $WORKERS
 }
 
 hostile() {
@@ -188,7 +190,7 @@ figures() {
 }
 
 coverage() { stage 'coverage' run scripts/coverage.sh; }
-systemd() { stage 'three machines with systemd' run scripts/systemd.sh; }
+systemd() { stage 'machines with systemd' run scripts/systemd.sh; }
 fresh() { stage 'a fresh machine' run scripts/fresh.sh; }
 
 [ $# != 0 ] || set -- "${PARTS[@]}"

@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
-# Runs the commands of docs/operating.md and docs/security.md in three containers
-# with systemd. Every machine publishes throughout, and a hook records messages.
+# Runs the commands of the manual in containers with systemd and the Debian package.
+# While the network changes, every machine publishes, and a hook records messages.
 #
 # usage: scripts/systemd.sh [SCENARIO...]    all of them by default
-#   setup     two commands each, send, query, key rotation, reboot, a late network
-#   upgrade   a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
-#   one_seed  only the first machine is a seed
+#   setup        two commands each, key rotation, a repeated setup, reboot, a late network
+#   daily_use    queries, a value rollout, metrics, a machine that is off
+#   maintenance  machines and seeds come and go, a message is erased, backup, purge
+#   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
+#   upgrade_0_3  the same after the --init and --join of 0.3.0
+#   one_seed     only the first machine is a seed
 #
 # Needs root, Debian and debootstrap. The machines and their logs stay in
 # build/systemd. exit status: 0 passed, 1 failed, 2 usage error.
@@ -16,28 +19,34 @@ PATH=$PATH:/usr/sbin:/sbin
 umask 022
 . scripts/containers.sh
 
+# section PAGE HEADING: its text, up to the next heading.
+section() {
+	awk -v heading="$2" '/^#/ { inside = $0 ~ "^#+ " heading "$" } inside' "docs/$1.md"
+}
+
 # documented PAGE HEADING N: the Nth block of commands, with the package's names.
 documented() {
-	awk -v heading="$2" -v n="$3" '
-		/^#/ { inside = $0 ~ "^#+ " heading "$" }
-		{ before = command; command = inside && sub(/^ +# /, "") }
-		command && (block += !before) == n' "docs/$1.md" |
+	section "$1" "$2" | awk -v n="$3" '
+		{ before = command; command = sub(/^ +# /, "") }
+		command && (block += !before) == n' |
 		sed -E "s/(^|[ '])(seed|peer)(@| --)/\\1seedpeer-\\2\\3/g" | grep . ||
 		echo "echo 'docs/$1.md: no block $3 in $2'; false"
 }
 
 guide() { documented operating 'Three machines' "$1"; }
 
-# install_package HOST FILE
+maintain() { documented maintenance "$1" "$2"; }
+
+# install_package HOST FILE [COMMAND]
 install_package() {
 	rm -f "$WORK/$1"/root/*.deb
 	cp "$2" "$WORK/$1/root"
-	on "$1" "$(guide 1)"
+	on "$1" "${3-$(guide 1)}"
 }
 
 machines_with() {
 	local host
-	new_machines
+	new_machines alpha beta gamma
 	for host in "${HOSTS[@]}"; do
 		install_package "$host" "$1"
 	done
@@ -94,7 +103,7 @@ check_network() {
 
 reboot_and_check() {
 	shut_down_all
-	boot_all
+	boot alpha beta gamma
 	start_traffic rebooted
 	on_all 'systemctl stop traffic'
 	check_delivery
@@ -114,13 +123,16 @@ rotate_key() {
 	on alpha '! seedpeer-peer --list --set security.key_file=old.key'
 }
 
-# Repeating the setup must change no file and restart no daemon.
+# A repeated setup changes no file. It restarts the services whose files are newer
+# than they are, so a second repetition must restart none.
 repeat_setup() {
-	local state='sha256sum /etc/seedpeer/{key,config.ini}
-		systemctl show -p MainPID "seedpeer-*" | sort'
-	on_all "($state) >before"
+	local files='sha256sum /etc/seedpeer/{key,config.ini}'
+	local pids='systemctl show -p MainPID "seedpeer-*" | sort'
+	on_all "$files >files"
 	on alpha "$(guide 2)"
-	on_all "($state) | diff before -"
+	on_all "$pids >pids"
+	on alpha "$(guide 2)"
+	on_all "$files | diff files -; $pids | diff pids -"
 }
 
 # At first the peer reaches only the seed of its own machine, over loopback.
@@ -131,6 +143,169 @@ start_before_the_network() {
 	eventually on_all 'seedpeer-peer --members | grep -F 192.0.2.3:4000'
 	check_network
 }
+
+# The first entry of [queries] in the manual, and two of our own.
+try_queries() {
+	on_all "cd /etc/seedpeer
+		printf '#!/bin/sh\\nsleep 600 &\\necho started\\n' >start-server
+		chmod 755 start-server
+		printf '%s\\n' '[queries]' '$(grep -m1 -A1 '^ *\[queries]$' docs/queries.md | sed '1d; s/^ *//')' \\
+			'memory = grep MemTotal /proc/meminfo' 'slow = sleep 300' \\
+			'server = /etc/seedpeer/start-server' >>config.ini
+		systemctl reload seedpeer-peer@any"
+	eventually on_all 'seedpeer-peer --query memory --all --expect 3'
+	on alpha 'seedpeer-peer --query load --all | grep -cE " ok +[0-9]+\.[0-9]+ " | grep -x 3'
+
+	on alpha 'systemd-run --quiet --unit asker seedpeer-peer --query slow --all --wait 200'
+	eventually on_all 'pgrep -xf "sleep 300"'
+	on alpha 'systemctl kill --signal INT --kill-who main asker'
+	eventually on_all '! pgrep -xf "sleep 300"'
+
+	on alpha 'seedpeer-peer --query server --all --expect 3; sleep 2'
+	on_all 'pgrep -xf "sleep 600"'
+}
+
+rollout() { documented operating 'Rolling out a value' "$1"; }
+
+# took VERSION: the command that finds the output of the rollout's hook.
+took() { echo "grep -r 'hook value: .*version $1' /var/log/seedpeer"; }
+
+roll_out_a_value() {
+	on_all "$(rollout 1)"
+	on beta "$(rollout 2)"
+	eventually on_all "$(took 42)"
+	on_all 'seedpeer-peer --get app.version | grep -x 42'
+}
+
+metric() { echo "curl -fsS http://127.0.0.1:9464/metrics | grep -E '^$1'"; }
+
+serve_metrics() {
+	local name names
+	on_all "$(documented monitoring Prometheus 1)"
+	names=$(section monitoring Prometheus | grep '^|' | grep -oE 'seedpeer_\w+(\{[^}]*\})?')
+	for name in $names; do
+		eventually on alpha "$(metric "${name//[\{\}]/.}[ {]")"
+	done
+	on alpha "$(documented monitoring 'See the network' 1)
+		curl -fsS http://127.0.0.1:9464/ >page"
+	eventually on alpha "$(documented monitoring 'See the network' 2)"
+	echo "== all $(wc -w <<<"$names") metrics of the alerts exist"
+}
+
+# check_env_file FILE COMMAND...: each command must name a wrong setting in FILE.
+check_env_file() {
+	local command file=/etc/seedpeer/$1
+	on alpha "touch $file; cp $file good.env; echo SEEDPEER_LOG_LEVEL=loud >>$file"
+	for command in "${@:2}"; do
+		on alpha "if $command &>said; then exit 1; fi; grep SEEDPEER_LOG_LEVEL said"
+	done
+	on alpha "cp good.env $file; $2"
+}
+
+bare_peer() {
+	on alpha 'if timeout 10 seedpeer-peer &>said; then exit 1; fi
+		cat said; grep -q "seedpeer-peer --" said; systemctl is-active seedpeer-peer@any'
+}
+
+switch_a_machine_off() {
+	local unit
+	shut_down gamma
+	eventually on_all "$(metric 'seedpeer_machines_absent 1$')"
+	on_all 'seedpeer-peer --members --all | grep "gamma.*absent"
+		if seedpeer-peer --query ping --all >said; then exit 1; fi
+		grep "gamma.*absent" said'
+	for unit in seed@node1 peer@any; do
+		on alpha "journalctl -u seedpeer-$unit -o cat | grep -E ' leave .*gamma'"
+	done
+	on alpha "$(documented monitoring 'Why is it gone[?]' 1); $(documented monitoring 'Why is it gone[?]' 2)"
+	on alpha 'seedpeer-peer --put app.version 43 --confirm'
+	on alpha 'seedpeer-peer --forget gamma'
+	eventually on_all "$(metric 'seedpeer_machines_absent 0$'); seedpeer-peer --query ping --all"
+	boot gamma
+	eventually on gamma "$(took 43)"
+	check_network
+}
+
+add_a_machine() {
+	create delta
+	boot delta
+	install_package delta "$package"
+	on alpha "$(maintain 'Adding a machine' 1)"
+	on delta 'seedpeer-peer --get kept | grep -x before
+		seedpeer-peer --receive --count 1 --wait 10 | grep -x secret'
+}
+
+# delta becomes a seed in the place of gamma, which remains as a peer.
+replace_a_seed() {
+	local seeds='systemctl list-units --plain --no-legend --all "seedpeer-seed@*"'
+	on alpha "$(maintain 'Replacing a seed' 1)"
+	on_all 'grep -q delta:5345 /etc/seedpeer/config.ini; ! grep gamma:5345 /etc/seedpeer/config.ini'
+	on delta "$seeds | grep -w running"
+	on gamma "! $seeds | grep -w running"
+	on gamma '! ls /etc/systemd/system/*.wants | grep seedpeer-seed@'
+	eventually on_all 'seedpeer-peer --doctor; seedpeer-peer --query ping --all --expect 4'
+}
+
+remove_a_machine() {
+	on gamma "$(maintain 'Removing a machine' 1)"
+	on alpha "$(maintain 'Removing a machine' 2)"
+	shut_down gamma
+	eventually on_all 'seedpeer-peer --query ping --all --expect 3'
+}
+
+remove_a_message() {
+	on_all "$(maintain Logs 1); $(maintain Logs 2)"
+	on_all "grep -rq secret /var/lib/seedpeer; $(maintain 'Removing a message' 1)"
+	on_all "$(maintain 'Removing a message' 2)"
+	eventually on_all 'seedpeer-peer --query ping --all --expect 3'
+	on_all 'seedpeer-peer --get kept | grep -x before; ! grep -r secret /var/{lib,log}/seedpeer'
+}
+
+# purge HOST: apt must name what it leaves, and the manual removes that too.
+purge() {
+	on "$1" "{ $(maintain Uninstalling 1); } 2>&1 | tee said
+		grep -q /etc/seedpeer/key said; grep -q /etc/seedpeer/join said
+		! pgrep -u seedpeer"
+	on "$1" '! find /etc /run /usr/{bin,share} /var/{lib,log} -name "seedpeer*" | grep .'
+}
+
+# alpha is restored while no other machine runs, so its value is from the backup.
+back_up_and_restore() {
+	on alpha "$(maintain 'Backup and restore' 1); $(maintain 'Backup and restore' 3)"
+	on beta 'seedpeer-peer --put kept after --confirm --all'
+	shut_down beta delta
+	purge alpha
+	install_package alpha "$package"
+	on alpha "$(maintain 'Backup and restore' 2)
+		systemctl is-enabled seedpeer-{seed@node1,peer@any}
+		seedpeer-peer --get kept | grep -x before"
+	boot beta delta
+	eventually on_all 'seedpeer-peer --doctor; seedpeer-peer --get kept | grep -x after'
+	on alpha "$(maintain 'Backup and restore' 4)"
+	eventually on_all 'seedpeer-peer --get kept | grep -x before'
+}
+
+# released_package VERSION: prints its path.
+released_package() {
+	local source
+	source=$(scripts/released.sh "$1")
+	SEEDPEER_BIN=$source/bin "$source/packaging/debian/build.sh" "$1" "$WORK"
+}
+
+upgrade_one_by_one() {
+	local host
+	add_hook
+	start_traffic first
+	for host in "${HOSTS[@]}"; do
+		install_package "$host" "$package" "$(maintain Upgrading 1)"
+		await_traffic
+	done
+	check_network
+	repeat_setup
+	reboot_and_check
+}
+
+# --- the scenarios
 
 setup() {
 	machines_with "$package"
@@ -145,10 +320,31 @@ setup() {
 	start_before_the_network
 }
 
-upgrade() {
-	local host source
-	source=$(scripts/released.sh 0.2.0)
-	machines_with "$(SEEDPEER_BIN=$source/bin "$source/packaging/debian/build.sh" 0.2.0 "$WORK")"
+daily_use() {
+	machines_with "$package"
+	on alpha "$(guide 2)"
+	try_queries
+	roll_out_a_value
+	serve_metrics
+	check_env_file peer-any.env 'seedpeer-peer --check' 'seedpeer-peer --doctor'
+	check_env_file seed-node1.env 'seedpeer-seed --check node1'
+	bare_peer
+	switch_a_machine_off
+}
+
+maintenance() {
+	machines_with "$package"
+	on alpha "$(guide 2)"
+	on alpha 'seedpeer-peer --put kept before; seedpeer-peer --send --confirm --all secret'
+	add_a_machine
+	replace_a_seed
+	remove_a_machine
+	remove_a_message
+	back_up_and_restore
+}
+
+upgrade_0_2() {
+	machines_with "$(released_package 0.2.0)"
 	on alpha 'seedpeer-peer --genkey >key; scp key beta:; scp key gamma:'
 	on_all 'install -o seedpeer -m 600 key /etc/seedpeer/key
 		printf "%s\n" "[seeds]" {alpha=alpha,beta=beta,gamma=gamma}:5345 \
@@ -156,14 +352,14 @@ upgrade() {
 			"[security]" key_file=/etc/seedpeer/key \
 			"[control]" directory=/run/seedpeer >/etc/seedpeer/config.ini
 		systemctl enable --now "seedpeer-seed@$HOSTNAME" seedpeer-peer@any'
-	add_hook
-	start_traffic first
-	for host in "${HOSTS[@]}"; do
-		install_package "$host" "$package"
-		await_traffic
-	done
-	repeat_setup
-	reboot_and_check
+	upgrade_one_by_one
+}
+
+upgrade_0_3() {
+	machines_with "$(released_package 0.3.0)"
+	on alpha "$(guide 2)"
+	upgrade_one_by_one
+	on alpha 'seedpeer-peer --put app.version 42 --confirm --all --expect 3'
 }
 
 one_seed() {
@@ -174,10 +370,12 @@ one_seed() {
 	reboot_and_check
 }
 
-[ $# != 0 ] || set -- setup upgrade one_seed
+SCENARIOS='setup|daily_use|maintenance|upgrade_0_2|upgrade_0_3|one_seed'
+# shellcheck disable=SC2086 # a list of names
+[ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
-	if ! [[ $scenario =~ ^(setup|upgrade|one_seed)$ ]]; then
-		echo 'usage: scripts/systemd.sh [setup|upgrade|one_seed]...' >&2
+	if ! [[ $scenario =~ ^($SCENARIOS)$ ]]; then
+		echo "usage: scripts/systemd.sh [$SCENARIOS]..." >&2
 		exit 2
 	fi
 done

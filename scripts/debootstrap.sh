@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# Installs a minimal Debian with these packages in ROOT, from the mirror that the
+# host uses. Whatever was in ROOT is removed.
+#
+# usage: scripts/debootstrap.sh CODENAME PACKAGE[,PACKAGE...] ROOT
+# environment: SEEDPEER_BASES, a directory that keeps an untouched copy of each
+# installation, so that the next one takes seconds
+#
+# Needs root and debootstrap. exit status: 0 done, 1 failed, 2 wrong usage.
+set -euo pipefail
+PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
+umask 022
+if [ $# != 3 ]; then
+	echo 'usage: scripts/debootstrap.sh CODENAME PACKAGE[,PACKAGE...] ROOT' >&2
+	exit 2
+fi
+codename=$1 packages=$2 root=$3
+
+host_mirror() {
+	. /etc/os-release
+	# shellcheck disable=SC2016 # apt-get replaces the names
+	apt-get indextargets --format '$(REPO_URI) $(RELEASE)' \
+		'Created-By: Packages' 'Origin: Debian' |
+		awk -v suite="$VERSION_CODENAME" '$2 == suite && !seen++ { print $1 }'
+}
+
+# install_in DIRECTORY: it exists only once the installation is complete.
+install_in() {
+	rm -rf "$1.new"
+	mkdir -p "$1.new"
+	if ! debootstrap --variant=minbase --include="$packages" \
+		"$codename" "$1.new" "$(host_mirror)" >"$1.log"; then
+		tail "$1.log" >&2
+		echo "debootstrap.sh: cannot install $codename" >&2
+		exit 1
+	fi
+	rm -f "$1.new"/var/cache/apt/archives/*.deb
+	mv "$1.new" "$1"
+}
+
+rm -rf "$root"
+if [ -z "${SEEDPEER_BASES-}" ]; then
+	install_in "$root"
+else
+	base=$SEEDPEER_BASES/$codename-$(cksum <<<"$packages" | cut -d' ' -f1)
+	[ -d "$base" ] || install_in "$base"
+	cp -a "$base" "$root"
+fi
