@@ -19,8 +19,8 @@ def stays(command):
     if "--members" in command or "--values" in command:
         return "--follow" in command
     ends = re.search(r"--(send|query|list|check|doctor|map|trace|print-config|genkey|to"
-                     r"|put|get|delete)\b", command)
-    return not ends and re.search(r"\b(seed|peer)\b", command)
+                     r"|put|get|delete|forget)\b", command)
+    return not ends and re.search(r"\b(seed|peer)(\s|$)", command)
 
 
 class Example:

@@ -1,4 +1,4 @@
-"""Relative links and anchors in README.md and docs/ resolve."""
+"""Links in the documents resolve, and the pages for users stay short and describe the present."""
 import re
 from pathlib import Path
 
@@ -6,6 +6,9 @@ ROOT = Path(__file__).parents[2]
 FENCED = re.compile(r"^```.*?^```$", re.M | re.S)
 HEADING = re.compile(r"^#+ (.+)$", re.M)
 RELATIVE_LINK = re.compile(r"\]\((?![a-z]+:)([^)\s]+)\)")
+RELEASE = re.compile(r"(?<![\d.])0\.\d+\.\d+(?!\.?\d)")  # but not a part of 0.0.0.0
+REFERENCE = {"protocol", "rules", "formats", "results", "development"}
+USER_PAGES = [page for page in sorted((ROOT / "docs").glob("*.md")) if page.stem not in REFERENCE]
 
 
 def prose(page):
@@ -27,7 +30,7 @@ def broken_links(page):
 
 
 def test_all_relative_links_resolve():
-    pages = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+    pages = [ROOT / "README.md", ROOT / "CHANGELOG.md", *sorted((ROOT / "docs").rglob("*.md"))]
     broken = [f"{page.name}: {link}" for page in pages for link in broken_links(page)]
     assert not broken, "\n".join(broken)
 
@@ -37,3 +40,17 @@ def test_missing_files_and_anchors_are_detected(tmp_path):
     page.write_text("## 1. The `key`\n```\n# code\n```\n"
                     "[a](#1-the-key) [b](a.md#code) ![c](b.png) [d](https://example.org)\n")
     assert list(broken_links(page)) == ["a.md#code", "b.png"]
+
+
+def test_the_pages_for_users_have_at_most_13000_words():
+    words = {page.name: len(page.read_text(encoding="utf-8").split()) for page in USER_PAGES}
+    assert 0 < sum(words.values()) <= 13_000, words
+
+
+def test_the_pages_for_users_name_no_release():
+    """What differs between releases belongs in CHANGELOG.md and docs/formats.md."""
+    assert RELEASE.findall("Since 0.3.0. Use 0.0.0.0:80, 10.0.2.15 or 127.0.0.1.") == ["0.3.0"]
+    pages = [ROOT / "README.md", *USER_PAGES, *sorted((ROOT / "docs/man").iterdir())]
+    named = [f"{page.name}: {line}" for page in pages
+             for line in page.read_text(encoding="utf-8").splitlines() if RELEASE.search(line)]
+    assert not named, "\n".join(named)

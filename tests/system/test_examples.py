@@ -1,4 +1,4 @@
-"""The examples of README.md, docs/values.md and docs/operating.md do what is said there.
+"""The examples of README.md and of the pages on values, setup, monitoring and maintenance work.
 
 A document is read from top to bottom. A block of it is run, or stands in a table here with
 the reason why not; a new one does neither, and fails the test until somebody decides."""
@@ -9,6 +9,7 @@ import re
 import shutil
 import signal
 import subprocess
+import urllib.request
 from pathlib import Path
 
 import pytest
@@ -22,6 +23,7 @@ ROOT = Path(__file__).resolve().parents[2]
 once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen on the plain build")
 
 PRINTED = "is what a program prints"
+SYSTEMD = "needs systemd, and the files of a whole machine"
 NOT_RUN = {
     "README.md": {
         "./scripts/demo.sh ": "installs packages",
@@ -32,16 +34,25 @@ NOT_RUN = {
     "docs/operating.md": {
         "# apt install ": "installs packages",
         "# ssh ": "needs other machines",
-        "# cd /var/lib/seedpeer && runuser ": "is a shell to type into; here is the test's own",
-        "# install -Dm644 ": "needs systemd",
-        "# systemctl daemon-reload ": "needs systemd",
+        "# install -Dm644 ": SYSTEMD,
+        "# systemctl daemon-reload ": SYSTEMD,
         "# sed s/app.service/": "needs polkit",
-        "seedpeer-join 1": PRINTED,
         "config needs a restart": PRINTED,
-        "2026-12-17T08:45:20.": PRINTED,
-        "ben: yes": PRINTED,
         "hook value: taking": PRINTED,
         '{"id":': PRINTED,
+    },
+    "docs/monitoring.md": {},
+    "docs/maintenance.md": {
+        "# apt ": "installs and removes packages",
+        "# ssh ": "needs other machines",
+        "# seedpeer-peer --init --update ": "needs other machines",
+        "# for host in ": "needs other machines",
+        "# (umask 077; cd /; tar ": SYSTEMD,
+        "# tar -C / ": SYSTEMD,
+        "# rm -rf ": SYSTEMD,
+        "# systemctl stop 'seedpeer-*'": SYSTEMD,
+        "# systemctl daemon-reload ": SYSTEMD,
+        "# journalctl ": SYSTEMD,
     },
 }
 
@@ -126,86 +137,151 @@ def test_the_examples_of_values_work(net):
 
 
 class Machines:
-    """Those of docs/operating.md, as far as one can stand for three: the addresses are on
-    127.0.0.1, and what a service manager would do is done here."""
+    """Those of docs/operating.md, as far as one can stand for three: they are on 127.0.0.1,
+    share one /etc, and what a service manager would do is done here. Commands run on alpha."""
+
+    NAMES = ("alpha", "beta", "gamma")
 
     def __init__(self, net):
-        self.net, self.ports, self.peers = net, {}, []
+        self.net, self.peers, self.running = net, {}, []
+        self.ports = {name: daemons.free_port("127.0.0.1") for name in (*self.NAMES, "http")}
         self.etc = net.directory / "etc"
         self.etc.mkdir()
+        (self.etc / "peer-any.env").touch()
         net.config = self.etc / "config.ini"
         (net.directory / "config.ini").symlink_to(net.config)
-        net.names, net.seeds = ["node1", "node2", "node3"], [
-            self.here(f"192.0.2.{i}:5345") for i in (1, 2, 3)]
+        net.names = ["node1", "node2", "node3"]
+        net.seeds = [f"127.0.0.1:{daemons.free_port('127.0.0.1')}" for _ in net.names]
 
     def here(self, text):
-        """With the addresses and places of this test in it."""
-        def address(found):
-            port = self.ports.get(found[0]) or daemons.free_port("127.0.0.1")
-            self.ports[found[0]] = port
-            return f"127.0.0.1:{port}"
-        text = re.sub(r"192\.0\.2\.\d+:\d+", address, text)
-        for there, place in (("/etc/seedpeer", self.etc), ("-u seedpeer -- ", ""),
-                             ("/run/seedpeer", self.net.directory / "run"), ("runuser ", ""),
-                             ("seedpeer-peer ", "peer ")):
+        """With the names and places of this test in it."""
+        for there, place in (("/etc/seedpeer", self.etc), ("/run/secrets", self.etc),
+                             ("/var/lib/seedpeer/peer-any", "state-*"),
+                             ("/var/log/seedpeer", "logs"), ("=/data/", "=data/"),
+                             (":9464", f":{self.ports['http']}"),
+                             ("0.0.0.0:4000", "127.0.0.1:0"),
+                             ("seedpeer-peer ", "peer "), ("seedpeer-seed ", "seed "),
+                             *zip((f"{name}:5345" for name in self.NAMES), self.net.seeds)):
             text = text.replace(there, str(place))
+        assert not re.search(r"[ =>]/(etc|var|run|root)\b", text.replace(str(self.etc), "")), text
         return text
 
-    def init(self):
+    def set_up(self):
         """With -c, --init starts no services. The directories are then set as for services."""
         net = self.net
-        done = net.run(daemons.PEER, "-c", net.config, "-l", self.here("192.0.2.1:4000"),
+        done = net.run(daemons.PEER, "-c", net.config, "-l", f"127.0.0.1:{self.ports['alpha']}",
                        "--init", *net.seeds)
         assert done.returncode == 0, done.stderr
         text = re.sub(r"(?m)^(state_dir|name) = .*\n", "", net.config.read_text())
-        net.config.write_text(re.sub(r"(?m)^directory = .*", "directory = run", text))
-
-    def enable(self):
-        """All but the seed beta."""
+        net.config.write_text(re.sub(r"(?m)^directory = .*", "directory = run-alpha", text))
         client.membership.key = (self.etc / "key").read_text().strip()
-        client.membership.seeds = self.net.seeds
-        for i, directory in ((0, "run"), (2, "run3")):
-            self.net.seed(i, settings={"control.directory": directory})
-        for i, directory in ((1, "run"), (2, "run2"), (3, "run3")):
-            self.here(f"192.0.2.{i}:4000")
-            self.peers.append(self.net.peer(port=self.ports[f"192.0.2.{i}:4000"],
-                                            settings={"control.directory": directory,
-                                                      "peer.state_dir": f"state{i}"}))
-        wait_until(lambda: len(self.peers[0].try_neighbors() or ()) == 2, 15)
+        client.membership.seeds = net.seeds
+        for i, name in enumerate(self.NAMES):
+            net.seed(i, settings={"control.directory": f"run-{name}"})
+        self.start(*self.NAMES)
 
-    def reload(self):
-        for peer in self.peers:
-            peer.send_signal(signal.SIGHUP)
-            wait_until(lambda p=peer: p.log_has("changed: hooks.value"), 5)
+    def start(self, *names):
+        for name in names:
+            lines = (self.etc / "peer-any.env").read_text().split() if name == "alpha" else ()
+            self.peers[name] = self.net.peer(
+                port=self.ports[name], wait=True, env=dict(line.split("=") for line in lines),
+                settings={"control.directory": f"run-{name}", "peer.name": name,
+                          "peer.state_dir": f"state-{name}"})
+        self.net.wait_connected(list(self.peers.values()))
+
+    def stop(self, *names):
+        for name in names:
+            assert self.peers.pop(name).ends(seconds=10) == 0
+
+    def systemctl(self, verb):
+        if verb == "reload":
+            def reloads(peer):
+                return len(re.findall(r" config .*config.ini: ", peer.log_text()))
+            for peer in self.peers.values():
+                before = reloads(peer)
+                peer.send_signal(signal.SIGHUP)
+                wait_until(lambda p=peer, n=before: reloads(p) > n, 5)
+        elif verb == "restart":
+            self.stop("alpha")
+            self.start("alpha")
+        elif verb == "disable":
+            self.stop("gamma")
+        elif verb == "stop":
+            self.running = list(self.peers)
+            self.stop(*self.running)
+        else:
+            assert verb == "start"
+            self.start(*self.running)
+
+    def follow(self, page, reader):
+        """Types the commands of a page."""
+        for text, command in Document(page).commands():
+            if re.search(r" --(init|join) ", text):  # never typed: it would set up this machine
+                self.set_up()
+            elif text.startswith("# systemctl "):
+                self.systemctl(text.split()[2])
+            elif text.startswith("name=ann"):
+                reader.type(self.here(command), stdin=subprocess.PIPE)
+                reader.open_ones[-1].shell.say("anybody there?\n")
+            else:
+                assert re.match(r"# |seedpeer-peer |echo |export ", text), (
+                    f"neither run nor listed: {text}")
+                reader.type(self.here(command))
+
+    def get(self, path):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://127.0.0.1:{self.ports['http']}{path}", timeout=10) as answer:
+            return answer.read().decode()
+
+
+@pytest.fixture
+def reader(net):
+    with contextlib.closing(Reader(net, f"{daemons.BIN}:{os.environ['PATH']}")) as typist:
+        yield typist
 
 
 @once
-def test_the_examples_of_the_operating_manual_work(net):
+def test_the_examples_of_the_setup_work(net, reader):
     machines = Machines(net)
     (net.directory / "cache").mkdir()
     (net.directory / "cache" / "users:17").touch()
-    with contextlib.closing(Reader(net, f"{daemons.BIN}:{os.environ['PATH']}")) as reader:
-        for text, command in Document("docs/operating.md").commands():
-            command = machines.here(command)
-            if re.search(r" --(init|join) ", text):  # never typed: it would set up this machine
-                machines.init()
-                machines.enable()
-            elif text.startswith("["):
-                (net.directory / "more.ini").write_text(f"{net.config.read_text()}{command}\n")
-                assert net.run(daemons.PEER, "-c", "more.ini", "--check").returncode == 0, text
-            elif text.startswith("#!"):
-                (machines.etc / "on-value").write_text(command + "\n")
-            elif text.startswith("# systemctl reload"):
-                machines.reload()
-            elif text.startswith("name=ann"):
-                reader.type(command, stdin=subprocess.PIPE)
-                reader.open_ones[-1].shell.say("anybody there?\n")
-            else:
-                assert re.match(r"# |peer |echo ", text), f"neither run nor listed: {text}"
-                reader.type(command, 10 if "--doctor" in command else 0)
-        wait_until(lambda: all(peer.log_has("hook value: taking version 42$")
-                               for peer in machines.peers), 10)
-        wait_until(lambda: not (net.directory / "cache" / "users:17").exists(), 10)
-        kept = net.directory / "events.jsonl"
-        wait_until(lambda: "ann: anybody there?" in kept.read_text(), 10)
+    machines.follow("docs/operating.md", reader)
+    wait_until(lambda: all(peer.log_has("hook value: taking version 42$")
+                           for peer in machines.peers.values()), 10)
+    wait_until(lambda: not (net.directory / "cache" / "users:17").exists(), 10)
+    kept = net.directory / "events.jsonl"
+    wait_until(lambda: "ann: anybody there?" in kept.read_text(), 10)
     assert reader.count >= 12
+
+
+@once
+@pytest.mark.slow
+def test_the_examples_of_monitoring_work_and_the_alerts_have_their_metrics(net, reader):
+    machines = Machines(net)
+    machines.set_up()
+    machines.follow("docs/monitoring.md", reader)
+    assert "<html" in machines.get("/")
+    alerts = set(re.findall(r"seedpeer_\w+", (ROOT / "docs/monitoring.md").read_text()))
+    assert len(alerts) >= 9
+    wait_until(lambda: alerts <= set(re.findall(r"^\w+", machines.get("/metrics"), re.M)), 20)
+
+
+@once
+@pytest.mark.slow
+def test_the_examples_of_maintenance_work_and_erase_a_message(net, reader):
+    def files_with_the_message():
+        return [path for folder in ("state-alpha", "state-beta") for path in
+                (net.directory / folder).iterdir() if b"blunder" in path.read_bytes()] + [
+                    peer.log_path for peer in machines.peers.values() if peer.log_has("blunder")]
+
+    machines = Machines(net)
+    machines.set_up()
+    reader.type("peer --put app.version 42 --confirm --all")
+    reader.type("peer --send --confirm --all blunder")
+    wait_until(lambda: len(files_with_the_message()) >= 5, 10)
+    machines.follow("docs/maintenance.md", reader)
+    assert "gamma" not in reader.type("peer --members --all")
+    reader.type("peer --send --confirm --all --expect 3 afterwards")  # with the container
+    assert reader.type("peer --receive --count 1") == "afterwards\n"
+    assert reader.type("peer --get app.version") == "42"
+    assert not files_with_the_message()
