@@ -213,6 +213,10 @@ class Machines:
             assert verb == "start"
             self.start(*self.running)
 
+    def seed_that_lists(self, name):
+        return next((host for i, host in enumerate(self.NAMES)
+                     if self.peers[name].address in self.net.listed(i)), None)
+
     def follow(self, page, reader):
         """Types the commands of a page."""
         for text, command in Document(page).commands():
@@ -220,6 +224,9 @@ class Machines:
                 self.set_up()
             elif text.startswith("# systemctl "):
                 self.systemctl(text.split()[2])
+            elif text.startswith("# seedpeer-seed "):  # on a machine whose seed lists gamma
+                host = wait_until(lambda: self.seed_that_lists("gamma"))
+                reader.type(f"SEEDPEER_CONTROL_DIRECTORY=run-{host} {self.here(command)}")
             elif text.startswith("name=ann"):
                 reader.type(self.here(command), stdin=subprocess.PIPE)
                 reader.open_ones[-1].shell.say("anybody there?\n")
