@@ -89,7 +89,7 @@ check_delivery() {
 		eventually has_all "$received"
 		has_all "$WORK/$host/root/stored"
 		echo "== $host: all $(cat "$WORK"/*/root/sent | wc -l) messages;" \
-			"the hook repeated $(sort "$received" | uniq -d | wc -l)"
+			"the hook repeated $(grep -vx hello "$received" | sort | uniq -d | wc -l)"
 	done
 }
 
