@@ -234,7 +234,7 @@ size_t json_size(const void *bytes, size_t n)
  * acts on it: a C1 control, U+2028 or U+2029. Otherwise 0. */
 static unsigned line_breaker(const unsigned char *p, size_t n)
 {
-	if (n >= 2 && p[0] == 0xc2 && p[1] < 0xa0)
+	if (n >= 2 && p[0] == 0xc2 && (p[1] & 0xe0) == 0x80)
 		return p[1];
 	if (n >= 3 && p[0] == 0xe2 && p[1] == 0x80 && (p[2] | 1) == 0xa9)
 		return 0x2000u | (p[2] & 0x3fu);

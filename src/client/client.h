@@ -1,4 +1,4 @@
-/* The conversation with a daemon (docs/local.md): sends it the backlog, and
+/* The conversation with a daemon (docs/protocol.md): sends it the backlog, and
  * passes its stream to a subscription. It outlives its connections. One thread
  * connects and tends it; others publish and wait, holding no lock. */
 #ifndef CLIENT_CLIENT_H

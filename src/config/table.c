@@ -296,7 +296,7 @@ CHOICE("log", "color", log.color, colors, "always",
 CHOICE("log", "format", log.format, formats, "text",
 	"Format of log lines"),
 BOOL("log", "data", log.data, "yes",
-	"Include the beginning of each message, and the output of hooks"),
+	"Include the beginning of each message, and what hooks and queries print"),
 SIZE("log", "max_size", log.max_size, 4 * KB, 64 * GB, "10M",
 	"Size at which a log file is rotated; one old file is kept"),
 

@@ -477,7 +477,7 @@ const char *config_value_cure(const struct config_key *k, const char *text)
 	case KIND_TEXT:
 		return text_cure(k, text);
 	case KIND_DURATION:
-		if (strpbrk(text, "oy") != NULL)
+		if (!comma && strpbrk(text, "oy") != NULL)
 			return "the units are ms, s, m, h, d and w, as in 90d";
 		return comma ? "use a decimal point, like 1.5s"
 			     : "write it like 250ms, 1.5s or 2m";

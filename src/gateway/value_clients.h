@@ -1,5 +1,5 @@
-/* Serves the local clients that use values (docs/local.md), with a thread for
- * each. */
+/* Serves the local clients that use values (docs/protocol.md), with a thread
+ * for each. */
 #ifndef GATEWAY_VALUE_CLIENTS_H
 #define GATEWAY_VALUE_CLIENTS_H
 

@@ -1,6 +1,6 @@
 /* The block file of the journal, which holds the frames of large batches. They
  * are written once, to the lowest free blocks, and a row keeps a reference to
- * them (docs/journal.md). One thread at a time. ERR_SYSTEM comes with errno. */
+ * them (docs/formats.md). One thread at a time. ERR_SYSTEM comes with errno. */
 #ifndef JOURNAL_BLOCKS_H
 #define JOURNAL_BLOCKS_H
 

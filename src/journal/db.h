@@ -1,4 +1,4 @@
-/* A file of the journal: messages.db (docs/journal.md) or values.db. One thread
+/* A file of the journal: messages.db (docs/formats.md) or values.db. One thread
  * at a time; all functions may wait for the disk. Times are clock_ms times.
  *
  * Errors: ERR_SYNTAX, the file is damaged; ERR_VERSION, it is of a later

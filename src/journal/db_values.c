@@ -1,4 +1,4 @@
-/* The rows of values.db (docs/values.md). */
+/* The rows of values.db (docs/formats.md). */
 #include "journal/db_impl.h"
 
 #include "wire/record.h"

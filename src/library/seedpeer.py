@@ -645,7 +645,7 @@ class Peer:
         return _members(self.ask("members"))
 
     def ask(self, command: str) -> list[dict[str, Any]]:
-        """The answer to "peers", "status" or "why ADDRESS"."""
+        """The answer to "peers", "status" or "why ADDRESS" (or NAME)."""
         return _run(self._handle.ask(command))
 
     def fileno(self) -> int:

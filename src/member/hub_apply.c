@@ -205,7 +205,7 @@ static void announce_locked(struct hub *h, const struct link *l, enum hook what,
 	log_event(h->me->log, LOG_INFO,
 		  routine || h->stopping ? KIND_PEER : KIND_NEIGHBOR, WAY_NONE,
 		  word, &l->who, "%s, %zu neighbors now%s%s", how, n.neighbors,
-		  *l->name != '\0' ? ": " : "", l->name);
+		  *l->name != '\0' ? ", name=" : "", l->name);
 	evidence_name(h->me->evidence, &l->who, l->name);
 	if (!h->stopping) /* else it is this peer that leaves */
 		tell(h, &n);

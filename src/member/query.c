@@ -31,6 +31,7 @@ struct execution {
 	struct command command;
 	char variables[VARIABLES][VARIABLE_MAX];
 	struct buf input;
+	bool hides_errors;
 	struct spawn_end end;
 	struct msg_answer *answer;
 };
@@ -122,6 +123,7 @@ static enum answer_verdict run(struct execution *x)
 			     .stop_fd = x->talk->fd,
 			     .dies_with_us = true,
 			     .keeps_children = true,
+			     .hides_errors = x->hides_errors,
 			     .errors_max = QUERY_STDERR_MAX };
 	struct spawn_end *end = &x->end;
 	int status = STATUS_NOT_STARTED;
@@ -164,6 +166,7 @@ static enum answer_verdict decide(struct member *me, struct execution *x)
 	if (entry == NULL ||
 	    command_split(entry->command, &x->command) != ERR_OK)
 		return ANSWER_NO_HANDLER;
+	x->hides_errors = !c->log.data;
 	memcpy(x->name, entry->name, sizeof x->name);
 	if (atomic_fetch_add(&me->queries, 1) < PROGRAMS_MAX)
 		verdict = run(x);

@@ -66,6 +66,7 @@ static int serve_members(const struct inspection *q, bool all)
 		return EXIT_UNREACHABLE;
 	}
 	how.config = &q->config;
+	how.quiet = true;
 	e = census_take(&list, &how, bytes_of(&machines),
 			all ? CENSUS_VERIFY : CENSUS_LISTED);
 	buf_free(&machines);
@@ -252,6 +253,7 @@ static int run_request(struct client *c, const struct request *q,
 
 	how.snapshot.cancelled = is_cancelled;
 	how.snapshot.ctx = c;
+	how.snapshot.quiet = true;
 	if (read_machines(c->me, q->all, &machines, notice)) {
 		how.machines = bytes_of(&machines);
 		status = exit_status_of(round_run(q, &how, lines, notice));

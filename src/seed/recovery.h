@@ -1,4 +1,4 @@
-/* Rebuilds a seed's list at start (docs/members.md, "Restarting a seed").
+/* Rebuilds a seed's list at start (docs/rules.md, "Restarting a seed").
  *
  * The saved list and the other seeds' lists supply candidates. A candidate is
  * listed only after it has answered as the same run.

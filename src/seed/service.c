@@ -436,8 +436,8 @@ static void answer_death(struct exchange *x)
 	if (v == VERDICT_REMOVED)
 		log_event(s->log, LOG_INFO, KIND_REMOVAL, WAY_NONE, "leave",
 			  &target.addr, "incarnation %" PRIu64 "%s%s",
-			  target.incarnation, *listed.name != '\0' ? ": " : "",
-			  listed.name);
+			  target.incarnation,
+			  *listed.name != '\0' ? ", name=" : "", listed.name);
 	x->out.type = MSG_DEATH_REPLY;
 	x->out.death_reply.verdict = v;
 }

@@ -86,7 +86,7 @@ static void settle(struct check *c, bool alive, const char *why)
 	log_event(s->log, LOG_INFO, removed ? KIND_REMOVAL : KIND_LIVELINESS,
 		  WAY_NONE, what, &c->id.addr,
 		  "incarnation %" PRIu64 ": %s%s%s", c->id.incarnation, why,
-		  named ? ": " : "", named ? e.name : "");
+		  named ? ", name=" : "", named ? e.name : "");
 	if (named)
 		evidence_name(s->evidence, &c->id.addr, e.name);
 	evidence_note(s->evidence, &c->id.addr, "%s: %s",

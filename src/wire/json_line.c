@@ -85,39 +85,17 @@ static bool is_loss(const struct scan_members *all)
 	       find(all, "from_ms") != NULL && find(all, "to_ms") != NULL;
 }
 
-/* Blanks the contents of nested objects and arrays, which are ignored anyway.
- */
-static void flatten(char *line, size_t n)
-{
-	bool quoted = false, escaped = false;
-	size_t depth = 0;
-
-	for (size_t i = 0; i < n; i++) {
-		char c = line[i];
-
-		depth -= !quoted && depth > 0 && (c == '}' || c == ']');
-		if (depth > 1)
-			line[i] = ' ';
-		depth += !quoted && (c == '{' || c == '[');
-		quoted ^= c == '"' && !escaped;
-		escaped = quoted && c == '\\' && !escaped;
-	}
-}
-
-/* Returns NULL, or why the line is no object. The limits that protect against
- * frames do not apply to what a user has nested in it. */
-static const char *scan_line(char *line, size_t n, struct scan_members *all)
+/* Returns NULL, or why the line is no object. */
+static const char *scan_line(const char *line, size_t n,
+			     struct scan_members *all)
 {
 	const char *why;
 
-	if (scan_members(line, n, all, &why) == ERR_OK)
+	if (scan_user_members(line, n, all, &why) == ERR_OK)
 		return NULL;
-	if (n > 0 && n <= 2 && (*line == '{' || *line == '['))
-		return "write one object per line, as jq -c does";
-	if (strstr(why, "too ") == NULL)
-		return why;
-	flatten(line, n);
-	return scan_members(line, n, all, &why) == ERR_OK ? NULL : why;
+	return n > 0 && n <= 2 && (*line == '{' || *line == '[')
+		       ? "write one object per line, as jq -c does"
+		       : why;
 }
 
 enum err json_line_read(char *line, size_t n, struct msg_message *out,
@@ -157,7 +135,8 @@ const char *json_line_read_value(const char *line, size_t n,
 	struct record r = { .key.at = key };
 	const char *why;
 
-	if (scan_members(line, n, &all, &why) != ERR_OK)
+	why = scan_line(line, n, &all);
+	if (why != NULL)
 		return why;
 	name = find(&all, "key");
 	if (name == NULL || name->kind != '"')

@@ -383,7 +383,7 @@ struct msg_answer {
 	struct plain_text errors; /* the end of its stderr, in base64 */
 };
 
-/* The first frame of a local client (docs/local.md). */
+/* The first frame of a local client (docs/protocol.md). */
 struct msg_follow {
 	char network[NETWORK_MAX];
 	struct plain_text seeds; /* HOST:PORT each, with blanks between them */

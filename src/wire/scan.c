@@ -8,6 +8,7 @@
 /* Each scan_... takes the place to look at and returns the place behind what
  * it found there, or NULL when that must be refused. */
 struct scan {
+	bool of_user; /* see scan_user_members */
 	const unsigned char *end;
 	unsigned depth, values;
 	bool escaped; /* the last string had a backslash */
@@ -484,7 +485,7 @@ static inline place scan_key(struct scan *s, place p,
 /* The bracket that is the current byte. */
 static place enter(struct scan *s, place p)
 {
-	if (++s->depth > SCAN_DEPTH_MAX)
+	if (++s->depth > (s->of_user ? SCAN_USER_DEPTH_MAX : SCAN_DEPTH_MAX))
 		return refuse(s, "nested too deeply");
 	return skip_space(s, p + 1);
 }
@@ -565,7 +566,7 @@ static place scan_value(struct scan *s, place p, struct scan_member *m)
 {
 	place from;
 
-	if (++s->values > SCAN_VALUES_MAX)
+	if (++s->values > SCAN_VALUES_MAX && !s->of_user)
 		return refuse(s, "too many values");
 	from = skip_space(s, p);
 	p = scan_bare_value(s, from);
@@ -582,11 +583,11 @@ static place scan_value(struct scan *s, place p, struct scan_member *m)
 	return skip_space(s, p);
 }
 
-enum err scan_members(const void *bytes, size_t n, struct scan_members *out,
-		      const char **why)
+static inline enum err scan_all(const void *bytes, size_t n, bool of_user,
+				struct scan_members *out, const char **why)
 {
 	place p = n > 0 ? bytes : (place) "";
-	struct scan s = { .end = p + n, .outermost = out };
+	struct scan s = { .of_user = of_user, .end = p + n, .outermost = out };
 
 	p = skip_space(&s, p);
 	p = is_at(&s, p, '{') ? scan_value(&s, p, NULL)
@@ -596,4 +597,16 @@ enum err scan_members(const void *bytes, size_t n, struct scan_members *out,
 	if (p == NULL && why != NULL)
 		*why = s.why;
 	return p != NULL ? ERR_OK : ERR_SYNTAX;
+}
+
+enum err scan_members(const void *bytes, size_t n, struct scan_members *out,
+		      const char **why)
+{
+	return scan_all(bytes, n, false, out, why);
+}
+
+enum err scan_user_members(const void *bytes, size_t n,
+			   struct scan_members *out, const char **why)
+{
+	return scan_all(bytes, n, true, out, why);
 }

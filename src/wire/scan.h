@@ -45,6 +45,13 @@ struct scan_members {
 enum err MUST_CHECK scan_members(const void *bytes, size_t n,
 				 struct scan_members *out, const char **why);
 
+/* The same for a line of a user's input, which cJSON does not read: it may have
+ * any number of values, to a depth of SCAN_USER_DEPTH_MAX. */
+#define SCAN_USER_DEPTH_MAX 32
+enum err MUST_CHECK scan_user_members(const void *bytes, size_t n,
+				      struct scan_members *out,
+				      const char **why);
+
 /* The string whose opening quote is at p; false: there is none, or not as
  * strict as all of the above. */
 bool scan_text(const unsigned char *p, const unsigned char *end,

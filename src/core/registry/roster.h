@@ -1,4 +1,4 @@
-/* One list of members, merged from the lists of the seeds (docs/members.md).
+/* One list of members, merged from the lists of the seeds (docs/rules.md).
  *
  * The caller puts the roster's questions to the seeds and dials the peers that
  * it names. Seeds are numbered from 0 to 63. Pure; the caller serializes

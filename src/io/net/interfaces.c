@@ -38,23 +38,28 @@ bool interfaces_have(const struct addr *a)
 	return found;
 }
 
-/* VirtualBox and QEMU give each guest 10.0.2.15 on its NAT interface. */
-static bool is_private(const char *interface, const struct addr *a)
+bool interfaces_is_nat(const struct addr *a)
 {
-	static const char *const bridges[] = { "docker",  "br-",    "virbr",
-					       "lxcbr",   "lxdbr",  "incusbr",
-					       "cni",     "podman", "flannel",
-					       "vboxnet", "vmnet" };
+	return memcmp(a->ip, (const uint8_t[]){ 10, 0, 2, 15 }, 4) == 0;
+}
 
-	for (size_t i = 0; i < sizeof bridges / sizeof *bridges; i++)
-		if (strncmp(interface, bridges[i], strlen(bridges[i])) == 0)
+/* Docker names a bridge br- and 12 hexadecimal digits. */
+static bool leads_to_guests(const char *interface)
+{
+	static const char *const prefixes[] = { "docker", "virbr",   "lxcbr",
+						"lxdbr",  "incusbr", "cni",
+						"podman", "flannel", "vboxnet",
+						"vmnet" };
+
+	for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+		if (strncmp(interface, prefixes[i], strlen(prefixes[i])) == 0)
 			return true;
-	return memcmp(a->ip, (const uint8_t[]){ 10, 0, 2, 15 }, 4) == 0 ||
-	       (a->ip[0] == 169 && a->ip[1] == 254);
+	return strncmp(interface, "br-", 3) == 0 &&
+	       strspn(interface + 3, "0123456789abcdef") == 12;
 }
 
 /* The addresses of an interface follow one another; an alias is "eth0:1". */
-static size_t collect(const struct ifaddrs *all, bool any,
+static size_t collect(const struct ifaddrs *all, bool nat,
 		      struct addr out[INTERFACES_MAX])
 {
 	const char *last = "";
@@ -69,7 +74,9 @@ static size_t collect(const struct ifaddrs *all, bool any,
 			    IFF_RUNNING ||
 		    strchr(i->ifa_name, ':') != NULL ||
 		    strcmp(i->ifa_name, last) == 0 ||
-		    (!any && is_private(i->ifa_name, &a)))
+		    leads_to_guests(i->ifa_name) ||
+		    (a.ip[0] == 169 && a.ip[1] == 254) ||
+		    (!nat && interfaces_is_nat(&a)))
 			continue;
 		last = i->ifa_name;
 		out[n++] = a;

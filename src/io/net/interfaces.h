@@ -10,8 +10,11 @@
 /* Returns whether the host of that address is this machine. */
 bool interfaces_have(const struct addr *a);
 /* Finds the IPv4 addresses at which other machines may reach this one, one for
- * each interface, and returns how many. Those of bridges for guests and of a
- * hypervisor's NAT count only if there is no other. */
+ * each interface, and returns how many. Bridges for guests do not count, and a
+ * hypervisor's NAT only if there is no other. */
 size_t interfaces_outward(struct addr out[INTERFACES_MAX]);
+/* Returns whether it is the address that VirtualBox and QEMU give each guest.
+ */
+bool interfaces_is_nat(const struct addr *a);
 
 #endif

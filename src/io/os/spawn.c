@@ -28,6 +28,10 @@
 #endif
 #endif
 
+/* Scripts for detach_reader. The second goes on after its output has closed. */
+#define DISCARD "exec 3<&0 >/dev/null 2>&1; cat <&3 &"
+#define COPY "exec 3<&0; { cat; exec cat >/dev/null; } <&3 &"
+
 enum stage {
 	STAGE_WORK,  /* it has its time */
 	STAGE_TERM,  /* SIGTERM was sent, */
@@ -210,7 +214,8 @@ static void collect_errors(struct run *r)
 		close_fd(&r->err_fd);
 	if (n <= 0)
 		return;
-	(void)complain_bytes(STDERR_FILENO, piece, (size_t)n);
+	if (!r->s->hides_errors)
+		(void)complain_bytes(STDERR_FILENO, piece, (size_t)n);
 	buf_add(tail, piece, (size_t)n);
 	if (tail->len > r->s->errors_max)
 		buf_drop(tail, tail->len - r->s->errors_max);
@@ -342,10 +347,9 @@ static void clear_away(struct run *r)
 	r->end->left_others = r->ended && r->out_fd >= 0;
 	r->end->undead = !r->ended;
 	if (keeps_children(r)) {
-		detach_reader(r, r->out_fd,
-			      "exec 3<&0 >/dev/null 2>&1; cat <&3 &");
+		detach_reader(r, r->out_fd, DISCARD);
 		detach_reader(r, r->err_fd,
-			      "exec 3<&0; { cat; exec cat >/dev/null; } <&3 &");
+			      r->s->hides_errors ? DISCARD : COPY);
 	} else {
 		kill(-r->pid, SIGKILL);
 	}

@@ -27,6 +27,7 @@ struct spawn {
 	/* If set, its stderr is copied to ours, and this much of the end is
 	 * kept. */
 	size_t errors_max;
+	bool hides_errors; /* then it is not copied */
 };
 
 struct spawn_end {

@@ -1,5 +1,7 @@
 #include "io/settings/places.h"
 
+#include "io/settings/profile.h"
+
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -77,4 +79,13 @@ bool places_is_here(const char *file)
 		 file);
 	return stat(directory, &its) == 0 && stat(".", &here) == 0 &&
 	       its.st_dev == here.st_dev && its.st_ino == here.st_ino;
+}
+
+bool places_is_system(const char *path)
+{
+	struct stat a, b;
+
+	return path != NULL && stat(path, &a) == 0 &&
+	       stat(OPTIONS_FILE_SYSTEM, &b) == 0 && a.st_dev == b.st_dev &&
+	       a.st_ino == b.st_ino;
 }

@@ -19,5 +19,7 @@ bool places_config(char *const *envp, char *out, size_t size);
 void places_state(char *const *envp, char *out, size_t size);
 /* Is that file in the current directory? */
 bool places_is_here(const char *file);
+/* Returns whether the path, which may be NULL, leads to the system's file. */
+bool places_is_system(const char *path);
 
 #endif

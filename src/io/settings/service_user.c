@@ -2,6 +2,7 @@
 
 #include "io/os/complain.h"
 #include "io/os/exits.h"
+#include "io/settings/places.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -22,15 +23,6 @@ static bool is_owned_by(const char *path, uid_t uid)
 	struct stat st;
 
 	return stat(path, &st) == 0 && st.st_uid == uid;
-}
-
-static bool is_system_file(const char *path)
-{
-	struct stat a, b;
-
-	return path != NULL && stat(path, &a) == 0 &&
-	       stat(OPTIONS_FILE_SYSTEM, &b) == 0 && a.st_dev == b.st_dev &&
-	       a.st_ino == b.st_ino;
 }
 
 static bool loads_credential(const char *unit)
@@ -151,7 +143,7 @@ int service_user_prepare(struct options *o)
 			limit_check(program, o, user->pw_uid);
 		return -1;
 	}
-	diagnoses = o->doctor && (owns_key || is_system_file(o->config_path));
+	diagnoses = o->doctor && (owns_key || places_is_system(o->config_path));
 	if (diagnoses && !o->log_dir_given)
 		memcpy(o->config.log.directory, SERVICE_LOGS,
 		       sizeof SERVICE_LOGS);

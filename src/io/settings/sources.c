@@ -216,6 +216,15 @@ static int read_unit_file(struct reading *r, const char *path, bool only,
 			status = config_error(r, false, path, buf_said(&why));
 		else if (only)
 			*envp = r->unit_envp;
+		else
+			(void)config_error(
+				r, false, path,
+				"one of several; only its syntax was checked");
+		if (status == GO_ON && unit_env_has_stray(r->unit_envp))
+			(void)config_error(
+				r, false, path,
+				"systemd ignores a variable with 'export' or "
+				"anything else before its name");
 	}
 	buf_free(&why);
 	return status;
@@ -231,8 +240,7 @@ static int read_unit_files(struct reading *r, char *const **envp)
 	glob_t found = { 0 };
 	int status = GO_ON;
 
-	if ((!o->check && !o->doctor) || o->config_path == NULL ||
-	    strcmp(o->config_path, OPTIONS_FILE_SYSTEM) != 0 ||
+	if ((!o->check && !o->doctor) || !places_is_system(o->config_path) ||
 	    getenv("MAINPID") != NULL)
 		return status;
 	snprintf(pattern, sizeof pattern, "%.*s%s-%.*s.env",
@@ -541,8 +549,10 @@ static bool hooks_lack_state(const struct options *o, const struct config *c)
 	bool any = false;
 
 	/* The unit that runs this file passes a state_dir. */
-	if (o->check && o->config_path != NULL &&
-	    strcmp(o->config_path, OPTIONS_FILE_SYSTEM) == 0)
+	if (o->check && places_is_system(o->config_path))
+		return false;
+	/* The library has no argv, and does not run the hooks of the file. */
+	if (o->invocation.argv[0] == NULL && !o->hooks_given)
 		return false;
 	for (unsigned i = 0; i < HOOKS; i++)
 		any |= c->hooks.command[i][0] != '\0';
@@ -589,7 +599,8 @@ static void tell_file(const struct reading *r)
 	if (r->why != NULL || o->to != NULL || o->check || o->print_config ||
 	    o->config_path == NULL || r->path != NULL ||
 	    strcmp(o->config_path, OPTIONS_FILE) == 0 ||
-	    (for_script && !isatty(STDERR_FILENO)))
+	    (for_script &&
+	     (!isatty(STDERR_FILENO) || places_is_system(o->config_path))))
 		return;
 	reading_add_word(&b, o->config_path);
 	if (buf_text(&b) != NULL)

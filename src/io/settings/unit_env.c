@@ -68,3 +68,15 @@ char **unit_env_parse(char *text, char *const *others)
 		all[n++] = others[i];
 	return all;
 }
+
+bool unit_env_has_stray(char *const *envp)
+{
+	for (; *envp != NULL; envp++) {
+		const char *at = strstr(*envp, "SEEDPEER_");
+
+		if (at != NULL && at != *envp &&
+		    at < *envp + strcspn(*envp, "=") && at[-1] != '_')
+			return true;
+	}
+	return false;
+}

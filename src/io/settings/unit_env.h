@@ -8,5 +8,7 @@
  * `others` take precedence. Changes the text, and points into it. The caller
  * frees the array. Returns NULL when out of memory. */
 char **unit_env_parse(char *text, char *const *others);
+/* Returns whether a name has SEEDPEER_ in it, but not at its beginning. */
+bool unit_env_has_stray(char *const *envp);
 
 #endif

@@ -100,7 +100,13 @@ static enum err open_ear(struct doctor *d)
 
 static void say_deaf(struct doctor *d, const struct addr *listen, enum err e)
 {
-	if (e == ERR_SYSTEM && errno == EADDRINUSE)
+	if (e == ERR_SYSTEM && errno == EADDRINUSE &&
+	    !addr_is_none(&d->findings.daemon))
+		findings_add(
+			&d->findings, FINDING_NOTE, "listen", NULL,
+			"%s is in use by the daemon, which is advertised as %s",
+			addr_text(listen).s, addr_text(&d->findings.daemon).s);
+	else if (e == ERR_SYSTEM && errno == EADDRINUSE)
 		findings_add(&d->findings, FINDING_NOTE, "listen", NULL,
 			     "%s is in use; if a peer runs there, its status "
 			     "shows whether the seeds reach it",

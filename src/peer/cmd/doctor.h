@@ -15,6 +15,8 @@ enum finding { FINDING_OK, FINDING_NOTE, FINDING_WRONG };
 struct findings {
 	bool json;
 	size_t wrong;
+	struct addr
+		daemon; /* as advertised by the one that has [peer] listen */
 	struct buf out;
 };
 

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 
 #define LIST_MS 2000
+#define JOIN_MS 2000 /* for a daemon that has just started */
+#define JOIN_POLL_MS 200
 #define DIALS_MAX 256
 #define DIALS_AT_ONCE 64
 #define SHOWN_MAX 5
@@ -21,6 +23,7 @@ struct dial {
 	enum err error; /* ERR_NOT_FOUND: another member answers there */
 };
 
+/* Tries the primary key only, as a daemon does at first. */
 static void run_dial(struct job *job, struct waker *w, bool stopped)
 {
 	struct dial *d = (void *)job;
@@ -32,8 +35,7 @@ static void run_dial(struct job *job, struct waker *w, bool stopped)
 	struct talk t;
 
 	d->error = stopped ? ERR_STOPPED
-			   : talk_open_any(&t, &g, &(struct addr){ 0 },
-					   &id->addr, w, deadline_ms);
+			   : talk_open(&t, &g, &id->addr, w, deadline_ms);
 	if (d->error != ERR_OK)
 		return;
 	d->error =
@@ -63,7 +65,7 @@ static bool dial_all(struct dial *v, size_t n)
 static bool take_list(struct snapshot *out, struct snapshot_options o)
 {
 	o.deadline_ms = clock_ms() + LIST_MS;
-	return snapshot_take(out, &o) == ERR_OK && out->count > 0;
+	return snapshot_take(out, &o) == ERR_OK;
 }
 
 static bool is_listed(const struct snapshot *list,
@@ -81,8 +83,9 @@ static void report(struct findings *f, const struct dial *d)
 
 	findings_add(f, FINDING_WRONG, "members",
 		     d->error == ERR_KEY
-			     ? "it has another key: use the same [security] "
-			       "key_file on all hosts, and reload it"
+			     ? "it has another key, or lacks this host's "
+			       "primary one: use the same [security] key_file "
+			       "on all hosts, and reload it"
 			     : "if it is running, check the firewall, and its "
 			       "[peer] listen and advertise",
 		     "cannot reach %s%s%s: %s", about.name,
@@ -160,6 +163,44 @@ static void look_at_names(struct findings *f, struct snapshot *list)
 	}
 }
 
+static bool lists_address(const struct snapshot *list, const struct addr *a)
+{
+	for (size_t i = 0; i < list->count; i++)
+		if (addr_equal(&list->members[i].id.addr, a))
+			return true;
+	return false;
+}
+
+/* Reports this machine's daemon if the seeds do not list it. May renew *list.
+ */
+static void look_at_daemon(struct findings *f, const struct snapshot_options *o,
+			   struct snapshot *list)
+{
+	struct member_record own = { .id.addr = f->daemon };
+	struct dial d = { .job.run = run_dial, o, &own };
+	int64_t deadline_ms = clock_ms() + JOIN_MS;
+
+	while (list->certain && !lists_address(list, &f->daemon) &&
+	       clock_ms() < deadline_ms) {
+		(void)poll(NULL, 0, JOIN_POLL_MS);
+		snapshot_free(list);
+		(void)take_list(list, *o);
+	}
+	if (!list->certain || lists_address(list, &f->daemon) ||
+	    !dial_all(&d, 1))
+		return;
+	findings_add(f, FINDING_WRONG, "daemon",
+		     d.error == ERR_KEY ? "it runs with another key than this "
+					  "configuration has; restart it"
+		     : d.error != ERR_OK
+			     ? "it cannot be reached there; correct [peer] "
+			       "advertise, and restart it"
+			     : "reload it if [seeds] has changed, and check "
+			       "the firewall",
+		     "no seed lists this machine's daemon, %s",
+		     addr_text(&f->daemon).s);
+}
+
 void doctor_look_at_members(struct findings *f, const struct config *c,
 			    struct keys *keys)
 {
@@ -168,7 +209,9 @@ void doctor_look_at_members(struct findings *f, const struct config *c,
 				      .quiet = true };
 	struct snapshot list;
 
-	if (take_list(&list, o)) {
+	if (take_list(&list, o) && !addr_is_none(&f->daemon))
+		look_at_daemon(f, &o, &list);
+	if (list.count > 0) {
 		look_at_reach(f, &o, &list);
 		look_at_names(f, &list);
 	}

@@ -195,20 +195,38 @@ static void look_at_values(struct findings *f, const char *status,
 			port, ahead / 1000);
 }
 
-static void look_at_daemon(struct findings *f, char *socket, const char *port)
+static void look_at_machines(struct findings *f, const char *status)
+{
+	unsigned long long absent = number_of(status, "\"machines_absent\":");
+
+	if (absent > 0)
+		findings_add(f, FINDING_NOTE, "machines", "see --members --all",
+			     "%llu of %llu absent", absent,
+			     number_of(status, "\"machines\":"));
+}
+
+static void look_at_daemon(struct findings *f, const struct config *c,
+			   char *socket, const char *port)
 {
 	struct buf answer = { 0 };
+	const char *address;
 	int status;
 
 	if (control_call(socket, "status", NULL, &status, &answer) == ERR_OK) {
 		look_at_journal(f, buf_said(&answer), port);
 		look_at_values(f, buf_said(&answer), port);
+		look_at_machines(f, buf_said(&answer));
+		address = field_of(buf_said(&answer), "\"address\":\"", "");
+		if (strcmp(strrchr(c->peer.listen, ':') + 1, port) == 0)
+			(void)addr_parse(address, strcspn(address, "\""),
+					 &f->daemon);
 	}
 	buf_free(&answer);
 }
 
-static void look_at_daemons(struct findings *f, const char *directory)
+static void look_at_daemons(struct findings *f, const struct config *c)
 {
+	const char *directory = c->control.directory;
 	struct dirent **entries = NULL;
 	int n = scandir(directory, &entries, NULL, alphasort);
 
@@ -219,7 +237,7 @@ static void look_at_daemons(struct findings *f, const char *directory)
 				     : NULL;
 
 		if (socket != NULL)
-			look_at_daemon(f, socket, port);
+			look_at_daemon(f, c, socket, port);
 		free(socket);
 		free(entries[i]);
 	}
@@ -242,5 +260,5 @@ void doctor_look_at_host(struct findings *f, const struct config *c)
 			      "lower [peer] max_connections");
 	look_at_logs(f, c);
 	look_at_state(f, c);
-	look_at_daemons(f, c->control.directory);
+	look_at_daemons(f, c);
 }

@@ -112,6 +112,12 @@ static bool advertise_interface(struct plan *p, uint16_t port)
 		v[i].port = port;
 	if (n == 1)
 		addr_format(&v[0], p->config.peer.advertise);
+	if (n == 0 || (n == 1 && interfaces_is_nat(&v[0])))
+		buf_fmt(&p->warnings,
+			"Warning: found %s at which other machines can reach "
+			"this one; set [peer] advertise.\n",
+			n == 0 ? "no address"
+			       : "only a NAT address, and no other");
 	if (n <= 1)
 		return true;
 	buf_str(&p->why, "cannot tell at which address other machines reach "
@@ -132,19 +138,68 @@ static void choose_name(char name[ABOUT_NAME_MAX + 1])
 		*name = '\0';
 }
 
+/* Returns whether all seeds are this machine, by a name that means 127.0.1.1.
+ */
+static bool is_only_itself(const struct plan *p, const struct host *hosts)
+{
+	for (size_t i = 0; i < p->config.seed_count; i++)
+		if (hosts[i].resolved && !addr_is_wildcard(&hosts[i].address))
+			return false;
+	return true;
+}
+
+static bool check_ports_differ(struct plan *p, const struct host *hosts,
+			       uint16_t port)
+{
+	for (size_t i = 0; i < p->config.seed_count; i++) {
+		if (p->local[i] && hosts[i].address.port == port) {
+			buf_fmt(&p->why,
+				"the seed and the peer need different ports; "
+				"use %s",
+				p->new_seeds ? "another HOST:PORT"
+					     : "--listen HOST:PORT");
+			return false;
+		}
+	}
+	return true;
+}
+
+/* Checks that the peer, whose settings stay, works with the new seeds. */
+static bool check_peer(struct plan *p, const struct host *hosts)
+{
+	const struct config_peer *peer = &p->config.peer;
+	char name[HOST_MAX];
+	struct host own;
+	uint16_t port;
+
+	if (hostport_split(peer->listen, true, name, &port) != ERR_OK ||
+	    !resolve(p, name, port, &own))
+		return false;
+	if (p->loopback && !is_kept(p, 0) && !addr_is_loopback(&own.address))
+		buf_str(&p->why, "other machines cannot reach a seed on "
+				 "loopback; use its network address");
+	else if (is_only_itself(p, hosts) && addr_is_wildcard(&own.address) &&
+		 *peer->advertise == '\0')
+		buf_fmt(&p->why,
+			"this machine would be the only seed, and could not "
+			"learn its own "
+			"address; set [peer] advertise = ADDRESS:%u first, or "
+			"name the seed by its address",
+			port);
+	return p->why.len == 0 && check_ports_differ(p, hosts, port);
+}
+
 static bool choose_address(struct plan *p, const struct host *hosts)
 {
 	struct config_peer *peer = &p->config.peer;
 	struct host own = { .address.family = ADDR_V4 };
 	const char *given = p->options->setup_listen;
-	bool only_itself = true;
 	char name[HOST_MAX];
 	uint16_t port;
 
 	for (size_t i = 0; i < p->config.seed_count; i++) {
 		if (!hosts[i].resolved)
 			continue;
-		only_itself &= addr_is_wildcard(&hosts[i].address);
 		if (!hosts[i].ipv4)
 			own.address.family = ADDR_V6;
 		if (p->loopback)
@@ -159,18 +214,12 @@ static bool choose_address(struct plan *p, const struct host *hosts)
 	if (given != NULL && !resolve(p, name, port, &own))
 		return false;
 	addr_format(&own.address, peer->listen);
-	if (only_itself && own.address.port != 0 &&
+	if (is_only_itself(p, hosts) && own.address.port != 0 &&
 	    addr_is_wildcard(&own.address) &&
 	    !advertise_interface(p, own.address.port))
 		return false;
-	for (size_t i = 0; i < p->config.seed_count; i++) {
-		if (p->local[i] && hosts[i].address.port == own.address.port) {
-			buf_str(&p->why, "the seed and the peer need different "
-					 "ports; use --listen HOST:PORT");
-			return false;
-		}
-	}
-	return check_port(p, &own.address, "--listen HOST:PORT");
+	return check_ports_differ(p, hosts, own.address.port) &&
+	       check_port(p, &own.address, "--listen HOST:PORT");
 }
 
 /* A name that does not resolve may be a typing error in the arguments. In a
@@ -224,7 +273,7 @@ bool hosts_plan(struct plan *p)
 		if (!check_seed(p, hosts, i))
 			return false;
 	if (p->new_seeds)
-		return true;
+		return check_peer(p, hosts);
 	choose_name(c->peer.about.name);
 	return choose_address(p, hosts);
 }

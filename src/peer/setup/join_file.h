@@ -1,5 +1,5 @@
 /* The join file: the seeds and keys of a network, as text with a checksum.
- * docs/operating.md describes the format. */
+ * docs/formats.md describes the format. */
 #ifndef PEER_SETUP_JOIN_FILE_H
 #define PEER_SETUP_JOIN_FILE_H
 

@@ -23,6 +23,7 @@ struct plan {
 	struct config
 		before; /* as that file has it; no seeds if there is none */
 	bool dropped[CONFIG_SEEDS_MAX]; /* local seeds of `before` that end */
+	bool portless[CONFIG_SEEDS_MAX]; /* --init got only their host */
 	struct buf warnings;            /* a line each */
 	struct buf config_text, sample_text; /* the new and the replaced one */
 	bool local[CONFIG_SEEDS_MAX];        /* the seeds on this machine */

@@ -75,16 +75,17 @@ static bool choose_paths(struct plan *p)
 static bool add_hosts(struct plan *p, const char *word)
 {
 	struct buf host = { 0 };
-	bool ok;
+	bool ok = true;
 
-	do {
-		size_t n = strcspn(word, ",");
-
+	for (size_t n; ok && *(word += strspn(word, ", ")) != '\0'; word += n) {
+		n = strcspn(word, ",");
 		buf_reset(&host);
 		buf_add(&host, word, n);
 		ok = join_add_seed(&p->config, buf_said(&host), &p->why);
-		word += n + strspn(word + n, ", ");
-	} while (ok && *word != '\0');
+		if (ok)
+			p->portless[p->config.seed_count - 1] =
+				strchr(host.data, ':') == NULL;
+	}
 	buf_free(&host);
 	return ok;
 }
@@ -149,6 +150,21 @@ static bool parse_config(struct plan *p, const struct buf *text,
 	return true;
 }
 
+/* With --update, a seed that is named without a port keeps its own. */
+static void keep_ports(struct plan *p)
+{
+	for (size_t i = 0; i < p->config.seed_count; i++) {
+		struct config_seed *s = &p->config.seeds[i];
+
+		for (size_t k = 0; k < p->before.seed_count; k++)
+			if (p->portless[i] &&
+			    strcasecmp(p->before.seeds[k].host, s->host) == 0 &&
+			    config_seed_place(&p->before, s) ==
+				    p->before.seed_count)
+				s->port = p->before.seeds[k].port;
+	}
+}
+
 /* Plans the existing file with the new seeds. */
 static bool replace_seeds(struct plan *p)
 {
@@ -184,6 +200,8 @@ static bool check_existing(struct plan *p)
 	if (p->new_config)
 		return true;
 	p->before = old;
+	if (p->options->update)
+		keep_ports(p);
 	p->new_seeds = !same_seeds(&old, &p->config);
 	if (p->new_seeds && !p->options->update)
 		return fail(p, path,

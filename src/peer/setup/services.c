@@ -111,7 +111,7 @@ static char *verb_for(const struct plan *p, char *unit)
 
 	if (p->new_config || p->new_key)
 		return "restart";
-	if (p->options->update)
+	if (p->new_seeds)
 		return "reload-or-restart";
 	ms = age_ms(unit);
 	return is_written_within(p->config_path, ms) ||
@@ -134,21 +134,29 @@ static bool start(struct plan *p, char *unit)
 	return true;
 }
 
-/* An instance that is already enabled owns the port and the state. */
-static bool start_peer(struct plan *p)
+/* An instance that is already enabled owns the port and the state. An update
+ * leaves a machine that has only a seed that way. */
+static bool start_peers(struct plan *p)
 {
 	char pattern[sizeof ENABLED + UNIT_MAX];
 	char unit[UNIT_MAX];
 	glob_t found = { 0 };
+	bool ok = true;
 
 	name_unit(p, "peer", "*", unit);
 	snprintf(pattern, sizeof pattern, ENABLED "%s", unit);
-	if (glob(pattern, 0, NULL, &found) == 0)
-		snprintf(unit, sizeof unit, "%s", basename(found.gl_pathv[0]));
-	else
+	if (glob(pattern, 0, NULL, &found) != 0 && p->options->update &&
+	    !p->new_config) {
+		(void)run((char *[]){ "systemctl", "try-reload-or-restart",
+				      unit, NULL });
+	} else if (found.gl_pathc == 0) {
 		name_unit(p, "peer", "any", unit);
+		ok = start(p, unit);
+	}
+	for (size_t i = 0; i < found.gl_pathc && ok; i++)
+		ok = start(p, basename(found.gl_pathv[i]));
 	globfree(&found);
-	return start(p, unit);
+	return ok;
 }
 
 static bool is_enabled(const char *unit)
@@ -192,7 +200,7 @@ bool services_start(struct plan *p)
 		if (p->local[i] && !start(p, unit))
 			return false;
 	}
-	if (!start_peer(p))
+	if (!start_peers(p))
 		return false;
 	putchar('\n');
 	if (run((char *[]){ "/proc/self/exe", "-c", p->config_path, "--doctor",
@@ -248,7 +256,7 @@ static void print_update(const struct plan *p)
 
 void services_print_commands(const struct plan *p)
 {
-	if (p->new_seeds) {
+	if (p->options->update && !p->new_config) {
 		print_update(p);
 		return;
 	}

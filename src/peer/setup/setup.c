@@ -143,6 +143,32 @@ static void print_network(const struct plan *p)
 		       p->join_path);
 }
 
+/* Prints the seeds of `a` that `b` lacks, and returns how many. */
+static size_t print_others(const char *verb, const struct config *a,
+			   const struct config *b)
+{
+	size_t n = 0;
+
+	for (const struct config_seed *s = a->seeds;
+	     s < a->seeds + a->seed_count; s++) {
+		if (config_seed_place(b, s) < b->seed_count)
+			continue;
+		printf("%s the seed %s at %s\n", verb, s->name,
+		       hostport_text(s->host, s->port).s);
+		n++;
+	}
+	return n;
+}
+
+static void print_change(const struct plan *p)
+{
+	(void)print_others("Removed", &p->before, &p->config);
+	if (print_others("Added", &p->config, &p->before) ==
+	    p->config.seed_count)
+		puts("Warning: no seed was kept, so there are two member lists "
+		     "until all machines are updated.");
+}
+
 static void warn_if_shadowed(const struct plan *p, const char *path)
 {
 	char real[PATH_MAX];
@@ -167,6 +193,8 @@ static bool apply(struct plan *p)
 	/* First, because afterwards no file names those seeds. */
 	if ((p->system && !services_stop_dropped(p)) || !write_files(p))
 		return false;
+	if (p->new_seeds)
+		print_change(p);
 	warn_if_shadowed(p, OPTIONS_FILE);
 	if (places_config(environ, own, sizeof own))
 		warn_if_shadowed(p, own);
@@ -217,9 +245,11 @@ void setup_suggest(const struct options *o)
 	     (how->argc != 3 || strcmp(how->argv[1], "-c") != 0)))
 		return;
 	socket = attach_locate(&profile, &why);
-	if (socket != NULL || strcmp(o->config_path, OPTIONS_FILE_SYSTEM) == 0)
-		complain("\nWithout options, %s starts a daemon, but this "
-			 "machine is set up with one. Try:\n"
+	if (socket != NULL || places_is_system(o->config_path))
+		complain("\nThis machine is set up with a daemon, and %s "
+			 "without options would start another.\n"
+			 "Leave the configuration and the key as they are, and "
+			 "try:\n"
 			 "    %s --members --all\n    %s --send TEXT\n    %s "
 			 "--receive\n    %s --to help\n    %s --doctor\n",
 			 program, program, program, program, program, program);

@@ -39,6 +39,7 @@ struct input {
 	struct buf buf; /* read, not used yet */
 	size_t start;
 	bool skipping; /* inside of a line that was refused */
+	bool warned_of_ttl;
 	bool ended;    /* end of stdin, */
 	bool broken;   /* which was no end but an error */
 	bool stopped;

@@ -179,6 +179,12 @@ static bool decode_line(struct input *in, struct line *line)
 		e = ERR_SYNTAX;
 		fault = "its TTL must be " CONFIG_TTL_RULE;
 	}
+	if (e == ERR_OK && config_duration_warning(ttl) != NULL &&
+	    !in->warned_of_ttl) {
+		in->warned_of_ttl = true;
+		complain("peer: warning: ttl: %s\n",
+			 config_duration_warning(ttl));
+	}
 	if (e == ERR_OK &&
 	    m.data_bytes <= in->peer->run.member.config->gossip.data_max) {
 		*line = publisher_line(&m);
