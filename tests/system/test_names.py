@@ -102,8 +102,8 @@ def test_the_journal_of_systemd_names_who_comes_and_goes(net):
 
     def both_say(what, peer, name):
         for service in services:
-            wait_until(lambda s=service: re.search(rf"^<6>--  {what} +{peer.address} .*: {name}$",
-                                                   s.err(), re.M), 20)
+            line = rf"^<6>--  {what} +{peer.address} .*(: | name=){name}$"
+            wait_until(lambda s=service, line=line: re.search(line, s.err(), re.M), 20)
     net.set_up(1)
     services = [with_journal(SEED, "node1")]
     wait_until(lambda: "start" in services[0].err())

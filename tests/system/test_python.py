@@ -32,6 +32,12 @@ def start(seedpeer):
         yield lambda *settings, **how: peers.enter_context(seedpeer.Peer(*settings, **how))
 
 
+def test_the_hooks_of_the_daemon_need_no_state_of_a_program(net, start, monkeypatch):
+    monkeypatch.setenv("SEEDPEER_HOOKS_MESSAGE", "/bin/true")
+    monkeypatch.setenv("SEEDPEER_HOOKS_RESUME", "yes")
+    assert start(seed="node1").ask("status")
+
+
 def test_three_peers_and_a_seed_need_no_daemon(start, caplog):
     caplog.set_level(logging.INFO, "peer")
     a, b, c = start(seed="node1", logger=logging.getLogger("peer")), start(), start()

@@ -88,13 +88,25 @@ def test_a_replaced_seed_stops_and_its_successor_starts(net):
                            "enable peer@any", "restart peer@any"]
     for other in (gamma, delta):
         other.run(PEER, "--join", "-", input=alpha.join())
-    reloaded = ["enable peer@any", "reload-or-restart peer@any"]
+    reloaded = ["try-reload-or-restart peer@*"]  # the mock leaves no unit enabled
     alpha.run(PEER, "--init", "--update", "alpha", "beta", "delta")
     assert alpha.calls == ["enable seed@node1", "reload-or-restart seed@node1", *reloaded]
     gamma.run(PEER, "--join", "-", "--update", input=alpha.join())
     assert gamma.calls == ["disable --now seed@node3", *reloaded]
     delta.run(PEER, "--join", "-", "--update", input=alpha.join())
     assert delta.calls == ["enable seed@node3", "reload-or-restart seed@node3", *reloaded]
+
+
+def test_an_update_keeps_ports_and_refuses_seeds_that_would_cut_the_machine_off(net):
+    machine = Machine(net, "m", "10.77.0.1")
+    machine.run(PEER, "--init", "alpha:6000", "beta:6000")
+    before = machine.config()
+    for host, reason in {"own": "advertise", "127.0.0.1": "loopback", "alpha:4000": "ports"}.items():
+        assert reason in machine.run(PEER, "--init", "--update", host, status=78)
+    assert machine.config() == before
+    said = machine.run(PEER, "--init", "--update", "alpha", "gamma")
+    assert "Removed the seed node2 at beta:6000\nAdded the seed node2 at gamma:5345" in said
+    assert "node1 = alpha:6000\n" in machine.config()
 
 
 def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):

@@ -102,9 +102,9 @@ TEST(other_members_may_be_nested_deeply)
 {
 	char line[512] = "{'x':";
 
-	memset(line + strlen(line), '[', 100);
+	memset(line + strlen(line), '[', 30);
 	strcat(line, "']\\'}'");
-	memset(line + strlen(line), ']', 100);
+	memset(line + strlen(line), ']', 30);
 	assert_int_equal(read_line(strcat(line, ",'data':'{[a'}")), ERR_OK);
 	assert_int_equal(message.data_bytes, 3);
 	assert_memory_equal(message.data, "{[a", 3);

@@ -7,6 +7,8 @@
 
 #define SERVICE_USER "seedpeer"
 #define SERVICE_LOGS "/var/log/seedpeer"
+#define SERVICE_SOCKETS "/run/seedpeer"
+#define SERVICE_ENABLED "/etc/systemd/system/multi-user.target.wants/"
 
 /* Prepares --check, --doctor, --list, --map, --members and --trace; ignores
  * other commands. Root becomes the service's user if the configuration is the

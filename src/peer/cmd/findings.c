@@ -9,6 +9,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <glob.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -205,14 +206,16 @@ static void look_at_machines(struct findings *f, const char *status)
 			     number_of(status, "\"machines\":"));
 }
 
-static void look_at_daemon(struct findings *f, const struct config *c,
+/* Returns whether a daemon is behind the socket. */
+static bool look_at_daemon(struct findings *f, const struct config *c,
 			   char *socket, const char *port)
 {
 	struct buf answer = { 0 };
 	const char *address;
 	int status;
+	enum err e = control_call(socket, "status", NULL, &status, &answer);
 
-	if (control_call(socket, "status", NULL, &status, &answer) == ERR_OK) {
+	if (e == ERR_OK) {
 		look_at_journal(f, buf_said(&answer), port);
 		look_at_values(f, buf_said(&answer), port);
 		look_at_machines(f, buf_said(&answer));
@@ -222,6 +225,21 @@ static void look_at_daemon(struct findings *f, const struct config *c,
 					 &f->daemon);
 	}
 	buf_free(&answer);
+	return e != ERR_REFUSED;
+}
+
+/* Reports an enabled service of a machine on which no daemon has a socket. */
+static void look_at_service(struct findings *f, const struct config *c)
+{
+	glob_t units = { 0 };
+
+	if (strcmp(c->control.directory, SERVICE_SOCKETS) == 0 &&
+	    glob(SERVICE_ENABLED "*peer@*.service", 0, NULL, &units) == 0)
+		findings_add(f, FINDING_WRONG, "daemon",
+			     "see systemctl status, and start it",
+			     "%s is enabled, but not running",
+			     basename(units.gl_pathv[0]));
+	globfree(&units);
 }
 
 static void look_at_daemons(struct findings *f, const struct config *c)
@@ -229,6 +247,7 @@ static void look_at_daemons(struct findings *f, const struct config *c)
 	const char *directory = c->control.directory;
 	struct dirent **entries = NULL;
 	int n = scandir(directory, &entries, NULL, alphasort);
+	bool running = false;
 
 	for (int i = 0; i < n; i++) {
 		const char *port = unix_socket_name("peer", entries[i]->d_name);
@@ -237,11 +256,13 @@ static void look_at_daemons(struct findings *f, const struct config *c)
 				     : NULL;
 
 		if (socket != NULL)
-			look_at_daemon(f, c, socket, port);
+			running |= look_at_daemon(f, c, socket, port);
 		free(socket);
 		free(entries[i]);
 	}
 	free(entries);
+	if (!running)
+		look_at_service(f, c);
 }
 
 /* A link has a reader and a writer; any other connection has one thread. */

@@ -2,6 +2,7 @@
 
 #include "io/os/files.h"
 #include "io/settings/places.h"
+#include "io/settings/service_user.h"
 #include "peer/setup/hosts.h"
 #include "peer/setup/join_file.h"
 #include "peer/setup/seed_lines.h"
@@ -12,8 +13,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define RUN_DIRECTORY "/run/seedpeer"
 
 static bool fail(struct plan *p, const char *path, const char *reason)
 {
@@ -75,7 +74,7 @@ static bool choose_paths(struct plan *p)
 static bool add_hosts(struct plan *p, const char *word)
 {
 	struct buf host = { 0 };
-	bool ok = true;
+	bool ok = *word != '\0' || join_add_seed(&p->config, word, &p->why);
 
 	for (size_t n; ok && *(word += strspn(word, ", ")) != '\0'; word += n) {
 		n = strcspn(word, ",");
@@ -124,7 +123,7 @@ static bool is_sample(const struct config *c)
 	config_init(&sample);
 	e = config_read(&sample, "", text, sizeof text - 1, &why);
 	buf_free(&why);
-	if (strcmp(c->control.directory, RUN_DIRECTORY) == 0)
+	if (strcmp(c->control.directory, SERVICE_SOCKETS) == 0)
 		config_keep(&sample, c, "control.directory");
 	return e == ERR_OK && !config_next_change(&sample, c, &at, setting);
 }
@@ -252,9 +251,10 @@ static bool choose_key(struct plan *p)
 
 	p->new_key = is_absent(p->key_path);
 	if (p->options->update && p->new_config && !joins)
-		return fail(p, p->config_path,
-			    "this machine is not set up; run --init --update "
-			    "on one that is");
+		return fail(
+			p, p->config_path,
+			"no network is set up here; run --init --update on a "
+			"machine that has one, as root if it has services");
 	if (p->new_seeds && p->new_key)
 		return fail(p, p->key_path,
 			    "is missing, and --update needs the key of the "
@@ -326,7 +326,7 @@ static bool format_config(struct plan *p)
 		buf_fmt(b, "advertise = %s\n", c->peer.advertise);
 	choose_state(p, state);
 	if (p->system) /* the units pass the state directories */
-		buf_str(b, "\n[control]\ndirectory = " RUN_DIRECTORY "\n");
+		buf_str(b, "\n[control]\ndirectory = " SERVICE_SOCKETS "\n");
 	else
 		buf_fmt(b,
 			"state_dir = %s/peer\n\n[seed]\nstate_dir = %s/seed\n"

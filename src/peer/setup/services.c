@@ -2,6 +2,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/spawn.h"
+#include "io/settings/service_user.h"
 
 #include <glob.h>
 #include <pwd.h>
@@ -16,7 +17,6 @@
 
 #define UNIT_MAX 512
 #define SHOW_MS 30000
-#define ENABLED "/etc/systemd/system/multi-user.target.wants/"
 
 static bool run(char *const *argv)
 {
@@ -138,13 +138,13 @@ static bool start(struct plan *p, char *unit)
  * leaves a machine that has only a seed that way. */
 static bool start_peers(struct plan *p)
 {
-	char pattern[sizeof ENABLED + UNIT_MAX];
+	char pattern[sizeof SERVICE_ENABLED + UNIT_MAX];
 	char unit[UNIT_MAX];
 	glob_t found = { 0 };
 	bool ok = true;
 
 	name_unit(p, "peer", "*", unit);
-	snprintf(pattern, sizeof pattern, ENABLED "%s", unit);
+	snprintf(pattern, sizeof pattern, SERVICE_ENABLED "%s", unit);
 	if (glob(pattern, 0, NULL, &found) != 0 && p->options->update &&
 	    !p->new_config) {
 		(void)run((char *[]){ "systemctl", "try-reload-or-restart",
@@ -161,10 +161,10 @@ static bool start_peers(struct plan *p)
 
 static bool is_enabled(const char *unit)
 {
-	char path[sizeof ENABLED + UNIT_MAX];
+	char path[sizeof SERVICE_ENABLED + UNIT_MAX];
 	struct stat st;
 
-	snprintf(path, sizeof path, ENABLED "%s", unit);
+	snprintf(path, sizeof path, SERVICE_ENABLED "%s", unit);
 	return lstat(path, &st) == 0;
 }
 
