@@ -127,11 +127,9 @@ def test_silent_seeds_cost_one_time_out_and_a_cut_list_says_so(net):
 @pytest.mark.slow
 def test_a_daemon_that_no_seed_lists_is_reported(net):
     net.start_seeds(1)
-    listen = f"{net.host}:{free_port(net.host)}"
-    peer = net.peer("-l", listen, settings={"seeds.node1": f"{net.host}:1"})
-    wait_until(lambda: "start" in peer.log_text())
-    status, wrong = doctor(net, "-l", listen)
-    assert status == 10 and listen in wrong["daemon"]["text"]
+    peer = net.peer(settings={"seeds.node1": f"{net.host}:1"}, wait=True)
+    status, wrong = doctor(net, "-l", peer.address)
+    assert status == 10 and peer.address in wrong["daemon"]["text"]
 
 
 def test_a_listed_member_that_cannot_be_reached_is_named(net):

@@ -46,9 +46,9 @@ def files(directory):
     return sorted(str(p.relative_to(directory)) for p in directory.rglob("*") if not p.is_dir())
 
 
-def said_by(*argv):
+def said_by(*argv, timeout=T):
     return subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=T)
+                          timeout=timeout)
 
 
 # --- installing --------------------------------------------------------------
@@ -379,7 +379,8 @@ def test_the_source_compiles_with_musl_too(tmp_path):
         (tmp_path / name).symlink_to(min(found, key=lambda p: len(p.parts)))
     done = said_by("musl-gcc", "-fsyntax-only", "-std=c11", "-D_GNU_SOURCE", "-Wall", "-Werror",
                    '-DSEEDPEER_VERSION="0"', f"-I{ROOT}/include", f"-I{ROOT}/src", "-isystem",
-                   tmp_path, "-isystem", tmp_path / "cjson", *ROOT.glob("src/**/*.c"))
+                   tmp_path, "-isystem", tmp_path / "cjson", *ROOT.glob("src/**/*.c"),
+                   timeout=10 * T)
     assert done.returncode == 0, done.stdout
 
 

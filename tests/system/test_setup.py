@@ -192,7 +192,7 @@ def test_update_changes_only_the_seeds(net, machine):
 
 @pytest.mark.sanitize
 def test_update_needs_the_existing_key(machine):
-    machine.refuses("not set up", "--init", "--update", address())
+    machine.refuses("no network is set up", "--init", "--update", address())
     machine.set_up("--init", address())
     machine.refuses("needs --init or --join", "--update", status=2)
     machine.refuses("different key", "--join", "-", "--update",
