@@ -101,7 +101,8 @@ def test_an_update_keeps_ports_and_refuses_seeds_that_would_cut_the_machine_off(
     machine = Machine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha:6000", "beta:6000")
     before = machine.config()
-    for host, reason in {"own": "advertise", "127.0.0.1": "loopback", "alpha:4000": "ports"}.items():
+    reasons = {"own": "advertise", "127.0.0.1": "loopback", "alpha:4000": "ports"}
+    for host, reason in reasons.items():
         assert reason in machine.run(PEER, "--init", "--update", host, status=78)
     assert machine.config() == before
     said = machine.run(PEER, "--init", "--update", "alpha", "gamma")

@@ -43,7 +43,8 @@ export const byNumber = new Intl.Collator("en", { numeric: true }).compare;
 
 // A few by name, many by number.
 function some(network, list, one, many) {
-	const names = list.map(peer => (peer.state === "absent" ? peer.name : shortName(network, peer.a)))
+	const names = list
+		.map(peer => (peer.state === "absent" ? peer.name : shortName(network, peer.a)))
 		.sort(byNumber).slice(0, 3);
 	if (list.length === 1)
 		return `${names[0]} ${one}`;

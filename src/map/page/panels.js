@@ -154,7 +154,8 @@ function compare(arrivals) {
 // Returns the peers and the absent machines. One that has just gone is shown once, as absent.
 function everyone(network) {
 	const absent = new Set(network.absent.map(({ name }) => name));
-	return [...network.peers.values()].filter(({ name }) => !absent.has(name)).concat(network.absent);
+	return [...network.peers.values()].filter(({ name }) => !absent.has(name))
+		.concat(network.absent);
 }
 
 function rows({ network, arrivals, marked }) {
