@@ -167,7 +167,8 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 }
 
 /* A link that said or got a Bye is read to its end: what was sent before
- * still counts as gossip, but it is no neighbor any more. */
+ * still counts as gossip, but it is no neighbor any more. Its ages count too,
+ * or the old messages behind them would look new. */
 static void on_frame(struct step *s, const struct event *ev)
 {
 	bool linked = ev->link < LINK_SLOTS && s->n->links[ev->link].up;
@@ -179,6 +180,8 @@ static void on_frame(struct step *s, const struct event *ev)
 				   &ev->messages);
 	else if (linked)
 		on_control(s, ev->link, ev->control);
+	else if (ev->control->type == MSG_HAVE)
+		dating_on_have(s, LINK_NONE, &ev->control->have);
 }
 
 static void on_down(struct step *s, uint8_t slot, enum down_cause cause)

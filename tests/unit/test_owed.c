@@ -226,6 +226,18 @@ TEST(evicted_history_is_given_up_without_waiting_for_neighbors)
 	fixture_free(f);
 }
 
+TEST(ages_count_on_a_link_that_is_read_to_its_end)
+{
+	struct fixture *f = two_neighbors(false);
+
+	hear_bye(f, 0);
+	hear_stamp(f, 4, -100, 0);
+	assert_int_equal(said_to(f, 1, MSG_HAVE, 0)->have.ages.v->stamps[0].seq,
+			 4);
+	play(f, "0 sends a4 known; 1 sends a5"); /* only a5 is delivered */
+	fixture_free(f);
+}
+
 TEST(seqs_from_before_a_new_address_are_history)
 {
 	struct fixture *f = two_neighbors(true);

@@ -185,7 +185,8 @@ void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 	struct ages_out relay = { .to = (link_set)~link_bit(slot) };
 	struct origins *o = &s->g->origins;
 
-	s->g->owed.old_history |= m->all && !s->n->links[slot].ages;
+	if (slot != LINK_NONE)
+		s->g->owed.old_history |= m->all && !s->n->links[slot].ages;
 	for (size_t i = 0; i < m->ages.n; i++) {
 		const struct run_ages *a = &m->ages.v[i];
 		bool displaces = origins_find(o, &a->run) == NULL &&

@@ -259,6 +259,7 @@ void dating_renamed(struct step *s, struct origin *r, uint64_t last);
 /* A neighbor that has dropped a record sends no ages before its Not Found.
  * Records what it had announced as news, so that the loss is reported. */
 void dating_denied(struct step *s, uint8_t slot, const struct range_list *list);
+/* `slot` is LINK_NONE for a former link that is read to its end. */
 void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
 
 /* --- clash.c: an identity that was used before (R24) --------------------- */
