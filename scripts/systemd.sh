@@ -207,6 +207,13 @@ bare_peer() {
 		cat said; grep -q "seedpeer-peer --" said; systemctl is-active seedpeer-peer@any'
 }
 
+stop_the_peer() {
+	on alpha 'seedpeer-peer --doctor; systemctl stop seedpeer-peer@any
+		if seedpeer-peer --doctor >said; then exit 1; fi
+		grep "^wrong.*peer@any" said; systemctl start seedpeer-peer@any'
+	eventually on_all 'seedpeer-peer --doctor; seedpeer-peer --query ping --all'
+}
+
 switch_a_machine_off() {
 	local unit
 	shut_down gamma
@@ -329,6 +336,7 @@ daily_use() {
 	check_env_file peer-any.env 'seedpeer-peer --check' 'seedpeer-peer --doctor'
 	check_env_file seed-node1.env 'seedpeer-seed --check node1'
 	bare_peer
+	stop_the_peer
 	switch_a_machine_off
 }
 
