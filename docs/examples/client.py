@@ -51,6 +51,7 @@ def serve(me: dict[str, Any], sock: socket.socket, stream: BinaryIO,
 
 
 def main(seed: str, text: str) -> None:
+    signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})  # Ctrl-C waits until it has joined
     listener = socket.create_server(("127.0.0.1", 0))
     me: dict[str, Any] = {"address": f"127.0.0.1:{listener.getsockname()[1]}",
                           "incarnation": START}
@@ -80,14 +81,12 @@ def main(seed: str, text: str) -> None:
                 time=int(time.time() * 1000), data=text)
         threading.Thread(target=serve, args=(me, sock, stream, seen), daemon=True).start()
         links.append(sock)
-    try:
-        signal.pause()
-    except KeyboardInterrupt:
-        for sock in links:
-            say(sock, "Bye", reason="shutdown")
-        with dial(seed) as sock, sock.makefile("rb") as stream:
-            say(sock, "Death", reason="left", lease=listed["lease"], **me)
-            hear(stream)
+    signal.sigwait({signal.SIGINT})
+    for sock in links:
+        say(sock, "Bye", reason="shutdown")
+    with dial(seed) as sock, sock.makefile("rb") as stream:
+        say(sock, "Death", reason="left", lease=listed["lease"], **me)
+        hear(stream)
 
 
 if __name__ == "__main__":
