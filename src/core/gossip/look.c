@@ -1,5 +1,5 @@
-/* What a peer answers to a Look: its neighbors, how the message came that
- * somebody traces, and how many from there on it has received. */
+/* Answers a Look with this peer's neighbors, the route of the traced message,
+ * and the range of messages that it has received from that one on. */
 #include "core/gossip/gossip.h"
 
 /* Returns the seq up to which `absent` may lack messages that never came: those

@@ -145,7 +145,7 @@ static bool append_bounded(struct buf *b, const struct buf *line,
 /* What the journal takes for the level, in front of a line. */
 static const char *const journal_marks[] = { "<3>", "<4>", "<6>", "<7>" };
 
-/* What an operator looks for there; all the rest is in the file. */
+/* Selects the events for the systemd journal. The file gets all of them. */
 static bool is_for_journal(const struct event *e, enum log_kind kind)
 {
 	return e->level <= LOG_WARN || kind == KIND_START ||
