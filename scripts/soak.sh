@@ -73,39 +73,39 @@ hostile() {
 clients() {
 	stage 'build with gcc' build gcc gcc '' all
 	SEEDPEER_FULL=1 stage 'every start order' with_hosts \
-		processes gcc tests/system/soak_start_order.py -rfEs -n 16
+		processes gcc tests/soak/soak_start_order.py -rfEs -n 16
 }
 
 # One at a time, because some of them measure.
 values() {
 	stage 'build with gcc' build gcc gcc '' all
 	SEEDPEER_FULL=1 stage 'values.db' \
-		processes gcc tests/system/soak_values.py -rfEs -n $WORKERS
+		processes gcc tests/soak/soak_values.py -rfEs -n $WORKERS
 }
 
 journal() {
 	stage 'build with gcc' build gcc gcc '' all
 	SEEDPEER_FULL=1 stage 'the journal' \
-		processes gcc tests/system/soak_journal.py -rfEs
+		processes gcc tests/soak/soak_journal.py -rfEs
 	SEEDPEER_FULL=1 stage 'disk faults' \
 		processes gcc tests/system/test_disk_faults.py -n $WORKERS
 }
 
 queries() {
 	stage 'build with gcc' build gcc gcc '' all
-	stage 'receipts and queries' processes gcc tests/system/soak_queries.py -rfEs
+	stage 'receipts and queries' processes gcc tests/soak/soak_queries.py -rfEs
 }
 
 machines() {
 	plain
 	stage '1,000 simulated machines' run build/gcc/sim --machines --peers 1000 --messages 2 --warm 1
 	SEEDPEER_FULL=1 stage 'known machines' with_hosts \
-		processes gcc tests/system/soak_machines.py -rfEs
+		processes gcc tests/soak/soak_machines.py -rfEs
 }
 
 http() {
 	stage 'build with gcc' build gcc gcc '' all
-	stage 'the HTTP API' processes gcc tests/system/soak_http.py -rfEsP
+	stage 'the HTTP API' processes gcc tests/soak/soak_http.py -rfEsP
 }
 
 # The release's tests run unchanged, in its own source tree. Its C test programs
@@ -134,7 +134,7 @@ released() {
 pip() {
 	stage 'build with gcc' build gcc gcc '' all
 	SEEDPEER_SLOW=$SLOW stage 'pip install' \
-		processes gcc tests/system/soak_pip.py -rfEs
+		processes gcc tests/soak/soak_pip.py -rfEs
 }
 
 asan() {

@@ -1,20 +1,12 @@
-"""A browser and a network of the tests' own; without one of them they are skipped.
-
-Real daemons are started and stopped by what the system tests use for that."""
+"""A browser and a network of the tests' own; without one of them they are skipped."""
 
 import shutil
-import sys
-from pathlib import Path
 
-for tests in ("system", "compat"):
-    sys.path.insert(1, str(Path(__file__).parent.parent / tests))
-
-import hosts  # noqa: E402
-import pytest  # noqa: E402
-from fixtures import *  # noqa: E402,F401,F403
-from mock import Mock  # noqa: E402
-from net import wait_until  # noqa: E402
-from releases import released, releases  # noqa: E402,F401
+import hosts
+import pytest
+from mock import Mock
+from net import wait_until
+from releases import released, releases  # noqa: F401
 
 try:
     from selenium import webdriver

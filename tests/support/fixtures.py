@@ -1,5 +1,5 @@
-"""Fixtures and hooks of the system tests and the hostile ones, to be imported into a
-conftest.py; what they hand out is in net.py and client.py."""
+"""Fixtures and hooks of the process tests, imported by tests/conftest.py;
+what they hand out is in net.py and client.py."""
 
 import faulthandler
 import os
@@ -14,12 +14,6 @@ from pathlib import Path
 import pytest
 
 import net as daemons
-
-
-def pytest_configure(config):
-    config.addinivalue_line("markers", "slow: runs only with SEEDPEER_FULL=1")
-    config.addinivalue_line("markers", "sanitize: also runs on builds with sanitizers")
-    config.addinivalue_line("markers", "hosts: makes network namespaces")
 
 
 def pytest_collection_modifyitems(items):
