@@ -68,6 +68,8 @@ for differences in EXPECTED.values():
     differences["test_state.py::test_its_old_port_may_be_taken_and_its_clock_behind"] = (
         "it expects the stored incarnation plus 1, which a restored disk would repeat")
 
+EXPECTED["0.4.0"] = {}
+
 # These would contact hosts that are not theirs, so they are skipped.
 NOT_RUN = {
     "test_doctor.py::"
