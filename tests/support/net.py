@@ -76,6 +76,14 @@ def wait_until(condition, seconds=10.0, what=""):
         time.sleep(0.02)
 
 
+@contextlib.contextmanager
+def within(seconds):
+    """Asserts that the block takes at most that long, measured like Patience."""
+    patience = Patience(seconds)
+    yield
+    assert not patience.over(), f"took {time.monotonic() - patience.start:.2f} s, not {seconds} s"
+
+
 def holds(condition, seconds, what=""):
     """Asserts that condition() stays true for that long."""
     deadline = time.monotonic() + seconds
@@ -181,6 +189,18 @@ class Process:
 
     def log_has(self, pattern):
         return re.search(pattern, self.log_text(), re.M)
+
+    def wait_log(self, pattern, seconds=10):
+        """Waits for a match in the log, and returns it."""
+        return wait_until(lambda: self.log_has(pattern), seconds,
+                          f"{pattern!r} in the log of {self.name}")
+
+    def synced_log(self):
+        """Returns the log, without status lines, once it has all that was logged before this
+        call. For assertions that a line is absent, or that a count is exact."""
+        if self.running():
+            self.status()
+        return re.sub(r"^.*\{\"address\".*\}\n", "", self.log_text(), flags=re.M)
 
     def status(self):
         """SIGUSR1, and the status object it writes to the log, which may be rotated meanwhile:
