@@ -49,7 +49,7 @@ stage 'build with clang' build cov clang '' all unit \
 	CFLAGS='-O0 -g -fprofile-instr-generate -fcoverage-mapping'
 export LLVM_PROFILE_FILE=$logs/%m.profraw
 stage 'unit tests' unit cov
-stage 'process tests' processes cov tests/hostile tests/system -n $WORKERS
+stage 'process tests' processes cov tests/hostile tests/system -m 'not slow' -n $WORKERS
 "$merge" merge -o "$logs/all" "$logs"/*.profraw
 objects=()
 for program in build/cov/unit/test_*[!.]? build/cov/bin/{seed,peer}; do

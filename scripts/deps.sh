@@ -6,9 +6,8 @@
 #   --test   also what scripts/test.sh needs: cmocka, pytest, mandoc, ip and nft
 #            for networks of its own
 #   --full   and what its --full needs: clang, the runtimes of the sanitizers,
-#            the linters, and on Debian musl-gcc and a browser
-#   --soak   and what scripts/soak.sh needs: llvm-cov, venv; on Debian dpkg-source, for
-#            the source of cJSON, and debootstrap
+#            the linters, curl; on Debian musl-gcc, a browser, node, locales, dpkg-dev
+#   --soak   and what scripts/soak.sh needs: llvm-cov, venv; on Debian debootstrap
 #   --bench  also what scripts/bench.sh cannot do without: python3
 #   --lint   also what scripts/lint.sh needs: clang-tidy, shellcheck, flake8, mypy
 #            and eslint, and the headers of cmocka, for the unit tests
@@ -68,10 +67,13 @@ musl-gcc      musl-tools                  -                        -            
 chromium      chromium                    -                        -                       -
 chromedriver  chromium-driver             -                        -                       -
 selenium      python3-selenium            -                        -                       -
+curl          curl                        curl                     curl                    curl
+node          nodejs                      -                        -                       -
+locales       locales                     -                        -                       -
+dpkg-source   dpkg-dev                    -                        -                       -
 '
 SOAK_TABLE=$FULL_TABLE'
 llvm-cov      llvm                        llvm                     llvm                    llvm
-dpkg-source   dpkg-dev                    -                        -                       -
 venv          python3-venv                python3                  python3                 python
 debootstrap   debootstrap                 -                        -                       -
 '
@@ -109,11 +111,12 @@ have() {
 		/usr/bin/python3 -c 'import selenium' 2>/dev/null ;;
 	venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
 	flake8 | mypy) /usr/bin/python3 -m "$1" --version >/dev/null 2>&1 ;;
-	clang | clang-tidy | ip | mandoc | nft | python3 | shellcheck)
+	clang | clang-tidy | curl | ip | mandoc | nft | python3 | shellcheck)
 		command -v "$1" >/dev/null ;;
 	# Of Debian alone:
-	chromium | chromedriver | dpkg-source | debootstrap | eslint | musl-gcc)
+	chromium | chromedriver | dpkg-source | debootstrap | eslint | musl-gcc | node)
 		! command -v apt-get >/dev/null || command -v "$1" >/dev/null ;;
+	locales) ! command -v apt-get >/dev/null || [ -d /usr/share/i18n/locales ] ;;
 	gcc-runtimes) compiles gcc -fsanitize=address,undefined ;;
 	clang-runtimes)
 		compiles clang -fsanitize=address,undefined &&

@@ -1,9 +1,7 @@
 #!/usr/bin/env bash
-# The long tests, for a change to that part, or before a release.
+# The soak tests, for a change to that part, or before a release.
 #
 # usage: scripts/soak.sh [PART...]      all of them without one: some three hours
-#   slow        the long tests: hundreds of cuts, pauses and restarts; earlier releases
-#   hostile     every kind of bad frame and liar, not a sample
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   values      kills, power loss and disk faults during writes of values
@@ -12,7 +10,7 @@
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   released    the system and library tests of 0.2.0 and later, with today's programs
 #   pip         pip install from a git URL and from a wheel
-#   asan tsan   all process tests on a build with these sanitizers
+#   asan tsan   all quick process tests on a build with these sanitizers
 #   torture     every fault at once, for 30 minutes on each of these builds
 #   faults      every system call and allocation fails once
 #   fuzzing     ten minutes for each target
@@ -27,7 +25,7 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(slow hostile clients journal released pip asan tsan torture faults fuzzing
+PARTS=(clients journal released pip asan tsan torture faults fuzzing
 	values queries machines http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
@@ -56,51 +54,36 @@ tsan_build() {
 	stage 'build with clang (tsan)' build tsan clang thread all library-tests
 }
 
-slow() {
-	plain
-	SEEDPEER_FULL=1 stage 'long system tests' \
-		processes gcc tests/system -m slow -n $WORKERS
-	SEEDPEER_FULL=1 stage 'long tests with earlier releases' \
-		processes gcc tests/compat -m slow -n $WORKERS
-}
-
-hostile() {
-	plain
-	SEEDPEER_FULL=1 stage 'a hostile world' processes gcc tests/hostile -n 3
-}
-
 # These tests sleep most of the time, so many run at once.
 clients() {
 	stage 'build with gcc' build gcc gcc '' all
-	SEEDPEER_FULL=1 stage 'every start order' with_hosts \
-		processes gcc tests/soak/soak_start_order.py -rfEs -n 16
+	stage 'every start order' with_hosts \
+		processes gcc tests/soak/soak_start_order.py -n 16
+}
+
+values() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'values.db' \
+		processes gcc tests/soak/soak_values.py -n $WORKERS
 }
 
 # One at a time, because some of them measure.
-values() {
-	stage 'build with gcc' build gcc gcc '' all
-	SEEDPEER_FULL=1 stage 'values.db' \
-		processes gcc tests/soak/soak_values.py -rfEs -n $WORKERS
-}
-
 journal() {
 	stage 'build with gcc' build gcc gcc '' all
-	SEEDPEER_FULL=1 stage 'the journal' \
-		processes gcc tests/soak/soak_journal.py -rfEs
-	SEEDPEER_FULL=1 stage 'disk faults' \
-		processes gcc tests/system/test_disk_faults.py -n $WORKERS
+	stage 'the journal' \
+		processes gcc tests/soak/soak_journal.py
 }
 
 queries() {
 	stage 'build with gcc' build gcc gcc '' all
-	stage 'receipts and queries' processes gcc tests/soak/soak_queries.py -rfEs
+	stage 'receipts and queries' processes gcc tests/soak/soak_queries.py
 }
 
 machines() {
 	plain
 	stage '1,000 simulated machines' run build/gcc/sim --machines --peers 1000 --messages 2 --warm 1
-	SEEDPEER_FULL=1 stage 'known machines' with_hosts \
-		processes gcc tests/soak/soak_machines.py -rfEs
+	stage 'known machines' with_hosts \
+		processes gcc tests/soak/soak_machines.py
 }
 
 http() {
@@ -134,19 +117,19 @@ released() {
 pip() {
 	stage 'build with gcc' build gcc gcc '' all
 	SEEDPEER_SLOW=$SLOW stage 'pip install' \
-		processes gcc tests/soak/soak_pip.py -rfEs
+		processes gcc tests/soak/soak_pip.py
 }
 
 asan() {
 	asan_build
 	SEEDPEER_SLOW=$SLOW stage 'process tests (asan)' \
-		processes asan tests/system tests/hostile -n $WORKERS
+		processes asan tests/system tests/hostile -m 'not slow' -n $WORKERS
 }
 
 tsan() {
 	tsan_build
 	SEEDPEER_SLOW=$SLOW stage 'process tests (tsan)' \
-		processes tsan tests/system tests/hostile -n $WORKERS
+		processes tsan tests/system tests/hostile -m 'not slow' -n $WORKERS
 }
 
 # tortured NAME SETUP: 15 minutes, with the programs of that build.

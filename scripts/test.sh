@@ -3,14 +3,15 @@
 #
 # usage: scripts/test.sh [--full]
 #   (quick)  a build with gcc; the unit tests, the kept fuzz inputs, simulated
-#            networks, and tests with real processes, also of the release that
-#            this one has to get along with; at most 4 minutes on 2 cores
-#   --full   also the linters, the page in a browser, the address and
-#            undefined-behavior sanitizers of gcc and the thread sanitizer of
-#            clang; as root, the unit and process tests again as the user
-#            nobody; at most 15 minutes
+#            networks, and the process tests that are not marked slow, also with
+#            the latest release; at most 4 minutes on 2 cores
+#   --full   every test that is not a soak test: also the slow ones, all releases,
+#            the linters, the page in a browser, the address and undefined-behavior
+#            sanitizers of gcc and the thread sanitizer of clang; as root, the quick
+#            tests again as the user nobody; at most 30 minutes. If CI is set and
+#            the user is root, a skipped test fails.
 #
-# Longer tests are in scripts/soak.sh. Warnings are errors only with --full.
+# The soak tests are in scripts/soak.sh. Warnings are errors only with --full.
 # Every build has its own place, build/NAME, so bin/ and whatever runs from it
 # stay as they are.
 # The first failure is printed and ends it. Whatever it started is stopped by
@@ -29,6 +30,9 @@ case $#${1-} in
 esac
 . scripts/stages.sh
 
+strict=()
+[ $tier != --full ] || [ -z "${CI-}" ] || [ $EUID != 0 ] || strict=(--no-skips)
+
 # The core is pure, modules and files depend one way; and the checks find a breach.
 checks() {
 	local check pids=()
@@ -44,20 +48,29 @@ checks() {
 	done
 }
 
-# process_tests [SUFFIX]: the suffix is added to the name of each stage.
+# process_tests NAME MARKERS ARGUMENT...: the tests that the marker expression
+# selects; those that create network namespaces get a stage of their own.
 process_tests() {
-	stage "a hostile world${1-}" processes gcc tests/hostile -m 'not hosts' -n 3
-	stage "system tests${1-}" processes gcc tests/system -m 'not hosts' -n $WORKERS
-	stage "several hosts${1-}" with_hosts processes gcc tests/system tests/hostile \
-		-m hosts -n $WORKERS
+	stage "$1" processes gcc -m "$2 and not hosts" "${@:3}"
+	stage "$1, several hosts" with_hosts processes gcc -m "$2 and hosts" "${@:3}"
 }
 
-# Without the git history (status 3), the tests that need a release are skipped.
+# build_releases VERSION...: without the git history (status 3), the tests that
+# need a release are skipped.
 build_releases() {
 	local version
-	for version in $(scripts/released.sh --list); do
+	for version; do
 		scripts/released.sh "$version" || [ $? = 3 ] || return 1
 	done
+}
+
+# Unpacks Debian's nginx for the test of the documented proxy. Installing the
+# package would start a web server.
+unpack_nginx() {
+	[ ! -x /usr/sbin/nginx ] && [ ! -e build/nginx/usr/sbin/nginx ] || return 0
+	command -v apt-get >/dev/null || return 0
+	(cd "$logs" && apt-get -qq download nginx) &&
+		dpkg-deb -x "$logs"/nginx_*.deb build/nginx || echo 'nginx is not available'
 }
 
 # Sets threaded to the unit test programs that start threads.
@@ -68,12 +81,14 @@ find_threaded() {
 
 # These stages only compute, and fill the time in which the others wait.
 queue_background() {
-	background 'build the releases' build_releases
+	mapfile -t releases < <(scripts/released.sh --list)
+	background 'build the latest release' build_releases "${releases[-1]}"
 	background 'structure' checks
 	background 'simulated networks' simulated gcc --fixed
 	background 'simulated values' simulated gcc --values --fixed
 	[ $tier = --full ] || return 0
 	find_threaded
+	background 'build all releases' build_releases "${releases[@]}"
 	background 'build with gcc (asan)' \
 		build asan gcc address,undefined all unit replays
 	background 'build with clang (tsan)' build tsan clang thread \
@@ -84,21 +99,28 @@ queue_background() {
 quick() {
 	stage 'unit tests' unit gcc
 	stage 'kept fuzz inputs' replay gcc
-	process_tests
-	await 'build the releases'
-	stage 'old and new versions' processes gcc tests/compat -n $WORKERS
+	process_tests 'process tests' 'not slow' tests/{hostile,system,compat} \
+		-n $WORKERS "${strict[@]}"
+}
+
+slow() {
+	stage 'nginx' unpack_nginx
+	await 'build all releases'
+	PATH=$PATH:$PWD/build/nginx/usr/sbin process_tests 'slow process tests' slow \
+		tests/{hostile,system,compat} -n $WORKERS "${strict[@]}"
 }
 
 # Root passes every permission check, and so hides what fails for other users.
 unprivileged() {
 	stage 'unit tests (unprivileged)' unit gcc
-	process_tests ' (unprivileged)'
+	process_tests 'process tests (unprivileged)' 'not slow' tests/{hostile,system} \
+		-n $WORKERS
 }
 
 # sanitized NAME: those process tests that make many threads meet.
 sanitized() {
-	stage "processes ($1)" with_hosts processes "$1" tests/system tests/hostile \
-		-m sanitize -n $WORKERS
+	stage "processes ($1)" with_hosts processes "$1" tests/{hostile,system,compat} \
+		-m sanitize -n $WORKERS "${strict[@]}"
 }
 
 sanitizers() {
@@ -119,8 +141,9 @@ stage 'build with gcc' build gcc gcc '' all unit sim replays benchmarks
 queue_background
 quick
 [ $tier = --test ] || {
+	slow
 	[ $EUID != 0 ] || as_nobody gcc unprivileged
-	stage 'the page in a browser' with_hosts processes gcc tests/browser
+	stage 'the page in a browser' with_hosts processes gcc tests/browser "${strict[@]}"
 	sanitizers
 }
 await

@@ -16,24 +16,16 @@ import pytest
 import net as daemons
 
 
-def pytest_collection_modifyitems(items):
-    """Long tests wait for SEEDPEER_FULL=1. Of those side by side none may begin when all
-    others are done, so they are spread over the first half."""
-    long = [item for item in items if item.get_closest_marker("slow")]
-    if not daemons.FULL:
-        for item in long:
-            item.add_marker(pytest.mark.skip(reason="long; SEEDPEER_FULL=1 runs it"))
-    elif "PYTEST_XDIST_WORKER" in os.environ:
-        items[:] = [item for item in items if item not in long]
-        step = len(items) // (2 * len(long) + 1)
-        for i, item in enumerate(long):
-            items.insert(i * (step + 1), item)
+def pytest_addoption(parser):
+    parser.addoption("--no-skips", action="store_true", help="a skipped test fails")
 
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
-    outcome = yield
-    setattr(item, "report_" + call.when, outcome.get_result())
+    report = (yield).get_result()
+    if report.skipped and item.config.getoption("no_skips"):
+        report.outcome, report.longrepr = "failed", f"--no-skips: {report.longrepr[2]}"
+    setattr(item, "report_" + call.when, report)
 
 
 @pytest.fixture(autouse=True)
@@ -57,7 +49,7 @@ def figures(record_property):
 
 
 def pytest_terminal_summary(terminalreporter):
-    lines = [text for report in terminalreporter.getreports("passed") if daemons.FULL
+    lines = [text for report in terminalreporter.getreports("passed") if "slow" in report.keywords
              for name, text in report.user_properties if name == "figures"]
     if lines:
         terminalreporter.section("figures")
@@ -94,12 +86,12 @@ def seed(net):
 
 def preloaded(name, directory):
     """The environment of a program that this source stands in front of."""
-    if os.environ.get("ASAN_OPTIONS") and b"__asan_init" in Path(daemons.PEER).read_bytes():
-        pytest.skip("a build with ASan takes no preloaded library")
     library = directory / f"{name}.so"
     subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-O1", "-o", str(library),
                     str(Path(__file__).with_name(f"{name}.c")), "-ldl"], check=True)
-    return {"LD_PRELOAD": str(library)}
+    # By default ASan refuses to start behind another library.
+    asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+    return {"LD_PRELOAD": str(library), "ASAN_OPTIONS": asan}
 
 
 @pytest.fixture
