@@ -1,0 +1,31 @@
+"""No process test is left out of scripts/test.sh and scripts/soak.sh."""
+
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+
+
+def test_a_script_names_every_file_with_tests():
+    in_ci = (ROOT / "scripts/test.sh").read_text()
+    folders = {folder for named in re.findall(r"\btests/\{?([a-z,]+)", in_ci)
+               for folder in named.split(",")}
+    soak = (ROOT / "scripts/soak.sh").read_text()
+    files = [path.relative_to(ROOT) for path in ROOT.glob("tests/**/*.py")
+             if re.search(r"^def test_", path.read_text(), re.M)]
+    assert len(files) > 50
+    assert [path for path in files if str(path) not in soak and
+            not (path.parts[1] in folders and path.name.startswith("test_"))] == []
+
+
+@pytest.mark.parametrize("options, status", [([], 0), (["--no-skips"], 1)])
+def test_a_skipped_test_fails_with_no_skips(net, options, status):
+    (net.directory / "conftest.py").write_text("from fixtures import *")
+    (net.directory / "test_skip.py").write_text("import pytest\ndef test(): pytest.skip('no')")
+    done = net.run(sys.executable, "-m", "pytest", "test_skip.py", *options,
+                   env={"PYTHONPATH": str(ROOT / "tests/support"),
+                        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})
+    assert done.returncode == status, done.stdout
