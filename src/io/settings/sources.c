@@ -621,42 +621,54 @@ static const char *own_path(struct reading *r, const char *home)
 	return path;
 }
 
-int sources_load(struct reading *r, char *const *envp)
+/* Applies the sources in their order, up to the first error. *envp may become
+ * that of a unit. */
+static int read_sources(struct reading *r, char *const **envp)
 {
 	char home[CONFIG_TEXT_MAX];
 	struct config_fault fault;
 	int status = GO_ON;
 	bool at_home;
 
-	if (!places_config(envp, r->o->own_file, sizeof r->o->own_file))
+	if (!places_config(*envp, r->o->own_file, sizeof r->o->own_file))
 		r->o->own_file[0] = '\0';
-	at_home = places_variable(envp, "HOME=", home, sizeof home);
+	at_home = places_variable(*envp, "HOME=", home, sizeof home);
 	if (r->path != NULL)
 		status = read_config(r, own_path(r, at_home ? home : NULL),
 				     false);
 	else
 		status = read_default_config(r);
 	if (status == GO_ON)
-		status = read_unit_files(r, &envp);
+		status = read_unit_files(r, envp);
 	if (status == GO_ON)
-		status = read_environment(r, envp);
+		status = read_environment(r, *envp);
 	if (status == GO_ON)
 		status = apply_settings(r);
 	if (status == GO_ON &&
 	    config_go_home(&r->o->config, at_home ? home : NULL, &fault) !=
 		    ERR_OK)
-		status = contradiction(r, envp, &fault);
+		status = contradiction(r, *envp, &fault);
+	return status;
+}
+
+int sources_load(struct reading *r, char *const *envp)
+{
+	struct config_fault fault;
+	int status = read_sources(r, &envp);
+
+	/* What follows consults the sources again, so they must be valid. */
+	if (status != GO_ON)
+		return status;
 	choose_directories(r, envp);
 	choose_retention(r);
 	note_sources(r, envp);
 	/* Who only asks needs no seeds. */
-	if (status == GO_ON && r->o->to == NULL &&
+	if (r->o->to == NULL &&
 	    options_check(r->o, &r->o->config, &fault) != ERR_OK)
-		status = contradiction(r, envp, &fault);
-	if (status == GO_ON)
-		tell_file(r);
-	if (status != GO_ON || !r->o->since_last)
-		return status;
+		return contradiction(r, envp, &fault);
+	tell_file(r);
+	if (!r->o->since_last)
+		return GO_ON;
 	r->o->config.gossip.catch_up = true; /* that is what it is for */
 	if (r->o->config.peer.state_dir[0] == '\0')
 		return config_error(r, true, "since-last",
