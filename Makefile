@@ -182,7 +182,7 @@ $(BUILD)/sim: $(SIM) $(PURE)
 # puts in the place of the operating system it defines itself. replay_NAME runs
 # inputs that are there, fuzz_NAME (clang; see scripts/fuzz.sh) finds new ones.
 # CJSON= is a directory with cJSON.c, to be instrumented, too.
-FUZZ_TARGETS := frame node seed config console local marker base64
+FUZZ_TARGETS := frame node seed config load console local marker base64
 fuzz_base64  := $(BASE)
 fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/transport/inbox.o $(BUILD)/member/detail.o
 fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/registry.o registry/changes.o tables/index.o tables/slab.o) \
@@ -196,6 +196,11 @@ $(BUILD)/fuzz/replay_console $(BUILD)/fuzz/fuzz_console: FUZZ_LINK := \
   -Wl,--wrap=read,--wrap=poll,--wrap=open,--wrap=close,--wrap=eventfd,--wrap=isatty,--wrap=tcgetpgrp \
   -Wl,--wrap=clock_ms,--wrap=clock_wall_ms
 fuzz_config  := $(BASE) $(CONFIG)
+fuzz_load    := $(BASE) $(CONFIG) $(addprefix $(BUILD)/io/os/,clofork.o complain.o files.o guest.o) \
+                $(filter-out %/service_user.o,$(call objects,io/settings))
+$(BUILD)/fuzz/replay_load $(BUILD)/fuzz/fuzz_load: FUZZ_LINK := \
+  -Wl,--wrap=open,--wrap=__open_2,--wrap=stat,--wrap=access,--wrap=readlink \
+  -Wl,--wrap=glob,--wrap=globfree,--wrap=is_guest
 fuzz_node    := $(PURE) $(BUILD)/unit/scarce.o
 $(BUILD)/fuzz/replay_node $(BUILD)/fuzz/fuzz_node: FUZZ_LINK := $(SCARCE)
 fuzz_marker  := $(IO) $(PURE)
