@@ -5,6 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#ifndef sodium_base64_VARIANT_ORIGINAL
+#error "libsodium 1.0.14 or later is required"
+#endif
+
 enum err crypto_init(void)
 {
 	return sodium_init() < 0 ? ERR_SYSTEM : ERR_OK;

@@ -13,6 +13,11 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+/* Earlier versions compute other XXH3 hashes, and the hashes are stored. */
+#if XXH_VERSION_NUMBER < 800
+#error "xxHash 0.8.0 or later is required"
+#endif
+
 /* A reference consists of 64-bit words in little-endian order: these two, and
  * then the offset and the length of each extent. */
 enum { WORD_SERIAL, WORD_HASH, HEAD_WORDS };

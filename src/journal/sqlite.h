@@ -5,6 +5,11 @@
 
 #include <sqlite3.h>
 
+/* Since SQLite 3.34. The loaded library may be newer than its header. */
+#ifndef SQLITE_IOERR_CORRUPTFS
+#define SQLITE_IOERR_CORRUPTFS (SQLITE_IOERR | (33 << 8))
+#endif
+
 #define SQL_FUNCTIONS(X)         \
 	X(bind_blob)             \
 	X(bind_int64)            \
@@ -20,6 +25,7 @@
 	X(extended_result_codes) \
 	X(file_control)          \
 	X(finalize)              \
+	X(libversion_number)     \
 	X(open_v2)               \
 	X(prepare_v2)            \
 	X(reset)                 \
@@ -34,8 +40,8 @@ extern struct sql_functions {
 	SQL_FUNCTIONS(SQL_POINTER)
 } sql;
 
-/* Returns NULL, or the loader's error text. Must not run in two threads at once
- * until it has succeeded. */
+/* Returns NULL, or why the library is unusable. Must not run in two threads at
+ * once until it has succeeded. */
 const char *sql_load(void);
 
 #endif

@@ -9,6 +9,11 @@
 #include <string.h>
 #include <utlist.h>
 
+/* Earlier versions ignore HASH_NONFATAL_OOM, and exit when out of memory. */
+#ifndef HASH_RECORD_OOM
+#error "uthash 2.1.0 or later is required"
+#endif
+
 #define LOOKED_AT 64 /* of those idle longest, before one of them goes */
 
 void origins_init(struct origins *o, uint64_t max, uint64_t secret)

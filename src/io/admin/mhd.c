@@ -3,6 +3,10 @@
 #include <dlfcn.h>
 #include <stddef.h>
 
+#if MHD_VERSION < 0x00097002 /* enum MHD_Result */
+#error "libmicrohttpd 0.9.71 or later is required"
+#endif
+
 #define SONAME "libmicrohttpd.so.12"
 
 #define RESOLVE(name)                                                          \
