@@ -32,7 +32,7 @@ static void publish(long count, bool singly)
 
 		CHECK(seedpeer_sendv(peer, NULL, v, n) == n);
 	}
-	OK(seedpeer_flush(peer, -1));
+	OK(seedpeer_flush(peer, PATIENCE_MS));
 }
 
 static void receive(long count)

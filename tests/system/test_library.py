@@ -42,6 +42,7 @@ def start_daemon(net):
     """With a neighbor that takes no clients."""
     peers = [net.peer(), net.peer(settings={"control.clients": "no"})]
     net.wait_connected(peers)
+    peers[0].status()  # it is answered once the start is complete, so clients can attach
     return peers[0]
 
 
@@ -150,13 +151,14 @@ def test_only_the_public_functions_are_exported():
 @plain
 def test_a_member_with_8_neighbors_adds_12_threads_and_a_client_one(net, seed):
     daemons = net.peers(8)
+    daemons[0].status()  # clients can attach
     address = f"127.0.0.1:{free_port('127.0.0.1')}"
     member = pump(net, "sendv", 2000, "peer.listen", address, "overlay.dials", 8)
     attached = pump(net, "receive", 2000)
     wait_until(lambda: all(address in daemon.neighbors() for daemon in daemons), 30)
     member.say("go")
     wait_until(lambda: attached.lines() and member.threads() <= 1 + 12)
-    assert attached.threads() == 1 + 1
+    wait_until(lambda: attached.threads() == 1 + 1)
     finish(member, attached)
 
 

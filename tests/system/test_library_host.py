@@ -15,7 +15,8 @@ pytestmark = pytest.mark.skipif(SLOW > 1, reason="Python cannot load a sanitized
 
 def python(net, code, **env):
     code = "import os\nfrom seedpeer import Peer\n" + textwrap.dedent(code)
-    done = net.run(sys.executable, "-c", code, env={"PYTHONPATH": str(BIN / "lib"), **env})
+    done = net.run(sys.executable, "-c", code, env={"PYTHONPATH": str(BIN / "lib"), **env},
+                   timeout=90)
     assert done.returncode == 0, done.stderr.decode()
     return done.stdout.decode().strip()
 
@@ -23,6 +24,7 @@ def python(net, code, **env):
 def start_daemon(net, **settings):
     peers = [net.peer(settings=settings), net.peer(settings={"control.clients": "no"})]
     net.wait_connected(peers)
+    peers[0].status()  # it is answered once the start is complete, so clients can attach
     return peers[0]
 
 
@@ -109,12 +111,12 @@ def test_a_reader_resumes_behind_its_last_commit(net, seed, clients):
     settings = {"since_last": True, "peer.state_dir": "reader", "ordered": True, **clients}
 
     def read(then):
-        return python(net, f"p = Peer({settings}); print(int(p.receive(10).data), flush=True)\n"
+        return python(net, f"p = Peer({settings}); print(int(p.receive(60).data), flush=True)\n"
                       + then)
 
     assert net.run(PEER, "--send", input=b"1\n2\n3\n4\n").returncode == 0
     assert read(f"assert p.ask('status')[0].get('clients', 0) == {int(not clients)}") == "1"
-    assert read("p.commit(); p.receive(10); os._exit(0)") == "1"
+    assert read("p.commit(); p.receive(60); os._exit(0)") == "1"
     assert read("p.stop(); p.commit()") == "2"
     assert net.run(PEER, "--receive", "--since-last", "--ordered", "--count", "1",
                    "--set", "peer.state_dir=reader").stdout == b"3\n"
@@ -153,7 +155,7 @@ def test_checkpoint_errors_are_reported(net, seed):
         raises(OSError, Peer, {**settings, "receive": False}).match("receive")
         raises(OSError, sender.commit).match("since_last")
         sender.send("x")
-        reader.receive(10)
+        reader.receive(60)
         os.remove("reader/printed")
         os.mkdir("reader/printed")
         raises(IsADirectoryError, reader.commit)

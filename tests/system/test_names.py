@@ -15,10 +15,16 @@ def run(net, *options, **how):
     return done.stdout.decode()
 
 
+def wait_settled(net, peers):
+    """Waits until they are linked, and the seed lists them."""
+    net.wait_connected(peers)
+    wait_until(lambda: net.known() == {peer.address for peer in peers})
+
+
 def test_map_shows_names_and_a_stopped_peer(net):
     net.start_seeds(1)
     web, other = net.peer(settings={**WEB, "liveness.timeout": "60s"}), net.peer()
-    net.wait_connected([web, other])
+    wait_settled(net, [web, other])
     peers = {p["a"]: p for p in json.loads(run(net, "--map", "--json"))["peers"]}
     assert peers[web.address]["name"] == "büro-1"
     assert peers[web.address]["tags"] == {"role": "web", "zone": "b"}
@@ -34,7 +40,7 @@ def test_map_shows_names_and_a_stopped_peer(net):
 def test_only_a_terminal_shows_names_and_topics(net):
     net.start_seeds(1)
     web, other = net.peer(settings=WEB), net.peer()
-    net.wait_connected([web, other])
+    wait_settled(net, [web, other])
     run(net, "--to", web.address, "send -t cache.users 17")
     wait_until(lambda: "hops 1  17\n" in run(net, "--to", other.address, "2"))
     for command, pattern in (("1", "  büro-1  role=web,zone=b$"),
@@ -52,7 +58,7 @@ def test_log_without_message_texts(net):
     peers = net.peers(2, settings={"log.data": "no", "log.level": "debug"})
     run(net, "--to", peers[0].address, "send confidential")
     wait_until(lambda: all(" bytes=12\n" in p.log_text() for p in peers))
-    assert not any(p.log_has("confidential") for p in peers)
+    assert not any("confidential" in p.synced_log() for p in peers)
 
 
 def test_mqtt_wildcard_is_accepted_with_a_warning(net):
@@ -71,7 +77,7 @@ def test_prompt_ignores_a_byte_order_mark(net):
 def test_commands_take_and_show_names(net):
     net.start_seeds(1)
     web, other = net.peer(settings=WEB), net.peer(settings={"control.directory": "other"})
-    net.wait_connected([web, other])
+    wait_settled(net, [web, other])
     assert re.search(rf"{web.address} .*  büro-1$", run(net, "--trace", "x"), re.M)
     arrivals = json.loads(run(net, "--trace", "--json", "x"))["arrivals"]
     assert [a["name"] for a in arrivals if "name" in a] == ["büro-1"]
@@ -112,6 +118,7 @@ def test_the_journal_of_systemd_names_who_comes_and_goes(net):
     for name, what in [("web", "leave"), ("db", "lost")]:
         peer = net.peer(settings={"peer.name": name})
         both_say("join", peer, name)
+        wait_until(peer.try_neighbors)  # it says Bye only on a link that it knows of
         peer.send_signal(signal.SIGTERM) if what == "leave" else peer.kill()
         both_say(what, peer, name)
     assert not any("Liveliness" in service.err() for service in services)

@@ -27,13 +27,14 @@ def test_what_a_program_gets(net, seed, options, expected):
     def seen():
         status, sockets = host.status(), [path.name for path in host.directory.glob("run/*")]
         return {name for name, present in {
-            "client": status["clients"] == 1,
-            "member": status["neighbors"] == 1,
+            "client": status.get("clients") == 1,
+            "member": status.get("neighbors") == 1,
             "log": any(host.directory.glob("own-logs/clients/*.log")),
             "control": sum(name.startswith("peer-") for name in sockets) == 2,
             "clients": sum(name.startswith("local-") for name in sockets) == 2,
             "hook": (host.directory / "hooked").exists(),
             "configured hook": (host.directory / "configured").exists(),
         }.items() if present}
-    wait_until(lambda: seen() >= expected, 20, expected)
-    assert seen() == expected and program.running()
+    wait_until(lambda: seen() == expected, 20, expected)
+    assert program.running() and program.ends(seconds=10) == 0
+    assert seen() <= expected  # nothing more can appear now

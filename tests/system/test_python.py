@@ -56,7 +56,7 @@ def test_three_peers_and_a_seed_need_no_daemon(start, caplog):
     with pytest.raises(TimeoutError):
         a.receive(0.01)
     a.close()
-    assert f"start {status['address']}" in caplog.text
+    wait_until(lambda: f"start {status['address']}" in caplog.text)
 
 
 @pytest.mark.parametrize("clients", ["auto", "no"])
@@ -134,7 +134,7 @@ def test_tasks_share_a_peer_and_may_be_cancelled(seedpeer):
                 await asyncio.wait_for(b.receive(), 0.01)
             await a.send_many(["one", "two"])
             assert {m.data for m in await both} == {b"one", b"two"}
-            assert len(await b.ask("peers")) == 1
+            assert len({peer["address"] for peer in await b.ask("peers")}) == 1
         assert await idle == []
     asyncio.run(asyncio.wait_for(main(), T))
 

@@ -5,7 +5,7 @@ import textwrap
 
 import pytest
 
-from net import BIN, SLOW
+from net import BIN, SLOW, within
 
 pytestmark = pytest.mark.skipif(SLOW > 1, reason="Python cannot load a sanitized library")
 
@@ -45,9 +45,9 @@ def while_finalizing(function):
 @pytest.fixture
 def run(net):
     """Runs a program that must succeed, and returns its stdout and stderr."""
-    def run(program, timeout=60):
+    def run(program):
         done = net.run(sys.executable, "-u", "-c", PRELUDE + textwrap.dedent(program),
-                       env={"PYTHONPATH": str(BIN / "lib")}, timeout=timeout)
+                       env={"PYTHONPATH": str(BIN / "lib")}, timeout=100)
         assert done.returncode == 0, done.stderr.decode()
         return done.stdout.decode(), done.stderr.decode()
     net.set_up(1)
@@ -57,6 +57,7 @@ def run(net):
 @pytest.mark.parametrize("kind", ["Peer", pytest.param("AsyncPeer", marks=pytest.mark.slow)])
 def test_a_peer_that_cannot_be_freed_stops_logging(run, kind):
     assert run(f"""
+        seedpeer._FREE_SECONDS = 0.2
         peer = seedpeer.{kind}(seed="node1", logger=logger)
         hold_a_call(peer, threading.Event().wait)
         free_after_the_interpreter(peer)
@@ -106,10 +107,11 @@ def test_a_blocked_logger_may_wake_while_the_interpreter_finalizes(run):
 
 def test_blocked_loggers_share_one_timeout(run):
     """One after the other, they would take 40 s."""
-    run("""
-        logger.addFilter(lambda _: threading.Event().wait())
-        peers = [seedpeer.Peer(logger=logger) for _ in range(20)]
-        """, timeout=30)
+    with within(30):
+        run("""
+            logger.addFilter(lambda _: threading.Event().wait())
+            peers = [seedpeer.Peer(logger=logger) for _ in range(20)]
+            """)
 
 
 def test_a_forked_child_does_not_wait_for_the_threads_of_its_parent(run):

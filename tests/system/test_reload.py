@@ -24,7 +24,7 @@ def told(process):
 
 
 def reload(process, lines=1):
-    """SIGHUP; returns the lines it has to say about that."""
+    """SIGHUP; returns the lines it has to say about that. The outcome is the last one."""
     before = len(told(process))
     process.send_signal(signal.SIGHUP)
     wait_until(lambda: len(told(process)) >= before + lines, 10,
@@ -46,8 +46,8 @@ def test_peers_move_to_another_seed_and_find_others_there(net):
     wait_until(lambda: net.listed(1) == {a.address, b.address, c.address}, 10, "it lists all")
     net.wait_connected([a, b, c])
     # But for the second of two links, which goes when both have dialed.
-    lost = re.findall(r"^.* (?:lost|Bye) (?!.* duplicate$).*$", a.log_text() + b.log_text(), re.M)
-    assert not lost
+    logs = a.synced_log() + b.synced_log()
+    assert not re.findall(r"^.* (?:lost|Bye) (?!.* duplicate$).*$", logs, re.M)
 
 
 def test_what_is_wrong_or_needs_a_restart_is_named_and_changes_nothing(net):
@@ -83,7 +83,7 @@ def test_links_that_are_there_get_the_new_limits(net):
     lines = net.config.with_name("lines")
     lines.write_bytes(b"".join(b"%d " % i + b"x" * 10000 + b"\n" for i in range(800)))
     with lines.open("rb") as text:
-        a = net.peer("--send", stdin=text, wait=True, expect=None)
+        a = net.peer("--send", "--wait", "100", stdin=text, wait=True, expect=None)
     fake = net.fake()
     with client.Conn(a.address, timeout=30 * SLOW) as deaf:
         assert deaf.ask("Peer Request", **fake.who, neighbors=4)["verdict"] == "accepted"
@@ -109,4 +109,4 @@ def test_reloads_under_load_lose_nothing(net):
     source.popen.stdin.close()
     assert source.wait(30) == sink.wait(30) == 0
     assert sorted(sink.lines()) == sorted(lines)  # nearly always in order, but nothing says so
-    assert relay.log_has("changed: liveness.interval gossip.have_flush")
+    relay.wait_log("changed: liveness.interval gossip.have_flush")
