@@ -37,7 +37,8 @@ def flushes(cluster, given, count):
 
 
 def posts(cluster, _, count):
-    body, headers = os.urandom(SIZE), {"Authorization": f"Bearer {TOKEN}"}
+    body = os.urandom(SIZE)
+    headers = {"Authorization": f"Bearer {TOKEN}", "Connection": "keep-alive"}
     with contextlib.closing(http.client.HTTPConnection(cluster.web, timeout=30)) as connection:
         begin = time.monotonic()
         for _ in range(count):

@@ -2,11 +2,15 @@
 
 import contextlib
 import http.client
+import os
 import socket
+from pathlib import Path
 
 import pytest
-from api_host import AUTH, MESSAGES, TOKEN, alone
-from net import holds
+from api_host import AUTH, MESSAGES, TOKEN, ApiHost, Stream, alone
+from net import SLOW, holds, wait_until
+
+VALUES = "/v1/values?follow=yes"
 
 
 def post(link, headers):
@@ -23,14 +27,17 @@ def api(net):
 
 @pytest.fixture
 def link(api):
-    with contextlib.closing(http.client.HTTPConnection(api.web, timeout=30)) as connection:
+    with contextlib.closing(http.client.HTTPConnection(api.web, timeout=30 * SLOW)) as connection:
         yield connection
 
 
-def test_a_library_keeps_its_connection_only_in_a_burst(api, link):
+def test_a_connection_stays_open_only_on_request(link):
+    assert not any(post(link, {}) for _ in range(10))
+    assert post(link, {"Connection": "Keep-Alive"})
+    first = link.sock
+    assert post(link, {"Connection": "keep-alive"}) and link.sock is first
     assert not post(link, {})
-    assert sum(post(link, {}) for _ in range(50)) >= 25
-    api.wait_status(published=51)
+    assert not post(link, {"Connection": "close"})
 
 
 @pytest.mark.slow
@@ -43,6 +50,7 @@ def test_a_kept_connection_outlasts_the_idle_timeout(api, link):
 
 def test_a_script_can_read_to_the_end(api):
     request = (f"POST {MESSAGES} HTTP/1.1\r\nHost: {api.web}\r\nUser-Agent: script\r\n"
+               "Accept-Encoding: identity\r\n"
                f"Authorization: Bearer {TOKEN}\r\nContent-Length: 1\r\n\r\nx")
     for _ in range(5):
         with socket.create_connection(api.web.rsplit(":", 1), 30) as script:
@@ -71,3 +79,65 @@ def test_closed_streams_free_their_slots_at_once(api):
     for _ in range(700):
         with api.stream("?catch_up=no"):
             pass
+
+
+@contextlib.contextmanager
+def idle_stream(api, path, half_closed=False):
+    """Yields a stream that has caught up, and its socket."""
+    with socket.create_connection(api.web.rsplit(":", 1), 30 * SLOW) as sock:
+        sock.sendall(f"GET {path} HTTP/1.1\r\nHost: {api.web}\r\n"
+                     f"Authorization: Bearer {TOKEN}\r\n\r\n".encode())
+        if half_closed:
+            sock.shutdown(socket.SHUT_WR)
+        with http.client.HTTPResponse(sock) as response:
+            response.begin()
+            stream = Stream(response)
+            assert stream.event() == {}
+            yield stream, sock
+
+
+def server_socket(api, sock):
+    """Returns a function that tells whether the daemon still has its end of the connection."""
+    ports = [f"{address[1]:04X}" for address in (sock.getpeername(), sock.getsockname())]
+    rows = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
+    inode = next(row[9] for row in rows if [end[-4:] for end in row[1:3]] == ports)
+    link = next(fd for fd in Path(f"/proc/{api.process.pid}/fd").iterdir()
+                if target(fd) == f"socket:[{inode}]")
+    return lambda: target(link) == f"socket:[{inode}]"
+
+
+def target(link):
+    with contextlib.suppress(FileNotFoundError):
+        return os.readlink(link)
+
+
+@pytest.mark.sanitize
+def test_a_half_closed_client_keeps_its_streams(api):
+    with idle_stream(api, MESSAGES, half_closed=True) as (messages, _), \
+            idle_stream(api, VALUES) as (values, sock):
+        sock.shutdown(socket.SHUT_WR)
+        assert b": probe\n" in values.response
+        for text in ("first", "second"):
+            api.post(text)
+            assert api.call("PUT", "/v1/values/key", text)[0] == 200
+            assert messages.next()["data"] == values.next()["data"] == text
+
+
+@pytest.mark.sanitize
+def test_an_idle_stream_that_is_closed_ends_before_the_next_heartbeat(api):
+    with idle_stream(api, MESSAGES) as (_, sock):
+        is_open = server_socket(api, sock)
+    wait_until(lambda: not is_open(), 3)
+
+
+@pytest.mark.slow
+def test_a_half_closed_stream_without_heartbeats_ends_when_it_is_closed(net):
+    net.set_up(1)  # no seed runs, so the table of values stays incomplete
+    api = ApiHost(net).up()
+    with socket.create_connection(api.web.rsplit(":", 1), 30 * SLOW) as sock:
+        sock.sendall(f"GET {VALUES} HTTP/1.0\r\nAuthorization: Bearer {TOKEN}\r\n\r\n".encode())
+        sock.shutdown(socket.SHUT_WR)
+        with sock.makefile("rb") as lines:
+            assert b": probe\n" in lines and lines.readline() == b"\n"
+        is_open = server_socket(api, sock)
+    wait_until(lambda: not is_open(), 10)

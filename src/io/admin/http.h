@@ -59,7 +59,7 @@ struct http_answer {
 	const char *allow; /* of HTTP_METHOD_NOT_ALLOWED */
 	struct buf body;
 	struct http_task *task; /* completes the answer later; or NULL */
-	bool stream;            /* the task extends the body without end */
+	bool stream;            /* the task adds server-sent events for ever */
 };
 
 /* Its connection is exempt from eviction and from the idle timeout. */

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#define BURST_MS 100 /* between an answer and the next POST */
+#define PROBE_MS 5000
 
 /* Some answers contain texts of other peers, so browsers get a strict policy.
  */
@@ -44,6 +44,26 @@ static void suspend(struct http_exchange *x)
 	mhd.suspend_connection(x->connection);
 }
 
+/* Adds a comment to the idle stream of a half-closed client, if one is due.
+ * Only sending tells whether the client still reads: if it has closed its
+ * socket, its machine resets the connection. */
+static bool probe(struct http_exchange *x)
+{
+	if (!x->half_closed || clock_ms() < x->probe_ms)
+		return false;
+	x->probe_ms = clock_ms() + PROBE_MS;
+	buf_str(&x->answer.body, ": probe\n\n");
+	return true;
+}
+
+/* Returns whether there is something to send. */
+static bool poll_task(struct http_exchange *x)
+{
+	struct http_answer *a = &x->answer;
+
+	return a->task->poll(a->task, a, x->ending) || probe(x);
+}
+
 static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 {
 	struct http_exchange *x = ctx;
@@ -53,9 +73,7 @@ static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 	(void)position;
 	if (a->body.len == 0 && x->ending)
 		return MHD_CONTENT_READER_END_OF_STREAM;
-	if (a->body.len == 0 && !a->task->poll(a->task, a, false)) {
-		if (x->hung_up)
-			return MHD_CONTENT_READER_END_OF_STREAM;
+	if (a->body.len == 0 && !poll_task(x)) {
 		suspend(x);
 		return 0;
 	}
@@ -71,9 +89,9 @@ static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 
 static void set_stays(struct http_exchange *x, bool stays)
 {
-	x->kept->count -= x->stays;
-	x->stays = stays && x->kept->count < HTTP_KEPT_MAX;
-	x->kept->count += x->stays;
+	*x->kept -= x->stays;
+	x->stays = stays && *x->kept < HTTP_KEPT_MAX;
+	*x->kept += x->stays;
 }
 
 static enum MHD_Result send_answer(struct http_exchange *x)
@@ -86,8 +104,6 @@ static enum MHD_Result send_answer(struct http_exchange *x)
 
 	if (a->body.failed)
 		return MHD_NO;
-	if (posted)
-		x->kept->posted_ms = clock_ms();
 	set_stays(x, posted && x->may_stay && !x->ending);
 	if (a->stream) {
 		mhd.set_connection_option(x->connection,
@@ -161,18 +177,14 @@ static const char *header(struct MHD_Connection *c, const char *name)
 	return mhd.lookup_connection_value(c, MHD_HEADER_KIND, name);
 }
 
-/* Programs written for 0.3.0 may rely on "Connection: close": a script reads to
- * the end of the stream, and a simple library does not expect its idle
- * connection to end when the daemon restarts. So a client has to ask for an
- * open connection, or be a library that posts in quick succession. */
-static bool may_stay(const struct http_exchange *x)
+/* Returns whether the client asks for an open connection. Any other may rely on
+ * "Connection: close": a script reads to the end of the stream, and a simple
+ * library does not expect its idle connection to end at a restart. */
+static bool wants_keep_alive(struct MHD_Connection *c)
 {
-	const char *wish = header(x->connection, "Connection");
+	const char *wish = header(c, "Connection");
 
-	if (wish != NULL)
-		return strcasecmp(wish, "keep-alive") == 0;
-	return clock_ms() - x->kept->posted_ms < BURST_MS &&
-	       header(x->connection, "Accept-Encoding") != NULL;
+	return wish != NULL && strcasecmp(wish, "keep-alive") == 0;
 }
 
 void http_exchange_begin(struct http_exchange *x, const char *method,
@@ -196,7 +208,7 @@ void http_exchange_begin(struct http_exchange *x, const char *method,
 		.truncated = x->has_nul,
 		.connection = c,
 	};
-	x->may_stay = may_stay(x);
+	x->may_stay = wants_keep_alive(c);
 	x->request.body_limit = http_body_limit(x->pages, &x->request);
 }
 
@@ -228,11 +240,7 @@ enum MHD_Result http_exchange_answer(struct http_exchange *x)
 
 void http_exchange_poll(struct http_exchange *x)
 {
-	struct http_answer *a = &x->answer;
-
-	x->ending |= x->suspended && x->hung_up;
-	if (x->suspended &&
-	    (a->task->poll(a->task, a, x->ending) || x->ending)) {
+	if (x->suspended && (poll_task(x) || x->ending)) {
 		x->suspended = false;
 		mhd.resume_connection(x->connection);
 	}

@@ -8,26 +8,22 @@
 
 #define HTTP_KEPT_MAX 128
 
-/* The connections that stay open after a POST. */
-struct http_kept {
-	size_t count;
-	int64_t posted_ms; /* when the last POST of any client succeeded */
-};
-
 struct http_exchange {
-	struct http_kept *kept;
+	size_t *kept; /* how many connections stay open after a POST */
 	const struct http_pages *pages;
 	struct MHD_Connection *connection;
 	struct http_request request;
 	struct http_answer answer;
 	struct buf upload;
-	bool may_stay; /* the client will handle an open connection */
+	bool may_stay; /* the client has asked for keep-alive */
 	bool stays;    /* it is one of the kept ones */
 	bool reuses;   /* the client is known not to wait for the end */
-	bool hung_up;  /* a stream ends once it has caught up */
 	bool has_nul;  /* in the path, escaped */
 	bool suspended;
 	bool ending; /* the next poll resumes it for good */
+
+	bool half_closed; /* the client of a stream sends no more */
+	int64_t probe_ms; /* when to check next that it still reads */
 };
 
 void http_exchange_begin(struct http_exchange *x, const char *method,

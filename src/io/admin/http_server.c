@@ -49,16 +49,14 @@ struct http_server {
 	int streams_fd; /* epoll; the library does not watch suspended streams
 			 */
 	int64_t accept_ms, step_ms; /* when each is next due */
-	struct http_kept kept;
-	size_t count;
+	size_t kept, count;
 	struct client *clients[CLIENTS_MAX];
 };
 
 static enum MHD_Result answer(struct http_server *s, struct client *c)
 {
 	enum MHD_Result result = http_exchange_answer(&c->exchange);
-	struct epoll_event hang_up = { EPOLLRDHUP | EPOLLONESHOT,
-				       { .ptr = c } };
+	struct epoll_event hang_up = { EPOLLRDHUP | EPOLLET, { .ptr = c } };
 
 	/* If this fails, the next heartbeat notices a closed stream. */
 	if (c->exchange.answer.stream)
@@ -214,7 +212,8 @@ static bool accept_client(struct http_server *s)
 				  size) == MHD_YES;
 }
 
-static void end_closed_streams(struct http_server *s)
+/* Ends the streams whose connections are reset, and probes the half-closed. */
+static void handle_hang_ups(struct http_server *s)
 {
 	struct epoll_event events[HANG_UPS];
 	int n = epoll_wait(s->streams_fd, events, HANG_UPS, 0);
@@ -222,7 +221,10 @@ static void end_closed_streams(struct http_server *s)
 	for (int i = 0; i < n; i++) {
 		struct client *c = events[i].data.ptr;
 
-		c->exchange.hung_up = true;
+		if ((events[i].events & (EPOLLHUP | EPOLLERR)) != 0)
+			c->exchange.ending = true;
+		else
+			c->exchange.half_closed = true;
 		http_exchange_poll(&c->exchange);
 	}
 }
@@ -291,7 +293,7 @@ static bool serve_once(struct http_server *s)
 	if (poll(fds, COUNT, timeout_ms(s, paused)) < 0)
 		poll(NULL, 0, ACCEPT_PAUSE_MS);
 	if (fds[STREAMS].revents != 0)
-		end_closed_streams(s);
+		handle_hang_ups(s);
 	for (int i = 0; fds[ACCEPT].revents != 0 && i < ACCEPT_BURST; i++)
 		if (!accept_client(s))
 			break;
