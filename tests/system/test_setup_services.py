@@ -123,17 +123,23 @@ def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
 
 def test_a_single_seed_advertises_neither_nat_nor_a_bridge(net):
     machine = Machine(net, "m", "10.0.2.15", docker0="172.17.0.1", lan="10.77.0.1")
-    machine.run(PEER, "--init", "own")
+    assert "several addresses" not in machine.run(PEER, "--init", "own")
     assert "\nadvertise = 10.77.0.1:4000\n" in machine.config()
 
 
-def test_several_addresses_are_refused_with_a_cure(net):
+def test_the_first_of_several_addresses_is_advertised_with_a_warning(net):
+    machine = Machine(net, "m", "10.78.0.1", "10.77.0.1", wg0="10.79.0.1")
+    said = machine.run(PEER, "--init", "own")
+    assert "\nadvertise = 10.78.0.1:4000\n" in machine.config()
+    assert "advertises 10.78.0.1:4000." in said
+    assert "set [peer] advertise to 10.77.0.1:4000 or 10.79.0.1:4000," in said
+
+
+def test_listen_chooses_among_several_addresses(net):
     machine = Machine(net, "m", "10.77.0.1", "10.78.0.1")
-    said = machine.run(PEER, "--init", "own", status=78)
-    assert "--listen 10.77.0.1:4000 or --listen 10.78.0.1:4000" in said
-    assert not machine.files.exists()
-    machine.run(PEER, "--init", "own", "--listen", "10.78.0.1:4000")
+    said = machine.run(PEER, "--init", "own", "--listen", "10.78.0.1:4000")
     assert "\nlisten = 10.78.0.1:4000\n" in machine.config()
+    assert "\nadvertise" not in machine.config() and "several addresses" not in said
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or Path("/proc/self/setgroups").read_text() == "deny\n",

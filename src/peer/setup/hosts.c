@@ -101,31 +101,39 @@ static bool check_seed(struct plan *p, const struct host *hosts, size_t i)
 	       check_port(p, a, "--init HOST:PORT");
 }
 
-/* A peer learns its address from the seeds, but a seed at 127.0.1.1 sees only
- * loopback. */
-static bool advertise_interface(struct plan *p, uint16_t port)
+static void warn_of_choice(struct plan *p, const struct addr *v, size_t n)
+{
+	buf_fmt(&p->warnings,
+		"Warning: this machine has several addresses, and advertises "
+		"%s. If other machines cannot reach that, set [peer] advertise "
+		"to",
+		addr_text(&v[0]).s);
+	for (size_t i = 1; i < n; i++)
+		buf_fmt(&p->warnings, "%s %s", i > 1 ? " or" : "",
+			addr_text(&v[i]).s);
+	buf_str(&p->warnings, ", and restart the peer.\n");
+}
+
+/* Advertises the first outward interface, and warns if that may be wrong. A
+ * peer usually learns its address from the seeds, but a seed at 127.0.1.1 sees
+ * only loopback. */
+static void advertise_interface(struct plan *p, uint16_t port)
 {
 	struct addr v[INTERFACES_MAX];
 	size_t n = interfaces_outward(v);
 
 	for (size_t i = 0; i < n; i++)
 		v[i].port = port;
-	if (n == 1)
+	if (n > 0)
 		addr_format(&v[0], p->config.peer.advertise);
-	if (n == 0 || (n == 1 && interfaces_is_nat(&v[0])))
+	if (n == 0 || interfaces_is_nat(&v[0]))
 		buf_fmt(&p->warnings,
 			"Warning: found %s at which other machines can reach "
 			"this one; set [peer] advertise.\n",
 			n == 0 ? "no address"
 			       : "only a NAT address, and no other");
-	if (n <= 1)
-		return true;
-	buf_str(&p->why, "cannot tell at which address other machines reach "
-			 "this one; add");
-	for (size_t i = 0; i < n; i++)
-		buf_fmt(&p->why, "%s --listen %s", i > 0 ? " or" : "",
-			addr_text(&v[i]).s);
-	return false;
+	else if (n > 1)
+		warn_of_choice(p, v, n);
 }
 
 static void choose_name(char name[ABOUT_NAME_MAX + 1])
@@ -215,9 +223,8 @@ static bool choose_address(struct plan *p, const struct host *hosts)
 		return false;
 	addr_format(&own.address, peer->listen);
 	if (is_only_itself(p, hosts) && own.address.port != 0 &&
-	    addr_is_wildcard(&own.address) &&
-	    !advertise_interface(p, own.address.port))
-		return false;
+	    addr_is_wildcard(&own.address))
+		advertise_interface(p, own.address.port);
 	return check_ports_differ(p, hosts, own.address.port) &&
 	       check_port(p, &own.address, "--listen HOST:PORT");
 }
