@@ -108,9 +108,10 @@ def test_released_peers_are_shown_as_older(page, net, releases, key):
     page.open(url)
     page.wait(count(".peer.up", 4))
     page.wait("all('#concerns')[0].textContent.includes('run an older version')")
-    edges = net.edges(peers)
-    wait_until(lambda: page.text("#counts").startswith(
-        f"4 peers, {len({frozenset((a, b)) for a in edges for b in edges[a]})} links"))
+
+    def links():
+        return {frozenset((a, b)) for a, others in net.edges(peers).items() for b in others}
+    wait_until(lambda: page.text("#counts").startswith(f"4 peers, {len(links())} links"))
     page.say("hello")
     wait_until(lambda: "2 peers of an older version cannot be traced" in page.text("#sentence"))
 
@@ -133,7 +134,7 @@ def test_a_cut_as_a_teacher_makes_it_and_its_end(page, net):
         page.wait(count(".peer.silent", 2))
         there[0].say("send from the other half\n")
         wait_until(lambda: there[1].log_has("from the other half"))
-        assert not here[0].log_has("from the other half")
+        assert "from the other half" not in here[0].synced_log()
         page.open("http://127.0.0.2:8080/")
         page.wait(f"{count('.peer.up', 2)} && {count('#messages li', 1)}")
         assert page.run("return all('.peer.up').every("

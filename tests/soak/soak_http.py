@@ -12,7 +12,7 @@ from pathlib import Path
 
 from api_host import MESSAGES, ApiHost, examples, linked
 from journal_host import JournalHost
-from net import wait_until
+from net import wait_until, within
 
 
 def resident_mib(host):
@@ -67,14 +67,15 @@ def test_a_stalled_stream_affects_no_other(net):
             sent = host.post("text", "?topic=small")
             assert all(stream.next()["id"] == sent["id"] for stream in streams)
             delivered = time.monotonic()
-            assert host.is_healthy()
+            with within(1):
+                assert host.is_healthy()
             health.append(time.monotonic() - delivered)
             delays.append(delivered - start)
             memory.append(resident_mib(host))
         for name, times in (("all streams", delays), ("healthz", health)):
             print(f"{name}: median {sorted(times)[50]:.4f} s, longest {max(times):.4f} s")
         print("MiB:", [round(size) for size in memory[::25]])
-        assert memory[-1] - memory[25] < 16 and max(health) < 1
+        assert memory[-1] - memory[25] < 16
         assert any("event" in stalled.next() for _ in range(2000))
 
 
@@ -93,6 +94,7 @@ def test_a_post_times_out_unpublished_while_an_idle_stream_stays_open(net):
         assert host.cpu_ticks() - before < 50
         net.seed(0)
         other.up()
+        host.wait_status(neighbors=1)
         host.post("accepted")
         assert stream.next()["data"] == "accepted"
 

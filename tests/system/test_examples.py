@@ -104,6 +104,7 @@ def test_the_examples_of_the_readme_work(net):
     """Beside two seeds and a peer that talks."""
     net.start_seeds(2)
     talks = net.peer(settings={"peer.message_interval": "100ms"}, wait=True)
+    wait_until(lambda: talks.address in net.known())
     for name in ("seed", "peer"):  # as `make` leaves them
         (net.directory / "bin" / name).symlink_to(daemons.BIN / name)
     (net.directory / "app.log").write_text("a line\n")
@@ -125,7 +126,8 @@ def test_the_examples_of_the_readme_work(net):
 @pytest.mark.slow
 def test_the_examples_of_values_work(net):
     net.start_seeds(1)
-    net.peer(wait=True)
+    peer = net.peer(wait=True)
+    wait_until(lambda: peer.address in net.known())
     reader, printed = Reader(net, f"{daemons.BIN}:{os.environ['PATH']}"), []
     for text, command in Document("docs/values.md").commands():
         if text.startswith("["):
@@ -188,6 +190,7 @@ class Machines:
                 settings={"control.directory": f"run-{name}", "peer.name": name,
                           "peer.state_dir": f"state-{name}"})
         self.net.wait_connected(list(self.peers.values()))
+        wait_until(lambda: {peer.address for peer in self.peers.values()} <= self.net.known())
 
     def stop(self, *names):
         for name in names:
@@ -196,7 +199,7 @@ class Machines:
     def systemctl(self, verb):
         if verb == "reload":
             def reloads(peer):
-                return len(re.findall(r" config .*config.ini: ", peer.log_text()))
+                return len(re.findall(r" config .*config.ini: ", peer.synced_log()))
             for peer in self.peers.values():
                 before = reloads(peer)
                 peer.send_signal(signal.SIGHUP)
@@ -276,10 +279,15 @@ def test_the_examples_of_monitoring_work_and_the_alerts_have_their_metrics(net, 
 @once
 @pytest.mark.slow
 def test_the_examples_of_maintenance_work_and_erase_a_message(net, reader):
+    def has_the_message(path):
+        with contextlib.suppress(FileNotFoundError):  # a temporary file
+            return b"blunder" in path.read_bytes()
+
     def files_with_the_message():
         return [path for folder in ("state-alpha", "state-beta") for path in
-                (net.directory / folder).iterdir() if b"blunder" in path.read_bytes()] + [
-                    peer.log_path for peer in machines.peers.values() if peer.log_has("blunder")]
+                (net.directory / folder).iterdir() if has_the_message(path)] + [
+                    peer.log_path for peer in machines.peers.values()
+                    if "blunder" in peer.synced_log()]
 
     machines = Machines(net)
     machines.set_up()
@@ -287,7 +295,7 @@ def test_the_examples_of_maintenance_work_and_erase_a_message(net, reader):
     reader.type("peer --send --confirm --all blunder")
     wait_until(lambda: len(files_with_the_message()) >= 5, 10)
     machines.follow("docs/maintenance.md", reader)
-    assert "gamma" not in reader.type("peer --members --all")
+    wait_until(lambda: "gamma" not in reader.type("peer --members --all"))
     reader.type("peer --send --confirm --all --expect 3 afterwards")  # with the container
     assert reader.type("peer --receive --count 1") == "afterwards\n"
     assert reader.type("peer --get app.version") == "42"

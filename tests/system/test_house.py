@@ -182,8 +182,8 @@ def test_an_installed_daemon_leaves_nothing_where_it_was_started(net, home):
     seed = net.start(["sh", "-c", 'cd start && exec "$0" node1', SEED], "seed", env=env)
     status = wait_until(lambda: net.run(SEED, "--to", "node1", "status", env=env).stdout, 10)
     assert json.loads(status)["address"] == net.seeds[0]
-    assert files(home / ".local/state/seedpeer") == ["run/seed-node1.sock",
-                                                     "servers/output_node1.log"]
+    wait_until(lambda: files(home / ".local/state/seedpeer") == ["run/seed-node1.sock",
+                                                                 "servers/output_node1.log"])
     assert files(start) == []
     assert seed.ends() == 0
 
@@ -230,7 +230,8 @@ def test_manual_pages_and_completion_know_all_words_and_every_example_works(net,
     """In the order of the pages, beside a network that talks."""
     stage = install(tmp_path)
     net.start_seeds(1)
-    net.peer(settings={"peer.message_interval": "200ms"}, wait=True)
+    talks = net.peer(settings={"peer.message_interval": "200ms"}, wait=True)
+    wait_until(lambda: talks.address in net.known())
     check_words(net, stage)
     (net.directory / "bin/run/seed-eu-west.sock").touch()
     for words, offered in (
@@ -279,7 +280,7 @@ def test_systemd_is_told_that_a_daemon_is_ready_and_goes_on(net, program):
             s.recv(100)
         s.settimeout(T)
         start()
-        assert {s.recv(100), s.recv(100)} == {b"READY=1", b"WATCHDOG=1"}
+        wait_until(lambda: s.recv(100) == b"READY=1")  # a slow start feeds the watchdog first
 
         def in_time():
             begin = time.monotonic()
@@ -349,6 +350,9 @@ def test_the_first_process_of_a_container_leaves_no_zombies(net, program):
     if program == PEER:
         net.peer(wait=True)
         wait_until((net.directory / "ran").exists, 10, "the hook")
+    else:
+        outer.address = net.seeds[0]
+        net.wait_answer(outer)  # until it has started, the kernel drops the signal
     wait_until(lambda: not children(pid), 10, "all of them ended")
     os.kill(pid, signal.SIGTERM)
     assert outer.wait() == 0

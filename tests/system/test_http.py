@@ -19,7 +19,7 @@ SAMPLE = re.compile(r'([a-z_]+)(?:\{([a-z]+)="([^"\\]*)"\})? (-?\d+(?:\.\d+)?)')
 
 def web(process):
     """Where it answers, as its log tells."""
-    return wait_until(lambda: process.log_has(r"-- +http (\S+) "), 5, "http in the log").group(1)
+    return process.wait_log(r"-- +http (\S+) ")[1]
 
 
 def get(process, path, method="GET", data=None):
@@ -120,12 +120,13 @@ def test_beyond_loopback_it_listens_only_if_that_is_said(net, program):
 
 def test_of_several_daemons_with_one_configuration_the_first_has_it(net, seed):
     port = free_port("127.0.0.1")
-    assert not seed.log_has(r" http ")  # it is off unless asked for
+    assert " http " not in seed.synced_log()  # it is off unless asked for
     net.common["http.listen"] = f"127.0.0.1:{port}"
     first = net.peer(wait=True)
     assert web(first) == f"127.0.0.1:{port}"
     second, pipeline = net.peer(wait=True), net.peer("--receive", wait=True)
-    assert "Address already in use; running without HTTP" in second.err()
+    wait_until(lambda: "Address already in use; running without HTTP" in second.err())
+    assert pipeline.ends(seconds=10) == 0
     assert pipeline.err() == ""  # a pipeline is not asked for its health
 
 

@@ -51,7 +51,8 @@ def test_payloads_reach_streams_clients_hooks_and_neighbors(net):
         machine.wait_status(store_messages=len(ids))
         assert [message["id"] for message in machine.stored()] == ids
     wait_until(lambda: hooked.exists() and len(hooked.read_text()) == len(ids))
-    assert host.call("GET", "/v1/members")[1]["members"] == host.ask("--members")
+    wait_until(lambda: len(members := host.ask("--members")) == 2 and
+               host.call("GET", "/v1/members")[1]["members"] == members)
 
 
 @pytest.mark.sanitize
@@ -124,7 +125,7 @@ def test_a_stream_that_resumes_twice_learns_of_an_earlier_loss(net):
 def test_only_a_journal_acknowledges_without_the_neighbor(net, persist):
     host, other = linked(net, store__persist=persist)
     other.send(["linked"])
-    assert not host.post("taken")["queued"]
+    wait_until(lambda: not host.post("taken")["queued"])  # the neighbor has only 1 s
     other.process.send_signal(signal.SIGSTOP)
     os.waitid(os.P_PID, other.process.pid, os.WSTOPPED | os.WNOWAIT)
     with ThreadPoolExecutor() as pool:

@@ -13,11 +13,11 @@ from net import PEER, SLOW, free_port, wait_until
 from test_http import get, web
 
 
-def answer(process, path):
+def answer(process, path, pending=(202,)):
     """The JSON of a page that may ask for some patience."""
     def ready():
         status, _, text = get(process, path)
-        assert status in (200, 202), text
+        assert status in (200, *pending), text
         return status == 200 and json.loads(text)
     return wait_until(ready, 5, path)
 
@@ -50,8 +50,11 @@ def say(process, text, **headers):
 def trace(process, message, everybody):
     """{address: arrival} of a message that has reached everybody."""
     query = urllib.parse.urlencode({k: message[k] for k in ("origin", "incarnation", "seq")})
-    found = wait_until(lambda: len((new := answer(process, f"/trace?{query}"))["arrivals"]) ==
-                       everybody and new, 10, "it reached everybody")
+
+    def complete():
+        new = answer(process, f"/trace?{query}", (202, 404))  # 404: no holder answered in time
+        return len(new["arrivals"]) == everybody and new
+    found = wait_until(complete, 10, "it reached everybody")
     return {arrival["a"]: arrival for arrival in found["arrivals"]}
 
 
@@ -76,6 +79,7 @@ def eight(net, host):
     net.asked = net.seed(0, settings=web_at)
     peers = [net.peer(settings=web_at)] + [net.peer() for _ in range(7)]
     net.wait_connected(peers)
+    wait_until(lambda: net.known() == {p.address for p in peers}, 10, "the seed lists them")
     return peers
 
 
@@ -113,16 +117,17 @@ def test_what_was_said_reaches_everybody_by_the_way_that_is_shown(net, eight):
 
 def test_a_stopped_peer_holds_up_nobody(net, eight):
     stopped = eight[3]
+    others = {p.address for p in eight if p is not stopped}
     stopped.send_signal(signal.SIGSTOP)
 
     def silent():
         peers, picture = draw(eight[0])
         assert picture["took_ms"] <= 300
-        assert all(peer["up"] for address, peer in peers.items() if address != stopped.address)
-        return peers[stopped.address].get("why") == "no answer"
-    wait_until(silent, 10, "it is shown as silent")
+        up = {address for address, peer in peers.items() if peer["up"]}
+        return up == others and peers.get(stopped.address, {}).get("why") == "no answer"
+    wait_until(silent, 10, "it alone is shown as silent")
     stopped.send_signal(signal.SIGCONT)
-    wait_until(lambda: draw(eight[0])[0][stopped.address]["up"], 10, "it is back")
+    wait_until(lambda: draw(eight[0])[0].get(stopped.address, {}).get("up"), 10, "it is back")
 
 
 def test_nobody_is_asked_unless_somebody_looks(net, eight):
@@ -131,7 +136,7 @@ def test_nobody_is_asked_unless_somebody_looks(net, eight):
     threads = silent.threads()
     net.wait_connected([*eight, silent])
     assert get(silent, "/status")[0] == get(silent, "/")[0] == 200
-    assert not silent.log_has(r"\bLook\b")
+    assert not re.search(r"\bLook\b", silent.synced_log())
     wait_until(lambda: silent.address in draw(eight[0])[0], 5)
     wait_until(lambda: silent.log_has(r"in  Look"), 5)
     assert silent.threads() <= threads + 12  # of links; nothing of a map
@@ -181,7 +186,7 @@ def test_slow_readers_hold_up_nobody(net, eight):
             s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
             with contextlib.suppress(OSError):  # the oldest made way
                 s.sendall(b"GET /map.js HTTP/1.1\r\nHost: x\r\n\r\n")
-        assert len(draw(eight[0])[0]) == 8
+        wait_until(lambda: len(draw(eight[0])[0]) == 8, 3)
 
 
 def test_while_a_key_is_replaced_everybody_is_asked(net):
@@ -217,12 +222,18 @@ def test_a_seed_that_listens_elsewhere_is_in_its_own_map(net):
 
 @pytest.mark.sanitize
 def test_the_command_line_prints_the_map(net, eight):
-    done = net.run(PEER, "-c", str(net.config), "--map", "--json")
-    assert done.returncode == 0 and links(json.loads(done.stdout)) == net.edges(eight)
-    done = net.run(PEER, "-c", str(net.config), "--map")
-    edges = re.findall(r'^\t"(\S+)" -- "(\S+)"(?: \[style=dashed\])?;$', done.stdout.decode(), re.M)
-    told = {frozenset((a, b)) for a, others in net.edges(eight).items() for b in others}
-    assert {frozenset(edge) for edge in edges} == told and len(edges) == len(told)
+    def printed(*options):
+        done = net.run(PEER, "-c", str(net.config), "--map", *options)
+        assert done.returncode == 0, done.stderr
+        return done.stdout.decode()
+
+    def graph_is_current():
+        edges = re.findall(r'^\t"(\S+)" -- "(\S+)"(?: \[style=dashed\])?;$', printed(), re.M)
+        told = {frozenset((a, b)) for a, others in net.edges(eight).items() for b in others}
+        return {frozenset(edge) for edge in edges} == told and len(edges) == len(told)
+    # The peers may still be adding links.
+    wait_until(lambda: links(json.loads(printed("--json"))) == net.edges(eight))
+    wait_until(graph_is_current)
     net.asked.kill()
     done = net.run(PEER, "-c", str(net.config), "--map")
     assert (done.returncode, done.stdout) == (69, b"") and b"no seed answers" in done.stderr
