@@ -127,7 +127,7 @@ def test_a_half_closed_client_keeps_its_streams(api):
 def test_an_idle_stream_that_is_closed_ends_before_the_next_heartbeat(api):
     with idle_stream(api, MESSAGES) as (_, sock):
         is_open = server_socket(api, sock)
-    wait_until(lambda: not is_open(), 3)
+    wait_until(lambda: not is_open(), 1)
 
 
 @pytest.mark.slow
