@@ -1,6 +1,7 @@
 """Stored journals open in this version, and 0.2.0 leaves them alone."""
 
 import errno
+import shutil
 import time
 from pathlib import Path
 
@@ -8,7 +9,7 @@ import pytest
 from journal_host import JournalHost, bulk, overwrite, single
 from local_host import KEY
 from net import wait_until
-from releases import only
+from releases import only, since
 
 
 def test_a_version_1_journal_opens(net):
@@ -50,6 +51,18 @@ def journal_of(net, released, lines, **settings):
     return host
 
 
+@since("0.4.0")
+def test_a_journal_survives_an_upgrade_and_a_downgrade(net, released):
+    old, new = ["old", *bulk(3)], ["new", *bulk(3, prefix="new")]
+    host = journal_of(net, released, old)
+    host.process.kill()
+    host.up().expect(old)
+    host.send(new)
+    host.down()
+    host.up(program=str(released / "bin" / "peer")).expect(old + new)
+    assert host.set_aside() == []
+
+
 @only("0.3.0")
 def test_a_released_journal_is_converted_whole(net, released):
     lines = bulk(100)
@@ -86,16 +99,25 @@ def test_a_kill_during_the_conversion_loses_nothing(net, released):
     host = journal_of(net, released, lines)
     host.down()
     copy = host.journal.with_name("messages.db.new")
-    daemon, deadline = host.up(wait=False).process, time.monotonic() + 30
-    while not copy.exists():  # wait_until would poll too slowly
-        assert time.monotonic() < deadline
-    daemon.kill()
+    state, saved = copy.parent, shutil.copytree(copy.parent, net.directory / "saved")
+
+    def killed_in_time():
+        """On a busy machine the conversion may end before this process runs again."""
+        shutil.rmtree(state)
+        shutil.copytree(saved, state)
+        inode = host.journal.stat().st_ino
+        daemon = host.up(wait=False).process
+        while not copy.exists() and host.journal.stat().st_ino == inode:
+            assert daemon.running()  # wait_until would poll too slowly
+        daemon.kill()
+        return copy.exists()
+    wait_until(killed_in_time, 60)
     host.up().expect(lines)
     host.down()
     assert host.query("PRAGMA page_size") == 4096 and not copy.exists()
 
 
-@only("0.3.0")
+@since("0.3.0")
 def test_a_released_journal_without_its_header_is_salvaged(net, released):
     host = journal_of(net, released, bulk(3))
     host.down()
@@ -103,7 +125,7 @@ def test_a_released_journal_without_its_header_is_salvaged(net, released):
     host.up().expect(bulk(3))
 
 
-@only("0.3.0")
+@since("0.3.0")
 def test_a_released_journal_is_read_on_a_full_disk(net, released):
     host = journal_of(net, released, bulk(3), faulty_disk=True)
     host.down()

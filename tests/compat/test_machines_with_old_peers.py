@@ -1,17 +1,15 @@
-"""Known machines, receipts and the TTL in a network with daemons of 0.3.0."""
+"""Known machines, receipts and the TTL in a network with daemons of 0.3.0 and later."""
 
 import errno
 
 import pytest
 from journal_host import JournalHost, numbered
 from net import PEER, ms, wait_until
-from releases import only
+from releases import only, since
 from test_machines import gather, machine, ping, switch_off, verdicts
 from test_receipts import as_input
 from test_ttl import HOUR_MS, read, send
 from test_values_library import seedpeer  # noqa: F401
-
-pytestmark = only("0.3.0")
 
 
 @pytest.fixture
@@ -25,6 +23,7 @@ def start_old(net, program, **settings):
     return old
 
 
+@only("0.3.0")
 def test_an_old_daemon_does_not_publish_a_ttl(net, program, seedpeer, monkeypatch):  # noqa: F811
     net.start_seeds(1)
     old = start_old(net, program)
@@ -41,6 +40,7 @@ def test_an_old_daemon_does_not_publish_a_ttl(net, program, seedpeer, monkeypatc
     assert old.texts() == ["plain"]
 
 
+@only("0.3.0")
 def test_a_ttl_survives_an_old_relay_and_its_journal(net, program):
     net.start_seeds(1)
     old = start_old(net, program)
@@ -61,6 +61,7 @@ def test_a_ttl_survives_an_old_relay_and_its_journal(net, program):
     assert read(old, 1) == [("fresh", HOUR_MS)]
 
 
+@only("0.3.0")
 def test_old_members_confirm_messages_but_neither_values_nor_no_cancel(net, program):
     net.start_seeds(1)
     query = {"queries__q": "sh -c 'echo >>ran'"}
@@ -83,6 +84,23 @@ def test_old_members_confirm_messages_but_neither_values_nor_no_cancel(net, prog
     assert verdicts(done) == expected
 
 
+@since("0.4.0")
+def test_either_version_confirms_values_answers_no_cancel_and_keeps_a_ttl(net, program):
+    net.start_seeds(1)
+    query = {"queries__q": "true"}
+    old, new = start_old(net, program, **query), machine(net, "new", **query).up()
+    new.wait_status(neighbors=1)
+    wait_until(lambda: len(net.known()) == 2)
+    for host, asker in (old, PEER), (new, program):
+        for options in ["--put", "k", "v", "--confirm"], ["--query", "q", "--no-cancel"]:
+            done = net.run(*host.prefix, asker, *options, "--json")
+            assert verdicts(done) == (0, ["new ok", "old ok"])
+    send(old, "--ttl", "1ms", "stale")
+    send(old, "--ttl", "1h", "fresh")
+    assert read(new, 1) == [("fresh", HOUR_MS)]
+
+
+@since("0.3.0")
 def test_all_finds_old_members_without_seeds(net, program):
     seed, = net.start_seeds(1)
     a, b, c = gather(net, *(machine(net, name) for name in "abc"))

@@ -18,6 +18,7 @@ def test_old_daemons_are_in_the_map(net, releases, released, keyed):
     peers = {version: [releases.peer(version) for _ in range(2)] for version in (OLD, NEW)}
     everybody = peers[OLD] + peers[NEW]
     net.wait_connected(everybody, 30)
+    wait_until(lambda: all(len(known) == 4 for known in net.lists()), 30, "both seeds list all")
 
     def complete():
         done = releases.run(NEW, "peer", "-c", str(net.config), *net.options({}), "--map", "--json")

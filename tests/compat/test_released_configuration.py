@@ -17,9 +17,11 @@ TEXTS = ["some/where", "sh -c 'a  b'"]
 # What the help calls a value, and one.
 VALUES = {"FILE": "other.ini", "HOST:PORT": "127.0.0.1:7001", "DIR": "some/where",
           "LEVEL": "debug", "SECTION.KEY=VALUE": "overlay.dials=3", "N": "3", "SECONDS": "2",
-          "PATH": "other.ini", "TOPIC": "a.b", "NAME": "uptime", "KEY=VALUE": "role=web"}
+          "PATH": "other.ini", "TOPIC": "a.b", "NAME": "uptime", "KEY=VALUE": "role=web",
+          "DURATION": "1h", "KEY": "a.b", "KEY VALUE": "a.b text", "[PATTERN...]": "a.>"}
 # Options that are valid only beside others.
 NEEDS = {"file": ["--send"], "follow": ["--members"], "confirm": ["--send"],
+         "ttl": ["--send"], "all": ["--members"], "no-cancel": ["--query", "uptime"],
          **dict.fromkeys(["tag", "expect"], ["--send", "--confirm"]),
          **dict.fromkeys(["json", "count", "since-last", "topic", "ordered"],
                          ["--receive", "--set", "peer.state_dir=state"])}
@@ -126,19 +128,19 @@ def options_of(releases, version, program):
 
 @PROGRAMS
 def test_every_option_is_taken_and_sets_the_same(net, releases, program):
-    """Those that go with --to are in test_daemons.py. --init and --join set up the machine, so
-    the release's own tests cover them."""
+    """Those that go with --to are in test_daemons.py. --init, --join and --update set up the
+    machine, so the release's own tests cover them."""
     net.set_up(1)
     (net.directory / "other.ini").write_text("[seeds]\nelsewhere = 127.0.0.1:7002\n")
     options = options_of(releases, OLD, program)
     assert {"config", "listen", "to", "json", "help"} <= options.keys()
-    for name in "to", "init", "join":
+    for name in "to", "init", "join", "update":
         options.pop(name, None)
     if program == "seed":
         del options["json"]
     for name, (letter, value) in options.items():
         needs = NEEDS.get(name, [])
-        words = [VALUES[value]] if value else []
+        words = VALUES[value].split() if value else []
         for option in [f"--{name}"] + [letter] * bool(letter):
             old, new = map(told, releases.run_both(program, *needs, option, *words,
                                                    "--print-config"))

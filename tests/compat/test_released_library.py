@@ -4,6 +4,7 @@ import shutil
 import sys
 
 import pytest
+from journal_host import single
 from net import BIN
 from releases import since
 
@@ -43,6 +44,13 @@ def test_a_c_program_forks(net, seed, mixed):
 def test_a_c_program_uses_tasks(net, mixed):
     net.set_up(1)
     run_scene(net, mixed, "tasks")
+
+
+@since("0.4.0")
+def test_a_c_program_uses_values(net, mixed):
+    host = single(net, peer__name="alpha", store__max_values="128K")
+    done = net.run(*host.prefix, mixed / "tests/values", timeout=90)
+    assert (done.returncode, done.stderr.decode()) == (0, "")
 
 
 @since("0.2.0")

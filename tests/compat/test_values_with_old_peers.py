@@ -1,12 +1,12 @@
-"""Programs of 0.3.0 notice no values, and a stored values.db opens."""
+"""Programs of 0.3.0 notice no values, later ones share them, and a stored values.db opens."""
 
 import re
 from pathlib import Path
 
 import pytest
 from local_host import KEY
-from net import wait_until
-from releases import only
+from net import PEER, wait_until
+from releases import only, since
 from value_host import WITH_HOOK, ValueHost, pair
 
 
@@ -35,6 +35,7 @@ def test_released_peers_notice_nothing_and_get_all_values_once_upgraded(net, rel
     rejected = {name: n for name, n in old.status().items() if name.startswith("rejected")}
     assert rejected and not re.search("[1-9]", str(list(rejected.values())))
     old.down()
+    assert member.ends(seconds=20) == 0  # which completes its log
     logs = [old.process.log_text(), *map(Path.read_text, net.directory.glob("logs/clients/*"))]
     assert len(logs) == 2 and all("a message" in log for log in logs)
     assert not re.findall(r"(?i).*(?:value|sums|setting\.|hidden|unknown).*",
@@ -56,6 +57,26 @@ def test_a_released_neighbor_neither_acknowledges_nor_proves_a_miss(net, release
     host.down()
     host.up(program=program).down()
     assert host.up().succeeds("--get", "a").stdout == b"1"
+
+
+@since("0.4.0")
+def test_a_released_daemon_shares_values_and_its_file_with_this_version(net, released):
+    net.start_seeds(1)
+    program = str(released / "bin" / "peer")
+    old, new = ValueHost(net, name="old").up(program=program), ValueHost(net).up()
+    new.wait_status(neighbors=1)
+    old.put({"a": "1", "gone": "x"})
+    new.wait_values({"a": "1", "gone": "x"})
+    for options in ["--put", "b", "2"], ["--delete", "gone"]:
+        done = net.run(*new.prefix, program, *options)
+        assert done.returncode == 0, done.stderr
+    old.wait_values({"a": "1", "b": "2"})
+    old.down()
+    new.down()
+    for host, successor in (old, PEER), (new, program):  # each alone, so only its file counts
+        assert host.up(program=successor).lookup("ab") == {"a": "1", "b": "2"}
+        host.down()
+        assert host.set_aside() == []
 
 
 def test_a_version_1_file_opens(net):
