@@ -138,7 +138,7 @@ class Site:
         getattr(self.daemon, end)()
         self.publish_for(seconds)
         if gives_up:
-            assert not reader.running() and self.host.socket.name in reader.err(), reader.err()
+            assert reader.wait() == 69 and self.host.socket.name in reader.err(), reader.err()
         else:
             self.add(reader, self.clients, self.readers)
         self.start_daemon()

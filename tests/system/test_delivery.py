@@ -73,6 +73,7 @@ def test_since_last_accounts_for_the_first_burst_of_an_older_daemon(net, source,
     daemon, remote = start_daemons(net, store)
     assert start_reader(net, *SINCE_LAST, settings=source).process.ends() == 0
     publish(remote, padded(BURST))
+    wait_until(lambda: daemon.status()["delivered"] > BURST // 2, 30, "a small store has evicted")
     assert_accounted(Consumer(net).stdout(*SINCE_LAST, settings=source), BURST, bool(store))
 
 

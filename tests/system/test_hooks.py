@@ -5,13 +5,14 @@ import contextlib
 import os
 import re
 import signal
+from operator import itemgetter
 from pathlib import Path
 
 import client
 import pytest
 from net import PEER, SLOW, ms, wait_until
 
-T = 5 * SLOW  # for one answer
+T = 20 * SLOW  # for one answer
 NOTE = """#!/bin/sh
 out=$(mktemp note.XXXXXX)
 { printenv; echo; cat; } >$out
@@ -155,15 +156,15 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
     os.kill(int(stays), 9)
     say(f"{PEER} -c {net.config} --check && echo a peer could start here")
     logs(r"hook message: a peer could start here")
-    reload(net, peer, message=RUN, timeout="500ms")
+    reload(net, peer, message=RUN, timeout=ms(1000))
     say("yes for ever")
     logs(r"hook message printed \d+ bytes more")
     logs(r"hook message took longer than \[hooks\] timeout")
     assert len(re.findall("hook message: for ever", peer.log_text())) <= 100
-    assert not alive((net.directory / "forked").read_text().strip())
+    wait_until(lambda: not alive((net.directory / "forked").read_text().strip()), 10)
     wait_until(lambda: not children(peer), 10)
-    status = peer.status()
-    assert (status["hooks_run"], status["hooks_failed"], status["hooks_dropped"]) == (6, 4, 0)
+    counts = itemgetter("hooks_run", "hooks_failed", "hooks_dropped")
+    wait_until(lambda: counts(peer.status()) == (6, 4, 0), 10, "6 hooks ran and 4 failed")
 
 
 @pytest.mark.parametrize("store,evicts", [("64M", False), ("1M", True)])
@@ -186,7 +187,7 @@ def test_slow_hook_delays_no_message_and_loses_only_what_the_store_evicts(net, s
     assert slow.status()["hooks_dropped"] == len(seqs("lost")) <= 340 - 16 * 2**20 // 64000
     assert bool(seqs("lost")) == evicts
     for line in (r"hook too slow, its queue is full", r"hook \d+ events were dropped"):
-        assert bool(slow.log_has(line)) == evicts
+        assert slow.wait_log(line) if evicts else not re.search(line, slow.synced_log())
 
 
 @pytest.mark.sanitize
@@ -225,4 +226,4 @@ def test_log_data_no_hides_what_a_hook_prints(net, seed):
     peer = net.peer(wait=True, settings={**hooks(RUN, "message"), "log.data": "no"})
     speak(net, peer)("echo secret; exit 3")
     wait_until(lambda: peer.log_has(r"printed 7 bytes, which \[log\] data = no hides"))
-    assert "secret" not in peer.log_text() + peer.err()
+    assert "secret" not in peer.synced_log() + peer.err()

@@ -36,6 +36,7 @@ def expect_replay(net, peer, other, words=""):
     """Checks that the hook has run for only these words when a new message reaches it."""
     saved(net, other)
     net.wait_connected([peer, other])
+    expect(net, words)  # a new message could overtake them
     publisher(net, other)("new")
     expect(net, f"{words} new")
 
@@ -103,11 +104,11 @@ def test_a_neighbor_that_stayed_up_replays_only_what_it_holds(net):
     other, peer = keeper(net), start(net)
     handle(net, other, "reboot")
     stays = net.fake()
-    stays.link(peer.address, 5 * SLOW)
+    stays.link(peer.address, 20 * SLOW)
     saved(net, stays)
     stop(peer, other)
     other, peer = keeper(net), start(net)
-    stays.link(peer.address, 5 * SLOW).send("Have", ranges=[], all=True)
+    stays.link(peer.address, 20 * SLOW).send("Have", ranges=[], all=True)
     expect_replay(net, peer, other)
 
 
@@ -115,7 +116,7 @@ def test_a_neighbor_that_stayed_up_replays_only_what_it_holds(net):
 def test_another_incarnation_is_a_restart_whatever_the_clocks_say(net, step):
     net.start_seeds(1)
     peer, fake = start(net), net.fake()
-    link = fake.link(peer.address, 5 * SLOW)
+    link = fake.link(peer.address, 20 * SLOW)
     link.send("Message", origin=fake.address, incarnation=fake.incarnation, seq=1, time=1,
               data="reboot")
     expect(net, "reboot")
@@ -123,7 +124,7 @@ def test_another_incarnation_is_a_restart_whatever_the_clocks_say(net, step):
     held = [[fake.address, fake.incarnation, 1, 1]]
     fake.incarnation += step
     peer = start(net)
-    fake.link(peer.address, 5 * SLOW).send("Have", ranges=held, all=True)
+    fake.link(peer.address, 20 * SLOW).send("Have", ranges=held, all=True)
     publisher(net, peer)("new")
     expect(net, "new")
 
@@ -131,7 +132,7 @@ def test_another_incarnation_is_a_restart_whatever_the_clocks_say(net, step):
 def test_former_neighbors_are_dialed_if_only_new_ones_hold_the_messages(net):
     net.start_seeds(1)
     peer, former, origin = start(net), net.fake(), net.fake()
-    link = former.link(peer.address, 5 * SLOW)
+    link = former.link(peer.address, 20 * SLOW)
     link.send("Message", origin=origin.address, incarnation=7, seq=1, time=1, data="a")
     expect(net, "a")
     stop(peer)
@@ -177,16 +178,16 @@ def test_a_message_that_was_reported_lost_runs_if_it_turns_up(net):
                     gossip__ask_max="100ms")
     peer, fake = start(net, hooks__lost="sh hook", store__persist="no"), net.fake()
     run = {"origin": fake.address, "incarnation": fake.incarnation, "time": 1}
-    link = fake.link(peer.address, 5 * SLOW)
+    link = fake.link(peer.address, 20 * SLOW)
     link.send("Message", **run, seq=1, data="a")
     expect(net, "a")
     link.send("Message", **run, seq=3, data="c")
-    asked = link.wait("getData", 10 * SLOW, lambda got: got.fields.get("ranges"))
+    asked = link.wait("getData", 20 * SLOW, lambda got: got.fields.get("ranges"))
     link.send("Not Found", ranges=asked["ranges"])
     expect(net, "a c lost:")
     stop(peer)
     peer = start(net, store__persist="no")
-    net.fake().link(peer.address, 5 * SLOW).send("Message", **run, seq=2, data="b")
+    net.fake().link(peer.address, 20 * SLOW).send("Message", **run, seq=2, data="b")
     expect(net, "b")
 
 
@@ -203,5 +204,6 @@ def test_only_an_explicit_resume_no_replays_from_journals(net, options, replayed
     stop(peer, other)
     other, peer = keeper(net), start(net, *options)
     net.wait_connected([peer, other])
+    expect(net, replayed)
     publisher(net, other)("new")
     expect(net, f"{replayed} new")

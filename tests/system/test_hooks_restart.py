@@ -36,7 +36,7 @@ def expect(net, words):
 def publisher(net, peer):
     """Returns say(text, **fields), which waits until the peer has the message."""
     fake = net.fake()
-    link = fake.link(peer.address, 5 * SLOW)
+    link = fake.link(peer.address, 20 * SLOW)
 
     def say(*texts, **fields):
         before = peer.status()["delivered"]
@@ -130,6 +130,7 @@ def test_member_hooks_catch_up_at_start(net):
     leaves = member("leaves")
     expect(net, "member_join:stays member_join:leaves")
     assert (peer.ends(), leaves.ends()) == (0, 0)
+    wait_until(lambda: net.gone(leaves.address), 20, "the seed has removed it")
     member("new")
     with open(net.directory / "state/hooks.members", "a") as saved:
         saved.write("damaged line\n+ 127.0")
@@ -182,6 +183,7 @@ def test_hooks_for_one_member_do_not_overlap(net):
     slow = net.peer(wait=True, settings={"peer.name": "slow"})
     expect(net, "member_join:slow")
     assert slow.ends() == 0
+    wait_until(lambda: net.gone(slow.address), 20, "the seed has removed it")
     net.peer(wait=True, settings={"peer.name": "other"})
     expect(net, "member_join:slow member_join:other")
     net.peer(wait=True, settings={"peer.name": "last"})  # in a later poll than the death

@@ -293,9 +293,9 @@ def test_messages_that_died_with_the_daemon_are_published_again(net):
 @pytest.mark.sanitize
 def test_pipelines_go_on_by_themselves_when_the_daemon_stays_away(net):
     daemon, far = start(net)
-    wait = ["--wait", str(SLOW)]
-    reader = pipeline(net, "--send", "--receive", *wait)
-    writer = Writer(pipeline(net, "--send", *wait, stdin=PIPE))
+    reader = pipeline(net, "--send", "--receive", "--wait", str(SLOW))
+    # It joins after half of --wait, and has the other half to find a neighbor.
+    writer = Writer(pipeline(net, "--send", "--wait", str(4 * SLOW), stdin=PIPE))
     wait_clients(net, daemon, 2)
     writer.wait_for(reader)
     daemon.kill()

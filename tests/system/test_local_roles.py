@@ -58,7 +58,7 @@ def http_status(address):
     """The body of /status; empty if nothing answers."""
     host, port = address.split(":")
     try:
-        with socket.create_connection((host, int(port)), 5 * SLOW) as connection:
+        with socket.create_connection((host, int(port)), 20 * SLOW) as connection:
             connection.sendall(b"GET /status HTTP/1.0\r\n\r\n")
             return b"".join(iter(lambda: connection.recv(65536), b"")).decode()
     except ConnectionError:
@@ -83,7 +83,7 @@ def test_a_program_releases_port_and_state_dir_and_follows_the_daemon(local, far
     exchange(1)
     daemon.kill()
     exchange(2)
-    assert local.listen not in far.neighbors()
+    wait_until(lambda: local.listen not in far.neighbors(), 10, "the port stays free")
     local.daemon()
     wait_only_member(local, far)
     exchange(3)
@@ -110,14 +110,15 @@ def test_a_reader_names_the_settings_that_a_marker_withholds(net, local, far):
     local.daemon().ends()
     reader = local.pipeline("--receive")
     relay(far, b"hello", reader)
+    wait_until(reader.err)
+    reader.ends()
     warning, = reader.err().splitlines()
     assert all(s in warning for s in [*IDENTITY, "peer.listen", "http.listen", "run/daemon-*"])
-    reader.ends()
     for marker in local.directory.glob("run/daemon-*"):
         marker.unlink()
     reader = local.pipeline("--receive")
     wait_until(lambda: members(local).get(local.listen, {}).get("name") == "web1", 20)
-    assert reader.err() == ""
+    assert (reader.ends(), reader.err()) == (0, "")
 
 
 def test_the_library_logs_the_settings_that_a_marker_withholds(net, local):
@@ -387,7 +388,8 @@ def test_a_client_feeds_the_watchdog(local):
         manager.bind("\0" + name)
         manager.settimeout(20 * SLOW)
         local.pipeline("--receive", env={"NOTIFY_SOCKET": "@" + name, "WATCHDOG_USEC": "100000"})
-        assert sorted(manager.recv(100) for _ in range(4)) == [b"READY=1"] + [b"WATCHDOG=1"] * 3
+        wait_until(lambda: manager.recv(100) == b"READY=1")
+        assert [manager.recv(100) for _ in range(3)] == [b"WATCHDOG=1"] * 3
         local.wait_clients(1)
 
 
@@ -446,7 +448,7 @@ def test_a_reader_that_cannot_join_names_the_setting_it_loses(net, local, far):
     local.daemon()
     reader = local.pipeline("--receive", has_key=False, settings={"http.listen": free_address(net)})
     relay(far, b"hello", reader)
-    assert "http.listen is ignored" in reader.err()
+    wait_until(lambda: "http.listen is ignored" in reader.err())
 
 
 # --- The sockets

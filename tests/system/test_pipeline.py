@@ -5,7 +5,7 @@ import json
 from subprocess import PIPE
 
 import pytest
-from net import PEER, wait_until
+from net import PEER, SLOW, wait_until
 
 
 def test_send_takes_messages_and_a_file_from_the_command_line(net):
@@ -44,14 +44,15 @@ def test_what_is_too_long_or_missing_is_refused_before_anything_is_sent(net):
 def test_receive_with_a_wait_leaves_when_no_message_comes(net, clients):
     """0 when that is all it was to do, 1 when --count wants more, 69 without a network."""
     receive = [PEER, "-c", str(net.config), "--set", "gossip.catch_up=no", "--receive",
-               "--wait", "1", "--set", f"control.clients={clients}"]
+               "--wait", str(SLOW), "--set", f"control.clients={clients}"]
     net.set_up(2)
     done = net.run(*receive)
     assert done.returncode == 69
-    assert b"no neighbor within 1 s, and none of 2 seeds answers" in done.stderr
+    assert b"no neighbor within %g s, and none of 2 seeds answers" % SLOW in done.stderr
     net.set_up(1)
     net.start_seeds(1)
     speaker = net.peer(stdin=PIPE, wait=True)
+    wait_until(net.known)
     assert net.run(*receive).returncode == 0
     asked = net.start([*receive, "--count", "2"], "asked", expect=1)
     wait_until(lambda: speaker.neighbors() or speaker.prompt_status()["clients"], 5)

@@ -29,6 +29,10 @@ def publisher(net, **settings):
     return p
 
 
+def wait_published(p, count):
+    wait_until(lambda: p.prompt_status()["published"] == count, 10, f"{count} are published")
+
+
 def printed(p):
     return [json.loads(line) for line in p.lines()]
 
@@ -80,6 +84,7 @@ def test_what_nobody_has_any_more_is_a_gap_and_told_once(net, seed):
     wait_numbers(r, range(1, 4))
     assert r.ends() == 0
     old.numbers(4, 20)
+    wait_published(old, 20)
     young = publisher(net, **settings)  # a run that begins meanwhile
     net.wait_connected([old, young])
     for last in (5, 10, 11):  # they keep the last five of all that they hear
@@ -134,7 +139,8 @@ def test_forgotten_runs_are_reported_once_as_missed(net, seed):
     told = net.directory / "told"
     wait_until(lambda: told.exists() and len(told.read_text().split()) == 2, 10, "the hook ran")
     assert [int(ms) for ms in told.read_text().split()] == [missed["from_ms"], missed["to_ms"]]
-    assert len(numbers(r)) == 5 and r.ends() == 0
+    wait_until(lambda: len(numbers(r)) >= 5, 10, "the runs that are kept")
+    assert r.ends() == 0 and len(numbers(r)) == 5
 
     r = receiver(net)
     assert net.send([b"last"]).returncode == 0
@@ -202,6 +208,8 @@ def test_damage_costs_only_the_damaged_lines(net, seed):
     a, b = publisher(net), publisher(net)
     a.numbers(1, 3)
     b.numbers(4, 6)
+    wait_published(a, 3)
+    wait_published(b, 3)
     r = receiver(net)
     wait_numbers(r, range(1, 7))
     assert r.ends() == 0

@@ -22,7 +22,7 @@ def test_programs_that_joined_leave_the_daemon_its_links(site):
     readers = [site.host.pipeline("--receive", settings={"peer.listen": "0.0.0.0:0"})
                for _ in range(2)]
     wait_until(lambda: all(reader.lines() for reader in readers), 20)
-    wait_until(lambda: all(host.status()["neighbors"] == 3 for host in site.others), 20)
+    wait_until(lambda: all(host.status().get("neighbors") == 3 for host in site.others), 20)
     site.host.daemon("--set", "control.clients=no", wait=False)
     wait_until(lambda: any(neighbor.get("address") == site.host.listen for host in site.others
                            for neighbor in host.ask("--to", "peers")), 20, "a link of the daemon")

@@ -45,7 +45,7 @@ def test_count_wait_and_since_last_ignore_other_topics(net, seed, clients):
     receive = [PEER, "--receive", "--topic", "mine", "--ordered", "--since-last",
                "--set", "peer.state_dir=state"]
     for options, lines in [(["--count", "2"], range(2)), (["--count", "1498"], range(2, 1500)),
-                           (["--wait", "1"], [])]:
+                           (["--wait", str(SLOW)], [])]:
         done = net.run(*receive, *options)
         assert (done.returncode, done.stderr) == (0, b"")
         assert [int(line) for line in done.stdout.split()] == list(lines)

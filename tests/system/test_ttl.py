@@ -84,7 +84,7 @@ def test_a_returning_machine_stores_stale_commands_but_does_not_run_them(net):
     late.up()
     wait_runs(late, "first", "fresh")
     late.wait_status(store_messages=17, expired=15)
-    warnings = [line for line in late.process.log_text().splitlines() if "its TTL ended" in line]
+    warnings = [line for line in late.process.synced_log().splitlines() if "its TTL ended" in line]
     assert len(warnings) == 10 and "no more are logged" in warnings[-1]
     assert read(late, 1, "--since-last") == [("fresh", HOUR_MS)]
     for route in [], ["--set", "control.clients=no", "-l", f"{net.host}:0"]:

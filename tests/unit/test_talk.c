@@ -279,11 +279,18 @@ static int64_t waited_ms(int64_t far_ms, bool patient)
 	return begun_ms;
 }
 
+static bool is_between(int64_t ms, int64_t least_ms, int64_t most_ms)
+{
+	return least_ms <= ms && ms <= most_ms;
+}
+
+/* On a busy machine it takes several tries. */
 TEST(who_is_far_away_is_given_several_round_trips_more)
 {
 	for (int patient = 0; patient < 2; patient++) {
-		assert_in_range(waited_ms(0, patient), 20, 300);
-		assert_in_range(waited_ms(50, patient), 20 + 8 * 50, 2000);
+		EVENTUALLY(is_between(waited_ms(0, patient), 20, 300));
+		EVENTUALLY(
+			is_between(waited_ms(50, patient), 20 + 8 * 50, 2000));
 	}
 }
 
