@@ -63,7 +63,7 @@ def logged(daemon):
 
 def test_hooks_readers_and_logs_are_told_the_same(net, releases):
     net.set_up(2, gossip__hole_wait=ms(100), gossip__lost_after=ms(200), gossip__ask_max=ms(100),
-               overlay__report_delay=0, log__format="json")
+               gossip__ask_after=ms(30), overlay__report_delay=0, log__format="json")
     seeds = [releases.seed(OLD, 0), releases.seed(NEW, 1)]
     peers = [start(releases, OLD, "node2"), start(releases, NEW, "node1")]
     with ThreadPoolExecutor() as pool:

@@ -175,7 +175,7 @@ def test_a_hook_that_takes_its_daemon_down_does_not_run_again(net, killed):
 @pytest.mark.slow
 def test_a_message_that_was_reported_lost_runs_if_it_turns_up(net):
     net.start_seeds(1, gossip__hole_wait="100ms", gossip__lost_after="200ms",
-                    gossip__ask_max="100ms")
+                    gossip__ask_after="30ms", gossip__ask_max="100ms")
     peer, fake = start(net, hooks__lost="sh hook", store__persist="no"), net.fake()
     run = {"origin": fake.address, "incarnation": fake.incarnation, "time": 1}
     link = fake.link(peer.address, 20 * SLOW)
