@@ -67,10 +67,10 @@ def test_a_breach_ends_its_own_connection_and_is_logged(net):
             link.close()
     town.endure(attack)
     for daemon, times in (town.seed, 1), (town.victim, 2):
-        counted = town.rejected(daemon)
-        assert counted.total() > times * len(BREACHES), counted
+        counted = town.rejected(daemon, times * len(BREACHES) + 1)
         for reason in "malformed", "oversized", "version":
-            assert counted[reason] and daemon.log_has(reason), reason
+            assert counted[reason], reason
+            daemon.wait_log(f"in  reject .* {reason}: ")
 
 
 # --- silent, slow, too many --------------------------------------------------
@@ -100,9 +100,8 @@ def test_who_never_says_anything_whole_is_cut_off(net, name):
             return Counter(what for what, _ in left)
         wait_until(lambda: not still_there(), 20, "all are cut off")
     town.endure(attack)
-    counted = town.rejected(daemon)
-    assert counted["handshake"] + counted["evicted"] >= 40 * (len(SILENT) - 1), counted
-    assert counted["unknown"] >= 40
+    assert town.rejected(daemon, 40 * (len(SILENT) - 1), "handshake", "evicted")
+    assert town.rejected(daemon, 40, "unknown")
     back_to(daemon, before, "the silent")
 
 
@@ -118,7 +117,7 @@ def test_a_crowd_at_the_door_shuts_out_nobody(net, name):
     town.endure(lambda: crowd.extend(dial(daemon, first) for first in (b"", LIFE)
                                      for _ in range(4 * PLACES)))
     wait_until(lambda: max(sizes(daemon)) <= PLACES + SPARE, 20, "places are limited")
-    assert town.rejected(daemon)["evicted"] >= 6 * PLACES
+    assert town.rejected(daemon, 6 * PLACES, "evicted")
 
 
 # --- ends in every state -----------------------------------------------------

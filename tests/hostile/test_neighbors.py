@@ -145,4 +145,4 @@ def test_a_frame_that_does_not_go_on_ends_the_link_and_a_slow_one_does_not(net):
             steady.send_bytes(big[at:at + 512])
         steady.ping("the slow one has its link")
     town.endure(attack)
-    assert town.rejected(town.victim)["stalled"] == 3
+    assert town.rejected(town.victim, 3, "stalled")["stalled"] == 3

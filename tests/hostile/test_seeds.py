@@ -143,10 +143,9 @@ def test_one_host_gets_so_many_places_and_entries(net):
         town.endure(lambda: crowd.extend(Conn(daemon.address) for _ in range(40)
                                          for daemon in town.daemons))
         for daemon in town.daemons:
-            counted = town.rejected(daemon)
-            assert counted["source"] + counted["evicted"] >= 30, counted
+            assert town.rejected(daemon, 30, "source", "evicted")
         answers = [net.fake().register(town.seed.address, timeout=PATIENCE) for _ in range(10)]
         assert sum(got["reachable"] for got in answers) == 4, "the victim is listed, too"
-        assert town.rejected(town.seed)["full"] == 6
+        assert town.rejected(town.seed, 6, "full")["full"] == 6
         assert town.victim.address in net.listed(0)
         assert net.close() == []

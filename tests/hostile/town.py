@@ -107,8 +107,9 @@ def peak(daemon):
 
 
 # Nobody loses a link since a machine is busy: a neighbor may be silent, or slow, for an hour.
+# Nor is a registration refused because the test answers the dial-back late.
 PATIENT = {"liveness__interval": "1h", "liveness__busy_interval": "1h", "liveness__timeout": "2h",
-           "gossip__slow": "1h"}
+           "gossip__slow": "1h", "seed__dial_back": "1m"}
 
 
 class Town:
@@ -151,6 +152,10 @@ class Town:
             grown = peak(daemon) - self.before[daemon]
             assert grown <= memory, f"{daemon.name} has grown by {grown / MIB:.1f} MiB"
 
-    def rejected(self, daemon):
-        """How many were turned away, by reason."""
-        return Counter(daemon.status()["rejected"])
+    def rejected(self, daemon, at_least, *reasons):
+        """Waits until so many were turned away for these reasons; returns all counts by reason.
+        A daemon may close a connection before it counts it."""
+        def enough():
+            counted = Counter(daemon.status()["rejected"])
+            return sum(counted[reason] for reason in reasons or counted) >= at_least and counted
+        return wait_until(enough, 10, f"{daemon.name} rejects {at_least}: {reasons or 'in all'}")

@@ -27,6 +27,7 @@ STRANGER_MAX = 512
 RECOVERY = 1
 SPREAD = 2
 NO_LEASE = "0" * 32
+TIMEOUT = 30.0  # seconds for something that must come, even on a busy machine
 
 MUST = object()  # the field has to be given
 OPTIONAL = object()  # written only when given (and, for a flag, true)
@@ -191,7 +192,7 @@ membership = Membership()
 
 
 class Conn:
-    def __init__(self, address=None, sock=None, timeout=5.0, source=None):
+    def __init__(self, address=None, sock=None, timeout=TIMEOUT, source=None):
         self.timeout = timeout
         self.held = b""
         if sock is None:
@@ -262,7 +263,7 @@ class Conn:
         self.send(kind, **fields)
         return self.recv(timeout)
 
-    def ends(self, timeout=5.0):
+    def ends(self, timeout=TIMEOUT):
         """Does the other side end this connection within `timeout`? What it
         still sends is thrown away."""
         deadline = time.monotonic() + timeout
@@ -294,18 +295,18 @@ class Conn:
         self.sock.close()
 
 
-def request(where, kind, timeout=5.0, **fields):
+def request(where, kind, timeout=TIMEOUT, **fields):
     """One short conversation: connect, ask, answer, close."""
     with Conn(where, timeout=timeout) as conn:
         return conn.ask(kind, **fields)
 
 
-def peer_list(address, want=1000, timeout=5.0):
+def peer_list(address, want=1000, timeout=TIMEOUT):
     """The addresses a seed hands out, or the neighbors of a peer."""
     return request(address, "Get Peer List", timeout, want=want)["peers"]
 
 
-def identity(address, timeout=5.0):
+def identity(address, timeout=TIMEOUT):
     """(address, incarnation) of the peer that listens there."""
     reply = request(address, "Liveliness", timeout, nonce=7)
     return reply["address"], reply["incarnation"]
@@ -348,7 +349,7 @@ class Link(Conn):
             self.over = True
             self.changed.notify_all()
 
-    def wait(self, kind, timeout=5.0, where=None):
+    def wait(self, kind, timeout=TIMEOUT, where=None):
         """Takes the first frame of a type (and condition) out of those received."""
         deadline = time.monotonic() + timeout
         with self.changed:
@@ -363,7 +364,7 @@ class Link(Conn):
                                          f"only {seen}")
                 self.changed.wait(left)
 
-    def wait_end(self, timeout=5.0):
+    def wait_end(self, timeout=TIMEOUT):
         with self.changed:
             return self.changed.wait_for(lambda: self.over, timeout)
 
@@ -371,7 +372,7 @@ class Link(Conn):
         with self.changed:
             return [f for f in self.frames if f.type == kind]
 
-    def ping(self, timeout=5.0):
+    def ping(self, timeout=TIMEOUT):
         """A liveliness check there and back; everything sent before is then processed."""
         nonce = time.monotonic_ns() % (1 << 52)
         self.send("Liveliness", nonce=nonce)
@@ -445,7 +446,7 @@ class FakePeer:
         elif got.type == "Bye":
             link.finish()
 
-    def register(self, seed, want=32, timeout=5.0, **fields):
+    def register(self, seed, want=32, timeout=TIMEOUT, **fields):
         """Registers, and keeps the lease it is given. Returns the Peer List."""
         fields = {**self.who, **fields}
         answer = request(seed, "Register", timeout, want=want, **fields)
@@ -453,14 +454,14 @@ class FakePeer:
             self.leases[seed] = answer["lease"]
         return answer
 
-    def ask_link(self, peer, timeout=5.0, urgent=False, **fields):
+    def ask_link(self, peer, timeout=TIMEOUT, urgent=False, **fields):
         """Dials a peer and sends a Peer Request. Returns (link, Peer Reply)."""
         link = self._add(Link(self, True, address=peer, timeout=timeout))
         fields = {**self.who, "neighbors": self.claims, "urgent": urgent, **fields}
         link.send("Peer Request", **fields)
         return link, link.wait("Peer Reply", timeout)
 
-    def link(self, peer, timeout=5.0, graft=True, **fields):
+    def link(self, peer, timeout=TIMEOUT, graft=True, **fields):
         """The same where nothing but acceptance will do. Returns the link, on which we are
         sent every message at once unless graft is False."""
         link, reply = self.ask_link(peer, timeout, **fields)
@@ -470,7 +471,7 @@ class FakePeer:
             link.ping(timeout)  # it has been read
         return link
 
-    def accepted(self, timeout=5.0, where=lambda link: True):
+    def accepted(self, timeout=TIMEOUT, where=lambda link: True):
         """The first connection somebody else opened (and that meets a condition)."""
         deadline = time.monotonic() + timeout
         with self.changed:
@@ -483,7 +484,7 @@ class FakePeer:
                     raise AssertionError("nobody dialed")
                 self.changed.wait(min(left, 0.02))
 
-    def requested(self, timeout=5.0):
+    def requested(self, timeout=TIMEOUT):
         """The first connection on which somebody asked to be a neighbor."""
         return self.accepted(timeout, lambda link: link.seen("Peer Request"))
 

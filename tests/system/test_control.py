@@ -149,5 +149,4 @@ def test_a_seed_lists_its_peers_forgets_one_and_changes_its_log_level(net, seed)
     assert json.loads(ask(net, SEED, str(path_of(net, "seed-node1")), "status"))["count"] == 1
     assert "is not running" in ask(net, SEED, "node2", "status", status=7)
     a.register(seed.address)
-    wait_until(lambda: len(re.findall(r"^\S+ in  Register", seed.log_text(), re.M)) >= 2, 10)
-    assert len(re.findall(r"^\S+ in  Register", seed.log_text(), re.M)) == 2  # of three
+    assert len(re.findall(r"^\S+ in  Register", seed.synced_log(), re.M)) == 2  # of three

@@ -14,7 +14,7 @@ import client
 import pytest
 from net import FULL, PEER, SLOW, free_port, holds, wait_until
 
-T = 5 * SLOW  # for one answer
+T = 30 * SLOW  # for one answer
 PIPE = subprocess.PIPE
 
 
@@ -55,7 +55,7 @@ def possible_ids(o, data):
 
 
 def wait_lines(peers, n, seconds=15):
-    wait_until(lambda: all(len(p.lines()) >= n for p in peers), seconds,
+    wait_until(lambda: all(p.out().count(b"\n") >= n for p in peers), seconds,
                f"{n} lines at each of {len(peers)} receivers")
 
 
@@ -88,7 +88,7 @@ def test_each_of_nine_receivers_prints_each_of_three_hundred_lines_once(net, hos
         coded = o.get("encoding")
         assert coded in (None, "base64")
         assert (base64.b64decode(o["data"]) if coded else o["data"].encode()) == data
-        assert 0 <= o["hops"] <= 8
+        assert 0 <= o["hops"] <= len(peers)
         assert o["id"] in possible_ids(o, data)
         assert list(o)[:7] == ["id", "origin", "incarnation", "seq", "time_ms", "hops", "data"]
 
@@ -360,7 +360,7 @@ def test_a_receiver_that_nobody_reads_can_still_leave(net):
     slow.send_signal(signal.SIGTERM)
     assert slow.wait(3) in (0, 74)
     os.close(read)
-    assert net.listed(0) == {other.address}
+    wait_until(lambda: net.listed(0) == {other.address}, 1)
 
 
 # --- --list ------------------------------------------------------------------

@@ -140,7 +140,7 @@ def test_a_wall_clock_that_is_thrown_changes_the_log_and_nothing_else(net, clock
         for p in (speaker, receiver):  # a second renewal: its timers have looked at their clock
             wait_until(lambda p=p, year=year: len(re.findall(
                 rf"^{year}.* out Register", p.log_text(), re.M)) > 1, 20, f"renewals in {year}")
-    assert not re.search(" lost .*(?<!duplicate)$", speaker.log_text(), re.M)
+    assert not re.search(" lost .*(?<!duplicate)$", speaker.synced_log(), re.M)
     assert seed.status()["deaths"] == 0
     receiver.kill()
     wait_until(lambda: net.gone(receiver.address), 20)

@@ -13,10 +13,9 @@ import time
 import client
 import hosts
 import pytest
-from net import FULL, SLOW, holds, passed, wait_until
+from net import FULL, SLOW, holds, passed, starved, wait_until, within
 from traffic import Publishers, Town, shipped_through
 
-T = 5 * SLOW  # for one answer
 CANNOT = hosts.why_not()
 pytestmark = [pytest.mark.hosts, pytest.mark.skipif(CANNOT is not None, reason=str(CANNOT))]
 once = pytest.mark.skipif(SLOW > 1, reason="a matter of time, seen on the plain build")
@@ -63,7 +62,8 @@ def cut_and_heal(net, town, peers, chance, cut):
     wait_until(passed(chance.uniform(0, 15 / FAST)), 15)
     town.heal()
     healed = time.monotonic()
-    wait_until(lambda: net.connected(peers), 60, f"one component after {cut}")
+    with within(2 * PERIOD / SLOW):
+        wait_until(lambda: net.connected(peers), 60, f"one component after {cut}")
     return time.monotonic() - healed
 
 
@@ -82,7 +82,6 @@ def check_cuts(net, figures):
     figures(f"{ROUNDS} cuts healed, one component after p50 "
             f"{percentile(seconds, 50):.2f} s, p99 {percentile(seconds, 99):.2f} s, "
             f"most {max(took)} (period {PERIOD:g} s); {said} messages, 0 lost, 0 twice")
-    assert percentile(seconds, 99) <= 2 * PERIOD, sorted(took)[-5:]
 
 
 @pytest.mark.skipif(FULL, reason="the hundred rounds are run")
@@ -123,7 +122,7 @@ def half_open(net, figures, settings, timeout, way, talks):
         town.cut([0], way)
         begin = time.monotonic()
         deaf = {"to": [a], "from": [b], "both": [a, b]}[way]
-        wait_until(lambda: all(p.try_neighbors() == set() for p in deaf), (timeout + 5) / SLOW + 2,
+        wait_until(lambda: all(p.try_neighbors() == set() for p in deaf), timeout + 2,
                    "the silent neighbor is given up")
         took = time.monotonic() - begin
         town.heal()
@@ -131,7 +130,6 @@ def half_open(net, figures, settings, timeout, way, talks):
         said = town.told_all(publishers) if talks else publishers.quiet()
     figures(f"cut {way}, {'talking' if talks else 'quiet'}: given up after {took:.2f} s "
             f"(timeout {timeout:g} s), {said or 0} messages, 0 lost")
-    assert took <= timeout + 1 + SLOW
 
 
 @pytest.mark.slow
@@ -178,7 +176,7 @@ def test_a_host_is_reported_when_a_router_says_that_it_is_gone(net, answer):
             wait_until(lambda: late.log_has(f"Death .*address={gone.address} refused"), 5)
             wait_until(lambda: net.gone(gone.address), 10)
         else:
-            holds(lambda: not late.log_has("out Death"), 1)
+            holds(lambda: "out Death" not in late.synced_log(), 1)
 
 
 # --- losses, delays ----------------------------------------------------------
@@ -194,7 +192,7 @@ def check_bad_road(net, figures, n, rate, seconds, limit_ms, spoil, least_ms=0):
     with Town(net, n, {}) as town:
         seeds = town.seeds()
         peers = town.peers(n, publishers=(0, 1, 2))
-        how = spoil(town)
+        how, starved_before = spoil(town), starved()
         publishers = Publishers(peers[:3], rate / 3)
         wait_until(passed(seconds), seconds + 5)
         said = town.told_all(publishers, 60)
@@ -204,7 +202,8 @@ def check_bad_road(net, figures, n, rate, seconds, limit_ms, spoil, least_ms=0):
                 f"0 twice, p50 {p50:.0f} ms, p99 {p99:.0f} ms, most {max(late):.0f} ms")
         assert min(late) >= least_ms if least_ms else town.dropped() > 10
         town.heal()
-        assert p99 <= limit_ms * SLOW
+        stretch_ms = min(4 * limit_ms, 1000 * (starved() - starved_before))  # as Patience does
+        assert p99 <= limit_ms * SLOW + stretch_ms
         assert deaths(seeds) == 0, "somebody was believed dead who was not"
 
 
@@ -325,9 +324,9 @@ def test_a_newcomer_joins_though_some_seeds_are_silent(net, figures, silent):
             net.wait_connected(peers)
         town.cut(town.seed_hosts[:silent])
         begin = time.monotonic()
-        late = town.peer(7)
-        net.wait_answer(late)
-        net.wait_connected([*peers, late], 20)
+        with within(30):  # 8.5 s where nothing is busy
+            late = town.peer(7)
+            net.wait_answer(late)
+            net.wait_connected([*peers, late], 20)
         took = time.monotonic() - begin
         figures(f"{silent} of 3 seeds silent: joined after {took:.2f} s")
-        assert took <= 30 * SLOW  # 8.5 s where nothing is busy

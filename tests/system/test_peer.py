@@ -16,13 +16,19 @@ import client
 import pytest
 from client import Conn, request
 from net import (FULL, LOG_LINE, PEER, SEED, SLOW, free_port, has_ipv6, holds, ms,
-                 passed, wait_until)
+                 passed, wait_until, within)
 
-T = 5 * SLOW  # for one answer
+T = 30 * SLOW  # for one answer
 
 # For one that is to be dialed. When two dial each other one link takes the place of the other,
 # and for a moment there is none.
 DIALED = {"overlay.repair_first": "30s"}
+
+
+def wait_listed(net, peer):
+    """Waits for its registration. With DIALED it then learns of no peer that starts later."""
+    wait_until(lambda: peer.address in net.listed(0), 10, f"{peer.name} is listed")
+    return peer
 
 
 def all_linked(peers):
@@ -67,10 +73,10 @@ def test_a_wildcard_listener_goes_by_an_address_where_it_listens(net, first):
     for host, wildcard in ways:
         port = free_port(host)
         peer = net.peer("-l", f"{wildcard}:{port}", "--set", "security.insecure=yes", port=port)
-        wait_until(lambda: peer.log_has("registered"), 5)
-        assert net.listed(hosts.index(host)) == {client.join_address(host, port)}
-        assert not peer.log_has("this is how a seed sees")
+        peer.wait_log("registered")
+        wait_until(lambda: net.listed(hosts.index(host)) == {client.join_address(host, port)})
         assert peer.ends() == 0
+        assert not peer.log_has("this is how a seed sees")
 
 
 def test_two_peers_may_not_listen_on_one_address(net):
@@ -106,7 +112,8 @@ def test_a_peer_renews_with_its_lease(net):
     wait_until(lambda: seed.status()["registers"] >= 4, 10)
     assert net.listed(0) == {peer.address}
     assert peer.ends() == 0
-    assert net.listed(0) == set()  # removed at once, so its lease was right
+    seed.wait_log("out Death Reply .* removed$")  # without verification, so its lease was right
+    assert net.listed(0) == set()
 
 
 # --- verdicts (R3) -----------------------------------------------------------
@@ -134,7 +141,7 @@ def test_a_peer_has_at_most_twelve_links_and_redirects_the_rest(net):
 
 @pytest.mark.parametrize("smaller", ["the peer", "the other"])
 def test_when_both_dial_at_once_the_dialer_with_the_smaller_identity_wins(net, smaller):
-    seed, = net.start_seeds(1)
+    seed, = net.start_seeds(1, overlay__tie="1m", overlay__dial_timeout="1m")
     low, high = sorted((free_port(net.host), free_port(net.host)))
     fake = net.fake(port=high if smaller == "the peer" else low)
     fake.verdict = None  # the answer comes below, by hand
@@ -162,7 +169,8 @@ def test_a_connection_that_is_no_link_ends_when_idle(net):
     peer = net.peer(settings={"liveness.idle": "400ms"}, wait=True)
     with Conn(peer.address) as conn:
         conn.ask("Liveliness", nonce=1)
-        assert conn.ends(3 * SLOW)
+        with within(3):
+            assert conn.ends(T)
     link = net.fake().link(peer.address, T)
     holds(lambda: not link.over, 1)
 
@@ -209,10 +217,14 @@ def test_a_dial_that_is_refused_is_reported(net):
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_peer_that_leaves_is_off_the_lists_at_once(net, number):
     peers = settled(net, 3)
-    seed_logs = [p for p in net.processes if p not in peers]
+    seeds = [p for p in net.processes if p not in peers]
+    listing = [s for s, known in zip(seeds, net.lists()) if peers[0].address in known]
     assert peers[0].ends(number) == 0
+    for seed in listing:
+        seed.wait_log("out Death Reply .* removed$")  # without verification
     assert net.gone(peers[0].address)
-    wait_until(lambda: sum(bool(s.log_has(r" in  Death .*left")) for s in seed_logs) == 2, 3)
+    assert [s for s in seeds if re.search(" in  Death .*left", s.synced_log())] == listing
+    wait_until(lambda: all_linked(peers[1:]))
     assert sum(p.status()["deaths_reported"] for p in peers[1:]) == 0
 
 
@@ -243,7 +255,7 @@ def test_a_peer_under_load_leaves_within_two_seconds(net):
     try:
         wait_until(lambda: all(p.out_path.stat().st_size > 100_000 for p in peers), 15)
         assert peers[0].ends() == 0
-        assert net.gone(peers[0].address)
+        wait_until(lambda: net.gone(peers[0].address), 1)
         sender.send_signal(signal.SIGTERM)
         assert sender.wait(3) in (0, 1)
     finally:
@@ -256,7 +268,7 @@ def test_a_peer_under_load_leaves_within_two_seconds(net):
 def follower(net):
     """As in `tail -F log | peer --send`: its one neighbor, and the publisher."""
     net.start_seeds(1)
-    neighbor = net.peer("--receive", wait=True)
+    neighbor = wait_listed(net, net.peer("--receive", settings=DIALED))
     sender = net.peer("--send", stdin=subprocess.PIPE, expect=None)
     sender.say("first\n")
     wait_until(lambda: neighbor.lines() == [b"first"], 5)
@@ -339,7 +351,8 @@ PROMPTED = {"stdin": subprocess.PIPE, "wait": True}
 @pytest.mark.sanitize
 def test_commands_through_a_pipe(net, host):
     net.start_seeds(1)
-    peer, other = net.peer(settings=DIALED, **PROMPTED), net.peer("--receive", wait=True)
+    peer = wait_listed(net, net.peer(settings=DIALED, **PROMPTED))
+    other = net.peer("--receive", wait=True)
     net.wait_connected([peer, other])
 
     listed = peer.prompt("1", r"^1 neighbors?\n(.*)\n").group(1)
@@ -367,7 +380,7 @@ def test_the_words_for_leaving(net, word):
     wait_until(lambda: peer.log_has(" in  Peer List"), 5)
     peer.say(f"{word}\n")
     assert peer.wait(3) == 0
-    assert net.listed(0) == set()
+    wait_until(lambda: net.gone(peer.address))
 
 
 STATUS = {"address", "incarnation", "uptime_ms", "neighbors", "threads", "fds", "published",
@@ -386,6 +399,7 @@ def test_status_is_one_object_on_one_line(net):
     peer.prompt("send y", "")
     link.wait("Message", T)
     link.ping(T)
+    wait_until(lambda: peer.prompt_status()["delivered"])
     status = peer.prompt_status()
     assert STATUS <= set(status)
     assert status["address"] == peer.address
@@ -515,6 +529,7 @@ def test_on_a_terminal_there_is_a_menu_and_a_prompt(net, terminal):
     net.start_seeds(1)
     t = peer_on(net, terminal, *net.options(DIALED))
     assert "1 peers" in t.read() and "3 exit" in t.read()
+    wait_listed(net, t.process)
     other = net.peer("--receive", wait=True)
     net.wait_connected([other, t.process])
     t.type("1\n")
@@ -550,7 +565,7 @@ def test_ctrl_c_at_the_prompt_leaves(net, terminal, typed):
     t.type(typed)
     t.type("\x03")
     assert t.process.wait(2) == 0
-    assert net.listed(0) == set()
+    wait_until(lambda: net.gone(t.address))
 
 
 def test_ctrl_d_at_the_prompt_leaves(net, terminal):
@@ -575,7 +590,7 @@ def test_in_the_background_of_a_shell_the_peer_runs_on(net, terminal):
     assert "3 exit" not in t.read()
     go.touch()
     assert t.process.wait(5) == 0
-    assert "3 exit" in t.read()
+    t.wait("3 exit")
 
 
 @pytest.mark.skipif(b"libedit" not in pathlib.Path(PEER).read_bytes(), reason="built without libedit")

@@ -8,7 +8,7 @@ import client
 from client import FIELDS, Conn, encode, frame, message, message_id
 from net import SLOW, wait_until
 
-T = 5 * SLOW  # for one answer
+T = 30 * SLOW  # for one answer
 BLOCK = re.compile(r"^```example (?P<name>.+?) flags=(?P<flags>\d+) hops=(?P<hops>\d+)"
                    r"(?: id=(?P<id>[0-9a-f]{32}))?\n(?P<head>[0-9a-f ]+)\n(?P<body>.*)\n```$", re.M)
 
@@ -129,7 +129,7 @@ def test_what_a_peer_sends_by_itself_has_the_form_of_the_document(net, host):
     fake = net.fake()
     fake.register(seed.address)
     peer = net.peer("--send", "--receive", stdin=-1, wait=True)
-    link = fake.requested(10 * SLOW)
+    link = fake.requested(T)
     asks = check_form(link.seen("Peer Request")[0], "Peer Request")
     assert asks["address"] == peer.address
 
@@ -161,7 +161,7 @@ def test_who_only_publishes_asks_for_no_history(net, host):
         fake = net.fake()
         fake.register(seed.address)
         peer = net.peer(*options, stdin=-1, wait=True)
-        got = check_form(fake.requested(10 * SLOW).seen("Peer Request")[0], "Peer Request")
+        got = check_form(fake.requested(T).seen("Peer Request")[0], "Peer Request")
         assert got.fields.get("history") is asks
         fake.stop()
         assert peer.ends() == 0

@@ -14,6 +14,7 @@ import noise
 import pytest
 from net import FULL, PEER, SEED, SLOW, environment, free_port, ms, passed, wait_until
 
+T = 30 * SLOW  # for one answer
 LINES = [b"%04d secret-marker-%04d" % (i, i) for i in range(1000)]
 
 
@@ -44,7 +45,7 @@ def test_members_hear_each_other_and_the_key_is_nowhere_to_be_seen(net):
     printed_once(peers, lines)
     listed = net.run(PEER, "-c", "config.ini", *net.options({}), "--list")
     assert all(p.address.encode() in listed.stdout for p in peers)
-    assert a.log_has(rf"keys .*{noise.key_id(key).hex()}")
+    a.wait_log(rf"keys .*{noise.key_id(key).hex()}")
     for process in (a, net.processes[0]):
         assert process.status()["security"] == "keyed"
         shown = process.log_text().encode() + process.out() + process.err().encode()
@@ -59,7 +60,7 @@ def test_members_hear_each_other_and_the_key_is_nowhere_to_be_seen(net):
             assert secret not in shown
     b.kill()  # it is missed; one that leaves says so
     wait_until(lambda: net.gone(b.address), 20)
-    assert (a.log_text() + c.log_text()).count(f"lost {b.address}") > 0
+    wait_until(lambda: f"lost {b.address}" in a.log_text() + c.log_text())
     assert c.ends() == 0
     wait_until(lambda: net.gone(c.address), 20)
 
@@ -76,13 +77,13 @@ def test_a_member_that_is_slow_to_greet_stays_listed(net):
     wait_until(passed(0.5 * SLOW), 5)  # longer than a connect may take
     peer.send_signal(signal.SIGCONT)
     wait_until(lambda: peer.address in net.listed(0), 10)
-    assert not seed.log_has("probe .*silent")
+    assert not re.search("probe .*silent", seed.synced_log())
 
 
 # --- strangers -------------------------------------------------------------------
 
 
-def heard_by(address, data, seconds=5 * SLOW):
+def heard_by(address, data, seconds=T):
     """All that the other side says to somebody who sends this and waits for the end."""
     got = b""
     with socket.create_connection(client.split_address(address), seconds) as sock:
@@ -118,13 +119,13 @@ def test_a_stranger_is_answered_with_nothing_and_makes_way_for_a_member(net):
     for address, role in ((net.seeds[0], noise.TO_SEED), (peer.address, noise.TO_PEER)):
         for who, data in strangers(key, role).items():
             assert heard_by(address, data) == b"", who
-    assert peer.status()["rejected"]["key"] == len(strangers(key, 1))
-    assert peer.log_has(r"reject .*key: key [0-9a-f]{16} is not in the key file")
+    wait_until(lambda: peer.status()["rejected"]["key"] == len(strangers(key, 1)))
+    peer.wait_log(r"reject .*key: key [0-9a-f]{16} is not in the key file")
     for address in (net.seeds[0], peer.address):
         with contextlib.ExitStack() as silent:
             for _ in range(24):
                 silent.enter_context(socket.create_connection(client.split_address(address)))
-            assert client.identity(address, 30 * SLOW)[0] == address
+            assert client.identity(address, T)[0] == address
 
 
 @pytest.mark.slow
@@ -239,14 +240,14 @@ def test_on_the_path_nothing_can_be_changed_or_said_again(net, proxies):
             return data[:-1] + bytes([data[-1] ^ 0x10])
         return data
     road.change = change
-    sock = socket.create_connection(client.split_address(road.address), 30 * SLOW)
-    with client.Conn(sock=noise.Keyed(sock, key, noise.TO_PEER), timeout=30 * SLOW) as conn:
+    sock = socket.create_connection(client.split_address(road.address), T)
+    with client.Conn(sock=noise.Keyed(sock, key, noise.TO_PEER), timeout=T) as conn:
         assert conn.ask("Liveliness", nonce=3)["nonce"] == 3
         flip.set()
         conn.send("Liveliness", nonce=4)
-        assert conn.ends(30 * SLOW)
+        assert conn.ends(T)
+    peer.wait_log("forged record")
     assert peer.status()["rejected"]["malformed"] == 1
-    assert peer.log_has("forged record")
 
     seed, road = net.processes[0], proxies(net.host)
     wait_until(lambda: net.listed(0) == {peer.address}, 10)
@@ -336,9 +337,9 @@ def test_beyond_loopback_a_key_is_needed_or_a_word(net):
         port = free_port(net.host)
         peer = net.peer("-l", f"0.0.0.0:{port}", "-a", f"127.0.0.1:{port}", port=port,
                         settings=settings)
-        wait_until(lambda peer=peer: peer.log_has(r" start "), 10)
+        peer.wait_log(" start ")
         assert peer.status()["security"] == status
-        assert bool(peer.log_has(r"insecure .*no key")) == (status == "insecure")
+        assert bool(re.search("insecure .*no key", peer.synced_log())) == (status == "insecure")
 
 
 # --- another key -----------------------------------------------------------------
@@ -346,6 +347,8 @@ def test_beyond_loopback_a_key_is_needed_or_a_word(net):
 
 def hup(processes, pattern):
     """SIGHUP to all; each has taken the new keys when its log says so."""
+    # The line from the start must not be taken for the reaction to the signal.
+    wait_until(lambda: all(re.search("keys +loaded", p.log_text(older=True)) for p in processes))
     before = [len(re.findall(pattern, p.log_text(older=True))) for p in processes]
     for p in processes:
         p.send_signal(signal.SIGHUP)
@@ -399,6 +402,7 @@ def test_a_key_is_changed_while_all_goes_on(net):
     source.popen.stdin.close()
     assert source.wait(30) == 0
     printed_once(peers, [*said, b"not for all"])
+    assert lost.ends() == 0
     assert b"not for all" not in lost.lines()
 
 

@@ -13,7 +13,7 @@ import pytest
 from client import NO_LEASE, Conn, request
 from net import ANSI, LOG_LINE, SEED, SLOW, free_port, has_ipv6, holds, ms, wait_until
 
-T = 5 * SLOW  # for one answer
+T = 30 * SLOW  # for one answer
 
 
 def list_of(seed, want=1000):
@@ -152,7 +152,7 @@ def test_a_run_that_is_not_renewed_is_verified_and_stays_while_it_answers(net):
 
 
 def test_a_seed_accepts_no_more_connections_than_it_may(net):
-    seed, = net.start_seeds(1, seed__max_connections=8)
+    seed, = net.start_seeds(1, seed__max_connections=8, seed__handshake="1h", seed__idle="1h")
     wait_until(lambda: seed.status()["connections"] == 0)
     bystander = Conn(seed.address, timeout=T)
     bystander.ask("Liveliness", nonce=1)
@@ -178,7 +178,8 @@ def test_three_seeds_without_a_name_take_the_three_entries(net):
     seeds = [raw_seed(net) for _ in range(3)]
     wait_until(lambda: all(answers(address) for address in net.seeds))
     logs = net.directory / "logs" / "servers"
-    assert {p.name for p in logs.iterdir()} == {f"output_node{i}.log" for i in (1, 2, 3)}
+    wait_until(lambda: {p.name for p in logs.glob("*")} ==
+               {f"output_node{i}.log" for i in (1, 2, 3)})
     fourth = raw_seed(net, expect=1)
     assert fourth.wait() == 1
     assert 1 <= len(fourth.err().strip().splitlines()) <= 2
@@ -283,12 +284,14 @@ def test_sigusr1_writes_a_status_to_the_log(net, seed):
 
 
 def talk_a_little(net, seed):
-    """Something for the log: a peer joins, is doubted, and leaves."""
+    """Waits until the log shows that a peer joined, was doubted, and left."""
+    seed.wait_log("start")
     fake = net.fake()
     lease = fake.register(seed.address)["lease"]
     death(seed, fake, "silent")
     wait_until(lambda: list_of(seed)["peers"] == [fake.address], 5)
     death(seed, fake, "left", lease=lease)
+    seed.wait_log("Death Reply.*removed")
     return fake
 
 
@@ -296,20 +299,18 @@ def test_the_log_has_a_line_for_each_event(net):
     seed, = net.start_seeds(1)
     fake = talk_a_little(net, seed)
     assert seed.log_path.name == "output_node1.log"
-    wait_until(lambda: seed.log_has(r" in  Death .*left"), 3)
     assert seed.ends() == 0
     lines = seed.log_text().splitlines()
     assert all(LOG_LINE.match(line) for line in lines), lines
     address = fake.address.replace("[", r"\[").replace("]", r"\]").replace(".", r"\.")
     for event in ("--  start ", "in  Register ", "out Peer List ", "in  Death .*silent",
-                  "out Death Reply ", "in  Get Peer List ", "--  stop"):
+                  "in  Death .*left", "out Death Reply ", "in  Get Peer List ", "--  stop"):
         assert seed.log_has(event), event
     assert seed.log_has(address)
 
 
 def test_the_log_is_colored_as_the_ancestor_was(net, seed):
     talk_a_little(net, seed)
-    wait_until(lambda: seed.log_has("Death Reply"), 3)
     raw = seed.log_text(keep_color=True)
     death_lines = [line for line in raw.splitlines() if " Death " in ANSI.sub("", line)]
     assert death_lines and all("\x1b[31m" in line or "\x1b[0;31m" in line for line in death_lines)
@@ -323,14 +324,12 @@ def test_the_log_has_no_colors_where_none_are_wanted(net, options):
     net.set_up(1)
     seed = net.seed(0, *options)
     talk_a_little(net, seed)
-    wait_until(lambda: seed.log_has("Death Reply"), 3)
     assert "\x1b" not in seed.log_text(keep_color=True)
 
 
 def test_the_log_may_be_json(net):
     seed, = net.start_seeds(1, log__format="json")
     talk_a_little(net, seed)
-    wait_until(lambda: seed.log_has("Death Reply"), 3)
     assert seed.ends() == 0
     raw = seed.log_text(keep_color=True)
     assert "\x1b" not in raw
@@ -339,7 +338,6 @@ def test_the_log_may_be_json(net):
 
 def test_sighup_opens_a_new_log(net, seed):
     talk_a_little(net, seed)
-    wait_until(lambda: seed.log_has("Death Reply"), 3)
     moved = seed.log_path.with_suffix(".moved")
     seed.log_path.rename(moved)
     seed.send_signal(signal.SIGHUP)
@@ -377,6 +375,7 @@ def test_a_full_disk_under_the_log_does_not_end_the_seed(net):
         list_of(seed)
     assert seed.running()
     wait_until(lambda: seed.err().strip(), 3, "it says so")
+    assert seed.ends() == 0
     assert len(seed.err().strip().splitlines()) <= 2
 
 
@@ -392,7 +391,7 @@ def test_a_seed_that_is_in_no_list_names_its_log_after_its_address(net):
     raw_seed(net, "--listen", f"127.0.0.1:{port}")
     wait_until(lambda: answers(f"127.0.0.1:{port}"))
     logs = net.directory / "logs" / "servers"
-    wait_until(lambda: [p.name for p in logs.iterdir()] == [f"output_127.0.0.1_{port}.log"], 3)
+    wait_until(lambda: [p.name for p in logs.glob("*")] == [f"output_127.0.0.1_{port}.log"], 3)
 
 
 def test_a_service_manager_is_told_when_a_seed_is_ready(net):

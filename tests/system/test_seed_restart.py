@@ -26,6 +26,7 @@ def test_a_rolling_restart_keeps_members_and_causes_no_events(net):
     seeds = [net.seed(i) for i in range(3)]
     web, other = net.peer(settings=WEB), net.peer()
     net.wait_connected([web, other])
+    wait_until(lambda: sum(map(len, net.lists())) == 4, 10, "two seeds list each")
     before, follower = listed(net), follow(net, "--json")
     for number, seed in enumerate(seeds):
         seed.kill()
@@ -84,6 +85,7 @@ def test_recovered_members_that_end_are_removed(net):
     second = start_complete(net, 1)
     first.kill()
     follower = follow(net, "--json")
+    polite.mute = True  # an answer to the verification would refute the report
     client.request(second.address, "Death", reason="left", **polite.who)
     polite.stop(), silent.stop()
     assert sorted(changes(follower, 2)) == [("dead", silent.address, ""),

@@ -22,7 +22,7 @@ def signing(net, name, *options, **how):
 
 def key_of(peer):
     """As its log says it."""
-    return wait_until(lambda: peer.log_has(r"identity .* (\S{44})$"), 5)[1]
+    return peer.wait_log(r"identity .* (\S{44})$")[1]
 
 
 def heard(peer):
@@ -55,6 +55,8 @@ def test_a_message_shows_its_origin_by_a_key_that_stays(net):
         "bm8gdGV4dDog/w==": key, "": key, "unsigned": None}
     # A peer that does not look knows nothing, and says so.
     assert all("origin_key" not in m for m in heard(silent))
+    wait_until(lambda: len(strict.lines()) >= 2)
+    assert strict.ends() == 0
     assert sorted(strict.lines()) == [b"", b"no text: \xff"]
 
 

@@ -58,7 +58,7 @@ def test_its_old_port_may_be_taken_and_its_clock_behind(net, seed):
         write_facts(net.directory / "one", f"port {port}", f"incarnation {far}")
         p = start(net, "one")
         assert facts(p.state)["port"] != port
-        assert f"port {port}, where it was before, is taken" in p.err()
+        wait_until(lambda: f"port {port}, where it was before, is taken" in p.err())
     assert facts(p.state)["incarnation"] == client.identity(p.address)[1]
     assert far < facts(p.state)["incarnation"] <= far + 2**24
 
@@ -74,6 +74,7 @@ def test_a_file_that_is_damaged_or_cannot_be_written_is_said_once(net, seed):
     wait_until(lambda: "Is a directory" in p.err(), 10)
     (where / "memory.new").rmdir()
     wait_until(lambda: facts(where).get("incarnation", 0) > 77, 20, "it tries again by itself")
+    assert p.ends() == 0
     assert p.err().count("memory.bad") == p.err().count("Is a directory") == 1, p.err()
 
 

@@ -79,9 +79,12 @@ def test_a_stopped_neighbor_was_silent_and_comes_back(net):
 def test_a_running_peer_is_asked_at_its_prompt_and_from_outside(net):
     a, b = pair(net)
     port = str(client.split_address(a.address)[1])
-    found = json.loads(ask(net, PEER, port, "why", b.address, "--json"))
-    assert found["address"] == b.address
-    assert any("a neighbor now" in line["text"] for line in found["evidence"])
+
+    def is_neighbor():  # when both have dialed, there may be no link for a moment
+        found = json.loads(ask(net, PEER, port, "why", b.address, "--json"))
+        assert found["address"] == b.address
+        return any("a neighbor now" in line["text"] for line in found["evidence"])
+    wait_until(is_neighbor)
     assert "nothing is known" in ask(net, PEER, port, "why", a.address, status=1)
     assert "no address" in ask(net, PEER, port, "why", "b", status=2)
     a.prompt("why", "^usage: why", T)
