@@ -147,7 +147,7 @@ def test_a_neighbor_whose_host_vanished_is_given_up_with_timers_as_shipped(net, 
 
 
 def test_links_that_a_firewall_resets_are_opened_again(net):
-    town, a, b = pair(net, {"overlay.repair_max": "500ms"})
+    town, a, b = pair(net, {"overlay.repair_max": "500ms", "liveness.interval": "500ms"})
     with town:
         publishers = Publishers([a], 50)
         for _ in range(3 if FULL else 1):
@@ -161,7 +161,7 @@ def test_links_that_a_firewall_resets_are_opened_again(net):
 @pytest.mark.parametrize("answer", ["host-unreachable", "net-unreachable", None])
 def test_a_host_is_reported_when_a_router_says_that_it_is_gone(net, answer):
     """No route of one's own, without an answer from anybody, says nothing about others."""
-    with Town(net, 2, {}) as town:
+    with Town(net, 2, {"seed.verify_retry": "100ms"}) as town:
         town.seeds()
         gone = town.peer(0)
         net.wait_answer(gone)

@@ -139,7 +139,7 @@ def asked(fake):
 
 
 def test_a_run_that_is_not_renewed_is_verified_and_stays_while_it_answers(net):
-    seed, = net.start_seeds(1, seed__period=ms(200))
+    seed, = net.start_seeds(1, seed__period=ms(200), seed__verify_retry="50ms")
     fake = net.fake()
     assert fake.register(seed.address)["period_ms"] == int(200 * SLOW)
     wait_until(lambda: len(asked(fake)) >= 3, 10, "checked twice after the dial-back")
