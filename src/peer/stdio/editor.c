@@ -226,8 +226,12 @@ const char *editor_line(struct editor *e, size_t *n)
 	mbstate_t state = { 0 };
 	char c[MB_LEN_MAX];
 	int count = 0;
-	const wchar_t *text = el_wgets(e->line, &count);
+	const wchar_t *text;
 
+	/* libedit shows the prompt before it enters raw mode, and a Ctrl-D
+	 * typed in between would be lost. */
+	el_set(e->line, EL_PREP_TERM, 1);
+	text = el_wgets(e->line, &count);
 	if (text == NULL || count <= 0)
 		return NULL;
 	if (count > 1)
