@@ -56,6 +56,13 @@ def pytest_terminal_summary(terminalreporter):
         terminalreporter.write("".join(f"{line}\n" for line in lines))
 
 
+@pytest.fixture(params=[pytest.param(False, id="small", marks=pytest.mark.sanitize),
+                        pytest.param(True, id="full", marks=pytest.mark.slow)])
+def full(request):
+    """Runs a test twice: small, also with sanitizers, and at full size as a slow test."""
+    return request.param
+
+
 @pytest.fixture(params=["127.0.0.1", "::1"], ids=["v4", "v6"])
 def host(request):
     """A test that names this fixture runs once on each."""

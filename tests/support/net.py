@@ -9,7 +9,7 @@ then complains about every process that did not leave properly: a status other
 than the one expected, a signal nobody sent, a sanitizer's report.
 
 Environment: SEEDPEER_BIN (default ./bin) holds the programs, SEEDPEER_SLOW
-(default 1) stretches all waiting, SEEDPEER_FULL=1 runs the long tests too.
+(default 1) stretches all waiting.
 """
 
 import contextlib
@@ -30,7 +30,6 @@ from pathlib import Path
 import client
 
 SLOW = float(os.environ.get("SEEDPEER_SLOW", "1"))
-FULL = os.environ.get("SEEDPEER_FULL", "") not in ("", "0")
 BIN = Path(os.environ.get("SEEDPEER_BIN", "bin")).resolve()
 SEED, PEER = str(BIN / "seed"), str(BIN / "peer")
 
@@ -197,7 +196,8 @@ class Process:
 
     def synced_log(self):
         """Returns the log, without status lines, once it has all that was logged before this
-        call. For assertions that a line is absent, or that a count is exact."""
+        call. For assertions that a line is absent, or that a count is exact. The log level
+        must include status lines."""
         if self.running():
             self.status()
         return re.sub(r"^.*\{\"address\".*\}\n", "", self.log_text(), flags=re.M)
@@ -289,7 +289,7 @@ class Process:
 
     def neighbors(self):
         """The addresses it is linked to, asked over the wire."""
-        return set(client.peer_list(self.address, timeout=5 * SLOW))
+        return set(client.peer_list(self.address))
 
     def try_neighbor_list(self):
         """The same as a list, as it was told; None when it does not answer (yet)."""
@@ -426,10 +426,12 @@ class Net:
         return f
 
     def run(self, program, *options, input=b"", timeout=20, env=None, **how):
-        """A program that ends by itself. Returns its CompletedProcess."""
+        """A program that ends by itself. Returns its CompletedProcess. The timeout is for one
+        that hangs, and lasts as long as Patience on the busiest machine."""
         how.setdefault("stdout", subprocess.PIPE)
         done = subprocess.run([program, *options], input=input, stderr=subprocess.PIPE,
-                              cwd=self.directory, timeout=timeout * SLOW, env=environment(env), **how)
+                              cwd=self.directory, timeout=timeout * max(SLOW, 5),
+                              env=environment(env), **how)
         assert not REPORT.search(done.stderr.decode(errors="replace")), done.stderr.decode()
         return done
 
@@ -464,10 +466,10 @@ class Net:
         return wait_until(answers, seconds, f"{process.name} answers")
 
     def listed(self, i):
-        """What seed i hands out."""
+        """What seed i hands out; nothing if it is down."""
         try:
-            return set(client.peer_list(self.seeds[i], timeout=5 * SLOW))
-        except (OSError, client.Ended):
+            return set(client.peer_list(self.seeds[i]))
+        except (ConnectionError, client.Ended):
             return set()
 
     def lists(self):
@@ -481,7 +483,7 @@ class Net:
         """Has every seed removed it? Not being handed out is not enough: that
         is so for a peer that is just being checked, but such a one counts."""
         for seed in self.seeds:
-            answer = client.request(seed, "Get Peer List", 5 * SLOW, want=1000)
+            answer = client.request(seed, "Get Peer List", want=1000)
             if address in answer["peers"] or answer["count"] > len(answer["peers"]):
                 return False
         return True

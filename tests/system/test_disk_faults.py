@@ -9,7 +9,7 @@ import sqlite3
 
 import pytest
 from journal_host import QUEUED, bulk, cut_off, overwrite, single
-from net import FULL, wait_until
+from net import wait_until
 
 PAGE = 4096
 
@@ -125,15 +125,14 @@ def fill(host, count):
     return lines + ["last"]
 
 
-@pytest.mark.sanitize
-def test_each_bad_page_costs_only_its_rows(net):
+def test_each_bad_page_costs_only_its_rows(net, full):
     host, _ = cut_off(net)
     lines = fill(host, 6) + bulk(1, 12000)
     host.send(lines[-1:])
     host.down()
     intact = host.journal.read_bytes()
     chance = random.Random(1)
-    for offset in range(0, len(intact), PAGE if FULL else 3 * PAGE):
+    for offset in range(0, len(intact), PAGE if full else 3 * PAGE):
         host.journal.write_bytes(intact)
         page = intact[offset:offset + PAGE]
         spared = [line for line in lines[:-1] if line[:7].encode() not in page]

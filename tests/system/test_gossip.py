@@ -12,7 +12,7 @@ import threading
 
 import client
 import pytest
-from net import FULL, PEER, SLOW, free_port, holds, wait_until
+from net import PEER, SLOW, free_port, holds, wait_until
 
 T = 30 * SLOW  # for one answer
 PIPE = subprocess.PIPE
@@ -450,8 +450,7 @@ def test_a_message_larger_than_an_outbox_is_passed_on(net):
 # --- those who do not keep up ------------------------------------------------
 
 
-@pytest.mark.sanitize
-def test_a_neighbor_that_does_not_read_holds_up_nobody(net):
+def test_a_neighbor_that_does_not_read_holds_up_nobody(net, full):
     net.start_seeds(1)
     peers = receivers(net, 3)
     deaf = [client.Conn(p.address, timeout=T) for p in peers]
@@ -459,7 +458,7 @@ def test_a_neighbor_that_does_not_read_holds_up_nobody(net):
         fake = net.fake()
         asked = {**fake.who, "neighbors": 4}
         assert conn.ask("Peer Request", T, **asked)["verdict"] == "accepted"
-    n = 150_000 if FULL else 20_000
+    n = 150_000 if full else 20_000
     lines = [b"%07d " % i + b"q" * 492 for i in range(n)]
     done = net.send(lines, timeout=90)
     assert done.returncode == 0, done.stderr

@@ -11,7 +11,7 @@ import urllib.request
 
 import client
 import pytest
-from net import FULL, PEER, SEED, SLOW, free_port, wait_until
+from net import PEER, SEED, SLOW, free_port, wait_until
 
 PAGES = ("/metrics", "/healthz", "/status")
 SAMPLE = re.compile(r'([a-z_]+)(?:\{([a-z]+)="([^"\\]*)"\})? (-?\d+(?:\.\d+)?)')
@@ -139,8 +139,7 @@ def test_a_browser_that_brings_the_cookies_of_its_whole_host_is_answered(net):
         assert len(cookies) == 30000 - 2 and json.loads(answer.read())["address"] == seed.address
 
 
-@pytest.mark.sanitize
-def test_slow_and_silent_clients_harm_nothing(net, seed):
+def test_slow_and_silent_clients_harm_nothing(net, seed, full):
     """Each of 100 says half a request; 100 say nothing. After five seconds, which only the long
     form waits for, they are let go."""
     peer = net.peer("--receive", settings={"http.listen": "127.0.0.1:0"}, logs=True, wait=True)
@@ -159,5 +158,5 @@ def test_slow_and_silent_clients_harm_nothing(net, seed):
         code, _, text = get(peer, "/metrics")
         assert (code, metrics(text)["seedpeer_messages_delivered_total", None]) == (200, 100)
         assert peer.threads() < threads + 20  # of links and dials meanwhile; not 200
-        for s in silent[-10:] if FULL else ():
+        for s in silent[-10:] if full else ():
             assert s.recv(100) == b""

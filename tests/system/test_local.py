@@ -13,7 +13,7 @@ from subprocess import PIPE
 
 import client
 import pytest
-from net import FULL, PEER, SLOW, wait_until
+from net import PEER, SLOW, wait_until
 
 NOBODY = 65534
 
@@ -257,13 +257,12 @@ class Writer(threading.Thread):
             assert (len(reader.lines()), reader.err()) == (self.count, "")
 
 
-@pytest.mark.sanitize
 @pytest.mark.parametrize("end", ["ends", "kill"])
-def test_restarts_of_the_daemon_lose_and_repeat_nothing(net, end, figures):
+def test_restarts_of_the_daemon_lose_and_repeat_nothing(net, end, figures, full):
     daemon, far = start(net)
     reader = pipeline(net, "--receive")
     writer = Writer(pipeline(net, "--send", stdin=PIPE))
-    restarts = 100 if FULL else 4
+    restarts = 100 if full else 4
     for _ in range(restarts):
         wait_clients(net, daemon, 2)
         writer.wait_for(reader)

@@ -2,8 +2,7 @@
 
 Every peer and seed has a host of its own (traffic.py). Where there can be none, all of this
 is skipped and says why. Here it is the kernels that take part; what the peers decide is tested
-on the virtual clock (tests/unit/test_network.c). SEEDPEER_FULL=1 runs the long ones and prints
-their figures.
+on the virtual clock (tests/unit/test_network.c). The slow ones print their figures.
 """
 
 import itertools
@@ -13,7 +12,7 @@ import time
 import client
 import hosts
 import pytest
-from net import FULL, SLOW, holds, passed, starved, wait_until, within
+from net import SLOW, holds, passed, starved, wait_until, within
 from traffic import Publishers, Town, shipped_through
 
 CANNOT = hosts.why_not()
@@ -30,7 +29,6 @@ def percentile(values, p):
 
 
 PEERS = 12
-ROUNDS = 100 if FULL else 3
 FAST = 20 / SLOW
 PERIOD = 60 / FAST  # seconds
 
@@ -67,7 +65,7 @@ def cut_and_heal(net, town, peers, chance, cut):
     return time.monotonic() - healed
 
 
-def check_cuts(net, figures):
+def check_cuts(net, figures, rounds):
     chance = random.Random(40)
     # What is missing when the next cut comes can be had after it, and is not lost by then.
     settings = shipped_through(FAST, gossip__lost_after="60s")
@@ -76,24 +74,23 @@ def check_cuts(net, figures):
         peers = town.peers(PEERS, publishers=(0, 5, 11))
         publishers = Publishers([peers[i] for i in (0, 5, 11)], 10)
         took = [(cut_and_heal(net, town, peers, chance, cut), cut[0])
-                for cut in itertools.islice(cuts(chance), ROUNDS)]
+                for cut in itertools.islice(cuts(chance), rounds)]
         said = town.told_all(publishers)
     seconds = [s for s, _ in took]
-    figures(f"{ROUNDS} cuts healed, one component after p50 "
+    figures(f"{rounds} cuts healed, one component after p50 "
             f"{percentile(seconds, 50):.2f} s, p99 {percentile(seconds, 99):.2f} s, "
             f"most {max(took)} (period {PERIOD:g} s); {said} messages, 0 lost, 0 twice")
 
 
-@pytest.mark.skipif(FULL, reason="the hundred rounds are run")
 @pytest.mark.sanitize
 def test_a_network_that_was_cut_is_one_again_and_nothing_is_lost(net, figures):
-    check_cuts(net, figures)
+    check_cuts(net, figures, 3)
 
 
 @pytest.mark.slow
 @once
 def test_a_hundred_cuts_are_healed_and_nothing_is_lost(net, figures):
-    check_cuts(net, figures)
+    check_cuts(net, figures, 100)
 
 
 # --- half open, reset --------------------------------------------------------
@@ -146,11 +143,11 @@ def test_a_neighbor_whose_host_vanished_is_given_up_with_timers_as_shipped(net, 
     half_open(net, figures, {}, 15, hosts.BOTH, True)
 
 
-def test_links_that_a_firewall_resets_are_opened_again(net):
+def test_links_that_a_firewall_resets_are_opened_again(net, full):
     town, a, b = pair(net, {"overlay.repair_max": "500ms", "liveness.interval": "500ms"})
     with town:
         publishers = Publishers([a], 50)
-        for _ in range(3 if FULL else 1):
+        for _ in range(3 if full else 1):
             town.cut([0], verdict="reject with tcp reset")
             wait_until(lambda: a.neighbors() == b.neighbors() == set(), 10, "the link is reset")
             town.heal()

@@ -15,7 +15,7 @@ import threading
 import client
 import pytest
 from client import Conn, request
-from net import (FULL, LOG_LINE, PEER, SEED, SLOW, free_port, has_ipv6, holds, ms,
+from net import (LOG_LINE, PEER, SEED, SLOW, free_port, has_ipv6, holds, ms,
                  passed, wait_until, within)
 
 T = 30 * SLOW  # for one answer
@@ -482,7 +482,7 @@ def test_get_asks_the_neighbors_for_a_message_that_is_not_held_here(net):
     link.wait("getData", T, lambda got: got["id"] == nobody)
     before = len(peer.out())
     link.send("Not Found", id=nobody)
-    wait_until(lambda: len(peer.out()) > before, 35 if FULL else 15)
+    wait_until(lambda: len(peer.out()) > before, 15)
 
 
 def test_text_from_the_network_is_escaped_at_the_prompt_and_in_the_log(net):

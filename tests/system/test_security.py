@@ -12,7 +12,7 @@ from pathlib import Path
 import client
 import noise
 import pytest
-from net import FULL, PEER, SEED, SLOW, environment, free_port, ms, passed, wait_until
+from net import PEER, SEED, SLOW, environment, free_port, ms, passed, wait_until
 
 T = 30 * SLOW  # for one answer
 LINES = [b"%04d secret-marker-%04d" % (i, i) for i in range(1000)]
@@ -368,10 +368,9 @@ def renewed(peers, key):
     return all(set(p.status()["keys"]) == {noise.key_id(key).hex()} for p in peers)
 
 
-@pytest.mark.slow if FULL else pytest.mark.sanitize
-def test_a_key_is_changed_while_all_goes_on(net):
-    """20 peers, 3 seeds and ten changes in the full suite. One machine is left out."""
-    n, seeds, changes = (20, 3, 10) if FULL else (3, 1, 1)
+def test_a_key_is_changed_while_all_goes_on(net, full):
+    """20 peers, 3 seeds and ten changes at full size. One machine is left out."""
+    n, seeds, changes = (20, 3, 10) if full else (3, 1, 1)
     first = key = keyed(net, seeds)
     peers = net.peers(n, "--receive")
     source = net.peer("--send", stdin=-1)

@@ -7,7 +7,7 @@ from subprocess import PIPE
 import pytest
 
 import client
-from net import FULL, PEER, free_port, wait_until
+from net import PEER, free_port, wait_until
 
 
 def facts(directory):
@@ -78,8 +78,8 @@ def test_a_file_that_is_damaged_or_cannot_be_written_is_said_once(net, seed):
     assert p.err().count("memory.bad") == p.err().count("Is a directory") == 1, p.err()
 
 
-def test_half_of_a_network_comes_back_without_any_seed(net, seed):
-    n = 20 if FULL else 4
+def test_half_of_a_network_comes_back_without_any_seed(net, seed, full):
+    n = 20 if full else 4
     for i in range(n // 2):
         give_port(net, f"peer{i}")
     peers = [start(net, f"peer{i}") for i in range(n - 1)]
@@ -113,14 +113,13 @@ def test_a_pipeline_does_without_what_a_daemon_has(net, seed):
         assert net.run(PEER, "-c", "config.ini", *needs, *where).returncode == 78
 
 
-@pytest.mark.sanitize
-def test_kill_9_in_a_loop_loses_and_spoils_nothing(net, seed):
+def test_kill_9_in_a_loop_loses_and_spoils_nothing(net, seed, full):
     others = net.peers(2)
     give_port(net, "one")
     p = start(net, "one")
     wait_until(lambda: len(facts(p.state)["peers"]) == 2, 20, "it knows both")
     before = facts(p.state)
-    for i in range(200 if FULL else 6):
+    for i in range(200 if full else 6):
         p.kill()
         p = start(net, "one", wait=i % 2 == 0)
         now = facts(p.state)
