@@ -213,6 +213,9 @@ static bool read_request(char *text, struct request *q, struct message *have)
 		.tags = parts[TAGS],
 		.data = { parts[DATA], strlen(parts[DATA]) },
 	};
+	if (q->expect == 1 &&
+	    (text == NULL || strcmp(text, RELAY_EXPECT_GIVEN) != 0))
+		q->expect = 0;
 	if (flags[strspn(flags, "anw")] != '\0')
 		return false;
 	if (*parts[NAME] != '\0') {

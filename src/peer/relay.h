@@ -2,6 +2,7 @@
  * They come over the control socket (peer/cmd/remote.h), as these lines:
  *
  *     relay [flags FLAGS /] DEADLINE / EXPECT / JSON / TAGS / NAME / DATA
+ *           [/ expect]
  *     relay inspect / VERB / json or text / TOPIC / ARGUMENT
  *
  * The first is a query; for receipts NAME is empty and DATA is the body of a
@@ -9,7 +10,10 @@
  * stamps of writes in base64. Its deadline is absolute, so a daemon that was
  * stalled does not ask late. In the second, ARGUMENT is a message ID for
  * "trace", a name for "forget", and hexadecimal data for "publish". The answer
- * is a line for stderr, which may be empty, followed by the output. */
+ * is a line for stderr, which may be empty, followed by the output.
+ *
+ * EXPECT is 1 by default, so the line "expect" marks an explicit --expect 1.
+ * It is no flag because older daemons refuse unknown flags, but ignore it. */
 #ifndef PEER_RELAY_H
 #define PEER_RELAY_H
 
@@ -17,6 +21,7 @@
 
 #define INSPECT_PREFIX "inspect\n"
 #define FLAGS_PREFIX "flags "
+#define RELAY_EXPECT_GIVEN "expect"
 #define RELAY_MALFORMED "the request is malformed or too long to relay"
 
 /* A control_relay; ctx is the struct peer. */

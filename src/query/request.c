@@ -60,3 +60,16 @@ bool request_selects(const struct request *q, const struct member_record *m)
 	}
 	return !identity_equal(&m->id, &q->self);
 }
+
+uint64_t request_minimum(const struct request *q)
+{
+	return q->expect > 0 ? q->expect : 1;
+}
+
+/* With --expect, the user has said how many members are enough. */
+bool request_is_met(const struct request *q, size_t asked, size_t ok,
+		    bool partial)
+{
+	return ok == asked && ok >= request_minimum(q) &&
+	       (!partial || q->expect > 0);
+}

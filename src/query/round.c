@@ -155,9 +155,9 @@ static enum err summarize(struct round *r, struct buf *out)
 		q->name != NULL ? "succeeded" : "confirmed");
 	if (r->skipped > 0)
 		buf_fmt(out, ", %zu skipped", r->skipped);
-	if (asked < q->expect)
+	if (asked < request_minimum(q))
 		buf_fmt(out, "; expected at least %llu",
-			(unsigned long long)q->expect);
+			(unsigned long long)request_minimum(q));
 	if (r->timeouts > 0 && q->no_cancel)
 		buf_fmt(out, ", %zu may still be running", r->timeouts);
 	if (r->list.doubt != NULL)
@@ -165,8 +165,7 @@ static enum err summarize(struct round *r, struct buf *out)
 	if (r->absent > 0)
 		buf_fmt(out, "; %s%s", buf_said(&r->absent_names),
 			q->all ? "" : " (counted only with --all)");
-	return !partial && r->ok == asked && r->ok >= q->expect ? ERR_OK
-								: ERR_REFUSED;
+	return request_is_met(q, asked, r->ok, partial) ? ERR_OK : ERR_REFUSED;
 }
 
 enum err round_run(const struct request *q, const struct round_options *o,

@@ -17,9 +17,8 @@ struct round_options {
 	void (*progress)(struct buf *lines, size_t done, size_t total);
 };
 
-/* ERR_NOT_FOUND: no seed answers; ERR_REFUSED: not all members succeeded, or
- * too few, or the list may lack some. The summary is one line without its
- * newline. */
+/* ERR_NOT_FOUND: no seed answers; ERR_REFUSED: see request_is_met. The summary
+ * is one line without its newline. */
 enum err round_run(const struct request *q, const struct round_options *o,
 		   struct buf *lines, struct buf *summary);
 

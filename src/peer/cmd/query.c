@@ -132,7 +132,7 @@ static int ask(struct options *o, struct request *q)
 	/* A closed pipe must not end the programs that are still running. */
 	(void)signal(SIGPIPE, SIG_IGN);
 	q->tags = o->tags;
-	q->expect = o->expect > 0 ? o->expect : 1;
+	q->expect = o->expect;
 	q->deadline_ms = clock_ms() + o->wait_ms;
 	q->json = o->json;
 	q->all = o->all;

@@ -283,7 +283,7 @@ static void write_request(const struct request *q, struct buf *b)
 		buf_fmt(b, FLAGS_PREFIX "%s%s%s\n", q->all ? "a" : "",
 			q->no_cancel ? "n" : "", q->stamps.n > 0 ? "w" : "");
 	buf_fmt(b, "%lld\n%llu\n%d\n%s\n%s\n", (long long)q->deadline_ms,
-		(unsigned long long)q->expect, q->json, q->tags,
+		(unsigned long long)request_minimum(q), q->json, q->tags,
 		q->name != NULL ? q->name : "");
 	if (q->name != NULL)
 		buf_add(b, q->data.at, q->data.n);
@@ -291,6 +291,8 @@ static void write_request(const struct request *q, struct buf *b)
 		payload64_add(b, q->stamps.at, q->stamps.n);
 	else
 		write_ranges(q, b);
+	if (q->expect == 1)
+		buf_str(b, "\n" RELAY_EXPECT_GIVEN);
 }
 
 int remote_ask(const struct options *o, const struct request *q,
