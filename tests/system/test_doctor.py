@@ -12,7 +12,7 @@ import time
 
 import client
 import pytest
-from net import PEER, free_port, wait_until
+from net import PEER, free_port, wait_until, within
 
 KEY, OTHER = (base64.b64encode(byte * 32).decode() for byte in (b"a", b"b"))
 
@@ -26,12 +26,17 @@ def doctor(net, *options, **how):
     return done.returncode, {f["about"]: f for f in found if f["finding"] == "wrong"}
 
 
+def seen(peer):
+    status = peer.status()
+    return status["seen_as"], status["reachable"]
+
+
 def test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_told(net):
     net.start_seeds(1)
     good = net.peer(wait=True)
     wait_until(lambda: net.known() == {good.address}, 10, "it is listed")
     assert doctor(net) == (0, {})
-    assert net.known() == {good.address}  # the doctor is forgotten
+    wait_until(lambda: net.known() == {good.address}, 2, "the doctor is forgotten")
     assert f"ok     seed node1: {net.seeds[0]} sees this host as " in net.run(
         PEER, "-c", str(net.config), "--doctor").stdout.decode()
 
@@ -42,9 +47,9 @@ def test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_t
     lost = net.peer("--advertise", nowhere, wait=True)
     lost.log_path = good.log_path.with_name(f"output_{nowhere.rpartition(':')[2]}.log")
     wait_until(lambda: lost.log_has("node1 cannot reach this peer"), 10, "the log tells")
-    assert (lost.status()["seen_as"], lost.status()["reachable"]) == (net.host, False)
+    wait_until(lambda: seen(lost) == (net.host, False))
     wait_until(lambda: good.log_has(f"sees me as {net.host} and lists me"), 10, "the log tells")
-    assert (good.status()["seen_as"], good.status()["reachable"]) == (net.host, True)
+    wait_until(lambda: seen(good) == (net.host, True))
 
 
 def test_every_fault_is_named_with_its_cure(net):
@@ -114,12 +119,15 @@ def test_silent_seeds_cost_one_time_out_and_a_cut_list_says_so(net):
 
     thread = threading.Thread(target=answer)
     thread.start()
-    options = ["-c", "/dev/null", "--set", "overlay.seed_timeout=2s", *seeds]
-    listed = net.run(PEER, *options, "--list", timeout=10).stdout.decode()
+    options = ["-c", "/dev/null", *seeds, "--set"]
+    with within(10):
+        listed = net.run(PEER, *options, "overlay.seed_timeout=2s", "--list",
+                         timeout=60).stdout.decode()
     thread.join()
     assert listed.count("down (timed out)") == 9
     assert "10000 peers, 2 of them:\n  127.0.0.1:1\n  127.0.0.1:2\n" in listed
-    assert net.run(PEER, *options, "--doctor", timeout=10).returncode == 10
+    with within(4):
+        assert net.run(PEER, *options, "overlay.seed_timeout=500ms", "--doctor").returncode == 10
     for s in listeners:
         s.close()
 
@@ -133,7 +141,7 @@ def test_a_daemon_that_no_seed_lists_is_reported(net):
 
 
 def test_a_listed_member_that_cannot_be_reached_is_named(net):
-    net.set_up(1)
+    net.set_up(1, seed__period="1h")  # the seed does not notice it
     net.set_key(KEY)
     net.seed(0)
     own = shutil.copy(net.directory / "key", net.directory / "own")
@@ -148,3 +156,21 @@ def test_a_listed_member_that_cannot_be_reached_is_named(net):
     peer.kill()
     status, wrong = doctor(net)
     assert status == 10 and "firewall" in wrong["members"]["cure"]
+
+
+def test_a_shared_name_is_wrong_only_among_daemons(net):
+    def join(*options):
+        peer = net.peer(*options, settings={"peer.name": "worker"})
+        wait_until(lambda: peer.address in net.known())
+        return peer.address
+
+    net.start_seeds(1)
+    join("--receive")
+    join("--receive")
+    first = join()
+    assert doctor(net) == (0, {})
+    second = join()
+    status, wrong = doctor(net)
+    assert (status, list(wrong)) == (10, ["names"])
+    named = re.findall(r"[\d.]+:\d+", wrong["names"]["text"])
+    assert wrong["names"]["text"].startswith("2 ") and set(named) == {first, second}

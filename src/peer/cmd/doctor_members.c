@@ -1,4 +1,5 @@
-/* Checks that the listed members can be reached, and have distinct names. */
+/* Checks that the listed members can be reached, and that no two daemons have
+ * the same name. */
 #include "peer/cmd/doctor.h"
 
 #include "io/os/clock.h"
@@ -21,6 +22,7 @@ struct dial {
 	const struct snapshot_options *options;
 	const struct member_record *member;
 	enum err error; /* ERR_NOT_FOUND: another member answers there */
+	bool is_daemon; /* the result of run_look */
 };
 
 /* Tries the primary key only, as a daemon does at first. */
@@ -43,6 +45,33 @@ static void run_dial(struct job *job, struct waker *w, bool stopped)
 	if (d->error == ERR_OK &&
 	    !addr_equal(&reply.liveliness_reply.id.addr, &id->addr))
 		d->error = ERR_NOT_FOUND;
+	talk_close(&t);
+}
+
+/* Asks whether the member is a daemon. Before 0.4.0 a View does not say so, and
+ * it also lacks `through`, which a Look that names any message asks for. */
+static void run_look(struct job *job, struct waker *w, bool stopped)
+{
+	struct dial *d = (void *)job;
+	const struct greeting g = { d->options->keys, CHANNEL_TO_PEER };
+	const struct addr *to = &d->member->id.addr;
+	int64_t deadline_ms = d->options->deadline_ms;
+	struct message look = { .type = MSG_LOOK,
+				.look = { .names_message = true,
+					  .origin.addr = *to,
+					  .origin.incarnation = 1,
+					  .seq = 1 } };
+	struct message reply;
+	struct talk t;
+
+	if (stopped || talk_open(&t, &g, to, w, deadline_ms) != ERR_OK)
+		return;
+	if (talk_ask(&t, &look, MSG_VIEW, &reply, deadline_ms) == ERR_OK) {
+		d->is_daemon = reply.view.says_through &&
+			       !reply.view.no_daemon &&
+			       addr_equal(&reply.view.id.addr, to);
+		message_clear(&reply);
+	}
 	talk_close(&t);
 }
 
@@ -140,20 +169,63 @@ static void look_at_reach(struct findings *f, const struct snapshot_options *o,
 	free(v);
 }
 
-/* Reports each name that several members have, as the clones of an image do. */
-static void look_at_names(struct findings *f, struct snapshot *list)
+/* Returns whether member i of a list that is sorted by name shares its name. */
+static bool has_namesake(const struct snapshot *list, size_t i)
+{
+	const struct member_record *m = &list->members[i];
+
+	return *about_split(m->about).name != '\0' &&
+	       ((i > 0 && snapshot_by_name(m - 1, m) == 0) ||
+		(i + 1 < list->count && snapshot_by_name(m, m + 1) == 0));
+}
+
+/* Reduces the list to the daemons that share their name with another member,
+ * sorted by name. */
+static bool keep_daemons_with_namesakes(struct snapshot *list,
+					struct snapshot_options o)
+{
+	struct dial *v = calloc(list->count, sizeof *v);
+	size_t n = 0;
+	bool done;
+
+	if (v == NULL)
+		return false;
+	qsort(list->members, list->count, sizeof *list->members,
+	      snapshot_by_name);
+	o.deadline_ms = clock_ms() + o.config->overlay.dial_timeout_ms;
+	for (size_t i = 0; i < list->count; i++)
+		if (has_namesake(list, i))
+			v[n++] = (struct dial){ .job.run = run_look,
+						&o,
+						&list->members[i] };
+	done = n == 0 || dial_all(v, n);
+	list->count = 0;
+	for (size_t i = 0; i < n; i++)
+		if (v[i].is_daemon)
+			list->members[list->count++] = *v[i].member;
+	free(v);
+	return done;
+}
+
+/* Reports each name that several daemons have, as the clones of an image do. */
+static void look_at_names(struct findings *f, const struct snapshot_options *o,
+			  struct snapshot *list)
 {
 	const struct member_record *v = list->members;
 
-	qsort(list->members, list->count, sizeof *v, snapshot_by_name);
+	if (!keep_daemons_with_namesakes(list, *o)) {
+		findings_add(f, FINDING_NOTE, "names", NULL,
+			     "not checked, for lack of memory or threads");
+		return;
+	}
 	for (size_t i = 0, end; i < list->count; i = end) {
 		for (end = i + 1; end < list->count &&
 				  snapshot_by_name(&v[i], &v[end]) == 0;)
 			end++;
-		if (end > i + 1 && *about_split(v[i].about).name != '\0')
+		if (end > i + 1)
 			findings_add(
 				f, FINDING_WRONG, "names",
-				"give each machine its own [peer] name, or "
+				"give each daemon its own [peer] name, or "
 				"--all cannot tell when one of them is absent",
 				"%zu members are named %s: %s, %s%s", end - i,
 				about_split(v[i].about).name,
@@ -213,7 +285,7 @@ void doctor_look_at_members(struct findings *f, const struct config *c,
 		look_at_daemon(f, &o, &list);
 	if (list.count > 0) {
 		look_at_reach(f, &o, &list);
-		look_at_names(f, &list);
+		look_at_names(f, &o, &list);
 	}
 	snapshot_free(&list);
 }
