@@ -3,6 +3,7 @@
 #include "journal/db_impl.h"
 
 #include "base/crypto.h"
+#include "io/net/seed_names.h"
 #include "io/os/clock.h"
 
 #include <stdio.h>
@@ -22,16 +23,23 @@ struct meta {
 
 /* --- the network --- */
 
-/* A file of 0.3.0 does not name its keys, so only the age of the key file can
- * tell that they have changed. */
+/* Judges a file of 0.3.0, which does not name its keys. It is ours if the key
+ * file is older, or else if its seeds are ours under other names. */
+static bool seems_ours(const struct config *c, const struct meta *m)
+{
+	struct stat st;
+
+	return stat(c->security.key_file, &st) != 0 ||
+	       st.st_mtime <= (m->time_ms + m->skew_ms) / 1000 ||
+	       seed_names_meet(c, m->seeds);
+}
+
 static bool has_our_key(const struct db *d, const struct meta *m)
 {
 	char ours[KEYS_IDS_MAX], *rest;
-	struct stat st;
 
 	if (*m->key_ids == '\0')
-		return stat((*d->config)->security.key_file, &st) != 0 ||
-		       st.st_mtime <= (m->time_ms + m->skew_ms) / 1000;
+		return seems_ours(*d->config, m);
 	keys_ids(d->keys, ours);
 	for (char *id = strtok_r(ours, " ", &rest); id != NULL;
 	     id = strtok_r(NULL, " ", &rest))

@@ -1,13 +1,14 @@
 """Stored journals open in this version, and 0.2.0 leaves them alone."""
 
 import errno
+import os
 import shutil
 import time
 from pathlib import Path
 
 import pytest
 from journal_host import JournalHost, bulk, overwrite, single
-from local_host import KEY
+from local_host import KEY, OTHER_KEY
 from net import wait_until
 from releases import only, since
 
@@ -133,3 +134,26 @@ def test_a_released_journal_is_read_on_a_full_disk(net, released):
         host.up().expect(bulk(3))
         host.wait_status(journal_up=0)
     host.wait_status(journal="ok")
+
+
+@only("0.3.0")
+@pytest.mark.parametrize("before, after, kept", [
+    ("127.0.0.1:{}", "localhost:{}", True), ("localhost:{}", "127.0.0.1:{}", True),
+    ("127.0.0.1:{}", "127.0.0.2:{}", False)], ids=["to-name", "to-address", "other-network"])
+def test_a_released_journal_with_a_newer_key_file_needs_a_seed_in_common(
+        net, released, before, after, kept):
+    def name_seed(pattern):
+        net.config.write_text(f"[seeds]\nnode1 = {pattern.format(port)}\n")
+
+    port = net.set_up(1)[0].rpartition(":")[2]
+    name_seed(before)
+    net.set_key(KEY)
+    host = JournalHost(net).up(program=str(released / "bin" / "peer"))
+    assert host.run("--to", str(host.port), "send", "queued").returncode == 0
+    host.down()
+    name_seed(after)
+    net.set_key(KEY if kept else OTHER_KEY)
+    os.utime(net.directory / "key", (time.time() + 60,) * 2)
+    host.set()
+    host.up().wait_status(journal="ok", store_messages=int(kept))
+    assert host.set_aside() == ([] if kept else ["messages.db.foreign-1"])

@@ -104,3 +104,47 @@ void seed_names_spread_all(struct config *c)
 			seed_names_spread(c, &seed, count);
 	}
 }
+
+static void add_addresses(struct buf *out, const char *host, uint16_t port)
+{
+	struct addr v[SOCK_RESOLVE_MAX];
+	size_t n = 0;
+
+	if (lookup(host, port, NULL, v, &n) == ERR_OK)
+		buf_add(out, v, n * sizeof *v);
+}
+
+static bool overlap(const struct buf *a, const struct buf *b)
+{
+	const struct addr *x = (void *)a->data, *y = (void *)b->data;
+
+	for (size_t i = 0; i < a->len / sizeof *x; i++)
+		for (size_t k = 0; k < b->len / sizeof *y; k++)
+			if (addr_equal(&x[i], &y[k]))
+				return true;
+	return false;
+}
+
+bool seed_names_meet(const struct config *c, const char *list)
+{
+	struct buf ours = { 0 }, theirs = { 0 };
+	bool meet;
+
+	for (size_t i = 0; i < c->seed_count; i++)
+		add_addresses(&ours, c->seeds[i].host, c->seeds[i].port);
+	for (size_t i = 0; i < CONFIG_SEEDS_MAX && *list != '\0'; i++) {
+		int n = (int)strcspn(list, " ");
+		struct hostport_text word;
+		char host[HOST_MAX];
+		uint16_t port;
+
+		(void)snprintf(word.s, sizeof word.s, "%.*s", n, list);
+		if (hostport_split(word.s, false, host, &port) == ERR_OK)
+			add_addresses(&theirs, host, port);
+		list += n + (list[n] == ' ');
+	}
+	meet = overlap(&ours, &theirs);
+	buf_free(&ours);
+	buf_free(&theirs);
+	return meet;
+}

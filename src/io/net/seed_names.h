@@ -23,5 +23,8 @@ void seed_names_spread(struct config *c, const struct config_seed *seed,
 		       size_t count);
 /* The same for all names, looked up now. */
 void seed_names_spread_all(struct config *c);
+/* Returns whether a seed of c has an address in common with one in a list from
+ * config_seeds_print. It looks up the names of both, and may block. */
+bool seed_names_meet(const struct config *c, const char *list);
 
 #endif
