@@ -6,15 +6,18 @@ import os
 import re
 import shutil
 import signal
+import socket
 import tempfile
-import time
+from functools import partial
 from pathlib import Path
 
+import client
 import pytest
 from api_host import ApiHost
+from deadlines import run_into_deadline
 from journal_host import JournalHost
 from local_host import KEY
-from net import PEER, SEED, SLOW, ms, wait_until
+from net import PEER, SEED, ms, wait_until, within
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="switches users")
 NOBODY = 65534
@@ -67,6 +70,9 @@ def roll_call(host):
 
 
 def test_an_absent_machine_is_named_and_counts_only_with_all(net):
+    def names_c(done):
+        return re.search(rf"^c +{c.listen} +absent", done.stdout.decode(), re.M)
+
     net.start_seeds(1)
     a, b, c = gather(net, machine(net, "a", peer__tags="role=web"), machine(net, "büro"),
                      machine(net, "c", peer__tags="role=db"))
@@ -78,9 +84,11 @@ def test_an_absent_machine_is_named_and_counts_only_with_all(net):
         done = a.run(*command)
         assert done.returncode == 0 and b"absent: c" in done.stderr, command
         assert c.listen.encode() not in done.stdout
-        done = a.run(*command, "--all", "--wait", ms(600))
-        assert done.returncode == (command != ["--members"]), command
-        assert re.search(rf"^c +{c.listen} +absent", done.stdout.decode(), re.M), command
+        if command == ["--members"]:
+            done = a.run(*command, "--all")
+            assert done.returncode == 0 and names_c(done)
+        else:
+            assert run_into_deadline(partial(a.run, *command, "--all"), names_c).returncode == 1
     assert b.ask("--members", "--all")[-1] == {"name": "c", "address": c.listen, "since_ms": None,
                                                "tags": {"role": "db"}, "absent": True}
     assert ping(a, "--all", "--tag", "role=web") == (0, ["a ok"])
@@ -134,6 +142,7 @@ def test_the_doctor_reports_clones_and_a_rebuilt_machine_takes_over_its_name(net
     done = a.run("--doctor")
     finding, = re.findall(r"2 members are named b: .*", done.stdout.decode())
     assert done.returncode == 10 and b.listen in finding and clone.listen in finding
+    assert clone.run("--put", "k", "after its record", "--confirm").returncode == 0
     switch_off(net, b)
     assert ping(a, "--all") == (0, ["a ok", "b ok"])
     switch_off(net, clone)
@@ -159,14 +168,14 @@ def test_all_asks_each_machine_once_without_seeds(net):
     switch_off(net, c)
     for number, seed in enumerate(seeds):
         seed.send_signal(signal.SIGSTOP) if number else seed.kill()
-    began = time.monotonic()
-    done = a.run("--query", "q", "--all", "--json")
-    assert time.monotonic() - began < 3 * SLOW  # a seed has 4 s to answer
+    with within(3):  # a seed has 4 s to answer
+        done = a.run("--query", "q", "--all", "--json")
     assert verdicts(done) == (1, ["a ok", "b ok", "c absent"])
     assert [(host.directory / "ran").read_text() for host in (a, b)] == ["\n", "\n"]
     for seed in seeds[1:]:
         seed.kill()
     assert a.run("--query", "ping").returncode == 69
+    assert ping(a, "--all", "--expect", "2") == (1, ["a ok", "b ok", "c absent"])
     assert a.run("--forget", "b").returncode == 1
     assert a.run("--forget", "c").returncode == 0
     done = a.run("--send", "--confirm", "--all", "--json", "x")
@@ -182,14 +191,37 @@ def test_all_finds_the_members_that_a_restarted_seed_has_lost(net):
     assert ping(a, "--all") == (0, [f"{nameless.listen} ok", "a ok", "b ok"])
 
 
+def test_all_follows_links_while_the_lists_are_in_doubt(net):
+    """The only seed that answers lists every known machine, but not the nameless daemon."""
+    def start_alone(number):
+        net.config.write_text(f"[seeds]\n{net.names[number]} = {net.seeds[number]}\n")
+        return net.seed(number)
+
+    net.set_up(3)
+    all_seeds = net.config.read_text()
+    start_alone(0)
+    its_seed = start_alone(1)
+    nameless = JournalHost(net, "nameless").up()
+    wait_until(lambda: nameless.listen in net.listed(1))
+    net.config.write_text(all_seeds)
+    a, = gather(net, machine(net, "a"))
+    a.wait_status(neighbors=1)
+    its_seed.send_signal(signal.SIGSTOP)
+    assert net.listed(0) == {a.listen}
+    with socket.create_server(client.split_address(net.seeds[2])):  # silent too
+        done = a.run("--query", "ping", "--all", "--json")
+    assert b"may be incomplete" in done.stderr
+    assert verdicts(done) == (0, [f"{nameless.listen} ok", "a ok"])
+
+
 @pytest.mark.slow
 def test_a_stranger_at_the_last_address_is_not_asked_and_a_ttl_ends_the_wait(net):
     net.start_seeds(1)
     a, b = gather(net, machine(net, "a"), machine(net, "b"))
     switch_off(net, b)
-    began = time.monotonic()
-    done = a.run("--send", "--confirm", "--all", "--json", "--ttl", "1s", "--wait", "1m", "x")
-    assert verdicts(done) == (1, ["a ok", "b absent"]) and time.monotonic() - began < 10
+    with within(10):
+        done = a.run("--send", "--confirm", "--all", "--json", "--ttl", "3s", "--wait", "1m", "x")
+    assert verdicts(done) == (1, ["a ok", "b absent"])
     shutil.rmtree(b.directory / "state")
     b.set(peer__name="stranger", peer__remember="no")
     b.up()
@@ -242,7 +274,7 @@ def test_the_daemon_relays_all_for_a_user_without_the_key(net):
     with user_without_the_key(net) as run:
         net.seed(0)
         a = machine(net, "a", control__directory=net.common["control.directory"],
-                    queries__q=f"sh -c 'sleep {2 * SLOW}; touch ended'")
+                    queries__q="sh -c 'until [ -e go ]; do sleep 0.02; done; touch ended'")
         a.socket = Path(net.common["control.directory"], a.socket.name)
         a, b = gather(net, a, machine(net, "b"))
         switch_off(net, b)
@@ -250,10 +282,11 @@ def test_the_daemon_relays_all_for_a_user_without_the_key(net):
         assert rows(run(a, "--members", "--all", "--json")) == a.ask("--members", "--all")
         for command in (["--query", "ping"], ["--send", "--confirm", "x"],
                         ["--put", "k", "v", "--confirm"]):
-            done = run(a, *command, "--all", "--json", "--wait", ms(1200))
-            assert verdicts(done) == (1, ["a ok", "b absent"]), command
-        done = run(a, "--query", "q", "--no-cancel", "--json", "--wait", ms(1000))
+            run_into_deadline(partial(run, a, *command, "--all", "--json"),
+                              lambda done: verdicts(done) == (1, ["a ok", "b absent"]))
+        done = run(a, "--query", "q", "--no-cancel", "--json", "--wait", ms(3000))
         assert verdicts(done) == (1, ["a timeout"])
+        (a.directory / "go").touch()
         wait_until((a.directory / "ended").exists)
         assert run(a, "--forget", "b").returncode == 0
         assert roll_call(a) == ["a"]

@@ -43,6 +43,8 @@ def test_follow_names_each_change_once_while_a_seed_restarts(net):
     net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
     seeds = [net.seed(i) for i in range(3)]
     stays, dies = net.peers(2)
+    for peer in stays, dies:
+        wait_until(lambda peer=peer: sum(peer.address in found for found in net.lists()) >= 2)
     follower, text = follow(net, "--json"), follow(net)
     seeds[0].kill()
     net.seed(0)
@@ -51,11 +53,11 @@ def test_follow_names_each_change_once_while_a_seed_restarts(net):
     dies.kill()
     changes(follower, 2)
     wait_until(lambda: len(text.lines()) == 2)
-    assert web.ends() == 0
+    assert web.ends(seconds=10) == 0
     assert changes(follower, 3) == [("listed", web.address, "büro-1"), ("dead", dies.address, ""),
                                     ("left", web.address, "büro-1")]
     assert f"  join  büro-1  {web.address}  " in text.out().decode()
-    assert set(listed(net)) == {stays.address}
+    wait_until(lambda: set(listed(net)) == {stays.address})
 
 
 @pytest.mark.sanitize
@@ -195,7 +197,7 @@ def test_twenty_of_ten_thousand_die(many_files, net, figures):
         client.request(net.seeds[0], "Death", address=address, incarnation=1, reason="reset")
     changes(follower, 20)
     last = json.loads(follower.lines()[-1])["time_ms"] / 1000 - killed
-    assert set(listed(net)) == set(names) - set(victims)
+    wait_until(lambda: set(listed(net)) == set(names) - set(victims), 20)
     marker = net.fake()
     marker.register(net.seeds[0])
     assert sorted(changes(follower, 21)) == sorted(

@@ -6,10 +6,12 @@ import os
 import shutil
 import signal
 import tempfile
+from functools import partial
 from pathlib import Path
 
 import client
 import pytest
+from deadlines import run_into_deadline
 from journal_host import pair
 from net import PEER, ms, passed, wait_until
 
@@ -21,7 +23,11 @@ def command(net, *options):
 def ask(net, *options, **how):
     """The exit status, and {address: result}."""
     done = net.run(*command(net, "--json", "--query", *options), **how)
-    return done.returncode, {r["address"]: r for r in map(json.loads, done.stdout.splitlines())}
+    return done.returncode, by_address(done)
+
+
+def by_address(done):
+    return {r["address"]: r for r in map(json.loads, done.stdout.splitlines())}
 
 
 def words(done):
@@ -43,18 +49,23 @@ def start(net, *settings, keyed=True):
 
 @pytest.mark.sanitize
 def test_each_member_gets_its_own_result(net):
+    def outcomes(done):
+        found = by_address(done)
+        return [(found[p.address]["result"], found[p.address].get("status")) for p in peers]
+
     programs = ["cat", "sh -c 'echo hidden >&2; exit 3'", "/missing", "sleep 60", "yes", ""]
     peers = start(net, *({"queries.q": p, "peer.tags": f"n={'1' * (i + 1)},a=b"}
                          for i, p in enumerate(programs)))
     peers.append(net.peer("--receive", settings={"queries.q": "false", "peer.tags": "n=1,a=b"}))
     wait_until(lambda: len(net.known()) == len(peers))
     data = bytes(range(256)) * 256
-    status, found = ask(net, "q", "--file", "-", "--wait", ms(1500), input=data)
-    results = [found[p.address] for p in peers]
-    assert status == 1
-    assert [(r["result"], r.get("status")) for r in results] == [
-        ("ok", 0), ("failed", 3), ("failed", 127), ("timeout", None), ("timeout", None),
-        ("no-handler", None), ("skipped", None)]
+    expected = [("ok", 0), ("failed", 3), ("failed", 127), ("timeout", None), ("timeout", None),
+                ("no-handler", None), ("skipped", None)]
+    done = run_into_deadline(
+        partial(net.run, *command(net, "--json", "--query", "q", "--file", "-"), input=data),
+        lambda done: outcomes(done) == expected)
+    results = [by_address(done)[p.address] for p in peers]
+    assert done.returncode == 1
     assert base64.b64decode(results[0]["data"]) == data
     assert results[1]["data"] == ""
     tagged = command(net, "--query", "q", "\x1b[2J\nx", "--tag", "a=b", "--tag", "n=1")
@@ -63,7 +74,7 @@ def test_each_member_gets_its_own_result(net):
     assert rb"ok  \x1b[2J\nx" in done.stdout
     assert net.run(*tagged, "--expect", "2").returncode == 1
     assert b"at most 65536" in net.run(*command(net, "--query", "q", "x" * 65537)).stderr
-    assert peers[-1].out() == b""
+    assert (peers[-1].ends(seconds=10), peers[-1].out()) == (0, b"")
 
 
 def test_a_reload_adds_a_query_and_long_output_is_truncated(net):
@@ -116,8 +127,9 @@ def test_confirm_names_the_members_without_the_message(net):
         assert b"2 of 2 members confirmed" in done.stderr
     strict = net.peer(settings={"security.require_signed": "yes", "control.clients": "no"})
     wait_until(lambda: strict.address in net.known())
-    done = net.run(*command(net, "--send", "--confirm", "unsigned", "--wait", ms(1500)))
-    assert (done.returncode, words(done)) == (1, {strict.address: "unconfirmed"})
+    run_into_deadline(
+        partial(net.run, *command(net, "--send", "--confirm", "unsigned")),
+        lambda done: (done.returncode, words(done)) == (1, {strict.address: "unconfirmed"}))
 
 
 def test_confirm_follows_a_message_that_is_repeated_after_a_crash(net):

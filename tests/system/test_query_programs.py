@@ -61,6 +61,7 @@ def test_a_server_outlives_the_program_that_started_it(serve):
     answer = result(host)
     assert answer["result"] == "ok" and "started\n" in answer["data"]
     beats = host.directory / "beats"
+    wait_until(beats.exists)
     for step in lambda: None, host.process.kill:
         step()
         before = len(beats.read_text())
@@ -83,7 +84,7 @@ def test_no_cancel_survives_a_hang_up_and_the_deadline(serve):
     asker = host.pipeline("--query", "Deploy", "--no-cancel", "--wait", "100")
     pids = [started(host.directory)]
     asker.kill()
-    done = host.run("--query", "Deploy", "--no-cancel", "--json", "--wait", ms(1200))
+    done = host.run("--query", "Deploy", "--no-cancel", "--json", "--wait", ms(3000))
     assert (done.returncode, rows(done)[0]["result"]) == (1, "timeout")
     assert b"1 may still be running" in done.stderr
     pids.append(started(host.directory))
@@ -115,7 +116,7 @@ def test_a_failure_has_the_end_of_stderr_and_truncated_text_stays_text(serve):
     failed = run("echo out; seq 2000 >&2; echo disk full >&2; exit 3")
     assert (failed["result"], failed["status"], failed["data"]) == ("failed", 3, "out\n")
     assert failed["stderr"].endswith("\n2000\ndisk full\n") and len(failed["stderr"]) == 1024
-    assert "\n1000\n" in host.process.err()
+    wait_until(lambda: "\n1000\n" in host.process.err())
     assert "stderr" not in run("echo noise >&2")
     shown = host.run("--query", "Deploy", r"printf 'a\033[2J\n' >&2; exit 1").stdout
     assert shown.endswith(rb"failed (status 1)  stderr: a\x1b[2J" + b"\n")

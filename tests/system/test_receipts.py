@@ -7,11 +7,13 @@ import socket
 import socketserver
 import threading
 import time
+from functools import partial
 
 import pytest
+from deadlines import run_into_deadline
 from journal_host import JournalHost, numbered
 from local_host import KEY, OTHER_KEY
-from net import SLOW, free_port, ms, wait_until
+from net import free_port, ms, wait_until, within
 from test_machines import gather, machine, switch_off, verdicts
 from value_host import as_import
 
@@ -70,7 +72,8 @@ def test_a_reader_and_a_distant_member_confirm_10000_lines(net):
         net.peer("-a", address, port=port, logs=False)
         a.wait_status(neighbors=2)
         wait_until(lambda: len(net.known()) == 3)
-        done = a.run("--send", "--confirm", "--wait", ms(10000), input=as_input(lines))
+        with within(10):  # 64 messages per round trip would take longer
+            done = a.run("--send", "--confirm", "--wait", "1m", input=as_input(lines))
     assert (done.returncode, done.stdout) == (0, b"")
     assert b"3 of 3 members confirmed" in done.stderr
     wait_until(lambda: len(reader.lines()) == len(lines))
@@ -102,8 +105,8 @@ def test_a_daemon_without_the_record_is_unconfirmed(net):
     a, b = gather(net, machine(net, "a"), machine(net, "b", store__max_values="128K"))
     assert a.run("--put", "--json", input=as_import(
         {key: "x" * 60000 for key in numbered("n.", 8)})).returncode == 0
-    done = a.run("--put", "large", "x" * 60000, "--confirm", "--json", "--wait", ms(1500))
-    assert verdicts(done) == (1, ["a ok", "b unconfirmed"])
+    run_into_deadline(partial(a.run, "--put", "large", "x" * 60000, "--confirm", "--json"),
+                      lambda done: verdicts(done) == (1, ["a ok", "b unconfirmed"]))
 
 
 @pytest.mark.sanitize
@@ -126,6 +129,9 @@ def assert_doubted(host, reason):
     for command in ASKING:
         done = host.run(*command, "--json")
         assert verdicts(done) == (1, ["a ok"]) and reason in done.stderr, done.stderr
+        done = host.run(*command, "--json", "--expect", "1")
+        assert verdicts(done) == (0, ["a ok"]) and reason in done.stderr, done.stderr
+        assert verdicts(host.run(*command, "--json", "--expect", "2")) == (1, ["a ok"])
 
 
 def test_seeds_that_reject_the_key_count_but_stopped_ones_do_not(net):
@@ -139,6 +145,9 @@ def test_seeds_that_reject_the_key_count_but_stopped_ones_do_not(net):
         net.seed(number, settings=a.key_file("other", OTHER_KEY), wait=False)
     wait_until(lambda: a.run("--members").stderr.count(b"most seeds"))
     assert_doubted(a, b"most seeds are unreachable or reject the key")
+    for options, status in ([], 1), (["--expect", "1"], 0), (["--expect", "2"], 1):
+        relayed = a.pipeline("--query", "ping", "given", *options, has_key=False, expect=status)
+        assert relayed.wait(20) == status and "1 of 1 member succeeded" in relayed.err()
 
 
 @pytest.mark.slow
@@ -160,7 +169,6 @@ def test_a_silent_seed_delays_nothing(net):
     host, = gather(net, JournalHost(net), machines=0)
     seeds[0].send_signal(signal.SIGSTOP)
     for command in *ASKING, ["--members"], ["--put", "k", "v", "--confirm"]:
-        began = time.monotonic()
-        done = host.run(*command)
-        assert time.monotonic() - began < 3 * SLOW, command  # a seed has 4 s to answer
+        with within(3):  # a seed has 4 s to answer
+            done = host.run(*command)
         assert done.returncode == 0 and b"incomplete" not in done.stderr, done.stderr
