@@ -8,6 +8,7 @@
  *                   sync loses its writes, as on Linux
  *   disk.sector     reads of the file fail at the offset that is its size
  *   disk.block      the same for the block file
+ *   disk.slow       each sync first waits as many milliseconds as its size
  *   disk.stall      writes and syncs wait until it is removed
  *   disk.volatile   FILE.undo records the bytes that were overwritten since the
  *                   last sync of FILE, so that a test can put them back
@@ -220,11 +221,21 @@ ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
 					: -1;
 }
 
+static void delay_sync(void)
+{
+	struct stat delay;
+
+	if (stat("disk.slow", &delay) == 0)
+		usleep((useconds_t)delay.st_size * 1000);
+}
+
 int fsync(int fd)
 {
 	char path[PATH_MAX];
 	bool is_journal = undo_path(fd, path);
 
+	if (is_journal)
+		delay_sync();
 	if (is_journal && call_fails("disk.sync"))
 		return fail_sync(path, fd);
 	if ((is_journal && disk_fails()) || syscall(SYS_fsync, fd) != 0)

@@ -2,6 +2,8 @@
 
 import contextlib
 import json
+import re
+import signal
 import sqlite3
 import struct
 
@@ -51,6 +53,14 @@ class JournalHost(LocalHost):
         self.down()
         self.set(**settings)
         self.up()
+
+    def reload(self, **settings):
+        def reloads():
+            return len(re.findall(r" config .*: (un)?changed", self.process.log_text()))
+        before = reloads()
+        self.set(**settings)
+        self.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: reloads() > before, 20, "the daemon reloads")
 
     def wait_status(self, **expected):
         def actual():
@@ -114,11 +124,21 @@ class JournalHost(LocalHost):
     def disk(self, fault, number=0):
         """See disk_shim.c."""
         path = self.directory / f"disk.{fault}"
-        path.write_bytes(bytes(number))
+        draft = path.with_name("draft")  # the daemon must not see the file without its size
+        draft.write_bytes(bytes(number))
+        draft.rename(path)
         try:
             yield
         finally:
             path.unlink(missing_ok=True)
+
+    @contextlib.contextmanager
+    def power_loss_after(self):
+        """Ends the block with a power loss. Syncs are slow, so that it also undoes a write whose
+        sync has begun but was not awaited."""
+        with self.disk("volatile"), self.disk("slow", 250):
+            yield
+            self.lose_power()
 
     def lose_power(self, survives=lambda: False):
         """Kills the daemon and undoes unsynced writes. Returns how many."""

@@ -6,14 +6,17 @@ import json
 import os
 import socket
 import struct
+from concurrent.futures import ThreadPoolExecutor
 
 import client
 from api_host import ApiHost
 from net import SLOW, wait_until
 
 HOOK = """data=$(cat)
+[ ! -e ending ] || read -r ending <ending
 while [ "$data" = slow ] && [ -e gate ]; do echo $$ >started; sleep 0.02; done
 echo "$SEEDPEER_VALUE_KEY ${SEEDPEER_VALUE_DELETED:+deleted}$data" >>runs
+eval "$ending"
 """
 WITH_HOOK = {"hooks__value": "/bin/sh hook.sh"}
 
@@ -101,17 +104,27 @@ class ValueHost(ApiHost):
         return found
 
 
+@contextlib.contextmanager
+def short_path(path):
+    """Yields a path to the same place that fits into the address of a socket."""
+    directory = os.open(path.parent, os.O_RDONLY)
+    try:
+        yield f"/proc/self/fd/{directory}/{path.name}"
+    finally:
+        os.close(directory)
+
+
 class Session(client.Conn):
     """A local client of the values that writes the frames itself."""
 
     def __init__(self, host):
         self.timeout, self.held, self.sock = 40 * SLOW, b"", socket.socket(socket.AF_UNIX)
-        directory = os.open(host.socket.parent, os.O_RDONLY)  # the path may be long
-        self.sock.connect(f"/proc/self/fd/{directory}/{host.socket.name}")
-        os.close(directory)
+        with short_path(host.socket) as path:
+            self.sock.connect(path)
         self.send_bytes(client.frame({"type": "Follow", "seeds": host.net.seeds[0],
                                       "values": True}))
-        assert self.recv()["values"]
+        self.greeting = self.recv()
+        assert self.greeting["values"]
 
     def request(self, **fields):
         self.send_bytes(client.frame({"type": "Value Request", **fields}))
@@ -120,6 +133,35 @@ class Session(client.Conn):
     def put(self, key, text):
         reply = self.request(action="put", keys=key, data=base64_of(text.encode()), wait_ms=30000)
         assert reply["status"] == "ok", reply
+
+
+class Accepted(client.Conn):
+    def __init__(self, listener):
+        self.timeout, self.held, self.sock = listener.gettimeout(), b"", listener.accept()[0]
+
+
+@contextlib.contextmanager
+def mock_daemon(host, *replies):
+    """Replaces the daemon by a mock that serves one request for each reply, and then leaves.
+    For None it closes the connection without an answer."""
+    def serve():
+        with listener:
+            for reply in replies:
+                with Accepted(listener) as connection:
+                    connection.recv()
+                    connection.send_bytes(client.frame(session.greeting.fields))
+                    assert connection.recv()["type"] == "Value Request"
+                    if reply:
+                        connection.send_bytes(client.frame({"type": "Value Reply", **reply}))
+    with Session(host) as session:
+        host.down()
+    with short_path(host.socket) as path:
+        listener = socket.create_server(path, family=socket.AF_UNIX)
+    listener.settimeout(30 * SLOW)
+    with ThreadPoolExecutor() as pool:
+        served = pool.submit(serve)
+        yield
+        served.result()
 
 
 def value_link(host, values=True):

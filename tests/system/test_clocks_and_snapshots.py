@@ -105,12 +105,12 @@ def test_a_neighbor_without_catch_up_keeps_what_it_acknowledges(net):
     host, other = cut_off(net)
     assert QUEUED in host.send(["queued"])
     host.restart()
-    host.process.popen.send_signal(signal.SIGSTOP)
+    host.process.send_signal(signal.SIGSTOP)
     net.seed(0)
     other.set(gossip__catch_up="no")
     reader = other.up().pipeline("--receive", "--count", "1")
     other.wait_status(clients=1)
-    host.process.popen.send_signal(signal.SIGCONT)
+    host.process.send_signal(signal.SIGCONT)
     host.wait_status(unacknowledged=0)
     host.send(["new"])
     host.down()
@@ -171,7 +171,7 @@ def test_a_reload_does_not_move_to_another_network(net):
     net.set_up(1)
     net.set_key(OTHER_KEY)
     host.set()
-    host.process.popen.send_signal(signal.SIGHUP)
+    host.process.send_signal(signal.SIGHUP)
     wait_until(lambda: host.process.log_has("joining another network needs a restart"))
     host.restart()
     host.wait_status(journal="ok", store_messages=0)
@@ -184,12 +184,12 @@ def test_a_late_ordered_reader_gets_the_runs_of_a_daemon_oldest_first(net, daemo
     for first in (0, 1000, 2000):
         host.send(lines[first:first + 1000])
         host.restart()
-    host.process.popen.send_signal(signal.SIGSTOP)
+    host.process.send_signal(signal.SIGSTOP)
     net.seed(0)
     if daemon:
         other.up()
     reader = other.pipeline("--receive", "--ordered", "--count", "3000",
                             "--set", f"control.clients={'auto' if daemon else 'no'}")
-    host.process.popen.send_signal(signal.SIGCONT)
+    host.process.send_signal(signal.SIGCONT)
     assert reader.wait(60) == 0
     assert [line.decode() for line in reader.lines()] == lines

@@ -15,10 +15,12 @@ PAGE = 4096
 
 
 def check_report(host, working):
+    def report():
+        status, (finding,) = host.status(), host.diagnosis()
+        return [status["journal_up"] == 1, status["journal"] == "ok",
+                "memory only" not in finding["text"]]
     host.wait_status(journal_up=int(working))
-    assert (host.status()["journal"] == "ok") == working
-    finding, = host.diagnosis()
-    assert ("memory only" not in finding["text"]) == working
+    wait_until(lambda: report() == [working] * 3, 10, "the status and --doctor agree")
 
 
 def try_to_send(host, lines, wait):

@@ -19,6 +19,11 @@ def queue_each(host, count):
     return lines
 
 
+def change_one_byte(path):
+    """Leaves the frames well-formed, so that only the hash shows the damage."""
+    overwrite(path, path.read_bytes().index(b"bulk0") + 100, b"x")
+
+
 def test_the_first_large_batch_makes_it_version_2(net):
     host = single(net)
     host.send(["small"])
@@ -35,9 +40,10 @@ def test_the_first_large_batch_makes_it_version_2(net):
 
 @pytest.mark.sanitize
 @pytest.mark.parametrize("harm, kept", [(lambda path: overwrite(path, 4096), slice(1, None)),
+                                        (change_one_byte, slice(1, None)),
                                         (lambda path: os.truncate(path, 30000), slice(1)),
                                         (os.unlink, slice(0))],
-                         ids=["overwritten", "truncated", "removed"])
+                         ids=["overwritten", "one byte", "truncated", "removed"])
 def test_damage_to_synced_blocks_is_reported(net, harm, kept):
     host = single(net)
     lines = queue_each(host, 3)
@@ -86,8 +92,10 @@ def test_a_failed_sync_in_the_background_loses_nothing(net):
     with host.disk("volatile"), host.disk("sync"):
         host.send(lines)
         host.wait_status(journal="ok", journal_failures=1)
+        host.reload(store__sync="always")  # for the lines that came after the recovery
+        host.send(["last"])
         host.lose_power()
-    host.up().expect(lines)
+    host.up().expect([*lines, "last"])
 
 
 @pytest.mark.slow

@@ -1,9 +1,10 @@
 """A journal that is unwritable, damaged, too new, or from another network."""
 
 import errno
+import signal
 
 import pytest
-from journal_host import QUEUED, JournalHost, cut_off, pair, single
+from journal_host import QUEUED, JournalHost, bulk, cut_off, pair, single
 from local_host import KEY
 from net import SLOW, wait_until
 
@@ -59,12 +60,15 @@ def test_a_stalled_disk_delays_the_acknowledgement_but_not_delivery(net):
     assert sender.wait() == 0
 
 
-def test_a_queued_message_survives_a_power_loss(net):
-    host, _ = cut_off(net, faulty_disk=True, store__sync="1h")
-    with host.disk("volatile"):
-        assert QUEUED in host.send(["queued"])
-        host.lose_power()
-    assert host.up().status()["unacknowledged"] == 1
+@pytest.mark.parametrize("neighbor, size", [("absent", 10), ("silent", 30000)])
+def test_a_queued_message_survives_a_power_loss(net, neighbor, size):
+    host, other, *_ = (cut_off if neighbor == "absent" else pair)(
+        net, faulty_disk=True, store__sync="1h")
+    other.process.send_signal(signal.SIGSTOP)
+    assert QUEUED in host.send(["first"])  # its sync also covers the writes of the start
+    with host.power_loss_after():
+        assert QUEUED in host.send(bulk(1, size))
+    assert host.up().status()["unacknowledged"] == 2
 
 
 def test_a_damaged_file_is_moved_aside_and_the_daemon_catches_up(net):

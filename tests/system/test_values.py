@@ -2,14 +2,15 @@
 
 import json
 import re
+import signal
 from subprocess import PIPE
 
 import client
 import pytest
 from api_host import Stream
 from net import PEER, SLOW, wait_until
-from value_host import (Session, ValueHost, as_import, base64_of, cut_off, pair, record, single,
-                        value_link, values_frame)
+from value_host import (Session, ValueHost, as_import, base64_of, cut_off, mock_daemon, pair,
+                        record, single, value_link, values_frame)
 
 LARGEST = bytes(range(256)) * 256
 slow = pytest.mark.slow
@@ -191,11 +192,12 @@ def findings(host):
 def test_a_full_table_refuses_only_growth(net):
     host = single(net, store__max_values="128K")
     host.put({"small": "1"})
+    host.wait_status(values_complete=1)
     size = host.status()["values_bytes"]
     assert re.search(f"holds 1 values?, {size} bytes", findings(host))
-    assert metrics(host) == {"values": 1, "values_bytes": size, "values_full": 0,
-                             "values_complete": 1, "values_ahead_seconds": 0, "values_file_up": 1,
-                             "values_file_failures_total": 0}
+    wait_until(lambda: metrics(host) == {
+        "values": 1, "values_bytes": size, "values_full": 0, "values_complete": 1,
+        "values_ahead_seconds": 0, "values_file_up": 1, "values_file_failures_total": 0})
     host.put(block("a", "b"))
     before = host.rows()
     host.fails(1, "the table is full", "--put", "c", "--file", "-", input=LARGEST)
@@ -220,6 +222,65 @@ def test_a_table_that_is_full_of_remote_values_says_so_and_recovers(net):
         b'{"key":"%c","deleted":true}\n' % key for key in b"abcd"))
     wait_until(lambda: host.status()["values_full"] < 2, 30, "there is room")
     host.wait_values(block("e", "f"))
+
+
+def test_a_table_that_was_never_complete_knows_of_no_miss(net):
+    net.set_up(1)
+    host = ValueHost(net).up()
+    host.put({"own": "1"})  # which waits until the daemon has given up on neighbors
+    for options in ["--get", "a"], ["--values", "a"]:
+        host.fails(69, "no neighbor holds values", *options, "--wait", "0.01")
+    host.restart()
+    host.wait_status(values=1)
+    assert host.status()["values_complete"] == 0
+
+
+def test_a_table_knows_of_no_miss_while_its_first_neighbor_answers(net):
+    host = single(net)
+    host.fails(1, "no such value", "--get", "a")
+    value_link(host)
+    host.fails(69, "the exchange is still going on", "--get", "a", "--wait", "0.01")
+
+
+def test_a_daemon_that_lacks_a_value_neither_confirms_nor_denies_it(net):
+    def is_unconfirmed(*options, **how):
+        """Returns False if a member has not answered within the short wait."""
+        done = writer.run("--put", *options, "--confirm", "--wait", "0.2", **how)
+        assert done.returncode != 0
+        return b"2 of 3 members confirmed" in done.stderr and b"unconfirmed" in done.stdout
+    full, writer = pair(net, store__max_values="128K")
+    third = ValueHost(net, name="third").up()  # it acknowledges what the full one refuses
+    net.wait_connected([host.process for host in (full, writer, third)])
+    wait_until(lambda: len(net.known()) == 3)
+    writer.put({**block(*"abcd"), "older": "1"})
+    full.wait_status(values=5)
+    wait_until(lambda: is_unconfirmed("older", "x" * 60000), 30)
+    lacks_first = as_import({**block("large"), "small": "1"})
+    wait_until(lambda: is_unconfirmed("--json", input=lacks_first), 30)
+    full.wait_status(values=6, values_full=2)
+    full.fails(69, "the table is full", "--get", "large")
+    status, answer = full.call("GET", "/v1/values/large")
+    assert (status, answer["code"]) == (503, "incomplete")
+
+
+@pytest.mark.parametrize("options, replies", [
+    pytest.param(["--put", "a", "1"], [None], marks=slow, id="no daemon"),
+    pytest.param(["--put", "a", "1"], [None, {"status": "full"}], id="put"),
+    pytest.param(["--delete", "a"], [None, {"status": "failed"}], id="delete"),
+    pytest.param(["--put", "--json"], [None, None, {"status": "refused"}], id="import")])
+def test_a_write_whose_answer_is_lost_stays_unconfirmed(net, options, replies):
+    host = single(net)
+    with mock_daemon(host, *replies):
+        host.fails(69, "unconfirmed: the daemon did not answer", *options, "--wait",
+                   str(5 * SLOW), input=as_import({"a": "1"}))
+
+
+@slow
+def test_http_calls_a_write_without_an_acknowledgement_unconfirmed(net):
+    host, other = pair(net, store__persist="no", liveness__timeout="10m")
+    other.process.send_signal(signal.SIGSTOP)
+    status, answer = host.call("PUT", "/v1/values/a", b"1")
+    assert (status, answer["code"]) == (503, "unconfirmed")
 
 
 @slow

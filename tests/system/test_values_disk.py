@@ -5,6 +5,7 @@ import errno
 import itertools
 import os
 import random
+import signal
 import threading
 import time
 
@@ -24,9 +25,12 @@ def some(prefix, count, size=10):
 
 
 def check_report(host, working):
+    def report():
+        status = host.status()
+        return [status["values_file_up"] == 1, status["values_file"] == "ok",
+                all("memory only" not in finding["text"] for finding in host.diagnosis("values"))]
     host.wait_status(values_file_up=int(working))
-    assert (host.status()["values_file"] == "ok") == working
-    assert any("memory only" in finding["text"] for finding in host.diagnosis("values")) != working
+    wait_until(lambda: report() == [working] * 3, 10, "the status and --doctor agree")
 
 
 def provoke(host, call, running, values, wait):
@@ -78,6 +82,54 @@ def test_a_failing_call(net, call, lasting, running):
     check_failing_call(net, call, lasting, running, 30000)
 
 
+@pytest.mark.parametrize("neighbor", ["absent", "silent"])
+def test_a_queued_write_survives_a_power_loss(net, neighbor):
+    host, other = (cut_off if neighbor == "absent" else pair)(net, faulty_disk=True)
+    other.process.send_signal(signal.SIGSTOP)
+    with host.power_loss_after():
+        assert QUEUED in host.put({"a": "1"})
+    assert host.up().status()["values"] == 1
+
+
+@slow
+def test_a_write_on_a_machine_that_has_reached_no_seed_survives_a_power_loss(net):
+    net.set_up(1)
+    host = ValueHost(net, faulty_disk=True).up()
+    with host.power_loss_after():
+        host.put({"a": "1"})
+    assert host.up().status()["values"] == 1
+
+
+@slow
+@pytest.mark.parametrize("fault", ["stall", "slow"], ids=["in its commit", "in its sync"])
+def test_a_write_that_expires_is_unconfirmed_if_it_takes_effect(net, fault):
+    def expires_midway():
+        """Returns False if the write expired before it began, or did not expire."""
+        key = next(keys)
+        with host.disk(fault, 1000):
+            reply = session.request(action="put", keys=key, data="", wait_ms=300)
+        session.put("later", "x")
+        assert (reply["status"] == "failed") == (key not in host.values())
+        assert reply["status"] != "unconfirmed" or reply["reason"].startswith("unconfirmed")
+        return reply["status"] == "unconfirmed"
+    host, _ = cut_off(net, faulty_disk=True)
+    keys = map(str, itertools.count())
+    with Session(host) as session:
+        wait_until(expires_midway, 30)
+
+
+def test_a_row_with_a_wrong_checksum_is_neither_served_nor_a_miss(net):
+    host = single(net)
+    host.put({"a": "first", "b": "second"})
+    host.wait_status(values_complete=1)
+    host.down()
+    net.processes[0].kill()
+    host.journal.write_bytes(host.journal.read_bytes().replace(b"second", b"sekond"))
+    status = host.up().status()
+    assert (status["values"], status["values_complete"]) == (1, 0)
+    assert host.set_aside() == ["values.db.damaged-1"]
+
+
 def check_cleared_file(net, harm, name, failing):
     host = single(net, faulty_disk=True)
     host.put({"before": "1"})
@@ -94,7 +146,7 @@ def check_cleared_file(net, harm, name, failing):
 def test_a_hole_in_the_log_does_not_hide_the_previous_record(net):
     host, old = single(net), {"a": "o" * 30000}
     log = host.journal.with_name("values.db-wal")
-    while not log.exists() or b"n" * 4000 not in log.read_bytes():  # it is emptied every second
+    while host.files_with(b"n" * 4000) != [log.name]:  # it is emptied every second
         if not host.process.running():
             host.up()
         host.put(old)
@@ -124,7 +176,7 @@ def test_a_neighbor_acknowledges_while_the_disk_is_full_and_the_hook_pauses(net)
         other.down()
     host.wait_runs("ours 1", "theirs 2")
     host.wait_status(values_file="ok", values_file_failures=1)
-    assert host.process.log_text().count("keeping values in memory") == 1
+    assert host.process.synced_log().count("keeping values in memory") == 1
     host.process.kill()
     assert host.up().values() == {"ours": "1", "theirs": "2"}
 
@@ -207,8 +259,10 @@ def test_old_data_leaves_the_files_and_no_data_is_logged(net):
     wait_until(lambda: not any(machine.files_with(b"secret-%d" % i)
                                for machine in (host, other) for i in range(1, 5)), 2)
     assert host.files_with(b"secret-0") and other.files_with(b"secret-0")
-    assert host.process.log_has(r"put +small") and host.process.log_has(r"delete +gone")
+    host.process.wait_log(r"put +small")
+    host.process.wait_log(r"delete +gone")
     for machine in host, other:
+        machine.down()
         assert "secret" not in machine.process.log_text() + machine.process.err()
 
 

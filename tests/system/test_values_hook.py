@@ -31,6 +31,41 @@ def test_it_runs_once_for_each_change_of_its_keys(net):
     host.wait_runs(*runs, "app.b slow", "app.b last")
 
 
+@pytest.mark.parametrize("ending, logged", [("exit 1", "ended with status 1"),
+                                            ("kill -USR1 $$", "was killed by signal")],
+                         ids=["status", "signal"])
+def test_a_failed_run_is_repeated_at_a_reload_a_write_and_a_start(net, ending, logged):
+    host = single(net, **WITH_HOOK)
+    (host.directory / "ending").write_text(ending + "\n")
+    host.put({"a": "1"})
+    host.process.wait_log(logged)
+    host.reload()
+    host.wait_runs(*["a 1"] * 2)
+    host.put({"a": "1"})
+    host.wait_runs(*["a 1"] * 3)
+    wait_until(lambda: host.process.log_text().count(logged) == 3)
+    (host.directory / "ending").unlink()
+    host.restart()
+    host.wait_runs(*["a 1"] * 4)
+    host.put({"a": "1", "b": "2"})
+    host.wait_runs(*["a 1"] * 4, "b 2")
+
+
+def test_a_command_that_cannot_start_has_handled_nothing(net):
+    host = single(net, hooks__value="./absent")
+    host.put({"a": "1"})
+    host.process.wait_log("cannot run")
+    host.reload(**WITH_HOOK)
+    host.wait_runs("a 1")
+
+
+def test_it_starts_only_once_its_record_survives_a_power_loss(net):
+    host = single(net, faulty_disk=True, **WITH_HOOK)
+    with host.power_loss_after(), host.slow_run("a"):
+        pass
+    assert host.up().status()["values"] == 1
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("end", ["stop", "kill"])
 def test_a_restart_repeats_only_an_interrupted_run(net, end):

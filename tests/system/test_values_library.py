@@ -7,7 +7,7 @@ import importlib
 import pytest
 from net import BIN, SLOW
 from test_library import program
-from value_host import ValueHost, single
+from value_host import ValueHost, mock_daemon, single
 
 T = 60
 
@@ -76,3 +76,17 @@ def test_without_a_daemon_a_get_is_no_miss(net, seedpeer, monkeypatch):
         with pytest.raises(OSError, match="values need a daemon") as failure:
             peer.get("a")
     assert failure.value.errno == errno.EIO
+
+
+def test_a_miss_in_an_incomplete_table_is_an_error(seedpeer, machine):
+    with seedpeer.Peer({"wait": T, "receive": "no"}) as peer:
+        with mock_daemon(machine, {"status": "unknown"}), pytest.raises(OSError) as failure:
+            peer.get("a")
+    assert failure.value.errno == errno.EAGAIN
+
+
+def test_a_write_whose_answer_is_lost_times_out(seedpeer, machine):
+    with seedpeer.Peer({"wait": T, "receive": "no"}) as peer:
+        with mock_daemon(machine, None, {"status": "failed"}), pytest.raises(OSError) as failure:
+            peer.put("a", "1")
+    assert failure.value.errno == errno.ETIMEDOUT
