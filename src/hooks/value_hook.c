@@ -113,6 +113,12 @@ void value_hook_end(struct hooks *h)
 	buf_free(&h->values.record);
 }
 
+void hooks_repeat_failed(struct hooks *h)
+{
+	if (h != NULL)
+		value_hook_start(h);
+}
+
 void hooks_retry(struct hooks *h)
 {
 	if (h != NULL && atomic_exchange(&h->values.stalled, false))

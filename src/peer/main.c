@@ -42,8 +42,10 @@ static void reload(struct peer *p)
 
 	log_reopen(p->run.member.log);
 	c = upkeep_reload(&p->run.upkeep);
-	if (c == NULL)
+	if (c == NULL) {
+		hooks_repeat_failed(p->hooks);
 		return;
+	}
 	endpoint_reconsider(p->run.endpoint);
 	output_limit(p->output, c->gossip.output_max);
 	sub_configure(p->sub, p->options->topics, c->gossip.output_max);
