@@ -144,11 +144,15 @@ class Accepted(client.Conn):
 def mock_daemon(host, *replies):
     """Replaces the daemon by a mock that serves one request for each reply, and then leaves.
     For None it closes the connection without an answer."""
+    def accept_value_client():
+        while not (connection := Accepted(listener)).recv().fields.get("values"):
+            connection.close()
+        return connection
+
     def serve():
         with listener:
             for reply in replies:
-                with Accepted(listener) as connection:
-                    connection.recv()
+                with accept_value_client() as connection:
                     connection.send_bytes(client.frame(session.greeting.fields))
                     assert connection.recv()["type"] == "Value Request"
                     if reply:

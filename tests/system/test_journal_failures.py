@@ -42,7 +42,7 @@ def test_a_read_only_journal_is_restored_once_it_is_writable(net):
     host.send(["before"])
     host.down()
     host.journal.chmod(0o400)
-    assert "1 line unconfirmed" in host.up().send(["meanwhile"], status=69, wait=4)
+    assert "1 line unconfirmed" in host.up().send(["meanwhile"], status=69)
     check_failure_is_reported(host, "Permission denied")
     host.journal.chmod(0o600)
     check_recovery(host, ["before", "meanwhile"])

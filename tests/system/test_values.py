@@ -245,7 +245,7 @@ def test_a_table_knows_of_no_miss_while_its_first_neighbor_answers(net):
 def test_a_daemon_that_lacks_a_value_neither_confirms_nor_denies_it(net):
     def is_unconfirmed(*options, **how):
         """Returns False if a member has not answered within the short wait."""
-        done = writer.run("--put", *options, "--confirm", "--wait", "0.2", **how)
+        done = writer.run("--put", *options, "--confirm", "--wait", str(0.2 * SLOW), **how)
         assert done.returncode != 0
         return b"2 of 3 members confirmed" in done.stderr and b"unconfirmed" in done.stdout
     full, writer = pair(net, store__max_values="128K")

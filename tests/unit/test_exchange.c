@@ -284,6 +284,17 @@ EXCHANGE_TEST(is_complete_in_a_new_network_when_all_have_answered)
 	assert_true(outlook().complete);
 }
 
+EXCHANGE_TEST(stays_incomplete_while_a_member_may_be_unheard)
+{
+	meet(0, false);
+	answer(0, 1);
+	f->node->m.overlay.doubt_ms = f->now + 3 * RETRY_MS;
+	wait_ms(2 * RETRY_MS);
+	assert_false(outlook().complete);
+	wait_ms(2 * RETRY_MS);
+	assert_true(outlook().complete);
+}
+
 /* --- the daemon's own record (R26), and a Look for a record --- */
 
 static void configure_machine(const char *name, const char *state_dir)
