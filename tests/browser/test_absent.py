@@ -1,6 +1,6 @@
 """The page of a daemon that knows absent machines."""
 
-from test_machines import gather, machine, switch_off
+from machine_helpers import gather, machine, switch_off
 from test_network import count, with_page
 
 

@@ -1,9 +1,8 @@
 """Whether a neighbor stayed up is known without its help."""
 
 import pytest
+from hook_helpers import expect, expect_replay, handle, keeper, start, stop
 from releases import NEW, OLD, since
-from test_hooks_replay import expect_replay, handle, keeper, start, stop
-from test_hooks_restart import expect
 
 
 @since("0.2.0")

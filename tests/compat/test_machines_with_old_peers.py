@@ -4,12 +4,10 @@ import errno
 
 import pytest
 from journal_host import JournalHost, numbered
+from machine_helpers import as_input, gather, machine, ping, switch_off, verdicts
 from net import PEER, ms, wait_until
 from releases import only, since
-from test_machines import gather, machine, ping, switch_off, verdicts
-from test_receipts import as_input
-from test_ttl import HOUR_MS, read, send
-from test_values_library import seedpeer  # noqa: F401
+from ttl_helpers import HOUR_MS, read, send
 
 
 @pytest.fixture
@@ -24,7 +22,7 @@ def start_old(net, program, **settings):
 
 
 @only("0.3.0")
-def test_an_old_daemon_does_not_publish_a_ttl(net, program, seedpeer, monkeypatch):  # noqa: F811
+def test_an_old_daemon_does_not_publish_a_ttl(net, program, seedpeer, monkeypatch):
     net.start_seeds(1)
     old = start_old(net, program)
     for options, data in (["--ttl", "1h"], b"x\n"), (["--json"], b'{"data":"x","ttl":60}\n'):

@@ -12,9 +12,8 @@ import hosts
 import pytest
 from journal_host import numbered
 from local_host import KEY, LocalHost
+from machine_helpers import as_input, gather, machine, rows, switch_off, verdicts
 from net import PEER, SLOW, wait_until
-from test_machines import gather, machine, rows, switch_off, verdicts
-from test_receipts import as_input
 
 pytestmark = pytest.mark.slow
 RELEASED = Path(__file__).parents[2] / "scripts" / "released.sh"

@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 from net import SLOW, free_port, wait_until
-from test_queries import command, start, words
+from query_helpers import command, start, words
 
 RELEASED = Path(__file__).parents[2] / "scripts" / "released.sh"
 

@@ -6,8 +6,8 @@ import random
 import pytest
 from journal_host import overwrite
 from net import wait_until
-from test_values_disk import (PAGE, check_cleared_file, check_failing_call, check_hook_order,
-                              check_other_network, check_report, crash_during_writes, some)
+from value_disk_checks import (PAGE, check_cleared_file, check_failing_call, check_hook_order,
+                               check_other_network, check_report, crash_during_writes, some)
 from value_host import WITH_HOOK, cut_off, pair, single
 
 pytestmark = pytest.mark.slow

@@ -2,6 +2,7 @@
 what they hand out is in net.py and client.py."""
 
 import faulthandler
+import importlib
 import os
 import pty
 import signal
@@ -120,6 +121,15 @@ def clock(tmp_path):
     throw.freeze = lambda seconds: throw(0, time.time() + seconds)
     throw.env = {**library, "CLOCK_SHIM": str(offset)}
     return throw
+
+
+@pytest.fixture
+def seedpeer(monkeypatch):
+    """The Python module of the build under test."""
+    if daemons.SLOW > 1:
+        pytest.skip("Python cannot load a sanitized library")
+    monkeypatch.syspath_prepend(daemons.BIN / "lib")
+    return importlib.import_module("seedpeer")
 
 
 @pytest.fixture

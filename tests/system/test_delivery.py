@@ -9,8 +9,8 @@ from subprocess import PIPE
 import client
 import pytest
 from consumers import NO_CLIENTS, Consumer
+from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
 from net import BIN, SLOW, holds, ms, passed, wait_until
-from test_local import Raw, pause, port_of, send, status, text, wait_clients
 
 SINCE_LAST = ("--since-last", "--set", "peer.state_dir=checkpoint")
 FROM_NOW = {"gossip.catch_up": "no"}

@@ -1,49 +1,8 @@
 """Which handled messages run again after a restart, when [hooks] resume is not set."""
 
 import pytest
+from hook_helpers import expect, expect_replay, handle, keeper, publisher, saved, start, stop
 from net import PEER, SLOW, wait_until
-from test_hooks_restart import HOOK, expect, publisher
-
-
-def start(net, *options, **settings):
-    """Starts the daemon with the hook."""
-    (net.directory / "hook").write_text(HOOK)
-    (net.directory / "ran").write_text("")
-    return net.peer(*options, wait=True, settings={
-        "peer.state_dir": "state", "hooks.message": "sh hook",
-        **{key.replace("__", "."): value for key, value in settings.items()}})
-
-
-def keeper(net, name="keeper"):
-    """Starts a daemon with a journal."""
-    return net.peer(wait=True, settings={"peer.state_dir": name})
-
-
-def saved(net, neighbor):
-    """Waits until the daemon has saved this neighbor, which it does after its backlog."""
-    path = net.directory / "state/hooks.neighbors"
-    wait_until(lambda: f"{neighbor.address} " in path.read_text(), 20, "a saved neighbor")
-
-
-def handle(net, other, *words):
-    """Publishes the words, and waits until the hook has run for them."""
-    saved(net, other)
-    publisher(net, other)(*words)
-    expect(net, " ".join(words))
-
-
-def expect_replay(net, peer, other, words=""):
-    """Checks that the hook has run for only these words when a new message reaches it."""
-    saved(net, other)
-    net.wait_connected([peer, other])
-    expect(net, words)  # a new message could overtake them
-    publisher(net, other)("new")
-    expect(net, f"{words} new")
-
-
-def stop(*daemons):
-    for daemon in daemons:
-        assert daemon.ends(seconds=10) == 0
 
 
 @pytest.mark.parametrize("persist", ["yes", "no"])

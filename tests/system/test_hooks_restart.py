@@ -3,17 +3,9 @@
 import os
 import signal
 
-import client
 import pytest
-from net import PEER, SLOW, wait_until
-
-# Logs the first word of a message or a member event, then waits while hold.WORD exists.
-HOOK = """read -r word rest
-word=${word:-$SEEDPEER_EVENT:$SEEDPEER_MEMBER_NAME}
-echo $$ >pid
-echo $word >>ran
-while [ -e hold.$word ]; do sleep 0.02; done
-"""
+from hook_helpers import HOOK, expect, publisher
+from net import PEER, wait_until
 
 
 def start(net, events=("message", "lost"), resume="yes", **settings):
@@ -23,27 +15,6 @@ def start(net, events=("message", "lost"), resume="yes", **settings):
         "peer.state_dir": "state", "hooks.resume": resume,
         **{f"hooks.{event}": "sh hook" for event in events},
         **{key.replace("__", "."): value for key, value in settings.items()}})
-
-
-def expect(net, words):
-    """The hook has run for exactly these words since the last start."""
-    def ran():
-        return (net.directory / "ran").read_text().split()
-    wait_until(lambda: len(ran()) >= len(words.split()), 20, words)
-    assert ran() == words.split()
-
-
-def publisher(net, peer):
-    """Returns say(text, **fields), which waits until the peer has the message."""
-    fake = net.fake()
-    link = fake.link(peer.address, 20 * SLOW)
-
-    def say(*texts, **fields):
-        before = peer.status()["delivered"]
-        for text in texts:
-            link.send_bytes(client.frame(fake.next_message(text, **fields)))
-        wait_until(lambda: peer.status()["delivered"] >= before + len(texts), 10)
-    return say
 
 
 @pytest.mark.parametrize("stop,repeated", [

@@ -14,27 +14,14 @@ import tempfile
 import time
 from pathlib import Path
 
-import pytest
-
 import net as daemons
+import pytest
+from build_helpers import ROOT, make, once
 from examples import Example
 from net import PEER, SEED, SLOW, wait_until
 
-ROOT = Path(__file__).resolve().parents[2]
 PAGES = ["peer.1", "seed.8", "seedpeer.3", "seedpeer.ini.5", "seedpeer-protocol.7"]
 T = 30 * SLOW
-once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen on the plain build")
-
-
-def make(tmp_path, *words, **variables):
-    """With what is built already, and not a trace of it in that build."""
-    given = {"BIN": daemons.BIN, "BUILD": tmp_path / "build", **variables}
-    done = subprocess.run(["make", "-s", "-C", ROOT, "-o", "all", *words,
-                           *(f"{k}={v}" for k, v in given.items())],
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=100 * SLOW, env=daemons.environment())
-    assert done.returncode == 0, done.stdout
-    return done.stdout
 
 
 def install(tmp_path, prefix="", what="install"):

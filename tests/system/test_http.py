@@ -11,26 +11,11 @@ import urllib.request
 
 import client
 import pytest
+from http_helpers import get, web
 from net import PEER, SEED, SLOW, free_port, wait_until
 
 PAGES = ("/metrics", "/healthz", "/status")
 SAMPLE = re.compile(r'([a-z_]+)(?:\{([a-z]+)="([^"\\]*)"\})? (-?\d+(?:\.\d+)?)')
-
-
-def web(process):
-    """Where it answers, as its log tells."""
-    return process.wait_log(r"-- +http (\S+) ")[1]
-
-
-def get(process, path, method="GET", data=None):
-    """Status, headers and body."""
-    request = urllib.request.Request(f"http://{web(process)}{path}", method=method, data=data)
-    try:
-        with urllib.request.urlopen(request, timeout=10 * SLOW) as answer:
-            return answer.status, answer.headers, answer.read().decode()
-    except urllib.error.HTTPError as answer:
-        with answer:
-            return answer.code, answer.headers, answer.read().decode()
 
 
 def health(process):

@@ -9,9 +9,8 @@ import tempfile
 from pathlib import Path
 
 import pytest
-
+from build_helpers import ROOT, make, once
 from net import environment, wait_until
-from test_house import ROOT, make, once
 
 pytestmark = once
 

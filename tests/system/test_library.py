@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-
+from build_helpers import program
 from net import BIN, SLOW, free_port, wait_until
 
 SHARED = BIN / "lib/libseedpeer.so.0"
@@ -17,11 +17,6 @@ ADDED = {f"seedpeer_{name}" for name in "begin commit finish task_fd try_send tr
 VALUES = {f"seedpeer_{name}" for name in "begin_value delete follow get list put".split()}
 TTL = {f"seedpeer_{name}_ttl" for name in ("send", "sendv", "try_sendv")}
 plain = pytest.mark.skipif(SLOW > 1, reason="a sanitizer has threads and symbols of its own")
-
-
-def program(name):
-    assert (BIN / "tests" / name).exists(), "run `make library-tests` first"
-    return str(BIN / "tests" / name)
 
 
 def play(net, *argv, **how):

@@ -5,7 +5,6 @@ import json
 import os
 import shutil
 import signal
-import socket
 import tempfile
 import threading
 from pathlib import Path
@@ -13,6 +12,7 @@ from subprocess import PIPE
 
 import client
 import pytest
+from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
 from net import PEER, SLOW, wait_until
 
 NOBODY = 65534
@@ -22,35 +22,8 @@ def pipeline(net, *options, **how):
     return net.start([PEER, *options], "pipeline", **how)
 
 
-def send(net, *options, **how):
-    done = net.run(PEER, "--send", *options, **how)
-    assert (done.returncode, done.stderr) == (0, b"")
-
-
-def port_of(peer):
-    return client.split_address(peer.address)[1]
-
-
-def status(net, daemon):
-    return json.loads(net.run(PEER, "--to", daemon.address, "status").stdout)
-
-
-def wait_clients(net, daemon, n):
-    wait_until(lambda: status(net, daemon)["clients"] == n, 30, f"{n} clients")
-
-
-def pause(process):
-    """Its threads go on for a moment after the signal."""
-    process.send_signal(signal.SIGSTOP)
-    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
-
-
 def numbered(first, end, width=0):
     return [b"%d%s" % (i, b" " * width) for i in range(first, end)]
-
-
-def text(lines):
-    return b"".join(line + b"\n" for line in lines)
 
 
 def objects(process):
@@ -68,36 +41,6 @@ def start(net, **settings):
 
 def configure(net, lines):
     net.config.write_text(net.config.read_text() + lines)
-
-
-class Raw:
-    """A client that writes the frames itself."""
-
-    def __init__(self, net, daemon, **follow):
-        self.sock = socket.socket(socket.AF_UNIX)
-        self.sock.settimeout(20 * SLOW)
-        directory = os.open(net.directory / "bin" / "run", os.O_RDONLY)  # the path may be long
-        self.sock.connect(f"/proc/self/fd/{directory}/local-{port_of(daemon)}.sock")
-        os.close(directory)
-        self.file = self.sock.makefile("rb")
-        if follow:
-            self.say({"type": "Follow", "seeds": net.seeds[0], **follow})
-            self.verdict = self.hear()["verdict"]
-
-    def say(self, fields):
-        self.sock.sendall(client.frame(fields))
-
-    def hear(self):
-        """The next frame, or None at the end."""
-        try:
-            head = self.file.read(client.HEAD_BYTES)
-        except ConnectionResetError:
-            return None
-        return json.loads(self.file.read(int.from_bytes(head[4:], "big"))) if head else None
-
-    def close(self):
-        self.file.close()
-        self.sock.close()
 
 
 def line(data):

@@ -12,9 +12,9 @@ from pathlib import Path
 from subprocess import PIPE
 
 import pytest
+from local_helpers import pause
 from local_host import KEY, OTHER_KEY, LocalHost
 from net import BIN, PEER, SLOW, free_port, holds, wait_until
-from test_local import pause
 
 NOBODY = 65534
 BOTH_KINDS = pytest.mark.parametrize("kind", ["pipeline", "library"])

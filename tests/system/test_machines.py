@@ -17,49 +17,9 @@ from api_host import ApiHost
 from deadlines import run_into_deadline
 from journal_host import JournalHost
 from local_host import KEY
+from machine_helpers import (AS_NOBODY, NOBODY, gather, is_listed, machine, needs_root, ping, rows,
+                             switch_off, verdicts)
 from net import PEER, SEED, ms, wait_until, within
-
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="switches users")
-NOBODY = 65534
-AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
-
-
-def machine(net, name, kind=JournalHost, **settings):
-    return kind(net, name=name, **{"peer__name": name, **settings})
-
-
-def is_listed(net, address):
-    return 2 * sum(address in listed for listed in net.lists()) > len(net.seeds)
-
-
-def gather(net, *hosts, machines=None):
-    """Starts the hosts, and waits until the seeds list them and each knows all machines."""
-    for host in hosts:
-        host.up()
-        wait_until(lambda host=host: is_listed(net, host.listen), 20, "a majority lists it")
-    for host in hosts:
-        host.wait_status(machines=len(hosts) if machines is None else machines, values_complete=1)
-    return hosts
-
-
-def switch_off(net, *hosts):
-    for host in hosts:
-        host.down()
-    wait_until(lambda: not net.known() & {host.listen for host in hosts}, 20, "they are unlisted")
-
-
-def rows(done):
-    return [json.loads(line) for line in done.stdout.splitlines()]
-
-
-def verdicts(done):
-    """Returns the exit status, and a sorted "NAME RESULT" for each result of --json."""
-    return done.returncode, sorted(f"{r['name'] or r['address']} {r['result']}"
-                                   for r in rows(done))
-
-
-def ping(host, *options):
-    return verdicts(host.run("--query", "ping", "--json", *options))
 
 
 def roll_call(host):

@@ -9,8 +9,8 @@ import urllib.parse
 
 import client
 import pytest
+from http_helpers import get, web
 from net import PEER, SLOW, free_port, wait_until
-from test_http import get, web
 
 
 def answer(process, path, pending=(202,)):

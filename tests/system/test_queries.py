@@ -14,10 +14,7 @@ import pytest
 from deadlines import run_into_deadline
 from journal_host import pair
 from net import PEER, ms, passed, wait_until
-
-
-def command(net, *options):
-    return [PEER, "-c", str(net.config), *options]
+from query_helpers import command, start, words
 
 
 def ask(net, *options, **how):
@@ -28,23 +25,6 @@ def ask(net, *options, **how):
 
 def by_address(done):
     return {r["address"]: r for r in map(json.loads, done.stdout.splitlines())}
-
-
-def words(done):
-    return {line.split()[1]: line.split()[2] for line in done.stdout.decode().splitlines()}
-
-
-def start(net, *settings, keyed=True):
-    net.set_up(1)
-    if keyed:
-        net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
-    with net.config.open("a") as config:  # a pipeline with --set does not use the daemon
-        for setting, value in net.common.items():
-            config.write("[{}]\n{} = {}\n".format(*setting.split("."), value))
-    net.seed(0)
-    peers = [net.peer(settings=s) for s in settings]
-    wait_until(lambda: len(net.known()) == len(peers))
-    return peers
 
 
 @pytest.mark.sanitize

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 from journal_host import JournalHost
 from local_host import KEY
+from machine_helpers import AS_NOBODY, NOBODY, needs_root, rows
 from net import PEER, holds, ms, wait_until
-from test_machines import AS_NOBODY, NOBODY, needs_root, rows
 
 
 # Both end at the latest when the test removes `gate`.

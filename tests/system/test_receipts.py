@@ -13,15 +13,11 @@ import pytest
 from deadlines import run_into_deadline
 from journal_host import JournalHost, numbered
 from local_host import KEY, OTHER_KEY
+from machine_helpers import as_input, gather, machine, switch_off, verdicts
 from net import free_port, ms, wait_until, within
-from test_machines import gather, machine, switch_off, verdicts
 from value_host import as_import
 
 ASKING = ["--query", "ping"], ["--send", "--confirm", "x"]
-
-
-def as_input(lines):
-    return "".join(f"{line}\n" for line in lines).encode()
 
 
 def copy_late(source, target, seconds):

@@ -10,10 +10,9 @@ from pathlib import Path
 import pytest
 from api_host import MESSAGES, linked
 from journal_host import numbered, pair, single
-from net import BIN, SLOW, ms, passed, wait_until
-from test_values_library import seedpeer  # noqa: F401
+from net import BIN, SLOW, passed, wait_until
+from ttl_helpers import HOUR_MS, read, send
 
-HOUR_MS = 3600000
 
 HOOK = """read -r word
 echo "${word:-$SEEDPEER_EVENT}" >>ran
@@ -43,18 +42,6 @@ int main(void)
     return 0;
 }
 """
-
-
-def send(host, *options, **how):
-    done = host.run("--send", "--wait", ms(30000), *options, **how)
-    assert done.returncode == 0, done.stderr
-
-
-def read(host, count, *options):
-    """Returns (data, ttl_ms) of the first messages that a new reader gets; it sees no gap."""
-    done = host.run("--receive", "--json", "--ordered", "--count", str(count), *options)
-    assert done.returncode == 0 and b"lost" not in done.stderr, done.stderr
-    return [(m.get("data"), m.get("ttl_ms")) for m in map(json.loads, done.stdout.splitlines())]
 
 
 def with_hook(host):
@@ -162,7 +149,7 @@ def test_c(net):
                              ("try", HOUR_MS + 2), ("none", None)]
 
 
-def test_python(net, seedpeer, monkeypatch):  # noqa: F811
+def test_python(net, seedpeer, monkeypatch):
     async def send_async():
         async with await seedpeer.AsyncPeer.open({"wait": 60}) as peer:
             await peer.send("async", ttl=3600.5)

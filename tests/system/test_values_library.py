@@ -2,22 +2,12 @@
 
 import asyncio
 import errno
-import importlib
 
 import pytest
-from net import BIN, SLOW
-from test_library import program
+from build_helpers import program
 from value_host import ValueHost, mock_daemon, single
 
 T = 60
-
-
-@pytest.fixture
-def seedpeer(monkeypatch):
-    if SLOW > 1:
-        pytest.skip("Python cannot load a sanitized library")
-    monkeypatch.syspath_prepend(BIN / "lib")
-    return importlib.import_module("seedpeer")
 
 
 @pytest.fixture

@@ -1,0 +1,27 @@
+"""Helpers for the tests of the build and the installation; split from test_house.py."""
+
+import subprocess
+from pathlib import Path
+
+import net as daemons
+import pytest
+from net import BIN, SLOW
+
+ROOT = Path(__file__).resolve().parents[2]
+once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen on the plain build")
+
+
+def program(name):
+    assert (BIN / "tests" / name).exists(), "run `make library-tests` first"
+    return str(BIN / "tests" / name)
+
+
+def make(tmp_path, *words, **variables):
+    """With what is built already, and not a trace of it in that build."""
+    given = {"BIN": daemons.BIN, "BUILD": tmp_path / "build", **variables}
+    done = subprocess.run(["make", "-s", "-C", ROOT, "-o", "all", *words,
+                           *(f"{k}={v}" for k, v in given.items())],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=100 * SLOW, env=daemons.environment())
+    assert done.returncode == 0, done.stdout
+    return done.stdout
