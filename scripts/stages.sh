@@ -6,7 +6,7 @@
 
 UNIT_SECONDS=300    # one unit test program that hangs
 SYSTEM_SECONDS=3600 # all process tests of one build; each has its own limit
-WORKERS=$(($(nproc) * 2)) # process tests side by side: they mostly wait
+WORKERS=$(($(nproc) * 4)) # process tests side by side: they mostly wait
 SLOW=5              # how much slower a sanitizer makes everything
 
 export PYTHONDONTWRITEBYTECODE=1

@@ -61,15 +61,9 @@ class Releases:
         return [self.run(version, name, *options, **how) for version in (OLD, NEW)]
 
 
-def parameters(versions):
-    """Marks all but the latest release as slow, because each one has to be built."""
-    return [pytest.param(version, marks=() if version == VERSIONS[-1] else pytest.mark.slow)
-            for version in versions]
-
-
 def only(*versions):
     """Marks a test that applies only to these releases."""
-    return pytest.mark.parametrize("released", parameters(versions), indirect=True)
+    return pytest.mark.parametrize("released", versions, indirect=True)
 
 
 def since(version):
@@ -77,7 +71,7 @@ def since(version):
     return only(*VERSIONS[VERSIONS.index(version):])
 
 
-@pytest.fixture(scope="session", params=parameters(VERSIONS))
+@pytest.fixture(scope="session", params=VERSIONS)
 def released(request):
     """The source of a release, with its programs in bin/. The directory's name is the version."""
     done = subprocess.run([SCRIPT, request.param], capture_output=True, text=True)
