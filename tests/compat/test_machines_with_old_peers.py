@@ -91,7 +91,7 @@ def test_either_version_confirms_values_answers_no_cancel_and_keeps_a_ttl(net, p
     wait_until(lambda: len(net.known()) == 2)
     for host, asker in (old, PEER), (new, program):
         for options in ["--put", "k", "v", "--confirm"], ["--query", "q", "--no-cancel"]:
-            done = net.run(*host.prefix, asker, *options, "--json")
+            done = net.run(*host.prefix, asker, *options, "--expect", "1", "--json")
             assert verdicts(done) == (0, ["new ok", "old ok"])
     send(old, "--ttl", "1ms", "stale")
     send(old, "--ttl", "1h", "fresh")
@@ -108,3 +108,14 @@ def test_all_finds_old_members_without_seeds(net, program):
     assert ping(a, "--all") == expected
     seed.kill()
     assert ping(a, "--all") == expected
+
+
+@only("0.3.0")
+def test_the_doctor_notes_a_name_that_an_old_member_shares(net, program):
+    net.start_seeds(1)
+    start_old(net, program)
+    twin = machine(net, "twin", peer__name="old").up()
+    wait_until(lambda: len(net.known()) == 2)
+    done = twin.run("--doctor")
+    assert done.returncode == 0, done.stdout
+    assert b"names: 2 members are named old, and may be daemons" in done.stdout

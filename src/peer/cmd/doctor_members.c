@@ -22,7 +22,7 @@ struct dial {
 	const struct snapshot_options *options;
 	const struct member_record *member;
 	enum err error; /* ERR_NOT_FOUND: another member answers there */
-	bool is_daemon; /* the result of run_look */
+	enum { MAY_BE_DAEMON, IS_DAEMON, NO_DAEMON } kind; /* of run_look */
 };
 
 /* Tries the primary key only, as a daemon does at first. */
@@ -67,9 +67,11 @@ static void run_look(struct job *job, struct waker *w, bool stopped)
 	if (stopped || talk_open(&t, &g, to, w, deadline_ms) != ERR_OK)
 		return;
 	if (talk_ask(&t, &look, MSG_VIEW, &reply, deadline_ms) == ERR_OK) {
-		d->is_daemon = reply.view.says_through &&
-			       !reply.view.no_daemon &&
-			       addr_equal(&reply.view.id.addr, to);
+		if (!addr_equal(&reply.view.id.addr, to) ||
+		    reply.view.no_daemon)
+			d->kind = NO_DAEMON;
+		else if (reply.view.says_through)
+			d->kind = IS_DAEMON;
 		message_clear(&reply);
 	}
 	talk_close(&t);
@@ -179,60 +181,57 @@ static bool has_namesake(const struct snapshot *list, size_t i)
 		(i + 1 < list->count && snapshot_by_name(m, m + 1) == 0));
 }
 
-/* Reduces the list to the daemons that share their name with another member,
- * sorted by name. */
-static bool keep_daemons_with_namesakes(struct snapshot *list,
-					struct snapshot_options o)
+/* Reports the n members of one name, unless at most one can be a daemon. */
+static void report_namesakes(struct findings *f, const struct dial *v, size_t n)
+{
+	struct about about = about_split(v->member->about);
+	const struct addr *first[2];
+	size_t daemons = 0, unknown = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		unknown += v[i].kind == MAY_BE_DAEMON;
+		if (v[i].kind == IS_DAEMON && daemons++ < 2)
+			first[daemons - 1] = &v[i].member->id.addr;
+	}
+	if (daemons > 1)
+		findings_add(f, FINDING_WRONG, "names",
+			     "give each daemon its own [peer] name, or "
+			     "--all cannot tell when one of them is absent",
+			     "%zu members are named %s: %s, %s%s", daemons,
+			     about.name, addr_text(first[0]).s,
+			     addr_text(first[1]).s,
+			     daemons > 2 ? " and more" : "");
+	else if (daemons + unknown > 1)
+		findings_add(f, FINDING_NOTE, "names", NULL,
+			     "%zu members are named %s, and may be daemons",
+			     daemons + unknown, about.name);
+}
+
+/* Reports each name that several daemons have, as the clones of an image do. */
+static void look_at_names(struct findings *f, struct snapshot_options o,
+			  struct snapshot *list)
 {
 	struct dial *v = calloc(list->count, sizeof *v);
 	size_t n = 0;
-	bool done;
 
-	if (v == NULL)
-		return false;
 	qsort(list->members, list->count, sizeof *list->members,
 	      snapshot_by_name);
 	o.deadline_ms = clock_ms() + o.config->overlay.dial_timeout_ms;
-	for (size_t i = 0; i < list->count; i++)
+	for (size_t i = 0; v != NULL && i < list->count; i++)
 		if (has_namesake(list, i))
 			v[n++] = (struct dial){ .job.run = run_look,
 						&o,
 						&list->members[i] };
-	done = n == 0 || dial_all(v, n);
-	list->count = 0;
-	for (size_t i = 0; i < n; i++)
-		if (v[i].is_daemon)
-			list->members[list->count++] = *v[i].member;
-	free(v);
-	return done;
-}
-
-/* Reports each name that several daemons have, as the clones of an image do. */
-static void look_at_names(struct findings *f, const struct snapshot_options *o,
-			  struct snapshot *list)
-{
-	const struct member_record *v = list->members;
-
-	if (!keep_daemons_with_namesakes(list, *o)) {
+	if (v == NULL || (n > 0 && !dial_all(v, n)))
 		findings_add(f, FINDING_NOTE, "names", NULL,
 			     "not checked, for lack of memory or threads");
-		return;
-	}
-	for (size_t i = 0, end; i < list->count; i = end) {
-		for (end = i + 1; end < list->count &&
-				  snapshot_by_name(&v[i], &v[end]) == 0;)
-			end++;
-		if (end > i + 1)
-			findings_add(
-				f, FINDING_WRONG, "names",
-				"give each daemon its own [peer] name, or "
-				"--all cannot tell when one of them is absent",
-				"%zu members are named %s: %s, %s%s", end - i,
-				about_split(v[i].about).name,
-				addr_text(&v[i].id.addr).s,
-				addr_text(&v[i + 1].id.addr).s,
-				end > i + 2 ? " and more" : "");
-	}
+	for (size_t i = 0, end = 1; end <= n; end++)
+		if (end == n ||
+		    snapshot_by_name(v[i].member, v[end].member) != 0) {
+			report_namesakes(f, v + i, end - i);
+			i = end;
+		}
+	free(v);
 }
 
 static bool lists_address(const struct snapshot *list, const struct addr *a)
@@ -285,7 +284,7 @@ void doctor_look_at_members(struct findings *f, const struct config *c,
 		look_at_daemon(f, &o, &list);
 	if (list.count > 0) {
 		look_at_reach(f, &o, &list);
-		look_at_names(f, &o, &list);
+		look_at_names(f, o, &list);
 	}
 	snapshot_free(&list);
 }
