@@ -35,7 +35,7 @@ def test_a_connection_stays_open_only_on_request(link):
     assert not any(post(link, {}) for _ in range(10))
     assert post(link, {"Connection": "Keep-Alive"})
     first = link.sock
-    assert post(link, {"Connection": "keep-alive"}) and link.sock is first
+    assert post(link, {"Connection": "keep-alive, TE"}) and link.sock is first
     assert not post(link, {})
     assert not post(link, {"Connection": "close"})
 
@@ -45,7 +45,7 @@ def test_a_kept_connection_outlasts_the_idle_timeout(api, link):
     assert post(link, {"Connection": "keep-alive"})
     first = link.sock
     holds(api.is_healthy, 9)
-    assert post(link, {"Connection": "keep-alive"}) and link.sock is first
+    assert post(link, {"Connection": "keep-alive, TE"}) and link.sock is first
 
 
 def test_a_script_can_read_to_the_end(api):

@@ -184,7 +184,8 @@ static bool wants_keep_alive(struct MHD_Connection *c)
 {
 	const char *wish = header(c, "Connection");
 
-	return wish != NULL && strcasecmp(wish, "keep-alive") == 0;
+	return wish != NULL && strcasestr(wish, "keep-alive") != NULL &&
+	       strcasestr(wish, "close") == NULL;
 }
 
 void http_exchange_begin(struct http_exchange *x, const char *method,
