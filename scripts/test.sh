@@ -81,8 +81,6 @@ find_threaded() {
 
 # These stages only compute, and fill the time in which the others wait.
 queue_background() {
-	mapfile -t releases < <(scripts/released.sh --list)
-	background 'build the latest release' build_releases "${releases[-1]}"
 	background 'structure' checks
 	background 'simulated networks' simulated gcc --fixed
 	background 'simulated values' simulated gcc --values --fixed
@@ -138,6 +136,8 @@ sanitizers() {
 
 prepare $tier
 stage 'build with gcc' build gcc gcc '' all unit sim replays benchmarks
+mapfile -t releases < <(scripts/released.sh --list)
+stage 'build the latest release' run build_releases "${releases[-1]}"
 queue_background
 quick
 [ $tier = --test ] || {

@@ -68,7 +68,12 @@ for differences in EXPECTED.values():
     differences["test_state.py::test_its_old_port_may_be_taken_and_its_clock_behind"] = (
         "it expects the stored incarnation plus 1, which a restored disk would repeat")
 
-EXPECTED["0.4.0"] = {}
+EXPECTED["0.4.0"] = {
+    "test_http_connections.py::test_a_library_keeps_its_connection_only_in_a_burst":
+        "without Connection: keep-alive the answer says `close`, and a library connects again",
+    "test_setup_services.py::test_several_addresses_are_refused_with_a_cure":
+        "the setup succeeds with a warning, as programs written for 0.3.0 expect",
+}
 
 # These would contact hosts that are not theirs, so they are skipped.
 NOT_RUN = {

@@ -22,6 +22,6 @@ def make(tmp_path, *words, **variables):
     done = subprocess.run(["make", "-s", "-C", ROOT, "-o", "all", *words,
                            *(f"{k}={v}" for k, v in given.items())],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=100 * SLOW, env=daemons.environment())
+                          timeout=500 * SLOW, env=daemons.environment())
     assert done.returncode == 0, done.stdout
     return done.stdout

@@ -160,7 +160,7 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
     say("yes for ever")
     logs(r"hook message printed \d+ bytes more")
     logs(r"hook message took longer than \[hooks\] timeout")
-    assert len(re.findall("hook message: for ever", peer.log_text())) <= 100
+    assert len(re.findall("hook message: for ever", peer.synced_log())) <= 100
     wait_until(lambda: not alive((net.directory / "forked").read_text().strip()), 10)
     wait_until(lambda: not children(peer), 10)
     counts = itemgetter("hooks_run", "hooks_failed", "hooks_dropped")

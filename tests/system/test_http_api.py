@@ -13,7 +13,7 @@ from api_host import AUTH, MESSAGES, TOKEN, ApiHost, Stream, alone, examples, li
 from journal_host import JournalHost, numbered
 from net import free_port, holds, wait_until
 
-NGINX = shutil.which("nginx", path=f"{os.defpath}:/usr/sbin")
+NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
 PAYLOADS = [b"a\n\nb\r\n\r\n", b"data: x\n\nid: 7\n", bytes(range(256)), b"", b"\xff" * 65536]
 REFUSALS = [
     (401, "no token", "GET", MESSAGES, None, {}),

@@ -18,7 +18,7 @@ def check_failure_is_reported(host, reason):
 def check_recovery(host, lines):
     host.wait_status(journal="ok", journal_up=1, journal_failures=1)
     wait_until(lambda: host.process.log_has("is being written again"))
-    assert host.process.log_text().count("keeping messages in memory") == 1
+    assert host.process.synced_log().count("keeping messages in memory") == 1
     host.process.kill()
     host.up().expect(lines)
 
