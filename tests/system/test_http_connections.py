@@ -98,6 +98,8 @@ def idle_stream(api, path, half_closed=False):
 
 def server_socket(api, sock):
     """Returns a function that tells whether the daemon still has its end of the connection."""
+    if os.geteuid() != 0:
+        pytest.skip("only root can see the descriptors of a daemon that has a key")
     ports = [f"{address[1]:04X}" for address in (sock.getpeername(), sock.getsockname())]
     rows = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
     inode = next(row[9] for row in rows if [end[-4:] for end in row[1:3]] == ports)
