@@ -231,6 +231,11 @@ class Process:
         return json.loads(self.prompt("status", r"^(\{.*\})\n").group(1))
 
     def send_signal(self, number):
+        """Delays a request to stop until the program handles it, if status 0 is expected. A
+        client is visible to its daemon a moment before that."""
+        if number in (signal.SIGTERM, signal.SIGINT) and self.expect == 0 and any(
+                str(word).endswith(("/peer", "/seed")) for word in self.argv):
+            wait_until(self.can_stop, 10, f"{self.name} handles signals")
         if self.popen.poll() is None:
             os.kill(self.pid, number)
             if number == signal.SIGSTOP:
@@ -526,7 +531,7 @@ class Net:
                 wait_until(p.can_stop, 10)
             except AssertionError as never:
                 problems.append(f"{p.name} did not begin: {never}")
-            p.send_signal(signal.SIGTERM)
+            p.popen.terminate()
         for p in running:
             try:
                 p.wait(10)
