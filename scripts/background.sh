@@ -1,4 +1,4 @@
-# A queue of stages that run one at a time, at the lowest priority, while other
+# A queue of stages that run one at a time, at a low priority, while other
 # stages run in the foreground. Sourced by stages.sh.
 #
 # Stage N writes its output to $logs/background.N and then its exit status to
@@ -34,7 +34,7 @@ background() {
 	SPTEST_MARK=$SPTEST_MARK-background background_job "$index" "${@:2}" \
 		</dev/null >"$logs/background.$index" 2>&1 &
 	background_pids+=($!)
-	renice 19 -g $! >/dev/null 2>&1 || :
+	renice 10 -g $! >/dev/null 2>&1 || :
 }
 
 # background_result N: waits for stage N and prints its output.

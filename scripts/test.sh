@@ -64,6 +64,13 @@ build_releases() {
 	done
 }
 
+# Saves the bytecode of the tests, which every worker would otherwise compile.
+compile_tests() {
+	SEEDPEER_BIN=build/gcc/bin env -u PYTHONDONTWRITEBYTECODE "$python" -m pytest \
+		--collect-only -qq -p no:cacheprovider tests/{hostile,system,compat} >/dev/null ||
+		echo 'failed; the process tests will say why'
+}
+
 # Unpacks Debian's nginx for the test of the documented proxy. Installing the
 # package would start a web server.
 unpack_nginx() {
@@ -81,6 +88,9 @@ find_threaded() {
 
 # These stages only compute, and fill the time in which the others wait.
 queue_background() {
+	mapfile -t releases < <(scripts/released.sh --list)
+	background 'compile the process tests' compile_tests
+	background 'build the latest release' build_releases "${releases[-1]}"
 	background 'structure' checks
 	background 'simulated networks' simulated gcc --fixed
 	background 'simulated values' simulated gcc --values --fixed
@@ -97,6 +107,7 @@ queue_background() {
 quick() {
 	stage 'unit tests' unit gcc
 	stage 'kept fuzz inputs' replay gcc
+	await 'build the latest release'
 	process_tests 'process tests' 'not slow' tests/{hostile,system,compat} \
 		-n $WORKERS "${strict[@]}"
 }
@@ -136,8 +147,6 @@ sanitizers() {
 
 prepare $tier
 stage 'build with gcc' build gcc gcc '' all unit sim replays benchmarks
-mapfile -t releases < <(scripts/released.sh --list)
-stage 'build the latest release' run build_releases "${releases[-1]}"
 queue_background
 quick
 [ $tier = --test ] || {
