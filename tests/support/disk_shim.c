@@ -21,6 +21,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -93,6 +94,9 @@ static ssize_t read_at(int fd, void *buf, size_t n, off64_t offset)
 	return preadv64(fd, &(struct iovec){ buf, n }, 1, offset);
 }
 
+/* Held during a write and its record, and while a failed sync undoes them. */
+static pthread_mutex_t undo_lock = PTHREAD_MUTEX_INITIALIZER;
+
 static void record_undo(const char *path, int fd, size_t n, off64_t offset)
 {
 	int undo = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
@@ -130,13 +134,16 @@ static void undo_writes(int undo, int fd)
 
 static int fail_sync(const char *path, int fd)
 {
-	int undo = open(path, O_RDONLY | O_CLOEXEC);
+	int undo;
 
+	pthread_mutex_lock(&undo_lock);
+	undo = open(path, O_RDONLY | O_CLOEXEC);
 	if (undo >= 0) {
 		undo_writes(undo, fd);
 		close(undo);
 		unlink(path);
 	}
+	pthread_mutex_unlock(&undo_lock);
 	errno = EIO;
 	return -1;
 }
@@ -192,33 +199,29 @@ int rename(const char *old, const char *new)
 	return renameat(AT_FDCWD, old, AT_FDCWD, new);
 }
 
-static bool may_write(int fd, size_t n, off64_t offset)
+ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
 {
 	char path[PATH_MAX];
+	ssize_t written;
+	size_t n = 0;
 
 	if (!undo_path(fd, path))
-		return true;
+		return pwritev2(fd, iovec, count, offset, 0);
 	if (disk_fails() || call_fails("disk.write"))
-		return false;
+		return -1;
+	for (int i = 0; i < count; i++)
+		n += iovec[i].iov_len;
+	pthread_mutex_lock(&undo_lock);
 	if (access("disk.volatile", F_OK) == 0)
 		record_undo(path, fd, n, offset);
-	return true;
+	written = pwritev2(fd, iovec, count, offset, 0);
+	pthread_mutex_unlock(&undo_lock);
+	return written;
 }
 
 ssize_t pwrite64(int fd, const void *buf, size_t n, off64_t offset)
 {
-	return may_write(fd, n, offset) ? pwrite(fd, buf, n, (off_t)offset)
-					: -1;
-}
-
-ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
-{
-	size_t n = 0;
-
-	for (int i = 0; i < count; i++)
-		n += iovec[i].iov_len;
-	return may_write(fd, n, offset) ? pwritev2(fd, iovec, count, offset, 0)
-					: -1;
+	return pwritev(fd, &(struct iovec){ (void *)buf, n }, 1, (off_t)offset);
 }
 
 static void delay_sync(void)
