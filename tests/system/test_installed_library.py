@@ -82,7 +82,7 @@ def test_the_examples_work_after_make_install(net, seed, stage, tmp_path):
 @pytest.mark.skipif(not shutil.which("dpkg-shlibdeps"), reason="no dpkg-shlibdeps here")
 def test_the_examples_work_from_the_debian_packages(net, seed, stage, tmp_path):
     make(tmp_path, "deb")
-    for name in "libseedpeer0", "libseedpeer-dev", "python3-seedpeer":
+    for name in "seedpeer", "libseedpeer0", "libseedpeer-dev", "python3-seedpeer":
         deb, = (tmp_path / "build/packages").glob(f"{name}_*.deb")
         subprocess.run(["dpkg-deb", "-x", deb, stage], check=True)
     run_examples(net, stage, variables(stage))
