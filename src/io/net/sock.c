@@ -190,8 +190,7 @@ enum err sock_accept(int listener, int *fd, struct addr *remote)
 
 	do {
 		len = sizeof name;
-		s = clofork_mark(
-			accept4(listener, &name.any, &len, SOCK_CLOEXEC));
+		s = clofork_accept(listener, &name.any, &len);
 	} while (s < 0 && errno == EINTR);
 	if (s < 0)
 		return ERR_SYSTEM;

@@ -4,6 +4,7 @@
 #include "io/os/guest.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -65,6 +66,23 @@ int clofork_socket(int domain)
 		return socket(domain, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	lock();
 	fd = socket(domain, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	mark_locked(fd);
+	unlock();
+	return fd;
+}
+
+int clofork_accept(int listener, struct sockaddr *from, socklen_t *len)
+{
+	int fd;
+
+	if (!is_guest())
+		return accept4(listener, from, len, SOCK_CLOEXEC);
+	/* Waits without the lock. Linux keeps a connection in the queue even if
+	 * it is reset, so accept4 then returns at once. */
+	if (poll(&(struct pollfd){ listener, POLLIN, 0 }, 1, -1) < 0)
+		return -1;
+	lock();
+	fd = accept4(listener, from, len, SOCK_CLOEXEC);
 	mark_locked(fd);
 	unlock();
 	return fd;

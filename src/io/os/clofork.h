@@ -5,6 +5,7 @@
 #define IO_CLOFORK_H
 
 #include <stdbool.h>
+#include <sys/socket.h>
 
 /* Installs the fork handlers; call it once. False when out of memory. */
 bool clofork_init(void);
@@ -13,6 +14,8 @@ bool clofork_init(void);
 int clofork_mark(int fd);
 /* A marked close-on-exec stream socket, or -1 with errno. */
 int clofork_socket(int domain);
+/* The same from accept. Only one thread may accept on a listener. */
+int clofork_accept(int listener, struct sockaddr *from, socklen_t *len);
 void clofork_close(int fd); /* marked or not; -1 is fine */
 
 #endif
