@@ -656,7 +656,8 @@ int sources_load(struct reading *r, char *const *envp)
 	struct config_fault fault;
 	int status = read_sources(r, &envp);
 
-	/* What follows consults the sources again, so they must be valid. */
+	/* Stops at an error: the derived settings look up which source set a
+	 * key, and a rejected file has no path to look in. */
 	if (status != GO_ON)
 		return status;
 	choose_directories(r, envp);
