@@ -100,8 +100,7 @@ def test_no_cancel_survives_a_hang_up_and_the_deadline(serve):
                                              (["--no-cancel"], signal.SIGTERM)],
                          ids=["killed", "no-cancel-killed", "no-cancel-stopped"])
 def test_a_program_does_not_outlive_the_daemon(serve, options, number):
-    # This overfills the pipe, so it ends only once the daemon supervises the program.
-    host = serve("head -c 70000 /dev/zero; " + WAITING)
+    host = serve(WAITING)
     host.pipeline("--query", "Deploy", "--wait", "100", *options, expect=None)
     pid = started(host.directory)
     host.process.kill() if number == signal.SIGKILL else host.down()

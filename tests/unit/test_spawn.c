@@ -242,6 +242,25 @@ TEST(what_cannot_be_run_is_said)
 	assert_int_equal(errno, EACCES);
 }
 
+TEST(a_file_of_unknown_format_is_not_passed_to_the_shell)
+{
+	char path[64];
+	struct spawn s = { .argv = (char *const[]){ path, NULL },
+			   .envp = no_env,
+			   .stop_fd = -1 };
+	struct spawn_end end;
+	int fd = memfd_create("script", 0);
+
+	assert_int_equal(write(fd, "exit 0\n", 7), 7);
+	snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), fd);
+	assert_int_equal(spawn_run(&s, &end), ERR_SYSTEM);
+	assert_int_equal(errno, ENOEXEC);
+	close(fd);
+	s.argv = (char *const[]){ "no-such-program-in-path", NULL };
+	assert_int_equal(spawn_run(&s, &end), ERR_SYSTEM);
+	assert_int_equal(errno, ENOENT);
+}
+
 /* As main does it for both daemons. */
 static int ignore_broken_pipes(void **state)
 {

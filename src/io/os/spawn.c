@@ -8,8 +8,10 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
-#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -21,6 +23,8 @@
 #define LOOK_MS 20       /* how often we look where no pidfd can be had */
 #define LINGER_MS 500    /* for the output of children that are kept */
 #define KILL_MS 30000    /* SIGKILL waits for a slow disk; not for ever */
+#define REPORT_FD 3      /* in the child: receives errno if exec fails */
+#define DEFAULT_PATH "/bin:/usr/bin"
 
 #ifdef __GLIBC__ /* musl does not know __GLIBC_PREREQ */
 #if __GLIBC_PREREQ(2, 34)
@@ -46,6 +50,7 @@ struct run {
 	int pid_fd; /* readable when it ended; -1: none */
 	int out_fd; /* our end of the pipe; -1: closed */
 	int err_fd; /* the same for stderr, if that is apart */
+	int lifeline[2]; /* a pipe for tie(); -1: none */
 	enum stage stage;
 	int64_t deadline_ms; /* of the stage, or of those it left behind */
 	bool ended;
@@ -59,62 +64,124 @@ static void close_fd(int *fd)
 
 /* --- starting --------------------------------------------------------- */
 
-static int set_files(posix_spawn_file_actions_t *files, int in, int out,
-		     int err)
+/* Has the kernel kill the group when one end of the pipe closes before the
+ * other, as it does when this process dies. Group 0 undoes that. */
+static void tie(const int pipe_fds[2], pid_t group)
 {
-	int error = posix_spawn_file_actions_adddup2(files, in, STDIN_FILENO);
+	for (int i = 0; i < 2 && pipe_fds[i] >= 0; i++) {
+		(void)fcntl(pipe_fds[i], F_SETOWN, -group);
+		(void)fcntl(pipe_fds[i], F_SETSIG, SIGKILL);
+		(void)fcntl(pipe_fds[i], F_SETFL, group != 0 ? O_ASYNC : 0);
+	}
+}
 
-	if (error == 0)
-		error = posix_spawn_file_actions_adddup2(files, out,
-							 STDOUT_FILENO);
-	if (error == 0 && err != STDERR_FILENO)
-		error = posix_spawn_file_actions_adddup2(files, err,
-							 STDERR_FILENO);
+/* Closes the lifeline without killing the group. */
+static void cut_lifeline(struct run *r)
+{
+	tie(r->lifeline, 0);
+	close_fd(&r->lifeline[0]);
+	close_fd(&r->lifeline[1]);
+}
 
+/* Executes the program, searching PATH. Returns only on failure, with errno.
+ * Unlike execvpe, it does not pass a file of unknown format to the shell. */
+static void exec_in_path(char *const *argv, char *const *envp)
+{
+	const char *dir = getenv("PATH");
+	size_t name_len = strlen(argv[0]);
+	char path[PATH_MAX];
+	int error = ENOENT;
+
+	if (name_len == 0 || strchr(argv[0], '/') != NULL) {
+		execve(argv[0], argv, envp);
+		return;
+	}
+	for (dir = dir != NULL ? dir : DEFAULT_PATH;; dir++) {
+		size_t len = strcspn(dir, ":");
+
+		if (len + 1 + name_len < sizeof path) {
+			memcpy(path, dir, len);
+			path[len] = '/';
+			memcpy(path + len + 1, argv[0], name_len + 1);
+			execve(len > 0 ? path : argv[0], argv, envp);
+			if (errno == EACCES)
+				error = EACCES;
+			else if (errno != ENOENT && errno != ENOTDIR)
+				return;
+		}
+		dir += len;
+		if (*dir == '\0')
+			break;
+	}
+	errno = error;
+}
+
+/* Prepares the child and executes the program. `fds` become descriptors 0 to 3;
+ * on failure, errno is written to the last. The child shares the parent's
+ * memory, so it must not allocate or take a lock. */
+static _Noreturn void run_child(const struct run *r, const int fds[4])
+{
+	const struct sigaction by_default = { .sa_handler = SIG_DFL };
+	sigset_t none;
+	int ready = 0, error;
+
+	for (int number = 1; number < NSIG; number++)
+		(void)sigaction(number, &by_default, NULL);
+	/* Without a terminal it cannot be stopped there or write over a prompt. */
+	(void)setsid();
+	tie(r->lifeline, getpid());
+	while (ready <= REPORT_FD && dup2(fds[ready], ready) >= 0 &&
+	       fcntl(ready, F_SETFD, ready == REPORT_FD ? FD_CLOEXEC : 0) == 0)
+		ready++;
+	if (ready > REPORT_FD) {
 #ifdef HAVE_CLOSEFROM
-	/* Our descriptors are closed at exec; inherited ones may not be. */
-	if (error == 0)
-		error = posix_spawn_file_actions_addclosefrom_np(
-			files, STDERR_FILENO + 1);
+		/* Inherited descriptors may lack FD_CLOEXEC. */
+		closefrom(REPORT_FD + 1);
 #endif
-	return error;
+		sigemptyset(&none);
+		sigprocmask(SIG_SETMASK, &none, NULL);
+		exec_in_path(r->s->argv, r->s->envp);
+	}
+	error = errno;
+	(void)!write(ready > REPORT_FD ? REPORT_FD : fds[REPORT_FD], &error,
+		     sizeof error);
+	_exit(EXIT_FAILURE);
 }
 
-/* A session, not only a group: without a terminal nothing can stop it there, or
- * write over a prompt. */
-static void set_attributes(posix_spawnattr_t *attr)
+/* Creates the child. Returns its pid, or -1 with errno. vfork suspends only this
+ * thread and copies no memory. posix_spawn cannot tie the child to the lifeline
+ * before the program runs. */
+static pid_t fork_child(const struct run *r, const int fds[4])
 {
-	sigset_t none, all;
+	sigset_t all, before;
+	pid_t pid;
 
-	sigemptyset(&none);
 	sigfillset(&all);
-	posix_spawnattr_setflags(attr, POSIX_SPAWN_SETSID |
-					       POSIX_SPAWN_SETSIGMASK |
-					       POSIX_SPAWN_SETSIGDEF);
-	posix_spawnattr_setsigmask(attr, &none);
-	posix_spawnattr_setsigdefault(attr, &all);
+	pthread_sigmask(SIG_SETMASK, &all, &before);
+	pid = vfork();
+	if (pid == 0)
+		run_child(r, fds);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	return pid;
 }
 
-/* An errno. posix_spawn halts only this thread until the program runs, and
- * copies nothing of our memory. */
+/* Starts the program. Returns 0 or an errno. */
 static int start_program(struct run *r, int in, int out, int err)
 {
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attr;
-	int error = posix_spawn_file_actions_init(&files);
+	int report[2], error = 0;
 
-	if (error != 0)
-		return error;
-	error = posix_spawnattr_init(&attr);
-	if (error == 0) {
-		set_attributes(&attr);
-		error = set_files(&files, in, out, err);
-		if (error == 0)
-			error = posix_spawnp(&r->pid, r->s->argv[0], &files,
-					     &attr, r->s->argv, r->s->envp);
-		posix_spawnattr_destroy(&attr);
-	}
-	posix_spawn_file_actions_destroy(&files);
+	if (pipe2(report, O_CLOEXEC) != 0)
+		return errno;
+	r->pid = fork_child(r, (int[]){ in, out, err, report[1] });
+	if (r->pid < 0)
+		error = errno;
+	close_fd(&report[1]);
+	while (read(report[0], &error, sizeof error) < 0 && errno == EINTR)
+		continue;
+	close_fd(&report[0]);
+	while (error != 0 && r->pid > 0 && waitpid(r->pid, NULL, 0) < 0 &&
+	       errno == EINTR)
+		continue;
 	return error;
 }
 
@@ -162,6 +229,7 @@ static enum err start(struct run *r)
 	if (in < 0)
 		in = input_file(r->s);
 	if (in < 0 || pipe2(out, O_CLOEXEC) != 0 ||
+	    (r->s->dies_with_us && pipe2(r->lifeline, O_CLOEXEC) != 0) ||
 	    (r->s->errors_max > 0 && pipe2(err, O_CLOEXEC) != 0))
 		error = errno;
 	else
@@ -178,6 +246,7 @@ static enum err start(struct run *r)
 	}
 	close_fd(&r->out_fd);
 	close_fd(&r->err_fd);
+	cut_lifeline(r);
 	errno = error;
 	return ERR_SYSTEM;
 }
@@ -230,7 +299,7 @@ static void detach_reader(const struct run *of, int fd, const char *script)
 	char shell[] = "/bin/sh", flag[] = "-c";
 	char *argv[] = { shell, flag, (char *)(uintptr_t)script, NULL };
 	struct spawn s = { .argv = argv, .envp = of->s->envp };
-	struct run r = { .s = &s };
+	struct run r = { .s = &s, .lifeline = { -1, -1 } };
 
 	if (fd >= 0 && start_program(&r, fd, STDERR_FILENO, STDERR_FILENO) == 0)
 		while (waitpid(r.pid, NULL, 0) < 0 && errno == EINTR)
@@ -362,43 +431,29 @@ static void clear_away(struct run *r)
 	close_fd(&r->pid_fd);
 }
 
-/* Has the kernel kill the group when one end of the pipe closes before the
- * other, as it does when this process dies. Group 0 undoes that. */
-static void tie(const int pipe_fds[2], pid_t group)
-{
-	for (int i = 0; i < 2 && pipe_fds[i] >= 0; i++) {
-		(void)fcntl(pipe_fds[i], F_SETOWN, -group);
-		(void)fcntl(pipe_fds[i], F_SETSIG, SIGKILL);
-		(void)fcntl(pipe_fds[i], F_SETFL, group != 0 ? O_ASYNC : 0);
-	}
-}
-
 enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 {
-	struct run r = { .s = s, .end = end, .pid_fd = -1 };
-	int lifeline[2] = { -1, -1 };
+	struct run r = {
+		.s = s, .end = end, .pid_fd = -1, .lifeline = { -1, -1 }
+	};
 	enum err e;
 
 	*end = (struct spawn_end){ 0 };
 	e = start(&r);
 	if (e != ERR_OK)
 		return e;
-	if (s->dies_with_us && pipe2(lifeline, O_CLOEXEC) == 0)
-		tie(lifeline, r.pid);
 	r.deadline_ms = clock_ms() + s->timeout_ms;
 	while (!is_over(&r)) {
 		wait_and_serve(&r);
 		look_whether_ended(&r);
 		if (keeps_children(&r))
-			tie(lifeline, 0);
+			tie(r.lifeline, 0);
 		if (!r.ended && clock_ms() >= r.deadline_ms) {
 			end->timed_out |= r.stage == STAGE_WORK;
 			press(&r);
 		}
 	}
-	tie(lifeline, 0);
-	close_fd(&lifeline[0]);
-	close_fd(&lifeline[1]);
+	cut_lifeline(&r);
 	clear_away(&r);
 	return ERR_OK;
 }
