@@ -271,7 +271,7 @@ static void note_result(struct checkpoint *t, bool good)
 	if (!good && !t->failed)
 		log_warn(*t->log, "state", "%s: %s",
 			 state_path(t->state, t->name), strerror(errno));
-	t->failed = !good;
+	t->failed = !good || (t->failed && t->suspect);
 }
 
 /* A pipe, socket or terminal has nothing to sync. */
@@ -309,6 +309,7 @@ static void write_anew(struct checkpoint *t, struct buf *all)
 	errno = ENOMEM;
 	good = !all->failed && !text.failed && sync_output(t) &&
 	       state_write(t->state, t->name, text.data, text.len) == ERR_OK;
+	t->suspect &= !good;
 	note_result(t, good);
 	if (good) {
 		buf_reset(&t->unwritten);
@@ -354,6 +355,7 @@ enum err checkpoint_open(struct checkpoint *t, struct buf *ranges,
 	size_t n;
 	const struct mark *v;
 
+	t->suspect = true; /* from an earlier run */
 	write_anew(t, &all);
 	ranges->failed = all.failed;
 	v = marks(&all, &n);
@@ -407,8 +409,14 @@ bool checkpoint_flush(struct checkpoint *t)
 
 void checkpoint_sync(struct checkpoint *t)
 {
-	if (t->state != NULL && checkpoint_flush(t) && !t->failed)
-		note_result(t, state_sync(t->state, t->name) == ERR_OK);
+	if (t->state == NULL || !checkpoint_flush(t))
+		return;
+	if (t->suspect)
+		compact(t);
+	if (state_sync(t->state, t->name) == ERR_OK)
+		return;
+	t->suspect = true;
+	note_result(t, false);
 }
 
 void checkpoint_close(struct checkpoint *t)

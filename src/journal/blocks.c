@@ -186,6 +186,18 @@ enum err blocks_write(struct blocks *b, const void *bytes, size_t n,
 	return ref->failed ? ERR_NOMEM : ERR_OK;
 }
 
+enum err blocks_rewrite(const struct blocks *b, struct block_ref ref,
+			const void *bytes)
+{
+	const char *at = bytes;
+	struct extent e;
+
+	for (size_t i = 0; get_extent(ref, i, &e); i++, at += e.bytes)
+		if (!write_extent(b->fd, at, e))
+			return ERR_SYSTEM;
+	return ERR_OK;
+}
+
 /* A read that meets a bad sector is short, and only the next one fails. */
 static enum err read_extent(int fd, struct extent e, struct buf *out)
 {

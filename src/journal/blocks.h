@@ -44,6 +44,9 @@ uint64_t blocks_room(const struct blocks *b, uint64_t max_size);
 /* Writes n bytes, and appends their reference to *ref. Also ERR_NOMEM. */
 enum err MUST_CHECK blocks_write(struct blocks *b, const void *bytes, size_t n,
 				 struct buf *ref);
+/* Writes the bytes that blocks_read has returned to the same blocks again. */
+enum err MUST_CHECK blocks_rewrite(const struct blocks *b, struct block_ref ref,
+				   const void *bytes);
 /* Replaces *out. ERR_SYNTAX: the blocks are missing, or hold something else.
  * Also ERR_NOMEM. */
 enum err MUST_CHECK blocks_read(const struct blocks *b, struct block_ref ref,

@@ -81,7 +81,9 @@ enum err db_open_blocks(struct db *d)
 	return db_result(d, rc);
 }
 
-/* Marks the blocks of a row as used, or deletes it if they are invalid. */
+/* Marks the blocks of a row as used, or deletes it if they are invalid. Blocks
+ * that were never synced are written again: after a failed fsync, Linux keeps
+ * them in its cache, but no later fsync writes them. */
 static int claim_row(struct db *d, sqlite3_stmt *row, struct buf *space)
 {
 	struct db_frames f = db_column_frames(row, 1);
@@ -95,7 +97,9 @@ static int claim_row(struct db *d, sqlite3_stmt *row, struct buf *space)
 		blocks_mark(&d->blocks, ref, BLOCK_USED);
 		if (block_ref_serial(ref) > d->blocks.serial)
 			d->blocks.serial = block_ref_serial(ref);
-		return SQLITE_OK;
+		if (block_ref_serial(ref) > d->synced_serial)
+			e = blocks_rewrite(&d->blocks, ref, f.bytes);
+		return to_sqlite(e, SQLITE_IOERR_WRITE);
 	}
 	d->lost_writes |= d->progress == READ_ALL;
 	call_number(&drop, sql.column_int64(row, 0));
