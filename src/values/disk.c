@@ -15,6 +15,7 @@
 struct part {
 	struct buf records, marks;
 	uint64_t position;
+	size_t marked_bytes; /* how much of `marked` it covers */
 	bool at_end, complete;
 };
 
@@ -32,7 +33,7 @@ static void take_part(struct values *v, struct part *p)
 
 	for (struct record r; record_next(&marked, &r);)
 		add_value(p, table_find(t, r.key));
-	buf_reset(&v->marked);
+	p->marked_bytes = v->marked.len;
 	p->position = v->disk.position;
 	while (p->records.len < PART_BYTES &&
 	       (next = table_next(t, &p->position)) != NULL)
@@ -55,6 +56,20 @@ static enum err commit(struct values *v, const struct value_changes *c)
 	return db_save_values(v->disk.file.db, c);
 }
 
+/* Notes that a part is committed. */
+static void note_saved(struct values *v, const struct part *p)
+{
+	v->disk.position = p->position;
+	if (p->at_end)
+		v->disk.saved = p->position;
+	if (p->marked_bytes == 0)
+		return;
+	(void)hub_lock_values(v->me->hub);
+	buf_drop(&v->marked, p->marked_bytes);
+	v->marked.failed = false;
+	hub_unlock_values(v->me->hub);
+}
+
 /* Commits the next part. The file says that it is complete only together with
  * the last one. outdated: commit even without a change. */
 static enum err save_part(struct values *v, bool outdated, bool *at_end)
@@ -75,8 +90,7 @@ static enum err save_part(struct values *v, bool outdated, bool *at_end)
 	else if (c.records.n > 0 || c.has_state || outdated)
 		e = commit(v, &c);
 	if (e == ERR_OK) {
-		d->position = p.position;
-		d->saved = p.at_end ? p.position : d->saved;
+		note_saved(v, &p);
 		d->complete = c.has_state ? c.complete : d->complete;
 	}
 	*at_end = p.at_end;
