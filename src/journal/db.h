@@ -81,6 +81,9 @@ struct value_changes {
 	bool has_state, complete; /* the second is saved only with the first */
 };
 
+/* Returns how many records a transaction may have, at least 1, so that its log
+ * takes no more than a quarter of the free disk space. */
+size_t db_records_max(const struct db *d);
 /* One transaction, like db_apply. */
 enum err MUST_CHECK db_save_values(struct db *d, const struct value_changes *c);
 /* Checkpoints and truncates the log, which removes replaced data from it. */

@@ -3,16 +3,22 @@
 #include "journal/db_impl.h"
 
 #include "io/os/clock.h"
+#include "wire/record.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define SHARED_EXTRA (8 * MIB)
 #define OVERSIZE (2 * MIB)      /* then the block file is compacted */
 #define DISK_RESERVE (16 * MIB) /* which the block file does not grow into */
 #define FREE_PAGES_MAX (4 * MIB)
+#define DELETE_RESERVE (MIB / 4) /* which values leave free */
+/* The log gets the pages of a record, those of the one that it replaces, which
+ * are overwritten with zeros, and some pages of the trees. */
+#define RECORD_LOG_MAX (2 * RECORD_MAX + 16384)
 #define VACUUM_STEP (8 * MIB)
 #define MEASURE_PAGES 128 /* the database can grow by these unnoticed */
 
 #define LOG_MAX (8 * MIB)
+#define LOG_MIN (MIB / 16) /* on a disk that is nearly full */
 /* A quiet log is reused early. Syncing a file that has grown would also write
  * the file system's journal, which costs several times as much. */
 #define QUIET_LOG_MAX (MIB / 4)
@@ -45,6 +51,7 @@ static enum err measure(struct db *d)
 
 	d->blocks_disk_max =
 		blocks_size(&d->blocks) + less(space, DISK_RESERVE);
+	d->disk_free = space;
 	d->disk_is_short = space < DISK_RESERVE - OVERSIZE;
 	d->measured_pages = d->log_pages;
 	return count_bytes(d, COUNT_PAGES, &d->bytes);
@@ -78,11 +85,40 @@ enum err db_prepare_writes(struct db *d)
 	return e == ERR_OK ? measure(d) : e;
 }
 
+static uint64_t log_bytes(const struct db *d)
+{
+	return (uint64_t)(d->log_pages * d->page_bytes);
+}
+
+size_t db_records_max(const struct db *d)
+{
+	return 1 + (size_t)smaller(d->disk_free / 4 / RECORD_LOG_MAX, INT32_MAX);
+}
+
+/* Where no space is free, a write either fails by itself or uses the blocks that
+ * are reserved for root. */
+enum err db_check_room(struct db *d, uint64_t bytes)
+{
+	uint64_t unused = 0;
+	enum err e;
+
+	if (!d->disk_is_short || bytes == 0)
+		return ERR_OK;
+	e = measure(d);
+	if (e == ERR_OK)
+		e = count_bytes(d, COUNT_FREE_PAGES, &unused);
+	if (e == ERR_OK && d->disk_free > 0 &&
+	    d->disk_free + unused < DELETE_RESERVE + log_bytes(d) + 2 * bytes)
+		return db_result(d, SQLITE_FULL);
+	return e;
+}
+
 static bool is_checkpoint_due(const struct db *d)
 {
-	uint64_t bytes = (uint64_t)(d->log_pages * d->page_bytes);
+	uint64_t bytes = log_bytes(d);
 
 	return bytes >= (db_is_successor(d) ? 1 : LOG_MAX) ||
+	       bytes > d->disk_free / 4 + LOG_MIN ||
 	       (bytes >= QUIET_LOG_MAX &&
 		clock_ms() - d->checkpoint_ms >= QUIET_MS);
 }
@@ -146,7 +182,7 @@ static enum err shrink(struct db *d, uint64_t free_bytes)
 
 enum err db_shrink(struct db *d, bool *convertible)
 {
-	uint64_t free_bytes = 0;
+	uint64_t free_bytes = 0, kept = FREE_PAGES_MAX;
 	enum err e = db_watch_files(d);
 
 	if (e == ERR_OK)
@@ -156,7 +192,9 @@ enum err db_shrink(struct db *d, bool *convertible)
 	/* Rows of just over half a page take twice their size in a copy. */
 	*convertible = e == ERR_OK && !d->can_shrink &&
 		       db_has_room(d, 2 * (d->bytes - free_bytes));
-	return e == ERR_OK && d->can_shrink && free_bytes > FREE_PAGES_MAX
+	if (d->kind == DB_VALUES && d->disk_is_short)
+		kept = 0;
+	return e == ERR_OK && d->can_shrink && free_bytes > kept
 		       ? shrink(d, free_bytes)
 		       : e;
 }

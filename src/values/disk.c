@@ -14,6 +14,7 @@
 /* Copies of the records for one commit. */
 struct part {
 	struct buf records, marks;
+	size_t count;
 	uint64_t position;
 	size_t marked_bytes; /* how much of `marked` it covers */
 	bool at_end, complete;
@@ -23,23 +24,34 @@ static void add_value(struct part *p, const struct value *v)
 {
 	buf_add(&p->records, v->encoded, v->size);
 	buf_add(&p->marks, &v->handled, sizeof v->handled);
+	p->count++;
+}
+
+/* Adds the unsaved records after p->position, as many as one commit may have. */
+static void add_changes(struct values *v, const struct value_table *t,
+			bool only_deletions, struct part *p)
+{
+	size_t max = p->count + db_records_max(v->disk.file.db);
+	const struct value *next;
+
+	while (p->records.len < PART_BYTES && p->count < max &&
+	       (next = table_next(t, &p->position)) != NULL)
+		if ((!next->on_disk || next->serial <= v->disk.rewrite_to) &&
+		    (!only_deletions || value_record(next).deleted))
+			add_value(p, next);
+	p->at_end = p->position == t->serial;
 }
 
 static void take_part(struct values *v, struct part *p)
 {
 	struct value_table *t = hub_lock_values(v->me->hub);
 	struct bytes marked = bytes_of(&v->marked);
-	const struct value *next;
 
 	for (struct record r; record_next(&marked, &r);)
 		add_value(p, table_find(t, r.key));
 	p->marked_bytes = v->marked.len;
 	p->position = v->disk.position;
-	while (p->records.len < PART_BYTES &&
-	       (next = table_next(t, &p->position)) != NULL)
-		if (!next->on_disk || next->serial <= v->disk.rewrite_to)
-			add_value(p, next);
-	p->at_end = p->position == t->serial;
+	add_changes(v, t, false, p);
 	p->complete = t->complete;
 	hub_unlock_values(v->me->hub);
 }
@@ -54,6 +66,23 @@ static enum err commit(struct values *v, const struct value_changes *c)
 		v->disk.sync_ms = clock_ms() + within_ms;
 	v->disk.save_ms = clock_ms() + GROUP_MS;
 	return db_save_values(v->disk.file.db, c);
+}
+
+/* Commits a part, unless there is nothing to write, and frees its copies. */
+static enum err commit_part(struct values *v, struct part *p,
+			    struct value_changes c, bool outdated)
+{
+	enum err e = ERR_OK;
+
+	c.records = bytes_of(&p->records);
+	c.handled = (const void *)p->marks.data;
+	if (p->records.failed || p->marks.failed)
+		e = db_out_of_memory(v->disk.file.db);
+	else if (p->count > 0 || c.has_state || outdated)
+		e = commit(v, &c);
+	buf_free(&p->records);
+	buf_free(&p->marks);
+	return e;
 }
 
 /* Notes that a part is committed. */
@@ -77,26 +106,19 @@ static enum err save_part(struct values *v, bool outdated, bool *at_end)
 	struct value_disk *d = &v->disk;
 	struct part p = { 0 };
 	struct value_changes c;
-	enum err e = ERR_OK;
+	enum err e;
 
 	take_part(v, &p);
-	c = (struct value_changes){ bytes_of(&p.records),
-				    (const void *)p.marks.data,
-				    .complete = p.complete && p.at_end };
+	c = (struct value_changes){ .complete = p.complete && p.at_end };
 	c.has_state =
 		d->complete != c.complete && (d->complete != 1 || !p.complete);
-	if (p.records.failed || p.marks.failed)
-		e = db_out_of_memory(d->file.db);
-	else if (c.records.n > 0 || c.has_state || outdated)
-		e = commit(v, &c);
-	if (e == ERR_OK) {
-		note_saved(v, &p);
-		d->complete = c.has_state ? c.complete : d->complete;
-	}
+	e = commit_part(v, &p, c, outdated);
 	*at_end = p.at_end;
-	buf_free(&p.records);
-	buf_free(&p.marks);
-	return e == ERR_OK ? db_tidy(d->file.db) : e;
+	if (e != ERR_OK)
+		return e;
+	note_saved(v, &p);
+	d->complete = c.has_state ? c.complete : d->complete;
+	return db_tidy(d->file.db);
 }
 
 static enum err sync_saved(struct values *v)
@@ -159,14 +181,38 @@ static uint64_t table_bytes(void *ctx)
 	return bytes;
 }
 
+/* Commits the deletions up to that serial ahead of their turn, because earlier
+ * changes may need the space that they free. */
+static enum err save_deletions(struct values *v, uint64_t last)
+{
+	uint64_t position = v->disk.position;
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && position < last) {
+		struct part p = { .position = position };
+
+		add_changes(v, hub_lock_values(v->me->hub), true, &p);
+		hub_unlock_values(v->me->hub);
+		position = p.position;
+		e = commit_part(v, &p, (struct value_changes){ 0 }, false);
+		if (e == ERR_OK)
+			e = db_tidy(v->disk.file.db);
+	}
+	return e;
+}
+
 static enum err catch_up(void *ctx)
 {
 	struct values *v = ctx;
-	uint64_t rounds = 2 + 2 * table_bytes(v) / PART_BYTES;
+	uint64_t extra_rounds = 2 + table_bytes(v) / PART_BYTES;
+	uint64_t last = hub_lock_values(v->me->hub)->serial;
 	bool at_end = false;
-	enum err e = ERR_OK;
+	enum err e;
 
-	while (e == ERR_OK && !at_end && rounds-- > 0)
+	hub_unlock_values(v->me->hub);
+	e = save_deletions(v, last);
+	while (e == ERR_OK && !at_end &&
+	       (v->disk.position < last || extra_rounds-- > 0))
 		e = save_part(v, true, &at_end);
 	return e == ERR_OK ? sync_saved(v) : e;
 }
@@ -209,9 +255,12 @@ enum err disk_open(struct values *v, struct buf *why)
 bool disk_commit(struct values *v, struct bytes records)
 {
 	struct value_changes c = { .records = records };
+	size_t count = 0;
 	enum err e;
 
-	if (!v->disk.file.open)
+	for (struct record r; record_next(&records, &r);)
+		count++;
+	if (!v->disk.file.open || count > db_records_max(v->disk.file.db))
 		return false;
 	e = commit(v, &c);
 	if (e == ERR_OK)
