@@ -2,6 +2,7 @@
 
 #include "client/backlog.h"
 #include "client/incoming.h"
+#include "delivery/value_format.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
 
@@ -25,6 +26,7 @@ struct client {
 	/* When to ping a quiet daemon, or, if pinged, to call it silent. */
 	int64_t ping_ms;
 	bool pinged;
+	bool unsaved; /* the last acknowledgement was by a neighbor alone */
 
 	struct mutex mu; /* client.mu, for the rest */
 	struct cond confirmed;
@@ -38,11 +40,21 @@ struct client {
 
 /* --- one connection --- */
 
+/* Warns once for each failure of the daemon's journal. */
+static void note_unsaved(struct client *c, bool unsaved)
+{
+	if (unsaved && !c->unsaved)
+		log_warn(c->program->log, "journal", UNSAVED_WARNING);
+	c->unsaved = unsaved;
+}
+
 static bool on_receipt(struct client *c, const struct msg_receipt *m)
 {
 	const struct observer *o = &c->program->observer;
 	bool good = true;
 
+	if (m->state == RECEIPT_TAKEN)
+		note_unsaved(c, m->unsaved);
 	mutex_lock(&c->mu);
 	if (m->state == RECEIPT_NUMBERED)
 		backlog_note_journal(&c->backlog, m->journal);

@@ -70,6 +70,7 @@ static bool read_replies(struct value_client *c, int64_t deadline_ms,
 			*r = value_failure(m->status, "%.*s", (int)m->reason.n,
 					   m->reason.n > 0 ? m->reason.at : "");
 			r->queued = m->queued;
+			r->unsaved = m->unsaved;
 			more = m->more;
 			buf_add(out, m->records.at, m->records.n);
 		}

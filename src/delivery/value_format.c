@@ -123,3 +123,13 @@ int value_exit_status(enum value_status s)
 	       : s < VALUE_UNKNOWN  ? PROMPT_FAILED
 				    : PROMPT_UNREACHABLE;
 }
+
+const char *value_warning(const struct value_result *r)
+{
+	if (r->status != VALUE_OK)
+		return NULL;
+	if (r->unsaved)
+		return UNSAVED_WARNING;
+	return r->queued ? "queued on this machine: no neighbor has it yet"
+			 : NULL;
+}

@@ -4,7 +4,12 @@
 
 #include "wire/record.h"
 
-#define VALUE_QUEUED "queued on this machine: no neighbor has it yet"
+#define UNSAVED_WARNING                                                    \
+	"not on this machine's disk, which cannot be written; a neighbor " \
+	"has it, but perhaps only in memory"
+
+/* Returns the warning that a successful write needs, or NULL. */
+const char *value_warning(const struct value_result *r);
 
 /* Returns the data of the first record, if there is one. */
 struct bytes value_data(struct bytes records);

@@ -166,6 +166,7 @@ static bool judge(struct host *h, struct guest *g, uint64_t journal,
 	else
 		m.queued = exact && h->now.unacked > 0 && !h->now.kept &&
 			   !h->now.single;
+	m.unsaved = m.state == RECEIPT_TAKEN && h->journal.failing;
 	guest_receipt(g, m, r);
 	return true;
 }

@@ -239,7 +239,8 @@ void guest_feed(struct host *h, struct guest *g)
 		struct msg_receipt m = { .state = RECEIPT_TAKEN,
 					 .queued =
 						 h->acks.safe > h->now.taken &&
-						 g->given > h->now.taken };
+						 g->given > h->now.taken,
+					 .unsaved = h->journal.failing };
 
 		g->confirmed = h->acks.safe;
 		if (g->run.incarnation != h->now.self.incarnation) /* R24 */

@@ -56,6 +56,7 @@ static void reply(struct session *s, const struct value_result *r,
 	struct message m = { .type = MSG_VALUE_REPLY,
 			     .value_reply = { .status = r->status,
 					      .queued = r->queued,
+					      .unsaved = r->unsaved,
 					      .more = more } };
 
 	if (*r->reason != '\0')

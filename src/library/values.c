@@ -52,6 +52,8 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c != NULL; i++)
 		c = atomic_exchange(&p->parts.value_clients[i], c);
 	value_client_free(c);
+	if (r.status == VALUE_OK && r.unsaved && p->parts.log != NULL)
+		log_warn(p->parts.log, "values", "%s: " UNSAVED_WARNING, keys);
 	if (r.status == VALUE_OK)
 		return 0;
 	return p->stopped ? failure_of(ERR_STOPPED)

@@ -78,6 +78,9 @@ static enum err answer_look(struct visitor *v, const struct msg_look *m)
 	hub_view(v->me->hub, m, peers, &view);
 	view.view.sends_only = m->names_message && v->me->only_publishes;
 	view.view.no_daemon = !v->me->is_daemon;
+	if (view.view.has_value && v->me->sync_value != NULL)
+		view.view.has_value = v->me->sync_value(v->me->values, m->key,
+							&v->conn->waker);
 	return answer(v, &view);
 }
 

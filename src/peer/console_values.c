@@ -21,8 +21,8 @@ static int call(struct peer *p, const struct prompt_request *keys,
 		poll(NULL, 0, POLL_MS);
 	if (c.result.status != VALUE_OK)
 		buf_fmt(b, "%s\n", c.result.reason);
-	else if (c.result.queued && !keys->json)
-		buf_str(b, VALUE_QUEUED "\n");
+	else if (value_warning(&c.result) != NULL && !keys->json)
+		buf_fmt(b, "%s\n", value_warning(&c.result));
 	else if (q.action == VALUE_GET && !keys->json)
 		value_format_lines(b, value_data(bytes_of(&records)));
 	else

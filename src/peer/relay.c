@@ -85,9 +85,9 @@ static int serve_forget(const struct inspection *q)
 	if (*name == '\0' || about_name_fault(name) != NULL)
 		return conclude(q, ERR_SYNTAX);
 	r = machines_forget(&q->peer->run.member, name);
-	if (r.status != VALUE_OK || r.queued)
+	if (r.status != VALUE_OK || value_warning(&r) != NULL)
 		buf_str(q->notice,
-			r.status != VALUE_OK ? r.reason : VALUE_QUEUED);
+			r.status != VALUE_OK ? r.reason : value_warning(&r));
 	return value_exit_status(r.status);
 }
 

@@ -2,6 +2,7 @@
 #include "values/values_impl.h"
 
 #include "io/os/clock.h"
+#include "io/os/waker.h"
 #include "member/hub_journal.h"
 
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #define GROUP_MS 20          /* between commits of the neighbors' records */
 #define SCRUB_MS 1000        /* replaced data stays in the log this long */
 #define UPKEEP_MS 1000
+#define SYNC_POLL_MS 1
 
 /* Copies of the records for one commit. */
 struct part {
@@ -345,4 +347,18 @@ bool values_sync(struct values *v, uint64_t serial)
 	if (wanted < serial)
 		values_wake(v);
 	return false;
+}
+
+bool disk_sync_value(struct values *v, struct plain_text key, struct waker *w)
+{
+	int64_t deadline_ms = clock_ms() + VALUES_STALL_MS;
+	uint64_t serial = table_find(hub_lock_values(v->me->hub), key)->serial;
+	char trouble[sizeof v->trouble];
+
+	hub_unlock_values(v->me->hub);
+	while (!values_sync(v, serial))
+		if (disk_trouble(v, trouble) || clock_ms() >= deadline_ms ||
+		    waker_sleep(w, clock_ms() + SYNC_POLL_MS) == ERR_STOPPED)
+			return false;
+	return !v->failing;
 }

@@ -65,11 +65,13 @@ enum err values_open(struct member *me, bool persistent, struct buf *why)
 		e = disk_open(v, why);
 	if (e == ERR_OK)
 		e = thread_start(&v->thread, run, v, "values");
-	if (e == ERR_OK)
-		me->values = v;
-	else
+	if (e != ERR_OK) {
 		values_free(v);
-	return e;
+		return e;
+	}
+	me->values = v;
+	me->sync_value = persistent ? disk_sync_value : NULL;
+	return ERR_OK;
 }
 
 void values_close(struct member *me)
@@ -83,6 +85,7 @@ void values_close(struct member *me)
 	thread_join(v->thread);
 	values_free(v);
 	me->values = NULL;
+	me->sync_value = NULL;
 }
 
 void values_tell(struct values *v, struct figures *f)

@@ -57,6 +57,8 @@ bool disk_commit(struct values *v, struct bytes records);
 int64_t disk_work(struct values *v, bool closing);
 /* Copies the reason why the disk takes no writes, if so. Any thread. */
 bool disk_trouble(struct values *v, char out[sizeof v->trouble]);
+/* Implements member.sync_value for a key that is in the table. Any thread. */
+bool disk_sync_value(struct values *v, struct plain_text key, struct waker *w);
 
 /* --- writes.c --- */
 

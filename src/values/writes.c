@@ -219,7 +219,8 @@ static bool is_acknowledged(struct value_write *w)
 	struct value_outlook o = hub_value_outlook(v->me->hub);
 	bool held = o.taken >= w->serial;
 
-	if (!v->persistent || v->failing)
+	w->result.unsaved = v->failing;
+	if (!v->persistent || w->result.unsaved)
 		return held || (!v->persistent && o.single);
 	w->result.queued = !held && !o.single;
 	if (w->committed && v->me->config->store.sync_ms != 0 &&

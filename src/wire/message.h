@@ -404,6 +404,7 @@ struct msg_receipt {
 	uint64_t journal; /* numbered: the id of the journal that gets them
 			     first */
 	bool queued;      /* taken: by that journal, and by no neighbor yet */
+	bool unsaved;     /* taken: by a neighbor, while that journal fails */
 };
 
 /* Begins an exchange of values (R25). */
@@ -460,7 +461,7 @@ struct msg_value_reply {
 	enum value_status status;
 	struct plain_text reason;
 	struct bytes records;
-	bool more, queued;
+	bool more, queued, unsaved;
 };
 
 struct message {

@@ -33,6 +33,7 @@ struct record {
 struct value_result {
 	enum value_status status;
 	bool queued;      /* acknowledged by the disk alone */
+	bool unsaved;     /* by a neighbor alone, because the disk fails */
 	char reason[320]; /* unless it is VALUE_OK */
 };
 

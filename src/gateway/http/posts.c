@@ -137,6 +137,7 @@ static void advance(struct posts *s, bool stopping)
 		if (p->state == POST_PUBLISHED && p->seq <= s->acks.safe) {
 			p->state = POST_ACKNOWLEDGED;
 			p->queued = p->seq > node.taken;
+			p->unsaved = journal.failing;
 		}
 	}
 	if (obstacle == NULL)

@@ -22,6 +22,7 @@ struct post {
 	struct identity origin;
 	uint64_t seq;
 	bool queued; /* acknowledged by the disk alone */
+	bool unsaved; /* by a neighbor alone, because the journal fails */
 	/* Private: */
 	bool released;
 	struct post *next;

@@ -23,10 +23,11 @@ static void add_receipt(struct buf *b, const struct post *p)
 	hash_format(&p->id, id);
 	buf_fmt(b,
 		"{\"id\":\"%s\",\"origin\":\"%s\",\"incarnation\":%llu,"
-		"\"seq\":%llu,\"queued\":%s}\n",
+		"\"seq\":%llu,\"queued\":%s%s}\n",
 		id, addr_text(&p->origin.addr).s,
 		(unsigned long long)p->origin.incarnation,
-		(unsigned long long)p->seq, p->queued ? "true" : "false");
+		(unsigned long long)p->seq, p->queued ? "true" : "false",
+		p->unsaved ? ",\"unsaved\":true" : "");
 }
 
 static void refuse(struct http_answer *a, const char *reason)

@@ -19,8 +19,8 @@
 
 static int conclude(const struct value_result *r, const char *key)
 {
-	if (r->status == VALUE_OK && r->queued)
-		complain("peer: " VALUE_QUEUED "\n");
+	if (value_warning(r) != NULL)
+		complain("peer: %s\n", value_warning(r));
 	else if (r->status != VALUE_OK)
 		complain("peer: %s%s%s\n", key, *key != '\0' ? ": " : "",
 			 r->reason);
