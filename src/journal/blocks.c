@@ -249,13 +249,14 @@ enum err blocks_trim(struct blocks *b)
 	return ERR_OK;
 }
 
-enum err blocks_open(struct blocks *b, const char *path, bool create)
+enum err blocks_open(struct blocks *b, const char *path, int flags)
 {
 	struct stat st;
 
-	b->fd = open(path, O_RDWR | O_CLOEXEC | (create ? O_CREAT : 0), 0600);
+	b->fd = open(path, flags | O_CLOEXEC, 0600);
 	if (b->fd < 0)
-		return errno == ENOENT && !create ? ERR_OK : ERR_SYSTEM;
+		return errno == ENOENT && (flags & O_CREAT) == 0 ? ERR_OK
+								 : ERR_SYSTEM;
 	if (fstat(b->fd, &st) != 0)
 		return ERR_SYSTEM;
 	errno = ENOMEM;

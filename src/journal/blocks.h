@@ -31,10 +31,9 @@ struct block_ref {
 	size_t n;
 };
 
-/* All blocks count as free until they are marked. A missing file is an error
- * only with `create`. */
-enum err MUST_CHECK blocks_open(struct blocks *b, const char *path,
-				bool create);
+/* All blocks count as free until they are marked. `flags` are those of open; a
+ * missing file is an error only with O_CREAT. */
+enum err MUST_CHECK blocks_open(struct blocks *b, const char *path, int flags);
 void blocks_close(struct blocks *b);
 uint64_t blocks_size(const struct blocks *b);
 uint64_t blocks_bytes(const struct blocks *b, enum block_state state);

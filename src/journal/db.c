@@ -134,10 +134,9 @@ static void checkpoint_on_close(struct db *d, bool wanted)
 }
 
 /* Without the exclusive lock an outside reader would make the log grow. */
-static int connect_to(struct db *d, const char *path)
+static int connect_to(struct db *d, const char *path, int flags)
 {
-	int rc = sql.open_v2(path, &d->handle,
-			     SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+	int rc = sql.open_v2(path, &d->handle, flags | SQLITE_OPEN_NOMUTEX, NULL);
 
 	if (rc != SQLITE_OK)
 		return rc;
@@ -152,14 +151,37 @@ static int create_file(const char *path)
 	return open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 }
 
+/* A read-only descriptor cannot take the exclusive lock, so none is taken. If no
+ * log exists, SQLite would create one unless the file counts as immutable. */
+static int connect_read_only(struct db *d)
+{
+	bool has_log = access(db_name(d->path, DB_LOG).s, F_OK) == 0;
+	struct buf uri = { 0 };
+	int rc = SQLITE_NOMEM;
+
+	buf_str(&uri, "file:");
+	for (const char *c = d->path; *c != '\0'; c++)
+		buf_fmt(&uri, "%%%02x", (unsigned char)*c);
+	buf_str(&uri, has_log ? "?vfs=unix-none" : "?immutable=1");
+	if (buf_text(&uri) != NULL)
+		rc = connect_to(d, uri.data,
+				SQLITE_OPEN_READONLY | SQLITE_OPEN_URI);
+	buf_free(&uri);
+	return rc;
+}
+
 static enum err connect_file(struct db *d)
 {
-	int rc, fd = create_file(d->in_use);
+	int rc, fd;
 
-	if (fd < 0)
+	if (*d->read_only != '\0') {
+		rc = connect_read_only(d);
+	} else if ((fd = create_file(d->in_use)) >= 0) {
+		close(fd);
+		rc = connect_to(d, d->in_use, SQLITE_OPEN_READWRITE);
+	} else {
 		return db_fail_with_errno(d);
-	close(fd);
-	rc = connect_to(d, d->in_use);
+	}
 	if (rc == SQLITE_OK)
 		rc = db_query(d, "PRAGMA user_version", &d->version);
 	if (rc == SQLITE_OK)
@@ -186,7 +208,7 @@ static enum err check_log(struct db *d)
 					     : SQLITE_IOERR_READ);
 }
 
-/* A full disk must not keep an older file from being read. */
+/* A full or read-only disk must not keep an older file from being read. */
 static int add_optional_tables(struct db *d)
 {
 	char text[160];
@@ -197,7 +219,8 @@ static int add_optional_tables(struct db *d)
 		snprintf(text, sizeof text, "CREATE TABLE IF NOT EXISTS %s",
 			 optional_tables[i]);
 		rc = db_exec(d, text);
-		if (rc != SQLITE_FULL && rc != SQLITE_IOERR_WRITE)
+		if (rc != SQLITE_FULL && rc != SQLITE_IOERR_WRITE &&
+		    rc != SQLITE_READONLY)
 			continue;
 		snprintf(text, sizeof text, "CREATE TEMP TABLE %s",
 			 optional_tables[i]);
@@ -241,9 +264,39 @@ static enum err open_files(struct db *d, bool first)
 	if (e == ERR_OK)
 		e = db_result(d, prepare(d, d->version == 0));
 	if (e == ERR_OK)
-		e = db_open_blocks(d);
+		e = db_open_blocks(d, *d->read_only != '\0' ? O_RDONLY : O_RDWR);
 	db_forget_files(d);
 	return e == ERR_OK ? db_watch_files(d) : e;
+}
+
+static void disconnect(struct db *d)
+{
+	blocks_close(&d->blocks);
+	d->blocks_max = 0;
+	d->log_is_old = false;
+	*d->read_only = '\0';
+	if (d->handle == NULL)
+		return;
+	for (size_t i = 0; i < STATEMENTS; i++) {
+		(void)sql.finalize(d->statements[i]);
+		d->statements[i] = NULL;
+	}
+	(void)sql.close(d->handle);
+	d->handle = NULL;
+}
+
+/* Opens a file that could not be opened for writing, so that it can be loaded.
+ * db_prepare_writes then fails for the first reason. */
+static enum err open_read_only(struct db *d, bool first)
+{
+	enum err e;
+
+	disconnect(d);
+	memcpy(d->read_only, d->error, sizeof d->read_only);
+	e = open_files(d, first);
+	return e == ERR_SYSTEM && !d->unreadable
+		       ? db_fail(d, e, d->read_only)
+		       : e;
 }
 
 enum err db_open(struct db *d)
@@ -264,27 +317,16 @@ enum err db_open(struct db *d)
 	had_log = d->log.size > 0;
 	if (e == ERR_OK)
 		e = open_files(d, first);
+	if (e == ERR_SYSTEM && !successor && !db_is_loaded(d) &&
+	    !d->unreadable && !d->locked &&
+	    access(db_name(d->path, ".ready").s, F_OK) != 0)
+		e = open_read_only(d, first);
 	/* Emptying the log makes room on a full disk. It also keeps new frames
 	 * from following ones that a failed fsync left only in the cache. */
 	d->log_is_old = had_log;
 	if (e == ERR_OK)
 		e = db_read_meta(d);
 	return e == ERR_OK && db_is_loaded(d) ? db_prepare_writes(d) : e;
-}
-
-static void disconnect(struct db *d)
-{
-	blocks_close(&d->blocks);
-	d->blocks_max = 0;
-	d->log_is_old = false;
-	if (d->handle == NULL)
-		return;
-	for (size_t i = 0; i < STATEMENTS; i++) {
-		(void)sql.finalize(d->statements[i]);
-		d->statements[i] = NULL;
-	}
-	(void)sql.close(d->handle);
-	d->handle = NULL;
 }
 
 /* The sync comes first, because a write-back error may not outlast the
@@ -411,13 +453,13 @@ static bool insert_row(void *ctx, const struct raw_row *row)
 static enum err copy_rows(struct db *d, bool bad_sectors)
 {
 	struct salvage s = { .db = d, .scan = { PAGE_BYTES, insert_row, &s } };
-	int rc = connect_to(d, ":memory:");
+	int rc = connect_to(d, ":memory:", SQLITE_OPEN_READWRITE);
 	size_t failed;
 	enum err e;
 
 	if (rc == SQLITE_OK)
 		rc = prepare(d, true);
-	e = rc == SQLITE_OK ? db_open_blocks(d) : db_result(d, rc);
+	e = rc == SQLITE_OK ? db_open_blocks(d, O_RDONLY) : db_result(d, rc);
 	if (e != ERR_OK)
 		return e;
 	e = raw_scan(d->path, &s.scan);

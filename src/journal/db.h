@@ -34,7 +34,8 @@ void db_free(struct db *d);
 const char *db_path(const struct db *d);
 const char *db_error(const struct db *d);
 
-/* Creates the file if need be. */
+/* Creates the file if need be. One that cannot be written is opened for reading
+ * until it is loaded; db_load then fails after its last row. */
 enum err MUST_CHECK db_open(struct db *d);
 void db_close(struct db *d); /* idempotent */
 /* A random number that identifies the file. */

@@ -66,7 +66,7 @@ enum err db_resolve_frames(struct db *d, struct db_frames *f, struct buf *space)
 	return e;
 }
 
-enum err db_open_blocks(struct db *d)
+enum err db_open_blocks(struct db *d, int flags)
 {
 	int64_t synced = 0;
 	int rc;
@@ -74,7 +74,7 @@ enum err db_open_blocks(struct db *d)
 	if (d->kind != DB_MESSAGES)
 		return ERR_OK;
 	rc = db_query(d, "SELECT max(synced) FROM blocks", &synced);
-	if (blocks_open(&d->blocks, db_name(d->in_use, DB_BLOCKS).s, false) !=
+	if (blocks_open(&d->blocks, db_name(d->in_use, DB_BLOCKS).s, flags) !=
 	    ERR_OK)
 		return db_fail_with_errno(d);
 	d->blocks.serial = d->synced_serial = (uint64_t)synced;

@@ -105,7 +105,7 @@ bool db_create_blocks(struct db *d)
 	struct db_name name = db_name(d->in_use, DB_BLOCKS);
 
 	d->block_file.inode = 0;
-	return blocks_open(&d->blocks, name.s, true) == ERR_OK &&
+	return blocks_open(&d->blocks, name.s, O_RDWR | O_CREAT) == ERR_OK &&
 	       follow_file(name.s, &d->block_file, -1) && sync_directory(d);
 }
 

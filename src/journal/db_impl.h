@@ -74,6 +74,7 @@ struct db {
 	int64_t version, page_bytes;
 	bool can_shrink; /* otherwise it has the layout of 0.3.0 */
 	bool lacks_tables; /* temporary ones stand in, so it can only be read */
+	char read_only[160]; /* why it is open only for reading, or empty */
 	uint64_t id;
 	enum progress progress;
 	int64_t read_to;  /* the id of the last batch that was read */
@@ -109,6 +110,7 @@ struct db {
 	int64_t synced_ms;
 	struct file_mark file, log, block_file;
 	bool lost_writes, unreadable;
+	bool locked; /* the last error was another program's lock */
 	bool only_log_damaged;
 	bool salvaged; /* rows may be missing, whatever the file says */
 	char error[160];
@@ -142,7 +144,8 @@ void call_frames(struct call *c, struct db_frames f);
  * ERR_SYSTEM: they are unreadable; ERR_NOMEM. */
 enum err db_resolve_frames(struct db *d, struct db_frames *f,
 			   struct buf *space);
-enum err db_open_blocks(struct db *d);
+/* flags: O_RDWR or O_RDONLY. */
+enum err db_open_blocks(struct db *d, int flags);
 /* Finds the blocks that are in use. */
 enum err db_claim_blocks(struct db *d);
 /* Drops the blocks of a row that is about to be deleted or replaced. */

@@ -75,9 +75,12 @@ enum err db_checkpoint(struct db *d, int mode)
 
 enum err db_prepare_writes(struct db *d)
 {
-	enum err e = d->log_is_old ? db_checkpoint(d, SQLITE_CHECKPOINT_PASSIVE)
-				   : ERR_OK;
+	enum err e = ERR_OK;
 
+	if (*d->read_only != '\0')
+		return db_fail(d, ERR_SYSTEM, d->read_only);
+	if (d->log_is_old)
+		e = db_checkpoint(d, SQLITE_CHECKPOINT_PASSIVE);
 	if (e == ERR_OK && d->lacks_tables)
 		e = db_result(d, SQLITE_FULL);
 	if (e == ERR_OK && d->kind == DB_MESSAGES)

@@ -8,7 +8,7 @@
 enum err db_fail(struct db *d, enum err e, const char *reason)
 {
 	snprintf(d->error, sizeof d->error, "%s", reason);
-	d->unreadable = false;
+	d->unreadable = d->locked = false;
 	return e;
 }
 
@@ -70,6 +70,7 @@ enum err db_result(struct db *d, int rc)
 	/* The read of the header at the opening has no extended code. */
 	d->unreadable = rc == SQLITE_IOERR || rc == SQLITE_IOERR_READ ||
 			rc == SQLITE_IOERR_CORRUPTFS;
+	d->locked = (rc & 0xff) == SQLITE_BUSY;
 	/* Linux reports a failed write-back once, and does not repeat it. */
 	d->lost_writes |= rc == SQLITE_IOERR_FSYNC;
 	return ERR_SYSTEM;

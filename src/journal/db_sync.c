@@ -104,7 +104,8 @@ bool db_sync_to_close(struct db *d)
 	bool failed = join_job(d) && d->job.failed;
 
 	d->job.bytes = d->unsynced_bytes = 0;
-	return (d->progress != READ_ALL || sync_files(d, d->blocks.fd >= 0)) &&
+	return (d->progress != READ_ALL || *d->read_only != '\0' ||
+		sync_files(d, d->blocks.fd >= 0)) &&
 	       !failed;
 }
 
