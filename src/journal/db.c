@@ -313,6 +313,7 @@ enum err db_open(struct db *d)
 		db_discard_leftovers(d);
 	e = successor ? ERR_OK : db_finish_succession(d, &aside);
 	buf_free(&aside);
+	db_avoid_copy_on_write(d);
 	(void)db_watch_files(d); /* notes lost writes */
 	had_log = d->log.size > 0;
 	if (e == ERR_OK)

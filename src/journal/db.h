@@ -72,6 +72,9 @@ enum err MUST_CHECK db_tidy(struct db *d);
 /* Fails if a file was removed, replaced or truncated. Returns free pages to the
  * disk, and converts a file of 0.3.0 if the disk has room for a copy. */
 enum err MUST_CHECK db_check(struct db *d);
+/* Whether the file system copies the files on write, so that they can take more
+ * space than their size. */
+bool db_is_copied_on_write(const struct db *d);
 
 /* --- values.db --- */
 

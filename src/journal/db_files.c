@@ -10,9 +10,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -88,6 +92,50 @@ uint64_t db_free_space(const struct db *d)
 bool db_has_room(const struct db *d, uint64_t bytes)
 {
 	return db_free_space(d) >= with_reserve(bytes);
+}
+
+/* Opens a file or directory on btrfs that lacks the attribute NOCOW, and reads
+ * its attributes. Returns -1 for any other. */
+static int open_if_copied_on_write(const char *path, int *attributes)
+{
+	struct statfs disk;
+	int fd;
+
+	if (statfs(path, &disk) != 0 ||
+	    (uint32_t)disk.f_type != BTRFS_SUPER_MAGIC)
+		return -1;
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || (ioctl(fd, FS_IOC_GETFLAGS, attributes) == 0 &&
+		       (*attributes & FS_NOCOW_FL) == 0))
+		return fd;
+	files_close(fd);
+	return -1;
+}
+
+/* btrfs frees an extent only when all of it has been overwritten, so files that
+ * are reused in parts would take several times their size. The attribute works
+ * only for new files, which inherit it from the directory. */
+void db_avoid_copy_on_write(struct db *d)
+{
+	static const char *const suffixes[] = { "", DB_BLOCKS };
+	int attributes = 0;
+	int fd = open_if_copied_on_write((*d->config)->peer.state_dir,
+					 &attributes);
+
+	attributes |= FS_NOCOW_FL;
+	d->copied_on_write = fd >= 0 && ioctl(fd, FS_IOC_SETFLAGS, &attributes) != 0;
+	files_close(fd);
+	for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+		fd = open_if_copied_on_write(db_name(d->path, suffixes[i]).s,
+					     &attributes);
+		d->copied_on_write |= fd >= 0;
+		files_close(fd);
+	}
+}
+
+bool db_is_copied_on_write(const struct db *d)
+{
+	return d->copied_on_write;
 }
 
 static bool sync_directory(const struct db *d)

@@ -112,6 +112,7 @@ struct db {
 	bool lost_writes, unreadable;
 	bool locked; /* the last error was another program's lock */
 	bool only_log_damaged;
+	bool copied_on_write; /* see db_is_copied_on_write */
 	bool salvaged; /* rows may be missing, whatever the file says */
 	char error[160];
 	char path[DB_PATH_MAX];
@@ -214,6 +215,9 @@ bool db_is_successor(const struct db *d);
 void db_forget_files(struct db *d);
 uint64_t db_free_space(const struct db *d);
 bool db_has_room(const struct db *d, uint64_t bytes);
+/* Turns copy-on-write off for new files, and notes whether old ones have it.
+ * The files must be closed, because closing another descriptor drops the lock. */
+void db_avoid_copy_on_write(struct db *d);
 /* Returns false with errno. */
 bool db_create_blocks(struct db *d);
 /* Puts the file with that suffix in the place of the closed file and its log.

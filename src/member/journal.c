@@ -181,6 +181,7 @@ static void report(void *ctx, const char *trouble)
 
 	mutex_lock(&j->mu);
 	j->state.id = trouble == NULL ? db_id(j->db) : 0;
+	j->state.copied_on_write = db_is_copied_on_write(j->db);
 	j->state.failures += trouble != NULL && j->state.trouble[0] == '\0';
 	snprintf(j->state.trouble, sizeof j->state.trouble, "%s",
 		 trouble != NULL ? trouble : "");

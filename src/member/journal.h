@@ -13,6 +13,7 @@ struct journal_state {
 	uint64_t id;  /* 0: there is none, or it has failed */
 	bool failing; /* the latter */
 	bool stalled; /* the write in progress exceeds JOURNAL_STALL_MS */
+	bool copied_on_write; /* so that its bound on disk use may not hold */
 	/* Own messages up to these seqs survive a crash, and a power loss. */
 	uint64_t committed, synced;
 	uint64_t failures;
