@@ -25,8 +25,8 @@ struct checkpoint {
 	struct buf unwritten;
 	uint64_t grown; /* bytes appended since the last compaction */
 	bool absent;    /* the first line is yet to be written */
-	bool suspect;   /* a failed fsync may have left lines only in the cache */
-	bool failed;    /* the last write did, or the file is suspect */
+	bool suspect; /* a failed fsync may have left lines only in the cache */
+	bool failed;  /* the last write did, or the file is suspect */
 	int error;      /* its errno */
 };
 

@@ -136,7 +136,8 @@ static void checkpoint_on_close(struct db *d, bool wanted)
 /* Without the exclusive lock an outside reader would make the log grow. */
 static int connect_to(struct db *d, const char *path, int flags)
 {
-	int rc = sql.open_v2(path, &d->handle, flags | SQLITE_OPEN_NOMUTEX, NULL);
+	int rc = sql.open_v2(path, &d->handle, flags | SQLITE_OPEN_NOMUTEX,
+			     NULL);
 
 	if (rc != SQLITE_OK)
 		return rc;
@@ -151,8 +152,9 @@ static int create_file(const char *path)
 	return open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 }
 
-/* A read-only descriptor cannot take the exclusive lock, so none is taken. If no
- * log exists, SQLite would create one unless the file counts as immutable. */
+/* A read-only descriptor cannot take the exclusive lock, so none is taken. If
+ * no log exists, SQLite would create one unless the file counts as immutable.
+ */
 static int connect_read_only(struct db *d)
 {
 	bool has_log = access(db_name(d->path, DB_LOG).s, F_OK) == 0;
@@ -264,7 +266,8 @@ static enum err open_files(struct db *d, bool first)
 	if (e == ERR_OK)
 		e = db_result(d, prepare(d, d->version == 0));
 	if (e == ERR_OK)
-		e = db_open_blocks(d, *d->read_only != '\0' ? O_RDONLY : O_RDWR);
+		e = db_open_blocks(d,
+				   *d->read_only != '\0' ? O_RDONLY : O_RDWR);
 	db_forget_files(d);
 	return e == ERR_OK ? db_watch_files(d) : e;
 }
@@ -294,9 +297,8 @@ static enum err open_read_only(struct db *d, bool first)
 	disconnect(d);
 	memcpy(d->read_only, d->error, sizeof d->read_only);
 	e = open_files(d, first);
-	return e == ERR_SYSTEM && !d->unreadable
-		       ? db_fail(d, e, d->read_only)
-		       : e;
+	return e == ERR_SYSTEM && !d->unreadable ? db_fail(d, e, d->read_only)
+						 : e;
 }
 
 enum err db_open(struct db *d)

@@ -10,8 +10,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fs.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -22,6 +20,12 @@
 
 #define RESERVE_MAX (UINT64_C(6) << 20) /* for a log, and other programs */
 #define RESERVE_MIN (UINT64_C(512) << 10)
+
+/* From linux/fs.h and linux/magic.h, which a build with musl lacks. */
+#define FS_IOC_GETFLAGS _IOR('f', 1, long)
+#define FS_IOC_SETFLAGS _IOW('f', 2, long)
+#define FS_NOCOW_FL 0x00800000
+#define BTRFS_SUPER_MAGIC 0x9123683eU
 
 struct db_name db_name(const char *path, const char *suffix)
 {
@@ -123,7 +127,8 @@ void db_avoid_copy_on_write(struct db *d)
 					 &attributes);
 
 	attributes |= FS_NOCOW_FL;
-	d->copied_on_write = fd >= 0 && ioctl(fd, FS_IOC_SETFLAGS, &attributes) != 0;
+	d->copied_on_write =
+		fd >= 0 && ioctl(fd, FS_IOC_SETFLAGS, &attributes) != 0;
 	files_close(fd);
 	for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
 		fd = open_if_copied_on_write(db_name(d->path, suffixes[i]).s,

@@ -216,7 +216,8 @@ void db_forget_files(struct db *d);
 uint64_t db_free_space(const struct db *d);
 bool db_has_room(const struct db *d, uint64_t bytes);
 /* Turns copy-on-write off for new files, and notes whether old ones have it.
- * The files must be closed, because closing another descriptor drops the lock. */
+ * The files must be closed, because closing another descriptor drops the lock.
+ */
 void db_avoid_copy_on_write(struct db *d);
 /* Returns false with errno. */
 bool db_create_blocks(struct db *d);

@@ -95,11 +95,12 @@ static uint64_t log_bytes(const struct db *d)
 
 size_t db_records_max(const struct db *d)
 {
-	return 1 + (size_t)smaller(d->disk_free / 4 / RECORD_LOG_MAX, INT32_MAX);
+	return 1 +
+	       (size_t)smaller(d->disk_free / 4 / RECORD_LOG_MAX, INT32_MAX);
 }
 
-/* Where no space is free, a write either fails by itself or uses the blocks that
- * are reserved for root. */
+/* Where no space is free, a write either fails by itself or uses the blocks
+ * that are reserved for root. */
 enum err db_check_room(struct db *d, uint64_t bytes)
 {
 	uint64_t unused = 0;

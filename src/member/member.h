@@ -96,8 +96,8 @@ struct member {
 	struct state *state;   /* NULL: nothing outlives it */
 	struct journal *journal; /* NULL: messages are in memory only */
 	struct values *values;   /* NULL: it is no daemon */
-	/* Waits briefly until the key's record is on disk, and returns whether it
-	 * is. Set if the values have a disk. */
+	/* Waits briefly until the key's record is on disk, and returns whether
+	 * it is. Set if the values have a disk. */
 	bool (*sync_value)(struct values *v, struct plain_text key,
 			   struct waker *w);
 	struct signer *signer; /* NULL: it proves nothing */

@@ -29,7 +29,8 @@ static void add_value(struct part *p, const struct value *v)
 	p->count++;
 }
 
-/* Adds the unsaved records after p->position, as many as one commit may have. */
+/* Adds the unsaved records after p->position, as many as one commit may have.
+ */
 static void add_changes(struct values *v, const struct value_table *t,
 			bool only_deletions, struct part *p)
 {

@@ -50,8 +50,8 @@ void values_wake(struct values *v);
 /* --- disk.c, for the thread --- */
 
 enum err disk_open(struct values *v, struct buf *why);
-/* Commits records before they are in the table. Returns false if the disk fails,
- * or if they are too many for one commit. */
+/* Commits records before they are in the table. Returns false if the disk
+ * fails, or if they are too many for one commit. */
 bool disk_commit(struct values *v, struct bytes records);
 /* Saves, syncs and recovers as is due. Returns when to call it again. */
 int64_t disk_work(struct values *v, bool closing);

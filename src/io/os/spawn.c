@@ -127,7 +127,8 @@ static _Noreturn void run_child(const struct run *r, const int fds[4])
 
 	for (int number = 1; number < NSIG; number++)
 		(void)sigaction(number, &by_default, NULL);
-	/* Without a terminal it cannot be stopped there or write over a prompt. */
+	/* Without a terminal it cannot be stopped there or write over a prompt.
+	 */
 	(void)setsid();
 	tie(r->lifeline, getpid());
 	while (ready <= REPORT_FD && dup2(fds[ready], ready) >= 0 &&
@@ -148,9 +149,9 @@ static _Noreturn void run_child(const struct run *r, const int fds[4])
 	_exit(EXIT_FAILURE);
 }
 
-/* Creates the child. Returns its pid, or -1 with errno. vfork suspends only this
- * thread and copies no memory. posix_spawn cannot tie the child to the lifeline
- * before the program runs. */
+/* Creates the child. Returns its pid, or -1 with errno. vfork suspends only
+ * this thread and copies no memory. posix_spawn cannot tie the child to the
+ * lifeline before the program runs. */
 static pid_t fork_child(const struct run *r, const int fds[4])
 {
 	sigset_t all, before;

@@ -160,12 +160,13 @@ static void look_at_journal(struct findings *f, const char *status,
 			     "daemon %s keeps messages in memory only: %.*s",
 			     port, (int)strcspn(state, "\""), state);
 	if (number_of(status, "\"journal_copy_on_write\":") > 0)
-		findings_add(f, FINDING_NOTE, "journal",
-			     "stop the daemon, and replace each messages.db* by "
-			     "a copy from cp -p --reflink=never",
-			     "daemon %s has a journal with copy-on-write, which "
-			     "can take several times its size on btrfs",
-			     port);
+		findings_add(
+			f, FINDING_NOTE, "journal",
+			"stop the daemon, and replace each messages.db* by "
+			"a copy from cp -p --reflink=never",
+			"daemon %s has a journal with copy-on-write, which "
+			"can take several times its size on btrfs",
+			port);
 }
 
 static void look_at_values(struct findings *f, const char *status,
