@@ -12,6 +12,9 @@
  *   disk.stall      writes and syncs wait until it is removed
  *   disk.volatile   FILE.undo records the bytes that were overwritten since the
  *                   last sync of FILE, so that a test can put them back
+ *   disk.trace      receives FILE.undo, the offset and length of each write
+ *   disk.btrfs      the file system is btrfs. Setting the attribute NOCOW on
+ * the directory creates disk.nocow; files inherit it, unless disk.cow exists
  *
  * The variable DISK_SHIM_FILE names another database than messages.db. */
 #ifndef _GNU_SOURCE
@@ -21,13 +24,18 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
 #include <pthread.h>
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -199,6 +207,17 @@ int rename(const char *old, const char *new)
 	return renameat(AT_FDCWD, old, AT_FDCWD, new);
 }
 
+static void trace_write(const char *path, size_t n, off_t offset)
+{
+	int trace = open("disk.trace", O_WRONLY | O_APPEND | O_CLOEXEC);
+
+	if (trace < 0)
+		return;
+	dprintf(trace, "%s %lld %zu\n", strrchr(path, '/') + 1,
+		(long long)offset, n);
+	close(trace);
+}
+
 ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
 {
 	char path[PATH_MAX];
@@ -211,6 +230,7 @@ ssize_t pwritev(int fd, const struct iovec *iovec, int count, off_t offset)
 		return -1;
 	for (int i = 0; i < count; i++)
 		n += iovec[i].iov_len;
+	trace_write(path, n, offset);
 	pthread_mutex_lock(&undo_lock);
 	if (access("disk.volatile", F_OK) == 0)
 		record_undo(path, fd, n, offset);
@@ -251,4 +271,38 @@ int fsync(int fd)
 int fdatasync(int fildes)
 {
 	return fsync(fildes);
+}
+
+int statfs(const char *file, struct statfs *buf)
+{
+	int fd = open(file, O_PATH | O_CLOEXEC);
+	int result = fd >= 0 ? fstatfs(fd, buf) : -1;
+
+	if (fd >= 0)
+		close(fd);
+	if (access("disk.btrfs", F_OK) == 0)
+		buf->f_type = BTRFS_SUPER_MAGIC;
+	return result;
+}
+
+int ioctl(int fd, unsigned long request, ...)
+{
+	char path[PATH_MAX];
+	va_list rest;
+	int *flags;
+
+	va_start(rest, request);
+	flags = va_arg(rest, int *);
+	va_end(rest);
+	if ((request != FS_IOC_GETFLAGS && request != FS_IOC_SETFLAGS) ||
+	    access("disk.btrfs", F_OK) != 0)
+		return (int)syscall(SYS_ioctl, fd, request, flags);
+	if (request == FS_IOC_SETFLAGS && (*flags & FS_NOCOW_FL) != 0)
+		close(open("disk.nocow", O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+	if (request == FS_IOC_SETFLAGS)
+		return 0;
+	*flags = access("disk.nocow", F_OK) == 0 ? FS_NOCOW_FL : 0;
+	if (undo_path(fd, path) && access("disk.cow", F_OK) == 0)
+		*flags = 0;
+	return 0;
 }

@@ -2,16 +2,21 @@
 
 import contextlib
 import json
+import os
 import re
 import signal
 import sqlite3
 import struct
+import subprocess
+from pathlib import Path
 
+import pytest
 from fixtures import preloaded
 from local_host import OBEY_FILE_MODES, LocalHost
 from net import PEER, SLOW, free_port, wait_until
 
 QUEUED = "queued on this machine"
+UNSAVED = "not on this machine's disk"
 UNDO_HEADER = struct.Struct("qqq")
 
 
@@ -45,6 +50,53 @@ class JournalHost(LocalHost):
     def up(self, **how):
         self.process = self.daemon(env=self.env, **how)
         return self
+
+    def up_on_tmpfs(self, mib):
+        """Starts the daemon with its state_dir on a disk of that size, and returns its path."""
+        mounts = ["unshare", "-m" if os.getuid() == 0 else "-rm", "sh", "-c",
+                  f'mkdir -p small && mount -t tmpfs -o size={mib}m,mode=700 tmpfs small'
+                  ' && exec "$@"', "-"]
+        if subprocess.run([*mounts, "true"], cwd=self.net.directory, check=False).returncode != 0:
+            pytest.skip("cannot mount here")
+        self.set(peer__state_dir=self.net.directory / "small")
+        self.prefix[:0] = mounts
+        self.up(wait=False)
+        del self.prefix[:len(mounts)]
+        self.wait_status(journal="ok")
+        return Path(f"/proc/{self.process.pid}/root{self.net.directory}/small")
+
+    @contextlib.contextmanager
+    def read_only(self):
+        """Takes the permission to write the state_dir and its files."""
+        paths = [self.journal.parent, *self.journal.parent.iterdir()]
+        for path in paths:
+            path.chmod(path.stat().st_mode & ~0o200)
+        try:
+            yield
+        finally:
+            for path in paths:
+                path.chmod(path.stat().st_mode | 0o200)
+
+    @contextlib.contextmanager
+    def failed_write_back(self):
+        """Treats the unsynced writes of a killed daemon as Linux does after a failed fsync: they
+        are readable during the block, and lost after it unless they were written again."""
+        cached = {}
+        for undo in self.journal.parent.glob("*.undo"):
+            cached[undo] = list(read_undo_records(undo.read_bytes()))
+            undo.unlink()
+        assert cached
+        with self.disk("trace"):
+            yield
+            trace = (self.directory / "disk.trace").read_text()
+        writes = [(name, int(at), int(at) + int(n))
+                  for name, at, n in map(str.split, trace.splitlines())]
+        for undo, records in cached.items():
+            for _, offset, before in reversed(records):
+                rewritten = any(name == undo.name and first < offset + len(before) and offset < end
+                                for name, first, end in writes)
+                if not rewritten and undo.with_suffix("").exists():
+                    overwrite(undo.with_suffix(""), offset, before)
 
     def down(self):
         assert self.process.ends(seconds=20) == 0

@@ -1,8 +1,6 @@
 """Large batches go to the block file: they survive, damage is reported, and space is bounded."""
 
 import os
-import subprocess
-from pathlib import Path
 
 import pytest
 from api_host import ApiHost
@@ -135,18 +133,9 @@ def test_compaction_keeps_the_messages(net):
 
 @pytest.mark.slow
 def test_unused_blocks_are_given_back_when_the_disk_is_short(net):
-    mounts = ["unshare", "-m" if os.getuid() == 0 else "-rm", "sh", "-c",
-              'mkdir -p small && mount -t tmpfs -o size=48m,mode=700 tmpfs small && exec "$@"', "-"]
-    if subprocess.run([*mounts, "true"], cwd=net.directory, check=False).returncode != 0:
-        pytest.skip("cannot mount here")
     net.start_seeds(1)
     host = ApiHost(net, gossip__store_bytes="24M", log__data="no", store__sync="always")
-    host.set(peer__state_dir=net.directory / "small")
-    host.prefix[:0] = mounts
-    host.up(wait=False)
-    del host.prefix[:len(mounts)]
-    host.wait_status(journal="ok")
-    blocks = Path(f"/proc/{host.process.pid}/root{net.directory}/small/messages.db-blocks")
+    blocks = host.up_on_tmpfs(48) / "messages.db-blocks"
     host.send(bulk(400))
     assert blocks.stat().st_size > 20 * MIB
     for _ in range(7000):  # small batches go into the database, which needs that space

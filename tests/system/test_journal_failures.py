@@ -4,7 +4,8 @@ import errno
 import signal
 
 import pytest
-from journal_host import QUEUED, JournalHost, bulk, cut_off, pair, single
+from api_host import ApiHost
+from journal_host import QUEUED, UNSAVED, JournalHost, bulk, cut_off, pair, single
 from local_host import KEY
 from net import SLOW, wait_until
 
@@ -27,9 +28,9 @@ def check_recovery(host, lines):
     (errno.ENOSPC, "full"), pytest.param(errno.EIO, "I/O error", marks=pytest.mark.slow)])
 def test_the_daemon_runs_on_while_writes_fail(net, error, reason):
     host, other, _ = pair(net, faulty_disk=True)
-    host.send(["before"])
+    assert UNSAVED not in host.send(["before"])
     with host.disk("errno", error):
-        host.send(["ours"])
+        assert host.send(["ours"]).count(UNSAVED) == 1
         other.send(["theirs"])
         check_failure_is_reported(host, reason)
         host.wait_status(store_messages=3)
@@ -37,15 +38,53 @@ def test_the_daemon_runs_on_while_writes_fail(net, error, reason):
     check_recovery(host, ["before", "ours", "theirs"])
 
 
-def test_a_read_only_journal_is_restored_once_it_is_writable(net):
-    host = single(net)
-    host.send(["before"])
-    host.down()
-    host.journal.chmod(0o400)
-    assert "1 line unconfirmed" in host.up().send(["meanwhile"], status=69)
-    check_failure_is_reported(host, "Permission denied")
-    host.journal.chmod(0o600)
-    check_recovery(host, ["before", "meanwhile"])
+@pytest.mark.slow
+def test_a_post_that_only_a_neighbor_has_is_unsaved(net):
+    single(net, name="other")
+    host = ApiHost(net, faulty_disk=True).up()
+    host.wait_status(neighbors=1)
+    assert "unsaved" not in host.post("before")
+    with host.disk("errno", errno.ENOSPC):
+        assert host.post("during")["unsaved"] is True
+
+
+@pytest.mark.parametrize("killed", [True, pytest.param(False, marks=pytest.mark.slow)])
+def test_a_read_only_journal_is_served_and_written_once_it_is_writable(net, killed):
+    host, before = single(net), ["small", *bulk(1)]
+    for line in before:
+        host.send([line])
+    host.process.kill() if killed else host.down()
+    with host.read_only():
+        host.up().expect(before)
+        assert "1 line unconfirmed" in host.send(["meanwhile"], status=69)
+        check_failure_is_reported(host, "Permission denied")
+    check_recovery(host, [*before, "meanwhile"])
+
+
+def test_a_restart_writes_again_what_a_failed_sync_left_in_the_cache(net):
+    host, lines = single(net, faulty_disk=True, store__sync="1h"), ["small", *bulk(3)]
+    with host.disk("volatile"):
+        for line in lines:
+            host.send([line])
+        host.process.kill()
+    with host.failed_write_back():
+        host.up().wait_status(journal="ok", store_messages=4)
+        host.process.kill()
+    host.up().expect(lines)
+    assert host.set_aside() == []
+
+
+def test_copy_on_write_is_turned_off_and_older_files_are_reported(net):
+    def findings():
+        return [finding for finding in host.diagnosis() if "copy-on-write" in finding["text"]]
+    net.start_seeds(1)
+    host = JournalHost(net, faulty_disk=True)
+    with host.disk("btrfs"):
+        host.up()
+        assert (host.directory / "disk.nocow").exists() and findings() == []
+        with host.disk("cow"):
+            host.restart()
+        assert len(findings()) == 1
 
 
 def test_a_stalled_disk_delays_the_acknowledgement_but_not_delivery(net):

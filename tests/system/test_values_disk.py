@@ -3,13 +3,15 @@
 import errno
 import itertools
 import os
+import re
 import signal
+from pathlib import Path
 
 import pytest
-from journal_host import QUEUED, overwrite
+from journal_host import QUEUED, UNSAVED, overwrite
 from net import SLOW, wait_until
 from value_disk_checks import (check_cleared_file, check_failing_call, check_hook_order,
-                               check_other_network, check_report, crash_during_writes)
+                               check_other_network, check_report, crash_during_writes, some)
 from value_host import WITH_HOOK, Session, ValueHost, cut_off, pair, single
 
 slow = pytest.mark.slow
@@ -95,7 +97,7 @@ def test_a_removed_file_is_written_again(net):
 def test_a_neighbor_acknowledges_while_the_disk_is_full_and_the_hook_pauses(net):
     host, other = pair(net, faulty_disk=True, **WITH_HOOK)
     with host.disk("errno", errno.ENOSPC):
-        assert host.put({"ours": "1"}) == ""
+        assert UNSAVED in host.put({"ours": "1"})
         assert other.values() == {"ours": "1"}
         other.put({"theirs": "2"})
         host.wait_values({"ours": "1", "theirs": "2"})
@@ -176,6 +178,101 @@ def test_old_data_leaves_the_files_and_no_data_is_logged(net):
     for machine in host, other:
         machine.down()
         assert "secret" not in machine.process.log_text() + machine.process.err()
+
+
+def test_a_confirmed_write_survives_a_power_loss_of_its_receiver(net):
+    host, writer = pair(net, faulty_disk=True, store__sync="1h")
+    with host.power_loss_after():
+        writer.succeeds("--put", "a", "1", "--confirm", "--all")
+    writer.down()
+    assert host.up().status()["values"] == 1
+
+
+def test_a_failing_disk_gives_no_receipt_and_its_writers_are_warned(net):
+    host, other = pair(net, faulty_disk=True)
+    with host.disk("errno", errno.ENOSPC):
+        assert UNSAVED in host.put({"ours": "1"})
+        assert host.call("PUT", "/v1/values/web", "x") == (200, {"queued": False, "unsaved": True})
+
+        def is_unconfirmed():
+            done = other.run("--put", "theirs", "2", "--confirm", "--all", "--wait", str(SLOW / 2))
+            assert done.returncode != 0 and UNSAVED.encode() not in done.stderr
+            return b"1 of 2 members confirmed" in done.stderr and b"unconfirmed" in done.stdout
+        wait_until(is_unconfirmed, 30)
+        host.wait_values({"ours": "1", "web": "x", "theirs": "2"})
+    other.succeeds("--put", "theirs", "3", "--confirm", "--all")
+    assert host.put({"ours": "2"}) == ""
+
+
+@slow
+def test_a_failed_commit_does_not_forget_that_the_hook_has_run(net):
+    host = single(net, faulty_disk=True, **WITH_HOOK)
+    with host.slow_run("a"):
+        (host.directory / "disk.write").touch()
+    host.wait_status(values_file="ok", values_file_failures=1)
+    host.restart()
+    host.put({"b": "later"})
+    host.wait_runs("a slow", "b later")
+
+
+@pytest.mark.parametrize("killed", [False, pytest.param(True, marks=slow)])
+def test_values_are_served_from_a_read_only_disk(net, killed):
+    host, values = single(net), {**some("small", 1), **some("large", 1, 60000)}
+    host.put(values)
+    host.process.kill() if killed else host.down()
+    with host.read_only():
+        assert host.up().lookup(values) == values
+        assert host.status()["values_file"] == "Permission denied"
+    host.put({"later": "1"})
+    host.process.kill()
+    assert host.up().values() == {**values, "later": "1"}
+
+
+def free_mib(path):
+    disk = os.statvfs(path)
+    return disk.f_bavail * disk.f_frsize / 2**20
+
+
+@slow
+@pytest.mark.parametrize("local", [True, False], ids=["its own import", "a neighbor's import"])
+def test_replacing_more_data_than_the_disk_has_room_for_frees_space(net, local):
+    other, host, values = single(net, name="other"), ValueHost(net), some("a", 120, 60000)
+    disk = host.up_on_tmpfs(10)
+    other.put(values)
+    other.succeeds("--put", "last", "x", "--confirm", "--expect", "2")
+    assert free_mib(disk) < 3
+    (host if local else other).put(dict.fromkeys(values, ""))
+    wait_until(lambda: free_mib(disk) > 9, 30, "the space is free")
+    host.wait_status(values_file_failures=0, journal_failures=0)
+
+
+@slow
+def test_deletions_make_room_for_earlier_writes_that_did_not_fit(net):
+    other, host, old = single(net, name="other"), ValueHost(net), some("old", 40, 60000)
+    host.up_on_tmpfs(4)
+    other.put(old)
+    other.succeeds("--put", "last", "x", "--confirm", "--expect", "2")
+    other.put(some("new", 40, 60000))
+    host.wait_status(values_file_up=0, values=81)
+    with Session(other) as session:
+        for key in old:
+            assert session.request(action="delete", keys=key, wait_ms=30000)["status"] == "ok"
+    other.succeeds("--put", "last", "y", "--confirm", "--expect", "2")
+    host.wait_status(values_file="ok", values=41)
+
+
+@slow
+def test_the_documented_statement_erases_deleted_data_from_the_file(net):
+    manual = (Path(__file__).parents[2] / "docs" / "security.md").read_text()
+    host = single(net)
+    host.put({"kept": "secret-0"})
+    host.down()
+    content = host.journal.read_bytes()
+    # A stale copy lies in the unused middle of a page, as SQLite leaves it in a rebuilt one.
+    overwrite(host.journal, content.index(b"secret-0") // 4096 * 4096 + 2000, b"secret-1")
+    host.sql(re.search(r"sqlite3 \S*values.db '(.*)'", manual)[1])
+    assert host.files_with(b"secret-1") == []
+    assert host.up().values() == {"kept": "secret-0"} and host.set_aside() == []
 
 
 @slow

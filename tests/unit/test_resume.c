@@ -1,12 +1,14 @@
 #include "client/resume.h"
 
 #include "base/crypto.h"
+#include "delivery/checkpoint.h"
 #include "io/os/clock.h"
 #include "io/os/state.h"
 
 #include "scarce.h"
 #include "sockets.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -193,6 +195,49 @@ FIXTURE_TEST(an_output_file_is_synced_before_the_checkpoint_is_replaced)
 	watched = NULL;
 	fclose(out);
 	assert_true(size_at_sync > checkpoint_size(f));
+}
+
+static ino_t checkpoint_inode(struct fixture *f)
+{
+	struct stat st;
+
+	assert_int_equal(stat(state_path(f->files, "marks"), &st), 0);
+	return st.st_ino;
+}
+
+static bool fsync_fails;
+
+/* Replaces the function of libc. */
+int fsync(int fd)
+{
+	(void)fd;
+	errno = EIO;
+	return fsync_fails ? -1 : 0;
+}
+
+FIXTURE_TEST(a_checkpoint_is_written_again_after_a_failed_sync)
+{
+	struct checkpoint t = { .state = f->files,
+				.name = "marks",
+				.log = &f->member.log,
+				.output_fd = -1 };
+	struct range range = range_of(1, 1, 5);
+	struct buf ranges = { 0 };
+	ino_t first;
+
+	assert_ok(checkpoint_open(&t, &ranges, NULL));
+	first = checkpoint_inode(f);
+	checkpoint_add(&t, &range);
+	checkpoint_sync(&t);
+	assert_int_equal(checkpoint_inode(f), first);
+	checkpoint_add(&t, &range);
+	fsync_fails = true;
+	checkpoint_sync(&t);
+	fsync_fails = false;
+	checkpoint_sync(&t);
+	assert_int_not_equal(checkpoint_inode(f), first);
+	checkpoint_close(&t);
+	buf_free(&ranges);
 }
 
 /* A line as it stands in the file, with the hash at its end. */
