@@ -213,7 +213,7 @@ static enum err catch_up(void *ctx)
 	enum err e;
 
 	hub_unlock_values(v->me->hub);
-	e = save_deletions(v, last);
+	e = v->failing ? save_deletions(v, last) : ERR_OK;
 	while (e == ERR_OK && !at_end &&
 	       (v->disk.position < last || extra_rounds-- > 0))
 		e = save_part(v, true, &at_end);
