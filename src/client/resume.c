@@ -100,7 +100,7 @@ enum err resume_commit(struct resume *r, struct buf *why)
 	if (!checkpoint_flush(&r->file))
 		(void)!eventfd_write(r->wake_fd, 1); /* for the retry */
 	error = r->file.error;
-	if (due && r->file.failed) {
+	if (due && error != 0) {
 		buf_str(why, state_path(r->file.state, FILE_NAME));
 		e = ERR_SYSTEM;
 	}

@@ -88,6 +88,9 @@ struct value_changes {
 /* Returns how many records a transaction may have, at least 1, so that its log
  * takes no more than a quarter of the free disk space. */
 size_t db_records_max(const struct db *d);
+/* Fails as if the disk were full if so many more bytes of values would leave no
+ * room to delete any. */
+enum err MUST_CHECK db_check_room(struct db *d, uint64_t bytes);
 /* One transaction, like db_apply. */
 enum err MUST_CHECK db_save_values(struct db *d, const struct value_changes *c);
 /* Checkpoints and truncates the log, which removes replaced data from it. */

@@ -167,9 +167,6 @@ bool db_sync_to_close(struct db *d);
 enum err db_checkpoint(struct db *d, int mode);
 /* Must follow the load, or the opening of a loaded file, before any write. */
 enum err db_prepare_writes(struct db *d);
-/* Fails as if the disk were full if so many more bytes of values would leave no
- * room to delete any. */
-enum err db_check_room(struct db *d, uint64_t bytes);
 /* Returns free pages to the disk. *convertible: the file cannot do that, and
  * the disk has room for a copy. */
 enum err db_shrink(struct db *d, bool *convertible);

@@ -59,27 +59,15 @@ static int put_record(struct db *d, const struct record *r,
 	return call_run(&c);
 }
 
-static uint64_t data_bytes(struct bytes records)
-{
-	uint64_t bytes = 0;
-
-	for (struct record r; record_next(&records, &r);)
-		bytes += r.deleted ? 0 : r.encoded.n;
-	return bytes;
-}
-
 enum err db_save_values(struct db *d, const struct value_changes *c)
 {
 	struct call state = { .statement = d->statements[PUT_COMPLETE] };
 	struct bytes rest = c->records;
-	enum err e = db_watch_files(d);
 	struct record r;
 	int rc;
 
-	if (e == ERR_OK)
-		e = db_check_room(d, data_bytes(rest));
-	if (e != ERR_OK)
-		return e;
+	if (db_watch_files(d) != ERR_OK)
+		return ERR_SYSTEM;
 	rc = db_exec(d, "BEGIN");
 	for (size_t i = 0; rc == SQLITE_OK && record_next(&rest, &r); i++)
 		rc = put_record(d, &r, c->handled ? &c->handled[i] : NULL);

@@ -17,6 +17,7 @@
 struct part {
 	struct buf records, marks;
 	size_t count;
+	uint64_t new_bytes; /* of values, without deletions and changed marks */
 	uint64_t position;
 	size_t marked_bytes; /* how much of `marked` it covers */
 	bool at_end, complete;
@@ -38,10 +39,16 @@ static void add_changes(struct values *v, const struct value_table *t,
 	const struct value *next;
 
 	while (p->records.len < PART_BYTES && p->count < max &&
-	       (next = table_next(t, &p->position)) != NULL)
-		if ((!next->on_disk || next->serial <= v->disk.rewrite_to) &&
-		    (!only_deletions || value_record(next).deleted))
+	       (next = table_next(t, &p->position)) != NULL) {
+		if (next->on_disk && next->serial > v->disk.rewrite_to)
+			continue;
+		if (value_record(next).deleted) {
 			add_value(p, next);
+		} else if (!only_deletions) {
+			add_value(p, next);
+			p->new_bytes += next->size;
+		}
+	}
 	p->at_end = p->position == t->serial;
 }
 
@@ -75,13 +82,13 @@ static enum err commit(struct values *v, const struct value_changes *c)
 static enum err commit_part(struct values *v, struct part *p,
 			    struct value_changes c, bool outdated)
 {
-	enum err e = ERR_OK;
+	enum err e = db_check_room(v->disk.file.db, p->new_bytes);
 
 	c.records = bytes_of(&p->records);
 	c.handled = (const void *)p->marks.data;
 	if (p->records.failed || p->marks.failed)
 		e = db_out_of_memory(v->disk.file.db);
-	else if (p->count > 0 || c.has_state || outdated)
+	else if (e == ERR_OK && (p->count > 0 || c.has_state || outdated))
 		e = commit(v, &c);
 	buf_free(&p->records);
 	buf_free(&p->marks);
@@ -258,18 +265,22 @@ enum err disk_open(struct values *v, struct buf *why)
 bool disk_commit(struct values *v, struct bytes records)
 {
 	struct value_changes c = { .records = records };
+	uint64_t new_bytes = 0;
 	size_t count = 0;
 	enum err e;
 
-	for (struct record r; record_next(&records, &r);)
-		count++;
-	if (!v->disk.file.open || count > db_records_max(v->disk.file.db))
+	if (!v->disk.file.open)
 		return false;
-	e = commit(v, &c);
+	for (struct record r; record_next(&records, &r); count++)
+		new_bytes += r.deleted ? 0 : r.encoded.n;
+	e = db_check_room(v->disk.file.db, new_bytes);
+	if (e == ERR_OK && count > db_records_max(v->disk.file.db))
+		return false;
 	if (e == ERR_OK)
-		return true;
-	mirror_fail(&v->disk.file, e);
-	return false;
+		e = commit(v, &c);
+	if (e != ERR_OK)
+		mirror_fail(&v->disk.file, e);
+	return e == ERR_OK;
 }
 
 static enum err maintain(struct values *v, bool closing, bool *at_end)

@@ -12,7 +12,7 @@ from journal_host import QUEUED, UNSAVED, overwrite
 from net import SLOW, wait_until
 from value_disk_checks import (check_cleared_file, check_failing_call, check_hook_order,
                                check_other_network, check_report, crash_during_writes, some)
-from value_host import WITH_HOOK, Session, ValueHost, cut_off, pair, single
+from value_host import WITH_HOOK, Session, ValueHost, as_import, cut_off, pair, single
 
 slow = pytest.mark.slow
 
@@ -259,6 +259,23 @@ def test_deletions_make_room_for_earlier_writes_that_did_not_fit(net):
             assert session.request(action="delete", keys=key, wait_ms=30000)["status"] == "ok"
     other.succeeds("--put", "last", "y", "--confirm", "--expect", "2")
     host.wait_status(values_file="ok", values=41)
+
+
+@slow
+@pytest.mark.parametrize("step", [1, 8], ids=["single writes", "imports"])
+def test_a_single_machine_that_has_filled_its_disk_can_still_delete(net, step):
+    net.start_seeds(1)
+    host = ValueHost(net, **WITH_HOOK)
+    host.up_on_tmpfs(2)
+    for count in itertools.count():
+        done = host.run("--put", "--json", "--wait", str(3 * SLOW),
+                        input=as_import(some(f"k{count}", step, 60000)))
+        if b"disk is full" in done.stderr:
+            break
+    assert done.returncode == 69 and b"not written" in done.stderr
+    wait_until(lambda: len(host.runs()) >= host.status()["values"], 30, "the hook has run")
+    host.succeeds("--delete", "k0.0")
+    host.wait_status(values_file="ok")
 
 
 @slow

@@ -162,8 +162,10 @@ static void look_at_journal(struct findings *f, const char *status,
 	if (number_of(status, "\"journal_copy_on_write\":") > 0)
 		findings_add(
 			f, FINDING_NOTE, "journal",
-			"stop the daemon, and replace each messages.db* by "
-			"a copy from cp -p --reflink=never",
+			"stop the daemon; in its state_dir, run chattr -c . "
+			"and "
+			"chattr +C ., and replace each messages.db* by a copy "
+			"made there with cp -p --reflink=never",
 			"daemon %s has a journal with copy-on-write, which "
 			"can take several times its size on btrfs",
 			port);
