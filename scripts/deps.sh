@@ -7,7 +7,8 @@
 #            for networks of its own
 #   --full   and what its --full needs: clang, the runtimes of the sanitizers,
 #            the linters, curl; on Debian musl-gcc, a browser, node, locales, dpkg-dev
-#   --soak   and what scripts/soak.sh needs: llvm-cov, venv; on Debian debootstrap
+#   --soak   and what scripts/soak.sh needs: llvm-cov, venv, mkfs for ext4, XFS and
+#            btrfs; on Debian debootstrap
 #   --bench  also what scripts/bench.sh cannot do without: python3
 #   --lint   also what scripts/lint.sh needs: clang-tidy, shellcheck, flake8, mypy
 #            and eslint, and the headers of cmocka, for the unit tests
@@ -75,6 +76,9 @@ dpkg-source   dpkg-dev                    -                        -            
 SOAK_TABLE=$FULL_TABLE'
 llvm-cov      llvm                        llvm                     llvm                    llvm
 venv          python3-venv                python3                  python3                 python
+mkfs.ext4     e2fsprogs                   e2fsprogs                e2fsprogs               e2fsprogs
+mkfs.xfs      xfsprogs                    xfsprogs                 xfsprogs                xfsprogs
+mkfs.btrfs    btrfs-progs                 btrfs-progs              btrfs-progs             btrfs-progs
 debootstrap   debootstrap                 -                        -                       -
 '
 
@@ -111,7 +115,7 @@ have() {
 		/usr/bin/python3 -c 'import selenium' 2>/dev/null ;;
 	venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
 	flake8 | mypy) /usr/bin/python3 -m "$1" --version >/dev/null 2>&1 ;;
-	clang | clang-tidy | curl | ip | mandoc | nft | python3 | shellcheck)
+	clang | clang-tidy | curl | ip | mandoc | mkfs.* | nft | python3 | shellcheck)
 		command -v "$1" >/dev/null ;;
 	# Of Debian alone:
 	chromium | chromedriver | dpkg-source | debootstrap | eslint | musl-gcc | node)

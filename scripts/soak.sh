@@ -5,6 +5,7 @@
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   values      kills, power loss and disk faults during writes of values
+#   disks       ext4, XFS and btrfs on devices that fail and fill; needs root
 #   queries     receipts and queries with 100 members
 #   machines    --all with 100 machines and without seeds; distant receipts
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
@@ -26,7 +27,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal released pip asan tsan torture faults fuzzing
-	values queries machines http networks figures coverage systemd fresh)
+	values disks queries machines http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -72,6 +73,11 @@ journal() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'the journal' \
 		processes gcc tests/soak/soak_journal.py
+}
+
+disks() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'real file systems' processes gcc tests/soak/soak_disks.py
 }
 
 queries() {
