@@ -179,6 +179,8 @@ static enum err connect_file(struct db *d)
 	if (*d->read_only != '\0') {
 		rc = connect_read_only(d);
 	} else if ((fd = create_file(d->in_use)) >= 0) {
+		if (d->kind == DB_MESSAGES)
+			db_limit_preallocation(fd);
 		close(fd);
 		rc = connect_to(d, d->in_use, SQLITE_OPEN_READWRITE);
 	} else {

@@ -19,13 +19,22 @@
 #include <unistd.h>
 
 #define RESERVE_MAX (UINT64_C(6) << 20) /* for a log, and other programs */
+#define XFS_STEP_BYTES (1U << 20)
 #define RESERVE_MIN (UINT64_C(512) << 10)
 
 /* From linux/fs.h and linux/magic.h, which a build with musl lacks. */
 #define FS_IOC_GETFLAGS _IOR('f', 1, long)
 #define FS_IOC_SETFLAGS _IOW('f', 2, long)
 #define FS_NOCOW_FL 0x00800000
+#define FS_IOC_FSGETXATTR _IOR('X', 31, struct fsxattr)
+#define FS_IOC_FSSETXATTR _IOW('X', 32, struct fsxattr)
+#define FS_XFLAG_EXTSIZE 0x00000800
 #define BTRFS_SUPER_MAGIC 0x9123683eU
+#define XFS_SUPER_MAGIC 0x58465342U
+
+struct fsxattr {
+	uint32_t flags, extent_bytes, others[5];
+};
 
 struct db_name db_name(const char *path, const char *suffix)
 {
@@ -143,6 +152,21 @@ bool db_is_copied_on_write(const struct db *d)
 	return d->copied_on_write;
 }
 
+void db_limit_preallocation(int fd)
+{
+	struct fsxattr attributes = { 0 };
+	struct statfs disk;
+
+	if (fstatfs(fd, &disk) != 0 ||
+	    (uint32_t)disk.f_type != XFS_SUPER_MAGIC ||
+	    ioctl(fd, FS_IOC_FSGETXATTR, &attributes) != 0 ||
+	    (attributes.flags & FS_XFLAG_EXTSIZE) != 0)
+		return;
+	attributes.flags |= FS_XFLAG_EXTSIZE;
+	attributes.extent_bytes = XFS_STEP_BYTES;
+	(void)ioctl(fd, FS_IOC_FSSETXATTR, &attributes);
+}
+
 static bool sync_directory(const struct db *d)
 {
 	int fd = open((*d->config)->peer.state_dir,
@@ -158,8 +182,10 @@ bool db_create_blocks(struct db *d)
 	struct db_name name = db_name(d->in_use, DB_BLOCKS);
 
 	d->block_file.inode = 0;
-	return blocks_open(&d->blocks, name.s, O_RDWR | O_CREAT) == ERR_OK &&
-	       follow_file(name.s, &d->block_file, -1) && sync_directory(d);
+	if (blocks_open(&d->blocks, name.s, O_RDWR | O_CREAT) != ERR_OK)
+		return false;
+	db_limit_preallocation(d->blocks.fd);
+	return follow_file(name.s, &d->block_file, -1) && sync_directory(d);
 }
 
 static bool move(const char *from, const char *to)

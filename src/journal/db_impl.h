@@ -101,6 +101,7 @@ struct db {
 	struct blocks blocks;
 	uint64_t blocks_max, blocks_disk_max; /* limits of that file's growth */
 	uint64_t disk_free; /* when the database was measured */
+	uint64_t reported_free, size_at_report; /* see estimate_free_space */
 	bool disk_is_short;
 	struct buf ref;                       /* to the last write */
 	struct sync_job job;
@@ -216,6 +217,9 @@ bool db_has_room(const struct db *d, uint64_t bytes);
  * The files must be closed, because closing another descriptor drops the lock.
  */
 void db_avoid_copy_on_write(struct db *d);
+/* Makes XFS allocate an empty file in small steps. It would otherwise reserve
+ * as much again as the file has. */
+void db_limit_preallocation(int fd);
 /* Returns false with errno. */
 bool db_create_blocks(struct db *d);
 /* Puts the file with that suffix in the place of the closed file and its log.

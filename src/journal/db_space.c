@@ -45,16 +45,32 @@ static enum err count_bytes(struct db *d, enum statement which, uint64_t *bytes)
 	return db_result(d, sql.reset(row));
 }
 
+/* Returns the free disk space. btrfs reports the same figure for up to 30 s, so
+ * what the files have grown by since it last changed is subtracted. */
+static uint64_t estimate_free_space(struct db *d)
+{
+	uint64_t reported = db_free_space(d);
+	uint64_t size =
+		d->bytes + (uint64_t)d->log.size + blocks_size(&d->blocks);
+
+	if (reported != d->reported_free) {
+		d->reported_free = reported;
+		d->size_at_report = size;
+	}
+	return less(reported, less(size, d->size_at_report));
+}
+
 static enum err measure(struct db *d)
 {
-	uint64_t space = db_free_space(d);
+	enum err e = count_bytes(d, COUNT_PAGES, &d->bytes);
+	uint64_t space = estimate_free_space(d);
 
 	d->blocks_disk_max =
 		blocks_size(&d->blocks) + less(space, DISK_RESERVE);
 	d->disk_free = space;
 	d->disk_is_short = space < DISK_RESERVE - OVERSIZE;
 	d->measured_pages = d->log_pages;
-	return count_bytes(d, COUNT_PAGES, &d->bytes);
+	return e;
 }
 
 enum err db_checkpoint(struct db *d, int mode)
@@ -111,7 +127,7 @@ enum err db_check_room(struct db *d, uint64_t bytes)
 	e = measure(d);
 	if (e == ERR_OK)
 		e = count_bytes(d, COUNT_FREE_PAGES, &unused);
-	if (e == ERR_OK && d->disk_free > 0 &&
+	if (e == ERR_OK && d->reported_free > 0 &&
 	    d->disk_free + unused < DELETE_RESERVE + log_bytes(d) + 2 * bytes)
 		return db_result(d, SQLITE_FULL);
 	return e;

@@ -15,6 +15,7 @@
  *   disk.trace      receives FILE.undo, the offset and length of each write
  *   disk.btrfs      the file system is btrfs. Setting the attribute NOCOW on
  * the directory creates disk.nocow; files inherit it, unless disk.cow exists
+ *   disk.stale      the free space is reported as it was at the first look
  *
  * The variable DISK_SHIM_FILE names another database than messages.db. */
 #ifndef _GNU_SOURCE
@@ -36,6 +37,7 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -283,6 +285,22 @@ int statfs(const char *file, struct statfs *buf)
 	if (access("disk.btrfs", F_OK) == 0)
 		buf->f_type = BTRFS_SUPER_MAGIC;
 	return result;
+}
+
+int statvfs(const char *file, struct statvfs *buf)
+{
+	static _Atomic fsblkcnt_t first;
+	int fd = open(file, O_PATH | O_CLOEXEC);
+	int result = fd >= 0 ? fstatvfs(fd, buf) : -1;
+
+	if (fd >= 0)
+		close(fd);
+	if (result != 0 || access("disk.stale", F_OK) != 0)
+		return result;
+	if (first == 0)
+		first = buf->f_bavail;
+	buf->f_bavail = first;
+	return 0;
 }
 
 int ioctl(int fd, unsigned long request, ...)

@@ -247,8 +247,12 @@ def test_replacing_more_data_than_the_disk_has_room_for_frees_space(net, local):
 
 
 @slow
-def test_deletions_make_room_for_earlier_writes_that_did_not_fit(net):
-    other, host, old = single(net, name="other"), ValueHost(net), some("old", 40, 60000)
+@pytest.mark.parametrize("stale", [False, True], ids=["true free space", "stale as on btrfs"])
+def test_deletions_make_room_for_earlier_writes_that_did_not_fit(net, stale):
+    other, host = single(net, name="other"), ValueHost(net, faulty_disk=True)
+    old = some("old", 40, 60000)
+    if stale:
+        (host.directory / "disk.stale").touch()
     host.up_on_tmpfs(4)
     other.put(old)
     other.succeeds("--put", "last", "x", "--confirm", "--expect", "2")
