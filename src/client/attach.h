@@ -24,6 +24,7 @@ struct attach {
 	uint16_t port;    /* in the name of the daemon's socket */
 	bool takes_pings; /* since 0.3.0 */
 	bool takes_ttl;   /* since 0.4.0 */
+	bool takes_repeats; /* since 0.5.0 */
 	bool has_neighbor;
 };
 

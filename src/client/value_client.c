@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define NOT_WRITTEN "not written: "
 #define RETRY_MS 20
 #define REPLY_MS 2000      /* for an answer that the daemon has at hand */
 #define WRITE_WAIT_MS 2000 /* at least, as for messages */
@@ -71,6 +72,7 @@ static bool read_replies(struct value_client *c, int64_t deadline_ms,
 					   m->reason.n > 0 ? m->reason.at : "");
 			r->queued = m->queued;
 			r->unsaved = m->unsaved;
+			r->stale = m->stale;
 			more = m->more;
 			buf_add(out, m->records.at, m->records.n);
 		}
@@ -81,20 +83,41 @@ static bool read_replies(struct value_client *c, int64_t deadline_ms,
 	return true;
 }
 
-/* A write may be repeated after a lost answer, because its caller has not seen
- * it end. From then on, no failure proves that nothing was written. */
+/* Makes the failure of a write say whether it may have been written. */
+static struct value_result explain_write(struct value_result r, bool in_doubt)
+{
+	if (r.status == VALUE_OK || r.status == VALUE_UNCONFIRMED)
+		return r;
+	if (in_doubt)
+		return value_failure(VALUE_UNCONFIRMED,
+				     "unconfirmed: the daemon did not answer; "
+				     "the write may still take effect");
+	if (strncmp(r.reason, NOT_WRITTEN, strlen(NOT_WRITTEN)) == 0)
+		return r;
+	return value_failure(r.status, NOT_WRITTEN "%s", r.reason);
+}
+
+/* Repeats a request whose answer is lost. A write then carries the time of its
+ * first attempt, so that it cannot replace one that has seen it (R25). */
 static struct value_result call(struct value_client *c,
 				struct msg_value_request q, int64_t wait_ms,
 				struct buf *out)
 {
 	int64_t deadline_ms = clock_ms() + wait_ms;
+	bool writes = q.action >= VALUE_PUT;
 	struct value_result r;
 	const char *need =
 		q.action == VALUE_MACHINES ? "that needs" : "values need";
-	bool sent, in_doubt = false;
 
 	c->link.hasty = q.action == VALUE_MACHINES && wait_ms == 0;
 	while ((r = attach(c, need, deadline_ms)).status == VALUE_OK) {
+		bool sent;
+
+		r = value_failure(VALUE_FAILED, "the daemon does not answer");
+		if (q.repeated && !c->link.takes_repeats)
+			break;
+		if (writes && !q.repeated && clock_wall_ms() > 0)
+			q.time = (uint64_t)clock_wall_ms();
 		q.wait_ms = (uint64_t)clock_left(deadline_ms);
 		framed_say(&c->link.conn,
 			   &(struct message){ .type = MSG_VALUE_REQUEST,
@@ -103,17 +126,13 @@ static struct value_result call(struct value_client *c,
 		buf_reset(out);
 		if (read_replies(c, deadline_ms + REPLY_MS, out, &r))
 			break;
-		in_doubt |= sent && q.action >= VALUE_PUT;
+		q.repeated |= sent && writes;
 		r = value_failure(VALUE_FAILED, "the daemon does not answer");
 		if (clock_ms() >= deadline_ms + REPLY_MS ||
 		    is_stopped(c, RETRY_MS))
 			break;
 	}
-	if (in_doubt && r.status != VALUE_OK && r.status != VALUE_UNCONFIRMED)
-		return value_failure(VALUE_UNCONFIRMED,
-				     "unconfirmed: the daemon did not answer; "
-				     "the write may still take effect");
-	return r;
+	return writes ? explain_write(r, q.repeated || out->failed) : r;
 }
 
 struct value_result value_client_call(struct value_client *c,
@@ -136,6 +155,7 @@ struct follower {
 	struct value_client *client;
 	value_taker *take;
 	void *ctx;
+	struct log *log;
 	bool going, starved;
 };
 
@@ -193,6 +213,9 @@ static void give_changes(struct follower *f)
 	       attach_next(&f->client->link, &frame, INT64_MAX)) {
 		struct bytes rest = frame.m.value_reply.records;
 
+		if (frame.m.type == MSG_VALUE_REPLY &&
+		    frame.m.value_reply.stale)
+			log_warn(f->log, "values", STALE_WARNING);
 		for (struct record r;
 		     frame.m.type == MSG_VALUE_REPLY && record_next(&rest, &r);)
 			give(f, &r);
@@ -202,10 +225,10 @@ static void give_changes(struct follower *f)
 
 struct value_result value_client_follow(struct value_client *c,
 					const char *filter, value_taker *take,
-					void *ctx)
+					void *ctx, struct log *log)
 {
 	struct msg_value_request q = { VALUE_FOLLOW, .keys = text_of(filter) };
-	struct follower f = { c, take, ctx, .going = true };
+	struct follower f = { c, take, ctx, log, .going = true };
 	struct value_result r;
 
 	do {

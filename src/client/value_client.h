@@ -5,6 +5,7 @@
 #define CLIENT_VALUE_CLIENT_H
 
 #include "client/attach.h"
+#include "io/log/log.h"
 #include "wire/record.h"
 
 struct value_client;
@@ -24,9 +25,10 @@ struct value_result value_client_call(struct value_client *c,
 typedef bool value_taker(void *ctx, const struct record *r);
 /* Passes on the current values, sorted, and then their changes, also across
  * restarts of the daemon. Returns VALUE_OK if it was ended. After a
- * failure, another call continues where this one stopped. */
+ * failure, another call continues where this one stopped. Warnings go to the
+ * log, or to stderr if that is NULL. */
 struct value_result value_client_follow(struct value_client *c,
 					const char *filter, value_taker *take,
-					void *ctx);
+					void *ctx, struct log *log);
 
 #endif

@@ -411,11 +411,12 @@ struct value_table *node_values(struct node *n)
 	return &n->x->table;
 }
 
-struct value_outlook node_value_outlook(const struct node *n)
+struct value_outlook node_value_outlook(const struct node *n,
+					const struct value_setting *setting)
 {
 	struct step s = look_at(n, 0);
 
-	return exchange_outlook(&s);
+	return exchange_outlook(&s, setting);
 }
 
 bool node_message(struct node *n, const struct identity *run, uint64_t seq,

@@ -81,19 +81,6 @@ struct node_stats {
 	bool auditing; /* missing messages have yet to be fetched or given up */
 };
 
-struct value_outlook {
-	uint64_t taken; /* a neighbor has the local writes up to this serial */
-	bool shared;    /* a neighbor could acknowledge a write */
-	bool informed;  /* in this run, one has sent all that it had */
-	bool awaiting;  /* one has yet to do that */
-	bool complete;  /* as in the table */
-	bool full;      /* records of neighbors are being refused */
-	/* Set by the shell: */
-	bool single; /* see EV_SINGLE */
-	bool starting; /* neighbors with newer values may be about to answer */
-	bool alone;  /* the seeds say that there is no other member */
-};
-
 /* NULL when out of memory. */
 struct node *node_new(const struct node_options *o);
 void node_free(struct node *n);
@@ -117,7 +104,9 @@ size_t node_known(const struct node *n, struct known_peer out[KNOWN_MAX]);
 struct node_stats node_stats(const struct node *n);
 /* For a node with values. After a change of the table, EV_VALUES is due. */
 struct value_table *node_values(struct node *n);
-struct value_outlook node_value_outlook(const struct node *n);
+struct value_setting; /* see core/value_verdict.h */
+struct value_outlook node_value_outlook(const struct node *n,
+					const struct value_setting *setting);
 /* Finds a stored message. It is borrowed until the next step. */
 bool node_message(struct node *n, const struct identity *run, uint64_t seq,
 		  struct slice *out);

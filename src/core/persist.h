@@ -54,7 +54,8 @@ struct ev_restore {
 	bool refused;       /* by the current rules for signatures */
 	int64_t unnamed_ms,
 		lost; /* in the last event: see struct store_changes */
-	/* A file of values gives only these, and the second one last. */
+	/* A file of values gives only these, and the second one last, together
+	 * with `refused` of the table. */
 	const struct saved_value *value;
 	bool complete;
 };

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MACHINES_ROOM (UINT64_C(16) << 20)
+
 struct change {
 	uint64_t serial;
 	size_t slot;
@@ -40,10 +42,19 @@ void table_free(struct value_table *t)
 	index_free(&t->index);
 }
 
-void table_set_complete(struct value_table *t, bool complete)
+/* These advance the serial, so that the change is saved. */
+void table_set_complete(struct value_table *t)
 {
-	t->serial += t->complete != complete; /* so that it is saved */
-	t->complete = complete;
+	t->serial += !t->complete;
+	t->complete = true;
+	t->refused = false;
+}
+
+void table_note_refusal(struct value_table *t)
+{
+	t->serial += !t->refused;
+	t->complete = false;
+	t->refused = true;
 }
 
 /* --- reading --- */
@@ -148,8 +159,9 @@ static bool add_key(struct value_table *t, struct plain_text key,
 static void count(struct value_table *t, struct record r, int sign)
 {
 	if (r.deleted)
-		return;
-	if (is_machine_key(r.key))
+		t->mark_bytes +=
+			(uint64_t)sign * (r.encoded.n + VALUE_OVERHEAD);
+	else if (is_machine_key(r.key))
 		t->machines += (size_t)sign;
 	else
 		t->live += (uint64_t)sign;
@@ -225,8 +237,12 @@ static bool fits(uint64_t bytes, const struct value *old,
 {
 	int64_t more = growth(old, r->encoded.n);
 
+	if (r->deleted)
+		limit += limit / 4;
+	if (is_machine_key(r->key))
+		limit += MACHINES_ROOM;
 	return more <= 0 || (r->deleted && old != NULL) ||
-	       bytes + (uint64_t)more <= (r->deleted ? 2 * limit : limit);
+	       bytes + (uint64_t)more <= limit;
 }
 
 enum err table_merge(struct value_table *t, const struct record *r,
@@ -243,21 +259,36 @@ enum err table_merge(struct value_table *t, const struct record *r,
 	return *out != NULL ? ERR_OK : ERR_NOMEM;
 }
 
+static enum err stamp(const struct value *old, const struct stamping *how,
+		      struct record *r)
+{
+	struct record last = old != NULL ? value_record(old) : *r;
+	bool newer = old != NULL && last.version >= how->version;
+
+	if (newer && how->repeated) {
+		bool same = record_has_data_of(&last, r);
+
+		*r = last;
+		return same ? ERR_OK : ERR_REFUSED;
+	}
+	r->version = newer ? last.version + 1 : how->version;
+	r->encoded.n += how->writer.n - r->writer.n;
+	r->writer = how->writer;
+	return r->version <= SEQ_MAX ? ERR_OK : ERR_RANGE;
+}
+
 enum err table_stamp(const struct value_table *t, struct bytes writes,
-		     const struct record *like, uint64_t limit, struct buf *out)
+		     const struct stamping *how, struct buf *out)
 {
 	uint64_t bytes = t->bytes;
 
 	for (struct record r; record_next(&writes, &r);) {
 		const struct value *old = table_find(t, r.key);
-		uint64_t next = old != NULL ? value_record(old).version + 1 : 0;
+		enum err e = stamp(old, how, &r);
 
-		r.version = next > like->version ? next : like->version;
-		r.encoded.n += like->writer.n - r.writer.n;
-		r.writer = like->writer;
-		if (r.version > SEQ_MAX)
-			return ERR_RANGE;
-		if (!fits(bytes, old, &r, limit))
+		if (e != ERR_OK)
+			return e;
+		if (!fits(bytes, old, &r, how->limit))
 			return ERR_FULL;
 		if (growth(old, r.encoded.n) > 0)
 			bytes += (uint64_t)growth(old, r.encoded.n);

@@ -30,9 +30,11 @@ struct value_table {
 	uint64_t serial;      /* of the last change */
 	uint64_t written;     /* the serial of the last local write */
 	uint64_t live, bytes; /* values of users; memory of all records */
+	uint64_t mark_bytes;  /* memory of the deletions among them */
 	size_t machines;      /* known ones */
 	uint64_t newest;      /* the highest version of a value */
 	bool complete;        /* it has received all that the network had */
+	bool refused;         /* it is incomplete because records did not fit */
 	struct hash sums[VALUE_BUCKETS];
 	/* Private: */
 	struct buf values; /* struct value *, in order of creation */
@@ -51,18 +53,34 @@ struct value *table_next(const struct value_table *t, uint64_t *serial);
 bool table_has(const struct value_table *t, struct plain_text key,
 	       uint64_t version, const struct hash *id);
 struct record value_record(const struct value *v);
-void table_set_complete(struct value_table *t, bool complete);
+void table_set_complete(struct value_table *t);
+/* Makes the table incomplete, because a record did not fit. */
+void table_note_refusal(struct value_table *t);
 /* Stores a valid record if it wins, and returns its value in *out.
  * ERR_REFUSED: it does not win. ERR_FULL: it would grow the table beyond
- * `limit`, or twice that for the deletion of an unknown key. ERR_NOMEM. */
+ * `limit`, or a quarter more for the deletion of an unknown key. Records of
+ * machines have room of their own. ERR_NOMEM. */
 enum err MUST_CHECK table_merge(struct value_table *t, const struct record *r,
 				uint64_t limit, struct value **out);
+
+/* How local writes become records. */
+struct stamping {
+	struct plain_text writer;
+	uint64_t version; /* the lowest that they get */
+	uint64_t limit;
+	/* They may have been written before, with that version or a higher one.
+	 */
+	bool repeated;
+};
+
 /* Turns writes to distinct keys into records that replace what the table has
- * now, and appends them to `out`. `like` has their writer, and the clock as its
- * version. The table does not change. ERR_FULL as above; ERR_RANGE: a key has
- * the highest version; ERR_NOMEM. */
+ * now, and appends them to `out`. The table does not change. A repeated write
+ * gets exactly the lowest version, so it loses against any that saw the first;
+ * if the key's record is newer, that stands for it if it has the same data.
+ * ERR_REFUSED: it has other data. ERR_FULL as above; ERR_RANGE: a key has the
+ * highest version; ERR_NOMEM. */
 enum err MUST_CHECK table_stamp(const struct value_table *t,
-				struct bytes writes, const struct record *like,
-				uint64_t limit, struct buf *out);
+				struct bytes writes, const struct stamping *how,
+				struct buf *out);
 
 #endif

@@ -128,6 +128,8 @@ const char *value_warning(const struct value_result *r)
 {
 	if (r->status != VALUE_OK)
 		return NULL;
+	if (r->stale)
+		return STALE_WARNING;
 	if (r->unsaved)
 		return UNSAVED_WARNING;
 	return r->queued ? "queued on this machine: no neighbor has it yet"

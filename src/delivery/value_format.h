@@ -8,7 +8,11 @@
 	"not on this machine's disk, which cannot be written; a neighbor " \
 	"has it, but perhaps only in memory"
 
-/* Returns the warning that a successful write needs, or NULL. */
+#define STALE_WARNING                                                   \
+	"the data may be stale: the table has refused values of other " \
+	"machines; raise [store] max_values"
+
+/* Returns the warning that a successful request needs, or NULL. */
 const char *value_warning(const struct value_result *r);
 
 /* Returns the data of the first record, if there is one. */

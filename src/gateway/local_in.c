@@ -75,6 +75,7 @@ static void on_follow(struct host *h, struct guest *g,
 		.keys = { ids, strlen(ids) },
 		.require_signed = c->security.require_signed,
 		.ttl = true,
+		.repeats = true,
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {

@@ -57,6 +57,7 @@ static void reply(struct session *s, const struct value_result *r,
 			     .value_reply = { .status = r->status,
 					      .queued = r->queued,
 					      .unsaved = r->unsaved,
+					      .stale = r->stale,
 					      .more = more } };
 
 	if (*r->reason != '\0')
@@ -74,13 +75,20 @@ static void reply(struct session *s, const struct value_result *r,
 static void send_records(struct session *s, const struct value_call *c,
 			 bool follows, struct buf *records)
 {
+	struct value_result result = c->result;
 	uint64_t position = 0;
+	bool warned = false;
 
 	for (bool listed = false; (follows || !listed) && keeps_waiting(s);) {
 		bool more = values_read(c->values, &position, c->keys, records);
+		bool stale = listed &&
+			     values_outlook(c->values).table >= TABLE_REFUSED;
 
-		if (records->len > 0 || records->failed || (!more && !listed))
-			reply(s, &c->result, records, more);
+		result.stale = stale && !warned;
+		warned = stale;
+		if (records->len > 0 || records->failed || result.stale ||
+		    (!more && !listed))
+			reply(s, &result, records, more);
 		listed |= !more;
 		if (!more && follows)
 			wait_for_change(s, -1);

@@ -78,11 +78,18 @@ bool db_is_copied_on_write(const struct db *d);
 
 /* --- values.db --- */
 
+enum saved_state {
+	SAVED_UNKNOWN,
+	SAVED_INCOMPLETE,
+	SAVED_COMPLETE,
+	SAVED_REFUSED
+};
+
 struct value_changes {
 	struct bytes records;
 	const uint64_t
 		*handled; /* one for each; NULL keeps those of the rows */
-	bool has_state, complete; /* the second is saved only with the first */
+	enum saved_state state; /* SAVED_UNKNOWN keeps that of the file */
 };
 
 /* Returns how many records a transaction may have, at least 1, so that its log

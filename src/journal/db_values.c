@@ -31,14 +31,18 @@ enum err db_load_values(struct db *d, db_reader *read, void *ctx)
 		d->left_out |= !read_row(row, read, ctx);
 	rc = sql.reset(row);
 	if (rc == SQLITE_OK)
-		rc = db_query(d, "SELECT max(complete) FROM state", &complete);
+		rc = db_query(d,
+			      "SELECT coalesce(max(complete), -count(*)) "
+			      "FROM state",
+			      &complete);
 	if (rc != SQLITE_OK)
 		return db_result(d, rc);
 	d->progress = READ_ALL;
 	if (d->left_out)
 		return db_result(d, SQLITE_CORRUPT);
 	read(ctx,
-	     &(struct ev_restore){ .complete = complete != 0 && !d->salvaged });
+	     &(struct ev_restore){ .complete = complete > 0 && !d->salvaged,
+				   .refused = complete < 0 });
 	return db_prepare_writes(d);
 }
 
@@ -71,8 +75,11 @@ enum err db_save_values(struct db *d, const struct value_changes *c)
 	rc = db_exec(d, "BEGIN");
 	for (size_t i = 0; rc == SQLITE_OK && record_next(&rest, &r); i++)
 		rc = put_record(d, &r, c->handled ? &c->handled[i] : NULL);
-	call_number(&state, c->complete);
-	if (rc == SQLITE_OK && c->has_state)
+	if (c->state == SAVED_REFUSED) /* NULL; release 0.4.0 reads it as 0 */
+		(void)sql.bind_blob(state.statement, 1, NULL, 0, NULL);
+	else
+		call_number(&state, c->state == SAVED_COMPLETE);
+	if (rc == SQLITE_OK && c->state != SAVED_UNKNOWN)
 		rc = call_run(&state);
 	if (rc == SQLITE_OK)
 		rc = db_write_network(d);

@@ -52,8 +52,9 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c != NULL; i++)
 		c = atomic_exchange(&p->parts.value_clients[i], c);
 	value_client_free(c);
-	if (r.status == VALUE_OK && r.unsaved && p->parts.log != NULL)
-		log_warn(p->parts.log, "values", "%s: " UNSAVED_WARNING, keys);
+	if (r.status == VALUE_OK && (r.unsaved || r.stale))
+		log_warn(p->parts.log, "values", "%s: %s", keys,
+			 value_warning(&r));
 	if (r.status == VALUE_OK)
 		return 0;
 	return p->stopped ? failure_of(ERR_STOPPED)
@@ -163,7 +164,8 @@ static void *follow(void *follower)
 	struct value_result r;
 
 	do {
-		r = value_client_follow(f->client, f->filter, queue_change, f);
+		r = value_client_follow(f->client, f->filter, queue_change, f,
+					f->parts->log);
 		if (r.status != VALUE_OK)
 			events_cut_off(events, r.reason);
 	} while (poll(&(struct pollfd){ f->parts->stop_fd, POLLIN, 0 }, 1,

@@ -4,8 +4,6 @@
 #include "member/hub_impl.h"
 #include "member/seeds.h"
 
-#define START_MS 3000 /* the longest wait for the first exchange */
-
 struct value_table *hub_lock_values(struct hub *h) UNCHECKED
 {
 	mutex_lock(&h->mu);
@@ -31,21 +29,21 @@ void hub_observe_values(struct hub *h, void (*changed)(void *ctx), void *ctx)
 
 /* A new machine that is cut off counts as single for its messages. Only the
  * seeds can tell that it misses no values. */
-struct value_outlook hub_value_outlook(struct hub *h)
+struct value_outlook hub_value_outlook(struct hub *h, enum disk_state disk)
 {
 	bool single = hub_outlook(h).single;
+	struct value_setting setting = { .company = single ? VALUES_SINGLE
+							   : VALUES_CUT_OFF,
+					 .disk = disk };
 	struct value_outlook o;
-	int64_t age_ms;
 
 	mutex_lock(&h->mu);
-	o = node_value_outlook(h->node);
-	o.single = single;
-	o.alone = single && h->settled &&
-		  seeds_company(h->me->seeds) == COMPANY_NONE;
-	age_ms = h->started_ms != 0 ? clock_ms() - h->started_ms : 0;
-	o.starting =
-		!o.informed && !o.alone &&
-		age_ms < (o.awaiting || !h->settled ? START_MS : HUB_ALONE_MS);
+	if (single && h->settled && !h->stopping &&
+	    seeds_company(h->me->seeds) == COMPANY_NONE)
+		setting.company = VALUES_ALONE;
+	setting.joining = !h->settled;
+	setting.age_ms = h->started_ms != 0 ? clock_ms() - h->started_ms : 0;
+	o = node_value_outlook(h->node, &setting);
 	mutex_unlock(&h->mu);
 	return o;
 }

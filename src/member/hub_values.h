@@ -4,6 +4,7 @@
 #define MEMBER_HUB_VALUES_H
 
 #include "core/value_table.h"
+#include "core/value_verdict.h"
 #include "member/hub.h"
 
 /* These lock and unlock node.mu. */
@@ -14,6 +15,6 @@ void hub_spread_values(struct hub *h);
 /* Has `changed` called under node.mu after each change of the table or of the
  * outlook that the node knows of. NULL ends that. */
 void hub_observe_values(struct hub *h, void (*changed)(void *ctx), void *ctx);
-struct value_outlook hub_value_outlook(struct hub *h);
+struct value_outlook hub_value_outlook(struct hub *h, enum disk_state disk);
 
 #endif

@@ -20,7 +20,8 @@ struct part {
 	uint64_t new_bytes; /* of values, without deletions and changed marks */
 	uint64_t position;
 	size_t marked_bytes; /* how much of `marked` it covers */
-	bool at_end, complete;
+	bool at_end;
+	enum saved_state state; /* of the table */
 };
 
 static void add_value(struct part *p, const struct value *v)
@@ -62,7 +63,9 @@ static void take_part(struct values *v, struct part *p)
 	p->marked_bytes = v->marked.len;
 	p->position = v->disk.position;
 	add_changes(v, t, false, p);
-	p->complete = t->complete;
+	p->state = t->complete ? SAVED_COMPLETE : SAVED_INCOMPLETE;
+	if (t->refused)
+		p->state = SAVED_REFUSED;
 	hub_unlock_values(v->me->hub);
 }
 
@@ -88,7 +91,8 @@ static enum err commit_part(struct values *v, struct part *p,
 	c.handled = (const void *)p->marks.data;
 	if (p->records.failed || p->marks.failed)
 		e = db_out_of_memory(v->disk.file.db);
-	else if (e == ERR_OK && (p->count > 0 || c.has_state || outdated))
+	else if (e == ERR_OK &&
+		 (p->count > 0 || c.state != SAVED_UNKNOWN || outdated))
 		e = commit(v, &c);
 	buf_free(&p->records);
 	buf_free(&p->marks);
@@ -119,15 +123,18 @@ static enum err save_part(struct values *v, bool outdated, bool *at_end)
 	enum err e;
 
 	take_part(v, &p);
-	c = (struct value_changes){ .complete = p.complete && p.at_end };
-	c.has_state =
-		d->complete != c.complete && (d->complete != 1 || !p.complete);
+	if (p.state == SAVED_COMPLETE && !p.at_end &&
+	    d->state != SAVED_COMPLETE)
+		p.state = SAVED_INCOMPLETE;
+	c = (struct value_changes){ .state = p.state != d->state
+						     ? p.state
+						     : SAVED_UNKNOWN };
 	e = commit_part(v, &p, c, outdated);
 	*at_end = p.at_end;
 	if (e != ERR_OK)
 		return e;
 	note_saved(v, &p);
-	d->complete = c.has_state ? c.complete : d->complete;
+	d->state = p.state;
 	return db_tidy(d->file.db);
 }
 
@@ -164,9 +171,12 @@ static void restore(void *ctx, const struct ev_restore *ev)
 			value = table_find(t, r.key);
 		if (value != NULL && value->handled == 0)
 			value->handled = row.handled;
-	} else if (ev->complete && !v->disk.short_of_memory) {
+	} else if (ev->refused && !t->complete) {
+		table_note_refusal(t);
+		v->disk.state = SAVED_REFUSED;
+	} else if (ev->complete && !t->refused && !v->disk.short_of_memory) {
 		t->complete = true;
-		v->disk.complete = 1;
+		v->disk.state = SAVED_COMPLETE;
 	}
 	hub_unlock_values(v->me->hub);
 }
@@ -178,7 +188,7 @@ static void unsave(void *ctx)
 	v->disk.rewrite_to = hub_lock_values(v->me->hub)->serial;
 	hub_unlock_values(v->me->hub);
 	v->disk.position = v->disk.saved = 0;
-	v->disk.complete = -1;
+	v->disk.state = SAVED_UNKNOWN;
 	v->synced = 0;
 }
 

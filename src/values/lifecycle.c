@@ -8,9 +8,29 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
+#define ALONE_POLL_MS 250
+
+/* Completes the table if no other machine exists. Returns whether that may yet
+ * happen. */
+static bool complete_if_alone(struct values *v)
+{
+	struct value_outlook o = values_outlook(v);
+	struct value_table *t;
+
+	if (!value_completes_alone(&o))
+		return o.table == TABLE_INCOMPLETE;
+	t = hub_lock_values(v->me->hub);
+	if (!t->refused)
+		table_set_complete(t);
+	hub_unlock_values(v->me->hub);
+	hub_spread_values(v->me->hub);
+	return false;
+}
+
 static void *run(void *arg)
 {
 	struct values *v = arg;
+	bool incomplete = true;
 	eventfd_t times;
 
 	for (;;) {
@@ -19,6 +39,8 @@ static void *run(void *arg)
 		int wait_ms;
 
 		v->busy_ms = clock_ms();
+		incomplete =
+			incomplete && (!v->me->begun || complete_if_alone(v));
 		wait_ms = writes_work(v) ? VALUES_TICK_MS : -1;
 		if (wait_ms > 0)
 			values_watch(v, &v->idle);
@@ -29,6 +51,8 @@ static void *run(void *arg)
 			return NULL;
 		if (due_ms != INT64_MAX)
 			wait_ms = clock_sooner(wait_ms, clock_left(due_ms));
+		if (incomplete)
+			wait_ms = clock_sooner(wait_ms, ALONE_POLL_MS);
 		if (poll(&(struct pollfd){ v->wake_fd, POLLIN, 0 }, 1,
 			 wait_ms) > 0)
 			(void)!eventfd_read(v->wake_fd, &times);
@@ -100,8 +124,9 @@ void values_tell(struct values *v, struct figures *f)
 	const struct figure all[] = {
 	GAUGE("values", "values", "Keys that have a value", t->live),
 	GAUGE("values_bytes", "values_bytes", "Memory used by values and deletion marks", t->bytes),
-	GAUGE("values_full", "values_full", "1 if a local write may not fit; 2 if values of other machines are refused", o.full ? 2 : t->bytes + RECORD_MAX + VALUE_OVERHEAD > limit),
-	GAUGE("values_complete", "values_complete", "1 once the values of the network have been received", o.complete),
+	GAUGE("values_deleted_bytes", "values_deleted_bytes", "Memory used by deletion marks alone", t->mark_bytes),
+	GAUGE("values_full", "values_full", "1 if a local write may not fit; 2 if values of other machines are refused", o.table == TABLE_REFUSING ? 2 : t->bytes + RECORD_MAX + VALUE_OVERHEAD > limit),
+	GAUGE("values_complete", "values_complete", "1 once the values of the network have been received", o.table == TABLE_COMPLETE || value_completes_alone(&o)),
 	GAUGE("values_ahead_ms", "values_ahead_seconds", "How far the highest version is ahead of the clock", ahead_ms > 0 ? (uint64_t)ahead_ms : 0),
 	GAUGE("values_file_up", "values_file_up", "1 if values.db is being written", up),
 	COUNTER("values_file_failures", "values_file_failures", "Times that values.db became unwritable", v->failures),

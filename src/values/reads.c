@@ -8,28 +8,6 @@
 /* The hook's marks are these, or a hash of the data that it has handled. */
 enum { MARK_ABSENT, MARK_RUNNING, MARK_HASHES };
 
-/* Fails if the table may lack values that the network has. */
-static struct value_result check_complete(const struct values *v,
-					  struct value_outlook o)
-{
-	bool busy = o.starting || (o.awaiting && !(o.informed && o.complete));
-
-	if (o.full)
-		return value_failure(
-			VALUE_UNKNOWN,
-			"the table is full and lacks values of "
-			"other machines; raise [store] max_values");
-	if (o.complete && !busy && (o.informed || !v->failing))
-		return (struct value_result){ VALUE_OK };
-	return value_failure(
-		VALUE_UNKNOWN,
-		"the daemon has not yet received the values of the network: %s",
-		busy       ? "the exchange is still going on"
-		: o.shared ? "its neighbors are new too, and a member is "
-			     "unreachable"
-			   : "no neighbor holds values");
-}
-
 static bool copy_value(struct values *v, const char *key, struct buf *out)
 {
 	const struct value *found =
@@ -90,25 +68,23 @@ void values_begin(struct value_call *c, struct values *v,
 
 bool values_poll(struct value_call *c, bool abort, struct buf *out)
 {
-	bool expired = abort || clock_ms() >= c->deadline_ms;
+	bool expired = abort || clock_ms() >= c->deadline_ms, found;
+	size_t before = out != NULL ? out->len : 0;
 	struct value_outlook o;
-	struct value_result r;
 
 	if (c->write != NULL)
 		return write_poll(c, expired, out);
 	if (c->result.status != VALUE_OK)
 		return true;
 	o = values_outlook(c->values);
-	r = check_complete(c->values, o);
-	if (c->action == VALUE_GET && (expired || !o.starting) &&
-	    copy_value(c->values, c->keys, out))
-		return true;
-	if (r.status != VALUE_OK && !expired && !o.full)
+	found = c->action == VALUE_GET && copy_value(c->values, c->keys, out);
+	if (!value_judge_read(&o, c->action, found, expired, &c->result)) {
+		if (found)
+			out->len = before;
 		return false;
-	c->result = r.status == VALUE_OK && c->action == VALUE_GET
-			    ? value_failure(VALUE_MISSING, "no such value")
-			    : r;
-	for (uint64_t at = 0; c->action == VALUE_LIST && r.status == VALUE_OK &&
+	}
+	for (uint64_t at = 0; c->action == VALUE_LIST &&
+			      c->result.status == VALUE_OK &&
 			      values_read(c->values, &at, c->keys, out);)
 		;
 	return true;

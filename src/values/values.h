@@ -5,6 +5,7 @@
 #ifndef VALUES_VALUES_H
 #define VALUES_VALUES_H
 
+#include "core/value_verdict.h"
 #include "io/log/figures.h"
 #include "member/member.h"
 #include "wire/record.h"
@@ -22,6 +23,8 @@ enum err MUST_CHECK values_open(struct member *me, bool persistent,
 void values_close(struct member *me);
 /* Adds the figures of `status`. */
 void values_tell(struct values *v, struct figures *f);
+
+struct value_outlook values_outlook(struct values *v);
 
 /* --- waiting --- */
 

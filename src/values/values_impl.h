@@ -15,7 +15,7 @@ struct value_disk {
 	uint64_t position;   /* how far the changes were committed */
 	uint64_t saved;      /* the same, when that last reached their end */
 	uint64_t rewrite_to; /* up to here `on_disk` is not to be trusted */
-	int complete;        /* the row of `state`; -1 if it is missing */
+	enum saved_state state;              /* in the file */
 	bool short_of_memory;                /* a restored record was dropped */
 	int64_t save_ms, sync_ms, upkeep_ms; /* when each is due */
 };
@@ -42,8 +42,6 @@ struct values {
 /* --- watch.c --- */
 
 void values_notify(void *values);
-/* Returns the outlook. A table that is found to be the only one is complete. */
-struct value_outlook values_outlook(struct values *v);
 /* Wakes the thread. */
 void values_wake(struct values *v);
 

@@ -52,14 +52,7 @@ void values_wake(struct values *v)
 
 struct value_outlook values_outlook(struct values *v)
 {
-	struct value_outlook o = hub_value_outlook(v->me->hub);
+	enum disk_state disk = v->failing ? DISK_FAILING : DISK_WORKING;
 
-	if (o.alone && !o.complete && !o.full && !v->failing) {
-		table_set_complete(hub_lock_values(v->me->hub),
-				   o.complete = true);
-		hub_unlock_values(v->me->hub);
-		hub_spread_values(v->me->hub);
-		values_wake(v);
-	}
-	return o;
+	return hub_value_outlook(v->me->hub, v->persistent ? disk : DISK_NONE);
 }

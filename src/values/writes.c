@@ -8,8 +8,6 @@
 #include <string.h>
 #include <utlist.h>
 
-#define PATIENCE_MS 1000 /* for a neighbor's acknowledgement */
-
 enum stage {
 	STAGE_QUEUED,
 	STAGE_COMMITTING, /* the thread owns all but `stage` and `abandoned` */
@@ -22,7 +20,8 @@ struct value_write {
 	struct value_write *prev, *next;
 	enum stage stage; /* under values.mu */
 	bool abandoned;   /* likewise; the thread has to free it */
-	bool committed, wants_stamps;
+	bool committed, wants_stamps, repeated;
+	uint64_t sent_ms; /* by its client, for the first time; or 0 */
 	uint64_t serial;
 	int64_t merged_ms;
 	struct value_result result;
@@ -41,6 +40,37 @@ static void write_free(struct value_write *w)
 
 /* --- on the thread --- */
 
+static struct value_result explain_full(const struct value_table *t,
+					uint64_t limit)
+{
+	return value_failure(
+		VALUE_FULL,
+		"not written: the table is full%s; [store] max_values is %llu "
+		"bytes",
+		t->mark_bytes > t->bytes / 2
+			? ", mostly of the marks of deleted keys, which only a "
+			  "reset removes"
+			: "",
+		(unsigned long long)limit);
+}
+
+static struct value_result explain_stamp(enum err e)
+{
+	if (e == ERR_REFUSED)
+		return value_failure(
+			VALUE_UNCONFIRMED,
+			"unconfirmed: the daemon did not answer, "
+			"and the key now has other data, which may "
+			"be newer");
+	if (e == ERR_RANGE)
+		return value_failure(VALUE_REFUSED, "not written: the key has "
+						    "the highest version");
+	if (e != ERR_OK)
+		return value_failure(VALUE_FAILED, "not written: %s",
+				     err_text(e));
+	return (struct value_result){ VALUE_OK };
+}
+
 static struct value_result stamp(struct value_write *w, struct buf *out)
 {
 	struct member *me = w->values->me;
@@ -50,26 +80,21 @@ static struct value_result stamp(struct value_write *w, struct buf *out)
 	const char *writer =
 		*c->peer.about.name != '\0' ? c->peer.about.name : address.s;
 	int64_t now_ms = clock_wall_ms();
-	struct record like = { .writer = { writer,
-					   strnlen(writer, WRITER_MAX) },
-			       .version = now_ms > 0 ? (uint64_t)now_ms : 0 };
-	enum err e =
-		table_stamp(hub_lock_values(me->hub), bytes_of(&w->records),
-			    &like, c->store.values_max, out);
+	struct stamping how = { { writer, strnlen(writer, WRITER_MAX) },
+				w->sent_ms,
+				c->store.values_max,
+				w->repeated };
+	const struct value_table *t;
+	struct value_result r;
+	enum err e;
 
+	if (!w->repeated && now_ms > (int64_t)w->sent_ms)
+		how.version = (uint64_t)now_ms;
+	t = hub_lock_values(me->hub);
+	e = table_stamp(t, bytes_of(&w->records), &how, out);
+	r = e == ERR_FULL ? explain_full(t, how.limit) : explain_stamp(e);
 	hub_unlock_values(me->hub);
-	if (e == ERR_FULL)
-		return value_failure(VALUE_FULL,
-				     "not written: the table is full; [store] "
-				     "max_values is %llu bytes",
-				     (unsigned long long)c->store.values_max);
-	if (e == ERR_RANGE)
-		return value_failure(VALUE_REFUSED, "not written: the key has "
-						    "the highest version");
-	if (e != ERR_OK)
-		return value_failure(VALUE_FAILED, "not written: %s",
-				     err_text(e));
-	return (struct value_result){ VALUE_OK };
+	return r;
 }
 
 static void log_write(struct values *v, struct bytes records)
@@ -105,14 +130,11 @@ static bool merge(struct value_write *w, struct bytes records)
 	return good;
 }
 
-/* Returns whether anything could acknowledge a write now. A daemon that has
- * just started first hears what its neighbors have, so as to replace that. */
 static bool may_write(struct values *v)
 {
 	struct value_outlook o = values_outlook(v);
 
-	return !o.starting &&
-	       (o.shared || (v->persistent ? !v->failing : o.single));
+	return value_may_write(&o);
 }
 
 static enum stage carry_out(struct value_write *w)
@@ -207,6 +229,8 @@ void write_begin(struct value_call *c, const struct msg_value_request *q)
 	c->write = w;
 	w->values = v;
 	w->wants_stamps = q->stamps;
+	w->repeated = q->repeated;
+	w->sent_ms = q->time;
 	mutex_lock(&v->mu);
 	DL_APPEND(v->queue, w);
 	mutex_unlock(&v->mu);
@@ -216,20 +240,17 @@ void write_begin(struct value_call *c, const struct msg_value_request *q)
 static bool is_acknowledged(struct value_write *w)
 {
 	struct values *v = w->values;
-	struct value_outlook o = hub_value_outlook(v->me->hub);
-	bool held = o.taken >= w->serial;
+	struct pending_write pending = {
+		w->serial, clock_ms() - w->merged_ms,
+		w->committed && v->me->config->store.sync_ms != 0,
+		v->synced >= w->serial
+	};
+	struct value_outlook o = values_outlook(v);
+	enum write_verdict verdict =
+		value_judge_write(&o, &pending, &w->result);
 
-	w->result.unsaved = v->failing;
-	if (!v->persistent || w->result.unsaved)
-		return held || (!v->persistent && o.single);
-	w->result.queued = !held && !o.single;
-	if (w->committed && v->me->config->store.sync_ms != 0 &&
-	    (held || o.alone))
-		return true;
-	if (w->result.queued && o.shared &&
-	    clock_ms() - w->merged_ms < PATIENCE_MS)
-		return false;
-	return values_sync(v, w->serial);
+	return verdict == WRITE_ACKNOWLEDGED ||
+	       (verdict == WRITE_NEEDS_SYNC && values_sync(v, w->serial));
 }
 
 static struct value_result explain_timeout(struct values *v, enum stage stage)
@@ -240,7 +261,8 @@ static struct value_result explain_timeout(struct values *v, enum stage stage)
 		stage == STAGE_QUEUED ? VALUE_FAILED : VALUE_UNCONFIRMED;
 	char trouble[sizeof v->trouble];
 
-	if (stage == STAGE_QUEUED && values_outlook(v).starting)
+	if (stage == STAGE_QUEUED &&
+	    values_outlook(v).exchange == EXCHANGE_STARTING)
 		return value_failure(status,
 				     "not written: the daemon is starting");
 	if (disk_trouble(v, trouble))

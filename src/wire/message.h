@@ -243,6 +243,7 @@ struct msg_peer_reply {
 	bool values; /* as the request or the Follow offered */
 	char about[ABOUT_MAX + 1];
 	bool ttl;    /* to a local client: its messages keep their TTL */
+	bool repeats; /* likewise: it knows `repeated` of a Value Request */
 	/* Only for local clients: ids; `at` is NULL before 0.3.0. */
 	struct plain_text keys;
 };
@@ -413,6 +414,7 @@ struct msg_sums {
 	struct bytes sums; /* a hash for each bucket; none if all are zero */
 	bool again;        /* the receiver is to send its Sums again too */
 	bool complete;     /* the sender has had all values of the network */
+	bool mute; /* the sender does not sign, so it sends no records */
 };
 
 /* The last three numbers are 0 where they do not apply. */
@@ -443,6 +445,8 @@ struct msg_value_request {
 		data; /* to put; or records to import, with distinct keys */
 	uint64_t wait_ms;
 	bool stamps; /* a write is answered with those of its records */
+	uint64_t time; /* when the write was first sent, in Unix ms; or 0 */
+	bool repeated; /* it was sent before, and the answer was lost */
 };
 
 enum value_status {
@@ -461,7 +465,7 @@ struct msg_value_reply {
 	enum value_status status;
 	struct plain_text reason;
 	struct bytes records;
-	bool more, queued, unsaved;
+	bool more, queued, unsaved, stale;
 };
 
 struct message {

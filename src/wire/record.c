@@ -108,6 +108,13 @@ void record_add(struct buf *b, const struct record *r)
 	buf_add(b, r->data.at, r->data.n);
 }
 
+bool record_has_data_of(const struct record *a, const struct record *b)
+{
+	return a->deleted == b->deleted && a->data.n == b->data.n &&
+	       (a->data.n == 0 ||
+		memcmp(a->data.at, b->data.at, a->data.n) == 0);
+}
+
 void record_add_stamp(struct buf *b, const struct record *r)
 {
 	struct hash id = hash_of(r->encoded.at, r->encoded.n);

@@ -34,6 +34,7 @@ struct value_result {
 	enum value_status status;
 	bool queued;      /* acknowledged by the disk alone */
 	bool unsaved;     /* by a neighbor alone, because the disk fails */
+	bool stale;       /* the table may have refused newer data */
 	char reason[320]; /* unless it is VALUE_OK */
 };
 
@@ -46,6 +47,8 @@ bool records_are_valid(struct bytes all);
 bool record_next(struct bytes *rest, struct record *out);
 /* Appends a record, whose parts must be within their limits. */
 void record_add(struct buf *b, const struct record *r);
+/* Returns whether both are deletions, or have the same data. */
+bool record_has_data_of(const struct record *a, const struct record *b);
 /* Appends the stamp of a record: a copy whose data is the record's id. */
 void record_add_stamp(struct buf *b, const struct record *r);
 struct value_result value_request_check(const struct msg_value_request *q);

@@ -719,7 +719,8 @@ static void check_table(struct world *w)
 		    t->machines == machines);
 	assert_true(memcmp(t->sums, sums, sizeof sums) == 0);
 	assert_true(bytes <= 4 * w->f.config.store.values_max);
-	assert_true(node_value_outlook(w->f.node).taken <= t->serial);
+	assert_true(node_value_outlook(w->f.node, &(struct value_setting){ 0 })
+			    .taken <= t->serial);
 }
 
 static void event_values(struct world *w)

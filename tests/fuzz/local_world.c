@@ -512,12 +512,13 @@ FAKE(void, hub_spread_values, struct hub *h)
 	step_kind(world.f, EV_VALUES);
 }
 
-FAKE(struct value_outlook, hub_value_outlook, struct hub *h)
+FAKE(struct value_outlook, hub_value_outlook, struct hub *h,
+     enum disk_state disk)
 {
-	struct value_outlook o = node_value_outlook(world.f->node);
+	struct value_setting setting = { .disk = disk, .age_ms = INT64_MAX };
 
-	o.single = o.alone = world.f->shadow == 0;
-	return o;
+	setting.company = world.f->shadow == 0 ? VALUES_ALONE : VALUES_CUT_OFF;
+	return node_value_outlook(world.f->node, &setting);
 }
 
 FAKE(struct identity, hub_self, struct hub *h)

@@ -1,6 +1,7 @@
 #include "sim/machines.h"
 
 #include "core/value_table.h"
+#include "core/value_verdict.h"
 #include "sim/sim.h"
 #include "wire/machine.h"
 
@@ -115,7 +116,7 @@ static const char *find_lack(const struct sim *s, uint32_t place)
 	const struct value_table *t = table_at(s, place);
 	const struct value_table *first = table_at(s, 0);
 
-	if (!node_value_outlook(s->peers.v[s->peers.at[place]].node).informed)
+	if (values_outlook_of(s, s->peers.at[place]).exchange != EXCHANGE_DONE)
 		return "has not finished an exchange";
 	if (t->machines != s->options.peers || !t->complete)
 		return "does not know all";

@@ -2,6 +2,7 @@
 #include "sim/values.h"
 
 #include "core/value_table.h"
+#include "core/value_verdict.h"
 #include "sim/sim.h"
 
 #include <stdio.h>
@@ -114,6 +115,8 @@ void values_start(struct sim *s, uint32_t peer)
 			merge(s, peer, r->now.held[key]);
 	node_values(p->node)->complete = r->now.complete;
 	r->position = node_values(p->node)->serial;
+	r->started_ms = sim_now(s);
+	r->disk = sim_chance(&all->rng, DISK_FAILING + 1);
 	if (sim_chance(&all->rng, 1000) < s->options.wrong_clocks * 1000)
 		r->skew_ms = skews[sim_chance(&all->rng,
 					      sizeof skews / sizeof *skews)];
@@ -142,19 +145,19 @@ static void write_one(struct sim *s, uint32_t peer)
 	struct replicas *all = &s->replicas;
 	struct value_table *t = node_values(s->peers.v[peer].node);
 	struct write *w = &all->writes[++all->written];
-	struct record like = { .version = SIM_EPOCH_MS +
-					  (uint64_t)(sim_now(s) +
-						     all->v[peer].skew_ms) };
+	struct stamping how = { .limit = TABLE_UNLIMITED };
 	struct buf request = { 0 };
 	char writer[16];
 
 	snprintf(writer, sizeof writer, "%u", all->written);
-	like.writer = text_of(writer);
+	how.writer = text_of(writer);
+	how.version = w->sent_ms =
+		SIM_EPOCH_MS + (uint64_t)(sim_now(s) + all->v[peer].skew_ms);
+	w->merged_ms = sim_now(s);
 	w->peer = peer;
 	w->key = sim_chance(&all->rng, s->options.keys);
 	draw_request(s, w->key, &request);
-	if (table_stamp(t, bytes_of(&request), &like, TABLE_UNLIMITED,
-			&w->record) != ERR_OK)
+	if (table_stamp(t, bytes_of(&request), &how, &w->record) != ERR_OK)
 		abort();
 	buf_free(&request);
 	w->version = record_of(w).version;
@@ -287,14 +290,16 @@ void values_changed(struct sim *s, uint32_t peer, uint32_t conn)
 {
 	struct node *n = s->peers.v[peer].node;
 	struct replica *r = &s->replicas.v[peer];
-	struct value_outlook o = node_value_outlook(n);
+	struct value_outlook o = values_outlook_of(s, peer);
+	bool complete = o.table == TABLE_COMPLETE;
 	const struct value *v;
 
 	while ((v = table_next(node_values(n), &r->position)) != NULL)
 		check_change(s, peer, v);
 	if (o.taken != r->taken)
 		check_acknowledged(s, peer, conn, o.taken);
-	if (o.complete && !r->now.complete && !may_be_complete(s, peer))
+	if (complete && !r->now.complete && !may_be_complete(s, peer))
 		check_failed(s, "R25", "peer %u is complete too early", peer);
-	r->now.complete = o.complete;
+	r->now.complete = complete;
+	values_judge(s, peer);
 }

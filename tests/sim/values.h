@@ -2,7 +2,8 @@
  *
  * Every write has a number, from 1, which its record carries as the writer. A
  * table is thus known by one number for each key, where 0 is no record.
- * values.c watches the tables, and values_run.c makes things happen.
+ * values.c watches the tables, values_judge.c the statuses, and
+ * values_run.c makes things happen.
  */
 #ifndef SIM_VALUES_H
 #define SIM_VALUES_H
@@ -16,8 +17,10 @@ struct write {
 	struct hash id;
 	uint64_t version;
 	uint64_t serial; /* in the writer's table */
+	uint64_t sent_ms; /* by the writer's clock */
+	int64_t merged_ms;
 	uint32_t key, peer;
-	bool deleted;
+	bool deleted, judged;
 };
 
 struct image {
@@ -32,6 +35,8 @@ struct replica {
 	uint64_t position;               /* in the table's changes */
 	uint64_t taken, written;         /* serials */
 	int64_t skew_ms;                 /* of its clock */
+	int64_t started_ms;
+	unsigned disk; /* enum disk_state */
 };
 
 struct replicas {
@@ -61,8 +66,11 @@ void values_linked(struct sim *s, uint32_t peer, uint8_t slot);
 /* Checks the changes of a step. conn: of the frame that caused it, or NOBODY.
  */
 void values_changed(struct sim *s, uint32_t peer, uint32_t conn);
+struct value_outlook values_outlook_of(const struct sim *s, uint32_t peer);
 /* Makes `count` random writes, and passes them on in one step. */
 void values_write(struct sim *s, uint32_t peer, uint32_t count);
+/* Checks the statuses that a daemon would give its clients now. */
+void values_judge(struct sim *s, uint32_t peer);
 
 /* Runs all writes and faults, and checks that the tables converge. */
 void values_run(struct sim *s);

@@ -1,6 +1,8 @@
 /* Writes and faults in random order, after which the tables must converge. */
 #include "sim/sim.h"
 
+#include "core/value_verdict.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -179,6 +181,17 @@ static void find_winners(const struct sim *s, uint32_t *best)
 	}
 }
 
+static bool answers_all(const struct sim *s, uint32_t peer)
+{
+	struct value_outlook o = values_outlook_of(s, peer);
+	struct value_result r;
+
+	return (o.disk != DISK_WORKING || value_may_write(&o)) &&
+	       (o.disk == DISK_FAILING ||
+		(value_judge_read(&o, VALUE_LIST, false, false, &r) &&
+		 r.status == VALUE_OK));
+}
+
 /* Returns NULL, or what a daemon still lacks. */
 static const char *find_lack(const struct sim *s, const uint32_t *best,
 			     uint32_t *peer)
@@ -198,6 +211,8 @@ static const char *find_lack(const struct sim *s, const uint32_t *best,
 				return "a winning record";
 		if (!r->now.complete)
 			return "a complete table";
+		if (!answers_all(s, *peer))
+			return "the means to answer every request";
 		if (r->taken < r->written)
 			return "an acknowledgement";
 	}

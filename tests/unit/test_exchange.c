@@ -35,7 +35,8 @@ static struct value_table *table(void)
 
 static struct value_outlook outlook(void)
 {
-	return node_value_outlook(f->node);
+	return node_value_outlook(f->node,
+				  &(struct value_setting){ .age_ms = 5000 });
 }
 
 static void link_daemon(uint8_t slot, const char *key, bool require_signed)
@@ -125,7 +126,7 @@ EXCHANGE_TEST(keeps_values_from_a_peer_without_them)
 	hear_record(slot, "b", 1, 1);
 	assert_int_equal(stats(f).rejected, 2);
 	assert_int_equal(table()->live, 1);
-	assert_false(outlook().shared);
+	assert_false(outlook().company == VALUES_SHARED);
 }
 
 EXCHANGE_TEST(sends_only_the_buckets_that_differ)
@@ -189,13 +190,13 @@ EXCHANGE_TEST(asks_again_after_a_lost_frame)
 	frames[0]++;
 	answer(0, 1);
 	assert_false(is_acknowledged(0, 5));
-	assert_false(outlook().complete);
+	assert_false(outlook().table == TABLE_COMPLETE);
 	assert_true(wait_said(f, MSG_SUMS, RETRY_MS));
 	answer(0, 1); /* of the earlier round */
 	assert_false(is_acknowledged(0, 5));
 	answer(0, 2);
 	assert_true(is_acknowledged(0, 5));
-	assert_true(outlook().complete);
+	assert_true(outlook().table == TABLE_COMPLETE);
 }
 
 EXCHANGE_TEST(starts_again_after_an_overflow)
@@ -221,15 +222,15 @@ EXCHANGE_TEST(asks_again_once_a_full_table_has_room)
 	for (char key[] = "a"; *key <= 'e'; ++*key)
 		hear_record(0, key, 1, LARGE);
 	assert_int_equal(table()->live, 4);
-	assert_true(outlook().full && !outlook().complete);
+	assert_true(outlook().table == TABLE_REFUSING);
 	assert_false(is_acknowledged(0, 5));
 	assert_false(wait_said(f, MSG_SUMS, 3 * RETRY_MS));
 	hear_record(0, "a", 2, DELETED);
 	assert_true(wait_said(f, MSG_SUMS, RETRY_MS));
-	assert_false(outlook().complete);
+	assert_int_equal(outlook().table, TABLE_REFUSED);
 	hear_record(0, "e", 1, LARGE);
 	answer(0, 2);
-	assert_true(!outlook().full && outlook().complete);
+	assert_true(outlook().table == TABLE_COMPLETE);
 	assert_true(is_acknowledged(0, 5));
 }
 
@@ -242,7 +243,8 @@ EXCHANGE_TEST(takes_values_only_from_a_proved_neighbor_if_required)
 	assert_false(is_acknowledged(0, 5));
 	wait_ms(3 * RETRY_MS);
 	assert_int_equal(table()->live, 0);
-	assert_false(outlook().shared || outlook().complete);
+	assert_false(outlook().company == VALUES_SHARED ||
+		     outlook().table == TABLE_COMPLETE);
 	link_daemon(1, KEY_A, false);
 	hear_record(1, "a", 1, 1);
 	assert_text(first_record(sent(0)->records).key, "a");
@@ -251,10 +253,27 @@ EXCHANGE_TEST(takes_values_only_from_a_proved_neighbor_if_required)
 EXCHANGE_TEST(sends_nothing_to_a_neighbor_that_would_refuse_it)
 {
 	link_daemon(0, NULL, true);
+	assert_true(said_to(f, 0, MSG_SUMS, 0)->sums.mute);
 	hear_sums(0, (struct msg_sums){ .round = 1 });
 	put("a", 1);
 	assert_null(sent(0));
-	assert_false(outlook().shared);
+	assert_false(outlook().company == VALUES_SHARED);
+}
+
+EXCHANGE_TEST(neither_awaits_nor_counts_a_neighbor_that_does_not_sign)
+{
+	f->config.security.require_signed = true;
+	link_daemon(0, KEY_A, false);
+	hear_sums(0, (struct msg_sums){ .round = 1, .mute = true });
+	wait_ms(3 * RETRY_MS);
+	assert_int_equal(outlook().exchange, EXCHANGE_NONE);
+	assert_int_equal(outlook().table, TABLE_INCOMPLETE);
+	link_daemon(1, KEY_B, false);
+	hear_sums(1, (struct msg_sums){ .round = 1 });
+	answer(1, 1);
+	wait_ms(RETRY_MS);
+	assert_int_equal(outlook().exchange, EXCHANGE_DONE);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
 }
 
 EXCHANGE_TEST(is_complete_with_the_answer_of_a_complete_neighbor)
@@ -263,9 +282,9 @@ EXCHANGE_TEST(is_complete_with_the_answer_of_a_complete_neighbor)
 	meet(1, true);
 	answer(0, 1);
 	hear_record(1, "a", 1, 1);
-	assert_false(outlook().complete);
+	assert_false(outlook().table == TABLE_COMPLETE);
 	answer(1, 1);
-	assert_true(outlook().complete);
+	assert_true(outlook().table == TABLE_COMPLETE);
 	link_daemon(2, NULL, false);
 	assert_true(said_to(f, 2, MSG_SUMS, 0)->sums.complete);
 }
@@ -279,9 +298,9 @@ EXCHANGE_TEST(is_complete_in_a_new_network_when_all_have_answered)
 	wait_ms(3 * RETRY_MS);
 	answer(1, 1);
 	wait_ms(RETRY_MS - 1);
-	assert_false(outlook().complete);
+	assert_false(outlook().table == TABLE_COMPLETE);
 	wait_ms(1);
-	assert_true(outlook().complete);
+	assert_true(outlook().table == TABLE_COMPLETE);
 }
 
 EXCHANGE_TEST(stays_incomplete_while_a_member_may_be_unheard)
@@ -290,9 +309,9 @@ EXCHANGE_TEST(stays_incomplete_while_a_member_may_be_unheard)
 	answer(0, 1);
 	f->node->m.overlay.doubt_ms = f->now + 3 * RETRY_MS;
 	wait_ms(2 * RETRY_MS);
-	assert_false(outlook().complete);
+	assert_false(outlook().table == TABLE_COMPLETE);
 	wait_ms(2 * RETRY_MS);
-	assert_true(outlook().complete);
+	assert_true(outlook().table == TABLE_COMPLETE);
 }
 
 /* --- the daemon's own record (R26), and a Look for a record --- */

@@ -73,17 +73,24 @@ TEST(takes_only_what_shrinks_or_deletes_when_full)
 	assert_int_equal(merge_record(&t, "a", 1, 10, limit), ERR_OK);
 	assert_int_equal(merge_record(&t, "a", 2, 11, limit), ERR_FULL);
 	assert_int_equal(merge_record(&t, "b", 1, 0, limit), ERR_FULL);
-	assert_int_equal(merge_record(&t, "b", 1, DELETED, limit), ERR_OK);
-	assert_int_equal(merge_record(&t, "c", 1, DELETED, limit), ERR_FULL);
+	/* A mark for an unknown key may exceed the limit by a quarter. */
+	assert_int_equal(merge_record(&t, "b", 1, DELETED, 3 * limit / 2),
+			 ERR_FULL);
+	assert_int_equal(merge_record(&t, "b", 1, DELETED, 5 * limit / 3),
+			 ERR_OK);
 	assert_int_equal(merge_record(&t, "a", 2, 9, 0), ERR_OK);
 	assert_int_equal(merge_record(&t, "a", 3, DELETED, 0), ERR_OK);
 	assert_int_equal(t.bytes, 2 * COST(0));
+	assert_int_equal(t.mark_bytes, t.bytes);
+	assert_int_equal(merge_record(&t, "$machine", 1, 20, 0), ERR_OK);
+	assert_int_equal(merge(&t, "a", 4, 0), ERR_OK);
+	assert_int_equal(t.mark_bytes, COST(0));
 	table_free(&t);
 }
 
 TEST(stamps_writes_above_the_clock_and_the_key)
 {
-	const struct record like = { .writer = text_of("me"), .version = 100 };
+	struct stamping how = { text_of("me"), 100, COST(1) + COST(6), false };
 	struct buf writes = { 0 }, out = { 0 };
 	struct value_table t = { 0 };
 	struct bytes rest;
@@ -93,24 +100,58 @@ TEST(stamps_writes_above_the_clock_and_the_key)
 	add_record(&writes, "a", 0, 0);
 	add_record(&writes, "b", 900, 5);
 	/* Each record grows by a byte for the longer writer. */
-	assert_int_equal(table_stamp(&t, bytes_of(&writes), &like,
-				     COST(1) + COST(6), &out),
+	assert_int_equal(table_stamp(&t, bytes_of(&writes), &how, &out),
 			 ERR_OK);
 	rest = bytes_of(&out);
 	assert_true(record_next(&rest, &r) && r.version == 501);
 	assert_true(record_next(&rest, &r) && r.version == 100);
 	assert_text(r.writer, "me");
 	assert_int_equal(t.serial, 1);
-	assert_int_equal(table_stamp(&t, bytes_of(&writes), &like,
-				     COST(1) + COST(5), &out),
+	how.limit = COST(1) + COST(5);
+	assert_int_equal(table_stamp(&t, bytes_of(&writes), &how, &out),
 			 ERR_FULL);
 	assert_int_equal(merge(&t, "a", SEQ_MAX, 0), ERR_OK);
-	assert_int_equal(table_stamp(&t, bytes_of(&writes), &like,
-				     TABLE_UNLIMITED, &out),
+	how.limit = TABLE_UNLIMITED;
+	assert_int_equal(table_stamp(&t, bytes_of(&writes), &how, &out),
 			 ERR_RANGE);
 	buf_free(&writes);
 	buf_free(&out);
 	table_free(&t);
+}
+
+TEST(never_raises_the_version_of_a_repeated_write)
+{
+	static const struct {
+		uint64_t version; /* of the key's record; 0: it has none */
+		size_t size;
+		enum err result;
+		uint64_t stamped;
+	} rows[] = {
+		{ 0, 0, ERR_OK, 100 },      { 99, 7, ERR_OK, 100 },
+		{ 100, 5, ERR_OK, 100 },    { 300, 5, ERR_OK, 300 },
+		{ 100, 7, ERR_REFUSED, 0 }, { 300, DELETED, ERR_REFUSED, 0 },
+	};
+	const struct stamping how = { text_of("me"), 100, TABLE_UNLIMITED,
+				      true };
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct buf write = { 0 }, out = { 0 };
+		struct value_table t = { 0 };
+
+		if (rows[i].version != 0)
+			assert_int_equal(
+				merge(&t, "a", rows[i].version, rows[i].size),
+				ERR_OK);
+		add_record(&write, "a", 0, 5);
+		assert_int_equal(table_stamp(&t, bytes_of(&write), &how, &out),
+				 rows[i].result);
+		if (rows[i].result == ERR_OK)
+			assert_int_equal(first_record(bytes_of(&out)).version,
+					 rows[i].stamped);
+		buf_free(&write);
+		buf_free(&out);
+		table_free(&t);
+	}
 }
 
 TEST(is_unchanged_when_memory_runs_out)

@@ -2,12 +2,6 @@
 
 #include "wire/machine.h"
 
-static bool is_same(const struct record *a, const struct record *b)
-{
-	return a->deleted == b->deleted && a->data.n == b->data.n &&
-	       (a->deleted || memcmp(a->data.at, b->data.at, a->data.n) == 0);
-}
-
 /* Returns false when out of memory. */
 static bool write_record(struct value_table *t, struct record r)
 {
@@ -45,7 +39,7 @@ void enroll(struct value_table *t, const struct config_peer *c,
 	data = machine_data(&self->addr, c->about.tags);
 	if (!own.deleted)
 		own.data = (struct bytes){ (uint8_t *)data.s, strlen(data.s) };
-	if (is_same(&old, &own) || own.version > SEQ_MAX ||
+	if (record_has_data_of(&old, &own) || own.version > SEQ_MAX ||
 	    write_record(t, own))
 		*checked = self->addr;
 }

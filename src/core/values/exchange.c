@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define QUIET_MS 1000
+#define START_MS 3000 /* the longest wait for the first exchange */
 #define SCAN_MAX 8192 /* changes that one step looks at for a link */
 
 static bool has_values(const struct step *s, uint8_t slot)
@@ -22,6 +23,13 @@ static bool is_trusted(const struct step *s, uint8_t slot)
 static bool trusts_us(const struct step *s, uint8_t slot)
 {
 	return !s->n->links[slot].require_signed || s->n->config->security.sign;
+}
+
+/* Returns whether the neighbor will answer, and its records count. */
+static bool is_source(const struct step *s, uint8_t slot)
+{
+	return has_values(s, slot) && is_trusted(s, slot) &&
+	       !s->x->links[slot].mute;
 }
 
 static uint64_t remote_limit(const struct step *s)
@@ -44,6 +52,7 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 
 	*m = (struct msg_sums){ .round = ++l->round,
 				.again = again,
+				.mute = !trusts_us(s, slot),
 				.complete = t->complete };
 	if (t->bytes > 0)
 		m->sums = (struct bytes){ t->sums[0].b, sizeof t->sums };
@@ -107,7 +116,7 @@ static bool may_send(const struct step *s, uint8_t slot)
 	return has_values(s, slot) && l->ready &&
 	       l->queued < RECORDS_PART_BYTES &&
 	       (s->x->table.complete || !l->complete || !l->awaited ||
-		!is_trusted(s, slot));
+		!is_source(s, slot));
 }
 
 /* Only a frame that reaches the end of the changes proves anything, because a
@@ -173,6 +182,7 @@ static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 		memcpy(l->sums, m->sums.at, sizeof l->sums);
 	l->ready = !l->overflowed && trusts_us(s, slot);
 	l->complete = m->complete;
+	l->mute = m->mute;
 	l->answers = m->round;
 	l->start = t->serial;
 	l->asked = 0;
@@ -207,11 +217,10 @@ static void on_answer(struct step *s, uint8_t slot)
 
 	l->awaited = false;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		last &= !has_values(s, i) || !is_trusted(s, i) ||
-			!x->links[i].awaited;
+		last &= !is_source(s, i) || !x->links[i].awaited;
 	x->informed |= l->complete || last;
 	if (l->complete && !l->lacking && !x->full)
-		table_set_complete(&x->table, true);
+		table_set_complete(&x->table);
 }
 
 static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
@@ -225,7 +234,7 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 	if (m->taken > x->taken && m->taken <= x->table.serial)
 		x->taken = m->taken;
 	if (x->full)
-		table_set_complete(&x->table, false);
+		table_note_refusal(&x->table);
 	if (m->round == l->round)
 		on_answer(s, slot);
 	if (!l->awaited && !l->lacking && m->serial != 0)
@@ -294,7 +303,7 @@ void exchange_tick(struct step *s, bool doubtful)
 	room = x->table.bytes + RECORD_MAX + VALUE_OVERHEAD <= remote_limit(s);
 	x->full &= !room;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
-		if (!has_values(s, i) || !is_trusted(s, i))
+		if (!is_source(s, i))
 			continue;
 		if (x->links[i].lacking && !x->links[i].awaited && room)
 			send_sums(s, i, false);
@@ -303,25 +312,43 @@ void exchange_tick(struct step *s, bool doubtful)
 	}
 	x->informed |= answered && !open;
 	if (answered && !open && !x->full && !doubtful)
-		table_set_complete(&x->table, true);
+		table_set_complete(&x->table);
 	open |= x->full || (answered && !x->table.complete);
 	x->due_ms = open ? s->now + QUIET_MS : NEVER_MS;
 	exchange_changed(s);
 }
 
-struct value_outlook exchange_outlook(const struct step *s)
+static enum table_state table_state(const struct exchange *x)
 {
-	struct value_outlook o = { .taken = s->x->taken,
-				   .complete = s->x->table.complete,
-				   .informed = s->x->informed,
-				   .full = s->x->full };
+	if (x->full)
+		return TABLE_REFUSING;
+	if (x->table.refused)
+		return TABLE_REFUSED;
+	return x->table.complete ? TABLE_COMPLETE : TABLE_INCOMPLETE;
+}
+
+struct value_outlook exchange_outlook(const struct step *s,
+				      const struct value_setting *setting)
+{
+	const struct exchange *x = s->x;
+	struct value_outlook o = { table_state(x),
+				   x->informed ? EXCHANGE_DONE : EXCHANGE_NONE,
+				   setting->company, setting->disk, x->taken };
+	bool awaiting = false;
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		if (!has_values(s, i) || !is_trusted(s, i))
 			continue;
-		o.shared |= trusts_us(s, i);
-		o.awaiting |= s->x->links[i].awaited;
+		if (trusts_us(s, i))
+			o.company = VALUES_SHARED;
+		awaiting |= is_source(s, i) && x->links[i].awaited;
 	}
+	if (!x->informed && o.company != VALUES_ALONE &&
+	    setting->age_ms <
+		    (awaiting || setting->joining ? START_MS : QUIET_MS))
+		o.exchange = EXCHANGE_STARTING;
+	else if (awaiting && !(x->informed && x->table.complete))
+		o.exchange = EXCHANGE_RUNNING;
 	return o;
 }
 

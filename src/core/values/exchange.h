@@ -9,6 +9,7 @@
 
 #include "core/neighbors/neighbors.h"
 #include "core/value_table.h"
+#include "core/value_verdict.h"
 
 struct value_link {
 	/* Sending: */
@@ -25,6 +26,7 @@ struct value_link {
 	uint64_t round;    /* of the last Sums that it was sent */
 	uint64_t received; /* the number of its last frame */
 	bool awaited;      /* that round has not been answered yet */
+	bool mute;         /* it will not be, as its Sums said */
 	bool lacking;      /* records of that round or later were not stored */
 	struct hash sums[VALUE_BUCKETS];
 };
@@ -34,7 +36,7 @@ struct exchange {
 	struct value_link links[LINK_SLOTS];
 	uint64_t taken; /* a neighbor has all local writes up to this serial */
 	bool full;      /* records are being refused for lack of room */
-	bool informed;  /* see struct value_outlook */
+	bool informed;  /* in this run, a neighbor has sent all that it had */
 	int64_t due_ms; /* of the next tick */
 	struct addr enrolled; /* the address that enroll.c has last checked */
 };
@@ -42,7 +44,8 @@ struct exchange {
 /* Returns NULL when out of memory. */
 struct exchange *exchange_new(uint64_t secret);
 void exchange_free(struct exchange *x);
-struct value_outlook exchange_outlook(const struct step *s);
+struct value_outlook exchange_outlook(const struct step *s,
+				      const struct value_setting *setting);
 
 /* These do nothing in a node without values. */
 void exchange_link_up(struct step *s, uint8_t slot);

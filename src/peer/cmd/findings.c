@@ -179,8 +179,18 @@ static void look_at_values(struct findings *f, const char *status,
 	unsigned long long bytes = number_of(status, "\"values_bytes\":");
 	unsigned long long full = number_of(status, "\"values_full\":");
 	unsigned long long ahead = number_of(status, "\"values_ahead_ms\":");
+	unsigned long long marks =
+		number_of(status, "\"values_deleted_bytes\":");
 
-	if (full > 0)
+	if (full > 0 && marks > bytes / 2)
+		findings_add(
+			f, FINDING_WRONG, "values",
+			"reset the table (docs/values.md), or raise [store] "
+			"max_values on all machines",
+			"daemon %s has a full table: the marks of deleted "
+			"keys take %llu of its %llu bytes",
+			port, marks, bytes);
+	else if (full > 0)
 		findings_add(f, FINDING_WRONG, "values",
 			     "delete values, or raise [store] max_values on "
 			     "all machines",

@@ -128,7 +128,7 @@ static int follow(struct value_client *c, const struct options *o)
 {
 	struct printer p = { o->json, -1 };
 	struct value_result r =
-		value_client_follow(c, o->topics, print_change, &p);
+		value_client_follow(c, o->topics, print_change, &p, NULL);
 
 	return p.status >= 0 ? p.status : conclude(&r, "");
 }
@@ -213,6 +213,18 @@ static int watched_output(void)
 		       : -1;
 }
 
+static int confirm(struct options *o, const struct buf *stamps)
+{
+	int status = stamps->failed
+			     ? fail("cannot confirm", err_text(ERR_NOMEM))
+			     : command_confirm_writes(o, bytes_of(stamps));
+
+	if (status != EXIT_DONE)
+		complain("peer: the write itself has succeeded, and spreads to "
+			 "all machines\n");
+	return status;
+}
+
 int command_values(struct options *o)
 {
 	struct profile profile = options_profile(o);
@@ -227,10 +239,8 @@ int command_values(struct options *o)
 		 : options_import(o) ? import(c, o->confirm ? &stamps : NULL)
 				     : call(c, o, &stamps);
 	value_client_free(c);
-	if (stamps.failed)
-		status = fail("cannot confirm", err_text(ERR_NOMEM));
 	if (status == EXIT_DONE)
-		status = command_confirm_writes(o, bytes_of(&stamps));
+		status = confirm(o, &stamps);
 	buf_free(&stamps);
 	return status;
 }

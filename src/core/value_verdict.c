@@ -1,0 +1,92 @@
+#include "core/value_verdict.h"
+
+#define NOT_RECEIVED \
+	"the daemon has not yet received the values of the network: "
+
+bool value_completes_alone(const struct value_outlook *o)
+{
+	return o->table == TABLE_INCOMPLETE && o->company == VALUES_ALONE &&
+	       o->disk != DISK_FAILING;
+}
+
+/* A failing disk may lack writes that a neighbor acknowledged in an earlier
+ * run. The records of machines are never refused. */
+static bool knows_all(const struct value_outlook *o, enum value_action action)
+{
+	if (o->table >= TABLE_REFUSED)
+		return action == VALUE_MACHINES && o->exchange == EXCHANGE_DONE;
+	if (o->table == TABLE_INCOMPLETE && !value_completes_alone(o))
+		return false;
+	return o->exchange == EXCHANGE_DONE ||
+	       (o->exchange == EXCHANGE_NONE && o->disk != DISK_FAILING);
+}
+
+static const char *explain_doubt(const struct value_outlook *o)
+{
+	if (o->table == TABLE_REFUSING)
+		return "the table is full and lacks values of other machines; "
+		       "raise [store] max_values";
+	if (o->exchange == EXCHANGE_STARTING || o->exchange == EXCHANGE_RUNNING)
+		return NOT_RECEIVED "the exchange is still going on";
+	if (o->table == TABLE_REFUSED)
+		return "the table was full and still lacks values of other "
+		       "machines; no complete neighbor has sent them";
+	return o->company == VALUES_SHARED
+		       ? NOT_RECEIVED "its neighbors are new too, and a member "
+				      "is unreachable"
+		       : NOT_RECEIVED "no neighbor holds values";
+}
+
+bool value_judge_read(const struct value_outlook *o, enum value_action action,
+		      bool found, bool expired, struct value_result *out)
+{
+	if (found && !expired && o->exchange == EXCHANGE_STARTING)
+		return false;
+	if (found)
+		*out = (struct value_result){ .stale = o->table >=
+						       TABLE_REFUSED };
+	else if (knows_all(o, action))
+		*out = action == VALUE_GET
+			       ? value_failure(VALUE_MISSING, "no such value")
+			       : (struct value_result){ VALUE_OK };
+	else if (expired ||
+		 (o->table == TABLE_REFUSING && action != VALUE_MACHINES))
+		*out = value_failure(VALUE_UNKNOWN, "%s", explain_doubt(o));
+	else
+		return false;
+	return true;
+}
+
+static bool is_single(const struct value_outlook *o)
+{
+	return o->company == VALUES_SINGLE || o->company == VALUES_ALONE;
+}
+
+/* Something must be able to acknowledge it. A daemon that has just started
+ * first hears what its neighbors have, so that the write replaces that. */
+bool value_may_write(const struct value_outlook *o)
+{
+	return o->exchange != EXCHANGE_STARTING &&
+	       (o->company == VALUES_SHARED || o->disk == DISK_WORKING ||
+		(o->disk == DISK_NONE && is_single(o)));
+}
+
+enum write_verdict value_judge_write(const struct value_outlook *o,
+				     const struct pending_write *w,
+				     struct value_result *out)
+{
+	bool held = o->taken >= w->serial;
+
+	out->unsaved = o->disk == DISK_FAILING;
+	out->queued = o->disk == DISK_WORKING && !held && !is_single(o);
+	if (o->disk != DISK_WORKING)
+		return held || (o->disk == DISK_NONE && is_single(o))
+			       ? WRITE_ACKNOWLEDGED
+			       : WRITE_WAITS;
+	if (w->committed && (held || o->company == VALUES_ALONE))
+		return WRITE_ACKNOWLEDGED;
+	if (!held && o->company == VALUES_SHARED &&
+	    w->age_ms < VALUE_PATIENCE_MS)
+		return WRITE_WAITS;
+	return w->synced ? WRITE_ACKNOWLEDGED : WRITE_NEEDS_SYNC;
+}

@@ -1,0 +1,73 @@
+/* Decides how requests for values end, from the state of a daemon
+ * (docs/rules.md, "The table of values"). Pure. */
+#ifndef CORE_VALUE_VERDICT_H
+#define CORE_VALUE_VERDICT_H
+
+#include "wire/record.h"
+
+#define VALUE_PATIENCE_MS 1000 /* for a neighbor's acknowledgement */
+
+enum table_state {
+	TABLE_INCOMPLETE,
+	TABLE_COMPLETE,
+	TABLE_REFUSED, /* it lacks records for which it once had no room */
+	TABLE_REFUSING /* and it still has none */
+};
+
+/* What the neighbors have sent in this run. */
+enum exchange_state {
+	EXCHANGE_STARTING, /* one with newer values may be about to answer */
+	EXCHANGE_NONE,
+	EXCHANGE_RUNNING, /* an answer is due that the table depends on */
+	EXCHANGE_DONE
+};
+
+enum value_company {
+	VALUES_CUT_OFF,
+	VALUES_SINGLE, /* see EV_SINGLE */
+	VALUES_ALONE,  /* the seeds confirm that there is no other member */
+	VALUES_SHARED  /* a neighbor can acknowledge a write */
+};
+
+enum disk_state { DISK_NONE, DISK_WORKING, DISK_FAILING };
+
+struct value_outlook {
+	enum table_state table;
+	enum exchange_state exchange;
+	enum value_company company;
+	enum disk_state disk;
+	uint64_t taken; /* a neighbor has the local writes up to this serial */
+};
+
+/* What only the shell knows. */
+struct value_setting {
+	enum value_company company; /* without regard to the neighbors */
+	enum disk_state disk;
+	bool joining;   /* the first dials are not over */
+	int64_t age_ms; /* of the run */
+};
+
+/* A local write that is in the table. */
+struct pending_write {
+	uint64_t serial;
+	int64_t age_ms;
+	bool committed; /* before it was merged, and no fsync is required */
+	bool synced;
+};
+
+enum write_verdict { WRITE_WAITS, WRITE_NEEDS_SYNC, WRITE_ACKNOWLEDGED };
+
+/* Returns whether the table is complete because no other machine exists. */
+bool value_completes_alone(const struct value_outlook *o);
+/* Returns whether a read ends now, and then sets *out. found: the key of a get
+ * has a value. */
+bool value_judge_read(const struct value_outlook *o, enum value_action action,
+		      bool found, bool expired, struct value_result *out);
+/* Returns whether a write may begin. */
+bool value_may_write(const struct value_outlook *o);
+/* Also sets the warnings in *out. */
+enum write_verdict value_judge_write(const struct value_outlook *o,
+				     const struct pending_write *w,
+				     struct value_result *out);
+
+#endif

@@ -1,0 +1,92 @@
+"""A write takes effect once, and a table that lacks values says so."""
+
+import signal
+import time
+
+import pytest
+from net import SLOW, wait_until
+from value_disk_checks import some
+from value_host import Session, ValueHost, as_import, base64_of, mock_daemon, pair, single
+
+slow = pytest.mark.slow
+SMALL = {"store__max_values": "128K"}
+
+
+def test_a_repeated_write_never_replaces_a_later_one(net):
+    def put(key, text, **fields):
+        return session.request(action="put", keys=key, data=base64_of(text.encode()),
+                               wait_ms=30000, time=sent, **fields)["status"]
+    host, sent = single(net), int(time.time() * 1000)
+    with Session(host) as session:
+        assert [put(key, "first") for key in ("kept", "replaced", "deleted")] == ["ok"] * 3
+        host.put({"replaced": "later"})
+        host.succeeds("--delete", "deleted")
+        before = host.rows()
+        assert [put(key, "first", repeated=True) for key in ("kept", "replaced", "deleted")] == [
+            "ok", "unconfirmed", "unconfirmed"]
+        assert host.rows() == before
+        assert put("never.arrived", "first", repeated=True) == "ok"
+    assert [row["version"] for row in host.rows("never.arrived")] == [sent]
+
+
+@slow
+def test_a_client_repeats_a_write_across_a_restart_without_undoing_a_later_one(net):
+    host, other = pair(net, faulty_disk=True, store__sync="always")
+    with host.disk("slow", 60000):
+        writer = host.pipeline("--put", "a", "first", "--wait", str(60 * SLOW), expect=None)
+        other.wait_values({"a": "first"})
+        host.process.kill()
+    other.put({"a": "later"})
+    writer.send_signal(signal.SIGSTOP)
+    host.up().wait_values({"a": "later"})
+    writer.send_signal(signal.SIGCONT)
+    assert writer.wait() == 69 and "unconfirmed" in writer.err()
+    assert host.values() == {"a": "later"}
+
+
+def test_a_failure_says_whether_the_write_has_happened(net):
+    host = single(net)
+    done = host.run("--put", "a", "1", "--confirm", "--expect", "2")
+    assert done.returncode == 1 and b"the write itself has succeeded" in done.stderr
+    with mock_daemon(host, {"status": "failed", "reason": "no room"}):
+        host.fails(69, "a: not written: no room", "--put", "a", "2")
+
+
+@slow
+def test_a_table_that_has_refused_values_warns_and_stays_incomplete(net):
+    host, other = pair(net, peer__name="small", **SMALL)
+    other.put({"a": "old"})
+    follower = host.pipeline("--values", "a", "--follow", expect=None)
+    wait_until(follower.lines)
+    assert host.succeeds("--get", "a").stderr == b""
+    other.put(some("fill", 6, 60000))
+    host.wait_status(values_full=2)
+    assert b"may be stale" in host.succeeds("--get", "a").stderr
+    wait_until(lambda: "may be stale" in follower.err())
+    follower.kill()
+    late = ValueHost(net, name="late", peer__name="late").up()
+    host.wait_status(machines=2)
+    assert len(host.succeeds("--members", "--all").stdout.splitlines()) == 3
+    for machine in host, other, late:
+        machine.down()
+    host.set(store__max_values="1M")
+    assert b"may be stale" in host.up().succeeds("--get", "a").stderr
+    host.fails(69, "was full", "--get", "fill.5", "--wait", "4")
+    other.up()
+    host.wait_values(other.values())
+    assert host.succeeds("--get", "a").stderr == b""
+
+
+@slow
+def test_marks_of_deleted_keys_are_named_and_cannot_overfill_a_neighbor(net):
+    def delete(first):
+        lines = "".join(f'{{"key":"never.{i}","deleted":true}}\n' for i in range(first, first + 50))
+        return host.run("--put", "--json", input=lines.encode())
+    host, other = pair(net, **SMALL)
+    other.restart(**SMALL)
+    refusal = next(done for first in range(0, 10000, 50) if (done := delete(first)).returncode)
+    assert refusal.returncode == 1 and b"marks of deleted keys" in refusal.stderr
+    assert host.run("--put", "--json", input=as_import({"a": "1"})).returncode == 1
+    assert any("marks of deleted keys" in finding["text"] for finding in host.diagnosis("values"))
+    other.wait_status(values_deleted_bytes=host.status()["values_deleted_bytes"])
+    assert other.status()["values_bytes"] < 170 << 10

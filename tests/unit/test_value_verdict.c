@@ -1,0 +1,154 @@
+#include "core/value_verdict.h"
+
+#include "test.h"
+
+#define ROWS(rows) for (size_t i = 0; i < sizeof(rows) / sizeof *(rows); i++)
+#define WAITS (-1)
+#define OUTLOOK(table, exchange, company, disk)                       \
+	{                                                             \
+		TABLE_##table, EXCHANGE_##exchange, VALUES_##company, \
+			DISK_##disk, 0                                \
+	}
+
+static int read_status(const struct value_outlook *o, enum value_action action,
+		       bool found, bool expired)
+{
+	struct value_result r;
+
+	return value_judge_read(o, action, found, expired, &r) ? (int)r.status
+							       : WAITS;
+}
+
+TEST(a_miss_and_a_list_need_a_table_that_lacks_nothing)
+{
+	static const struct {
+		struct value_outlook o;
+		int list, machines;
+	} rows[] = {
+		{ OUTLOOK(COMPLETE, DONE, SHARED, WORKING), VALUE_OK,
+		  VALUE_OK },
+		{ OUTLOOK(COMPLETE, DONE, CUT_OFF, FAILING), VALUE_OK,
+		  VALUE_OK },
+		{ OUTLOOK(COMPLETE, NONE, CUT_OFF, WORKING), VALUE_OK,
+		  VALUE_OK },
+		{ OUTLOOK(COMPLETE, NONE, ALONE, FAILING), WAITS, WAITS },
+		{ OUTLOOK(COMPLETE, STARTING, CUT_OFF, WORKING), WAITS, WAITS },
+		{ OUTLOOK(COMPLETE, RUNNING, SHARED, WORKING), WAITS, WAITS },
+		{ OUTLOOK(INCOMPLETE, NONE, ALONE, NONE), VALUE_OK, VALUE_OK },
+		{ OUTLOOK(INCOMPLETE, NONE, SINGLE, WORKING), WAITS, WAITS },
+		{ OUTLOOK(INCOMPLETE, DONE, ALONE, FAILING), WAITS, WAITS },
+		{ OUTLOOK(INCOMPLETE, DONE, SHARED, WORKING), WAITS, WAITS },
+		{ OUTLOOK(REFUSED, NONE, ALONE, WORKING), WAITS, WAITS },
+		{ OUTLOOK(REFUSED, DONE, SHARED, WORKING), WAITS, VALUE_OK },
+		{ OUTLOOK(REFUSING, DONE, SHARED, WORKING), VALUE_UNKNOWN,
+		  VALUE_OK },
+		{ OUTLOOK(REFUSING, RUNNING, SHARED, WORKING), VALUE_UNKNOWN,
+		  WAITS },
+	};
+
+	ROWS(rows)
+	{
+		const struct value_outlook *o = &rows[i].o;
+		bool knows = rows[i].list == VALUE_OK;
+
+		assert_int_equal(read_status(o, VALUE_LIST, false, false),
+				 rows[i].list);
+		assert_int_equal(read_status(o, VALUE_MACHINES, false, false),
+				 rows[i].machines);
+		assert_int_equal(read_status(o, VALUE_GET, false, false),
+				 knows ? VALUE_MISSING : rows[i].list);
+		assert_int_equal(read_status(o, VALUE_GET, false, true),
+				 knows ? VALUE_MISSING : VALUE_UNKNOWN);
+	}
+}
+
+TEST(a_hit_waits_only_for_the_start_and_is_stale_after_a_refusal)
+{
+	struct value_outlook o =
+		OUTLOOK(INCOMPLETE, STARTING, CUT_OFF, WORKING);
+	struct value_result r;
+
+	assert_int_equal(read_status(&o, VALUE_GET, true, false), WAITS);
+	assert_int_equal(read_status(&o, VALUE_GET, true, true), VALUE_OK);
+	o.exchange = EXCHANGE_RUNNING;
+	for (int table = TABLE_INCOMPLETE; table <= TABLE_REFUSING; table++) {
+		o.table = (enum table_state)table;
+		assert_true(value_judge_read(&o, VALUE_GET, true, false, &r));
+		assert_int_equal(r.status, VALUE_OK);
+		assert_int_equal(r.stale, table == TABLE_REFUSED ||
+						  table == TABLE_REFUSING);
+	}
+}
+
+TEST(a_write_begins_only_if_something_can_acknowledge_it)
+{
+	static const struct {
+		struct value_outlook o;
+		bool may;
+	} rows[] = {
+		{ OUTLOOK(COMPLETE, STARTING, SHARED, WORKING), false },
+		{ OUTLOOK(INCOMPLETE, NONE, CUT_OFF, WORKING), true },
+		{ OUTLOOK(COMPLETE, NONE, CUT_OFF, NONE), false },
+		{ OUTLOOK(COMPLETE, NONE, SINGLE, NONE), true },
+		{ OUTLOOK(COMPLETE, NONE, ALONE, NONE), true },
+		{ OUTLOOK(COMPLETE, NONE, ALONE, FAILING), false },
+		{ OUTLOOK(COMPLETE, RUNNING, SHARED, FAILING), true },
+	};
+
+	ROWS(rows)
+	assert_int_equal(value_may_write(&rows[i].o), rows[i].may);
+}
+
+TEST(a_write_is_acknowledged_by_a_neighbor_or_by_the_disk)
+{
+	enum { HELD = 1, COMMITTED = 2, SYNCED = 4, OLD = 8 };
+	static const struct {
+		enum value_company company;
+		enum disk_state disk;
+		unsigned facts;
+		enum write_verdict verdict;
+		bool queued;
+	} rows[] = {
+		{ VALUES_SHARED, DISK_WORKING, HELD | COMMITTED,
+		  WRITE_ACKNOWLEDGED, false },
+		{ VALUES_SHARED, DISK_WORKING, HELD, WRITE_NEEDS_SYNC, false },
+		{ VALUES_SHARED, DISK_WORKING, COMMITTED | SYNCED, WRITE_WAITS,
+		  true },
+		{ VALUES_SHARED, DISK_WORKING, COMMITTED | OLD,
+		  WRITE_NEEDS_SYNC, true },
+		{ VALUES_SHARED, DISK_WORKING, SYNCED | OLD, WRITE_ACKNOWLEDGED,
+		  true },
+		{ VALUES_CUT_OFF, DISK_WORKING, COMMITTED, WRITE_NEEDS_SYNC,
+		  true },
+		{ VALUES_SINGLE, DISK_WORKING, COMMITTED, WRITE_NEEDS_SYNC,
+		  false },
+		{ VALUES_ALONE, DISK_WORKING, COMMITTED, WRITE_ACKNOWLEDGED,
+		  false },
+		{ VALUES_ALONE, DISK_WORKING, 0, WRITE_NEEDS_SYNC, false },
+		{ VALUES_ALONE, DISK_FAILING, COMMITTED | SYNCED, WRITE_WAITS,
+		  false },
+		{ VALUES_SHARED, DISK_FAILING, HELD, WRITE_ACKNOWLEDGED,
+		  false },
+		{ VALUES_SHARED, DISK_NONE, OLD, WRITE_WAITS, false },
+		{ VALUES_SHARED, DISK_NONE, HELD, WRITE_ACKNOWLEDGED, false },
+		{ VALUES_SINGLE, DISK_NONE, 0, WRITE_ACKNOWLEDGED, false },
+	};
+
+	ROWS(rows)
+	{
+		unsigned facts = rows[i].facts;
+		struct value_outlook o = { .company = rows[i].company,
+					   .disk = rows[i].disk,
+					   .taken = facts & HELD ? 5 : 4 };
+		struct pending_write w = { 5,
+					   VALUE_PATIENCE_MS - !(facts & OLD),
+					   (facts & COMMITTED) != 0,
+					   (facts & SYNCED) != 0 };
+		struct value_result r = { VALUE_OK };
+
+		assert_int_equal(value_judge_write(&o, &w, &r),
+				 rows[i].verdict);
+		assert_int_equal(r.queued, rows[i].queued);
+		assert_int_equal(r.unsaved, o.disk == DISK_FAILING);
+	}
+}
