@@ -117,20 +117,30 @@ size_t db_records_max(const struct db *d)
 
 /* Where no space is free, a write either fails by itself or uses the blocks
  * that are reserved for root. */
-enum err db_check_room(struct db *d, uint64_t bytes)
+static enum err measure_room(struct db *d, uint64_t bytes, bool *fits)
 {
 	uint64_t unused = 0;
-	enum err e;
+	enum err e = measure(d);
 
-	if (!d->disk_is_short || bytes == 0)
-		return ERR_OK;
-	e = measure(d);
 	if (e == ERR_OK)
 		e = count_bytes(d, COUNT_FREE_PAGES, &unused);
-	if (e == ERR_OK && d->reported_free > 0 &&
-	    d->disk_free + unused < DELETE_RESERVE + log_bytes(d) + 2 * bytes)
-		return db_result(d, SQLITE_FULL);
+	*fits = e != ERR_OK || d->reported_free == 0 ||
+		d->disk_free + unused >=
+			DELETE_RESERVE + log_bytes(d) + 2 * bytes;
 	return e;
+}
+
+enum err db_check_room(struct db *d, uint64_t bytes)
+{
+	bool fits = true;
+	enum err e = d->disk_is_short && bytes > 0
+			     ? measure_room(d, bytes, &fits)
+			     : ERR_OK;
+
+	if (!fits &&
+	    (e = db_checkpoint(d, SQLITE_CHECKPOINT_TRUNCATE)) == ERR_OK)
+		e = measure_room(d, bytes, &fits);
+	return e == ERR_OK && !fits ? db_result(d, SQLITE_FULL) : e;
 }
 
 static bool is_checkpoint_due(const struct db *d)

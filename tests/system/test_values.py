@@ -296,8 +296,11 @@ def test_a_new_machine_that_is_cut_off_knows_of_no_miss(net):
         new.fails(69, "has not yet received the values", *options, "--wait", "0.3")
     assert new.status()["values_complete"] == 0
     reader = new.pipeline("--get", "a", "--wait", "100")
+    new.process.send_signal(signal.SIGSTOP)  # a seed without a state_dir would call it alone
     old.up()
     net.seed(0)
+    wait_until(lambda: old.listen in net.known(), 60, "the seed lists the old machine")
+    new.process.send_signal(signal.SIGCONT)
     assert (reader.wait(60), reader.out()) == (0, b"real")
 
 
