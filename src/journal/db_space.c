@@ -10,7 +10,7 @@
 #define OVERSIZE (2 * MIB)      /* then the block file is compacted */
 #define DISK_RESERVE (16 * MIB) /* which the block file does not grow into */
 #define FREE_PAGES_MAX (4 * MIB)
-#define DELETE_RESERVE (MIB / 4) /* which values leave free */
+#define DELETE_RESERVE (MIB / 2) /* which values leave free */
 /* The log gets the pages of a record, those of the one that it replaces, which
  * are overwritten with zeros, and some pages of the trees. */
 #define RECORD_LOG_MAX (2 * RECORD_MAX + 16384)
