@@ -183,7 +183,7 @@ static bool read_stamps(struct request *q, struct message *owner)
 	payload64_decode(q->data.at, n, owner->memory);
 	rest = q->stamps = (struct bytes){ owner->memory, n };
 	for (struct record r; record_next(&rest, &r);)
-		if (r.data.n != HASH_BYTES)
+		if (r.data.n < HASH_BYTES)
 			return false;
 	return records_are_valid(q->stamps);
 }

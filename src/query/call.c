@@ -4,7 +4,9 @@
 #include "io/os/clock.h"
 #include "member/query.h"
 
+#include <errno.h>
 #include <string.h>
+#include <time.h>
 
 #define GRACE_MS 250 /* for the output of a program that timed out */
 #define NO_ADDRESS "127.0.0.1:1" /* for Identity: an asker does not listen */
@@ -16,17 +18,35 @@ int64_t call_step_deadline(const struct caller *c)
 	return soon < c->request->deadline_ms ? soon : c->request->deadline_ms;
 }
 
-enum err call_dial(struct caller *c, struct waker *w, const struct addr *to,
-		   struct talk *t)
+/* Waits for the semaphore. Returns false if that takes more than wait_ms. */
+static bool take_turn(sem_t *turns, int64_t wait_ms)
+{
+	int64_t by_ms = clock_wall_ms() + wait_ms;
+	struct timespec by = { by_ms / 1000, by_ms % 1000 * 1000000 };
+
+	while (sem_timedwait(turns, &by) != 0)
+		if (errno != EINTR)
+			return false;
+	return true;
+}
+
+/* A silent address keeps its turn for long. So absent machines have their own,
+ * and a member goes ahead without one once a quarter of its time has passed. */
+enum err call_dial(struct caller *c, struct waker *w,
+		   const struct member_record *m, struct talk *t)
 {
 	const struct addr anywhere = { 0 };
-	enum err e;
+	bool absent = m->state == MEMBER_ABSENT;
+	sem_t *turns = absent ? &c->absent_dials : &c->dials;
+	int left_ms = clock_left(c->request->deadline_ms);
+	bool taken = take_turn(turns, absent ? left_ms : left_ms / 4);
+	enum err e = ERR_TIMEOUT;
 
-	while (sem_wait(&c->dials) != 0)
-		continue;
-	e = talk_open_any(t, &c->greeting, &anywhere, to, w,
-			  call_step_deadline(c));
-	sem_post(&c->dials);
+	if (taken || !absent)
+		e = talk_open_any(t, &c->greeting, &anywhere, &m->id.addr, w,
+				  call_step_deadline(c));
+	if (taken)
+		sem_post(turns);
 	return e;
 }
 
@@ -119,7 +139,7 @@ void call_query(struct caller *c, struct waker *w, struct result *r)
 	struct talk t;
 
 	r->word = "unreachable";
-	if (call_dial(c, w, &r->member.id.addr, &t) != ERR_OK)
+	if (call_dial(c, w, &r->member, &t) != ERR_OK)
 		return;
 	r->word = announce(c, &t, &r->member.id, &no_cancel);
 	if (r->word == NULL &&

@@ -12,7 +12,14 @@ struct caller {
 	struct greeting greeting;
 	const struct signer *signer; /* or NULL */
 	int64_t dial_ms;
-	sem_t dials; /* limits the connections that are being opened */
+	/* These limit the connections that are being opened. */
+	sem_t dials, absent_dials;
+};
+
+/* The writes that have lost to other data. */
+struct replaced {
+	size_t count;
+	struct plain_text first; /* its key, in the stamps of the request */
 };
 
 struct result {
@@ -21,12 +28,13 @@ struct result {
 	bool has_status, truncated, no_daemon;
 	uint32_t status;
 	struct buf output, errors;
+	struct replaced replaced;
 };
 
 /* Returns the deadline for one exchange that begins now. */
 int64_t call_step_deadline(const struct caller *c);
 enum err MUST_CHECK call_dial(struct caller *c, struct waker *w,
-			      const struct addr *to, struct talk *t);
+			      const struct member_record *m, struct talk *t);
 /* Runs the query, or for receipts judges a member that is too old for them.
  * Fills in *r, of which `member` is set. */
 void call_query(struct caller *c, struct waker *w, struct result *r);

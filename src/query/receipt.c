@@ -3,7 +3,9 @@
 #include "io/os/clock.h"
 #include "wire/record.h"
 
-#define LOOKS_MAX 64 /* in flight */
+#include <poll.h>
+
+#define LOOKS_MAX 64 /* in flight; for writes, only at first */
 #define RETRY_FIRST_MS 10
 #define RETRY_MAX_MS 160
 
@@ -26,18 +28,11 @@ static bool is_complete(const struct receipt *r)
 	return r->range == r->end && r->stamps.n == 0;
 }
 
-/* Fills in the next questions, and returns how many. */
+/* Fills in the next questions about messages, and returns how many. */
 static size_t next_looks(const struct receipt *r, struct msg_look v[LOOKS_MAX])
 {
-	size_t n = 0, max = r->one_each || r->stamps.n > 0 ? LOOKS_MAX : 1;
-	struct bytes rest = r->stamps;
+	size_t n = 0, max = r->one_each ? LOOKS_MAX : 1;
 
-	for (struct record s; n < max && record_next(&rest, &s); n++) {
-		v[n] = (struct msg_look){ .names_value = true,
-					  .key = s.key,
-					  .version = s.version };
-		memcpy(&v[n].id, s.data.at, sizeof v->id);
-	}
 	for (; n < max && r->range < r->end &&
 	       r->range->first + r->offset + n <= r->range->last;
 	     n++)
@@ -78,13 +73,23 @@ static bool identify(struct member_record *m, const struct msg_view *v)
 	return true;
 }
 
+/* Moves past the first write, which the view has confirmed. */
+static void confirm_write(struct receipt *r, const struct msg_view *v)
+{
+	struct record stamp;
+
+	if (record_next(&r->stamps, &stamp) && v->says_winner &&
+	    record_stamp_differs(&stamp, &v->winner) &&
+	    r->result->replaced.count++ == 0)
+		r->result->replaced.first = stamp.key;
+}
+
 static void take_view(struct receipt *r, const struct msg_look *look,
 		      const struct msg_view *v)
 {
 	struct range got = { look->origin, look->seq,
 			     v->says_through ? v->through
 					     : look->seq - !v->holds_message };
-	struct record confirmed;
 
 	r->answered = true;
 	r->result->no_daemon = v->no_daemon;
@@ -96,7 +101,7 @@ static void take_view(struct receipt *r, const struct msg_look *look,
 		r->no_values = !v->says_value;
 		r->lacking |= !v->has_value;
 		if (!r->lacking)
-			(void)record_next(&r->stamps, &confirmed);
+			confirm_write(r, v);
 	} else {
 		r->one_each = !v->says_through;
 		r->lacking |= got.last < got.first;
@@ -104,30 +109,78 @@ static void take_view(struct receipt *r, const struct msg_look *look,
 	}
 }
 
-/* Asks the next questions. Returns false if the connection has failed. */
-static bool ask(struct receipt *r, struct talk *t)
+static bool send_look(struct receipt *r, struct talk *t,
+		      const struct msg_look *look)
 {
-	int64_t deadline_ms = call_step_deadline(r->caller);
+	struct message m = { .type = MSG_LOOK, .look = *look };
+
+	return talk_send(t, &m, call_step_deadline(r->caller)) == ERR_OK;
+}
+
+static bool receive_view(struct receipt *r, struct talk *t,
+			 const struct msg_look *look)
+{
+	struct message m = { 0 };
+	bool good = talk_recv(t, &m, call_step_deadline(r->caller)) == ERR_OK &&
+		    m.type == MSG_VIEW;
+
+	if (good)
+		take_view(r, look, &m.view);
+	message_clear(&m);
+	return good;
+}
+
+static bool ask_messages(struct receipt *r, struct talk *t)
+{
 	struct msg_look looks[LOOKS_MAX];
 	size_t n = next_looks(r, looks);
 	bool good = true;
 
-	r->lacking = false;
 	for (size_t i = 0; i < n && good; i++)
-		good = talk_send(t,
-				 &(struct message){ .type = MSG_LOOK,
-						    .look = looks[i] },
-				 deadline_ms) == ERR_OK;
-	for (size_t i = 0; i < n && good; i++) {
-		struct message m = { 0 };
-
-		good = talk_recv(t, &m, deadline_ms) == ERR_OK &&
-		       m.type == MSG_VIEW;
-		if (good)
-			take_view(r, &looks[i], &m.view);
-		message_clear(&m);
-	}
+		good = send_look(r, t, &looks[i]);
+	for (size_t i = 0; i < n && good; i++)
+		good = receive_view(r, t, &looks[i]);
 	return good;
+}
+
+/* Asks for one write after the other until one is lacking. Each answer allows
+ * two more questions. It reads while the socket is full, because the member may
+ * be waiting to send too. */
+static bool ask_writes(struct receipt *r, struct talk *t)
+{
+	struct msg_look look = { .names_value = true };
+	struct pollfd room = { t->fd, POLLOUT, 0 };
+	struct bytes unasked = r->stamps;
+	size_t sent = 0, received = 0;
+	bool good = true;
+
+	while (good && !talk_is_late(t, r->caller->request->deadline_ms)) {
+		struct record s;
+
+		if (!r->lacking && r->result->word == NULL &&
+		    sent < LOOKS_MAX + 2 * received &&
+		    (sent == received || poll(&room, 1, 0) > 0) &&
+		    record_next(&unasked, &s)) {
+			look.key = s.key;
+			look.version = s.version;
+			memcpy(&look.id, s.data.at, sizeof look.id);
+			good = send_look(r, t, &look);
+			sent++;
+		} else if (received++ < sent) {
+			good = receive_view(r, t, &look);
+		} else {
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Asks the next questions. Returns false if the connection is of no more use.
+ */
+static bool ask(struct receipt *r, struct talk *t)
+{
+	r->lacking = false;
+	return r->stamps.n > 0 ? ask_writes(r, t) : ask_messages(r, t);
 }
 
 /* Look has no effect, so it is repeated, also over a restart of the member. */
@@ -141,8 +194,7 @@ static void ask_until_done(struct receipt *r, struct waker *w)
 	while (!is_complete(r) && r->result->word == NULL && !r->no_values &&
 	       clock_ms() < deadline_ms && !waker_stopped(w)) {
 		if (!connected)
-			connected = call_dial(r->caller, w,
-					      &r->result->member.id.addr,
+			connected = call_dial(r->caller, w, &r->result->member,
 					      &t) == ERR_OK;
 		if (connected && !ask(r, &t)) {
 			talk_close(&t);

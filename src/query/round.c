@@ -33,6 +33,7 @@ struct round {
 	struct columns columns;
 	size_t total, done, ok, skipped, timeouts, absent;
 	struct buf absent_names;
+	struct replaced replaced; /* on the member that has the most */
 };
 
 static void work(struct job *j, struct waker *w, bool stopped)
@@ -101,6 +102,8 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 	r->ok += ok;
 	r->skipped += skipped;
 	r->timeouts += strcmp(result->word, "timeout") == 0;
+	if (result->replaced.count > r->replaced.count)
+		r->replaced = result->replaced;
 	if (q->json)
 		result_json(result, lines);
 	else if (q->name != NULL || (!ok && !skipped))
@@ -109,6 +112,8 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 	buf_free(&result->errors);
 }
 
+/* Submits the members first, so that absent machines take no thread of theirs.
+ */
 static void submit_all(struct round *r)
 {
 	const struct request *q = r->caller.request;
@@ -165,6 +170,10 @@ static enum err summarize(struct round *r, struct buf *out)
 	if (r->absent > 0)
 		buf_fmt(out, "; %s%s", buf_said(&r->absent_names),
 			q->all ? "" : " (counted only with --all)");
+	if (r->replaced.count > 0)
+		buf_fmt(out, "; warning: another write has replaced %.*s%s",
+			(int)r->replaced.first.n, r->replaced.first.at,
+			r->replaced.count > 1 ? " and other keys" : "");
 	return request_is_met(q, asked, r->ok, partial) ? ERR_OK : ERR_REFUSED;
 }
 
@@ -192,9 +201,11 @@ enum err round_run(const struct request *q, const struct round_options *o,
 		e = pool_start(&r.pool, "ask", CALLS_MAX, count);
 	if (e == ERR_OK) {
 		sem_init(&r.caller.dials, 0, DIALS_MAX);
+		sem_init(&r.caller.absent_dials, 0, DIALS_MAX);
 		submit_all(&r);
 		collect(&r, lines);
 		sem_destroy(&r.caller.dials);
+		sem_destroy(&r.caller.absent_dials);
 		e = summarize(&r, summary);
 	} else {
 		buf_fmt(summary, "no member was asked: %s", snapshot_error(e));

@@ -12,6 +12,7 @@
 #define SEEDS_MS 350   /* for the lists, if the machines can stand in */
 #define CONNECT_MS 300 /* for an address that no member is linked to */
 #define LINKED_MS 1000 /* for the others */
+#define ABSENT_MS 4000 /* for all absent machines, with CENSUS_SEARCH */
 #define PROBES_AT_ONCE 128
 #define PROBES_MAX 65536
 #define POLL_MS 2
@@ -28,6 +29,8 @@ struct census {
 	struct greeting greeting;
 	int64_t dial_ms;
 	enum census_depth depth;
+	int64_t start_ms;
+	bool certain; /* as in the snapshot */
 	bool crawls;
 	bool unlisted; /* a live machine was found that the seeds lack */
 	struct records machines; /* by name */
@@ -43,6 +46,7 @@ struct probe {
 	const struct census *census;
 	struct addr addr;
 	bool linked; /* a member has a neighbor there */
+	bool absent; /* it is only the last address of a machine */
 	/* Results: */
 	enum err error;
 	struct member_record found;
@@ -107,19 +111,30 @@ static void keep_view(struct probe *p, const struct msg_view *v)
 		p->neighbors[p->neighbor_count++] = v->peers.v[i];
 }
 
+/* Returns the time that the address has; 0 if it is skipped, so that silent
+ * addresses do not use up the time that a round has for the members. */
+static int64_t patience_ms(const struct census *c, const struct probe *p)
+{
+	if (c->depth == CENSUS_SINGLE && !(p->absent && c->certain))
+		return c->dial_ms;
+	if (c->depth == CENSUS_SEARCH && p->absent &&
+	    clock_ms() > c->start_ms + ABSENT_MS)
+		return 0;
+	return p->linked ? LINKED_MS : CONNECT_MS;
+}
+
 static void run_probe(struct job *job, struct waker *w, bool stopped)
 {
 	struct probe *p = (void *)job;
 	const struct census *c = p->census;
-	int64_t deadline_ms =
-		clock_ms() + (c->depth == CENSUS_PATIENT ? c->dial_ms
-			      : p->linked                ? LINKED_MS
-							 : CONNECT_MS);
+	int64_t within_ms = patience_ms(c, p);
+	int64_t deadline_ms = clock_ms() + within_ms;
 	struct message look = { .type = MSG_LOOK }, reply;
 	struct talk t;
 
 	p->error =
-		stopped ? ERR_STOPPED
+		stopped || within_ms == 0
+			? ERR_STOPPED
 			: talk_open_any(&t, &c->greeting, &(struct addr){ 0 },
 					&p->addr, w, deadline_ms);
 	if (p->error != ERR_OK)
@@ -251,9 +266,11 @@ static enum err probe_all(struct census *c, struct buf *targets, bool linked)
 	if (v == NULL)
 		return ERR_NOMEM;
 	for (size_t i = 0; i < r.n; i++)
-		v[i] = (struct probe){
-			.job.run = run_probe, c, r.v[i].id.addr, linked
-		};
+		v[i] = (struct probe){ .job.run = run_probe,
+				       c,
+				       r.v[i].id.addr,
+				       linked,
+				       r.v[i].state == MEMBER_ABSENT };
 	e = run_probes(c, v, r.n);
 	targets->len = 0;
 	if (e == ERR_OK)
@@ -329,8 +346,10 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 	struct snapshot_options how = *o;
 	struct census c = { .options = o,
 			    .depth = depth,
+			    .start_ms = clock_ms(),
 			    .greeting = { o->keys, CHANNEL_TO_PEER },
 			    .dial_ms = o->config->overlay.dial_timeout_ms };
+	bool single = depth == CENSUS_SINGLE;
 	struct buf known = { 0 };
 	enum err e;
 
@@ -338,15 +357,16 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 		buf_add(&known, &m, sizeof m);
 	c.machines = records_of(&known);
 	sort(c.machines, snapshot_by_name);
-	if (depth > CENSUS_LISTED && c.machines.n > 0)
+	if (single || (depth > CENSUS_LISTED && c.machines.n > 0))
 		how.deadline_ms = clock_ms() + SEEDS_MS;
 	e = snapshot_take(out, &how);
-	c.crawls = !out->certain;
+	c.certain = out->certain;
+	c.crawls = !c.certain && !single;
 	buf_add(&c.members, out->members, out->count * sizeof *out->members);
 	mark_present(&c);
 	if (e == ERR_OK && how.deadline_ms != 0)
 		e = search(&c);
-	if (e == ERR_OK && c.unlisted && !c.crawls) {
+	if (e == ERR_OK && c.unlisted && !c.crawls && !single) {
 		c.crawls = true;
 		e = search(&c);
 	}

@@ -6,7 +6,7 @@
 #include "roster/snapshot.h"
 #include "wire/record.h"
 
-/* How hard a census looks. Each includes the one before. */
+/* How hard a census looks. Each builds on the one before. */
 enum census_depth {
 	CENSUS_LISTED, /* it compares names with the seeds' list */
 	/* It looks for the missing machines at their last address. If the list
@@ -14,7 +14,9 @@ enum census_depth {
 	 * so needs no seed. */
 	CENSUS_SEARCH,
 	CENSUS_VERIFY, /* no pipeline passes for its machine's daemon */
-	CENSUS_PATIENT /* each address has the whole dial timeout */
+	/* For a single machine: it follows no links, and its address has the
+	 * whole dial timeout unless the seeds are certain that it is absent. */
+	CENSUS_SINGLE
 };
 
 /* Takes a snapshot, and appends the machines whose name no daemon has, sorted

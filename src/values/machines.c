@@ -44,31 +44,53 @@ struct value_result machines_read(const struct member *me, int64_t deadline_ms,
 		       : c.result;
 }
 
-struct value_result machines_census(const struct member *me,
-				    enum census_depth depth,
-				    struct snapshot *out)
+/* Returns the record with that key, or nothing. */
+static struct bytes select_record(struct bytes records, const char *key)
+{
+	for (struct record r; record_next(&records, &r);)
+		if (r.key.n == strlen(key) &&
+		    memcmp(r.key.at, key, r.key.n) == 0)
+			return r.encoded;
+	return (struct bytes){ 0 };
+}
+
+/* Takes a census of the machine with that key, or of all if it is NULL. */
+static struct value_result take_census(const struct member *me, const char *key,
+				       enum census_depth depth,
+				       struct snapshot *out)
 {
 	struct snapshot_options o = report_snapshot_options(me);
 	struct buf records = { 0 };
 	struct value_result r =
 		machines_read(me, clock_ms() + MACHINES_WAIT_MS, &records);
+	struct bytes all = bytes_of(&records);
 	enum err e = ERR_OK;
 
 	*out = (struct snapshot){ 0 };
 	o.quiet = true;
 	if (r.status == VALUE_OK)
-		e = census_take(out, &o, bytes_of(&records), depth);
+		e = census_take(out, &o,
+				key != NULL ? select_record(all, key) : all,
+				depth);
 	buf_free(&records);
 	return e == ERR_OK
 		       ? r
 		       : value_failure(VALUE_FAILED, "%s", snapshot_error(e));
 }
 
+struct value_result machines_census(const struct member *me,
+				    enum census_depth depth,
+				    struct snapshot *out)
+{
+	return take_census(me, NULL, depth, out);
+}
+
 static struct value_result check_absent(const struct member *me,
 					const char *name)
 {
 	struct snapshot list;
-	struct value_result r = machines_census(me, CENSUS_PATIENT, &list);
+	struct machine_key key = machine_key(name);
+	struct value_result r = take_census(me, key.s, CENSUS_SINGLE, &list);
 	bool absent = false;
 
 	for (size_t i = list.count; i < list.count + list.absent; i++)

@@ -355,6 +355,9 @@ struct msg_view {
 		through; /* it has received all from that message to this seq */
 	bool says_value, has_value; /* the record of the Look, or a newer one */
 	bool no_daemon;             /* it is a pipeline or a library handle */
+	/* Since 0.5.0: */
+	bool says_winner;
+	struct hash winner; /* the digest of that newer record */
 };
 
 struct msg_query {

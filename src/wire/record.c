@@ -115,13 +115,26 @@ bool record_has_data_of(const struct record *a, const struct record *b)
 		memcmp(a->data.at, b->data.at, a->data.n) == 0);
 }
 
+struct hash record_digest(const struct record *r)
+{
+	return r->deleted ? (struct hash){ 0 } : hash_of(r->data.at, r->data.n);
+}
+
 void record_add_stamp(struct buf *b, const struct record *r)
 {
-	struct hash id = hash_of(r->encoded.at, r->encoded.n);
+	struct hash data[] = { hash_of(r->encoded.at, r->encoded.n),
+			       record_digest(r) };
 
-	record_add(b, &(struct record){ .key = r->key,
-					.data = { id.b, sizeof id },
-					.version = r->version });
+	record_add(b, &(struct record){
+			      .key = r->key,
+			      .data = { (const void *)data, sizeof data },
+			      .version = r->version });
+}
+
+bool record_stamp_differs(const struct record *stamp, const struct hash *digest)
+{
+	return stamp->data.n >= 2 * sizeof *digest &&
+	       memcmp(stamp->data.at + HASH_BYTES, digest, HASH_BYTES) != 0;
 }
 
 void value_request_keys(const struct msg_value_request *q,

@@ -49,8 +49,13 @@ bool record_next(struct bytes *rest, struct record *out);
 void record_add(struct buf *b, const struct record *r);
 /* Returns whether both are deletions, or have the same data. */
 bool record_has_data_of(const struct record *a, const struct record *b);
-/* Appends the stamp of a record: a copy whose data is the record's id. */
+/* Returns the hash of a record's data; for a deletion, all zeros. */
+struct hash record_digest(const struct record *r);
+/* Appends the stamp of a record: a copy whose data is its id and its digest. */
 void record_add_stamp(struct buf *b, const struct record *r);
+/* Returns whether the stamp has another digest. One of 0.4.0 has none. */
+bool record_stamp_differs(const struct record *stamp,
+			  const struct hash *digest);
 struct value_result value_request_check(const struct msg_value_request *q);
 /* Copies the keys of a valid request as a string. */
 void value_request_keys(const struct msg_value_request *q,

@@ -234,7 +234,7 @@ SCHEMA = {
              {"version": name, "hops": integer(0, 255),
               "age": integer(0, SEQ_MAX), "from": address,
               "through": integer(0, SEQ_MAX), "has_value": boolean,
-              "no_daemon": boolean}),
+              "no_daemon": boolean, "winner": hash_}),
     "Query": ({"name": name, "within_ms": integer(0, 300000)},
               {"data": text, "no_cancel": boolean}),
     "Answer": ({"verdict": word("ok", "failed", "timeout", "no-handler",

@@ -67,7 +67,8 @@ FIELDS = {
              "key": OPTIONAL, "version": OPTIONAL, "id": OPTIONAL},
     "View": {"address": MUST, "incarnation": MUST, "version": OPTIONAL, "time": MUST,
              "count": MUST, "peers": MUST, "hops": OPTIONAL, "age": OPTIONAL, "from": OPTIONAL,
-             "through": OPTIONAL, "has_value": OPTIONAL, "no_daemon": OPTIONAL},
+             "through": OPTIONAL, "has_value": OPTIONAL, "no_daemon": OPTIONAL,
+             "winner": OPTIONAL},
 }
 # `false` is written for these; every other flag is left out when false.
 WRITTEN_FALSE = ("urgent", "reachable", "history", "keeps", "has_value")

@@ -222,9 +222,9 @@ def user_without_the_key(net):
         net.set_key(KEY)
         program = shutil.copy(PEER, home)
 
-        def run(host, *options):
+        def run(host, *options, **how):
             config = shutil.copy(host.directory / "config.ini", home)
-            return net.run(*AS_NOBODY, program, "-c", config, *options)
+            return net.run(*AS_NOBODY, program, "-c", config, *options, **how)
         yield run
 
 

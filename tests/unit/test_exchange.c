@@ -360,7 +360,7 @@ EXCHANGE_TEST(confirms_the_stamp_of_a_record_that_it_has)
 	r = first_record(bytes_of(&record));
 	record_add_stamp(&stamp, &r);
 	r = first_record(bytes_of(&stamp));
-	assert_int_equal(r.data.n, sizeof m.id);
+	assert_int_equal(r.data.n, 2 * sizeof m.id);
 	memcpy(&m.id, r.data.at, sizeof m.id);
 	m.version = r.version;
 	meet(0, false);

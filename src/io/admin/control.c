@@ -16,6 +16,7 @@
 #include <utlist.h>
 
 #define READ_BYTES 16384
+#define KEPT_BYTES 64 /* of a line that is too long */
 #define BACKLOG 64
 /* when nobody can be accepted: no descriptors, no place */
 #define REST_MS 100
@@ -25,7 +26,7 @@ struct client {
 	struct control *control;
 	int fd;
 	struct buf in;
-	bool too_long;       /* the line; of `in` only the first byte is kept */
+	bool too_long;       /* the line; `in` keeps only its beginning */
 	struct client *next; /* (l) of those that asked the daemon to leave */
 };
 
@@ -93,6 +94,17 @@ static bool is_owner(int fd)
 	       (client.uid == 0 || client.uid == geteuid());
 }
 
+/* Returns the limit for the line that begins with these bytes. */
+static size_t line_max(const struct buf *in)
+{
+	static const char relay[] = "{\"command\":\"" CONTROL_RELAY;
+
+	return in->len >= sizeof relay &&
+			       memcmp(in->data, relay, sizeof relay - 1) == 0
+		       ? CONTROL_RELAY_LINE_MAX
+		       : CONTROL_LINE_MAX;
+}
+
 /* The answer to a line, into text; see prompt_run. */
 static int run_line(struct control *c, const struct client *k, size_t n,
 		    struct buf *text)
@@ -101,9 +113,9 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 	const char *why;
 	int status = EXIT_USAGE;
 
-	if (k->too_long || n > CONTROL_LINE_MAX) {
-		buf_fmt(text, "the line is too long, at most %d bytes\n",
-			CONTROL_LINE_MAX);
+	if (k->too_long || n > line_max(&k->in)) {
+		buf_fmt(text, "the line is too long, at most %zu bytes\n",
+			line_max(&k->in));
 		return status;
 	}
 	if (k->in.data[0] != '{')
@@ -188,11 +200,11 @@ static bool read_line(struct client *k, struct waker *w, size_t *n)
 			       (k->too_long || (e == ERR_CLOSED && before > 0));
 		k->in.len += got;
 		end = memchr(k->in.data + before, '\n', got);
-		if (end == NULL && k->in.len > CONTROL_LINE_MAX) {
+		if (end == NULL && k->in.len > line_max(&k->in)) {
 			/* Read to its end: who still writes would not hear us.
 			 */
 			k->too_long = true;
-			k->in.len = 1;
+			k->in.len = KEPT_BYTES;
 		}
 	}
 	*n = (size_t)(end - k->in.data);

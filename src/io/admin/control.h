@@ -24,6 +24,8 @@
 
 /* A message of 64 KiB, and each of its bytes six in JSON: \u001f. */
 #define CONTROL_LINE_MAX (512 * 1024)
+/* For CONTROL_RELAY: the stamps of 20,000 writes with the longest keys. */
+#define CONTROL_RELAY_LINE_MAX (8 << 20)
 #define CONTROL_CLIENTS_MAX 16   /* at a time; others wait to be accepted */
 #define CONTROL_PATIENCE_MS 5000 /* for a whole line; then for its answer */
 
