@@ -196,7 +196,7 @@ enum err db_tidy(struct db *d)
  * log. */
 static enum err shrink(struct db *d, uint64_t free_bytes)
 {
-	uint64_t step = smaller(VACUUM_STEP, db_free_space(d) / 4);
+	uint64_t step = smaller(VACUUM_STEP, d->disk_free / 4);
 	uint64_t pages = smaller(free_bytes, step) / (uint64_t)d->page_bytes;
 	struct buf text = { 0 };
 	enum err e;
