@@ -27,6 +27,7 @@ struct client {
 	int64_t ping_ms;
 	bool pinged;
 	bool unsaved; /* the last acknowledgement was by a neighbor alone */
+	bool clock_off; /* as in the last one of a message with a TTL */
 
 	struct mutex mu; /* client.mu, for the rest */
 	struct cond confirmed;
@@ -48,10 +49,18 @@ static void note_unsaved(struct client *c, bool unsaved)
 	c->unsaved = unsaved;
 }
 
+/* Warns once for each period in which the clock is off. */
+static void note_clock(struct client *c, bool off)
+{
+	if (off && !c->clock_off)
+		log_warn(c->program->log, "clock", CLOCK_WARNING);
+	c->clock_off = off;
+}
+
 static bool on_receipt(struct client *c, const struct msg_receipt *m)
 {
 	const struct observer *o = &c->program->observer;
-	bool good = true;
+	bool good = true, expires;
 
 	if (m->state == RECEIPT_TAKEN)
 		note_unsaved(c, m->unsaved);
@@ -60,7 +69,10 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 		backlog_note_journal(&c->backlog, m->journal);
 	else if (m->state == RECEIPT_TAKEN)
 		c->state.queued = m->queued;
+	expires = c->backlog.confirmed < c->backlog.expiring;
 	mutex_unlock(&c->mu);
+	if (m->state == RECEIPT_TAKEN && expires)
+		note_clock(c, m->clock_off);
 	for (size_t i = 0; i < m->ranges.n && good; i++) {
 		mutex_lock(&c->mu);
 		good = backlog_receipt(&c->backlog, m->state, &m->ranges.v[i]);
@@ -267,6 +279,7 @@ void client_begin(struct client *c)
 {
 	c->unread = true;
 	c->incoming.paused = false;
+	c->incoming.age_ms = 0;
 	if (c->link.receive)
 		sub_connect(c->incoming.sub, wake, c);
 	note_connection(c, true);

@@ -17,6 +17,8 @@ bool incoming_deliver(struct incoming *in)
 		return false;
 	all = batch_all(b);
 	e = sub_event_of(&all);
+	if (b->expires)
+		e.existed_ms = clock_ms() - in->age_ms;
 	sub_put(in->sub, &e);
 	batch_release(b);
 	return true;
@@ -35,6 +37,7 @@ static void on_have(struct incoming *in, const struct msg_have *m)
 {
 	struct sub_event e = { .kind = m->more ? SUB_BEHIND : SUB_CURRENT };
 
+	in->age_ms = (int64_t)m->age_ms;
 	put_each(in, &m->ranges, (struct sub_event){ .kind = SUB_SKIPPED });
 	for (size_t i = 0; i < m->ages.n; i++) {
 		const struct run_ages *a = &m->ages.v[i];

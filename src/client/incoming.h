@@ -14,6 +14,7 @@ struct incoming {
 	bool verified; /* the daemon checks signatures */
 	bool skip;     /* no daemon has named the history yet */
 	bool paused;   /* on this connection */
+	int64_t age_ms; /* of the Messages that follow on it, at least */
 };
 
 /* These two return false when out of memory. Messages are gathered into batches

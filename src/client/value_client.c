@@ -73,6 +73,7 @@ static bool read_replies(struct value_client *c, int64_t deadline_ms,
 			r->queued = m->queued;
 			r->unsaved = m->unsaved;
 			r->stale = m->stale;
+			r->clock_off = m->clock_off;
 			more = m->more;
 			buf_add(out, m->records.at, m->records.n);
 		}

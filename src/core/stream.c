@@ -238,18 +238,27 @@ static void jump(const struct gossip *g, struct cursor *c, uint64_t place)
 	c->place = place;
 }
 
-static void put_entry(struct cursor *c, const struct slice *v, int64_t came_ms)
+/* Passes on the messages, in parts of one age if they may expire. */
+static void put_entry(struct gossip *g, int64_t now_ms, struct cursor *c,
+		      const struct slice *all, int64_t came_ms)
 {
-	struct sub_event e = sub_event_of(v);
-
-	e.offset = c->position - (int64_t)v->last;
-	c->run = e.range.run;
-	c->seq = v->last;
+	c->run = all->batch->run;
+	c->seq = all->last;
 	c->came_ms = came_ms;
-	c->put(c->ctx, &e);
+	for (struct slice v = *all; v.first <= all->last;
+	     v.first = v.last + 1) {
+		struct sub_event e = sub_event_of(&v);
+
+		v.last = all->last;
+		if (v.batch->expires)
+			e.existed_ms = ages_existed(g, now_ms, &v, came_ms);
+		e.range.last = v.last;
+		e.offset = c->position - (int64_t)all->last;
+		c->put(c->ctx, &e);
+	}
 }
 
-static bool read_entries(struct gossip *g, struct cursor *c)
+static bool read_entries(struct gossip *g, int64_t now_ms, struct cursor *c)
 {
 	size_t count = 0, bytes = 0;
 
@@ -267,7 +276,7 @@ static bool read_entries(struct gossip *g, struct cursor *c)
 		c->place = e->place;
 		c->position = e->row;
 		c->offset = larger(c->offset, e->offset);
-		put_entry(c, &e->v, e->came.at_ms);
+		put_entry(g, now_ms, c, &e->v, e->came.at_ms);
 		bytes += slice_bytes(&e->v);
 	}
 	jump(g, c, g->store.arrived);
@@ -302,7 +311,7 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 		begin(g, now_ms, c);
 	if (c->revision < g->store.urgent)
 		survey(g, c);
-	if (!node_is_at_end(n, c) && read_entries(g, c))
+	if (!node_is_at_end(n, c) && read_entries(g, now_ms, c))
 		return true;
 	if (node_is_at_end(n, c) && c->position < g->store.unsaved.lost)
 		c->position = g->store.unsaved.lost;
@@ -326,7 +335,7 @@ static void follow_entry(struct gossip *g, struct cursor *c,
 		put_expected(c, origin_before(r), 0);
 	if (r != NULL && c->skips && v->first <= owed_start(g, r, c->since_ms))
 		put_skipped(c, r, owed_start(g, r, c->since_ms));
-	put_entry(c, v, now_ms);
+	put_entry(g, now_ms, c, v, now_ms);
 }
 
 void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
@@ -341,6 +350,15 @@ void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 							    .range = e->lost });
 	c->place = n->g.store.arrived;
 	c->followed = n->g.store.revision;
+}
+
+void node_update_age(struct node *n, int64_t now_ms, struct sub_event *e)
+{
+	struct slice v = sub_event_slice(e);
+	int64_t ms = ages_existed(&n->g, now_ms, &v, now_ms);
+
+	if (ms < e->existed_ms)
+		e->existed_ms = ms;
 }
 
 void node_held(const struct node *n, struct buf *ranges)

@@ -80,6 +80,9 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c);
 void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 		 const struct effects *step);
 bool node_is_at_end(const struct node *n, const struct cursor *c);
+/* Applies to the event of one message what the node has since learned of its
+ * age. */
+void node_update_age(struct node *n, int64_t now_ms, struct sub_event *e);
 /* Appends a struct range for all that the store holds. */
 void node_held(const struct node *n, struct buf *ranges);
 /* The slowest reader is at that place: what follows is kept until the store is

@@ -27,6 +27,9 @@ struct sub_event {
 	struct batch *batch; /* MESSAGES; otherwise NULL */
 	int64_t offset; /* MESSAGES from node_read: their positions minus seqs
 			 */
+	/* MESSAGES that may expire: when they provably existed, on the node's
+	 * clock; INT64_MAX if that is unknown. */
+	int64_t existed_ms;
 	union {
 		struct range range;
 		struct period period; /* MISSED, CURRENT */
@@ -37,6 +40,7 @@ static inline struct sub_event sub_event_of(const struct slice *v)
 {
 	return (struct sub_event){ .kind = SUB_MESSAGES,
 				   .batch = v->batch,
+				   .existed_ms = INT64_MAX,
 				   .range = { v->batch->run, v->first,
 					      v->last } };
 }

@@ -236,19 +236,24 @@ void sub_observe_expiry(struct sub *s, sub_expiry_taker *take, void *ctx)
 
 void sub_expire(struct sub *s, struct sub_event *e)
 {
-	int64_t expiry_ms, now_ms;
+	int64_t ttl_ms, time_ms, age_ms, now_ms;
 
 	if (e->batch == NULL || !e->batch->expires)
 		return;
-	expiry_ms = codec_read_expiry(e->batch, e->range.first);
-	now_ms = clock_wall_ms();
-	if (now_ms < expiry_ms)
+	ttl_ms = codec_read_ttl(e->batch, e->range.first, &time_ms);
+	if (ttl_ms == 0)
+		return;
+	age_ms = clock_wall_ms() - time_ms;
+	now_ms = clock_ms();
+	if (e->existed_ms < now_ms - age_ms)
+		age_ms = now_ms - e->existed_ms;
+	if (age_ms < ttl_ms)
 		return;
 	batch_release(e->batch);
 	e->batch = NULL;
 	e->kind = SUB_SKIPPED;
 	if (s->expired != NULL)
-		s->expired(s->expired_ctx, &e->range, now_ms - expiry_ms);
+		s->expired(s->expired_ctx, &e->range, age_ms - ttl_ms);
 }
 
 size_t sub_read(struct sub *s, struct sub_event *out, size_t max, size_t bytes)

@@ -51,8 +51,9 @@ typedef void sub_expiry_taker(void *ctx, const struct range *r,
 			      int64_t late_ms);
 /* Call it before the first sub_read. */
 void sub_observe_expiry(struct sub *s, sub_expiry_taker *take, void *ctx);
-/* Turns an event of sub_read into SUB_SKIPPED if its message has expired. For a
- * consumer that has kept it waiting since. */
+/* Turns an event of sub_read into SUB_SKIPPED if its message has expired, by
+ * the wall clock or by its proven age. For a consumer that has kept it waiting
+ * since. */
 void sub_expire(struct sub *s, struct sub_event *e);
 /* Takes up to max events of about `bytes` in all, but at least one message. An
  * expired message comes as SUB_SKIPPED, even without `checkpoint`. The caller

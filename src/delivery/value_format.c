@@ -124,6 +124,8 @@ int value_exit_status(enum value_status s)
 				    : PROMPT_UNREACHABLE;
 }
 
+#define QUEUED_WARNING "queued on this machine: no neighbor has it yet"
+
 const char *value_warning(const struct value_result *r)
 {
 	if (r->status != VALUE_OK)
@@ -131,7 +133,10 @@ const char *value_warning(const struct value_result *r)
 	if (r->stale)
 		return STALE_WARNING;
 	if (r->unsaved)
-		return UNSAVED_WARNING;
-	return r->queued ? "queued on this machine: no neighbor has it yet"
-			 : NULL;
+		return r->clock_off ? UNSAVED_WARNING "; " CLOCK_WARNING
+				    : UNSAVED_WARNING;
+	if (r->queued)
+		return r->clock_off ? QUEUED_WARNING "; " CLOCK_WARNING
+				    : QUEUED_WARNING;
+	return r->clock_off ? CLOCK_WARNING : NULL;
 }

@@ -7,6 +7,8 @@
 #define UNSAVED_WARNING                                                    \
 	"not on this machine's disk, which cannot be written; a neighbor " \
 	"has it, but perhaps only in memory"
+#define CLOCK_WARNING \
+	"this machine's clock is over a minute off from all its neighbors"
 
 #define STALE_WARNING                                                   \
 	"the data may be stale: the table has refused values of other " \

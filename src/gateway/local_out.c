@@ -6,6 +6,7 @@
 #include "member/publisher.h"
 
 #define SKIPPED_MS 100    /* other topics wake a client at most this often */
+#define YOUNG_MS 10       /* a lower age is not worth a frame */
 #define TURN_READS 32     /* of the store, for one client at a time, */
 #define TURN_BYTES 196608 /* or until so much has passed its filter */
 #define DIRECT_BYTES 16384 /* of one slice are sent without a copy */
@@ -54,13 +55,26 @@ static void note_skipped(struct guest *g, const struct range *r)
 
 /* --- events as frames; each function returns how many events it took --- */
 
+/* Returns the age that the client must know for the expiry, or 0. */
+static uint64_t age_to_tell(const struct sub_event *e)
+{
+	int64_t age_ms = e->batch->expires ? clock_ms() - e->existed_ms : 0;
+
+	if (age_ms < YOUNG_MS)
+		return 0;
+	return (uint64_t)age_ms < SEQ_MAX ? (uint64_t)age_ms : SEQ_MAX;
+}
+
 static size_t send_messages(struct guest *g, const struct sub_event *e,
 			    size_t n)
 {
 	struct slice v[STREAM_SLICES];
 	size_t count = 0;
 
-	for (; count < n && e[count].kind == SUB_MESSAGES; count++) {
+	for (; count < n && count < STREAM_SLICES &&
+	       e[count].kind == SUB_MESSAGES &&
+	       (count == 0 || age_to_tell(&e[count]) == 0);
+	     count++) {
 		v[count] = sub_event_slice(&e[count]);
 		g->pace_bytes += slice_bytes(&v[count]);
 	}
@@ -91,6 +105,22 @@ static size_t send_filtered(struct guest *g, const struct sub_event *e)
 	if (!all)
 		note_skipped(g, &e->range);
 	return 1;
+}
+
+/* An age holds until the next Have. */
+static size_t send_with_age(struct guest *g, const struct sub_event *e,
+			    size_t n)
+{
+	uint64_t age_ms = age_to_tell(e);
+
+	if (age_ms != 0)
+		say_have(g,
+			 (struct msg_have){ .age_ms = age_ms, .more = true });
+	n = *g->topics != '\0' ? send_filtered(g, e)
+			       : send_messages(g, e, age_ms != 0 ? 1 : n);
+	if (age_ms != 0)
+		say_have(g, (struct msg_have){ .more = true });
+	return n;
 }
 
 /* A client before 0.3.0 would report every claim as a loss. */
@@ -145,8 +175,7 @@ static size_t send_events(struct guest *g, const struct sub_event *e, size_t n)
 	    (e->kind != SUB_MESSAGES || g->skipped_ms == INT64_MIN))
 		say_skipped(g, true);
 	if (e->kind == SUB_MESSAGES)
-		return *g->topics != '\0' ? send_filtered(g, e)
-					  : send_messages(g, e, n);
+		return send_with_age(g, e, n);
 	if (e->kind == SUB_EXPECTED)
 		return send_expected(g, e);
 	return e->kind == SUB_GAP ? send_gaps(g, e, n) : send_state(g, e);
@@ -243,6 +272,7 @@ void guest_feed(struct host *h, struct guest *g)
 					 .unsaved = h->journal.failing };
 
 		g->confirmed = h->acks.safe;
+		m.clock_off = hub_clock_is_off(h->me->hub);
 		if (g->run.incarnation != h->now.self.incarnation) /* R24 */
 			guest_receipt(
 				g, m,

@@ -58,6 +58,7 @@ static void reply(struct session *s, const struct value_result *r,
 					      .queued = r->queued,
 					      .unsaved = r->unsaved,
 					      .stale = r->stale,
+					      .clock_off = r->clock_off,
 					      .more = more } };
 
 	if (*r->reason != '\0')

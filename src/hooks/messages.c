@@ -162,6 +162,7 @@ static void catch_up(struct hook_feed *f)
 static bool take_backlog(struct hook_feed *f, struct sub_event *e)
 {
 	while (replay_take(&f->backlog, e)) {
+		hub_update_age(f->me->hub, e);
 		sub_expire(f->sub, e);
 		if (e->kind != SUB_SKIPPED)
 			return true;

@@ -55,6 +55,8 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 	if (r.status == VALUE_OK && (r.unsaved || r.stale))
 		log_warn(p->parts.log, "values", "%s: %s", keys,
 			 value_warning(&r));
+	if (r.status == VALUE_OK && r.clock_off && p->parts.log != NULL)
+		log_warn(p->parts.log, "clock", "%s: " CLOCK_WARNING, keys);
 	if (r.status == VALUE_OK)
 		return 0;
 	return p->stopped ? failure_of(ERR_STOPPED)

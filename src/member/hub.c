@@ -1,5 +1,6 @@
 #include "member/hub.h"
 
+#include "delivery/value_format.h"
 #include "io/admin/notify.h"
 #include "io/log/evidence.h"
 #include "io/net/sock.h"
@@ -12,6 +13,40 @@
 /* More frames are a burst, and the next read should not wait for clients. */
 #define TURN_FRAMES 16
 #define PATH_LOOK_MS 10 /* a publisher pings after each message */
+#define CLOCK_OFF_MS 60000
+
+/* --- clocks ----------------------------------------------------------- */
+
+static void note_clock_locked(struct hub *h, uint8_t slot, int64_t time_ms)
+	NEEDS(h->mu)
+{
+	h->clocks_ms[slot] = time_ms != 0 ? time_ms - clock_ms() : 0;
+}
+
+bool hub_clock_is_off(struct hub *h)
+{
+	int64_t own_ms = clock_wall_ms() - clock_ms();
+	bool any = false;
+
+	for (unsigned i = 0; i < LINK_SLOTS; i++) {
+		int64_t other_ms = h->clocks_ms[i];
+
+		if (other_ms != 0 && llabs(other_ms - own_ms) <= CLOCK_OFF_MS)
+			return false;
+		any |= other_ms != 0;
+	}
+	return any;
+}
+
+void hub_warn_of_clock(struct hub *h)
+{
+	bool off = hub_clock_is_off(h);
+
+	if (!atomic_exchange(&h->warned_of_clock, off) && off)
+		log_warn(h->me->log, "clock", CLOCK_WARNING);
+}
+
+/* --- events ----------------------------------------------------------- */
 
 /* A step about a connection: is it a neighbor's link afterwards? */
 static bool step_about(struct hub *h, const struct event *ev, struct link *l)
@@ -23,11 +58,14 @@ static bool step_about(struct hub *h, const struct event *ev, struct link *l)
 	w.subject = l;
 	hub_step_locked(h, ev, &w);
 	linked = l != NULL && l->slot != LINK_NONE;
+	if (linked)
+		note_clock_locked(h, l->slot,
+				  ev->kind == EV_REQUEST
+					  ? ev->request.request->time_ms
+					  : ev->dialed.reply->time_ms);
 	hub_done(h, &w);
 	return linked;
 }
-
-/* --- events ----------------------------------------------------------- */
 
 static const char *key_of(const struct link *l)
 {
@@ -132,6 +170,9 @@ static void arrive_locked(struct hub *h, struct link *l,
 	arrival_event(&ev, l, a);
 	if (control)
 		note_life(h, l, &a->control);
+	if (control && a->control.type == MSG_LIVELINESS_REPLY)
+		note_clock_locked(h, l->slot,
+				  a->control.liveliness_reply.time_ms);
 	if (control && a->control.type == MSG_HAVE)
 		pass_inventory_locked(h, l->slot, &a->control.have);
 	hub_step_locked(h, &ev, w);

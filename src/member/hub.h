@@ -49,6 +49,11 @@ void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 		     size_t n, struct buf *news);
 void hub_on_heard(struct hub *h, struct link *l);
 void hub_on_down(struct hub *h, struct link *l, enum down_cause cause);
+/* Returns whether the wall clock is over a minute off from that of every
+ * neighbor that tells its time, and one does. Takes no lock. */
+bool hub_clock_is_off(struct hub *h);
+/* Logs a warning if it is, once until a call finds the clock right. */
+void hub_warn_of_clock(struct hub *h);
 /* The keys of the links, v with room for LINK_SLOTS; how many. */
 size_t hub_link_keys(struct hub *h, struct key_id *v);
 /* Makes one link anew whose key is none of these any more. False: all are. */
@@ -156,6 +161,7 @@ bool hub_seek(struct hub *h, int64_t now_ms, struct cursor *c,
 /* Has the eventfd written once, at the next change of the node; -1 cancels. */
 void hub_wake_on_change(struct hub *h, int eventfd);
 void hub_held(struct hub *h, struct buf *ranges);
+void hub_update_age(struct hub *h, struct sub_event *e);
 enum fate hub_fate(struct hub *h, struct range *r);
 /* As in core/persist.h. */
 uint64_t hub_announced(struct hub *h, const struct identity *run);

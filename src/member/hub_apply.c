@@ -143,9 +143,13 @@ static void log_said(struct hub *h, const struct link *l,
 static void say_locked(struct hub *h, struct work *w, const struct effect *e)
 	NEEDS(h->mu)
 {
-	struct batch *b = encode(h, &e->say);
+	struct message m = e->say;
+	struct batch *b;
 	struct slice v;
 
+	if (m.type == MSG_LIVELINESS_REPLY)
+		m.liveliness_reply.time_ms = clock_wall_ms();
+	b = encode(h, &m);
 	/* An announcement is not made twice: they are told of everything. Not
 	 * at once, or who has drained already would be told without end. */
 	if (b == NULL) {
@@ -238,6 +242,7 @@ static void verdict_locked(struct hub *h, struct work *w,
 		  &l->who, "%s, %zu redirects", peer_verdict_name(r->verdict),
 		  r->redirect.n);
 	seeds_copy_name(h->me->seeds, reply.peer_reply.about);
+	reply.peer_reply.time_ms = r->ages ? clock_wall_ms() : 0;
 	tell_locked(h, w, l, &reply);
 	if (e->link != LINK_NONE)
 		enter_locked(h, l, e->link, "accepted");
@@ -275,6 +280,7 @@ static void unlink_locked(struct hub *h, struct work *w, const struct effect *e)
 	if (l == NULL)
 		return;
 	h->links[e->link] = NULL;
+	h->clocks_ms[e->link] = 0;
 	h->overflowed &= (link_set) ~(1u << e->link); /* not the next one's */
 	h->starved &= (link_set) ~(1u << e->link);
 	l->slot = LINK_NONE;

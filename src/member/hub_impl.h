@@ -66,6 +66,10 @@ struct hub {
 	bool kept;             /* (n) as in struct outlook */
 	bool stopping;         /* (n) */
 	_Atomic int64_t pings_ms; /* see hub_ping_level */
+	/* Each neighbor's wall clock minus clock_ms; 0: not told. They change
+	 * under mu. */
+	_Atomic int64_t clocks_ms[LINK_SLOTS];
+	atomic_bool warned_of_clock;
 	pthread_t ticker;      /* (t) */
 	bool has_ticker;       /* (t) */
 };

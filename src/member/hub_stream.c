@@ -121,6 +121,15 @@ void hub_held(struct hub *h, struct buf *ranges)
 	mutex_unlock(&h->mu);
 }
 
+void hub_update_age(struct hub *h, struct sub_event *e)
+{
+	if (e->batch == NULL || !e->batch->expires)
+		return;
+	mutex_lock(&h->mu);
+	node_update_age(h->node, clock_ms(), e);
+	mutex_unlock(&h->mu);
+}
+
 bool hub_read(struct hub *h, struct cursor *c)
 {
 	bool more;

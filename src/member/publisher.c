@@ -157,6 +157,8 @@ static enum err publish(struct member *me, const struct proxy *proxy,
 	if (proxy != NULL && proxy->ids != NULL)
 		for (size_t i = 0; i < count; i++)
 			proxy->ids[i] = batch_id(b, b->first + i);
+	if (count > 0 && b->expires && proxy == NULL)
+		hub_warn_of_clock(me->hub);
 	if (count > 0)
 		message_log(me, &(struct slice){ b, sent->first, sent->last },
 			    NULL);

@@ -3,6 +3,7 @@
 #include "values/values_impl.h"
 
 #include "io/os/clock.h"
+#include "member/hub.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -294,6 +295,7 @@ bool write_poll(struct value_call *c, bool expired, struct buf *stamps)
 		c->result = explain_timeout(v, stage);
 	else
 		return false;
+	c->result.clock_off = hub_clock_is_off(v->me->hub);
 	if (stage == STAGE_MERGED && w->wants_stamps)
 		buf_add(stamps, w->stamps.data, w->stamps.len);
 	if (stage != STAGE_COMMITTING)

@@ -71,8 +71,8 @@ bool codec_read_next(struct opening *last, const void *body, size_t n,
 /* The time of a Message in a batch. False: no memory. */
 bool codec_read_time(struct opening *last, const struct batch *b, uint64_t seq,
 		     int64_t *time_ms);
-/* Returns when a Message in a batch expires, in ms since 1970. INT64_MAX:
- * never, or there is no memory to read it, in which case no consumer can. */
-int64_t codec_read_expiry(const struct batch *b, uint64_t seq);
+/* Returns the TTL of a Message in a batch, and sets its time. 0: it has none,
+ * or there is no memory to read it, in which case no consumer can. */
+int64_t codec_read_ttl(const struct batch *b, uint64_t seq, int64_t *time_ms);
 
 #endif

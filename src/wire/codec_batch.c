@@ -43,18 +43,18 @@ bool codec_read_time(struct opening *last, const struct batch *b, uint64_t seq,
 	return true;
 }
 
-int64_t codec_read_expiry(const struct batch *b, uint64_t seq)
+int64_t codec_read_ttl(const struct batch *b, uint64_t seq, int64_t *time_ms)
 {
-	int64_t expiry_ms = INT64_MAX;
+	int64_t ttl_ms;
 	struct message m;
 
 	if (!codec_read_next(&(struct opening){ .skims = true },
 			     batch_body(b, seq), batch_body_bytes(b, seq),
 			     &m) &&
 	    codec_open(b, seq, &m) != ERR_OK)
-		return expiry_ms;
-	if (m.message.ttl_ms != 0)
-		expiry_ms = m.message.time_ms + m.message.ttl_ms;
+		return 0;
+	ttl_ms = m.message.ttl_ms;
+	*time_ms = m.message.time_ms;
 	message_clear(&m);
-	return expiry_ms;
+	return ttl_ms;
 }

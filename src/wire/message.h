@@ -228,6 +228,7 @@ struct msg_peer_request {
 	bool require_signed;
 	bool values; /* it holds them, and sends Sums */
 	char about[ABOUT_MAX + 1]; /* its name, for the log; or empty */
+	int64_t time_ms;           /* of its clock, since 1970; 0: not told */
 };
 
 struct msg_peer_reply {
@@ -242,6 +243,7 @@ struct msg_peer_reply {
 	bool require_signed;
 	bool values; /* as the request or the Follow offered */
 	char about[ABOUT_MAX + 1];
+	int64_t time_ms; /* as in the request */
 	bool ttl;    /* to a local client: its messages keep their TTL */
 	bool repeats; /* likewise: it knows `repeated` of a Value Request */
 	/* Only for local clients: ids; `at` is NULL before 0.3.0. */
@@ -259,7 +261,7 @@ struct msg_liveliness_reply {
 	uint64_t nonce;
 	struct identity id;
 	uint64_t neighbors;
-	int64_t time_ms; /* of a seed's clock, since 1970; 0: not told */
+	int64_t time_ms; /* of its clock, since 1970; 0: not told */
 	uint64_t keeper_hops; /* to a peer that keeps messages; 0: none is near
 			       */
 	bool queries;         /* the announced Query may be sent */
@@ -292,6 +294,7 @@ struct msg_have {
 	uint64_t gone_ms;
 	struct ages_list ages; /* only without ranges */
 	uint64_t journal;      /* of a local client: as in its receipts */
+	uint64_t age_ms; /* to one: of the Messages up to the next Have */
 };
 
 /* getData and Not Found name ranges or one id, never both. */
@@ -409,6 +412,7 @@ struct msg_receipt {
 			     first */
 	bool queued;      /* taken: by that journal, and by no neighbor yet */
 	bool unsaved;     /* taken: by a neighbor, while that journal fails */
+	bool clock_off;   /* taken: see hub_clock_is_off */
 };
 
 /* Begins an exchange of values (R25). */
@@ -468,7 +472,7 @@ struct msg_value_reply {
 	enum value_status status;
 	struct plain_text reason;
 	struct bytes records;
-	bool more, queued, unsaved, stale;
+	bool more, queued, unsaved, stale, clock_off;
 };
 
 struct message {

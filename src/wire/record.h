@@ -35,6 +35,7 @@ struct value_result {
 	bool queued;      /* acknowledged by the disk alone */
 	bool unsaved;     /* by a neighbor alone, because the disk fails */
 	bool stale;       /* the table may have refused newer data */
+	bool clock_off;   /* of a write: see hub_clock_is_off */
 	char reason[320]; /* unless it is VALUE_OK */
 };
 

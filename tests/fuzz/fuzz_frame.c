@@ -146,10 +146,8 @@ static void check_item(const struct batch *b, uint64_t seq)
 	assert_true(identity_equal(&m.message.origin, &b->run));
 	check_topic(b, &m.message);
 	assert_true(b->expires || m.message.ttl_ms == 0);
-	assert_int_equal(codec_read_expiry(b, seq),
-			 m.message.ttl_ms != 0
-				 ? m.message.time_ms + m.message.ttl_ms
-				 : INT64_MAX);
+	assert_int_equal(codec_read_ttl(b, seq, &(int64_t){ 0 }),
+			 m.message.ttl_ms);
 	data = codec_data(b, seq, &n, &own);
 	assert_non_null(data);
 	assert_int_equal(n, m.message.data_bytes);

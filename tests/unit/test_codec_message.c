@@ -132,7 +132,9 @@ TEST(ttl_fits_behind_the_longest_tail)
 	assert_true(
 		message_read(batch_body(b, 7), batch_body_bytes(b, 7), &back));
 	assert_same_message(&back, &m);
-	assert_int_equal(codec_read_expiry(b, 7), 2 * SEQ_MAX);
+	m.message.time_ms = 0;
+	assert_int_equal(codec_read_ttl(b, 7, &m.message.time_ms), SEQ_MAX);
+	assert_int_equal(m.message.time_ms, SEQ_MAX);
 	message_clear(&back);
 	batch_release(b);
 }
@@ -145,7 +147,7 @@ TEST(message_without_a_ttl_has_no_such_field_and_never_expires)
 	assert_int_equal(codec_encode(&m, &b), ERR_OK);
 	assert_false(b->expires);
 	assert_null(memmem(batch_body(b, 7), batch_body_bytes(b, 7), "ttl", 3));
-	assert_int_equal(codec_read_expiry(b, 7), INT64_MAX);
+	assert_int_equal(codec_read_ttl(b, 7, &m.message.time_ms), 0);
 	batch_release(b);
 }
 

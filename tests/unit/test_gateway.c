@@ -3,11 +3,15 @@
 
 #include "node_fixture.h"
 
+#include <poll.h>
 #include <sys/socket.h>
 
 struct seen {
 	unsigned by_reader, by_hooks, skipped;
+	uint64_t message_age_ms, last_age_ms; /* as the reader is told */
 };
+
+static int64_t ttl_ms; /* with one, the message waits before it is read */
 
 static void ignore(void *ctx)
 {
@@ -25,6 +29,7 @@ static void publish_and_read(struct member *me, struct seen *seen)
 	struct message m = { .type = MSG_MESSAGE,
 			     .message = { .origin = number_id(1),
 					  .seq = 1,
+					  .ttl_ms = ttl_ms,
 					  .data = (const uint8_t *)"x",
 					  .data_bytes = 1 } };
 	struct framed client;
@@ -37,6 +42,8 @@ static void publish_and_read(struct member *me, struct seen *seen)
 	framed_open(&client, pair[1]);
 	framed_say(&client, &m);
 	assert_true(framed_fill(&g.conn) && guest_hear(&h, &g));
+	if (ttl_ms != 0)
+		poll(NULL, 0, 20);
 	guest_feed(&h, &g);
 	framed_close(&g.conn);
 	while (framed_fill(&client))
@@ -44,6 +51,10 @@ static void publish_and_read(struct member *me, struct seen *seen)
 			seen->by_reader += f.m.type == MSG_MESSAGE;
 			seen->skipped +=
 				f.m.type == MSG_HAVE && f.m.have.ranges.n > 0;
+			if (f.m.type == MSG_HAVE)
+				seen->last_age_ms = f.m.have.age_ms;
+			if (f.m.type == MSG_MESSAGE)
+				seen->message_age_ms = seen->last_age_ms;
 			message_clear(&f.m);
 		}
 	framed_close(&client);
@@ -97,4 +108,15 @@ TEST(require_signed_hides_an_unsigned_local_message_without_a_hole)
 	assert_int_equal(seen.by_reader, 0);
 	assert_int_equal(seen.by_hooks, 0);
 	assert_int_equal(seen.skipped, 1);
+}
+
+TEST(age_is_told_for_its_message_alone)
+{
+	struct seen seen;
+
+	ttl_ms = 60000;
+	seen = publish_through_daemon(false);
+	ttl_ms = 0;
+	assert_true(seen.message_age_ms >= 19);
+	assert_int_equal(seen.last_age_ms, 0);
 }

@@ -122,8 +122,9 @@ TEST(batch_expires_if_any_of_its_messages_does)
 		assert_int_equal(b->expires, expiring <= 3);
 		assert_int_equal(copy->expires, b->expires);
 		for (uint64_t seq = 1; seq <= 3; seq++)
-			assert_int_equal(codec_read_expiry(copy, seq),
-					 seq == expiring ? 9 : INT64_MAX);
+			assert_int_equal(
+				codec_read_ttl(copy, seq, &(int64_t){ 0 }),
+				seq == expiring ? 9 : 0);
 		batch_release(copy);
 		batch_release(b);
 		buf_free(&s.bytes);

@@ -168,6 +168,13 @@ const struct identity *node_run(const struct node *n)
 	return &self;
 }
 
+void node_update_age(struct node *n, int64_t now_ms, struct sub_event *e)
+{
+	(void)n;
+	(void)now_ms;
+	(void)e;
+}
+
 void node_held(const struct node *n, struct buf *ranges)
 {
 }

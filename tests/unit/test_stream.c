@@ -168,3 +168,76 @@ TEST(fate_cuts_a_range_where_it_changes)
 	}
 	fixture_free(f);
 }
+
+/* --- the ages of messages that may expire --- */
+
+static struct sub_event aged[4];
+static size_t aged_count;
+
+static void note_aged(void *ctx, const struct sub_event *e)
+{
+	(void)ctx;
+	if (e->kind != SUB_MESSAGES)
+		return;
+	assert_true(aged_count < COUNT_OF(aged));
+	aged[aged_count++] = *e;
+}
+
+/* Neighbor 0 sends a1 up to `last` in one batch, with a TTL. */
+static void hear_expiring(struct fixture *f, uint32_t last)
+{
+	struct msg_message m = { .origin = other_run(1),
+				 .seq = 1,
+				 .ttl_ms = 1,
+				 .data = (const uint8_t *)"" };
+	struct batch *b = batch_from(m, last);
+
+	hear_slice(f, 0, batch_all(b), FRAME_RECOVERY, 0);
+	batch_release(b);
+}
+
+static void read_aged(struct fixture *f, size_t count)
+{
+	cursor = (struct cursor){ .put = note_aged, .since_ms = START_MS };
+	aged_count = 0;
+	assert_false(node_read(f->node, f->now, &cursor));
+	assert_int_equal(aged_count, count);
+}
+
+TEST(batch_is_cut_into_parts_of_one_age)
+{
+	struct fixture *f = with_store_of(100);
+	int64_t came_ms = f->now;
+
+	hear_stamp(f, 2, -5000, 0);
+	hear_stamp(f, 3, -1000, 0);
+	hear_expiring(f, 5);
+	play(f, "jump 700");
+	read_aged(f, 3);
+	assert_true(aged[0].range.last == 2 && aged[1].range.last == 3);
+	assert_true(aged[2].range.first == 4 && aged[2].range.last == 5);
+	assert_int_equal(aged[0].existed_ms, START_MS - 4999);
+	assert_int_equal(aged[1].existed_ms, START_MS - 999);
+	assert_int_equal(aged[2].existed_ms, came_ms);
+	assert_int_equal(aged[0].offset, aged[2].offset);
+	fixture_free(f);
+}
+
+TEST(downtime_counts_toward_an_age_only_if_a_neighbor_proves_it)
+{
+	struct fixture *f = with_store_of(100);
+	struct gossip *g = &f->node->g;
+	struct identity run = other_run(1);
+
+	downtimes_add(&g->owed.downtimes,
+		      (struct downtime){ START_MS - 9000, START_MS, 0 });
+	hear_expiring(f, 1);
+	timeline_add(&origins_find(&g->origins, &run)->timeline,
+		     (struct stamp){ 1, START_MS - 9500 }); /* as if restored */
+	read_aged(f, 1);
+	assert_int_equal(aged[0].existed_ms, START_MS - 500);
+	hear_stamp(f, 1, -8000, 0);
+	node_update_age(f->node, f->now, &aged[0]);
+	assert_int_equal(aged[0].existed_ms, START_MS - 7999);
+	fixture_free(f);
+}

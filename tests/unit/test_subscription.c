@@ -278,8 +278,9 @@ static void note_expiry(void *count, const struct range *r, int64_t ms)
 	late_ms = ms;
 }
 
-/* Puts messages of run a, published now, in one batch. */
-static void put_expiring(uint64_t first, uint64_t last, int64_t ttl_ms)
+/* Puts messages of run a, published now by the wall clock, in one batch. */
+static void put_aged(uint64_t first, uint64_t last, int64_t ttl_ms,
+		     int64_t existed_ms)
 {
 	struct msg_message m = { .origin = other_run(1),
 				 .seq = first,
@@ -287,11 +288,33 @@ static void put_expiring(uint64_t first, uint64_t last, int64_t ttl_ms)
 				 .ttl_ms = ttl_ms,
 				 .data = (const uint8_t *)"" };
 	struct sub_event e = { SUB_MESSAGES, .range = { m.origin, first, last },
+			       .existed_ms = existed_ms,
 			       .batch = batch_from(
 				       m, (uint32_t)(last - first + 1)) };
 
 	sub_put(sub, &e);
 	batch_release(e.batch);
+}
+
+static void put_expiring(uint64_t first, uint64_t last, int64_t ttl_ms)
+{
+	put_aged(first, last, ttl_ms, INT64_MAX);
+}
+
+SUB_TEST(proven_age_expires_a_message_whatever_the_wall_clock_says)
+{
+	uint64_t expired = 0;
+
+	subscribe((struct sub_options){ 0 });
+	sub_observe_expiry(sub, note_expiry, &expired);
+	put_aged(1, 1, 100, now_ms - 130);
+	put_aged(2, 2, 100, now_ms - 99);
+	put_aged(3, 3, 0, now_ms - 130);
+	check("", "-a1 a2 a3");
+	assert_true(expired == 1 && late_ms == 30);
+	put_aged(4, 4, 100, now_ms - 99);
+	now_ms += 1;
+	check("", "-a4");
 }
 
 SUB_TEST(each_message_is_checked_for_expiry_when_it_is_read)

@@ -12,6 +12,32 @@ int64_t ages_since(const struct step *s, int64_t then_ms)
 			     then_ms > oldest_ms ? then_ms : oldest_ms, s->now);
 }
 
+/* Returns the earlier of ms and the first stamp that covers the first message
+ * of *v. Cuts *v to that stamp. */
+static int64_t earliest(const struct timeline *t, struct slice *v, int64_t ms)
+{
+	size_t i = 0;
+
+	while (i < t->n && t->v[i].seq < v->first)
+		i++;
+	if (i == t->n || t->v[i].ms >= ms)
+		return ms;
+	if (t->v[i].seq < v->last)
+		v->last = t->v[i].seq;
+	return t->v[i].ms;
+}
+
+/* What neighbors have told is proven even where it overlaps a downtime. */
+int64_t ages_existed(struct gossip *g, int64_t now_ms, struct slice *v,
+		     int64_t came_ms)
+{
+	const struct origin *r = origins_find(&g->origins, &v->batch->run);
+	int64_t ms = r != NULL ? earliest(&r->timeline, v, came_ms) : came_ms;
+
+	ms = now_ms - downtimes_age(&g->owed.downtimes, ms, now_ms);
+	return r != NULL ? earliest(&r->heard_ages, v, ms) : ms;
+}
+
 static void describe(const struct step *s, const struct origin *r,
 		     struct run_ages *out)
 {

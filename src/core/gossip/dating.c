@@ -163,6 +163,9 @@ static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
 		int64_t ms = s->now - m->ms + (m->ms > 0);
 
 		timeline_add(&r->timeline, (struct stamp){ m->seq, ms });
+		if (g->owed.downtimes.n > 0)
+			timeline_add(&r->heard_ages,
+				     (struct stamp){ m->seq, ms });
 		if (ms < g->owed.since_ms)
 			r->start = larger(r->start, m->seq);
 	}

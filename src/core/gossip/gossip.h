@@ -239,6 +239,10 @@ struct ages_out {
 
 /* The age to tell a neighbor, which leaves out unproven downtime. */
 int64_t ages_since(const struct step *s, int64_t then_ms);
+/* Returns when the first message of *v, which arrived at came_ms, provably
+ * existed. Cuts *v to those that share that time. */
+int64_t ages_existed(struct gossip *g, int64_t now_ms, struct slice *v,
+		     int64_t came_ms);
 /* Returns false when out of memory. */
 bool ages_add(struct step *s, struct ages_out *a, const struct origin *r);
 void ages_flush(struct step *s, struct ages_out *a);

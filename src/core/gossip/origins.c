@@ -127,6 +127,7 @@ void origins_remove(struct origins *o, struct origin *r)
 	ranges_free(&r->known);
 	ranges_free(&r->absent);
 	timeline_free(&r->timeline);
+	timeline_free(&r->heard_ages);
 	ranges_free(&r->held);
 	free(r->shelf.v);
 	free(r);
@@ -153,6 +154,7 @@ void origins_renew(struct origins *o, struct origin *r)
 	r->known = (struct ranges){ 0 };
 	ranges_free(&r->absent);
 	timeline_free(&r->timeline);
+	timeline_free(&r->heard_ages);
 	ranges_free(&r->held);
 	memset(r->neighbor_has, 0, sizeof r->neighbor_has);
 	r->number = ++o->made;

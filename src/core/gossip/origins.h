@@ -50,6 +50,7 @@ struct origin {
 	int64_t active_ms;   /* when the newest came */
 	/* For owed.c; each number is the highest seq of its kind. */
 	struct timeline timeline;
+	struct timeline heard_ages; /* from neighbors, after a downtime */
 	bool dated;       /* the timeline covers the run from its beginning */
 	uint64_t start;   /* published before this peer started */
 	uint64_t undated; /* missing, and of unknown age */

@@ -138,6 +138,8 @@ static void advance(struct posts *s, bool stopping)
 			p->state = POST_ACKNOWLEDGED;
 			p->queued = p->seq > node.taken;
 			p->unsaved = journal.failing;
+			p->clock_off = p->line.ttl_ms != 0 &&
+				       hub_clock_is_off(s->me->hub);
 		}
 	}
 	if (obstacle == NULL)

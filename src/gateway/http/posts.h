@@ -23,6 +23,7 @@ struct post {
 	uint64_t seq;
 	bool queued; /* acknowledged by the disk alone */
 	bool unsaved; /* by a neighbor alone, because the journal fails */
+	bool clock_off; /* only with a TTL: see hub_clock_is_off */
 	/* Private: */
 	bool released;
 	struct post *next;

@@ -23,11 +23,12 @@ static void add_receipt(struct buf *b, const struct post *p)
 	hash_format(&p->id, id);
 	buf_fmt(b,
 		"{\"id\":\"%s\",\"origin\":\"%s\",\"incarnation\":%llu,"
-		"\"seq\":%llu,\"queued\":%s%s}\n",
+		"\"seq\":%llu,\"queued\":%s%s%s}\n",
 		id, addr_text(&p->origin.addr).s,
 		(unsigned long long)p->origin.incarnation,
 		(unsigned long long)p->seq, p->queued ? "true" : "false",
-		p->unsaved ? ",\"unsaved\":true" : "");
+		p->unsaved ? ",\"unsaved\":true" : "",
+		p->clock_off ? ",\"clock_off\":true" : "");
 }
 
 static void refuse(struct http_answer *a, const char *reason)

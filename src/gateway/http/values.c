@@ -60,9 +60,10 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 	} else if (c->action == VALUE_LIST) {
 		values_format_array(&a->body, bytes_of(&records));
 	} else {
-		buf_fmt(&a->body, "{\"queued\":%s%s}\n",
+		buf_fmt(&a->body, "{\"queued\":%s%s%s}\n",
 			c->result.queued ? "true" : "false",
-			c->result.unsaved ? ",\"unsaved\":true" : "");
+			c->result.unsaved ? ",\"unsaved\":true" : "",
+			c->result.clock_off ? ",\"clock_off\":true" : "");
 	}
 	a->body.failed |= records.failed;
 	buf_free(&records);
