@@ -373,6 +373,7 @@ enum err hooks_start(struct hooks **out, struct member *me,
 		return ERR_NOMEM;
 	h->me = me;
 	h->start = start;
+	h->values.release_ms = clock_ms() + HOOKS_VALUES_MS;
 	h->stop_fd = eventfd(0, EFD_CLOEXEC);
 	e = h->stop_fd < 0 ? ERR_SYSTEM
 			   : pool_start(&h->pool, "hook", (size_t)c->at_once,

@@ -23,6 +23,7 @@
 #define HOOKS_OUTPUT_MAX 8192 /* of a run, logged */
 #define HOOKS_LINES_MAX 100   /* the same in lines */
 #define HOOKS_FINISH_MS 5000
+#define HOOKS_VALUES_MS 60000 /* the longest wait for current values */
 
 struct hooks;
 
@@ -51,6 +52,9 @@ bool hooks_run_member(struct hooks *h, const struct member_record *m);
 
 /* Resumes a hook that found no thread or memory. Main thread, now and then. */
 void hooks_retry(struct hooks *h);
+/* Ends the value hook's wait after the start, once that is due. Returns the
+ * time until the next call, or -1. Main thread. */
+int hooks_await_values(struct hooks *h);
 /* Repeats the value hook's failed runs, like hooks_configure. Main thread. */
 void hooks_repeat_failed(struct hooks *h);
 

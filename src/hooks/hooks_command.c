@@ -251,8 +251,8 @@ static void log_end_of(struct call *n, const struct spawn_end *end,
 	log_output(n, why != NULL ? LOG_WARN : LOG_INFO, end);
 	if (end->left_others && !end->timed_out && !end->stopped)
 		say(n, LOG_WARN,
-		    "left processes behind that held its output; they were "
-		    "killed, unless they used setsid");
+		    "left processes behind that held its output; those in its "
+		    "process group were killed");
 	if (why != NULL)
 		say(n, LOG_WARN, "%s (%lld ms)", why, (long long)took_ms);
 	else

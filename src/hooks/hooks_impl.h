@@ -10,14 +10,18 @@
 #include "values/values.h"
 
 /* The state of the hook `value`. Its job is queued or runs while calls > 0, and
- * owns the last three fields. */
+ * owns the fields from `position` on. */
 struct value_feed {
 	struct job job; /* must be first */
 	struct value_watch watch;
 	atomic_uint calls;
 	atomic_bool rewinds; /* all values are to be looked at again */
 	atomic_bool stalled; /* for lack of resources; see hooks_retry */
+	atomic_bool released; /* the wait after the start is over */
+	int64_t release_ms;   /* when it is over at the latest */
 	uint64_t position;
+	bool takes_all;     /* the job has seen `released` */
+	uint64_t local_end; /* local writes up to here were taken before that */
 	struct buf record; /* the next one, until `serial` is synced */
 	uint64_t serial;
 };

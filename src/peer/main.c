@@ -9,6 +9,7 @@
 #include "io/os/complain.h"
 #include "io/os/heap.h"
 #include "io/os/signals.h"
+#include "io/os/spawn.h"
 #include "io/settings/service_user.h"
 #include "peer/chatter.h"
 #include "peer/cmd/doctor.h"
@@ -119,6 +120,7 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 		wait = clock_sooner(wait, chatter_wait(&chatter));
 		wait = clock_sooner(wait, idle_wait(p));
 		wait = clock_sooner(wait, member_hooks_update(members));
+		wait = clock_sooner(wait, hooks_await_values(p->hooks));
 		n = poll(fds, 3 + RUNTIME_FDS, wait);
 		if (n < 0 && errno != EINTR)
 			return;
@@ -204,6 +206,8 @@ int main(int argc, char **argv)
 	mutex_init(&published.mu);
 	po.published = options.confirm ? &published : NULL;
 	po.given = given.count > 0 ? &given : NULL;
+	if (options_is_daemon(&options))
+		spawn_raise_descriptor_limit();
 	signals_defer();
 	status = peer_open(&peer, &po);
 	if (status != EXIT_DONE)

@@ -106,7 +106,7 @@ static uint64_t mark_of(const struct record *r)
 }
 
 bool values_next_unhandled(struct values *v, uint64_t *position,
-			   const char *filter, struct buf *out)
+			   const char *filter, struct buf *out, bool *local)
 {
 	bool found = false, more = true;
 
@@ -119,6 +119,7 @@ bool values_next_unhandled(struct values *v, uint64_t *position,
 			struct record r = value_record(next);
 
 			found = next->handled != mark_of(&r);
+			*local = next->local;
 		}
 		if (found)
 			buf_add(out, next->encoded, next->size);

@@ -69,9 +69,10 @@ bool values_read(struct values *v, uint64_t *position, const char *filter,
 /* --- the hook's marks --- */
 
 /* Appends the first record after *position that passes the filter and whose
- * data the hook has not handled. Returns false if there is none. */
+ * data the hook has not handled, and sets *local if this process wrote it.
+ * Returns false if there is none. */
 bool values_next_unhandled(struct values *v, uint64_t *position,
-			   const char *filter, struct buf *out);
+			   const char *filter, struct buf *out, bool *local);
 /* Notes that the hook is about to run for the record, or has run. Returns the
  * serial of that change. */
 uint64_t values_mark(struct values *v, const struct record *r, bool handled);

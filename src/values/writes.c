@@ -119,8 +119,10 @@ static bool merge(struct value_write *w, struct bytes records)
 		struct value *value;
 		enum err e = table_merge(t, &r, TABLE_UNLIMITED, &value);
 
-		if (e == ERR_OK)
+		if (e == ERR_OK) {
 			value->on_disk = w->committed;
+			value->local = true;
+		}
 		if (w->wants_stamps)
 			record_add_stamp(&w->stamps, &r);
 		good &= e != ERR_NOMEM && !w->stamps.failed;

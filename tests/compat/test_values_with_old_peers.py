@@ -7,7 +7,7 @@ import pytest
 from local_host import KEY
 from net import PEER, wait_until
 from releases import only, since
-from value_host import WITH_HOOK, ValueHost, pair
+from value_host import WITH_HOOK, ValueHost, answer_as_neighbor, pair
 
 
 @pytest.mark.slow
@@ -91,5 +91,6 @@ def test_a_version_1_file_opens(net):
         {"key": "app.text", "data": "1", "version": 1798257172854, "writer": "beta"},
         {"key": "waiting", "data": "2", "version": 1798257173058, "writer": "alpha"}]
     host.fails(1, "no such value", "--get", "app.gone")
+    answer_as_neighbor(host)
     host.wait_runs("waiting 2")
     assert host.status()["values_file"] == "ok" and host.set_aside() == []

@@ -10,7 +10,7 @@ import client
 from journal_host import QUEUED, overwrite
 from local_host import KEY
 from net import wait_until
-from value_host import Session, ValueHost, as_import, cut_off, single
+from value_host import Session, ValueHost, answer_as_neighbor, as_import, cut_off, single
 
 PAGE = 4096
 
@@ -129,6 +129,8 @@ def check_hook_order(host, final):
         runs = [run.split() for run in host.runs()]
         assert [run for run in runs if len(run) != 2] == []
         return {key: [int(number) for name, number in runs if name == key] for key in final}
+    if host.status()["neighbors"] == 0:
+        answer_as_neighbor(host)
     wait_until(lambda: all(final[key] in seen for key, seen in history().items()), 30,
                "the hook has the last values")
     for key, seen in history().items():

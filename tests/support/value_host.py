@@ -185,6 +185,11 @@ def values_frame(*records, **fields):
                          **fields})
 
 
+def answer_as_neighbor(host, *records):
+    """Links a fake neighbor that has only these records. That ends the hook's wait."""
+    value_link(host).send_bytes(values_frame(*records, round=1))
+
+
 def single(net, **options):
     net.start_seeds(1)
     return ValueHost(net, **options).up()

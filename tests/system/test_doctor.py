@@ -60,7 +60,7 @@ def test_every_fault_is_named_with_its_cure(net):
     assert status == 10 and list(wrong) == ["seed node2"]
     assert "connection refused" in wrong["seed node2"]["text"]
     assert "start it" in wrong["seed node2"]["cure"]
-    few = (100, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
+    few = (100, 100)
     assert "descriptors" in doctor(net, preexec_fn=lambda: resource.setrlimit(
         resource.RLIMIT_NOFILE, few))[1]
     (net.directory / "key").chmod(0o644)

@@ -150,7 +150,7 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
     logs(r"hook message was killed by signal 9")
     say("sleep 1000 & echo $! >forked; setsid sh -c 'echo $$ >stays; exec sleep 1000' &"
         " until [ -s stays ]; do sleep 0.01; done")
-    logs(r"hook message left processes behind .* unless they used setsid")
+    logs(r"hook message left processes behind .* process group were killed")
     stays = (net.directory / "stays").read_text().strip()
     assert alive(stays)
     os.kill(int(stays), 9)

@@ -80,7 +80,8 @@ def test_a_restart_repeats_only_an_interrupted_run(net, end):
             host.process.kill()
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(run, signal.SIGKILL)
-    host.up().put({"new": "1"})
+    host.up().wait_runs("done 1", "gone 1", "gone deleted", "interrupted slow")
+    host.put({"new": "1"})
     host.wait_runs("done 1", "gone 1", "gone deleted", "interrupted slow", "new 1")
 
 

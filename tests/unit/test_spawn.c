@@ -229,6 +229,87 @@ TEST(children_are_not_kept_after_a_timeout)
 	gone(&end);
 }
 
+/* Runs a script in which `job CODE` starts CODE in another process group. The
+ * program is terminated when CODE calls `ready`. */
+static struct spawn_end run_jobs(const char *script)
+{
+	char text[512];
+	struct spawn_end end;
+	int stop[2];
+
+	assert_int_equal(pipe(stop), 0);
+	snprintf(text, sizeof text,
+		 "job() { bash -c \"ready() { echo >/proc/%d/fd/%d; };"
+		 "set -m; ($1) &\"; }; %s",
+		 (int)getpid(), stop[1], script);
+	end = run(text, (struct spawn){ .stop_fd = stop[0] });
+	close(stop[0]);
+	close(stop[1]);
+	return end;
+}
+
+TEST(termination_sends_sigterm_to_other_process_groups)
+{
+	struct spawn_end end =
+		run_jobs("job 'trap \"echo told; exit\" TERM; ready;"
+			 "while :; do sleep 0.01; done 2>&-'; exec sleep 100");
+
+	assert_true(end.stopped);
+	printed(&end, "told\n");
+}
+
+TEST(termination_kills_other_process_groups)
+{
+	struct spawn_end end =
+		run_jobs("job 'trap \"\" TERM; echo $BASHPID; exec >&- 2>&-;"
+			 "ready; exec sleep 100'; exec sleep 100");
+
+	assert_true(end.stopped);
+	gone(&end);
+}
+
+#define SILENT_JOB "bash -c 'set -m; sleep 100 >&- 2>&- & echo $!'"
+
+TEST(death_by_a_signal_kills_other_process_groups)
+{
+	struct spawn_end end =
+		run(SILENT_JOB "; kill -KILL $$",
+		    (struct spawn){ .keeps_children = true });
+
+	assert_int_equal(WTERMSIG(end.status), SIGKILL);
+	gone(&end);
+}
+
+/* Asserts that the printed process was not killed, and ends it. */
+static void survived(struct spawn_end *end)
+{
+	pid_t pid = atoi(buf_text(&end->output));
+	char path[32], first;
+
+	snprintf(path, sizeof path, "/proc/%d/exe", (int)pid);
+	assert_int_equal(readlink(path, &first, 1), 1);
+	assert_int_equal(kill(pid, SIGKILL), 0);
+	buf_free(&end->output);
+}
+
+TEST(termination_spares_another_session)
+{
+	struct spawn_end end = run_jobs(
+		"job 'export -f ready; setsid bash -c \"echo \\$\\$;"
+		"exec >&- 2>&-; ready; exec sleep 100\"'; exec sleep 100");
+
+	assert_true(end.stopped);
+	survived(&end);
+}
+
+TEST(an_exit_spares_other_process_groups)
+{
+	struct spawn_end end = run(SILENT_JOB, (struct spawn){ 0 });
+
+	assert_int_equal(end.status, 0);
+	survived(&end);
+}
+
 TEST(what_cannot_be_run_is_said)
 {
 	char *const argv[] = { "/nonexistent/program", NULL };

@@ -4,15 +4,18 @@
 #include "io/os/complain.h"
 #include "io/os/files.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -46,7 +49,7 @@ enum stage {
 struct run {
 	const struct spawn *s;
 	struct spawn_end *end;
-	pid_t pid;  /* and its group: free for others only once we reaped it */
+	pid_t pid;  /* also its group and session; reserved until it is reaped */
 	int pid_fd; /* readable when it ended; -1: none */
 	int out_fd; /* our end of the pipe; -1: closed */
 	int err_fd; /* the same for stderr, if that is apart */
@@ -54,7 +57,11 @@ struct run {
 	enum stage stage;
 	int64_t deadline_ms; /* of the stage, or of those it left behind */
 	bool ended;
+	bool exited; /* by itself: neither terminated nor killed by a signal */
 };
+
+/* The limit of descriptors for children; zero if it was not raised. */
+static struct rlimit inherited_limit;
 
 static void close_fd(int *fd)
 {
@@ -63,6 +70,16 @@ static void close_fd(int *fd)
 }
 
 /* --- starting --------------------------------------------------------- */
+
+void spawn_raise_descriptor_limit(void)
+{
+	struct rlimit l;
+
+	if (getrlimit(RLIMIT_NOFILE, &l) == 0 && l.rlim_cur < l.rlim_max &&
+	    setrlimit(RLIMIT_NOFILE,
+		      &(struct rlimit){ l.rlim_max, l.rlim_max }) == 0)
+		inherited_limit = l;
+}
 
 /* Has the kernel kill the group when one end of the pipe closes before the
  * other, as it does when this process dies. Group 0 undoes that. */
@@ -139,6 +156,8 @@ static _Noreturn void run_child(const struct run *r, const int fds[4])
 		/* Inherited descriptors may lack FD_CLOEXEC. */
 		closefrom(REPORT_FD + 1);
 #endif
+		if (inherited_limit.rlim_max != 0)
+			(void)setrlimit(RLIMIT_NOFILE, &inherited_limit);
 		sigemptyset(&none);
 		sigprocmask(SIG_SETMASK, &none, NULL);
 		exec_in_path(r->s->argv, r->s->envp);
@@ -309,9 +328,54 @@ static void detach_reader(const struct run *of, int fd, const char *script)
 
 /* --- its end ---------------------------------------------------------- */
 
+/* Returns false for a zombie, which has no executable. */
+static bool is_running(pid_t pid)
+{
+	char path[32], first;
+
+	snprintf(path, sizeof path, "/proc/%d/exe", (int)pid);
+	return readlink(path, &first, 1) >= 0;
+}
+
+/* Sends the signal once to each process of the program's session. Returns
+ * whether one of them is still running. No system call addresses a session, so
+ * without /proc this reaches only the program's group. */
+static bool signal_session(const struct run *r, int number)
+{
+	bool running = false;
+	DIR *all;
+
+	kill(-r->pid, number);
+	all = opendir("/proc");
+	if (all == NULL)
+		return false;
+	for (const struct dirent *e; (e = readdir(all)) != NULL;) {
+		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
+
+		if (pid > 0 && getsid(pid) == r->pid &&
+		    kill(pid, getpgid(pid) == r->pid ? 0 : number) == 0)
+			running |= is_running(pid);
+	}
+	closedir(all);
+	return running;
+}
+
+/* Kills the session. A process may fork during a pass, so this ends only after
+ * two passes in a row have found nothing running, or after SPAWN_HURRY_MS. */
+static void kill_session(const struct run *r)
+{
+	int64_t deadline_ms = clock_ms() + SPAWN_HURRY_MS;
+	int quiet = 0;
+
+	do {
+		quiet = signal_session(r, SIGKILL) ? 0 : quiet + 1;
+		poll(NULL, 0, quiet == 0 ? LOOK_MS : 0);
+	} while (quiet < 2 && clock_ms() < deadline_ms);
+}
+
 static bool keeps_children(const struct run *r)
 {
-	return r->s->keeps_children && r->ended && r->stage == STAGE_WORK;
+	return r->s->keeps_children && r->exited;
 }
 
 static int64_t grace_ms(const struct run *r)
@@ -327,12 +391,12 @@ static void press(struct run *r)
 	r->deadline_ms = clock_ms() + grace_ms(r);
 	switch (r->stage) {
 	case STAGE_WORK:
-		kill(-r->pid, SIGTERM);
-		kill(-r->pid, SIGCONT); /* a stopped one would not hear of it */
+		(void)signal_session(r, SIGTERM);
+		(void)signal_session(r, SIGCONT); /* for stopped processes */
 		r->stage = STAGE_TERM;
 		break;
 	case STAGE_TERM:
-		kill(-r->pid, SIGKILL);
+		(void)signal_session(r, SIGKILL);
 		r->stage = STAGE_KILL;
 		if (!r->end->stopped)
 			r->deadline_ms += KILL_MS;
@@ -356,6 +420,7 @@ static void look_whether_ended(struct run *r)
 	    info.si_pid == 0)
 		return;
 	r->ended = true;
+	r->exited = r->stage == STAGE_WORK && info.si_code == CLD_EXITED;
 	close_fd(&r->pid_fd);
 	r->deadline_ms = clock_ms() + grace_ms(r);
 }
@@ -420,8 +485,10 @@ static void clear_away(struct run *r)
 		detach_reader(r, r->out_fd, DISCARD);
 		detach_reader(r, r->err_fd,
 			      r->s->hides_errors ? DISCARD : COPY);
-	} else {
+	} else if (r->exited) {
 		kill(-r->pid, SIGKILL);
+	} else {
+		kill_session(r);
 	}
 	if (r->ended)
 		while (waitpid(r->pid, &r->end->status, 0) < 0 &&

@@ -1,10 +1,10 @@
 /* Runs a program with an input, collects what it prints, and sees to its end.
  *
  * It gets a session of its own, default signals, and no descriptor but the
- * standard ones. Unless `keeps_children`, whatever the program left behind in
- * its process group ends with it; who wants to stay uses setsid. So nobody is
- * left, neither a zombie, nor whoever holds the other end of a pipe. SIGPIPE
- * must be ignored, and SIGCHLD must not. Any thread that may block.
+ * standard ones. If it is terminated, or dies of a signal, its whole session
+ * ends with it. If it exits by itself, its process group does, unless
+ * `keeps_children`. SIGPIPE must be ignored, and SIGCHLD must not. Any thread
+ * that may block.
  */
 #ifndef IO_SPAWN_H
 #define IO_SPAWN_H
@@ -22,7 +22,7 @@ struct spawn {
 	size_t output_max; /* more is read, and thrown away */
 	int64_t timeout_ms;
 	int stop_fd; /* readable, and left so: end it now */
-	bool dies_with_us;    /* even if this process is killed */
+	bool dies_with_us;    /* its group, even if this process is killed */
 	bool keeps_children;  /* if the program exits by itself */
 	/* If set, its stderr is copied to ours, and this much of the end is
 	 * kept. */
@@ -40,6 +40,10 @@ struct spawn_end {
 	bool left_others;      /* which held its output until now */
 	bool undead; /* not even SIGKILL ended it; status says nothing */
 };
+
+/* Raises this process's soft limit of descriptors to the hard one; programs
+ * still get the original limit. For main, before any thread exists. */
+void spawn_raise_descriptor_limit(void);
 
 /* Until the program has ended. ERR_SYSTEM with errno: it was not started. */
 enum err MUST_CHECK spawn_run(const struct spawn *s, struct spawn_end *end);

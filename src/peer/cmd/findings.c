@@ -291,10 +291,12 @@ void doctor_look_at_host(struct findings *f, const struct config *c)
 	uint64_t connections = c->peer.connections_max + LINK_SLOTS + SPARE;
 	struct rlimit l;
 
-	if (getrlimit(RLIMIT_NOFILE, &l) == 0)
+	if (getrlimit(RLIMIT_NOFILE, &l) == 0) {
+		l.rlim_cur = l.rlim_max; /* a daemon raises it that far */
 		look_at_limit(f, &l, "descriptors", connections,
-			      "ulimit -n, or LimitNOFILE= in the unit; or "
+			      "ulimit -Hn, or LimitNOFILE= in the unit; or "
 			      "lower [peer] max_connections");
+	}
 	if (getrlimit(RLIMIT_NPROC, &l) == 0)
 		look_at_limit(f, &l, "threads", connections + LINK_SLOTS,
 			      "ulimit -u, or LimitNPROC= in the unit; or "

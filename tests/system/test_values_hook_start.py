@@ -1,0 +1,68 @@
+"""The hook `value` waits for current values after a start."""
+
+import time
+
+import pytest
+from net import wait_until
+from value_host import WITH_HOOK, answer_as_neighbor, cut_off, record, single
+
+FAILED = "ended with status 1"
+GAVE_UP = "which may be stale"
+
+
+def restarted_with_stale_value(net):
+    """Returns a machine that has just started without a neighbor or a seed. Its hook is new, so
+    it has not handled the stored value."""
+    host, _ = cut_off(net)
+    host.put({"version": "withdrawn"})
+    host.restart(**WITH_HOOK)
+    return host
+
+
+@pytest.mark.slow
+@pytest.mark.sanitize
+def test_only_local_writes_run_until_a_neighbor_has_answered(net):
+    host = restarted_with_stale_value(net)
+    host.put({"local": "1"})
+    host.wait_runs("local 1")
+    host.reload()
+    host.put({"local": "2"})
+    host.wait_runs("local 1", "local 2")
+    answer_as_neighbor(host, record(b"version", b"current", version=2 ** 50))
+    host.wait_runs("local 1", "local 2", "version current")
+    host.down()
+    assert GAVE_UP not in host.process.log_text()
+
+
+def test_a_single_machine_waits_only_for_the_seeds(net):
+    host = single(net)
+    host.put({"a": "1"})
+    host.restart(**WITH_HOOK)
+    host.wait_runs("a 1")
+    host.down()
+    assert GAVE_UP not in host.process.log_text()
+
+
+@pytest.mark.slow
+def test_the_end_of_the_wait_runs_stored_values_and_repeats_no_failure(net):
+    host = restarted_with_stale_value(net)
+    (host.directory / "ending").write_text("exit 1\n")
+    host.put({"local": "1"})
+    host.process.wait_log(FAILED)
+    answer_as_neighbor(host)
+    host.wait_runs("local 1", "version withdrawn")
+    host.put({"last": "1"})
+    host.wait_runs("local 1", "version withdrawn", "last 1")
+    host.reload()
+    host.wait_runs("local 1", "version withdrawn", "last 1",
+                   "version withdrawn", "local 1", "last 1")
+
+
+@pytest.mark.slow
+def test_the_wait_ends_after_a_minute(net):
+    begun = time.monotonic()
+    host = restarted_with_stale_value(net)
+    wait_until(host.runs, 120, "the hook runs")
+    assert time.monotonic() - begun >= 60
+    assert host.runs() == ["version withdrawn"]
+    host.process.wait_log(GAVE_UP)
