@@ -80,6 +80,11 @@ struct value *table_find(const struct value_table *t, struct plain_text key)
 	return slot != INDEX_NONE ? slots(t)[slot] : NULL;
 }
 
+struct value *table_at(const struct value_table *t, uint32_t slot)
+{
+	return slot < slot_count(t) ? slots(t)[slot] : NULL;
+}
+
 bool table_has(const struct value_table *t, struct plain_text key,
 	       uint64_t version, const struct hash *id)
 {

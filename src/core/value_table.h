@@ -47,6 +47,8 @@ void table_free(struct value_table *t);
 /* Returns NULL if the key was never written. All pointers to values are valid
  * until the next merge. */
 struct value *table_find(const struct value_table *t, struct plain_text key);
+/* Returns the value of the key that was created as number `slot`, or NULL. */
+struct value *table_at(const struct value_table *t, uint32_t slot);
 /* Returns the first value that changed after *serial, and advances that. At the
  * end it returns NULL, and *serial is that of the table. */
 struct value *table_next(const struct value_table *t, uint64_t *serial);

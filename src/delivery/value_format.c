@@ -89,31 +89,16 @@ size_t values_sort(struct bytes all, bool deletions, struct buf *sorted)
 	return kept;
 }
 
-static void format_all(struct buf *b, struct bytes all, bool json,
-		       const char *between)
+void values_format(struct buf *b, struct bytes all, bool json)
 {
 	struct buf sorted = { 0 };
 	size_t n = values_sort(all, false, &sorted);
 
-	for (size_t i = 0; i < n; i++) {
-		buf_str(b, i > 0 ? between : "");
+	for (size_t i = 0; i < n; i++)
 		value_format(b, (const struct record *)(void *)sorted.data + i,
 			     json);
-	}
 	b->failed |= sorted.failed;
 	buf_free(&sorted);
-}
-
-void values_format(struct buf *b, struct bytes all, bool json)
-{
-	format_all(b, all, json, "");
-}
-
-void values_format_array(struct buf *b, struct bytes all)
-{
-	buf_str(b, "{\"values\":[");
-	format_all(b, all, true, ",");
-	buf_str(b, "]}\n");
 }
 
 int value_exit_status(enum value_status s)

@@ -30,8 +30,6 @@ void value_format_lines(struct buf *b, struct bytes data);
 size_t values_sort(struct bytes all, bool deletions, struct buf *sorted);
 /* Appends a line for each key that has data, in that order. */
 void values_format(struct buf *b, struct bytes all, bool json);
-/* The same as one object, {"values":[...]}. */
-void values_format_array(struct buf *b, struct bytes all);
 /* Returns the exit status of a command with that result. */
 int value_exit_status(enum value_status s);
 

@@ -1,5 +1,6 @@
 #include "gateway/local.h"
 
+#include "gateway/descriptors.h"
 #include "gateway/local_impl.h"
 #include "io/net/sock.h"
 #include "io/net/unix_socket.h"
@@ -23,6 +24,8 @@
 #define TICK_MS 50     /* these times are checked this often */
 /* With more clients, a link would wait too long for take_turn. */
 #define TURN_CLIENTS 16
+/* A client of the values is a guest too, until its first frame. */
+#define GUESTS_MAX (LOCAL_CLIENTS_MAX + 128)
 
 struct local {
 	struct job job; /* first: waits for slow neighbors */
@@ -41,7 +44,7 @@ struct local {
 	bool throttled;       /* for a reader that is lagging */
 	int64_t published_ms; /* the last batch of any client */
 	size_t n, first;      /* guests, and whose turn it is to publish */
-	struct guest *guests[LOCAL_CLIENTS_MAX];
+	struct guest *guests[GUESTS_MAX];
 };
 
 static void wake(struct local *l)
@@ -133,8 +136,10 @@ static void look_at_member(struct local *l)
 
 static bool admit(struct local *l, int fd)
 {
-	struct guest *g =
-		l->n < LOCAL_CLIENTS_MAX ? calloc(1, sizeof *g) : NULL;
+	bool room =
+		!l->host.is_daemon ||
+		(l->n < GUESTS_MAX && descriptor_is_within(fd, SHARE_REQUEST));
+	struct guest *g = room ? calloc(1, sizeof *g) : NULL;
 
 	if (g == NULL) {
 		reject_note(&l->host.me->rejects, REJECT_CONNECTIONS, NULL,
@@ -183,6 +188,7 @@ static void dismiss(struct local *l, bool all)
 				    NULL, "a local client sent no Follow");
 		(void)want(l, g->conn.fd, &g->events, 0);
 		l->host.me->counters.clients -= g->accepted;
+		l->host.accepted -= g->accepted;
 		framed_close(&g->conn);
 		buf_free(&g->skipped);
 		free(g);
@@ -329,9 +335,9 @@ void local_free(struct local *l)
 		pool_stop(l->pool);
 		pool_join(l->pool);
 	}
-	if (l->host.value_clients != NULL) {
-		pool_stop(l->host.value_clients);
-		pool_join(l->host.value_clients);
+	if (l->host.value_clients.pool != NULL) {
+		pool_stop(l->host.value_clients.pool);
+		pool_join(l->host.value_clients.pool);
 	}
 	dismiss(l, true);
 	unix_socket_close(&l->socket);
@@ -354,8 +360,7 @@ static struct local *local_new(struct member *me, bool is_daemon)
 	l->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	if (l->wake_fd >= 0 && l->epoll_fd >= 0 &&
 	    pool_start(&l->pool, "local", 1, 1) == ERR_OK &&
-	    pool_start(&l->host.value_clients, "value-client",
-		       LOCAL_CLIENTS_MAX, 0) == ERR_OK)
+	    value_clients_start(&l->host.value_clients) == ERR_OK)
 		return l;
 	local_free(l);
 	return NULL;
@@ -408,7 +413,7 @@ void local_end(struct local *l, int64_t deadline_ms)
 	l->end_ms = deadline_ms;
 	wake(l);
 	thread_join(l->thread);
-	pool_stop(l->host.value_clients);
+	pool_stop(l->host.value_clients.pool);
 	dismiss(l, true);
 	look_at_member(l); /* without clients this ends the watch */
 }

@@ -6,14 +6,15 @@
 
 #include "base/topic.h"
 #include "gateway/acks.h"
-#include "io/os/pool.h"
+#include "gateway/value_clients.h"
 #include "io/transport/framed.h"
 #include "member/hub.h"
 
 /* The member as its clients see it. */
 struct host {
 	struct member *me;
-	struct pool *value_clients;
+	struct value_clients value_clients;
+	size_t accepted; /* guests */
 	bool is_daemon; /* else it ends together with its only client */
 	struct outlook now;
 	bool ready;   /* it knows what was said before, or is alone */

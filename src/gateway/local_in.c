@@ -2,7 +2,8 @@
  * questions about messages. */
 #include "gateway/local_impl.h"
 
-#include "gateway/value_clients.h"
+#include "gateway/descriptors.h"
+#include "gateway/local.h"
 #include "io/os/clock.h"
 #include "member/publisher.h"
 
@@ -58,6 +59,14 @@ static void subscribe(struct guest *g, const struct msg_follow *m)
 		memcpy(g->topics, m->topics.at, m->topics.n);
 }
 
+static bool has_place(const struct host *h, const struct guest *g,
+		      const struct msg_follow *m)
+{
+	return h->accepted < LOCAL_CLIENTS_MAX &&
+	       descriptor_is_within(g->conn.fd, m->receive ? SHARE_READER
+							   : SHARE_PUBLISHER);
+}
+
 static void on_follow(struct host *h, struct guest *g,
 		      const struct msg_follow *m)
 {
@@ -79,11 +88,20 @@ static void on_follow(struct host *h, struct guest *g,
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {
-		value_client_serve(h->me, h->value_clients, g->conn.fd, &reply);
+		value_client_serve(h->me, &h->value_clients, g->conn.fd,
+				   &reply);
 		g->accepted = false;
 		g->ended = true;
 		return;
 	}
+	if (g->accepted && h->is_daemon && !has_place(h, g, m)) {
+		reject_note(&h->me->rejects, REJECT_CONNECTIONS, NULL,
+			    "too many local clients");
+		g->accepted = false;
+		g->ended = true;
+		return;
+	}
+	h->accepted += g->accepted;
 	h->me->counters.clients += g->accepted; /* before the client knows */
 	g->ended = !g->accepted;
 	g->reads = g->accepted && m->receive;

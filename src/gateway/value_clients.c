@@ -1,5 +1,6 @@
 #include "gateway/value_clients.h"
 
+#include "gateway/descriptors.h"
 #include "io/os/files.h"
 #include "io/transport/framed.h"
 #include "values/values.h"
@@ -8,15 +9,51 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
+
+#define PLACES_MAX 512 /* for followers, for kept connections, for the rest */
+#define REQUEST_MS                                                 \
+	5000 /* a connection without a place may be silent so long \
+	      */
 
 struct session {
 	struct job job; /* must be first */
 	struct member *me;
+	struct value_clients *all;
+	atomic_size_t *place; /* where it is counted; NULL: it does not stay */
 	struct framed conn;
 	struct value_watch watch;
 	int wake_fd;
 	bool ended;
 };
+
+static bool is_within(const struct session *s, enum descriptor_share share)
+{
+	return descriptor_is_within(s->conn.fd, share) &&
+	       descriptor_is_within(s->wake_fd, share);
+}
+
+static void leave_place(struct session *s)
+{
+	if (s->place != NULL)
+		(*s->place)--;
+	s->place = NULL;
+}
+
+/* Returns whether the connection may stay open, to follow or to be reused. */
+static bool take_place(struct session *s, bool follows)
+{
+	atomic_size_t *place = follows ? &s->all->followers : &s->all->kept;
+
+	if (s->place == place)
+		return true;
+	leave_place(s);
+	s->place = place;
+	if ((*place)++ >= PLACES_MAX ||
+	    !is_within(s, follows ? SHARE_READER : SHARE_IDLE))
+		leave_place(s);
+	return s->place != NULL;
+}
 
 /* Sets the watch before the caller looks, so that it misses no change. */
 static bool keeps_waiting(struct session *s)
@@ -65,6 +102,9 @@ static void reply(struct session *s, const struct value_result *r,
 		m.value_reply.reason = text_of(r->reason);
 	if (records->len > 0)
 		m.value_reply.records = bytes_of(records);
+	/* The next request then fails to be sent, and so is never in doubt. */
+	if (s->place == NULL)
+		(void)shutdown(s->conn.fd, SHUT_RD);
 	s->ended |= records->failed;
 	if (!s->ended)
 		framed_say(&s->conn, &m);
@@ -119,17 +159,47 @@ static void answer(struct session *s, struct msg_value_request q)
 	buf_free(&records);
 }
 
+static void refuse_follower(struct session *s)
+{
+	struct value_result r =
+		is_within(s, SHARE_READER)
+			? value_failure(VALUE_FAILED,
+					"too many followers: the daemon serves "
+					"at most %d",
+					PLACES_MAX)
+			: value_failure(VALUE_FAILED,
+					"too many followers for the daemon's "
+					"limit of descriptors (ulimit -n)");
+
+	reject_note(&s->me->rejects, REJECT_CONNECTIONS, NULL, r.reason);
+	reply(s, &r, &(struct buf){ 0 }, false);
+}
+
+/* Without a place, a request is the last of its connection. */
+static void serve_request(struct session *s, const struct msg_value_request *q)
+{
+	bool follows = q->action == VALUE_FOLLOW;
+
+	if (take_place(s, follows) || !follows)
+		answer(s, *q);
+	else
+		refuse_follower(s);
+	s->ended |= s->place == NULL;
+}
+
 static void serve_next(struct session *s)
 {
+	struct pollfd input = { s->conn.fd, POLLIN, 0 };
 	const char *why = "it sent another frame than a Value Request";
 	struct frame f = { 0 };
 	enum err e = framed_next(&s->conn, &f, &why);
 
 	if (e == ERR_NOT_FOUND) {
-		(void)poll(&(struct pollfd){ s->conn.fd, POLLIN, 0 }, 1, -1);
-		s->ended = !framed_fill(&s->conn);
+		s->ended = poll(&input, 1, s->place ? -1 : REQUEST_MS) == 0
+				   ? !take_place(s, false)
+				   : !framed_fill(&s->conn);
 	} else if (e == ERR_OK && f.m.type == MSG_VALUE_REQUEST) {
-		answer(s, f.m.value_request);
+		serve_request(s, &f.m.value_request);
 	} else {
 		reject_note(&s->me->rejects, REJECT_MALFORMED, NULL, why);
 		s->ended = true;
@@ -146,6 +216,7 @@ static void run(struct job *job, struct waker *w, bool stopped)
 		flush(s);
 		while (!s->ended)
 			serve_next(s);
+		leave_place(s);
 		s->me->counters.clients--;
 		waker_unwatch(w);
 	}
@@ -154,7 +225,13 @@ static void run(struct job *job, struct waker *w, bool stopped)
 	free(s);
 }
 
-void value_client_serve(struct member *me, struct pool *pool, int fd,
+enum err value_clients_start(struct value_clients *all)
+{
+	return pool_start(&all->pool, "value-client", (size_t)3 * PLACES_MAX,
+			  0);
+}
+
+void value_client_serve(struct member *me, struct value_clients *all, int fd,
 			const struct message *accepted)
 {
 	struct session *s = calloc(1, sizeof *s);
@@ -164,18 +241,20 @@ void value_client_serve(struct member *me, struct pool *pool, int fd,
 		return;
 	s->job.run = run;
 	s->me = me;
+	s->all = all;
 	s->watch = (struct value_watch){ .wake = values_wake_fd,
 					 .ctx = &s->wake_fd };
 	s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	framed_open(&s->conn, fcntl(fd, F_DUPFD_CLOEXEC, 0));
 	if (codec_encode(accepted, &frame) == ERR_OK) {
-		struct slice all = batch_all(frame);
+		struct slice whole = batch_all(frame);
 
-		buf_add(&s->conn.out, frame->bytes, slice_bytes(&all));
+		buf_add(&s->conn.out, frame->bytes, slice_bytes(&whole));
 		batch_release(frame);
 	}
 	if (s->wake_fd >= 0 && s->conn.fd >= 0 && s->conn.out.len > 0 &&
-	    pool_submit(pool, &s->job) == ERR_OK)
+	    is_within(s, SHARE_REQUEST) &&
+	    pool_submit(all->pool, &s->job) == ERR_OK)
 		return;
 	reject_note(&me->rejects, REJECT_CONNECTIONS, NULL,
 		    "too many local clients");

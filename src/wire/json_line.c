@@ -126,7 +126,7 @@ enum err json_line_read(char *line, size_t n, struct msg_message *out,
 }
 
 const char *json_line_read_value(const char *line, size_t n,
-				 struct buf *records)
+				 struct buf *records, bool *has_ttl)
 {
 	struct message m = { .type = MSG_MESSAGE };
 	const struct scan_member *name, *deleted;
@@ -138,6 +138,7 @@ const char *json_line_read_value(const char *line, size_t n,
 	why = scan_line(line, n, &all);
 	if (why != NULL)
 		return why;
+	*has_ttl |= find(&all, "ttl") != NULL || find(&all, "ttl_ms") != NULL;
 	name = find(&all, "key");
 	if (name == NULL || name->kind != '"')
 		return "\"key\" must be a string";

@@ -19,8 +19,8 @@ enum err MUST_CHECK json_line_read(char *line, size_t n,
 				   struct msg_message *out,
 				   char ttl[JSON_TTL_MAX], const char **why);
 /* Appends an object of --values as a record without version and writer. Returns
- * NULL, or why it is invalid. */
+ * NULL, or why it is invalid. Sets *has_ttl if it has one, which is ignored. */
 const char *json_line_read_value(const char *line, size_t n,
-				 struct buf *records);
+				 struct buf *records, bool *has_ttl);
 
 #endif

@@ -261,7 +261,7 @@ struct msg_liveliness_reply {
 	uint64_t nonce;
 	struct identity id;
 	uint64_t neighbors;
-	int64_t time_ms; /* of its clock, since 1970; 0: not told */
+	int64_t time_ms;      /* of its clock, since 1970; 0: not told */
 	uint64_t keeper_hops; /* to a peer that keeps messages; 0: none is near
 			       */
 	bool queries;         /* the announced Query may be sent */
@@ -294,7 +294,7 @@ struct msg_have {
 	uint64_t gone_ms;
 	struct ages_list ages; /* only without ranges */
 	uint64_t journal;      /* of a local client: as in its receipts */
-	uint64_t age_ms; /* to one: of the Messages up to the next Have */
+	uint64_t age_ms;       /* to one: of the Messages up to the next Have */
 };
 
 /* getData and Not Found name ranges or one id, never both. */

@@ -105,7 +105,8 @@ TEST(checks_a_request_by_its_action)
 
 static const char *read_line(const char *text, struct buf *b)
 {
-	return json_line_read_value(json(text), strlen(text), b);
+	return json_line_read_value(json(text), strlen(text), b,
+				    &(bool){ false });
 }
 
 TEST(is_read_from_a_json_line)
@@ -154,7 +155,8 @@ static bool is_read(size_t key_bytes, size_t data_bytes)
 
 	buf_fmt(&line, "{\"key\":\"%0*d\",\"data\":\"%0*d\"}", (int)key_bytes,
 		0, (int)data_bytes, 0);
-	read = json_line_read_value(line.data, line.len, &b) == NULL;
+	read = json_line_read_value(line.data, line.len, &b,
+				    &(bool){ false }) == NULL;
 	assert_int_equal(b.len,
 			 read ? RECORD_HEAD_BYTES + key_bytes + data_bytes : 0);
 	buf_free(&line);

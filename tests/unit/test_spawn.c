@@ -272,9 +272,8 @@ TEST(termination_kills_other_process_groups)
 
 TEST(death_by_a_signal_kills_other_process_groups)
 {
-	struct spawn_end end =
-		run(SILENT_JOB "; kill -KILL $$",
-		    (struct spawn){ .keeps_children = true });
+	struct spawn_end end = run(SILENT_JOB "; kill -KILL $$",
+				   (struct spawn){ .keeps_children = true });
 
 	assert_int_equal(WTERMSIG(end.status), SIGKILL);
 	gone(&end);

@@ -3,6 +3,7 @@
 #ifndef GATEWAY_HTTP_ROUTES_H
 #define GATEWAY_HTTP_ROUTES_H
 
+#include "gateway/descriptors.h"
 #include "gateway/http/posts.h"
 #include "io/admin/http.h"
 #include "roster/snapshot.h"
@@ -32,6 +33,13 @@ struct api {
 	size_t streams, requests; /* open tasks */
 	atomic_bool stopping;
 };
+
+static inline bool api_takes_stream(const struct api *api,
+				    const struct http_request *q)
+{
+	return api->streams < API_STREAMS_MAX &&
+	       descriptor_is_within(q->fd, SHARE_READER);
+}
 
 void api_publish(struct api *api, const struct http_request *q,
 		 struct http_answer *a);

@@ -115,7 +115,7 @@ void api_subscribe(struct api *api, const struct http_request *q,
 
 	if (fault != NULL)
 		http_error(a, HTTP_BAD_REQUEST, "bad_request", fault);
-	else if (api->streams >= API_STREAMS_MAX)
+	else if (!api_takes_stream(api, q))
 		http_error(a, HTTP_UNAVAILABLE, "unavailable",
 			   "too many streams are open");
 	else

@@ -3,6 +3,7 @@
 
 #include "delivery/value_format.h"
 #include "io/os/clock.h"
+#include "values/listing.h"
 
 #include <stdlib.h>
 
@@ -13,6 +14,10 @@ struct request {
 	struct http_task task; /* must be first */
 	struct api *api;
 	struct value_call call;
+	bool follows;
+	/* Of a list: */
+	struct listing listing;
+	bool has_item;
 	/* Of a stream: */
 	uint64_t position;
 	int64_t heartbeat_ms; /* 0 before the first */
@@ -57,8 +62,6 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 	} else if (c->action == VALUE_GET) {
 		a->type = "application/octet-stream";
 		buf_add(&a->body, data.at, data.n);
-	} else if (c->action == VALUE_LIST) {
-		values_format_array(&a->body, bytes_of(&records));
 	} else {
 		buf_fmt(&a->body, "{\"queued\":%s%s%s}\n",
 			c->result.queued ? "true" : "false",
@@ -67,6 +70,42 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 	}
 	a->body.failed |= records.failed;
 	buf_free(&records);
+	return true;
+}
+
+/* Adds the next part of the array. */
+static void add_items(struct request *q, struct http_answer *a)
+{
+	struct buf records = { 0 };
+	struct bytes rest;
+
+	a->more = listing_read(&q->listing, q->api->me, &records) &&
+		  !records.failed;
+	rest = bytes_of(&records);
+	for (struct record r; record_next(&rest, &r); q->has_item = true) {
+		buf_str(&a->body, q->has_item ? "," : "");
+		value_format(&a->body, &r, true);
+	}
+	buf_str(&a->body, a->more ? "" : "]}\n");
+	a->body.failed |= records.failed;
+	buf_free(&records);
+}
+
+static bool poll_list(struct http_task *task, struct http_answer *a, bool last)
+{
+	struct request *q = (void *)task;
+
+	if (!a->more) {
+		if (!values_poll(&q->call, last, NULL))
+			return false;
+		if (q->call.result.status != VALUE_OK) {
+			refuse(a, q->call.result);
+			return true;
+		}
+		listing_begin(&q->listing, q->api->me, q->call.keys);
+		buf_str(&a->body, "{\"values\":[");
+	}
+	add_items(q, a);
 	return true;
 }
 
@@ -105,12 +144,12 @@ static bool poll_stream(struct http_task *task, struct http_answer *a,
 static void release(struct http_task *task)
 {
 	struct request *q = (void *)task;
-	bool follows = q->call.action == VALUE_FOLLOW;
 
 	if (q->call.write != NULL)
 		(void)values_poll(&q->call, true, NULL);
-	q->api->streams -= follows;
-	q->api->requests -= !follows;
+	q->api->streams -= q->follows;
+	q->api->requests -= !q->follows;
+	buf_free(&q->listing.slots);
 	free(q);
 }
 
@@ -129,11 +168,11 @@ static const char *read_parameter(void *ctx, const char *name,
 	return NULL;
 }
 
-static void begin(struct api *api, const struct msg_value_request *request,
-		  struct http_answer *a)
+static void begin(struct api *api, const struct http_request *head,
+		  struct msg_value_request *request, struct http_answer *a)
 {
 	bool follows = request->action == VALUE_FOLLOW;
-	bool room = follows ? api->streams < API_STREAMS_MAX
+	bool room = follows ? api_takes_stream(api, head)
 			    : api->requests < API_REQUESTS_MAX;
 	struct request *q = room ? malloc(sizeof *q) : NULL;
 
@@ -142,7 +181,13 @@ static void begin(struct api *api, const struct msg_value_request *request,
 					"too many requests are open"));
 		return;
 	}
-	*q = (struct request){ { poll_request, release }, .api = api };
+	*q = (struct request){ { poll_request, release },
+			       .api = api,
+			       .follows = follows };
+	if (request->action == VALUE_LIST) {
+		request->action = VALUE_FOLLOW; /* which copies nothing */
+		q->task.poll = poll_list;
+	}
 	values_begin(&q->call, api->me->values, request);
 	if (follows) {
 		q->call.deadline_ms = INT64_MAX;
@@ -178,5 +223,5 @@ void api_values(struct api *api, const char *key, const struct http_request *q,
 	if (fault != NULL)
 		refuse(a, value_failure(VALUE_INVALID, "%s", fault));
 	else
-		begin(api, &p.q, a);
+		begin(api, q, &p.q, a);
 }

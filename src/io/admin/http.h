@@ -51,6 +51,7 @@ struct http_request {
 	const char *body;
 	size_t body_bytes, body_limit; /* bytes beyond the limit are not kept */
 	const void *connection;
+	int fd; /* of that connection */
 };
 
 struct http_answer {
@@ -60,6 +61,7 @@ struct http_answer {
 	struct buf body;
 	struct http_task *task; /* completes the answer later; or NULL */
 	bool stream;            /* the task adds server-sent events for ever */
+	bool more; /* each further poll of the task adds a part of the body */
 };
 
 /* Its connection is exempt from eviction and from the idle timeout. */

@@ -71,8 +71,9 @@ static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 	size_t n;
 
 	(void)position;
-	if (a->body.len == 0 && x->ending)
-		return MHD_CONTENT_READER_END_OF_STREAM;
+	if (a->body.len == 0 && (x->ending || !(a->stream || a->more)))
+		return a->more ? MHD_CONTENT_READER_END_WITH_ERROR
+			       : MHD_CONTENT_READER_END_OF_STREAM;
 	if (a->body.len == 0 && !poll_task(x)) {
 		suspend(x);
 		return 0;
@@ -105,9 +106,10 @@ static enum MHD_Result send_answer(struct http_exchange *x)
 	if (a->body.failed)
 		return MHD_NO;
 	set_stays(x, posted && x->may_stay && !x->ending);
-	if (a->stream) {
+	if (a->stream)
 		mhd.set_connection_option(x->connection,
 					  MHD_CONNECTION_OPTION_TIMEOUT, 0U);
+	if (a->stream || a->more) {
 		r = mhd.create_response_from_callback(MHD_SIZE_UNKNOWN,
 						      HTTP_CHUNK_BYTES,
 						      read_stream, x, NULL);

@@ -55,9 +55,11 @@ struct http_server {
 
 static enum MHD_Result answer(struct http_server *s, struct client *c)
 {
-	enum MHD_Result result = http_exchange_answer(&c->exchange);
 	struct epoll_event hang_up = { EPOLLRDHUP | EPOLLET, { .ptr = c } };
+	enum MHD_Result result;
 
+	c->exchange.request.fd = c->fd;
+	result = http_exchange_answer(&c->exchange);
 	/* If this fails, the next heartbeat notices a closed stream. */
 	if (c->exchange.answer.stream)
 		(void)epoll_ctl(s->streams_fd, EPOLL_CTL_ADD, c->fd, &hang_up);

@@ -49,7 +49,7 @@ enum stage {
 struct run {
 	const struct spawn *s;
 	struct spawn_end *end;
-	pid_t pid;  /* also its group and session; reserved until it is reaped */
+	pid_t pid; /* also its group and session; reserved until it is reaped */
 	int pid_fd; /* readable when it ended; -1: none */
 	int out_fd; /* our end of the pipe; -1: closed */
 	int err_fd; /* the same for stderr, if that is apart */

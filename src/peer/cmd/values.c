@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #define IMPORT_PART_BYTES (512 << 10)
+#define IMPORT_LINE_MAX (1 << 20)
 
 static int conclude(const struct value_result *r, const char *key)
 {
@@ -135,22 +136,41 @@ static int follow(struct value_client *c, const struct options *o)
 
 /* --- importing --- */
 
+/* Reads a line with its newline, and returns the length; 0 at the end. Of a
+ * line that is too long, it reads one byte more than the limit. */
+static size_t read_line(char line[IMPORT_LINE_MAX + 2])
+{
+	size_t n = 0;
+
+	for (int c = 0; c != '\n' && n <= IMPORT_LINE_MAX &&
+			(c = getc_unlocked(stdin)) != EOF;)
+		line[n++] = (char)c;
+	line[n] = '\0';
+	return n;
+}
+
 /* Reads all of stdin first, so that a bad line changes nothing. */
 static int read_import(struct buf *records)
 {
-	size_t size = 0, number = 0;
+	char *line = malloc(IMPORT_LINE_MAX + 2);
 	const char *why = NULL;
-	char *line = NULL;
-	ssize_t n;
+	bool has_ttl = false;
+	size_t n, number = 0;
 
-	while (why == NULL && (n = getline(&line, &size, stdin)) >= 0) {
+	while (line != NULL && why == NULL && (n = read_line(line)) > 0) {
 		number++;
-		if (strspn(line, " \t\r\n") < (size_t)n)
-			why = json_line_read_value(line, (size_t)n, records);
+		if (n > IMPORT_LINE_MAX)
+			why = "it is longer than 1 MiB";
+		else if (strspn(line, " \t\r\n") < n)
+			why = json_line_read_value(line, n, records, &has_ttl);
 	}
 	free(line);
+	if (why == NULL && has_ttl)
+		complain("peer: a ttl is ignored: values do not expire\n");
 	if (why == NULL)
-		return feof(stdin) ? EXIT_DONE : fail("stdin", strerror(errno));
+		return feof(stdin) && !ferror(stdin)
+			       ? EXIT_DONE
+			       : fail("stdin", strerror(errno));
 	complain("peer: nothing was imported: line %zu: %s\n", number, why);
 	return EXIT_FAILED;
 }

@@ -1,0 +1,20 @@
+/* Keeps clients from using up the descriptors of a daemon. Any thread. */
+#ifndef GATEWAY_DESCRIPTORS_H
+#define GATEWAY_DESCRIPTORS_H
+
+#include <stdbool.h>
+
+/* The eighths of the limit that may be in use when such a client comes. Each
+ * kind leaves room for the next, and the last for hooks, links and files. */
+enum descriptor_share {
+	SHARE_IDLE = 2, /* a connection between two requests for values */
+	SHARE_READER = 5,
+	SHARE_PUBLISHER = 6,
+	SHARE_REQUEST = 7
+};
+
+/* Returns whether a client may keep this descriptor. A new descriptor has the
+ * lowest free number, so that number tells how many are in use. */
+bool descriptor_is_within(int fd, enum descriptor_share share);
+
+#endif
