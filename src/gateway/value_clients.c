@@ -12,9 +12,7 @@
 #include <sys/socket.h>
 
 #define PLACES_MAX 512 /* for followers, for kept connections, for the rest */
-#define REQUEST_MS                                                 \
-	5000 /* a connection without a place may be silent so long \
-	      */
+#define REQUEST_MS 5000 /* of silence, on a connection without a place */
 
 struct session {
 	struct job job; /* must be first */

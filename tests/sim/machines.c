@@ -45,7 +45,7 @@ const struct config *machines_config(const struct sim *s, uint32_t place)
 	return s->options.machines ? &s->machines.v[place].config : &s->config;
 }
 
-static struct value_table *table_at(const struct sim *s, uint32_t place)
+static struct value_table *table_of_place(const struct sim *s, uint32_t place)
 {
 	return node_values(s->peers.v[s->peers.at[place]].node);
 }
@@ -80,7 +80,7 @@ void machines_changed(struct sim *s, uint32_t peer)
 {
 	struct machines *all = &s->machines;
 	uint32_t place = s->peers.v[peer].place;
-	const struct value_table *t = table_at(s, place);
+	const struct value_table *t = table_of_place(s, place);
 	const struct value *own;
 
 	if (t->serial == all->v[place].serial)
@@ -113,8 +113,8 @@ static bool knows(const struct sim *s, const struct value_table *t,
 /* Returns NULL, or what is still wrong with the machine at that place. */
 static const char *find_lack(const struct sim *s, uint32_t place)
 {
-	const struct value_table *t = table_at(s, place);
-	const struct value_table *first = table_at(s, 0);
+	const struct value_table *t = table_of_place(s, place);
+	const struct value_table *first = table_of_place(s, 0);
 
 	if (values_outlook_of(s, s->peers.at[place]).exchange != EXCHANGE_DONE)
 		return "has not finished an exchange";
@@ -175,7 +175,7 @@ static void restart(struct sim *s, uint32_t n, bool saves)
 
 		s->machines.v[place].complete = false;
 		if (saves)
-			save(&s->machines.v[place], table_at(s, place));
+			save(&s->machines.v[place], table_of_place(s, place));
 		peers_end(s, s->peers.at[place], END_PROCESS);
 		s->faults.ended++;
 		queue_push(&s->queue, sim_now(s) + wait_ms, &it);
