@@ -60,6 +60,8 @@ struct ev_seed {
 	const struct msg_peer_list *list; /* of ASK_REGISTER and ASK_LIST */
 	struct msg_death death;           /* of ASK_DEATH: what was asked, */
 	enum death_verdict verdict;       /* and the verdict */
+	/* If set, the event carries only these, ahead of the answer (R25). */
+	const struct member_list *machines;
 };
 
 struct ev_request {

@@ -44,6 +44,7 @@ struct node *node_new(const struct node_options *o)
 	if (n == NULL)
 		return NULL;
 	n->x = o->values ? exchange_new(o->rng_seed) : NULL;
+	n->expected = o->values ? calloc(1, sizeof *n->expected) : NULL;
 	s = step_of(n, 0, NULL);
 	n->n.config = o->config;
 	n->n.self = o->self;
@@ -56,7 +57,7 @@ struct node *node_new(const struct node_options *o)
 	known_init(&n->m.known, o);
 	gossip_init(&s);
 	if (!overlay_init(&s) || !runs_resume(&s, o) ||
-	    (o->values && n->x == NULL)) {
+	    (o->values && (n->x == NULL || n->expected == NULL))) {
 		node_free(n);
 		return NULL;
 	}
@@ -75,6 +76,7 @@ void node_free(struct node *n)
 	overlay_free(&s);
 	registration_free(&s);
 	exchange_free(n->x);
+	free(n->expected);
 	free(n);
 }
 
@@ -102,7 +104,7 @@ static void configure(struct step *s, const struct config *next)
 	overlay_configured(s, old);
 }
 
-static void tick(struct step *s)
+static void tick(struct step *s, const struct machine_list *expected)
 {
 	if (s->n->stopped)
 		return;
@@ -111,7 +113,8 @@ static void tick(struct step *s)
 	overlay_tick(s);
 	gossip_tick(s);
 	exchange_tick(s, candidates_dialed(s) > 0 ||
-				 s->now < s->m->overlay.doubt_ms);
+				 s->now < s->m->overlay.doubt_ms ||
+				 expected_missing(expected, s) != NULL);
 }
 
 /* Frames that are no Message, from a neighbor. */
@@ -312,10 +315,13 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 		overlay_ask_seeds(&s, ROUND_JOIN);
 		break;
 	case EV_TICK:
-		tick(&s);
+		tick(&s, n->expected);
 		break;
 	case EV_SEED:
-		overlay_on_seed(&s, &ev->seed);
+		if (ev->seed.machines != NULL)
+			expected_add(n->expected, &s, ev->seed.machines);
+		else
+			overlay_on_seed(&s, &ev->seed);
 		break;
 	case EV_REQUEST:
 		admission_on_request(&s, &ev->request);
@@ -415,8 +421,16 @@ struct value_outlook node_value_outlook(const struct node *n,
 					const struct value_setting *setting)
 {
 	struct step s = look_at(n, 0);
+	const struct member_record *m = expected_missing(n->expected, &s);
+	struct value_setting known = *setting;
+	struct value_outlook o;
 
-	return exchange_outlook(&s, setting);
+	if (m != NULL)
+		known.company = VALUES_CUT_OFF;
+	o = exchange_outlook(&s, &known);
+	if (m != NULL)
+		strcpy(o.missing, about_split(m->about).name);
+	return o;
 }
 
 bool node_message(struct node *n, const struct identity *run, uint64_t seq,

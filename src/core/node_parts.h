@@ -5,12 +5,14 @@
 #include "core/gossip/gossip.h"
 #include "core/membership/membership.h"
 #include "core/values/exchange.h"
+#include "core/values/expected.h"
 
 struct node {
 	struct neighbors n;
 	struct membership m;
 	struct gossip g;
 	struct exchange *x; /* or NULL */
+	struct machine_list *expected; /* if there is x */
 };
 
 #endif

@@ -21,20 +21,32 @@ static bool knows_all(const struct value_outlook *o, enum value_action action)
 	       (o->exchange == EXCHANGE_NONE && o->disk != DISK_FAILING);
 }
 
-static const char *explain_doubt(const struct value_outlook *o)
+static struct value_result explain_doubt(const struct value_outlook *o)
 {
+	const char *why =
+		o->company == VALUES_SHARED ? NOT_RECEIVED
+			"its neighbors are new too, and a member is unreachable"
+					    : NOT_RECEIVED
+			"no neighbor holds values";
+
 	if (o->table == TABLE_REFUSING)
-		return "the table is full and lacks values of other machines; "
-		       "raise [store] max_values";
-	if (o->exchange == EXCHANGE_STARTING || o->exchange == EXCHANGE_RUNNING)
-		return NOT_RECEIVED "the exchange is still going on";
-	if (o->table == TABLE_REFUSED)
-		return "the table was full and still lacks values of other "
-		       "machines; no complete neighbor has sent them";
-	return o->company == VALUES_SHARED
-		       ? NOT_RECEIVED "its neighbors are new too, and a member "
-				      "is unreachable"
-		       : NOT_RECEIVED "no neighbor holds values";
+		why = "the table is full and lacks values of other machines; "
+		      "raise [store] max_values";
+	else if (o->exchange == EXCHANGE_STARTING ||
+		 o->exchange == EXCHANGE_RUNNING)
+		why = NOT_RECEIVED "the exchange is still going on";
+	else if (o->table == TABLE_REFUSED)
+		why = "the table was full and still lacks values of other "
+		      "machines; no complete neighbor has sent them";
+	else if (*o->missing != '\0')
+		return value_failure(
+			VALUE_UNKNOWN,
+			NOT_RECEIVED
+			"%s is absent; if it is gone for good, run "
+			"'seed --to forget %s' for each seed, and restart the "
+			"daemon",
+			o->missing, o->missing);
+	return value_failure(VALUE_UNKNOWN, "%s", why);
 }
 
 bool value_judge_read(const struct value_outlook *o, enum value_action action,
@@ -51,7 +63,7 @@ bool value_judge_read(const struct value_outlook *o, enum value_action action,
 			       : (struct value_result){ VALUE_OK };
 	else if (expired ||
 		 (o->table == TABLE_REFUSING && action != VALUE_MACHINES))
-		*out = value_failure(VALUE_UNKNOWN, "%s", explain_doubt(o));
+		*out = explain_doubt(o);
 	else
 		return false;
 	return true;

@@ -37,6 +37,8 @@ struct value_outlook {
 	enum value_company company;
 	enum disk_state disk;
 	uint64_t taken; /* a neighbor has the local writes up to this serial */
+	/* A machine whose values an incomplete table awaits; or empty. */
+	char missing[ABOUT_NAME_MAX + 1];
 };
 
 /* What only the shell knows. */

@@ -395,6 +395,16 @@ static void pass_on(struct seed_job *j, enum err e, const struct message *reply)
 	j->seeds->ended(j->seeds->me->hub, &j->seed, &ev);
 }
 
+/* Passes on the machines of an answer. The core must have them before
+ * seeds_company says that nobody else is there. */
+static void pass_on_machines(struct seed_job *j, const struct message *reply)
+{
+	struct ev_seed ev = { .machines = &reply->peer_list.machines };
+
+	if (reply->type == MSG_PEER_LIST && ev.machines->n > 0)
+		j->seeds->ended(j->seeds->me->hub, &j->seed, &ev);
+}
+
 static void run_seed_job(struct job *job, struct waker *w, bool stopped);
 
 static struct seed_job *job_for(struct seeds *s, const struct config_seed *seed,
@@ -501,6 +511,8 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 	if (e == ERR_OK && j->question == ASK_REGISTER &&
 	    !reply.peer_list.registered)
 		e = ERR_SYNTAX; /* no answer to a Register */
+	if (e == ERR_OK)
+		pass_on_machines(j, &reply);
 	note_company(j, e, &reply);
 	log_answer(j, &who, e, &reply);
 	note_report(j, e, &reply);
@@ -540,6 +552,11 @@ void seeds_ask(struct seeds *s, const struct effect *e)
 		j->request.reg.id = e->seed.self;
 		j->request.reg.want = e->seed.want;
 		j->request.reg.about = s->about[0] != '\0' ? s->about : NULL;
+		j->request.reg.machine = s->me->is_daemon &&
+					 s->me->state != NULL &&
+					 c->store.persist && c->peer.remember;
+		j->request.reg.signs =
+			j->request.reg.machine && c->security.sign;
 		memcpy(j->request.reg.network, c->peer.network, NETWORK_MAX);
 	} else {
 		j->request.type = MSG_GET_PEER_LIST;

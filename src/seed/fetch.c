@@ -18,6 +18,8 @@ static void take_page(const struct fetch *f, const struct addr *source,
 		if (!addr_is_loopback(&m.id.addr) || addr_is_loopback(source))
 			f->take(f->ctx, &m);
 	}
+	for (size_t i = 0; i < page->machines.n; i++)
+		f->take_machine(f->ctx, &page->machines.v[i]);
 }
 
 static enum err check_page(const struct fetch *f, uint32_t after,

@@ -9,10 +9,11 @@ struct fetch {
 	const struct greeting *greeting;
 	/* The incarnation is 0 if the seed gives only addresses (0.1.0). */
 	void (*take)(void *ctx, const struct member_record *m);
+	void (*take_machine)(void *ctx, const struct member_record *m);
 	void *ctx;
 };
 
-/* Passes each member to `take`. ERR_NOT_FOUND: the list was incomplete;
+/* Passes on each member and machine. ERR_NOT_FOUND: the list was incomplete;
  * ERR_NETWORK; the errors of seed_talk. */
 enum err MUST_CHECK fetch_list(const struct fetch *f,
 			       const struct config_seed *seed, struct waker *w);

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FILE_NAME "members"
 #define FILE_MAX ((size_t)1 << 30)
 #define MAGIC "seedpeer-members "
 #define VERSION 1
@@ -16,6 +15,7 @@
 
 struct list_file {
 	struct state *state;
+	const char *name;
 	struct log *log;
 	char network[NETWORK_MAX];
 	struct buf text; /* of the next commit */
@@ -35,6 +35,7 @@ struct list_file *list_file_open(const struct config *c, const char *name,
 	snprintf(path, sizeof path, "%s/seed-%s", c->seed.state_dir, name);
 	f = calloc(1, sizeof *f);
 	if (f != NULL && state_open(&f->state, path, &why) == ERR_OK) {
+		f->name = "members";
 		f->log = log;
 		memcpy(f->network, c->peer.network, NETWORK_MAX);
 		return f;
@@ -44,6 +45,20 @@ struct list_file *list_file_open(const struct config *c, const char *name,
 	buf_free(&why);
 	free(f);
 	return NULL;
+}
+
+struct list_file *list_file_open_machines(const struct list_file *members)
+{
+	struct list_file *f = calloc(1, sizeof *f);
+
+	if (f == NULL || state_copy(&f->state, members->state) != ERR_OK) {
+		free(f);
+		return NULL;
+	}
+	f->name = "machines";
+	f->log = members->log;
+	memcpy(f->network, members->network, NETWORK_MAX);
+	return f;
 }
 
 void list_file_close(struct list_file *f)
@@ -57,7 +72,7 @@ void list_file_close(struct list_file *f)
 
 static void warn(struct list_file *f, const char *result, const char *reason)
 {
-	log_warn(f->log, "state", "%s %s: %s", state_path(f->state, FILE_NAME),
+	log_warn(f->log, "state", "%s %s: %s", state_path(f->state, f->name),
 		 result, reason);
 }
 
@@ -113,15 +128,18 @@ static enum err parse(const struct list_file *f, char *text,
 bool list_file_read(struct list_file *f, list_file_taker *take, void *ctx)
 {
 	struct buf text = { 0 };
-	enum err e = state_read(f->state, FILE_NAME, FILE_MAX, &text);
+	enum err e = state_read(f->state, f->name, FILE_MAX, &text);
 
 	if (e == ERR_OK) {
 		buf_char(&text, '\0');
 		e = text.failed ? ERR_NOMEM : parse(f, text.data, take, ctx);
 	}
 	if (e == ERR_SYNTAX || e == ERR_TOO_LONG) {
-		warn(f, "is damaged", "renamed to " FILE_NAME ".bad");
-		state_set_aside(f->state, FILE_NAME);
+		char renamed[sizeof "renamed to .bad" + STATE_NAME_MAX];
+
+		snprintf(renamed, sizeof renamed, "renamed to %s.bad", f->name);
+		warn(f, "is damaged", renamed);
+		state_set_aside(f->state, f->name);
 	} else if (e == ERR_VERSION) {
 		warn(f, "is not used", "a newer release wrote it");
 		f->newer = true;
@@ -156,7 +174,7 @@ bool list_file_commit(struct list_file *f)
 	if (f->text.failed)
 		e = ERR_NOMEM;
 	else if (!f->newer)
-		e = state_write(f->state, FILE_NAME, f->text.data, f->text.len);
+		e = state_write(f->state, f->name, f->text.data, f->text.len);
 	if (e != ERR_OK && !f->failing)
 		warn(f, "is not saved",
 		     e == ERR_SYSTEM ? strerror(errno) : err_text(e));

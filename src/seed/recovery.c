@@ -19,6 +19,7 @@ struct recovery {
 	struct seed *seed;
 	struct pool *pool;
 	struct list_file *file; /* or NULL */
+	struct list_file *machines_file; /* or NULL */
 	struct saver *saver;    /* or NULL */
 	int64_t started_ms;
 	bool restored;               /* the file held a whole list */
@@ -175,6 +176,15 @@ static void add_candidate(void *ctx, const struct member_record *m)
 					  .member = *m });
 }
 
+static void add_machine(void *ctx, const struct member_record *m)
+{
+	struct seed *s = ((struct recovery *)ctx)->seed;
+
+	mutex_lock(&s->mu);
+	machine_list_merge(&s->machines, m);
+	mutex_unlock(&s->mu);
+}
+
 /* --- the other seeds --------------------------------------------------- */
 
 /* Adds a task for each further seed that the name stands for. */
@@ -211,7 +221,8 @@ static bool fetch_source(struct task *t, struct waker *w)
 {
 	struct recovery *r = t->recovery;
 	struct seed *s = r->seed;
-	struct fetch how = { s->config, &s->to_us, add_candidate, r };
+	struct fetch how = { s->config, &s->to_us, add_candidate, add_machine,
+			     r };
 	bool is_self = false;
 	enum err e = resolve(t, w, &is_self);
 
@@ -321,11 +332,16 @@ static enum err restore(struct recovery *r, const char *name)
 	struct seed *s = r->seed;
 	struct saver_options how = { .mu = &s->mu,
 				     .candidates = r->candidates,
-				     .listed = s->registry };
+				     .listed = s->registry,
+				     .machines = &s->machines };
 
 	how.file = r->file = list_file_open(s->config, name, s->log);
 	if (r->file == NULL)
 		return ERR_OK;
+	how.machines_file = r->machines_file = list_file_open_machines(r->file);
+	if (r->machines_file == NULL)
+		return ERR_NOMEM;
+	list_file_read(r->machines_file, add_machine, r);
 	r->restored = list_file_read(r->file, add_candidate, r);
 	return saver_start(&r->saver, &how);
 }
@@ -380,6 +396,7 @@ void recovery_join(struct recovery *r)
 	if (r->pool != NULL)
 		pool_join(r->pool);
 	saver_close(r->saver);
+	list_file_close(r->machines_file);
 	list_file_close(r->file);
 	registry_free(r->candidates);
 	free(r);

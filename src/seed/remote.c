@@ -5,6 +5,7 @@
 #include "io/os/clock.h"
 #include "io/os/exits.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* entries at a time, so that nobody waits for the lock */
@@ -94,23 +95,28 @@ static int forget(void *ctx, const struct prompt_request *q, struct buf *out)
 	struct identity id = { .incarnation = 0 }; /* whichever is known */
 	struct prompt_request word = prompt_word(q);
 	struct seed *s = ctx;
-	bool known;
+	bool resolved = resolve(s, &word, &id.addr), known;
+	char name[ABOUT_NAME_MAX + 2];
 
-	if (!resolve(s, &word, &id.addr)) {
+	snprintf(name, sizeof name, "%.*s", (int)word.bytes, word.text);
+	mutex_lock(&s->mu);
+	known = machine_list_remove(&s->machines, name, &id.addr);
+	known |= resolved && registry_remove(s->registry, &id);
+	mutex_unlock(&s->mu);
+	if (!known && !resolved) {
 		buf_str(out,
 			"usage: forget HOST:PORT, or the name of a peer\n");
 		return EXIT_USAGE;
 	}
-	mutex_lock(&s->mu);
-	known = registry_remove(s->registry, &id);
-	mutex_unlock(&s->mu);
 	if (!known) {
 		buf_str(out, "not in the list\n");
 		return EXIT_FAILED;
 	}
-	log_event(s->log, LOG_INFO, KIND_PEER, WAY_NONE, "forget", &id.addr,
-		  "%s", "asked to");
-	evidence_note(s->evidence, &id.addr, "removed: asked to");
+	log_event(s->log, LOG_INFO, KIND_PEER, WAY_NONE, "forget",
+		  resolved ? &id.addr : NULL, "%s",
+		  resolved ? "asked to" : name);
+	if (resolved)
+		evidence_note(s->evidence, &id.addr, "removed: asked to");
 	return EXIT_DONE;
 }
 

@@ -12,7 +12,7 @@ struct saver {
 	struct saver_options options;
 	struct waker waker;
 	pthread_t thread;
-	uint64_t saved_changes;
+	uint64_t saved_changes, saved_machine_changes;
 	struct member_record page[MEMBERS_MAX];
 };
 
@@ -54,6 +54,22 @@ static size_t save_if_changed(struct saver *s)
 	return count;
 }
 
+static void save_machines_if_changed(struct saver *s)
+{
+	const struct saver_options *o = &s->options;
+	struct machine_list l;
+
+	mutex_lock(o->mu);
+	l = *o->machines;
+	mutex_unlock(o->mu);
+	if (l.changes == s->saved_machine_changes)
+		return;
+	for (size_t i = 0; i < l.n; i++)
+		list_file_add(o->machines_file, &l.v[i]);
+	if (list_file_commit(o->machines_file))
+		s->saved_machine_changes = l.changes;
+}
+
 static void *run(void *arg)
 {
 	struct saver *s = arg;
@@ -64,6 +80,7 @@ static void *run(void *arg)
 		int64_t pause_ms = PAUSE_MS + (int64_t)(count / MEMBERS_PER_MS);
 
 		e = waker_sleep(&s->waker, clock_ms() + pause_ms);
+		save_machines_if_changed(s);
 		count = save_if_changed(s);
 	} while (e != ERR_STOPPED);
 	return NULL;

@@ -4,14 +4,16 @@
 #define SEED_SAVER_H
 
 #include "core/registry/registry.h"
+#include "core/tables/machine_list.h"
 #include "io/os/thread.h"
 #include "seed/list_file.h"
 
 /* All of these must outlive the saver. */
 struct saver_options {
-	struct list_file *file;
-	struct mutex *mu; /* guards both lists */
+	struct list_file *file, *machines_file;
+	struct mutex *mu; /* guards the lists */
 	const struct registry *candidates, *listed;
+	const struct machine_list *machines;
 };
 
 struct saver;

@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "config/config.h"
 #include "core/registry/registry.h"
+#include "core/tables/machine_list.h"
 #include "io/admin/prompt.h"
 #include "io/log/log.h"
 #include "io/os/pool.h"
@@ -47,6 +48,7 @@ struct seed {
 	struct recovery *recovery; /* (c) may be NULL */
 	struct mutex mu;           /* registry.mu of the lock order */
 	struct registry *registry; /* (r) */
+	struct machine_list machines;  /* (r) */
 	struct seed_counters counters; /* (a) */
 	struct rejects rejects;        /* (a) */
 	struct evidence *evidence;     /* (c) on peers, present and former */

@@ -28,6 +28,7 @@ struct exchange {
 	struct message out;
 	struct addr sample[WANT_LIST_MAX]; /* what out.peer_list may point to */
 	struct member_record *members;     /* likewise; allocated, or NULL */
+	struct member_record machines[MACHINES_MAX]; /* likewise */
 };
 
 /* A Register that is turned away: whose it is can ask why. */
@@ -40,6 +41,16 @@ static void refuse(struct exchange *x, enum reject_reason reason,
 }
 
 /* --- Register (R2) ---------------------------------------------------- */
+
+static void fill_machines_locked(struct exchange *x) NEEDS(x->seed->mu)
+{
+	const struct machine_list *l = &x->seed->machines;
+
+	memcpy(x->machines, l->v, l->n * sizeof l->v[0]);
+	if (l->n > 0)
+		x->out.peer_list.machines =
+			(struct member_list){ x->machines, l->n };
+}
 
 /* The part of the answer that must be of one moment with the listing: of two
  * that join, the second is told of the first (I7). */
@@ -55,6 +66,8 @@ static void fill_list_locked(struct exchange *x, const struct addr *asker,
 	list->incomplete = recovery_is_incomplete(x->seed->recovery);
 	list->period_ms = (uint64_t)registry_period_ms(r);
 	memcpy(list->network, x->seed->config->peer.network, NETWORK_MAX);
+	if (asker != NULL)
+		fill_machines_locked(x);
 }
 
 /* A lease is told to whom it was given, when it was given. Later only to who
@@ -121,6 +134,18 @@ static bool dial_back(struct exchange *x)
 	       identity_equal(&found, id);
 }
 
+static void remember_locked(struct exchange *x) NEEDS(x->seed->mu)
+{
+	const struct msg_register *reg = &x->in->reg;
+	struct about a = about_split(reg->about != NULL ? reg->about : "");
+	struct member_record m = { .id = reg->id, .state = MEMBER_LISTED };
+
+	strcpy(a.tags, reg->signs ? MACHINE_SIGNS : "");
+	about_join(&a, m.about);
+	if (reg->machine && *a.name != '\0')
+		machine_list_put(&x->seed->machines, &m);
+}
+
 /* The atomic step of R2 for a run that was just proven, or was not. `before`:
  * how it stood before it was dialed. */
 static enum err list_proven_locked(struct exchange *x,
@@ -142,6 +167,7 @@ static enum err list_proven_locked(struct exchange *x,
 		recovery_note_join(x->seed->recovery, reg);
 	e = registry_put_about(r, &reg->id, lease, reg->about, clock_ms());
 	if (e == ERR_OK) {
+		remember_locked(x);
 		x->out.peer_list.reachable = true;
 		/* Another member could say "left" for that run. */
 		if (!is_foreign(x))
@@ -280,6 +306,8 @@ static bool answer_members(struct exchange *x)
 	x->out.peer_list.incarnation = s->self.incarnation;
 	mutex_lock(&x->seed->mu);
 	fill_list_locked(x, NULL, 0);
+	if (x->in->get_peer_list.has_after)
+		fill_machines_locked(x);
 	registry_members(s->registry, &x->in->get_peer_list, x->members,
 			 &x->out.peer_list);
 	mutex_unlock(&x->seed->mu);

@@ -16,6 +16,7 @@
 #define WANT_REGISTER_MAX 32
 #define WANT_LIST_MAX 1000
 #define MEMBERS_MAX 500 /* in one Peer List; 5 JSON values each */
+#define MACHINES_MAX 32 /* that a seed remembers */
 #define REDIRECT_MAX 6
 /* in one Have, getData, Not Found; 5 JSON values each */
 #define RANGES_MAX 800
@@ -175,6 +176,8 @@ struct msg_register {
 	char network[NETWORK_MAX]; /* here and below: of who says so; or empty
 				    */
 	const char *about;         /* base/about.h; or NULL */
+	bool machine;              /* the seed is to remember its name (R25) */
+	bool signs;                /* that machine has [security] sign */
 };
 
 struct msg_get_peer_list {
@@ -200,6 +203,7 @@ struct msg_peer_list {
 	struct member_list members;
 	uint64_t incarnation; /* of the seed */
 	uint64_t changes;     /* `since` for the next question */
+	struct member_list machines; /* that the seed remembers (R25) */
 };
 
 struct msg_death {

@@ -17,7 +17,8 @@ enum kind {
 	KIND_DIGITS, /* so many of base64, without an escape */
 	KIND_TOPIC,  /* a struct plain_text that is a topic */
 	KIND_STRING, /* a struct plain_text */
-	/* At most one of these in a message: it owns message.memory. */
+	/* At most one of these in a message: it owns message.memory. A last
+	 * field peer_list.machines shares it. */
 	KIND_ADDRESSES,
 	KIND_RANGES,
 	KIND_RUNS,

@@ -63,6 +63,8 @@ SAMPLES = [
     f'{{"type":"Peer List","count":1,"members":[[{ADDRESS},7,"listed","a b=c"],'
     '["[::1]:5",8,"dead",""]],"incarnation":5,"changes":9,"next":0}',
     f'{{"type":"Peer List","count":2,"peers":[{ADDRESS},"[::1]:5"]}}',
+    f'{{"type":"Peer List","count":1,"peers":[{ADDRESS}],'
+    f'"machines":[[{ADDRESS},7,"listed","a"]]}}',
     f'{{"type":"Peer List","count":2,"peers":[],"you":{ADDRESS},'
     f'"reachable":true,"period_ms":60000,"lease":{ID}}}',
     f'{{"type":"Death","address":{ADDRESS},"incarnation":0,'

@@ -167,7 +167,8 @@ def text(v):
 # The fields that must be there, those that may, and what else must be true.
 SCHEMA = {
     "Register": ({"address": address, "incarnation": incarnation},
-                 {"want": integer(0, 32), "lease": hash_, "about": about}),
+                 {"want": integer(0, 32), "lease": hash_, "about": about,
+                  "machine": boolean, "signs": boolean}),
     "Get Peer List": ({}, {"want": integer(0, 1000), "after": count,
                            "since": integer(0, SEQ_MAX)}),
     "Death": ({"address": address, "incarnation": integer(0, SEQ_MAX),
@@ -260,7 +261,8 @@ def schema_of(m):
     kind = m["type"]
     if kind == "Peer List":  # to a Register there is more
         must = MEMBERS if "members" in m else LIST
-        return {**must, **ANSWER} if "period_ms" in m else must, {}
+        may = {"machines": list_of(32, member)}
+        return {**must, **ANSWER} if "period_ms" in m else must, may
     if kind == "Look":
         must, may = LOOK_FOR if "origin" in m else LOOK
         return {**must, **LOOK_VALUE} if "key" in m else must, may

@@ -331,9 +331,12 @@ struct value_outlook exchange_outlook(const struct step *s,
 				      const struct value_setting *setting)
 {
 	const struct exchange *x = s->x;
-	struct value_outlook o = { table_state(x),
-				   x->informed ? EXCHANGE_DONE : EXCHANGE_NONE,
-				   setting->company, setting->disk, x->taken };
+	struct value_outlook o = { .table = table_state(x),
+				   .exchange = x->informed ? EXCHANGE_DONE
+							   : EXCHANGE_NONE,
+				   .company = setting->company,
+				   .disk = setting->disk,
+				   .taken = x->taken };
 	bool awaiting = false;
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {

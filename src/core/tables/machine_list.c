@@ -1,0 +1,47 @@
+#include "core/tables/machine_list.h"
+
+#include <string.h>
+
+/* Returns the index of the first with that name or address, or l->n. */
+static size_t find(const struct machine_list *l, const char *name,
+		   const struct addr *a)
+{
+	size_t i = 0;
+
+	while (i < l->n && about_compare_names(l->v[i].about, name) != 0 &&
+	       !addr_equal(&l->v[i].id.addr, a))
+		i++;
+	return i;
+}
+
+static void remove_at(struct machine_list *l, size_t i)
+{
+	memmove(&l->v[i], &l->v[i + 1], (--l->n - i) * sizeof l->v[0]);
+	l->changes++;
+}
+
+bool machine_list_remove(struct machine_list *l, const char *name,
+			 const struct addr *a)
+{
+	size_t before = l->n;
+
+	for (size_t i; (i = find(l, name, a)) < l->n;)
+		remove_at(l, i);
+	return l->n < before;
+}
+
+void machine_list_merge(struct machine_list *l, const struct member_record *m)
+{
+	if (l->n == MACHINES_MAX || find(l, m->about, &m->id.addr) < l->n)
+		return;
+	l->v[l->n++] = *m;
+	l->changes++;
+}
+
+void machine_list_put(struct machine_list *l, const struct member_record *m)
+{
+	machine_list_remove(l, m->about, &m->id.addr);
+	if (l->n == MACHINES_MAX)
+		remove_at(l, 0);
+	machine_list_merge(l, m);
+}

@@ -1,0 +1,141 @@
+"""A new table waits for the machines that the seeds remember."""
+
+import shutil
+
+import client
+import pytest
+from journal_host import QUEUED
+from machine_helpers import gather, machine, switch_off
+from net import SEED, free_port, wait_until
+from value_host import ValueHost, record, value_link, values_frame
+
+pytestmark = pytest.mark.slow
+
+
+def machines(net, *names):
+    return gather(net, *(machine(net, name, ValueHost) for name in names))
+
+
+def wipe(host):
+    shutil.rmtree(host.directory / "state")
+
+
+def remembered(seed):
+    reply = client.request(seed.address, "Get Peer List", after=0)
+    return sorted(record[3] for record in reply.fields.get("machines", []))
+
+
+def waits_for(host, name):
+    def names_it():
+        done = host.run("--get", "mode", "--wait", "2")
+        assert done.returncode == 69, done.stderr
+        return f"{name} is absent" in done.stderr.decode()
+    wait_until(names_it, 30, f"it waits for {name}")
+
+
+def has_no_value(host):
+    host.fails(1, "no such value", "--get", "mode", "--wait", "30")
+
+
+def test_a_wiped_machine_waits_for_the_others_after_a_restart_of_the_seed(net):
+    seed, = net.start_seeds(1, seed__state_dir="state")
+    kept, wiped = machines(net, "kept", "wiped")
+    kept.put({"mode": "real"})
+    switch_off(net, kept, wiped)
+    wipe(wiped)
+    assert seed.ends() == 0
+    net.seed(0)
+    waits_for(wiped.up(), "kept")
+    assert QUEUED in wiped.put({"other": "1"})
+    wiped.fails(69, "kept is absent", "--members", "--all", "--wait", "1")
+    kept.up()
+    for host in kept, wiped:
+        host.wait_values({"mode": "real", "other": "1"})
+
+
+def test_wiped_machines_wait_together_until_the_last_one_is_back(net):
+    net.start_seeds(1)
+    hosts = first, second, last = machines(net, "first", "second", "last")
+    switch_off(net, *hosts)
+    for host in hosts:
+        wipe(host)
+    first.up()
+    second.up()
+    first.wait_status(machines=2)
+    waits_for(first, "last")
+    waits_for(second, "last")
+    last.up()
+    for host in hosts:
+        has_no_value(host)
+
+
+def test_an_interrupted_exchange_does_not_end_the_wait(net):
+    net.start_seeds(1)
+    switch_off(net, *machines(net, "kept"))
+    new = machine(net, "new", ValueHost).up()
+    link = value_link(new)
+    link.send_bytes(values_frame(record(b"$kept", b"192.0.2.1:4000 "), record(b"first", b"1")))
+    wait_until(lambda: new.run("--get", "first").stdout == b"1", 20, "the first part arrives")
+    link.close()
+    new.wait_status(neighbors=0)
+    new.restart()
+    waits_for(new, "kept")
+
+
+def test_a_seed_forgets_a_machine_for_good(net):
+    seed, = net.start_seeds(1, seed__state_dir="state")
+    gone, new = machines(net, "gone")[0], machine(net, "new", ValueHost)
+    switch_off(net, gone)
+    waits_for(new.up(), "gone")
+    forgot = net.run(SEED, "-c", str(net.config), *net.options({}), "--to", "forget", "gone")
+    assert forgot.returncode == 0, forgot.stderr
+    assert seed.ends() == 0
+    net.seed(0)
+    new.restart()
+    has_no_value(new)
+
+
+@pytest.mark.parametrize("change", ["peer__listen", "peer__name"])
+def test_a_single_machine_may_be_wiped_and_changed(net, change):
+    net.start_seeds(1)
+    host, = machines(net, "only")
+    switch_off(net, host)
+    wipe(host)
+    if change == "peer__listen":
+        host = machine(net, "moved", ValueHost, peer__name="only")
+    else:
+        host.set(peer__name="renamed")
+    has_no_value(host.up())
+
+
+def test_only_daemons_that_keep_values_are_remembered(net):
+    seed, = net.start_seeds(1)
+    hosts = [machine(net, "kept"), machine(net, "signer", security__sign="yes"),
+             machine(net, "visitor", peer__remember="no"),
+             machine(net, "forgetful", store__persist="no")]
+    addresses = {host.up().listen for host in hosts}
+    addresses.add(net.peer(settings={"peer.name": "stateless"}, wait=True).address)
+    pipeline = machine(net, "pipeline")
+    listen = f"{net.host}:{free_port(net.host)}"
+    pipeline.pipeline("--receive", "--since-last", "--listen", listen)
+    wait_until(lambda: net.known() >= {*addresses, listen}, 20, "all are listed")
+    assert remembered(seed) == ["kept", "signer sign=yes"]
+
+
+def test_a_daemon_that_requires_signatures_waits_only_for_machines_that_sign(net):
+    seed, = net.start_seeds(1)
+    for name, signs in ("plain", False), ("signer", True):
+        fake = net.fake()
+        lease = fake.register(seed.address, about=name, machine=True, signs=signs)["lease"]
+        client.request(seed.address, "Death", reason="left", lease=lease, **fake.who)
+    strict = machine(net, "strict", ValueHost, security__sign="yes",
+                     security__require_signed="yes")
+    waits_for(strict.up(), "signer")
+
+
+def test_a_seed_without_a_saved_list_learns_the_machines_from_the_others(net):
+    first, second = net.start_seeds(2)
+    net.fake().register(first.address, about="web", machine=True)
+    second.kill()
+    second = net.seed(1)
+    wait_until(lambda: remembered(second) == ["web"], 20, "it remembers the machine")
