@@ -163,6 +163,9 @@ static bool add_key(struct value_table *t, struct plain_text key,
 /* Adds the record to its count, or with -1 takes it off. */
 static void count(struct value_table *t, struct record r, int sign)
 {
+	if (is_machine_key(r.key))
+		t->machine_bytes +=
+			(uint64_t)sign * (r.encoded.n + VALUE_OVERHEAD);
 	if (r.deleted)
 		t->mark_bytes +=
 			(uint64_t)sign * (r.encoded.n + VALUE_OVERHEAD);
@@ -237,15 +240,18 @@ static int64_t growth(const struct value *old, size_t size)
 }
 
 /* A deletion of data always fits, even if its writer has a longer name. */
-static bool fits(uint64_t bytes, const struct value *old,
-		 const struct record *r, uint64_t limit)
+static bool fits(const struct value_table *t, uint64_t bytes,
+		 const struct value *old, const struct record *r,
+		 uint64_t limit)
 {
 	int64_t more = growth(old, r->encoded.n);
 
 	if (r->deleted)
 		limit += limit / 4;
-	if (is_machine_key(r->key))
-		limit += MACHINES_ROOM;
+	if (is_machine_key(r->key) && limit < TABLE_UNLIMITED) {
+		bytes = t->machine_bytes;
+		limit = MACHINES_ROOM;
+	}
 	return more <= 0 || (r->deleted && old != NULL) ||
 	       bytes + (uint64_t)more <= limit;
 }
@@ -258,7 +264,7 @@ enum err table_merge(struct value_table *t, const struct record *r,
 
 	if (old != NULL && !wins(r, old))
 		return ERR_REFUSED;
-	if (!fits(t->bytes, old, r, limit))
+	if (!fits(t, t->bytes, old, r, limit))
 		return ERR_FULL;
 	*out = store(t, r, slot);
 	return *out != NULL ? ERR_OK : ERR_NOMEM;
@@ -293,7 +299,7 @@ enum err table_stamp(const struct value_table *t, struct bytes writes,
 
 		if (e != ERR_OK)
 			return e;
-		if (!fits(bytes, old, &r, how->limit))
+		if (!fits(t, bytes, old, &r, how->limit))
 			return ERR_FULL;
 		if (growth(old, r.encoded.n) > 0)
 			bytes += (uint64_t)growth(old, r.encoded.n);

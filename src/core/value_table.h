@@ -32,6 +32,7 @@ struct value_table {
 	uint64_t written;     /* the serial of the last local write */
 	uint64_t live, bytes; /* values of users; memory of all records */
 	uint64_t mark_bytes;  /* memory of the deletions among them */
+	uint64_t machine_bytes; /* and of the records of machines */
 	size_t machines;      /* known ones */
 	uint64_t newest;      /* the highest version of a value */
 	bool complete;        /* it has received all that the network had */

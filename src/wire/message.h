@@ -426,6 +426,7 @@ struct msg_sums {
 	bool again;        /* the receiver is to send its Sums again too */
 	bool complete;     /* the sender has had all values of the network */
 	bool mute; /* the sender does not sign, so it sends no records */
+	bool refused; /* its table lacks records that did not fit */
 };
 
 /* The last three numbers are 0 where they do not apply. */

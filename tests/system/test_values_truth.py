@@ -44,6 +44,16 @@ def test_a_client_repeats_a_write_across_a_restart_without_undoing_a_later_one(n
     assert host.values() == {"a": "later"}
 
 
+@slow
+def test_a_prompt_command_whose_answer_is_lost_is_unconfirmed(net):
+    host, other = pair(net, faulty_disk=True, store__sync="always")
+    with host.disk("slow", 60000):
+        writer = host.pipeline("--to", str(host.port), "put", "a", "1", expect=69)
+        other.wait_values({"a": "1"})
+        host.process.kill()
+    assert writer.wait() == 69 and "unconfirmed" in writer.err()
+
+
 def test_a_failure_says_whether_the_write_has_happened(net):
     host = single(net)
     done = host.run("--put", "a", "1", "--confirm", "--expect", "2")
@@ -62,6 +72,8 @@ def test_a_table_that_has_refused_values_warns_and_stays_incomplete(net):
     other.put(some("fill", 6, 60000))
     host.wait_status(values_full=2)
     assert b"may be stale" in host.succeeds("--get", "a").stderr
+    with host.request("GET", "/v1/values/a") as response:
+        assert (response.read(), response.getheader("Seedpeer-Stale")) == (b"old", "true")
     wait_until(lambda: "may be stale" in follower.err())
     follower.kill()
     late = ValueHost(net, name="late", peer__name="late").up()

@@ -231,7 +231,58 @@ EXCHANGE_TEST(asks_again_once_a_full_table_has_room)
 	hear_record(0, "e", 1, LARGE);
 	answer(0, 2);
 	assert_true(outlook().table == TABLE_COMPLETE);
+	answer(0, 3); /* the Sums that tell the neighbor of that */
 	assert_true(is_acknowledged(0, 5));
+}
+
+/* Makes three machines known, so that one neighbor is not all of them. */
+static void hear_machines(uint8_t slot)
+{
+	hear_record(slot, "$a", 1, 1);
+	hear_record(slot, "$b", 1, 1);
+	hear_record(slot, "$c", 1, 1);
+}
+
+EXCHANGE_TEST(a_new_neighbor_does_not_complete_a_table_that_has_refused)
+{
+	table_note_refusal(table());
+	meet(0, false);
+	hear_machines(0);
+	answer(0, 1);
+	wait_ms(3 * RETRY_MS);
+	assert_int_equal(outlook().table, TABLE_REFUSED);
+	link_daemon(1, NULL, false);
+	assert_true(said_to(f, 1, MSG_SUMS, 0)->sums.refused);
+	hear_sums(1, (struct msg_sums){ .round = 1, .complete = true });
+	answer(1, 1);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
+	assert_true(said_to(f, 0, MSG_SUMS, 0)->sums.complete);
+}
+
+EXCHANGE_TEST(a_neighbor_that_has_refused_does_not_complete_a_new_table)
+{
+	link_daemon(0, NULL, false);
+	hear_sums(0, (struct msg_sums){ .round = 1, .refused = true });
+	hear_machines(0);
+	answer(0, 1);
+	wait_ms(3 * RETRY_MS);
+	assert_int_equal(outlook().table, TABLE_INCOMPLETE);
+}
+
+EXCHANGE_TEST(is_complete_again_once_the_same_link_has_sent_what_was_refused)
+{
+	link_daemon(0, NULL, false);
+	hear_sums(0, (struct msg_sums){ .round = 1, .refused = true });
+	hear_machines(0);
+	answer(0, 1);
+	for (char key[] = "a"; *key <= 'e'; ++*key)
+		hear_record(0, key, 1, LARGE);
+	f->config.store.values_max *= 2;
+	assert_true(wait_said(f, MSG_SUMS, 2 * RETRY_MS));
+	hear_record(0, "e", 1, LARGE);
+	answer(0, 2);
+	wait_ms(2 * RETRY_MS);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
 }
 
 EXCHANGE_TEST(takes_values_only_from_a_proved_neighbor_if_required)

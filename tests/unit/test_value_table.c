@@ -88,6 +88,19 @@ TEST(takes_only_what_shrinks_or_deletes_when_full)
 	table_free(&t);
 }
 
+TEST(takes_the_record_of_a_machine_however_full_it_is)
+{
+	struct value_table t = { 0 };
+	char key[16];
+
+	for (int i = 0; i < 300; i++) {
+		snprintf(key, sizeof key, "k%d", i);
+		assert_int_equal(merge(&t, key, 1, 60000), ERR_OK);
+	}
+	assert_int_equal(merge_record(&t, "$machine", 1, 20, 1000), ERR_OK);
+	table_free(&t);
+}
+
 TEST(stamps_writes_above_the_clock_and_the_key)
 {
 	struct stamping how = { text_of("me"), 100, COST(1) + COST(6), false };

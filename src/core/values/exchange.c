@@ -52,6 +52,7 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 
 	*m = (struct msg_sums){ .round = ++l->round,
 				.again = again,
+				.refused = t->refused,
 				.mute = !trusts_us(s, slot),
 				.complete = t->complete };
 	if (t->bytes > 0)
@@ -183,6 +184,7 @@ static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 	l->ready = !l->overflowed && trusts_us(s, slot);
 	l->complete = m->complete;
 	l->mute = m->mute;
+	l->refused = m->refused;
 	l->answers = m->round;
 	l->start = t->serial;
 	l->asked = 0;
@@ -190,6 +192,33 @@ static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 		memcmp(l->sums, t->sums, sizeof l->sums) == 0 ? t->serial : 0;
 	if (m->again)
 		send_sums(s, slot, false);
+}
+
+/* Completes the table. Neighbors may be waiting for one that had refused. */
+static void complete(struct step *s)
+{
+	bool tells = s->x->table.refused;
+
+	table_set_complete(&s->x->table);
+	s->x->owing = 0;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		s->x->links[i].owes = false;
+		if (tells && has_values(s, i))
+			send_sums(s, i, true);
+	}
+}
+
+static void note_refusal(struct step *s, uint8_t slot)
+{
+	struct exchange *x = s->x;
+
+	if (!x->full)
+		effects_add(s->out, EF_VALUES)->overflows = true;
+	if (x->table.refused && x->owing == 0)
+		x->owing = 1; /* a link of an earlier run */
+	x->owing += !x->links[slot].owes;
+	x->links[slot].owes = x->full = true;
+	table_note_refusal(&x->table);
 }
 
 static void merge(struct step *s, uint8_t slot, struct bytes records)
@@ -200,9 +229,8 @@ static void merge(struct step *s, uint8_t slot, struct bytes records)
 
 		if (e == ERR_OK)
 			v->from = slot;
-		if (e == ERR_FULL && !s->x->full)
-			effects_add(s->out, EF_VALUES)->overflows = true;
-		s->x->full |= e == ERR_FULL;
+		if (e == ERR_FULL)
+			note_refusal(s, slot);
 		s->x->links[slot].lacking |= e == ERR_FULL || e == ERR_NOMEM;
 	}
 }
@@ -220,7 +248,7 @@ static void on_answer(struct step *s, uint8_t slot)
 		last &= !is_source(s, i) || !x->links[i].awaited;
 	x->informed |= l->complete || last;
 	if (l->complete && !l->lacking && !x->full)
-		table_set_complete(&x->table);
+		complete(s);
 }
 
 static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
@@ -233,8 +261,6 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 	merge(s, slot, m->records);
 	if (m->taken > x->taken && m->taken <= x->table.serial)
 		x->taken = m->taken;
-	if (x->full)
-		table_note_refusal(&x->table);
 	if (m->round == l->round)
 		on_answer(s, slot);
 	if (!l->awaited && !l->lacking && m->serial != 0)
@@ -290,6 +316,26 @@ void exchange_link_drained(struct step *s, uint8_t slot)
 		feed(s, slot);
 }
 
+/* Returns whether this table or a neighbor's has refused records that none of
+ * the neighbors may have. They cannot be elsewhere if every machine is linked,
+ * or if all links that brought them still are. */
+static bool misses_refused(const struct step *s)
+{
+	const struct exchange *x = s->x;
+	size_t sources = 0, owing = 0;
+	bool refused = x->table.refused;
+
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		if (!is_source(s, i))
+			continue;
+		sources++;
+		owing += x->links[i].owes;
+		refused |= x->links[i].refused;
+	}
+	return refused && sources + 1 < x->table.machines &&
+	       (owing == 0 || owing < x->owing);
+}
+
 /* Asks again for records that were not stored, once there is room. If no
  * neighbor is complete, as in a new network, the table counts as complete when
  * all of them have answered and nothing has arrived for a while. */
@@ -311,8 +357,8 @@ void exchange_tick(struct step *s, bool doubtful)
 		open |= x->links[i].awaited || x->links[i].lacking;
 	}
 	x->informed |= answered && !open;
-	if (answered && !open && !x->full && !doubtful)
-		table_set_complete(&x->table);
+	if (answered && !open && !x->full && !doubtful && !misses_refused(s))
+		complete(s);
 	open |= x->full || (answered && !x->table.complete);
 	x->due_ms = open ? s->now + QUIET_MS : NEVER_MS;
 	exchange_changed(s);

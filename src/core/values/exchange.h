@@ -27,6 +27,8 @@ struct value_link {
 	uint64_t received; /* the number of its last frame */
 	bool awaited;      /* that round has not been answered yet */
 	bool mute;         /* it will not be, as its Sums said */
+	bool refused;      /* of its table, likewise */
+	bool owes;         /* it has sent records that were refused */
 	bool lacking;      /* records of that round or later were not stored */
 	struct hash sums[VALUE_BUCKETS];
 };
@@ -37,6 +39,7 @@ struct exchange {
 	uint64_t taken; /* a neighbor has all local writes up to this serial */
 	bool full;      /* records are being refused for lack of room */
 	bool informed;  /* in this run, a neighbor has sent all that it had */
+	size_t owing;   /* links that have had `owes`, including ended ones */
 	int64_t due_ms; /* of the next tick */
 	struct addr enrolled; /* the address that enroll.c has last checked */
 };

@@ -61,6 +61,7 @@ static bool poll_request(struct http_task *task, struct http_answer *a,
 		refuse(a, c->result);
 	} else if (c->action == VALUE_GET) {
 		a->type = "application/octet-stream";
+		a->stale = c->result.stale;
 		buf_add(&a->body, data.at, data.n);
 	} else {
 		buf_fmt(&a->body, "{\"queued\":%s%s%s}\n",
@@ -133,7 +134,11 @@ static bool poll_stream(struct http_task *task, struct http_answer *a,
 		value_format(b, &r, true);
 	}
 	if (beats && !more) {
-		buf_str(b, "event: heartbeat\ndata: {}\n\n");
+		bool stale =
+			values_outlook(q->call.values).table >= TABLE_REFUSED;
+
+		buf_fmt(b, "event: heartbeat\ndata: {%s}\n\n",
+			stale ? "\"stale\":true" : "");
 		q->heartbeat_ms = clock_ms() + HEARTBEAT_MS;
 	}
 	b->failed |= records.failed;

@@ -31,6 +31,7 @@ struct question {
 	char *path;          /* of the socket */
 	struct buf request;  /* one line */
 	struct buf answer;
+	bool on_values; /* so that status 1 has a meaning of its own */
 };
 
 static int usage(const struct question *q, const char *what, const char *word,
@@ -194,6 +195,17 @@ static bool is_own_name(const struct options *o)
 }
 
 /* -1, or how to exit. */
+static bool is_about_values(const char *command)
+{
+	static const char *const names[] = { "put", "get", "delete", "values" };
+	size_t n = strcspn(command, " ");
+
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (strlen(names[i]) == n && strncmp(command, names[i], n) == 0)
+			return true;
+	return false;
+}
+
 static int prepare(struct question *q, const struct options *o,
 		   const struct prompt_command *commands)
 {
@@ -208,6 +220,7 @@ static int prepare(struct question *q, const struct options *o,
 	if (!any && o->word_count == 0)
 		return usage(q, "--to: '", o->to,
 			     "' is not a command; see --to help");
+	q->on_values = is_about_values(any ? o->to : o->words[0]);
 	add_request(&q->request, any ? o->to : NULL, o);
 	if (q->request.failed)
 		return usage(q, "a command must be UTF-8 text", "", "");
@@ -336,20 +349,35 @@ enum err control_call_within(char *path, const char *command,
 	return call(q, command, status, out);
 }
 
+/* Fails without a whole answer. */
+static int fail_unanswered(const struct question *q, const char *why)
+{
+	char text[200];
+
+	if (!q->on_values)
+		return fail(q, EXIT_FAILED, why);
+	snprintf(text, sizeof text,
+		 "unconfirmed: %s; a write may still take effect", why);
+	return fail(q, EXIT_UNREACHABLE, text);
+}
+
 static int print_answer(struct question *q)
 {
 	int status = 0, printed;
 	size_t bytes = 0, there;
 
 	if (!take_head(&q->answer, &status, &bytes))
-		return fail(q, EXIT_FAILED, "its answer is malformed");
+		return fail_unanswered(q, q->on_values && q->answer.len == 0
+						  ? "it did not answer"
+						  : "its answer is malformed");
 	there = q->answer.len;
 	printed = print(q, q->answer.data, there < bytes ? there : bytes);
 	if (printed != EXIT_DONE)
 		return printed;
-	return there < bytes ? fail(q, EXIT_FAILED,
-				    "it closed the connection during the reply")
-			     : status;
+	return there < bytes
+		       ? fail_unanswered(
+				 q, "it closed the connection during the reply")
+		       : status;
 }
 
 static int ask(struct question *q)
@@ -364,9 +392,9 @@ static int ask(struct question *q)
 	case ERR_TIMEOUT:
 		return fail(q, EXIT_UNREACHABLE, "it does not answer");
 	case ERR_SYSTEM:
-		return fail(q, EXIT_FAILED, trouble());
+		return fail_unanswered(q, trouble());
 	default:
-		return fail(q, EXIT_FAILED, err_text(e));
+		return fail_unanswered(q, err_text(e));
 	}
 }
 

@@ -58,6 +58,7 @@ struct http_answer {
 	enum http_status status;
 	const char *type;  /* static */
 	const char *allow; /* of HTTP_METHOD_NOT_ALLOWED */
+	bool stale;        /* adds the header Seedpeer-Stale */
 	struct buf body;
 	struct http_task *task; /* completes the answer later; or NULL */
 	bool stream;            /* the task adds server-sent events for ever */

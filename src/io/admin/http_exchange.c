@@ -26,6 +26,7 @@ static bool add_headers(struct MHD_Response *r, const struct http_exchange *x)
 		  a->status == HTTP_METHOD_NOT_ALLOWED ? a->allow : NULL },
 		{ "WWW-Authenticate",
 		  a->status == HTTP_UNAUTHORIZED ? "Bearer" : NULL },
+		{ "Seedpeer-Stale", a->stale ? "true" : NULL },
 		{ "X-Accel-Buffering", a->stream ? "no" : NULL },
 	};
 	size_t n = sizeof headers / sizeof headers[0];

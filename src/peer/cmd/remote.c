@@ -178,6 +178,8 @@ int remote_forget(const struct options *o)
 	else
 		complain("peer: cannot use a local daemon: %s\n",
 			 buf_said(&why));
+	if (s.socket != NULL && status == EXIT_UNREACHABLE)
+		complain("peer: unconfirmed: it is safe to repeat --forget\n");
 	buf_free(&why);
 	free(s.socket);
 	return status;
