@@ -185,7 +185,7 @@ $(BUILD)/sim: $(SIM) $(PURE)
 FUZZ_TARGETS := frame node seed config load console local marker base64
 fuzz_base64  := $(BASE)
 fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/transport/inbox.o $(BUILD)/member/detail.o
-fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/registry.o registry/changes.o tables/index.o tables/slab.o) \
+fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/registry.o registry/changes.o tables/index.o tables/machine_list.o tables/slab.o) \
                 $(addprefix $(BUILD)/io/,$(addprefix transport/,inbox.o talk.o greeting.o reject.o) os/waker.o log/figures.o) \
                 $(addprefix $(BUILD)/seed/,service.o verify.o)
 $(BUILD)/fuzz/replay_seed $(BUILD)/fuzz/fuzz_seed: FUZZ_LINK := -Wl,--wrap=crypto_random
