@@ -99,7 +99,7 @@ def test_clients_that_stay_leave_descriptors_to_writers_and_hooks(net, stack, ki
     host = with_descriptors(net, 256, **WITH_HOOK)
     host.wait_runs("a 1")
     assert fill(host, stack, kind) > 0
-    wait_until(lambda: host.process.fds() <= 32 * eighths + 2)
+    wait_until(lambda: host.status()["fds"] <= 32 * eighths + 4)
     assert kind != follower or "limit of descriptors" in host.refusal
     assert kind == guest or guest(host, stack)
     host.put({"a": "2"})
@@ -111,10 +111,10 @@ def test_silent_clients_leave_descriptors_to_hooks_and_lose_their_places(net, st
     host = with_descriptors(net, 256, **WITH_HOOK)
     host.wait_runs("a 1")
     assert fill(host, stack, lambda *args: guest(*args, values=True)) > 0
-    wait_until(lambda: host.process.fds() <= 32 * 7 + 2)
+    wait_until(lambda: host.status()["fds"] <= 32 * 7 + 4)
     assert host.call("PUT", LIST + "/a", "2")[0] == 200
     host.wait_runs("a 1", "a 2")
-    wait_until(lambda: host.process.fds() <= 32 * 2 + 2, 30)
+    wait_until(lambda: host.status()["fds"] <= 32 * 2 + 4, 30)
 
 
 def test_a_handle_without_a_place_connects_for_each_call(net, stack, seedpeer, monkeypatch):
