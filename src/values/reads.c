@@ -69,7 +69,7 @@ void values_begin(struct value_call *c, struct values *v,
 bool values_poll(struct value_call *c, bool abort, struct buf *out)
 {
 	bool expired = abort || clock_ms() >= c->deadline_ms, found;
-	size_t before = out != NULL ? out->len : 0;
+	size_t before = c->action == VALUE_GET ? out->len : 0;
 	struct value_outlook o;
 
 	if (c->write != NULL)
