@@ -24,13 +24,6 @@ EXPECTED["0.2.0"] = {
     "test_since_last.py::test_runs_that_are_gone_whole_are_told_of_once":
         "evicted runs are reported as gaps, which readers already handle, instead of `missed`",
 }
-EXPECTED["0.2.0"] |= {
-    f"test_protocol_document.py::{test}[{host}]":
-        "it rejects the new field `ages` of Peer Request; peers ignore unknown fields"
-    for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
-                 "test_who_only_publishes_asks_for_no_history")
-    for host in ("v4", "v6")
-}
 EXPECTED["0.2.0"][
     "test_doctor.py::"
     "test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_told"
@@ -73,7 +66,19 @@ EXPECTED["0.4.0"] = {
         "without Connection: keep-alive the answer says `close`, and a library connects again",
     "test_setup_services.py::test_several_addresses_are_refused_with_a_cure":
         "the setup succeeds with a warning, as programs written for 0.3.0 expect",
+    "test_values.py::test_a_full_table_refuses_only_growth":
+        "it rejects the new metric values_deleted_bytes",
 }
+for differences in EXPECTED.values():
+    differences["test_doctor.py::test_every_fault_is_named_with_its_cure"] = (
+        "it expects a low soft limit of descriptors to be wrong, which a daemon now raises")
+    differences["test_hooks.py::test_a_hook_comes_with_a_reload_and_may_do_what_it_likes"] = (
+        "it matches the old log line about processes left behind, which claimed too much")
+    for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
+                 "test_who_only_publishes_asks_for_no_history"):
+        for host in "v4", "v6":
+            differences[f"test_protocol_document.py::{test}[{host}]"] = (
+                "it rejects new fields of Peer Request; peers ignore unknown fields")
 
 # These would contact hosts that are not theirs, so they are skipped.
 NOT_RUN = {
