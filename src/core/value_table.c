@@ -42,7 +42,8 @@ void table_free(struct value_table *t)
 	index_free(&t->index);
 }
 
-/* These advance the serial, so that the change is saved. */
+/* Marks the table as complete. Like table_note_refusal, it advances the serial,
+ * so that the new state is written to values.db. */
 void table_set_complete(struct value_table *t)
 {
 	t->serial += !t->complete;

@@ -14,7 +14,8 @@ enum table_state {
 	TABLE_REFUSING /* and it still has none */
 };
 
-/* What the neighbors have sent in this run. */
+/* The progress of fetching the neighbors' values since the daemon started.
+ * Requests wait for it, because the stored table may be out of date. */
 enum exchange_state {
 	EXCHANGE_STARTING, /* one with newer values may be about to answer */
 	EXCHANGE_NONE,
@@ -41,7 +42,8 @@ struct value_outlook {
 	char missing[ABOUT_NAME_MAX + 1];
 };
 
-/* What only the shell knows. */
+/* The inputs of the outlook that depend on the seeds, the disk and the clock.
+ * The caller supplies them, because the core does no I/O. */
 struct value_setting {
 	enum value_company company; /* without regard to the neighbors */
 	enum disk_state disk;

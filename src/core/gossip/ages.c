@@ -27,7 +27,9 @@ static int64_t earliest(const struct timeline *t, struct slice *v, int64_t ms)
 	return t->v[i].ms;
 }
 
-/* What neighbors have told is proven even where it overlaps a downtime. */
+/* Subtracts this daemon's downtime from the age, because only the wall clock
+ * measured it. An age that a neighbor reported counts in full: the neighbor
+ * measured it while it was running. */
 int64_t ages_existed(struct gossip *g, int64_t now_ms, struct slice *v,
 		     int64_t came_ms)
 {
