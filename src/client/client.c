@@ -27,7 +27,7 @@ struct client {
 	int64_t ping_ms;
 	bool pinged;
 	bool unsaved; /* the last acknowledgement was by a neighbor alone */
-	bool clock_off; /* as in the last one of a message with a TTL */
+	bool clock_off; /* the last receipt for a message with a TTL said so */
 
 	struct mutex mu; /* client.mu, for the rest */
 	struct cond confirmed;

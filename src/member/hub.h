@@ -52,7 +52,7 @@ void hub_on_down(struct hub *h, struct link *l, enum down_cause cause);
 /* Returns whether the wall clock is over a minute off from that of every
  * neighbor that tells its time, and one does. Takes no lock. */
 bool hub_clock_is_off(struct hub *h);
-/* Logs a warning if it is, once until a call finds the clock right. */
+/* Logs a warning if the clock is off, once until a call finds it right. */
 void hub_warn_of_clock(struct hub *h);
 /* The keys of the links, v with room for LINK_SLOTS; how many. */
 size_t hub_link_keys(struct hub *h, struct key_id *v);

@@ -27,9 +27,9 @@ static int64_t earliest(const struct timeline *t, struct slice *v, int64_t ms)
 	return t->v[i].ms;
 }
 
-/* Subtracts this daemon's downtime from the age, because only the wall clock
- * measured it. An age that a neighbor reported counts in full: the neighbor
- * measured it while it was running. */
+/* Subtracts from the age any downtime that only the wall clock measured,
+ * because that clock may be wrong. An age that a neighbor reported counts in
+ * full, because the neighbor has already subtracted its own downtime. */
 int64_t ages_existed(struct gossip *g, int64_t now_ms, struct slice *v,
 		     int64_t came_ms)
 {
