@@ -11,10 +11,16 @@ static void on_link_up(struct step *s, uint8_t slot)
 	exchange_link_up(s, slot);
 }
 
+static void on_link_down(struct step *s, uint8_t slot)
+{
+	gossip_link_down(s, slot);
+	exchange_link_down(s, slot);
+}
+
 /* What membership has to say to gossip. */
 static const struct listener listener = {
 	.up = on_link_up,
-	.down = gossip_link_down,
+	.down = on_link_down,
 	.lost = settled_keep,
 	.pinged = sync_pinged,
 	.load = tree_load,
@@ -83,6 +89,7 @@ void node_free(struct node *n)
 /* R15: say good-bye everywhere. The shell flushes and closes. */
 static void stop(struct step *s)
 {
+	exchange_stop(s);
 	have_hand_over(s);
 	have_confirm(s);
 	s->n->stopped = true;
@@ -159,6 +166,9 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		tree_on_prune(s, slot, &m->graft);
 		break;
 	case MSG_SUMS:
+	case MSG_GET_IDS:
+	case MSG_IDS:
+	case MSG_IDS_END:
 	case MSG_VALUES:
 		exchange_on_frame(s, slot, m);
 		break;
@@ -210,6 +220,7 @@ static void on_link_event(struct step *s, const struct event *ev)
 	switch (ev->kind) {
 	case EV_HEARD:
 		liveness_heard(s, ev->link);
+		exchange_link_heard(s, ev->link);
 		break;
 	case EV_DOWN:
 		on_down(s, ev->link, ev->down);
@@ -360,7 +371,7 @@ int64_t node_deadline_ms(const struct node *n)
 
 	if (n->n.stopped)
 		return NEVER_MS;
-	return earlier(earlier(n->m.due_ms, n->x ? n->x->due_ms : NEVER_MS),
+	return earlier(earlier(n->m.due_ms, exchange_deadline(&s)),
 		       earlier(liveness_deadline(&s), gossip_deadline(&s)));
 }
 

@@ -34,6 +34,8 @@
 #define QUERY_STDERR_MAX 1024 /* decoded bytes in an Answer */
 #define QUERY_MS_MAX 300000
 #define VALUE_BUCKETS 256
+#define BUCKET_SET_BYTES (VALUE_BUCKETS / 8)
+#define SHORT_ID_BYTES 8 /* the beginning of a record's id */
 /* A public key and a signature, in base64: so they stand in the body, and
  * nothing ends them. */
 #define SIGN_KEY_TEXT 44
@@ -65,6 +67,9 @@
 	X(FOLLOW, "Follow")                     \
 	X(RECEIPT, "Receipt")                   \
 	X(SUMS, "Sums")                         \
+	X(GET_IDS, "Get Ids")                   \
+	X(IDS, "Ids")                           \
+	X(IDS_END, "Ids End")                   \
 	X(VALUES, "Values")                     \
 	X(VALUE_REQUEST, "Value Request")       \
 	X(VALUE_REPLY, "Value Reply")
@@ -231,6 +236,7 @@ struct msg_peer_request {
 	bool says_keeps, keeps; /* messages of others; yes if it does not say */
 	bool require_signed;
 	bool values; /* it holds them, and sends Sums */
+	bool ids;    /* it knows Get Ids */
 	char about[ABOUT_MAX + 1]; /* its name, for the log; or empty */
 	int64_t time_ms;           /* of its clock, since 1970; 0: not told */
 };
@@ -246,6 +252,7 @@ struct msg_peer_reply {
 	bool says_keeps, keeps;
 	bool require_signed;
 	bool values; /* as the request or the Follow offered */
+	bool ids;    /* as the request offered */
 	char about[ABOUT_MAX + 1];
 	int64_t time_ms; /* as in the request */
 	bool ttl;    /* to a local client: its messages keep their TTL */
@@ -427,6 +434,14 @@ struct msg_sums {
 	bool complete;     /* the sender has had all values of the network */
 	bool mute; /* the sender does not sign, so it sends no records */
 	bool refused; /* its table lacks records that did not fit */
+	struct hash total; /* of all sums; replaces them on a link with `ids` */
+};
+
+/* Get Ids has a sum for each bucket, Ids has short ids, and Ids End has a bit
+ * for each bucket whose sum is equal. */
+struct msg_ids {
+	uint64_t round; /* of the Sums that are being answered */
+	struct bytes bytes;
 };
 
 /* The last three numbers are 0 where they do not apply. */
@@ -507,6 +522,7 @@ struct message {
 		struct msg_follow follow;
 		struct msg_receipt receipt;
 		struct msg_sums sums;
+		struct msg_ids ids; /* and Get Ids, Ids End */
 		struct msg_values values;
 		struct msg_value_request value_request;
 		struct msg_value_reply value_reply;

@@ -402,6 +402,7 @@ static void event_request(struct world *w)
 	m.urgent = coin(w);
 	m.ages = m.neighbors % 2 == 0;
 	m.values = m.neighbors % 8 < 6;
+	m.ids = m.neighbors % 2 == 1;
 	m.says_history = m.neighbors % 16 > 13;
 	ev.request = (struct ev_request){ .conn = ++w->f.conns,
 					  .from = m.id.addr,
@@ -425,6 +426,7 @@ static void event_dialed(struct world *w)
 	r.neighbors = any_number(w, COUNT_MAX);
 	r.ages = r.neighbors % 2 == 0;
 	r.values = r.neighbors % 8 < 6;
+	r.ids = r.neighbors % 2 == 1;
 	r.redirect = any_addrs(w, REDIRECT_MAX);
 	ev.dialed.dial = w->dials[which];
 	ev.dialed.result = take(&w->in, DIAL_FAILED + 1);
@@ -660,7 +662,7 @@ static void event_sums(struct world *w, uint8_t link)
 {
 	struct message m = { .type = MSG_SUMS, .sums.round = any_seq(w) };
 	struct hash sums[VALUE_BUCKETS];
-	unsigned how = take(&w->in, 16);
+	unsigned how = take(&w->in, 64);
 
 	memcpy(sums, node_values(w->f.node)->sums, sizeof sums);
 	sums[take(&w->in, VALUE_BUCKETS)].b[0] ^= how & 1;
@@ -668,6 +670,13 @@ static void event_sums(struct world *w, uint8_t link)
 		m.sums.sums = (struct bytes){ sums[0].b, sizeof sums };
 	m.sums.again = (how & 4) != 0;
 	m.sums.complete = (how & 8) != 0;
+	if (how >= 16) /* Get Ids, Ids or Ids End */
+		m = (struct message){
+			.type = MSG_SUMS + how / 16,
+			.ids = { m.sums.round,
+				 { sums[0].b,
+				   how < 48 ? sizeof sums : BUCKET_SET_BYTES } }
+		};
 	send(w, &(struct event){
 			.kind = EV_CONTROL, .link = link, .control = &m });
 }

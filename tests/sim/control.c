@@ -36,6 +36,11 @@ static size_t list_of(struct message *m, const void ***list)
 	case MSG_SUMS:
 		*list = (const void **)&m->sums.sums.at;
 		return m->sums.sums.n;
+	case MSG_GET_IDS:
+	case MSG_IDS:
+	case MSG_IDS_END:
+		*list = (const void **)&m->ids.bytes.at;
+		return m->ids.bytes.n;
 	case MSG_VALUES:
 		*list = (const void **)&m->values.records.at;
 		return m->values.records.n;

@@ -387,6 +387,12 @@ static bool lacks_ages(const struct sim *s, uint32_t peer)
 	return (uint32_t)((peer + 1) * share) > (uint32_t)(peer * share);
 }
 
+/* Returns whether the peer compares values as release 0.4.0 does. */
+static bool lacks_ids(uint32_t peer)
+{
+	return peer % 7 == 6;
+}
+
 static void hear_request(struct sim *s, const struct item *it)
 {
 	const struct conn *c = &s->net.v[it->conn];
@@ -396,6 +402,8 @@ static void hear_request(struct sim *s, const struct item *it)
 	control_open(s, it->body, &m);
 	if (lacks_ages(s, it->peer) || lacks_ages(s, c->side[0].peer))
 		m.peer_request.ages = false;
+	if (lacks_ids(it->peer) || lacks_ids(c->side[0].peer))
+		m.peer_request.ids = false;
 	ev.request.conn = it->conn;
 	ev.request.from = peers_addr(s->peers.v[c->side[0].peer].place);
 	ev.request.from.port = 50000;

@@ -177,6 +177,12 @@ static const struct {
 	  { .type = MSG_SUMS, .sums = { 2, .again = true } } },
 	{ "{'type':'Sums','round':2,'complete':true}",
 	  { .type = MSG_SUMS, .sums = { 2, .complete = true } } },
+	{ "{'type':'Get Ids','round':2}",
+	  { .type = MSG_GET_IDS, .ids = { 2 } } },
+	{ "{'type':'Ids','round':2,'ids':'YWJjZGVmZ2g='}",
+	  { .type = MSG_IDS, .ids = { 2, { BYTES("abcdefgh") } } } },
+	{ "{'type':'Ids End','round':2}",
+	  { .type = MSG_IDS_END, .ids = { 2 } } },
 	{ "{'type':'Values','number':1," RECORDS ",'round':2,'serial':3,"
 	  "'taken':4}",
 	  { .type = MSG_VALUES, .values = { 1, { BYTES(RECORD) }, 2, 3, 4 } } },

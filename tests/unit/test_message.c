@@ -16,7 +16,8 @@ TEST(names_every_type_as_the_protocol_does)
 		"Liveliness Reply, Message, Have, getData, Not Found, "
 		"Graft, Prune, Bye, Identity, Look, View, Query, Answer, "
 		"Follow, "
-		"Receipt, Sums, Values, Value Request, Value Reply, ?, ");
+		"Receipt, Sums, Get Ids, Ids, Ids End, Values, Value Request, "
+		"Value Reply, ?, ");
 }
 
 TEST(names_every_reason_and_verdict)

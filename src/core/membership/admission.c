@@ -125,6 +125,7 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 					      : s->n->links[slot].sends_only;
 	s->n->links[slot].require_signed = ev->request->require_signed;
 	s->n->links[slot].values = s->x != NULL && ev->request->values;
+	s->n->links[slot].ids = s->n->links[slot].values && ev->request->ids;
 	known_note(&s->m->known, &ev->request->id.addr, false);
 	e = answer(s, ev->conn, PEER_ACCEPTED);
 	e->say.peer_reply.standby = s->n->standby && ev->request->ages;
@@ -133,6 +134,7 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 		s->n->config->security.require_signed && ev->request->ages;
 	e->say.peer_reply.ages = ev->request->ages;
 	e->say.peer_reply.values = s->n->links[slot].values;
+	e->say.peer_reply.ids = s->n->links[slot].ids;
 	e->link = slot;
 	s->m->overlay.lonely_rounds = 0;
 	s->tell->up(s, slot);
@@ -236,6 +238,7 @@ static void adopt(struct step *s, const struct dial *d,
 		ev->reply->says_keeps && !ev->reply->keeps;
 	s->n->links[slot].require_signed = ev->reply->require_signed;
 	s->n->links[slot].values = s->x != NULL && ev->reply->values;
+	s->n->links[slot].ids = s->n->links[slot].values && ev->reply->ids;
 	s->n->links[slot].info.rtt_ms = ev->rtt_ms;
 	known_note(&s->m->known, &d->to.addr, true);
 	e = effects_add(s->out, EF_ADOPT);

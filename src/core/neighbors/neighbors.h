@@ -55,6 +55,7 @@ struct link_state {
 	bool transient;  /* likewise */
 	bool require_signed;
 	bool values;         /* both ends hold values */
+	bool ids;            /* and compare them by Get Ids */
 	uint8_t keeper_hops; /* of such a peer, as it last said */
 };
 

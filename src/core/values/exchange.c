@@ -1,5 +1,6 @@
 #include "core/values/exchange.h"
 
+#include "core/values/compare.h"
 #include "core/values/enroll.h"
 
 #include <stdlib.h>
@@ -7,39 +8,17 @@
 
 #define QUIET_MS 1000
 #define START_MS 3000 /* the longest wait for the first exchange */
-#define SCAN_MAX 8192 /* changes that one step looks at for a link */
-
-static bool has_values(const struct step *s, uint8_t slot)
-{
-	return s->x != NULL && s->n->links[slot].up && s->n->links[slot].values;
-}
-
-static bool is_trusted(const struct step *s, uint8_t slot)
-{
-	return !s->n->config->security.require_signed ||
-	       s->n->links[slot].info.key[0] != '\0';
-}
+#define PACE_MS 20    /* between small frames with records of other machines */
+#define PACE_BURST 5  /* frames that a quiet link is sent without that pause */
 
 static bool trusts_us(const struct step *s, uint8_t slot)
 {
 	return !s->n->links[slot].require_signed || s->n->config->security.sign;
 }
 
-/* Returns whether the neighbor will answer, and its records count. */
-static bool is_source(const struct step *s, uint8_t slot)
-{
-	return has_values(s, slot) && is_trusted(s, slot) &&
-	       !s->x->links[slot].mute;
-}
-
 static uint64_t remote_limit(const struct step *s)
 {
 	return 2 * s->n->config->store.values_max;
-}
-
-static void watch(struct step *s, uint8_t slot)
-{
-	effects_add(s->out, EF_WATCH)->link = slot;
 }
 
 /* --- sending --- */
@@ -55,8 +34,8 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 				.refused = t->refused,
 				.mute = !trusts_us(s, slot),
 				.complete = t->complete };
-	if (t->bytes > 0)
-		m->sums = (struct bytes){ t->sums[0].b, sizeof t->sums };
+	compare_describe(s, slot, m);
+	l->list = (struct id_list){ 0 };
 	l->awaited = true;
 	l->lacking = false;
 }
@@ -69,16 +48,15 @@ static struct msg_values *say_values(struct step *s, uint8_t slot)
 	return m;
 }
 
-/* A neighbor's table only moves forward, so it has all of a bucket whose sum it
- * once had. */
+/* Returns whether the neighbor may lack the record. After the comparison, that
+ * is every change which it has not sent itself. */
 static bool is_needed(const struct exchange *x, uint8_t slot,
 		      const struct value *v)
 {
 	const struct value_link *l = &x->links[slot];
 
-	return (v->from != slot || v->serial <= l->start) &&
-	       memcmp(&x->table.sums[v->bucket], &l->sums[v->bucket],
-		      sizeof(struct hash)) != 0;
+	return v->serial > l->start ? v->from != slot
+				    : !holdings_include(&x->table, &l->has, v);
 }
 
 /* Advances the link's position by one part, and returns its records. They are
@@ -114,10 +92,20 @@ static bool may_send(const struct step *s, uint8_t slot)
 {
 	const struct value_link *l = &s->x->links[slot];
 
-	return has_values(s, slot) && l->ready &&
-	       l->queued < RECORDS_PART_BYTES &&
-	       (s->x->table.complete || !l->complete || !l->awaited ||
-		!is_source(s, slot));
+	return l->ready && (s->x->table.complete || !l->complete ||
+			    !l->awaited || !is_source(s, slot));
+}
+
+/* Counts a frame against the link's pace: a token bucket, kept as the time of
+ * its next token. Frames that may not wait run up no debt. */
+static void note_frame(struct value_link *l, int64_t now_ms)
+{
+	int64_t earliest_ms = now_ms - (int64_t)(PACE_BURST - 1) * PACE_MS;
+
+	if (l->pace_ms < earliest_ms)
+		l->pace_ms = earliest_ms;
+	if (l->pace_ms <= now_ms)
+		l->pace_ms += PACE_MS;
 }
 
 /* Only a frame that reaches the end of the changes proves anything, because a
@@ -136,14 +124,49 @@ static void feed(struct step *s, uint8_t slot)
 		m->records = part;
 		m->round = at_end ? l->answers : 0;
 		m->serial = asks ? (l->asked = t->serial) : 0;
-		l->queued += part.n;
+		note_frame(l, s->now);
 	}
-	if (at_end)
+	if (at_end && l->answers != 0) {
 		l->answers = 0;
-	else
-		l->queued += RECORDS_PART_BYTES;
-	if (l->queued >= RECORDS_PART_BYTES)
-		watch(s, slot);
+		holdings_clear(&l->has);
+	}
+	if (!at_end)
+		l->pace_ms = s->now;
+	note_queued(s, slot, part.n, !at_end);
+}
+
+/* Returns whether the link waits for its pace, so that a key which changes
+ * again meanwhile is sent once. Answers and local writes never wait. */
+static bool is_paced(struct step *s, const struct value_link *l)
+{
+	const struct value_table *t = &s->x->table;
+
+	return l->answers == 0 && l->position < t->serial &&
+	       t->written <= l->position && waits_until(s, l->pace_ms);
+}
+
+static bool has_room(const struct value_link *l)
+{
+	return !l->overflowed && l->queued < RECORDS_PART_BYTES;
+}
+
+/* Sends each link what is due. */
+static void serve_links(struct step *s)
+{
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		struct value_link *l = &s->x->links[i];
+
+		if (!has_values(s, i))
+			continue;
+		if (l->list.wanted && has_room(l))
+			compare_list(s, i);
+		if (!has_room(l) || !may_send(s, i))
+			continue;
+		if (l->phase == PHASE_UNASKED)
+			compare_ask(s, i);
+		if (l->phase == PHASE_SENDING && !is_paced(s, l))
+			feed(s, i);
+	}
 }
 
 /* Returns whether the daemon's own record is to be checked. That waits for the
@@ -165,9 +188,7 @@ void exchange_changed(struct step *s)
 	if (may_enroll(s))
 		enroll(&s->x->table, &s->n->config->peer, &s->n->self,
 		       &s->x->enrolled);
-	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if (may_send(s, i))
-			feed(s, i);
+	serve_links(s);
 	effects_add(s->out, EF_VALUES);
 }
 
@@ -176,20 +197,14 @@ void exchange_changed(struct step *s)
 static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 {
 	struct value_link *l = &s->x->links[slot];
-	const struct value_table *t = &s->x->table;
 
-	memset(l->sums, 0, sizeof l->sums);
-	if (m->sums.n == sizeof l->sums)
-		memcpy(l->sums, m->sums.at, sizeof l->sums);
 	l->ready = !l->overflowed && trusts_us(s, slot);
 	l->complete = m->complete;
 	l->mute = m->mute;
 	l->refused = m->refused;
 	l->answers = m->round;
-	l->start = t->serial;
 	l->asked = 0;
-	l->position =
-		memcmp(l->sums, t->sums, sizeof l->sums) == 0 ? t->serial : 0;
+	compare_begin(s, slot, m);
 	if (m->again)
 		send_sums(s, slot, false);
 }
@@ -258,6 +273,7 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 
 	l->lacking |= m->number != l->received + 1;
 	l->received = m->number;
+	compare_note_progress(s, slot);
 	merge(s, slot, m->records);
 	if (m->taken > x->taken && m->taken <= x->table.serial)
 		x->taken = m->taken;
@@ -277,6 +293,8 @@ void exchange_on_frame(struct step *s, uint8_t slot, const struct message *m)
 	}
 	if (m->type == MSG_SUMS)
 		on_sums(s, slot, &m->sums);
+	else if (m->type != MSG_VALUES)
+		compare_on_frame(s, slot, m);
 	else if (is_trusted(s, slot))
 		on_values(s, slot, &m->values);
 	exchange_changed(s);
@@ -290,6 +308,23 @@ void exchange_link_up(struct step *s, uint8_t slot)
 		return;
 	memset(&s->x->links[slot], 0, offsetof(struct value_link, sums));
 	send_sums(s, slot, false);
+	compare_note_progress(s, slot);
+}
+
+/* Links that have waited for this one go on at the next tick. */
+void exchange_link_down(struct step *s, uint8_t slot)
+{
+	if (s->x == NULL)
+		return;
+	holdings_clear(&s->x->links[slot].has);
+	if (s->x->resume_ms != NEVER_MS)
+		s->x->resume_ms = s->now;
+}
+
+void exchange_link_heard(struct step *s, uint8_t slot)
+{
+	if (has_values(s, slot) && s->x->links[slot].list.begun)
+		compare_note_progress(s, slot);
 }
 
 void exchange_link_full(struct step *s, uint8_t slot)
@@ -298,7 +333,7 @@ void exchange_link_full(struct step *s, uint8_t slot)
 		return;
 	s->x->links[slot].overflowed = true;
 	s->x->links[slot].ready = false;
-	watch(s, slot);
+	effects_add(s->out, EF_WATCH)->link = slot;
 }
 
 void exchange_link_drained(struct step *s, uint8_t slot)
@@ -312,8 +347,23 @@ void exchange_link_drained(struct step *s, uint8_t slot)
 	if (l->overflowed)
 		send_sums(s, slot, true);
 	l->overflowed = false;
-	if (may_send(s, slot))
-		feed(s, slot);
+	serve_links(s);
+}
+
+void exchange_stop(struct step *s)
+{
+	if (s->x == NULL)
+		return;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		s->x->links[i].pace_ms = s->now;
+	serve_links(s);
+}
+
+int64_t exchange_deadline(const struct step *s)
+{
+	if (s->x == NULL)
+		return NEVER_MS;
+	return s->x->due_ms < s->x->resume_ms ? s->x->due_ms : s->x->resume_ms;
 }
 
 /* Returns whether this table or a neighbor's has refused records that none of
@@ -344,6 +394,10 @@ void exchange_tick(struct step *s, bool doubtful)
 	struct exchange *x = s->x;
 	bool answered = false, open = false, room;
 
+	if (x != NULL && s->now >= x->resume_ms) {
+		x->resume_ms = NEVER_MS;
+		serve_links(s);
+	}
 	if (x == NULL || s->now < x->due_ms)
 		return;
 	room = x->table.bytes + RECORD_MAX + VALUE_OVERHEAD <= remote_limit(s);
@@ -407,14 +461,17 @@ struct exchange *exchange_new(uint64_t secret)
 
 	if (x != NULL) {
 		x->table.secret = secret;
-		x->due_ms = NEVER_MS;
+		x->due_ms = x->resume_ms = NEVER_MS;
 	}
 	return x;
 }
 
 void exchange_free(struct exchange *x)
 {
-	if (x != NULL)
-		table_free(&x->table);
+	if (x == NULL)
+		return;
+	for (size_t i = 0; i < LINK_SLOTS; i++)
+		holdings_clear(&x->links[i].has);
+	table_free(&x->table);
 	free(x);
 }

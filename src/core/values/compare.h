@@ -1,0 +1,30 @@
+/* Finds out which records a neighbor lacks (R25), in up to three steps: the
+ * totals of both tables, the sums of their buckets, and the ids of the records
+ * in those buckets that differ.
+ *
+ * The neighbor only ever states what it has, and its table only moves forward.
+ * A lost or outdated statement thus costs traffic, and never a record. Pure. */
+#ifndef CORE_VALUES_COMPARE_H
+#define CORE_VALUES_COMPARE_H
+
+#include "core/values/value_link.h"
+
+/* Fills in the state of the table, in the form that the link understands. */
+void compare_describe(const struct step *s, uint8_t slot, struct msg_sums *m);
+/* Begins a comparison with the table that these Sums describe. */
+void compare_begin(struct step *s, uint8_t slot, const struct msg_sums *m);
+/* Ends the phase PHASE_UNASKED, unless the link has to wait. */
+void compare_ask(struct step *s, uint8_t slot);
+/* Sends the next part of a wanted list, unless the link has to wait. */
+void compare_list(struct step *s, uint8_t slot);
+/* Handles Get Ids, Ids and Ids End. */
+void compare_on_frame(struct step *s, uint8_t slot, const struct message *m);
+/* Notes that the neighbor's answer is making progress. */
+void compare_note_progress(struct step *s, uint8_t slot);
+
+bool holdings_include(const struct value_table *t, const struct holdings *h,
+		      const struct value *v);
+/* Frees the ids, and leaves the holdings empty. */
+void holdings_clear(struct holdings *h);
+
+#endif

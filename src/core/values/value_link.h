@@ -1,0 +1,113 @@
+/* The state of the exchange of values (R25), shared by its two halves:
+ * compare.c finds out what a neighbor lacks, and exchange.c sends it. */
+#ifndef CORE_VALUES_VALUE_LINK_H
+#define CORE_VALUES_VALUE_LINK_H
+
+#include "core/neighbors/neighbors.h"
+#include "core/value_table.h"
+
+#define SCAN_MAX 8192 /* records that one step looks at for a link */
+
+/* The progress of the answer to a neighbor's Sums. */
+enum answer_phase {
+	PHASE_SENDING, /* it is known what the neighbor lacks */
+	PHASE_UNASKED, /* its Sums had only the total */
+	PHASE_ASKED    /* it was sent Get Ids */
+};
+
+/* What a neighbor has of the records up to the link's `start`. */
+struct holdings {
+	uint8_t equal[BUCKET_SET_BYTES]; /* it has all of these buckets */
+	struct buf ids;                  /* and these short ids */
+	struct index index;              /* of `ids` */
+};
+
+/* The reply to a neighbor's Get Ids. */
+struct id_list {
+	bool wanted;   /* it has not been sent in full */
+	bool begun;    /* so the neighbor is about to send its records */
+	uint32_t slot; /* of the table: the next one to list */
+	uint8_t equal[BUCKET_SET_BYTES]; /* once it has begun */
+};
+
+struct value_link {
+	/* Sending: */
+	bool ready;      /* its Sums have arrived */
+	bool overflowed; /* frames may be lost; start again when drained */
+	bool complete;   /* as its Sums said */
+	enum answer_phase phase;
+	struct hash total; /* as its Sums said */
+	struct holdings has;
+	uint64_t answers; /* the round that is being answered, or 0 */
+	uint64_t start;   /* the table's serial when the tables were compared */
+	uint64_t position; /* changes up to this serial were dealt with */
+	uint64_t asked;    /* it was asked to acknowledge this serial */
+	uint64_t sent;     /* the number of the last frame */
+	size_t queued;     /* bytes since the link last drained */
+	int64_t pace_ms;   /* records of other machines wait until then */
+	/* Receiving: */
+	uint64_t round;    /* of the last Sums that it was sent */
+	uint64_t received; /* the number of its last frame */
+	bool awaited;      /* that round has not been answered yet */
+	bool mute;         /* it will not be, as its Sums said */
+	bool refused;      /* of its table, likewise */
+	bool owes;         /* it has sent records that were refused */
+	bool lacking;      /* records of that round or later were not stored */
+	int64_t stall_ms;  /* without progress, its answer is stalled from then
+			    */
+	struct id_list list;
+	struct hash sums[VALUE_BUCKETS]; /* of its Get Ids */
+};
+
+struct exchange {
+	struct value_table table;
+	struct value_link links[LINK_SLOTS];
+	uint64_t taken; /* a neighbor has all local writes up to this serial */
+	bool full;      /* records are being refused for lack of room */
+	bool informed;  /* in this run, a neighbor has sent all that it had */
+	size_t owing;   /* links that have had `owes`, including ended ones */
+	int64_t due_ms; /* of the next tick */
+	int64_t resume_ms;    /* of the first link that waits for a time */
+	struct addr enrolled; /* the address that enroll.c has last checked */
+};
+
+static inline bool has_values(const struct step *s, uint8_t slot)
+{
+	return s->x != NULL && s->n->links[slot].up && s->n->links[slot].values;
+}
+
+static inline bool is_trusted(const struct step *s, uint8_t slot)
+{
+	return !s->n->config->security.require_signed ||
+	       s->n->links[slot].info.key[0] != '\0';
+}
+
+/* Returns whether the neighbor will answer, and its records count. */
+static inline bool is_source(const struct step *s, uint8_t slot)
+{
+	return has_values(s, slot) && is_trusted(s, slot) &&
+	       !s->x->links[slot].mute;
+}
+
+/* Returns whether that time is still to come, and if so, has the links served
+ * again then. */
+static inline bool waits_until(struct step *s, int64_t time_ms)
+{
+	if (s->now < time_ms && time_ms < s->x->resume_ms)
+		s->x->resume_ms = time_ms;
+	return s->now < time_ms;
+}
+
+/* Counts bytes that were queued for the link. After one part, or if more is to
+ * follow, nothing is sent until the link has drained. */
+static inline void note_queued(struct step *s, uint8_t slot, size_t bytes,
+			       bool more)
+{
+	struct value_link *l = &s->x->links[slot];
+
+	l->queued += more ? RECORDS_PART_BYTES : bytes;
+	if (l->queued >= RECORDS_PART_BYTES)
+		effects_add(s->out, EF_WATCH)->link = slot;
+}
+
+#endif
