@@ -274,6 +274,26 @@ COMPARE_TEST(a_dialer_takes_the_news_from_one_neighbor_and_echoes_nothing)
 	assert_sent_only(1, NULL, 1);
 }
 
+COMPARE_TEST(asks_no_other_neighbor_during_a_long_answer)
+{
+	return_to_two(true);
+	assert_false(says_within(MSG_GET_IDS, STALL_MS - 1));
+	hear_record(0, "k1", 0);
+	assert_false(says_within(MSG_GET_IDS, STALL_MS - 1));
+}
+
+COMPARE_TEST(lists_again_in_a_new_round)
+{
+	accept_link(0);
+	hear_get_ids(0);
+	link_event(f, 0, EV_FULL);
+	link_event(f, 0, EV_DRAINED);
+	hear_get_ids(0);
+	assert_false(was_sent(0, MSG_IDS_END));
+	hear_ids(0, MSG_GET_IDS, 2, NULL, 0);
+	assert_int_equal(said_to(f, 0, MSG_IDS_END, 0)->ids.round, 2);
+}
+
 COMPARE_TEST(a_new_table_waits_even_on_links_that_it_has_accepted)
 {
 	table()->complete = false;
@@ -367,6 +387,29 @@ COMPARE_TEST(a_local_write_never_waits_and_runs_up_no_debt)
 	change(&theirs, "hot", version + 1);
 	hear_record(0, "hot", 0);
 	assert_true(says_within(MSG_VALUES, PACE_MS));
+}
+
+COMPARE_TEST(an_answer_does_not_wait)
+{
+	(void)exhaust_burst();
+	change(&theirs, "other", 1);
+	hear_sums(1, 2);
+	hear_ids(1, MSG_IDS_END, 2, NULL, 0);
+	assert_sent_only(1, "hot", 2);
+}
+
+COMPARE_TEST(a_backlog_goes_as_fast_as_the_link_drains)
+{
+	(void)exhaust_burst();
+	for (char key[] = "a"; *key <= 'd'; ++*key)
+		assert_int_equal(merge_record(table(), key, 1, VALUE_MAX,
+					      TABLE_UNLIMITED),
+				 ERR_OK);
+	assert_true(says_within(MSG_VALUES, PACE_MS));
+	for (int part = 2; part <= 4; part++) {
+		link_event(f, 1, EV_DRAINED);
+		assert_true(was_sent(1, MSG_VALUES));
+	}
 }
 
 COMPARE_TEST(sends_what_waits_before_it_stops)
