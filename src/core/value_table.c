@@ -7,7 +7,8 @@
 
 struct change {
 	uint64_t serial;
-	size_t slot;
+	uint64_t sketch; /* of the key */
+	uint32_t slot;
 };
 
 struct search {
@@ -98,29 +99,61 @@ bool table_has(const struct value_table *t, struct plain_text key,
 	return memcmp(&v->id, id, sizeof *id) >= 0;
 }
 
-struct value *table_next(const struct value_table *t, uint64_t *serial)
+/* Returns the place in the log of the first change after that serial. */
+static size_t first_after(const struct value_table *t, uint64_t serial)
 {
 	const struct change *log = (const void *)t->log.data;
-	size_t n = t->log.len / sizeof *log, low = 0;
+	size_t low = 0;
 
-	for (size_t high = n; low < high;) {
+	for (size_t high = t->log.len / sizeof *log; low < high;) {
 		size_t middle = low + (high - low) / 2;
 
-		if (log[middle].serial <= *serial)
+		if (log[middle].serial <= serial)
 			low = middle + 1;
 		else
 			high = middle;
 	}
-	for (; low < n; low++) {
-		struct value *v = slots(t)[log[low].slot];
+	return low;
+}
 
-		if (v->serial == log[low].serial) {
+struct value *table_next(const struct value_table *t, uint64_t *serial)
+{
+	const struct change *log = (const void *)t->log.data;
+	size_t n = t->log.len / sizeof *log;
+
+	for (size_t i = first_after(t, *serial); i < n; i++) {
+		struct value *v = slots(t)[log[i].slot];
+
+		if (v->serial == log[i].serial) {
 			*serial = v->serial;
 			return v;
 		}
 	}
 	*serial = t->serial;
 	return NULL;
+}
+
+uint32_t table_next_match(const struct value_table *t, uint64_t *serial,
+			  const struct key_filter *f, int *effort)
+{
+	const struct change *log = (const void *)t->log.data;
+	size_t n = t->log.len / sizeof *log, i = first_after(t, *serial);
+
+	for (; *effort > 0 && i < n; i++, --*effort) {
+		const struct value *v;
+
+		if (!key_filter_may_pass(f, log[i].sketch))
+			continue;
+		*effort -= KEY_EFFORT;
+		v = slots(t)[log[i].slot];
+		if (v->serial == log[i].serial &&
+		    key_filter_passes(f, value_record(v).key)) {
+			*serial = v->serial;
+			return log[i].slot;
+		}
+	}
+	*serial = i < n ? log[i].serial - 1 : t->serial;
+	return INDEX_NONE;
 }
 
 /* --- merging --- */
@@ -208,7 +241,8 @@ static struct value *store(struct value_table *t, const struct record *r,
 		replace(t, slot, v);
 	memcpy(v->encoded, r->encoded.at, v->size);
 	v->serial = ++t->serial;
-	buf_add(&t->log, &(struct change){ v->serial, slot },
+	buf_add(&t->log,
+		&(struct change){ v->serial, key_sketch(r->key), slot },
 		sizeof(struct change));
 	compact_log(t);
 	toggle_sum(t, v);

@@ -7,11 +7,14 @@
 #define CORE_VALUE_TABLE_H
 
 #include "core/event.h"
+#include "core/key_filter.h"
 #include "core/tables/index.h"
 #include "wire/record.h"
 
 #define VALUE_OVERHEAD 96 /* memory for a key, besides its record */
 #define TABLE_UNLIMITED (UINT64_MAX / 2)
+#define KEY_EFFORT 32 /* of reading a key; passing over a change takes 1 */
+#define SEARCH_EFFORT (4096 * KEY_EFFORT) /* for one hold of a lock */
 
 struct value {
 	uint64_t serial;  /* of the change that brought it */
@@ -53,6 +56,11 @@ struct value *table_at(const struct value_table *t, uint32_t slot);
 /* Returns the first value that changed after *serial, and advances that. At the
  * end it returns NULL, and *serial is that of the table. */
 struct value *table_next(const struct value_table *t, uint64_t *serial);
+/* Like table_next, but returns the slot of the first value that passes the
+ * filter, or INDEX_NONE. It lowers *effort, and stops short of the end when
+ * that is used up. */
+uint32_t table_next_match(const struct value_table *t, uint64_t *serial,
+			  const struct key_filter *f, int *effort);
 /* Returns whether the key has that record, or one that wins against it. */
 bool table_has(const struct value_table *t, struct plain_text key,
 	       uint64_t version, const struct hash *id);

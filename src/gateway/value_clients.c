@@ -110,14 +110,25 @@ static void reply(struct session *s, const struct value_result *r,
 	flush(s);
 }
 
+/* Removes the watch, and gives it that filter and position, or none. */
+static void reset_watch(struct session *s, const struct key_filter *filter,
+			uint64_t *position)
+{
+	values_unwatch(s->me->values, &s->watch);
+	s->watch.filter = filter;
+	s->watch.position = position;
+}
+
 /* Sends the matching records, and for a follower each later change. */
 static void send_records(struct session *s, const struct value_call *c,
 			 bool follows, struct buf *records)
 {
+	struct key_filter filter = key_filter_of(c->keys);
 	struct value_result result = c->result;
 	uint64_t position = 0;
 	bool warned = false;
 
+	reset_watch(s, &filter, &position);
 	for (bool listed = false; (follows || !listed) && keeps_waiting(s);) {
 		bool more = values_read(c->values, &position, c->keys, records);
 		bool stale = listed &&
@@ -128,10 +139,11 @@ static void send_records(struct session *s, const struct value_call *c,
 		if (records->len > 0 || records->failed || result.stale ||
 		    (!more && !listed))
 			reply(s, &result, records, more);
-		listed |= !more;
-		if (!more && follows)
+		if (!more && listed)
 			wait_for_change(s, -1);
+		listed |= !more;
 	}
+	reset_watch(s, NULL, NULL);
 }
 
 /* A list is sent in parts, as to a follower, so that it needs no copy. Even an

@@ -144,7 +144,7 @@ static enum err sync_saved(struct values *v)
 
 	if (e == ERR_OK)
 		v->synced = v->disk.saved;
-	values_notify(v);
+	values_notify_synced(v);
 	hub_wake_watch(v->me->hub); /* for HTTP */
 	return e;
 }

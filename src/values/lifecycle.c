@@ -77,6 +77,8 @@ enum err values_open(struct member *me, bool persistent, struct buf *why)
 	if (v == NULL)
 		return ERR_NOMEM;
 	v->me = me;
+	v->table = hub_lock_values(me->hub);
+	hub_unlock_values(me->hub);
 	v->persistent = persistent;
 	v->busy_ms = INT64_MAX;
 	v->idle = (struct value_watch){ .wake = values_wake_fd,

@@ -3,37 +3,35 @@
 #include "delivery/value_format.h"
 #include "member/hub_values.h"
 
-#define SCAN_MAX 4096 /* keys that are looked at under one lock */
-
 /* Appends a record without data for each match, with its slot as the version.
- * Returns whether more slots may be left. */
-static bool scan(const struct value_table *t, uint32_t first,
-		 const char *filter, struct buf *keys)
+ * Returns whether more may be left. */
+static bool scan(const struct value_table *t, uint64_t *position,
+		 const struct key_filter *f, struct buf *keys)
 {
-	for (uint32_t slot = first; slot < first + SCAN_MAX; slot++) {
-		const struct value *v = table_at(t, slot);
-		struct record r;
+	int effort = SEARCH_EFFORT;
+	uint32_t slot;
 
-		if (v == NULL)
-			return false;
-		r = value_record(v);
-		if (!r.deleted && !is_machine_key(r.key) &&
-		    topic_passes(filter, r.key.at, r.key.n))
+	while ((slot = table_next_match(t, position, f, &effort)) !=
+	       INDEX_NONE) {
+		struct record r = value_record(table_at(t, slot));
+
+		if (!r.deleted)
 			record_add(keys, &(struct record){ .key = r.key,
 							   .version = slot });
 	}
-	return true;
+	return *position < t->serial;
 }
 
 void listing_begin(struct listing *l, struct member *me, const char *filter)
 {
+	struct key_filter f = key_filter_of(filter);
 	struct buf keys = { 0 }, sorted = { 0 };
 	const struct record *v;
 	bool more = true;
 	size_t n;
 
-	for (uint32_t first = 0; more; first += SCAN_MAX) {
-		more = scan(hub_lock_values(me->hub), first, filter, &keys);
+	for (uint64_t position = 0; more;) {
+		more = scan(hub_lock_values(me->hub), &position, &f, &keys);
 		hub_unlock_values(me->hub);
 	}
 	n = values_sort(bytes_of(&keys), false, &sorted);

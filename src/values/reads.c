@@ -3,8 +3,6 @@
 
 #include "io/os/clock.h"
 
-#define SCAN_MAX 4096 /* changes that are looked at under one lock */
-
 /* The hook's marks are these, or a hash of the data that it has handled. */
 enum { MARK_ABSENT, MARK_RUNNING, MARK_HASHES };
 
@@ -20,29 +18,21 @@ static bool copy_value(struct values *v, const char *key, struct buf *out)
 	return live;
 }
 
-/* The records of machines pass only a filter that no user can give. */
-static bool passes(const struct value *v, const char *filter)
-{
-	struct plain_text key = value_record(v).key;
-
-	if (*filter == MACHINE_MARK || is_machine_key(key))
-		return *filter == MACHINE_MARK && is_machine_key(key);
-	return topic_passes(filter, key.at, key.n);
-}
-
 bool values_read(struct values *v, uint64_t *position, const char *filter,
 		 struct buf *out)
 {
+	struct key_filter f = key_filter_of(filter);
 	const struct value_table *t = hub_lock_values(v->me->hub);
 	size_t end = out->len + RECORDS_PART_BYTES;
-	const struct value *next;
+	int effort = SEARCH_EFFORT;
+	uint32_t slot;
 	bool more;
 
-	for (size_t i = 0; i < SCAN_MAX && out->len < end &&
-			   (next = table_next(t, position)) != NULL;
-	     i++)
-		if (passes(next, filter))
-			buf_add(out, next->encoded, next->size);
+	while (out->len < end &&
+	       (slot = table_next_match(t, position, &f, &effort)) !=
+		       INDEX_NONE)
+		buf_add(out, table_at(t, slot)->encoded,
+			table_at(t, slot)->size);
 	more = *position < t->serial;
 	hub_unlock_values(v->me->hub);
 	return more;
@@ -108,14 +98,17 @@ static uint64_t mark_of(const struct record *r)
 bool values_next_unhandled(struct values *v, uint64_t *position,
 			   const char *filter, struct buf *out, bool *local)
 {
+	struct key_filter f = key_filter_of(filter);
 	bool found = false, more = true;
 
 	while (more && !found) {
+		const struct value_table *t = hub_lock_values(v->me->hub);
+		int effort = SEARCH_EFFORT;
 		const struct value *next =
-			table_next(hub_lock_values(v->me->hub), position);
+			table_at(t, table_next_match(t, position, &f, &effort));
 
-		more = next != NULL;
-		if (more && passes(next, filter)) {
+		more = *position < t->serial;
+		if (next != NULL) {
 			struct record r = value_record(next);
 
 			found = next->handled != mark_of(&r);

@@ -5,6 +5,7 @@
 #ifndef VALUES_VALUES_H
 #define VALUES_VALUES_H
 
+#include "core/value_table.h"
 #include "core/value_verdict.h"
 #include "io/log/figures.h"
 #include "member/member.h"
@@ -31,6 +32,11 @@ struct value_outlook values_outlook(struct values *v);
 struct value_watch {
 	void (*wake)(void *ctx); /* runs under node.mu and values.mu */
 	void *ctx;
+	/* Optional, and fixed while the watch is set. With them it is woken
+	 * only if values_read has work or the table's staleness changes. Other
+	 * changes advance the position, under node.mu. */
+	const struct key_filter *filter;
+	uint64_t *position;
 	struct value_watch *prev, *next; /* private; zero at first */
 };
 

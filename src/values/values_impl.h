@@ -22,6 +22,8 @@ struct value_disk {
 
 struct values {
 	struct member *me;
+	const struct value_table *table; /* under node.mu */
+	bool refused; /* likewise: by the table, as followers were last told */
 	bool persistent;
 	int wake_fd;
 	pthread_t thread;
@@ -41,7 +43,11 @@ struct values {
 
 /* --- watch.c --- */
 
+/* Wakes the watches that a change of the table or the outlook concerns. Runs
+ * under node.mu. */
 void values_notify(void *values);
+/* Wakes the watches without a filter, which may be waiting for the disk. */
+void values_notify_synced(struct values *v);
 /* Wakes the thread. */
 void values_wake(struct values *v);
 

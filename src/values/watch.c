@@ -4,6 +4,9 @@
 #include <sys/eventfd.h>
 #include <utlist.h>
 
+/* A follower that needs more effort than this does its own search. */
+#define WATCH_EFFORT (16 * KEY_EFFORT)
+
 void values_watch(struct values *v, struct value_watch *w)
 {
 	mutex_lock(&v->mu);
@@ -26,18 +29,48 @@ void values_unwatch(struct values *v, struct value_watch *w)
 	mutex_unlock(&v->mu);
 }
 
+/* Returns whether a follower has work, and otherwise advances its position. */
+static bool has_work(struct value_watch *w, const struct value_table *t)
+{
+	uint64_t at = *w->position;
+	int effort = WATCH_EFFORT;
+
+	if (at < t->serial &&
+	    table_next_match(t, &at, w->filter, &effort) != INDEX_NONE)
+		return true;
+	*w->position = at;
+	return at < t->serial;
+}
+
+/* Wakes the watches without a filter, and with a table also the followers that
+ * have work in it, or all of them. */
+static void wake_watches(struct values *v, const struct value_table *t,
+			 bool all)
+{
+	struct value_watch *w, *next;
+
+	mutex_lock(&v->mu);
+	DL_FOREACH_SAFE(v->watches, w, next)
+	{
+		if (all || w->filter == NULL || (t != NULL && has_work(w, t))) {
+			remove_locked(v, w);
+			w->wake(w->ctx);
+		}
+	}
+	mutex_unlock(&v->mu);
+}
+
 void values_notify(void *values)
 {
 	struct values *v = values;
 
-	mutex_lock(&v->mu);
-	while (v->watches != NULL) {
-		struct value_watch *w = v->watches;
+	wake_watches(v, v->table, v->refused != v->table->refused);
+	v->refused = v->table->refused;
+}
 
-		remove_locked(v, w);
-		w->wake(w->ctx);
-	}
-	mutex_unlock(&v->mu);
+void values_notify_synced(struct values *v)
+{
+	wake_watches(v, NULL, false);
 }
 
 void values_wake_fd(void *fd)
