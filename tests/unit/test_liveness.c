@@ -54,6 +54,33 @@ TEST(the_silent_are_asked_every_five_seconds_others_every_thirty)
 	fixture_free(f);
 }
 
+/* Link 0 is pinged after its own ping was answered, the others before. */
+TEST(the_end_that_was_pinged_last_or_has_dialed_pings_next)
+{
+	struct fixture *f = fixture_quiet();
+	struct message ping = { .type = MSG_LIVELINESS };
+	struct message reply = { .type = MSG_LIVELINESS_REPLY };
+
+	f->node->n.links[1].info.dialed = true;
+	assert_true(tick_until(f, EF_SAY, 6000));
+	reply.liveliness_reply.nonce = f->node->n.links[0].ping_nonce;
+	reply.liveliness_reply.id = number_id(0);
+	f->now += 10;
+	hear(f, 0, &reply);
+	for (uint8_t i = 0; i < 4; i++)
+		hear(f, i, &ping);
+	assert_true(tick_until(f, EF_SAY, 6000));
+	assert_int_equal(f->now, START_MS + 5010 + 4800);
+	assert_int_equal(effect_count(f, EF_SAY), 2);
+	assert_non_null(said_to(f, 0, MSG_LIVELINESS, 0));
+	assert_non_null(said_to(f, 1, MSG_LIVELINESS, 0));
+	/* No end ever waits for longer than the interval. */
+	assert_true(tick_until(f, EF_SAY, 6000));
+	assert_int_equal(f->now, START_MS + 5010 + 5000);
+	assert_int_equal(effect_count(f, EF_SAY), 2);
+	fixture_free(f);
+}
+
 TEST(a_question_is_answered_with_its_nonce_and_who_i_am)
 {
 	struct fixture *f = fixture_quiet();

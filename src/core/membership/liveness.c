@@ -4,6 +4,7 @@
 
 #define RTT_WEIGHT 8     /* a new sample counts 1/8, as in TCP */
 #define LATE_INTERVALS 3 /* a tick is due every interval: two late (R13) */
+#define LEAD_PARTS 25    /* the end whose turn it is pings 1/25 early */
 
 static const struct config_liveness *limits(const struct neighbors *n)
 {
@@ -24,14 +25,18 @@ void liveness_heard(struct step *s, uint8_t slot)
 void liveness_on_ask(struct step *s, uint8_t slot,
 		     const struct msg_liveliness *m)
 {
+	const struct link_state *l = &s->n->links[slot];
 	struct message *reply = say(s, link_bit(slot), MSG_LIVELINESS_REPLY);
 
+	/* If two pings have crossed, only the dialer takes the next turn. */
+	if (!l->pinging || l->info.dialed)
+		s->m->liveness.turn_ms[slot] = s->now;
 	reply->liveliness_reply = (struct msg_liveliness_reply){
 		.nonce = m->nonce,
 		.id = s->n->self,
 		.neighbors = links_count(s->n),
 	};
-	if (s->n->transient && s->n->links[slot].transient)
+	if (s->n->transient && l->transient)
 		reply->liveliness_reply.keeper_hops =
 			links_keeper_hops(s->n, slot);
 }
@@ -52,15 +57,21 @@ bool liveness_on_reply(struct step *s, uint8_t slot,
 	return true;
 }
 
-/* When the next Liveliness on this link is due: after an interval of silence,
- * and on busy links once in a while, for the RTT and the far end's count. */
-static int64_t ping_due(const struct neighbors *n, const struct link_state *l)
+/* Returns when the next Liveliness on this link is due: after an interval of
+ * silence, and on busy links once in a while, for the RTT and the far end's
+ * count. One exchange serves both ends, so they take turns: the end that was
+ * pinged last is slightly early, and the other one need not ping. */
+static int64_t ping_due(const struct step *s, unsigned slot)
 {
+	const struct neighbors *n = s->n;
+	const struct link_state *l = &n->links[slot];
 	int64_t quiet =
 		l->info.heard_ms > l->ping_ms ? l->info.heard_ms : l->ping_ms;
 	int64_t busy = l->ping_ms + limits(n)->busy_interval_ms;
 
 	quiet += limits(n)->interval_ms;
+	if (s->m->liveness.turn_ms[slot] >= l->ping_ms)
+		quiet -= limits(n)->interval_ms / LEAD_PARTS;
 	return quiet < busy ? quiet : busy;
 }
 
@@ -73,7 +84,7 @@ static void look_at(struct step *s, uint8_t slot)
 		/* R13: first ask the kernel whether we just did not read. */
 		l->checking = true;
 		effects_add(s->out, EF_CHECK)->link = slot;
-	} else if (s->now >= ping_due(s->n, l)) {
+	} else if (s->now >= ping_due(s, slot)) {
 		link_ping(s, slot);
 	}
 }
@@ -131,8 +142,8 @@ int64_t liveness_deadline(const struct step *s)
 			continue;
 		if (dead < due)
 			due = dead;
-		if (ping_due(s->n, l) < due)
-			due = ping_due(s->n, l);
+		if (ping_due(s, i) < due)
+			due = ping_due(s, i);
 	}
 	return due;
 }

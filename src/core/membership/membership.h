@@ -183,6 +183,8 @@ void admission_on_dialed(struct step *s, const struct ev_dialed *ev);
 
 struct liveness {
 	int64_t tick_ms; /* last tick, to notice that we ourselves slept */
+	/* When each neighbor's ping last made it this end's turn to ping. */
+	int64_t turn_ms[LINK_SLOTS];
 };
 
 void liveness_start(struct step *s);
