@@ -7,78 +7,101 @@
 #include <poll.h>
 #include <stdlib.h>
 
-#define FIRST_WAIT_MS 450
-#define INTEREST_MS \
-	600000 /* the census is repeated this long after a question */
+#define WAIT_MS 450 /* for a census, from its start */
 #define PERIOD_MIN_MS 5000
 #define PERIOD_MEMBER_MS 60 /* limits the load if all daemons are scraped */
+/* A census that takes longer than WAIT_MS is too late for its question, which
+ * gets the previous count. So that count is renewed without a question, slowly
+ * enough to add nothing to a scrape every minute. */
+#define REPEAT_MS 85000    /* plus the period */
+#define INTEREST_MS 600000 /* for this long after a question */
 
 struct absence {
 	struct job job; /* must be first */
 	const struct member *me;
 	struct pool *pool;
 
-	struct mutex mu; /* absence.mu, for the rest */
-	struct cond counted;
-	int64_t asked_ms, started_ms;
-	bool running, tried, valid;
+	struct mutex mu;     /* absence.mu, for the rest */
+	struct cond changed; /* counting or stopped */
+	int64_t asked_ms, started_ms, counted_ms;
+	bool running, counting, stopped, valid;
 	struct snapshot list;
 };
 
-/* Returns whether there is still interest in another census. */
-static bool go_on(struct absence *a, bool stopped)
+/* Returns the minimum time between two censuses. */
+static int64_t period_locked(const struct absence *a) NEEDS(a->mu)
 {
-	bool running;
+	int64_t ms = PERIOD_MEMBER_MS * (int64_t)a->list.count;
 
-	mutex_lock(&a->mu);
-	running = a->running =
-		!stopped && clock_ms() - a->asked_ms < INTEREST_MS;
-	a->valid &= running;
-	mutex_unlock(&a->mu);
-	return running;
+	return ms > PERIOD_MIN_MS ? ms : PERIOD_MIN_MS;
 }
 
-/* Takes a census, and returns the time until the next one. */
-static int64_t count(struct absence *a)
+static void begin_locked(struct absence *a) NEEDS(a->mu)
 {
-	struct snapshot list;
-	bool valid =
-		machines_census(a->me, CENSUS_SEARCH, &list).status == VALUE_OK;
-	int64_t period_ms = PERIOD_MEMBER_MS * (int64_t)list.count;
+	a->counting = true;
+	a->started_ms = clock_ms();
+	cond_broadcast(&a->changed);
+}
+
+/* Takes the list, and waits until the next census is due. Returns false if
+ * none is wanted. */
+static bool publish_and_wait(struct absence *a, struct snapshot list,
+			     bool valid)
+{
+	int64_t due_ms;
+	bool running;
 
 	mutex_lock(&a->mu);
 	snapshot_free(&a->list);
 	a->list = list;
 	a->valid = valid;
-	a->tried = true;
-	cond_broadcast(&a->counted);
+	a->counting = false;
+	a->counted_ms = clock_ms();
+	cond_broadcast(&a->changed);
+	due_ms = a->counted_ms + REPEAT_MS + period_locked(a);
+	while (!a->counting && !a->stopped &&
+	       cond_wait_until(&a->changed, &a->mu, due_ms))
+		continue;
+	running = a->running =
+		!a->stopped && clock_ms() - a->asked_ms < INTEREST_MS;
+	if (running && !a->counting)
+		begin_locked(a);
 	mutex_unlock(&a->mu);
-	return period_ms > PERIOD_MIN_MS ? period_ms : PERIOD_MIN_MS;
+	return running;
 }
 
 static void run(struct job *job, struct waker *w, bool stopped)
 {
 	struct absence *a = (void *)job;
 
-	while (go_on(a, stopped)) {
-		int64_t period_ms = count(a);
+	(void)w;
+	while (!stopped) {
+		struct snapshot list;
+		struct value_result r =
+			machines_census(a->me, CENSUS_SEARCH, &list);
 
-		stopped = waker_sleep(w, clock_ms() + period_ms) == ERR_STOPPED;
+		stopped = !publish_and_wait(a, list, r.status == VALUE_OK);
 	}
 }
 
-/* Starts the census if need be. Returns whether the list is valid. */
+/* Starts a census if the count is a period old, and waits for it if the count
+ * is two periods old. Returns whether the list is valid. */
 static bool ask_locked(struct absence *a) NEEDS(a->mu)
 {
+	int64_t period_ms = period_locked(a), age_ms;
+
 	a->asked_ms = clock_ms();
+	age_ms = a->asked_ms - a->counted_ms;
+	a->valid &= age_ms < REPEAT_MS + 3 * period_ms;
 	if (!a->running) {
-		a->started_ms = a->asked_ms;
-		a->tried = false;
 		a->running = pool_submit(a->pool, &a->job) == ERR_OK;
+		begin_locked(a);
+	} else if (!a->counting && age_ms >= period_ms) {
+		begin_locked(a);
 	}
-	while (a->running && !a->tried &&
-	       cond_wait_until(&a->counted, &a->mu,
-			       a->started_ms + FIRST_WAIT_MS))
+	while (a->running && a->counting &&
+	       (!a->valid || age_ms >= 2 * period_ms) &&
+	       cond_wait_until(&a->changed, &a->mu, a->started_ms + WAIT_MS))
 		continue;
 	return a->valid;
 }
@@ -127,7 +150,7 @@ enum err absence_new(struct absence **out, const struct member *me)
 	a->job.run = run;
 	a->me = me;
 	mutex_init(&a->mu);
-	cond_init(&a->counted);
+	cond_init(&a->changed);
 	*out = a;
 	return ERR_OK;
 }
@@ -136,6 +159,10 @@ void absence_stop(struct absence *a)
 {
 	if (a == NULL)
 		return;
+	mutex_lock(&a->mu);
+	a->stopped = true;
+	cond_broadcast(&a->changed);
+	mutex_unlock(&a->mu);
 	pool_stop(a->pool);
 	while (pool_busy(a->pool) > 0)
 		(void)poll(NULL, 0, 1);
@@ -145,10 +172,10 @@ void absence_free(struct absence *a)
 {
 	if (a == NULL)
 		return;
-	pool_stop(a->pool);
+	absence_stop(a);
 	pool_join(a->pool);
 	snapshot_free(&a->list);
-	cond_destroy(&a->counted);
+	cond_destroy(&a->changed);
 	mutex_destroy(&a->mu);
 	free(a);
 }

@@ -1,7 +1,6 @@
-/* Tells the status, the metrics and the page which machines are absent, without
- * making each of them wait for the seeds. The census is repeated in the
- * background, and only while somebody keeps asking. Any thread that holds no
- * lock. */
+/* Tells the status, the metrics and the page which machines are absent. A
+ * question starts a census, unless there is a recent one, and never waits long
+ * for the seeds. Any thread that holds no lock. */
 #ifndef PEER_ABSENCE_H
 #define PEER_ABSENCE_H
 
