@@ -155,7 +155,7 @@ DURATION("overlay", "report_delay", overlay.report_delay_ms, 0, HOUR, "300ms",
 	"Maximum random delay before a dead peer is reported to the seeds"),
 
 DURATION("liveness", "interval", liveness.interval_ms, SHORTEST, HOUR, "5s",
-	"Idle time before a neighbor is pinged; empty: a third of timeout"),
+	"Idle time before a neighbor is pinged; empty: timeout / 3, at most 5s"),
 DURATION("liveness", "busy_interval", liveness.busy_interval_ms,
 	SHORTEST, DAY, "30s",
 	"Ping interval for active neighbors"),
