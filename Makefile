@@ -154,6 +154,7 @@ $(BUILD)/unit/%.o: tests/unit/%.c Makefile $(BUILD)/flags
 # tests/unit/scarce.c stands before malloc and can make it fail.
 SCARCE := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(BUILD)/unit/test_inbox: SCARCE += -Wl,--wrap=channel_open
+$(BUILD)/unit/test_absence: SCARCE += -Wl,--wrap=clock_ms,--wrap=cond_wait_until,--wrap=machines_count,--wrap=machines_census
 $(BUILD)/unit/test_clock: SCARCE += -Wl,--wrap=clock_gettime
 $(BUILD)/unit/test_keys: SCARCE += -Wl,--wrap=read
 $(BUILD)/unit/test_state: SCARCE += -Wl,--wrap=fsync
@@ -172,7 +173,7 @@ $(BUILD)/simulator/%.o: tests/sim/%.c Makefile $(BUILD)/flags
 	@$(SAY) "  CC  $<"
 	@$(CC) $(ALL_CFLAGS) -Itests -MMD -MP -c -o $@ $<
 # Tests of whole networks run in it.
-$(BUILD)/unit/test_network: $(BUILD)/unit/scenario.o $(filter-out %/main.o,$(SIM))
+$(BUILD)/unit/test_network $(BUILD)/unit/test_idle: $(BUILD)/unit/scenario.o $(filter-out %/main.o,$(SIM))
 $(BUILD)/sim: $(SIM) $(PURE)
 	@mkdir -p $(@D)
 	@$(SAY) "  LD  $@"
