@@ -220,7 +220,6 @@ static void on_link_event(struct step *s, const struct event *ev)
 	switch (ev->kind) {
 	case EV_HEARD:
 		liveness_heard(s, ev->link);
-		exchange_link_heard(s, ev->link);
 		break;
 	case EV_DOWN:
 		on_down(s, ev->link, ev->down);

@@ -15,6 +15,7 @@
  * enough to add nothing to a scrape every minute. */
 #define REPEAT_MS 85000    /* plus the period */
 #define INTEREST_MS 600000 /* for this long after a question */
+#define LEAD_MS 2000       /* of the census for a question that is expected */
 
 struct absence {
 	struct job job; /* must be first */
@@ -22,8 +23,9 @@ struct absence {
 	struct pool *pool;
 
 	struct mutex mu;     /* absence.mu, for the rest */
-	struct cond changed; /* counting or stopped */
+	struct cond changed; /* counting, stopped or expected_ms */
 	int64_t asked_ms, started_ms, counted_ms;
+	int64_t expected_ms; /* the next question, if they keep their rhythm */
 	bool running, counting, stopped, valid;
 	struct snapshot list;
 };
@@ -43,12 +45,24 @@ static void begin_locked(struct absence *a) NEEDS(a->mu)
 	cond_broadcast(&a->changed);
 }
 
+/* Returns when to count without a question. Counting just before a regular
+ * scrape spares it the wait, during which it would block other HTTP requests.
+ */
+static int64_t due_locked(const struct absence *a) NEEDS(a->mu)
+{
+	int64_t earliest_ms = a->counted_ms + period_locked(a);
+	int64_t ahead_ms = a->expected_ms - LEAD_MS;
+
+	return ahead_ms >= earliest_ms && ahead_ms < earliest_ms + REPEAT_MS
+		       ? ahead_ms
+		       : earliest_ms + REPEAT_MS;
+}
+
 /* Takes the list, and waits until the next census is due. Returns false if
  * none is wanted. */
 static bool publish_and_wait(struct absence *a, struct snapshot list,
 			     bool valid)
 {
-	int64_t due_ms;
 	bool running;
 
 	mutex_lock(&a->mu);
@@ -58,9 +72,8 @@ static bool publish_and_wait(struct absence *a, struct snapshot list,
 	a->counting = false;
 	a->counted_ms = clock_ms();
 	cond_broadcast(&a->changed);
-	due_ms = a->counted_ms + REPEAT_MS + period_locked(a);
 	while (!a->counting && !a->stopped &&
-	       cond_wait_until(&a->changed, &a->mu, due_ms))
+	       cond_wait_until(&a->changed, &a->mu, due_locked(a)))
 		continue;
 	running = a->running =
 		!a->stopped && clock_ms() - a->asked_ms < INTEREST_MS;
@@ -90,6 +103,10 @@ static bool ask_locked(struct absence *a) NEEDS(a->mu)
 {
 	int64_t period_ms = period_locked(a), age_ms;
 
+	if (clock_ms() - a->asked_ms >= period_ms) {
+		a->expected_ms = 2 * clock_ms() - a->asked_ms;
+		cond_broadcast(&a->changed);
+	}
 	a->asked_ms = clock_ms();
 	age_ms = a->asked_ms - a->counted_ms;
 	a->valid &= age_ms < REPEAT_MS + 3 * period_ms;

@@ -434,6 +434,7 @@ struct msg_sums {
 	bool complete;     /* the sender has had all values of the network */
 	bool mute; /* the sender does not sign, so it sends no records */
 	bool refused; /* its table lacks records that did not fit */
+	bool current; /* another neighbor has answered the sender */
 	struct hash total; /* of all sums; replaces them on a link with `ids` */
 };
 

@@ -324,7 +324,7 @@ static void note_delivered(struct world *w, const struct batch *b)
 	for (size_t i = 0; (e = effect_at(&w->f, EF_DELIVER, i)) != NULL; i++) {
 		assert_ptr_equal(e->deliver.batch, b);
 		assert_true(e->deliver.first >= next);
-		assert_false(identity_equal(&b->run, node_self(w->f.node)));
+		assert_false(identity_equal(&b->run, node_run(w->f.node)));
 		next = e->deliver.last + 1;
 		for (uint64_t seq = e->deliver.first; seq < next; seq++)
 			note_given(w, &b->run, seq);
@@ -670,6 +670,9 @@ static void event_sums(struct world *w, uint8_t link)
 		m.sums.sums = (struct bytes){ sums[0].b, sizeof sums };
 	m.sums.again = (how & 4) != 0;
 	m.sums.complete = (how & 8) != 0;
+	if (how >= 16 && link != LINK_NONE && m.sums.round > 2)
+		m.sums.round = how < 32 ? w->f.node->x->links[link].round
+					: w->f.node->x->links[link].answers;
 	if (how >= 16) /* Get Ids, Ids or Ids End */
 		m = (struct message){
 			.type = MSG_SUMS + how / 16,

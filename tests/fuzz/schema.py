@@ -216,7 +216,7 @@ SCHEMA = {
     "Sums": ({"round": number},
              {"sums": decoded(lambda b: len(b) in (0, 256 * 16)),
               "again": boolean, "complete": boolean, "mute": boolean,
-              "refused": boolean, "total": hash_}),
+              "refused": boolean, "current": boolean, "total": hash_}),
     "Get Ids": ({"round": number}, {"sums": decoded(lambda b: len(b) in (0, 256 * 16))}),
     "Ids": ({"round": number}, {"ids": decoded(lambda b: True)}),
     "Ids End": ({"round": number}, {"equal": decoded(lambda b: len(b) in (0, 32))}),

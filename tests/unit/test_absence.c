@@ -36,7 +36,7 @@ bool __wrap_cond_wait_until(struct cond *c, struct mutex *m, int64_t end_ms)
 	bool brief = end_ms - now_ms < SECOND_MS / 2;
 
 	(void)c;
-	if (end_ms - now_ms > 60 * SECOND_MS)
+	if (end_ms - now_ms > 50 * SECOND_MS)
 		repeat_ms = end_ms;
 	mutex_unlock(m);
 	(void)poll(NULL, 0, POLL_MS);
@@ -107,7 +107,7 @@ static long ask(void)
 /* Lets the time pass, once the thread waits for its next census. */
 static void pass(int64_t seconds)
 {
-	for (int i = 0; repeat_ms <= now_ms + 60 * SECOND_MS; i++) {
+	for (int i = 0; repeat_ms <= now_ms + 50 * SECOND_MS; i++) {
 		assert_true(i < 30000);
 		(void)poll(NULL, 0, POLL_MS);
 	}
@@ -118,9 +118,15 @@ static void pass(int64_t seconds)
 TEST_WITH(a_scrape_every_minute_gets_a_new_count_and_causes_no_other, begin,
 	  end)
 {
-	for (long i = 1; i <= 20; i++) {
+	assert_int_equal(ask(), 1);
+	pass(60);
+	assert_int_equal(ask(), 2);
+	for (long i = 3; i <= 20; i++) {
+		pass(58);
+		pass(2);
+		stalled = true; /* so only a census that has run ahead counts */
 		assert_int_equal(ask(), i);
-		pass(60);
+		stalled = false;
 	}
 }
 

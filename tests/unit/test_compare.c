@@ -5,13 +5,14 @@
 
 #include "core/values/value_link.h"
 
-#define STALL_MS 2000
+#define TURN_MS 2000
 #define PACE_MS 20
 #define PACE_BURST 5
 
 static struct fixture *f;
 static struct value_table theirs;   /* of the neighbors */
 static uint64_t frames[LINK_SLOTS]; /* the last number that each has sent */
+static bool are_current;            /* the neighbors */
 static uint8_t all_equal[BUCKET_SET_BYTES];
 
 static struct value_table *table(void)
@@ -27,6 +28,7 @@ static int setup(void **state)
 	fixture_relink(f, 0);
 	table_set_complete(table());
 	theirs = (struct value_table){ 0 };
+	are_current = false;
 	memset(frames, 0, sizeof frames);
 	memset(all_equal, UINT8_MAX, sizeof all_equal);
 	return 0;
@@ -75,6 +77,7 @@ static void hear_sums(uint8_t slot, uint64_t round)
 	hear(f, slot,
 	     &(struct message){ .type = MSG_SUMS,
 				.sums = { round, .complete = true,
+					  .current = are_current,
 					  .total = total(&theirs) } });
 }
 
@@ -274,14 +277,6 @@ COMPARE_TEST(a_dialer_takes_the_news_from_one_neighbor_and_echoes_nothing)
 	assert_sent_only(1, NULL, 1);
 }
 
-COMPARE_TEST(asks_no_other_neighbor_during_a_long_answer)
-{
-	return_to_two(true);
-	assert_false(says_within(MSG_GET_IDS, STALL_MS - 1));
-	hear_record(0, "k1", 0);
-	assert_false(says_within(MSG_GET_IDS, STALL_MS - 1));
-}
-
 COMPARE_TEST(lists_again_in_a_new_round)
 {
 	accept_link(0);
@@ -307,15 +302,71 @@ COMPARE_TEST(a_complete_table_keeps_no_newcomer_waiting)
 	assert_true(was_sent(1, MSG_IDS_END));
 }
 
-COMPARE_TEST(a_stalled_neighbor_loses_its_turn_but_a_slow_one_does_not)
+COMPARE_TEST(a_table_that_was_cut_off_waits_on_links_that_it_has_accepted)
+{
+	are_current = true;
+	return_to_two(false);
+	assert_null(said(f, MSG_IDS_END));
+	assert_int_equal(f->node->x->links[0].phase, PHASE_UNASKED);
+}
+
+COMPARE_TEST(a_current_table_does_not_wait_for_one_that_it_has_dialed)
+{
+	change(table(), "a", 1);
+	change(&theirs, "a", 1);
+	meet(0, false);
+	hear_record(0, "a", 1);
+	change(&theirs, "a", 2);
+	accept_link(1);
+	assert_true(said_to(f, 1, MSG_SUMS, 0)->sums.current);
+	f->node->n.links[1].info.dialed = true;
+	hear_sums(1, 1);
+	assert_true(was_sent(1, MSG_GET_IDS));
+}
+
+COMPARE_TEST(slow_neighbors_give_way_in_order_and_after_a_longer_time_each)
 {
 	return_to_two(true);
-	assert_false(says_within(MSG_IDS_END, STALL_MS - 1));
+	meet(2, true);
+	hear_get_ids(2);
+	assert_false(says_within(MSG_IDS_END, TURN_MS - 1));
 	hear_record(0, "k1", 0);
-	assert_false(says_within(MSG_IDS_END, STALL_MS - 1));
-	link_event(f, 0, EV_HEARD);
-	assert_false(says_within(MSG_IDS_END, STALL_MS - 1));
 	assert_true(says_within(MSG_IDS_END, 1));
+	assert_true(was_sent(1, MSG_IDS_END));
+	assert_int_equal(said_to(f, 0, MSG_SUMS, 0)->sums.round, 2);
+	assert_null(said(f, MSG_GET_IDS));
+	hear_ids(0, MSG_GET_IDS, 2, NULL, 0);
+	assert_false(says_within(MSG_IDS_END, 2 * TURN_MS - 1));
+	assert_true(says_within(MSG_IDS_END, 1));
+	assert_true(was_sent(2, MSG_IDS_END));
+}
+
+COMPARE_TEST(a_table_that_fills_up_goes_on_answering)
+{
+	change(table(), "a", 1);
+	meet(0, false);
+	table_note_refusal(table());
+	hear_list(0, 1);
+	assert_sent_only(0, "a", 1);
+}
+
+COMPARE_TEST(echoes_no_bucket_that_has_become_equal_on_a_link_without_ids)
+{
+	struct msg_peer_request old = { .id = number_id(1),
+					.neighbors = 8,
+					.values = true };
+	struct msg_sums sums = { 1, .sums = { theirs.sums[0].b,
+					      sizeof theirs.sums } };
+
+	change(&theirs, "a", 1);
+	meet(0, false);
+	assert_int_equal(request_as(f, &old), 1);
+	hear(f, 1, &(struct message){ .type = MSG_SUMS, .sums = sums });
+	hear_record(0, "a", 1);
+	assert_false(was_sent(1, MSG_VALUES));
+	change(&theirs, "a", 2);
+	hear_record(0, "a", 0);
+	assert_sent_only(1, "a", 0);
 }
 
 COMPARE_TEST(a_lost_neighbor_loses_its_turn_at_once)
@@ -323,15 +374,6 @@ COMPARE_TEST(a_lost_neighbor_loses_its_turn_at_once)
 	return_to_two(true);
 	link_down(f, 0, DOWN_RESET);
 	assert_true(says_within(MSG_IDS_END, 0));
-}
-
-COMPARE_TEST(a_dialer_answers_even_if_it_gets_no_answer)
-{
-	change(table(), "a", 1);
-	meet(0, true);
-	assert_false(says_within(MSG_GET_IDS, STALL_MS - 1));
-	link_event(f, 0, EV_HEARD); /* a part of some other frame */
-	assert_true(says_within(MSG_GET_IDS, 1));
 }
 
 COMPARE_TEST(a_dialer_does_not_wait_for_a_new_table)

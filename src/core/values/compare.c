@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#define STALL_MS 2000
+#define TURN_FIRST_MS 2000
 #define SPARE_IDS 65536 /* of a neighbor, beyond what the own table may need \
 			 */
 
@@ -13,16 +13,20 @@ static bool set_has(const uint8_t *set, size_t bucket)
 	return (set[bucket / 8] >> bucket % 8 & 1) != 0;
 }
 
-/* Fills in the set of buckets that have these sums. */
-static void find_equal(const struct value_table *t, const uint8_t *sums,
+static void keep_sums(struct value_link *l, struct bytes sums)
+{
+	memset(l->sums, 0, sizeof l->sums);
+	if (sums.n == sizeof l->sums)
+		memcpy(l->sums, sums.at, sums.n);
+}
+
+/* Fills in the set of buckets that have the neighbor's sums. */
+static void find_equal(const struct value_table *t, const struct value_link *l,
 		       uint8_t set[BUCKET_SET_BYTES])
 {
-	static const struct hash zero;
-
 	memset(set, 0, BUCKET_SET_BYTES);
 	for (size_t b = 0; b < VALUE_BUCKETS; b++)
-		if (memcmp(sums != NULL ? sums + b * HASH_BYTES : zero.b,
-			   t->sums[b].b, HASH_BYTES) == 0)
+		if (memcmp(&l->sums[b], &t->sums[b], HASH_BYTES) == 0)
 			set[b / 8] |= (uint8_t)(1U << b % 8);
 }
 
@@ -55,10 +59,21 @@ static bool has_id(const struct value_table *t, const struct holdings *h,
 			  is_id, &(struct id_search){ h, id }) != INDEX_NONE;
 }
 
-bool holdings_include(const struct value_table *t, const struct holdings *h,
-		      const struct value *v)
+/* After the comparison, it may lack each change that it has not sent itself.
+ * Without ids, only its sums tell what it has. */
+bool compare_is_needed(const struct step *s, uint8_t slot,
+		       const struct value *v)
 {
-	return set_has(h->equal, v->bucket) || has_id(t, h, v->id.b);
+	const struct value_link *l = &s->x->links[slot];
+	const struct value_table *t = &s->x->table;
+
+	if (v->serial > l->start && v->from == slot)
+		return false;
+	if (!s->n->links[slot].ids)
+		return memcmp(&t->sums[v->bucket], &l->sums[v->bucket],
+			      sizeof(struct hash)) != 0;
+	return v->serial > l->start || (!set_has(l->has.equal, v->bucket) &&
+					!has_id(t, &l->has, v->id.b));
 }
 
 /* Adds the ids, as far as the limit and memory allow. */
@@ -89,40 +104,62 @@ void holdings_clear(struct holdings *h)
 	*h = (struct holdings){ 0 };
 }
 
-/* --- waiting --- */
+/* --- order --- */
 
-void compare_note_progress(struct step *s, uint8_t slot)
+/* Returns whether this end is likely to be behind, and so lets the neighbor
+ * answer first, which mostly makes the tables equal. Both ends decide from the
+ * same Sums, so only one of them waits. */
+static bool is_behind(const struct step *s, uint8_t slot)
 {
-	s->x->links[slot].stall_ms = s->now + STALL_MS;
-}
+	const struct value_link *l = &s->x->links[slot];
 
-static bool is_answering(struct step *s, uint8_t slot)
-{
-	return is_source(s, slot) && s->x->links[slot].awaited &&
-	       waits_until(s, s->x->links[slot].stall_ms);
-}
-
-/* Returns whether the link waits while another neighbor sends its records, so
- * that not all neighbors send the same ones. Only a new table and the end that
- * has dialed wait: they are the ones that tend to be behind. */
-static bool waits_for_others(struct step *s, uint8_t slot)
-{
-	if (s->x->table.complete && !s->n->links[slot].info.dialed)
+	if (!is_source(s, slot) || !l->awaited)
 		return false;
-	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if (i != slot && s->x->links[i].list.begun &&
-		    is_answering(s, i))
-			return true;
-	return false;
+	if (l->complete != l->told_complete)
+		return l->complete;
+	if (l->current != l->told_current)
+		return l->current;
+	return s->n->links[slot].info.dialed;
 }
 
-/* Returns whether the neighbor answers first, which mostly makes the tables
- * equal. A new table never does so for a complete one. */
-static bool waits_for_answer(struct step *s, uint8_t slot)
+static bool is_pending(const struct step *s, uint8_t slot)
 {
-	return s->n->links[slot].info.dialed &&
-	       (s->x->links[slot].complete || !s->x->table.complete) &&
-	       is_answering(s, slot);
+	const struct id_list *list = &s->x->links[slot].list;
+
+	return has_values(s, slot) && list->wanted && !list->begun;
+}
+
+static void begin_list(struct exchange *x, uint8_t slot)
+{
+	find_equal(&x->table, &x->links[slot], x->links[slot].list.equal);
+	x->links[slot].list.begun = true;
+}
+
+/* Neighbors that are ahead answer one at a time, or each would send the same
+ * records. A turn ends after a time that doubles, so that a slow or stalled
+ * neighbor gives way, and a slow link of this machine causes few changes. The
+ * next list includes what has arrived by then. */
+uint8_t compare_schedule(struct step *s)
+{
+	struct exchange *x = s->x;
+	uint8_t last = x->turn, next = LINK_NONE;
+	bool busy = is_behind(s, last) && x->links[last].list.begun;
+
+	for (unsigned i = 1; i <= LINK_SLOTS; i++) {
+		uint8_t slot = (uint8_t)((last + i) % LINK_SLOTS);
+
+		if (is_pending(s, slot) && !is_behind(s, slot))
+			begin_list(x, slot);
+		else if (is_pending(s, slot) && next == LINK_NONE)
+			next = slot;
+	}
+	if (next == LINK_NONE || (busy && waits_until(s, x->turn_end_ms)))
+		return LINK_NONE;
+	x->turn = next;
+	x->turn_ms = busy && x->turn_ms > 0 ? 2 * x->turn_ms : TURN_FIRST_MS;
+	x->turn_end_ms = s->now + x->turn_ms;
+	begin_list(x, next);
+	return busy ? last : LINK_NONE;
 }
 
 /* --- the side that answers --- */
@@ -155,10 +192,11 @@ void compare_begin(struct step *s, uint8_t slot, const struct msg_sums *m)
 	holdings_clear(&l->has);
 	l->phase = PHASE_UNASKED;
 	l->total = m->total;
+	l->current = m->current;
 	if (s->n->links[slot].ids)
 		return;
-	find_equal(&s->x->table, m->sums.n > 0 ? m->sums.at : NULL,
-		   l->has.equal);
+	keep_sums(l, m->sums);
+	find_equal(&s->x->table, l, l->has.equal);
 	l->start = s->x->table.serial;
 	begin_sending(l);
 }
@@ -173,7 +211,7 @@ void compare_ask(struct step *s, uint8_t slot)
 	if (t->bytes == 0 || memcmp(&total, &l->total, sizeof total) == 0) {
 		memset(l->has.equal, UINT8_MAX, sizeof l->has.equal);
 		begin_sending(l);
-	} else if (!waits_for_others(s, slot) && !waits_for_answer(s, slot)) {
+	} else if (!is_behind(s, slot)) {
 		say(s, link_bit(slot), MSG_GET_IDS)->ids =
 			(struct msg_ids){ l->answers, sums_of(t) };
 		l->phase = PHASE_ASKED;
@@ -182,12 +220,27 @@ void compare_ask(struct step *s, uint8_t slot)
 
 /* --- the side that is answered --- */
 
-void compare_describe(const struct step *s, uint8_t slot, struct msg_sums *m)
+/* Returns whether a neighbor keeps the table up to date. */
+static bool is_current(const struct step *s)
 {
-	if (s->n->links[slot].ids)
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (is_source(s, i) && !s->x->links[i].awaited)
+			return true;
+	return false;
+}
+
+void compare_describe(struct step *s, uint8_t slot, struct msg_sums *m)
+{
+	struct value_link *l = &s->x->links[slot];
+
+	l->list = (struct id_list){ 0 };
+	l->told_complete = m->complete = s->x->table.complete;
+	if (s->n->links[slot].ids) {
+		l->told_current = m->current = is_current(s);
 		m->total = total_of(&s->x->table);
-	else if (s->x->table.bytes > 0)
+	} else if (s->x->table.bytes > 0) {
 		m->sums = sums_of(&s->x->table);
+	}
 }
 
 /* Advances the list by one part, and returns its ids; none without memory. They
@@ -219,15 +272,8 @@ void compare_list(struct step *s, uint8_t slot)
 {
 	struct value_link *l = &s->x->links[slot];
 	struct id_list *list = &l->list;
-	struct bytes ids;
+	struct bytes ids = take_ids(s, list);
 
-	if (!list->begun && waits_for_others(s, slot))
-		return;
-	if (!list->begun)
-		find_equal(&s->x->table, l->sums[0].b, list->equal);
-	list->begun = true;
-	compare_note_progress(s, slot);
-	ids = take_ids(s, list);
 	if (ids.n > 0)
 		say(s, link_bit(slot), MSG_IDS)->ids =
 			(struct msg_ids){ l->round, ids };
@@ -254,10 +300,8 @@ void compare_on_frame(struct step *s, uint8_t slot, const struct message *m)
 			memcpy(l->has.equal, bytes.at, bytes.n);
 		begin_sending(l);
 	} else if (m->type == MSG_GET_IDS && m->ids.round == l->round &&
-		   l->awaited && !l->list.begun) {
-		memset(l->sums, 0, sizeof l->sums);
-		if (bytes.n == sizeof l->sums)
-			memcpy(l->sums, bytes.at, bytes.n);
+		   s->n->links[slot].ids && l->awaited && !l->list.begun) {
+		keep_sums(l, bytes);
 		l->list.wanted = true;
 	}
 }

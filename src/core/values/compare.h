@@ -10,20 +10,22 @@
 #include "core/values/value_link.h"
 
 /* Fills in the state of the table, in the form that the link understands. */
-void compare_describe(const struct step *s, uint8_t slot, struct msg_sums *m);
+void compare_describe(struct step *s, uint8_t slot, struct msg_sums *m);
 /* Begins a comparison with the table that these Sums describe. */
 void compare_begin(struct step *s, uint8_t slot, const struct msg_sums *m);
 /* Ends the phase PHASE_UNASKED, unless the link has to wait. */
 void compare_ask(struct step *s, uint8_t slot);
-/* Sends the next part of a wanted list, unless the link has to wait. */
+/* Begins the wanted lists that may begin. Returns the link that has lost its
+ * turn, and has to be sent new Sums; or LINK_NONE. */
+uint8_t compare_schedule(struct step *s);
+/* Sends the next part of a list that has begun. */
 void compare_list(struct step *s, uint8_t slot);
 /* Handles Get Ids, Ids and Ids End. */
 void compare_on_frame(struct step *s, uint8_t slot, const struct message *m);
-/* Notes that the neighbor's answer is making progress. */
-void compare_note_progress(struct step *s, uint8_t slot);
+/* Returns whether the neighbor may lack the record. */
+bool compare_is_needed(const struct step *s, uint8_t slot,
+		       const struct value *v);
 
-bool holdings_include(const struct value_table *t, const struct holdings *h,
-		      const struct value *v);
 /* Frees the ids, and leaves the holdings empty. */
 void holdings_clear(struct holdings *h);
 

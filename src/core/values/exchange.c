@@ -32,12 +32,10 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 	*m = (struct msg_sums){ .round = ++l->round,
 				.again = again,
 				.refused = t->refused,
-				.mute = !trusts_us(s, slot),
-				.complete = t->complete };
-	compare_describe(s, slot, m);
-	l->list = (struct id_list){ 0 };
+				.mute = !trusts_us(s, slot) };
 	l->awaited = true;
 	l->lacking = false;
+	compare_describe(s, slot, m);
 }
 
 static struct msg_values *say_values(struct step *s, uint8_t slot)
@@ -46,17 +44,6 @@ static struct msg_values *say_values(struct step *s, uint8_t slot)
 
 	m->number = ++s->x->links[slot].sent;
 	return m;
-}
-
-/* Returns whether the neighbor may lack the record. After the comparison, that
- * is every change which it has not sent itself. */
-static bool is_needed(const struct exchange *x, uint8_t slot,
-		      const struct value *v)
-{
-	const struct value_link *l = &x->links[slot];
-
-	return v->serial > l->start ? v->from != slot
-				    : !holdings_include(&x->table, &l->has, v);
 }
 
 /* Advances the link's position by one part, and returns its records. They are
@@ -73,11 +60,11 @@ static struct bytes take_part(struct step *s, uint8_t slot)
 	for (size_t i = 0; i < SCAN_MAX && n < RECORDS_PART_BYTES &&
 			   (v = table_next(t, &end)) != NULL;
 	     i++)
-		n += is_needed(s->x, slot, v) ? v->size : 0;
+		n += compare_is_needed(s, slot, v) ? v->size : 0;
 	part = n > 0 ? effects_room(s->out, n) : NULL;
 	for (size_t at = 0; part != NULL && at < n;) {
 		v = table_next(t, &l->position);
-		if (!is_needed(s->x, slot, v))
+		if (!compare_is_needed(s, slot, v))
 			continue;
 		memcpy(part + at, v->encoded, v->size);
 		at += v->size;
@@ -92,8 +79,8 @@ static bool may_send(const struct step *s, uint8_t slot)
 {
 	const struct value_link *l = &s->x->links[slot];
 
-	return l->ready && (s->x->table.complete || !l->complete ||
-			    !l->awaited || !is_source(s, slot));
+	return l->ready && (s->x->table.complete || l->told_complete ||
+			    !l->complete || !l->awaited || !is_source(s, slot));
 }
 
 /* Counts a frame against the link's pace: a token bucket, kept as the time of
@@ -153,12 +140,16 @@ static bool has_room(const struct value_link *l)
 /* Sends each link what is due. */
 static void serve_links(struct step *s)
 {
+	uint8_t interrupted = compare_schedule(s);
+
+	if (interrupted != LINK_NONE)
+		send_sums(s, interrupted, false);
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		struct value_link *l = &s->x->links[i];
 
 		if (!has_values(s, i))
 			continue;
-		if (l->list.wanted && has_room(l))
+		if (l->list.wanted && l->list.begun && has_room(l))
 			compare_list(s, i);
 		if (!has_room(l) || !may_send(s, i))
 			continue;
@@ -273,7 +264,6 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 
 	l->lacking |= m->number != l->received + 1;
 	l->received = m->number;
-	compare_note_progress(s, slot);
 	merge(s, slot, m->records);
 	if (m->taken > x->taken && m->taken <= x->table.serial)
 		x->taken = m->taken;
@@ -308,7 +298,6 @@ void exchange_link_up(struct step *s, uint8_t slot)
 		return;
 	memset(&s->x->links[slot], 0, offsetof(struct value_link, sums));
 	send_sums(s, slot, false);
-	compare_note_progress(s, slot);
 }
 
 /* Links that have waited for this one go on at the next tick. */
@@ -319,12 +308,6 @@ void exchange_link_down(struct step *s, uint8_t slot)
 	holdings_clear(&s->x->links[slot].has);
 	if (s->x->resume_ms != NEVER_MS)
 		s->x->resume_ms = s->now;
-}
-
-void exchange_link_heard(struct step *s, uint8_t slot)
-{
-	if (has_values(s, slot) && s->x->links[slot].list.begun)
-		compare_note_progress(s, slot);
 }
 
 void exchange_link_full(struct step *s, uint8_t slot)

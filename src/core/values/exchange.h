@@ -19,8 +19,6 @@ struct value_outlook exchange_outlook(const struct step *s,
 /* These do nothing in a node without values. */
 void exchange_link_up(struct step *s, uint8_t slot);
 void exchange_link_down(struct step *s, uint8_t slot);
-/* A part of a frame has arrived. */
-void exchange_link_heard(struct step *s, uint8_t slot);
 void exchange_link_full(struct step *s, uint8_t slot);
 void exchange_link_drained(struct step *s, uint8_t slot);
 /* Handles Sums, Values and the frames of compare.h. */

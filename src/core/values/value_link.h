@@ -27,7 +27,7 @@ struct id_list {
 	bool wanted;   /* it has not been sent in full */
 	bool begun;    /* so the neighbor is about to send its records */
 	uint32_t slot; /* of the table: the next one to list */
-	uint8_t equal[BUCKET_SET_BYTES]; /* once it has begun */
+	uint8_t equal[BUCKET_SET_BYTES]; /* set when it begins */
 };
 
 struct value_link {
@@ -36,7 +36,9 @@ struct value_link {
 	bool overflowed; /* frames may be lost; start again when drained */
 	bool complete;   /* as its Sums said */
 	enum answer_phase phase;
-	struct hash total; /* as its Sums said */
+	bool current;                     /* likewise */
+	struct hash total;                /* likewise */
+	bool told_complete, told_current; /* as the last Sums to it said */
 	struct holdings has;
 	uint64_t answers; /* the round that is being answered, or 0 */
 	uint64_t start;   /* the table's serial when the tables were compared */
@@ -53,10 +55,8 @@ struct value_link {
 	bool refused;      /* of its table, likewise */
 	bool owes;         /* it has sent records that were refused */
 	bool lacking;      /* records of that round or later were not stored */
-	int64_t stall_ms;  /* without progress, its answer is stalled from then
-			    */
 	struct id_list list;
-	struct hash sums[VALUE_BUCKETS]; /* of its Get Ids */
+	struct hash sums[VALUE_BUCKETS]; /* of its Get Ids, or else its Sums */
 };
 
 struct exchange {
@@ -68,6 +68,8 @@ struct exchange {
 	size_t owing;   /* links that have had `owes`, including ended ones */
 	int64_t due_ms; /* of the next tick */
 	int64_t resume_ms;    /* of the first link that waits for a time */
+	uint8_t turn;         /* the link that last got the turn to answer */
+	int64_t turn_ms, turn_end_ms; /* the length and the end of that turn */
 	struct addr enrolled; /* the address that enroll.c has last checked */
 };
 
