@@ -2,7 +2,7 @@
 # Installs what is missing, builds, and measures how fast it is, in turns with
 # programs that do nothing but move bytes (tests/bench), and with a NATS broker
 # if there is one. The library rows also use libnats (with openssl) and zenoh-c 1.x
-# where pkg-config finds them.
+# where pkg-config finds them, and the values rows use etcd if it is in PATH.
 #
 # usage: scripts/bench.sh [OPTION]...
 #   --rounds N       how often everything is measured; medians count (5)

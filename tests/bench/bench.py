@@ -8,7 +8,7 @@ usage: bench.py --bin DIR --yards DIR [OPTION]...
   --rounds N        how often everything is measured; medians count (5)
   --quick           one round and small sizes: does it work?
   --only ROW,...    some groups of rows: {groups};
-                    library selects all library-* rows
+                    library and traffic select all rows that begin so
   --out DIR         for bench.json, bench.svg and bench.txt (build/bench)
   --against DIR     other programs, in turns with those of --bin: one more column
   --system NAME=COMMAND, --boot NAME=COMMAND
@@ -37,6 +37,7 @@ import machine
 import report
 import rows
 import systems
+import traffic
 import values
 import wear
 from drive import drive, prepare
@@ -45,7 +46,8 @@ from phases import client
 
 EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
           "lockstep": lockstep.lockstep, "values": values.values, "wear": wear.wear,
-          **library.ROWS}
+          **library.ROWS, **traffic.ROWS}
+FAMILIES = {"library": library.ROWS, "traffic": traffic.ROWS}
 
 
 def options(argv):
@@ -70,9 +72,9 @@ def options(argv):
     if given.help:
         print(parser.epilog.strip())
         sys.exit(0)
-    if "library" in (given.only or ()):
-        given.only += library.ROWS
-    unknown = set(given.only or ()) - {"library", *rows.groups(), *EXTRAS}
+    for family in FAMILIES.keys() & set(given.only or ()):
+        given.only += FAMILIES[family]
+    unknown = set(given.only or ()) - {*FAMILIES, *rows.groups(), *EXTRAS}
     if unknown:
         parser.error(f"--only: no row {', '.join(sorted(unknown))}")
     given.only = given.only or [*rows.groups(), *EXTRAS]

@@ -7,7 +7,6 @@ include its start.
 """
 
 import contextlib
-import json
 import os
 import subprocess
 import tempfile
@@ -17,7 +16,7 @@ from pathlib import Path
 
 import machine
 from clusters import SERVERS, WAIT_SECONDS, Daemons
-from durable import SIZE, memory_file
+from durable import SIZE
 from network import Failed
 from rows import Bar, Row
 
@@ -63,15 +62,14 @@ class Trickle:
         return max(arrivals[at] - at for at in sent) / 1e6
 
 
+def random_values(count):
+    """Returns text by key. The keys form groups of ten, such as bulk.77.0 to bulk.77.9."""
+    return {f"bulk.{i // 10}.{i % 10}": os.urandom(SIZE // 2).hex() for i in range(count)}
+
+
 def fill(cluster, count):
-    with memory_file() as source:
-        for i in range(count):
-            value = {"key": f"key.{i}", "data": os.urandom(SIZE // 2).hex()}
-            source.write(json.dumps(value).encode() + b"\n")
-        source.seek(0)
-        importer = cluster.spawn(cluster.command(0, "--put", "--json"), stdin=source)
-        cluster.wait(lambda: importer.poll() == 0, "the import")
-    cluster.wait(lambda: all(cluster.status(i).get("values") == count for i in SERVERS),
+    cluster.load(random_values(count))
+    cluster.wait(lambda: all(cluster.status(i).get("values") == count for i in cluster.servers),
                  "the values")
     time.sleep(SAVE_SECONDS)
 

@@ -1,9 +1,12 @@
-"""Three servers on 127.0.0.1 for the durable rows: our daemons, or NATS JetStream.
+"""Servers on 127.0.0.1 for the durable rows: our daemons, NATS JetStream, or etcd.
 
 A cluster has start(), and gives the commands of its clients: sender() and reader(i).
+One that holds values has load(values), which writes many of them quickly.
 """
 
+import base64
 import contextlib
+import http.client
 import json
 import shutil
 import socket
@@ -16,6 +19,12 @@ SERVERS = range(3)
 WAIT_SECONDS = 60
 TOKEN = "the-token-of-the-benchmark"
 NATS_SERVER = shutil.which("nats-server") or shutil.which("/usr/sbin/nats-server")
+ETCD = shutil.which("etcd")
+
+
+def batches(values, size):
+    pairs = list(values.items())
+    return (pairs[at:at + size] for at in range(0, len(pairs), size))
 
 
 class Cluster:
@@ -47,12 +56,15 @@ class Cluster:
 
 
 class Daemons(Cluster):
-    """A seed and three daemons with a key. Daemon i has its files in host{i}."""
+    """Seeds and daemons with a key. Daemon i has its files in host{i}."""
 
-    def __init__(self, directory, base, programs, persist=True, log_level="warn", http=False):
+    def __init__(self, directory, base, programs, persist=True, log_level="warn", http=False,
+                 daemons=len(SERVERS), seeds=1, named=False):
         super().__init__(directory, base)
         self.programs, self.persist, self.log_level = programs, persist, log_level
-        self.web = f"127.0.0.1:{base + len(SERVERS)}" if http else None
+        self.servers, self.daemons, self.named = range(daemons), {}, named
+        self.seeds = {f"s{i}": f"127.0.0.1:{base - 1 - i}" for i in range(seeds)}
+        self.web = f"127.0.0.1:{base + daemons}" if http else None
 
     def command(self, i, *options, program="peer"):
         return [self.programs / program, "-c", f"host{i}.ini", *options]
@@ -68,25 +80,44 @@ class Daemons(Cluster):
             (self.directory / name).touch(0o600)
             (self.directory / name).write_bytes(secret)
         self.configure("s")
-        self.spawn(self.command("s", "--log-dir", "log", "s", program="seed"))
-        self.wait(lambda: any(self.directory.glob("runs/*.sock")), "the seed")
-        for i in SERVERS:
+        for name in self.seeds:
+            self.spawn(self.command("s", "--log-dir", "log", name, program="seed"))
+        self.wait(lambda: len(list(self.directory.glob("runs/*.sock"))) >= len(self.seeds),
+                  "the seeds")
+        for i in self.servers:
             self.start_daemon(i)
-            self.wait(lambda: self.status(i).get("neighbors") == i, f"the links of daemon {i}")
+            self.wait_linked(i, min(i, 2))
+
+    def wait_linked(self, i, links):
+        self.wait(lambda: self.status(i).get("neighbors", -1) >= links, f"the links of daemon {i}")
 
     def configure(self, i):
+        seeds = "".join(f"{name} = {address}\n" for name, address in self.seeds.items())
         (self.directory / f"host{i}.ini").write_text(
-            f"[seeds]\ns = 127.0.0.1:{self.base - 1}\n[security]\nkey_file = key\n"
+            f"[seeds]\n{seeds}[security]\nkey_file = key\n"
             f"[control]\ndirectory = run{i}\n"
             + ("" if self.persist else "[store]\npersist = no\n"))
 
     def start_daemon(self, i):
         self.configure(i)
         api = [f"http.listen={self.web}", "http.token_file=token"] if self.web else []
-        settings = [f"peer.state_dir=host{i}/state", *(api if i == 0 else [])]
-        return self.spawn(self.command(
+        settings = [f"peer.state_dir=host{i}/state", *(api if i == 0 else []),
+                    *([f"peer.name=host{i}"] if self.named else [])]
+        self.daemons[i] = self.spawn(self.command(
             i, "--log-dir", f"host{i}/log", "--log-level", self.log_level,
             "-l", f"127.0.0.1:{self.base + i}", *(f"--set={setting}" for setting in settings)))
+        return self.daemons[i]
+
+    def stop_daemon(self, i):
+        self.daemons[i].terminate()
+        self.daemons[i].wait(WAIT_SECONDS)
+        self.processes.remove(self.daemons.pop(i))
+
+    def load(self, values):
+        lines = "".join(json.dumps({"key": key, "data": data}) + "\n"
+                        for key, data in values.items())
+        subprocess.run(self.command(0, "--put", "--json"), cwd=self.directory, input=lines,
+                       text=True, timeout=WAIT_SECONDS, check=True)
 
     def require_value_files(self, daemons=SERVERS):
         for status in map(self.status, daemons):
@@ -182,3 +213,57 @@ class Bucket(JetStream):
         """Returns the servers' ports, the leader's first."""
         leader = int(self.request("STREAM.INFO.KV_v")["cluster"]["leader"])
         return [self.base + (leader + i) % len(SERVERS) for i in SERVERS]
+
+    def load(self, values):
+        """Waits for the acknowledgement of each batch's last write."""
+        with socket.create_connection(("127.0.0.1", self.ports()[0]), WAIT_SECONDS) as server, \
+                server.makefile("rb") as lines:
+            server.sendall(b'CONNECT {"verbose":false}\r\nSUB r 1\r\n')
+            for batch in batches(values, 1000):
+                server.sendall("".join(
+                    f"PUB $KV.v.{key} {'r ' if key == batch[-1][0] else ''}{len(data)}\r\n"
+                    f"{data}\r\n" for key, data in batch).encode())
+                if b'"error"' in (answer := next(line for line in lines if line.startswith(b"{"))):
+                    raise Failed(f"the bucket refused a value: {answer}")
+
+
+class Etcd(Cluster):
+    """Three members with default settings, which sync each write, and without TLS."""
+
+    def start(self):
+        peers = [f"http://127.0.0.1:{self.base + len(SERVERS) + i}" for i in SERVERS]
+        members = ",".join(f"{i}={peer}" for i, peer in enumerate(peers))
+        for i, peer in enumerate(peers):
+            client = f"http://127.0.0.1:{self.base + i}"
+            self.spawn([ETCD, "--name", i, "--data-dir", f"state{i}", "--initial-cluster", members,
+                        "--listen-client-urls", client, "--advertise-client-urls", client,
+                        "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer])
+        self.ports()
+
+    def try_request(self, i, path, **body):
+        """Returns the answer of member i's JSON gateway, or None while it is not ready."""
+        member = http.client.HTTPConnection("127.0.0.1", self.base + i, timeout=WAIT_SECONDS)
+        with contextlib.suppress(OSError), contextlib.closing(member):
+            member.request("POST", f"/v3/{path}", json.dumps(body))
+            response = member.getresponse()
+            return json.load(response) if response.status == 200 else None
+        return None
+
+    def ports(self):
+        """Returns the members' ports, the leader's first."""
+        def leaders():
+            states = [self.try_request(i, "maintenance/status") for i in SERVERS]
+            return all(states) and [i for i, state in enumerate(states)
+                                    if state.get("leader") == state["header"]["member_id"]]
+
+        leader = self.wait(leaders, "the leader of etcd")[0]
+        return [self.base + (leader + i) % len(SERVERS) for i in SERVERS]
+
+    def load(self, values):
+        def encoded(text):
+            return base64.b64encode(text.encode()).decode()
+
+        for batch in batches(values, 128):  # the limit of a transaction
+            puts = [{"request_put": {"key": encoded(key), "value": encoded(data)}}
+                    for key, data in batch]
+            self.wait(lambda: self.try_request(0, "kv/txn", success=puts), "a transaction")

@@ -50,7 +50,7 @@ def posts(cluster, _, count):
         return count / (time.monotonic() - begin)
 
 
-def start_clusters(stack, given, against, reference):
+def start_clusters(stack, given, against, reference, **more):
     daemons = partial(Daemons, log_level="info", http=True)
     kinds = {"ours": partial(daemons, programs=given.bin.resolve())}
     if against:
@@ -58,7 +58,7 @@ def start_clusters(stack, given, against, reference):
     if NATS_SERVER and package_flags("libnats"):
         kinds["JetStream"] = partial(reference, yards=given.yards.resolve())
     clusters = {}
-    for i, (name, create) in enumerate(kinds.items()):
+    for i, (name, create) in enumerate({**kinds, **more}.items()):
         directory = stack.enter_context(tempfile.TemporaryDirectory(dir=given.out))
         clusters[name] = create(Path(directory), given.base + 10 * i)
         stack.callback(clusters[name].close)

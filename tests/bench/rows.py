@@ -103,11 +103,14 @@ class Sizes:
     kills: int = 3
     settle_seconds: float = 1
     catch_up: tuple = ((10_000, 1), (100_000, 5))  # values, and the seconds that they may take
+    table: int = 100_000  # values, for the list and the traffic of a return
+    quiet_seconds: float = 2  # without traffic, until an exchange counts as finished
+    minute_seconds: float = 60  # of the idle traffic
 
 
 QUICK = Sizes(small=5_000, wide=1_000, large=100, idle_seconds=1, paced_seconds=1,
               growth=(8, 16, 32), growth_deliveries=30_000, crowd=50, crowd_messages=100,
-              catch_up=((1_000, 1),))
+              catch_up=((1_000, 1),), table=1_000, quiet_seconds=0.1, minute_seconds=0.2)
 
 
 def jobs(sizes, foreign=()):

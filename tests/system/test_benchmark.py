@@ -75,14 +75,35 @@ def test_a_small_benchmark_has_all_its_rows_and_loses_nothing(yards, tmp_path):
 @pytest.mark.slow
 def test_the_values_rows_need_no_reference(monkeypatch, tmp_path):
     monkeypatch.setattr(lockstep, "NATS_SERVER", None)
+    monkeypatch.setattr(bench.values, "ETCD", None)
     monkeypatch.setattr(bench.values, "require_disk", lambda _: None)
     given = bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "values",
                            "--base", str(free_base(8) + 1), "--out", str(tmp_path)])
     table, raw = bench.run(given)
     assert raw["failures"] == []
-    assert [row.value > 0 for row in table] == [True] * 7
-    assert [(row.title.endswith("(not installed)"), row.bar) for row in table[:3]] == [
-        (True, None)] * 3
+    assert [row.value > 0 for row in table] == [True] * 12
+    assert [(row.title.endswith("(not installed)"), row.bar) for row in table[:8]] == [
+        (True, None)] * 8
+
+
+@pytest.mark.slow
+def test_the_traffic_rows_count_at_least_the_news(tmp_path):
+    if not bench.traffic.has_namespaces():
+        pytest.skip("needs a network namespace")
+    table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "traffic",
+                                          "--out", str(tmp_path)]))
+    assert raw["failures"] == []
+    assert [row.value is not None for row in table] == [True] * 7
+    megabytes, = raw["traffic-return"]["ours"]
+    for figure, keys in {"few": 10, "restarted": 10, "many": 1000, "new": rows.QUICK.table}.items():
+        assert megabytes[figure] * 1e6 > keys * 256
+
+
+def test_the_traffic_rows_say_what_they_need(monkeypatch, tmp_path):
+    monkeypatch.setenv("PATH", "")
+    table, raw = bench.run(bench.options(["--only", "traffic", "--out", str(tmp_path)]))
+    assert raw["failures"] == []
+    assert [row.verdict for row in table] == ["needs ip, and unshare -rn or root"] * 7
 
 
 def test_every_phase_measures_something():

@@ -4,6 +4,7 @@
 #if __has_include(<nats/nats.h>) /* the linters also run without it */
 #include <err.h>
 #include <nats/nats.h>
+#include <stdio.h>
 
 #define WAIT_MS 60000
 
@@ -54,6 +55,23 @@ void store_get(const char *key, value_taker *take)
 
 	check(kvStore_Get(&entry, bucket, key));
 	give(entry, take);
+}
+
+void store_list(const char *parent, value_taker *take)
+{
+	char pattern[64];
+	kvWatcher *watcher;
+	kvEntry *entry;
+
+	snprintf(pattern, sizeof pattern, "%s.>", parent);
+	check(kvStore_Watch(&watcher, bucket, pattern, NULL));
+	for (;;) {
+		check(kvWatcher_Next(&entry, watcher, WAIT_MS));
+		if (!entry)
+			break;
+		give(entry, take);
+	}
+	kvWatcher_Destroy(watcher);
 }
 
 void store_follow(const char *setting, const char *key, value_taker *take)

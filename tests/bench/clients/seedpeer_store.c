@@ -1,6 +1,7 @@
 /* The store for libseedpeer. Its setting is a configuration file. */
 #include <err.h>
 #include <seedpeer.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "store.h"
@@ -42,6 +43,19 @@ void store_get(const char *key, value_taker *take)
 	check(seedpeer_get(peer, key, &value));
 	take(value->data, value->size);
 	free(value);
+}
+
+static void give(void *take, const struct seedpeer_value *value)
+{
+	(*(value_taker **)take)(value->data, value->size);
+}
+
+void store_list(const char *parent, value_taker *take)
+{
+	char pattern[64];
+
+	snprintf(pattern, sizeof pattern, "%s.>", parent);
+	check(seedpeer_list(peer, pattern, give, (void *)&take));
 }
 
 void store_follow(const char *setting, const char *key, value_taker *take)

@@ -1,8 +1,11 @@
-/* The client for values.py, linked with one store.
+/* The client for values.py and traffic.py, linked with one store.
  *
- * usage: client puts|gets|follow COUNT SIZE SETTING FOLLOWER_SETTING
+ * usage: client COMMAND COUNT SIZE SETTING FOLLOWER_SETTING
  *   puts    writes COUNT values, one after the other; prints the total time
  *   gets    reads COUNT values, one after the other; prints the total time
+ *   paced   writes one key COUNT times, 1,000 a second; prints the total time
+ *   lists   lists the ten keys below bulk.77 COUNT times, or for a second;
+ *           prints the mean time
  *   follow  COUNT times writes a value and waits until a follower has it;
  *           prints the median time from the start of the put
  * Times are in nanoseconds. Exits with status 1 if a value is wrong.
@@ -17,7 +20,8 @@
 #include "store.h"
 #include "timing.h"
 
-enum { MAX_SIZE = 65536, KEYS = 100 };
+enum { MAX_SIZE = 65536, KEYS = 100, LISTED = 10 };
+enum { PACE_NS = 1000000, LISTS_NS = 1000000000 };
 
 static unsigned char pattern[MAX_SIZE];
 static char keys[KEYS][16], followed_key[32];
@@ -26,6 +30,7 @@ static sem_t taken;
 /* The last value that was read or followed; valid once `taken` is posted. */
 static uint32_t taken_number;
 static int64_t taken_ns;
+static uint32_t listed;
 
 /* Writes the pattern, with the number in its first bytes. */
 static void put(const char *key, uint32_t number)
@@ -76,6 +81,44 @@ static int64_t time_gets(uint32_t count)
 	return now_ns() - begin;
 }
 
+static int64_t time_paced(uint32_t count)
+{
+	int64_t begin = now_ns();
+
+	for (uint32_t i = 0; i < count; i++) {
+		int64_t early_ns = begin + (int64_t)i * PACE_NS - now_ns();
+
+		if (early_ns > 0)
+			nanosleep(&(struct timespec){ .tv_nsec = early_ns },
+				  NULL);
+		put(keys[0], i);
+	}
+	return now_ns() - begin;
+}
+
+static void count_listed(const void *data, size_t size)
+{
+	(void)data;
+	if (size != value_size)
+		errx(1, "a value is damaged");
+	listed++;
+}
+
+static int64_t time_lists(uint32_t count)
+{
+	int64_t begin = now_ns(), spent;
+	uint32_t done = 0;
+
+	do {
+		listed = 0;
+		store_list("bulk.77", count_listed);
+		if (listed != LISTED)
+			errx(1, "a list has %u values", listed);
+		spent = now_ns() - begin;
+	} while (++done < count && spent < LISTS_NS);
+	return spent / done;
+}
+
 static void *follow(void *setting)
 {
 	store_follow(setting, followed_key, take);
@@ -107,6 +150,11 @@ static int64_t time_follower(uint32_t count, char *setting)
 
 static int64_t execute(const char *command, uint32_t count, char *follower)
 {
+	if (strcmp(command, "paced") == 0)
+		return time_paced(count);
+	time_puts(KEYS); /* to warm up, and so that every key has a value */
+	if (strcmp(command, "lists") == 0)
+		return time_lists(count);
 	if (strcmp(command, "puts") == 0)
 		return time_puts(count);
 	if (strcmp(command, "gets") == 0)
@@ -132,7 +180,6 @@ int main(int argc, char **argv)
 		snprintf(keys[i], sizeof *keys, "key.%d", i);
 	sem_init(&taken, 0, 0);
 	store_open(argv[4]);
-	time_puts(KEYS); /* to warm up, and so that every key has a value */
 	printf("%lld\n", (long long)execute(argv[1], count, argv[5]));
 	return 0;
 }
