@@ -14,6 +14,7 @@ static const char *const clients[] = { "no", "auto", "user", "group", "all", NUL
 static const char *const askers[] = { "user", "group", NULL };
 static const char *const always[] = { "always", NULL };
 static const char *const replays[] = { "survivors", "any", NULL };
+static const char *const no[] = { "no", NULL };
 static const char *const pages[] = { "no", "look", "talk", NULL };
 /* clang-format on */
 
@@ -48,6 +49,9 @@ static const char *const pages[] = { "no", "look", "talk", NULL };
 	    __VA_ARGS__)
 #define DURATION_OR_ALWAYS(section, name, field, min, max, ...)          \
 	ROW(section, name, KIND_DURATION, field, min, max, true, always, \
+	    __VA_ARGS__)
+#define DURATION_OR_NO(section, name, field, min, max, ...)          \
+	ROW(section, name, KIND_DURATION, field, min, max, true, no, \
 	    __VA_ARGS__)
 #define SIZE(section, name, field, min, max, ...) \
 	ROW(section, name, KIND_SIZE, field, min, max, false, NULL, __VA_ARGS__)
@@ -244,6 +248,12 @@ COMMAND_OR_NONE("hooks", "value", hooks.command[HOOK_VALUE],
 	"Run when a value changes, with its data on stdin"),
 TOPICS("hooks", "value_keys", hooks.value_keys,
 	"Space-separated key patterns for the value hook"),
+DURATION_OR_NO("hooks", "value_retry", hooks.value_retry_ms, 1000, DAY, "no",
+	"Repeat a failed value hook after 1 s, doubling the pause up to this time"),
+DURATION_OR_OFF("hooks", "value_spread", hooks.value_spread_ms, SHORTEST, DAY, "0",
+	"Each machine delays its value hook by its own share of this time"),
+BOOL("hooks", "value_batch", hooks.value_batch, "no",
+	"Run the value hook once for all changes, with JSON lines on stdin"),
 CHOICE("hooks", "replay", hooks.replay, replays, "survivors",
 	"Neighbors that make handled messages run again; any if resume is set to no"),
 BOOL("hooks", "resume", hooks.resume, "no",

@@ -69,7 +69,7 @@ static bool has_key(const void *ctx, uint32_t slot)
 	return key.n == s->key.n && memcmp(key.at, s->key.at, key.n) == 0;
 }
 
-static uint32_t find_slot(const struct value_table *t, struct plain_text key)
+uint32_t table_slot(const struct value_table *t, struct plain_text key)
 {
 	return index_find(&t->index, hash_keyed(t->secret, key.at, key.n),
 			  has_key, &(struct search){ t, key });
@@ -77,7 +77,7 @@ static uint32_t find_slot(const struct value_table *t, struct plain_text key)
 
 struct value *table_find(const struct value_table *t, struct plain_text key)
 {
-	uint32_t slot = find_slot(t, key);
+	uint32_t slot = table_slot(t, key);
 
 	return slot != INDEX_NONE ? slots(t)[slot] : NULL;
 }
@@ -97,6 +97,16 @@ bool table_has(const struct value_table *t, struct plain_text key,
 	if (value_record(v).version != version)
 		return value_record(v).version > version;
 	return memcmp(&v->id, id, sizeof *id) >= 0;
+}
+
+struct hash table_total(const struct value_table *t)
+{
+	struct hash total = { 0 };
+
+	for (size_t b = 0; b < VALUE_BUCKETS; b++)
+		for (size_t i = 0; i < HASH_BYTES; i++)
+			total.b[i] ^= t->sums[b].b[i];
+	return total;
 }
 
 /* Returns the place in the log of the first change after that serial. */
@@ -294,7 +304,7 @@ static bool fits(const struct value_table *t, uint64_t bytes,
 enum err table_merge(struct value_table *t, const struct record *r,
 		     uint64_t limit, struct value **out)
 {
-	uint32_t slot = find_slot(t, r->key);
+	uint32_t slot = table_slot(t, r->key);
 	const struct value *old = slot != INDEX_NONE ? slots(t)[slot] : NULL;
 
 	if (old != NULL && !wins(r, old))

@@ -51,6 +51,10 @@ void table_free(struct value_table *t);
 /* Returns NULL if the key was never written. All pointers to values are valid
  * until the next merge. */
 struct value *table_find(const struct value_table *t, struct plain_text key);
+/* Returns the number of the key in order of creation, or INDEX_NONE. */
+uint32_t table_slot(const struct value_table *t, struct plain_text key);
+/* Returns the XOR of all sums, which equal tables have in common. */
+struct hash table_total(const struct value_table *t);
 /* Returns the value of the key that was created as number `slot`, or NULL. */
 struct value *table_at(const struct value_table *t, uint32_t slot);
 /* Returns the first value that changed after *serial, and advances that. At the

@@ -52,9 +52,6 @@ bool hooks_run_member(struct hooks *h, const struct member_record *m);
 
 /* Resumes a hook that found no thread or memory. Main thread, now and then. */
 void hooks_retry(struct hooks *h);
-/* Ends the value hook's wait after the start, once that is due. Returns the
- * time until the next call, or -1. Main thread. */
-int hooks_await_values(struct hooks *h);
 /* Repeats the value hook's failed runs, like hooks_configure. Main thread. */
 void hooks_repeat_failed(struct hooks *h);
 

@@ -101,7 +101,8 @@ static void set_news(struct env *e, const struct call *n)
 	set(e, VAR_SELF, "%s", addr_text(&self.addr).s);
 	set_number(e, VAR_TIME_MS, (uint64_t)n->time_ms);
 	if (n->value != NULL) {
-		set_value(e, n->value);
+		if (!n->value->batch)
+			set_value(e, &n->value->first);
 		return;
 	}
 	if (n->news.what == HOOK_MESSAGE) {
@@ -178,7 +179,7 @@ PRINTF_LIKE(3, 4)
 static void say(const struct call *n, enum log_level level, const char *fmt,
 		...)
 {
-	char text[256];
+	char text[640];
 	va_list args;
 
 	va_start(args, fmt);
@@ -241,30 +242,65 @@ static const char *failure(const struct spawn_end *end, char text[64])
 	return text;
 }
 
-static void log_end_of(struct call *n, const struct spawn_end *end,
+/* Counts and logs a failure. For the hook `value`, it also keeps the reason,
+ * behind the end of the output. */
+static void note_failure(const struct call *n, const char *why,
+			 const char *detail, struct bytes output)
+{
+	struct value_run *v = n->value;
+	struct buf text = { 0 };
+
+	atomic_fetch_add(&n->hooks->failed, 1);
+	if (v == NULL) {
+		say(n, LOG_WARN, "%s%s", why, detail);
+		return;
+	}
+	say(n, LOG_WARN, "%s%s, for %.*s%s", why, detail, (int)v->first.key.n,
+	    v->first.key.at, v->count > 1 ? " and other keys" : "");
+	if (n->hooks->me->config->log.data)
+		buf_add(&text, output.at, output.n);
+	if (v->end.status == 0)
+		buf_fmt(&text, "%s[the hook %s]",
+			text.len > 0 && text.data[text.len - 1] != '\n' ? "\n"
+									: "",
+			why);
+	if (text.len > APPLY_OUTPUT_MAX)
+		buf_drop(&text, text.len - APPLY_OUTPUT_MAX);
+	if (text.len > 0)
+		memcpy(v->end.output, text.data, text.len);
+	v->end.output_bytes = text.len;
+	v->end.result = RUN_FAILED;
+	buf_free(&text);
+}
+
+static void log_end_of(const struct call *n, const struct spawn_end *end,
 		       int64_t took_ms)
 {
-	char text[64];
+	char text[64], took[32];
 	const char *why = failure(end, text);
 
-	n->succeeded = why == NULL;
+	if (n->value != NULL && why == NULL)
+		n->value->end.result = RUN_SUCCEEDED;
+	else if (n->value != NULL && why == text && WIFEXITED(end->status))
+		n->value->end.status = (uint8_t)WEXITSTATUS(end->status);
 	log_output(n, why != NULL ? LOG_WARN : LOG_INFO, end);
 	if (end->left_others && !end->timed_out && !end->stopped)
 		say(n, LOG_WARN,
 		    "left processes behind that held its output; those in its "
 		    "process group were killed");
+	snprintf(took, sizeof took, " (%lld ms)", (long long)took_ms);
 	if (why != NULL)
-		say(n, LOG_WARN, "%s (%lld ms)", why, (long long)took_ms);
+		note_failure(n, why, took, bytes_of(&end->errors));
 	else
-		say(n, LOG_DEBUG, "done (%lld ms)", (long long)took_ms);
-	if (why != NULL)
-		atomic_fetch_add(&n->hooks->failed, 1);
+		say(n, LOG_DEBUG, "done%s", took);
 }
 
 static void cannot_run(const struct call *n, const char *what, const char *why)
 {
-	atomic_fetch_add(&n->hooks->failed, 1);
-	say(n, LOG_WARN, "cannot run %.150s: %s", what, why);
+	char text[256];
+
+	snprintf(text, sizeof text, "cannot run %.150s: %s", what, why);
+	note_failure(n, text, "", (struct bytes){ 0 });
 }
 
 /* False: no memory. */
@@ -300,6 +336,7 @@ static bool execute(struct call *n, const struct command *c, int64_t timeout_ms)
 	struct env env;
 	struct spawn s = { .argv = c->argv,
 			   .output_max = HOOKS_OUTPUT_MAX,
+			   .tail_max = n->value != NULL ? APPLY_OUTPUT_MAX : 0,
 			   .timeout_ms = timeout_ms,
 			   .dies_with_us = n->value != NULL,
 			   .stop_fd = n->hooks->stop_fd };
@@ -314,14 +351,15 @@ static bool execute(struct call *n, const struct command *c, int64_t timeout_ms)
 		return true;
 	}
 	s.envp = env.v;
-	s.input = n->value != NULL ? n->value->data.at : m.message.data;
+	s.input = n->value != NULL ? n->value->input.at : m.message.data;
 	s.input_bytes =
-		n->value != NULL ? n->value->data.n : m.message.data_bytes;
+		n->value != NULL ? n->value->input.n : m.message.data_bytes;
 	if (spawn_run(&s, &end) == ERR_OK)
 		log_end_of(n, &end, clock_ms() - begun_ms);
 	else
 		cannot_run(n, c->argv[0], strerror(errno));
 	buf_free(&end.output);
+	buf_free(&end.errors);
 	free(env.v);
 	message_clear(&m);
 	return !was_interrupted(n->hooks, &end);

@@ -9,21 +9,26 @@
 #include "member/hub.h"
 #include "values/values.h"
 
-/* The state of the hook `value`. Its job is queued or runs while calls > 0, and
- * owns the fields from `position` on. */
+/* The job of the hook `value`. It is queued or runs while calls > 0, and owns
+ * the fields from `records` on. */
 struct value_feed {
 	struct job job; /* must be first */
 	struct value_watch watch;
 	atomic_uint calls;
-	atomic_bool rewinds; /* all values are to be looked at again */
 	atomic_bool stalled; /* for lack of resources; see hooks_retry */
-	atomic_bool released; /* the wait after the start is over */
-	int64_t release_ms;   /* when it is over at the latest */
-	uint64_t position;
-	bool takes_all;     /* the job has seen `released` */
-	uint64_t local_end; /* local writes up to here were taken before that */
-	struct buf record; /* the next one, until `serial` is synced */
+	int64_t release_ms;  /* when the wait after the start ends at last */
+	struct buf records;  /* of the next run, until `serial` is synced */
 	uint64_t serial;
+	bool released;
+};
+
+/* A run of the hook `value`. */
+struct value_run {
+	struct record first;
+	size_t count; /* of its records */
+	bool batch;   /* they are in `input`, and not in variables */
+	struct bytes input;
+	struct run_end end; /* set by run_command */
 };
 
 struct hooks {
@@ -59,8 +64,7 @@ struct call {
 	struct sub_event event;   /* MESSAGE: a single one; LOST */
 	struct plain_text topic;  /* in that */
 	struct about about;       /* of a member */
-	const struct record *value; /* VALUE */
-	bool succeeded;             /* set by run_command */
+	struct value_run *value;  /* VALUE */
 	bool saved;               /* the roster records this event */
 	struct call *prev, *next; /* in hooks.unfinished */
 };
@@ -77,7 +81,7 @@ bool run_command(struct call *n);
 
 /* --- value_hook.c --- */
 
-/* Looks at all values, with the current command and filter. Main thread. */
+/* Passes the settings to the queue, and starts the job. Main thread. */
 void value_hook_start(struct hooks *h);
 /* Once the pool is idle. */
 void value_hook_end(struct hooks *h);

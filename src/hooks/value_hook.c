@@ -1,90 +1,115 @@
-/* Runs the hook `value` for one key after the other, in the pool of the hooks.
- * A record is synced before its hook starts, so that not even a power loss can
- * bring an older one back. After a start, stored values may be stale, so only
- * local writes run until the table is current. */
+/* Runs the hook `value` as its queue decides, in the pool of the hooks. Records
+ * are synced before their run starts, so that not even a power loss can bring
+ * older ones back. */
 #include "hooks/hooks_impl.h"
 
-#include <string.h>
+#include "delivery/value_format.h"
 
-/* Takes the next record, and marks it as running. */
-static bool take_next(struct hooks *h)
+#define NO_MEMORY_MS 1000 /* until the next try */
+
+static void end_run(struct hooks *h, const struct run_end *end)
 {
-	struct value_feed *f = &h->values;
-	char filter[TOPIC_FILTER_MAX];
-	struct bytes one;
-	struct record r;
-	bool local;
-
-	mutex_lock(&h->mu);
-	memcpy(filter, h->config.value_keys, sizeof filter);
-	mutex_unlock(&h->mu);
-	do {
-		buf_free(&f->record);
-		if (!values_next_unhandled(h->me->values, &f->position, filter,
-					   &f->record, &local))
-			return false;
-	} while (f->takes_all ? local && f->position <= f->local_end : !local);
-	one = bytes_of(&f->record);
-	if (!record_next(&one, &r)) { /* out of memory */
-		f->rewinds = f->stalled = true;
-		return false;
-	}
-	f->serial = values_mark(h->me->values, &r, false);
-	return true;
+	hook_queue_end(values_lock_hook(h->me->values), end, clock_ms());
+	values_unlock_hook(h->me->values);
+	buf_free(&h->values.records);
 }
 
-/* A run that fails stays unhandled until the next reload, start or write. */
-static void run_record(struct hooks *h)
+/* Returns false if there was no memory for the run. */
+static bool run_records(struct hooks *h, bool batch)
 {
-	struct bytes one = bytes_of(&h->values.record);
-	struct record r;
+	struct bytes rest = bytes_of(&h->values.records);
+	struct value_run run = { .batch = batch, .end.result = RUN_ABANDONED };
 	struct call call = { .hooks = h,
 			     .news.what = HOOK_VALUE,
 			     .time_ms = clock_wall_ms(),
-			     .value = &r };
+			     .value = &run };
+	struct buf lines = { 0 };
+	bool ready;
 
-	if (record_next(&one, &r) && run_command(&call) && call.succeeded)
-		(void)values_mark(h->me->values, &r, true);
-	buf_free(&h->values.record);
+	for (struct record r; record_next(&rest, &r); run.count++) {
+		if (run.count == 0)
+			run.first = r;
+		if (batch)
+			value_format(&lines, &r, true);
+	}
+	run.input = batch ? bytes_of(&lines) : run.first.data;
+	ready = !lines.failed && !h->values.records.failed;
+	if (ready && !run_command(&call))
+		run.end.result = RUN_ABANDONED;
+	buf_free(&lines);
+	end_run(h, &run.end);
+	return ready;
 }
 
-/* Ends the wait after the start if that is due. Returns whether it is over. */
-static bool try_release(struct hooks *h)
+/* Returns whether the wait after the start is over. */
+static bool may_release(struct hooks *h)
 {
 	struct value_outlook o = values_outlook(h->me->values);
-	bool current = o.exchange == EXCHANGE_DONE || o.company == VALUES_ALONE;
 
-	if (!current && clock_ms() < h->values.release_ms)
-		return h->values.released;
-	if (!atomic_exchange(&h->values.released, true) && !current)
-		log_warn(h->me->log, "hook",
-			 "no neighbor has sent its values within %d s; the "
-			 "value hook now runs for stored values, which may be "
-			 "stale",
-			 HOOKS_VALUES_MS / 1000);
+	if (o.exchange == EXCHANGE_DONE || o.company == VALUES_ALONE)
+		return true;
+	if (clock_ms() < h->values.release_ms)
+		return false;
+	log_warn(h->me->log, "hook",
+		 "no neighbor has sent its values within %d s; the value hook "
+		 "now runs for stored values, which may be stale",
+		 HOOKS_VALUES_MS / 1000);
 	return true;
+}
+
+/* Begins the run that is due, if any. Returns when to look again. */
+static int64_t begin_run(struct value_feed *f, struct hook_queue *q)
+{
+	int64_t now_ms = clock_ms(), due_ms;
+
+	if (f->released && !q->released)
+		hook_queue_release(q);
+	due_ms = hook_queue_due_ms(q, now_ms);
+	if (due_ms <= now_ms) {
+		hook_queue_begin(q, now_ms, &f->records);
+		f->serial = q->table->serial;
+	}
+	/* The answers of the seeds wake no watch, so the wait is polled. */
+	if (!f->released && due_ms > now_ms + VALUES_TICK_MS)
+		return now_ms + VALUES_TICK_MS;
+	return due_ms;
+}
+
+static bool has_run(const struct value_feed *f)
+{
+	return f->records.len > 0 || f->records.failed;
 }
 
 /* Returns whether there may be more to do without a further change. */
 static bool step(struct hooks *h)
 {
 	struct value_feed *f = &h->values;
-	bool failing = values_disk_is_failing(h->me->values);
+	struct values *values = h->me->values;
+	bool failing = values_disk_is_failing(values), abandons, batch;
+	int64_t due_ms = INT64_MAX;
+	struct hook_queue *q;
 
-	if (atomic_exchange(&f->rewinds, false) || failing) {
-		f->position = f->local_end = 0;
-		buf_free(&f->record);
+	f->released = f->released || may_release(h);
+	q = values_lock_hook(values);
+	abandons = has_run(f) && (failing || q->reloaded);
+	batch = q->batch;
+	if (!has_run(f) && !failing)
+		due_ms = begin_run(f, q);
+	values_unlock_hook(values);
+	if (abandons) {
+		end_run(h, &(struct run_end){ .result = RUN_ABANDONED });
+		return true;
 	}
-	if (!f->takes_all && try_release(h)) {
-		f->takes_all = true;
-		f->local_end = f->position;
-		f->position = 0;
-	}
-	if (failing || (f->record.len == 0 && !take_next(h)) ||
-	    !values_sync(h->me->values, f->serial))
+	if (!has_run(f) && due_ms > clock_ms()) {
+		values_set_alarm(values, due_ms);
 		return false;
-	run_record(h);
-	return true;
+	}
+	if (!has_run(f) || !values_sync(values, f->serial))
+		return !has_run(f);
+	if (run_records(h, batch))
+		return true;
+	values_set_alarm(values, clock_ms() + NO_MEMORY_MS);
+	return false;
 }
 
 static void submit(struct hooks *h)
@@ -103,7 +128,7 @@ static void wake(void *hooks)
 		submit(h);
 }
 
-/* One value for each job lets the other hooks take turns. */
+/* One run for each job lets the other hooks take turns. */
 static void run(struct job *job, struct waker *w, bool stopped)
 {
 	struct value_feed *f = (void *)job;
@@ -111,7 +136,8 @@ static void run(struct job *job, struct waker *w, bool stopped)
 	unsigned calls = f->calls;
 
 	(void)w;
-	if (!stopped && !h->finishing && (h->wanted & 1u << HOOK_VALUE) != 0) {
+	if (!stopped && !h->finishing &&
+	    ((h->wanted & 1u << HOOK_VALUE) != 0 || has_run(f))) {
 		values_watch(h->me->values, &f->watch);
 		f->calls += step(h);
 	}
@@ -119,17 +145,27 @@ static void run(struct job *job, struct waker *w, bool stopped)
 		submit(h);
 }
 
+/* The commands are set before the queue, so that a run never gets the mark of a
+ * newer command than its own. */
 void value_hook_start(struct hooks *h)
 {
-	if (h->me->values == NULL || !h->me->begun ||
-	    (h->wanted & 1u << HOOK_VALUE) == 0)
+	struct hook_queue *q;
+
+	if (h->me->values == NULL)
+		return;
+	q = values_lock_hook(h->me->values);
+	mutex_lock(&h->mu);
+	hook_queue_configure(q, &h->config, h->me->config->peer.about.name);
+	mutex_unlock(&h->mu);
+	values_unlock_hook(h->me->values);
+	if (!h->me->begun ||
+	    ((h->wanted & 1u << HOOK_VALUE) == 0 && h->values.job.run == NULL))
 		return;
 	if (h->values.job.run == NULL) {
 		h->values.job.run = run;
 		h->values.watch =
 			(struct value_watch){ .wake = wake, .ctx = h };
 	}
-	h->values.rewinds = true;
 	wake(h);
 }
 
@@ -137,18 +173,7 @@ void value_hook_end(struct hooks *h)
 {
 	if (h->me->values != NULL)
 		values_unwatch(h->me->values, &h->values.watch);
-	buf_free(&h->values.record);
-}
-
-/* The answers of the seeds wake no watch, so this polls. */
-int hooks_await_values(struct hooks *h)
-{
-	if (h == NULL || h->values.job.run == NULL || h->values.released)
-		return -1;
-	if (!try_release(h))
-		return VALUES_TICK_MS;
-	wake(h);
-	return -1;
+	buf_free(&h->values.records);
 }
 
 void hooks_repeat_failed(struct hooks *h)

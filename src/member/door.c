@@ -4,7 +4,6 @@
 #include "io/os/clock.h"
 #include "io/transport/talk.h"
 #include "member/hub.h"
-#include "member/hub_values.h"
 #include "member/query.h"
 #include "member/reader.h"
 #include "member/why.h"
@@ -71,34 +70,22 @@ static enum err answer_list(struct visitor *v, uint32_t want)
 	return answer(v, &reply);
 }
 
-/* Adds the digest of the record that has replaced the one of the Look, if any.
- * The key must be in the table. */
-static void add_winner(struct hub *h, const struct msg_look *m,
-		       struct msg_view *view)
-{
-	const struct value *value = table_find(hub_lock_values(h), m->key);
-	struct record r = value_record(value);
-
-	view->says_winner = memcmp(&value->id, &m->id, sizeof m->id) != 0;
-	if (view->says_winner)
-		view->winner = record_digest(&r);
-	hub_unlock_values(h);
-}
-
 static enum err answer_look(struct visitor *v, const struct msg_look *m)
 {
 	struct addr peers[LINK_SLOTS];
+	struct buf texts = { 0 };
 	struct message view;
+	enum err e;
 
 	hub_view(v->me->hub, m, peers, &view);
 	view.view.sends_only = m->names_message && v->me->only_publishes;
 	view.view.no_daemon = !v->me->is_daemon;
-	if (view.view.has_value && v->me->sync_value != NULL)
-		view.view.has_value = v->me->sync_value(v->me->values, m->key,
-							&v->conn->waker);
-	if (view.view.has_value)
-		add_winner(v->me->hub, m, &view.view);
-	return answer(v, &view);
+	if (v->me->view_values != NULL)
+		v->me->view_values(v->me->values, m, &view.view, &texts,
+				   &v->conn->waker);
+	e = answer(v, &view);
+	buf_free(&texts);
+	return e;
 }
 
 /* The visitor wants to be a neighbor: the connection is a link from here on,

@@ -96,10 +96,11 @@ struct member {
 	struct state *state;   /* NULL: nothing outlives it */
 	struct journal *journal; /* NULL: messages are in memory only */
 	struct values *values;   /* NULL: it is no daemon */
-	/* Waits briefly until the key's record is on disk, and returns whether
-	 * it is. Set if the values have a disk. */
-	bool (*sync_value)(struct values *v, struct plain_text key,
-			   struct waker *w);
+	/* Adds to a view what only the values know; its texts are kept in
+	 * `store`. It may wait briefly for the disk. Set with `values`. */
+	void (*view_values)(struct values *v, const struct msg_look *m,
+			    struct msg_view *view, struct buf *store,
+			    struct waker *w);
 	struct signer *signer; /* NULL: it proves nothing */
 	struct memory memory;  /* main's */
 	struct addr bound;     /* where it listens, */

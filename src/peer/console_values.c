@@ -1,6 +1,7 @@
 #include "peer/console_values.h"
 
 #include "delivery/value_format.h"
+#include "io/os/clock.h"
 #include "peer/peer.h"
 #include "values/values.h"
 
@@ -75,4 +76,56 @@ int console_get(void *ctx, const struct prompt_request *key, bool waits,
 					 .wait_ms = waits ? WAIT_MS : 0 };
 
 	return call(ctx, key, get, b);
+}
+
+/* Waits until a crash can no longer undo the request. */
+static bool is_saved(struct values *values, uint64_t serial)
+{
+	int64_t deadline_ms = clock_ms() + WAIT_MS;
+
+	while (!values_sync(values, serial)) {
+		if (clock_ms() >= deadline_ms)
+			return false;
+		poll(NULL, 0, POLL_MS);
+	}
+	return true;
+}
+
+int console_rerun(void *ctx, const struct prompt_request *q, struct buf *b)
+{
+	const struct member *me = &((struct peer *)ctx)->run.member;
+	struct prompt_request patterns = prompt_word(q);
+	struct msg_value_request list = {
+		VALUE_LIST, .keys = { patterns.text, patterns.bytes }
+	};
+	struct value_result check = value_request_check(&list);
+	char filter[TOPIC_FILTER_MAX];
+	struct rerun r;
+
+	if (check.status != VALUE_OK) {
+		buf_fmt(b, "%s\n", check.reason);
+		return PROMPT_USAGE;
+	}
+	if (me->values == NULL ||
+	    *me->config->hooks.command[HOOK_VALUE] == '\0') {
+		buf_str(b, "this peer has no value hook\n");
+		return EXIT_FAILED;
+	}
+	value_request_keys(&list, filter);
+	r = values_rerun(me->values, filter);
+	if (r.short_of_memory || !is_saved(me->values, r.serial)) {
+		buf_str(b, "unconfirmed: the disk or the memory fails; it is "
+			   "safe to repeat rerun\n");
+		return EXIT_UNREACHABLE;
+	}
+	if (r.keys == 0 && *filter != '\0') {
+		buf_str(b, "no key of the value hook matches\n");
+		return EXIT_FAILED;
+	}
+	if (q->json)
+		buf_fmt(b, "{\"keys\":%zu}\n", r.keys);
+	else
+		buf_fmt(b, "the value hook runs again for %zu key%s\n", r.keys,
+			r.keys == 1 ? "" : "s");
+	return EXIT_DONE;
 }

@@ -120,7 +120,6 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 		wait = clock_sooner(wait, chatter_wait(&chatter));
 		wait = clock_sooner(wait, idle_wait(p));
 		wait = clock_sooner(wait, member_hooks_update(members));
-		wait = clock_sooner(wait, hooks_await_values(p->hooks));
 		n = poll(fds, 3 + RUNTIME_FDS, wait);
 		if (n < 0 && errno != EINTR)
 			return;

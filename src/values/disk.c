@@ -53,16 +53,30 @@ static void add_changes(struct values *v, const struct value_table *t,
 	p->at_end = p->position == t->serial;
 }
 
+/* Adds the records whose marks have changed, as many as one commit may have. */
+static void add_marked(struct values *v, const struct value_table *t,
+		       struct part *p)
+{
+	const struct buf *marked = &v->hook.marked;
+	size_t max = db_records_max(v->disk.file.db);
+	uint32_t slot;
+
+	while (p->records.len < PART_BYTES && p->count < max &&
+	       p->marked_bytes < marked->len) {
+		memcpy(&slot, marked->data + p->marked_bytes, sizeof slot);
+		p->marked_bytes += sizeof slot;
+		add_value(p, table_at(t, slot));
+	}
+}
+
 static void take_part(struct values *v, struct part *p)
 {
 	struct value_table *t = hub_lock_values(v->me->hub);
-	struct bytes marked = bytes_of(&v->marked);
 
-	for (struct record r; record_next(&marked, &r);)
-		add_value(p, table_find(t, r.key));
-	p->marked_bytes = v->marked.len;
+	add_marked(v, t, p);
 	p->position = v->disk.position;
 	add_changes(v, t, false, p);
+	p->at_end &= p->marked_bytes == v->hook.marked.len;
 	p->state = t->complete ? SAVED_COMPLETE : SAVED_INCOMPLETE;
 	if (t->refused)
 		p->state = SAVED_REFUSED;
@@ -108,8 +122,7 @@ static void note_saved(struct values *v, const struct part *p)
 	if (p->marked_bytes == 0)
 		return;
 	(void)hub_lock_values(v->me->hub);
-	buf_drop(&v->marked, p->marked_bytes);
-	v->marked.failed = false;
+	buf_drop(&v->hook.marked, p->marked_bytes);
 	hub_unlock_values(v->me->hub);
 }
 
@@ -171,6 +184,7 @@ static void restore(void *ctx, const struct ev_restore *ev)
 			value = table_find(t, r.key);
 		if (value != NULL && value->handled == 0)
 			value->handled = row.handled;
+		hook_queue_rewind(&v->hook);
 	} else if (ev->refused && !t->complete) {
 		table_note_refusal(t);
 		v->disk.state = SAVED_REFUSED;

@@ -27,6 +27,19 @@ static bool complete_if_alone(struct values *v)
 	return false;
 }
 
+/* Wakes the watches if the alarm is due. Returns its time otherwise. */
+static int64_t ring_alarm(struct values *v)
+{
+	int64_t alarm_ms = v->alarm_ms;
+
+	if (alarm_ms > clock_ms())
+		return alarm_ms;
+	/* A later alarm that this erases is set again by the woken watch. */
+	v->alarm_ms = INT64_MAX;
+	values_notify_synced(v);
+	return INT64_MAX;
+}
+
 static void *run(void *arg)
 {
 	struct values *v = arg;
@@ -35,7 +48,7 @@ static void *run(void *arg)
 
 	for (;;) {
 		bool closing = v->closing;
-		int64_t due_ms = INT64_MAX;
+		int64_t due_ms = INT64_MAX, alarm_ms;
 		int wait_ms;
 
 		v->busy_ms = clock_ms();
@@ -49,6 +62,8 @@ static void *run(void *arg)
 		v->busy_ms = INT64_MAX;
 		if (closing && (due_ms != 0 || v->failing))
 			return NULL;
+		alarm_ms = ring_alarm(v);
+		due_ms = alarm_ms < due_ms ? alarm_ms : due_ms;
 		if (due_ms != INT64_MAX)
 			wait_ms = clock_sooner(wait_ms, clock_left(due_ms));
 		if (incomplete)
@@ -63,7 +78,7 @@ static void values_free(struct values *v)
 {
 	hub_observe_values(v->me->hub, NULL, NULL);
 	db_free(v->disk.file.db);
-	buf_free(&v->marked);
+	hook_queue_free(&v->hook);
 	files_close(v->wake_fd);
 	mutex_destroy(&v->mu);
 	free(v);
@@ -77,10 +92,12 @@ enum err values_open(struct member *me, bool persistent, struct buf *why)
 	if (v == NULL)
 		return ERR_NOMEM;
 	v->me = me;
-	v->table = hub_lock_values(me->hub);
+	v->table = v->hook.table = hub_lock_values(me->hub);
+	hook_queue_configure(&v->hook, &me->config->hooks,
+			     me->config->peer.about.name);
 	hub_unlock_values(me->hub);
 	v->persistent = persistent;
-	v->busy_ms = INT64_MAX;
+	v->busy_ms = v->alarm_ms = INT64_MAX;
 	v->idle = (struct value_watch){ .wake = values_wake_fd,
 					.ctx = &v->wake_fd };
 	mutex_init(&v->mu);
@@ -96,7 +113,7 @@ enum err values_open(struct member *me, bool persistent, struct buf *why)
 		return e;
 	}
 	me->values = v;
-	me->sync_value = persistent ? disk_sync_value : NULL;
+	me->view_values = values_view;
 	return ERR_OK;
 }
 
@@ -111,7 +128,7 @@ void values_close(struct member *me)
 	thread_join(v->thread);
 	values_free(v);
 	me->values = NULL;
-	me->sync_value = NULL;
+	me->view_values = NULL;
 }
 
 void values_tell(struct values *v, struct figures *f)
@@ -119,7 +136,8 @@ void values_tell(struct values *v, struct figures *f)
 	char trouble[sizeof v->trouble];
 	bool up = !disk_trouble(v, trouble) && v->persistent;
 	struct value_outlook o = values_outlook(v);
-	const struct value_table *t = hub_lock_values(v->me->hub);
+	const struct hook_queue *hook = values_lock_hook(v);
+	const struct value_table *t = hook->table;
 	uint64_t limit = v->me->config->store.values_max;
 	int64_t ahead_ms = (int64_t)t->newest - clock_wall_ms();
 	/* clang-format off */
@@ -130,13 +148,15 @@ void values_tell(struct values *v, struct figures *f)
 	GAUGE("values_full", "values_full", "1 if a local write may not fit; 2 if values of other machines are refused", o.table == TABLE_REFUSING ? 2 : t->bytes + RECORD_MAX + VALUE_OVERHEAD > limit),
 	GAUGE("values_complete", "values_complete", "1 once the values of the network have been received", o.table == TABLE_COMPLETE || value_completes_alone(&o)),
 	GAUGE("values_ahead_ms", "values_ahead_seconds", "How far the highest version is ahead of the clock", ahead_ms > 0 ? (uint64_t)ahead_ms : 0),
+	GAUGE("values_failed", "values_failed", "Keys for which the value hook has failed", hook->failed),
+	GAUGE("values_waiting", "values_waiting", "Keys for which the value hook is running or has yet to run", hook->tasks - hook->failed),
 	GAUGE("values_file_up", "values_file_up", "1 if values.db is being written", up),
 	COUNTER("values_file_failures", "values_file_failures", "Times that values.db became unwritable", v->failures),
 	{ 0 }
 	};
 	/* clang-format on */
 
-	hub_unlock_values(v->me->hub);
+	values_unlock_hook(v);
 	figures_add(f, all);
 	figures_text(f, "values_file",
 		     up              ? "ok"

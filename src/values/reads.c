@@ -1,10 +1,7 @@
-/* Answers requests, and reads the table for followers and the hook. */
+/* Answers requests, and reads the table for followers. */
 #include "values/values_impl.h"
 
 #include "io/os/clock.h"
-
-/* The hook's marks are these, or a hash of the data that it has handled. */
-enum { MARK_ABSENT, MARK_RUNNING, MARK_HASHES };
 
 static bool copy_value(struct values *v, const char *key, struct buf *out)
 {
@@ -78,60 +75,4 @@ bool values_poll(struct value_call *c, bool abort, struct buf *out)
 			      values_read(c->values, &at, c->keys, out);)
 		;
 	return true;
-}
-
-/* --- the hook --- */
-
-static uint64_t mark_of(const struct record *r)
-{
-	uint64_t mark = 0;
-	struct hash hash;
-
-	if (r->deleted)
-		return MARK_ABSENT;
-	hash = hash_of(r->data.at, r->data.n);
-	for (size_t i = 0; i < 7; i++)
-		mark = mark << 8 | hash.b[i];
-	return MARK_HASHES + mark;
-}
-
-bool values_next_unhandled(struct values *v, uint64_t *position,
-			   const char *filter, struct buf *out, bool *local)
-{
-	struct key_filter f = key_filter_of(filter);
-	bool found = false, more = true;
-
-	while (more && !found) {
-		const struct value_table *t = hub_lock_values(v->me->hub);
-		int effort = SEARCH_EFFORT;
-		const struct value *next =
-			table_at(t, table_next_match(t, position, &f, &effort));
-
-		more = *position < t->serial;
-		if (next != NULL) {
-			struct record r = value_record(next);
-
-			found = next->handled != mark_of(&r);
-			*local = next->local;
-		}
-		if (found)
-			buf_add(out, next->encoded, next->size);
-		hub_unlock_values(v->me->hub);
-	}
-	return found;
-}
-
-uint64_t values_mark(struct values *v, const struct record *r, bool handled)
-{
-	uint64_t mark = handled ? mark_of(r) : MARK_RUNNING, serial;
-	struct value_table *t = hub_lock_values(v->me->hub);
-
-	table_find(t, r->key)->handled = mark;
-	serial = ++t->serial;
-	if (v->persistent &&
-	    buf_reserve(&v->marked, RECORD_HEAD_BYTES + r->key.n))
-		record_add(&v->marked, &(struct record){ .key = r->key });
-	hub_unlock_values(v->me->hub);
-	values_wake(v);
-	return serial;
 }

@@ -5,7 +5,7 @@
 #ifndef VALUES_VALUES_H
 #define VALUES_VALUES_H
 
-#include "core/value_table.h"
+#include "core/hook_queue.h"
 #include "core/value_verdict.h"
 #include "io/log/figures.h"
 #include "member/member.h"
@@ -72,16 +72,25 @@ bool values_poll(struct value_call *c, bool abort, struct buf *out);
 bool values_read(struct values *v, uint64_t *position, const char *filter,
 		 struct buf *out);
 
-/* --- the hook's marks --- */
+/* --- the hook --- */
 
-/* Appends the first record after *position that passes the filter and whose
- * data the hook has not handled, and sets *local if this process wrote it.
- * Returns false if there is none. */
-bool values_next_unhandled(struct values *v, uint64_t *position,
-			   const char *filter, struct buf *out, bool *local);
-/* Notes that the hook is about to run for the record, or has run. Returns the
- * serial of that change. */
-uint64_t values_mark(struct values *v, const struct record *r, bool handled);
+/* Takes node.mu, and returns the hook's queue, brought up to date as far as
+ * memory allows. */
+struct hook_queue *values_lock_hook(struct values *v);
+void values_unlock_hook(struct values *v);
+/* Has the watches without a filter woken at that time, instead of the time that
+ * was set before. */
+void values_set_alarm(struct values *v, int64_t time_ms);
+
+struct rerun {
+	size_t keys;
+	uint64_t serial; /* for values_sync */
+	bool short_of_memory;
+};
+
+/* Has the hook run again for the keys that pass the filter; if that is empty,
+ * for all keys that have a value. */
+struct rerun values_rerun(struct values *v, const char *filter);
 /* Returns whether the changes up to that serial are synced, and otherwise asks
  * for that. Without a disk they count as synced. */
 bool values_sync(struct values *v, uint64_t serial);

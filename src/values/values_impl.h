@@ -1,5 +1,5 @@
-/* Shared by lifecycle.c (the thread), reads.c, writes.c, disk.c and watch.c,
- * each of which calls only those after it. */
+/* Shared by lifecycle.c (the thread), reads.c, hook_state.c, writes.c, disk.c
+ * and watch.c, each of which calls only those after it. */
 #ifndef VALUES_VALUES_IMPL_H
 #define VALUES_VALUES_IMPL_H
 
@@ -29,7 +29,8 @@ struct values {
 	pthread_t thread;
 	struct value_disk disk;  /* of that thread */
 	struct value_watch idle; /* likewise */
-	struct buf marked;       /* under node.mu: records of changed marks */
+	struct hook_queue hook;  /* under node.mu */
+	_Atomic int64_t alarm_ms; /* see values_set_alarm; or INT64_MAX */
 	_Atomic uint64_t synced, wanted; /* serials; see values_sync */
 	_Atomic int64_t busy_ms; /* since when the thread works, or INT64_MAX */
 	_Atomic uint64_t failures;
@@ -61,8 +62,15 @@ bool disk_commit(struct values *v, struct bytes records);
 int64_t disk_work(struct values *v, bool closing);
 /* Copies the reason why the disk takes no writes, if so. Any thread. */
 bool disk_trouble(struct values *v, char out[sizeof v->trouble]);
-/* Implements member.sync_value for a key that is in the table. Any thread. */
+/* Waits briefly until the record of a key in the table is on disk, and returns
+ * whether it is. Any thread. */
 bool disk_sync_value(struct values *v, struct plain_text key, struct waker *w);
+
+/* --- hook_state.c --- */
+
+/* Implements member.view_values. */
+void values_view(struct values *v, const struct msg_look *m,
+		 struct msg_view *view, struct buf *store, struct waker *w);
 
 /* --- writes.c --- */
 

@@ -347,6 +347,18 @@ struct msg_look {
 	struct plain_text key;
 	uint64_t version;
 	struct hash id;
+	bool applied; /* asks for the value hook's state, with details */
+};
+
+#define APPLY_OUTPUT_MAX 1024 /* the end of what a failed hook has printed */
+
+/* What the value hook has done with a record (R27). */
+enum apply_state {
+	APPLY_NO_HOOK,
+	APPLY_APPLIED,
+	APPLY_RUNNING,
+	APPLY_WAITING,
+	APPLY_FAILED
 };
 
 /* What a daemon sees: its neighbors, or some of the peers a seed lists. */
@@ -372,6 +384,17 @@ struct msg_view {
 	/* Since 0.5.0: */
 	bool says_winner;
 	struct hash winner; /* the digest of that newer record */
+	struct plain_text writer; /* likewise; only for `applied` */
+	/* The hook's state for that key, or without one its worst state: */
+	bool says_hook;
+	enum apply_state hook;
+	uint64_t failed, waiting; /* without a key: counts of keys */
+	struct hash total;        /* likewise: of its table, as in Sums */
+	/* If it has failed, and only for `applied`: */
+	struct plain_text key;    /* without a key: one of those */
+	uint32_t status;          /* 0: it has not exited by itself */
+	struct plain_text output; /* base64 */
+	bool retries;             /* the daemon has value_retry */
 };
 
 struct msg_query {

@@ -164,16 +164,6 @@ uint8_t compare_schedule(struct step *s)
 
 /* --- the side that answers --- */
 
-static struct hash total_of(const struct value_table *t)
-{
-	struct hash total = { 0 };
-
-	for (size_t b = 0; b < VALUE_BUCKETS; b++)
-		for (size_t i = 0; i < HASH_BYTES; i++)
-			total.b[i] ^= t->sums[b].b[i];
-	return total;
-}
-
 static struct bytes sums_of(const struct value_table *t)
 {
 	return (struct bytes){ t->sums[0].b, sizeof t->sums };
@@ -205,7 +195,7 @@ void compare_ask(struct step *s, uint8_t slot)
 {
 	struct value_link *l = &s->x->links[slot];
 	const struct value_table *t = &s->x->table;
-	struct hash total = total_of(t);
+	struct hash total = table_total(t);
 
 	l->start = t->serial;
 	if (t->bytes == 0 || memcmp(&total, &l->total, sizeof total) == 0) {
@@ -237,7 +227,7 @@ void compare_describe(struct step *s, uint8_t slot, struct msg_sums *m)
 	l->told_complete = m->complete = s->x->table.complete;
 	if (s->n->links[slot].ids) {
 		l->told_current = m->current = is_current(s);
-		m->total = total_of(&s->x->table);
+		m->total = table_total(&s->x->table);
 	} else if (s->x->table.bytes > 0) {
 		m->sums = sums_of(&s->x->table);
 	}

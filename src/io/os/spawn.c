@@ -273,6 +273,13 @@ static enum err start(struct run *r)
 
 /* --- its output ------------------------------------------------------- */
 
+static void keep_end(struct buf *tail, const char *piece, size_t n, size_t max)
+{
+	buf_add(tail, piece, n);
+	if (tail->len > max)
+		buf_drop(tail, tail->len - max);
+}
+
 /* Who prints without end costs little of a processor, and is not held up. */
 static void collect(struct run *r)
 {
@@ -286,6 +293,8 @@ static void collect(struct run *r)
 	if (n <= 0)
 		return;
 	end->output_bytes += (uint64_t)n;
+	if (r->s->tail_max > 0)
+		keep_end(&end->errors, piece, (size_t)n, r->s->tail_max);
 	if (room > 0)
 		buf_add(&end->output, piece,
 			(size_t)n < room ? (size_t)n : room);
@@ -296,7 +305,6 @@ static void collect(struct run *r)
 static void collect_errors(struct run *r)
 {
 	char piece[PIECE_BYTES];
-	struct buf *tail = &r->end->errors;
 	ssize_t n = read(r->err_fd, piece, sizeof piece);
 
 	if (n == 0 || (n < 0 && errno != EINTR))
@@ -305,9 +313,7 @@ static void collect_errors(struct run *r)
 		return;
 	if (!r->s->hides_errors)
 		(void)complain_bytes(STDERR_FILENO, piece, (size_t)n);
-	buf_add(tail, piece, (size_t)n);
-	if (tail->len > r->s->errors_max)
-		buf_drop(tail, tail->len - r->s->errors_max);
+	keep_end(&r->end->errors, piece, (size_t)n, r->s->errors_max);
 	if (n == PIECE_BYTES)
 		poll(NULL, 0, FLOOD_PAUSE_MS);
 }

@@ -28,11 +28,12 @@ struct spawn {
 	 * kept. */
 	size_t errors_max;
 	bool hides_errors; /* then it is not copied */
+	size_t tail_max;   /* without errors_max: likewise for all output */
 };
 
 struct spawn_end {
 	struct buf output;     /* stdout and stderr; the caller's to free */
-	struct buf errors;     /* with errors_max; likewise */
+	struct buf errors;     /* with errors_max or tail_max; likewise */
 	uint64_t output_bytes; /* all that was printed */
 	int status;            /* as of waitpid */
 	bool timed_out;        /* it took longer than timeout_ms, */

@@ -1,0 +1,120 @@
+/* Decides for which keys the value hook runs next, and knows the state of each
+ * (R27).
+ *
+ * What has been applied is in the table, as the mark of each key, and survives
+ * a restart. Every other key that the hook covers has a task here. Pure. */
+#ifndef CORE_HOOK_QUEUE_H
+#define CORE_HOOK_QUEUE_H
+
+#include "config/config.h"
+#include "core/value_table.h"
+
+#define HOOK_FAILURES_KEPT 64 /* runs whose output is remembered */
+
+enum task_list {
+	TASKS_HELD,    /* until the first exchange after the start */
+	TASKS_URGENT,  /* due at once */
+	TASKS_CHANGED, /* due after this machine's share of value_spread */
+	TASKS_RETRY,   /* failed, and due again */
+	TASKS_FAILED,
+	TASKS_RUNNING,
+	TASK_LISTS
+};
+
+enum run_result {
+	RUN_SUCCEEDED,
+	RUN_FAILED,
+	RUN_ABANDONED /* it did not start, or the daemon stops */
+};
+
+struct run_end {
+	enum run_result result;
+	uint8_t status; /* 0: it has not exited by itself */
+	size_t output_bytes;
+	uint8_t output[APPLY_OUTPUT_MAX];
+};
+
+struct apply_facts {
+	bool covered;       /* there is a hook for the key */
+	bool last_run_fits; /* it has succeeded for this data and this command
+			     */
+	bool failed;        /* for this record, with no reload or rerun since */
+	bool running;       /* for this data */
+};
+
+enum apply_state apply_state_of(struct apply_facts f);
+
+/* The state of one key. The pointers are valid until the table or the queue
+ * changes. */
+struct key_state {
+	enum apply_state state;
+	struct plain_text key;
+	uint8_t status;      /* if it has failed: as in struct run_end */
+	struct bytes output; /* likewise; none if it was too long ago */
+};
+
+struct task;
+
+/* Zero-initialize it, set `table`, and configure it. */
+struct hook_queue {
+	struct value_table *table;
+	size_t tasks, failed; /* how many there are, and have failed */
+	bool released;        /* the wait after the start is over */
+	bool reloaded;        /* since the current run began */
+	bool batch;
+	int64_t retry_max_ms; /* 0: no retries */
+	/* The slots (uint32_t) of changed marks. Whoever saves them removes
+	 * them. */
+	struct buf marked;
+	/* Private: */
+	bool wanted; /* there is a hook */
+	char keys[TOPIC_FILTER_MAX];
+	uint64_t salt; /* of the marks, from the command */
+	int64_t share_ms;
+	uint64_t position;  /* in the table's changes */
+	struct buf by_slot; /* struct task *, or NULL */
+	struct task *lists[TASK_LISTS];
+	int64_t changed_ms; /* the last change of a key with a task */
+	int64_t retried_ms; /* when the last round of retries began */
+	int64_t retry_ms;   /* when the next one does; INT64_MAX: not planned */
+	int64_t pause_ms;   /* between them */
+	bool short_of_memory; /* the last update has stopped for that */
+	uint64_t failures;    /* counts the runs that have failed */
+	struct run_end kept[HOOK_FAILURES_KEPT]; /* by that number */
+};
+
+void hook_queue_free(struct hook_queue *q);
+/* Takes the settings at a start or a reload, and makes failed keys due. name:
+ * of this machine; it determines the share of value_spread. */
+void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
+			  const char *name);
+/* Has the next update look at all keys again. */
+void hook_queue_rewind(struct hook_queue *q);
+/* Takes in a part of the table's changes, and returns whether to call it again.
+ * The functions below need a queue that is up to date. */
+bool hook_queue_update(struct hook_queue *q, int64_t now_ms);
+/* Ends the wait after the start. */
+void hook_queue_release(struct hook_queue *q);
+
+/* Returns when the next run is due, or INT64_MAX. */
+int64_t hook_queue_due_ms(const struct hook_queue *q, int64_t now_ms);
+/* Begins the run that is due, and appends its records. There are none if the
+ * keys have turned out to need no run. */
+void hook_queue_begin(struct hook_queue *q, int64_t now_ms,
+		      struct buf *records);
+void hook_queue_end(struct hook_queue *q, const struct run_end *end,
+		    int64_t now_ms);
+/* Makes the key in that slot due at once, if the hook covers it. ERR_NOT_FOUND:
+ * it does not. ERR_NOMEM. */
+enum err hook_queue_rerun(struct hook_queue *q, uint32_t slot, int64_t now_ms);
+
+/* Returns the state of a key that is in the table. */
+struct key_state hook_queue_state(const struct hook_queue *q,
+				  struct plain_text key);
+/* Returns the worst state of all keys, and a failed key if there is one. */
+struct key_state hook_queue_summary(const struct hook_queue *q);
+/* Fills in up to `max` failed keys, and returns how many. */
+size_t hook_queue_failures(const struct hook_queue *q, struct key_state *out,
+			   size_t max);
+
+#endif
