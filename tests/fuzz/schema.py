@@ -241,7 +241,10 @@ SCHEMA = {
              {"version": name, "hops": integer(0, 255),
               "age": integer(0, SEQ_MAX), "from": address,
               "through": integer(0, SEQ_MAX), "has_value": boolean,
-              "no_daemon": boolean, "winner": hash_}),
+              "no_daemon": boolean, "winner": hash_, "writer": text,
+              "hook": word("no-hook", "applied", "running", "waiting", "failed"),
+              "failed": integer(0, SEQ_MAX), "waiting": integer(0, SEQ_MAX), "total": hash_,
+              "key": text, "status": integer(0, 255), "output": text, "retries": boolean}),
     "Query": ({"name": name, "within_ms": integer(0, 300000)},
               {"data": text, "no_cancel": boolean}),
     "Answer": ({"verdict": word("ok", "failed", "timeout", "no-handler",
@@ -270,7 +273,7 @@ def schema_of(m):
         return {**must, **ANSWER} if "period_ms" in m else must, may
     if kind == "Look":
         must, may = LOOK_FOR if "origin" in m else LOOK
-        return {**must, **LOOK_VALUE} if "key" in m else must, may
+        return {**must, **LOOK_VALUE} if "key" in m else must, {**may, "applied": boolean}
     if kind in ("getData", "Not Found"):
         must = BY_ID if "id" in m else BY_RANGES
         return must, {"graft": boolean} if kind == "getData" else GAP

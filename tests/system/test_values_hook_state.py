@@ -1,0 +1,73 @@
+"""The value hook's state in a running daemon: its figures, retries, batches and `rerun`."""
+
+import json
+
+import pytest
+from net import wait_until
+from value_host import WITH_HOOK, single
+
+
+def ends_with(host, command):
+    (host.directory / "ending").write_text(command + "\n")
+
+
+def test_a_failed_key_is_counted_logged_and_retried(net):
+    host = single(net, hooks__value_retry="1s", **WITH_HOOK)
+    ends_with(host, "exit 3")
+    host.put({"app.a": "1"})
+    host.wait_status(values_failed=1, values_waiting=0)
+    host.process.wait_log("for app.a")
+    ends_with(host, "true")
+    host.wait_status(values_failed=0, values_waiting=0)
+    with host.slow_run("app.b"):
+        host.put({"app.c": "1"})
+        host.wait_status(values_failed=0, values_waiting=2)
+
+
+@pytest.mark.sanitize
+def test_a_batch_has_the_lines_of_a_follower_and_no_key_variable(net):
+    host = single(net, hooks__value_batch="yes",
+                  hooks__value="sh -c 'cat >lines$SEEDPEER_VALUE_KEY'")
+    lines = host.directory / "lines"
+    host.put({"a": "1", "b": "two\nlines"})
+    wait_until(lambda: lines.exists() and lines.read_text().count("\n") == 2)
+    assert list(map(json.loads, lines.read_text().splitlines())) == host.rows()
+    host.succeeds("--delete", "a")
+    wait_until(lambda: '"deleted":true' in lines.read_text())
+
+
+def test_rerun_takes_deletions_only_with_a_pattern(net):
+    host = single(net, hooks__value_keys="app.>", **WITH_HOOK)
+    host.put({"app.a": "1", "other": "1"})
+    host.succeeds("--delete", "app.gone")
+    host.wait_runs("app.a 1")
+    assert host.run("--json", "--to", "rerun").stdout == b'{"keys":1}\n'
+    host.wait_runs("app.a 1", "app.a 1")
+    assert host.run("--to", "rerun", "app.gone").returncode == 0
+    host.wait_runs("app.a 1", "app.a 1", "app.gone deleted")
+    assert host.run("--to", "rerun", "other").returncode == 1
+    assert host.run("--to", "rerun", "a..b").returncode == 2
+
+
+@pytest.mark.slow
+def test_a_rerun_of_more_keys_than_one_commit_takes_survives_a_kill(net):
+    host = single(net, hooks__value_batch="yes",
+                  hooks__value="sh -c 'while [ -e gate ]; do sleep 0.02; done; cat >>runs'")
+    host.put({f"k{i}": "x" * 300 for i in range(10000)})
+    host.wait_status(values_waiting=0)
+    (host.directory / "runs").unlink()
+    (host.directory / "gate").touch()
+    assert host.run("--to", "rerun").returncode == 0
+    host.process.kill()
+    (host.directory / "gate").unlink()
+    host.up().wait_status(values_waiting=0)
+    assert len(set(host.runs())) == 10000
+
+
+def test_a_command_that_has_changed_during_a_stop_runs_for_each_key(net):
+    host = single(net, **WITH_HOOK)
+    host.put({"a": "1"})
+    host.wait_status(values_waiting=0)
+    host.down()
+    host.set(hooks__value="/bin/sh ./hook.sh")
+    host.up().wait_runs("a 1", "a 1")

@@ -1,0 +1,358 @@
+/* The value hook's queue and the states of its keys (R27). */
+#include "records.h"
+
+#include "core/hook_queue.h"
+
+#include <stdio.h>
+
+static struct value_table table;
+static struct hook_queue queue;
+static struct config_hooks config;
+static int64_t now_ms;
+static uint64_t version;
+
+static struct hook_queue *updated(void)
+{
+	while (hook_queue_update(&queue, now_ms))
+		continue;
+	return &queue;
+}
+
+static void reload(void)
+{
+	hook_queue_configure(updated(), &config, "web-1");
+}
+
+/* Keeps the table with its marks, as values.db does. */
+static void restart(void)
+{
+	hook_queue_free(&queue);
+	queue = (struct hook_queue){ .table = &table };
+	reload();
+}
+
+static int setup(void **state)
+{
+	(void)state;
+	table = (struct value_table){ .complete = true };
+	config = (struct config_hooks){ .command[HOOK_VALUE] = "apply" };
+	now_ms = 1000000;
+	restart();
+	hook_queue_release(&queue);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	hook_queue_free(&queue);
+	table_free(&table);
+	return 0;
+}
+
+#define QUEUE_TEST(name) TEST_WITH(name, setup, teardown)
+
+/* Data of the same size is the same. */
+static void write_key(const char *key, size_t size)
+{
+	assert_int_equal(
+		merge_record(&table, key, ++version, size, TABLE_UNLIMITED),
+		ERR_OK);
+	(void)updated();
+}
+
+static struct key_state state_of(const char *key)
+{
+	return hook_queue_state(updated(), text_of(key));
+}
+
+static int64_t wait_ms(void)
+{
+	int64_t due_ms = hook_queue_due_ms(updated(), now_ms);
+
+	return due_ms == INT64_MAX ? -1 : due_ms > now_ms ? due_ms - now_ms : 0;
+}
+
+/* Begins the run that is due, and returns its keys. */
+static const char *begin(void)
+{
+	static char keys[64];
+	struct buf records = { 0 };
+	struct bytes rest;
+
+	*keys = '\0';
+	if (wait_ms() == 0)
+		hook_queue_begin(&queue, now_ms, &records);
+	rest = bytes_of(&records);
+	for (struct record r; record_next(&rest, &r);)
+		snprintf(keys + strlen(keys), sizeof keys - strlen(keys),
+			 "%.*s", (int)r.key.n, r.key.at);
+	buf_free(&records);
+	return keys;
+}
+
+static void end(enum run_result result)
+{
+	hook_queue_end(updated(), &(struct run_end){ result, 3, 4, "oops" },
+		       now_ms);
+}
+
+static void run(const char *keys, enum run_result result)
+{
+	assert_string_equal(begin(), keys);
+	end(result);
+}
+
+static void rerun(const char *key)
+{
+	assert_int_equal(hook_queue_rerun(updated(),
+					  table_slot(&table, text_of(key)),
+					  now_ms),
+			 ERR_OK);
+}
+
+TEST(the_state_follows_from_the_facts)
+{
+	static const struct {
+		struct apply_facts facts;
+		enum apply_state state;
+	} rows[] = {
+		{ { false, true, true, true }, APPLY_NO_HOOK },
+		{ { true, true, false, false }, APPLY_APPLIED },
+		{ { true, false, true, false }, APPLY_FAILED },
+		{ { true, false, true, true }, APPLY_FAILED },
+		{ { true, false, false, true }, APPLY_RUNNING },
+		{ { true, false, false, false }, APPLY_WAITING },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		assert_int_equal(apply_state_of(rows[i].facts), rows[i].state);
+}
+
+/* Events for the key "a": a digit writes that data, and `x` deletes it; `b`
+ * begins a run, `s` and `f` end it with success or failure, and `i` interrupts
+ * it; `l` reloads, `c` does so with another command, `r` is rerun, and `k` kills
+ * and starts the daemon. */
+static void play(const char *events)
+{
+	for (const char *e = events; *e != '\0'; e++) {
+		if (*e == 'x' || (*e >= '0' && *e <= '9'))
+			write_key("a", *e == 'x' ? DELETED : (size_t)(*e - '0'));
+		if (*e == 'b')
+			assert_string_equal(begin(), "a");
+		if (strchr("sfi", *e) != NULL)
+			end(*e == 's'   ? RUN_SUCCEEDED
+			    : *e == 'f' ? RUN_FAILED
+					: RUN_ABANDONED);
+		config.command[HOOK_VALUE][0] ^= *e == 'c';
+		if (*e == 'l' || *e == 'c')
+			reload();
+		if (*e == 'r')
+			rerun("a");
+		if (*e == 'k') {
+			restart();
+			hook_queue_release(updated());
+		}
+	}
+}
+
+TEST(a_key_is_applied_only_if_its_last_run_has_succeeded_for_its_data)
+{
+	static const struct {
+		const char *events;
+		enum apply_state state;
+	} rows[] = {
+		{ "1", APPLY_WAITING },        { "1b", APPLY_RUNNING },
+		{ "1bs", APPLY_APPLIED },      { "1bf", APPLY_FAILED },
+		{ "1bi", APPLY_WAITING },      { "1bs1", APPLY_APPLIED },
+		{ "1bs21", APPLY_APPLIED },    { "1bs2b1", APPLY_WAITING },
+		{ "1bs2bf1", APPLY_WAITING },  { "1bs2b1s", APPLY_WAITING },
+		{ "1bs2bk1", APPLY_WAITING },  { "1b1s", APPLY_APPLIED },
+		{ "1b1f", APPLY_WAITING },     { "1b2f", APPLY_WAITING },
+		{ "1bf1", APPLY_WAITING },     { "1bfl", APPLY_WAITING },
+		{ "1blf", APPLY_WAITING },     { "1blfbf", APPLY_FAILED },
+		{ "1bls", APPLY_APPLIED },     { "1bfk", APPLY_WAITING },
+		{ "1bsk", APPLY_APPLIED },     { "x", APPLY_APPLIED },
+		{ "1x", APPLY_APPLIED },       { "1bsx", APPLY_WAITING },
+		{ "1bfx", APPLY_WAITING },     { "1bsxbs", APPLY_APPLIED },
+		{ "1bsxbf", APPLY_FAILED },    { "1bsc", APPLY_WAITING },
+		{ "1bcs", APPLY_WAITING },     { "1bsck", APPLY_WAITING },
+		{ "1bscbsc", APPLY_WAITING },  { "1bsxbfc", APPLY_WAITING },
+		{ "1bsxbsc", APPLY_APPLIED },  { "1bsr", APPLY_WAITING },
+		{ "1brs", APPLY_WAITING },     { "1bfr", APPLY_WAITING },
+		{ "1bsrk", APPLY_WAITING },    { "xr", APPLY_WAITING },
+		{ "1bsrbs", APPLY_APPLIED },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		enum apply_state state = rows[i].state;
+
+		(void)setup(NULL);
+		play(rows[i].events);
+		if (state_of("a").state != state)
+			fail_msg("%s: state %d", rows[i].events,
+				 state_of("a").state);
+		assert_int_equal(queue.tasks, state != APPLY_APPLIED);
+		assert_int_equal(queue.failed, state == APPLY_FAILED);
+		if (state != APPLY_RUNNING &&
+		    strpbrk(strrchr(rows[i].events, 'b') != NULL
+				    ? strrchr(rows[i].events, 'b')
+				    : "s",
+			    "sfik") != NULL)
+			assert_int_equal(wait_ms(),
+					 state == APPLY_WAITING ? 0 : -1);
+		(void)teardown(NULL);
+	}
+}
+
+QUEUE_TEST(a_mark_without_a_command_passes_to_the_current_one)
+{
+	struct hash hash = hash_of("", 1);
+	uint64_t mark = 0;
+
+	for (size_t i = 0; i < 7; i++)
+		mark = mark << 8 | hash.b[i];
+	write_key("a", 1);
+	table_at(&table, 0)->handled = 2 + mark;
+	play("k");
+	assert_int_equal(state_of("a").state, APPLY_APPLIED);
+	assert_int_equal(queue.marked.len, sizeof(uint32_t));
+	play("c");
+	assert_int_equal(state_of("a").state, APPLY_WAITING);
+}
+
+QUEUE_TEST(a_reload_drops_and_adds_keys)
+{
+	strcpy(config.value_keys, "a");
+	reload();
+	write_key("b", 1);
+	write_key("$a", 1);
+	play("1bf");
+	assert_int_equal(state_of("b").state, APPLY_NO_HOOK);
+	strcpy(config.value_keys, "b");
+	reload();
+	assert_int_equal(state_of("a").state, APPLY_NO_HOOK);
+	assert_int_equal(hook_queue_rerun(&queue, 2, now_ms), ERR_NOT_FOUND);
+	assert_true(queue.failed == 0 && queue.tasks == 1);
+	*config.command[HOOK_VALUE] = '\0';
+	reload();
+	assert_int_equal(hook_queue_summary(updated()).state, APPLY_NO_HOOK);
+	assert_int_equal(queue.tasks, 0);
+}
+
+QUEUE_TEST(after_a_start_only_local_writes_run_and_then_all_without_a_spread)
+{
+	write_key("a", 1);
+	write_key("b", 1);
+	table_at(&table, 1)->local = true;
+	restart();
+	rerun("a");
+	run("b", RUN_SUCCEEDED);
+	assert_int_equal(wait_ms(), -1);
+	config.value_spread_ms = 3600000;
+	reload();
+	write_key("c", 1);
+	hook_queue_release(&queue);
+	run("a", RUN_SUCCEEDED);
+	run("c", RUN_SUCCEEDED);
+}
+
+QUEUE_TEST(nothing_counts_as_all_applied_while_keys_may_be_missing)
+{
+	assert_int_equal(hook_queue_summary(updated()).state, APPLY_APPLIED);
+	table.complete = false;
+	assert_int_equal(hook_queue_summary(updated()).state, APPLY_WAITING);
+	table.complete = true;
+	restart();
+	assert_int_equal(hook_queue_summary(updated()).state, APPLY_WAITING);
+}
+
+QUEUE_TEST(each_name_has_its_share_which_further_writes_do_not_prolong)
+{
+	int64_t share_ms;
+
+	config.value_spread_ms = 60000;
+	reload();
+	write_key("a", 1);
+	share_ms = wait_ms();
+	assert_in_range(share_ms, 2, 60000);
+	now_ms += share_ms - 1;
+	write_key("a", 2);
+	write_key("b", 1);
+	assert_int_equal(wait_ms(), 1);
+	rerun("b");
+	run("b", RUN_SUCCEEDED);
+	hook_queue_configure(&queue, &config, "web-2");
+	assert_int_not_equal(wait_ms(), 1);
+}
+
+QUEUE_TEST(retries_double_their_pause_and_leave_the_key_failed)
+{
+	static const int64_t pauses_ms[] = { 1000, 2000, 4000, 5000, 5000 };
+
+	config.value_retry_ms = 5000;
+	reload();
+	play("1bf");
+	for (size_t i = 0; i < sizeof pauses_ms / sizeof *pauses_ms; i++) {
+		assert_int_equal(wait_ms(), pauses_ms[i]);
+		now_ms += pauses_ms[i];
+		play("b");
+		now_ms += 30000;
+		assert_int_equal(state_of("a").state, APPLY_FAILED);
+		end(RUN_FAILED);
+	}
+	play("2bf");
+	assert_int_equal(wait_ms(), 1000);
+}
+
+QUEUE_TEST(new_values_go_before_retries_and_one_timer_serves_all)
+{
+	config.value_retry_ms = 60000;
+	reload();
+	for (char key[] = "a"; *key <= 'c'; ++*key) {
+		write_key(key, 1);
+		run(key, RUN_FAILED);
+	}
+	now_ms += 1000;
+	run("a", RUN_FAILED);
+	write_key("n", 1);
+	run("n", RUN_SUCCEEDED);
+	run("b", RUN_FAILED);
+	run("c", RUN_SUCCEEDED);
+	assert_int_equal(wait_ms(), 2000);
+}
+
+QUEUE_TEST(a_batch_waits_for_a_pause_and_fails_as_a_whole)
+{
+	config.value_batch = true;
+	reload();
+	write_key("a", 1);
+	now_ms += 199;
+	write_key("b", 1);
+	assert_int_equal(wait_ms(), 200);
+	now_ms += 200;
+	run("ab", RUN_FAILED);
+	assert_int_equal(queue.failed, 2);
+	for (size_t i = 1; i <= 50; i++, now_ms += 100) {
+		write_key("c", i);
+		assert_true(wait_ms() > 0);
+	}
+	write_key("c", 0);
+	run("cab", RUN_SUCCEEDED);
+	assert_int_equal(queue.tasks, 0);
+}
+
+QUEUE_TEST(keeps_every_status_but_only_recent_output)
+{
+	char key[16];
+
+	play("1bf");
+	for (int i = 0; i < HOOK_FAILURES_KEPT; i++) {
+		assert_int_equal(state_of("a").output.n, 4);
+		snprintf(key, sizeof key, "k%d", i);
+		write_key(key, 1);
+		run(key, RUN_FAILED);
+	}
+	assert_true(state_of("a").output.n == 0 && state_of("a").status == 3);
+	assert_text(hook_queue_summary(&queue).key, "a");
+}
