@@ -388,7 +388,7 @@ void hook_queue_begin(struct hook_queue *q, int64_t now_ms, struct buf *records)
 /* Has a key that fails for the first time retried soon. */
 static void hasten_retry(struct hook_queue *q, int64_t now_ms)
 {
-	q->pause_ms = RETRY_FIRST_MS;
+	q->pause_ms = earlier(RETRY_FIRST_MS, q->retry_max_ms);
 	if (q->lists[TASKS_FAILED] == NULL ||
 	    q->retry_ms > now_ms + q->pause_ms)
 		q->retry_ms = now_ms + q->pause_ms;

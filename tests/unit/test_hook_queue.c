@@ -131,13 +131,14 @@ TEST(the_state_follows_from_the_facts)
 
 /* Events for the key "a": a digit writes that data, and `x` deletes it; `b`
  * begins a run, `s` and `f` end it with success or failure, and `i` interrupts
- * it; `l` reloads, `c` does so with another command, `r` is rerun, and `k` kills
- * and starts the daemon. */
+ * it; `l` reloads, `c` does so with another command, `r` is rerun, and `k`
+ * kills and starts the daemon. */
 static void play(const char *events)
 {
 	for (const char *e = events; *e != '\0'; e++) {
 		if (*e == 'x' || (*e >= '0' && *e <= '9'))
-			write_key("a", *e == 'x' ? DELETED : (size_t)(*e - '0'));
+			write_key("a",
+				  *e == 'x' ? DELETED : (size_t)(*e - '0'));
 		if (*e == 'b')
 			assert_string_equal(begin(), "a");
 		if (strchr("sfi", *e) != NULL)
@@ -162,45 +163,41 @@ TEST(a_key_is_applied_only_if_its_last_run_has_succeeded_for_its_data)
 		const char *events;
 		enum apply_state state;
 	} rows[] = {
-		{ "1", APPLY_WAITING },        { "1b", APPLY_RUNNING },
-		{ "1bs", APPLY_APPLIED },      { "1bf", APPLY_FAILED },
-		{ "1bi", APPLY_WAITING },      { "1bs1", APPLY_APPLIED },
-		{ "1bs21", APPLY_APPLIED },    { "1bs2b1", APPLY_WAITING },
-		{ "1bs2bf1", APPLY_WAITING },  { "1bs2b1s", APPLY_WAITING },
-		{ "1bs2bk1", APPLY_WAITING },  { "1b1s", APPLY_APPLIED },
-		{ "1b1f", APPLY_WAITING },     { "1b2f", APPLY_WAITING },
-		{ "1bf1", APPLY_WAITING },     { "1bfl", APPLY_WAITING },
-		{ "1blf", APPLY_WAITING },     { "1blfbf", APPLY_FAILED },
-		{ "1bls", APPLY_APPLIED },     { "1bfk", APPLY_WAITING },
-		{ "1bsk", APPLY_APPLIED },     { "x", APPLY_APPLIED },
-		{ "1x", APPLY_APPLIED },       { "1bsx", APPLY_WAITING },
-		{ "1bfx", APPLY_WAITING },     { "1bsxbs", APPLY_APPLIED },
-		{ "1bsxbf", APPLY_FAILED },    { "1bsc", APPLY_WAITING },
-		{ "1bcs", APPLY_WAITING },     { "1bsck", APPLY_WAITING },
-		{ "1bscbsc", APPLY_WAITING },  { "1bsxbfc", APPLY_WAITING },
-		{ "1bsxbsc", APPLY_APPLIED },  { "1bsr", APPLY_WAITING },
-		{ "1brs", APPLY_WAITING },     { "1bfr", APPLY_WAITING },
-		{ "1bsrk", APPLY_WAITING },    { "xr", APPLY_WAITING },
+		{ "1", APPLY_WAITING },       { "1b", APPLY_RUNNING },
+		{ "1bs", APPLY_APPLIED },     { "1bf", APPLY_FAILED },
+		{ "1bi", APPLY_WAITING },     { "1bs1", APPLY_APPLIED },
+		{ "1bs21", APPLY_APPLIED },   { "1bs2b1", APPLY_WAITING },
+		{ "1bs2bf1", APPLY_WAITING }, { "1bs2b1s", APPLY_WAITING },
+		{ "1bs2bk1", APPLY_WAITING }, { "1b1s", APPLY_APPLIED },
+		{ "1b1f", APPLY_WAITING },    { "1b2f", APPLY_WAITING },
+		{ "1bf1", APPLY_WAITING },    { "1bfl", APPLY_WAITING },
+		{ "1blf", APPLY_WAITING },    { "1blfbf", APPLY_FAILED },
+		{ "1bls", APPLY_APPLIED },    { "1bfk", APPLY_WAITING },
+		{ "1bsk", APPLY_APPLIED },    { "x", APPLY_APPLIED },
+		{ "1x", APPLY_APPLIED },      { "1bsx", APPLY_WAITING },
+		{ "1bfx", APPLY_WAITING },    { "1bsxbs", APPLY_APPLIED },
+		{ "1bsxbf", APPLY_FAILED },   { "1bsc", APPLY_WAITING },
+		{ "1bcs", APPLY_WAITING },    { "1bsck", APPLY_WAITING },
+		{ "1bscbsc", APPLY_WAITING }, { "1bsxbfc", APPLY_WAITING },
+		{ "1bsxbsc", APPLY_APPLIED }, { "1bsr", APPLY_WAITING },
+		{ "1brs", APPLY_WAITING },    { "1bfr", APPLY_WAITING },
+		{ "1bsrk", APPLY_WAITING },   { "xr", APPLY_WAITING },
 		{ "1bsrbs", APPLY_APPLIED },
 	};
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		enum apply_state state = rows[i].state;
+		enum apply_state wanted = rows[i].state;
 
 		(void)setup(NULL);
 		play(rows[i].events);
-		if (state_of("a").state != state)
+		if (state_of("a").state != wanted)
 			fail_msg("%s: state %d", rows[i].events,
 				 state_of("a").state);
-		assert_int_equal(queue.tasks, state != APPLY_APPLIED);
-		assert_int_equal(queue.failed, state == APPLY_FAILED);
-		if (state != APPLY_RUNNING &&
-		    strpbrk(strrchr(rows[i].events, 'b') != NULL
-				    ? strrchr(rows[i].events, 'b')
-				    : "s",
-			    "sfik") != NULL)
+		assert_int_equal(queue.tasks, wanted != APPLY_APPLIED);
+		assert_int_equal(queue.failed, wanted == APPLY_FAILED);
+		if (queue.lists[TASKS_RUNNING] == NULL)
 			assert_int_equal(wait_ms(),
-					 state == APPLY_WAITING ? 0 : -1);
+					 wanted == APPLY_WAITING ? 0 : -1);
 		(void)teardown(NULL);
 	}
 }
