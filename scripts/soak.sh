@@ -8,6 +8,7 @@
 #   disks       ext4, XFS and btrfs on devices that fail and fill; needs root
 #   queries     receipts and queries with 100 members
 #   machines    --all with 100 machines and without seeds; distant receipts
+#   rollouts    --applied under faults, and with 100 machines
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   released    the system and library tests of 0.2.0 and later, with today's programs
 #   pip         pip install from a git URL and from a wheel
@@ -27,7 +28,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal released pip asan tsan torture faults fuzzing
-	values disks queries machines http networks figures coverage systemd fresh)
+	values disks queries machines rollouts http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -90,6 +91,11 @@ machines() {
 	stage '1,000 simulated machines' run build/gcc/sim --machines --peers 1000 --messages 2 --warm 1
 	stage 'known machines' with_hosts \
 		processes gcc tests/soak/soak_machines.py
+}
+
+rollouts() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'rollouts' with_hosts processes gcc tests/soak/soak_rollouts.py
 }
 
 http() {
