@@ -3,6 +3,7 @@
 #include "core/value_table.h"
 #include "delivery/value_format.h"
 #include "io/os/clock.h"
+#include "io/os/user.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@ struct value_client {
 	/* For a follower: a hash of the record that it was last given for each
 	 * key. */
 	struct value_table given;
+	char user[USER_NAME_MAX + 1]; /* from the first write on */
 };
 
 static bool is_stopped(const struct value_client *c, int wait_ms)
@@ -144,6 +146,11 @@ struct value_result value_client_call(struct value_client *c,
 	bool hasty =
 		q.action >= VALUE_PUT && c->profile.wait_ms < WRITE_WAIT_MS;
 
+	if (q.action >= VALUE_PUT) {
+		if (*c->user == '\0')
+			user_name_look_up(c->user);
+		q.user = text_of(c->user);
+	}
 	return r.status != VALUE_OK
 		       ? r
 		       : call(c, q, hasty ? WRITE_WAIT_MS : c->profile.wait_ms,

@@ -37,6 +37,7 @@ struct picture {
 	struct seed_seen *seeds;
 	size_t seed_count;
 	struct answer *own; /* of the seed that draws, or NULL */
+	struct addr self;   /* of the peer that draws, or none */
 	bool full;          /* more peers were named than there is room for */
 	int64_t begun_ms, ended_ms; /* of the round; 0: not yet */
 };

@@ -101,6 +101,26 @@ static void put_about(struct buf *b, const char *text)
 	about_tags_json(about.tags, b);
 }
 
+/* Adds the counts of a daemon's hook, and compares its table with our own. The
+ * hashes stay private, because they would let a visitor test guessed data. */
+static void put_values(struct buf *b, const struct picture *p,
+		       const struct msg_view *v)
+{
+	size_t self = picture_find(p, &p->self);
+	const struct msg_view *own =
+		self != PICTURE_NONE ? picture_view(&p->peers[self].target)
+				     : NULL;
+
+	buf_fmt(b, ",\"values\":{\"failed\":%llu,\"waiting\":%llu",
+		(unsigned long long)v->failed, (unsigned long long)v->waiting);
+	if (own != NULL && own != v && own->says_hook)
+		buf_fmt(b, ",\"same\":%s",
+			memcmp(&own->total, &v->total, sizeof v->total) == 0
+				? "true"
+				: "false");
+	buf_char(b, '}');
+}
+
 static void put_peer(struct buf *b, const struct picture *p,
 		     const struct peer_seen *peer)
 {
@@ -120,6 +140,8 @@ static void put_peer(struct buf *b, const struct picture *p,
 		buf_fmt(b, ",\"version\":\"%s\"", v->version);
 	if (v != NULL && v->about[0] != '\0')
 		put_about(b, v->about);
+	if (v != NULL && v->says_hook)
+		put_values(b, p, v);
 	put_listing(b, peer->listed);
 	put_links(b, p, v);
 	buf_char(b, '}');

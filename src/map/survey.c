@@ -326,6 +326,7 @@ static void look_at_myself_locked(struct survey *s) NEEDS(s->mu)
 		s->now.own = answer_hold(a);
 		name_all_locked(s, &a->reply.view);
 	} else {
+		s->now.self = s->self;
 		at = picture_add(&s->now, &a->reply.view.id.addr, &fresh);
 		if (at != PICTURE_NONE) {
 			picture_note(&s->now.peers[at].target, a);

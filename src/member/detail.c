@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#define RECORDS_LOGGED 20 /* of one frame */
+
 /* The first of them tells most: lists are short, or of one origin. */
 static void put_ranges(char *out, const struct range_list *l, const char *flag,
 		       const char *flag2)
@@ -88,17 +90,37 @@ void detail_print(const struct message *m, char out[DETAIL_MAX])
 	}
 }
 
+/* Logs the first keys of a frame with their writers, and counts the rest. */
+static void log_records(struct log *log, const struct addr *from,
+			struct bytes rest)
+{
+	const char *what = message_name(MSG_VALUES);
+	size_t n = 0;
+
+	for (struct record r; record_next(&rest, &r);)
+		if (++n <= RECORDS_LOGGED)
+			log_event(log, LOG_INFO, KIND_MESSAGE, WAY_IN, what,
+				  from, "key=%.*s writer=%.*s version=%llu%s",
+				  (int)r.key.n, r.key.at, (int)r.writer.n,
+				  r.writer.at, (unsigned long long)r.version,
+				  r.deleted ? " deleted" : "");
+	if (n > RECORDS_LOGGED)
+		log_event(log, LOG_INFO, KIND_MESSAGE, WAY_IN, what, from,
+			  "and %zu more", n - RECORDS_LOGGED);
+}
+
 void detail_log(struct log *log, enum log_way way, const struct addr *who,
 		const struct message *m)
 {
 	bool news = way == WAY_IN && m->type == MSG_VALUES &&
 		    m->values.records.n > 0;
-	enum log_level level = news ? LOG_INFO : LOG_DEBUG;
 	char text[DETAIL_MAX];
 
-	if (!log_wants(log, level))
+	if (news && log_wants(log, LOG_INFO))
+		log_records(log, who, m->values.records);
+	if (news || !log_wants(log, LOG_DEBUG))
 		return;
 	detail_print(m, text);
-	log_event(log, level, news ? KIND_MESSAGE : KIND_PLAIN, way,
-		  message_name(m->type), who, "%s", text);
+	log_event(log, LOG_DEBUG, KIND_PLAIN, way, message_name(m->type), who,
+		  "%s", text);
 }

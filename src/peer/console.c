@@ -5,6 +5,7 @@
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/report.h"
+#include "peer/cmd/doctor.h"
 #include "peer/console_values.h"
 #include "peer/map_host.h"
 #include "peer/stdio/output.h"
@@ -299,6 +300,7 @@ const struct prompt_command console_commands[] = {
 	{ "loglevel", "loglevel [L]",
 	  "show or set the log level: error, warn, info or debug",
 	  set_log_level },
+	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },
 	{ "1", NULL, NULL, report_peers },
 	{ "2", NULL, NULL, show_messages },
 	{ "3", NULL, NULL, leave },
@@ -310,10 +312,8 @@ const struct prompt_command console_commands[] = {
 bool console_line(struct peer *p, const char *line, size_t n)
 {
 	struct buf b = { 0 };
-	int status =
-		isatty(p->out_fd)
-			? prompt_run_terminal(console_commands, p, line, n, &b)
-			: prompt_run(console_commands, p, line, n, false, &b);
+	struct prompt_request q = { line, n, .terminal = isatty(p->out_fd) };
+	int status = prompt_run_request(console_commands, p, q, &b);
 
 	if (b.len > 0 || b.failed)
 		output_text(p->output, &b);

@@ -9,6 +9,7 @@
 
 #define WAIT_MS 4000 /* less than the patience of --to */
 #define POLL_MS 2
+#define FAILED_KEYS_SHOWN 5
 
 static int call(struct peer *p, const struct prompt_request *keys,
 		struct msg_value_request q, struct buf *b)
@@ -17,6 +18,7 @@ static int call(struct peer *p, const struct prompt_request *keys,
 	struct value_call c;
 
 	q.keys = (struct plain_text){ keys->text, keys->bytes };
+	q.user = text_of(keys->user);
 	values_begin(&c, p->run.member.values, &q);
 	while (!values_poll(&c, false, &records))
 		poll(NULL, 0, POLL_MS);
@@ -76,6 +78,29 @@ int console_get(void *ctx, const struct prompt_request *key, bool waits,
 					 .wait_ms = waits ? WAIT_MS : 0 };
 
 	return call(ctx, key, get, b);
+}
+
+int console_failed_keys(void *ctx, const struct prompt_request *q,
+			struct buf *b)
+{
+	struct values *values = ((struct peer *)ctx)->run.member.values;
+	struct key_state v[FAILED_KEYS_SHOWN];
+	const struct hook_queue *hook;
+	size_t n;
+
+	(void)q;
+	if (values == NULL)
+		return EXIT_DONE;
+	hook = values_lock_hook(values);
+	n = hook_queue_failures(hook, v, FAILED_KEYS_SHOWN);
+	for (size_t i = 0; i < n; i++)
+		buf_fmt(b, "%s%.*s", i > 0 ? ", " : "", (int)v[i].key.n,
+			v[i].key.at);
+	if (hook->failed > n)
+		buf_fmt(b, " and %zu more", hook->failed - n);
+	values_unlock_hook(values);
+	buf_char(b, '\n');
+	return EXIT_DONE;
 }
 
 /* Waits until a crash can no longer undo the request. */

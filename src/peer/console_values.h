@@ -8,6 +8,9 @@ int console_put(void *ctx, const struct prompt_request *q, struct buf *b);
 int console_delete(void *ctx, const struct prompt_request *q, struct buf *b);
 int console_rerun(void *ctx, const struct prompt_request *q, struct buf *b);
 int console_values(void *ctx, const struct prompt_request *q, struct buf *b);
+/* Names some keys for which the hook has failed, in one line, for --doctor. */
+int console_failed_keys(void *ctx, const struct prompt_request *q,
+			struct buf *b);
 /* waits: for the table to be complete, if the key is not there. */
 int console_get(void *ctx, const struct prompt_request *key, bool waits,
 		struct buf *b);

@@ -23,9 +23,13 @@ static const struct config *config(void *ctx)
 static void view(void *ctx, const struct msg_look *m,
 		 struct addr room[WANT_LIST_MAX], struct message *out)
 {
-	struct peer *p = ctx;
+	struct member *me = &((struct peer *)ctx)->run.member;
+	struct buf texts = { 0 }; /* the map asks for none */
 
-	hub_view(p->run.member.hub, m, room, out);
+	hub_view(me->hub, m, room, out);
+	if (me->view_values != NULL)
+		me->view_values(me->values, m, &out->view, &texts, NULL);
+	buf_free(&texts);
 }
 
 static void absent(void *ctx, struct buf *out)

@@ -3,6 +3,7 @@
 #include "values/values_impl.h"
 
 #include "io/os/clock.h"
+#include "io/os/user.h"
 #include "member/hub.h"
 
 #include <stdlib.h>
@@ -28,6 +29,7 @@ struct value_write {
 	struct value_result result;
 	struct buf records; /* as requested */
 	struct buf stamps;
+	char user[USER_NAME_MAX + 1]; /* as the client states it; or empty */
 };
 
 static void write_free(struct value_write *w)
@@ -98,15 +100,17 @@ static struct value_result stamp(struct value_write *w, struct buf *out)
 	return r;
 }
 
-static void log_write(struct values *v, struct bytes records)
+static void log_write(const struct value_write *w, struct bytes records)
 {
 	for (struct record r; record_next(&records, &r);)
-		log_event(v->me->log, LOG_INFO, KIND_MESSAGE, WAY_NONE,
+		log_event(w->values->me->log, LOG_INFO, KIND_MESSAGE, WAY_NONE,
 			  is_machine_key(r.key) ? "forget"
 			  : r.deleted           ? "delete"
 						: "put",
-			  NULL, "%.*s", (int)r.key.n - is_machine_key(r.key),
-			  r.key.at + is_machine_key(r.key));
+			  NULL, "%.*s%s%s",
+			  (int)r.key.n - is_machine_key(r.key),
+			  r.key.at + is_machine_key(r.key),
+			  *w->user != '\0' ? " user=" : "", w->user);
 }
 
 /* A record that loses here was replaced by a concurrent write. */
@@ -158,7 +162,7 @@ static enum stage carry_out(struct value_write *w)
 						  "unconfirmed: out of memory");
 	}
 	if (stage == STAGE_MERGED)
-		log_write(v, bytes_of(&records));
+		log_write(w, bytes_of(&records));
 	buf_free(&records);
 	return stage;
 }
@@ -234,6 +238,8 @@ void write_begin(struct value_call *c, const struct msg_value_request *q)
 	w->wants_stamps = q->stamps;
 	w->repeated = q->repeated;
 	w->sent_ms = q->time;
+	if (user_name_is_plain(q->user.at, q->user.n))
+		memcpy(w->user, q->user.at, q->user.n);
 	mutex_lock(&v->mu);
 	DL_APPEND(v->queue, w);
 	mutex_unlock(&v->mu);

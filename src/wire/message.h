@@ -498,6 +498,7 @@ struct msg_value_request {
 	bool stamps; /* a write is answered with those of its records */
 	uint64_t time; /* when the write was first sent, in Unix ms; or 0 */
 	bool repeated; /* it was sent before, and the answer was lost */
+	struct plain_text user; /* of a write, as the client states it */
 };
 
 enum value_status {

@@ -228,7 +228,7 @@ SCHEMA = {
                                       "import", "machines")},
                       {"keys": text, "data": decoded(lambda b: True),
                        "wait_ms": count, "stamps": boolean, "time": integer(0, SEQ_MAX),
-                       "repeated": boolean}),
+                       "repeated": boolean, "user": text}),
     "Value Reply": ({"status": word("ok", "missing", "invalid", "too-large",
                                     "full", "refused", "unknown", "failed",
                                     "unconfirmed")},

@@ -6,9 +6,11 @@
 #include "io/os/exits.h"
 #include "io/os/files.h"
 #include "io/os/pool.h"
+#include "io/os/user.h"
 #include "wire/scan.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -57,6 +59,7 @@ static void drop(struct client *k)
 struct request {
 	struct buf command;
 	bool json, terminal;
+	char user[USER_NAME_MAX + 1];
 };
 
 /* NULL, or what is wrong with it. */
@@ -75,6 +78,10 @@ static const char *read_request(const char *line, size_t n, struct request *q)
 			q->json = m->kind == 't';
 		if (scan_text_is(&m->key, "terminal", 8))
 			q->terminal = m->kind == 't';
+		if (scan_text_is(&m->key, "user", 4) && m->kind == '"' &&
+		    m->value.n <= USER_NAME_MAX)
+			snprintf(q->user, sizeof q->user, "%.*s",
+				 (int)m->value.n, (const char *)m->value.at);
 		if (!scan_text_is(&m->key, "command", 7) || m->kind != '"')
 			continue;
 		there = true;
@@ -131,13 +138,12 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 		status =
 			c->relay(c->ctx, q.command.data + strlen(CONTROL_RELAY),
 				 is_owner(k->fd) ? k->fd : -1, text);
-	else if (q.terminal && !q.json)
-		status =
-			prompt_run_terminal(c->commands, c->ctx, q.command.data,
-					    q.command.len, text);
 	else
-		status = prompt_run(c->commands, c->ctx, q.command.data,
-				    q.command.len, q.json, text);
+		status = prompt_run_request(
+			c->commands, c->ctx,
+			(struct prompt_request){ q.command.data, q.command.len,
+						 q.json, q.terminal, q.user },
+			text);
 	buf_free(&q.command);
 	return status;
 }

@@ -7,6 +7,7 @@
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
+#include "io/os/user.h"
 #include "io/settings/options.h"
 
 #include <dirent.h>
@@ -140,8 +141,9 @@ static int find_only_one(struct question *q, const char *directory)
 /* --- what ------------------------------------------------------------- */
 
 static void add_request(struct buf *b, const char *first,
-			const struct options *o)
+			const struct options *o, bool names_user)
 {
+	char user[USER_NAME_MAX + 1];
 	struct buf line = { 0 };
 
 	if (first != NULL)
@@ -158,6 +160,10 @@ static void add_request(struct buf *b, const char *first,
 		buf_json(b, line.data, line.len);
 	if (isatty(STDOUT_FILENO))
 		buf_str(b, ",\"terminal\":true");
+	if (names_user) {
+		user_name_look_up(user);
+		buf_fmt(b, ",\"user\":\"%s\"", user);
+	}
 	buf_fmt(b, ",\"json\":%s}\n", o->json ? "true" : "false");
 	buf_free(&line);
 }
@@ -221,7 +227,7 @@ static int prepare(struct question *q, const struct options *o,
 		return usage(q, "--to: '", o->to,
 			     "' is not a command; see --to help");
 	q->on_values = is_about_values(any ? o->to : o->words[0]);
-	add_request(&q->request, any ? o->to : NULL, o);
+	add_request(&q->request, any ? o->to : NULL, o, q->on_values);
 	if (q->request.failed)
 		return usage(q, "a command must be UTF-8 text", "", "");
 	if (any || is_own_name(o))

@@ -100,28 +100,29 @@ static void wrap(struct buf *out)
 	buf_free(&text);
 }
 
-int prompt_run(const struct prompt_command *table, void *ctx, const char *line,
-	       size_t n, bool json, struct buf *out)
+int prompt_run_request(const struct prompt_command *table, void *ctx,
+		       struct prompt_request line, struct buf *out)
 {
-	struct words w = split(line, n);
+	struct words w = split(line.text, line.bytes);
 	int status;
 
 	if (w.name_n == 0)
 		return EXIT_DONE;
-	w.q.json = json;
+	w.q.json = line.json;
+	w.q.terminal = line.terminal && !line.json;
+	w.q.user = line.user;
 	status = run(table, ctx, &w, out);
-	if (json && status > EXIT_DONE)
+	if (line.json && status > EXIT_DONE)
 		wrap(out);
 	return status;
 }
 
-int prompt_run_terminal(const struct prompt_command *table, void *ctx,
-			const char *line, size_t n, struct buf *out)
+int prompt_run(const struct prompt_command *table, void *ctx, const char *line,
+	       size_t n, bool json, struct buf *out)
 {
-	struct words w = split(line, n);
-
-	w.q.terminal = true;
-	return w.name_n > 0 ? run(table, ctx, &w, out) : EXIT_DONE;
+	return prompt_run_request(
+		table, ctx, (struct prompt_request){ line, n, .json = json },
+		out);
 }
 
 bool prompt_knows(const struct prompt_command *table, const char *name)

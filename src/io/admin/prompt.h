@@ -16,6 +16,7 @@ struct prompt_request {
 	size_t bytes;
 	bool json; /* objects, a line each, instead of text */
 	bool terminal; /* a person reads the text, so it may show more */
+	const char *user; /* who asks, as stated by --to; or NULL */
 };
 
 /* The same for a command that takes a word: without the blanks around it. */
@@ -46,9 +47,9 @@ struct prompt_command {
  * nothing. An exit status, or PROMPT_LEAVE. */
 int prompt_run(const struct prompt_command *table, void *ctx, const char *line,
 	       size_t n, bool json, struct buf *out);
-/* The same, with text for a terminal. */
-int prompt_run_terminal(const struct prompt_command *table, void *ctx,
-			const char *line, size_t n, struct buf *out);
+/* The same for a request whose text is the whole line. */
+int prompt_run_request(const struct prompt_command *table, void *ctx,
+		       struct prompt_request line, struct buf *out);
 /* Not for a name that is a number: that may as well be a port. */
 bool prompt_knows(const struct prompt_command *table, const char *name);
 

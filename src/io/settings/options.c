@@ -52,9 +52,11 @@ enum {
 	OPT_INIT,
 	OPT_JOIN,
 	OPT_UPDATE,
+	OPT_DEFAULT,
 	OPT_PUT, /* from here on, the values in the help are operands */
 	OPT_GET,
 	OPT_DELETE,
+	OPT_MATCHING,
 	OPT_VALUES,
 };
 
@@ -128,8 +130,14 @@ static const struct row rows[] = {
 	  "--json: write the objects of --values from stdin" },
 	{ "get", "KEY", OPT_GET, FOR_PEER, FLAG(get), NULL, NULL,
 	  "print a value and exit (status 1 if there is none)" },
+	{ "default", "VALUE", OPT_DEFAULT, FOR_PEER, 0, NULL, NULL,
+	  "with --get: print this if there is no value" },
 	{ "delete", "KEY", OPT_DELETE, FOR_PEER, FLAG(delete), NULL, NULL,
 	  "delete a value on all machines, and exit" },
+	{ "matching", "PATTERN...", OPT_MATCHING, FOR_PEER, FLAG(matching),
+	  NULL, NULL,
+	  "with --delete: delete the values whose keys match,\n"
+	  "and print their number" },
 	{ "values", "[PATTERN...]", OPT_VALUES, FOR_PEER, FLAG(values), NULL,
 	  NULL,
 	  "print the values whose keys match, as in 'app.>',\n"
@@ -222,6 +230,8 @@ static const struct option abbreviations[] = {
 	{ "g", no_argument, NULL, OPT_GENKEY },
 	{ "ge", no_argument, NULL, OPT_GENKEY },
 	{ "d", no_argument, NULL, OPT_DOCTOR },
+	{ "de", no_argument, NULL, OPT_DELETE },
+	{ "ma", no_argument, NULL, OPT_MAP },
 	{ "a", required_argument, NULL, 'a' },
 	{ "fo", no_argument, NULL, OPT_FOLLOW },
 	{ "n", no_argument, NULL, OPT_NO_COLOR },
@@ -615,6 +625,8 @@ static int take(struct reading *r, int letter, const char *value)
 		r->o->join = value;
 	else if (row->letter == OPT_FILE)
 		r->o->file = value;
+	else if (row->letter == OPT_DEFAULT)
+		r->o->fallback = value;
 	else if (row->letter == OPT_TRACE)
 		r->o->trace_id = value;
 	else if (row->letter == OPT_TOPIC)
@@ -720,6 +732,10 @@ static const char *value_usage_fault(const struct options *o)
 		       "--json";
 	if (o->get && n != 1)
 		return "--get takes one key";
+	if (o->matching)
+		return n == 0 || (o->json && !o->confirm)
+			       ? "--matching takes patterns, and no --json"
+			       : NULL;
 	return o->delete &&(n != 1 || (o->json && !o->confirm))
 		       ? "--delete takes one key, and no --json"
 		       : NULL;
@@ -729,15 +745,16 @@ static int check_values(const struct reading *r)
 {
 	struct options *o = r->o;
 	const char *why = value_usage_fault(o);
+	bool patterns = o->values || o->matching;
 	char after[200];
 
 	if (why != NULL && (!o->help || o->word_count > 0))
 		return usage_error(r, why, "", "");
-	for (int i = 0; i < o->word_count && (i == 0 || o->values); i++) {
+	for (int i = 0; i < o->word_count && (i == 0 || patterns); i++) {
 		const char *word = o->words[i];
 
-		why = o->values ? topic_filter_add(o->topics, word)
-				: topic_key_fault(word, strlen(word));
+		why = patterns ? topic_filter_add(o->topics, word)
+			       : topic_key_fault(word, strlen(word));
 		if (why == NULL)
 			continue;
 		snprintf(after, sizeof after, "': %s", why);
@@ -753,6 +770,10 @@ static int check_usage(const struct reading *r)
 
 	if (status == GO_ON && o->ttl_ms != 0 && (!o->send || o->trace))
 		return usage_error(r, "--ttl needs --send", "", "");
+	if (status == GO_ON && o->fallback != NULL && !o->get)
+		return usage_error(r, "--default needs --get", "", "");
+	if (status == GO_ON && o->matching && !o->delete)
+		return usage_error(r, "--matching needs --delete", "", "");
 	if (status == GO_ON)
 		status = check_query(r);
 	if (status == GO_ON && options_use_values(o))
@@ -797,7 +818,8 @@ static int take_operands(struct reading *r, int n, char **operands)
 {
 	int max = r->program == PROGRAM_SEED ? 1 : 0;
 
-	if (r->o->to != NULL || r->o->init || options_use_values(r->o)) {
+	if (r->o->to != NULL || r->o->init || r->o->matching ||
+	    options_use_values(r->o)) {
 		r->o->words = operands;
 		r->o->word_count = n;
 		return GO_ON;

@@ -53,6 +53,8 @@ struct options {
 	bool members, follow;
 	bool put, get, delete; /* the key and the value are in `words` */
 	bool values;           /* the patterns are in `topics` */
+	bool matching;         /* with `delete`; likewise */
+	const char *fallback;  /* of --default, or NULL */
 	bool map;             /* print the network */
 	bool trace;           /* where messages go; sets `send`, too */
 	const char *trace_id; /* a message that was sent already, or NULL */

@@ -1,9 +1,12 @@
 // What is known of the network. Every answer of the daemon is compared with the one
 // before it: that is how the page knows what is new, what has ended and what happened.
 
+import { number, plural } from "./dom.js";
+
 const NEW_MS = 6000; // for that long a link is shown as new, or as ended
 const GONE_MS = 20000; // and a peer that has left stays in the picture
 const ONE_SIDED_MS = 2500; // a young link is known to one end first
+const DIFFERENT_MS = 5000; // a write reaches some machines before others
 const SLOW_US = 50000;
 const WRONG_CLOCK_MS = 1000;
 const EVENTS = 100;
@@ -20,6 +23,17 @@ export const stateText = ({ state, why }) =>
 
 export const tagsText = peer =>
 	Object.entries(peer.tags || {}).map(([key, value]) => `${key}=${value}`).join(", ");
+
+export const hasFailedHook = ({ values }) => Boolean(values) && values.failed > 0;
+
+export function valuesText({ values, differs }) {
+	if (!values)
+		return "";
+	const { same, failed, waiting } = values;
+	return [same ? "same" : differs ? "different" : same === false && "updating",
+		failed && `${number(failed)} failed`, waiting && `${number(waiting)} waiting`]
+		.filter(Boolean).join(", ");
+}
 
 export const isAway = peer => ["silent", "gone", "absent"].includes(peer.state);
 
@@ -41,11 +55,10 @@ function report(network, now, text, bad) {
 
 export const byNumber = new Intl.Collator("en", { numeric: true }).compare;
 
-// A few by name, many by number.
-function some(network, list, one, many) {
-	const names = list
-		.map(peer => (peer.state === "absent" ? peer.name : shortName(network, peer.a)))
-		.sort(byNumber).slice(0, 3);
+// A few by name, many by number. note(peer) follows each name.
+function some(network, list, one, many, note = () => "") {
+	const name = peer => (peer.state === "absent" ? peer.name : shortName(network, peer.a));
+	const names = list.map(peer => name(peer) + note(peer)).sort(byNumber).slice(0, 3);
 	if (list.length === 1)
 		return `${names[0]} ${one}`;
 	const last = list.length > 3 ? `${list.length - 3} more` : names.pop();
@@ -65,6 +78,10 @@ function updatePeer(network, fresh, addresses, now) {
 		isLate: Boolean(old) && old.state === "asked" };
 	if (old && !fresh.up)
 		Object.assign(peer, { name: old.name, tags: old.tags });
+	if (fresh.values && fresh.values.same === false) {
+		peer.unequalSince = (old && old.unequalSince) || now;
+		peer.differs = now - peer.unequalSince >= DIFFERENT_MS;
+	}
 	network.peers.set(fresh.a, peer);
 	if (!old || old.state === "gone")
 		return "joined";
@@ -88,7 +105,8 @@ function updatePeers(network, answer, now) {
 			continue;
 		if (peer.state !== "gone") {
 			changes.gone.push(peer);
-			Object.assign(peer, { state: "gone", since: now, neighbors: [], seeds: [] });
+			Object.assign(peer, { state: "gone", since: now, neighbors: [], seeds: [],
+				values: null, differs: false, unequalSince: 0 });
 		} else if (now - peer.since > GONE_MS) {
 			network.peers.delete(peer.a);
 		}
@@ -277,13 +295,15 @@ export function concerns(network) {
 	const up = present(network).filter(peer => peer.state === "up");
 	const version = commonVersion(up);
 	const [largest] = groups(up);
-	const add = (key, list, one, many) => list.length &&
-		found.push({ key, text: some(network, list, one, many), peers: list.map(peer => peer.a) });
+	const add = (key, list, ...words) => list.length &&
+		found.push({ key, text: some(network, list, ...words), peers: list.map(peer => peer.a) });
 	for (const seed of network.seeds.filter(s => !s.up))
 		found.push({ key: seed.a, text: `Seed ${seed.name} is unreachable`, peers: [] });
 	add("absent", network.absent, "is absent", "are absent");
 	add("silent", present(network).filter(peer => peer.state === "silent"),
 		"is unreachable", "are unreachable");
+	add("hook", up.filter(hasFailedHook), "has a failed value hook", "have a failed value hook",
+		peer => ` (${plural(peer.values.failed, "key")})`);
 	add("cut", up.filter(peer => !largest.has(peer.a)),
 		"is partitioned from the others", "are partitioned from the others");
 	if (network.seeds.some(seed => seed.up) && network.seeds.every(s => !(s.count > LIST_MOST)))

@@ -1,8 +1,8 @@
 // What stands beside and below the picture: messages, what to look at, what happened, the table.
 
 import { byId, clockTime, duration, fill, make, plural, setText, visible } from "./dom.js";
-import { byNumber, concerns, hasWrongClock, isAway, isSlow, shortName, stateText,
-	tagsText } from "./network.js";
+import { byNumber, concerns, hasFailedHook, hasWrongClock, isAway, isSlow, shortName, stateText,
+	tagsText, valuesText } from "./network.js";
 
 const ROWS = 500;
 
@@ -112,6 +112,7 @@ const COLUMNS = [
 	{ name: "Clock", text: clockText, order: peer => peer.clock_ms || 0, bad: hasWrongClock },
 	{ name: "Version", text: versionText },
 	{ name: "Seeds", text: (peer, network) => `${peer.seeds.length} of ${network.seeds.length}` },
+	{ name: "Values", text: valuesText, bad: peer => peer.differs || hasFailedHook(peer) },
 	{ name: "Message",
 		text: (peer, network, arrivals) => arrivalText(network, arrivals.get(peer.a)),
 		order: (peer, arrivals) => (arrivals.has(peer.a) ? arrivals.get(peer.a).hops : Infinity) },
@@ -189,6 +190,7 @@ export function drawTable(view, choose) {
 	const peers = everyone(view.network);
 	byId("table").classList.toggle("named", peers.some(peer => peer.name));
 	byId("table").classList.toggle("tagged", peers.some(tagsText));
+	byId("table").classList.toggle("valued", peers.some(valuesText));
 	byId("table").classList.toggle("traced", Boolean(view.trace));
 	[...byId("columns").children].forEach((th, i) => th.setAttribute("aria-sort",
 		i !== sorting.column ? "none" : sorting.down ? "descending" : "ascending"));

@@ -8,6 +8,9 @@
 #include "io/settings/options.h"
 #include "io/transport/keys.h"
 
+/* The command of the control socket that names what a status only counts. */
+#define DOCTOR_FAILED_KEYS "failed-keys"
+
 /* What was found: a line each for people, or an object for programs. */
 enum finding { FINDING_OK, FINDING_NOTE, FINDING_WRONG };
 

@@ -216,6 +216,32 @@ static void look_at_values(struct findings *f, const char *status,
 			port, ahead / 1000);
 }
 
+/* Reports a failed value hook. A status is public, so it has no keys. */
+static void look_at_hook(struct findings *f, const char *status, char *socket,
+			 const char *port)
+{
+	unsigned long long failed = number_of(status, "\"values_failed\":");
+	struct buf answer = { 0 };
+	const char *keys = "";
+	int result, n;
+
+	if (failed == 0)
+		return;
+	if (control_call(socket, DOCTOR_FAILED_KEYS, NULL, &result, &answer) ==
+		    ERR_OK &&
+	    result == EXIT_DONE)
+		keys = buf_said(&answer);
+	n = (int)strcspn(keys, "\n");
+	findings_add(
+		f, FINDING_WRONG, "hook",
+		"its log says why; correct the value, or repair the hook "
+		"and use --to rerun",
+		"the value hook of daemon %s has failed for %llu key%s%s%.*s",
+		port, failed, failed == 1 ? "" : "s", n > 0 ? ": " : "", n,
+		keys);
+	buf_free(&answer);
+}
+
 static void look_at_machines(struct findings *f, const char *status)
 {
 	unsigned long long absent = number_of(status, "\"machines_absent\":");
@@ -238,6 +264,7 @@ static bool look_at_daemon(struct findings *f, const struct config *c,
 	if (e == ERR_OK) {
 		look_at_journal(f, buf_said(&answer), port);
 		look_at_values(f, buf_said(&answer), port);
+		look_at_hook(f, buf_said(&answer), socket, port);
 		look_at_machines(f, buf_said(&answer));
 		address = field_of(buf_said(&answer), "\"address\":\"", "");
 		if (strcmp(strrchr(c->peer.listen, ':') + 1, port) == 0)

@@ -79,6 +79,20 @@ static int read_data(const struct options *o, struct buf *data)
 	return EXIT_DONE;
 }
 
+/* Appends the record that stands for a missing value: it has no writer, and
+ * version 0. */
+static struct value_result use_default(const struct options *o,
+				       struct buf *records)
+{
+	record_add(records,
+		   &(struct record){ .key = text_of(o->words[0]),
+				     .data = { (const void *)o->fallback,
+					       strlen(o->fallback) } });
+	return records->failed
+		       ? value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM))
+		       : (struct value_result){ VALUE_OK };
+}
+
 static int call(struct value_client *c, const struct options *o,
 		struct buf *stamps)
 {
@@ -97,6 +111,8 @@ static int call(struct value_client *c, const struct options *o,
 		struct value_result r =
 			value_client_call(c, q, o->confirm ? stamps : &records);
 
+		if (r.status == VALUE_MISSING && o->fallback != NULL)
+			r = use_default(o, &records);
 		status = conclude(&r, o->values ? "" : q.keys.at);
 	}
 	if ((status == EXIT_DONE || records.len > 0) &&
@@ -175,6 +191,42 @@ static int read_import(struct buf *records)
 	return EXIT_FAILED;
 }
 
+/* Appends a deletion for each matching value, if the table is complete. */
+static int read_matching(struct value_client *c, const struct options *o,
+			 struct buf *records)
+{
+	struct msg_value_request q = { VALUE_LIST, .keys = text_of(o->topics) };
+	struct buf all = { 0 }, sorted = { 0 };
+	struct value_result r = value_client_call(c, q, &all);
+	size_t n = values_sort(bytes_of(&all), false, &sorted);
+	const struct record *v = (const void *)sorted.data;
+
+	for (size_t i = 0; i < n; i++)
+		record_add(records, &(struct record){ .key = v[i].key,
+						      .deleted = true });
+	records->failed |= sorted.failed;
+	buf_free(&sorted);
+	buf_free(&all);
+	return conclude(&r, r.status == VALUE_OK ? "" : "nothing was deleted");
+}
+
+/* Prints the number of deletions; with --json, stdout has only the members'
+ * results. None is a failure if they are to be confirmed, because a repetition
+ * would otherwise succeed without asking anyone. */
+static int print_deleted(const struct options *o, size_t n, bool confirms)
+{
+	struct buf line = { 0 };
+
+	if (o->json)
+		complain("peer: deleted %zu value%s\n", n, n == 1 ? "" : "s");
+	else
+		buf_fmt(&line, "%zu\n", n);
+	if (print(&line, true) > 0)
+		return EXIT_OUTPUT;
+	return n == 0 && confirms ? fail("cannot confirm", "no value matches")
+				  : EXIT_DONE;
+}
+
 /* stamps: NULL if they are not wanted. */
 static int write_parts(struct value_client *c, const struct record *v, size_t n,
 		       struct buf *stamps)
@@ -206,16 +258,21 @@ static int write_parts(struct value_client *c, const struct record *v, size_t n,
 	return conclude(&r, "");
 }
 
-static int import(struct value_client *c, struct buf *stamps)
+/* Writes the lines of stdin, or the deletions of --matching. */
+static int import(struct value_client *c, const struct options *o,
+		  struct buf *stamps)
 {
 	struct buf records = { 0 }, sorted = { 0 };
-	int status = read_import(&records);
+	int status = o->matching ? read_matching(c, o, &records)
+				 : read_import(&records);
 	size_t n = values_sort(bytes_of(&records), true, &sorted);
 
 	if (records.failed || sorted.failed)
-		status = fail("stdin", strerror(ENOMEM));
+		status = fail("not written", strerror(ENOMEM));
 	if (status == EXIT_DONE)
 		status = write_parts(c, (const void *)sorted.data, n, stamps);
+	if (status == EXIT_DONE && o->matching)
+		status = print_deleted(o, n, stamps != NULL);
 	buf_free(&sorted);
 	buf_free(&records);
 	return status;
@@ -255,9 +312,10 @@ int command_values(struct options *o)
 
 	if (c == NULL)
 		return fail("values", err_text(ERR_NOMEM));
-	status = o->follow           ? follow(c, o)
-		 : options_import(o) ? import(c, o->confirm ? &stamps : NULL)
-				     : call(c, o, &stamps);
+	status = o->follow ? follow(c, o)
+		 : options_import(o) || o->matching
+			 ? import(c, o, o->confirm ? &stamps : NULL)
+			 : call(c, o, &stamps);
 	value_client_free(c);
 	if (status == EXIT_DONE)
 		status = confirm(o, &stamps);
