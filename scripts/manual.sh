@@ -77,7 +77,8 @@ keys() {
 		if (kind ~ /^(PATH|NAME|COMMAND)/)
 			return "a " tolower(substr(kind, 1, index(kind "_", "_") - 1)) \
 				(kind ~ /NONE/ ? " or empty" : "")
-		return (kind ~ /OFF/ ? "0 or " : kind ~ /ALWAYS/ ? "always or " : "") \
+		return (kind ~ /OFF/ ? "0 or " : kind ~ /ALWAYS/ ? "always or " : \
+			kind ~ /_NO$/ ? "no or " : "") \
 			limit(a[3]) " to " limit(a[4])
 	}
 	/^words/ {

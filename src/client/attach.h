@@ -26,13 +26,19 @@ struct attach {
 	bool takes_ttl;   /* since 0.4.0 */
 	bool takes_repeats; /* since 0.5.0 */
 	bool has_neighbor;
+	bool denied;      /* a daemon's socket is closed to this user */
+	bool limited;     /* the connection is to the socket for readers */
+	bool met_readers; /* such a socket was seen, so it is worth a wait */
 };
 
 /* Connects to the daemon with the best offer, if that is OFFER_PARTIAL at
  * least, and prefers one that has a neighbor. *why explains a daemon that is
  * there and offers less than OFFER_FULL. */
 enum offer attach_daemon(struct attach *a, struct buf *why);
-/* Finds such a daemon without waiting for one. Returns the path of its control
+/* Tries the sockets for readers, after attach_daemon has set `denied` and *why.
+ * OFFER_NONE: one may be available soon. */
+enum offer attach_reader(struct attach *a, struct buf *why);
+/* Finds a daemon without waiting for one. Returns the path of its control
  * socket, which the caller frees, or NULL with the reason in *why. */
 char *attach_locate(const struct profile *o, struct buf *why);
 /* Does what attach_daemon does, over a connection to a member in this process,

@@ -68,6 +68,11 @@ bool endpoint_is_member(const struct endpoint *e)
 	return e->role == ROLE_MEMBER;
 }
 
+bool endpoint_is_limited(const struct endpoint *e)
+{
+	return e->role == ROLE_LIMITED;
+}
+
 uint16_t endpoint_daemon(struct endpoint *e)
 {
 	return e->role == ROLE_CLIENT ? client_state(e->client).port : 0;

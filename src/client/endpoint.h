@@ -40,6 +40,7 @@ struct endpoint_options {
 	void (*notify)(void *ctx, enum notice what, const char *text);
 	void *ctx;
 	const atomic_bool *cancel; /* ends endpoint_choose; or NULL */
+	bool uses_values; /* it may start with no right but to read some */
 };
 
 /* --- for the supervising thread, in this order --- */
@@ -119,6 +120,7 @@ bool endpoint_is_linked(struct endpoint *e);
 void endpoint_trouble(struct endpoint *e, struct buf *out);
 
 bool endpoint_is_member(const struct endpoint *e);
+bool endpoint_is_limited(const struct endpoint *e); /* see ROLE_LIMITED */
 /* The running member or NULL, which stays so until endpoint_release. No other
  * function of the endpoint may be called in between. */
 struct member *endpoint_hold(struct endpoint *e);

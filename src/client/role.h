@@ -11,7 +11,8 @@ enum role {
 	ROLE_MEMBER,
 	ROLE_WAITING, /* for a daemon */
 	ROLE_CUT_OFF, /* the same, for longer than --wait */
-	ROLE_REFUSED
+	ROLE_REFUSED,
+	ROLE_LIMITED /* it only reads values, through the socket for readers */
 };
 
 /* The suitability of a local daemon, from worst to best. */
@@ -29,6 +30,7 @@ struct situation {
 	bool handed_over; /* the daemon holds all that this member holds */
 	bool grace_over;  /* the time for a restart of the daemon */
 	bool wait_over;
+	bool may_read; /* the socket for readers admits it, and that suffices */
 };
 
 enum role role_next(enum role now, const struct situation *s);

@@ -154,7 +154,8 @@ enum err runtime_open(struct runtime *r, const struct runtime_options *o,
 					.release = release,
 					.notify = notify,
 					.ctx = r,
-					.cancel = o->cancel };
+					.cancel = o->cancel,
+					.uses_values = o->uses_values };
 	enum err e;
 
 	r->o = *o;

@@ -28,6 +28,7 @@ struct runtime_options {
 	struct observer observer;
 	struct resume_options resume; /* for since_last */
 	const atomic_bool *cancel;    /* ends runtime_open; or NULL */
+	bool uses_values;             /* see endpoint_options */
 	void *ctx;
 
 	/* The member has its port, but no thread. *why as for member_open. */

@@ -104,6 +104,26 @@ static enum offer find_daemon(struct endpoint *e, struct attach *a,
 	return OFFER_PARTIAL;
 }
 
+/* Finds out whether a program that the daemon denies can start as a reader. */
+static void assess_reading(struct endpoint *e, struct situation *s,
+			   struct buf *why)
+{
+	struct attach probe = { .values = true, .conn.fd = -1 };
+	struct buf unused = { 0 };
+	enum offer offer;
+
+	prepare_link(e, &probe, false);
+	offer = attach_reader(&probe, &unused);
+	framed_close(&probe.conn);
+	buf_free(&unused);
+	if (e->o.profile->subscribes && offer >= OFFER_PARTIAL)
+		buf_str(why, "; to read values only, set receive = no");
+	else if (!e->o.profile->subscribes && offer == OFFER_NONE)
+		s->offer = OFFER_NONE;
+	else
+		s->may_read = offer >= OFFER_PARTIAL;
+}
+
 /* A long --wait must not stall a program that can go on without the daemon.
  * Pending messages leave half of it for the member. */
 static struct situation assess(struct endpoint *e, struct attach *a,
@@ -118,6 +138,9 @@ static struct situation assess(struct endpoint *e, struct attach *a,
 	s.offer = find_daemon(e, a, why);
 	s.can_join = s.offer != OFFER_FULL && e->role != ROLE_MEMBER &&
 		     can_join(e, s.offer);
+	if (e->o.uses_values && !e->started && !s.can_join &&
+	    s.offer == OFFER_UNFIT && a->denied)
+		assess_reading(e, &s, why);
 	waited_ms = clock_ms() - e->role_ms;
 	s.wait_over =
 		e->role == ROLE_CUT_OFF || waited_ms >= e->o.profile->wait_ms;
@@ -137,7 +160,7 @@ static void set_role(struct endpoint *e, enum role role)
 		e->role_ms = now_ms;
 	e->role = role;
 	pause_ms = RETRY_FIRST_MS + (now_ms - e->role_ms) / 8;
-	if (role == ROLE_CLIENT || e->o.profile->daemon)
+	if (role == ROLE_CLIENT || role == ROLE_LIMITED || e->o.profile->daemon)
 		e->look_ms = INT64_MAX;
 	else if (role == ROLE_MEMBER)
 		e->look_ms = now_ms + MARKER_LOOK_MS;
@@ -320,7 +343,7 @@ enum err endpoint_choose(struct endpoint *e, struct buf *why)
 	if (e->role == ROLE_REFUSED || e->role == ROLE_CUT_OFF)
 		return e->role == ROLE_REFUSED ? ERR_REFUSED : ERR_TIMEOUT;
 	buf_reset(why);
-	return e->role == ROLE_CLIENT ? ERR_OK : ERR_NOT_FOUND;
+	return e->role == ROLE_MEMBER ? ERR_NOT_FOUND : ERR_OK;
 }
 
 void endpoint_start(struct endpoint *e, int stop_fd)

@@ -232,6 +232,12 @@ static const char *judge_status(const struct config *c, const char *status)
 	return trust_lacks_key(c) ? NULL : "the daemon's key is unknown";
 }
 
+const char *trust_any_key(const struct config *c,
+			  const struct msg_peer_reply *m)
+{
+	return *c->security.key_file != '\0' && m->keys.n == 0 ? NO_KEY : NULL;
+}
+
 const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
 		       const char *name)
 {

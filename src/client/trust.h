@@ -14,6 +14,9 @@ const char *trust_owner(const struct config *c, int fd);
  * them. A daemon before 0.3.0 is asked for its status, which may block. */
 const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
 		       const char *name);
+/* The same for a reader, to whom the daemon does not name its keys. */
+const char *trust_any_key(const struct config *c,
+			  const struct msg_peer_reply *m);
 /* Whether the key file is out of this user's reach for joining the network. */
 bool trust_lacks_key(const struct config *c);
 

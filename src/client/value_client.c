@@ -17,6 +17,7 @@
 struct value_client {
 	struct profile profile;
 	struct attach link;
+	bool allows_limited, denied;
 	/* For a follower: a hash of the record that it was last given for each
 	 * key. */
 	struct value_table given;
@@ -29,14 +30,27 @@ static bool is_stopped(const struct value_client *c, int wait_ms)
 		    wait_ms) > 0;
 }
 
-static struct value_result attach(struct value_client *c, const char *need,
-				  int64_t deadline_ms)
+static enum offer find_daemon(struct value_client *c, enum value_action action,
+			      struct buf *why)
 {
+	enum offer offer = attach_daemon(&c->link, why);
+
+	return offer == OFFER_UNFIT && c->link.denied && c->allows_limited &&
+			       action <= VALUE_FOLLOW
+		       ? attach_reader(&c->link, why)
+		       : offer;
+}
+
+static struct value_result attach(struct value_client *c,
+				  enum value_action action, int64_t deadline_ms)
+{
+	const char *need =
+		action == VALUE_MACHINES ? "that needs" : "values need";
 	struct value_result r = { VALUE_OK };
 	struct buf why = { 0 };
 
 	while (c->link.conn.fd < 0 && r.status == VALUE_OK) {
-		enum offer offer = attach_daemon(&c->link, &why);
+		enum offer offer = find_daemon(c, action, &why);
 		bool final = offer == OFFER_UNFIT || clock_ms() >= deadline_ms;
 
 		if (offer >= OFFER_PARTIAL)
@@ -50,6 +64,7 @@ static struct value_result attach(struct value_client *c, const char *need,
 					  need, buf_said(&why));
 		buf_reset(&why);
 	}
+	c->link.met_readers &= r.status == VALUE_OK;
 	buf_free(&why);
 	return r;
 }
@@ -109,11 +124,9 @@ static struct value_result call(struct value_client *c,
 	int64_t deadline_ms = clock_ms() + wait_ms;
 	bool writes = q.action >= VALUE_PUT;
 	struct value_result r;
-	const char *need =
-		q.action == VALUE_MACHINES ? "that needs" : "values need";
 
 	c->link.hasty = q.action == VALUE_MACHINES && wait_ms == 0;
-	while ((r = attach(c, need, deadline_ms)).status == VALUE_OK) {
+	while ((r = attach(c, q.action, deadline_ms)).status == VALUE_OK) {
 		bool sent;
 
 		r = value_failure(VALUE_FAILED, "the daemon does not answer");
@@ -135,6 +148,11 @@ static struct value_result call(struct value_client *c,
 		    is_stopped(c, RETRY_MS))
 			break;
 	}
+	c->denied = c->link.limited && r.status == VALUE_REFUSED;
+	if (c->denied) /* a refusal has the exit status of a miss */
+		r.status = VALUE_FAILED;
+	if (c->link.limited && q.action != VALUE_FOLLOW)
+		framed_close(&c->link.conn); /* it serves one request */
 	return writes ? explain_write(r, q.repeated || out->failed) : r;
 }
 
@@ -273,6 +291,17 @@ struct value_client *value_client_new(const struct profile *o, int stop_fd)
 				   .conn.fd = -1 };
 	crypto_random(&c->given.secret, sizeof c->given.secret);
 	return c;
+}
+
+void value_client_allow_limited(struct value_client *c)
+{
+	if (c != NULL)
+		c->allows_limited = true;
+}
+
+bool value_client_was_denied(const struct value_client *c)
+{
+	return c->denied;
 }
 
 void value_client_free(struct value_client *c)

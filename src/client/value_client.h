@@ -14,6 +14,12 @@ struct value_client;
  * must outlive the client. Returns NULL when out of memory. */
 struct value_client *value_client_new(const struct profile *o, int stop_fd);
 void value_client_free(struct value_client *c); /* accepts NULL */
+/* Lets gets, lists and followers use [control] readable_keys if the daemon
+ * denies this user. A list may then lack keys, so no write may depend on it.
+ * Accepts NULL. */
+void value_client_allow_limited(struct value_client *c);
+/* Returns whether the last call failed because its key is not readable. */
+bool value_client_was_denied(const struct value_client *c);
 
 /* Waits for the daemon and for its answer as long as the profile says, whatever
  * the request does. Puts the records into `out`, as values_read gives them. */

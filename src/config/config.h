@@ -181,6 +181,7 @@ struct config_control {
 	char directory[CONFIG_TEXT_MAX]; /* of the sockets */
 	int64_t clients;                 /* enum clients */
 	int64_t queries;                 /* enum relay_for */
+	char readable_keys[TOPIC_FILTER_MAX];
 };
 
 struct config_security {

@@ -316,6 +316,8 @@ CHOICE("control", "clients", control.clients, clients, "auto",
 	"Users allowed to connect as clients; auto: those who may use --to"),
 CHOICE("control", "queries", control.queries, askers, "user",
 	"Relay --query for root and the daemon's user, or also for its group"),
+TOPICS("control", "readable_keys", control.readable_keys,
+	"Space-separated patterns of the keys that every local user may read"),
 
 PATH_OR_NONE("security", "key_file", security.key_file,
 	"File with the network key; peers without that key are rejected"),

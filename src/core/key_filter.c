@@ -57,5 +57,6 @@ bool key_filter_passes(const struct key_filter *f, struct plain_text key)
 {
 	if (*f->text == MACHINE_MARK || is_machine_key(key))
 		return *f->text == MACHINE_MARK && is_machine_key(key);
-	return topic_passes(f->text, key.at, key.n);
+	return topic_passes(f->text, key.at, key.n) &&
+	       (f->also == NULL || topic_passes(f->also, key.at, key.n));
 }

@@ -16,6 +16,7 @@ struct key_filter {
 	const char *text; /* borrowed */
 	size_t count;
 	uint64_t sketches[FILTER_SKETCHES];
+	const char *also; /* NULL, or a filter that keys must pass too */
 };
 
 uint64_t key_sketch(struct plain_text key);

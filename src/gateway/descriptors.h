@@ -7,7 +7,8 @@
 /* The eighths of the limit that may be in use when such a client comes. Each
  * kind leaves room for the next, and the last for hooks, links and files. */
 enum descriptor_share {
-	SHARE_IDLE = 2, /* a connection between two requests for values */
+	SHARE_IDLE = 2,    /* a connection between two requests for values */
+	SHARE_LIMITED = 3, /* a user who may only read some values */
 	SHARE_READER = 5,
 	SHARE_PUBLISHER = 6,
 	SHARE_REQUEST = 7

@@ -2,6 +2,7 @@
 
 #include "gateway/descriptors.h"
 #include "gateway/local_impl.h"
+#include "gateway/readers.h"
 #include "io/net/sock.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
@@ -31,12 +32,15 @@ struct local {
 	struct job job; /* first: waits for slow neighbors */
 	struct pool *pool;
 	atomic_bool congested;  /* that job runs */
+	atomic_bool reloaded;
 	_Atomic int64_t end_ms; /* 0: not ending */
 	int wake_fd, epoll_fd;
 	pthread_t thread;
 	/* The rest belongs to that thread, or to take_turn. */
 	struct unix_socket socket;
 	struct interest woken, called; /* in wake_fd and in the socket */
+	struct readers readers;
+	struct interest reader_called;
 	int64_t accept_ms;             /* out of descriptors: not before */
 	int64_t restore_ms; /* when to check that the socket exists */
 	struct host host;
@@ -153,26 +157,44 @@ static bool admit(struct local *l, int fd)
 	return true;
 }
 
-static void accept_guest(struct local *l)
+/* A reader is never a guest, so it takes no place from those. */
+static void accept_from(struct local *l, const struct unix_socket *s)
 {
-	int fd = accept4(l->socket.fd, NULL, NULL, SOCK_CLOEXEC);
+	int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC);
 
-	if (fd >= 0)
-		(void)admit(l, fd);
-	else
+	if (fd < 0) {
 		l->accept_ms = clock_ms() + TICK_MS;
+	} else if (s == &l->socket) {
+		(void)admit(l, fd);
+	} else {
+		value_client_serve(l->host.me, &l->readers.clients, fd, NULL);
+		sock_close(fd);
+	}
 }
 
-static void restore_socket(struct local *l)
+static void restore(struct local *l, struct unix_socket *s, struct interest *i)
+{
+	if (!unix_socket_restore(s))
+		return;
+	i->wanted = 0; /* epoll has dropped the old one */
+	log_warn(l->host.me->log, "clients", "%s was removed; created it again",
+		 s->path);
+}
+
+static void restore_sockets(struct local *l)
 {
 	if (clock_ms() < l->restore_ms)
 		return;
 	l->restore_ms = clock_ms() + UNIX_SOCKET_LOOK_MS / 2;
-	if (!unix_socket_restore(&l->socket))
-		return;
-	l->called.wanted = 0; /* epoll has dropped the old one */
-	log_warn(l->host.me->log, "clients", "%s was removed; created it again",
-		 l->socket.path);
+	restore(l, &l->readers.socket, &l->reader_called);
+	restore(l, &l->socket, &l->called);
+}
+
+static void apply_reload(struct local *l)
+{
+	l->reloaded = false;
+	(void)want(l, l->readers.socket.fd, &l->reader_called, 0);
+	readers_configure(&l->readers, l->host.me);
 }
 
 static void dismiss(struct local *l, bool all)
@@ -225,6 +247,8 @@ static bool update_interests(struct local *l)
 	ticks |= !want(l, l->wake_fd, &l->woken, EPOLLIN);
 	ticks |= !want(l, l->socket.fd, &l->called,
 		       rests || l->socket.fd < 0 ? 0 : EPOLLIN);
+	ticks |= !want(l, l->readers.socket.fd, &l->reader_called,
+		       rests || l->readers.socket.fd < 0 ? 0 : EPOLLIN);
 	for (size_t i = 0; i < l->n; i++) {
 		struct guest *g = l->guests[i];
 
@@ -315,11 +339,15 @@ static void *run(void *arg)
 		feed_guests(l);
 		if (is_done(l))
 			return NULL;
-		restore_socket(l);
+		restore_sockets(l);
 		wait_for_work(l);
+		if (l->reloaded)
+			apply_reload(l);
 		hear_guests(l);
 		if (l->called.seen != 0)
-			accept_guest(l);
+			accept_from(l, &l->socket);
+		if (l->reader_called.seen != 0)
+			accept_from(l, &l->readers.socket);
 	}
 }
 
@@ -335,12 +363,10 @@ void local_free(struct local *l)
 		pool_stop(l->pool);
 		pool_join(l->pool);
 	}
-	if (l->host.value_clients.pool != NULL) {
-		pool_stop(l->host.value_clients.pool);
-		pool_join(l->host.value_clients.pool);
-	}
+	value_clients_end(&l->host.value_clients);
 	dismiss(l, true);
 	unix_socket_close(&l->socket);
+	readers_close(&l->readers);
 	sock_close(l->wake_fd);
 	sock_close(l->epoll_fd);
 	free(l);
@@ -355,12 +381,12 @@ static struct local *local_new(struct member *me, bool is_daemon)
 		return NULL;
 	l->job.run = wait_room;
 	l->host = (struct host){ .me = me, .is_daemon = is_daemon };
-	l->socket.fd = -1;
+	l->socket.fd = l->readers.socket.fd = -1;
 	l->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	l->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
 	if (l->wake_fd >= 0 && l->epoll_fd >= 0 &&
 	    pool_start(&l->pool, "local", 1, 1) == ERR_OK &&
-	    value_clients_start(&l->host.value_clients) == ERR_OK)
+	    value_clients_start(&l->host.value_clients, NULL) == ERR_OK)
 		return l;
 	local_free(l);
 	return NULL;
@@ -377,6 +403,8 @@ struct local *local_listen(struct member *me)
 		return NULL;
 	snprintf(port, sizeof port, "%u", (unsigned)me->bound.port);
 	l = local_new(me, true);
+	if (l != NULL) /* first, or readers would find only the other socket */
+		readers_configure(&l->readers, me);
 	if (l != NULL &&
 	    unix_socket_listen(&l->socket, c->directory, LOCAL_PREFIX, port,
 			       (enum clients)c->clients, &why) == ERR_OK &&
@@ -406,6 +434,14 @@ struct local *local_pair(struct member *me, int *fd)
 	return NULL;
 }
 
+void local_reload(struct local *l)
+{
+	if (l == NULL)
+		return;
+	l->reloaded = true;
+	wake(l);
+}
+
 void local_end(struct local *l, int64_t deadline_ms)
 {
 	if (l == NULL)
@@ -413,6 +449,7 @@ void local_end(struct local *l, int64_t deadline_ms)
 	l->end_ms = deadline_ms;
 	wake(l);
 	thread_join(l->thread);
+	readers_close(&l->readers);
 	pool_stop(l->host.value_clients.pool);
 	dismiss(l, true);
 	look_at_member(l); /* without clients this ends the watch */

@@ -19,6 +19,8 @@ struct local *local_listen(struct member *me);
 /* Serves one client in this process instead, which gets *fd. NULL with errno.
  */
 struct local *local_pair(struct member *me, int *fd);
+/* Applies [control] readable_keys after a reload. NULL is fine. */
+void local_reload(struct local *l);
 /* Takes no more messages, gives the clients what is due to them until the
  * deadline, and disconnects them. Before the member leaves. NULL is fine. */
 void local_end(struct local *l, int64_t deadline_ms);

@@ -29,13 +29,6 @@ static void expel(struct host *h, struct guest *g, enum reject_reason reason,
 
 /* --- Follow --- */
 
-/* One seed in common is enough, so that the list can change host by host. */
-static bool is_our_network(const struct config *c, const struct msg_follow *m)
-{
-	return !network_differs(m->network, c->peer.network) &&
-	       config_seeds_meet(c, m->seeds.at, m->seeds.n);
-}
-
 /* Does the client get all that a member with its own configuration would give?
  */
 static bool can_serve(const struct config *c, const struct msg_follow *m)
@@ -75,8 +68,7 @@ static void on_follow(struct host *h, struct guest *g,
 	char ids[KEYS_IDS_MAX];
 
 	keys_ids(h->me->to_peers.keys, ids);
-	g->accepted =
-		!h->is_daemon || (is_our_network(c, m) && can_serve(c, m));
+	g->accepted = !h->is_daemon || (follow_is_for(m, c) && can_serve(c, m));
 	reply.peer_reply = (struct msg_peer_reply){
 		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
 		.id = h->now.self,

@@ -1,8 +1,10 @@
 #include "gateway/value_clients.h"
 
 #include "gateway/descriptors.h"
+#include "io/os/clock.h"
 #include "io/os/files.h"
 #include "io/transport/framed.h"
+#include "member/hub.h"
 #include "values/values.h"
 
 #include <fcntl.h>
@@ -13,6 +15,10 @@
 
 #define PLACES_MAX 512 /* for followers, for kept connections, for the rest */
 #define REQUEST_MS 5000 /* of silence, on a connection without a place */
+/* A limited client makes one request for each connection. */
+#define LIMITED_FOLLOWERS 64
+#define LIMITED_THREADS (LIMITED_FOLLOWERS + 16)
+#define LIMITED_FRAME_MAX 32768
 
 struct session {
 	struct job job; /* must be first */
@@ -22,8 +28,19 @@ struct session {
 	struct framed conn;
 	struct value_watch watch;
 	int wake_fd;
-	bool ended;
+	int64_t came_ms;
+	bool greeted, ended;
 };
+
+static bool is_limited(const struct session *s)
+{
+	return s->all->readable != NULL;
+}
+
+static size_t places(const struct session *s, bool follows)
+{
+	return !is_limited(s) ? PLACES_MAX : follows ? LIMITED_FOLLOWERS : 0;
+}
 
 static bool is_within(const struct session *s, enum descriptor_share share)
 {
@@ -47,7 +64,7 @@ static bool take_place(struct session *s, bool follows)
 		return true;
 	leave_place(s);
 	s->place = place;
-	if ((*place)++ >= PLACES_MAX ||
+	if ((*place)++ >= places(s, follows) ||
 	    !is_within(s, follows ? SHARE_READER : SHARE_IDLE))
 		leave_place(s);
 	return s->place != NULL;
@@ -79,7 +96,9 @@ static void flush(struct session *s)
 	struct framed *conn = &s->conn;
 
 	while (conn->out.len > 0 && !conn->out.failed) {
-		(void)poll(&(struct pollfd){ conn->fd, POLLOUT, 0 }, 1, -1);
+		if (poll(&(struct pollfd){ conn->fd, POLLOUT, 0 }, 1,
+			 is_limited(s) && !s->place ? REQUEST_MS : -1) == 0)
+			conn->out.failed = true;
 		framed_flush(conn);
 	}
 	s->ended |= conn->deaf || conn->out.failed;
@@ -96,7 +115,10 @@ static void reply(struct session *s, const struct value_result *r,
 					      .clock_off = r->clock_off,
 					      .more = more } };
 
-	if (*r->reason != '\0')
+	if (is_limited(s) && r->status == VALUE_UNKNOWN) /* names no machine */
+		m.value_reply.reason =
+			text_of("the daemon's table of values is incomplete");
+	else if (*r->reason != '\0')
 		m.value_reply.reason = text_of(r->reason);
 	if (records->len > 0)
 		m.value_reply.records = bytes_of(records);
@@ -119,18 +141,30 @@ static void reset_watch(struct session *s, const struct key_filter *filter,
 	s->watch.position = position;
 }
 
+/* A limited client's own patterns come second, so that they do not steer the
+ * search: its effort could tell whether other keys exist. */
+static struct key_filter filter_for(const struct session *s, const char *keys)
+{
+	struct key_filter f =
+		key_filter_of(is_limited(s) ? s->all->readable : keys);
+
+	f.also = is_limited(s) ? keys : NULL;
+	return f;
+}
+
 /* Sends the matching records, and for a follower each later change. */
 static void send_records(struct session *s, const struct value_call *c,
 			 bool follows, struct buf *records)
 {
-	struct key_filter filter = key_filter_of(c->keys);
+	struct key_filter filter = filter_for(s, c->keys);
 	struct value_result result = c->result;
 	uint64_t position = 0;
 	bool warned = false;
 
 	reset_watch(s, &filter, &position);
 	for (bool listed = false; (follows || !listed) && keeps_waiting(s);) {
-		bool more = values_read(c->values, &position, c->keys, records);
+		bool more =
+			values_select(c->values, &position, &filter, records);
 		bool stale = listed &&
 			     values_outlook(c->values).table >= TABLE_REFUSED;
 
@@ -175,8 +209,8 @@ static void refuse_follower(struct session *s)
 		is_within(s, SHARE_READER)
 			? value_failure(VALUE_FAILED,
 					"too many followers: the daemon serves "
-					"at most %d",
-					PLACES_MAX)
+					"at most %zu",
+					places(s, true))
 			: value_failure(VALUE_FAILED,
 					"too many followers for the daemon's "
 					"limit of descriptors (ulimit -n)");
@@ -185,30 +219,81 @@ static void refuse_follower(struct session *s)
 	reply(s, &r, &(struct buf){ 0 }, false);
 }
 
+/* Looks only at the request, so that a refusal says nothing about the table. */
+static bool is_allowed(const struct session *s,
+		       const struct msg_value_request *q)
+{
+	return !is_limited(s) || q->action == VALUE_LIST ||
+	       q->action == VALUE_FOLLOW ||
+	       (q->action == VALUE_GET &&
+		topic_passes(s->all->readable, q->keys.at, q->keys.n));
+}
+
+static void refuse_request(struct session *s)
+{
+	struct value_result r = value_failure(
+		VALUE_REFUSED, "permission denied: this user may only read the "
+			       "values that match [control] readable_keys");
+
+	reply(s, &r, &(struct buf){ 0 }, false);
+}
+
 /* Without a place, a request is the last of its connection. */
 static void serve_request(struct session *s, const struct msg_value_request *q)
 {
 	bool follows = q->action == VALUE_FOLLOW;
 
-	if (take_place(s, follows) || !follows)
+	if (!is_allowed(s, q))
+		refuse_request(s);
+	else if (take_place(s, follows) || !follows)
 		answer(s, *q);
 	else
 		refuse_follower(s);
-	s->ended |= s->place == NULL;
+	s->ended |= s->place == NULL || is_limited(s);
+}
+
+/* Answers the Follow of a limited client. It learns whether the daemon has keys
+ * and neighbors, but neither which nor how many. */
+static void greet(struct session *s, const struct msg_follow *m)
+{
+	struct message reply = { .type = MSG_PEER_REPLY };
+
+	s->greeted = m->values && follow_is_for(m, s->me->config);
+	reply.peer_reply = (struct msg_peer_reply){
+		.verdict = s->greeted ? PEER_ACCEPTED : PEER_BUSY,
+		.id = hub_self(s->me->hub),
+		.neighbors = hub_neighbor_count(s->me->hub) > 0,
+		.keys = text_of(s->me->to_peers.keys != NULL ? "hidden" : ""),
+		.values = s->greeted
+	};
+	framed_say(&s->conn, &reply);
+	s->ended = !s->greeted;
+}
+
+/* Waits for more bytes. A limited client has REQUEST_MS for all of them. */
+static void read_more(struct session *s)
+{
+	struct pollfd input = { s->conn.fd, POLLIN, 0 };
+	int wait_ms = is_limited(s) ? clock_left(s->came_ms + REQUEST_MS)
+		      : s->place    ? -1
+				    : REQUEST_MS;
+
+	s->ended = wait_ms == 0 || poll(&input, 1, wait_ms) == 0
+			   ? !take_place(s, false)
+			   : !framed_fill(&s->conn);
 }
 
 static void serve_next(struct session *s)
 {
-	struct pollfd input = { s->conn.fd, POLLIN, 0 };
 	const char *why = "it sent another frame than a Value Request";
 	struct frame f = { 0 };
 	enum err e = framed_next(&s->conn, &f, &why);
 
 	if (e == ERR_NOT_FOUND) {
-		s->ended = poll(&input, 1, s->place ? -1 : REQUEST_MS) == 0
-				   ? !take_place(s, false)
-				   : !framed_fill(&s->conn);
-	} else if (e == ERR_OK && f.m.type == MSG_VALUE_REQUEST) {
+		read_more(s);
+	} else if (e == ERR_OK && !s->greeted && f.m.type == MSG_FOLLOW) {
+		greet(s, &f.m.follow);
+	} else if (e == ERR_OK && s->greeted && f.m.type == MSG_VALUE_REQUEST) {
 		serve_request(s, &f.m.value_request);
 	} else {
 		reject_note(&s->me->rejects, REJECT_MALFORMED, NULL, why);
@@ -235,10 +320,21 @@ static void run(struct job *job, struct waker *w, bool stopped)
 	free(s);
 }
 
-enum err value_clients_start(struct value_clients *all)
+enum err value_clients_start(struct value_clients *all, const char *readable)
 {
-	return pool_start(&all->pool, "value-client", (size_t)3 * PLACES_MAX,
+	all->readable = readable;
+	return pool_start(&all->pool, "value-client",
+			  readable != NULL ? LIMITED_THREADS : 3 * PLACES_MAX,
 			  0);
+}
+
+void value_clients_end(struct value_clients *all)
+{
+	if (all->pool == NULL)
+		return;
+	pool_stop(all->pool);
+	pool_join(all->pool);
+	all->pool = NULL;
 }
 
 void value_client_serve(struct member *me, struct value_clients *all, int fd,
@@ -252,18 +348,23 @@ void value_client_serve(struct member *me, struct value_clients *all, int fd,
 	s->job.run = run;
 	s->me = me;
 	s->all = all;
+	s->came_ms = clock_ms();
 	s->watch = (struct value_watch){ .wake = values_wake_fd,
 					 .ctx = &s->wake_fd };
 	s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	framed_open(&s->conn, fcntl(fd, F_DUPFD_CLOEXEC, 0));
-	if (codec_encode(accepted, &frame) == ERR_OK) {
+	if (is_limited(s)) {
+		s->conn.inbox.body_max = LIMITED_FRAME_MAX;
+	} else if (codec_encode(accepted, &frame) == ERR_OK) {
 		struct slice whole = batch_all(frame);
 
 		buf_add(&s->conn.out, frame->bytes, slice_bytes(&whole));
 		batch_release(frame);
+		s->greeted = s->conn.out.len > 0;
 	}
-	if (s->wake_fd >= 0 && s->conn.fd >= 0 && s->conn.out.len > 0 &&
-	    is_within(s, SHARE_REQUEST) &&
+	if (s->wake_fd >= 0 && s->conn.fd >= 0 &&
+	    (s->greeted || is_limited(s)) &&
+	    is_within(s, is_limited(s) ? SHARE_LIMITED : SHARE_REQUEST) &&
 	    pool_submit(all->pool, &s->job) == ERR_OK)
 		return;
 	reject_note(&me->rejects, REJECT_CONNECTIONS, NULL,

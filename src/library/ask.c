@@ -78,7 +78,7 @@ static int command_failure(int status, const char *answer)
 int seedpeer_ask(seedpeer *p, const char *command, char **json)
 {
 	struct buf answer = { 0 };
-	int rc = handle_check_running(p);
+	int rc = handle_check_unlimited(p);
 	bool member;
 
 	if (json == NULL)

@@ -79,3 +79,12 @@ int handle_check_running(const seedpeer *p)
 		return failure_of(ERR_STOPPED);
 	return rc;
 }
+
+int handle_check_unlimited(const seedpeer *p)
+{
+	int rc = handle_check_running(p);
+
+	if (p != NULL && rc == 0 && endpoint_is_limited(p->parts.run.endpoint))
+		return failure(EACCES, "this user may only read values");
+	return rc;
+}

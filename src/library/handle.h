@@ -64,5 +64,6 @@ bool handle_is_inherited(const seedpeer *p);
 int handle_check_new(const seedpeer *p);     /* not started yet */
 int handle_check_started(const seedpeer *p); /* by this process */
 int handle_check_running(const seedpeer *p); /* and not stopped */
+int handle_check_unlimited(const seedpeer *p); /* and not a mere reader */
 
 #endif

@@ -211,6 +211,7 @@ static enum err start_runtime(seedpeer *p, struct buf *why)
 		.resume = { "received", -1, CHECKPOINT_MS, CHECKPOINT_MS,
 			    is_idle, p },
 		.cancel = &p->stopped,
+		.uses_values = true,
 		.ctx = p,
 		.notify = notify,
 	};

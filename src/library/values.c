@@ -27,7 +27,10 @@ static struct value_client *take_client(seedpeer *p)
 
 	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c == NULL; i++)
 		c = atomic_exchange(&p->parts.value_clients[i], NULL);
-	return c != NULL ? c : value_client_new(&p->profile, p->parts.stop_fd);
+	if (c == NULL)
+		c = value_client_new(&p->profile, p->parts.stop_fd);
+	value_client_allow_limited(c);
+	return c;
 }
 
 static int call(seedpeer *p, enum value_action action, const char *keys,
@@ -40,7 +43,8 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 		[VALUE_FAILED] = EIO,         [VALUE_UNCONFIRMED] = ETIMEDOUT,
 	};
 	struct msg_value_request q = { action, text_of(keys), .data = data };
-	int rc = handle_check_running(p);
+	int rc = action >= VALUE_PUT ? handle_check_unlimited(p)
+				     : handle_check_running(p);
 	struct value_client *c = rc == 0 ? take_client(p) : NULL;
 	struct value_result r;
 
@@ -49,6 +53,9 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 	r = data.at == NULL && data.n > 0
 		    ? value_failure(VALUE_INVALID, "the data is NULL")
 		    : value_client_call(c, q, out);
+	rc = r.status == VALUE_FAILED && value_client_was_denied(c)
+		     ? EACCES
+		     : numbers[r.status];
 	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c != NULL; i++)
 		c = atomic_exchange(&p->parts.value_clients[i], c);
 	value_client_free(c);
@@ -58,7 +65,7 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 	if (r.status == VALUE_OK)
 		return 0;
 	return p->stopped ? failure_of(ERR_STOPPED)
-			  : failure(numbers[r.status], "%s", r.reason);
+			  : failure(rc, "%s", r.reason);
 }
 
 int seedpeer_put(seedpeer *p, const char *key, const void *data, size_t size)

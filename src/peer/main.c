@@ -1,5 +1,6 @@
 /* bin/peer: a table of contents. Options, names, signals, start, wait, stop. */
 #include "base/crypto.h"
+#include "gateway/local.h"
 #include "hooks/hooks.h"
 #include "hooks/members.h"
 #include "io/admin/control.h"
@@ -48,6 +49,7 @@ static void reload(struct peer *p)
 		return;
 	}
 	endpoint_reconsider(p->run.endpoint);
+	local_reload(p->local);
 	output_limit(p->output, c->gossip.output_max);
 	sub_configure(p->sub, p->options->topics, c->gossip.output_max);
 	if (hooks_configure(p->hooks, &c->hooks) != ERR_OK)

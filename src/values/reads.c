@@ -19,6 +19,13 @@ bool values_read(struct values *v, uint64_t *position, const char *filter,
 		 struct buf *out)
 {
 	struct key_filter f = key_filter_of(filter);
+
+	return values_select(v, position, &f, out);
+}
+
+bool values_select(struct values *v, uint64_t *position,
+		   const struct key_filter *f, struct buf *out)
+{
 	const struct value_table *t = hub_lock_values(v->me->hub);
 	size_t end = out->len + RECORDS_PART_BYTES;
 	int effort = SEARCH_EFFORT;
@@ -26,8 +33,7 @@ bool values_read(struct values *v, uint64_t *position, const char *filter,
 	bool more;
 
 	while (out->len < end &&
-	       (slot = table_next_match(t, position, &f, &effort)) !=
-		       INDEX_NONE)
+	       (slot = table_next_match(t, position, f, &effort)) != INDEX_NONE)
 		buf_add(out, table_at(t, slot)->encoded,
 			table_at(t, slot)->size);
 	more = *position < t->serial;

@@ -71,6 +71,9 @@ bool values_poll(struct value_call *c, bool abort, struct buf *out);
  * are left. A position begins at 0. */
 bool values_read(struct values *v, uint64_t *position, const char *filter,
 		 struct buf *out);
+/* The same with a prepared filter. */
+bool values_select(struct values *v, uint64_t *position,
+		   const struct key_filter *f, struct buf *out);
 
 /* --- the hook --- */
 

@@ -6,33 +6,35 @@
 /* Roles and offers by their initials, in the order of the enums; X: cut off. */
 static const char roles[] = "SCMWX", offers[] = "NUPF";
 
-enum { PINNED, CAN_JOIN, HANDED_OVER, GRACE_OVER, WAIT_OVER, FLAGS };
+enum { PINNED, CAN_JOIN, HANDED_OVER, GRACE_OVER, WAIT_OVER, MAY_READ, FLAGS };
 
 static const struct row {
 	const char *roles, *offers;
 	const char *flags; /* in the order above: yes, no, or either */
 	enum role next;
 } table[] = {
-	{ "SCMWX", "NUPF", "y....", ROLE_MEMBER },
+	{ "SCMWX", "NUPF", "y.....", ROLE_MEMBER },
 	/* A member moves only to a daemon that holds its messages. */
-	{ "M", "NUP", "n....", ROLE_MEMBER },
-	{ "M", "F", "n.n..", ROLE_MEMBER },
-	{ "M", "F", "n.y..", ROLE_CLIENT },
+	{ "M", "NUP", "n.....", ROLE_MEMBER },
+	{ "M", "F", "n.n...", ROLE_MEMBER },
+	{ "M", "F", "n.y...", ROLE_CLIENT },
 	/* A usable daemon is there. */
-	{ "SCWX", "F", "n....", ROLE_CLIENT },
-	{ "SCWX", "P", "ny...", ROLE_MEMBER },
-	{ "SCWX", "P", "nn...", ROLE_CLIENT },
+	{ "SCWX", "F", "n.....", ROLE_CLIENT },
+	{ "SCWX", "P", "ny....", ROLE_MEMBER },
+	{ "SCWX", "P", "nn....", ROLE_CLIENT },
+	/* It admits the program only as a reader. */
+	{ "SCWX", "NU", "nn...y", ROLE_LIMITED },
 	/* There is none at the start. */
-	{ "S", "NU", "ny...", ROLE_MEMBER },
-	{ "S", "U", "nn...", ROLE_REFUSED },
-	{ "S", "N", "nn..n", ROLE_WAITING },
-	{ "S", "N", "nn..y", ROLE_CUT_OFF },
+	{ "S", "NU", "ny....", ROLE_MEMBER },
+	{ "S", "U", "nn...n", ROLE_REFUSED },
+	{ "S", "N", "nn..nn", ROLE_WAITING },
+	{ "S", "N", "nn..yn", ROLE_CUT_OFF },
 	/* There is none later. */
-	{ "CWX", "NU", "ny.y.", ROLE_MEMBER },
-	{ "CWX", "NU", "ny.nn", ROLE_WAITING },
-	{ "CWX", "NU", "ny.ny", ROLE_CUT_OFF },
-	{ "CWX", "NU", "nn..n", ROLE_WAITING },
-	{ "CWX", "NU", "nn..y", ROLE_CUT_OFF },
+	{ "CWX", "NU", "ny.y..", ROLE_MEMBER },
+	{ "CWX", "NU", "ny.nn.", ROLE_WAITING },
+	{ "CWX", "NU", "ny.ny.", ROLE_CUT_OFF },
+	{ "CWX", "NU", "nn..nn", ROLE_WAITING },
+	{ "CWX", "NU", "nn..yn", ROLE_CUT_OFF },
 };
 
 static bool matches(const struct row *r, enum role now, enum offer offer,
@@ -52,7 +54,8 @@ static void check(enum role now, enum offer offer, unsigned flags)
 			       .can_join = flags >> CAN_JOIN & 1,
 			       .handed_over = flags >> HANDED_OVER & 1,
 			       .grace_over = flags >> GRACE_OVER & 1,
-			       .wait_over = flags >> WAIT_OVER & 1 };
+			       .wait_over = flags >> WAIT_OVER & 1,
+			       .may_read = flags >> MAY_READ & 1 };
 	unsigned rows = 0;
 
 	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
@@ -67,7 +70,7 @@ static void check(enum role now, enum offer offer, unsigned flags)
 	assert_int_equal(rows, 1);
 }
 
-/* ROLE_REFUSED is final: the program does not ask again. */
+/* ROLE_REFUSED and ROLE_LIMITED are final: the program does not ask again. */
 TEST(next_role_matches_the_table_in_every_situation)
 {
 	for (enum role now = ROLE_STARTING; now < ROLE_REFUSED; now++)

@@ -312,6 +312,8 @@ int command_values(struct options *o)
 
 	if (c == NULL)
 		return fail("values", err_text(ERR_NOMEM));
+	if (o->get || o->values)
+		value_client_allow_limited(c);
 	status = o->follow ? follow(c, o)
 		 : options_import(o) || o->matching
 			 ? import(c, o, o->confirm ? &stamps : NULL)
