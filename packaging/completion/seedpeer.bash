@@ -41,7 +41,7 @@ _seedpeer()
 		compopt -o nospace
 		mapfile -t COMPREPLY < <(compgen -W "$(_seedpeer_words "$program" keys)" -- "$word")
 		;;
-	-a | --advertise | -l | --listen | --count | --default | --delete | --forget | --get | --matching | --topic | --ttl | --wait | =) ;;
+	-a | --advertise | -l | --listen | --batch | --count | --default | --delete | --forget | --get | --machine | --matching | --topic | --ttl | --wait | =) ;;
 	*)
 		local words=options
 		[[ $word == -* || $program != *seed ]] || words=seeds

@@ -20,7 +20,7 @@ case $words[CURRENT-1] in
 --log-dir) _files -/ ;;
 --log-level) compadd error warn info debug ;;
 --set) compadd -S '' -a keys ;;
--a | --advertise | -l | --listen | --count | --default | --delete | --forget | --get | --matching | --topic | --ttl | --wait) _message value ;;
+-a | --advertise | -l | --listen | --batch | --count | --default | --delete | --forget | --get | --machine | --matching | --topic | --ttl | --wait) _message value ;;
 *)
 	if (( ${words[(I)--to]} && ${words[(I)--to]} < CURRENT )); then
 		running=($directory/${program##*[-\/]}-*.sock(N:t:r))

@@ -55,11 +55,14 @@ static int conclude(const struct inspection *q, enum err e)
 
 static int serve_members(const struct inspection *q, bool all)
 {
+	char *names = q->parts[ARGUMENT];
+	struct selection wanted = { .tags = strsep(&names, " ") };
 	const struct member *me = &q->peer->run.member;
 	struct snapshot_options how = report_snapshot_options(me);
 	struct buf machines = { 0 };
 	struct snapshot list;
 	enum err e;
+	bool known;
 
 	if (!read_machines(me, all, &machines, q->notice)) {
 		buf_free(&machines);
@@ -72,9 +75,12 @@ static int serve_members(const struct inspection *q, bool all)
 	buf_free(&machines);
 	if (e != ERR_OK)
 		return conclude(q, e);
-	census_print(list, all, q->json, q->lines, q->notice);
+	wanted.names = names != NULL ? names : "";
+	known = selection_apply(wanted, &list, q->notice);
+	if (known)
+		census_print(list, all, q->json, q->lines, q->notice);
 	snapshot_free(&list);
-	return EXIT_DONE;
+	return known ? EXIT_DONE : EXIT_FAILED;
 }
 
 static int serve_forget(const struct inspection *q)
@@ -124,6 +130,8 @@ static int dispatch(const struct inspection *q)
 
 	if (id == NULL)
 		return conclude(q, ERR_SYNTAX);
+	if (strstr(verb, RELAY_SOME) == verb)
+		verb += strlen(RELAY_SOME);
 	if (strcmp(verb, "members") == 0 || strcmp(verb, "machines") == 0)
 		return serve_members(q, strcmp(verb, "machines") == 0);
 	if (strcmp(verb, "forget") == 0)
@@ -188,15 +196,50 @@ static bool read_stamps(struct request *q, struct message *owner)
 	return records_are_valid(q->stamps);
 }
 
+/* Takes the lines of the flag "m" off *text. */
+static bool read_more(char **text, struct request *q)
+{
+	const char *until;
+	uint64_t ms;
+
+	q->selection.names = strsep(text, "\n");
+	q->group = strsep(text, "\n");
+	until = strsep(text, "\n");
+	if (until == NULL ||
+	    !decimal_read(until, strlen(until), INT64_MAX, &ms))
+		return false;
+	q->group = *q->group != '\0' ? q->group : NULL;
+	q->repeat_until_ms = (int64_t)ms;
+	return true;
+}
+
+/* Takes the optional lines off *text. *stamps: whether DATA has those. */
+static bool read_flags(char **text, struct request *q, bool *stamps)
+{
+	const char *flags = strstr(*text, FLAGS_PREFIX) == *text
+				    ? strsep(text, "\n") + strlen(FLAGS_PREFIX)
+				    : "";
+
+	*q = (struct request){ .selection.names = "",
+			       .all = strchr(flags, 'a') != NULL,
+			       .no_cancel = strchr(flags, 'n') != NULL,
+			       .sheet = strchr(flags, 's') != NULL,
+			       .lists = strchr(flags, 'l') != NULL,
+			       .applied = strchr(flags, 'p') != NULL };
+	*stamps = strchr(flags, 'w') != NULL;
+	return flags[strspn(flags, "anwslpm")] == '\0' &&
+	       (strchr(flags, 'm') == NULL || read_more(text, q));
+}
+
 /* The request points into text and *have. */
 static bool read_request(char *text, struct request *q, struct message *have)
 {
-	const char *flags = strstr(text, FLAGS_PREFIX) == text
-				    ? strsep(&text, "\n") + strlen(FLAGS_PREFIX)
-				    : "";
 	uint64_t numbers[TAGS];
 	char *parts[PARTS];
+	bool stamps;
 
+	if (!read_flags(&text, q, &stamps))
+		return false;
 	for (int i = 0; i < PARTS; i++) {
 		parts[i] = strsep(&text, "\n");
 		if (parts[i] == NULL ||
@@ -204,26 +247,22 @@ static bool read_request(char *text, struct request *q, struct message *have)
 					       INT64_MAX, &numbers[i])))
 			return false;
 	}
-	*q = (struct request){
-		.deadline_ms = (int64_t)numbers[DEADLINE],
-		.expect = numbers[EXPECT],
-		.json = numbers[JSON] != 0,
-		.all = strchr(flags, 'a') != NULL,
-		.no_cancel = strchr(flags, 'n') != NULL,
-		.tags = parts[TAGS],
-		.data = { parts[DATA], strlen(parts[DATA]) },
-	};
+	q->deadline_ms = (int64_t)numbers[DEADLINE];
+	q->expect = numbers[EXPECT];
+	q->json = numbers[JSON] != 0;
+	q->selection.tags = parts[TAGS];
+	q->data = text_of(parts[DATA]);
 	if (q->expect == 1 &&
 	    (text == NULL || strcmp(text, RELAY_EXPECT_GIVEN) != 0))
 		q->expect = 0;
-	if (flags[strspn(flags, "anw")] != '\0')
-		return false;
 	if (*parts[NAME] != '\0') {
 		q->name = parts[NAME];
-		return network_is_name(q->name, strlen(q->name));
+		return !q->applied && network_is_name(q->name, strlen(q->name));
 	}
-	if (strchr(flags, 'w') != NULL)
+	if (stamps)
 		return read_stamps(q, have);
+	if (q->lists || q->applied)
+		return true;
 	if (codec_decode(q->data.at, q->data.n, have, NULL) != ERR_OK ||
 	    have->type != MSG_HAVE)
 		return false;
@@ -276,7 +315,7 @@ int relay_serve(void *ctx, const char *text, int owner_fd, struct buf *out)
 	struct request q;
 
 	if (atomic_fetch_add(&p->relays, 1) >= RELAYS_MAX)
-		buf_str(out, "the daemon is relaying too many requests");
+		buf_str(out, RELAY_BUSY);
 	else if (copy != NULL && strstr(copy, INSPECT_PREFIX) == copy)
 		status = inspect_serve(p, copy + strlen(INSPECT_PREFIX), &lines,
 				       out);

@@ -84,9 +84,9 @@ static void trim_end(struct buf *b)
 		}
 }
 
-/* The same at the start. */
-static void trim_start(struct buf *b)
+void call_decode_tail(struct plain_text base64, struct buf *b)
 {
+	(void)query_decode(base64, b);
 	for (int cut = 0; cut < 3 && b->len > 0 && (*b->data & 0xc0) == 0x80;
 	     cut++)
 		buf_drop(b, 1);
@@ -114,8 +114,7 @@ static const char *query(const struct request *q, struct talk *t,
 		       reply.answer.truncated;
 	if (r->truncated)
 		trim_end(&r->output);
-	(void)query_decode(reply.answer.errors, &r->errors);
-	trim_start(&r->errors);
+	call_decode_tail(reply.answer.errors, &r->errors);
 	r->no_daemon = reply.answer.verdict == ANSWER_SKIPPED;
 	return answer_verdict_name(reply.answer.verdict);
 }

@@ -29,12 +29,20 @@ struct result {
 	uint32_t status;
 	struct buf output, errors;
 	struct replaced replaced;
+	/* For --applied: */
+	bool settled;            /* waiting would not change it */
+	char key[TOPIC_MAX + 1]; /* that has this result, if it is a failure */
+	char writer[WRITER_MAX + 1]; /* who has replaced it */
+	bool has_counts;
+	uint64_t failed, waiting; /* keys */
 };
 
 /* Returns the deadline for one exchange that begins now. */
 int64_t call_step_deadline(const struct caller *c);
 enum err MUST_CHECK call_dial(struct caller *c, struct waker *w,
 			      const struct member_record *m, struct talk *t);
+/* Decodes the end of a program's output, without a partial first character. */
+void call_decode_tail(struct plain_text base64, struct buf *out);
 /* Runs the query, or for receipts judges a member that is too old for them.
  * Fills in *r, of which `member` is set. */
 void call_query(struct caller *c, struct waker *w, struct result *r);

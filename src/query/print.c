@@ -25,7 +25,24 @@ static void add_output(struct buf *out, const char *label, const struct buf *b)
 	buf_visible(out, b->data, b->len - (b->data[b->len - 1] == '\n'));
 }
 
-void result_text(const struct result *r, struct columns c, struct buf *out)
+static void add_details(const struct result *r, struct buf *out)
+{
+	if (*r->writer != '\0') {
+		buf_str(out, " (by ");
+		buf_visible(out, r->writer, strlen(r->writer));
+		buf_char(out, ')');
+	}
+	if (r->failed > 0 || r->waiting > 0)
+		buf_fmt(out, " (%llu failed, %llu waiting)",
+			(unsigned long long)r->failed,
+			(unsigned long long)r->waiting);
+	if (*r->key != '\0')
+		buf_str(out, "  ");
+	buf_visible(out, r->key, strlen(r->key));
+}
+
+static void result_text(const struct result *r, struct columns c,
+			struct buf *out)
 {
 	struct about about = about_split(r->member.about);
 
@@ -36,6 +53,7 @@ void result_text(const struct result *r, struct columns c, struct buf *out)
 		buf_fmt(out, " (status %u)", (unsigned)r->status);
 	if (r->truncated)
 		buf_str(out, " (truncated)");
+	add_details(r, out);
 	add_output(out, "  ", &r->output);
 	add_output(out, "  stderr: ", &r->errors);
 	buf_char(out, '\n');
@@ -52,13 +70,28 @@ static bool is_text(const struct buf *b)
 	return utf8_valid(p, b->len);
 }
 
-void result_json(const struct result *r, struct buf *out)
+static void add_field(struct buf *out, const char *name, const char *text)
+{
+	if (*text == '\0')
+		return;
+	buf_fmt(out, "\"%s\":", name);
+	buf_json_visible(out, text, strlen(text));
+	buf_char(out, ',');
+}
+
+static void result_json(const struct result *r, struct buf *out)
 {
 	struct buf text = { 0 };
 
 	buf_fmt(out, "{\"result\":\"%s\",", r->word);
 	if (r->has_status)
 		buf_fmt(out, "\"status\":%u,", (unsigned)r->status);
+	add_field(out, "key", r->key);
+	add_field(out, "writer", r->writer);
+	if (r->has_counts)
+		buf_fmt(out, "\"failed\":%llu,\"waiting\":%llu,",
+			(unsigned long long)r->failed,
+			(unsigned long long)r->waiting);
 	buf_str(out, "\"data\":");
 	if (r->output.len == 0) {
 		buf_str(out, "\"\"");
@@ -78,4 +111,13 @@ void result_json(const struct result *r, struct buf *out)
 	snapshot_record_json(out, &r->member);
 	out->failed |= text.failed;
 	buf_free(&text);
+}
+
+void result_print(const struct result *r, bool json, struct columns c,
+		  struct buf *out)
+{
+	if (json)
+		result_json(r, out);
+	else
+		result_text(r, c, out);
 }

@@ -9,7 +9,7 @@ struct columns {
 };
 
 void columns_fit(struct columns *c, const struct member_record *m);
-void result_text(const struct result *r, struct columns c, struct buf *out);
-void result_json(const struct result *r, struct buf *out);
+void result_print(const struct result *r, bool json, struct columns c,
+		  struct buf *out);
 
 #endif

@@ -1,9 +1,11 @@
 #include "query/receipt.h"
 
 #include "io/os/clock.h"
+#include "query/outcome.h"
 #include "wire/record.h"
 
 #include <poll.h>
+#include <stdio.h>
 
 #define LOOKS_MAX 64 /* in flight; for writes, only at first */
 #define RETRY_FIRST_MS 10
@@ -21,6 +23,10 @@ struct receipt {
 	bool one_each;  /* it answers for one message at a time, as before 0.4.0
 			 */
 	bool no_values; /* likewise */
+	int64_t deadline_ms; /* for one pass over the writes */
+	/* For --applied, in that pass: */
+	struct judgement worst;
+	int64_t begun_ms;
 };
 
 static bool is_complete(const struct receipt *r)
@@ -84,6 +90,62 @@ static void confirm_write(struct receipt *r, const struct msg_view *v)
 		r->result->replaced.first = stamp.key;
 }
 
+static void copy_text(char *out, size_t size, struct plain_text text)
+{
+	(void)snprintf(out, size, "%.*s", (int)text.n,
+		       text.n > 0 ? text.at : "");
+}
+
+static void clear_details(struct result *r)
+{
+	buf_free(&r->output);
+	*r = (struct result){ .member = r->member };
+}
+
+/* Replaces the details of the result with those of the view. */
+static void keep_details(struct result *r, enum outcome outcome,
+			 struct plain_text key, const struct msg_view *v)
+{
+	clear_details(r);
+	if (outcome > OUTCOME_APPLIED && outcome <= OUTCOME_FAILED)
+		copy_text(r->key, sizeof r->key, key);
+	if (outcome == OUTCOME_REPLACED)
+		copy_text(r->writer, sizeof r->writer, v->writer);
+	if (outcome != OUTCOME_FAILED)
+		return;
+	r->status = v->status;
+	r->has_status = v->status != 0;
+	call_decode_tail(v->output, &r->output);
+}
+
+/* Takes in the view for the next stamp, or for all keys. A pass that cannot
+ * succeed ends with the round, however slowly the member answers. */
+static void take_state(struct receipt *r, const struct msg_view *v)
+{
+	const struct request *q = r->caller->request;
+	struct record stamp = { .key = v->key };
+	bool keyed = record_next(&r->stamps, &stamp);
+	struct judgement j =
+		outcome_judge(v, keyed ? &stamp : NULL, &r->result->member,
+			      selection_is_given(q->selection));
+
+	if (keyed && stamp.encoded.n == q->stamps.n && !q->json)
+		stamp.key.n = 0; /* the summary names the only key */
+	if (j.outcome > r->worst.outcome) {
+		r->worst.outcome = j.outcome;
+		keep_details(r->result, j.outcome, stamp.key, v);
+	}
+	r->worst.pending |= j.pending;
+	r->lacking = j.outcome >= OUTCOME_SKIPPED;
+	if (j.pending && r->begun_ms + REQUEST_ROUND_MS < r->deadline_ms)
+		r->deadline_ms = r->begun_ms + REQUEST_ROUND_MS;
+	if (!keyed && !r->lacking) {
+		r->result->has_counts = true;
+		r->result->failed = v->failed;
+		r->result->waiting = v->waiting;
+	}
+}
+
 static void take_view(struct receipt *r, const struct msg_look *look,
 		      const struct msg_view *v)
 {
@@ -124,7 +186,9 @@ static bool receive_view(struct receipt *r, struct talk *t,
 	bool good = talk_recv(t, &m, call_step_deadline(r->caller)) == ERR_OK &&
 		    m.type == MSG_VIEW;
 
-	if (good)
+	if (good && look->applied)
+		take_state(r, &m.view);
+	else if (good)
 		take_view(r, look, &m.view);
 	message_clear(&m);
 	return good;
@@ -148,13 +212,14 @@ static bool ask_messages(struct receipt *r, struct talk *t)
  * be waiting to send too. */
 static bool ask_writes(struct receipt *r, struct talk *t)
 {
-	struct msg_look look = { .names_value = true };
+	struct msg_look look = { .names_value = true,
+				 .applied = r->caller->request->applied };
 	struct pollfd room = { t->fd, POLLOUT, 0 };
 	struct bytes unasked = r->stamps;
 	size_t sent = 0, received = 0;
 	bool good = true;
 
-	while (good && !talk_is_late(t, r->caller->request->deadline_ms)) {
+	while (good && !talk_is_late(t, r->deadline_ms)) {
 		struct record s;
 
 		if (!r->lacking && r->result->word == NULL &&
@@ -214,7 +279,10 @@ static void ask_until_done(struct receipt *r, struct waker *w)
 void receipt_collect(struct caller *c, struct waker *w, struct result *out)
 {
 	const struct request *q = c->request;
-	struct receipt r = { .caller = c, .result = out, .stamps = q->stamps };
+	struct receipt r = { .caller = c,
+			     .result = out,
+			     .stamps = q->stamps,
+			     .deadline_ms = q->deadline_ms };
 
 	if (q->range_count > 0) {
 		r.range = q->ranges;
@@ -231,4 +299,64 @@ void receipt_collect(struct caller *c, struct waker *w, struct result *out)
 		out->word = "absent";
 	else
 		out->word = r.answered ? "unconfirmed" : "unreachable";
+}
+
+/* Asks for the states of all keys, and replaces the result. Returns false if
+ * the connection is of no more use. t: NULL if there is none. */
+static bool ask_states(struct caller *c, struct talk *t, struct result *out)
+{
+	const struct request *q = c->request;
+	const struct msg_look all = { .applied = true };
+	struct receipt r = { .caller = c,
+			     .result = out,
+			     .stamps = q->stamps,
+			     .deadline_ms = q->deadline_ms,
+			     .begun_ms = clock_ms() };
+	bool good = t != NULL;
+
+	clear_details(out);
+	if (good)
+		good = q->stamps.n > 0 ? ask_writes(&r, t)
+				       : send_look(&r, t, &all) &&
+						 receive_view(&r, t, &all);
+	if (!good && !r.worst.pending) {
+		r.worst = (struct judgement){ OUTCOME_UNREACHABLE, true };
+		clear_details(out);
+	}
+	out->word = outcome_word(r.worst.outcome);
+	out->settled = !r.worst.pending;
+	out->no_daemon = r.worst.outcome == OUTCOME_SKIPPED;
+	return good;
+}
+
+void receipt_applied(struct caller *c, struct waker *w, struct result *out)
+{
+	bool connected = false;
+	struct talk t;
+
+	for (int pause_ms = RETRY_FIRST_MS;;
+	     pause_ms = clock_sooner(2 * pause_ms, RETRY_MAX_MS)) {
+		int left_ms;
+
+		if (!connected)
+			connected = call_dial(c, w, &out->member, &t) == ERR_OK;
+		if (!ask_states(c, connected ? &t : NULL, out) && connected) {
+			talk_close(&t);
+			connected = false;
+		}
+		left_ms = clock_left(c->request->repeat_until_ms);
+		if (out->settled || left_ms == 0 ||
+		    waker_sleep(w,
+				clock_ms() + clock_sooner(pause_ms, left_ms)) ==
+			    ERR_STOPPED)
+			break;
+	}
+	if (connected)
+		talk_close(&t);
+	/* Before 0.4.0, only a query tells a pipeline from a daemon. */
+	if (strcmp(out->word, "unsupported") == 0) {
+		call_query(c, w, out);
+		out->settled =
+			out->no_daemon || strcmp(out->word, "unsupported") == 0;
+	}
 }

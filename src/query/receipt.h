@@ -1,5 +1,5 @@
-/* Asks one member whether it has the messages or the writes of a request. It
- * blocks. */
+/* Asks one member whether it has the messages or the writes of a request, or
+ * has applied them. It blocks. */
 #ifndef QUERY_RECEIPT_H
 #define QUERY_RECEIPT_H
 
@@ -8,5 +8,8 @@
 /* Asks until the member has all of them, or until the deadline. Fills in *r, of
  * which `member` is set. */
 void receipt_collect(struct caller *c, struct waker *w, struct result *r);
+/* Asks for the value hook's state, and again while that is pending and the
+ * request repeats. Fills in *r likewise. */
+void receipt_applied(struct caller *c, struct waker *w, struct result *r);
 
 #endif

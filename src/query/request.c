@@ -47,18 +47,79 @@ void published_remove(struct published *p, const struct range *r)
 
 bool request_selects(const struct request *q, const struct member_record *m)
 {
-	char tags[ABOUT_MAX], wanted[ABOUT_MAX];
+	return selection_has(q->selection, m) &&
+	       !identity_equal(&m->id, &q->self);
+}
 
-	(void)snprintf(tags, sizeof tags, ",%s,", about_split(m->about).tags);
-	for (const char *at = q->tags; *at != '\0'; at += *at == ',') {
-		int n = (int)strcspn(at, ",");
+void request_add_member(struct buf *group, const struct member_record *m)
+{
+	buf_fmt(group, "%s%s %s", group->len > 0 ? "," : "",
+		addr_text(&m->id.addr).s, about_split(m->about).name);
+}
 
-		(void)snprintf(wanted, sizeof wanted, ",%.*s,", n, at);
-		if (strstr(tags, wanted) == NULL)
-			return false;
-		at += n;
-	}
-	return !identity_equal(&m->id, &q->self);
+bool request_group_has(const struct request *q, const struct member_record *m)
+{
+	struct buf item = { 0 };
+	bool has;
+
+	if (q->group == NULL)
+		return true;
+	request_add_member(&item, m);
+	has = !item.failed && list_has(q->group, item.data, item.len);
+	buf_free(&item);
+	return has;
+}
+
+bool request_counts_absent(const struct request *q)
+{
+	return q->all || *q->selection.names != '\0';
+}
+
+enum standing request_weigh(const struct request *q, const char *word)
+{
+	if (strcmp(word, q->applied ? "applied" : "ok") == 0)
+		return STANDING_SUCCESS;
+	if (strcmp(word, "no-hook") == 0 && !selection_is_given(q->selection))
+		return STANDING_NEUTRAL;
+	return strcmp(word, "skipped") == 0 ? STANDING_NEUTRAL
+					    : STANDING_FAILURE;
+}
+
+bool request_prints(const struct request *q, const char *word)
+{
+	return q->json || q->name != NULL ||
+	       request_weigh(q, word) == STANDING_FAILURE;
+}
+
+void tally_add(struct tally *t, const struct request *q, const char *word)
+{
+	enum standing standing = request_weigh(q, word);
+	bool skipped = strcmp(word, "skipped") == 0;
+
+	t->asked += standing != STANDING_NEUTRAL;
+	t->ok += standing == STANDING_SUCCESS;
+	t->skipped += skipped;
+	t->no_hook += standing == STANDING_NEUTRAL && !skipped;
+	t->timeouts += strcmp(word, "timeout") == 0;
+	t->not_started += strcmp(word, "not-started") == 0;
+}
+
+void tally_text(const struct tally *t, const struct request *q,
+		const char *verb, struct buf *out)
+{
+	buf_fmt(out, "%zu of %zu member%s %s", t->ok, t->asked,
+		t->asked == 1 ? "" : "s", verb);
+	if (t->skipped > 0)
+		buf_fmt(out, ", %zu skipped", t->skipped);
+	if (t->no_hook > 0)
+		buf_fmt(out, ", %zu without a hook", t->no_hook);
+	if (t->not_started > 0)
+		buf_fmt(out, ", %zu not started", t->not_started);
+	if (t->asked < request_minimum(q))
+		buf_fmt(out, "; expected at least %llu",
+			(unsigned long long)request_minimum(q));
+	if (t->timeouts > 0 && q->no_cancel)
+		buf_fmt(out, ", %zu may still be running", t->timeouts);
 }
 
 uint64_t request_minimum(const struct request *q)

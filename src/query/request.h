@@ -1,9 +1,12 @@
-/* A question to all members, for --query and --confirm. */
+/* A question to all members, for --query, --confirm and --applied. */
 #ifndef QUERY_REQUEST_H
 #define QUERY_REQUEST_H
 
 #include "io/transport/talk.h"
+#include "roster/selection.h"
 #include "wire/record.h"
+
+#define REQUEST_ROUND_MS 2000 /* for which one round of --applied repeats */
 
 struct request {
 	const char *name;           /* of the query; NULL: collect receipts */
@@ -12,12 +15,27 @@ struct request {
 	size_t range_count;
 	struct bytes stamps;  /* or the writes; see record_add_stamp */
 	struct identity self; /* a run that is not asked */
-	const char *tags;
+	struct selection selection;
+	/* Of the selected members, it asks only these; see request_add_member.
+	 */
+	const char *group; /* or NULL */
 	uint64_t expect; /* 0: not given */
 	int64_t deadline_ms;
 	bool json;
 	bool all; /* absent machines count */
 	bool no_cancel;
+	/* It asks for the value hooks' states: for the stamps, or all keys. */
+	bool applied;
+	int64_t repeat_until_ms; /* with that, while a state is pending; or 0 */
+	bool sheet; /* the results have the form of query/sheet.h */
+	bool lists; /* it asks nobody, and only lists who would be asked */
+};
+
+enum standing { STANDING_FAILURE, STANDING_NEUTRAL, STANDING_SUCCESS };
+
+struct tally {
+	size_t asked, ok; /* without the neutral results */
+	size_t skipped, no_hook, timeouts, not_started;
 };
 
 /* The messages that --send has published. */
@@ -30,6 +48,19 @@ struct published {
 void published_add(struct published *p, const struct range *r, bool as_member);
 void published_remove(struct published *p, const struct range *r);
 bool request_selects(const struct request *q, const struct member_record *m);
+/* Appends a member to the text of a group. */
+void request_add_member(struct buf *group, const struct member_record *m);
+bool request_group_has(const struct request *q, const struct member_record *m);
+/* Returns whether absent machines that it selects are failures. */
+bool request_counts_absent(const struct request *q);
+/* Returns what a result counts as. */
+enum standing request_weigh(const struct request *q, const char *word);
+/* Returns whether a result gets a line on stdout. */
+bool request_prints(const struct request *q, const char *word);
+void tally_add(struct tally *t, const struct request *q, const char *word);
+/* Appends the beginning of a summary: "2 of 3 members VERB, 1 skipped". */
+void tally_text(const struct tally *t, const struct request *q,
+		const char *verb, struct buf *out);
 /* Returns how many members must succeed at least. */
 uint64_t request_minimum(const struct request *q);
 /* Returns whether the exit status is 0 if `ok` of the `asked` members have

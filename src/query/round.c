@@ -2,8 +2,8 @@
 
 #include "io/os/clock.h"
 #include "io/os/pool.h"
-#include "query/print.h"
 #include "query/receipt.h"
+#include "query/sheet.h"
 #include "roster/census.h"
 #include "wire/machine.h"
 
@@ -31,7 +31,8 @@ struct round {
 	struct pool *pool;
 	struct task *tasks;
 	struct columns columns;
-	size_t total, done, ok, skipped, timeouts, absent;
+	size_t total, done, absent;
+	struct tally tally;
 	struct buf absent_names;
 	struct replaced replaced; /* on the member that has the most */
 };
@@ -42,10 +43,14 @@ static void work(struct job *j, struct waker *w, bool stopped)
 	const struct request *q = t->caller->request;
 
 	if (t->result.member.state == MEMBER_ABSENT &&
-	    (stopped || q->name != NULL))
+	    (stopped || q->name != NULL || q->applied))
 		t->result.word = "absent";
+	else if (q->lists)
+		t->result.word = "not-started";
 	else if (stopped)
 		t->result.word = "unreachable";
+	else if (q->applied)
+		receipt_applied(t->caller, w, &t->result);
 	else if (q->name != NULL)
 		call_query(t->caller, w, &t->result);
 	else
@@ -60,8 +65,7 @@ static void submit(struct round *r, const struct member_record *m)
 	t->job.run = work;
 	t->caller = &r->caller;
 	t->result.member = *m;
-	columns_fit(&r->columns, m);
-	if (pool_submit(r->pool, &t->job) != ERR_OK)
+	if (r->caller.request->lists || pool_submit(r->pool, &t->job) != ERR_OK)
 		work(&t->job, NULL, true);
 }
 
@@ -86,28 +90,25 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 {
 	const struct request *q = r->caller.request;
 	struct result *result = &t->result;
-	bool hides = hides_machine(r, result), ok, skipped;
+	bool hides = hides_machine(r, result);
 
-	if (hides && q->all) {
+	if (hides && request_counts_absent(q)) {
+		result->settled = false;
 		result->word = "absent";
 		result->member.state = MEMBER_ABSENT;
 	}
 	if (hides || result->member.state == MEMBER_ABSENT)
 		census_add_name(&r->absent_names, &r->absent,
 				result->member.about);
-	ok = strcmp(result->word, "ok") == 0;
-	skipped = strcmp(result->word, "skipped") == 0;
 	t->reported = true;
 	r->done++;
-	r->ok += ok;
-	r->skipped += skipped;
-	r->timeouts += strcmp(result->word, "timeout") == 0;
+	tally_add(&r->tally, q, result->word);
 	if (result->replaced.count > r->replaced.count)
 		r->replaced = result->replaced;
-	if (q->json)
-		result_json(result, lines);
-	else if (q->name != NULL || (!ok && !skipped))
-		result_text(result, r->columns, lines);
+	if (q->sheet)
+		sheet_write(result, lines);
+	if (q->sheet || request_prints(q, result->word))
+		result_print(result, q->json, r->columns, lines);
 	buf_free(&result->output);
 	buf_free(&result->errors);
 }
@@ -123,19 +124,30 @@ static void submit_all(struct round *r)
 
 		if (!request_selects(q, m))
 			continue;
-		if (q->all || m->state != MEMBER_ABSENT)
-			submit(r, m);
-		else
+		if (m->state == MEMBER_ABSENT && !request_counts_absent(q)) {
 			census_add_name(&r->absent_names, &r->absent, m->about);
+			continue;
+		}
+		columns_fit(&r->columns, m);
+		if (request_group_has(q, m))
+			submit(r, m);
 	}
+}
+
+static bool is_partial(const struct round *r)
+{
+	return r->list.doubt != NULL && !r->list.searched;
 }
 
 static void collect(struct round *r, struct buf *lines)
 {
 	const struct round_options *o = r->options;
 
+	if (r->caller.request->sheet)
+		buf_fmt(lines, "%s\n",
+			is_partial(r) ? SHEET_PARTIAL : SHEET_COMPLETE);
 	while (r->done < r->total) {
-		(void)poll(NULL, 0, POLL_MS);
+		(void)poll(NULL, 0, r->caller.request->lists ? 0 : POLL_MS);
 		if (o->snapshot.cancelled != NULL &&
 		    o->snapshot.cancelled(o->snapshot.ctx))
 			pool_stop(r->pool);
@@ -152,29 +164,25 @@ static void collect(struct round *r, struct buf *lines)
 static enum err summarize(struct round *r, struct buf *out)
 {
 	const struct request *q = r->caller.request;
-	size_t asked = r->total - r->skipped;
-	bool partial = r->list.doubt != NULL && !r->list.searched;
+	const struct tally *t = &r->tally;
 
-	buf_fmt(out, "%zu of %zu member%s %s", r->ok, asked,
-		asked == 1 ? "" : "s",
-		q->name != NULL ? "succeeded" : "confirmed");
-	if (r->skipped > 0)
-		buf_fmt(out, ", %zu skipped", r->skipped);
-	if (asked < request_minimum(q))
-		buf_fmt(out, "; expected at least %llu",
-			(unsigned long long)request_minimum(q));
-	if (r->timeouts > 0 && q->no_cancel)
-		buf_fmt(out, ", %zu may still be running", r->timeouts);
+	if (!q->sheet)
+		tally_text(t, q, q->name != NULL ? "succeeded" : "confirmed",
+			   out);
 	if (r->list.doubt != NULL)
 		buf_fmt(out, "; %s", r->list.doubt);
 	if (r->absent > 0)
 		buf_fmt(out, "; %s%s", buf_said(&r->absent_names),
-			q->all ? "" : " (counted only with --all)");
+			request_counts_absent(q)
+				? ""
+				: " (counted only with --all)");
 	if (r->replaced.count > 0)
 		buf_fmt(out, "; warning: another write has replaced %.*s%s",
 			(int)r->replaced.first.n, r->replaced.first.at,
 			r->replaced.count > 1 ? " and other keys" : "");
-	return request_is_met(q, asked, r->ok, partial) ? ERR_OK : ERR_REFUSED;
+	return q->sheet || request_is_met(q, t->asked, t->ok, is_partial(r))
+		       ? ERR_OK
+		       : ERR_REFUSED;
 }
 
 enum err round_run(const struct request *q, const struct round_options *o,
@@ -197,6 +205,9 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	r.tasks = calloc(count + 1, sizeof *r.tasks);
 	if (r.tasks == NULL)
 		e = ERR_NOMEM;
+	if (e == ERR_OK && q->group == NULL &&
+	    !selection_check(q->selection, &r.list, summary))
+		e = ERR_RANGE;
 	if (e == ERR_OK)
 		e = pool_start(&r.pool, "ask", CALLS_MAX, count);
 	if (e == ERR_OK) {
@@ -207,7 +218,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 		sem_destroy(&r.caller.dials);
 		sem_destroy(&r.caller.absent_dials);
 		e = summarize(&r, summary);
-	} else {
+	} else if (summary->len == 0) {
 		buf_fmt(summary, "no member was asked: %s", snapshot_error(e));
 	}
 	free(r.tasks);

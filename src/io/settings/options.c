@@ -12,6 +12,7 @@
 
 #define TEXT_COLUMN 30 /* of a help text, where the explanations start */
 #define COUNT_MAX INT64_MAX
+#define APPLIED_WAIT_MS 60000 /* after a write */
 
 enum { FOR_SEED = 1 << PROGRAM_SEED, FOR_PEER = 1 << PROGRAM_PEER };
 enum { FOR_BOTH = FOR_SEED | FOR_PEER };
@@ -45,6 +46,8 @@ enum {
 	OPT_CONFIRM,
 	OPT_QUERY,
 	OPT_TAG,
+	OPT_MACHINE,
+	OPT_BATCH,
 	OPT_EXPECT,
 	OPT_ALL,
 	OPT_NO_CANCEL,
@@ -58,6 +61,7 @@ enum {
 	OPT_DELETE,
 	OPT_MATCHING,
 	OPT_VALUES,
+	OPT_APPLIED,
 };
 
 #define FLAG(f) offsetof(struct options, f)
@@ -154,23 +158,34 @@ static const struct row rows[] = {
 	{ "confirm", NULL, OPT_CONFIRM, FOR_PEER, FLAG(confirm), NULL, NULL,
 	  "with --send, --put or --delete: wait until every\n"
 	  "member has the data, and name those that do not" },
+	{ "applied", "[PATTERN...]", OPT_APPLIED, FOR_PEER, FLAG(applied), NULL,
+	  NULL,
+	  "with --put or --delete: wait until the value hooks\n"
+	  "have succeeded (default --wait 60); alone: ask\n"
+	  "whether they have, for matching keys or for all" },
 	{ "query", "NAME", OPT_QUERY, FOR_PEER, 0, NULL, NULL,
 	  "run the program NAME of [queries] on every member,\n"
 	  "with MESSAGE or --file on its stdin, and print the\n"
 	  "results; takes --wait and --json" },
 	{ "tag", "KEY=VALUE", OPT_TAG, FOR_PEER, 0, NULL, NULL,
-	  "with --query or --confirm: ask only members with\n"
-	  "this tag; repeatable" },
+	  "with --query, --confirm, --applied or --members:\n"
+	  "only members with this tag; repeatable" },
+	{ "machine", "NAME", OPT_MACHINE, FOR_PEER, 0, NULL, NULL,
+	  "with --query, --members, or --applied without a\n"
+	  "write: only the member of this name; repeatable" },
+	{ "batch", "N", OPT_BATCH, FOR_PEER, 0, NULL, NULL,
+	  "with --query: run on N members at a time, in order\n"
+	  "of name, and stop after a failure" },
 	{ "expect", "N", OPT_EXPECT, FOR_PEER, 0, NULL, NULL,
-	  "with --query or --confirm: fail unless at least N\n"
-	  "members succeed (default 1)" },
+	  "with --query, --confirm or --applied: fail unless\n"
+	  "at least N members succeed (default 1)" },
 	{ "no-cancel", NULL, OPT_NO_CANCEL, FOR_PEER, FLAG(no_cancel), NULL,
 	  NULL,
 	  "with --query: let the programs run to their end,\n"
 	  "even after Ctrl-C or --wait" },
 	{ "all", NULL, OPT_ALL, FOR_PEER, FLAG(all), NULL, NULL,
-	  "with --members, --confirm or --query: include\n"
-	  "known machines that are absent" },
+	  "with --members, --confirm, --applied or --query:\n"
+	  "include known machines that are absent" },
 	{ "forget", "NAME", OPT_FORGET, FOR_PEER, 0, NULL, NULL,
 	  "remove an absent machine from the known ones,\n"
 	  "and exit" },
@@ -558,6 +573,28 @@ static int take_tag(const struct reading *r, const char *value)
 	return why == NULL ? GO_ON : usage_error(r, "--tag: ", "", why);
 }
 
+static int take_machine(const struct reading *r, const char *name)
+{
+	char *names = r->o->names;
+	size_t used = strlen(names), room = sizeof r->o->names - used;
+	int n = snprintf(names + used, room, "%s%s", used > 0 ? "," : "", name);
+
+	if (*name == '\0' || about_name_fault(name) != NULL)
+		return usage_error(r, "--machine: '", name,
+				   "' is not a valid name");
+	return (size_t)n < room
+		       ? GO_ON
+		       : usage_error(r, "--machine: too many names", "", "");
+}
+
+static int take_batch(const struct reading *r, const char *value)
+{
+	if (config_parse_count(value, &r->o->batch) == ERR_OK &&
+	    r->o->batch > 0)
+		return GO_ON;
+	return usage_error(r, "--batch must be 1 or more, not '", value, "'");
+}
+
 static int take_expect(const struct reading *r, const char *value)
 {
 	if (config_parse_count(value, &r->o->expect) == ERR_OK &&
@@ -574,25 +611,46 @@ static int take_forget(const struct reading *r, const char *name)
 	return usage_error(r, "--forget: '", name, "' is not a valid name");
 }
 
+/* Checks the options that say which members are asked, and how. */
+static const char *selection_fault(const struct options *o, bool asks)
+{
+	bool lists = o->members && !o->follow;
+
+	if (o->all && !asks && !lists)
+		return "--all needs --query, --confirm, --applied, or "
+		       "--members "
+		       "without --follow";
+	if (*o->names != '\0' && (o->put || o->delete || o->send))
+		return "--machine cannot be combined with a write or --send, "
+		       "which go to all machines";
+	if ((*o->tags != '\0' || *o->names != '\0') && !asks && !lists)
+		return "--tag and --machine need --query, --confirm, "
+		       "--applied, "
+		       "or --members without --follow";
+	if (o->expect > 0 && !asks)
+		return "--expect needs --query, --confirm or --applied";
+	if (o->applied && o->follow)
+		return "--applied cannot be combined with --follow";
+	return o->batch > 0 && o->query == NULL ? "--batch needs --query"
+						: NULL;
+}
+
 static int check_query(const struct reading *r)
 {
 	const struct options *o = r->o;
-	bool asks = o->confirm || o->query != NULL;
-	const char *why = NULL;
+	bool asks = o->confirm || o->applied || o->query != NULL;
+	const char *why = selection_fault(o, asks);
 
+	if (why != NULL)
+		return usage_error(r, why, "", "");
 	if (o->confirm && !o->put &&
 	    !o->delete &&(!o->send || o->receive || o->trace))
 		why = "--confirm needs --put, --delete, or --send without "
 		      "--receive or --trace";
-	else if (o->all && !asks && (!o->members || o->follow))
-		why = "--all needs --query, --confirm, or --members without "
-		      "--follow";
 	else if (o->no_cancel && o->query == NULL)
 		why = "--no-cancel needs --query";
-	else if (!asks && (o->expect > 0 || *o->tags != '\0'))
-		why = "--tag and --expect need --query or --confirm";
 	else if (asks && o->wait_ms == 0)
-		why = "--query and --confirm need a --wait above 0";
+		why = "--query, --confirm and --applied need a --wait above 0";
 	else if (o->query == NULL)
 		return GO_ON;
 	else if (*o->query == '-' ||
@@ -638,6 +696,10 @@ static int take(struct reading *r, int letter, const char *value)
 		return take_forget(r, value);
 	else if (row->letter == OPT_TAG)
 		return take_tag(r, value);
+	else if (row->letter == OPT_MACHINE)
+		return take_machine(r, value);
+	else if (row->letter == OPT_BATCH)
+		return take_batch(r, value);
 	else if (row->letter == OPT_EXPECT)
 		return take_expect(r, value);
 	else if (row->letter == OPT_COUNT)
@@ -671,6 +733,7 @@ static int check_jobs(const struct reading *r)
 		{ "--get", o->get },
 		{ "--delete", o->delete },
 		{ "--values", o->values },
+		{ "--applied", o->applied && !o->put && !o->delete },
 		{ "--send", o->send && !o->trace },
 		{ "--receive", o->receive },
 	};
@@ -763,11 +826,24 @@ static int check_values(const struct reading *r)
 	return GO_ON;
 }
 
+/* Sets the options that --applied builds on. */
+static void expand_applied(struct options *o)
+{
+	bool writes = o->put || o->delete;
+
+	o->confirm |= writes;
+	o->values = !writes;
+	if (writes && !o->wait_given)
+		o->wait_ms = APPLIED_WAIT_MS;
+}
+
 static int check_usage(const struct reading *r)
 {
 	const struct options *o = r->o;
 	int status = check_jobs(r);
 
+	if (o->applied)
+		expand_applied(r->o);
 	if (status == GO_ON && o->ttl_ms != 0 && (!o->send || o->trace))
 		return usage_error(r, "--ttl needs --send", "", "");
 	if (status == GO_ON && o->fallback != NULL && !o->get)
@@ -818,7 +894,7 @@ static int take_operands(struct reading *r, int n, char **operands)
 {
 	int max = r->program == PROGRAM_SEED ? 1 : 0;
 
-	if (r->o->to != NULL || r->o->init || r->o->matching ||
+	if (r->o->to != NULL || r->o->init || r->o->matching || r->o->applied ||
 	    options_use_values(r->o)) {
 		r->o->words = operands;
 		r->o->word_count = n;

@@ -12,6 +12,7 @@
 #include "io/settings/profile.h"
 
 #define OPTIONS_FILE "config.ini" /* in the current directory */
+#define OPTIONS_NAMES_MAX 4096    /* bytes of all --machine, with commas */
 
 enum program { PROGRAM_SEED, PROGRAM_PEER };
 
@@ -50,6 +51,9 @@ struct options {
 	const char *query; /* its name, or NULL; its data is in `messages` */
 	char tags[ABOUT_TAGS_MAX + 1]; /* that the asked members must have */
 	uint64_t expect;               /* 0: not given */
+	char names[OPTIONS_NAMES_MAX]; /* of --machine, with commas */
+	uint64_t batch;                /* 0: all members at once */
+	bool applied; /* sets `confirm` with a write, and otherwise `values` */
 	bool members, follow;
 	bool put, get, delete; /* the key and the value are in `words` */
 	bool values;           /* the patterns are in `topics` */

@@ -7,6 +7,7 @@
 #include "io/os/thread.h"
 #include "peer/cmd/machines.h"
 #include "roster/census.h"
+#include "roster/selection.h"
 #include "roster/watch.h"
 
 #include <errno.h>
@@ -71,10 +72,14 @@ int members_list(const struct options *o, struct keys *keys, struct buf *out)
 		return e == ERR_NOT_FOUND ? no_seed() : fail(e);
 	if (status != EXIT_DONE)
 		return status;
-	census_print(list, o->all, o->json, out, &notice);
+	if (selection_apply((struct selection){ o->tags, o->names }, &list,
+			    &notice))
+		census_print(list, o->all, o->json, out, &notice);
+	else
+		status = EXIT_FAILED;
 	complain_lines("peer", &notice);
 	snapshot_free(&list);
-	return EXIT_DONE;
+	return status;
 }
 
 /* --- following --------------------------------------------------------- */

@@ -11,6 +11,7 @@
 #include "member/query.h"
 #include "peer/cmd/machines.h"
 #include "peer/cmd/remote.h"
+#include "peer/relay.h"
 #include "peer/verdict.h"
 #include "query/round.h"
 
@@ -26,9 +27,9 @@
 
 #define CONFIRM_MIN_MS 1000 /* however short the TTL is */
 #define PIPED_MS 50 /* for the writer of a pipe that has just started */
+#define BUSY_MS 20  /* between tries for a place in the relay */
 
-/* Replaces the progress line of a terminal. */
-static void show(const char *text)
+void query_show(const char *text)
 {
 	if (isatty(STDERR_FILENO))
 		complain("\r\033[K%s", text);
@@ -36,7 +37,7 @@ static void show(const char *text)
 
 static void print_lines(struct buf *lines)
 {
-	show("");
+	query_show("");
 	if (lines->len > 0)
 		(void)fwrite(lines->data, 1, lines->len, stdout);
 	(void)fflush(stdout);
@@ -54,7 +55,7 @@ static void progress(struct buf *lines, size_t done, size_t total)
 	print_lines(lines);
 	(void)snprintf(text, sizeof text, "waiting for %zu of %zu members ",
 		       total - done, total);
-	show(text);
+	query_show(text);
 }
 
 static bool read_identity(const struct config *c, struct signer *out)
@@ -92,13 +93,26 @@ static int stand_in_for_daemon(const struct options *o)
 	return down ? service_user_become() : -1;
 }
 
-static int route(struct options *o, const struct request *q,
+/* Returns a copy of the configuration with a seed for each address of a name.
+ * The original must go on matching that of the local daemon. */
+static const struct config *spread_seeds(const struct config *c)
+{
+	static struct config copy;
+
+	if (copy.seed_count == 0) {
+		copy = *c;
+		seed_names_spread_all(&copy);
+	}
+	return &copy;
+}
+
+static int route(const struct options *o, const struct request *q,
 		 struct bytes machines, struct buf *lines, struct buf *summary)
 {
-	struct config *c = &o->config;
-	struct round_options how = { .snapshot.config = c,
+	const struct config *c = &o->config;
+	struct round_options how = { .snapshot.quiet = q->applied || q->group,
 				     .machines = machines,
-				     .progress = progress };
+				     .progress = q->sheet ? NULL : progress };
 	struct signer signer;
 	int status = stand_in_for_daemon(o);
 
@@ -109,10 +123,11 @@ static int route(struct options *o, const struct request *q,
 	if (trust_lacks_key(c) ||
 	    (q->name != NULL && c->security.require_signed &&
 	     how.signer == NULL)) {
-		show("asking through the local daemon ");
+		if (!q->sheet)
+			query_show("asking through the local daemon ");
 		status = remote_ask(o, q, lines, summary);
 	} else {
-		seed_names_spread_all(c);
+		how.snapshot.config = spread_seeds(c);
 		status = keys_start(&how.snapshot.keys, "peer",
 				    c->security.key_file);
 		if (status == EXIT_DONE)
@@ -124,32 +139,220 @@ static int route(struct options *o, const struct request *q,
 	return status;
 }
 
-static int ask(struct options *o, struct request *q)
+void query_describe(const struct options *o, struct request *q)
 {
-	struct buf machines = { 0 }, lines = { 0 }, summary = { 0 };
-	int status = machines_fetch(o, &machines);
-
 	/* A closed pipe must not end the programs that are still running. */
 	(void)signal(SIGPIPE, SIG_IGN);
-	q->tags = o->tags;
+	q->selection = (struct selection){ o->tags, o->names };
 	q->expect = o->expect;
 	q->deadline_ms = clock_ms() + o->wait_ms;
 	q->json = o->json;
 	q->all = o->all;
 	q->no_cancel = o->no_cancel;
+}
+
+/* Waits for a place in the relay. A query has its whole time after that. */
+static int route_when_free(const struct options *o, struct request *q,
+			   struct bytes machines, struct buf *lines,
+			   struct buf *summary)
+{
+	int64_t give_up_ms = q->deadline_ms;
+
+	for (;; poll(NULL, 0, BUSY_MS)) {
+		int status;
+
+		if (q->name != NULL)
+			q->deadline_ms = clock_ms() + o->wait_ms;
+		status = route(o, q, machines, lines, summary);
+		if (strcmp(buf_said(summary), RELAY_BUSY) != 0 ||
+		    clock_ms() >= give_up_ms)
+			return status;
+		buf_free(lines);
+		buf_free(summary);
+	}
+}
+
+int query_round(const struct options *o, struct request *q, struct sheet *out)
+{
+	struct buf machines = { 0 }, text = { 0 };
+	int status = machines_fetch(o, &machines);
+
+	q->sheet = true;
 	if (status == EXIT_DONE)
-		status = route(o, q, bytes_of(&machines), &lines, &summary);
-	print_lines(&lines);
-	if (summary.len > 0)
-		complain("peer: %s\n", buf_said(&summary));
-	if (lines.failed || ferror(stdout)) {
+		status = route_when_free(o, q, bytes_of(&machines), &text,
+					 &out->notes);
+	else
+		buf_str(&out->notes, "--all needs the local daemon");
+	if (status == EXIT_DONE &&
+	    (buf_text(&text) == NULL || !sheet_read(out, text.data))) {
+		sheet_free(out);
+		buf_str(&out->notes, REMOTE_LOST "the members: out of memory, "
+						 "or a malformed answer");
+		status = EXIT_FAILED;
+	}
+	buf_free(&machines);
+	buf_free(&text);
+	return status;
+}
+
+const char *query_spread_note(const struct options *o)
+{
+	if (o->matching)
+		return "; the deletions go to all machines";
+	return o->delete           ? "; the deletion goes to all machines"
+	       : options_import(o) ? "; the values go to all machines"
+				   : "; the value goes to all machines";
+}
+
+int query_finish(int status, struct buf *lines, struct buf *summary)
+{
+	print_lines(lines);
+	if (summary->len > 0)
+		complain("peer: %s\n", buf_said(summary));
+	if (lines->failed || ferror(stdout)) {
 		complain("peer: cannot write all results to stdout\n");
 		status = EXIT_OUTPUT;
 	}
-	buf_free(&machines);
-	buf_free(&lines);
-	buf_free(&summary);
+	buf_free(lines);
+	buf_free(summary);
 	return status;
+}
+
+/* --- one group at a time --- */
+
+struct batches {
+	const struct options *options;
+	struct request *request;
+	struct sheet plan; /* the members at the start */
+	struct tally tally;
+	bool stopped;
+	struct buf lines, summary;
+};
+
+static void report_rows(struct batches *b, const struct sheet *s)
+{
+	for (size_t i = 0; i < s->count; i++) {
+		const struct sheet_row *r = &s->rows[i];
+
+		tally_add(&b->tally, b->request, r->word);
+		b->stopped |=
+			r->member.state != MEMBER_ABSENT &&
+			request_weigh(b->request, r->word) == STANDING_FAILURE;
+	}
+	sheet_print(s, &b->plan, b->request, &b->lines);
+	progress(&b->lines, b->tally.asked + b->tally.skipped, b->plan.count);
+}
+
+/* Runs the query on those members of the plan, and reports them. */
+static int run_group(struct batches *b, struct sheet group)
+{
+	struct request *q = b->request;
+	struct sheet results = { 0 };
+	struct buf text = { 0 };
+	int status = EXIT_FAILED;
+	const char *why;
+
+	for (size_t i = 0; i < group.count; i++)
+		request_add_member(&text, &group.rows[i].member);
+	q->group = buf_text(&text);
+	q->deadline_ms = clock_ms() + b->options->wait_ms;
+	if (q->group != NULL)
+		status = query_round(b->options, q, &results);
+	if (status == EXIT_DONE &&
+	    !sheet_keep_missing(&results, q, group.rows, group.count))
+		status = EXIT_FAILED;
+	why = buf_said(&results.notes);
+	for (size_t i = 0; i < group.count && strstr(why, REMOTE_LOST); i++) {
+		strcpy(group.rows[i].word, "disconnected");
+		free(group.rows[i].line);
+		group.rows[i].line = NULL;
+	}
+	report_rows(b, status == EXIT_DONE ? &results : &group);
+	if (status != EXIT_DONE)
+		buf_fmt(&b->summary, "%s; ", why);
+	sheet_free(&results);
+	buf_free(&text);
+	return status;
+}
+
+/* Moves the absent machines to the front, so that they take no place in a
+ * group. Returns their number. */
+static size_t put_absent_first(struct sheet *s)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row row = s->rows[i];
+
+		if (row.member.state != MEMBER_ABSENT)
+			continue;
+		memmove(s->rows + n + 1, s->rows + n, (i - n) * sizeof row);
+		s->rows[n++] = row;
+	}
+	return n;
+}
+
+static int run_batches(struct batches *b)
+{
+	struct request *q = b->request;
+	struct sheet *plan = &b->plan;
+	size_t done;
+	int status;
+
+	q->lists = true;
+	status = query_round(b->options, q, plan);
+	q->lists = false;
+	if (status != EXIT_DONE) {
+		buf_str(&b->summary, buf_said(&plan->notes));
+		return status;
+	}
+	done = put_absent_first(plan);
+	report_rows(b, &(struct sheet){ plan->rows, .count = done });
+	while (done < plan->count) {
+		struct sheet group = { plan->rows + done,
+				       .count = plan->count - done };
+
+		if (group.count > b->options->batch)
+			group.count = (size_t)b->options->batch;
+		done += group.count;
+		if (b->stopped)
+			report_rows(b, &group);
+		else
+			status = run_group(b, group);
+	}
+	tally_text(&b->tally, q, "succeeded", &b->summary);
+	buf_str(&b->summary, buf_said(&plan->notes));
+	if (status == EXIT_DONE &&
+	    !request_is_met(q, b->tally.asked, b->tally.ok, plan->partial))
+		status = EXIT_FAILED;
+	return status;
+}
+
+/* --- the commands --- */
+
+static int ask_in_batches(const struct options *o, struct request *q)
+{
+	struct batches b = { .options = o, .request = q };
+	int status;
+
+	query_describe(o, q);
+	status = run_batches(&b);
+	sheet_free(&b.plan);
+	return query_finish(status, &b.lines, &b.summary);
+}
+
+static int ask(struct options *o, struct request *q)
+{
+	struct buf machines = { 0 }, lines = { 0 }, summary = { 0 };
+	int status = machines_fetch(o, &machines);
+
+	query_describe(o, q);
+	if (status == EXIT_DONE)
+		status = route(o, q, bytes_of(&machines), &lines, &summary);
+	if (q->stamps.n > 0 && *o->tags != '\0' && summary.len > 0)
+		buf_str(&summary, query_spread_note(o));
+	buf_free(&machines);
+	return query_finish(status, &lines, &summary);
 }
 
 /* Returns the reason for a failure, or NULL. */
@@ -199,7 +402,7 @@ int command_query(struct options *o)
 		why = err_text(ERR_NOMEM);
 	warn_of_stdin(o);
 	if (why == NULL)
-		status = ask(o, &q);
+		status = o->batch > 0 ? ask_in_batches(o, &q) : ask(o, &q);
 	else
 		complain("peer: the data of the query: %s\n", why);
 	buf_free(&data);

@@ -88,6 +88,9 @@ static int inspect(const struct session *s, const char *verb,
 		o->topics, argument != NULL ? argument : "");
 	command.failed |= argument == NULL;
 	fault = call(s->socket, &command, ANSWER_MS, &a);
+	if (strstr(verb, RELAY_SOME) == verb &&
+	    strcmp(buf_said(&a.notice), err_text(ERR_SYNTAX)) == 0)
+		a.status = EXIT_USAGE;
 	if (fault == NULL)
 		status = print_answer(&a);
 	else
@@ -139,6 +142,21 @@ static int trace_all(const struct session *s, const struct given *g)
 				   status);
 	}
 	free(line);
+	return status;
+}
+
+/* Uses verbs that older daemons refuse; they would ignore the argument. */
+static int inspect_selection(const struct session *s)
+{
+	const struct options *o = s->options;
+	struct buf both = { 0 };
+	int status;
+
+	buf_fmt(&both, "%s %s", o->tags, o->names);
+	status = inspect(s,
+			 o->all ? RELAY_SOME "machines" : RELAY_SOME "members",
+			 buf_text(&both));
+	buf_free(&both);
 	return status;
 }
 
@@ -208,6 +226,8 @@ int remote_inspect(const struct options *o, const struct given *given)
 		return -1;
 	if (o->trace && o->trace_id == NULL)
 		status = trace_all(&s, given);
+	else if (selection_is_given((struct selection){ o->tags, o->names }))
+		status = inspect_selection(&s);
 	else
 		status = inspect(&s, verb, o->trace ? o->trace_id : "");
 	free(s.socket);
@@ -280,18 +300,26 @@ static void write_ranges(const struct request *q, struct buf *b)
 /* Leaves out the flags if there are none, for daemons of 0.3.0. */
 static void write_request(const struct request *q, struct buf *b)
 {
+	bool more = q->sheet || *q->selection.names != '\0';
+
 	buf_str(b, CONTROL_RELAY);
-	if (q->all || q->no_cancel || q->stamps.n > 0)
-		buf_fmt(b, FLAGS_PREFIX "%s%s%s\n", q->all ? "a" : "",
-			q->no_cancel ? "n" : "", q->stamps.n > 0 ? "w" : "");
+	if (q->all || q->no_cancel || q->stamps.n > 0 || more)
+		buf_fmt(b, FLAGS_PREFIX "%s%s%s%s%s%s%s\n", q->all ? "a" : "",
+			q->no_cancel ? "n" : "", q->stamps.n > 0 ? "w" : "",
+			q->sheet ? "s" : "", q->lists ? "l" : "",
+			q->applied ? "p" : "", more ? "m" : "");
+	if (more)
+		buf_fmt(b, "%s\n%s\n%lld\n", q->selection.names,
+			q->group != NULL ? q->group : "",
+			(long long)q->repeat_until_ms);
 	buf_fmt(b, "%lld\n%llu\n%d\n%s\n%s\n", (long long)q->deadline_ms,
-		(unsigned long long)request_minimum(q), q->json, q->tags,
-		q->name != NULL ? q->name : "");
+		(unsigned long long)request_minimum(q), q->json,
+		q->selection.tags, q->name != NULL ? q->name : "");
 	if (q->name != NULL)
 		buf_add(b, q->data.at, q->data.n);
 	else if (q->stamps.n > 0)
 		payload64_add(b, q->stamps.at, q->stamps.n);
-	else
+	else if (q->range_count > 0)
 		write_ranges(q, b);
 	if (q->expect == 1)
 		buf_str(b, "\n" RELAY_EXPECT_GIVEN);
@@ -310,13 +338,13 @@ int remote_ask(const struct options *o, const struct request *q,
 	write_request(q, &command);
 	fault = call(path, &command, clock_left(q->deadline_ms) + GRACE_MS, &a);
 	if (fault != NULL) {
-		buf_fmt(&a.notice, "no results from %s: %s", path, fault);
+		buf_fmt(&a.notice, REMOTE_LOST "%s: %s", path, fault);
 		a.status = EXIT_UNREACHABLE;
 	} else if (a.status == EXIT_USAGE ||
 		   strcmp(buf_said(&a.notice), RELAY_MALFORMED) == 0) {
 		buf_reset(&a.notice);
 		buf_str(&a.notice,
-			q->stamps.n > 0
+			q->stamps.n > 0 && !q->applied
 				? "the values were written, but are too many "
 				  "to confirm through the daemon"
 				: "the local daemon is too old to relay this "

@@ -6,12 +6,15 @@
 #include "peer/stdio/arguments.h"
 #include "query/request.h"
 
+/* Begins the summary of a request that the daemon may have carried out. */
+#define REMOTE_LOST "no results from "
+
 /* --members, --list, --map, --trace and --doctor. Returns -1 if this process
  * must do the work itself. */
 int remote_inspect(const struct options *o, const struct given *given);
 /* --forget, which the daemon does for all users. */
 int remote_forget(const struct options *o);
-/* --query and --confirm, as round_run. *lines must be empty. */
+/* --query, --confirm and --applied, as round_run. *lines must be empty. */
 int remote_ask(const struct options *o, const struct request *q,
 	       struct buf *lines, struct buf *summary);
 

@@ -4,6 +4,7 @@
 #include "delivery/value_format.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
+#include "peer/cmd/applied.h"
 #include "peer/cmd/query.h"
 #include "wire/json_line.h"
 
@@ -107,6 +108,8 @@ static int call(struct value_client *c, const struct options *o,
 		.data = bytes_of(&data), .stamps = o->confirm
 	};
 
+	if (status == EXIT_DONE)
+		status = applied_prepare(o, 1);
 	if (status == EXIT_DONE) {
 		struct value_result r =
 			value_client_call(c, q, o->confirm ? stamps : &records);
@@ -270,6 +273,8 @@ static int import(struct value_client *c, const struct options *o,
 	if (records.failed || sorted.failed)
 		status = fail("not written", strerror(ENOMEM));
 	if (status == EXIT_DONE)
+		status = applied_prepare(o, n);
+	if (status == EXIT_DONE)
 		status = write_parts(c, (const void *)sorted.data, n, stamps);
 	if (status == EXIT_DONE && o->matching)
 		status = print_deleted(o, n, stamps != NULL);
@@ -312,6 +317,11 @@ int command_values(struct options *o)
 
 	if (c == NULL)
 		return fail("values", err_text(ERR_NOMEM));
+	if (o->applied && o->values) {
+		status = applied_ask(o, c);
+		value_client_free(c);
+		return status;
+	}
 	if (o->get || o->values)
 		value_client_allow_limited(c);
 	status = o->follow ? follow(c, o)
@@ -320,7 +330,9 @@ int command_values(struct options *o)
 			 : call(c, o, &stamps);
 	value_client_free(c);
 	if (status == EXIT_DONE)
-		status = confirm(o, &stamps);
+		status = o->applied && !stamps.failed
+				 ? applied_await(o, bytes_of(&stamps))
+				 : confirm(o, &stamps);
 	buf_free(&stamps);
 	return status;
 }

@@ -1,0 +1,247 @@
+#include "peer/cmd/applied.h"
+
+#include "delivery/value_format.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "peer/cmd/query.h"
+
+#include <poll.h>
+#include <stdio.h>
+
+#define KEYS_MAX 1000
+#define GRACE_MS 1000 /* for the answers to the last questions of --wait */
+/* From the start of one round to that of the next; it doubles. */
+#define PACE_FIRST_MS 125
+#define FRESH_MS 200 /* older answers are confirmed before a success */
+#define YIELD_MS 50  /* for others who wait for a place in the relay */
+
+static struct sheet latest; /* of the last round that had results */
+
+static int refuse(const char *why, int status)
+{
+	complain("peer: not written: %s\n", why);
+	return status;
+}
+
+static bool is_daemon_old(const struct options *o)
+{
+	struct profile profile = options_profile(o);
+	struct attach a = { &profile, &o->config, .values = true, .stop_fd = -1,
+			    .conn.fd = -1 };
+	struct buf why = { 0 };
+	bool old = attach_daemon(&a, &why) >= OFFER_PARTIAL && !a.takes_repeats;
+
+	framed_close(&a.conn);
+	buf_free(&why);
+	return old;
+}
+
+int applied_prepare(const struct options *o, size_t keys)
+{
+	struct request q = { .lists = true };
+	int status;
+
+	if (!o->applied)
+		return EXIT_DONE;
+	if (keys == 0 || keys > KEYS_MAX)
+		return refuse("--applied takes 1 to 1,000 keys", EXIT_FAILED);
+	if (is_daemon_old(o))
+		return refuse("the local daemon is too old for --applied",
+			      EXIT_FAILED);
+	query_describe(o, &q);
+	status = query_round(o, &q, &latest);
+	if (status != EXIT_DONE)
+		return refuse(buf_said(&latest.notes), status);
+	if (latest.count > 0)
+		return EXIT_DONE;
+	complain("peer: not written: no member is selected%s\n",
+		 buf_said(&latest.notes));
+	return EXIT_FAILED;
+}
+
+/* --- rounds --- */
+
+static void show_progress(const struct request *q)
+{
+	size_t open = 0, failed = 0;
+	char text[100];
+
+	for (size_t i = 0; i < latest.count; i++) {
+		const struct sheet_row *r = &latest.rows[i];
+
+		open += !r->settled;
+		failed += r->settled &&
+			  request_weigh(q, r->word) == STANDING_FAILURE;
+	}
+	(void)snprintf(text, sizeof text,
+		       "waiting for %zu of %zu members, %zu failed ", open,
+		       latest.count, failed);
+	query_show(latest.count > 0 ? text : "");
+}
+
+/* Asks all members again, so that no success of an earlier round counts. If the
+ * round fails, *why has the reason, and the earlier results stay. */
+static int ask_round(struct options *o, struct request *q, struct buf *why)
+{
+	struct sheet next = { 0 };
+	int status = query_round(o, q, &next);
+
+	buf_reset(why);
+	if (status != EXIT_DONE) {
+		buf_str(why, buf_said(&next.notes));
+	} else if (!sheet_keep_missing(&next, q, latest.rows, latest.count)) {
+		buf_str(why, err_text(ERR_NOMEM));
+		status = EXIT_FAILED;
+	} else {
+		sheet_free(&latest);
+		latest = next;
+		return status;
+	}
+	sheet_free(&next);
+	return status;
+}
+
+/* Runs a round that waits for pending members. The others may have changed
+ * meanwhile, so a late success is checked by a round that does not wait. */
+static int await_round(struct options *o, struct request *q, int64_t end_ms,
+		       struct buf *why)
+{
+	int64_t start_ms = clock_ms();
+	int status;
+
+	o->wait_ms = clock_left(end_ms) + 1; /* for the daemon */
+	q->repeat_until_ms =
+		start_ms + clock_sooner(REQUEST_ROUND_MS, clock_left(end_ms));
+	status = ask_round(o, q, why);
+	if (status != EXIT_DONE || sheet_judge(&latest, q) != SHEET_MET ||
+	    clock_ms() - start_ms <= FRESH_MS || clock_ms() >= end_ms)
+		return status;
+	q->repeat_until_ms = 0;
+	return ask_round(o, q, why);
+}
+
+/* Repeats rounds until the verdict is certain or --wait is over, also across a
+ * restart of the daemon or the seeds. Returns the status of the last one. */
+static int repeat_rounds(struct options *o, struct request *q, struct buf *why)
+{
+	int64_t end_ms = q->deadline_ms;
+
+	q->deadline_ms += GRACE_MS;
+	for (int pace = PACE_FIRST_MS;;
+	     pace = clock_sooner(2 * pace, REQUEST_ROUND_MS)) {
+		int64_t start_ms = clock_ms();
+		int status;
+
+		show_progress(q);
+		status = await_round(o, q, end_ms, why);
+		if (clock_ms() >= end_ms ||
+		    (status == EXIT_DONE ? sheet_judge(&latest, q) != SHEET_OPEN
+					 : latest.count == 0))
+			return status;
+		poll(NULL, 0,
+		     clock_sooner(clock_left(start_ms + pace) + YIELD_MS,
+				  clock_left(end_ms)));
+	}
+}
+
+static void summarize(const struct request *q, struct buf *out)
+{
+	struct tally t = sheet_tally(&latest, q);
+	struct bytes rest = q->stamps;
+	struct buf verb = { 0 };
+	struct record r = { 0 };
+	size_t keys = 0;
+
+	while (record_next(&rest, &r))
+		keys++;
+	if (keys == 1)
+		buf_fmt(&verb, "applied %.*s", (int)r.key.n, r.key.at);
+	else if (keys > 1)
+		buf_fmt(&verb, "applied %zu keys", keys);
+	else
+		buf_str(&verb, "applied all values");
+	tally_text(&t, q, buf_said(&verb), out);
+	buf_str(out, buf_said(&latest.notes));
+	buf_free(&verb);
+}
+
+/* stamps: none to ask about all keys. */
+static int ask(struct options *o, struct bytes stamps)
+{
+	struct request q = { .applied = true, .stamps = stamps };
+	struct buf lines = { 0 }, summary = { 0 };
+	int status;
+
+	query_describe(o, &q);
+	status = o->confirm || o->wait_given ? repeat_rounds(o, &q, &summary)
+					     : ask_round(o, &q, &summary);
+	if (status == EXIT_DONE) {
+		sheet_print(&latest, &latest, &q, &lines);
+		summarize(&q, &summary);
+		if (sheet_judge(&latest, &q) != SHEET_MET)
+			status = EXIT_FAILED;
+	}
+	if (o->confirm)
+		buf_str(&summary, query_spread_note(o));
+	sheet_free(&latest);
+	return query_finish(status, &lines, &summary);
+}
+
+int applied_await(struct options *o, struct bytes stamps)
+{
+	if (stamps.n > 0)
+		return ask(o, stamps);
+	complain("peer: nothing was written\n");
+	return EXIT_FAILED;
+}
+
+/* --- without a write --- */
+
+static bool matches_any(const char *pattern, const struct record *v, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (topic_passes(pattern, v[i].key.at, v[i].key.n))
+			return true;
+	complain("peer: no key matches %s\n", pattern);
+	return false;
+}
+
+/* Appends the stamps of the local records that match, deletions included. */
+static int read_stamps(const struct options *o, struct value_client *c,
+		       struct buf *stamps)
+{
+	struct msg_value_request q = { VALUE_LIST, .keys = text_of(o->topics) };
+	struct buf records = { 0 }, sorted = { 0 };
+	struct value_result r = value_client_call(c, q, &records);
+	size_t n = values_sort(bytes_of(&records), true, &sorted);
+	const struct record *v = (const void *)sorted.data;
+	int status;
+
+	for (size_t i = 0; i < n && !sorted.failed; i++)
+		record_add_stamp(stamps, &v[i]);
+	if (sorted.failed || stamps->failed)
+		r = value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM));
+	else if (n > KEYS_MAX)
+		r = value_failure(VALUE_REFUSED,
+				  "%zu keys match; the limit is 1,000", n);
+	if (r.status != VALUE_OK)
+		complain("peer: %s\n", r.reason);
+	status = value_exit_status(r.status);
+	for (int i = 0; i < o->word_count && status == EXIT_DONE; i++)
+		if (!matches_any(o->words[i], v, n))
+			status = EXIT_FAILED;
+	buf_free(&records);
+	buf_free(&sorted);
+	return status;
+}
+
+int applied_ask(struct options *o, struct value_client *c)
+{
+	struct buf stamps = { 0 };
+	int status = o->word_count > 0 ? read_stamps(o, c, &stamps) : EXIT_DONE;
+
+	if (status == EXIT_DONE)
+		status = ask(o, bytes_of(&stamps));
+	buf_free(&stamps);
+	return status;
+}

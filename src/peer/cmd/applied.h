@@ -1,0 +1,17 @@
+/* --applied: asks in rounds until the value hooks have run. Main thread, once
+ * in a process; all return an exit status. */
+#ifndef PEER_CMD_APPLIED_H
+#define PEER_CMD_APPLIED_H
+
+#include "client/value_client.h"
+#include "io/settings/options.h"
+
+/* Checks that --applied can follow a write of that many keys, and notes the
+ * members that must answer. Without that option it does nothing. */
+int applied_prepare(const struct options *o, size_t keys);
+/* Waits for the writes with those stamps. */
+int applied_await(struct options *o, struct bytes stamps);
+/* Asks without a write: for the records that match the patterns, or for all. */
+int applied_ask(struct options *o, struct value_client *c);
+
+#endif

@@ -1,0 +1,71 @@
+#include "query/outcome.h"
+
+/* Returns whether another program has taken the address. A daemon that has
+ * restarted is still the same member. */
+static bool is_stranger(const struct msg_view *v, const struct member_record *m)
+{
+	if (v->no_daemon)
+		return m->id.incarnation != 0 &&
+		       m->id.incarnation != v->id.incarnation;
+	return v->says_hook && *about_split(m->about).name != '\0' &&
+	       about_compare_names(m->about, v->about) != 0;
+}
+
+/* Returns whether the view is about other data. Without a digest in the stamp,
+ * any newer record may have other data. */
+static bool is_replaced(const struct msg_view *v, const struct record *stamp)
+{
+	return v->says_winner && (stamp->data.n < 2 * sizeof v->winner ||
+				  record_stamp_differs(stamp, &v->winner));
+}
+
+struct judgement outcome_judge(const struct msg_view *v,
+			       const struct record *stamp,
+			       const struct member_record *listed,
+			       bool selected)
+{
+	if (is_stranger(v, listed))
+		return (struct judgement){ OUTCOME_UNREACHABLE, true };
+	if (v->no_daemon)
+		return (struct judgement){ OUTCOME_SKIPPED, false };
+	if (!v->says_hook)
+		return (struct judgement){ OUTCOME_UNSUPPORTED, false };
+	if (stamp != NULL && !v->has_value)
+		return (struct judgement){ OUTCOME_UNCONFIRMED, true };
+	if (stamp != NULL && is_replaced(v, stamp))
+		return (struct judgement){ OUTCOME_REPLACED, false };
+	switch (v->hook) {
+	case APPLY_NO_HOOK:
+		return (struct judgement){ selected ? OUTCOME_LACKS_HOOK
+						    : OUTCOME_NO_HOOK,
+					   false };
+	case APPLY_APPLIED:
+		return (struct judgement){ OUTCOME_APPLIED, false };
+	case APPLY_FAILED:
+		return (struct judgement){ OUTCOME_FAILED,
+					   v->retries || v->waiting > 0 };
+	case APPLY_RUNNING:
+		return (struct judgement){ OUTCOME_RUNNING, true };
+	default:
+		return (struct judgement){ OUTCOME_WAITING, true };
+	}
+}
+
+const char *outcome_word(enum outcome o)
+{
+	static const char *const words[] = {
+		[OUTCOME_NO_HOOK] = "no-hook",
+		[OUTCOME_APPLIED] = "applied",
+		[OUTCOME_LACKS_HOOK] = "no-hook",
+		[OUTCOME_RUNNING] = "running",
+		[OUTCOME_WAITING] = "waiting",
+		[OUTCOME_UNCONFIRMED] = "unconfirmed",
+		[OUTCOME_REPLACED] = "replaced",
+		[OUTCOME_FAILED] = "failed",
+		[OUTCOME_SKIPPED] = "skipped",
+		[OUTCOME_UNSUPPORTED] = "unsupported",
+		[OUTCOME_UNREACHABLE] = "unreachable",
+	};
+
+	return words[o];
+}

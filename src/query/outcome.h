@@ -1,0 +1,36 @@
+/* Decides what a member's View means for --applied. Pure. */
+#ifndef QUERY_OUTCOME_H
+#define QUERY_OUTCOME_H
+
+#include "wire/record.h"
+
+/* Of several keys, the highest outcome is the member's result. */
+enum outcome {
+	OUTCOME_NO_HOOK,
+	OUTCOME_APPLIED,
+	OUTCOME_LACKS_HOOK, /* although the member was selected */
+	OUTCOME_RUNNING,
+	OUTCOME_WAITING,
+	OUTCOME_UNCONFIRMED,
+	OUTCOME_REPLACED,
+	OUTCOME_FAILED,
+	/* These are the same for all keys: */
+	OUTCOME_SKIPPED,
+	OUTCOME_UNSUPPORTED,
+	OUTCOME_UNREACHABLE
+};
+
+struct judgement {
+	enum outcome outcome;
+	bool pending; /* it is worth asking again */
+};
+
+/* Judges the view for the record with that stamp, or for all keys if it is
+ * NULL. listed: who should have answered; selected: by --tag or --machine. */
+struct judgement outcome_judge(const struct msg_view *v,
+			       const struct record *stamp,
+			       const struct member_record *listed,
+			       bool selected);
+const char *outcome_word(enum outcome o);
+
+#endif

@@ -1,0 +1,49 @@
+/* A sheet has the results of one round, for a command that runs several and
+ * decides by itself: --applied and --batch. They pass as text, so that a round
+ * is the same whether the command runs it or the daemon relays it. Pure.
+ *
+ * The first line is SHEET_COMPLETE or SHEET_PARTIAL. Each further one has,
+ * with tabs between them: the result, whether it is settled (0 or 1), the
+ * incarnation, the address, the name and tags, and the line for stdout. */
+#ifndef QUERY_SHEET_H
+#define QUERY_SHEET_H
+
+#include "query/print.h"
+
+#define SHEET_COMPLETE "complete"
+#define SHEET_PARTIAL "partial" /* the list may lack members */
+
+struct sheet_row {
+	struct member_record member;
+	char word[24];
+	bool settled; /* waiting would not change it */
+	char *line;   /* owned; NULL: it has only the member and the word */
+};
+
+/* Zero-initialize it. */
+struct sheet {
+	struct sheet_row *rows; /* sorted by name */
+	size_t count;
+	bool partial;
+	struct buf notes; /* the end of the summary; or why the round failed */
+};
+
+enum sheet_verdict { SHEET_MET, SHEET_FAILED, SHEET_OPEN };
+
+/* Appends the beginning of a row, which the line for stdout must follow. */
+void sheet_write(const struct result *r, struct buf *out);
+/* Parses the text, which it changes, into an empty sheet. */
+bool MUST_CHECK sheet_read(struct sheet *s, char *text);
+/* Adds the members of earlier rows that have left the list, so that leaving is
+ * no way to succeed. Returns false when out of memory. */
+bool MUST_CHECK sheet_keep_missing(struct sheet *s, const struct request *q,
+				   const struct sheet_row *earlier, size_t n);
+struct tally sheet_tally(const struct sheet *s, const struct request *q);
+/* Decides the exit status. SHEET_OPEN is a failure that waiting may cure. */
+enum sheet_verdict sheet_judge(const struct sheet *s, const struct request *q);
+/* Appends the lines for stdout. The columns fit all members of `whole`. */
+void sheet_print(const struct sheet *s, const struct sheet *whole,
+		 const struct request *q, struct buf *out);
+void sheet_free(struct sheet *s);
+
+#endif

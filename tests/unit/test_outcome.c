@@ -1,0 +1,93 @@
+/* What a View means for --applied. */
+#include "query/outcome.h"
+
+#include "test.h"
+
+#define DAEMON .says_hook = true, .about = "web role=a"
+#define HAS DAEMON, .has_value = true
+#define OTHER_DATA .says_winner = true, .winner = { { 1 } }
+
+enum question { KEY, SELECTED_KEY, KEY_WITHOUT_DIGEST, ALL_KEYS };
+
+static const struct row {
+	enum question question;
+	struct msg_view view;
+	enum outcome outcome;
+	bool pending;
+} table[] = {
+	{ KEY, { HAS, .hook = APPLY_APPLIED }, OUTCOME_APPLIED, false },
+	{ KEY, { HAS, .hook = APPLY_NO_HOOK }, OUTCOME_NO_HOOK, false },
+	{ SELECTED_KEY,
+	  { HAS, .hook = APPLY_NO_HOOK },
+	  OUTCOME_LACKS_HOOK,
+	  false },
+	{ KEY, { HAS, .hook = APPLY_RUNNING }, OUTCOME_RUNNING, true },
+	{ KEY, { HAS, .hook = APPLY_WAITING }, OUTCOME_WAITING, true },
+	{ KEY, { HAS, .hook = APPLY_FAILED }, OUTCOME_FAILED, false },
+	{ KEY,
+	  { HAS, .hook = APPLY_FAILED, .retries = true },
+	  OUTCOME_FAILED,
+	  true },
+	{ KEY, { DAEMON, .hook = APPLY_APPLIED }, OUTCOME_UNCONFIRMED, true },
+	{ KEY, { DAEMON, .hook = APPLY_NO_HOOK }, OUTCOME_UNCONFIRMED, true },
+	{ KEY,
+	  { HAS, .hook = APPLY_APPLIED, OTHER_DATA },
+	  OUTCOME_REPLACED,
+	  false },
+	{ KEY,
+	  { HAS, .hook = APPLY_NO_HOOK, OTHER_DATA },
+	  OUTCOME_REPLACED,
+	  false },
+	{ KEY,
+	  { HAS, .hook = APPLY_APPLIED, .says_winner = true },
+	  OUTCOME_APPLIED,
+	  false },
+	{ KEY_WITHOUT_DIGEST,
+	  { HAS, .hook = APPLY_APPLIED, .says_winner = true },
+	  OUTCOME_REPLACED,
+	  false },
+	{ KEY, { .has_value = true }, OUTCOME_UNSUPPORTED, false },
+	{ KEY,
+	  { .no_daemon = true, .id.incarnation = 7 },
+	  OUTCOME_SKIPPED,
+	  false },
+	{ KEY,
+	  { .no_daemon = true, .id.incarnation = 8 },
+	  OUTCOME_UNREACHABLE,
+	  true },
+	{ KEY,
+	  { .says_hook = true,
+	    .about = "db",
+	    .has_value = true,
+	    .hook = APPLY_APPLIED },
+	  OUTCOME_UNREACHABLE,
+	  true },
+	{ ALL_KEYS, { DAEMON, .hook = APPLY_APPLIED }, OUTCOME_APPLIED, false },
+	{ ALL_KEYS, { DAEMON, .hook = APPLY_WAITING }, OUTCOME_WAITING, true },
+	{ ALL_KEYS, { DAEMON, .hook = APPLY_FAILED }, OUTCOME_FAILED, false },
+	{ ALL_KEYS,
+	  { DAEMON, .hook = APPLY_FAILED, .waiting = 1 },
+	  OUTCOME_FAILED,
+	  true },
+	{ ALL_KEYS, { .about = "web" }, OUTCOME_UNSUPPORTED, false },
+};
+
+TEST(each_view_has_its_outcome)
+{
+	const struct member_record listed = { .id.incarnation = 7,
+					      .about = "web" };
+	const uint8_t hashes[2 * HASH_BYTES] = { 0 };
+
+	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
+		struct record stamp = { .data = { hashes, sizeof hashes } };
+		struct judgement j;
+
+		if (r->question == KEY_WITHOUT_DIGEST)
+			stamp.data.n = HASH_BYTES;
+		j = outcome_judge(&r->view,
+				  r->question == ALL_KEYS ? NULL : &stamp,
+				  &listed, r->question == SELECTED_KEY);
+		if (j.outcome != r->outcome || j.pending != r->pending)
+			fail_msg("row %td", r - table);
+	}
+}

@@ -1,0 +1,101 @@
+/* The decision behind the exit status of --applied. */
+#include "query/sheet.h"
+
+#include "test.h"
+
+/* A member's name, port and run. */
+#define A "\t1\t127.0.0.1:1\ta\tline\n"
+#define B "\t1\t127.0.0.1:2\tb\tline\n"
+#define B_AGAIN "\t2\t127.0.0.1:2\tb\tline\n"
+#define B_MOVED "\t2\t127.0.0.1:3\tb\tline\n"
+#define C_FOR_B "\t2\t127.0.0.1:2\tc\tline\n"
+#define ALL "complete\n"
+#define GOOD ALL "applied\t1" A
+
+static const struct row {
+	const char *earlier, *now;
+	enum sheet_verdict verdict;
+	const char *tags;
+	uint64_t expect;
+} table[] = {
+	{ ALL, ALL, .verdict = SHEET_FAILED },
+	{ ALL, GOOD, .verdict = SHEET_MET },
+	{ ALL, GOOD, SHEET_FAILED, .expect = 2 },
+	{ ALL, GOOD "applied\t1" B, SHEET_MET, .expect = 2 },
+	{ ALL, GOOD "no-hook\t1" B, .verdict = SHEET_MET },
+	{ ALL, GOOD "no-hook\t1" B, SHEET_FAILED, .expect = 2 },
+	{ ALL, GOOD "no-hook\t1" B, SHEET_FAILED, .tags = "role=web" },
+	{ ALL, ALL "no-hook\t1" B, .verdict = SHEET_FAILED },
+	{ ALL, GOOD "skipped\t1" B, SHEET_MET, .tags = "role=web" },
+	{ ALL, GOOD "failed\t1" B, SHEET_FAILED, .expect = 1 },
+	{ ALL, GOOD "failed\t0" B, .verdict = SHEET_OPEN },
+	{ ALL, GOOD "replaced\t1" B, .verdict = SHEET_FAILED },
+	{ ALL, GOOD "unsupported\t1" B, .verdict = SHEET_FAILED },
+	{ ALL, GOOD "ok\t1" B, .verdict = SHEET_FAILED },
+	{ ALL, GOOD "absent\t0" B, .verdict = SHEET_OPEN },
+	{ ALL, ALL "failed\t1" A "running\t0" B, .verdict = SHEET_OPEN },
+	{ ALL, "partial\napplied\t1" A, .verdict = SHEET_OPEN },
+	{ ALL, "partial\napplied\t1" A, SHEET_MET, .expect = 1 },
+	{ ALL, "partial\nfailed\t1" A, .verdict = SHEET_FAILED },
+	/* The members change between rounds. */
+	{ GOOD, GOOD "waiting\t0" B, .verdict = SHEET_OPEN },
+	{ GOOD "applied\t1" B, GOOD "waiting\t0" B_AGAIN,
+	  .verdict = SHEET_OPEN },
+	{ GOOD "applied\t1" B, GOOD, .verdict = SHEET_OPEN },
+	{ GOOD "not-started\t0" B, GOOD, .verdict = SHEET_OPEN },
+	{ GOOD "running\t0" B, GOOD, .verdict = SHEET_OPEN },
+	{ GOOD "failed\t1" B, GOOD, .verdict = SHEET_FAILED },
+	{ GOOD "running\t0" B, GOOD "applied\t1" B_AGAIN,
+	  .verdict = SHEET_MET },
+	{ GOOD "running\t0" B, GOOD "applied\t1" B_MOVED,
+	  .verdict = SHEET_OPEN },
+	{ GOOD "running\t0" B, GOOD "applied\t1" C_FOR_B,
+	  .verdict = SHEET_OPEN },
+	{ GOOD "running\t0" B, GOOD "skipped\t1" B_AGAIN,
+	  .verdict = SHEET_OPEN },
+	{ GOOD "not-started\t0" B, GOOD "skipped\t1" B, .verdict = SHEET_MET },
+	{ GOOD "skipped\t1" B, GOOD, .verdict = SHEET_MET },
+	{ GOOD "absent\t0" B, GOOD,
+	  .verdict = SHEET_MET }, /* it was forgotten */
+};
+
+static bool parse(struct sheet *s, const char *text)
+{
+	char *copy = strdup(text);
+	bool good = sheet_read(s, copy);
+
+	free(copy);
+	return good;
+}
+
+TEST(the_verdict_needs_every_member_in_the_last_round)
+{
+	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
+		struct request q = { .applied = true,
+				     .expect = r->expect,
+				     .selection = { r->tags ? r->tags : "",
+						    "" } };
+		struct sheet earlier = { 0 }, now = { 0 };
+
+		assert_true(parse(&earlier, r->earlier) && parse(&now, r->now));
+		assert_true(sheet_keep_missing(&now, &q, earlier.rows,
+					       earlier.count));
+		if (sheet_judge(&now, &q) != r->verdict)
+			fail_msg("row %td", r - table);
+		sheet_free(&earlier);
+		sheet_free(&now);
+	}
+}
+
+TEST(other_text_is_no_sheet)
+{
+	const char *texts[] = { "", "applied\t1" A, GOOD "failed\t1\t1\n",
+				GOOD "failed\t1\t1\tnowhere\tb\tline\n" };
+
+	for (size_t i = 0; i < COUNT_OF(texts); i++) {
+		struct sheet s = { 0 };
+
+		assert_false(parse(&s, texts[i]));
+		sheet_free(&s);
+	}
+}
