@@ -9,7 +9,6 @@
 
 #define WAIT_MS 4000 /* less than the patience of --to */
 #define POLL_MS 2
-#define FAILED_KEYS_SHOWN 5
 
 static int call(struct peer *p, const struct prompt_request *keys,
 		struct msg_value_request q, struct buf *b)
@@ -84,21 +83,10 @@ int console_failed_keys(void *ctx, const struct prompt_request *q,
 			struct buf *b)
 {
 	struct values *values = ((struct peer *)ctx)->run.member.values;
-	struct key_state v[FAILED_KEYS_SHOWN];
-	const struct hook_queue *hook;
-	size_t n;
 
 	(void)q;
-	if (values == NULL)
-		return EXIT_DONE;
-	hook = values_lock_hook(values);
-	n = hook_queue_failures(hook, v, FAILED_KEYS_SHOWN);
-	for (size_t i = 0; i < n; i++)
-		buf_fmt(b, "%s%.*s", i > 0 ? ", " : "", (int)v[i].key.n,
-			v[i].key.at);
-	if (hook->failed > n)
-		buf_fmt(b, " and %zu more", hook->failed - n);
-	values_unlock_hook(values);
+	if (values != NULL)
+		values_name_failed(values, b);
 	buf_char(b, '\n');
 	return EXIT_DONE;
 }

@@ -4,6 +4,8 @@
 #include "base/payload64.h"
 #include "io/os/clock.h"
 
+#define FAILED_KEYS_SHOWN 5
+
 struct hook_queue *values_lock_hook(struct values *v)
 {
 	for (;;) {
@@ -64,6 +66,20 @@ struct rerun values_rerun(struct values *v, const char *filter)
 	}
 	values_notify_synced(v);
 	return r;
+}
+
+void values_name_failed(struct values *v, struct buf *out)
+{
+	const struct hook_queue *q = values_lock_hook(v);
+	struct key_state failed[FAILED_KEYS_SHOWN];
+	size_t n = hook_queue_failures(q, failed, FAILED_KEYS_SHOWN);
+
+	for (size_t i = 0; i < n; i++)
+		buf_fmt(out, "%s%.*s", i > 0 ? ", " : "", (int)failed[i].key.n,
+			failed[i].key.at);
+	if (q->failed > n)
+		buf_fmt(out, " and %zu more", q->failed - n);
+	values_unlock_hook(v);
 }
 
 /* --- views --- */

@@ -85,6 +85,9 @@ void values_unlock_hook(struct values *v);
  * was set before. */
 void values_set_alarm(struct values *v, int64_t time_ms);
 
+/* Appends the first keys for which the hook has failed, and how many follow. */
+void values_name_failed(struct values *v, struct buf *out);
+
 struct rerun {
 	size_t keys;
 	uint64_t serial; /* for values_sync */

@@ -261,6 +261,26 @@ void values_begin(struct value_call *c, struct values *v,
 				  .result = value_request_check(q) };
 }
 
+void values_name_failed(struct values *v, struct buf *out)
+{
+	(void)v;
+	buf_str(out, "a.b");
+}
+
+struct rerun values_rerun(struct values *v, const char *filter)
+{
+	(void)v;
+	assert_null(topic_filter_fault(filter));
+	return (struct rerun){ .keys = take(&world.choices, 3) };
+}
+
+bool values_sync(struct values *v, uint64_t serial)
+{
+	(void)v;
+	(void)serial;
+	return true;
+}
+
 /* Answers with what is typed next, as the data of a value. */
 bool values_poll(struct value_call *c, bool abort, struct buf *out)
 {

@@ -44,7 +44,9 @@ int applied_prepare(const struct options *o, size_t keys)
 	if (!o->applied)
 		return EXIT_DONE;
 	if (keys == 0 || keys > KEYS_MAX)
-		return refuse("--applied takes 1 to 1,000 keys", EXIT_FAILED);
+		return refuse(keys == 0 ? "there is no key to apply"
+					: "--applied takes at most 1,000 keys",
+			      EXIT_FAILED);
 	if (is_daemon_old(o))
 		return refuse("the local daemon is too old for --applied",
 			      EXIT_FAILED);
@@ -159,7 +161,7 @@ static void summarize(const struct request *q, struct buf *out)
 	else if (keys > 1)
 		buf_fmt(&verb, "applied %zu keys", keys);
 	else
-		buf_str(&verb, "applied all values");
+		buf_str(&verb, "reported no failed or waiting value");
 	tally_text(&t, q, buf_said(&verb), out);
 	buf_str(out, buf_said(&latest.notes));
 	buf_free(&verb);
