@@ -37,17 +37,17 @@ import machine
 import report
 import rows
 import systems
-import traffic
 import values
 import wear
+import wire_bytes
 from drive import drive, prepare
 from network import Failed
 from phases import client
 
 EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
           "lockstep": lockstep.lockstep, "values": values.values, "wear": wear.wear,
-          **library.ROWS, **traffic.ROWS}
-FAMILIES = {"library": library.ROWS, "traffic": traffic.ROWS}
+          **library.ROWS, **wire_bytes.ROWS}
+FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}
 
 
 def options(argv):

@@ -88,7 +88,7 @@ def test_the_values_rows_need_no_reference(monkeypatch, tmp_path):
 
 @pytest.mark.slow
 def test_the_traffic_rows_count_at_least_the_news(tmp_path):
-    if not bench.traffic.has_namespaces():
+    if not bench.wire_bytes.has_namespaces():
         pytest.skip("needs a network namespace")
     table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "traffic",
                                           "--out", str(tmp_path)]))

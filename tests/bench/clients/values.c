@@ -1,4 +1,4 @@
-/* The client for values.py and traffic.py, linked with one store.
+/* The client for values.py and wire_bytes.py, linked with one store.
  *
  * usage: client COMMAND COUNT SIZE SETTING FOLLOWER_SETTING
  *   puts    writes COUNT values, one after the other; prints the total time

@@ -4,7 +4,7 @@ Each network runs in a network namespace of its own, whose kernel counter has th
 packets, headers included. Its loopback has the packet size of Ethernet. Clients use Unix sockets,
 which are not counted. The daemons have names, a key, journals and the default log.
 
-usage: traffic.py CASE PROGRAMS DIRECTORY SIZES CLIENT
+usage: wire_bytes.py CASE PROGRAMS DIRECTORY SIZES CLIENT
 This is the part that runs in the namespace. It prints the figures of one network as JSON.
 """
 
