@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Runs a local network: installs missing dependencies, builds, starts the
 # seeds of config.ini and some peers, shows that a message and a value survive
-# a crash of all peers, and opens the prompt of one more peer. That peer also
-# serves a page that shows the network; its URL is printed.
+# a crash of all peers, rolls out a version that fails on one peer until it is
+# repaired, and opens the prompt of one more peer. That peer also serves a page
+# that shows the network; its URL is printed.
 #
 # usage: scripts/demo.sh [--peers N] [--seconds S]
 #   --peers N     this many peers in the background (default 5)
@@ -10,9 +11,9 @@
 #                 the tour has ended, whichever is later
 #
 # Without a terminal it plays the tour too, in at most 30 s once built: shows
-# `1` and `2`, sends a message, reads the value, kills a peer, and checks that
-# the seeds remove it. Everything it started is stopped when it ends, or at
-# Ctrl-C.
+# `1` and `2`, sends a message, reads the value, kills a peer, checks that the
+# seeds remove it, and ends with the rollout. Everything it started is stopped
+# when it ends, or at Ctrl-C.
 # exit status: 0 success, 1 a step failed, 2 usage error.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
@@ -109,16 +110,25 @@ choose_page() {
 }
 
 # A peer keeps its port and its state_dir, and so its journal, over a restart.
+# Its hook installs the value app.release in a directory of its own.
 ports=()
+start_journaled_peer() {
+	local i=$1
+	ports[i]=${ports[i]-$(free_port)}
+	mkdir -p "$directory/app$i"
+	start "peer $i" "$directory/peer$i.err" \
+		bin/peer "${DAEMON_OPTIONS[@]}" -l "127.0.0.1:${ports[i]}" \
+		--set "peer.name=peer-$i" \
+		--set "peer.state_dir=$directory/state$i" \
+		--set "hooks.value=dd status=none 'of=$directory/app$i/release'" \
+		--set hooks.value_keys=app.release --set hooks.value_retry=1s &&
+		wait_for 10 peer_status "${ports[i]}" >/dev/null
+}
+
 start_journaled_peers() {
 	local i
 	for ((i = 1; i <= 10#$peers; i++)); do
-		ports[i]=${ports[i]-$(free_port)}
-		start "peer $i" "$directory/peer$i.err" \
-			bin/peer "${DAEMON_OPTIONS[@]}" -l "127.0.0.1:${ports[i]}" \
-			--set "peer.name=peer-$i" \
-			--set "peer.state_dir=$directory/state$i" || return 1
-		wait_for 10 peer_status "${ports[i]}" >/dev/null || return 1
+		start_journaled_peer $i || return 1
 	done
 }
 
@@ -178,6 +188,35 @@ show_restart() {
 	got=$(client --get app.version) && [ "$got" = 42 ] || stored=NO
 	echo "    ${got:-(the value is missing)}"
 	result $stored 'a value survived it too' "$(seconds_since "$begin") s"
+}
+
+# --- a rollout
+
+installed() { [ "$(grep -slx 43 "$directory"/app*/release | wc -l)" = "$1" ]; }
+all_answer() { client --query ping --all --expect "$peers" --wait 2 &>/dev/null; }
+
+show_rollout() {
+	local begin outcome=yes said
+	caption 'A rollout fails on one peer, which is repaired and catches up'
+	wait_for 10 all_answer || outcome=NO
+	echo "    each peer's hook writes app.release to a directory; that of peer 1 is missing"
+	rmdir "$directory/app1"
+	begin=$(now_ms)
+	echo '    $ bin/peer --put app.release 43 --applied --all --wait 2'
+	said=$(client --put app.release 43 --applied --all --wait 2 2>&1) && outcome=NO
+	indent <<<"$said"
+	grep -q '^peer-1 .* failed' <<<"$said" || outcome=NO
+	result $outcome 'a rollout named the peer whose hook failed' \
+		"$(seconds_since "$begin") s"
+
+	begin=$(now_ms) outcome=yes
+	echo "    \$ mkdir $directory/app1"
+	mkdir "$directory/app1"
+	echo '    $ bin/peer --applied app.release --all --wait 10'
+	client --applied app.release --all --wait 10 2>&1 | indent || outcome=NO
+	installed $((10#$peers)) || outcome=NO
+	result $outcome 'after the repair, its hook was retried and succeeded' \
+		"$(seconds_since "$begin") s"
 }
 
 # --- with a terminal: one peer at its prompt
@@ -357,6 +396,12 @@ tour_death() {
 	result $outcome 'every seed removed the killed peer' "$took s"
 }
 
+tour_rollout() {
+	caption 'Peer 1 starts again'
+	start_journaled_peer 1 || exit 1
+	show_rollout
+}
+
 tour_end() {
 	local begin outcome=yes
 	printf '3\n' >&4
@@ -373,6 +418,7 @@ build_programs || exit 1
 choose_page
 start_network
 show_restart
+[ -n "$tour" ] || show_rollout
 list_processes
 [ -n "$tour" ] || prompt
 begin=$(now_ms)
@@ -382,6 +428,7 @@ tour_page
 tour_message
 tour_value
 tour_death
+tour_rollout
 [ -z "$seconds" ] ||
 	while [ $(($(now_ms) - begin)) -lt $((10#$seconds * 1000)) ]; do
 		sleep 0.1

@@ -19,7 +19,7 @@
 #   networks    a thousand simulated networks, and as many with values
 #   figures     the simulator's figures in docs/results.md, measured again
 #   coverage    which lines and branches the quick tests reach
-#   systemd     the manual's setup, monitoring and maintenance, in containers
+#   systemd     the manual's setup, rollouts, monitoring and maintenance, in containers
 #   fresh       the two commands and the package on a fresh Debian machine
 #
 # The first failure is printed and ends it; what the parts print says how to

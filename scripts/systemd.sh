@@ -5,6 +5,7 @@
 # usage: scripts/systemd.sh [SCENARIO...]    all of them by default
 #   setup        two commands each, key rotation, a repeated setup, reboot, a late network
 #   daily_use    queries, a value rollout, metrics, a machine that is off
+#   rollouts     an nginx site with a canary, bad sites, readers, encryption, signatures
 #   maintenance  machines and seeds come and go, a message is erased, backup, purge
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
@@ -27,10 +28,18 @@ section() {
 # documented PAGE HEADING N: the Nth block of commands, with the package's names.
 documented() {
 	section "$1" "$2" | awk -v n="$3" '
-		{ before = command; command = sub(/^ +# /, "") }
+		{ before = command; command = sub(/^ +# /, "") || continued }
+		{ continued = command && /&&$/ }
 		command && (block += !before) == n' |
 		sed -E "s/(^|[ '])(seed|peer)(@| --)/\\1seedpeer-\\2\\3/g" | grep . ||
 		echo "echo 'docs/$1.md: no block $3 in $2'; false"
+}
+
+# listing TEXT: the indented block after the line of docs/rollouts.md that has this text.
+listing() {
+	awk -v text="$1" 'found && sub(/^    /, "") { print; begun = 1; next }
+		begun { exit }
+		index($0, text) { found = 1 }' docs/rollouts.md | grep .
 }
 
 guide() { documented operating 'Three machines' "$1"; }
@@ -278,7 +287,7 @@ purge() {
 
 # alpha is restored while no other machine runs, so its value is from the backup.
 back_up_and_restore() {
-	on alpha "$(maintain 'Backup and restore' 1); $(maintain 'Backup and restore' 3)"
+	on alpha "$(maintain 'Backup and restore' 1); seedpeer-peer --values --json >values.jsonl"
 	on beta 'seedpeer-peer --put kept after --confirm --all'
 	shut_down beta delta
 	purge alpha
@@ -288,8 +297,152 @@ back_up_and_restore() {
 		seedpeer-peer --get kept | grep -x before"
 	boot beta delta
 	eventually on_all 'seedpeer-peer --doctor; seedpeer-peer --get kept | grep -x after'
-	on alpha "$(maintain 'Backup and restore' 4)"
+	on alpha "$(maintain 'Backup and restore' 3)"
+	eventually on alpha "$(took 42)"
+	on alpha 'seedpeer-peer --put --json <values.jsonl'
 	eventually on_all 'seedpeer-peer --get kept | grep -x before'
+}
+
+recipe() { documented rollouts "$1" "$2"; }
+
+prepare_web_servers() {
+	local host file
+	for host in "${HOSTS[@]}"; do
+		for file in /etc/seedpeer/on-site /etc/systemd/system/site.service \
+			/usr/local/sbin/install-site; do
+			listing "\`$file\`" >"$WORK/$host$file"
+		done
+	done
+	on_all "$(recipe 'Preparing the web servers' 1)"
+	on beta "$(recipe 'Preparing the web servers' 2)"
+	on alpha "$(recipe 'Preparing the web servers' 3)"
+	on gamma "$(recipe 'Preparing the web servers' 3)"
+	on alpha 'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost \
+			-keyout key.pem -out cert.pem 2>/dev/null
+		scp cert.pem beta:; scp cert.pem gamma:'
+	await_machines
+}
+
+await_machines() { eventually on_all 'seedpeer-peer --query ping --all --expect 3'; }
+
+# write_site VERSION [SED-SCRIPT]
+write_site() {
+	listing 'this `site.conf`' | sed "s/version 1/version $1/; ${2-}" >"$WORK/alpha/root/site.conf"
+}
+
+# roll_out [FILE COMMAND]: packs the site, lets COMMAND turn it into FILE, and rolls that out.
+# The output is also in $WORK/said.
+roll_out() {
+	local commands
+	commands=$(recipe 'Rolling out a site' 1)
+	on alpha "$(head -n 1 <<<"$commands"); ${2-}
+		$(sed "1d; s/site.tar/${1-site.tar}/" <<<"$commands")" 2>&1 | tee "$WORK/said"
+}
+
+# fails_with PATTERN [FILE COMMAND]: the rollout fails, and prints a matching line.
+fails_with() {
+	if roll_out "${@:2}"; then
+		die "a rollout succeeded instead of reporting: $1"
+	fi
+	grep -q "$1" "$WORK/said"
+}
+
+# serves VERSION: the command that checks the site and its certificate.
+serves() { echo "curl -fsS --cacert cert.pem https://localhost/ | grep -x 'version $1'"; }
+
+# nginx -t rejects the first site. It accepts the second, whose port belongs to sshd.
+stop_at_the_canary() {
+	write_site 2 s/listen/lisen/
+	fails_with 'beta.* failed.*unknown directive "lisen"'
+	on_all "$(serves 1)"
+	write_site 2 s/443/22/
+	fails_with 'beta.* failed.*Address already in use'
+	on_all "$(serves 1); seedpeer-peer --get web.site >current; tar -xOf current site.conf | grep 443"
+	on beta 'systemctl restart nginx'
+	on beta "$(serves 1)"
+	shut_down beta
+	boot beta
+	on beta "$(serves 1)"
+	eventually on alpha "! $(recipe 'Rolling out a site' 2) >said; grep 'beta.* failed' said"
+}
+
+# Root follows neither the links and paths of an archive, nor a link in its place.
+unpack_safely() {
+	write_site 2
+	fails_with 'beta.* failed.*key.pem' site.tar 'mkdir links; ln -s /root/key.pem links
+		tar -cf site.tar site.conf cert.pem -C links key.pem
+		tar -rPf site.tar --transform "s,.*,../../../escaped," cert.pem
+		scp key.pem beta:'
+	on beta '[ ! -e /escaped ]; [ ! -e /var/escaped ]'
+	on alpha 'tar -cf other.tar site.conf cert.pem key.pem; scp other.tar beta:'
+	on beta 'runuser -u seedpeer -- ln -sf /root/other.tar /var/lib/seedpeer/site.tar
+		if systemctl --quiet restart site; then exit 1; fi
+		grep "symbolic links" /run/site.log; rm /var/lib/seedpeer/site.tar'
+	on_all "$(serves 1)"
+}
+
+catch_up() {
+	local version
+	shut_down gamma
+	for version in 2 3; do
+		write_site $version
+		fails_with 'gamma.* absent'
+		on_all "$(serves $version)"
+	done
+	boot gamma
+	eventually on alpha "$(recipe 'Rolling out a site' 2)"
+	on_all "$(serves 3)"
+	on gamma '! grep "version 2" /var/lib/site/[ab]/site.conf'
+}
+
+read_as_a_user() {
+	local user='runuser -u ann --' get
+	get=$(listing 'Any user can now' | sed 's/^\$ //')
+	on gamma "useradd ann; $(recipe 'Read-only access' 1)"
+	await_machines
+	on gamma "cd /; $user $get | grep -x off"
+	on alpha 'seedpeer-peer --put flags.dark on --confirm --all'
+	on gamma "cd /; $user $get | grep -x on
+		$user seedpeer-peer --values | grep -c . | grep -x 1
+		$user seedpeer-peer --get web.site || echo \$? | tee /root/status; grep -qx 69 /root/status
+		for file in /run/site/key.pem /var/lib/{site,seedpeer}/site.tar; do
+			[ -s \$file ]; $user test ! -r \$file
+		done"
+}
+
+restart_one_by_one() {
+	on_all "$(recipe 'A rolling restart' 1); cp /run/nginx.pid before"
+	eventually on alpha "$(recipe 'A rolling restart' 2)"
+	on_all "$(serves 3); ! cmp -s /run/nginx.pid before"
+}
+
+# change_hook TEXT: the listing after this text replaces the third line of the original hook.
+change_hook() {
+	local host
+	listing "$1" >"$WORK/lines"
+	for host in "${HOSTS[@]}"; do
+		listing '`/etc/seedpeer/on-site`' |
+			sed -e "3r $WORK/lines" -e 3d >"$WORK/$host/etc/seedpeer/on-site"
+	done
+}
+
+encrypt_the_site() {
+	on_all "$(recipe Secrets 1)" 2>&1 | grep -o 'age1.*' >"$WORK/alpha/root/recipients"
+	change_hook "Replace the hook's third line"
+	write_site 4
+	roll_out site.age "$(recipe Secrets 2)"
+	on_all "$(serves 4)"
+}
+
+sign_the_site() {
+	on alpha "$(recipe 'Signed data' 1)
+		for host in alpha beta gamma; do scp signers \$host:/etc/seedpeer; done"
+	change_hook 'Copy `signers`'
+	write_site 5
+	fails_with 'beta.* failed'
+	on_all "$(serves 4)"
+	roll_out site.signed "$(recipe 'Signed data' 2)"
+	on_all "$(serves 5)"
 }
 
 # released_package VERSION: prints its path.
@@ -340,6 +493,22 @@ daily_use() {
 	switch_a_machine_off
 }
 
+rollouts() {
+	machines_with "$package"
+	on alpha "$(guide 2)"
+	prepare_web_servers
+	write_site 1
+	roll_out
+	on_all "$(serves 1)"
+	stop_at_the_canary
+	unpack_safely
+	catch_up
+	read_as_a_user
+	restart_one_by_one
+	encrypt_the_site
+	sign_the_site
+}
+
 maintenance() {
 	machines_with "$package"
 	on alpha "$(guide 2)"
@@ -348,6 +517,7 @@ maintenance() {
 	replace_a_seed
 	remove_a_machine
 	remove_a_message
+	roll_out_a_value
 	back_up_and_restore
 }
 
@@ -378,7 +548,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|maintenance|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|rollouts|maintenance|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

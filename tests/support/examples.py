@@ -19,7 +19,7 @@ def stays(command):
     if "--members" in command or "--values" in command:
         return "--follow" in command
     ends = re.search(r"--(send|query|list|check|doctor|map|trace|print-config|genkey|to"
-                     r"|put|get|delete|forget)\b", command)
+                     r"|applied|put|get|delete|forget)\b", command)
     return not ends and re.search(r"\b(seed|peer)(\s|$)", command)
 
 

@@ -42,9 +42,9 @@ def test_missing_files_and_anchors_are_detected(tmp_path):
     assert list(broken_links(page)) == ["a.md#code", "b.png"]
 
 
-def test_the_pages_for_users_have_at_most_13000_words():
+def test_the_pages_for_users_have_at_most_13500_words():
     words = {page.name: len(page.read_text(encoding="utf-8").split()) for page in USER_PAGES}
-    assert 0 < sum(words.values()) <= 13_000, words
+    assert 0 < sum(words.values()) <= 13_500, words
 
 
 def test_the_pages_for_users_name_no_release():

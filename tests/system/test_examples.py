@@ -1,4 +1,5 @@
-"""The examples of README.md and of the pages on values, setup, monitoring and maintenance work.
+"""The examples of README.md and of the pages on values, setup, monitoring and maintenance work,
+and so do the recipes of the page on rollouts.
 
 A document is read from top to bottom. A block of it is run, or stands in a table here with
 the reason why not; a new one does neither, and fails the test until somebody decides."""
@@ -36,9 +37,7 @@ NOT_RUN = {
         "# ssh ": "needs other machines",
         "# install -Dm644 ": SYSTEMD,
         "# systemctl daemon-reload ": SYSTEMD,
-        "# sed s/app.service/": "needs polkit",
         "config needs a restart": PRINTED,
-        "hook value: taking": PRINTED,
         '{"id":': PRINTED,
     },
     "docs/monitoring.md": {},
@@ -216,6 +215,15 @@ class Machines:
             assert verb == "start"
             self.start(*self.running)
 
+    def add_value_hook(self):
+        with self.net.config.open("a") as config:
+            config.write("[hooks]\nvalue = sh -c 'grep . >>applied'\n")
+        self.systemctl("reload")
+
+    def applied(self):
+        """Returns the data of all runs of that hook, on all machines."""
+        return (self.net.directory / "applied").read_text().split()
+
     def seed_that_lists(self, name):
         return next((host for i, host in enumerate(self.NAMES)
                      if self.peers[name].address in self.net.listed(i)), None)
@@ -291,7 +299,8 @@ def test_the_examples_of_maintenance_work_and_erase_a_message(net, reader):
 
     machines = Machines(net)
     machines.set_up()
-    reader.type("peer --put app.version 42 --confirm --all")
+    machines.add_value_hook()
+    reader.type("peer --put app.version 42 --applied --all")
     reader.type("peer --send --confirm --all blunder")
     wait_until(lambda: len(files_with_the_message()) >= 5, 10)
     machines.follow("docs/maintenance.md", reader)
@@ -300,3 +309,142 @@ def test_the_examples_of_maintenance_work_and_erase_a_message(net, reader):
     assert reader.type("peer --receive --count 1") == "afterwards\n"
     assert reader.type("peer --get app.version") == "42"
     assert not files_with_the_message()
+    reader.type("peer --applied app.version --expect 3 --wait 10")
+    assert machines.applied() == ["42"] * 5  # three machines, the container, and the rerun
+
+
+def after(text):
+    """Returns the block that follows this text in docs/rollouts.md, without prompts."""
+    page = (ROOT / "docs/rollouts.md").read_text(encoding="utf-8")
+    block = re.search(r"(?:^    .*\n)+", page[page.index(text):], re.M)[0]
+    return re.sub(r"(?m)^    ([#$] )?", "", block)
+
+
+def needs(program):
+    return pytest.mark.skipif(not shutil.which(program), reason=f"needs {program}")
+
+
+def test_the_nginx_example_has_at_most_15_lines_of_script():
+    scripts = after("`/etc/seedpeer/on-site`") + after("`/usr/local/sbin/install-site`")
+    assert scripts.count("#!/bin/sh") == 2 and len(scripts.splitlines()) <= 15
+
+
+@pytest.fixture
+def three(net):
+    machines = Machines(net)
+    machines.set_up()
+    return machines
+
+
+@once
+@needs("git")
+@pytest.mark.slow
+def test_going_back_with_git(three, reader):
+    three.add_value_hook()
+    reader.type("git init -q && git config user.name ann && git config user.email ann@example.org")
+    for version in (42, 43):
+        reader.type(f"peer --put app.version {version} --applied --all")
+        reader.type(three.here(after("commit the values to git")))
+    reader.type(three.here(after("Restore the previous commit")))
+    assert three.applied() == ["42"] * 3 + ["43"] * 3 + ["42"] * 3
+
+
+@once
+@pytest.mark.slow
+def test_going_back_with_a_follower_that_was_restarted(net, three, reader):
+    def has_lines(count):
+        history = net.directory / "history.jsonl"
+        wait_until(lambda: history.exists() and history.read_text().count("\n") == count)
+
+    def follow():
+        command = three.here(after("keep a follower running"))
+        return net.start(["bash", "-c", f"exec {command}"], "follower",
+                         env={"PATH": reader.path}, expect=None)
+
+    three.add_value_hook()
+    follower = follow()
+    for count, version in enumerate((41, 42, 43), 1):
+        reader.type(f"peer --put app.version {version} --applied --all")
+        has_lines(count)
+    follower.ends()
+    follower = follow()
+    has_lines(4)
+    follower.ends()
+    reader.type(three.here(after("Any of its lines")))
+    assert three.applied()[6:] == ["43"] * 3 + ["42"] * 3
+
+
+@once
+@pytest.mark.slow
+def test_the_rolling_restart_stops_at_the_first_failure(net, three, reader):
+    """The second restart fails."""
+    stand_in = net.directory / "restart"
+    stand_in.write_text('echo >>restarts; [ "$(wc -l <restarts)" != 2 ]\n')
+    define = after("Define a query").splitlines()[0]
+    reader.type(three.here(define.replace("systemctl restart nginx", "sh restart")))
+    three.systemctl("reload")
+    restart = three.here(after("one machine's nginx at a time"))
+    assert re.search(r"gamma .* not-started", reader.type(restart, 1))
+    assert (net.directory / "restarts").read_text() == "\n" * 2
+    reader.type(restart)
+    assert (net.directory / "restarts").read_text() == "\n" * 5
+
+
+class WebServer:
+    """A daemon with the hook of docs/rollouts.md, in which a recipe replaces the third line.
+    Instead of starting the unit, it copies the archive to `installed`."""
+
+    SITE = bytes(range(256)) + b"\n-----END SSH SIGNATURE-----\nPRIVATE KEY"
+
+    def __init__(self, net, reader, recipe):
+        self.reader, self.directory = reader, net.directory
+        lines = after("`/etc/seedpeer/on-site`").splitlines(keepends=True)
+        lines[2] = after(recipe)
+        for name in ("etc", "lib"):
+            (net.directory / name).mkdir()
+        (net.directory / "site.tar").write_bytes(self.SITE)
+        (net.directory / "on-site").write_text(self.here("".join(lines).replace(
+            "systemctl --quiet restart site", "cp /var/lib/seedpeer/site.tar /var/lib/installed")))
+        (net.directory / "on-site").chmod(0o755)
+        net.start_seeds(1)
+        peer = net.peer(settings={"hooks.value": "./on-site"}, wait=True)
+        wait_until(lambda: peer.address in net.known())
+
+    def here(self, text):
+        return (text.replace("/etc/seedpeer", f"{self.directory}/etc")
+                .replace("/var/lib/seedpeer", f"{self.directory}/lib")
+                .replace("/var/lib/installed", f"{self.directory}/installed")
+                .replace("chown seedpeer", f"chown {os.getuid()}"))
+
+    def roll_out(self, file, status):
+        """Returns what is installed afterwards."""
+        self.reader.type(f"peer --put web.site --file {file} --applied", status)
+        installed = self.directory / "installed"
+        return installed.read_bytes() if installed.exists() else None
+
+
+@once
+@needs("age")
+@pytest.mark.slow
+def test_a_site_encrypted_with_age(net, reader):
+    server = WebServer(net, reader, "Replace the hook's third line")
+    printed = reader.type(f"({server.here(after('create a key on each'))}) 2>&1")
+    (net.directory / "recipients").write_text(re.search(r"age1\w+", printed)[0])
+    reader.type(after("List the printed public keys"))
+    assert server.roll_out("site.tar", 1) is None
+    assert server.roll_out("site.age", 0) == server.SITE
+    assert reader.type("peer --get web.site | grep -c PRIVATE", 1) == "0\n"
+
+
+@once
+@needs("ssh-keygen")
+@pytest.mark.slow
+def test_only_a_signed_site_is_installed(net, reader):
+    server = WebServer(net, reader, "Copy `signers`")
+    create, sign = after("create a signing key"), after("Roll out `site.signed`")
+    reader.type(f"{create}cp signers etc\n{sign}")
+    reader.type("(cat site.signed; echo more) >changed")
+    reader.type(f"mkdir other; cp site.tar other; cd other\n{create}{sign}")
+    for file in ("site.tar", "changed", "other/site.signed"):
+        assert server.roll_out(file, 1) is None, file
+    assert server.roll_out("site.signed", 0) == server.SITE
