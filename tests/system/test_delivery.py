@@ -10,7 +10,7 @@ import client
 import pytest
 from consumers import NO_CLIENTS, Consumer
 from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
-from net import BIN, SLOW, holds, ms, passed, wait_until
+from net import BIN, SLOW, free_port, holds, ms, passed, wait_until
 
 SINCE_LAST = ("--since-last", "--set", "peer.state_dir=checkpoint")
 FROM_NOW = {"gossip.catch_up": "no"}
@@ -189,6 +189,24 @@ def test_stalled_reader_gets_every_line(net, count, settings, order):
     reader = start_reader(net, *order, settings=settings)
     assert net.send(padded(count, 1000), timeout=120).returncode == 0
     assert_accounted(reader, count, with_gaps=False)
+    assert not order or reader.messages == sorted(reader.messages)
+
+
+@pytest.mark.slow
+@orders
+def test_stalled_member_with_a_small_store_fetches_every_line_later(net, order):
+    """The lines come in steps, so that it has many ranges to fetch, and must take them in turn."""
+    _, remote = start_daemons(net)
+    address = client.join_address(net.host, free_port(net.host))
+    reader = start_reader(net, *order, "-l", address, "--log-dir", "logs", settings={
+        **NO_CLIENTS, "gossip.store_bytes": "4M", "gossip.max_output": "4M"})
+    reader.process.address = address
+    lines = padded(20_000, 1000)
+    for first in range(0, len(lines), 500):
+        publish(remote, lines[first:first + 500])
+        wait_until(lambda: status(net, reader.process)["delivered"] > min(first, 1500), 30)
+    assert status(net, reader.process)["delivered"] < len(lines) / 2
+    assert_accounted(reader, len(lines), with_gaps=False)
     assert not order or reader.messages == sorted(reader.messages)
 
 

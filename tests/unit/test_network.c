@@ -381,10 +381,11 @@ TEST(a_network_that_was_cut_is_one_again_and_has_lost_nothing)
 		}
 		net_heal(s);
 		UNTIL(s, 2 * PERIOD_MS, is_whole(s));
+		/* Otherwise the next cut would prolong this one's holes. */
+		UNTIL(s, 60000, all_heard(s, 0));
 		if (sim_now(s) > due_ms)
 			overdue += s->traffic.reported_lost - reported;
 	}
-	UNTIL(s, 60000, all_heard(s, 0));
 	assert_int_equal(s->traffic.reported_lost, overdue);
 	scenario_end(s);
 }

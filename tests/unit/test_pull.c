@@ -718,6 +718,21 @@ TEST(who_never_answers_leaves_a_bounded_number_of_pieces)
 	fixture_free(f);
 }
 
+TEST(a_choked_peer_prunes_each_link_that_goes_on_sending)
+{
+	struct fixture *f = fixture_with_links(2);
+	struct identity run = other_run(0);
+
+	assert_true(hear_new(f, 0, &run, 1));
+	output_slow(f, true);
+	for (uint64_t seq = 2; seq <= 3; seq++) {
+		assert_true(hear_new(f, 1, &run, seq));
+		assert_int_equal(said_count(f, 1, MSG_PRUNE), 1);
+		assert_null(said(f, MSG_GRAFT));
+	}
+	fixture_free(f);
+}
+
 TEST(what_is_announced_to_a_choked_peer_is_bounded)
 {
 	enum { MAX = 100 };

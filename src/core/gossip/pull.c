@@ -303,7 +303,8 @@ static void ask(struct step *s, struct want *t, uint8_t slot, struct asks *asks)
 }
 
 /* Fetching a run from its lowest seq upwards bounds what an ordered consumer
- * has to hold back. Returns the want to ask that link for in place of t, or
+ * has to hold back, so a lower want goes first even if its timer has not
+ * expired. Returns the want to ask that link for in place of t, or
  * NULL if that would be too far ahead. */
 static struct want *first_in_turn(const struct step *s, struct want *t,
 				  uint8_t slot)
@@ -312,7 +313,8 @@ static struct want *first_in_turn(const struct step *s, struct want *t,
 	struct want *w = t->run->first;
 
 	while (w != t &&
-	       !(w->asked == LINK_NONE && (w->in_line || w->due_ms <= s->now) &&
+	       !(w->asked == LINK_NONE &&
+		 (w->rounds == 0 || w->in_line || w->due_ms <= s->now) &&
 		 (w->announced & ~w->denied & ~w->tried & link_bit(slot)) != 0))
 		w = w->next;
 	return w->first - first->first >= AHEAD && first->asked != LINK_NONE &&

@@ -260,6 +260,13 @@ link_set tree_on_news(struct step *s, struct origin *r, uint8_t slot,
 {
 	if (slot >= LINK_SLOTS)
 		return 0;
+	/* A Graft that crosses the Prune of tree_choke undoes it, and a new run
+	 * escapes it. So each batch that still comes is answered with one. */
+	if (s->g->choked && grows(s->n) && !r->pinned) {
+		r->pruned = (link_set)(r->pruned & ~link_bit(slot));
+		prune(s, r, slot);
+		return 0;
+	}
 	/* What was under way when it was told off is no reason to rely on it:
 	 * nothing follows. */
 	if (slot == r->parent || (!is_fed(s, r) && !is_told(s, r, slot))) {
