@@ -192,6 +192,12 @@ void hook_queue_rewind(struct hook_queue *q)
 	q->position = 0;
 }
 
+void hook_queue_distrust(struct hook_queue *q)
+{
+	q->marks_lost = true;
+	hook_queue_rewind(q);
+}
+
 void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 			  const char *name)
 {
@@ -229,6 +235,8 @@ static bool take_in(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 	struct task *t = task_at(q, slot);
 	bool running = t != NULL && t->list == TASKS_RUNNING;
 
+	if (q->marks_lost && v->handled == MARK_ABSENT)
+		set_mark(q, slot, MARK_UNFINISHED);
 	if (!running && is_applied(q, slot)) {
 		if (t != NULL)
 			remove_task(q, t);
@@ -288,6 +296,8 @@ bool hook_queue_update(struct hook_queue *q, int64_t now_ms)
 			break;
 		q->position = position;
 	}
+	if (q->released && q->table->complete && !q->short_of_memory)
+		q->marks_lost = false;
 	update_retries(q, now_ms);
 	return false;
 }

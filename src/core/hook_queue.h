@@ -61,6 +61,7 @@ struct hook_queue {
 	size_t tasks, failed; /* how many there are, and have failed */
 	bool released;        /* the wait after the start is over */
 	bool reloaded;        /* since the current run began */
+	bool marks_lost;      /* see hook_queue_distrust */
 	bool batch;
 	int64_t retry_max_ms; /* 0: no retries */
 	/* The slots (uint32_t) of changed marks. Whoever saves them removes
@@ -88,6 +89,9 @@ void hook_queue_free(struct hook_queue *q);
  * of this machine; it determines the share of value_spread. */
 void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 			  const char *name);
+/* Notes that marks of earlier runs may be lost. The hook then runs for every
+ * deletion that the table has or receives until it is current. */
+void hook_queue_distrust(struct hook_queue *q);
 /* Has the next update look at all keys again. */
 void hook_queue_rewind(struct hook_queue *q);
 /* Takes in a part of the table's changes, and returns whether to call it again.

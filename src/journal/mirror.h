@@ -28,6 +28,8 @@ struct mirror {
 	const struct mirrored *memory;
 	void *ctx;
 
+	bool lost_rows;   /* damage has kept rows from being read; the owner
+			     resets it */
 	bool open;        /* the file can be written */
 	int64_t retry_ms; /* otherwise, when mirror_retry is due */
 	/* Private: */

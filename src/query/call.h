@@ -5,6 +5,7 @@
 #include "query/request.h"
 
 #include <semaphore.h>
+#include <stdatomic.h>
 
 /* Shared by the calls of one request. */
 struct caller {
@@ -14,6 +15,8 @@ struct caller {
 	int64_t dial_ms;
 	/* These limit the connections that are being opened. */
 	sem_t dials, absent_dials;
+	/* For --applied: which stamps some member has applied. */
+	atomic_bool applied[APPLIED_KEYS_MAX];
 };
 
 /* The writes that have lost to other data. */
@@ -35,6 +38,7 @@ struct result {
 	char writer[WRITER_MAX + 1]; /* who has replaced it */
 	bool has_counts;
 	uint64_t failed, waiting; /* keys */
+	struct hash total;        /* of its table, with the counts */
 };
 
 /* Returns the deadline for one exchange that begins now. */

@@ -27,6 +27,7 @@ struct receipt {
 	/* For --applied, in that pass: */
 	struct judgement worst;
 	int64_t begun_ms;
+	size_t states; /* that have been taken in */
 };
 
 static bool is_complete(const struct receipt *r)
@@ -135,6 +136,9 @@ static void take_state(struct receipt *r, const struct msg_view *v)
 		r->worst.outcome = j.outcome;
 		keep_details(r->result, j.outcome, stamp.key, v);
 	}
+	if (j.outcome == OUTCOME_APPLIED && r->states < APPLIED_KEYS_MAX)
+		r->caller->applied[r->states] = true;
+	r->states++;
 	r->worst.pending |= j.pending;
 	r->lacking = j.outcome >= OUTCOME_SKIPPED;
 	if (j.pending && r->begun_ms + REQUEST_ROUND_MS < r->deadline_ms)
@@ -143,6 +147,7 @@ static void take_state(struct receipt *r, const struct msg_view *v)
 		r->result->has_counts = true;
 		r->result->failed = v->failed;
 		r->result->waiting = v->waiting;
+		r->result->total = v->total;
 	}
 }
 

@@ -8,6 +8,8 @@
 
 #define REQUEST_ROUND_MS 2000 /* for which one round of --applied repeats */
 
+#define APPLIED_KEYS_MAX 1000
+
 struct request {
 	const char *name;           /* of the query; NULL: collect receipts */
 	struct plain_text data;     /* base64 */

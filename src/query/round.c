@@ -139,6 +139,45 @@ static bool is_partial(const struct round *r)
 	return r->list.doubt != NULL && !r->list.searched;
 }
 
+/* Returns whether two members hold different values. */
+static bool tables_differ(const struct round *r)
+{
+	const struct result *first = NULL;
+
+	for (const struct task *t = r->tasks; t < r->tasks + r->total; t++) {
+		if (!t->result.has_counts)
+			continue;
+		first = first != NULL ? first : &t->result;
+		if (memcmp(&first->total, &t->result.total, HASH_BYTES) != 0)
+			return true;
+	}
+	return false;
+}
+
+/* Ends the sheet of members that have all succeeded with what they lack as a
+ * whole, if anything. */
+static void add_shortfall(const struct round *r, struct buf *lines,
+			  struct buf *summary)
+{
+	struct bytes rest = r->caller.request->stamps;
+	struct record stamp;
+
+	if (r->tally.ok == 0 || r->tally.ok < r->tally.asked)
+		return;
+	if (tables_differ(r)) {
+		buf_str(lines, SHEET_UNEQUAL "\n");
+		buf_str(summary, "; but not all hold the same values yet");
+	}
+	for (size_t i = 0; record_next(&rest, &stamp); i++) {
+		if (i < APPLIED_KEYS_MAX && r->caller.applied[i])
+			continue;
+		buf_str(lines, SHEET_UNCOVERED "\n");
+		buf_fmt(summary, "; but none has a hook for %.*s",
+			(int)stamp.key.n, stamp.key.at);
+		return;
+	}
+}
+
 static void collect(struct round *r, struct buf *lines)
 {
 	const struct round_options *o = r->options;
@@ -215,6 +254,8 @@ enum err round_run(const struct request *q, const struct round_options *o,
 		sem_init(&r.caller.absent_dials, 0, DIALS_MAX);
 		submit_all(&r);
 		collect(&r, lines);
+		if (q->applied && q->sheet)
+			add_shortfall(&r, lines, summary);
 		sem_destroy(&r.caller.dials);
 		sem_destroy(&r.caller.absent_dials);
 		e = summarize(&r, summary);

@@ -30,6 +30,10 @@ static bool read_row(struct sheet *s, char *text)
 	struct member_record *m = &row.member;
 	char *f[FIELDS];
 
+	if (strcmp(text, SHEET_UNEQUAL) == 0)
+		return s->unequal = true;
+	if (strcmp(text, SHEET_UNCOVERED) == 0)
+		return s->uncovered = true;
 	for (int i = 0; i < FIELDS; i++)
 		f[i] = strsep(&text, "\t");
 	if (f[LINE] == NULL || !about_is_valid(f[ABOUT]) ||
@@ -114,9 +118,10 @@ struct tally sheet_tally(const struct sheet *s, const struct request *q)
 enum sheet_verdict sheet_judge(const struct sheet *s, const struct request *q)
 {
 	struct tally t = sheet_tally(s, q);
-	bool open = s->partial && t.ok == t.asked;
+	bool open = (s->partial || s->unequal) && t.ok == t.asked;
 
-	if (request_is_met(q, t.asked, t.ok, s->partial))
+	if (!s->unequal && !s->uncovered &&
+	    request_is_met(q, t.asked, t.ok, s->partial))
 		return SHEET_MET;
 	for (size_t i = 0; i < s->count; i++)
 		open |= !s->rows[i].settled;

@@ -4,7 +4,8 @@
  *
  * The first line is SHEET_COMPLETE or SHEET_PARTIAL. Each further one has,
  * with tabs between them: the result, whether it is settled (0 or 1), the
- * incarnation, the address, the name and tags, and the line for stdout. */
+ * incarnation, the address, the name and tags, and the line for stdout.
+ * SHEET_UNEQUAL or SHEET_UNCOVERED may follow. */
 #ifndef QUERY_SHEET_H
 #define QUERY_SHEET_H
 
@@ -12,6 +13,8 @@
 
 #define SHEET_COMPLETE "complete"
 #define SHEET_PARTIAL "partial" /* the list may lack members */
+#define SHEET_UNEQUAL "unequal" /* some member may lack a value */
+#define SHEET_UNCOVERED "uncovered" /* no member has applied some key */
 
 struct sheet_row {
 	struct member_record member;
@@ -24,7 +27,7 @@ struct sheet_row {
 struct sheet {
 	struct sheet_row *rows; /* sorted by name */
 	size_t count;
-	bool partial;
+	bool partial, unequal, uncovered;
 	struct buf notes; /* the end of the summary; or why the round failed */
 };
 

@@ -30,10 +30,12 @@ bool selection_has(struct selection s, const struct member_record *m)
 	       list_has(s.names, about.name, strlen(about.name));
 }
 
-static bool has_name(const struct snapshot *list, const char *name, size_t n)
+static bool has_name(struct selection s, const struct snapshot *list,
+		     const char *name, size_t n)
 {
 	for (size_t i = 0; i < list->count + list->absent; i++)
-		if (list_has(about_split(list->members[i].about).name, name, n))
+		if (selection_has(s, &list->members[i]) &&
+		    list_has(about_split(list->members[i].about).name, name, n))
 			return true;
 	return false;
 }
@@ -43,9 +45,11 @@ bool selection_check(struct selection s, const struct snapshot *list,
 {
 	for (size_t n; *s.names != '\0'; s.names += n + (s.names[n] == ',')) {
 		n = strcspn(s.names, ",");
-		if (has_name(list, s.names, n))
+		if (has_name(s, list, s.names, n))
 			continue;
-		buf_fmt(why, "no member is named %.*s", (int)n, s.names);
+		buf_fmt(why, "no member%s is named %.*s",
+			*s.tags != '\0' ? " with these tags" : "", (int)n,
+			s.names);
 		if (list->doubt != NULL)
 			buf_fmt(why, "; %s", list->doubt);
 		return false;

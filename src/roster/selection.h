@@ -14,7 +14,7 @@ struct selection {
 bool list_has(const char *list, const char *item, size_t n);
 bool selection_is_given(struct selection s);
 bool selection_has(struct selection s, const struct member_record *m);
-/* Returns whether each name is that of a member or an absent machine, and
+/* Returns whether each name is that of a selected member or machine, and
  * otherwise appends the reason to *why. */
 bool selection_check(struct selection s, const struct snapshot *list,
 		     struct buf *why);

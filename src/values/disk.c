@@ -261,6 +261,12 @@ static void report(void *ctx, const char *trouble)
 	snprintf(v->trouble, sizeof v->trouble, "%s",
 		 v->failing ? trouble : "");
 	mutex_unlock(&v->mu);
+	if (v->disk.file.lost_rows) {
+		(void)hub_lock_values(v->me->hub);
+		hook_queue_distrust(&v->hook);
+		hub_unlock_values(v->me->hub);
+		v->disk.file.lost_rows = false;
+	}
 	if (v->me->begun) /* a late load may have added records */
 		hub_spread_values(v->me->hub);
 }

@@ -42,10 +42,11 @@ static bool rerun_part(struct hook_queue *q, const struct key_filter *f,
 
 	while ((slot = table_next_match(q->table, position, f, &effort)) !=
 	       INDEX_NONE) {
+		const struct value *v = table_at(q->table, slot);
 		enum err e = ERR_NOT_FOUND;
 
-		if (*f->text != '\0' ||
-		    !value_record(table_at(q->table, slot)).deleted)
+		if (*f->text != '\0' || !value_record(v).deleted ||
+		    v->handled != 0) /* the deletion is not applied */
 			e = hook_queue_rerun(q, slot, clock_ms());
 		out->keys += e == ERR_OK;
 		out->short_of_memory |= e == ERR_NOMEM;

@@ -95,7 +95,7 @@ struct rerun {
 };
 
 /* Has the hook run again for the keys that pass the filter; if that is empty,
- * for all keys that have a value. */
+ * for all keys except deletions that it has applied. */
 struct rerun values_rerun(struct values *v, const char *filter);
 /* Returns whether the changes up to that serial are synced, and otherwise asks
  * for that. Without a disk they count as synced. */

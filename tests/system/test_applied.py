@@ -44,8 +44,10 @@ def test_patterns_report_the_worst_key_and_each_must_match(net, has_key):
     a, b = fleet(net, a={}, b={})
     run = partial(Command, a, has_key)
     values = {"app.1": "1", "app.2": "2", "app.3": "3", "plain": "4"}
-    assert a.run("--put", "--json", "--applied", input=as_import(values)).returncode == 0
-    assert run("--applied", ">", "--json").end() == (0, ["a applied", "b applied"])
+    assert a.run("--put", "--json", "--applied", input=as_import(values)).returncode == 1
+    assert run("--applied", "app.>", "--json").end() == (0, ["a applied", "b applied"])
+    status, _, summary = run("--applied", ">").texts()
+    assert status == 1 and "none has a hook for plain" in summary
     assert run("--applied", ">", "--json", "--machine", "b").end() == (1, ["b no-hook"])
     assert run("--applied", "app.>", "ap.>").texts() == (1, "", "peer: no key matches ap.>\n")
     (b.directory / "broken").touch()
@@ -67,8 +69,8 @@ def test_patterns_report_the_worst_key_and_each_must_match(net, has_key):
 
 @pytest.mark.slow
 def test_limits_and_an_empty_selection_fail_before_the_write(net):
-    a, = fleet(net, a={})
-    many = {f"k.{i}": "1" for i in range(1001)}
+    a, = fleet(net, a={"hooks__value_batch": "yes"})
+    many = {f"app.{i}": "1" for i in range(1001)}
     for options, values in ([], many), ([], {}), (["--tag", "no=body"], {"k.1": "1"}):
         done = a.run("--put", "--json", "--applied", *options, input=as_import(values))
         assert done.returncode == 1 and b"not written" in done.stderr
@@ -76,7 +78,7 @@ def test_limits_and_an_empty_selection_fail_before_the_write(net):
     assert a.run("--values").stdout == b""
     assert a.run("--put", "--json", input=as_import({**many, "app.k": "1"})).returncode == 0
     assert b"1002 keys match" in a.run("--applied", ">").stderr
-    del many["k.0"], many["k.1"]
+    del many["app.0"], many["app.1"]
     done = a.run("--put", "--json", "--applied", input=as_import({**many, "app.k": "2"}))
     assert done.returncode == 0 and b"applied 1000 keys" in done.stderr
 
@@ -222,3 +224,13 @@ def test_usage(net):
                     "--query q" + f" --machine {'x' * 63}" * 65):
         assert net.run(PEER, *options.split()).returncode == 2, options
     assert re.search(rb"--map cannot be combined", net.run(PEER, "--ma", "--members").stderr)
+
+
+def test_without_a_key_it_fails_while_a_member_lacks_a_value(net):
+    a, b = fleet(net, a={}, b={"store__max_values": "128K"})
+    assert a.run("--applied").returncode == 0
+    b.reload(hooks__value="")  # so that only its table can make the difference
+    a.run("--put", "--json", "--wait=1",
+          input=as_import({f"plain.{i}": "x" * 60000 for i in range(6)}))
+    done = a.run("--applied")
+    assert done.returncode == 1 and b"not all hold the same values" in done.stderr

@@ -37,7 +37,7 @@ def test_members_are_selected_by_name_and_tag(net, has_key):
     assert take_trace(net) == []
     assert members("--machine", "ab") == (0, ["ab"])
     assert members("--tag", "z=1") == (0, ["a", "ab"])
-    assert members("--tag", "z=1", "--machine", "a", "--machine", "c") == (0, ["a"])
+    assert members("--tag", "z=1", "--machine", "a", "--machine", "c") == (1, [])
     assert members("--machine", "b") == (1, [])
     switch_off(net, c)
     assert members("--machine", "c", "--all") == (0, ["c"])
@@ -67,16 +67,17 @@ def test_groups_run_in_order_of_name_until_one_fails(net, has_key):
 
 @both_paths
 @pytest.mark.slow
-def test_a_member_may_restart_before_its_turn_but_not_leave(net, has_key):
+@pytest.mark.parametrize("more, word", [([], "unreachable"), (["--all"], "absent")])
+def test_a_member_may_restart_before_its_turn_but_not_leave(net, has_key, more, word):
     a, b, c, _ = fleet(net, a={}, b={}, c={}, d={})
     release = hold(a)
-    asked = Command(a, has_key, *QUERY, "--batch", "1")
+    asked = Command(a, has_key, *QUERY, "--batch", "1", *more)
     wait_began(a, "query")
     switch_off(net, b, c)
     b.up()
     wait_until(lambda: b.listen in net.known(), 30)
     release()
-    assert asked.end() == (1, ["a ok", "b ok", "c unreachable", "d not-started"])
+    assert asked.end() == (1, ["a ok", "b ok", f"c {word}", "d not-started"])
 
 
 @both_paths

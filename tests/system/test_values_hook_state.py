@@ -4,7 +4,7 @@ import json
 
 import pytest
 from net import wait_until
-from value_host import WITH_HOOK, single
+from value_host import WITH_HOOK, pair, single
 
 
 def ends_with(host, command):
@@ -45,6 +45,10 @@ def test_rerun_takes_deletions_only_with_a_pattern(net):
     host.wait_runs("app.a 1", "app.a 1")
     assert host.run("--to", "rerun", "app.gone").returncode == 0
     host.wait_runs("app.a 1", "app.a 1", "app.gone deleted")
+    ends_with(host, "exit 3")
+    host.succeeds("--delete", "app.a")
+    host.wait_status(values_failed=1)
+    assert host.run("--json", "--to", "rerun").stdout == b'{"keys":1}\n'
     assert host.run("--to", "rerun", "other").returncode == 1
     assert host.run("--to", "rerun", "a..b").returncode == 2
 
@@ -71,3 +75,16 @@ def test_a_command_that_has_changed_during_a_stop_runs_for_each_key(net):
     host.down()
     host.set(hooks__value="/bin/sh ./hook.sh")
     host.up().wait_runs("a 1", "a 1")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("persist", ["yes", "no"], ids=["damaged", "no-journal"])
+def test_a_deletion_runs_if_the_marks_were_lost(net, persist):
+    host, other = pair(net, store__persist=persist, **WITH_HOOK)
+    other.put({"a": "1"})
+    host.wait_runs("a 1")
+    host.down()
+    other.succeeds("--delete", "a")
+    if persist == "yes":
+        host.journal.write_bytes(b"garbage" * 1000)
+    host.up().wait_runs("a 1", "a deleted")

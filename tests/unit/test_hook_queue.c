@@ -218,6 +218,19 @@ QUEUE_TEST(a_mark_without_a_command_passes_to_the_current_one)
 	assert_int_equal(state_of("a").state, APPLY_WAITING);
 }
 
+QUEUE_TEST(after_lost_marks_deletions_run_until_the_table_is_current)
+{
+	write_key("a", DELETED);
+	table.complete = false;
+	hook_queue_distrust(&queue);
+	run("a", RUN_SUCCEEDED);
+	table.complete = true;
+	write_key("b", DELETED);
+	run("b", RUN_SUCCEEDED);
+	write_key("c", DELETED);
+	assert_int_equal(queue.tasks, 0);
+}
+
 QUEUE_TEST(a_reload_drops_and_adds_keys)
 {
 	strcpy(config.value_keys, "a");

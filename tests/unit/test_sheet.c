@@ -37,6 +37,8 @@ static const struct row {
 	{ ALL, "partial\napplied\t1" A, .verdict = SHEET_OPEN },
 	{ ALL, "partial\napplied\t1" A, SHEET_MET, .expect = 1 },
 	{ ALL, "partial\nfailed\t1" A, .verdict = SHEET_FAILED },
+	{ ALL, GOOD SHEET_UNEQUAL "\n", SHEET_OPEN, .expect = 1 },
+	{ ALL, GOOD SHEET_UNCOVERED "\n", SHEET_FAILED, .expect = 1 },
 	/* The members change between rounds. */
 	{ GOOD, GOOD "waiting\t0" B, .verdict = SHEET_OPEN },
 	{ GOOD "applied\t1" B, GOOD "waiting\t0" B_AGAIN,

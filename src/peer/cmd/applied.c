@@ -8,7 +8,6 @@
 #include <poll.h>
 #include <stdio.h>
 
-#define KEYS_MAX 1000
 #define GRACE_MS 1000 /* for the answers to the last questions of --wait */
 /* From the start of one round to that of the next; it doubles. */
 #define PACE_FIRST_MS 125
@@ -43,7 +42,7 @@ int applied_prepare(const struct options *o, size_t keys)
 
 	if (!o->applied)
 		return EXIT_DONE;
-	if (keys == 0 || keys > KEYS_MAX)
+	if (keys == 0 || keys > APPLIED_KEYS_MAX)
 		return refuse(keys == 0 ? "there is no key to apply"
 					: "--applied takes at most 1,000 keys",
 			      EXIT_FAILED);
@@ -223,7 +222,7 @@ static int read_stamps(const struct options *o, struct value_client *c,
 		record_add_stamp(stamps, &v[i]);
 	if (sorted.failed || stamps->failed)
 		r = value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM));
-	else if (n > KEYS_MAX)
+	else if (n > APPLIED_KEYS_MAX)
 		r = value_failure(VALUE_REFUSED,
 				  "%zu keys match; the limit is 1,000", n);
 	if (r.status != VALUE_OK)

@@ -236,7 +236,6 @@ static void report_rows(struct batches *b, const struct sheet *s)
 
 		tally_add(&b->tally, b->request, r->word);
 		b->stopped |=
-			r->member.state != MEMBER_ABSENT &&
 			request_weigh(b->request, r->word) == STANDING_FAILURE;
 	}
 	sheet_print(s, &b->plan, b->request, &b->lines);
@@ -308,6 +307,7 @@ static int run_batches(struct batches *b)
 	}
 	done = put_absent_first(plan);
 	report_rows(b, &(struct sheet){ plan->rows, .count = done });
+	b->stopped = false; /* they were absent from the start */
 	while (done < plan->count) {
 		struct sheet group = { plan->rows + done,
 				       .count = plan->count - done };
