@@ -284,7 +284,8 @@ static void ask(struct step *s, struct want *t, uint8_t slot, struct asks *asks)
 
 		if (t->run->count < WANTS_PIECES)
 			rest = wants_split(w, t, room_of(s, slot));
-		if (rest == NULL) { /* later */
+		if (rest == NULL) { /* later, also for first_in_turn */
+			t->rounds = t->rounds > 0 ? t->rounds : 1;
 			wants_set_due(w, t, s->now + ROUND_MS);
 			return;
 		}
