@@ -187,17 +187,6 @@ void hook_queue_free(struct hook_queue *q)
 
 /* --- changes --- */
 
-void hook_queue_rewind(struct hook_queue *q)
-{
-	q->position = 0;
-}
-
-void hook_queue_distrust(struct hook_queue *q)
-{
-	q->marks_lost = true;
-	hook_queue_rewind(q);
-}
-
 void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 			  const char *name)
 {
@@ -211,7 +200,7 @@ void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 	q->retry_max_ms = c->value_retry_ms;
 	q->batch = c->value_batch;
 	q->reloaded = true;
-	hook_queue_rewind(q);
+	q->position = 0;
 	for (uint32_t slot = 0; slot < q->by_slot.len / sizeof(struct task *);
 	     slot++) {
 		struct task *t = task_at(q, slot);
@@ -436,31 +425,25 @@ void hook_queue_end(struct hook_queue *q, const struct run_end *end,
 
 /* --- states --- */
 
-enum apply_state apply_state_of(struct apply_facts f)
+static enum apply_state state_of(const struct hook_queue *q,
+				 const struct value *v, const struct task *t)
 {
-	if (!f.covered)
+	if (!covers(q, v))
 		return APPLY_NO_HOOK;
-	if (f.last_run_fits)
+	if (v->handled == mark_of(q, v))
 		return APPLY_APPLIED;
-	if (f.failed)
+	if (t != NULL && t->failure != 0)
 		return APPLY_FAILED;
-	return f.running ? APPLY_RUNNING : APPLY_WAITING;
+	return t != NULL && t->list == TASKS_RUNNING && t->mark == mark_of(q, v)
+		       ? APPLY_RUNNING
+		       : APPLY_WAITING;
 }
 
 static struct key_state state_at(const struct hook_queue *q, uint32_t slot)
 {
 	const struct value *v = table_at(q->table, slot);
 	const struct task *t = task_at(q, slot);
-	uint64_t mark = mark_of(q, v);
-	struct apply_facts facts = {
-		.covered = covers(q, v),
-		.last_run_fits = v->handled == mark,
-		.failed = t != NULL && t->failure != 0,
-		.running = t != NULL && t->list == TASKS_RUNNING &&
-			   t->mark == mark,
-	};
-	struct key_state s = { .state = apply_state_of(facts),
-			       .key = value_record(v).key };
+	struct key_state s = { state_of(q, v, t), .key = value_record(v).key };
 	const struct run_end *end;
 
 	if (t == NULL || s.state != APPLY_FAILED)
@@ -494,13 +477,11 @@ size_t hook_queue_failures(const struct hook_queue *q, struct key_state *out,
 /* Before the release, and in an incomplete table, keys may yet be missing. */
 struct key_state hook_queue_summary(const struct hook_queue *q)
 {
-	struct key_state s = { 0 };
+	bool done = q->tasks == 0 && q->released && q->table->complete &&
+		    !q->short_of_memory;
+	struct key_state s = { .state = done ? APPLY_APPLIED : APPLY_WAITING };
 
-	if (hook_queue_failures(q, &s, 1) == 0)
-		s.state = apply_state_of((struct apply_facts){
-			.covered = q->wanted,
-			.last_run_fits = q->tasks == 0 && q->released &&
-					 !q->short_of_memory &&
-					 q->table->complete });
+	if (hook_queue_failures(q, &s, 1) == 0 && !q->wanted)
+		s.state = APPLY_NO_HOOK;
 	return s;
 }

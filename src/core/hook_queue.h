@@ -34,16 +34,6 @@ struct run_end {
 	uint8_t output[APPLY_OUTPUT_MAX];
 };
 
-struct apply_facts {
-	bool covered;       /* there is a hook for the key */
-	bool last_run_fits; /* it has succeeded for this data and this command
-			     */
-	bool failed;        /* for this record, with no reload or rerun since */
-	bool running;       /* for this data */
-};
-
-enum apply_state apply_state_of(struct apply_facts f);
-
 /* The state of one key. The pointers are valid until the table or the queue
  * changes. */
 struct key_state {
@@ -61,7 +51,10 @@ struct hook_queue {
 	size_t tasks, failed; /* how many there are, and have failed */
 	bool released;        /* the wait after the start is over */
 	bool reloaded;        /* since the current run began */
-	bool marks_lost;      /* see hook_queue_distrust */
+	/* Set it, and rewind, if marks of earlier runs may be lost. The hook
+	 * then runs for every deletion until the table is current. */
+	bool marks_lost;
+	uint64_t position; /* in the table's changes; 0 rewinds to all keys */
 	bool batch;
 	int64_t retry_max_ms; /* 0: no retries */
 	/* The slots (uint32_t) of changed marks. Whoever saves them removes
@@ -72,7 +65,6 @@ struct hook_queue {
 	char keys[TOPIC_FILTER_MAX];
 	uint64_t salt; /* of the marks, from the command */
 	int64_t share_ms;
-	uint64_t position;  /* in the table's changes */
 	struct buf by_slot; /* struct task *, or NULL */
 	struct task *lists[TASK_LISTS];
 	int64_t changed_ms; /* the last change of a key with a task */
@@ -89,11 +81,6 @@ void hook_queue_free(struct hook_queue *q);
  * of this machine; it determines the share of value_spread. */
 void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 			  const char *name);
-/* Notes that marks of earlier runs may be lost. The hook then runs for every
- * deletion that the table has or receives until it is current. */
-void hook_queue_distrust(struct hook_queue *q);
-/* Has the next update look at all keys again. */
-void hook_queue_rewind(struct hook_queue *q);
 /* Takes in a part of the table's changes, and returns whether to call it again.
  * The functions below need a queue that is up to date. */
 bool hook_queue_update(struct hook_queue *q, int64_t now_ms);

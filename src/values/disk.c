@@ -184,7 +184,7 @@ static void restore(void *ctx, const struct ev_restore *ev)
 			value = table_find(t, r.key);
 		if (value != NULL && value->handled == 0)
 			value->handled = row.handled;
-		hook_queue_rewind(&v->hook);
+		v->hook.position = 0;
 	} else if (ev->refused && !t->complete) {
 		table_note_refusal(t);
 		v->disk.state = SAVED_REFUSED;
@@ -263,7 +263,8 @@ static void report(void *ctx, const char *trouble)
 	mutex_unlock(&v->mu);
 	if (v->disk.file.lost_rows) {
 		(void)hub_lock_values(v->me->hub);
-		hook_queue_distrust(&v->hook);
+		v->hook.marks_lost = true;
+		v->hook.position = 0;
 		hub_unlock_values(v->me->hub);
 		v->disk.file.lost_rows = false;
 	}

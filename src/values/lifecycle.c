@@ -95,8 +95,7 @@ enum err values_open(struct member *me, bool persistent, struct buf *why)
 	v->table = v->hook.table = hub_lock_values(me->hub);
 	hook_queue_configure(&v->hook, &me->config->hooks,
 			     me->config->peer.about.name);
-	if (!persistent)
-		hook_queue_distrust(&v->hook);
+	v->hook.marks_lost = !persistent;
 	hub_unlock_values(me->hub);
 	v->persistent = persistent;
 	v->busy_ms = v->alarm_ms = INT64_MAX;

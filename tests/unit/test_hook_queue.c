@@ -111,24 +111,6 @@ static void rerun(const char *key)
 			 ERR_OK);
 }
 
-TEST(the_state_follows_from_the_facts)
-{
-	static const struct {
-		struct apply_facts facts;
-		enum apply_state state;
-	} rows[] = {
-		{ { false, true, true, true }, APPLY_NO_HOOK },
-		{ { true, true, false, false }, APPLY_APPLIED },
-		{ { true, false, true, false }, APPLY_FAILED },
-		{ { true, false, true, true }, APPLY_FAILED },
-		{ { true, false, false, true }, APPLY_RUNNING },
-		{ { true, false, false, false }, APPLY_WAITING },
-	};
-
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		assert_int_equal(apply_state_of(rows[i].facts), rows[i].state);
-}
-
 /* Events for the key "a": a digit writes that data, and `x` deletes it; `b`
  * begins a run, `s` and `f` end it with success or failure, and `i` interrupts
  * it; `l` reloads, `c` does so with another command, `r` is rerun, and `k`
@@ -222,7 +204,8 @@ QUEUE_TEST(after_lost_marks_deletions_run_until_the_table_is_current)
 {
 	write_key("a", DELETED);
 	table.complete = false;
-	hook_queue_distrust(&queue);
+	queue.marks_lost = true;
+	queue.position = 0;
 	run("a", RUN_SUCCEEDED);
 	table.complete = true;
 	write_key("b", DELETED);
