@@ -419,8 +419,11 @@ void hook_queue_end(struct hook_queue *q, const struct run_end *end,
 {
 	if (end->result == RUN_FAILED)
 		q->kept[++q->failures % HOOK_FAILURES_KEPT] = *end;
-	while (q->lists[TASKS_RUNNING] != NULL)
-		end_task(q, q->lists[TASKS_RUNNING], end, now_ms);
+	for (struct task *t = q->lists[TASKS_RUNNING], *next; t != NULL;
+	     t = next) {
+		next = t->next;
+		end_task(q, t, end, now_ms);
+	}
 }
 
 /* --- states --- */
