@@ -1,8 +1,9 @@
 /* Decides for which keys the value hook runs next, and knows the state of each
  * (R27).
  *
- * What has been applied is in the table, as the mark of each key, and survives
- * a restart. Every other key that the hook covers has a task here. Pure. */
+ * The table stores a mark of each key's last successful run, so that a restart
+ * does not repeat it. A covered key whose mark does not match its current data
+ * has a task here. Pure. */
 #ifndef CORE_HOOK_QUEUE_H
 #define CORE_HOOK_QUEUE_H
 

@@ -352,7 +352,7 @@ struct msg_look {
 
 #define APPLY_OUTPUT_MAX 1024 /* the end of what a failed hook has printed */
 
-/* What the value hook has done with a record (R27). */
+/* The state of the value hook for one record, as Views report it (R27). */
 enum apply_state {
 	APPLY_NO_HOOK,
 	APPLY_APPLIED,

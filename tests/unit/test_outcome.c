@@ -1,4 +1,4 @@
-/* What a View means for --applied. */
+/* Tests the result that --applied derives from a View. */
 #include "query/outcome.h"
 
 #include "test.h"

@@ -15,7 +15,8 @@ enum answer_phase {
 	PHASE_ASKED    /* it was sent Get Ids */
 };
 
-/* What a neighbor has of the records up to the link's `start`. */
+/* The records that a neighbor has reported to have, so that they are not sent
+ * to it. They cover the changes up to the link's `start`. */
 struct holdings {
 	uint8_t equal[BUCKET_SET_BYTES]; /* it has all of these buckets */
 	struct buf ids;                  /* and these short ids */
