@@ -88,3 +88,12 @@ def test_a_deletion_runs_if_the_marks_were_lost(net, persist):
     if persist == "yes":
         host.journal.write_bytes(b"garbage" * 1000)
     host.up().wait_runs("a 1", "a deleted")
+
+
+def test_a_record_counts_as_applied_only_once_it_is_on_disk(net):
+    host, other = pair(net, faulty_disk=True, **WITH_HOOK)
+    other.succeeds("--put", "a", "1", "--applied")
+    with host.disk("write"):
+        done = other.run("--put", "a", "1", "--applied", "--json", "--wait", "0.5")
+        assert done.returncode == 1 and b'"result":"applied"' not in done.stdout
+    other.succeeds("--applied", "a")
