@@ -26,9 +26,10 @@ paths() {
 }
 
 # Of rows { "name", "VALUE" or NULL, 'letter' or OPT_NAME, FOR_WHOM, ..., "text" }.
+# A HEADING row begins a subsection; the first row of each program is one.
 options() {
-	echo '.Bl -tag -width Ds'
 	rows src/io/settings/options.c rows | sed -nE "/ FOR_(BOTH|${1^^}),/{
+		/ HEADING,/{ s/.*\"([^\"]*)\".*/.El\n.Ss \1\n.Bl -tag -width Ds/p; d; }
 		s/.*\{ \"([^\"]*)\", (NULL|\"([^\"]*)\"), ('(.)'|OPT).*\"([^\"]*)\".*/.It Fl \5 , Fl -\1|\3\n\6./
 		s/Fl  , //
 		:value
@@ -37,7 +38,7 @@ options() {
 		s/\|//
 		s/\\\\n/\n/g; s/\. /.\n/g
 		p
-	}"
+	}" | sed 1d
 	echo .El
 }
 

@@ -1,54 +1,126 @@
-# Completion for seed and peer. Options, keys and seeds come from the program.
+# Completion for seed and peer. All names come from the program. They are compared and quoted
+# as text: compgen -W would expand them.
 
-# _seedpeer_words PROGRAM options | keys | seeds | running
-_seedpeer_words()
+# Runs the program silently, with the -c of the command line. A hung daemon costs 3 seconds.
+_seedpeer_run()
 {
-	case $2 in
-	options) "$1" --help | sed -nE 's/^ +(-[a-zA-Z])?,? *(--[a-z-]+).*/\1 \2/p' ;;
+	timeout 3 "$program" ${config:+-c "$config"} "$@" </dev/null 2>/dev/null
+}
+
+# Prints the names of a kind, one per line.
+_seedpeer_names()
+{
+	local directory socket
+
+	case $1 in
+	commands) printf '%s\n' get put delete values members status help ;;
+	levels) printf '%s\n' error warn info debug ;;
+	options) _seedpeer_run --help | grep -oE '^  (-[a-zA-Z],|   ) --[a-z-]+' | tr -s ', ' '\n' ;;
+	keys) _seedpeer_run --values --wait 0 | cut -d' ' -f1 ;;
+	machines) _seedpeer_run --members --all --wait 0 | awk '$1 != "-" { print $1 }' ;;
+	absent) _seedpeer_run --members --all --wait 0 | awk '$3 == "absent" { print $1 }' ;;
 	running)
-		local directory socket
-		directory=$("$1" --print-config | sed -n '/^\[control\]/,/^$/s/^directory = //p')
-		for socket in "$directory"/"${1##*[-/]}"-*.sock; do
+		directory=$(_seedpeer_run --print-config |
+			sed -n '/^\[control\]/,/^$/s/^directory = //p')
+		for socket in "$directory"/"${program##*[-/]}"-*.sock; do
 			socket=${socket##*/}
 			socket=${socket#*-} # the name may have one, too
 			[ "$socket" = '*.sock' ] || echo "${socket%.sock}"
 		done
-		"$1" --to help | sed -E 's/^ +([0-9], )?([a-z]+).*/\2/'
+		_seedpeer_run --to help | sed -E 's/^ +([0-9], )?([a-z]+).*/\2/'
 		;;
-	*) "$1" --print-config | awk -v what="$2" '
+	settings | seeds | queries) _seedpeer_run --print-config | awk -v what="$1" '
 		/^\[/ { section = substr($1, 2, length($1) - 2); next }
-		/^[A-Za-z0-9]/ && what == "keys" { print section "." $1 "=" }
-		/^[A-Za-z0-9]/ && what == "seeds" && section == "seeds" { print $1 }' ;;
-	esac 2>/dev/null
+		/^[^#]/ && what == "settings" { print section "." $1 "=" }
+		/^[^#]/ && what == section { print $1 }' ;;
+	esac
 }
 
+# Sets `words` to the arguments up to the cursor, without their outer quotes. Bash splits them
+# at : = and @, which keys may contain.
+_seedpeer_split()
+{
+	local line=${COMP_LINE-${COMP_WORDS[*]}} part i
+
+	line=${line:0:${COMP_POINT-${#line}}}
+	line=${line#*"${COMP_WORDS[0]}"}
+	words=('')
+	for ((i = 1; i <= COMP_CWORD; i++)); do
+		part=${COMP_WORDS[i]}
+		((i < COMP_CWORD)) || part=${line#"${line%%[![:space:]]*}"}
+		[[ $line != [[:space:]]* ]] || words+=('')
+		line=${line#*"$part"}
+		part=${part#[\"\']}
+		words[-1]+=${part%[\"\']}
+	done
+}
+
+# Sets `kind` to the kind of name that the last of `words` is, and `config`.
+_seedpeer_expect()
+{
+	local word option='' job='' patterns='' dashes='' operands=0
+
+	for word in "${words[@]:1:${#words[@]}-2}"; do
+		if [[ $option ]]; then
+			[[ $option != -c && $option != --config ]] || config=$word
+			option=
+			continue
+		fi
+		case $dashes$word in
+		--) dashes=+ ;;
+		--config=*) config=${word#*=} ;;
+		--to | --forget | --query | --join) option=$word job=$word ;;
+		-[acl] | --advertise | --batch | --config | --count | --default | --expect | \
+			--file | --listen | --log-dir | --log-level | --machine | --set | --tag | \
+			--topic | --ttl | --wait) option=$word ;;
+		--get | --put | --delete | --values | --members | --send | --receive | --trace | \
+			--init | --list | --map | --doctor) job=$word ;;
+		--matching | --applied) patterns+=$word ;;
+		-?*) ;;
+		*) [[ $job ]] && operands=$((operands + 1)) || job=--$word ;;
+		esac
+	done
+	[[ $option || $dashes${words[-1]} != -* ]] || option=-
+	case ${option:-$job} in
+	-) kind=options ;;
+	-c | --config | --file | --join) kind='file' ;;
+	--log-dir) kind=directory ;;
+	--log-level) kind=levels ;;
+	--set) kind=settings ;;
+	--to) kind=running ;;
+	--machine) kind=machines ;;
+	--forget) kind=absent ;;
+	--query) kind=${option:+queries} ;;
+	--values) kind=keys ;;
+	--get | --put | --delete) [[ $operands != 0 && $patterns != *matching* ]] || kind=keys ;;
+	'') [[ $program == *seed ]] && kind=seeds || kind=commands ;;&
+	*) [[ $option || ! $patterns ]] || kind=keys ;;
+	esac
+}
+
+# $2 is the end of the word, which bash replaces.
 _seedpeer()
 {
-	local program=${COMP_WORDS[0]/#\~/$HOME} word=${COMP_WORDS[COMP_CWORD]}
+	local program=${COMP_WORDS[0]/#\~/$HOME} config='' kind='' words word kept name
 
 	COMPREPLY=()
-	case ${COMP_WORDS[COMP_CWORD - 1]} in
-	-c | --config | --file)
+	_seedpeer_split
+	_seedpeer_expect
+	word=${words[-1]}
+	kept=${word%"${2-$word}"}
+	case $kind in
+	file | directory)
 		compopt -o filenames
-		mapfile -t COMPREPLY < <(compgen -f -- "$word")
+		mapfile -t COMPREPLY < <(compgen -A "$kind" -- "${2-$word}")
+		return
 		;;
-	--log-dir)
-		compopt -o filenames
-		mapfile -t COMPREPLY < <(compgen -d -- "$word")
-		;;
-	--log-level) mapfile -t COMPREPLY < <(compgen -W 'error warn info debug' -- "$word") ;;
-	--set)
-		compopt -o nospace
-		mapfile -t COMPREPLY < <(compgen -W "$(_seedpeer_words "$program" keys)" -- "$word")
-		;;
-	-a | --advertise | -l | --listen | --batch | --count | --default | --delete | --forget | --get | --machine | --matching | --topic | --ttl | --wait | =) ;;
-	*)
-		local words=options
-		[[ $word == -* || $program != *seed ]] || words=seeds
-		[[ " ${COMP_WORDS[*]:0:COMP_CWORD} " != *' --to '* ]] || words=running
-		mapfile -t COMPREPLY < <(compgen -W "$(_seedpeer_words "$program" $words)" -- "$word")
-		;;
+	settings) compopt -o nospace ;;
 	esac
+	while IFS= read -r name; do
+		[[ $name == "$word"* && $name != "$kept" ]] || continue
+		printf -v name %q "${name#"$kept"}"
+		COMPREPLY+=("$name")
+	done < <(_seedpeer_names "$kind")
 }
 
 complete -F _seedpeer seed peer

@@ -13,6 +13,7 @@
 #define TEXT_COLUMN 30 /* of a help text, where the explanations start */
 #define COUNT_MAX INT64_MAX
 #define APPLIED_WAIT_MS 60000 /* after a write */
+#define HEADING (-1)          /* the letter of a row that begins a group */
 
 enum { FOR_SEED = 1 << PROGRAM_SEED, FOR_PEER = 1 << PROGRAM_PEER };
 enum { FOR_BOTH = FOR_SEED | FOR_PEER };
@@ -69,10 +70,151 @@ enum {
 _Static_assert(FLAG(config) == 0, "offset 0 is not a flag");
 
 static const struct row rows[] = {
+	{ "", NULL, HEADING, FOR_PEER, 0, NULL, NULL, "Values" },
+	{ "get", "KEY", OPT_GET, FOR_PEER, FLAG(get), NULL, NULL,
+	  "print a value and exit (status 1 if there is none)" },
+	{ "default", "VALUE", OPT_DEFAULT, FOR_PEER, 0, NULL, NULL,
+	  "with --get: print this if there is no value" },
+	{ "put", "KEY VALUE", OPT_PUT, FOR_PEER, FLAG(put), NULL, NULL,
+	  "set a value on all machines, and exit; with\n"
+	  "--json: write the objects of --values from stdin" },
+	{ "delete", "KEY", OPT_DELETE, FOR_PEER, FLAG(delete), NULL, NULL,
+	  "delete a value on all machines, and exit" },
+	{ "matching", "PATTERN...", OPT_MATCHING, FOR_PEER, FLAG(matching),
+	  NULL, NULL,
+	  "with --delete: delete the values whose keys match,\n"
+	  "and print their number" },
+	{ "values", "[PATTERN...]", OPT_VALUES, FOR_PEER, FLAG(values), NULL,
+	  NULL,
+	  "print the values whose keys match, as in 'app.>',\n"
+	  "and exit" },
+	{ "", NULL, HEADING, FOR_PEER, 0, NULL, NULL, "Messages" },
+	{ "send", NULL, OPT_SEND, FOR_PEER, FLAG(send), NULL, NULL,
+	  "publish each MESSAGE, or each line of stdin if\n"
+	  "none is given, and exit" },
+	{ "receive", NULL, OPT_RECEIVE, FOR_PEER, FLAG(receive), NULL, NULL,
+	  "print received messages on stdout, one per line" },
+	{ "topic", "TOPIC", OPT_TOPIC, FOR_PEER, 0, NULL, NULL,
+	  "with --send: the topic of the messages, as a.b.c;\n"
+	  "with --receive: print only this topic, where * is\n"
+	  "any word and > the rest; repeatable" },
+	{ "file", "PATH", OPT_FILE, FOR_PEER, 0, NULL, NULL,
+	  "with --send or --put: this file is the message or\n"
+	  "the value (-: all of stdin)" },
+	{ "ttl", "DURATION", OPT_TTL, FOR_PEER, 0, NULL, NULL,
+	  "with --send: no hook or reader gets the messages\n"
+	  "after this time, such as 30s, 10m or 2d" },
+	{ "count", "N", OPT_COUNT, FOR_PEER, 0, NULL, NULL,
+	  "with --receive: exit after N messages (default:\n"
+	  "no limit)" },
+	{ "ordered", NULL, OPT_ORDERED, FOR_PEER, FLAG(ordered), NULL, NULL,
+	  "with --receive: print the messages of each origin\n"
+	  "in the order in which they were sent" },
+	{ "since-last", NULL, OPT_SINCE_LAST, FOR_PEER, FLAG(since_last), NULL,
+	  NULL,
+	  "with --receive: resume from the checkpoint saved\n"
+	  "in [peer] state_dir" },
+	{ "", NULL, HEADING, FOR_PEER, 0, NULL, NULL, "Members and queries" },
+	{ "members", NULL, OPT_MEMBERS, FOR_PEER, FLAG(members), NULL, NULL,
+	  "print all live peers with name, address, start\n"
+	  "time and tags, and exit" },
+	{ "follow", NULL, OPT_FOLLOW, FOR_PEER, FLAG(follow), NULL, NULL,
+	  "with --members: print joins and deaths as they\n"
+	  "happen, instead of the list; with --values: go on\n"
+	  "to print each change" },
+	{ "forget", "NAME...", OPT_FORGET, FOR_PEER, 0, NULL, NULL,
+	  "remove absent machines from the known ones, and\n"
+	  "exit (status 1 if one is live or unknown)" },
+	{ "query", "NAME", OPT_QUERY, FOR_PEER, 0, NULL, NULL,
+	  "run the program NAME of [queries] on every member,\n"
+	  "with MESSAGE or --file on its stdin, and print the\n"
+	  "results; takes --wait and --json" },
+	{ "batch", "N", OPT_BATCH, FOR_PEER, 0, NULL, NULL,
+	  "with --query: run on N members at a time, in order\n"
+	  "of name, and stop after a failure" },
+	{ "no-cancel", NULL, OPT_NO_CANCEL, FOR_PEER, FLAG(no_cancel), NULL,
+	  NULL,
+	  "with --query: let the programs run to their end,\n"
+	  "even after Ctrl-C or --wait" },
+	{ "", NULL, HEADING, FOR_PEER, 0, NULL, NULL,
+	  "Confirmation, and which members are asked" },
+	{ "confirm", NULL, OPT_CONFIRM, FOR_PEER, FLAG(confirm), NULL, NULL,
+	  "with --send, --put or --delete: wait until every\n"
+	  "member has the data, and name those that do not" },
+	{ "applied", "[PATTERN...]", OPT_APPLIED, FOR_PEER, FLAG(applied), NULL,
+	  NULL,
+	  "with --put or --delete: wait until the value hooks\n"
+	  "have succeeded (default --wait 60); alone: ask\n"
+	  "whether they have, for matching keys or for all" },
+	{ "tag", "KEY=VALUE", OPT_TAG, FOR_PEER, 0, NULL, NULL,
+	  "with --query, --confirm, --applied or --members:\n"
+	  "only members with this tag; repeatable" },
+	{ "machine", "NAME", OPT_MACHINE, FOR_PEER, 0, NULL, NULL,
+	  "with --query, --members, or --applied without a\n"
+	  "write: only the member of this name; repeatable" },
+	{ "all", NULL, OPT_ALL, FOR_PEER, FLAG(all), NULL, NULL,
+	  "with --members, --confirm, --applied or --query:\n"
+	  "include known machines that are absent" },
+	{ "expect", "N", OPT_EXPECT, FOR_PEER, 0, NULL, NULL,
+	  "with --query, --confirm or --applied: fail unless\n"
+	  "at least N members succeed (default 1)" },
+	{ "", NULL, HEADING, FOR_PEER, 0, NULL, NULL, "Output and timeouts" },
+	{ "json", NULL, OPT_JSON, FOR_PEER, FLAG(json), NULL, NULL,
+	  "with --receive, --list, --members, --doctor,\n"
+	  "--map, --trace, --get, --values or --to: a JSON\n"
+	  "object per line; with --send alone or --put: read\n"
+	  "such objects from stdin" },
+	{ "wait", "SECONDS", OPT_WAIT, FOR_PEER, FLAG(wait_given), NULL, NULL,
+	  "with --send: acknowledgement timeout (default 10);\n"
+	  "with --query, --confirm or values: reply timeout;\n"
+	  "with --receive alone: exit when idle for this long" },
+	{ "", NULL, HEADING, FOR_BOTH, 0, NULL, NULL, "Diagnosis" },
+	{ "to", "[PORT] COMMAND", OPT_TO, FOR_PEER, 0, NULL, NULL,
+	  "run a command in a running peer, selected by PORT\n"
+	  "or socket path (optional if only one is running);\n"
+	  "see --to help for the commands" },
+	{ "to", "[NAME] COMMAND", OPT_TO, FOR_SEED, 0, NULL, NULL,
+	  "run a command in a running seed, selected by NAME\n"
+	  "or socket path (optional if only one is running);\n"
+	  "see --to help for the commands" },
+	{ "json", NULL, OPT_JSON, FOR_SEED, FLAG(json), NULL, NULL,
+	  "with --to: a JSON object per line" },
+	{ "doctor", NULL, OPT_DOCTOR, FOR_PEER, FLAG(doctor), NULL, NULL,
+	  "diagnose this host and the seeds, suggest fixes,\n"
+	  "and exit (status 10 if a problem was found)" },
+	{ "list", NULL, OPT_LIST, FOR_PEER, FLAG(list), NULL, NULL,
+	  "print each seed's peer list and exit" },
+	{ "map", NULL, OPT_MAP, FOR_PEER, FLAG(map), NULL, NULL,
+	  "print the topology in Graphviz format and exit:\n"
+	  "peer --map | dot -Tsvg >map.svg" },
+	{ "trace", "[=ID]", OPT_TRACE, FOR_PEER, FLAG(trace), NULL, NULL,
+	  "publish like --send and print each message's path\n"
+	  "as a tree; with ID, trace an earlier message" },
+	{ "", NULL, HEADING, FOR_PEER, 0, NULL, NULL, "Setting up a machine" },
+	{ "init", NULL, OPT_INIT, FOR_PEER, FLAG(init), NULL, NULL,
+	  "create a network whose seeds are the arguments,\n"
+	  "HOST[:PORT]...: write the key, the configuration\n"
+	  "and a join file, and start the services" },
+	{ "join", "FILE", OPT_JOIN, FOR_PEER, 0, NULL, NULL,
+	  "set up this machine from the join file that\n"
+	  "--init wrote (-: stdin)" },
+	{ "update", NULL, OPT_UPDATE, FOR_PEER, FLAG(update), NULL, NULL,
+	  "with --init or --join: change the seeds of a\n"
+	  "machine that is already set up" },
+	{ "genkey", NULL, OPT_GENKEY, FOR_PEER, FLAG(genkey), NULL, NULL,
+	  "print a new network key for key_file and exit" },
+	{ "", NULL, HEADING, FOR_BOTH, 0, NULL, NULL, "Configuration" },
 	{ "config", "FILE", 'c', FOR_BOTH, 0, NULL, NULL,
 	  "read FILE (default: the first of ./" OPTIONS_FILE ",\n"
 	  "~/.config/seedpeer/" OPTIONS_FILE " and\n" //
 	  OPTIONS_FILE_SYSTEM " that exists)" },
+	{ "set", "SECTION.KEY=VALUE", OPT_SET, FOR_BOTH, 0, NULL, NULL,
+	  "override a configuration key; repeatable" },
+	{ "check", NULL, OPT_CHECK, FOR_BOTH, FLAG(check), NULL, NULL,
+	  "check the configuration and exit" },
+	{ "print-config", NULL, OPT_PRINT_CONFIG, FOR_BOTH, FLAG(print_config),
+	  NULL, NULL, "print the effective configuration and exit" },
+	{ "", NULL, HEADING, FOR_BOTH, 0, NULL, NULL, "Addresses and logs" },
 	{ "listen", "HOST:PORT", 'l', FOR_SEED, FLAG(listen_given), "peer",
 	  "listen", "address to listen on (default: that of NAME)" },
 	{ "listen", "HOST:PORT", 'l', FOR_PEER, FLAG(listen_given), "peer",
@@ -96,143 +238,13 @@ static const struct row rows[] = {
 	  "socket for --to)" },
 	{ "log-level", "LEVEL", OPT_LOG_LEVEL, FOR_BOTH, 0, "log", "level",
 	  "error, warn, info or debug (default info)" },
-	{ "set", "SECTION.KEY=VALUE", OPT_SET, FOR_BOTH, 0, NULL, NULL,
-	  "override a configuration key; repeatable" },
-	{ "check", NULL, OPT_CHECK, FOR_BOTH, FLAG(check), NULL, NULL,
-	  "check the configuration and exit" },
-	{ "print-config", NULL, OPT_PRINT_CONFIG, FOR_BOTH, FLAG(print_config),
-	  NULL, NULL, "print the effective configuration and exit" },
 	{ "no-color", NULL, OPT_NO_COLOR, FOR_BOTH, FLAG(no_color), NULL, NULL,
 	  "disable colors in logs and on the terminal" },
-	{ "send", NULL, OPT_SEND, FOR_PEER, FLAG(send), NULL, NULL,
-	  "publish each MESSAGE, or each line of stdin if\n"
-	  "none is given, and exit" },
-	{ "file", "PATH", OPT_FILE, FOR_PEER, 0, NULL, NULL,
-	  "with --send or --put: this file is the message or\n"
-	  "the value (-: all of stdin)" },
-	{ "receive", NULL, OPT_RECEIVE, FOR_PEER, FLAG(receive), NULL, NULL,
-	  "print received messages on stdout, one per line" },
-	{ "topic", "TOPIC", OPT_TOPIC, FOR_PEER, 0, NULL, NULL,
-	  "with --send: the topic of the messages, as a.b.c;\n"
-	  "with --receive: print only this topic, where * is\n"
-	  "any word and > the rest; repeatable" },
-	{ "ttl", "DURATION", OPT_TTL, FOR_PEER, 0, NULL, NULL,
-	  "with --send: no hook or reader gets the messages\n"
-	  "after this time, such as 30s, 10m or 2d" },
-	{ "ordered", NULL, OPT_ORDERED, FOR_PEER, FLAG(ordered), NULL, NULL,
-	  "with --receive: print the messages of each origin\n"
-	  "in the order in which they were sent" },
-	{ "count", "N", OPT_COUNT, FOR_PEER, 0, NULL, NULL,
-	  "with --receive: exit after N messages (default:\n"
-	  "no limit)" },
-	{ "since-last", NULL, OPT_SINCE_LAST, FOR_PEER, FLAG(since_last), NULL,
-	  NULL,
-	  "with --receive: resume from the checkpoint saved\n"
-	  "in [peer] state_dir" },
-	{ "put", "KEY VALUE", OPT_PUT, FOR_PEER, FLAG(put), NULL, NULL,
-	  "set a value on all machines, and exit; with\n"
-	  "--json: write the objects of --values from stdin" },
-	{ "get", "KEY", OPT_GET, FOR_PEER, FLAG(get), NULL, NULL,
-	  "print a value and exit (status 1 if there is none)" },
-	{ "default", "VALUE", OPT_DEFAULT, FOR_PEER, 0, NULL, NULL,
-	  "with --get: print this if there is no value" },
-	{ "delete", "KEY", OPT_DELETE, FOR_PEER, FLAG(delete), NULL, NULL,
-	  "delete a value on all machines, and exit" },
-	{ "matching", "PATTERN...", OPT_MATCHING, FOR_PEER, FLAG(matching),
-	  NULL, NULL,
-	  "with --delete: delete the values whose keys match,\n"
-	  "and print their number" },
-	{ "values", "[PATTERN...]", OPT_VALUES, FOR_PEER, FLAG(values), NULL,
-	  NULL,
-	  "print the values whose keys match, as in 'app.>',\n"
-	  "and exit" },
-	{ "list", NULL, OPT_LIST, FOR_PEER, FLAG(list), NULL, NULL,
-	  "print each seed's peer list and exit" },
-	{ "members", NULL, OPT_MEMBERS, FOR_PEER, FLAG(members), NULL, NULL,
-	  "print all live peers with name, address, start\n"
-	  "time and tags, and exit" },
-	{ "follow", NULL, OPT_FOLLOW, FOR_PEER, FLAG(follow), NULL, NULL,
-	  "with --members: print joins and deaths as they\n"
-	  "happen, instead of the list; with --values: go on\n"
-	  "to print each change" },
-	{ "confirm", NULL, OPT_CONFIRM, FOR_PEER, FLAG(confirm), NULL, NULL,
-	  "with --send, --put or --delete: wait until every\n"
-	  "member has the data, and name those that do not" },
-	{ "applied", "[PATTERN...]", OPT_APPLIED, FOR_PEER, FLAG(applied), NULL,
-	  NULL,
-	  "with --put or --delete: wait until the value hooks\n"
-	  "have succeeded (default --wait 60); alone: ask\n"
-	  "whether they have, for matching keys or for all" },
-	{ "query", "NAME", OPT_QUERY, FOR_PEER, 0, NULL, NULL,
-	  "run the program NAME of [queries] on every member,\n"
-	  "with MESSAGE or --file on its stdin, and print the\n"
-	  "results; takes --wait and --json" },
-	{ "tag", "KEY=VALUE", OPT_TAG, FOR_PEER, 0, NULL, NULL,
-	  "with --query, --confirm, --applied or --members:\n"
-	  "only members with this tag; repeatable" },
-	{ "machine", "NAME", OPT_MACHINE, FOR_PEER, 0, NULL, NULL,
-	  "with --query, --members, or --applied without a\n"
-	  "write: only the member of this name; repeatable" },
-	{ "batch", "N", OPT_BATCH, FOR_PEER, 0, NULL, NULL,
-	  "with --query: run on N members at a time, in order\n"
-	  "of name, and stop after a failure" },
-	{ "expect", "N", OPT_EXPECT, FOR_PEER, 0, NULL, NULL,
-	  "with --query, --confirm or --applied: fail unless\n"
-	  "at least N members succeed (default 1)" },
-	{ "no-cancel", NULL, OPT_NO_CANCEL, FOR_PEER, FLAG(no_cancel), NULL,
-	  NULL,
-	  "with --query: let the programs run to their end,\n"
-	  "even after Ctrl-C or --wait" },
-	{ "all", NULL, OPT_ALL, FOR_PEER, FLAG(all), NULL, NULL,
-	  "with --members, --confirm, --applied or --query:\n"
-	  "include known machines that are absent" },
-	{ "forget", "NAME", OPT_FORGET, FOR_PEER, 0, NULL, NULL,
-	  "remove an absent machine from the known ones,\n"
-	  "and exit" },
-	{ "doctor", NULL, OPT_DOCTOR, FOR_PEER, FLAG(doctor), NULL, NULL,
-	  "diagnose this host and the seeds, suggest fixes,\n"
-	  "and exit (status 10 if a problem was found)" },
-	{ "map", NULL, OPT_MAP, FOR_PEER, FLAG(map), NULL, NULL,
-	  "print the topology in Graphviz format and exit:\n"
-	  "peer --map | dot -Tsvg >map.svg" },
-	{ "trace", "[=ID]", OPT_TRACE, FOR_PEER, FLAG(trace), NULL, NULL,
-	  "publish like --send and print each message's path\n"
-	  "as a tree; with ID, trace an earlier message" },
-	{ "init", NULL, OPT_INIT, FOR_PEER, FLAG(init), NULL, NULL,
-	  "create a network whose seeds are the arguments,\n"
-	  "HOST[:PORT]...: write the key, the configuration\n"
-	  "and a join file, and start the services" },
-	{ "join", "FILE", OPT_JOIN, FOR_PEER, 0, NULL, NULL,
-	  "set up this machine from the join file that\n"
-	  "--init wrote (-: stdin)" },
-	{ "update", NULL, OPT_UPDATE, FOR_PEER, FLAG(update), NULL, NULL,
-	  "with --init or --join: change the seeds of a\n"
-	  "machine that is already set up" },
-	{ "genkey", NULL, OPT_GENKEY, FOR_PEER, FLAG(genkey), NULL, NULL,
-	  "print a new network key for key_file and exit" },
-	{ "json", NULL, OPT_JSON, FOR_PEER, FLAG(json), NULL, NULL,
-	  "with --receive, --list, --members, --doctor,\n"
-	  "--map, --trace, --get, --values or --to: a JSON\n"
-	  "object per line; with --send alone or --put: read\n"
-	  "such objects from stdin" },
-	{ "json", NULL, OPT_JSON, FOR_SEED, FLAG(json), NULL, NULL,
-	  "with --to: a JSON object per line" },
-	{ "wait", "SECONDS", OPT_WAIT, FOR_PEER, FLAG(wait_given), NULL, NULL,
-	  "with --send: acknowledgement timeout (default 10);\n"
-	  "with --query, --confirm or values: reply timeout;\n"
-	  "with --receive alone: exit when idle for this long" },
-	{ "to", "[PORT] COMMAND", OPT_TO, FOR_PEER, 0, NULL, NULL,
-	  "run a command in a running peer, selected by PORT\n"
-	  "or socket path (optional if only one is running);\n"
-	  "see --to help for the commands" },
-	{ "to", "[NAME] COMMAND", OPT_TO, FOR_SEED, 0, NULL, NULL,
-	  "run a command in a running seed, selected by NAME\n"
-	  "or socket path (optional if only one is running);\n"
-	  "see --to help for the commands" },
-	{ "version", NULL, 'V', FOR_BOTH, FLAG(version), NULL, NULL,
-	  "print the version and exit" },
+	{ "", NULL, HEADING, FOR_BOTH, 0, NULL, NULL, "Help" },
 	{ "help", NULL, 'h', FOR_BOTH, FLAG(help), NULL, NULL,
 	  "print this help and exit" },
+	{ "version", NULL, 'V', FOR_BOTH, FLAG(version), NULL, NULL,
+	  "print the version and exit" },
 };
 #define ROWS (sizeof rows / sizeof rows[0])
 
@@ -259,6 +271,22 @@ static const struct option abbreviations[] = {
 	{ 0 },
 };
 #define LONGS (ROWS + sizeof abbreviations / sizeof abbreviations[0])
+
+/* Words that stand for an option of the peer, with its value. */
+static const struct verb {
+	const char *word, *operands;
+	int letter;
+	const char *value, *text;
+} verbs[] = {
+	{ "get", "KEY", OPT_GET, NULL, "print a value" },
+	{ "put", "KEY VALUE", OPT_PUT, NULL, "set a value on all machines" },
+	{ "delete", "KEY", OPT_DELETE, NULL, "delete a value on all machines" },
+	{ "values", "[PATTERN...]", OPT_VALUES, NULL, "list values" },
+	{ "members", "", OPT_MEMBERS, NULL, "list the live peers" },
+	{ "status", "", OPT_TO, "status", "print the daemon's counters" },
+	{ "help", "", 'h', NULL, "print this help" },
+};
+#define VERBS (sizeof verbs / sizeof verbs[0])
 
 static const char *name_of(enum program program)
 {
@@ -308,6 +336,10 @@ static void add_row(struct buf *b, const struct row *row)
 	size_t start = b->len, used;
 	const char *line = row->text;
 
+	if (row->letter == HEADING) {
+		buf_fmt(b, "\n%s:\n", row->text);
+		return;
+	}
 	if (row->letter < OPT_LOG_DIR)
 		buf_fmt(b, "  -%c, --%s", row->letter, row->name);
 	else
@@ -329,6 +361,23 @@ static void add_row(struct buf *b, const struct row *row)
 	}
 }
 
+static void add_peer_usage(struct buf *b, const struct reading *r)
+{
+	buf_str(b, " [OPTIONS] COMMAND\n       ");
+	add_command(b, r);
+	buf_str(b, " [OPTIONS] [MESSAGE...]\n"
+		   "Share values and messages in a gossip network. Without a "
+		   "command or a task,\n"
+		   "run as a daemon that relays them and reads commands from "
+		   "stdin.\n\n"
+		   "Commands (the same as the options of these names; status "
+		   "is --to status):\n");
+	for (const struct verb *c = verbs; c < verbs + VERBS; c++)
+		buf_fmt(b, "  %s %-*s%s\n", c->word,
+			TEXT_COLUMN - 3 - (int)strlen(c->word), c->operands,
+			c->text);
+}
+
 static int print_help(const struct reading *r)
 {
 	bool peer = r->program == PROGRAM_PEER;
@@ -337,14 +386,12 @@ static int print_help(const struct reading *r)
 	buf_str(&b, "Usage: ");
 	add_command(&b, r);
 	if (peer)
-		buf_str(&b, " [OPTIONS] [MESSAGE...]\n"
-			    "Join a gossip network, relay its messages, and "
-			    "read commands from stdin.\n\n");
+		add_peer_usage(&b, r);
 	else
 		buf_str(&b, " [OPTIONS] [NAME]\n"
 			    "Maintain the list of live peers. NAME is an entry "
 			    "of [seeds]; the default is\n"
-			    "the first entry whose address is available.\n\n");
+			    "the first entry whose address is available.\n");
 	for (size_t i = 0; i < ROWS; i++)
 		if (rows[i].who & (1 << r->program))
 			add_row(&b, &rows[i]);
@@ -415,14 +462,16 @@ static void describe(struct option longs[LONGS], char letters[2 * ROWS + 3])
 			  : row->letter == OPT_TRACE ? optional_argument
 						     : required_argument;
 
-		longs[i] = (struct option){ row->name, has, NULL, row->letter };
+		if (row->letter == HEADING)
+			continue;
+		*longs++ = (struct option){ row->name, has, NULL, row->letter };
 		if (row->letter >= OPT_LOG_DIR)
 			continue;
 		letters[k++] = (char)row->letter;
 		if (row->value)
 			letters[k++] = ':';
 	}
-	memcpy(longs + ROWS, abbreviations, sizeof abbreviations);
+	memcpy(longs, abbreviations, sizeof abbreviations);
 	letters[k] = '\0';
 }
 
@@ -430,15 +479,17 @@ static void describe(struct option longs[LONGS], char letters[2 * ROWS + 3])
 static int unknown_option(const struct reading *r, const char *name)
 {
 	char setting[CONFIG_SETTING_MAX], more[CONFIG_SETTING_MAX + 40] = "";
+	bool put = r->o->put;
 
+	for (int i = 1; i < optind && r->program == PROGRAM_PEER; i++)
+		put |= strcmp(r->o->invocation.argv[i], "put") == 0;
 	if (strncmp(name, "--", 2) == 0 && config_find_near(name, setting))
 		snprintf(more, sizeof more, "; did you mean --set %s=VALUE?",
 			 setting);
 	return usage_error(
 		r, "unknown option ", name,
-		r->o->put
-			? "; write --put -- KEY VALUE if a value begins with -"
-			: more);
+		put ? "; write --put -- KEY VALUE if a value begins with -"
+		    : more);
 }
 
 /* "-check" is -c with the file "heck" to getopt. */
@@ -605,7 +656,11 @@ static int take_expect(const struct reading *r, const char *value)
 
 static int take_forget(const struct reading *r, const char *name)
 {
-	r->o->forget = name;
+	struct options *o = r->o;
+
+	if (o->forget_count == OPTIONS_FORGET_MAX)
+		return usage_error(r, "--forget: too many names", "", "");
+	o->forget = o->forget_names[o->forget_count++] = name;
 	if (*name != '\0' && about_name_fault(name) == NULL)
 		return GO_ON;
 	return usage_error(r, "--forget: '", name, "' is not a valid name");
@@ -890,10 +945,42 @@ static int check_usage(const struct reading *r)
 	return o->trace ? check_trace(r) : GO_ON;
 }
 
+/* Returns the command that the first operand names, or NULL if it is none or
+ * belongs to an option. --applied takes patterns, but also goes with a write,
+ * which must not turn into a question that succeeds. */
+static const struct verb *verb_named(const struct reading *r, const char *word)
+{
+	const struct options *o = r->o;
+	const struct verb *c = verbs;
+
+	if (r->program != PROGRAM_PEER || o->to != NULL || o->init || o->send ||
+	    o->query != NULL || o->forget != NULL || options_use_values(o))
+		return NULL;
+	while (strcmp(c->word, word) != 0)
+		if (++c == verbs + VERBS)
+			return NULL;
+	if (o->applied && (word == r->after_dashes ||
+			   (c->letter != OPT_PUT && c->letter != OPT_DELETE)))
+		return NULL;
+	return c;
+}
+
 static int take_operands(struct reading *r, int n, char **operands)
 {
+	const struct verb *c = n > 0 ? verb_named(r, *operands) : NULL;
 	int max = r->program == PROGRAM_SEED ? 1 : 0;
 
+	if (c != NULL) {
+		(void)take(r, c->letter, c->value);
+		operands++;
+		n = c->letter == 'h' ? 0 : n - 1; /* "help put" is help, too */
+		if (n > 0 && *c->operands == '\0')
+			return usage_error(r, "unexpected argument '",
+					   *operands, "'");
+	}
+	for (; n > 0 && r->o->forget != NULL; n--)
+		if (take_forget(r, *operands++) != GO_ON)
+			return EXIT_USAGE;
 	if (r->o->to != NULL || r->o->init || r->o->matching || r->o->applied ||
 	    options_use_values(r->o)) {
 		r->o->words = operands;
@@ -957,6 +1044,10 @@ static int read_arguments(struct reading *r, int argc, char **argv)
 	char letters[2 * ROWS + 3];
 	int letter, status, end = argc;
 
+	for (int i = argc - 1; i > 1; i--) /* before getopt reorders them */
+		if (strcmp(argv[i - 1], "--") == 0)
+			r->after_dashes = argv[i];
+	r->o->verbatim = r->after_dashes != NULL;
 	describe(longs, letters);
 	opterr = 0;
 	if (r->program == PROGRAM_PEER)

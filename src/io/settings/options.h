@@ -3,7 +3,7 @@
  * Reads the file, the environment and the options, lays them over the built-in
  * defaults in that order and checks the result. Call it first in main, before
  * any thread exists; this is the only place where either program reads
- * its configuration. A struct options is large (32 KiB): keep it static.
+ * its configuration. A struct options is large: keep it static.
  */
 #ifndef IO_OPTIONS_H
 #define IO_OPTIONS_H
@@ -13,6 +13,7 @@
 
 #define OPTIONS_FILE "config.ini" /* in the current directory */
 #define OPTIONS_NAMES_MAX 4096    /* bytes of all --machine, with commas */
+#define OPTIONS_FORGET_MAX 1024   /* names in one command */
 
 enum program { PROGRAM_SEED, PROGRAM_PEER };
 
@@ -47,7 +48,9 @@ struct options {
 	const char *setup_listen; /* --listen with either of them, or NULL */
 	bool skip_key; /* --check: the key file is private to the service */
 	bool confirm, all, no_cancel;
-	const char *forget; /* the name of a machine, or NULL */
+	const char *forget; /* the last of these names, or NULL */
+	const char *forget_names[OPTIONS_FORGET_MAX];
+	size_t forget_count;
 	const char *query; /* its name, or NULL; its data is in `messages` */
 	char tags[ABOUT_TAGS_MAX + 1]; /* that the asked members must have */
 	uint64_t expect;               /* 0: not given */
@@ -58,6 +61,7 @@ struct options {
 	bool put, get, delete; /* the key and the value are in `words` */
 	bool values;           /* the patterns are in `topics` */
 	bool matching;         /* with `delete`; likewise */
+	bool verbatim;         /* "--" precedes the last operand */
 	const char *fallback;  /* of --default, or NULL */
 	bool map;             /* print the network */
 	bool trace;           /* where messages go; sets `send`, too */

@@ -29,6 +29,7 @@ struct reading {
 	const char *name;         /* of the program; NULL: the library */
 	const char *command;      /* how it was called, or NULL */
 	const char *path;         /* of -c, or NULL */
+	const char *after_dashes; /* the argument after "--", or NULL */
 	struct buf text;          /* of the file that was read */
 	struct buf unit_text;     /* of a unit's .env file, */
 	char **unit_envp;         /* and its variables; or NULL */

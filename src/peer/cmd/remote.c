@@ -181,6 +181,20 @@ static bool knows_machines(const struct options *o)
 	return status == EXIT_DONE;
 }
 
+/* Continues after a name that is refused, but not after a missing answer. */
+static int forget_each(const struct session *s)
+{
+	const struct options *o = s->options;
+	int status = EXIT_DONE;
+
+	for (size_t i = 0; i < o->forget_count && status <= EXIT_FAILED; i++) {
+		int result = inspect(s, "forget", o->forget_names[i]);
+
+		status = result != EXIT_DONE ? result : status;
+	}
+	return status;
+}
+
 int remote_forget(const struct options *o)
 {
 	struct profile profile = options_profile(o);
@@ -192,7 +206,7 @@ int remote_forget(const struct options *o)
 		return status;
 	s.socket = attach_locate(&profile, &why);
 	if (s.socket != NULL)
-		status = inspect(&s, "forget", o->forget);
+		status = forget_each(&s);
 	else
 		complain("peer: cannot use a local daemon: %s\n",
 			 buf_said(&why));

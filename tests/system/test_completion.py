@@ -1,0 +1,78 @@
+"""Shell completion offers the names that are expected at the cursor. zsh is tested if installed."""
+
+import re
+import shutil
+import subprocess
+
+import pytest
+from build_helpers import ROOT
+from machine_helpers import gather, machine, switch_off
+from net import PEER, environment
+
+WORDS = "delete get help members put status values"
+# The arguments are the script, the line, the end of it that bash replaces, and its words.
+BASH = """compopt() { :; }; . "$1"; COMP_LINE=$2 COMP_POINT=${#2} end=$3; shift 3
+COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _seedpeer "$1" "$end"
+printf '%s\\n' "${COMPREPLY[@]}" """
+ZSH = """compadd() { print -rl -- ${(M)${(P)@[-1]}:#$PREFIX*} }; _message() { : }
+script=$1; shift; words=("$@") CURRENT=$# PREFIX=$@[-1]; () { . $script }"""
+
+
+def run(argv, cwd):
+    done = subprocess.run(argv, capture_output=True, text=True, cwd=cwd, env=environment())
+    assert done.returncode == 0 and not done.stderr, done
+    return " ".join(sorted(done.stdout.split()))
+
+
+def bash(line, cwd, program=PEER):
+    """Splits the line as bash does, at : and = too."""
+    parts = re.findall(r"[:=]|[^ :=]+|(?<= )$", " " + line)
+    return run(["bash", "-c", BASH, "bash", ROOT / "packaging/completion/seedpeer.bash",
+                f"{program} {line}", re.split("[ :=']", line)[-1], program, *parts], cwd)
+
+
+def check(expected, cwd):
+    for line, names in expected.items():
+        assert bash(line, cwd) == names, line
+        if shutil.which("zsh"):
+            assert run(["zsh", "-fc", ZSH, "zsh", ROOT / "packaging/completion/seedpeer.zsh",
+                        PEER, *line.split(" ")], cwd) == names, line
+
+
+@pytest.mark.slow
+def test_keys_machines_and_queries_are_offered_where_they_are_expected(net):
+    net.start_seeds(1)
+    host, gone = gather(net, machine(net, "web1", queries__uptime="/bin/true"),
+                        machine(net, "web2"))
+    switch_off(net, gone)
+    keys = "app.a app/b db:x=1"
+    for key in keys.split():
+        assert host.run("--put", key, "two words").returncode == 0
+    check({"": WORDS, "--wait 3 m": "members", "get ": keys, "--get app": "app.a app/b",
+           "put ": keys, "put app.a ": "", "--delete --json ": keys, "delete app.a ": "",
+           "delete --matching app.a ": keys, "values app.a ": keys, "--applied ": keys,
+           "get --default get ": keys, "get app.a --default ": "", "get app.a --js": "--json",
+           "--query ": "uptime", "--query uptime ": "", "--members --machine ": "web1 web2",
+           "--forget ": "web2", "--forget web3 ": "web2", "--send get ": "", "--tag ": "",
+           "put -- app.a -": "", "members ": ""}, host.directory)
+    check({"-c web1/config.ini --query ": "uptime", "--config=web1/config.ini --query ": "uptime",
+           "--query ": ""}, net.directory)
+    for line, rest in {"get db:": "x=1", "get db:x=": "1", "get 'app.": "app.a",
+                       "put db:x=1 ": ""}.items():
+        assert bash(line, host.directory) == rest, line
+
+
+def test_without_a_daemon_nothing_is_offered_or_printed(net):
+    net.set_up(1)
+    check({"get ": "", "--forget ": "", "--members --machine ": "", "st": "status"}, net.directory)
+
+
+def test_names_are_text_and_nothing_waits_for_a_daemon(tmp_path):
+    program = tmp_path / "peer"
+    program.write_text("""#!/bin/sh
+[ "$*" = '--values --wait 0' ] && printf '%s = 1\\n' '$(>ran)' '*' '{a,b}'
+""")
+    program.chmod(0o755)
+    assert bash("get ", tmp_path, program) == r"\$\(\>ran\) \* \{a\,b\}"
+    assert bash("-c $(>ran) get x", tmp_path, program) == ""
+    assert not (tmp_path / "ran").exists()

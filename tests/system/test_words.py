@@ -1,0 +1,102 @@
+"""The command line: words as commands, the grouped help, and --forget with several names."""
+
+import json
+import re
+import subprocess
+
+import pytest
+from build_helpers import ROOT
+from machine_helpers import gather, machine, rows, switch_off
+from net import PEER, SEED
+
+
+def outcome(host, line):
+    done = host.run(*line.split())
+    return done.returncode, done.stdout.decode()
+
+
+@pytest.mark.slow
+def test_words_do_what_their_options_do(net):
+    net.start_seeds(1)
+    host, = gather(net, machine(net, "a"))
+    for line in ("put app.a 1", "--wait 5 put app.b 2", "put -- app.c -3", "put get put",
+                 "put gone 4", "delete gone"):
+        assert outcome(host, line) == (0, ""), line
+    assert outcome(host, "values") == (0, "app.a = 1\napp.b = 2\napp.c = -3\nget = put\n")
+    for words, options, status in (
+            ("get app.a", "--get app.a", 0), ("get gone", "--get gone", 1),
+            ("get get", "--get get", 0), ("get gone --default x", "--get gone --default x", 0),
+            ("-c config.ini get app.a --json", "--get app.a --json", 0),
+            ("values app.>", "--values app.>", 0), ("members --all", "--members --all", 0),
+            ("help", "--help", 0), ("help put", "--help", 0), ("get --help", "--help", 0)):
+        assert outcome(host, words) == (status, outcome(host, options)[1]), words
+    assert json.loads(host.run("status").stdout)["address"] == host.listen
+    assert outcome(host, "delete --matching app.>") == (0, "3\n")
+
+
+@pytest.mark.slow
+def test_a_write_with_applied_is_a_write(net):
+    net.start_seeds(1)
+    host, = gather(net, machine(net, "a", hooks__value="/bin/true"))
+    assert host.run("put", "k", "1", "--applied").returncode == 0
+    assert outcome(host, "get k") == (0, "1")
+    for patterns in "-- delete k", "-- put k 2", "get k":
+        assert host.run("--applied", *patterns.split()).stdout != b"1"
+        assert outcome(host, "get k") == (0, "1"), patterns
+    assert host.run("--applied", "delete", "k").returncode == 0
+    assert outcome(host, "get k") == (1, "")
+
+
+@pytest.mark.parametrize("line", [
+    "put --send", "get --get", "values --values", "delete --delete", "put k --put",
+    "status --to 5001", "help --query q", "members --forget a"])
+def test_a_word_stays_the_operand_of_an_option(net, line):
+    net.set_up(1)
+    done = net.run(PEER, *line.split(), "--check")
+    assert (done.returncode, done.stdout) == (0, b"config.ini: ok, 1 seed\n"), done.stderr
+
+
+@pytest.mark.parametrize("program, line, status, reason", [
+    (PEER, "get", 2, "takes one key"),
+    (PEER, "ge k", 2, "unexpected argument 'ge'"),
+    (PEER, "status web1", 2, "unexpected argument 'web1'"),
+    (PEER, "members web1", 2, "unexpected argument 'web1'"),
+    (PEER, "get k --receive", 2, "cannot be combined"),
+    (PEER, "put k -5", 2, "if a value begins with -"),
+    (PEER, "--forget a b,c", 2, "'b,c' is not a valid name"),
+    (PEER, "--forget" + " a" * 1025, 2, "too many names"),
+    (PEER, "help --init --check", 2, "accepts only"),
+    (SEED, "status", 78, "no entry 'status'"),
+], ids=lambda value: str(value).rpartition("/")[2][:20])
+def test_wrong_command_lines_are_refused(net, program, line, status, reason):
+    net.set_up(1)
+    done = net.run(program, *line.split())
+    assert done.returncode == status and reason in done.stderr.decode(), done.stderr
+
+
+@pytest.mark.parametrize("program, page, first", [
+    (PEER, "peer.1", "Values"), (SEED, "seed.8", "Diagnosis")], ids=["peer", "seed"])
+def test_the_help_and_the_manual_have_the_same_groups(net, program, page, first):
+    text = net.run(program, "--help").stdout.decode()
+    groups = re.findall(r"^\n([\w ,]+):\n  (?:-\w,|   ) --", text, re.M)
+    assert groups[0] == first and len(groups) == len(re.findall(r"^[\w ,]+:$", text, re.M))
+    manual = subprocess.check_output([ROOT / "scripts/manual.sh", ROOT / "docs/man" / page],
+                                     text=True)
+    assert re.findall(r"^\.Ss (.+)\n\.Bl .*\n\.It Fl", manual, re.M) == groups
+    words = ["get", "put", "delete", "values", "members", "status", "help"]
+    assert re.findall(r"^  (\w+) ", text, re.M) == (words if program == PEER else [])
+
+
+@pytest.mark.slow
+def test_forget_tries_every_name_and_fails_if_one_is_refused(net):
+    def forget(*names):
+        done = host.run("--forget", *names)
+        left = rows(host.run("--members", "--all", "--json"))
+        return done.returncode, "".join(sorted(row["name"] for row in left))
+
+    net.start_seeds(1)
+    host, *others = gather(net, *(machine(net, name) for name in "abcdef"))
+    switch_off(net, *others)
+    assert forget("b", "c") == (0, "adef")
+    assert forget("d", "--forget", "b") == (0, "aef")
+    assert forget("a", "unknown", "e") == (1, "af")
