@@ -6,7 +6,7 @@
 #   --test   also what scripts/test.sh needs: cmocka, pytest, mandoc, ip and nft
 #            for networks of its own
 #   --full   and what its --full needs: clang, the runtimes of the sanitizers,
-#            the linters, curl, git, age, ssh-keygen; on Debian musl-gcc, a browser,
+#            the linters, curl, jq, git, age, ssh-keygen; on Debian musl-gcc, a browser,
 #            node, locales, dpkg-dev
 #   --soak   and what scripts/soak.sh needs: llvm-cov, venv, mkfs for ext4, XFS and
 #            btrfs; on Debian debootstrap
@@ -70,6 +70,7 @@ chromium      chromium                    -                        -            
 chromedriver  chromium-driver             -                        -                       -
 selenium      python3-selenium            -                        -                       -
 curl          curl                        curl                     curl                    curl
+jq            jq                          jq                       jq                      jq
 git           git                         git                      git                     git
 age           age                         age                      age                     age
 ssh-keygen    openssh-client              openssh                  openssh-keygen          openssh
@@ -119,7 +120,7 @@ have() {
 		/usr/bin/python3 -c 'import selenium' 2>/dev/null ;;
 	venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
 	flake8 | mypy) /usr/bin/python3 -m "$1" --version >/dev/null 2>&1 ;;
-	age | clang | clang-tidy | curl | git | ip | mandoc | mkfs.* | nft | python3 | \
+	age | clang | clang-tidy | curl | git | ip | jq | mandoc | mkfs.* | nft | python3 | \
 		shellcheck | ssh-keygen)
 		command -v "$1" >/dev/null ;;
 	# Of Debian alone:

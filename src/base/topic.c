@@ -4,6 +4,8 @@
 
 #define BLANKS " \t"
 
+enum syntax { NO_PATTERN, TOPIC_PATTERN, KEY_PATTERN };
+
 static size_t word_length(const char *text, size_t n)
 {
 	const char *dot = memchr(text, '.', n);
@@ -13,15 +15,19 @@ static size_t word_length(const char *text, size_t n)
 
 /* None of the allowed characters needs an escape in JSON, a shell or a
  * terminal. */
-static const char *character_fault(unsigned char c, bool pattern)
+static const char *character_fault(unsigned char c, enum syntax syntax)
 {
 	if (c == ' ' || c == '\t')
 		return "no blanks are allowed in a topic: separate words with "
 		       "dots";
 	if (c < ' ' || c == 0x7f)
 		return "no control characters are allowed in a topic";
+	if ((c == '*' || c == '>') && syntax == KEY_PATTERN)
+		return "* must be a whole word between dots, and > must come "
+		       "last, as in app/>";
 	if (c == '*' || c == '>')
-		return pattern ? "* must be a whole word, and > the whole last "
+		return syntax == TOPIC_PATTERN
+			       ? "* must be a whole word, and > the whole last "
 				 "word"
 			       : "* and > are for receiving: name one topic to "
 				 "send to";
@@ -32,7 +38,7 @@ static const char *character_fault(unsigned char c, bool pattern)
 	       "+ =";
 }
 
-static const char *fault(const char *text, size_t n, bool pattern)
+static const char *fault(const char *text, size_t n, enum syntax syntax)
 {
 	const char *why = NULL;
 
@@ -42,12 +48,14 @@ static const char *fault(const char *text, size_t n, bool pattern)
 		len = word_length(text + at, n - at);
 		if (len == 0)
 			return "a topic needs a word on both sides of each dot";
-		if (pattern && len == 1 &&
+		if (syntax != NO_PATTERN && len == 1 &&
 		    (text[at] == '*' || (text[at] == '>' && at + 1 == n)))
 			continue;
 		for (size_t i = 0; i < len && why == NULL; i++)
-			why = character_fault((unsigned char)text[at + i],
-					      pattern);
+			if (syntax != KEY_PATTERN || text[at + i] != '>' ||
+			    at + i + 1 < n)
+				why = character_fault(
+					(unsigned char)text[at + i], syntax);
 	}
 	return why;
 }
@@ -69,8 +77,9 @@ static bool is_simple(const char *text, size_t n)
 
 const char *topic_fault(const char *text, size_t n)
 {
-	return n <= TOPIC_MAX && is_simple(text, n) ? NULL
-						    : fault(text, n, false);
+	return n <= TOPIC_MAX && is_simple(text, n)
+		       ? NULL
+		       : fault(text, n, NO_PATTERN);
 }
 
 /* Moves *filter to its next pattern and returns the length; 0 at the end. */
@@ -80,20 +89,31 @@ static size_t next_pattern(const char **filter)
 	return strcspn(*filter, BLANKS);
 }
 
-const char *topic_filter_fault(const char *filter)
+static const char *filter_fault(const char *filter, enum syntax syntax)
 {
 	const char *why = NULL;
 
 	for (size_t n; why == NULL && (n = next_pattern(&filter)) > 0;
 	     filter += n)
-		why = fault(filter, n, true);
+		why = fault(filter, n, syntax);
 	return why;
 }
 
-const char *topic_filter_add(char filter[TOPIC_FILTER_MAX], const char *pattern)
+const char *topic_filter_fault(const char *filter)
+{
+	return filter_fault(filter, TOPIC_PATTERN);
+}
+
+const char *topic_key_filter_fault(const char *filter)
+{
+	return filter_fault(filter, KEY_PATTERN);
+}
+
+static const char *filter_add(char filter[TOPIC_FILTER_MAX],
+			      const char *pattern, enum syntax syntax)
 {
 	size_t used = strlen(filter), n = strlen(pattern);
-	const char *why = fault(pattern, n, true);
+	const char *why = fault(pattern, n, syntax);
 
 	if (why != NULL)
 		return why;
@@ -103,6 +123,17 @@ const char *topic_filter_add(char filter[TOPIC_FILTER_MAX], const char *pattern)
 		filter[used++] = ' ';
 	memcpy(filter + used, pattern, n + 1);
 	return NULL;
+}
+
+const char *topic_filter_add(char filter[TOPIC_FILTER_MAX], const char *pattern)
+{
+	return filter_add(filter, pattern, TOPIC_PATTERN);
+}
+
+const char *topic_key_filter_add(char filter[TOPIC_FILTER_MAX],
+				 const char *pattern)
+{
+	return filter_add(filter, pattern, KEY_PATTERN);
 }
 
 const char *topic_filter_warning(const char *filter)
@@ -125,8 +156,9 @@ static bool matches(const char *pattern, size_t m, const char *topic, size_t n)
 		size_t want = word_length(pattern + p, m - p);
 		size_t have = word_length(topic + t, n - t);
 
-		if (pattern[p] == '>')
-			return true;
+		if (p + want == m && pattern[m - 1] == '>')
+			return have >= want - 1 &&
+			       memcmp(pattern + p, topic + t, want - 1) == 0;
 		if (pattern[p] != '*' &&
 		    (want != have || memcmp(pattern + p, topic + t, have) != 0))
 			return false;

@@ -1,6 +1,8 @@
 /* Topics of messages: words with dots between them, as cache.users. In a
  * pattern the word * stands for one word, and > at the end for one or more. A
- * filter is patterns with blanks between them. Pure. */
+ * filter is patterns with blanks between them. In a pattern for the keys of
+ * values, > may also end a word: app/> matches all that begin with app/. Pure.
+ */
 #ifndef BASE_TOPIC_H
 #define BASE_TOPIC_H
 
@@ -16,6 +18,10 @@ const char *topic_key_fault(const char *key, size_t n); /* of a value */
 const char *topic_filter_fault(const char *filter);
 const char *topic_filter_add(char filter[TOPIC_FILTER_MAX],
 			     const char *pattern);
+/* The same for patterns of keys. */
+const char *topic_key_filter_fault(const char *filter);
+const char *topic_key_filter_add(char filter[TOPIC_FILTER_MAX],
+				 const char *pattern);
 
 /* A warning for a valid filter that looks like a mistake, or NULL. */
 const char *topic_filter_warning(const char *filter);

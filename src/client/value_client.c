@@ -148,6 +148,11 @@ static struct value_result call(struct value_client *c,
 		    is_stopped(c, RETRY_MS))
 			break;
 	}
+	if (r.status == VALUE_INVALID && /* the patterns are valid here */
+	    (q.action == VALUE_LIST || q.action == VALUE_FOLLOW))
+		r = value_failure(VALUE_INVALID,
+				  "the local daemon is too old for a pattern "
+				  "with > inside a word");
 	c->denied = c->link.limited && r.status == VALUE_REFUSED;
 	if (c->denied) /* a refusal has the exit status of a miss */
 		r.status = VALUE_FAILED;

@@ -36,6 +36,9 @@ static const char *const pages[] = { "no", "look", "talk", NULL };
 #define TOPICS(section, name, field, ...)                             \
 	ROW(section, name, KIND_TOPICS, field, 0, 1, false, NULL, "", \
 	    __VA_ARGS__)
+#define KEYS(section, name, field, ...)                               \
+	ROW(section, name, KIND_TOPICS, field, 1, 1, false, NULL, "", \
+	    __VA_ARGS__)
 #define PEER_NAME(section, name, field, ...)                             \
 	ROW(section, name, KIND_PEER_NAME, field, 0, 1, false, NULL, "", \
 	    __VA_ARGS__)
@@ -246,7 +249,7 @@ COMMAND_OR_NONE("hooks", "member_death", hooks.command[HOOK_MEMBER_DEATH],
 	"Run when any peer leaves the network or dies"),
 COMMAND_OR_NONE("hooks", "value", hooks.command[HOOK_VALUE],
 	"Run when a value changes, with its data on stdin"),
-TOPICS("hooks", "value_keys", hooks.value_keys,
+KEYS("hooks", "value_keys", hooks.value_keys,
 	"Space-separated key patterns for the value hook"),
 DURATION_OR_NO("hooks", "value_retry", hooks.value_retry_ms, SHORTEST, DAY, "no",
 	"Repeat a failed value hook after 1 s, doubling the pause up to this time"),
@@ -316,7 +319,7 @@ CHOICE("control", "clients", control.clients, clients, "auto",
 	"Users allowed to connect as clients; auto: those who may use --to"),
 CHOICE("control", "queries", control.queries, askers, "user",
 	"Relay --query for root and the daemon's user, or also for its group"),
-TOPICS("control", "readable_keys", control.readable_keys,
+KEYS("control", "readable_keys", control.readable_keys,
 	"Space-separated patterns of the keys that every local user may read"),
 
 PATH_OR_NONE("security", "key_file", security.key_file,

@@ -238,6 +238,13 @@ static const char *about_fault(const struct config_key *k, const char *text)
 	return k->kind == KIND_TAGS ? about_tags_fault(text) : NULL;
 }
 
+static const char *filter_fault(const struct config_key *k, const char *text)
+{
+	if (k->kind != KIND_TOPICS)
+		return NULL;
+	return k->min ? topic_key_filter_fault(text) : topic_filter_fault(text);
+}
+
 /* Fills the whole field: print.c compares it with the default as memory. */
 static enum err store_text(const struct config_key *k, char *field,
 			   const char *text)
@@ -271,7 +278,7 @@ static enum err read_text(const struct config_key *k, char *field,
 		return ERR_SYNTAX;
 	if (k->kind == KIND_NAME && len != 0 && !network_is_name(text, len))
 		return ERR_SYNTAX;
-	if (k->kind == KIND_TOPICS && topic_filter_fault(text) != NULL)
+	if (filter_fault(k, text) != NULL)
 		return ERR_SYNTAX;
 	if (k->kind == KIND_HOSTS && !hosts_valid(text))
 		return ERR_SYNTAX;
@@ -465,8 +472,8 @@ const char *config_value_cure(const struct config_key *k, const char *text)
 
 	if (text[0] == '\0')
 		return "";
-	if (k->kind == KIND_TOPICS && topic_filter_fault(text) != NULL)
-		return topic_filter_fault(text);
+	if (filter_fault(k, text) != NULL)
+		return filter_fault(k, text);
 	if (about_fault(k, text) != NULL)
 		return about_fault(k, text);
 	if (k->kind != KIND_TEXT && strpbrk(text, ";#") != NULL)

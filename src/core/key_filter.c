@@ -1,5 +1,6 @@
 #include "core/key_filter.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define BLANKS " \t"
@@ -59,4 +60,44 @@ bool key_filter_passes(const struct key_filter *f, struct plain_text key)
 		return *f->text == MACHINE_MARK && is_machine_key(key);
 	return topic_passes(f->text, key.at, key.n) &&
 	       (f->also == NULL || topic_passes(f->also, key.at, key.n));
+}
+
+bool key_pattern_matches_any(const char *pattern, struct bytes records)
+{
+	for (struct record r; record_next(&records, &r);)
+		if (!r.deleted && topic_passes(pattern, r.key.at, r.key.n))
+			return true;
+	return false;
+}
+
+/* Returns false if no key begins with the pattern yet. */
+static bool hint_pattern(struct plain_text text, key_search *exists, void *ctx,
+			 struct buf *out)
+{
+	char exact[TOPIC_MAX + 1], prefix[TOPIC_MAX + 2];
+
+	(void)snprintf(exact, sizeof exact, "%.*s", (int)text.n, text.at);
+	(void)snprintf(prefix, sizeof prefix, "%s>", exact);
+	if (topic_key_filter_fault(prefix) != NULL || exists(ctx, exact))
+		return true;
+	if (!exists(ctx, prefix))
+		return false;
+	if (!exists(ctx, exact)) /* it may have been written meanwhile */
+		buf_fmt(out,
+			"no key matches '%s', but some begin with it; the "
+			"pattern '%s' selects them\n",
+			exact, prefix);
+	return true;
+}
+
+void key_filter_hint(char *filter, key_search *exists, void *ctx,
+		     struct buf *out)
+{
+	while (*(filter += strspn(filter, BLANKS)) != '\0') {
+		struct plain_text pattern = { filter, strcspn(filter, BLANKS) };
+
+		if (hint_pattern(pattern, exists, ctx, out))
+			memset(filter, ' ', pattern.n);
+		filter += pattern.n;
+	}
 }

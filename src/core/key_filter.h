@@ -4,7 +4,7 @@
  * The sketch of a key is a Bloom filter of its segments, which end at a dot, a
  * slash or a colon. A key that matches a pattern has each segment of the
  * pattern that contains no wildcard, and so all bits of the pattern's sketch.
- * Pure. */
+ * The > of a prefix makes its last segment a wildcard. Pure. */
 #ifndef CORE_KEY_FILTER_H
 #define CORE_KEY_FILTER_H
 
@@ -24,6 +24,17 @@ uint64_t key_sketch(struct plain_text key);
  * MACHINE_MARK, which no user can give. */
 struct key_filter key_filter_of(const char *text);
 bool key_filter_passes(const struct key_filter *f, struct plain_text key);
+
+/* Returns whether one of the records has data and matches the pattern. */
+bool key_pattern_matches_any(const char *pattern, struct bytes records);
+
+/* Returns whether a key that has a value matches the pattern. */
+typedef bool key_search(void *ctx, const char *pattern);
+/* Appends a line for each pattern of a valid filter that matches no key, but
+ * would with > at its end. Afterwards the filter has only the patterns that may
+ * need this hint later; the others are overwritten with blanks. */
+void key_filter_hint(char *filter, key_search *exists, void *ctx,
+		     struct buf *out);
 
 /* Returns false if no key with that sketch passes. */
 static inline bool key_filter_may_pass(const struct key_filter *f,

@@ -20,6 +20,10 @@ struct value_feed {
 	struct buf records;  /* of the next run, until `serial` is synced */
 	uint64_t serial;
 	bool released;
+	/* [hooks] value_keys, and those of its patterns with which no key up to
+	 * the serial `searched` begins. */
+	char keys[TOPIC_FILTER_MAX], unmatched[TOPIC_FILTER_MAX];
+	uint64_t searched;
 };
 
 /* A run of the hook `value`. */

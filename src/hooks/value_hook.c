@@ -75,6 +75,30 @@ static int64_t begin_run(struct value_feed *f, struct hook_queue *q)
 	return due_ms;
 }
 
+/* Starts the search for hints again if a reload has changed the patterns. */
+static void note_keys(struct value_feed *f, const struct hook_queue *q)
+{
+	if (strcmp(f->keys, q->keys) == 0)
+		return;
+	memcpy(f->keys, q->keys, sizeof f->keys);
+	memcpy(f->unmatched, q->keys, sizeof f->unmatched);
+	f->searched = 0;
+}
+
+/* Warns once of each pattern that seems to lack a > at its end. */
+static void log_hints(struct hooks *h)
+{
+	struct value_feed *f = &h->values;
+	struct buf lines = { 0 };
+
+	values_hint(h->me->values, f->unmatched, &f->searched, &lines);
+	for (const char *at = buf_text(&lines), *end;
+	     at != NULL && (end = strchr(at, '\n')) != NULL; at = end + 1)
+		log_warn(h->me->log, "hook", "value_keys: %.*s",
+			 (int)(end - at), at);
+	buf_free(&lines);
+}
+
 static bool has_run(const struct value_feed *f)
 {
 	return f->records.len > 0 || f->records.failed;
@@ -95,7 +119,10 @@ static bool step(struct hooks *h)
 	batch = q->batch;
 	if (!has_run(f) && !failing)
 		due_ms = begin_run(f, q);
+	note_keys(f, q);
 	values_unlock_hook(values);
+	if (f->released)
+		log_hints(h);
 	if (abandons) {
 		end_run(h, &(struct run_end){ .result = RUN_ABANDONED });
 		return true;

@@ -34,6 +34,21 @@ static int call(struct peer *p, const struct prompt_request *keys,
 	return value_exit_status(c.result.status);
 }
 
+/* Appends the hints for a person who seems to have meant a prefix. */
+static void add_hints(struct peer *p, const struct prompt_request *keys,
+		      struct buf *b)
+{
+	struct msg_value_request q = { VALUE_LIST,
+				       .keys = { keys->text, keys->bytes } };
+	char filter[TOPIC_FILTER_MAX];
+
+	if (!keys->terminal || keys->json || p->run.member.values == NULL ||
+	    value_request_check(&q).status != VALUE_OK)
+		return;
+	value_request_keys(&q, filter);
+	values_hint(p->run.member.values, filter, &(uint64_t){ 0 }, b);
+}
+
 int console_put(void *ctx, const struct prompt_request *q, struct buf *b)
 {
 	struct prompt_request key = prompt_word(q);
@@ -56,6 +71,7 @@ int console_delete(void *ctx, const struct prompt_request *q, struct buf *b)
 	struct msg_value_request delete = { VALUE_DELETE, .wait_ms = WAIT_MS };
 	struct prompt_request key = prompt_word(q);
 
+	add_hints(ctx, &key, b);
 	return call(ctx, &key, delete, b);
 }
 
@@ -67,6 +83,8 @@ int console_values(void *ctx, const struct prompt_request *q, struct buf *b)
 
 	if (b->len == 0 && q->terminal)
 		buf_str(b, "no values\n");
+	if (status == EXIT_DONE)
+		add_hints(ctx, &filter, b);
 	return status;
 }
 

@@ -41,6 +41,35 @@ bool values_select(struct values *v, uint64_t *position,
 	return more;
 }
 
+struct search {
+	struct values *values;
+	uint64_t position;
+};
+
+static bool has_value(void *ctx, const char *pattern)
+{
+	struct search s = *(const struct search *)ctx;
+	struct buf part = { 0 };
+	bool found = false;
+
+	for (bool more = true; more && !found; buf_reset(&part)) {
+		more = values_read(s.values, &s.position, pattern, &part);
+		found = key_pattern_matches_any(pattern, bytes_of(&part));
+	}
+	buf_free(&part);
+	return found;
+}
+
+void values_hint(struct values *v, char *patterns, uint64_t *position,
+		 struct buf *out)
+{
+	struct search s = { v, *position };
+
+	*position = hub_lock_values(v->me->hub)->serial;
+	hub_unlock_values(v->me->hub);
+	key_filter_hint(patterns, has_value, &s, out);
+}
+
 void values_begin(struct value_call *c, struct values *v,
 		  const struct msg_value_request *q)
 {

@@ -74,6 +74,10 @@ bool values_read(struct values *v, uint64_t *position, const char *filter,
 /* The same with a prepared filter. */
 bool values_select(struct values *v, uint64_t *position,
 		   const struct key_filter *f, struct buf *out);
+/* Applies key_filter_hint to the keys that changed after *position, and
+ * advances the position. */
+void values_hint(struct values *v, char *patterns, uint64_t *position,
+		 struct buf *out);
 
 /* --- the hook --- */
 

@@ -168,7 +168,7 @@ static const char *request_fault(const struct msg_value_request *q)
 		return topic_key_fault(q->keys.at, q->keys.n);
 	value_request_keys(q, filter);
 	return strlen(filter) == q->keys.n
-		       ? topic_filter_fault(filter)
+		       ? topic_key_filter_fault(filter)
 		       : "the patterns are too long, or contain a NUL";
 }
 

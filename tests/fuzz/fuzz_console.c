@@ -270,8 +270,17 @@ void values_name_failed(struct values *v, struct buf *out)
 struct rerun values_rerun(struct values *v, const char *filter)
 {
 	(void)v;
-	assert_null(topic_filter_fault(filter));
+	assert_null(topic_key_filter_fault(filter));
 	return (struct rerun){ .keys = take(&world.choices, 3) };
+}
+
+void values_hint(struct values *v, char *patterns, uint64_t *position,
+		 struct buf *out)
+{
+	(void)v;
+	(void)position;
+	(void)out;
+	assert_null(topic_key_filter_fault(patterns));
 }
 
 bool values_sync(struct values *v, uint64_t serial)

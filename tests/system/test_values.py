@@ -268,7 +268,9 @@ def test_a_daemon_that_lacks_a_value_neither_confirms_nor_denies_it(net):
 @pytest.mark.parametrize("options, replies", [
     pytest.param(["--put", "a", "1"], [None], marks=slow, id="no daemon"),
     pytest.param(["--put", "a", "1"], [None, {"status": "full"}], id="put"),
-    pytest.param(["--delete", "a"], [None, {"status": "failed"}], id="delete"),
+    # A deletion first looks for keys that begin with its own.
+    pytest.param(["--delete", "a"], [{"status": "unknown"}, None, {"status": "failed"}],
+                 id="delete"),
     pytest.param(["--put", "--json"], [None, None, {"status": "refused"}], id="import")])
 def test_a_write_whose_answer_is_lost_stays_unconfirmed(net, options, replies):
     host = single(net)

@@ -254,6 +254,17 @@ def test_commands_of_a_reader(service):
 
 
 @needs_root
+def test_prefixes_and_their_hints_reveal_only_readable_keys(service):
+    service.put({"pub/a": "1", "public": "secret"})
+    service.reload(control__readable_keys="pub/>")
+    assert service.nobody("--values", "p>") == (0, "pub/a = 1\n")
+    assert service.nobody("--get", "pub/a") == (0, "1")
+    assert service.nobody("--get", "public") == (69, "")
+    assert service.nobody("--values", "pub/") == (0, "") and "'pub/>'" in service.said
+    assert service.nobody("--values", "db", "publ") == (0, "") and service.said == ""
+
+
+@needs_root
 def test_a_reader_checks_whose_daemon_it_is(service):
     os.chown(service.top / "key", SERVICE + 1, GROUP)
     assert service.nobody("--get", "flags.dark") == (69, "")

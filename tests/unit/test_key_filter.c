@@ -98,12 +98,66 @@ TEST(finds_exactly_what_the_plain_filter_passes)
 			buf_str(&text, n == 1 ? "" : n % 2 ? " " : " \t");
 		}
 		buf_char(&text, '\0');
-		assert_null(topic_filter_fault((const char *)text.data));
+		assert_null(topic_key_filter_fault((const char *)text.data));
 		found += compare(&t, &rng, (const char *)text.data);
 		buf_free(&text);
 	}
 	assert_true(found > 3000);
 	table_free(&t);
+}
+
+TEST(every_prefix_of_a_key_finds_it)
+{
+	static const char key[] = "/app//db:main/nginx.conf.d/";
+
+	for (int n = 0; n < (int)sizeof key; n++) {
+		char text[sizeof key + 1];
+		struct key_filter f;
+
+		snprintf(text, sizeof text, "%.*s>", n, key);
+		assert_null(topic_key_filter_fault(text));
+		f = key_filter_of(text);
+		assert_true(key_filter_may_pass(&f, key_sketch(text_of(key))));
+		assert_true(key_filter_passes(&f, text_of(key)));
+	}
+}
+
+static bool exists(void *records, const char *pattern)
+{
+	return key_pattern_matches_any(pattern, bytes_of(records));
+}
+
+TEST(hints_only_at_patterns_that_miss_as_they_are)
+{
+	static const char *const keys[] = { "app/a", "db", "db1", "old/a" };
+	char filter[] = "app/ db none old/ x.* x>";
+	struct buf records = { 0 }, out = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(keys); i++)
+		record_add(&records, &(struct record){ .key = text_of(keys[i]),
+						       .deleted = i == 3 });
+	key_filter_hint(filter, exists, &records, &out);
+	assert_string_equal(buf_said(&out),
+			    "no key matches 'app/', but some begin with it; "
+			    "the pattern 'app/>' selects them\n");
+	assert_string_equal(filter, "        none old/       ");
+	buf_free(&records);
+	buf_free(&out);
+}
+
+static bool appears_late(void *searches, const char *pattern)
+{
+	(void)pattern;
+	return ++*(int *)searches > 1;
+}
+
+TEST(a_key_written_during_the_search_gets_no_hint)
+{
+	char filter[] = "web";
+	struct buf out = { 0 };
+
+	key_filter_hint(filter, appears_late, &(int){ 0 }, &out);
+	assert_int_equal(out.len, 0);
 }
 
 static void fill(struct value_table *t, char separator)

@@ -23,6 +23,17 @@ TEST(patterns_match_whole_words)
 		{ "a.>", "a.b.c", true },
 		{ "*.b", "a.c", false },
 		{ "x  *.b y", "a.b", true },
+		{ "app/>", "app/db/nginx.conf", true },
+		{ "app/>", "app/", true },
+		{ "app/>", "app", false },
+		{ "app/>", "app2/a", false },
+		{ "web>", "web", true },
+		{ "web>", "web1", true },
+		{ "web>", "web.a", true },
+		{ "web>", "we.b", false },
+		{ "web>", "a.web", false },
+		{ "*.b>", "a.bc.d", true },
+		{ "*.b>", "a", false },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
@@ -30,6 +41,26 @@ TEST(patterns_match_whole_words)
 				 strlen(rows[i].topic)) != rows[i].passes)
 			fail_msg("'%s' and '%s'", rows[i].filter,
 				 rows[i].topic);
+}
+
+TEST(only_a_pattern_for_keys_may_be_a_prefix)
+{
+	static const char *const prefixes[] = { "app/>", "web>", "*.a:b>" };
+	static const char *const invalid[] = { "a>b",  "a>.b", "a>>", ">>",
+					       "*>",   "a*>",  "a/*", ".>",
+					       "a..>", "a$>" };
+	char filter[TOPIC_FILTER_MAX] = "";
+
+	for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
+		assert_null(topic_key_filter_add(filter, prefixes[i]));
+		assert_non_null(topic_filter_add(filter, prefixes[i]));
+		assert_non_null(topic_filter_fault(prefixes[i]));
+		assert_non_null(
+			topic_key_fault(prefixes[i], strlen(prefixes[i])));
+	}
+	assert_null(topic_key_filter_fault(filter));
+	for (size_t i = 0; i < COUNT_OF(invalid); i++)
+		assert_non_null(topic_key_filter_fault(invalid[i]));
 }
 
 TEST(lengths_are_checked_to_the_byte)

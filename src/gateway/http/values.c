@@ -166,7 +166,7 @@ static const char *read_parameter(void *ctx, const char *name,
 	if (p->q.keys.at != NULL)
 		return "a key takes no parameters";
 	if (strcmp(name, "key") == 0)
-		return topic_filter_add(p->filter, value);
+		return topic_key_filter_add(p->filter, value);
 	if (strcmp(name, "follow") != 0 || strcmp(value, "yes") != 0)
 		return "the parameters are key=PATTERN and follow=yes";
 	p->q.action = VALUE_FOLLOW;

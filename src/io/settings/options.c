@@ -871,7 +871,7 @@ static int check_values(const struct reading *r)
 	for (int i = 0; i < o->word_count && (i == 0 || patterns); i++) {
 		const char *word = o->words[i];
 
-		why = patterns ? topic_filter_add(o->topics, word)
+		why = patterns ? topic_key_filter_add(o->topics, word)
 			       : topic_key_fault(word, strlen(word));
 		if (why == NULL)
 			continue;

@@ -4,6 +4,7 @@
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "peer/cmd/query.h"
+#include "peer/cmd/value_hints.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -229,8 +230,10 @@ static int read_stamps(const struct options *o, struct value_client *c,
 		complain("peer: %s\n", r.reason);
 	status = value_exit_status(r.status);
 	for (int i = 0; i < o->word_count && status == EXIT_DONE; i++)
-		if (!matches_any(o->words[i], v, n))
+		if (!matches_any(o->words[i], v, n)) {
+			hint_prefixes(o, o->words[i], bytes_of(&records));
 			status = EXIT_FAILED;
+		}
 	buf_free(&records);
 	buf_free(&sorted);
 	return status;

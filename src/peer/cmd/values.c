@@ -6,6 +6,7 @@
 #include "io/os/files.h"
 #include "peer/cmd/applied.h"
 #include "peer/cmd/query.h"
+#include "peer/cmd/value_hints.h"
 #include "wire/json_line.h"
 
 #include <errno.h>
@@ -110,6 +111,9 @@ static int call(struct value_client *c, const struct options *o,
 
 	if (status == EXIT_DONE)
 		status = applied_prepare(o, 1);
+	hint_literal_value(o);
+	if (status == EXIT_DONE && o->delete)
+		hint_prefixes(o, o->words[0], bytes_of(&records));
 	if (status == EXIT_DONE) {
 		struct value_result r =
 			value_client_call(c, q, o->confirm ? stamps : &records);
@@ -121,6 +125,8 @@ static int call(struct value_client *c, const struct options *o,
 	if ((status == EXIT_DONE || records.len > 0) &&
 	    print_records(o, bytes_of(&records)) != EXIT_DONE)
 		status = EXIT_OUTPUT;
+	if (status == EXIT_DONE && o->values)
+		hint_prefixes(o, o->topics, bytes_of(&records));
 	buf_free(&data);
 	buf_free(&records);
 	return status;
@@ -129,8 +135,9 @@ static int call(struct value_client *c, const struct options *o,
 /* --- following --- */
 
 struct printer {
-	bool json;
-	int status; /* -1 while stdout works */
+	const struct options *options;
+	int status;  /* -1 while stdout works */
+	bool listed; /* the current values are printed */
 };
 
 static bool print_change(void *ctx, const struct record *r)
@@ -139,14 +146,18 @@ static bool print_change(void *ctx, const struct record *r)
 	struct buf line = { 0 };
 
 	if (r != NULL)
-		value_format(&line, r, p->json);
+		value_format(&line, r, p->options->json);
 	p->status = print(&line, r == NULL);
+	if (r == NULL && !p->listed)
+		hint_prefixes(p->options, p->options->topics,
+			      (struct bytes){ 0 });
+	p->listed |= r == NULL;
 	return p->status < 0;
 }
 
 static int follow(struct value_client *c, const struct options *o)
 {
-	struct printer p = { o->json, -1 };
+	struct printer p = { o, .status = -1 };
 	struct value_result r =
 		value_client_follow(c, o->topics, print_change, &p, NULL);
 
@@ -173,7 +184,7 @@ static int read_import(struct buf *records)
 {
 	char *line = malloc(IMPORT_LINE_MAX + 2);
 	const char *why = NULL;
-	bool has_ttl = false;
+	bool has_ttl = false, foreign;
 	size_t n, number = 0;
 
 	while (line != NULL && why == NULL && (n = read_line(line)) > 0) {
@@ -183,6 +194,7 @@ static int read_import(struct buf *records)
 		else if (strspn(line, " \t\r\n") < n)
 			why = json_line_read_value(line, n, records, &has_ttl);
 	}
+	foreign = why != NULL && records->len == 0 && hint_foreign_export(line);
 	free(line);
 	if (why == NULL && has_ttl)
 		complain("peer: a ttl is ignored: values do not expire\n");
@@ -190,7 +202,9 @@ static int read_import(struct buf *records)
 		return feof(stdin) && !ferror(stdin)
 			       ? EXIT_DONE
 			       : fail("stdin", strerror(errno));
-	complain("peer: nothing was imported: line %zu: %s\n", number, why);
+	if (!foreign)
+		complain("peer: nothing was imported: line %zu: %s\n", number,
+			 why);
 	return EXIT_FAILED;
 }
 
@@ -208,6 +222,8 @@ static int read_matching(struct value_client *c, const struct options *o,
 		record_add(records, &(struct record){ .key = v[i].key,
 						      .deleted = true });
 	records->failed |= sorted.failed;
+	if (r.status == VALUE_OK)
+		hint_prefixes(o, o->topics, bytes_of(&all));
 	buf_free(&sorted);
 	buf_free(&all);
 	return conclude(&r, r.status == VALUE_OK ? "" : "nothing was deleted");

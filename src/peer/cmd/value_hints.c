@@ -1,0 +1,104 @@
+#include "peer/cmd/value_hints.h"
+
+#include "client/value_client.h"
+#include "core/key_filter.h"
+#include "io/os/complain.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define EXPORT_HEAD_BYTES 1024
+
+struct search {
+	struct value_client *client;
+	struct bytes known;
+	bool failed; /* then every pattern counts as matched: no hint */
+};
+
+static bool has_value(void *ctx, const char *pattern)
+{
+	struct msg_value_request q = { VALUE_LIST, .keys = text_of(pattern) };
+	struct search *s = ctx;
+	struct buf records = { 0 };
+	bool found = s->failed || key_pattern_matches_any(pattern, s->known);
+
+	if (found)
+		return true;
+	s->failed =
+		value_client_call(s->client, q, &records).status != VALUE_OK;
+	found = s->failed ||
+		key_pattern_matches_any(pattern, bytes_of(&records));
+	buf_free(&records);
+	return found;
+}
+
+void hint_prefixes(const struct options *o, const char *filter,
+		   struct bytes known)
+{
+	struct profile profile = options_profile(o);
+	struct search s = { .known = known };
+	char patterns[TOPIC_FILTER_MAX];
+	struct buf lines = { 0 };
+
+	profile.wait_ms = 0; /* a hint must not delay the command */
+	s.client = value_client_new(&profile, -1);
+	s.failed = s.client == NULL;
+	if (o->values)
+		value_client_allow_limited(s.client);
+	(void)snprintf(patterns, sizeof patterns, "%s", filter);
+	key_filter_hint(patterns, has_value, &s, &lines);
+	value_client_free(s.client);
+	if (lines.len > 0 && o->delete &&!o->matching)
+		buf_str(&lines, "to delete by pattern, add --matching\n");
+	complain_lines("peer", &lines);
+}
+
+void hint_literal_value(const struct options *o)
+{
+	const char *value = o->put && o->word_count == 2 ? o->words[1] : "";
+	bool dash = strcmp(value, "-") == 0;
+
+	if (!o->verbatim && (dash || (value[0] == '@' && value[1] != '\0')))
+		complain("peer: warning: %s is stored as typed; use %s, or "
+			 "write -- before the key if you mean this text\n",
+			 dash ? "the value -" : "a value that begins with @",
+			 dash ? "--file - to read stdin"
+			      : "--file PATH to read a file");
+}
+
+/* Copies the start of the input without white space. It reads on only after a
+ * lone bracket, with which indented JSON begins. */
+static void read_head(const char *line, char head[EXPORT_HEAD_BYTES])
+{
+	size_t n = 0;
+
+	for (; *line != '\0' && n + 1 < EXPORT_HEAD_BYTES; line++)
+		if (!isspace((unsigned char)*line))
+			head[n++] = *line;
+	if (n == 1 && strchr("[{", *head) != NULL && !isatty(STDIN_FILENO))
+		for (int c;
+		     n + 1 < EXPORT_HEAD_BYTES && (c = getchar()) != EOF;)
+			if (!isspace(c))
+				head[n++] = (char)c;
+	head[n] = '\0';
+}
+
+bool hint_foreign_export(const char *line)
+{
+	char head[EXPORT_HEAD_BYTES];
+	bool consul;
+
+	read_head(line, head);
+	consul = *head == '[' && strstr(head, "\"flags\":") != NULL &&
+		 strstr(head, "\"value\":") != NULL;
+	if (!consul && (*head != '{' || strstr(head, "\"kvs\":[") == NULL))
+		return false;
+	complain("peer: nothing was imported: this is an export of %s; convert "
+		 "it with\n"
+		 "  jq -c '%s, data: (.value // \"\"), encoding: \"base64\"}' "
+		 "FILE | peer --put --json\n",
+		 consul ? "Consul" : "etcd",
+		 consul ? ".[] | {key" : ".kvs[] | {key: (.key | @base64d)");
+	return true;
+}

@@ -1,0 +1,20 @@
+/* Hints on stderr for likely mistakes in the commands for values. None changes
+ * what a command does. */
+#ifndef PEER_CMD_VALUE_HINTS_H
+#define PEER_CMD_VALUE_HINTS_H
+
+#include "io/settings/options.h"
+#include "wire/record.h"
+
+/* Names the patterns that match no key although keys begin with them. It asks
+ * the daemon, with this user's permissions, unless one of the records in
+ * `known` matches. */
+void hint_prefixes(const struct options *o, const char *filter,
+		   struct bytes known);
+/* Warns if the value of --put is - or @FILE. */
+void hint_literal_value(const struct options *o);
+/* Returns whether stdin is an export of Consul or etcd, and then prints the
+ * command that converts it. line: its first line; it may read further. */
+bool hint_foreign_export(const char *line);
+
+#endif
