@@ -30,6 +30,7 @@ struct reader {
 	bool seen[CONFIG_KEYS_MAX];
 	char seeds[CONFIG_SEEDS_MAX][CONFIG_NAME_MAX];
 	size_t seed_count;
+	bool shared; /* see config_read_shared */
 };
 
 /* "x.ini:7: why", behind other such lines. */
@@ -210,6 +211,22 @@ static bool is_empty(const char *value)
 	return empty;
 }
 
+/* Returns whether a refused line may be skipped, and if so warns of it. */
+static bool skip(struct reader *r, const char *section, const char *why)
+{
+	bool seed = strcmp(section, "seed") == 0;
+
+	if (!r->shared ||
+	    !(seed || strcmp(section, "hooks") == 0 ||
+	      config_is_queries(section) || strcmp(section, "store") == 0 ||
+	      strcmp(section, "http") == 0))
+		return false;
+	r->config->skipped_seed |= seed;
+	say(r, why);
+	buf_str(r->message, " (ignored by the library)");
+	return true;
+}
+
 static int reader_pair(void *user, const char *section, const char *key,
 		       const char *value)
 {
@@ -231,21 +248,23 @@ static int reader_pair(void *user, const char *section, const char *key,
 		return refuse(r, ERR_SYNTAX, "a seed without HOST:PORT");
 	err = config_set(r->config, section, key, r->value, &why);
 	if (err != ERR_OK)
-		return refuse(r, err, why);
+		return (err != ERR_NOMEM && skip(r, section, why)) ||
+		       refuse(r, err, why);
 	if (why[0] != '\0')
 		say(r, why);
 	return 1;
 }
 
-enum err config_read(struct config *c, const char *name, const char *text,
-		     size_t len, struct buf *message)
+static enum err read_text(struct config *c, const char *name, const char *text,
+			  size_t len, bool shared, struct buf *message)
 {
 	struct config next = *c;
 	struct reader r = { .config = &next,
 			    .name = name,
 			    .at = text,
 			    .left = len,
-			    .message = message };
+			    .message = message,
+			    .shared = shared };
 	int bad = ini_parse_stream(reader_line, &r, reader_pair, &r);
 
 	if (bad < 0)
@@ -256,6 +275,18 @@ enum err config_read(struct config *c, const char *name, const char *text,
 		*c = next;
 	buf_free(&r.text);
 	return r.err;
+}
+
+enum err config_read(struct config *c, const char *name, const char *text,
+		     size_t len, struct buf *message)
+{
+	return read_text(c, name, text, len, false, message);
+}
+
+enum err config_read_shared(struct config *c, const char *name,
+			    const char *text, size_t len, struct buf *message)
+{
+	return read_text(c, name, text, len, true, message);
 }
 
 /* --- looking for a line ------------------------------------------------- */

@@ -1,5 +1,6 @@
 #include "hooks/hooks.h"
 
+#include "hooks/check.h"
 #include "hooks/hooks_impl.h"
 #include "hooks/members_file.h"
 #include "hooks/messages.h"
@@ -386,6 +387,7 @@ enum err hooks_start(struct hooks **out, struct member *me,
 	}
 	mutex_init(&h->mu);
 	*out = h;
+	commands_warn(me, true);
 	e = pool_start(&h->timer, "hook-wait", 1, UNLIMITED);
 	return e == ERR_OK ? hooks_configure(h, c) : e;
 }
@@ -408,18 +410,18 @@ size_t hooks_busy(struct hooks *h)
 	return n > 0 ? n : pool_busy(h->pool);
 }
 
+/* These are gauges because a counter's name ends in _total, and the names of
+ * metrics never change. */
 void hooks_tell(struct hooks *h, struct figures *f)
 {
-#define HOOKS_FIGURE(name)                                      \
-	{                                                       \
-		"hooks_" #name, FIGURE_UNTYPED, "hooks_" #name, \
-			"As hooks_" #name " in the status",     \
-			h != NULL ? atomic_load(&h->name) : 0   \
-	}
-	const struct figure all[] = { HOOKS_FIGURE(run),
-				      HOOKS_FIGURE(failed),
-				      HOOKS_FIGURE(dropped),
-				      { 0 } };
+	/* clang-format off */
+	const struct figure all[] = {
+	GAUGE("hooks_run", "hooks_run", "Runs of hooks since the start", h != NULL ? h->run : 0),
+	GAUGE("hooks_failed", "hooks_failed", "Runs of hooks since the start that failed, timed out or could not start", h != NULL ? h->failed : 0),
+	GAUGE("hooks_dropped", "hooks_dropped", "Events since the start that were dropped before their hook ran", h != NULL ? h->dropped : 0),
+	{ 0 }
+	};
+	/* clang-format on */
 
 	figures_add(f, all);
 }

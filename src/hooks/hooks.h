@@ -17,11 +17,9 @@
 
 #define HOOKS_BYTES_MAX 16777216
 #define HOOKS_OTHERS_MAX 256
-#define HOOKS_MEMBERS_MAX                                                  \
-	16384                 /* joins and deaths of members, beside those \
-			       */
-#define HOOKS_OUTPUT_MAX 8192 /* of a run, logged */
-#define HOOKS_LINES_MAX 100   /* the same in lines */
+#define HOOKS_MEMBERS_MAX                                  \
+	16384 /* joins and deaths of members, beside those \
+	       */
 #define HOOKS_FINISH_MS 5000
 #define HOOKS_VALUES_MS 60000 /* the longest wait for current values */
 

@@ -16,9 +16,9 @@
 
 extern char **environ;
 
-static const char *const names[HOOKS] = { "message",      "join", "leave",
-					  "death",        "lost", "member_join",
-					  "member_death", "value" };
+const char *const hook_names[HOOKS] = { "message",      "join", "leave",
+					"death",        "lost", "member_join",
+					"member_death", "value" };
 
 /* --- the environment of a run ----------------------------------------- */
 
@@ -97,7 +97,7 @@ static void set_news(struct env *e, const struct call *n)
 	const struct identity *run = &n->news.who;
 	struct identity self = hub_self(n->hooks->me->hub);
 
-	set(e, VAR_EVENT, "%s", names[n->news.what]);
+	set(e, VAR_EVENT, "%s", hook_names[n->news.what]);
 	set(e, VAR_SELF, "%s", addr_text(&self.addr).s);
 	set_number(e, VAR_TIME_MS, (uint64_t)n->time_ms);
 	if (n->value != NULL) {
@@ -187,35 +187,20 @@ static void say(const struct call *n, enum log_level level, const char *fmt,
 	va_end(args);
 	log_event(n->hooks->me->log, level,
 		  level == LOG_WARN ? KIND_WARNING : KIND_PLAIN, WAY_NONE,
-		  "hook", NULL, "%s %s", names[n->news.what], text);
+		  "hook", NULL, "%s %s", hook_names[n->news.what], text);
 }
 
 static void log_output(const struct call *n, enum log_level level,
 		       const struct spawn_end *end)
 {
 	bool shown = n->hooks->me->config->log.data;
-	const char *at = end->output.data;
-	size_t left = end->output.len;
-	struct buf b = { 0 };
-	uint64_t unsaid;
+	uint64_t unsaid = end->output_bytes;
 
 	/* Error messages tend to quote their input. */
-	for (unsigned i = 0; shown && i < HOOKS_LINES_MAX && left > 0; i++) {
-		const char *nl = memchr(at, '\n', left);
-		size_t line = nl != NULL ? (size_t)(nl - at) : left;
-		size_t used = nl != NULL ? line + 1 : line;
-
-		buf_reset(&b);
-		buf_fmt(&b, "%s: ", names[n->news.what]);
-		buf_add(&b, at, line);
-		if (!b.failed)
-			log_text(n->hooks->me->log, level, KIND_PLAIN, WAY_NONE,
-				 "hook", NULL, b.data, b.len);
-		at += used;
-		left -= used;
-	}
-	buf_free(&b);
-	unsaid = end->output_bytes - (end->output.len - left);
+	if (shown)
+		unsaid -= log_lines(n->hooks->me->log, level, KIND_PLAIN,
+				    "hook", hook_names[n->news.what],
+				    end->output.data, end->output.len);
 	if (unsaid > 0)
 		say(n, level, "printed %llu bytes%s",
 		    (unsigned long long)unsaid,
@@ -335,7 +320,7 @@ static bool execute(struct call *n, const struct command *c, int64_t timeout_ms)
 {
 	struct env env;
 	struct spawn s = { .argv = c->argv,
-			   .output_max = HOOKS_OUTPUT_MAX,
+			   .output_max = LOG_OUTPUT_MAX,
 			   .tail_max = n->value != NULL ? APPLY_OUTPUT_MAX : 0,
 			   .timeout_ms = timeout_ms,
 			   .dies_with_us = n->value != NULL,

@@ -9,6 +9,9 @@
 #include "member/hub.h"
 #include "values/values.h"
 
+/* Their keys in [hooks]. */
+extern const char *const hook_names[HOOKS];
+
 /* The job of the hook `value`. It is queued or runs while calls > 0, and owns
  * the fields from `records` on. */
 struct value_feed {

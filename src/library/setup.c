@@ -240,6 +240,9 @@ int setup_read(seedpeer *p, struct buf *warnings)
 		return failure_of(e);
 	if (e != ERR_OK)
 		return failure(EINVAL, "%s", buf_said(warnings));
+	if (s->seed != NULL && c->skipped_seed)
+		return failure(EINVAL, "a seed needs all of [seed]: %s",
+			       buf_said(warnings));
 	if (s->since_last && !s->receive)
 		return failure(EINVAL, "since_last: needs receive = yes");
 	if (s->since_last && c->peer.state_dir[0] == '\0')

@@ -31,7 +31,6 @@ struct execution {
 	struct command command;
 	char variables[VARIABLES][VARIABLE_MAX];
 	struct buf input;
-	bool hides_errors;
 	struct spawn_end end;
 	struct msg_answer *answer;
 };
@@ -123,8 +122,7 @@ static enum answer_verdict run(struct execution *x)
 			     .stop_fd = x->talk->fd,
 			     .dies_with_us = true,
 			     .keeps_children = true,
-			     .hides_errors = x->hides_errors,
-			     .errors_max = QUERY_STDERR_MAX };
+			     .errors_max = LOG_OUTPUT_MAX };
 	struct spawn_end *end = &x->end;
 	int status = STATUS_NOT_STARTED;
 
@@ -166,12 +164,35 @@ static enum answer_verdict decide(struct member *me, struct execution *x)
 	if (entry == NULL ||
 	    command_split(entry->command, &x->command) != ERR_OK)
 		return ANSWER_NO_HANDLER;
-	x->hides_errors = !c->log.data;
 	memcpy(x->name, entry->name, sizeof x->name);
 	if (atomic_fetch_add(&me->queries, 1) < PROGRAMS_MAX)
 		verdict = run(x);
 	atomic_fetch_sub(&me->queries, 1);
 	return verdict;
+}
+
+/* Logs the last lines of the program's stderr. Those of a success are no
+ * warnings, but their kind still takes them to the system log. */
+static void log_errors(struct log *log, const struct execution *x, bool failed)
+{
+	enum log_level level = failed ? LOG_WARN : LOG_INFO;
+	enum log_kind kind = failed ? KIND_PLAIN : KIND_NEIGHBOR;
+	const struct buf *all = &x->end.errors;
+	size_t from = all->len, lines = 0;
+	uint64_t omitted;
+
+	for (; from > 0; from--)
+		if (from < all->len && all->data[from - 1] == '\n' &&
+		    ++lines == LOG_OUTPUT_LINES)
+			break;
+	omitted = x->end.errors_bytes - (all->len - from);
+	if (omitted > 0)
+		log_event(log, level, kind, WAY_NONE, "query", NULL,
+			  "%s printed %llu bytes before these lines", x->name,
+			  (unsigned long long)omitted);
+	if (from < all->len)
+		(void)log_lines(log, level, kind, "query", x->name,
+				all->data + from, all->len - from);
 }
 
 void query_serve(struct member *me, struct talk *t, const struct addr *from,
@@ -186,6 +207,10 @@ void query_serve(struct member *me, struct talk *t, const struct addr *from,
 	if (invited_ms != 0)
 		x.deadline_ms = invited_ms + (int64_t)q->within_ms;
 	m.answer.verdict = decide(me, &x);
+	if (me->config->log.data)
+		log_errors(me->log, &x, m.answer.verdict != ANSWER_OK);
+	if (x.end.errors.len > QUERY_STDERR_MAX)
+		buf_drop(&x.end.errors, x.end.errors.len - QUERY_STDERR_MAX);
 	m.answer.data = query_encode(&x.end.output, &text);
 	m.answer.truncated |= text.failed;
 	if (m.answer.verdict != ANSWER_OK)

@@ -1,6 +1,7 @@
 #include "peer/console.h"
 
 #include "delivery/format.h"
+#include "hooks/check.h"
 #include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/publisher.h"
@@ -266,6 +267,17 @@ static int leave(void *ctx, const struct prompt_request *q, struct buf *b)
 	return PROMPT_LEAVE;
 }
 
+static int show_failed_commands(void *ctx, const struct prompt_request *q,
+				struct buf *b)
+{
+	const struct peer *p = ctx;
+
+	(void)q;
+	if (p->hooks != NULL)
+		commands_check_own(&p->run.member, b);
+	return EXIT_DONE;
+}
+
 const struct prompt_command console_commands[] = {
 	{ "peers", "1, peers",
 	  "list the neighbors: address, direction, start, round-trip time",
@@ -301,6 +313,7 @@ const struct prompt_command console_commands[] = {
 	  "show or set the log level: error, warn, info or debug",
 	  set_log_level },
 	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },
+	{ DOCTOR_FAILED_COMMANDS, NULL, NULL, show_failed_commands },
 	{ "1", NULL, NULL, report_peers },
 	{ "2", NULL, NULL, show_messages },
 	{ "3", NULL, NULL, leave },

@@ -1,6 +1,7 @@
 /* bin/peer: a table of contents. Options, names, signals, start, wait, stop. */
 #include "base/crypto.h"
 #include "gateway/local.h"
+#include "hooks/check.h"
 #include "hooks/hooks.h"
 #include "hooks/members.h"
 #include "io/admin/control.h"
@@ -44,6 +45,8 @@ static void reload(struct peer *p)
 
 	log_reopen(p->run.member.log);
 	c = upkeep_reload(&p->run.upkeep);
+	if (p->hooks != NULL)
+		commands_warn(&p->run.member, false);
 	if (c == NULL) {
 		hooks_repeat_failed(p->hooks);
 		return;

@@ -13,6 +13,7 @@
 #include "member/journal.h"
 #include "member/report.h"
 #include "peer/absence.h"
+#include "peer/cmd/commands.h"
 #include "peer/console.h"
 #include "peer/map_host.h"
 #include "peer/relay.h"
@@ -317,6 +318,8 @@ int peer_check(const struct options *o)
 		e = http_check(&o->config.http, &why);
 	if (e == ERR_OK && profile.daemon)
 		e = api_check(&o->config.http, &why);
+	if (e == ERR_OK && profile.has_hooks)
+		commands_predict(&o->config, o->config_path, false, &why);
 	status = start_verdict(e, &why);
 	return status == EXIT_DONE ? options_print_check(o) : status;
 }

@@ -68,6 +68,8 @@ EXPECTED["0.4.0"] = {
         "the setup succeeds with a warning, as programs written for 0.3.0 expect",
     "test_values.py::test_a_full_table_refuses_only_growth":
         "it rejects the new metric values_deleted_bytes",
+    "test_query_programs.py::test_a_failure_has_the_end_of_stderr_and_truncated_text_stays_text":
+        "it expects a raw copy of a query's stderr, which could forge log lines; it is now logged",
 }
 for differences in EXPECTED.values():
     differences["test_doctor.py::test_every_fault_is_named_with_its_cure"] = (

@@ -11,6 +11,7 @@
 
 #include "base/utf8.h"
 #include "delivery/format.h"
+#include "hooks/check.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "member/hub.h"
@@ -265,6 +266,12 @@ void values_name_failed(struct values *v, struct buf *out)
 {
 	(void)v;
 	buf_str(out, "a.b");
+}
+
+void commands_check_own(const struct member *me, struct buf *lines)
+{
+	(void)me;
+	(void)lines;
 }
 
 struct rerun values_rerun(struct values *v, const char *filter)

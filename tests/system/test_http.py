@@ -8,6 +8,7 @@ import socket
 import subprocess
 import urllib.error
 import urllib.request
+from pathlib import Path
 
 import client
 import pytest
@@ -30,13 +31,14 @@ def metrics(text):
     out, types, name = {}, {}, None
     for line in text.splitlines():
         if line.startswith("# HELP "):
-            name, _ = line[7:].split(" ", 1)
+            name, description = line[7:].split(" ", 1)
+            assert re.fullmatch(r"\w.+\.", description), f"{name} has no description"
             assert name not in types, f"{name} comes twice"
             types[name] = None
         elif line.startswith("# TYPE "):
             assert line[7:].split()[0] == name and types[name] is None
             types[name] = line.split()[3]
-            assert types[name] in ("counter", "gauge", "untyped")
+            assert types[name] in ("counter", "gauge")
             assert name.endswith("_total") == (types[name] == "counter"), name
         else:
             found = SAMPLE.fullmatch(line)
@@ -89,6 +91,17 @@ def test_seed_and_peer_answer_and_a_peer_is_healthy_once_it_has_joined(net, host
             code, headers, text = get(process, path, "POST", b"x" * 100000)
             assert (code, headers["Allow"]) == (405, "GET, HEAD")
             assert get(process, path, "HEAD")[::2] == (200, "")
+
+
+def test_every_metric_has_a_type_and_those_in_the_manual_exist(net):
+    net.set_up(1, http__listen="127.0.0.1:0")
+    net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
+    daemons = [net.seed(0), net.peer(settings={"peer.state_dir": "state"}), net.peer()]
+    net.wait_connected(daemons[1:])
+    names = {name for daemon in daemons for name, _ in metrics(get(daemon, "/metrics")[2])}
+    assert {"seedpeer_hooks_failed", "seedpeer_links", "seedpeer_values"} <= names
+    alerts = (Path(__file__).parents[2] / "docs" / "monitoring.md").read_text()
+    assert set() < set(re.findall(r"\bseedpeer_[a-z_]+", alerts)) <= names
 
 
 @pytest.mark.parametrize("program", [SEED, PEER], ids=["seed", "peer"])

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -116,13 +117,30 @@ def test_a_failure_has_the_end_of_stderr_and_truncated_text_stays_text(serve):
     failed = run("echo out; seq 2000 >&2; echo disk full >&2; exit 3")
     assert (failed["result"], failed["status"], failed["data"]) == ("failed", 3, "out\n")
     assert failed["stderr"].endswith("\n2000\ndisk full\n") and len(failed["stderr"]) == 1024
-    wait_until(lambda: "\n1000\n" in host.process.err())
+    host.process.wait_log("query Deploy: disk full")
+    assert re.findall(r"query Deploy:? ([\w ]+)", host.process.log_text()) == [
+        "printed 8398 bytes before these lines", *map(str, range(1902, 2001)), "disk full"]
     assert "stderr" not in run("echo noise >&2")
     shown = host.run("--query", "Deploy", r"printf 'a\033[2J\n' >&2; exit 1").stdout
     assert shown.endswith(rb"failed (status 1)  stderr: a\x1b[2J" + b"\n")
     cut = run(r"yes € | tr -d '\n' | head -c 90000 | tee /dev/stderr; exit 1")
     assert cut["truncated"] and "encoding" not in cut
     assert (cut["data"], cut["stderr"]) == ("€" * (65536 // 3), "€" * (1024 // 3))
+
+
+@pytest.mark.parametrize("status, priority, data", [(1, 4, "yes"), (0, 6, "yes"), (1, 4, "no")])
+def test_stderr_forges_no_entry_of_the_system_log(net, seed, status, priority, data):
+    host = JournalHost(net, log__data=data, queries__Deploy=f"sh -c 'cat >&2; exit {status}'")
+    script = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/self/fd/2) exec "$@"'
+    daemon = host.start(["sh", "-c", script, "-", PEER], "daemon")
+    wait_until(net.known)
+    assert result(host, "a\x1b[2J\n<0>b\r<1>c")["status"] == status
+    assert daemon.ends() == 0
+    lines = daemon.err().splitlines()
+    assert all(re.match(r"<[46]>(--|in|out) ", line) for line in lines), lines
+    assert [line for line in lines if "Deploy" in line] == [
+        f"<{priority}>--  query Deploy: {text}" for text in (r"a\x1b[2J", r"<0>b\r<1>c")
+        if data == "yes"]
 
 
 def test_the_environment_and_the_warning_about_stdin(net):

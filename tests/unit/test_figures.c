@@ -22,7 +22,7 @@ static void tell(void *ctx, struct figures *f)
 			UINT64_MAX),
 		GAUGE("uptime_ms", "uptime_seconds", "Time since the start",
 		      61005),
-		{ "news", FIGURE_UNTYPED, "news", "As news in the status", 3 },
+		GAUGE("news", "news", "Unread news", 3),
 		{ 0 },
 	};
 
@@ -54,7 +54,7 @@ static const struct {
 	/* Times are in seconds. */                                        \
 	METRIC("uptime_seconds", "Time since the start", "gauge",          \
 	       "seedpeer_uptime_seconds 61.005\n")                         \
-	METRIC("news", "As news in the status", "untyped", "seedpeer_news 3\n")
+	METRIC("news", "Unread news", "gauge", "seedpeer_news 3\n")
 	{ true, true,
 	  NUMBERS METRIC("rejected_total",
 			 "Rejected connections and requests, by reason",

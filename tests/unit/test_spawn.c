@@ -179,7 +179,7 @@ static struct spawn_end run_with_stderr(const char *script, struct spawn s,
 	return end;
 }
 
-TEST(stderr_is_copied_whole_and_its_end_is_kept)
+TEST(stderr_is_counted_and_its_end_is_kept)
 {
 	int copy = memfd_create("stderr", MFD_CLOEXEC);
 	struct spawn_end end = run_with_stderr(
@@ -187,7 +187,8 @@ TEST(stderr_is_copied_whole_and_its_end_is_kept)
 		(struct spawn){ .errors_max = 6 }, copy);
 
 	assert_string_equal(buf_text(&end.errors), "y\nlast");
-	assert_int_equal(lseek(copy, 0, SEEK_END), 100004);
+	assert_int_equal(end.errors_bytes, 100004);
+	assert_int_equal(lseek(copy, 0, SEEK_END), 0);
 	buf_free(&end.errors);
 	printed(&end, "out\n");
 	close(copy);
@@ -197,18 +198,27 @@ TEST(stderr_is_copied_whole_and_its_end_is_kept)
 TEST(kept_child_outlives_the_program_and_can_still_write)
 {
 	int copy = memfd_create("stderr", MFD_CLOEXEC);
-	struct spawn_end end = run_with_stderr(
-		"trap 'go=1' USR1; me=$$; (trap 'go=1' USR1; kill -USR1 $me;"
-		" for i in $(seq 3000); do [ $go ] && break; sleep 0.01; done;"
-		" head -c 300000 /dev/zero && printf alive >&2) &"
-		"until [ $go ]; do sleep 0.01; done; echo $!",
+	int proof = memfd_create("proof", MFD_CLOEXEC);
+	struct spawn_end end;
+	char script[512];
+
+	snprintf(script, sizeof script,
+		 "trap 'go=1' USR1; me=$$; (trap 'go=1' USR1; kill -USR1 $me;"
+		 " for i in $(seq 3000); do [ $go ] && break; sleep 0.01; done;"
+		 " head -c 300000 /dev/zero && head -c 300000 /dev/zero >&2 &&"
+		 " printf alive >/proc/%d/fd/%d) &"
+		 "until [ $go ]; do sleep 0.01; done; echo $!",
+		 (int)getpid(), proof);
+	end = run_with_stderr(
+		script,
 		(struct spawn){ .keeps_children = true, .errors_max = 10 },
 		copy);
-
 	assert_true(end.status == 0 && end.left_others && !end.timed_out);
 	assert_true(atoi(buf_text(&end.output)) > 1);
 	assert_int_equal(kill(atoi(buf_text(&end.output)), SIGUSR1), 0);
-	EVENTUALLY(lseek(copy, 0, SEEK_END) == 5);
+	EVENTUALLY(lseek(proof, 0, SEEK_END) == 5);
+	assert_int_equal(lseek(copy, 0, SEEK_END), 0);
+	close(proof);
 	buf_free(&end.errors);
 	gone(&end);
 	close(copy);

@@ -13,7 +13,7 @@ static void put_name(const struct figure *g, struct buf *out)
 
 static void put_head(const struct figure *g, struct buf *out)
 {
-	static const char *const types[] = { "counter", "gauge", "untyped" };
+	static const char *const types[] = { "counter", "gauge" };
 
 	buf_str(out, "# HELP ");
 	put_name(g, out);

@@ -9,7 +9,7 @@
 
 #include "base/buf.h"
 
-enum figure_type { FIGURE_COUNTER, FIGURE_GAUGE, FIGURE_UNTYPED };
+enum figure_type { FIGURE_COUNTER, FIGURE_GAUGE };
 
 /* key: in the status; a time in ms ends with _ms, and its metric is in seconds.
  * name: without "seedpeer_" in front and "_total" behind. */

@@ -281,6 +281,31 @@ void log_event(struct log *l, enum log_level level, enum log_kind kind,
 
 /* ---- many lines at once ------------------------------------------------- */
 
+size_t log_lines(struct log *l, enum log_level level, enum log_kind kind,
+		 const char *what, const char *name, const char *text,
+		 size_t len)
+{
+	struct buf b = { 0 };
+	size_t used = 0;
+
+	for (unsigned i = 0; i < LOG_OUTPUT_LINES && used < len; i++) {
+		const char *at = text + used;
+		const char *end = memchr(at, '\n', len - used);
+		size_t n = end != NULL ? (size_t)(end - at) : len - used;
+
+		buf_reset(&b);
+		if (name != NULL)
+			buf_fmt(&b, "%s: ", name);
+		buf_add(&b, at, n);
+		if (!b.failed)
+			log_text(l, level, kind, WAY_NONE, what, NULL, b.data,
+				 b.len);
+		used += n + (end != NULL);
+	}
+	buf_free(&b);
+	return used;
+}
+
 static void submit_block(struct log *l, struct buf *block, size_t lines)
 {
 	bool first;

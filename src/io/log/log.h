@@ -20,6 +20,8 @@
 #define LOG_BUFFER_MAX 1048576 /* lines beyond this are dropped, counted */
 #define LOG_DETAILS_MAX 1024   /* longer ones are cut */
 #define LOG_TEXT_MAX 80        /* bytes of a user's message shown in a line */
+#define LOG_OUTPUT_MAX 8192    /* bytes logged of a hook's or query's output */
+#define LOG_OUTPUT_LINES 100   /* the same in lines */
 
 /* What an event is about; decides its color. */
 enum log_kind {
@@ -71,6 +73,11 @@ void log_event(struct log *l, enum log_level level, enum log_kind kind,
 void log_text(struct log *l, enum log_level level, enum log_kind kind,
 	      enum log_way way, const char *what, const struct addr *who,
 	      const char *text, size_t n);
+/* Logs each of the first LOG_OUTPUT_LINES lines of a text, after "NAME: "
+ * unless the name is NULL. Returns how many bytes of the text that covers. */
+size_t log_lines(struct log *l, enum log_level level, enum log_kind kind,
+		 const char *what, const char *name, const char *text,
+		 size_t len);
 /* Fills in the details of a line, and returns their length. */
 typedef size_t log_describer(void *ctx, size_t index,
 			     char text[LOG_DETAILS_MAX]);

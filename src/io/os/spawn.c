@@ -1,7 +1,6 @@
 #include "io/os/spawn.h"
 
 #include "io/os/clock.h"
-#include "io/os/complain.h"
 #include "io/os/files.h"
 
 #include <dirent.h>
@@ -27,7 +26,6 @@
 #define LINGER_MS 500    /* for the output of children that are kept */
 #define KILL_MS 30000    /* SIGKILL waits for a slow disk; not for ever */
 #define REPORT_FD 3      /* in the child: receives errno if exec fails */
-#define DEFAULT_PATH "/bin:/usr/bin"
 
 #ifdef __GLIBC__ /* musl does not know __GLIBC_PREREQ */
 #if __GLIBC_PREREQ(2, 34)
@@ -35,9 +33,8 @@
 #endif
 #endif
 
-/* Scripts for detach_reader. The second goes on after its output has closed. */
+/* The script of detach_reader. */
 #define DISCARD "exec 3<&0 >/dev/null 2>&1; cat <&3 &"
-#define COPY "exec 3<&0; { cat; exec cat >/dev/null; } <&3 &"
 
 enum stage {
 	STAGE_WORK,  /* it has its time */
@@ -113,7 +110,7 @@ static void exec_in_path(char *const *argv, char *const *envp)
 		execve(argv[0], argv, envp);
 		return;
 	}
-	for (dir = dir != NULL ? dir : DEFAULT_PATH;; dir++) {
+	for (dir = dir != NULL ? dir : SPAWN_DEFAULT_PATH;; dir++) {
 		size_t len = strcspn(dir, ":");
 
 		if (len + 1 + name_len < sizeof path) {
@@ -311,8 +308,7 @@ static void collect_errors(struct run *r)
 		close_fd(&r->err_fd);
 	if (n <= 0)
 		return;
-	if (!r->s->hides_errors)
-		(void)complain_bytes(STDERR_FILENO, piece, (size_t)n);
+	r->end->errors_bytes += (uint64_t)n;
 	keep_end(&r->end->errors, piece, (size_t)n, r->s->errors_max);
 	if (n == PIECE_BYTES)
 		poll(NULL, 0, FLOOD_PAUSE_MS);
@@ -320,10 +316,10 @@ static void collect_errors(struct run *r)
 
 /* Leaves a pipe to a reader that is no child of ours, and that ends with the
  * last writer. Closing it would kill a server at its next write. */
-static void detach_reader(const struct run *of, int fd, const char *script)
+static void detach_reader(const struct run *of, int fd)
 {
-	char shell[] = "/bin/sh", flag[] = "-c";
-	char *argv[] = { shell, flag, (char *)(uintptr_t)script, NULL };
+	char shell[] = "/bin/sh", flag[] = "-c", script[] = DISCARD;
+	char *argv[] = { shell, flag, script, NULL };
 	struct spawn s = { .argv = argv, .envp = of->s->envp };
 	struct run r = { .s = &s, .lifeline = { -1, -1 } };
 
@@ -488,9 +484,8 @@ static void clear_away(struct run *r)
 	r->end->left_others = r->ended && r->out_fd >= 0;
 	r->end->undead = !r->ended;
 	if (keeps_children(r)) {
-		detach_reader(r, r->out_fd, DISCARD);
-		detach_reader(r, r->err_fd,
-			      r->s->hides_errors ? DISCARD : COPY);
+		detach_reader(r, r->out_fd);
+		detach_reader(r, r->err_fd);
 	} else if (r->exited) {
 		kill(-r->pid, SIGKILL);
 	} else {

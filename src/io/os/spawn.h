@@ -13,6 +13,7 @@
 
 #define SPAWN_GRACE_MS 1000 /* from SIGTERM to SIGKILL */
 #define SPAWN_HURRY_MS 300  /* the same when we are to stop ourselves */
+#define SPAWN_DEFAULT_PATH "/bin:/usr/bin"
 
 struct spawn {
 	char *const *argv; /* the program is looked for in PATH */
@@ -24,17 +25,16 @@ struct spawn {
 	int stop_fd; /* readable, and left so: end it now */
 	bool dies_with_us;    /* its group, even if this process is killed */
 	bool keeps_children;  /* if the program exits by itself */
-	/* If set, its stderr is copied to ours, and this much of the end is
-	 * kept. */
+	/* If set, its stderr is separate, and this much of the end is kept. */
 	size_t errors_max;
-	bool hides_errors; /* then it is not copied */
-	size_t tail_max;   /* without errors_max: likewise for all output */
+	size_t tail_max; /* without errors_max: likewise for all output */
 };
 
 struct spawn_end {
 	struct buf output;     /* stdout and stderr; the caller's to free */
 	struct buf errors;     /* with errors_max or tail_max; likewise */
 	uint64_t output_bytes; /* all that was printed */
+	uint64_t errors_bytes; /* all of stderr, with errors_max */
 	int status;            /* as of waitpid */
 	bool timed_out;        /* it took longer than timeout_ms, */
 	bool stopped;          /* or there was the stop: it was told to end */

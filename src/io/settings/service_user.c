@@ -5,6 +5,7 @@
 #include "io/settings/places.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <glob.h>
 #include <grp.h>
 #include <libgen.h>
@@ -17,6 +18,7 @@
 
 #define CREDENTIALS "/run/credentials/"
 #define UNITS "/etc/systemd/system/*peer@*.service"
+#define ENVIRONMENT_FILES "/etc/seedpeer/peer-*.env"
 
 static bool is_owned_by(const char *path, uid_t uid)
 {
@@ -25,33 +27,54 @@ static bool is_owned_by(const char *path, uid_t uid)
 	return stat(path, &st) == 0 && st.st_uid == uid;
 }
 
-static bool loads_credential(const char *unit)
+static bool has_line(const char *path, const char *pattern)
 {
-	static const char key[] = "LoadCredential";
-	FILE *file = fopen(unit, "re");
+	FILE *file = fopen(path, "re");
 	bool found = false;
 	char line[256];
 
 	if (file == NULL)
 		return false;
 	while (!found && fgets(line, sizeof line, file) != NULL)
-		found = strstr(line, key) == line + strspn(line, " \t");
+		found = fnmatch(pattern, line + strspn(line, " \t"), 0) == 0;
 	(void)fclose(file);
 	return found;
 }
 
-/* Then systemd reads the key as root, on behalf of the service. */
-static bool uses_credentials(void)
+/* Returns whether a local unit, drop-in or .env file has a matching line. */
+static bool units_have(const char *pattern)
 {
 	glob_t units = { 0 };
 	bool found = false;
 
 	(void)glob(UNITS, 0, NULL, &units);
 	(void)glob(UNITS ".d/*.conf", GLOB_APPEND, NULL, &units);
+	(void)glob(ENVIRONMENT_FILES, GLOB_APPEND, NULL, &units);
 	for (size_t i = 0; i < units.gl_pathc && !found; i++)
-		found = loads_credential(units.gl_pathv[i]);
+		found = has_line(units.gl_pathv[i], pattern);
 	globfree(&units);
 	return found;
+}
+
+/* Then systemd reads the key as root, on behalf of the service. */
+static bool uses_credentials(void)
+{
+	return units_have("LoadCredential*");
+}
+
+bool service_changes_lookup(void)
+{
+	return units_have("PATH=*") || units_have("Environment*[=\" ]PATH=*") ||
+	       units_have("WorkingDirectory=*");
+}
+
+bool service_user_is_current(void)
+{
+	struct passwd entry, *user = NULL;
+	char strings[1024];
+
+	(void)getpwnam_r(SERVICE_USER, &entry, strings, sizeof strings, &user);
+	return user != NULL && user->pw_uid == geteuid();
 }
 
 static bool is_in_group(gid_t gid)

@@ -20,4 +20,10 @@ bool service_user_has_key(const struct options *o);
 /* Root becomes that user. Returns -1 to continue, or the exit status. */
 int service_user_become(void);
 
+/* Returns whether this process runs as the service's user. Any thread. */
+bool service_user_is_current(void);
+/* Returns whether the service has its own PATH or working directory. Any
+ * thread. */
+bool service_changes_lookup(void);
+
 #endif

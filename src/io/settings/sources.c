@@ -131,6 +131,15 @@ static bool is_foreign(const struct reading *r, const char *path)
 	       !config_is_ours(r->text.data, r->text.len);
 }
 
+static enum err parse_config(const struct reading *r, const char *path,
+			     struct buf *message)
+{
+	bool shared = r->name == NULL && !is_foreign(r, path);
+
+	return (shared ? config_read_shared : config_read)(
+		&r->o->config, path, r->text.data, r->text.len, message);
+}
+
 /* optional: a file that is not there is no error. */
 static int read_config(struct reading *r, const char *path, bool optional)
 {
@@ -143,8 +152,7 @@ static int read_config(struct reading *r, const char *path, bool optional)
 			status = config_error(r, false, path,
 					      buf_said(&message));
 		buf_free(&message);
-	} else if (config_read(&r->o->config, path, r->text.data, r->text.len,
-			       &message) != ERR_OK) {
+	} else if (parse_config(r, path, &message) != ERR_OK) {
 		if (is_foreign(r, path)) {
 			buf_str(&message,
 				" (skipped as another program's file)");

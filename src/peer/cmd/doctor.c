@@ -488,7 +488,7 @@ static void examine(const struct config *c, const char *config_path,
 			     config_path, strerror(errno));
 	d->config = c;
 	d->findings = *f;
-	doctor_look_at_host(&d->findings, d->config);
+	doctor_look_at_host(&d->findings, c, config_path);
 	if (look_at_key(d)) {
 		look_at_address(d);
 		look_at_seeds(d);

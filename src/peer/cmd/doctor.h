@@ -10,6 +10,8 @@
 
 /* The command of the control socket that names what a status only counts. */
 #define DOCTOR_FAILED_KEYS "failed-keys"
+/* The one that lists the hooks and queries that the daemon cannot start. */
+#define DOCTOR_FAILED_COMMANDS "failed-commands"
 
 /* What was found: a line each for people, or an object for programs. */
 enum finding { FINDING_OK, FINDING_NOTE, FINDING_WRONG };
@@ -37,7 +39,8 @@ int doctor_report(const struct config *c, const char *config_path, bool json,
 		  struct buf *out);
 
 /* Of that the part about this host. */
-void doctor_look_at_host(struct findings *f, const struct config *c);
+void doctor_look_at_host(struct findings *f, const struct config *c,
+			 const char *config_path);
 /* And the part about the members that the seeds list. */
 void doctor_look_at_members(struct findings *f, const struct config *c,
 			    struct keys *keys);

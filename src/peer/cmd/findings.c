@@ -6,6 +6,7 @@
 #include "io/os/exits.h"
 #include "io/os/files.h"
 #include "io/settings/service_user.h"
+#include "peer/cmd/commands.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -252,9 +253,43 @@ static void look_at_machines(struct findings *f, const char *status)
 			     number_of(status, "\"machines\":"));
 }
 
+/* Appends the commands that a daemon cannot start. Only the daemon knows its
+ * PATH and its sandbox. */
+static void ask_for_commands(char *socket, struct buf *lines)
+{
+	struct buf answer = { 0 };
+	int result;
+
+	if (control_call(socket, DOCTOR_FAILED_COMMANDS, NULL, &result,
+			 &answer) == ERR_OK &&
+	    result == EXIT_DONE)
+		buf_add(lines, answer.data, answer.len);
+	buf_free(&answer);
+}
+
+/* Reports the lines of commands_check, only the first for each setting. They
+ * are notes: machines may share a file without having all of its programs. */
+static void report_commands(struct findings *f, const char *lines)
+{
+	for (const char *line = lines; *line != '\0';) {
+		int n = (int)strcspn(line, "\n");
+		size_t setting = strcspn(line, ":\n");
+
+		if (memmem(lines, (size_t)(line - lines), line, setting) ==
+		    NULL)
+			findings_add(f, FINDING_NOTE,
+				     strstr(line, "[hooks]") == line ? "hook"
+								     : "query",
+				     "correct the file, or the setting and "
+				     "reload",
+				     "%.*s", n, line);
+		line += n + (line[n] == '\n');
+	}
+}
+
 /* Returns whether a daemon is behind the socket. */
 static bool look_at_daemon(struct findings *f, const struct config *c,
-			   char *socket, const char *port)
+			   char *socket, const char *port, struct buf *commands)
 {
 	struct buf answer = { 0 };
 	const char *address;
@@ -265,6 +300,7 @@ static bool look_at_daemon(struct findings *f, const struct config *c,
 		look_at_journal(f, buf_said(&answer), port);
 		look_at_values(f, buf_said(&answer), port);
 		look_at_hook(f, buf_said(&answer), socket, port);
+		ask_for_commands(socket, commands);
 		look_at_machines(f, buf_said(&answer));
 		address = field_of(buf_said(&answer), "\"address\":\"", "");
 		if (strcmp(strrchr(c->peer.listen, ':') + 1, port) == 0)
@@ -289,11 +325,13 @@ static void look_at_service(struct findings *f, const struct config *c)
 	globfree(&units);
 }
 
-static void look_at_daemons(struct findings *f, const struct config *c)
+static void look_at_daemons(struct findings *f, const struct config *c,
+			    const char *config_path)
 {
 	const char *directory = c->control.directory;
 	struct dirent **entries = NULL;
 	int n = scandir(directory, &entries, NULL, alphasort);
+	struct buf commands = { 0 };
 	bool running = false;
 
 	for (int i = 0; i < n; i++) {
@@ -303,17 +341,25 @@ static void look_at_daemons(struct findings *f, const struct config *c)
 				     : NULL;
 
 		if (socket != NULL)
-			running |= look_at_daemon(f, c, socket, port);
+			running |=
+				look_at_daemon(f, c, socket, port, &commands);
 		free(socket);
 		free(entries[i]);
 	}
 	free(entries);
 	if (!running)
 		look_at_service(f, c);
+	/* The file may have changed since a daemon read it. */
+	commands_predict(c, config_path, running, &commands);
+	f->out.failed |= commands.failed;
+	if (commands.len > 0)
+		report_commands(f, buf_said(&commands));
+	buf_free(&commands);
 }
 
 /* A link has a reader and a writer; any other connection has one thread. */
-void doctor_look_at_host(struct findings *f, const struct config *c)
+void doctor_look_at_host(struct findings *f, const struct config *c,
+			 const char *config_path)
 {
 	uint64_t connections = c->peer.connections_max + LINK_SLOTS + SPARE;
 	struct rlimit l;
@@ -330,5 +376,5 @@ void doctor_look_at_host(struct findings *f, const struct config *c)
 			      "lower [peer] max_connections");
 	look_at_logs(f, c);
 	look_at_state(f, c);
-	look_at_daemons(f, c);
+	look_at_daemons(f, c, config_path);
 }

@@ -1,0 +1,139 @@
+#include "io/os/program.h"
+
+#include "io/os/spawn.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define HEAD_BYTES 256 /* of a file; the kernel reads as many */
+#define BLANKS " \t"
+
+static const char missing[] = "does not exist";
+
+struct launcher launcher_self(void)
+{
+	const char *path = getenv("PATH");
+
+	return (struct launcher){ path != NULL ? path : SPAWN_DEFAULT_PATH, ".",
+				  true };
+}
+
+/* Returns the reason why the file cannot be executed, or NULL. */
+static const char *file_fault(const char *file, bool same_user)
+{
+	struct stat st;
+
+	if (stat(file, &st) != 0) {
+		if (errno != EACCES)
+			return missing;
+		return same_user ? "is in a directory that the daemon's user "
+				   "cannot enter"
+				 : NULL;
+	}
+	if (!S_ISREG(st.st_mode))
+		return S_ISDIR(st.st_mode) ? "is a directory"
+					   : "is not a regular file";
+	if ((st.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) == 0)
+		return "is not executable (chmod +x)";
+	if (same_user && access(file, X_OK) != 0)
+		return "is not executable for the daemon's user";
+	return NULL;
+}
+
+/* Looks for an executable file; with `search`, a name without a slash is looked
+ * up in PATH. Returns the reason for a failure, or NULL and the file, which is
+ * empty if its location is unknown. */
+static const char *find(const char *name, bool search, const struct launcher *l,
+			char file[PATH_MAX])
+{
+	bool in_path = search && strchr(name, '/') == NULL;
+	const char *dir = in_path        ? l->path
+			  : *name == '/' ? ""
+					 : l->directories;
+	const char *fault = in_path ? "is not in PATH" : missing;
+
+	*file = '\0';
+	for (; dir != NULL; dir++) {
+		int n = (int)strcspn(dir, ":");
+		const char *reason;
+
+		(void)snprintf(file, PATH_MAX, "%.*s%s%s", n, dir,
+			       n > 0 ? "/" : "", name);
+		reason = in_path && access(file, F_OK) != 0
+				 ? missing
+				 : file_fault(file, l->same_user);
+		if (reason == NULL)
+			break;
+		if (reason != missing)
+			fault = reason;
+		dir += n;
+		if (*dir == '\0')
+			return fault;
+	}
+	return NULL;
+}
+
+/* Checks the text after "#!", and points *name to the interpreter in it. */
+static const char *interpreter_fault(char *line, const struct launcher *l,
+				     const char **name)
+{
+	char file[PATH_MAX], *rest = NULL;
+	const char *fault, *argument;
+
+	line[strcspn(line, "\n")] = '\0';
+	*name = strtok_r(line, BLANKS, &rest);
+	if (*name == NULL)
+		return "has no interpreter in its #! line";
+	fault = find(*name, false, l, file);
+	argument = strtok_r(NULL, BLANKS, &rest);
+	if (fault != NULL || strcmp(basename(*name), "env") != 0 ||
+	    argument == NULL || *argument == '-' ||
+	    strchr(argument, '=') != NULL)
+		return fault;
+	*name = argument;
+	return find(argument, true, l, file);
+}
+
+/* Reads the beginning of a file as a string. Returns false for a binary file,
+ * and for one that this user cannot read. */
+static bool read_script(const char *file, char head[HEAD_BYTES + 1])
+{
+	int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	ssize_t n;
+
+	if (fd < 0)
+		return false;
+	n = read(fd, head, HEAD_BYTES);
+	close(fd);
+	if (n < 0)
+		return false;
+	head[n] = '\0';
+	return strlen(head) == (size_t)n;
+}
+
+bool program_can_start(const char *name, const struct launcher *l,
+		       struct buf *why)
+{
+	char file[PATH_MAX], head[HEAD_BYTES + 1] = "";
+	const char *fault = find(name, true, l, file), *interpreter = NULL;
+
+	if (fault == NULL && read_script(file, head))
+		fault = strncmp(head, "#!", 2) == 0
+				? interpreter_fault(head + 2, l, &interpreter)
+				: "does not begin with a #! line";
+	if (fault == NULL)
+		return true;
+	buf_visible(why, name, strlen(name));
+	if (interpreter != NULL) {
+		buf_str(why, ": its interpreter ");
+		buf_visible(why, interpreter, strlen(interpreter));
+	}
+	buf_fmt(why, " %s", fault);
+	return false;
+}
