@@ -18,6 +18,8 @@ struct value_client {
 	struct profile profile;
 	struct attach link;
 	bool allows_limited, denied;
+	void (*waiting)(const void *ctx); /* NULL once it has been called */
+	const void *ctx;
 	/* For a follower: a hash of the record that it was last given for each
 	 * key. */
 	struct value_table given;
@@ -55,6 +57,10 @@ static struct value_result attach(struct value_client *c,
 
 		if (offer >= OFFER_PARTIAL)
 			break;
+		if (why.len == 0 && !final && c->waiting != NULL) {
+			c->waiting(c->ctx);
+			c->waiting = NULL;
+		}
 		if (why.len == 0)
 			buf_fmt(&why, "none is running (no socket in %s)",
 				c->link.config->control.directory);
@@ -302,6 +308,15 @@ void value_client_allow_limited(struct value_client *c)
 {
 	if (c != NULL)
 		c->allows_limited = true;
+}
+
+void value_client_on_wait(struct value_client *c,
+			  void (*waiting)(const void *ctx), const void *ctx)
+{
+	if (c == NULL)
+		return;
+	c->waiting = waiting;
+	c->ctx = ctx;
 }
 
 bool value_client_was_denied(const struct value_client *c)

@@ -18,6 +18,10 @@ void value_client_free(struct value_client *c); /* accepts NULL */
  * denies this user. A list may then lack keys, so no write may depend on it.
  * Accepts NULL. */
 void value_client_allow_limited(struct value_client *c);
+/* Calls `waiting` once, when the client first has to wait because no daemon is
+ * running. Accepts NULL for c. */
+void value_client_on_wait(struct value_client *c,
+			  void (*waiting)(const void *ctx), const void *ctx);
 /* Returns whether the last call failed because its key is not readable. */
 bool value_client_was_denied(const struct value_client *c);
 

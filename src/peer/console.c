@@ -160,40 +160,30 @@ static int show_found(struct buf *b, const struct slice *found,
 	return EXIT_DONE;
 }
 
-/* The id in small letters, which has q->bytes. False: it is none, and the
- * answer says so. */
-static bool take_id(const struct prompt_request *q, char id[HASH_HEX],
-		    struct buf *b)
+/* Copies the word in lower case. Returns false if it is no id or id prefix. */
+static bool take_id(const struct prompt_request *q, char id[HASH_HEX])
 {
 	for (size_t i = 0; i < q->bytes; i++) {
 		char c = q->text[i];
 
 		if (c >= 'A' && c <= 'F')
 			c = (char)(c - 'A' + 'a');
-		if (memchr("0123456789abcdef", c, 16) == NULL) {
-			buf_str(b, "an id is hex digits\n");
+		if (memchr("0123456789abcdef", c, 16) == NULL)
 			return false;
-		}
 		if (i < HASH_HEX)
 			id[i] = c;
 	}
-	if (q->bytes >= PREFIX_MIN && q->bytes <= HASH_HEX)
-		return true;
-	buf_fmt(b, "an id has %d to %d hex digits\n", PREFIX_MIN, HASH_HEX);
-	return false;
+	return q->bytes >= PREFIX_MIN && q->bytes <= HASH_HEX;
 }
 
 static int get_message(struct peer *p, const struct prompt_request *q,
-		       struct buf *b)
+		       const char *digits, struct buf *b)
 {
-	char digits[HASH_HEX];
 	struct slice found;
 	struct hash id;
 	int status;
 	enum err e;
 
-	if (!take_id(q, digits, b))
-		return EXIT_USAGE;
 	e = hub_find(p->run.member.hub, digits, q->bytes, &found, &id);
 	if (e == ERR_OK) {
 		status = show_found(b, &found, &id, q->json);
@@ -203,40 +193,50 @@ static int get_message(struct peer *p, const struct prompt_request *q,
 	if (e == ERR_RANGE)
 		buf_str(b, "ambiguous id; give more digits\n");
 	else if (e == ERR_NOT_FOUND && q->bytes < HASH_HEX)
-		buf_str(b, "not held here; the neighbors can be asked for a "
-			   "whole id of 32 digits\n");
+		buf_str(b, "no such value or message here; give a whole id of "
+			   "32 digits to ask the neighbors\n");
 	else
 		buf_str(b, "no such message\n");
 	return EXIT_FAILED;
 }
 
-/* An id names its message, as long as there is one. A word without a dot may be
- * a mistyped id, and keeps that error. */
+/* Answers a word that is no id. A pipeline holds no values, so there a word
+ * without a dot is a mistyped id. */
+static int get_value(struct peer *p, const struct prompt_request *q,
+		     struct buf *b)
+{
+	if (p->run.member.values != NULL ||
+	    memchr(q->text, '.', q->bytes) != NULL)
+		return console_get(p, q, true, b);
+	buf_fmt(b,
+		"this peer holds no values, and a message id has %d to %d hex "
+		"digits\n",
+		PREFIX_MIN, HASH_HEX);
+	return EXIT_USAGE;
+}
+
+/* Shows the message with this id, or else the value with this key. */
 static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
 {
 	const struct prompt_request q = prompt_word(all);
-	struct buf reason;
-	int status, found;
+	struct buf value = { 0 };
+	char digits[HASH_HEX];
+	int status;
 
-	if (memchr(q.text, '.', q.bytes) != NULL)
-		return console_get(ctx, &q, true, b);
-	status = get_message(ctx, &q, b);
-	if (status == EXIT_DONE)
-		return status;
-	reason = *b;
-	*b = (struct buf){ 0 };
-	found = console_get(ctx, &q, false, b);
-	if (found == EXIT_DONE) {
-		status = EXIT_DONE;
-	} else {
-		buf_reset(b);
-		buf_fmt(b, "%s%s",
-			status == EXIT_USAGE && found == EXIT_FAILED
-				? "no such value or message: "
-				: "",
-			buf_said(&reason));
+	if (q.bytes == 0) {
+		buf_str(b, "usage: get KEY, or get ID\n");
+		return EXIT_USAGE;
 	}
-	buf_free(&reason);
+	if (!take_id(&q, digits))
+		return get_value(ctx, &q, b);
+	status = get_message(ctx, &q, digits, b);
+	if (status != EXIT_DONE &&
+	    console_get(ctx, &q, false, &value) == EXIT_DONE) {
+		buf_free(b);
+		*b = value;
+		return EXIT_DONE;
+	}
+	buf_free(&value);
 	return status;
 }
 
@@ -246,8 +246,13 @@ static int show_trace(void *ctx, const struct prompt_request *all,
 	const struct prompt_request q = prompt_word(all);
 	char digits[HASH_HEX];
 
-	if (!take_id(&q, digits, b))
+	if (!take_id(&q, digits)) {
+		buf_fmt(b,
+			"usage: trace ID, with %d to %d hex digits as "
+			"`messages` lists them\n",
+			PREFIX_MIN, HASH_HEX);
 		return EXIT_USAGE;
+	}
 	return tracer_show(ctx, digits, q.bytes, q.json, b);
 }
 

@@ -78,6 +78,7 @@ static void on_news(void *ctx, const struct news *n)
 	struct peer *p = ctx;
 
 	hooks_run(p->hooks, n);
+	notices_post(&p->notices, n);
 }
 
 /* This peer does not print its own messages. Neither does a later run with
@@ -295,6 +296,8 @@ int peer_open(struct peer **out, const struct peer_options *o)
 	p->in_fd = o->in_fd;
 	p->out_fd = o->out_fd;
 	atomic_init(&p->status, -1);
+	if (p->profile.daemon && isatty(p->in_fd) && isatty(p->out_fd))
+		notices_open(&p->notices);
 	p->finish_fd = eventfd(0, EFD_CLOEXEC);
 	if (p->finish_fd >= 0)
 		p->sub = sub_new_for(&p->profile, on_ready, p);
@@ -458,5 +461,6 @@ void peer_free(struct peer *p)
 	if (p->finish_fd >= 0)
 		close(p->finish_fd);
 	control_free(p->control);
+	notices_close(&p->notices);
 	free(p);
 }

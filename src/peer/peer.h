@@ -11,6 +11,7 @@
 
 #include "client/runtime.h"
 #include "io/settings/options.h"
+#include "peer/stdio/notices.h"
 
 struct output;
 struct input;
@@ -36,6 +37,7 @@ struct peer {
 	struct absence *absence;     /* NULL: it is no daemon */
 	atomic_uint relays;          /* requests that it is relaying */
 	struct output *output;
+	struct notices notices;  /* open if it has a prompt on a terminal */
 	struct input *input;     /* NULL: nobody reads stdin */
 	struct control *control; /* NULL: it cannot be asked (--to) */
 	struct map *map;         /* of the network, for who looks */

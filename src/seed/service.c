@@ -26,6 +26,7 @@ struct exchange {
 	struct conn *conn;
 	const struct message *in;
 	struct message out;
+	enum log_kind kind; /* of the log lines about a Register */
 	struct addr sample[WANT_LIST_MAX]; /* what out.peer_list may point to */
 	struct member_record *members;     /* likewise; allocated, or NULL */
 	struct member_record machines[MACHINES_MAX]; /* likewise */
@@ -250,6 +251,16 @@ static void fill_list(struct exchange *x, size_t want)
 	mutex_unlock(&x->seed->mu);
 }
 
+static bool is_renewal(struct exchange *x)
+{
+	enum registry_match match;
+
+	mutex_lock(&x->seed->mu);
+	match = registry_match(x->seed->registry, &x->in->reg.id);
+	mutex_unlock(&x->seed->mu);
+	return match == MATCH_SAME;
+}
+
 static void answer_register(struct exchange *x)
 {
 	const struct msg_register *reg = &x->in->reg;
@@ -258,7 +269,8 @@ static void answer_register(struct exchange *x)
 	enum registry_match match;
 
 	atomic_fetch_add(&s->counters.registers, 1);
-	log_event(s->log, LOG_INFO, KIND_PLAIN, WAY_IN, "Register",
+	x->kind = is_renewal(x) ? KIND_ROUTINE : KIND_PLAIN;
+	log_event(s->log, LOG_INFO, x->kind, WAY_IN, "Register",
 		  &x->conn->remote, "%s incarnation %" PRIu64 ", want %u",
 		  addr_text(&reg->id.addr).s, reg->id.incarnation,
 		  (unsigned)reg->want);
@@ -284,7 +296,7 @@ static void answer_list(struct exchange *x)
 	uint32_t want = x->in->get_peer_list.want;
 
 	atomic_fetch_add(&s->counters.lists, 1);
-	log_event(s->log, LOG_INFO, KIND_PLAIN, WAY_IN, "Get Peer List",
+	log_event(s->log, LOG_INFO, KIND_ROUTINE, WAY_IN, "Get Peer List",
 		  &x->conn->remote, "want %u", (unsigned)want);
 	x->out.type = MSG_PEER_LIST;
 	fill_list(x, want);
@@ -480,7 +492,7 @@ static void log_answer(const struct exchange *x)
 	const char *name = message_name(m->type);
 
 	if (m->type == MSG_PEER_LIST && m->peer_list.registered)
-		log_event(l, LOG_INFO, KIND_PLAIN, WAY_OUT, name, who,
+		log_event(l, LOG_INFO, x->kind, WAY_OUT, name, who,
 			  "%zu of %" PRIu64 ", %s, renew in %" PRIu64 " ms",
 			  m->peer_list.peers.n, m->peer_list.count,
 			  m->peer_list.reachable ? "listed" : "not listed",
@@ -490,7 +502,7 @@ static void log_answer(const struct exchange *x)
 			  "%zu members, up to change %" PRIu64,
 			  m->peer_list.members.n, m->peer_list.changes);
 	else if (m->type == MSG_PEER_LIST)
-		log_event(l, LOG_INFO, KIND_PLAIN, WAY_OUT, name, who,
+		log_event(l, LOG_INFO, KIND_ROUTINE, WAY_OUT, name, who,
 			  "%zu of %" PRIu64, m->peer_list.peers.n,
 			  m->peer_list.count);
 	else if (m->type == MSG_DEATH_REPLY)

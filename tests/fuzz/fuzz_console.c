@@ -159,6 +159,12 @@ void editor_look(struct editor *e)
 	(void)e;
 }
 
+void editor_print_above(struct editor *e, const char *lines)
+{
+	(void)e;
+	(void)lines;
+}
+
 void editor_close(struct editor *e)
 {
 	(void)e;

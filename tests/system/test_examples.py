@@ -109,9 +109,10 @@ def test_the_examples_of_the_readme_work(net):
     (net.directory / "app.log").write_text("a line\n")
     port = str(client.split_address(talks.address)[1])
     with contextlib.closing(Reader(net, os.environ["PATH"])) as reader:
-        for text, command in Document("README.md").commands():
-            assert re.match(r"[$] |tail -F app.log |bin/peer --put ", text), (
-                f"neither run nor listed: {text}")
+        readme = Document("README.md")
+        del readme.blocks[0]  # the next test runs it
+        for text, command in readme.commands():
+            assert re.match(r"[$] |tail -F app.log ", text), f"neither run nor listed: {text}"
             for line in command.splitlines():
                 line = re.split(r"  +", line)[0]  # a comment is what follows
                 line = line.replace("tail -F", "cat").replace("--to 5001", f"--to {port}")
@@ -119,6 +120,44 @@ def test_the_examples_of_the_readme_work(net):
                 line = re.sub(r"192\.0\.2\.\d+:\d+", free, line)
                 reader.type(line if shutil.which("jq") else line.replace("jq -r .data", "cat"))
     assert reader.count >= 15
+
+
+def clone(net):
+    """Makes the test's directory a checkout that is not built, with free ports for its seeds.
+    Returns an environment in which `make` only links the programs."""
+    shutil.copytree(ROOT / "scripts", net.directory / "scripts")
+    shutil.rmtree(net.directory / "bin", ignore_errors=True)
+    (net.directory / "tools").mkdir()
+    for name, script in (("scripts/deps.sh", ""), ("tools/make", (
+            f"mkdir -p bin && ln -sf '{daemons.SEED}' '{daemons.PEER}' bin"))):
+        (net.directory / name).write_text(f"#!/bin/sh\n{script}\n")
+        (net.directory / name).chmod(0o755)
+    net.config.write_text(re.sub(r"(?m)^(node\d = 127.0.0.1):\d+$",
+                                 lambda seed: f"{seed[1]}:{daemons.free_port('127.0.0.1')}",
+                                 (ROOT / "config.ini").read_text()))
+    return {"PATH": f"{net.directory / 'tools'}:{os.environ['PATH']}"}
+
+
+@once
+@pytest.mark.slow
+def test_the_first_screen_of_the_readme_works_in_the_order_printed(net):
+    def run(command):
+        done = net.run("bash", "-c", f"exec 2>&1; {command}", env=env)
+        return done.returncode, done.stdout.decode().strip()
+
+    env = clone(net)
+    steps = re.findall(r"^[$] (.*)\n?((?:[^$].*\n?)*)", Document("README.md").blocks[0], re.M)
+    try:
+        for command, printed in steps:
+            status, output = run(command)
+            assert status == 0, f"{command}: {output}"
+            assert not printed or output == printed.strip(), command
+            if " up " in command:  # a reader takes longer to type than the last peer to register
+                wait_until(lambda: run("bin/peer --members 2>/dev/null | wc -l")[1] == "3", 20)
+        assert (net.directory / "bin/deployed").read_text() == "42"
+        assert run("scripts/network.sh status") == (3, "The network is not up.")
+    finally:
+        run("scripts/network.sh down")
 
 
 @once

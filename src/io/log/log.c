@@ -61,6 +61,7 @@ static const char *const colors[] = {
 	[KIND_PEER] = "\x1b[34m",
 	[KIND_MESSAGE] = "\x1b[33m",
 	[KIND_WARNING] = "\x1b[1;33m",
+	[KIND_ROUTINE] = "",
 	[KIND_NEIGHBOR] = "\x1b[34m",
 	[KIND_REMOVAL] = "\x1b[31m",
 };
@@ -182,13 +183,14 @@ static void submit(struct log *l, const struct buf *line, const struct event *e,
 		   enum log_kind kind)
 {
 	const char *color = colors[kind];
+	bool shown = kind != KIND_ROUTINE || log_wants(l, LOG_DEBUG);
 	bool first, full;
 
 	mutex_lock(&l->mu);
 	first = l->lines.len == 0;
 	if (!add_locked(l, line, e->level, color))
 		l->lost++;
-	if (l->mirror)
+	if (l->mirror && shown)
 		(void)append_bounded(&l->copies, line,
 				     l->mirror_color ? color : "");
 	else if (l->journal && !l->to_stderr && is_for_journal(e, kind))

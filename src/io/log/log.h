@@ -32,6 +32,7 @@ enum log_kind {
 	KIND_PEER,       /* blue: Peer Request, Peer Reply, links */
 	KIND_MESSAGE,    /* yellow */
 	KIND_WARNING,    /* bold yellow */
+	KIND_ROUTINE,    /* plain, and mirrored only at LOG_DEBUG */
 	/* Like KIND_PEER and KIND_DEATH, for lines that belong in the journal:
 	 */
 	KIND_NEIGHBOR,

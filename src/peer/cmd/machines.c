@@ -2,6 +2,7 @@
 
 #include "client/value_client.h"
 #include "io/os/complain.h"
+#include "peer/cmd/waiting.h"
 
 int machines_fetch(const struct options *o, struct buf *records)
 {
@@ -13,6 +14,7 @@ int machines_fetch(const struct options *o, struct buf *records)
 
 	profile.wait_ms = needed ? profile.wait_ms : 0;
 	c = value_client_new(&profile, -1);
+	value_client_on_wait(c, waiting_announce, o);
 	if (c != NULL)
 		r = value_client_call(
 			c,

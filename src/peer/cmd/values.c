@@ -7,6 +7,7 @@
 #include "peer/cmd/applied.h"
 #include "peer/cmd/query.h"
 #include "peer/cmd/value_hints.h"
+#include "peer/cmd/waiting.h"
 #include "wire/json_line.h"
 
 #include <errno.h>
@@ -333,6 +334,7 @@ int command_values(struct options *o)
 
 	if (c == NULL)
 		return fail("values", err_text(ERR_NOMEM));
+	value_client_on_wait(c, waiting_announce, o);
 	if (o->applied && o->values) {
 		status = applied_ask(o, c);
 		value_client_free(c);

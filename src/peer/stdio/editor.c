@@ -280,6 +280,12 @@ void editor_look(struct editor *e)
 	el_set(e->line, EL_REFRESH);
 }
 
+void editor_print_above(struct editor *e, const char *lines)
+{
+	fprintf(e->out, "\r\033[J%s", lines); /* erases the typed line first */
+	el_set(e->line, EL_REFRESH);
+}
+
 void editor_close(struct editor *e)
 {
 	if (e == NULL)
@@ -318,6 +324,12 @@ const char *editor_line(struct editor *e, size_t *n)
 void editor_look(struct editor *e)
 {
 	(void)e;
+}
+
+void editor_print_above(struct editor *e, const char *lines)
+{
+	(void)e;
+	(void)lines;
 }
 
 void editor_close(struct editor *e)

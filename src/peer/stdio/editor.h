@@ -29,6 +29,8 @@ const char *editor_line(struct editor *e, size_t *n);
 /* Inside of `next`: somebody else may have used the terminal, or its window has
  * another size. Repairs what that did to the line. */
 void editor_look(struct editor *e);
+/* Inside of `next`: prints whole lines, and redraws the typed line below. */
+void editor_print_above(struct editor *e, const char *lines);
 void editor_close(struct editor *e);
 
 #endif

@@ -87,17 +87,36 @@ bool in_turn(struct input *in)
 	return true;
 }
 
+/* Prints the waiting notices, and the prompt again below them. */
+static void show_notices(struct input *in)
+{
+	struct buf lines = { 0 };
+
+	notices_take(&in->peer->notices, &lines);
+	if (lines.len > 0 && in->editor != NULL) {
+		editor_print_above(in->editor, buf_said(&lines));
+	} else if (lines.len > 0) {
+		show(in, "\n");
+		show(in, buf_said(&lines));
+		show_prompt(in);
+	}
+	buf_free(&lines);
+}
+
 /* Until stdin has something or ended; false when stopped, or broken. */
 static bool wait_readable(struct input *in)
 {
 	while (in_turn(in)) {
-		struct pollfd fds[2] = { { .fd = in->fd, .events = POLLIN },
-					 { .fd = in->wake_fd,
-					   .events = POLLIN } };
+		struct pollfd fds[3] = {
+			{ .fd = in->fd, .events = POLLIN },
+			{ .fd = in->wake_fd, .events = POLLIN },
+			{ notices_fd(&in->peer->notices), .events = POLLIN },
+		};
 
 		if (in->editor != NULL)
 			editor_look(in->editor);
-		if (poll(fds, 2, in->editor != NULL ? FRONT_MS : -1) < 0 &&
+		show_notices(in);
+		if (poll(fds, 3, in->editor != NULL ? FRONT_MS : -1) < 0 &&
 		    errno != EINTR)
 			return fill_failed(in, strerror(errno));
 		if (fds[1].revents != 0) {

@@ -1,0 +1,12 @@
+/* Tells the user of a command that it is waiting for a daemon. */
+#ifndef PEER_CMD_WAITING_H
+#define PEER_CMD_WAITING_H
+
+#include "io/settings/options.h"
+
+/* Says on stderr what the command waits for, and how to start a daemon. A
+ * script is not told if a daemon has run here, because it may be restarting.
+ * ctx is the command's struct options; see value_client_on_wait. */
+void waiting_announce(const void *ctx);
+
+#endif

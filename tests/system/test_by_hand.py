@@ -1,0 +1,128 @@
+"""The terminals of somebody who runs a seed and peers by hand."""
+
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import client
+from net import PEER, SEED, SLOW, free_port, wait_until
+from value_host import ValueHost
+
+T = 20 * SLOW
+WAITING = r"peer: waiting up to \S+ s for a daemon on this machine; start one"
+
+
+def at_prompt(net, terminal):
+    address = client.join_address(net.host, free_port(net.host))
+    screen = terminal(PEER, "-c", str(net.config), "--log-dir", "logs", "-l", address)
+    screen.process.address = address
+    screen.wait(r"^> ?", T)
+    return screen
+
+
+def crash(process):
+    process.expect = None
+    process.send_signal(signal.SIGKILL)
+    process.wait(T)
+
+
+@pytest.mark.slow
+@pytest.mark.sanitize
+@pytest.mark.parametrize("term", ["xterm", "dumb"])
+def test_a_death_appears_at_the_prompt_above_the_typed_line(net, terminal, monkeypatch, term):
+    monkeypatch.setenv("TERM", term)
+    net.start_seeds(1)
+    screen = at_prompt(net, terminal)
+    victim = net.peer(wait=True)
+    net.wait_connected([screen.process, victim])
+    screen.type("dan")
+    screen.wait(r"dan\Z", T)
+    crash(victim)
+    redrawn = "dan" if term == "xterm" and b"libedit" in Path(PEER).read_bytes() else ""
+    screen.wait(rf"\d\d:\d\d:\d\d  peer {re.escape(victim.address)} seems dead \(\w+\).*\n"
+                rf"\r*> {redrawn}", T)
+    screen.type("ce\n")
+    screen.wait("unknown command: dance", T)
+
+
+@pytest.mark.slow
+def test_a_death_is_not_printed_into_a_pipe(net):
+    net.start_seeds(1)
+    peer, victim = ValueHost(net).up(stdin=subprocess.PIPE).process, net.peer(wait=True)
+    net.wait_connected([peer, victim])
+    crash(victim)
+    wait_until(lambda: peer.log_has("in  Death Reply"), T)
+    peer.prompt("dance", "unknown command")
+    assert b"dead" not in peer.out()
+
+
+def test_the_terminal_of_a_seed_omits_routine_requests_and_the_file_has_them(net, terminal):
+    def requests(text):
+        return re.findall(r"(?:in |out) (Register|Get Peer List|Peer List) ", text)
+
+    def logged():
+        return requests((net.directory / "logs/servers/output_node1.log").read_text())
+
+    net.set_up(1)
+    screen = terminal(SEED, "-c", str(net.config), "--log-dir", "logs", "node1")
+    screen.wait("start", T)
+    peer = net.fake()
+    peer.register(net.seeds[0])
+    peer.register(net.seeds[0])  # a renewal
+    net.listed(0)
+    wait_until(lambda: logged().count("Peer List") == 3, T)
+    assert logged().count("Register") == 2 and "Get Peer List" in logged()
+    screen.process.send_signal(signal.SIGUSR1)
+    screen.wait("--  status", T)
+    assert requests(screen.read()) == ["Register", "Peer List"]
+    assert f"join {peer.address}" in screen.read()
+    assert net.run(SEED, "-c", net.config, "--to", "loglevel", "debug").returncode == 0
+    net.listed(0)
+    screen.wait("in  Get Peer List", T)
+
+
+def test_a_miss_of_get_is_a_missing_value_unless_the_word_is_an_id(net):
+    net.start_seeds(1)
+    host = ValueHost(net)
+    host.up()
+    host.succeeds("--values")  # the table is complete
+    host.put({"facade": "hex digits only"})
+    for words, status, answer in [
+            (["color"], 1, "no such value\n"),
+            (["abc"], 1, "no such value\n"),
+            (["facade"], 0, "hex digits only\n"),
+            (["decade"], 1, "no such value or message here; give a whole id of 32 digits to "
+                            "ask the neighbors\n"),
+            ([], 2, "usage: get KEY, or get ID\n")]:
+        done = host.run("--to", str(host.port), "get", *words)
+        assert (done.returncode, (done.stdout + done.stderr).decode()) == (status, answer)
+
+
+@pytest.mark.parametrize("command", [["--put", "a", "b"], ["--forget", "a"]])
+def test_a_command_says_at_once_that_it_waits_for_a_daemon(net, command):
+    net.set_up(1)
+    waiting = net.start([PEER, "-c", str(net.config), *command, "--wait", "1h"], "waiting")
+    wait_until(lambda: re.search(WAITING, waiting.err()), T)
+    assert waiting.err().endswith(f": {PEER} -c {net.config}\n")
+    crash(waiting)
+
+
+@pytest.mark.slow
+def test_the_wait_is_announced_once_and_during_a_restart_only_on_a_terminal(net, terminal):
+    def announced(wait):
+        done = net.run(PEER, "-c", net.config, "--get", "a", "--wait", wait)
+        assert done.returncode == 69
+        return len(re.findall(WAITING, done.stderr.decode()))
+
+    net.set_up(1)
+    assert announced("0.5") == 1
+    daemon = at_prompt(net, terminal)
+    daemon.type("3\n")
+    assert daemon.process.wait(T) == 0
+    assert announced("0.1") == 0
+    screen = terminal(PEER, "-c", str(net.config), "--get", "a", "--wait", "1h")
+    screen.wait(WAITING, T)
+    crash(screen.process)
