@@ -25,13 +25,12 @@ section() {
 	awk -v heading="$2" '/^#/ { inside = $0 ~ "^#+ " heading "$" } inside' "docs/$1.md"
 }
 
-# documented PAGE HEADING N: the Nth block of commands, with the package's names.
+# documented PAGE HEADING N: the Nth block of commands.
 documented() {
 	section "$1" "$2" | awk -v n="$3" '
 		{ before = command; command = sub(/^ +# /, "") || continued }
 		{ continued = command && /&&$/ }
-		command && (block += !before) == n' |
-		sed -E "s/(^|[ '])(seed|peer)(@| --)/\\1seedpeer-\\2\\3/g" | grep . ||
+		command && (block += !before) == n' | grep . ||
 		echo "echo 'docs/$1.md: no block $3 in $2'; false"
 }
 

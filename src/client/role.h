@@ -1,5 +1,5 @@
 /* Whether a pipeline or library handle is a client of the local daemon or a
- * member of the network. docs/rules.md has the same table. Pure. */
+ * member of the network. peer(1) states the conditions. Pure. */
 #ifndef CLIENT_ROLE_H
 #define CLIENT_ROLE_H
 

@@ -1,5 +1,5 @@
 /* Decides how requests for values end, from the state of a daemon
- * (docs/rules.md, "The table of values"). Pure. */
+ * (docs/values.md, "The table of values"). Pure. */
 #ifndef CORE_VALUE_VERDICT_H
 #define CORE_VALUE_VERDICT_H
 

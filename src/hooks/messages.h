@@ -1,5 +1,5 @@
 /* Decides which message or loss the hooks get next, and records in the
- * state_dir which ones they have handled (docs/rules.md).
+ * state_dir which ones they have handled (docs/hooks.md).
  *
  * After a start, events are collected until the neighbors' backlog has arrived,
  * and are then sorted. Later events pass in order of arrival. Any thread that

@@ -1,5 +1,5 @@
 /* Implements [hooks] replay = survivors: a handled message runs again only if
- * a neighbor that stayed up announces it (docs/rules.md).
+ * a neighbor that stayed up announces it (seedpeer.ini(5)).
  *
  * A survivor is a run that an earlier run of this daemon was linked to, or
  * handled a message of. No clocks are compared. Calls need feed.mu, except for

@@ -1,6 +1,6 @@
 /* Keeps a file in step with memory through failures: it opens and loads the
  * file, retries after an error, and replaces one that is damaged or foreign
- * (docs/rules.md). For the thread that owns the file. */
+ * (docs/journal.md). For the thread that owns the file. */
 #ifndef JOURNAL_MIRROR_H
 #define JOURNAL_MIRROR_H
 

@@ -17,7 +17,7 @@ import machine
 
 MODES = ("renew", "join", "list")
 THREADS = 64
-REGISTERS_PER_S = 5000  # of the period formula, rules.md section 3
+REGISTERS_PER_S = 5000  # of the period formula, R17 of docs/rules.md
 PERIOD_S = 60
 
 

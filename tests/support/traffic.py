@@ -19,7 +19,7 @@ PIPE = subprocess.PIPE
 
 
 def shipped_through(n, **other):
-    """The timers as shipped, but n times as fast (docs/rules.md, section 1), as settings.
+    """The timers as shipped, but n times as fast (seedpeer.ini(5)), as settings.
     A beat is what one millisecond becomes; none is below the 10 ms that a timer may have."""
     shipped = {
         "overlay.dial_timeout": 3000, "overlay.seed_timeout": 4000, "overlay.repair_first": 50,

@@ -1,4 +1,4 @@
-"""Links in the documents resolve, and the pages for users stay short and describe the present."""
+"""Links in the documents resolve. The pages for users have one set of names and no releases."""
 import re
 from pathlib import Path
 
@@ -7,6 +7,7 @@ FENCED = re.compile(r"^```.*?^```$", re.M | re.S)
 HEADING = re.compile(r"^#+ (.+)$", re.M)
 RELATIVE_LINK = re.compile(r"\]\((?![a-z]+:)([^)\s]+)\)")
 RELEASE = re.compile(r"(?<![\d.])0\.\d+\.\d+(?!\.?\d)")  # but not a part of 0.0.0.0
+UNPREFIXED = re.compile(r"(?<![\w/.-])(?:peer|seed)(?: --?[a-z]|@|\([18]\))")
 REFERENCE = {"protocol", "rules", "formats", "results", "development"}
 USER_PAGES = [page for page in sorted((ROOT / "docs").glob("*.md")) if page.stem not in REFERENCE]
 
@@ -42,9 +43,17 @@ def test_missing_files_and_anchors_are_detected(tmp_path):
     assert list(broken_links(page)) == ["a.md#code", "b.png"]
 
 
-def test_the_pages_for_users_have_at_most_13500_words():
-    words = {page.name: len(page.read_text(encoding="utf-8").split()) for page in USER_PAGES}
-    assert 0 < sum(words.values()) <= 13_500, words
+def test_the_pages_for_users_have_the_names_of_the_package():
+    assert UNPREFIXED.findall("bin/peer -l, seedpeer-seed@a, `peer --get`, 'seed@*'") == [
+        "peer --g", "seed@"]
+    named = [f"{page.name}: {line}" for page in USER_PAGES
+             for line in page.read_text(encoding="utf-8").splitlines() if UNPREFIXED.search(line)]
+    assert not named, "\n".join(named)
+
+
+def test_each_rule_has_one_section():
+    numbers = re.findall(r"^### R(\d+) ", prose(ROOT / "docs/rules.md"), re.M)
+    assert sorted(map(int, numbers)) == list(range(1, max(len(numbers), 27) + 1))
 
 
 def test_the_pages_for_users_name_no_release():

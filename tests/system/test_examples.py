@@ -1,5 +1,5 @@
-"""The examples of README.md and of the pages on values, setup, monitoring and maintenance work,
-and so do the recipes of the page on rollouts.
+"""The examples of README.md and of the pages on values, setup, hooks, monitoring and maintenance
+work, and so do the recipes of the page on rollouts.
 
 A document is read from top to bottom. A block of it is run, or stands in a table here with
 the reason why not; a new one does neither, and fails the test until somebody decides."""
@@ -40,6 +40,7 @@ NOT_RUN = {
         "config needs a restart": PRINTED,
         '{"id":': PRINTED,
     },
+    "docs/hooks.md": {},
     "docs/monitoring.md": {},
     "docs/maintenance.md": {
         "# apt ": "installs and removes packages",
@@ -172,7 +173,7 @@ def test_the_examples_of_values_work(net):
             (net.directory / "more.ini").write_text(f"{net.config.read_text()}{command}\n")
             assert net.run(daemons.PEER, "-c", "more.ini", "--check").returncode == 0, text
         else:
-            printed.append(reader.type(command))
+            printed.append(reader.type(command.replace("seedpeer-peer ", "peer ")))
     assert printed == ["", "42"]
 
 
@@ -309,6 +310,16 @@ def test_the_examples_of_the_setup_work(net, reader):
     kept = net.directory / "events.jsonl"
     wait_until(lambda: "ann: anybody there?" in kept.read_text(), 10)
     assert reader.count >= 12
+
+
+@once
+@pytest.mark.slow
+def test_the_example_of_hooks_works_after_the_setup(net, reader):
+    machines = Machines(net)
+    machines.set_up()
+    machines.follow("docs/hooks.md", reader)
+    wait_until(lambda: all(peer.log_has(r"hook message: \S+ says hello$")
+                           for peer in machines.peers.values()), 10)
 
 
 @once
