@@ -52,7 +52,7 @@ struct seedpeer_event {
 	const void *data; /* followed by a NUL that size does not count */
 	size_t size;
 	const char *origin; /* "192.0.2.7:4000"; LOST: "" if it is unknown */
-	uint64_t incarnation, seq, last; /* LOST: seq to last never come */
+	uint64_t incarnation, seq, last; /* LOST: seq to last are missing */
 	int64_t time_ms;                 /* since 1970, by the origin's clock */
 	const char *key;                 /* the verified signer, or NULL */
 	const char *topic;               /* or NULL */
@@ -61,14 +61,14 @@ struct seedpeer_event {
 
 /* major * 10000 + minor * 100 + patch */
 unsigned seedpeer_version(void);
-/* The last failure of this thread; valid until its next one. */
+/* Returns the text of this thread's last failure; valid until its next one. */
 const char *seedpeer_error(void);
 
-/* NULL: out of memory. */
+/* Creates a handle. Returns NULL when out of memory. */
 seedpeer *seedpeer_new(void);
-/* A key of seedpeer.ini(5), such as "seeds.a"; or "receive", "wait", "ordered",
- * "since_last", or "topic", which adds a pattern to receive, such as "cache.*".
- */
+/* Sets a key of seedpeer.ini(5), such as "seeds.a"; or "receive", "wait",
+ * "ordered", "since_last", or "topic", which adds a pattern to receive, such as
+ * "cache.*". */
 int seedpeer_set(seedpeer *p, const char *key, const char *value);
 /* Uses this configuration file instead of looking for one. */
 int seedpeer_load(seedpeer *p, const char *path);
@@ -98,8 +98,9 @@ int seedpeer_send(seedpeer *p, const char *topic, const void *data,
  * n if an error came after the first. */
 int seedpeer_sendv(seedpeer *p, const char *topic, const struct iovec *v,
 		   int n);
-/* The same two for messages that no consumer is handed once ttl_ms have passed;
- * since 0.4.0. -ENOTSUP: the daemon of this machine is older. */
+/* As seedpeer_send and seedpeer_sendv, for messages that are not delivered once
+ * ttl_ms have passed; since 0.4.0. -ENOTSUP: the daemon of this machine is
+ * older. */
 int seedpeer_send_ttl(seedpeer *p, const char *topic, const void *data,
 		      size_t size, int64_t ttl_ms);
 int seedpeer_sendv_ttl(seedpeer *p, const char *topic, const struct iovec *v,
@@ -108,8 +109,8 @@ int seedpeer_sendv_ttl(seedpeer *p, const char *topic, const struct iovec *v,
  * gives up after "wait" without any acknowledgement. */
 int seedpeer_flush(seedpeer *p, int timeout_ms);
 
-/* 0 and the next event, or -ETIMEDOUT, or -EINTR. The event is the caller's
- * until seedpeer_release, and may outlive the handle. */
+/* Waits for the next event. Returns 0, -ETIMEDOUT or -EINTR. The caller owns
+ * the event until seedpeer_release, and it may outlive the handle. */
 int seedpeer_receive(seedpeer *p, const struct seedpeer_event **event,
 		     int timeout_ms);
 void seedpeer_release(const struct seedpeer_event *event);
@@ -130,8 +131,9 @@ int seedpeer_put(seedpeer *p, const char *key, const void *data, size_t size);
 int seedpeer_delete(seedpeer *p, const char *key);
 /* -ENOENT: the key has no value. The caller frees *value with free(). */
 int seedpeer_get(seedpeer *p, const char *key, struct seedpeer_value **value);
-/* Lends each matching value to `take`, sorted by key, and returns how many.
- * patterns: such as "app.> db.*", or NULL for all. */
+/* Passes each matching value to `take`, sorted by key, and returns how many. A
+ * value is valid only during that call. patterns: such as "app.> db.*", or NULL
+ * for all. */
 int seedpeer_list(seedpeer *p, const char *patterns,
 		  void (*take)(void *ctx, const struct seedpeer_value *value),
 		  void *ctx);
@@ -148,7 +150,7 @@ enum seedpeer_operation {
 	SEEDPEER_ROOM,       /* waits until a send is worth another try */
 	SEEDPEER_FLUSH,      /* uses timeout_ms */
 	SEEDPEER_ASK,        /* uses command, which is NULL otherwise */
-	SEEDPEER_LAST_FLUSH, /* that of seedpeer_free, with a result */
+	SEEDPEER_LAST_FLUSH, /* the flush of seedpeer_free, with a result */
 	SEEDPEER_FREE,
 	/* Since 0.4.0, for seedpeer_begin_value: */
 	SEEDPEER_PUT,
@@ -169,7 +171,7 @@ int seedpeer_try_sendv_ttl(seedpeer *p, const char *topic,
 /* Begins an operation in the background. The task may outlive the handle. */
 int seedpeer_begin(seedpeer *p, int operation, const char *command,
 		   int timeout_ms, seedpeer_task **task);
-/* The same for values. key: the patterns, for the last two. */
+/* As seedpeer_begin, for values. key: the patterns, for LIST and FOLLOW. */
 int seedpeer_begin_value(seedpeer *p, int operation, const char *key,
 			 const void *data, size_t size, seedpeer_task **task);
 /* For poll only: readable once the operation is complete. */

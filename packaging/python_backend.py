@@ -92,7 +92,7 @@ def build_wheel(wheel_directory: str, config_settings: object = None,
 
 
 def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
-    """The archive of `make dist`, with the metadata added."""
+    """Builds the archive of `make dist`, and adds the metadata."""
     name = f"{NAME}.tar.gz"
     metadata = tarfile.TarInfo(f"{NAME}/PKG-INFO")
     metadata.size = len(METADATA)

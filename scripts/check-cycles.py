@@ -47,7 +47,7 @@ def calls(build: Path, sources: list[str]) -> Uses:
 
 
 def cycle(root: Path, build: Path) -> list[str]:
-    """The files of one cycle, the first one again at the end; or none."""
+    """Returns the files of one cycle, with the first repeated at the end, or an empty list."""
     uses = includes(root)
     sources = [file for file in uses if file.endswith(".c")]
     for file, others in calls(build, sources).items():
@@ -60,7 +60,7 @@ def cycle(root: Path, build: Path) -> list[str]:
 
 
 def self_test() -> int:
-    """One file uses another: fine. The other one uses it, too: a cycle."""
+    """Checks that a one-way dependency passes, and that a mutual one is a cycle."""
     user = '#include "x/b.h"\nint a(void) { return b(); }'
     used = ("int b(void) { return 0; }",
             "int a(void);\nint b(void) { return a(); }")

@@ -23,7 +23,7 @@ eventually() {
 	done
 }
 
-# on HOST SCRIPT: as root, in its home directory.
+# on HOST SCRIPT: runs the script as root, in root's home directory.
 on() {
 	local init
 	init=$(pgrep -P "${containers[$1]}" -x systemd) || return
@@ -62,7 +62,7 @@ configure_base() {
 		sed "s/^/* /" /etc/ssh/ssh_host_ed25519_key.pub >known_hosts'
 }
 
-# create HOST: its own name is 127.0.1.1, as Debian's installer has it.
+# create HOST: its own name resolves to 127.0.1.1, as after Debian's installer.
 create() {
 	local host root=$WORK/$1
 	rm -rf "$root"

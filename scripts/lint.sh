@@ -36,7 +36,7 @@ need_tools() {
 		die "${lacking[*]} missing; scripts/deps.sh --lint installs what is"
 }
 
-# language FILE: by its name or, if that has no ending, by its first line.
+# language FILE: prints it, by the file's suffix or else by its first line.
 language() {
 	local first=
 	case ${1##*/} in
@@ -56,7 +56,7 @@ language() {
 	esac 2>/dev/null
 }
 
-# files: "language file" of each to look at.
+# files: prints "LANGUAGE FILE" for each file to check.
 files() {
 	local file kind
 	git -c safe.directory="$PWD" ls-files -co --exclude-standard |
@@ -68,7 +68,7 @@ files() {
 		done
 }
 
-# compiler_flags: those of the Makefile, one a line, but for its warnings.
+# compiler_flags: prints those of the Makefile, one per line, without warnings.
 compiler_flags() {
 	# shellcheck disable=SC2016 # for make
 	env -u MAKEFLAGS -u MFLAGS make -s BUILD="$work" SAN= \
@@ -76,7 +76,7 @@ compiler_flags() {
 		grep -v '^-W'
 }
 
-# What cmocka does not tell the analyzer: a failed assertion ends the test.
+# Tells the analyzer that a failed cmocka assertion ends the test.
 write_assertions() {
 	cat >"$work/assertions.h" <<-'END'
 		#include <setjmp.h>
@@ -94,8 +94,8 @@ write_assertions() {
 	END
 }
 
-# start COMMAND...: beside the others, one for each processor; what it says goes
-# to a file of its own.
+# start COMMAND...: runs it in the background, one job per processor, with its
+# output in a file of its own.
 started=0
 start() {
 	while [ "$(jobs -rp | wc -l)" -ge "$(nproc)" ]; do
@@ -138,8 +138,8 @@ start_all() {
 	wait
 }
 
-# findings FILE: the lines of what a linter said that name one of our files. A
-# fault that clang-tidy sees in a header that is exempt is none.
+# findings FILE: prints the lines of a linter's output that name one of our files.
+# Findings of clang-tidy in an exempt header are ignored.
 findings() {
 	sed "s|^$PWD/||" "$1" | awk -F: '
 		FNR == NR { sub(/^[a-z]* /, ""); ours[$0]; next }
@@ -148,7 +148,7 @@ findings() {
 		END { exit !found }' "$work/files" -
 }
 
-# lint: every finding in the tree of the current directory.
+# lint: prints every finding in the tree of the current directory.
 lint() {
 	local said count broken=0
 	rm -f "$work"/*
@@ -167,14 +167,15 @@ lint() {
 	[ "$count" = 0 ] && [ $broken = 0 ]
 }
 
-# plant FILE TEXT [FINDING]: and what must be said of it.
+# plant FILE TEXT [FINDING]: writes the file, and notes the expected finding.
 plant() {
 	mkdir -p "$(dirname "$1")"
 	printf '%b' "$2" >"$1"
 	[ $# = 2 ] || expected+=("$1:.*$3")
 }
 
-# A small tree with a fault for each linter, and the same where none may look.
+# Lints a small tree with a fault for each linter, and the same faults in files that
+# must be ignored.
 self_test() {
 	local c shell python javascript expected=() finding failed=0 said=$work/said
 	c='int f(void);\nint f(void)\n{\n\tint *p = 0;\n\treturn *p;\n}\n'

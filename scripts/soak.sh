@@ -174,7 +174,7 @@ networks() {
 	stage 'simulated values' simulated gcc --values --from 1000 1000
 }
 
-# What changed since the page was written is shown; that is no failure.
+# Shows the figures that differ from the page; a difference is not a failure.
 figures() {
 	plain
 	mkdir -p build/measured

@@ -1,16 +1,17 @@
-# What test.sh and soak.sh share: builds, stages of tests, and an end that
-# leaves no process behind. To be sourced by bash, from the top directory.
+# Shared by test.sh and soak.sh: builds, test stages, and a cleanup that leaves no
+# process behind. Source it in bash, from the top directory.
 # shellcheck shell=bash disable=SC2034
 . scripts/lib.sh
 . scripts/background.sh
 
 UNIT_SECONDS=300    # one unit test program that hangs
 SYSTEM_SECONDS=3600 # all process tests of one build; each has its own limit
-WORKERS=$(($(nproc) * 4)) # process tests side by side: they mostly wait
+WORKERS=$(($(nproc) * 4)) # parallel process tests; they mostly wait
 SLOW=5              # how much slower a sanitizer makes everything
 
 export PYTHONDONTWRITEBYTECODE=1
-# 99 is no status of ours: a report can never pass for an expected failure.
+# No program of ours exits with 99, so a sanitizer's report cannot pass for an
+# expected failure.
 export ASAN_OPTIONS=detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1:abort_on_error=0:exitcode=99
 export UBSAN_OPTIONS=print_stacktrace=1:exitcode=99
 export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:exitcode=99
@@ -23,11 +24,11 @@ export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1:exitcode=99
 set -m
 export SPTEST_MARK=$$-${EPOCHREALTIME/[.,]/}
 child=
-gentle= # set while the child stops better by a SIGINT to itself
+gentle= # set while the child must be stopped with SIGINT
 logs=$(mktemp -d)
 public_copy= # of the checkout, while as_nobody runs
 
-# marked: the pids of all that carry our mark, but for the grep that looks.
+# marked: prints the pids of all processes with our mark, except the grep itself.
 marked() {
 	local file pid
 	env -u SPTEST_MARK grep -lzsx "SPTEST_MARK=$SPTEST_MARK" /proc/[0-9]*/environ |
@@ -67,7 +68,8 @@ trap 'exit 141' PIPE
 
 has_ended() { ! proc_start "$1" >/dev/null; }
 
-# run COMMAND...: in the background, so that a signal to us is acted on now.
+# run COMMAND...: runs it in the background and waits, so that signals are handled
+# at once.
 run() {
 	local code=0
 	"$@" </dev/null &
@@ -82,7 +84,7 @@ fail() {
 	exit 1
 }
 
-# stage NAME COMMAND...: with its name before and its time after it.
+# stage NAME COMMAND...: prints the name, runs the command, and prints its time.
 times=()
 began=$(now_ms)
 stage() {
@@ -141,7 +143,7 @@ unit_program() {
 export -f unit_program
 export logs UNIT_SECONDS
 
-# unit NAME [PROGRAM...]: those of tests/unit, or these, eight at a time.
+# unit NAME [PROGRAM...]: runs these unit tests, or all, eight at a time.
 unit() {
 	local name=$1 programs=("${@:2}") before=$passed
 	[ $# -gt 1 ] || programs=(tests/unit/test_*.c)
@@ -157,7 +159,7 @@ unit() {
 	nothing_left
 }
 
-# replay NAME: the kept inputs of every fuzz target, as that build sees them.
+# replay NAME: runs the saved inputs of every fuzz target with that build.
 replay() {
 	local pack target files
 	for pack in tests/fuzz/corpus/*.pack; do
@@ -170,7 +172,8 @@ replay() {
 	done
 }
 
-# simulated NAME ARGUMENTS...: networks of that build; a failure names its number.
+# simulated NAME ARGUMENTS...: runs that build's simulator; a failure prints the
+# network's number.
 simulated() {
 	local name=$1
 	shift
@@ -244,8 +247,8 @@ as_nobody() {
 	public_copy=
 }
 
-# Sanitizers of these compilers cannot live with much randomness in addresses.
-# Only root can read how much there is.
+# The sanitizers of these compilers fail with high address randomization, whose
+# setting only root can read.
 settle_addresses() {
 	local bits=/proc/sys/vm/mmap_rnd_bits
 	if { [ ! -r $bits ] || [ "$(cat $bits)" -gt 28 ]; } &&

@@ -10,8 +10,9 @@
 	"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" \
 	"0123456789.-_:/@+"
 
-/* Bytes of the character at text; 0 if it is not allowed. U+0080 to U+00BF and
- * U+2000 to U+207F hold controls, quotes and marks that reverse a line. */
+/* Returns the size of the character at text, or 0 if it is not allowed. U+0080
+ * to U+00BF and U+2000 to U+207F hold controls, quotes and bidirectional
+ * overrides. */
 static size_t letter_bytes(const char *text, size_t n)
 {
 	const unsigned char *p = (const unsigned char *)text;

@@ -18,7 +18,8 @@ struct about {
 	char tags[ABOUT_TAGS_MAX + 1];
 };
 
-/* The reason why the text is refused, or NULL. An empty one is valid. */
+/* The two *_fault functions return why the text is refused, or NULL. An empty
+ * text is valid. */
 const char *about_name_fault(const char *name);
 const char *about_tags_fault(const char *tags);
 bool about_is_valid(const char *text);

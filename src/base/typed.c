@@ -30,13 +30,13 @@ size_t typed_blank(const char *p, size_t n)
 			return strlen(blanks[i]);
 	if (n < 3 || !starts(p, n, "\xe2\x80"))
 		return 0;
-	/* U+2000 to U+200F have a width or none, U+2028 to U+202F end lines or
-	 * turn the direction. */
+	/* U+2000 to U+200F are spaces and invisible marks. U+2028 to U+202F are
+	 * line separators, bidirectional controls and a narrow space. */
 	last = (unsigned char)p[2];
 	return last <= 0x8f || (last >= 0xa8 && last <= 0xaf) ? 3 : 0;
 }
 
-/* Bytes of the blank that ends at p, of which n are before it. */
+/* Returns the size of the blank that ends at p, or 0. n bytes precede p. */
 static size_t blank_before(const char *p, size_t n)
 {
 	for (size_t len = 1; len <= 3 && len <= n; len++)
@@ -57,7 +57,8 @@ void typed_trim(const char **p, size_t *n)
 		*n -= blank;
 }
 
-/* The plain quote that the one at p stands for, and its bytes; or NUL. */
+/* Returns the ASCII equivalent of the quote at p, and its size in *bytes.
+ * Returns NUL if there is no quote. */
 static char quote_at(const char *p, size_t n, size_t *bytes)
 {
 	*bytes = 1;
@@ -83,7 +84,7 @@ static bool is_comment(const char *text, size_t at, size_t n)
 
 /* --- a value ------------------------------------------------------------ */
 
-/* False: there is no pair around it. */
+/* Removes a pair of quotes around the text. Returns false if there is none. */
 static bool unquote(const char **p, size_t *n)
 {
 	size_t first, last;
@@ -126,7 +127,8 @@ bool typed_dash(const char *p, size_t n)
 
 /* --- a command ---------------------------------------------------------- */
 
-/* Bytes up to and with the plain quote that ends what p begins with. */
+/* Returns the size of the quoted string at p, including both ASCII quotes, or n
+ * if it is not closed. */
 static size_t plain_quoted(const char *p, size_t n)
 {
 	size_t i = 1;
@@ -139,8 +141,9 @@ static size_t plain_quoted(const char *p, size_t n)
 	return i < n ? i + 1 : n;
 }
 
-/* A word between typographic quotes, with plain ones; its bytes, or 0 if the
- * second quote is missing: then the first is a letter like others. */
+/* Copies a word in typographic quotes, replacing them with ASCII quotes.
+ * Returns the bytes consumed, or 0 if there is no such word; an unpaired quote
+ * is an ordinary character. */
 static size_t copy_typographic(const char *p, size_t n, struct buf *out)
 {
 	size_t first, last, end;
@@ -165,7 +168,8 @@ static size_t copy_typographic(const char *p, size_t n, struct buf *out)
 	return end + last;
 }
 
-/* What a word means to a shell alone, or would mean; NULL: nothing. */
+/* Returns a warning if the word would work only in a shell or begins with a
+ * typographic dash, or NULL. */
 static const char *shell_meaning(const char *p, size_t n, bool first)
 {
 	size_t digits = 0;
@@ -184,8 +188,8 @@ static const char *shell_meaning(const char *p, size_t n, bool first)
 	return NULL;
 }
 
-/* A piece of a command that is no comment: a blank, quotes with all between
- * them, or a character. Returns its bytes. */
+/* Copies the next piece of a command: a blank, a quoted string, or a character.
+ * Returns the bytes consumed. */
 static size_t copy_piece(const char *p, size_t n, bool starts_word,
 			 struct buf *out)
 {
@@ -241,7 +245,8 @@ static bool is_escape(const char *p, char quote)
 	return quote == '\0' || p[1] == '"' || p[1] == '\\';
 }
 
-/* Copies one word without its quotes; both pointers move behind it. */
+/* Copies one word without its quotes, and advances both pointers. Returns false
+ * for an unclosed quote or a trailing backslash. */
 static bool take_word(const char **text, char **out)
 {
 	const char *p = *text;

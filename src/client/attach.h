@@ -11,13 +11,13 @@
 struct attach {
 	const struct profile *profile;
 	const struct config *config;
-	bool receive; /* the stream is wanted, */
-	bool skip;    /* without its history */
-	bool values;  /* it uses nothing else */
-	bool resumes; /* a subscription that started at since_ms */
+	bool receive; /* request the stream */
+	bool skip;    /* omit the history of the stream */
+	bool values;  /* the connection is only for values */
+	bool resumes; /* continue a subscription that started at since_ms */
 	int64_t since_ms;
-	bool hasty;  /* it is not worth the wait for a frozen daemon */
-	int stop_fd; /* readable: wait no longer */
+	bool hasty;  /* use a short timeout, in case the daemon hangs */
+	int stop_fd; /* ends all waits when it becomes readable */
 	/* Results: */
 	struct framed conn;
 	struct identity daemon;
@@ -28,12 +28,12 @@ struct attach {
 	bool has_neighbor;
 	bool denied;      /* a daemon's socket is closed to this user */
 	bool limited;     /* the connection is to the socket for readers */
-	bool met_readers; /* such a socket was seen, so it is worth a wait */
+	bool met_readers; /* a socket for readers exists, so a retry may work */
 };
 
-/* Connects to the daemon with the best offer, if that is OFFER_PARTIAL at
- * least, and prefers one that has a neighbor. *why explains a daemon that is
- * there and offers less than OFFER_FULL. */
+/* Connects to the daemon with the best offer, if that is at least
+ * OFFER_PARTIAL, and prefers one that has a neighbor. If a daemon exists but
+ * offers less than OFFER_FULL, *why has the reason. */
 enum offer attach_daemon(struct attach *a, struct buf *why);
 /* Tries the sockets for readers, after attach_daemon has set `denied` and *why.
  * OFFER_NONE: one may be available soon. */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #define SEND_BYTES 262144
-#define KEPT_BYTES (1 << 20) /* of an empty backlog */
+#define KEPT_BYTES (1 << 20) /* the most that an empty backlog keeps */
 
 void backlog_free(struct backlog *b)
 {
@@ -36,7 +36,7 @@ enum err backlog_add(struct backlog *b, const struct line *l)
 	return e;
 }
 
-/* Where the frame ends that begins there. */
+/* Returns the end offset of the frame that begins at `at`. */
 static size_t frame_end(const struct backlog *b, size_t at)
 {
 	struct frame_head head = { 0 };
@@ -78,7 +78,8 @@ static bool note_numbers(struct backlog *b, const struct range *r)
 	return true;
 }
 
-/* The first numbered messages are confirmed, or join the dropped ones. */
+/* Settles the first `count` numbered messages: confirms them if `taken`, and
+ * otherwise adds them to the dropped ones, which are sent again. */
 static void advance(struct backlog *b, uint64_t count, bool taken)
 {
 	size_t dropped = b->front - b->start;
@@ -94,7 +95,8 @@ static void advance(struct backlog *b, uint64_t count, bool taken)
 	b->confirmed += count;
 }
 
-/* A daemon that learns a new address continues its numbers under it. */
+/* Returns whether r contains that seq of the run. Only incarnations are
+ * compared: a daemon that learns a new address continues its seqs under it. */
 static bool covers(const struct range *r, const struct identity *run,
 		   uint64_t seq)
 {
@@ -118,7 +120,8 @@ static void settle_first(struct backlog *b, const struct range *r, bool taken)
 		buf_drop(&b->numbers, i * sizeof *v);
 }
 
-/* The daemon could not publish what it had just numbered, and disconnects. */
+/* Takes back the last seqs, which the daemon assigned but could not publish.
+ * The daemon disconnects next. */
 static void withdraw_last(struct backlog *b, const struct range *r)
 {
 	size_t n;
@@ -132,7 +135,8 @@ static void withdraw_last(struct backlog *b, const struct range *r)
 		b->numbers.len -= sizeof *v;
 }
 
-/* Starts over when no doubt is left, and frees the room of confirmed frames. */
+/* Rewinds to the first unconfirmed frame once no message is in doubt, and frees
+ * the space of confirmed frames. */
 static void tidy(struct backlog *b)
 {
 	if (b->in_doubt && b->numbered == 0) {

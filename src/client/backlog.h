@@ -13,13 +13,14 @@
 struct backlog {
 	struct buf frames;
 	size_t start, front, sent;
-	struct buf numbers; /* a struct range for the numbered ones, in order */
-	bool in_doubt;      /* those are from a connection that has ended */
+	struct buf numbers; /* ranges of the numbered messages, in order */
+	bool in_doubt;      /* those were numbered by an earlier connection */
 	uint64_t added, confirmed;     /* messages so far */
 	uint64_t numbered, unnumbered; /* messages from front to sent */
 	uint64_t expiring;             /* `added` at the last one with a TTL */
-	uint64_t journal;   /* that has all numbered ones that went out; or 0 */
-	uint64_t abandoned; /* of `confirmed`: their fate stays unknown */
+	/* The id of the journal with all published numbered messages, or 0. */
+	uint64_t journal;
+	uint64_t abandoned; /* those of `confirmed` with unknown outcome */
 };
 
 void backlog_free(struct backlog *b);
@@ -28,14 +29,15 @@ enum err MUST_CHECK backlog_add(struct backlog *b, const struct line *l);
 /* Appends the next frames for the daemon; none while any are in doubt, which
  * keeps the order. */
 void backlog_send(struct backlog *b, struct buf *out);
-/* Before the ranges of a `numbered` receipt, which may have none. */
+/* Records the journal id of a `numbered` receipt. Call it before
+ * backlog_receipt, and also if the receipt has no ranges. */
 void backlog_note_journal(struct backlog *b, uint64_t journal);
-/* False: the receipt makes no sense, or memory is short. */
+/* Applies one range of a receipt. False if inconsistent, or out of memory. */
 bool backlog_receipt(struct backlog *b, enum receipt_state state,
 		     const struct range *r);
-/* The connection has ended. */
+/* Marks the numbered messages as in doubt, because the connection has ended. */
 void backlog_disconnect(struct backlog *b);
-/* The numbers to ask the next daemon about; valid until the next change. */
+/* Returns the ranges to ask the next daemon about; valid until a change. */
 struct range_list backlog_doubts(const struct backlog *b);
 
 #endif

@@ -14,24 +14,27 @@ struct queue {
 	char bytes[QUEUE_BYTES];
 };
 
+/* Two queues swap roles: senders append to `filling` while `draining` is
+ * published, so appending does not wait for the sink. */
 struct burst {
-	struct job job; /* first */
+	struct job job; /* must be first */
 	struct pool *pool;
 	burst_sink *sink;
 	void *ctx;
 	atomic_size_t queued; /* in both queues */
-	/* When the last call returned, and the least that a message of its own
-	 * has cost lately. */
+	/* When the last call with a small message returned, and the estimated
+	 * time to publish one such message directly. */
 	_Atomic int64_t returned_us, cost_us;
 
-	struct mutex drain_mu; /* drain.mu: one call of the sink at a time */
+	struct mutex drain_mu; /* drain.mu: serializes draining */
 	struct queue *draining;
 	struct mutex mu; /* burst.mu */
 	struct queue *filling;
-	bool scheduled;         /* the worker will look at it */
-	struct queue queues[2]; /* last: their pages are touched only if used */
+	bool scheduled;         /* the worker is submitted or running */
+	struct queue queues[2]; /* last, so unused pages stay untouched */
 };
 
+/* Passes the draining queue to the sink, and keeps any unsent messages. */
 static enum err empty_locked(struct burst *b) NEEDS(b->drain_mu)
 {
 	struct queue *q = b->draining;
@@ -44,6 +47,8 @@ static enum err empty_locked(struct burst *b) NEEDS(b->drain_mu)
 	return e;
 }
 
+/* Publishes the messages that an earlier error left over, then swaps the queues
+ * and publishes the newer ones. */
 static enum err drain_locked(struct burst *b) NEEDS(b->drain_mu)
 {
 	struct queue *empty = b->draining;
@@ -71,6 +76,8 @@ enum err burst_drain(struct burst *b)
 	return e;
 }
 
+/* Drains until the queue stays empty or the sink fails. `scheduled` is cleared
+ * under the same lock as enqueue takes, so no wakeup is lost. */
 static void work(struct job *job, struct waker *w, bool stopped)
 {
 	struct burst *b = (struct burst *)(void *)job;
@@ -90,7 +97,8 @@ static const char *copy(struct queue *q, const void *bytes, size_t n)
 	return n > 0 ? memcpy(q->bytes + q->used - n, bytes, n) : "";
 }
 
-/* Returns false if the queue is full. */
+/* Copies the message to the queue and wakes the worker; if that fails, drains
+ * on this thread. Returns false if the queue is full. */
 static bool enqueue(struct burst *b, const struct line *l)
 {
 	struct queue *q;
@@ -114,7 +122,9 @@ static bool enqueue(struct burst *b, const struct line *l)
 	return fits;
 }
 
-/* A call that was preempted says little, so the estimate rises slowly. */
+/* Updates the estimated cost of publishing directly. It falls at once, but
+ * rises by only 1 us per call, because a slow call may just have been
+ * preempted. */
 static void note_cost(struct burst *b, int64_t began_us)
 {
 	int64_t now_us = clock_us(), cost_us = now_us - began_us;
@@ -130,6 +140,9 @@ enum err burst_send(struct burst *b, const struct line *v, size_t n,
 	int64_t now_us = small ? clock_us() : 0;
 	enum err e = ERR_OK;
 
+	/* Queue the message if others are queued, or if the caller's pause was
+	 * shorter than publishing it would take. A sender that finds the queue
+	 * full drains it, which is the backpressure. */
 	if (small && (b->queued > 0 || now_us - b->returned_us < b->cost_us)) {
 		for (; e == ERR_OK && !enqueue(b, v); now_us = clock_us())
 			e = burst_drain(b);

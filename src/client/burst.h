@@ -1,9 +1,10 @@
 /* Batches the messages that a member's program sends one call at a time.
  *
- * A message is published by its caller, unless the calls come faster than
- * single messages can be published. Then it is copied to a queue, and a worker
- * publishes all that is queued as soon as it runs. Nothing waits for a timer or
- * for more messages. Any thread that holds no lock. */
+ * The calling thread publishes a message itself, unless the calls come faster
+ * than single messages can be published. Then the message is copied to a queue,
+ * and a worker thread publishes the whole queue as soon as it runs. Nothing
+ * waits for a timer or for more messages. Thread-safe; the caller must hold no
+ * lock. */
 #ifndef CLIENT_BURST_H
 #define CLIENT_BURST_H
 
@@ -11,17 +12,21 @@
 
 struct burst;
 
-/* Publishes without waiting; after an error the first *sent of the messages. */
+/* Publishes n messages without blocking. After an error, only the first *sent
+ * of them have been published. */
 typedef enum err burst_sink(void *ctx, const struct line *v, size_t n,
 			    size_t *sent);
 
 struct burst *burst_new(burst_sink *sink, void *ctx); /* NULL with errno */
-void burst_free(struct burst *b);                     /* NULL is fine */
+void burst_free(struct burst *b);                     /* accepts NULL */
 
-/* Keeps the order of the calls. may_queue: the sink is worth batching for. */
+/* Publishes or queues the messages in the order of the calls, and counts them
+ * in *sent. Only a single small message is queued, and only if may_queue is
+ * set. */
 enum err MUST_CHECK burst_send(struct burst *b, const struct line *v, size_t n,
 			       bool may_queue, size_t *sent);
-/* Publishes the queue. After an error the rest stays for the next call. */
+/* Publishes the queued messages. After an error the rest stays queued for the
+ * next call. */
 enum err burst_drain(struct burst *b);
 size_t burst_queued(const struct burst *b);
 

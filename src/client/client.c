@@ -10,33 +10,33 @@
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 
-#define ASK_MS 100 /* open questions are repeated this often */
+#define ASK_MS 100 /* unanswered requests are repeated this often */
 
 struct client {
 	const struct member *program;
 	int wake_fd;
 	atomic_bool was_full;
-	/* Of the thread that tends it: */
+	/* Owned by the supervising thread: */
 	struct attach link;
 	struct incoming incoming;
 	bool unread; /* frames may have come with the reply to Follow */
-	bool settled; /* messages, of which waiting threads have yet to hear */
-	bool heard;   /* frames, in this turn */
+	bool settled; /* messages were settled; waiters must be woken */
+	bool heard;   /* frames arrived in this round */
 	int64_t ask_ms;
-	/* When to ping a quiet daemon, or, if pinged, to call it silent. */
+	/* When to ping a quiet daemon or, if pinged, to report it silent. */
 	int64_t ping_ms;
 	bool pinged;
 	bool unsaved; /* the last acknowledgement was by a neighbor alone */
-	bool clock_off; /* the last receipt for a message with a TTL said so */
+	bool clock_off; /* as of the last receipt for a message with a TTL */
 
 	struct mutex mu; /* client.mu, for the rest */
 	struct cond confirmed;
 	struct backlog backlog;
 	struct client_state state;
-	uint64_t unanswered; /* messages, at client_close */
+	uint64_t unanswered;  /* sent but not numbered at client_close */
 	uint64_t burst_began; /* messages before the last burst */
-	bool woken; /* the thread will look at the backlog */
-	bool lent;  /* it leaves the socket to a publisher */
+	bool woken;           /* the thread is about to check the backlog */
+	bool lent;            /* a publisher may write to the socket itself */
 };
 
 /* --- one connection --- */
@@ -86,8 +86,8 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 	return good;
 }
 
-/* Handles the frames that were read. False: the connection is of no more use.
- */
+/* Handles the frames that were read. Returns false if the connection must be
+ * closed. */
 static bool hear(struct client *c)
 {
 	bool good = true, receives = c->link.receive;
@@ -124,7 +124,7 @@ static void queue_backlog_locked(struct client *c) NEEDS(c->mu)
 		backlog_send(&c->backlog, &c->link.conn.out);
 }
 
-/* Queues what the daemon is to hear next. Returns poll's timeout. */
+/* Queues the next frames for the daemon. Returns poll's timeout. */
 static int speak(struct client *c)
 {
 	struct framed *conn = &c->link.conn;
@@ -154,8 +154,8 @@ static int speak(struct client *c)
 	return asks ? clock_left(c->ask_ms) : -1;
 }
 
-/* A daemon does not read behind a message that has to wait, so only a reader
- * without a backlog can expect an answer. */
+/* Returns whether to ping the daemon. It stops reading at a message that has to
+ * wait, so only a reader with an empty backlog can expect an answer. */
 static bool pings(struct client *c)
 {
 	struct client_state s = client_state(c);
@@ -210,13 +210,15 @@ static enum client_news close_ended(struct client *c)
 {
 	client_close(c);
 	mutex_lock(&c->mu);
-	c->unanswered = 0; /* the daemon has ended it, and numbers first */
+	/* The daemon closed the connection, and it numbers messages before it
+	 * publishes them, so the others were not published. */
+	c->unanswered = 0;
 	mutex_unlock(&c->mu);
 	return CLIENT_CLOSED;
 }
 
-/* A write that fails ends nothing: the daemon's last receipts are still to be
- * read. */
+/* A failed write does not close the connection: the daemon's last receipts must
+ * still be read. */
 enum client_news client_tend(struct client *c,
 			     const struct pollfd fds[CLIENT_FDS])
 {
@@ -237,7 +239,7 @@ enum client_news client_tend(struct client *c,
 		good &= framed_fill(conn) && hear(c);
 	c->unread = false;
 	news = good ? check_liveness(c) : close_ended(c);
-	/* First, because a woken publisher may run at once. */
+	/* Before the broadcast, because a woken publisher may run at once. */
 	lend_socket(c, good);
 	if (c->settled)
 		cond_broadcast(&c->confirmed);
@@ -247,7 +249,7 @@ enum client_news client_tend(struct client *c,
 	return news;
 }
 
-/* --- one connection after the other --- */
+/* --- connecting and disconnecting --- */
 
 static void wake(void *client)
 {
@@ -326,8 +328,8 @@ static bool is_lockstep_locked(struct client *c) NEEDS(c->mu)
 	return burst <= 1;
 }
 
-/* In lockstep the publisher writes for itself, which saves a wake-up. In a
- * burst the thread writes, many messages at a time. */
+/* In lockstep the publisher writes to the socket itself, which saves a wake-up.
+ * In a burst the thread writes, many messages at a time. */
 enum err client_send(struct client *c, const struct line *v, size_t n,
 		     size_t *sent)
 {
@@ -386,7 +388,7 @@ struct client_state client_state(struct client *c)
 	return s;
 }
 
-/* --- life --- */
+/* --- creation --- */
 
 struct client *client_new(const struct member *program)
 {

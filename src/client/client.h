@@ -1,6 +1,7 @@
-/* The conversation with a daemon (docs/protocol.md): sends it the backlog, and
- * passes its stream to a subscription. It outlives its connections. One thread
- * connects and tends it; others publish and wait, holding no lock. */
+/* The client side of the protocol with a daemon (docs/protocol.md): sends it
+ * the backlog, and passes its stream to a subscription. It outlives its
+ * connections. One thread connects and calls client_tend; others publish and
+ * wait, holding no lock. */
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
@@ -16,11 +17,12 @@ struct client;
 struct client_state {
 	bool connected;
 	uint16_t port;                     /* of the last daemon; 0: none */
-	bool full;                         /* the backlog */
+	bool full;                         /* the backlog is full */
 	bool queued; /* the last acknowledgement was by a journal alone */
-	bool strips_ttl; /* the connected daemon would */
-	bool blocked;    /* for that reason the backlog is not sent */
-	/* Messages, as in struct backlog. unsent: no daemon can have them. */
+	bool strips_ttl; /* the connected daemon is too old for TTLs */
+	bool blocked;    /* the backlog has a TTL, and so is held back */
+	/* Message counts, as in struct backlog. `unsent` counts those that no
+	 * daemon can have received. */
 	uint64_t added, confirmed, abandoned, unsent;
 };
 
@@ -34,7 +36,7 @@ enum client_news {
 struct client *client_new(const struct member *program);
 void client_free(struct client *c);
 
-/* The connection, for attach.h to open. client_begin comes next. */
+/* Returns the connection, for attach.h to open. Call client_begin next. */
 struct attach *client_link(struct client *c);
 void client_begin(struct client *c);
 /* Queues what is due and fills in the descriptors. Returns poll's timeout. */
@@ -43,15 +45,15 @@ enum client_news client_tend(struct client *c,
 			     const struct pollfd fds[CLIENT_FDS]);
 /* Asks the daemon to close the connection, after its last receipts. */
 void client_hang_up(struct client *c);
-/* Closes it without reading those, so that the daemon may still publish what it
- * was sent. */
+/* Closes the connection without reading those receipts, so the daemon may still
+ * publish messages that it was sent. */
 void client_close(struct client *c);
 
 /* Adds to the backlog, without waiting. ERR_VERSION: see strips_ttl. */
 enum err MUST_CHECK client_send(struct client *c, const struct line *v,
 				size_t n, size_t *sent);
 bool client_is_full(const struct client *c); /* as of the last client_send */
-/* False at the deadline, if fewer messages are confirmed. */
+/* Waits until `count` messages are confirmed. Returns false at the deadline. */
 bool client_wait_confirmed(struct client *c, uint64_t count,
 			   int64_t deadline_ms);
 struct client_state client_state(struct client *c);

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define STEP_MS 50  /* waits check this often for a stop and a new route */
-#define ASK_MS 5000 /* neighbors are asked this often what they have */
+#define ASK_MS 5000 /* interval of requests for an acknowledgement */
 /* A daemon or a new member needs this long, however short --wait is. */
 #define ANSWER_MS 2000
 
@@ -61,7 +61,7 @@ void route_thaw(struct endpoint *e)
 	mutex_unlock(&e->mu);
 }
 
-/* --- questions --- */
+/* --- state --- */
 
 bool endpoint_is_member(const struct endpoint *e)
 {
@@ -217,7 +217,8 @@ enum err endpoint_flush_with(struct endpoint *e, struct patience w)
 	uint64_t abandoned = client_state(e->client).abandoned;
 
 	if (w.cancel != NULL && *w.cancel)
-		return ERR_STOPPED; /* keeps ERR_RESET for the next flush */
+		/* Return first, to keep ERR_RESET for the next flush. */
+		return ERR_STOPPED;
 	if (err == ERR_OK &&
 	    atomic_exchange(&e->reported, abandoned) < abandoned)
 		return ERR_RESET;
@@ -284,8 +285,8 @@ static enum err wait_room(struct endpoint *e, const atomic_bool *cancel)
 	return err;
 }
 
-/* Asks now and then also below the limit, because a stop leaves no time to ask
- * about hours. */
+/* Counts direct messages. It requests an acknowledgement every ASK_MS, even
+ * below the limit, because a stop leaves no time to confirm hours of them. */
 static void count_ahead(struct endpoint *e, const struct line *v, size_t n)
 {
 	if (e->ahead_messages > 0 && clock_ms() >= e->ask_ms) {
@@ -325,7 +326,7 @@ enum err route_publish(void *endpoint, const struct line *v, size_t n,
 	return err;
 }
 
-/* A client's backlog does its own batching. */
+/* Only a member queues messages: a client's backlog does its own batching. */
 enum err endpoint_send(struct endpoint *e, const struct line *v, size_t n,
 		       size_t *sent)
 {

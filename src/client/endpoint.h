@@ -1,9 +1,9 @@
-/* A program's way into the network: through the daemon of its machine, or
+/* A program's connection to the network: through the daemon of its machine, or
  * through a member that the program runs itself. bin/peer and libseedpeer
- * publish and wait through this, so both follow the same rules.
+ * publish and wait through this, so both follow the same rules. It switches
+ * between the two as the daemon starts and stops (client/role.h).
  *
- * It changes between the two as the daemon comes and goes (client/role.h).
- * Deadlines are clock_ms times, INT64_MAX is none. */
+ * Deadlines are clock_ms times; INT64_MAX is none. */
 #ifndef CLIENT_ENDPOINT_H
 #define CLIENT_ENDPOINT_H
 
@@ -19,28 +19,28 @@
 struct endpoint;
 
 enum notice {
-	NOTICE_START, /* a warning of its member's start, or why that failed */
+	NOTICE_START,   /* a warning or error from starting the member */
 	NOTICE_IGNORED, /* a setting that is left to the daemon */
 	NOTICE_SILENT,  /* the daemon hangs */
-	NOTICE_CUT_OFF  /* none came within --wait; the search goes on */
+	NOTICE_CUT_OFF  /* no daemon within --wait; still searching */
 };
 
 /* The pointers outlive the endpoint. The supervising thread calls the
  * functions. */
 struct endpoint_options {
 	const struct profile *profile;
-	/* Of the program's member, whose config, sub and observer a daemon
-	 * serves, too. */
+	/* That of the program's member. Its config, sub and observer are also
+	 * used while the program is a client. */
 	struct upkeep *upkeep;
 	bool (*join)(void *ctx);  /* opens and starts that member */
 	void (*leave)(void *ctx); /* ends and frees it */
-	/* Gives up what has become `reserved` outside of the member; or NULL.
-	 */
+	/* Releases resources outside the member that have become `reserved`; or
+	 * NULL. */
 	void (*release)(void *ctx);
 	void (*notify)(void *ctx, enum notice what, const char *text);
 	void *ctx;
 	const atomic_bool *cancel; /* ends endpoint_choose; or NULL */
-	bool uses_values; /* it may start with no right but to read some */
+	bool uses_values; /* it may start with read-only access to values */
 };
 
 /* --- for the supervising thread, in this order --- */
@@ -57,12 +57,12 @@ void endpoint_start(struct endpoint *e, int stop_fd);
  * may block for a few seconds. */
 int endpoint_watch(struct endpoint *e, struct pollfd fds[ENDPOINT_FDS]);
 void endpoint_tend(struct endpoint *e, const struct pollfd fds[ENDPOINT_FDS]);
-/* Chooses again, because the configuration has changed. */
+/* Chooses the role again, because the configuration has changed. */
 void endpoint_reconsider(struct endpoint *e);
-/* Since when it has been a client or a member; INT64_MAX while it is neither.
- */
+/* Returns since when it has been a client or a member; INT64_MAX while it is
+ * neither. */
 int64_t endpoint_steady_ms(const struct endpoint *e);
-/* One poll of up to `ms` while the program ends. The role stays as it is. */
+/* Polls once, for up to `ms`, while the program ends. Keeps the role. */
 void endpoint_linger(struct endpoint *e, int ms);
 /* Ends the connection, before the caller ends the member. Idempotent. */
 void endpoint_close(struct endpoint *e);
@@ -79,7 +79,7 @@ void endpoint_stop(struct endpoint *e);
  * ERR_NOMEM. */
 enum err MUST_CHECK endpoint_send(struct endpoint *e, const struct line *v,
 				  size_t n, size_t *sent);
-/* The same wait for a daemon, which publishes through its member. */
+/* The same backpressure for a daemon, which publishes through its member. */
 enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n);
 /* Waits until all that was published is acknowledged (docs/delivery.md).
  * ERR_STOPPED; ERR_TIMEOUT at the deadline, or, if there is none, after wait_ms
@@ -101,7 +101,7 @@ enum err MUST_CHECK endpoint_try_send(struct endpoint *e, const struct line *v,
 enum err MUST_CHECK endpoint_wait_room(struct endpoint *e,
 				       const atomic_bool *cancel);
 
-/* Of the messages that endpoint_send took; final after endpoint_close. */
+/* The outcome of the messages of endpoint_send; final after endpoint_close. */
 struct balance {
 	uint64_t unsent;      /* certainly not published */
 	uint64_t unconfirmed; /* they may have gone out */
@@ -116,16 +116,16 @@ void endpoint_wait_settled(struct endpoint *e, int64_t deadline_ms);
  * ERR_STOPPED. */
 enum err MUST_CHECK endpoint_wait_linked(struct endpoint *e);
 bool endpoint_is_linked(struct endpoint *e);
-/* Appends why it is not, to follow "no neighbor, ". */
+/* Appends the reason why there is no neighbor, to follow "no neighbor, ". */
 void endpoint_trouble(struct endpoint *e, struct buf *out);
 
 bool endpoint_is_member(const struct endpoint *e);
 bool endpoint_is_limited(const struct endpoint *e); /* see ROLE_LIMITED */
-/* The running member or NULL, which stays so until endpoint_release. No other
- * function of the endpoint may be called in between. */
+/* Returns the running member or NULL, which is fixed until endpoint_release. No
+ * other function of the endpoint may be called in between. */
 struct member *endpoint_hold(struct endpoint *e);
 void endpoint_release(struct endpoint *e);
-/* The port that names the daemon's sockets; 0: not connected to one. */
+/* Returns the port in the names of the daemon's sockets; 0 if not connected. */
 uint16_t endpoint_daemon(struct endpoint *e);
 
 #endif

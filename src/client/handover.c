@@ -7,12 +7,12 @@
 #include <poll.h>
 
 #define QUESTION_RANGES 128
-#define ASK_MS 50 /* the daemon does not answer for messages on their way */
+#define ASK_MS 50 /* retry: no reply comes for messages in flight */
 #define PATIENCE_MS 500
 /* The daemon confirms what it evicted or skipped only after a second. */
 #define EVICTED_MS 1300
 
-/* Asks about the first of the ranges, and returns how many are confirmed. */
+/* Asks the daemon about the first ranges. Returns how many it confirms. */
 static size_t ask(struct attach *a, struct range *v, size_t n)
 {
 	int64_t deadline_ms = clock_ms() + ASK_MS;
@@ -40,7 +40,8 @@ static size_t ask(struct attach *a, struct range *v, size_t n)
 	return done;
 }
 
-/* A consumer that lags still needs the messages that only this store holds. */
+/* Returns the deadline for the next confirmation. It is short if the consumer
+ * lags, because that still needs the messages that only this store holds. */
 static int64_t deadline(struct member *me)
 {
 	bool lags = me->sub != NULL && !sub_is_current(me->sub);

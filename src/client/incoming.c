@@ -2,7 +2,7 @@
 
 #include "io/os/clock.h"
 
-#define HOLES_MAX 256 /* in one question */
+#define HOLES_MAX 256 /* in one request */
 
 bool incoming_deliver(struct incoming *in)
 {

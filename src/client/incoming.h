@@ -12,13 +12,13 @@ struct incoming {
 	struct sub *sub;
 	struct gather gather;
 	bool verified; /* the daemon checks signatures */
-	bool skip;     /* no daemon has named the history yet */
+	bool skip;     /* the history has yet to be skipped */
 	bool paused;   /* on this connection */
-	int64_t age_ms; /* of the Messages that follow on it, at least */
+	int64_t age_ms; /* the minimum age of the Messages that follow */
 };
 
 /* These two return false when out of memory. Messages are gathered into batches
- * until incoming_deliver, which is due before more bytes are read. */
+ * until incoming_deliver, which must be called before more bytes are read. */
 bool incoming_frame(struct incoming *in, struct frame *f);
 bool incoming_deliver(struct incoming *in);
 /* Sends Prune or Graft when the level of the queue calls for it. */

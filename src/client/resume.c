@@ -20,8 +20,8 @@ struct resume {
 	struct resume_options o;
 	struct member *me;
 	int wake_fd; /* `recorded` is no longer empty */
-	/* Of the supervising thread: */
-	struct buf taken; /* by earlier runs */
+	/* Owned by the supervising thread: */
+	struct buf taken; /* delivered by earlier runs */
 	bool due;         /* something is to be written at next_ms */
 	int64_t next_ms;
 
@@ -30,10 +30,10 @@ struct resume {
 
 	struct mutex mu; /* resume.mu, for the rest */
 	struct buf recorded, noted;
-	bool uncommitted; /* any event, including a loss without numbers */
+	bool uncommitted; /* any event awaits a commit, even without a range */
 };
 
-/* A full list drops the range, whose messages will be delivered again. */
+/* Appends a range. A full list drops it, so its messages are redelivered. */
 static void add_range(struct buf *list, const struct range *r)
 {
 	if (range_list_extend(list, r))
@@ -153,9 +153,9 @@ void resume_tend(struct resume *r, const struct pollfd *fd)
 	r->next_ms = clock_ms() + (r->due ? r->o.retry_ms : r->o.pause_ms);
 }
 
-/* --- life --- */
+/* --- opening and closing --- */
 
-/* Reads from the state_dir which run was a client's own last one. */
+/* Reads the identity of a client's previous run from the state_dir. */
 static enum err recall(struct member *me, struct buf *why)
 {
 	enum err e;
@@ -191,7 +191,7 @@ static void add_own(struct checkpoint *t, const struct member *me,
 	checkpoint_add(t, &own);
 }
 
-/* The lock is separate, so that a daemon can use the same directory. */
+/* Takes a lock of its own, so that a daemon can use the same directory. */
 enum err resume_open(struct resume **out, const struct resume_options *o,
 		     struct member *me, struct node_options *node,
 		     struct buf *why)

@@ -27,8 +27,8 @@ struct resume_options {
 /* --- for the supervising thread; these may wait for the disk --- */
 
 /* Reads the checkpoint into the fields `taken*` of *node, whose `self` is set.
- * ERR_CONFIG with the reason in *why; ERR_NOMEM; ERR_SYSTEM with errno. Even
- * after an error, resume_close is due. */
+ * ERR_CONFIG with the reason in *why; ERR_NOMEM; ERR_SYSTEM with errno. Call
+ * resume_close even after an error. */
 enum err MUST_CHECK resume_open(struct resume **out,
 				const struct resume_options *o,
 				struct member *me, struct node_options *node,
@@ -38,7 +38,7 @@ void resume_begun(struct resume *r);
 /* Before and after each poll; the first returns its timeout. */
 int resume_watch(const struct resume *r, struct pollfd *fd);
 void resume_tend(struct resume *r, const struct pollfd *fd);
-/* Notes the time if the consumer has everything; resume_tend does that, too. */
+/* Records the time if the consumer is up to date, as resume_tend does. */
 void resume_look(struct resume *r);
 /* Writes the rest, after all threads have ended, and frees it. */
 void resume_close(struct resume *r);
@@ -49,8 +49,8 @@ void resume_close(struct resume *r);
 void resume_record(struct resume *r, const struct range *range);
 /* Notes an event that counts once it is committed. range may be NULL. */
 void resume_note(struct resume *r, const struct range *range);
-/* Writes all that was noted, and may wait for the disk. ERR_FULL: some of it
- * was dropped; ERR_SYSTEM with errno, and the path of the file in *why. */
+/* Writes all noted ranges, and may wait for the disk. ERR_FULL: some were
+ * dropped; ERR_SYSTEM with errno, and the path of the file in *why. */
 enum err MUST_CHECK resume_commit(struct resume *r, struct buf *why);
 
 #endif

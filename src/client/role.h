@@ -28,7 +28,7 @@ struct situation {
 	bool can_join;
 	enum offer offer;
 	bool handed_over; /* the daemon holds all that this member holds */
-	bool grace_over;  /* the time for a restart of the daemon */
+	bool grace_over;  /* the daemon has had time to restart */
 	bool wait_over;
 	bool may_read; /* the socket for readers admits it, and that suffices */
 };

@@ -29,7 +29,7 @@ static enum err conclude(struct runtime *r, enum err e, struct buf *why)
 	return e;
 }
 
-/* Tells the subscription what earlier runs were given, once. */
+/* Opens the checkpoint, once, and resumes the subscription from it. */
 static enum err open_checkpoint(struct runtime *r, struct buf *why)
 {
 	enum err e;
@@ -62,7 +62,7 @@ static enum err open_member(struct runtime *r, struct buf *why)
 	return e == ERR_OK ? hub_new(&me->hub, me, &r->start) : e;
 }
 
-/* Callers wait in the backlog until the server starts. */
+/* Incoming connections wait in the listen backlog until the server starts. */
 static enum err start_member(struct runtime *r)
 {
 	enum err e = member_start(&r->member);
@@ -77,7 +77,8 @@ static bool call_leaving(struct runtime *r, bool stopped)
 	return r->o.leaving != NULL && r->o.leaving(r->o.ctx, stopped);
 }
 
-/* R15. The good-byes are said when no connection or conversation is left. */
+/* Stops the member (R15). Leaving is complete when no connection or request
+ * remains, or at the deadline. */
 static void stop_member(struct runtime *r, int64_t deadline_ms)
 {
 	struct member *me = &r->member;
@@ -142,7 +143,7 @@ static void notify(void *ctx, enum notice what, const char *text)
 	r->o.notify(r->o.ctx, what, text);
 }
 
-/* --- life --- */
+/* --- opening and closing --- */
 
 enum err runtime_open(struct runtime *r, const struct runtime_options *o,
 		      struct buf *why)

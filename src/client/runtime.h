@@ -18,7 +18,7 @@
 #include "client/resume.h"
 
 #define RUNTIME_FDS (ENDPOINT_FDS + 1)
-#define RUNTIME_LEAVE_MS 1000 /* for a member's good-byes */
+#define RUNTIME_LEAVE_MS 1000 /* for a member to leave */
 
 /* The pointers outlive the runtime. All functions but `notify` may be NULL. */
 struct runtime_options {
@@ -31,11 +31,12 @@ struct runtime_options {
 	bool uses_values;             /* see endpoint_options */
 	void *ctx;
 
-	/* The member has its port, but no thread. *why as for member_open. */
+	/* Runs once the member has a port, but no thread. *why: see
+	 * member_open. */
 	enum err (*opened)(void *ctx, struct buf *why);
-	/* The member runs, but answers no connection yet. */
+	/* Called when the member runs, but accepts no connection yet. */
 	enum err (*started)(void *ctx);
-	/* Called again and again while the member leaves; returns whether the
+	/* Called repeatedly while the member leaves; returns whether the
 	 * program needs more time. In the last call, with `stopped`, the
 	 * program ends its threads that use the member. */
 	bool (*leaving)(void *ctx, bool stopped);
@@ -56,23 +57,23 @@ struct runtime {
 	struct runtime_options o;
 };
 
-/* May wait for a daemon, and for name look-ups. Even after an error,
- * runtime_free is due. */
+/* May wait for a daemon, and for name look-ups. Call runtime_free even after an
+ * error. */
 enum err MUST_CHECK runtime_open(struct runtime *r,
 				 const struct runtime_options *o,
 				 struct buf *why);
-/* A readable stop_fd ends the waits for a daemon's answer; it may be -1. Even
- * after an error, runtime_stop is due. */
+/* A readable stop_fd ends the waits for a daemon's answer; it may be -1. Call
+ * runtime_stop even after an error. */
 enum err MUST_CHECK runtime_start(struct runtime *r, int stop_fd,
 				  struct buf *why);
 /* Before and after each poll; the first returns its timeout. */
 int runtime_watch(struct runtime *r, struct pollfd fds[RUNTIME_FDS]);
 void runtime_tend(struct runtime *r, const struct pollfd fds[RUNTIME_FDS]);
-/* Ends the connection or the member, whose good-byes get until the deadline. */
+/* Closes the connection, or has the member leave by the deadline. */
 void runtime_stop(struct runtime *r, int64_t deadline_ms);
 /* Writes the rest of the checkpoint, once the consumer has ended. */
 void runtime_end_checkpoint(struct runtime *r);
-/* Does that too, if it is still due. */
+/* Frees the runtime, and ends the checkpoint if it is still open. */
 void runtime_free(struct runtime *r);
 
 #endif

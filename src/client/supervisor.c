@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define RETRY_FIRST_MS 5 /* between searches for a daemon, growing to */
+#define RETRY_FIRST_MS 5 /* first pause between searches for a daemon */
 #define RETRY_MAX_MS 250
 #define UNFIT_MS 2000 /* a member asks an unfit daemon this often */
 #define FREEZE_MS 200
@@ -28,7 +28,8 @@ static bool must_sign(const struct endpoint *e)
 	return e->o.profile->publishes && e->me->config->security.sign;
 }
 
-/* Readers may know a publisher by the key in its own state_dir. */
+/* Returns whether the program can sign with the key in a state_dir of its own,
+ * by which readers may know it. */
 static bool has_signing_key(const struct endpoint *e)
 {
 	const char *path = e->me->config->peer.state_dir;
@@ -43,7 +44,8 @@ static bool has_signing_key(const struct endpoint *e)
 	return has;
 }
 
-/* A daemon before 0.3.0 leaves no marker, so its clients reserve everything. */
+/* Updates the settings that are reserved for a daemon. A daemon before 0.3.0
+ * leaves no marker, so its clients reserve everything. */
 static void read_markers(struct endpoint *e)
 {
 	struct reserved *r = &e->me->reserved;
@@ -58,8 +60,9 @@ static void read_markers(struct endpoint *e)
 		strcpy(r->unshared, "peer.state_dir");
 }
 
-/* Where nothing points to a daemon, a missing key is a configuration error,
- * which the attempt to join reports. */
+/* Returns whether the program can run a member of its own. Without any sign of
+ * a daemon, a missing key file counts as yes, so that the attempt to join
+ * reports the configuration error. */
 static bool can_join(const struct endpoint *e, enum offer offer)
 {
 	const struct config *c = e->me->config;
@@ -124,8 +127,9 @@ static void assess_reading(struct endpoint *e, struct situation *s,
 		s->may_read = offer >= OFFER_PARTIAL;
 }
 
-/* A long --wait must not stall a program that can go on without the daemon.
- * Pending messages leave half of it for the member. */
+/* Collects the inputs of role_next. The grace period for a daemon's restart is
+ * at most PROFILE_WAIT_MS, so that a long --wait does not stall a program that
+ * can join; with pending messages it leaves half of --wait for the member. */
 static struct situation assess(struct endpoint *e, struct attach *a,
 			       struct buf *why)
 {
@@ -169,7 +173,7 @@ static void set_role(struct endpoint *e, enum role role)
 							       : RETRY_MAX_MS);
 }
 
-/* The route is frozen. */
+/* Changes the route. The caller has frozen it. */
 static void set_route(struct endpoint *e, struct member *member)
 {
 	struct client_state s = client_state(e->client);
@@ -187,7 +191,8 @@ static void end_pair(struct endpoint *e)
 	e->local = NULL;
 }
 
-/* The member settles the backlog as the next daemon would have. */
+/* Connects the client to the program's own member, which settles the backlog as
+ * the next daemon would have. */
 static void connect_pair(struct endpoint *e)
 {
 	struct attach *link = client_link(e->client);
@@ -229,8 +234,8 @@ static void explain_cut_off(struct endpoint *e, struct buf *why)
 		buf_str(why, ": to sign, it needs a state_dir of its own");
 }
 
-/* Warns once that this member runs without the settings that a marker reserves.
- * One that only publishes beside a running daemon loses nothing by that. */
+/* Warns once that this member runs without the settings that a marker reserves,
+ * unless it only publishes beside a running daemon. */
 static void warn_withheld(struct endpoint *e, bool no_daemon)
 {
 	const char *directory = e->me->config->control.directory;
@@ -250,7 +255,7 @@ static void warn_withheld(struct endpoint *e, bool no_daemon)
 	buf_free(&text);
 }
 
-/* For a program without a connection and without a member. */
+/* Chooses the role of a program that has neither a connection nor a member. */
 static void decide(struct endpoint *e, struct buf *why)
 {
 	struct attach *link = client_link(e->client);
@@ -264,7 +269,8 @@ static void decide(struct endpoint *e, struct buf *why)
 	if (next != ROLE_CLIENT)
 		framed_close(&link->conn);
 	if (next == ROLE_MEMBER && e->started && !join(e))
-		next = e->role; /* the next look knows that it cannot */
+		/* The next decision knows that the join has failed. */
+		next = e->role;
 	if (next == ROLE_CUT_OFF)
 		explain_cut_off(e, why);
 	if (next == ROLE_CUT_OFF && e->role != next && e->started)
@@ -282,8 +288,9 @@ static void decide(struct endpoint *e, struct buf *why)
 	set_role(e, next);
 }
 
-/* The first handover does the bulk while the program still publishes; the
- * second one covers what came meanwhile. */
+/* Tries to hand the member's messages over to a daemon; returns whether the
+ * program can become its client. The first handover does the bulk while the
+ * program still publishes; the second covers messages published meanwhile. */
 static bool try_to_move(struct endpoint *e, struct buf *why)
 {
 	struct attach probe = { .conn.fd = -1 };
@@ -353,14 +360,15 @@ void endpoint_start(struct endpoint *e, int stop_fd)
 	if (e->role == ROLE_MEMBER) {
 		set_route(e, e->me);
 	} else if (e->o.profile->since_last) {
-		/* The checkpoint was read after the first Follow. */
+		/* Reconnect: the first Follow preceded the checkpoint. */
 		client_close(e->client);
 		set_role(e, ROLE_WAITING);
 		e->look_ms = 0;
 	}
 }
 
-/* The last receipts of a member that has left are read before a daemon is. */
+/* Returns when to choose the role again. The last receipts of a member that has
+ * left must be read before connecting to a daemon. */
 static int64_t next_look_ms(struct endpoint *e)
 {
 	return e->ending || (e->role != ROLE_MEMBER &&
@@ -428,7 +436,7 @@ struct addr endpoint_daemon_address(struct endpoint *e)
 	return client_link(e->client)->daemon.addr;
 }
 
-/* --- life --- */
+/* --- creation --- */
 
 struct endpoint *endpoint_new(const struct endpoint_options *o)
 {

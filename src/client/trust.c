@@ -22,8 +22,8 @@
 /* The tags of system.posix_acl_access that name a user or a group. */
 enum { TAG_USER = 0x02, TAG_OWNING_GROUP = 0x04, TAG_GROUP = 0x08 };
 
-/* The owner of a directory that hides the file stands in for that of the file.
- */
+/* Returns the owner of the file or, if it cannot be seen, of its nearest
+ * visible directory. */
 static uid_t owner_of(const char *path)
 {
 	char copy[CONFIG_TEXT_MAX], *at = strcpy(copy, path);
@@ -105,8 +105,8 @@ static bool is_admitted(int fd, const struct ucred *peer, const char *path,
 	return false;
 }
 
-/* Returns whether the process behind fd is admitted to the key file, or to the
- * directory that hides it from this user. Follows symbolic links into that. */
+/* Returns whether the process behind fd may read the key file, or enter the
+ * directory that hides it from this user. Follows symbolic links. */
 static bool reaches_key(int fd, const struct ucred *peer, const char *key_file)
 {
 	char path[PATH_MAX], target[PATH_MAX], *at = strcpy(path, key_file);
@@ -134,8 +134,8 @@ static bool reaches_key(int fd, const struct ucred *peer, const char *key_file)
 	return is_admitted(fd, peer, at, &st);
 }
 
-/* Returns whether only root and this user can change the directory or a step of
- * its path. In a sticky directory such as /tmp, the step must be root's. */
+/* Returns whether only root and `uid` can change the directory or a component
+ * of its path. In a sticky directory such as /tmp, root must own the entry. */
 static bool is_exclusive(uid_t uid, const char *directory)
 {
 	char path[PATH_MAX], *at = strcpy(path, directory);
@@ -204,7 +204,7 @@ bool trust_lacks_key(const struct config *c)
 	return lacks;
 }
 
-/* ids: any text that names the daemon's keys. */
+/* Checks that `ids`, any text with the daemon's key ids, has one of ours. */
 static const char *compare(const struct config *c, const void *ids, size_t n)
 {
 	struct key_id own[KEYRING_MAX];
@@ -220,7 +220,8 @@ static const char *compare(const struct config *c, const void *ids, size_t n)
 	return count > 0 ? "the daemon has another key" : NULL;
 }
 
-/* The status of 0.2.0 names the keys of the links, so there may be none. */
+/* Checks the keys in the status of a 0.2.0 daemon. It names only the keys of
+ * its links, so there may be none. */
 static const char *judge_status(const struct config *c, const char *status)
 {
 	const char *keys = strstr(status, "\"keys\":{\"");

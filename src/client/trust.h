@@ -17,7 +17,7 @@ const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
 /* The same for a reader, to whom the daemon does not name its keys. */
 const char *trust_any_key(const struct config *c,
 			  const struct msg_peer_reply *m);
-/* Whether the key file is out of this user's reach for joining the network. */
+/* Returns whether a key file is set that this user cannot use to join. */
 bool trust_lacks_key(const struct config *c);
 
 #endif

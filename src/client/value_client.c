@@ -11,8 +11,8 @@
 
 #define NOT_WRITTEN "not written: "
 #define RETRY_MS 20
-#define REPLY_MS 2000      /* for an answer that the daemon has at hand */
-#define WRITE_WAIT_MS 2000 /* at least, as for messages */
+#define REPLY_MS 2000      /* for a reply that needs no waiting */
+#define WRITE_WAIT_MS 2000 /* the minimum --wait of a write */
 
 struct value_client {
 	struct profile profile;
@@ -107,7 +107,7 @@ static bool read_replies(struct value_client *c, int64_t deadline_ms,
 	return true;
 }
 
-/* Makes the failure of a write say whether it may have been written. */
+/* Rewords the failure of a write to say whether it may have taken effect. */
 static struct value_result explain_write(struct value_result r, bool in_doubt)
 {
 	if (r.status == VALUE_OK || r.status == VALUE_UNCONFIRMED)
@@ -121,8 +121,9 @@ static struct value_result explain_write(struct value_result r, bool in_doubt)
 	return value_failure(r.status, NOT_WRITTEN "%s", r.reason);
 }
 
-/* Repeats a request whose answer is lost. A write then carries the time of its
- * first attempt, so that it cannot replace one that has seen it (R25). */
+/* Sends a request, and repeats it if the answer is lost. A repeated write
+ * carries the time of its first attempt, so that it cannot overwrite a write
+ * that came after that attempt (R25). */
 static struct value_result call(struct value_client *c,
 				struct msg_value_request q, int64_t wait_ms,
 				struct buf *out)
@@ -160,7 +161,8 @@ static struct value_result call(struct value_client *c,
 				  "the local daemon is too old for a pattern "
 				  "with > inside a word");
 	c->denied = c->link.limited && r.status == VALUE_REFUSED;
-	if (c->denied) /* a refusal has the exit status of a miss */
+	/* VALUE_REFUSED would have the exit status of a miss. */
+	if (c->denied)
 		r.status = VALUE_FAILED;
 	if (c->link.limited && q.action != VALUE_FOLLOW)
 		framed_close(&c->link.conn); /* it serves one request */
@@ -196,8 +198,8 @@ struct follower {
 	bool going, starved;
 };
 
-/* Returns whether the follower has not been given this record yet. A deletion
- * is news only for a key that it knows. */
+/* Remembers the record, and returns whether it is new to the follower. A
+ * deletion is new only for a key that the follower has been given. */
 static bool note(struct follower *f, const struct record *r)
 {
 	struct value_table *t = &f->client->given;
@@ -241,7 +243,7 @@ static void give_listing(struct follower *f, struct bytes all)
 	buf_free(&sorted);
 }
 
-/* Returns when the connection ends. */
+/* Passes on changes until the connection ends. */
 static void give_changes(struct follower *f)
 {
 	struct frame frame;
@@ -285,7 +287,7 @@ struct value_result value_client_follow(struct value_client *c,
 	return is_stopped(c, 0) ? (struct value_result){ VALUE_OK } : r;
 }
 
-/* --- life --- */
+/* --- creation --- */
 
 struct value_client *value_client_new(const struct profile *o, int stop_fd)
 {

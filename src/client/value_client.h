@@ -25,13 +25,13 @@ void value_client_on_wait(struct value_client *c,
 /* Returns whether the last call failed because its key is not readable. */
 bool value_client_was_denied(const struct value_client *c);
 
-/* Waits for the daemon and for its answer as long as the profile says, whatever
- * the request does. Puts the records into `out`, as values_read gives them. */
+/* Sends a request, and waits for the daemon and its answer for the profile's
+ * wait_ms, not the request's. Puts the records into `out`, as values_read. */
 struct value_result value_client_call(struct value_client *c,
 				      struct msg_value_request q,
 				      struct buf *out);
 
-/* Gets each change; NULL after a group of them. Returns whether to go on. */
+/* Receives each change, and NULL after a group. Returns whether to continue. */
 typedef bool value_taker(void *ctx, const struct record *r);
 /* Passes on the current values, sorted, and then their changes, also across
  * restarts of the daemon. Returns VALUE_OK if it was ended. After a

@@ -1,4 +1,4 @@
-/* The addresses of a configuration, and what is wrong with others. */
+/* Parses the addresses of a configuration, and explains invalid ones. */
 #include "config/table.h"
 
 #include "base/ascii.h"
@@ -9,7 +9,7 @@
 
 static const char digits[] = "0123456789.";
 
-/* The one text of an IPv6 address that compares equal to itself. */
+/* Rewrites an IPv6 address in canonical form, so that texts can be compared. */
 static void make_canonical(char host[HOST_MAX])
 {
 	char text[INET6_ADDRSTRLEN];
@@ -71,7 +71,7 @@ static bool is_word(const char *text, const char *const *words)
 	return *words != NULL;
 }
 
-/* Of a text with one colon, or with brackets. */
+/* Returns a hint for an invalid address with one colon or brackets, or "". */
 static const char *part_cure(const char *text, const char *port)
 {
 	static const char *const any[] = { "*", "", "any", "all", NULL };

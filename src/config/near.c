@@ -1,4 +1,4 @@
-/* Which key, section or variable somebody meant who wrote another one. */
+/* Suggests the intended key, section or variable for a misspelled one. */
 #include "config/table.h"
 
 #include "base/ascii.h"
@@ -9,8 +9,8 @@
 #define NAME_MAX_BYTES 64
 #define PREFIX "seedpeer"
 
-/* Letters and digits alone, in small letters: SEEDPEER__LOG_LEVEL is
- * seedpeerloglevel. What is too long is near to nothing of ours. */
+/* Keeps only letters and digits, in lower case: SEEDPEER__LOG_LEVEL becomes
+ * seedpeerloglevel. A truncated text is too long to match any name. */
 static void squash(const char *text, char out[NAME_MAX_BYTES])
 {
 	size_t n = 0;
@@ -26,7 +26,7 @@ static void squash(const char *text, char out[NAME_MAX_BYTES])
 	out[n] = '\0';
 }
 
-/* How many letters one must put in, take out or replace to get the other. */
+/* Returns the Levenshtein distance. */
 static size_t distance(const char *a, const char *b)
 {
 	size_t row[NAME_MAX_BYTES], n = strlen(b);
@@ -51,7 +51,7 @@ static size_t distance(const char *a, const char *b)
 	return row[n];
 }
 
-/* A letter in five may be wrong, two at most. */
+/* Allows one edit for every five of the name's `own` letters, two at most. */
 static bool is_near(const char *typed, const char *name, size_t own)
 {
 	size_t allowed = own >= 10 ? 2 : own >= 5 ? 1 : 0;
@@ -59,7 +59,8 @@ static bool is_near(const char *typed, const char *name, size_t own)
 	return distance(typed, name) <= allowed;
 }
 
-/* The whole name with a mistake, or the key alone. */
+/* Finds a key by its exact name without the section, or else by a near match of
+ * section and name. */
 static const struct config_key *find(const char *prefix, const char *typed)
 {
 	char name[NAME_MAX_BYTES], whole[2 * NAME_MAX_BYTES];

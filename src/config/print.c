@@ -1,4 +1,4 @@
-/* The whole configuration as a file that explains itself. */
+/* Prints the whole configuration as a commented file. */
 #include "config/table.h"
 
 #include <stdio.h>
@@ -12,7 +12,7 @@ struct printing {
 	struct buf *out;
 };
 
-/* Returns whether anybody set it. */
+/* Appends where the key was set, and returns whether it was set at all. */
 static bool add_setter(const struct printing *p, const char *section,
 		       const char *key, const char *before)
 {
@@ -74,7 +74,7 @@ static void print_key(const struct printing *p, const struct config_key *k)
 	buf_char(out, '\n');
 }
 
-/* An empty line stands between sections alone: programs look for it. */
+/* Empty lines occur only between sections, because programs rely on that. */
 void config_print(const struct config *c, config_setter *setter, void *ctx,
 		  struct buf *out)
 {

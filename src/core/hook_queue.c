@@ -18,7 +18,7 @@ struct task {
 	enum task_list list;
 	uint64_t serial;  /* of the record that was last taken in */
 	int64_t since_ms; /* when it began to wait */
-	uint64_t mark;    /* running: the one that a success sets */
+	uint64_t mark;    /* while running: the mark that a success sets */
 	bool outdated;    /* running: the key has been written since */
 	uint64_t failure; /* the number of the run that failed for it, or 0 */
 	uint8_t status;   /* of that run */
@@ -51,7 +51,7 @@ static uint64_t mark_of(const struct hook_queue *q, const struct value *v)
 				   (short_hash(r.data.at, r.data.n) ^ q->salt);
 }
 
-/* Advances the table's serial, so that the disk knows of the change. */
+/* Sets the key's mark, and advances the table's serial so that it is saved. */
 static void set_mark(struct hook_queue *q, uint32_t slot, uint64_t mark)
 {
 	struct value *v = table_at(q->table, slot);
@@ -164,8 +164,8 @@ static bool remove_if_done(struct hook_queue *q, struct task *t)
 	return true;
 }
 
-/* Has the task wait in that list. Stored values may be stale after a start, so
- * only local writes run before the release. */
+/* Moves the task to that list, or holds it. Stored values may be stale after a
+ * start, so only local writes run before hook_queue_release. */
 static void enqueue(struct hook_queue *q, struct task *t, enum task_list to,
 		    int64_t now_ms)
 {
@@ -216,8 +216,8 @@ void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 	}
 }
 
-/* A key that is already waiting keeps its place. Returns false when out of
- * memory. */
+/* Creates, updates or removes the task of a changed key. A key that is already
+ * waiting keeps its place. Returns false when out of memory. */
 static bool take_in(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 {
 	const struct value *v = table_at(q->table, slot);
@@ -246,8 +246,8 @@ static bool take_in(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 	return true;
 }
 
-/* One timer serves all failed keys. It starts when a round of retries is over.
- */
+/* Schedules the failed keys, with exponential backoff. One timer serves all of
+ * them, and starts when a round of retries is over. */
 static void update_retries(struct hook_queue *q, int64_t now_ms)
 {
 	if (q->retry_max_ms == 0 || q->lists[TASKS_FAILED] == NULL ||
@@ -338,7 +338,7 @@ static struct task *next_task(const struct hook_queue *q, int64_t now_ms,
 	return retry;
 }
 
-/* A batch waits until the changes pause, but not without end. */
+/* A batch waits for a pause in the changes, but at most BATCH_WAIT_MAX_MS. */
 int64_t hook_queue_due_ms(const struct hook_queue *q, int64_t now_ms)
 {
 	int64_t due_ms, quiet_ms = q->changed_ms + BATCH_QUIET_MS;
@@ -384,7 +384,7 @@ void hook_queue_begin(struct hook_queue *q, int64_t now_ms, struct buf *records)
 			begin_task(q, q->lists[i], records);
 }
 
-/* Has a key that fails for the first time retried soon. */
+/* Resets the backoff, so that a key's first failure is retried soon. */
 static void hasten_retry(struct hook_queue *q, int64_t now_ms)
 {
 	q->pause_ms = earlier(RETRY_FIRST_MS, q->retry_max_ms);
@@ -477,7 +477,8 @@ size_t hook_queue_failures(const struct hook_queue *q, struct key_state *out,
 	return n;
 }
 
-/* Before the release, and in an incomplete table, keys may yet be missing. */
+/* Keys may still be missing before hook_queue_release and in an incomplete
+ * table, so the summary is then not APPLY_APPLIED. */
 struct key_state hook_queue_summary(const struct hook_queue *q)
 {
 	bool done = q->tasks == 0 && q->released && q->table->complete &&

@@ -49,7 +49,7 @@ struct task;
 /* Zero-initialize it, set `table`, and configure it. */
 struct hook_queue {
 	struct value_table *table;
-	size_t tasks, failed; /* how many there are, and have failed */
+	size_t tasks, failed; /* counts of all tasks, and of failed ones */
 	bool released;        /* the wait after the start is over */
 	bool reloaded;        /* since the current run began */
 	/* Set it, and rewind, if marks of earlier runs may be lost. The hook
@@ -58,8 +58,8 @@ struct hook_queue {
 	uint64_t position; /* in the table's changes; 0 rewinds to all keys */
 	bool batch;
 	int64_t retry_max_ms; /* 0: no retries */
-	/* The slots (uint32_t) of changed marks. Whoever saves them removes
-	 * them. */
+	/* The slots (uint32_t) of changed marks. The caller removes them as it
+	 * saves them. */
 	struct buf marked;
 	/* Private: */
 	bool wanted; /* there is a hook */
@@ -72,7 +72,7 @@ struct hook_queue {
 	int64_t retried_ms; /* when the last round of retries began */
 	int64_t retry_ms;   /* when the next one does; INT64_MAX: not planned */
 	int64_t pause_ms;   /* between them */
-	bool short_of_memory; /* the last update has stopped for that */
+	bool short_of_memory; /* the last update ran out of memory */
 	uint64_t failures;    /* counts the runs that have failed */
 	struct run_end kept[HOOK_FAILURES_KEPT]; /* by that number */
 };

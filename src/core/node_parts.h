@@ -1,4 +1,4 @@
-/* What a node consists of, for node.c and for tests that look inside. */
+/* The parts of a node, for the core and for tests that inspect it. */
 #ifndef CORE_NODE_PARTS_H
 #define CORE_NODE_PARTS_H
 

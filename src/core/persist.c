@@ -6,8 +6,9 @@
 /* Positions for the messages that arrive while own ones are committed. */
 #define COMMIT_ROOM (INT64_C(1) << 20)
 
-/* Deleting rows one by one would rewrite pages for each message. Until then the
- * record of their run says that they are evicted. */
+/* Returns whether enough evicted rows have accumulated to delete them; one by
+ * one, that would rewrite pages for each message. Until then the record of
+ * their run says that they are evicted. */
 static bool are_drops_due(const struct store *s)
 {
 	const struct unsaved *u = &s->unsaved;
@@ -92,8 +93,9 @@ static bool list_gone(const struct origin *r, struct saved_run *out)
 	return true;
 }
 
-/* A row is rewritten once a third of it is evicted, which bounds disk use. A
- * row that is a small part of its run wastes little, and is left as it is. */
+/* Adds the run's record to the changes. Its oldest row is rewritten once a
+ * third of it is evicted, which bounds disk use, unless the row is only a small
+ * part of the run. */
 static bool take_run(struct origin *r, struct store_changes *out)
 {
 	struct stored *oldest = r->held_oldest;

@@ -14,7 +14,8 @@
 #include "core/tables/ranges.h"
 #include "wire/batch.h"
 
-#define SAVE_BYTES (UINT64_C(4) << 20) /* are taken at a time, at least */
+/* node_take_changes stops after this much. */
+#define SAVE_BYTES (UINT64_C(4) << 20)
 
 struct node;
 
@@ -44,8 +45,9 @@ struct saved_value {
 	uint64_t handled;     /* as in struct value */
 };
 
-/* The downtimes first, then all runs, then their batches by row, then an event
- * with none of these. The downtimes may be updated later. */
+/* One step of a restore. The downtimes come first, then all runs, then their
+ * batches by row, then an event with none of these. The downtimes may be
+ * updated later. */
 struct ev_restore {
 	const struct downtimes *downtimes;
 	const struct saved_run *run;
@@ -54,8 +56,8 @@ struct ev_restore {
 	bool refused;       /* by the current rules for signatures */
 	int64_t unnamed_ms,
 		lost; /* in the last event: see struct store_changes */
-	/* A file of values gives only these, and the second one last, together
-	 * with `refused` of the table. */
+	/* A file of values uses only these: an event for each value, and a last
+	 * one with `complete` and `refused` of the table. */
 	const struct saved_value *value;
 	bool complete;
 };
@@ -75,27 +77,29 @@ enum urgency {
 	SAVE_NOTHING,
 	SAVE_LAZILY, /* only records have changed */
 	SAVE_SOON,
-	SAVE_NOW /* much has gathered, or its publisher has no journal */
+	SAVE_NOW /* much is unsaved, or a publisher has no journal */
 };
 
 enum urgency node_urgency(const struct node *n);
 /* Takes the next few MiB of changes, which count as saved from now on. */
 void node_take_changes(struct node *n, struct store_changes *out);
-void node_note_committed(struct node *n); /* those changes are */
+void node_note_committed(struct node *n); /* the taken changes are on disk */
 void store_changes_free(struct store_changes *c);
 void saved_run_free(struct saved_run *r);
-/* Makes everything be written again: the journal is new, or has lost writes. */
+/* Marks the whole store as unsaved, for a journal that is new or has lost
+ * writes. */
 void node_mark_unsaved(struct node *n);
 
-/* A row for own messages, which are committed before EV_PUBLISH. */
+/* Reserves a row for own messages, which are committed before EV_PUBLISH. */
 void node_reserve_row(struct node *n, struct saved_batch *b);
-/* Right before that event, so that the messages get the row's positions. */
+/* Gives the next messages the row's positions. Call it right before
+ * EV_PUBLISH. */
 void node_claim_row(struct node *n, const struct saved_batch *b);
-/* After that event, or in its place: gives the row to the messages that were
- * published, or drops it if there are none. */
+/* Gives the row to the published messages, or drops it if there are none. Call
+ * it after EV_PUBLISH, or instead of it. */
 void node_assign_row(struct node *n, const struct saved_batch *b,
 		     bool committed);
-/* The highest seq of a run that a neighbor has announced or sent. */
+/* Returns the highest seq of a run that a neighbor has announced or sent. */
 uint64_t node_announced(struct node *n, const struct identity *run);
 
 #endif

@@ -59,8 +59,8 @@ static void put_skipped(const struct cursor *c, const struct origin *r,
 					    .range = { r->id, 1, last } });
 }
 
-/* Names the messages of a run that has a successor at its address. Each of them
- * must follow as a message, or as skipped, or in a gap. */
+/* Emits SUB_EXPECTED for a run that has a successor at its address. Each of its
+ * messages must follow as a message, as skipped, or in a gap. */
 static void put_expected(const struct cursor *c, const struct origin *r,
 			 uint64_t skipped)
 {
@@ -72,8 +72,9 @@ static void put_expected(const struct cursor *c, const struct origin *r,
 					    .range = { r->id, 1, head } });
 }
 
-/* A network may remember thousands of runs that are nothing but evicted
- * history. The store revises such a run if it gets a message again. */
+/* Returns whether the run is only evicted history that this consumer need not
+ * hear of. A network may remember thousands of those. The store revises such a
+ * run if it gets a message again. */
 static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
 			  const struct origin *r)
 {
@@ -89,8 +90,8 @@ static bool is_irrelevant(const struct gossip *g, const struct cursor *c,
 		!ranges_gap(&r->absent, 1, head, &v));
 }
 
-/* Names all of the run that the store will not provide, whether or not the
- * consumer has it: its ledger knows. */
+/* Reports all messages of the run that the store will not provide. The
+ * consumer's ledger removes those that it already has. */
 static void survey_run(const struct gossip *g, const struct cursor *c,
 		       const struct origin *r)
 {
@@ -105,8 +106,9 @@ static void survey_run(const struct gossip *g, const struct cursor *c,
 		put_expected(c, r, skipped);
 	if (irrelevant)
 		return;
-	/* The ledger may have forgotten the run, too, so only one that has its
-	 * beginning can tell what it lacks. SUB_CURRENT covers the others. */
+	/* The ledger may have forgotten the run too. As CLAIM_HISTORY, this gap
+	 * counts only if the ledger has the run's beginning; SUB_CURRENT covers
+	 * the other case. */
 	if (r->retired > skipped)
 		c->put(c->ctx,
 		       &(struct sub_event){
@@ -138,7 +140,7 @@ static void survey(const struct gossip *g, struct cursor *c)
 	const struct origin *first = g->store.revised, *r = first;
 
 	if (g->retired_loss > larger(c->revision, c->followed)) {
-		fall_behind(c); /* an unread gap went with its record */
+		fall_behind(c); /* a dropped record had an unread gap */
 		c->behind_ms = INT64_MIN;
 	}
 	while (r != NULL && r->revised_prev->revision > c->revision) {
@@ -165,7 +167,8 @@ static void begin(const struct gossip *g, int64_t now_ms, struct cursor *c)
 	c->behind_ms = INT64_MIN;
 }
 
-/* A batch that was read in part is read again; the ledger drops that part. */
+/* Skips the messages up to c->position. A batch that was read in part is read
+ * again, and the ledger drops that part. */
 static void skip_to(const struct store *s, struct cursor *c)
 {
 	for (const struct stored *e = s->first; e != NULL; e = e->next) {
@@ -213,8 +216,9 @@ bool node_seek(struct node *n, int64_t now_ms, struct cursor *c,
 	return true;
 }
 
-/* Continues behind the last message read. If that left the store, the reader is
- * among the oldest messages, and the search from the start is short. */
+/* Returns the entry after the last message read. If that message was evicted,
+ * the reader is among the oldest ones, so the search from the start is
+ * short. */
 static const struct stored *next_entry(struct gossip *g, const struct cursor *c)
 {
 	const struct origin *r = origins_find(&g->origins, &c->run);
@@ -321,8 +325,9 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c)
 	return false;
 }
 
-/* The step may have brought history of a run that was left out as irrelevant,
- * and the next survey would come too late. */
+/* Passes on messages that the step has delivered. They may be history of a run
+ * that was left out as irrelevant, so its expected and skipped ranges are sent
+ * first; the next survey would be too late. */
 static void follow_entry(struct gossip *g, struct cursor *c,
 			 const struct slice *v, int64_t now_ms)
 {
@@ -377,7 +382,8 @@ void node_keep_from(struct node *n, uint64_t place)
 	n->g.settling.read_to = place;
 }
 
-/* Cuts *r at the edge of a span that overlaps it. True: it lies inside. */
+/* Cuts *r at the edge of a span that overlaps it. Returns whether the remaining
+ * range lies inside the span. */
 static bool cut_at(struct range *r, struct span v)
 {
 	if (v.first > r->first)

@@ -22,7 +22,7 @@ struct cursor {
 	/* A resumed consumer started this long before since_ms. Messages from
 	 * that period are still owed if they never arrived here. */
 	int64_t earlier_ms;
-	bool fresh;       /* that is now: all that the node knows is history */
+	bool fresh;       /* it starts now: all known messages are history */
 	bool skips;       /* the history is not wanted */
 	bool old_client;  /* it expects SUB_CURRENT to cover all evicted runs */
 	uint64_t unshown; /* own messages from this seq on wait; 0: none do */
@@ -33,7 +33,7 @@ struct cursor {
 	uint64_t place;      /* read up to here */
 	int64_t position;    /* the same, as in core/persist.h */
 	uint64_t began;      /* the end of the stream at the first read */
-	uint64_t offset;     /* the later of these two, in bytes */
+	uint64_t offset;     /* the later of place and began, in bytes */
 	uint64_t revision;   /* of the store, at the last look for gaps */
 	uint64_t followed;   /* the same at the last node_follow */
 	struct identity run; /* the last message read, */
@@ -47,7 +47,7 @@ struct outlook {
 	uint64_t end, end_bytes; /* of the stream */
 	uint64_t revision; /* a cursor with a lower one has gaps to read */
 	uint64_t published, taken; /* own seqs; taken: a neighbor has them */
-	uint64_t asked;            /* the neighbors, for those up to this seq */
+	uint64_t asked; /* acknowledgement was requested up to this seq */
 	bool linked;               /* to a neighbor */
 	bool kept;                 /* to one that keeps messages */
 	bool single;               /* see EV_SINGLE */
@@ -85,10 +85,11 @@ bool node_is_at_end(const struct node *n, const struct cursor *c);
 void node_update_age(struct node *n, int64_t now_ms, struct sub_event *e);
 /* Appends a struct range for all that the store holds. */
 void node_held(const struct node *n, struct buf *ranges);
-/* The slowest reader is at that place: what follows is kept until the store is
- * full. */
+/* Sets the place of the slowest reader. Later messages are kept until the store
+ * is full. */
 void node_keep_from(struct node *n, uint64_t place);
-/* The fate of the first message of *r, which is cut to those that share it. */
+/* Returns the fate of the first message of *r, and cuts *r to the messages that
+ * share it. */
 enum fate node_fate(struct node *n, struct range *r);
 
 #endif

@@ -55,7 +55,8 @@ static inline uint64_t sub_event_count(const struct sub_event *e)
 	return e->range.last - e->range.first + 1;
 }
 
-/* Its size against a limit that adds `overhead` bytes to each message. */
+/* Returns the event's size, counting `overhead` extra bytes for each
+ * message. */
 static inline size_t sub_event_bytes(const struct sub_event *e, size_t overhead)
 {
 	struct slice v = sub_event_slice(e);

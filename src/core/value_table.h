@@ -23,7 +23,7 @@ struct value {
 	uint32_t size;
 	uint8_t bucket;
 	uint8_t from; /* the link that brought it, or LINK_NONE */
-	bool on_disk; /* already when it was merged */
+	bool on_disk; /* it was already saved when it was merged */
 	bool local;   /* this process wrote it */
 	uint8_t encoded[];
 };

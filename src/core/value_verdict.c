@@ -9,8 +9,9 @@ bool value_completes_alone(const struct value_outlook *o)
 	       o->disk != DISK_FAILING;
 }
 
-/* A failing disk may lack writes that a neighbor acknowledged in an earlier
- * run. The records of machines are never refused. */
+/* Returns whether the table can be trusted to lack nothing. A failing disk may
+ * lack writes that a neighbor acknowledged in an earlier run. The records of
+ * machines are never refused, so a full table still has all of them. */
 static bool knows_all(const struct value_outlook *o, enum value_action action)
 {
 	if (o->table >= TABLE_REFUSED)
@@ -74,8 +75,9 @@ static bool is_single(const struct value_outlook *o)
 	return o->company == VALUES_SINGLE || o->company == VALUES_ALONE;
 }
 
-/* Something must be able to acknowledge it. A daemon that has just started
- * first hears what its neighbors have, so that the write replaces that. */
+/* A write needs a neighbor or a disk to acknowledge it, except on a single
+ * machine that has no disk. After a start it waits for the neighbors' values,
+ * so that its version is higher than theirs. */
 bool value_may_write(const struct value_outlook *o)
 {
 	return o->exchange != EXCHANGE_STARTING &&

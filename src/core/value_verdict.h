@@ -17,7 +17,7 @@ enum table_state {
 /* The progress of fetching the neighbors' values since the daemon started.
  * Requests wait for it, because the stored table may be out of date. */
 enum exchange_state {
-	EXCHANGE_STARTING, /* one with newer values may be about to answer */
+	EXCHANGE_STARTING, /* a neighbor with newer values may answer soon */
 	EXCHANGE_NONE,
 	EXCHANGE_RUNNING, /* an answer is due that the table depends on */
 	EXCHANGE_DONE

@@ -19,14 +19,14 @@ struct checkpoint {
 	int output_fd;          /* synced before the file is compacted; or -1 */
 	uint64_t since; /* the consumer's start, unless the file has one */
 
-	/* When the consumer last had everything, in ms since 1970; 0: unknown.
-	 * The consumer updates it. */
+	/* The last time at which the consumer was up to date, in ms since 1970;
+	 * 0: unknown. The consumer updates it. */
 	uint64_t until;
 	struct buf unwritten;
 	uint64_t grown; /* bytes appended since the last compaction */
 	bool absent;    /* the first line is yet to be written */
 	bool suspect; /* a failed fsync may have left lines only in the cache */
-	bool failed;  /* the last write did, or the file is suspect */
+	bool failed;  /* the last write failed, or the file is suspect */
 	int error;      /* its errno */
 };
 
@@ -39,7 +39,7 @@ void checkpoint_add(struct checkpoint *t, const struct range *r);
 void checkpoint_add_all(struct checkpoint *t, const struct buf *ranges);
 /* Appends the buffered ranges. Returns false if some remain. */
 bool checkpoint_flush(struct checkpoint *t);
-/* The same, and waits until they are on the disk. */
+/* Appends the buffered ranges, and waits until they are on disk. */
 void checkpoint_sync(struct checkpoint *t);
 void checkpoint_close(struct checkpoint *t);
 

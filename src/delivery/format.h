@@ -5,18 +5,19 @@
 #include "base/buf.h"
 #include "core/effect.h"
 
-/* One message as --receive prints it, with its newline. Without memory the
- * buffer has failed. */
+/* Appends one message as --receive prints it, with its newline. Sets b->failed
+ * when out of memory. */
 void output_format(struct buf *b, const struct slice *one, bool json,
 		   bool terminal);
-/* Its object without the closing brace, so that others may add to it. */
-#define OUTPUT_NO_HOPS (-1) /* nobody counted */
+/* Appends a message as a JSON object without the closing brace, so that the
+ * caller can add fields. */
+#define OUTPUT_NO_HOPS (-1) /* the hop count is unknown */
 void output_json(struct buf *b, const struct slice *one, int hops);
-/* The value of "data", and "encoding" if need be. Without base64 the bytes must
- * be text. */
+/* Appends the value of "data", and the field "encoding" if it is needed.
+ * Without base64 the bytes must be text. */
 void output_json_data(struct buf *b, struct bytes data, bool base64);
-/* A line of JSON, or one on stderr. nobody: no peer has the messages; otherwise
- * this process dropped them. */
+/* Appends a gap as a line of JSON, or as a line for stderr. `nobody` is true if
+ * no peer has the messages, and false if this process dropped them. */
 void output_format_gap(struct buf *b, const struct range *r, bool nobody,
 		       bool json);
 void output_format_missed(struct buf *b, const struct period *v, bool json);

@@ -10,10 +10,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ROOM_PART 64  /* of the queue fills before a source waits, */
-#define WAIT_MS 20    /* this long at a time, */
-#define STALLED_MS 60 /* and this long in all if nothing is read */
-#define SLACK_MS 1000 /* a message does not reach all peers at once */
+/* A source waits for the consumer once 1/ROOM_PART of the queue is in use. */
+#define ROOM_PART 64
+#define WAIT_MS 20    /* the longest single wait */
+#define STALLED_MS 60 /* the longest total wait while nothing is read */
+#define SLACK_MS 1000 /* allows for the propagation delay of a message */
 
 struct sub {
 	struct sub_options o; /* constant, except for max_bytes */
@@ -29,14 +30,14 @@ struct sub {
 	struct cond room;
 	void (*wake)(void *ctx);
 	void *wake_ctx;
-	unsigned waking; /* calls of it that are under way */
+	unsigned waking; /* calls of `wake` in progress */
 	struct ledger ledger;
 	struct event_queue queue;
-	/* Needs no place in the queue, so that it can report a lack of memory.
-	 * to_ms is 0 if there is none. */
+	/* The missed period to report. It is kept outside the queue, so that it
+	 * can also report a lack of memory. to_ms is 0 if there is none. */
 	struct period missed;
-	int64_t waited_ms; /* since when sources wait without a read; or 0 */
-	/* Until when the consumer had everything; INT64_MAX: it never had. */
+	int64_t waited_ms; /* when sources began to wait for a read; or 0 */
+	/* When the consumer was last up to date; INT64_MAX: never. */
 	int64_t complete_ms;
 	char filter[TOPIC_FILTER_MAX];
 };
@@ -83,7 +84,8 @@ static void enqueue(struct sub *s, const struct sub_event *e)
 		report_missed(s, INT64_MAX, clock_ms());
 }
 
-/* Takes what the ledger passes on. */
+/* Receives an event from the ledger and queues it. Messages that fail the topic
+ * filter become SUB_SKIPPED. */
 static void filter(void *ctx, const struct sub_event *e)
 {
 	struct sub *s = ctx;
@@ -104,8 +106,9 @@ static void filter(void *ctx, const struct sub_event *e)
 	}
 }
 
-/* Runs that cannot be named are a loss if they were active while the consumer
- * was behind or away. */
+/* Handles SUB_CURRENT. unnamed_ms is the last activity of runs that the source
+ * can no longer name. If the consumer was behind or disconnected then, a missed
+ * period is reported. */
 static void on_current(struct sub *s, int64_t unnamed_ms)
 {
 	bool never = s->complete_ms == INT64_MAX;
@@ -316,8 +319,8 @@ enum err sub_resume(struct sub *s, const struct node_options *o)
 
 	if (o->taken_since == 0)
 		return ERR_OK;
-	/* The clock was set back. The checkpoint names the history, so all else
-	 * can count as owed. */
+	/* The clock was set back, so the start time is useless. The checkpoint
+	 * lists the messages already consumed: deliver all others. */
 	if (age_ms < -SLACK_MS && o->taken_count > 0)
 		age_ms = (int64_t)o->taken_since;
 	if (age_ms > clock_ms() - s->since_ms)
@@ -341,8 +344,8 @@ struct sub *sub_new(const struct sub_options *o)
 	s->o = *o;
 	s->since_ms = clock_ms();
 	s->complete_ms = INT64_MAX;
-	/* Twice the source's runs, so that it can replay none that is forgotten
-	 * here. */
+	/* Remember twice as many runs as the source, so that it cannot replay a
+	 * run that the ledger has forgotten. */
 	s->ledger = (struct ledger){ .emit = filter,
 				     .ctx = s,
 				     .runs_max = 2 * c->runs_max + 1 };

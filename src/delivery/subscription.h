@@ -35,25 +35,25 @@ enum sub_level {
 
 /* --- for the consumer --- */
 
-/* The subscription starts now. Returns NULL when out of memory. */
+/* Creates a subscription that starts now. Returns NULL when out of memory. */
 struct sub *sub_new(const struct sub_options *o);
-/* The same for the subscription of a program. */
+/* Calls sub_new with the options of a program's profile. */
 struct sub *sub_new_for(const struct profile *p, void (*ready)(void *ctx),
 			void *ctx);
-/* After its source has ended. NULL is fine. */
+/* Frees a subscription whose source has ended. Accepts NULL. */
 void sub_free(struct sub *s);
 /* Continues from a checkpoint (the fields `taken*`), before it has a source. */
 enum err MUST_CHECK sub_resume(struct sub *s, const struct node_options *o);
 /* Changes the filter and the limit; queued events stay. */
 void sub_configure(struct sub *s, const char *filter, size_t max_bytes);
-/* Is told of a message that expired late_ms ago. */
+/* Callback for a message that expired late_ms ago. */
 typedef void sub_expiry_taker(void *ctx, const struct range *r,
 			      int64_t late_ms);
 /* Call it before the first sub_read. */
 void sub_observe_expiry(struct sub *s, sub_expiry_taker *take, void *ctx);
 /* Turns an event of sub_read into SUB_SKIPPED if its message has expired, by
- * the wall clock or by its proven age. For a consumer that has kept it waiting
- * since. */
+ * the wall clock or by its proven age. A consumer calls it again for an event
+ * that it has held since the read. */
 void sub_expire(struct sub *s, struct sub_event *e);
 /* Takes up to max events of about `bytes` in all, but at least one message. An
  * expired message comes as SUB_SKIPPED, even without `checkpoint`. The caller
@@ -73,8 +73,8 @@ void sub_finish(struct sub *s);
 
 /* sub_read calls `wake` whenever the level has fallen. */
 void sub_connect(struct sub *s, void (*wake)(void *ctx), void *ctx);
-/* The source has ended, and the next one will replay its store. Waits for calls
- * of `wake` to return. */
+/* Detaches a source that has ended; the next source will replay its store.
+ * Waits for calls of `wake` to return. */
 void sub_disconnect(struct sub *s);
 /* When the subscription first started, as a clock_ms time. */
 int64_t sub_since_ms(struct sub *s);

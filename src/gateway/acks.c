@@ -26,8 +26,9 @@ static bool renew_question(struct acks *a, uint64_t taken, int64_t now_ms)
 	return true;
 }
 
-/* Readers wait for a message that is neither committed nor with a neighbor: if
- * this process were killed, its publisher would repeat it under another id. */
+/* Local readers do not see a message until it is committed or a neighbor has
+ * it: if this process were killed before, the publisher would repeat the
+ * message under another id. */
 bool acks_update(struct acks *a, const struct acks_input *in)
 {
 	const struct journal_state *j = in->journal;

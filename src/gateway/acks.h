@@ -10,12 +10,12 @@
 #define ACKS_PATIENCE_MS 1000 /* for a neighbor's answer */
 
 struct acks {
-	uint64_t given, given_bytes; /* to clients; the caller advances these */
-	uint64_t safe;               /* acknowledged */
-	uint64_t shown;              /* to local readers */
+	uint64_t given, given_bytes; /* assigned; the caller advances these */
+	uint64_t safe;               /* acknowledged to the publishers */
+	uint64_t shown;              /* visible to local readers */
 	uint64_t queued;             /* to be acknowledged by an fsync alone */
 	uint64_t taken_bytes;        /* given_bytes that a neighbor has */
-	/* The open question: does a neighbor have all up to that seq? */
+	/* The pending request for an acknowledgement up to `asked`. */
 	uint64_t asked, asked_bytes;
 	int64_t asked_ms;
 };
@@ -27,10 +27,11 @@ struct acks_input {
 	int64_t now_ms, patience_ms;
 };
 
-/* Returns whether the neighbors have to be asked. Pure. */
+/* Advances the seqs. Returns whether the neighbors must be asked for an
+ * acknowledgement. Pure. */
 bool acks_update(struct acks *a, const struct acks_input *in);
-/* Calls acks_update, and asks the neighbors and the journal for what is due.
- * Returns the state of the journal that it went by. */
+/* Calls acks_update, then requests the acknowledgement and the fsync that are
+ * due. Returns the journal state that it used. */
 struct journal_state acks_step(struct acks *a, struct member *me,
 			       const struct outlook *node, int64_t patience_ms);
 /* Whether so much is unacknowledged that publishers have to wait. */

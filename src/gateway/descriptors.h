@@ -4,8 +4,9 @@
 
 #include <stdbool.h>
 
-/* The eighths of the limit that may be in use when such a client comes. Each
- * kind leaves room for the next, and the last for hooks, links and files. */
+/* How many eighths of the descriptor limit may be in use when a client of each
+ * kind connects. Each kind leaves room for the next, and the last leaves room
+ * for hooks, links and files. */
 enum descriptor_share {
 	SHARE_IDLE = 2,    /* a connection between two requests for values */
 	SHARE_LIMITED = 3, /* a user who may only read some values */

@@ -18,35 +18,35 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 
-#define CUT_OFF_MS 5000 /* without a neighbor, then none is waited for */
+#define CUT_OFF_MS 5000 /* without a neighbor; then stop waiting for one */
 #define ENDING_MS 200   /* for a neighbor's answer during a stop */
-#define TELL_MS 50     /* a first neighbor that announces nothing has nothing */
+#define TELL_MS 50      /* wait for the first neighbor's announcements */
 #define FOLLOW_MS 5000 /* for a client's first frame */
-#define TICK_MS 50     /* these times are checked this often */
+#define TICK_MS 50     /* how often these timeouts are checked */
 /* With more clients, a link would wait too long for take_turn. */
 #define TURN_CLIENTS 16
-/* A client of the values is a guest too, until its first frame. */
+/* A client of the values also takes a guest slot until its first frame. */
 #define GUESTS_MAX (LOCAL_CLIENTS_MAX + 128)
 
 struct local {
-	struct job job; /* first: waits for slow neighbors */
+	struct job job; /* must be first; waits for slow neighbors */
 	struct pool *pool;
-	atomic_bool congested;  /* that job runs */
+	atomic_bool congested; /* that job is running */
 	atomic_bool reloaded;
 	_Atomic int64_t end_ms; /* 0: not ending */
 	int wake_fd, epoll_fd;
 	pthread_t thread;
-	/* The rest belongs to that thread, or to take_turn. */
+	/* The rest belongs to `thread`, or to take_turn while it sleeps. */
 	struct unix_socket socket;
-	struct interest woken, called; /* in wake_fd and in the socket */
+	struct interest woken, called; /* of wake_fd and of the socket */
 	struct readers readers;
 	struct interest reader_called;
-	int64_t accept_ms;             /* out of descriptors: not before */
+	int64_t accept_ms;  /* when to retry a failed accept */
 	int64_t restore_ms; /* when to check that the socket exists */
 	struct host host;
-	bool ticks;           /* the current wait is that short */
+	bool ticks;           /* the current wait times out after TICK_MS */
 	bool throttled;       /* for a reader that is lagging */
-	int64_t published_ms; /* the last batch of any client */
+	int64_t published_ms; /* number of guests; the next one to publish */
 	size_t n, first;      /* guests, and whose turn it is to publish */
 	struct guest *guests[GUESTS_MAX];
 };
@@ -56,8 +56,8 @@ static void wake(struct local *l)
 	(void)!eventfd_write(l->wake_fd, 1);
 }
 
-/* epoll, because poll would look at hundreds of idle clients three times for
- * each message. */
+/* Sets the epoll events of a descriptor; 0 removes it. With poll, each message
+ * would cost three scans of hundreds of idle clients. */
 static bool want(struct local *l, int fd, struct interest *i, uint32_t events)
 {
 	struct epoll_event e = { events, { .ptr = i } };
@@ -136,7 +136,7 @@ static void look_at_member(struct local *l)
 			 (alone || (h->ready && h->now.linked)) && has_room(l);
 }
 
-/* --- clients come and go --- */
+/* --- connecting and disconnecting clients --- */
 
 static bool admit(struct local *l, int fd)
 {
@@ -157,7 +157,8 @@ static bool admit(struct local *l, int fd)
 	return true;
 }
 
-/* A reader is never a guest, so it takes no place from those. */
+/* Accepts one connection. A client of the read-only socket gets its own thread
+ * at once, so it takes no guest slot. */
 static void accept_from(struct local *l, const struct unix_socket *s)
 {
 	int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC);
@@ -229,7 +230,7 @@ static uint32_t events_of(const struct host *h, const struct guest *g)
 	return (g->waits ? 0 : EPOLLIN) | (writes ? EPOLLOUT : 0);
 }
 
-/* Does anything change as time passes, without an event? */
+/* Returns whether the state can change with time alone, without an event. */
 static bool needs_ticks(const struct local *l)
 {
 	const struct host *h = &l->host;
@@ -266,7 +267,7 @@ static void feed_guests(struct local *l)
 		guest_feed(&l->host, l->guests[i]);
 }
 
-/* Runs on a link's thread while this one waits. */
+/* Feeds the clients from a link's thread while the local thread sleeps. */
 static void take_turn(void *arg)
 {
 	struct local *l = arg;
@@ -297,7 +298,8 @@ static void wait_for_work(struct local *l)
 		(void)!eventfd_read(l->wake_fd, &times);
 }
 
-/* Publishers take turns: the next round begins behind the last one served. */
+/* Reads from the clients that are ready. Publishers are served round-robin: the
+ * next round begins after the last one served. */
 static void hear_guests(struct local *l)
 {
 	for (size_t k = 0, first = l->first; k < l->n; k++) {
@@ -351,7 +353,7 @@ static void *run(void *arg)
 	}
 }
 
-/* --- life --- */
+/* --- start and stop --- */
 
 void local_free(struct local *l)
 {
@@ -403,7 +405,7 @@ struct local *local_listen(struct member *me)
 		return NULL;
 	snprintf(port, sizeof port, "%u", (unsigned)me->bound.port);
 	l = local_new(me, true);
-	if (l != NULL) /* first, or readers would find only the other socket */
+	if (l != NULL) /* first, or readers would find only the main socket */
 		readers_configure(&l->readers, me);
 	if (l != NULL &&
 	    unix_socket_listen(&l->socket, c->directory, LOCAL_PREFIX, port,

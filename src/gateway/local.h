@@ -13,18 +13,20 @@
 struct local;
 
 /* Listens in [control] directory, for the users that [control] clients admits.
- * NULL: it is turned off, or impossible, which the log explains. The member
- * runs. */
+ * The member must be running. Returns NULL if clients are turned off, or after
+ * a logged failure. */
 struct local *local_listen(struct member *me);
-/* Serves one client in this process instead, which gets *fd. NULL with errno.
- */
+/* Serves a single client in this process instead, over a socket pair whose
+ * other end is *fd. Returns NULL with errno on failure. */
 struct local *local_pair(struct member *me, int *fd);
 /* Applies [control] readable_keys after a reload. NULL is fine. */
 void local_reload(struct local *l);
-/* Takes no more messages, gives the clients what is due to them until the
- * deadline, and disconnects them. Before the member leaves. NULL is fine. */
+/* Stops accepting messages, sends the clients their pending data until the
+ * deadline, and disconnects them. Call before the member leaves. Accepts
+ * NULL. */
 void local_end(struct local *l, int64_t deadline_ms);
-/* After that; may wait for a slow neighbor unless the member has left. */
+/* Call after local_end. May wait for a slow neighbor until the member
+ * leaves. */
 void local_free(struct local *l);
 
 #endif

@@ -1,6 +1,7 @@
 /* Shared by local.c (the socket, the thread, the state of the member),
- * local_in.c (what a client says) and local_out.c (what it is sent). All of it
- * belongs to that thread, or to a link's thread that takes its turn. */
+ * local_in.c (frames from a client) and local_out.c (frames to a client). All
+ * of it belongs to the local thread, or to a link's thread that runs
+ * take_turn. */
 #ifndef GATEWAY_LOCAL_IMPL_H
 #define GATEWAY_LOCAL_IMPL_H
 
@@ -14,14 +15,15 @@
 struct host {
 	struct member *me;
 	struct value_clients value_clients;
-	size_t accepted; /* guests */
+	size_t accepted; /* guests whose Follow was accepted */
 	bool is_daemon; /* else it ends together with its only client */
 	struct outlook now;
-	bool ready;   /* it knows what was said before, or is alone */
-	bool cut_off; /* no neighbor for so long that none is waited for */
+	bool ready;   /* it has heard of earlier messages, or is alone */
+	bool cut_off; /* it has had no neighbor for CUT_OFF_MS */
 	bool may_publish;
-	int64_t linked_ms; /* for how long; of a first member, since its start
-			    */
+	/* How long it has had a neighbor; for the first member of a network,
+	 * the time since its start. */
+	int64_t linked_ms;
 	struct acks acks;
 	struct journal_state journal;
 };
@@ -44,31 +46,30 @@ struct guest {
 	struct interest events;
 	int64_t came_ms;
 	bool accepted;
-	bool waits; /* its next frame is a Message that cannot be taken yet */
+	bool waits; /* its next Message cannot be published yet */
 	bool ended;
 	uint64_t data_max;
 	struct identity run;       /* of its oldest unconfirmed message */
-	uint64_t given, confirmed; /* its last seq; `safe` as it was told */
+	uint64_t given, confirmed; /* its last seq; `safe` as last sent */
 	/* The stream. */
 	bool reads, paused;
 	bool more; /* the last read did not reach the end */
 	struct cursor cursor;
 	char topics[TOPIC_FILTER_MAX];
-	/* Ranges with messages that were left out, which it has yet to hear of.
-	 */
+	/* Ranges with filtered-out messages, not yet reported to the client. */
 	struct buf skipped;
-	int64_t skipped_ms; /* since when */
-	/* Its pace: bytes sent since pace_ms, and until when it counts as
-	 * reading. */
+	int64_t skipped_ms; /* when the first of them was noted */
+	/* Its read rate: the bytes sent since pace_ms. It counts as an active
+	 * reader until reading_ms. */
 	size_t pace_bytes;
 	int64_t pace_ms, reading_ms;
 };
 
-/* Handles the frames that were read. True: it published messages. */
+/* Handles the frames that were read. Returns whether it published messages. */
 bool guest_hear(struct host *h, struct guest *g);
 /* Sends the next part of the stream, and confirms what is safe. */
 void guest_feed(struct host *h, struct guest *g);
-/* r may be NULL. */
+/* Sends a Receipt for the range r, which may be NULL. */
 void guest_receipt(struct guest *g, struct msg_receipt m,
 		   const struct range *r);
 /* Whether it is reading, but so far behind that publishers should wait. */

@@ -12,9 +12,9 @@
 
 #define IN_FLIGHT_MS \
 	1000 /* the last messages of a killed daemon may take this long */
-#define PIECES_MAX 256 /* looked at for one question */
+#define PIECES_MAX 256 /* ranges examined for one request */
 #define UNREAD_MAX \
-	(16 << 20) /* bytes of answers; a client with more does not read */
+	(16 << 20) /* bytes of unread replies; more drops the client */
 
 static void expel(struct host *h, struct guest *g, enum reject_reason reason,
 		  const char *why)
@@ -29,8 +29,8 @@ static void expel(struct host *h, struct guest *g, enum reject_reason reason,
 
 /* --- Follow --- */
 
-/* Does the client get all that a member with its own configuration would give?
- */
+/* Returns whether this daemon's settings give the client all that it would get
+ * as a member with its own configuration. */
 static bool can_serve(const struct config *c, const struct msg_follow *m)
 {
 	const struct config_security *s = &c->security;
@@ -94,7 +94,7 @@ static void on_follow(struct host *h, struct guest *g,
 		return;
 	}
 	h->accepted += g->accepted;
-	h->me->counters.clients += g->accepted; /* before the client knows */
+	h->me->counters.clients += g->accepted; /* count before the reply */
 	g->ended = !g->accepted;
 	g->reads = g->accepted && m->receive;
 	subscribe(g, m);
@@ -106,17 +106,19 @@ static void on_follow(struct host *h, struct guest *g,
 	guest_feed(h, g); /* before another client publishes */
 }
 
-/* --- questions; the client repeats those that get no answer --- */
+/* --- requests; the client repeats those that get no reply --- */
 
-/* Can it tell that a message which is not here will not come? */
+/* Returns whether a message that has not arrived can no longer be in flight. */
 static bool is_sure(const struct host *h, const struct guest *g)
 {
 	return (h->now.informed || h->cut_off) &&
 	       clock_ms() - g->came_ms >= IN_FLIGHT_MS;
 }
 
-/* The stream tells a current client of all losses that this member knows of.
- * Messages that no neighbor has even heard of are lost after lost_after. */
+/* Returns whether the first messages of *r are lost, and cuts *r to those. A
+ * known loss counts only once the client has read the whole stream, which
+ * reports it too. Messages that no neighbor has heard of count as lost after
+ * lost_after. */
 static bool is_lost(struct host *h, const struct guest *g, struct range *r)
 {
 	int64_t wait_ms = h->me->config->gossip.lost_after_ms;
@@ -132,7 +134,7 @@ static bool is_lost(struct host *h, const struct guest *g, struct range *r)
 		g->cursor.revision >= h->now.revision);
 }
 
-/* getData: the client has these holes. */
+/* Handles getData, which lists the client's holes: reports the lost ones. */
 static void on_holes(struct host *h, struct guest *g,
 		     const struct range_list *holes)
 {
@@ -155,9 +157,10 @@ static void on_holes(struct host *h, struct guest *g,
 					     .not_found.ranges = { lost, n } });
 }
 
-/* Says what became of the first messages of *r, and cuts it to those. False:
- * that is not known yet. Of journaled messages only that journal can say that
- * they never went out, and it needs no neighbor for it. */
+/* Sends a Receipt with the outcome of the first messages of *r, and cuts *r to
+ * those. Returns false if the outcome is not known yet. Only the journal that
+ * committed a message can prove that it was never sent, and it needs no
+ * neighbor for that. */
 static bool judge(struct host *h, struct guest *g, uint64_t journal,
 		  struct range *r)
 {
@@ -182,8 +185,8 @@ static bool judge(struct host *h, struct guest *g, uint64_t journal,
 	return true;
 }
 
-/* Have: an earlier connection gave these numbers to the client's messages, and
- * ended before it confirmed them. They are answered in order. */
+/* Handles Have, which lists messages that an earlier connection numbered but
+ * did not confirm. Their outcomes are reported in order. */
 static void on_doubts(struct host *h, struct guest *g, const struct msg_have *m)
 {
 	const struct range_list *doubts = &m->ranges;
@@ -239,8 +242,8 @@ struct intake {
 	void *memory[PUBLISH_MAX]; /* of lines that had to be decoded */
 };
 
-/* The client must have the numbers before anybody has the messages: if this
- * process is killed, it asks the next daemon about them. */
+/* Sends the client the seqs of its messages before they are published: if this
+ * process is killed, the client asks the next daemon about them. */
 static bool say_numbers(void *ctx, const struct range *numbers,
 			uint64_t journal)
 {
@@ -283,7 +286,7 @@ static void publish(struct host *h, struct guest *g, struct intake *in)
 		free(in->memory[i]);
 }
 
-/* False: the frame has to wait for the next turn. */
+/* Handles one frame. Returns false if it has to wait for the next round. */
 static bool take(struct host *h, struct guest *g, struct message *m,
 		 struct intake *in)
 {

@@ -1,4 +1,4 @@
-/* The frames that a local client is sent: the stream, and receipts. */
+/* The frames sent to a local client: the stream, and receipts. */
 #include "gateway/local_impl.h"
 
 #include "core/consumer/replay.h"
@@ -7,11 +7,11 @@
 
 #define SKIPPED_MS 100    /* other topics wake a client at most this often */
 #define YOUNG_MS 10       /* a lower age is not worth a frame */
-#define TURN_READS 32     /* of the store, for one client at a time, */
-#define TURN_BYTES 196608 /* or until so much has passed its filter */
-#define DIRECT_BYTES 16384 /* of one slice are sent without a copy */
-#define PACE_BYTES 524288 /* a client that takes less than this */
-#define PACE_MS 500       /* in this time counts as stopped */
+#define TURN_READS 32     /* reads of the store for one client in a round */
+#define TURN_BYTES 196608 /* bytes sent to one client in a round */
+#define DIRECT_BYTES 16384 /* a slice this large is sent without a copy */
+#define PACE_BYTES 524288  /* a client that reads less than this */
+#define PACE_MS 500        /* within this time counts as stalled */
 
 _Static_assert(STREAM_SLICES <= FRAMED_SLICES, "a read is sent at once");
 
@@ -30,8 +30,8 @@ static void say_have(struct guest *g, struct msg_have have)
 
 /* --- messages that are left out --- */
 
-/* Without this the client would take them for holes. A range may include
- * messages that were sent before it. */
+/* Reports the skipped ranges, which the client would otherwise take for holes.
+ * A range may include messages that were already sent. */
 static void say_skipped(struct guest *g, bool more)
 {
 	struct range_list list = { (const void *)g->skipped.data,
@@ -107,7 +107,8 @@ static size_t send_filtered(struct guest *g, const struct sub_event *e)
 	return 1;
 }
 
-/* An age holds until the next Have. */
+/* Sends messages, preceded by their age if they can expire. The client applies
+ * an age until the next Have. */
 static size_t send_with_age(struct guest *g, const struct sub_event *e,
 			    size_t n)
 {
@@ -168,7 +169,7 @@ static size_t send_events(struct guest *g, const struct sub_event *e, size_t n)
 {
 	if (e->kind == SUB_SKIPPED) {
 		note_skipped(g, &e->range);
-		g->skipped_ms = INT64_MIN; /* history: ahead of its messages */
+		g->skipped_ms = INT64_MIN; /* history: report before messages */
 		return 1;
 	}
 	if (g->skipped.len > 0 &&
@@ -183,7 +184,7 @@ static size_t send_events(struct guest *g, const struct sub_event *e, size_t n)
 
 /* --- the stream --- */
 
-/* Under node.mu; the frames are made afterwards. */
+/* Copies an event under node.mu; the frames are encoded after the unlock. */
 static void collect(void *ctx, const struct sub_event *e)
 {
 	struct buf *events = ctx;
@@ -273,7 +274,8 @@ void guest_feed(struct host *h, struct guest *g)
 
 		g->confirmed = h->acks.safe;
 		m.clock_off = hub_clock_is_off(h->me->hub);
-		if (g->run.incarnation != h->now.self.incarnation) /* R24 */
+		/* After a new incarnation (R24), confirm the old run too. */
+		if (g->run.incarnation != h->now.self.incarnation)
 			guest_receipt(
 				g, m,
 				&(struct range){ g->run, 1, h->acks.safe });
@@ -281,7 +283,8 @@ void guest_feed(struct host *h, struct guest *g)
 			      &(struct range){ h->now.self, 1, h->acks.safe });
 	}
 	g->more = false;
-	/* A client with messages to publish needs room for their numbers. */
+	/* Pause the stream of a client that waits to publish, so that its
+	 * socket has room for the Receipt with the seqs. */
 	if (g->reads && !g->conn.deaf && !g->paused && g->conn.out.len == 0 &&
 	    (!g->waits || framed_is_clear(&g->conn)))
 		stream(h, g);

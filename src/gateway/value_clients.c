@@ -13,8 +13,8 @@
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 
-#define PLACES_MAX 512 /* for followers, for kept connections, for the rest */
-#define REQUEST_MS 5000 /* of silence, on a connection without a place */
+#define PLACES_MAX 512  /* each: followers, kept connections, all others */
+#define REQUEST_MS 5000 /* idle timeout of a connection without a place */
 /* A limited client makes one request for each connection. */
 #define LIMITED_FOLLOWERS 64
 #define LIMITED_THREADS (LIMITED_FOLLOWERS + 16)
@@ -24,7 +24,7 @@ struct session {
 	struct job job; /* must be first */
 	struct member *me;
 	struct value_clients *all;
-	atomic_size_t *place; /* where it is counted; NULL: it does not stay */
+	atomic_size_t *place; /* the counter it is in; NULL: not kept */
 	struct framed conn;
 	struct value_watch watch;
 	int wake_fd;
@@ -78,7 +78,8 @@ static bool keeps_waiting(struct session *s)
 	return !s->ended;
 }
 
-/* A client says nothing while it waits, so anything from it is its end. */
+/* Waits for a change or the timeout. A waiting client sends nothing, so any
+ * input ends the session. */
 static void wait_for_change(struct session *s, int timeout_ms)
 {
 	struct pollfd fds[2] = { { s->conn.fd, POLLIN, 0 },
@@ -115,14 +116,16 @@ static void reply(struct session *s, const struct value_result *r,
 					      .clock_off = r->clock_off,
 					      .more = more } };
 
-	if (is_limited(s) && r->status == VALUE_UNKNOWN) /* names no machine */
+	/* The usual reason could name a machine. */
+	if (is_limited(s) && r->status == VALUE_UNKNOWN)
 		m.value_reply.reason =
 			text_of("the daemon's table of values is incomplete");
 	else if (*r->reason != '\0')
 		m.value_reply.reason = text_of(r->reason);
 	if (records->len > 0)
 		m.value_reply.records = bytes_of(records);
-	/* The next request then fails to be sent, and so is never in doubt. */
+	/* This is the last reply. The client's next request then fails to be
+	 * sent, so the client knows that it was not executed. */
 	if (s->place == NULL)
 		(void)shutdown(s->conn.fd, SHUT_RD);
 	s->ended |= records->failed;
@@ -141,8 +144,9 @@ static void reset_watch(struct session *s, const struct key_filter *filter,
 	s->watch.position = position;
 }
 
-/* A limited client's own patterns come second, so that they do not steer the
- * search: its effort could tell whether other keys exist. */
+/* Returns the key filter of a request. For a limited client the search uses
+ * readable_keys, and the client's patterns only filter its results: otherwise
+ * the search time could reveal that other keys exist. */
 static struct key_filter filter_for(const struct session *s, const char *keys)
 {
 	struct key_filter f =
@@ -180,8 +184,9 @@ static void send_records(struct session *s, const struct value_call *c,
 	reset_watch(s, NULL, NULL);
 }
 
-/* A list is sent in parts, as to a follower, so that it needs no copy. Even an
- * incomplete one is sent, for whoever has to make room in a full table. */
+/* Answers one request. A list is sent in parts, as to a follower, so that it
+ * needs no copy. Even an incomplete list is sent, so that a user can choose
+ * keys to delete from a full table. */
 static void answer(struct session *s, struct msg_value_request q)
 {
 	bool follows = q.action == VALUE_FOLLOW;
@@ -238,7 +243,7 @@ static void refuse_request(struct session *s)
 	reply(s, &r, &(struct buf){ 0 }, false);
 }
 
-/* Without a place, a request is the last of its connection. */
+/* Serves one request, and ends the connection afterwards if it has no place. */
 static void serve_request(struct session *s, const struct msg_value_request *q)
 {
 	bool follows = q->action == VALUE_FOLLOW;

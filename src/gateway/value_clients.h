@@ -13,8 +13,8 @@ struct value_clients {
 	atomic_size_t followers, kept;
 };
 
-/* Returns whether a client means the network of this configuration. One seed in
- * common is enough, so that the list can change host by host. */
+/* Returns whether a client asks for the network of this configuration. One seed
+ * in common is enough, so that the list can change host by host. */
 static inline bool follow_is_for(const struct msg_follow *m,
 				 const struct config *c)
 {

@@ -20,8 +20,8 @@ static bool run_hook(void *ctx, const struct member_record *record)
 	return hooks_run_member(m->hooks, record);
 }
 
-/* Joins wait for the first comparison, so that they follow the deaths of the
- * members that they may replace. */
+/* Passes on a change of a member. Joins wait for the first comparison, so that
+ * they follow the deaths of the members that they may replace. */
 static void apply(void *ctx, const struct member_record *record)
 {
 	struct member_hooks *m = ctx;

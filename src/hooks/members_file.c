@@ -51,7 +51,7 @@ static bool parse_line(char *line, struct member_record *m)
 			    &m->id.incarnation);
 }
 
-/* Takes all valid lines. An unfinished last line is no damage. */
+/* Loads all valid lines. An incomplete last line does not count as damage. */
 static enum err parse(struct hook_roster *r, char *text,
 		      struct member_view *view)
 {

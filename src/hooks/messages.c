@@ -68,7 +68,8 @@ static bool read_event(struct hook_feed *f, struct sub_event *e)
 	return false;
 }
 
-/* Without memory it is 0, and the message follows its predecessor. */
+/* Returns the time of publication. When out of memory it returns 0, which sorts
+ * the message after its predecessor. */
 static int64_t publication_ms(const struct sub_event *e)
 {
 	struct message m;
@@ -81,7 +82,8 @@ static int64_t publication_ms(const struct sub_event *e)
 	return time_ms;
 }
 
-/* A restored message that had arrived live keeps its place. */
+/* Adds an event to the backlog, which is sorted by time of publication. A
+ * restored message that had arrived live keeps its place, between barriers. */
 static void add_to_backlog(struct hook_feed *f, const struct sub_event *e)
 {
 	if (e->batch == NULL) {
@@ -115,7 +117,8 @@ static bool collect(struct hook_feed *f)
 	return true;
 }
 
-/* The journal alone does not make a hook run twice for a message. */
+/* Returns whether the hook runs for an event of the backlog. A handled message
+ * from the journal runs again only if a neighbor announces it too. */
 static bool is_due(void *ctx, const struct sub_event *e)
 {
 	struct hook_feed *f = ctx;
@@ -127,8 +130,9 @@ static bool is_due(void *ctx, const struct sub_event *e)
 	       e->range.first <= hub_announced(f->me->hub, &e->range.run);
 }
 
-/* A member that starts without neighbors runs its hooks meanwhile, and collects
- * again when it gets one. */
+/* Collects the backlog until the member has caught up with its neighbors or a
+ * timeout passes, and then sorts it. A member that starts without neighbors
+ * runs its hooks meanwhile, and collects again when it gets one. */
 static void catch_up(struct hook_feed *f)
 {
 	struct join_progress p = hub_progress(f->me->hub);
@@ -216,7 +220,8 @@ void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync)
 		if ((uint64_t)e->period.to_ms > f->handled.until)
 			f->handled.until = (uint64_t)e->period.to_ms;
 	} else if (e->batch != NULL || f->survivors == NULL) {
-		/* With survivors, a lost message runs if it turns up. */
+		/* With survivors a loss is not recorded, so that the message
+		 * still runs if it arrives later. */
 		checkpoint_add(&f->handled, &e->range);
 	}
 	note_if_complete(f);
@@ -310,8 +315,8 @@ enum err hooks_feed_open(struct hook_feed **out, struct member *me,
 	return e;
 }
 
-/* A subscription from before the member's start sets the time from which the
- * member itself counts losses, so one that resumes has to come after it. */
+/* A subscription made before the member starts also sets the time from which
+ * the member counts losses, so a resuming one must wait for the start. */
 void hooks_feed_connect(struct hook_feed *f)
 {
 	if (f->connected || (f->resumes && !f->me->begun))

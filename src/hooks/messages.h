@@ -31,11 +31,11 @@ enum err MUST_CHECK hooks_feed_open(struct hook_feed **out, struct member *me,
 /* Subscribes to the hub. Call it after hooks_feed_open, and again once the
  * member has started. Main thread. */
 void hooks_feed_connect(struct hook_feed *f);
-/* The event is one message or a loss. The caller releases its batch. */
+/* Takes the next message or loss. The caller releases its batch. */
 enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out);
 /* Records a message as handled before its hook runs, and waits for the disk. */
 void hooks_feed_commit(struct hook_feed *f, const struct sub_event *e);
-/* The hook for this event has ended. sync: wait for the disk. */
+/* Records that the hook for this event has ended. sync: wait for the disk. */
 void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync);
 /* Frees it, and returns how many messages were still waiting. NULL is fine. */
 uint64_t hooks_feed_close(struct hook_feed *f);

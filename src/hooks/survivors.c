@@ -25,7 +25,7 @@ struct survivors {
 	struct mutex mu; /* survivors.mu, for the rest */
 	/* For each replayable range, the part that survivors have announced. */
 	struct span *announced;
-	bool by_survivor, by_other; /* who announced replayable messages */
+	bool by_survivor, by_other; /* announcers of replayable messages */
 };
 
 static const struct range *ranges_of(const struct buf *set, size_t *n)
@@ -85,9 +85,9 @@ bool survivors_allow(struct survivors *s, const struct range *message)
 	       message->first <= announced.last;
 }
 
-/* In a large network the new neighbors are rarely the former ones. Waiting for
- * a handled message to be announced keeps a machine that was moved to another
- * network from dialing the old one. */
+/* In a large network the new neighbors are rarely the former ones. Dialing
+ * waits until a handled message is announced, so that a machine that was moved
+ * to another network does not dial the old one. */
 bool survivors_seek(struct survivors *s, int64_t now_ms)
 {
 	bool needed;
@@ -113,8 +113,9 @@ static void retire(struct survivors *s, const struct identity *run,
 			       &(struct range){ *run, first, last });
 }
 
-/* Retires what no survivor has announced. Otherwise today's neighbors, which
- * have it from their journals, would replay it at the next start. */
+/* Retires the messages that no survivor has announced. Otherwise the current
+ * neighbors, which have them from their journals, would count as survivors at
+ * the next start and replay them. */
 static void retire_unannounced(struct survivors *s)
 {
 	size_t n;
@@ -154,7 +155,7 @@ void survivors_save(struct survivors *s)
 	if (!s->decided)
 		retire_unannounced(s);
 	s->decided = true;
-	/* No neighbor may reach the disk before the retired messages. */
+	/* The retired messages must be on disk before the new neighbors. */
 	if (s->retired.unwritten.len > 0)
 		checkpoint_sync(&s->retired);
 	if (s->retired.failed)

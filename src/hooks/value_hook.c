@@ -172,8 +172,8 @@ static void run(struct job *job, struct waker *w, bool stopped)
 		submit(h);
 }
 
-/* The commands are set before the queue, so that a run never gets the mark of a
- * newer command than its own. */
+/* The commands are set before the queue is configured, so that a run is never
+ * recorded under a newer command than the one it ran. */
 void value_hook_start(struct hooks *h)
 {
 	struct hook_queue *q;

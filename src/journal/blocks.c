@@ -67,7 +67,7 @@ uint64_t block_ref_end(struct block_ref ref)
 	uint64_t end = 0;
 
 	for (size_t i = 0; get_extent(ref, i, &e); i++)
-		end = e.offset + e.bytes; /* they ascend */
+		end = e.offset + e.bytes; /* extents are in ascending order */
 	return end;
 }
 
@@ -198,7 +198,8 @@ enum err blocks_rewrite(const struct blocks *b, struct block_ref ref,
 	return ERR_OK;
 }
 
-/* A read that meets a bad sector is short, and only the next one fails. */
+/* Appends an extent to *out. It loops, because a read that meets a bad sector
+ * is short, and only the next read fails. */
 static enum err read_extent(int fd, struct extent e, struct buf *out)
 {
 	if (!buf_reserve(out, (size_t)e.bytes))

@@ -59,7 +59,7 @@ void blocks_advance(struct blocks *b, enum block_state from,
 enum err MUST_CHECK blocks_trim(struct blocks *b);
 
 uint64_t block_ref_serial(struct block_ref ref);
-/* Returns the offset in the file behind its last byte. */
+/* Returns the file offset just past the last byte of the reference. */
 uint64_t block_ref_end(struct block_ref ref);
 
 #endif

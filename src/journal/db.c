@@ -16,7 +16,7 @@
 #define PAGE_BYTES 4096
 #define CONVERT_RETRY_MS 600000
 
-/* Each commit writes whole pages, so they are small. */
+/* Small pages, because each commit writes whole pages. */
 static const char layout[] = "PRAGMA page_size = 4096;"
 			     "PRAGMA auto_vacuum = INCREMENTAL";
 
@@ -126,14 +126,16 @@ static int on_commit(void *ctx, sqlite3 *handle, const char *name, int pages)
 	return SQLITE_OK;
 }
 
-/* A file that is foreign or damaged must stay as it is. */
+/* Sets whether closing checkpoints the log. That is off at first, so that a
+ * foreign or damaged file stays unchanged. */
 static void checkpoint_on_close(struct db *d, bool wanted)
 {
 	(void)sql.db_config(d->handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE,
 			    !wanted, (int *)NULL);
 }
 
-/* Without the exclusive lock an outside reader would make the log grow. */
+/* Opens the connection with an exclusive lock, without which an outside reader
+ * would make the log grow. */
 static int connect_to(struct db *d, const char *path, int flags)
 {
 	int rc = sql.open_v2(path, &d->handle, flags | SQLITE_OPEN_NOMUTEX,
@@ -146,15 +148,15 @@ static int connect_to(struct db *d, const char *path, int flags)
 	return db_exec(d, "PRAGMA locking_mode = EXCLUSIVE");
 }
 
-/* SQLite would create the file for all to read; its log inherits the mode. */
+/* SQLite would make the file world-readable, and its log inherits the mode. */
 static int create_file(const char *path)
 {
 	return open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 }
 
-/* A read-only descriptor cannot take the exclusive lock, so none is taken. If
- * no log exists, SQLite would create one unless the file counts as immutable.
- */
+/* Opens the file read-only and without locking, because a read-only descriptor
+ * cannot take the exclusive lock. A file without a log is opened as immutable,
+ * or SQLite would create one. */
 static int connect_read_only(struct db *d)
 {
 	bool has_log = access(db_name(d->path, DB_LOG).s, F_OK) == 0;
@@ -199,7 +201,8 @@ static enum err connect_file(struct db *d)
 	return ERR_VERSION;
 }
 
-/* SQLite would silently drop all transactions behind a bad frame. */
+/* Fails if the log has a bad frame before a commit. SQLite would silently drop
+ * all transactions after that frame. */
 static enum err check_log(struct db *d)
 {
 	enum err e = raw_check_log(d->in_use, (size_t)d->page_bytes);
@@ -212,7 +215,8 @@ static enum err check_log(struct db *d)
 					     : SQLITE_IOERR_READ);
 }
 
-/* A full or read-only disk must not keep an older file from being read. */
+/* Adds the tables that an older file lacks. On a full or read-only disk they
+ * are temporary, so that the file can still be read. */
 static int add_optional_tables(struct db *d)
 {
 	char text[160];
@@ -291,7 +295,7 @@ static void disconnect(struct db *d)
 }
 
 /* Opens a file that could not be opened for writing, so that it can be loaded.
- * db_prepare_writes then fails for the first reason. */
+ * db_prepare_writes then fails with the original error. */
 static enum err open_read_only(struct db *d, bool first)
 {
 	enum err e;
@@ -326,16 +330,17 @@ enum err db_open(struct db *d)
 	    !d->unreadable && !d->locked &&
 	    access(db_name(d->path, ".ready").s, F_OK) != 0)
 		e = open_read_only(d, first);
-	/* Emptying the log makes room on a full disk. It also keeps new frames
-	 * from following ones that a failed fsync left only in the cache. */
+	/* An existing log is emptied before the first write. That makes room on
+	 * a full disk, and keeps new frames from following ones that a failed
+	 * fsync left only in the cache. */
 	d->log_is_old = had_log;
 	if (e == ERR_OK)
 		e = db_read_meta(d);
 	return e == ERR_OK && db_is_loaded(d) ? db_prepare_writes(d) : e;
 }
 
-/* The sync comes first, because a write-back error may not outlast the
- * descriptor. */
+/* Syncs first, because a write-back error may be lost once the descriptor is
+ * closed. */
 void db_close(struct db *d)
 {
 	d->lost_writes |= !db_sync_to_close(d);
@@ -429,7 +434,7 @@ static void bind_value(struct call *c, const struct raw_value *v)
 		call_number(c, v->number);
 }
 
-/* Inserts a row into the table that has so many columns. */
+/* Inserts a salvaged row into the table with the same number of columns. */
 static bool insert_row(void *ctx, const struct raw_row *row)
 {
 	static const enum statement tables[RAW_COLUMNS_MAX + 1] = {
@@ -446,7 +451,7 @@ static bool insert_row(void *ctx, const struct raw_row *row)
 
 	if (table == 0 || c.statement == NULL)
 		return true;
-	/* The key of a run begins with its second column. */
+	/* `runs` is stored key first, which swaps its first two columns. */
 	for (size_t i = 0; i < (table == PUT_BATCH ? 6 : row->n); i++)
 		bind_value(&c, &row->v[table == PUT_RUN && i < 2 ? 1 - i : i]);
 	if (table == PUT_BATCH)
@@ -509,8 +514,9 @@ enum err db_salvage(struct db *d, bool bad_sectors, db_reader *read, void *ctx)
 	}
 	disconnect(d);
 	d->lost_writes = true;
-	/* Rows of values change in place, so the pages before a hole in the log
-	 * may have one that those after it have destroyed. Both are read. */
+	/* Rows of values are updated in place, so a commit after a hole in the
+	 * log may have destroyed a row that is intact before it. Load the file
+	 * again, in addition to the salvaged rows. */
 	if (d->kind == DB_VALUES && d->only_log_damaged) {
 		d->progress = READ_NOTHING;
 		d->left_out = false;
@@ -556,7 +562,7 @@ bool db_is_unreadable(const struct db *d)
 	return d->unreadable;
 }
 
-/* --- life --- */
+/* --- creation and accessors --- */
 
 struct db *db_new(enum db_kind kind, const struct config *_Atomic *config,
 		  struct keys *keys, uint64_t incarnation)

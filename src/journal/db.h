@@ -1,9 +1,9 @@
 /* A file of the journal: messages.db (docs/formats.md) or values.db. One thread
  * at a time; all functions may wait for the disk. Times are clock_ms times.
  *
- * Errors: ERR_SYNTAX, the file is damaged; ERR_VERSION, it is of a later
- * release; ERR_NETWORK, of another network; ERR_SYSTEM, anything that may pass.
- * db_error has the reason, and the file must be closed. */
+ * * Errors: ERR_SYNTAX, the file is damaged; ERR_VERSION, it is of a later
+ * release; ERR_NETWORK, of another network; ERR_SYSTEM, any error that may be
+ * temporary. db_error has the reason, and the file must be closed. */
 #ifndef JOURNAL_DB_H
 #define JOURNAL_DB_H
 
@@ -26,8 +26,8 @@ struct db_starts {
 	} v[DB_STARTS_MAX];
 };
 
-/* `config` is where the current configuration can be found. keys may be NULL.
- */
+/* `config` points to the pointer to the current configuration. `keys` may be
+ * NULL. */
 struct db *db_new(enum db_kind kind, const struct config *_Atomic *config,
 		  struct keys *keys, uint64_t incarnation);
 void db_free(struct db *d);
@@ -46,16 +46,16 @@ const struct downtimes *db_downtimes(const struct db *d);
 bool db_is_loaded(const struct db *d);
 
 typedef void db_reader(void *ctx, const struct ev_restore *ev);
-/* Passes on all that is intact, and the last event also after an error. The
- * next call continues where this one failed. */
+/* Passes all intact rows to `read`, and the final event even after an error.
+ * The next call continues where this one failed. */
 enum err MUST_CHECK db_load(struct db *d, db_reader *read, void *ctx);
 
 /* Returns how many rows db_load has skipped since the last call, because a
  * power loss came before their frames were synced. */
 uint64_t db_take_unsynced_rows(struct db *d);
 
-/* Each is one transaction, which survives the process but not a power loss.
- * The row of db_append must be new. */
+/* Each is one transaction, which survives a crash of the process but not a
+ * power loss. The row of db_append must be new. */
 enum err MUST_CHECK db_append(struct db *d, const struct saved_batch *b);
 enum err MUST_CHECK db_apply(struct db *d, const struct store_changes *c);
 /* Makes all transactions survive a power loss. */
@@ -95,14 +95,14 @@ struct value_changes {
 /* Returns how many records a transaction may have, at least 1, so that its log
  * takes no more than a quarter of the free disk space. */
 size_t db_records_max(const struct db *d);
-/* Fails as if the disk were full if so many more bytes of values would leave no
+/* Fails as if the disk were full if adding `bytes` of values would leave no
  * room to delete any. */
 enum err MUST_CHECK db_check_room(struct db *d, uint64_t bytes);
 /* One transaction, like db_apply. */
 enum err MUST_CHECK db_save_values(struct db *d, const struct value_changes *c);
 /* Checkpoints and truncates the log, which removes replaced data from it. */
 enum err MUST_CHECK db_empty_log(struct db *d);
-/* Notes that as the reason of a failure, and returns the error. */
+/* Records "out of memory" as the reason of a failure, and returns the error. */
 enum err db_out_of_memory(struct db *d);
 
 /* --- recovery --- */
@@ -116,10 +116,11 @@ bool db_is_unreadable(const struct db *d);
  * pages are an error, unless `bad_sectors` is set and they are few. */
 enum err MUST_CHECK db_salvage(struct db *d, bool bad_sectors, db_reader *read,
 			       void *ctx);
-/* After that: false if only the log had a hole, so that the file can stay. */
+/* After db_salvage: returns whether the file must be replaced. It can stay if
+ * only the log was damaged. */
 bool db_needs_successor(const struct db *d);
-/* Makes db_open create a successor beside the file, if the disk has room for so
- * many bytes of messages. */
+/* Makes db_open create a successor beside the file, if the disk has room for
+ * `bytes` of messages. */
 enum err MUST_CHECK db_begin_successor(struct db *d, uint64_t bytes);
 /* Closes the successor, and puts it in the file's place. The old file's new
  * name is appended to *aside. */

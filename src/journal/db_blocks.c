@@ -175,7 +175,8 @@ static int write_frames(struct db *d, struct db_frames *f)
 	return SQLITE_OK;
 }
 
-/* Release 0.3.0 can read the journal until it has its first blocks. */
+/* Creates the block file, and raises the schema version to 2. Until then
+ * release 0.3.0 can read the journal. */
 static int prepare_blocks(struct db *d)
 {
 	if (d->blocks.fd < 0 && !db_create_blocks(d))
@@ -186,8 +187,8 @@ static int prepare_blocks(struct db *d)
 	return db_exec(d, "PRAGMA user_version = 2");
 }
 
-/* A row that replaces another keeps its frames itself, so that a power loss
- * leaves one of the two. */
+/* A row that replaces another stores its frames inline, so that a power loss
+ * leaves one of the two intact. */
 int db_place_frames(struct db *d, bool replaces, struct db_frames *f)
 {
 	int rc;

@@ -228,7 +228,8 @@ static int64_t modified_ms(const struct stat *st)
 	       st->st_mtim.tv_nsec / 1000000;
 }
 
-/* An older release may have used the directory since. */
+/* Deletes a finished successor that is older than the file, because an older
+ * release has then used the directory since. */
 void db_discard_leftovers(struct db *d)
 {
 	struct db_name ready = db_name(d->path, ".ready");

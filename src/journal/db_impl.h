@@ -48,7 +48,7 @@ enum statement {
 /* How far the file with the current id has been read. */
 enum progress { READ_NOTHING, READ_STARTS, READ_RUNS, READ_ALL };
 
-/* A file as it was last seen; the inode is 0 if it was not. */
+/* A file as it was last seen; the inode is 0 if it has not been seen. */
 struct file_mark {
 	ino_t inode;
 	off_t size;
@@ -73,7 +73,7 @@ struct db {
 	sqlite3_stmt *statements[STATEMENTS];
 	int64_t version, page_bytes;
 	bool can_shrink; /* otherwise it has the layout of 0.3.0 */
-	bool lacks_tables; /* temporary ones stand in, so it can only be read */
+	bool lacks_tables;   /* temporary tables stand in; read-only */
 	char read_only[160]; /* why it is open only for reading, or empty */
 	uint64_t id;
 	enum progress progress;
@@ -84,26 +84,26 @@ struct db {
 	uint64_t incarnation;
 	int64_t lost; /* as in struct store_changes */
 	struct db_starts starts;
-	/* The file has a clock of its own, which never goes back and counts the
-	 * time between runs. */
+	/* The file has its own clock, which never goes back and includes the
+	 * downtime between runs. */
 	int64_t offset_ms; /* that clock minus clock_ms */
 	int64_t skew_ms;   /* the wall clock minus that clock */
 	struct downtimes downtimes;
 	int64_t unnamed_ms;
 	struct buf seeds; /* of the file's network, like key_ids */
 	char key_ids[KEYS_IDS_MAX];
-	bool outdated; /* the tables meta and context are */
+	bool outdated; /* the tables meta and context need a write */
 	int64_t log_pages, synced_pages, checkpoint_ms;
 	bool log_is_old;        /* it predates this connection */
-	uint64_t bytes;         /* of the database, */
-	int64_t measured_pages; /* when the log had so many */
-	int64_t convert_ms;     /* no conversion before */
+	uint64_t bytes;         /* the size of the database */
+	int64_t measured_pages; /* log_pages when `bytes` was measured */
+	int64_t convert_ms;     /* the earliest time of the next conversion */
 	struct blocks blocks;
 	uint64_t blocks_max, blocks_disk_max; /* limits of that file's growth */
 	uint64_t disk_free; /* when the database was measured */
 	uint64_t reported_free, size_at_report; /* see estimate_free_space */
 	bool disk_is_short;
-	struct buf ref;                       /* to the last write */
+	struct buf ref; /* reference to the last write */
 	struct sync_job job;
 	uint64_t unsynced_bytes; /* in blocks, since that job began */
 	int64_t unsynced_ms;     /* when the first of them was written */
@@ -117,7 +117,7 @@ struct db {
 	bool salvaged; /* rows may be missing, whatever the file says */
 	char error[160];
 	char path[DB_PATH_MAX];
-	char in_use[DB_PATH_MAX]; /* that, or the path of its successor */
+	char in_use[DB_PATH_MAX]; /* `path`, or that of its successor */
 };
 
 /* A statement whose parameters are bound in order. */
@@ -187,7 +187,7 @@ int64_t db_number(sqlite3_stmt *row, int column, bool *bad);
 /* Returns SQLite's own handle of the file, or of its log; NULL if not open. */
 sqlite3_file *db_file(struct db *d, bool log);
 void call_number(struct call *c, int64_t value);
-/* NULL stands for a text that there was no memory for. */
+/* Binds a text. NULL, from a failed allocation, makes the call fail. */
 void call_text(struct call *c, const char *text);
 int call_run(struct call *c);
 
@@ -207,7 +207,7 @@ enum err db_load_values(struct db *d, db_reader *read, void *ctx);
 /* --- db_files.c --- */
 
 struct db_name db_name(const char *path, const char *suffix);
-/* Fails if one of the files is not what it was at the last call. */
+/* Fails if a file was removed, replaced or truncated since the last call. */
 enum err db_watch_files(struct db *d);
 bool db_is_successor(const struct db *d);
 void db_forget_files(struct db *d);
@@ -217,10 +217,10 @@ bool db_has_room(const struct db *d, uint64_t bytes);
  * The files must be closed, because closing another descriptor drops the lock.
  */
 void db_avoid_copy_on_write(struct db *d);
-/* Makes XFS allocate an empty file in small steps. It would otherwise reserve
- * as much again as the file has. */
+/* Makes XFS grow a new file in small steps. It would otherwise preallocate up
+ * to the file's size again. */
 void db_limit_preallocation(int fd);
-/* Returns false with errno. */
+/* Creates the block file. Returns false with errno on failure. */
 bool db_create_blocks(struct db *d);
 /* Puts the file with that suffix in the place of the closed file and its log.
  */
@@ -229,10 +229,11 @@ enum err db_replace_file(struct db *d, const char *suffix);
 enum err db_finish_succession(struct db *d, struct buf *aside);
 /* Renames the closed files; see db_set_aside. */
 enum err db_rename_aside(struct db *d, const char *label, struct buf *name);
-/* Makes the closed successor the one to be installed, also after a crash. */
+/* Marks the closed successor as finished, so that any start installs it. */
 enum err db_seal_successor(struct db *d);
 void db_discard_successor(struct db *d);
-/* The same at the start; also a finished one that is older than the file. */
+/* At the start: deletes an unfinished successor, and a finished one that is
+ * older than the file. */
 void db_discard_leftovers(struct db *d);
 
 #endif

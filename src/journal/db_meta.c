@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define ROUNDING_MS 2 /* of two clocks; in doubt a message is newer */
+#define ROUNDING_MS 2 /* error of two clocks; errs toward less downtime */
 #define SKEW_MS 20    /* a smaller step of the wall clock is ignored */
 
 struct meta {
@@ -23,8 +23,9 @@ struct meta {
 
 /* --- the network --- */
 
-/* Judges a file of 0.3.0, which does not name its keys. It is ours if the key
- * file is older, or else if its seeds are ours under other names. */
+/* Guesses whether a file of 0.3.0, which does not record its keys, belongs to
+ * this network: it does if the key file is older than it, or if its seeds are
+ * the configured ones under other names. */
 static bool seems_ours(const struct config *c, const struct meta *m)
 {
 	struct stat st;
@@ -87,7 +88,8 @@ static void adopt_network(struct db *d)
 
 /* --- the clock --- */
 
-/* Notes a step of the wall clock. One backwards refutes earlier downtime. */
+/* Records a step of the wall clock. A step backwards is subtracted from the
+ * latest downtimes, which that clock had measured. */
 static void follow_wall_clock(struct db *d)
 {
 	int64_t now_ms = clock_ms() + d->offset_ms;
@@ -123,8 +125,8 @@ static void read_downtimes(struct db *d, const char *text)
 	}
 }
 
-/* Returns the downtime that clock_ms proves. It has either kept running since
- * then_ms, or started again at a later boot. */
+/* Returns a lower bound of the downtime since then_ms, from clock_ms alone.
+ * That clock has either kept running, or restarted at a later boot. */
 static int64_t proven_downtime(const struct meta *m, int64_t then_ms)
 {
 	int64_t now_ms = clock_ms(), uptime_ms = then_ms - m->boot_ms;
@@ -134,7 +136,9 @@ static int64_t proven_downtime(const struct meta *m, int64_t then_ms)
 	return now_ms >= uptime_ms ? now_ms - uptime_ms : now_ms;
 }
 
-/* The wall clock tells the downtime, unless it has gone back. */
+/* Resumes the file's clock, and records the downtime since its last write. The
+ * wall clock gives the downtime, unless it has gone back. Only the part that
+ * clock_ms cannot prove is recorded, since only that can be wrong. */
 static void adopt_clock(struct db *d, const struct meta *m)
 {
 	int64_t then_ms = m->newest_ms > m->time_ms ? m->newest_ms : m->time_ms;
@@ -222,9 +226,9 @@ static enum err parse_meta(struct db *d, sqlite3_stmt *row)
 	return adopt(d, &m);
 }
 
-/* This run's positions follow all that are in the file. Adding to last_row
- * keeps them apart from those restored from a file that this one has replaced.
- */
+/* Reads the earlier runs, and places this run's positions after all that are in
+ * the file. Adding to last_row keeps them apart from positions restored from a
+ * file that this one has replaced. */
 static int read_starts(struct db *d)
 {
 	sqlite3_stmt *row = d->statements[GET_STARTS];
@@ -312,7 +316,8 @@ static int put_context(struct db *d)
 	return call_run(&c);
 }
 
-/* An update writes one page less than a replacement. */
+/* Writes this run's row of `starts`. It is updated if possible, which writes
+ * one page less than replacing it. */
 static int put_start(struct db *d)
 {
 	struct call c = {

@@ -15,7 +15,7 @@ struct loader {
 	db_reader *read;
 	void *ctx;
 	int64_t latest_ms;
-	/* The row in hand. */
+	/* The current row. */
 	struct saved_batch batch;
 	struct ev_restore event;
 	struct gather gather;
@@ -109,7 +109,8 @@ static enum err pass_gathered(struct loader *l)
 	return ERR_OK;
 }
 
-/* The settings may have changed since the message was written. */
+/* Returns whether the current signature settings reject the message. They may
+ * have changed since it was written. */
 static bool is_refused(const struct loader *l, struct msg_message *m)
 {
 	const struct config_security *c = &(*l->db->config)->security;

@@ -7,15 +7,15 @@
 
 #define MIB (UINT64_C(1) << 20)
 #define SHARED_EXTRA (8 * MIB)
-#define OVERSIZE (2 * MIB)      /* then the block file is compacted */
-#define DISK_RESERVE (16 * MIB) /* which the block file does not grow into */
+#define OVERSIZE (2 * MIB)      /* excess that triggers a compaction */
+#define DISK_RESERVE (16 * MIB) /* free space that blocks never use */
 #define FREE_PAGES_MAX (4 * MIB)
-#define DELETE_RESERVE (MIB / 2) /* which values leave free */
+#define DELETE_RESERVE (MIB / 2) /* free space kept for deletions */
 /* The log gets the pages of a record, those of the one that it replaces, which
  * are overwritten with zeros, and some pages of the trees. */
 #define RECORD_LOG_MAX (2 * RECORD_MAX + 16384)
 #define VACUUM_STEP (8 * MIB)
-#define MEASURE_PAGES 128 /* the database can grow by these unnoticed */
+#define MEASURE_PAGES 128 /* log growth between two measurements */
 
 #define LOG_MAX (8 * MIB)
 #define LOG_MIN (MIB / 16) /* on a disk that is nearly full */
@@ -115,8 +115,9 @@ size_t db_records_max(const struct db *d)
 	       (size_t)smaller(d->disk_free / 4 / RECORD_LOG_MAX, INT32_MAX);
 }
 
-/* Where no space is free, a write either fails by itself or uses the blocks
- * that are reserved for root. */
+/* Sets *fits to whether `bytes` of values leave DELETE_RESERVE free. A disk
+ * that reports no free space passes: the write then either fails by itself or
+ * uses the blocks that are reserved for root. */
 static enum err measure_room(struct db *d, uint64_t bytes, bool *fits)
 {
 	uint64_t unused = 0;
@@ -162,8 +163,9 @@ static bool needs_compaction(const struct db *d, uint64_t share)
 	       (d->disk_is_short && unused > 2 * SAVE_BYTES);
 }
 
-/* A database that cannot shrink would not leave the block file any room, and a
- * successor has to be a single file. */
+/* Sets the size limit of the block file, and compacts it if necessary. The
+ * limit is 0 for a database that cannot shrink, which would leave the block
+ * file no room, and for a successor, which must be a single file. */
 static enum err limit_blocks(struct db *d)
 {
 	uint64_t share;

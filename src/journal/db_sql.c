@@ -49,8 +49,8 @@ static bool failed_with(struct db *d, int error)
 	return last[0] == error || last[1] == error;
 }
 
-/* Our statements are valid, so SQLITE_ERROR means that a table is not. SQLite
- * also reports three errors of a read as corruption. */
+/* Our statements are valid, so SQLITE_ERROR means a damaged table. SQLite also
+ * reports EIO, ENXIO and ERANGE from a read as corruption, so errno decides. */
 enum err db_result(struct db *d, int rc)
 {
 	int kind = rc & 0xff;
@@ -67,11 +67,11 @@ enum err db_result(struct db *d, int rc)
 	kind = failed_with(d, ENOSPC) || failed_with(d, EDQUOT) ? SQLITE_FULL
 								: rc;
 	(void)db_fail(d, ERR_SYSTEM, sql.errstr(kind));
-	/* The read of the header at the opening has no extended code. */
+	/* A failed read of the header during the open has no extended code. */
 	d->unreadable = rc == SQLITE_IOERR || rc == SQLITE_IOERR_READ ||
 			rc == SQLITE_IOERR_CORRUPTFS;
 	d->locked = (rc & 0xff) == SQLITE_BUSY;
-	/* Linux reports a failed write-back once, and does not repeat it. */
+	/* Linux reports a failed write-back once, and never retries it. */
 	d->lost_writes |= rc == SQLITE_IOERR_FSYNC;
 	return ERR_SYSTEM;
 }

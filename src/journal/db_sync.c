@@ -11,11 +11,12 @@
 
 #define BUDGET_MIN (UINT64_C(12) << 20)
 #define DROPPED_MAX (UINT64_C(16) << 20) /* of blocks, which a sync frees */
-/* The log is synced in such steps, so that a checkpoint has little left. */
+/* The log is synced at this interval, so that a checkpoint has little left. */
 #define LOG_AHEAD_BYTES (1 << 20)
 #define MEASURABLE_BYTES (UINT64_C(1) << 20)
 
-/* SQLite has no lock on its log that closing this descriptor could drop. */
+/* Syncs both files in a background thread. Closing log_fd is safe, because
+ * SQLite holds no lock on its log that this could drop. */
 static void *run_job(void *arg)
 {
 	struct sync_job *job = arg;
@@ -125,8 +126,9 @@ static enum err start_job(struct db *d)
 	return db_sync(d);
 }
 
-/* Returns what the disk writes within [store] sync. With more than that
- * unsynced, a power loss could cost older messages than it may. */
+/* Returns the limit of unsynced bytes: the amount that the disk writes within
+ * [store] sync. Beyond it, a power loss could lose messages that are older than
+ * that interval. */
 static uint64_t budget(const struct db *d)
 {
 	uint64_t bytes =

@@ -85,7 +85,8 @@ static enum err salvage(struct mirror *m, enum err e)
 	return e == ERR_OK ? m->memory->catch_up(m->ctx) : e;
 }
 
-/* Logs only the beginning and the end of a failure. */
+/* Records whether the file works, and closes it if not. Logs only the beginning
+ * and the end of a failure. */
 static void set_health(struct mirror *m, bool good)
 {
 	m->open = good;
@@ -104,8 +105,9 @@ static void set_health(struct mirror *m, bool good)
 	m->failing = !good;
 }
 
-/* The file counts as working once it has caught up, so that a disk with a
- * little space left does not turn it on and off. */
+/* Opens the file, repairs or replaces it if necessary, and writes all unsaved
+ * data. Only then does it count as working, so that its state does not flap on
+ * a nearly full disk. */
 static enum err connect_db(struct mirror *m)
 {
 	enum err e = ERR_OK;

@@ -9,8 +9,8 @@
 
 /* The memory that the file mirrors. */
 struct mirrored {
-	const char *event;           /* of its lines in the log */
-	const char *contents, *file; /* how they name the two */
+	const char *event;           /* the event name of its log lines */
+	const char *contents, *file; /* their names in log lines */
 	db_reader *restore;
 	/* The file is new or has lost writes, so nothing counts as saved. */
 	void (*unsave)(void *ctx);
@@ -28,8 +28,7 @@ struct mirror {
 	const struct mirrored *memory;
 	void *ctx;
 
-	bool lost_rows;   /* damage has kept rows from being read; the owner
-			     resets it */
+	bool lost_rows;   /* rows were lost to damage; the owner resets it */
 	bool open;        /* the file can be written */
 	int64_t retry_ms; /* otherwise, when mirror_retry is due */
 	/* Private: */
@@ -38,7 +37,8 @@ struct mirror {
 	int64_t patient_ms; /* until then read errors are only retried */
 };
 
-/* Fails only with ERR_VERSION, for a file of a later release, and *why. */
+/* Opens and loads the file. Fails only with ERR_VERSION, for a file of a later
+ * release, and explains that in *why. */
 enum err MUST_CHECK mirror_start(struct mirror *m, struct buf *why);
 /* Handles the failure of a call on the open file. */
 void mirror_fail(struct mirror *m, enum err e);

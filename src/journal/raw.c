@@ -115,7 +115,7 @@ static bool read_log_head(struct image *m, uint8_t head[LOG_HEAD],
 	return false;
 }
 
-/* Notes the latest intact version of each page in so much of the log. */
+/* Notes the latest intact version of each page in `size` bytes of the log. */
 static void read_log(struct image *m, off_t size)
 {
 	uint8_t head[LOG_HEAD] = { 0 }, *frame = m->other;
@@ -298,8 +298,9 @@ static off_t size_of(int fd)
 	return fstat(fd, &st) == 0 ? st.st_size : 0;
 }
 
-/* Without a header, the large pages of 0.3.0 show in the first tables, whose
- * rows lie near the end of their page. */
+/* Reads the page size from the header. If that is damaged, the large pages of
+ * 0.3.0 are recognized by the first tables, whose rows lie near the end of
+ * their page. */
 static void find_page_size(struct image *m)
 {
 	for (off_t i = 1; i < 8; i++)
@@ -311,7 +312,8 @@ static void find_page_size(struct image *m)
 		note_page_size(m, big_endian(m->page + 16, 2));
 }
 
-/* Such a page is no b-tree page, but can begin like a branch. */
+/* Returns whether the page is a pointer map, whose first byte can look like
+ * that of a branch page. */
 static bool is_pointer_map(const struct image *m, size_t number)
 {
 	return (number - 2) % (m->page_bytes / 5 + 1) == 0 &&
@@ -329,8 +331,9 @@ static bool scan_pages(struct image *m, off_t log_bytes)
 	return true;
 }
 
-/* The state before a hole in the log is scanned too, because a later commit may
- * have moved a row into a page that is lost. */
+/* Scans the file as of the last intact commit. If the log has a hole, it then
+ * scans the state at the log's end too. Both are needed, because a later commit
+ * may have moved a row into a page that is lost. */
 static enum err scan_file(struct image *m, const char *path)
 {
 	m->fd = open(path, O_RDONLY | O_CLOEXEC);

@@ -24,7 +24,8 @@ static const struct prompt_command commands[] = {
 	{ NULL, NULL, NULL, NULL },
 };
 
-/* With since_last, a client reconnects just after its start. */
+/* Returns the daemon's port, or 0. With since_last a client reconnects just
+ * after its start, so it waits for that. */
 static uint16_t daemon_port(seedpeer *p)
 {
 	uint16_t port;
@@ -36,7 +37,7 @@ static uint16_t daemon_port(seedpeer *p)
 	return port;
 }
 
-/* The command's exit status, or a failure. */
+/* Runs the command on the daemon. Returns its exit status, or a failure. */
 static int ask_daemon(seedpeer *p, const char *command, struct buf *answer)
 {
 	unsigned port = daemon_port(p);
@@ -62,7 +63,8 @@ static int ask_daemon(seedpeer *p, const char *command, struct buf *answer)
 	return rc;
 }
 
-/* The answer is {"error":"SENTENCE"} and a newline. */
+/* Turns the answer of a failed command, {"error":"SENTENCE"} and a newline,
+ * into a failure. */
 static int command_failure(int status, const char *answer)
 {
 	int number = status == PROMPT_USAGE         ? EINVAL

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 
-#define VALUES_MAX 512 /* that wait for the program */
+#define VALUES_MAX 512 /* value events queued for the program */
 
 struct events {
 	struct sub *sub;
@@ -26,12 +26,12 @@ struct events {
 	struct seedpeer_event *values[VALUES_MAX]; /* a ring */
 	size_t first_value;
 	struct sub_event current;
-	char origin[ADDR_TEXT_MAX]; /* of that */
+	char origin[ADDR_TEXT_MAX]; /* of `current` */
 	struct opening opening;
 
 	struct mutex fd_mu;
-	bool readable;       /* fd is, or will be once */
-	atomic_uint raising; /* these writes are done */
+	bool readable;       /* fd is readable, or is about to be */
+	atomic_uint raising; /* writes to fd in progress */
 };
 
 static void lower_locked(struct events *q) NEEDS(q->fd_mu)
@@ -46,8 +46,8 @@ static void lower_locked(struct events *q) NEEDS(q->fd_mu)
 		(void)!eventfd_write(q->fd, 1);
 }
 
-/* Raises the descriptor outside the lock, which the woken thread needs at once.
- */
+/* Makes the descriptor readable exactly while an event waits. It writes outside
+ * the lock, which the woken thread needs at once. */
 static void update_fd(void *events)
 {
 	struct events *q = events;
@@ -69,7 +69,7 @@ static void update_fd(void *events)
 	q->raising--;
 }
 
-/* Copies n bytes, if there are any, and a NUL to *at, and moves *at behind
+/* Copies n bytes, if there are any, and a NUL to *at, and moves *at past
  * them. */
 static const char *place(char **at, const void *bytes, size_t n)
 {
@@ -82,8 +82,8 @@ static const char *place(char **at, const void *bytes, size_t n)
 	return copy;
 }
 
-/* A copy in one piece of memory with all that it points to, or NULL. topic: the
- * length of e->topic. */
+/* Copies an event and all that it points to into one allocation. Returns NULL
+ * when out of memory. topic: the length of e->topic. */
 static struct seedpeer_event *event_copy(const struct seedpeer_event *e,
 					 size_t topic)
 {
@@ -104,7 +104,8 @@ static struct seedpeer_event *event_copy(const struct seedpeer_event *e,
 	return copy;
 }
 
-/* The first message of `current`, or its loss. NULL when out of memory. */
+/* Converts the first message of `current`, or its loss, into an event. Returns
+ * NULL when out of memory. */
 static struct seedpeer_event *convert(struct events *q) NEEDS(q->take_mu)
 {
 	const struct batch *b = q->current.batch;

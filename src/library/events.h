@@ -15,7 +15,7 @@ struct events *events_new(const struct profile *o);
 void events_free(struct events *q); /* NULL is fine */
 struct sub *events_sub(const struct events *q);
 
-/* The next event, to be freed with free(). ERR_NOT_FOUND: none waits.
+/* Takes the next event, to be freed with free(). ERR_NOT_FOUND: there is none.
  * ERR_NOMEM: it stays queued. */
 enum err MUST_CHECK events_take(struct events *q, struct seedpeer_event **out);
 /* Calls `taken` for each event that is taken or skipped; of SUB_MESSAGES only
@@ -23,7 +23,7 @@ enum err MUST_CHECK events_take(struct events *q, struct seedpeer_event **out);
 void events_observe(struct events *q,
 		    void (*taken)(void *ctx, const struct sub_event *e),
 		    void *ctx);
-bool events_are_taken(struct events *q); /* none waits */
+bool events_are_taken(struct events *q); /* the queue is empty */
 /* Returns false if its queue is full, or memory is short. */
 bool events_add_value(struct events *q, const struct record *r);
 /* Returns an allocation that has a struct seedpeer_value and its texts after

@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 
-/* Notes the sentence and returns -number. */
+/* Records the error text and returns -number. */
 int failure(int number, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* The same for an error of the lower modules; 0 for ERR_OK. */
 int failure_of(enum err e);

@@ -8,7 +8,7 @@
 
 #include <errno.h>
 
-/* Counted, since getpid would cost a system call for each message. */
+/* Detects a fork without getpid, which would cost a system call per message. */
 static atomic_uint forks;
 static enum err prepared;
 

@@ -22,7 +22,7 @@ struct setup {
 
 #define IDLE_VALUE_CLIENTS 4
 
-/* All that a start makes. */
+/* Everything that seedpeer_start creates. */
 struct parts {
 	struct log *log;
 	struct events *events;
@@ -43,7 +43,7 @@ struct seedpeer {
 	char config_path[CONFIG_TEXT_MAX]; /* made absolute */
 	struct parts parts;
 	int64_t started_ms;
-	unsigned forks; /* that had led to this process at the start */
+	unsigned forks; /* the fork count at the start */
 	atomic_bool started, stopped, has_sent;
 	atomic_uint references;    /* the program's, and one for each task */
 	_Atomic int64_t ending_ms; /* when the last flush began, or 0 */
@@ -55,15 +55,17 @@ struct seedpeer {
 	atomic_bool warned; /* a flush has timed out since the last send */
 };
 
-/* Prepares the library, once in a process. 0 or a failure, as below. */
+/* Initializes the library, once per process. Returns 0 or a failure, as the
+ * checks below do. */
 int handle_prepare(void);
 void handle_mark_started(seedpeer *p);
-/* A parent process started it, and has its threads. */
+/* Returns whether a parent process started it, so that its threads are not in
+ * this process. */
 bool handle_is_inherited(const seedpeer *p);
 
 int handle_check_new(const seedpeer *p);     /* not started yet */
 int handle_check_started(const seedpeer *p); /* by this process */
 int handle_check_running(const seedpeer *p); /* and not stopped */
-int handle_check_unlimited(const seedpeer *p); /* and not a mere reader */
+int handle_check_unlimited(const seedpeer *p); /* and not read-only */
 
 #endif

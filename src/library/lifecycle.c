@@ -1,4 +1,4 @@
-/* Makes, starts and ends a handle, also at the exit of the process. */
+/* Creates, starts and frees a handle, and flushes it at process exit. */
 #include "library/lifecycle.h"
 
 #include "io/os/clock.h"
@@ -20,7 +20,7 @@
 #define LEFT_MS 1750
 #define TASKS_MS 100 /* for stopped tasks to return */
 #define EXIT_WAIT_MS 1900
-#define CHECKPOINT_MS 100 /* between writes of what needs no commit */
+#define CHECKPOINT_MS 100 /* between writes of ranges that need no commit */
 
 /* --- the handles that are open --- */
 
@@ -150,7 +150,7 @@ static uint64_t dropped(void *ctx)
 	return sub_evicted(events_sub(((seedpeer *)ctx)->parts.events));
 }
 
-/* The log function's context may be gone by now. */
+/* Reports on stderr, because the log function's context may be gone by now. */
 static void *flush_for_exit(void *handle)
 {
 	seedpeer *p = handle;
@@ -196,7 +196,7 @@ static void *supervise(void *handle)
 	}
 }
 
-/* The seed starts first, so that it answers the member's first question. */
+/* The seed starts first, so that it answers the member's first request. */
 static enum err start_runtime(seedpeer *p, struct buf *why)
 {
 	struct parts *parts = &p->parts;
@@ -302,7 +302,7 @@ int seedpeer_start(seedpeer *p)
 	}
 	handle_mark_started(p);
 	open_handles_add(p);
-	if (atomic_load(&p->stopped)) /* before there were parts to stop */
+	if (atomic_load(&p->stopped)) /* stopped during the start */
 		stop_parts(&p->parts);
 	return 0;
 }
@@ -349,7 +349,8 @@ void life_release(seedpeer *p)
 	free(p);
 }
 
-/* A task that hangs, as in a name look-up, frees the handle later. */
+/* Waits briefly for stopped tasks. One that hangs, as in a name look-up, frees
+ * the handle later, so the log function is muted then. */
 static void wait_for_tasks(seedpeer *p)
 {
 	int64_t deadline_ms = clock_ms() + TASKS_MS;
@@ -377,7 +378,7 @@ static void flush_for_free(seedpeer *p)
 
 void seedpeer_free(seedpeer *p)
 {
-	/* In a child the locks may be held by threads that it does not have. */
+	/* After a fork, locks may be held by threads that the child lacks. */
 	if (p == NULL || handle_is_inherited(p))
 		return;
 	seedpeer_stop(p);

@@ -248,7 +248,7 @@ int seedpeer_receive(seedpeer *p, const struct seedpeer_event **event,
 	e = take(p, event);
 	if (e == ERR_NOT_FOUND)
 		e = wait_and_take(p, event, deadline_of(timeout_ms));
-	/* A signal whose handler stopped the peer is no mere interruption. */
+	/* If a signal handler stopped the peer, report that, not EINTR. */
 	if (e != ERR_OK && atomic_load(&p->stopped))
 		e = ERR_STOPPED;
 	return failure_of(e);

@@ -73,7 +73,7 @@ class Message:
 
 @dataclass
 class Lost:
-    """Messages that will never come. If it is unknown which, origin is empty."""
+    """Messages that will never arrive. origin is empty if it is unknown which ones."""
 
     origin: str
     incarnation: int
@@ -90,7 +90,7 @@ class Member:
 
 
 class Members(list[Member]):
-    """The members, by address. incomplete: some may be missing, as a seed has just started."""
+    """The members, by address. incomplete: some may be missing, because a seed has just started."""
 
     incomplete = False
 
@@ -166,7 +166,7 @@ _SIGNATURES: dict[str, list[Any]] = {  # the result, then the arguments
 
 
 def _load() -> ctypes.CDLL:
-    """The library that was installed with this file, or else that of the system."""
+    """Loads the library that was installed with this file, or else that of the system."""
     own = os.path.join(os.path.dirname(__file__), _LIBRARY_DIRECTORY, _SONAME)
     try:
         library = ctypes.CDLL(own if os.path.exists(own) else _SONAME)
@@ -223,7 +223,8 @@ def _ttl(seconds: float | None) -> int:
 
 
 def _convert(e: _Event) -> Event | None:
-    """None for a kind that is only logged, or is newer than this file."""
+    """Converts an event. Returns None for a kind that is only logged, or is newer than this
+    file."""
     if e.kind == _CUT_OFF:
         reason = ctypes.string_at(e.data, e.size).decode(errors="replace")
         logging.getLogger("seedpeer").warning("%s", reason)
@@ -255,7 +256,7 @@ def _wait(fd: int, seconds: float | None) -> None:
 
 
 def _wait_in_finalizer(fd: int, seconds: float | None) -> None:
-    """The garbage collector must not switch greenlets."""
+    """Waits without gevent or eventlet: the garbage collector must not switch greenlets."""
     pollfd = ctypes.create_string_buffer(struct.pack("ihh", fd, select.POLLIN, 0))
     while _poll(pollfd, 1, _milliseconds(seconds)) < 0:
         pass
@@ -331,7 +332,7 @@ class _Handle:
         self._pointer = _lib.seedpeer_new()
         if not self._pointer:
             raise MemoryError
-        self._unfreed = [self._pointer]  # whoever pops it frees it
+        self._unfreed = [self._pointer]  # the caller that pops it frees it
         self._calls: list[None] = []  # one for each call under way
         self._closed = False
         self._events: _Descriptor | None = None
@@ -352,7 +353,7 @@ class _Handle:
             self._collect()
             raise
         _owners[self] = weakref.ref(owner)
-        if seed is None:  # a seed is useful without a reference
+        if seed is None:  # a seed keeps serving even if nothing refers to its peer
             weakref.finalize(owner, self._collect_and_warn).atexit = False
 
     def _configure(self, settings: Settings, config: object, seed: str | None) -> None:
@@ -375,7 +376,7 @@ class _Handle:
             _mute(_log_takers[self])
 
     def call(self, function: Any, *arguments: object, allow: int = 0) -> int:
-        """Raises for every failure but the errno `allow`."""
+        """Calls the library, and raises OSError for every failure except the errno `allow`."""
         if self._closed:
             raise Stopped(errno.ECANCELED, "the peer is closed")
         try:
@@ -548,7 +549,8 @@ def _close_all() -> None:
 
 
 def _close_with_worker(_: object = None) -> None:
-    """A child of multiprocessing skips atexit, but runs that module's finalizers."""
+    """Closes the peers at the end of a multiprocessing child, which skips atexit but runs that
+    module's finalizers."""
     util = sys.modules.get("multiprocessing.util")
     if util is None or os.getpid() in _workers:
         return
@@ -560,7 +562,7 @@ def _close_with_worker(_: object = None) -> None:
 
 
 def _close_after_threads() -> None:
-    """Those finalizers may run while other threads of the child still publish."""
+    """Closes after the child's other threads, which may still publish when finalizers run."""
     def others() -> list[threading.Thread]:
         ours = threading.current_thread(), threading.main_thread()
         return [t for t in threading.enumerate() if not t.daemon and t not in ours and t.is_alive()]
@@ -603,7 +605,8 @@ class Peer:
 
     def send_many(self, messages: Iterable[Data], *, topic: str | None = None,
                   ttl: float | None = None) -> None:
-        """Publishes several, faster. After an error the first of them may be out."""
+        """Publishes several messages, faster than send(). After an error, the first ones may have
+        been published."""
         _run(self._handle.send(_vector(messages), _topic(topic), _ttl(ttl)))
 
     def flush(self, timeout: float | None = None) -> None:
@@ -614,7 +617,7 @@ class Peer:
             _run(self._handle.task(_FLUSH, timeout=timeout))
 
     def receive(self, timeout: float | None = None) -> Event:
-        """The next event, or TimeoutError after so many seconds."""
+        """Returns the next event, or raises TimeoutError after `timeout` seconds."""
         return self._handle.take() or _run(self._handle.receive(timeout))
 
     def commit(self) -> None:
@@ -629,11 +632,11 @@ class Peer:
         _run(self._handle.value_task(_DELETE, _text(key)))
 
     def get(self, key: str) -> bytes | None:
-        """The data under that key, or None."""
+        """Returns the data of that key, or None."""
         return _run(self._handle.get(key))
 
     def values(self, *patterns: str) -> list[Value]:
-        """The values whose keys match, such as "app.>", or all; sorted by key."""
+        """Returns the values whose keys match, such as "app.>", or all; sorted by key."""
         return _run(self._handle.value_task(_LIST, _patterns(patterns)))
 
     def follow(self, *patterns: str) -> None:
@@ -641,11 +644,11 @@ class Peer:
         _run(self._handle.value_task(_FOLLOW, _patterns(patterns)))
 
     def members(self) -> Members:
-        """The members of the network, or TimeoutError if no seed answers."""
+        """Returns the members of the network, or raises TimeoutError if no seed answers."""
         return _members(self.ask("members"))
 
     def ask(self, command: str) -> list[dict[str, Any]]:
-        """The answer to "peers", "status" or "why ADDRESS" (or NAME)."""
+        """Runs the command "peers", "status" or "why ADDRESS" (or NAME), and returns its answer."""
         return _run(self._handle.ask(command))
 
     def fileno(self) -> int:
@@ -700,7 +703,7 @@ class AsyncPeer:
     async def open(cls, settings: Settings | None = None, *,
                    config: str | os.PathLike[str] | None = None, seed: str | None = None,
                    logger: logging.Logger | None = None) -> AsyncPeer:
-        """Starts a peer while the loop goes on."""
+        """Starts a peer without blocking the event loop."""
         peer = cls.__new__(cls)
         await _run_async(peer._prepare().start(peer, settings, config, seed, logger))
         return peer
@@ -713,7 +716,7 @@ class AsyncPeer:
         return self._handle
 
     def _queues(self) -> _Queues:
-        """They last while a caller keeps the result."""
+        """Returns the queues of the running loop, which exist while a caller refers to them."""
         return self._loops.setdefault(asyncio.get_running_loop(), _Queues())
 
     async def _end_turn(self) -> None:

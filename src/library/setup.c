@@ -13,7 +13,7 @@
 
 #define WAIT_MAX_MS 86400000
 
-/* A daemon could not honor these for one of its clients. */
+/* A daemon cannot apply these for one of its clients. */
 static const char *const need_a_member[] = {
 	"peer.listen",
 	"peer.advertise",
@@ -62,7 +62,7 @@ static int set_wait(struct setup *s, const char *value)
 	return 0;
 }
 
-/* The setting is tried on the defaults, so that this call reports a mistake. */
+/* Tries the setting on the defaults, so that seedpeer_set reports a mistake. */
 static int add_setting(seedpeer *p, const char *key, const char *text)
 {
 	struct setup *s = &p->setup;

@@ -1,4 +1,4 @@
-/* The calls before seedpeer_start, and the options that come of them. */
+/* The calls before seedpeer_start, and the options that result from them. */
 #ifndef LIBRARY_SETUP_H
 #define LIBRARY_SETUP_H
 
@@ -6,8 +6,8 @@
 
 void setup_init(struct setup *s);
 void setup_free(struct setup *s);
-/* Reads the file and the environment, and lays the settings over them. 0 or a
- * failure. *warnings gets what is doubtful in the file. */
+/* Reads the file and the environment, and applies the settings on top. Returns
+ * 0 or a failure. *warnings gets the warnings about the file. */
 int setup_read(seedpeer *p, struct buf *warnings);
 
 #endif

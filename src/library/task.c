@@ -1,5 +1,4 @@
-/* Runs a call that may wait on a thread, and signals its end on a descriptor.
- */
+/* Runs a blocking call on a thread, and signals its end on a descriptor. */
 #include "io/os/files.h"
 #include "library/failure.h"
 #include "library/lifecycle.h"
@@ -110,7 +109,7 @@ struct order {
 	struct bytes data;
 };
 
-/* rc: the result of checking the order. */
+/* Starts a task, unless rc, the result of checking the order, is a failure. */
 static int begin(seedpeer *p, const struct order *o, int rc,
 		 seedpeer_task **task)
 {
@@ -155,7 +154,7 @@ int seedpeer_begin(seedpeer *p, int operation, const char *command,
 int seedpeer_begin_value(seedpeer *p, int operation, const char *key,
 			 const void *data, size_t size, seedpeer_task **task)
 {
-	/* One byte too many is enough for the refusal. */
+	/* Copy at most one byte too many, which is enough for the refusal. */
 	struct order o = { operation,
 			   -1,
 			   key,

@@ -19,7 +19,7 @@ struct follower {
 	char filter[TOPIC_FILTER_MAX];
 };
 
-/* --- calls: each has a connection to itself --- */
+/* --- calls: each has its own connection --- */
 
 static struct value_client *take_client(seedpeer *p)
 {
@@ -151,7 +151,8 @@ int values_perform(seedpeer *p, int operation, const char *keys,
 
 /* --- following --- */
 
-/* Waits while the program is behind; the daemon then skips what is outdated. */
+/* Queues a change. It waits while the queue is full, and the daemon meanwhile
+ * skips superseded records. */
 static bool queue_change(void *follower, const struct record *r)
 {
 	struct parts *parts = ((struct follower *)follower)->parts;
@@ -193,7 +194,7 @@ static int start_follower(seedpeer *p, struct follower *f)
 	return failure_of(e);
 }
 
-/* An empty list shows that the daemon serves values. */
+/* First requests an empty list, to check that the daemon serves values. */
 int seedpeer_follow(seedpeer *p, const char *patterns)
 {
 	struct msg_value_request q = { VALUE_FOLLOW,

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#define ASK_MS 1000 /* more for those that are far away: see io/transport/talk.h */
+#define ASK_MS 1000 /* io/transport/talk.h extends it for distant daemons */
 
 struct answer *answer_own(const struct message *reply)
 {
@@ -44,7 +44,8 @@ bool answer_is_silence(const struct answer *a)
 
 /* --- one conversation ------------------------------------------------- */
 
-/* Only Get Peer List is left to ask, and a Liveliness Reply came already. */
+/* Builds a View for a daemon without Look, from its Liveliness Reply in *reply
+ * and its answer to Get Peer List. */
 static enum err ask_old(struct talk *t, int64_t deadline_ms,
 			struct message *reply)
 {
@@ -56,7 +57,7 @@ static enum err ask_old(struct talk *t, int64_t deadline_ms,
 
 	if (e != ERR_OK)
 		return e;
-	/* The addresses stay where they are. */
+	/* The View takes over the memory of the list. */
 	*reply = (struct message){ .type = MSG_VIEW,
 				   .memory = list.memory,
 				   .view = { .id = alive.id,
@@ -66,7 +67,8 @@ static enum err ask_old(struct talk *t, int64_t deadline_ms,
 	return ERR_OK;
 }
 
-/* Who does not know Look answers what comes behind it. */
+/* Sends Look, followed by Liveliness. A daemon that does not know Look skips it
+ * and answers the Liveliness, so it is recognized without a timeout. */
 static enum err look(struct talk *t, const struct question *q,
 		     int64_t deadline_ms, struct answer *a)
 {
@@ -87,7 +89,7 @@ static enum err look(struct talk *t, const struct question *q,
 	if (e == ERR_OK && a->reply.type == MSG_LIVELINESS_REPLY) {
 		uint64_t run = a->reply.liveliness_reply.id.incarnation;
 
-		/* Another run may be of another version. */
+		/* After a restart it may be newer: try Look next time. */
 		if (q->deaf_run == 0 || q->deaf_run == run)
 			a->deaf_run = run;
 		return ask_old(t, deadline_ms, &a->reply);
@@ -99,7 +101,7 @@ static enum err look(struct talk *t, const struct question *q,
 	return e;
 }
 
-/* Tries n addresses until one answers. Without any, e is the result. */
+/* Tries n addresses until one answers. If n is 0, the result is the error e. */
 static struct answer *ask(const struct question *q, const struct greeting *g,
 			  const struct addr *v, size_t n, enum err e)
 {

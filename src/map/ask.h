@@ -1,5 +1,5 @@
-/* One question to one daemon: Look, or what an older version understands.
- * Blocks; any thread. */
+/* Asks one daemon for its view of the network: with Look, or with Liveliness
+ * and Get Peer List if it is too old for Look. Blocks; thread-safe. */
 #ifndef MAP_ASK_H
 #define MAP_ASK_H
 
@@ -8,39 +8,39 @@
 #include "io/transport/greeting.h"
 #include "wire/message.h"
 
-/* What came of it. Counted: pictures share it under the lock of their survey.
- */
+/* The result of a question. Pictures share it, and change its reference count
+ * under the lock of their survey. */
 struct answer {
 	unsigned refs;
-	enum err e;        /* of anything but ERR_OK there is no reply */
-	struct addr who;   /* that was asked last; of a seed one of several */
+	enum err e;        /* `reply` is valid only with ERR_OK */
+	struct addr who;   /* the last address that was tried */
 	int64_t at_us;     /* clock_us when it ended */
-	int64_t rtt_us;    /* of the question alone */
-	int64_t wall_ms;   /* our clock when it came */
-	uint64_t deaf_run; /* its incarnation, if it does not know Look */
-	struct message reply; /* a View; without a version it is an old daemon's
-			       */
+	int64_t rtt_us;    /* without connecting and the handshake */
+	int64_t wall_ms;   /* our wall clock when it arrived */
+	uint64_t deaf_run; /* the daemon's incarnation, if it lacks Look */
+	struct message reply; /* a View; an old daemon's has no version */
 };
 
 struct question {
 	const struct greeting *to_peers, *to_seeds;
-	const struct addr *from; /* that of the daemon, as its links have */
+	const struct addr *from; /* source address, as for the daemon's links */
 	const struct msg_look *what;
-	uint64_t deaf_run; /* that of the last answer: no Look is sent, which it
-			    * would count and log as one more it cannot read */
+	/* From the previous answer. Unless it is 0, no Look is sent, because
+	 * the daemon would count and log each as an unreadable frame. */
+	uint64_t deaf_run;
 	struct waker *waker;
 };
 
-/* With one reference; NULL: no memory. */
+/* Both return an answer with one reference, or NULL when out of memory. */
 struct answer *ask_peer(const struct question *q, const struct addr *to);
-/* At each address of its name, until one answers. */
+/* Tries each address of the seed's name until one answers. */
 struct answer *ask_seed(const struct question *q,
 			const struct config_seed *seed);
-/* One that needs no question. Takes over the reply's memory. */
+/* Wraps this daemon's own view as an answer. Takes over the reply's memory. */
 struct answer *answer_own(const struct message *reply);
-struct answer *answer_hold(struct answer *a); /* NULL is fine */
-void answer_release(struct answer *a);        /* likewise */
-/* It was connected, or should have been, and said nothing. */
+struct answer *answer_hold(struct answer *a); /* accepts NULL */
+void answer_release(struct answer *a);        /* accepts NULL */
+/* Returns whether the question timed out, while connecting or afterwards. */
 bool answer_is_silence(const struct answer *a);
 
 #endif

@@ -7,9 +7,9 @@
 #include <poll.h>
 #include <stdlib.h>
 
-#define THREADS 48 /* of the map and all traces */
+#define THREADS 48 /* shared by all surveys */
 #define QUEUE 256
-#define AGAIN_MS 50 /* those that do not have a message yet are asked again */
+#define AGAIN_MS 50 /* pause before asking again for a traced message */
 
 const struct config *map_config(const struct map *m)
 {
@@ -94,8 +94,9 @@ static bool same_message(const struct msg_look *a, const struct msg_look *b)
 	return a->seq == b->seq && identity_equal(&a->origin, &b->origin);
 }
 
-/* The place of the survey that follows it; the one that was looked at longest
- * ago takes it up if there is none. TRACES: all are at work. */
+/* Returns the index of the survey that traces the message. If there is none, it
+ * reassigns the least recently used one that has no waiters. Returns TRACES if
+ * there is no such survey, or if it is still busy. */
 static size_t follow_locked(struct map *m, const struct msg_look *what)
 	NEEDS(m->mu)
 {
@@ -114,7 +115,7 @@ static size_t follow_locked(struct map *m, const struct msg_look *what)
 	return oldest;
 }
 
-/* *all: nobody is left who may get it. */
+/* Writes the trace. Sets *all if every peer that can tell has the message. */
 static enum err put_trace(const struct shown *s, bool json, struct buf *out,
 			  bool *all)
 {
@@ -185,7 +186,7 @@ enum err map_print_trace(struct map *m, const struct msg_look *what,
 	return e;
 }
 
-/* --- life ------------------------------------------------------------- */
+/* --- lifecycle -------------------------------------------------------- */
 
 enum err map_new(struct map **out, const struct map_host *host)
 {

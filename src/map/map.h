@@ -1,10 +1,9 @@
-/* The network as one process sees it: who is there, who is linked to whom, and
- * how a message spread.
+/* The map of the network: its seeds and peers, their links, and the routes of
+ * messages.
  *
- * A map asks the seeds, and then everybody whom they and others name, with Look
- * (R20 of docs/rules.md). It asks only when somebody wants to see it, on a few
- * threads that end soon after. Any thread; nothing here waits but what says so.
- */
+ * A map sends Look (R20 of docs/rules.md) to the seeds, and then to every peer
+ * that an answer names. It does so only on demand, on threads that end soon
+ * afterwards. Thread-safe; a function blocks only if its comment says so. */
 #ifndef MAP_MAP_H
 #define MAP_MAP_H
 
@@ -13,21 +12,21 @@
 #include "io/transport/greeting.h"
 #include "wire/message.h"
 
-/* Who draws it. */
+/* The process that owns the map. */
 struct map_host {
 	void *ctx;
 	bool is_seed;
 	struct greeting to_peers, to_seeds; /* their keys outlive the map */
-	const struct config *(*config)(void *ctx); /* the one in force */
-	/* What it would answer itself, with room for the list; NULL: it is no
-	 * daemon, and in no network. */
+	const struct config *(*config)(void *ctx); /* the current one */
+	/* Fills in its own answer to a Look; `room` holds the peer list. NULL
+	 * if the process is not a daemon. */
 	void (*view)(void *ctx, const struct msg_look *m,
 		     struct addr room[WANT_LIST_MAX], struct message *out);
-	/* The newest messages, as a JSON array; NULL: it has none. */
+	/* Appends the newest messages as a JSON array. May be NULL. */
 	void (*messages)(void *ctx, bool texts, struct buf *out);
-	/* The absent machines, as a JSON array; NULL: it knows none. */
+	/* Appends the absent machines as a JSON array. May be NULL. */
 	void (*absent)(void *ctx, struct buf *out);
-	/* Publishes; *said is the message. NULL: it cannot. */
+	/* Publishes a message, and identifies it in *said. May be NULL. */
 	enum err (*say)(void *ctx, const void *data, size_t n,
 			struct range *said);
 };
@@ -35,22 +34,23 @@ struct map_host {
 struct map;
 
 enum err MUST_CHECK map_new(struct map **m, const struct map_host *host);
-/* It asks nobody any more, and nobody waits for it. Idempotent, never blocks.
- * NULL is fine, here and below. */
+/* Cancels all questions, and ends the waits for them. Idempotent; never blocks.
+ * Accepts NULL, as does map_close. */
 void map_stop(struct map *m);
-/* Waits for its threads, but not for one that looks up a name: that one, and
- * what it uses of the map, stay until the process ends. */
+/* Waits for the threads and frees the map. If a thread is stuck in a name
+ * lookup, it and the map are left until the process ends. */
 void map_close(struct map *m);
 
-/* Its pages, for http_pages.more; ctx is the map. */
+/* Serves the map's HTTP routes, as http_pages.more with the map as its ctx. */
 bool map_answer(void *map, const struct http_request *q, struct http_answer *a);
 
-/* Waits until everybody was asked, and writes the network as JSON, like /map,
- * or for Graphviz. ERR_NOT_FOUND: nobody answers. */
+/* Waits for a round of questions, and writes the network as JSON, like /map, or
+ * for Graphviz. ERR_NOT_FOUND: no daemon answers. */
 enum err MUST_CHECK map_print(struct map *m, bool json, struct buf *out);
-/* The same for the way of a message, as a tree or like /trace; some may not
- * have it yet, and are asked again for so long. ERR_NOT_FOUND: nobody holds it;
- * ERR_FULL: too many others are followed. */
+/* Waits likewise, and writes the route of a message as a tree, or as JSON like
+ * /trace. Peers that lack the message are asked again for up to spread_ms.
+ * ERR_NOT_FOUND: no peer holds it. ERR_FULL: too many messages are being
+ * traced. */
 enum err MUST_CHECK map_print_trace(struct map *m, const struct msg_look *what,
 				    int64_t spread_ms, bool json,
 				    struct buf *out);

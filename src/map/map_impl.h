@@ -1,5 +1,5 @@
-/* The inside of a map: the survey of the network, and one for each message that
- * somebody follows. */
+/* The internals of a map: one survey of the network, and one for each traced
+ * message. */
 #ifndef MAP_MAP_IMPL_H
 #define MAP_MAP_IMPL_H
 
@@ -7,7 +7,7 @@
 
 #include <stdatomic.h>
 
-#define TRACES 8 /* messages that are followed at a time */
+#define TRACES 8 /* messages that can be traced at a time */
 
 struct map {
 	struct map_host host;
@@ -15,14 +15,15 @@ struct map {
 	struct survey network;
 	struct survey traces[TRACES];
 	atomic_bool stopped;
-	struct mutex mu;          /* taking one of these, */
-	unsigned waiters[TRACES]; /* (mu) and who waits for it */
+	struct mutex mu;          /* guards the assignment of `traces` */
+	unsigned waiters[TRACES]; /* (mu) threads that wait for each trace */
 };
 
 const struct config *map_config(const struct map *m);
-/* What /map says. False: nothing yet, ask again. */
+/* Writes the body of /map. Returns false if there is no result yet. */
 bool map_put_json(struct map *m, struct buf *out);
-/* What /trace says. ERR_NOT_FOUND: nobody holds it; ERR_TIMEOUT: ask again. */
+/* Writes the body of /trace. ERR_NOT_FOUND: no peer holds the message.
+ * ERR_TIMEOUT: there is no result yet. */
 enum err map_put_trace(struct map *m, const struct msg_look *what,
 		       struct buf *out);
 
@@ -31,7 +32,7 @@ struct page_file {
 	size_t bytes;
 };
 
-/* By the path of its address: "/" is index.html. NULL: there is none. */
+/* Returns the built-in file for a URL path, or NULL. "/" is index.html. */
 const struct page_file *page_find(const char *path, struct page_file *out);
 
 #endif

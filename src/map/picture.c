@@ -39,7 +39,8 @@ struct seed_seen *picture_find_seed(const struct picture *p,
 	return NULL;
 }
 
-/* FNV-1a. Who finds addresses that share a chain makes it 4,096 long. */
+/* Hashes with FNV-1a. It needs no key, because even crafted collisions cannot
+ * make a chain longer than PICTURE_MAX. */
 static size_t chain_of(const struct addr *a)
 {
 	const uint8_t *bytes = (const uint8_t *)a;

@@ -1,35 +1,37 @@
-/* What a survey found, for programs and for people. Texts of others are escaped
- * where they go. Pure but for memory. */
+/* Formats the results of a survey as JSON, for Graphviz, or as text. Text from
+ * other daemons is escaped as each format requires. Pure, except for
+ * allocation. */
 #ifndef MAP_PRINT_H
 #define MAP_PRINT_H
 
 #include "map/survey.h"
 
-/* The members "took_ms" to "omitted" of /map, without braces. */
+/* Writes the members "took_ms" to "omitted" of /map, without braces. */
 void print_map_json(const struct shown *s, struct buf *out);
-/* Links as edges, seeds as boxes. */
+/* Writes a Graphviz graph, with links as edges and seeds as boxes. */
 void print_map_dot(const struct shown *s, struct buf *out);
 
 /* One peer that holds the traced message. */
 struct arrived {
-	size_t place; /* in the picture */
+	size_t place; /* its index in the picture */
 	unsigned hops;
-	bool timed; /* it remembers when */
-	int64_t us; /* after the origin had it, */
+	bool timed; /* it reported the time of arrival */
+	int64_t us; /* the arrival, relative to the first timed one */
 	int64_t error_us;
-	size_t parent; /* in the list, before it; or its own place there */
+	size_t parent; /* index of its sender in the trace, or its own */
 };
 
-/* What a trace found. */
+/* The route of one message. */
 struct trace {
 	const struct picture *picture;
-	struct arrived *v; /* by hops */
+	struct arrived *v; /* sorted by hops */
 	size_t n;
-	size_t asked; /* that know how to answer */
-	size_t old;   /* that do not */
+	size_t asked; /* peers that answered the Look */
+	size_t old;   /* peers that are too old for Look */
 };
 
-/* False: no memory. Else the caller frees t->v. */
+/* Builds the trace. Returns false when out of memory; otherwise the caller
+ * frees t->v. */
 bool trace_make(struct trace *t, const struct picture *p);
 void print_trace_json(const struct trace *t, struct buf *out);
 void print_trace_tree(const struct trace *t, struct buf *out);

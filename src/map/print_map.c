@@ -22,7 +22,7 @@ static const char *why_not(const struct answer *a)
 
 /* --- JSON ------------------------------------------------------------- */
 
-/* Where a seed was asked, or as it is configured. */
+/* Writes the address at which a seed was asked, or else its configured host. */
 static void put_place(struct buf *b, const struct seed_seen *s)
 {
 	const struct answer *a = s->target.last;
@@ -33,7 +33,7 @@ static void put_place(struct buf *b, const struct seed_seen *s)
 	buf_json(b, text.s, strlen(text.s));
 }
 
-/* "up" and what goes with it. */
+/* Writes "up", and either the round-trip time or the reason for the failure. */
 static void put_state(struct buf *b, const struct target *t)
 {
 	if (picture_view(t) == NULL)
@@ -147,7 +147,8 @@ static void put_peer(struct buf *b, const struct picture *p,
 	buf_char(b, '}');
 }
 
-/* At least; nobody knows all. */
+/* Returns a lower bound for the number of peers that did not fit the
+ * picture. */
 static uint64_t omitted(const struct picture *p)
 {
 	uint64_t most = p->peer_count + 1;
@@ -193,8 +194,8 @@ static bool names(const struct picture *p, size_t who, const struct addr *whom)
 	return false;
 }
 
-/* Each link once, by the first of its ends; one that only one end names is
- * dashed. */
+/* Writes the links of a peer, unless an earlier peer has written them. A link
+ * that only one end reports is dashed. */
 static void put_edges(struct buf *b, const struct picture *p, size_t at)
 {
 	const struct msg_view *v = picture_view(&p->peers[at].target);

@@ -2,12 +2,12 @@
 
 #include <stdlib.h>
 
-#define WIDTH 40 /* of the addresses in the tree, with what is before them */
+#define WIDTH 40 /* of the tree's address column, including indentation */
 
-/* Times are whole milliseconds where they are taken. */
+/* Peers report ages in whole milliseconds. */
 #define GRAIN_US 1000
 
-/* --- the way of a message --------------------------------------------- */
+/* --- the route of a message ------------------------------------------- */
 
 static struct arrived arrived(const struct picture *p, size_t place)
 {
@@ -34,7 +34,8 @@ static int by_hops(const void *a, const void *b)
 	return x->place < y->place ? -1 : 1;
 }
 
-/* Who brought it to the i-th; that one itself if nobody here did. */
+/* Returns the index of the peer that sent the message to peer i, or i if the
+ * sender is not in the trace. */
 static size_t parent_of(const struct trace *t, size_t i)
 {
 	const struct peer_seen *peers = t->picture->peers;
@@ -47,9 +48,9 @@ static size_t parent_of(const struct trace *t, size_t i)
 	return i;
 }
 
-/* From our clock to that of the message: it begins with the origin, or whoever
- * is nearest to it and remembers. Nobody had it before its parent, however
- * inexact that is measured. */
+/* Sets the parents, and makes the times relative to the first timed arrival,
+ * normally at the origin. Measurement errors could put an arrival before its
+ * parent's, so it is clamped to that. */
 static void tell_times(struct trace *t)
 {
 	const struct arrived *first = NULL;
@@ -158,7 +159,8 @@ static void put_row(const struct trace *t, size_t i, unsigned depth,
 	buf_char(out, '\n');
 }
 
-/* Hops are at most 255, and grow from parent to child or the list ends. */
+/* Writes a subtree. The recursion is bounded, because hops increase from parent
+ * to child and are at most 255. */
 static void put_branch(const struct trace *t, size_t i, unsigned depth,
 		       struct buf *out)
 {

@@ -5,20 +5,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Few ask without disturbing what they measure, and are enough for a network
- * that is near; what takes longer is done by many. */
+/* A round starts with FEW workers, which are enough for a local network and do
+ * not distort the round-trip times. After LONG_MS it may use MANY. */
 #define FEW 4
 #define MANY 16
 #define LONG_MS 100
-#define AT_SILENT 3      /* of these, ask who was silent the last time */
+#define AT_SILENT 3      /* most workers that may ask silent peers */
 #define SHOW_MS 300      /* a round is shown after this if somebody answered, */
 #define PATIENCE_MS 1500 /* or after this if nobody did */
-#define REST_MS 500      /* a round begins so long after the last, at least */
-#define STALE_MS 5000    /* an older one is not shown any more */
+#define REST_MS 500      /* least time between the starts of rounds */
+#define STALE_MS 5000    /* an older round is not shown */
 #define WAIT_MS 8000
-#define END_MS 200 /* for the workers: only a name look-up takes longer */
+#define END_MS 200 /* wait for workers; only a name lookup takes longer */
 
-/* Whose turn it is. */
+/* The daemon that a worker asks next, copied for use without the lock. */
 struct turn {
 	struct addr from;
 	uint64_t deaf_run; /* see struct question */
@@ -43,7 +43,7 @@ void survey_free(struct survey *s)
 	mutex_destroy(&s->mu);
 }
 
-/* --- naming ----------------------------------------------------------- */
+/* --- adding targets --------------------------------------------------- */
 
 static void run(struct job *j, struct waker *w, bool stopped);
 
@@ -52,8 +52,8 @@ struct worker_job {
 	struct survey *survey;
 };
 
-/* Without memory or threads those that are there do it all; if there are none,
- * the round ends late and incomplete. */
+/* Starts another worker if the limit allows. If that fails, the existing
+ * workers do the job; without any, the round ends late and incomplete. */
 static void hire_locked(struct survey *s) NEEDS(s->mu)
 {
 	struct worker_job *j;
@@ -70,7 +70,8 @@ static void hire_locked(struct survey *s) NEEDS(s->mu)
 		free(j);
 }
 
-/* Those that are there are held up. */
+/* Raises the number of workers to MANY if the round is slow and peers are still
+ * waiting to be asked. */
 static void call_more_locked(struct survey *s) NEEDS(s->mu)
 {
 	if (s->next >= s->now.peer_count ||
@@ -81,8 +82,9 @@ static void call_more_locked(struct survey *s) NEEDS(s->mu)
 		hire_locked(s);
 }
 
-/* old: the same daemon in the round before, or NULL. A question that is still
- * on its way is not asked twice. */
+/* Schedules a question to the target, unless one is still in flight. `old` is
+ * the same daemon in the previous round, or NULL; its answer is kept
+ * meanwhile. */
 static void want_locked(struct survey *s, struct target *t,
 			const struct target *old) NEEDS(s->mu)
 {
@@ -123,7 +125,8 @@ static void name_all_locked(struct survey *s, const struct msg_view *v)
 		name_locked(s, &v->peers.v[i]);
 }
 
-/* It has answered, or will not: whom it sees is asked next. */
+/* Ends a target's turn, with or without an answer, and schedules the peers that
+ * it has named. */
 static void finish_locked(struct survey *s, struct target *t) NEEDS(s->mu)
 {
 	const struct msg_view *v = picture_view(t);
@@ -135,9 +138,10 @@ static void finish_locked(struct survey *s, struct target *t) NEEDS(s->mu)
 	count_off_locked(s);
 }
 
-/* --- taking turns ----------------------------------------------------- */
+/* --- choosing the next target ----------------------------------------- */
 
-/* How a message came does not change. */
+/* Returns whether the peer has already reported the traced message. Its route
+ * cannot change, so the peer need not be asked again. */
 static bool has_told(const struct survey *s, const struct target *t)
 {
 	const struct msg_view *v = picture_view(t);
@@ -192,7 +196,8 @@ static bool take_next_locked(struct survey *s, struct turn *out) NEEDS(s->mu)
 	return false;
 }
 
-/* Those that were silent come last, by turns, and never keep all workers. */
+/* Takes a peer whose last question timed out, the least recently asked first.
+ * These come last, and are limited so that they cannot occupy all workers. */
 static bool take_silent_locked(struct survey *s, struct turn *out) NEEDS(s->mu)
 {
 	struct peer_seen *oldest = NULL;
@@ -241,7 +246,8 @@ static struct target *target_of(const struct picture *p, const struct turn *t)
 	return at != PICTURE_NONE ? &p->peers[at].target : NULL;
 }
 
-/* Another round may have begun meanwhile, and not name it. */
+/* Records an answer in both pictures, because a new round may have begun since
+ * the question. That round may not contain the daemon. */
 static void answered_locked(struct survey *s, const struct turn *t,
 			    struct answer *a) NEEDS(s->mu)
 {
@@ -287,8 +293,8 @@ static void run(struct job *j, struct waker *w, bool stopped)
 
 /* --- rounds ----------------------------------------------------------- */
 
-/* What it would say to others, without a question. NULL: it is no daemon, or
- * there is no memory. */
+/* Returns this daemon's own view as an answer. Returns NULL if the process is
+ * not a daemon, or when out of memory. */
 static struct answer *own_answer(const struct survey *s)
 {
 	const struct map_host *h = s->host;
@@ -311,8 +317,8 @@ static struct answer *own_answer(const struct survey *s)
 	return a;
 }
 
-/* A seed is asked like all others, if only by its own name: its own list just
- * comes first. */
+/* Starts the round from this daemon's own view. A peer does not ask itself. A
+ * seed is still asked at its configured address, like the other seeds. */
 static void look_at_myself_locked(struct survey *s) NEEDS(s->mu)
 {
 	struct answer *a = own_answer(s);
@@ -349,7 +355,7 @@ static void begin_locked(struct survey *s) NEEDS(s->mu)
 	s->now = (struct picture){ .begun_ms = clock_ms() };
 	s->next = 0;
 	s->heard = false;
-	s->left = 1; /* until all seeds are waited for */
+	s->left = 1; /* keeps the round open while targets are added */
 	for (size_t i = 0; i < c->seed_count; i++)
 		(void)!picture_add_seed(&s->now, &c->seeds[i]);
 	look_at_myself_locked(s);
@@ -363,7 +369,7 @@ static void begin_locked(struct survey *s) NEEDS(s->mu)
 	count_off_locked(s);
 }
 
-/* --- looking ---------------------------------------------------------- */
+/* --- reading the result ----------------------------------------------- */
 
 static bool can_be_shown_locked(const struct survey *s, int64_t now_ms)
 	NEEDS(s->mu)
@@ -374,7 +380,8 @@ static bool can_be_shown_locked(const struct survey *s, int64_t now_ms)
 					(s->heard && age_ms >= SHOW_MS));
 }
 
-/* Without those that are silent it was ready after SHOW_MS. */
+/* Fills in *out, and returns false if the picture is missing or stale. took_ms
+ * is capped at SHOW_MS, when the picture was ready except for late answers. */
 static bool show(struct picture *p, int64_t now_ms, struct shown *out)
 {
 	int64_t took_ms =

@@ -1,11 +1,11 @@
-/* Rounds of questions: the seeds first, then everybody whom they and others
- * name.
+/* Surveys the network in rounds: asks the seeds, then every peer that an answer
+ * names.
  *
- * A round begins when somebody looks and the last one is old enough. Those
- * that are silent hold up nobody: the picture is shown after SHOW_MS without
- * their answers, which enter it when they come. One survey is the map; others
- * follow one message each, and do not ask twice who has it. Any thread.
- */
+ * A round begins when a caller wants a result and the last round is old enough.
+ * Unresponsive daemons do not delay it: the picture is shown after SHOW_MS, and
+ * late answers are added as they arrive. One survey serves the map. Each of the
+ * others traces one message, and does not ask a peer again once it has that
+ * message. Thread-safe. */
 #ifndef MAP_SURVEY_H
 #define MAP_SURVEY_H
 
@@ -13,43 +13,45 @@
 #include "map/map.h"
 #include "map/picture.h"
 
-/* (c) constant, (s) mu */
+/* (c): constant. (s): guarded by mu. */
 struct survey {
 	const struct map_host *host; /* (c) */
 	struct pool *pool;           /* (c) */
-	struct msg_look what;        /* (c) while it is at work */
+	struct msg_look what;        /* (c) while there are workers */
 	struct mutex mu;
-	struct cond changed;           /* nobody is left to ask, or no worker */
-	struct addr self;              /* (s) of the daemon; none: any */
+	struct cond changed;           /* a round or a worker has ended */
+	struct addr self;              /* (s) source address; none: any */
 	struct picture now, before;    /* (s) the last two rounds */
-	size_t next;                   /* (s) of now's peers, to be asked */
-	size_t left;                   /* (s) who has not answered yet */
-	bool heard;                    /* (s) somebody else has */
+	size_t next;                   /* (s) index of the next peer to ask */
+	size_t left;                   /* (s) answers that are outstanding */
+	bool heard;                    /* (s) another daemon has answered */
 	unsigned workers, workers_max; /* (s) */
-	unsigned at_silent;            /* (s) that ask who was silent before */
-	int64_t looked_ms;             /* (s) when somebody did last */
+	unsigned at_silent;            /* (s) workers asking silent peers */
+	int64_t looked_ms;             /* (s) when it was last read */
 };
 
 /* A round that can be shown. */
 struct shown {
 	const struct picture *picture;
 	int64_t took_ms, age_ms;
-	bool heard; /* somebody else answers */
+	bool heard; /* another daemon has answered */
 };
 
 void survey_init(struct survey *s, const struct map_host *host,
 		 struct pool *pool);
 void survey_free(struct survey *s); /* when no worker is left */
-/* Begins a round if it is time. True: *out is there until survey_close; false:
- * nothing is yet, ask again. To be closed in any case. */
+/* Locks the survey, and begins a round if one is due. Returns whether there is
+ * a result in *out, which is valid until survey_close. Call that in either
+ * case. */
 bool survey_open(struct survey *s, struct shown *out) ACQUIRES(s->mu);
 void survey_close(struct survey *s) RELEASES(s->mu);
 /* Like survey_open, but runs a new round and waits for it, some seconds at
  * most. *out is that round, however long it took. */
 void survey_wait(struct survey *s, struct shown *out) ACQUIRES(s->mu);
-/* Follows another message from now on. False: it is at work. */
+/* Makes the survey trace another message. Returns false if it is still busy. */
 bool survey_turn_to(struct survey *s, const struct msg_look *what);
-/* After pool_stop: no worker is left, or one does not wake up (false). */
+/* Waits briefly for the workers to end after pool_stop. Returns whether all of
+ * them have. */
 bool survey_has_ended(struct survey *s);
 
 #endif

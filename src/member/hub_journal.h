@@ -1,11 +1,11 @@
-/* core/persist.h under node.mu, for the journal and the publisher. */
+/* Wraps core/persist.h in node.mu, for the journal and the publisher. */
 #ifndef MEMBER_HUB_JOURNAL_H
 #define MEMBER_HUB_JOURNAL_H
 
 #include "member/hub.h"
 
-/* wake_fd is written once when the urgency rises to SAVE_SOON or beyond; -1
- * cancels that. */
+/* Returns how urgent a save is. wake_fd is written once when the urgency rises
+ * to SAVE_SOON or beyond; -1 cancels that. */
 enum urgency hub_urgency(struct hub *h, int wake_fd);
 void hub_take_changes(struct hub *h, struct store_changes *out);
 void hub_note_committed(struct hub *h);
@@ -13,9 +13,9 @@ void hub_mark_unsaved(struct hub *h);
 void hub_restore(struct hub *h, const struct ev_restore *ev);
 void hub_reserve_row(struct hub *h, struct saved_batch *b);
 void hub_drop_row(struct hub *h, const struct saved_batch *b);
-/* Makes the thread of the local clients look again. */
+/* Wakes the thread of the local clients, so that it checks the state again. */
 void hub_wake_watch(struct hub *h);
-/* Asks the neighbors about own messages that no client waits for. */
+/* Asks the neighbors to acknowledge own messages that no client waits for. */
 void hub_seek_acknowledgement(struct hub *h);
 
 #endif

@@ -4,7 +4,9 @@
 #include "io/os/clock.h"
 #include "member/seeds.h"
 
-/* A daemon that has had company needs the seeds' word that it has none now. */
+/* Returns whether the daemon counts as a single machine. That needs the seeds
+ * to list no other peer, unless it has never had another daemon as a neighbor:
+ * then HUB_ALONE_MS since the start is enough. */
 static bool is_single_locked(struct hub *h) NEEDS(h->mu)
 {
 	enum company company = seeds_company(h->me->seeds);
@@ -84,8 +86,9 @@ void hub_watcher_wakes(struct hub *h)
 	mutex_unlock(&h->mu);
 }
 
-/* Another link leaves its turn to the one that is running, but only once, so
- * that this one returns to its socket. */
+/* Ends a locked section, and feeds the local clients in this thread if theirs
+ * is asleep. If another link is already feeding them, that one repeats its turn
+ * instead, but at most once, so that it gets back to its own socket. */
 void hub_end_with_turn(struct hub *h, struct work *w)
 {
 	struct turn turn = h->turn;
@@ -163,7 +166,7 @@ static void put(void *sub, const struct sub_event *e)
 	sub_put(sub, e);
 }
 
-/* The end of any locked section refills the subscriptions. */
+/* Refills the subscriptions, as a side effect of ending a locked section. */
 static void refill(void *hub)
 {
 	struct hub *h = hub;

@@ -10,10 +10,10 @@
 /* These lock and unlock node.mu. */
 struct value_table *hub_lock_values(struct hub *h);
 void hub_unlock_values(struct hub *h);
-/* Passes on what was merged into the table. */
+/* Sends the neighbors the records that were merged into the table. */
 void hub_spread_values(struct hub *h);
-/* Has `changed` called under node.mu after each change of the table or of the
- * outlook that the node knows of. NULL ends that. */
+/* Registers `changed`, which is called under node.mu after each change of the
+ * table, or of the node's part of the outlook. NULL unregisters it. */
 void hub_observe_values(struct hub *h, void (*changed)(void *ctx), void *ctx);
 struct value_outlook hub_value_outlook(struct hub *h, enum disk_state disk);
 

@@ -20,12 +20,12 @@ struct journal {
 	struct member *me;
 	int wake_fd;
 	pthread_t thread;
-	/* Of that thread: */
+	/* Owned by the journal thread: */
 	struct db *db;
 	struct mirror file;
 	struct store_changes changes; /* kept for the retry if they fail */
 	bool has_changes;
-	uint64_t refused; /* messages, by the load in progress */
+	uint64_t refused; /* messages rejected by the load in progress */
 	int64_t group_ms, sync_ms, upkeep_ms; /* when each is due */
 
 	struct mutex mu; /* journal.mu, for the rest */
@@ -37,11 +37,11 @@ struct journal {
 	int64_t own_row; /* the last one that was committed */
 	uint64_t wanted; /* see journal_hurry */
 	uint64_t flushes_asked, flushes_done;
-	int64_t busy_ms; /* since when the thread works; INT64_MAX: it waits */
+	int64_t busy_ms; /* start of the current round; INT64_MAX: idle */
 	bool closing;
 };
 
-/* One round of the thread. */
+/* The requests for one round of the thread. */
 struct orders {
 	struct saved_batch own;
 	uint64_t flushes;
@@ -230,7 +230,7 @@ static void finish_orders(struct journal *j, const struct orders *o)
 			 (long long)(took_ms / 1000));
 }
 
-/* Returns whether the file's description of itself has changed. */
+/* Returns whether the file's metadata has changed and must be written. */
 static bool refresh(struct journal *j)
 {
 	if (!db_refresh(j->db, j->me->accepted))
@@ -343,7 +343,8 @@ struct journal_state journal_state(struct journal *j)
 	return s;
 }
 
-/* Positions that a power loss took from a run belong to the next one. */
+/* A position that a power loss removed from a run was reused by the next run,
+ * so it is clamped to the start of that run. */
 bool journal_locate(struct journal *j, uint64_t run, int64_t *position)
 {
 	int64_t end = 0;
@@ -430,7 +431,7 @@ void journal_hurry(struct journal *j, uint64_t seq)
 	mutex_unlock(&j->mu);
 }
 
-/* --- life --- */
+/* --- start and stop --- */
 
 static void journal_free(struct journal *j)
 {

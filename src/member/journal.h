@@ -11,13 +11,14 @@
 
 struct journal_state {
 	uint64_t id;  /* 0: there is none, or it has failed */
-	bool failing; /* the latter */
+	bool failing; /* there is one, and it has failed */
 	bool stalled; /* the write in progress exceeds JOURNAL_STALL_MS */
-	bool copied_on_write; /* so that its bound on disk use may not hold */
-	/* Own messages up to these seqs survive a crash, and a power loss. */
+	bool copied_on_write; /* its bound on disk use may then not hold */
+	/* Own messages up to `committed` survive a crash; up to `synced`, a
+	 * power loss. */
 	uint64_t committed, synced;
 	uint64_t failures;
-	char trouble[160]; /* the reason of a failure that lasts */
+	char trouble[160]; /* the reason of the current failure */
 };
 
 /* Restores the store and sets me->journal; call it before member_start. A
@@ -31,15 +32,15 @@ struct journal_state journal_state(struct journal *j);
 /* Translates a position of an earlier run of this daemon into one of this run.
  */
 bool journal_locate(struct journal *j, uint64_t run, int64_t *position);
-/* Its id if a commit can be expected to succeed, otherwise 0. */
+/* Returns the journal's id if a commit is likely to succeed, otherwise 0. */
 uint64_t journal_id(struct journal *j);
 /* Commits own messages before they are published; under publish_mu. Returns
  * false if the disk fails or stalls. They are then written later. */
 bool journal_commit(struct journal *j, const struct saved_batch *b);
-/* Messages from that seq on could not be published after all. Waits until their
- * row is gone, because their publisher will repeat them. */
+/* Withdraws the messages from that seq on, which could not be published. Waits
+ * until their row is gone, because their publisher will repeat them. */
 void journal_retract(struct journal *j, uint64_t seq);
-/* Asks for an fsync that covers that seq. The hub's watch hears of it. */
+/* Requests an fsync that covers that seq. hub_wake_watch follows it. */
 void journal_hurry(struct journal *j, uint64_t seq);
 
 #endif

@@ -8,11 +8,11 @@
 
 #define EXPIRED_LINES_MAX 10 /* in EXPIRED_QUOTA_MS */
 #define EXPIRED_QUOTA_MS 60000
-#define BINARY_SHOWN 4 /* unprintable bytes of a message that is no text */
+#define BINARY_SHOWN 4 /* unprintable bytes logged of a binary message */
 #define BINARY_STEP 24 /* bytes that are decoded first, which usually suffice \
 			*/
 
-/* Of a fixed size, which is copied faster than a string. */
+/* A string in a fixed-size array, which is faster to copy. */
 struct piece {
 	char text[ADDR_TEXT_MAX + 24];
 	size_t n;
@@ -20,7 +20,7 @@ struct piece {
 
 struct lines {
 	struct slice v;
-	struct piece before, after; /* the seq */
+	struct piece before, after; /* the text around the seq */
 	bool data;
 };
 
@@ -31,7 +31,8 @@ static inline char *add_number(char *at, const struct piece *name,
 	return at + name->n + decimal_write(at + name->n, value);
 }
 
-/* Text in another encoding stays readable, and noise is cut short. */
+/* Copies binary data up to its BINARY_SHOWN-th unprintable byte, so that text
+ * in another encoding stays readable and noise is cut short. */
 static size_t add_binary(const struct batch *b, uint64_t seq, char *at,
 			 size_t n)
 {

@@ -85,8 +85,9 @@ static char **make_environment(struct execution *x)
 	return all;
 }
 
-/* Runs a program that neither the asker nor its deadline ends. The stop of the
- * daemon still does, by shutting down a socket in place of the connection. */
+/* Runs a program that outlives the asker's connection and deadline. Stopping
+ * the daemon still ends it: the waker shuts down a socket pair that stands in
+ * for the connection. */
 static enum err run_detached(struct execution *x, struct spawn *how)
 {
 	struct waker *w = x->talk->waker;
@@ -156,7 +157,7 @@ static enum answer_verdict decide(struct member *me, struct execution *x)
 		return ANSWER_REFUSED;
 	if (clock_ms() >= x->deadline_ms || poll(&hangup, 1, 0) > 0)
 		return ANSWER_EXPIRED;
-	/* Other programs share the configuration of their host's daemon. */
+	/* Only daemons answer: other programs share their configuration. */
 	if (!me->is_daemon)
 		return ANSWER_SKIPPED;
 	if (ascii_casecmp(x->query->name, CONFIG_QUERY_PING) == 0)

@@ -73,7 +73,7 @@ static void neighbor_json(struct buf *b, const struct neighbor *v,
 		buf_fmt(b, "%lld}", (long long)v->rtt_ms);
 }
 
-/* What a seed said of it is all that is known. */
+/* Appends the line for a member without neighbors, with the seeds' reason. */
 static void show_alone(struct buf *b, struct member *me)
 {
 	const char *why = seeds_trouble(me->seeds);

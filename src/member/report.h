@@ -17,13 +17,13 @@ int report_why(void *member, const struct prompt_request *q, struct buf *b);
 /* All figures of `status` and /metrics. */
 void report_figures(void *member, struct figures *f);
 
-/* How this member asks the seeds for the member list. */
+/* Returns the options with which this member asks the seeds for the list. */
 struct snapshot_options report_snapshot_options(const struct member *me);
-/* The member list if the answer goes to a terminal and a seed responds in time;
- * otherwise empty. */
+/* Returns the member list if the answer goes to a terminal and a seed responds
+ * in time; otherwise an empty list. */
 struct snapshot report_names(const struct member *me,
 			     const struct prompt_request *q);
-/* HH:MM:SS */
+/* Appends the time as HH:MM:SS. */
 void report_time(struct buf *b, int64_t wall_ms);
 
 #endif

@@ -5,7 +5,8 @@
 #include "member/journal.h"
 #include "member/seeds.h"
 
-/* What the seeds saw when this peer registered. */
+/* Adds the address that the seeds saw at registration, and whether they could
+ * connect to it. */
 static void tell_verdict(struct member *me, struct figures *f)
 {
 	char host[ADDR_TEXT_MAX] = "";

@@ -26,8 +26,8 @@ static void spread_seed_names(void *ctx, struct config *c)
 		seeds_spread(u->me->seeds, c);
 }
 
-/* Objects to other seeds together with other keys, which would carry the store
- * into another network. */
+/* Rejects a reload that replaces all seeds and all keys at once, which would
+ * carry the store into another network. */
 static const char *check_network(void *ctx, const struct config *next)
 {
 	struct upkeep *u = ctx;
@@ -74,7 +74,7 @@ static void configure(struct member *me, const struct config *c)
 {
 	if (c == NULL)
 		return;
-	if (me->hub == NULL) { /* a client, at present */
+	if (me->hub == NULL) { /* currently a client of a daemon */
 		me->config = c;
 		return;
 	}

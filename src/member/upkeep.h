@@ -22,7 +22,7 @@ struct upkeep {
 void upkeep_init(struct upkeep *u, struct member *me, const struct profile *o);
 /* After member_start: fills in what to poll, and returns poll's timeout. */
 int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS]);
-/* After each poll: does what is due. */
+/* Does the tasks that are due; call it after each poll. */
 void upkeep_go_on(struct upkeep *u);
 /* SIGHUP: reads the configuration and the key file again. Returns the new
  * configuration for the caller's own parts, or NULL if the old one stays. */

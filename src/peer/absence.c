@@ -10,12 +10,12 @@
 #define WAIT_MS 450 /* for a census, from its start */
 #define PERIOD_MIN_MS 5000
 #define PERIOD_MEMBER_MS 60 /* limits the load if all daemons are scraped */
-/* A census that takes longer than WAIT_MS is too late for its question, which
- * gets the previous count. So that count is renewed without a question, slowly
- * enough to add nothing to a scrape every minute. */
+/* If a census takes longer than WAIT_MS, the request that started it gets the
+ * previous count. The count is therefore also renewed in the background, rarely
+ * enough to add no load if there is a scrape every minute. */
 #define REPEAT_MS 85000    /* plus the period */
-#define INTEREST_MS 600000 /* for this long after a question */
-#define LEAD_MS 2000       /* of the census for a question that is expected */
+#define INTEREST_MS 600000 /* repeat this long after a request */
+#define LEAD_MS 2000       /* count this long before an expected request */
 
 struct absence {
 	struct job job; /* must be first */
@@ -23,9 +23,9 @@ struct absence {
 	struct pool *pool;
 
 	struct mutex mu;     /* absence.mu, for the rest */
-	struct cond changed; /* counting, stopped or expected_ms */
+	struct cond changed; /* signals counting, stopped, expected_ms */
 	int64_t asked_ms, started_ms, counted_ms;
-	int64_t expected_ms; /* the next question, if they keep their rhythm */
+	int64_t expected_ms; /* the next request, if they are periodic */
 	bool running, counting, stopped, valid;
 	struct snapshot list;
 };
@@ -45,9 +45,9 @@ static void begin_locked(struct absence *a) NEEDS(a->mu)
 	cond_broadcast(&a->changed);
 }
 
-/* Returns when to count without a question. Counting just before a regular
- * scrape spares it the wait, during which it would block other HTTP requests.
- */
+/* Returns when to count without a request. Counting just before a regular
+ * scrape spares it the wait, during which it would block other HTTP
+ * requests. */
 static int64_t due_locked(const struct absence *a) NEEDS(a->mu)
 {
 	int64_t earliest_ms = a->counted_ms + period_locked(a);

@@ -1,5 +1,5 @@
-/* Tells the status, the metrics and the page which machines are absent. A
- * question starts a census, unless there is a recent one, and never waits long
+/* Provides the absent machines for the status, the metrics and the web page. A
+ * request starts a census, unless there is a recent one, and never waits long
  * for the seeds. Any thread that holds no lock. */
 #ifndef PEER_ABSENCE_H
 #define PEER_ABSENCE_H

@@ -7,7 +7,7 @@
 
 #include <poll.h>
 
-#define WAIT_MS 4000 /* less than the patience of --to */
+#define WAIT_MS 4000 /* less than the timeout of --to */
 #define POLL_MS 2
 
 static int call(struct peer *p, const struct prompt_request *keys,

@@ -11,7 +11,7 @@ int console_values(void *ctx, const struct prompt_request *q, struct buf *b);
 /* Names some keys for which the hook has failed, in one line, for --doctor. */
 int console_failed_keys(void *ctx, const struct prompt_request *q,
 			struct buf *b);
-/* waits: for the table to be complete, if the key is not there. */
+/* With `waits`, a missing key is reported only once the table is complete. */
 int console_get(void *ctx, const struct prompt_request *key, bool waits,
 		struct buf *b);
 

@@ -11,7 +11,7 @@
 
 #define MESSAGES_SHOWN 50
 #define TEXT_SHOWN 4096
-#define SPREAD_MS 2000 /* for those that do not have a message yet */
+#define SPREAD_MS 2000 /* wait for peers that lack the message so far */
 
 static const struct config *config(void *ctx)
 {
@@ -83,7 +83,7 @@ static void put_message(struct buf *b, const struct slice *one, bool text)
 	message_clear(&m);
 }
 
-/* The newest first. */
+/* Appends the latest messages as a JSON array, newest first. */
 static void messages(void *ctx, bool texts, struct buf *out)
 {
 	struct peer *p = ctx;
@@ -109,7 +109,7 @@ static enum err say(void *ctx, const void *data, size_t n, struct range *said)
 			      said);
 }
 
-/* --- the way of a message --------------------------------------------- */
+/* --- tracing ----------------------------------------------------------- */
 
 int tracer_follow(struct peer *p, const struct range *said, bool json,
 		  struct buf *out)
@@ -154,7 +154,7 @@ int tracer_show(struct peer *p, const char *hex, size_t digits, bool json,
 	return EXIT_FAILED;
 }
 
-/* --- life -------------------------------------------------------------- */
+/* --- start ------------------------------------------------------------- */
 
 enum err peer_network_start(struct peer *p)
 {

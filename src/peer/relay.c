@@ -213,7 +213,7 @@ static bool read_more(char **text, struct request *q)
 	return true;
 }
 
-/* Takes the optional lines off *text. *stamps: whether DATA has those. */
+/* Parses the optional first lines. *stamps is set if DATA holds stamps. */
 static bool read_flags(char **text, struct request *q, bool *stamps)
 {
 	const char *flags = strstr(*text, FLAGS_PREFIX) == *text

@@ -11,7 +11,7 @@ int exit_status_of(enum err e)
 	case ERR_OK:
 		return EXIT_DONE;
 	case ERR_NOT_FOUND: /* no seed answers */
-	case ERR_TIMEOUT:   /* no daemon does */
+	case ERR_TIMEOUT:   /* no daemon answers */
 		return EXIT_UNREACHABLE;
 	case ERR_CONFIG:
 	case ERR_VERSION: /* of the journal */

@@ -7,8 +7,8 @@
 #include "io/os/exits.h"
 
 int exit_status_of(enum err e);
-/* The same for a start. It prints each line of *why, or else the error itself,
- * and frees *why. */
+/* Returns the exit status of a start. Prints each line of *why, or else the
+ * error itself, and frees *why. */
 int start_verdict(enum err e, struct buf *why);
 
 #endif

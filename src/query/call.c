@@ -30,8 +30,9 @@ static bool take_turn(sem_t *turns, int64_t wait_ms)
 	return true;
 }
 
-/* A silent address keeps its turn for long. So absent machines have their own,
- * and a member goes ahead without one once a quarter of its time has passed. */
+/* Semaphores limit the concurrent dials. A silent address holds its slot for a
+ * long time, so absent machines have their own semaphore, and a member is
+ * dialed without a slot once a quarter of the remaining time has passed. */
 enum err call_dial(struct caller *c, struct waker *w,
 		   const struct member_record *m, struct talk *t)
 {
@@ -50,7 +51,8 @@ enum err call_dial(struct caller *c, struct waker *w,
 	return e;
 }
 
-/* Returns NULL if the Query may be sent, and otherwise the result. */
+/* Introduces the asker, and checks the member's run and its support for
+ * queries. Returns NULL if the Query may be sent, and otherwise the result. */
 static const char *announce(const struct caller *c, struct talk *t,
 			    const struct identity *listed, bool *no_cancel)
 {

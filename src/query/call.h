@@ -1,4 +1,4 @@
-/* The conversation with one member. It blocks. */
+/* The exchange with one member. It blocks. */
 #ifndef QUERY_CALL_H
 #define QUERY_CALL_H
 
@@ -19,7 +19,7 @@ struct caller {
 	atomic_bool applied[APPLIED_KEYS_MAX];
 };
 
-/* The writes that have lost to other data. */
+/* The writes that were replaced by other data. */
 struct replaced {
 	size_t count;
 	struct plain_text first; /* its key, in the stamps of the request */
@@ -35,7 +35,7 @@ struct result {
 	/* For --applied: */
 	bool settled;            /* waiting would not change it */
 	char key[TOPIC_MAX + 1]; /* that has this result, if it is a failure */
-	char writer[WRITER_MAX + 1]; /* who has replaced it */
+	char writer[WRITER_MAX + 1]; /* of the write that replaced it */
 	bool has_counts;
 	uint64_t failed, waiting; /* keys */
 	struct hash total;        /* of its table, with the counts */

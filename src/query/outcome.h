@@ -22,11 +22,12 @@ enum outcome {
 
 struct judgement {
 	enum outcome outcome;
-	bool pending; /* it is worth asking again */
+	bool pending; /* asking again may change it */
 };
 
 /* Judges the view for the record with that stamp, or for all keys if it is
- * NULL. listed: who should have answered; selected: by --tag or --machine. */
+ * NULL. `listed` is the member that should have answered; `selected` says that
+ * --tag or --machine selected it. */
 struct judgement outcome_judge(const struct msg_view *v,
 			       const struct record *stamp,
 			       const struct member_record *listed,

@@ -59,7 +59,8 @@ static void result_text(const struct result *r, struct columns c,
 	buf_char(out, '\n');
 }
 
-/* JSON does not escape DEL and the C1 controls. */
+/* Returns whether the data is UTF-8 without DEL and the C1 controls, which JSON
+ * does not escape. */
 static bool is_text(const struct buf *b)
 {
 	const unsigned char *p = (const unsigned char *)b->data;

@@ -19,15 +19,15 @@ struct receipt {
 	uint64_t offset;
 	struct bytes stamps;
 	bool answered;
-	bool lacking;   /* by the last answer */
+	bool lacking;   /* the last answer lacked something */
 	bool one_each;  /* it answers for one message at a time, as before 0.4.0
 			 */
-	bool no_values; /* likewise */
+	bool no_values; /* it has no values, as before 0.4.0 */
 	int64_t deadline_ms; /* for one pass over the writes */
 	/* For --applied, in that pass: */
 	struct judgement worst;
 	int64_t begun_ms;
-	size_t states; /* that have been taken in */
+	size_t states; /* answers processed */
 };
 
 static bool is_complete(const struct receipt *r)
@@ -119,8 +119,9 @@ static void keep_details(struct result *r, enum outcome outcome,
 	call_decode_tail(v->output, &r->output);
 }
 
-/* Takes in the view for the next stamp, or for all keys. A pass that cannot
- * succeed ends with the round, however slowly the member answers. */
+/* Processes the view for the next stamp, or for all keys, and keeps the worst
+ * outcome. Once a key is pending the pass cannot succeed, so it ends after
+ * REQUEST_ROUND_MS, however slowly the member answers. */
 static void take_state(struct receipt *r, const struct msg_view *v)
 {
 	const struct request *q = r->caller->request;
@@ -212,9 +213,9 @@ static bool ask_messages(struct receipt *r, struct talk *t)
 	return good;
 }
 
-/* Asks for one write after the other until one is lacking. Each answer allows
- * two more questions. It reads while the socket is full, because the member may
- * be waiting to send too. */
+/* Asks about the writes in order until one is missing. Requests are pipelined,
+ * and each answer allows two more. It reads while the socket is full, because
+ * the member may be waiting to send too. */
 static bool ask_writes(struct receipt *r, struct talk *t)
 {
 	struct msg_look look = { .names_value = true,
@@ -245,15 +246,15 @@ static bool ask_writes(struct receipt *r, struct talk *t)
 	return false;
 }
 
-/* Asks the next questions. Returns false if the connection is of no more use.
- */
+/* Sends the next requests. Returns false if the connection must be closed. */
 static bool ask(struct receipt *r, struct talk *t)
 {
 	r->lacking = false;
 	return r->stamps.n > 0 ? ask_writes(r, t) : ask_messages(r, t);
 }
 
-/* Look has no effect, so it is repeated, also over a restart of the member. */
+/* Repeats Look, which has no side effects, until all is confirmed or the
+ * deadline passes, also across a restart of the member. */
 static void ask_until_done(struct receipt *r, struct waker *w)
 {
 	int64_t deadline_ms = r->caller->request->deadline_ms;
@@ -307,7 +308,7 @@ void receipt_collect(struct caller *c, struct waker *w, struct result *out)
 }
 
 /* Asks for the states of all keys, and replaces the result. Returns false if
- * the connection is of no more use. t: NULL if there is none. */
+ * the connection must be closed. t is NULL if there is no connection. */
 static bool ask_states(struct caller *c, struct talk *t, struct result *out)
 {
 	const struct request *q = c->request;

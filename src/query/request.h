@@ -1,4 +1,4 @@
-/* A question to all members, for --query, --confirm and --applied. */
+/* A request to all members, for --query, --confirm and --applied. */
 #ifndef QUERY_REQUEST_H
 #define QUERY_REQUEST_H
 
@@ -6,7 +6,7 @@
 #include "roster/selection.h"
 #include "wire/record.h"
 
-#define REQUEST_ROUND_MS 2000 /* for which one round of --applied repeats */
+#define REQUEST_ROUND_MS 2000 /* the duration of one round of --applied */
 
 #define APPLIED_KEYS_MAX 1000
 
@@ -30,7 +30,7 @@ struct request {
 	bool applied;
 	int64_t repeat_until_ms; /* with that, while a state is pending; or 0 */
 	bool sheet; /* the results have the form of query/sheet.h */
-	bool lists; /* it asks nobody, and only lists who would be asked */
+	bool lists; /* only list the members that would be asked */
 };
 
 enum standing { STANDING_FAILURE, STANDING_NEUTRAL, STANDING_SUCCESS };
@@ -55,7 +55,7 @@ void request_add_member(struct buf *group, const struct member_record *m);
 bool request_group_has(const struct request *q, const struct member_record *m);
 /* Returns whether absent machines that it selects are failures. */
 bool request_counts_absent(const struct request *q);
-/* Returns what a result counts as. */
+/* Returns whether a result counts as a success, as a failure, or as neither. */
 enum standing request_weigh(const struct request *q, const char *word);
 /* Returns whether a result gets a line on stdout. */
 bool request_prints(const struct request *q, const char *word);

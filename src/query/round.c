@@ -19,7 +19,7 @@
 struct task {
 	struct job job; /* first: a job is its task */
 	struct caller *caller;
-	struct result result; /* the worker's until `finished` */
+	struct result result; /* owned by the worker until `finished` */
 	atomic_bool finished;
 	bool reported;
 };
@@ -154,8 +154,8 @@ static bool tables_differ(const struct round *r)
 	return false;
 }
 
-/* Ends the sheet of members that have all succeeded with what they lack as a
- * whole, if anything. */
+/* If all members have succeeded, ends the sheet with any fault of the group as
+ * a whole: unequal tables, or a key that no member has applied. */
 static void add_shortfall(const struct round *r, struct buf *lines,
 			  struct buf *summary)
 {

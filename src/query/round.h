@@ -1,4 +1,4 @@
-/* Puts a request to all members that it selects, and collects the results. */
+/* Sends a request to all members that it selects, and collects the results. */
 #ifndef QUERY_ROUND_H
 #define QUERY_ROUND_H
 

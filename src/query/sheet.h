@@ -42,7 +42,7 @@ bool MUST_CHECK sheet_read(struct sheet *s, char *text);
 bool MUST_CHECK sheet_keep_missing(struct sheet *s, const struct request *q,
 				   const struct sheet_row *earlier, size_t n);
 struct tally sheet_tally(const struct sheet *s, const struct request *q);
-/* Decides the exit status. SHEET_OPEN is a failure that waiting may cure. */
+/* Decides the exit status. SHEET_OPEN is a failure that waiting may resolve. */
 enum sheet_verdict sheet_judge(const struct sheet *s, const struct request *q);
 /* Appends the lines for stdout. The columns fit all members of `whole`. */
 void sheet_print(const struct sheet *s, const struct sheet *whole,

@@ -9,7 +9,7 @@
 #include <poll.h>
 #include <stdlib.h>
 
-#define SEEDS_MS 350   /* for the lists, if the machines can stand in */
+#define SEEDS_MS 350   /* wait for the seeds, if machines can be probed */
 #define CONNECT_MS 300 /* for an address that no member is linked to */
 #define LINKED_MS 1000 /* for the others */
 #define ABSENT_MS 4000 /* for all absent machines, with CENSUS_SEARCH */
@@ -32,15 +32,15 @@ struct census {
 	int64_t start_ms;
 	bool certain; /* as in the snapshot */
 	bool crawls;
-	bool unlisted; /* a live machine was found that the seeds lack */
+	bool unlisted; /* a live machine was found that no seed lists */
 	struct records machines; /* by name */
-	/* By address. MEMBER_PASSED: no daemon; MEMBER_DEAD: linked to, but
-	 * gone. */
+	/* Sorted by address. MEMBER_PASSED: not a daemon; MEMBER_DEAD: a member
+	 * lists it as a neighbor, but it is gone. */
 	struct buf members;
 	size_t probed;
 };
 
-/* A Look at one address. */
+/* A Look request to one address. */
 struct probe {
 	struct job job; /* must be first */
 	const struct census *census;
@@ -85,7 +85,7 @@ static struct member_record *find_machine(const struct census *c,
 		       : NULL;
 }
 
-/* Marks the machines whose name a daemon has, as far as that is known. */
+/* Marks each machine as present if a known daemon has its name, else absent. */
 static void mark_present(struct census *c)
 {
 	struct records all = records_of(&c->members);
@@ -111,8 +111,8 @@ static void keep_view(struct probe *p, const struct msg_view *v)
 		p->neighbors[p->neighbor_count++] = v->peers.v[i];
 }
 
-/* Returns the time that the address has; 0 if it is skipped, so that silent
- * addresses do not use up the time that a round has for the members. */
+/* Returns the timeout of a probe, or 0 to skip it, so that silent addresses do
+ * not use up the time that a round has for the members. */
 static int64_t patience_ms(const struct census *c, const struct probe *p)
 {
 	if (c->depth == CENSUS_SINGLE && !(p->absent && c->certain))
@@ -167,7 +167,7 @@ static enum err run_probes(const struct census *c, struct probe *v, size_t n)
 	return e;
 }
 
-/* --- what the probes have found --- */
+/* --- results of the probes --- */
 
 static bool is_machine_address(const struct census *c, const struct addr *a)
 {
@@ -190,8 +190,9 @@ static void add_silent(struct census *c, const struct probe *p)
 	buf_add(&c->members, &m, sizeof m);
 }
 
-/* Adds or updates the member that has answered, unless it is a stranger that
- * now has the last address of a machine. `sorted` members were known before. */
+/* Adds or updates the member that has answered, unless it is an unrelated peer
+ * that now has the last address of a machine. The first `sorted` members are
+ * those known before this round. */
 static bool add_found(struct census *c, const struct probe *p, size_t sorted)
 {
 	struct member_record *listed = find_address(
@@ -226,7 +227,7 @@ static void sort_unique(struct buf *b)
 	b->len = kept * sizeof *r.v;
 }
 
-/* Takes in the results, and puts the neighbors that are new into `next`. */
+/* Merges the results, and puts newly found neighbors into `next`. */
 static void absorb(struct census *c, struct probe *v, size_t n,
 		   struct buf *next)
 {
@@ -279,8 +280,9 @@ static enum err probe_all(struct census *c, struct buf *targets, bool linked)
 	return e;
 }
 
-/* Adds the addresses that tell whether the daemons of the machines are there. A
- * pipeline that shares a daemon's configuration has its name too. */
+/* Adds the addresses to probe in order to confirm that each machine's daemon is
+ * running. A name alone is no proof, because a pipeline that shares a daemon's
+ * configuration has its name too. */
 static void add_suspects(const struct census *c, struct buf *targets)
 {
 	struct records all = records_of(&c->members);

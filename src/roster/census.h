@@ -6,14 +6,14 @@
 #include "roster/snapshot.h"
 #include "wire/record.h"
 
-/* How hard a census looks. Each builds on the one before. */
+/* How thorough a census is. Each level includes the one before. */
 enum census_depth {
 	CENSUS_LISTED, /* it compares names with the seeds' list */
 	/* It looks for the missing machines at their last address. If the list
 	 * may be incomplete, it follows the links of each member to others, and
 	 * so needs no seed. */
 	CENSUS_SEARCH,
-	CENSUS_VERIFY, /* no pipeline passes for its machine's daemon */
+	CENSUS_VERIFY, /* it also tells a pipeline from its machine's daemon */
 	/* For a single machine: it follows no links, and its address has the
 	 * whole dial timeout unless the seeds are certain that it is absent. */
 	CENSUS_SINGLE
@@ -24,9 +24,10 @@ enum census_depth {
 enum err MUST_CHECK census_take(struct snapshot *out,
 				const struct snapshot_options *o,
 				struct bytes machines, enum census_depth depth);
-/* Appends a name to a list for stderr that has *count of them so far. */
+/* Appends a name to a list for stderr, and increments *count. */
 void census_add_name(struct buf *names, size_t *count, const char *about);
-/* The output of --members: its lines, and a sentence for stderr, or nothing. */
+/* Formats the output of --members: its lines, and in *notice a sentence for
+ * stderr, if one is needed. */
 void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
 		  struct buf *notice);
 

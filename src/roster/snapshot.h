@@ -12,16 +12,16 @@ struct snapshot_options {
 	struct log *log;              /* NULL: warnings go to stderr */
 	bool (*cancelled)(void *ctx); /* polled every 20 ms; or NULL */
 	void *ctx;
-	int64_t deadline_ms; /* then a partial or empty list will do; 0: none */
+	int64_t deadline_ms; /* then return a partial list; 0: none */
 	bool quiet;          /* no warnings about seeds */
 };
 
 struct snapshot {
 	struct member_record *members; /* sorted by address */
 	size_t count;
-	size_t absent;     /* machines that follow those; see roster/census.h */
+	size_t absent;     /* absent machines after the members; see census.h */
 	const char *doubt; /* why members may be missing; or NULL */
-	bool searched;     /* the census has made up for such a doubt */
+	bool searched;     /* a census has searched, making up for that */
 	bool certain;    /* at least half of the seeds gave a complete list */
 };
 
@@ -40,12 +40,12 @@ int snapshot_by_name(const void *a, const void *b);
  * after two spaces. Nothing if it has none, or if c is NULL. */
 void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 		  struct buf *out);
-/* A line for each member and absent machine. */
+/* Appends a line for each member and absent machine. */
 void snapshot_print(const struct snapshot *c, bool json, struct buf *out);
-/* The same as a JSON array, from that index on. */
+/* Appends them as a JSON array, from index `from` on. */
 void snapshot_array(struct buf *b, const struct snapshot *c, size_t from);
 void snapshot_record_text(struct buf *b, const struct member_record *m);
-/* The rest of an object that the caller has opened. */
+/* Appends the fields to a JSON object that the caller opened, and closes it. */
 void snapshot_record_json(struct buf *b, const struct member_record *m);
 
 #endif

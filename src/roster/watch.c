@@ -26,7 +26,7 @@ struct source {
 	struct waker waker;
 	struct talk talk;
 	bool connected, tried;
-	bool incomplete; /* by its last answer */
+	bool incomplete; /* according to its last answer */
 	unsigned recovery_polls;
 	enum err trouble; /* the last one that was logged */
 };
@@ -43,10 +43,10 @@ struct watch {
 	struct cond progress;
 	struct roster *roster;
 	size_t seed_count;
-	size_t untried;   /* sources whose first reading goes on */
+	size_t untried;   /* sources still in their first reading */
 	int64_t tried_ms; /* when the last one ended */
 	int64_t started_ms;
-	_Atomic int64_t enough_ms; /* ends the first reading, once it is set */
+	_Atomic int64_t enough_ms; /* deadline of the first reading */
 	bool answered;
 	uint64_t complete, incomplete; /* a bit for each seed that answers */
 	uint64_t stopped; /* and for each that refuses the connection */
@@ -60,8 +60,8 @@ struct check {
 	struct identity id;
 };
 
-/* Returns the time to connect to a run on which the seeds disagree. It is short
- * for a single list, because somebody waits for that. */
+/* Returns the timeout for connecting to a run on which the seeds disagree. It
+ * is short for a one-time list, because a user is waiting. */
 static int64_t check_ms(const struct watch *w)
 {
 	int64_t short_ms = CHECK_MS + clock_ms() - w->started_ms;
@@ -128,7 +128,8 @@ static bool begin_check(void *ctx, const struct identity *id)
 
 /* --- asking a seed ----------------------------------------------------- */
 
-/* A seed may close an idle connection, so a new one is tried at once. */
+/* Asks on the kept connection. A seed may have closed it as idle, so a failure
+ * is retried at once on a new one. */
 static enum err ask_seed(struct source *s, const struct message *question,
 			 struct message *reply)
 {
@@ -162,7 +163,7 @@ static bool await_recovery(struct source *s)
 		       ERR_STOPPED;
 }
 
-/* Asks until the seed has no more to say. */
+/* Asks until the seed has no further changes. */
 static enum err catch_up(struct source *s, int64_t *pause_ms)
 {
 	struct watch *w = s->watch;
@@ -212,7 +213,8 @@ static void log_trouble(struct source *s, enum err e)
 	s->trouble = e;
 }
 
-/* Each peer is listed by a majority, so half of the lists name all peers. */
+/* Returns whether at least half of the seeds gave a complete list. Each peer is
+ * listed by a majority, so those lists name all peers. */
 static bool knows_all_locked(const struct watch *w) NEEDS(w->mu)
 {
 	return 2 * __builtin_popcountll(w->complete) >= (int)w->seed_count;
@@ -372,7 +374,8 @@ enum err watch_start(struct watch **out, const struct config *c,
 	return e;
 }
 
-/* Many silent peers must not hold up the list for long. */
+/* Returns the state of the first list. The wait for dials is bounded, so that
+ * many silent peers cannot delay it for long. */
 static enum watch_state state_locked(struct watch *w) NEEDS(w->mu)
 {
 	if ((w->untried > 0 && clock_ms() < w->enough_ms) ||

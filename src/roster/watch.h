@@ -11,24 +11,25 @@
 struct watch_options {
 	struct keys *keys;     /* NULL: none */
 	struct log *log;       /* NULL: warnings go to stderr */
-	roster_taker *changed; /* under watch.mu: it only queues; or NULL */
+	/* Called under watch.mu, so it may only queue; or NULL. */
+	roster_taker *changed;
 	void *ctx;
 	bool quiet; /* no warnings about seeds */
 };
 
 struct watch;
 
-/* Keeps no pointer into c. ERR_NOMEM, ERR_SYSTEM. */
+/* Starts the threads. Keeps no pointer into c. ERR_NOMEM, ERR_SYSTEM. */
 enum err MUST_CHECK watch_start(struct watch **out, const struct config *c,
 				const struct watch_options *o);
-/* Other seeds and timeouts; the members stay. ERR_NOMEM, ERR_SYSTEM: some seeds
- * are not asked until the next call. */
+/* Applies new seeds and timeouts, and keeps the members. After ERR_NOMEM or
+ * ERR_SYSTEM, some seeds are not asked until the next call. */
 enum err MUST_CHECK watch_configure(struct watch *w, const struct config *c);
 
 enum watch_state { WATCH_READING, WATCH_READY, WATCH_NO_SEED };
 
-/* Waits, until then at most, for the first list. Without `changed`, it does not
- * wait long for a seed whose list is not needed. */
+/* Waits for the first list, at most until the deadline. Without `changed`, it
+ * does not wait long for a seed whose list is not needed. */
 enum watch_state watch_wait(struct watch *w, int64_t deadline_ms);
 /* Returns a static sentence if members may be missing, and otherwise NULL. */
 const char *watch_doubt(struct watch *w);

@@ -29,7 +29,7 @@ static enum err make_map(struct seed *s, struct map **map)
 	return map_new(map, &host);
 }
 
-/* No `trouble`: a seed serves for as long as it answers at all. */
+/* /healthz needs no `trouble`: a seed that answers is healthy. */
 enum err seed_http_start(struct seed *s, struct http *h, struct map **map)
 {
 	enum err e = make_map(s, map);

@@ -86,7 +86,8 @@ static void submit(struct recovery *r, const struct task *task)
 		r->missed = true;
 }
 
-/* Silence is tolerated as long as after a reported death. */
+/* Returns whether a silent peer gets another attempt. It has as long as after a
+ * reported death. */
 static bool may_retry(const struct recovery *r)
 {
 	const struct config_seed_role *c = &r->seed->config->seed;
@@ -95,8 +96,8 @@ static bool may_retry(const struct recovery *r)
 	       r->started_ms + c->verify_connect_ms + c->verify_reply_ms;
 }
 
-/* An answer from another run counts as a refusal. Fills in an incarnation of
- * 0. */
+/* Probes a peer. An answer from another run counts as a refusal. An incarnation
+ * of 0 in *id is replaced by the one that answers. */
 static enum probe_outcome probe(struct seed *s, struct identity *id,
 				struct waker *w)
 {
@@ -240,7 +241,8 @@ static bool fetch_source(struct task *t, struct waker *w)
 
 /* --- completeness ------------------------------------------------------ */
 
-/* Each peer is listed by a majority, so this many lists name all peers. */
+/* Returns whether half of the seeds gave a complete list. Each peer is listed
+ * by a majority, so those lists name all peers. */
 static bool fetched_enough(const struct recovery *r)
 {
 	return r->fetched >= (r->seeds + 1) / 2;
@@ -273,7 +275,8 @@ void recovery_note_join(struct recovery *r, const struct msg_register *reg)
 
 /* --- rechecks ---------------------------------------------------------- */
 
-/* A peer that hangs or is cut off is reported by its neighbors. */
+/* Has a recovered member verified if it refuses the connection. One that hangs
+ * or is cut off is left to its neighbors to report. */
 static bool recheck_member(struct task *t, struct waker *w)
 {
 	struct seed *s = t->recovery->seed;
@@ -346,8 +349,8 @@ static enum err restore(struct recovery *r, const char *name)
 	return saver_start(&r->saver, &how);
 }
 
-/* Without a lookup, so that the only seed of a new network is complete from
- * its first answer on. */
+/* Compares without a look-up, so that the only seed of a new network has a
+ * complete list from its first answer on. */
 static bool is_own_address(const struct seed *s, const struct config_seed *seed)
 {
 	return strcmp(hostport_text(seed->host, seed->port).s,

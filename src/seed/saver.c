@@ -46,7 +46,7 @@ static size_t save_if_changed(struct saver *s)
 	mutex_unlock(o->mu);
 	if (changes == s->saved_changes)
 		return 0;
-	/* In this order, a candidate that is listed meanwhile is not missed. */
+	/* Candidates first, so that one listed meanwhile is not missed. */
 	count = add_list(s, o->candidates);
 	count += add_list(s, o->listed);
 	if (list_file_commit(o->file))

@@ -126,8 +126,8 @@ static void note_saved(struct values *v, const struct part *p)
 	hub_unlock_values(v->me->hub);
 }
 
-/* Commits the next part. The file says that it is complete only together with
- * the last one. outdated: commit even without a change. */
+/* Commits the next part. The file is marked as complete only together with the
+ * last part. outdated: commit even without a change. */
 static enum err save_part(struct values *v, bool outdated, bool *at_end)
 {
 	struct value_disk *d = &v->disk;

@@ -85,7 +85,8 @@ void values_name_failed(struct values *v, struct buf *out)
 
 /* --- views --- */
 
-/* The texts of a view are copies in `store`, which has room for all of them. */
+/* Copies a text of a view into `store`, which has room reserved for all of
+ * them, so that earlier copies do not move. */
 static struct plain_text keep(struct buf *store, struct plain_text text)
 {
 	size_t at = store->len;

@@ -34,7 +34,7 @@ static int64_t ring_alarm(struct values *v)
 
 	if (alarm_ms > clock_ms())
 		return alarm_ms;
-	/* A later alarm that this erases is set again by the woken watch. */
+	/* If this erases a newer alarm, the woken watch sets it again. */
 	v->alarm_ms = INT64_MAX;
 	values_notify_synced(v);
 	return INT64_MAX;

@@ -40,7 +40,7 @@ struct value_watch {
 	struct value_watch *prev, *next; /* private; zero at first */
 };
 
-/* Has the watch woken once, at the next change. Idempotent. */
+/* Sets a watch, which is woken once, at the next change. Idempotent. */
 void values_watch(struct values *v, struct value_watch *w);
 void values_unwatch(struct values *v, struct value_watch *w);
 /* A `wake` whose context points to an eventfd. */
@@ -85,8 +85,8 @@ void values_hint(struct values *v, char *patterns, uint64_t *position,
  * memory allows. */
 struct hook_queue *values_lock_hook(struct values *v);
 void values_unlock_hook(struct values *v);
-/* Has the watches without a filter woken at that time, instead of the time that
- * was set before. */
+/* Sets the time at which to wake the watches without a filter. It replaces the
+ * earlier alarm. */
 void values_set_alarm(struct values *v, int64_t time_ms);
 
 /* Appends the first keys for which the hook has failed, and how many follow. */
@@ -98,7 +98,7 @@ struct rerun {
 	bool short_of_memory;
 };
 
-/* Has the hook run again for the keys that pass the filter; if that is empty,
+/* Makes the hook run again for the keys that pass the filter; if that is empty,
  * for all keys except deletions that it has applied. */
 struct rerun values_rerun(struct values *v, const char *filter);
 /* Returns whether the changes up to that serial are synced, and otherwise asks

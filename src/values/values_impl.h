@@ -13,7 +13,7 @@
 struct value_disk {
 	struct mirror file;  /* without a db if the values stay in memory */
 	uint64_t position;   /* how far the changes were committed */
-	uint64_t saved;      /* the same, when that last reached their end */
+	uint64_t saved;      /* `position` when it last reached the end */
 	uint64_t rewrite_to; /* up to here `on_disk` is not to be trusted */
 	enum saved_state state;              /* in the file */
 	bool short_of_memory;                /* a restored record was dropped */
@@ -23,7 +23,7 @@ struct value_disk {
 struct values {
 	struct member *me;
 	const struct value_table *table; /* under node.mu */
-	bool refused; /* likewise: by the table, as followers were last told */
+	bool refused; /* under node.mu: table->refused, as last reported */
 	bool persistent;
 	int wake_fd;
 	pthread_t thread;
@@ -60,7 +60,7 @@ enum err disk_open(struct values *v, struct buf *why);
 bool disk_commit(struct values *v, struct bytes records);
 /* Saves, syncs and recovers as is due. Returns when to call it again. */
 int64_t disk_work(struct values *v, bool closing);
-/* Copies the reason why the disk takes no writes, if so. Any thread. */
+/* Returns whether the disk fails or stalls, and why. Any thread. */
 bool disk_trouble(struct values *v, char out[sizeof v->trouble]);
 /* Waits briefly until the record of a key in the table is on disk, and returns
  * whether it is. Any thread. */

@@ -1,4 +1,4 @@
-/* Tells callers how things stand, and wakes those that wait for a change. */
+/* Reports the state of the values, and wakes callers that wait for a change. */
 #include "values/values_impl.h"
 
 #include <sys/eventfd.h>

@@ -23,7 +23,7 @@ struct value_write {
 	enum stage stage; /* under values.mu */
 	bool abandoned;   /* likewise; the thread has to free it */
 	bool committed, wants_stamps, repeated;
-	uint64_t sent_ms; /* by its client, for the first time; or 0 */
+	uint64_t sent_ms; /* when its client first sent it; or 0 */
 	uint64_t serial;
 	int64_t merged_ms;
 	struct value_result result;
@@ -113,7 +113,8 @@ static void log_write(const struct value_write *w, struct bytes records)
 			  *w->user != '\0' ? " user=" : "", w->user);
 }
 
-/* A record that loses here was replaced by a concurrent write. */
+/* Merges the records into the table. One that loses the merge was replaced by a
+ * concurrent write, which is no error. */
 static bool merge(struct value_write *w, struct bytes records)
 {
 	struct value_table *t = hub_lock_values(w->values->me->hub);

@@ -84,7 +84,7 @@ struct batch *slice_keep(const struct slice *v)
 		       : slice_copy(v, b->flags, b->hops);
 }
 
-/* Topics tend to differ at their ends. */
+/* Compares backwards, because topics tend to differ at their ends. */
 static inline bool same_topic(struct plain_text a, struct plain_text b)
 {
 	size_t n = a.n;
@@ -96,7 +96,8 @@ static inline bool same_topic(struct plain_text a, struct plain_text b)
 	return n == 0;
 }
 
-/* Usually the filter is one topic, or a message has that of the one before. */
+/* Avoids pattern matching in the two common cases: the filter is one literal
+ * topic, or a message has the same topic as the first. */
 bool slice_filter(struct slice *v, const char *filter)
 {
 	struct plain_text known = batch_topic(v->batch, v->first);

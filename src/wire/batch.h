@@ -1,11 +1,10 @@
-/* Frames that travel as one piece of memory, headers included: Messages of one
- * run that follow one another, as a read brought them or a user said them; or a
- * single frame of another type.
+/* A batch is a sequence of frames, headers included, in one allocation: either
+ * consecutive Messages of one run, as they were read or published together, or
+ * a single frame of another type.
  *
- * Messages are worked with by the batch: the store, the outboxes and the output
- * hold the same bytes, and a neighbor is sent them as they lie here. Constant
- * once it is shared. Counting is atomic; everything else is pure. Any thread.
- */
+ * The store, the outboxes and the output share the same bytes, and neighbors
+ * are sent them unchanged. A batch is immutable once it is shared. The
+ * reference count is atomic, and everything else is pure. */
 #ifndef WIRE_BATCH_H
 #define WIRE_BATCH_H
 
@@ -16,8 +15,8 @@
 #include <stdatomic.h>
 
 struct batch_item {
-	uint32_t at; /* where its header begins, */
-	/* and the user's bytes, if they stand in the body as they are; else 0 */
+	uint32_t at; /* offset of the frame's header */
+	/* Offset of the user's data if the body has it verbatim, or 0. */
 	uint32_t data_at;
 	uint32_t data_bytes : 24, base64_at : 8; /* as in struct msg_message */
 	uint32_t topic_at : 24, topic_bytes : 8; /* counted from `at` */
@@ -27,14 +26,13 @@ struct batch {
 	atomic_uint refs;
 	uint32_t n;          /* frames, at least 1 */
 	uint8_t flags, hops; /* as all the headers have them */
-	char key[SIGN_KEY_TEXT + 1]; /* that is known to have signed them; or ""
-				      */
-	bool signs_topics;           /* that key, with signature2 */
+	char key[SIGN_KEY_TEXT + 1]; /* their verified signer, or "" */
+	bool signs_topics;           /* they also have signature2 */
 	bool expires;                /* some of the Messages may have a TTL */
-	struct identity run; /* of Messages; for other types it says nothing */
+	struct identity run;         /* of Messages; unused for other types */
 	uint64_t first;      /* seq of the first Message */
 	uint8_t *bytes;            /* the frames */
-	struct batch_item items[]; /* n, and one more that says where they end */
+	struct batch_item items[]; /* n, and one that marks the end */
 };
 
 /* Messages first .. last of a batch, or its only frame. */
@@ -43,13 +41,13 @@ struct slice {
 	uint64_t first, last;
 };
 
-/* A copy of n frames that lie one behind the other, items[n].at bytes in all, with
- * one reference. Whose they are, and what their headers say, is to be filled in
- * before anybody else sees it. NULL: no memory. */
+/* Copies n adjacent frames, from items[0].at up to items[n].at, into a batch
+ * with one reference. The caller sets the run and the header fields before it
+ * shares the batch. Returns NULL when out of memory. */
 struct batch *batch_new(const uint8_t *bytes, const struct batch_item *items,
 			uint32_t n);
 struct batch *batch_hold(struct batch *b);
-void batch_release(struct batch *b); /* NULL is fine */
+void batch_release(struct batch *b); /* accepts NULL */
 
 static inline struct slice batch_all(struct batch *b)
 {
@@ -84,7 +82,8 @@ static inline struct plain_text batch_topic(const struct batch *b, uint64_t seq)
 	};
 }
 
-/* The id of a Message; computed anew, and not cheap. */
+/* Computes the id of a Message by hashing its body. The result is not
+ * cached. */
 struct hash batch_id(const struct batch *b, uint64_t seq);
 
 static inline uint64_t slice_count(const struct slice *v)
@@ -92,7 +91,7 @@ static inline uint64_t slice_count(const struct slice *v)
 	return v->last - v->first + 1;
 }
 
-/* Headers included. */
+/* Returns the size of the frames, headers included. */
 static inline uint32_t slice_bytes(const struct slice *v)
 {
 	return batch_item(v->batch, v->last + 1)->at -
@@ -103,20 +102,22 @@ static inline uint32_t slice_bytes(const struct slice *v)
  * all fail it. Returns whether they pass. */
 bool slice_filter(struct slice *v, const char *filter);
 
-/* Sets flags and hops of all headers, likewise. */
+/* Sets the flags and hops in all headers. The batch must not be shared yet. */
 void batch_mark(struct batch *b, uint8_t flags, uint8_t hops);
 
-/* Of the bodies alone. */
+/* Returns the size of the frames without their headers. */
 static inline uint32_t slice_body_bytes(const struct slice *v)
 {
 	return slice_bytes(v) - (uint32_t)slice_count(v) * FRAME_HEAD_BYTES;
 }
 
-/* The same Messages in a batch of their own, with these flags and hops; one that
- * is so already is held instead. NULL: no memory. */
+/* Copies the slice into a new batch with these flags and hops. If the slice is
+ * a whole batch that already has them, returns a new reference to that. Returns
+ * NULL when out of memory. */
 struct batch *slice_copy(const struct slice *v, uint8_t flags, uint8_t hops);
-/* The same, as they are. What is kept for long must not hold a batch many times
- * as large: a slice of less than half of one becomes a batch of its own. */
+/* Returns a reference to a batch with the slice's Messages, for long-term
+ * storage. A slice of less than half of its batch is copied, so that it does
+ * not pin the rest. Returns NULL when out of memory. */
 struct batch *slice_keep(const struct slice *v);
 
 #endif

@@ -6,7 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Tools write null for a field that their input lacks. */
+/* Finds a member, and treats null as absent: tools write it for a missing
+ * field. */
 static const struct scan_member *find(const struct scan_members *all,
 				      const char *key)
 {
@@ -62,7 +63,7 @@ static const char *read_ttl(const struct scan_members *all,
 	(void)snprintf(ttl, JSON_TTL_MAX, "%.*s", (int)m->value.n,
 		       (const char *)m->value.at);
 	dot = strchr(ttl, '.');
-	/* A computed number has digits below a millisecond. */
+	/* Drop digits below a millisecond, as a computed number may have. */
 	if (dot != NULL && dot[1 + strspn(dot + 1, "0123456789")] == '\0')
 		dot[*unit != '\0'     ? 0
 		    : strlen(dot) < 4 ? strlen(dot)

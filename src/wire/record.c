@@ -67,7 +67,8 @@ static bool is_name(const char *text, size_t n)
 	return n > 0 && strlen(name) == n && about_name_fault(name) == NULL;
 }
 
-/* A writer needs no escapes in JSON, in a log or on a terminal. */
+/* Returns whether the text is a valid name of a writer, which needs no escapes
+ * in JSON, in a log or on a terminal. */
 static bool is_writer(struct plain_text t)
 {
 	for (size_t i = 0; i < t.n; i++)

@@ -1,4 +1,4 @@
-"""A browser and a network of the tests' own; without one of them they are skipped."""
+"""Fixtures for a browser and a private network; without either, the tests are skipped."""
 
 import shutil
 
@@ -37,7 +37,7 @@ class Page:
         return self.driver.execute_script(ALL + script, *arguments)
 
     def wait(self, condition, seconds=10.0):
-        """Until this expression of JavaScript is true; returns its value."""
+        """Waits until this JavaScript expression is true, and returns its value."""
         return wait_until(lambda: self.run(f"return {condition}"), seconds, condition)
 
     def open(self, url, size=SIZE, dark=False):
@@ -63,7 +63,7 @@ class Page:
                         "[p.dataset.address, p.getAttribute('transform')]))")
 
     def faults(self):
-        """What the browser complained of since the last call."""
+        """Returns the browser's errors since the last call."""
         return [entry["message"] for entry in self.driver.get_log("browser")]
 
 
@@ -86,8 +86,8 @@ def driver():
 
 @pytest.fixture
 def page(driver, mock, net):
-    """No test may leave a complaint of the browser behind: no error, nothing that the policy
-    for contents forbids. What answers the page ends after it."""
+    """Fails the test if the browser reports an error or a violation of the content security policy.
+    The page's server is stopped after the page."""
     page = Page(driver)
     page.faults()
     yield page

@@ -50,7 +50,7 @@ class Network:
         return message
 
     def kill(self, address):
-        """It is gone, and two of its neighbors link to each other."""
+        """Removes the peer, and links two of its neighbors to each other."""
         del self.peers[address]
         orphans = sorted(next(iter(link - {address})) for link in self.links if address in link)
         self.links = {link for link in self.links if address not in link}
@@ -71,7 +71,7 @@ class Network:
                 "messages": self.messages[:50]}
 
     def trace(self, origin):
-        """Along the links, nearest first."""
+        """Traces a message along the links, breadth first."""
         neighbors = {a: [] for a in self.peers}
         for a, b in sorted(map(sorted, self.links)):
             neighbors[a].append(b)

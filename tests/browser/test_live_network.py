@@ -66,7 +66,7 @@ def test_a_daemon_that_starts_again(page, net):
     again = net.peer(settings=settings, port=first.address.rpartition(":")[2], wait=True)
     net.wait_connected([again, *others])
     page.wait(f"all('#status')[0].textContent === 'live' && {count('.peer.up', 4)}")
-    assert page.faults()  # of the browser: nobody answered
+    assert page.faults()  # the browser reports the failed requests
 
 
 def test_a_daemon_that_is_stopped_and_continued(page, net):

@@ -1,4 +1,4 @@
-"""The page with a made-up network: what is drawn, read, typed and said."""
+"""The page with a mock network: drawing, reading, typing and publishing."""
 
 import time
 
@@ -96,7 +96,7 @@ def test_a_daemon_that_stops_and_returns(page, mock):
     assert page.run("return all('#text')[0].value") == "lost?"
     mock(9, network.port)
     page.wait("all('#status')[0].textContent === 'live' && all('.peer').length === 9")
-    assert page.faults()  # of the browser: nobody answered
+    assert page.faults()  # the browser reports the failed requests
 
 
 def test_what_to_look_at(page, mock):

@@ -1,4 +1,4 @@
-"""Scripts that ask daemons, watch them or end them get what they got from the released ones."""
+"""Scripts that query, watch or stop daemons get the same results as with released ones."""
 
 import json
 import re
@@ -13,13 +13,13 @@ from net import SLOW, free_port, wait_until
 from releases import NEW, OLD, lost, lost_lines
 
 PROGRAMS = pytest.mark.parametrize("program", ["seed", "peer"])
-PROSE = ("help", "why")  # commands whose text may change; not what they say with --json
+PROSE = ("help", "why")  # commands whose text may change, except with --json
 # Of two neighbors one dialed the other, and only that one knows the round trip.
 BY_CHANCE = re.compile(r"\b(?:dialed|accepted) |(?<=rtt ).*")
 
 
 def start(starter, net, version, *options, **how):
-    """A daemon with pages."""
+    """Starts a daemon that serves HTTP."""
     web = f"{net.host}:{free_port(net.host)}"
     daemon = starter(version, *options, settings={"http.listen": web}, **how)
     daemon.web = web
@@ -48,7 +48,7 @@ class House:
         return of[OLD], of[NEW]
 
     def name(self, version, program):
-        """By which --to finds it."""
+        """Returns the name by which --to finds the daemon."""
         if program == "seed":
             return self.net.names[(OLD, NEW).index(version)]
         return self.peers[version].address.rpartition(":")[2]
@@ -69,7 +69,7 @@ def house(net, releases):
 
 
 def commands(house, program):
-    """[name, ..., its argument if it has one] of each that the released version knows."""
+    """Returns [name, ..., argument if any] for each command of the released version."""
     _, text = house.ask(OLD, program, "help", "--json")
     known = [re.split(r",? ", json.loads(line)["command"]) for line in text.splitlines()]
     assert len(known) > 5
@@ -106,7 +106,7 @@ def test_every_command_answers_as_before(house, program):
 
 
 def test_the_prompt_knows_every_command(house):
-    """Each way to leave ends a peer that was told all other commands before."""
+    """Each exit command ends a peer that has first run all other commands."""
     known = commands(house, "peer")
     lines = [f"{name} x" if has_argument(words) else name for words in known
              for name in words if name.islower() or name.isdigit()]
@@ -140,7 +140,7 @@ def test_what_is_printed_once_has_the_same_form(house):
 
 
 def test_exit_statuses_are_the_same(net, releases):
-    """All that the help tells of."""
+    """Covers every status that the help lists."""
     net.set_up(1)
     help_ = releases.run(OLD, "peer", "--help").stdout.decode()
     told = re.search(r"Exit status: .*?(?=\nExample)", help_, re.S)[0] + \

@@ -1,4 +1,4 @@
-"""Scripts that read what a peer prints and logs, or that it runs as hooks, are told the same."""
+"""Scripts that read a peer's output or log, or run as its hooks, get the same events."""
 
 import json
 from concurrent.futures import ThreadPoolExecutor
@@ -18,8 +18,8 @@ mv $file.new $file
 
 
 def start(releases, version, other_seed):
-    """A peer alone with its seed. Each hook leaves a file in `notes`, named after the event
-    and how many bytes it had to read."""
+    """Starts a peer with only its seed. Each hook leaves a file in `notes`, named after the event
+    and the number of bytes on its stdin."""
     place = releases.net.directory / version
     (place / "notes").mkdir(parents=True)
     (place / "note").write_text(NOTE.replace("notes", f"{place}/notes"))
@@ -33,8 +33,8 @@ def start(releases, version, other_seed):
 
 
 def live_through(peer, fake):
-    """The peer has a neighbor that speaks, leaves out two messages, and dies. Returns what
-    was told to its hooks, its reader and its log."""
+    """Gives the peer a neighbor that publishes, omits two messages, and dies. Returns what the
+    hooks, the reader and the log received."""
     signer, link = Signer(b"k" * 32), fake.link(peer.address, T)
 
     def speak(*words, **more):
@@ -56,7 +56,7 @@ def live_through(peer, fake):
 
 
 def logged(daemon):
-    """An object of each kind, without those of single frames."""
+    """Returns one log object of each kind, except those for single frames."""
     lines = map(json.loads, daemon.log_text().splitlines())
     return {line["event"]: line for line in lines if line["way"] == "--"}
 

@@ -1,4 +1,4 @@
-"""Whether a neighbor stayed up is known without its help."""
+"""A daemon can tell whether an old neighbor stayed up, without that neighbor's support."""
 
 import pytest
 from hook_helpers import expect, expect_replay, handle, keeper, start, stop

@@ -28,7 +28,7 @@ def start_peers(net, releases, signed):
 
 
 def check_messages(peers, signed):
-    """Each hears the others once, and is told the same, whatever version it is."""
+    """Checks that each peer receives the others' messages once, and alike in all versions."""
     for i, peer in enumerate(peers):
         peer.say(b"text of %d\n\xff bytes of %d\n" % (i, i))
     wait_until(lambda: all(len(peer.lines()) >= 6 for peer in peers), 30, "all messages")

@@ -7,14 +7,14 @@ import pytest
 from releases import NEW, OLD, VERSIONS, settings
 
 PROGRAMS = pytest.mark.parametrize("program", ["seed", "peer"])
-# Forms of a value, by a word with which the released version refuses a wrong one.
+# Sample values, by a word in the released version's error for an invalid one.
 FORMS = {"duration": ["250ms", "1.5s", "20", "2m", "1h"], "number": ["7"],
          "size": ["524288", "512K", "1M"], "a name or": ["web-1.a_b"],
          "KEY=VALUE": ["role=web,zone=b"], "names or": ["a.example b.example"],
          "topics or": ["a.* b.>"]}
 ADDRESSES = ["127.0.0.1:7001", "[::1]:7001", "some-host:7001"]
 TEXTS = ["some/where", "sh -c 'a  b'"]
-# What the help calls a value, and one.
+# A sample value for each placeholder in the help.
 VALUES = {"FILE": "other.ini", "HOST:PORT": "127.0.0.1:7001", "DIR": "some/where",
           "LEVEL": "debug", "SECTION.KEY=VALUE": "overlay.dials=3", "N": "3", "SECONDS": "2",
           "PATH": "other.ini", "TOPIC": "a.b", "NAME": "uptime", "KEY=VALUE": "role=web",
@@ -53,8 +53,8 @@ def test_a_released_configuration_file_is_taken_whole(net, releases, released, p
 
 
 def possible_values(releases, key, default):
-    """Of each form, and the ends of the range. The released version tells both when it
-    refuses a value; what it does not refuse may be any text."""
+    """Returns values of each form, and the ends of the range. Both come from the released version's
+    error message; a key without an error takes any text."""
     done = releases.run(OLD, "peer", "--set", f"{key}=!", "--print-config")
     if done.returncode == 0:
         return [default, *TEXTS]
@@ -68,8 +68,8 @@ def possible_values(releases, key, default):
 
 
 def taken(releases, wanted):
-    """Those of the settings that the released version takes together, and all that it makes
-    of them. It names the one that it refuses."""
+    """Returns the settings that the released version accepts together, and the resulting
+    configuration. Its error names the setting to drop."""
     chosen = dict(wanted)
     while True:
         options = [word for key, value in chosen.items() for word in ("--set", f"{key}={value}")]
@@ -80,8 +80,8 @@ def taken(releases, wanted):
 
 
 def rounds(releases, values):
-    """Settings that are taken together, until every value had its turn. Some contradict one
-    another; those get a second turn without the others."""
+    """Groups the settings so that every value is tried. Values that contradict others get a second
+    round without those."""
     while any(values.values()):
         wanted = {key: left.pop() for key, left in values.items() if left}
         chosen, result = taken(releases, wanted)

@@ -15,7 +15,8 @@ def data(receiver):
 
 
 def start_receiver(releases, version, listen, *options, **how):
-    """One that signs, and has its port, key, neighbors and what it printed in `state`."""
+    """Starts a receiver that signs, and keeps its port, key, neighbors and checkpoint in
+    `state`."""
     settings = {"peer.state_dir": str(releases.net.directory / "state"), "security.sign": "yes"}
     return releases.peer(version, "-l", listen, "--receive", "--json", "--since-last", *options,
                          settings=settings, **how)
@@ -26,7 +27,7 @@ def incarnation(peer):
 
 
 def keys(peer):
-    """What each of its runs told the log."""
+    """Returns the key that each of its runs has logged."""
     return re.findall(r"^.* identity .* (\S{44})$", peer.log_text(), re.M)
 
 

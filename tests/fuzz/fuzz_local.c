@@ -201,7 +201,7 @@ static void run_gateway(void)
 			broke |= world.connections[i].broken;
 		world_run_gateway();
 		world_run_gateway();
-		/* A client hears the numbers before anything is published. */
+		/* A client gets the seqs before anything is published. */
 		assert_true(broke || stats(world.f).published <= numbered);
 	}
 	local_end(l, world.f->now + 5);
@@ -315,7 +315,8 @@ static void run_handover(void)
 		size_t unread = world.script.n + world.current->in.len +
 				inbox_partial(&link.conn.inbox);
 
-		/* A daemon that says no more has confirmed nothing. */
+		/* A daemon that sent nothing more cannot have confirmed
+		 * anything. */
 		if (handover(&world.member, &link) && unread == 0)
 			assert_true(identity_equal(&link.daemon,
 						   node_run(world.f->node)));

@@ -229,7 +229,7 @@ FAKE(int, fcntl, int fd, int command, ...)
 	return fd;
 }
 
-/* Its name where offsets have 32 bits by default. */
+/* The name of fcntl where offsets have 32 bits by default. */
 FAKE(int, fcntl64, int fd, int command, ...)
 {
 	return __wrap_fcntl(fd, command);

@@ -1,4 +1,4 @@
-"""A seed that is lied to by strangers, and a peer that is lied to by seeds."""
+"""A seed that gets false requests from strangers, and a peer that gets false seed replies."""
 
 import random
 from concurrent.futures import ThreadPoolExecutor
@@ -34,7 +34,7 @@ def death(who, **more):
 
 
 def forged(peers, n, rng):
-    """Deaths of peers that live, of every reason, with false leases and reporters."""
+    """False death reports for live peers, with every reason, false leases and reporters."""
     return [death({**rng.choice(peers).who, **rng.choice(({}, {"incarnation": 0}))},
                   reason=rng.choice(("left", "silent", "reset", "refused")),
                   reporter=rng.choice((None, nowhere())),
@@ -70,7 +70,7 @@ def test_a_flood_of_lies_removes_nobody_from_the_list(net):
 
 @pytest.mark.sanitize
 def test_peers_that_hang_hold_up_no_others(net):
-    """A seed asks them whether they live, and would wait for an hour."""
+    """The seed probes them, with a timeout of an hour."""
     town = Town(net, seed__dial_back="1h", seed__verify_reply="1h", seed__max_verify=4)
     hung = [net.fake() for _ in range(20)]
     for peer in hung:

@@ -257,7 +257,8 @@ static int count_descriptors(void)
 	return n;
 }
 
-/* Asking takes the lock under which the line about a new link was made. */
+/* seedpeer_ask takes the lock under which the line about a new link was
+ * logged. */
 static void ask_in_log(void *p, int level, const char *line)
 {
 	sigset_t blocked;

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#define AROUND_MS 5000 /* for what was on its way, and to find out */
+#define AROUND_MS 5000 /* for messages in flight, and for detection */
 
 static void note(struct sim *s, struct away *a, bool away)
 {
@@ -24,7 +24,7 @@ static void note(struct sim *s, struct away *a, bool away)
 	a->since_ms = -1;
 }
 
-/* The part that most living peers are in. */
+/* Returns the partition with the most living peers. */
 static uint32_t largest(const struct sim *s, const uint32_t *part)
 {
 	uint32_t *sizes = sim_alloc(s->peers.n + 1, sizeof *sizes);

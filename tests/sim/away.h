@@ -1,6 +1,6 @@
-/* When could a peer not hear the others? While it was paused, its output stood
- * still, or none of its links led to most of those that were awake. What was
- * published then may have left all stores before it was back. */
+/* Records when a peer could not receive from the others: while it was paused,
+ * its output was stalled, or none of its links led to the majority of running
+ * peers. Messages published then may have left all stores before its return. */
 #ifndef SIM_AWAY_H
 #define SIM_AWAY_H
 
@@ -11,16 +11,17 @@
 #include <stdint.h>
 
 struct away {
-	struct span *v; /* times that are over */
+	struct span *v; /* past periods */
 	size_t n, cap;
-	int64_t since_ms; /* -1: it hears them */
+	int64_t since_ms; /* -1: it is not away */
 };
 
 struct sim;
 
-/* Notes who does not hear the others now; to be called each second. */
+/* Notes which peers are away now; call it each second. */
 void away_look(struct sim *s);
-/* At that time, or so shortly before or after that it makes no difference. */
+/* Returns whether the peer was away at that time, or shortly before or
+ * after. */
 bool away_at(const struct sim *s, uint32_t peer, int64_t ms);
 
 #endif

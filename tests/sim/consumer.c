@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #define STALL_MAX_MS 10000
-#define STALL_ODDS 20 /* one read in so many is followed by a stall */
+#define STALL_ODDS 20 /* one in this many reads is followed by a stall */
 
 struct consumer {
 	struct sim *s;
@@ -214,7 +214,8 @@ void consumer_free(struct consumer *c)
 
 /* --- the final account --- */
 
-/* Whether a gap is no substitute for a message that reached the node. */
+/* Returns whether a message that reached the node must be received, so that a
+ * gap is not acceptable. */
 static bool must_receive(const struct consumer *c, uint32_t number)
 {
 	bool keeps_up = !c->stalls && !c->client && !c->ordered &&

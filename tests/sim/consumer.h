@@ -19,8 +19,9 @@ struct consumer *consumer_new(struct sim *s, uint32_t peer);
 void consumer_free(struct consumer *c); /* accepts NULL */
 /* Call it after each step of the node, while the effects are still there. */
 void consumer_feed(struct consumer *c, const struct event *ev);
-/* Lets all consumers read to the end, and checks that each has heard of all
- * that it is owed of what its node delivered or reported. */
+/* Lets all consumers read to the end, and checks that each got a message or a
+ * gap for everything that it is owed and that its node delivered or
+ * reported. */
 void consumers_check(struct sim *s);
 
 #endif

@@ -19,7 +19,8 @@ static int64_t longest_transit_ms(const struct options *o)
 	       (o->pause > 0 ? PAUSE_MAX_MS : 0);
 }
 
-/* Stamps are thinned, so the doubt grows with the time without contact. */
+/* Stamps are thinned, so the uncertainty grows with the time without
+ * contact. */
 bool is_clear_history(const struct sim *s, uint32_t peer, struct start start,
 		      uint32_t number)
 {

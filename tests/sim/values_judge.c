@@ -72,8 +72,8 @@ static void judge_write(struct sim *s, uint32_t number,
 			     number, w->peer);
 }
 
-/* Sends a write of the place's earlier run again. Whatever has seen it has a
- * higher version, so it must get none. */
+/* Repeats a write of the place's earlier run. It must not get a higher version,
+ * with which it could replace the writes that followed it. */
 static void judge_repetition(struct sim *s, uint32_t peer, uint32_t number)
 {
 	const struct write *w = &s->replicas.writes[number];

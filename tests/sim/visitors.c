@@ -6,10 +6,10 @@
 
 #define SPREAD_BYTES \
 	16384        /* the largest first message that is flagged spread */
-#define LOOK_MS 5000 /* who got no answer tries elsewhere */
-#define AGAIN_MS 200 /* who was refused does so sooner */
+#define LOOK_MS 5000 /* without an answer, try another peer */
+#define AGAIN_MS 200 /* after a refusal, try again sooner */
 #define TRIES 20
-#define CLOCKS 10 /* of so many one says 1970, and one is a day ahead */
+#define CLOCKS 10 /* of this many, one says 1970 and one is a day ahead */
 #define DAY_MS INT64_C(86400000)
 
 void visitors_init(struct sim *s)
@@ -54,7 +54,7 @@ int64_t visitors_clock(const struct sim *s, uint32_t number)
 	return number % CLOCKS == 0 ? -(int64_t)SIM_EPOCH_MS : DAY_MS;
 }
 
-/* --- coming ----------------------------------------------------------- */
+/* --- joining ---------------------------------------------------------- */
 
 static void look_at(struct sim *s, uint32_t seat, int64_t ms)
 {
@@ -73,7 +73,7 @@ static void dial(struct sim *s, uint32_t seat, unsigned link)
 	struct control *c;
 	uint32_t conn;
 
-	/* Two links to one peer would be one too many for it. */
+	/* A peer accepts only one link from a visitor. */
 	if (to == NOBODY || (link > 0 && v->conn[0] != NOBODY &&
 			     s->net.v[v->conn[0]].side[1].peer == to))
 		return;
@@ -85,7 +85,7 @@ static void dial(struct sim *s, uint32_t seat, unsigned link)
 	}
 	v->conn[link] = conn;
 	m.peer_request.id = peers_identity(&s->peers.v[self]);
-	/* Not every release says that it wants nothing of the past. */
+	/* Not every release declines the history. */
 	m.peer_request.says_history = sim_chance(&s->visitors.rng, 2) == 0;
 	c = control_new(s, &m);
 	net_control(s, conn, 1, ITEM_REQUEST, c, 2 * s->net.v[conn].base_ms);
@@ -189,7 +189,7 @@ static void leave(struct sim *s, uint32_t seat)
 	all->empty[all->empty_n++] = seat;
 }
 
-/* Nobody has taken it yet: elsewhere, if there is any hope. */
+/* No peer has confirmed the messages yet: tries another, or gives up. */
 static void look(struct sim *s, uint32_t seat)
 {
 	for (unsigned i = 0; i < VISITOR_LINKS; i++)
@@ -214,7 +214,7 @@ void visitors_arrive(struct sim *s, const struct item *it)
 	plan_next(s);
 }
 
-/* --- talking ---------------------------------------------------------- */
+/* --- frames ----------------------------------------------------------- */
 
 static void speak(struct sim *s, uint32_t seat, uint32_t conn)
 {
@@ -262,7 +262,7 @@ void visitors_hear(struct sim *s, const struct item *it)
 	while (link < VISITOR_LINKS && v->conn[link] != it->conn)
 		link++;
 	if (link == VISITOR_LINKS || it->kind == ITEM_MESSAGE)
-		return; /* it came for who is gone, or for who does not read */
+		return; /* the visitor has left, or does not read */
 	if (it->kind == ITEM_REPLY && c->m.peer_reply.verdict == PEER_ACCEPTED)
 		speak(s, seat, it->conn);
 	else if (it->kind != ITEM_CONTROL || c->m.type == MSG_BYE)

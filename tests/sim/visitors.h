@@ -1,12 +1,11 @@
-/* Runs that join, say something and leave, as `echo x | peer --send` does.
+/* Runs that join, publish and leave, as `echo x | peer --send` does. There may
+ * be a million of them, so they have no core: a visitor links to one or two
+ * peers, sends them its messages, waits until one of them has read all (a
+ * Liveliness that is answered), and sends Bye.
  *
- * There may be a million of them, so they have no core: a visitor links to one
- * or two peers, sends them its messages, waits until one of them has read all
- * (a Liveliness that is answered), and says Bye. Each is a run of its own with
- * an address of its own. While it is there it has a seat, which is a struct
- * peer without a node behind those of the lasting peers; after that eight bytes
- * are left of it.
- */
+ * Each is a separate run with its own address. While present it has a seat: a
+ * struct peer without a node, after those of the lasting peers. Afterwards it
+ * takes eight bytes. */
 #ifndef SIM_VISITORS_H
 #define SIM_VISITORS_H
 
@@ -25,7 +24,7 @@ struct visit {
 struct seat {
 	uint32_t visit;
 	uint32_t conn[VISITOR_LINKS]; /* or NOBODY */
-	int64_t look_ms; /* the ITEM_VISIT that counts; -1: nobody is here */
+	int64_t look_ms; /* of the valid ITEM_VISIT; -1: the seat is free */
 	unsigned tries;
 };
 
@@ -36,27 +35,28 @@ struct visitors {
 	struct seat *seats;
 	uint32_t empty[VISITOR_SEATS], empty_n;
 	double next_ms;
-	uint64_t unheard; /* gave up: nobody took what they said */
+	uint64_t unheard; /* gave up without a confirmation */
 };
 
 struct sim;
 
 void visitors_init(struct sim *s);
 void visitors_free(struct sim *s);
-/* They come from now on. */
+/* Starts the arrivals. */
 void visitors_begin(struct sim *s);
-/* How long that takes, and whether all have come and gone. */
+/* Return the duration of all visits, and whether all have ended. */
 int64_t visitors_ms(const struct sim *s);
 bool visitors_over(const struct sim *s);
-/* Is that number of a peer a seat? */
+/* Returns whether that peer number is a seat. */
 bool visitors_seat(const struct sim *s, uint32_t peer);
-/* Who said what at that place; NULL: no visitor was there. */
+/* Returns the visit at that place, or NULL if there was none. */
 const struct visit *visitors_at(const struct sim *s, uint32_t place);
-/* ITEM_VISIT, and what comes over a connection to a seat. */
+/* Handle ITEM_VISIT, and the data that arrives on a seat's connection. */
 void visitors_arrive(struct sim *s, const struct item *it);
 void visitors_hear(struct sim *s, const struct item *it);
-/* How far the clock of the run with that number is ahead: with visitors around
- * a tenth of all clocks says 1970, and another tenth is a day ahead. */
+/* Returns how far the clock of the run with that number is ahead. With
+ * visitors, a tenth of all clocks say 1970, and another tenth are a day
+ * ahead. */
 int64_t visitors_clock(const struct sim *s, uint32_t number);
 
 #endif

@@ -13,7 +13,7 @@ T = 30 * SLOW
 
 
 def stays(command):
-    """Does it run until somebody stops it?"""
+    """Returns whether the command runs until it is stopped."""
     if "--receive" in command:
         return "--count" not in command
     if "--members" in command or "--values" in command:
@@ -24,7 +24,7 @@ def stays(command):
 
 
 class Example:
-    """A command in a shell. One that stays is ready when that returns."""
+    """A command in a shell. A long-running one is ready when the constructor returns."""
 
     def __init__(self, net, command, path, stdin=subprocess.DEVNULL):
         self.command = command
@@ -42,7 +42,8 @@ class Example:
                 self.program = struct.unpack("iII", who)[0]
 
     def ends(self, *statuses):
-        """By itself, or at a Ctrl-C; of a pipeline the reader may have its own opinion."""
+        """Waits for its end, by itself or by Ctrl-C. A pipeline's reader may have another
+        status."""
         if stays(self.command):
             os.kill(self.program, signal.SIGTERM)
             if self.shell.popen.stdin:

@@ -27,7 +27,7 @@ def wait_clients(net, daemon, n):
 
 
 def pause(process):
-    """Its threads go on for a moment after the signal."""
+    """Stops the process, and waits: its threads run on for a moment after the signal."""
     process.send_signal(signal.SIGSTOP)
     os.waitid(os.P_PID, process.pid, os.WSTOPPED)
 

@@ -25,6 +25,6 @@ def follow(net, *options, **how):
 
 
 def changes(follower, count):
-    """Waits for so many lines of --json, and returns (how, address, name) of all."""
+    """Waits for `count` lines of --json, and returns (how, address, name) of each."""
     wait_until(lambda: len(follower.lines()) >= count, 20, f"{count} changes")
     return [(m["how"], m["address"], m["name"]) for m in map(json.loads, follower.lines())]

@@ -88,7 +88,7 @@ def releases(net, released):
 
 
 def form(text):
-    """The text with the same id and number everywhere, and single blanks."""
+    """Normalizes all ids, numbers and blanks in the text."""
     text = re.sub(r"\b(?=[a-f]*\d)[0-9a-f]{12,32}\b", "ID", text)
     return re.sub(r" +", " ", re.sub(r"\d+", "0", text))
 

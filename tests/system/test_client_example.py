@@ -1,4 +1,4 @@
-"""docs/examples/client.py is what the protocol page says: a member, if a small one."""
+"""docs/examples/client.py works as a minimal member, as the protocol page says."""
 
 import signal
 import subprocess

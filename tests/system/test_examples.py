@@ -65,7 +65,7 @@ class Document:
                        re.findall(r"(?:^    .*\n(?:\n(?=    ))?)+", text, re.M)]
 
     def is_run(self, text):
-        """False if it is listed."""
+        """Returns False if the block is listed as not run."""
         found = {begin for begin in NOT_RUN[self.name] if text.startswith(begin)}
         self.seen |= found
         return not found
@@ -81,7 +81,7 @@ class Document:
 
 
 class Reader:
-    """Types them in. What stays goes on in a terminal of its own."""
+    """Runs the commands. A long-running one continues in a terminal of its own."""
 
     def __init__(self, net, path):
         self.net, self.path, self.open_ones, self.count = net, path, [], 0
@@ -178,8 +178,8 @@ def test_the_examples_of_values_work(net):
 
 
 class Machines:
-    """Those of docs/operating.md, as far as one can stand for three: they are on 127.0.0.1,
-    share one /etc, and what a service manager would do is done here. Commands run on alpha."""
+    """The three machines of docs/operating.md, simulated on one: they are on 127.0.0.1 and share
+    one /etc, and this class acts as their service manager. Commands run on alpha."""
 
     NAMES = ("alpha", "beta", "gamma")
 
@@ -195,7 +195,7 @@ class Machines:
         net.seeds = [f"127.0.0.1:{daemons.free_port('127.0.0.1')}" for _ in net.names]
 
     def here(self, text):
-        """With the names and places of this test in it."""
+        """Returns the text with the names and paths of this test."""
         for there, place in (("/etc/seedpeer", self.etc), ("/run/secrets", self.etc),
                              ("/var/lib/seedpeer/peer-any", "state-*"),
                              ("/var/log/seedpeer", "logs"), ("=/data/", "=data/"),

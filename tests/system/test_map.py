@@ -14,7 +14,7 @@ from net import PEER, SLOW, free_port, wait_until
 
 
 def answer(process, path, pending=(202,)):
-    """The JSON of a page that may ask for some patience."""
+    """Returns the JSON of a page, and retries while it is pending."""
     def ready():
         status, _, text = get(process, path)
         assert status in (200, *pending), text
@@ -24,7 +24,7 @@ def answer(process, path, pending=(202,)):
 
 def draw(process):
     """{address: peer} of a map that has just been drawn, and all of it."""
-    answer(process, "/map")  # it may be of the last time somebody looked, and begins a new one
+    answer(process, "/map")  # may be cached from an earlier request; starts a new one
     picture = wait_until(lambda: (new := answer(process, "/map"))["age_ms"] < 400 and new, 5)
     return {peer["a"]: peer for peer in picture["peers"]}, picture
 
@@ -59,7 +59,7 @@ def trace(process, message, everybody):
 
 
 def check_with_logs(arrivals, message, processes):
-    """Each peer logged who brought it, and after how many hops."""
+    """Compares each arrival with the sender and the hops that its peer logged."""
     for p in processes:
         arrival = arrivals[p.address]
         if p.address == message["origin"]:
@@ -155,7 +155,7 @@ def test_only_pages_of_this_host_may_ask(net, eight):
         assert ask(name) in (200, 202), name
     for name in ("", "rebound.example", "rebound.example:80", "1.2.3.4.example", "a.b"):
         assert ask(name) == ask(name, "/") == 421, name
-        assert ask(name, "/status") == 200  # as ever
+        assert ask(name, "/status") == 200  # unchanged
     _, headers, text = get(peer, "/")
     assert "frame-ancestors 'none'" in headers["Content-Security-Policy"]
     assert "Access-Control-Allow-Origin" not in headers and text.startswith("<!DOCTYPE html>")
@@ -184,7 +184,7 @@ def test_slow_readers_hold_up_nobody(net, eight):
         for _ in range(100):
             s = open_ones.enter_context(socket.create_connection(where, 5 * SLOW))
             s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
-            with contextlib.suppress(OSError):  # the oldest made way
+            with contextlib.suppress(OSError):  # the oldest were evicted
                 s.sendall(b"GET /map.js HTTP/1.1\r\nHost: x\r\n\r\n")
         wait_until(lambda: len(draw(eight[0])[0]) == 8, 3)
 

@@ -1,4 +1,4 @@
-"""A peer in a script: what its command line tells it to say, and how long it waits."""
+"""A peer in a script: the messages on its command line, and how long it waits."""
 
 import base64
 import json
@@ -42,7 +42,7 @@ def test_what_is_too_long_or_missing_is_refused_before_anything_is_sent(net):
 
 @pytest.mark.parametrize("clients", ["no", "auto"])
 def test_receive_with_a_wait_leaves_when_no_message_comes(net, clients):
-    """0 when that is all it was to do, 1 when --count wants more, 69 without a network."""
+    """Status 0 without --count, 1 if --count is not reached, 69 without a network."""
     receive = [PEER, "-c", str(net.config), "--set", "gossip.catch_up=no", "--receive",
                "--wait", str(SLOW), "--set", f"control.clients={clients}"]
     net.set_up(2)

@@ -25,14 +25,14 @@ def numbers(peer):
 
 @pytest.mark.slow
 def test_thousands_of_short_runs_are_printed_once_and_caught_up_with_quickly(net):
-    """Somebody who was there throughout, and somebody who comes when all are in the store."""
+    """One reader runs throughout, and another starts when all messages are in the store."""
     net.start_seeds(1)
     there = net.peer("--receive", wait=True)
     fake = net.fake()
     link = fake.link(there.address, 30 * SLOW)
     link.send_bytes(visits(1, RUNS))
     wait_until(lambda: len(there.lines()) >= RUNS, 60, "all runs are printed")
-    # The first ones are beyond the records: a copy is one all the same.
+    # The first runs no longer have records, but their duplicates are still recognized.
     link.send_bytes(visits(1, 1000) + visits(RUNS + 1, RUNS + 1000))
     link.ping(30 * SLOW)
     wait_until(lambda: len(there.lines()) >= RUNS + 1000, 30)

@@ -1,4 +1,4 @@
-/* Frames and batches of a test's own making. */
+/* Builds frames and batches for tests. */
 #ifndef FRAMES_H
 #define FRAMES_H
 
@@ -16,7 +16,7 @@ static inline size_t put_frame(uint8_t *at, uint8_t hops, char letter, size_t n)
 	return FRAME_HEAD_BYTES + n;
 }
 
-/* The same as a batch of its own. */
+/* Returns such a frame as a batch. */
 static inline struct batch *batch_of_frame(uint8_t hops, char letter, size_t n)
 {
 	struct batch_item items[2] = { { 0 } };
@@ -32,7 +32,7 @@ static inline struct batch *batch_of_frame(uint8_t hops, char letter, size_t n)
 	return b;
 }
 
-/* That Message and n - 1 that follow it and say the same. */
+/* Returns a batch of that Message and n - 1 successors with the same data. */
 static inline struct batch *batch_from(struct msg_message m, uint32_t n)
 {
 	uint64_t first = m.seq;
@@ -53,7 +53,7 @@ static inline struct batch *batch_from(struct msg_message m, uint32_t n)
 	return b;
 }
 
-/* Messages first .. last of a run, all of which say that. */
+/* Returns messages first .. last of a run, all with that data. */
 static inline struct batch *batch_of(const struct identity *origin,
 				     uint64_t first, uint64_t last,
 				     const char *text)

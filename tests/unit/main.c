@@ -1,4 +1,4 @@
-/* The main of every unit test program: runs what TEST entered. */
+/* The main of every unit test program: runs the tests that TEST registered. */
 #include "test.h"
 
 #include "base/crypto.h"

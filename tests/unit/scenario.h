@@ -29,7 +29,7 @@ void scenario_end(struct sim *s);
 /* Runs for ms of virtual time. */
 void run(struct sim *s, int64_t ms);
 
-/* Steps until it holds, at most so many virtual ms, or the test fails. */
+/* Steps until the condition holds; fails after `ms` of virtual time. */
 #define UNTIL(s, ms, holds)                                                 \
 	do {                                                                \
 		int64_t end_ = sim_now(s) + (ms);                           \
@@ -40,7 +40,7 @@ void run(struct sim *s, int64_t ms);
 				 #holds);                                   \
 	} while (0)
 
-/* The same, for what must hold all the time. */
+/* Steps for `ms`, and fails as soon as the condition does not hold. */
 #define ALWAYS(s, ms, holds)                                          \
 	do {                                                          \
 		int64_t end_ = sim_now(s) + (ms);                     \
@@ -58,8 +58,7 @@ uint32_t speak(struct sim *s, uint32_t peer, uint32_t n);
 /* Peers first .. first+n-1, and the seeds with an odd number, cannot reach the
  * others any more; net_heal ends that. */
 void cut_off(struct sim *s, uint32_t first, uint32_t n);
-/* `to` hears this control message from its neighbor `from`, which never said
- * it. */
+/* Delivers a forged control message to `to`, as if from its neighbor `from`. */
 void forge(struct sim *s, uint32_t from, uint32_t to, const struct message *m);
 
 /* All living peers are one network. */
@@ -68,7 +67,7 @@ bool are_linked(const struct sim *s, uint32_t a, uint32_t b);
 unsigned links_of(const struct sim *s, uint32_t peer);
 /* How many seeds have this run of the peer in their lists. */
 unsigned seeds_listing(const struct sim *s, uint32_t peer);
-/* Do all living peers have all messages from that one on? */
+/* Returns whether all living peers have all messages from that one on. */
 bool all_heard(const struct sim *s, uint32_t first_message);
 bool heard(const struct sim *s, uint32_t peer, uint32_t message);
 

@@ -50,16 +50,16 @@
 
 struct story {
 	struct fixture *f;
-	char *words[STORY_WORDS + 1];     /* NULL behind the last */
+	char *words[STORY_WORDS + 1];     /* terminated by NULL */
 	struct range ranges[STORY_WORDS]; /* those of them that are ranges */
 	size_t range_count;
 	uint8_t chosen[3]; /* x, y, z */
 };
 
-static char story_sentence[200]; /* that is being told */
+static char story_sentence[200]; /* the current one */
 static size_t story_bytes;       /* of a message */
 
-/* After a test: where a story broke off. */
+/* After a test: prints the sentence at which a story failed. */
 static inline int story_end(void **state)
 {
 	(void)state;
@@ -128,7 +128,7 @@ static inline link_set story_links(struct story *s, unsigned i, link_set among)
 	return set;
 }
 
-/* A range, or a run alone, which has no numbers; false: another word. */
+/* Parses a range, or a run without seqs. Returns false for any other word. */
 static inline bool story_range(const struct story *s, char *word,
 			       struct range *r)
 {
@@ -145,7 +145,8 @@ static inline bool story_range(const struct story *s, char *word,
 	return *word == '\0';
 }
 
-/* In whatever direction it goes. MSG_TYPES: a loss, an effect of its own. */
+/* Returns the message type of the sentence, in either direction. MSG_TYPES
+ * stands for a loss, which is an effect of its own. */
 static inline enum message_type story_type(const struct story *s, unsigned i)
 {
 	static const struct {
@@ -277,7 +278,7 @@ static inline void story_up(struct story *s)
 	assert_int_not_equal(request_as(s->f, &m), LINK_NONE);
 }
 
-/* What happens at the node itself; false if that is no such sentence. */
+/* Runs an event at the node itself. Returns false for any other sentence. */
 static inline bool story_node(struct story *s)
 {
 	struct fixture *f = s->f;
@@ -308,7 +309,7 @@ static inline bool story_node(struct story *s)
 
 /* --- checks --------------------------------------------------------------- */
 
-/* These and no others, in any order. */
+/* Checks for exactly these ranges, in any order. */
 static inline void story_compare(const struct story *s, const struct range *got,
 				 size_t n)
 {
@@ -348,7 +349,7 @@ static inline void story_check_runs(const struct story *s,
 	story_compare(s, got, m->runs.n);
 }
 
-/* To whom the last step said such a thing. */
+/* Returns the links to which the last step sent such a message. */
 static inline link_set story_told(const struct story *s, enum message_type type)
 {
 	link_set to = 0;
@@ -532,7 +533,7 @@ static inline void story_tell(struct story *s, const char *sentence, size_t n)
 		story_check(s);
 }
 
-/* A story, or a part of one; the text is a format as for printf. */
+/* Runs a story, or a part of one; the text is a format as for printf. */
 __attribute__((format(printf, 2, 3))) static inline void
 play(struct fixture *f, const char *format, ...)
 {

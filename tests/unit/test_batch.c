@@ -41,7 +41,7 @@ static void check_batch(const struct batch *b, uint64_t first, uint64_t last,
 		assert_int_equal(h.hops, hops);
 		assert_int_equal(h.body_bytes, batch_body_bytes(b, seq));
 		assert_memory_equal(codec_data(b, seq, &n, &m), "text", 4);
-		assert_null(m.memory); /* it stands there */
+		assert_null(m.memory); /* it is not copied */
 		assert_int_equal(codec_open(b, seq, &m), ERR_OK);
 		assert_int_equal(m.message.seq, seq);
 		message_clear(&m);
@@ -63,7 +63,7 @@ TEST(a_slice_has_the_bytes_of_its_messages)
 	batch_release(NULL);
 }
 
-/* Others may be sending the first one just then: it stays as it was. */
+/* Other threads may be sending the original, so it must not change. */
 TEST(a_copy_has_marks_of_its_own)
 {
 	struct batch *b = ten(), *copy;
@@ -135,6 +135,6 @@ TEST(lives_until_the_last_of_several_threads_releases_it)
 	for (size_t i = 0; i < COUNT_OF(t); i++)
 		pthread_join(t[i], NULL);
 	assert_int_equal(atomic_load(&b->refs), 1);
-	check_batch(b, 11, 20, 0, 3); /* ASan would tell */
+	check_batch(b, 11, 20, 0, 3); /* ASan detects a use after free */
 	batch_release(b);
 }

@@ -1,4 +1,5 @@
-/* Who sees a message that a local client publishes through a real hub. */
+/* The visibility of a message that a local client publishes through a real
+ * hub. */
 #include "gateway/local_impl.h"
 
 #include "node_fixture.h"

@@ -14,7 +14,7 @@ struct sent {
 	const char *key, *text;
 };
 
-/* What was read from a connection, frame behind frame. */
+/* The bytes read from a connection: consecutive frames. */
 struct stream {
 	struct buf bytes;
 	size_t at; /* the next one */
@@ -41,7 +41,8 @@ static void put(struct stream *s, const struct sent *v)
 			v->hops);
 }
 
-/* The next one, as the reader of a link does it; false: it stays. */
+/* Gathers the next frame, as the reader of a link does. Returns false if it
+ * does not fit the batch. */
 static bool gather_next(struct gather *g, struct stream *s)
 {
 	const uint8_t *frame = (const uint8_t *)s->bytes.data + s->at;
@@ -60,7 +61,7 @@ static bool gather_next(struct gather *g, struct stream *s)
 	return goes;
 }
 
-/* --- which go together ---------------------------------------------------- */
+/* --- which frames form a batch -------------------------------------------- */
 
 TEST(messages_that_follow_one_another_go_together)
 {
@@ -70,7 +71,7 @@ TEST(messages_that_follow_one_another_go_together)
 		bool goes;
 	} cases[] = {
 		{ { 1, 6, 0, 2, KEY_A, NULL }, true },
-		{ { 1, 6, 0, 2, KEY_A, "\n" }, true }, /* whatever it says */
+		{ { 1, 6, 0, 2, KEY_A, "\n" }, true }, /* any data */
 		{ { 1, 7, 0, 2, KEY_A, NULL }, false },
 		{ { 1, 5, 0, 2, KEY_A, NULL }, false },
 		{ { 2, 6, 0, 2, KEY_A, NULL }, false },
@@ -131,7 +132,7 @@ TEST(batch_expires_if_any_of_its_messages_does)
 	}
 }
 
-/* Another frame came between: they do not lie in one piece. */
+/* Another frame came between them, so they are not contiguous. */
 TEST(only_frames_that_adjoin_go_together)
 {
 	static const struct sent five = { .incarnation = 1, .seq = 5 };
@@ -172,9 +173,9 @@ TEST(a_batch_has_a_limit)
 	buf_free(&s.bytes);
 }
 
-/* --- what becomes of them ------------------------------------------------- */
+/* --- the resulting batch -------------------------------------------------- */
 
-/* R8: only a first message is spread, and nobody passes on a recovery. */
+/* R8: only a first message is spread, and a recovery is never forwarded. */
 TEST(they_are_ready_to_go_a_hop_further)
 {
 	static const struct {
@@ -218,7 +219,7 @@ TEST(they_are_ready_to_go_a_hop_further)
 	}
 }
 
-/* It is read from there without looking for it again. */
+/* The data is then read from there without parsing again. */
 TEST(it_is_known_where_data_stands_as_it_is)
 {
 	static const struct {
@@ -236,7 +237,7 @@ TEST(it_is_known_where_data_stands_as_it_is)
 	for (size_t i = 0; i < COUNT_OF(cases); i++)
 		assert_true(gather_next(&g, &s));
 	b = gather_take(&g);
-	memset(s.bytes.data, 0, s.bytes.len); /* the inbox reads on */
+	memset(s.bytes.data, 0, s.bytes.len); /* the inbox is reused */
 	for (size_t i = 0; i < COUNT_OF(cases); i++) {
 		struct message m;
 		size_t n;

@@ -4,7 +4,7 @@
 
 #include "base/rng.h"
 
-/* Whatever comes together, the last hundred are shown, each alone. */
+/* The last hundred are shown one by one, however they were batched. */
 TEST(the_last_hundred_messages_are_shown_in_order)
 {
 	struct identity run = { .incarnation = 1,

@@ -21,7 +21,7 @@ static int dial(const struct addr *to)
 	return fd;
 }
 
-/* A crowd at one address does not keep the other one waiting. */
+/* Many clients at one address do not starve the other. */
 TEST(callers_of_all_addresses_are_served_in_turn_at_one_port)
 {
 	struct addr at[] = { here(ADDR_V4, 0), here(ADDR_V6, 0) }, bound, who;
@@ -45,7 +45,7 @@ TEST(callers_of_all_addresses_are_served_in_turn_at_one_port)
 	listener_close(&l);
 }
 
-/* 192.0.2.1 and [2001:db8::1] are nobody's addresses. */
+/* 192.0.2.1 and [2001:db8::1] are reserved, so no machine has them. */
 TEST(the_first_address_has_to_be_ours_and_others_are_left_out)
 {
 	struct addr away = { { 192, 0, 2, 1 }, .family = ADDR_V4 }, bound;
@@ -71,7 +71,7 @@ TEST(a_port_that_is_taken_at_one_address_is_no_port_for_all)
 	at[0].port = at[1].port = taken.port;
 	assert_int_equal(listener_open(&l, at, 2, &bound), ERR_SYSTEM);
 	assert_int_equal(errno, EADDRINUSE);
-	assert_ok(listener_open(&l, at, 1, &bound)); /* it was given back */
+	assert_ok(listener_open(&l, at, 1, &bound)); /* the port was released */
 	listener_close(&l);
 	sock_close(other);
 }

@@ -1,8 +1,8 @@
 #include "story.h"
 
-#define AWAY_MS 60000 /* the user had all there was so long ago */
+#define AWAY_MS 60000 /* the consumer was up to date this long ago */
 
-/* A node that goes on where an earlier run ended, with that many neighbors. */
+/* A node that resumes from an earlier run, with that many neighbors. */
 static struct fixture *fixture_back(unsigned links)
 {
 	struct fixture *f = fixture_new(1);
@@ -20,10 +20,10 @@ static struct fixture *fixture_back(unsigned links)
 	return f;
 }
 
-#define UNSURE (UINT64_MAX - 1) /* it does not know what is gone */
+#define UNSURE (UINT64_MAX - 1) /* it does not know what it has evicted */
 
-/* The neighbor has told what it holds; and what was gone that long ago, 0:
- * nothing. */
+/* The neighbor sends its inventory, and the age of its latest eviction (0:
+ * none). */
 static void tell_gone(struct fixture *f, uint8_t slot, uint64_t gone_ms,
 		      bool more)
 {
@@ -44,8 +44,8 @@ static void check_missed(struct fixture *f, bool missed)
 	assert_false(tick_heard_until(f, EF_MISSED, 60000)); /* once */
 }
 
-/* What each of three neighbors says, 0: nothing is gone; NONE: nothing at all.
- */
+/* The eviction age that each of three neighbors reports; 0: none was evicted;
+ * NONE: no report. */
 #define NONE UINT64_MAX
 
 static const struct {
@@ -113,7 +113,7 @@ TEST(nobody_without_a_past_misses_anything)
 	fixture_free(f);
 }
 
-/* --- what a peer says itself --------------------------------------------- */
+/* --- the node's own reports ---------------------------------------------- */
 
 static uint64_t told_gone(struct fixture *f)
 {
@@ -124,7 +124,7 @@ static uint64_t told_gone(struct fixture *f)
 	return m->says_gone ? m->gone_ms : NONE;
 }
 
-/* Of run b a part is left, which shows the rest. */
+/* Part of run b is still stored, which reveals the evicted rest. */
 TEST(a_full_store_says_when_the_newest_came_of_what_is_gone)
 {
 	struct fixture *f = fixture_new(1);

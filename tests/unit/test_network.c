@@ -25,7 +25,7 @@ static bool all_listed(const struct sim *s, unsigned n)
 	return true;
 }
 
-/* A network of n peers that all know each other's whereabouts. */
+/* Returns a network of n peers that has settled. */
 static struct sim *settled(const char *options, uint32_t n)
 {
 	struct sim *s = scenario(options);
@@ -250,7 +250,7 @@ TEST(a_peer_that_leaves_is_off_the_lists_at_once_and_reported_by_nobody)
 	peers_end(s, 4, END_LEAVE);
 	UNTIL(s, 500, seeds_listing(s, 4) == 0);
 	run(s, 30000);
-	assert_int_equal(s->seeds.deaths, 2); /* its own word to two seeds */
+	assert_int_equal(s->seeds.deaths, 2); /* its own report to two seeds */
 	scenario_end(s);
 }
 

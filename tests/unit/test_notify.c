@@ -46,7 +46,7 @@ static void fill(struct fixture *f)
 	assert_int_equal(errno, EAGAIN);
 }
 
-/* The next word that is not the other service's; "" when there is none. */
+/* Returns the next notification that is not the other service's, or "". */
 static const char *heard(struct fixture *f)
 {
 	static char text[32];

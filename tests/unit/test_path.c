@@ -4,7 +4,7 @@
 
 #include <netinet/tcp.h>
 
-/* What a new connection there would send at most. */
+/* Returns the maximum segment size of a new connection to that address. */
 static int segment_toward(const char *text)
 {
 	socklen_t n = sizeof(int);
@@ -43,7 +43,7 @@ TEST(a_connection_that_works_is_not_blocked)
 	int fd[2];
 
 	tcp_pair(ADDR_V4, fd);
-	stuff(fd[0]); /* the other side does not read: that is another matter */
+	stuff(fd[0]); /* a receiver that does not read is a different case */
 	assert_false(path_is_blocked(fd[0]));
 	assert_false(path_is_blocked(-1));
 	close_pair(fd);

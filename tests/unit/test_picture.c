@@ -14,7 +14,7 @@ static struct addr at(unsigned number)
 			      .family = ADDR_V4 };
 }
 
-/* Peer `who` answers, and names these; 0 ends them. */
+/* Peer `who` answers with these neighbors; the list ends with 0. */
 static void answers(struct target *t, unsigned who, const unsigned *names)
 {
 	struct addr *v = calloc(8, sizeof *v);
@@ -223,7 +223,7 @@ TEST(a_trace_is_the_tree_by_which_a_message_came)
 	picture_free(&p);
 }
 
-/* Whoever lies about hops and neighbors makes no loop. */
+/* False hops and neighbors cause no loop. */
 TEST(peers_that_name_each_other_end_the_tree)
 {
 	struct picture p = { 0 };

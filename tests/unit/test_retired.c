@@ -27,7 +27,7 @@ static uint64_t last_of(const struct retired *t, uint64_t number)
 	return last;
 }
 
-/* A million come; nothing is ever known of one that did not. */
+/* Adds a million runs; a run that was not added is never reported as known. */
 TEST(the_last_393216_runs_are_known_whatever_their_number)
 {
 	enum { RUNS = 1000000, KNOWN = RETIRED_CELLS / 4 * 3 };
@@ -56,10 +56,10 @@ TEST(a_run_that_went_again_is_known_by_its_later_end)
 	add(&t, 1, newest);
 	assert_int_equal(last_of(&t, 1), newest);
 	for (uint64_t i = 2; i < RETIRED_CELLS; i++)
-		add(&t, i, 1); /* so it stands in the old table */
+		add(&t, i, 1); /* so it is in the old table */
 	add(&t, 1, 7);
 	assert_int_equal(last_of(&t, 1), 7);
-	add(&t, 0, 0); /* nothing of it had come */
+	add(&t, 0, 0); /* none of its messages had arrived */
 	assert_int_equal(last_of(&t, 0), 0);
 	retired_free(&t);
 }

@@ -4,13 +4,13 @@
 
 #include <netdb.h>
 
-/* The Makefile puts these in front of the real ones. */
+/* The Makefile wraps the real functions with these. */
 int __wrap_getaddrinfo(const char *host, const char *service,
 		       const struct addrinfo *hints, struct addrinfo **out);
 void __wrap_freeaddrinfo(struct addrinfo *list);
 
-/* The last numbers of 127.0.0.N that every name stands for, in the order in
- * which the name server tells them; 0 ends them. 6 is [::1]. */
+/* The addresses that every name resolves to, in the name server's order: the
+ * last numbers of 127.0.0.N, ended by 0. 6 stands for [::1]. */
 static const char *answer;
 
 int __wrap_getaddrinfo(const char *host, const char *service,
@@ -51,7 +51,7 @@ void __wrap_freeaddrinfo(struct addrinfo *list)
 	(void)list;
 }
 
-/* What is asked at, in the form of `answer`. */
+/* Returns the addresses chosen for a seed, in the form of `answer`. */
 static const char *asked(const struct config_seed *s, int family, size_t *count)
 {
 	static char text[SOCK_RESOLVE_MAX + 1];
@@ -95,7 +95,7 @@ TEST(the_own_family_is_asked_first_and_tells_how_many_seeds_there_are)
 	assert_int_equal(count, 0);
 }
 
-/* Also when they are told in another order each time. */
+/* Even if the name server changes their order each time. */
 TEST(each_entry_of_a_name_is_one_of_its_addresses)
 {
 	struct config c;

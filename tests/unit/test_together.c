@@ -1,4 +1,4 @@
-/* What comes in one batch is taken like the same messages one by one. */
+/* A batch has the same effect as its messages one by one. */
 #include "node_fixture.h"
 
 #include "base/rng.h"
@@ -14,7 +14,7 @@ struct side {
 	uint64_t given[TOGETHER]; /* in this order */
 	size_t given_n;
 	link_set sent[TOGETHER];
-	uint64_t found; /* so many answers to EV_FIND, and their seqs */
+	uint64_t found; /* the number of answers to EV_FIND, and their seqs */
 };
 
 struct pair {
@@ -108,8 +108,8 @@ static void check_same_store(const struct pair *p)
 	}
 }
 
-/* Up to 20 messages from anywhere; one of them may have another text than it
- * had before, and at last one run is signed, as a rule. */
+/* Returns up to 20 messages of a random run. One may differ from an earlier
+ * copy. With `signs`, run 0 is usually signed. */
 static struct batch *any_batch(struct pair *p, bool signs)
 {
 	unsigned run = (unsigned)rng_below(&p->r, RUNS);
@@ -143,7 +143,7 @@ static void announce_both(struct pair *p, uint8_t link)
 				   first, last);
 }
 
-/* What the last step sent, one message after the other. */
+/* Lists the messages that the last step sent. */
 static size_t list_sent(const struct fixture *f, uint64_t *list, size_t cap)
 {
 	const struct effect *e;
@@ -158,7 +158,7 @@ static size_t list_sent(const struct fixture *f, uint64_t *list, size_t cap)
 	return n;
 }
 
-/* A neighbor asks, or goes on reading its answers (R11). */
+/* A neighbor requests messages, or resumes reading the answers (R11). */
 static void ask_both(struct pair *p, uint8_t link)
 {
 	struct identity id = run_of(p, (unsigned)rng_below(&p->r, RUNS));
@@ -185,7 +185,7 @@ static void ask_both(struct pair *p, uint8_t link)
 				 none[1]->say.not_found.ranges.n);
 }
 
-/* The user looks for one of these, which may be there, or come again. */
+/* The user searches for one of these, which may be stored or arrive again. */
 static void find_both(struct pair *p, const struct batch *b)
 {
 	struct event ev = { .kind = EV_FIND };
@@ -211,7 +211,7 @@ static void publish_both(struct pair *p)
 	batch_release(b);
 }
 
-/* Time passes in small steps, and the neighbors live. */
+/* Time passes in small steps, and the neighbors stay alive. */
 static void wait_both(struct pair *p)
 {
 	p->whole.f->now += (int64_t)rng_below(&p->r, 200);

@@ -4,8 +4,8 @@
 
 #include "test.h"
 
-/* Takes the next of the texts in a list like "a|b|c" out of it; NULL behind the
- * last. It lasts until the next call. */
+/* Removes and returns the next text of a list like "a|b|c", or NULL after the
+ * last. The result is valid until the next call. */
 static inline char *next_text(const char **list)
 {
 	static char text[512];
@@ -21,7 +21,8 @@ static inline char *next_text(const char **list)
 	return text;
 }
 
-/* The text with a " for every '. It lasts for the next three calls. */
+/* Returns the text with a " for every '. It stays valid for three more
+ * calls. */
 static inline const char *json(const char *text)
 {
 	static char texts[4][1024];

@@ -10,7 +10,8 @@ struct holdback {
 	struct holdback *prev, *next;
 };
 
-/* Searches from the end, where most events belong. NULL: it is the first. */
+/* Returns the entry after which `seq` belongs, or NULL for the front. Searches
+ * from the end, where most events belong. */
 static struct holdback *entry_before(struct holdback *list, uint64_t seq)
 {
 	struct holdback *h;

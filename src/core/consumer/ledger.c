@@ -15,17 +15,17 @@
 #define HOLES_MAX 4096      /* of a run; beyond that the oldest becomes a gap */
 #define EXCLUDED_MAX 524288 /* ranges of a run: 8 MiB */
 
-/* One run. */
+/* The delivery state of one run. */
 struct track {
 	struct kin kin; /* must be first */
 	struct identity run;
 	struct holdback *held;
 	struct ranges had;  /* delivered or skipped */
 	struct ranges done; /* those, and the ones that cannot be delivered */
-	/* To be skipped in their turn. They are kept apart because they may be
-	 * far ahead of the stream, with a hole before each. */
+	/* Messages to skip when they arrive. They are not in `had`, because
+	 * they may be far ahead of the stream, with a hole before each. */
 	struct ranges excluded;
-	uint64_t newest;   /* seq that was passed on in order */
+	uint64_t newest;   /* the last seq that was passed on in order */
 	uint64_t expected; /* later runs at its address wait up to this seq */
 	bool waits;        /* for an earlier run at its address */
 	bool resumed;      /* it is in the checkpoint */
@@ -61,7 +61,7 @@ static void list_holes(struct ledger *l, struct track *t, bool any)
 	t->has_holes = any;
 }
 
-/* Up to which seq nothing is missing. */
+/* Returns the seq up to which nothing is missing. */
 static uint64_t complete_to(const struct track *t)
 {
 	return t->done.n > 0 && t->done.v[0].first == 1 ? t->done.v[0].last : 0;
@@ -72,8 +72,9 @@ static struct track *predecessor(const struct track *t)
 	return (struct track *)t->kin.earlier;
 }
 
-/* Makes the gaps of the earlier runs at the address final. One that has passed
- * on a message has done that for those before it. */
+/* Makes the gaps of the earlier runs at the address final. It stops at a run
+ * that has passed on a message, which has already closed its own
+ * predecessors. */
 static void close_predecessors(struct track *t)
 {
 	for (bool last = false; !last && (t = predecessor(t)) != NULL;) {
@@ -83,8 +84,9 @@ static void close_predecessors(struct track *t)
 	}
 }
 
-/* A message that arrives after its gap is dropped if it would break the order.
- * A gap leaves out the messages that arrived while it waited. */
+/* Emits an event to an ordered consumer. A message that arrives after its gap
+ * is dropped if it would break the order. A gap omits the messages that arrived
+ * while it was held back. */
 static void emit_in_order(struct ledger *l, struct track *t,
 			  const struct sub_event *e)
 {
@@ -128,7 +130,7 @@ static bool holds_up_successor(const struct track *t)
 	       (t->waits || t->held != NULL || complete_to(t) < t->expected);
 }
 
-/* Passes on what is in order now, of the run and of its successors. */
+/* Emits the held events of the run and its successors that are now in order. */
 static void release_lineage(struct ledger *l, struct track *t)
 {
 	for (struct track *next; t != NULL; t = next) {
@@ -141,7 +143,7 @@ static void release_lineage(struct ledger *l, struct track *t)
 	}
 }
 
-/* Whether messages of the run or of a successor wait for its holes. */
+/* Returns whether messages of the run or of a successor wait for its holes. */
 static bool holds_up_messages(const struct track *t)
 {
 	while (t->held == NULL && successor(t) != NULL && successor(t)->waits)
@@ -149,7 +151,8 @@ static bool holds_up_messages(const struct track *t)
 	return t->held != NULL;
 }
 
-/* Messages for which there is no memory to wait become a gap. */
+/* Emits the event, or holds it back until it is in order. If memory for that is
+ * lacking, its messages become a gap. */
 static void pass_on(struct ledger *l, struct track *t,
 		    const struct sub_event *e)
 {
@@ -166,11 +169,11 @@ static void pass_on(struct ledger *l, struct track *t,
 
 /* --- entering events --- */
 
-/* The source applies the rule of owed.c. In addition, history that the consumer
- * has begun to read must not have a silent hole if it was slow or away, or
- * expects order.
- * Before 0.3.0 sources knew no ages, and only a run's beginning could be
- * history. */
+/* Returns whether the consumer must be told of the gap. The source has applied
+ * the rule of owed.c. In addition, a hole in history that the consumer has
+ * begun to read is reported if the consumer was slow, has resumed, or expects
+ * order. Sources before 0.3.0 know no ages, so for them only the beginning of a
+ * run can be history. */
 static bool is_owed(const struct ledger *l, const struct track *t,
 		    const struct sub_event *gap)
 {
@@ -228,8 +231,9 @@ static void bound_holes(struct ledger *l, struct track *t, struct ranges *set)
 	}
 }
 
-/* After a change of the run. Exclusions go by halves, so that each is moved
- * only a few times. */
+/* Enforces the limits and releases held events after a change of the run. Old
+ * exclusions are removed half at a time, so that each is moved only a few
+ * times. */
 static void tidy(struct ledger *l, struct track *t)
 {
 	struct ranges *excluded = &t->excluded;
@@ -246,8 +250,8 @@ static void tidy(struct ledger *l, struct track *t)
 	list_holes(l, t, next_hole(t, 1, &hole));
 }
 
-/* R18: once a run signs, what came unsigned in its name was forged, and must
- * not use up its seqs. */
+/* Resets the run at its first signed message. Earlier unsigned messages in its
+ * name were forged, and must not use up its seqs (R18). */
 static void note_signer(struct ledger *l, struct track *t,
 			const struct batch *b)
 {
@@ -288,7 +292,8 @@ void ledger_free(struct ledger *l)
 	l->forgotten = NULL;
 }
 
-/* If the run comes back, its beginning must not look like a hole. */
+/* Remembers how far a forgotten run was complete, so that its beginning does
+ * not look like a hole if the run returns. */
 static void remember(struct ledger *l, const struct track *t)
 {
 	if (l->forgotten == NULL) {
@@ -365,7 +370,8 @@ static struct track *track_of(struct ledger *l, const struct identity *run)
 	return t;
 }
 
-/* A source that overtook the consumer may have forgotten the expected runs. */
+/* Stops waiting for expected messages, because a source that has overtaken the
+ * consumer may have forgotten their runs. */
 static void drop_expectations(struct ledger *l)
 {
 	for (struct track *t = l->with_holes, *next; t != NULL; t = next) {

@@ -17,7 +17,7 @@ struct ledger {
 	 * SUB_GAP. */
 	void (*emit)(void *ctx, const struct sub_event *e);
 	void *ctx;
-	uint64_t runs_max; /* of more runs the longest idle one is forgotten */
+	uint64_t runs_max; /* beyond it, the longest idle run is forgotten */
 	uint64_t secret;   /* random, for the hash table */
 	/* Bytes that may wait for earlier messages; 0: order does not matter.
 	 */

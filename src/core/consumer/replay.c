@@ -190,7 +190,7 @@ void range_set_subtract(struct buf *out, const struct buf *set,
 
 bool range_list_extend(struct buf *list, const struct range *r)
 {
-	const size_t recent = 16; /* runs take turns */
+	const size_t recent = 16; /* ranges of several runs interleave */
 	struct range *v = (void *)list->data;
 	size_t n = list->len / sizeof *v;
 

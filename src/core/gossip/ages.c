@@ -1,8 +1,9 @@
-/* Sends the `ages` of a Have: for each run its timeline, and how far its
- * messages are gone from here (R21). dating.c reads them. */
+/* Sends the `ages` of a Have: the timeline of each run, and its highest seq
+ * that this peer has evicted or given up (R21). dating.c reads them. */
 #include "core/gossip/gossip.h"
 
-#define IDLE_MS (INT64_C(7) * 24 * 3600 * 1000) /* evicted runs are named */
+/* An evicted run is named in `ages` for this long. */
+#define IDLE_MS (INT64_C(7) * 24 * 3600 * 1000)
 
 int64_t ages_since(const struct step *s, int64_t then_ms)
 {

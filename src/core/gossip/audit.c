@@ -18,7 +18,8 @@ static bool lacks(const struct origin *r, uint64_t last)
 	return ranges_gap(&r->covered, 1, last, &v);
 }
 
-/* Of a run without ages, pull.c looks after the live part. */
+/* Returns the highest seq to audit. In a run without ages, pull.c handles the
+ * losses from the first live message on. */
 static uint64_t last_to_audit(const struct origin *r)
 {
 	return r->dated || r->live_from == 0 ? timeline_head(&r->timeline).seq
@@ -78,9 +79,9 @@ void audit_unwanted(struct step *s, struct origin *r, const struct want *t)
 	audit_watch(s, r);
 }
 
-/* Up to which seq messages may be given up. Unless a neighbor has said that
- * they are gone, they may still be on their way, or return with a neighbor that
- * was lost. */
+/* Returns the seq up to which messages may be given up. Unless a neighbor has
+ * said that they are gone, that waits for lost_after: they may still be in
+ * flight, or return with a neighbor that was lost. */
 static uint64_t verdict_limit(const struct step *s, const struct origin *r)
 {
 	const struct run_audit *a = &r->audit;
@@ -154,8 +155,10 @@ static void give_up_expired(struct step *s)
 			give_up(s, r, v);
 }
 
-/* Denied history needs no proof: no consumer is owed it, and ordered ones wait
- * for it. A run that is nothing but evicted history is not worth a relay. */
+/* Gives up the messages that no neighbor offers. `proven` means that all links
+ * have answered the ping. Without that, only denied history is given up: no
+ * consumer is owed it, and ordered consumers wait for it. The ages of the run
+ * are relayed, unless it consists only of evicted history. */
 static void give_verdicts(struct step *s, bool proven)
 {
 	struct ages_out relay = { .to = s->n->up };
@@ -241,7 +244,8 @@ void audit_link_up(struct step *s, uint8_t slot)
 	}
 }
 
-/* If that was the last answer missing, the next tick pings again. */
+/* Stops waiting for the link. If its answer was the last one missing, the next
+ * tick pings again. */
 void audit_link_down(struct step *s, uint8_t slot)
 {
 	s->g->audit.awaited &= (link_set)~link_bit(slot);

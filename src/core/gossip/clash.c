@@ -6,13 +6,12 @@
 #include "core/gossip/gossip.h"
 
 #define SLACK_MS 100
-#define EARLY_MS                                                     \
-	2000 /* after the first link, clocks cannot have drifted far \
-	      */
+/* For this long after the first link, clocks cannot have drifted far. */
+#define EARLY_MS 2000
 #define INCARNATION_MAX (SEQ_MAX / 4)
 
-/* Continues under an incarnation beyond `used`, and has the messages `again`
- * published once more. */
+/* Continues under an incarnation above `used`, and asks the shell to publish
+ * the messages in `again` once more. */
 static void rename_run(struct step *s, uint64_t used, struct span again)
 {
 	struct identity next = *own_run(s->n);
@@ -64,7 +63,9 @@ static void ask_for_proof(struct step *s, uint8_t slot, struct span suspects)
 	s->g->suspects = suspects;
 }
 
-/* At the first links, `taken` proves nothing: a single machine sets it. */
+/* Compares a neighbor's ages of this run with its own messages, and renames the
+ * run or asks for proof if they conflict. During the first links all messages
+ * are checked, because a single machine sets `taken` without any neighbor. */
 static void check_own(struct step *s, uint8_t slot, const struct run_ages *a,
 		      uint64_t used)
 {

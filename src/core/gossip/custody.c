@@ -23,7 +23,8 @@ void custody_forget(struct step *s, struct origin *r)
 	r->custody_prev = NULL;
 }
 
-/* The ages must go first, or the messages would look new. */
+/* Chooses a link that has been told the whole store. The ages must precede the
+ * messages, or those would look new. */
 static link_set choose_link(const struct step *s, uint8_t *slot)
 {
 	link_set usable = tree_usable(s) & links_witnesses(s->n);

@@ -58,8 +58,9 @@ void dating_subscribe(struct step *s, int64_t since_ms)
 
 /* --- learning the ages of messages --- */
 
-/* While an old neighbor hands over its history, a new one may pass the same
- * messages on without knowing their age. */
+/* Returns whether the run's timeline can be trusted. While a neighbor without
+ * ages hands over its history, another may relay the same messages without
+ * knowing their age. */
 static bool may_date(const struct step *s, const struct origin *r)
 {
 	const struct owed *o = &s->g->owed;
@@ -69,7 +70,7 @@ static bool may_date(const struct step *s, const struct origin *r)
 		timeline_before(&r->timeline, o->since_ms) > 0);
 }
 
-/* Tells how far the previous run at a new run's address went, so that ordered
+/* Adds the ages of the previous run at a new run's address, so that ordered
  * consumers wait for its last messages if the new ones overtake them. */
 static void add_predecessor(struct step *s, struct ages_out *out,
 			    const struct origin *r)
@@ -105,9 +106,11 @@ void dating_renamed(struct step *s, struct origin *r, uint64_t last)
 	ages_flush(s, &out);
 }
 
-/* A mere name does not evict the stored messages of a more recent run. A run
- * without history or losses gets its record when its messages arrive, so that
- * the neighbor has time to fetch those that they displace. */
+/* Returns the record of a run that `ages` name, creating it if that is
+ * worthwhile, or NULL. In a full table a new record evicts another run's
+ * messages. A fully evicted run therefore does not displace a more recent one,
+ * and a run without history or losses gets its record only when its messages
+ * arrive, which gives the neighbor time to fetch the displaced ones. */
 static struct origin *record_for(struct step *s, const struct run_ages *a)
 {
 	struct origins *o = &s->g->origins;
@@ -152,7 +155,8 @@ void dating_denied(struct step *s, uint8_t slot, const struct range_list *list)
 	}
 }
 
-/* Returns whether the other neighbors may not know this yet. */
+/* Merges a neighbor's ages into the run's timeline. Returns whether they may be
+ * new to the other neighbors. */
 static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
 {
 	struct gossip *g = s->g;
@@ -180,9 +184,10 @@ static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
 	       timeline_before(&r->timeline, s->now - IN_FLIGHT_MS) > head;
 }
 
-/* News is relayed before its messages are fetched, so their ages precede them
- * on every link. A run that displaces another is not relayed: full tables would
- * forget names and tell them to each other without end. */
+/* Merges the ages of a Have, and relays new ones before their messages are
+ * fetched, so that ages precede messages on every link. A run that displaces
+ * another is not relayed, or peers with full tables would evict and announce
+ * the same runs forever. */
 void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct ages_out relay = { .to = (link_set)~link_bit(slot) };

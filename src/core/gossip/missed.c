@@ -1,15 +1,15 @@
-/* Runs of which nobody has anything any more.
+/* Detects that a resumed consumer has missed whole runs (R19).
  *
- * What is left of a run shows what is missing of it, but a run that fell out of
- * every store leaves nothing, unless `ages` name it.
- * So a neighbor says with the last part of its
- * whole store for how long such runs have been over. A user who was away for
- * longer has missed something, if all neighbors say so: what one of them has
- * is fetched from there. */
+ * Missing messages normally show as holes in their run. A run that every store
+ * has evicted leaves no such trace, unless `ages` name it. The last part of a
+ * neighbor's announcement of its store therefore has `gone`: the age of the
+ * newest message of such runs. If all neighbors have evicted messages from
+ * after the consumer stopped, it gets EF_MISSED. One neighbor is not enough,
+ * because the messages may still be fetched from another. */
 #include "core/gossip/gossip.h"
 
-#define LOOK_MS 1000  /* after the first link: the others are there by then */
-#define SLACK_MS 1000 /* a message does not come everywhere at once */
+#define LOOK_MS 1000  /* time for more links to follow the first */
+#define SLACK_MS 1000 /* peers receive a message at different times */
 
 void missed_link_up(struct step *s)
 {
@@ -21,8 +21,8 @@ void missed_link_up(struct step *s)
 	m->look_ms = s->now + LOOK_MS;
 }
 
-/* Before it has looked itself, a peer may lack anything that was said before it
- * came. */
+/* Fills in `gone` of a Have. Until look() has run, this peer cannot tell which
+ * older runs it lacks, and sends 0 for "not yet known". */
 void missed_say(const struct step *s, uint8_t slot, struct msg_have *m)
 {
 	int64_t gone_ms = s->n->links[slot].ages ? s->g->store.unnamed_ms
@@ -48,8 +48,9 @@ void missed_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 				  : STORE_NOTHING_GONE;
 }
 
-/* Until when what is gone at all neighbors came; STORE_NOTHING_GONE if one of
- * them lacks nothing, or nobody has told anything. */
+/* Returns the earliest `gone` time that the neighbors have reported, up to
+ * which all of them have evicted runs. Returns STORE_NOTHING_GONE if one of
+ * them has evicted no run, or none has reported. */
 static int64_t gone_everywhere(const struct step *s)
 {
 	int64_t gone_ms = INT64_MAX;
@@ -63,6 +64,7 @@ static int64_t gone_everywhere(const struct step *s)
 	return gone_ms != INT64_MAX ? gone_ms : STORE_NOTHING_GONE;
 }
 
+/* Returns whether a neighbor is still announcing its store. */
 static bool is_being_told(const struct step *s)
 {
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
@@ -71,8 +73,9 @@ static bool is_being_told(const struct step *s)
 	return false;
 }
 
-/* What was gone before we came we never had, and say so, too; or who asks only
- * newcomers would hear of nothing. */
+/* Evaluates the neighbors' reports, once per run. Runs that were evicted before
+ * the first link are noted as gone here too. Otherwise a peer whose neighbors
+ * are all new would not learn of its loss. */
 static void look(struct step *s)
 {
 	int64_t gone_ms = gone_everywhere(s);

@@ -40,7 +40,8 @@ bool owed_is_audited(const struct step *s, const struct origin *r)
 
 void owed_note_absent(struct step *s, struct origin *r, struct span v)
 {
-	/* A full set would close a hole, and so include messages that came. */
+	/* A full set would merge two spans, and so include messages that did
+	 * arrive. */
 	if (r->absent.n >= RANGES_SPANS_MAX)
 		ranges_forget_first(&r->absent);
 	(void)!ranges_add(&r->absent, v.first, v.last, NULL);

@@ -6,7 +6,7 @@
 
 #define LINK_WAIT_MS 2000
 
-/* Marks those messages as seen that are not yet. */
+/* Marks the messages in `all` as seen, unless they already are. */
 static void cover(struct step *s, struct origin *r, struct span all,
 		  bool absent)
 {
@@ -29,7 +29,8 @@ static void add_stamp(struct origin *r, struct stamp m)
 	r->start = larger(r->start, m.seq);
 }
 
-/* Messages that a running node has fetched need no acknowledgement. */
+/* Returns the record for a restored run, or NULL. If the run turns out to be
+ * this daemon's own, the messages already fetched count as acknowledged. */
 static struct origin *record_of(struct step *s, const struct identity *id,
 				bool own)
 {
@@ -72,8 +73,9 @@ static bool is_expired(const struct step *s, const struct origin *r,
 	       (!r->own || b->v.last <= r->acked);
 }
 
-/* Leaves messages missing, because the clock may be wrong. They are fetched
- * again if a neighbor has them, and audit.c gives them up otherwise. */
+/* Notes that a batch has expired, but does not mark it as seen, because the
+ * clock may be wrong. It is fetched again if a neighbor has it, and audit.c
+ * gives it up otherwise. */
 static void expire(struct step *s, struct origin *r,
 		   const struct saved_batch *b)
 {
@@ -126,9 +128,10 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 		unsaved_note_lost(&s->g->store.unsaved, b->row);
 	for (struct span v = { 0, all.first - 1 };
 	     ranges_gap(&r->covered, v.last + 1, all.last, &v);) {
+		/* Only unacknowledged messages may exceed the limits. */
 		if (v.first <= r->acked && r->acked < v.last &&
 		    store_fits(&s->g->store, &b->v) < slice_count(&b->v))
-			v.first = r->acked + 1; /* only those may exceed it */
+			v.first = r->acked + 1;
 		if (!put(s, r, b, v) || used)
 			continue;
 		store_set_row(&s->g->store, r, v.last, b->row,

@@ -1,9 +1,9 @@
-/* The records of the runs that published something: one is made when a run is
- * first heard of, and of too many the longest idle one goes.
+/* Keeps a record for each run that has published. It is created when the run is
+ * first heard of; a full table evicts the one that has been idle longest.
  *
- * A receiver that was away goes on where it was: what its user was given counts
- * as covered, and from there on nothing may be missing unseen, as if it had been
- * there all the time. */
+ * A resumed consumer continues from its checkpoint: the messages that it has
+ * received count as covered, and every later one is delivered or reported as
+ * lost, as if the consumer had never stopped. */
 #include "core/gossip/gossip.h"
 
 void runs_drop_messages(struct step *s, struct origin *r)
@@ -14,8 +14,7 @@ void runs_drop_messages(struct step *s, struct origin *r)
 	store_drop_run(&s->g->store, r);
 }
 
-/* Drops the record of a run, after reporting the messages that are missing of
- * it. */
+/* Drops the record of a run, after reporting its missing messages as lost. */
 static void retire(struct step *s, struct origin *r)
 {
 	struct origins *o = &s->g->origins;
@@ -36,8 +35,9 @@ static void retire(struct step *s, struct origin *r)
 	origins_retire(o, r);
 }
 
-/* That seq 0, which nobody has, is covered makes a hole of what is missing
- * before the first message that comes. */
+/* Makes a run that began after the checkpoint owed from its first message.
+ * Covering seq 0, which no message has, turns any messages that are missing
+ * before the first arrival into a hole. */
 void runs_follow(struct step *s, struct origin *r)
 {
 	if (s->g->taken_since != 0 && r->id.incarnation > s->g->taken_since &&

@@ -1,6 +1,6 @@
-/* Messages that a neighbor announced and that could not be noted as wanted,
- * because the limit was reached or memory was short. They wait in a list of the
- * link, and are noted as soon as there is room. */
+/* The backlog of announced messages that could not be added to the wants,
+ * because of their limit or a lack of memory. Each link has a list, which is
+ * retried until there is room. */
 #include "core/gossip/gossip.h"
 
 #include <stdlib.h>
@@ -8,11 +8,11 @@
 
 #define UNNOTED_MAX 65536 /* ranges of a link: 4 MiB */
 #define UNNOTED_FIRST 16
-#define UNNOTED_MS 100 /* tried this often, at a tick */
-#define TURNS 4 /* runs take turns: with so many of the last it may join */
+#define UNNOTED_MS 100 /* between retries */
+#define TURNS 4 /* recent entries that a range may extend; runs interleave */
 
-/* Adjoining messages that a link announces one after the other are one range.
- */
+/* Merges the range into a recent entry that it adjoins. Returns whether it
+ * did. */
 static bool join(struct unnoted *l, const struct range *v, bool graft)
 {
 	for (size_t i = l->n; i > 0 && l->n - i < TURNS; i--) {
@@ -50,7 +50,7 @@ void unnoted_add(struct step *s, uint8_t slot, const struct range *v,
 	struct unnoted *l;
 
 	if (slot >= LINK_SLOTS)
-		return; /* others will say that they have it */
+		return; /* other links will announce it */
 	l = &s->g->links[slot].unnoted;
 	if (join(l, v, graft))
 		return;
@@ -62,8 +62,8 @@ void unnoted_add(struct step *s, uint8_t slot, const struct range *v,
 	}
 }
 
-/* Wanted from the link that has it, as if it had announced it just now. What is
- * refused once more stays, before the rest. */
+/* Retries the link's backlog, as if the link had just announced it. Ranges that
+ * are refused again stay at the front. */
 static void note(struct step *s, uint8_t slot)
 {
 	const struct wants *w = &s->g->wants;

@@ -1,5 +1,5 @@
-/* The changes of a store that its journal has yet to take (core/persist.h).
- * The lists are bounded by what the journal holds. If one has no memory, an
+/* The changes of a store that are not yet in its journal (core/persist.h). The
+ * lists are bounded by what the journal holds. If one runs out of memory, an
  * obsolete row or record stays on disk until the next start. Pure. */
 #ifndef CORE_UNSAVED_H
 #define CORE_UNSAVED_H

@@ -1,9 +1,9 @@
-/* The table of neighbors, and what all of the core knows about this peer.
+/* The table of neighbors, and the state of this peer that all core modules
+ * share.
  *
- * Everything happens inside of one node_step: a struct step is that call, with
- * the state of each module. A module sees its own state and that of this one;
- * how they depend on each other is decided in node.c alone. Pure.
- */
+ * A struct step is the context of one call of node_step, and points to the
+ * state of each module. A module uses only its own state and this one; node.c
+ * alone connects the modules. Pure. */
 #ifndef CORE_NEIGHBORS_H
 #define CORE_NEIGHBORS_H
 
@@ -12,20 +12,20 @@
 
 #define NEVER_MS INT64_MAX
 
-struct membership; /* who is a neighbor */
-struct gossip;     /* what they are told */
-struct exchange;   /* of values */
+struct membership; /* chooses the neighbors */
+struct gossip;     /* spreads messages */
+struct exchange;   /* replicates values */
 
 struct step;
 
-/* Who hears of the links: node.c fills it in. */
+/* Callbacks for the events of links, set by node.c. */
 struct listener {
 	void (*up)(struct step *s, uint8_t slot);
 	void (*down)(struct step *s, uint8_t slot);
-	/* A neighbor may come back: with its store, or after a restart. */
+	/* A neighbor is lost but may return, with its store or restarted. */
 	void (*lost)(struct step *s, bool has_store);
 	void (*pinged)(struct step *s, uint8_t slot);
-	/* For how many active runs is the link needed? */
+	/* Returns the number of active runs that need the link. */
 	unsigned (*load)(const struct step *s, uint8_t slot);
 };
 
@@ -42,13 +42,13 @@ struct step {
 struct link_state {
 	bool up;
 	struct neighbor info;
-	struct addr via;     /* whose redirect led here; none: a seed's list */
+	struct addr via;     /* the peer that redirected us here, if any */
 	struct addr from;    /* where it connected from, or was dialed */
 	int64_t ping_ms;     /* last Liveliness sent */
 	uint64_t ping_nonce; /* unanswered if pinging */
 	bool pinging, checking;
 	bool listing;    /* it was asked for a Peer List */
-	bool no_history; /* it wants nothing that was said before it came */
+	bool no_history; /* it wants no messages from before it joined */
 	bool sends_only; /* the same, for the life of the link */
 	bool ages;       /* both ends send and read `ages` */
 	bool standby;    /* see struct node_options */
@@ -56,13 +56,13 @@ struct link_state {
 	bool require_signed;
 	bool values;         /* both ends hold values */
 	bool ids;            /* and compare them by Get Ids */
-	uint8_t keeper_hops; /* of such a peer, as it last said */
+	uint8_t keeper_hops; /* of a transient peer, as it last reported */
 };
 
 struct neighbors {
 	const struct config *config;
 	struct identity self;
-	struct identity run; /* after EV_MOVE: the name of its messages */
+	struct identity run; /* after EV_MOVE: the origin of own messages */
 	bool learn_address, stopped, standby, transient;
 	struct rng rng;
 	uint64_t nonces;
@@ -82,34 +82,38 @@ static inline link_set link_bit(uint8_t slot)
 }
 
 link_set links_up(const struct neighbors *n);
-/* The neighbors that keep messages. */
+/* Returns the keepers: the neighbors that keep messages. */
 link_set links_keepers(const struct neighbors *n);
-/* Those whose acknowledgement counts (R23): the keepers that accept this peer's
- * messages. A transient peer without any may rely on transient neighbors that
- * are near a keeper. */
+/* Returns the neighbors whose acknowledgement counts (R23): the keepers that
+ * accept this peer's messages. A transient peer without any may rely on
+ * transient neighbors that are near a keeper. */
 link_set links_witnesses(const struct neighbors *n);
-/* The distance to a keeper, other than over that link; 0: none is near. */
+/* Returns the hops to a keeper without using that link, or 0 if none is
+ * near. */
 uint8_t links_keeper_hops(const struct neighbors *n, uint8_t except);
 unsigned links_count(const struct neighbors *n);
 unsigned links_dialed(const struct neighbors *n);
 uint8_t links_by_addr(const struct neighbors *n, const struct addr *a);
 bool links_host_full(const struct neighbors *n, const struct addr *a);
-/* The same for a peer that is known to be a standby, or not. */
+/* Like links_host_full, when it is known whether the peer is a standby. */
 bool links_kind_full(const struct neighbors *n, const struct addr *a,
 		     bool standby);
-/* A new link in a free slot, or LINK_NONE. key, via: may be NULL. */
+/* Adds a link. Returns its slot, or LINK_NONE if none is free. `key` and `via`
+ * may be NULL. */
 uint8_t link_add(struct step *s, const struct identity *id, const char *key,
 		 bool dialed, uint64_t neighbors, const struct addr *via);
-/* Frees the slot, tells the shell and the other subjects. */
+/* Frees the slot, and notifies the shell and the other modules. */
 void link_remove(struct step *s, uint8_t slot, enum unlink_cause cause,
 		 enum bye_reason bye);
-/* Sends a Liveliness; its answer proves that what was queued before came. */
+/* Sends a Liveliness. Its answer proves that all earlier frames have
+ * arrived. */
 void link_ping(struct step *s, uint8_t slot);
-/* Up to `want` random neighbors but `except`, in the effects' memory; returns
- * how many. */
+/* Picks up to `want` random neighbors other than `except`, and returns how
+ * many. The list is allocated with the effects. */
 size_t links_sample(struct step *s, const struct addr *except, size_t want,
 		    struct addr_list *out);
-/* An EF_SAY to these links, to be filled in; never NULL. */
+/* Adds an EF_SAY to these links, and returns its message for the caller to fill
+ * in. Never returns NULL. */
 struct message *say(struct step *s, link_set to, enum message_type type);
 
 #endif

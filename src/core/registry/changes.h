@@ -19,8 +19,8 @@ struct changes {
 
 void changes_add(struct changes *c, const struct identity *id,
 		 enum member_state state);
-/* Reads change number *at, or the oldest if that one is overwritten, and moves
- * *at behind it. False: there is no more. */
+/* Reads change number *at, or the oldest if that one is overwritten, and
+ * advances *at. Returns false at the end. */
 bool changes_next(const struct changes *c, uint64_t *at,
 		  struct member_record *out);
 

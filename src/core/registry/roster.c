@@ -18,10 +18,10 @@ struct run {
 	struct identity id;       /* incarnation 0: only old seeds name it */
 	char *about;              /* or NULL */
 	uint64_t listed, dropped; /* by these seeds */
-	uint64_t missing; /* so far, from the lists that are being read */
+	uint64_t missing; /* seeds whose new list has not named it yet */
 	int64_t named_ms; /* a seed last listed it, or it answered or died */
 	int64_t clear_ms; /* it last agreed with the seeds, or was dialed */
-	int64_t doubt_ms; /* it is to be dialed then */
+	int64_t doubt_ms; /* when to dial it, or NO_DOUBT */
 	enum life life;
 	bool dialing;
 	bool quiet; /* the doubt arose from the first list */
@@ -148,7 +148,8 @@ size_t roster_each(const struct roster *r, roster_taker *take, void *ctx)
 
 /* --- joins and deaths -------------------------------------------------- */
 
-/* Also voids a dial that is under way: its result is older than the doubt. */
+/* Schedules a dial to check the run. The result of a dial that is already in
+ * flight will be ignored, because it may be outdated. */
 static void doubt(struct roster *r, struct run *run)
 {
 	run->doubt_ms = r->now_ms;
@@ -165,7 +166,8 @@ static void die(struct roster *r, struct run *run, enum member_state how)
 		doubt(r, run);
 }
 
-/* The address that old seeds name turns out to be this run. */
+/* Merges the entry without an incarnation, which old seeds list, into the run
+ * that was found at its address. */
 static void absorb(struct run *run, struct run *bare)
 {
 	run->listed |= bare->listed;
@@ -193,9 +195,9 @@ static void join(struct roster *r, struct run *run)
 		show(run, MEMBER_LISTED, r->host.changed, r->host.ctx);
 }
 
-/* --- the word of the seeds --------------------------------------------- */
+/* --- reports of the seeds ---------------------------------------------- */
 
-/* Returns whether that is news. */
+/* Notes that the seed lists the run. Returns whether that is new. */
 static bool note_listed(struct run *run, uint64_t seed)
 {
 	bool news = (run->listed & seed) == 0;
@@ -206,8 +208,9 @@ static bool note_listed(struct run *run, uint64_t seed)
 	return news;
 }
 
-/* A seed that lists a dead or an older run may be behind, unless it had dropped
- * that run itself. */
+/* Handles a run that a seed lists. If the run is dead or older than the live
+ * one, the seed may be out of date, so it is dialed first. A dead run that this
+ * seed had dropped has registered again, and needs no dial. */
 static void on_listed(struct roster *r, struct run *run, uint64_t seed)
 {
 	bool is_back = (run->dropped & seed) != 0;
@@ -223,7 +226,10 @@ static void on_listed(struct roster *r, struct run *run, uint64_t seed)
 		join(r, run);
 }
 
-/* An old seed also leaves out the peers that it is only checking. */
+/* Handles a run that a seed no longer lists. A live run dies at once if it
+ * left, or if no other seed lists it; otherwise it is dialed. An old seed's
+ * list is not proof, because it also omits peers that the seed is only
+ * checking. */
 static void on_dropped(struct roster *r, struct run *run, uint64_t seed,
 		       enum member_state how)
 {
@@ -287,7 +293,8 @@ enum err roster_take_address(struct roster *r, uint64_t seed,
 		return ERR_OK;
 	}
 	doubt(r, run);
-	if (!r->quiet && (r->up & ~r->old) != 0) /* they may know its name */
+	/* Newer seeds may name the run. */
+	if (!r->quiet && (r->up & ~r->old) != 0)
 		run->doubt_ms += ROSTER_OLD_POLL_MS;
 	return ERR_OK;
 }
@@ -329,8 +336,8 @@ static void dial(struct roster *r, struct run *run)
 	r->dials++;
 }
 
-/* Dials, a few at a time and in turn, the runs that live though no seed that
- * answers lists them, and the other way round. */
+/* Dials, a few at a time, the runs whose state disagrees with the reachable
+ * seeds: live but unlisted, or listed but not live. */
 static void recheck(struct roster *r)
 {
 	r->recheck_ms = r->now_ms + ROSTER_POLL_MS;
@@ -381,12 +388,15 @@ static void on_answered(struct roster *r, struct run *run,
 		run->named_ms = r->now_ms;
 		join(r, run);
 	} else {
-		run->listed &= ~r->old; /* those mean the other run */
+		/* Old seeds list the run that answered. */
+		run->listed &= ~r->old;
 		die(r, run, MEMBER_DEAD);
 	}
 }
 
-/* Silence alone proves nothing: this side may be cut off. */
+/* Returns whether a seed has dropped the run, or none has listed it for
+ * ROSTER_GRACE_MS. A dial's timeout alone proves nothing, because this side may
+ * be cut off. */
 static bool seeds_gave_up(const struct roster *r, const struct run *run)
 {
 	return run->dropped != 0 ||

@@ -16,13 +16,15 @@
 #define ROSTER_GRACE_MS 180000
 #define ROSTER_FORGET_MS 600000 /* a dead run is remembered this long */
 
-/* The state is LISTED, LEFT or DEAD. Incarnation 0: it is not known. */
+/* Receives a member whose state is LISTED, LEFT or DEAD. Its incarnation is 0
+ * if that is unknown. */
 typedef void roster_taker(void *ctx, const struct member_record *m);
 
 struct roster_host {
 	void *ctx;
 	roster_taker *changed; /* a join or a death */
-	/* Begins to dial; roster_dialed follows later. False: not now. */
+	/* Begins to dial; roster_dialed follows later. Returns false if it
+	 * cannot dial now. */
 	bool (*dial)(void *ctx, const struct identity *id);
 	uint64_t salt; /* random */
 };
@@ -46,14 +48,15 @@ struct msg_get_peer_list roster_question(const struct roster *r, unsigned seed);
 enum err MUST_CHECK roster_answer(struct roster *r, unsigned seed,
 				  const struct msg_peer_list *list,
 				  int64_t now_ms, int64_t *pause_ms);
-/* The seed gave no answer, or none of use. */
+/* Notes that the seed gave no usable answer. */
 void roster_no_answer(struct roster *r, unsigned seed);
-/* The numbers stand for other seeds from now on. The members stay. */
+/* Forgets the seeds' lists, so that their numbers can be reassigned. The
+ * members stay. */
 void roster_forget_seeds(struct roster *r);
 
 /* Begins the dials that are due, and forgets old deaths. O(runs). */
 void roster_tick(struct roster *r, int64_t now_ms);
-/* found: the run that answered. */
+/* Takes the result of a dial. `found` is the run that answered, if any. */
 void roster_dialed(struct roster *r, const struct identity *id,
 		   enum roster_outcome outcome, const struct identity *found);
 size_t roster_dials(const struct roster *r); /* under way */

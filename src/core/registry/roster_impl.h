@@ -33,11 +33,11 @@ struct roster {
 	uint64_t up;    /* seeds whose list is known and current */
 	uint64_t old;   /* seeds without pages */
 	bool begun;     /* a list has been read whole */
-	bool quiet; /* this step concerns the first list, which is no news */
+	bool quiet;     /* reading a first list: report no joins or deaths */
 	int64_t now_ms;
 	size_t dials;
 	int64_t recheck_ms;    /* no routine dials before this */
-	uint32_t recheck_slot; /* where they go on */
+	uint32_t recheck_slot; /* the next run that they consider */
 };
 
 /* ERR_NOMEM, ERR_FULL. */
@@ -45,10 +45,11 @@ enum err MUST_CHECK roster_take_record(struct roster *r, uint64_t seed,
 				       const struct member_record *m);
 enum err MUST_CHECK roster_take_address(struct roster *r, uint64_t seed,
 					const struct addr *a);
-/* A seed has dropped the runs that it does not name between these two. */
+/* Enclose the reading of a seed's whole list. Runs that the seed no longer
+ * names count as dropped. */
 void roster_list_begins(struct roster *r, uint64_t seed);
 void roster_list_ends(struct roster *r, uint64_t seed);
-/* These seeds have lost their lists, which says nothing about the runs. */
+/* Forgets the lists of these seeds, without declaring their runs dead. */
 void roster_lists_lost(struct roster *r, uint64_t seeds);
 
 #endif

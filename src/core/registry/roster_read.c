@@ -22,7 +22,8 @@ struct msg_get_peer_list roster_question(const struct roster *r, unsigned seed)
 static void end_list(struct roster *r, uint64_t seed)
 {
 	roster_list_ends(r, seed);
-	/* After a start without any seed the others get a new first try. */
+	/* If no seed answered at the start, the next list of each other seed
+	 * still counts as its first. */
 	if (!r->begun && (r->tried & seed) != 0)
 		r->tried = 0;
 	r->tried |= seed;
@@ -30,8 +31,9 @@ static void end_list(struct roster *r, uint64_t seed)
 	r->begun = true;
 }
 
-/* A seed without pages does not say that it restarted, so any gap in its
- * answers counts as a restart. Random parts of a list tell of no change. */
+/* Reads the list of a seed without pages. Such a seed does not report a
+ * restart, so any gap in its answers counts as one. An overlong list comes as a
+ * random sample, from which no change can be inferred. */
 static enum err read_sample(struct roster *r, unsigned seed,
 			    const struct msg_peer_list *list)
 {

@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+/* Frees one entry by merging the two adjacent periods with the shortest uptime
+ * between them. That uptime then counts as downtime, which errs on the safe
+ * side: messages can only look younger. */
 static void merge_closest(struct downtimes *d)
 {
 	struct downtime *best = d->v, *end = d->v + d->n;
@@ -17,6 +20,8 @@ static void merge_closest(struct downtimes *d)
 
 void downtimes_add(struct downtimes *d, struct downtime next)
 {
+	/* Keep the periods sorted and disjoint, and refuted_ms within its
+	 * period, even if they come from a damaged journal. */
 	if (d->n > 0 && next.from_ms < d->v[d->n - 1].to_ms)
 		next.from_ms = d->v[d->n - 1].to_ms;
 	if (next.to_ms <= next.from_ms)
@@ -30,6 +35,8 @@ void downtimes_add(struct downtimes *d, struct downtime next)
 
 void downtimes_refute(struct downtimes *d, int64_t ms)
 {
+	/* Newest first: each period absorbs as much of the step as it has not
+	 * had refuted yet, and passes the rest to the one before. */
 	for (size_t i = d->n; i-- > 0 && ms > 0;) {
 		struct downtime *p = &d->v[i];
 		int64_t left = p->to_ms - p->from_ms - p->refuted_ms;
@@ -44,6 +51,7 @@ int64_t downtimes_age(const struct downtimes *d, int64_t then_ms,
 {
 	int64_t age = then_ms < now_ms ? now_ms - then_ms : 0;
 
+	/* Subtract the part of each period that lies after then_ms. */
 	for (size_t i = d->n; i-- > 0 && d->v[i].to_ms > then_ms;)
 		age -= d->v[i].to_ms -
 		       (d->v[i].from_ms > then_ms ? d->v[i].from_ms : then_ms);
@@ -52,6 +60,7 @@ int64_t downtimes_age(const struct downtimes *d, int64_t then_ms,
 
 int64_t downtimes_rewind(const struct downtimes *d, int64_t ms)
 {
+	/* Newest first, because each step back may reach an earlier period. */
 	for (size_t i = d->n; i-- > 0 && d->v[i].to_ms > ms;)
 		ms -= d->v[i].refuted_ms;
 	return ms;

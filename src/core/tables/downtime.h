@@ -1,7 +1,14 @@
-/* The periods between a daemon's runs that only its wall clock vouches for
- * (R21). They count toward the ages of restored messages on this machine, but a
- * wrong clock must not age messages on the others. Pure; zero-initialize it.
- * Times are the node's. */
+/* The periods between a daemon's runs that only its wall clock has measured
+ * (R21). They count toward the ages of restored messages on this machine, but
+ * are subtracted from the ages that neighbors are told, so that a wrong clock
+ * cannot age messages on other machines.
+ *
+ * For example, a daemon stops, and restarts with a clock that is a day ahead.
+ * Its stored messages then look a day older. The day is a downtime, so
+ * downtimes_age leaves it out. When the clock is corrected, the node's time
+ * does not go back; the day is marked as refuted instead.
+ *
+ * Times are on the node's clock. Pure; zero-initialize it. */
 #ifndef CORE_DOWNTIME_H
 #define CORE_DOWNTIME_H
 
@@ -12,7 +19,7 @@
 
 struct downtime {
 	int64_t from_ms, to_ms;
-	int64_t refuted_ms; /* the part that the wall clock took back later */
+	int64_t refuted_ms; /* how much of it a clock correction undid */
 };
 
 struct downtimes {
@@ -22,14 +29,16 @@ struct downtimes {
 
 /* Appends a period. A full list first merges its two closest periods. */
 void downtimes_add(struct downtimes *d, struct downtime next);
-/* Notes that the wall clock was set back by so much, which refutes that much of
- * the latest periods. */
+/* Notes that the wall clock was set back by ms, and marks that much of the
+ * latest periods as refuted. */
 void downtimes_refute(struct downtimes *d, int64_t ms);
-/* Returns the time that has certainly passed since then_ms, at least 0. */
+/* Returns the time since then_ms without the downtimes, which is the time that
+ * has certainly passed. It is at least 0. */
 int64_t downtimes_age(const struct downtimes *d, int64_t then_ms,
 		      int64_t now_ms);
-/* Converts a time that was reckoned back from now by the corrected wall clock
- * into the node's time, which still includes the refuted parts. */
+/* Converts a time of the form "now minus a real duration" to the node's clock.
+ * That clock includes the refuted time, which never passed, so the result is
+ * earlier by the refuted time in between. */
 int64_t downtimes_rewind(const struct downtimes *d, int64_t ms);
 
 #endif

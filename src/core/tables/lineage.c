@@ -50,7 +50,8 @@ bool lineage_add(struct lineage *l, struct kin *k, const struct identity *run,
 	return true;
 }
 
-/* Without memory, later runs will not find the earlier ones. */
+/* Unlinks a run, and puts its predecessor in the table if it was the latest. If
+ * memory for that is lacking, later runs will not find the earlier ones. */
 void lineage_remove(struct lineage *l, struct kin *k)
 {
 	if (k->earlier != NULL)

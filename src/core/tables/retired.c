@@ -25,7 +25,7 @@ static uint64_t key_of(const struct retired *t, const struct identity *id)
 	return key != 0 ? key : 1;
 }
 
-/* Its cell, or the free one where it would stand. */
+/* Returns the key's cell, or the free cell for it (linear probing). */
 static struct retired_cell *find(struct retired_cell *table, uint64_t key)
 {
 	uint32_t i = (uint32_t)key % RETIRED_CELLS;

@@ -1,11 +1,10 @@
-/* Runs whose records were dropped: up to which message each was accepted, so
- * that no old message comes back as new.
+/* Remembers the last accepted seq of runs whose records were dropped, so that
+ * their old messages are not accepted again as new.
  *
- * Sixteen bytes each, in two tables: when the young one is full enough, the old
- * one is thrown away and it becomes the old one. So the last 393,216 runs at
- * least are known, 786,432 at most, in 16 MiB; pages that nothing was written
- * to take none. A run is told by 64 bits of a keyed hash. Pure.
- */
+ * A run takes 16 bytes, and is identified by 64 bits of a keyed hash. There are
+ * two hash tables: when the young one is full, it replaces the old one. They
+ * hold the last 393,216 to 786,432 runs in 16 MiB, of which only the written
+ * pages use memory. Pure. */
 #ifndef CORE_RETIRED_H
 #define CORE_RETIRED_H
 
@@ -14,9 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define RETIRED_CELLS                                          \
-	524288 /* of a table, of which three quarters are used \
-		*/
+#define RETIRED_CELLS 524288 /* per table; it is full at three quarters */
 
 struct retired_cell {
 	uint64_t run; /* 0: free */
@@ -24,19 +21,19 @@ struct retired_cell {
 };
 
 struct retired {
-	struct retired_cell *young, *old; /* NULL: nothing yet */
-	uint32_t count;                   /* in the young one */
+	struct retired_cell *young, *old; /* NULL until needed */
+	uint32_t count;                   /* used cells of `young` */
 	uint64_t secret;
 };
 
-/* secret: a random number that nobody knows. */
+/* `secret` is the random key of the hash. */
 void retired_init(struct retired *t, uint64_t secret);
 void retired_free(struct retired *t);
-/* The run was accepted up to `last`, some of it without a signature. Without
- * memory for a table nothing is noted. */
+/* Notes that the run was accepted up to `last`, and whether any of it was
+ * unsigned. Does nothing when out of memory. */
 void retired_add(struct retired *t, const struct identity *id, uint64_t last,
 		 bool unsigned_taken);
-/* Up to which message; 0: not known. */
+/* Returns the last accepted seq of the run, or 0 if the run is unknown. */
 uint64_t retired_last(const struct retired *t, const struct identity *id,
 		      bool *unsigned_taken);
 

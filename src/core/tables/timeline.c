@@ -23,7 +23,8 @@ uint64_t timeline_before(const struct timeline *t, int64_t ms)
 	return i > 0 ? t->v[i - 1].seq : 0;
 }
 
-/* Drops the stamp whose neighbors are closest, relative to their age. */
+/* Drops the stamp whose loss costs the least precision: the one whose two
+ * adjacent stamps are closest in time, relative to their age. */
 static void thin(struct timeline *t)
 {
 	int64_t newest_ms = timeline_head(t).ms;
@@ -44,7 +45,8 @@ static void thin(struct timeline *t)
 		(t->n - victim) * sizeof *t->v);
 }
 
-/* Makes room for one more stamp. The last step is to STAMPS_MAX + 1. */
+/* Makes room for one more stamp. The capacity grows to 1, 4 and STAMPS_MAX + 1;
+ * without memory, a stamp is dropped instead. */
 static bool reserve(struct timeline *t, uint64_t seq)
 {
 	uint8_t cap = t->cap < 4 ? (uint8_t)(3 * t->cap + 1) : STAMPS_MAX + 1;
@@ -68,7 +70,8 @@ void timeline_add(struct timeline *t, struct stamp m)
 
 	if (timeline_before(t, m.ms + 1) >= m.seq || !reserve(t, m.seq))
 		return;
-	/* It replaces the stamps that claim no more messages, no earlier. */
+	/* Replace the stamps that it makes redundant: those that are no earlier
+	 * and have no higher seq. */
 	for (first = t->n; first > 0 && t->v[first - 1].ms >= m.ms;)
 		first--;
 	for (end = first; end < t->n && t->v[end].seq <= m.seq;)

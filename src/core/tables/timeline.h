@@ -16,11 +16,13 @@ struct timeline {
 };
 
 void timeline_free(struct timeline *t);
-/* Without memory an older stamp is dropped; if there is none, this one. */
+/* Adds a stamp. When out of memory it drops an older stamp, or else this
+ * one. */
 void timeline_add(struct timeline *t, struct stamp m);
-/* The stamp with the highest seq; seq 0 if there is none. */
+/* Returns the stamp with the highest seq, or one with seq 0 if there is
+ * none. */
 struct stamp timeline_head(const struct timeline *t);
-/* The highest seq known to be published before that time, or 0. */
+/* Returns the highest seq known to be published before that time, or 0. */
 uint64_t timeline_before(const struct timeline *t, int64_t ms);
 
 #endif

@@ -3,8 +3,7 @@
 #include <string.h>
 
 #define TURN_FIRST_MS 2000
-#define SPARE_IDS 65536 /* of a neighbor, beyond what the own table may need \
-			 */
+#define SPARE_IDS 65536 /* ids kept of a neighbor, beyond our table's size */
 
 /* --- holdings --- */
 
@@ -59,8 +58,9 @@ static bool has_id(const struct value_table *t, const struct holdings *h,
 			  is_id, &(struct id_search){ h, id }) != INDEX_NONE;
 }
 
-/* After the comparison, it may lack each change that it has not sent itself.
- * Without ids, only its sums tell what it has. */
+/* The neighbor may lack any change since the comparison, unless it sent that
+ * change itself. On a link without ids, only the bucket sums tell what it
+ * has. */
 bool compare_is_needed(const struct step *s, uint8_t slot,
 		       const struct value *v)
 {

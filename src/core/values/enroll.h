@@ -6,7 +6,8 @@
 #include "config/config.h"
 
 /* Writes or deletes the daemon's own record, if that is due. *checked, zero at
- * the start, is the address for which the record was last made right. */
+ * the start, is the address for which the record was last brought up to
+ * date. */
 void enroll(struct value_table *t, const struct config_peer *c,
 	    const struct identity *self, struct addr *checked);
 

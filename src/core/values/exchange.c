@@ -74,7 +74,8 @@ static struct bytes take_part(struct step *s, uint8_t slot)
 	return (struct bytes){ part, part != NULL ? n : 0 };
 }
 
-/* A new table does not echo what its neighbors are still sending it. */
+/* Returns whether the link may be sent records. An incomplete table first waits
+ * for a complete neighbor's answer, so that it does not echo those records. */
 static bool may_send(const struct step *s, uint8_t slot)
 {
 	const struct value_link *l = &s->x->links[slot];
@@ -95,8 +96,9 @@ static void note_frame(struct value_link *l, int64_t now_ms)
 		l->pace_ms += PACE_MS;
 }
 
-/* Only a frame that reaches the end of the changes proves anything, because a
- * key that changes meanwhile moves there. */
+/* Sends the next part of the changes. Only the frame that reaches their end
+ * completes a round or asks for an acknowledgement, because a key that changes
+ * meanwhile moves to the end. */
 static void feed(struct step *s, uint8_t slot)
 {
 	struct value_link *l = &s->x->links[slot];
@@ -200,7 +202,8 @@ static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 		send_sums(s, slot, false);
 }
 
-/* Completes the table. Neighbors may be waiting for one that had refused. */
+/* Marks the table as complete. If it had refused records, it sends new Sums,
+ * because neighbors may be waiting for it. */
 static void complete(struct step *s)
 {
 	bool tells = s->x->table.refused;
@@ -241,8 +244,8 @@ static void merge(struct step *s, uint8_t slot, struct bytes records)
 	}
 }
 
-/* Handles the end of a neighbor's answer. A new neighbor's word counts only if
- * it is the last one. */
+/* Handles the end of a neighbor's answer. This daemon is informed once a
+ * complete neighbor has answered, or all neighbors have. */
 static void on_answer(struct step *s, uint8_t slot)
 {
 	struct exchange *x = s->x;

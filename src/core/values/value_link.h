@@ -11,7 +11,7 @@
 /* The progress of the answer to a neighbor's Sums. */
 enum answer_phase {
 	PHASE_SENDING, /* it is known what the neighbor lacks */
-	PHASE_UNASKED, /* its Sums had only the total */
+	PHASE_UNASKED, /* the neighbor's Sums had only the total */
 	PHASE_ASKED    /* it was sent Get Ids */
 };
 
@@ -37,7 +37,7 @@ struct value_link {
 	bool overflowed; /* frames may be lost; start again when drained */
 	bool complete;   /* as its Sums said */
 	enum answer_phase phase;
-	bool current;                     /* likewise */
+	bool current;                     /* as its Sums said */
 	struct hash total;                /* likewise */
 	bool told_complete, told_current; /* as the last Sums to it said */
 	struct holdings has;

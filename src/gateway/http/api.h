@@ -8,8 +8,8 @@
 
 struct api;
 
-/* Both read the token, and return like member_open. Even after an error,
- * api_free is due. */
+/* Both read the token, and return the errors of member_open. Call api_free even
+ * after an error. */
 enum err MUST_CHECK api_open(struct api **out, struct member *me,
 			     struct buf *why);
 enum err MUST_CHECK api_check(const struct config_http *c, struct buf *why);

@@ -107,7 +107,7 @@ static void submit_batch(struct posts *s)
 		s->batch[i]->state = POST_PUBLISHING;
 }
 
-/* The reason why nothing can be published now, or NULL. */
+/* Returns the reason why nothing can be published now, or NULL. */
 static const char *find_obstacle(const struct posts *s, const struct outlook *o,
 				 bool journaled)
 {

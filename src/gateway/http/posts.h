@@ -35,11 +35,11 @@ struct posts;
 
 /* The worker writes to the eventfd when a step is due. NULL: out of memory. */
 struct posts *posts_new(struct member *me, struct pool *pool, int wake_fd);
-/* After the pool has been joined. Accepts NULL. */
+/* Frees all posts, after the pool has been joined. Accepts NULL. */
 void posts_free(struct posts *s);
 /* Copies a valid line. NULL: out of memory. */
 struct post *posts_add(struct posts *s, const struct line *line);
-/* A post that is still waiting will never be published. */
+/* Gives up a post. If it is still waiting, it will never be published. */
 void post_release(struct post *p);
 /* Advances all posts. Returns whether any are left; then call it again when the
  * node or the journal changes, and several times a second. */

@@ -17,7 +17,7 @@ struct api_snapshot {
 	struct job job; /* must be first */
 	struct api *api;
 	bool all;            /* with the absent machines */
-	atomic_bool running; /* then the result belongs to the worker */
+	atomic_bool running; /* if set, the worker owns the result */
 	struct snapshot list;
 	struct value_result result;
 	size_t waiting;
@@ -29,7 +29,7 @@ struct api {
 	struct hash token;
 	struct pool *pool;
 	struct posts *posts;
-	struct api_snapshot snapshots[2]; /* by `all` */
+	struct api_snapshot snapshots[2]; /* indexed by `all` */
 	size_t streams, requests; /* open tasks */
 	atomic_bool stopping;
 };

@@ -121,7 +121,7 @@ static bool poll_stream(struct http_task *task, struct http_answer *a,
 
 	if (q->heartbeat_ms == 0) {
 		q->call.result.status =
-			VALUE_OK; /* a full table may get room */
+			VALUE_OK; /* check again: a full table may get room */
 		beats = values_poll(&q->call, false, NULL) &&
 			q->call.result.status == VALUE_OK;
 	}
@@ -190,7 +190,7 @@ static void begin(struct api *api, const struct http_request *head,
 			       .api = api,
 			       .follows = follows };
 	if (request->action == VALUE_LIST) {
-		request->action = VALUE_FOLLOW; /* which copies nothing */
+		request->action = VALUE_FOLLOW; /* which makes no copy */
 		q->task.poll = poll_list;
 	}
 	values_begin(&q->call, api->me->values, request);

@@ -17,10 +17,10 @@ struct http_exchange {
 	struct buf upload;
 	bool may_stay; /* the client has asked for keep-alive */
 	bool stays;    /* it is one of the kept ones */
-	bool reuses;   /* the client is known not to wait for the end */
+	bool reuses;   /* the client is known to reuse its connection */
 	bool has_nul;  /* in the path, escaped */
 	bool suspended;
-	bool ending; /* the next poll resumes it for good */
+	bool ending; /* the next poll resumes and ends it */
 
 	bool half_closed; /* the client of a stream sends no more */
 	int64_t probe_ms; /* when to check next that it still reads */

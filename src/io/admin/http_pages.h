@@ -4,7 +4,7 @@
 
 #include "io/admin/http.h"
 
-/* The number of bytes to keep of this request's body. */
+/* Returns how many bytes of this request's body to keep. */
 size_t http_body_limit(const struct http_pages *p,
 		       const struct http_request *q);
 void http_route(const struct http_pages *p, const struct http_request *q,

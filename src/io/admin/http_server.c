@@ -22,7 +22,8 @@
 #define CLIENTS_MAX (2 * API_PLAIN_MAX + HTTP_TASKS_MAX + HTTP_KEPT_MAX)
 
 #define IDLE_S 5U
-/* Ends a kept connection whose client waits for that; no common period. */
+/* Timeout of a kept connection whose client may be waiting for it to close. An
+ * unusual value, so that it does not coincide with a periodic POST. */
 #define UNUSED_S 7U
 #define ACCEPT_BURST 16
 #define ACCEPT_PAUSE_MS 50
@@ -113,8 +114,9 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *connection,
 	return MHD_YES;
 }
 
-/* A connection that is being reused has no timeout, which could coincide with
- * its next POST. The kernel finds out if the client's machine is gone. */
+/* Keeps the connection open after a completed POST. If the client reuses it, it
+ * gets no timeout, which could coincide with the next POST; TCP keepalive
+ * detects a machine that is gone. */
 static void on_completed(void *ctx, struct MHD_Connection *connection,
 			 void **state, enum MHD_RequestTerminationCode code)
 {
@@ -169,7 +171,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection,
 	}
 }
 
-/* The connection that a new one would evict, or NULL if there is room. */
+/* Returns the connection that a new one would evict; NULL if there is room. */
 static struct client *find_victim(const struct http_server *s)
 {
 	size_t plain = 0,
@@ -251,7 +253,8 @@ static bool step(struct http_server *s, bool stopping)
 	return pending;
 }
 
-/* The library aborts if it is stopped with a suspended connection. */
+/* Ends all exchanges, because the library aborts if it is stopped with a
+ * suspended connection. */
 static void drain(struct http_server *s)
 {
 	int64_t deadline_ms = clock_ms() + DRAIN_MS;

@@ -23,8 +23,8 @@ static bool begins_with(const char *text, const char *prefix)
 	return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* All other settings are applied by a client itself, are checked when it
- * attaches, or do not concern a pipeline. */
+/* Returns whether a setting describes a member. The others are applied by a
+ * client itself, are checked when it attaches, or do not concern a pipeline. */
 static bool describes_member(const char *setting)
 {
 	static const char *const others[] = { "seeds.",
@@ -113,8 +113,8 @@ static void describe(const struct profile *o, const struct config *c,
 			add_setting(b, c, setting);
 }
 
-/* A daemon replaces its own marker: it is known by its state_dir, or else by
- * its listen address and name. */
+/* Derives the file name from the state_dir, or else from the listen address and
+ * name, so that a restarted daemon replaces its own marker. */
 static void name_marker(const struct config *c, struct buf *name)
 {
 	char hex[HASH_HEX + 1];
@@ -149,7 +149,7 @@ static bool replace(int dir, const char *name, const struct buf *text)
 	return good;
 }
 
-/* A directory that cannot be used is reported for the control socket. */
+/* Fails silently: the control socket reports an unusable directory. */
 bool marker_write(const struct profile *o, const struct config *c)
 {
 	struct buf name = { 0 }, text = { 0 }, old = { 0 };
@@ -186,8 +186,8 @@ bool marker_await(const struct profile *o, int64_t began_ms)
 struct check {
 	const struct profile *profile;
 	const struct config *config;
-	struct buf markers; /* the text of all */
-	struct buf line;    /* to be looked for, behind a newline */
+	struct buf markers; /* the text of all markers */
+	struct buf line;    /* the line to search for, after a newline */
 	bool same_file;     /* a daemon loaded this program's file */
 };
 
@@ -204,7 +204,8 @@ static bool has_line(const struct check *k)
 					 k->line.data, k->line.len) != NULL;
 }
 
-/* Whether it would be lost on a client. Port 0 asks for nothing. */
+/* Returns whether the setting has no effect on a client. Port 0 requests no
+ * particular port, so it does not count. */
 static bool needs_member(const struct check *k, const char *setting)
 {
 	const struct profile *o = k->profile;

@@ -6,12 +6,12 @@
 
 #include "io/settings/profile.h"
 
-#define MARKER_LOOK_MS 500  /* programs notice a new marker within this, */
-#define MARKER_WAIT_MS 3000 /* and a daemon waits this long for their port */
+#define MARKER_LOOK_MS 500  /* programs check for a new marker this often */
+#define MARKER_WAIT_MS 3000 /* a daemon waits this long for their port */
 
 /* The parts of a program's configuration that it has to leave to a daemon. */
 struct reserved {
-	bool marked; /* a daemon runs here, or has */
+	bool marked; /* a daemon runs here, or once did */
 	bool port, http, state_dir, name, tags;
 	/* A setting of the program that no daemon here shares, or "". */
 	char unshared[CONFIG_SETTING_MAX];
@@ -21,8 +21,9 @@ struct reserved {
 
 /* Writes the marker unless it is up to date. Returns whether it did. */
 bool marker_write(const struct profile *o, const struct config *c);
-/* For a resource that has been in use since began_ms: a daemon writes its
- * marker, pauses and returns true while a program may still release it. */
+/* Lets a daemon wait for a resource that it has found in use since began_ms:
+ * writes its marker, pauses, and returns true while a program may still release
+ * the resource. */
 bool marker_await(const struct profile *o, int64_t began_ms);
 struct reserved marker_check(const struct profile *o, const struct config *c);
 

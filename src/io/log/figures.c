@@ -138,5 +138,5 @@ uint64_t figures_fds(void)
 {
 	uint64_t n = count_entries("/proc/self/fd");
 
-	return n > 0 ? n - 1 : 0; /* without the one that was looking */
+	return n > 0 ? n - 1 : 0; /* minus the descriptor of opendir */
 }

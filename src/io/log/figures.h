@@ -1,9 +1,8 @@
-/* The figures of a daemon, told once and printed in two ways: as the JSON
+/* The figures of a daemon, listed once and printed in two formats: as the JSON
  * object of `status`, and as metrics in the text format of Prometheus (0.0.4).
+ * Each daemon has a figures_teller that adds them in order.
  *
- * A daemon has a function that tells its figures one after the other. Any
- * thread.
- */
+ * Any thread. */
 #ifndef IO_FIGURES_H
 #define IO_FIGURES_H
 
@@ -11,10 +10,11 @@
 
 enum figure_type { FIGURE_COUNTER, FIGURE_GAUGE };
 
-/* key: in the status; a time in ms ends with _ms, and its metric is in seconds.
- * name: without "seedpeer_" in front and "_total" behind. */
+/* `key` is the field in the status; a time in ms ends with _ms, and its metric
+ * is in seconds. `name` is the metric without the prefix "seedpeer_" and the
+ * suffix "_total". */
 struct figure {
-	const char *key; /* NULL behind the last */
+	const char *key; /* NULL ends an array */
 	enum figure_type type;
 	const char *name, *help;
 	uint64_t value;
@@ -31,9 +31,9 @@ struct figure {
 struct figures {
 	struct buf *out;
 	bool metrics;
-	struct figure group; /* that was opened last, */
-	const char *label;   /* what its parts are, */
-	bool has_parts;      /* and whether one was told */
+	struct figure group; /* the open group */
+	const char *label;   /* the label of its parts */
+	bool has_parts;      /* a part has been printed */
 };
 
 typedef void figures_teller(void *ctx, struct figures *f);
@@ -42,17 +42,17 @@ void figures_print(figures_teller *tell, void *ctx, bool metrics,
 		   struct buf *out);
 
 void figures_add(struct figures *f, const struct figure *all);
-/* Numbers of one kind: an object in the status, samples with a label in the
- * metrics. */
+/* Adds a group of related numbers: an object in the status, labeled samples in
+ * the metrics. */
 void figures_open(struct figures *f, const struct figure *group,
 		  const char *label);
 void figures_part(struct figures *f, const char *key, uint64_t value);
 void figures_close(struct figures *f);
-/* What is no number is in the status alone. */
+/* These add a field to the status only, because metrics are numbers. */
 void figures_text(struct figures *f, const char *key, const char *text);
 void figures_truth(struct figures *f, const char *key, bool truth);
 
-/* What this process uses, as the kernel counts it. */
+/* Return the numbers of this process's threads and descriptors, from /proc. */
 uint64_t figures_threads(void);
 uint64_t figures_fds(void);
 

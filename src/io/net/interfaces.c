@@ -43,7 +43,8 @@ bool interfaces_is_nat(const struct addr *a)
 	return memcmp(a->ip, (const uint8_t[]){ 10, 0, 2, 15 }, 4) == 0;
 }
 
-/* Docker names a bridge br- and 12 hexadecimal digits. */
+/* Returns whether the interface is a bridge to containers or virtual machines.
+ * Docker names its bridges br- and 12 hexadecimal digits. */
 static bool leads_to_guests(const char *interface)
 {
 	static const char *const prefixes[] = { "docker", "virbr",   "lxcbr",
@@ -58,7 +59,8 @@ static bool leads_to_guests(const char *interface)
 	       strspn(interface + 3, "0123456789abcdef") == 12;
 }
 
-/* The addresses of an interface follow one another; an alias is "eth0:1". */
+/* Collects the first usable IPv4 address of each interface. The addresses of an
+ * interface are adjacent in the list; an alias is named like "eth0:1". */
 static size_t collect(const struct ifaddrs *all, bool nat,
 		      struct addr out[INTERFACES_MAX])
 {

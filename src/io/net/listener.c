@@ -57,8 +57,8 @@ static enum err open_all(struct listener *l, const struct addr *addrs, size_t n,
 		else if (!is_missing(errno))
 			return ERR_SYSTEM;
 	}
-	/* A caller may be gone before accept, which must not block then: the
-	 * next one may come to the other address. */
+	/* With two sockets accept must not block: the client may be gone by
+	 * then, and the next one may connect to the other socket. */
 	for (size_t i = 0; l->n > 1 && i < l->n; i++)
 		if (fcntl(l->fds[i], F_SETFL, O_NONBLOCK) < 0)
 			return ERR_SYSTEM;
@@ -83,7 +83,8 @@ enum err listener_open(struct listener *l, const struct addr *addrs, size_t n,
 	return e;
 }
 
-/* In turns, so that a crowd at one address does not shut out the others. */
+/* Waits for a connection, and selects its socket round-robin, so that a busy
+ * address does not starve the other. */
 static enum err wait_caller(struct listener *l)
 {
 	struct pollfd p[2];
@@ -108,7 +109,7 @@ enum err listener_accept(struct listener *l, int *fd, struct addr *remote)
 	if (e == ERR_OK)
 		e = sock_accept(l->fds[l->last], fd, remote);
 	if (e != ERR_OK && errno == EAGAIN)
-		errno = ECONNABORTED; /* gone again */
+		errno = ECONNABORTED; /* the client is already gone */
 	return e;
 }
 

@@ -1,5 +1,5 @@
-/* A name look-up that can be stopped. getaddrinfo cannot be woken, so a
- * detached thread calls it and is left behind when the caller has to go. */
+/* A name look-up that can be canceled. getaddrinfo cannot be interrupted, so a
+ * detached thread calls it, and is abandoned if the caller is stopped. */
 #ifndef IO_LOOKUP_H
 #define IO_LOOKUP_H
 

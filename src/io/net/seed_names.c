@@ -8,7 +8,7 @@
 
 #define NAME_MAX_LEFT (CONFIG_NAME_MAX - 4) /* "/64" follows */
 
-/* Those of that family first; returns how many they are. */
+/* Moves the addresses of that family to the front, and returns their number. */
 static size_t part(struct addr *v, size_t n, int family)
 {
 	size_t same = 0;
@@ -45,7 +45,7 @@ enum err seed_names_look_up(const struct config_seed *seed,
 		return ERR_OK;
 	if (seed->nth >= *count)
 		return ERR_NOT_FOUND;
-	qsort(out, *count, sizeof *out, compare); /* servers tell any order */
+	qsort(out, *count, sizeof *out, compare); /* DNS order varies */
 	out[0] = out[seed->nth];
 	*n = 1;
 	return ERR_OK;

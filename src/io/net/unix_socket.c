@@ -69,7 +69,7 @@ static enum err connect_to(const char *path, int64_t wait_ms, int *fd)
 	s = clofork_socket(AF_UNIX);
 	if (s < 0)
 		return ERR_SYSTEM;
-	/* While its backlog is full, connect waits; so long. */
+	/* SO_SNDTIMEO limits how long connect waits for a full backlog. */
 	if (setsockopt(s, SOL_SOCKET, SO_SNDTIMEO, &t, sizeof t) == 0 &&
 	    connect(s, &name.any, sizeof name.un) == 0) {
 		*fd = s;
@@ -81,7 +81,8 @@ static enum err connect_to(const char *path, int64_t wait_ms, int *fd)
 	return errno == EAGAIN ? ERR_TIMEOUT : ERR_SYSTEM;
 }
 
-/* The library makes paths absolute, so they may not fit a socket address. */
+/* The library makes paths absolute, so they may not fit a socket address. It
+ * then connects through /proc/self/fd. */
 enum err unix_socket_connect(const char *path, int64_t wait_ms, int *fd)
 {
 	enum err e = connect_to(path, wait_ms, fd);
@@ -99,9 +100,9 @@ enum err unix_socket_connect(const char *path, int64_t wait_ms, int *fd)
 	return e;
 }
 
-/* Takes the name, from a dead one if need be. Two that start at the same
- * moment and find the same dead one could both; but a name is that of a port,
- * and the port is taken before. */
+/* Binds the socket, and replaces the file of a dead daemon if necessary. Two
+ * daemons cannot race for that file: its name contains a port, which the caller
+ * has already bound. */
 static enum err take_name(int fd, const char *path)
 {
 	struct stat there;
@@ -127,8 +128,9 @@ static enum err take_name(int fd, const char *path)
 	return bind(fd, &name.any, sizeof name.un) == 0 ? ERR_OK : ERR_SYSTEM;
 }
 
-/* A directory whose group new files get is shared with that group. Users that
- * are named explicitly get access to the directory, too. */
+/* Sets the modes of the socket and its directory for [control] clients. By
+ * default a setgid directory shares the socket with its group; `group` and
+ * `all` also open the directory. */
 static bool permit(int dir, const char *path, enum clients who)
 {
 	mode_t others = who == CLIENTS_ALL     ? 077
@@ -154,8 +156,8 @@ static enum err listen_at(struct unix_socket *s, int dir, enum clients who)
 	enum err e = ERR_SYSTEM;
 
 	s->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	/* Linux gives the mode of the descriptor to the name, so that there is
-	 * no moment in which others could connect. */
+	/* bind gives the file the mode of the descriptor, so there is no moment
+	 * in which others could connect. */
 	if (s->fd >= 0 && fchmod(s->fd, 0600) == 0)
 		e = take_name(s->fd, s->path);
 	if (e == ERR_OK &&
@@ -221,7 +223,7 @@ void unix_socket_close(struct unix_socket *s)
 {
 	struct stat there;
 
-	/* Only our own: it may have been deleted, and made by another. */
+	/* Remove only our own file: another daemon may have replaced it. */
 	if (s->path != NULL && lstat(s->path, &there) == 0 &&
 	    there.st_ino == s->made.st_ino && there.st_dev == s->made.st_dev)
 		(void)unlink(s->path);

@@ -1,5 +1,5 @@
-/* The Unix sockets of a daemon: DIRECTORY/KIND-NAME.sock, as peer-5001.sock.
- * The file's mode is the permission to use one. Any thread. */
+/* The Unix sockets of a daemon: DIRECTORY/KIND-NAME.sock, such as
+ * peer-5001.sock. The file's mode decides who may connect. Any thread. */
 #ifndef IO_UNIX_SOCKET_H
 #define IO_UNIX_SOCKET_H
 
@@ -16,8 +16,8 @@ struct unix_socket {
 	enum clients who;
 };
 
-/* Makes the directory if need be, and replaces the socket of a dead daemon.
- * After an error *why has a sentence; ERR_FULL: a daemon of that name lives. */
+/* Creates the directory if necessary, and replaces the socket of a dead daemon.
+ * *why explains an error; ERR_FULL: a running daemon has that name. */
 enum err MUST_CHECK unix_socket_listen(struct unix_socket *s,
 				       const char *directory, const char *kind,
 				       const char *name, enum clients who,
@@ -28,11 +28,11 @@ bool unix_socket_restore(struct unix_socket *s);
 /* Removes the file, too. Idempotent. */
 void unix_socket_close(struct unix_socket *s);
 
-/* To be freed; NULL: no memory. */
+/* Returns the path, which the caller frees, or NULL when out of memory. */
 char *unix_socket_path(const char *directory, const char *kind,
 		       const char *name);
-/* The NAME, cut out of a directory entry; NULL: it is no socket of that kind.
- */
+/* Returns the NAME in a directory entry, which it truncates, or NULL if the
+ * entry is not a socket of that kind. */
 char *unix_socket_name(const char *kind, char *entry);
 /* ERR_REFUSED: no daemon listens there; ERR_TIMEOUT: its backlog stays full;
  * ERR_TOO_LONG: the kernel takes paths of 107 bytes; ERR_SYSTEM with errno. */

@@ -12,9 +12,9 @@ bool clofork_init(void);
 /* Returns fd, which may be -1. Without memory it stays unmarked. A marked
  * descriptor must be closed by clofork_close, files_close or sock_close. */
 int clofork_mark(int fd);
-/* A marked close-on-exec stream socket, or -1 with errno. */
+/* Returns a marked close-on-exec stream socket, or -1 with errno. */
 int clofork_socket(int domain);
-/* The same from accept. Only one thread may accept on a listener. */
+/* As accept, but marks the socket. Only one thread may accept on a listener. */
 int clofork_accept(int listener, struct sockaddr *from, socklen_t *len);
 void clofork_close(int fd); /* marked or not; -1 is fine */
 

@@ -1,6 +1,6 @@
 /* In libseedpeer this code is a guest in another program's process. It then
- * leaves alone what belongs to that program: stderr, signals, core files, the
- * heap and systemd's watchdog. Any thread. */
+ * does not touch that program's stderr, signals, core files, heap settings or
+ * systemd watchdog. Any thread. */
 #ifndef IO_GUEST_H
 #define IO_GUEST_H
 

@@ -29,7 +29,7 @@ bool places_variable(char *const *envp, const char *name, char *out,
 	return false;
 }
 
-/* Adds to a path. False: that is too long. */
+/* Appends to a path. Returns false if the result would be too long. */
 static bool add(char *path, size_t size, const char *more)
 {
 	size_t n = strlen(path), len = strlen(more);
@@ -40,8 +40,8 @@ static bool add(char *path, size_t size, const char *more)
 	return true;
 }
 
-/* What the XDG base directory specification says. Users without a home, as many
- * of services and containers, have / there. */
+/* Finds a directory by the XDG base directory specification. HOME=/, which is
+ * common for services and containers, counts as no home. */
 static bool get_user_directory(char *const *envp, const char *variable,
 			       const char *below_home, char *out, size_t size)
 {

@@ -20,11 +20,11 @@ struct profile options_profile(const struct options *o)
 		.needs_history = o->trace_id != NULL,
 		.may_attach = options_may_attach(o),
 		.may_move = !daemon && !o->listen_given,
-		/* A pipeline leaves no files unless it is told where. */
+		/* A pipeline writes no files unless it is given a directory. */
 		.has_log = daemon || o->log_dir_given,
-		/* A hook that publishes would call itself without end. */
+		/* A hook that publishes would trigger itself forever. */
 		.has_hooks = daemon || o->hooks_given,
-		/* One that only sends is gone before anybody asks. */
+		/* A program that only sends exits too soon to be scraped. */
 		.has_http = daemon || o->receive,
 		.topics = o->topics,
 		.ordered = o->ordered,

@@ -38,7 +38,7 @@ struct profile {
 /* Reads the configuration of a program without a command line, and sets the
  * first group of fields and has_hooks. *config is the same as p->config. path:
  * as -c, or NULL. settings: texts as for --set, each with its NUL. *why gets
- * the reason of an error, or warnings. Either way profile_free is due. Any
+ * the reason of an error, or warnings. Call profile_free either way. Any
  * thread. */
 enum err MUST_CHECK profile_read(struct profile *p, struct config **config,
 				 const char *path, const struct buf *settings,

@@ -56,7 +56,8 @@ static bool units_have(const char *pattern)
 	return found;
 }
 
-/* Then systemd reads the key as root, on behalf of the service. */
+/* Returns whether a peer unit has LoadCredential=. systemd then reads the key
+ * as root, on behalf of the service. */
 static bool uses_credentials(void)
 {
 	return units_have("LoadCredential*");
@@ -90,7 +91,8 @@ static bool is_in_group(gid_t gid)
 	return found;
 }
 
-/* True, with a notice, if the path is correctly closed to the caller. */
+/* Returns true, and prints a notice, if the caller cannot read the path because
+ * it is private to the service. */
 static bool skip_private(const char *program, const char *path, uid_t owner)
 {
 	char copy[CONFIG_TEXT_MAX], *at = copy;

@@ -59,7 +59,8 @@ void framed_put_back(struct framed *f, const struct frame *last)
 	f->inbox.start -= FRAME_HEAD_BYTES + last->head.body_bytes;
 }
 
-/* Returns the number of bytes that need not be kept. */
+/* Writes without blocking, and returns the number of bytes written. If the
+ * other side has closed, returns SIZE_MAX, so that all output is dropped. */
 static size_t write_now(struct framed *f, const struct iovec *v, size_t n)
 {
 	size_t sent = 0;

@@ -13,11 +13,11 @@ struct framed {
 	struct channel channel; /* a plain one */
 	struct inbox inbox;
 	struct opening opening;
-	struct buf out; /* not written yet; `failed`: a frame is missing */
-	bool deaf;      /* the other side reads no more: output is dropped */
+	struct buf out; /* not written yet; `failed`: a frame was lost */
+	bool deaf;      /* the other side has closed; output is dropped */
 };
 
-/* A frame that was read. It lies in the inbox until framed_fill. */
+/* A frame that was read. Its bytes stay valid until the next framed_fill. */
 struct frame {
 	struct frame_head head;
 	const uint8_t *bytes; /* header first */
@@ -27,20 +27,20 @@ struct frame {
 void framed_open(struct framed *f, int fd);
 void framed_close(struct framed *f); /* fd is -1 afterwards */
 
-/* Reads what the socket has. False: the connection has ended. */
+/* Reads the available bytes. Returns false if the connection has ended. */
 bool framed_fill(struct framed *f);
-/* Skips types of later versions. ERR_NOT_FOUND: more bytes are needed; any
- * other error is final, with a reason in *why. */
+/* Decodes the next frame, and skips unknown types. ERR_NOT_FOUND: more bytes
+ * are needed; any other error is final, with a reason in *why. */
 enum err MUST_CHECK framed_next(struct framed *f, struct frame *out,
 				const char **why);
 /* Makes the last frame the next one again. */
 void framed_put_back(struct framed *f, const struct frame *last);
 
-/* These write what the socket takes, and keep the rest for framed_flush. */
+/* These write without blocking, and keep the rest for framed_flush. */
 void framed_say(struct framed *f, const struct message *m);
 void framed_send(struct framed *f, const struct slice *v, size_t n);
 void framed_flush(struct framed *f);
-/* Would a short frame reach the other side at once? */
+/* Returns whether a short frame could be written at once. */
 bool framed_is_clear(const struct framed *f);
 
 #endif

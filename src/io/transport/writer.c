@@ -9,8 +9,8 @@
 #include <sys/eventfd.h>
 #include <utlist.h>
 
-/* Several times the neighbors of a member. Further links, which can only be
- * ending ones, wait for a free place or their deadline. */
+/* Several times the number of a member's neighbors. Any further links are
+ * closing, and wait for a free slot or their deadline. */
 #define POLLED_MAX 128
 #define SLEEP_MAX_MS 3600000
 #define RETRY_MS 10 /* after poll failed */
@@ -21,7 +21,7 @@ struct writer {
 	struct mutex mu; /* guards the rest, and our fields of the tasks */
 	struct cond turn_over;
 	struct writer_task *tasks;
-	struct writer_task *current; /* has its turn */
+	struct writer_task *current; /* the task that is running */
 	bool asleep, ending;
 };
 

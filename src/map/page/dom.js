@@ -1,4 +1,4 @@
-// Small helpers for what is drawn: elements, lists that keep their elements, users' text.
+// DOM helpers: creating elements, updating keyed lists, and formatting text.
 
 export const byId = id => document.getElementById(id);
 
@@ -21,7 +21,7 @@ export function setText(element, text) {
 		element.textContent = text;
 }
 
-// What is the same already is not touched: the browser would compute its style again.
+// Sets only the attributes that differ, because each write makes the browser recompute styles.
 export function set(element, attributes) {
 	for (const [name, value] of Object.entries(attributes)) {
 		if (element.getAttribute(name) !== String(value))
@@ -54,15 +54,15 @@ export function fill(parent, items, create, update) {
 	known.set(parent, now);
 }
 
-// Signs that change the direction of all that follows, and control characters, are shown by
-// their numbers. Marks that belong to a language stay.
+// Control characters and bidirectional overrides are shown as escapes. Marks that a language needs
+// are kept.
 // eslint-disable-next-line no-control-regex
 const UNSEEN = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
 
 export const visible = text =>
 	text.replace(UNSEEN, c => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
 
-// 22:46:58, with the date in front if that is not today's.
+// Formats a time as 22:46:58, preceded by the date unless that is today.
 export function clockTime(ms) {
 	const two = n => String(n).padStart(2, "0");
 	const at = new Date(ms);

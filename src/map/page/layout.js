@@ -1,9 +1,9 @@
-// Where the peers stand, in a disc of radius 1. A peer keeps its place for as long as the
-// network does not outgrow the places; so the picture stays calm.
+// Positions the peers in a disc of radius 1. To keep the picture steady, a peer keeps its place
+// until the network has grown or shrunk by a large factor.
 
 import { byNumber } from "./network.js";
 
-export const FEW = 20; // up to that many stand on a ring, and keep their places for a message
+export const FEW = 20; // up to this many peers form a ring, even while a message is traced
 const GROWTH = 1.6;
 const MARGIN = 1.2; // the disc leaves room for that many times its peers
 const GOLDEN_ANGLE = Math.PI * (3 - Math.sqrt(5));
@@ -12,8 +12,8 @@ export const newPlaces = () => ({ size: 0, of: new Map() });
 
 const polar = (radius, angle) => ({ x: radius * Math.cos(angle), y: radius * Math.sin(angle) });
 
-// spot(i, size): place i of an arrangement made for that many. Those that join stand between
-// the others on the ring, or around the disc.
+// Returns position i of a layout for `size` peers. Peers that join later go between the others on
+// the ring, or around the edge of the disc.
 export function spot(i, size) {
 	if (size === 1 && i === 0)
 		return polar(0, 0);
@@ -22,13 +22,13 @@ export function spot(i, size) {
 	return polar(Math.sqrt((i + 0.5) / (size * MARGIN)), i * GOLDEN_ANGLE);
 }
 
-// Numbers that are the same in every browser, so that all show the same picture.
+// Yields pseudorandom numbers from a fixed seed, so that every browser shows the same layout.
 function* chance(below) {
 	for (let seed = 1; ; seed = (seed * 48271) % 2147483647)
 		yield seed % below;
 }
 
-// Peers change places where that shortens their links: linked groups gather.
+// Swaps random pairs of peers if that shortens their links, so that linked peers cluster.
 function gather(order, neighbors) {
 	const spots = order.map((_, i) => spot(i, order.length));
 	const at = new Map(order.map((address, i) => [address, spots[i]]));
@@ -60,7 +60,7 @@ function arrange(addresses, links) {
 	return { size: order.length, of: new Map(order.map((address, i) => [address, i])) };
 }
 
-// settle(places, addresses, links): the places after some have come or gone.
+// Returns the places after peers have joined or left. A new peer takes the first free place.
 export function settle(places, addresses, links) {
 	const count = addresses.length;
 	if (count > places.size * GROWTH || count * GROWTH * GROWTH < places.size)
@@ -84,7 +84,7 @@ export function settle(places, addresses, links) {
 
 // --- rings around the origin of a message
 
-// Moves those that stand closer than gap apart, in turns, all around.
+// Pushes adjacent nodes of a ring apart, iteratively, toward an angle of at least `gap`.
 function spread(ring, gap) {
 	for (let turn = 0; turn < 60; turn++) {
 		ring.forEach((node, i) => {
@@ -98,7 +98,7 @@ function spread(ring, gap) {
 	}
 }
 
-// Each peer gets a sector as large as the number of leaves behind it, and stands in its middle.
+// Gives each peer the middle angle of a sector that is proportional to the leaves of its subtree.
 function sectors(arrivals) {
 	const children = new Map(arrivals.map(({ a }) => [a, []]));
 	const roots = arrivals.filter(({ a, from }) => !children.has(from) || from === a);
@@ -113,15 +113,15 @@ function sectors(arrivals) {
 		nodes.push({ a, hops, angle: (first + leaves) / 2 });
 	};
 	roots.forEach(visit);
-	// Behind the only peer that the origin sent it to, no line may lead back across the origin.
+	// If the origin has only one child, use 3/4 of the circle, so that no line crosses the origin.
 	const width = roots.length === 1 && children.get(roots[0].a).length === 1 ? 0.75 : 1;
 	for (const node of nodes)
 		node.angle = Math.PI + (2 * Math.PI * node.angle / leaves - Math.PI) * width;
 	return nodes;
 }
 
-// rings(arrivals, addresses, width): a Map from address to place, for peers that wide. Those
-// that the message has not reached stand outside.
+// Returns a Map from address to position, with one ring per hop. `width` is the space that a peer
+// needs. Peers that the message has not reached form the outermost ring.
 export function rings(arrivals, addresses, width) {
 	const nodes = sectors(arrivals);
 	const placed = new Set(nodes.map(node => node.a));

@@ -1,4 +1,4 @@
-// Asks the daemon for the network and for the way of a message, and keeps what is chosen.
+// Polls the daemon for the network and for the route of a message, and holds the selection.
 
 import { byId, clockTime, duration, number, plural, setText } from "./dom.js";
 import { byNumber, newNetwork, present, shortName, stateText, tagsText,
@@ -10,9 +10,9 @@ import { draw, newPicture } from "./picture.js";
 const TIMEOUT_MS = 10000;
 const SILENT_MS = 3000; // after that long the status stops saying "live"
 const MOST_WAIT_MS = 5000;
-const OLD_MS = 500; // an older answer is the last one: the daemon has begun to look again
+const OLD_MS = 500; // an older answer is from the previous round, so poll again soon
 const SOON_MS = 100;
-const TRACE_TIMES = 12; // to ask again for those that have a message late
+const TRACE_TIMES = 12; // most polls of a trace, for peers that receive the message late
 
 const view = { network: newNetwork(), chosen: "", concern: "", message: null, trace: null };
 const picture = newPicture(byId("picture"), choose);
@@ -37,7 +37,7 @@ async function ask(path, options = {}) {
 
 const reason = error => (error.status ? error.message : "The daemon is unreachable.");
 
-// Each second; less often for a large network, and never for a tab that nobody sees.
+// Polls /map every second; less often for a large network, and not while the tab is hidden.
 async function watch() {
 	clearTimeout(timer);
 	timer = -1;
@@ -64,7 +64,7 @@ async function watch() {
 	timer = document.hidden ? 0 : setTimeout(watch, wait);
 }
 
-// --- a message on its way
+// --- tracing a message
 
 async function follow(trace, times) {
 	let wait = 1000;
@@ -124,7 +124,7 @@ async function say(event) {
 	byId("send").disabled = false;
 }
 
-// --- choosing
+// --- selection
 
 function choose(address) {
 	view.chosen = view.chosen === address ? "" : address;
@@ -136,7 +136,7 @@ function chooseConcern(key) {
 	redraw();
 }
 
-// Escape takes back one choice after the other.
+// Handles Escape, which clears one selection at a time.
 function back() {
 	if (view.chosen)
 		view.chosen = "";
@@ -199,7 +199,7 @@ function sentence() {
 		"Other peers appear here when they join.";
 }
 
-// --- drawing all
+// --- drawing
 
 function drawHead() {
 	const { network } = view;

@@ -1,16 +1,16 @@
-// What is known of the network. Every answer of the daemon is compared with the one
-// before it: that is how the page knows what is new, what has ended and what happened.
+// The page's model of the network. Each answer of the daemon is compared with the previous one to
+// find new and closed links, and the events to report.
 
 import { number, plural } from "./dom.js";
 
-const NEW_MS = 6000; // for that long a link is shown as new, or as ended
-const GONE_MS = 20000; // and a peer that has left stays in the picture
-const ONE_SIDED_MS = 2500; // a young link is known to one end first
+const NEW_MS = 6000; // how long a link is shown as new or as ended
+const GONE_MS = 20000; // how long a peer that has left stays in the picture
+const ONE_SIDED_MS = 2500; // one end reports a new link before the other
 const DIFFERENT_MS = 5000; // a write reaches some machines before others
 const SLOW_US = 50000;
 const WRONG_CLOCK_MS = 1000;
 const EVENTS = 100;
-const LIST_MOST = 1000; // a seed hands out no more: who is missing there may well be on its list
+const LIST_MOST = 1000; // a seed returns at most this many peers, even if it lists more
 
 export const STATES = { up: "up", asked: "pending", silent: "unreachable", gone: "gone",
 	absent: "absent" };
@@ -55,7 +55,8 @@ function report(network, now, text, bad) {
 
 export const byNumber = new Intl.Collator("en", { numeric: true }).compare;
 
-// A few by name, many by number. note(peer) follows each name.
+// Returns a sentence that names up to three peers and counts the rest. `one` and `many` are its
+// singular and plural endings; note(peer) follows each name.
 function some(network, list, one, many, note = () => "") {
 	const name = peer => (peer.state === "absent" ? peer.name : shortName(network, peer.a));
 	const names = list.map(peer => name(peer) + note(peer)).sort(byNumber).slice(0, 3);
@@ -65,7 +66,7 @@ function some(network, list, one, many, note = () => "") {
 	return `${names.join(", ")} and ${last} ${many}`;
 }
 
-// --- the answer, compared with what was known
+// --- comparing an answer with the previous state
 
 function updatePeer(network, fresh, addresses, now) {
 	const old = network.peers.get(fresh.a);
@@ -189,7 +190,7 @@ function absentMachines(network, machines) {
 		({ a: `absent ${name}`, name, address, tags, state: "absent", neighbors: [], seeds: [] }));
 }
 
-// update(network, answer, now): takes in an answer of GET /map.
+// Merges an answer of GET /map into the model.
 export function update(network, answer, now) {
 	const { via, role, seeds, messages } = answer;
 	if (network.complete)
@@ -215,7 +216,7 @@ export function update(network, answer, now) {
 	network.complete = true;
 }
 
-// --- names: as short as they can be and still differ
+// --- the shortest names that are still unique
 
 export function splitAddress(address) {
 	const colon = address.lastIndexOf(":");
@@ -234,7 +235,8 @@ function shortener(addresses) {
 	return address => (address.startsWith(shared) ? address.slice(shared.length) : address);
 }
 
-// A peer's name, with its short address if the name is not unique.
+// Returns a function that labels a peer by its name, or by its short address, or by both if the
+// name is not unique.
 function labeler(peers) {
 	const shorten = shortener([...peers.keys()]);
 	const uses = new Map();
@@ -251,9 +253,9 @@ function labeler(peers) {
 export const shortName = (network, address) =>
 	(network.shorten ? network.shorten(address) : address);
 
-// --- what somebody should look at
+// --- problems that need attention
 
-// The groups of peers that are linked, the largest first.
+// Returns the connected components of the peers, the largest first.
 function groups(peers) {
 	const left = new Map(peers.map(peer => [peer.a, []]));
 	for (const peer of peers) {
@@ -289,7 +291,7 @@ export function isSlow(network, peer) {
 
 export const hasWrongClock = peer => Math.abs(peer.clock_ms || 0) >= WRONG_CLOCK_MS;
 
-// concerns(network): [{ key, text, peers }], the peers by address.
+// Returns the problems as [{ key, text, peers }], where `peers` are addresses.
 export function concerns(network) {
 	const found = [];
 	const up = present(network).filter(peer => peer.state === "up");

@@ -1,4 +1,4 @@
-// What stands beside and below the picture: messages, what to look at, what happened, the table.
+// The panels around the picture: messages, problems, events, and the table of peers.
 
 import { byId, clockTime, duration, fill, make, plural, setText, visible } from "./dom.js";
 import { byNumber, concerns, hasFailedHook, hasWrongClock, isAway, isSlow, shortName, stateText,
@@ -6,7 +6,7 @@ import { byNumber, concerns, hasFailedHook, hasWrongClock, isAway, isSlow, short
 
 const ROWS = 500;
 
-// --- a list does not move under the mouse
+// --- a list is not redrawn while the mouse is over it
 
 const late = new Map();
 
@@ -60,7 +60,7 @@ export function drawMessages({ network, message }, choose) {
 	}));
 }
 
-// --- what to look at, and what happened
+// --- problems and events
 
 export function drawConcerns({ network, concern }, choose) {
 	const found = concerns(network);

@@ -1,15 +1,15 @@
-// The picture: seeds on top, peers, links, and a message on its way. Links of a kind are one
-// path, so that a thousand of them cost little.
+// Draws the seeds, the peers, their links, and the route of a traced message. All links of one kind
+// are a single SVG path, so that a thousand of them are cheap to draw.
 
 import { fill, makeSvg, plural, set, setText } from "./dom.js";
 import { abbreviate, inset, placeLabels } from "./labels.js";
 import { FEW, newPlaces, rings, settle, spot } from "./layout.js";
 import { isAway, linkKind, shortName, STATES } from "./network.js";
 
-const HOP_MS = 380; // for the eye: on its way a hop takes far less
-const WAVE_MS = 1300; // for all hops together, where peers stand in rings
+const HOP_MS = 380; // of the animation; a real hop takes far less
+const WAVE_MS = 1300; // limit for the animation of all hops, with more than FEW peers
 const MOVE_MS = 600;
-const TOP = 72; // for the seeds
+const TOP = 72; // height of the row of seeds
 const LINKS = ["plain", "one-sided", "ended", "new", "chosen", "tree"];
 const KEYS = { ArrowLeft: [-1, 0], ArrowRight: [1, 0], ArrowUp: [0, -1], ArrowDown: [0, 1] };
 
@@ -25,14 +25,14 @@ export function newPicture(svg, choose) {
 		picture[kind] = picture.links.appendChild(makeSvg("path", { class: kind }));
 	svg.addEventListener("keydown", event => walk(picture, event));
 	new ResizeObserver(() => {
-		picture.targets.clear(); // all are at their new places at once
+		picture.targets.clear(); // peers jump to their new positions without animation
 		if (picture.view)
 			draw(picture, picture.view);
 	}).observe(svg);
 	return picture;
 }
 
-// --- where everything stands
+// --- positions
 
 function measure(picture, count) {
 	const { width, height } = picture.svg.getBoundingClientRect();
@@ -57,7 +57,8 @@ function targets(picture, { network, trace }) {
 
 const mix = (p, q, part) => ({ x: p.x + (q.x - p.x) * part, y: p.y + (q.y - p.y) * part });
 
-// Peers walk to where they belong; new ones are there at once.
+// Animates the peers toward their targets; new ones appear there at once. Returns whether the
+// animation continues.
 function move(picture, now) {
 	const part = calm.matches ? 1 : Math.min(1, (now - picture.moved) / MOVE_MS);
 	const eased = 1 - (1 - part) ** 3;
@@ -68,8 +69,8 @@ function move(picture, now) {
 
 // --- links
 
-// The line from one peer to another, or its first part. On the ring it bends to the middle, so
-// that it passes no third peer.
+// Returns the path from one peer to another, or the first `part` of it. On the ring it curves
+// toward the center, so that it crosses no third peer.
 function line(picture, a, b, part = 1) {
 	const [from, to] = [picture.at.get(a), picture.at.get(b)];
 	if (!from || !to || part <= 0)
@@ -167,7 +168,7 @@ function drawSeeds(picture, { network, chosen }) {
 	});
 }
 
-// --- all of it
+// --- the whole picture
 
 function paint(picture) {
 	const { view } = picture;
@@ -214,7 +215,7 @@ export function draw(picture, view) {
 		peers[0].tabIndex = 0;
 }
 
-// --- arrow keys lead to the next peer in that direction, Enter chooses it
+// --- keyboard: an arrow key focuses the nearest peer in its direction, and Enter selects it
 
 function walk(picture, event) {
 	const here = event.target.closest("g[role=button]");

@@ -9,11 +9,11 @@
 #include <poll.h>
 #include <stdio.h>
 
-#define GRACE_MS 1000 /* for the answers to the last questions of --wait */
+#define GRACE_MS 1000 /* beyond --wait, for the last answers */
 /* From the start of one round to that of the next; it doubles. */
 #define PACE_FIRST_MS 125
 #define FRESH_MS 200 /* older answers are confirmed before a success */
-#define YIELD_MS 50  /* for others who wait for a place in the relay */
+#define YIELD_MS 50  /* lets other clients use the relay */
 
 static struct sheet latest; /* of the last round that had results */
 
@@ -167,7 +167,7 @@ static void summarize(const struct request *q, struct buf *out)
 	buf_free(&verb);
 }
 
-/* stamps: none to ask about all keys. */
+/* Asks about the records with those stamps; without any, about all keys. */
 static int ask(struct options *o, struct bytes stamps)
 {
 	struct request q = { .applied = true, .stamps = stamps };

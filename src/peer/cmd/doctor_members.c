@@ -48,8 +48,9 @@ static void run_dial(struct job *job, struct waker *w, bool stopped)
 	talk_close(&t);
 }
 
-/* Asks whether the member is a daemon. Before 0.4.0 a View does not say so, and
- * it also lacks `through`, which a Look that names any message asks for. */
+/* Asks whether the member is a daemon. Before 0.4.0 a View has no `no_daemon`.
+ * Such a View is recognized by its lack of `through`, which the Look requests
+ * by naming an arbitrary message. */
 static void run_look(struct job *job, struct waker *w, bool stopped)
 {
 	struct dial *d = (void *)job;
@@ -126,7 +127,8 @@ static void report(struct findings *f, const struct dial *d)
 					       : err_text(d->error));
 }
 
-/* Reads the list again, so that a member that has just left is no finding. */
+/* Reports the members that could not be reached. It reads the list again, so
+ * that a member that has just left is not reported. */
 static size_t report_failures(struct findings *f, const struct dial *v,
 			      size_t n)
 {

@@ -6,16 +6,16 @@
 #include "io/transport/greeting.h"
 #include "wire/message.h"
 
-/* Of --list: what a seed answers to "whom do you know?". */
+/* One seed's reply to Get Peer List. */
 struct seed_answer {
 	enum err e;
 	int error;            /* errno of ERR_SYSTEM */
-	struct addr who;      /* asked last; none: its name is not known */
-	struct message reply; /* the Peer List of ERR_OK: to be cleared */
+	struct addr who;      /* last tried; none: the name is unknown */
+	struct message reply; /* with ERR_OK; the caller clears it */
 };
 
-/* Asks all seeds of c at the same time, so that silent ones cost one time-out
- * together; v has room for each. */
+/* Asks all seeds of c in parallel, so that silent ones share one timeout. v has
+ * an element for each seed. */
 void list_ask_seeds(const struct config *c, const struct greeting *g,
 		    const struct addr *from, struct seed_answer *v);
 
@@ -23,7 +23,7 @@ void list_ask_seeds(const struct config *c, const struct greeting *g,
  * the exit status. Any thread. */
 int list_format(const struct config *c, struct keys *keys, bool json,
 		struct buf *b, struct buf *notice);
-/* The same with the warning on stderr. */
+/* Calls list_format, and prints the warning on stderr. */
 int list_command(const struct options *o, struct keys *keys, struct buf *b);
 
 #endif

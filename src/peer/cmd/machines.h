@@ -5,8 +5,8 @@
 #include "io/settings/options.h"
 
 /* Fetches their records, and returns an exit status. For --all and --forget it
- * waits for a daemon that has all of them, or says why there is none. Otherwise
- * it takes what there is. */
+ * waits for a daemon that has all of them, or prints why there is none.
+ * Otherwise it does not wait, and missing records are no error. */
 int machines_fetch(const struct options *o, struct buf *records);
 
 #endif

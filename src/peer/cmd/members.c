@@ -19,8 +19,8 @@
 #include <unistd.h>
 
 #define GO_ON (-1)
-#define READY_MS 20  /* between looks whether the first list is there */
-#define KEYS_MS 1000 /* between looks at the key file */
+#define READY_MS 20  /* between checks for the first list */
+#define KEYS_MS 1000 /* between checks of the key file */
 
 static int fail(enum err e)
 {
@@ -87,7 +87,7 @@ int members_list(const struct options *o, struct keys *keys, struct buf *out)
 struct follower {
 	const struct options *options;
 	struct keys *keys;
-	int64_t keys_ms; /* the next look at their file */
+	int64_t keys_ms; /* the next check of their file */
 	struct watch *watch;
 	bool ready;
 	int signal_fd, news_fd;
@@ -108,7 +108,7 @@ static void queue_change(void *ctx, const struct member_record *m)
 	(void)!eventfd_write(f->news_fd, 1);
 }
 
-/* Copies as many whole lines as a pipe takes at once. False: one was lost. */
+/* Copies as many whole lines as fit in PIPE_BUF. False if a line was lost. */
 static bool peek_lines(struct follower *f, char out[PIPE_BUF], size_t *n)
 {
 	bool whole;
@@ -167,7 +167,8 @@ static int wait_and_print(struct follower *f)
 	return fds[0].revents != 0 ? write_lines(f, lines, n) : GO_ON;
 }
 
-/* A file that is being written is read again at the next look. */
+/* Reloads the key file. After an error, such as a half-written file, the next
+ * check tries again. */
 static void refresh_keys(struct follower *f)
 {
 	struct buf why = { 0 };

@@ -375,8 +375,8 @@ static const char *read_data(const struct options *o, struct buf *data)
 					  : NULL;
 }
 
-/* Warns of data that waits on stdin, without reading it: the command may be in
- * a loop that does. */
+/* Warns if stdin has data. It does not read it, because the command may run in
+ * a shell loop that reads stdin. */
 static void warn_of_stdin(const struct options *o)
 {
 	struct pollfd in = { STDIN_FILENO, POLLIN, 0 };
@@ -420,7 +420,7 @@ int command_confirm(struct options *o, const struct published *sent)
 	int64_t ttl_ms =
 		o->ttl_ms > CONFIRM_MIN_MS ? o->ttl_ms : CONFIRM_MIN_MS;
 
-	/* A member that gets a message after that does not act on it. */
+	/* Wait no longer than the TTL: members ignore a later message. */
 	if (o->ttl_ms != 0 && ttl_ms < o->wait_ms)
 		o->wait_ms = ttl_ms;
 	signals_let_kill();

@@ -73,7 +73,8 @@ static int print_answer(struct answer *a)
 	return a->status;
 }
 
-/* argument: NULL stands for one that there was no memory for. */
+/* Sends one inspection command, and prints the answer. A NULL argument means
+ * that its allocation failed. */
 static int inspect(const struct session *s, const char *verb,
 		   const char *argument)
 {
@@ -100,7 +101,8 @@ static int inspect(const struct session *s, const char *verb,
 	return status;
 }
 
-/* status: of the earlier messages. Returns that of all so far. */
+/* Traces one message. Returns its status if it fails, and otherwise `status`,
+ * that of the earlier messages. */
 static int trace_one(const struct session *s, const char *data, size_t n,
 		     int status)
 {
@@ -145,7 +147,8 @@ static int trace_all(const struct session *s, const struct given *g)
 	return status;
 }
 
-/* Uses verbs that older daemons refuse; they would ignore the argument. */
+/* Lists selected members. It uses verbs that older daemons refuse, because with
+ * the usual verbs they would ignore the selection. */
 static int inspect_selection(const struct session *s)
 {
 	const struct options *o = s->options;

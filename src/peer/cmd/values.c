@@ -300,7 +300,8 @@ static int import(struct value_client *c, const struct options *o,
 	return status;
 }
 
-/* A pipe tells when its reader has left, without a write. */
+/* Returns stdout if it is a pipe, where poll detects a closed reader without a
+ * write; otherwise -1. */
 static int watched_output(void)
 {
 	struct stat st;

@@ -229,9 +229,9 @@ static bool choose_address(struct plan *p, const struct host *hosts)
 	       check_port(p, &own.address, "--listen HOST:PORT");
 }
 
-/* A name that does not resolve may be a typing error in the arguments. In a
- * join file or a configuration it is a retired host, as long as most others do.
- */
+/* Resolves the seeds. A name in the arguments must resolve, since it may be a
+ * typing error. In a join file or a configuration it is taken for a retired
+ * host, as long as most names resolve. */
 static bool resolve_seeds(struct plan *p, struct host *hosts)
 {
 	const struct config *c = &p->config;

@@ -22,7 +22,7 @@ struct plan {
 	bool new_seeds; /* --update changes [seeds] of an existing file */
 	struct config
 		before; /* as that file has it; no seeds if there is none */
-	bool dropped[CONFIG_SEEDS_MAX]; /* local seeds of `before` that end */
+	bool dropped[CONFIG_SEEDS_MAX];  /* local seeds to be removed */
 	bool portless[CONFIG_SEEDS_MAX]; /* --init got only their host */
 	struct buf warnings;            /* a line each */
 	struct buf config_text, sample_text; /* the new and the replaced one */

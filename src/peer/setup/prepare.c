@@ -107,8 +107,8 @@ static bool read_network(struct plan *p)
 		      fail(p, "invalid seeds", fault.why));
 }
 
-/* Whether c has exactly the settings that an installation of any release has.
- */
+/* Returns whether c has exactly the settings of the sample configuration, which
+ * all releases install. */
 static bool is_sample(const struct config *c)
 {
 	static const char text[] = "[seeds]\nnode1 = 127.0.0.1:5345\n"
@@ -296,7 +296,8 @@ static bool check_join_file(struct plan *p)
 	return ok;
 }
 
-/* Networks that shared a journal would deliver each other's messages. */
+/* Chooses the state directory. Each -c file gets its own, because networks that
+ * shared a journal would deliver each other's messages. */
 static void choose_state(const struct plan *p, char state[PATH_MAX])
 {
 	struct hash hash = hash_of(p->config_path, strlen(p->config_path));

@@ -90,7 +90,8 @@ static int64_t age_ms(char *unit)
 	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000 - started_ms;
 }
 
-/* A time in the future says nothing, since the clock has been wrong. */
+/* Returns whether the file changed in the last `ms`. A time in the future does
+ * not count, because it comes from a wrong clock. */
 static bool is_written_within(const char *path, int64_t ms)
 {
 	struct stat st;
@@ -103,8 +104,8 @@ static bool is_written_within(const char *path, int64_t ms)
 	return ago_ms >= 0 && ago_ms < ms;
 }
 
-/* Each of these starts a unit that is not running. New seeds need no restart.
- */
+/* Returns the systemctl verb that makes the unit use the current files. Each
+ * also starts a stopped unit. New seeds need only a reload. */
 static char *verb_for(const struct plan *p, char *unit)
 {
 	int64_t ms;
@@ -134,8 +135,8 @@ static bool start(struct plan *p, char *unit)
 	return true;
 }
 
-/* An instance that is already enabled owns the port and the state. An update
- * leaves a machine that has only a seed that way. */
+/* Starts the enabled peer instances, which own the port and the state, or else
+ * peer@any. --update enables none on a machine that has only a seed. */
 static bool start_peers(struct plan *p)
 {
 	char pattern[sizeof SERVICE_ENABLED + UNIT_MAX];
@@ -168,7 +169,8 @@ static bool is_enabled(const char *unit)
 	return lstat(path, &st) == 0;
 }
 
-/* The name of a retired host may no longer resolve, even on that host. */
+/* Also stops an enabled unit whose seed is not known to be local: the name of a
+ * retired host may no longer resolve, even on that host. */
 bool services_stop_dropped(struct plan *p)
 {
 	char unit[UNIT_MAX];

@@ -11,7 +11,7 @@ bool services_stop_dropped(struct plan *p);
 /* Enables and starts the units, or has them use the current files, then runs
  * --doctor. */
 bool services_start(struct plan *p);
-/* The equivalent without systemd, for the user to run. */
+/* Prints the commands that start the daemons without systemd. */
 void services_print_commands(const struct plan *p);
 
 #endif

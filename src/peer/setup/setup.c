@@ -41,7 +41,8 @@ static bool fill(const struct plan *p, int fd, const struct buf *text,
 	       set_rights(p, fd, kind) && fsync(fd) == 0;
 }
 
-/* Atomic. A key is linked into place, which cannot replace another one. */
+/* Writes a file atomically. A key is put in place with link, which cannot
+ * overwrite an existing key. */
 static bool write_file(struct plan *p, const char *path, const struct buf *text,
 		       enum file_kind kind)
 {
@@ -64,7 +65,8 @@ static bool write_file(struct plan *p, const char *path, const struct buf *text,
 	return ok;
 }
 
-/* The sample may have comments of the user's. */
+/* Writes the configuration, after a backup of the sample, which may contain the
+ * user's comments. */
 static bool write_config(struct plan *p)
 {
 	char backup[PATH_MAX + 24];
@@ -190,7 +192,7 @@ static bool apply(struct plan *p)
 			     */
 	if (p->warnings.len > 0)
 		fputs(buf_said(&p->warnings), stdout);
-	/* First, because afterwards no file names those seeds. */
+	/* Stop removed seeds first, because afterwards no file names them. */
 	if ((p->system && !services_stop_dropped(p)) || !write_files(p))
 		return false;
 	if (p->new_seeds)

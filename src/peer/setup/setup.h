@@ -6,7 +6,7 @@
 
 /* Returns the exit status. */
 int setup_run(const struct options *o);
-/* Says what to run instead, after a peer without arguments has failed to start
+/* Suggests other commands, after a peer without arguments has failed to start
  * on a machine whose daemon is a service, or is running. */
 void setup_suggest(const struct options *o);
 

@@ -1,5 +1,5 @@
-/* What --send publishes instead of the lines of stdin: the arguments, or a
- * file. Main thread, before the peer exists. */
+/* The messages that --send takes from its arguments or a file instead of stdin.
+ * Main thread, before the peer exists. */
 #ifndef PEER_STDIO_ARGUMENTS_H
 #define PEER_STDIO_ARGUMENTS_H
 
@@ -15,8 +15,8 @@ struct given {
 	bool is_file; /* the only message is `file`, else they are arguments */
 };
 
-/* Nothing is published unless all of it can be: what cannot is said on stderr.
- * Returns EXIT_DONE, or how to exit. */
+/* Reads and checks all messages, so that none is published if one is invalid.
+ * Prints errors on stderr, and returns an exit status. */
 int given_read(struct given *g, const struct options *o);
 
 #endif

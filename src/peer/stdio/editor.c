@@ -15,9 +15,8 @@
 #define KEPT_LINES 500
 #define ESC '\033'
 
-/* Sequences that terminals send behind ESC [ or ESC O, and the keys that
- * libedit gets for them. Others are dropped: libedit would insert their end as
- * text. */
+/* Sequences that terminals send after ESC [ or ESC O, and the keys that libedit
+ * gets for them. Others are dropped: libedit would insert their end as text. */
 static const struct {
 	const char *sequence, *keys;
 } special_keys[] = {
@@ -35,11 +34,11 @@ struct editor {
 	struct editor_options options;
 	FILE *in, *out;
 	EditLine *line;
-	HistoryW *history;     /* history_init is a function of ours */
+	HistoryW *history;     /* wide: history_init clashes with ours */
 	struct buf text;       /* of the last line */
-	mbstate_t half;        /* of a character */
+	mbstate_t half;        /* an incomplete character */
 	const char *pending;   /* keys that libedit has yet to read */
-	char alt[3];           /* ESC and the key behind it */
+	char alt[3];           /* ESC and the key after it */
 	unsigned columns;      /* of the window */
 	locale_t utf8, before; /* of this thread */
 };
@@ -90,7 +89,7 @@ static const char *read_escape(struct editor *e)
 	return "";
 }
 
-/* Negative at the end of the input. */
+/* Returns the next byte for libedit; negative at the end of input. */
 static int next_byte(struct editor *e)
 {
 	while (*e->pending == '\0') {
@@ -103,7 +102,7 @@ static int next_byte(struct editor *e)
 	return (unsigned char)*e->pending++;
 }
 
-/* 1, or 0 at the end. */
+/* Reads a character for libedit. Returns 1, or 0 at the end of input. */
 static int next_char(EditLine *line, wchar_t *out)
 {
 	struct editor *e = owner(line);
@@ -124,7 +123,7 @@ static int next_char(EditLine *line, wchar_t *out)
 	return 0;
 }
 
-/* The only command that begins with these n bytes, or NULL. */
+/* Returns the only command that begins with these n bytes, or NULL. */
 static const char *find_command(const struct prompt_command *table,
 				const char *word, size_t n)
 {
@@ -140,7 +139,7 @@ static const char *find_command(const struct prompt_command *table,
 	return found;
 }
 
-/* Tab: the end of a command; in a text it is a character like others. */
+/* Handles Tab: completes the command name, or inserts a tab after it. */
 static unsigned char complete(EditLine *line, int key)
 {
 	const LineInfo *l = el_line(line);
@@ -247,8 +246,8 @@ const char *editor_line(struct editor *e, size_t *n)
 	return *n > 0 ? e->text.data : "";
 }
 
-/* A line that was folded, or is now, is shown once more: nobody knows what the
- * terminal made of it. */
+/* Follows a change of the window's width. A line that was or is now wrapped is
+ * printed again, because terminals rewrap in different ways. */
 static void follow_window(struct editor *e)
 {
 	const LineInfoW *l = el_wline(e->line);
@@ -271,11 +270,11 @@ void editor_look(struct editor *e)
 	struct termios how;
 
 	follow_window(e);
-	/* A shell takes its own settings back when it stops a job. */
+	/* Restore raw mode, which a shell turns off when it stops a job. */
 	if (tcgetattr(e->options.in_fd, &how) != 0 ||
 	    (how.c_lflag & ICANON) == 0)
 		return;
-	el_set(e->line, EL_PREP_TERM, 0); /* or it would believe that is so */
+	el_set(e->line, EL_PREP_TERM, 0); /* libedit assumes it is on */
 	el_set(e->line, EL_PREP_TERM, 1);
 	el_set(e->line, EL_REFRESH);
 }

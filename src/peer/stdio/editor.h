@@ -1,6 +1,6 @@
-/* The line that is being typed at the prompt: arrow keys, history, completion
- * of commands, lines of any length. By libedit; where that or the terminal
- * cannot do it there is none, and the terminal's own line must do. The thread
+/* Line editing at the prompt, with libedit: arrow keys, history, completion of
+ * commands, and lines of any length. Without libedit or a capable terminal
+ * there is no editor, and the prompt reads plain lines. Only for the thread
  * that opened it. */
 #ifndef PEER_STDIO_EDITOR_H
 #define PEER_STDIO_EDITOR_H
@@ -10,24 +10,24 @@
 struct editor;
 
 struct editor_options {
-	int in_fd, out_fd; /* a terminal, both */
+	int in_fd, out_fd; /* both are a terminal */
 	const char *prompt;
 	const struct prompt_command *commands; /* to complete */
-	/* The next byte that was typed, waiting for it; -1: no more. */
+	/* Waits for the next typed byte; returns -1 at the end of input. */
 	int (*next)(void *ctx);
-	/* Shows text, and returns in the end also when the terminal takes
-	 * nothing. */
+	/* Prints text. It must return even if the terminal accepts no
+	 * output. */
 	void (*print)(void *ctx, const char *text, size_t n);
 	void *ctx;
 };
 
-/* NULL: there is none. */
+/* Returns NULL if line editing is not available. */
 struct editor *editor_open(const struct editor_options *o);
-/* Shows the prompt, and waits for a line: without its newline, valid until the
- * next call. NULL: no more, or Ctrl-D. */
+/* Shows the prompt, and waits for a line. Returns it without its newline, valid
+ * until the next call, or NULL at the end of input or Ctrl-D. */
 const char *editor_line(struct editor *e, size_t *n);
-/* Inside of `next`: somebody else may have used the terminal, or its window has
- * another size. Repairs what that did to the line. */
+/* Redraws the line if the window was resized, or if another program has changed
+ * the terminal's mode. Call it from within `next`. */
 void editor_look(struct editor *e);
 /* Inside of `next`: prints whole lines, and redraws the typed line below. */
 void editor_print_above(struct editor *e, const char *lines);

@@ -6,7 +6,7 @@
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
 
-#define AUDIT_MS 1500 /* after the start, a short --wait waits for gaps */
+#define AUDIT_MS 1500 /* wait this long after the start for the gap check */
 #define STEP_MS 50
 
 static bool awaits_audit(const struct peer *p)
