@@ -57,6 +57,8 @@ look_at_seeds() {
 	done <<<"$entries"
 }
 
+are_listed() { [ "$(bin/peer --members 2>/dev/null | wc -l)" -ge "$1" ]; }
+
 up() {
 	load
 	if ! none_runs; then
@@ -73,6 +75,7 @@ up() {
 	trap 'exit 143' TERM HUP PIPE
 	[ -z "$running" ] || echo "Using the seeds that are already running: $running"
 	start_seeds $directory "$running" && start_peers "$1" $directory || exit 1
+	wait_for 10 are_listed "$1" || : # the status below shows the count
 	trap - EXIT INT TERM HUP PIPE
 	status
 	echo 'Join it with bin/peer; stop it with scripts/network.sh down.'

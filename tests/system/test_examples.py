@@ -153,8 +153,6 @@ def test_the_first_screen_of_the_readme_works_in_the_order_printed(net):
             status, output = run(command)
             assert status == 0, f"{command}: {output}"
             assert not printed or output == printed.strip(), command
-            if " up " in command:  # a reader takes longer to type than the last peer to register
-                wait_until(lambda: run("bin/peer --members 2>/dev/null | wc -l")[1] == "3", 20)
         assert (net.directory / "bin/deployed").read_text() == "42"
         assert run("scripts/network.sh status") == (3, "The network is not up.")
     finally:

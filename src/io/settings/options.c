@@ -86,8 +86,8 @@ static const struct row rows[] = {
 	  "and print their number" },
 	{ "values", "[PATTERN...]", OPT_VALUES, FOR_PEER, FLAG(values), NULL,
 	  NULL,
-	  "print the values whose keys match, as in 'app.>',\n"
-	  "and exit" },
+	  "print the values whose keys match, as in 'app.>'\n"
+	  "or 'app/>', and exit" },
 	{ "", NULL, HEADING, FOR_PEER, 0, NULL, NULL, "Messages" },
 	{ "send", NULL, OPT_SEND, FOR_PEER, FLAG(send), NULL, NULL,
 	  "publish each MESSAGE, or each line of stdin if\n"
