@@ -72,7 +72,7 @@ keys() {
 		if (kind == "PEER_NAME") return "a name or empty"
 		if (kind == "TAGS") return "KEY=VALUE,... or empty"
 		if (kind == "HOSTS") return "names or empty"
-		if (kind == "TOPICS") return "topics or empty"
+		if (kind == "TOPICS" || kind == "KEYS") return "topics or empty"
 		if (kind == "HOSTPORT") return "HOST:PORT" (a[4] == 1 ? " or empty" : "")
 		if (kind == "CHOICE") return words[a[3]]
 		if (kind ~ /^(PATH|NAME|COMMAND)/)

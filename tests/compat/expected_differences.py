@@ -62,6 +62,8 @@ for differences in EXPECTED.values():
         "it expects the stored incarnation plus 1, which a restored disk would repeat")
 
 EXPECTED["0.4.0"] = {
+    "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
+        "it looks for the new options in the old manual",
     "test_http_connections.py::test_a_library_keeps_its_connection_only_in_a_burst":
         "without Connection: keep-alive the answer says `close`, and a library connects again",
     "test_setup_services.py::test_several_addresses_are_refused_with_a_cure":
