@@ -14,13 +14,13 @@ struct backlog {
 	struct buf frames;
 	size_t start, front, sent;
 	struct buf numbers; /* ranges of the numbered messages, in order */
-	bool in_doubt;      /* those were numbered by an earlier connection */
+	bool in_doubt;      /* `numbers` came from an earlier connection */
 	uint64_t added, confirmed;     /* messages so far */
 	uint64_t numbered, unnumbered; /* messages from front to sent */
 	uint64_t expiring;             /* `added` at the last one with a TTL */
 	/* The id of the journal with all published numbered messages, or 0. */
 	uint64_t journal;
-	uint64_t abandoned; /* those of `confirmed` with unknown outcome */
+	uint64_t abandoned; /* part of `confirmed`: outcome unknown */
 };
 
 void backlog_free(struct backlog *b);

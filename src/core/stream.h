@@ -67,7 +67,7 @@ enum fate {
 };
 
 struct outlook node_outlook(const struct node *n);
-/* Begins a cursor, and sets its start: behind that position, or afresh if it is
+/* Begins a cursor, and sets its start: after that position, or afresh if it is
  * NULL or was never reached. Returns whether nothing after it has been lost. */
 bool node_seek(struct node *n, int64_t now_ms, struct cursor *c,
 	       const int64_t *position);
@@ -80,8 +80,7 @@ bool node_read(struct node *n, int64_t now_ms, struct cursor *c);
 void node_follow(struct node *n, int64_t now_ms, struct cursor *c,
 		 const struct effects *step);
 bool node_is_at_end(const struct node *n, const struct cursor *c);
-/* Applies to the event of one message what the node has since learned of its
- * age. */
+/* Updates the age in the event of one message from the node's current data. */
 void node_update_age(struct node *n, int64_t now_ms, struct sub_event *e);
 /* Appends a struct range for all that the store holds. */
 void node_held(const struct node *n, struct buf *ranges);

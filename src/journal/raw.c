@@ -28,7 +28,7 @@ struct image {
 	size_t page_bytes;
 	off_t intact_bytes; /* of the log: up to the last commit that SQLite
 			       sees */
-	bool broken;        /* the log has commits behind a bad frame */
+	bool broken;        /* the log has commits after a bad frame */
 	/* For each page: its offset in the log, 0 if it is in the file, or
 	 * FREE. */
 	off_t *places;

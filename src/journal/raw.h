@@ -33,7 +33,7 @@ struct raw_scan {
 /* Skips the pages that are damaged or unreadable. The file must not be open in
  * SQLite, which would lose its lock. ERR_NOMEM; ERR_SYSTEM with errno. */
 enum err MUST_CHECK raw_scan(const char *path, struct raw_scan *s);
-/* Returns ERR_SYNTAX if the log has intact commits behind a bad frame. Also
+/* Returns ERR_SYNTAX if the log has intact commits after a bad frame. Also
  * ERR_NOMEM; ERR_SYSTEM with errno. */
 enum err MUST_CHECK raw_check_log(const char *path, size_t page_bytes);
 

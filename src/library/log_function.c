@@ -1,7 +1,7 @@
 #include "library/log_function.h"
 
 static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* taker.mu */
-static seedpeer *handles; /* those with a log function */
+static seedpeer *handles; /* the handles with a log function */
 
 /* Forgets the calls of the parent's log threads, which a child lacks. */
 static void reset_in_child(void)

@@ -11,8 +11,8 @@
 #define MANY 16
 #define LONG_MS 100
 #define AT_SILENT 3      /* most workers that may ask silent peers */
-#define SHOW_MS 300      /* a round is shown after this if somebody answered, */
-#define PATIENCE_MS 1500 /* or after this if nobody did */
+#define SHOW_MS 300      /* delay before a round with answers is shown */
+#define PATIENCE_MS 1500 /* the same for a round without answers */
 #define REST_MS 500      /* least time between the starts of rounds */
 #define STALE_MS 5000    /* an older round is not shown */
 #define WAIT_MS 8000

@@ -175,7 +175,7 @@ TEST(a_batch_has_a_limit)
 
 /* --- the resulting batch -------------------------------------------------- */
 
-/* R8: only a first message is spread, and a recovery is never forwarded. */
+/* R8: only a first message is spread, and the recovery flag is cleared. */
 TEST(they_are_ready_to_go_a_hop_further)
 {
 	static const struct {

@@ -21,7 +21,7 @@ struct track {
 	struct identity run;
 	struct holdback *held;
 	struct ranges had;  /* delivered or skipped */
-	struct ranges done; /* those, and the ones that cannot be delivered */
+	struct ranges done; /* `had`, plus undeliverable messages */
 	/* Messages to skip when they arrive. They are not in `had`, because
 	 * they may be far ahead of the stream, with a hole before each. */
 	struct ranges excluded;
@@ -32,8 +32,8 @@ struct track {
 	bool from_start;   /* see is_owed */
 	bool unsigned_had; /* the last message had no signature */
 	bool has_holes;    /* it is in with_holes */
-	uint64_t hole;     /* where the first hole began when last looked at, */
-	int64_t hole_ms;   /* and since when */
+	uint64_t hole;     /* start of the first hole at the last check */
+	int64_t hole_ms;   /* when that hole was first seen */
 	struct track *prev, *next;           /* by_use */
 	struct track *hole_prev, *hole_next; /* with_holes */
 	UT_hash_handle hh;

@@ -30,7 +30,7 @@ struct ledger {
 	uint64_t held;
 	struct track *table, *by_use, *with_holes;
 	struct lineage lineage;    /* only if order matters */
-	struct retired *forgotten; /* how far those runs were complete */
+	struct retired *forgotten; /* last complete seq of evicted runs */
 };
 
 void ledger_free(struct ledger *l);

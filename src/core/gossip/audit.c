@@ -33,7 +33,7 @@ void audit_forget(struct step *s, struct origin *r)
 	r->audit.prev = NULL;
 }
 
-/* Notes what the next verdict may cover. */
+/* Notes the missing seqs that the next verdict may cover. */
 static void note_missing(struct step *s, struct origin *r)
 {
 	struct run_audit *a = &r->audit;

@@ -22,7 +22,8 @@ static void cover(struct step *s, struct origin *r, struct span all,
 	}
 }
 
-/* Whatever the clock says, a restored message is older than this run. */
+/* Adds a restored stamp. Its messages count as older than this run, regardless
+ * of the clock. */
 static void add_stamp(struct origin *r, struct stamp m)
 {
 	timeline_add(&r->timeline, m);

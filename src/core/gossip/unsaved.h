@@ -17,7 +17,7 @@ struct unsaved {
 	uint64_t writing; /* the first place that is taken but not committed */
 	uint64_t again; /* entries up to this place are written even if saved */
 	struct stored *next; /* all entries before it are saved */
-	struct origin *runs; /* whose records have changed */
+	struct origin *runs; /* the runs with changed records */
 	struct buf dropped_runs, dropped_rows;
 	uint64_t dropped_bytes;
 };

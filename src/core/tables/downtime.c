@@ -4,7 +4,7 @@
 
 /* Frees one entry by merging the two adjacent periods with the shortest uptime
  * between them. That uptime then counts as downtime, which errs on the safe
- * side: messages can only look younger. */
+ * side: neighbors can only be told ages that are too low. */
 static void merge_closest(struct downtimes *d)
 {
 	struct downtime *best = d->v, *end = d->v + d->n;
