@@ -1,5 +1,6 @@
 #include "client/value_client.h"
 
+#include "core/key_filter.h"
 #include "core/value_table.h"
 #include "delivery/value_format.h"
 #include "io/os/clock.h"
@@ -18,6 +19,7 @@ struct value_client {
 	struct profile profile;
 	struct attach link;
 	bool allows_limited, denied;
+	bool probing;                     /* a list ends at its first value */
 	void (*waiting)(const void *ctx); /* NULL once it has been called */
 	const void *ctx;
 	/* For a follower: a hash of the record that it was last given for each
@@ -101,6 +103,12 @@ static bool read_replies(struct value_client *c, int64_t deadline_ms,
 			buf_add(out, m->records.at, m->records.n);
 		}
 		message_clear(&f.m);
+		if (c->probing && key_pattern_matches_any(">", bytes_of(out))) {
+			framed_close(&c->link.conn);
+			break;
+		}
+		if (c->probing)
+			buf_reset(out);
 	}
 	if (out->failed)
 		*r = value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM));
@@ -186,6 +194,20 @@ struct value_result value_client_call(struct value_client *c,
 		       ? r
 		       : call(c, q, hasty ? WRITE_WAIT_MS : c->profile.wait_ms,
 			      out);
+}
+
+bool value_client_may_have(struct value_client *c, const char *pattern)
+{
+	struct msg_value_request q = { VALUE_LIST, .keys = text_of(pattern) };
+	struct buf part = { 0 };
+	bool found;
+
+	c->probing = true;
+	found = value_client_call(c, q, &part).status != VALUE_OK ||
+		part.len > 0;
+	c->probing = false;
+	buf_free(&part);
+	return found;
 }
 
 /* --- following --- */

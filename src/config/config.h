@@ -217,7 +217,11 @@ struct config {
 	char why[CONFIG_WHY_MAX]; /* scratch: the last reason of a refusal */
 	bool interval_set;        /* of liveness; else it follows the timeout */
 	bool replay_set;          /* of hooks; else it follows resume */
-	bool skipped_seed;        /* see config_read_shared */
+	/* Set by the library, which may be older than the daemon whose settings
+	 * it reads. In the sections that only daemons act on, an unknown key or
+	 * value is then skipped with a warning. */
+	bool lenient;
+	bool skipped_seed; /* one of [seed] was skipped */
 };
 
 void config_init(struct config *c);
@@ -246,13 +250,6 @@ bool config_text_sets(const char *text, const char *setting);
 enum err MUST_CHECK config_read(struct config *c, const char *name,
 				const char *text, size_t len,
 				struct buf *message);
-
-/* The same for the library, which may be older than the daemon whose file it
- * reads. In the sections that only daemons act on, it skips an unknown key or
- * value with a warning. For [seed] it also sets c->skipped_seed. */
-enum err MUST_CHECK config_read_shared(struct config *c, const char *name,
-				       const char *text, size_t len,
-				       struct buf *message);
 
 /* What is wrong with the whole, and the keys, as "section.key", that together
  * are the cause; empty when there is none. */

@@ -30,7 +30,6 @@ struct reader {
 	bool seen[CONFIG_KEYS_MAX];
 	char seeds[CONFIG_SEEDS_MAX][CONFIG_NAME_MAX];
 	size_t seed_count;
-	bool shared; /* see config_read_shared */
 };
 
 /* "x.ini:7: why", behind other such lines. */
@@ -211,19 +210,22 @@ static bool is_empty(const char *value)
 	return empty;
 }
 
-/* Returns whether a refused line may be skipped, and if so warns of it. */
-static bool skip(struct reader *r, const char *section, const char *why)
+/* Returns whether a refused setting may be skipped. A misplaced key of [peer]
+ * or [security] may not: the program would join another network, or send
+ * without encryption. */
+static bool may_skip(struct config *c, const char *section, const char *key)
 {
 	bool seed = strcmp(section, "seed") == 0;
 
-	if (!r->shared ||
+	if (!c->lenient ||
 	    !(seed || strcmp(section, "hooks") == 0 ||
 	      config_is_queries(section) || strcmp(section, "store") == 0 ||
 	      strcmp(section, "http") == 0))
 		return false;
-	r->config->skipped_seed |= seed;
-	say(r, why);
-	buf_str(r->message, " (ignored by the library)");
+	if (config_key_find(section, key) == NULL &&
+	    (config_key_find("peer", key) || config_key_find("security", key)))
+		return false;
+	c->skipped_seed |= seed;
 	return true;
 }
 
@@ -247,24 +249,25 @@ static int reader_pair(void *user, const char *section, const char *key,
 	if (config_is_seeds(section) && is_empty(r->value))
 		return refuse(r, ERR_SYNTAX, "a seed without HOST:PORT");
 	err = config_set(r->config, section, key, r->value, &why);
-	if (err != ERR_OK)
-		return (err != ERR_NOMEM && skip(r, section, why)) ||
-		       refuse(r, err, why);
+	if (err != ERR_OK &&
+	    (err == ERR_NOMEM || !may_skip(r->config, section, key)))
+		return refuse(r, err, why);
 	if (why[0] != '\0')
 		say(r, why);
+	if (err != ERR_OK)
+		buf_str(r->message, " (ignored by the library)");
 	return 1;
 }
 
-static enum err read_text(struct config *c, const char *name, const char *text,
-			  size_t len, bool shared, struct buf *message)
+enum err config_read(struct config *c, const char *name, const char *text,
+		     size_t len, struct buf *message)
 {
 	struct config next = *c;
 	struct reader r = { .config = &next,
 			    .name = name,
 			    .at = text,
 			    .left = len,
-			    .message = message,
-			    .shared = shared };
+			    .message = message };
 	int bad = ini_parse_stream(reader_line, &r, reader_pair, &r);
 
 	if (bad < 0)
@@ -275,18 +278,6 @@ static enum err read_text(struct config *c, const char *name, const char *text,
 		*c = next;
 	buf_free(&r.text);
 	return r.err;
-}
-
-enum err config_read(struct config *c, const char *name, const char *text,
-		     size_t len, struct buf *message)
-{
-	return read_text(c, name, text, len, false, message);
-}
-
-enum err config_read_shared(struct config *c, const char *name,
-			    const char *text, size_t len, struct buf *message)
-{
-	return read_text(c, name, text, len, true, message);
 }
 
 /* --- looking for a line ------------------------------------------------- */
@@ -435,6 +426,7 @@ static enum err read_variable(struct config *c, const char *name,
 	char text[128]; /* longer ones name no key of ours, cut or not */
 	char *key;
 	size_t len = (size_t)(value - 1 - name);
+	enum err err;
 	bool seeds;
 
 	if (len >= sizeof text)
@@ -455,9 +447,11 @@ static enum err read_variable(struct config *c, const char *name,
 		return ERR_OK;
 	if (seeds)
 		match_seed(c, key);
-	if (!config_is_queries(text))
-		return config_set(c, text, key, value, why);
-	*taken = config_set(c, text, key, value, why) == ERR_OK;
+	err = config_set(c, text, key, value, why);
+	if (err == ERR_OK ||
+	    !(config_is_queries(text) || may_skip(c, text, key)))
+		return err;
+	*taken = false;
 	return ERR_OK;
 }
 

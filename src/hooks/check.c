@@ -32,11 +32,13 @@ static void check_command(const struct check *k, const char *section,
 }
 
 static void check_all(const struct check *k, const struct config *c,
-		      bool queries)
+		      bool daemon)
 {
 	for (size_t i = 0; i < HOOKS; i++)
-		check_command(k, "hooks", hook_names[i], c->hooks.command[i]);
-	for (size_t i = 0; queries && i < CONFIG_QUERIES_MAX; i++)
+		if (daemon || i != HOOK_VALUE)
+			check_command(k, "hooks", hook_names[i],
+				      c->hooks.command[i]);
+	for (size_t i = 0; daemon && i < CONFIG_QUERIES_MAX; i++)
 		check_command(k, "queries", c->queries[i].name,
 			      c->queries[i].command);
 }

@@ -72,6 +72,9 @@ int console_delete(void *ctx, const struct prompt_request *q, struct buf *b)
 	struct prompt_request key = prompt_word(q);
 
 	add_hints(ctx, &key, b);
+	if (b->len > 0)
+		buf_str(b, "to delete by pattern, run peer --delete "
+			   "--matching\n");
 	return call(ctx, &key, delete, b);
 }
 

@@ -1,8 +1,11 @@
 """The terminals of somebody who runs a seed and peers by hand."""
 
+import fcntl
 import re
 import signal
+import struct
 import subprocess
+import termios
 from pathlib import Path
 
 import pytest
@@ -46,6 +49,21 @@ def test_a_death_appears_at_the_prompt_above_the_typed_line(net, terminal, monke
                 rf"\r*> {redrawn}", T)
     screen.type("ce\n")
     screen.wait("unknown command: dance", T)
+
+
+@pytest.mark.slow
+def test_a_death_erases_every_row_of_a_wrapped_line(net, terminal, monkeypatch):
+    monkeypatch.setenv("TERM", "xterm")
+    net.start_seeds(1)
+    screen = at_prompt(net, terminal)
+    fcntl.ioctl(screen.master, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 80, 0, 0))
+    victim = net.peer(wait=True)
+    net.wait_connected([screen.process, victim])
+    screen.type("x" * 170 + "end")
+    screen.wait("end", T)
+    crash(victim)
+    screen.wait("seems dead", T)
+    assert ("\x1b[2A\r\x1b[J" in screen.read()) == (b"libedit" in Path(PEER).read_bytes())
 
 
 @pytest.mark.slow

@@ -40,6 +40,21 @@ def test_the_sections_that_it_uses_stay_strict(net, section, arguments):
     assert done.returncode == 1 and b"[Errno 22]" in done.stderr and b"novelty" in done.stderr
 
 
+@pytest.mark.parametrize("key", ["key_file", "Key_File", "network"])
+def test_a_misplaced_key_that_selects_the_network_is_refused(net, key):
+    net.set_up(1)
+    append(net, f"[http]\n{key} = other\n")
+    done = start(net)
+    assert done.returncode == 1 and b"[Errno 22]" in done.stderr and b"did you mean" in done.stderr
+
+
+def test_variables_follow_the_same_rule(net, seed):
+    done = start(net, SEEDPEER_HOOKS_NOVELTY="1")
+    assert done.returncode == 0 and b"'novelty' in [hooks]; ignored" in done.stderr
+    assert start(net, SEEDPEER_PEER_NOVELTY="1").returncode == 1
+    assert net.run(PEER, "--check", env={"SEEDPEER_HOOKS_NOVELTY": "1"}).returncode == 78
+
+
 def test_the_file_of_another_program_is_still_skipped(net):
     (net.directory / "config.ini").write_text("[http]\nport = 80\n")
     (net.directory / "seedpeer").mkdir()

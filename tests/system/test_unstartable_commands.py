@@ -79,6 +79,12 @@ def test_every_hook_is_checked_unless_the_program_runs_none(net):
     assert checked(host.run("--check", "--receive")) == []
 
 
+def test_a_pipeline_does_not_check_the_value_hook(net, seed):
+    host = JournalHost(net, hooks__value="/nowhere")
+    done = host.run("--receive", "--wait", "0.1", "--set", "hooks.message=/missing")
+    assert [key for key, _ in reasons(done.stderr.decode())] == ["message"]
+
+
 @pytest.mark.sanitize
 def test_the_start_a_reload_and_the_doctor_follow_the_file(net, seed):
     host = JournalHost(net, hooks__value="./hook")

@@ -5,7 +5,7 @@ import re
 
 import pytest
 from api_host import Stream
-from net import PEER, Terminal, wait_until
+from net import PEER, SLOW, Terminal, wait_until
 from value_host import WITH_HOOK, single
 
 FOLDER = ["app/", "app/db/host", "app/nginx.conf"]
@@ -70,7 +70,17 @@ def test_lists_and_deletions_hint_at_the_prefix(net):
         done = host.succeeds(*options)
         assert (done.stdout, hinted(done.stderr.decode())) == (printed, hints), options
     host.fails(1, "'web>' selects", "--applied", "web")
+    assert hinted(host.run("--applied", "app/").stderr.decode()) == ["app/>"]  # only a mark
     assert sorted(host.values()) == sorted(set(KEYS) - {"db", "db1"})
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(SLOW > 1, reason="sanitizers need more memory")
+def test_a_hint_does_not_fetch_the_folder(net):
+    host = single(net)
+    host.put({f"job/{i}": "x" * 30_000 for i in range(1000)})
+    done = net.run(*host.prefix, "sh", "-c", f"ulimit -d 16000; exec {PEER} --values job/")
+    assert (done.returncode, hinted(done.stderr.decode())) == (0, ["job/>"])
 
 
 def test_a_follower_gets_the_hint_once(net):

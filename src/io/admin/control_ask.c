@@ -130,7 +130,8 @@ static int find_only_one(struct question *q, const char *directory)
 		complain("%s: none is running in %s\n", q->program, directory);
 		status = EXIT_NOT_RUNNING;
 	} else if (n > 1) {
-		buf_str(&names, "; select one after --to");
+		buf_fmt(&names, "; select one, as in --to %s status",
+			strcmp(q->program, "seed") == 0 ? "NAME" : "PORT");
 		status = usage(q, "several are running: ",
 			       names.failed ? "" : buf_text(&names), "");
 	}

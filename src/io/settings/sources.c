@@ -134,10 +134,10 @@ static bool is_foreign(const struct reading *r, const char *path)
 static enum err parse_config(const struct reading *r, const char *path,
 			     struct buf *message)
 {
-	bool shared = r->name == NULL && !is_foreign(r, path);
+	struct config *c = &r->o->config;
 
-	return (shared ? config_read_shared : config_read)(
-		&r->o->config, path, r->text.data, r->text.len, message);
+	c->lenient = r->name == NULL && !is_foreign(r, path);
+	return config_read(c, path, r->text.data, r->text.len, message);
 }
 
 /* optional: a file that is not there is no error. */
@@ -191,11 +191,12 @@ static int read_environment(struct reading *r, char *const *envp)
 
 	if (envp == NULL)
 		return GO_ON;
+	r->o->config.lenient = r->name == NULL;
 	if (config_read_env(&r->o->config, envp, &message) != ERR_OK) {
 		reading_complain(r, &message);
 		return EXIT_CONFIG;
 	}
-	if (r->why == NULL) /* else it was told at the start */
+	if (r->why == NULL || r->name == NULL) /* not again at a reload */
 		warn(r, &message);
 	buf_free(&message);
 	return GO_ON;

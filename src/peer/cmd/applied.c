@@ -230,10 +230,10 @@ static int read_stamps(const struct options *o, struct value_client *c,
 		complain("peer: %s\n", r.reason);
 	status = value_exit_status(r.status);
 	for (int i = 0; i < o->word_count && status == EXIT_DONE; i++)
-		if (!matches_any(o->words[i], v, n)) {
-			hint_prefixes(o, o->words[i], bytes_of(&records));
+		if (!matches_any(o->words[i], v, n))
 			status = EXIT_FAILED;
-		}
+	if (r.status == VALUE_OK)
+		hint_prefixes(o, o->topics, bytes_of(&records));
 	buf_free(&records);
 	buf_free(&sorted);
 	return status;

@@ -13,24 +13,16 @@
 struct search {
 	struct value_client *client;
 	struct bytes known;
-	bool failed; /* then every pattern counts as matched: no hint */
 };
 
+/* A failure counts as a match, which gives no hint. */
 static bool has_value(void *ctx, const char *pattern)
 {
-	struct msg_value_request q = { VALUE_LIST, .keys = text_of(pattern) };
-	struct search *s = ctx;
-	struct buf records = { 0 };
-	bool found = s->failed || key_pattern_matches_any(pattern, s->known);
+	const struct search *s = ctx;
 
-	if (found)
-		return true;
-	s->failed =
-		value_client_call(s->client, q, &records).status != VALUE_OK;
-	found = s->failed ||
-		key_pattern_matches_any(pattern, bytes_of(&records));
-	buf_free(&records);
-	return found;
+	return s->client == NULL ||
+	       key_pattern_matches_any(pattern, s->known) ||
+	       value_client_may_have(s->client, pattern);
 }
 
 void hint_prefixes(const struct options *o, const char *filter,
@@ -41,9 +33,8 @@ void hint_prefixes(const struct options *o, const char *filter,
 	char patterns[TOPIC_FILTER_MAX];
 	struct buf lines = { 0 };
 
-	profile.wait_ms = 0; /* a hint must not delay the command */
+	profile.wait_ms = 0; /* a hint does not wait for a daemon to start */
 	s.client = value_client_new(&profile, -1);
-	s.failed = s.client == NULL;
 	if (o->values)
 		value_client_allow_limited(s.client);
 	(void)snprintf(patterns, sizeof patterns, "%s", filter);

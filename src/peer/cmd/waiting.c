@@ -18,6 +18,8 @@ void waiting_announce(const void *ctx)
 		return;
 	if (places_is_system(path))
 		buf_fmt(&how, "sudo systemctl start %s@any", basename(program));
+	else if (path != NULL && strchr(path, ' ') != NULL)
+		buf_fmt(&how, "%s -c '%s'", program, path);
 	else if (path != NULL)
 		buf_fmt(&how, "%s -c %s", program, path);
 	else

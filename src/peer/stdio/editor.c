@@ -281,7 +281,14 @@ void editor_look(struct editor *e)
 
 void editor_print_above(struct editor *e, const char *lines)
 {
-	fprintf(e->out, "\r\033[J%s", lines); /* erases the typed line first */
+	const LineInfoW *l = el_wline(e->line);
+	size_t before =
+		strlen(e->options.prompt) + (size_t)(l->cursor - l->buffer);
+
+	/* Erase the typed line first, which may have wrapped. */
+	if (e->columns > 0 && before >= e->columns)
+		fprintf(e->out, "\033[%zuA", before / e->columns);
+	fprintf(e->out, "\r\033[J%s", lines);
 	el_set(e->line, EL_REFRESH);
 }
 
