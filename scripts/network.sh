@@ -99,7 +99,8 @@ status() {
 	done
 	while read -r list; do
 		[ -z "$list" ] ||
-			echo "seed $(json_field seed <<<"$list") lists $(json_field count <<<"$list") peers"
+			echo "seed $(json_field seed <<<"$list") lists $(json_field count <<<"$list") peers" |
+			sed 's, 1 peers$, 1 peer,'
 	done <<<"$(seed_lists)"
 	return $ended
 }
