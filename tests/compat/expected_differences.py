@@ -3,6 +3,7 @@
 If a listed test passes or does not exist, the whole run fails."""
 
 import os
+import signal
 
 import pytest
 
@@ -112,6 +113,17 @@ def pytest_collection_modifyitems(config, items):
             item.add_marker(pytest.mark.skip(reason=reason))
         elif reason := expected(config).get(name_of(item)):
             item.add_marker(pytest.mark.xfail(reason=reason))
+
+
+@pytest.fixture(autouse=True)
+def end_detached_process(request):
+    """Kills the process of one test of hooks, which fails just before it would do that."""
+    if request.node.name != "test_a_hook_comes_with_a_reload_and_may_do_what_it_likes":
+        yield
+        return
+    pid_file = request.getfixturevalue("net").directory / "stays"
+    yield
+    os.kill(int(pid_file.read_text()), signal.SIGKILL)
 
 
 def pytest_sessionfinish(session):
