@@ -196,18 +196,19 @@ struct value_result value_client_call(struct value_client *c,
 			      out);
 }
 
-bool value_client_may_have(struct value_client *c, const char *pattern)
+bool value_client_probe(struct value_client *c, const char *pattern,
+			bool *found)
 {
 	struct msg_value_request q = { VALUE_LIST, .keys = text_of(pattern) };
 	struct buf part = { 0 };
-	bool found;
+	bool answered;
 
 	c->probing = true;
-	found = value_client_call(c, q, &part).status != VALUE_OK ||
-		part.len > 0;
+	answered = value_client_call(c, q, &part).status == VALUE_OK;
 	c->probing = false;
+	*found = part.len > 0;
 	buf_free(&part);
-	return found;
+	return answered;
 }
 
 /* --- following --- */

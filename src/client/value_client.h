@@ -31,9 +31,10 @@ struct value_result value_client_call(struct value_client *c,
 				      struct msg_value_request q,
 				      struct buf *out);
 
-/* Returns false only if the daemon has no value whose key matches. It stops
- * reading at the first one. */
-bool value_client_may_have(struct value_client *c, const char *pattern);
+/* Asks whether the key of any value matches, and stops reading at the first.
+ * Returns false if the request failed. */
+bool value_client_probe(struct value_client *c, const char *pattern,
+			bool *found);
 
 /* Receives each change, and NULL after a group. Returns whether to continue. */
 typedef bool value_taker(void *ctx, const struct record *r);

@@ -13,16 +13,17 @@
 struct search {
 	struct value_client *client;
 	struct bytes known;
+	bool failed; /* then every pattern counts as matched: no hint */
 };
 
-/* A failure counts as a match, which gives no hint. */
 static bool has_value(void *ctx, const char *pattern)
 {
-	const struct search *s = ctx;
+	struct search *s = ctx;
+	bool found = s->failed || key_pattern_matches_any(pattern, s->known);
 
-	return s->client == NULL ||
-	       key_pattern_matches_any(pattern, s->known) ||
-	       value_client_may_have(s->client, pattern);
+	if (!found)
+		s->failed = !value_client_probe(s->client, pattern, &found);
+	return found || s->failed;
 }
 
 void hint_prefixes(const struct options *o, const char *filter,
@@ -35,6 +36,7 @@ void hint_prefixes(const struct options *o, const char *filter,
 
 	profile.wait_ms = 0; /* a hint does not wait for a daemon to start */
 	s.client = value_client_new(&profile, -1);
+	s.failed = s.client == NULL;
 	if (o->values)
 		value_client_allow_limited(s.client);
 	(void)snprintf(patterns, sizeof patterns, "%s", filter);
