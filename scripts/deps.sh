@@ -6,8 +6,8 @@
 #   --test   also what scripts/test.sh needs: cmocka, pytest, mandoc, ip and nft
 #            for networks of its own
 #   --full   and what its --full needs: clang, the runtimes of the sanitizers,
-#            the linters, curl, jq, git, age, ssh-keygen; on Debian musl-gcc, a browser,
-#            node, locales, dpkg-dev
+#            the linters, curl, jq, git, age, ssh-keygen, zsh; on Debian musl-gcc, a
+#            browser, node, locales, dpkg-dev
 #   --soak   and what scripts/soak.sh needs: llvm-cov, venv, mkfs for ext4, XFS and
 #            btrfs; on Debian debootstrap
 #   --bench  also what scripts/bench.sh cannot do without: python3
@@ -74,6 +74,7 @@ jq            jq                          jq                       jq           
 git           git                         git                      git                     git
 age           age                         age                      age                     age
 ssh-keygen    openssh-client              openssh                  openssh-keygen          openssh
+zsh           zsh                         zsh                      zsh                     zsh
 node          nodejs                      -                        -                       -
 locales       locales                     -                        -                       -
 dpkg-source   dpkg-dev                    -                        -                       -
@@ -121,7 +122,7 @@ have() {
 	venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
 	flake8 | mypy) /usr/bin/python3 -m "$1" --version >/dev/null 2>&1 ;;
 	age | clang | clang-tidy | curl | git | ip | jq | mandoc | mkfs.* | nft | python3 | \
-		shellcheck | ssh-keygen)
+		shellcheck | ssh-keygen | zsh)
 		command -v "$1" >/dev/null ;;
 	# Of Debian alone:
 	chromium | chromedriver | dpkg-source | debootstrap | eslint | musl-gcc | node)

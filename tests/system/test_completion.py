@@ -1,4 +1,4 @@
-"""Shell completion offers the names that are expected at the cursor. zsh is tested if installed."""
+"""Shell completion offers the names that are expected at the cursor."""
 
 import re
 import shutil
@@ -31,16 +31,22 @@ def bash(line, cwd, program=PEER):
                 f"{program} {line}", re.split("[ :=']", line)[-1], program, *parts], cwd)
 
 
-def check(expected, cwd):
-    for line, names in expected.items():
-        assert bash(line, cwd) == names, line
-        if shutil.which("zsh"):
-            assert run(["zsh", "-fc", ZSH, "zsh", ROOT / "packaging/completion/seedpeer.zsh",
-                        PEER, *line.split(" ")], cwd) == names, line
+def zsh(line, cwd):
+    return run(["zsh", "-fc", ZSH, "zsh", ROOT / "packaging/completion/seedpeer.zsh",
+                PEER, *line.split(" ")], cwd)
+
+
+shells = pytest.mark.parametrize("shell", [bash, pytest.param(zsh, marks=pytest.mark.skipif(
+    not shutil.which("zsh"), reason="zsh is not installed"))])
+
+
+def check(shell, expected, cwd):
+    assert {line: shell(line, cwd) for line in expected} == expected
 
 
 @pytest.mark.slow
-def test_keys_machines_and_queries_are_offered_where_they_are_expected(net):
+@shells
+def test_keys_machines_and_queries_are_offered_where_they_are_expected(net, shell):
     net.start_seeds(1)
     host, gone = gather(net, machine(net, "web1", queries__uptime="/bin/true"),
                         machine(net, "web2"))
@@ -48,23 +54,26 @@ def test_keys_machines_and_queries_are_offered_where_they_are_expected(net):
     keys = "app.a app/b db:x=1"
     for key in keys.split():
         assert host.run("--put", key, "two words").returncode == 0
-    check({"": WORDS, "--wait 3 m": "members", "get ": keys, "--get app": "app.a app/b",
-           "put ": keys, "put app.a ": "", "--delete --json ": keys, "delete app.a ": "",
-           "delete --matching app.a ": keys, "values app.a ": keys, "--applied ": keys,
-           "get --default get ": keys, "get app.a --default ": "", "get app.a --js": "--json",
-           "--query ": "uptime", "--query uptime ": "", "--members --machine ": "web1 web2",
-           "--forget ": "web2", "--forget web3 ": "web2", "--send get ": "", "--tag ": "",
-           "put -- app.a -": "", "members ": ""}, host.directory)
-    check({"-c web1/config.ini --query ": "uptime", "--config=web1/config.ini --query ": "uptime",
-           "--query ": ""}, net.directory)
-    for line, rest in {"get db:": "x=1", "get db:x=": "1", "get 'app.": "app.a",
-                       "put db:x=1 ": ""}.items():
-        assert bash(line, host.directory) == rest, line
+    check(shell, {
+        "": WORDS, "--wait 3 m": "members", "get ": keys, "--get app": "app.a app/b",
+        "put ": keys, "put app.a ": "", "--delete --json ": keys, "delete app.a ": "",
+        "delete --matching app.a ": keys, "values app.a ": keys, "--applied ": keys,
+        "get --default get ": keys, "get app.a --default ": "", "get app.a --js": "--json",
+        "--query ": "uptime", "--query uptime ": "", "--members --machine ": "web1 web2",
+        "--forget ": "web2", "--forget web3 ": "web2", "--send get ": "", "--tag ": "",
+        "put -- app.a -": "", "members ": ""}, host.directory)
+    check(shell, {"-c web1/config.ini --query ": "uptime", "--query ": "",
+                  "--config=web1/config.ini --query ": "uptime"}, net.directory)
+    if shell is bash:  # it replaces only the end of a word with : or =
+        check(bash, {"get db:": "x=1", "get db:x=": "1", "get 'app.": "app.a",
+                     "put db:x=1 ": ""}, host.directory)
 
 
-def test_without_a_daemon_nothing_is_offered_or_printed(net):
+@shells
+def test_without_a_daemon_nothing_is_offered_or_printed(net, shell):
     net.set_up(1)
-    check({"get ": "", "--forget ": "", "--members --machine ": "", "st": "status"}, net.directory)
+    check(shell, {"get ": "", "--forget ": "", "--members --machine ": "", "st": "status"},
+          net.directory)
 
 
 def test_names_are_text_and_nothing_waits_for_a_daemon(tmp_path):
