@@ -208,7 +208,8 @@ static void announce_locked(struct hub *h, const struct link *l, enum hook what,
 
 	log_event(h->me->log, LOG_INFO,
 		  routine || h->stopping ? KIND_PEER : KIND_NEIGHBOR, WAY_NONE,
-		  word, &l->who, "%s, %zu neighbors now%s%s", how, n.neighbors,
+		  word, &l->who, "%s, %zu neighbor%s now%s%s", how, n.neighbors,
+		  n.neighbors == 1 ? "" : "s",
 		  *l->name != '\0' ? ", name=" : "", l->name);
 	evidence_name(h->me->evidence, &l->who, l->name);
 	if (!h->stopping) /* else it is this peer that leaves */

@@ -77,6 +77,14 @@ def test_a_death_is_not_printed_into_a_pipe(net):
     assert b"dead" not in peer.out()
 
 
+def test_the_log_counts_the_neighbors(net):
+    net.start_seeds(1)
+    peer, other = net.peer(wait=True), net.peer(wait=True)
+    wait_until(lambda: peer.log_has(", 1 neighbor now"), T)
+    crash(other)
+    wait_until(lambda: peer.log_has(", 0 neighbors now"), T)
+
+
 def test_the_terminal_of_a_seed_omits_routine_requests_and_the_file_has_them(net, terminal):
     def requests(text):
         return re.findall(r"(?:in |out) (Register|Get Peer List|Peer List) ", text)
