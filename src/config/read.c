@@ -210,10 +210,30 @@ static bool is_empty(const char *value)
 	return empty;
 }
 
-/* Returns whether a refused setting may be skipped. A misplaced key of [peer]
- * or [security] may not: the program would join another network, or send
+/* Returns whether an unknown setting looks like a seed, or like a key of [peer]
+ * or [security]. Without it, the program could join another network, or send
  * without encryption. */
-static bool may_skip(struct config *c, const char *section, const char *key)
+static bool selects_network(const char *section, const char *key,
+			    const char *value)
+{
+	const struct config_key *near = config_key_near(section, key);
+	char host[HOST_MAX];
+	struct buf text = { 0 };
+	uint16_t port;
+	bool seed;
+
+	typed_value(value, &text);
+	seed = strstr(key, "listen") == NULL &&
+	       config_hostport(buf_said(&text), false, host, &port) == ERR_OK;
+	buf_free(&text);
+	return seed || config_key_find("peer", key) != NULL ||
+	       (near != NULL && (strcmp(near->section, "peer") == 0 ||
+				 strcmp(near->section, "security") == 0));
+}
+
+/* Returns whether a refused setting may be skipped. */
+static bool may_skip(struct config *c, const char *section, const char *key,
+		     const char *value)
 {
 	bool seed = strcmp(section, "seed") == 0;
 
@@ -223,7 +243,7 @@ static bool may_skip(struct config *c, const char *section, const char *key)
 	      strcmp(section, "http") == 0))
 		return false;
 	if (config_key_find(section, key) == NULL &&
-	    (config_key_find("peer", key) || config_key_find("security", key)))
+	    selects_network(section, key, value))
 		return false;
 	c->skipped_seed |= seed;
 	return true;
@@ -250,7 +270,7 @@ static int reader_pair(void *user, const char *section, const char *key,
 		return refuse(r, ERR_SYNTAX, "a seed without HOST:PORT");
 	err = config_set(r->config, section, key, r->value, &why);
 	if (err != ERR_OK &&
-	    (err == ERR_NOMEM || !may_skip(r->config, section, key)))
+	    (err == ERR_NOMEM || !may_skip(r->config, section, key, r->value)))
 		return refuse(r, err, why);
 	if (why[0] != '\0')
 		say(r, why);
@@ -449,7 +469,7 @@ static enum err read_variable(struct config *c, const char *name,
 		match_seed(c, key);
 	err = config_set(c, text, key, value, why);
 	if (err == ERR_OK ||
-	    !(config_is_queries(text) || may_skip(c, text, key)))
+	    !(config_is_queries(text) || may_skip(c, text, key, value)))
 		return err;
 	*taken = false;
 	return ERR_OK;
@@ -500,7 +520,7 @@ enum err config_read_env(struct config *c, char *const *envp,
 		if (ours)
 			err = read_variable(&next, *envp + skip, equals + 1,
 					    &taken, &why);
-		if (err == ERR_OK && !taken)
+		if (!taken && why[0] == '\0')
 			warn_near(*envp, n, message);
 		if (why[0] == '\0')
 			continue;
