@@ -2,6 +2,7 @@
 
 import fcntl
 import re
+import shlex
 import signal
 import struct
 import subprocess
@@ -52,14 +53,16 @@ def test_a_death_appears_at_the_prompt_above_the_typed_line(net, terminal, monke
 
 
 @pytest.mark.slow
-def test_a_death_erases_every_row_of_a_wrapped_line(net, terminal, monkeypatch):
+@pytest.mark.parametrize("text", ["x" * 170, "\u6f22" * 85, "e\u0301" * 170],
+                         ids=["ascii", "wide", "combining"])
+def test_a_death_erases_every_row_of_a_wrapped_line(net, terminal, monkeypatch, text):
     monkeypatch.setenv("TERM", "xterm")
     net.start_seeds(1)
     screen = at_prompt(net, terminal)
     fcntl.ioctl(screen.master, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 80, 0, 0))
     victim = net.peer(wait=True)
     net.wait_connected([screen.process, victim])
-    screen.type("x" * 170 + "end")
+    screen.type(text + "end")
     screen.wait("end", T)
     crash(victim)
     screen.wait("seems dead", T)
@@ -134,6 +137,16 @@ def test_a_command_says_at_once_that_it_waits_for_a_daemon(net, command):
     wait_until(lambda: re.search(WAITING, waiting.err()), T)
     assert waiting.err().endswith(f": {PEER} -c {net.config}\n")
     crash(waiting)
+
+
+def test_the_suggested_daemon_has_the_settings_of_the_command(net):
+    net.set_up(1)
+    path = net.directory / "bob's (1).ini"
+    path.write_text(net.config.read_text())
+    done = net.run(PEER, "put", "-c", path, "--set", "peer.network=a", "--wait", "0.5",
+                   "--set=log.level = debug", "--", "key", "--set=value")
+    assert shlex.split(done.stderr.decode().split("terminal: ")[1].splitlines()[0]) == [
+        str(PEER), "-c", str(path), "--set", "peer.network=a", "--set", "log.level = debug"]
 
 
 @pytest.mark.slow

@@ -7,6 +7,41 @@
 #include <string.h>
 #include <unistd.h>
 
+/* Appends a word, in quotes if a shell would change it. */
+static void add_word(struct buf *b, const char *word)
+{
+	bool plain =
+		word[strcspn(word, " \t\n!\"#$&'()*;<>?[\\]^`{|}~")] == '\0';
+
+	buf_str(b, plain ? "" : "'");
+	for (; *word != '\0'; word++)
+		if (*word == '\'')
+			buf_str(b, "'\\''");
+		else
+			buf_char(b, *word);
+	buf_str(b, plain ? "" : "'");
+}
+
+/* Appends the command for a daemon with the caller's file and --set options. */
+static void add_daemon_command(struct buf *b, const struct options *o)
+{
+	char *const *arg = o->invocation.argv;
+
+	add_word(b, *arg);
+	if (o->config_path != NULL) {
+		buf_str(b, " -c ");
+		add_word(b, o->config_path);
+	}
+	while (*++arg != NULL && strcmp(*arg, "--") != 0) {
+		bool apart = strcmp(*arg, "--set") == 0 && arg[1] != NULL;
+
+		if (apart || strncmp(*arg, "--set=", 6) == 0) {
+			buf_str(b, " --set ");
+			add_word(b, apart ? *++arg : *arg + 6);
+		}
+	}
+}
+
 void waiting_announce(const void *ctx)
 {
 	const struct options *o = ctx;
@@ -18,12 +53,8 @@ void waiting_announce(const void *ctx)
 		return;
 	if (places_is_system(path))
 		buf_fmt(&how, "sudo systemctl start %s@any", basename(program));
-	else if (path != NULL && strchr(path, ' ') != NULL)
-		buf_fmt(&how, "%s -c '%s'", program, path);
-	else if (path != NULL)
-		buf_fmt(&how, "%s -c %s", program, path);
 	else
-		buf_str(&how, program);
+		add_daemon_command(&how, o);
 	buf_visible(&shown, how.data, how.len);
 	complain("peer: waiting up to %g s for a daemon on this machine; "
 		 "start one in another terminal: %s\n",

@@ -246,13 +246,26 @@ const char *editor_line(struct editor *e, size_t *n)
 	return *n > 0 ? e->text.data : "";
 }
 
+/* Returns the columns that the prompt and the typed line occupy up to `end`. */
+static size_t width_until(struct editor *e, const wchar_t *end)
+{
+	size_t width = strlen(e->options.prompt);
+
+	for (const wchar_t *c = el_wline(e->line)->buffer; c < end; c++) {
+		int n = wcwidth(*c);
+
+		if (n == 2 && e->columns > 0 && (width + 1) % e->columns == 0)
+			width++; /* it does not fit into the last column */
+		width += n < 0 ? 1 : (size_t)n;
+	}
+	return width;
+}
+
 /* Follows a change of the window's width. A line that was or is now wrapped is
  * printed again, because terminals rewrap in different ways. */
 static void follow_window(struct editor *e)
 {
-	const LineInfoW *l = el_wline(e->line);
-	size_t shown =
-		strlen(e->options.prompt) + (size_t)(l->lastchar - l->buffer);
+	size_t shown = width_until(e, el_wline(e->line)->lastchar);
 	unsigned before = e->columns;
 
 	e->columns = columns_of(e);
@@ -281,9 +294,7 @@ void editor_look(struct editor *e)
 
 void editor_print_above(struct editor *e, const char *lines)
 {
-	const LineInfoW *l = el_wline(e->line);
-	size_t before =
-		strlen(e->options.prompt) + (size_t)(l->cursor - l->buffer);
+	size_t before = width_until(e, el_wline(e->line)->cursor);
 
 	/* Erase the typed line first, which may have wrapped. */
 	if (e->columns > 0 && before >= e->columns)
