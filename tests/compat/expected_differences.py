@@ -85,6 +85,8 @@ for differences in EXPECTED.values():
             differences[f"test_protocol_document.py::{test}[{host}]"] = (
                 "it rejects new fields of Peer Request; peers ignore unknown fields")
 
+EXPECTED["0.5.0"] = {}
+
 # These would contact hosts that are not theirs, so they are skipped.
 NOT_RUN = {
     "test_doctor.py::"

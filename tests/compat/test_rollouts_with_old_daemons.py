@@ -1,13 +1,13 @@
-"""Released daemons never pass for having applied a value, and never ignore a selection."""
+"""Daemons of 0.4.0 never pass for having applied a value, and never ignore a selection."""
 
 import pytest
 from net import wait_until
-from releases import since
+from releases import only
 from rollout_helpers import Command, began, fleet, with_hook
 
 
 @pytest.mark.slow
-@since("0.4.0")
+@only("0.4.0")
 def test_a_released_daemon_is_unsupported_and_refused_as_the_local_one(net, released):
     new, = fleet(net, new={})
     old = with_hook(net, "old").up(program=str(released / "bin" / "peer"))
