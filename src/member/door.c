@@ -44,6 +44,7 @@ static enum err answer_liveliness(struct visitor *v,
 					 .nonce = m->nonce,
 					 .queries = m->queries,
 					 .no_cancel = m->queries,
+					 .long_queries = m->queries,
 					 .id = hub_self(v->me->hub),
 					 .neighbors = hub_neighbors(
 						 v->me->hub, neighbors) } };

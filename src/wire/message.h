@@ -33,6 +33,7 @@
 #define QUERY_DATA_MAX 65536 /* decoded bytes in a Query or an Answer */
 #define QUERY_STDERR_MAX 1024 /* decoded bytes in an Answer */
 #define QUERY_MS_MAX 300000
+#define QUERY_LONG_MS_MAX 86400000 /* if the member offers long_queries */
 #define VALUE_BUCKETS 256
 #define BUCKET_SET_BYTES (VALUE_BUCKETS / 8)
 #define SHORT_ID_BYTES 8 /* the beginning of a record's id */
@@ -277,6 +278,7 @@ struct msg_liveliness_reply {
 			       */
 	bool queries;         /* the announced Query may be sent */
 	bool no_cancel;       /* that field of it is understood */
+	bool long_queries;    /* it may last up to QUERY_LONG_MS_MAX */
 };
 
 struct msg_message {
@@ -394,7 +396,11 @@ struct msg_view {
 	struct plain_text key;    /* without a key: one of those */
 	uint32_t status;          /* 0: it has not exited by itself */
 	struct plain_text output; /* base64 */
-	bool retries;             /* the daemon has value_retry */
+	bool retries;             /* the hook will run again */
+	/* Since 0.6.0, for `applied`: */
+	struct plain_text keys; /* some failed keys, with spaces between them */
+	uint64_t failing_ms;    /* since the first of these failures */
+	bool unchanged; /* the hook did not run, because the data is the same */
 };
 
 struct msg_query {
