@@ -133,6 +133,7 @@ def test_a_handle_without_a_place_connects_for_each_call(net, stack, seedpeer, m
 def body_of(host, query=""):
     with host.request("GET", LIST + query) as response:
         assert (response.status, response.getheader("Content-Type")) == (200, "application/json")
+        assert response.getheader("Transfer-Encoding") is None
         return response.read()
 
 
@@ -182,10 +183,12 @@ def test_a_list_omits_what_is_deleted_before_its_turn(net):
 
 
 @pytest.mark.slow
-def test_a_list_that_a_stop_cuts_short_is_an_error(net):
+@pytest.mark.parametrize("killed", [False, True])
+def test_a_list_that_a_stop_cuts_short_is_an_error(net, killed):
     host = with_large_table(net)
     with host.request("GET", LIST) as response:
-        host.down()
+        assert response.read(1) == b"{"
+        (host.process.kill if killed else host.down)()
         with pytest.raises((http.client.IncompleteRead, ConnectionError)):
             response.read()
 

@@ -48,9 +48,18 @@ def test_a_kept_connection_outlasts_the_idle_timeout(api, link):
     assert post(link, {"Connection": "keep-alive, TE"}) and link.sock is first
 
 
-def test_a_script_can_read_to_the_end(api):
-    request = (f"POST {MESSAGES} HTTP/1.1\r\nHost: {api.web}\r\nUser-Agent: script\r\n"
-               "Accept-Encoding: identity\r\n"
+def test_a_pooling_library_keeps_its_connection_only_in_a_burst(api, link):
+    agent = {"User-Agent": "pool"}
+    assert not post(link, agent)
+    assert any(post(link, agent) for _ in range(50))
+    holds(api.is_healthy, 0.3)
+    assert not post(link, agent)
+    assert not any(post(link, {**agent, "Connection": "close"}) for _ in range(5))
+
+
+@pytest.mark.parametrize("header", ["User-Agent: script", "Accept-Encoding: identity"])
+def test_a_script_can_read_to_the_end(api, header):
+    request = (f"POST {MESSAGES} HTTP/1.1\r\nHost: {api.web}\r\n{header}\r\n"
                f"Authorization: Bearer {TOKEN}\r\nContent-Length: 1\r\n\r\nx")
     for _ in range(5):
         with socket.create_connection(api.web.rsplit(":", 1), 30) as script:

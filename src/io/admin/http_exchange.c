@@ -5,7 +5,9 @@
 
 #include <string.h>
 #include <strings.h>
+#include <sys/socket.h>
 
+#define BURST_MS 100 /* between an answer and the next POST */
 #define PROBE_MS 5000
 
 /* Some answers contain texts of other peers, so browsers get a strict policy.
@@ -65,22 +67,43 @@ static bool poll_task(struct http_exchange *x)
 	return a->task->poll(a->task, a, x->ending) || probe(x);
 }
 
+/* Sets whether closing the socket resets the connection. A list in parts ends
+ * with its connection, so only a reset says that it was cut short. */
+static void reset_on_close(const struct http_exchange *x, bool on)
+{
+	(void)setsockopt(x->request.fd, SOL_SOCKET, SO_LINGER,
+			 &(struct linger){ on, 0 }, sizeof(struct linger));
+}
+
+/* Ends a body. A failure resets the connection at once, because the library
+ * would shut it down in order before it closes the socket. */
+static ssize_t end_body(const struct http_exchange *x, bool failed)
+{
+	if (failed)
+		(void)!connect(x->request.fd,
+			       &(struct sockaddr){ AF_UNSPEC, "" },
+			       sizeof(struct sockaddr));
+	reset_on_close(x, false);
+	return failed ? MHD_CONTENT_READER_END_WITH_ERROR
+		      : MHD_CONTENT_READER_END_OF_STREAM;
+}
+
 static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 {
 	struct http_exchange *x = ctx;
 	struct http_answer *a = &x->answer;
 	size_t n;
 
-	(void)position;
+	if (position == 0 && a->more)
+		reset_on_close(x, true);
 	if (a->body.len == 0 && (x->ending || !(a->stream || a->more)))
-		return a->more ? MHD_CONTENT_READER_END_WITH_ERROR
-			       : MHD_CONTENT_READER_END_OF_STREAM;
+		return end_body(x, a->more);
 	if (a->body.len == 0 && !poll_task(x)) {
 		suspend(x);
 		return 0;
 	}
 	if (a->body.failed)
-		return MHD_CONTENT_READER_END_WITH_ERROR;
+		return end_body(x, true);
 	n = a->body.len < max ? a->body.len : max;
 	memcpy(out, a->body.data, n);
 	buf_drop(&a->body, n);
@@ -91,9 +114,9 @@ static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 
 static void set_stays(struct http_exchange *x, bool stays)
 {
-	*x->kept -= x->stays;
-	x->stays = stays && *x->kept < HTTP_KEPT_MAX;
-	*x->kept += x->stays;
+	x->kept->count -= x->stays;
+	x->stays = stays && x->kept->count < HTTP_KEPT_MAX;
+	x->kept->count += x->stays;
 }
 
 static enum MHD_Result send_answer(struct http_exchange *x)
@@ -106,6 +129,8 @@ static enum MHD_Result send_answer(struct http_exchange *x)
 
 	if (a->body.failed)
 		return MHD_NO;
+	if (posted)
+		x->kept->posted_ms = clock_ms();
 	set_stays(x, posted && x->may_stay && !x->ending);
 	if (a->stream)
 		mhd.set_connection_option(x->connection,
@@ -120,6 +145,9 @@ static enum MHD_Result send_answer(struct http_exchange *x)
 	}
 	if (r == NULL)
 		return MHD_NO;
+	if (a->more) /* a small client cannot decode chunks */
+		mhd.set_response_options(r, MHD_RF_HTTP_VERSION_1_0_ONLY,
+					 MHD_RO_END);
 	if (add_headers(r, x))
 		result = mhd.queue_response(x->connection, a->status, r);
 	mhd.destroy_response(r);
@@ -180,14 +208,19 @@ static const char *header(struct MHD_Connection *c, const char *name)
 	return mhd.lookup_connection_value(c, MHD_HEADER_KIND, name);
 }
 
-/* Returns whether the client asks for an open connection. Any other may rely on
+/* Returns whether the client asks for an open connection, or is a library with
+ * a connection pool that posts in a burst. Any other may rely on
  * "Connection: close": a script reads to the end of the stream, and a simple
  * library does not expect its idle connection to end at a restart. */
-static bool wants_keep_alive(struct MHD_Connection *c)
+static bool wants_keep_alive(const struct http_exchange *x)
 {
+	struct MHD_Connection *c = x->connection;
 	const char *wish = header(c, "Connection");
 
-	return wish != NULL && strcasestr(wish, "keep-alive") != NULL &&
+	if (wish == NULL)
+		return clock_ms() - x->kept->posted_ms < BURST_MS &&
+		       header(c, "Accept-Encoding") && header(c, "User-Agent");
+	return strcasestr(wish, "keep-alive") != NULL &&
 	       strcasestr(wish, "close") == NULL;
 }
 
@@ -212,7 +245,7 @@ void http_exchange_begin(struct http_exchange *x, const char *method,
 		.truncated = x->has_nul,
 		.connection = c,
 	};
-	x->may_stay = wants_keep_alive(c);
+	x->may_stay = wants_keep_alive(x);
 	x->request.body_limit = http_body_limit(x->pages, &x->request);
 }
 

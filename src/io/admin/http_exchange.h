@@ -8,14 +8,19 @@
 
 #define HTTP_KEPT_MAX 128
 
+struct http_kept {
+	size_t count;      /* connections that stay open after a POST */
+	int64_t posted_ms; /* when the last POST was answered */
+};
+
 struct http_exchange {
-	size_t *kept; /* how many connections stay open after a POST */
+	struct http_kept *kept;
 	const struct http_pages *pages;
 	struct MHD_Connection *connection;
 	struct http_request request;
 	struct http_answer answer;
 	struct buf upload;
-	bool may_stay; /* the client has asked for keep-alive */
+	bool may_stay; /* the client wants keep-alive */
 	bool stays;    /* it is one of the kept ones */
 	bool reuses;   /* the client is known to reuse its connection */
 	bool has_nul;  /* in the path, escaped */

@@ -50,7 +50,8 @@ struct http_server {
 	int streams_fd; /* epoll; the library does not watch suspended streams
 			 */
 	int64_t accept_ms, step_ms; /* when each is next due */
-	size_t kept, count;
+	struct http_kept kept;
+	size_t count;
 	struct client *clients[CLIENTS_MAX];
 };
 

@@ -17,6 +17,7 @@
 	X(resume_connection)             \
 	X(run)                           \
 	X(set_connection_option)         \
+	X(set_response_options)          \
 	X(suspend_connection)            \
 	X(destroy_response)              \
 	X(get_connection_info)           \
