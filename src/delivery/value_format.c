@@ -123,5 +123,7 @@ const char *value_warning(const struct value_result *r)
 	if (r->queued)
 		return r->clock_off ? QUEUED_WARNING "; " CLOCK_WARNING
 				    : QUEUED_WARNING;
+	if (*r->reason != '\0')
+		return r->reason;
 	return r->clock_off ? CLOCK_WARNING : NULL;
 }

@@ -7,6 +7,7 @@
 #include "member/address.h"
 #include "member/dialer.h"
 #include "member/door.h"
+#include "member/forget.h"
 #include "member/hub.h"
 #include "member/identity.h"
 #include "member/seeds.h"
@@ -179,7 +180,7 @@ enum err member_start(struct member *me)
 		e = pool_start(&me->dials, "dialer", DIALS_AT_ONCE,
 			       DIALS_AT_ONCE);
 	if (e == ERR_OK)
-		e = seeds_start(&me->seeds, me, hub_on_seed);
+		e = seeds_start(&me->seeds, me, hub_on_seed, forget_missed);
 	if (e != ERR_OK)
 		return e;
 	me->begun = true;

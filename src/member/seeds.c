@@ -41,6 +41,7 @@ struct standing {
 struct seeds {
 	struct member *me;
 	on_seed *ended;
+	on_machines *review;
 	char abouts[2][ABOUT_MAX + 1]; /* at the start, and after a move */
 	const char *_Atomic about;
 	_Atomic uint64_t doubts; /* calls of seeds_doubt */
@@ -522,6 +523,8 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 		say_leave(j->seeds, &known, &self);
 	}
 	pass_on(j, e, &reply);
+	if (e == ERR_OK && j->question == ASK_REGISTER && me->is_daemon)
+		j->seeds->review(me, &j->seed, &reply.peer_list.machines, w);
 	message_clear(&reply);
 	free(j);
 }
@@ -611,7 +614,8 @@ void seeds_rename(struct seeds *s)
 	s->about = text;
 }
 
-enum err seeds_start(struct seeds **out, struct member *me, on_seed *ended)
+enum err seeds_start(struct seeds **out, struct member *me, on_seed *ended,
+		     on_machines *review)
 {
 	struct seeds *s = calloc(1, sizeof *s);
 	enum err e;
@@ -620,6 +624,7 @@ enum err seeds_start(struct seeds **out, struct member *me, on_seed *ended)
 		return ERR_NOMEM;
 	s->me = me;
 	s->ended = ended;
+	s->review = review;
 	seeds_rename(s);
 	s->moved_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	mutex_init(&s->mu);

@@ -302,11 +302,35 @@ static void answer_list(struct exchange *x)
 	fill_list(x, want);
 }
 
+/* Forgets the machine of that name, unless its run is listed. */
+static void forget_machine(struct seed *s, const char *name)
+{
+	bool removed = false;
+
+	mutex_lock(&s->mu);
+	for (size_t i = 0; i < s->machines.n; i++) {
+		struct member_record m = s->machines.v[i];
+
+		if (about_compare_names(m.about, name) == 0 &&
+		    registry_match(s->registry, &m.id) != MATCH_SAME)
+			removed = machine_list_remove(&s->machines, name,
+						      &m.id.addr);
+	}
+	mutex_unlock(&s->mu);
+	if (removed)
+		log_event(s->log, LOG_INFO, KIND_PEER, WAY_NONE, "forget", NULL,
+			  "%s", name);
+}
+
 /* Followers ask twice a second, so the question is not logged. */
 static bool answer_members(struct exchange *x)
 {
+	const struct msg_get_peer_list *q = &x->in->get_peer_list;
 	struct seed *s = x->seed;
 
+	if (q->forget != NULL &&
+	    !network_differs(s->config->peer.network, q->network))
+		forget_machine(s, q->forget);
 	x->members = malloc(MEMBERS_MAX * sizeof *x->members);
 	if (x->members == NULL) {
 		reject_note(&s->rejects, REJECT_MEMORY, &x->conn->remote,

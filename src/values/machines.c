@@ -1,12 +1,14 @@
 #include "values/machines.h"
 
 #include "io/os/clock.h"
+#include "member/forget.h"
 #include "member/hub_values.h"
 #include "member/report.h"
 #include "values/values.h"
 #include "wire/machine.h"
 
 #include <poll.h>
+#include <stdio.h>
 
 #define POLL_MS 5
 
@@ -124,5 +126,11 @@ struct value_result machines_forget(const struct member *me, const char *name)
 		return value_failure(VALUE_MISSING, "no machine is named %s",
 				     name);
 	call(me, &q, &c);
+	if (c.result.status == VALUE_OK && forget_at_seeds(me, name) > 0)
+		(void)snprintf(c.result.reason, sizeof c.result.reason,
+			       "a seed may still remember %s, because it is "
+			       "unreachable or too old; repeat --forget before "
+			       "you reset the values",
+			       name);
 	return c.result;
 }

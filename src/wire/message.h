@@ -192,6 +192,8 @@ struct msg_get_peer_list {
 	bool has_after, has_since;
 	uint32_t after;
 	uint64_t since;
+	const char *forget; /* with those: a machine to forget (R26); or NULL */
+	char network[NETWORK_MAX];
 };
 
 struct msg_peer_list {

@@ -36,7 +36,7 @@ struct value_result {
 	bool unsaved;     /* by a neighbor alone, because the disk fails */
 	bool stale;       /* the table may have refused newer data */
 	bool clock_off;   /* of a write: see hub_clock_is_off */
-	char reason[320]; /* unless it is VALUE_OK */
+	char reason[320]; /* with VALUE_OK: a warning, or empty */
 };
 
 struct value_result value_failure(enum value_status status, const char *format,

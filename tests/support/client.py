@@ -36,8 +36,9 @@ OPTIONAL = object()  # written only when given (and, for a flag, true)
 # but MUST and OPTIONAL is the value that is written when none is given.
 FIELDS = {
     "Register": {"address": MUST, "incarnation": MUST, "want": 32, "lease": OPTIONAL,
-                 "about": OPTIONAL, "machine": OPTIONAL, "signs": OPTIONAL},
-    "Get Peer List": {"want": 32, "after": OPTIONAL, "since": OPTIONAL},
+                 "about": OPTIONAL, "machine": OPTIONAL, "signs": OPTIONAL, "network": OPTIONAL},
+    "Get Peer List": {"want": 32, "after": OPTIONAL, "since": OPTIONAL, "forget": OPTIONAL,
+                      "network": OPTIONAL},
     "Peer List": {"count": MUST, "peers": OPTIONAL, "you": OPTIONAL, "reachable": OPTIONAL,
                   "period_ms": OPTIONAL, "lease": OPTIONAL, "members": OPTIONAL,
                   "incarnation": OPTIONAL, "changes": OPTIONAL, "next": OPTIONAL,

@@ -1,12 +1,13 @@
 """A new table waits for the machines that the seeds remember."""
 
 import shutil
+import time
 
 import client
 import pytest
 from journal_host import QUEUED
 from machine_helpers import gather, machine, switch_off
-from net import SEED, free_port, wait_until
+from net import SEED, free_port, holds, wait_until
 from value_host import ValueHost, record, value_link, values_frame
 
 pytestmark = pytest.mark.slow
@@ -95,6 +96,47 @@ def test_a_seed_forgets_a_machine_for_good(net):
     has_no_value(new)
 
 
+def remember(net, seed, name, **fields):
+    """Makes the seed remember a run that begins now, and has left."""
+    fake = net.fake(incarnation=int(time.time() * 1000) + 1)
+    lease = fake.register(seed.address, about=name, machine=True, **fields)["lease"]
+    client.request(seed.address, "Death", reason="left", lease=lease, **fake.who)
+
+
+def test_a_reset_does_not_wait_for_a_forgotten_machine(net):
+    seeds = net.start_seeds(2)
+    kept, gone = machines(net, "kept", "gone")
+    switch_off(net, gone)
+    assert b"may still remember" not in kept.succeeds("--forget", "gone").stderr
+    assert [remembered(seed) for seed in seeds] == [["kept"]] * 2
+    switch_off(net, kept)
+    wipe(kept)
+    has_no_value(kept.up())
+
+
+def test_a_seed_that_was_down_forgets_later_but_not_a_machine_that_has_returned(net):
+    _, seed = net.start_seeds(2, seed__state_dir="state", seed__period="1s")
+    kept, _, gone = machines(net, "kept", "other", "gone")
+    wait_until(lambda: "gone" in remembered(seed), 20, "it remembers the machine")
+    switch_off(net, gone)
+    assert seed.ends() == 0
+    assert b"a seed may still remember gone" in kept.succeeds("--forget", "gone").stderr
+    seed = net.seed(1)
+    seed.wait_log("forget.* gone$")
+    assert "gone" not in remembered(seed)
+    remember(net, seed, "gone")
+    holds(lambda: "gone" in remembered(seed), 3)
+
+
+def test_a_seed_forgets_no_listed_machine_and_none_for_another_network(net):
+    seed, = net.start_seeds(1, peer__network="ours")
+    net.fake().register(seed.address, about="live", machine=True, network="ours")
+    remember(net, seed, "gone", network="ours")
+    for name, network, left in ("live", "ours", 2), ("gone", "theirs", 2), ("gone", "ours", 1):
+        client.request(seed.address, "Get Peer List", after=0, forget=name, network=network)
+        assert len(remembered(seed)) == left
+
+
 @pytest.mark.parametrize("change", ["peer__listen", "peer__name"])
 def test_a_single_machine_may_be_wiped_and_changed(net, change):
     net.start_seeds(1)
@@ -125,9 +167,7 @@ def test_only_daemons_that_keep_values_are_remembered(net):
 def test_a_daemon_that_requires_signatures_waits_only_for_machines_that_sign(net):
     seed, = net.start_seeds(1)
     for name, signs in ("plain", False), ("signer", True):
-        fake = net.fake()
-        lease = fake.register(seed.address, about=name, machine=True, signs=signs)["lease"]
-        client.request(seed.address, "Death", reason="left", lease=lease, **fake.who)
+        remember(net, seed, name, signs=signs)
     strict = machine(net, "strict", ValueHost, security__sign="yes",
                      security__require_signed="yes")
     waits_for(strict.up(), "signer")
