@@ -177,6 +177,35 @@ bool topic_passes(const char *filter, const char *topic, size_t n)
 	return passes;
 }
 
+/* Returns whether some key can match both patterns. */
+static bool overlap(const char *a, size_t m, const char *b, size_t n)
+{
+	size_t i = 0, k = 0;
+
+	while (i < m && k < n && a[i] != '>' && b[k] != '>') {
+		if (a[i] == '*' || b[k] == '*') {
+			i += strcspn(a + i, ".>" BLANKS);
+			k += strcspn(b + k, ".>" BLANKS);
+		} else if (a[i++] != b[k++]) {
+			return false;
+		}
+	}
+	return a[i] == '>' || b[k] == '>' || (i == m && k == n);
+}
+
+bool topic_filter_overlaps(const char *filter, const char *others)
+{
+	for (size_t m, n; (m = next_pattern(&filter)) > 0; filter += m) {
+		const char *p = others;
+
+		while ((n = next_pattern(&p)) > 0 && !overlap(filter, m, p, n))
+			p += n;
+		if (n == 0)
+			return false;
+	}
+	return true;
+}
+
 const char *topic_key_fault(const char *key, size_t n)
 {
 	if (n > 0 && n <= TOPIC_MAX && topic_fault(key, n) == NULL)

@@ -29,5 +29,8 @@ const char *topic_filter_warning(const char *filter);
 /* An empty filter passes everything. A message without a topic (n is 0) passes
  * no other. */
 bool topic_passes(const char *filter, const char *topic, size_t n);
+/* Returns whether each pattern of the filter shares a possible key with one of
+ * the patterns in `others`. */
+bool topic_filter_overlaps(const char *filter, const char *others);
 
 #endif

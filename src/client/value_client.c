@@ -297,6 +297,8 @@ struct value_result value_client_follow(struct value_client *c,
 		struct buf all = { 0 };
 
 		r = value_client_call(c, q, &all);
+		if (value_warning(&r) != NULL)
+			log_warn(log, "values", "%s", value_warning(&r));
 		if (r.status == VALUE_OK)
 			give_listing(&f, bytes_of(&all));
 		buf_free(&all);

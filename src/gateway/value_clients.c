@@ -3,6 +3,7 @@
 #include "gateway/descriptors.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
+#include "io/os/user.h"
 #include "io/transport/framed.h"
 #include "member/hub.h"
 #include "values/values.h"
@@ -165,6 +166,10 @@ static void send_records(struct session *s, const struct value_call *c,
 	uint64_t position = 0;
 	bool warned = false;
 
+	if (is_limited(s) && !topic_filter_overlaps(c->keys, s->all->readable))
+		result = value_failure(result.status,
+				       "a pattern matches no key that this user "
+				       "may read; see [control] readable_keys");
 	reset_watch(s, &filter, &position);
 	for (bool listed = false; (follows || !listed) && keeps_waiting(s);) {
 		bool more =
@@ -191,8 +196,10 @@ static void answer(struct session *s, struct msg_value_request q)
 {
 	bool follows = q.action == VALUE_FOLLOW;
 	struct buf records = { 0 };
+	struct user_text user = user_describe(s->conn.fd, q.user.at, q.user.n);
 	struct value_call c;
 
+	q.user = text_of(user.s);
 	if (q.action == VALUE_LIST)
 		q.action = VALUE_FOLLOW;
 	values_begin(&c, s->me->values, &q);

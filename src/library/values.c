@@ -59,7 +59,8 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c != NULL; i++)
 		c = atomic_exchange(&p->parts.value_clients[i], c);
 	value_client_free(c);
-	if (r.status == VALUE_OK && (r.unsaved || r.stale || r.clock_off))
+	if (r.status == VALUE_OK &&
+	    (r.unsaved || r.stale || r.clock_off || *r.reason != '\0'))
 		log_warn(p->parts.log, "values", "%s: %s", keys,
 			 value_warning(&r));
 	if (r.status == VALUE_OK)

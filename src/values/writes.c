@@ -29,7 +29,7 @@ struct value_write {
 	struct value_result result;
 	struct buf records; /* as requested */
 	struct buf stamps;
-	char user[USER_NAME_MAX + 1]; /* as the client states it; or empty */
+	char user[sizeof(struct user_text)]; /* from user_describe */
 };
 
 static void write_free(struct value_write *w)
@@ -239,7 +239,7 @@ void write_begin(struct value_call *c, const struct msg_value_request *q)
 	w->wants_stamps = q->stamps;
 	w->repeated = q->repeated;
 	w->sent_ms = q->time;
-	if (user_name_is_plain(q->user.at, q->user.n))
+	if (q->user.n > 0 && q->user.n < sizeof w->user)
 		memcpy(w->user, q->user.at, q->user.n);
 	mutex_lock(&v->mu);
 	DL_APPEND(v->queue, w);

@@ -138,7 +138,7 @@ def plain(text):
 
 def environment(more=None):
     """Ours without the variables that would configure a daemon, and `more`."""
-    out = {k: v for k, v in os.environ.items() if not k.startswith("SEEDPEER_")}
+    out = {k: v for k, v in os.environ.items() if not k.startswith(("SEEDPEER_", "SUDO_"))}
     return {**out, **(more or {})}
 
 

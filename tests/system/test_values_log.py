@@ -28,6 +28,18 @@ def test_a_local_write_names_its_user_and_no_data(net):
     assert "secret" not in host.process.log_text()
 
 
+def test_only_root_names_the_person_behind_sudo(net):
+    host = single(net)
+    for name, *command in (("alice", "--put"), ("bob", "--to", "put"), ("a\nb", "--put"),
+                           ("u" * 60, "--put")):
+        done = net.run(*host.prefix, PEER, *command, "a", "1",
+                       env={"SUDO_USER": name, "SUDO_UID": "1000"})
+        assert done.returncode == 0, done.stderr
+    user = pwd.getpwuid(os.geteuid()).pw_name
+    assert writes(host) == [f"put a user={user}" + f" sudo={name}" * (os.geteuid() == 0)
+                            for name in ("alice", "bob", 1000, 1000)]
+
+
 def test_a_stated_user_that_is_no_plain_word_is_left_out(net):
     host = single(net)
     names = ["u" * 63, "u" * 64, "two words", "\x7f", ""]

@@ -261,7 +261,26 @@ def test_prefixes_and_their_hints_reveal_only_readable_keys(service):
     assert service.nobody("--get", "pub/a") == (0, "1")
     assert service.nobody("--get", "public") == (69, "")
     assert service.nobody("--values", "pub/") == (0, "") and "'pub/>'" in service.said
-    assert service.nobody("--values", "db", "publ") == (0, "") and service.said == ""
+    assert service.nobody("--values", "db", "publ") == (0, "") and "begin" not in service.said
+
+
+@needs_root
+def test_a_pattern_that_is_wholly_unreadable_gets_a_warning(service):
+    assert service.nobody("--values", "flags.none.>", "*.none") == (0, "") and service.said == ""
+    assert service.nobody("--values", "flags.>", "db.>") == (0, "flags.dark = on\n")
+    assert service.said.count("readable_keys") == 1
+    follower = service.start([*AS_NOBODY, "sh", "-c", "exec ./peer --values 'db.>' --follow 2>&1"],
+                             "follower", expect=None)
+    wait_until(lambda: "readable_keys" in str(follower.lines()), 30, "the follower warns")
+
+
+@needs_root
+def test_the_name_of_an_unprivileged_writer_is_unverified(service):
+    writer = [*service.as_user(4711), "env", "SUDO_USER=alice"]
+    assert service.nobody("--put", "a", "1", user=writer)[0] == 0
+    service.process.wait_log("put a user=4711 unverified$")
+    assert service.nobody("--to", "put", "b", "1", user=writer)[0] == 0, service.said
+    service.process.wait_log("put b user=4711 unverified$")
 
 
 @needs_root

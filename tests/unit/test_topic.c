@@ -78,3 +78,30 @@ TEST(lengths_are_checked_to_the_byte)
 	assert_non_null(topic_fault("a.", 2));
 	assert_non_null(topic_fault("a\0b", 3));
 }
+
+TEST(patterns_overlap_if_a_key_can_match_both)
+{
+	static const struct {
+		const char *a, *b;
+		bool overlap;
+	} rows[] = {
+		{ "a.b", "a.b", true },   { "a.b", "a.bc", false },
+		{ "a.>", "a", false },    { "a>", "a", true },
+		{ "a.>", "b.>", false },  { "a.>", "*.b", true },
+		{ "a.*", "a.b.c", false }, { "a.*", "a.b.>", false },
+		{ "*.b", "app/>", true }, { "app/>", "ap>", true },
+		{ "app/>", "app", false }, { "*.a", "*.b", false },
+		{ ">", "*.a", true },     { "*", "a.>", false },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		const char *a = rows[i].a, *b = rows[i].b;
+
+		if (topic_filter_overlaps(a, b) != rows[i].overlap ||
+		    topic_filter_overlaps(b, a) != rows[i].overlap)
+			fail_msg("'%s' and '%s'", a, b);
+	}
+	assert_true(topic_filter_overlaps("", "a"));
+	assert_true(topic_filter_overlaps("b a", "a c b"));
+	assert_false(topic_filter_overlaps("a d", "a c b"));
+}

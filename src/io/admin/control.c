@@ -92,15 +92,6 @@ static const char *read_request(const char *line, size_t n, struct request *q)
 	return there ? NULL : "missing \"command\"";
 }
 
-static bool is_owner(int fd)
-{
-	struct ucred client;
-	socklen_t size = sizeof client;
-
-	return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &client, &size) == 0 &&
-	       (client.uid == 0 || client.uid == geteuid());
-}
-
 /* Returns the limit for the line that begins with these bytes. */
 static size_t line_max(const struct buf *in)
 {
@@ -117,6 +108,7 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 		    struct buf *text)
 {
 	struct request q = { .json = false };
+	struct user_text user;
 	const char *why;
 	int status = EXIT_USAGE;
 
@@ -129,6 +121,7 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 		return prompt_run(c->commands, c->ctx, k->in.data, n, false,
 				  text);
 	why = read_request(k->in.data, n, &q);
+	user = user_describe(k->fd, q.user, strlen(q.user));
 	if (why != NULL)
 		buf_fmt(text, "invalid request: %s\n", why);
 	else if (buf_text(&q.command) == NULL)
@@ -137,12 +130,12 @@ static int run_line(struct control *c, const struct client *k, size_t n,
 					     strlen(CONTROL_RELAY)) == 0)
 		status =
 			c->relay(c->ctx, q.command.data + strlen(CONTROL_RELAY),
-				 is_owner(k->fd) ? k->fd : -1, text);
+				 user_is_owner(k->fd) ? k->fd : -1, text);
 	else
 		status = prompt_run_request(
 			c->commands, c->ctx,
 			(struct prompt_request){ q.command.data, q.command.len,
-						 q.json, q.terminal, q.user },
+						 q.json, q.terminal, user.s },
 			text);
 	buf_free(&q.command);
 	return status;
