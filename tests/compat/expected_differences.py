@@ -66,7 +66,7 @@ EXPECTED["0.4.0"] = {
     "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
         "it looks for the new options in the old manual",
     "test_http_connections.py::test_a_library_keeps_its_connection_only_in_a_burst":
-        "without Connection: keep-alive the answer says `close`, and a library connects again",
+        "without User-Agent the answer says `close`, and a library connects again",
     "test_setup_services.py::test_several_addresses_are_refused_with_a_cure":
         "the setup succeeds with a warning, as programs written for 0.3.0 expect",
     "test_values.py::test_a_full_table_refuses_only_growth":
@@ -85,7 +85,12 @@ for differences in EXPECTED.values():
             differences[f"test_protocol_document.py::{test}[{host}]"] = (
                 "it rejects new fields of Peer Request; peers ignore unknown fields")
 
-EXPECTED["0.5.0"] = {}
+EXPECTED["0.5.0"] = {
+    "test_http_connections.py::test_a_script_can_read_to_the_end":
+        "it has the headers of a pooling library, which keeps its connection as with 0.4.0",
+    "test_values_readers.py::test_prefixes_and_their_hints_reveal_only_readable_keys":
+        "it expects no warning for a pattern that is wholly unreadable; the status is the same",
+}
 
 # These would contact hosts that are not theirs, so they are skipped.
 NOT_RUN = {

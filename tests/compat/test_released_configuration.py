@@ -18,10 +18,13 @@ TEXTS = ["some/where", "sh -c 'a  b'"]
 VALUES = {"FILE": "other.ini", "HOST:PORT": "127.0.0.1:7001", "DIR": "some/where",
           "LEVEL": "debug", "SECTION.KEY=VALUE": "overlay.dials=3", "N": "3", "SECONDS": "2",
           "PATH": "other.ini", "TOPIC": "a.b", "NAME": "uptime", "KEY=VALUE": "role=web",
-          "DURATION": "1h", "KEY": "a.b", "KEY VALUE": "a.b text", "[PATTERN...]": "a.>"}
+          "DURATION": "1h", "KEY": "a.b", "KEY VALUE": "a.b text", "[PATTERN...]": "a.>",
+          "VALUE": "text", "PATTERN...": "a.>", "NAME...": "web1 web2"}
 # Options that are valid only beside others.
 NEEDS = {"file": ["--send"], "follow": ["--members"], "confirm": ["--send"],
          "ttl": ["--send"], "all": ["--members"], "no-cancel": ["--query", "uptime"],
+         "machine": ["--members"],
+         "default": ["--get", "a.b"], "matching": ["--delete"], "batch": ["--query", "uptime"],
          **dict.fromkeys(["tag", "expect"], ["--send", "--confirm"]),
          **dict.fromkeys(["json", "count", "since-last", "topic", "ordered"],
                          ["--receive", "--set", "peer.state_dir=state"])}
