@@ -111,7 +111,7 @@ def expected(config):
 
 
 def name_of(test):
-    return test.nodeid.split("tests/system/", 1)[-1]
+    return test.nodeid.split("system/", 1)[-1]
 
 
 def pytest_collection_modifyitems(config, items):
@@ -125,7 +125,8 @@ def pytest_collection_modifyitems(config, items):
 @pytest.fixture(autouse=True)
 def end_detached_process(request):
     """Kills the process of one test of hooks, which fails just before it would do that."""
-    if request.node.name != "test_a_hook_comes_with_a_reload_and_may_do_what_it_likes":
+    if (request.node.name != "test_a_hook_comes_with_a_reload_and_may_do_what_it_likes"
+            or name_of(request.node) not in expected(request.config)):
         yield
         return
     pid_file = request.getfixturevalue("net").directory / "stays"

@@ -140,7 +140,9 @@ static int open_seeds(void **state)
 					    .port = 1 };
 	f->member.config = c;
 	*state = f;
-	return seeds_start(&f->seeds, &f->member, on_answer) == ERR_OK ? 0 : -1;
+	return seeds_start(&f->seeds, &f->member, on_answer, NULL) == ERR_OK
+		       ? 0
+		       : -1;
 }
 
 static int close_seeds(void **state)
