@@ -22,6 +22,7 @@
 	       */
 #define HOOKS_FINISH_MS 5000
 #define HOOKS_VALUES_MS 60000 /* the longest wait for current values */
+#define HOOKS_FAILED_FILE "hooks.failed" /* in the state_dir */
 
 struct hooks;
 

@@ -229,13 +229,19 @@ static const char *failure(const struct spawn_end *end, char text[64])
 
 /* Counts and logs a failure. For the hook `value`, it also keeps the reason,
  * behind the end of the output. */
-static void note_failure(const struct call *n, const char *why,
+static void note_failure(struct call *n, const char *why,
 			 const char *detail, struct bytes output)
 {
 	struct value_run *v = n->value;
 	struct buf text = { 0 };
 
 	atomic_fetch_add(&n->hooks->failed, 1);
+	n->failed = true;
+	if (is_of_member(n)) {
+		say(n, LOG_WARN, "%s%s, for %s %s", why, detail,
+		    addr_text(&n->news.who.addr).s, n->about.name);
+		return;
+	}
 	if (v == NULL) {
 		say(n, LOG_WARN, "%s%s", why, detail);
 		return;
@@ -258,7 +264,7 @@ static void note_failure(const struct call *n, const char *why,
 	buf_free(&text);
 }
 
-static void log_end_of(const struct call *n, const struct spawn_end *end,
+static void log_end_of(struct call *n, const struct spawn_end *end,
 		       int64_t took_ms)
 {
 	char text[64], took[32];
@@ -269,10 +275,14 @@ static void log_end_of(const struct call *n, const struct spawn_end *end,
 	else if (n->value != NULL && why == text && WIFEXITED(end->status))
 		n->value->end.status = (uint8_t)WEXITSTATUS(end->status);
 	log_output(n, why != NULL ? LOG_WARN : LOG_INFO, end);
-	if (end->left_others && !end->timed_out && !end->stopped)
+	if ((end->left_others || end->killed_others) && !end->timed_out &&
+	    !end->stopped)
 		say(n, LOG_WARN,
-		    "left processes behind that held its output; those in its "
-		    "process group were killed");
+		    "left processes behind %s; those in its process group were "
+		    "killed. Start a service with systemctl, or with setsid "
+		    "and its output redirected",
+		    end->left_others ? "that held its output"
+				     : "in the background");
 	snprintf(took, sizeof took, " (%lld ms)", (long long)took_ms);
 	if (why != NULL)
 		note_failure(n, why, took, bytes_of(&end->errors));
@@ -280,7 +290,7 @@ static void log_end_of(const struct call *n, const struct spawn_end *end,
 		say(n, LOG_DEBUG, "done%s", took);
 }
 
-static void cannot_run(const struct call *n, const char *what, const char *why)
+static void cannot_run(struct call *n, const char *what, const char *why)
 {
 	char text[256];
 

@@ -60,6 +60,8 @@ struct hooks {
 	atomic_size_t members; /* the same for joins and deaths of members */
 	atomic_uint_fast64_t run, failed, dropped;
 	atomic_uint_fast64_t unsaid; /* dropped, and not yet summed up */
+	char failures[CONFIG_TEXT_MAX + 16]; /* (c) HOOKS_FAILED_FILE, or "" */
+	atomic_bool failure_unsaved;         /* it could not be created */
 };
 
 /* A command that is to run. */
@@ -73,6 +75,7 @@ struct call {
 	struct about about;       /* of a member */
 	struct value_run *value;  /* VALUE */
 	bool saved;               /* the roster records this event */
+	bool failed;              /* set by run_command */
 	struct call *prev, *next; /* in hooks.unfinished */
 };
 

@@ -10,6 +10,7 @@
 #include "member/forget.h"
 #include "member/hub.h"
 #include "member/identity.h"
+#include "member/query_log.h"
 #include "member/seeds.h"
 
 #include <errno.h>
@@ -180,6 +181,9 @@ enum err member_start(struct member *me)
 		e = pool_start(&me->dials, "dialer", DIALS_AT_ONCE,
 			       DIALS_AT_ONCE);
 	if (e == ERR_OK)
+		e = pool_start(&me->services, "query-log", QUERY_SERVICES_MAX,
+			       0);
+	if (e == ERR_OK)
 		e = seeds_start(&me->seeds, me, hub_on_seed, forget_missed);
 	if (e != ERR_OK)
 		return e;
@@ -262,6 +266,11 @@ void member_join(struct member *me)
 	me->dials = NULL;
 	server_join(me->server);
 	me->server = NULL;
+	if (me->services != NULL) {
+		pool_stop(me->services);
+		pool_join(me->services);
+	}
+	me->services = NULL;
 	if (me->seeds != NULL)
 		seeds_join(me->seeds);
 	me->seeds = NULL;

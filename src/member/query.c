@@ -4,6 +4,7 @@
 #include "base/payload64.h"
 #include "io/os/clock.h"
 #include "io/os/spawn.h"
+#include "member/query_log.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -23,6 +24,7 @@
 #define STATUS_SIGNAL 128
 
 struct execution {
+	struct member *me;
 	const struct msg_query *query;
 	const struct talk *talk;
 	const struct addr *from;
@@ -85,9 +87,9 @@ static char **make_environment(struct execution *x)
 	return all;
 }
 
-/* Runs a program that outlives the asker's connection and deadline. Stopping
- * the daemon still ends it: the waker shuts down a socket pair that stands in
- * for the connection. */
+/* Runs a program that outlives the asker's connection, and has at least
+ * QUERY_MS_MAX. Stopping the daemon still ends it: the waker shuts down a
+ * socket pair that stands in for the connection. */
 static enum err run_detached(struct execution *x, struct spawn *how)
 {
 	struct waker *w = x->talk->waker;
@@ -96,7 +98,8 @@ static enum err run_detached(struct execution *x, struct spawn *how)
 
 	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
 		return ERR_SYSTEM;
-	how->timeout_ms = QUERY_MS_MAX;
+	if (how->timeout_ms < QUERY_MS_MAX)
+		how->timeout_ms = QUERY_MS_MAX;
 	how->stop_fd = pair[0];
 	errno = ECANCELED;
 	e = waker_watch(w, pair[0]);
@@ -111,6 +114,13 @@ static enum err run_detached(struct execution *x, struct spawn *how)
 	return e;
 }
 
+static void follow_errors(void *execution, int fd)
+{
+	const struct execution *x = execution;
+
+	query_log_follow(x->me, x->name, fd);
+}
+
 static enum answer_verdict run(struct execution *x)
 {
 	char **environment = make_environment(x);
@@ -123,7 +133,9 @@ static enum answer_verdict run(struct execution *x)
 			     .stop_fd = x->talk->fd,
 			     .dies_with_us = true,
 			     .keeps_children = true,
-			     .errors_max = LOG_OUTPUT_MAX };
+			     .errors_max = LOG_OUTPUT_MAX,
+			     .follow_errors = follow_errors,
+			     .ctx = x };
 	struct spawn_end *end = &x->end;
 	int status = STATUS_NOT_STARTED;
 
@@ -172,44 +184,18 @@ static enum answer_verdict decide(struct member *me, struct execution *x)
 	return verdict;
 }
 
-/* Logs the last lines of the program's stderr. Those of a success are no
- * warnings, but their kind still takes them to the system log. */
-static void log_errors(struct log *log, const struct execution *x, bool failed)
-{
-	enum log_level level = failed ? LOG_WARN : LOG_INFO;
-	enum log_kind kind = failed ? KIND_PLAIN : KIND_NEIGHBOR;
-	const struct buf *all = &x->end.errors;
-	size_t from = all->len, lines = 0;
-	uint64_t omitted;
-
-	for (; from > 0; from--)
-		if (from < all->len && all->data[from - 1] == '\n' &&
-		    ++lines == LOG_OUTPUT_LINES)
-			break;
-	omitted = x->end.errors_bytes - (all->len - from);
-	if (omitted > 0)
-		log_event(log, level, kind, WAY_NONE, "query", NULL,
-			  "%s printed %llu bytes before these lines", x->name,
-			  (unsigned long long)omitted);
-	if (from < all->len)
-		(void)log_lines(log, level, kind, "query", x->name,
-				all->data + from, all->len - from);
-}
-
 void query_serve(struct member *me, struct talk *t, const struct addr *from,
 		 const struct msg_query *q, int64_t invited_ms)
 {
 	struct message m = { .type = MSG_ANSWER };
-	struct execution x = {
-		.query = q, .talk = t, .from = from, .answer = &m.answer
-	};
+	struct execution x = { me, q, t, from, .answer = &m.answer };
 	struct buf text = { 0 }, errors = { 0 };
 
 	if (invited_ms != 0)
 		x.deadline_ms = invited_ms + (int64_t)q->within_ms;
 	m.answer.verdict = decide(me, &x);
-	if (me->config->log.data)
-		log_errors(me->log, &x, m.answer.verdict != ANSWER_OK);
+	(void)query_log(me, x.name, &x.end.errors, x.end.errors_bytes,
+			m.answer.verdict != ANSWER_OK);
 	if (x.end.errors.len > QUERY_STDERR_MAX)
 		buf_drop(&x.end.errors, x.end.errors.len - QUERY_STDERR_MAX);
 	m.answer.data = query_encode(&x.end.output, &text);

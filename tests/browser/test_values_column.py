@@ -29,10 +29,13 @@ def test_a_failed_hook_is_a_problem_until_it_is_repaired(page, net, tmp_path):
         page.wait(f"{CELLS}.map(cell => cell.textContent).join('|') === "
                   "'1 failed|same|same, 2 failed'")
         assert [style for _, style in cells(page)] == ["bad", "", "bad"]
+        assert sorted(page.run("return all('.peer.failing').map(peer => peer.textContent)")) == [
+            "!db1 hook failed", "!web2 hook failed"]
         assert page.run(CONTRAST) >= 4.5
         page.driver.save_screenshot(str(tmp_path / f"failed-{'dark' if dark else 'light'}.png"))
     hosts[1].put({"app.conf": "1", "app.cert": "1"})
     page.wait("!all('#concerns')[0].textContent.includes('hook')", 20)
+    page.wait(count(".peer.failing", 0))
 
 
 def test_only_a_lasting_difference_is_marked(page, mock):

@@ -161,8 +161,9 @@ TEST(what_it_leaves_behind_ends_with_it)
 	assert_true(end.left_others);
 	gone(&end);
 	end = run("sleep 100 >/dev/null 2>&1 & echo $!", (struct spawn){ 0 });
-	assert_false(end.left_others);
+	assert_true(end.killed_others && !end.left_others);
 	gone(&end);
+	assert_false(run("true & wait", (struct spawn){ 0 }).killed_others);
 }
 
 /* Runs the script, and lets `copy` stand for our stderr meanwhile. */

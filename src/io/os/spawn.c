@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -33,7 +34,10 @@
 #endif
 #endif
 
-/* The script of detach_reader. */
+/* The scripts of detach_reader. RELAY discards the rest once a write has
+ * failed, or has been blocked for RELAY_STALL_S. */
+#define RELAY "exec 3<&0 2>/dev/null; (cat || exec cat >/dev/null) <&3 &"
+#define RELAY_STALL_S 5
 #define DISCARD "exec 3<&0 >/dev/null 2>&1; cat <&3 &"
 
 enum stage {
@@ -315,17 +319,37 @@ static void collect_errors(struct run *r)
 }
 
 /* Leaves a pipe to a reader that is no child of ours, and that ends with the
- * last writer. Closing it would kill a server at its next write. */
-static void detach_reader(const struct run *of, int fd)
+ * last writer. Closing it would kill a server at its next write. The reader
+ * copies to `out`, unless that is -1. */
+static void detach_reader(const struct run *of, int fd, int out)
 {
-	char shell[] = "/bin/sh", flag[] = "-c", script[] = DISCARD;
-	char *argv[] = { shell, flag, script, NULL };
+	char shell[] = "/bin/sh", flag[] = "-c", discard[] = DISCARD;
+	char relay[] = RELAY;
+	char *argv[] = { shell, flag, out >= 0 ? relay : discard, NULL };
 	struct spawn s = { .argv = argv, .envp = of->s->envp };
 	struct run r = { .s = &s, .lifeline = { -1, -1 } };
 
-	if (fd >= 0 && start_program(&r, fd, STDERR_FILENO, STDERR_FILENO) == 0)
+	if (fd >= 0 && start_program(&r, fd, out >= 0 ? out : STDERR_FILENO,
+				     STDERR_FILENO) == 0)
 		while (waitpid(r.pid, NULL, 0) < 0 && errno == EINTR)
 			continue;
+}
+
+static void detach_errors(const struct run *r)
+{
+	const struct timeval stall = { .tv_sec = RELAY_STALL_S };
+	int pair[2];
+
+	if (r->err_fd < 0 || r->s->follow_errors == NULL ||
+	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0) {
+		detach_reader(r, r->err_fd, -1);
+		return;
+	}
+	(void)setsockopt(pair[1], SOL_SOCKET, SO_SNDTIMEO, &stall,
+			 sizeof stall);
+	detach_reader(r, r->err_fd, pair[1]);
+	close_fd(&pair[1]);
+	r->s->follow_errors(r->s->ctx, pair[0]);
 }
 
 /* --- its end ---------------------------------------------------------- */
@@ -339,10 +363,10 @@ static bool is_running(pid_t pid)
 	return readlink(path, &first, 1) >= 0;
 }
 
-/* Sends the signal once to each process of the program's session. Returns
- * whether one of them is still running. No system call addresses a session, so
- * without /proc this reaches only the program's group. */
-static bool signal_session(const struct run *r, int number)
+/* Sends the signal once to each process of the program's session (getsid) or
+ * group (getpgid). Returns whether one of them is still running. No system call
+ * addresses a session, so without /proc this reaches only the group. */
+static bool signal_all(const struct run *r, pid_t (*id_of)(pid_t), int number)
 {
 	bool running = false;
 	DIR *all;
@@ -354,7 +378,7 @@ static bool signal_session(const struct run *r, int number)
 	for (const struct dirent *e; (e = readdir(all)) != NULL;) {
 		pid_t pid = (pid_t)strtol(e->d_name, NULL, 10);
 
-		if (pid > 0 && getsid(pid) == r->pid &&
+		if (pid > 0 && id_of(pid) == r->pid &&
 		    kill(pid, getpgid(pid) == r->pid ? 0 : number) == 0)
 			running |= is_running(pid);
 	}
@@ -370,7 +394,7 @@ static void kill_session(const struct run *r)
 	int quiet = 0;
 
 	do {
-		quiet = signal_session(r, SIGKILL) ? 0 : quiet + 1;
+		quiet = signal_all(r, getsid, SIGKILL) ? 0 : quiet + 1;
 		poll(NULL, 0, quiet == 0 ? LOOK_MS : 0);
 	} while (quiet < 2 && clock_ms() < deadline_ms);
 }
@@ -393,12 +417,12 @@ static void press(struct run *r)
 	r->deadline_ms = clock_ms() + grace_ms(r);
 	switch (r->stage) {
 	case STAGE_WORK:
-		(void)signal_session(r, SIGTERM);
-		(void)signal_session(r, SIGCONT); /* for stopped processes */
+		(void)signal_all(r, getsid, SIGTERM);
+		(void)signal_all(r, getsid, SIGCONT); /* for stopped ones */
 		r->stage = STAGE_TERM;
 		break;
 	case STAGE_TERM:
-		(void)signal_session(r, SIGKILL);
+		(void)signal_all(r, getsid, SIGKILL);
 		r->stage = STAGE_KILL;
 		if (!r->end->stopped)
 			r->deadline_ms += KILL_MS;
@@ -483,9 +507,11 @@ static void clear_away(struct run *r)
 	collect_rest(r, &r->err_fd, collect_errors);
 	r->end->left_others = r->ended && r->out_fd >= 0;
 	r->end->undead = !r->ended;
+	r->end->killed_others =
+		r->ended && !keeps_children(r) && signal_all(r, getpgid, 0);
 	if (keeps_children(r)) {
-		detach_reader(r, r->out_fd);
-		detach_reader(r, r->err_fd);
+		detach_reader(r, r->out_fd, -1);
+		detach_errors(r);
 	} else if (r->exited) {
 		kill(-r->pid, SIGKILL);
 	} else {

@@ -28,6 +28,10 @@ struct spawn {
 	/* If set, its stderr is separate, and this much of the end is kept. */
 	size_t errors_max;
 	size_t tail_max; /* without errors_max: likewise for all output */
+	/* With errors_max: is given a socket that carries the later stderr of
+	 * kept children. It may close that at any time without harming them. */
+	void (*follow_errors)(void *ctx, int fd);
+	void *ctx;
 };
 
 struct spawn_end {
@@ -39,6 +43,7 @@ struct spawn_end {
 	bool timed_out;        /* it took longer than timeout_ms, */
 	bool stopped;          /* or there was the stop: it was told to end */
 	bool left_others;      /* which held its output until now */
+	bool killed_others;    /* of its group, which ran when it had ended */
 	bool undead; /* not even SIGKILL ended it; status says nothing */
 };
 

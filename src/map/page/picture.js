@@ -4,7 +4,7 @@
 import { fill, makeSvg, plural, set, setText } from "./dom.js";
 import { abbreviate, inset, placeLabels } from "./labels.js";
 import { FEW, newPlaces, rings, settle, spot } from "./layout.js";
-import { isAway, linkKind, shortName, STATES } from "./network.js";
+import { hasFailedHook, isAway, linkKind, shortName, STATES } from "./network.js";
 
 const HOP_MS = 380; // of the animation; a real hop takes far less
 const WAVE_MS = 1300; // limit for the animation of all hops, with more than FEW peers
@@ -109,12 +109,16 @@ function createPeer(picture, { key }) {
 	return peer;
 }
 
+const isFailing = peer => peer.state === "up" && hasFailedHook(peer);
+
 const labelText = (network, peer) =>
-	abbreviate(shortName(network, peer.a)) + (isAway(peer) ? ` ${STATES[peer.state]}` : "");
+	abbreviate(shortName(network, peer.a)) +
+	(isAway(peer) ? ` ${STATES[peer.state]}` : isFailing(peer) ? " hook failed" : "");
 
 function describe(peer, arrival) {
 	return (peer.name ? `${peer.name}, ` : "") +
 		`${peer.a}, ${STATES[peer.state]}, ${plural(peer.neighbors.length, "neighbor")}` +
+		(isFailing(peer) ? ", has a failed value hook" : "") +
 		(arrival ? `, has the message after ${plural(arrival.hops, "hop")}` : "");
 }
 
@@ -127,7 +131,7 @@ function drawPeer(picture, element, peer, hops) {
 	const above = picture.at.size <= FEW && y < picture.center.y - 1;
 	const classes = ["peer", peer.state, has && "has", arrival && arrival.hops === 0 && "origin",
 		peer.a === network.via && "via", peer.a === chosen && "chosen",
-		picture.labels.has(peer.a) && "labeled",
+		picture.labels.has(peer.a) && "labeled", isFailing(peer) && "failing",
 		marked && (marked.has(peer.a) ? "marked" : "unmarked")];
 	set(element, { class: classes.filter(Boolean).join(" "), "aria-label": describe(peer, arrival),
 		"aria-pressed": peer.a === chosen,
@@ -135,7 +139,7 @@ function drawPeer(picture, element, peer, hops) {
 	const [area, dot, , number, name] = element.children;
 	set(area, { r: radius + 5 });
 	set(dot, { r: radius, "stroke-width": Math.min(2.5, radius / 4) });
-	setText(number, has && radius >= 8 ? String(arrival.hops) : "");
+	setText(number, radius < 8 ? "" : has ? String(arrival.hops) : isFailing(peer) ? "!" : "");
 	const label = labelText(network, peer);
 	set(name, picture.labels.get(peer.a) ||
 		{ x: inset(label, x, picture.width), y: above ? -radius - 8 : radius + 17 });
@@ -202,6 +206,7 @@ export function draw(picture, view) {
 	picture.targets = next;
 	picture.labels = placeLabels(picture, [...network.peers.values()]
 		.filter(peer => peer.name && addresses.length > FEW)
+		.sort((a, b) => isFailing(b) - isFailing(a))
 		.map(peer => [peer.a, labelText(network, peer)]));
 	for (const a of [...picture.at.keys()].filter(address => !next.has(address)))
 		picture.at.delete(a);

@@ -1,6 +1,7 @@
 #include "peer/cmd/doctor.h"
 
 #include "core/event.h"
+#include "hooks/hooks.h"
 #include "io/admin/control.h"
 #include "io/net/unix_socket.h"
 #include "io/os/exits.h"
@@ -243,6 +244,48 @@ static void look_at_hook(struct findings *f, const char *status, char *socket,
 	buf_free(&answer);
 }
 
+static void look_at_member_hooks(struct findings *f, const char *status,
+				 const char *port)
+{
+	if (number_of(status, "\"member_hook_failed\":") > 0)
+		findings_add(f, FINDING_WRONG, "hook",
+			     "its log says why, and " HOOKS_FAILED_FILE " in "
+			     "its state_dir lists the events; handle them by "
+			     "hand, then remove that file, or restart a daemon "
+			     "that has none",
+			     "the hook member_join or member_death of daemon "
+			     "%s has failed, and is not repeated",
+			     port);
+}
+
+/* Reports an incomplete table, unless it is reported as full. Listing any key
+ * waits for a daemon that has just started, and fails with the reason. It is
+ * only a note if nothing suggests that the network uses values, as for the only
+ * daemon among pipelines. */
+static void look_at_completeness(struct findings *f, const char *status,
+				 char *socket, const char *port)
+{
+	struct buf why = { 0 };
+	int result;
+
+	if (strstr(status, "\"values_complete\":0") != NULL &&
+	    number_of(status, "\"values_full\":") < 2 &&
+	    control_call(socket, "values any", NULL, &result, &why) == ERR_OK &&
+	    result == EXIT_UNREACHABLE) {
+		const char *text =
+			field_of(buf_said(&why), "\"error\":\"", "");
+		bool unused = number_of(status, "\"values\":") == 0 &&
+			      strstr(text, "no neighbor holds values") != NULL;
+
+		findings_add(f, unused ? FINDING_NOTE : FINDING_WRONG, "values",
+			     "misses and lists fail until it is "
+			     "linked with a daemon that has the values",
+			     "daemon %s has an incomplete table: %.*s", port,
+			     (int)strcspn(text, "\""), text);
+	}
+	buf_free(&why);
+}
+
 static void look_at_machines(struct findings *f, const char *status)
 {
 	unsigned long long absent = number_of(status, "\"machines_absent\":");
@@ -299,6 +342,8 @@ static bool look_at_daemon(struct findings *f, const struct config *c,
 	if (e == ERR_OK) {
 		look_at_journal(f, buf_said(&answer), port);
 		look_at_values(f, buf_said(&answer), port);
+		look_at_completeness(f, buf_said(&answer), socket, port);
+		look_at_member_hooks(f, buf_said(&answer), port);
 		look_at_hook(f, buf_said(&answer), socket, port);
 		ask_for_commands(socket, commands);
 		look_at_machines(f, buf_said(&answer));
