@@ -403,6 +403,8 @@ struct salvage {
 	struct db *db;
 	struct raw_scan scan;
 	struct buf frames;
+	struct buf failed; /* the uint64_t serials of unreadable blocks */
+	uint64_t synced;   /* the last serial that is recorded as synced */
 };
 
 /* Binds the frames themselves, also if the row has only their reference. */
@@ -411,12 +413,16 @@ static enum err bind_frames(struct salvage *s, const struct raw_row *batch,
 {
 	struct db_frames f = { batch->v[6].number, batch->v[7].bytes,
 			       (size_t)batch->v[7].number };
+	struct block_ref ref = { f.bytes, f.n };
 	enum err e = batch->v[7].kind == RAW_BLOB
 			     ? db_resolve_frames(s->db, &f, &s->frames)
 			     : ERR_SYNTAX;
 
 	s->scan.reads += f.checksum < 0;
 	s->scan.failed_reads += e == ERR_SYSTEM;
+	if (e == ERR_SYSTEM)
+		buf_add(&s->failed, &(uint64_t){ block_ref_serial(ref) },
+			sizeof(uint64_t));
 	if (e == ERR_OK && f.checksum < 0)
 		f.checksum = crypto_checksum(f.bytes, f.n);
 	if (e == ERR_OK)
@@ -449,6 +455,8 @@ static bool insert_row(void *ctx, const struct raw_row *row)
 	struct call c = { .statement = s->db->statements[table] };
 	enum err e = ERR_OK;
 
+	if (row->n == 1) /* the table `blocks` */
+		s->synced = (uint64_t)row->v[0].number;
 	if (table == 0 || c.statement == NULL)
 		return true;
 	/* `runs` is stored key first, which swaps its first two columns. */
@@ -457,6 +465,22 @@ static bool insert_row(void *ctx, const struct raw_row *row)
 	if (table == PUT_BATCH)
 		e = bind_frames(s, row, &c);
 	return e == ERR_OK ? call_run(&c) != SQLITE_NOMEM : e != ERR_NOMEM;
+}
+
+/* Returns whether so many reads have failed that the disk itself may be down.
+ * Unsynced data does not count: a failed write-back leaves it unreadable. The
+ * log does not record its syncs, so all of its tail is taken as unsynced. */
+static bool is_outage(const struct salvage *s)
+{
+	size_t unsynced = s->scan.failed_tail;
+	uint64_t serial;
+
+	for (size_t at = 0; at < s->failed.len; at += sizeof serial) {
+		memcpy(&serial, s->failed.data + at, sizeof serial);
+		unsynced += serial > s->synced;
+	}
+	return s->scan.failed_reads - unsynced >
+	       4 + (s->scan.reads - unsynced) / 4;
 }
 
 /* Copies all rows that can be found into a database in memory. */
@@ -480,9 +504,9 @@ static enum err copy_rows(struct db *d, bool bad_sectors)
 	blocks_close(&d->blocks); /* no row refers to it any more */
 	failed = s.scan.failed_reads;
 	if (e == ERR_OK &&
-	    (bad_sectors ? failed == 0 || failed > 4 + s.scan.reads / 4
-			 : failed > 0))
-		return db_result(d, SQLITE_IOERR_READ);
+	    (bad_sectors ? failed == 0 || is_outage(&s) : failed > 0))
+		e = db_result(d, SQLITE_IOERR_READ);
+	buf_free(&s.failed);
 	return e;
 }
 

@@ -122,6 +122,7 @@ static void read_log(struct image *m, off_t size)
 	uint32_t sum[2] = { 0, 0 };
 	bool whole = read_log_head(m, head, sum);
 	size_t step = FRAME_HEAD + m->page_bytes;
+	size_t failed = m->scan->failed_reads;
 
 	for (size_t i = 0; i < m->pages; i++)
 		m->places[i] = 0;
@@ -142,6 +143,8 @@ static void read_log(struct image *m, off_t size)
 		if (good && number <= m->pages)
 			m->places[number - 1] = at + FRAME_HEAD;
 	}
+	if (failed == 0 || m->intact_bytes > 0) /* the beginning is readable */
+		m->scan->failed_tail += m->scan->failed_reads - failed;
 }
 
 /* --- pages --- */
@@ -322,12 +325,21 @@ static bool is_pointer_map(const struct image *m, size_t number)
 
 static bool scan_pages(struct image *m, off_t log_bytes)
 {
+	uint64_t size; /* a failed checkpoint may have added further pages */
+
 	read_log(m, log_bytes);
+	size = read_page(m, 1, m->page) ? big_endian(m->page + 28, 4)
+					: m->pages;
 	skip_free_pages(m);
-	for (size_t number = 2; number <= m->pages; number++)
+	for (size_t number = 2; number <= m->pages; number++) {
+		size_t failed = m->scan->failed_reads;
+
 		if (read_page(m, number, m->page) &&
 		    !is_pointer_map(m, number) && !scan_page(m))
 			return false;
+		if (number > size)
+			m->scan->failed_tail += m->scan->failed_reads - failed;
+	}
 	return true;
 }
 

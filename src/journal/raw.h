@@ -28,6 +28,7 @@ struct raw_scan {
 	bool (*take)(void *ctx, const struct raw_row *row);
 	void *ctx;
 	size_t reads, failed_reads; /* of pages, set by raw_scan */
+	size_t failed_tail;         /* those beyond the last intact commit */
 };
 
 /* Skips the pages that are damaged or unreadable. The file must not be open in

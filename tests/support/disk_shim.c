@@ -8,6 +8,8 @@
  *                   sync loses its writes, as on Linux
  *   disk.sector     reads of the file fail at the offset that is its size
  *   disk.block      the same for the block file
+ *   disk.tail, disk.tail-blocks, disk.tail-wal
+ *                   reads of that file fail from that offset on
  *   disk.slow       each sync first waits as many milliseconds as its size
  *   disk.stall      writes and syncs wait until it is removed
  *   disk.volatile   FILE.undo records the bytes that were overwritten since the
@@ -173,12 +175,27 @@ static bool is_bad_sector(const char *path, size_t n, off64_t offset)
 	return offset <= bad.st_size && bad.st_size < offset + (off64_t)n;
 }
 
+static bool is_bad_tail(const char *path, off64_t end)
+{
+	const char *kind = after_name(path);
+	char control[PATH_MAX];
+	struct stat bad;
+
+	snprintf(control, sizeof control, "disk.tail%.*s",
+		 (int)(strlen(kind) - strlen(SUFFIX)), kind);
+	if (stat(control, &bad) != 0)
+		return false;
+	errno = EIO;
+	return end > bad.st_size;
+}
+
 ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset)
 {
 	char path[PATH_MAX];
 
 	if (undo_path(fd, path) &&
-	    (call_fails("disk.read") || is_bad_sector(path, nbytes, offset)))
+	    (call_fails("disk.read") || is_bad_sector(path, nbytes, offset) ||
+	     is_bad_tail(path, offset + (off64_t)nbytes)))
 		return -1;
 	return read_at(fd, buf, nbytes, offset);
 }

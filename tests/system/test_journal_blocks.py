@@ -1,6 +1,7 @@
 """Large batches go to the block file: they survive, damage is reported, and space is bounded."""
 
 import os
+import time
 
 import pytest
 from api_host import ApiHost
@@ -105,6 +106,39 @@ def test_a_block_that_stays_unreadable_costs_only_its_batch(net):
         host.up().wait_status(journal_up=0)
         wait_until(host.set_aside, 60, "the file is replaced")
     host.expect([lines[0], lines[2]])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("file, size", [("blocks", 20000), ("wal", 2000)])
+def test_many_unreadable_rows_are_given_up_if_they_were_never_synced(net, file, size):
+    host = single(net, faulty_disk=True)
+    synced = queue_each(host, 2)
+    host.restart(store__sync="1h")
+    end = os.path.getsize(f"{host.journal}-{file}")
+    for line in bulk(60, size, "unsynced"):
+        host.send([line])
+    host.process.kill()
+    file_end = host.journal.stat().st_size
+    if file == "wal":
+        os.truncate(host.journal, file_end + 4 * MIB)  # as a failed checkpoint leaves it
+    with host.disk(f"tail-{file}", end), host.disk("tail", file_end):
+        host.up().wait_status(journal_up=0)
+        wait_until(host.set_aside, 60, "the file is replaced")
+    host.wait_status(journal="ok")
+    assert host.texts()[:2] == synced
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("file", ["blocks", "wal"])
+def test_many_synced_rows_outlast_a_long_read_error(net, file):
+    host = single(net, faulty_disk=True, store__sync="always")
+    lines = queue_each(host, 40)
+    host.process.kill() if file == "wal" else host.down()
+    with host.disk(f"tail-{file}"):
+        host.up().wait_status(journal_up=0)
+        time.sleep(35)  # a salvage is tried after 30 s
+    host.expect(lines)
+    assert host.set_aside() == []
 
 
 def test_blocks_are_reused_and_the_newest_messages_stay(net):
