@@ -365,6 +365,50 @@ EXCHANGE_TEST(stays_incomplete_while_a_member_may_be_unheard)
 	assert_true(outlook().table == TABLE_COMPLETE);
 }
 
+/* Has neighbor 0 send five new keys a second. Returns whether it got Sums. */
+static bool write_steadily(int seconds, size_t size)
+{
+	bool asked = false;
+	char key[32];
+
+	for (int i = 0; i < 5 * seconds; i++) {
+		snprintf(key, sizeof key, "k%u", (unsigned)frames[0]);
+		hear_record(0, key, 1, size);
+		asked |= wait_said(f, MSG_SUMS, 200);
+	}
+	return asked;
+}
+
+EXCHANGE_TEST(steady_writes_do_not_postpone_a_repair)
+{
+	meet(0, true);
+	answer(0, 1);
+	assert_false(write_steadily(2, LARGE));
+	f->config.store.values_max *= 100;
+	assert_true(write_steadily(1, 1));
+}
+
+EXCHANGE_TEST(a_relayed_table_postpones_completion_but_steady_writes_do_not)
+{
+	f->config.store.values_max *= 100;
+	meet(0, false);
+	answer(0, 1);
+	write_steadily(10, LARGE);
+	write_steadily(4, 1);
+	assert_int_equal(outlook().table, TABLE_INCOMPLETE);
+	write_steadily(1, 1);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
+}
+
+EXCHANGE_TEST(a_frozen_neighbor_delays_no_acknowledgement)
+{
+	meet(0, false);
+	meet(1, false);
+	put("a", 1);
+	hear_values(1, (struct msg_values){ .taken = sent(1)->serial });
+	assert_int_equal(outlook().taken, table()->written);
+}
+
 /* --- the daemon's own record (R26), and a Look for a record --- */
 
 static void configure_machine(const char *name, const char *state_dir)

@@ -284,6 +284,25 @@ TEST(earlier_run_is_pushed_until_a_keeper_answers)
 	finish(f);
 }
 
+TEST(earlier_run_goes_to_the_next_keeper_after_a_time_that_doubles)
+{
+	struct fixture *f = with_store_of(9);
+
+	play(f, "publish; publish");
+	save(f);
+	restart(f, 1000);
+	link_with_ages(f, 0);
+	assert_false(tick_heard_until(f, EF_SEND, 3000));
+	link_with_ages(f, 1);
+	assert_true(tick_heard_until(f, EF_SEND, 1000));
+	assert_int_equal(sent_count(f, 1), 2);
+	assert_false(tick_heard_until(f, EF_SEND, 3999));
+	assert_true(tick_heard_until(f, EF_SEND, 1));
+	answer_ping(f, 0);
+	assert_int_equal(node_outlook(f->node).unacked, 0);
+	finish(f);
+}
+
 TEST(single_machine_acknowledges_until_it_has_a_keeper)
 {
 	struct fixture *f = with_store_of(2);

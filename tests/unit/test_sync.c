@@ -210,3 +210,48 @@ TEST(what_is_said_meanwhile_is_not_sent_again)
 	assert_true(answer_now(f, 1));
 	fixture_free(f);
 }
+
+/* Returns three links, of which only 0 is sent new messages. */
+static struct fixture *with_one_tree_link(void)
+{
+	struct fixture *f = fixture_with_links(3);
+
+	play(f, "publish; 0 has me1; 1 prunes me; 2 prunes me");
+	return f;
+}
+
+TEST(frozen_neighbors_are_passed_over_until_they_answer)
+{
+	struct fixture *f = with_one_tree_link();
+	uint64_t nonce;
+
+	for (int i = 0; i < 2; i++) { /* asking again postpones nothing */
+		play(f, "publish; sent 0");
+		ask_whether_taken(f);
+		assert_false(tick_heard_until(f, EF_SEND, 120));
+	}
+	assert_true(tick_heard_until(f, EF_SEND, 10));
+	play(f, "sent 1 recovery");
+	assert_true(tick_heard_until(f, EF_SEND, 250));
+	assert_true(answer_now(f, 2));
+	play(f, "publish");
+	ask_whether_taken(f);
+	play(f, "sent 2 recovery");
+	nonce = nonce_for(f, 0);
+	assert_true(answer(f, 0, nonce));
+	play(f, "publish");
+	ask_whether_taken(f);
+	play_all(f, "sent none");
+}
+
+TEST(a_slow_link_costs_only_a_small_copy)
+{
+	struct fixture *f = with_one_tree_link();
+
+	play(f, "rtt 0 400; size 20000; publish; publish; publish");
+	ask_whether_taken(f);
+	assert_false(tick_heard_until(f, EF_SEND, 1000));
+	assert_true(tick_heard_until(f, EF_SEND, 50));
+	assert_int_equal(sent_count(f, 1), 2);
+	fixture_free(f);
+}

@@ -8,6 +8,8 @@
 
 #define PUSH_MESSAGES 1024 /* then the answer is awaited */
 #define PUSH_BYTES 524288
+#define ANSWER_MS INT64_C(2000)
+#define DOUBLINGS_MAX 10
 
 void custody_watch(struct step *s, struct origin *r)
 {
@@ -29,10 +31,12 @@ static link_set choose_link(const struct step *s, uint8_t *slot)
 {
 	link_set usable = tree_usable(s) & links_witnesses(s->n);
 
-	for (*slot = 0; *slot < LINK_SLOTS; ++*slot)
+	for (unsigned i = 0; i < LINK_SLOTS; i++) {
+		*slot = (uint8_t)((s->g->custody.turn + i) % LINK_SLOTS);
 		if ((usable & link_bit(*slot)) != 0 &&
 		    !s->g->links[*slot].walk.active)
 			return link_bit(*slot);
+	}
 	return 0;
 }
 
@@ -69,7 +73,26 @@ void custody_pump(struct step *s)
 	if (left.messages == PUSH_MESSAGES)
 		return;
 	c->awaited = to;
+	c->turn = slot;
+	c->due_ms = s->now + (ANSWER_MS << c->timeouts);
 	link_ping(s, slot);
+}
+
+/* Moves on to the next link, if there is one, when the answer is overdue. */
+void custody_tick(struct step *s)
+{
+	struct custody *c = &s->g->custody;
+	uint8_t slot;
+
+	if (c->awaited == 0 || s->now < c->due_ms)
+		return;
+	c->due_ms = s->now + ANSWER_MS;
+	c->turn = (uint8_t)(__builtin_ctz(c->awaited) + 1);
+	if ((choose_link(s, &slot) & ~c->awaited) == 0)
+		return;
+	c->timeouts += c->timeouts < DOUBLINGS_MAX;
+	c->awaited = 0;
+	custody_pump(s);
 }
 
 void custody_answered(struct step *s, uint8_t slot)

@@ -528,6 +528,7 @@ void gossip_tick(struct step *s)
 	audit_tick(s);
 	missed_tick(s);
 	sync_tick(s);
+	custody_tick(s);
 }
 
 static int64_t earlier(int64_t a, int64_t b)
@@ -544,6 +545,8 @@ int64_t gossip_deadline(const struct step *s)
 	/* Asked after every batch: what is rare costs no more than a look. */
 	if (g->unnoted != 0)
 		due = earlier(due, unnoted_deadline(s));
+	if (g->custody.awaited != 0)
+		due = earlier(due, g->custody.due_ms);
 	if (g->finding > 0)
 		due = earlier(due, find_deadline(s));
 	return g->missed.look_ms != 0 ? earlier(due, g->missed.look_ms) : due;

@@ -60,6 +60,7 @@ struct feed {
 	 * last 0: none */
 	struct span has, again; /* as they were published, and sent once more */
 	struct span pinged;     /* which of these the open Liveliness proves */
+	bool late;              /* its answer is overdue */
 	/* The tree, and what flows along it. */
 	bool all;           /* R7: eager for runs not seen yet */
 	bool watched;       /* EV_DRAINED will come */
@@ -106,7 +107,7 @@ struct settling {
 	uint64_t room;
 	int64_t room_ms, keep_until_ms;
 	int64_t return_ms; /* until then a neighbor may return with its store */
-	uint64_t read_to; /* see node_keep_from */
+	uint64_t read_to;  /* see node_keep_from */
 };
 
 /* What missed.c knows. */
@@ -139,6 +140,9 @@ struct audit {
 struct custody {
 	struct origin *runs; /* own ones with unacknowledged messages */
 	link_set awaited;    /* the link that they were pushed to */
+	uint8_t turn;        /* the first link to try */
+	unsigned timeouts;   /* each doubles the time for an answer */
+	int64_t due_ms;      /* of the awaited answer */
 };
 
 struct gossip {
@@ -170,12 +174,13 @@ struct gossip {
 	int64_t history_ms;   /* or until this time; 0: no link yet */
 	struct find finds[FINDS_CAP];
 	unsigned finding; /* so many of them are used */
-	uint64_t taken; /* own seqs up to here are known to be with others */
-	uint64_t resent_to; /* own seqs up to here were sent once more */
+	uint64_t taken;   /* own seqs up to here are known to be with others */
+	uint64_t resent_to;   /* own seqs up to here were sent once more */
 	struct span suspects; /* own seqs that clash.c has asked about */
 	bool syncing;
 	bool single;       /* see EV_SINGLE */
-	int64_t probe_ms;  /* when to look for a relay again; NEVER_MS */
+	int64_t probe_ms;  /* when to ask other links; NEVER_MS */
+	uint64_t probed;   /* `taken` when that time was set */
 	uint64_t sync_seq; /* EF_SYNCED when taken is here */
 };
 
@@ -202,7 +207,8 @@ int64_t gossip_deadline(const struct step *s);
 /* The record of a run, made if need be; NULL when out of memory. */
 struct origin *gossip_record(struct step *s, const struct identity *id);
 void runs_drop_messages(struct step *s, struct origin *r);
-/* A new record: all of a run that began after the user was last here is wanted. */
+/* A new record: all of a run that began after the user was last here is wanted.
+ */
 void runs_follow(struct step *s, struct origin *r);
 /* What the user was given by earlier runs of this peer counts as taken. False
  * when out of memory. */
@@ -483,6 +489,7 @@ void sync_tick(struct step *s);
 void custody_watch(struct step *s, struct origin *r);
 void custody_forget(struct step *s, struct origin *r);
 void custody_pump(struct step *s);
+void custody_tick(struct step *s);
 void custody_answered(struct step *s, uint8_t slot);
 
 /* --- restore.c: the journal's contents --------------------------------- */

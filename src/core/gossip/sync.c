@@ -5,11 +5,12 @@
  * hole; a Liveliness that it answers proves that it read all of these, and a
  * Have, as it comes before a good-bye, that it holds what it names. What no
  * living link was sent (its takers are gone) is sent again to one that is
- * there, flagged as a recovery. */
+ * there, flagged as a recovery. So is what only late links were sent. */
 #include "core/gossip/gossip.h"
 
 #define RESEND_MESSAGES 256 /* then the answer is awaited */
 #define RESEND_BYTES 1048576
+#define HEDGE_BYTES 32768 /* beside a late link: our own uplink may be slow */
 #define PROBE_MS 250
 
 void sync_queued(struct step *s, link_set to, const struct slice *v)
@@ -43,14 +44,14 @@ void sync_pinged(struct step *s, uint8_t slot)
 	s->g->links[slot].pinged = proof(s, slot);
 }
 
-static void resend(struct step *s, uint8_t slot)
+static void resend(struct step *s, uint8_t slot, uint64_t bytes)
 {
 	struct neighbors *n = s->n;
 	struct gossip *g = s->g;
 	struct span *again = &s->g->links[slot].again;
 	const struct origin *own = origins_find(&g->origins, own_run(n));
 	struct span what = { g->taken + 1, g->taken + RESEND_MESSAGES };
-	struct budget left = { RESEND_MESSAGES, RESEND_BYTES };
+	struct budget left = { RESEND_MESSAGES, bytes };
 
 	if (what.last > g->sync_seq)
 		what.last = g->sync_seq;
@@ -71,14 +72,26 @@ static void resend(struct step *s, uint8_t slot)
 		g->resent_to = again->last;
 }
 
-static uint8_t draw_link(const struct step *s)
+/* Returns the time for an answer, from the fastest link that can give one. */
+static int64_t patience_ms(const struct step *s, link_set witnesses)
 {
-	link_set usable = tree_usable(s) & links_witnesses(s->n);
+	int64_t least = -1;
 
-	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if (usable & link_bit(i))
-			return i;
-	return LINK_NONE;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		int64_t rtt = s->n->links[i].info.rtt_ms;
+
+		if ((witnesses & link_bit(i)) != 0 && rtt >= 0 &&
+		    (least < 0 || rtt < least))
+			least = rtt;
+	}
+	return PROBE_MS + (least > 0 ? 2 * least : 0);
+}
+
+static bool holds_next(const struct step *s)
+{
+	const struct origin *own = origins_find(&s->g->origins, own_run(s->n));
+
+	return own != NULL && store_find(own, s->g->taken + 1) != NULL;
 }
 
 /* Passes the acknowledgements on to the store. */
@@ -111,6 +124,12 @@ void sync_tick(struct step *s)
 	for (uint8_t i = 0; i < LINK_SLOTS && needs_relay(s); i++)
 		if (s->n->links[i].up && !s->n->links[i].pinging)
 			link_ping(s, i);
+	if (!s->g->syncing || needs_relay(s))
+		return;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (covers(&s->g->links[i].pinged, s->g->taken + 1))
+			s->g->links[i].late = true;
+	sync_pump(s);
 }
 
 void sync_set_single(struct step *s, bool single)
@@ -126,25 +145,35 @@ static void seek_proof(struct step *s)
 	struct neighbors *n = s->n;
 	struct gossip *g = s->g;
 	link_set witnesses = links_witnesses(n);
-	bool hope = false;
-	uint8_t slot;
+	link_set usable = tree_usable(s) & witnesses, asked = 0, timely = 0;
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		struct span sent = proof(s, i);
 
+		if (!g->links[i].late)
+			timely |= usable & link_bit(i);
 		if ((witnesses & link_bit(i)) == 0 ||
 		    !covers(&sent, g->taken + 1))
 			continue;
-		hope = true;
+		asked |= link_bit(i);
 		if (!n->links[i].pinging ||
 		    !covers(&g->links[i].pinged, g->taken + 1))
 			link_ping(s, i);
 	}
-	slot = hope ? LINK_NONE : draw_link(s);
-	if (slot != LINK_NONE) {
-		resend(s, slot);
+	if (asked == 0
+		    ? usable != 0
+		    : timely != 0 && (asked & timely) == 0 && holds_next(s)) {
+		uint8_t slot = (uint8_t)__builtin_ctz(timely ? timely : usable);
+
+		resend(s, slot, asked == 0 ? RESEND_BYTES : HEDGE_BYTES);
 		link_ping(s, slot);
+		g->probe_ms = NEVER_MS;
 	}
+	if (g->probed != g->taken)
+		g->probe_ms = NEVER_MS;
+	g->probed = g->taken;
+	if (g->probe_ms == NEVER_MS && (timely & ~asked) != 0)
+		g->probe_ms = s->now + patience_ms(s, witnesses);
 }
 
 void sync_pump(struct step *s)
@@ -170,6 +199,7 @@ void sync_answered(struct step *s, uint8_t slot)
 	struct gossip *g = s->g;
 	const struct span *p = &s->g->links[slot].pinged;
 
+	g->links[slot].late = false;
 	custody_answered(s, slot);
 	if (covers(p, g->taken + 1) &&
 	    (links_witnesses(s->n) & link_bit(slot)) != 0)

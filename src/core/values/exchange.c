@@ -7,9 +7,11 @@
 #include <string.h>
 
 #define QUIET_MS 1000
+#define BUSY_MS 5000  /* the longest wait for a pause in steady writes */
 #define START_MS 3000 /* the longest wait for the first exchange */
 #define PACE_MS 20    /* between small frames with records of other machines */
 #define PACE_BURST 5  /* frames that a quiet link is sent without that pause */
+#define BULK_BYTES (RECORDS_PART_BYTES / 2)
 
 static bool trusts_us(const struct step *s, uint8_t slot)
 {
@@ -260,10 +262,21 @@ static void on_answer(struct step *s, uint8_t slot)
 		complete(s);
 }
 
+/* Postpones completion, because an incomplete neighbor may be relaying a table.
+ * Only the progress of such a transfer does so for longer than BUSY_MS. */
+static void await_quiet(struct exchange *x, int64_t now_ms, bool progress)
+{
+	if (progress)
+		x->settle_ms = now_ms + BUSY_MS;
+	if (now_ms + QUIET_MS <= x->settle_ms)
+		x->quiet_ms = now_ms + QUIET_MS;
+}
+
 static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 {
 	struct exchange *x = s->x;
 	struct value_link *l = &x->links[slot];
+	uint64_t live = x->table.live;
 
 	l->lacking |= m->number != l->received + 1;
 	l->received = m->number;
@@ -274,7 +287,10 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 		on_answer(s, slot);
 	if (!l->awaited && !l->lacking && m->serial != 0)
 		say_values(s, slot)->taken = m->serial;
-	if (!x->table.complete || (l->lacking && x->due_ms == NEVER_MS))
+	await_quiet(x, s->now,
+		    m->round == l->round || (x->table.live > live &&
+					     m->records.n >= BULK_BYTES));
+	if ((!x->table.complete || l->lacking) && x->due_ms == NEVER_MS)
 		x->due_ms = s->now + QUIET_MS;
 }
 
@@ -374,7 +390,7 @@ static bool misses_refused(const struct step *s)
 
 /* Asks again for records that were not stored, once there is room. If no
  * neighbor is complete, as in a new network, the table counts as complete when
- * all of them have answered and nothing has arrived for a while. */
+ * all of them have answered and the arrivals are over. */
 void exchange_tick(struct step *s, bool doubtful)
 {
 	struct exchange *x = s->x;
@@ -397,10 +413,13 @@ void exchange_tick(struct step *s, bool doubtful)
 		open |= x->links[i].awaited || x->links[i].lacking;
 	}
 	x->informed |= answered && !open;
-	if (answered && !open && !x->full && !doubtful && !misses_refused(s))
+	if (answered && !open && !x->full && !doubtful && !misses_refused(s) &&
+	    s->now >= x->quiet_ms)
 		complete(s);
 	open |= x->full || (answered && !x->table.complete);
 	x->due_ms = open ? s->now + QUIET_MS : NEVER_MS;
+	if (open && s->now < x->quiet_ms)
+		x->due_ms = x->quiet_ms;
 	exchange_changed(s);
 }
 

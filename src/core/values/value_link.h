@@ -68,8 +68,10 @@ struct exchange {
 	bool informed;  /* in this run, a neighbor has sent all that it had */
 	size_t owing;   /* links that have had `owes`, including ended ones */
 	int64_t due_ms; /* of the next tick */
-	int64_t resume_ms;    /* of the first link that waits for a time */
-	uint8_t turn;         /* the link that last got the turn to answer */
+	/* When the arrivals count as over, and the latest time for that. */
+	int64_t quiet_ms, settle_ms;
+	int64_t resume_ms; /* of the first link that waits for a time */
+	uint8_t turn;      /* the link that last got the turn to answer */
 	int64_t turn_ms, turn_end_ms; /* the length and the end of that turn */
 	struct addr enrolled; /* the address that enroll.c has last checked */
 };
