@@ -8,20 +8,35 @@
 #define NO_MEMORY_MS 1000 /* until the next try */
 #define BATCH_QUIET_MS 200
 #define BATCH_WAIT_MAX_MS 5000
+#define REPEATS_MAX 3 /* of interrupted runs, and of echoes */
+/* A reload or stop this soon after a failed run is an echo: the hook may have
+ * caused it, so repeating the run could go on for ever. */
+#define ECHO_MS 5000
 
-/* A mark is one of these, or a hash of the data and the command of the key's
- * last run, which has succeeded. */
-enum { MARK_ABSENT, MARK_UNFINISHED, MARK_HASHES };
+#define BLOCKED_TEXT                                                       \
+	"[the daemon stopped during or just after 3 runs in a row; write " \
+	"the key again, or use rerun]"
+#define DROPPED_TEXT "[too many keys have failed; the output is in the log]"
+
+/* The last run of a key, if that has failed. */
+struct failure {
+	uint64_t mark; /* that it would have set; MARK_NONE: no failure */
+	int64_t since_ms;
+	uint8_t status;
+	struct buf output;
+	struct task *prev, *next;
+};
 
 struct task {
 	uint32_t slot;
 	enum task_list list;
-	uint64_t serial;  /* of the record that was last taken in */
 	int64_t since_ms; /* when it began to wait */
-	uint64_t mark;    /* while running: the mark that a success sets */
-	bool outdated;    /* running: the key has been written since */
-	uint64_t failure; /* the number of the run that failed for it, or 0 */
-	uint8_t status;   /* of that run */
+	/* Of the current or last run: */
+	uint64_t mark;       /* that a success sets */
+	unsigned starts;     /* interrupted runs before it */
+	enum task_list from; /* where it waited */
+	enum task_list then; /* where it goes unless the key is then applied */
+	struct failure failure;
 	struct task *prev, *next;
 };
 
@@ -31,25 +46,6 @@ static int64_t earlier(int64_t a, int64_t b)
 }
 
 /* --- marks --- */
-
-static uint64_t short_hash(const void *bytes, size_t n)
-{
-	struct hash hash = hash_of(bytes, n);
-	uint64_t number = 0;
-
-	for (size_t i = 0; i < 7; i++)
-		number = number << 8 | hash.b[i];
-	return number;
-}
-
-static uint64_t mark_of(const struct hook_queue *q, const struct value *v)
-{
-	struct record r = value_record(v);
-
-	return r.deleted ? MARK_ABSENT
-			 : MARK_HASHES +
-				   (short_hash(r.data.at, r.data.n) ^ q->salt);
-}
 
 /* Sets the key's mark, and advances the table's serial so that it is saved. */
 static void set_mark(struct hook_queue *q, uint32_t slot, uint64_t mark)
@@ -64,15 +60,16 @@ static void set_mark(struct hook_queue *q, uint32_t slot, uint64_t mark)
 	buf_add(&q->marked, &slot, sizeof slot);
 }
 
-/* Returns whether the key's last run has succeeded for its current data. A mark
- * of release 0.4.0 covers no command, and passes to the current one. */
+/* Returns whether the key needs no run for its current record. A mark of
+ * release 0.4.0 covers no command, and passes to the current one. */
 static bool is_applied(struct hook_queue *q, uint32_t slot)
 {
 	const struct value *v = table_at(q->table, slot);
-	uint64_t mark = mark_of(q, v);
+	uint64_t mark = mark_of(v, q->salt);
 
-	if (mark != MARK_ABSENT &&
-	    v->handled == MARK_HASHES + ((mark - MARK_HASHES) ^ q->salt))
+	if (mark == MARK_DELETED)
+		return mark_settles_deletion(v);
+	if (v->handled == MARK_HASHES + ((mark - MARK_HASHES) ^ q->salt))
 		set_mark(q, slot, mark);
 	return v->handled == mark;
 }
@@ -98,20 +95,56 @@ static struct task *task_at(const struct hook_queue *q, uint32_t slot)
 							     : NULL;
 }
 
-static void set_failure(struct hook_queue *q, struct task *t, uint64_t number)
+static bool has_failed(const struct task *t)
 {
-	q->failed += (size_t)(number != 0) - (t->failure != 0);
-	t->failure = number;
+	return t != NULL && t->failure.mark != MARK_NONE;
+}
+
+static void drop_output(struct hook_queue *q, struct task *t)
+{
+	q->output_bytes -= t->failure.output.len;
+	buf_free(&t->failure.output);
+}
+
+/* Records the failure of the task's run. Only a success clears it. */
+static void set_failure(struct hook_queue *q, struct task *t,
+			const struct run_end *end, int64_t now_ms)
+{
+	struct failure *f = &t->failure;
+
+	if (!has_failed(t)) {
+		DL_APPEND2(q->failures, t, failure.prev, failure.next);
+		f->since_ms = now_ms;
+		q->failed++;
+	}
+	f->mark = t->mark;
+	f->status = end->status;
+	drop_output(q, t);
+	f->output.failed = q->output_bytes >= HOOK_OUTPUT_KEPT;
+	buf_add(&f->output, end->output, end->output_bytes);
+	q->output_bytes += f->output.len;
+}
+
+static void clear_failure(struct hook_queue *q, struct task *t)
+{
+	if (!has_failed(t))
+		return;
+	DL_DELETE2(q->failures, t, failure.prev, failure.next);
+	drop_output(q, t);
+	t->failure.mark = MARK_NONE;
+	q->failed--;
 }
 
 static void link_task(struct hook_queue *q, struct task *t, enum task_list to)
 {
 	t->list = to;
+	q->counts[to]++;
 	DL_APPEND(q->lists[to], t);
 }
 
 static void unlink_task(struct hook_queue *q, struct task *t)
 {
+	q->counts[t->list]--;
 	DL_DELETE(q->lists[t->list], t);
 }
 
@@ -148,7 +181,7 @@ static struct task *add_task(struct hook_queue *q, uint32_t slot)
 
 static void remove_task(struct hook_queue *q, struct task *t)
 {
-	set_failure(q, t, 0);
+	clear_failure(q, t);
 	unlink_task(q, t);
 	places(q)[t->slot] = NULL;
 	q->tasks--;
@@ -171,7 +204,6 @@ static void enqueue(struct hook_queue *q, struct task *t, enum task_list to,
 {
 	bool may_run = q->released || table_at(q->table, t->slot)->local;
 
-	set_failure(q, t, 0);
 	t->since_ms = now_ms;
 	move(q, t, may_run ? to : TASKS_HELD);
 }
@@ -187,14 +219,31 @@ void hook_queue_free(struct hook_queue *q)
 
 /* --- changes --- */
 
+/* Returns whether a reload repeats the failed runs, and the current one if it
+ * fails. A series of echoes does so only REPEATS_MAX times. */
+static bool admit_reload(struct hook_queue *q, int64_t now_ms)
+{
+	const struct task *t = q->lists[TASKS_RUNNING];
+
+	if (q->failed == 0 || (now_ms >= q->echo_ms && !has_failed(t)))
+		q->echoes = 0;
+	if (q->echoes == REPEATS_MAX)
+		return false;
+	q->echoes += q->counts[TASKS_FAILED] + q->counts[TASKS_RETRY] > 0 ||
+		     (t != NULL && t->then != TASKS_URGENT);
+	return true;
+}
+
 void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
-			  const char *name)
+			  const char *name, int64_t now_ms)
 {
 	const char *command = c->command[HOOK_VALUE];
+	uint64_t salt = short_hash(command, strlen(command));
+	bool repeats = admit_reload(q, now_ms) || salt != q->salt;
 
 	q->wanted = *command != '\0';
 	memcpy(q->keys, c->value_keys, sizeof q->keys);
-	q->salt = short_hash(command, strlen(command));
+	q->salt = salt;
 	q->share_ms = (int64_t)(short_hash(name, strlen(name)) %
 				(uint64_t)(c->value_spread_ms + 1));
 	q->retry_max_ms = c->value_retry_ms;
@@ -208,41 +257,90 @@ void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 		if (t == NULL)
 			continue;
 		if (t->list == TASKS_RUNNING)
-			set_failure(q, t, 0);
+			t->then = repeats ? TASKS_URGENT : t->then;
 		else if (!covers(q, table_at(q->table, slot)))
 			remove_task(q, t);
-		else if (t->failure != 0)
+		else if (repeats &&
+			 (t->list == TASKS_RETRY || t->list == TASKS_FAILED))
 			enqueue(q, t, TASKS_URGENT, t->since_ms);
 	}
 }
 
-/* Creates, updates or removes the task of a changed key. A key that is already
- * waiting keeps its place. Returns false when out of memory. */
+void hook_queue_stop(struct hook_queue *q, int64_t now_ms)
+{
+	for (struct task *t = q->failures; t != NULL && now_ms < q->echo_ms;
+	     t = t->failure.next)
+		if (t->from != TASKS_RETRY && t->mark != MARK_UNFINISHED &&
+		    t->list != TASKS_BLOCKED)
+			set_mark(q, t->slot,
+				 t->mark + (t->starts + 1) * MARK_STARTED);
+}
+
+/* Returns the mark for a deletion that its old mark would settle. That mark may
+ * be from a backup, and the hook's files newer, so the hook runs unless the key
+ * has never had data, or a new machine gets it with its first values. */
+static uint64_t review_deletion(const struct hook_queue *q,
+				const struct value *v, bool written)
+{
+	if (q->marks_lost)
+		return MARK_UNFINISHED;
+	if (written && v->first && v->timely)
+		return MARK_DELETED;
+	return written && (v->local || !v->initial) ? MARK_UNFINISHED
+						    : v->handled;
+}
+
+/* Puts a task that is not running into its list. One that is already waiting
+ * keeps its place. written: the key has a new record. */
+static void place(struct hook_queue *q, struct task *t, bool written,
+		  int64_t now_ms)
+{
+	static const struct run_end blocked = { RUN_FAILED, 0,
+						sizeof BLOCKED_TEXT - 1,
+						BLOCKED_TEXT };
+	const struct value *v = table_at(q->table, t->slot);
+	bool exhausted = v->handled >= REPEATS_MAX * MARK_STARTED &&
+			 mark_starts(v, mark_of(v, q->salt)) > 0;
+
+	if (exhausted && !written) {
+		t->mark = v->handled % MARK_STARTED;
+		set_failure(q, t, &blocked, now_ms);
+		move(q, t, TASKS_BLOCKED);
+		return;
+	}
+	if (exhausted)
+		set_mark(q, t->slot, MARK_UNFINISHED);
+	if (t->list == TASKS_HELD || t->list == TASKS_BLOCKED ||
+	    (written &&
+	     (t->list >= TASKS_RETRY || (!q->released && !v->local))))
+		enqueue(q, t, TASKS_CHANGED, now_ms);
+}
+
+/* Creates, updates or removes the task of a key. Returns false when out of
+ * memory. */
 static bool take_in(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 {
-	const struct value *v = table_at(q->table, slot);
+	struct value *v = table_at(q->table, slot);
 	struct task *t = task_at(q, slot);
 	bool running = t != NULL && t->list == TASKS_RUNNING;
+	bool written = v->serial > q->seen && (v->local || !v->on_disk);
 
-	if (q->marks_lost && v->handled == MARK_ABSENT)
-		set_mark(q, slot, MARK_UNFINISHED);
+	if (!v->ran && mark_settles_deletion(v))
+		set_mark(q, slot, review_deletion(q, v, written));
 	if (!running && is_applied(q, slot)) {
+		v->unchanged |= written && v->handled != MARK_NONE;
 		if (t != NULL)
 			remove_task(q, t);
 		return true;
 	}
+	if (t == NULL || written)
+		q->changed_ms = now_ms;
 	if (t == NULL && (t = add_task(q, slot)) == NULL)
 		return false;
-	if (t->serial == v->serial)
-		return true;
-	t->serial = v->serial;
-	t->outdated = true;
-	q->changed_ms = now_ms;
-	if (running)
-		set_failure(q, t, 0);
-	else if (t->list == TASKS_HELD || t->failure != 0 ||
-		 (!q->released && !v->local))
-		enqueue(q, t, TASKS_CHANGED, now_ms);
+	if (!running)
+		place(q, t, written, now_ms);
+	else if (v->serial > q->seen && t->then == TASKS_FAILED)
+		t->then = TASKS_CHANGED;
 	return true;
 }
 
@@ -284,7 +382,10 @@ bool hook_queue_update(struct hook_queue *q, int64_t now_ms)
 		if (q->short_of_memory)
 			break;
 		q->position = position;
+		q->seen = position > q->seen ? position : q->seen;
 	}
+	if (!q->wanted)
+		q->seen = q->table->serial;
 	if (q->released && q->table->complete && !q->short_of_memory)
 		q->marks_lost = false;
 	update_retries(q, now_ms);
@@ -307,8 +408,7 @@ enum err hook_queue_rerun(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 	if (t == NULL && (t = add_task(q, slot)) == NULL)
 		return ERR_NOMEM;
 	set_mark(q, slot, MARK_UNFINISHED);
-	set_failure(q, t, 0);
-	t->serial = v->serial;
+	t->then = TASKS_URGENT;
 	t->mark = MARK_UNFINISHED; /* a run that has begun does not count */
 	q->changed_ms = now_ms;
 	if (t->list != TASKS_RUNNING)
@@ -318,10 +418,9 @@ enum err hook_queue_rerun(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 
 /* --- runs --- */
 
-/* Returns the task that is due first, and sets when; or NULL. New values go
- * before retries. */
-static struct task *next_task(const struct hook_queue *q, int64_t now_ms,
-			      int64_t *due_ms)
+/* Returns the task that is due first, and sets when; or NULL. A retry goes
+ * after the changes that were due before it, so neither starves the other. */
+static struct task *next_task(const struct hook_queue *q, int64_t *due_ms)
 {
 	struct task *urgent = q->lists[TASKS_URGENT];
 	struct task *changed = q->lists[TASKS_CHANGED];
@@ -332,7 +431,7 @@ static struct task *next_task(const struct hook_queue *q, int64_t now_ms,
 		*due_ms = urgent->since_ms;
 		return urgent;
 	}
-	if (retry == NULL || *due_ms <= now_ms)
+	if (retry == NULL || *due_ms <= q->retried_ms)
 		return changed;
 	*due_ms = q->retried_ms;
 	return retry;
@@ -343,8 +442,7 @@ int64_t hook_queue_due_ms(const struct hook_queue *q, int64_t now_ms)
 {
 	int64_t due_ms, quiet_ms = q->changed_ms + BATCH_QUIET_MS;
 
-	if (next_task(q, now_ms, &due_ms) != NULL && q->batch &&
-	    quiet_ms > due_ms)
+	if (next_task(q, &due_ms) != NULL && q->batch && quiet_ms > due_ms)
 		due_ms = earlier(quiet_ms, due_ms + BATCH_WAIT_MAX_MS);
 	if (q->retry_max_ms > 0 && q->lists[TASKS_RETRY] == NULL &&
 	    q->lists[TASKS_FAILED] != NULL)
@@ -356,14 +454,18 @@ int64_t hook_queue_due_ms(const struct hook_queue *q, int64_t now_ms)
 static void begin_task(struct hook_queue *q, struct task *t,
 		       struct buf *records)
 {
-	const struct value *v = table_at(q->table, t->slot);
+	struct value *v = table_at(q->table, t->slot);
 
 	if (remove_if_done(q, t))
 		return;
-	t->mark = mark_of(q, v);
-	t->outdated = false;
+	t->mark = mark_of(v, q->salt);
+	t->starts = mark_starts(v, t->mark);
+	t->from = t->list;
+	t->then = TASKS_FAILED;
+	v->ran = true;
+	v->unchanged = false;
 	move(q, t, TASKS_RUNNING);
-	set_mark(q, t->slot, MARK_UNFINISHED);
+	set_mark(q, t->slot, t->mark + (t->starts + 1) * MARK_STARTED);
 	buf_add(records, v->encoded, v->size);
 }
 
@@ -372,7 +474,7 @@ static void begin_task(struct hook_queue *q, struct task *t,
 void hook_queue_begin(struct hook_queue *q, int64_t now_ms, struct buf *records)
 {
 	int64_t due_ms;
-	struct task *first = next_task(q, now_ms, &due_ms);
+	struct task *first = next_task(q, &due_ms);
 
 	if (first == NULL || due_ms > now_ms)
 		return;
@@ -396,21 +498,30 @@ static void hasten_retry(struct hook_queue *q, int64_t now_ms)
 static void end_task(struct hook_queue *q, struct task *t,
 		     const struct run_end *end, int64_t now_ms)
 {
-	bool again = t->mark == MARK_UNFINISHED || q->reloaded ||
-		     end->result == RUN_ABANDONED;
+	bool failed = end->result == RUN_FAILED;
 
-	if (end->result == RUN_SUCCEEDED)
+	if (end->result == RUN_SUCCEEDED) {
 		set_mark(q, t->slot, t->mark);
+		clear_failure(q, t);
+	} else if (failed) {
+		set_mark(q, t->slot, MARK_UNFINISHED);
+		set_failure(q, t, end, now_ms);
+	} else if (end->result == RUN_ABANDONED) {
+		set_mark(q, t->slot,
+			 t->starts > 0 ? t->mark + t->starts * MARK_STARTED
+				       : MARK_UNFINISHED);
+	}
+	if (t->from == TASKS_RETRY)
+		q->retried_ms = now_ms;
 	if (remove_if_done(q, t))
 		return;
-	if (again || t->outdated || end->result == RUN_SUCCEEDED) {
-		enqueue(q, t, again ? TASKS_URGENT : TASKS_CHANGED, now_ms);
+	if (t->then != TASKS_FAILED || !failed) {
+		enqueue(q, t, t->then != TASKS_FAILED ? t->then : TASKS_URGENT,
+			now_ms);
 		return;
 	}
-	if (t->failure == 0)
+	if (t->from < TASKS_RETRY)
 		hasten_retry(q, now_ms);
-	set_failure(q, t, q->failures);
-	t->status = end->status;
 	move(q, t, TASKS_FAILED);
 }
 
@@ -418,7 +529,7 @@ void hook_queue_end(struct hook_queue *q, const struct run_end *end,
 		    int64_t now_ms)
 {
 	if (end->result == RUN_FAILED)
-		q->kept[++q->failures % HOOK_FAILURES_KEPT] = *end;
+		q->echo_ms = now_ms + ECHO_MS;
 	for (struct task *t = q->lists[TASKS_RUNNING], *next; t != NULL;
 	     t = next) {
 		next = t->next;
@@ -428,40 +539,43 @@ void hook_queue_end(struct hook_queue *q, const struct run_end *end,
 
 /* --- states --- */
 
-static enum apply_state state_of(const struct hook_queue *q,
-				 const struct value *v, const struct task *t)
+static struct key_state failure_of(const struct hook_queue *q,
+				   const struct task *t)
 {
-	if (!covers(q, v))
-		return APPLY_NO_HOOK;
-	if (v->handled == mark_of(q, v))
-		return APPLY_APPLIED;
-	if (t != NULL && t->failure != 0)
-		return APPLY_FAILED;
-	return t != NULL && t->list == TASKS_RUNNING && t->mark == mark_of(q, v)
-		       ? APPLY_RUNNING
-		       : APPLY_WAITING;
+	const struct failure *f = &t->failure;
+	struct bytes dropped = { (const void *)DROPPED_TEXT,
+				 sizeof DROPPED_TEXT - 1 };
+
+	return (struct key_state){
+		.state = APPLY_FAILED,
+		.key = value_record(table_at(q->table, t->slot)).key,
+		.status = f->status,
+		.output = f->output.failed ? dropped : bytes_of(&f->output),
+		.failed_ms = f->since_ms,
+		.retries = t->list == TASKS_FAILED ? q->retry_max_ms > 0
+						   : t->list != TASKS_BLOCKED
+	};
 }
 
-static struct key_state state_at(const struct hook_queue *q, uint32_t slot)
-{
-	const struct value *v = table_at(q->table, slot);
-	const struct task *t = task_at(q, slot);
-	struct key_state s = { state_of(q, v, t), .key = value_record(v).key };
-	const struct run_end *end;
-
-	if (t == NULL || s.state != APPLY_FAILED)
-		return s;
-	s.status = t->status;
-	end = &q->kept[t->failure % HOOK_FAILURES_KEPT];
-	if (t->failure + HOOK_FAILURES_KEPT > q->failures)
-		s.output = (struct bytes){ end->output, end->output_bytes };
-	return s;
-}
-
+/* A failure for earlier data says nothing about the current record. */
 struct key_state hook_queue_state(const struct hook_queue *q,
 				  struct plain_text key)
 {
-	return state_at(q, table_slot(q->table, key));
+	uint32_t slot = table_slot(q->table, key);
+	const struct value *v = table_at(q->table, slot);
+	const struct task *t = task_at(q, slot);
+	uint64_t mark = mark_of(v, q->salt);
+	struct key_state s = { APPLY_WAITING, .key = key };
+
+	if (!covers(q, v))
+		s.state = APPLY_NO_HOOK;
+	else if (v->handled == mark || mark_settles_deletion(v))
+		s.state = APPLY_APPLIED;
+	else if (t != NULL && t->failure.mark == mark)
+		s = failure_of(q, t);
+	else if (t != NULL && t->list == TASKS_RUNNING && t->mark == mark)
+		s.state = APPLY_RUNNING;
+	return s;
 }
 
 size_t hook_queue_failures(const struct hook_queue *q, struct key_state *out,
@@ -469,11 +583,9 @@ size_t hook_queue_failures(const struct hook_queue *q, struct key_state *out,
 {
 	size_t n = 0;
 
-	for (int i = TASKS_RETRY; i <= TASKS_RUNNING; i++)
-		for (const struct task *t = q->lists[i]; t != NULL && n < max;
-		     t = t->next)
-			if (t->failure != 0)
-				out[n++] = state_at(q, t->slot);
+	for (const struct task *t = q->failures; t != NULL && n < max;
+	     t = t->failure.next)
+		out[n++] = failure_of(q, t);
 	return n;
 }
 
@@ -487,5 +599,7 @@ struct key_state hook_queue_summary(const struct hook_queue *q)
 
 	if (hook_queue_failures(q, &s, 1) == 0 && !q->wanted)
 		s.state = APPLY_NO_HOOK;
+	s.retries |=
+		q->failed > q->counts[TASKS_FAILED] + q->counts[TASKS_BLOCKED];
 	return s;
 }

@@ -8,16 +8,17 @@
 #define CORE_HOOK_QUEUE_H
 
 #include "config/config.h"
-#include "core/value_table.h"
+#include "core/hook_mark.h"
 
-#define HOOK_FAILURES_KEPT 64 /* runs whose output is remembered */
+#define HOOK_OUTPUT_KEPT (4 << 20) /* bytes, for all failed keys */
 
 enum task_list {
 	TASKS_HELD,    /* until the first exchange after the start */
 	TASKS_URGENT,  /* due at once */
 	TASKS_CHANGED, /* due after this machine's share of value_spread */
 	TASKS_RETRY,   /* failed, and due again */
-	TASKS_FAILED,
+	TASKS_FAILED,  /* until a write, a reload, a start or a retry */
+	TASKS_BLOCKED, /* interrupted too often; until a write or rerun */
 	TASKS_RUNNING,
 	TASK_LISTS
 };
@@ -25,7 +26,8 @@ enum task_list {
 enum run_result {
 	RUN_SUCCEEDED,
 	RUN_FAILED,
-	RUN_ABANDONED /* it did not start, or the daemon stops */
+	RUN_INTERRUPTED, /* the daemon stops */
+	RUN_ABANDONED    /* it did not start */
 };
 
 struct run_end {
@@ -40,8 +42,11 @@ struct run_end {
 struct key_state {
 	enum apply_state state;
 	struct plain_text key;
-	uint8_t status;      /* if it has failed: as in struct run_end */
-	struct bytes output; /* likewise; none if it was too long ago */
+	/* If it has failed: */
+	uint8_t status; /* as in struct run_end */
+	struct bytes output;
+	int64_t failed_ms; /* the first failure since the last success */
+	bool retries;      /* the hook will run again by itself */
 };
 
 struct task;
@@ -49,7 +54,7 @@ struct task;
 /* Zero-initialize it, set `table`, and configure it. */
 struct hook_queue {
 	struct value_table *table;
-	size_t tasks, failed; /* counts of all tasks, and of failed ones */
+	size_t tasks, failed; /* all tasks; those whose last run has failed */
 	bool released;        /* the wait after the start is over */
 	bool reloaded;        /* since the current run began */
 	/* Set it, and rewind, if marks of earlier runs may be lost. The hook
@@ -68,25 +73,31 @@ struct hook_queue {
 	int64_t share_ms;
 	struct buf by_slot; /* struct task *, or NULL */
 	struct task *lists[TASK_LISTS];
+	size_t counts[TASK_LISTS];
+	struct task *failures; /* in order of their failed_ms */
+	uint64_t seen;         /* the highest `position` so far */
 	int64_t changed_ms; /* the last change of a key with a task */
-	int64_t retried_ms; /* when the last round of retries began */
-	int64_t retry_ms;   /* when the next one does; INT64_MAX: not planned */
+	int64_t retried_ms; /* since when the next retry waits */
+	int64_t retry_ms;   /* the next round of retries; or INT64_MAX */
 	int64_t pause_ms;   /* between them */
 	bool short_of_memory; /* the last update ran out of memory */
-	uint64_t failures;    /* counts the runs that have failed */
-	struct run_end kept[HOOK_FAILURES_KEPT]; /* by that number */
+	int64_t echo_ms;      /* see ECHO_MS: when that period ends */
+	unsigned echoes;      /* reloads in a row that have repeated runs */
+	size_t output_bytes;  /* of all tasks */
 };
 
 void hook_queue_free(struct hook_queue *q);
 /* Takes the settings at a start or a reload, and makes failed keys due. name:
  * of this machine; it determines the share of value_spread. */
 void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
-			  const char *name);
+			  const char *name, int64_t now_ms);
 /* Takes in a part of the table's changes, and returns whether to call it again.
  * The functions below need a queue that is up to date. */
 bool hook_queue_update(struct hook_queue *q, int64_t now_ms);
 /* Ends the wait after the start. */
 void hook_queue_release(struct hook_queue *q);
+/* Counts a stop of the daemon against the runs that have just failed. */
+void hook_queue_stop(struct hook_queue *q, int64_t now_ms);
 
 /* Returns when the next run is due, or INT64_MAX. */
 int64_t hook_queue_due_ms(const struct hook_queue *q, int64_t now_ms);
@@ -103,9 +114,9 @@ enum err hook_queue_rerun(struct hook_queue *q, uint32_t slot, int64_t now_ms);
 /* Returns the state of a key that is in the table. */
 struct key_state hook_queue_state(const struct hook_queue *q,
 				  struct plain_text key);
-/* Returns the worst state of all keys, and a failed key if there is one. */
+/* Returns the worst state of all keys, and the oldest failure if any. */
 struct key_state hook_queue_summary(const struct hook_queue *q);
-/* Fills in up to `max` failed keys, and returns how many. */
+/* Fills in up to `max` failed keys, oldest first, and returns how many. */
 size_t hook_queue_failures(const struct hook_queue *q, struct key_state *out,
 			   size_t max);
 

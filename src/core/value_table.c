@@ -200,6 +200,8 @@ static bool add_key(struct value_table *t, struct plain_text key,
 		return false;
 	buf_add(&t->values, &v, sizeof(struct value *));
 	v->bucket = hash_of(key.at, key.n).b[0];
+	v->first = true;
+	v->initial = !t->complete;
 	t->bytes += VALUE_OVERHEAD;
 	return true;
 }
@@ -225,6 +227,7 @@ static void replace(struct value_table *t, uint32_t slot, struct value *v)
 
 	v->bucket = old->bucket;
 	v->handled = old->handled;
+	v->ran = old->ran;
 	toggle_sum(t, old);
 	t->bytes -= old->size;
 	count(t, value_record(old), -1);

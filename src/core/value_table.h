@@ -23,8 +23,13 @@ struct value {
 	uint32_t size;
 	uint8_t bucket;
 	uint8_t from; /* the link that brought it, or LINK_NONE */
-	bool on_disk; /* it was already saved when it was merged */
-	bool local;   /* this process wrote it */
+	bool on_disk : 1;   /* it was already saved when it was merged */
+	bool local : 1;     /* this process wrote it */
+	bool first : 1;     /* the table had no record of the key */
+	bool initial : 1;   /* likewise, and the table was incomplete */
+	bool timely : 1;    /* this machine had caught up when it came */
+	bool unchanged : 1; /* the hook had already applied its data */
+	bool ran : 1;       /* this process has run the hook for the key */
 	uint8_t encoded[];
 };
 

@@ -5,7 +5,7 @@
 
 #include "delivery/value_format.h"
 
-#define NO_MEMORY_MS 1000 /* until the next try */
+#define NO_MEMORY_TEXT "[the hook cannot run: no memory for its input]"
 
 static void end_run(struct hooks *h, const struct run_end *end)
 {
@@ -14,8 +14,7 @@ static void end_run(struct hooks *h, const struct run_end *end)
 	buf_free(&h->values.records);
 }
 
-/* Returns false if there was no memory for the run. */
-static bool run_records(struct hooks *h, bool batch)
+static void run_records(struct hooks *h, bool batch)
 {
 	struct bytes rest = bytes_of(&h->values.records);
 	struct value_run run = { .batch = batch, .end.result = RUN_ABANDONED };
@@ -24,7 +23,6 @@ static bool run_records(struct hooks *h, bool batch)
 			     .time_ms = clock_wall_ms(),
 			     .value = &run };
 	struct buf lines = { 0 };
-	bool ready;
 
 	for (struct record r; record_next(&rest, &r); run.count++) {
 		if (run.count == 0)
@@ -33,12 +31,17 @@ static bool run_records(struct hooks *h, bool batch)
 			value_format(&lines, &r, true);
 	}
 	run.input = batch ? bytes_of(&lines) : run.first.data;
-	ready = !lines.failed && !h->values.records.failed;
-	if (ready && !run_command(&call))
-		run.end.result = RUN_ABANDONED;
+	if (lines.failed || h->values.records.failed) {
+		log_warn(h->me->log, "hook",
+			 "value cannot run: no memory for its input");
+		run.end = (struct run_end){ RUN_FAILED, 0,
+					    sizeof NO_MEMORY_TEXT - 1,
+					    NO_MEMORY_TEXT };
+	} else if (!run_command(&call)) {
+		run.end.result = RUN_INTERRUPTED;
+	}
 	buf_free(&lines);
 	end_run(h, &run.end);
-	return ready;
 }
 
 /* Returns whether the wait after the start is over. */
@@ -133,10 +136,8 @@ static bool step(struct hooks *h)
 	}
 	if (!has_run(f) || !values_sync(values, f->serial))
 		return !has_run(f);
-	if (run_records(h, batch))
-		return true;
-	values_set_alarm(values, clock_ms() + NO_MEMORY_MS);
-	return false;
+	run_records(h, batch);
+	return true;
 }
 
 static void submit(struct hooks *h)
@@ -182,7 +183,8 @@ void value_hook_start(struct hooks *h)
 		return;
 	q = values_lock_hook(h->me->values);
 	mutex_lock(&h->mu);
-	hook_queue_configure(q, &h->config, h->me->config->peer.about.name);
+	hook_queue_configure(q, &h->config, h->me->config->peer.about.name,
+			     clock_ms());
 	mutex_unlock(&h->mu);
 	values_unlock_hook(h->me->values);
 	if (!h->me->begun ||
@@ -198,9 +200,12 @@ void value_hook_start(struct hooks *h)
 
 void value_hook_end(struct hooks *h)
 {
-	if (h->me->values != NULL)
-		values_unwatch(h->me->values, &h->values.watch);
-	buf_free(&h->values.records);
+	if (h->me->values == NULL)
+		return;
+	values_unwatch(h->me->values, &h->values.watch);
+	end_run(h, &(struct run_end){ .result = RUN_ABANDONED });
+	hook_queue_stop(values_lock_hook(h->me->values), clock_ms());
+	values_unlock_hook(h->me->values);
 }
 
 void hooks_repeat_failed(struct hooks *h)

@@ -8,6 +8,7 @@
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/signals.h"
+#include "io/os/state.h"
 #include "map/map.h"
 #include "member/hub.h"
 #include "member/journal.h"
@@ -355,6 +356,9 @@ static enum err start_parts(struct peer *p, struct buf *why)
 				    .printed = p->run.resume != NULL
 						       ? on_printed
 						       : NULL };
+	bool values_lost = p->run.start.journaled &&
+			   state_has(me->state, "messages.db") &&
+			   !state_has(me->state, "values.db");
 	enum err e = output_start(&p->output, &oc);
 
 	if (e == ERR_OK && p->profile.has_log)
@@ -362,7 +366,7 @@ static enum err start_parts(struct peer *p, struct buf *why)
 	if (e == ERR_OK && p->run.start.journaled)
 		e = journal_open(me, why);
 	if (e == ERR_OK && p->run.start.values)
-		e = values_open(me, p->run.start.journaled, why);
+		e = values_open(me, p->run.start.journaled, values_lost, why);
 	if (e == ERR_OK && p->run.start.values)
 		e = absence_new(&p->absence, me);
 	if (e == ERR_OK && p->profile.has_hooks)

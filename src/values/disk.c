@@ -69,9 +69,11 @@ static void add_marked(struct values *v, const struct value_table *t,
 	}
 }
 
+/* Copies the next part. The hook's queue sees each record first, because it may
+ * change the mark that is saved with it. */
 static void take_part(struct values *v, struct part *p)
 {
-	struct value_table *t = hub_lock_values(v->me->hub);
+	const struct value_table *t = values_lock_hook(v)->table;
 
 	add_marked(v, t, p);
 	p->position = v->disk.position;

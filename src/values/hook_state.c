@@ -4,29 +4,6 @@
 #include "base/payload64.h"
 #include "io/os/clock.h"
 
-#define FAILED_KEYS_SHOWN 5
-
-struct hook_queue *values_lock_hook(struct values *v)
-{
-	for (;;) {
-		(void)hub_lock_values(v->me->hub);
-		if (!hook_queue_update(&v->hook, clock_ms()))
-			return &v->hook;
-		values_unlock_hook(v);
-	}
-}
-
-void values_unlock_hook(struct values *v)
-{
-	bool unsaved = v->persistent && v->hook.marked.len > 0;
-
-	if (!v->persistent)
-		buf_free(&v->hook.marked);
-	hub_unlock_values(v->me->hub);
-	if (unsaved)
-		values_wake(v);
-}
-
 void values_set_alarm(struct values *v, int64_t time_ms)
 {
 	if (atomic_exchange(&v->alarm_ms, time_ms) > time_ms)
@@ -45,8 +22,7 @@ static bool rerun_part(struct hook_queue *q, const struct key_filter *f,
 		const struct value *v = table_at(q->table, slot);
 		enum err e = ERR_NOT_FOUND;
 
-		if (*f->text != '\0' || !value_record(v).deleted ||
-		    v->handled != 0) /* the deletion is not applied */
+		if (*f->text != '\0' || !mark_settles_deletion(v))
 			e = hook_queue_rerun(q, slot, clock_ms());
 		out->keys += e == ERR_OK;
 		out->short_of_memory |= e == ERR_NOMEM;
@@ -95,15 +71,30 @@ static struct plain_text keep(struct buf *store, struct plain_text text)
 	return (struct plain_text){ store->data + at, text.n };
 }
 
-static void add_failure(const struct hook_queue *q, const struct key_state *s,
-			struct msg_view *view, struct buf *store)
+static void add_failure(const struct key_state *s, struct msg_view *view,
+			struct buf *store)
 {
 	size_t at = store->len;
 
 	payload64_add(store, s->output.at, s->output.n);
 	view->output = (struct plain_text){ store->data + at, store->len - at };
 	view->status = s->status;
-	view->retries = q->retry_max_ms > 0;
+	view->retries = s->retries;
+	view->failing_ms = (uint64_t)(clock_ms() - s->failed_ms) + 1;
+}
+
+static struct plain_text keep_failed_keys(const struct hook_queue *q,
+					  struct buf *store)
+{
+	struct key_state failed[FAILED_KEYS_SHOWN];
+	size_t n = hook_queue_failures(q, failed, FAILED_KEYS_SHOWN);
+	size_t at = store->len;
+
+	for (size_t i = 0; i < n; i++) {
+		buf_str(store, i > 0 ? " " : "");
+		buf_add(store, failed[i].key.at, failed[i].key.n);
+	}
+	return (struct plain_text){ store->data + at, store->len - at };
 }
 
 static void view_summary(struct values *v, bool detailed, struct msg_view *view,
@@ -119,7 +110,8 @@ static void view_summary(struct values *v, bool detailed, struct msg_view *view,
 	view->total = table_total(q->table);
 	if (detailed && s.state == APPLY_FAILED) {
 		view->key = keep(store, s.key);
-		add_failure(q, &s, view, store);
+		view->keys = keep_failed_keys(q, store);
+		add_failure(&s, view, store);
 	}
 	values_unlock_hook(v);
 }
@@ -140,12 +132,30 @@ static void view_record(struct values *v, const struct msg_look *m,
 		struct key_state s = hook_queue_state(q, m->key);
 
 		view->hook = s.state;
+		view->unchanged = value->unchanged;
 		if (view->says_winner)
 			view->writer = keep(store, r.writer);
 		if (s.state == APPLY_FAILED)
-			add_failure(q, &s, view, store);
+			add_failure(&s, view, store);
 	}
 	values_unlock_hook(v);
+}
+
+/* Makes a deletion due that this machine took for an old one, because it came
+ * with its first values. The machine may have been wiped, and not be new. */
+static bool demand_deletion(struct values *v, struct plain_text key)
+{
+	struct hook_queue *q = values_lock_hook(v);
+	uint32_t slot = table_slot(q->table, key);
+	const struct value *value = table_at(q->table, slot);
+	enum err e = ERR_NOT_FOUND;
+
+	if (value->handled == MARK_NONE && value_record(value).deleted)
+		e = hook_queue_rerun(q, slot, clock_ms());
+	values_unlock_hook(v);
+	if (e == ERR_OK)
+		values_notify_synced(v);
+	return e != ERR_NOMEM;
 }
 
 /* A record counts only once it is on disk: after a crash, the hook could
@@ -153,13 +163,16 @@ static void view_record(struct values *v, const struct msg_look *m,
 void values_view(struct values *v, const struct msg_look *m,
 		 struct msg_view *view, struct buf *store, struct waker *w)
 {
-	bool ready = buf_reserve(store, TOPIC_MAX + 2 * APPLY_OUTPUT_MAX);
+	bool ready = buf_reserve(store, TOPIC_MAX + FAILED_KEYS_BYTES +
+						2 * APPLY_OUTPUT_MAX);
 
 	view->has_value &= ready;
 	view->says_hook = m->applied;
 	view->hook = APPLY_WAITING;
 	if (ready && !m->names_value && !m->names_message)
 		view_summary(v, m->applied, view, store);
+	if (view->has_value && m->fresh)
+		view->has_value = demand_deletion(v, m->key);
 	if (!view->has_value)
 		return;
 	view_record(v, m, view, store);

@@ -84,7 +84,8 @@ static void values_free(struct values *v)
 	free(v);
 }
 
-enum err values_open(struct member *me, bool persistent, struct buf *why)
+enum err values_open(struct member *me, bool persistent, bool lost,
+		     struct buf *why)
 {
 	struct values *v = calloc(1, sizeof *v);
 	enum err e;
@@ -94,8 +95,8 @@ enum err values_open(struct member *me, bool persistent, struct buf *why)
 	v->me = me;
 	v->table = v->hook.table = hub_lock_values(me->hub);
 	hook_queue_configure(&v->hook, &me->config->hooks,
-			     me->config->peer.about.name);
-	v->hook.marks_lost = !persistent;
+			     me->config->peer.about.name, clock_ms());
+	v->hook.marks_lost = !persistent || lost;
 	hub_unlock_values(me->hub);
 	v->persistent = persistent;
 	v->busy_ms = v->alarm_ms = INT64_MAX;

@@ -1,6 +1,8 @@
 /* Reports the state of the values, and wakes callers that wait for a change. */
 #include "values/values_impl.h"
 
+#include "io/os/clock.h"
+
 #include <sys/eventfd.h>
 #include <utlist.h>
 
@@ -88,4 +90,25 @@ struct value_outlook values_outlook(struct values *v)
 	enum disk_state disk = v->failing ? DISK_FAILING : DISK_WORKING;
 
 	return hub_value_outlook(v->me->hub, v->persistent ? disk : DISK_NONE);
+}
+
+struct hook_queue *values_lock_hook(struct values *v)
+{
+	for (;;) {
+		(void)hub_lock_values(v->me->hub);
+		if (!hook_queue_update(&v->hook, clock_ms()))
+			return &v->hook;
+		values_unlock_hook(v);
+	}
+}
+
+void values_unlock_hook(struct values *v)
+{
+	bool unsaved = v->persistent && v->hook.marked.len > 0;
+
+	if (!v->persistent)
+		buf_free(&v->hook.marked);
+	hub_unlock_values(v->me->hub);
+	if (unsaved)
+		values_wake(v);
 }

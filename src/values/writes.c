@@ -117,6 +117,7 @@ static void log_write(const struct value_write *w, struct bytes records)
  * concurrent write, which is no error. */
 static bool merge(struct value_write *w, struct bytes records)
 {
+	struct value_outlook o = values_outlook(w->values);
 	struct value_table *t = hub_lock_values(w->values->me->hub);
 	bool good = true;
 
@@ -127,6 +128,8 @@ static bool merge(struct value_write *w, struct bytes records)
 		if (e == ERR_OK) {
 			value->on_disk = w->committed;
 			value->local = true;
+			value->timely = o.exchange == EXCHANGE_DONE ||
+					o.company == VALUES_ALONE;
 		}
 		if (w->wants_stamps)
 			record_add_stamp(&w->stamps, &r);

@@ -32,6 +32,8 @@
 #define HOPS_MAX 255
 #define QUERY_DATA_MAX 65536 /* decoded bytes in a Query or an Answer */
 #define QUERY_STDERR_MAX 1024 /* decoded bytes in an Answer */
+#define FAILED_KEYS_SHOWN 5
+#define FAILED_KEYS_BYTES (FAILED_KEYS_SHOWN * (TOPIC_MAX + 1))
 #define QUERY_MS_MAX 300000
 #define QUERY_LONG_MS_MAX 86400000 /* if the member offers long_queries */
 #define VALUE_BUCKETS 256
@@ -352,6 +354,7 @@ struct msg_look {
 	uint64_t version;
 	struct hash id;
 	bool applied; /* asks for the value hook's state, with details */
+	bool fresh;   /* with that: the asker has just deleted the key */
 };
 
 #define APPLY_OUTPUT_MAX 1024 /* the end of what a failed hook has printed */

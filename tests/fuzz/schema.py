@@ -193,7 +193,7 @@ SCHEMA = {
     "Liveliness Reply": ({"nonce": nonce, "address": address,
                           "incarnation": incarnation, "neighbors": count},
                          {"time": integer(0, SEQ_MAX), "keeper_hops": integer(0, 255),
-                          "queries": boolean, "no_cancel": boolean}),
+                          "queries": boolean, "no_cancel": boolean, "long_queries": boolean}),
     "Message": ({"origin": address, "incarnation": incarnation, "seq": number,
                  "time": integer(0, SEQ_MAX), "data": text}, {}),
     "Have": ({"ranges": ranges}, {"all": boolean, "more": boolean,
@@ -244,8 +244,9 @@ SCHEMA = {
               "no_daemon": boolean, "winner": hash_, "writer": text,
               "hook": word("no-hook", "applied", "running", "waiting", "failed"),
               "failed": integer(0, SEQ_MAX), "waiting": integer(0, SEQ_MAX), "total": hash_,
-              "key": text, "status": integer(0, 255), "output": text, "retries": boolean}),
-    "Query": ({"name": name, "within_ms": integer(0, 300000)},
+              "key": text, "status": integer(0, 255), "output": text, "retries": boolean,
+              "keys": text, "failing_ms": integer(0, SEQ_MAX), "unchanged": boolean}),
+    "Query": ({"name": name, "within_ms": integer(0, 86400000)},
               {"data": text, "no_cancel": boolean}),
     "Answer": ({"verdict": word("ok", "failed", "timeout", "no-handler",
                                 "busy", "expired", "refused", "skipped")},
@@ -273,7 +274,7 @@ def schema_of(m):
         return {**must, **ANSWER} if "period_ms" in m else must, may
     if kind == "Look":
         must, may = LOOK_FOR if "origin" in m else LOOK
-        return {**must, **LOOK_VALUE} if "key" in m else must, {**may, "applied": boolean}
+        return {**must, **LOOK_VALUE} if "key" in m else must, {**may, "applied": boolean, "fresh": boolean}
     if kind in ("getData", "Not Found"):
         must = BY_ID if "id" in m else BY_RANGES
         return must, {"graft": boolean} if kind == "getData" else GAP

@@ -10,6 +10,7 @@ static struct hook_queue queue;
 static struct config_hooks config;
 static int64_t now_ms;
 static uint64_t version;
+static bool catching_up;
 
 static struct hook_queue *updated(void)
 {
@@ -20,12 +21,14 @@ static struct hook_queue *updated(void)
 
 static void reload(void)
 {
-	hook_queue_configure(updated(), &config, "web-1");
+	hook_queue_configure(updated(), &config, "web-1", now_ms);
 }
 
 /* Keeps the table with its marks, as values.db does. */
 static void restart(void)
 {
+	for (uint32_t slot = 0; table_at(&table, slot) != NULL; slot++)
+		table_at(&table, slot)->ran = false;
 	hook_queue_free(&queue);
 	queue = (struct hook_queue){ .table = &table };
 	reload();
@@ -37,6 +40,7 @@ static int setup(void **state)
 	table = (struct value_table){ .complete = true };
 	config = (struct config_hooks){ .command[HOOK_VALUE] = "apply" };
 	now_ms = 1000000;
+	catching_up = false;
 	restart();
 	hook_queue_release(&queue);
 	return 0;
@@ -58,6 +62,7 @@ static void write_key(const char *key, size_t size)
 	assert_int_equal(
 		merge_record(&table, key, ++version, size, TABLE_UNLIMITED),
 		ERR_OK);
+	table_find(&table, text_of(key))->timely = !catching_up;
 	(void)updated();
 }
 
@@ -114,7 +119,9 @@ static void rerun(const char *key)
 /* Events for the key "a": a digit writes that data, and `x` deletes it; `b`
  * begins a run, `s` and `f` end it with success or failure, and `i` interrupts
  * it; `l` reloads, `c` does so with another command, `r` is rerun, and `k`
- * kills and starts the daemon. */
+ * kills and starts the daemon, and `t` does so after a clean stop. `a` abandons
+ * a run, and `w` waits 5 s. After `u` the machine is catching up, and after `n`
+ * it is new, too. */
 static void play(const char *events)
 {
 	for (const char *e = events; *e != '\0'; e++) {
@@ -123,16 +130,22 @@ static void play(const char *events)
 				  *e == 'x' ? DELETED : (size_t)(*e - '0'));
 		if (*e == 'b')
 			assert_string_equal(begin(), "a");
-		if (strchr("sfi", *e) != NULL)
+		if (strchr("sfia", *e) != NULL)
 			end(*e == 's'   ? RUN_SUCCEEDED
 			    : *e == 'f' ? RUN_FAILED
+			    : *e == 'i' ? RUN_INTERRUPTED
 					: RUN_ABANDONED);
 		config.command[HOOK_VALUE][0] ^= *e == 'c';
 		if (*e == 'l' || *e == 'c')
 			reload();
 		if (*e == 'r')
 			rerun("a");
-		if (*e == 'k') {
+		now_ms += *e == 'w' ? 5000 : 0;
+		catching_up |= *e == 'u' || *e == 'n';
+		table.complete &= *e != 'n';
+		if (*e == 't')
+			hook_queue_stop(updated(), now_ms);
+		if (*e == 'k' || *e == 't') {
 			restart();
 			hook_queue_release(updated());
 		}
@@ -141,47 +154,107 @@ static void play(const char *events)
 
 TEST(a_key_is_applied_only_if_its_last_run_has_succeeded_for_its_data)
 {
-	static const struct {
-		const char *events;
+	static const struct row {
 		enum apply_state state;
+		size_t failed;
+		bool due;
+		const char *histories;
 	} rows[] = {
-		{ "1", APPLY_WAITING },       { "1b", APPLY_RUNNING },
-		{ "1bs", APPLY_APPLIED },     { "1bf", APPLY_FAILED },
-		{ "1bi", APPLY_WAITING },     { "1bs1", APPLY_APPLIED },
-		{ "1bs21", APPLY_APPLIED },   { "1bs2b1", APPLY_WAITING },
-		{ "1bs2bf1", APPLY_WAITING }, { "1bs2b1s", APPLY_WAITING },
-		{ "1bs2bk1", APPLY_WAITING }, { "1b1s", APPLY_APPLIED },
-		{ "1b1f", APPLY_WAITING },    { "1b2f", APPLY_WAITING },
-		{ "1bf1", APPLY_WAITING },    { "1bfl", APPLY_WAITING },
-		{ "1blf", APPLY_WAITING },    { "1blfbf", APPLY_FAILED },
-		{ "1bls", APPLY_APPLIED },    { "1bfk", APPLY_WAITING },
-		{ "1bsk", APPLY_APPLIED },    { "x", APPLY_APPLIED },
-		{ "1x", APPLY_APPLIED },      { "1bsx", APPLY_WAITING },
-		{ "1bfx", APPLY_WAITING },    { "1bsxbs", APPLY_APPLIED },
-		{ "1bsxbf", APPLY_FAILED },   { "1bsc", APPLY_WAITING },
-		{ "1bcs", APPLY_WAITING },    { "1bsck", APPLY_WAITING },
-		{ "1bscbsc", APPLY_WAITING }, { "1bsxbfc", APPLY_WAITING },
-		{ "1bsxbsc", APPLY_APPLIED }, { "1bsr", APPLY_WAITING },
-		{ "1brs", APPLY_WAITING },    { "1bfr", APPLY_WAITING },
-		{ "1bsrk", APPLY_WAITING },   { "xr", APPLY_WAITING },
-		{ "1bsrbs", APPLY_APPLIED },
+		{ APPLY_APPLIED, 0, false,
+		  "1bs 1bs1 1bs21 1b1s 1bls 1bsk 1bsxbs 1bsxbsc 1bsrbs "
+		  "1bf2bs" },
+		{ APPLY_RUNNING, 0, false, "1b" },
+		{ APPLY_WAITING, 0, true,
+		  "1 1bi 1bs2b1s 1bs2bk1 1bfk 1bsx 1bsc 1bcs 1bsck 1bscbsc "
+		  "1bsr 1brs 1bsrk 1bf2b3s" },
+		{ APPLY_WAITING, 0, false, "1bs2b1" },
+		/* A failure counts until a success. */
+		{ APPLY_FAILED, 1, false, "1bf 1blfbf 1bsxbf" },
+		{ APPLY_FAILED, 1, true, "1b1f 1bf1 1bfl 1blf 1bfr 1bsxbfc" },
+		{ APPLY_WAITING, 1, true, "1b2f 1bs2bf1 1bfx 1brf" },
+		{ APPLY_RUNNING, 1, false, "1b2fb" },
+		/* Deletions run unless it is known that they need not. */
+		{ APPLY_APPLIED, 0, false,
+		  "x xk xl nx nxk nxl 1bsxbsx 1bsxbsk" },
+		{ APPLY_WAITING, 0, true, "xr 1x xx ux uxk nxx nxkx 1bsxbskx" },
+		/* A hook that reloads its daemon comes to rest. */
+		{ APPLY_FAILED, 1, false,
+		  "1blfblfblfblf 1bflbflbflbfl 1bwlfbwlfbwlfbwlf" },
+		{ APPLY_FAILED, 1, true,
+		  "1bflbflbflbflwl 1bfllllbfl 1bflbflbflbflr" },
+		{ APPLY_WAITING, 1, true, "1bflbflbflbfc" },
+		/* So does one that restarts it. */
+		{ APPLY_FAILED, 1, false,
+		  "1bkbkbk 1bitbitbit 1bftbftbft 1bkbkbkwlk 1bsxbkbkbk "
+		  "1bk1bk1bk" },
+		{ APPLY_FAILED, 1, true, "1bkbkbk1 1bkbkbkr" },
+		{ APPLY_WAITING, 1, true, "1bkbkbk2 1bkbkbkc" },
+		{ APPLY_WAITING, 0, true,
+		  "1bkbk 1bkbk2bk 1bkbkbak 1bfwtbfwtbfwt 1bkbkbkrbkbk" },
 	};
+	char events[32];
 
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		enum apply_state wanted = rows[i].state;
+	for (const struct row *r = rows; r < rows + COUNT_OF(rows); r++)
+		for (int at = 0, n;
+		     sscanf(r->histories + at, "%31s%n", events, &n) == 1;
+		     at += n) {
+			(void)setup(NULL);
+			play(events);
+			if (state_of("a").state != r->state ||
+			    queue.failed != r->failed ||
+			    wait_ms() != (r->due ? 0 : -1))
+				fail_msg("%s: state %d", events,
+					 state_of("a").state);
+			assert_int_equal(queue.tasks,
+					 r->state != APPLY_APPLIED);
+			if (r->state == APPLY_FAILED)
+				assert_int_equal(state_of("a").retries, r->due);
+			(void)teardown(NULL);
+		}
+}
 
-		(void)setup(NULL);
-		play(rows[i].events);
-		if (state_of("a").state != wanted)
-			fail_msg("%s: state %d", rows[i].events,
-				 state_of("a").state);
-		assert_int_equal(queue.tasks, wanted != APPLY_APPLIED);
-		assert_int_equal(queue.failed, wanted == APPLY_FAILED);
-		if (queue.lists[TASKS_RUNNING] == NULL)
-			assert_int_equal(wait_ms(),
-					 wanted == APPLY_WAITING ? 0 : -1);
-		(void)teardown(NULL);
+/* The numbers follow from docs/formats.md, for one zero byte and "apply". */
+QUEUE_TEST(marks_keep_their_stored_form)
+{
+	play("1b");
+	assert_int_equal(table_at(&table, 0)->handled, 0x106fb1d50d3a83f9);
+	play("s");
+	assert_int_equal(table_at(&table, 0)->handled, 0x6fb1d50d3a83f9);
+	play("xbf");
+	assert_int_equal(table_at(&table, 0)->handled, 1);
+	play("lbs");
+	assert_int_equal(table_at(&table, 0)->handled, 0x800000000000000);
+}
+
+QUEUE_TEST(a_busy_key_starves_no_retry)
+{
+	int retries = 0;
+
+	config.value_retry_ms = 1000;
+	reload();
+	play("1bf");
+	write_key("b", 0);
+	for (size_t i = 1; i <= 12; i++) {
+		bool retry = strcmp(begin(), "a") == 0;
+
+		retries += retry;
+		write_key("b", i);
+		now_ms += 2000;
+		end(retry ? RUN_FAILED : RUN_SUCCEEDED);
 	}
+	assert_in_range(retries, 3, 6);
+	assert_int_equal(state_of("a").failed_ms, now_ms - 24000);
+}
+
+QUEUE_TEST(two_keys_do_not_reload_each_other_for_ever)
+{
+	write_key("a", 1);
+	write_key("b", 1);
+	for (int runs = 0; *begin() != '\0'; runs++) {
+		assert_true(runs < 12);
+		play("wlf");
+	}
+	assert_int_equal(queue.failed, 2);
 }
 
 QUEUE_TEST(a_mark_without_a_command_passes_to_the_current_one)
@@ -275,7 +348,7 @@ QUEUE_TEST(each_name_has_its_share_which_further_writes_do_not_prolong)
 	assert_int_equal(wait_ms(), 1);
 	rerun("b");
 	run("b", RUN_SUCCEEDED);
-	hook_queue_configure(&queue, &config, "web-2");
+	hook_queue_configure(&queue, &config, "web-2", now_ms);
 	assert_int_not_equal(wait_ms(), 1);
 }
 
@@ -335,17 +408,19 @@ QUEUE_TEST(a_batch_waits_for_a_pause_and_fails_as_a_whole)
 	assert_int_equal(queue.tasks, 0);
 }
 
-QUEUE_TEST(keeps_every_status_but_only_recent_output)
+QUEUE_TEST(every_failure_has_a_reason_within_a_bound_of_memory)
 {
+	const struct run_end loud = { RUN_FAILED, 3, APPLY_OUTPUT_MAX, "" };
 	char key[16];
 
 	play("1bf");
-	for (int i = 0; i < HOOK_FAILURES_KEPT; i++) {
-		assert_int_equal(state_of("a").output.n, 4);
+	for (int i = 0; i <= HOOK_OUTPUT_KEPT / APPLY_OUTPUT_MAX; i++) {
 		snprintf(key, sizeof key, "k%d", i);
 		write_key(key, 1);
-		run(key, RUN_FAILED);
+		assert_string_equal(begin(), key);
+		hook_queue_end(&queue, &loud, now_ms);
 	}
-	assert_true(state_of("a").output.n == 0 && state_of("a").status == 3);
+	assert_true(state_of("a").output.n == 4 && state_of("a").status == 3);
+	assert_memory_equal(state_of(key).output.at, "[too many", 9);
 	assert_text(hook_queue_summary(&queue).key, "a");
 }

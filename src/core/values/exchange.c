@@ -238,8 +238,11 @@ static void merge(struct step *s, uint8_t slot, struct bytes records)
 		struct value *v;
 		enum err e = table_merge(&s->x->table, &r, remote_limit(s), &v);
 
-		if (e == ERR_OK)
+		if (e == ERR_OK) {
 			v->from = slot;
+			v->timely =
+				s->x->informed && !s->x->links[slot].awaited;
+		}
 		if (e == ERR_FULL)
 			note_refusal(s, slot);
 		s->x->links[slot].lacking |= e == ERR_FULL || e == ERR_NOMEM;
