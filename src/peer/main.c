@@ -18,6 +18,7 @@
 #include "peer/cmd/inspect.h"
 #include "peer/cmd/query.h"
 #include "peer/cmd/remote.h"
+#include "peer/cmd/run_query.h"
 #include "peer/cmd/values.h"
 #include "peer/console.h"
 #include "peer/peer.h"

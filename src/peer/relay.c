@@ -5,6 +5,7 @@
 #include "io/admin/control.h"
 #include "io/os/clock.h"
 #include "map/map.h"
+#include "member/hub.h"
 #include "member/report.h"
 #include "peer/cmd/doctor.h"
 #include "peer/cmd/list.h"
@@ -225,9 +226,10 @@ static bool read_flags(char **text, struct request *q, bool *stamps)
 			       .no_cancel = strchr(flags, 'n') != NULL,
 			       .sheet = strchr(flags, 's') != NULL,
 			       .lists = strchr(flags, 'l') != NULL,
+			       .fresh = strchr(flags, 'f') != NULL,
 			       .applied = strchr(flags, 'p') != NULL };
 	*stamps = strchr(flags, 'w') != NULL;
-	return flags[strspn(flags, "anwslpm")] == '\0' &&
+	return flags[strspn(flags, "anwslpmf")] == '\0' &&
 	       (strchr(flags, 'm') == NULL || read_more(text, q));
 }
 
@@ -289,6 +291,7 @@ static int run_request(struct client *c, const struct request *q,
 		       struct buf *lines, struct buf *notice)
 {
 	struct round_options how = { .snapshot = report_snapshot_options(c->me),
+				     .own = hub_self(c->me->hub).addr,
 				     .signer = c->me->signer };
 	struct buf machines = { 0 };
 	int status = EXIT_UNREACHABLE;

@@ -12,9 +12,9 @@
  * "trace", a name for "forget", and hexadecimal data for "publish". The answer
  * is a line for stderr, which may be empty, followed by the output.
  *
- * The flag "m" announces NAMES, GROUP and UNTIL, and "s", "l" and "p" stand for
- * `sheet`, `lists` and `applied`; see struct request. The verbs "some-members"
- * and "some-machines" have the ARGUMENT "TAGS NAMES".
+ * The flag "m" announces NAMES, GROUP and UNTIL, and "s", "l", "p" and "f"
+ * stand for `sheet`, `lists`, `applied` and `fresh`; see struct request. The
+ * verbs "some-members" and "some-machines" have the ARGUMENT "TAGS NAMES".
  *
  * EXPECT is 1 by default, so the line "expect" marks an explicit --expect 1.
  * It is no flag because older daemons refuse unknown flags, but ignore it. */

@@ -5,11 +5,22 @@
 #include "member/query.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <time.h>
 
 #define GRACE_MS 250 /* for the output of a program that timed out */
+#define KEEPALIVE_S 10
+#define KEEPALIVE_PROBES 127     /* the most that Linux allows */
 #define NO_ADDRESS "127.0.0.1:1" /* for Identity: an asker does not listen */
+
+void result_free(struct result *r)
+{
+	buf_free(&r->output);
+	buf_free(&r->errors);
+	buf_free(&r->keys);
+}
 
 int64_t call_step_deadline(const struct caller *c)
 {
@@ -54,7 +65,8 @@ enum err call_dial(struct caller *c, struct waker *w,
 /* Introduces the asker, and checks the member's run and its support for
  * queries. Returns NULL if the Query may be sent, and otherwise the result. */
 static const char *announce(const struct caller *c, struct talk *t,
-			    const struct identity *listed, bool *no_cancel)
+			    struct identity *listed,
+			    struct msg_liveliness_reply *offer)
 {
 	struct message ping = { .type = MSG_LIVELINESS,
 				.liveliness.queries = true };
@@ -67,12 +79,13 @@ static const char *announce(const struct caller *c, struct talk *t,
 	    talk_ask(t, &ping, MSG_LIVELINESS_REPLY, &reply, deadline_ms) !=
 		    ERR_OK)
 		return "unreachable";
-	*no_cancel = reply.liveliness_reply.no_cancel;
-	if (!reply.liveliness_reply.queries)
+	*offer = reply.liveliness_reply;
+	if (!offer->queries)
 		return "unsupported";
 	if (listed->incarnation != 0 &&
-	    listed->incarnation != reply.liveliness_reply.id.incarnation)
+	    listed->incarnation != offer->id.incarnation)
 		return "restarted";
+	listed->incarnation = offer->id.incarnation;
 	return NULL;
 }
 
@@ -94,10 +107,22 @@ void call_decode_tail(struct plain_text base64, struct buf *b)
 		buf_drop(b, 1);
 }
 
-static const char *query(const struct request *q, struct talk *t,
+/* Probes the connection while a program runs. That keeps it open in firewalls,
+ * and ends it when the member's machine is back after a reset. */
+static void keep_alive(int fd)
+{
+	const int on = 1, pause = KEEPALIVE_S, probes = KEEPALIVE_PROBES;
+
+	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &pause, sizeof pause);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &pause, sizeof pause);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+}
+
+static const char *query(const struct request *q, struct talk *t, int limit_ms,
 			 struct result *r)
 {
-	int left_ms = clock_sooner(clock_left(q->deadline_ms), QUERY_MS_MAX);
+	int left_ms = clock_sooner(clock_left(q->deadline_ms), limit_ms);
 	struct message m = { .type = MSG_QUERY,
 			     .query = { .within_ms = (uint64_t)left_ms,
 					.data = q->data,
@@ -106,6 +131,7 @@ static const char *query(const struct request *q, struct talk *t,
 	enum err e;
 
 	memcpy(m.query.name, q->name, strnlen(q->name, NETWORK_MAX - 1));
+	keep_alive(t->fd);
 	e = talk_ask(t, &m, MSG_ANSWER, &reply,
 		     clock_ms() + left_ms + GRACE_MS);
 	if (e != ERR_OK)
@@ -129,24 +155,31 @@ static const char *judge_old(const struct request *q, struct talk *t,
 	struct request ping = { .name = CONFIG_QUERY_PING,
 				.deadline_ms = q->deadline_ms };
 
-	(void)query(&ping, t, r);
+	(void)query(&ping, t, QUERY_MS_MAX, r);
 	return r->no_daemon ? "skipped" : "unsupported";
 }
 
 void call_query(struct caller *c, struct waker *w, struct result *r)
 {
 	const struct request *q = c->request;
-	bool no_cancel = false;
+	bool is_long = clock_left(q->deadline_ms) > QUERY_MS_MAX;
+	struct msg_liveliness_reply offer = { 0 };
 	struct talk t;
 
 	r->word = "unreachable";
 	if (call_dial(c, w, &r->member, &t) != ERR_OK)
 		return;
-	r->word = announce(c, &t, &r->member.id, &no_cancel);
+	r->word = announce(c, &t, &r->member.id, &offer);
 	if (r->word == NULL &&
-	    (q->name == NULL || (q->no_cancel && !no_cancel)))
+	    (q->name == NULL || (q->no_cancel && !offer.no_cancel)))
 		r->word = judge_old(q, &t, r);
 	else if (r->word == NULL)
-		r->word = query(q, &t, r);
+		r->word = query(q, &t,
+				offer.long_queries ? QUERY_LONG_MS_MAX
+						   : QUERY_MS_MAX,
+				r);
+	if (is_long && !offer.long_queries && strcmp(r->word, "timeout") == 0)
+		buf_str(&r->errors, "[this member's release ends a query after "
+				    "5 minutes]");
 	talk_close(&t);
 }

@@ -16,7 +16,7 @@ struct caller {
 	/* These limit the connections that are being opened. */
 	sem_t dials, absent_dials;
 	/* For --applied: which stamps some member has applied. */
-	atomic_bool applied[APPLIED_KEYS_MAX];
+	atomic_bool *applied;
 };
 
 /* The writes that were replaced by other data. */
@@ -36,11 +36,16 @@ struct result {
 	bool settled;            /* waiting would not change it */
 	char key[TOPIC_MAX + 1]; /* that has this result, if it is a failure */
 	char writer[WRITER_MAX + 1]; /* of the write that replaced it */
+	struct buf keys;     /* some failed ones, with spaces between them */
+	uint64_t failing_ms; /* since the oldest failure; 0: unknown */
+	bool unchanged;      /* its hook had nothing to do */
+	bool closed;         /* its port has refused every connection */
 	bool has_counts;
-	uint64_t failed, waiting; /* keys */
+	uint64_t failed, waiting; /* keys; `failed` also without has_counts */
 	struct hash total;        /* of its table, with the counts */
 };
 
+void result_free(struct result *r);
 /* Returns the deadline for one exchange that begins now. */
 int64_t call_step_deadline(const struct caller *c);
 enum err MUST_CHECK call_dial(struct caller *c, struct waker *w,

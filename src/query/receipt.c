@@ -28,6 +28,7 @@ struct receipt {
 	struct judgement worst;
 	int64_t begun_ms;
 	size_t states; /* answers processed */
+	bool changed;  /* the hook has run for some key */
 };
 
 static bool is_complete(const struct receipt *r)
@@ -99,7 +100,7 @@ static void copy_text(char *out, size_t size, struct plain_text text)
 
 static void clear_details(struct result *r)
 {
-	buf_free(&r->output);
+	result_free(r);
 	*r = (struct result){ .member = r->member };
 }
 
@@ -112,8 +113,24 @@ static void keep_details(struct result *r, enum outcome outcome,
 		copy_text(r->key, sizeof r->key, key);
 	if (outcome == OUTCOME_REPLACED)
 		copy_text(r->writer, sizeof r->writer, v->writer);
-	if (outcome != OUTCOME_FAILED)
+}
+
+/* Adds the view's failed keys to the result. The first key with output stands
+ * for all of them. */
+static void add_failure(struct result *r, struct plain_text key,
+			const struct msg_view *v)
+{
+	struct plain_text keys = v->keys.n > 0 ? v->keys : key;
+
+	if (r->failed++ < FAILED_KEYS_SHOWN) {
+		buf_str(&r->keys, r->keys.len > 0 ? " " : "");
+		buf_add(&r->keys, keys.at, keys.n);
+	}
+	if (v->failing_ms > r->failing_ms)
+		r->failing_ms = v->failing_ms;
+	if (r->failed > 1 && (r->output.len > 0 || v->output.n == 0))
 		return;
+	copy_text(r->key, sizeof r->key, key);
 	r->status = v->status;
 	r->has_status = v->status != 0;
 	call_decode_tail(v->output, &r->output);
@@ -137,7 +154,11 @@ static void take_state(struct receipt *r, const struct msg_view *v)
 		r->worst.outcome = j.outcome;
 		keep_details(r->result, j.outcome, stamp.key, v);
 	}
-	if (j.outcome == OUTCOME_APPLIED && r->states < APPLIED_KEYS_MAX)
+	if (j.outcome == OUTCOME_FAILED && r->worst.outcome == OUTCOME_FAILED)
+		add_failure(r->result, stamp.key, v);
+	r->changed |= j.outcome == OUTCOME_APPLIED &&
+		      (!v->unchanged || v->says_winner);
+	if (j.outcome == OUTCOME_APPLIED)
 		r->caller->applied[r->states] = true;
 	r->states++;
 	r->worst.pending |= j.pending;
@@ -219,7 +240,8 @@ static bool ask_messages(struct receipt *r, struct talk *t)
 static bool ask_writes(struct receipt *r, struct talk *t)
 {
 	struct msg_look look = { .names_value = true,
-				 .applied = r->caller->request->applied };
+				 .applied = r->caller->request->applied,
+				 .fresh = r->caller->request->fresh };
 	struct pollfd room = { t->fd, POLLOUT, 0 };
 	struct bytes unasked = r->stamps;
 	size_t sent = 0, received = 0;
@@ -331,26 +353,31 @@ static bool ask_states(struct caller *c, struct talk *t, struct result *out)
 	}
 	out->word = outcome_word(r.worst.outcome);
 	out->settled = !r.worst.pending;
+	out->unchanged =
+		q->fresh && r.worst.outcome == OUTCOME_APPLIED && !r.changed;
 	out->no_daemon = r.worst.outcome == OUTCOME_SKIPPED;
 	return good;
 }
 
-void receipt_applied(struct caller *c, struct waker *w, struct result *out)
+void receipt_applied(struct caller *c, struct waker *w, int64_t until_ms,
+		     struct result *out)
 {
-	bool connected = false;
+	bool connected = false, closed = true;
 	struct talk t;
 
 	for (int pause_ms = RETRY_FIRST_MS;;
 	     pause_ms = clock_sooner(2 * pause_ms, RETRY_MAX_MS)) {
+		enum err e =
+			connected ? ERR_OK : call_dial(c, w, &out->member, &t);
 		int left_ms;
 
-		if (!connected)
-			connected = call_dial(c, w, &out->member, &t) == ERR_OK;
+		connected = e == ERR_OK;
+		closed &= e == ERR_REFUSED;
 		if (!ask_states(c, connected ? &t : NULL, out) && connected) {
 			talk_close(&t);
 			connected = false;
 		}
-		left_ms = clock_left(c->request->repeat_until_ms);
+		left_ms = clock_left(until_ms);
 		if (out->settled || left_ms == 0 ||
 		    waker_sleep(w,
 				clock_ms() + clock_sooner(pause_ms, left_ms)) ==
@@ -359,8 +386,9 @@ void receipt_applied(struct caller *c, struct waker *w, struct result *out)
 	}
 	if (connected)
 		talk_close(&t);
+	out->closed = closed;
 	/* Before 0.4.0, only a query tells a pipeline from a daemon. */
-	if (strcmp(out->word, "unsupported") == 0) {
+	if (strcmp(out->word, "unsupported") == 0 && !c->request->lists) {
 		call_query(c, w, out);
 		out->settled =
 			out->no_daemon || strcmp(out->word, "unsupported") == 0;

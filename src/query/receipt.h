@@ -8,8 +8,9 @@
 /* Asks until the member has all of them, or until the deadline. Fills in *r, of
  * which `member` is set. */
 void receipt_collect(struct caller *c, struct waker *w, struct result *r);
-/* Asks for the value hook's state, and again while that is pending and the
- * request repeats. Fills in *r likewise. */
-void receipt_applied(struct caller *c, struct waker *w, struct result *r);
+/* Asks for the value hook's state, and again while that is pending, up to
+ * until_ms. Fills in *r likewise. */
+void receipt_applied(struct caller *c, struct waker *w, int64_t until_ms,
+		     struct result *r);
 
 #endif

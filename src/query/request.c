@@ -51,22 +51,25 @@ bool request_selects(const struct request *q, const struct member_record *m)
 	       !identity_equal(&m->id, &q->self);
 }
 
-void request_add_member(struct buf *group, const struct member_record *m)
+void request_add_member(struct buf *group, const struct member_record *m,
+			bool anywhere)
 {
 	buf_fmt(group, "%s%s %s", group->len > 0 ? "," : "",
-		addr_text(&m->id.addr).s, about_split(m->about).name);
+		anywhere ? "*" : addr_text(&m->id.addr).s,
+		about_split(m->about).name);
 }
 
 bool request_group_has(const struct request *q, const struct member_record *m)
 {
-	struct buf item = { 0 };
-	bool has;
+	bool has = q->group == NULL;
 
-	if (q->group == NULL)
-		return true;
-	request_add_member(&item, m);
-	has = !item.failed && list_has(q->group, item.data, item.len);
-	buf_free(&item);
+	for (int anywhere = 0; anywhere < 2 && !has; anywhere++) {
+		struct buf item = { 0 };
+
+		request_add_member(&item, m, anywhere);
+		has = !item.failed && list_has(q->group, item.data, item.len);
+		buf_free(&item);
+	}
 	return has;
 }
 

@@ -8,8 +8,6 @@
 
 #define REQUEST_ROUND_MS 2000 /* the duration of one round of --applied */
 
-#define APPLIED_KEYS_MAX 1000
-
 struct request {
 	const char *name;           /* of the query; NULL: collect receipts */
 	struct plain_text data;     /* base64 */
@@ -28,6 +26,7 @@ struct request {
 	bool no_cancel;
 	/* It asks for the value hooks' states: for the stamps, or all keys. */
 	bool applied;
+	bool fresh; /* with that: the stamps are of writes that it has made */
 	int64_t repeat_until_ms; /* with that, while a state is pending; or 0 */
 	bool sheet; /* the results have the form of query/sheet.h */
 	bool lists; /* only list the members that would be asked */
@@ -50,8 +49,9 @@ struct published {
 void published_add(struct published *p, const struct range *r, bool as_member);
 void published_remove(struct published *p, const struct range *r);
 bool request_selects(const struct request *q, const struct member_record *m);
-/* Appends a member to the text of a group. */
-void request_add_member(struct buf *group, const struct member_record *m);
+/* Appends a member to the text of a group. anywhere: at any address. */
+void request_add_member(struct buf *group, const struct member_record *m,
+			bool anywhere);
 bool request_group_has(const struct request *q, const struct member_record *m);
 /* Returns whether absent machines that it selects are failures. */
 bool request_counts_absent(const struct request *q);

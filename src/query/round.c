@@ -15,6 +15,7 @@
 #define DIALS_MAX 64
 #define CALLS_MAX 512 /* half of the usual limit of descriptors */
 #define POLL_MS 10
+#define GLANCE_MS 1000 /* to learn whether a member is a pipeline */
 
 struct task {
 	struct job job; /* first: a job is its task */
@@ -22,6 +23,8 @@ struct task {
 	struct result result; /* owned by the worker until `finished` */
 	atomic_bool finished;
 	bool reported;
+	bool machine; /* it has the name and the address of a known one */
+	bool witness; /* it is not selected; only its table counts */
 };
 
 struct round {
@@ -31,11 +34,25 @@ struct round {
 	struct pool *pool;
 	struct task *tasks;
 	struct columns columns;
-	size_t total, done, absent;
+	size_t total, done, absent, unchanged;
 	struct tally tally;
 	struct buf absent_names;
 	struct replaced replaced; /* on the member that has the most */
 };
+
+/* Lists a member, and finds out whether it is a pipeline while it still runs.
+ */
+static void list_member(struct task *t, struct waker *w)
+{
+	struct result seen = { .member = t->result.member };
+
+	if (w != NULL)
+		receipt_applied(t->caller, w, 0, &seen);
+	t->result.word = seen.no_daemon ? "skipped" : "not-started";
+	t->result.settled = seen.no_daemon;
+	t->result.closed = seen.closed;
+	result_free(&seen);
+}
 
 static void work(struct job *j, struct waker *w, bool stopped)
 {
@@ -43,14 +60,16 @@ static void work(struct job *j, struct waker *w, bool stopped)
 	const struct request *q = t->caller->request;
 
 	if (t->result.member.state == MEMBER_ABSENT &&
-	    (stopped || q->name != NULL || q->applied))
+	    (stopped || q->lists || q->name != NULL || q->applied))
 		t->result.word = "absent";
 	else if (q->lists)
-		t->result.word = "not-started";
+		list_member(t, stopped ? NULL : w);
 	else if (stopped)
 		t->result.word = "unreachable";
 	else if (q->applied)
-		receipt_applied(t->caller, w, &t->result);
+		receipt_applied(t->caller, w,
+				t->witness ? 0 : q->repeat_until_ms,
+				&t->result);
 	else if (q->name != NULL)
 		call_query(t->caller, w, &t->result);
 	else
@@ -58,14 +77,19 @@ static void work(struct job *j, struct waker *w, bool stopped)
 	atomic_store(&t->finished, true);
 }
 
-static void submit(struct round *r, const struct member_record *m)
+static void submit(struct round *r, const struct member_record *m, bool witness)
 {
 	struct task *t = &r->tasks[r->total++];
+	struct member_record known;
 
 	t->job.run = work;
 	t->caller = &r->caller;
 	t->result.member = *m;
-	if (r->caller.request->lists || pool_submit(r->pool, &t->job) != ERR_OK)
+	t->witness = witness;
+	t->machine = machine_find(r->options->machines, m->about, &known) &&
+		     snapshot_by_address(m, &known) == 0;
+	if ((r->caller.request->lists && t->machine) ||
+	    pool_submit(r->pool, &t->job) != ERR_OK)
 		work(&t->job, NULL, true);
 }
 
@@ -86,6 +110,30 @@ static bool hides_machine(const struct round *r, const struct result *result)
 	return true;
 }
 
+/* Returns whether an unreachable member has the name of a machine that is asked
+ * at another address. It is that machine's earlier run, or a pipeline there. */
+static bool is_superseded(const struct round *r, const struct task *t)
+{
+	const struct member_record *m = &t->result.member;
+	struct member_record known;
+
+	if (t->machine ||
+	    (!t->result.closed && strcmp(t->result.word, "unreachable") != 0) ||
+	    !machine_find(r->options->machines, m->about, &known))
+		return false;
+	for (size_t i = 0; i < r->list.count; i++)
+		if (snapshot_by_address(&r->list.members[i], &known) == 0)
+			return snapshot_by_name(&r->list.members[i], m) == 0 &&
+			       request_selects(r->caller.request,
+					       &r->list.members[i]);
+	return false;
+}
+
+static void name_absent(struct round *r, const struct member_record *m)
+{
+	census_add_member(&r->absent_names, &r->absent, "absent: ", m);
+}
+
 static void report(struct round *r, struct task *t, struct buf *lines)
 {
 	const struct request *q = r->caller.request;
@@ -98,19 +146,44 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 		result->member.state = MEMBER_ABSENT;
 	}
 	if (hides || result->member.state == MEMBER_ABSENT)
-		census_add_name(&r->absent_names, &r->absent,
-				result->member.about);
-	t->reported = true;
-	r->done++;
+		name_absent(r, &result->member);
+	result->closed &= !t->machine;
+	r->unchanged += result->unchanged;
 	tally_add(&r->tally, q, result->word);
 	if (result->replaced.count > r->replaced.count)
 		r->replaced = result->replaced;
 	if (q->sheet)
-		sheet_write(result, lines);
-	if (q->sheet || request_prints(q, result->word))
+		sheet_write(result, q, r->columns, lines);
+	else if (request_prints(q, result->word))
 		result_print(result, q->json, r->columns, lines);
-	buf_free(&result->output);
-	buf_free(&result->errors);
+}
+
+static void finish(struct round *r, struct task *t, struct buf *lines)
+{
+	if (!t->witness && !is_superseded(r, t))
+		report(r, t, lines);
+	t->reported = true;
+	r->done++;
+	result_free(&t->result);
+}
+
+/* Asks for the table that the selected members must have: that of the local
+ * daemon or, if there is none, those of all other members. */
+static void submit_witnesses(struct round *r)
+{
+	struct member_record own = { .id.addr = r->options->own };
+	bool has_own = own.id.addr.port != 0, asked = false;
+
+	for (size_t i = 0; i < r->list.count; i++) {
+		const struct member_record *m = &r->list.members[i];
+
+		if (request_selects(r->caller.request, m))
+			asked |= snapshot_by_address(m, &own) == 0;
+		else if (!has_own)
+			submit(r, m, true);
+	}
+	if (has_own && !asked)
+		submit(r, &own, true);
 }
 
 /* Submits the members first, so that absent machines take no thread of theirs.
@@ -125,13 +198,15 @@ static void submit_all(struct round *r)
 		if (!request_selects(q, m))
 			continue;
 		if (m->state == MEMBER_ABSENT && !request_counts_absent(q)) {
-			census_add_name(&r->absent_names, &r->absent, m->about);
+			name_absent(r, m);
 			continue;
 		}
 		columns_fit(&r->columns, m);
 		if (request_group_has(q, m))
-			submit(r, m);
+			submit(r, m, false);
 	}
+	if (q->applied && q->stamps.n == 0)
+		submit_witnesses(r);
 }
 
 static bool is_partial(const struct round *r)
@@ -139,12 +214,16 @@ static bool is_partial(const struct round *r)
 	return r->list.doubt != NULL && !r->list.searched;
 }
 
-/* Returns whether two members hold different values. */
+/* Returns whether two members hold different values, or those of the local
+ * daemon are unknown. */
 static bool tables_differ(const struct round *r)
 {
 	const struct result *first = NULL;
 
 	for (const struct task *t = r->tasks; t < r->tasks + r->total; t++) {
+		if (t->witness && r->options->own.port != 0 &&
+		    strcmp(t->result.word, "unreachable") == 0)
+			return true;
 		if (!t->result.has_counts)
 			continue;
 		first = first != NULL ? first : &t->result;
@@ -164,12 +243,18 @@ static void add_shortfall(const struct round *r, struct buf *lines,
 
 	if (r->tally.ok == 0 || r->tally.ok < r->tally.asked)
 		return;
+	if (r->unchanged == r->tally.ok)
+		buf_str(summary, "; the data was unchanged, so no hook ran");
+	else if (r->unchanged > 0)
+		buf_fmt(summary,
+			"; on %zu the data was unchanged, so no hook ran",
+			r->unchanged);
 	if (tables_differ(r)) {
 		buf_str(lines, SHEET_UNEQUAL "\n");
 		buf_str(summary, "; but not all hold the same values yet");
 	}
 	for (size_t i = 0; record_next(&rest, &stamp); i++) {
-		if (i < APPLIED_KEYS_MAX && r->caller.applied[i])
+		if (r->caller.applied[i])
 			continue;
 		buf_str(lines, SHEET_UNCOVERED "\n");
 		buf_fmt(summary, "; but none has a hook for %.*s",
@@ -186,13 +271,13 @@ static void collect(struct round *r, struct buf *lines)
 		buf_fmt(lines, "%s\n",
 			is_partial(r) ? SHEET_PARTIAL : SHEET_COMPLETE);
 	while (r->done < r->total) {
-		(void)poll(NULL, 0, r->caller.request->lists ? 0 : POLL_MS);
+		(void)poll(NULL, 0, r->caller.request->lists ? 1 : POLL_MS);
 		if (o->snapshot.cancelled != NULL &&
 		    o->snapshot.cancelled(o->snapshot.ctx))
 			pool_stop(r->pool);
 		for (struct task *t = r->tasks; t < r->tasks + r->total; t++)
 			if (!t->reported && atomic_load(&t->finished))
-				report(r, t, lines);
+				finish(r, t, lines);
 		if (o->progress != NULL)
 			o->progress(lines, r->done, r->total);
 	}
@@ -242,13 +327,17 @@ enum err round_run(const struct request *q, const struct round_options *o,
 
 	extended.deadline_ms += ROUND_LIST_MS - clock_left(listed_by_ms);
 	r.tasks = calloc(count + 1, sizeof *r.tasks);
-	if (r.tasks == NULL)
+	r.caller.applied =
+		calloc(q->stamps.n / HASH_BYTES + 1, sizeof *r.caller.applied);
+	if (q->lists && r.caller.dial_ms > GLANCE_MS)
+		r.caller.dial_ms = GLANCE_MS;
+	if (r.tasks == NULL || r.caller.applied == NULL)
 		e = ERR_NOMEM;
 	if (e == ERR_OK && q->group == NULL &&
 	    !selection_check(q->selection, &r.list, summary))
 		e = ERR_RANGE;
 	if (e == ERR_OK)
-		e = pool_start(&r.pool, "ask", CALLS_MAX, count);
+		e = pool_start(&r.pool, "ask", CALLS_MAX, count + 1);
 	if (e == ERR_OK) {
 		sem_init(&r.caller.dials, 0, DIALS_MAX);
 		sem_init(&r.caller.absent_dials, 0, DIALS_MAX);
@@ -263,6 +352,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 		buf_fmt(summary, "no member was asked: %s", snapshot_error(e));
 	}
 	free(r.tasks);
+	free(r.caller.applied);
 	buf_free(&r.absent_names);
 	snapshot_free(&r.list);
 	return e;

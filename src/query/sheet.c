@@ -3,13 +3,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { WORD, SETTLED, INCARNATION, ADDRESS, ABOUT, LINE, FIELDS };
+enum { WORD, SETTLED, INCARNATION, ADDRESS, ABOUT, FIELDS };
 
-void sheet_write(const struct result *r, struct buf *out)
+void sheet_write(const struct result *r, const struct request *q,
+		 struct columns c, struct buf *out)
 {
-	buf_fmt(out, "%s\t%d\t%llu\t%s\t%s\t", r->word, r->settled,
+	buf_fmt(out, "%s\t%d%s\t%llu\t%s\t%s\t", r->word, r->settled,
+		r->closed ? "d" : "",
 		(unsigned long long)r->member.id.incarnation,
 		addr_text(&r->member.id.addr).s, r->member.about);
+	result_print(r, q->json, c, out);
+	if (!q->applied || q->json || r->output.len == 0 || out->failed)
+		return;
+	out->len--; /* the newline */
+	result_print_tall(r, c, out);
+	buf_char(out, '\n');
+}
+
+static bool is(const struct sheet_row *r, const char *word)
+{
+	return strcmp(r->word, word) == 0;
 }
 
 static bool add_row(struct sheet *s, struct sheet_row row, const char *line)
@@ -36,7 +49,7 @@ static bool read_row(struct sheet *s, char *text)
 		return s->uncovered = true;
 	for (int i = 0; i < FIELDS; i++)
 		f[i] = strsep(&text, "\t");
-	if (f[LINE] == NULL || !about_is_valid(f[ABOUT]) ||
+	if (text == NULL || !about_is_valid(f[ABOUT]) ||
 	    !addr_parse(f[ADDRESS], strlen(f[ADDRESS]), &m->id.addr) ||
 	    !decimal_read(f[INCARNATION], strlen(f[INCARNATION]), UINT64_MAX,
 			  &m->id.incarnation))
@@ -46,7 +59,8 @@ static bool read_row(struct sheet *s, char *text)
 	m->state =
 		strcmp(row.word, "absent") == 0 ? MEMBER_ABSENT : MEMBER_LISTED;
 	row.settled = *f[SETTLED] == '1';
-	return add_row(s, row, f[LINE]);
+	row.doubtful = strchr(f[SETTLED], 'd') != NULL;
+	return add_row(s, row, text);
 }
 
 static int by_name(const void *a, const void *b)
@@ -54,6 +68,21 @@ static int by_name(const void *a, const void *b)
 	int order = snapshot_by_name(a, b); /* a row begins with its member */
 
 	return order != 0 ? order : snapshot_by_address(a, b);
+}
+
+static void mark_twins(struct sheet *s)
+{
+	struct sheet_row *last = NULL;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row *r = &s->rows[i];
+
+		if (is(r, "skipped") || is(r, "unreachable") || r->doubtful)
+			continue;
+		if (last != NULL && snapshot_by_name(last, r) == 0)
+			last->twin = r->twin = true;
+		last = r;
+	}
 }
 
 bool sheet_read(struct sheet *s, char *text)
@@ -67,23 +96,63 @@ bool sheet_read(struct sheet *s, char *text)
 		good = read_row(s, strsep(&text, "\n"));
 	if (s->count > 0)
 		qsort(s->rows, s->count, sizeof *s->rows, by_name);
+	mark_twins(s);
 	return good;
 }
 
-/* Returns whether the member still has a row. A pipeline does not stand in for
- * an earlier run, which may have been a daemon. */
-static bool has_row(const struct sheet *s, const struct member_record *m)
+bool sheet_may_move(const struct sheet_row *r)
 {
-	for (size_t i = 0; i < s->count; i++) {
-		const struct sheet_row *r = &s->rows[i];
+	return !r->twin && *about_split(r->member.about).name != '\0';
+}
 
-		if (snapshot_by_address(&r->member, m) == 0 &&
-		    snapshot_by_name(&r->member, m) == 0 &&
-		    (strcmp(r->word, "skipped") != 0 ||
-		     r->member.id.incarnation == m->id.incarnation))
-			return true;
+/* Returns whether the row is of the same member as an earlier one. A pipeline
+ * does not stand in for another run, which may have been a daemon. */
+static bool continues(const struct sheet_row *r, const struct sheet_row *before)
+{
+	if (is(r, "skipped") || is(before, "skipped"))
+		return identity_equal(&r->member.id, &before->member.id);
+	return snapshot_by_name(r, before) == 0 &&
+	       (snapshot_by_address(r, before) == 0 || sheet_may_move(before));
+}
+
+/* Passes on what an earlier row knew of its member. Returns whether that member
+ * still has a row. */
+static bool inherit(struct sheet *s, const struct sheet_row *before)
+{
+	bool found = false;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row *r = &s->rows[i];
+
+		if (!continues(r, before))
+			continue;
+		found = true;
+		r->doubtful &= before->doubtful;
+		r->twin |= before->twin;
+		if (is(before, "skipped") && is(r, "unreachable")) {
+			free(r->line);
+			*r = *before;
+			r->line = NULL;
+		}
 	}
-	return false;
+	return found;
+}
+
+const char *sheet_judge_restart(const struct sheet *pings,
+				const struct sheet_row *before)
+{
+	bool back = false;
+
+	for (size_t i = 0; i < pings->count; i++) {
+		const struct sheet_row *r = &pings->rows[i];
+
+		if (!is(r, "ok") || !continues(r, before))
+			continue;
+		if (r->member.id.incarnation == before->member.id.incarnation)
+			return "not-restarted";
+		back = true;
+	}
+	return back ? NULL : "not-returned";
 }
 
 bool sheet_keep_missing(struct sheet *s, const struct request *q,
@@ -93,11 +162,12 @@ bool sheet_keep_missing(struct sheet *s, const struct request *q,
 
 	for (size_t i = 0; i < n && good; i++) {
 		const struct sheet_row *r = &earlier[i];
-		struct sheet_row gone = { r->member, .word = "unreachable" };
+		struct sheet_row gone = { r->member, .word = "unreachable",
+					  .twin = r->twin };
 		enum standing was = request_weigh(q, r->word);
 
-		if (was == STANDING_NEUTRAL ||
-		    r->member.state == MEMBER_ABSENT || has_row(s, &r->member))
+		if (inherit(s, r) || was == STANDING_NEUTRAL || r->doubtful ||
+		    r->member.state == MEMBER_ABSENT)
 			continue;
 		good = r->settled && was == STANDING_FAILURE
 			       ? add_row(s, *r, r->line)
@@ -128,8 +198,18 @@ enum sheet_verdict sheet_judge(const struct sheet *s, const struct request *q)
 	return open ? SHEET_OPEN : SHEET_FAILED;
 }
 
+static void print_line(const char *line, bool terminal, struct buf *out)
+{
+	const char *tall = terminal ? strchr(line, '\t') : NULL;
+
+	if (tall == NULL)
+		buf_fmt(out, "%.*s\n", (int)strcspn(line, "\t"), line);
+	for (; tall != NULL; tall = strchr(tall + 1, '\t'))
+		buf_fmt(out, "%.*s\n", (int)strcspn(tall + 1, "\t"), tall + 1);
+}
+
 void sheet_print(const struct sheet *s, const struct sheet *whole,
-		 const struct request *q, struct buf *out)
+		 const struct request *q, bool terminal, struct buf *out)
 {
 	struct columns columns = { 0 };
 
@@ -141,7 +221,7 @@ void sheet_print(const struct sheet *s, const struct sheet *whole,
 		if (!request_prints(q, r->word))
 			continue;
 		if (r->line != NULL)
-			buf_fmt(out, "%s\n", r->line);
+			print_line(r->line, terminal, out);
 		else
 			result_print(
 				&(struct result){ r->member, .word = r->word },

@@ -3,8 +3,9 @@
  * is the same whether the command runs it or the daemon relays it. Pure.
  *
  * The first line is SHEET_COMPLETE or SHEET_PARTIAL. Each further one has,
- * with tabs between them: the result, whether it is settled (0 or 1), the
- * incarnation, the address, the name and tags, and the line for stdout.
+ * with tabs between them: the result, whether it is settled (0 or 1, then "d"
+ * if it is doubtful), the incarnation, the address, the name and tags, the line
+ * for stdout, and optionally the lines for a terminal.
  * SHEET_UNEQUAL or SHEET_UNCOVERED may follow. */
 #ifndef QUERY_SHEET_H
 #define QUERY_SHEET_H
@@ -20,6 +21,8 @@ struct sheet_row {
 	struct member_record member;
 	char word[24];
 	bool settled; /* waiting would not change it */
+	bool doubtful; /* it is gone, and may have been a pipeline */
+	bool twin;     /* another live daemon has had its name */
 	char *line;   /* owned; NULL: it has only the member and the word */
 };
 
@@ -33,20 +36,27 @@ struct sheet {
 
 enum sheet_verdict { SHEET_MET, SHEET_FAILED, SHEET_OPEN };
 
-/* Appends the beginning of a row, which the line for stdout must follow. */
-void sheet_write(const struct result *r, struct buf *out);
+/* Appends the row of a result. */
+void sheet_write(const struct result *r, const struct request *q,
+		 struct columns c, struct buf *out);
 /* Parses the text, which it changes, into an empty sheet. */
 bool MUST_CHECK sheet_read(struct sheet *s, char *text);
 /* Adds the members of earlier rows that have left the list, so that leaving is
  * no way to succeed. Returns false when out of memory. */
 bool MUST_CHECK sheet_keep_missing(struct sheet *s, const struct request *q,
 				   const struct sheet_row *earlier, size_t n);
+/* Returns whether the row's member is recognized by its name alone. */
+bool sheet_may_move(const struct sheet_row *r);
+/* Returns NULL if the results of a ping show that the member of that row is
+ * back as a new run, and otherwise its result for --await-restart. */
+const char *sheet_judge_restart(const struct sheet *pings,
+				const struct sheet_row *before);
 struct tally sheet_tally(const struct sheet *s, const struct request *q);
 /* Decides the exit status. SHEET_OPEN is a failure that waiting may resolve. */
 enum sheet_verdict sheet_judge(const struct sheet *s, const struct request *q);
 /* Appends the lines for stdout. The columns fit all members of `whole`. */
 void sheet_print(const struct sheet *s, const struct sheet *whole,
-		 const struct request *q, struct buf *out);
+		 const struct request *q, bool terminal, struct buf *out);
 void sheet_free(struct sheet *s);
 
 #endif

@@ -381,11 +381,15 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 	return e;
 }
 
-void census_add_name(struct buf *names, size_t *count, const char *about)
+void census_add_member(struct buf *names, size_t *count, const char *label,
+		       const struct member_record *m)
 {
+	struct about about = about_split(m->about);
+
 	if (++*count <= NAMES_SHOWN)
-		buf_fmt(names, "%s%s", *count > 1 ? ", " : "absent: ",
-			about_split(about).name);
+		buf_fmt(names, "%s%s", *count > 1 ? ", " : label,
+			*about.name != '\0' ? about.name
+					    : addr_text(&m->id.addr).s);
 	else if (*count == NAMES_SHOWN + 1)
 		buf_str(names, " and more");
 }
@@ -397,8 +401,8 @@ void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
 		buf_fmt(notice, "%s%s", list.doubt,
 			!all && list.absent > 0 ? "; " : "");
 	for (size_t named = 0; !all && named < list.absent;)
-		census_add_name(notice, &named,
-				list.members[list.count + named].about);
+		census_add_member(notice, &named, "absent: ",
+				  &list.members[list.count + named]);
 	if (!all)
 		list.absent = 0;
 	snapshot_print(&list, json, lines);

@@ -24,8 +24,10 @@ enum census_depth {
 enum err MUST_CHECK census_take(struct snapshot *out,
 				const struct snapshot_options *o,
 				struct bytes machines, enum census_depth depth);
-/* Appends a name to a list for stderr, and increments *count. */
-void census_add_name(struct buf *names, size_t *count, const char *about);
+/* Appends the member's name, or else its address, to a list for stderr that
+ * begins with the label. Increments *count. */
+void census_add_member(struct buf *names, size_t *count, const char *label,
+		       const struct member_record *m);
 /* Formats the output of --members: its lines, and in *notice a sentence for
  * stderr, if one is needed. */
 void census_print(struct snapshot list, bool all, bool json, struct buf *lines,

@@ -50,10 +50,16 @@ bool machine_next(struct bytes *rest, struct member_record *out)
 	return false;
 }
 
-bool machine_is_known(struct bytes records, const char *name)
+bool machine_find(struct bytes records, const char *name,
+		  struct member_record *out)
 {
-	for (struct member_record m; machine_next(&records, &m);)
-		if (about_compare_names(m.about, name) == 0)
+	while (machine_next(&records, out))
+		if (about_compare_names(out->about, name) == 0)
 			return true;
 	return false;
+}
+
+bool machine_is_known(struct bytes records, const char *name)
+{
+	return machine_find(records, name, &(struct member_record){ 0 });
 }

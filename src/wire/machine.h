@@ -18,6 +18,9 @@ struct machine_data machine_data(const struct addr *address, const char *tags);
 /* Takes the next machine off a sequence of records, as MEMBER_ABSENT. Skips
  * deletions and unreadable data. Returns false at the end. */
 bool machine_next(struct bytes *rest, struct member_record *out);
+/* Finds the machine of that name, and returns whether there is one. */
+bool machine_find(struct bytes records, const char *name,
+		  struct member_record *out);
 /* Returns whether the records have a machine of that name. */
 bool machine_is_known(struct bytes records, const char *name);
 

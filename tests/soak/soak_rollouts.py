@@ -1,10 +1,13 @@
 """--applied under faults, judged by what the hooks have written, and with 100 machines."""
 
 import collections
+import contextlib
 import os
 import random
+import shutil
 import statistics
 import subprocess
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,14 +15,16 @@ import hosts
 import pytest
 from journal_host import numbered
 from local_host import KEY, OBEY_FILE_MODES
-from machine_helpers import gather, machine, rows
-from net import PEER, SLOW
+from machine_helpers import gather, machine, rows, verdicts
+from net import PEER, SLOW, wait_until
 
 pytestmark = pytest.mark.slow
 ROLLOUTS, MACHINES = 200, 5
-DATA = ["1", "2", "3", "gone"]  # few, so that rollouts often go back to earlier data
+DATA = ["1", "2", "gone", "gone"]  # few, so that rollouts often go back to earlier data
+RESTARTS = ["kill", "restore", "wipe", "lose values"]
 # A run that fails or is killed leaves the service broken.
-HOOK = """data=$(cat)${SEEDPEER_VALUE_DELETED:+gone}
+HOOK = """[ $SEEDPEER_VALUE_KEY = site ] || { sleep 0.1; exit; }
+data=$(cat)${SEEDPEER_VALUE_DELETED:+gone}
 echo "$(date +%s%N) broken" >>history
 sleep "$(cat pause)"
 [ ! -e fails ] || exit 3
@@ -46,19 +51,64 @@ def roll_out(host, data, relayed):
     return [row["result"] for row in rows(done)], done.returncode == 0 and (began, time.time_ns())
 
 
+def replace_state(host, fault):
+    """Changes the state_dir of a stopped daemon; the hook's files stay. A kill makes a backup."""
+    state, backup = host.directory / "state", host.directory / "backup"
+    if fault == "kill":
+        shutil.rmtree(backup, ignore_errors=True)
+        shutil.copytree(state, backup)
+    elif fault == "lose values":
+        for path in state.glob("values.db*"):
+            path.unlink()
+    else:
+        shutil.rmtree(state)
+    if fault == "restore" and backup.exists():
+        shutil.copytree(backup, state)
+
+
+@contextlib.contextmanager
+def steady_writer(pool, fleet):
+    """Writes another key of the hook five times a second."""
+    def write():
+        while not done.wait(0.2):
+            random.choice(fleet).run("--put", "busy", str(time.time()), "--wait=0.2")
+    done = threading.Event()
+    writer = pool.submit(write)
+    try:
+        yield
+    finally:
+        done.set()
+        writer.result()
+
+
+def seconds_to_show(asker, victim):
+    """Lets a hook fail for good, and returns how long --applied takes to report it."""
+    (victim.directory / "fails").touch()
+    began = time.monotonic()
+    assert asker.run("--put", "site", str(began)).returncode == 0
+    for keys in ["site"], []:
+        wait_until(lambda: f"{victim.directory.name} failed" in verdicts(
+            asker.run("--applied", "--all", "--json", *keys))[1], 10, "the failure shows")
+    (victim.directory / "fails").unlink()
+    return time.monotonic() - began
+
+
 def disturb(town, fleet, rng, fault):
     number = rng.randrange(len(fleet))
     host = fleet[number]
     time.sleep(rng.uniform(0, 0.2))
-    if fault == "kill":
+    if fault in RESTARTS:
         host.process.kill()
+        replace_state(host, fault)
     elif fault == "cut":
         town.cut([number], verdict=rng.choice(["drop", "reject with tcp reset"]))
     elif fault == "fail":
         (host.directory / "fails").touch()
     time.sleep(rng.choice([0.1, 0.5, 1.5]) if fault != "none" else 0)
-    if fault == "kill":
+    if fault in RESTARTS:
         host.up()
+    if fault == "restore":
+        assert host.run("--to", "rerun", ">").returncode == 0
     town.heal()
     (host.directory / "fails").unlink(missing_ok=True)
 
@@ -85,14 +135,17 @@ def test_status_0_is_never_false(net, figures):
         pytest.skip(reason)
     seed = int(os.environ.get("SEED", time.time()))
     rng, results, successes = random.Random(seed), collections.Counter(), 0
-    with hosts.Hosts(MACHINES) as town, ThreadPoolExecutor() as pool:
+    delays = []
+    with (hosts.Hosts(MACHINES) as town, ThreadPoolExecutor() as pool,
+          contextlib.ExitStack() as writing):
         fleet = start_fleet(net, town)
+        writing.enter_context(steady_writer(pool, fleet))
         for number in range(ROLLOUTS):
             (rng.choice(fleet).directory / "pause").write_text(rng.choice(["0", "0.05", "0.3"]))
             operators = rng.sample(fleet, rng.choice([1, 1, 2]))
             runs = [(data, pool.submit(roll_out, host, data, rng.random() < 0.5))
                     for host, data in zip(operators, rng.choices(DATA, k=2))]
-            disturb(town, fleet, rng, rng.choice(["none", "kill", "cut", "fail"]))
+            disturb(town, fleet, rng, rng.choice(["none", "cut", "fail", *RESTARTS]))
             for data, run in runs:
                 words, period = run.result()
                 results.update(words)
@@ -100,9 +153,13 @@ def test_status_0_is_never_false(net, figures):
                 wrong = [host.directory.name for host in fleet
                          if period and not has_served(host, data, *period)]
                 assert wrong == [], f"SEED={seed}, rollout {number} of {data} in {period}"
+            if number % 10 == 0:
+                delays.append(seconds_to_show(*rng.sample(fleet, 2)))
+        writing.close()
         assert net.close() == []
     figures(f"{ROLLOUTS} rollouts with SEED={seed}: {successes} commands had status 0, all true; "
-            f"results: {dict(results)}")
+            f"results: {dict(results)}; lasting failures showed within {max(delays):.1f} s")
+    assert max(delays) < 10 * SLOW
     assert successes > ROLLOUTS / 4 and results["failed"] > 0 and results["replaced"] > 0
 
 

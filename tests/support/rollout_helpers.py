@@ -1,6 +1,7 @@
 """Machines with a value hook and a query, and an operator with or without the key."""
 
 import json
+import re
 
 from local_host import KEY
 from machine_helpers import gather, machine
@@ -64,5 +65,6 @@ class Command:
         return {row["name"]: row for row in map(json.loads, self.process.out().splitlines())}
 
     def texts(self):
-        """Waits for it, and returns its status, stdout and stderr."""
-        return self.process.wait(90 * SLOW), self.process.out().decode(), self.process.err()
+        """Waits for it, and returns its status, stdout without the ages of failures, and stderr."""
+        return (self.process.wait(90 * SLOW),
+                re.sub(r" for \d+ s", "", self.process.out().decode()), self.process.err())

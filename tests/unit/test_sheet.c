@@ -50,6 +50,15 @@ static const struct row {
 	{ GOOD "running\t0" B, GOOD "applied\t1" B_AGAIN,
 	  .verdict = SHEET_MET },
 	{ GOOD "running\t0" B, GOOD "applied\t1" B_MOVED,
+	  .verdict = SHEET_MET },
+	{ GOOD "running\t0" B "applied\t1" B_MOVED, GOOD "applied\t1" B_MOVED,
+	  .verdict = SHEET_OPEN }, /* two daemons with one name */
+	{ GOOD "unreachable\t0" B "applied\t1" B_MOVED,
+	  GOOD "applied\t1" B_MOVED, .verdict = SHEET_MET },
+	{ GOOD "unreachable\t0d" B, GOOD, .verdict = SHEET_MET },
+	{ GOOD "unreachable\t0" B, GOOD, .verdict = SHEET_OPEN },
+	{ GOOD "skipped\t1" B, GOOD "unreachable\t0" B, .verdict = SHEET_MET },
+	{ GOOD "skipped\t1" B, GOOD "unreachable\t0" B_AGAIN,
 	  .verdict = SHEET_OPEN },
 	{ GOOD "running\t0" B, GOOD "applied\t1" C_FOR_B,
 	  .verdict = SHEET_OPEN },
@@ -86,6 +95,48 @@ TEST(the_verdict_needs_every_member_in_the_last_round)
 			fail_msg("row %td", r - table);
 		sheet_free(&earlier);
 		sheet_free(&now);
+	}
+}
+
+TEST(a_daemon_that_has_answered_is_never_doubtful)
+{
+	struct request q = { .applied = true, .selection = { "", "" } };
+	struct sheet earlier = { 0 }, now = { 0 };
+
+	assert_true(parse(&earlier, ALL "running\t0" B) &&
+		    parse(&now, ALL "unreachable\t0d" B) &&
+		    sheet_keep_missing(&now, &q, earlier.rows, 1) &&
+		    !now.rows[0].doubtful);
+	sheet_free(&earlier);
+	sheet_free(&now);
+}
+
+TEST(a_member_is_back_only_as_a_new_run_of_its_daemon)
+{
+	static const char *const rows[][3] = {
+		{ ALL "ok\t0" B, ALL "ok\t0" B, "not-restarted" },
+		{ ALL "ok\t0" B, ALL "ok\t0" B_AGAIN, "back" },
+		{ ALL "ok\t0" B, ALL "ok\t0" B_MOVED, "back" },
+		{ ALL "ok\t0" B, ALL "ok\t0" B "ok\t0" B_MOVED,
+		  "not-restarted" },
+		{ ALL "ok\t0" B "ok\t0" B_MOVED, ALL "ok\t0" B_MOVED,
+		  "not-returned" },
+		{ ALL "ok\t0" B, ALL, "not-returned" },
+		{ ALL "ok\t0" B, ALL "ok\t0" C_FOR_B, "not-returned" },
+		{ ALL "ok\t0" B, ALL "skipped\t0" B_AGAIN, "not-returned" },
+		{ ALL "ok\t0" B, ALL "unreachable\t0" B_AGAIN, "not-returned" },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct sheet before = { 0 }, pings = { 0 };
+		const char *word;
+
+		assert_true(parse(&before, rows[i][0]) &&
+			    parse(&pings, rows[i][1]));
+		word = sheet_judge_restart(&pings, before.rows);
+		assert_string_equal(word != NULL ? word : "back", rows[i][2]);
+		sheet_free(&before);
+		sheet_free(&pings);
 	}
 }
 

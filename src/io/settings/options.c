@@ -13,6 +13,7 @@
 #define TEXT_COLUMN 30 /* of a help text, where the explanations start */
 #define COUNT_MAX INT64_MAX
 #define APPLIED_WAIT_MS 60000 /* after a write */
+#define RESTART_WAIT_MS 600000
 #define HEADING (-1)          /* the letter of a row that begins a group */
 
 enum { FOR_SEED = 1 << PROGRAM_SEED, FOR_PEER = 1 << PROGRAM_PEER };
@@ -52,6 +53,7 @@ enum {
 	OPT_EXPECT,
 	OPT_ALL,
 	OPT_NO_CANCEL,
+	OPT_AWAIT_RESTART,
 	OPT_FORGET,
 	OPT_INIT,
 	OPT_JOIN,
@@ -132,6 +134,10 @@ static const struct row rows[] = {
 	{ "batch", "N", OPT_BATCH, FOR_PEER, 0, NULL, NULL,
 	  "with --query: run on N members at a time, in order\n"
 	  "of name, and stop after a failure" },
+	{ "await-restart", NULL, OPT_AWAIT_RESTART, FOR_PEER,
+	  FLAG(await_restart), NULL, NULL,
+	  "with --query: a member succeeds only once it has\n"
+	  "restarted and is back (default --wait 10m)" },
 	{ "no-cancel", NULL, OPT_NO_CANCEL, FOR_PEER, FLAG(no_cancel), NULL,
 	  NULL,
 	  "with --query: let the programs run to their end,\n"
@@ -704,6 +710,8 @@ static int check_query(const struct reading *r)
 		      "--receive or --trace";
 	else if (o->no_cancel && o->query == NULL)
 		why = "--no-cancel needs --query";
+	else if (o->await_restart && o->query == NULL)
+		why = "--await-restart needs --query";
 	else if (asks && o->wait_ms == 0)
 		why = "--query, --confirm and --applied need a --wait above 0";
 	else if (o->query == NULL)
@@ -899,6 +907,8 @@ static int check_usage(const struct reading *r)
 
 	if (o->applied)
 		expand_applied(r->o);
+	if (o->await_restart && !o->wait_given)
+		r->o->wait_ms = RESTART_WAIT_MS;
 	if (status == GO_ON && o->ttl_ms != 0 && (!o->send || o->trace))
 		return usage_error(r, "--ttl needs --send", "", "");
 	if (status == GO_ON && o->fallback != NULL && !o->get)

@@ -47,7 +47,7 @@ struct options {
 	const char *join;         /* the join file, or NULL */
 	const char *setup_listen; /* --listen with either of them, or NULL */
 	bool skip_key; /* --check: the key file is private to the service */
-	bool confirm, all, no_cancel;
+	bool confirm, all, no_cancel, await_restart;
 	const char *forget; /* the last of these names, or NULL */
 	const char *forget_names[OPTIONS_FORGET_MAX];
 	size_t forget_count;

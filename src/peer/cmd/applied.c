@@ -4,11 +4,15 @@
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "peer/cmd/query.h"
+#include "peer/cmd/remote.h"
 #include "peer/cmd/value_hints.h"
+#include "roster/census.h"
 
 #include <poll.h>
 #include <stdio.h>
+#include <unistd.h>
 
+#define APPLIED_KEYS_MAX 1000 /* without earlier deletions */
 #define GRACE_MS 1000 /* beyond --wait, for the last answers */
 /* From the start of one round to that of the next; it doubles. */
 #define PACE_FIRST_MS 125
@@ -66,18 +70,22 @@ int applied_prepare(const struct options *o, size_t keys)
 static void show_progress(const struct request *q)
 {
 	size_t open = 0, failed = 0;
-	char text[100];
+	struct buf names = { 0 };
+	char text[400];
 
 	for (size_t i = 0; i < latest.count; i++) {
 		const struct sheet_row *r = &latest.rows[i];
 
-		open += !r->settled;
+		if (!r->settled)
+			census_add_member(&names, &open,
+					  "; pending: ", &r->member);
 		failed += r->settled &&
 			  request_weigh(q, r->word) == STANDING_FAILURE;
 	}
 	(void)snprintf(text, sizeof text,
-		       "waiting for %zu of %zu members, %zu failed ", open,
-		       latest.count, failed);
+		       "waiting for %zu of %zu members, %zu failed%s ", open,
+		       latest.count, failed, buf_said(&names));
+	buf_free(&names);
 	query_show(latest.count > 0 ? text : "");
 }
 
@@ -88,6 +96,11 @@ static int ask_round(struct options *o, struct request *q, struct buf *why)
 	struct sheet next = { 0 };
 	int status = query_round(o, q, &next);
 
+	if (q->fresh && strcmp(buf_said(&next.notes), REMOTE_TOO_OLD) == 0) {
+		q->fresh = false; /* a daemon of 0.5.0 relays the rest */
+		sheet_free(&next);
+		status = query_round(o, q, &next);
+	}
 	buf_reset(why);
 	if (status != EXIT_DONE) {
 		buf_str(why, buf_said(&next.notes));
@@ -163,6 +176,10 @@ static void summarize(const struct request *q, struct buf *out)
 	else
 		buf_str(&verb, "reported no failed or waiting value");
 	tally_text(&t, q, buf_said(&verb), out);
+	for (size_t i = 0, named = 0; i < latest.count && t.no_hook > 0; i++)
+		if (strcmp(latest.rows[i].word, "no-hook") == 0)
+			census_add_member(out, &named, "; no hook on ",
+					  &latest.rows[i].member);
 	buf_str(out, buf_said(&latest.notes));
 	buf_free(&verb);
 }
@@ -170,7 +187,9 @@ static void summarize(const struct request *q, struct buf *out)
 /* Asks about the records with those stamps; without any, about all keys. */
 static int ask(struct options *o, struct bytes stamps)
 {
-	struct request q = { .applied = true, .stamps = stamps };
+	struct request q = { .applied = true,
+			     .fresh = o->confirm,
+			     .stamps = stamps };
 	struct buf lines = { 0 }, summary = { 0 };
 	int status;
 
@@ -178,7 +197,8 @@ static int ask(struct options *o, struct bytes stamps)
 	status = o->confirm || o->wait_given ? repeat_rounds(o, &q, &summary)
 					     : ask_round(o, &q, &summary);
 	if (status == EXIT_DONE) {
-		sheet_print(&latest, &latest, &q, &lines);
+		sheet_print(&latest, &latest, &q, isatty(STDOUT_FILENO),
+			    &lines);
 		summarize(&q, &summary);
 		if (sheet_judge(&latest, &q) != SHEET_MET)
 			status = EXIT_FAILED;
@@ -217,15 +237,18 @@ static int read_stamps(const struct options *o, struct value_client *c,
 	struct value_result r = value_client_call(c, q, &records);
 	size_t n = values_sort(bytes_of(&records), true, &sorted);
 	const struct record *v = (const void *)sorted.data;
+	size_t live = 0;
 	int status;
 
-	for (size_t i = 0; i < n && !sorted.failed; i++)
+	for (size_t i = 0; i < n && !sorted.failed; i++) {
 		record_add_stamp(stamps, &v[i]);
+		live += !v[i].deleted;
+	}
 	if (sorted.failed || stamps->failed)
 		r = value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM));
-	else if (n > APPLIED_KEYS_MAX)
+	else if (live > APPLIED_KEYS_MAX)
 		r = value_failure(VALUE_REFUSED,
-				  "%zu keys match; the limit is 1,000", n);
+				  "%zu keys match; the limit is 1,000", live);
 	if (r.status != VALUE_OK)
 		complain("peer: %s\n", r.reason);
 	status = value_exit_status(r.status);

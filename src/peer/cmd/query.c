@@ -5,18 +5,14 @@
 #include "io/net/seed_names.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
-#include "io/os/files.h"
 #include "io/os/signals.h"
 #include "io/settings/service_user.h"
-#include "member/query.h"
 #include "peer/cmd/machines.h"
 #include "peer/cmd/remote.h"
 #include "peer/relay.h"
 #include "peer/verdict.h"
 #include "query/round.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -26,13 +22,28 @@
 #include <unistd.h>
 
 #define CONFIRM_MIN_MS 1000 /* however short the TTL is */
-#define PIPED_MS 50 /* for the writer of a pipe that has just started */
 #define BUSY_MS 20  /* between tries for a place in the relay */
 
+/* A line that wraps could not be erased, so it is cut to the terminal. */
 void query_show(const char *text)
 {
-	if (isatty(STDERR_FILENO))
-		complain("\r\033[K%s", text);
+	struct winsize size;
+
+	if (ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0)
+		complain("\r\033[K%.*s", size.ws_col - 1, text);
+}
+
+struct addr query_own_daemon(const struct options *o)
+{
+	struct profile profile = options_profile(o);
+	struct attach a = { &profile, &o->config, .stop_fd = -1,
+			    .conn.fd = -1 };
+	struct buf why = { 0 };
+	bool found = attach_daemon(&a, &why) >= OFFER_PARTIAL;
+
+	framed_close(&a.conn);
+	buf_free(&why);
+	return found ? a.daemon.addr : (struct addr){ 0 };
 }
 
 static void print_lines(struct buf *lines)
@@ -44,7 +55,7 @@ static void print_lines(struct buf *lines)
 	lines->len = 0;
 }
 
-static void progress(struct buf *lines, size_t done, size_t total)
+void query_progress(struct buf *lines, size_t done, size_t total)
 {
 	static size_t shown = SIZE_MAX;
 	char text[80];
@@ -112,7 +123,8 @@ static int route(const struct options *o, const struct request *q,
 	const struct config *c = &o->config;
 	struct round_options how = { .snapshot.quiet = q->applied || q->group,
 				     .machines = machines,
-				     .progress = q->sheet ? NULL : progress };
+				     .progress =
+					     q->sheet ? NULL : query_progress };
 	struct signer signer;
 	int status = stand_in_for_daemon(o);
 
@@ -127,6 +139,8 @@ static int route(const struct options *o, const struct request *q,
 			query_show("asking through the local daemon ");
 		status = remote_ask(o, q, lines, summary);
 	} else {
+		if (q->applied && q->stamps.n == 0)
+			how.own = query_own_daemon(o);
 		how.snapshot.config = spread_seeds(c);
 		status = keys_start(&how.snapshot.keys, "peer",
 				    c->security.key_file);
@@ -218,130 +232,9 @@ int query_finish(int status, struct buf *lines, struct buf *summary)
 	return status;
 }
 
-/* --- one group at a time --- */
-
-struct batches {
-	const struct options *options;
-	struct request *request;
-	struct sheet plan; /* the members at the start */
-	struct tally tally;
-	bool stopped;
-	struct buf lines, summary;
-};
-
-static void report_rows(struct batches *b, const struct sheet *s)
-{
-	for (size_t i = 0; i < s->count; i++) {
-		const struct sheet_row *r = &s->rows[i];
-
-		tally_add(&b->tally, b->request, r->word);
-		b->stopped |=
-			request_weigh(b->request, r->word) == STANDING_FAILURE;
-	}
-	sheet_print(s, &b->plan, b->request, &b->lines);
-	progress(&b->lines, b->tally.asked + b->tally.skipped, b->plan.count);
-}
-
-/* Runs the query on those members of the plan, and reports them. */
-static int run_group(struct batches *b, struct sheet group)
-{
-	struct request *q = b->request;
-	struct sheet results = { 0 };
-	struct buf text = { 0 };
-	int status = EXIT_FAILED;
-	const char *why;
-
-	for (size_t i = 0; i < group.count; i++)
-		request_add_member(&text, &group.rows[i].member);
-	q->group = buf_text(&text);
-	q->deadline_ms = clock_ms() + b->options->wait_ms;
-	if (q->group != NULL)
-		status = query_round(b->options, q, &results);
-	if (status == EXIT_DONE &&
-	    !sheet_keep_missing(&results, q, group.rows, group.count))
-		status = EXIT_FAILED;
-	why = buf_said(&results.notes);
-	for (size_t i = 0; i < group.count && strstr(why, REMOTE_LOST); i++) {
-		strcpy(group.rows[i].word, "disconnected");
-		free(group.rows[i].line);
-		group.rows[i].line = NULL;
-	}
-	report_rows(b, status == EXIT_DONE ? &results : &group);
-	if (status != EXIT_DONE)
-		buf_fmt(&b->summary, "%s; ", why);
-	sheet_free(&results);
-	buf_free(&text);
-	return status;
-}
-
-/* Moves the absent machines to the front, so that they take no place in a
- * group. Returns their number. */
-static size_t put_absent_first(struct sheet *s)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < s->count; i++) {
-		struct sheet_row row = s->rows[i];
-
-		if (row.member.state != MEMBER_ABSENT)
-			continue;
-		memmove(s->rows + n + 1, s->rows + n, (i - n) * sizeof row);
-		s->rows[n++] = row;
-	}
-	return n;
-}
-
-static int run_batches(struct batches *b)
-{
-	struct request *q = b->request;
-	struct sheet *plan = &b->plan;
-	size_t done;
-	int status;
-
-	q->lists = true;
-	status = query_round(b->options, q, plan);
-	q->lists = false;
-	if (status != EXIT_DONE) {
-		buf_str(&b->summary, buf_said(&plan->notes));
-		return status;
-	}
-	done = put_absent_first(plan);
-	report_rows(b, &(struct sheet){ plan->rows, .count = done });
-	b->stopped = false; /* they were absent from the start */
-	while (done < plan->count) {
-		struct sheet group = { plan->rows + done,
-				       .count = plan->count - done };
-
-		if (group.count > b->options->batch)
-			group.count = (size_t)b->options->batch;
-		done += group.count;
-		if (b->stopped)
-			report_rows(b, &group);
-		else
-			status = run_group(b, group);
-	}
-	tally_text(&b->tally, q, "succeeded", &b->summary);
-	buf_str(&b->summary, buf_said(&plan->notes));
-	if (status == EXIT_DONE &&
-	    !request_is_met(q, b->tally.asked, b->tally.ok, plan->partial))
-		status = EXIT_FAILED;
-	return status;
-}
-
 /* --- the commands --- */
 
-static int ask_in_batches(const struct options *o, struct request *q)
-{
-	struct batches b = { .options = o, .request = q };
-	int status;
-
-	query_describe(o, q);
-	status = run_batches(&b);
-	sheet_free(&b.plan);
-	return query_finish(status, &b.lines, &b.summary);
-}
-
-static int ask(struct options *o, struct request *q)
+int query_ask(struct options *o, struct request *q)
 {
 	struct buf machines = { 0 }, lines = { 0 }, summary = { 0 };
 	int status = machines_fetch(o, &machines);
@@ -353,61 +246,6 @@ static int ask(struct options *o, struct request *q)
 		buf_str(&summary, query_spread_note(o));
 	buf_free(&machines);
 	return query_finish(status, &lines, &summary);
-}
-
-/* Returns the reason for a failure, or NULL. */
-static const char *read_data(const struct options *o, struct buf *data)
-{
-	if (o->file != NULL) {
-		int fd = strcmp(o->file, "-") == 0
-				 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
-				 : open(o->file, O_RDONLY | O_CLOEXEC);
-		enum err e = fd < 0 ? ERR_SYSTEM
-				    : files_read_all(fd, QUERY_DATA_MAX, data);
-
-		files_close(fd);
-		if (e == ERR_SYSTEM)
-			return strerror(errno);
-	} else if (o->message_count > 0) {
-		buf_str(data, o->messages[0]);
-	}
-	return data->len > QUERY_DATA_MAX ? "at most 65536 bytes are allowed"
-					  : NULL;
-}
-
-/* Warns if stdin has data. It does not read it, because the command may run in
- * a shell loop that reads stdin. */
-static void warn_of_stdin(const struct options *o)
-{
-	struct pollfd in = { STDIN_FILENO, POLLIN, 0 };
-	int bytes = 0;
-
-	if (o->file == NULL && o->message_count == 0 && !isatty(in.fd) &&
-	    poll(&in, 1, PIPED_MS) > 0 && ioctl(in.fd, FIONREAD, &bytes) == 0 &&
-	    bytes > 0)
-		complain(
-			"peer: warning: the data on stdin is not passed to the "
-			"query; add --file - for that, or </dev/null\n");
-}
-
-int command_query(struct options *o)
-{
-	struct buf data = { 0 }, text = { 0 };
-	const char *why = read_data(o, &data);
-	struct request q = { .name = o->query,
-			     .data = query_encode(&data, &text) };
-	int status = EXIT_FAILED;
-
-	if (data.failed || text.failed)
-		why = err_text(ERR_NOMEM);
-	warn_of_stdin(o);
-	if (why == NULL)
-		status = o->batch > 0 ? ask_in_batches(o, &q) : ask(o, &q);
-	else
-		complain("peer: the data of the query: %s\n", why);
-	buf_free(&data);
-	buf_free(&text);
-	return status;
 }
 
 int command_confirm(struct options *o, const struct published *sent)
@@ -428,11 +266,12 @@ int command_confirm(struct options *o, const struct published *sent)
 		complain("peer: cannot confirm: out of memory\n");
 		return EXIT_FAILED;
 	}
-	return q.range_count > 0 ? ask(o, &q) : EXIT_DONE;
+	return q.range_count > 0 ? query_ask(o, &q) : EXIT_DONE;
 }
 
 int command_confirm_writes(struct options *o, struct bytes stamps)
 {
-	return stamps.n > 0 ? ask(o, &(struct request){ .stamps = stamps })
-			    : EXIT_DONE;
+	return stamps.n > 0
+		       ? query_ask(o, &(struct request){ .stamps = stamps })
+		       : EXIT_DONE;
 }

@@ -6,7 +6,6 @@
 #include "io/settings/options.h"
 #include "query/sheet.h"
 
-int command_query(struct options *o);
 /* After the sender has left the network. */
 int command_confirm(struct options *o, const struct published *sent);
 /* The same for writes to values, by the stamps of their records. */
@@ -23,5 +22,11 @@ void query_show(const char *text);
 const char *query_spread_note(const struct options *o);
 /* Prints and frees both texts. Returns the status, unless stdout has failed. */
 int query_finish(int status, struct buf *lines, struct buf *summary);
+/* Prints and removes the lines, and shows how many members are left. */
+void query_progress(struct buf *lines, size_t done, size_t total);
+/* Runs one round, prints its results, and returns the exit status. */
+int query_ask(struct options *o, struct request *q);
+/* Returns the address of the local daemon; its port is 0 if there is none. */
+struct addr query_own_daemon(const struct options *o);
 
 #endif

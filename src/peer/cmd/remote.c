@@ -321,10 +321,11 @@ static void write_request(const struct request *q, struct buf *b)
 
 	buf_str(b, CONTROL_RELAY);
 	if (q->all || q->no_cancel || q->stamps.n > 0 || more)
-		buf_fmt(b, FLAGS_PREFIX "%s%s%s%s%s%s%s\n", q->all ? "a" : "",
+		buf_fmt(b, FLAGS_PREFIX "%s%s%s%s%s%s%s%s\n", q->all ? "a" : "",
 			q->no_cancel ? "n" : "", q->stamps.n > 0 ? "w" : "",
 			q->sheet ? "s" : "", q->lists ? "l" : "",
-			q->applied ? "p" : "", more ? "m" : "");
+			q->applied ? "p" : "", q->fresh ? "f" : "",
+			more ? "m" : "");
 	if (more)
 		buf_fmt(b, "%s\n%s\n%lld\n", q->selection.names,
 			q->group != NULL ? q->group : "",
@@ -364,8 +365,10 @@ int remote_ask(const struct options *o, const struct request *q,
 			q->stamps.n > 0 && !q->applied
 				? "the values were written, but are too many "
 				  "to confirm through the daemon"
-				: "the local daemon is too old to relay this "
-				  "request");
+			: q->stamps.n > CONTROL_RELAY_LINE_MAX / 2
+				? "too many keys to ask about through the "
+				  "daemon"
+				: REMOTE_TOO_OLD);
 		buf_reset(&a.output);
 		a.status = EXIT_FAILED;
 	}

@@ -1,0 +1,295 @@
+#include "peer/cmd/run_query.h"
+
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "member/query.h"
+#include "peer/cmd/query.h"
+#include "peer/cmd/remote.h"
+#include "roster/census.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#define PIPED_MS 50 /* for the writer of a pipe that has just started */
+#define PING_MS 10000
+#define PAUSE_FIRST_MS 125 /* between pings; it doubles */
+#define PAUSE_MAX_MS 2000
+
+/* --- one group at a time --- */
+
+struct batches {
+	const struct options *options;
+	struct request *request;
+	struct sheet plan; /* the members at the start */
+	struct tally tally;
+	bool stopped;
+	struct buf lines, summary;
+};
+
+static void report_rows(struct batches *b, const struct sheet *s)
+{
+	for (size_t i = 0; i < s->count; i++) {
+		const struct sheet_row *r = &s->rows[i];
+
+		tally_add(&b->tally, b->request, r->word);
+		b->stopped |=
+			request_weigh(b->request, r->word) == STANDING_FAILURE;
+	}
+	sheet_print(s, &b->plan, b->request, false, &b->lines);
+	query_progress(&b->lines, b->tally.asked + b->tally.skipped,
+		       b->plan.count);
+}
+
+static void set_word(struct sheet_row *r, const char *word)
+{
+	if (strcmp(r->word, word) == 0)
+		return;
+	(void)snprintf(r->word, sizeof r->word, "%s", word);
+	free(r->line);
+	r->line = NULL;
+}
+
+/* Pings the members of the rows that are not settled, at any address. */
+static void ping_open(const struct batches *b, const struct sheet *s,
+		      struct sheet *pings)
+{
+	static struct options brief;
+	struct request q = { .name = CONFIG_QUERY_PING };
+	struct buf group = { 0 }, names = { 0 };
+
+	for (size_t i = 0, named = 0; i < s->count; i++) {
+		const struct sheet_row *r = &s->rows[i];
+
+		if (r->settled)
+			continue;
+		request_add_member(&group, &r->member, false);
+		request_add_member(&group, &r->member, sheet_may_move(r));
+		census_add_member(&names, &named, "waiting for the restart of ",
+				  &r->member);
+	}
+	query_show(buf_said(&names));
+	brief = *b->options;
+	brief.wait_ms = PING_MS;
+	brief.all = brief.all && query_own_daemon(&brief).port != 0;
+	brief.no_cancel = false;
+	query_describe(&brief, &q);
+	q.group = buf_said(&group);
+	(void)query_round(&brief, &q, pings);
+	buf_free(&group);
+	buf_free(&names);
+}
+
+/* Waits until the members are back as new runs. A restart may have cut off the
+ * answer, so `disconnected` can still become a success. */
+static void await_restarts(const struct batches *b, struct sheet *s)
+{
+	int64_t end_ms = b->request->deadline_ms;
+	size_t open = 0;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row *r = &s->rows[i];
+
+		r->settled = strcmp(r->word, "ok") != 0 &&
+			     strcmp(r->word, "disconnected") != 0;
+		open += !r->settled;
+	}
+	for (int pause_ms = PAUSE_FIRST_MS; open > 0;
+	     pause_ms = clock_sooner(2 * pause_ms, PAUSE_MAX_MS)) {
+		struct sheet pings = { 0 };
+
+		(void)poll(NULL, 0, clock_sooner(pause_ms, clock_left(end_ms)));
+		ping_open(b, s, &pings);
+		for (size_t i = 0; i < s->count; i++) {
+			struct sheet_row *r = &s->rows[i];
+			const char *word = sheet_judge_restart(&pings, r);
+
+			if (r->settled || (word != NULL && clock_ms() < end_ms))
+				continue;
+			set_word(r, word != NULL ? word : "ok");
+			r->settled = true;
+			open--;
+		}
+		sheet_free(&pings);
+	}
+}
+
+/* Runs the query on those members of the plan, and reports them. own: the group
+ * is the local daemon, which may be the relay that restarts. */
+static int run_group(struct batches *b, struct sheet group, bool own)
+{
+	struct request *q = b->request;
+	struct sheet results = { 0 }, *rows = &group;
+	struct buf text = { 0 };
+	int status = EXIT_FAILED;
+	bool lost;
+
+	for (size_t i = 0; i < group.count; i++)
+		request_add_member(&text, &group.rows[i].member, false);
+	q->group = buf_text(&text);
+	q->deadline_ms = clock_ms() + b->options->wait_ms;
+	if (q->group != NULL)
+		status = query_round(b->options, q, &results);
+	if (status == EXIT_DONE &&
+	    !sheet_keep_missing(&results, q, group.rows, group.count))
+		status = EXIT_FAILED;
+	lost = strstr(buf_said(&results.notes), REMOTE_LOST) != NULL;
+	for (size_t i = 0; i < group.count && lost; i++)
+		set_word(&group.rows[i], "disconnected");
+	if (status == EXIT_DONE)
+		rows = &results;
+	else if (lost && own)
+		status = EXIT_DONE;
+	else
+		buf_fmt(&b->summary, "%s; ", buf_said(&results.notes));
+	if (status == EXIT_DONE && b->options->await_restart)
+		await_restarts(b, rows);
+	report_rows(b, rows);
+	sheet_free(&results);
+	buf_free(&text);
+	return status;
+}
+
+/* Moves rows to the front, and returns their number: those that are not to be
+ * started, and with `last` all that have another address. */
+static size_t put_first(struct sheet *s, const struct addr *last)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row row = s->rows[i];
+
+		if (strcmp(row.word, "not-started") == 0 &&
+		    (last == NULL || addr_equal(&row.member.id.addr, last)))
+			continue;
+		memmove(s->rows + n + 1, s->rows + n, (i - n) * sizeof row);
+		s->rows[n++] = row;
+	}
+	return n;
+}
+
+/* Runs the plan. A restart of this machine may end the command or its relay, so
+ * it comes last, and alone. */
+static int run_groups(struct batches *b)
+{
+	const struct options *o = b->options;
+	struct sheet *plan = &b->plan;
+	struct addr own =
+		o->await_restart ? query_own_daemon(o) : (struct addr){ 0 };
+	size_t done = put_first(plan, NULL), others = put_first(plan, &own);
+	int status = EXIT_DONE;
+
+	report_rows(b, &(struct sheet){ plan->rows, .count = done });
+	b->stopped = false; /* they were absent from the start */
+	while (done < plan->count) {
+		struct sheet group = { plan->rows + done,
+				       .count = done < others ? others - done
+							      : 1 };
+
+		if (o->batch > 0 && group.count > o->batch)
+			group.count = (size_t)o->batch;
+		done += group.count;
+		if (b->stopped)
+			report_rows(b, &group);
+		else
+			status = run_group(b, group, done > others);
+	}
+	return status;
+}
+
+static int run_batches(struct batches *b)
+{
+	struct request *q = b->request;
+	struct sheet *plan = &b->plan;
+	int status;
+
+	q->lists = true;
+	status = query_round(b->options, q, plan);
+	q->lists = false;
+	if (status != EXIT_DONE) {
+		buf_str(&b->summary, buf_said(&plan->notes));
+		return status;
+	}
+	status = run_groups(b);
+	tally_text(&b->tally, q, "succeeded", &b->summary);
+	buf_str(&b->summary, buf_said(&plan->notes));
+	if (status == EXIT_DONE &&
+	    !request_is_met(q, b->tally.asked, b->tally.ok, plan->partial))
+		status = EXIT_FAILED;
+	return status;
+}
+
+/* --- the command --- */
+
+static int ask_in_batches(const struct options *o, struct request *q)
+{
+	struct batches b = { .options = o, .request = q };
+	int status;
+
+	query_describe(o, q);
+	status = run_batches(&b);
+	sheet_free(&b.plan);
+	return query_finish(status, &b.lines, &b.summary);
+}
+
+/* Returns the reason for a failure, or NULL. */
+static const char *read_data(const struct options *o, struct buf *data)
+{
+	if (o->file != NULL) {
+		int fd = strcmp(o->file, "-") == 0
+				 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+				 : open(o->file, O_RDONLY | O_CLOEXEC);
+		enum err e = fd < 0 ? ERR_SYSTEM
+				    : files_read_all(fd, QUERY_DATA_MAX, data);
+
+		files_close(fd);
+		if (e == ERR_SYSTEM)
+			return strerror(errno);
+	} else if (o->message_count > 0) {
+		buf_str(data, o->messages[0]);
+	}
+	return data->len > QUERY_DATA_MAX ? "at most 65536 bytes are allowed"
+					  : NULL;
+}
+
+/* Warns if stdin has data. It does not read it, because the command may run in
+ * a shell loop that reads stdin. */
+static void warn_of_stdin(const struct options *o)
+{
+	struct pollfd in = { STDIN_FILENO, POLLIN, 0 };
+	int bytes = 0;
+
+	if (o->file == NULL && o->message_count == 0 && !isatty(in.fd) &&
+	    poll(&in, 1, PIPED_MS) > 0 && ioctl(in.fd, FIONREAD, &bytes) == 0 &&
+	    bytes > 0)
+		complain(
+			"peer: warning: the data on stdin is not passed to the "
+			"query; add --file - for that, or </dev/null\n");
+}
+
+int command_query(struct options *o)
+{
+	struct buf data = { 0 }, text = { 0 };
+	const char *why = read_data(o, &data);
+	struct request q = { .name = o->query,
+			     .data = query_encode(&data, &text) };
+	int status = EXIT_FAILED;
+
+	if (data.failed || text.failed)
+		why = err_text(ERR_NOMEM);
+	warn_of_stdin(o);
+	if (why == NULL)
+		status = o->batch > 0 || o->await_restart
+				 ? ask_in_batches(o, &q)
+				 : query_ask(o, &q);
+	else
+		complain("peer: the data of the query: %s\n", why);
+	buf_free(&data);
+	buf_free(&text);
+	return status;
+}

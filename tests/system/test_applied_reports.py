@@ -1,0 +1,151 @@
+"""What --applied reports after lost state, changes of members, and repeated failures."""
+
+import re
+import shutil
+
+import pytest
+from machine_helpers import is_listed
+from net import PEER, Terminal, free_port, wait_until
+from rollout_helpers import Command, began, fleet, hold, wait_began, with_hook
+from value_host import as_import
+
+pytestmark = pytest.mark.slow
+both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
+BOTH = 0, ["a applied", "b applied"]
+
+
+def roll_out(host, *options, **how):
+    done = host.run(*options, "--applied", "--wait=1m", **how)
+    assert done.returncode == 0, done
+    return done.stderr.decode()
+
+
+@pytest.mark.parametrize("loss", ["restore", "values.db"])
+def test_a_missed_deletion_runs_although_its_mark_is_lost(net, loss):
+    a, b = fleet(net, a={}, b={})
+    state, backup = b.directory / "state", b.directory / "backup"
+    b.down()
+    shutil.copytree(state, backup, ignore=shutil.ignore_patterns(f"{loss}*"))
+    b.up()
+    roll_out(a, "--put", "app.k", "1", "--all")
+    b.down()
+    assert a.run("--delete", "app.k").returncode == 0
+    shutil.rmtree(state)
+    backup.rename(state)
+    b.up()
+    roll_out(a, "app.k", "--all")
+    assert began(b) == ["app.k=1", "app.k="]
+
+
+@both_paths
+def test_a_wiped_machine_runs_only_deletions_that_are_awaited_or_repeated(net, has_key):
+    a, b = fleet(net, a={}, b={})
+    roll_out(a, "--put", "--json", input=as_import({"app.old": "1", "app.k": "1"}))
+    b.down()
+    shutil.rmtree(b.directory / "state")
+    assert a.run("--delete", "app.old").returncode == 0
+    asked = Command(a, has_key, "--delete", "app.k", "--applied", "--all", "--json")
+    wait_began(a, "app.k=")
+    b.up()
+    assert asked.end() == BOTH
+    roll_out(a, "app.>")
+    assert began(b)[2:] == ["app.k="]
+    assert a.run("--delete", "app.old").returncode == 0
+    wait_began(b, "app.old=")
+
+
+def test_old_deletions_do_not_count_toward_the_limit(net):
+    a, = fleet(net, a={"hooks__value_batch": "yes"})
+    a.run("--put", "--json", input=as_import({f"app.{i}": "1" for i in range(1200)}))
+    assert a.run("--delete", "--matching", "app.1>").stdout == b"311\n"
+    assert "applied 1200 keys" in roll_out(a, "app.>")
+
+
+@both_paths
+def test_a_selected_member_is_compared_with_the_asker(net, has_key):
+    a, b = fleet(net, a={}, b={"security__sign": "yes"})
+    assert Command(a, has_key, "--applied", "--machine=b", "--wait=1m").texts()[0] == 0
+    b.restart(security__require_signed="yes")
+    wait_until(lambda: is_listed(net, b.listen), 30)
+    c = with_hook(net, "c", security__require_signed="yes", security__sign="yes").up()
+    roll_out(c, "--machine=b")
+    assert a.run("--put", "app.k", "which b does not accept").returncode == 0
+    status, _, summary = Command(a, has_key, "--applied", "--machine=b").texts()
+    assert status == 1 and "not all hold the same values" in summary
+
+
+@both_paths
+def test_a_machine_that_returns_with_another_address_is_one_row(net, has_key):
+    a, b = fleet(net, a={}, b={})
+    release = hold(b)
+    asked = Command(a, has_key, "--put", "app.k", "1", "--applied", "--all", "--json")
+    wait_began(b, "app.k=1")
+    b.process.kill()
+    release()
+    b.set(peer__listen=f"{net.host}:{free_port(net.host)}")
+    b.up(wait=False)
+    assert asked.end() == BOTH and asked.process.out().count(b"\n") == 2
+
+
+@both_paths
+def test_a_pipeline_that_ends_fails_nothing(net, has_key):
+    def reader(name):
+        address = f"{net.host}:{free_port(net.host)}"
+        process = a.start([PEER, "--receive", "-l", address, "--set", f"peer.name={name}"], name)
+        wait_until(lambda: address in net.known(), 30)
+        return process
+
+    a, _ = fleet(net, a={}, b={})
+    process, release = reader("ab"), hold(a)
+    asked = Command(a, has_key, "--query", "q", "--batch=1", "--json", "--wait=1m")
+    wait_began(a, "query")
+    process.kill()
+    release()
+    assert asked.end() == (0, ["a ok", "ab skipped", "b ok"])
+    reader("log").kill()
+    assert Command(a, has_key, "--put", "app.k", "1", "--applied", "--json").end() == BOTH
+    reader("a").kill()
+    assert Command(a, has_key, "--query", "ping", "--json").end() == (0, ["a ok", "b ok"])
+
+
+def test_three_interrupted_runs_fail_the_key_until_it_is_written(net):
+    a, b = fleet(net, a={}, b={"hooks__value_retry": "1s"})
+    release = hold(b)
+    asked = Command(a, True, "--put", "app.k", "1", "--applied", "--all", "--json", "--wait=5m")
+    for runs, end in enumerate(["kill", "ends", "kill"], 1):
+        wait_until(lambda: len(began(b)) == runs, 30)
+        b.process.kill() if end == "kill" else b.down()
+        b.up()
+    assert asked.end() == (1, ["a applied", "b failed"]) and "3 runs" in asked.rows()["b"]["data"]
+    release()
+    roll_out(a, "--put", "app.k", "1")
+    assert len(began(b)) == 4
+
+
+@both_paths
+def test_failures_have_keys_an_age_and_a_reason(net, has_key):
+    a, = fleet(net, a={})
+    a.run("--put", "--json", input=as_import({f"app.{i}": "bad" for i in range(10, 80)}))
+    a.wait_status(values_failed=70)
+    for patterns in [], ["app.>"]:
+        asked = Command(a, has_key, "--applied", "--json", *patterns)
+        assert asked.end() == (1, ["a failed"])
+        row = asked.rows()["a"]
+        assert (row["failed"], len(row["keys"]), row["data"][-4:]) == (70, 5, "good")
+        assert 0 < row["failing_ms"] < 600000
+        assert ", app.14 and 65 more" in Command(a, has_key, "--applied", *patterns).texts()[1]
+    wait_until(lambda: re.search(rb"\) for \d+ s ", a.run("--applied").stdout))
+
+
+def test_a_terminal_names_pending_machines_and_indents_output(net):
+    a, b = fleet(net, a={"hooks__value": ""}, b={})
+    assert "unchanged" not in roll_out(a, "--put", "app.k", "1")
+    assert "no hook on a; the data was unchanged" in roll_out(a, "--put", "app.k", "1")
+    release = hold(b)
+    terminal = Terminal(net, [*a.prefix, PEER, "--put", "app.k", "bad", "--applied"], "operator")
+    terminal.process.expect = 1
+    terminal.wait("pending: b ", 60)
+    release()
+    terminal.wait(r"\n    no \\x1b\[2J\r?\n    good\r?\n", 60)
+    assert terminal.process.wait() == 1
+    terminal.close()
