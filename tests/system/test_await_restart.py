@@ -1,5 +1,6 @@
 """--query --await-restart, with the key and through the daemon's relay."""
 
+import client
 import pytest
 from net import PEER, SLOW, free_port, wait_until
 from rollout_helpers import Command, began, fleet, hold, wait_began
@@ -45,3 +46,27 @@ def test_a_member_that_stays_away_or_never_leaves_stops_the_rollout(net, has_key
 def test_it_needs_a_query(net):
     net.set_up(1)
     assert net.run(PEER, "--await-restart").returncode == 2
+
+
+class Listener(client.FakePeer):
+    """A member that offers queries, and notes the deadline of the one that it gets."""
+
+    def answer(self, link, got):
+        if got["type"] == "Liveliness":
+            link.send_bytes(client.frame({"type": "Liveliness Reply", "nonce": got["nonce"],
+                                          **self.who, "neighbors": 0, "queries": True,
+                                          "long_queries": self.is_new}))
+        elif got["type"] == "Query":
+            self.minutes = round(got["within_ms"] / 60000)
+            link.send_bytes(client.frame({"type": "Answer", "verdict": "timeout"}))
+
+
+@pytest.mark.parametrize("is_new, minutes", [(True, 180), (False, 5)])
+def test_a_query_has_its_whole_wait_or_says_why_not(net, is_new, minutes):
+    net.set_up(1)
+    net.seed(0)
+    with Listener(net.host) as member:
+        member.is_new = is_new
+        member.register(net.seeds[0])
+        done = net.run(PEER, "--query", "q", "--wait", "3h")
+        assert (member.minutes, b"after 5 minutes" in done.stdout) == (minutes, not is_new)

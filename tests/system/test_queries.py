@@ -87,10 +87,10 @@ def test_a_busy_member_still_gossips_and_a_restart_repeats_nothing(net):
 
 def test_a_delayed_question_expires(net):
     (peer,) = start(net, {"queries.q": "touch ran"}, keyed=False)
-    for within_ms, verdict in (50, "expired"), (60000, "ok"):
+    for within_ms, verdict in (50, "expired"), (86400000, "ok"):
         with client.Conn(peer.address, timeout=20) as conn:
             conn.send_bytes(client.frame(b'{"type":"Liveliness","nonce":1,"queries":true}'))
-            assert conn.recv(20)["queries"]
+            assert conn.recv(20)["long_queries"]
             wait_until(passed(0.06))
             conn.send_bytes(client.frame(b'{"type":"Query","name":"q","within_ms":%d}' % within_ms))
             assert conn.recv(20)["verdict"] == verdict
