@@ -284,7 +284,7 @@ static uint64_t review_deletion(const struct hook_queue *q,
 {
 	if (q->marks_lost)
 		return MARK_UNFINISHED;
-	if (written && v->first && v->timely)
+	if (written && v->first && !v->late)
 		return MARK_DELETED;
 	return written && (v->local || !v->initial) ? MARK_UNFINISHED
 						    : v->handled;
@@ -414,6 +414,16 @@ enum err hook_queue_rerun(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 	if (t->list != TASKS_RUNNING)
 		enqueue(q, t, TASKS_URGENT, now_ms);
 	return ERR_OK;
+}
+
+enum err hook_queue_demand(struct hook_queue *q, uint32_t slot, int64_t now_ms)
+{
+	const struct value *v = table_at(q->table, slot);
+
+	if (task_at(q, slot) != NULL || v->ran ||
+	    (v->handled != MARK_NONE && !v->late))
+		return ERR_NOT_FOUND;
+	return hook_queue_rerun(q, slot, now_ms);
 }
 
 /* --- runs --- */

@@ -110,6 +110,10 @@ void hook_queue_end(struct hook_queue *q, const struct run_end *end,
 /* Makes the key in that slot due at once, if the hook covers it. ERR_NOT_FOUND:
  * it does not. ERR_NOMEM. */
 enum err hook_queue_rerun(struct hook_queue *q, uint32_t slot, int64_t now_ms);
+/* The same for a key whose write is awaited, but only if it counts as applied
+ * without proof: its deletion was skipped, or it has changed since a mark that
+ * may be from a backup. */
+enum err hook_queue_demand(struct hook_queue *q, uint32_t slot, int64_t now_ms);
 
 /* Returns the state of a key that is in the table. */
 struct key_state hook_queue_state(const struct hook_queue *q,

@@ -228,6 +228,7 @@ static void replace(struct value_table *t, uint32_t slot, struct value *v)
 	v->bucket = old->bucket;
 	v->handled = old->handled;
 	v->ran = old->ran;
+	v->late = old->late;
 	toggle_sum(t, old);
 	t->bytes -= old->size;
 	count(t, value_record(old), -1);

@@ -27,8 +27,9 @@ struct value {
 	bool local : 1;     /* this process wrote it */
 	bool first : 1;     /* the table had no record of the key */
 	bool initial : 1;   /* likewise, and the table was incomplete */
-	bool timely : 1;    /* this machine had caught up when it came */
 	bool unchanged : 1; /* the hook had already applied its data */
+	/* These pass to the next record: */
+	bool late : 1;      /* one came before this machine had caught up */
 	bool ran : 1;       /* this process has run the hook for the key */
 	uint8_t encoded[];
 };

@@ -141,17 +141,13 @@ static void view_record(struct values *v, const struct msg_look *m,
 	values_unlock_hook(v);
 }
 
-/* Makes a deletion due that this machine took for an old one, because it came
- * with its first values. The machine may have been wiped, and not be new. */
-static bool demand_deletion(struct values *v, struct plain_text key)
+/* Starts a run if the key's mark is no proof. Returns false without memory. */
+static bool demand_run(struct values *v, struct plain_text key)
 {
 	struct hook_queue *q = values_lock_hook(v);
-	uint32_t slot = table_slot(q->table, key);
-	const struct value *value = table_at(q->table, slot);
-	enum err e = ERR_NOT_FOUND;
+	enum err e =
+		hook_queue_demand(q, table_slot(q->table, key), clock_ms());
 
-	if (value->handled == MARK_NONE && value_record(value).deleted)
-		e = hook_queue_rerun(q, slot, clock_ms());
 	values_unlock_hook(v);
 	if (e == ERR_OK)
 		values_notify_synced(v);
@@ -172,7 +168,7 @@ void values_view(struct values *v, const struct msg_look *m,
 	if (ready && !m->names_value && !m->names_message)
 		view_summary(v, m->applied, view, store);
 	if (view->has_value && m->fresh)
-		view->has_value = demand_deletion(v, m->key);
+		view->has_value = demand_run(v, m->key);
 	if (!view->has_value)
 		return;
 	view_record(v, m, view, store);

@@ -128,8 +128,8 @@ static bool merge(struct value_write *w, struct bytes records)
 		if (e == ERR_OK) {
 			value->on_disk = w->committed;
 			value->local = true;
-			value->timely = o.exchange == EXCHANGE_DONE ||
-					o.company == VALUES_ALONE;
+			value->late |= o.exchange != EXCHANGE_DONE &&
+				       o.company != VALUES_ALONE;
 		}
 		if (w->wants_stamps)
 			record_add_stamp(&w->stamps, &r);

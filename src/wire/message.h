@@ -354,7 +354,7 @@ struct msg_look {
 	uint64_t version;
 	struct hash id;
 	bool applied; /* asks for the value hook's state, with details */
-	bool fresh;   /* with that: the asker has just deleted the key */
+	bool fresh;   /* with that: the asker has just written the record */
 };
 
 #define APPLY_OUTPUT_MAX 1024 /* the end of what a failed hook has printed */

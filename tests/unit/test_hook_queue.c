@@ -28,7 +28,8 @@ static void reload(void)
 static void restart(void)
 {
 	for (uint32_t slot = 0; table_at(&table, slot) != NULL; slot++)
-		table_at(&table, slot)->ran = false;
+		table_at(&table, slot)->ran = table_at(&table, slot)->late =
+			false;
 	hook_queue_free(&queue);
 	queue = (struct hook_queue){ .table = &table };
 	reload();
@@ -62,7 +63,7 @@ static void write_key(const char *key, size_t size)
 	assert_int_equal(
 		merge_record(&table, key, ++version, size, TABLE_UNLIMITED),
 		ERR_OK);
-	table_find(&table, text_of(key))->timely = !catching_up;
+	table_find(&table, text_of(key))->late |= catching_up;
 	(void)updated();
 }
 
@@ -121,7 +122,7 @@ static void rerun(const char *key)
  * it; `l` reloads, `c` does so with another command, `r` is rerun, and `k`
  * kills and starts the daemon, and `t` does so after a clean stop. `a` abandons
  * a run, and `w` waits 5 s. After `u` the machine is catching up, and after `n`
- * it is new, too. */
+ * it is new, too. `d` is the question of a write with --applied. */
 static void play(const char *events)
 {
 	for (const char *e = events; *e != '\0'; e++) {
@@ -140,6 +141,8 @@ static void play(const char *events)
 			reload();
 		if (*e == 'r')
 			rerun("a");
+		if (*e == 'd')
+			(void)hook_queue_demand(updated(), 0, now_ms);
 		now_ms += *e == 'w' ? 5000 : 0;
 		catching_up |= *e == 'u' || *e == 'n';
 		table.complete &= *e != 'n';
@@ -177,6 +180,9 @@ TEST(a_key_is_applied_only_if_its_last_run_has_succeeded_for_its_data)
 		{ APPLY_APPLIED, 0, false,
 		  "x xk xl nx nxk nxl 1bsxbsx 1bsxbsk" },
 		{ APPLY_WAITING, 0, true, "xr 1x xx ux uxk nxx nxkx 1bsxbskx" },
+		/* A mark that may be from a backup proves no write. */
+		{ APPLY_APPLIED, 0, false, "1bsk1d 1bsku1 1bsu1d u1bsd xd" },
+		{ APPLY_WAITING, 0, true, "1bsku1d 1bsku21d nxd nxkd" },
 		/* A hook that reloads its daemon comes to rest. */
 		{ APPLY_FAILED, 1, false,
 		  "1blfblfblfblf 1bflbflbflbfl 1bwlfbwlfbwlfbwlf" },

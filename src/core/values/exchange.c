@@ -240,8 +240,7 @@ static void merge(struct step *s, uint8_t slot, struct bytes records)
 
 		if (e == ERR_OK) {
 			v->from = slot;
-			v->timely =
-				s->x->informed && !s->x->links[slot].awaited;
+			v->late |= !s->x->informed || s->x->links[slot].awaited;
 		}
 		if (e == ERR_FULL)
 			note_refusal(s, slot);
