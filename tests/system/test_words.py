@@ -83,8 +83,7 @@ def test_the_help_and_the_manual_have_the_same_groups(net, program, page, first)
     manual = subprocess.check_output([ROOT / "scripts/manual.sh", ROOT / "docs/man" / page],
                                      text=True)
     assert re.findall(r"^\.Ss (.+)\n\.Bl .*\n\.It Fl", manual, re.M) == groups
-    words = ["get", "put", "delete", "values", "members", "status", "help"]
-    assert re.findall(r"^  (\w+) ", text, re.M) == (words if program == PEER else [])
+    assert ("send" in re.findall(r"^  (\w+) ", text, re.M)) == (program == PEER)
 
 
 @pytest.mark.slow

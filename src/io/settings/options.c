@@ -290,6 +290,21 @@ static const struct verb {
 	{ "values", "[PATTERN...]", OPT_VALUES, NULL, "list values" },
 	{ "members", "", OPT_MEMBERS, NULL, "list the live peers" },
 	{ "status", "", OPT_TO, "status", "print the daemon's counters" },
+	{ "send", "[MESSAGE...]", OPT_SEND, NULL, "publish messages" },
+	{ "receive", "", OPT_RECEIVE, NULL, "print received messages" },
+	{ "query", "NAME [DATA]", OPT_QUERY, NULL, "run a program on every member" },
+	{ "applied", "[PATTERN...]", OPT_APPLIED, NULL, "ask whether value hooks succeeded" },
+	{ "forget", "NAME...", OPT_FORGET, NULL, "remove absent machines" },
+	{ "to", "[PORT] COMMAND", OPT_TO, NULL, "run a command in a daemon" },
+	{ "doctor", "", OPT_DOCTOR, NULL, "diagnose this host" },
+	{ "list", "", OPT_LIST, NULL, "print the seeds' lists" },
+	{ "map", "", OPT_MAP, NULL, "print the topology" },
+	{ "trace", "[MESSAGE...]", OPT_TRACE, NULL, "print the paths of messages" },
+	{ "init", "HOST...", OPT_INIT, NULL, "create a network" },
+	{ "join", "FILE", OPT_JOIN, NULL, "join a network" },
+	{ "genkey", "", OPT_GENKEY, NULL, "print a new key" },
+	{ "check", "", OPT_CHECK, NULL, "check the configuration" },
+	{ "print-config", "", OPT_PRINT_CONFIG, NULL, "print the configuration" },
 	{ "help", "", 'h', NULL, "print this help" },
 };
 #define VERBS (sizeof verbs / sizeof verbs[0])
@@ -981,7 +996,18 @@ static int take_operands(struct reading *r, int n, char **operands)
 	int max = r->program == PROGRAM_SEED ? 1 : 0;
 
 	if (c != NULL) {
-		(void)take(r, c->letter, c->value);
+		const char *value = c->value;
+
+		if (value == NULL &&
+		    (c->letter == OPT_QUERY || c->letter == OPT_FORGET ||
+		     c->letter == OPT_TO || c->letter == OPT_JOIN)) {
+			if (--n == 0)
+				return usage_error(r, c->word, " needs ",
+						   c->operands);
+			value = *++operands;
+		}
+		if (take(r, c->letter, value) != GO_ON)
+			return EXIT_USAGE;
 		operands++;
 		n = c->letter == 'h' ? 0 : n - 1; /* "help put" is help, too */
 		if (n > 0 && *c->operands == '\0')
@@ -1042,6 +1068,10 @@ static int find_text(struct reading *r, int argc, char **argv,
 		if (letter == OPT_TO)
 			to = optarg;
 	} while (letter != -1 && (to == NULL || !is_send(to)));
+	if (to == NULL && optind + 1 < argc && strcmp(argv[optind], "to") == 0) {
+		to = argv[optind + 1];
+		optind += 2;
+	}
 	if (to != NULL && !is_send(to) && optind < argc)
 		to = argv[optind++]; /* that was the port */
 	r->o->publishes = to != NULL && is_send(to);
