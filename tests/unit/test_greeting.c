@@ -285,3 +285,81 @@ FIXTURE_TEST(a_proof_of_another_connection_is_none)
 	assert_string_equal(f->far.why, "an identity that is not proven");
 	assert_null(talk_key_of(&f->far, &somebody));
 }
+
+/* --- deadlines count time without progress ----------------------------- */
+
+#define SPAN_MS 700
+#define STEPS 30 /* of 50 ms: twice the span */
+
+static const struct message probe = { .type = MSG_LIVELINESS };
+
+static void *send_slowly(void *arg)
+{
+	static char frame[] = "\1\0\0\0\0\0\0\x1f"
+			      "{\"type\":\"Liveliness\",\"nonce\":7}";
+	struct iovec in = { frame, sizeof frame - 1 };
+	const struct iovec *out;
+	struct fixture *f = arg;
+	int n;
+
+	f->e = channel_seal(&f->near.channel, &in, 1, &out, &n);
+	for (size_t i = 0; f->e == ERR_OK && i < out->iov_len; i++) {
+		f->e = sock_send(f->fd[0], (char *)out->iov_base + i, 1, SOON);
+		usleep(i < STEPS ? 50000 : 0);
+	}
+	return NULL;
+}
+
+static enum err receive_slow_frame(struct fixture *f)
+{
+	struct message m;
+	enum err e;
+
+	assert_ok(thread_start(&f->thread, send_slowly, f, "slow"));
+	e = talk_recv(&f->far, &m, clock_ms() + SPAN_MS);
+	thread_join(f->thread);
+	return e;
+}
+
+FIXTURE_TEST(a_slow_frame_is_awaited_once_a_record_has_proved_the_key)
+{
+	struct message m;
+
+	assert_greets(f, ERR_OK);
+	assert_int_equal(receive_slow_frame(f), ERR_TIMEOUT);
+	assert_ok(talk_recv(&f->far, &m, SOON));
+	assert_ok(receive_slow_frame(f));
+}
+
+static void *read_slowly_and_answer(void *arg)
+{
+	static char bytes[16384];
+	struct fixture *f = arg;
+
+	for (int i = 0; i < STEPS; i++) {
+		(void)!recv(f->fd[1], bytes, sizeof bytes, MSG_DONTWAIT);
+		usleep(50000);
+	}
+	f->e = talk_send(&f->far, &probe, SOON);
+	while (recv(f->fd[1], bytes, sizeof bytes, 0) > 0)
+		;
+	return NULL;
+}
+
+FIXTURE_TEST(a_question_may_leave_slowly_but_silence_times_out)
+{
+	int64_t begun_ms = clock_ms();
+	struct message m;
+	enum err e;
+
+	assert_greets(f, ERR_OK);
+	e = talk_ask(&f->near, &probe, probe.type, &m, begun_ms + SPAN_MS);
+	assert_int_equal(e, ERR_TIMEOUT);
+	assert_true(clock_ms() < begun_ms + TALK_GAP_MS);
+	stuff(f->fd[0]);
+	assert_ok(thread_start(&f->thread, read_slowly_and_answer, f, "slow"));
+	e = talk_ask(&f->near, &probe, probe.type, &m, clock_ms() + SPAN_MS);
+	sock_shutdown(f->fd[0]);
+	thread_join(f->thread);
+	assert_ok(e);
+}

@@ -7,9 +7,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/tcp.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -418,6 +418,19 @@ int64_t sock_rtt_us(int fd)
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) != 0)
 		return 0;
 	return info.tcpi_rtt;
+}
+
+struct sock_flow sock_flow(int fd)
+{
+	struct tcp_info info = { 0 };
+	socklen_t n = sizeof info;
+
+	(void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n);
+	return (struct sock_flow){
+		.received = info.tcpi_data_segs_in,
+		.delivered = info.tcpi_delivered,
+		.sending = info.tcpi_unacked > 0 || info.tcpi_notsent_bytes > 0,
+	};
 }
 
 void sock_keep_short(int fd)

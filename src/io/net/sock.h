@@ -42,6 +42,13 @@ enum err MUST_CHECK sock_wait_writable(int fd, int64_t deadline_ms);
 /* The round trip of a connection as the kernel measured it, from the handshake
  * on; 0: it does not know. */
 int64_t sock_rtt_us(int fd);
+/* The progress of a connection, in segments. Those behind a lost one count
+ * too, although they cannot be read yet. */
+struct sock_flow {
+	uint32_t received, delivered;
+	bool sending; /* the other host has not acknowledged everything */
+};
+struct sock_flow sock_flow(int fd);
 /* Small buffers in the kernel if the other end is near: they are enough, and
  * what waits in deep ones is late. Once, when connected; a far one is left to
  * the kernel's own measure. */

@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#define CHECK_MS 200 /* between checks for progress */
+
 static void prepare(struct talk *t, int fd, struct waker *w, uint32_t body_max)
 {
 	*t = (struct talk){ .fd = fd, .dialed = fd < 0, .waker = w, .why = "" };
@@ -25,6 +27,55 @@ static int64_t stretched(const struct talk *t, int64_t deadline_ms)
 {
 	return deadline_ms > INT64_MAX - t->far_ms ? INT64_MAX
 						   : deadline_ms + t->far_ms;
+}
+
+/* Tells whether the other side has the key. A greeting may be a replay. */
+static bool is_authenticated(const struct talk *t)
+{
+	return channel_is_keyed(&t->channel) &&
+	       (t->dialed || t->channel.receiving.counter > 0);
+}
+
+/* Starts the timer, unless it is running for this deadline already. */
+static void timer_start(struct talk *t, int64_t deadline_ms)
+{
+	int64_t now_ms = clock_ms(), until_ms = stretched(t, deadline_ms);
+
+	if (t->timer.given_ms != deadline_ms)
+		t->timer = (struct talk_timer){ deadline_ms, until_ms - now_ms,
+						until_ms, now_ms, 0 };
+}
+
+/* Returns when timer_expired should be called next. */
+static int64_t timer_due(const struct talk *t)
+{
+	int64_t check_ms = t->timer.checked_ms + CHECK_MS;
+	int64_t until_ms = t->timer.until_ms;
+
+	return is_authenticated(t) && check_ms < until_ms &&
+			       until_ms != INT64_MAX
+		       ? check_ms
+		       : until_ms;
+}
+
+/* Restarts the timer after progress, and tells whether it has expired. */
+static bool timer_expired(struct talk *t)
+{
+	struct talk_timer *m = &t->timer;
+	int64_t now_ms = clock_ms(), span_ms = m->span_ms;
+
+	if (is_authenticated(t) && now_ms >= timer_due(t)) {
+		struct sock_flow f = sock_flow(t->fd);
+
+		if ((f.sending || inbox_partial(&t->inbox)) &&
+		    span_ms < TALK_GAP_MS)
+			span_ms = TALK_GAP_MS;
+		if (m->segments != 0 && m->segments != f.received + f.delivered)
+			m->until_ms = m->checked_ms + span_ms;
+		m->segments = f.received + f.delivered;
+		m->checked_ms = now_ms;
+	}
+	return now_ms >= m->until_ms;
 }
 
 /* A stopped waker looks like a lost connection to the call it interrupts. */
@@ -150,9 +201,25 @@ int talk_take_fd(struct talk *t)
 	return t->fd;
 }
 
+static enum err send_all(struct talk *t, struct iovec v)
+{
+	for (;;) {
+		size_t sent = 0;
+		enum err e = sock_send_now(t->fd, &v, 1, &sent);
+
+		if (e != ERR_OK || sent == v.iov_len)
+			return e;
+		v.iov_base = (char *)v.iov_base + sent;
+		v.iov_len -= sent;
+		if (timer_expired(t))
+			return ERR_TIMEOUT;
+		if (sock_wait_writable(t->fd, timer_due(t)) == ERR_SYSTEM)
+			return ERR_SYSTEM;
+	}
+}
+
 /* Head and body as one piece: one packet, one record when sealed. */
-static enum err send_sealed(struct talk *t, struct batch *b,
-			    int64_t deadline_ms)
+static enum err send_sealed(struct talk *t, struct batch *b)
 {
 	struct iovec in = { .iov_base = b->bytes, .iov_len = b->items[1].at };
 	const struct iovec *out = NULL;
@@ -160,8 +227,7 @@ static enum err send_sealed(struct talk *t, struct batch *b,
 	enum err e = channel_seal(&t->channel, &in, 1, &out, &n);
 
 	for (int i = 0; i < n && e == ERR_OK; i++)
-		e = sock_send(t->fd, out[i].iov_base, out[i].iov_len,
-			      deadline_ms);
+		e = send_all(t, out[i]);
 	return e;
 }
 
@@ -172,7 +238,8 @@ enum err talk_send(struct talk *t, const struct message *m, int64_t deadline_ms)
 
 	if (e != ERR_OK)
 		return e;
-	e = send_sealed(t, b, stretched(t, deadline_ms));
+	timer_start(t, deadline_ms);
+	e = send_sealed(t, b);
 	batch_release(b);
 	return explain(t, e);
 }
@@ -246,25 +313,25 @@ static enum err next_frame(struct talk *t, struct frame_head *head,
 	size_t got;
 	enum err e;
 
-	deadline_ms = stretched(t, deadline_ms);
+	timer_start(t, deadline_ms);
 	for (;;) {
 		e = inbox_next(&t->inbox, head, frame);
 		if (e == ERR_SYNTAX || e == ERR_RANGE || e == ERR_VERSION)
 			t->why = inbox_breach(&t->inbox, e);
 		if (e != ERR_NOT_FOUND)
 			return e;
-		/* Bytes that still trickle in do not stretch the deadline. */
 		if (late)
 			return ERR_TIMEOUT;
 		e = inbox_fill(&t->inbox, t->fd,
-			       may_be_patient(t, deadline_ms) ? INT64_MAX
-							      : deadline_ms,
+			       may_be_patient(t, t->timer.until_ms)
+				       ? INT64_MAX
+				       : timer_due(t),
 			       &got);
 		if (e == ERR_SYNTAX)
 			t->why = "a forged record";
-		if (e != ERR_OK)
+		if (e != ERR_OK && e != ERR_TIMEOUT)
 			return explain(t, e);
-		late = clock_ms() > deadline_ms;
+		late = timer_expired(t);
 	}
 }
 

@@ -5,6 +5,10 @@
  * talk adds TALK_ROUNDS of its round trips to each: a conversation takes
  * several, and who is far away is not slow.
  *
+ * Once the other side has proved that it has the key, the time up to a deadline
+ * of talk_send, talk_recv or talk_ask starts again whenever data moves, and is
+ * at least TALK_GAP_MS in the middle of a transfer. The waker ends it earlier.
+ *
  * Owns the descriptor until talk_take_fd or talk_close. Its inbox points into
  * it: a talk is never copied. One thread at a time.
  */
@@ -21,12 +25,20 @@
  * the seed's dial-back in between. The rest is for packets that get lost. */
 #define TALK_ROUNDS 8
 #define TALK_FAR_MS 16000 /* so much is added at most */
+#define TALK_GAP_MS 15000 /* retransmissions on a full line take this long */
 #define TALK_SLACK_MS 50 /* a thread that is not run at once is later, too */
 
 /* Which run the other side proved to be, and with which key; none: "". */
 struct proven {
 	struct identity id;
 	char key[SIGN_KEY_TEXT + 1];
+};
+
+/* The latest deadline, and how progress has moved it. */
+struct talk_timer {
+	int64_t given_ms, span_ms, until_ms;
+	int64_t checked_ms;
+	uint32_t segments; /* at that check; 0: there was none */
 };
 
 struct talk {
@@ -41,6 +53,7 @@ struct talk {
 	enum err turned_away;            /* or this came of his greeting */
 	struct greeted greeted;
 	struct proven proven;
+	struct talk_timer timer;
 	const char *why;     /* of the last breach, or ERR_KEY */
 	int64_t far_ms;      /* added to each deadline */
 	int64_t patience_ms; /* see talk_patience; 0: none */
@@ -102,7 +115,7 @@ void talk_patience(struct talk *t, int64_t ms);
 enum err MUST_CHECK talk_recv(struct talk *t, struct message *out,
 			      int64_t deadline_ms);
 /* Is that deadline over, here? For loops around talk_recv, which takes what is
- * there already however late it is. */
+ * there already however late it is. Progress does not count here. */
 bool talk_is_late(const struct talk *t, int64_t deadline_ms);
 /* Sends m and waits for an answer of type `want`, whatever else comes. */
 enum err MUST_CHECK talk_ask(struct talk *t, const struct message *m,
