@@ -157,6 +157,7 @@ $(BUILD)/unit/test_inbox: SCARCE += -Wl,--wrap=channel_open
 $(BUILD)/unit/test_absence: SCARCE += -Wl,--wrap=clock_ms,--wrap=cond_wait_until,--wrap=machines_count,--wrap=machines_census
 $(BUILD)/unit/test_clock: SCARCE += -Wl,--wrap=clock_gettime
 $(BUILD)/unit/test_keys: SCARCE += -Wl,--wrap=read
+$(BUILD)/unit/test_spawn: SCARCE += -Wl,--wrap=opendir
 $(BUILD)/unit/test_state: SCARCE += -Wl,--wrap=fsync
 $(BUILD)/unit/test_seed_service: SCARCE += -Wl,--wrap=sock_connect
 $(BUILD)/unit/test_talk: SCARCE += -Wl,--wrap=sock_rtt_us

@@ -2,6 +2,7 @@
 
 #include "sockets.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <signal.h>
 #include <sys/eventfd.h>
@@ -163,7 +164,35 @@ TEST(what_it_leaves_behind_ends_with_it)
 	end = run("sleep 100 >/dev/null 2>&1 & echo $!", (struct spawn){ 0 });
 	assert_true(end.killed_others && !end.left_others);
 	gone(&end);
+}
+
+static unsigned scans;
+
+DIR *__real_opendir(const char *path);
+DIR *__wrap_opendir(const char *path);
+DIR *__wrap_opendir(const char *path)
+{
+	scans++;
+	return __real_opendir(path);
+}
+
+TEST(a_program_that_leaves_nothing_costs_no_scan_of_processes)
+{
+	scans = 0;
 	assert_false(run("true & wait", (struct spawn){ 0 }).killed_others);
+	assert_int_equal(scans, 0);
+}
+
+TEST(a_process_that_is_about_to_end_is_not_reported)
+{
+	/* It ends only after the shell has been reaped. */
+	const char *script =
+		"(while kill -0 $$; do :; done; sleep 0.03) >/dev/null 2>&1 &";
+	bool reported = true;
+
+	for (int i = 0; i < 20 && reported; i++)
+		reported = run(script, (struct spawn){ 0 }).killed_others;
+	assert_false(reported);
 }
 
 /* Runs the script, and lets `copy` stand for our stderr meanwhile. */

@@ -25,6 +25,7 @@
 #define FLOOD_PAUSE_MS 1 /* after each piece that is thrown away: 16 MB/s */
 #define LOOK_MS 20       /* how often we look where no pidfd can be had */
 #define LINGER_MS 500    /* for the output of children that are kept */
+#define EXIT_MS 100      /* for other children to end by themselves */
 #define KILL_MS 30000    /* SIGKILL waits for a slow disk; not for ever */
 #define REPORT_FD 3      /* in the child: receives errno if exec fails */
 
@@ -399,6 +400,25 @@ static void kill_session(const struct run *r)
 	} while (quiet < 2 && clock_ms() < deadline_ms);
 }
 
+/* Kills the group of a reaped program, unless it ends within EXIT_MS, as a
+ * filter of its output does. Members keep the group's number reserved, so a
+ * process that has this number leads an unrelated group. */
+static void kill_leftovers(const struct run *r)
+{
+	int64_t deadline_ms = clock_ms() + EXIT_MS;
+
+	while (kill(-r->pid, 0) == 0 && getpgid(r->pid) < 0) {
+		bool running = signal_all(r, getpgid, 0);
+
+		if (!running || clock_ms() >= deadline_ms) {
+			r->end->killed_others = running;
+			kill(-r->pid, SIGKILL); /* /proc may not show all */
+			return;
+		}
+		poll(NULL, 0, LOOK_MS);
+	}
+}
+
 static bool keeps_children(const struct run *r)
 {
 	return r->s->keeps_children && r->exited;
@@ -507,20 +527,19 @@ static void clear_away(struct run *r)
 	collect_rest(r, &r->err_fd, collect_errors);
 	r->end->left_others = r->ended && r->out_fd >= 0;
 	r->end->undead = !r->ended;
-	r->end->killed_others =
-		r->ended && !keeps_children(r) && signal_all(r, getpgid, 0);
 	if (keeps_children(r)) {
 		detach_reader(r, r->out_fd, -1);
 		detach_errors(r);
-	} else if (r->exited) {
-		kill(-r->pid, SIGKILL);
-	} else {
+	} else if (!r->exited) {
+		r->end->killed_others = r->ended && signal_all(r, getpgid, 0);
 		kill_session(r);
 	}
 	if (r->ended)
 		while (waitpid(r->pid, &r->end->status, 0) < 0 &&
 		       errno == EINTR)
 			;
+	if (r->exited && !keeps_children(r))
+		kill_leftovers(r);
 	close_fd(&r->out_fd);
 	close_fd(&r->err_fd);
 	close_fd(&r->pid_fd);
@@ -548,7 +567,7 @@ enum err spawn_run(const struct spawn *s, struct spawn_end *end)
 			press(&r);
 		}
 	}
-	cut_lifeline(&r);
 	clear_away(&r);
+	cut_lifeline(&r);
 	return ERR_OK;
 }
