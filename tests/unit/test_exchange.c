@@ -400,6 +400,37 @@ EXCHANGE_TEST(a_relayed_table_postpones_completion_but_steady_writes_do_not)
 	assert_int_equal(outlook().table, TABLE_COMPLETE);
 }
 
+EXCHANGE_TEST(relayed_deletions_postpone_completion)
+{
+	f->config.store.values_max *= 100;
+	meet(0, false);
+	answer(0, 1);
+	for (unsigned i = 0, n = 0; i < 20; i++) {
+		struct buf b = { 0 };
+		char key[64];
+
+		while (b.len < LARGE) {
+			snprintf(key, sizeof key, "k%050u", n++);
+			add_record(&b, key, 1, DELETED);
+		}
+		hear_values(0, (struct msg_values){ .records = bytes_of(&b) });
+		buf_free(&b);
+		wait_ms(500);
+	}
+	assert_int_equal(outlook().table, TABLE_INCOMPLETE);
+}
+
+EXCHANGE_TEST(a_large_value_that_comes_and_goes_does_not_postpone_completion)
+{
+	meet(0, false);
+	answer(0, 1);
+	for (unsigned i = 1; i < 20; i++) {
+		hear_record(0, "job", i, i % 2 ? LARGE : DELETED);
+		wait_ms(500);
+	}
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
+}
+
 EXCHANGE_TEST(a_frozen_neighbor_delays_no_acknowledgement)
 {
 	meet(0, false);

@@ -232,13 +232,17 @@ static void note_refusal(struct step *s, uint8_t slot)
 	table_note_refusal(&x->table);
 }
 
-static void merge(struct step *s, uint8_t slot, struct bytes records)
+/* Stores the records. Returns whether one of their keys was unknown. */
+static bool merge(struct step *s, uint8_t slot, struct bytes records)
 {
+	bool grown = false;
+
 	for (struct record r; record_next(&records, &r);) {
 		struct value *v;
 		enum err e = table_merge(&s->x->table, &r, remote_limit(s), &v);
 
 		if (e == ERR_OK) {
+			grown |= v->first;
 			v->from = slot;
 			v->late |= !s->x->informed || s->x->links[slot].awaited;
 		}
@@ -246,6 +250,7 @@ static void merge(struct step *s, uint8_t slot, struct bytes records)
 			note_refusal(s, slot);
 		s->x->links[slot].lacking |= e == ERR_FULL || e == ERR_NOMEM;
 	}
+	return grown;
 }
 
 /* Handles the end of a neighbor's answer. This daemon is informed once a
@@ -278,11 +283,11 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 {
 	struct exchange *x = s->x;
 	struct value_link *l = &x->links[slot];
-	uint64_t live = x->table.live;
+	bool grown;
 
 	l->lacking |= m->number != l->received + 1;
 	l->received = m->number;
-	merge(s, slot, m->records);
+	grown = merge(s, slot, m->records);
 	if (m->taken > x->taken && m->taken <= x->table.serial)
 		x->taken = m->taken;
 	if (m->round == l->round)
@@ -290,8 +295,8 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 	if (!l->awaited && !l->lacking && m->serial != 0)
 		say_values(s, slot)->taken = m->serial;
 	await_quiet(x, s->now,
-		    m->round == l->round || (x->table.live > live &&
-					     m->records.n >= BULK_BYTES));
+		    m->round == l->round ||
+			    (grown && m->records.n >= BULK_BYTES));
 	if ((!x->table.complete || l->lacking) && x->due_ms == NEVER_MS)
 		x->due_ms = s->now + QUIET_MS;
 }
