@@ -92,9 +92,11 @@ static int serve_forget(const struct inspection *q)
 	if (*name == '\0' || about_name_fault(name) != NULL)
 		return conclude(q, ERR_SYNTAX);
 	r = machines_forget(&q->peer->run.member, name);
-	if (r.status != VALUE_OK || value_warning(&r) != NULL)
-		buf_str(q->notice,
-			r.status != VALUE_OK ? r.reason : value_warning(&r));
+	buf_str(q->notice, r.reason);
+	*r.reason = '\0';
+	if (value_warning(&r) != NULL)
+		buf_fmt(q->notice, "%s%s", q->notice->len > 0 ? "; " : "",
+			value_warning(&r));
 	return value_exit_status(r.status);
 }
 

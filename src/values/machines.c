@@ -129,8 +129,8 @@ struct value_result machines_forget(const struct member *me, const char *name)
 	if (c.result.status == VALUE_OK && forget_at_seeds(me, name) > 0)
 		(void)snprintf(c.result.reason, sizeof c.result.reason,
 			       "a seed may still remember %s, because it is "
-			       "unreachable or too old; repeat --forget before "
-			       "you reset the values",
+			       "unreachable, is too old, or still lists it; "
+			       "repeat --forget before you reset the values",
 			       name);
 	return c.result;
 }

@@ -128,6 +128,15 @@ def test_a_seed_that_was_down_forgets_later_but_not_a_machine_that_has_returned(
     holds(lambda: "gone" in remembered(seed), 3)
 
 
+def test_the_last_machine_also_warns_of_a_seed_that_is_down(net):
+    _, seed = net.start_seeds(2)
+    kept, gone = machines(net, "kept", "gone")
+    switch_off(net, gone)
+    assert seed.ends() == 0
+    said = kept.succeeds("--forget", "gone").stderr.decode()
+    assert QUEUED in said and "a seed may still remember gone" in said
+
+
 def test_a_seed_forgets_no_listed_machine_and_none_for_another_network(net):
     seed, = net.start_seeds(1, peer__network="ours")
     net.fake().register(seed.address, about="live", machine=True, network="ours")
