@@ -49,6 +49,7 @@ class Hosts:
         self.n = n
         self.held = []
         self.relay = None
+        self.moved = set()
         self.before = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
         _checked(LIBC.unshare(CLONE_NEWNET))
         try:
@@ -86,7 +87,7 @@ class Hosts:
     # --- who is where
 
     def address(self, i):
-        return f"10.77.0.{i + 1}"
+        return f"10.77.{int(i in self.moved)}.{i + 1}"
 
     def prefix(self, i):
         """What a command starts with that is to run on host i; its pid stays the same."""
@@ -142,11 +143,7 @@ class Hosts:
         where the kernel has none by a relay of our own, which lasts until close()."""
         if self._netem(f"delay {ms}ms {jitter_ms}ms"):
             return "netem"
-        self.relay = subprocess.Popen(
-            [sys.executable, str(Path(__file__).with_name("relay.py")), "slow", str(ms),
-             str(jitter_ms), "1"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        if self.relay.stdout.readline() != b"ready\n":
-            raise OSError("no TUN device")
+        self._start_relay(ms, jitter_ms)
         # What comes from a host goes through the device; what comes out of it, or from us,
         # goes to its host.
         own = [f"route add {self.address(i)}/32 dev wire{i} src {ROUTER} table 100"
@@ -157,6 +154,13 @@ class Hosts:
             *(f"route replace {self.address(i)}/32 dev slow" for i in range(self.n))]))
         return "relay"
 
+    def _start_relay(self, ms, jitter_ms):
+        self.relay = subprocess.Popen(
+            [sys.executable, str(Path(__file__).with_name("relay.py")), "slow", str(ms),
+             str(jitter_ms), "1"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        if self.relay.stdout.readline() != b"ready\n":
+            raise OSError("no TUN device")
+
     def _netem(self, how):
         for i in range(self.n):
             done = subprocess.run(["tc", "qdisc", "add", "dev", f"wire{i}", "root", "netem",
@@ -164,6 +168,39 @@ class Hosts:
             if done.returncode != 0:
                 return False
         return True
+
+    # --- the line of one host
+
+    def line_bytes(self, i):
+        """Returns the bytes that host i has received and sent, with headers."""
+        devices = Path(f"/proc/{self.held[i].pid}/net/dev").read_text()
+        counters = re.search(r"wire:(.*)", devices)[1].split()
+        return int(counters[0]) + int(counters[8])
+
+    def limit_line(self, i, down, up):
+        """Limits host i to these rates, such as "32kbit", with a queue of 16 kB each way."""
+        for prefix, device, rate in ([], f"wire{i}", down), (self.prefix(i), "wire", up):
+            run([*prefix, "tc", "qdisc", "replace", "dev", device, "root", "tbf", "rate", rate,
+                 "burst", "3000", "limit", "16000"])
+
+    def delay_line(self, i, ms, loss_percent):
+        """Delays and loses packets between host i and the others, in each direction."""
+        self._start_relay(ms, 0)
+        run(["ip", "-batch", "-"], "\n".join([
+            "link set slow up mtu 1500 txqueuelen 10000", "route add default dev slow table 100",
+            "rule add iif slow lookup main priority 10", "rule add iif lo lookup main priority 11",
+            f"rule add to {self.address(i)} lookup 100 priority 12",
+            f"rule add iif wire{i} lookup 100 priority 13"]))
+        self._rules(f"iifname slow numgen random mod 100 < {loss_percent} counter drop;")
+
+    def move(self, i):
+        """Gives host i another address. Packets for the old one are dropped silently."""
+        old = self.address(i)
+        self.moved.add(i)
+        run(["ip", "-batch", "-"], f"route replace blackhole {old}/32\n"
+            f"route add {self.address(i)}/32 dev wire{i} src {ROUTER}")
+        run([*self.prefix(i), "ip", "-batch", "-"],
+            f"address add {self.address(i)}/32 dev wire\naddress delete {old}/32 dev wire")
 
     def close(self):
         """Whoever runs there should have ended: sockets keep a namespace alive."""

@@ -1,0 +1,467 @@
+"""The table of bad days: what users do (ROWS), under each bad condition (COLUMNS).
+
+There are five machines with default settings. Alpha, beta and gamma run the seeds. Edge is the
+troubled machine, and delta its troubled neighbor. Alpha and edge take turns to give the commands.
+
+A row is a function with @row. It prepares on a healthy network, calls day.begin(), checks the
+results on the machines, and states with day.allow() what must cross edge's line. A column is a
+subclass of Day. Every cell also fails if a healthy link is dropped, or the line carries too much.
+"""
+
+import base64
+import contextlib
+import json
+import os
+import shutil
+import signal
+import threading
+import time
+
+import bad_days_fleet
+import hosts
+import pytest
+from net import SLOW, wait_until, within
+from releases import VERSIONS, only
+
+ROWS, COLUMNS = {}, {}
+STEP_SECONDS = 90 * SLOW
+LINKS = len(bad_days_fleet.NAMES) - 1
+
+# The budget for edge's line, in both directions together and with headers.
+VALUE_COPIES = 3
+MESSAGE_COPIES = LINKS + 2  # a new publisher has no tree yet, so it may use every link
+QUERY_COPIES = 1.5
+IDLE_BYTES_PER_SECOND = 1000
+START_BYTES = 50_000  # registering, linking, and comparing equal tables
+ASK_BYTES = 10_000  # finding and asking one member
+WAIT_BYTES_PER_SECOND = 100_000 / 60  # for each member that is asked
+RECORD_BYTES = 100  # a small value with its key, version and writer
+COMPARE_BYTES_PER_KEY = 12  # 30 s at 128 kbit/s for 40,000 keys
+
+
+def text(size):
+    """Returns random text that JSON does not escape."""
+    return base64.b64encode(os.urandom(size)).decode()[:size]
+
+
+class Day:
+    """One cell. A column overrides these attributes, and the four methods after __init__."""
+
+    keys = 10_000  # in the table of a machine that returns
+    return_seconds = STEP_SECONDS
+    extra_copies = 0
+    interrupts = False
+
+    def __init_subclass__(cls, name):
+        COLUMNS[name] = cls
+
+    def __init__(self, net, network, released, cleanup):
+        self.hosts, self.released, self.cleanup = network, released, cleanup
+        self.machines = bad_days_fleet.create(net, network)
+        self.alpha, self.beta, _, self.delta, self.edge = self.machines
+        self.turns = [self.alpha, self.edge]
+        self.frozen = []
+        self.disturbed = set()  # addresses whose links may be lost
+        self.budget, self.began, self.bytes_before = 0, None, 0
+
+    def prepare(self):
+        """Runs on the healthy network, before the row prepares."""
+
+    def spoil(self):
+        """Starts the bad condition."""
+
+    def meanwhile(self):
+        """Runs repeatedly while the row waits."""
+
+    def finish(self):
+        """Ends the column's own activity, and checks its results."""
+
+    # --- for rows and columns
+
+    def start(self, edge=True, values=None):
+        """Starts the daemons. Without edge, delta suffers the faults that need a history."""
+        machines = self.machines if edge else self.machines[:-1]
+        self.victim = machines[-1]
+        for machine in machines:
+            machine.up()
+        bad_days_fleet.wait_linked(machines)
+        if values:
+            self.alpha.load(values)
+        self.prepare()
+        bad_days_fleet.wait_linked(machines)
+
+    def begin(self):
+        """Starts the bad condition and the measurement."""
+        self.began, self.bytes_before = time.monotonic(), self.hosts.line_bytes(self.edge.number)
+        self.spoil()
+
+    def carried(self):
+        return self.hosts.line_bytes(self.edge.number) - self.bytes_before
+
+    def allow(self, size, copies):
+        """Adds a transfer that is about to begin to the budget."""
+        self.budget += size * (copies + self.extra_copies)
+
+    def payload(self, size, copies):
+        self.allow(size, copies)
+        return text(size)
+
+    def boot(self, machine):
+        self.budget += START_BYTES
+        machine.up()
+
+    def healthy(self):
+        return [machine for machine in self.machines if machine not in self.frozen]
+
+    def asked_over_line(self, asker):
+        return LINKS if asker is self.edge else 1
+
+    def wait(self, condition, what, pause=0.5, seconds=STEP_SECONDS):
+        """Waits by the wall clock, because the line limits a step, not the processor."""
+        deadline = time.monotonic() + seconds
+        while not condition():
+            assert time.monotonic() < deadline, f"not within {seconds:g} s: {what}"
+            self.meanwhile()
+            time.sleep(pause)
+
+    def everywhere(self, condition, what):
+        for machine in self.healthy():
+            self.wait(lambda: condition(machine), f"{machine.name} {what}")
+
+    def command(self, machine, *options, seconds=STEP_SECONDS):
+        """Runs `peer` to its end, and returns the process."""
+        began = time.monotonic()
+        process = machine.command(*options, f"--wait={seconds:g}")
+        self.wait(lambda: not process.running(), f"{options[0]} ends", 0.02, seconds + 30)
+        assert process.wait() != 0 or time.monotonic() - began < seconds, "success took all --wait"
+        return process
+
+    def succeed(self, machine, *options):
+        process = self.command(machine, *options)
+        assert process.wait() == 0, f"{options[0]} on {machine.name}: {process.err()}"
+
+    def ask_all(self, asker, success, *options, may_fail=(), **how):
+        """Runs a command with --all, and returns its objects for the machines that succeeded.
+        These must be the healthy ones, and the status must be 0 exactly if they are all."""
+        began = time.monotonic()
+        process = self.command(asker, *options, "--all", "--json", **how)
+        self.budget += 2 * ASK_BYTES + self.asked_over_line(asker) * (
+            ASK_BYTES + WAIT_BYTES_PER_SECOND * (time.monotonic() - began))
+        rows = [json.loads(line) for line in process.lines()]
+        good = {row["name"]: row for row in rows if row["result"] == success}
+        report = (f"{options[0]} on {asker.name}: status {process.wait()}, "
+                  f"{[(row['name'], row['result']) for row in rows]}: {process.err()}")
+        for machine in self.machines:
+            assert machine in may_fail or (machine.name in good) != (machine in self.frozen), report
+        assert process.wait() == (0 if len(good) == len(self.machines) else 1), report
+        return good
+
+    # --- the checks of every cell
+
+    def wait_quiet(self):
+        """Waits for the copies that are still on their way, so that they count."""
+        def is_quiet():
+            before = self.carried()
+            time.sleep(3)
+            return self.carried() - before < 5000
+        self.wait(is_quiet, "the line is quiet", 0)
+
+    def dropped_links(self):
+        return [f"{machine.name} lost {address}: {cause}"
+                for machine in self.machines if machine.address() not in self.disturbed
+                for address, cause in machine.lost_links() if address not in self.disturbed]
+
+    def limit(self):
+        return self.budget + IDLE_BYTES_PER_SECOND * (time.monotonic() - self.began)
+
+    def summary(self):
+        return (f"{time.monotonic() - self.began:.0f} s, {self.carried() / 1000:.0f} kB "
+                f"of {self.limit() / 1000:.0f} kB, dropped links: {self.dropped_links()}")
+
+
+# --- the columns
+
+class SlowLink(Day, name="slow_link"):
+    def spoil(self):
+        self.hosts.limit_line(self.edge.number, "32kbit", "32kbit")
+
+
+class SlowUplink(Day, name="slow_uplink"):
+    keys, return_seconds = 40_000, 30
+
+    def spoil(self):
+        self.hosts.limit_line(self.edge.number, "8mbit", "128kbit")
+
+
+class LongRoundTrip(Day, name="long_round_trip"):
+    def spoil(self):
+        if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
+            pytest.skip("needs /dev/net/tun")
+        self.hosts.delay_line(self.edge.number, 750, loss_percent=2)
+
+
+class SteadyWriter(Day, name="steady_writer"):
+    """Beta writes a key of the hook five times a second."""
+
+    def spoil(self):
+        self.done, self.statuses = threading.Event(), []
+        self.writer = threading.Thread(target=self.write)
+        self.writer.start()
+        self.cleanup.callback(self.stop_writer)
+        self.wait(lambda: self.statuses, "the first write", 0.02)
+
+    def write(self):
+        while not self.done.wait(0.2):
+            done = self.beta.run("--put", "app.busy", str(len(self.statuses) + 1), "--wait=90")
+            self.statuses.append(done.returncode)
+
+    def stop_writer(self):
+        self.done.set()
+        self.writer.join()
+
+    def finish(self):
+        self.stop_writer()
+        self.budget += len(self.statuses) * LINKS * 750  # a small write may use every link
+        assert set(self.statuses) == {0}
+        self.everywhere(lambda m: m.file("app.busy") == str(len(self.statuses)),
+                        "has applied the last write")
+
+
+class FrozenNeighbor(Day, name="frozen_neighbor"):
+    def spoil(self):
+        self.frozen.append(self.delta)
+        self.disturbed.add(self.delta.address())
+        self.delta.process.send_signal(signal.SIGSTOP)
+
+    def ask_all(self, *arguments, **how):
+        """Shortens --wait, because the command may use all of it."""
+        return super().ask_all(*arguments, **how, seconds=20 * SLOW)
+
+
+class Restart(Day, name="restart"):
+    """Edge's daemon is killed and started in each transfer, on a line that leaves time for it."""
+
+    extra_copies, interrupts = 1, True
+    kill_at, kills = None, 0
+
+    def spoil(self):
+        self.disturbed.add(self.edge.address())
+        self.hosts.limit_line(self.edge.number, "256kbit", "256kbit")
+
+    def allow(self, size, copies):
+        super().allow(size, copies)
+        self.kill_at = self.carried() + size / 2
+
+    def wait(self, condition, what, pause=0.05, seconds=STEP_SECONDS):
+        super().wait(condition, what, pause, seconds)
+
+    def meanwhile(self):
+        if self.kill_at and self.carried() > self.kill_at:
+            self.kill_at, self.kills = None, self.kills + 1
+            self.edge.process.kill()
+            self.boot(self.edge)
+
+    def finish(self):
+        assert self.kills > 0
+
+
+class RestoredState(Day, name="restored_state"):
+    """The state_dir returns to a backup that lacks a write and a message of its own machine."""
+
+    def prepare(self):
+        victim = self.victim
+        victim.prepare("--put", "own", "before the backup")
+        victim.down()
+        shutil.copytree(victim.directory / "state", victim.directory / "backup")
+        victim.up()
+        victim.prepare("--put", "own", "after the backup")
+        victim.prepare("--send", "after the backup")
+
+    def spoil(self):
+        victim, was_up = self.victim, self.victim.is_up()
+        victim.down()
+        shutil.rmtree(victim.directory / "state")
+        (victim.directory / "backup").rename(victim.directory / "state")
+        if was_up:
+            self.boot(victim)
+
+    def finish(self):
+        self.everywhere(lambda m: m.get("own") == "after the backup", "has the later write")
+
+
+class ChangedAddress(Day, name="changed_address"):
+    """The machine loses power, and boots with another address."""
+
+    def spoil(self):
+        self.disturbed.add(self.victim.address())
+        if not self.victim.is_up():
+            self.hosts.move(self.victim.number)
+            return
+        self.victim.process.send_signal(signal.SIGSTOP)
+        self.hosts.move(self.victim.number)
+        self.victim.process.kill()
+        self.boot(self.victim)
+
+
+class LastRelease(Day, name="last_release"):
+    extra_copies = 1  # the release sends every value over every link
+
+    def start(self, **how):
+        self.delta.program = str(self.released / "bin" / "peer")
+        super().start(**how)
+
+
+# --- the rows
+
+def row(function):
+    ROWS[function.__name__] = function
+    return function
+
+
+def start_readers(day):
+    readers = {machine: machine.command("--receive") for machine in day.machines}
+    for machine in day.machines:
+        machine.wait_clients(1)
+    return readers
+
+
+@row
+def send_and_receive(day):
+    day.start()
+    readers = start_readers(day)
+    day.begin()
+    sent = []
+    for sender in day.turns:
+        sent += [day.payload(20_000, MESSAGE_COPIES), f"hello from {sender.name}"]
+        day.succeed(sender, "--send", *sent[-2:])
+        day.everywhere(lambda m: all(data.encode() in readers[m].lines() for data in sent),
+                       f"has printed the messages of {sender.name}")
+    day.everywhere(lambda m: all(data in m.file("messages") for data in sent), "has run its hook")
+    for machine in day.healthy():
+        counts = [readers[machine].lines().count(data.encode()) for data in sent]
+        assert set(counts) == {1}, f"{machine.name} has printed duplicates"
+
+
+@row
+def put_and_get(day):
+    day.start()
+    day.begin()
+    for writer in day.turns:
+        data = day.payload(60_000, VALUE_COPIES)
+        day.succeed(writer, "--put", "app.site", data)
+        day.everywhere(lambda m: m.file("app.site") == data == m.get("app.site"),
+                       f"has the value of {writer.name}")
+
+
+@row
+def confirm(day):
+    day.start()
+    readers = start_readers(day)
+    day.begin()
+    for writer in day.turns:
+        data = day.payload(30_000, VALUE_COPIES)
+        day.ask_all(writer, "ok", "--put", "site", data, "--confirm")
+        lacking = [m.name for m in reversed(day.healthy()) if m.get("site") != data]
+        assert not lacking, "confirmed, but the value is missing"
+        data = day.payload(10_000, MESSAGE_COPIES)
+        day.ask_all(writer, "ok", "--send", data, "--confirm")
+        wait_until(lambda: all(data.encode() in readers[m].lines() for m in day.healthy()), 5,
+                   "all have printed the confirmed message")
+
+
+def roll_out(day, writer, data):
+    day.ask_all(writer, "applied", "--put", "app.site", data, "--applied")
+    lacking = [m.name for m in day.healthy() if m.file("app.site") != data]
+    assert not lacking, "applied, but the hook has not ended"
+
+
+@row
+def applied(day):
+    """Beta's hook takes 8 s, so the command waits while the other members have finished."""
+    day.start()
+    (day.beta.directory / "app.site.pause").write_text("8")
+    day.begin()
+    for writer in day.turns:
+        roll_out(day, writer, day.payload(30_000, VALUE_COPIES))
+
+
+@row
+def query(day):
+    """A query is never repeated, so it may fail on a daemon that restarts."""
+    day.start()
+    day.begin()
+    for asker in day.turns:
+        day.wait(lambda: day.edge.address() in {m["address"] for m in day.alpha.ask("--members")},
+                 "the seeds list edge")
+        data = day.payload(20_000, 2 * day.asked_over_line(asker) * QUERY_COPIES)
+        good = day.ask_all(asker, "ok", "--query", "echo", data,
+                           may_fail=[day.edge] if day.interrupts else [])
+        for machine in day.healthy():
+            runs = machine.file("queries").count(data)
+            assert runs <= 1, machine.name
+            if machine.name in good:
+                assert runs == 1 and good[machine.name]["data"] == data, machine.name
+
+
+def catch_up(day, table, has_table):
+    """Writes 500 small values, a large one and a message while edge is off, and starts it."""
+    changes = {f"k.{i}": text(10) for i in range(500)}
+    site, message = text(30_000), text(10_000)
+    day.alpha.load({**changes, "app.site": site})
+    day.alpha.prepare("--send", message)
+    day.begin()
+    day.budget += len(table) * COMPARE_BYTES_PER_KEY
+    day.allow(len(changes) * RECORD_BYTES + len(site) + len(message), VALUE_COPIES)
+    with within(day.return_seconds):
+        day.boot(day.edge)
+        day.wait(lambda: has_table({**table, **changes}) and day.edge.get("app.site") == site,
+                 "edge has all values")
+    day.wait(lambda: day.edge.file("app.site") == site and message in day.edge.file("messages"),
+             "edge has run its hooks")
+    for writer in day.turns:
+        roll_out(day, writer, f"written by {writer.name}")
+
+
+@row
+def absence(day):
+    def has_table(wanted):
+        return day.edge.get("k.0") == wanted["k.0"] and day.edge.values("k.>") == wanted
+    table = {f"k.{i}": "old" for i in range(day.keys)}
+    day.start(values=table)
+    day.edge.down()
+    catch_up(day, table, has_table)
+
+
+@row
+def new_machine(day):
+    def has_table(wanted):
+        listed = day.edge.values("k.>")
+        is_true = listed in (None, wanted)
+        assert is_true, f"status 0 with {len(listed)} of {len(wanted)} values"
+        return listed is not None
+    day.start(edge=False)
+    catch_up(day, {}, has_table)
+
+
+# --- running cells
+
+def make_test(cells):
+    """Returns a test of these (row, column) pairs. Its module needs the fixture `released`."""
+    @pytest.mark.slow
+    @pytest.mark.hosts
+    @only(VERSIONS[-1])
+    @pytest.mark.parametrize("task, condition", cells)
+    def test(net, released, figures, task, condition):
+        if reason := hosts.why_not():
+            pytest.skip(reason)
+        with hosts.Hosts(len(bad_days_fleet.NAMES)) as network, contextlib.ExitStack() as cleanup:
+            cleanup.callback(net.close)
+            day = COLUMNS[condition](net, network, released, cleanup)
+            cleanup.callback(lambda: day.began and print(f"{task}-{condition}: {day.summary()}"))
+            ROWS[task](day)
+            day.finish()
+            day.wait_quiet()
+            assert not day.dropped_links(), "healthy links were dropped"
+            assert day.carried() <= day.limit(), "too many bytes on edge's line"
+            figures(f"{task}-{condition}: {day.summary()}")
+    return test

@@ -1,0 +1,101 @@
+"""The machines of bad_days.py, each in a network namespace and configured as --init does it."""
+
+import json
+import re
+
+from local_host import KEY, LocalHost
+from net import PEER, SEED, wait_until
+
+NAMES = ["alpha", "beta", "gamma", "delta", "edge"]
+SEEDS = 3
+SCRIPTS = {
+    "hooks.value": """cat >incoming
+[ ! -e "$SEEDPEER_VALUE_KEY.pause" ] || sleep "$(cat "$SEEDPEER_VALUE_KEY.pause")"
+mv incoming "$SEEDPEER_VALUE_KEY"
+""",
+    "hooks.message": "{ cat; echo; } >>messages\n",
+    "queries.echo": "tee -a queries\n",
+}
+
+
+class Machine(LocalHost):
+    """A named daemon whose hooks leave files: one for each key, `messages` and `queries`."""
+
+    def __init__(self, net, hosts, number):
+        self.hosts, self.number, self.name = hosts, number, NAMES[number]
+        super().__init__(net, "0.0.0.0:4000", self.name, hosts.prefix(number))
+        self.program, self.process = PEER, None
+        self.configure({"peer.name": self.name, "peer.state_dir": "state",
+                        "seed.state_dir": "seed", "hooks.resume": "yes",
+                        "hooks.value_keys": "app.>"})
+        for setting, script in SCRIPTS.items():
+            (self.directory / f"{setting}.sh").write_text(script)
+            self.configure({setting: f"/bin/sh {setting}.sh"})
+
+    def address(self):
+        return f"{self.hosts.address(self.number)}:{self.port}"
+
+    def up(self):
+        self.process = self.daemon(program=self.program)
+
+    def down(self):
+        assert self.process.ends(seconds=20) == 0
+
+    def is_up(self):
+        return self.process is not None and self.process.running()
+
+    def command(self, *options):
+        """Starts `peer` as a user would, and returns the process."""
+        return self.start([self.program, *options], f"command-{self.name}", expect=None)
+
+    def run(self, *options, **how):
+        return self.net.run(*self.prefix, self.program, *options, **how)
+
+    def prepare(self, *options, **how):
+        """Runs a write or --send, and waits until every live member has it."""
+        done = self.run(*options, "--confirm", "--wait=90", **how)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    def load(self, values):
+        self.prepare("--put", "--json", input="".join(
+            json.dumps({"key": key, "data": data}) + "\n" for key, data in values.items()).encode())
+
+    def get(self, key):
+        return self.run("--get", key).stdout.decode()
+
+    def values(self, pattern):
+        """Returns the matching values, or None if the command fails."""
+        done = self.run("--values", "--json", "--wait=1", pattern)
+        rows = map(json.loads, done.stdout.splitlines())
+        return None if done.returncode else {row["key"]: row["data"] for row in rows}
+
+    def file(self, name):
+        path = self.directory / name
+        return path.read_text() if path.exists() else ""
+
+    def lost_links(self):
+        """Returns the address and the cause for each link that ended without a Bye."""
+        log = self.process.synced_log() if self.process else ""
+        return re.findall(r"^\S+ -- +lost +(\S+:\d+) +(.*)", log, re.M)
+
+
+def create(net, hosts):
+    """Starts the seeds, and returns the machines, whose daemons do not run yet."""
+    net.seeds[:] = [f"{hosts.address(i)}:5345" for i in range(SEEDS)]
+    net.config.write_text("[seeds]\n" + "".join(
+        f"{name} = {address}\n" for name, address in zip(NAMES, net.seeds)))
+    net.set_key(KEY)
+    machines = [Machine(net, hosts, number) for number in range(len(NAMES))]
+    for machine, address in zip(machines, net.seeds):
+        seed = machine.start([SEED, "--log-dir", "logs", machine.name], "seed")
+        seed.address = address
+        net.wait_answer(seed)
+    return machines
+
+
+def wait_linked(machines):
+    """Waits until each of these machines knows all of them, and is linked to the others."""
+    wanted = {"machines": len(machines), "neighbors": len(machines) - 1, "values_complete": 1}
+    for machine in machines:
+        wait_until(lambda: wanted.items() <= machine.status().items(), 40,
+                   f"{machine.name} has {wanted}")

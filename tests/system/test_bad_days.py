@@ -1,0 +1,22 @@
+"""A sample of soak_bad_days.py: each row and each column at least once."""
+
+from bad_days import COLUMNS, ROWS, make_test
+from releases import released  # noqa: F401
+
+CELLS = [
+    ("put_and_get", "slow_link"),
+    ("absence", "slow_uplink"),
+    ("query", "long_round_trip"),
+    ("applied", "steady_writer"),
+    ("put_and_get", "frozen_neighbor"),
+    ("send_and_receive", "restart"),
+    ("confirm", "restored_state"),
+    ("absence", "changed_address"),
+    ("new_machine", "last_release"),
+]
+test_cell = make_test(CELLS)
+
+
+def test_the_sample_has_every_row_and_column():
+    assert {row for row, _ in CELLS} == set(ROWS)
+    assert {column for _, column in CELLS} == set(COLUMNS)
