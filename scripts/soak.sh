@@ -9,6 +9,7 @@
 #   queries     receipts and queries with 100 members
 #   machines    --all with 100 machines and without seeds; distant receipts
 #   rollouts    --applied under faults, and with 100 machines
+#   bad-days    every task under every bad condition: slow links, restarts and more
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   released    the system and library tests of 0.2.0 and later, with today's programs
 #   pip         pip install from a git URL and from a wheel
@@ -27,7 +28,7 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(clients journal released pip asan tsan torture faults fuzzing
+PARTS=(clients journal bad-days released pip asan tsan torture faults fuzzing
 	values disks queries machines rollouts http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
@@ -96,6 +97,12 @@ machines() {
 rollouts() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'rollouts' with_hosts processes gcc tests/soak/soak_rollouts.py
+}
+
+bad-days() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'the table of bad days' with_hosts \
+		processes gcc tests/soak/soak_bad_days.py -n 8
 }
 
 http() {
