@@ -83,9 +83,13 @@ named() {
 }
 
 # described FILE: a document whose commands have their installed names: one is followed by
-# an option, or stands in bin/
+# an option, or stands in bin/, or is followed by a task where a shell command can begin
 described() {
+	local tasks start='^ {4,}|[`"]|\$\(|([$#|;&!=]|--|sudo|exec|ssh [^ ]+) +'
+	tasks=$(sed -nE 's/^TASK\(\w+, "([a-z-]+)".*/\1/p' src/io/settings/tasks.def | paste -sd'|')
 	sed -E -e "s,\\<(bin/)?(seed|peer)( --?[a-z]),$P\\2\\3,g" -e "s,\\<bin/(seed|peer)\\>,$P\\1,g" \
+		-e "s,($start)(peer ($tasks))\\>,\\1$P\\3,g" \
+		-e "/^\`\`\`/,/^\`\`\`/s,(^|[[:space:]])(peer ($tasks))\\>,\\1$P\\2,g" \
 		-e "s,\\<(seed|peer)(@|\\([1-9]\\)),$P\\1\\2,g" \
 		-e "s,\\<seedpeer-$P(seed|peer)\\>,$P\\1,g" "$1"
 }
@@ -103,11 +107,14 @@ put_programs() {
 
 # put_page FILE NAME
 put_page() {
-	local target=$PREFIX/share/man/man${1##*.}/$2
+	local text target=$PREFIX/share/man/man${1##*.}/$2
 	if [ -n "$uninstall" ]; then
 		remove "$target"
 	else
-		scripts/manual.sh "docs/man/$1" "$P" | put 644 "$target"
+		awk -f packaging/usage.awk src/io/settings/{options,tasks}.def "docs/man/$1" |
+			put 644 "$target"
+		text=$(scripts/manual.sh "$DESTDIR$target" "$P")
+		put 644 "$target" <<<"$text"
 	fi
 }
 
@@ -189,7 +196,7 @@ put_services() {
 	named packaging/logrotate.conf | put 644 /etc/logrotate.d/seedpeer
 	{
 		installed_config
-		printf '\n[control]\n# Where `%speer --to` finds the services.\ndirectory = /run/seedpeer\n' "$P"
+		printf '\n[control]\n# Where `%speer to` finds the services.\ndirectory = /run/seedpeer\n' "$P"
 	} | put_config /etc/seedpeer
 }
 

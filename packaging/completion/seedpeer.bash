@@ -1,5 +1,5 @@
-# Completion for seed and peer. All names come from the program. They are compared and quoted
-# as text: compgen -W would expand them.
+# Completion for seed and peer. The program says what belongs at the cursor (--complete), and
+# all names come from it. They are compared and quoted as text: compgen -W would expand them.
 
 # Runs the program silently, with the -c of the command line. A hung daemon costs 3 seconds.
 _seedpeer_run()
@@ -13,9 +13,6 @@ _seedpeer_names()
 	local directory socket
 
 	case $1 in
-	commands) printf '%s\n' get put delete values members status help ;;
-	levels) printf '%s\n' error warn info debug ;;
-	options) _seedpeer_run --help | grep -oE '^  (-[a-zA-Z],|   ) --[a-z-]+' | tr -s ', ' '\n' ;;
 	keys) _seedpeer_run --values --wait 0 | cut -d' ' -f1 ;;
 	machines) _seedpeer_run --members --all --wait 0 | awk '$1 != "-" { print $1 }' ;;
 	absent) _seedpeer_run --members --all --wait 0 | awk '$3 == "absent" { print $1 }' ;;
@@ -55,57 +52,15 @@ _seedpeer_split()
 	done
 }
 
-# Sets `kind` to the kind of name that the last of `words` is, and `config`.
-_seedpeer_expect()
-{
-	local word option='' job='' patterns='' dashes='' operands=0
-
-	for word in "${words[@]:1:${#words[@]}-2}"; do
-		if [[ $option ]]; then
-			[[ $option != -c && $option != --config ]] || config=$word
-			option=
-			continue
-		fi
-		case $dashes$word in
-		--) dashes=+ ;;
-		--config=*) config=${word#*=} ;;
-		--to | --forget | --query | --join) option=$word job=$word ;;
-		-[acl] | --advertise | --batch | --config | --count | --default | --expect | \
-			--file | --listen | --log-dir | --log-level | --machine | --set | --tag | \
-			--topic | --ttl | --wait) option=$word ;;
-		--get | --put | --delete | --values | --members | --send | --receive | --trace | \
-			--init | --list | --map | --doctor) job=$word ;;
-		--matching | --applied) patterns+=$word ;;
-		-?*) ;;
-		*) [[ $job ]] && operands=$((operands + 1)) || job=--$word ;;
-		esac
-	done
-	[[ $option || $dashes${words[-1]} != -* ]] || option=-
-	case ${option:-$job} in
-	-) kind=options ;;
-	-c | --config | --file | --join) kind='file' ;;
-	--log-dir) kind=directory ;;
-	--log-level) kind=levels ;;
-	--set) kind=settings ;;
-	--to) kind=running ;;
-	--machine) kind=machines ;;
-	--forget) kind=absent ;;
-	--query) kind=${option:+queries} ;;
-	--values) kind=keys ;;
-	--get | --put | --delete) [[ $operands != 0 && $patterns != *matching* ]] || kind=keys ;;
-	'') [[ $program == *seed ]] && kind=seeds || kind=commands ;;&
-	*) [[ $option || ! $patterns ]] || kind=keys ;;
-	esac
-}
-
 # $2 is the end of the word, which bash replaces.
 _seedpeer()
 {
-	local program=${COMP_WORDS[0]/#\~/$HOME} config='' kind='' words word kept name
+	local program=${COMP_WORDS[0]/#\~/$HOME} config='' kind='' answer words word kept name
 
 	COMPREPLY=()
 	_seedpeer_split
-	_seedpeer_expect
+	mapfile -t answer < <(_seedpeer_run --complete "${words[@]:1}")
+	kind=${answer[0]-} config=${answer[1]-}
 	word=${words[-1]}
 	kept=${word%"${2-$word}"}
 	case $kind in
@@ -120,7 +75,7 @@ _seedpeer()
 		[[ $name == "$word"* && $name != "$kept" ]] || continue
 		printf -v name %q "${name#"$kept"}"
 		COMPREPLY+=("$name")
-	done < <(_seedpeer_names "$kind")
+	done < <(printf '%s\n' "${answer[@]:2}" && _seedpeer_names "$kind")
 }
 
 complete -F _seedpeer seed peer

@@ -1,7 +1,8 @@
 /* Suggests the intended key, section or variable for a misspelled one. */
-#include "config/table.h"
+#include "config/near.h"
 
 #include "base/ascii.h"
+#include "config/table.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -49,6 +50,22 @@ static size_t distance(const char *a, const char *b)
 		}
 	}
 	return row[n];
+}
+
+size_t near_edits(const char *typed, const char *name)
+{
+	char a[NAME_MAX_BYTES] = "", b[NAME_MAX_BYTES] = "";
+	size_t edits, i = 0;
+
+	squash(typed, a);
+	squash(name, b);
+	while (a[i] != '\0' && a[i] == b[i])
+		i++;
+	if (a[i] != '\0' && b[i] != '\0' && a[i] == b[i + 1] &&
+	    a[i + 1] == b[i] && strcmp(a + i + 2, b + i + 2) == 0)
+		return 1; /* two letters are swapped */
+	edits = distance(a, b);
+	return edits <= (strlen(b) >= 7 ? 2U : 1U) ? edits : SIZE_MAX;
 }
 
 /* Allows one edit for every five of the name's `own` letters, two at most. */

@@ -1,241 +1,81 @@
-/* bin/peer: a table of contents. Options, names, signals, start, wait, stop. */
+/* bin/peer: reads the command line, and calls the handler of its task. */
 #include "base/crypto.h"
-#include "gateway/local.h"
-#include "hooks/check.h"
-#include "hooks/hooks.h"
-#include "hooks/members.h"
 #include "io/admin/control.h"
-#include "io/admin/notify.h"
 #include "io/net/seed_names.h"
-#include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/heap.h"
 #include "io/os/signals.h"
-#include "io/os/spawn.h"
 #include "io/settings/service_user.h"
-#include "peer/chatter.h"
 #include "peer/cmd/doctor.h"
 #include "peer/cmd/inspect.h"
-#include "peer/cmd/query.h"
 #include "peer/cmd/remote.h"
 #include "peer/cmd/run_query.h"
 #include "peer/cmd/values.h"
 #include "peer/console.h"
 #include "peer/peer.h"
+#include "peer/serve.h"
 #include "peer/setup/setup.h"
-#include "peer/stdio/arguments.h"
-#include "peer/stdio/idle.h"
-#include "peer/stdio/output.h"
-
-#include <errno.h>
-#include <poll.h>
-#include <string.h>
-#include <unistd.h>
 
 extern char **environ;
 
-static int fail(const char *what, const char *why)
+static int ask_daemon(const struct options *o)
 {
-	complain("peer: %s: %s\n", what, why);
-	return EXIT_FAILED;
+	return control_ask(o, "peer", console_commands);
 }
 
-static void reload(struct peer *p)
+static int inspect(struct options *o)
 {
-	const struct config *c;
+	int status = remote_inspect(o, NULL);
 
-	log_reopen(p->run.member.log);
-	c = upkeep_reload(&p->run.upkeep);
-	if (p->hooks != NULL)
-		commands_warn(&p->run.member, false);
-	if (c == NULL) {
-		hooks_repeat_failed(p->hooks);
-		return;
-	}
-	endpoint_reconsider(p->run.endpoint);
-	local_reload(p->local);
-	output_limit(p->output, c->gossip.output_max);
-	sub_configure(p->sub, p->options->topics, c->gossip.output_max);
-	if (hooks_configure(p->hooks, &c->hooks) != ERR_OK)
-		log_warn(p->run.member.log, "hook",
-			 "out of memory or descriptors; reload again");
-}
-
-/* True if it is time to leave. */
-static bool on_signal(struct peer *p, int signal_fd)
-{
-	switch (signals_read(signal_fd)) {
-	case WISH_REOPEN:
-		reload(p);
-		return false;
-	case WISH_STATUS:
-		peer_log_status(p);
-		return false;
-	case WISH_NOTHING:
-		return false;
-	case WISH_END:
-		break;
-	}
-	signals_let_kill(); /* the second one */
-	peer_finish(p, EXIT_DONE);
-	return true;
-}
-
-/* With --receive the end of the reader is our end, also when there is nothing
- * to print: a pipe says so without being asked for anything. */
-static int watched_output(const struct peer *p)
-{
-	return p->options->receive ? output_fd(p->output) : -1;
-}
-
-/* A daemon restores its marker, and a client feeds the watchdog in place of a
- * member's thread. Returns how long until the next time. */
-static int keep_alive(struct peer *p, struct heartbeat *beat, int64_t *mark_ms)
-{
-	if (p->run.attached) {
-		heartbeat_go_on(beat);
-		return clock_left(beat->due_ms);
-	}
-	if (!p->profile.daemon)
-		return -1;
-	if (clock_ms() >= *mark_ms) {
-		(void)marker_write(&p->profile, p->run.member.config);
-		*mark_ms = clock_ms() + MARKER_WAIT_MS;
-	}
-	return clock_left(*mark_ms);
-}
-
-/* Until a signal or a part of the peer wants it to end. */
-static void run(struct peer *p, struct member_hooks *members, int signal_fd)
-{
-	struct chatter chatter;
-	struct heartbeat beat;
-	int64_t mark_ms = 0;
-
-	heartbeat_init(&beat);
-	chatter_init(&chatter, p);
-	for (;;) {
-		struct pollfd fds[3 + RUNTIME_FDS] = {
-			{ .fd = signal_fd, .events = POLLIN },
-			{ .fd = p->finish_fd, .events = POLLIN },
-			{ .fd = watched_output(p), .events = 0 },
-		};
-		int n, wait = runtime_watch(&p->run, fds + 3);
-
-		wait = clock_sooner(wait, keep_alive(p, &beat, &mark_ms));
-		wait = clock_sooner(wait, chatter_wait(&chatter));
-		wait = clock_sooner(wait, idle_wait(p));
-		wait = clock_sooner(wait, member_hooks_update(members));
-		n = poll(fds, 3 + RUNTIME_FDS, wait);
-		if (n < 0 && errno != EINTR)
-			return;
-		if (n > 0 && fds[1].revents != 0)
-			return;
-		if (n > 0 && fds[0].revents != 0 && on_signal(p, signal_fd))
-			return;
-		if (n > 0 && (fds[2].revents & (POLLERR | POLLHUP)) != 0) {
-			peer_finish(p, EXIT_DONE);
-			return;
-		}
-		runtime_tend(&p->run, fds + 3);
-		chatter_say(&chatter);
-		idle_look(p);
-		hooks_retry(p->hooks);
-	}
-}
-
-/* Reads --file before root gives up its privileges. Returns -1 to continue. */
-static int prepare(struct options *o, struct given *given)
-{
-	bool publishes = o->send && !o->check && o->query == NULL;
-	int status = publishes ? given_read(given, o) : EXIT_DONE;
-
-	return status == EXIT_DONE ? service_user_prepare(o) : status;
-}
-
-/* Returns the exit status, or -1 if the command needs a peer. */
-static int inspect(struct options *o, const struct given *given)
-{
-	int status = remote_inspect(o, given);
-
-	if (status >= 0 || !(o->list || o->doctor || o->map || o->members))
+	if (status >= 0)
 		return status;
 	seed_names_spread_all(&o->config);
 	return o->doctor ? doctor_run(o) : inspect_print(o);
 }
 
-/* Returns the status of a start that has failed. */
-static int give_up(const struct options *o, int status)
+/* Stands in the rows of the tasks that options_read carries out itself. */
+static int answered(const struct options *o)
 {
-	if (status == EXIT_FAILED || status == EXIT_CONFIG)
-		setup_suggest(o);
-	return status;
+	(void)o;
+	return EXIT_DONE;
+}
+
+static int run_task(enum task_id task, struct options *o)
+{
+	switch (task) {
+#define TASK(id, word, handler, ...) \
+	case TASK_##id:              \
+		return handler(o);
+#include "io/settings/tasks.def"
+#undef TASK
+	default:
+		return EXIT_USAGE;
+	}
+}
+
+/* Reads --file before root gives up its privileges. Returns -1 to continue. */
+static int prepare(struct options *o)
+{
+	int status = serve_read_input(o);
+
+	return status == EXIT_DONE ? service_user_prepare(o) : status;
 }
 
 int main(int argc, char **argv)
 {
 	static struct options options;
-	static struct given given;
-	static struct published published;
-	struct peer_options po = { .options = &options,
-				   .in_fd = STDIN_FILENO,
-				   .out_fd = STDOUT_FILENO };
-	struct member_hooks members;
-	struct peer *peer = NULL;
-	int signal_fd, status;
+	int status;
 
 	heap_settle();
 	signals_begin();
 	status = options_read(&options, PROGRAM_PEER, argc, argv, environ);
 	if (status < 0)
-		status = prepare(&options, &given);
+		status = prepare(&options);
 	if (status >= 0)
 		return give_up(&options, status);
-	if (options.check)
-		return peer_check(&options);
-	if (options.to != NULL)
-		return control_ask(&options, "peer", console_commands);
-	if (crypto_init() != ERR_OK)
-		return fail("libsodium", "no source of random numbers");
-	if (options.init || options.join != NULL)
-		return setup_run(&options);
-	status = inspect(&options, &given);
-	if (status >= 0)
-		return status;
-	if (options.forget != NULL)
-		return remote_forget(&options);
-	if (options.query != NULL)
-		return command_query(&options);
-	if (options_use_values(&options))
-		return command_values(&options);
-	mutex_init(&published.mu);
-	po.published = options.confirm ? &published : NULL;
-	po.given = given.count > 0 ? &given : NULL;
-	if (options_is_daemon(&options))
-		spawn_raise_descriptor_limit();
-	signals_defer();
-	status = peer_open(&peer, &po);
-	if (status != EXIT_DONE)
-		return give_up(&options, status);
-	/* Up to here names are looked up, and a signal just ends it. */
-	signal_fd = signals_block();
-	if (signal_fd < 0) {
-		status = fail("signals", strerror(errno));
-		peer_free(peer);
-		return status;
+	if (crypto_init() != ERR_OK) {
+		complain("peer: libsodium: no source of random numbers\n");
+		return EXIT_FAILED;
 	}
-	peer->signal_fd = signal_fd;
-	status = peer_start(peer);
-	if (status != EXIT_DONE)
-		return status;
-	notify_ready();
-	member_hooks_init(&members, &peer->run.member, peer->hooks);
-	run(peer, &members, signal_fd);
-	member_hooks_end(&members);
-	hooks_finish(peer->hooks);
-	peer_stop(peer);
-	status = peer_join(peer);
-	if (status == EXIT_DONE && options.confirm)
-		return command_confirm(&options, &published);
-	return status;
+	return run_task(options.check ? TASK_CHECK : options.task, &options);
 }

@@ -9,7 +9,6 @@ from build_helpers import ROOT
 from machine_helpers import gather, machine, switch_off
 from net import PEER, environment
 
-WORDS = "delete get help members put status values"
 # The arguments are the script, the line, the end of it that bash replaces, and its words.
 BASH = """compopt() { :; }; . "$1"; COMP_LINE=$2 COMP_POINT=${#2} end=$3; shift 3
 COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _seedpeer "$1" "$end"
@@ -55,7 +54,9 @@ def test_keys_machines_and_queries_are_offered_where_they_are_expected(net, shel
     for key in keys.split():
         assert host.run("--put", key, "two words").returncode == 0
     check(shell, {
-        "": WORDS, "--wait 3 m": "members", "get ": keys, "--get app": "app.a app/b",
+        "query ": "uptime", "forget ": "web2", "forget web3 ": "web2", "why ": "web1 web2",
+        "to pe": "peers", "to send -": "", "applied ": keys, "query uptime ": "",
+        "--wait 3 me": "members", "get ": keys, "--get app": "app.a app/b",
         "put ": keys, "put app.a ": "", "--delete --json ": keys, "delete app.a ": "",
         "delete --matching app.a ": keys, "values app.a ": keys, "--applied ": keys,
         "get --default get ": keys, "get app.a --default ": "", "get app.a --js": "--json",
@@ -76,11 +77,27 @@ def test_without_a_daemon_nothing_is_offered_or_printed(net, shell):
           net.directory)
 
 
+@shells
+def test_the_tasks_and_options_of_the_help_are_offered(net, shell):
+    def listed(pattern, *words):
+        return set(re.findall(pattern, net.run(PEER, *words).stdout.decode(), re.M))
+
+    tasks = listed(r"^  (\w\S*) ", "--help")
+    assert len(tasks) > 20
+    check(shell, dict.fromkeys(["", "help "], " ".join(sorted(tasks))), net.directory)
+    for task in "put", "query", "members":
+        options = listed(r"^ {6}(--\S+)", "help", task) | {"--config", "--set", "--help"}
+        check(shell, {f"{task} --": " ".join(sorted(options))}, net.directory)
+    check(shell, {"get --log-l": "--log-level", "init --log": "", "--log-level w": "warn"},
+          net.directory)
+
+
 def test_names_are_text_and_nothing_waits_for_a_daemon(tmp_path):
     program = tmp_path / "peer"
     program.write_text("""#!/bin/sh
+[ "$1" = --complete ] && exec "PEER" "$@"
 [ "$*" = '--values --wait 0' ] && printf '%s = 1\\n' '$(>ran)' '*' '{a,b}'
-""")
+""".replace("PEER", PEER))
     program.chmod(0o755)
     assert bash("get ", tmp_path, program) == r"\$\(\>ran\) \* \{a\,b\}"
     assert bash("-c $(>ran) get x", tmp_path, program) == ""

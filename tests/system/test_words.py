@@ -2,12 +2,19 @@
 
 import json
 import re
+import shlex
 import subprocess
 
 import pytest
 from build_helpers import ROOT
 from machine_helpers import gather, machine, rows, switch_off
 from net import PEER, SEED
+
+
+def manual(page):
+    return subprocess.check_output(
+        ["awk", "-f", "packaging/usage.awk", "src/io/settings/options.def",
+         "src/io/settings/tasks.def", f"docs/man/{page}"], text=True, cwd=ROOT)
 
 
 def outcome(host, line):
@@ -28,7 +35,9 @@ def test_words_do_what_their_options_do(net):
             ("get get", "--get get", 0), ("get gone --default x", "--get gone --default x", 0),
             ("-c config.ini get app.a --json", "--get app.a --json", 0),
             ("values app.>", "--values app.>", 0), ("members --all", "--members --all", 0),
-            ("help", "--help", 0), ("help put", "--help", 0), ("get --help", "--help", 0)):
+            ("send x", "--send x", 0), ("list", "--list", 0), ("check", "--check", 0),
+            ("to get app.a", "--to get app.a", 0), ("forget a", "--forget a", 1),
+            ("why 127.0.0.1:1", "--to why 127.0.0.1:1", 1), ("help", "-h", 0)):
         assert outcome(host, words) == (status, outcome(host, options)[1]), words
     assert json.loads(host.run("status").stdout)["address"] == host.listen
     assert outcome(host, "delete --matching app.>") == (0, "3\n")
@@ -66,6 +75,11 @@ def test_a_word_stays_the_operand_of_an_option(net, line):
     (PEER, "--forget a b,c", 2, "'b,c' is not a valid name"),
     (PEER, "--forget" + " a" * 1025, 2, "too many names"),
     (PEER, "help --init --check", 2, "accepts only"),
+    (PEER, "query", 2, "query needs NAME [DATA]"),
+    (PEER, "memebrs --all", 2, "did you mean members?"),
+    (PEER, "rerun", 2, "write 'to' before it"),
+    (PEER, "put k v --tag a=b", 2, "goes to all machines"),
+    (PEER, "put k v --await-restart", 2, "needs --query"),
     (SEED, "status", 78, "no entry 'status'"),
 ], ids=lambda value: str(value).rpartition("/")[2][:20])
 def test_wrong_command_lines_are_refused(net, program, line, status, reason):
@@ -75,15 +89,75 @@ def test_wrong_command_lines_are_refused(net, program, line, status, reason):
 
 
 @pytest.mark.parametrize("program, page, first", [
-    (PEER, "peer.1", "Values"), (SEED, "seed.8", "Diagnosis")], ids=["peer", "seed"])
+    (PEER, "peer.1", "Values"), (SEED, "seed.8", "Output and timeouts")], ids=["peer", "seed"])
 def test_the_help_and_the_manual_have_the_same_groups(net, program, page, first):
     text = net.run(program, "--help").stdout.decode()
     groups = re.findall(r"^\n([\w ,]+):\n  (?:-\w,|   ) --", text, re.M)
     assert groups[0] == first and len(groups) == len(re.findall(r"^[\w ,]+:$", text, re.M))
-    manual = subprocess.check_output([ROOT / "scripts/manual.sh", ROOT / "docs/man" / page],
-                                     text=True)
-    assert re.findall(r"^\.Ss (.+)\n\.Bl .*\n\.It Fl", manual, re.M) == groups
+    assert re.findall(r"^\.Ss (.+)\n\.Bl .*\n\.It Fl", manual(page), re.M) == groups
     assert ("send" in re.findall(r"^  (\w+) ", text, re.M)) == (program == PEER)
+
+
+def test_each_task_has_a_screen_of_help_a_section_and_a_valid_example(net):
+    def screen(*words):
+        done = net.run(PEER, *words)
+        text = done.stdout.decode().replace(PEER, "peer")
+        assert done.returncode == 0 and text.count("\n") < 24, words
+        assert max(map(len, text.splitlines())) < 80, words
+        return text
+
+    net.set_up(1)
+    tasks = re.findall(r"^  (\w\S*) ", net.run(PEER, "--help").stdout.decode(), re.M)
+    sections = dict(re.findall(r"^\.Ss (\S+)\n\.Nm\n\.Cm(.*?)^\.Ed", manual("peer.1"), re.M | re.S))
+    assert len(tasks) > 20 and list(sections) == tasks
+    assert set(tasks) <= set(screen("help").split())
+    for task, section in sections.items():
+        text = screen("help", task)
+        if task != "help":
+            assert screen(task, "--help") == screen(task, "x", "-h") == text
+        if task not in ("help", "status", "why"):
+            assert screen(f"--{task}", "--help") == text
+        options = re.findall(r"^  (?:-\w,|   ) --(\S+)", text, re.M)
+        assert options == re.findall(r"^\.Op Fl -(\S+)", section, re.M)
+        statuses, example = re.search(r"(Exit status.*)Example: (.*)", text, re.S).groups()
+        assert " ".join(statuses.split()) in " ".join(section.split()) and example in section
+        done = net.run(PEER, "--check", *shlex.split(example.split("|")[0])[1:])
+        assert done.returncode == 0 or task in ("init", "join"), done.stderr
+
+
+@pytest.mark.parametrize("line, advice", [
+    ("peer query restart --name web1", "--machine"),
+    ("peer --name web1 query restart", "--machine"),
+    ("peer --hosts web1 --query restart", "--machine"),
+    ("peer query restart --tags a=b", "--tag"),
+    ("peer query restart --timeout 5", "--wait"),
+    ("peer get k --jsno", "--json"),
+    ("peer get k --tags a=b", None),
+    ("peer send --name web1", None),
+    ("peer query restart --network test", None),
+    ("peer --name web1 qeury restart", None),
+    ("peer --name web1 --qeury=restart", None),
+    ("peer init --key-file k", None),
+    ("peer --name web1", "--set peer.name=VALUE"),
+    ("peer receive --state-dir d", "--set peer.state_dir=VALUE"),
+    ("seed node1 --state-dir d", "--set seed.state_dir=VALUE"),
+    ("seed --tags a=b", None)])
+def test_advice_is_an_option_of_the_task_or_a_setting_with_that_effect(net, line, advice):
+    program, *words = line.split()
+    done = net.run(PEER if program == "peer" else SEED, *words)
+    found = re.search(r"did you mean (.*)\?", done.stderr.decode())
+    assert (done.returncode, found and found[1]) == (2, advice)
+
+
+@pytest.mark.parametrize("line, warns", [
+    ("query q --tag a=b c=d", True), ("--query q --tag=a=b c=d --tag e=f --all", True),
+    ("send --confirm --tag a=b c=d", True), ("query q --machine web1 web2", True),
+    ("query q c=d --tag a=b", False), ("query q --tag a=b -- c=d", False),
+    ("query q --tag a=b text", False), ("query --machine web1 q", False)])
+def test_a_second_selector_that_became_input_gets_a_warning(net, line, warns):
+    net.set_up(1)
+    done = net.run(PEER, "--check", *line.split())
+    assert (done.returncode, b"became input" in done.stderr) == (0, warns)
 
 
 @pytest.mark.slow

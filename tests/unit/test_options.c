@@ -120,6 +120,9 @@ OPTIONS_TEST(a_question_takes_the_words_behind_it)
 		{ "peer --to send --json -- -x", "send", " --json -- -x",
 		  false },
 		{ "peer --to 5001 -- send -x", "5001", " send -x", false },
+		{ "peer to send -t a --json", "send", " -t a --json", false },
+		{ "peer to --json 5001 send -l x", "5001", " send -l x", true },
+		{ "peer why web1 --json", "why", " web1", true },
 		{ "seed --to send list --json", "send", " list", true },
 	};
 
@@ -153,7 +156,7 @@ static size_t count_in_out(const char *words)
 
 OPTIONS_TEST(the_help_names_every_option_in_80_columns)
 {
-	static const char *const helps[] = { "seed -h", "peer -h" };
+	static const char *const helps[] = { "seed -h", "peer --help" };
 
 	for (size_t peer = 0; peer < 2; peer++) {
 		char *rest = out, *line;
@@ -273,7 +276,7 @@ OPTIONS_TEST(a_full_disk_behind_stdout_is_told)
 
 OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 {
-	static const char *const t[][2] = {
+	static const char *const t[][3] = {
 		{ "peer --foo", "unknown option --foo" },
 		{ "seed --foo=bar", "unknown option --foo" },
 		{ "peer -x", "unknown option -x" },
@@ -305,34 +308,33 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		{ "seed --list=1", "unknown option --list" },
 		{ "seed --wait 7", "unknown option --wait" },
 		/* What does not go together. */
-		{ "peer --json", "--json needs --receive, --list, --doctor, "
-				 "--map, --members, --trace "
-				 "or --to" },
+		{ "peer --follow", "--follow needs --members or --values" },
 		{ "peer --send --json text",
-		  "--send --json reads one object per line from stdin, "
-		  "and takes no argument or --file" },
+		  "send --json reads one object per line from stdin, "
+		  "and takes no argument or --file", " send" },
 		{ "peer --update", "--update needs --init or --join" },
 		{ "seed --json", "--json needs --to" },
 		{ "peer --to 5001 --send peers",
-		  "--to cannot be combined with --send" },
+		  "--to cannot be combined with --send", " to" },
 		{ "peer --map --receive",
-		  "--map cannot be combined with --receive" },
+		  "--map cannot be combined with --receive", " map" },
 		{ "peer --trace --list",
-		  "--trace cannot be combined with --list" },
+		  "--trace cannot be combined with --list", " trace" },
 		{ "peer --trace=12ab34 hello",
-		  "--trace=12ab34 publishes nothing" },
+		  "--trace=12ab34 publishes nothing", " trace" },
 		{ "peer --file x",
-		  "--file needs --send, and no other message" },
+		  "--file needs --put, --send, --query or --trace" },
 		{ "peer --send --file x hello",
-		  "--file needs --send, and no other message" },
+		  "give the data as an argument or with --file, not both",
+		  " send" },
 		{ "peer --count 3", "--count needs --receive" },
-		{ "peer --list --count 3", "--count needs --receive" },
-		{ "peer --list --send",
-		  "--list cannot be combined with --send" },
-		{ "peer --receive --list",
-		  "--list cannot be combined with --receive" },
+		{ "peer --list --count 3",
+		  "--count needs --receive; it does not apply to list",
+		  " list" },
+		{ "peer --list --send", "--list cannot be combined with --send",
+		  " list" },
 		/* Arguments: a seed has one, its name. */
-		{ "peer node1", "unexpected argument 'node1'" },
+		{ "peer list node1", "unexpected argument 'node1'", " list" },
 		{ "seed node1 no\tde2", "unexpected argument 'no\\tde2'" },
 	};
 
@@ -340,8 +342,9 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		char expected[200];
 
 		snprintf(expected, sizeof expected,
-			 "%.4s: %s\nTry '%.4s --help'.\n", t[i][0], t[i][1],
-			 t[i][0]);
+			 "%.4s: %s\nTry '%s%s'.\n", t[i][0], t[i][1],
+			 *t[i][0] == 's' ? "seed --help" : "peer help",
+			 t[i][2] != NULL ? t[i][2] : "");
 		says(run(t[i][0]), EXIT_USAGE, expected);
 	}
 	assert_int_equal(run("peer --since-last"), EXIT_USAGE);

@@ -17,6 +17,13 @@
 
 enum program { PROGRAM_SEED, PROGRAM_PEER };
 
+enum task_id {
+#define TASK(id, ...) TASK_##id,
+#include "io/settings/tasks.def"
+#undef TASK
+	TASKS
+};
+
 /* How the program was called. */
 struct invocation {
 	enum program program;
@@ -27,6 +34,8 @@ struct invocation {
 
 struct options {
 	struct config config;
+	enum task_id task;
+	bool has_task; /* other than running or checking a daemon */
 	const char *config_path;        /* the file that was read, NULL: none */
 	char own_file[CONFIG_TEXT_MAX]; /* where the user's would be, or "" */
 	char given_file[CONFIG_TEXT_MAX]; /* of -c, if that began with ~/ */

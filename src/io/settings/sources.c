@@ -535,11 +535,9 @@ bool options_use_values(const struct options *o)
 
 bool options_publishes(const struct options *o)
 {
-	bool only_prints = o->receive && !o->send && !o->log_dir_given;
-
-	return !o->list && !o->doctor && !o->map && !o->members &&
-	       o->query == NULL && o->forget == NULL && !only_prints &&
-	       !options_use_values(o);
+	if (o->receive && !o->send)
+		return o->log_dir_given;
+	return !o->has_task || o->task == TASK_SEND || o->task == TASK_TRACE;
 }
 
 bool options_is_daemon(const struct options *o)
@@ -600,15 +598,12 @@ enum err options_check(const struct options *o, struct config *c,
 static void tell_file(const struct reading *r)
 {
 	const struct options *o = r->o;
-	bool for_script = o->send || o->receive || o->list || o->doctor ||
-			  o->map || o->members || o->query != NULL ||
-			  o->forget != NULL || options_use_values(o);
 	struct buf b = { 0 };
 
 	if (r->why != NULL || o->to != NULL || o->check || o->print_config ||
 	    o->config_path == NULL || r->path != NULL ||
 	    strcmp(o->config_path, OPTIONS_FILE) == 0 ||
-	    (for_script &&
+	    (o->has_task &&
 	     (!isatty(STDERR_FILENO) || places_is_system(o->config_path))))
 		return;
 	reading_add_word(&b, o->config_path);

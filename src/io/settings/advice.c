@@ -1,0 +1,151 @@
+/* Suggests what a wrong or doubtful command line may have meant. Users follow
+ * advice without checking it, so it must never widen what a command does. */
+#include "io/settings/reading.h"
+
+#include "config/near.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define ADVICE_MAX (CONFIG_SETTING_MAX + 80)
+
+struct nearest {
+	const char *typed, *name;
+	size_t edits;
+};
+
+/* Chooses `name` if one of the spellings, separated by spaces, is the nearest
+ * so far. */
+static void consider(struct nearest *best, const char *name,
+		     const char *spellings)
+{
+	while (spellings != NULL && *spellings != '\0') {
+		size_t n = strcspn(spellings, " "), edits;
+		char word[32];
+
+		snprintf(word, sizeof word, "%.*s", (int)n, spellings);
+		edits = near_edits(best->typed, word);
+		if (edits < best->edits) {
+			best->edits = edits;
+			best->name = name;
+		}
+		spellings += n + (spellings[n] == ' ');
+	}
+}
+
+static const char *nearest_option(const struct reading *r, const char *typed)
+{
+	struct nearest best = { typed, NULL, SIZE_MAX };
+	uint64_t offered = task_offers(r);
+
+	for (size_t i = 0; i < ROWS; i++) {
+		const struct row *row = &option_rows[i];
+
+		if ((offered & OPTION_BIT(i)) == 0)
+			continue;
+		consider(&best, row->name, row->name);
+		if ((r->task->takes & OPTION_BIT(i)) != 0)
+			consider(&best, row->name, row->guesses);
+	}
+	return best.name;
+}
+
+/* Returns the beginnings of the settings that have the effect which their names
+ * promise. For a task, most do not: peer.name renames the caller of a query,
+ * and selects no machine. */
+static const char *effective_settings(const struct reading *r)
+{
+	if (r->program == PROGRAM_SEED)
+		return "seed. log. control.directory security. http. "
+		       "peer.network";
+	/* A second mistake may be a misspelled task. */
+	if (r->wrong_count > 1 ||
+	    r->operand_count > (strchr(r->wrong_word, '=') == NULL) ||
+	    (r->task->refuses & O(SET)) != 0)
+		return "";
+	if (r->task->as_daemon)
+		return "peer. overlay. liveness. gossip. store. hooks. log. "
+		       "control. security. http.";
+	return r->o->receive
+		       ? "security.key_file peer.state_dir gossip.catch_up"
+		       : "security.key_file";
+}
+
+static bool find_setting(const struct reading *r, const char *typed,
+			 char setting[CONFIG_SETTING_MAX])
+{
+	char own[CONFIG_SETTING_MAX];
+	const char *list = effective_settings(r);
+
+	snprintf(own, sizeof own, "%s%.40s", r->name, typed);
+	if (!config_find_near(own, setting) &&
+	    !config_find_near(typed, setting))
+		return false;
+	for (size_t n; (n = strcspn(list, " ")) > 0;
+	     list += n + (list[n] == ' '))
+		if (strncmp(setting, list, n) == 0)
+			return true;
+	return false;
+}
+
+int advise_on_option(const struct reading *r, const char *name)
+{
+	char setting[CONFIG_SETTING_MAX], more[ADVICE_MAX] = "";
+	bool is_long = strncmp(name, "--", 2) == 0;
+	const char *option = is_long ? nearest_option(r, name) : NULL;
+
+	if (is_long && find_setting(r, name, setting))
+		snprintf(more, sizeof more, "; did you mean --set %s=VALUE?",
+			 setting);
+	else if (option != NULL)
+		snprintf(more, sizeof more, "; did you mean --%s?", option);
+	else if (r->task == &task_rows[TASK_PUT])
+		snprintf(more, sizeof more,
+			 "; write put -- KEY VALUE if a value begins with -");
+	return usage_error(r, "unknown option ", name, more);
+}
+
+int advise_on_word(const struct reading *r, const char *word)
+{
+	struct nearest best = { word, NULL, SIZE_MAX };
+	char more[ADVICE_MAX] = "'; it is no task. For a command of the "
+				"daemon, write 'to' before it";
+
+	for (size_t i = 0; i < TASKS; i++)
+		consider(&best, task_rows[i].name, task_rows[i].name);
+	if (best.name != NULL)
+		snprintf(more, sizeof more, "'; did you mean %s?", best.name);
+	return usage_error(r, "unexpected argument '", word, more);
+}
+
+/* Warns if the argument after the option's value became an operand. */
+static void warn_of_second(const struct reading *r, enum option_id id)
+{
+	for (int i = 0; i < r->operand_count; i++) {
+		struct buf b = { 0 };
+
+		if (r->operands[i] != r->after[id])
+			continue;
+		buf_fmt(&b, "%s: warning: '", r->name);
+		reading_add_word(&b, r->operands[i]);
+		buf_fmt(&b,
+			"' became input of %s, and selects no machine; repeat "
+			"--%s for that, or write -- before input",
+			r->task->name, option_rows[id].name);
+		reading_complain(r, &b);
+	}
+}
+
+void advise_on_doubts(const struct reading *r)
+{
+	const char *tag = r->after[OPT_TAG], *name = r->after[OPT_MACHINE];
+
+	if (r->o->receive)
+		usage_warning(r, "--topic", topic_filter_warning(r->o->topics));
+	if (tag != NULL && strchr(tag, '=') != NULL &&
+	    about_tags_fault(tag) == NULL)
+		warn_of_second(r, OPT_TAG);
+	if (name != NULL && r->o->query != NULL &&
+	    about_name_fault(name) == NULL)
+		warn_of_second(r, OPT_MACHINE);
+}

@@ -1,0 +1,65 @@
+/* Answers the completion scripts, which run PROGRAM --complete ARGUMENT...
+ *
+ * The last argument is the one at the cursor. The first line of the answer is
+ * the kind of name that belongs there, and the second is the file of -c. The
+ * names follow if the tables have them; the scripts fetch the other kinds. */
+#include "io/settings/reading.h"
+
+#include <string.h>
+
+static const char *kind_of_operand(const struct reading *r)
+{
+	const struct task *t = r->task;
+
+	if (t->as_daemon && r->operand_count == 0 && r->program == PROGRAM_SEED)
+		return "seeds";
+	if (t == &task_rows[TASK_DAEMON])
+		return r->operand_count == 0 ? "tasks" : NULL;
+	if (t->operands == NULL || r->o->publishes)
+		return NULL;
+	if (r->operand_count == 0 || r->o->matching ||
+	    strstr(t->operands, "...") != NULL)
+		return t->completes;
+	return NULL;
+}
+
+static void add_options(struct buf *b, const struct reading *r,
+			const char *typed)
+{
+	uint64_t offered = task_offers(r);
+
+	if (strlen(typed) > 2) /* the rare ones would crowd the full list */
+		offered |= GENERAL_OPTIONS & ~r->task->refuses &
+			   options_of(r->program);
+	for (size_t i = 0; i < ROWS; i++)
+		if ((offered & OPTION_BIT(i)) != 0)
+			buf_fmt(b, "--%s\n", option_rows[i].name);
+}
+
+void complete_describe(struct buf *b, struct reading *r, int argc, char **argv)
+{
+	const char *typed = argv[argc - 1], *kind;
+	bool dashes = strcmp(argv[argc - 2], "--") == 0;
+	struct buf ignored = { 0 };
+
+	r->why = &ignored;
+	(void)arguments_scan(r, argc - 1, argv);
+	r->why = NULL;
+	buf_free(&ignored);
+	if (*typed == '-' && r->wrong_code != ':' && !dashes &&
+	    !r->o->verbatim && !r->o->publishes)
+		kind = "options";
+	else
+		kind = r->lacks_value != NULL ? r->lacks_value->completes
+					      : kind_of_operand(r);
+	if (kind == NULL)
+		kind = "none";
+	buf_fmt(b, "%s\n%s\n", kind, r->path != NULL ? r->path : "");
+	if (strcmp(kind, "options") == 0)
+		add_options(b, r, typed);
+	if (strcmp(kind, "levels") == 0)
+		buf_str(b, "error\nwarn\ninfo\ndebug\n");
+	if (strcmp(kind, "tasks") == 0)
+		for (size_t i = TASK_DAEMON + 1; i < TASKS; i++)
+			buf_fmt(b, "%s\n", task_rows[i].name);
+}

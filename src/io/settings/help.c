@@ -1,0 +1,188 @@
+/* Writes the help from the tables: the overview, one task, or all options. */
+#include "io/settings/reading.h"
+
+#include "base/ascii.h"
+
+#include <string.h>
+
+#define TEXT_COLUMN 26 /* where the explanations start */
+#define WIDTH 79
+
+static const char *either(const char *text, const char *fallback)
+{
+	return text != NULL ? text : fallback;
+}
+
+static size_t column(const struct buf *b)
+{
+	size_t n = 0;
+
+	while (n < b->len && b->data[b->len - n - 1] != '\n')
+		n++;
+	return n;
+}
+
+/* Appends the words of the text, from column `indent` on, and wraps them. */
+static void add_wrapped(struct buf *b, size_t indent, const char *text)
+{
+	while (*text != '\0') {
+		size_t n = strcspn(text, " "), at = column(b);
+
+		if (at + 1 + n > WIDTH)
+			buf_fmt(b, "\n%*s", (int)indent, "");
+		else if (at > 0)
+			buf_fmt(b, "%*s", at < indent ? (int)(indent - at) : 1,
+				"");
+		buf_add(b, text, n);
+		text += n + (text[n] == ' ');
+	}
+}
+
+static void add_explanation(struct buf *b, const char *text)
+{
+	if (column(b) + 2 > TEXT_COLUMN)
+		buf_str(b, "\n ");
+	add_wrapped(b, TEXT_COLUMN, text);
+}
+
+static void add_option(struct buf *b, const struct row *row, const char *value,
+		       const char *text)
+{
+	if (row->letter != 0)
+		buf_fmt(b, "  -%c, --%s", row->letter, row->name);
+	else
+		buf_fmt(b, "      --%s", row->name);
+	if (value != NULL && *value != '\0')
+		buf_fmt(b, "%s%s", option_value_is_optional(row) ? "" : " ",
+			value);
+	add_explanation(b, text);
+}
+
+/* Appends the tasks that take the option, as in "[get, put]". */
+static void add_takers(struct buf *b, uint64_t bit)
+{
+	struct buf list = { 0 };
+
+	for (const struct task *t = task_rows; t < task_rows + TASKS; t++)
+		if ((t->takes & bit) != 0)
+			buf_fmt(&list, "%s%s", list.len > 0 ? ", " : "[",
+				t->name);
+	if (list.len > 0) {
+		buf_char(&list, ']');
+		add_wrapped(b, TEXT_COLUMN, buf_said(&list));
+	}
+	buf_free(&list);
+}
+
+static void add_all_options(struct buf *b, enum program program)
+{
+	for (size_t i = 0; i < ROWS; i++) {
+		const struct row *row = &option_rows[i];
+		const struct task *t = task_named(row->name);
+		const char *value = row->value, *text = row->text;
+
+		if ((options_of(program) & OPTION_BIT(i)) == 0)
+			continue;
+		if (t != NULL) {
+			value = either(value, t->operands);
+			text = either(text, t->summary);
+		}
+		if (program == PROGRAM_SEED) {
+			value = either(row->seed_value, value);
+			text = either(row->seed_text, text);
+		}
+		if (row->heading != NULL)
+			buf_fmt(b, "\n%s:\n", row->heading);
+		add_option(b, row, value, text);
+		if (program == PROGRAM_PEER && t == NULL)
+			add_takers(b, OPTION_BIT(i) & ~GENERAL_OPTIONS);
+		buf_char(b, '\n');
+	}
+	buf_str(b, "\nPrecedence: options, environment (SEEDPEER_SECTION_KEY), "
+		   "file, defaults.\n"
+		   "Exit status: 0 success, 1 failure, 2 usage error, 7 daemon "
+		   "not running (--to),\n"
+		   "10 problem found (peer only), 69 unreachable or "
+		   "unacknowledged,\n"
+		   "74 cannot write to stdout, 78 configuration error.\n");
+}
+
+static void add_example(struct buf *b, const struct reading *r,
+			const char *arguments)
+{
+	buf_str(b, "Example: ");
+	usage_add_command(b, r);
+	buf_fmt(b, " %s\n", arguments);
+}
+
+static void add_task(struct buf *b, const struct reading *r,
+		     const struct task *t)
+{
+	buf_fmt(b, " %s [OPTIONS]%s%s\n%c%s.", t->name,
+		t->operands != NULL ? " " : "", either(t->operands, ""),
+		ascii_upper((unsigned char)*t->summary), t->summary + 1);
+	add_wrapped(b, 0, either(t->details, ""));
+	buf_str(b, t->takes != 0 ? "\n\n" : "\n");
+	for (size_t i = 0; i < ROWS; i++) {
+		const struct row *row = &option_rows[i];
+
+		if ((t->takes & OPTION_BIT(i)) == 0)
+			continue;
+		add_option(b, row, row->value,
+			   row->text != NULL ? row->text
+					     : task_named(row->name)->summary);
+		buf_char(b, '\n');
+	}
+	buf_str(b, "\nExit status: 0 success,");
+	add_wrapped(b, 0, t->statuses);
+	buf_str(b, ".\n");
+	add_example(b, r, t->example);
+}
+
+static void add_overview(struct buf *b, bool full)
+{
+	buf_str(b, " [OPTIONS] [TASK [OPERAND...]]\n"
+		   "Share values and messages in a gossip network. Without a "
+		   "task, run a daemon.\n\n");
+	for (const struct task *t = task_rows + 1; t < task_rows + TASKS; t++) {
+		if (t->minor && !full)
+			continue;
+		buf_fmt(b, "  %s %s", t->name, either(t->operands, ""));
+		add_explanation(b, t->summary);
+		buf_char(b, '\n');
+	}
+	if (full)
+		return;
+	buf_str(b, "\nMore tasks:");
+	for (const struct task *t = task_rows; t < task_rows + TASKS; t++)
+		if (t->minor)
+			add_wrapped(b, 0, t->name);
+	buf_str(b, "\n--help lists every option, such as -c FILE for the "
+		   "configuration.\n");
+}
+
+void help_describe(struct buf *b, const struct reading *r)
+{
+	const struct task *t = r->task;
+
+	if (t == &task_rows[TASK_HELP] || t == &task_rows[TASK_DAEMON])
+		t = r->operand_count > 0 ? task_named(*r->operands) : NULL;
+	buf_str(b, "Usage: ");
+	usage_add_command(b, r);
+	if (r->program == PROGRAM_SEED) {
+		buf_str(b, " [OPTIONS] [NAME]\n"
+			   "Maintain the list of live peers. NAME is an entry "
+			   "of [seeds]; the default is\n"
+			   "the first entry whose address is available.\n");
+		add_all_options(b, r->program);
+		add_example(b, r, "--log-level debug node1");
+	} else if (t != NULL) {
+		add_task(b, r, t);
+	} else if (r->full_help) {
+		add_overview(b, true);
+		add_all_options(b, r->program);
+		add_example(b, r, task_rows[TASK_PUT].example);
+	} else {
+		add_overview(b, false);
+	}
+}

@@ -1,0 +1,213 @@
+#include "io/settings/operands.h"
+
+#include "base/typed.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static int refuse(const struct reading *r, const char *why)
+{
+	return usage_error(r, why, "", "");
+}
+
+int operands_none(struct reading *r)
+{
+	int n = r->operand_count, max = r->program == PROGRAM_SEED ? 1 : 0;
+	char **operands = r->operands;
+
+	for (int i = 0; i < n; i++)
+		if (typed_dash(operands[i], strlen(operands[i])))
+			return usage_error(r, "'", operands[i],
+					   "' begins with a long dash; options "
+					   "begin with --");
+	for (size_t i = 0; n > max && i < r->setting_count; i++)
+		if (r->settings[i].row == &option_rows[OPT_SET] &&
+		    strchr(r->settings[i].value, '=') == NULL)
+			return usage_error(r,
+					   "--set takes one argument, "
+					   "SECTION.KEY=VALUE, not '",
+					   r->settings[i].value, "'");
+	if (n > max)
+		return usage_error(r, "unexpected argument '", operands[max],
+				   "'");
+	if (n == 1)
+		r->o->name = operands[0];
+	return GO_ON;
+}
+
+int operands_words(struct reading *r)
+{
+	r->o->words = r->operands;
+	r->o->word_count = r->operand_count;
+	return GO_ON;
+}
+
+int operands_command(struct reading *r)
+{
+	r->o->to = r->task->name;
+	return operands_words(r);
+}
+
+int operands_status(struct reading *r)
+{
+	return r->operand_count > 0 ? operands_none(r) : operands_command(r);
+}
+
+int operands_init(struct reading *r)
+{
+	return r->operand_count > 0 ? operands_words(r)
+				    : refuse(r, "init needs the seed hosts");
+}
+
+int operands_forget(struct reading *r)
+{
+	int status = GO_ON;
+
+	for (int i = 0; i < r->operand_count && status == GO_ON; i++)
+		status = option_take(r, &option_rows[OPT_FORGET],
+				     r->operands[i]);
+	return status;
+}
+
+/* --- values --- */
+
+static int key_error(const struct reading *r, const char *word, const char *why)
+{
+	char after[200];
+
+	snprintf(after, sizeof after, "': %s", why);
+	return usage_error(r, "'", word, after);
+}
+
+static int take_key(struct reading *r)
+{
+	const char *key = *r->operands,
+		   *why = topic_key_fault(key, strlen(key));
+
+	return why == NULL ? operands_words(r) : key_error(r, key, why);
+}
+
+int operands_patterns(struct reading *r)
+{
+	for (int i = 0; i < r->operand_count; i++) {
+		const char *why =
+			topic_key_filter_add(r->o->topics, r->operands[i]);
+
+		if (why != NULL)
+			return key_error(r, r->operands[i], why);
+	}
+	return operands_words(r);
+}
+
+int operands_get(struct reading *r)
+{
+	return r->operand_count == 1 ? take_key(r)
+				     : refuse(r, "get takes one key");
+}
+
+bool options_import(const struct options *o)
+{
+	return o->put && o->json && o->word_count == 0 && o->file == NULL;
+}
+
+int operands_put(struct reading *r)
+{
+	const struct options *o = r->o;
+
+	if (r->operand_count == 0 && options_import(o))
+		return operands_words(r);
+	if (r->operand_count != (o->file != NULL ? 1 : 2) ||
+	    (o->json && !o->confirm))
+		return refuse(r,
+			      (r->by_word ? "write put KEY VALUE, put KEY "
+					    "--file PATH, or put --json"
+					  : "write --put KEY VALUE, --put KEY "
+					    "--file PATH, or --put --json"));
+	return take_key(r);
+}
+
+int operands_delete(struct reading *r)
+{
+	if (r->o->json && !r->o->confirm)
+		return refuse(r, "delete takes no --json without --confirm or "
+				 "--applied");
+	if (r->o->matching)
+		return r->operand_count > 0
+			       ? operands_patterns(r)
+			       : refuse(r, "--matching takes patterns");
+	return r->operand_count == 1 ? take_key(r)
+				     : refuse(r, "delete takes one key");
+}
+
+/* --- messages --- */
+
+static int take_messages(struct reading *r)
+{
+	struct options *o = r->o;
+	size_t first = strcspn(o->topics, " ");
+
+	o->messages = r->operands;
+	o->message_count = r->operand_count;
+	if (o->file != NULL && o->message_count > 0)
+		return refuse(r, "give the data as an argument or with --file, "
+				 "not both");
+	if (o->topics[first] != '\0' && !o->receive)
+		return refuse(r, "a message takes only one --topic");
+	return first > 0 ? topic_error(r, o->topics,
+				       topic_fault(o->topics, first))
+			 : GO_ON;
+}
+
+int operands_send(struct reading *r)
+{
+	const struct options *o = r->o;
+
+	if (o->json && !o->receive && !o->confirm &&
+	    (o->file != NULL || r->operand_count > 0))
+		return refuse(r, "send --json reads one object per line from "
+				 "stdin, and takes no argument or --file");
+	return take_messages(r);
+}
+
+static bool is_id(const char *text)
+{
+	size_t n = strspn(text, "0123456789abcdefABCDEF");
+
+	return text[n] == '\0' && n >= 6 && n <= 32;
+}
+
+static int check_trace(const struct reading *r)
+{
+	const struct options *o = r->o;
+
+	if (o->trace_id != NULL && !is_id(o->trace_id))
+		return usage_error(r, "--trace=", o->trace_id,
+				   ": an id has 6 to 32 hex digits");
+	if (o->trace_id != NULL && (o->message_count > 0 || o->file != NULL))
+		return usage_error(r, "--trace=", o->trace_id,
+				   " publishes nothing");
+	if (o->message_count == 1 && is_id(o->messages[0]))
+		return usage_error(r, "write --trace=", o->messages[0],
+				   " for an id, or give this text on stdin");
+	return GO_ON;
+}
+
+int operands_trace(struct reading *r)
+{
+	int status = take_messages(r);
+
+	return status == GO_ON ? check_trace(r) : status;
+}
+
+int operands_query(struct reading *r)
+{
+	const char *name = r->o->query;
+
+	if (*name == '-' || !network_is_name(name, strlen(name)))
+		return usage_error(r, "query: '", name,
+				   "' is not a valid name");
+	if (r->operand_count > 1)
+		return refuse(
+			r, "query takes its data as one argument; use quotes");
+	return take_messages(r);
+}

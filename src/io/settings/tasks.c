@@ -1,0 +1,174 @@
+/* Chooses the task of a command line, and checks that its options fit it. */
+#include "io/settings/reading.h"
+
+#include "io/settings/operands.h"
+
+#include <string.h>
+
+#define APPLIED_WAIT_MS 60000 /* after a write */
+#define RESTART_WAIT_MS 600000
+
+const struct task task_rows[TASKS] = {
+#define TASK(id, word, handler, ...) { .name = (word), __VA_ARGS__ },
+#include "io/settings/tasks.def"
+#undef TASK
+};
+
+#define WRITES (O(PUT) | O(DELETE) | O(SEND))
+#define RECEIVING (O(COUNT) | O(ORDERED) | O(SINCE_LAST))
+
+/* One of `options` is an error beside one of `with`, but for one of `unless`.
+ */
+static const struct rule {
+	uint64_t options, with, unless;
+	const char *why;
+} rules[] = {
+	{ RECEIVING, O(SEND), O(RECEIVE), " needs --receive" },
+	{ O(CONFIRM), O(RECEIVE), 0, " cannot be combined with --receive" },
+	{ O(TAG) | O(MACHINE) | O(ALL), O(FOLLOW), 0,
+	  " cannot be combined with --follow" },
+	{ O(TAG) | O(ALL) | O(EXPECT), WRITES, O(CONFIRM) | O(APPLIED),
+	  " only selects who is asked by --confirm or --applied; the data goes "
+	  "to all machines" },
+	/* The masks refuse these too, but do not say why. */
+	{ O(MACHINE), WRITES, 0,
+	  " cannot be combined with a write or --send, which go to all "
+	  "machines" },
+	{ RECEIVING | O(TOPIC), O(GET) | O(PUT) | O(DELETE) | O(VALUES), 0,
+	  ": options for messages do not apply to values" },
+};
+
+const struct task *task_named(const char *word)
+{
+	for (size_t i = TASK_DAEMON + 1; i < TASKS; i++)
+		if (strcmp(task_rows[i].name, word) == 0)
+			return &task_rows[i];
+	return NULL;
+}
+
+/* Returns the bit of the option that selects the task, or 0. */
+static uint64_t bit_of(const struct task *t)
+{
+	const struct row *row = option_named(t->name);
+
+	return row != NULL ? OPTION_BIT(row - option_rows) : 0;
+}
+
+static uint64_t accepted_by(const struct task *t)
+{
+	return bit_of(t) | t->takes | t->tolerates |
+	       (GENERAL_OPTIONS & ~t->refuses);
+}
+
+void task_choose(struct reading *r, const struct task *t)
+{
+	if (r->task == &task_rows[TASK_DAEMON] ||
+	    (bit_of(r->task) & (accepted_by(t) | GENERAL_OPTIONS)) != 0)
+		r->task = t;
+}
+
+uint64_t task_offers(const struct reading *r)
+{
+	uint64_t usual = O(CONFIG) | O(SET) | O(HELP);
+
+	if (r->task == &task_rows[TASK_DAEMON] || r->program == PROGRAM_SEED)
+		return options_of(r->program);
+	return (r->task->takes | usual) & ~r->task->refuses;
+}
+
+static const char *first_name(uint64_t mask)
+{
+	return option_rows[__builtin_ctzll(mask)].name;
+}
+
+/* Appends "--a, --b or --c". */
+static void add_names(struct buf *b, const char **names, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		buf_fmt(b, "%s--%s",
+			i == 0      ? ""
+			: i + 1 < n ? ", "
+				    : " or ",
+			names[i]);
+}
+
+/* Explains an option that the task does not accept. */
+static void explain(struct buf *b, const struct reading *r, uint64_t bit)
+{
+	const char *names[ROWS], *name = first_name(bit), *task = r->task->name;
+	size_t n = 0;
+
+	if ((bit & r->task->refuses) != 0) {
+		for (uint64_t m = r->task->takes; m != 0; m &= m - 1)
+			names[n++] = first_name(m);
+		buf_fmt(b, "--%s accepts only ", task);
+		add_names(b, names, n);
+	} else if (task_named(name) != NULL) {
+		buf_fmt(b, "%s%s cannot be combined with --%s",
+			bit_of(r->task) != 0 ? "--" : "", task, name);
+	} else {
+		for (const struct task *t = task_rows; t < task_rows + TASKS;
+		     t++)
+			if ((t->takes & bit) != 0 &&
+			    (bit_of(t) & options_of(r->program)) != 0)
+				names[n++] = t->name;
+		buf_fmt(b, "--%s needs ", name);
+		add_names(b, names, n);
+		if (!r->task->as_daemon)
+			buf_fmt(b, "; it does not apply to %s", task);
+	}
+}
+
+static int check_options(const struct reading *r)
+{
+	uint64_t given = r->given, wrong = given & ~accepted_by(r->task);
+	struct buf b = { 0 };
+
+	for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
+		const struct rule *rule = &rules[i];
+
+		if ((given & rule->options) != 0 && (given & rule->with) != 0 &&
+		    (given & rule->unless) == 0)
+			return usage_error(r, "--",
+					   first_name(given & rule->options),
+					   rule->why);
+	}
+	if (wrong == 0)
+		return GO_ON;
+	explain(&b, r, wrong & -wrong);
+	(void)usage_error(r, buf_said(&b), "", "");
+	buf_free(&b);
+	return EXIT_USAGE;
+}
+
+/* Sets the options that the given ones build on. */
+static void add_implied(struct options *o)
+{
+	bool rolls_out = o->applied && o->task != TASK_APPLIED;
+
+	o->send |= o->trace;
+	o->values |= o->task == TASK_APPLIED;
+	o->confirm |= rolls_out;
+	if (rolls_out && !o->wait_given)
+		o->wait_ms = APPLIED_WAIT_MS;
+	if (o->await_restart && !o->wait_given)
+		o->wait_ms = RESTART_WAIT_MS;
+}
+
+int task_check(struct reading *r)
+{
+	int status = check_options(r);
+
+	if (status != GO_ON)
+		return status;
+	r->o->task = (enum task_id)(r->task - task_rows);
+	r->o->has_task = !r->task->as_daemon;
+	add_implied(r->o);
+	if ((r->given & (O(QUERY) | O(CONFIRM) | O(APPLIED))) != 0 &&
+	    r->o->wait_ms == 0)
+		return usage_error(r,
+				   "--query, --confirm and --applied need a "
+				   "--wait above 0",
+				   "", "");
+	return r->task->read != NULL ? r->task->read(r) : operands_none(r);
+}

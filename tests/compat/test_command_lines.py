@@ -1,0 +1,108 @@
+"""Generated command lines give the same options as with the parser of 0.5.0.
+
+A seeded sample runs by default. With ALL_COMMAND_LINES=1, every task gets every set of up to four
+options, which takes some minutes."""
+
+import itertools
+import os
+import random
+import shlex
+import subprocess
+
+import pytest
+from build_helpers import ROOT, once
+from releases import only
+
+pytestmark = [pytest.mark.slow, once, only("0.5.0")]
+ALL = bool(os.environ.get("ALL_COMMAND_LINES"))
+
+TASKS = ["", "get k", "put k v", "put k", "put", "delete k", "values a.>", "applied a.>", "send",
+         "send x", "receive", "members", "forget a b", "query q", "query q x", "to peers", "doctor",
+         "list", "map", "trace", "init h", "join f", "genkey", "check", "print-config"]
+OWNERS = "get,put,delete,values,applied,send,forget a,query q,to 5001,trace,init".split(",")
+OTHERS = """default d,matching,receive,topic t,file f,ttl 1h,count 2,ordered,since-last,members,\
+follow,batch 3,no-cancel,confirm,tag a=b,machine m,all,expect 4,json,wait 5,doctor,list,map,join f,\
+update,genkey,config c,set a.b=c,check,print-config,listen h:1,advertise h:2,log-dir d,\
+log-level warn,no-color,help,version""".split(",")
+OPTIONS = [f"--{option}".split() for option in OWNERS + OTHERS]
+ODD = ["", "0", "-", "--", "-5", ">", "a.*", "a b", "c=d", "abcdef", "send x", "5001", "-h", "-V",
+       "-cf", "-check", "--trace=abcdef", "9223372036854775808", "status", "help", "why",
+       *["to", "send"] * 4, *(task.split()[0] for task in TASKS[1:])]
+
+
+def build(source, program):
+    files = [path for folder in ("base", "config", "io/settings")
+             for path in sorted((source / "src" / folder).glob("*.c"))
+             if path.stem not in ("reload", "service_user")]
+    files += [source / f"src/io/os/{name}.c" for name in ("clofork", "complain", "files", "guest")]
+    subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-std=c11", "-D_GNU_SOURCE", "-w",
+                    "-O2" if ALL else "-O0", '-DSEEDPEER_VERSION="0"', f"-I{source}/src",
+                    f"-I{source}/include", "-Wl,--wrap=sources_load,--wrap=config_init", "-o",
+                    program, ROOT / "tests/compat/print_options.c", *files, "-pthread", "-linih",
+                    "-lsodium"], check=True)
+
+    def parse(lines):
+        meanings = subprocess.check_output(
+            [program], input="".join("\t".join(line) + "\n" for line in lines), text=True,
+            stderr=subprocess.DEVNULL).splitlines()
+        assert len(meanings) == len(lines)
+        return meanings
+    return parse
+
+
+@pytest.fixture(scope="module")
+def parsers(released, tmp_path_factory):
+    directory = tmp_path_factory.mktemp("parsers")
+    return build(released, directory / "old"), build(ROOT, directory / "new")
+
+
+def option_sets(rng):
+    for n in range(5):
+        if ALL or n < 3:
+            yield from itertools.combinations(OPTIONS, n)
+        else:
+            yield from (rng.sample(OPTIONS, n) for _ in range(2000))
+
+
+def odd_line(rng):
+    """Returns a line in any order, with abbreviations, repetitions and odd arguments."""
+    program = rng.choice(["peer"] * 9 + ["seed"])
+    task = rng.choice(TASKS + ["to send", "to 5001 send"]) if program == "peer" else ""
+    parts = [(rng.choice(["", "--"]) + task).split()]
+    for name, *value in rng.choices(OPTIONS, k=rng.randrange(5)):
+        name = name[:rng.randint(3, len(name))] if rng.random() < 0.2 else name
+        value = [rng.choice(ODD)] if value and rng.random() < 0.2 else value
+        parts.append(["=".join([name, *value])] if rng.random() < 0.2 else [name, *value])
+    parts += [[word] for word in rng.choices(ODD, k=rng.randrange(3))]
+    rng.shuffle(parts)
+    return [program, *itertools.chain(*parts)]
+
+
+def test_each_task_accepts_the_same_options_also_as_a_word(parsers):
+    old, new = parsers
+    rng, total, accepted = random.Random(1), 0, 0
+    owners = {option[0] for option in OPTIONS[:len(OWNERS)]}
+    for task in TASKS:
+        first = f"--{task}".split() if task else []
+        lines = [["peer", *first, *itertools.chain(*options)] for options in option_sets(rng)]
+        words = {}
+        for line, was, now in zip(lines, old(lines), new(lines)):
+            assert now == was or (was == "refused" and now in ("help", "version")), line
+            accepted += was != "refused"
+            if task and owners.isdisjoint(line[2:]):
+                words[("peer", line[1][2:], *line[2:])] = now
+        for (line, meaning), now in zip(words.items(), new(words)):
+            assert now == meaning, line
+        total += len(lines)
+    print(f"{total} lines, {accepted} accepted")
+    assert accepted > 5000
+
+
+def test_odd_lines_that_were_accepted_mean_the_same(parsers):
+    old, new = parsers
+    rng = random.Random(1)
+    lines = [odd_line(rng) for _ in range(1000000 if ALL else 100000)]
+    accepted = [row for row in zip(lines, old(lines), new(lines)) if row[1] != "refused"]
+    print(f"{len(lines)} lines, {len(accepted)} accepted")
+    assert len(accepted) > len(lines) / 10
+    assert [(line, was, now) for line, was, now in accepted if was != now][:5] == []
