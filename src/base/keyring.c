@@ -43,7 +43,7 @@ static enum err take_line(struct keyring *r, const char *text, size_t n,
 	if (memchr(text, '\0', n) != NULL)
 		return ERR_SYNTAX;
 	*why = "not a key: expected 44 base64 characters, as printed by "
-	       "--genkey";
+	       "peer genkey";
 	if (n != KEY_TEXT ||
 	    base64_decode(text, n, k.secret, sizeof k.secret, &got) != ERR_OK ||
 	    got != KEY_BYTES)

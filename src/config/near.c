@@ -76,22 +76,22 @@ static bool is_near(const char *typed, const char *name, size_t own)
 	return distance(typed, name) <= allowed;
 }
 
-/* Finds a key by its exact name without the section, or else by a near match of
- * section and name. */
+/* Finds a key by its exact name, without or with the section, or else by a
+ * near match of section and name. */
 static const struct config_key *find(const char *prefix, const char *typed)
 {
 	char name[NAME_MAX_BYTES], whole[2 * NAME_MAX_BYTES];
 
-	for (int alone = 1; alone >= 0; alone--)
+	for (int pass = 0; pass < 3; pass++)
 		for (size_t i = 0; i < config_key_count; i++) {
 			const struct config_key *k = &config_keys[i];
 
 			snprintf(whole, sizeof whole, "%s%s%s", prefix,
-				 alone ? "" : k->section, k->name);
+				 pass == 0 ? "" : k->section, k->name);
 			squash(whole, name);
-			if (alone ? strcmp(typed, name) == 0
-				  : is_near(typed, name,
-					    strlen(name) - strlen(prefix)))
+			if (pass < 2 ? strcmp(typed, name) == 0
+				     : is_near(typed, name,
+					       strlen(name) - strlen(prefix)))
 				return k;
 		}
 	return NULL;

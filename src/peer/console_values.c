@@ -73,7 +73,7 @@ int console_delete(void *ctx, const struct prompt_request *q, struct buf *b)
 
 	add_hints(ctx, &key, b);
 	if (b->len > 0)
-		buf_str(b, "to delete by pattern, run peer --delete "
+		buf_str(b, "to delete by pattern, run peer delete "
 			   "--matching\n");
 	return call(ctx, &key, delete, b);
 }

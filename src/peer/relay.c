@@ -20,7 +20,7 @@
 #include <string.h>
 
 #define RELAYS_MAX (CONTROL_CLIENTS_MAX / 2)
-#define NO_SEED "no seed responds; run --doctor"
+#define NO_SEED "no seed responds; run peer doctor"
 
 /* Returns false, with a notice, if --all needs machines that may be missing.
  * The client has waited for them already. */

@@ -91,6 +91,18 @@ EXPECTED["0.5.0"] = {
     "test_values_readers.py::test_prefixes_and_their_hints_reveal_only_readable_keys":
         "it expects no warning for a pattern that is wholly unreadable; the status is the same",
 }
+EXPECTED["0.5.0"] |= {
+    "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
+        "it looks for the new options in the old manual",
+    "test_words.py::test_words_do_what_their_options_do":
+        "it expects `help` and `help put` to print all of --help",
+} | {
+    f"test_words.py::test_the_help_and_the_manual_have_the_same_groups[{program}]":
+        "it expects the old words and groups in the help" for program in ("peer", "seed")
+}
+for version in "0.4.0", "0.5.0":
+    EXPECTED[version]["test_setup.py::test_a_bare_peer_says_what_to_run_instead"] = (
+        "the hint now says `peer members` instead of `peer --members`")
 
 # These would contact hosts that are not theirs, so they are skipped.
 NOT_RUN = {

@@ -34,7 +34,8 @@ def build(source, program):
     files = [path for folder in ("base", "config", "io/settings")
              for path in sorted((source / "src" / folder).glob("*.c"))
              if path.stem not in ("reload", "service_user")]
-    files += [source / f"src/io/os/{name}.c" for name in ("clofork", "complain", "files", "guest")]
+    files += [source / f"src/io/os/{name}.c"
+              for name in ("clock", "clofork", "complain", "files", "guest")]
     subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-std=c11", "-D_GNU_SOURCE", "-w",
                     "-O2" if ALL else "-O0", '-DSEEDPEER_VERSION="0"', f"-I{source}/src",
                     f"-I{source}/include", "-Wl,--wrap=sources_load,--wrap=config_init", "-o",
@@ -105,4 +106,6 @@ def test_odd_lines_that_were_accepted_mean_the_same(parsers):
     accepted = [row for row in zip(lines, old(lines), new(lines)) if row[1] != "refused"]
     print(f"{len(lines)} lines, {len(accepted)} accepted")
     assert len(accepted) > len(lines) / 10
-    assert [(line, was, now) for line, was, now in accepted if was != now][:5] == []
+    # A final --help is no longer the name of a machine, a daemon or a join file.
+    assert [(line, was, now) for line, was, now in accepted
+            if was != now and (line[-1], now) != ("--help", "help")][:5] == []

@@ -82,6 +82,9 @@ def test_an_installation_under_other_names_fits_together_and_can_be_taken_back(n
     if shutil.which("mandoc"):
         check_pages(stage)
     check_links(stage)
+    for name in "values", "queries", "maintenance", "operating":
+        text = (stage / f"usr/share/doc/seedpeer/{name}.md").read_text()
+        assert re.findall(r"(?<!x-)\bpeer (?:put|get|query|members|doctor)\b.*", text) == []
     assert complete(stage, "x-", "peer", "--set", "gossip.tr") == ["gossip.tree="]
     page = stage / "usr/share/zsh/site-functions/_x-peer"
     assert page.read_text().startswith("#compdef x-seed x-peer\n")

@@ -221,4 +221,4 @@ def test_a_bare_peer_says_what_to_run_instead(net, machine):
     net.start([*peer, "--log-dir", "logs"], "daemon", env=env)
     wait_until(lambda: net.run(*peer, "--to", "status", env=env).returncode == 0)
     done = net.run(*peer, env=env)
-    assert done.returncode == 78 and b"\n    peer --members --all\n" in done.stderr
+    assert done.returncode == 78 and b"\n    peer members --all\n" in done.stderr

@@ -44,7 +44,7 @@ static enum err read_file(int fd, const char *path, struct hash *out,
 		e = files_explain(
 			why, path,
 			"must hold one line of 16 to 1024 ASCII characters "
-			"without spaces; peer --genkey makes one");
+			"without spaces; peer genkey makes one");
 	if (text.len > 0)
 		crypto_wipe(text.data, text.len);
 	buf_free(&text);

@@ -203,7 +203,8 @@ static int take(struct reading *r, const struct line *l, int code)
 		return usage_error(r, "unknown option --", row->name, "");
 	if (t != NULL && row != &option_rows[OPT_HELP])
 		task_choose(r, t);
-	if (t != NULL && value == word && strcmp(word, "--help") == 0)
+	if (t != NULL && optind == l->argc && value == word &&
+	    strcmp(word, "--help") == 0)
 		row = &option_rows[OPT_HELP]; /* as in --query --help */
 	if (optind < l->argc && *l->argv[optind] != '-')
 		r->after[row - option_rows] = l->argv[optind];

@@ -183,7 +183,7 @@ function sentence() {
 	const machine = network.absent.find(one => one.a === chosen);
 	if (machine)
 		return `${machine.name} is absent. Its last address was ${machine.address}. ` +
-			`If it is retired, run peer --forget ${machine.name}.`;
+			`If it is retired, run peer forget ${machine.name}.`;
 	if (network.peers.has(chosen))
 		return peerSentence(network.peers.get(chosen));
 	if (seed)

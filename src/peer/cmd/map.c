@@ -22,7 +22,7 @@ int map_command(const struct options *o, struct keys *keys, struct buf *b)
 		map_close(m);
 	}
 	if (e == ERR_NOT_FOUND) {
-		complain("peer: no seed answers; run peer --doctor\n");
+		complain("peer: no seed answers; run peer doctor\n");
 		return EXIT_UNREACHABLE;
 	}
 	if (e != ERR_OK)

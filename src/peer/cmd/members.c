@@ -30,7 +30,7 @@ static int fail(enum err e)
 
 static int no_seed(void)
 {
-	complain("peer: no seed answers; run peer --doctor for details\n");
+	complain("peer: no seed answers; run peer doctor for details\n");
 	return EXIT_UNREACHABLE;
 }
 

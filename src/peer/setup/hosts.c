@@ -98,7 +98,7 @@ static bool check_seed(struct plan *p, const struct host *hosts, size_t i)
 		}
 	}
 	return !hosts[i].local || is_kept(p, i) || frees_port(p, a->port) ||
-	       check_port(p, a, "--init HOST:PORT");
+	       check_port(p, a, "init HOST:PORT");
 }
 
 static void warn_of_choice(struct plan *p, const struct addr *v, size_t n)

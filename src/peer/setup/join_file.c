@@ -94,7 +94,7 @@ static const char *verify(struct buf *text)
 	if (text->len == 0)
 		return "the join file is empty";
 	if (strncmp(text->data, JOIN_MAGIC, strlen(JOIN_MAGIC)) != 0)
-		return "not a join file; --init writes one";
+		return "not a join file; peer init writes one";
 	if (strncmp(text->data, JOIN_MAGIC "1 ", strlen(HEADER)) == 0)
 		return "the join file has lost its line breaks; copy it again, "
 		       "in quotes if it is in a variable";

@@ -234,7 +234,8 @@ static bool generate_key(struct plan *p)
 	if (!p->new_config)
 		return fail(p, p->key_path,
 			    "the key of this configuration is missing; restore "
-			    "it with --join, or create one with --genkey");
+			    "it with peer join, or create one with "
+			    "peer genkey");
 	keyring_generate(key);
 	ok = parse_keys(p, key, KEY_TEXT);
 	crypto_wipe(key, sizeof key);
@@ -253,7 +254,8 @@ static bool choose_key(struct plan *p)
 	if (p->options->update && p->new_config && !joins)
 		return fail(
 			p, p->config_path,
-			"no network is set up here; run --init --update on a "
+			"no network is set up here; run peer init --update "
+			"on a "
 			"machine that has one, as root if it has services");
 	if (p->new_seeds && p->new_key)
 		return fail(p, p->key_path,
@@ -292,7 +294,7 @@ static bool check_join_file(struct plan *p)
 	if (ok && p->new_key)
 		return fail(p, path,
 			    "belongs to an existing network; use it with "
-			    "--join, or move it away");
+			    "peer join, or move it away");
 	return ok;
 }
 
@@ -317,7 +319,7 @@ static bool format_config(struct plan *p)
 	struct buf *b = &p->config_text;
 	char state[PATH_MAX];
 
-	buf_str(b, "# See seedpeer.ini(5), or --print-config.\n\n[seeds]\n");
+	buf_str(b, "# See seedpeer.ini(5), or peer print-config.\n\n[seeds]\n");
 	for (size_t i = 0; i < c->seed_count; i++)
 		buf_fmt(b, "%s = %s\n", c->seeds[i].name,
 			hostport_text(c->seeds[i].host, c->seeds[i].port).s);

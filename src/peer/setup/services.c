@@ -207,10 +207,10 @@ bool services_start(struct plan *p)
 	putchar('\n');
 	if (run((char *[]){ "/proc/self/exe", "-c", p->config_path, "--doctor",
 			    NULL }))
-		puts("--doctor found no problems.");
+		puts("The doctor found no problems.");
 	else
-		puts("--doctor found problems. Seeds are unreachable until "
-		     "their hosts have run --join.");
+		puts("The doctor found problems. Seeds are unreachable until "
+		     "their hosts have run peer join.");
 	return true;
 }
 
@@ -267,5 +267,5 @@ void services_print_commands(const struct plan *p)
 		if (p->local[i])
 			print_command(p, "seed", p->config.seeds[i].name, " &");
 	print_command(p, "peer", "</dev/null", " &");
-	print_command(p, "peer", "--doctor", "");
+	print_command(p, "peer", "doctor", "");
 }

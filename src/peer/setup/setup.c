@@ -140,7 +140,7 @@ static void print_network(const struct plan *p)
 		       c->peer.advertise);
 	if (p->options->init)
 		printf("The join file contains the key. For each other machine:"
-		       "\n    ssh HOST %speer --join -%s <%s\n",
+		       "\n    ssh HOST %speer join -%s <%s\n",
 		       basename(p->stem), p->options->update ? " --update" : "",
 		       p->join_path);
 }
@@ -252,8 +252,8 @@ void setup_suggest(const struct options *o)
 			 "without options would start another.\n"
 			 "Leave the configuration and the key as they are, and "
 			 "try:\n"
-			 "    %s --members --all\n    %s --send TEXT\n    %s "
-			 "--receive\n    %s --to help\n    %s --doctor\n",
+			 "    %s members --all\n    %s send TEXT\n    %s "
+			 "receive\n    %s to help\n    %s doctor\n",
 			 program, program, program, program, program, program);
 	free(socket);
 	buf_free(&why);

@@ -122,7 +122,7 @@ static void explain(struct input *in, enum err e)
 				? "no neighbor that keeps messages answers"
 				: "the daemon of this machine does not "
 				  "answer, or can neither pass on nor store "
-				  "messages; try --doctor");
+				  "messages; try peer doctor");
 }
 
 int status_of(struct input *in, enum err e)
