@@ -323,7 +323,7 @@ OPTIONS_TEST(wrong_usage_gets_one_line_and_a_hint)
 		{ "peer --trace=12ab34 hello",
 		  "--trace=12ab34 publishes nothing", " trace" },
 		{ "peer --file x",
-		  "--file needs --put, --send, --query or --trace" },
+		  "--file needs --put, --send or --query" },
 		{ "peer --send --file x hello",
 		  "give the data as an argument or with --file, not both",
 		  " send" },

@@ -109,7 +109,7 @@ static void explain(struct buf *b, const struct reading *r, uint64_t bit)
 	} else {
 		for (const struct task *t = task_rows; t < task_rows + TASKS;
 		     t++)
-			if ((t->takes & bit) != 0 &&
+			if ((t->takes & bit) != 0 && !t->minor &&
 			    (bit_of(t) & options_of(r->program)) != 0)
 				names[n++] = t->name;
 		buf_fmt(b, "--%s needs ", name);
