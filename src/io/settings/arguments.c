@@ -7,8 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LONG_CODE 256 /* plus the id is what getopt returns for a long option \
-		       */
+#define LONG_CODE                                                   \
+	256 /* plus the id is what getopt returns for a long option \
+	     */
 
 /* Abbreviations that later options would have made ambiguous. */
 static const struct {
@@ -92,36 +93,33 @@ static bool is_send(const char *word)
 }
 
 /* Returns the index after the options that follow argv[at], or after "--to
- * send". Sets *to to the value of --to, and *owned if an option owns the
- * operands. */
-static int skip_options(const struct line *l, int at, const char **to,
-			bool *owned)
+ * send". Sets *to to the value of --to. */
+static int skip_options(const struct line *l, int at, const char **to)
 {
 	int code;
 
 	optind = 0; /* from the start, whoever used getopt before */
-	while ((code = getopt_long(l->argc - at, l->argv + at, l->letters,
-				   l->longs, NULL)) != -1) {
-		const struct row *row = row_of(code);
-
-		*owned |= row != NULL && owns_operands(task_named(row->name));
-		if (row == &option_rows[OPT_TO] && is_send(*to = optarg))
-			break;
-	}
+	do {
+		code = getopt_long(l->argc - at, l->argv + at, l->letters,
+				   l->longs, NULL);
+		if (code == LONG_CODE + OPT_TO)
+			*to = optarg;
+	} while (code != -1 && (*to == NULL || !is_send(*to)));
 	return at + optind;
 }
 
-static bool are_operands_owned(const struct line *l)
+static bool are_operands_owned(struct line l)
 {
-	const char *to;
-	bool owned = false;
+	int code;
 
-	for (int at = 0; at < l->argc;) {
-		at = skip_options(l, at, &to, &owned);
-		if (strcmp(l->argv[at - 1], "--") == 0)
-			break;
-	}
-	return owned;
+	*l.letters = '-'; /* pass the operands without reordering them */
+	optind = 0;
+	while ((code = getopt_long(l.argc, l.argv, l.letters, l.longs, NULL)) !=
+	       -1)
+		if (code >= LONG_CODE &&
+		    owns_operands(task_named(row_of(code)->name)))
+			return true;
+	return false;
 }
 
 /* What follows `send` is its text, whatever it looks like. Returns where that
@@ -129,16 +127,15 @@ static bool are_operands_owned(const struct line *l)
 static int find_text(struct reading *r, const struct line *l)
 {
 	const char *to = NULL;
-	bool owned = false;
-	int at = skip_options(l, 0, &to, &owned);
+	int at = skip_options(l, 0, &to);
 
 	if (at < l->argc && strcmp(l->argv[at], "to") == 0 &&
-	    !are_operands_owned(l)) {
-		at = skip_options(l, at, &to, &owned);
+	    !are_operands_owned(*l)) {
+		at = skip_options(l, at, &to);
 		if (at >= l->argc)
 			return l->argc;
 		to = l->argv[at];
-		at = is_send(to) ? at + 1 : skip_options(l, at, &to, &owned);
+		at = is_send(to) ? at + 1 : skip_options(l, at, &to);
 	}
 	if (to != NULL && !is_send(to) && at < l->argc)
 		to = l->argv[at++]; /* that was the port */
