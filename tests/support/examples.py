@@ -14,12 +14,13 @@ T = 30 * SLOW
 
 def stays(command):
     """Returns whether the command runs until it is stopped."""
+    command = re.sub(r"\bpeer (?=[a-z])", "peer --", command)  # a task is also an option
     if "--receive" in command:
         return "--count" not in command
     if "--members" in command or "--values" in command:
         return "--follow" in command
     ends = re.search(r"--(send|query|list|check|doctor|map|trace|print-config|genkey|to"
-                     r"|applied|put|get|delete|forget)\b", command)
+                     r"|applied|put|get|delete|forget|status|why|help)\b", command)
     return not ends and re.search(r"\b(seed|peer)(\s|$)", command)
 
 

@@ -464,7 +464,7 @@ static bool look_at_key(struct doctor *d)
 	else if (d->config->security.insecure)
 		findings_add(
 			&d->findings, FINDING_NOTE, "key",
-			"create a [security] key_file with --genkey",
+			"create a [security] key_file with peer genkey",
 			"none, so any host that reaches this peer can join");
 	else
 		findings_add(&d->findings, FINDING_OK, "key", NULL,

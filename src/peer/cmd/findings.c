@@ -237,7 +237,7 @@ static void look_at_hook(struct findings *f, const char *status, char *socket,
 	findings_add(
 		f, FINDING_WRONG, "hook",
 		"its log says why; correct the value, or repair the hook "
-		"and use --to rerun",
+		"and run 'peer to rerun'",
 		"the value hook of daemon %s has failed for %llu key%s%s%.*s",
 		port, failed, failed == 1 ? "" : "s", n > 0 ? ": " : "", n,
 		keys);
@@ -291,7 +291,8 @@ static void look_at_machines(struct findings *f, const char *status)
 	unsigned long long absent = number_of(status, "\"machines_absent\":");
 
 	if (absent > 0)
-		findings_add(f, FINDING_NOTE, "machines", "see --members --all",
+		findings_add(f, FINDING_NOTE, "machines",
+			     "see peer members --all",
 			     "%llu of %llu absent", absent,
 			     number_of(status, "\"machines\":"));
 }
