@@ -85,7 +85,7 @@ named() {
 # described FILE: a document whose commands have their installed names: one is followed by
 # an option, or stands in bin/, or is followed by a task where a shell command can begin
 described() {
-	local tasks start='^    +|[`"]|\$\(|([$#|;&!=]|--|sudo|exec|ssh [^ ]+) +'
+	local tasks start='seedpeer-|^    +|[`"]|\$\(|([$#|;&!=]|--|sudo|exec|ssh [^ ]+) +'
 	tasks=$(sed -nE 's/^TASK\(\w+, "([a-z-]+)".*/\1/p' src/io/settings/tasks.def | paste -sd'|')
 	sed -E -e "s,\\<(bin/)?(seed|peer)( --?[a-z]),$P\\2\\3,g" -e "s,\\<bin/(seed|peer)\\>,$P\\1,g" \
 		-e "s,($start)(peer ($tasks))\\>,\\1$P\\3,g" \
