@@ -285,11 +285,23 @@ static enum err read_text(const struct config_key *k, char *field,
 	return store_text(k, field, text);
 }
 
+/* Returns whether the text is no, off, false or 0. */
+static bool means_no(const char *text)
+{
+	uint64_t v = 0;
+
+	return parse_word(truths, text, &v) == ERR_OK && v % 2 == 0;
+}
+
 static enum err read_number(const struct config_key *k, const char *text,
 			    uint64_t *out)
 {
 	enum err err;
 
+	/* Not where 0 has another meaning, as in sync = always. */
+	if (k->off && means_no(text) &&
+	    (k->words == NULL || means_no(k->words[0])))
+		text = "0";
 	if (k->words != NULL && parse_word(k->words, text, out) == ERR_OK)
 		return ERR_OK;
 	if (k->kind == KIND_DURATION)

@@ -94,6 +94,10 @@ static const char *scan_line(const char *line, size_t n,
 
 	if (scan_user_members(line, n, all, &why) == ERR_OK)
 		return NULL;
+	/* JSON begins with an ASCII character, after any byte order mark. */
+	if (n > 0 && memchr(line, '\0', n < 4 ? n : 4) != NULL)
+		return "the input is UTF-16 or binary: convert it with "
+		       "iconv -f UTF-16 -t UTF-8";
 	return n > 0 && n <= 2 && (*line == '{' || *line == '[')
 		       ? "write one object per line, as jq -c does"
 		       : why;
@@ -127,7 +131,8 @@ enum err json_line_read(char *line, size_t n, struct msg_message *out,
 }
 
 const char *json_line_read_value(const char *line, size_t n,
-				 struct buf *records, bool *has_ttl)
+				 struct buf *records, bool *has_ttl,
+				 struct buf *bad_key)
 {
 	struct message m = { .type = MSG_MESSAGE };
 	const struct scan_member *name, *deleted;
@@ -154,6 +159,8 @@ const char *json_line_read_value(const char *line, size_t n,
 		why = "\"data\" exceeds 64 KiB";
 	if (why == NULL)
 		record_add(records, &r);
+	else
+		buf_excerpt(bad_key, key, r.key.n, sizeof key);
 	message_clear(&m);
 	return why;
 }

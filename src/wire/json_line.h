@@ -19,8 +19,10 @@ enum err MUST_CHECK json_line_read(char *line, size_t n,
 				   struct msg_message *out,
 				   char ttl[JSON_TTL_MAX], const char **why);
 /* Appends an object of --values as a record without version and writer. Returns
- * NULL, or why it is invalid. Sets *has_ttl if it has one, which is ignored. */
+ * NULL, or why it is invalid; its key, if any, is then appended to *bad_key,
+ * escaped for a terminal. Sets *has_ttl if it has one, which is ignored. */
 const char *json_line_read_value(const char *line, size_t n,
-				 struct buf *records, bool *has_ttl);
+				 struct buf *records, bool *has_ttl,
+				 struct buf *bad_key);
 
 #endif

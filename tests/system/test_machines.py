@@ -260,3 +260,20 @@ def test_bad_options_and_no_daemon(net):
                             "--members --all": 69, "--query ping --all": 69, "--members": 0,
                             "--set peer.remember=maybe": 78}.items():
         assert host.run(*options.split(), "--wait", "0.1").returncode == status, options
+
+
+def test_all_warns_once_while_no_machine_is_remembered(net):
+    def warnings(*command):
+        done = a.run(*command)
+        assert done.returncode == 0, done.stderr
+        return done.stderr.count(b"no machine is remembered")
+
+    net.start_seeds(1)
+    a, = gather(net, machine(net, "a", peer__remember="no", hooks__value="true"), machines=0)
+    for command in (["--members"], ["--query", "ping"], ["--put", "k", "v", "--applied"]):
+        assert (warnings(*command), warnings(*command, "--all")) == (0, 1), command
+    b, = gather(net, machine(net, "b"))
+    a.wait_status(machines=1)
+    assert warnings("--members", "--all") == 0
+    switch_off(net, b)
+    assert (warnings("--forget", "b"), warnings("--members", "--all")) == (0, 1)

@@ -46,12 +46,29 @@ def test_only_exports_are_taken_for_exports(net):
     host = single(net)
     large = {f"k{i}": bytes(60000) for i in range(20)}  # one line of over 1 MiB
     for document, reason in ((consul(large), "export of Consul"), (etcd(large), "export of etcd"),
+                             ([{"key": "a", "value": "MQ=="}], "export of Consul"),
                              ([{"key": "a", "data": "1"}], "line 1:"),
                              ({"key": "a", "flags": 0, "value": "1"}, "line 1:")):
         for indent in None, 2:
             host.fails(1, reason, "--put", "--json",
                        input=json.dumps(document, indent=indent).encode())
     assert host.values() == {}
+
+
+@pytest.mark.sanitize
+def test_an_import_says_why_it_wrote_nothing(net):
+    host = single(net)
+    for key, data, shown in (("a,b", "", "a,b"), ("a\x1b[2J", "", r"a\x1b[2J"), ("n", 1, "n"),
+                             ("k" * 999, "", "k" * 255 + "..."), ("big", "x" * 65537, "big")):
+        lines = '{"key":"good","data":""}\n' + json.dumps({"key": key, "data": data})
+        host.fails(1, f"the key '{shown}'", "--put", "--json", input=lines.encode())
+    export = json.dumps(consul({"a": b"1"}), indent=2)
+    for encoding in "utf-16", "utf-16-le", "utf-16-be":
+        host.fails(1, "is UTF-16", "--put", "--json", input=export.encode(encoding))
+    host.fails(1, "export of Consul", "--put", "--json", input=export.encode("utf-8-sig"))
+    assert host.values() == {}
+    for text, warns in (b"", True), (b" \r\n\n", True), (b'{"key":"a","data":""}', False):
+        assert (b"is empty" in host.succeeds("--put", "--json", input=text).stderr) == warns
 
 
 @pytest.mark.slow

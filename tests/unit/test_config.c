@@ -155,6 +155,16 @@ CONFIG_TEST(reads_every_form_of_a_value)
 		    "a \"b \\\"c\\\"\"|a don\xe2\x80\x99t|~/a -b");
 }
 
+CONFIG_TEST(takes_every_word_for_no_where_zero_disables)
+{
+	prints_each("hooks.value_retry", "1s|off -> no|False -> no|0 -> no");
+	prints_each("hooks.value_spread", "1 -> 1s|no -> 0|OFF -> 0");
+	prints_each("peer.message_interval", "5s|off -> 0");
+	refuses_each("hooks.value_retry", "a duration", "on|yes|true");
+	refuses_each("store.sync", "a duration", "no|off|false");
+	refuses_each("hooks.timeout", "a duration", "no|off");
+}
+
 CONFIG_TEST(refuses_every_other_form)
 {
 	refuses_each("liveness.timeout", "a duration (10ms to 24h), not '",

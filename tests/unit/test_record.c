@@ -103,10 +103,19 @@ TEST(checks_a_request_by_its_action)
 			 VALUE_INVALID);
 }
 
+static const char *read_value(const char *line, size_t n, struct buf *b)
+{
+	struct buf key = { 0 };
+	const char *why =
+		json_line_read_value(line, n, b, &(bool){ false }, &key);
+
+	buf_free(&key);
+	return why;
+}
+
 static const char *read_line(const char *text, struct buf *b)
 {
-	return json_line_read_value(json(text), strlen(text), b,
-				    &(bool){ false });
+	return read_value(json(text), strlen(text), b);
 }
 
 TEST(is_read_from_a_json_line)
@@ -155,8 +164,7 @@ static bool is_read(size_t key_bytes, size_t data_bytes)
 
 	buf_fmt(&line, "{\"key\":\"%0*d\",\"data\":\"%0*d\"}", (int)key_bytes,
 		0, (int)data_bytes, 0);
-	read = json_line_read_value(line.data, line.len, &b,
-				    &(bool){ false }) == NULL;
+	read = read_value(line.data, line.len, &b) == NULL;
 	assert_int_equal(b.len,
 			 read ? RECORD_HEAD_BYTES + key_bytes + data_bytes : 0);
 	buf_free(&line);

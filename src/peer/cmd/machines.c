@@ -3,6 +3,21 @@
 #include "client/value_client.h"
 #include "io/os/complain.h"
 #include "peer/cmd/waiting.h"
+#include "wire/machine.h"
+
+/* Warns, once per command, that --all has no machine to look for. */
+static void warn_if_none(struct bytes records)
+{
+	static bool warned;
+	struct member_record first;
+
+	if (warned || machine_next(&records, &first))
+		return;
+	warned = true;
+	complain("peer: warning: no machine is remembered, so --all cannot "
+		 "notice one that is down; daemons need [peer] name, state_dir "
+		 "and remember = yes\n");
+}
 
 int machines_fetch(const struct options *o, struct buf *records)
 {
@@ -21,6 +36,8 @@ int machines_fetch(const struct options *o, struct buf *records)
 			(struct msg_value_request){ .action = VALUE_MACHINES },
 			records);
 	value_client_free(c);
+	if (o->all && r.status == VALUE_OK)
+		warn_if_none(bytes_of(records));
 	if (!needed || r.status == VALUE_OK)
 		return EXIT_DONE;
 	complain("peer: cannot read the known machines: %s\n", r.reason);

@@ -66,6 +66,8 @@ static void read_head(const char *line, char head[EXPORT_HEAD_BYTES])
 {
 	size_t n = 0;
 
+	if (strncmp(line, "\xef\xbb\xbf", 3) == 0) /* a byte order mark */
+		line += 3;
 	for (; *line != '\0' && n + 1 < EXPORT_HEAD_BYTES; line++)
 		if (!isspace((unsigned char)*line))
 			head[n++] = *line;
@@ -83,12 +85,12 @@ bool hint_foreign_export(const char *line)
 	bool consul;
 
 	read_head(line, head);
-	consul = *head == '[' && strstr(head, "\"flags\":") != NULL &&
+	consul = *head == '[' && strstr(head, "\"key\":") != NULL &&
 		 strstr(head, "\"value\":") != NULL;
 	if (!consul && (*head != '{' || strstr(head, "\"kvs\":[") == NULL))
 		return false;
-	complain("peer: nothing was imported: this is an export of %s; convert "
-		 "it with\n"
+	complain("peer: nothing was imported: this looks like an export of %s, "
+		 "with values in base64; convert it with\n"
 		 "  jq -c '%s, data: (.value // \"\"), encoding: \"base64\"}' "
 		 "FILE | peer --put --json\n",
 		 consul ? "Consul" : "etcd",

@@ -185,7 +185,8 @@ static int read_import(struct buf *records)
 {
 	char *line = malloc(IMPORT_LINE_MAX + 2);
 	const char *why = NULL;
-	bool has_ttl = false, foreign;
+	struct buf key = { 0 };
+	bool has_ttl = false;
 	size_t n, number = 0;
 
 	while (line != NULL && why == NULL && (n = read_line(line)) > 0) {
@@ -193,20 +194,26 @@ static int read_import(struct buf *records)
 		if (n > IMPORT_LINE_MAX)
 			why = "it is longer than 1 MiB";
 		else if (strspn(line, " \t\r\n") < n)
-			why = json_line_read_value(line, n, records, &has_ttl);
+			why = json_line_read_value(line, n, records, &has_ttl,
+						   &key);
 	}
-	foreign = why != NULL && records->len == 0 && hint_foreign_export(line);
-	free(line);
-	if (why == NULL && has_ttl)
-		complain("peer: a ttl is ignored: values do not expire\n");
-	if (why == NULL)
-		return feof(stdin) && !ferror(stdin)
-			       ? EXIT_DONE
-			       : fail("stdin", strerror(errno));
-	if (!foreign)
+	if (why != NULL && (records->len > 0 || !hint_foreign_export(line)))
 		complain("peer: nothing was imported: line %zu: %s\n", number,
 			 why);
-	return EXIT_FAILED;
+	if (key.len > 0)
+		complain("peer: that line has the key '%s'\n", buf_said(&key));
+	buf_free(&key);
+	free(line);
+	if (why != NULL)
+		return EXIT_FAILED;
+	if (!feof(stdin) || ferror(stdin))
+		return fail("stdin", strerror(errno));
+	if (has_ttl)
+		complain("peer: a ttl is ignored: values do not expire\n");
+	if (records->len == 0 && !records->failed)
+		complain("peer: warning: nothing was imported: the input is "
+			 "empty\n");
+	return EXIT_DONE;
 }
 
 /* Appends a deletion for each matching value, if the table is complete. */
