@@ -9,6 +9,7 @@
 # runs begins a new one. Follows no symbolic link.
 # exit status: 0 gone, or nothing was there; 1 failed; 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 
 case $#${1-} in

@@ -18,6 +18,7 @@
 # says what the rows mean. Whatever it started is stopped by process id.
 # exit status: 0 measured (with --strict: all bars reached), 1 not, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 

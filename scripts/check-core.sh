@@ -11,6 +11,7 @@
 # sanitizer imports what it likes.
 # exit status: 0 pure, 1 a breach (each is printed), 2 wrong usage or no build.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 
 # Memory, strings, numbers, sorting, and two pure functions of the network
 # library. Regular expressions, matched whole.

@@ -10,6 +10,7 @@
 # (aim: 35).
 # exit status: 0 fine, 1 a breach (each is printed), 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 
 LINES_MAX=70
 

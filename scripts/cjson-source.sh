@@ -9,6 +9,7 @@
 # the repositories that apt knows (which often name no sources). No root.
 # exit status: 0 they are there, 1 not to be had (one line says why), 2 usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 
 if [ $# != 1 ]; then
 	echo 'usage: scripts/cjson-source.sh DIRECTORY' >&2

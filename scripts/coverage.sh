@@ -16,6 +16,7 @@
 # counts for nothing.
 # exit status: 0 fine, 1 a file below the bars or a failed test, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 LINES_MIN=95

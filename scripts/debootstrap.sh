@@ -8,6 +8,7 @@
 #
 # Needs root and debootstrap. exit status: 0 done, 1 failed, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 umask 022
 if [ $# != 3 ]; then

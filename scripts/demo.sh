@@ -16,6 +16,7 @@
 # when it ends, or at Ctrl-C.
 # exit status: 0 success, 1 a step failed, 2 usage error.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 

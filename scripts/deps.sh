@@ -18,7 +18,9 @@
 # dnf, apk or pacman, as root or through sudo; elsewhere it says what to
 # install. exit status: 0 all is there, 1 something is missing, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin # dpkg insists on them
+read -ra cc <<<"${CC:-cc}"
 
 # thing       apt                         dnf                      apk                     pacman
 BUILD_TABLE='
@@ -108,13 +110,13 @@ compiles() {
 
 have() {
 	case $1 in
-	cc) compiles "${CC:-cc}" ;;
+	cc) compiles "${cc[@]}" ;;
 	make) command -v make >/dev/null ;;
 	pkg-config) command -v pkg-config >/dev/null ;;
 	uthash) # has no .pc file
 		[ -e /usr/include/uthash.h ] ||
 			printf '#include <uthash.h>\n' |
-			"${CC:-cc}" -E - >/dev/null 2>&1 ;;
+			"${cc[@]}" -E - >/dev/null 2>&1 ;;
 	pytest | pytest-xdist) test_python >/dev/null ;;
 	llvm-cov) command -v "$(clang -print-prog-name=llvm-cov 2>/dev/null)" >/dev/null ;;
 	selenium) ! command -v apt-get >/dev/null ||
@@ -194,13 +196,16 @@ install() {
 	2) apt_install "$@" ;;
 	3) as_root dnf install -y "$@" ;;
 	4) as_root apk add "$@" ;;
-	5) as_root pacman -Sy --noconfirm --needed "$@" ;;
+	5) # Not -Sy: Arch does not support partial upgrades.
+		as_root pacman -S --noconfirm --needed "$@" && return
+		say 'if the package lists are missing or old, run pacman -Syu first'
+		return 1
+		;;
 	esac
 }
 
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-[ "$(uname -s)" = Linux ] || die "Seed and Peer runs on Linux only"
 table=$BUILD_TABLE
 case ${1-} in
 '') table+=$PACKAGE_TABLE ;;

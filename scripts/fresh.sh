@@ -14,6 +14,7 @@
 # Needs root, debootstrap and git; processes and mounts end with the command.
 # exit status: 0 all worked, 1 something did not, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 umask 022

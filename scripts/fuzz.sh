@@ -20,6 +20,7 @@
 # scripts/fuzz.sh --keep [TARGET...]: keeps a small set of inputs that reaches
 # every line of code that all in build/fuzz/corpus reach.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 

@@ -9,6 +9,7 @@
 #   --only FAULT repeats one, for example malloc:17:once
 # exit status: 0 all fine, 1 findings (each is printed), 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 make -s -j"$(nproc)" BUILD=build/asan BIN=build/asan/bin CC=gcc \

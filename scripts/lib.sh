@@ -209,7 +209,8 @@ start_peers() {
 	local i
 	for ((i = 1; i <= $1; i++)); do
 		start "peer $i" "$2/peer$i.err" \
-			bin/peer "${DAEMON_OPTIONS[@]}" || return 1
+			bin/peer "${DAEMON_OPTIONS[@]}" --set "peer.name=local-$i" \
+			--set "peer.state_dir=$2/peer$i.state" || return 1
 	done
 }
 

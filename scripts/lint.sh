@@ -14,6 +14,7 @@
 # them is entered there; the head of a split one says where it comes from.
 # exit status: 0 no findings, 1 findings or no way to look, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 
 PYTHON=/usr/bin/python3 # Debian's flake8 and mypy belong to it
 export NODE_PATH=/usr/share/nodejs # and its eslint finds its modules there

@@ -9,6 +9,7 @@
 # A line `.\" @options NAME` stands for the options of that program, `.\" @commands NAME`
 # for its commands, and `.\" @keys` for the keys. exit status: 0 done, 1 no such page.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 page=$(readlink -f "$1")
 prefix=${2-}
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."

@@ -8,11 +8,13 @@
 #   status   lists the processes and each seed's peer count
 #   down     stops what `up` started, and nothing else; fine if nothing runs
 #
+# The peers are named local-1 to local-N, and keep state in bin/run until `down`.
 # Processes are recorded in bin/run/network.pids with their start times;
 # a pid that belongs to another process by now is never signalled.
 # exit status: 0 success; 1 failure, or (status) some processes have exited;
 # 2 usage error; 3 status: the network is not up.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 
@@ -68,6 +70,7 @@ up() {
 	build_programs
 	look_at_seeds
 	mkdir -p -m 700 $directory
+	rm -rf $directory/peer*.state # it would remember the peers of an earlier run
 	: >$state
 	STATE_FILE=$state
 	trap undo EXIT
@@ -111,7 +114,7 @@ down() {
 		echo 'Some processes did not exit; see scripts/network.sh status' >&2
 		return 1
 	fi
-	rm -f $state $directory/*.err
+	rm -rf $state $directory/*.err $directory/peer*.state
 	echo 'The network is down.'
 }
 

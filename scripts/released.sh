@@ -10,6 +10,7 @@
 # exit status: 0 done, 1 failed, 2 wrong usage, 3 the history is missing, as in a
 # source package or a shallow clone. Stderr says why.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 # releases: "VERSION COMMIT" for each row of the table.

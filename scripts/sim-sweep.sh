@@ -15,6 +15,7 @@
 # figures, and the command that repeats it.
 # exit status: 0 all well, 1 a breach (its output follows), 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 . scripts/lib.sh
 

@@ -26,6 +26,7 @@
 # The first failure is printed and ends it; what the parts print says how to
 # repeat it. exit status: 0 all passed, 1 something failed, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days released pip asan tsan torture faults fuzzing

@@ -15,6 +15,7 @@
 # build/systemd. exit status: 0 passed, 1 failed, 2 usage error.
 # shellcheck disable=SC2016 # the shells in the containers expand them
 set -Eeuo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 PATH=$PATH:/usr/sbin:/sbin
 umask 022

@@ -18,6 +18,7 @@
 # process id, also at Ctrl-C.
 # exit status: 0 all passed, 1 something failed, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 case $#${1-} in

@@ -1,5 +1,7 @@
 """Helpers for the tests of the build and the installation; split from test_house.py."""
 
+import os
+import shlex
 import subprocess
 from pathlib import Path
 
@@ -8,6 +10,7 @@ import pytest
 from net import BIN, SLOW
 
 ROOT = Path(__file__).resolve().parents[2]
+CC = shlex.split(os.environ.get("CC") or "cc")
 once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen on the plain build")
 
 
@@ -18,7 +21,8 @@ def program(name):
 
 def make(tmp_path, *words, **variables):
     """With what is built already, and not a trace of it in that build."""
-    given = {"BIN": daemons.BIN, "BUILD": tmp_path / "build", **variables}
+    # BIN is relative, because make cannot handle a space in the path of the checkout.
+    given = {"BIN": os.path.relpath(BIN, ROOT), "BUILD": tmp_path / "build", **variables}
     done = subprocess.run(["make", "-s", "-C", ROOT, "-o", "all", *words,
                            *(f"{k}={v}" for k, v in given.items())],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,

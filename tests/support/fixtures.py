@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 import net as daemons
+from build_helpers import CC
 
 
 def pytest_addoption(parser):
@@ -95,7 +96,7 @@ def seed(net):
 def preloaded(name, directory):
     """The environment of a program that this source stands in front of."""
     library = directory / f"{name}.so"
-    subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-O1", "-o", str(library),
+    subprocess.run([*CC, "-shared", "-fPIC", "-O1", "-o", str(library),
                     str(Path(__file__).with_name(f"{name}.c")), "-ldl"], check=True)
     # By default ASan refuses to start behind another library.
     asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"

@@ -135,7 +135,7 @@ def test_a_command_says_at_once_that_it_waits_for_a_daemon(net, command):
     net.set_up(1)
     waiting = net.start([PEER, "-c", str(net.config), *command, "--wait", "1h"], "waiting")
     wait_until(lambda: re.search(WAITING, waiting.err()), T)
-    assert waiting.err().endswith(f": {PEER} -c {net.config}\n")
+    assert shlex.split(waiting.err().split("terminal: ")[1]) == [PEER, "-c", str(net.config)]
     crash(waiting)
 
 

@@ -1,16 +1,12 @@
 """The oldest versions of the libraries, as packaging/libraries.txt names them."""
 
-import os
 import re
 import subprocess
-from pathlib import Path
 
 import pytest
 
+from build_helpers import CC, ROOT
 from net import wait_until
-
-ROOT = Path(__file__).resolve().parents[2]
-CC = os.environ.get("CC", "cc")
 
 # library: its header, the source that checks it, and the macros of the release before the oldest
 TOO_OLD = {
@@ -36,7 +32,7 @@ def compile_with(directory, header, source, macros, stage):
     path.write_text(f"#include_next <{header}>\n" + "".join(
         f"#undef {name}\n" + ("" if value is None else f"#define {name} {value}\n")
         for name, value in macros.items()))
-    return subprocess.run([CC, stage, "-std=c11", "-D_GNU_SOURCE", f"-I{directory}",
+    return subprocess.run([*CC, stage, "-std=c11", "-D_GNU_SOURCE", f"-I{directory}",
                            f"-I{ROOT}/src", ROOT / "src" / source], check=False,
                           stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
@@ -64,7 +60,7 @@ def test_the_package_asks_for_the_same_versions_of_what_is_loaded_on_demand():
 def test_an_older_sqlite_is_refused_at_run_time(net):
     net.set_up(1)
     names = re.findall(r"^\tX\((\w+)\)", (ROOT / "src/journal/sqlite.h").read_text(), re.M)
-    subprocess.run([CC, "-shared", "-fPIC", "-xc", "-", "-o", net.directory / "libsqlite3.so.0"],
+    subprocess.run([*CC, "-shared", "-fPIC", "-xc", "-", "-o", net.directory / "libsqlite3.so.0"],
                    input="".join(f"int sqlite3_{name}(void) {{ return 3026000; }}\n"
                                  for name in names), text=True, check=True)
     peer = net.peer(settings={"peer.state_dir": "state"}, expect=None,

@@ -161,6 +161,31 @@ def test_the_first_screen_of_the_readme_works_in_the_order_printed(net):
 
 @once
 @pytest.mark.slow
+def test_the_local_network_notices_a_dead_peer_and_starts_afresh(net):
+    def run(command):
+        return net.run("bash", "-c", command, env=env, timeout=60).stdout.decode()
+
+    def crash(pattern):
+        for pid in re.findall(rf"{pattern}  pid (\d+)", run("scripts/network.sh status")):
+            os.kill(int(pid), signal.SIGKILL)
+
+    env = clone(net)
+    try:
+        run("scripts/network.sh up --peers 2")
+        assert run("bin/peer --put k v --confirm --all && echo done") == "done\n"
+        crash("peer 2")
+        wait_until(lambda: re.search("local-2 .* absent", run("bin/peer --query ping --all")), 20)
+        crash("")
+        wait_until(lambda: "not up" in run("scripts/network.sh status"))
+        run("scripts/network.sh up --peers 1")
+        assert re.findall(r"local-\d", run("bin/peer --members --all")) == ["local-1"]
+    finally:
+        run("scripts/network.sh down")
+    assert not list(net.directory.glob("bin/run/*.state"))
+
+
+@once
+@pytest.mark.slow
 def test_the_examples_of_values_work(net):
     net.start_seeds(1)
     peer = net.peer(wait=True)

@@ -154,7 +154,7 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
     stays = (net.directory / "stays").read_text().strip()
     assert alive(stays)
     os.kill(int(stays), 9)
-    say(f"{PEER} -c {net.config} --check && echo a peer could start here")
+    say(f"'{PEER}' -c {net.config} --check && echo a peer could start here")
     logs(r"hook message: a peer could start here")
     reload(net, peer, message=RUN, timeout=ms(1000))
     say("yes for ever")
@@ -212,7 +212,7 @@ def test_a_peer_that_stops_lets_hooks_finish_and_leaves_none_behind(net):
 def test_a_pipeline_runs_the_hooks_of_its_own_options_only(net):
     """Else a hook that publishes would call itself for every message there ever was."""
     net.start_seeds(1)
-    answer = f"if grep -q ask; then echo answer $SEEDPEER_SEQ | {PEER} --send; fi"
+    answer = f'if grep -q ask; then echo answer $SEEDPEER_SEQ | "{PEER}" --send; fi'
     env = {"SEEDPEER_HOOKS_MESSAGE": f"sh -c '{answer}'"}
     reader, peer = net.peer("--receive", env=env, wait=True), net.peer(env=env, wait=True)
     assert net.send([b"ask", b"ask"]).returncode == 0

@@ -1,10 +1,12 @@
-"""The functions with which the demo and network.sh start daemons."""
+"""The scripts: how they start daemons, and how they treat other systems and compilers."""
 
-from pathlib import Path
+import shlex
+import shutil
 
+from build_helpers import CC, ROOT
 from net import PEER, free_port
 
-LIBRARY = Path(__file__).resolve().parents[2] / "scripts/lib.sh"
+LIBRARY = ROOT / "scripts/lib.sh"
 START_TWICE = """
 set -euo pipefail
 . "$0"
@@ -27,3 +29,40 @@ def test_the_log_of_a_daemon_with_a_signing_key_is_found(net):
     done = net.run("bash", "-c", START_TWICE, str(LIBRARY), str(port), timeout=40)
     log = net.directory.resolve() / f"bin/clients/output_{port}.log"
     assert done.stdout.decode().splitlines() == [str(log)] * 2, done.stderr
+
+
+def path_with(net, real, **fakes):
+    """Returns an environment whose PATH has only these programs."""
+    tools = net.directory / "tools"
+    tools.mkdir()
+    for name in real.split():
+        (tools / name).symlink_to(shutil.which(name))
+    for name, script in fakes.items():
+        (tools / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tools / name).chmod(0o755)
+    return {"PATH": str(tools)}
+
+
+def test_every_script_first_says_that_it_needs_linux(net):
+    env = path_with(net, "bash", uname="echo Darwin")
+    for script in (*ROOT.glob("*.sh"), *ROOT.glob("scripts/*.sh")):
+        if script.read_text().startswith("#!"):
+            done = net.run("bash", shutil.copy(script, net.directory), env=env)
+            assert (done.returncode, done.stdout + done.stderr) == (
+                1, b"Seed and Peer runs on Linux only\n"), script
+
+
+def test_the_compiler_may_have_a_launcher(net):
+    for compiler, status in (shlex.join(["env", *CC]), 0), ("env false", 1):
+        done = net.run(str(ROOT / "scripts/deps.sh"), "--check", env={"CC": compiler})
+        assert done.returncode == status, done.stderr
+
+
+def test_installing_on_arch_is_no_partial_upgrade(net):
+    env = path_with(net, "bash uname dirname awk tr mktemp rm tail", id="echo 0",
+                    pacman='echo "pacman $*"; exit 1')
+    hide_others = """command() { [[ $2 != @(apt-get|dnf|apk) ]] && builtin command "$@"; }"""
+    done = net.run("bash", "-c", f'{hide_others}; . "$0"', str(ROOT / "scripts/deps.sh"),
+                   env={**env, "CC": "false"})
+    assert done.returncode == 1 and b"pacman -S --noconfirm --needed gcc" in done.stderr
+    assert b"run pacman -Syu first" in done.stderr

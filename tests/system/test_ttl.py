@@ -2,13 +2,13 @@
 
 import asyncio
 import json
-import os
 import re
 import subprocess
 from pathlib import Path
 
 import pytest
 from api_host import MESSAGES, linked
+from build_helpers import CC
 from journal_host import numbered, pair, single
 from net import BIN, SLOW, passed, wait_until
 from ttl_helpers import HOUR_MS, read, send
@@ -141,7 +141,7 @@ def test_http(net):
 def test_c(net):
     host = single(net)
     include, program = Path(__file__).parents[2] / "include", host.directory / "sender"
-    subprocess.run([os.environ.get("CC", "cc"), "-Wall", "-Werror", f"-I{include}", "-o", program,
+    subprocess.run([*CC, "-Wall", "-Werror", f"-I{include}", "-o", program,
                     "-xc", "-", "-xnone", BIN / "lib/libseedpeer.so.0", f"-Wl,-rpath,{BIN}/lib"],
                    input=SENDER.encode(), check=True)
     assert net.run(*host.prefix, program, timeout=60).returncode == 0

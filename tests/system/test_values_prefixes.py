@@ -79,7 +79,7 @@ def test_lists_and_deletions_hint_at_the_prefix(net):
 def test_a_hint_does_not_fetch_the_folder(net):
     host = single(net)
     host.put({f"job/{i}": "x" * 30_000 for i in range(1000)})
-    done = net.run(*host.prefix, "sh", "-c", f"ulimit -d 16000; exec {PEER} --values job/")
+    done = net.run(*host.prefix, "sh", "-c", f"ulimit -d 16000; exec '{PEER}' --values job/")
     assert (done.returncode, hinted(done.stderr.decode())) == (0, ["job/>"])
 
 
