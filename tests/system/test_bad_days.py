@@ -3,13 +3,14 @@
 from bad_days import COLUMNS, ROWS, make_test
 from releases import released  # noqa: F401
 
+# The longest cells stand apart, because a worker is given consecutive tests.
 CELLS = [
     ("put_and_get", "slow_link"),
-    ("absence", "slow_uplink"),
+    ("send_and_receive", "restart"),
     ("query", "long_round_trip"),
     ("applied", "steady_writer"),
     ("put_and_get", "frozen_neighbor"),
-    ("send_and_receive", "restart"),
+    ("absence", "slow_uplink"),
     ("confirm", "restored_state"),
     ("absence", "changed_address"),
     ("new_machine", "last_release"),
