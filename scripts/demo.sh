@@ -133,12 +133,12 @@ start_journaled_peers() {
 	done
 }
 
-peer_status() { bin/peer --to "$1" status 2>/dev/null; }
+peer_status() { bin/peer to "$1" status 2>/dev/null; }
 
 start_network() {
 	local seeds
 	if ! seeds=$(seed_entries) || [ -z "$seeds" ]; then
-		bin/peer --check || exit 1
+		bin/peer check || exit 1
 		echo 'config.ini names no seeds' >&2
 		exit 1
 	fi
@@ -168,10 +168,10 @@ client() {
 show_restart() {
 	local begin outcome=yes stored=yes got note="written before the crash, number $$"
 	caption 'A message and a value survive a crash of all peers'
-	echo "    \$ bin/peer --send --topic demo '$note'"
-	client --send --topic demo "$note" 2>&1 | indent || outcome=NO
-	echo '    $ bin/peer --put app.version 42'
-	client --put app.version 42 2>&1 | indent || stored=NO
+	echo "    \$ bin/peer send --topic demo '$note'"
+	client send --topic demo "$note" 2>&1 | indent || outcome=NO
+	echo '    $ bin/peer put app.version 42'
+	client put app.version 42 2>&1 | indent || stored=NO
 	echo '    kill -KILL every peer and seed: both are now only on disk'
 	begin=$(now_ms)
 	signal_started KILL
@@ -179,14 +179,14 @@ show_restart() {
 	STARTED=()
 	echo '    start them again, each peer with the journal in its state_dir'
 	start_seeds "$directory" && start_journaled_peers || exit 1
-	echo '    $ bin/peer --receive --topic demo --count 1'
-	got=$(client --receive --topic demo --count 1) || outcome=NO
+	echo '    $ bin/peer receive --topic demo --count 1'
+	got=$(client receive --topic demo --count 1) || outcome=NO
 	[ "$got" = "$note" ] || outcome=NO
 	echo "    ${got:-(the message did not arrive)}"
 	result $outcome 'a message survived a crash of all peers' \
 		"$(seconds_since "$begin") s"
-	echo '    $ bin/peer --get app.version'
-	got=$(client --get app.version) && [ "$got" = 42 ] || stored=NO
+	echo '    $ bin/peer get app.version'
+	got=$(client get app.version) && [ "$got" = 42 ] || stored=NO
 	echo "    ${got:-(the value is missing)}"
 	result $stored 'a value survived it too' "$(seconds_since "$begin") s"
 }
@@ -194,7 +194,7 @@ show_restart() {
 # --- a rollout
 
 installed() { [ "$(grep -slx 43 "$directory"/app*/release | wc -l)" = "$1" ]; }
-all_answer() { client --query ping --all --expect "$peers" --wait 2 &>/dev/null; }
+all_answer() { client query ping --all --expect "$peers" --wait 2 &>/dev/null; }
 
 show_rollout() {
 	local begin outcome=yes said
@@ -203,8 +203,8 @@ show_rollout() {
 	echo "    each peer's hook writes app.release to a directory; that of peer 1 is missing"
 	rmdir "$directory/app1"
 	begin=$(now_ms)
-	echo '    $ bin/peer --put app.release 43 --applied --all --wait 2'
-	said=$(client --put app.release 43 --applied --all --wait 2 2>&1) && outcome=NO
+	echo '    $ bin/peer put app.release 43 --applied --all --wait 2'
+	said=$(client put app.release 43 --applied --all --wait 2 2>&1) && outcome=NO
 	indent <<<"$said"
 	grep -q '^peer-1 .* failed' <<<"$said" || outcome=NO
 	result $outcome 'a rollout named the peer whose hook failed' \
@@ -213,8 +213,8 @@ show_rollout() {
 	begin=$(now_ms) outcome=yes
 	echo "    \$ mkdir $directory/app1"
 	mkdir "$directory/app1"
-	echo '    $ bin/peer --applied app.release --all --wait 10'
-	client --applied app.release --all --wait 10 2>&1 | indent || outcome=NO
+	echo '    $ bin/peer applied app.release --all --wait 10'
+	client applied app.release --all --wait 10 2>&1 | indent || outcome=NO
 	installed $((10#$peers)) || outcome=NO
 	result $outcome 'after the repair, its hook was retried and succeeded' \
 		"$(seconds_since "$begin") s"

@@ -46,7 +46,7 @@ undo() {
 look_at_seeds() {
 	local entries name address
 	if ! entries=$(seed_entries) || [ -z "$entries" ]; then
-		bin/peer --check || exit 1
+		bin/peer check || exit 1
 		echo 'config.ini names no seeds' >&2
 		exit 1
 	fi
@@ -59,7 +59,7 @@ look_at_seeds() {
 	done <<<"$entries"
 }
 
-are_listed() { [ "$(bin/peer --members 2>/dev/null | wc -l)" -ge "$1" ]; }
+are_listed() { [ "$(bin/peer members 2>/dev/null | wc -l)" -ge "$1" ]; }
 
 up() {
 	load
@@ -81,7 +81,7 @@ up() {
 	wait_for 10 are_listed "$1" || : # the status below shows the count
 	trap - EXIT INT TERM HUP PIPE
 	status
-	echo 'Join it with bin/peer; stop it with scripts/network.sh down.'
+	echo 'Try bin/peer members, or join it with bin/peer; stop it with scripts/network.sh down.'
 }
 
 status() {

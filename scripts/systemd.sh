@@ -107,7 +107,7 @@ check_network() {
 	on_all "$(guide 3); seedpeer-peer --check"
 	on alpha 'seedpeer-peer --trace hello'
 	on beta 'id ann &>/dev/null || useradd -m -G seedpeer ann'
-	on beta "runuser -l ann -c 'set -e; $(guide 3 | grep -v -e --query); seedpeer-peer --check'"
+	on beta "runuser -l ann -c 'set -e; $(guide 3 | grep -vw query); seedpeer-peer --check'"
 }
 
 reboot_and_check() {
@@ -213,7 +213,7 @@ check_env_file() {
 
 bare_peer() {
 	on alpha 'if timeout 10 seedpeer-peer &>said; then exit 1; fi
-		cat said; grep -q "seedpeer-peer --" said; systemctl is-active seedpeer-peer@any'
+		cat said; grep -qE "seedpeer-peer (--)?(to|status|send)" said; systemctl is-active seedpeer-peer@any'
 }
 
 stop_the_peer() {
@@ -535,7 +535,7 @@ upgrade_0_2() {
 
 upgrade_0_3() {
 	machines_with "$(released_package 0.3.0)"
-	on alpha "$(guide 2)"
+	on alpha "$(guide 2 | sed 's,seedpeer-peer ,&--,')" # it has only the options
 	upgrade_one_by_one
 	on alpha 'seedpeer-peer --put app.version 42 --confirm --all --expect 3'
 }

@@ -15,12 +15,16 @@ T = 30 * SLOW
 def stays(command):
     """Returns whether the command runs until it is stopped."""
     command = re.sub(r"\bpeer (?=[a-z])", "peer --", command)  # a task is also an option
-    if "--receive" in command:
+
+    def has(tasks):
+        return re.search(rf"(--|peer )({tasks})\b", command)
+
+    if has("receive"):
         return "--count" not in command
-    if "--members" in command or "--values" in command:
+    if has("members|values"):
         return "--follow" in command
-    ends = re.search(r"--(send|query|list|check|doctor|map|trace|print-config|genkey|to"
-                     r"|applied|put|get|delete|forget|status|why|help)\b", command)
+    ends = has("send|query|list|check|doctor|map|trace|print-config|genkey|to|applied|put|get"
+               "|delete|forget|status|help")
     return not ends and re.search(r"\b(seed|peer)(\s|$)", command)
 
 

@@ -7,7 +7,8 @@ FENCED = re.compile(r"^```.*?^```$", re.M | re.S)
 HEADING = re.compile(r"^#+ (.+)$", re.M)
 RELATIVE_LINK = re.compile(r"\]\((?![a-z]+:)([^)\s]+)\)")
 RELEASE = re.compile(r"(?<![\d.])0\.\d+\.\d+(?!\.?\d)")  # but not a part of 0.0.0.0
-UNPREFIXED = re.compile(r"(?<![\w/.-])(?:peer|seed)(?: --?[a-z]|@|\([18]\))")
+UNPREFIXED = re.compile(r"(?<![\w/.-])(?:peer|seed)(?: --?[a-z]|@|\([18]\))"
+                        r"|(?:`|^    |[$#] )peer [a-z]")
 REFERENCE = {"protocol", "rules", "formats", "results", "development"}
 USER_PAGES = [page for page in sorted((ROOT / "docs").glob("*.md")) if page.stem not in REFERENCE]
 
@@ -46,6 +47,7 @@ def test_missing_files_and_anchors_are_detected(tmp_path):
 def test_the_pages_for_users_have_the_names_of_the_package():
     assert UNPREFIXED.findall("bin/peer -l, seedpeer-seed@a, `peer --get`, 'seed@*'") == [
         "peer --g", "seed@"]
+    assert UNPREFIXED.findall("a peer gets `peer get`") == ["`peer g"]
     named = [f"{page.name}: {line}" for page in USER_PAGES
              for line in page.read_text(encoding="utf-8").splitlines() if UNPREFIXED.search(line)]
     assert not named, "\n".join(named)

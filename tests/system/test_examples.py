@@ -45,7 +45,7 @@ NOT_RUN = {
     "docs/maintenance.md": {
         "# apt ": "installs and removes packages",
         "# ssh ": "needs other machines",
-        "# seedpeer-peer --init --update ": "needs other machines",
+        "# seedpeer-peer init --update ": "needs other machines",
         "# for host in ": "needs other machines",
         "# (umask 077; cd /; tar ": SYSTEMD,
         "# tar -C / ": SYSTEMD,
@@ -116,7 +116,7 @@ def test_the_examples_of_the_readme_work(net):
             assert re.match(r"[$] |tail -F app.log ", text), f"neither run nor listed: {text}"
             for line in command.splitlines():
                 line = re.split(r"  +", line)[0]  # a comment is what follows
-                line = line.replace("tail -F", "cat").replace("--to 5001", f"--to {port}")
+                line = line.replace("tail -F", "cat").replace(" to 5001", f" to {port}")
                 free = f"127.0.0.1:{daemons.free_port('127.0.0.1')}"
                 line = re.sub(r"192\.0\.2\.\d+:\d+", free, line)
                 reader.type(line if shutil.which("jq") else line.replace("jq -r .data", "cat"))
@@ -294,7 +294,7 @@ class Machines:
     def follow(self, page, reader):
         """Types the commands of a page."""
         for text, command in Document(page).commands():
-            if re.search(r" --(init|join) ", text):  # never typed: it would set up this machine
+            if re.search(r" (--)?(init|join) ", text):  # never typed: it would set up this host
                 self.set_up()
             elif text.startswith("# systemctl "):
                 self.systemctl(text.split()[2])

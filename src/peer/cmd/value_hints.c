@@ -92,7 +92,7 @@ bool hint_foreign_export(const char *line)
 	complain("peer: nothing was imported: this looks like an export of %s, "
 		 "with values in base64; convert it with\n"
 		 "  jq -c '%s, data: (.value // \"\"), encoding: \"base64\"}' "
-		 "FILE | peer --put --json\n",
+		 "FILE | peer put --json\n",
 		 consul ? "Consul" : "etcd",
 		 consul ? ".[] | {key" : ".kvs[] | {key: (.key | @base64d)");
 	return true;
