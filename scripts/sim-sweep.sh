@@ -194,6 +194,12 @@ value_scenario() {
 	draw --value-faults 3 10 30
 	draw --wrong-clocks 0 0.2 1
 	draw --without-values 0 0 0 0.2 0.5 0.8
+	# Later options win: imports, which in a large table are compared by cells.
+	case $(($1 % 10)) in
+	1 | 4) options+=(--writes 300 --imports 20 --value-data 65536) ;;
+	7) options+=(--writes 3000 --keys 2000 --imports 400 --value-data 1000) ;;
+	9) options+=(--peers 5 --writes 24000 --keys 16000 --imports 2000 --value-data 100) ;;
+	esac
 	below 8
 	[ "$REPLY" != 0 ] || options+=(--through-codec)
 	options+=(--seed "$1")

@@ -136,6 +136,7 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 			break;
 		audit_answered(s, slot);
 		sync_answered(s, slot);
+		exchange_link_answered(s, slot);
 		break;
 	case MSG_GET_PEER_LIST:
 		overlay_on_get_peer_list(s, slot, &m->get_peer_list);
@@ -169,6 +170,11 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 	case MSG_GET_IDS:
 	case MSG_IDS:
 	case MSG_IDS_END:
+	case MSG_GET_CELLS:
+	case MSG_CELLS:
+	case MSG_EQUAL_CELLS:
+	case MSG_OFFER:
+	case MSG_FETCH:
 	case MSG_VALUES:
 		exchange_on_frame(s, slot, m);
 		break;

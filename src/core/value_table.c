@@ -99,13 +99,18 @@ bool table_has(const struct value_table *t, struct plain_text key,
 	return memcmp(&v->id, id, sizeof *id) >= 0;
 }
 
+void sum_toggle(struct hash *sum, const struct hash *id)
+{
+	for (size_t i = 0; i < HASH_BYTES; i++)
+		sum->b[i] ^= id->b[i];
+}
+
 struct hash table_total(const struct value_table *t)
 {
 	struct hash total = { 0 };
 
 	for (size_t b = 0; b < VALUE_BUCKETS; b++)
-		for (size_t i = 0; i < HASH_BYTES; i++)
-			total.b[i] ^= t->sums[b].b[i];
+		sum_toggle(&total, &t->sums[b]);
 	return total;
 }
 
@@ -184,14 +189,17 @@ static void compact_log(struct value_table *t)
 
 static void toggle_sum(struct value_table *t, const struct value *v)
 {
-	for (size_t i = 0; i < HASH_BYTES; i++)
-		t->sums[v->bucket].b[i] ^= v->id.b[i];
+	sum_toggle(&t->sums[v->bucket], &v->id);
+	for (size_t i = 0; i < SHORT_ID_BYTES; i++)
+		t->cells[v->bucket][v->cell][i] ^= v->id.b[i];
 }
 
 /* Gives a new key its slot. */
 static bool add_key(struct value_table *t, struct plain_text key,
 		    struct value *v, uint32_t *slot)
 {
+	struct hash place = hash_of(key.at, key.n);
+
 	*slot = (uint32_t)slot_count(t);
 	t->values.failed = false;
 	if (!buf_reserve(&t->values, sizeof(struct value *)) ||
@@ -199,7 +207,8 @@ static bool add_key(struct value_table *t, struct plain_text key,
 		    ERR_OK)
 		return false;
 	buf_add(&t->values, &v, sizeof(struct value *));
-	v->bucket = hash_of(key.at, key.n).b[0];
+	v->bucket = place.b[0];
+	v->cell = place.b[1] & (BUCKET_CELLS - 1U);
 	v->first = true;
 	v->initial = !t->complete;
 	t->bytes += VALUE_OVERHEAD;
@@ -226,6 +235,8 @@ static void replace(struct value_table *t, uint32_t slot, struct value *v)
 	struct value *old = slots(t)[slot];
 
 	v->bucket = old->bucket;
+	v->cell = old->cell;
+	v->was_local = old->was_local || old->local;
 	v->handled = old->handled;
 	v->ran = old->ran;
 	v->late = old->late;

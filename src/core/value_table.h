@@ -28,7 +28,10 @@ struct value {
 	bool first : 1;     /* the table had no record of the key */
 	bool initial : 1;   /* likewise, and the table was incomplete */
 	bool unchanged : 1; /* the hook had already applied its data */
+	bool bulk : 1;      /* it is part of a large write */
 	/* These pass to the next record: */
+	unsigned cell : 4;  /* within the bucket */
+	bool was_local : 1; /* this process wrote an earlier one */
 	bool late : 1;      /* one came before this machine had caught up */
 	bool ran : 1;       /* this process has run the hook for the key */
 	uint8_t encoded[];
@@ -47,12 +50,15 @@ struct value_table {
 	bool complete;        /* it has received all that the network had */
 	bool refused;         /* it is incomplete because records did not fit */
 	struct hash sums[VALUE_BUCKETS];
+	uint8_t cells[VALUE_BUCKETS][BUCKET_CELLS][SHORT_ID_BYTES]; /* sums */
 	/* Private: */
 	struct buf values; /* struct value *, in order of creation */
 	struct buf log;    /* changes by serial, superseded ones included */
 	struct index index;
 };
 
+/* Adds an id to a sum, or takes it off. */
+void sum_toggle(struct hash *sum, const struct hash *id);
 void table_free(struct value_table *t);
 /* Returns NULL if the key was never written. All pointers to values are valid
  * until the next merge. */

@@ -38,6 +38,10 @@
 #define QUERY_LONG_MS_MAX 86400000 /* if the member offers long_queries */
 #define VALUE_BUCKETS 256
 #define BUCKET_SET_BYTES (VALUE_BUCKETS / 8)
+#define BUCKET_CELLS 16
+#define CELL_SET_BYTES (VALUE_BUCKETS * BUCKET_CELLS / 8)
+#define OFFER_CHUNKS 48
+#define ALL_CHUNKS ((UINT64_C(1) << OFFER_CHUNKS) - 1)
 #define SHORT_ID_BYTES 8 /* the beginning of a record's id */
 /* A public key and a signature, in base64: so they stand in the body, and
  * nothing ends them. */
@@ -73,6 +77,11 @@
 	X(GET_IDS, "Get Ids")                   \
 	X(IDS, "Ids")                           \
 	X(IDS_END, "Ids End")                   \
+	X(GET_CELLS, "Get Cells")               \
+	X(CELLS, "Cells")                       \
+	X(EQUAL_CELLS, "Equal Cells")           \
+	X(OFFER, "Offer")                       \
+	X(FETCH, "Fetch")                       \
 	X(VALUES, "Values")                     \
 	X(VALUE_REQUEST, "Value Request")       \
 	X(VALUE_REPLY, "Value Reply")
@@ -470,13 +479,28 @@ struct msg_sums {
 	bool refused; /* its table lacks records that did not fit */
 	bool current; /* another neighbor has answered the sender */
 	struct hash total; /* of all sums; replaces them on a link with `ids` */
+	bool bulk;         /* the sender knows Offer and Get Cells */
 };
 
 /* Get Ids has a sum for each bucket, Ids has short ids, and Ids End has a bit
- * for each bucket whose sum is equal. */
+ * for each bucket whose sum is equal, like Get Cells. Cells has the sums of the
+ * cells in the other buckets, and Equal Cells a bit for each cell. */
 struct msg_ids {
 	uint64_t round; /* of the Sums that are being answered */
 	struct bytes bytes;
+};
+
+/* Replaces the link's previous offer. */
+struct msg_offer {
+	uint64_t number;
+	struct bytes chunks; /* a record that describes each */
+	bool more;           /* it has no chunks, but another offer follows */
+};
+
+struct msg_fetch {
+	uint64_t number; /* of the offer */
+	uint64_t wanted; /* a bit for each chunk that the sender lacks */
+	bool again;      /* instead, it asks for a new offer */
 };
 
 /* The last three numbers are 0 where they do not apply. */
@@ -558,7 +582,9 @@ struct message {
 		struct msg_follow follow;
 		struct msg_receipt receipt;
 		struct msg_sums sums;
-		struct msg_ids ids; /* and Get Ids, Ids End */
+		struct msg_ids ids; /* from Get Ids to Equal Cells */
+		struct msg_offer offer;
+		struct msg_fetch fetch;
 		struct msg_values values;
 		struct msg_value_request value_request;
 		struct msg_value_reply value_reply;

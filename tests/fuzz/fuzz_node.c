@@ -654,6 +654,7 @@ static void any_records(struct world *w, struct buf *out)
 		add_record(out, letter < 10 ? key + 1 : key, version,
 			   size == 7   ? DELETED
 			   : size == 6 ? VALUE_MAX
+			   : size == 5 ? sizeof(struct chunk_data)
 				       : size);
 	}
 }
@@ -670,6 +671,7 @@ static void event_sums(struct world *w, uint8_t link)
 		m.sums.sums = (struct bytes){ sums[0].b, sizeof sums };
 	m.sums.again = (how & 4) != 0;
 	m.sums.complete = (how & 8) != 0;
+	m.sums.bulk = m.sums.round % 2 == 1;
 	if (how >= 16 && link != LINK_NONE && m.sums.round > 2)
 		m.sums.round = how < 32 ? w->f.node->x->links[link].round
 					: w->f.node->x->links[link].answers;
@@ -680,6 +682,12 @@ static void event_sums(struct world *w, uint8_t link)
 				 { sums[0].b,
 				   how < 48 ? sizeof sums : BUCKET_SET_BYTES } }
 		};
+	if (how >= 16 && (how & 8) != 0) {
+		m.type = how < 32   ? MSG_CELLS
+			 : how < 48 ? MSG_EQUAL_CELLS
+				    : MSG_GET_CELLS;
+		m.ids.bytes.n = how < 48 ? CELL_SET_BYTES : BUCKET_SET_BYTES;
+	}
 	send(w, &(struct event){
 			.kind = EV_CONTROL, .link = link, .control = &m });
 }
@@ -694,6 +702,16 @@ static void event_records(struct world *w, uint8_t link, struct bytes records)
 	m.values.round = take(&w->in, 4);
 	m.values.serial = any_number(w, SEQ_MAX);
 	m.values.taken = any_number(w, SEQ_MAX);
+	if (m.values.round == 3 && records.n % 2 == 1)
+		m = (struct message){ .type = MSG_OFFER,
+				      .offer = { m.values.number, records } };
+	else if (m.values.round == 3 && link != LINK_NONE)
+		m = (struct message){
+			.type = MSG_FETCH,
+			.fetch = { MAX(w->f.node->x->links[link].offer.number, 1),
+				   m.values.serial & ALL_CHUNKS,
+				   m.values.taken % 4 == 1 }
+		};
 	send(w, &(struct event){
 			.kind = EV_CONTROL, .link = link, .control = &m });
 }

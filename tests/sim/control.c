@@ -39,8 +39,14 @@ static size_t list_of(struct message *m, const void ***list)
 	case MSG_GET_IDS:
 	case MSG_IDS:
 	case MSG_IDS_END:
+	case MSG_GET_CELLS:
+	case MSG_CELLS:
+	case MSG_EQUAL_CELLS:
 		*list = (const void **)&m->ids.bytes.at;
 		return m->ids.bytes.n;
+	case MSG_OFFER:
+		*list = (const void **)&m->offer.chunks.at;
+		return m->offer.chunks.n;
 	case MSG_VALUES:
 		*list = (const void **)&m->values.records.at;
 		return m->values.records.n;

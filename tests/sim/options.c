@@ -56,6 +56,7 @@ static const char help[] =
 	"  --writes N            puts and deletions at random daemons (0)\n"
 	"  --keys N              (20)\n"
 	"  --value-data BYTES    of the largest values (100)\n"
+	"  --imports N           half of the writes have up to N keys (0)\n"
 	"  --value-faults N      cuts, congested links, crashes, and restored\n"
 	"                        or lost disks between the writes (0)\n"
 	"  --wrong-clocks F      this share of the daemons has one\n"
@@ -105,6 +106,7 @@ enum {
 	OPT_VALUE_DATA,
 	OPT_VALUE_FAULTS,
 	OPT_WRONG_CLOCKS,
+	OPT_IMPORTS,
 	OPT_WITHOUT_VALUES,
 	OPT_MACHINES,
 	OPT_SEED,
@@ -146,6 +148,7 @@ static const struct option table[] = {
 	{ "value-data", required_argument, NULL, OPT_VALUE_DATA },
 	{ "value-faults", required_argument, NULL, OPT_VALUE_FAULTS },
 	{ "wrong-clocks", required_argument, NULL, OPT_WRONG_CLOCKS },
+	{ "imports", required_argument, NULL, OPT_IMPORTS },
 	{ "without-values", required_argument, NULL, OPT_WITHOUT_VALUES },
 	{ "machines", no_argument, NULL, OPT_MACHINES },
 	{ "seed", required_argument, NULL, OPT_SEED },
@@ -396,6 +399,10 @@ static void read_values(struct options *o, int opt, const char *arg)
 	case OPT_VALUE_FAULTS:
 		o->value_faults = (uint32_t)read_count("value-faults", arg, 0,
 						       WRITES_MAX);
+		break;
+	case OPT_IMPORTS:
+		o->import_keys =
+			(uint32_t)read_count("imports", arg, 0, WRITES_MAX);
 		break;
 	case OPT_WRONG_CLOCKS:
 		o->wrong_clocks = read_plain("wrong-clocks", arg, 1);

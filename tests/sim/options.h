@@ -45,7 +45,7 @@ struct options {
 	uint32_t join_storm;
 	bool seed_restart;
 	uint32_t writes, keys; /* of values; 0 writes: no peer holds any */
-	uint32_t value_bytes, value_faults;
+	uint32_t value_bytes, value_faults, import_keys;
 	double without_values, wrong_clocks;
 	bool machines; /* all peers are known machines, and restart */
 	int64_t warm_ms;

@@ -89,16 +89,17 @@ static struct record record_of(const struct write *w)
 	return r;
 }
 
-static void merge(struct sim *s, uint32_t peer, uint32_t number)
+static struct value *merge(struct sim *s, uint32_t peer, uint32_t number)
 {
 	struct record r = record_of(&s->replicas.writes[number]);
-	struct value *v;
+	struct value *v = NULL;
 	enum err e = table_merge(node_values(s->peers.v[peer].node), &r,
 				 TABLE_UNLIMITED, &v);
 
 	if (e != ERR_OK)
 		check_failed(s, "R25", "peer %u does not store write %u: %s",
 			     peer, number, err_text(e));
+	return v;
 }
 
 void values_start(struct sim *s, uint32_t peer)
@@ -148,6 +149,7 @@ static void write_one(struct sim *s, uint32_t peer)
 	struct stamping how = { .limit = TABLE_UNLIMITED };
 	struct buf request = { 0 };
 	char writer[16];
+	struct value *v;
 
 	snprintf(writer, sizeof writer, "%u", all->written);
 	how.writer = text_of(writer);
@@ -163,7 +165,9 @@ static void write_one(struct sim *s, uint32_t peer)
 	w->version = record_of(w).version;
 	w->deleted = record_of(w).deleted;
 	w->id = hash_of(w->record.data, w->record.len);
-	merge(s, peer, all->written); /* it must replace what the writer saw */
+	v = merge(s, peer, all->written); /* must replace what the writer saw */
+	if (v != NULL)
+		v->local = true;
 	w->serial = all->v[peer].written = t->written = ++t->serial;
 }
 

@@ -137,6 +137,20 @@ static void back_up(struct sim *s)
 			    &s->replicas.v[peer].now);
 }
 
+/* Hits the writer or another daemon while an import spreads, or does nothing.
+ * Returns whether it has. */
+static bool disturb_fetch(struct sim *s, struct plan *plan, uint32_t writer)
+{
+	uint32_t trips_ms = 5 * (uint32_t)s->options.latency_max_ms + 2, peer;
+
+	run_until(s, plan, sim_now(s) + chance(s, trips_ms));
+	peer = draw_daemon(s);
+	if (peer == NOBODY || (peer != writer && chance(s, 2) == 0))
+		return false;
+	fault(s, plan, peer);
+	return true;
+}
+
 static void write_and_disturb(struct sim *s)
 {
 	uint32_t writes = s->options.writes, faults = s->options.value_faults;
@@ -146,6 +160,8 @@ static void write_and_disturb(struct sim *s)
 		uint32_t peer,
 			n = chance(s, 16) == 0 ? 1 + chance(s, BURST_MAX) : 1;
 
+		if (s->options.import_keys > 0 && chance(s, 2) == 0)
+			n = 1 + chance(s, s->options.import_keys);
 		run_until(s, &plan, sim_now(s) + draw_ms(s, 2000));
 		if (chance(s, 4) == 0)
 			back_up(s);
@@ -159,6 +175,8 @@ static void write_and_disturb(struct sim *s)
 			n = n < writes ? n : writes;
 			values_write(s, peer, n);
 			writes -= n;
+			if (n > 1 && faults > 0 && s->options.import_keys > 0)
+				faults -= disturb_fetch(s, &plan, peer);
 		}
 	}
 	if (plan.end_ms > sim_now(s))

@@ -1,4 +1,4 @@
-"""A daemon that returns moves bytes in proportion to what it has missed."""
+"""A daemon moves bytes in proportion to the values that it lacks."""
 
 import client
 import pytest
@@ -44,6 +44,22 @@ def test_the_cost_of_a_return_follows_the_news(net):
         machine.down()
         machine.up()
     assert returns(host, others, values) < TABLE / 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("keys, size", [(1, 60000), (500, 200)])
+def test_bulk_reaches_each_daemon_about_once(net, keys, size):
+    hosts = [*pair(net), *(ValueHost(net, name=name).up() for name in ("third", "fourth"))]
+    for host in hosts:
+        host.wait_status(neighbors=3, values_complete=1)
+    before = sum(host.status()["bytes_in"] for host in hosts)
+    for letter in "abcde":
+        values = {f"key.{i}": letter * size for i in range(keys)}
+        hosts[0].put(values)
+        for host in hosts:
+            host.wait_values(values)
+    copy = 5 * keys * (size + 30) * 4 / 3
+    assert sum(host.status()["bytes_in"] for host in hosts) - before < 3 * 1.7 * copy
 
 
 @pytest.mark.slow

@@ -1,11 +1,11 @@
 /* The comparison of tables, and the pace of a link (R25): one daemon, and
  * neighbors whose frames the test writes. */
-#include "node_fixture.h"
+#include "pings.h"
 #include "records.h"
 
 #include "core/values/value_link.h"
 
-#define TURN_MS 2000
+#define TURN_MS 1800
 #define PACE_MS 20
 #define PACE_BURST 5
 
@@ -77,6 +77,7 @@ static void hear_sums(uint8_t slot, uint64_t round)
 	hear(f, slot,
 	     &(struct message){ .type = MSG_SUMS,
 				.sums = { round, .complete = true,
+					  .bulk = true,
 					  .current = are_current,
 					  .total = total(&theirs) } });
 }
@@ -329,16 +330,52 @@ COMPARE_TEST(slow_neighbors_give_way_in_order_and_after_a_longer_time_each)
 	return_to_two(true);
 	meet(2, true);
 	hear_get_ids(2);
-	assert_false(says_within(MSG_IDS_END, TURN_MS - 1));
+	assert_false(says_with_pings(f, MSG_IDS_END, TURN_MS - 1, 0));
 	hear_record(0, "k1", 0);
-	assert_true(says_within(MSG_IDS_END, 1));
+	assert_true(says_with_pings(f, MSG_IDS_END, 1, 0));
 	assert_true(was_sent(1, MSG_IDS_END));
 	assert_int_equal(said_to(f, 0, MSG_SUMS, 0)->sums.round, 2);
 	assert_null(said(f, MSG_GET_IDS));
 	hear_ids(0, MSG_GET_IDS, 2, NULL, 0);
-	assert_false(says_within(MSG_IDS_END, 2 * TURN_MS - 1));
-	assert_true(says_within(MSG_IDS_END, 1));
+	assert_false(says_with_pings(f, MSG_IDS_END, TURN_MS + 999, 0));
+	assert_true(says_with_pings(f, MSG_IDS_END, 1, 0));
 	assert_true(was_sent(2, MSG_IDS_END));
+}
+
+COMPARE_TEST(a_turn_lasts_while_it_fills_the_line)
+{
+	return_to_two(true);
+	assert_false(says_with_pings(f, MSG_IDS_END, 60000, QUEUED_MS));
+}
+
+/* The daemon plays both sides: what it says on link 1, it hears on link 0. */
+COMPARE_TEST(a_large_table_lists_and_sends_only_the_cells_that_differ)
+{
+	uint8_t buckets[BUCKET_SET_BYTES], cells[CELL_SET_BYTES];
+	struct bytes b;
+	const struct value *v;
+
+	fill(&theirs, 2 * SCAN_MAX);
+	fill(table(), 2 * SCAN_MAX);
+	change(table(), "k7", 2);
+	v = table_at(table(), 7);
+	meet(0, false);
+	meet(1, false);
+	hear_get_ids(1);
+	memcpy(buckets, said(f, MSG_GET_CELLS)->say.ids.bytes.at, sizeof buckets);
+	hear_ids(0, MSG_GET_CELLS, 1, buckets, sizeof buckets);
+	b = said(f, MSG_CELLS)->say.ids.bytes;
+	assert_int_equal(b.n, sizeof *theirs.cells);
+	assert_memory_equal(b.at, table()->cells[v->bucket], b.n);
+	hear_ids(1, MSG_CELLS, 1, theirs.cells[v->bucket], b.n);
+	assert_in_range(said(f, MSG_IDS)->say.ids.bytes.n / SHORT_ID_BYTES, 1, 8);
+	memcpy(cells, said(f, MSG_EQUAL_CELLS)->say.ids.bytes.at, sizeof cells);
+	hear_ids(0, MSG_EQUAL_CELLS, 1, cells, sizeof cells);
+	hear_ids(0, MSG_IDS_END, 1, buckets, sizeof buckets);
+	link_event(f, 0, EV_DRAINED);
+	b = said_to(f, 0, MSG_VALUES, 0)->values.records;
+	assert_in_range(b.n / v->size, 1, 10);
+	assert_memory_equal(b.at + b.n - v->size, v->encoded, v->size);
 }
 
 COMPARE_TEST(a_table_that_fills_up_goes_on_answering)
@@ -443,6 +480,7 @@ COMPARE_TEST(an_answer_does_not_wait)
 COMPARE_TEST(a_backlog_goes_as_fast_as_the_link_drains)
 {
 	(void)exhaust_burst();
+	f->node->x->links[1].bulk = false;
 	for (char key[] = "a"; *key <= 'd'; ++*key)
 		assert_int_equal(merge_record(table(), key, 1, VALUE_MAX,
 					      TABLE_UNLIMITED),

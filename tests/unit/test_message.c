@@ -16,7 +16,8 @@ TEST(names_every_type_as_the_protocol_does)
 		"Liveliness Reply, Message, Have, getData, Not Found, "
 		"Graft, Prune, Bye, Identity, Look, View, Query, Answer, "
 		"Follow, "
-		"Receipt, Sums, Get Ids, Ids, Ids End, Values, Value Request, "
+		"Receipt, Sums, Get Ids, Ids, Ids End, "
+		"Get Cells, Cells, Equal Cells, Offer, Fetch, Values, Value Request, "
 		"Value Reply, ?, ");
 }
 

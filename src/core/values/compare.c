@@ -1,8 +1,12 @@
 #include "core/values/compare.h"
 
+#include "core/values/line.h"
+
 #include <string.h>
 
-#define TURN_FIRST_MS 2000
+#define TURN_FIRST_MS 1000
+#define TURN_PINGS 4
+#define CELLS_MIN_KEYS 8192 /* in a smaller table, cells save nothing */
 #define SPARE_IDS 65536 /* ids kept of a neighbor, beyond our table's size */
 
 /* --- holdings --- */
@@ -10,6 +14,18 @@
 static bool set_has(const uint8_t *set, size_t bucket)
 {
 	return (set[bucket / 8] >> bucket % 8 & 1) != 0;
+}
+
+static void set_add(uint8_t *set, size_t bit)
+{
+	set[bit / 8] |= (uint8_t)(1U << bit % 8);
+}
+
+static bool is_covered(const uint8_t *buckets, const uint8_t *cells,
+		       const struct value *v)
+{
+	return set_has(buckets, v->bucket) ||
+	       set_has(cells, (size_t)v->bucket * BUCKET_CELLS + v->cell);
 }
 
 static void keep_sums(struct value_link *l, struct bytes sums)
@@ -26,7 +42,7 @@ static void find_equal(const struct value_table *t, const struct value_link *l,
 	memset(set, 0, BUCKET_SET_BYTES);
 	for (size_t b = 0; b < VALUE_BUCKETS; b++)
 		if (memcmp(&l->sums[b], &t->sums[b], HASH_BYTES) == 0)
-			set[b / 8] |= (uint8_t)(1U << b % 8);
+			set_add(set, b);
 }
 
 static bool is_full_set(const uint8_t *set)
@@ -72,8 +88,9 @@ bool compare_is_needed(const struct step *s, uint8_t slot,
 	if (!s->n->links[slot].ids)
 		return memcmp(&t->sums[v->bucket], &l->sums[v->bucket],
 			      sizeof(struct hash)) != 0;
-	return v->serial > l->start || (!set_has(l->has.equal, v->bucket) &&
-					!has_id(t, &l->has, v->id.b));
+	return v->serial > l->start ||
+	       (!is_covered(l->has.equal, l->has.cells, v) &&
+		!has_id(t, &l->has, v->id.b));
 }
 
 /* Adds the ids, as far as the limit and memory allow. */
@@ -129,36 +146,50 @@ static bool is_pending(const struct step *s, uint8_t slot)
 	return has_values(s, slot) && list->wanted && !list->begun;
 }
 
-static void begin_list(struct exchange *x, uint8_t slot)
+static void begin_list(struct step *s, uint8_t slot)
 {
-	find_equal(&x->table, &x->links[slot], x->links[slot].list.equal);
-	x->links[slot].list.begun = true;
+	struct value_link *l = &s->x->links[slot];
+	struct id_list *list = &l->list;
+
+	find_equal(&s->x->table, l, list->equal);
+	list->begun = true;
+	list->refining = l->bulk && !is_full_set(list->equal) &&
+			 table_at(&s->x->table, CELLS_MIN_KEYS) != NULL;
+	list->wanted = !list->refining;
+	if (list->refining)
+		say(s, link_bit(slot), MSG_GET_CELLS)->ids =
+			(struct msg_ids){ l->round,
+					  { list->equal, sizeof list->equal } };
 }
 
 /* Neighbors that are ahead answer one at a time, or each would send the same
- * records. A turn ends after a time that doubles, so that a slow or stalled
- * neighbor gives way, and a slow link of this machine causes few changes. The
- * next list includes what has arrived by then. */
+ * records. A turn lasts for a time that doubles, and then while parts arrive or
+ * this machine's line is busy. So only a slow or stalled neighbor gives way.
+ * The next list includes what has arrived by then. */
 uint8_t compare_schedule(struct step *s)
 {
 	struct exchange *x = s->x;
 	uint8_t last = x->turn, next = LINK_NONE;
 	bool busy = is_behind(s, last) && x->links[last].list.begun;
+	int64_t since_ms = MAX(x->turn_end_ms, x->links[last].progress_ms);
+	bool over = !busy;
 
 	for (unsigned i = 1; i <= LINK_SLOTS; i++) {
 		uint8_t slot = (uint8_t)((last + i) % LINK_SLOTS);
 
 		if (is_pending(s, slot) && !is_behind(s, slot))
-			begin_list(x, slot);
+			begin_list(s, slot);
 		else if (is_pending(s, slot) && next == LINK_NONE)
 			next = slot;
+		if (!over && is_pending(s, slot))
+			over = line_is_idle(s, slot, since_ms, TURN_PINGS);
 	}
-	if (next == LINK_NONE || (busy && waits_until(s, x->turn_end_ms)))
+	if (next == LINK_NONE || !over)
 		return LINK_NONE;
 	x->turn = next;
 	x->turn_ms = busy && x->turn_ms > 0 ? 2 * x->turn_ms : TURN_FIRST_MS;
 	x->turn_end_ms = s->now + x->turn_ms;
-	begin_list(x, next);
+	begin_list(s, next);
 	return busy ? last : LINK_NONE;
 }
 
@@ -208,7 +239,47 @@ void compare_ask(struct step *s, uint8_t slot)
 	}
 }
 
+/* Sends the sums of the cells in the buckets that differ, memory permitting. */
+static void send_cells(struct step *s, uint8_t slot, const uint8_t *equal)
+{
+	const struct value_table *t = &s->x->table;
+	uint8_t *sums = effects_room(s->out, sizeof t->cells);
+	size_t n = 0;
+
+	for (size_t b = 0; sums != NULL && b < VALUE_BUCKETS; b++) {
+		if (set_has(equal, b))
+			continue;
+		memcpy(sums + n, t->cells[b], sizeof t->cells[b]);
+		n += sizeof t->cells[b];
+	}
+	say(s, link_bit(slot), MSG_CELLS)->ids =
+		(struct msg_ids){ s->x->links[slot].answers, { sums, n } };
+}
+
 /* --- the side that is answered --- */
+
+/* Reports the cells that have these sums, and leaves them out of the list. */
+static void on_cells(struct step *s, uint8_t slot, const struct msg_ids *m)
+{
+	struct id_list *list = &s->x->links[slot].list;
+
+	for (size_t c = 0, at = 0;
+	     c < 8 * sizeof list->cells && at + SHORT_ID_BYTES <= m->bytes.n;
+	     c++) {
+		size_t b = c / BUCKET_CELLS;
+
+		if (set_has(list->equal, b))
+			continue;
+		if (memcmp(s->x->table.cells[b][c % BUCKET_CELLS],
+			   m->bytes.at + at, SHORT_ID_BYTES) == 0)
+			set_add(list->cells, c);
+		at += SHORT_ID_BYTES;
+	}
+	list->refining = false;
+	list->wanted = true;
+	say(s, link_bit(slot), MSG_EQUAL_CELLS)->ids =
+		(struct msg_ids){ m->round, { list->cells, CELL_SET_BYTES } };
+}
 
 /* Returns whether a neighbor keeps the table up to date. */
 static bool is_current(const struct step *s)
@@ -246,11 +317,12 @@ static struct bytes take_ids(struct step *s, struct id_list *list)
 	for (; list->slot - first < SCAN_MAX &&
 	       (v = table_at(t, list->slot)) != NULL;
 	     list->slot++)
-		n += set_has(list->equal, v->bucket) ? 0 : SHORT_ID_BYTES;
+		if (!is_covered(list->equal, list->cells, v))
+			n += SHORT_ID_BYTES;
 	ids = n > 0 ? effects_room(s->out, n) : NULL;
 	for (size_t at = 0; ids != NULL && at < n;) {
 		v = table_at(t, first++);
-		if (set_has(list->equal, v->bucket))
+		if (is_covered(list->equal, list->cells, v))
 			continue;
 		memcpy(ids + at, v->id.b, SHORT_ID_BYTES);
 		at += SHORT_ID_BYTES;
@@ -289,6 +361,15 @@ void compare_on_frame(struct step *s, uint8_t slot, const struct message *m)
 		if (bytes.n == sizeof l->has.equal)
 			memcpy(l->has.equal, bytes.at, bytes.n);
 		begin_sending(l);
+	} else if (m->type == MSG_GET_CELLS && expected &&
+		   bytes.n == BUCKET_SET_BYTES) {
+		send_cells(s, slot, bytes.at);
+	} else if (m->type == MSG_EQUAL_CELLS && expected &&
+		   bytes.n == CELL_SET_BYTES) {
+		memcpy(l->has.cells, bytes.at, bytes.n);
+	} else if (m->type == MSG_CELLS && m->ids.round == l->round &&
+		   l->list.refining) {
+		on_cells(s, slot, &m->ids);
 	} else if (m->type == MSG_GET_IDS && m->ids.round == l->round &&
 		   s->n->links[slot].ids && l->awaited && !l->list.begun) {
 		keep_sums(l, bytes);

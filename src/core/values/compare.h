@@ -1,6 +1,6 @@
-/* Finds out which records a neighbor lacks (R25), in up to three steps: the
- * totals of both tables, the sums of their buckets, and the ids of the records
- * in those buckets that differ.
+/* Finds out which records a neighbor lacks (R25), in up to four steps: the
+ * totals of both tables, the sums of their buckets, in a large table those of
+ * the cells in the buckets that differ, and the ids of the remaining records.
  *
  * The neighbor only ever states what it has, and its table only moves forward.
  * A lost or outdated statement thus costs traffic, and never a record. Pure. */
@@ -20,7 +20,7 @@ void compare_ask(struct step *s, uint8_t slot);
 uint8_t compare_schedule(struct step *s);
 /* Sends the next part of a list that has begun. */
 void compare_list(struct step *s, uint8_t slot);
-/* Handles Get Ids, Ids and Ids End. */
+/* Handles Get Ids, Get Cells and their replies. */
 void compare_on_frame(struct step *s, uint8_t slot, const struct message *m);
 /* Returns whether the neighbor may lack the record. */
 bool compare_is_needed(const struct step *s, uint8_t slot,

@@ -2,6 +2,9 @@
 
 #include "core/values/compare.h"
 #include "core/values/enroll.h"
+#include "core/values/fetch.h"
+#include "core/values/line.h"
+#include "core/values/offer.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -34,18 +37,24 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 	*m = (struct msg_sums){ .round = ++l->round,
 				.again = again,
 				.refused = t->refused,
+				.bulk = s->n->links[slot].ids,
 				.mute = !trusts_us(s, slot) };
 	l->awaited = true;
 	l->lacking = false;
+	fetch_clear(&l->fetch);
 	compare_describe(s, slot, m);
 }
 
-static struct msg_values *say_values(struct step *s, uint8_t slot)
+/* Returns whether bulk is left to offer.c. An answer has to include it. */
+static bool takes_offers(const struct value_link *l)
 {
-	struct msg_values *m = &say(s, link_bit(slot), MSG_VALUES)->values;
+	return l->bulk && l->answers == 0;
+}
 
-	m->number = ++s->x->links[slot].sent;
-	return m;
+static bool is_due(const struct step *s, uint8_t slot, const struct value *v)
+{
+	return !(v->bulk && takes_offers(&s->x->links[slot])) &&
+	       compare_is_needed(s, slot, v);
 }
 
 /* Advances the link's position by one part, and returns its records. They are
@@ -62,11 +71,11 @@ static struct bytes take_part(struct step *s, uint8_t slot)
 	for (size_t i = 0; i < SCAN_MAX && n < RECORDS_PART_BYTES &&
 			   (v = table_next(t, &end)) != NULL;
 	     i++)
-		n += compare_is_needed(s, slot, v) ? v->size : 0;
+		n += is_due(s, slot, v) ? v->size : 0;
 	part = n > 0 ? effects_room(s->out, n) : NULL;
 	for (size_t at = 0; part != NULL && at < n;) {
 		v = table_next(t, &l->position);
-		if (!compare_is_needed(s, slot, v))
+		if (!is_due(s, slot, v))
 			continue;
 		memcpy(part + at, v->encoded, v->size);
 		at += v->size;
@@ -109,6 +118,9 @@ static void feed(struct step *s, uint8_t slot)
 	bool at_end = l->position == t->serial;
 	bool asks = at_end && t->written > s->x->taken && t->written > l->asked;
 
+	if (!takes_offers(l))
+		l->offer.position = l->position;
+	asks &= s->x->own_bulk <= MAX(l->offer.position, s->x->taken);
 	if (part.n > 0 || asks || (at_end && l->answers != 0)) {
 		struct msg_values *m = say_values(s, slot);
 
@@ -146,6 +158,7 @@ static void serve_links(struct step *s)
 {
 	uint8_t interrupted = compare_schedule(s);
 
+	offer_classify(s->x);
 	if (interrupted != LINK_NONE)
 		send_sums(s, interrupted, false);
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
@@ -153,12 +166,15 @@ static void serve_links(struct step *s)
 
 		if (!has_values(s, i))
 			continue;
+		fetch_serve(s, i);
 		if (l->list.wanted && l->list.begun && has_room(l))
 			compare_list(s, i);
 		if (!has_room(l) || !may_send(s, i))
 			continue;
 		if (l->phase == PHASE_UNASKED)
 			compare_ask(s, i);
+		if (takes_offers(l))
+			offer_serve(s, i);
 		if (l->phase == PHASE_SENDING && !is_paced(s, l))
 			feed(s, i);
 	}
@@ -199,6 +215,10 @@ static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 	l->refused = m->refused;
 	l->answers = m->round;
 	l->asked = 0;
+	l->bulk = m->bulk;
+	l->offer = (struct supply){ .number = l->offer.number };
+	if (m->round == 1)
+		line_begin(s, slot);
 	compare_begin(s, slot, m);
 	if (m->again)
 		send_sums(s, slot, false);
@@ -288,6 +308,8 @@ static void on_values(struct step *s, uint8_t slot, const struct msg_values *m)
 	l->lacking |= m->number != l->received + 1;
 	l->received = m->number;
 	grown = merge(s, slot, m->records);
+	if (m->records.n >= BULK_BYTES)
+		l->progress_ms = s->now;
 	if (m->taken > x->taken && m->taken <= x->table.serial)
 		x->taken = m->taken;
 	if (m->round == l->round)
@@ -309,6 +331,10 @@ void exchange_on_frame(struct step *s, uint8_t slot, const struct message *m)
 	}
 	if (m->type == MSG_SUMS)
 		on_sums(s, slot, &m->sums);
+	else if (m->type == MSG_OFFER)
+		fetch_on_offer(s, slot, &m->offer);
+	else if (m->type == MSG_FETCH)
+		offer_on_fetch(s, slot, &m->fetch);
 	else if (m->type != MSG_VALUES)
 		compare_on_frame(s, slot, m);
 	else if (is_trusted(s, slot))
@@ -332,17 +358,23 @@ void exchange_link_down(struct step *s, uint8_t slot)
 	if (s->x == NULL)
 		return;
 	holdings_clear(&s->x->links[slot].has);
+	fetch_clear(&s->x->links[slot].fetch);
 	if (s->x->resume_ms != NEVER_MS)
 		s->x->resume_ms = s->now;
 }
 
 void exchange_link_full(struct step *s, uint8_t slot)
 {
+	if (has_values(s, slot))
+		note_overflow(s, slot);
+}
+
+void exchange_link_answered(struct step *s, uint8_t slot)
+{
 	if (!has_values(s, slot))
 		return;
-	s->x->links[slot].overflowed = true;
-	s->x->links[slot].ready = false;
-	effects_add(s->out, EF_WATCH)->link = slot;
+	line_on_reply(s, slot);
+	serve_links(s);
 }
 
 void exchange_link_drained(struct step *s, uint8_t slot)
@@ -363,8 +395,11 @@ void exchange_stop(struct step *s)
 {
 	if (s->x == NULL)
 		return;
-	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		s->x->links[i].pace_ms = s->now;
+		if (s->x->links[i].offer.position < s->x->table.serial)
+			offer_push(s->x, i);
+	}
 	serve_links(s);
 }
 
@@ -417,6 +452,7 @@ void exchange_tick(struct step *s, bool doubtful)
 		if (x->links[i].lacking && !x->links[i].awaited && room)
 			send_sums(s, i, false);
 		answered = true;
+		doubtful |= x->links[i].fetch.adds_keys;
 		open |= x->links[i].awaited || x->links[i].lacking;
 	}
 	x->informed |= answered && !open;
@@ -482,8 +518,10 @@ void exchange_free(struct exchange *x)
 {
 	if (x == NULL)
 		return;
-	for (size_t i = 0; i < LINK_SLOTS; i++)
+	for (size_t i = 0; i < LINK_SLOTS; i++) {
 		holdings_clear(&x->links[i].has);
+		fetch_clear(&x->links[i].fetch);
+	}
 	table_free(&x->table);
 	free(x);
 }

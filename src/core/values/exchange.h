@@ -21,14 +21,16 @@ void exchange_link_up(struct step *s, uint8_t slot);
 void exchange_link_down(struct step *s, uint8_t slot);
 void exchange_link_full(struct step *s, uint8_t slot);
 void exchange_link_drained(struct step *s, uint8_t slot);
-/* Handles Sums, Values and the frames of compare.h. */
+/* Handles the reply to a ping. */
+void exchange_link_answered(struct step *s, uint8_t slot);
+/* Handles Sums, Values, Offer, Fetch and the frames of compare.h. */
 void exchange_on_frame(struct step *s, uint8_t slot, const struct message *m);
 /* Passes on the changes of the table, and tells the shell of them. */
 void exchange_changed(struct step *s);
 /* doubtful: there may be members that have not been heard. */
 void exchange_tick(struct step *s, bool doubtful);
 int64_t exchange_deadline(const struct step *s);
-/* Sends what waits for its pace, before the links are closed. */
+/* Sends what waits for its pace or a Fetch, before the links are closed. */
 void exchange_stop(struct step *s);
 
 #endif

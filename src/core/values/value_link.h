@@ -1,10 +1,12 @@
-/* The state of the exchange of values (R25), shared by its two halves:
- * compare.c finds out what a neighbor lacks, and exchange.c sends it. */
+/* The state of the exchange of values (R25). compare.c finds out what a
+ * neighbor lacks, and exchange.c sends it; offer.c and fetch.c move bulk. */
 #ifndef CORE_VALUES_VALUE_LINK_H
 #define CORE_VALUES_VALUE_LINK_H
 
 #include "core/neighbors/neighbors.h"
 #include "core/value_table.h"
+
+#include <sys/param.h>
 
 #define SCAN_MAX 8192 /* records that one step looks at for a link */
 
@@ -19,6 +21,7 @@ enum answer_phase {
  * to it. They cover the changes up to the link's `start`. */
 struct holdings {
 	uint8_t equal[BUCKET_SET_BYTES]; /* it has all of these buckets */
+	uint8_t cells[CELL_SET_BYTES];   /* and of these cells */
 	struct buf ids;                  /* and these short ids */
 	struct index index;              /* of `ids` */
 };
@@ -27,11 +30,60 @@ struct holdings {
 struct id_list {
 	bool wanted;   /* it has not been sent in full */
 	bool begun;    /* so the neighbor is about to send its records */
+	bool refining; /* it waits for the reply to Get Cells */
 	uint32_t slot; /* of the table: the next one to list */
 	uint8_t equal[BUCKET_SET_BYTES]; /* set when it begins */
+	uint8_t cells[CELL_SET_BYTES];   /* equal ones in the other buckets */
+};
+
+/* The data of the record that describes a chunk in an Offer. */
+struct chunk_data {
+	struct hash sum;
+	uint8_t count[2];
+};
+
+enum offer_phase {
+	OFFER_IDLE,
+	OFFER_DEFERRED, /* another neighbor is being sent these records */
+	OFFER_MADE,
+	OFFER_SENDING,
+	OFFER_SENT /* the neighbor has yet to confirm the arrival */
+};
+
+/* The last offer to a neighbor. */
+struct supply {
+	enum offer_phase phase;
+	uint64_t number, wanted; /* as in Fetch */
+	uint64_t position;       /* bulk up to this serial was dealt with */
+	uint64_t begin, end, ends[OFFER_CHUNKS]; /* serials; of each chunk */
+	unsigned n;                              /* chunks */
+	uint64_t waited; /* bulk up to this serial was deferred once */
+	int64_t time_ms; /* of the last Fetch, or of the next offer */
+	bool leads;      /* other links wait for this transfer */
+	bool promised;   /* the neighbor expects another offer */
+};
+
+/* The last offer from a neighbor. */
+struct fetch {
+	struct buf chunks;       /* until it is answered */
+	uint64_t number, wanted; /* as in Fetch */
+	uint64_t oldest, newest; /* versions of the wanted chunks */
+	int64_t time_ms;         /* of the offer, and then of the answer */
+	int pings;      /* until it gives way, if it has replaced a source */
+	bool asked;     /* the chunks are on their way */
+	bool adds_keys; /* the neighbor has keys that the table lacks */
+};
+
+/* What the pings of a link show of this machine's line. */
+struct line_view {
+	int64_t least_ms; /* the shortest round trip */
+	int64_t idle_ms;  /* when the last ping without a delay was sent */
+	int64_t busy_ms;  /* the line counts as busy until then */
 };
 
 struct value_link {
+	bool bulk; /* as its Sums said */
+	struct line_view line;
 	/* Sending: */
 	bool ready;      /* its Sums have arrived */
 	bool overflowed; /* frames may be lost; start again when drained */
@@ -48,6 +100,7 @@ struct value_link {
 	uint64_t sent;     /* the number of the last frame */
 	size_t queued;     /* bytes since the link last drained */
 	int64_t pace_ms;   /* records of other machines wait until then */
+	struct supply offer;
 	/* Receiving: */
 	uint64_t round;    /* of the last Sums that it was sent */
 	uint64_t received; /* the number of its last frame */
@@ -57,6 +110,8 @@ struct value_link {
 	bool owes;         /* it has sent records that were refused */
 	bool lacking;      /* records of that round or later were not stored */
 	struct id_list list;
+	struct fetch fetch;
+	int64_t progress_ms; /* when its last large frame arrived */
 	struct hash sums[VALUE_BUCKETS]; /* of its Get Ids, or else its Sums */
 };
 
@@ -64,6 +119,9 @@ struct exchange {
 	struct value_table table;
 	struct value_link links[LINK_SLOTS];
 	uint64_t taken; /* a neighbor has all local writes up to this serial */
+	/* Serials: of the last change that offer.c has seen, of the last bulk,
+	 * the last that an acknowledgement needs, and the last fetched. */
+	uint64_t classified, last_bulk, own_bulk, served;
 	bool full;      /* records are being refused for lack of room */
 	bool informed;  /* in this run, a neighbor has sent all that it had */
 	size_t owing;   /* links that have had `owes`, including ended ones */
@@ -101,6 +159,22 @@ static inline bool waits_until(struct step *s, int64_t time_ms)
 	if (s->now < time_ms && time_ms < s->x->resume_ms)
 		s->x->resume_ms = time_ms;
 	return s->now < time_ms;
+}
+
+static inline struct msg_values *say_values(struct step *s, uint8_t slot)
+{
+	struct msg_values *m = &say(s, link_bit(slot), MSG_VALUES)->values;
+
+	m->number = ++s->x->links[slot].sent;
+	return m;
+}
+
+/* Has the link start again when it has drained, as frames may be lost. */
+static inline void note_overflow(struct step *s, uint8_t slot)
+{
+	s->x->links[slot].overflowed = true;
+	s->x->links[slot].ready = false;
+	effects_add(s->out, EF_WATCH)->link = slot;
 }
 
 /* Counts bytes that were queued for the link. After one part, or if more is to

@@ -1,0 +1,127 @@
+#include "core/values/fetch.h"
+
+#include "core/values/line.h"
+
+#define CHUNK_SCAN_MAX 2048 /* twice the most records of a chunk */
+#define STALE_MS 1000 /* then keys of an offer may have been overwritten */
+#define PINGS_MAX 256
+
+/* Returns whether the table has the records of a chunk. They are found by their
+ * order, which relaying keeps; another order only costs traffic. */
+static bool has_chunk(const struct value_table *t, const struct record *chunk)
+{
+	const struct value *v = table_find(t, chunk->key);
+	struct chunk_data data;
+	unsigned left;
+	uint64_t at;
+
+	if (v == NULL || chunk->data.n != sizeof data)
+		return false;
+	memcpy(&data, chunk->data.at, sizeof data);
+	left = (unsigned)data.count[0] << 8 | data.count[1];
+	if (left == 1 || value_record(v).version != chunk->version)
+		return left == 1 &&
+		       table_has(t, chunk->key, chunk->version, &data.sum);
+	at = v->serial;
+	for (int i = 0; v != NULL && left > 0 && i < CHUNK_SCAN_MAX; i++) {
+		if (value_record(v).version == chunk->version) {
+			sum_toggle(&data.sum, &v->id);
+			left--;
+		}
+		v = table_next(t, &at);
+	}
+	return memcmp(&data.sum, &(struct hash){ 0 }, sizeof data.sum) == 0;
+}
+
+/* Takes the chunks that the table has off the wanted ones. */
+static void review(const struct value_table *t, struct fetch *f)
+{
+	struct bytes rest = bytes_of(&f->chunks);
+	uint64_t before = f->wanted, bit = 1;
+
+	f->wanted = f->newest = 0;
+	f->oldest = UINT64_MAX;
+	f->adds_keys &= rest.n == 0;
+	for (struct record r; record_next(&rest, &r); bit <<= 1) {
+		if ((before & bit) == 0 || has_chunk(t, &r))
+			continue;
+		f->wanted |= bit;
+		f->oldest = MIN(f->oldest, r.version);
+		f->newest = MAX(f->newest, r.version);
+		f->adds_keys |= table_find(t, r.key) == NULL;
+	}
+}
+
+void fetch_clear(struct fetch *f)
+{
+	buf_free(&f->chunks);
+	*f = (struct fetch){ 0 };
+}
+
+static void answer(struct step *s, uint8_t slot, bool again)
+{
+	struct fetch *f = &s->x->links[slot].fetch;
+
+	f->wanted = again ? 0 : f->wanted;
+	say(s, link_bit(slot), MSG_FETCH)->fetch =
+		(struct msg_fetch){ f->number, f->wanted, again };
+	f->asked = f->wanted != 0;
+	f->time_ms = s->now;
+	buf_free(&f->chunks);
+}
+
+/* An offer before the answer to our Sums is void, as that answer covers it. */
+void fetch_on_offer(struct step *s, uint8_t slot, const struct msg_offer *m)
+{
+	struct fetch *f = &s->x->links[slot].fetch;
+
+	if (s->x->links[slot].awaited)
+		return;
+	buf_free(&f->chunks);
+	*f = (struct fetch){ .number = m->number,
+			     .wanted = ALL_CHUNKS,
+			     .time_ms = s->now,
+			     .adds_keys = f->adds_keys && m->more };
+	buf_add(&f->chunks, m->chunks.at, m->chunks.n);
+	review(&s->x->table, f);
+	if (f->wanted == 0)
+		answer(s, slot, f->chunks.failed);
+}
+
+/* Returns a link that may be bringing the same records, or LINK_NONE. */
+static uint8_t find_source(const struct step *s, const struct fetch *f)
+{
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		const struct fetch *other = &s->x->links[i].fetch;
+
+		if (other->asked && other->oldest <= f->newest &&
+		    f->oldest <= other->newest)
+			return i;
+	}
+	return LINK_NONE;
+}
+
+/* A source gives way only while this machine's line is idle. One that is heard
+ * gets longer, and its successor longer still, in case all are slow. */
+void fetch_serve(struct step *s, uint8_t slot)
+{
+	struct fetch *f = &s->x->links[slot].fetch;
+	bool stale = s->now > f->time_ms + STALE_MS;
+
+	if (f->wanted == 0 || f->asked)
+		return;
+	for (uint8_t i; (i = find_source(s, f)) != LINK_NONE; stale = false) {
+		const struct value_link *l = &s->x->links[i];
+		int64_t since_ms = MAX(l->fetch.time_ms, l->progress_ms);
+		int pings = MAX(l->fetch.pings, 4);
+		bool heard = s->n->links[i].info.heard_ms > since_ms;
+
+		if (!line_is_idle(s, slot, MAX(since_ms, f->time_ms),
+				  heard ? pings : 2))
+			return;
+		f->pings = MIN(4 * pings, PINGS_MAX);
+		answer(s, i, true);
+	}
+	review(&s->x->table, f);
+	answer(s, slot, stale && f->wanted != 0);
+}

@@ -1,0 +1,247 @@
+#include "core/values/offer.h"
+
+#include "core/values/line.h"
+
+#define LARGE_WRITE_BYTES 4096
+#define CHUNK_BYTES 16384
+#define RELAY_MAX_MS 2000 /* for a neighbor to pass on what it has fetched */
+
+/* Consecutive bulk records of one write, which have the same version. */
+struct chunk {
+	const struct value *first;
+	uint64_t end; /* a serial */
+	size_t count, bytes;
+	struct hash sum;
+};
+
+void offer_classify(struct exchange *x)
+{
+	const struct value_table *t = &x->table;
+	uint64_t marked = 0, version = UINT64_MAX, bytes = 0;
+
+	for (struct value *v; (v = table_next(t, &x->classified)) != NULL;) {
+		if (value_record(v).version != version) {
+			version = value_record(v).version;
+			marked = v->serial - 1;
+			bytes = 0;
+		}
+		bytes += v->size;
+		while (bytes >= LARGE_WRITE_BYTES && marked < x->classified) {
+			v = table_next(t, &marked);
+			v->bulk = true;
+			x->last_bulk = marked;
+			if ((v->local || v->was_local) && t->written > x->taken)
+				x->own_bulk = marked;
+		}
+	}
+}
+
+/* Returns the link's first chunk between two serials. Lowers *effort for each
+ * record, and gives up the search when that is used up. */
+static struct chunk next_chunk(const struct value_table *t, uint8_t slot,
+			       uint64_t at, uint64_t end, int *effort)
+{
+	struct chunk c = { .end = at };
+
+	for (; c.count > 0 ? c.bytes < CHUNK_BYTES : *effort > 0; --*effort) {
+		const struct value *v = table_next(t, &at);
+		bool fits = v != NULL && v->bulk && v->from != slot;
+
+		if (v == NULL || at > end) {
+			c.end = end;
+			break;
+		}
+		if (c.count > 0 &&
+		    (!fits ||
+		     value_record(v).version != value_record(c.first).version))
+			break;
+		c.end = at;
+		if (!fits)
+			continue;
+		c.first = c.count++ == 0 ? v : c.first;
+		c.bytes += v->size;
+		sum_toggle(&c.sum, &v->id);
+	}
+	return c;
+}
+
+/* Moves the bytes into the effects. Without memory it returns none, and has the
+ * link start again, as after any lost frame. */
+static struct bytes hand_over(struct step *s, uint8_t slot, struct buf *b)
+{
+	uint8_t *room = b->len > 0 ? effects_room(s->out, b->len) : NULL;
+	struct bytes out = { 0 };
+
+	if (b->failed || (room == NULL && b->len > 0))
+		note_overflow(s, slot);
+	else if (room != NULL)
+		out = (struct bytes){ memcpy(room, b->data, b->len), b->len };
+	buf_free(b);
+	return out;
+}
+
+static void say_offer(struct step *s, uint8_t slot, struct bytes chunks,
+		      enum offer_phase next)
+{
+	struct supply *o = &s->x->links[slot].offer;
+
+	o->phase = next;
+	o->promised = chunks.n == 0 && o->position < s->x->last_bulk;
+	say(s, link_bit(slot), MSG_OFFER)->offer =
+		(struct msg_offer){ ++o->number, chunks, o->promised };
+}
+
+static void make_offer(struct step *s, uint8_t slot)
+{
+	struct supply *o = &s->x->links[slot].offer;
+	uint64_t last = s->x->last_bulk;
+	struct buf chunks = { 0 };
+	int effort = 2 * SCAN_MAX;
+
+	o->end = o->begin = o->position;
+	for (o->n = 0; o->n < OFFER_CHUNKS && o->end < last && effort > 0;) {
+		struct chunk c =
+			next_chunk(&s->x->table, slot, o->end, last, &effort);
+		struct chunk_data data = {
+			c.sum, { (uint8_t)(c.count >> 8), (uint8_t)c.count }
+		};
+
+		o->end = c.end;
+		if (c.count == 0)
+			break;
+		o->ends[o->n++] = c.end;
+		record_add(&chunks,
+			   &(struct record){
+				   .key = value_record(c.first).key,
+				   .data = { (const void *)&data, sizeof data },
+				   .version = value_record(c.first).version });
+	}
+	if (o->n == 0)
+		o->position = o->end =
+			o->end < last ? o->end : s->x->table.serial;
+	if (o->position < last || o->promised)
+		say_offer(s, slot, hand_over(s, slot, &chunks), OFFER_MADE);
+}
+
+void offer_push(struct exchange *x, uint8_t slot)
+{
+	struct supply *o = &x->links[slot].offer;
+
+	o->n = o->phase == OFFER_SENDING ? o->n : 0;
+	o->phase = OFFER_SENDING;
+	x->served = o->end = x->table.serial;
+}
+
+/* Sends whole chunks, so that the neighbor offers the same ones. Local writes
+ * that nobody has fetched go along, or steady ones were never acknowledged. */
+static void send_part(struct step *s, uint8_t slot)
+{
+	struct exchange *x = s->x;
+	struct supply *o = &x->links[slot].offer;
+	struct buf part = { 0 };
+	int effort = SCAN_MAX;
+	struct bytes records;
+
+	if (x->own_bulk > o->end && x->served == o->end)
+		offer_push(x, slot);
+	for (unsigned i = 0; o->position < o->end && effort > 0 &&
+			     part.len < RECORDS_PART_BYTES;) {
+		struct chunk c;
+
+		while (i < o->n && o->ends[i] <= o->position)
+			i++;
+		c = next_chunk(&x->table, slot, o->position,
+			       i < o->n ? o->ends[i] : o->end, &effort);
+		o->position = c.end;
+		if (c.count == 0 || (i < o->n && (o->wanted >> i & 1) == 0))
+			continue;
+		for (uint64_t at = c.first->serial - 1; c.count-- > 0;) {
+			const struct value *v = table_next(&x->table, &at);
+
+			buf_add(&part, v->encoded, v->size);
+		}
+	}
+	records = hand_over(s, slot, &part);
+	if (records.n > 0 || x->links[slot].overflowed)
+		say_values(s, slot)->records = records;
+	note_queued(s, slot, records.n, o->position < o->end);
+	if (o->position == o->end)
+		say_offer(s, slot, (struct bytes){ 0 }, OFFER_SENT);
+}
+
+/* Returns the offer of a link that is being sent the same records, or NULL. */
+static struct supply *find_leader(struct step *s, const struct supply *o)
+{
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		struct supply *other = &s->x->links[i].offer;
+
+		if (has_values(s, i) && other->leads && other->begin < o->end &&
+		    o->begin < other->end)
+			return other;
+	}
+	return NULL;
+}
+
+void offer_serve(struct step *s, uint8_t slot)
+{
+	struct supply *o = &s->x->links[slot].offer;
+
+	if (o->phase == OFFER_DEFERRED) {
+		struct supply *leader = find_leader(s, o);
+
+		if (leader != NULL &&
+		    !line_is_idle(s, slot, MAX(o->time_ms, leader->time_ms), 2))
+			return;
+		if (leader != NULL)
+			leader->leads = false;
+		o->phase = OFFER_IDLE;
+	}
+	if (o->phase == OFFER_IDLE && !waits_until(s, o->time_ms))
+		make_offer(s, slot);
+	else if (o->phase == OFFER_SENDING)
+		send_part(s, slot);
+}
+
+/* Gives a neighbor that has received its records as long again to pass them on.
+ * Those that still lack them then are not deferred again. */
+static void release_deferred(struct step *s, const struct supply *done)
+{
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		struct supply *o = &s->x->links[i].offer;
+
+		if (o->phase != OFFER_DEFERRED || find_leader(s, o) != done)
+			continue;
+		o->phase = OFFER_IDLE;
+		o->time_ms = s->now + MIN(s->now - done->time_ms, RELAY_MAX_MS);
+		o->waited = MIN(o->end, done->end);
+	}
+}
+
+void offer_on_fetch(struct step *s, uint8_t slot, const struct msg_fetch *m)
+{
+	struct supply *o = &s->x->links[slot].offer;
+	unsigned first = 0;
+
+	if (m->number != o->number || o->phase < OFFER_MADE)
+		return;
+	if (o->phase == OFFER_SENT)
+		release_deferred(s, o);
+	o->leads = false;
+	o->time_ms = s->now;
+	if (m->again || m->wanted == 0) {
+		o->position = m->again ? o->position : o->end;
+		o->promised |= m->again;
+		o->phase = OFFER_IDLE;
+		return;
+	}
+	while (first < o->n && (m->wanted >> first & 1) == 0)
+		o->position = o->begin = o->ends[first++];
+	if (o->begin >= o->waited && find_leader(s, o) != NULL) {
+		say_offer(s, slot, (struct bytes){ 0 }, OFFER_DEFERRED);
+		return;
+	}
+	o->phase = OFFER_SENDING;
+	o->wanted = m->wanted;
+	o->leads = true;
+	s->x->served = MAX(s->x->served, o->end);
+}

@@ -1,0 +1,16 @@
+/* The sending side of bulk (R25): offers the records of large writes in chunks,
+ * and sends those that a neighbor fetches. Pure. */
+#ifndef CORE_VALUES_OFFER_H
+#define CORE_VALUES_OFFER_H
+
+#include "core/values/value_link.h"
+
+/* Marks the new records that belong to a large write as bulk. */
+void offer_classify(struct exchange *x);
+/* Sends the link its next offer, or the next part of what it fetches. */
+void offer_serve(struct step *s, uint8_t slot);
+void offer_on_fetch(struct step *s, uint8_t slot, const struct msg_fetch *m);
+/* Has the link sent all bulk that is open, without an offer. */
+void offer_push(struct exchange *x, uint8_t slot);
+
+#endif

@@ -1,0 +1,307 @@
+/* Offering and fetching bulk (R25): one daemon, and three neighbors whose frames
+ * the test writes. */
+#include "pings.h"
+#include "records.h"
+
+#include "core/values/value_link.h"
+
+#define LARGE 20000
+#define LINKS 3
+
+static struct fixture *f;
+static uint64_t frames[LINKS]; /* the last number that each has sent */
+
+static struct value_table *table(void)
+{
+	return node_values(f->node);
+}
+
+static void hear_values(uint8_t slot, struct msg_values values)
+{
+	values.number = ++frames[slot];
+	hear(f, slot,
+	     &(struct message){ .type = MSG_VALUES, .values = values });
+}
+
+static void hear_sums(uint8_t slot, uint64_t round, bool bulk)
+{
+	hear(f, slot,
+	     &(struct message){ .type = MSG_SUMS,
+				.sums = { round, .bulk = bulk } });
+}
+
+static int setup(void **state)
+{
+	(void)state;
+	f = fixture_new(1);
+	f->values = true;
+	fixture_relink(f, 0);
+	for (uint8_t i = 0; i < LINKS; i++) {
+		struct msg_peer_request m = { .id = number_id(i),
+					      .neighbors = 8,
+					      .values = true,
+					      .ids = true };
+
+		assert_int_equal(request_as(f, &m), i);
+		frames[i] = 0;
+		hear_sums(i, 1, true);
+		hear_values(i, (struct msg_values){ .round = 1 });
+	}
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	fixture_free(f);
+	return 0;
+}
+
+#define BULK_TEST(name) TEST_WITH(name, setup, teardown)
+
+/* Writes one key for each letter. */
+static void put(const char *letters, uint64_t version, size_t size)
+{
+	for (char key[2] = ""; (*key = *letters++) != '\0';) {
+		assert_int_equal(merge_record(table(), key, version, size,
+					      TABLE_UNLIMITED),
+				 ERR_OK);
+		table_find(table(), text_of(key))->local = true;
+	}
+	table()->written = ++table()->serial;
+	step_kind(f, EV_VALUES);
+}
+
+static void hear_record(uint8_t slot, const char *key, uint64_t version)
+{
+	struct buf b = { 0 };
+
+	add_record(&b, key, version, LARGE);
+	hear_values(slot, (struct msg_values){ .records = bytes_of(&b) });
+	buf_free(&b);
+}
+
+/* Offers the records that hear_record sends for these letters, as one chunk. */
+static void hear_offer(uint8_t slot, const char *letters, uint64_t version)
+{
+	struct chunk_data data = { .count[1] = (uint8_t)strlen(letters) };
+	struct record chunk = { .key = { letters, 1 },
+				.data = { (const void *)&data, sizeof data },
+				.version = version };
+	struct buf b = { 0 };
+
+	for (char key[2] = ""; (*key = *letters++) != '\0'; buf_reset(&b)) {
+		struct hash id;
+
+		add_record(&b, key, version, LARGE);
+		id = hash_of(b.data, b.len);
+		sum_toggle(&data.sum, &id);
+	}
+	record_add(&b, &chunk);
+	hear(f, slot,
+	     &(struct message){ .type = MSG_OFFER,
+				.offer = { 1, bytes_of(&b) } });
+	buf_free(&b);
+}
+
+static void hear_end(uint8_t slot, bool more)
+{
+	hear(f, slot,
+	     &(struct message){ .type = MSG_OFFER,
+				.offer = { 2, .more = more } });
+}
+
+static void hear_fetch(uint8_t slot, uint64_t wanted)
+{
+	hear(f, slot,
+	     &(struct message){ .type = MSG_FETCH,
+				.fetch = { f->node->x->links[slot].offer.number,
+					   wanted } });
+}
+
+/* Asserts the keys of the last step's Values; "?" asks to acknowledge them. */
+static void assert_sent(uint8_t slot, const char *expected)
+{
+	const struct message *m;
+	struct buf keys = { 0 };
+
+	for (size_t i = 0; (m = said_to(f, slot, MSG_VALUES, i)) != NULL; i++) {
+		struct bytes rest = m->values.records;
+
+		for (struct record r; record_next(&rest, &r);)
+			buf_add(&keys, r.key.at, r.key.n);
+		buf_str(&keys, m->values.serial != 0 ? "?" : "");
+	}
+	assert_string_equal(buf_text(&keys), expected);
+	buf_free(&keys);
+}
+
+static struct msg_fetch fetched(uint8_t slot)
+{
+	assert_non_null(said_to(f, slot, MSG_FETCH, 0));
+	return said_to(f, slot, MSG_FETCH, 0)->fetch;
+}
+
+/* --- the sender --- */
+
+BULK_TEST(sends_the_wanted_chunks_and_only_then_asks_to_acknowledge)
+{
+	put("abcdef", 1, LARGE / 2);
+	assert_sent(0, "");
+	hear_fetch(0, 5);
+	assert_sent(0, "abef?");
+	hear_fetch(1, 0);
+	assert_sent(1, "?");
+}
+
+BULK_TEST(a_neighbor_without_bulk_is_sent_everything)
+{
+	hear_sums(0, 2, false);
+	put("a", 1, LARGE);
+	assert_sent(0, "a?");
+	assert_null(said_to(f, 0, MSG_OFFER, 0));
+}
+
+BULK_TEST(an_answer_includes_bulk)
+{
+	put("a", 1, LARGE);
+	hear_sums(0, 2, true);
+	hear(f, 0, &(struct message){ .type = MSG_IDS_END, .ids.round = 2 });
+	assert_sent(0, "a?");
+}
+
+BULK_TEST(a_small_write_does_not_wait_for_relayed_bulk)
+{
+	hear_record(0, "a", 1);
+	assert_null(said_to(f, 0, MSG_OFFER, 0));
+	put("b", 2, 1);
+	assert_sent(1, "b?");
+}
+
+BULK_TEST(an_acknowledgement_waits_for_bulk_that_has_replaced_the_write)
+{
+	put("a", 1, LARGE);
+	hear_record(0, "a", 2);
+	hear_fetch(1, 1);
+	assert_sent(1, "a?");
+}
+
+BULK_TEST(later_local_writes_go_along_with_the_first_fetch)
+{
+	put("a", 1, LARGE);
+	put("b", 2, LARGE);
+	hear_fetch(0, 1);
+	assert_sent(0, "ab?");
+}
+
+static void all_fetch(void)
+{
+	put("a", 1, LARGE);
+	for (uint8_t i = 0; i < LINKS; i++) {
+		hear_fetch(i, 1);
+		assert_sent(i, i == 0 ? "a?" : "");
+	}
+}
+
+BULK_TEST(a_slow_uplink_carries_one_copy_until_that_could_be_relayed)
+{
+	all_fetch();
+	assert_false(says_with_pings(f, MSG_OFFER, 20000, QUEUED_MS));
+	hear_fetch(0, 0);
+	assert_null(said(f, MSG_OFFER));
+	assert_true(says_with_pings(f, MSG_OFFER, 2000, 0));
+	hear_fetch(1, 1);
+	hear_fetch(2, 1);
+	assert_sent(2, "a?");
+}
+
+BULK_TEST(a_slow_receiver_does_not_hold_up_the_others)
+{
+	all_fetch();
+	assert_true(says_with_pings(f, MSG_OFFER, 500, 0));
+	hear_fetch(1, 1);
+	assert_sent(1, "a?");
+}
+
+BULK_TEST(sends_offered_bulk_before_it_stops)
+{
+	put("a", 1, LARGE);
+	step_kind(f, EV_STOP);
+	assert_sent(0, "a?");
+}
+
+/* --- the receiver --- */
+
+static void two_offer(void)
+{
+	hear_offer(0, "ab", 1);
+	assert_int_equal(fetched(0).wanted, 1);
+	hear_offer(1, "ab", 1);
+	assert_null(said(f, MSG_FETCH));
+}
+
+BULK_TEST(a_slow_line_receives_one_copy)
+{
+	two_offer();
+	assert_false(says_with_pings(f, MSG_FETCH, 20000, QUEUED_MS));
+	hear_record(0, "a", 1);
+	hear_record(2, "x", 7);
+	hear_record(0, "b", 1);
+	hear_end(0, false);
+	assert_true(fetched(1).wanted == 0 && !fetched(1).again);
+	assert_false(table_find(table(), text_of("b"))->late);
+}
+
+BULK_TEST(fetches_a_chunk_of_which_it_has_a_part_but_no_older_value)
+{
+	hear_record(0, "a", 2);
+	hear_record(0, "c", 2);
+	hear_offer(1, "a", 1);
+	assert_int_equal(fetched(1).wanted, 0);
+	hear_offer(1, "ab", 2);
+	assert_int_equal(fetched(1).wanted, 1);
+}
+
+BULK_TEST(another_write_is_fetched_meanwhile)
+{
+	two_offer();
+	hear_offer(2, "c", 2);
+	assert_int_equal(fetched(2).wanted, 1);
+}
+
+BULK_TEST(a_slow_source_gives_way_and_the_next_one_gets_longer)
+{
+	two_offer();
+	hear_offer(2, "ab", 1);
+	assert_true(says_with_pings(f, MSG_FETCH, 1000, 0));
+	assert_true(fetched(0).again && fetched(1).wanted == 1);
+	assert_false(says_with_pings(f, MSG_FETCH, 3000, 0));
+}
+
+BULK_TEST(a_lost_source_gives_way_at_once)
+{
+	two_offer();
+	link_down(f, 0, DOWN_RESET);
+	assert_true(says_with_pings(f, MSG_FETCH, 1, 0));
+	assert_int_equal(fetched(1).wanted, 1);
+}
+
+BULK_TEST(has_an_old_offer_renewed)
+{
+	two_offer();
+	f->now += 2000;
+	hear_end(0, false);
+	assert_true(fetched(1).again);
+}
+
+BULK_TEST(a_new_table_is_incomplete_while_offered_keys_are_missing)
+{
+	hear_offer(0, "a", 1);
+	hear_end(0, true);
+	(void)says_with_pings(f, MSG_BYE, 8000, 0);
+	assert_false(table()->complete);
+	hear_record(1, "a", 1);
+	hear_offer(0, "a", 1);
+	(void)says_with_pings(f, MSG_BYE, 2000, 0);
+	assert_true(table()->complete);
+}
