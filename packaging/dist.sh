@@ -7,6 +7,7 @@
 # all that are there but what was built. Their time is that of the last commit, or of the
 # archive, or $SOURCE_DATE_EPOCH. exit status: 0 done, 1 failed, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 if [ $# != 2 ]; then
 	echo 'usage: packaging/dist.sh VERSION DIRECTORY' >&2
 	exit 2

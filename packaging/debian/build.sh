@@ -9,6 +9,7 @@
 # The programs are called seedpeer-seed and seedpeer-peer there: /usr/bin/peer
 # would be too general a name. exit status: 0 done, 1 failed, 2 wrong usage.
 set -euo pipefail
+[ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 if [ $# != 2 ]; then
 	echo 'usage: packaging/debian/build.sh VERSION DIRECTORY' >&2
 	exit 2

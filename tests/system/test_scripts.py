@@ -45,7 +45,8 @@ def path_with(net, real, **fakes):
 
 def test_every_script_first_says_that_it_needs_linux(net):
     env = path_with(net, "bash", uname="echo Darwin")
-    for script in (*ROOT.glob("*.sh"), *ROOT.glob("scripts/*.sh")):
+    for script in (*ROOT.glob("*.sh"), *ROOT.glob("scripts/*.sh"),
+                   ROOT / "packaging/dist.sh", ROOT / "packaging/debian/build.sh"):
         if script.read_text().startswith("#!"):
             done = net.run("bash", shutil.copy(script, net.directory), env=env)
             assert (done.returncode, done.stdout + done.stderr) == (
