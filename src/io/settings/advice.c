@@ -33,21 +33,31 @@ static void consider(struct nearest *best, const char *name,
 	}
 }
 
+static bool is_negation(const char *name)
+{
+	return strncmp(name, "no-", 3) == 0 || strncmp(name, "un", 2) == 0;
+}
+
+/* Returns the nearest option of the task. Returns NULL if that is the opposite,
+ * or if an option of another task is as near: "delete k --maching web1" may
+ * mean --machine, and --matching would delete on all machines. */
 static const char *nearest_option(const struct reading *r, const char *typed)
 {
-	struct nearest best = { typed, NULL, SIZE_MAX };
+	struct nearest best = { typed, NULL, SIZE_MAX }, other = best;
 	uint64_t offered = task_offers(r);
 
 	for (size_t i = 0; i < ROWS; i++) {
 		const struct row *row = &option_rows[i];
 
-		if ((offered & OPTION_BIT(i)) == 0)
+		if (is_negation(typed + 2) != is_negation(row->name) &&
+		    near_edits(typed, row->name) > 1)
 			continue;
-		consider(&best, row->name, row->name);
+		consider((offered & OPTION_BIT(i)) != 0 ? &best : &other,
+			 row->name, row->name);
 		if ((r->task->takes & OPTION_BIT(i)) != 0)
 			consider(&best, row->name, row->guesses);
 	}
-	return best.name;
+	return best.edits < other.edits ? best.name : NULL;
 }
 
 /* Returns the beginnings of the settings that have the effect which their names

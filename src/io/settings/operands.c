@@ -116,13 +116,15 @@ int operands_put(struct reading *r)
 
 	if (r->operand_count == 0 && options_import(o))
 		return operands_words(r);
-	if (r->operand_count != (o->file != NULL ? 1 : 2) ||
-	    (o->json && !o->confirm))
+	if (r->operand_count != (o->file != NULL ? 1 : 2))
 		return refuse(r,
 			      (r->by_word ? "write put KEY VALUE, put KEY "
 					    "--file PATH, or put --json"
 					  : "write --put KEY VALUE, --put KEY "
 					    "--file PATH, or --put --json"));
+	if (o->json && !o->confirm)
+		return refuse(r, "put KEY takes no --json without --confirm or "
+				 "--applied");
 	return take_key(r);
 }
 

@@ -27,6 +27,9 @@ static const struct rule {
 	{ O(CONFIRM), O(RECEIVE), 0, " cannot be combined with --receive" },
 	{ O(TAG) | O(MACHINE) | O(ALL), O(FOLLOW), 0,
 	  " cannot be combined with --follow" },
+	{ O(TAG) | O(ALL) | O(EXPECT), O(SEND), O(CONFIRM),
+	  " only selects who is asked by --confirm; the data goes to all "
+	  "machines" },
 	{ O(TAG) | O(ALL) | O(EXPECT), WRITES, O(CONFIRM) | O(APPLIED),
 	  " only selects who is asked by --confirm or --applied; the data goes "
 	  "to all machines" },
@@ -112,7 +115,7 @@ static void explain(struct buf *b, const struct reading *r, uint64_t bit)
 			if ((t->takes & bit) != 0 && !t->minor &&
 			    (bit_of(t) & options_of(r->program)) != 0)
 				names[n++] = t->name;
-		buf_fmt(b, "--%s needs ", name);
+		buf_fmt(b, "--%s needs %s", name, n > 0 ? "" : "another task");
 		add_names(b, names, n);
 		if (!r->task->as_daemon)
 			buf_fmt(b, "; it does not apply to %s", task);
