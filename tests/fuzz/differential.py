@@ -203,7 +203,10 @@ def check_rules(text, value):
 
 # Fields that must be written without an escape.
 PLAIN = {"Follow": ("seeds", "topics"), "Peer Reply": ("keys",), "Look": ("key",),
-         "Query": ("data",), "Answer": ("data", "stderr")}
+         "Query": ("data",), "Answer": ("data", "stderr"), "Ids": ("ids",),
+         **dict.fromkeys(["Sums", "Get Ids", "Cells"], ("sums",)),
+         **dict.fromkeys(["Ids End", "Get Cells", "Equal Cells"], ("equal",)),
+         **dict.fromkeys(["Values", "Offer"], ("records",))}
 DEFAULTS = {"want": 32.0, "urgent": False, "redirect": []}
 
 

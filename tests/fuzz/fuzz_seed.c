@@ -509,16 +509,18 @@ static void check_answer(struct line *l, const struct message *m)
 }
 
 /* One whole frame at a time: a talk sends head and body in one piece. */
-enum err sock_send(int fd, const void *bytes, size_t n, int64_t deadline_ms)
+enum err sock_send_now(int fd, const struct iovec *v, int n, size_t *sent)
 {
+	const void *bytes = v->iov_base;
 	struct line *l = &world.lines[fd - SEED_FD];
 	struct frame_head h;
 	struct message m;
 
 	assert_int_equal(world.locks, 0);
-	assert_true(deadline_ms > world.now_ms);
+	assert_int_equal(n, 1);
+	*sent = v->iov_len;
 	assert_int_equal(frame_head_read(bytes, FRAME_BODY_MAX, &h), ERR_OK);
-	assert_int_equal(n, FRAME_HEAD_BYTES + h.body_bytes);
+	assert_int_equal(*sent, FRAME_HEAD_BYTES + h.body_bytes);
 	assert_int_equal(codec_decode((const uint8_t *)bytes + FRAME_HEAD_BYTES,
 				      h.body_bytes, &m, NULL),
 			 ERR_OK);
@@ -720,13 +722,26 @@ bool keys_have(struct keys *k, const struct key_id *id)
 	abort();
 }
 
-enum err sock_send_now(int fd, const struct iovec *v, int n, size_t *sent)
+enum err sock_send(int fd, const void *bytes, size_t n, int64_t deadline_ms)
 {
 	(void)fd;
-	(void)v;
+	(void)bytes;
 	(void)n;
-	(void)sent;
+	(void)deadline_ms;
 	abort();
+}
+
+enum err sock_wait_writable(int fd, int64_t deadline_ms)
+{
+	(void)fd;
+	(void)deadline_ms;
+	abort();
+}
+
+struct sock_flow sock_flow(int fd)
+{
+	(void)fd;
+	return (struct sock_flow){ 0 };
 }
 
 bool sock_patience(int fd, int64_t ms)
