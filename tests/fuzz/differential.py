@@ -204,6 +204,8 @@ def check_rules(text, value):
 # Fields that must be written without an escape.
 PLAIN = {"Follow": ("seeds", "topics"), "Peer Reply": ("keys",), "Look": ("key",),
          "Query": ("data",), "Answer": ("data", "stderr"), "Ids": ("ids",),
+         "Value Request": ("keys", "data", "user"), "Value Reply": ("reason", "records"),
+         "View": ("writer", "key", "output"),
          **dict.fromkeys(["Sums", "Get Ids", "Cells"], ("sums",)),
          **dict.fromkeys(["Ids End", "Get Cells", "Equal Cells"], ("equal",)),
          **dict.fromkeys(["Values", "Offer"], ("records",))}
