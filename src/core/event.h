@@ -20,6 +20,8 @@ enum event_kind {
 	EV_REQUEST,  /* a Peer Request on an accepted connection */
 	EV_DIALED,   /* a dial ended */
 	EV_HEARD,    /* bytes came over a link, no whole frame yet */
+	EV_TRICKLE,  /* a link with a key waits for the rest of a frame */
+	EV_MUTE,     /* a link receives, but has sent nothing for an interval */
 	EV_MESSAGES, /* Messages came over a link, one after the other, */
 	EV_CONTROL,  /* or a frame of another type */
 	EV_DOWN,     /* a link broke */
@@ -69,6 +71,7 @@ struct ev_request {
 	struct addr from; /* the other end as the kernel sees it */
 	const struct msg_peer_request *request;
 	const char *key; /* with which it proved who it is; NULL: it did not */
+	int64_t rtt_ms; /* as the kernel measured it; 0: short or unknown */
 };
 
 struct ev_dialed {

@@ -227,6 +227,12 @@ static void on_link_event(struct step *s, const struct event *ev)
 	case EV_HEARD:
 		liveness_heard(s, ev->link);
 		break;
+	case EV_TRICKLE:
+		link_trickles(s, ev->link);
+		break;
+	case EV_MUTE:
+		liveness_reassure(s, ev->link);
+		break;
 	case EV_DOWN:
 		on_down(s, ev->link, ev->down);
 		break;
@@ -235,6 +241,7 @@ static void on_link_event(struct step *s, const struct event *ev)
 			overlay_lose(s, ev->link, UNLINK_SILENT);
 		break;
 	case EV_FULL:
+		s->n->links[ev->link].overflowed = true;
 		gossip_link_full(s, ev->link);
 		exchange_link_full(s, ev->link);
 		break;
@@ -301,6 +308,8 @@ static bool concerns_membership(const struct event *ev)
 		       ev->control->type == MSG_BYE;
 	case EV_MESSAGES:
 	case EV_HEARD:
+	case EV_TRICKLE:
+	case EV_MUTE:
 	case EV_FULL:
 	case EV_DRAINED:
 	case EV_OUTPUT:
@@ -350,6 +359,8 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 		on_frame(&s, ev);
 		break;
 	case EV_HEARD:
+	case EV_TRICKLE:
+	case EV_MUTE:
 	case EV_DOWN:
 	case EV_CHECKED:
 	case EV_FULL:

@@ -13,6 +13,7 @@
 /* More frames are a burst, and the next read should not wait for clients. */
 #define TURN_FRAMES 16
 #define PATH_LOOK_MS 10 /* a publisher pings after each message */
+#define DISTANT_MS 150  /* the timers for an unknown RTT are too short */
 #define CLOCK_OFF_MS 60000
 
 /* --- clocks ----------------------------------------------------------- */
@@ -79,7 +80,9 @@ bool hub_on_request(struct hub *h, struct link *l, const struct addr *from,
 		.kind = EV_REQUEST,
 		.request = { .from = *from, .request = m, .key = key_of(l) }
 	};
+	int64_t rtt_ms = l != NULL ? sock_rtt_us(l->fd) / 1000 : 0;
 
+	ev.request.rtt_ms = rtt_ms >= DISTANT_MS ? rtt_ms : 0;
 	return step_about(h, &ev, l);
 }
 
@@ -116,6 +119,14 @@ static void note_life(struct hub *h, const struct link *l,
 		evidence_note(h->me->evidence, &l->who, "answered a ping");
 }
 
+static bool is_line_full_locked(const struct hub *h) NEEDS(h->mu)
+{
+	for (unsigned i = 0; i < LINK_SLOTS; i++)
+		if (h->links[i] != NULL && sock_flow(h->links[i]->fd).queued)
+			return true;
+	return false;
+}
+
 /* A neighbor that asks whether we are alive has not heard us for a while. If
  * the kernel has sent the same again and again meanwhile, only short packets
  * get there, and a new connection that sends no others is worth more than this.
@@ -132,7 +143,9 @@ static void look_at_path_locked(struct hub *h, struct link *l, struct work *w)
 	if (w->now_ms < l->path_ms)
 		return;
 	l->path_ms = w->now_ms + PATH_LOOK_MS;
-	if (!path_is_blocked(l->fd) || !path_narrow(&l->who))
+	if (!path_is_blocked(l->fd, &l->path, w->now_ms,
+			     h->me->config->liveness.interval_ms * 3 / 4) ||
+	    is_line_full_locked(h) || !path_narrow(&l->who))
 		return;
 	log_event(h->me->log, LOG_WARN, KIND_WARNING, WAY_NONE, "path", &l->who,
 		  "%s; trying smaller packets", advice);
@@ -214,15 +227,17 @@ static void step_link(struct hub *h, const struct link *l, struct event *ev)
 	struct work w;
 
 	hub_begin(h, &w);
+	if (ev->kind == EV_TRICKLE)
+		h->trickle_ms = w.now_ms;
 	ev->link = l->slot;
 	if (ev->link != LINK_NONE)
 		hub_step_locked(h, ev, &w);
 	hub_done(h, &w);
 }
 
-void hub_on_heard(struct hub *h, struct link *l)
+void hub_on_reading(struct hub *h, struct link *l, enum event_kind kind)
 {
-	step_link(h, l, &(struct event){ .kind = EV_HEARD });
+	step_link(h, l, &(struct event){ .kind = kind });
 }
 
 void hub_on_down(struct hub *h, struct link *l, enum down_cause cause)

@@ -47,7 +47,8 @@ bool hub_on_dialed(struct hub *h, const struct ev_dialed *d, struct link *l);
  * is told to the node (EV_FULL). */
 void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 		     size_t n, struct buf *news);
-void hub_on_heard(struct hub *h, struct link *l);
+/* Reports EV_HEARD, EV_TRICKLE or EV_MUTE. */
+void hub_on_reading(struct hub *h, struct link *l, enum event_kind kind);
 void hub_on_down(struct hub *h, struct link *l, enum down_cause cause);
 /* Returns whether the wall clock is over a minute off from that of every
  * neighbor that tells its time, and one does. Takes no lock. */

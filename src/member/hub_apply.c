@@ -405,14 +405,18 @@ static void check_locked(struct hub *h, const struct effect *e, link_set *quiet,
 			 link_set *waiting) NEEDS(h->mu)
 {
 	struct link *l = h->links[e->link];
+	bool receiving =
+		clock_ms() - h->trickle_ms < h->me->config->liveness.timeout_ms;
+	bool unread = l != NULL && sock_has_bytes(l->fd);
 
-	if (l == NULL || !sock_has_bytes(l->fd)) {
+	if (!unread && (l == NULL || !link_extend_timeout(l, receiving))) {
 		*quiet |= (link_set)(1u << e->link);
 		return;
 	}
 	*waiting |= (link_set)(1u << e->link);
-	evidence_note(h->me->evidence, &l->who,
-		      "unread data is waiting: this peer is slow");
+	evidence_note(h->me->evidence, &l->who, "%s",
+		      unread ? "unread data is waiting: this peer is slow"
+			     : "silent on a full line: waiting longer");
 }
 
 static void apply_locked(struct hub *h, const struct effect *e, struct work *w)

@@ -37,6 +37,7 @@ struct hub {
 	link_set published_to; /* (n) links the last own messages went to */
 	struct cond tick;      /* the deadline moved, or stop */
 	struct cond changed;   /* links, answers, stop: for who waits */
+	int64_t trickle_ms;    /* (n) of the last EV_TRICKLE */
 	int64_t tick_ms;       /* (n) when the ticker will look next */
 	int watch_fd;          /* (n) see struct reader_watch */
 	struct turn turn;      /* (n) see hub_watcher_sleeps */

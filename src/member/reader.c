@@ -247,14 +247,17 @@ static void note_breach(struct member *me, const struct link *l,
  * counterpart of what we owe a neighbor that sends: else one that trickles
  * would stay for ever, and hold up to a frame of memory. One window may pass
  * in vain: the neighbor may have been stopped for a moment, and whether it is
- * silent for too long is for the liveness to say. */
+ * silent for too long is for the liveness to say. See
+ * link_has_minimum_rate for links with a key. */
 struct pace {
 	int64_t until_ms; /* INT64_MAX: no frame has been begun */
 	uint64_t got;     /* of it since the window began */
 	unsigned missed;  /* windows in a row that brought too little */
+	uint32_t segments; /* received, at the last check */
 };
 
 #define PACE_MISSES_MAX 2
+#define TRICKLE_MS 40 /* less than a record in this time is a slow transfer */
 
 static void pace_note(struct pace *pace, const struct config_gossip *c,
 		      size_t got, bool whole, bool partial)
@@ -278,6 +281,29 @@ static bool pace_lost(struct pace *pace, const struct config_gossip *c,
 	pace->until_ms = clock_ms() + c->slow_ms;
 	pace->got = 0;
 	return ++pace->missed == PACE_MISSES_MAX;
+}
+
+/* Reports a slow transfer, on a link without a minimum rate. Returns whether
+ * segments have arrived: after a loss they cannot be read for a long time. */
+static bool watch_transfer(struct member *me, struct link *l, struct pace *pace,
+			   size_t got)
+{
+	uint32_t before = pace->segments;
+
+	pace->got += got;
+	if (!inbox_partial(&l->inbox)) {
+		pace->until_ms = INT64_MAX;
+		return false;
+	}
+	if (pace->until_ms != INT64_MAX && pace->got < CHANNEL_RECORD_MAX) {
+		if (clock_ms() < pace->until_ms)
+			return false;
+		hub_on_reading(me->hub, l, EV_TRICKLE);
+		pace->segments = sock_flow(l->fd).received;
+	}
+	pace->until_ms = clock_ms() + TRICKLE_MS;
+	pace->got = 0;
+	return pace->segments != before;
 }
 
 static void let_go(struct member *me, struct link *l, enum reject_reason reason,
@@ -349,7 +375,7 @@ static bool read_some(struct member *me, struct link *l, struct reading *r,
 		      struct pace *pace)
 {
 	const struct config_gossip *c;
-	bool partial;
+	bool partial, strict, heard;
 	size_t got = 0;
 
 	if (!fill(me, l, pace, &got))
@@ -360,9 +386,16 @@ static bool read_some(struct member *me, struct link *l, struct reading *r,
 			return false;
 	} while (r->full);
 	partial = inbox_partial(&l->inbox);
-	if (partial && !r->whole && got > 0)
-		hub_on_heard(me->hub, l);
 	c = &me->config->gossip;
+	strict = link_has_minimum_rate(l, c->slow_bytes);
+	heard = (!strict && watch_transfer(me, l, pace, got)) || got > 0;
+	if (heard && partial && !r->whole)
+		hub_on_reading(me->hub, l, EV_HEARD);
+	if (heard &&
+	    link_idle_since(l, clock_ms() - me->config->liveness.interval_ms))
+		hub_on_reading(me->hub, l, EV_MUTE);
+	if (!strict)
+		return true;
 	pace_note(pace, c, got, r->whole, partial);
 	if (!pace_lost(pace, c, l))
 		return true;

@@ -42,21 +42,25 @@ enum probe_outcome verify_look(struct seed *s, const struct identity *id,
 }
 
 /* One refusal may be a moment's, and so may the loss of the first packets: a
- * second one settles it (R14). A second failure of our own settles nothing. */
+ * second one settles it (R14). A second failure of our own settles nothing.
+ * The first attempt may use the time of both, because a full line delays every
+ * packet by seconds. */
 static enum probe_outcome look(struct check *c, struct waker *w,
 			       struct identity *found)
 {
 	const struct config_seed_role role = c->seed->config->seed;
-	struct probe_limits limits = {
-		.connect_ms = role.verify_connect_ms,
-		.reply_ms = role.verify_reply_ms,
-		.total_ms = role.verify_connect_ms + role.verify_reply_ms,
-	};
-	enum probe_outcome o;
+	int64_t first_ms = 2 * role.verify_connect_ms + role.verify_retry_ms;
+	int64_t end_ms = clock_ms() + first_ms;
 
 	for (int tries = 0;; tries++) {
-		o = verify_look(c->seed, &c->id, w, &limits, found);
-		if (o == PROBE_ALIVE || o == PROBE_SILENT || tries == 1)
+		int64_t ms = tries == 0 ? first_ms : role.verify_connect_ms;
+		struct probe_limits limits = { ms, role.verify_reply_ms,
+					       ms + role.verify_reply_ms };
+		enum probe_outcome o =
+			verify_look(c->seed, &c->id, w, &limits, found);
+
+		if (o == PROBE_ALIVE || o == PROBE_SILENT || tries == 1 ||
+		    (o == PROBE_MISSED && clock_ms() >= end_ms))
 			return o;
 		if (waker_sleep(w, clock_ms() + role.verify_retry_ms) ==
 		    ERR_STOPPED)

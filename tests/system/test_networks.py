@@ -260,6 +260,24 @@ def test_a_peer_joins_by_satellite(net):
         wait_until(lambda: net.known() == {p.address for p in peers}, 30, "both are listed")
 
 
+@pytest.mark.slow
+@once
+def test_a_link_with_a_key_outlasts_a_frame_that_takes_many_timeouts(net):
+    """Only the receiver's signs of life keep the sender waiting."""
+    settings = {"liveness.timeout": "3s", "gossip.slow": "1s", "gossip.max_data": "1M"}
+    with Town(net, 2, settings) as town:
+        net.set_key("AQEB" * 10 + "AQE=")
+        town.options += ["--set", f"security.key_file={net.common['security.key_file']}"]
+        town.seeds()
+        speaker, listener = town.peers(2, publishers=(0,))
+        town.limit_line(1, "256kbit", "256kbit")
+        speaker.say("x" * 500_000 + "\n")
+        wait_until(lambda: town.ears.count(listener) == 1, 60, "it arrives")
+        assert not speaker.log_has(" lost ") and not listener.log_has(" lost ")
+        assert town.line_bytes(1) < 1_000_000
+        speaker.expect = None  # it may be stopped before the acknowledgement
+
+
 def test_a_large_message_stops_nothing_where_large_packets_are_lost(net):
     """As in a tunnel whose ends filter ICMP, and a narrow one."""
     with Town(net, 2, {"liveness.interval": "2s"}) as town:

@@ -19,6 +19,7 @@
  *   0 drops        up 7 [alone]   a link is lost; neighbor number 7 dials,
  *                  [publisher]    which has no other, or wants no history
  *   0 full         0 drained      its outbox
+ *   0 trickles     0 answers      a frame is slow; it answers the last ping
  *   rtt 0 80                      how long its answers take
  *   publish        stop           one message of the node; the node leaves
  *   slow           fast           its output stops, and goes on
@@ -252,6 +253,14 @@ static inline void story_neighbor(struct story *s)
 		link_down(s->f, link, DOWN_RESET);
 	else if (story_is(s, 1, "full"))
 		link_event(s->f, link, EV_FULL);
+	else if (story_is(s, 1, "trickles"))
+		link_event(s->f, link, EV_TRICKLE);
+	else if (story_is(s, 1, "answers"))
+		hear(s->f, link,
+		     &(struct message){
+			     .type = MSG_LIVELINESS_REPLY,
+			     .liveliness_reply.nonce =
+				     s->f->node->n.links[link].ping_nonce });
 	else if (story_is(s, 1, "drained"))
 		link_event(s->f, link, EV_DRAINED);
 	else

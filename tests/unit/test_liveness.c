@@ -1,5 +1,5 @@
 /* Who is silent, and who only seems so (R13). */
-#include "node_fixture.h"
+#include "story.h"
 
 /* Four neighbors, so that nothing is repaired meanwhile, and no renewal. */
 static struct fixture *fixture_quiet(void)
@@ -50,6 +50,7 @@ TEST(the_silent_are_asked_every_five_seconds_others_every_thirty)
 			assert_true(m->liveliness.nonce > last);
 			last = m->liveliness.nonce;
 		}
+		play(f, "0 answers; 1 answers; 2 answers; 3 answers");
 	}
 	fixture_free(f);
 }
@@ -220,5 +221,37 @@ TEST(a_little_late_is_not_asleep)
 	f->now += 15000; /* three intervals: two late */
 	step_kind(f, EV_TICK);
 	assert_int_equal(effect_count(f, EF_CHECK), 4);
+	fixture_free(f);
+}
+
+/* --- slow lines ---------------------------------------------------------- */
+
+TEST(a_late_answer_counts_unless_the_outbox_has_overflowed)
+{
+	struct fixture *f = fixture_quiet();
+	const struct link_state *l = f->node->n.links;
+	uint64_t late, dropped;
+
+	assert_true(tick_until(f, EF_SAY, 6000));
+	late = l[0].ping_nonce;
+	dropped = l[1].ping_nonce;
+	play(f, "1 full");
+	assert_true(wait_said(f, MSG_LIVELINESS, 31000));
+	assert_int_equal(l[0].ping_nonce, late);
+	assert_int_not_equal(l[1].ping_nonce, dropped);
+	fixture_free(f);
+}
+
+TEST(a_receiver_on_a_full_line_sends_signs_of_life)
+{
+	struct fixture *f = fixture_quiet();
+
+	link_event(f, 0, EV_MUTE);
+	assert_non_null(said_to(f, 0, MSG_LIVELINESS_REPLY, 0));
+	assert_true(tick_until(f, EF_SAY, 6000));
+	play(f, "jump 4000; 0 trickles");
+	assert_true(tick_until(f, EF_SAY, 1000));
+	assert_null(said(f, MSG_LIVELINESS));
+	assert_non_null(said_to(f, 1, MSG_LIVELINESS_REPLY, 0));
 	fixture_free(f);
 }

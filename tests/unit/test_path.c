@@ -40,11 +40,12 @@ TEST(segments_fit_through_tunnels_and_narrow_paths)
 
 TEST(a_connection_that_works_is_not_blocked)
 {
+	struct path_watch w = { 0 };
 	int fd[2];
 
 	tcp_pair(ADDR_V4, fd);
 	stuff(fd[0]); /* a receiver that does not read is a different case */
-	assert_false(path_is_blocked(fd[0]));
-	assert_false(path_is_blocked(-1));
+	assert_false(path_is_blocked(fd[0], &w, 1, 0));
+	assert_false(path_is_blocked(-1, &w, 1, 0));
 	close_pair(fd);
 }

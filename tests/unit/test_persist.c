@@ -303,6 +303,21 @@ TEST(earlier_run_goes_to_the_next_keeper_after_a_time_that_doubles)
 	finish(f);
 }
 
+TEST(large_earlier_run_is_pushed_again_only_if_the_line_has_room)
+{
+	struct fixture *f = with_store_of(9);
+
+	play(f, "size 60000; publish");
+	save(f);
+	restart(f, 1000);
+	link_with_ages(f, 0);
+	link_with_ages(f, 1);
+	assert_false(tick_heard_until(f, EF_SEND, 2100));
+	answer_ping(f, 1);
+	assert_true(tick_heard_until(f, EF_SEND, 1000));
+	finish(f);
+}
+
 TEST(single_machine_acknowledges_until_it_has_a_keeper)
 {
 	struct fixture *f = with_store_of(2);

@@ -105,6 +105,27 @@ STORY(who_trickles_is_asked_no_longer, 2,
       "0 has a1-60; 1 has a1-60; after 300 ask x a1-60;"
       "quiet 290 ask; x sends a1 recovery; after 10 ask y a2-60");
 
+TEST(a_transfer_over_a_full_line_is_requested_once)
+{
+	struct fixture *f = fixture_with_links(2);
+
+	play(f, "0 has a1; after 300 ask 0 a1; 1 has a1");
+	for (int i = 0; i < 100; i++)
+		play(f, "0 trickles; quiet 1000 ask; 1 answers");
+	play_all(f, "by 3000 ask 1 a1");
+}
+
+STORY(a_slow_sender_is_replaced_if_the_line_has_room, 2,
+      "0 has a1; after 300 ask 0 a1; 1 has a1; 0 trickles; quiet 310 ask;"
+      "1 answers; by 300 ask 1 a1");
+
+STORY(what_the_parent_is_sending_slowly_is_not_requested, 2,
+      "0 sends a1; 0 trickles; 1 has a2; quiet 1500 ask; 1 answers;"
+      "0 trickles; quiet 1500 ask; by 2000 ask 1 a2");
+
+STORY(history_has_more_time_on_slow_links, 2,
+      "rtt 0 500; 0 holds a1; ask 0 a1; 1 holds a1; after 3000 ask 1 a1");
+
 STORY(what_others_bring_is_no_answer_of_his, 3,
       "0 has a1-9; 1 has a1-9; after 300 ask x a1-9;"
       "quiet 200 ask; 2 sends a1; after 100 ask y a2-9");

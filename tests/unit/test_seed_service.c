@@ -64,11 +64,14 @@ static atomic_int net_ms;    /* one takes so long, whatever it was allowed */
 
 enum err __real_sock_connect(int fd, const struct addr *to,
 			     int64_t deadline_ms);
+static atomic_int net_needs_ms; /* a connect with less time fails */
 enum err __wrap_sock_connect(int fd, const struct addr *to,
 			     int64_t deadline_ms);
 enum err __wrap_sock_connect(int fd, const struct addr *to, int64_t deadline_ms)
 {
 	usleep((useconds_t)atomic_exchange(&net_ms, 0) * 1000);
+	if (clock_left(deadline_ms) < net_needs_ms)
+		return ERR_TIMEOUT;
 	if (net_loses == 0)
 		return __real_sock_connect(fd, to, deadline_ms);
 	atomic_fetch_sub(&net_loses, 1);
@@ -626,6 +629,16 @@ SEED_TEST(one_connection_that_failed_is_not_enough)
 	assert_true(is_kept(1, ERR_UNREACHED, 0));
 	assert_false(is_kept(2, ERR_TIMEOUT, 0));
 	assert_false(is_kept(2, ERR_UNREACHED, 0));
+}
+
+SEED_TEST(a_peer_behind_a_queue_of_four_seconds_is_kept)
+{
+	config.seed.verify_connect_ms = 3000;
+	config.seed.dial_back_ms = PATIENCE_MS;
+	start_seed();
+	net_needs_ms = 4000;
+	assert_true(is_kept(0, ERR_OK, 0));
+	net_needs_ms = 0;
 }
 
 /* It was stopped: nobody had its time to answer. */

@@ -2,10 +2,12 @@
 
 #include "sockets.h"
 
+#include "io/transport/link.h"
+
+#include <linux/tcp.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
-#include <netinet/tcp.h>
 #include <signal.h>
 #include <sys/time.h>
 
@@ -132,6 +134,8 @@ int __wrap_getsockopt(int fd, int level, int option, void *value,
 int __real_getsockopt(int fd, int level, int option, void *value,
 		      socklen_t *len);
 
+static const struct tcp_info *kernel_says;
+
 int __wrap_connect(int fd, const struct sockaddr *to, socklen_t len)
 {
 	if (at_once == 0)
@@ -145,6 +149,8 @@ int __wrap_getsockopt(int fd, int level, int option, void *value,
 {
 	int result = __real_getsockopt(fd, level, option, value, len);
 
+	if (level == IPPROTO_TCP && option == TCP_INFO && kernel_says != NULL)
+		memcpy(value, kernel_says, sizeof *kernel_says);
 	if (level == SOL_SOCKET && option == SO_ERROR && later != 0)
 		memcpy(value, &later, sizeof later);
 	return result;
@@ -418,4 +424,41 @@ TEST(closing_nothing_is_fine)
 {
 	sock_close(-1);
 	assert_false(sock_has_bytes(-1));
+}
+
+TEST(a_path_is_blocked_only_after_a_time_without_progress)
+{
+	static struct tcp_info info = { .tcpi_unacked = 9,
+					.tcpi_retransmits = 3,
+					.tcpi_snd_mss = 1200 };
+	struct path_watch w = { 0 };
+
+	kernel_says = &info;
+	assert_false(path_is_blocked(-1, &w, 1000, 4000));
+	info.tcpi_bytes_acked++;
+	assert_false(path_is_blocked(-1, &w, 6000, 4000));
+	assert_true(path_is_blocked(-1, &w, 11000, 4000));
+	kernel_says = NULL;
+}
+
+TEST(only_a_keyed_link_on_a_full_line_may_be_silent_for_longer)
+{
+	static struct tcp_info info = { .tcpi_rtt = 1500000 };
+	static struct link l = { .fd = -1 };
+
+	kernel_says = &info;
+	assert_false(link_extend_timeout(&l, true));
+	l.channel.kind = 1;
+	for (int round = 0; round < 2; round++, info.tcpi_data_segs_in++)
+		for (int i = 0; i < 4; i++)
+			assert_int_equal(link_extend_timeout(&l, true), i < 3);
+	assert_false(link_extend_timeout(&l, false)); /* frozen */
+	info.tcpi_last_data_sent = 4000;
+	assert_true(link_extend_timeout(&l, false));
+	info.tcpi_unacked = 1;
+	info.tcpi_last_ack_recv = 15000;
+	assert_false(link_extend_timeout(&l, false)); /* dead */
+	info.tcpi_min_rtt = info.tcpi_rtt; /* merely distant */
+	assert_false(link_extend_timeout(&l, true));
+	kernel_says = NULL;
 }

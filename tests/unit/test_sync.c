@@ -251,7 +251,20 @@ TEST(a_slow_link_costs_only_a_small_copy)
 	play(f, "rtt 0 400; size 20000; publish; publish; publish");
 	ask_whether_taken(f);
 	assert_false(tick_heard_until(f, EF_SEND, 1000));
-	assert_true(tick_heard_until(f, EF_SEND, 50));
+	assert_false(tick_heard_until(f, EF_SEND, 50));
+	play(f, "1 answers");
 	assert_int_equal(sent_count(f, 1), 2);
+	fixture_free(f);
+}
+
+TEST(a_full_uplink_costs_no_copy)
+{
+	struct fixture *f = with_one_tree_link();
+
+	play(f, "size 60000; publish");
+	ask_whether_taken(f);
+	assert_false(tick_heard_until(f, EF_SEND, 3000));
+	play(f, "1 answers; sent none; 2 answers; sent none");
+	assert_false(tick_heard_until(f, EF_SEND, 20000));
 	fixture_free(f);
 }

@@ -74,6 +74,8 @@ void custody_pump(struct step *s)
 		return;
 	c->awaited = to;
 	c->turn = slot;
+	c->bulky = PUSH_BYTES - left.bytes > BULKY_BYTES;
+	c->pushed_ms = s->now;
 	c->due_ms = s->now + (ANSWER_MS << c->timeouts);
 	link_ping(s, slot);
 }
@@ -90,6 +92,11 @@ void custody_tick(struct step *s)
 	c->turn = (uint8_t)(__builtin_ctz(c->awaited) + 1);
 	if ((choose_link(s, &slot) & ~c->awaited) == 0)
 		return;
+	if (c->bulky &&
+	    links_probe(s, links_witnesses(s->n), c->pushed_ms + 1) == 0) {
+		c->due_ms = s->now + pull_ask_after(s->n);
+		return;
+	}
 	c->timeouts += c->timeouts < DOUBLINGS_MAX;
 	c->awaited = 0;
 	custody_pump(s);

@@ -19,6 +19,7 @@
 #define LOOKS 8192         /* stretches looked at for one Have */
 #define SPREAD_BYTES 16384 /* larger first messages are not worth a flood */
 #define ACTIVE_MS 60000    /* a run is active so long after a message */
+#define BULKY_BYTES 4096   /* more is sent twice only after links_probe */
 #define NEVER_ASKED_MS (INT64_MIN / 2)
 
 static inline uint64_t larger(uint64_t a, uint64_t b)
@@ -143,6 +144,8 @@ struct custody {
 	uint8_t turn;        /* the first link to try */
 	unsigned timeouts;   /* each doubles the time for an answer */
 	int64_t due_ms;      /* of the awaited answer */
+	bool bulky;          /* more than BULKY_BYTES were pushed, */
+	int64_t pushed_ms;   /* at this time */
 };
 
 struct gossip {
@@ -181,6 +184,7 @@ struct gossip {
 	bool single;       /* see EV_SINGLE */
 	int64_t probe_ms;  /* when to ask other links; NEVER_MS */
 	uint64_t probed;   /* `taken` when that time was set */
+	int64_t late_ms;   /* when a link last became late */
 	uint64_t sync_seq; /* EF_SYNCED when taken is here */
 };
 

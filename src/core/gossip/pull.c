@@ -16,6 +16,9 @@
 #define ROUND_MAX_MS 30000 /* doubled up to this */
 #define BULK_MS 1000     /* old messages: no hurry to ask somebody else, too */
 #define OTHERS_MS 4000   /* who is slow holds up the next announcer so long */
+#define BULK_ASKS 3      /* old messages: the least TO2, in TO1 */
+#define QUEUED_MS 60000  /* the longest wait behind other slow transfers */
+#define TRANSFER_MS 600000 /* the longest wait for a slow transfer */
 #define TOGETHER_MS 1000 /* between two messages: this peer was not away */
 #define HISTORY_MS 10000 /* catch_up = no: history comes within this */
 
@@ -38,6 +41,8 @@ static int64_t answer_within(const struct step *s, const struct want *t)
 	int64_t wait = pull_ask_after(s->n);
 	int64_t rtt = 2 * s->n->links[t->asked].info.rtt_ms;
 
+	if (!t->graft)
+		wait *= BULK_ASKS;
 	if (rtt > OTHERS_MS && (sources(s, t) & ~t->tried) != 0)
 		rtt = OTHERS_MS;
 	if (rtt > wait)
@@ -366,6 +371,39 @@ static bool comes_by_itself(struct step *s, struct want *t)
 	return true;
 }
 
+/* Tells whether the messages may be in a slow transfer, or queued behind it. */
+static bool may_be_in_transfer(const struct step *s, struct want *t)
+{
+	const struct origin *r;
+
+	if (s->now >= s->n->trickle_until_ms)
+		return false;
+	if (t->asked != LINK_NONE) {
+		int64_t lately = s->now - QUEUED_MS;
+
+		return (sources(s, t) & link_bit(t->asked)) != 0 &&
+		       s->now - t->asked_ms < TRANSFER_MS &&
+		       (t->asked_ms > lately ||
+			s->n->links[t->asked].trickle_until_ms > lately);
+	}
+	r = origins_find(&s->g->origins, &t->run->id);
+	if (!t->graft || (r != NULL && r->parent < LINK_SLOTS &&
+			  !link_is_trickling(s, r->parent)))
+		return false;
+	if (t->asked_ms == 0)
+		t->asked_ms = s->now;
+	return s->now - t->asked_ms < QUEUED_MS;
+}
+
+/* Returns those of the links that could be faster than the slow transfers. */
+static link_set faster_links(struct step *s, link_set links)
+{
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (link_is_trickling(s, i))
+			links &= (link_set)~link_bit(i);
+	return links_probe(s, links, s->n->trickle_from_ms);
+}
+
 /* What to do about a want whose time has come (R10). */
 static void decide(struct step *s, struct want *t, struct asks *asks)
 {
@@ -379,8 +417,15 @@ static void decide(struct step *s, struct want *t, struct asks *asks)
 		return;
 	if (comes_by_itself(s, t))
 		return;
-	unask(s, t);
 	next = (link_set)(have & ~t->tried);
+	if (have != 0 && may_be_in_transfer(s, t)) {
+		next = faster_links(s, next);
+		if (next == 0) {
+			wants_set_due(w, t, s->now + pull_ask_after(s->n));
+			return;
+		}
+	}
+	unask(s, t);
 	if (have == 0) {
 		on_hopeless(s, t);
 	} else if (s->g->choked) {

@@ -87,11 +87,20 @@ static int64_t patience_ms(const struct step *s, link_set witnesses)
 	return PROBE_MS + (least > 0 ? 2 * least : 0);
 }
 
-static bool holds_next(const struct step *s)
+/* Returns those of the links that may be sent what late links were sent. */
+static link_set substitutes(struct step *s, link_set links)
 {
-	const struct origin *own = origins_find(&s->g->origins, own_run(s->n));
+	struct gossip *g = s->g;
+	const struct origin *own = origins_find(&g->origins, own_run(s->n));
+	const struct stored *e =
+		own != NULL ? store_find(own, g->taken + 1) : NULL;
 
-	return own != NULL && store_find(own, s->g->taken + 1) != NULL;
+	if (e == NULL)
+		return 0;
+	return batch_body_bytes(e->v.batch, g->taken + 1) >
+			       BULKY_BYTES / (g->sync_seq - g->taken)
+		       ? links_probe(s, links, g->late_ms)
+		       : links;
 }
 
 /* Passes the acknowledgements on to the store. */
@@ -127,8 +136,11 @@ void sync_tick(struct step *s)
 	if (!s->g->syncing || needs_relay(s))
 		return;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if (covers(&s->g->links[i].pinged, s->g->taken + 1))
+		if (!s->g->links[i].late &&
+		    covers(&s->g->links[i].pinged, s->g->taken + 1)) {
 			s->g->links[i].late = true;
+			s->g->late_ms = s->now;
+		}
 	sync_pump(s);
 }
 
@@ -146,6 +158,7 @@ static void seek_proof(struct step *s)
 	struct gossip *g = s->g;
 	link_set witnesses = links_witnesses(n);
 	link_set usable = tree_usable(s) & witnesses, asked = 0, timely = 0;
+	link_set to = 0;
 
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		struct span sent = proof(s, i);
@@ -160,10 +173,12 @@ static void seek_proof(struct step *s)
 		    !covers(&g->links[i].pinged, g->taken + 1))
 			link_ping(s, i);
 	}
-	if (asked == 0
-		    ? usable != 0
-		    : timely != 0 && (asked & timely) == 0 && holds_next(s)) {
-		uint8_t slot = (uint8_t)__builtin_ctz(timely ? timely : usable);
+	if (asked == 0)
+		to = timely != 0 ? timely : usable;
+	else if ((asked & timely) == 0)
+		to = substitutes(s, timely);
+	if (to != 0) {
+		uint8_t slot = (uint8_t)__builtin_ctz(to);
 
 		resend(s, slot, asked == 0 ? RESEND_BYTES : HEDGE_BYTES);
 		link_ping(s, slot);

@@ -44,7 +44,7 @@ struct want {
 	bool in_line;     /* it waits until a link may be asked for more */
 	uint64_t number;  /* in the order of making: of two due first */
 	int64_t due_ms;   /* when to look at it again (I5) */
-	int64_t asked_ms; /* when it was asked, */
+	int64_t asked_ms; /* when it was asked, or first held back, */
 	uint64_t brought; /* and what that link had brought till then */
 	int64_t hopeless_ms; /* since when nobody has it; -1: somebody has */
 	uint32_t heap_pos;

@@ -28,12 +28,14 @@ static bool newer_wins(const struct step *s, const struct link_state *old,
 	return (identity_compare(self, other) < 0) == dialed;
 }
 
-/* Is losing a rather than b the smaller harm? Fewer active runs grow along it,
- * or else it is older. */
+/* Is losing a rather than b the smaller harm? It has no slow transfer, or
+ * fewer active runs grow along it, or else it is older. */
 static bool rather(const struct step *s, uint8_t a, uint8_t b)
 {
 	unsigned load_a = s->tell->load(s, a), load_b = s->tell->load(s, b);
 
+	if (link_is_trickling(s, a) != link_is_trickling(s, b))
+		return link_is_trickling(s, b);
 	if (load_a != load_b)
 		return load_a < load_b;
 	return s->n->links[a].info.since_ms < s->n->links[b].info.since_ms;
@@ -115,6 +117,8 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 		refuse_busy(s, ev);
 		return;
 	}
+	if (ev->rtt_ms > 0)
+		s->n->links[slot].info.rtt_ms = ev->rtt_ms;
 	s->n->links[slot].from = ev->from;
 	s->n->links[slot].ages = ev->request->ages;
 	s->n->links[slot].standby = ev->request->standby;

@@ -4,6 +4,7 @@
 
 #define RTT_WEIGHT 8     /* a new sample counts 1/8, as in TCP */
 #define LATE_INTERVALS 3 /* a tick is due every interval: two late (R13) */
+#define QUEUE_MS 200     /* more delay shows a full line */
 #define LEAD_PARTS 25    /* the end whose turn it is pings 1/25 early */
 
 static const struct config_liveness *limits(const struct neighbors *n)
@@ -22,23 +23,50 @@ void liveness_heard(struct step *s, uint8_t slot)
 	s->n->links[slot].checking = false;
 }
 
-void liveness_on_ask(struct step *s, uint8_t slot,
-		     const struct msg_liveliness *m)
+static void send_reply(struct step *s, uint8_t slot, uint64_t nonce)
 {
 	const struct link_state *l = &s->n->links[slot];
 	struct message *reply = say(s, link_bit(slot), MSG_LIVELINESS_REPLY);
 
-	/* If two pings have crossed, only the dialer takes the next turn. */
-	if (!l->pinging || l->info.dialed)
-		s->m->liveness.turn_ms[slot] = s->now;
 	reply->liveliness_reply = (struct msg_liveliness_reply){
-		.nonce = m->nonce,
+		.nonce = nonce,
 		.id = s->n->self,
 		.neighbors = links_count(s->n),
 	};
 	if (s->n->transient && l->transient)
 		reply->liveliness_reply.keeper_hops =
 			links_keeper_hops(s->n, slot);
+}
+
+void liveness_on_ask(struct step *s, uint8_t slot,
+		     const struct msg_liveliness *m)
+{
+	const struct link_state *l = &s->n->links[slot];
+
+	/* If two pings have crossed, only the dialer takes the next turn. */
+	if (!l->pinging || l->info.dialed)
+		s->m->liveness.turn_ms[slot] = s->now;
+	send_reply(s, slot, m->nonce);
+}
+
+void liveness_reassure(struct step *s, uint8_t slot)
+{
+	send_reply(s, slot, NONCE_MAX); /* which link_ping never uses */
+}
+
+/* Notes whether a ping has waited in a queue. A link that came up during a slow
+ * transfer has never seen the empty line. */
+static void note_delay(const struct step *s, struct link_state *l, int64_t rtt)
+{
+	int64_t usual = l->info.rtt_ms;
+	bool biased = s->now < s->n->trickle_until_ms &&
+		      l->info.since_ms >= s->n->trickle_from_ms;
+
+	if (!biased && usual >= 0 &&
+	    (l->least_rtt_ms == 0 || usual < l->least_rtt_ms))
+		l->least_rtt_ms = usual > 0 ? usual : 1;
+	if (rtt > l->least_rtt_ms + QUEUE_MS)
+		l->delayed_ms = l->ping_ms;
 }
 
 bool liveness_on_reply(struct step *s, uint8_t slot,
@@ -53,6 +81,7 @@ bool liveness_on_reply(struct step *s, uint8_t slot,
 	if (!l->pinging || m->nonce != l->ping_nonce)
 		return false;
 	l->pinging = false;
+	note_delay(s, l, rtt);
 	l->info.rtt_ms = old < 0 ? rtt : old + (rtt - old) / RTT_WEIGHT;
 	return true;
 }
@@ -75,6 +104,21 @@ static int64_t ping_due(const struct step *s, unsigned slot)
 	return quiet < busy ? quiet : busy;
 }
 
+/* Repeats the nonce, because a new one would void the answer that is on its
+ * way. If our line is full, the neighbor gets only a sign of life: it would take
+ * a second ping as evidence that the path drops large packets. */
+static void repeat_ping(struct step *s, uint8_t slot)
+{
+	struct link_state *l = &s->n->links[slot];
+
+	l->ping_ms = l->delayed_ms = s->now;
+	if (s->now < s->n->trickle_until_ms)
+		liveness_reassure(s, slot);
+	else
+		say(s, link_bit(slot), MSG_LIVELINESS)->liveliness.nonce =
+			l->ping_nonce;
+}
+
 static void look_at(struct step *s, uint8_t slot)
 {
 	struct link_state *l = &s->n->links[slot];
@@ -85,7 +129,10 @@ static void look_at(struct step *s, uint8_t slot)
 		l->checking = true;
 		effects_add(s->out, EF_CHECK)->link = slot;
 	} else if (s->now >= ping_due(s, slot)) {
-		link_ping(s, slot);
+		if (l->pinging && !l->overflowed)
+			repeat_ping(s, slot);
+		else
+			link_ping(s, slot);
 	}
 }
 

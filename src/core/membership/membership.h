@@ -194,6 +194,8 @@ void liveness_on_ask(struct step *s, uint8_t slot,
 /* Is it the answer to the open ping? */
 bool liveness_on_reply(struct step *s, uint8_t slot,
 		       const struct msg_liveliness_reply *m);
+/* Sends a sign of life to a neighbor whose ping may be behind its own data. */
+void liveness_reassure(struct step *s, uint8_t slot);
 /* The answer to EF_CHECK: is the link dead? */
 bool liveness_is_silent(struct step *s, uint8_t slot, bool bytes_wait);
 /* True: this peer itself was stopped for a while. */

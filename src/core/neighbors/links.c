@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#define TRICKLE_PAUSE_MS 2000 /* between the frames of one transfer */
+
 link_set links_up(const struct neighbors *n)
 {
 	return n->up;
@@ -165,8 +167,36 @@ void link_ping(struct step *s, uint8_t slot)
 	l->ping_nonce = s->n->nonces;
 	s->tell->pinged(s, slot);
 	l->pinging = true;
+	l->overflowed = false;
 	say(s, link_bit(slot), MSG_LIVELINESS)->liveliness.nonce =
 		l->ping_nonce;
+}
+
+void link_trickles(struct step *s, uint8_t slot)
+{
+	struct neighbors *n = s->n;
+
+	if (s->now >= n->trickle_until_ms)
+		n->trickle_from_ms = s->now;
+	n->trickle_until_ms = s->now + TRICKLE_PAUSE_MS;
+	n->links[slot].trickle_until_ms = n->trickle_until_ms;
+}
+
+link_set links_probe(struct step *s, link_set links, int64_t since_ms)
+{
+	link_set prompt = 0;
+
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		const struct link_state *l = &s->n->links[i];
+
+		if ((links & link_bit(i)) == 0 || l->pinging)
+			continue;
+		if (l->ping_ms < since_ms || l->ping_nonce == 0)
+			link_ping(s, i);
+		else if (l->delayed_ms < since_ms)
+			prompt |= link_bit(i);
+	}
+	return prompt;
 }
 
 size_t links_sample(struct step *s, const struct addr *except, size_t want,

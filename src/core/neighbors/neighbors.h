@@ -46,7 +46,11 @@ struct link_state {
 	struct addr from;    /* where it connected from, or was dialed */
 	int64_t ping_ms;     /* last Liveliness sent */
 	uint64_t ping_nonce; /* unanswered if pinging */
+	int64_t least_rtt_ms;
+	int64_t delayed_ms;       /* the last ping that waited in a queue */
+	int64_t trickle_until_ms; /* a slow transfer is arriving until then */
 	bool pinging, checking;
+	bool overflowed; /* frames before the ping may have been dropped */
 	bool listing;    /* it was asked for a Peer List */
 	bool no_history; /* it wants no messages from before it joined */
 	bool sends_only; /* the same, for the life of the link */
@@ -66,6 +70,7 @@ struct neighbors {
 	bool learn_address, stopped, standby, transient;
 	struct rng rng;
 	uint64_t nonces;
+	int64_t trickle_from_ms, trickle_until_ms; /* on any link */
 	struct link_state links[LINK_SLOTS];
 	link_set up; /* as links[].up says */
 	struct node_stats stats;
@@ -108,6 +113,16 @@ void link_remove(struct step *s, uint8_t slot, enum unlink_cause cause,
 /* Sends a Liveliness. Its answer proves that all earlier frames have
  * arrived. */
 void link_ping(struct step *s, uint8_t slot);
+/* Notes that a slow transfer is arriving. */
+void link_trickles(struct step *s, uint8_t slot);
+static inline bool link_is_trickling(const struct step *s, uint8_t slot)
+{
+	return s->now < s->n->links[slot].trickle_until_ms;
+}
+/* Returns those of the links that have promptly answered every ping since that
+ * time, and sends the missing pings. This tells a slow neighbor, which another
+ * can replace, from a full line of our own, where a second copy only harms. */
+link_set links_probe(struct step *s, link_set links, int64_t since_ms);
 /* Picks up to `want` random neighbors other than `except`, and returns how
  * many. The list is allocated with the effects. */
 size_t links_sample(struct step *s, const struct addr *except, size_t want,

@@ -89,6 +89,8 @@ static bool own_name(int fd, struct addr *out)
 #define SHORTEST_BYTES 500
 /* By then the kernel has waited for 1.4 s at least. */
 #define LOST_TIMES 3
+#define QUEUE_US 200000 /* more delay shows a full line */
+#define RECENT_MS 10000
 #define NARROW_MAX 16
 
 static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER };
@@ -117,13 +119,17 @@ static void path_prepare(int fd, const struct addr *a)
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &bytes, sizeof bytes);
 }
 
-bool path_is_blocked(int fd)
+bool path_is_blocked(int fd, struct path_watch *w, int64_t now_ms,
+		     int64_t patience_ms)
 {
 	struct tcp_info info = { 0 };
 	socklen_t n = sizeof info;
 
-	return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n) == 0 &&
-	       info.tcpi_unacked > 0 && info.tcpi_retransmits >= LOST_TIMES &&
+	(void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n);
+	if (w->since_ms == 0 || w->acked != info.tcpi_bytes_acked)
+		*w = (struct path_watch){ info.tcpi_bytes_acked, now_ms };
+	return now_ms - w->since_ms >= patience_ms && info.tcpi_unacked > 0 &&
+	       info.tcpi_retransmits >= LOST_TIMES &&
 	       info.tcpi_snd_mss > SHORTEST_BYTES;
 }
 
@@ -420,6 +426,18 @@ int64_t sock_rtt_us(int fd)
 	return info.tcpi_rtt;
 }
 
+/* Tells whether the latest packets show a queue. A dead host acknowledges
+ * nothing, and that of a frozen process does so promptly. */
+static bool is_lagging(const struct tcp_info *i)
+{
+	int64_t ms = (int64_t)i->tcpi_last_data_sent - i->tcpi_last_ack_recv;
+
+	if (i->tcpi_unacked == 0)
+		return ms * 1000 > (int64_t)i->tcpi_min_rtt + QUEUE_US;
+	return i->tcpi_last_ack_recv < RECENT_MS ||
+	       i->tcpi_notsent_bytes > SEGMENT_BYTES;
+}
+
 struct sock_flow sock_flow(int fd)
 {
 	struct tcp_info info = { 0 };
@@ -429,6 +447,9 @@ struct sock_flow sock_flow(int fd)
 	return (struct sock_flow){
 		.received = info.tcpi_data_segs_in,
 		.delivered = info.tcpi_delivered,
+		.queued = info.tcpi_rtt > (int64_t)info.tcpi_min_rtt + QUEUE_US,
+		.lagging = is_lagging(&info),
+		.in_flight = info.tcpi_unacked > 0,
 		.sending = info.tcpi_unacked > 0 || info.tcpi_notsent_bytes > 0,
 	};
 }

@@ -47,6 +47,9 @@ int64_t sock_rtt_us(int fd);
 struct sock_flow {
 	uint32_t received, delivered;
 	bool sending; /* the other host has not acknowledged everything */
+	bool in_flight; /* and the network holds it up, not the reader */
+	bool queued;    /* the average round trip shows a full line */
+	bool lagging;   /* so do the latest packets */
 };
 struct sock_flow sock_flow(int fd);
 /* Small buffers in the kernel if the other end is near: they are enough, and
@@ -77,6 +80,12 @@ enum err MUST_CHECK sock_resolve(const char *host, uint16_t port,
 void sock_shutdown(int fd);
 void sock_close(int fd); /* -1 is fine; keeps errno */
 
+/* The bytes that were acknowledged, and since when. Zero-initialize it. */
+struct path_watch {
+	uint64_t acked;
+	int64_t since_ms;
+};
+
 /* How large packets may be on the way to a host.
  *
  * Tunnels (PPPoE, VPNs) let only smaller packets through than the networks at
@@ -86,8 +95,10 @@ void sock_close(int fd); /* -1 is fine; keeps errno */
  * a leaf.
  *
  * Is what we send on this connection lost again and again, while the other side
- * is heard? Ask when something came from it. */
-bool path_is_blocked(int fd);
+ * is heard? Ask when something came from it. A full queue loses packets too, so
+ * nothing must have arrived since a call at least patience_ms ago. */
+bool path_is_blocked(int fd, struct path_watch *w, int64_t now_ms,
+		     int64_t patience_ms);
 /* From now on the shortest segments are sent there. False: they are already. */
 bool path_narrow(const struct addr *a);
 

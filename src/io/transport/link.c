@@ -8,6 +8,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#define SLOW_BYTES_DEFAULT 65536
+#define EXTENSIONS_MAX 3
 #define FIRST_ENTRIES 16
 #define TURN_BATCHES 8 /* then the writer looks after the other links */
 /* Who wakes up so late was stopped or starved himself (R13). */
@@ -39,6 +41,7 @@ struct link *link_new(struct talk *t, const struct link_limits *limits,
 	l->bytes_out = bytes_out;
 	l->drained = drained;
 	l->slot = UINT8_MAX;
+	l->moved_ms = clock_ms();
 	atomic_init(&l->behind, false);
 	mutex_init(&l->mu);
 	cond_init(&l->room);
@@ -168,6 +171,16 @@ size_t link_backlog(struct link *l)
 	n = l->backlog;
 	mutex_unlock(&l->mu);
 	return n;
+}
+
+bool link_idle_since(struct link *l, int64_t since_ms)
+{
+	bool idle;
+
+	mutex_lock(&l->mu);
+	idle = l->backlog == 0 && l->moved_ms <= since_ms;
+	mutex_unlock(&l->mu);
+	return idle;
 }
 
 /* Nobody waits for a link that takes nothing any more. */
@@ -389,11 +402,41 @@ void link_flush(struct link *l)
 
 /* --- the writer: what the kernel did not take ------------------------- */
 
+bool link_has_minimum_rate(const struct link *l, uint64_t slow_bytes)
+{
+	return !channel_is_keyed(&l->channel) ||
+	       slow_bytes > SLOW_BYTES_DEFAULT;
+}
+
+bool link_extend_timeout(struct link *l, bool receiving)
+{
+	struct sock_flow f = sock_flow(l->fd);
+
+	if (f.received != l->received)
+		l->extensions = 0;
+	l->received = f.received;
+	return channel_is_keyed(&l->channel) && f.queued &&
+	       (f.lagging || receiving) && l->extensions++ < EXTENSIONS_MAX;
+}
+
+/* Tells whether the neighbor reads what reaches it. If nothing does, the
+ * liveness timeout ends the link. */
+static bool is_reading(struct link *l)
+{
+	struct sock_flow f = sock_flow(l->fd);
+	bool moved = f.delivered != l->delivered;
+
+	l->delivered = f.delivered;
+	return moved || f.in_flight;
+}
+
 /* Closes a stuck link that took too little in a window of slow_ms. Returns when
  * to look again: soon enough to notice that this process was stopped. */
 static int64_t judge_locked(struct link *l, int64_t now_ms) NEEDS(l->mu)
 {
-	bool begins = l->window_ms == INT64_MAX ||
+	bool begins = (!link_has_minimum_rate(l, l->limits.slow_bytes) &&
+		       is_reading(l)) ||
+		      l->window_ms == INT64_MAX ||
 		      now_ms - l->task.wish.due_ms > LATE_MS;
 	bool over = !begins && now_ms - l->window_ms >= l->limits.slow_ms;
 	int64_t end_ms;

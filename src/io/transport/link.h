@@ -13,6 +13,7 @@
 #define IO_LINK_H
 
 #include "base/addr.h"
+#include "io/net/sock.h"
 #include "io/os/thread.h"
 #include "io/transport/inbox.h"
 #include "io/transport/writer.h"
@@ -72,6 +73,7 @@ struct link {
 	struct writer_task task;         /* the writer's, as these two: */
 	int64_t window_ms;    /* stuck since then; INT64_MAX: not stuck */
 	uint64_t window_sent; /* `sent` at that time */
+	uint32_t delivered;   /* segments, at the writer's last check */
 
 	struct mutex mu;
 	struct writer *writer; /* (q) NULL: none yet, or no more */
@@ -97,6 +99,8 @@ struct link {
 	uint8_t slot;       /* (o) */
 	atomic_bool behind; /* (o) to write: waiting for it is no use */
 	int64_t path_ms;    /* (o) when its path may be checked again */
+	struct path_watch path; /* (o) */
+	uint32_t received, extensions; /* (o) see link_extend_timeout */
 	struct addr who;    /* (o) the other end, for logs */
 	char name[ABOUT_NAME_MAX + 1]; /* (c) or empty */
 	char key[SIGN_KEY_TEXT + 1]; /* (o) that it proved to have; or "" */
@@ -121,6 +125,15 @@ enum err MUST_CHECK link_queue(struct link *l, const struct slice *v);
 enum err MUST_CHECK link_queue_last(struct link *l, struct batch *b);
 /* Sends what the kernel takes now. Never blocks. */
 void link_flush(struct link *l);
+/* Tells whether slow_bytes applies. With a key any progress is enough, unless
+ * the setting was raised above its default. */
+bool link_has_minimum_rate(const struct link *l, uint64_t slow_bytes);
+/* Tells whether a silent link gets another timeout. On a full line, TCP can
+ * starve one of several connections for that long. `receiving`: some link has
+ * had a slow transfer meanwhile. Needs the owner's lock. */
+bool link_extend_timeout(struct link *l, bool receiving);
+/* Tells whether nothing is queued, and nothing was sent after that time. */
+bool link_idle_since(struct link *l, int64_t since_ms);
 /* Bytes queued. */
 size_t link_backlog(struct link *l);
 /* Waits until at most `high` bytes are queued or the link takes no more at
