@@ -145,8 +145,10 @@ static void look_at_path_locked(struct hub *h, struct link *l, struct work *w)
 	l->path_ms = w->now_ms + PATH_LOOK_MS;
 	if (!path_is_blocked(l->fd, &l->path, w->now_ms,
 			     h->me->config->liveness.interval_ms * 3 / 4) ||
-	    is_line_full_locked(h) || !path_narrow(&l->who))
+	    is_line_full_locked(h))
 		return;
+	/* Even a known narrow path: the neighbor may have dialed first. */
+	(void)path_narrow(&l->who);
 	log_event(h->me->log, LOG_WARN, KIND_WARNING, WAY_NONE, "path", &l->who,
 		  "%s; trying smaller packets", advice);
 	evidence_note(h->me->evidence, &l->who, "%s", advice);
