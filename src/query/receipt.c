@@ -7,9 +7,12 @@
 #include <poll.h>
 #include <stdio.h>
 
-#define LOOKS_MAX 64 /* in flight; for writes, only at first */
+#define LOOKS_MAX 64    /* in flight, about messages */
+#define SINGLE_LOOKS 16 /* in flight at first, about one write each */
 #define RETRY_FIRST_MS 10
-#define RETRY_MAX_MS 160
+#define RETRY_SHORT_MS 160
+#define RETRY_MAX_MS 2000
+#define LOOK_KEYS_BYTES 320 /* so that a Look fits FRAME_BODY_STRANGER_MAX */
 
 struct receipt {
 	struct caller *caller;
@@ -24,9 +27,12 @@ struct receipt {
 			 */
 	bool no_values; /* it has no values, as before 0.4.0 */
 	int64_t deadline_ms; /* for one pass over the writes */
-	/* For --applied, in that pass: */
-	struct judgement worst;
+	bool singly;         /* in that pass, each Look names one key */
 	int64_t begun_ms;
+	/* For --applied: */
+	bool waits;             /* a pass stops at the first pending key */
+	struct judgement open;  /* of that key */
+	struct judgement worst; /* of the keys before it */
 	size_t states; /* answers processed */
 	bool changed;  /* the hook has run for some key */
 };
@@ -143,11 +149,18 @@ static void take_state(struct receipt *r, const struct msg_view *v)
 {
 	const struct request *q = r->caller->request;
 	struct record stamp = { .key = v->key };
-	bool keyed = record_next(&r->stamps, &stamp);
+	struct bytes rest = r->stamps;
+	bool keyed = record_next(&rest, &stamp);
 	struct judgement j =
 		outcome_judge(v, keyed ? &stamp : NULL, &r->result->member,
 			      selection_is_given(q->selection));
 
+	r->lacking = j.outcome >= OUTCOME_SKIPPED || (j.pending && r->waits);
+	if (j.pending && r->waits) {
+		r->open = j;
+		return;
+	}
+	r->stamps = rest;
 	if (keyed && stamp.encoded.n == q->stamps.n && !q->json)
 		stamp.key.n = 0; /* the summary names the only key */
 	if (j.outcome > r->worst.outcome) {
@@ -162,7 +175,6 @@ static void take_state(struct receipt *r, const struct msg_view *v)
 		r->caller->applied[r->states] = true;
 	r->states++;
 	r->worst.pending |= j.pending;
-	r->lacking = j.outcome >= OUTCOME_SKIPPED;
 	if (j.pending && r->begun_ms + REQUEST_ROUND_MS < r->deadline_ms)
 		r->deadline_ms = r->begun_ms + REQUEST_ROUND_MS;
 	if (!keyed && !r->lacking) {
@@ -206,17 +218,50 @@ static bool send_look(struct receipt *r, struct talk *t,
 	return talk_send(t, &m, call_step_deadline(r->caller)) == ERR_OK;
 }
 
+static void take_any(struct receipt *r, const struct msg_look *look,
+		     const struct msg_view *v)
+{
+	if (look->applied)
+		take_state(r, v);
+	else
+		take_view(r, look, v);
+}
+
+/* Processes the view for each of the Look's further keys. */
+static void take_further(struct receipt *r, const struct msg_look *look,
+			 struct msg_view v, size_t count)
+{
+	static const char letters[] = STATE_LETTERS;
+
+	v.has_value = true;
+	v.says_winner = false;
+	for (size_t i = 0; i < count && v.states.n == count && !r->lacking;
+	     i++) {
+		const char *letter =
+			memchr(letters, v.states.at[i], sizeof letters - 1);
+
+		if (letter == NULL)
+			return;
+		v.unchanged = letter - letters > APPLY_FAILED;
+		v.hook = v.unchanged ? APPLY_APPLIED
+				     : (enum apply_state)(letter - letters);
+		take_any(r, look, &v);
+	}
+}
+
+/* Receives the answer to a Look with that many further keys. It is discarded if
+ * `look` is NULL. */
 static bool receive_view(struct receipt *r, struct talk *t,
-			 const struct msg_look *look)
+			 const struct msg_look *look, size_t further)
 {
 	struct message m = { 0 };
 	bool good = talk_recv(t, &m, call_step_deadline(r->caller)) == ERR_OK &&
 		    m.type == MSG_VIEW;
 
-	if (good && look->applied)
-		take_state(r, &m.view);
-	else if (good)
-		take_view(r, look, &m.view);
+	if (good && look != NULL) {
+		take_any(r, look, &m.view);
+		take_further(r, look, m.view, further);
+	}
 	message_clear(&m);
 	return good;
 }
@@ -230,37 +275,65 @@ static bool ask_messages(struct receipt *r, struct talk *t)
 	for (size_t i = 0; i < n && good; i++)
 		good = send_look(r, t, &looks[i]);
 	for (size_t i = 0; i < n && good; i++)
-		good = receive_view(r, t, &looks[i]);
+		good = receive_view(r, t, &looks[i], 0);
 	return good;
 }
 
-/* Asks about the writes in order until one is missing. Requests are pipelined,
- * and each answer allows two more. It reads while the socket is full, because
- * the member may be waiting to send too. */
-static bool ask_writes(struct receipt *r, struct talk *t)
+/* Takes the stamps for one Look off *rest, and returns how many further keys
+ * it has. They are written to `keys`. */
+static size_t next_look(const struct receipt *r, struct bytes *rest,
+			struct msg_look *look, char keys[LOOK_KEYS_BYTES])
 {
-	struct msg_look look = { .names_value = true,
-				 .applied = r->caller->request->applied,
-				 .fresh = r->caller->request->fresh };
+	const struct request *q = r->caller->request;
+	size_t further = 0;
+	struct record s;
+
+	(void)record_next(rest, &s);
+	*look = (struct msg_look){ .names_value = true,
+				   .key = s.key,
+				   .version = s.version,
+				   .applied = q->applied,
+				   .fresh = q->fresh,
+				   .keys.at = keys };
+	memcpy(&look->id, s.data.at, sizeof look->id);
+	for (struct bytes next = *rest;
+	     !r->singly && record_next(&next, &s) &&
+	     look->key.n + look->keys.n + s.key.n < LOOK_KEYS_BYTES;
+	     *rest = next, further++) {
+		keys[look->keys.n] = ' ';
+		memcpy(keys + look->keys.n + 1, s.key.at, s.key.n);
+		look->keys.n += s.key.n + 1;
+		for (size_t i = 0; i < HASH_BYTES; i++)
+			look->sum.b[i] ^= s.data.at[i];
+	}
+	return further;
+}
+
+/* Asks about the writes in order until an answer leaves one open. `window`
+ * requests are pipelined, and each answer allows three more. It reads while the
+ * socket is full, because the member may be waiting to send too. */
+static bool ask_in_order(struct receipt *r, struct talk *t, size_t window)
+{
 	struct pollfd room = { t->fd, POLLOUT, 0 };
-	struct bytes unasked = r->stamps;
+	struct bytes unasked = r->stamps, unanswered = r->stamps;
 	size_t sent = 0, received = 0;
 	bool good = true;
 
 	while (good && !talk_is_late(t, r->deadline_ms)) {
-		struct record s;
+		bool goes_on = !r->lacking && r->stamps.n == unanswered.n;
+		char keys[LOOK_KEYS_BYTES];
+		struct msg_look look;
 
-		if (!r->lacking && r->result->word == NULL &&
-		    sent < LOOKS_MAX + 2 * received &&
-		    (sent == received || poll(&room, 1, 0) > 0) &&
-		    record_next(&unasked, &s)) {
-			look.key = s.key;
-			look.version = s.version;
-			memcpy(&look.id, s.data.at, sizeof look.id);
+		if (goes_on && unasked.n > 0 && sent < window + 3 * received &&
+		    (sent == received || poll(&room, 1, 0) > 0)) {
+			(void)next_look(r, &unasked, &look, keys);
 			good = send_look(r, t, &look);
 			sent++;
 		} else if (received++ < sent) {
-			good = receive_view(r, t, &look);
+			size_t further = next_look(r, &unanswered, &look, keys);
+
+			good = receive_view(r, t, goes_on ? &look : NULL,
+					    further);
 		} else {
 			return true;
 		}
@@ -268,11 +341,46 @@ static bool ask_writes(struct receipt *r, struct talk *t)
 	return false;
 }
 
+/* Asks about many keys in each Look. If the member is too old for that, or has
+ * other records, it asks about the rest one by one. */
+static bool ask_writes(struct receipt *r, struct talk *t)
+{
+	r->singly = false;
+	if (!ask_in_order(r, t, 1))
+		return false;
+	r->singly = true;
+	return r->stamps.n == 0 || r->result->word != NULL ||
+	       ask_in_order(r, t, SINGLE_LOOKS);
+}
+
 /* Sends the next requests. Returns false if the connection must be closed. */
 static bool ask(struct receipt *r, struct talk *t)
 {
-	r->lacking = false;
-	return r->stamps.n > 0 ? ask_writes(r, t) : ask_messages(r, t);
+	const struct msg_look all = { .applied = true };
+
+	r->lacking = r->open.pending = false;
+	if (r->stamps.n > 0)
+		return ask_writes(r, t);
+	return r->caller->request->range_count > 0
+		       ? ask_messages(r, t)
+		       : send_look(r, t, &all) && receive_view(r, t, &all, 0);
+}
+
+/* Sleeps before the next question, for a time that grows with the wait so far.
+ * Returns false if the time is over. */
+static bool pause_after(int64_t begun_ms, int64_t end_ms, struct waker *w)
+{
+	int waited_ms = (int)(clock_ms() - begun_ms),
+	    left_ms = clock_left(end_ms);
+	int pause_ms = clock_sooner(clock_sooner(waited_ms / 4, left_ms / 2),
+				    RETRY_MAX_MS);
+
+	if (pause_ms < RETRY_SHORT_MS)
+		pause_ms = clock_sooner(waited_ms + RETRY_FIRST_MS,
+					RETRY_SHORT_MS);
+	return waker_sleep(w, clock_ms() + clock_sooner(pause_ms, left_ms)) !=
+		       ERR_STOPPED &&
+	       pause_ms < left_ms;
 }
 
 /* Repeats Look, which has no side effects, until all is confirmed or the
@@ -280,7 +388,6 @@ static bool ask(struct receipt *r, struct talk *t)
 static void ask_until_done(struct receipt *r, struct waker *w)
 {
 	int64_t deadline_ms = r->caller->request->deadline_ms;
-	int pause_ms = RETRY_FIRST_MS;
 	bool connected = false;
 	struct talk t;
 
@@ -293,12 +400,8 @@ static void ask_until_done(struct receipt *r, struct waker *w)
 			talk_close(&t);
 			connected = false;
 		}
-		if ((connected && !r->lacking) || r->no_values)
-			continue;
-		(void)waker_sleep(
-			w, clock_ms() + clock_sooner(pause_ms,
-						     clock_left(deadline_ms)));
-		pause_ms = clock_sooner(2 * pause_ms, RETRY_MAX_MS);
+		if ((!connected || r->lacking) && !r->no_values)
+			(void)pause_after(r->begun_ms, deadline_ms, w);
 	}
 	if (connected)
 		talk_close(&t);
@@ -310,7 +413,8 @@ void receipt_collect(struct caller *c, struct waker *w, struct result *out)
 	struct receipt r = { .caller = c,
 			     .result = out,
 			     .stamps = q->stamps,
-			     .deadline_ms = q->deadline_ms };
+			     .deadline_ms = q->deadline_ms,
+			     .begun_ms = clock_ms() };
 
 	if (q->range_count > 0) {
 		r.range = q->ranges;
@@ -329,63 +433,63 @@ void receipt_collect(struct caller *c, struct waker *w, struct result *out)
 		out->word = r.answered ? "unconfirmed" : "unreachable";
 }
 
-/* Asks for the states of all keys, and replaces the result. Returns false if
- * the connection must be closed. t is NULL if there is no connection. */
-static bool ask_states(struct caller *c, struct talk *t, struct result *out)
+/* Asks for the states on one connection, and until that time again for the
+ * first pending key. Returns the judgement of all keys that were answered. */
+static struct judgement ask_states(struct caller *c, struct talk *t,
+				   int64_t until_ms, struct result *out)
 {
 	const struct request *q = c->request;
-	const struct msg_look all = { .applied = true };
 	struct receipt r = { .caller = c,
 			     .result = out,
 			     .stamps = q->stamps,
 			     .deadline_ms = q->deadline_ms,
-			     .begun_ms = clock_ms() };
-	bool good = t != NULL;
+			     .begun_ms = clock_ms(),
+			     .waits = until_ms != 0 };
+	bool good;
 
-	clear_details(out);
-	if (good)
-		good = q->stamps.n > 0 ? ask_writes(&r, t)
-				       : send_look(&r, t, &all) &&
-						 receive_view(&r, t, &all);
-	if (!good && !r.worst.pending) {
-		r.worst = (struct judgement){ OUTCOME_UNREACHABLE, true };
-		clear_details(out);
-	}
-	out->word = outcome_word(r.worst.outcome);
-	out->settled = !r.worst.pending;
+	do
+		good = ask(&r, t);
+	while (good && r.open.pending &&
+	       pause_after(c->waiting_ms, until_ms, t->waker));
 	out->unchanged =
 		q->fresh && r.worst.outcome == OUTCOME_APPLIED && !r.changed;
-	out->no_daemon = r.worst.outcome == OUTCOME_SKIPPED;
-	return good;
+	if (r.worst.pending || (good && !r.open.pending))
+		return r.worst;
+	clear_details(out);
+	return good ? r.open : (struct judgement){ OUTCOME_UNREACHABLE, true };
+}
+
+void receipt_await_return(struct caller *c, struct waker *w,
+			  const struct member_record *m)
+{
+	struct talk t;
+
+	while (pause_after(c->waiting_ms, c->request->repeat_until_ms, w))
+		if (call_dial(c, w, m, &t) == ERR_OK) {
+			talk_close(&t);
+			return;
+		}
 }
 
 void receipt_applied(struct caller *c, struct waker *w, int64_t until_ms,
 		     struct result *out)
 {
-	bool connected = false, closed = true;
-	struct talk t;
+	struct judgement j = { OUTCOME_UNREACHABLE, true };
+	bool closed = true;
 
-	for (int pause_ms = RETRY_FIRST_MS;;
-	     pause_ms = clock_sooner(2 * pause_ms, RETRY_MAX_MS)) {
-		enum err e =
-			connected ? ERR_OK : call_dial(c, w, &out->member, &t);
-		int left_ms;
+	do {
+		struct talk t;
+		enum err e = call_dial(c, w, &out->member, &t);
 
-		connected = e == ERR_OK;
 		closed &= e == ERR_REFUSED;
-		if (!ask_states(c, connected ? &t : NULL, out) && connected) {
-			talk_close(&t);
-			connected = false;
-		}
-		left_ms = clock_left(until_ms);
-		if (out->settled || left_ms == 0 ||
-		    waker_sleep(w,
-				clock_ms() + clock_sooner(pause_ms, left_ms)) ==
-			    ERR_STOPPED)
-			break;
-	}
-	if (connected)
+		if (e != ERR_OK)
+			continue;
+		j = ask_states(c, &t, until_ms, out);
 		talk_close(&t);
+	} while (j.pending && pause_after(c->waiting_ms, until_ms, w));
+	out->word = outcome_word(j.outcome);
+	out->settled = !j.pending;
+	out->no_daemon = j.outcome == OUTCOME_SKIPPED;
 	out->closed = closed;
 	/* Before 0.4.0, only a query tells a pipeline from a daemon. */
 	if (strcmp(out->word, "unsupported") == 0 && !c->request->lists) {

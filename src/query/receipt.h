@@ -12,5 +12,9 @@ void receipt_collect(struct caller *c, struct waker *w, struct result *r);
  * until_ms. Fills in *r likewise. */
 void receipt_applied(struct caller *c, struct waker *w, int64_t until_ms,
 		     struct result *r);
+/* Waits until something answers at the last address of an absent machine, but
+ * no longer than the request repeats. */
+void receipt_await_return(struct caller *c, struct waker *w,
+			  const struct member_record *m);
 
 #endif

@@ -6,7 +6,7 @@
 #include "roster/selection.h"
 #include "wire/record.h"
 
-#define REQUEST_ROUND_MS 2000 /* the duration of one round of --applied */
+#define REQUEST_ROUND_MS 2000 /* the first round of --applied */
 
 struct request {
 	const char *name;           /* of the query; NULL: collect receipts */

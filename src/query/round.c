@@ -59,6 +59,8 @@ static void work(struct job *j, struct waker *w, bool stopped)
 	struct task *t = (struct task *)j;
 	const struct request *q = t->caller->request;
 
+	if (t->result.member.state == MEMBER_ABSENT && !stopped && q->applied)
+		receipt_await_return(t->caller, w, &t->result.member);
 	if (t->result.member.state == MEMBER_ABSENT &&
 	    (stopped || q->lists || q->name != NULL || q->applied))
 		t->result.word = "absent";
@@ -205,7 +207,7 @@ static void submit_all(struct round *r)
 		if (request_group_has(q, m))
 			submit(r, m, false);
 	}
-	if (q->applied && q->stamps.n == 0)
+	if (q->applied && q->stamps.n == 0 && q->group == NULL)
 		submit_witnesses(r);
 }
 
@@ -326,6 +328,10 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	size_t count = r.list.count + r.list.absent;
 
 	extended.deadline_ms += ROUND_LIST_MS - clock_left(listed_by_ms);
+	/* Later rounds ask a group, for as long as the earlier ones took. */
+	r.caller.waiting_ms = clock_ms();
+	if (q->group != NULL)
+		r.caller.waiting_ms -= clock_left(q->repeat_until_ms);
 	r.tasks = calloc(count + 1, sizeof *r.tasks);
 	r.caller.applied =
 		calloc(q->stamps.n / HASH_BYTES + 1, sizeof *r.caller.applied);

@@ -7,7 +7,7 @@
 
 /* Up to this much time for the member list is added to the deadline, so that a
  * silent seed does not use up the time of the members. */
-#define ROUND_LIST_MS 5000
+#define ROUND_LIST_MS 15000
 
 struct round_options {
 	struct snapshot_options snapshot;

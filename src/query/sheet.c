@@ -100,7 +100,8 @@ bool sheet_read(struct sheet *s, char *text)
 	return good;
 }
 
-bool sheet_may_move(const struct sheet_row *r)
+/* Returns whether the row's member is recognized by its name alone. */
+static bool may_move(const struct sheet_row *r)
 {
 	return !r->twin && *about_split(r->member.about).name != '\0';
 }
@@ -112,7 +113,7 @@ static bool continues(const struct sheet_row *r, const struct sheet_row *before)
 	if (is(r, "skipped") || is(before, "skipped"))
 		return identity_equal(&r->member.id, &before->member.id);
 	return snapshot_by_name(r, before) == 0 &&
-	       (snapshot_by_address(r, before) == 0 || sheet_may_move(before));
+	       (snapshot_by_address(r, before) == 0 || may_move(before));
 }
 
 /* Passes on what an earlier row knew of its member. Returns whether that member
@@ -176,6 +177,31 @@ bool sheet_keep_missing(struct sheet *s, const struct request *q,
 	return good;
 }
 
+void sheet_group_open(const struct sheet *s, struct buf *group)
+{
+	for (size_t i = 0; i < s->count; i++) {
+		const struct sheet_row *r = &s->rows[i];
+
+		if (!r->settled)
+			request_add_member(group, &r->member, false);
+		if (!r->settled && may_move(r))
+			request_add_member(group, &r->member, true);
+	}
+}
+
+bool sheet_keep_settled(struct sheet *s, const struct sheet *earlier)
+{
+	bool good = true;
+
+	for (size_t i = 0; i < earlier->count && good; i++) {
+		const struct sheet_row *r = &earlier->rows[i];
+
+		if (r->settled && !inherit(s, r))
+			good = add_row(s, *r, r->line);
+	}
+	return good;
+}
+
 struct tally sheet_tally(const struct sheet *s, const struct request *q)
 {
 	struct tally t = { 0 };
@@ -183,6 +209,14 @@ struct tally sheet_tally(const struct sheet *s, const struct request *q)
 	for (size_t i = 0; i < s->count; i++)
 		tally_add(&t, q, s->rows[i].word);
 	return t;
+}
+
+bool sheet_is_settled(const struct sheet *s)
+{
+	for (size_t i = 0; i < s->count; i++)
+		if (!s->rows[i].settled)
+			return false;
+	return true;
 }
 
 enum sheet_verdict sheet_judge(const struct sheet *s, const struct request *q)
@@ -193,9 +227,7 @@ enum sheet_verdict sheet_judge(const struct sheet *s, const struct request *q)
 	if (!s->unequal && !s->uncovered &&
 	    request_is_met(q, t.asked, t.ok, s->partial))
 		return SHEET_MET;
-	for (size_t i = 0; i < s->count; i++)
-		open |= !s->rows[i].settled;
-	return open ? SHEET_OPEN : SHEET_FAILED;
+	return open || !sheet_is_settled(s) ? SHEET_OPEN : SHEET_FAILED;
 }
 
 static void print_line(const char *line, bool terminal, struct buf *out)

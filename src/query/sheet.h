@@ -45,13 +45,18 @@ bool MUST_CHECK sheet_read(struct sheet *s, char *text);
  * no way to succeed. Returns false when out of memory. */
 bool MUST_CHECK sheet_keep_missing(struct sheet *s, const struct request *q,
 				   const struct sheet_row *earlier, size_t n);
-/* Returns whether the row's member is recognized by its name alone. */
-bool sheet_may_move(const struct sheet_row *r);
+/* Appends the members whose rows are not settled to the text of a group. */
+void sheet_group_open(const struct sheet *s, struct buf *group);
+/* Adds the settled rows of an earlier sheet, after a round of that group. */
+bool MUST_CHECK sheet_keep_settled(struct sheet *s,
+				   const struct sheet *earlier);
 /* Returns NULL if the results of a ping show that the member of that row is
  * back as a new run, and otherwise its result for --await-restart. */
 const char *sheet_judge_restart(const struct sheet *pings,
 				const struct sheet_row *before);
 struct tally sheet_tally(const struct sheet *s, const struct request *q);
+/* Returns whether waiting would change no row. */
+bool sheet_is_settled(const struct sheet *s);
 /* Decides the exit status. SHEET_OPEN is a failure that waiting may resolve. */
 enum sheet_verdict sheet_judge(const struct sheet *s, const struct request *q);
 /* Appends the lines for stdout. The columns fit all members of `whole`. */

@@ -32,6 +32,8 @@ struct census {
 	int64_t start_ms;
 	bool certain; /* as in the snapshot */
 	bool crawls;
+	bool patient;  /* it uses the configured timeouts */
+	bool slow;     /* a member's neighbor has not answered in time */
 	bool unlisted; /* a live machine was found that no seed lists */
 	struct records machines; /* by name */
 	/* Sorted by address. MEMBER_PASSED: not a daemon; MEMBER_DEAD: a member
@@ -115,11 +117,12 @@ static void keep_view(struct probe *p, const struct msg_view *v)
  * not use up the time that a round has for the members. */
 static int64_t patience_ms(const struct census *c, const struct probe *p)
 {
-	if (c->depth == CENSUS_SINGLE && !(p->absent && c->certain))
-		return c->dial_ms;
 	if (c->depth == CENSUS_SEARCH && p->absent &&
 	    clock_ms() > c->start_ms + ABSENT_MS)
 		return 0;
+	if ((c->depth == CENSUS_SINGLE || c->patient) &&
+	    !(p->absent && c->certain))
+		return c->dial_ms;
 	return p->linked ? LINKED_MS : CONNECT_MS;
 }
 
@@ -234,6 +237,7 @@ static void absorb(struct census *c, struct probe *v, size_t n,
 	size_t sorted = records_of(&c->members).n;
 
 	for (struct probe *p = v; p < v + n; p++) {
+		c->slow |= p->linked && p->error == ERR_TIMEOUT;
 		if (p->linked && !addr_equal(&p->addr, &p->found.id.addr))
 			add_silent(c, p);
 		if (p->error != ERR_OK || !add_found(c, p, sorted) ||
@@ -342,16 +346,45 @@ static enum err conclude(struct census *c, struct snapshot *out)
 	return c->members.failed ? ERR_NOMEM : ERR_OK;
 }
 
+/* Reads the seeds' list into *out, and searches for the machines that it lacks.
+ */
+static enum err attempt(struct census *c, struct snapshot *out)
+{
+	struct snapshot_options how = *c->options;
+	bool single = c->depth == CENSUS_SINGLE;
+	enum err e;
+
+	if (single || (c->depth > CENSUS_LISTED && c->machines.n > 0))
+		how.deadline_ms =
+			c->patient ? INT64_MAX : clock_ms() + SEEDS_MS;
+	e = snapshot_take(out, &how);
+	out->searched = how.deadline_ms != 0;
+	c->certain = out->certain;
+	c->start_ms = clock_ms();
+	c->crawls = !c->certain && !single;
+	c->members.len = 0;
+	c->unlisted = false;
+	buf_add(&c->members, out->members, out->count * sizeof *out->members);
+	mark_present(c);
+	if (e == ERR_OK && out->searched)
+		e = search(c);
+	if (e == ERR_OK && c->unlisted && !c->crawls && !single) {
+		c->crawls = true;
+		e = search(c);
+	}
+	return e;
+}
+
+/* The first attempt has short timeouts. If neither the seeds nor a linked
+ * member meet them, the line is probably slow, and the second has longer ones.
+ */
 enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 		     struct bytes machines, enum census_depth depth)
 {
-	struct snapshot_options how = *o;
 	struct census c = { .options = o,
 			    .depth = depth,
-			    .start_ms = clock_ms(),
 			    .greeting = { o->keys, CHANNEL_TO_PEER },
 			    .dial_ms = o->config->overlay.dial_timeout_ms };
-	bool single = depth == CENSUS_SINGLE;
 	struct buf known = { 0 };
 	enum err e;
 
@@ -359,22 +392,14 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 		buf_add(&known, &m, sizeof m);
 	c.machines = records_of(&known);
 	sort(c.machines, snapshot_by_name);
-	if (single || (depth > CENSUS_LISTED && c.machines.n > 0))
-		how.deadline_ms = clock_ms() + SEEDS_MS;
-	e = snapshot_take(out, &how);
-	c.certain = out->certain;
-	c.crawls = !c.certain && !single;
-	buf_add(&c.members, out->members, out->count * sizeof *out->members);
-	mark_present(&c);
-	if (e == ERR_OK && how.deadline_ms != 0)
-		e = search(&c);
-	if (e == ERR_OK && c.unlisted && !c.crawls && !single) {
-		c.crawls = true;
-		e = search(&c);
+	e = attempt(&c, out);
+	if (e == ERR_OK && c.slow && !c.certain) {
+		snapshot_free(out);
+		c.patient = true;
+		e = attempt(&c, out);
 	}
 	if ((conclude(&c, out) != ERR_OK || known.failed) && e == ERR_OK)
 		e = ERR_NOMEM;
-	out->searched = how.deadline_ms != 0;
 	if (e != ERR_OK)
 		snapshot_free(out);
 	buf_free(&known);

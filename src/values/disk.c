@@ -394,13 +394,11 @@ bool values_sync(struct values *v, uint64_t serial)
 	return false;
 }
 
-bool disk_sync_value(struct values *v, struct plain_text key, struct waker *w)
+bool disk_await(struct values *v, uint64_t serial, struct waker *w)
 {
 	int64_t deadline_ms = clock_ms() + VALUES_STALL_MS;
-	uint64_t serial = table_find(hub_lock_values(v->me->hub), key)->serial;
 	char trouble[sizeof v->trouble];
 
-	hub_unlock_values(v->me->hub);
 	while (!values_sync(v, serial))
 		if (disk_trouble(v, trouble) || clock_ms() >= deadline_ms ||
 		    waker_sleep(w, clock_ms() + SYNC_POLL_MS) == ERR_STOPPED)

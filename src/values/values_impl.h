@@ -1,5 +1,5 @@
-/* Shared by lifecycle.c (the thread), reads.c, hook_state.c, writes.c, disk.c
- * and watch.c, each of which calls only those after it. */
+/* Shared by lifecycle.c (the thread), reads.c, hook_state.c, view.c, writes.c,
+ * disk.c and watch.c, each of which calls only those after it. */
 #ifndef VALUES_VALUES_IMPL_H
 #define VALUES_VALUES_IMPL_H
 
@@ -62,11 +62,11 @@ bool disk_commit(struct values *v, struct bytes records);
 int64_t disk_work(struct values *v, bool closing);
 /* Returns whether the disk fails or stalls, and why. Any thread. */
 bool disk_trouble(struct values *v, char out[sizeof v->trouble]);
-/* Waits briefly until the record of a key in the table is on disk, and returns
+/* Waits briefly until the change with that serial is on disk, and returns
  * whether it is. Any thread. */
-bool disk_sync_value(struct values *v, struct plain_text key, struct waker *w);
+bool disk_await(struct values *v, uint64_t serial, struct waker *w);
 
-/* --- hook_state.c --- */
+/* --- view.c --- */
 
 /* Implements member.view_values. */
 void values_view(struct values *v, const struct msg_look *m,

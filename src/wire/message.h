@@ -364,6 +364,8 @@ struct msg_look {
 	struct hash id;
 	bool applied; /* asks for the value hook's state, with details */
 	bool fresh;   /* with that: the asker has just written the record */
+	struct plain_text keys; /* further ones, each after a space */
+	struct hash sum;        /* the XOR of the ids of their records */
 };
 
 #define APPLY_OUTPUT_MAX 1024 /* the end of what a failed hook has printed */
@@ -378,6 +380,10 @@ enum apply_state {
 };
 
 /* What a daemon sees: its neighbors, or some of the peers a seed lists. */
+/* A View has one letter for each further key of the Look: by enum apply_state,
+ * and then one for `unchanged`. */
+#define STATE_LETTERS "narwfu"
+
 struct msg_view {
 	struct identity id;
 	char version[NETWORK_MAX]; /* of the program; or empty */
@@ -412,6 +418,7 @@ struct msg_view {
 	struct plain_text output; /* base64 */
 	bool retries;             /* the hook will run again */
 	/* Since 0.6.0, for `applied`: */
+	struct plain_text states; /* see STATE_LETTERS; also without it */
 	struct plain_text keys; /* some failed keys, with spaces between them */
 	uint64_t failing_ms;    /* since the first of these failures */
 	bool unchanged; /* the hook did not run, because the data is the same */

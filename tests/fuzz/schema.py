@@ -250,7 +250,8 @@ SCHEMA = {
               "hook": word("no-hook", "applied", "running", "waiting", "failed"),
               "failed": integer(0, SEQ_MAX), "waiting": integer(0, SEQ_MAX), "total": hash_,
               "key": text, "status": integer(0, 255), "output": text, "retries": boolean,
-              "keys": text, "failing_ms": integer(0, SEQ_MAX), "unchanged": boolean}),
+              "keys": text, "failing_ms": integer(0, SEQ_MAX), "unchanged": boolean,
+              "states": text}),
     "Query": ({"name": name, "within_ms": integer(0, 86400000)},
               {"data": text, "no_cancel": boolean}),
     "Answer": ({"verdict": word("ok", "failed", "timeout", "no-handler",
@@ -279,8 +280,8 @@ def schema_of(m):
         return {**must, **ANSWER} if "period_ms" in m else must, may
     if kind == "Look":
         must, may = LOOK_FOR if "origin" in m else LOOK
-        may = {**may, "applied": boolean, "fresh": boolean}
-        return {**must, **LOOK_VALUE} if "key" in m else must, may
+        return {**must, **LOOK_VALUE} if "key" in m else must, {**may, "applied": boolean, "fresh": boolean,
+              "keys": text, "sum": hash_}
     if kind in ("getData", "Not Found"):
         must = BY_ID if "id" in m else BY_RANGES
         return must, {"graft": boolean} if kind == "getData" else GAP

@@ -111,7 +111,7 @@ def test_a_success_of_an_earlier_round_does_not_count(net, has_key):
     terminal = after_a_round(net, a, has_key, "--put", "app.k", "1", "--applied")
     (a.directory / "broken").touch()
     assert a.run("--to", "rerun").returncode == 0
-    terminal.wait("waiting for 1 of 2 members, 1 failed", 60)
+    a.wait_status(values_failed=1)
     release()
     assert terminal.process.wait(60) == 1
     terminal.wait(rf"a  {a.listen}  failed")

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define APPLIED_KEYS_MAX 1000 /* without earlier deletions */
-#define GRACE_MS 1000 /* beyond --wait, for the last answers */
+#define ROUND_MAX_MS 8000
 /* From the start of one round to that of the next; it doubles. */
 #define PACE_FIRST_MS 125
 #define FRESH_MS 200 /* older answers are confirmed before a success */
@@ -89,8 +89,8 @@ static void show_progress(const struct request *q)
 	query_show(latest.count > 0 ? text : "");
 }
 
-/* Asks all members again, so that no success of an earlier round counts. If the
- * round fails, *why has the reason, and the earlier results stay. */
+/* Asks the group, or all members, and replaces their results. If the round
+ * fails, *why has the reason, and the earlier results stay. */
 static int ask_round(struct options *o, struct request *q, struct buf *why)
 {
 	struct sheet next = { 0 };
@@ -104,7 +104,8 @@ static int ask_round(struct options *o, struct request *q, struct buf *why)
 	buf_reset(why);
 	if (status != EXIT_DONE) {
 		buf_str(why, buf_said(&next.notes));
-	} else if (!sheet_keep_missing(&next, q, latest.rows, latest.count)) {
+	} else if ((q->group != NULL && !sheet_keep_settled(&next, &latest)) ||
+		   !sheet_keep_missing(&next, q, latest.rows, latest.count)) {
 		buf_str(why, err_text(ERR_NOMEM));
 		status = EXIT_FAILED;
 	} else {
@@ -116,22 +117,33 @@ static int ask_round(struct options *o, struct request *q, struct buf *why)
 	return status;
 }
 
-/* Runs a round that waits for pending members. The others may have changed
- * meanwhile, so a late success is checked by a round that does not wait. */
-static int await_round(struct options *o, struct request *q, int64_t end_ms,
-		       struct buf *why)
+/* Runs a round that waits for pending members. After the first, the others are
+ * left alone. */
+static int await_open(struct options *o, struct request *q, bool first,
+		      int length_ms, struct buf *why)
 {
-	int64_t start_ms = clock_ms();
-	int status;
+	struct buf group = { 0 };
+	int status = EXIT_DONE;
 
-	o->wait_ms = clock_left(end_ms) + 1; /* for the daemon */
-	q->repeat_until_ms =
-		start_ms + clock_sooner(REQUEST_ROUND_MS, clock_left(end_ms));
-	status = ask_round(o, q, why);
-	if (status != EXIT_DONE || sheet_judge(&latest, q) != SHEET_MET ||
-	    clock_ms() - start_ms <= FRESH_MS || clock_ms() >= end_ms)
-		return status;
+	sheet_group_open(&latest, &group);
+	q->group = first ? NULL : buf_text(&group);
+	q->repeat_until_ms = clock_ms() + length_ms;
+	if (first || group.len > 0)
+		status = ask_round(o, q, why);
+	q->group = NULL;
 	q->repeat_until_ms = 0;
+	buf_free(&group);
+	return status;
+}
+
+/* Asks all members about all keys, so that no earlier success counts. That may
+ * go beyond --wait by the time for one dial. */
+static int check_all(struct options *o, struct request *q, struct buf *why)
+{
+	int64_t least_ms = clock_ms() + o->config.overlay.dial_timeout_ms;
+
+	if (q->deadline_ms < least_ms)
+		q->deadline_ms = least_ms;
 	return ask_round(o, q, why);
 }
 
@@ -139,20 +151,36 @@ static int await_round(struct options *o, struct request *q, int64_t end_ms,
  * restart of the daemon or the seeds. Returns the status of the last one. */
 static int repeat_rounds(struct options *o, struct request *q, struct buf *why)
 {
-	int64_t end_ms = q->deadline_ms;
+	int64_t begun_ms = clock_ms(), end_ms = q->deadline_ms;
 
-	q->deadline_ms += GRACE_MS;
 	for (int pace = PACE_FIRST_MS;;
-	     pace = clock_sooner(2 * pace, REQUEST_ROUND_MS)) {
+	     pace = clock_sooner(2 * pace, ROUND_MAX_MS / 2)) {
 		int64_t start_ms = clock_ms();
-		int status;
+		int length_ms = clock_sooner((int)(start_ms - begun_ms),
+					     ROUND_MAX_MS),
+		    status;
+		bool first = pace == PACE_FIRST_MS, over, fresh;
 
+		if (length_ms < REQUEST_ROUND_MS)
+			length_ms = REQUEST_ROUND_MS;
 		show_progress(q);
-		status = await_round(o, q, end_ms, why);
-		if (clock_ms() >= end_ms ||
-		    (status == EXIT_DONE ? sheet_judge(&latest, q) != SHEET_OPEN
-					 : latest.count == 0))
+		o->wait_ms = clock_left(end_ms) + 1; /* for the daemon */
+		status = await_open(o, q, first,
+				    clock_sooner(length_ms, clock_left(end_ms)),
+				    why);
+		if (status != EXIT_DONE && latest.count == 0)
 			return status;
+		over = clock_ms() >= end_ms;
+		fresh = first && clock_ms() - start_ms <= FRESH_MS;
+		if (over ||
+		    (status == EXIT_DONE && sheet_is_settled(&latest))) {
+			if (over || !fresh)
+				status = check_all(o, q, why);
+			if (clock_ms() >= end_ms ||
+			    (status == EXIT_DONE &&
+			     sheet_judge(&latest, q) != SHEET_OPEN))
+				return status;
+		}
 		poll(NULL, 0,
 		     clock_sooner(clock_left(start_ms + pace) + YIELD_MS,
 				  clock_left(end_ms)));

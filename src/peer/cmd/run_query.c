@@ -63,16 +63,12 @@ static void ping_open(const struct batches *b, const struct sheet *s,
 	struct request q = { .name = CONFIG_QUERY_PING };
 	struct buf group = { 0 }, names = { 0 };
 
-	for (size_t i = 0, named = 0; i < s->count; i++) {
-		const struct sheet_row *r = &s->rows[i];
-
-		if (r->settled)
-			continue;
-		request_add_member(&group, &r->member, false);
-		request_add_member(&group, &r->member, sheet_may_move(r));
-		census_add_member(&names, &named, "waiting for the restart of ",
-				  &r->member);
-	}
+	sheet_group_open(s, &group);
+	for (size_t i = 0, named = 0; i < s->count; i++)
+		if (!s->rows[i].settled)
+			census_add_member(&names, &named,
+					  "waiting for the restart of ",
+					  &s->rows[i].member);
 	query_show(buf_said(&names));
 	brief = *b->options;
 	brief.wait_ms = PING_MS;
