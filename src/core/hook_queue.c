@@ -9,9 +9,12 @@
 #define BATCH_QUIET_MS 200
 #define BATCH_WAIT_MAX_MS 5000
 #define REPEATS_MAX 3 /* of interrupted runs, and of echoes */
-/* A reload or stop this soon after a failed run is an echo: the hook may have
- * caused it, so repeating the run could go on for ever. */
+/* A reload this soon after a repeated run has failed is an echo: the hook may
+ * have caused it, so repeating the run could go on for ever. */
 #define ECHO_MS 5000
+/* A failed run counts as interrupted until the daemon has survived it for this
+ * long, because the hook may have asked for a restart. */
+#define SURVIVE_MS 30000
 
 #define BLOCKED_TEXT                                                       \
 	"[the daemon stopped during or just after 3 runs in a row; write " \
@@ -225,7 +228,8 @@ static bool admit_reload(struct hook_queue *q, int64_t now_ms)
 {
 	const struct task *t = q->lists[TASKS_RUNNING];
 
-	if (q->failed == 0 || (now_ms >= q->echo_ms && !has_failed(t)))
+	if (q->failed == 0 ||
+	    (now_ms >= q->echo_ms && (t == NULL || t->from == TASKS_CHANGED)))
 		q->echoes = 0;
 	if (q->echoes == REPEATS_MAX)
 		return false;
@@ -266,14 +270,17 @@ void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 	}
 }
 
-void hook_queue_stop(struct hook_queue *q, int64_t now_ms)
+/* Clears the counts of starts once the daemon has survived the failures. */
+static void note_survival(struct hook_queue *q, int64_t now_ms)
 {
-	for (struct task *t = q->failures; t != NULL && now_ms < q->echo_ms;
-	     t = t->failure.next)
-		if (t->from != TASKS_RETRY && t->mark != MARK_UNFINISHED &&
-		    t->list != TASKS_BLOCKED)
-			set_mark(q, t->slot,
-				 t->mark + (t->starts + 1) * MARK_STARTED);
+	if (q->survived_ms == 0 || now_ms < q->survived_ms)
+		return;
+	q->survived_ms = 0;
+	for (struct task *t = q->failures; t != NULL; t = t->failure.next) {
+		t->starts = 0;
+		if (t->list < TASKS_BLOCKED)
+			set_mark(q, t->slot, MARK_UNFINISHED);
+	}
 }
 
 /* Returns the mark for a deletion that its old mark would settle. That mark may
@@ -302,13 +309,13 @@ static void place(struct hook_queue *q, struct task *t, bool written,
 	bool exhausted = v->handled >= REPEATS_MAX * MARK_STARTED &&
 			 mark_starts(v, mark_of(v, q->salt)) > 0;
 
-	if (exhausted && !written) {
+	if (exhausted && !written && !v->ran) {
 		t->mark = v->handled % MARK_STARTED;
 		set_failure(q, t, &blocked, now_ms);
 		move(q, t, TASKS_BLOCKED);
 		return;
 	}
-	if (exhausted)
+	if (exhausted && written)
 		set_mark(q, t->slot, MARK_UNFINISHED);
 	if (t->list == TASKS_HELD || t->list == TASKS_BLOCKED ||
 	    (written &&
@@ -327,6 +334,8 @@ static bool take_in(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 
 	if (!v->ran && mark_settles_deletion(v))
 		set_mark(q, slot, review_deletion(q, v, written));
+	else if (written && v->first && !v->late && !q->marks_lost)
+		v->ran |= v->handled == MARK_NONE; /* there was none */
 	if (!running && is_applied(q, slot)) {
 		v->unchanged |= written && v->handled != MARK_NONE;
 		if (t != NULL)
@@ -388,6 +397,7 @@ bool hook_queue_update(struct hook_queue *q, int64_t now_ms)
 		q->seen = q->table->serial;
 	if (q->released && q->table->complete && !q->short_of_memory)
 		q->marks_lost = false;
+	note_survival(q, now_ms);
 	update_retries(q, now_ms);
 	return false;
 }
@@ -469,7 +479,8 @@ static void begin_task(struct hook_queue *q, struct task *t,
 	if (remove_if_done(q, t))
 		return;
 	t->mark = mark_of(v, q->salt);
-	t->starts = mark_starts(v, t->mark);
+	if (!v->ran || mark_starts(v, t->mark) == 0) /* once in a process */
+		t->starts = mark_starts(v, t->mark);
 	t->from = t->list;
 	t->then = TASKS_FAILED;
 	v->ran = true;
@@ -514,8 +525,9 @@ static void end_task(struct hook_queue *q, struct task *t,
 		set_mark(q, t->slot, t->mark);
 		clear_failure(q, t);
 	} else if (failed) {
-		set_mark(q, t->slot, MARK_UNFINISHED);
 		set_failure(q, t, end, now_ms);
+		if (t->from != TASKS_CHANGED)
+			q->echo_ms = now_ms + ECHO_MS;
 	} else if (end->result == RUN_ABANDONED) {
 		set_mark(q, t->slot,
 			 t->starts > 0 ? t->mark + t->starts * MARK_STARTED
@@ -538,8 +550,8 @@ static void end_task(struct hook_queue *q, struct task *t,
 void hook_queue_end(struct hook_queue *q, const struct run_end *end,
 		    int64_t now_ms)
 {
-	if (end->result == RUN_FAILED)
-		q->echo_ms = now_ms + ECHO_MS;
+	if (end->result == RUN_FAILED && q->survived_ms == 0)
+		q->survived_ms = now_ms + SURVIVE_MS;
 	for (struct task *t = q->lists[TASKS_RUNNING], *next; t != NULL;
 	     t = next) {
 		next = t->next;

@@ -82,6 +82,7 @@ struct hook_queue {
 	int64_t pause_ms;   /* between them */
 	bool short_of_memory; /* the last update ran out of memory */
 	int64_t echo_ms;      /* see ECHO_MS: when that period ends */
+	int64_t survived_ms;  /* see SURVIVE_MS: likewise; or 0 */
 	unsigned echoes;      /* reloads in a row that have repeated runs */
 	size_t output_bytes;  /* of all tasks */
 };
@@ -96,8 +97,6 @@ void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 bool hook_queue_update(struct hook_queue *q, int64_t now_ms);
 /* Ends the wait after the start. */
 void hook_queue_release(struct hook_queue *q);
-/* Counts a stop of the daemon against the runs that have just failed. */
-void hook_queue_stop(struct hook_queue *q, int64_t now_ms);
 
 /* Returns when the next run is due, or INT64_MAX. */
 int64_t hook_queue_due_ms(const struct hook_queue *q, int64_t now_ms);

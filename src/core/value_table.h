@@ -33,7 +33,7 @@ struct value {
 	unsigned cell : 4;  /* within the bucket */
 	bool was_local : 1; /* this process wrote an earlier one */
 	bool late : 1;      /* one came before this machine had caught up */
-	bool ran : 1;       /* this process has run the hook for the key */
+	bool ran : 1;       /* this process knows the hook's last run */
 	uint8_t encoded[];
 };
 

@@ -204,8 +204,6 @@ void value_hook_end(struct hooks *h)
 		return;
 	values_unwatch(h->me->values, &h->values.watch);
 	end_run(h, &(struct run_end){ .result = RUN_ABANDONED });
-	hook_queue_stop(values_lock_hook(h->me->values), clock_ms());
-	values_unlock_hook(h->me->values);
 }
 
 void hooks_repeat_failed(struct hooks *h)

@@ -356,9 +356,8 @@ static enum err start_parts(struct peer *p, struct buf *why)
 				    .printed = p->run.resume != NULL
 						       ? on_printed
 						       : NULL };
-	bool values_lost = p->run.start.journaled &&
-			   state_has(me->state, "messages.db") &&
-			   !state_has(me->state, "values.db");
+	bool used =
+		p->run.start.journaled && state_has(me->state, "messages.db");
 	enum err e = output_start(&p->output, &oc);
 
 	if (e == ERR_OK && p->profile.has_log)
@@ -366,7 +365,7 @@ static enum err start_parts(struct peer *p, struct buf *why)
 	if (e == ERR_OK && p->run.start.journaled)
 		e = journal_open(me, why);
 	if (e == ERR_OK && p->run.start.values)
-		e = values_open(me, p->run.start.journaled, values_lost, why);
+		e = values_open(me, p->run.start.journaled, used, why);
 	if (e == ERR_OK && p->run.start.values)
 		e = absence_new(&p->absence, me);
 	if (e == ERR_OK && p->profile.has_hooks)

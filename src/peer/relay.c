@@ -5,7 +5,6 @@
 #include "io/admin/control.h"
 #include "io/os/clock.h"
 #include "map/map.h"
-#include "member/hub.h"
 #include "member/report.h"
 #include "peer/cmd/doctor.h"
 #include "peer/cmd/list.h"
@@ -293,7 +292,6 @@ static int run_request(struct client *c, const struct request *q,
 		       struct buf *lines, struct buf *notice)
 {
 	struct round_options how = { .snapshot = report_snapshot_options(c->me),
-				     .own = hub_self(c->me->hub).addr,
 				     .signer = c->me->signer };
 	struct buf machines = { 0 };
 	int status = EXIT_UNREACHABLE;

@@ -165,9 +165,11 @@ void call_query(struct caller *c, struct waker *w, struct result *r)
 	bool is_long = clock_left(q->deadline_ms) > QUERY_MS_MAX;
 	struct msg_liveliness_reply offer = { 0 };
 	struct talk t;
+	enum err e = call_dial(c, w, &r->member, &t);
 
 	r->word = "unreachable";
-	if (call_dial(c, w, &r->member, &t) != ERR_OK)
+	r->closed = e == ERR_REFUSED;
+	if (e != ERR_OK)
 		return;
 	r->word = announce(c, &t, &r->member.id, &offer);
 	if (r->word == NULL &&

@@ -393,9 +393,12 @@ static void ask_until_done(struct receipt *r, struct waker *w)
 
 	while (!is_complete(r) && r->result->word == NULL && !r->no_values &&
 	       clock_ms() < deadline_ms && !waker_stopped(w)) {
-		if (!connected)
-			connected = call_dial(r->caller, w, &r->result->member,
-					      &t) == ERR_OK;
+		enum err e = connected ? ERR_OK
+				       : call_dial(r->caller, w,
+						   &r->result->member, &t);
+
+		connected = e == ERR_OK;
+		r->result->closed = e == ERR_REFUSED && !r->answered;
 		if (connected && !ask(r, &t)) {
 			talk_close(&t);
 			connected = false;

@@ -112,15 +112,15 @@ static bool hides_machine(const struct round *r, const struct result *result)
 	return true;
 }
 
-/* Returns whether an unreachable member has the name of a machine that is asked
- * at another address. It is that machine's earlier run, or a pipeline there. */
+/* Returns whether a member has ended, and has the name of a machine that is
+ * asked at another address. It was that machine's earlier run, or a pipeline
+ * there. A silent one could be a clone that still runs. */
 static bool is_superseded(const struct round *r, const struct task *t)
 {
 	const struct member_record *m = &t->result.member;
 	struct member_record known;
 
-	if (t->machine ||
-	    (!t->result.closed && strcmp(t->result.word, "unreachable") != 0) ||
+	if (t->machine || !t->result.closed ||
 	    !machine_find(r->options->machines, m->about, &known))
 		return false;
 	for (size_t i = 0; i < r->list.count; i++)
@@ -169,23 +169,15 @@ static void finish(struct round *r, struct task *t, struct buf *lines)
 	result_free(&t->result);
 }
 
-/* Asks for the table that the selected members must have: that of the local
- * daemon or, if there is none, those of all other members. */
+/* Asks the unselected members for their tables, if that of the local daemon is
+ * unknown. */
 static void submit_witnesses(struct round *r)
 {
-	struct member_record own = { .id.addr = r->options->own };
-	bool has_own = own.id.addr.port != 0, asked = false;
-
-	for (size_t i = 0; i < r->list.count; i++) {
-		const struct member_record *m = &r->list.members[i];
-
-		if (request_selects(r->caller.request, m))
-			asked |= snapshot_by_address(m, &own) == 0;
-		else if (!has_own)
-			submit(r, m, true);
-	}
-	if (has_own && !asked)
-		submit(r, &own, true);
+	if (machines_total(r->options->machines) != NULL)
+		return;
+	for (size_t i = 0; i < r->list.count; i++)
+		if (!request_selects(r->caller.request, &r->list.members[i]))
+			submit(r, &r->list.members[i], true);
 }
 
 /* Submits the members first, so that absent machines take no thread of theirs.
@@ -216,20 +208,19 @@ static bool is_partial(const struct round *r)
 	return r->list.doubt != NULL && !r->list.searched;
 }
 
-/* Returns whether two members hold different values, or those of the local
- * daemon are unknown. */
+/* Returns whether two members hold different values. The local daemon is one of
+ * them, also if it is not selected. */
 static bool tables_differ(const struct round *r)
 {
-	const struct result *first = NULL;
+	const uint8_t *first = selection_is_given(r->caller.request->selection)
+				       ? machines_total(r->options->machines)
+				       : NULL;
 
 	for (const struct task *t = r->tasks; t < r->tasks + r->total; t++) {
-		if (t->witness && r->options->own.port != 0 &&
-		    strcmp(t->result.word, "unreachable") == 0)
-			return true;
 		if (!t->result.has_counts)
 			continue;
-		first = first != NULL ? first : &t->result;
-		if (memcmp(&first->total, &t->result.total, HASH_BYTES) != 0)
+		first = first != NULL ? first : t->result.total.b;
+		if (memcmp(first, &t->result.total, HASH_BYTES) != 0)
 			return true;
 	}
 	return false;
@@ -343,7 +334,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	    !selection_check(q->selection, &r.list, summary))
 		e = ERR_RANGE;
 	if (e == ERR_OK)
-		e = pool_start(&r.pool, "ask", CALLS_MAX, count + 1);
+		e = pool_start(&r.pool, "ask", CALLS_MAX, count);
 	if (e == ERR_OK) {
 		sem_init(&r.caller.dials, 0, DIALS_MAX);
 		sem_init(&r.caller.absent_dials, 0, DIALS_MAX);

@@ -12,7 +12,6 @@
 struct round_options {
 	struct snapshot_options snapshot;
 	struct bytes machines;       /* their records */
-	struct addr own; /* the daemon of the asker's machine; or port 0 */
 	const struct signer *signer; /* or NULL */
 	/* May take the lines so far. Runs in the calling thread; or NULL. */
 	void (*progress)(struct buf *lines, size_t done, size_t total);

@@ -3,12 +3,15 @@
 
 #include "io/os/clock.h"
 #include "io/os/files.h"
+#include "io/os/state.h"
 
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <unistd.h>
 
 #define ALONE_POLL_MS 250
+#define LOST_FILE "values.lost"
 
 /* Completes the table if no other machine exists. Returns whether that may yet
  * happen. */
@@ -84,7 +87,24 @@ static void values_free(struct values *v)
 	free(v);
 }
 
-enum err values_open(struct member *me, bool persistent, bool lost,
+/* Opens values.db. If it is missing although the machine is not new, a marker
+ * says so across restarts, until the new file is complete. */
+static enum err open_file(struct values *v, bool used, struct buf *why)
+{
+	struct state *s = v->me->state;
+	bool lost = used && !state_has(s, "values.db");
+	enum err e;
+
+	if (lost)
+		(void)!state_write(s, LOST_FILE, "", 0);
+	e = disk_open(v, why);
+	if (v->disk.state == SAVED_COMPLETE)
+		(void)unlink(state_path(s, LOST_FILE));
+	v->hook.marks_lost |= lost || state_has(s, LOST_FILE);
+	return e;
+}
+
+enum err values_open(struct member *me, bool persistent, bool used,
 		     struct buf *why)
 {
 	struct values *v = calloc(1, sizeof *v);
@@ -96,7 +116,7 @@ enum err values_open(struct member *me, bool persistent, bool lost,
 	v->table = v->hook.table = hub_lock_values(me->hub);
 	hook_queue_configure(&v->hook, &me->config->hooks,
 			     me->config->peer.about.name, clock_ms());
-	v->hook.marks_lost = !persistent || lost;
+	v->hook.marks_lost = !persistent;
 	hub_unlock_values(me->hub);
 	v->persistent = persistent;
 	v->busy_ms = v->alarm_ms = INT64_MAX;
@@ -107,7 +127,7 @@ enum err values_open(struct member *me, bool persistent, bool lost,
 	e = v->wake_fd >= 0 ? ERR_OK : ERR_SYSTEM;
 	hub_observe_values(me->hub, values_notify, v);
 	if (e == ERR_OK && persistent)
-		e = disk_open(v, why);
+		e = open_file(v, used, why);
 	if (e == ERR_OK)
 		e = thread_start(&v->thread, run, v, "values");
 	if (e != ERR_OK) {

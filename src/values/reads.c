@@ -2,6 +2,7 @@
 #include "values/values_impl.h"
 
 #include "io/os/clock.h"
+#include "wire/machine.h"
 
 static bool copy_value(struct values *v, const char *key, struct buf *out)
 {
@@ -37,6 +38,13 @@ bool values_select(struct values *v, uint64_t *position,
 		buf_add(out, table_at(t, slot)->encoded,
 			table_at(t, slot)->size);
 	more = *position < t->serial;
+	if (!more && *f->text == MACHINE_MARK) {
+		struct hash total = table_total(t);
+
+		record_add(out,
+			   &(struct record){ .key = text_of(MACHINES_TOTAL),
+					     .data = { total.b, HASH_BYTES } });
+	}
 	hub_unlock_values(v->me->hub);
 	return more;
 }

@@ -18,8 +18,8 @@ struct value_write;
 
 /* Sets me->values and restores the table, before the member starts. ERR_VERSION
  * with *why; ERR_NOMEM; ERR_SYSTEM with errno.
- * lost: the machine is not new, but has no values.db. */
-enum err MUST_CHECK values_open(struct member *me, bool persistent, bool lost,
+ * used: a daemon has run in its state_dir before. */
+enum err MUST_CHECK values_open(struct member *me, bool persistent, bool used,
 				struct buf *why);
 /* Saves the rest, once the member has stopped and no caller is left. */
 void values_close(struct member *me);

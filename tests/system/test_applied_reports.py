@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import signal
 
 import pytest
 from machine_helpers import is_listed
@@ -32,7 +33,9 @@ def test_a_missed_deletion_runs_although_its_mark_is_lost(net, loss):
     assert a.run("--delete", "app.k").returncode == 0
     shutil.rmtree(state)
     backup.rename(state)
-    b.up()
+    a.down()
+    b.up().restart()  # before it can catch up
+    a.up()
     roll_out(a, "app.k", "--all")
     assert began(b) == ["app.k=1", "app.k="]
 
@@ -106,6 +109,17 @@ def test_a_pipeline_that_ends_fails_nothing(net, has_key):
     assert Command(a, has_key, "--put", "app.k", "1", "--applied", "--json").end() == BOTH
     reader("a").kill()
     assert Command(a, has_key, "--query", "ping", "--json").end() == (0, ["a ok", "b ok"])
+
+
+def test_a_silent_clone_is_not_taken_for_an_earlier_run(net):
+    a, b = fleet(net, a={}, b={})
+    clone = with_hook(net, "clone", peer__name="b").up()
+    wait_until(lambda: is_listed(net, clone.listen), 30)
+    roll_out(a, "--all")
+    b.process.send_signal(signal.SIGSTOP)
+    done = a.run("--query", "ping", "--all")
+    b.process.send_signal(signal.SIGCONT)
+    assert done.returncode == 1 and b"2 of 3" in done.stderr
 
 
 def test_three_interrupted_runs_fail_the_key_until_it_is_written(net):

@@ -30,6 +30,7 @@ def test_each_member_is_back_before_the_next_and_the_own_machine_is_last(net, ha
     assert asked.process.running()
     a.up()
     assert asked.end() == (0, ["a ok", "b ok", "c ok"])
+    assert "restarted before the program had ended" in asked.process.err()
 
 
 @both_paths
@@ -41,6 +42,15 @@ def test_a_member_that_stays_away_or_never_leaves_stops_the_rollout(net, has_key
     wait_until(lambda: began(b), 30)
     b.process.kill()
     assert asked.end() == (1, ["a not-started", "b not-returned", "c not-restarted", "d failed"])
+
+
+@pytest.mark.slow
+def test_an_upgrade_may_change_the_selecting_tag(net):
+    a, b = fleet(net, a={}, b={"peer__tags": "v=1"})
+    asked = Command(a, True, *QUERY, "--tag=v=1", "--wait=1m")
+    wait_began(b, "query")
+    b.restart(peer__tags="v=2")
+    assert asked.end() == (0, ["b ok"])
 
 
 def test_it_needs_a_query(net):

@@ -120,9 +120,9 @@ static void rerun(const char *key)
 /* Events for the key "a": a digit writes that data, and `x` deletes it; `b`
  * begins a run, `s` and `f` end it with success or failure, and `i` interrupts
  * it; `l` reloads, `c` does so with another command, `r` is rerun, and `k`
- * kills and starts the daemon, and `t` does so after a clean stop. `a` abandons
- * a run, and `w` waits 5 s. After `u` the machine is catching up, and after `n`
- * it is new, too. `d` is the question of a write with --applied. */
+ * kills and starts the daemon. `a` abandons a run, `w` waits 5 s and `W` 30 s.
+ * After `u` the machine is catching up, and after `n` it is new, too. `d` is
+ * the question of a write with --applied. */
 static void play(const char *events)
 {
 	for (const char *e = events; *e != '\0'; e++) {
@@ -146,9 +146,9 @@ static void play(const char *events)
 		now_ms += *e == 'w' ? 5000 : 0;
 		catching_up |= *e == 'u' || *e == 'n';
 		table.complete &= *e != 'n';
-		if (*e == 't')
-			hook_queue_stop(updated(), now_ms);
-		if (*e == 'k' || *e == 't') {
+		now_ms += *e == 'W' ? 30000 : 0;
+		(void)updated();
+		if (*e == 'k') {
 			restart();
 			hook_queue_release(updated());
 		}
@@ -178,8 +178,9 @@ TEST(a_key_is_applied_only_if_its_last_run_has_succeeded_for_its_data)
 		{ APPLY_RUNNING, 1, false, "1b2fb" },
 		/* Deletions run unless it is known that they need not. */
 		{ APPLY_APPLIED, 0, false,
-		  "x xk xl nx nxk nxl 1bsxbsx 1bsxbsk" },
-		{ APPLY_WAITING, 0, true, "xr 1x xx ux uxk nxx nxkx 1bsxbskx" },
+		  "x 1x 1xd xk xl nx nxk nxl 1bsxbsx 1bsxbsk" },
+		{ APPLY_WAITING, 0, true,
+		  "xr u1x xx ux uxk nxx nxkx 1bsxbskx" },
 		/* A mark that may be from a backup proves no write. */
 		{ APPLY_APPLIED, 0, false, "1bsk1d 1bsku1 1bsu1d u1bsd xd" },
 		{ APPLY_WAITING, 0, true, "1bsku1d 1bsku21d nxd nxkd" },
@@ -187,16 +188,19 @@ TEST(a_key_is_applied_only_if_its_last_run_has_succeeded_for_its_data)
 		{ APPLY_FAILED, 1, false,
 		  "1blfblfblfblf 1bflbflbflbfl 1bwlfbwlfbwlfbwlf" },
 		{ APPLY_FAILED, 1, true,
-		  "1bflbflbflbflwl 1bfllllbfl 1bflbflbflbflr" },
+		  "1bflbflbflbflwl 1bflbflbflbfw1bfl 1bfllllbfl "
+		  "1bflbflbflbflr" },
 		{ APPLY_WAITING, 1, true, "1bflbflbflbfc" },
 		/* So does one that restarts it. */
 		{ APPLY_FAILED, 1, false,
-		  "1bkbkbk 1bitbitbit 1bftbftbft 1bkbkbkwlk 1bsxbkbkbk "
+		  "1bkbkbk 1bikbikbik 1bfwkbfwkbfwk 1bflbfkbflbfkbflbfk "
+		  "1bkbkbkwlk 1bsxbkbkbk "
 		  "1bk1bk1bk" },
 		{ APPLY_FAILED, 1, true, "1bkbkbk1 1bkbkbkr" },
 		{ APPLY_WAITING, 1, true, "1bkbkbk2 1bkbkbkc" },
 		{ APPLY_WAITING, 0, true,
-		  "1bkbk 1bkbk2bk 1bkbkbak 1bfwtbfwtbfwt 1bkbkbkrbkbk" },
+		  "1bkbk 1bkbk2bk 1bkbkbak 1bfWkbfWkbfWk 1bflbflbfk "
+		  "1bkbkbkrbkbk" },
 	};
 	char events[32];
 
@@ -226,7 +230,7 @@ QUEUE_TEST(marks_keep_their_stored_form)
 	assert_int_equal(table_at(&table, 0)->handled, 0x106fb1d50d3a83f9);
 	play("s");
 	assert_int_equal(table_at(&table, 0)->handled, 0x6fb1d50d3a83f9);
-	play("xbf");
+	play("xbfW");
 	assert_int_equal(table_at(&table, 0)->handled, 1);
 	play("lbs");
 	assert_int_equal(table_at(&table, 0)->handled, 0x800000000000000);

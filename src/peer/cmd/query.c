@@ -139,8 +139,6 @@ static int route(const struct options *o, const struct request *q,
 			query_show("asking through the local daemon ");
 		status = remote_ask(o, q, lines, summary);
 	} else {
-		if (q->applied && q->stamps.n == 0)
-			how.own = query_own_daemon(o);
 		how.snapshot.config = spread_seeds(c);
 		status = keys_start(&how.snapshot.keys, "peer",
 				    c->security.key_file);

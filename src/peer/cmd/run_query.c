@@ -29,6 +29,7 @@ struct batches {
 	struct sheet plan; /* the members at the start */
 	struct tally tally;
 	bool stopped;
+	size_t cut_off; /* members that restarted before they answered */
 	struct buf lines, summary;
 };
 
@@ -66,8 +67,7 @@ static void ping_open(const struct batches *b, const struct sheet *s,
 	sheet_group_open(s, &group);
 	for (size_t i = 0, named = 0; i < s->count; i++)
 		if (!s->rows[i].settled)
-			census_add_member(&names, &named,
-					  "waiting for the restart of ",
+			census_add_member(&names, &named, "waiting for ",
 					  &s->rows[i].member);
 	query_show(buf_said(&names));
 	brief = *b->options;
@@ -75,15 +75,38 @@ static void ping_open(const struct batches *b, const struct sheet *s,
 	brief.all = brief.all && query_own_daemon(&brief).port != 0;
 	brief.no_cancel = false;
 	query_describe(&brief, &q);
+	q.selection = (struct selection){ "", "" }; /* tags may change */
 	q.group = buf_said(&group);
 	(void)query_round(&brief, &q, pings);
 	buf_free(&group);
 	buf_free(&names);
 }
 
+/* Waits until the group is listed: a seed may have restarted with the last one.
+ * Also notes daemons that share a name with its members. */
+static void await_listing(const struct batches *b, struct sheet *group)
+{
+	int64_t end_ms = clock_ms() + b->options->wait_ms;
+
+	for (bool listed = false; !listed && clock_ms() < end_ms;) {
+		struct sheet pings = { 0 };
+
+		ping_open(b, group, &pings);
+		for (size_t i = 0; i < pings.count; i++)
+			for (size_t k = 0;
+			     pings.rows[i].twin && k < group->count; k++)
+				group->rows[k].twin |=
+					snapshot_by_name(&pings.rows[i],
+							 &group->rows[k]) == 0;
+		listed = pings.count >= group->count;
+		sheet_free(&pings);
+		(void)poll(NULL, 0, listed ? 0 : PAUSE_MAX_MS);
+	}
+}
+
 /* Waits until the members are back as new runs. A restart may have cut off the
  * answer, so `disconnected` can still become a success. */
-static void await_restarts(const struct batches *b, struct sheet *s)
+static void await_restarts(struct batches *b, struct sheet *s)
 {
 	int64_t end_ms = b->request->deadline_ms;
 	size_t open = 0;
@@ -107,6 +130,8 @@ static void await_restarts(const struct batches *b, struct sheet *s)
 
 			if (r->settled || (word != NULL && clock_ms() < end_ms))
 				continue;
+			b->cut_off +=
+				word == NULL && strcmp(r->word, "ok") != 0;
 			set_word(r, word != NULL ? word : "ok");
 			r->settled = true;
 			open--;
@@ -127,6 +152,8 @@ static int run_group(struct batches *b, struct sheet group, bool own)
 
 	for (size_t i = 0; i < group.count; i++)
 		request_add_member(&text, &group.rows[i].member, false);
+	if (b->options->await_restart)
+		await_listing(b, &group);
 	q->group = buf_text(&text);
 	q->deadline_ms = clock_ms() + b->options->wait_ms;
 	if (q->group != NULL)
@@ -213,6 +240,10 @@ static int run_batches(struct batches *b)
 	}
 	status = run_groups(b);
 	tally_text(&b->tally, q, "succeeded", &b->summary);
+	if (b->cut_off > 0)
+		buf_fmt(&b->summary,
+			"; warning: %zu restarted before the program had ended",
+			b->cut_off);
 	buf_str(&b->summary, buf_said(&plan->notes));
 	if (status == EXIT_DONE &&
 	    !request_is_met(q, b->tally.asked, b->tally.ok, plan->partial))
