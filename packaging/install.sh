@@ -107,14 +107,11 @@ put_programs() {
 
 # put_page FILE NAME
 put_page() {
-	local text target=$PREFIX/share/man/man${1##*.}/$2
+	local target=$PREFIX/share/man/man${1##*.}/$2
 	if [ -n "$uninstall" ]; then
 		remove "$target"
 	else
-		awk -f packaging/usage.awk src/io/settings/{options,tasks}.def "docs/man/$1" |
-			put 644 "$target"
-		text=$(scripts/manual.sh "$DESTDIR$target" "$P")
-		put 644 "$target" <<<"$text"
+		scripts/manual.sh "docs/man/$1" "$P" | put 644 "$target"
 	fi
 }
 

@@ -26,23 +26,6 @@ paths() {
 		src/io/settings/{options,profile}.h src/config/config.h
 }
 
-# Of rows { "name", "VALUE" or NULL, 'letter' or OPT_NAME, FOR_WHOM, ..., "text" }.
-# A HEADING row begins a subsection; the first row of each program is one.
-options() {
-	rows src/io/settings/options.c rows | sed -nE "/ FOR_(BOTH|${1^^}),/{
-		/ HEADING,/{ s/.*\"([^\"]*)\".*/.El\n.Ss \1\n.Bl -tag -width Ds/p; d; }
-		s/.*\{ \"([^\"]*)\", (NULL|\"([^\"]*)\"), ('(.)'|OPT).*\"([^\"]*)\".*/.It Fl \5 , Fl -\1|\3\n\6./
-		s/Fl  , //
-		:value
-		s/\|([^ \n]+) ?/ Ar \1|/
-		t value
-		s/\|//
-		s/\\\\n/\n/g; s/\. /.\n/g
-		p
-	}" | sed 1d
-	echo .El
-}
-
 # Of rows { "name", "usage", "text", function }; NULL is the usage of an alias.
 commands() {
 	local source=src/peer/console.c
@@ -113,9 +96,8 @@ named() {
 
 while IFS= read -r line; do
 	case $line in
-	'.\" @options '*) options "${line##* }" ;;
 	'.\" @commands '*) commands "${line##* }" ;;
 	'.\" @keys') keys ;;
 	*) printf '%s\n' "$line" ;;
 	esac
-done <"$page" | named
+done < <(awk -f packaging/usage.awk src/io/settings/{options,tasks}.def "$page") | named

@@ -172,6 +172,7 @@ void call_query(struct caller *c, struct waker *w, struct result *r)
 	if (e != ERR_OK)
 		return;
 	r->word = announce(c, &t, &r->member.id, &offer);
+	r->previous = offer.previous;
 	if (r->word == NULL &&
 	    (q->name == NULL || (q->no_cancel && !offer.no_cancel)))
 		r->word = judge_old(q, &t, r);

@@ -33,6 +33,7 @@ struct result {
 	uint32_t status;
 	struct buf output, errors;
 	struct replaced replaced;
+	uint64_t previous; /* the incarnation of its run before this one */
 	/* For --applied: */
 	bool settled;            /* waiting would not change it */
 	char key[TOPIC_MAX + 1]; /* that has this result, if it is a failure */

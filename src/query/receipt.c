@@ -107,7 +107,7 @@ static void copy_text(char *out, size_t size, struct plain_text text)
 static void clear_details(struct result *r)
 {
 	result_free(r);
-	*r = (struct result){ .member = r->member };
+	*r = (struct result){ .member = r->member, .previous = r->previous };
 }
 
 /* Replaces the details of the result with those of the view. */
@@ -221,6 +221,7 @@ static bool send_look(struct receipt *r, struct talk *t,
 static void take_any(struct receipt *r, const struct msg_look *look,
 		     const struct msg_view *v)
 {
+	r->result->previous = v->no_daemon ? 0 : v->previous;
 	if (look->applied)
 		take_state(r, v);
 	else
@@ -385,19 +386,21 @@ static bool pause_after(int64_t begun_ms, int64_t end_ms, struct waker *w)
 
 /* Repeats Look, which has no side effects, until all is confirmed or the
  * deadline passes, also across a restart of the member. */
-static void ask_until_done(struct receipt *r, struct waker *w)
+static void ask_until_done(struct receipt *r, struct waker *w,
+			   struct pursuit *p)
 {
 	int64_t deadline_ms = r->caller->request->deadline_ms;
 	bool connected = false;
 	struct talk t;
 
 	while (!is_complete(r) && r->result->word == NULL && !r->no_values &&
-	       clock_ms() < deadline_ms && !waker_stopped(w)) {
+	       clock_ms() < deadline_ms && !waker_stopped(w) && !p->moved) {
 		enum err e = connected ? ERR_OK
 				       : call_dial(r->caller, w,
 						   &r->result->member, &t);
 
 		connected = e == ERR_OK;
+		p->unreached = !connected;
 		r->result->closed = e == ERR_REFUSED && !r->answered;
 		if (connected && !ask(r, &t)) {
 			talk_close(&t);
@@ -410,7 +413,8 @@ static void ask_until_done(struct receipt *r, struct waker *w)
 		talk_close(&t);
 }
 
-void receipt_collect(struct caller *c, struct waker *w, struct result *out)
+void receipt_collect(struct caller *c, struct waker *w, struct pursuit *p,
+		     struct result *out)
 {
 	const struct request *q = c->request;
 	struct receipt r = { .caller = c,
@@ -423,7 +427,7 @@ void receipt_collect(struct caller *c, struct waker *w, struct result *out)
 		r.range = q->ranges;
 		r.end = q->ranges + q->range_count;
 	}
-	ask_until_done(&r, w);
+	ask_until_done(&r, w, p);
 	if (out->word != NULL)
 		return;
 	if (r.no_values)

@@ -5,9 +5,16 @@
 
 #include "query/call.h"
 
+/* Shared by receipt_collect and the thread that waits for it. */
+struct pursuit {
+	atomic_bool unreached; /* the last dial has failed */
+	atomic_bool moved;     /* its machine has answered elsewhere; give up */
+};
+
 /* Asks until the member has all of them, or until the deadline. Fills in *r, of
  * which `member` is set. */
-void receipt_collect(struct caller *c, struct waker *w, struct result *r);
+void receipt_collect(struct caller *c, struct waker *w, struct pursuit *p,
+		     struct result *r);
 /* Asks for the value hook's state, and again while that is pending, up to
  * until_ms. Fills in *r likewise. */
 void receipt_applied(struct caller *c, struct waker *w, int64_t until_ms,

@@ -1,8 +1,6 @@
-#include "query/round.h"
+#include "query/namesakes.h"
 
 #include "io/os/clock.h"
-#include "io/os/pool.h"
-#include "query/receipt.h"
 #include "query/sheet.h"
 #include "roster/census.h"
 #include "wire/machine.h"
@@ -17,29 +15,6 @@
 #define POLL_MS 10
 #define GLANCE_MS 1000 /* to learn whether a member is a pipeline */
 
-struct task {
-	struct job job; /* first: a job is its task */
-	struct caller *caller;
-	struct result result; /* owned by the worker until `finished` */
-	atomic_bool finished;
-	bool reported;
-	bool machine; /* it has the name and the address of a known one */
-	bool witness; /* it is not selected; only its table counts */
-};
-
-struct round {
-	struct caller caller;
-	const struct round_options *options;
-	struct snapshot list;
-	struct pool *pool;
-	struct task *tasks;
-	struct columns columns;
-	size_t total, done, absent, unchanged;
-	struct tally tally;
-	struct buf absent_names;
-	struct replaced replaced; /* on the member that has the most */
-};
-
 /* Lists a member, and finds out whether it is a pipeline while it still runs.
  */
 static void list_member(struct task *t, struct waker *w)
@@ -51,6 +26,9 @@ static void list_member(struct task *t, struct waker *w)
 	t->result.word = seen.no_daemon ? "skipped" : "not-started";
 	t->result.settled = seen.no_daemon;
 	t->result.closed = seen.closed;
+	t->result.previous = seen.previous;
+	t->pursuit.unreached =
+		w != NULL && strcmp(seen.word, "unreachable") == 0;
 	result_free(&seen);
 }
 
@@ -75,7 +53,9 @@ static void work(struct job *j, struct waker *w, bool stopped)
 	else if (q->name != NULL)
 		call_query(t->caller, w, &t->result);
 	else
-		receipt_collect(t->caller, w, &t->result);
+		receipt_collect(t->caller, w, &t->pursuit, &t->result);
+	if (strcmp(t->result.word, "unreachable") == 0)
+		t->pursuit.unreached = true;
 	atomic_store(&t->finished, true);
 }
 
@@ -86,49 +66,14 @@ static void submit(struct round *r, const struct member_record *m, bool witness)
 
 	t->job.run = work;
 	t->caller = &r->caller;
-	t->result.member = *m;
+	t->result.member = t->listed = *m;
 	t->witness = witness;
-	t->machine = machine_find(r->options->machines, m->about, &known) &&
-		     snapshot_by_address(m, &known) == 0;
-	if ((r->caller.request->lists && t->machine) ||
+	t->named = machine_find(r->options->machines, m->about, &known);
+	t->machine = t->named && snapshot_by_address(m, &known) == 0;
+	if ((r->caller.request->lists && t->machine &&
+	     !namesake_is_listed(r, m)) ||
 	    pool_submit(r->pool, &t->job) != ERR_OK)
 		work(&t->job, NULL, true);
-}
-
-/* Returns whether the member is a pipeline that has taken the name and the
- * address of a machine's daemon. The census has checked all other namesakes. */
-static bool hides_machine(const struct round *r, const struct result *result)
-{
-	const struct member_record *m = &result->member;
-
-	if (!result->no_daemon || m->state == MEMBER_ABSENT ||
-	    !machine_is_known(r->options->machines, m->about))
-		return false;
-	for (size_t i = 0; i < r->list.count + r->list.absent; i++)
-		if (snapshot_by_name(&r->list.members[i], m) == 0 &&
-		    (i >= r->list.count ||
-		     snapshot_by_address(&r->list.members[i], m) != 0))
-			return false;
-	return true;
-}
-
-/* Returns whether a member has ended, and has the name of a machine that is
- * asked at another address. It was that machine's earlier run, or a pipeline
- * there. A silent one could be a clone that still runs. */
-static bool is_superseded(const struct round *r, const struct task *t)
-{
-	const struct member_record *m = &t->result.member;
-	struct member_record known;
-
-	if (t->machine || !t->result.closed ||
-	    !machine_find(r->options->machines, m->about, &known))
-		return false;
-	for (size_t i = 0; i < r->list.count; i++)
-		if (snapshot_by_address(&r->list.members[i], &known) == 0)
-			return snapshot_by_name(&r->list.members[i], m) == 0 &&
-			       request_selects(r->caller.request,
-					       &r->list.members[i]);
-	return false;
 }
 
 static void name_absent(struct round *r, const struct member_record *m)
@@ -140,7 +85,7 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 {
 	const struct request *q = r->caller.request;
 	struct result *result = &t->result;
-	bool hides = hides_machine(r, result);
+	bool hides = namesake_hides_machine(r, result);
 
 	if (hides && request_counts_absent(q)) {
 		result->settled = false;
@@ -162,7 +107,7 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 
 static void finish(struct round *r, struct task *t, struct buf *lines)
 {
-	if (!t->witness && !is_superseded(r, t))
+	if (!t->witness && !namesake_supersedes(r, t))
 		report(r, t, lines);
 	t->reported = true;
 	r->done++;
@@ -263,19 +208,23 @@ static void collect(struct round *r, struct buf *lines)
 	if (r->caller.request->sheet)
 		buf_fmt(lines, "%s\n",
 			is_partial(r) ? SHEET_PARTIAL : SHEET_COMPLETE);
+	r->relist_ms = clock_ms() + RELIST_MS;
 	while (r->done < r->total) {
 		(void)poll(NULL, 0, r->caller.request->lists ? 1 : POLL_MS);
 		if (o->snapshot.cancelled != NULL &&
 		    o->snapshot.cancelled(o->snapshot.ctx))
 			pool_stop(r->pool);
 		for (struct task *t = r->tasks; t < r->tasks + r->total; t++)
-			if (!t->reported && atomic_load(&t->finished))
+			if (!t->reported && atomic_load(&t->finished) &&
+			    !namesake_is_pending(r, t))
 				finish(r, t, lines);
 		if (o->progress != NULL)
 			o->progress(lines, r->done, r->total);
+		namesakes_follow(r, submit);
 	}
 	pool_stop(r->pool);
 	pool_join(r->pool);
+	snapshot_free(&r->newer);
 }
 
 static enum err summarize(struct round *r, struct buf *out)
@@ -316,14 +265,14 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	};
 	enum err e = census_take(&r.list, &o->snapshot, o->machines,
 				 q->all ? CENSUS_SEARCH : CENSUS_LISTED);
-	size_t count = r.list.count + r.list.absent;
 
 	extended.deadline_ms += ROUND_LIST_MS - clock_left(listed_by_ms);
 	/* Later rounds ask a group, for as long as the earlier ones took. */
 	r.caller.waiting_ms = clock_ms();
 	if (q->group != NULL)
 		r.caller.waiting_ms -= clock_left(q->repeat_until_ms);
-	r.tasks = calloc(count + 1, sizeof *r.tasks);
+	r.room = 2 * (r.list.count + r.list.absent); /* each may move */
+	r.tasks = calloc(r.room + 1, sizeof *r.tasks);
 	r.caller.applied =
 		calloc(q->stamps.n / HASH_BYTES + 1, sizeof *r.caller.applied);
 	if (q->lists && r.caller.dial_ms > GLANCE_MS)
@@ -334,7 +283,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	    !selection_check(q->selection, &r.list, summary))
 		e = ERR_RANGE;
 	if (e == ERR_OK)
-		e = pool_start(&r.pool, "ask", CALLS_MAX, count);
+		e = pool_start(&r.pool, "ask", CALLS_MAX, r.room);
 	if (e == ERR_OK) {
 		sem_init(&r.caller.dials, 0, DIALS_MAX);
 		sem_init(&r.caller.absent_dials, 0, DIALS_MAX);

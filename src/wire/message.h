@@ -292,6 +292,7 @@ struct msg_liveliness_reply {
 	bool queries;         /* the announced Query may be sent */
 	bool no_cancel;       /* that field of it is understood */
 	bool long_queries;    /* it may last up to QUERY_LONG_MS_MAX */
+	uint64_t previous;    /* as in a View */
 };
 
 struct msg_message {
@@ -417,6 +418,7 @@ struct msg_view {
 	uint32_t status;          /* 0: it has not exited by itself */
 	struct plain_text output; /* base64 */
 	bool retries;             /* the hook will run again */
+	uint64_t previous; /* the last incarnation of its state_dir; or 0 */
 	/* Since 0.6.0, for `applied`: */
 	struct plain_text states; /* see STATE_LETTERS; also without it */
 	struct plain_text keys; /* some failed keys, with spaces between them */

@@ -90,6 +90,19 @@ def test_a_machine_that_returns_with_another_address_is_one_row(net, has_key):
     assert asked.end() == BOTH and asked.process.out().count(b"\n") == 2
 
 
+@pytest.mark.sanitize
+def test_a_receipt_follows_a_daemon_to_another_address_but_not_a_pipeline(net):
+    a, b = fleet(net, a={}, b={})
+    b.down()
+    asked = Command(a, True, "--put", "app.k", "1", "--confirm", "--all", "--json", "--wait=1m")
+    wait_began(a, "app.k=1")
+    b.pipeline("--receive", "-l", f"{net.host}:{free_port(net.host)}", "--set", "peer.name=b")
+    wait_until(lambda: b"skipped" in asked.process.out(), 30)
+    b.set(peer__listen=f"{net.host}:{free_port(net.host)}")
+    b.up(wait=False)
+    assert asked.end() == (0, ["a ok", "b ok"])
+
+
 @both_paths
 def test_a_pipeline_that_ends_fails_nothing(net, has_key):
     def reader(name):

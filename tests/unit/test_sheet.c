@@ -55,6 +55,8 @@ static const struct row {
 	  .verdict = SHEET_OPEN }, /* two daemons with one name */
 	{ GOOD "unreachable\t0" B "applied\t1" B_MOVED,
 	  GOOD "applied\t1" B_MOVED, .verdict = SHEET_MET },
+	{ GOOD "not-started\t0" B "not-started\t0" B_MOVED,
+	  GOOD "applied\t1" B_MOVED, .verdict = SHEET_MET },
 	{ GOOD "unreachable\t0d" B, GOOD, .verdict = SHEET_MET },
 	{ GOOD "unreachable\t0" B, GOOD, .verdict = SHEET_OPEN },
 	{ GOOD "skipped\t1" B, GOOD "unreachable\t0" B, .verdict = SHEET_MET },
