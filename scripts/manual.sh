@@ -87,7 +87,7 @@ named() {
 	if [ -z "$prefix" ]; then
 		cat
 	else
-		sed -E -e "/^\./s/\\<(Nm|Xr) (seed|peer)\\>/\\1 $prefix\\2/g" \
+		sed -E -e "/^\./s/\\<(Nm|Xr|Ql) (seed|peer)\\>/\\1 $prefix\\2/g" \
 			-e "s/^\.Dt (SEED|PEER)\\>/.Dt ${prefix^^}\\1/" \
 			-e "s/(^[\$#] |[|;] |-- )(seed|peer)( |\$)/\\1$prefix\\2\\3/g" \
 			-e "s/\\<(seed|peer)@/$prefix\\1@/g"

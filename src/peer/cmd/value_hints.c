@@ -3,6 +3,7 @@
 #include "client/value_client.h"
 #include "core/key_filter.h"
 #include "io/os/complain.h"
+#include "peer/cmd/waiting.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -79,8 +80,9 @@ static void read_head(const char *line, char head[EXPORT_HEAD_BYTES])
 	head[n] = '\0';
 }
 
-bool hint_foreign_export(const char *line)
+bool hint_foreign_export(const struct options *o, const char *line)
 {
+	struct buf command = { 0 }, shown = { 0 };
 	char head[EXPORT_HEAD_BYTES];
 	bool consul;
 
@@ -89,11 +91,16 @@ bool hint_foreign_export(const char *line)
 		 strstr(head, "\"value\":") != NULL;
 	if (!consul && (*head != '{' || strstr(head, "\"kvs\":[") == NULL))
 		return false;
+	waiting_add_command(&command, o);
+	buf_visible(&shown, command.data, command.len);
 	complain("peer: nothing was imported: this looks like an export of %s, "
 		 "with values in base64; convert it with\n"
 		 "  jq -c '%s, data: (.value // \"\"), encoding: \"base64\"}' "
-		 "FILE | peer put --json\n",
+		 "FILE | %s put --json\n",
 		 consul ? "Consul" : "etcd",
-		 consul ? ".[] | {key" : ".kvs[] | {key: (.key | @base64d)");
+		 consul ? ".[] | {key" : ".kvs[] | {key: (.key | @base64d)",
+		 buf_said(&shown));
+	buf_free(&command);
+	buf_free(&shown);
 	return true;
 }

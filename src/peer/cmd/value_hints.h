@@ -15,6 +15,6 @@ void hint_prefixes(const struct options *o, const char *filter,
 void hint_literal_value(const struct options *o);
 /* Returns whether stdin is an export of Consul or etcd, and then prints the
  * command that converts it. line: its first line; it may read further. */
-bool hint_foreign_export(const char *line);
+bool hint_foreign_export(const struct options *o, const char *line);
 
 #endif

@@ -181,7 +181,7 @@ static size_t read_line(char line[IMPORT_LINE_MAX + 2])
 }
 
 /* Reads all of stdin first, so that a bad line changes nothing. */
-static int read_import(struct buf *records)
+static int read_import(const struct options *o, struct buf *records)
 {
 	char *line = malloc(IMPORT_LINE_MAX + 2);
 	const char *why = NULL;
@@ -197,7 +197,7 @@ static int read_import(struct buf *records)
 			why = json_line_read_value(line, n, records, &has_ttl,
 						   &key);
 	}
-	if (why != NULL && (records->len > 0 || !hint_foreign_export(line)))
+	if (why != NULL && (records->len > 0 || !hint_foreign_export(o, line)))
 		complain("peer: nothing was imported: line %zu: %s\n", number,
 			 why);
 	if (key.len > 0)
@@ -291,7 +291,7 @@ static int import(struct value_client *c, const struct options *o,
 {
 	struct buf records = { 0 }, sorted = { 0 };
 	int status = o->matching ? read_matching(c, o, &records)
-				 : read_import(&records);
+				 : read_import(o, &records);
 	size_t n = values_sort(bytes_of(&records), true, &sorted);
 
 	if (records.failed || sorted.failed)

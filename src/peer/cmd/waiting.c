@@ -22,8 +22,7 @@ static void add_word(struct buf *b, const char *word)
 	buf_str(b, plain ? "" : "'");
 }
 
-/* Appends the command for a daemon with the caller's file and --set options. */
-static void add_daemon_command(struct buf *b, const struct options *o)
+void waiting_add_command(struct buf *b, const struct options *o)
 {
 	char *const *arg = o->invocation.argv;
 
@@ -54,7 +53,7 @@ void waiting_announce(const void *ctx)
 	if (places_is_system(path))
 		buf_fmt(&how, "sudo systemctl start %s@any", basename(program));
 	else
-		add_daemon_command(&how, o);
+		waiting_add_command(&how, o);
 	buf_visible(&shown, how.data, how.len);
 	complain("peer: waiting up to %g s for a daemon on this machine; "
 		 "start one in another terminal: %s\n",

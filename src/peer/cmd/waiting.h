@@ -8,5 +8,7 @@
  * script is not told if a daemon has run here, because it may be restarting.
  * ctx is the command's struct options; see value_client_on_wait. */
 void waiting_announce(const void *ctx);
+/* Appends the program with the caller's file and --set options, for a shell. */
+void waiting_add_command(struct buf *b, const struct options *o);
 
 #endif
