@@ -129,8 +129,7 @@ static size_t find_further(const struct value_table *t,
 		if (value == NULL || n == FURTHER_KEYS_MAX)
 			return 0;
 		keys[n] = key;
-		for (size_t i = 0; i < HASH_BYTES; i++)
-			sum.b[i] ^= value->id.b[i];
+		sum_toggle(&sum, &value->id);
 	}
 	return memcmp(&sum, &m->sum, sizeof sum) == 0 ? n : 0;
 }

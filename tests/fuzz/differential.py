@@ -202,10 +202,10 @@ def check_rules(text, value):
 # --- the codec
 
 # Fields that must be written without an escape.
-PLAIN = {"Follow": ("seeds", "topics"), "Peer Reply": ("keys",), "Look": ("key",),
+PLAIN = {"Follow": ("seeds", "topics"), "Peer Reply": ("keys",), "Look": ("key", "keys"),
          "Query": ("data",), "Answer": ("data", "stderr"), "Ids": ("ids",),
          "Value Request": ("keys", "data", "user"), "Value Reply": ("reason", "records"),
-         "View": ("writer", "key", "output"),
+         "View": ("writer", "key", "output", "keys", "states"),
          **dict.fromkeys(["Sums", "Get Ids", "Cells"], ("sums",)),
          **dict.fromkeys(["Ids End", "Get Cells", "Equal Cells"], ("equal",)),
          **dict.fromkeys(["Values", "Offer"], ("records",))}

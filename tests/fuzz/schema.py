@@ -281,8 +281,8 @@ def schema_of(m):
         return {**must, **ANSWER} if "period_ms" in m else must, may
     if kind == "Look":
         must, may = LOOK_FOR if "origin" in m else LOOK
-        return {**must, **LOOK_VALUE} if "key" in m else must, {**may, "applied": boolean, "fresh": boolean,
-              "keys": text, "sum": hash_}
+        may = {**may, "applied": boolean, "fresh": boolean, "keys": text, "sum": hash_}
+        return {**must, **LOOK_VALUE} if "key" in m else must, may
     if kind in ("getData", "Not Found"):
         must = BY_ID if "id" in m else BY_RANGES
         return must, {"graft": boolean} if kind == "getData" else GAP

@@ -82,6 +82,6 @@ def test_the_printed_command_imports_the_export(net, export):
     refused = host.run("--put", "--json", input=export.encode() + b"\n")
     assert refused.returncode == 1 and host.values() == {}
     command = refused.stderr.decode().splitlines()[-1]
-    done = net.run(*host.prefix, "sh", "-c", 'peer() { "$0" "$@"; };' + command, PEER, timeout=100)
+    done = net.run(*host.prefix, "sh", "-c", command, timeout=100)
     assert done.returncode == 0, done.stderr
     assert {key: host.succeeds("--get", key).stdout for key in host.values()} == VALUES
