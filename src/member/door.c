@@ -166,6 +166,13 @@ static bool serve_one(struct visitor *v, const struct message *m)
 	}
 }
 
+static int64_t idle_ms(const struct visitor *v)
+{
+	int64_t ms = v->me->config->liveness.idle_ms;
+
+	return v->invited_ms != 0 ? query_timeout_ms(&v->talk, ms) : ms;
+}
+
 void door_serve(void *ctx, struct conn *c)
 {
 	struct visitor v = { .me = ctx, .conn = c };
@@ -193,7 +200,7 @@ void door_serve(void *ctx, struct conn *c)
 		go_on = serve_one(&v, &m);
 		message_clear(&m);
 		v.known = true;
-		deadline_ms = clock_ms() + v.me->config->liveness.idle_ms;
+		deadline_ms = clock_ms() + idle_ms(&v);
 	}
 	if (go_on)
 		reject_talk(&v.me->rejects, &c->remote, &v.talk, e, !v.known);

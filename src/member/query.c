@@ -17,6 +17,7 @@
 
 #define PROGRAMS_MAX 4
 #define SEND_MS 5000
+#define STARVED_MS 120000 /* TCP's longest pause between retransmissions */
 #define PREFIX "SEEDPEER_QUERY_"
 #define VARIABLES 3
 #define VARIABLE_MAX 128
@@ -184,6 +185,13 @@ static enum answer_verdict decide(struct member *me, struct execution *x)
 	return verdict;
 }
 
+int64_t query_timeout_ms(const struct talk *t, int64_t usual_ms)
+{
+	return channel_is_keyed(&t->channel) && usual_ms < STARVED_MS
+		       ? STARVED_MS
+		       : usual_ms;
+}
+
 void query_serve(struct member *me, struct talk *t, const struct addr *from,
 		 const struct msg_query *q, int64_t invited_ms)
 {
@@ -204,7 +212,7 @@ void query_serve(struct member *me, struct talk *t, const struct addr *from,
 		m.answer.errors = query_encode(&x.end.errors, &errors);
 	log_event(me->log, LOG_INFO, KIND_PEER, WAY_OUT, "Answer", from,
 		  "%s: %s", q->name, answer_verdict_name(m.answer.verdict));
-	(void)!talk_send(t, &m, clock_ms() + SEND_MS);
+	(void)!talk_send(t, &m, clock_ms() + query_timeout_ms(t, SEND_MS));
 	buf_free(&text);
 	buf_free(&errors);
 	buf_free(&x.input);

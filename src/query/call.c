@@ -132,6 +132,7 @@ static const char *query(const struct request *q, struct talk *t, int limit_ms,
 
 	memcpy(m.query.name, q->name, strnlen(q->name, NETWORK_MAX - 1));
 	keep_alive(t->fd);
+	t->fixed_deadlines = true; /* --wait is the total */
 	e = talk_ask(t, &m, MSG_ANSWER, &reply,
 		     clock_ms() + left_ms + GRACE_MS);
 	if (e != ERR_OK)
@@ -159,7 +160,7 @@ static const char *judge_old(const struct request *q, struct talk *t,
 	return r->no_daemon ? "skipped" : "unsupported";
 }
 
-void call_query(struct caller *c, struct waker *w, struct result *r)
+static void try_query(struct caller *c, struct waker *w, struct result *r)
 {
 	const struct request *q = c->request;
 	bool is_long = clock_left(q->deadline_ms) > QUERY_MS_MAX;
@@ -185,4 +186,14 @@ void call_query(struct caller *c, struct waker *w, struct result *r)
 		buf_str(&r->errors, "[this member's release ends a query after "
 				    "5 minutes]");
 	talk_close(&t);
+}
+
+/* On a poor line, two lost packets can use up the time of a step. A second
+ * attempt is safe, because an unreachable member was sent no Query. */
+void call_query(struct caller *c, struct waker *w, struct result *r)
+{
+	try_query(c, w, r);
+	if (strcmp(r->word, "unreachable") == 0 && !r->closed &&
+	    clock_left(c->request->deadline_ms) > c->dial_ms)
+		try_query(c, w, r);
 }

@@ -129,6 +129,10 @@ class Hosts:
             run([*self.prefix(i), "ip", "link", "set", "wire", "gso_max_segs", "1"])
         self._rules(f"meta length > {most} counter drop;")
 
+    def drop(self, match):
+        """Drops the packets that match this nftables expression."""
+        self._rules(f"{match} counter drop;")
+
     def dropped(self):
         """How many packets that rule has dropped."""
         listed = subprocess.run(["nft", "list", "table", "inet", "faults"], capture_output=True,

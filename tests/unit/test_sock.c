@@ -4,12 +4,17 @@
 
 #include "io/transport/link.h"
 
-#include <linux/tcp.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
 #include <signal.h>
 #include <sys/time.h>
+
+#ifdef __GLIBC__
+#include <linux/tcp.h>
+#else
+#include <netinet/tcp.h>
+#endif
 
 static const int families[] = { ADDR_V4, ADDR_V6 };
 
@@ -441,6 +446,17 @@ TEST(a_path_is_blocked_only_after_a_time_without_progress)
 	kernel_says = NULL;
 }
 
+TEST(an_old_kernel_shows_progress_in_bytes)
+{
+	static const struct tcp_info info = { .tcpi_bytes_acked = 7,
+					      .tcpi_bytes_received = 9 };
+
+	kernel_says = &info;
+	assert_int_equal(sock_flow(-1).delivered, 7);
+	assert_int_equal(sock_flow(-1).received, 9);
+	kernel_says = NULL;
+}
+
 TEST(only_a_keyed_link_on_a_full_line_may_be_silent_for_longer)
 {
 	static struct tcp_info info = { .tcpi_rtt = 1500000 };
@@ -458,6 +474,9 @@ TEST(only_a_keyed_link_on_a_full_line_may_be_silent_for_longer)
 	info.tcpi_unacked = 1;
 	info.tcpi_last_ack_recv = 15000;
 	assert_false(link_extend_timeout(&l, false)); /* dead */
+	info.tcpi_last_ack_recv = 30000;
+	assert_false(link_extend_timeout(&l, true)); /* cut off in a transfer */
+	info.tcpi_last_ack_recv = 0;
 	info.tcpi_min_rtt = info.tcpi_rtt; /* merely distant */
 	assert_false(link_extend_timeout(&l, true));
 	kernel_says = NULL;

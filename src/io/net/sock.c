@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/tcp.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -15,6 +14,12 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+
+#ifdef __GLIBC__ /* its tcp_info is incomplete; musl has no linux/tcp.h */
+#include <linux/tcp.h>
+#else
+#include <netinet/tcp.h>
+#endif
 
 /* Connections that wait for accept: bursts of joiners, not a steady state. */
 #define BACKLOG 1024
@@ -445,8 +450,13 @@ struct sock_flow sock_flow(int fd)
 
 	(void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &n);
 	return (struct sock_flow){
-		.received = info.tcpi_data_segs_in,
-		.delivered = info.tcpi_delivered,
+		.received = info.tcpi_data_segs_in != 0 /* since Linux 4.6 */
+				    ? info.tcpi_data_segs_in
+				    : (uint32_t)info.tcpi_bytes_received,
+		.delivered = info.tcpi_delivered != 0 /* since Linux 4.18 */
+				     ? info.tcpi_delivered
+				     : (uint32_t)info.tcpi_bytes_acked,
+		.silent_ms = info.tcpi_last_ack_recv,
 		.queued = info.tcpi_rtt > (int64_t)info.tcpi_min_rtt + QUEUE_US,
 		.lagging = is_lagging(&info),
 		.in_flight = info.tcpi_unacked > 0,

@@ -43,9 +43,10 @@ enum err MUST_CHECK sock_wait_writable(int fd, int64_t deadline_ms);
  * on; 0: it does not know. */
 int64_t sock_rtt_us(int fd);
 /* The progress of a connection, in segments. Those behind a lost one count
- * too, although they cannot be read yet. */
+ * too, although they cannot be read yet. Old kernels count bytes instead. */
 struct sock_flow {
 	uint32_t received, delivered;
+	uint32_t silent_ms; /* since the other host's last acknowledgement */
 	bool sending; /* the other host has not acknowledged everything */
 	bool in_flight; /* and the network holds it up, not the reader */
 	bool queued;    /* the average round trip shows a full line */

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 
 #define SLOW_BYTES_DEFAULT 65536
+#define HOST_SILENT_MS 25000 /* even a full line lets some packet through */
 #define EXTENSIONS_MAX 3
 #define FIRST_ENTRIES 16
 #define TURN_BATCHES 8 /* then the writer looks after the other links */
@@ -416,6 +417,7 @@ bool link_extend_timeout(struct link *l, bool receiving)
 		l->extensions = 0;
 	l->received = f.received;
 	return channel_is_keyed(&l->channel) && f.queued &&
+	       f.silent_ms < HOST_SILENT_MS &&
 	       (f.lagging || receiving) && l->extensions++ < EXTENSIONS_MAX;
 }
 

@@ -29,10 +29,11 @@ static int64_t stretched(const struct talk *t, int64_t deadline_ms)
 						   : deadline_ms + t->far_ms;
 }
 
-/* Tells whether the other side has the key. A greeting may be a replay. */
-static bool is_authenticated(const struct talk *t)
+/* Tells whether progress extends a deadline. The other side must have the key,
+ * and its greeting alone may be a replay. */
+static bool progress_counts(const struct talk *t)
 {
-	return channel_is_keyed(&t->channel) &&
+	return !t->fixed_deadlines && channel_is_keyed(&t->channel) &&
 	       (t->dialed || t->channel.receiving.counter > 0);
 }
 
@@ -52,7 +53,7 @@ static int64_t timer_due(const struct talk *t)
 	int64_t check_ms = t->timer.checked_ms + CHECK_MS;
 	int64_t until_ms = t->timer.until_ms;
 
-	return is_authenticated(t) && check_ms < until_ms &&
+	return progress_counts(t) && check_ms < until_ms &&
 			       until_ms != INT64_MAX
 		       ? check_ms
 		       : until_ms;
@@ -64,7 +65,7 @@ static bool timer_expired(struct talk *t)
 	struct talk_timer *m = &t->timer;
 	int64_t now_ms = clock_ms(), span_ms = m->span_ms;
 
-	if (is_authenticated(t) && now_ms >= timer_due(t)) {
+	if (progress_counts(t) && now_ms >= timer_due(t)) {
 		struct sock_flow f = sock_flow(t->fd);
 
 		if ((f.sending || inbox_partial(&t->inbox)) &&

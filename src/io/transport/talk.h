@@ -54,6 +54,7 @@ struct talk {
 	struct greeted greeted;
 	struct proven proven;
 	struct talk_timer timer;
+	bool fixed_deadlines; /* set by the owner: progress extends none */
 	const char *why;     /* of the last breach, or ERR_KEY */
 	int64_t far_ms;      /* added to each deadline */
 	int64_t patience_ms; /* see talk_patience; 0: none */
