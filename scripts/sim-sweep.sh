@@ -197,6 +197,7 @@ value_scenario() {
 	# Later options win: imports, which in a large table are compared by cells.
 	case $(($1 % 10)) in
 	1 | 4) options+=(--writes 300 --imports 20 --value-data 65536) ;;
+	2) options+=(--writes 300 --keys 2000 --imports 5 --value-data 20000 --value-faults 0) ;; # order
 	7) options+=(--writes 3000 --keys 2000 --imports 400 --value-data 1000) ;;
 	9) options+=(--peers 5 --writes 24000 --keys 16000 --imports 2000 --value-data 100) ;;
 	esac

@@ -114,13 +114,17 @@ struct hash table_total(const struct value_table *t)
 	return total;
 }
 
-/* Returns the place in the log of the first change after that serial. */
+/* Returns the place in the log of the first change after that serial. Recent
+ * serials have few gaps, so their distance from the end narrows the search. */
 static size_t first_after(const struct value_table *t, uint64_t serial)
 {
 	const struct change *log = (const void *)t->log.data;
-	size_t low = 0;
+	size_t high = t->log.len / sizeof *log;
+	size_t low = t->serial - serial < high ? high - (t->serial - serial) : 0;
 
-	for (size_t high = t->log.len / sizeof *log; low < high;) {
+	if (low + 2 < high && log[low + 2].serial > serial)
+		high = low + 2;
+	while (low < high) {
 		size_t middle = low + (high - low) / 2;
 
 		if (log[middle].serial <= serial)
@@ -247,6 +251,8 @@ static void replace(struct value_table *t, uint32_t slot, struct value *v)
 	slots(t)[slot] = v;
 }
 
+_Static_assert(RECORD_MAX <= 0xfffff, "value.size has 20 bits");
+
 static struct value *store(struct value_table *t, const struct record *r,
 			   uint32_t slot)
 {
@@ -255,7 +261,7 @@ static struct value *store(struct value_table *t, const struct record *r,
 	t->log.failed = false;
 	if (v != NULL)
 		*v = (struct value){ .id = hash_of(r->encoded.at, r->encoded.n),
-				     .size = (uint32_t)r->encoded.n,
+				     .size = r->encoded.n & 0xfffff,
 				     .from = LINK_NONE };
 	if (v == NULL || !buf_reserve(&t->log, sizeof(struct change)) ||
 	    (slot == INDEX_NONE && !add_key(t, r->key, v, &slot))) {

@@ -20,7 +20,8 @@ struct value {
 	uint64_t serial;  /* of the change that brought it */
 	uint64_t handled; /* the hook's mark, which passes to the next record */
 	struct hash id;
-	uint32_t size;
+	uint32_t size : 20;
+	uint32_t writer : 12; /* a hash of its name, for offer.c */
 	uint8_t bucket;
 	uint8_t from; /* the link that brought it, or LINK_NONE */
 	bool on_disk : 1;   /* it was already saved when it was merged */

@@ -23,6 +23,7 @@ struct value_write {
 	enum stage stage; /* under values.mu */
 	bool abandoned;   /* likewise; the thread has to free it */
 	bool committed, wants_stamps, repeated;
+	bool late;        /* it was stamped before this machine had caught up */
 	uint64_t sent_ms; /* when its client first sent it; or 0 */
 	uint64_t serial;
 	int64_t merged_ms;
@@ -117,7 +118,6 @@ static void log_write(const struct value_write *w, struct bytes records)
  * concurrent write, which is no error. */
 static bool merge(struct value_write *w, struct bytes records)
 {
-	struct value_outlook o = values_outlook(w->values);
 	struct value_table *t = hub_lock_values(w->values->me->hub);
 	bool good = true;
 
@@ -128,8 +128,7 @@ static bool merge(struct value_write *w, struct bytes records)
 		if (e == ERR_OK) {
 			value->on_disk = w->committed;
 			value->local = true;
-			value->late |= o.exchange != EXCHANGE_DONE &&
-				       o.company != VALUES_ALONE;
+			value->late |= w->late;
 		}
 		if (w->wants_stamps)
 			record_add_stamp(&w->stamps, &r);
@@ -189,13 +188,18 @@ static struct value_write *take_next(struct values *v, bool allowed)
 bool writes_work(struct values *v)
 {
 	struct value_write *w = take_next(v, false);
+	struct value_outlook o;
 	enum stage stage;
 
-	if (w == NULL || !may_write(v))
-		return w != NULL;
+	if (w == NULL)
+		return false;
+	o = values_outlook(v);
+	if (!value_may_write(&o))
+		return true;
 	w = take_next(v, true);
 	if (w == NULL)
 		return false;
+	w->late = o.exchange != EXCHANGE_DONE && o.company != VALUES_ALONE;
 	stage = carry_out(w);
 	mutex_lock(&v->mu);
 	w->stage = stage;

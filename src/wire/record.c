@@ -12,6 +12,7 @@ static uint64_t read_number(const uint8_t *at, size_t n)
 {
 	uint64_t v = 0;
 
+#pragma GCC unroll 8 /* so that it becomes one load */
 	for (size_t i = 0; i < n; i++)
 		v = v << 8 | at[i];
 	return v;

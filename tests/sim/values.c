@@ -22,6 +22,7 @@ void values_init(struct sim *s)
 	all->disks = sim_alloc(s->peers.cap, sizeof *all->disks);
 	all->backups = sim_alloc(s->peers.cap, sizeof *all->backups);
 	all->writes = sim_alloc(s->options.writes + 1, sizeof *all->writes);
+	all->last_write = sim_alloc(s->options.keys, sizeof *all->last_write);
 	all->converged_ms = -1;
 }
 
@@ -42,6 +43,7 @@ void values_free(struct sim *s)
 	free(all->disks);
 	free(all->backups);
 	free(all->writes);
+	free(all->last_write);
 }
 
 /* The share without values is spread evenly, but leaves at least two daemons.
@@ -151,13 +153,16 @@ static void write_one(struct sim *s, uint32_t peer)
 	char writer[16];
 	struct value *v;
 
-	snprintf(writer, sizeof writer, "%u", all->written);
+	snprintf(writer, sizeof writer, "%u", peer);
 	how.writer = text_of(writer);
 	how.version = w->sent_ms =
 		SIM_EPOCH_MS + (uint64_t)(sim_now(s) + all->v[peer].skew_ms);
 	w->merged_ms = sim_now(s);
 	w->peer = peer;
 	w->key = sim_chance(&all->rng, s->options.keys);
+	w->key_before = all->last_write[w->key];
+	w->peer_before = all->v[peer].last_write;
+	all->last_write[w->key] = all->v[peer].last_write = all->written;
 	draw_request(s, w->key, &request);
 	if (table_stamp(t, bytes_of(&request), &how, &w->record) != ERR_OK)
 		abort();
@@ -200,19 +205,33 @@ void values_linked(struct sim *s, uint32_t peer, uint8_t slot)
 /* Returns the write whose exact bytes a value has, or 0. */
 static uint32_t number_of(const struct sim *s, const struct value *v)
 {
-	struct plain_text writer = value_record(v).writer;
-	const struct buf *record;
-	uint32_t number = 0;
+	const struct replicas *all = &s->replicas;
+	struct plain_text name = value_record(v).key;
+	struct hash id = hash_of(v->encoded, v->size);
+	uint32_t key = 0, number;
 
-	for (size_t i = 0; i < writer.n; i++)
-		number = 10 * number + (uint32_t)(writer.at[i] - '0');
-	if (number > s->replicas.written)
-		return 0;
-	record = &s->replicas.writes[number].record;
-	return record->len == v->size &&
-			       memcmp(record->data, v->encoded, v->size) == 0
-		       ? number
-		       : 0;
+	for (size_t i = strlen("key."); i < name.n; i++)
+		key = 10 * key + (uint32_t)(name.at[i] - '0');
+	number = key < s->options.keys ? all->last_write[key] : 0;
+	while (number != 0 &&
+	       memcmp(&all->writes[number].id, &id, sizeof id) != 0)
+		number = all->writes[number].key_before;
+	return number;
+}
+
+/* Checks that, without faults, a write does not overtake the previous one of
+ * its machine, unless that has a rival for its key. */
+static void check_order(struct sim *s, uint32_t peer, uint32_t number)
+{
+	const struct replicas *all = &s->replicas;
+	uint32_t before = all->writes[number].peer_before;
+	const struct write *w = &all->writes[before];
+
+	if (s->options.value_faults == 0 && before != 0 && w->key_before == 0 &&
+	    all->last_write[w->key] == before &&
+	    all->v[peer].now.held[w->key] != before)
+		check_failed(s, "R25", "peer %u gets write %u before write %u",
+			     peer, number, before);
 }
 
 /* Checks that a table only moves forward, so that no deleted value returns. */
@@ -229,6 +248,7 @@ static void check_change(struct sim *s, uint32_t peer, const struct value *v)
 			     "peer %u goes back from %s %u to write %u", peer,
 			     all->writes[*held].deleted ? "deletion" : "write",
 			     *held, number);
+	check_order(s, peer, number);
 	*held = number;
 	all->changed_ms = sim_now(s);
 }

@@ -1,7 +1,7 @@
 /* Values (R25): the daemons' disks and clocks, their writes, and the checks.
  *
- * Every write has a number, from 1, which its record carries as the writer. A
- * table is thus known by one number for each key, where 0 is no record.
+ * Every write has a number, from 1. A table is thus known by one number for
+ * each key, where 0 is no record.
  * values.c watches the tables, values_judge.c the statuses, and
  * values_run.c makes things happen.
  */
@@ -20,6 +20,7 @@ struct write {
 	uint64_t sent_ms; /* by the writer's clock */
 	int64_t merged_ms;
 	uint32_t key, peer;
+	uint32_t key_before, peer_before; /* their previous writes, or 0 */
 	bool deleted, judged;
 };
 
@@ -36,6 +37,7 @@ struct replica {
 	uint64_t taken, written;         /* serials */
 	int64_t skew_ms;                 /* of its clock */
 	int64_t started_ms;
+	uint32_t last_write;
 	unsigned disk; /* enum disk_state */
 };
 
@@ -44,6 +46,7 @@ struct replicas {
 	struct replica *v;             /* by peer */
 	struct image *disks, *backups; /* by place; a start reads the disk */
 	struct write *writes;
+	uint32_t *last_write; /* by key */
 	uint32_t written, taken;
 	int64_t changed_ms;   /* the last change of any table */
 	int64_t converged_ms; /* after the last write or fault; or -1 */

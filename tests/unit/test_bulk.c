@@ -170,12 +170,59 @@ BULK_TEST(an_answer_includes_bulk)
 	assert_sent(0, "a?");
 }
 
-BULK_TEST(a_small_write_does_not_wait_for_relayed_bulk)
+static void hear_small(uint8_t slot, const char *key, const char *writer)
+{
+	struct buf b = { 0 };
+
+	record_add(&b, &(struct record){ .key = text_of(key),
+					 .writer = text_of(writer) });
+	hear_values(slot, (struct msg_values){ .records = bytes_of(&b) });
+	buf_free(&b);
+}
+
+BULK_TEST(a_small_write_waits_only_for_its_writers_bulk_on_that_link)
 {
 	hear_record(0, "a", 1);
 	assert_null(said_to(f, 0, MSG_OFFER, 0));
-	put("b", 2, 1);
-	assert_sent(1, "b?");
+	hear_small(0, "b", "other");
+	assert_sent(1, "b");
+	hear_small(0, "c", "w");
+	assert_sent(1, "");
+	hear_fetch(1, 0);
+	assert_sent(1, "c");
+	put("d", 2, 1);
+	assert_sent(1, "d?");
+	assert_sent(2, "");
+}
+
+BULK_TEST(followers_between_unwanted_chunks_are_sent)
+{
+	hear_record(1, "a", 1);
+	hear_small(1, "b", "w");
+	hear_record(1, "c", 3);
+	hear_fetch(0, 0); /* of the offer of "a" */
+	hear_fetch(0, 0); /* of the empty offer */
+	hear_fetch(0, 0);
+	assert_sent(0, "b");
+}
+
+BULK_TEST(bulk_does_not_overtake_a_paced_record)
+{
+	for (char key[] = "a"; *key <= 'h'; ++*key)
+		hear_small(0, key, "w");
+	assert_sent(1, "");
+	hear_record(0, "z", 1);
+	assert_non_null(said_to(f, 1, MSG_VALUES, 0));
+}
+
+BULK_TEST(a_second_fetch_does_not_skip_what_was_never_offered)
+{
+	put("a", 1, VALUE_MAX);
+	put("b", 2, LARGE);
+	hear_fetch(0, 1);
+	assert_sent(0, "a");
+	hear_fetch(0, 0);
+	assert_true(f->node->x->links[0].offer.held.own != 0);
 }
 
 BULK_TEST(an_acknowledgement_waits_for_bulk_that_has_replaced_the_write)

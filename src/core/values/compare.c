@@ -143,7 +143,7 @@ static bool is_pending(const struct step *s, uint8_t slot)
 {
 	const struct id_list *list = &s->x->links[slot].list;
 
-	return has_values(s, slot) && list->wanted && !list->begun;
+	return list->wanted && !list->begun && has_values(s, slot);
 }
 
 static void begin_list(struct step *s, uint8_t slot)
@@ -177,12 +177,14 @@ uint8_t compare_schedule(struct step *s)
 	for (unsigned i = 1; i <= LINK_SLOTS; i++) {
 		uint8_t slot = (uint8_t)((last + i) % LINK_SLOTS);
 
-		if (is_pending(s, slot) && !is_behind(s, slot))
+		if (!is_pending(s, slot))
+			continue;
+		if (!is_behind(s, slot)) {
 			begin_list(s, slot);
-		else if (is_pending(s, slot) && next == LINK_NONE)
-			next = slot;
-		if (!over && is_pending(s, slot))
-			over = line_is_idle(s, slot, since_ms, TURN_PINGS);
+			continue;
+		}
+		next = next == LINK_NONE ? slot : next;
+		over = over || line_is_idle(s, slot, since_ms, TURN_PINGS);
 	}
 	if (next == LINK_NONE || !over)
 		return LINK_NONE;

@@ -45,16 +45,26 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 	compare_describe(s, slot, m);
 }
 
-/* Returns whether bulk is left to offer.c. An answer has to include it. */
-static bool takes_offers(const struct value_link *l)
+/* Returns whether the record is to be sent now. If it is left to offer.c, which
+ * an answer never does, it is added to *h. */
+static bool sort_record(const struct step *s, uint8_t slot,
+			const struct value *v, struct held *h)
 {
-	return l->bulk && l->answers == 0;
-}
+	const struct exchange *x = s->x;
 
-static bool is_due(const struct step *s, uint8_t slot, const struct value *v)
-{
-	return !(v->bulk && takes_offers(&s->x->links[slot])) &&
-	       compare_is_needed(s, slot, v);
+	if (!compare_is_needed(s, slot, v))
+		return false;
+	if (!x->links[slot].bulk || x->links[slot].answers != 0 ||
+	    !is_held(h, v))
+		return true;
+	h->writers |= writer_bits(v);
+	h->first = h->first != 0 ? h->first : v->serial;
+	h->last = v->serial;
+	if (!v->bulk)
+		h->follower = v->serial;
+	if ((v->local || v->was_local) && x->table.written > x->taken)
+		h->own = v->serial;
+	return false;
 }
 
 /* Advances the link's position by one part, and returns its records. They are
@@ -64,6 +74,7 @@ static struct bytes take_part(struct step *s, uint8_t slot)
 	struct value_link *l = &s->x->links[slot];
 	const struct value_table *t = &s->x->table;
 	const struct value *v;
+	struct held held = l->offer.held;
 	uint64_t end = l->position;
 	size_t n = 0;
 	uint8_t *part;
@@ -71,18 +82,22 @@ static struct bytes take_part(struct step *s, uint8_t slot)
 	for (size_t i = 0; i < SCAN_MAX && n < RECORDS_PART_BYTES &&
 			   (v = table_next(t, &end)) != NULL;
 	     i++)
-		n += is_due(s, slot, v) ? v->size : 0;
+		n += sort_record(s, slot, v, &held) ? v->size : 0;
 	part = n > 0 ? effects_room(s->out, n) : NULL;
-	for (size_t at = 0; part != NULL && at < n;) {
+	if (part == NULL && n > 0)
+		return (struct bytes){ 0 };
+	for (size_t at = 0; at < n;) {
 		v = table_next(t, &l->position);
-		if (!is_due(s, slot, v))
+		if (!sort_record(s, slot, v, &l->offer.held))
 			continue;
 		memcpy(part + at, v->encoded, v->size);
 		at += v->size;
 	}
-	if (part != NULL || n == 0)
-		l->position = end;
-	return (struct bytes){ part, part != NULL ? n : 0 };
+	l->position = end;
+	l->offer.held = held;
+	if (held.first > l->offer.position)
+		l->offer.position = held.first - 1;
+	return (struct bytes){ part, n };
 }
 
 /* Returns whether the link may be sent records. An incomplete table first waits
@@ -114,13 +129,12 @@ static void feed(struct step *s, uint8_t slot)
 {
 	struct value_link *l = &s->x->links[slot];
 	const struct value_table *t = &s->x->table;
-	struct bytes part = take_part(s, slot);
+	struct bytes part = l->position < t->serial ? take_part(s, slot)
+						    : (struct bytes){ 0 };
 	bool at_end = l->position == t->serial;
 	bool asks = at_end && t->written > s->x->taken && t->written > l->asked;
 
-	if (!takes_offers(l))
-		l->offer.position = l->position;
-	asks &= s->x->own_bulk <= MAX(l->offer.position, s->x->taken);
+	asks &= l->offer.held.own <= MAX(l->offer.position, s->x->taken);
 	if (part.n > 0 || asks || (at_end && l->answers != 0)) {
 		struct msg_values *m = say_values(s, slot);
 
@@ -139,18 +153,34 @@ static void feed(struct step *s, uint8_t slot)
 }
 
 /* Returns whether the link waits for its pace, so that a key which changes
- * again meanwhile is sent once. Answers and local writes never wait. */
+ * again meanwhile is sent once. Answers, bulk and local writes never wait. */
 static bool is_paced(struct step *s, const struct value_link *l)
 {
 	const struct value_table *t = &s->x->table;
 
 	return l->answers == 0 && l->position < t->serial &&
-	       t->written <= l->position && waits_until(s, l->pace_ms);
+	       MAX(t->written, s->x->last_bulk) <= l->position &&
+	       waits_until(s, l->pace_ms);
 }
 
 static bool has_room(const struct value_link *l)
 {
 	return !l->overflowed && l->queued < RECORDS_PART_BYTES;
+}
+
+/* Sends a link its changes, and then the held ones, after which it may be asked
+ * for an acknowledgement. */
+static void send_changes(struct step *s, uint8_t slot)
+{
+	const struct value_link *l = &s->x->links[slot];
+
+	if (!is_paced(s, l))
+		feed(s, slot);
+	if (l->offer.held.last == 0 && !l->offer.promised)
+		return;
+	offer_serve(s, slot);
+	if (l->position == s->x->table.serial)
+		feed(s, slot);
 }
 
 /* Sends each link what is due. */
@@ -173,10 +203,8 @@ static void serve_links(struct step *s)
 			continue;
 		if (l->phase == PHASE_UNASKED)
 			compare_ask(s, i);
-		if (takes_offers(l))
-			offer_serve(s, i);
-		if (l->phase == PHASE_SENDING && !is_paced(s, l))
-			feed(s, i);
+		if (l->phase == PHASE_SENDING)
+			send_changes(s, i);
 	}
 }
 
@@ -395,11 +423,12 @@ void exchange_stop(struct step *s)
 {
 	if (s->x == NULL)
 		return;
-	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		s->x->links[i].pace_ms = s->now;
-		if (s->x->links[i].offer.position < s->x->table.serial)
+	serve_links(s);
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (s->x->links[i].offer.held.last != 0)
 			offer_push(s->x, i);
-	}
 	serve_links(s);
 }
 

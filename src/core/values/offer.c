@@ -6,9 +6,10 @@
 #define CHUNK_BYTES 16384
 #define RELAY_MAX_MS 2000 /* for a neighbor to pass on what it has fetched */
 
-/* Consecutive bulk records of one write, which have the same version. */
+/* Consecutive held records of one write, which have the same version. */
 struct chunk {
 	const struct value *first;
+	uint64_t version;
 	uint64_t end; /* a serial */
 	size_t count, bytes;
 	struct hash sum;
@@ -20,45 +21,54 @@ void offer_classify(struct exchange *x)
 	uint64_t marked = 0, version = UINT64_MAX, bytes = 0;
 
 	for (struct value *v; (v = table_next(t, &x->classified)) != NULL;) {
-		if (value_record(v).version != version) {
-			version = value_record(v).version;
+		struct record r = value_record(v);
+		unsigned hash = 0;
+
+		for (size_t i = 0; i < r.writer.n; i++)
+			hash = 67 * hash + (uint8_t)r.writer.at[i];
+		v->writer = hash & 0xfff;
+		if (r.version != version) {
+			version = r.version;
 			marked = v->serial - 1;
 			bytes = 0;
 		}
 		bytes += v->size;
-		while (bytes >= LARGE_WRITE_BYTES && marked < x->classified) {
-			v = table_next(t, &marked);
-			v->bulk = true;
-			x->last_bulk = marked;
-			if ((v->local || v->was_local) && t->written > x->taken)
-				x->own_bulk = marked;
-		}
+		if (bytes < LARGE_WRITE_BYTES)
+			continue;
+		while (marked < v->serial - 1)
+			table_next(t, &marked)->bulk = true;
+		v->bulk = true;
+		x->last_bulk = marked = v->serial;
 	}
 }
 
 /* Returns the link's first chunk between two serials. Lowers *effort for each
  * record, and gives up the search when that is used up. */
-static struct chunk next_chunk(const struct value_table *t, uint8_t slot,
+static struct chunk next_chunk(const struct exchange *x, uint8_t slot,
 			       uint64_t at, uint64_t end, int *effort)
 {
+	const struct held *held = &x->links[slot].offer.held;
 	struct chunk c = { .end = at };
 
 	for (; c.count > 0 ? c.bytes < CHUNK_BYTES : *effort > 0; --*effort) {
-		const struct value *v = table_next(t, &at);
-		bool fits = v != NULL && v->bulk && v->from != slot;
+		const struct value *v = table_next(&x->table, &at);
+		bool fits = v != NULL && is_held(held, v) && v->from != slot;
 
 		if (v == NULL || at > end) {
 			c.end = end;
 			break;
 		}
 		if (c.count > 0 &&
-		    (!fits ||
-		     value_record(v).version != value_record(c.first).version))
+		    (!fits || v->bulk != c.first->bulk ||
+		     value_record(v).version != c.version))
 			break;
 		c.end = at;
 		if (!fits)
 			continue;
-		c.first = c.count++ == 0 ? v : c.first;
+		if (c.count++ == 0) {
+			c.first = v;
+			c.version = value_record(v).version;
+		}
 		c.bytes += v->size;
 		sum_toggle(&c.sum, &v->id);
 	}
@@ -86,39 +96,54 @@ static void say_offer(struct step *s, uint8_t slot, struct bytes chunks,
 	struct supply *o = &s->x->links[slot].offer;
 
 	o->phase = next;
-	o->promised = chunks.n == 0 && o->position < s->x->last_bulk;
+	o->promised = chunks.n == 0 && o->position < o->held.last;
 	say(s, link_bit(slot), MSG_OFFER)->offer =
 		(struct msg_offer){ ++o->number, chunks, o->promised };
+}
+
+static void advance(struct supply *o, uint64_t serial)
+{
+	o->position = MAX(o->position, serial);
+	if (o->position >= o->held.last)
+		o->held = (struct held){ 0 };
+}
+
+/* Returns whether the offer may span followers, which are sent unasked. */
+static bool has_followers(const struct supply *o)
+{
+	return o->position < MIN(o->end, o->held.follower);
 }
 
 static void make_offer(struct step *s, uint8_t slot)
 {
 	struct supply *o = &s->x->links[slot].offer;
-	uint64_t last = s->x->last_bulk;
+	uint64_t last = o->held.last;
 	struct buf chunks = { 0 };
 	int effort = 2 * SCAN_MAX;
 
 	o->end = o->begin = o->position;
 	for (o->n = 0; o->n < OFFER_CHUNKS && o->end < last && effort > 0;) {
-		struct chunk c =
-			next_chunk(&s->x->table, slot, o->end, last, &effort);
+		struct chunk c = next_chunk(s->x, slot, o->end, last, &effort);
 		struct chunk_data data = {
 			c.sum, { (uint8_t)(c.count >> 8), (uint8_t)c.count }
 		};
 
 		o->end = c.end;
-		if (c.count == 0)
-			break;
+		if (c.count == 0 || !c.first->bulk)
+			continue;
 		o->ends[o->n++] = c.end;
 		record_add(&chunks,
 			   &(struct record){
 				   .key = value_record(c.first).key,
 				   .data = { (const void *)&data, sizeof data },
-				   .version = value_record(c.first).version });
+				   .version = c.version });
+	}
+	if (o->n == 0 && has_followers(o)) {
+		o->phase = OFFER_SENDING;
+		return;
 	}
 	if (o->n == 0)
-		o->position = o->end =
-			o->end < last ? o->end : s->x->table.serial;
+		advance(o, o->end);
 	if (o->position < last || o->promised)
 		say_offer(s, slot, hand_over(s, slot, &chunks), OFFER_MADE);
 }
@@ -129,7 +154,7 @@ void offer_push(struct exchange *x, uint8_t slot)
 
 	o->n = o->phase == OFFER_SENDING ? o->n : 0;
 	o->phase = OFFER_SENDING;
-	x->served = o->end = x->table.serial;
+	x->served = o->end = o->held.last;
 }
 
 /* Sends whole chunks, so that the neighbor offers the same ones. Local writes
@@ -142,7 +167,9 @@ static void send_part(struct step *s, uint8_t slot)
 	int effort = SCAN_MAX;
 	struct bytes records;
 
-	if (x->own_bulk > o->end && x->served == o->end)
+	if (x->last_bulk <= o->end) /* only followers are left */
+		o->end = o->held.last;
+	if (o->held.own > o->end && x->served <= o->end)
 		offer_push(x, slot);
 	for (unsigned i = 0; o->position < o->end && effort > 0 &&
 			     part.len < RECORDS_PART_BYTES;) {
@@ -150,10 +177,11 @@ static void send_part(struct step *s, uint8_t slot)
 
 		while (i < o->n && o->ends[i] <= o->position)
 			i++;
-		c = next_chunk(&x->table, slot, o->position,
+		c = next_chunk(x, slot, o->position,
 			       i < o->n ? o->ends[i] : o->end, &effort);
-		o->position = c.end;
-		if (c.count == 0 || (i < o->n && (o->wanted >> i & 1) == 0))
+		advance(o, c.end);
+		if (c.count == 0 ||
+		    (c.first->bulk && i < o->n && (o->wanted >> i & 1) == 0))
 			continue;
 		for (uint64_t at = c.first->serial - 1; c.count-- > 0;) {
 			const struct value *v = table_next(&x->table, &at);
@@ -198,7 +226,7 @@ void offer_serve(struct step *s, uint8_t slot)
 	}
 	if (o->phase == OFFER_IDLE && !waits_until(s, o->time_ms))
 		make_offer(s, slot);
-	else if (o->phase == OFFER_SENDING)
+	if (o->phase == OFFER_SENDING)
 		send_part(s, slot);
 }
 
@@ -222,26 +250,28 @@ void offer_on_fetch(struct step *s, uint8_t slot, const struct msg_fetch *m)
 	struct supply *o = &s->x->links[slot].offer;
 	unsigned first = 0;
 
-	if (m->number != o->number || o->phase < OFFER_MADE)
+	if (m->number != o->number || o->phase < OFFER_MADE ||
+	    (o->phase == OFFER_SENDING && !m->again))
 		return;
 	if (o->phase == OFFER_SENT)
 		release_deferred(s, o);
 	o->leads = false;
 	o->time_ms = s->now;
-	if (m->again || m->wanted == 0) {
-		o->position = m->again ? o->position : o->end;
+	o->wanted = m->wanted;
+	while (first < o->n && (m->wanted >> first & 1) == 0)
+		o->begin = o->ends[first++];
+	if (!m->again && !has_followers(o))
+		advance(o, first < o->n ? o->begin : o->end);
+	if (m->again || o->position >= o->end) {
 		o->promised |= m->again;
 		o->phase = OFFER_IDLE;
-		return;
-	}
-	while (first < o->n && (m->wanted >> first & 1) == 0)
-		o->position = o->begin = o->ends[first++];
-	if (o->begin >= o->waited && find_leader(s, o) != NULL) {
+	} else if (first == o->n) {
+		o->phase = OFFER_SENDING;
+	} else if (o->begin >= o->waited && find_leader(s, o) != NULL) {
 		say_offer(s, slot, (struct bytes){ 0 }, OFFER_DEFERRED);
-		return;
+	} else {
+		o->phase = OFFER_SENDING;
+		o->leads = true;
+		s->x->served = MAX(s->x->served, o->end);
 	}
-	o->phase = OFFER_SENDING;
-	o->wanted = m->wanted;
-	o->leads = true;
-	s->x->served = MAX(s->x->served, o->end);
 }

@@ -50,8 +50,18 @@ enum offer_phase {
 	OFFER_SENT /* the neighbor has yet to confirm the arrival */
 };
 
+/* The records that a link leaves to offer.c: bulk, and its followers. Those are
+ * the small records of the same writers, which must not overtake it. */
+struct held {
+	uint64_t writers; /* a Bloom filter */
+	/* Serials: of the first and the last record, of the last follower, and
+	 * of the last record that an acknowledgement needs. */
+	uint64_t first, last, follower, own;
+};
+
 /* The last offer to a neighbor. */
 struct supply {
+	struct held held; /* all zero once `position` has reached its end */
 	enum offer_phase phase;
 	uint64_t number, wanted; /* as in Fetch */
 	uint64_t position;       /* bulk up to this serial was dealt with */
@@ -120,8 +130,8 @@ struct exchange {
 	struct value_link links[LINK_SLOTS];
 	uint64_t taken; /* a neighbor has all local writes up to this serial */
 	/* Serials: of the last change that offer.c has seen, of the last bulk,
-	 * the last that an acknowledgement needs, and the last fetched. */
-	uint64_t classified, last_bulk, own_bulk, served;
+	 * and of the last that was fetched. */
+	uint64_t classified, last_bulk, served;
 	bool full;      /* records are being refused for lack of room */
 	bool informed;  /* in this run, a neighbor has sent all that it had */
 	size_t owing;   /* links that have had `owes`, including ended ones */
