@@ -352,3 +352,12 @@ BULK_TEST(a_new_table_is_incomplete_while_offered_keys_are_missing)
 	(void)says_with_pings(f, MSG_BYE, 2000, 0);
 	assert_true(table()->complete);
 }
+
+BULK_TEST(a_source_gets_time_to_retransmit_after_the_line_was_full)
+{
+	two_offer();
+	f->node->n.links[0].trickle_until_ms = INT64_MAX;
+	assert_false(says_with_pings(f, MSG_FETCH, 5000, QUEUED_MS));
+	assert_false(says_with_pings(f, MSG_FETCH, 20000, 0));
+	assert_true(says_with_pings(f, MSG_FETCH, 15000, 0));
+}

@@ -5,6 +5,7 @@
 #define CHUNK_SCAN_MAX 2048 /* twice the most records of a chunk */
 #define STALE_MS 1000 /* then keys of an offer may have been overwritten */
 #define PINGS_MAX 256
+#define RETRANSMIT_MS 30000
 
 /* Returns whether the table has the records of a chunk. They are found by their
  * order, which relaying keeps; another order only costs traffic. */
@@ -101,6 +102,17 @@ static uint8_t find_source(const struct step *s, const struct fetch *f)
 	return LINK_NONE;
 }
 
+/* Returns whether a source may be waiting to retransmit what this machine's
+ * full line has dropped. The line looks idle during that pause. */
+static bool may_retransmit(struct step *s, uint8_t source, uint8_t slot)
+{
+	int64_t full_ms = s->n->links[slot].delayed_ms;
+
+	return link_is_trickling(s, source) &&
+	       full_ms > s->x->links[source].fetch.time_ms &&
+	       waits_until(s, full_ms + RETRANSMIT_MS);
+}
+
 /* A source gives way only while this machine's line is idle. One that is heard
  * gets longer, and its successor longer still, in case all are slow. */
 void fetch_serve(struct step *s, uint8_t slot)
@@ -117,7 +129,8 @@ void fetch_serve(struct step *s, uint8_t slot)
 		bool heard = s->n->links[i].info.heard_ms > since_ms;
 
 		if (!line_is_idle(s, slot, MAX(since_ms, f->time_ms),
-				  heard ? pings : 2))
+				  heard ? pings : 2) ||
+		    may_retransmit(s, i, slot))
 			return;
 		f->pings = MIN(4 * pings, PINGS_MAX);
 		answer(s, i, true);
