@@ -50,8 +50,7 @@ static enum err answer_liveliness(struct visitor *v,
 						 v->me->hub, neighbors) } };
 
 	if (m->queries) {
-		reply.liveliness_reply.previous =
-			v->me->memory.last.incarnation;
+		reply.liveliness_reply.previous = memory_previous(v->me);
 		v->invited_ms = clock_ms();
 		v->talk.inbox.body_max = QUERY_BODY_MAX;
 	}
@@ -83,7 +82,7 @@ static enum err answer_look(struct visitor *v, const struct msg_look *m)
 	hub_view(v->me->hub, m, peers, &view);
 	view.view.sends_only = m->names_message && v->me->only_publishes;
 	view.view.no_daemon = !v->me->is_daemon;
-	view.view.previous = v->me->memory.last.incarnation;
+	view.view.previous = memory_previous(v->me);
 	if (v->me->view_values != NULL)
 		v->me->view_values(v->me->values, m, &view.view, &texts,
 				   &v->conn->waker);

@@ -10,6 +10,7 @@
 
 #define FILE_NAME "memory"
 #define FILE_MAX 8192 /* KNOWN_MAX lines and some */
+#define SUCCESSOR_MS 60000
 #define LOOK_MS 2000
 #define FIRST_LOOK_MS 500 /* the first links are there */
 #define HEAD "seedpeer-memory 1\n"
@@ -194,6 +195,7 @@ void memory_begin(struct member *me, struct node_options *o)
 	now.incarnation = o->self.incarnation;
 	now.published = 0;
 	write_facts(me, &now);
+	me->memory.successor_ms = clock_ms() + SUCCESSOR_MS;
 	me->memory.next_ms = clock_ms() + FIRST_LOOK_MS;
 }
 
@@ -211,6 +213,13 @@ static void look(struct member *me, bool ending)
 	now.known_count = hub_known(me->hub, now.known);
 	now.only_senders = now.known_count > 0 && !me->had_keeper;
 	write_facts(me, &now);
+}
+
+uint64_t memory_previous(const struct member *me)
+{
+	return clock_ms() < me->memory.successor_ms
+		       ? me->memory.last.incarnation
+		       : 0;
 }
 
 int memory_wait(const struct member *me)

@@ -27,6 +27,7 @@ struct facts {
 
 struct memory {
 	struct facts last;   /* of the run before */
+	_Atomic int64_t successor_ms; /* see memory_previous: until when */
 	struct hash written; /* what the file says */
 	int64_t next_ms;     /* when to look for changes */
 	bool unread;         /* the disk failed, so `last` may be wrong */
@@ -41,6 +42,10 @@ void memory_begin(struct member *me, struct node_options *o);
 /* Milliseconds until memory_go_on is due; -1: never. */
 int memory_wait(const struct member *me);
 void memory_go_on(struct member *me);
+/* Returns the incarnation that this run has replaced, while the seeds may still
+ * list it. Returns 0 once that run was seen alive, because the state_dir is
+ * then a copy. Any thread. */
+uint64_t memory_previous(const struct member *me);
 /* Before the hub is freed. */
 void memory_end(struct member *me);
 

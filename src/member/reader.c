@@ -52,6 +52,8 @@ struct link *reader_link(struct member *me, struct talk *t,
 
 	if (l == NULL)
 		return NULL;
+	if (who->incarnation == memory_previous(me))
+		me->memory.successor_ms = 0;
 	l->who = who->addr;
 	memcpy(l->name, about_split(about).name, sizeof l->name);
 	if (key != NULL)

@@ -107,7 +107,8 @@ static void follow(struct round *r, struct task *t, submitter *submit)
 			u++;
 		if (u == r->tasks + r->total && r->total < r->room)
 			submit(r, m, false);
-		else if (u->reported && !u->result.no_daemon &&
+		else if (u >= r->tasks + r->planned && u->reported &&
+			 !u->result.no_daemon &&
 			 strcmp(u->result.word, "ok") == 0)
 			t->pursuit.moved = true;
 	}

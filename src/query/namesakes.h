@@ -30,6 +30,7 @@ struct round {
 	struct snapshot newer; /* for namesakes_follow, as are these: */
 	int64_t relist_ms;
 	size_t followed;
+	size_t planned; /* tasks at the start; namesakes there may be clones */
 	struct pool *pool;
 	struct task *tasks;
 	struct columns columns;

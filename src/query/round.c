@@ -1,6 +1,7 @@
-#include "query/namesakes.h"
+#include "query/round.h"
 
 #include "io/os/clock.h"
+#include "query/namesakes.h"
 #include "query/sheet.h"
 #include "roster/census.h"
 #include "wire/machine.h"
@@ -118,7 +119,7 @@ static void finish(struct round *r, struct task *t, struct buf *lines)
  * unknown. */
 static void submit_witnesses(struct round *r)
 {
-	if (machines_total(r->options->machines) != NULL)
+	if (machines_total(r->options->machines).data.at != NULL)
 		return;
 	for (size_t i = 0; i < r->list.count; i++)
 		if (!request_selects(r->caller.request, &r->list.members[i]))
@@ -153,13 +154,25 @@ static bool is_partial(const struct round *r)
 	return r->list.doubt != NULL && !r->list.searched;
 }
 
+/* Returns the total that the local daemon had before the round; or NULL if it
+ * has given a newer one as a member. */
+static const uint8_t *unasked_total(const struct round *r)
+{
+	struct record own = machines_total(r->options->machines);
+
+	for (const struct task *t = r->tasks; t < r->tasks + r->total; t++)
+		if (t->result.has_counts &&
+		    t->listed.id.incarnation == own.version)
+			return NULL;
+	return selection_is_given(r->caller.request->selection) ? own.data.at
+								: NULL;
+}
+
 /* Returns whether two members hold different values. The local daemon is one of
  * them, also if it is not selected. */
 static bool tables_differ(const struct round *r)
 {
-	const uint8_t *first = selection_is_given(r->caller.request->selection)
-				       ? machines_total(r->options->machines)
-				       : NULL;
+	const uint8_t *first = unasked_total(r);
 
 	for (const struct task *t = r->tasks; t < r->tasks + r->total; t++) {
 		if (!t->result.has_counts)
@@ -209,6 +222,7 @@ static void collect(struct round *r, struct buf *lines)
 		buf_fmt(lines, "%s\n",
 			is_partial(r) ? SHEET_PARTIAL : SHEET_COMPLETE);
 	r->relist_ms = clock_ms() + RELIST_MS;
+	r->planned = r->total;
 	while (r->done < r->total) {
 		(void)poll(NULL, 0, r->caller.request->lists ? 1 : POLL_MS);
 		if (o->snapshot.cancelled != NULL &&

@@ -77,8 +77,7 @@ static void mark_twins(struct sheet *s)
 	for (size_t i = 0; i < s->count; i++) {
 		struct sheet_row *r = &s->rows[i];
 
-		if (is(r, "skipped") || is(r, "unreachable") ||
-		    is(r, "not-started"))
+		if (is(r, "skipped") || r->doubtful || is(r, "not-started"))
 			continue;
 		if (last != NULL && snapshot_by_name(last, r) == 0)
 			last->twin = r->twin = true;

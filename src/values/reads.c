@@ -2,6 +2,7 @@
 #include "values/values_impl.h"
 
 #include "io/os/clock.h"
+#include "member/hub.h"
 #include "wire/machine.h"
 
 static bool copy_value(struct values *v, const char *key, struct buf *out)
@@ -27,6 +28,8 @@ bool values_read(struct values *v, uint64_t *position, const char *filter,
 bool values_select(struct values *v, uint64_t *position,
 		   const struct key_filter *f, struct buf *out)
 {
+	bool machines = *f->text == MACHINE_MARK;
+	uint64_t run = machines ? hub_self(v->me->hub).incarnation : 0;
 	const struct value_table *t = hub_lock_values(v->me->hub);
 	size_t end = out->len + RECORDS_PART_BYTES;
 	int effort = SEARCH_EFFORT;
@@ -38,11 +41,12 @@ bool values_select(struct values *v, uint64_t *position,
 		buf_add(out, table_at(t, slot)->encoded,
 			table_at(t, slot)->size);
 	more = *position < t->serial;
-	if (!more && *f->text == MACHINE_MARK) {
+	if (!more && machines) {
 		struct hash total = table_total(t);
 
 		record_add(out,
 			   &(struct record){ .key = text_of(MACHINES_TOTAL),
+					     .version = run,
 					     .data = { total.b, HASH_BYTES } });
 	}
 	hub_unlock_values(v->me->hub);

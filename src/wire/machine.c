@@ -50,12 +50,12 @@ bool machine_next(struct bytes *rest, struct member_record *out)
 	return false;
 }
 
-const uint8_t *machines_total(struct bytes records)
+struct record machines_total(struct bytes records)
 {
 	for (struct record r; record_next(&records, &r);)
 		if (!is_machine_key(r.key) && r.data.n == HASH_BYTES)
-			return r.data.at;
-	return NULL;
+			return r;
+	return (struct record){ 0 };
 }
 
 bool machine_find(struct bytes records, const char *name,

@@ -6,7 +6,7 @@
 #include "wire/record.h"
 
 /* A daemon's list of machines also has the total of its table, as the data of a
- * record with this key. */
+ * record with this key. Its version is the daemon's incarnation. */
 #define MACHINES_TOTAL "total"
 
 struct machine_key {
@@ -22,8 +22,8 @@ struct machine_data machine_data(const struct addr *address, const char *tags);
 /* Takes the next machine off a sequence of records, as MEMBER_ABSENT. Skips
  * deletions and unreadable data. Returns false at the end. */
 bool machine_next(struct bytes *rest, struct member_record *out);
-/* Returns the total in such a list, or NULL. */
-const uint8_t *machines_total(struct bytes records);
+/* Returns that record, or one without data. */
+struct record machines_total(struct bytes records);
 /* Finds the machine of that name, and returns whether there is one. */
 bool machine_find(struct bytes records, const char *name,
 		  struct member_record *out);

@@ -126,7 +126,12 @@ def test_a_pipeline_that_ends_fails_nothing(net, has_key):
 
 def test_a_silent_clone_is_not_taken_for_an_earlier_run(net):
     a, b = fleet(net, a={}, b={})
-    clone = with_hook(net, "clone", peer__name="b").up()
+    clone = with_hook(net, "clone", peer__name="b")
+    b.process.send_signal(signal.SIGSTOP)
+    shutil.copytree(b.directory / "state", clone.directory / "state",
+                    ignore=shutil.ignore_patterns("*.db*"))
+    b.process.send_signal(signal.SIGCONT)
+    clone.up().wait_status(neighbors=2)
     wait_until(lambda: is_listed(net, clone.listen), 30)
     roll_out(a, "--all")
     b.process.send_signal(signal.SIGSTOP)

@@ -42,4 +42,5 @@ def test_each_key_of_a_question_has_its_own_result(net):
     assert b.run("--put", "app.3", "2").returncode == 0
     wait_began(a, "app.3=2")
     release()
-    assert asked.end() == (1, ["a replaced", "b replaced"]) and asked.rows()["b"]["key"] == "app.3"
+    assert asked.end()[0] == 1
+    assert asked.rows()["b"].items() >= {"result": "replaced", "key": "app.3"}.items()

@@ -4,7 +4,6 @@ import json
 import shutil
 
 import pytest
-from net import PEER
 from value_host import base64_of, single
 
 VALUES = {"app/": b"", "/app/nginx.conf": "grüß\n".encode(), "app/blob": bytes(range(256)) * 200}

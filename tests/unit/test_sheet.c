@@ -54,7 +54,7 @@ static const struct row {
 	{ GOOD "running\t0" B "applied\t1" B_MOVED, GOOD "applied\t1" B_MOVED,
 	  .verdict = SHEET_OPEN }, /* two daemons with one name */
 	{ GOOD "unreachable\t0" B "applied\t1" B_MOVED,
-	  GOOD "applied\t1" B_MOVED, .verdict = SHEET_MET },
+	  GOOD "applied\t1" B_MOVED, .verdict = SHEET_OPEN },
 	{ GOOD "not-started\t0" B "not-started\t0" B_MOVED,
 	  GOOD "applied\t1" B_MOVED, .verdict = SHEET_MET },
 	{ GOOD "unreachable\t0d" B, GOOD, .verdict = SHEET_MET },
