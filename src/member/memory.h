@@ -43,7 +43,7 @@ void memory_begin(struct member *me, struct node_options *o);
 int memory_wait(const struct member *me);
 void memory_go_on(struct member *me);
 /* Returns the incarnation that this run has replaced, while the seeds may still
- * list it. Returns 0 once that run was seen alive, because the state_dir is
+ * list it. Returns 0 once that run was a neighbor, because the state_dir is
  * then a copy. Any thread. */
 uint64_t memory_previous(const struct member *me);
 /* Before the hub is freed. */

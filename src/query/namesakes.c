@@ -84,6 +84,16 @@ bool namesake_supersedes(const struct round *r, const struct task *t)
 	return t->pursuit.moved || has_ended(r, t) || has_successor(r, t);
 }
 
+/* Returns whether another daemon may have had the task's name at the start. */
+static bool has_clone(const struct round *r, const struct task *t)
+{
+	for (const struct task *u = r->tasks; u < r->tasks + r->planned; u++)
+		if (u != t && snapshot_by_name(&u->listed, &t->listed) == 0 &&
+		    !(u->reported && u->result.no_daemon))
+			return true;
+	return false;
+}
+
 /* Follows a machine that is no longer listed at the task's address: it asks the
  * members of that name, and ends the task once a daemon has confirmed. */
 static void follow(struct round *r, struct task *t, submitter *submit)
@@ -107,7 +117,7 @@ static void follow(struct round *r, struct task *t, submitter *submit)
 			u++;
 		if (u == r->tasks + r->total && r->total < r->room)
 			submit(r, m, false);
-		else if (u >= r->tasks + r->planned && u->reported &&
+		else if (!has_clone(r, t) && u->reported &&
 			 !u->result.no_daemon &&
 			 strcmp(u->result.word, "ok") == 0)
 			t->pursuit.moved = true;

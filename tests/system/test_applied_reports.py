@@ -140,6 +140,19 @@ def test_a_silent_clone_is_not_taken_for_an_earlier_run(net):
     assert done.returncode == 1 and b"2 of 3" in done.stderr
 
 
+def test_a_clone_does_not_confirm_for_a_daemon_that_has_left(net):
+    a, b = fleet(net, a={}, b={})
+    clone = with_hook(net, "clone", peer__name="b").up()
+    wait_until(lambda: is_listed(net, clone.listen), 30)
+    roll_out(a, "--all")
+    clone.process.send_signal(signal.SIGSTOP)
+    asked = Command(a, True, "--put", "k", "1", "--confirm", "--all", "--json", "--wait=10")
+    wait_until(asked.process.out, 30)
+    clone.process.kill()
+    b.restart()
+    assert asked.end()[0] == 1
+
+
 def test_three_interrupted_runs_fail_the_key_until_it_is_written(net):
     a, b = fleet(net, a={}, b={"hooks__value_retry": "1s"})
     release = hold(b)
