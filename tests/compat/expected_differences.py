@@ -100,6 +100,14 @@ EXPECTED["0.5.0"] |= {
     f"test_words.py::test_the_help_and_the_manual_have_the_same_groups[{program}]":
         "it expects the old words and groups in the help" for program in ("peer", "seed")
 }
+EXPECTED["0.5.0"] |= {
+    "test_examples.py::test_the_first_screen_of_the_readme_works_in_the_order_printed":
+        "the old network.sh starts peers without names, so --all now warns on stderr",
+} | {
+    f"test_applied.py::test_a_success_of_an_earlier_round_does_not_count[{path}]":
+        "it expects the progress line to show a finished member's failure before the last check"
+    for path in ("direct", "relayed")
+}
 for version in "0.4.0", "0.5.0":
     EXPECTED[version]["test_setup.py::test_a_bare_peer_says_what_to_run_instead"] = (
         "the hint now says `peer members` instead of `peer --members`")

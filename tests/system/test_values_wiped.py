@@ -131,6 +131,9 @@ def test_a_seed_that_was_down_forgets_later_but_not_a_machine_that_has_returned(
 def test_the_last_machine_also_warns_of_a_seed_that_is_down(net):
     _, seed = net.start_seeds(2)
     kept, gone = machines(net, "kept", "gone")
+    other = net.fake()  # a daemon that is the only member does not say "queued"
+    for address in net.seeds:
+        other.register(address)
     switch_off(net, gone)
     assert seed.ends() == 0
     said = kept.succeeds("--forget", "gone").stderr.decode()
