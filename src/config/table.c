@@ -218,7 +218,7 @@ DURATION("gossip", "forward_wait", gossip.forward_wait_ms,
 DURATION("gossip", "slow", gossip.slow_ms, SHORTEST, HOUR, "10s",
 	"Period in which a neighbor must read slow_bytes of its send queue"),
 SIZE("gossip", "slow_bytes", gossip.slow_bytes, 1, GB, "64K",
-	"Minimum progress per slow period; with a key, enforced only above 64K"),
+	"Minimum progress per slow period; with a key, the default allows any"),
 SIZE("gossip", "max_output", gossip.output_max, 64 * KB, MEMORY_MAX(4 * GB), "32M",
 	"Maximum size of the stdout queue"),
 

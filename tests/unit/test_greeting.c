@@ -363,3 +363,14 @@ FIXTURE_TEST(a_question_may_leave_slowly_but_silence_times_out)
 	thread_join(f->thread);
 	assert_ok(e);
 }
+
+FIXTURE_TEST(with_a_key_only_the_default_of_slow_bytes_sets_no_minimum_rate)
+{
+	static struct link l;
+
+	assert_greets(f, ERR_OK);
+	l.channel = f->near.channel;
+	assert_false(link_has_minimum_rate(&l, 64 << 10));
+	assert_true(link_has_minimum_rate(&l, 16 << 10));
+	assert_true(link_has_minimum_rate(&l, 128 << 10));
+}

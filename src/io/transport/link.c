@@ -406,7 +406,7 @@ void link_flush(struct link *l)
 bool link_has_minimum_rate(const struct link *l, uint64_t slow_bytes)
 {
 	return !channel_is_keyed(&l->channel) ||
-	       slow_bytes > SLOW_BYTES_DEFAULT;
+	       slow_bytes != SLOW_BYTES_DEFAULT;
 }
 
 bool link_extend_timeout(struct link *l, bool receiving)

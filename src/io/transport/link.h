@@ -126,7 +126,7 @@ enum err MUST_CHECK link_queue_last(struct link *l, struct batch *b);
 /* Sends what the kernel takes now. Never blocks. */
 void link_flush(struct link *l);
 /* Tells whether slow_bytes applies. With a key any progress is enough, unless
- * the setting was raised above its default. */
+ * the setting differs from its default. */
 bool link_has_minimum_rate(const struct link *l, uint64_t slow_bytes);
 /* Tells whether a silent link gets another timeout. On a full line, TCP can
  * starve one of several connections for that long. `receiving`: some link has
