@@ -13,7 +13,7 @@ struct caller {
 	struct greeting greeting;
 	const struct signer *signer; /* or NULL */
 	int64_t dial_ms;
-	int64_t waiting_ms; /* about when --applied began to wait */
+	int64_t waiting_ms; /* about when the command began to wait */
 	/* These limit the connections that are being opened. */
 	sem_t dials, absent_dials;
 	/* For --applied: which stamps some member has applied. */

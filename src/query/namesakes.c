@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#define RELIST_MAX_MS 60000
+
 bool namesake_is_listed(const struct round *r, const struct member_record *m)
 {
 	for (size_t i = 0; i < r->list.count; i++)
@@ -124,6 +126,17 @@ static void follow(struct round *r, struct task *t, submitter *submit)
 	}
 }
 
+/* Returns the pause before the seeds are asked again. It grows with the wait,
+ * and shrinks toward the deadline so that a late return is still found. */
+static int relist_pause_ms(const struct caller *c)
+{
+	int ms = clock_sooner((int)(clock_ms() - c->waiting_ms),
+			      clock_left(c->request->deadline_ms));
+
+	return ms / 2 < RELIST_MS ? RELIST_MS
+				  : clock_sooner(ms / 2, RELIST_MAX_MS);
+}
+
 void namesakes_follow(struct round *r, submitter *submit)
 {
 	const struct request *q = r->caller.request;
@@ -142,7 +155,7 @@ void namesakes_follow(struct round *r, submitter *submit)
 		if (renews) {
 			snapshot_free(&r->newer);
 			(void)!snapshot_take(&r->newer, &how);
-			r->relist_ms = clock_ms() + RELIST_MS;
+			r->relist_ms = clock_ms() + relist_pause_ms(&r->caller);
 			renews = false;
 		}
 		follow(r, t, submit);

@@ -8,7 +8,7 @@
 #include "query/receipt.h"
 #include "query/round.h"
 
-#define RELIST_MS 4000 /* between searches for machines that have moved */
+#define RELIST_MS 4000 /* the least time between searches for moved machines */
 
 struct task {
 	struct job job; /* first: a job is its task */

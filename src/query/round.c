@@ -164,8 +164,7 @@ static const uint8_t *unasked_total(const struct round *r)
 		if (t->result.has_counts &&
 		    t->listed.id.incarnation == own.version)
 			return NULL;
-	return selection_is_given(r->caller.request->selection) ? own.data.at
-								: NULL;
+	return own.data.at;
 }
 
 /* Returns whether two members hold different values. The local daemon is one of
