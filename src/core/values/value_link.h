@@ -84,7 +84,8 @@ struct fetch {
 	bool adds_keys; /* the neighbor has keys that the table lacks */
 };
 
-/* What the pings of a link show of this machine's line. */
+/* The round-trip times of a link's pings. A rise means that this machine's own
+ * network connection is saturated, so another source would be no faster. */
 struct line_view {
 	int64_t least_ms; /* the shortest round trip */
 	int64_t idle_ms;  /* when the last ping without a delay was sent */

@@ -7,9 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LONG_CODE                                                   \
-	256 /* plus the id is what getopt returns for a long option \
-	     */
+/* For a long option, getopt returns this plus its id. */
+#define LONG_CODE 256
 
 /* Abbreviations that later options would have made ambiguous. */
 static const struct {
@@ -43,10 +42,9 @@ static int argument_of(const struct row *row)
 					     : required_argument;
 }
 
-/* What getopt_long wants; with the first letter it stops at the first word that
- * is no option, without it that word is put behind them. Each program knows the
- * options of the other one too, to refuse them: else it would take the peer's
- * --list for an abbreviation of --listen. */
+/* Builds the option tables for getopt_long. The leading '+' stops it at the
+ * first operand; callers skip the '+' to accept options anywhere. The tables
+ * cover both programs, or the seed would read --list as short for --listen. */
 static void describe(struct line *l)
 {
 	size_t k = 0;
@@ -122,8 +120,8 @@ static bool are_operands_owned(struct line l)
 	return false;
 }
 
-/* What follows `send` is its text, whatever it looks like. Returns where that
- * begins, or argc. */
+/* Returns the index at which the message of "to send" begins, or argc. Option
+ * parsing ends there, because a message may begin with a dash. */
 static int find_text(struct reading *r, const struct line *l)
 {
 	const char *to = NULL;

@@ -4,7 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* What to type: an installed program is not in bin/, and may have a prefix. */
+/* Appends the program's name as it was invoked, so that a hint also works for
+ * an installed program, whose path and prefix differ. */
 void usage_add_command(struct buf *b, const struct reading *r)
 {
 	if (r->command != NULL)
