@@ -236,6 +236,19 @@ bool addr_is_wildcard(const struct addr *a)
 	return a->family != ADDR_NONE && memcmp(a->ip, any, sizeof any) == 0;
 }
 
+struct addr addr_relayed(const uint8_t id[ADDR_RELAYED_BYTES], uint16_t port)
+{
+	struct addr a = { { 0xfe, 0xbf }, port, ADDR_V6, 0 };
+
+	memcpy(a.ip + 2, id, ADDR_RELAYED_BYTES);
+	return a;
+}
+
+bool addr_is_relayed(const struct addr *a)
+{
+	return a->family == ADDR_V6 && a->ip[0] == 0xfe && a->ip[1] == 0xbf;
+}
+
 bool identity_equal(const struct identity *a, const struct identity *b)
 {
 	return a->incarnation == b->incarnation &&

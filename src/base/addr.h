@@ -57,6 +57,11 @@ struct addr addr_source(const struct addr *a);
 bool addr_is_none(const struct addr *a);
 bool addr_is_loopback(const struct addr *a);
 bool addr_is_wildcard(const struct addr *a);
+/* Makes the address of a member that is reached through the seeds (R28). It is
+ * link-local without a zone, so that dialing it directly fails at once. */
+#define ADDR_RELAYED_BYTES 6
+struct addr addr_relayed(const uint8_t id[ADDR_RELAYED_BYTES], uint16_t port);
+bool addr_is_relayed(const struct addr *a);
 
 bool identity_equal(const struct identity *a, const struct identity *b);
 /* By address, then by incarnation: the "smaller" of rule R3. */

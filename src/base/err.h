@@ -34,7 +34,8 @@
 	X(CONFIG, "invalid configuration")     \
 	X(TIMEOUT, "timed out")                \
 	X(STOPPED, "stopping")                 \
-	X(SYSTEM, "system error")
+	X(SYSTEM, "system error")              \
+	X(NO_RELAY, "no seed can relay the connection")
 
 enum err {
 #define ERR_ENUM(name, text) ERR_##name,

@@ -30,6 +30,7 @@
 #define CONFIG_WHY_MAX 320 /* a reason, with the start of the value */
 
 enum log_level { LOG_ERROR, LOG_WARN, LOG_INFO, LOG_DEBUG };
+enum relay_mode { RELAY_MODE_AUTO, RELAY_MODE_YES, RELAY_MODE_NO };
 enum log_color { COLOR_ALWAYS, COLOR_AUTO, COLOR_NEVER };
 enum log_format { FORMAT_TEXT, FORMAT_JSON };
 enum http_page { PAGE_NO, PAGE_LOOK, PAGE_TALK };
@@ -65,6 +66,7 @@ struct config_peer {
 	char listen[HOST_MAX + 8];       /* host:port, port 0: any */
 	char advertise[HOST_MAX + 8];    /* empty: worked out */
 	char network[NETWORK_MAX];       /* its name; empty: none */
+	int64_t relay;                   /* enum relay_mode */
 	struct about about;
 	bool remember; /* with a name and a state_dir, it is a known machine */
 	int64_t message_interval_ms;     /* 0: no demo messages */
@@ -160,6 +162,7 @@ struct config_seed_role {
 	uint64_t lease_periods;
 	uint64_t connections_max;
 	uint64_t per_source_max; /* of those, off loopback */
+	uint64_t relayed_max;
 	int64_t handshake_ms, idle_ms;
 	int64_t dial_back_ms;
 	int64_t verify_connect_ms, verify_reply_ms, verify_retry_ms;
@@ -223,6 +226,13 @@ struct config {
 	bool lenient;
 	bool skipped_seed; /* one of [seed] was skipped */
 };
+
+/* Tells whether a peer switches to relaying when it finds itself behind NAT. */
+static inline bool config_may_relay(const struct config *c)
+{
+	return c->peer.relay == RELAY_MODE_AUTO && *c->peer.advertise == '\0' &&
+	       *c->security.key_file != '\0';
+}
 
 void config_init(struct config *c);
 

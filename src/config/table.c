@@ -15,6 +15,7 @@ static const char *const askers[] = { "user", "group", NULL };
 static const char *const always[] = { "always", NULL };
 static const char *const replays[] = { "survivors", "any", NULL };
 static const char *const no[] = { "no", NULL };
+static const char *const relays[] = { "auto", "yes", "no", NULL };
 static const char *const pages[] = { "no", "look", "talk", NULL };
 /* clang-format on */
 
@@ -109,6 +110,8 @@ HOSTPORT("peer", "listen", peer.listen, 0, 0, "127.0.0.1:0",
 	"Address to listen on; port 0: any free one"),
 HOSTPORT("peer", "advertise", peer.advertise, 1, 1, "",
 	"Address that other peers connect to; empty: derived from listen"),
+CHOICE("peer", "relay", peer.relay, relays, "auto",
+	"Be reached through the seeds; auto: only behind NAT. Needs a key"),
 NAME_OR_NONE("peer", "network", peer.network,
 	"Name of the network; peers and seeds with another name are refused"),
 PEER_NAME("peer", "name", peer.about.name,
@@ -278,6 +281,8 @@ COUNT("seed", "max_connections", seed.connections_max, 1, 65536, "1024",
 	"Maximum number of inbound connections"),
 COUNT("seed", "max_per_source", seed.per_source_max, 1, 65536, "64",
 	"Maximum number of inbound connections from one remote host"),
+COUNT("seed", "max_relayed", seed.relayed_max, 0, 16384, "1000",
+	"Maximum number of peers that are reached through this seed; 0: none"),
 DURATION("seed", "handshake", seed.handshake_ms, SHORTEST, HOUR, "5s",
 	"Timeout for the first frame of a connection"),
 DURATION("seed", "idle", seed.idle_ms, SHORTEST, HOUR, "10s",

@@ -36,6 +36,7 @@ enum event_kind {
 	EV_CONFIG, /* another configuration is in force, with the same
 		    * max_candidates and max_runs */
 	EV_MOVE,   /* this peer listens on another port now */
+	EV_LINE,   /* a line to a seed is back, or its address is taken */
 	EV_DIAL,   /* the user wants a link to that peer */
 	/* Whether this daemon is the only member. Its messages then count as
 	 * acknowledged, until it gets a neighbor that keeps messages. */
@@ -83,6 +84,11 @@ struct ev_dialed {
 	int64_t rtt_ms;                     /* request to reply */
 };
 
+struct ev_line {
+	struct addr addr; /* that this peer had when it opened the line */
+	bool taken;
+};
+
 struct ev_messages {
 	struct slice v;
 	uint8_t flags, hops; /* as they came */
@@ -98,6 +104,7 @@ struct event {
 		struct ev_seed seed;
 		struct ev_request request;
 		struct ev_dialed dialed;
+		struct ev_line line;
 		struct ev_messages messages;
 		const struct message *control;
 		enum down_cause down;

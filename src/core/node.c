@@ -59,6 +59,7 @@ struct node *node_new(const struct node_options *o)
 	n->n.learn_address = o->learn_address;
 	rng_init(&n->n.rng, o->rng_seed);
 	n->n.nonces = rng_u64(&n->n.rng) & (NONCE_MAX - 1);
+	n->m.registration.relayed = o->relayed;
 	n->m.registration.renew_ms = NEVER_MS;
 	known_init(&n->m.known, o);
 	gossip_init(&s);
@@ -289,6 +290,9 @@ static void on_request_of_user(struct step *s, const struct event *ev)
 		break;
 	case EV_MOVE:
 		overlay_move(s, ev->port);
+		break;
+	case EV_LINE:
+		overlay_on_line(s, &ev->line);
 		break;
 	case EV_DIAL:
 		overlay_introduce(s, &ev->dial);

@@ -1,8 +1,8 @@
 #include "map/ask.h"
 
+#include "io/transport/dial.h"
 #include "io/net/seed_names.h"
 #include "io/os/clock.h"
-#include "io/transport/talk.h"
 
 #include <stdlib.h>
 
@@ -114,7 +114,7 @@ static struct answer *ask(const struct question *q, const struct greeting *g,
 		struct talk t;
 
 		a->who = v[i];
-		e = talk_open_any(&t, g, q->from, &v[i], q->waker, deadline_ms);
+		e = dial_open_any(&t, g, q->from, &v[i], q->waker, deadline_ms);
 		if (e == ERR_OK) {
 			e = look(&t, q, deadline_ms, a);
 			talk_close(&t);

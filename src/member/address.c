@@ -141,6 +141,10 @@ enum err address_advertised(const struct config *c, struct addr *self,
 	size_t n = 0;
 	enum err e;
 
+	if (c->peer.relay == RELAY_MODE_YES && *c->security.key_file == '\0') {
+		buf_str(why, "[peer] relay = yes needs [security] key_file");
+		return ERR_CONFIG;
+	}
 	if (*text == '\0')
 		return ERR_OK;
 	e = hostport_split(text, true, host, &port);
@@ -175,4 +179,23 @@ enum err address_self(const struct config *c, const struct places *listen,
 	}
 	out->self.addr = self;
 	return ERR_OK;
+}
+
+/* A daemon's address follows from its name, so that it survives restarts. */
+void address_relayed(const struct config *c, bool daemon,
+		     struct node_options *out)
+{
+	const char *name = c->peer.about.name;
+	struct hash id = hash_of(name, strlen(name));
+	struct addr a;
+
+	if (!daemon || *name == '\0')
+		crypto_random(&id, sizeof id);
+	a = addr_relayed(id.b, out->self.addr.port);
+	if (c->peer.relay == RELAY_MODE_YES) {
+		out->self.addr = a;
+		out->learn_address = false;
+	} else if (config_may_relay(c)) {
+		out->relayed = a;
+	}
 }

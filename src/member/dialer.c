@@ -1,9 +1,9 @@
 #include "member/dialer.h"
 
+#include "io/transport/dial.h"
 #include "io/log/evidence.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
-#include "io/transport/talk.h"
 #include "member/seeds.h"
 #include "member/why.h"
 
@@ -39,8 +39,8 @@ static enum err ask(struct member *me, struct dial_job *j, struct talk *t,
 	struct message m = { .type = MSG_PEER_REQUEST,
 			     .peer_request = j->request };
 	int64_t deadline = clock_ms() + me->config->overlay.dial_timeout_ms;
-	enum err e = talk_open_from(t, &me->to_peers, &j->request.id.addr,
-				    &j->to, w, deadline);
+	enum err e = dial_open(t, &me->to_peers, &j->request.id.addr, &j->to, w,
+			       deadline);
 
 	if (e != ERR_OK)
 		return e;

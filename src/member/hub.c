@@ -1,5 +1,6 @@
 #include "member/hub.h"
 
+#include "member/relay_lines.h"
 #include "delivery/value_format.h"
 #include "io/admin/notify.h"
 #include "io/log/evidence.h"
@@ -327,6 +328,11 @@ void hub_on_seed(struct hub *h, const struct config_seed *who,
 	hub_done(h, &w);
 }
 
+void hub_on_line(struct hub *h, const struct ev_line *news)
+{
+	hub_step(h, &(struct event){ .kind = EV_LINE, .line = *news });
+}
+
 void hub_move(struct hub *h, uint16_t port)
 {
 	hub_step(h, &(struct event){ .kind = EV_MOVE, .port = port });
@@ -353,6 +359,7 @@ void hub_configure(struct hub *h, const struct config *c)
 	hub_begin(h, &w);
 	h->me->config = c; /* what the node asks for is meant by this one */
 	seeds_configure(h->me->seeds, c);
+	relay_lines_update(h->me->lines, node_self(h->node));
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		if (h->links[i] != NULL)
 			link_limit(h->links[i], &limits);

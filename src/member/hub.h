@@ -185,5 +185,7 @@ struct node_stats hub_stats(struct hub *h);
  * its clients, so beyond ten lines a second it is debug. Takes no lock. */
 enum log_level hub_ping_level(struct hub *h);
 size_t hub_outbox_bytes(struct hub *h);
+/* Steps the node with EV_LINE. */
+void hub_on_line(struct hub *h, const struct ev_line *news);
 
 #endif

@@ -355,6 +355,16 @@ static void keep_found_locked(struct hub *h, const struct effect *e)
 	cond_broadcast(&h->changed);
 }
 
+static void log_address(struct log *log, const struct addr *a)
+{
+	if (addr_is_relayed(a))
+		log_event(log, LOG_INFO, KIND_START, WAY_NONE, "address", a,
+			  "relayed: others reach this peer through the seeds");
+	else
+		log_event(log, LOG_WARN, KIND_WARNING, WAY_NONE, "address", a,
+			  "this is how a seed sees this peer");
+}
+
 static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 {
 	struct log *log = h->me->log;
@@ -372,9 +382,7 @@ static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 		h->settled = true;
 		cond_broadcast(&h->changed);
 	} else if (e->kind == EF_ADDRESS) {
-		log_event(log, LOG_WARN, KIND_WARNING, WAY_NONE, "address",
-			  &node_self(h->node)->addr,
-			  "this is how a seed sees this peer");
+		log_address(log, &node_self(h->node)->addr);
 	} else if (e->kind == EF_JOINED) {
 		bool none = e->joined.answered == 0;
 

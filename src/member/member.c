@@ -1,5 +1,6 @@
 #include "member/member.h"
 
+#include "member/relay_lines.h"
 #include "io/log/evidence.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
@@ -92,6 +93,7 @@ enum err member_open(struct member *me, const struct profile *o,
 	me->no_key_fd = -1;
 	me->to_peers = (struct greeting){ keys, CHANNEL_TO_PEER };
 	me->to_seeds = (struct greeting){ keys, CHANNEL_TO_SEED };
+	relays_configure(keys_relays(keys), me->config, NULL);
 	mutex_init(&me->publish_mu);
 	history_init(&me->history);
 	if (e == ERR_OK)
@@ -132,6 +134,7 @@ enum err member_identify(struct member *me, const struct places *listen,
 		buf_char(why, '\n');
 	if (me->moved) /* what is advertised is the daemon's port */
 		out->self.addr.port = me->bound.port;
+	address_relayed(me->config, me->is_daemon, out);
 	me->evidence = evidence_new(EVIDENCE_ADDRS);
 	if (me->evidence == NULL)
 		return ERR_NOMEM;
@@ -183,6 +186,8 @@ enum err member_start(struct member *me)
 	if (e == ERR_OK)
 		e = pool_start(&me->services, "query-log", QUERY_SERVICES_MAX,
 			       0);
+	if (e == ERR_OK)
+		e = relay_lines_start(&me->lines, me, hub_on_line);
 	if (e == ERR_OK)
 		e = seeds_start(&me->seeds, me, hub_on_seed, forget_missed);
 	if (e != ERR_OK)
@@ -239,6 +244,7 @@ void member_leave(struct member *me)
 		pool_stop(me->dials);
 	if (me->begun)
 		hub_stop(me->hub);
+	relay_lines_stop(me->lines);
 }
 
 static bool seeds_at_work(struct member *me)
@@ -261,6 +267,7 @@ void member_stop(struct member *me)
 void member_join(struct member *me)
 {
 	hub_join(me->hub);
+	relay_lines_join(me->lines);
 	if (me->dials != NULL)
 		pool_join(me->dials);
 	me->dials = NULL;
@@ -291,6 +298,7 @@ void member_free(struct member *me)
 		server_join(me->server);
 	}
 	hub_free(me->hub);
+	relay_lines_free(me->lines);
 	history_free(&me->history);
 	evidence_free(me->evidence);
 	mutex_destroy(&me->publish_mu);

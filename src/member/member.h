@@ -25,6 +25,7 @@ struct hub;
 struct journal;
 struct places;
 struct pool;
+struct relay_lines;
 struct seeds;
 struct state;
 struct talk;
@@ -87,6 +88,7 @@ struct member {
 	void (*dialed)(struct member *me, const struct ev_dialed *d,
 		       struct talk *t);
 	struct seeds *seeds;
+	struct relay_lines *lines;
 	struct history history;
 	struct evidence *evidence;
 	struct mutex publish_mu; /* one publisher at a time */

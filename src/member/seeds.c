@@ -1,5 +1,7 @@
 #include "member/seeds.h"
 
+#include "io/net/interfaces.h"
+#include "member/relay_lines.h"
 #include "io/log/evidence.h"
 #include "io/net/seed_names.h"
 #include "io/os/pool.h"
@@ -335,6 +337,12 @@ static void log_verdict(struct seed_job *j, const struct addr *who,
 			  "other machines cannot reach; choose another address "
 			  "with -l or [peer] listen",
 			  j->seed.name, addr_text(own).s);
+	else if (list->relays && config_may_relay(j->seeds->me->config) &&
+		 !addr_is_relayed(own) && !interfaces_have(&list->you))
+		log_event(
+			log, LOG_INFO, KIND_PLAIN, WAY_IN, "Peer List", who,
+			"%s cannot reach this peer at %s, and offers to relay",
+			j->seed.name, addr_text(own).s);
 	else
 		log_event(log, LOG_WARN, KIND_WARNING, WAY_IN, "Peer List", who,
 			  "%s cannot reach this peer at %s and does not list "
@@ -493,6 +501,8 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 		return;
 	}
 	if (j->request.type == MSG_REGISTER) {
+		if (addr_is_relayed(&j->own))
+			relay_lines_await(me->lines, &j->seed);
 		known = standing_of(j->seeds, &j->seed);
 		j->request.reg.has_lease = known.held;
 		j->request.reg.lease = known.value;
@@ -550,10 +560,12 @@ void seeds_ask(struct seeds *s, const struct effect *e)
 
 	if (j == NULL)
 		return;
+	relay_lines_update(s->me->lines, &e->seed.self);
 	if (e->seed.question == ASK_REGISTER) {
 		j->request.type = MSG_REGISTER;
 		j->request.reg.id = e->seed.self;
 		j->request.reg.want = e->seed.want;
+		j->request.reg.relays = s->me->to_seeds.keys != NULL;
 		j->request.reg.about = s->about[0] != '\0' ? s->about : NULL;
 		j->request.reg.machine = s->me->is_daemon &&
 					 s->me->state != NULL &&
@@ -564,6 +576,7 @@ void seeds_ask(struct seeds *s, const struct effect *e)
 	} else {
 		j->request.type = MSG_GET_PEER_LIST;
 		j->request.get_peer_list.want = e->seed.want;
+		j->request.get_peer_list.relays = s->me->to_seeds.keys != NULL;
 	}
 	submit(s->pools[QUESTIONS], j);
 }

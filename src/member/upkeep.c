@@ -7,13 +7,21 @@
 /* These need a restart: the member's address and identity, the sizes of tables,
  * and signing, since a run signs all of its messages or none (R18). */
 static const char *const fixed[] = {
-	"peer.listen",     "peer.advertise",
-	"peer.network",    "peer.name",
-	"peer.tags",       "peer.remember",
-	"peer.state_dir",  "overlay.max_candidates",
-	"gossip.max_runs", "store.persist",
-	"security.sign",   "security.require_signed",
-	"control.clients", NULL,
+	"peer.listen",
+	"peer.advertise",
+	"peer.network",
+	"peer.name",
+	"peer.tags",
+	"peer.remember",
+	"peer.state_dir",
+	"overlay.max_candidates",
+	"gossip.max_runs",
+	"store.persist",
+	"security.sign",
+	"security.require_signed",
+	"control.clients",
+	"peer.relay",
+	NULL,
 };
 
 static const char *const foreign[] = { "seed", NULL };
@@ -79,6 +87,7 @@ static void configure(struct member *me, const struct config *c)
 		return;
 	}
 	hub_configure(me->hub, c);
+	relays_configure(keys_relays(me->to_peers.keys), c, NULL);
 	server_limit(me->server, c->peer.connections_max,
 		     c->peer.per_source_max);
 	log_configure(me->log, &c->log);

@@ -1,17 +1,16 @@
 #include "query/call.h"
 
+#include "io/transport/dial.h"
+#include "io/net/sock.h"
 #include "base/utf8.h"
 #include "io/os/clock.h"
 #include "member/query.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <string.h>
 #include <time.h>
 
 #define GRACE_MS 250 /* for the output of a program that timed out */
-#define KEEPALIVE_S 10
 #define KEEPALIVE_PROBES 127     /* the most that Linux allows */
 #define NO_ADDRESS "127.0.0.1:1" /* for Identity: an asker does not listen */
 
@@ -47,7 +46,6 @@ static bool take_turn(sem_t *turns, int64_t wait_ms)
 enum err call_dial(struct caller *c, struct waker *w,
 		   const struct member_record *m, struct talk *t)
 {
-	const struct addr anywhere = { 0 };
 	bool absent = m->state == MEMBER_ABSENT;
 	sem_t *turns = absent ? &c->absent_dials : &c->dials;
 	int left_ms = clock_left(c->request->deadline_ms);
@@ -55,7 +53,7 @@ enum err call_dial(struct caller *c, struct waker *w,
 	enum err e = ERR_TIMEOUT;
 
 	if (taken || !absent)
-		e = talk_open_any(t, &c->greeting, &anywhere, &m->id.addr, w,
+		e = dial_open_any(t, &c->greeting, NULL, &m->id.addr, w,
 				  call_step_deadline(c));
 	if (taken)
 		sem_post(turns);
@@ -107,18 +105,6 @@ void call_decode_tail(struct plain_text base64, struct buf *b)
 		buf_drop(b, 1);
 }
 
-/* Probes the connection while a program runs. That keeps it open in firewalls,
- * and ends it when the member's machine is back after a reset. */
-static void keep_alive(int fd)
-{
-	const int on = 1, pause = KEEPALIVE_S, probes = KEEPALIVE_PROBES;
-
-	(void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &pause, sizeof pause);
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &pause, sizeof pause);
-	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
-}
-
 static const char *query(const struct request *q, struct talk *t, int limit_ms,
 			 struct result *r)
 {
@@ -131,7 +117,7 @@ static const char *query(const struct request *q, struct talk *t, int limit_ms,
 	enum err e;
 
 	memcpy(m.query.name, q->name, strnlen(q->name, NETWORK_MAX - 1));
-	keep_alive(t->fd);
+	sock_keep_alive(t->fd, KEEPALIVE_PROBES);
 	t->fixed_deadlines = true; /* --wait is the total */
 	e = talk_ask(t, &m, MSG_ANSWER, &reply,
 		     clock_ms() + left_ms + GRACE_MS);

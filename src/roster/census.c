@@ -1,9 +1,9 @@
 #include "roster/census.h"
 
+#include "io/transport/dial.h"
 #include "core/event.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
-#include "io/transport/talk.h"
 #include "wire/machine.h"
 
 #include <poll.h>
@@ -135,11 +135,10 @@ static void run_probe(struct job *job, struct waker *w, bool stopped)
 	struct message look = { .type = MSG_LOOK }, reply;
 	struct talk t;
 
-	p->error =
-		stopped || within_ms == 0
-			? ERR_STOPPED
-			: talk_open_any(&t, &c->greeting, &(struct addr){ 0 },
-					&p->addr, w, deadline_ms);
+	p->error = stopped || within_ms == 0
+			   ? ERR_STOPPED
+			   : dial_open_any(&t, &c->greeting, NULL, &p->addr, w,
+					   deadline_ms);
 	if (p->error != ERR_OK)
 		return;
 	p->error = talk_ask(&t, &look, MSG_VIEW, &reply, deadline_ms);

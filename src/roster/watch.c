@@ -1,5 +1,6 @@
 #include "roster/watch.h"
 
+#include "io/transport/dial.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
 #include "io/transport/seed_talk.h"
@@ -77,8 +78,8 @@ static enum roster_outcome ask_peer(const struct check *c, struct waker *waker,
 	int64_t deadline_ms = clock_ms() + check_ms(c->watch);
 	struct message question = { .type = MSG_LIVELINESS }, reply;
 	struct talk t;
-	enum err e = talk_open(&t, &c->watch->to_peers, &c->id.addr, waker,
-			       deadline_ms);
+	enum err e = dial_open(&t, &c->watch->to_peers, NULL, &c->id.addr,
+			       waker, deadline_ms);
 
 	if (e == ERR_OK) {
 		e = talk_ask(&t, &question, MSG_LIVELINESS_REPLY, &reply,
@@ -90,7 +91,8 @@ static enum roster_outcome ask_peer(const struct check *c, struct waker *waker,
 		message_clear(&reply);
 		return ROSTER_ANSWERED;
 	}
-	if (e == ERR_NOMEM || e == ERR_SYSTEM || e == ERR_STOPPED)
+	if (e == ERR_NOMEM || e == ERR_SYSTEM || e == ERR_STOPPED ||
+	    e == ERR_NO_RELAY)
 		return ROSTER_UNTRIED;
 	return e == ERR_REFUSED ? ROSTER_REFUSED : ROSTER_SILENT;
 }

@@ -290,7 +290,8 @@ static void prepare_reload(struct seed_daemon *d)
 /* A connection needs one descriptor, and one more while it dials back. */
 static void raise_descriptor_limit(const struct config_seed_role *c)
 {
-	rlim_t want = 2 * c->connections_max + 2 * c->verify_max + 64;
+	rlim_t want = 2 * c->connections_max + 2 * c->verify_max + 64 +
+		      RELAY_DESCRIPTORS * c->relayed_max;
 	struct rlimit l;
 
 	if (getrlimit(RLIMIT_NOFILE, &l) != 0 || l.rlim_cur >= want)

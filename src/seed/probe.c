@@ -1,8 +1,8 @@
 #include "seed/probe.h"
 
+#include "io/transport/dial.h"
 #include "base/crypto.h"
 #include "io/os/clock.h"
-#include "io/transport/talk.h"
 
 #include <inttypes.h>
 
@@ -80,7 +80,7 @@ enum probe_outcome probe_run(struct log *log, const struct greeting *g,
 	struct talk t;
 	enum err e;
 
-	e = talk_open(&t, NULL, to, w, begun_ms + limits->connect_ms);
+	e = dial_connect(&t, g, NULL, to, w, begun_ms + limits->connect_ms);
 	/* Before there is a connection a timeout is no silence yet. */
 	o = e == ERR_TIMEOUT ? PROBE_MISSED : from_error(e);
 	if (e == ERR_OK) {

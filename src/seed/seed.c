@@ -93,6 +93,7 @@ static enum err start_threads(struct seed *s, const struct seed_options *o)
 		pool_start(&s->verifiers, "verify", s->config->seed.verify_max,
 			   s->config->seed.verify_queue);
 
+	relays_configure(keys_relays(o->keys), o->config, &s->self.addr);
 	if (e == ERR_OK && o->list_name != NULL)
 		e = recovery_start(s, o->list_name);
 	if (e == ERR_OK)
@@ -116,10 +117,11 @@ enum err seed_start(struct seed **out, const struct seed_options *o)
 	s->config = o->config;
 	s->log = o->log;
 	s->watches_keys = o->watches_keys && o->keys != NULL;
-	s->rejects.log = o->log;
+	s->rejects.log = s->relay.log = o->log;
 	s->to_us = (struct greeting){ o->keys, CHANNEL_TO_SEED };
 	s->to_peers = (struct greeting){ o->keys, CHANNEL_TO_PEER };
 	mutex_init(&s->mu);
+	mutex_init(&s->relay.mu);
 	waker_init(&s->sweeper_waker);
 	crypto_random(&rc.rng_seed, sizeof rc.rng_seed);
 	s->registry = registry_new(&rc);
@@ -144,6 +146,7 @@ void seed_configure(struct seed *s, const struct config *c)
 	struct registry_config rc = registry_limits(c);
 
 	s->config = c;
+	relays_configure(keys_relays(s->to_us.keys), c, &s->self.addr);
 	server_limit(s->server, c->seed.connections_max,
 		     c->seed.per_source_max);
 	pool_limit(s->verifiers, c->seed.verify_max, c->seed.verify_queue);
@@ -179,5 +182,6 @@ void seed_join(struct seed *s)
 	evidence_free(s->evidence);
 	waker_destroy(&s->sweeper_waker);
 	mutex_destroy(&s->mu);
+	mutex_destroy(&s->relay.mu);
 	free(s);
 }

@@ -20,6 +20,7 @@
 #include "io/transport/reject.h"
 #include "io/transport/server.h"
 #include "seed/probe.h"
+#include "seed/relay.h"
 
 #include <stdatomic.h>
 
@@ -49,6 +50,7 @@ struct seed {
 	struct mutex mu;           /* registry.mu of the lock order */
 	struct registry *registry; /* (r) */
 	struct machine_list machines;  /* (r) */
+	struct relay relay;            /* has its own lock */
 	struct seed_counters counters; /* (a) */
 	struct rejects rejects;        /* (a) */
 	struct evidence *evidence;     /* (c) on peers, present and former */

@@ -60,9 +60,15 @@ static void fill_list_locked(struct exchange *x, const struct addr *asker,
 {
 	struct registry *r = x->seed->registry;
 	struct msg_peer_list *list = &x->out.peer_list;
+	bool relays = x->in->type == MSG_REGISTER ? x->in->reg.relays
+						  : x->in->get_peer_list.relays;
 
 	list->peers.v = x->sample;
 	list->peers.n = registry_sample(r, asker, clock_ms(), want, x->sample);
+	list->peers.n = registry_favor_direct(r, asker, relays, x->sample,
+					      list->peers.n);
+	list->relays = relays && x->seed->to_us.keys != NULL &&
+		       x->seed->config->seed.relayed_max > 0;
 	list->count = registry_count(r);
 	list->incomplete = recovery_is_incomplete(x->seed->recovery);
 	list->period_ms = (uint64_t)registry_period_ms(r);
@@ -93,6 +99,8 @@ static bool renew_locked(struct exchange *x) NEEDS(x->seed->mu)
 /* Registers it the address of another host? */
 static bool is_foreign(const struct exchange *x)
 {
+	if (addr_is_relayed(&x->in->reg.id.addr))
+		return x->seed->to_us.keys == NULL;
 	return !x->seed->config->seed.allow_foreign &&
 	       !addr_same_host(&x->in->reg.id.addr, &x->conn->remote);
 }
@@ -602,6 +610,13 @@ static bool serve_request(struct seed *s, struct conn *c, struct talk *t,
 	return sent;
 }
 
+static bool is_for_relay(const struct talk *t, const struct message *m)
+{
+	return channel_is_keyed(&t->channel) &&
+	       (m->type == MSG_LISTEN || m->type == MSG_CONNECT ||
+		m->type == MSG_ACCEPT);
+}
+
 void service_serve(void *ctx, struct conn *c)
 {
 	struct seed *s = ctx;
@@ -622,6 +637,10 @@ void service_serve(void *ctx, struct conn *c)
 				    "unknown message type");
 			more = clock_ms() < deadline_ms;
 			continue;
+		}
+		if (e == ERR_OK && is_for_relay(&t, &m)) {
+			relay_serve(&s->relay, s->config, c, &t, &m);
+			break;
 		}
 		if (e == ERR_OK) {
 			more = serve_request(s, c, &t, &m);

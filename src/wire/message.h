@@ -84,7 +84,12 @@
 	X(FETCH, "Fetch")                       \
 	X(VALUES, "Values")                     \
 	X(VALUE_REQUEST, "Value Request")       \
-	X(VALUE_REPLY, "Value Reply")
+	X(VALUE_REPLY, "Value Reply")           \
+	X(LISTEN, "Listen")                     \
+	X(CONNECT, "Connect")                   \
+	X(RING, "Ring")                         \
+	X(ACCEPT, "Accept")                     \
+	X(RELAY_REPLY, "Relay Reply")
 
 enum message_type {
 #define MESSAGE_ENUM(name, text) MSG_##name,
@@ -195,6 +200,7 @@ struct msg_register {
 	const char *about;         /* base/about.h; or NULL */
 	bool machine;              /* the seed is to remember its name (R25) */
 	bool signs;                /* that machine has [security] sign */
+	bool relays; /* the sender can dial relayed addresses (R28) */
 };
 
 struct msg_get_peer_list {
@@ -205,6 +211,7 @@ struct msg_get_peer_list {
 	uint64_t since;
 	const char *forget; /* with those: a machine to forget (R26); or NULL */
 	char network[NETWORK_MAX];
+	bool relays; /* as in a Register */
 };
 
 struct msg_peer_list {
@@ -223,6 +230,7 @@ struct msg_peer_list {
 	uint64_t incarnation; /* of the seed */
 	uint64_t changes;     /* `since` for the next question */
 	struct member_list machines; /* that the seed remembers (R25) */
+	bool relays;                 /* the seed offers to relay (R28) */
 };
 
 struct msg_death {
@@ -251,6 +259,7 @@ struct msg_peer_request {
 	bool require_signed;
 	bool values; /* it holds them, and sends Sums */
 	bool ids;    /* it knows Get Ids */
+	bool listed; /* a seed has reached it at its address (R28) */
 	char about[ABOUT_MAX + 1]; /* its name, for the log; or empty */
 	int64_t time_ms;           /* of its clock, since 1970; 0: not told */
 };
@@ -564,6 +573,27 @@ struct msg_value_reply {
 	bool more, queued, unsaved, stale, clock_off;
 };
 
+enum relay_verdict {
+	RELAY_OK,
+	RELAY_RINGING, /* another reply follows if the member accepts */
+	RELAY_UNKNOWN,
+	RELAY_FULL,
+	RELAY_TAKEN
+};
+
+#define RELAY_MS_MAX 86400000
+
+struct msg_relay {
+	/* Listen: the sender. Connect: the address to call. Ring: the caller's.
+	 */
+	struct identity id;
+	char network[NETWORK_MAX]; /* Listen */
+	int64_t timeout_ms; /* Listen: the sender pings within this time */
+	struct hash token;  /* Ring and Accept */
+	enum relay_verdict verdict;
+	int64_t rtt_ms; /* with RELAY_RINGING: of the member's line */
+};
+
 struct message {
 	enum message_type type;
 	void *memory; /* what codec_decode allocated, or NULL */
@@ -597,6 +627,7 @@ struct message {
 		struct msg_values values;
 		struct msg_value_request value_request;
 		struct msg_value_reply value_reply;
+		struct msg_relay relay; /* from Listen to Relay Reply */
 	};
 };
 
@@ -606,6 +637,7 @@ const char *death_reason_name(enum death_reason r);
 const char *death_verdict_name(enum death_verdict v);
 const char *peer_verdict_name(enum peer_verdict v);
 const char *answer_verdict_name(enum answer_verdict v);
+const char *relay_verdict_name(enum relay_verdict v);
 const char *bye_reason_name(enum bye_reason r);
 const char *member_state_name(enum member_state s);
 

@@ -535,6 +535,7 @@ static inline uint8_t request_full(struct fixture *f, const struct identity *id,
 {
 	return request_as(f, &(struct msg_peer_request){ .id = *id,
 							 .neighbors = neighbors,
+							 .listed = true,
 							 .urgent = urgent });
 }
 

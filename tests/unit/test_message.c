@@ -17,8 +17,9 @@ TEST(names_every_type_as_the_protocol_does)
 		"Graft, Prune, Bye, Identity, Look, View, Query, Answer, "
 		"Follow, "
 		"Receipt, Sums, Get Ids, Ids, Ids End, "
-		"Get Cells, Cells, Equal Cells, Offer, Fetch, Values, Value Request, "
-		"Value Reply, ?, ");
+		"Get Cells, Cells, Equal Cells, Offer, Fetch, Values, Value "
+		"Request, "
+		"Value Reply, Listen, Connect, Ring, Accept, Relay Reply, ?, ");
 }
 
 TEST(names_every_reason_and_verdict)

@@ -53,7 +53,8 @@ static uint8_t draw_victim(const struct step *s, uint8_t except,
 		const struct link_state *l = &n->links[i];
 
 		if (!l->up || i == except || (dialed_only && !l->info.dialed) ||
-		    l->info.neighbors <= n->config->overlay.dials)
+		    l->info.neighbors <= backbone_dials(n, &l->info.id.addr) ||
+		    (l->backbone && backbone_surplus(n) <= 0))
 			continue;
 		if (victim == LINK_NONE || rather(s, i, victim))
 			victim = i;
@@ -61,25 +62,60 @@ static uint8_t draw_victim(const struct step *s, uint8_t except,
 	return victim;
 }
 
-/* R3: room for a peer that has no link at all, once in a while, by a link
- * that the other side dialed. */
-static bool make_room(struct step *s)
+/* Makes room by dropping a link that the other side dialed. Links outside the
+ * backbone go first. */
+static bool evict(struct step *s, bool also_backbone)
 {
-	struct neighbors *n = s->n;
+	const struct link_state *links = s->n->links;
 	uint8_t victim = LINK_NONE;
 
-	if (s->now - s->m->overlay.urgent_ms <
-	    n->config->overlay.urgent_interval_ms)
-		return false;
-	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if (n->links[i].up && !n->links[i].info.dialed &&
-		    (victim == LINK_NONE || rather(s, i, victim)))
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		if (!links[i].up || links[i].info.dialed ||
+		    (links[i].backbone && !also_backbone))
+			continue;
+		if (victim == LINK_NONE ||
+		    (links[i].backbone == links[victim].backbone
+			     ? rather(s, i, victim)
+			     : links[victim].backbone))
 			victim = i;
-	if (victim == LINK_NONE)
+	}
+	if (victim != LINK_NONE)
+		link_remove(s, victim, UNLINK_BYE_SENT, BYE_BUSY);
+	return victim != LINK_NONE;
+}
+
+static bool is_backbone(const struct msg_peer_request *m)
+{
+	return m->listed && !addr_is_relayed(&m->id.addr);
+}
+
+/* Makes room for a missing backbone link (R28), and once in a while for a peer
+ * that has no link at all (R3). */
+static bool make_room(struct step *s, const struct msg_peer_request *m)
+{
+	struct overlay *o = &s->m->overlay;
+	int surplus = backbone_surplus(s->n);
+
+	if (is_backbone(m) && surplus < 0 && evict(s, false))
+		return true;
+	if (!m->urgent ||
+	    s->now - o->urgent_ms < s->n->config->overlay.urgent_interval_ms ||
+	    !evict(s, surplus >= 0))
 		return false;
-	s->m->overlay.urgent_ms = s->now;
-	link_remove(s, victim, UNLINK_BYE_SENT, BYE_BUSY);
+	o->urgent_ms = s->now;
 	return true;
+}
+
+/* Returns the host against which a request counts. Relayed members have proved
+ * the key, and many of them may share a router. */
+static const struct addr *source_of(const struct step *s,
+				    const struct ev_request *ev)
+{
+	const struct addr *a = &ev->request->id.addr;
+
+	return addr_is_relayed(a) && *s->n->config->security.key_file != '\0'
+		       ? a
+		       : &ev->from;
 }
 
 /* --- being asked ------------------------------------------------------ */
@@ -119,7 +155,8 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 	}
 	if (ev->rtt_ms > 0)
 		s->n->links[slot].info.rtt_ms = ev->rtt_ms;
-	s->n->links[slot].from = ev->from;
+	s->n->links[slot].from = *source_of(s, ev);
+	s->n->links[slot].backbone = is_backbone(ev->request);
 	s->n->links[slot].ages = ev->request->ages;
 	s->n->links[slot].standby = ev->request->standby;
 	s->n->links[slot].no_history = s->n->links[slot].sends_only =
@@ -188,10 +225,11 @@ void admission_on_request(struct step *s, const struct ev_request *ev)
 	else if (slot != LINK_NONE)
 		on_known(s, ev, slot);
 	else if (links_kind_full(n, a, ev->request->standby) ||
-		 links_kind_full(n, &ev->from, ev->request->standby))
+		 links_kind_full(n, source_of(s, ev), ev->request->standby) ||
+		 (!ev->request->urgent && !backbone_may_accept(n, a)))
 		refuse_busy(s, ev);
 	else if (links_count(n) < n->config->overlay.links_max ||
-		 (ev->request->urgent && make_room(s)))
+		 make_room(s, ev->request))
 		accept_request(s, ev);
 	else
 		refuse_busy(s, ev);
@@ -215,7 +253,7 @@ static void balance(struct step *s, uint8_t fresh)
 	bool over_all = links_count(n) > n->config->overlay.links_max;
 	uint8_t victim;
 
-	if (!over_all && links_dialed(n) <= n->config->overlay.dials)
+	if (!over_all && links_dialed(n) <= backbone_dials(n, &n->self.addr))
 		return;
 	victim = draw_victim(s, fresh, !over_all);
 	if (victim == LINK_NONE && over_all)
@@ -236,6 +274,7 @@ static void adopt(struct step *s, const struct dial *d,
 		return;
 	}
 	s->n->links[slot].from = d->to.addr;
+	s->n->links[slot].backbone = !addr_is_relayed(&ev->reply->id.addr);
 	s->n->links[slot].ages = ev->reply->ages;
 	s->n->links[slot].standby = ev->reply->standby;
 	s->n->links[slot].transient =
@@ -282,6 +321,9 @@ static void on_accepted(struct step *s, const struct dial *d,
 		}
 		link_remove(s, slot, UNLINK_BYE_SENT, BYE_DUPLICATE);
 	}
+	if (links_count(n) >= n->config->overlay.links_max &&
+	    !addr_is_relayed(&id->addr) && backbone_surplus(n) < 0)
+		(void)evict(s, false);
 	if (links_count(n) >= max ||
 	    links_kind_full(n, &id->addr, ev->reply->standby) ||
 	    links_kind_full(n, &d->to.addr, ev->reply->standby) || n->stopped)

@@ -59,7 +59,8 @@ bool overlay_candidate(struct step *s, const struct addr *a,
 
 	if (via != NULL)
 		c.via = *via;
-	if (!overlay_is_new(s, a) || addr_is_wildcard(a))
+	if (!overlay_is_new(s, a) || addr_is_wildcard(a) ||
+	    !backbone_may_dial(s, a))
 		return false;
 	for (unsigned i = 0; i < o->candidate_count; i++)
 		if (addr_equal(&o->candidates[i].addr, a))
@@ -87,6 +88,21 @@ static bool redirect_full(const struct step *s, const struct addr *via)
 	return count >= PER_REDIRECT;
 }
 
+/* Picks a random candidate. A relayed member prefers direct addresses, whose
+ * links outlast the seeds. */
+static unsigned pick(struct step *s)
+{
+	const struct overlay *o = &s->m->overlay;
+	unsigned n = o->candidate_count;
+	unsigned drawn = (unsigned)rng_below(&s->n->rng, n), direct = 0;
+
+	for (unsigned i = 0; i < n && addr_is_relayed(&s->n->self.addr); i++)
+		if (!addr_is_relayed(&o->candidates[i].addr) &&
+		    rng_below(&s->n->rng, ++direct) == 0)
+			drawn = i;
+	return drawn;
+}
+
 /* Draws until one may be dialed; the others are forgotten. */
 bool candidates_draw(struct step *s, struct candidate *out)
 {
@@ -94,11 +110,12 @@ bool candidates_draw(struct step *s, struct candidate *out)
 	struct overlay *o = &s->m->overlay;
 
 	while (o->candidate_count > 0) {
-		uint64_t i = rng_below(&n->rng, o->candidate_count);
+		unsigned i = pick(s);
 
 		*out = o->candidates[i];
 		o->candidates[i] = o->candidates[--o->candidate_count];
 		if (overlay_is_new(s, &out->addr) &&
+		    backbone_may_dial(s, &out->addr) &&
 		    !links_host_full(n, &out->addr) &&
 		    !redirect_full(s, &out->via))
 			return true;
@@ -145,6 +162,7 @@ bool overlay_dial(struct step *s, const struct candidate *to,
 		.id = n->self,
 		.neighbors = links_count(n),
 		.urgent = d->urgent,
+		.listed = s->m->registration.reached,
 		.ages = true,
 		.values = s->x != NULL,
 		.ids = s->x != NULL,

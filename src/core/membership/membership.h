@@ -38,6 +38,11 @@ struct pending_death {
 struct registration {
 	uint64_t registered; /* a bit per seed that lists me */
 	uint64_t outdated;   /* and per seed asked before EF_ADDRESS */
+	struct addr relayed; /* see struct node_options */
+	bool learned;        /* the current address is one that a seed saw */
+	bool reached;        /* a seed has dialed it successfully */
+	unsigned refusals;   /* of a translated address, by seeds that relay */
+	uint64_t refused_by, no_relay; /* a bit per seed */
 	struct round round;
 	int64_t renew_ms;   /* next renewal */
 	int64_t period_ms;  /* as the seeds said */
@@ -51,6 +56,7 @@ struct registration {
 /* What an answer leaves to do. */
 enum seed_news {
 	SEED_NO_NEWS,
+	SEED_NAT,  /* this peer can only be reached through the seeds */
 	SEED_LATE, /* of no round: it may still help */
 	SEED_LAST  /* the round is over */
 };
@@ -77,6 +83,19 @@ int64_t registration_deadline(const struct step *s);
 /* Death of that identity to every seed, after a random short delay (R12). */
 void registration_report(struct step *s, const struct identity *id,
 			 enum death_reason reason);
+
+/* --- backbone.c: links to members that can be dialed directly ----------- */
+
+/* Returns how many links the member with that address dials. */
+unsigned backbone_dials(const struct neighbors *n, const struct addr *who);
+/* Returns the number of backbone links, less those that this peer needs. */
+int backbone_surplus(const struct neighbors *n);
+/* Returns how many links count toward backbone_dials. */
+unsigned backbone_links_counted(const struct neighbors *n);
+bool backbone_may_dial(const struct step *s, const struct addr *a);
+bool backbone_may_accept(const struct neighbors *n, const struct addr *a);
+/* Notes that a seed lists an address. Before 0.6.0 peers do not say so. */
+void backbone_note_listed(struct neighbors *n, const struct addr *a);
 
 /* --- candidates.c: whom one could dial, and the dials ------------------ */
 
@@ -155,6 +174,7 @@ void overlay_give_up(struct step *s, uint8_t slot);
 void overlay_renew(struct step *s, uint8_t slot);
 void overlay_move(struct step *s, uint16_t port);             /* EV_MOVE */
 void overlay_introduce(struct step *s, const struct addr *a); /* EV_DIAL */
+void overlay_on_line(struct step *s, const struct ev_line *ev);
 void overlay_on_peer_list(struct step *s, uint8_t slot,
 			  const struct msg_peer_list *list);
 void overlay_on_get_peer_list(struct step *s, uint8_t slot,

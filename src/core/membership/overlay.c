@@ -28,10 +28,12 @@ void overlay_free(struct step *s)
 static unsigned missing_links(const struct step *s)
 {
 	unsigned dials = candidates_dialed(s), links = links_count(s->n);
-	unsigned have = s->m->overlay.joining ? links_dialed(s->n) : links;
-	unsigned want = (unsigned)s->n->config->overlay.dials;
+	unsigned have = s->m->overlay.joining ? links_dialed(s->n)
+					      : backbone_links_counted(s->n);
+	unsigned want = backbone_dials(s->n, &s->n->self.addr);
 
-	if (links + dials >= s->n->config->overlay.links_max)
+	if (links + dials >= s->n->config->overlay.links_max &&
+	    (dials > 0 || backbone_links_counted(s->n) == links))
 		return 0;
 	return have + dials < want ? want - have - dials : 0;
 }
@@ -140,10 +142,59 @@ void overlay_ask_seeds(struct step *s, enum round_kind kind)
 		finish_round(s);
 }
 
+/* Takes another address, and renews the links under it. Messages that were
+ * published keep their origin, and so do later ones. */
+static void take_address(struct step *s, struct addr a, enum round_kind next)
+{
+	struct neighbors *n = s->n;
+
+	if (n->stats.published > 0)
+		n->run = *own_run(n);
+	n->self.addr = a;
+	s->m->registration.registered = 0;
+	s->m->registration.outdated = s->m->registration.round.pending;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (n->links[i].up)
+			overlay_renew(s, i);
+	overlay_ask_seeds(s, next);
+}
+
+/* Takes a relayed address, and registers it in a new round. */
+static void take_relayed(struct step *s, struct addr a)
+{
+	struct round *r = &s->m->registration.round;
+	bool joining = r->active && r->kind == ROUND_JOIN;
+
+	r->active = s->n->learn_address = false;
+	a.port = s->n->self.addr.port;
+	effects_add(s->out, EF_ADDRESS);
+	take_address(s, a, joining ? ROUND_JOIN : ROUND_REPAIR);
+}
+
+/* While a line was down, the seeds may have removed this peer. */
+void overlay_on_line(struct step *s, const struct ev_line *ev)
+{
+	uint8_t id[ADDR_RELAYED_BYTES];
+
+	if (s->n->stopped || !addr_equal(&ev->addr, &s->n->self.addr))
+		return;
+	if (!ev->taken) {
+		registration_renew_now(s);
+		overlay_repair(s);
+		return;
+	}
+	for (size_t i = 0; i < sizeof id; i++)
+		id[i] = (uint8_t)rng_u64(&s->n->rng);
+	take_relayed(s, addr_relayed(id, 0));
+}
+
 void overlay_on_seed(struct step *s, const struct ev_seed *ev)
 {
 	switch (registration_on_seed(s, ev)) {
 	case SEED_NO_NEWS:
+		break;
+	case SEED_NAT:
+		take_relayed(s, s->m->registration.relayed);
 		break;
 	case SEED_LATE:
 		overlay_fill(s);
@@ -218,20 +269,12 @@ void overlay_renew(struct step *s, uint8_t slot)
 	overlay_fill(s);
 }
 
-/* Messages that were published keep their name, and so do later ones. */
 void overlay_move(struct step *s, uint16_t port)
 {
-	struct neighbors *n = s->n;
+	struct addr a = s->n->self.addr;
 
-	if (n->stats.published > 0)
-		n->run = *own_run(n);
-	n->self.addr.port = port;
-	s->m->registration.registered = 0;
-	s->m->registration.outdated = s->m->registration.round.pending;
-	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if (n->links[i].up)
-			overlay_renew(s, i);
-	overlay_ask_seeds(s, ROUND_REPAIR);
+	a.port = port;
+	take_address(s, a, ROUND_REPAIR);
 }
 
 void overlay_introduce(struct step *s, const struct addr *a)

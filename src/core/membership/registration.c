@@ -76,7 +76,7 @@ static void ask_seed(struct step *s, unsigned seed)
 		      count_bits(registered) >= majority(n);
 
 	if (s->m->registration.round.kind == ROUND_REPAIR && listed &&
-	    !n->learn_address)
+	    !n->learn_address && !addr_is_relayed(&n->self.addr))
 		ask(s, seed, ASK_LIST);
 	else
 		ask(s, seed, ASK_REGISTER);
@@ -184,7 +184,7 @@ static void draw_rotation(struct step *s, const struct addr *a)
 {
 	struct registration *g = &s->m->registration;
 
-	if (!overlay_is_new(s, a))
+	if (!overlay_is_new(s, a) || !backbone_may_dial(s, a))
 		return;
 	g->rotate_drawn++;
 	if (rng_below(&s->n->rng, g->rotate_drawn) == 0)
@@ -196,6 +196,7 @@ static void take_list(struct step *s, const struct msg_peer_list *list)
 	struct round *r = &s->m->registration.round;
 
 	for (size_t i = 0; i < list->peers.n; i++) {
+		backbone_note_listed(s->n, &list->peers.v[i]);
 		if (r->active && r->kind == ROUND_RENEW)
 			draw_rotation(s, &list->peers.v[i]);
 		else
@@ -223,13 +224,53 @@ static bool learn_address(struct step *s, const struct ev_seed *ev)
 		return false;
 	if (addr_is_loopback(&n->self.addr) && g->registered != 0)
 		registration_report(s, &n->self, DEATH_LEFT);
-	g->round.learned = true;
+	g->round.learned = g->learned = true;
+	g->reached = false;
+	if (ev->list->relays) /* for the dial-back that decides on relaying */
+		g->round.deadline_ms =
+			s->now + n->config->overlay.seed_timeout_ms;
 	g->registered = 0;
 	g->outdated = g->round.pending;
 	n->self.addr = *you;
 	n->self.addr.port = port;
 	effects_add(s->out, EF_ADDRESS);
 	return true;
+}
+
+/* Tells whether the seed sees this peer under an address that it does not
+ * listen on. A wildcard listener first tries that address, whose port may be
+ * forwarded. */
+static bool is_translated(const struct step *s, const struct addr *seen)
+{
+	const struct addr *own = &s->n->self.addr;
+
+	if (s->n->learn_address)
+		return s->m->registration.learned;
+	return !addr_is_relayed(own) && !addr_is_loopback(own) &&
+	       !addr_is_loopback(seen) && !addr_same_host(seen, own);
+}
+
+/* Counts the seeds that offer to relay and cannot reach a translated address.
+ * Returns true for a majority. If the other seeds are silent, repeated refusals
+ * suffice. */
+static bool needs_relay(struct step *s, const struct ev_seed *ev)
+{
+	struct registration *g = &s->m->registration;
+	uint64_t bit = seed_bit(ev->seed);
+
+	if (!ev->answered || ev->question != ASK_REGISTER ||
+	    (g->outdated & bit) != 0)
+		return false;
+	g->no_relay = ev->list->relays ? g->no_relay & ~bit : g->no_relay | bit;
+	g->reached |= ev->list->reachable;
+	if (g->reached)
+		g->refused_by = g->refusals = 0;
+	if (g->reached || addr_is_none(&g->relayed) || !ev->list->relays ||
+	    !is_translated(s, &ev->list->you))
+		return false;
+	g->refused_by |= bit;
+	return count_bits(g->refused_by) >= majority(s->n) ||
+	       (++g->refusals > majority(s->n) && g->no_relay == 0);
 }
 
 /* An answer to a question that named an address which is not mine: it did not
@@ -318,6 +359,8 @@ enum seed_news registration_on_seed(struct step *s, const struct ev_seed *ev)
 		return SEED_NO_NEWS;
 	}
 	r->pending &= ~bit;
+	if (needs_relay(s, ev))
+		return SEED_NAT;
 	if (is_outdated(s, ev)) {
 		ask_seed(s, ev->seed);
 		return SEED_NO_NEWS;
@@ -400,6 +443,8 @@ void registration_configured(struct step *s, const struct config *old)
 
 	g->registered = moved(s->n, old, g->registered);
 	g->outdated = moved(s->n, old, g->outdated);
+	g->refused_by = moved(s->n, old, g->refused_by);
+	g->no_relay = moved(s->n, old, g->no_relay);
 	g->round.asked = moved(s->n, old, g->round.asked);
 	g->round.pending = moved(s->n, old, g->round.pending);
 	g->round.silent = moved(s->n, old, g->round.silent);

@@ -57,6 +57,7 @@ struct link_state {
 	bool ages;       /* both ends send and read `ages` */
 	bool standby;    /* see struct node_options */
 	bool transient;  /* likewise */
+	bool backbone;   /* it is known to accept direct connections */
 	bool require_signed;
 	bool values;         /* both ends hold values */
 	bool ids;            /* and compare them by Get Ids */

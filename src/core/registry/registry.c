@@ -23,6 +23,7 @@
 #define REGISTERS_PER_S 5000 /* what one seed should have to answer */
 #define PLACES_MAX ((1u << 28) - 1)
 #define NEVER_MS INT64_MIN
+#define DIRECT_IN_SAMPLE 4
 #define NOBODY SLAB_NONE
 #define HIDES_MAX LINK_SLOTS /* a peer has no more neighbors to lose */
 
@@ -724,6 +725,38 @@ size_t registry_sample(struct registry *r, const struct addr *asker,
 	for (size_t i = want; i-- > 0;)
 		swap_slots(r, i, drawn[i]);
 	return want;
+}
+
+static bool is_among(const struct addr *a, const struct addr *v, size_t n)
+{
+	while (n > 0 && !addr_equal(a, &v[n - 1]))
+		n--;
+	return n > 0;
+}
+
+size_t registry_favor_direct(struct registry *r, const struct addr *asker,
+			     bool relays, struct addr *v, size_t n)
+{
+	size_t want = relays && n > DIRECT_IN_SAMPLE ? DIRECT_IN_SAMPLE : n;
+	size_t listed = r->end[GROUP_LISTED], direct = 0, first;
+
+	for (size_t i = 0; i < n; i++) {
+		struct addr a = v[i];
+
+		if (addr_is_relayed(&a))
+			continue;
+		v[i] = v[direct];
+		v[direct++] = a;
+	}
+	first = direct < want ? (size_t)rng_below(&r->rng, listed) : 0;
+	for (size_t i = first; i < first + listed && direct < want; i++) {
+		const struct addr *a = &entry_at(r, r->dense[i % listed])->addr;
+
+		if (!addr_is_relayed(a) && !is_among(a, v, direct) &&
+		    (asker == NULL || !addr_equal(a, asker)))
+			v[direct++] = *a;
+	}
+	return relays ? n : direct;
 }
 
 size_t registry_count(const struct registry *r)

@@ -108,6 +108,11 @@ void registry_verify_cancel(struct registry *r, const struct identity *id);
  * REGISTRY_SAMPLE_MAX. */
 size_t registry_sample(struct registry *r, const struct addr *asker,
 		       int64_t now_ms, size_t want, struct addr *out);
+/* Replaces relayed addresses in a sample of n by direct ones: until it has four
+ * of those, or all of them if the asker cannot dial through relays (R28).
+ * Returns its new length. Takes O(relayed entries) if the sample has any. */
+size_t registry_favor_direct(struct registry *r, const struct addr *asker,
+			     bool relays, struct addr *v, size_t n);
 /* All known, hidden ones included. */
 size_t registry_count(const struct registry *r);
 /* The next ones of all, up to max; *cursor is 0 at first. Between the calls the

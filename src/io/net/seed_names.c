@@ -38,7 +38,7 @@ enum err seed_names_look_up(const struct config_seed *seed,
 	*count = 0;
 	if (e != ERR_OK)
 		return e;
-	*count = part(out, *n, own->family);
+	*count = addr_is_relayed(own) ? 0 : part(out, *n, own->family);
 	if (*count == 0)
 		*count = part(out, *n, out[0].family);
 	if (seed->of <= 1)

@@ -475,6 +475,23 @@ void sock_keep_short(int fd)
 	(void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes);
 }
 
+bool sock_is_readable(int fd)
+{
+	short seen = 0;
+
+	return wait_ready(fd, POLLIN, 0, &seen) == ERR_OK;
+}
+
+void sock_keep_alive(int fd, int probes)
+{
+	const int pause_s = 10;
+
+	set_on(fd, SOL_SOCKET, SO_KEEPALIVE);
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &pause_s, sizeof(int));
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &pause_s, sizeof(int));
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(int));
+}
+
 bool sock_patience(int fd, int64_t ms)
 {
 	struct timeval t = { .tv_sec = (time_t)(ms / 1000),

@@ -68,6 +68,11 @@ enum err MUST_CHECK sock_recv(int fd, void *buf, size_t cap, size_t *got,
 bool MUST_CHECK sock_patience(int fd, int64_t ms);
 /* Do bytes wait to be read? (R13) */
 bool sock_has_bytes(int fd);
+/* Tells whether bytes wait or the connection has ended. */
+bool sock_is_readable(int fd);
+/* Probes an idle connection every 10 s, which keeps it open in routers, and
+ * ends it after that many unanswered probes. */
+void sock_keep_alive(int fd, int probes);
 
 /* The address our end of a connection to `to` would have; sends nothing. */
 enum err MUST_CHECK sock_local_toward(const struct addr *to, struct addr *out);

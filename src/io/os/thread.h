@@ -26,7 +26,7 @@
  *                                                        waker.mu, keys.mu,
  *                                                        sub.mu, hooks.mu,
  *                                                        survivors.mu,
- *                                                        values.mu
+ *                                                        values.mu, lines.mu
  *   values.mu     queued writes, watches of values       queue.mu
  *   absence.mu    the last census of the machines        queue.mu
  *   exit.mu       the library's open handles             -
@@ -39,6 +39,9 @@
  *   history.mu    the last messages of a peer            -
  *   seeds.mu      leases and standing of the seeds       -
  *   registry.mu   a seed's peer list                     -
+ *   relay.mu      a seed's lines and calls               waker.mu
+ *   lines.mu      the lines of a relayed member          queue.mu
+ *   relays.mu     the seeds that may relay a dial        -
  *   conns.mu      the connections of a server            queue.mu, waker.mu
  *   queue.mu      entries of a pool; text for stdout     waker.mu
  *   waker.mu      the descriptor a thread is blocked on  -

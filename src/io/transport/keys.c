@@ -21,6 +21,7 @@ struct keys {
 	char *path;          /* of the thread that reloads */
 	struct mutex mu;     /* keys.mu of the lock order */
 	struct keyring ring; /* (mu) */
+	struct relays relays;
 };
 
 /* --- secrets that a service manager hands over -------------------------- */
@@ -220,6 +221,7 @@ enum err keys_open(struct keys **out, const char *path, struct buf *why)
 		return e;
 	}
 	mutex_init(&k->mu);
+	mutex_init(&k->relays.mu);
 	e = keys_read(path, &k->ring, why);
 	if (e == ERR_OK)
 		*out = k;
@@ -275,6 +277,11 @@ enum err keys_move(struct keys *k, const char *path)
 	free(k->path);
 	k->path = copy;
 	return ERR_OK;
+}
+
+struct relays *keys_relays(struct keys *k)
+{
+	return k != NULL ? &k->relays : NULL;
 }
 
 const char *keys_security(const struct keys *k, const struct config *c)
@@ -347,6 +354,7 @@ void keys_close(struct keys *k)
 		return;
 	keyring_wipe(&k->ring);
 	mutex_destroy(&k->mu);
+	mutex_destroy(&k->relays.mu);
 	free(k->path);
 	free(k);
 }

@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "base/keyring.h"
 #include "io/log/log.h"
+#include "io/transport/relays.h"
 
 struct keys;
 
@@ -53,5 +54,7 @@ void keys_log(struct keys *k, struct log *log);
 /* A copy; the caller wipes it. */
 void keys_copy(struct keys *k, struct keyring *out);
 bool keys_have(struct keys *k, const struct key_id *id);
+/* Returns the seeds that relay for the holders of these keys; NULL for NULL. */
+struct relays *keys_relays(struct keys *k);
 
 #endif

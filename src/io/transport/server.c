@@ -29,7 +29,7 @@ struct entry {
 	struct server *server;
 	void (*serve)(void *arg, struct conn *c);
 	void *arg;
-	bool accepted;             /* not made by us */
+	bool accepted;             /* (n) it counts against the limits */
 	unsigned list;             /* (n) the one it is in, */
 	int64_t since_ms;          /* (n) and since when */
 	struct entry *prev, *next; /* (n) */
@@ -54,6 +54,7 @@ struct server {
 	size_t count[LISTS];        /* (n) and how many that are */
 	size_t accepted_now;        /* (n) without those that make way */
 	struct server_stats stats;  /* (n) */
+	bool serving;               /* (n) server_start was called */
 	bool deaf;                  /* (n) no more from the listener */
 	bool stopped;               /* (n) */
 };
@@ -348,6 +349,19 @@ bool server_stand(struct conn *c, enum conn_standing standing)
 	return stays;
 }
 
+bool server_exempt(struct conn *c)
+{
+	struct entry *n = (struct entry *)(void *)c;
+
+	if (!server_stand(c, CONN_BUSY))
+		return false;
+	mutex_lock(&n->server->mu);
+	n->server->accepted_now -= n->accepted;
+	n->accepted = false;
+	mutex_unlock(&n->server->mu);
+	return true;
+}
+
 void server_greet(struct conn *c, struct talk *t, int64_t deadline_ms)
 {
 	if (talk_greet(t, deadline_ms) == ERR_OK &&
@@ -397,6 +411,15 @@ static void welcome(struct server *s, int fd, const struct addr *remote)
 		seat(s, fd, remote);
 	else
 		refuse(s, fd, remote, why, "connection limit reached");
+}
+
+void server_receive(struct server *s, int fd, const struct addr *remote)
+{
+	mutex_lock(&s->mu);
+	while (!s->serving && !s->deaf)
+		cond_wait(&s->gone, &s->mu);
+	mutex_unlock(&s->mu);
+	welcome(s, fd, remote);
 }
 
 /* Out of descriptors. accept would fail at once, again and again; with the
@@ -500,6 +523,10 @@ enum err server_start(struct server *s)
 
 	if (e == ERR_OK)
 		s->started = true;
+	mutex_lock(&s->mu);
+	s->serving = true;
+	cond_broadcast(&s->gone);
+	mutex_unlock(&s->mu);
 	return e;
 }
 

@@ -82,6 +82,12 @@ enum err MUST_CHECK server_adopt(struct server *s, int fd,
 				 const struct addr *remote,
 				 void (*serve)(void *arg, struct conn *c),
 				 void *arg);
+/* Serves a relayed connection like an accepted one, once the server has
+ * started. Takes over fd. */
+void server_receive(struct server *s, int fd, const struct addr *remote);
+/* Makes a connection busy, and exempts it from the server's limits. Returns
+ * like server_stand. */
+bool MUST_CHECK server_exempt(struct conn *c);
 /* Other limits from now on; nobody who is there has to go for that. */
 void server_limit(struct server *s, size_t connections_max,
 		  size_t per_source_max);

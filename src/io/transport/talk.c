@@ -99,7 +99,7 @@ enum err talk_open(struct talk *t, const struct greeting *g,
  * holds up nothing, nor does loopback on the way to another host. */
 static void leave_from(int fd, const struct addr *from, const struct addr *to)
 {
-	if (from->family == to->family &&
+	if (from->family == to->family && !addr_is_relayed(from) &&
 	    (!addr_is_loopback(from) || addr_is_loopback(to)))
 		(void)!sock_leave_from(fd, from);
 }
@@ -136,23 +136,6 @@ enum err talk_hail(struct talk *t, const struct greeting *g, size_t nth,
 
 	t->why = t->greeted.why;
 	return explain(t, e);
-}
-
-enum err talk_open_any(struct talk *t, const struct greeting *g,
-		       const struct addr *from, const struct addr *to,
-		       struct waker *w, int64_t deadline_ms)
-{
-	enum err e = ERR_KEY;
-
-	for (size_t nth = 0; e == ERR_KEY; nth++) {
-		e = talk_open_from(t, NULL, from, to, w, deadline_ms);
-		if (e != ERR_OK)
-			return e;
-		e = talk_hail(t, g, nth, deadline_ms);
-		if (e != ERR_OK)
-			talk_close(t);
-	}
-	return e == ERR_NOT_FOUND ? ERR_KEY : e; /* no key is left */
 }
 
 void talk_accept(struct talk *t, const struct greeting *g, int fd,
@@ -202,7 +185,13 @@ int talk_take_fd(struct talk *t)
 	return t->fd;
 }
 
-static enum err send_all(struct talk *t, struct iovec v)
+void talk_strip(struct talk *t)
+{
+	channel_free(&t->channel);
+	inbox_free(&t->inbox);
+}
+
+static enum err send_all(struct talk *t, struct iovec v, bool waits)
 {
 	for (;;) {
 		size_t sent = 0;
@@ -212,7 +201,7 @@ static enum err send_all(struct talk *t, struct iovec v)
 			return e;
 		v.iov_base = (char *)v.iov_base + sent;
 		v.iov_len -= sent;
-		if (timer_expired(t))
+		if (!waits || timer_expired(t))
 			return ERR_TIMEOUT;
 		if (sock_wait_writable(t->fd, timer_due(t)) == ERR_SYSTEM)
 			return ERR_SYSTEM;
@@ -220,29 +209,34 @@ static enum err send_all(struct talk *t, struct iovec v)
 }
 
 /* Head and body as one piece: one packet, one record when sealed. */
-static enum err send_sealed(struct talk *t, struct batch *b)
+static enum err send_sealed(struct talk *t, const struct message *m, bool waits)
 {
-	struct iovec in = { .iov_base = b->bytes, .iov_len = b->items[1].at };
 	const struct iovec *out = NULL;
+	struct batch *b = NULL;
+	struct iovec in;
 	int n = 0;
-	enum err e = channel_seal(&t->channel, &in, 1, &out, &n);
+	enum err e = codec_encode(m, &b);
 
+	if (e != ERR_OK)
+		return e;
+	in = (struct iovec){ b->bytes, b->items[1].at };
+	e = channel_seal(&t->channel, &in, 1, &out, &n);
 	for (int i = 0; i < n && e == ERR_OK; i++)
-		e = send_all(t, out[i]);
+		e = send_all(t, out[i], waits);
+	batch_release(b);
 	return e;
 }
 
 enum err talk_send(struct talk *t, const struct message *m, int64_t deadline_ms)
 {
-	struct batch *b = NULL;
-	enum err e = codec_encode(m, &b);
-
-	if (e != ERR_OK)
-		return e;
 	timer_start(t, deadline_ms);
-	e = send_sealed(t, b);
-	batch_release(b);
-	return explain(t, e);
+	return explain(t, send_sealed(t, m, true));
+}
+
+void talk_post(struct talk *t, const struct message *m)
+{
+	if (send_sealed(t, m, false) != ERR_OK)
+		sock_shutdown(t->fd);
 }
 
 /* --- who is who ------------------------------------------------------- */

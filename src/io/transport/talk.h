@@ -71,11 +71,6 @@ enum err MUST_CHECK talk_open_from(struct talk *t, const struct greeting *g,
 				   const struct addr *from,
 				   const struct addr *to, struct waker *w,
 				   int64_t deadline_ms);
-/* The same with each key in turn: while a key is replaced, some members have
- * only the old one and some only the new one. */
-enum err MUST_CHECK talk_open_any(struct talk *t, const struct greeting *g,
-				  const struct addr *from, const struct addr *to,
-				  struct waker *w, int64_t deadline_ms);
 /* The greeting alone, after a talk_open without g: with a deadline of its own,
  * for whoever must not take a slow member for a host that is not there; and with
  * another key than the first (greeting_dial). */
@@ -94,6 +89,12 @@ enum err MUST_CHECK talk_greet(struct talk *t, int64_t deadline_ms);
 /* The descriptor becomes the caller's, to close or to give to server_adopt.
  * The talk may go on using it; what was received stays in the inbox. */
 int talk_take_fd(struct talk *t);
+/* Discards the channel without ending it, so that a relayed connection can
+ * carry another handshake. */
+void talk_strip(struct talk *t);
+/* Sends a short message without waiting, also while another thread receives.
+ * If that fails, the connection is shut down. */
+void talk_post(struct talk *t, const struct message *m);
 
 /* All that follow: ERR_STOPPED when the waker was stopped. */
 enum err MUST_CHECK talk_send(struct talk *t, const struct message *m,

@@ -451,6 +451,7 @@ static bool look_at_key(struct doctor *d)
 	struct keys *keys = NULL;
 	bool good = *path == '\0' || keys_open(&keys, path, &why) == ERR_OK;
 
+	relays_configure(keys_relays(keys), d->config, NULL);
 	d->to_seeds = (struct greeting){ keys, CHANNEL_TO_SEED };
 	d->to_peers = (struct greeting){ keys, CHANNEL_TO_PEER };
 	if (!good)

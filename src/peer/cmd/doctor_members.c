@@ -2,9 +2,9 @@
  * the same name. */
 #include "peer/cmd/doctor.h"
 
+#include "io/transport/dial.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
-#include "io/transport/talk.h"
 #include "roster/snapshot.h"
 
 #include <poll.h>
@@ -37,7 +37,7 @@ static void run_dial(struct job *job, struct waker *w, bool stopped)
 	struct talk t;
 
 	d->error = stopped ? ERR_STOPPED
-			   : talk_open(&t, &g, &id->addr, w, deadline_ms);
+			   : dial_open(&t, &g, NULL, &id->addr, w, deadline_ms);
 	if (d->error != ERR_OK)
 		return;
 	d->error =
@@ -65,7 +65,7 @@ static void run_look(struct job *job, struct waker *w, bool stopped)
 	struct message reply;
 	struct talk t;
 
-	if (stopped || talk_open(&t, &g, to, w, deadline_ms) != ERR_OK)
+	if (stopped || dial_open(&t, &g, NULL, to, w, deadline_ms) != ERR_OK)
 		return;
 	if (talk_ask(&t, &look, MSG_VIEW, &reply, deadline_ms) == ERR_OK) {
 		if (!addr_equal(&reply.view.id.addr, to) ||

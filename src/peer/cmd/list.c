@@ -22,7 +22,9 @@ static void *ask(void *arg)
 	const struct question *q = arg;
 	struct seed_answer *a = q->answer;
 	struct message m = { .type = MSG_GET_PEER_LIST,
-			     .get_peer_list = { .want = WANT_LIST_MAX } };
+			     .get_peer_list = {
+				     .want = WANT_LIST_MAX,
+				     .relays = q->as.greeting->keys != NULL } };
 
 	a->e = seed_talk(q->seed, &q->as, &m, MSG_PEER_LIST, NULL,
 			 q->config->overlay.seed_timeout_ms, &a->reply,

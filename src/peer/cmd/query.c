@@ -142,6 +142,8 @@ static int route(const struct options *o, const struct request *q,
 		how.snapshot.config = spread_seeds(c);
 		status = keys_start(&how.snapshot.keys, "peer",
 				    c->security.key_file);
+		relays_configure(keys_relays(how.snapshot.keys),
+				 how.snapshot.config, NULL);
 		if (status == EXIT_DONE)
 			status = exit_status_of(
 				round_run(q, &how, lines, summary));

@@ -1,0 +1,46 @@
+#include "io/net/splice.h"
+
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+
+#define BUFFER_BYTES 65536
+#define IDLE_MS 15000
+#define STALL_MS 60000     /* without room for a single byte */
+#define KEEPALIVE_PROBES 6 /* a minute */
+
+static enum err send_all(int fd, struct iovec v)
+{
+	enum err e = ERR_OK;
+
+	while (e == ERR_OK && v.iov_len > 0) {
+		size_t sent = 0;
+
+		e = sock_send_now(fd, &v, 1, &sent);
+		v.iov_base = (char *)v.iov_base + sent;
+		v.iov_len -= sent;
+		if (e == ERR_OK && sent == 0)
+			e = sock_wait_writable(fd, clock_ms() + STALL_MS);
+	}
+	return e;
+}
+
+void splice_copy(int from, int to, const atomic_uint *running,
+		 atomic_uint_fast64_t *bytes)
+{
+	char buffer[BUFFER_BYTES];
+	enum err e = sock_patience(from, IDLE_MS) ? ERR_OK : ERR_SYSTEM;
+
+	sock_keep_alive(from, KEEPALIVE_PROBES);
+	sock_keep_short(from);
+	while (e == ERR_OK) {
+		size_t n = 0;
+
+		e = sock_recv(from, buffer, sizeof buffer, &n, INT64_MAX);
+		*bytes += n;
+		if (e == ERR_OK)
+			e = send_all(to, (struct iovec){ buffer, n });
+		else if (e == ERR_TIMEOUT && *running > 1)
+			e = ERR_OK;
+	}
+	(void)shutdown(to, e == ERR_TIMEOUT ? SHUT_RDWR : SHUT_WR);
+}

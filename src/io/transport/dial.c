@@ -1,0 +1,176 @@
+#include "io/transport/dial.h"
+
+#include "io/os/clock.h"
+#include "io/transport/seed_talk.h"
+
+#include <poll.h>
+#include <sys/param.h>
+
+#define QUICK_MS 400 /* for a seed's answer, before the next seed is tried */
+#define PAUSE_MS 50  /* before the second pass over the seeds; it doubles */
+#define PASSES_MAX 5
+
+static const struct addr anywhere;
+
+/* One search for a seed that connects to a relayed member. */
+struct search {
+	struct talk *talk;
+	struct greeting to_seeds;
+	struct message request;
+	struct waker *waker;
+	int64_t span_ms, deadline_ms;
+	int64_t rtt_ms;  /* to the most distant seed that has answered */
+	enum err result; /* if the remaining seeds fail too */
+	size_t left;     /* seeds that may still succeed */
+};
+
+/* Waits until the member has accepted the call. Its line to one seed may be
+ * broken, so the first of several seeds gets only half of the time. */
+static enum err await_accept(struct search *s, const struct relay_seed *via,
+			     int64_t line_rtt_ms)
+{
+	bool hurry = s->result != ERR_TIMEOUT && s->left > 0 && !via->own;
+	struct talk *t = s->talk;
+	struct message reply = { 0 };
+	enum err e;
+
+	t->far_ms = MIN(t->far_ms + TALK_ROUNDS * line_rtt_ms, TALK_FAR_MS);
+	e = talk_recv(t, &reply, clock_ms() + s->span_ms / (hurry ? 2 : 1));
+	if (e == ERR_OK &&
+	    (reply.type != MSG_RELAY_REPLY || reply.relay.verdict != RELAY_OK))
+		e = ERR_RESET;
+	message_clear(&reply);
+	if (e == ERR_TIMEOUT)
+		s->result = e;
+	return e;
+}
+
+/* Asks one seed to connect, and clears its port unless a retry may help. */
+static enum err try_seed(struct search *s, struct relay_seed *via,
+			 int64_t within_ms)
+{
+	struct asker as = { &s->to_seeds, &anywhere, NULL, s->talk };
+	struct message reply;
+	struct addr who;
+	enum err e = seed_talk(&via->seed, &as, &s->request, MSG_RELAY_REPLY,
+			       s->waker, within_ms, &reply, &who);
+	int64_t rtt_ms = e == ERR_OK ? s->talk->far_ms / TALK_ROUNDS : -1;
+
+	if (e != ERR_STOPPED)
+		relays_note(keys_relays(s->to_seeds.keys), &via->seed, rtt_ms);
+	if (e == ERR_OK || e == ERR_REFUSED) {
+		via->seed.port = 0;
+		s->left--;
+	}
+	if (e == ERR_TIMEOUT && s->result == ERR_NO_RELAY)
+		s->deadline_ms += QUICK_MS; /* no fault of the member */
+	if (e != ERR_OK)
+		return e;
+	s->rtt_ms = MAX(s->rtt_ms, rtt_ms);
+	e = reply.relay.verdict == RELAY_RINGING
+		    ? await_accept(s, via, reply.relay.rtt_ms)
+		    : ERR_REFUSED;
+	if (reply.relay.verdict == RELAY_FULL)
+		s->result = ERR_FULL;
+	if (reply.relay.verdict == RELAY_UNKNOWN && s->result == ERR_NO_RELAY)
+		s->result = ERR_REFUSED;
+	talk_strip(s->talk);
+	if (e != ERR_OK)
+		talk_close(s->talk);
+	return e;
+}
+
+/* Tries the remaining seeds once. Returns ERR_OK, ERR_STOPPED or s->result. */
+static enum err try_seeds(struct search *s, struct relay_seed *v, size_t n,
+			  bool patient)
+{
+	for (struct relay_seed *via = v; via < v + n; via++) {
+		int64_t ms = QUICK_MS + 2 * MAX(via->rtt_ms, s->rtt_ms);
+		enum err e;
+
+		if (via->seed.port == 0)
+			continue;
+		if (patient && s->result == ERR_NO_RELAY)
+			ms = MAX(ms, s->span_ms);
+		e = try_seed(s, via, ms);
+		if (e == ERR_OK || e == ERR_STOPPED)
+			return e;
+		if (clock_ms() >= s->deadline_ms &&
+		    (patient || s->result == ERR_TIMEOUT))
+			break;
+	}
+	return s->result;
+}
+
+static enum err connect_relayed(struct talk *t, struct keys *keys,
+				const struct addr *to, struct waker *w,
+				int64_t deadline_ms)
+{
+	int64_t began_ms = clock_ms();
+	struct relay_seed v[RELAY_SEEDS_MAX];
+	size_t n = relays_order(keys_relays(keys), v);
+	struct search s = { .talk = t,
+			    .to_seeds = { keys, CHANNEL_TO_SEED },
+			    .request = { MSG_CONNECT, .relay.id.addr = *to },
+			    .waker = w,
+			    .span_ms = deadline_ms - began_ms,
+			    .deadline_ms = deadline_ms,
+			    .result = ERR_NO_RELAY,
+			    .left = n };
+	enum err e = try_seeds(&s, v, n, false);
+
+	for (int pass = 1; pass < PASSES_MAX && e == ERR_NO_RELAY; pass++) {
+		if (s.left == 0 || clock_ms() >= s.deadline_ms)
+			break;
+		(void)poll(NULL, 0, PAUSE_MS << (pass - 1));
+		e = try_seeds(&s, v, n, true);
+	}
+	if (e == ERR_OK)
+		t->far_ms = MIN(t->far_ms + clock_ms() - began_ms, TALK_FAR_MS);
+	return e == ERR_FULL ? ERR_NO_RELAY : e;
+}
+
+enum err dial_connect(struct talk *t, const struct greeting *g,
+		      const struct addr *from, const struct addr *to,
+		      struct waker *w, int64_t deadline_ms)
+{
+	if (addr_is_relayed(to) && g != NULL && g->keys != NULL)
+		return connect_relayed(t, g->keys, to, w, deadline_ms);
+	return talk_open_from(t, NULL, from != NULL ? from : &anywhere, to, w,
+			      deadline_ms);
+}
+
+/* Runs the handshake with the nth key, and closes the talk if that fails. */
+static enum err hail(struct talk *t, const struct greeting *g, size_t nth,
+		     int64_t deadline_ms)
+{
+	enum err e = talk_hail(t, g, nth, deadline_ms);
+
+	if (e != ERR_OK)
+		talk_close(t);
+	return e;
+}
+
+enum err dial_open(struct talk *t, const struct greeting *g,
+		   const struct addr *from, const struct addr *to,
+		   struct waker *w, int64_t deadline_ms)
+{
+	enum err e = dial_connect(t, g, from, to, w, deadline_ms);
+
+	return e == ERR_OK ? hail(t, g, 0, deadline_ms) : e;
+}
+
+enum err dial_open_any(struct talk *t, const struct greeting *g,
+		       const struct addr *from, const struct addr *to,
+		       struct waker *w, int64_t deadline_ms)
+{
+	enum err e = ERR_KEY;
+
+	for (size_t nth = 0; e == ERR_KEY; nth++) {
+		e = dial_connect(t, g, from, to, w, deadline_ms);
+		if (e != ERR_OK)
+			return e;
+		e = hail(t, g, nth, deadline_ms);
+	}
+	return e == ERR_NOT_FOUND ? ERR_KEY : e; /* no key is left */
+}

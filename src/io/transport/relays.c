@@ -1,0 +1,62 @@
+#include "io/transport/relays.h"
+
+#include "base/crypto.h"
+#include "io/os/clock.h"
+
+#define AVOID_MS 30000
+
+enum rank { RANK_OWN, RANK_GOOD, RANK_FAILED, RANKS };
+
+void relays_configure(struct relays *r, const struct config *c,
+		      const struct addr *own)
+{
+	if (r == NULL)
+		return;
+	mutex_lock(&r->mu);
+	for (r->n = 0; r->n < c->seed_count; r->n++)
+		r->v[r->n] = (struct relay_seed){ .seed = c->seeds[r->n] };
+	/* Its public address may not be reachable from its own host. */
+	if (own != NULL) {
+		r->v[r->n] = (struct relay_seed){ .seed.port = own->port,
+						  .own = true };
+		addr_format_host(own, r->v[r->n++].seed.host);
+	}
+	mutex_unlock(&r->mu);
+}
+
+static enum rank rank_of(const struct relay_seed *s, int64_t now_ms)
+{
+	if (s->own)
+		return RANK_OWN;
+	return now_ms < s->avoid_ms ? RANK_FAILED : RANK_GOOD;
+}
+
+size_t relays_order(struct relays *r, struct relay_seed out[RELAY_SEEDS_MAX])
+{
+	int64_t now_ms = clock_ms();
+	uint16_t first;
+	size_t n = 0;
+
+	crypto_random(&first, sizeof first);
+	mutex_lock(&r->mu);
+	for (enum rank rank = RANK_OWN; rank < RANKS; rank++)
+		for (size_t i = first; i < first + r->n; i++)
+			if (rank_of(&r->v[i % r->n], now_ms) == rank)
+				out[n++] = r->v[i % r->n];
+	mutex_unlock(&r->mu);
+	return n;
+}
+
+void relays_note(struct relays *r, const struct config_seed *seed,
+		 int64_t rtt_ms)
+{
+	mutex_lock(&r->mu);
+	for (struct relay_seed *s = r->v; s < r->v + r->n; s++) {
+		if (!config_seed_same(&s->seed, seed))
+			continue;
+		s->avoid_ms = rtt_ms < 0 ? clock_ms() + AVOID_MS : 0;
+		if (rtt_ms >= 0)
+			s->rtt_ms = rtt_ms;
+	}
+	mutex_unlock(&r->mu);
+}

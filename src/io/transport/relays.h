@@ -1,0 +1,34 @@
+/* The seeds through which this process reaches relayed members, and which of
+ * them have failed lately (R28). Any thread; relays.mu is a leaf. */
+#ifndef IO_RELAYS_H
+#define IO_RELAYS_H
+
+#include "config/config.h"
+#include "io/os/thread.h"
+
+#define RELAY_SEEDS_MAX (CONFIG_SEEDS_MAX + 1)
+
+struct relay_seed {
+	struct config_seed seed;
+	bool own;         /* it runs in this process */
+	int64_t avoid_ms; /* it is tried last until then */
+	int64_t rtt_ms;   /* at its last answer */
+};
+
+struct relays {
+	struct mutex mu;
+	size_t n;
+	struct relay_seed v[RELAY_SEEDS_MAX];
+};
+
+/* Replaces the seeds. own: where a seed in this process listens, or NULL. Does
+ * nothing if r is NULL. */
+void relays_configure(struct relays *r, const struct config *c,
+		      const struct addr *own);
+/* Copies the seeds in the order in which to try them. Returns how many. */
+size_t relays_order(struct relays *r, struct relay_seed out[RELAY_SEEDS_MAX]);
+/* Records the round trip to a seed, or with -1 that it has not answered. */
+void relays_note(struct relays *r, const struct config_seed *seed,
+		 int64_t rtt_ms);
+
+#endif

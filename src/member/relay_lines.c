@@ -1,0 +1,329 @@
+#include "member/relay_lines.h"
+
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/seed_talk.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/param.h>
+#include <utlist.h>
+
+#define PAUSE_MS 250 /* before a line is dialed again; it doubles */
+#define PAUSE_MAX_MS 8000
+#define CALLS_MAX 64 /* that are being accepted */
+#define ACCEPT_PAUSE_MS 50
+#define ACCEPT_MS 10000
+
+struct line {
+	struct job job; /* must be first */
+	struct line *prev, *next;
+	struct relay_lines *owner;
+	struct config_seed seed;
+	struct identity self;
+	struct addr address;  /* at which the seed has answered */
+	atomic_bool obsolete; /* the seed or the identity has changed */
+	bool tried;           /* written under the lock, by its thread */
+	bool warned;
+};
+
+struct call {
+	struct job job; /* must be first */
+	struct member *me;
+	struct addr seed;
+	struct msg_relay ring;
+};
+
+struct relay_lines {
+	struct member *me;
+	on_line *tell;
+	struct pool *threads, *calls;
+	atomic_size_t open;
+	struct mutex mu; /* lines.mu; guards the rest */
+	struct cond tried;
+	struct line *lines;
+	bool stopped;
+};
+
+/* Sleeps for a random time between half of `ms` and all of it. */
+static enum err back_off(struct waker *w, int64_t ms)
+{
+	uint8_t chance;
+
+	crypto_random(&chance, sizeof chance);
+	return waker_sleep(w, clock_ms() + ms - ms / 2 * chance / UINT8_MAX);
+}
+
+/* --- calls --- */
+
+/* Accepts a call, and gives the connection to the member's server. It retries
+ * because a seed limits the new connections from one router. */
+static void accept_call(const struct call *c, struct waker *w)
+{
+	struct message accept = { .type = MSG_ACCEPT, .relay = c->ring };
+	int64_t deadline_ms = clock_ms() + ACCEPT_MS;
+	struct talk t;
+
+	for (int64_t ms = ACCEPT_PAUSE_MS;
+	     talk_open(&t, &c->me->to_seeds, &c->seed, w, deadline_ms) !=
+	     ERR_OK;
+	     ms *= 2)
+		if (clock_ms() >= deadline_ms || back_off(w, ms) == ERR_STOPPED)
+			return;
+	talk_post(&t, &accept);
+	talk_strip(&t);
+	server_receive(c->me->server, talk_take_fd(&t), &c->ring.id.addr);
+	talk_close(&t);
+}
+
+static void run_call(struct job *job, struct waker *w, bool stopped)
+{
+	if (!stopped)
+		accept_call((struct call *)job, w);
+	free(job);
+}
+
+static void on_ring(const struct line *l, const struct msg_relay *ring)
+{
+	struct call *c = malloc(sizeof *c);
+
+	if (c == NULL)
+		return;
+	*c = (struct call){
+		.job.run = run_call, l->owner->me, l->address, *ring
+	};
+	if (pool_submit(l->owner->calls, &c->job) != ERR_OK)
+		free(c);
+}
+
+/* --- one line --- */
+
+/* Pings the seed and takes its calls, until the line fails or is obsolete. */
+static enum err hold_line(struct line *l, struct talk *t,
+			  const struct config_liveness *c)
+{
+	const struct message ping = { .type = MSG_LIVELINESS };
+	int64_t dead_ms = clock_ms() + c->timeout_ms + t->far_ms;
+	int64_t ping_ms = clock_ms() + c->interval_ms;
+
+	t->fixed_deadlines = true;
+	while (!l->obsolete) {
+		struct message m = { 0 };
+		enum err e =
+			talk_recv(t, &m, MIN(ping_ms, dead_ms) - t->far_ms);
+
+		if (e == ERR_OK || e == ERR_UNKNOWN)
+			dead_ms = clock_ms() + c->timeout_ms + t->far_ms;
+		else if (e != ERR_TIMEOUT || clock_ms() >= dead_ms)
+			return e;
+		if (e == ERR_OK && m.type == MSG_RING)
+			on_ring(l, &m.relay);
+		if (m.type == MSG_LIVELINESS || clock_ms() >= ping_ms) {
+			talk_post(t, &ping);
+			ping_ms = clock_ms() + c->interval_ms;
+		}
+		message_clear(&m);
+	}
+	return ERR_STOPPED;
+}
+
+/* Logs the state of a line, with one warning for a series of failures.
+ * trouble: NULL if it is open. */
+static void note_state(struct line *l, const char *trouble)
+{
+	struct relay_lines *r = l->owner;
+
+	if (trouble == NULL)
+		log_event(r->me->log, LOG_INFO, KIND_PEER, WAY_NONE, "relay",
+			  &l->address, "seed %s relays to this peer",
+			  l->seed.name);
+	else if (!l->warned)
+		log_event(r->me->log, LOG_WARN, KIND_WARNING, WAY_NONE, "relay",
+			  &l->address,
+			  "seed %s does not relay to this peer: %s",
+			  l->seed.name, trouble);
+	l->warned = trouble != NULL;
+	mutex_lock(&r->mu);
+	l->tried = true;
+	cond_broadcast(&r->tried);
+	mutex_unlock(&r->mu);
+}
+
+static enum err follow_verdict(struct line *l, struct talk *t,
+			       enum relay_verdict verdict,
+			       const struct config_liveness *c)
+{
+	struct relay_lines *r = l->owner;
+	struct ev_line news = { l->self.addr, verdict == RELAY_TAKEN };
+	enum err e;
+
+	if (news.taken)
+		note_state(l, "another machine has the same name");
+	if (news.taken || (verdict == RELAY_OK && l->tried))
+		r->tell(r->me->hub, &news);
+	if (verdict != RELAY_OK)
+		return verdict == RELAY_FULL ? ERR_FULL : ERR_NETWORK;
+	r->open++;
+	note_state(l, NULL);
+	e = hold_line(l, t, c);
+	r->open--;
+	return e;
+}
+
+/* Opens the line and holds it. Returns for how long it was open. */
+static int64_t use_line(struct line *l, struct waker *w)
+{
+	struct member *me = l->owner->me;
+	struct config_liveness liveness = me->config->liveness;
+	struct message reply, listen = { .type = MSG_LISTEN };
+	struct talk t;
+	struct asker as = { &me->to_seeds, &l->self.addr, NULL, &t };
+	int64_t open_ms = 0;
+	enum err e;
+
+	listen.relay.id = l->self;
+	listen.relay.timeout_ms = liveness.timeout_ms;
+	memcpy(listen.relay.network, me->config->peer.network, NETWORK_MAX);
+	e = seed_talk(&l->seed, &as, &listen, MSG_RELAY_REPLY, w,
+		      me->config->overlay.seed_timeout_ms, &reply, &l->address);
+	if (e == ERR_OK) {
+		open_ms = -clock_ms();
+		e = follow_verdict(l, &t, reply.relay.verdict, &liveness);
+		open_ms += clock_ms();
+		talk_close(&t);
+	}
+	if (e == ERR_KEY)
+		(void)!eventfd_write(me->no_key_fd, 1);
+	if (e != ERR_STOPPED)
+		note_state(l, e == ERR_FULL ? "[seed] max_relayed is reached"
+					    : err_text(e));
+	return open_ms;
+}
+
+static void run_line(struct job *job, struct waker *w, bool stopped)
+{
+	struct line *l = (struct line *)job;
+	struct relay_lines *r = l->owner;
+
+	for (int64_t ms = PAUSE_MS; !stopped && !l->obsolete;
+	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
+		if (use_line(l, w) > ms)
+			ms = PAUSE_MS;
+		stopped = back_off(w, ms) == ERR_STOPPED;
+	}
+	mutex_lock(&r->mu);
+	DL_DELETE(r->lines, l);
+	cond_broadcast(&r->tried);
+	mutex_unlock(&r->mu);
+	free(l);
+}
+
+/* --- all lines --- */
+
+static struct line *find_locked(struct relay_lines *r,
+				const struct config_seed *seed) NEEDS(r->mu)
+{
+	struct line *l = r->lines;
+
+	while (l != NULL && (l->obsolete || !config_seed_same(&l->seed, seed)))
+		l = l->next;
+	return l;
+}
+
+/* Starts a line. If that fails, the next update tries again. */
+static void add_locked(struct relay_lines *r, const struct config_seed *seed,
+		       const struct identity *self) NEEDS(r->mu)
+{
+	struct line *l = malloc(sizeof *l);
+
+	if (l == NULL)
+		return;
+	*l = (struct line){
+		.job.run = run_line, .owner = r, .seed = *seed, .self = *self
+	};
+	if (pool_submit(r->threads, &l->job) == ERR_OK)
+		DL_APPEND(r->lines, l);
+	else
+		free(l);
+}
+
+void relay_lines_update(struct relay_lines *r, const struct identity *self)
+{
+	const struct config *c;
+	struct line *l;
+
+	if (!addr_is_relayed(&self->addr))
+		return;
+	c = r->me->config;
+	mutex_lock(&r->mu);
+	DL_FOREACH (r->lines, l)
+		if (!identity_equal(&l->self, self) ||
+		    config_seed_place(c, &l->seed) >= c->seed_count)
+			l->obsolete = true;
+	for (size_t i = 0; i < c->seed_count && !r->stopped; i++)
+		if (find_locked(r, &c->seeds[i]) == NULL)
+			add_locked(r, &c->seeds[i], self);
+	mutex_unlock(&r->mu);
+}
+
+void relay_lines_await(struct relay_lines *r, const struct config_seed *seed)
+{
+	const struct line *l;
+
+	mutex_lock(&r->mu);
+	while ((l = find_locked(r, seed)) != NULL && !l->tried)
+		cond_wait(&r->tried, &r->mu);
+	mutex_unlock(&r->mu);
+}
+
+size_t relay_lines_open(const struct relay_lines *r)
+{
+	return r != NULL ? r->open : 0;
+}
+
+enum err relay_lines_start(struct relay_lines **out, struct member *me,
+			   on_line *tell)
+{
+	struct relay_lines *r = calloc(1, sizeof *r);
+	enum err e;
+
+	if (r == NULL)
+		return ERR_NOMEM;
+	r->me = me;
+	r->tell = tell;
+	mutex_init(&r->mu);
+	cond_init(&r->tried);
+	*out = r;
+	e = pool_start(&r->threads, "relay-line", SIZE_MAX, 0);
+	return e == ERR_OK ? pool_start(&r->calls, "relay-call", CALLS_MAX, 0)
+			   : e;
+}
+
+void relay_lines_stop(struct relay_lines *r)
+{
+	if (r == NULL || r->calls == NULL)
+		return;
+	mutex_lock(&r->mu);
+	r->stopped = true;
+	mutex_unlock(&r->mu);
+	pool_stop(r->threads);
+	pool_stop(r->calls);
+}
+
+void relay_lines_join(struct relay_lines *r)
+{
+	if (r != NULL && r->threads != NULL)
+		pool_join(r->threads);
+	if (r != NULL && r->calls != NULL)
+		pool_join(r->calls);
+}
+
+void relay_lines_free(struct relay_lines *r)
+{
+	if (r == NULL)
+		return;
+	cond_destroy(&r->tried);
+	mutex_destroy(&r->mu);
+	free(r);
+}

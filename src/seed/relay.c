@@ -1,0 +1,291 @@
+#include "seed/relay.h"
+
+#include "io/net/sock.h"
+#include "io/net/splice.h"
+#include "io/os/clock.h"
+
+#include <sys/param.h>
+#include <sys/resource.h>
+#include <utlist.h>
+
+#define RING_MS 15000 /* unless the caller gives up earlier */
+#define RINGS_MAX 64  /* unanswered on one line */
+#define CLAIM_MS 2000 /* for a run to defend its address */
+#define CHECK_MS 100  /* between checks whether a waiting caller is gone */
+#define LINE_GRACE 2  /* the member times out first, and dials again */
+
+/* Both structs live on the stack of their connection's thread. */
+struct relay_line {
+	struct relay_line *prev, *next; /* prev is NULL once it is removed */
+	struct identity id;
+	struct talk *talk; /* written only under relay.mu */
+	_Atomic int64_t heard_ms;
+	unsigned rings;
+};
+
+struct relay_call {
+	struct relay_call *prev, *next;
+	struct relay_line *line; /* NULL once it has stopped ringing */
+	struct hash token;
+	struct talk *caller;
+	int accepted_fd;     /* -1 until Accept */
+	atomic_uint running; /* directions that are being copied */
+	bool shared;         /* the accepted connection's thread uses it */
+	struct cond changed;
+};
+
+static void reply(struct talk *t, enum relay_verdict verdict, int64_t rtt_ms)
+{
+	talk_post(t, &(struct message){ .type = MSG_RELAY_REPLY,
+					.relay = { .verdict = verdict,
+						   .rtt_ms = rtt_ms } });
+}
+
+/* Tells whether there are descriptors to spare, beside those for Register. */
+static bool has_descriptors(const struct relay *r)
+{
+	struct rlimit limit;
+
+	return getrlimit(RLIMIT_NOFILE, &limit) == 0 &&
+	       r->line_count + 2 * r->call_count < limit.rlim_cur / 4 * 3;
+}
+
+static struct relay_line *find_locked(struct relay *r, const struct addr *a)
+	NEEDS(r->mu)
+{
+	struct relay_line *l = r->lines;
+
+	while (l != NULL && !addr_equal(&l->id.addr, a))
+		l = l->next;
+	return l;
+}
+
+static void stop_ringing_locked(struct relay *r, struct relay_call *call)
+	NEEDS(r->mu)
+{
+	call->line->rings--;
+	call->line = NULL;
+	DL_DELETE(r->rings, call);
+	cond_broadcast(&call->changed);
+}
+
+/* --- lines --- */
+
+static void remove_line_locked(struct relay *r, struct relay_line *l)
+	NEEDS(r->mu)
+{
+	struct relay_call *call, *next;
+
+	DL_FOREACH_SAFE(r->rings, call, next)
+	if (call->line == l)
+		stop_ringing_locked(r, call);
+	DL_DELETE(r->lines, l);
+	l->prev = NULL;
+	r->line_count--;
+	sock_shutdown(l->talk->fd);
+}
+
+/* Pings the line of another run with that address, such as a clone, and tells
+ * whether it answers. */
+static bool is_taken_locked(struct relay *r, const struct identity *id,
+			    struct waker *w) NEEDS(r->mu)
+{
+	int64_t began_ms = clock_ms();
+
+	for (bool pinged = false;; pinged = true) {
+		struct relay_line *l = find_locked(r, &id->addr);
+
+		if (l == NULL || l->id.incarnation == id->incarnation)
+			return false;
+		if (pinged && (l->heard_ms >= began_ms || waker_stopped(w)))
+			return true;
+		if (clock_ms() >= began_ms + CLAIM_MS)
+			return false;
+		if (!pinged)
+			talk_post(l->talk,
+				  &(struct message){ .type = MSG_LIVELINESS });
+		mutex_unlock(&r->mu);
+		(void)waker_sleep(w, clock_ms() + CHECK_MS);
+		mutex_lock(&r->mu);
+	}
+}
+
+static enum relay_verdict add_line_locked(struct relay *r, struct relay_line *l,
+					  size_t lines_max) NEEDS(r->mu)
+{
+	struct relay_line *old;
+
+	if (is_taken_locked(r, &l->id, l->talk->waker))
+		return RELAY_TAKEN;
+	old = find_locked(r, &l->id.addr);
+	if (old != NULL)
+		remove_line_locked(r, old);
+	if (r->line_count >= lines_max || !has_descriptors(r))
+		return RELAY_FULL;
+	l->heard_ms = clock_ms();
+	DL_APPEND(r->lines, l);
+	r->line_count++;
+	return RELAY_OK;
+}
+
+/* Answers the member's pings until it ends the line or falls silent. */
+static enum err answer_pings(struct relay *r, struct relay_line *l,
+			     int64_t timeout_ms)
+{
+	enum err e = ERR_OK;
+
+	l->talk->fixed_deadlines = true;
+	while (e == ERR_OK || e == ERR_UNKNOWN) {
+		struct message m = { 0 };
+
+		mutex_lock(&r->mu);
+		reply(l->talk, RELAY_OK, 0);
+		mutex_unlock(&r->mu);
+		e = talk_recv(l->talk, &m, clock_ms() + timeout_ms);
+		message_clear(&m);
+		if (e == ERR_OK)
+			l->heard_ms = clock_ms();
+	}
+	return e;
+}
+
+static enum relay_verdict serve_line(struct relay *r, struct talk *t,
+				     const struct msg_relay *m,
+				     size_t lines_max)
+{
+	struct relay_line l = { .id = m->id, .talk = t };
+	enum relay_verdict verdict;
+	enum err e;
+
+	mutex_lock(&r->mu);
+	verdict = add_line_locked(r, &l, lines_max);
+	mutex_unlock(&r->mu);
+	log_event(r->log, LOG_INFO, KIND_PEER, WAY_IN, "Listen", &l.id.addr,
+		  "%s", relay_verdict_name(verdict));
+	if (verdict != RELAY_OK)
+		return verdict;
+	e = answer_pings(r, &l, LINE_GRACE * m->timeout_ms);
+	mutex_lock(&r->mu);
+	if (l.prev != NULL)
+		remove_line_locked(r, &l);
+	mutex_unlock(&r->mu);
+	log_event(r->log, LOG_INFO, KIND_PEER, WAY_NONE, "relay", &l.id.addr,
+		  "line ended: %s", err_text(e));
+	return RELAY_OK;
+}
+
+/* --- calls --- */
+
+/* Copies one direction, and waits for the other: it uses both descriptors. */
+static void splice_locked(struct relay *r, struct relay_call *call, int from,
+			  int to) NEEDS(r->mu)
+{
+	mutex_unlock(&r->mu);
+	splice_copy(from, to, &call->running, &r->bytes);
+	mutex_lock(&r->mu);
+	call->running--;
+	cond_broadcast(&call->changed);
+	while (call->running > 0)
+		cond_wait(&call->changed, &r->mu);
+}
+
+/* Rings the member, and waits until it accepts or either side is gone. */
+static void ring_locked(struct relay *r, struct relay_call *call,
+			const struct addr *from) NEEDS(r->mu)
+{
+	struct talk *line = call->line->talk;
+	int64_t deadline_ms = clock_ms() + RING_MS + line->far_ms;
+
+	call->line->rings++;
+	DL_APPEND(r->rings, call);
+	talk_post(line, &(struct message){ .type = MSG_RING,
+					   .relay = { .id.addr = *from,
+						      .token = call->token } });
+	reply(call->caller, RELAY_RINGING,
+	      MIN(sock_rtt_us(line->fd) / 1000, TALK_FAR_MS));
+	while (call->line != NULL)
+		if (clock_ms() >= deadline_ms ||
+		    sock_is_readable(call->caller->fd))
+			stop_ringing_locked(r, call);
+		else
+			cond_wait_until(&call->changed, &r->mu,
+					clock_ms() + CHECK_MS);
+}
+
+static enum relay_verdict serve_call(struct relay *r, const struct conn *c,
+				     struct talk *t, const struct addr *to,
+				     size_t calls_max)
+{
+	struct relay_call call = { .caller = t, .accepted_fd = -1 };
+	enum relay_verdict verdict = RELAY_OK;
+
+	crypto_random(&call.token, sizeof call.token);
+	cond_init(&call.changed);
+	mutex_lock(&r->mu);
+	call.line = find_locked(r, to);
+	if (call.line == NULL) {
+		verdict = RELAY_UNKNOWN;
+	} else if (r->call_count >= calls_max ||
+		   call.line->rings >= RINGS_MAX || !has_descriptors(r)) {
+		verdict = RELAY_FULL;
+	} else {
+		r->call_count++;
+		ring_locked(r, &call, &c->remote);
+		if (call.accepted_fd >= 0)
+			splice_locked(r, &call, t->fd, call.accepted_fd);
+		while (call.shared)
+			cond_wait(&call.changed, &r->mu);
+		r->call_count--;
+	}
+	mutex_unlock(&r->mu);
+	cond_destroy(&call.changed);
+	return verdict;
+}
+
+static void serve_accept(struct relay *r, struct talk *t,
+			 const struct hash *token)
+{
+	struct relay_call *call;
+
+	talk_strip(t);
+	mutex_lock(&r->mu);
+	DL_FOREACH (r->rings, call)
+		if (crypto_equal(&call->token, token))
+			break;
+	if (call != NULL) {
+		call->accepted_fd = t->fd;
+		call->running = 2;
+		call->shared = true;
+		reply(call->caller, RELAY_OK, 0);
+		talk_strip(call->caller);
+		stop_ringing_locked(r, call);
+		splice_locked(r, call, t->fd, call->caller->fd);
+		call->shared = false;
+		cond_broadcast(&call->changed);
+	}
+	mutex_unlock(&r->mu);
+}
+
+void relay_serve(struct relay *r, const struct config *config, struct conn *c,
+		 struct talk *t, const struct message *m)
+{
+	const struct msg_relay *request = &m->relay;
+	size_t lines_max = (size_t)config->seed.relayed_max;
+	enum relay_verdict verdict = RELAY_OK;
+
+	if (!server_exempt(c))
+		return;
+	if (m->type == MSG_ACCEPT)
+		serve_accept(r, t, &request->token);
+	else if (!addr_is_relayed(&request->id.addr) ||
+		 network_differs(config->peer.network, request->network))
+		verdict = RELAY_UNKNOWN;
+	else if (m->type == MSG_LISTEN)
+		verdict = serve_line(r, t, request, lines_max);
+	else
+		verdict = serve_call(r, c, t, &request->id.addr,
+				     RELAY_CALLS_PER_LINE * lines_max);
+	r->refused += verdict == RELAY_FULL;
+	if (verdict != RELAY_OK)
+		reply(t, verdict, 0);
+}

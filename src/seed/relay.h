@@ -1,0 +1,33 @@
+/* Connects callers to members that cannot be dialed (R28).
+ *
+ * Such a member keeps a connection to the seed, its line. A caller sends
+ * Connect, the seed sends Ring on the line, and the member sends Accept on a
+ * new connection. The threads of these two connections then copy bytes. */
+#ifndef SEED_RELAY_H
+#define SEED_RELAY_H
+
+#include "io/transport/server.h"
+#include "io/transport/talk.h"
+
+#include <stdatomic.h>
+
+#define RELAY_CALLS_PER_LINE 8 /* on average; each has two connections */
+/* For each member that may be relayed; a quarter is left for other work. */
+#define RELAY_DESCRIPTORS 24
+
+/* Zero it, and initialize the mutex. Nothing blocks under that. */
+struct relay {
+	struct log *log;
+	struct mutex mu;          /* relay.mu */
+	struct relay_line *lines; /* (mu) */
+	struct relay_call *rings; /* (mu) the calls that wait for Accept */
+	atomic_size_t line_count, call_count; /* change under mu */
+	atomic_uint_fast64_t bytes, refused;
+};
+
+/* Serves a connection with the key that has sent Listen, Connect or Accept,
+ * until it ends. */
+void relay_serve(struct relay *r, const struct config *config, struct conn *c,
+		 struct talk *t, const struct message *m);
+
+#endif
