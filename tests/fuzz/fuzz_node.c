@@ -76,13 +76,15 @@ static bool coin(struct world *w)
 	return take(&w->in, 2) == 1;
 }
 
-/* Two thirds on loopback, the rest on three hosts, and sometimes myself. */
+/* Draws an address: on loopback, on three hosts, relayed, or the node's own. */
 static struct addr any_addr(struct world *w)
 {
 	unsigned i = take(&w->in, PLACES + 1);
 
 	if (i == PLACES)
 		return w->f.node->n.self.addr;
+	if (i % 6 == 5)
+		return relayed_addr(i);
 	return i % 3 == 0 ? host_addr(1 + i / 3 % 3, (uint16_t)(1 + i))
 			  : number_addr(i);
 }
@@ -403,6 +405,7 @@ static void event_request(struct world *w)
 	m.ages = m.neighbors % 2 == 0;
 	m.values = m.neighbors % 8 < 6;
 	m.ids = m.neighbors % 2 == 1;
+	m.listed = m.neighbors % 3 != 0;
 	m.says_history = m.neighbors % 16 > 13;
 	ev.request = (struct ev_request){ .conn = ++w->f.conns,
 					  .from = m.id.addr,
@@ -449,6 +452,7 @@ static void event_seed(struct world *w)
 				       take(&w->in, ASK_DEATH + 1) };
 	list.count = any_number(w, COUNT_MAX);
 	list.registered = q.question == ASK_REGISTER;
+	list.relays = list.count % 4 != 3;
 	list.reachable = coin(w);
 	list.you = any_addr(w);
 	list.period_ms = any_number(w, SEQ_MAX);
@@ -776,7 +780,7 @@ static void event_values(struct world *w)
 static void event_publish(struct world *w)
 {
 	uint64_t first = node_next_seq(w->f.node);
-	struct batch *b = batch_of(node_self(w->f.node), first,
+	struct batch *b = batch_of(node_run(w->f.node), first,
 				   first + take(&w->in, TOGETHER), "mine");
 
 	send(w, &(struct event){ .kind = EV_PUBLISH, .publish = batch_all(b) });
@@ -810,6 +814,12 @@ static void event_user(struct world *w)
 		break;
 	case 4:
 		consume(w);
+		break;
+	case 5:
+		ev.kind = EV_LINE;
+		ev.line.taken = coin(w);
+		ev.line.addr = coin(w) ? w->f.node->n.self.addr : any_addr(w);
+		send(w, &ev);
 		break;
 	default:
 		if (!w->f.node->n.stopped) /* the shell refuses it */
@@ -875,6 +885,8 @@ static void create(struct world *w)
 	unsigned b = take(&w->in, 256);
 
 	o.learn_address = (b & 1) != 0;
+	if ((b & 4) != 0)
+		o.relayed = relayed_addr(SELF);
 	o.rng_seed = b / 2;
 	o.values = w->f.values;
 	w->f.node = node_new(&o);

@@ -87,6 +87,8 @@ static struct addr place_addr(unsigned i)
 {
 	struct addr a = { .family = ADDR_V4, .port = (uint16_t)(1000 + i) };
 
+	if (i == 7)
+		return addr_relayed((const uint8_t *)"shop-1", a.port);
 	if (i % 4 == 3) {
 		a.family = ADDR_V6;
 		a.ip[15] = 1;
@@ -330,6 +332,11 @@ int64_t sock_rtt_us(int fd)
 	return 0;
 }
 
+void sock_shutdown(int fd)
+{
+	sock_close(fd);
+}
+
 void sock_close(int fd)
 {
 	(void)fd;
@@ -455,9 +462,11 @@ static void check_list(struct line *l, const struct msg_peer_list *m)
 	uint32_t want = reg ? l->said.reg.want : l->said.get_peer_list.want;
 
 	assert_int_equal(m->registered, reg);
+	assert_false(m->relays); /* that needs a key */
 	assert_true(m->peers.n <= want && m->peers.n <= m->count);
 	for (size_t i = 0; i < m->peers.n; i++) {
 		assert_non_null(place_of(&m->peers.v[i]));
+		assert_false(addr_is_relayed(&m->peers.v[i]));
 		if (reg)
 			assert_false(addr_equal(&m->peers.v[i],
 						&l->said.reg.id.addr));
@@ -562,6 +571,7 @@ static struct message any_request(void)
 		m.reg.id = any_identity();
 		m.reg.want = take(&world.in, WANT_REGISTER_MAX + 1);
 		m.reg.has_lease = leased;
+		m.reg.relays = m.reg.want % 3 != 0;
 		m.reg.about = m.reg.want % 2 == 1 ? "web-1 zone=b" : NULL;
 		m.reg.lease = any_place()->lease;
 	} else if (m.type == MSG_DEATH) {
@@ -576,11 +586,15 @@ static struct message any_request(void)
 	} else if (m.type == MSG_GET_PEER_LIST) {
 		m.get_peer_list.want = 4 * take(&world.in, 250);
 		m.get_peer_list.has_since = leased;
+		m.get_peer_list.relays = m.get_peer_list.want % 8 == 0;
 		m.get_peer_list.has_after = m.get_peer_list.want % 3 == 1;
 		m.get_peer_list.after = m.get_peer_list.want % 5;
 		m.get_peer_list.since = m.get_peer_list.want % 7;
 	} else if (m.type == MSG_LIVELINESS) {
 		m.liveliness.nonce = take(&world.in, 256);
+	} else if (leased) {
+		m.type = MSG_LISTEN + take(&world.in, 5);
+		m.relay = (struct msg_relay){ any_identity(), .timeout_ms = 1 };
 	}
 	return m;
 }
@@ -713,6 +727,13 @@ void keys_copy(struct keys *k, struct keyring *out)
 	(void)k;
 	(void)out;
 	abort();
+}
+
+void relay_serve(struct relay *r, const struct config *config, struct conn *c,
+		 struct talk *t, const struct message *m)
+{
+	(void)r, (void)config, (void)c, (void)t, (void)m;
+	fail_msg("a connection without the key reached the relay");
 }
 
 bool keys_have(struct keys *k, const struct key_id *id)

@@ -168,9 +168,9 @@ def text(v):
 SCHEMA = {
     "Register": ({"address": address, "incarnation": incarnation},
                  {"want": integer(0, 32), "lease": hash_, "about": about,
-                  "machine": boolean, "signs": boolean}),
+                  "machine": boolean, "signs": boolean, "relays": boolean}),
     "Get Peer List": ({}, {"want": integer(0, 1000), "after": count,
-                           "since": integer(0, SEQ_MAX)}),
+                           "since": integer(0, SEQ_MAX), "relays": boolean}),
     "Death": ({"address": address, "incarnation": integer(0, SEQ_MAX),
                "reason": word("left", "silent", "reset", "refused")},
               {"reporter": address, "lease": hash_}),
@@ -180,7 +180,7 @@ SCHEMA = {
                       "neighbors": count},
                      {"urgent": boolean, "history": boolean, "ages": boolean,
                       "standby": boolean, "keeps": boolean, "values": boolean, "ids": boolean,
-                      "time": integer(0, SEQ_MAX)}),
+                      "listed": boolean, "time": integer(0, SEQ_MAX)}),
     "Peer Reply": ({"verdict": word("accepted", "busy", "duplicate", "self"),
                     "address": address, "incarnation": incarnation,
                     "neighbors": count},
@@ -253,6 +253,13 @@ SCHEMA = {
               "key": text, "status": integer(0, 255), "output": text, "retries": boolean,
               "keys": text, "failing_ms": integer(0, SEQ_MAX), "unchanged": boolean,
               "states": text, "previous": integer(0, SEQ_MAX)}),
+    "Listen": ({"address": address, "incarnation": incarnation,
+                "timeout_ms": integer(1, 86400000)}, {"network": name}),
+    "Connect": ({"address": address}, {}),
+    "Ring": ({"token": hash_, "caller": address}, {}),
+    "Accept": ({"token": hash_}, {}),
+    "Relay Reply": ({"verdict": word("ok", "ringing", "unknown", "full", "taken")},
+                    {"rtt_ms": integer(0, 86400000)}),
     "Query": ({"name": name, "within_ms": integer(0, 86400000)},
               {"data": text, "no_cancel": boolean}),
     "Answer": ({"verdict": word("ok", "failed", "timeout", "no-handler",
@@ -277,7 +284,7 @@ def schema_of(m):
     kind = m["type"]
     if kind == "Peer List":  # to a Register there is more
         must = MEMBERS if "members" in m else LIST
-        may = {"machines": list_of(32, member)}
+        may = {"machines": list_of(32, member), "relays": boolean}
         return {**must, **ANSWER} if "period_ms" in m else must, may
     if kind == "Look":
         must, may = LOOK_FOR if "origin" in m else LOOK

@@ -47,6 +47,14 @@ static inline struct addr host_addr(unsigned host, uint16_t port)
 	return a;
 }
 
+static inline struct addr relayed_addr(unsigned number)
+{
+	uint8_t id[ADDR_RELAYED_BYTES] = { (uint8_t)(number >> 8),
+					   (uint8_t)number };
+
+	return addr_relayed(id, 1000 + SELF);
+}
+
 /* --- what must hold after every step ------------------------------------- */
 
 static inline void check_links(const struct node *n)
