@@ -174,7 +174,7 @@ $(BUILD)/simulator/%.o: tests/sim/%.c Makefile $(BUILD)/flags
 	@$(SAY) "  CC  $<"
 	@$(CC) $(ALL_CFLAGS) -Itests -MMD -MP -c -o $@ $<
 # Tests of whole networks run in it.
-$(BUILD)/unit/test_network $(BUILD)/unit/test_idle: $(BUILD)/unit/scenario.o $(filter-out %/main.o,$(SIM))
+$(BUILD)/unit/test_network $(BUILD)/unit/test_idle $(BUILD)/unit/test_nat: $(BUILD)/unit/scenario.o $(filter-out %/main.o,$(SIM))
 $(BUILD)/sim: $(SIM) $(PURE)
 	@mkdir -p $(@D)
 	@$(SAY) "  LD  $@"

@@ -122,7 +122,9 @@ static void dial(struct sim *s, uint32_t peer, const struct effect *e)
 	uint32_t conn;
 	int64_t base;
 
-	if (to == NOBODY) {
+	if (addr_is_relayed(&e->dial.to) && !net_can_relay(s, peer, to))
+		refused.flags = DIAL_FAILED;
+	if (to == NOBODY || refused.flags == DIAL_FAILED) {
 		queue_push(&s->queue, sim_now(s) + 1, &refused);
 		return;
 	}
@@ -130,7 +132,7 @@ static void dial(struct sim *s, uint32_t peer, const struct effect *e)
 	base = s->net.v[conn].base_ms;
 	net_push(s, sim_now(s) + s->config.overlay.dial_timeout_ms,
 		 ITEM_DIAL_TIMER, conn, 0);
-	if (net_cut(s, &s->net.v[conn]))
+	if (net_cut(s, &s->net.v[conn]) || s->peers.v[to].reach == REACH_NONE)
 		return; /* nobody answers the SYN */
 	if (s->peers.v[to].state == PEER_GONE) {
 		net_close(s, conn, 0, SIDE_CLOSED);

@@ -41,7 +41,7 @@ static void check_one_link(struct sim *s, uint32_t peer, unsigned slot)
 	const struct peer *p = &s->peers.v[peer];
 	const struct node *n = p->node;
 	const struct identity *id = &n->n.links[slot].info.id;
-	struct addr self = peers_addr(p->place);
+	struct addr self = peers_identity(p).addr;
 
 	if (addr_equal(&id->addr, &self))
 		check_failed(s, "I1", "peer %u has a link to itself", peer);
@@ -471,7 +471,7 @@ static void check_forgotten(struct sim *s, uint32_t seed)
 
 	for (uint32_t i = 0; i < s->peers.n; i++) {
 		const struct peer *p = &s->peers.v[i];
-		struct addr a = peers_addr(p->place);
+		struct addr a = peers_identity(p).addr;
 		struct registry_entry e;
 
 		if (p->node == NULL &&

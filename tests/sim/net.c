@@ -71,6 +71,22 @@ bool net_reaches_seed(const struct sim *s, uint32_t peer, uint32_t seed)
 	       s->peers.v[peer].half == (seed & 1);
 }
 
+bool net_can_relay(const struct sim *s, uint32_t from, uint32_t to)
+{
+	for (uint32_t i = 0; i < s->options.seeds; i++)
+		if (net_reaches_seed(s, from, i) && net_reaches_seed(s, to, i))
+			return s->peers.v[from].reach != REACH_NONE;
+	return false;
+}
+
+void net_reset_relayed(struct sim *s)
+{
+	for (uint32_t i = 0; i < s->net.n; i++)
+		for (unsigned k = 0; k < 2 && s->net.v[i].used; k++)
+			if (end_of(s, &s->net.v[i], 1)->reach == REACH_RELAYED)
+				net_down(s, i, k);
+}
+
 bool net_blocked(const struct sim *s, const struct conn *c, unsigned side)
 {
 	return end_of(s, c, side)->state == PEER_PAUSED || net_cut(s, c);

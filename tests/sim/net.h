@@ -75,6 +75,10 @@ int64_t net_latency(const struct sim *s, uint32_t a, uint32_t b);
 int64_t net_delay(struct sim *s, int64_t base_ms);
 /* Can that peer talk to that seed? */
 bool net_reaches_seed(const struct sim *s, uint32_t peer, uint32_t seed);
+/* Tells whether some seed can connect a peer to a relayed one. */
+bool net_can_relay(const struct sim *s, uint32_t from, uint32_t to);
+/* Resets all connections that pass through seeds. */
+void net_reset_relayed(struct sim *s);
 /* The end that this peer has in that slot. */
 unsigned net_side(const struct sim *s, uint32_t conn, uint32_t peer,
 		  uint8_t slot);

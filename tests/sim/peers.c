@@ -72,9 +72,9 @@ struct addr peers_addr(uint32_t place)
 
 uint32_t peers_place(const struct addr *a)
 {
-	return ((uint32_t)a->ip[1] << 16 | (uint32_t)a->ip[2] << 8 |
-		(uint32_t)a->ip[3]) -
-	       1;
+	const uint8_t *ip = addr_is_relayed(a) ? a->ip + 2 : a->ip;
+
+	return ((uint32_t)ip[1] << 16 | (uint32_t)ip[2] << 8 | ip[3]) - 1;
 }
 
 uint32_t peers_at(const struct sim *s, const struct addr *a)
@@ -91,6 +91,8 @@ struct identity peers_identity(const struct peer *p)
 	memset(&id, 0, sizeof id);
 	id.incarnation = p->incarnation;
 	id.addr = peers_addr(p->place);
+	if (p->reach == REACH_RELAYED)
+		id.addr = addr_relayed(id.addr.ip, id.addr.port);
 	return id;
 }
 
@@ -180,6 +182,8 @@ void peers_start(struct sim *s, uint32_t place)
 			    .away = { .since_ms = -1 },
 			    .caught_ms = -1,
 			    .joiner = all->mid_stream };
+	p->reach = p->before != NOBODY ? all->v[p->before].reach
+				       : (uint8_t)all->reach;
 	p->incarnation = next_incarnation(s, p);
 	p->half = (uint8_t)sim_chance(&all->rng, 2);
 	p->got = sim_alloc(traffic_words(s), sizeof *p->got);

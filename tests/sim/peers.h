@@ -21,6 +21,13 @@ enum peer_state {
 	PEER_SILENT  /* so has the host */
 };
 
+/* How others can dial a peer (R28). */
+enum reach {
+	REACH_DIRECT,
+	REACH_RELAYED, /* while a seed is up */
+	REACH_NONE     /* behind NAT, without the relay */
+};
+
 /* What one seed gave it. */
 struct standing {
 	bool listed, held;
@@ -59,6 +66,7 @@ struct peer {
 	uint32_t conn[LINK_SLOTS];
 	link_set links;
 	uint8_t state; /* enum peer_state */
+	uint8_t reach; /* enum reach */
 	uint8_t half;  /* of a network that is split */
 	bool joiner;   /* it came in mid-stream */
 	bool leaving;  /* it will stop as soon as all it said is taken, */
@@ -76,6 +84,7 @@ struct peers {
 	uint32_t *alive;
 	uint32_t alive_n;
 	int64_t longest_away_ms; /* of any peer so far */
+	enum reach reach;        /* of peers that start at new places */
 	bool mid_stream; /* who starts now is a joiner */
 };
 

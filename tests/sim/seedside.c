@@ -268,6 +268,9 @@ static void fill_list(struct sim *s, struct talk *t, const struct addr *asker,
 	t->list.peers.v = t->peers;
 	t->list.peers.n = registry_sample(r, asker, sim_now(s),
 					  want < most ? want : most, t->peers);
+	t->list.relays = s->peers.v[t->peer].reach != REACH_NONE;
+	t->list.peers.n = registry_favor_direct(r, asker, t->list.relays,
+						t->peers, t->list.peers.n);
 	t->list.count = registry_count(r);
 	t->list.period_ms = (uint64_t)registry_period_ms(r);
 }
@@ -402,7 +405,8 @@ static void reach_peer(struct sim *s, struct check_job *j)
 
 	j->refused = p->state == PEER_GONE;
 	j->found = p->incarnation;
-	if (p->state == PEER_SILENT || !net_reaches_seed(s, peer, j->seed)) {
+	if (p->state == PEER_SILENT || p->reach == REACH_NONE ||
+	    !net_reaches_seed(s, peer, j->seed)) {
 		j->refused = true; /* not reached: it counts the same */
 		at = j->asked_ms + connect_limit(s, j);
 	} else if (p->state == PEER_PAUSED) {

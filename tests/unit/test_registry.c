@@ -571,3 +571,38 @@ TEST(without_memory_a_peer_is_refused_and_the_others_stay)
 	}
 	assert_true(failures > 8);
 }
+
+/* Draws a sample for peer 0, and returns the number of its direct addresses. */
+static size_t direct_in_sample(struct registry *r, bool relays)
+{
+	struct addr asker = run(0, 1).addr, v[32];
+	size_t n = registry_sample(r, &asker, 0, COUNT_OF(v), v), direct = 0;
+
+	n = registry_favor_direct(r, &asker, relays, v, n);
+	for (size_t i = 0; i < n; i++) {
+		direct += !addr_is_relayed(&v[i]);
+		assert_false(addr_equal(&v[i], &asker));
+		for (size_t k = 0; k < i; k++)
+			assert_false(addr_equal(&v[i], &v[k]));
+	}
+	assert_int_equal(n, relays ? COUNT_OF(v) : direct);
+	return direct;
+}
+
+TEST(samples_have_four_direct_addresses_and_no_others_for_older_askers)
+{
+	struct registry *r = registry_of(1000);
+
+	for (uint8_t i = 0; i < 250; i++) {
+		uint8_t name[ADDR_RELAYED_BYTES] = { i };
+		struct identity id = { 1, addr_relayed(name, 1) };
+
+		assert_int_equal(put_run(r, id, 0), ERR_OK);
+	}
+	for (uint32_t n = 0; n <= 32; n++) {
+		put(r, n, n + 1, 0);
+		assert_in_range(direct_in_sample(r, true), n < 4 ? n : 4, n);
+		assert_int_equal(direct_in_sample(r, false), n);
+	}
+	registry_free(r);
+}

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #define DOUBT_MS 75000 /* longer than R6 takes to dial it again */
+#define REDIRECTED_MAX 16
 
 /* Of another network, which got an address that ours had. */
 static bool is_stranger(const struct neighbors *n, const char *network)
@@ -62,8 +63,14 @@ static uint8_t draw_victim(const struct step *s, uint8_t except,
 	return victim;
 }
 
-/* Makes room by dropping a link that the other side dialed. Links outside the
- * backbone go first. */
+/* Ranks a link for eviction; the lowest goes first. A member outside the
+ * backbone that lost its only link would evict the next one. */
+static int worth(const struct link_state *l)
+{
+	return l->backbone ? 2 : l->info.neighbors <= 1;
+}
+
+/* Makes room by dropping a link that the other side dialed. */
 static bool evict(struct step *s, bool also_backbone)
 {
 	const struct link_state *links = s->n->links;
@@ -74,9 +81,9 @@ static bool evict(struct step *s, bool also_backbone)
 		    (links[i].backbone && !also_backbone))
 			continue;
 		if (victim == LINK_NONE ||
-		    (links[i].backbone == links[victim].backbone
+		    (worth(&links[i]) == worth(&links[victim])
 			     ? rather(s, i, victim)
-			     : links[victim].backbone))
+			     : worth(&links[i]) < worth(&links[victim])))
 			victim = i;
 	}
 	if (victim != LINK_NONE)
@@ -89,18 +96,17 @@ static bool is_backbone(const struct msg_peer_request *m)
 	return m->listed && !addr_is_relayed(&m->id.addr);
 }
 
-/* Makes room for a missing backbone link (R28), and once in a while for a peer
- * that has no link at all (R3). */
+/* Makes room for a backbone link (R28), and once in a while for a peer that has
+ * no link at all (R3). */
 static bool make_room(struct step *s, const struct msg_peer_request *m)
 {
 	struct overlay *o = &s->m->overlay;
-	int surplus = backbone_surplus(s->n);
 
-	if (is_backbone(m) && surplus < 0 && evict(s, false))
+	if (is_backbone(m) && evict(s, false))
 		return true;
 	if (!m->urgent ||
 	    s->now - o->urgent_ms < s->n->config->overlay.urgent_interval_ms ||
-	    !evict(s, surplus >= 0))
+	    !evict(s, backbone_surplus(s->n) >= 0))
 		return false;
 	o->urgent_ms = s->now;
 	return true;
@@ -287,7 +293,7 @@ static void adopt(struct step *s, const struct dial *d,
 	e = effects_add(s->out, EF_ADOPT);
 	e->conn = ev->conn;
 	e->link = slot;
-	s->m->overlay.lonely_rounds = 0;
+	s->m->overlay.lonely_rounds = s->m->overlay.redirected = 0;
 	s->tell->up(s, slot);
 	if (d->purpose == DIAL_ROTATE)
 		balance(s, slot);
@@ -371,6 +377,10 @@ static void on_reply(struct step *s, const struct dial *d,
 		on_accepted(s, d, ev);
 		return;
 	case PEER_BUSY:
+		/* Full peers can redirect to each other without end. */
+		if (s->m->overlay.redirected == REDIRECTED_MAX)
+			break;
+		s->m->overlay.redirected += ev->reply->redirect.n > 0;
 		for (size_t i = 0; i < ev->reply->redirect.n; i++)
 			overlay_candidate(s, &ev->reply->redirect.v[i],
 					  &d->to.addr);

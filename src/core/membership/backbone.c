@@ -36,14 +36,14 @@ int backbone_surplus(const struct neighbors *n)
 	return (int)count_backbone(n) - (int)backbone_dials(n, &n->self.addr);
 }
 
-/* A relayed member counts only its own dials. Two links of any kind would let
- * three such members form an island. */
+/* A relayed member counts its own dials, or its backbone links. Two links of
+ * any kind would let three such members form an island. */
 unsigned backbone_links_counted(const struct neighbors *n)
 {
 	unsigned inner = count_backbone(n), outer = links_count(n) - inner;
 
 	if (addr_is_relayed(&n->self.addr))
-		return links_dialed(n);
+		return inner > links_dialed(n) ? inner : links_dialed(n);
 	return inner + (outer < OUTER_COUNTED ? outer : OUTER_COUNTED);
 }
 
@@ -54,13 +54,14 @@ bool backbone_may_dial(const struct step *s, const struct addr *a)
 
 	if (!addr_is_relayed(a))
 		return true;
+	if (links_count(s->n) >= s->n->config->overlay.links_max)
+		return false;
 	if (addr_is_relayed(&s->n->self.addr))
 		return backbone_surplus(s->n) < 0;
 	count = count_relayed(s->n);
 	for (unsigned i = 0; i < DIALS_CAP; i++)
 		count += dials[i].used && addr_is_relayed(&dials[i].to.addr);
-	return count < OUTER_COUNTED &&
-	       links_count(s->n) < s->n->config->overlay.links_max;
+	return count < OUTER_COUNTED;
 }
 
 bool backbone_may_accept(const struct neighbors *n, const struct addr *a)

@@ -89,7 +89,7 @@ static bool redirect_full(const struct step *s, const struct addr *via)
 }
 
 /* Picks a random candidate. A relayed member prefers direct addresses, whose
- * links outlast the seeds. */
+ * links outlast the seeds; but not from redirects, which name full ones. */
 static unsigned pick(struct step *s)
 {
 	const struct overlay *o = &s->m->overlay;
@@ -98,6 +98,7 @@ static unsigned pick(struct step *s)
 
 	for (unsigned i = 0; i < n && addr_is_relayed(&s->n->self.addr); i++)
 		if (!addr_is_relayed(&o->candidates[i].addr) &&
+		    addr_is_none(&o->candidates[i].via) &&
 		    rng_below(&s->n->rng, ++direct) == 0)
 			drawn = i;
 	return drawn;

@@ -133,6 +133,7 @@ struct overlay {
 	unsigned attempt;       /* of repair, since a lasting link was lost */
 	int64_t repair_ms;      /* next repair round; NEVER_MS: none due */
 	unsigned lonely_rounds; /* rounds that ended without any link */
+	unsigned redirected;    /* dials, since one last succeeded (R4) */
 	int64_t urgent_ms;      /* when an urgent request was last granted */
 	struct addr aliases[ALIASES_CAP];
 	unsigned alias_count;

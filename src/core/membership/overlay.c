@@ -153,6 +153,9 @@ static void take_address(struct step *s, struct addr a, enum round_kind next)
 	n->self.addr = a;
 	s->m->registration.registered = 0;
 	s->m->registration.outdated = s->m->registration.round.pending;
+	/* Open dials have named the old address: refuse their answers. */
+	for (unsigned i = 0; i < DIALS_CAP; i++)
+		s->m->overlay.dials[i].used = false;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if (n->links[i].up)
 			overlay_renew(s, i);

@@ -1,0 +1,354 @@
+/* R28 at one node: when it takes a relayed address, and which links it keeps.
+ */
+#include "node_fixture.h"
+
+#define PORT (1000 + SELF)
+#define INSIDE 1  /* the node's own host */
+#define OUTSIDE 2 /* that of its router */
+
+static struct fixture *node_at(struct addr a, size_t seeds,
+			       struct node_options o)
+{
+	struct fixture *f = fixture_new(seeds);
+
+	strcpy(f->config.security.key_file, "key");
+	o.config = &f->config;
+	o.self = (struct identity){ 7000, a };
+	node_free(f->node);
+	f->node = node_new(&o);
+	return f;
+}
+
+/* --- relay = auto --- */
+
+struct site {
+	const char *name;
+	const char *seeds; /* a letter each: new, old, or - for down */
+	unsigned seen;     /* the host that the seeds see */
+	unsigned reaches;  /* so many Registers of that host succeed */
+	bool bound;        /* the node listens on INSIDE only */
+	bool disabled, relayed;
+};
+
+static void answer_as(struct fixture *f, struct site *site,
+		      const struct effect *e)
+{
+	char kind = site->seeds[e->seed.seed];
+	struct msg_peer_list list = { .you = host_addr(site->seen, 40000),
+				      .period_ms = 60000,
+				      .relays = kind == 'n' };
+
+	list.reachable = site->reaches > 0 &&
+			 addr_same_host(&list.you, &e->seed.self.addr);
+	site->reaches -= list.reachable;
+	step(f, &(struct event){ .kind = EV_SEED,
+				 .seed = { .seed = e->seed.seed,
+					   .question = e->seed.question,
+					   .answered = kind != '-',
+					   .list = &list } });
+}
+
+/* Returns the number of rounds until the node is relayed, or 0 for never. */
+static unsigned rounds_until_relayed(struct fixture *f, struct site site)
+{
+	start(f);
+	for (unsigned round = 1; round < 20; round++) {
+		struct effect asked[32];
+		size_t n = 0;
+
+		for (size_t next = 0;; next++) {
+			if (addr_is_relayed(&node_self(f->node)->addr))
+				return round;
+			for (size_t i = 0; i < effect_count(f, EF_SEED); i++) {
+				assert_true(n < COUNT_OF(asked));
+				asked[n++] = *effect_at(f, EF_SEED, i);
+			}
+			if (next == n)
+				break;
+			answer_as(f, &site, &asked[next]);
+		}
+		assert_true(tick_until(f, EF_SEED, 100000));
+	}
+	return 0;
+}
+
+TEST(switches_only_behind_a_router_that_forwards_nothing)
+{
+	static const struct site sites[] = {
+		{ "router", "nnn", OUTSIDE, .relayed = true },
+		{ "one seed", "n", OUTSIDE, .relayed = true },
+		{ "bound", "nnn", OUTSIDE, .bound = true, .relayed = true },
+		{ "one old seed", "nno", OUTSIDE, .relayed = true },
+		{ "two seeds down", "n--", OUTSIDE, .relayed = true },
+		{ "forwarded", "nnn", OUTSIDE, .reaches = 1000 },
+		{ "forwarded, one seed", "n", OUTSIDE, .reaches = 1000 },
+		{ "reached once", "nnn", OUTSIDE, .reaches = 1 },
+		{ "firewall", "nnn", .seen = INSIDE },
+		{ "firewall, bound", "nnn", INSIDE, .bound = true },
+		{ "old majority", "noo", .seen = OUTSIDE },
+		{ "old majority, one down", "no-", .seen = OUTSIDE },
+		{ "old majority of five", "nnooo", .seen = OUTSIDE },
+		{ "relay = no", "nnn", OUTSIDE, .disabled = true },
+	};
+
+	for (size_t i = 0; i < 10 * COUNT_OF(sites); i++) {
+		const struct site *site = &sites[i / 10];
+		struct node_options o = { .learn_address = !site->bound,
+					  .rng_seed = i };
+		struct fixture *f;
+		unsigned rounds;
+
+		if (!site->disabled)
+			o.relayed = relayed_addr(SELF);
+		f = node_at(host_addr(INSIDE, PORT), strlen(site->seeds), o);
+		rounds = rounds_until_relayed(f, *site);
+		if ((rounds > 0) != site->relayed ||
+		    (rounds > 1 && strpbrk(site->seeds, "o-") == NULL))
+			fail_msg("%s: %u rounds", site->name, rounds);
+		fixture_free(f);
+	}
+}
+
+TEST(refusals_of_the_inner_address_do_not_count)
+{
+	struct site forwarded = { "", "nnn", OUTSIDE, .reaches = 0 };
+	struct fixture *f =
+		node_at(host_addr(INSIDE, PORT), 3,
+			(struct node_options){ .learn_address = true,
+					       .relayed = relayed_addr(SELF) });
+	struct effect first, second;
+
+	start(f);
+	first = *effect_at(f, EF_SEED, 0);
+	second = *effect_at(f, EF_SEED, 1);
+	answer_as(f, &forwarded, &first);
+	first = *effect_one(f, EF_SEED);
+	answer_as(f, &forwarded, &second);
+	answer_as(f, &forwarded, &first); /* only this dial-back counts */
+	assert_false(addr_is_relayed(&node_self(f->node)->addr));
+	fixture_free(f);
+}
+
+/* --- a relayed member --- */
+
+static struct fixture *relayed_node(const struct addr *listed, size_t n)
+{
+	struct fixture *f =
+		node_at(relayed_addr(SELF), 1, (struct node_options){ 0 });
+
+	join(f, listed, n);
+	return f;
+}
+
+static void line_event(struct fixture *f, bool taken)
+{
+	step(f, &(struct event){ .kind = EV_LINE,
+				 .line = { relayed_addr(SELF), taken } });
+}
+
+/* Sends a request from behind the one router; returns the slot or LINK_NONE. */
+static uint8_t relayed_asks(struct fixture *f, unsigned number, bool urgent)
+{
+	struct msg_peer_request m = { .id = { 7000, relayed_addr(number) },
+				      .urgent = urgent,
+				      .listed = true };
+
+	step(f, &(struct event){ .kind = EV_REQUEST,
+				 .request = { .conn = ++f->conns,
+					      .from = host_addr(OUTSIDE, 40000),
+					      .request = &m } });
+	return effect_one(f, EF_VERDICT)->link;
+}
+
+/* Tells whether the node still looks for links, well before its renewal. */
+static bool repairs(struct fixture *f)
+{
+	return tick_heard_until(f, EF_SEED, 5000);
+}
+
+TEST(a_clone_takes_another_address_once_and_keeps_no_link_under_the_old)
+{
+	struct identity server = number_id(1);
+	struct fixture *f = relayed_node(&server.addr, 1);
+	uint32_t dial = effect_one(f, EF_DIAL)->dial.id;
+	struct addr old = relayed_addr(SELF), now;
+
+	link_up(f, 2);
+	line_event(f, true);
+	effect_one(f, EF_ADDRESS);
+	effect_one(f, EF_UNLINK);
+	now = effect_one(f, EF_SEED)->seed.self.addr;
+	assert_true(addr_is_relayed(&now) && !addr_equal(&now, &old));
+	assert_int_equal(now.port, PORT);
+	line_event(f, true); /* from another seed */
+	assert_true(addr_equal(&node_self(f->node)->addr, &now));
+	dial_accepted(f, dial, &server);
+	effect_one(f, EF_REFUSE);
+	fixture_free(f);
+}
+
+TEST(two_backbone_links_suffice_and_a_returning_line_registers)
+{
+	struct addr other = relayed_addr(1);
+	struct fixture *f = relayed_node(NULL, 0);
+
+	link_up(f, 1);
+	link_up(f, 2);
+	assert_false(repairs(f));
+	line_event(f, false);
+	assert_true(tick_until(f, EF_SEED, 1));
+	seed_lists(f, (struct question){ 0, ASK_REGISTER }, &other, 1);
+	assert_int_equal(effect_count(f, EF_DIAL), 0); /* no rotation to it */
+	fixture_free(f);
+}
+
+TEST(links_from_relayed_members_do_not_suffice)
+{
+	struct fixture *f = relayed_node(NULL, 0);
+
+	for (unsigned i = 0; i < 4; i++)
+		relayed_asks(f, i, false);
+	assert_true(repairs(f));
+	assert_int_equal(effect_one(f, EF_SEED)->seed.question, ASK_REGISTER);
+	fixture_free(f);
+}
+
+TEST(a_full_relayed_member_dials_no_relayed_address)
+{
+	struct fixture *f = relayed_node(NULL, 0);
+	struct addr other = relayed_addr(50);
+
+	for (unsigned i = 0; i < 12; i++)
+		relayed_asks(f, i, true);
+	assert_true(repairs(f));
+	seed_lists(f, (struct question){ 0, ASK_REGISTER }, &other, 1);
+	assert_int_equal(effect_count(f, EF_DIAL), 0);
+	fixture_free(f);
+}
+
+TEST(a_relayed_member_dials_two_and_prefers_listed_direct_addresses)
+{
+	struct addr listed[32] = { number_addr(0), number_addr(1) };
+	struct addr third = number_addr(2);
+	struct fixture *f;
+
+	for (unsigned i = 2; i < COUNT_OF(listed); i++)
+		listed[i] = relayed_addr(i);
+	f = relayed_node(listed, COUNT_OF(listed));
+	assert_int_equal(effect_count(f, EF_DIAL), 2);
+	assert_false(addr_is_relayed(&effect_at(f, EF_DIAL, 0)->dial.to));
+	assert_false(addr_is_relayed(&effect_at(f, EF_DIAL, 1)->dial.to));
+	dial_replies(f, effect_at(f, EF_DIAL, 0)->dial.id,
+		     &(struct msg_peer_reply){ .verdict = PEER_BUSY,
+					       .redirect = { &third, 1 } });
+	assert_true(addr_is_relayed(&effect_one(f, EF_DIAL)->dial.to));
+	fixture_free(f);
+}
+
+/* --- a server --- */
+
+static uint8_t unlisted_asks(struct fixture *f, unsigned number,
+			     uint64_t neighbors, bool urgent)
+{
+	return request_as(f,
+			  &(struct msg_peer_request){ .id = number_id(number),
+						      .neighbors = neighbors,
+						      .urgent = urgent });
+}
+
+TEST(a_server_accepts_eight_relayed_members_of_one_router_if_it_has_a_key)
+{
+	struct fixture *f = fixture_with_links(0);
+
+	for (unsigned i = 0; i < 3; i++)
+		assert_int_equal(relayed_asks(f, i, false) != LINK_NONE, i < 2);
+	strcpy(f->config.security.key_file, "key");
+	for (unsigned i = 2; i < 9; i++)
+		assert_int_equal(relayed_asks(f, i, false) != LINK_NONE, i < 8);
+	assert_int_not_equal(relayed_asks(f, 8, true), LINK_NONE);
+	assert_true(repairs(f));
+	fixture_free(f);
+}
+
+TEST(a_server_dials_two_relayed_members_and_says_that_it_is_listed)
+{
+	struct addr listed[] = { relayed_addr(1), relayed_addr(2),
+				 relayed_addr(3) };
+	struct fixture *f = fixture_new(1);
+
+	join(f, listed, COUNT_OF(listed));
+	assert_int_equal(effect_count(f, EF_DIAL), 2);
+	assert_true(effect_at(f, EF_DIAL, 0)->dial.request.listed);
+	fixture_free(f);
+}
+
+TEST(evicts_outside_the_backbone_and_spares_only_links)
+{
+	struct fixture *f = fixture_with_links(6);
+
+	for (unsigned i = 6; i < 12; i++)
+		unlisted_asks(f, i, i == 9 ? 2 : 1, false);
+	assert_int_equal(unlisted_asks(f, 20, 1, false), LINK_NONE);
+	assert_int_equal(unlisted_asks(f, 20, 0, true), 9);
+	assert_int_equal(link_up(f, 21), 6);
+	fixture_free(f);
+}
+
+TEST(a_full_server_dials_the_backbone_and_recognizes_older_members_of_it)
+{
+	struct addr listed[] = { number_addr(0), number_addr(20) };
+	struct identity server = number_id(20);
+	struct fixture *f = fixture_with_links(0);
+
+	for (unsigned i = 0; i < 12; i++)
+		unlisted_asks(f, i, 2, false);
+	assert_true(repairs(f));
+	seed_lists(f, (struct question){ 0, ASK_LIST }, listed, 2);
+	dial_accepted(f, effect_one(f, EF_DIAL)->dial.id, &server);
+	assert_int_equal(effect_one(f, EF_ADOPT)->link, 1);
+	fixture_free(f);
+}
+
+TEST(neither_rotation_nor_urgency_takes_a_needed_backbone_link)
+{
+	struct identity dialed[] = { { 7000, relayed_addr(1) }, number_id(20) };
+	struct fixture *f = fixture_with_links(3);
+
+	f->config.overlay.links_max = 3;
+	assert_int_equal(unlisted_asks(f, 3, 0, true), LINK_NONE);
+	f->config.overlay.links_max = 4;
+	for (unsigned i = 0; i < COUNT_OF(dialed); i++) {
+		struct identity id = dialed[i];
+
+		f->now++;
+		step(f, &(struct event){ .kind = EV_DIAL, .dial = id.addr });
+		dial_accepted(f, effect_one(f, EF_DIAL)->dial.id, &id);
+	}
+	assert_int_equal(effect_one(f, EF_UNLINK)->link, 3);
+	fixture_free(f);
+}
+
+TEST(stops_following_redirects_until_a_dial_succeeds)
+{
+	struct identity next = number_id(0);
+	struct msg_peer_reply busy = { .verdict = PEER_BUSY,
+				       .redirect = { &next.addr, 1 } };
+	struct addr listed[] = { number_addr(50), number_addr(51) };
+	struct fixture *f = fixture_new(1);
+	uint32_t second;
+
+	join(f, &next.addr, 1);
+	for (unsigned i = 1; i <= 17; i++) {
+		next = number_id(i % 2);
+		dial_replies(f, effect_one(f, EF_DIAL)->dial.id, &busy);
+	}
+	assert_int_equal(effect_count(f, EF_DIAL), 0);
+	assert_true(repairs(f));
+	seed_lists(f, (struct question){ 0, ASK_LIST }, listed, 2);
+	second = effect_at(f, EF_DIAL, 1)->dial.id;
+	dial_accepted(f, effect_at(f, EF_DIAL, 0)->dial.id, &next);
+	next = number_id(2);
+	dial_replies(f, second, &busy);
+	effect_one(f, EF_DIAL);
+	fixture_free(f);
+}
