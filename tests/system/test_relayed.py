@@ -1,0 +1,96 @@
+"""Members that are reached through the seeds (R28)."""
+
+import re
+import signal
+from pathlib import Path
+
+import noise
+import pytest
+from net import PEER, free_port, wait_until
+
+
+def start_seeds(net, n=1, **settings):
+    net.set_up(n, **settings)
+    net.set_key(noise.make_key())
+    return [net.seed(i) for i in range(n)]
+
+
+def machine(net, name, relay="yes", **how):
+    return net.peer(settings={"peer.name": name, "peer.relay": relay}, **how)
+
+
+def wait_answers(net, *names):
+    """Waits until a query succeeds with an answer from each of these machines."""
+    def answered():
+        done = net.run(PEER, "-c", str(net.config), *net.options({}), "--query", "ping")
+        print(done.stderr.decode())
+        out = done.stdout.decode()
+        return done.returncode == 0 and all(out.count(n) == names.count(n) for n in names)
+    wait_until(answered, 15, f"answers of {names}")
+
+
+@pytest.mark.sanitize
+def test_a_relayed_machine_answers_and_its_splices_are_freed(net):
+    seed, = start_seeds(net)
+    shop = machine(net, "shop")
+    wait_answers(net, "shop")
+    assert seed.status()["relay_bytes"] > 0
+    wait_until(lambda: seed.status()["relay_splices"] == 0)
+    assert shop.ends() == 0
+    wait_until(lambda: seed.status()["relay_lines"] == 0)
+
+
+def test_reachable_machines_send_nothing_through_seeds(net):
+    seed, = start_seeds(net)
+    net.wait_connected([machine(net, name, "auto") for name in ("web1", "web2")])
+    wait_answers(net, "web1", "web2")
+    status = seed.status()
+    assert status["relay_bytes"] == status["relay_lines"] == 0
+
+
+def test_a_machine_past_max_relayed_is_refused_until_there_is_room(net):
+    seed, = start_seeds(net, seed__max_relayed=1)
+    first = machine(net, "shop1")
+    first.wait_log("relays to this peer")
+    second = machine(net, "shop2")
+    second.wait_log("max_relayed is reached")
+    assert seed.status()["relay_lines"] == 1
+    assert first.ends() == 0
+    second.wait_log("relays to this peer")
+
+
+@pytest.mark.slow
+@pytest.mark.sanitize
+def test_a_seed_stops_with_open_splices_and_relays_after_its_restart(net):
+    seed, = start_seeds(net, seed__state_dir=net.directory / "state")
+    shops = [machine(net, name) for name in ("shop1", "shop2")]
+    wait_answers(net, "shop1", "shop2")
+    wait_until(lambda: all(shop.status()["neighbors"] for shop in shops))
+    assert seed.ends() == 0
+    net.seed(0)
+    wait_answers(net, "shop1", "shop2")
+
+
+@pytest.mark.slow
+def test_a_frozen_seed_is_bypassed(net):
+    seeds = start_seeds(net, 3)
+    machine(net, "shop")
+    wait_answers(net, "shop")
+    seeds[0].send_signal(signal.SIGSTOP)
+    wait_answers(net, "shop")
+
+
+def test_a_clone_gets_a_line_of_its_own(net):
+    seed, = start_seeds(net)
+    port = free_port(net.host)  # part of the relayed address
+    machine(net, "shop", port=port).wait_log("relays to this peer")
+    net.host = "127.0.0.2"
+    machine(net, "shop", port=port, logs=False)
+    seed.wait_log("Listen .* taken")
+    wait_until(lambda: seed.status()["relay_lines"] == 2)
+
+
+def test_the_unit_of_the_seed_allows_a_thread_per_descriptor():
+    unit = (Path(__file__).parents[2] / "packaging/systemd/seed@.service").read_text()
+    limits = dict(re.findall(r"^(\w+)=(\d+)$", unit, re.M))
+    assert int(limits["TasksMax"]) >= int(limits["LimitNOFILE"])
