@@ -2,6 +2,7 @@
 
 import re
 import signal
+import subprocess
 from pathlib import Path
 
 import noise
@@ -94,3 +95,29 @@ def test_the_unit_of_the_seed_allows_a_thread_per_descriptor():
     unit = (Path(__file__).parents[2] / "packaging/systemd/seed@.service").read_text()
     limits = dict(re.findall(r"^(\w+)=(\d+)$", unit, re.M))
     assert int(limits["TasksMax"]) >= int(limits["LimitNOFILE"])
+
+
+def test_a_reload_raises_max_relayed(net):
+    net.set_up(1)
+    net.set_key(noise.make_key())
+    text = net.config.read_text()
+    net.config.write_text(text + "[seed]\nmax_relayed = 0\n")
+    seed = net.seed(0)
+    machine(net, "shop").wait_log("does not relay")
+    net.config.write_text(text)
+    seed.send_signal(signal.SIGHUP)
+    wait_answers(net, "shop")
+
+
+def test_a_direct_link_outlasts_the_seeds(net):
+    seed, = start_seeds(net)
+    web = net.peer("--receive")
+    wait_until(lambda: web.address in net.known())
+    shop = net.peer("--send", settings={"peer.relay": "yes"}, stdin=subprocess.PIPE)
+    shop.wait_log("relays to this peer")
+    shop.say("before\n")
+    wait_until(lambda: web.lines() == [b"before"])
+    seed.kill()
+    shop.say("after\n")
+    wait_until(lambda: web.lines() == [b"before", b"after"])
+    shop.kill()
