@@ -1,13 +1,15 @@
 """Members that are reached through the seeds (R28)."""
 
+import contextlib
 import re
 import signal
 import subprocess
 from pathlib import Path
 
+import client
 import noise
 import pytest
-from net import PEER, free_port, wait_until
+from net import PEER, SLOW, free_port, wait_until
 
 
 def start_seeds(net, n=1, **settings):
@@ -121,3 +123,43 @@ def test_a_direct_link_outlasts_the_seeds(net):
     shop.say("after\n")
     wait_until(lambda: web.lines() == [b"before", b"after"])
     shop.kill()
+
+
+ADDRESS = "[febf:1:2:3::]:6001"
+
+
+def tell(seed, kind, **fields):
+    conn = client.Conn(seed.address, timeout=10 * SLOW)
+    conn.send_bytes(client.frame({"type": kind, **fields}))
+    return conn
+
+
+def listen(seed):
+    return tell(seed, "Listen", address=ADDRESS, incarnation=1, timeout_ms=60000)
+
+
+def test_a_seed_without_a_key_does_not_relay(net):
+    seed, = net.start_seeds(1)
+    with listen(seed) as line, pytest.raises(client.Ended):
+        line.recv()
+
+
+def test_calls_need_a_line_and_room_and_a_token_works_once(net):
+    seed, = start_seeds(net, seed__max_relayed=1)
+    with contextlib.ExitStack() as stack:
+        keep = stack.enter_context
+        line = keep(listen(seed))
+        assert line.recv()["verdict"] == "ok"
+        for address in (seed.address, "[febf:9::]:6001"):
+            assert keep(tell(seed, "Connect", address=address)).recv()["verdict"] == "unknown"
+        calls = []
+        for verdict in ["ringing"] * 8 + ["full"]:
+            calls.append(keep(tell(seed, "Connect", address=ADDRESS)))
+            assert calls[-1].recv()["verdict"] == verdict
+        token = line.recv()["token"]
+        keep(tell(seed, "Accept", token=token))
+        assert calls[0].recv()["verdict"] == "ok"
+        with pytest.raises(client.Ended):
+            keep(tell(seed, "Accept", token=token)).recv()
+        web = net.peer()
+        wait_until(lambda: web.address in net.known())
