@@ -128,6 +128,8 @@ static void put_peer(struct buf *b, const struct picture *p,
 	const struct msg_view *v = picture_view(&peer->target);
 
 	buf_fmt(b, "{\"a\":\"%s\"", addr_text(&peer->addr).s);
+	if (addr_is_relayed(&peer->addr))
+		buf_str(b, ",\"relayed\":true");
 	put_state(b, &peer->target);
 	if (v != NULL)
 		buf_fmt(b, ",\"incarnation\":%llu",
@@ -226,7 +228,9 @@ static void put_label(struct buf *b, const struct peer_seen *peer)
 		return;
 	about = about_split(v->about);
 	buf_fmt(b, " [label=\"%s%s%s%s%s\"]", about.name,
-		about.name[0] != '\0' ? "\\n" : "", addr_text(&peer->addr).s,
+		about.name[0] != '\0' ? "\\n" : "",
+		addr_is_relayed(&peer->addr) ? "relayed"
+					     : addr_text(&peer->addr).s,
 		about.tags[0] != '\0' ? "\\n" : "", about.tags);
 }
 

@@ -106,7 +106,7 @@ static bool may_say(const struct map *m, const struct http_request *q,
 			 "the page is read-only; set [http] page = talk");
 	else if (m->host.say == NULL)
 		http_say(a, HTTP_UNAVAILABLE,
-			 "a seed carries no messages; use a peer's page");
+			 "a seed stores no messages; use a peer's page");
 	else if (q->content_type == NULL ||
 		 strcasecmp(q->content_type, type) != 0)
 		http_say(a, HTTP_UNSUPPORTED_TYPE,

@@ -40,12 +40,13 @@ void report_time(struct buf *b, int64_t wall_ms)
 }
 
 static void show_neighbor(struct buf *b, const struct neighbor *v,
-			  int64_t since_ms)
+			  int64_t since_ms, const struct snapshot *names)
 {
-	char address[ADDR_TEXT_MAX];
+	const struct member_record *m = snapshot_find(names, &v->id.addr);
+	struct addr_text place =
+		m != NULL ? snapshot_place(m) : addr_text(&v->id.addr);
 
-	addr_format(&v->id.addr, address);
-	buf_fmt(b, "  %-21s  %-8s  since ", address,
+	buf_fmt(b, "  %-21s  %-8s  since ", place.s,
 		v->dialed ? "dialed" : "accepted");
 	report_time(b, since_ms);
 	if (v->rtt_ms < 0)
@@ -54,6 +55,9 @@ static void show_neighbor(struct buf *b, const struct neighbor *v,
 		buf_str(b, "  rtt <1 ms");
 	else
 		buf_fmt(b, "  rtt %lld ms", (long long)v->rtt_ms);
+	if (addr_is_relayed(&v->id.addr) && *place.s == '[')
+		buf_str(b, "  relayed");
+	snapshot_label(names, &v->id.addr, true, b);
 }
 
 static void neighbor_json(struct buf *b, const struct neighbor *v,
@@ -68,9 +72,10 @@ static void neighbor_json(struct buf *b, const struct neighbor *v,
 		address, (unsigned long long)v->id.incarnation,
 		v->dialed ? "true" : "false", (long long)since_ms);
 	if (v->rtt_ms < 0)
-		buf_str(b, "null}");
+		buf_str(b, "null");
 	else
-		buf_fmt(b, "%lld}", (long long)v->rtt_ms);
+		buf_fmt(b, "%lld", (long long)v->rtt_ms);
+	buf_str(b, addr_is_relayed(&v->id.addr) ? ",\"relayed\":true}" : "}");
 }
 
 /* Appends the line for a member without neighbors, with the seeds' reason. */
@@ -97,10 +102,12 @@ int report_peers(void *member, const struct prompt_request *q, struct buf *b)
 	else if (!json)
 		buf_fmt(b, "%zu neighbor%s\n", n, n == 1 ? "" : "s");
 	for (size_t i = 0; i < n; i++) {
-		(json ? neighbor_json
-		      : show_neighbor)(b, &v[i], began_ms + v[i].since_ms);
-		if (!json)
-			snapshot_label(&names, &v[i].id.addr, true, b);
+		int64_t since_ms = began_ms + v[i].since_ms;
+
+		if (json)
+			neighbor_json(b, &v[i], since_ms);
+		else
+			show_neighbor(b, &v[i], since_ms, &names);
 		buf_char(b, '\n');
 	}
 	snapshot_free(&names);

@@ -3,6 +3,7 @@
 #include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/journal.h"
+#include "member/relay_lines.h"
 #include "member/seeds.h"
 
 /* Adds the address that the seeds saw at registration, and whether they could
@@ -108,6 +109,8 @@ void report_figures(void *member, struct figures *f)
 	const struct figure run[] = {
 	GAUGE("incarnation", "incarnation", "Incarnation number, which increases with each start", self.incarnation),
 	GAUGE("uptime_ms", "uptime_seconds", "Time since the start", (uint64_t)(clock_ms() - me->started_ms)),
+	GAUGE("relayed", "relayed", "1 if other members reach this peer through the seeds", addr_is_relayed(&self.addr)),
+	GAUGE("relay_lines", "relay_lines", "Seeds through which this peer can be reached", relay_lines_open(me->lines)),
 	{ 0 }
 	};
 	/* clang-format on */

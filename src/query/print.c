@@ -11,7 +11,7 @@
 void columns_fit(struct columns *c, const struct member_record *m)
 {
 	int name = (int)strlen(about_split(m->about).name);
-	int address = (int)strlen(addr_text(&m->id.addr).s);
+	int address = (int)strlen(snapshot_place(m).s);
 
 	if (name > c->name)
 		c->name = name;
@@ -88,7 +88,7 @@ static void add_head(const struct result *r, struct columns c, struct buf *out)
 
 	buf_fmt(out, "%-*s  %-*s  %s", c.name,
 		*about.name != '\0' ? about.name : "-", c.address,
-		addr_text(&r->member.id.addr).s, r->word);
+		snapshot_place(&r->member).s, r->word);
 	if (r->status != 0)
 		buf_fmt(out, " (status %u)", (unsigned)r->status);
 	if (r->truncated)

@@ -30,6 +30,7 @@ struct census {
 	int64_t dial_ms;
 	enum census_depth depth;
 	int64_t start_ms;
+	uint64_t local; /* the incarnation of the local daemon, or 0 */
 	bool certain; /* as in the snapshot */
 	bool crawls;
 	bool patient;  /* it uses the configured timeouts */
@@ -48,7 +49,8 @@ struct probe {
 	const struct census *census;
 	struct addr addr;
 	bool linked; /* a member has a neighbor there */
-	bool absent; /* it is only the last address of a machine */
+	/* The machine of which it is only the last address, or NULL. */
+	const struct member_record *absent;
 	/* Results: */
 	enum err error;
 	struct member_record found;
@@ -213,6 +215,33 @@ static bool add_found(struct census *c, const struct probe *p, size_t sorted)
 	return true;
 }
 
+/* Adds the unlisted machine whose probe has failed as a member, if the local
+ * daemon has a link to it. */
+static void add_undialable(struct census *c, const struct probe *p,
+			   const struct probe *local)
+{
+	struct member_record m = *p->absent;
+
+	m.state = MEMBER_LISTED;
+	for (size_t i = 0; i < local->neighbor_count; i++)
+		if (addr_equal(&local->neighbors[i], &p->addr))
+			buf_add(&c->members, &m, sizeof m);
+}
+
+/* Finds the machines that are linked but cannot be dialed. Unless the seeds are
+ * certain, these cannot be told from machines that have just lost power. */
+static void find_undialable(struct census *c, const struct probe *v, size_t n)
+{
+	const struct probe *local = NULL;
+
+	for (const struct probe *p = v; p < v + n && c->certain; p++)
+		if (p->error == ERR_OK && p->found.id.incarnation == c->local)
+			local = p;
+	for (const struct probe *p = v; p < v + n && local != NULL; p++)
+		if (p->absent != NULL && p->error != ERR_OK)
+			add_undialable(c, p, local);
+}
+
 /* Sorts the records by address, and keeps one for each. */
 static void sort_unique(struct buf *b)
 {
@@ -235,6 +264,7 @@ static void absorb(struct census *c, struct probe *v, size_t n,
 {
 	size_t sorted = records_of(&c->members).n;
 
+	find_undialable(c, v, n);
 	for (struct probe *p = v; p < v + n; p++) {
 		c->slow |= p->linked && p->error == ERR_TIMEOUT;
 		if (p->linked && !addr_equal(&p->addr, &p->found.id.addr))
@@ -274,7 +304,9 @@ static enum err probe_all(struct census *c, struct buf *targets, bool linked)
 				       c,
 				       r.v[i].id.addr,
 				       linked,
-				       r.v[i].state == MEMBER_ABSENT };
+				       r.v[i].state == MEMBER_ABSENT
+					       ? find_machine(c, &r.v[i])
+					       : NULL };
 	e = run_probes(c, v, r.n);
 	targets->len = 0;
 	if (e == ERR_OK)
@@ -297,6 +329,9 @@ static void add_suspects(const struct census *c, struct buf *targets)
 		const struct member_record *m = &all.v[i];
 		const struct member_record *machine = find_machine(c, m);
 
+		if (targets->len > 0 && c->local != 0 &&
+		    m->id.incarnation == c->local)
+			buf_add(targets, m, sizeof *m); /* for its neighbors */
 		if (machine == NULL || (c->depth < CENSUS_VERIFY &&
 					snapshot_by_address(m, machine) == 0))
 			continue;
@@ -382,6 +417,7 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 {
 	struct census c = { .options = o,
 			    .depth = depth,
+			    .local = machines_total(machines).version,
 			    .greeting = { o->keys, CHANNEL_TO_PEER },
 			    .dial_ms = o->config->overlay.dial_timeout_ms };
 	struct buf known = { 0 };
@@ -418,6 +454,21 @@ void census_add_member(struct buf *names, size_t *count, const char *label,
 		buf_str(names, " and more");
 }
 
+void census_add_undialable(const struct snapshot *list, struct selection s,
+			   const char *separator, struct buf *out)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < list->count; i++)
+		if (snapshot_is_undialable(&list->members[i]) &&
+		    selection_has(s, &list->members[i]))
+			census_add_member(out, &n, separator,
+					  &list->members[i]);
+	if (n > 0)
+		buf_str(out,
+			": linked, but cannot be dialed; " UNDIALABLE_CURE);
+}
+
 void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
 		  struct buf *notice)
 {
@@ -427,6 +478,8 @@ void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
 	for (size_t named = 0; !all && named < list.absent;)
 		census_add_member(notice, &named, "absent: ",
 				  &list.members[list.count + named]);
+	census_add_undialable(&list, (struct selection){ "", "" },
+			      notice->len > 0 ? "; " : "", notice);
 	if (!all)
 		list.absent = 0;
 	snapshot_print(&list, json, lines);

@@ -88,15 +88,36 @@ void snapshot_free(struct snapshot *c)
 	*c = (struct snapshot){ 0 };
 }
 
+bool snapshot_is_undialable(const struct member_record *m)
+{
+	return m->state == MEMBER_LISTED && m->id.incarnation == 0 &&
+	       *m->about != '\0';
+}
+
+struct addr_text snapshot_place(const struct member_record *m)
+{
+	if (addr_is_relayed(&m->id.addr) && *about_split(m->about).name != '\0')
+		return (struct addr_text){ "relayed" };
+	return addr_text(&m->id.addr);
+}
+
+const struct member_record *snapshot_find(const struct snapshot *c,
+					  const struct addr *who)
+{
+	const struct member_record key = { .id.addr = *who };
+
+	if (c == NULL || c->count == 0)
+		return NULL;
+	return bsearch(&key, c->members, c->count, sizeof key,
+		       snapshot_by_address);
+}
+
 void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 		  struct buf *out)
 {
-	const struct member_record key = { .id.addr = *who }, *m = NULL;
+	const struct member_record *m = snapshot_find(c, who);
 	struct about about;
 
-	if (c != NULL && c->count > 0)
-		m = bsearch(&key, c->members, c->count, sizeof key,
-			    snapshot_by_address);
 	if (m == NULL)
 		return;
 	about = about_split(m->about);
@@ -141,8 +162,10 @@ static void add_text(struct buf *b, const struct member_record *m,
 		clock_format((int64_t)m->id.incarnation, since);
 	if (m->state == MEMBER_ABSENT)
 		strcpy(since, "absent");
+	if (snapshot_is_undialable(m))
+		strcpy(since, "unreachable");
 	add_column(b, or_dash(about.name), widths.name);
-	add_column(b, addr_text(&m->id.addr).s, widths.address);
+	add_column(b, snapshot_place(m).s, widths.address);
 	buf_fmt(b, "%-24s  %s\n", since, or_dash(about.tags));
 }
 
@@ -160,6 +183,10 @@ void snapshot_record_json(struct buf *b, const struct member_record *m)
 		buf_str(b, "null");
 	buf_str(b, ",\"tags\":");
 	about_tags_json(about.tags, b);
+	if (addr_is_relayed(&m->id.addr))
+		buf_str(b, ",\"relayed\":true");
+	if (snapshot_is_undialable(m))
+		buf_str(b, ",\"unreachable\":true");
 	buf_str(b, m->state == MEMBER_ABSENT ? ",\"absent\":true}\n" : "}\n");
 }
 
@@ -186,7 +213,7 @@ void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 
 	for (size_t i = 0; i < c->count + c->absent; i++) {
 		size_t name = characters(about_split(c->members[i].about).name);
-		size_t address = strlen(addr_text(&c->members[i].id.addr).s);
+		size_t address = strlen(snapshot_place(&c->members[i]).s);
 
 		if (name > widths.name)
 			widths.name = name;

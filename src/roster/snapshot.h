@@ -36,6 +36,16 @@ const char *snapshot_error(enum err e);
 int snapshot_by_address(const void *a, const void *b);
 int snapshot_by_name(const void *a, const void *b);
 
+#define UNDIALABLE_CURE "open its port, or set [peer] relay = yes there"
+/* Returns whether a census knows this machine only as a neighbor of the local
+ * daemon: no seed lists it, and it cannot be dialed. */
+bool snapshot_is_undialable(const struct member_record *m);
+/* Returns the address for people: "relayed" if it is made up, and the member
+ * has a name to identify it. */
+struct addr_text snapshot_place(const struct member_record *m);
+/* Returns the member at that address, or NULL. c may be NULL. */
+const struct member_record *snapshot_find(const struct snapshot *c,
+					  const struct addr *who);
 /* Appends the name of the member at that address, and its tags if wanted, each
  * after two spaces. Nothing if it has none, or if c is NULL. */
 void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,

@@ -384,6 +384,7 @@ def test_the_words_for_leaving(net, word):
 
 
 STATUS = {"address", "incarnation", "uptime_ms", "neighbors", "threads", "fds", "published",
+          "relayed", "relay_lines",
           "delivered", "duplicates", "forwarded", "recovered", "lost", "conflicts", "have_sent",
           "getdata_sent", "prunes", "grafts", "store_messages", "store_bytes", "outbox_bytes",
           "bytes_in", "bytes_out", "deaths_reported", "rejected"}

@@ -1,7 +1,7 @@
 // Polls the daemon for the network and for the route of a message, and holds the selection.
 
 import { byId, clockTime, duration, number, plural, setText } from "./dom.js";
-import { byNumber, newNetwork, present, shortName, stateText, tagsText,
+import { byNumber, newNetwork, placeText, present, shortName, stateText, tagsText,
 	update } from "./network.js";
 import { drawConcerns, drawEvents, drawMessages, drawTable, messageKey, messageText,
 	newTable } from "./panels.js";
@@ -172,7 +172,7 @@ function peerSentence(peer) {
 		peer.state === "gone" ? `left at ${clockTime(peer.since)}` : `is ${stateText(peer)}`;
 	const links = names.length > 6 ? `${names.length} peers` : names.join(", ");
 	const tags = tagsText(peer);
-	return `${peer.name ? `${peer.name} (${peer.a})` : peer.a} ${state}. ` +
+	return `${peer.name ? `${peer.name} (${placeText(peer)})` : peer.a} ${state}. ` +
 		(tags ? `Tags: ${tags}. ` : "") + (links ? `Linked to ${links}. ` : "") +
 		(lists.length ? `Listed by ${lists.join(", ")}.` : "Not listed by any seed.");
 }
@@ -182,7 +182,8 @@ function sentence() {
 	const seed = network.seeds.find(one => one.a === chosen);
 	const machine = network.absent.find(one => one.a === chosen);
 	if (machine)
-		return `${machine.name} is absent. Its last address was ${machine.address}. ` +
+		return `${machine.name} is absent. ` +
+			(machine.relayed ? "It was relayed. " : `Its last address was ${machine.address}. `) +
 			`If it is retired, run peer forget ${machine.name}.`;
 	if (network.peers.has(chosen))
 		return peerSentence(network.peers.get(chosen));

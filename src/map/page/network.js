@@ -186,8 +186,9 @@ function reportSeeds(network, fresh, now) {
 // old, so those that the map shows as present are left out.
 function absentMachines(network, machines) {
 	const names = new Set(present(network).map(peer => peer.name));
-	return machines.filter(({ name }) => !names.has(name)).map(({ name, address, tags }) =>
-		({ a: `absent ${name}`, name, address, tags, state: "absent", neighbors: [], seeds: [] }));
+	return machines.filter(({ name }) => !names.has(name)).map(({ name, address, tags, relayed }) =>
+		({ a: `absent ${name}`, name, address, tags, relayed, state: "absent", neighbors: [],
+			seeds: [] }));
 }
 
 // Merges an answer of GET /map into the model.
@@ -249,6 +250,9 @@ function labeler(peers) {
 		return uses.get(name) > 1 ? `${name} ${shorten(address)}` : name;
 	};
 }
+
+// Returns the address for people; that of a relayed peer is made up.
+export const placeText = peer => (peer.relayed ? "relayed" : peer.address || peer.a);
 
 export const shortName = (network, address) =>
 	(network.shorten ? network.shorten(address) : address);

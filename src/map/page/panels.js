@@ -1,8 +1,8 @@
 // The panels around the picture: messages, problems, events, and the table of peers.
 
 import { byId, clockTime, duration, fill, make, plural, setText, visible } from "./dom.js";
-import { byNumber, concerns, hasFailedHook, hasWrongClock, isAway, isSlow, shortName, stateText,
-	tagsText, valuesText } from "./network.js";
+import { byNumber, concerns, hasFailedHook, hasWrongClock, isAway, isSlow, placeText, shortName,
+	stateText, tagsText, valuesText } from "./network.js";
 
 const ROWS = 500;
 
@@ -44,7 +44,7 @@ export function drawMessages({ network, message }, choose) {
 	const items = network.messages.map(one => ({ ...one, key: messageKey(one) }));
 	byId("say").hidden = !network.maySay;
 	setText(byId("no-messages"), items.length ? "" : network.role === "seed" ?
-		"A seed carries no messages. The page of a peer shows them." : "None yet.");
+		"A seed stores no messages. The page of a peer shows them." : "None yet.");
 	for (const button of list.querySelectorAll("button"))
 		button.setAttribute("aria-pressed", button.dataset.key === chosen);
 	whenStill(list, () => fill(list, items, item => {
@@ -100,7 +100,7 @@ const isTimed = peer => peer.state === "up" && peer.rtt_us !== undefined;
 
 const COLUMNS = [
 	{ name: "Peer", text: peer => peer.name || peer.a },
-	{ name: "Address", text: peer => peer.address || (peer.name ? peer.a : "") },
+	{ name: "Address", text: peer => (peer.name || peer.relayed ? placeText(peer) : "") },
 	{ name: "Tags", text: tagsText },
 	{ name: "State", text: stateText, bad: isAway },
 	{ name: "Neighbors", text: peer => String(peer.neighbors.length) },

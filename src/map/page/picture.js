@@ -4,7 +4,7 @@
 import { fill, makeSvg, plural, set, setText } from "./dom.js";
 import { abbreviate, inset, placeLabels } from "./labels.js";
 import { FEW, newPlaces, rings, settle, spot } from "./layout.js";
-import { hasFailedHook, isAway, linkKind, shortName, STATES } from "./network.js";
+import { hasFailedHook, isAway, linkKind, placeText, shortName, STATES } from "./network.js";
 
 const HOP_MS = 380; // of the animation; a real hop takes far less
 const WAVE_MS = 1300; // limit for the animation of all hops, with more than FEW peers
@@ -116,8 +116,8 @@ const labelText = (network, peer) =>
 	(isAway(peer) ? ` ${STATES[peer.state]}` : isFailing(peer) ? " hook failed" : "");
 
 function describe(peer, arrival) {
-	return (peer.name ? `${peer.name}, ` : "") +
-		`${peer.a}, ${STATES[peer.state]}, ${plural(peer.neighbors.length, "neighbor")}` +
+	return (peer.name ? `${peer.name}, ${placeText(peer)}` : peer.a) +
+		`, ${STATES[peer.state]}, ${plural(peer.neighbors.length, "neighbor")}` +
 		(isFailing(peer) ? ", has a failed value hook" : "") +
 		(arrival ? `, has the message after ${plural(arrival.hops, "hop")}` : "");
 }

@@ -1,6 +1,7 @@
 #include "peer/cmd/doctor.h"
 
 #include "core/node.h"
+#include "io/net/interfaces.h"
 #include "io/os/clock.h"
 #include "io/transport/greeting.h"
 #include "io/transport/seed_talk.h"
@@ -100,8 +101,12 @@ static enum err open_ear(struct doctor *d)
 
 static void say_deaf(struct doctor *d, const struct addr *listen, enum err e)
 {
-	if (e == ERR_SYSTEM && errno == EADDRINUSE &&
-	    !addr_is_none(&d->findings.daemon))
+	if (addr_is_relayed(&d->findings.daemon))
+		findings_add(&d->findings, FINDING_NOTE, "listen", NULL,
+			     "%s is in use by the daemon, which is relayed",
+			     addr_text(listen).s);
+	else if (e == ERR_SYSTEM && errno == EADDRINUSE &&
+		 !addr_is_none(&d->findings.daemon))
 		findings_add(
 			&d->findings, FINDING_NOTE, "listen", NULL,
 			"%s is in use by the daemon, which is advertised as %s",
@@ -138,6 +143,14 @@ static bool prepare(struct doctor *d, struct buf *why)
 	return true;
 }
 
+/* Returns whether the daemon is relayed or, if none runs, is set to be. */
+static bool is_relayed(const struct doctor *d)
+{
+	return addr_is_none(&d->findings.daemon)
+		       ? d->config->peer.relay == RELAY_MODE_YES
+		       : addr_is_relayed(&d->findings.daemon);
+}
+
 static void look_at_address(struct doctor *d)
 {
 	struct buf why = { 0 };
@@ -148,7 +161,10 @@ static void look_at_address(struct doctor *d)
 			     buf_said(&why));
 	else if (d->ear != NULL && server_start(d->ear) == ERR_OK)
 		findings_add(&d->findings, FINDING_OK, "listen", NULL,
-			     "advertised as %s", addr_text(&d->self.addr).s);
+			     "%s %s",
+			     is_relayed(d) ? "relayed, and listens on"
+					   : "advertised as",
+			     addr_text(&d->self.addr).s);
 	else
 		good = false;
 	if (!good)
@@ -259,6 +275,7 @@ static enum err join(struct doctor *d, size_t seed, struct msg_peer_list *said)
 	enum err e;
 
 	m.reg.id = d->self;
+	m.reg.relays = d->to_seeds.keys != NULL;
 	e = ask(d, seed, &m, MSG_PEER_LIST, &reply);
 	if (e != ERR_OK)
 		return e;
@@ -286,15 +303,48 @@ static void say_verdict(struct doctor *d, const char *about, const char *where,
 			     "knows %llu peer%s",
 			     where, you, (unsigned long long)said->count - 1,
 			     said->count == 2 ? "" : "s");
+	else if (said->relays && config_may_relay(d->config) &&
+		 !addr_is_loopback(&d->self.addr) &&
+		 !interfaces_have(&said->you))
+		findings_add(&d->findings, FINDING_OK, about, NULL,
+			     "%s sees this host as %s, behind NAT; a peer "
+			     "here is relayed",
+			     where, you);
 	else
 		findings_add(&d->findings, FINDING_WRONG, about,
 			     same ? "open that port in the firewall, or set "
-				    "a reachable address with --advertise"
+				    "a reachable address with --advertise, "
+				    "or [peer] relay = yes"
 				  : "set that address with --listen or "
-				    "--advertise",
+				    "--advertise, or [peer] relay = yes",
 			     "%s sees this host as %s and cannot "
 			     "connect back to %s",
 			     where, you, addr_text(&d->self.addr).s);
+}
+
+/* Reports whether the seed relays, and can call the daemon if one runs. */
+static void look_at_line(struct doctor *d, size_t seed, const char *about,
+			 const char *where, bool relays)
+{
+	struct findings *f = &d->findings;
+	struct message m = { MSG_CONNECT, .relay.id.addr = f->daemon }, reply;
+
+	if (!relays)
+		findings_add(f, FINDING_WRONG, about,
+			     "upgrade it, or raise its [seed] max_relayed",
+			     "%s does not relay", where);
+	else if (addr_is_none(&f->daemon))
+		findings_add(f, FINDING_OK, about, NULL, "%s offers to relay",
+			     where);
+	else if (ask(d, seed, &m, MSG_RELAY_REPLY, &reply) == ERR_OK &&
+		 reply.relay.verdict == RELAY_RINGING)
+		findings_add(f, FINDING_OK, about, NULL,
+			     "%s has a line to the relayed daemon", where);
+	else
+		findings_add(f, FINDING_WRONG, about,
+			     "see the daemon's log, and [seed] max_relayed",
+			     "%s has no usable line to the relayed daemon",
+			     where);
 }
 
 /* Its clock was read at some moment between the question and the answer. */
@@ -341,7 +391,7 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 	addr_format(&a->who, where);
 	if (e == ERR_OK) {
 		keep_list(&d->lists[i], seed->name, &said);
-		if (d->ear != NULL)
+		if (d->ear != NULL && !is_relayed(d))
 			e = join(d, i, &said);
 	}
 	if (e != ERR_OK)
@@ -349,6 +399,8 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 			     cure_of(e, d->to_seeds.keys != NULL), "%s: %s",
 			     addr_is_none(&a->who) ? seed->host : where,
 			     e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+	else if (is_relayed(d))
+		look_at_line(d, i, about, where, said.relays);
 	else if (d->ear != NULL)
 		say_verdict(d, about, where, &said);
 	else

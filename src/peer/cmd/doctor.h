@@ -22,6 +22,8 @@ struct findings {
 	size_t wrong;
 	struct addr
 		daemon; /* as advertised by the one that has [peer] listen */
+	uint64_t incarnation; /* of that daemon */
+	int64_t started_ms;   /* its start, by clock_ms */
 	struct buf out;
 };
 

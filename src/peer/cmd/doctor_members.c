@@ -2,6 +2,7 @@
  * the same name. */
 #include "peer/cmd/doctor.h"
 
+#include "core/event.h"
 #include "io/transport/dial.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
@@ -12,6 +13,7 @@
 
 #define LIST_MS 2000
 #define JOIN_MS 2000 /* for a daemon that has just started */
+#define SWITCH_MS 10000 /* from its start, to find that it is behind NAT */
 #define JOIN_POLL_MS 200
 #define DIALS_MAX 256
 #define DIALS_AT_ONCE 64
@@ -23,6 +25,7 @@ struct dial {
 	const struct member_record *member;
 	enum err error; /* ERR_NOT_FOUND: another member answers there */
 	enum { MAY_BE_DAEMON, IS_DAEMON, NO_DAEMON } kind; /* of run_look */
+	struct addr neighbors[LINK_SLOTS]; /* of run_look; the rest are none */
 };
 
 /* Tries the primary key only, as a daemon does at first. */
@@ -73,6 +76,9 @@ static void run_look(struct job *job, struct waker *w, bool stopped)
 			d->kind = NO_DAEMON;
 		else if (reply.view.says_through)
 			d->kind = IS_DAEMON;
+		for (size_t i = 0; i < reply.view.peers.n && i < LINK_SLOTS;
+		     i++)
+			d->neighbors[i] = reply.view.peers.v[i];
 		message_clear(&reply);
 	}
 	talk_close(&t);
@@ -118,6 +124,8 @@ static void report(struct findings *f, const struct dial *d)
 			     ? "it has another key, or lacks this host's "
 			       "primary one: use the same [security] key_file "
 			       "on all hosts, and reload it"
+		     : addr_is_relayed(&d->member->id.addr)
+			     ? "it is relayed; run peer doctor there"
 			     : "if it is running, check the firewall, and its "
 			       "[peer] listen and advertise",
 		     "cannot reach %s%s%s: %s", about.name,
@@ -236,12 +244,14 @@ static void look_at_names(struct findings *f, struct snapshot_options o,
 	free(v);
 }
 
-static bool lists_address(const struct snapshot *list, const struct addr *a)
+/* Returns whether the daemon is listed. It may have become relayed by now. */
+static bool lists_daemon(const struct snapshot *list, const struct findings *f)
 {
 	for (size_t i = 0; i < list->count; i++)
-		if (addr_equal(&list->members[i].id.addr, a))
+		if (addr_is_relayed(&list->members[i].id.addr) &&
+		    list->members[i].id.incarnation == f->incarnation)
 			return true;
-	return false;
+	return snapshot_find(list, &f->daemon) != NULL;
 }
 
 /* Reports this machine's daemon if the seeds do not list it. May renew *list.
@@ -253,25 +263,74 @@ static void look_at_daemon(struct findings *f, const struct snapshot_options *o,
 	struct dial d = { .job.run = run_dial, o, &own };
 	int64_t deadline_ms = clock_ms() + JOIN_MS;
 
-	while (list->certain && !lists_address(list, &f->daemon) &&
+	if (config_may_relay(o->config) && !addr_is_loopback(&f->daemon) &&
+	    deadline_ms < f->started_ms + SWITCH_MS)
+		deadline_ms = f->started_ms + SWITCH_MS;
+	while (list->certain && !lists_daemon(list, f) &&
 	       clock_ms() < deadline_ms) {
 		(void)poll(NULL, 0, JOIN_POLL_MS);
 		snapshot_free(list);
 		(void)take_list(list, *o);
 	}
-	if (!list->certain || lists_address(list, &f->daemon) ||
-	    !dial_all(&d, 1))
+	if (!list->certain || lists_daemon(list, f) || !dial_all(&d, 1))
 		return;
 	findings_add(f, FINDING_WRONG, "daemon",
 		     d.error == ERR_KEY ? "it runs with another key than this "
 					  "configuration has; restart it"
+		     : addr_is_relayed(&f->daemon)
+			     ? "it is relayed, and needs lines to most seeds"
 		     : d.error != ERR_OK
 			     ? "it cannot be reached there; correct [peer] "
-			       "advertise, and restart it"
+			       "advertise or set relay = yes, and restart it"
 			     : "reload it if [seeds] has changed, and check "
-			       "the firewall",
+			       "the firewall or set [peer] relay = yes",
 		     "no seed lists this machine's daemon, %s",
 		     addr_text(&f->daemon).s);
+}
+
+/* Asks the daemon for its neighbors. */
+static struct dial ask_daemon(const struct findings *f,
+			      struct snapshot_options o)
+{
+	struct member_record own = { .id.addr = f->daemon };
+	struct dial d = { .job.run = run_look, &o, &own };
+
+	o.deadline_ms = clock_ms() + o.config->overlay.dial_timeout_ms;
+	(void)dial_all(&d, 1);
+	d.options = NULL;
+	d.member = NULL;
+	return d;
+}
+
+/* Reports the daemon's neighbors that no seed lists and that cannot be dialed.
+ * It asks twice, so that one that has just left is not reported. */
+static void look_at_neighbors(struct findings *f,
+			      const struct snapshot_options *o,
+			      const struct snapshot *list)
+{
+	struct dial own = ask_daemon(f, *o), v[LINK_SLOTS];
+	struct member_record m[LINK_SLOTS] = { 0 };
+	size_t n = 0;
+
+	for (size_t i = 0; i < LINK_SLOTS; i++) {
+		const struct addr *a = &own.neighbors[i];
+
+		m[i].id.addr = *a;
+		if (!addr_is_none(a) && !addr_is_relayed(a) &&
+		    snapshot_find(list, a) == NULL)
+			v[n++] = (struct dial){ .job.run = run_dial, o, &m[i] };
+	}
+	if (n == 0 || !dial_all(v, n))
+		return;
+	own = ask_daemon(f, *o);
+	for (const struct dial *d = v; d < v + n; d++)
+		for (size_t i = 0; i < LINK_SLOTS && d->error != ERR_OK; i++)
+			if (addr_equal(&own.neighbors[i], &d->member->id.addr))
+				findings_add(
+					f, FINDING_WRONG, "neighbors",
+					UNDIALABLE_CURE,
+					"%s is linked, but cannot be dialed",
+					addr_text(&own.neighbors[i]).s);
 }
 
 void doctor_look_at_members(struct findings *f, const struct config *c,
@@ -284,6 +343,8 @@ void doctor_look_at_members(struct findings *f, const struct config *c,
 
 	if (take_list(&list, o) && !addr_is_none(&f->daemon))
 		look_at_daemon(f, &o, &list);
+	if (snapshot_find(&list, &f->daemon) != NULL)
+		look_at_neighbors(f, &o, &list);
 	if (list.count > 0) {
 		look_at_reach(f, &o, &list);
 		look_at_names(f, o, &list);

@@ -4,6 +4,7 @@
 #include "hooks/hooks.h"
 #include "io/admin/control.h"
 #include "io/net/unix_socket.h"
+#include "io/os/clock.h"
 #include "io/os/exits.h"
 #include "io/os/files.h"
 #include "io/settings/service_user.h"
@@ -331,12 +332,21 @@ static void report_commands(struct findings *f, const char *lines)
 	}
 }
 
+static void identify_daemon(struct findings *f, const char *status)
+{
+	const char *address = field_of(status, "\"address\":\"", "");
+
+	(void)addr_parse(address, strcspn(address, "\""), &f->daemon);
+	f->incarnation = number_of(status, "\"incarnation\":");
+	f->started_ms =
+		clock_ms() - (int64_t)number_of(status, "\"uptime_ms\":");
+}
+
 /* Returns whether a daemon is behind the socket. */
 static bool look_at_daemon(struct findings *f, const struct config *c,
 			   char *socket, const char *port, struct buf *commands)
 {
 	struct buf answer = { 0 };
-	const char *address;
 	int status;
 	enum err e = control_call(socket, "status", NULL, &status, &answer);
 
@@ -348,10 +358,8 @@ static bool look_at_daemon(struct findings *f, const struct config *c,
 		look_at_hook(f, buf_said(&answer), socket, port);
 		ask_for_commands(socket, commands);
 		look_at_machines(f, buf_said(&answer));
-		address = field_of(buf_said(&answer), "\"address\":\"", "");
 		if (strcmp(strrchr(c->peer.listen, ':') + 1, port) == 0)
-			(void)addr_parse(address, strcspn(address, "\""),
-					 &f->daemon);
+			identify_daemon(f, buf_said(&answer));
 	}
 	buf_free(&answer);
 	return e != ERR_REFUSED;

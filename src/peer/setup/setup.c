@@ -134,7 +134,8 @@ static void print_network(const struct plan *p)
 	printf("%s (peer)\n", strcmp(port, "0") == 0 ? "any" : port);
 	if (!seed)
 		puts("This machine has no seed's address, and runs only a "
-		     "peer.");
+		     "peer. Behind NAT it needs no open port; behind a closed "
+		     "firewall, set [peer] relay = yes.");
 	if (*c->peer.advertise != '\0')
 		printf("Check that they can reach [peer] advertise = %s\n",
 		       c->peer.advertise);

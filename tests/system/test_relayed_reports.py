@@ -1,0 +1,66 @@
+"""What people see of machines that are relayed, or that cannot be dialed."""
+
+import pytest
+from machine_helpers import gather, machine, ping, rows, verdicts
+from net import PEER, free_port, wait_until
+
+
+@pytest.fixture
+def server(net):
+    net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
+    net.start_seeds(1)
+    return gather(net, machine(net, "server"))[0]
+
+
+def text(host, *options):
+    return host.run(*options).stdout.decode()
+
+
+def wrong(host, *options):
+    return [f"{r['about']}: {r['text']}; {r.get('cure')}"
+            for r in rows(host.run("doctor", "--json", *options)) if r["finding"] == "wrong"]
+
+
+def test_a_relayed_machine_is_shown_by_its_name(net, server):
+    shop = machine(net, "shop", peer__relay="yes")
+    assert "offers to relay" in text(shop, "doctor")
+    shop.up().wait_status(relayed=1, relay_lines=1)
+    server.wait_status(relayed=0, relay_lines=0, neighbors=1)
+    wait_until(lambda: ping(server, "--all") == (0, ["server ok", "shop ok"]), 20)
+    for command in (["members"], ["query", "ping"]):
+        places = dict(line.split()[:2] for line in text(server, *command).splitlines())
+        assert places == {"server": server.listen, "shop": "relayed"}
+        marks = {r["name"]: r.get("relayed") for r in rows(server.run(*command, "--json"))}
+        assert marks == {"server": None, "shop": True}
+    assert "relayed" in text(server, "to", "peers")
+    assert r'"shop\nrelayed"' in text(server, "map")
+    assert "has a line to the relayed daemon" in text(shop, "doctor")
+    assert wrong(shop) == wrong(server) == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("limit, finding", [(0, "does not relay"), (1, "has no usable line")])
+def test_doctor_names_a_seed_without_a_line(net, limit, finding):
+    net.set_key(net.run(PEER, "genkey").stdout.decode().strip())
+    net.start_seeds(1, seed__max_relayed=limit)
+    machine(net, "first", peer__relay="yes").up(wait=False).wait_status(relay_lines=limit)
+    shop = machine(net, "shop", peer__relay="yes").up(wait=False)
+    shop.wait_status(relayed=1, relay_lines=0)
+    assert any(line.startswith("seed ") and finding in line for line in wrong(shop))
+
+
+@pytest.mark.slow
+def test_a_neighbor_that_cannot_be_dialed_is_absent_only_when_it_is_off(net, server):
+    closed = f"{net.host}:{free_port(net.host)}"
+    device = machine(net, "device", peer__advertise=closed).up(wait=False)
+    server.wait_status(neighbors=1, machines=2)
+    wait_until(lambda: "unreachable" in text(server, "members", "--all"), 20)
+    for command in (["query", "ping"], ["--applied"], ["send", "x", "--confirm", "--wait", "2"]):
+        done = server.run(*command, "--all", "--json")
+        assert done.returncode == 1 and "device unreachable" in verdicts(done)[1]
+    for host in server, device:
+        assert any(closed in line and "relay = yes" in line for line in wrong(host))
+    device.down()
+    server.wait_status(neighbors=0)
+    assert ping(server, "--all") == (1, ["device absent", "server ok"])
+    assert wrong(server) == []
