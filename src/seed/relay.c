@@ -266,7 +266,7 @@ static void serve_accept(struct relay *r, struct talk *t,
 	mutex_unlock(&r->mu);
 }
 
-void relay_serve(struct relay *r, const struct config *config, struct conn *c,
+void relay_carry(struct relay *r, const struct config *config, struct conn *c,
 		 struct talk *t, const struct message *m)
 {
 	const struct msg_relay *request = &m->relay;

@@ -27,7 +27,7 @@ struct relay {
 
 /* Serves a connection with the key that has sent Listen, Connect or Accept,
  * until it ends. */
-void relay_serve(struct relay *r, const struct config *config, struct conn *c,
+void relay_carry(struct relay *r, const struct config *config, struct conn *c,
 		 struct talk *t, const struct message *m);
 
 #endif

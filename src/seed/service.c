@@ -639,7 +639,7 @@ void service_serve(void *ctx, struct conn *c)
 			continue;
 		}
 		if (e == ERR_OK && is_for_relay(&t, &m)) {
-			relay_serve(&s->relay, s->config, c, &t, &m);
+			relay_carry(&s->relay, s->config, c, &t, &m);
 			break;
 		}
 		if (e == ERR_OK) {

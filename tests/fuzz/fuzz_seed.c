@@ -729,7 +729,7 @@ void keys_copy(struct keys *k, struct keyring *out)
 	abort();
 }
 
-void relay_serve(struct relay *r, const struct config *config, struct conn *c,
+void relay_carry(struct relay *r, const struct config *config, struct conn *c,
 		 struct talk *t, const struct message *m)
 {
 	(void)r, (void)config, (void)c, (void)t, (void)m;
