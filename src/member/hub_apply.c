@@ -413,18 +413,21 @@ static void check_locked(struct hub *h, const struct effect *e, link_set *quiet,
 			 link_set *waiting) NEEDS(h->mu)
 {
 	struct link *l = h->links[e->link];
-	bool receiving =
-		clock_ms() - h->trickle_ms < h->me->config->liveness.timeout_ms;
-	bool unread = l != NULL && sock_has_bytes(l->fd);
+	int64_t now = clock_ms(), timeout = h->me->config->liveness.timeout_ms;
+	bool receiving = now - h->trickle_ms < timeout;
 
-	if (!unread && (l == NULL || !link_extend_timeout(l, receiving))) {
+	if (l != NULL && sock_has_bytes(l->fd)) {
+		*waiting |= (link_set)(1u << e->link);
+		evidence_note(h->me->evidence, &l->who,
+			      "unread data is waiting: this peer is slow");
+	} else if (l != NULL &&
+		   link_extend_timeout(l, receiving, now, timeout)) {
+		/* Without an answer, the node repeats the check. */
+		evidence_note(h->me->evidence, &l->who,
+			      "silent on a full line: waiting longer");
+	} else {
 		*quiet |= (link_set)(1u << e->link);
-		return;
 	}
-	*waiting |= (link_set)(1u << e->link);
-	evidence_note(h->me->evidence, &l->who, "%s",
-		      unread ? "unread data is waiting: this peer is slow"
-			     : "silent on a full line: waiting longer");
 }
 
 static void apply_locked(struct hub *h, const struct effect *e, struct work *w)

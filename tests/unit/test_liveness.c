@@ -169,13 +169,26 @@ TEST(bytes_are_a_sign_of_life)
 		checked(f, i, true);
 	assert_false(tick_until(f, EF_CHECK, 14000));
 	assert_true(tick_until(f, EF_CHECK, 1000));
-	assert_false(tick_until(f, EF_CHECK, 12000)); /* asked once */
 	hear_bye(f, 0);
 	assert_int_equal(link_up(f, 50), 0);
 	heard_from(f, 1);
 	for (uint8_t i = 0; i < 4; i++)
 		checked(f, i, false);
 	assert_int_equal(links_count(&f->node->n), 4);
+	fixture_free(f);
+}
+
+TEST(an_unanswered_check_is_repeated_every_second_and_pings_continue)
+{
+	struct fixture *f = fixture_quiet();
+
+	for (int i = 0; i < 3; i++) {
+		assert_true(tick_until(f, EF_CHECK, 20000));
+		assert_int_equal(f->now, START_MS + 15000 + i * 1000);
+	}
+	assert_true(tick_until(f, EF_SAY, 5000));
+	checked(f, 0, false);
+	assert_int_equal(effect_one(f, EF_UNLINK)->unlink.heard_ms, START_MS);
 	fixture_free(f);
 }
 

@@ -457,27 +457,45 @@ TEST(an_old_kernel_shows_progress_in_bytes)
 	kernel_says = NULL;
 }
 
+/* Returns for how many seconds a new silence is extended. The kernel reports
+ * `first` at the timeout, and `rest` from then on. */
+static int extension(struct link *l, bool receiving, struct tcp_info first,
+		     struct tcp_info rest)
+{
+	static struct tcp_info info;
+	static uint32_t round;
+	int64_t s = 0, start_ms = ++round * INT64_C(200000);
+
+	first.tcpi_data_segs_in = rest.tcpi_data_segs_in = round;
+	kernel_says = &info;
+	for (info = first; s < 99; s++, info = rest)
+		if (!link_extend_timeout(l, receiving, start_ms + s * 1000,
+					 15000))
+			break;
+	kernel_says = NULL;
+	return (int)s;
+}
+
 TEST(only_a_keyed_link_on_a_full_line_may_be_silent_for_longer)
 {
-	static struct tcp_info info = { .tcpi_rtt = 1500000 };
 	static struct link l = { .fd = -1 };
+	struct tcp_info prompt = { .tcpi_rtt = 1500000 };
+	struct tcp_info late = prompt, lost = prompt, gone, distant = prompt;
 
-	kernel_says = &info;
-	assert_false(link_extend_timeout(&l, true));
+	late.tcpi_last_data_sent = 4000;
+	lost.tcpi_unacked = 1;
+	lost.tcpi_last_ack_recv = 15000;
+	gone = lost;
+	gone.tcpi_last_ack_recv = 25000;
+	distant.tcpi_min_rtt = distant.tcpi_rtt;
+	assert_int_equal(extension(&l, true, late, late), 0);
 	l.channel.kind = 1;
-	for (int round = 0; round < 2; round++, info.tcpi_data_segs_in++)
-		for (int i = 0; i < 4; i++)
-			assert_int_equal(link_extend_timeout(&l, true), i < 3);
-	assert_false(link_extend_timeout(&l, false)); /* frozen */
-	info.tcpi_last_data_sent = 4000;
-	assert_true(link_extend_timeout(&l, false));
-	info.tcpi_unacked = 1;
-	info.tcpi_last_ack_recv = 15000;
-	assert_false(link_extend_timeout(&l, false)); /* dead */
-	info.tcpi_last_ack_recv = 30000;
-	assert_false(link_extend_timeout(&l, true)); /* cut off in a transfer */
-	info.tcpi_last_ack_recv = 0;
-	info.tcpi_min_rtt = info.tcpi_rtt; /* merely distant */
-	assert_false(link_extend_timeout(&l, true));
-	kernel_says = NULL;
+	assert_int_equal(extension(&l, true, prompt, prompt), 45);
+	assert_int_equal(extension(&l, false, late, late), 45);
+	assert_int_equal(extension(&l, false, late, lost), 45);
+	assert_int_equal(extension(&l, false, late, prompt), 6);
+	assert_int_equal(extension(&l, false, prompt, prompt), 0); /* frozen */
+	assert_int_equal(extension(&l, false, lost, lost), 0);     /* dead */
+	assert_int_equal(extension(&l, true, lost, gone), 1);
+	assert_int_equal(extension(&l, true, distant, distant), 0);
 }

@@ -5,6 +5,7 @@
 #define RTT_WEIGHT 8     /* a new sample counts 1/8, as in TCP */
 #define LATE_INTERVALS 3 /* a tick is due every interval: two late (R13) */
 #define QUEUE_MS 200     /* more delay shows a full line */
+#define RECHECK_MS 1000
 #define LEAD_PARTS 25    /* the end whose turn it is pings 1/25 early */
 
 static const struct config_liveness *limits(const struct neighbors *n)
@@ -119,16 +120,30 @@ static void repeat_ping(struct step *s, uint8_t slot)
 			l->ping_nonce;
 }
 
+/* Returns when the next EF_CHECK is due. It is repeated until it is answered,
+ * which it is not while a full line may explain the silence. */
+static int64_t check_due(const struct step *s, unsigned slot)
+{
+	const struct link_state *l = &s->n->links[slot];
+
+	return l->checking ? s->m->liveness.check_ms[slot] + RECHECK_MS
+			   : l->info.heard_ms + limits(s->n)->timeout_ms;
+}
+
 static void look_at(struct step *s, uint8_t slot)
 {
 	struct link_state *l = &s->n->links[slot];
-	int64_t silent = s->now - l->info.heard_ms;
+	bool again = l->checking;
 
-	if (silent >= limits(s->n)->timeout_ms && !l->checking) {
+	if (s->now >= check_due(s, slot)) {
 		/* R13: first ask the kernel whether we just did not read. */
 		l->checking = true;
+		s->m->liveness.check_ms[slot] = s->now;
 		effects_add(s->out, EF_CHECK)->link = slot;
-	} else if (s->now >= ping_due(s, slot)) {
+		if (!again)
+			return;
+	}
+	if (s->now >= ping_due(s, slot)) {
 		if (l->pinging && !l->overflowed)
 			repeat_ping(s, slot);
 		else
@@ -182,14 +197,11 @@ int64_t liveness_deadline(const struct step *s)
 	int64_t due = s->m->liveness.tick_ms + limits(s->n)->interval_ms;
 
 	for (unsigned i = 0; i < LINK_SLOTS; i++) {
-		const struct link_state *l = &s->n->links[i];
-		int64_t dead = l->info.heard_ms + limits(s->n)->timeout_ms;
-
-		if (!l->up || l->checking)
+		if (!s->n->links[i].up)
 			continue;
-		if (dead < due)
-			due = dead;
-		if (ping_due(s, i) < due)
+		if (check_due(s, i) < due)
+			due = check_due(s, i);
+		if (!s->n->links[i].checking && ping_due(s, i) < due)
 			due = ping_due(s, i);
 	}
 	return due;

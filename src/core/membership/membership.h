@@ -206,6 +206,7 @@ struct liveness {
 	int64_t tick_ms; /* last tick, to notice that we ourselves slept */
 	/* When each neighbor's ping last made it this end's turn to ping. */
 	int64_t turn_ms[LINK_SLOTS];
+	int64_t check_ms[LINK_SLOTS]; /* of the last EF_CHECK */
 };
 
 void liveness_start(struct step *s);

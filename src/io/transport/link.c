@@ -11,6 +11,7 @@
 #define SLOW_BYTES_DEFAULT 65536
 #define HOST_SILENT_MS 25000 /* even a full line lets some packet through */
 #define EXTENSIONS_MAX 3
+#define CLEAR_CHECKS_MAX 5 /* the neighbor's TCP needs time to retransmit */
 #define FIRST_ENTRIES 16
 #define TURN_BATCHES 8 /* then the writer looks after the other links */
 /* Who wakes up so late was stopped or starved himself (R13). */
@@ -409,16 +410,25 @@ bool link_has_minimum_rate(const struct link *l, uint64_t slow_bytes)
 	       slow_bytes != SLOW_BYTES_DEFAULT;
 }
 
-bool link_extend_timeout(struct link *l, bool receiving)
+bool link_extend_timeout(struct link *l, bool receiving, int64_t now_ms,
+			 int64_t timeout_ms)
 {
 	struct sock_flow f = sock_flow(l->fd);
+	struct link_silence *s = &l->silence;
+	bool again = now_ms - s->checked_ms < timeout_ms;
 
-	if (f.received != l->received)
-		l->extensions = 0;
-	l->received = f.received;
-	return channel_is_keyed(&l->channel) && f.queued &&
-	       f.silent_ms < HOST_SILENT_MS &&
-	       (f.lagging || receiving) && l->extensions++ < EXTENSIONS_MAX;
+	if (f.received != s->received)
+		*s = (struct link_silence){
+			.received = f.received,
+			.limit_ms = now_ms + EXTENSIONS_MAX * timeout_ms,
+		};
+	s->checked_ms = now_ms;
+	if (!channel_is_keyed(&l->channel) || !f.queued ||
+	    f.silent_ms >= HOST_SILENT_MS || now_ms >= s->limit_ms)
+		return false;
+	if (f.lagging || (again && f.in_flight))
+		return true;
+	return (again && s->clear_checks++ < CLEAR_CHECKS_MAX) || receiving;
 }
 
 /* Tells whether the neighbor reads what reaches it. If nothing does, the

@@ -100,7 +100,10 @@ struct link {
 	atomic_bool behind; /* (o) to write: waiting for it is no use */
 	int64_t path_ms;    /* (o) when its path may be checked again */
 	struct path_watch path; /* (o) */
-	uint32_t received, extensions; /* (o) see link_extend_timeout */
+	struct link_silence {
+		uint32_t received, clear_checks;
+		int64_t checked_ms, limit_ms;
+	} silence; /* (o) see link_extend_timeout */
 	struct addr who;    /* (o) the other end, for logs */
 	char name[ABOUT_NAME_MAX + 1]; /* (c) or empty */
 	char key[SIGN_KEY_TEXT + 1]; /* (o) that it proved to have; or "" */
@@ -128,10 +131,12 @@ void link_flush(struct link *l);
 /* Tells whether slow_bytes applies. With a key any progress is enough, unless
  * the setting differs from its default. */
 bool link_has_minimum_rate(const struct link *l, uint64_t slow_bytes);
-/* Tells whether a silent link gets another timeout. On a full line, TCP can
- * starve one of several connections for that long. `receiving`: some link has
- * had a slow transfer meanwhile. Needs the owner's lock. */
-bool link_extend_timeout(struct link *l, bool receiving);
+/* Tells whether a link that has timed out is kept until the next check, a
+ * second later. On a full line, TCP can starve one of several connections for
+ * longer than the timeout. `receiving`: some link has had a slow transfer within
+ * the timeout. Needs the owner's lock. */
+bool link_extend_timeout(struct link *l, bool receiving, int64_t now_ms,
+			 int64_t timeout_ms);
 /* Tells whether nothing is queued, and nothing was sent after that time. */
 bool link_idle_since(struct link *l, int64_t since_ms);
 /* Bytes queued. */
