@@ -495,7 +495,8 @@ TEST(only_a_keyed_link_on_a_full_line_may_be_silent_for_longer)
 	assert_int_equal(extension(&l, false, late, lost), 45);
 	assert_int_equal(extension(&l, false, late, prompt), 6);
 	assert_int_equal(extension(&l, false, prompt, prompt), 0); /* frozen */
-	assert_int_equal(extension(&l, false, lost, lost), 0);     /* dead */
+	assert_int_equal(extension(&l, false, lost, gone), 1);     /* dead */
+	assert_int_equal(extension(&l, false, lost, late), 45);
 	assert_int_equal(extension(&l, true, lost, gone), 1);
 	assert_int_equal(extension(&l, true, distant, distant), 0);
 }

@@ -95,7 +95,6 @@ static bool own_name(int fd, struct addr *out)
 /* By then the kernel has waited for 1.4 s at least. */
 #define LOST_TIMES 3
 #define QUEUE_US 200000 /* more delay shows a full line */
-#define RECENT_MS 10000
 #define NARROW_MAX 16
 
 static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER };
@@ -431,16 +430,14 @@ int64_t sock_rtt_us(int fd)
 	return info.tcpi_rtt;
 }
 
-/* Tells whether the latest packets show a queue. A dead host acknowledges
- * nothing, and that of a frozen process does so promptly. */
+/* Tells whether the last acknowledgement is missing or was late. The host of a
+ * frozen process acknowledges promptly. */
 static bool is_lagging(const struct tcp_info *i)
 {
 	int64_t ms = (int64_t)i->tcpi_last_data_sent - i->tcpi_last_ack_recv;
 
-	if (i->tcpi_unacked == 0)
-		return ms * 1000 > (int64_t)i->tcpi_min_rtt + QUEUE_US;
-	return i->tcpi_last_ack_recv < RECENT_MS ||
-	       i->tcpi_notsent_bytes > SEGMENT_BYTES;
+	return i->tcpi_unacked > 0 ||
+	       ms * 1000 > (int64_t)i->tcpi_min_rtt + QUEUE_US;
 }
 
 struct sock_flow sock_flow(int fd)

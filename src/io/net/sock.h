@@ -50,7 +50,7 @@ struct sock_flow {
 	bool sending; /* the other host has not acknowledged everything */
 	bool in_flight; /* and the network holds it up, not the reader */
 	bool queued;    /* the average round trip shows a full line */
-	bool lagging;   /* so do the latest packets */
+	bool lagging;   /* the last acknowledgement is missing or late */
 };
 struct sock_flow sock_flow(int fd);
 /* Small buffers in the kernel if the other end is near: they are enough, and

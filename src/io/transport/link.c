@@ -426,7 +426,7 @@ bool link_extend_timeout(struct link *l, bool receiving, int64_t now_ms,
 	if (!channel_is_keyed(&l->channel) || !f.queued ||
 	    f.silent_ms >= HOST_SILENT_MS || now_ms >= s->limit_ms)
 		return false;
-	if (f.lagging || (again && f.in_flight))
+	if (f.lagging)
 		return true;
 	return (again && s->clear_checks++ < CLEAR_CHECKS_MAX) || receiving;
 }
