@@ -288,3 +288,19 @@ TEST(a_link_carries_as_many_active_runs_as_it_is_eager_for)
 	check_load(f, 0, 0);
 	fixture_free(f);
 }
+
+/* --- R8: bulky messages --------------------------------------------------- */
+
+STORY(a_bulky_first_message_does_not_cross_a_slow_transfer, 3,
+      "1 grafts all; 1 trickles; 2 sends b1; sent 01;"
+      "size 5000; 2 sends a1; sent 0; by 1000 tell 1 a1;"
+      "1 trickles; 2 sends a2; sent 01");
+
+TEST(a_bulky_message_is_not_returned_to_its_publisher)
+{
+	struct fixture *f = fixture_with_links(3);
+
+	f->node->n.links[1].info.id = other_run(1);
+	play_all(f, "1 grafts all; size 5000; 2 sends a1; sent 0;"
+		    "2 sends a2; sent 0; 2 sends b1; sent 01");
+}

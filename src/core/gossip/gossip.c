@@ -234,6 +234,22 @@ static void not_taken(struct step *s, uint8_t slot, const struct slice *v)
 	unnoted_add(s, slot, &r, false);
 }
 
+/* Returns the links that probably have these bulky messages: their publisher's
+ * and, while the run has no tree, those on which a copy may be arriving. */
+static link_set likely_holders(const struct step *s, const struct origin *r,
+			       const struct slice *v)
+{
+	link_set links = 0;
+
+	if (slice_body_bytes(v) <= BULKY_BYTES)
+		return 0;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (identity_equal(&s->n->links[i].info.id, &r->id) ||
+		    (r->parent == LINK_NONE && link_is_trickling(s, i)))
+			links |= link_bit(i);
+	return links;
+}
+
 static void on_news(struct step *s, struct origin *r, uint8_t slot,
 		    struct slice *v, const struct ev_messages *ev)
 {
@@ -266,8 +282,9 @@ static void on_news(struct step *s, struct origin *r, uint8_t slot,
 	for (uint8_t i = 0; p.announced != 0 && i < LINK_SLOTS; i++)
 		if ((p.announced & link_bit(i)) != 0)
 			settled_note(r, i, v->first, v->last);
+	way.hear = likely_holders(s, r, v);
 	if (live)
-		way.hear = tree_on_news(s, r, slot, v);
+		way.hear |= tree_on_news(s, r, slot, v);
 	way.have = (link_set)(p.announced | link_bit(slot));
 	sent = spread(s, r, v, &way);
 	n->stats.forwarded += sent != 0 ? slice_count(v) : 0;
