@@ -4,6 +4,7 @@
 
 WORK=$PWD/build/systemd
 declare -A ADDRESSES=([alpha]=192.0.2.1 [beta]=192.0.2.2 [gamma]=192.0.2.3 [delta]=192.0.2.4)
+declare -A BRIDGES=()    # br0 unless the host is behind the router
 HOSTS=()                 # those that are running
 declare -A containers=() # the pid of systemd-nspawn for each host
 bridge=
@@ -66,6 +67,7 @@ configure_base() {
 create() {
 	local host root=$WORK/$1
 	rm -rf "$root"
+	unset "BRIDGES[$1]"
 	cp -a "$WORK/base" "$root"
 	echo "$1" >"$root/etc/hostname"
 	printf '%s\n' '127.0.0.1 localhost' "127.0.1.1 $1" >"$root/etc/hosts"
@@ -74,6 +76,27 @@ create() {
 	done
 	printf '[Match]\nName=host0\n[Network]\nAddress=%s/24\n' "${ADDRESSES[$1]}" \
 		>"$root/etc/systemd/network/10-host0.network"
+}
+
+# create_behind_router HOST: a masquerading router takes its address, and forwards only ssh.
+create_behind_router() {
+	create "$1"
+	BRIDGES[$1]=br1
+	sed -i 's,^Address=.*,Address=192.168.1.2/24\nGateway=192.168.1.1,' \
+		"$WORK/$1/etc/systemd/network/10-host0.network"
+	nsenter -t "$bridge" -n sh -ec "echo 1 >/proc/sys/net/ipv4/ip_forward
+		ip link add br1 up type bridge
+		ip address add 192.168.1.1/24 dev br1
+		ip address add ${ADDRESSES[$1]}/24 dev br0
+		nft -f -" <<-END
+		table ip router {
+			chain out { type nat hook postrouting priority 100; ip saddr 192.168.1.2 masquerade; }
+			chain in {
+				type nat hook prerouting priority -100
+				ip daddr ${ADDRESSES[$1]} tcp dport 22 dnat to 192.168.1.2
+			}
+		}
+	END
 }
 
 # cgroups HOST: its subtrees of our own cgroups, in a unified or hybrid hierarchy.
@@ -92,7 +115,7 @@ exec_container() {
 	done
 	exec nsenter -t "$bridge" -n unshare -m sh -ec 'mount -t tmpfs tmpfs /run; exec "$@"' sh \
 		env LD_LIBRARY_PATH="${libraries[0]}" "$WORK/base/usr/bin/systemd-nspawn" \
-		-D "$WORK/$1" --boot --network-bridge=br0 --register=no --keep-unit \
+		-D "$WORK/$1" --boot --network-bridge="${BRIDGES[$1]-br0}" --register=no --keep-unit \
 		--link-journal=no --resolv-conf=off --console=read-only
 }
 

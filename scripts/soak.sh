@@ -10,6 +10,7 @@
 #   machines    --all with 100 machines and without seeds; distant receipts
 #   rollouts    --applied under faults, and with 100 machines
 #   bad-days    every task under every bad condition: slow links, restarts and more
+#   routers     300 machines behind NAT; 40 of 0.5.0 for ten minutes
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   released    the system and library tests of 0.2.0 and later, with today's programs
 #   pip         pip install from a git URL and from a wheel
@@ -30,7 +31,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days released pip asan tsan torture faults fuzzing
-	values disks queries machines rollouts http networks figures coverage systemd fresh)
+	values disks queries machines rollouts routers http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -104,6 +105,11 @@ bad-days() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'the table of bad days' with_hosts \
 		processes gcc tests/soak/soak_bad_days.py -n 8
+}
+
+routers() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'machines behind routers' with_hosts processes gcc tests/soak/soak_routers.py
 }
 
 http() {

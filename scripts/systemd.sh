@@ -7,11 +7,12 @@
 #   daily_use    queries, a value rollout, metrics, a machine that is off
 #   rollouts     an nginx site with a canary, bad sites, readers, encryption, signatures
 #   maintenance  machines and seeds come and go, a message is erased, backup, purge
+#   router       a machine behind NAT joins, takes part in rollouts, and reboots
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
 #
-# Needs root, Debian and debootstrap. The machines and their logs stay in
+# Needs root, Debian, debootstrap and nft. The machines and their logs stay in
 # build/systemd. exit status: 0 passed, 1 failed, 2 usage error.
 # shellcheck disable=SC2016 # the shells in the containers expand them
 set -Eeuo pipefail
@@ -521,6 +522,24 @@ maintenance() {
 	back_up_and_restore
 }
 
+router() {
+	machines_with "$package"
+	on alpha "$(guide 2)"
+	create_behind_router delta
+	boot delta
+	install_package delta "$package"
+	on alpha "$(maintain 'Adding a machine' 1)"
+	on_all "$(guide 3); seedpeer-peer query ping --all --expect 4"
+	on alpha 'seedpeer-peer members --json | grep delta | grep -F "[febf:"'
+	roll_out_a_value
+	shut_down delta
+	on alpha 'seedpeer-peer put app.version 43'
+	boot delta
+	eventually on delta "$(took 43)"
+	eventually on_all 'seedpeer-peer doctor; seedpeer-peer query ping --all --expect 4'
+	on delta 'seedpeer-peer put app.version 44 --applied --all --expect 4'
+}
+
 upgrade_0_2() {
 	machines_with "$(released_package 0.2.0)"
 	on alpha 'seedpeer-peer --genkey >key; scp key beta:; scp key gamma:'
@@ -548,7 +567,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|rollouts|maintenance|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|rollouts|maintenance|router|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

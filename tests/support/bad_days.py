@@ -303,6 +303,21 @@ class ChangedAddress(Day, name="changed_address"):
         self.boot(self.victim)
 
 
+class BehindRouter(Day, name="behind_router"):
+    """Edge is behind a masquerading router, whose line is the one that is measured."""
+
+    def start(self, **how):
+        self.edge.put_behind_router()
+        super().start(**how)
+
+    def prepare(self):
+        if self.edge.is_up():
+            self.wait(self.edge.is_relayed, "edge is relayed")
+
+    def finish(self):
+        assert self.edge.is_relayed()
+
+
 class LastRelease(Day, name="last_release"):
     extra_copies = 1  # the release sends every value over every link
 
@@ -391,7 +406,7 @@ def query(day):
     day.start()
     day.begin()
     for asker in day.turns:
-        day.wait(lambda: day.edge.address() in {m["address"] for m in day.alpha.ask("--members")},
+        day.wait(lambda: "edge" in {m["name"] for m in day.alpha.ask("--members")},
                  "the seeds list edge")
         data = day.payload(20_000, 2 * day.asked_over_line(asker) * QUERY_COPIES)
         good = day.ask_all(asker, "ok", "--query", "echo", data,

@@ -21,8 +21,8 @@ mv incoming "$SEEDPEER_VALUE_KEY"
 class Machine(LocalHost):
     """A named daemon whose hooks leave files: one for each key, `messages` and `queries`."""
 
-    def __init__(self, net, hosts, number):
-        self.hosts, self.number, self.name = hosts, number, NAMES[number]
+    def __init__(self, net, hosts, number, name):
+        self.hosts, self.number, self.name = hosts, number, name
         super().__init__(net, "0.0.0.0:4000", self.name, hosts.prefix(number))
         self.program, self.process = PEER, None
         self.configure({"peer.name": self.name, "peer.state_dir": "state",
@@ -32,8 +32,21 @@ class Machine(LocalHost):
             (self.directory / f"{setting}.sh").write_text(script)
             self.configure({setting: f"/bin/sh {setting}.sh"})
 
+    def put_behind_router(self):
+        """Moves the machine behind its host, which becomes a router."""
+        self.prefix = [*self.hosts.add_behind(self.number), "env", "-C", self.name]
+
+    def is_relayed(self):
+        return self.status().get("address", "").startswith("[febf:")
+
     def address(self):
         return f"{self.hosts.address(self.number)}:{self.port}"
+
+    def start_seed(self):
+        self.seed = self.start([SEED, "--log-dir", "logs", self.name], "seed")
+        self.seed.address = self.net.seeds[self.number]
+        self.seed.log_path = self.directory / "logs" / "servers" / f"output_{self.name}.log"
+        self.net.wait_answer(self.seed)
 
     def up(self):
         self.process = self.daemon(program=self.program)
@@ -79,18 +92,29 @@ class Machine(LocalHost):
         return re.findall(r"^\S+ -- +lost +(\S+:\d+) +(.*)", log, re.M)
 
 
-def create(net, hosts):
+def create(net, hosts, names=NAMES):
     """Starts the seeds, and returns the machines, whose daemons do not run yet."""
     net.seeds[:] = [f"{hosts.address(i)}:5345" for i in range(SEEDS)]
     net.config.write_text("[seeds]\n" + "".join(
         f"{name} = {address}\n" for name, address in zip(NAMES, net.seeds)))
     net.set_key(KEY)
-    machines = [Machine(net, hosts, number) for number in range(len(NAMES))]
-    for machine, address in zip(machines, net.seeds):
-        seed = machine.start([SEED, "--log-dir", "logs", machine.name], "seed")
-        seed.address = address
-        net.wait_answer(seed)
+    machines = [Machine(net, hosts, number, name) for number, name in enumerate(names)]
+    for machine in machines[:SEEDS]:
+        machine.start_seed()
     return machines
+
+
+def create_with_routers(net, hosts, per_router):
+    """Returns the machines with seeds, running, and those behind the other hosts, not running."""
+    servers = create(net, hosts, NAMES[:SEEDS])
+    for server in servers:
+        server.up()
+    wait_linked(servers)
+    tills = [Machine(net, hosts, router, f"till-{router}-{i}")
+             for router in range(SEEDS, hosts.n) for i in range(per_router)]
+    for till in tills:
+        till.put_behind_router()
+    return servers, tills
 
 
 def wait_linked(machines):

@@ -50,6 +50,7 @@ class Hosts:
         self.held = []
         self.relay = None
         self.moved = set()
+        self.behind = {}  # the number of hosts behind each masquerading router
         self.before = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
         _checked(LIBC.unshare(CLONE_NEWNET))
         try:
@@ -92,6 +93,39 @@ class Hosts:
     def prefix(self, i):
         """What a command starts with that is to run on host i; its pid stays the same."""
         return ["nsenter", f"--net=/proc/{self.held[i].pid}/ns/net", "--"]
+
+    # --- hosts as masquerading routers
+
+    def _make_router(self, i):
+        run([*self.prefix(i), "sh", "-ec", """echo 1 >/proc/sys/net/ipv4/ip_forward
+            ip link add lan up type bridge; ip address add 192.168.1.254/24 dev lan
+            nft -f -"""], """table ip router {
+            chain out { type nat hook postrouting priority 100; oifname wire masquerade; }
+            chain ports { type nat hook prerouting priority -100; }
+            chain own { type filter hook input priority 0; iifname wire drop; }
+        }\n""")
+
+    def add_behind(self, i):
+        """Adds a host behind host i, which becomes a router that drops unsolicited packets.
+        Returns the prefix of the new host. All routers use the same private addresses."""
+        if i not in self.behind:
+            self._make_router(i)
+        number = self.behind[i] = self.behind.get(i, 0) + 1
+        held = subprocess.Popen(["unshare", "-n", "cat"], stdin=subprocess.PIPE,
+                                stdout=subprocess.PIPE)
+        self.held.append(held)
+        _settle(held)
+        run([*self.prefix(i), "ip", "-batch", "-"],
+            f"link add lan{number} up master lan type veth peer name wire netns {held.pid}")
+        run([*self.prefix(-1), "ip", "-batch", "-"], "\n".join([
+            "link set lo up", f"address add 192.168.1.{number}/24 dev wire", "link set wire up",
+            "route add default via 192.168.1.254"]))
+        return self.prefix(-1)
+
+    def forward_port(self, i, port):
+        """Forwards this port of router i to the first host behind it."""
+        run([*self.prefix(i), "nft", "-f", "-"],
+            f"add rule ip router ports iifname wire tcp dport {port} dnat to 192.168.1.1\n")
 
     # --- what happens to them
 

@@ -12,6 +12,7 @@ CELLS = [
     ("put_and_get", "frozen_neighbor"),
     ("absence", "slow_uplink"),
     ("confirm", "restored_state"),
+    ("query", "behind_router"),
     ("absence", "changed_address"),
     ("new_machine", "last_release"),
 ]
