@@ -160,9 +160,9 @@ enum err dial_open(struct talk *t, const struct greeting *g,
 	return e == ERR_OK ? hail(t, g, 0, deadline_ms) : e;
 }
 
-enum err dial_open_any(struct talk *t, const struct greeting *g,
-		       const struct addr *from, const struct addr *to,
-		       struct waker *w, int64_t deadline_ms)
+static enum err open_any(struct talk *t, const struct greeting *g,
+			 const struct addr *from, const struct addr *to,
+			 struct waker *w, int64_t deadline_ms)
 {
 	enum err e = ERR_KEY;
 
@@ -173,4 +173,30 @@ enum err dial_open_any(struct talk *t, const struct greeting *g,
 		e = hail(t, g, nth, deadline_ms);
 	}
 	return e == ERR_NOT_FOUND ? ERR_KEY : e; /* no key is left */
+}
+
+/* Reaches this machine's relayed daemon over loopback, because the way through
+ * a seed crosses the line twice. A clone may hold the address, so a first
+ * connection asks the local daemon for its own. */
+enum err dial_open_any(struct talk *t, const struct greeting *g,
+		       const struct addr *from, const struct addr *to,
+		       struct waker *w, int64_t deadline_ms)
+{
+	struct addr local = { .family = ADDR_V4,
+			      .ip = { 127, 0, 0, 1 },
+			      .port = to->port };
+	struct message ping = { .type = MSG_LIVELINESS }, reply;
+
+	if (addr_is_relayed(to) && g != NULL && g->keys != NULL &&
+	    relays_is_home(keys_relays(g->keys), to) &&
+	    open_any(t, g, NULL, &local, w, deadline_ms) == ERR_OK) {
+		enum err e = talk_ask(t, &ping, MSG_LIVELINESS_REPLY, &reply,
+				      deadline_ms);
+
+		talk_close(t);
+		if (e == ERR_OK &&
+		    addr_equal(to, &reply.liveliness_reply.id.addr))
+			return open_any(t, g, NULL, &local, w, deadline_ms);
+	}
+	return open_any(t, g, from, to, w, deadline_ms);
 }

@@ -3,6 +3,8 @@
 #include "base/crypto.h"
 #include "io/os/clock.h"
 
+#include <string.h>
+
 #define AVOID_MS 30000
 
 enum rank { RANK_OWN, RANK_GOOD, RANK_FAILED, RANKS };
@@ -10,9 +12,13 @@ enum rank { RANK_OWN, RANK_GOOD, RANK_FAILED, RANKS };
 void relays_configure(struct relays *r, const struct config *c,
 		      const struct addr *own)
 {
+	const char *name = c->peer.about.name;
+	struct hash id = hash_of(name, strlen(name));
+
 	if (r == NULL)
 		return;
 	mutex_lock(&r->mu);
+	r->home = addr_relayed(id.b, 0);
 	for (r->n = 0; r->n < c->seed_count; r->n++)
 		r->v[r->n] = (struct relay_seed){ .seed = c->seeds[r->n] };
 	/* Its public address may not be reachable from its own host. */
@@ -59,4 +65,15 @@ void relays_note(struct relays *r, const struct config_seed *seed,
 			s->rtt_ms = rtt_ms;
 	}
 	mutex_unlock(&r->mu);
+}
+
+bool relays_is_home(struct relays *r, const struct addr *a)
+{
+	struct addr home;
+
+	mutex_lock(&r->mu);
+	home = r->home;
+	mutex_unlock(&r->mu);
+	home.port = a->port;
+	return addr_equal(&home, a);
 }

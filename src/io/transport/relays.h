@@ -17,6 +17,7 @@ struct relay_seed {
 
 struct relays {
 	struct mutex mu;
+	struct addr home; /* what this machine's name yields, with port 0 */
 	size_t n;
 	struct relay_seed v[RELAY_SEEDS_MAX];
 };
@@ -27,6 +28,8 @@ void relays_configure(struct relays *r, const struct config *c,
 		      const struct addr *own);
 /* Copies the seeds in the order in which to try them. Returns how many. */
 size_t relays_order(struct relays *r, struct relay_seed out[RELAY_SEEDS_MAX]);
+/* Returns whether this is the relayed address for this machine's name. */
+bool relays_is_home(struct relays *r, const struct addr *a);
 /* Records the round trip to a seed, or with -1 that it has not answered. */
 void relays_note(struct relays *r, const struct config_seed *seed,
 		 int64_t rtt_ms);
