@@ -5,6 +5,7 @@ ROUTERS=10 makes the first test smaller.
 
 import os
 import re
+import signal
 import statistics
 import time
 from pathlib import Path
@@ -110,6 +111,7 @@ def test_300_machines(net, figures):
 
 @only("0.5.0")
 def test_40_machines_that_cannot_relay_leave_the_servers_linked(net, released):  # noqa: F811
+    signal.alarm(int(900 * SLOW))  # replaces the time limit of slow tests
     with shops(net, 40, 1) as (_, servers, tills):
         for till in tills:
             till.program = str(released / "bin" / "peer")

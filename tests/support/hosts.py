@@ -97,13 +97,14 @@ class Hosts:
     # --- hosts as masquerading routers
 
     def _make_router(self, i):
-        run([*self.prefix(i), "sh", "-ec", """echo 1 >/proc/sys/net/ipv4/ip_forward
-            ip link add lan up type bridge; ip address add 192.168.1.254/24 dev lan
-            nft -f -"""], """table ip router {
+        run([*self.prefix(i), "sh", "-e"], """echo 1 >/proc/sys/net/ipv4/ip_forward
+            ip link add lan up type bridge; ip address add 192.168.1.254/24 dev lan""")
+        rules = """table ip router {
             chain out { type nat hook postrouting priority 100; oifname wire masquerade; }
             chain ports { type nat hook prerouting priority -100; }
             chain own { type filter hook input priority 0; iifname wire drop; }
-        }\n""")
+        }\n"""
+        run([*self.prefix(i), "nft", "-f", "-"], rules)
 
     def add_behind(self, i):
         """Adds a host behind host i, which becomes a router that drops unsolicited packets.
