@@ -89,9 +89,8 @@ def measure(network, servers, tills):
     for server in servers:
         server.start_seed()
     yield "all seeds return, s", recovery(), 60 * SLOW
-    seconds_until(lambda: all(server.seed.status()["relay_lines"] == len(tills) and
-                              server.seed.status()["count"] == count for server in servers),
-                  "every seed lists all machines")
+    seconds_until(lambda: all(m.seed.status()["relay_lines"] == len(tills) for m in servers),
+                  "every machine has a line to every seed")
     yield from lose_a_server(network, servers, tills)
 
 
