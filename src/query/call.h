@@ -42,6 +42,8 @@ struct result {
 	uint64_t failing_ms; /* since the oldest failure; 0: unknown */
 	bool unchanged;      /* its hook had nothing to do */
 	bool closed;         /* its port has refused every connection */
+	size_t passed;       /* keys before the first pending one */
+	int list_ms;         /* the time that its round took to list members */
 	bool has_counts;
 	uint64_t failed, waiting; /* keys; `failed` also without has_counts */
 	struct hash total;        /* of its table, with the counts */

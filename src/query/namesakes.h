@@ -27,6 +27,7 @@ struct round {
 	struct caller caller;
 	const struct round_options *options;
 	struct snapshot list;
+	int list_ms;           /* the time that it took */
 	struct snapshot newer; /* for namesakes_follow, as are these: */
 	int64_t relist_ms;
 	size_t followed;

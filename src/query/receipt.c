@@ -107,7 +107,9 @@ static void copy_text(char *out, size_t size, struct plain_text text)
 static void clear_details(struct result *r)
 {
 	result_free(r);
-	*r = (struct result){ .member = r->member, .previous = r->previous };
+	*r = (struct result){ .member = r->member,
+			      .previous = r->previous,
+			      .passed = r->passed };
 }
 
 /* Replaces the details of the result with those of the view. */
@@ -175,6 +177,8 @@ static void take_state(struct receipt *r, const struct msg_view *v)
 		r->caller->applied[r->states] = true;
 	r->states++;
 	r->worst.pending |= j.pending;
+	if (keyed && !r->worst.pending && !r->lacking)
+		r->result->passed = r->states;
 	if (j.pending && r->begun_ms + REQUEST_ROUND_MS < r->deadline_ms)
 		r->deadline_ms = r->begun_ms + REQUEST_ROUND_MS;
 	if (!keyed && !r->lacking) {
@@ -452,8 +456,17 @@ static struct judgement ask_states(struct caller *c, struct talk *t,
 			     .deadline_ms = q->deadline_ms,
 			     .begun_ms = clock_ms(),
 			     .waits = until_ms != 0 };
+	struct bytes rest = q->stamps;
 	bool good;
 
+	/* A group's round only waits, and a check of all keys follows. Skipped
+	 * keys count as applied, so the member is missed if it leaves. */
+	for (struct record s; q->group != NULL && r.states < out->passed &&
+			      record_next(&rest, &s) && rest.n > 0;
+	     r.states++) {
+		r.stamps = rest;
+		r.worst.outcome = OUTCOME_APPLIED;
+	}
 	do
 		good = ask(&r, t);
 	while (good && r.open.pending &&

@@ -16,7 +16,7 @@ struct pursuit {
 void receipt_collect(struct caller *c, struct waker *w, struct pursuit *p,
 		     struct result *r);
 /* Asks for the value hook's state, and again while that is pending, up to
- * until_ms. Fills in *r likewise. */
+ * until_ms. Fills in *r likewise. In a group, it skips r->passed keys. */
 void receipt_applied(struct caller *c, struct waker *w, int64_t until_ms,
 		     struct result *r);
 /* Waits until something answers at the last address of an absent machine, but

@@ -68,6 +68,7 @@ static void submit(struct round *r, const struct member_record *m, bool witness)
 	t->job.run = work;
 	t->caller = &r->caller;
 	t->result.member = t->listed = *m;
+	t->result.passed = sheet_group_passed(r->caller.request->group, m);
 	t->witness = witness;
 	t->named = machine_find(r->options->machines, m->about, &known);
 	t->machine = t->named && snapshot_by_address(m, &known) == 0;
@@ -96,6 +97,7 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 	if (hides || result->member.state == MEMBER_ABSENT)
 		name_absent(r, &result->member);
 	result->closed &= !t->machine;
+	result->list_ms = r->list_ms;
 	r->unchanged += result->unchanged;
 	tally_add(&r->tally, q, result->word);
 	if (result->replaced.count > r->replaced.count)
@@ -264,11 +266,30 @@ static enum err summarize(struct round *r, struct buf *out)
 		       : ERR_REFUSED;
 }
 
+/* Sets the times of the round once it has its list. If that has used up the
+ * time for waiting, a round of all members becomes a full check. */
+static void set_times(struct round *r, struct request *q, int64_t begun_ms)
+{
+	int64_t now_ms = clock_ms();
+
+	r->list_ms = (int)(now_ms - begun_ms);
+	q->deadline_ms += clock_sooner(r->list_ms, ROUND_LIST_MS);
+	r->caller.waiting_ms = now_ms;
+	if (q->group != NULL) {
+		/* It waits for as long as the earlier rounds took. */
+		r->caller.waiting_ms -= clock_left(q->repeat_until_ms);
+	} else if (q->repeat_until_ms != 0 && q->repeat_until_ms < now_ms) {
+		q->repeat_until_ms = 0;
+		if (q->deadline_ms < now_ms + r->caller.dial_ms)
+			q->deadline_ms = now_ms + r->caller.dial_ms;
+	}
+}
+
 enum err round_run(const struct request *q, const struct round_options *o,
 		   struct buf *lines, struct buf *summary)
 {
 	struct request extended = *q;
-	int64_t listed_by_ms = clock_ms() + ROUND_LIST_MS;
+	int64_t begun_ms = clock_ms();
 	struct round r = {
 		.caller.request = &extended,
 		.caller.greeting = { o->snapshot.keys, CHANNEL_TO_PEER },
@@ -279,11 +300,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	enum err e = census_take(&r.list, &o->snapshot, o->machines,
 				 q->all ? CENSUS_SEARCH : CENSUS_LISTED);
 
-	extended.deadline_ms += ROUND_LIST_MS - clock_left(listed_by_ms);
-	/* Later rounds ask a group, for as long as the earlier ones took. */
-	r.caller.waiting_ms = clock_ms();
-	if (q->group != NULL)
-		r.caller.waiting_ms -= clock_left(q->repeat_until_ms);
+	set_times(&r, &extended, begun_ms);
 	r.room = 2 * (r.list.count + r.list.absent); /* each may move */
 	r.tasks = calloc(r.room + 1, sizeof *r.tasks);
 	r.caller.applied =

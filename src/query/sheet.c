@@ -8,8 +8,8 @@ enum { WORD, SETTLED, INCARNATION, ADDRESS, ABOUT, FIELDS };
 void sheet_write(const struct result *r, const struct request *q,
 		 struct columns c, struct buf *out)
 {
-	buf_fmt(out, "%s\t%d%s\t%llu\t%s\t%s\t", r->word, r->settled,
-		r->closed ? "d" : "",
+	buf_fmt(out, "%s\t%d%s %zu %d\t%llu\t%s\t%s\t", r->word, r->settled,
+		r->closed ? "d" : "", r->passed, r->list_ms,
 		(unsigned long long)r->member.id.incarnation,
 		addr_text(&r->member.id.addr).s, r->member.about);
 	result_print(r, q->json, c, out);
@@ -41,7 +41,7 @@ static bool read_row(struct sheet *s, char *text)
 {
 	struct sheet_row row = { 0 };
 	struct member_record *m = &row.member;
-	char *f[FIELDS];
+	char *f[FIELDS], *rest;
 
 	if (strcmp(text, SHEET_UNEQUAL) == 0)
 		return s->unequal = true;
@@ -60,6 +60,8 @@ static bool read_row(struct sheet *s, char *text)
 		strcmp(row.word, "absent") == 0 ? MEMBER_ABSENT : MEMBER_LISTED;
 	row.settled = *f[SETTLED] == '1';
 	row.doubtful = strchr(f[SETTLED], 'd') != NULL;
+	row.passed = strtoul(f[SETTLED] + strcspn(f[SETTLED], " "), &rest, 10);
+	s->list_ms = (int)strtol(rest, NULL, 10);
 	return add_row(s, row, text);
 }
 
@@ -186,7 +188,20 @@ void sheet_group_open(const struct sheet *s, struct buf *group)
 			request_add_member(group, &r->member, false);
 		if (!r->settled && may_move(r))
 			request_add_member(group, &r->member, true);
+		/* Older relays ignore this item, as it matches no member. */
+		if (!r->settled && r->passed > 0)
+			buf_fmt(group, ",%s=%zu",
+				addr_text(&r->member.id.addr).s, r->passed);
 	}
+}
+
+size_t sheet_group_passed(const char *group, const struct member_record *m)
+{
+	char item[sizeof(struct addr_text) + 2];
+	int n = snprintf(item, sizeof item, ",%s=", addr_text(&m->id.addr).s);
+	const char *at = group != NULL ? strstr(group, item) : NULL;
+
+	return at != NULL ? strtoul(at + n, NULL, 10) : 0;
 }
 
 bool sheet_keep_settled(struct sheet *s, const struct sheet *earlier)

@@ -4,8 +4,9 @@
  *
  * The first line is SHEET_COMPLETE or SHEET_PARTIAL. Each further one has,
  * with tabs between them: the result, whether it is settled (0 or 1, then "d"
- * if it is doubtful), the incarnation, the address, the name and tags, the line
- * for stdout, and optionally the lines for a terminal.
+ * if it is doubtful, then optionally " PASSED LIST_MS"), the incarnation, the
+ * address, the name and tags, the line for stdout, and optionally the lines for
+ * a terminal.
  * SHEET_UNEQUAL or SHEET_UNCOVERED may follow. */
 #ifndef QUERY_SHEET_H
 #define QUERY_SHEET_H
@@ -23,6 +24,7 @@ struct sheet_row {
 	bool settled; /* waiting would not change it */
 	bool doubtful; /* it is gone, and may have been a pipeline */
 	bool twin;     /* another live daemon has had its name */
+	size_t passed; /* keys before the first pending one */
 	char *line;   /* owned; NULL: it has only the member and the word */
 };
 
@@ -31,6 +33,7 @@ struct sheet {
 	struct sheet_row *rows; /* sorted by name */
 	size_t count;
 	bool partial, unequal, uncovered;
+	int list_ms; /* the time that the member list took; 0: unknown */
 	struct buf notes; /* the end of the summary; or why the round failed */
 };
 
@@ -47,6 +50,8 @@ bool MUST_CHECK sheet_keep_missing(struct sheet *s, const struct request *q,
 				   const struct sheet_row *earlier, size_t n);
 /* Appends the members whose rows are not settled to the text of a group. */
 void sheet_group_open(const struct sheet *s, struct buf *group);
+/* Returns the `passed` of the member's row from that text, or else 0. */
+size_t sheet_group_passed(const char *group, const struct member_record *m);
 /* Adds the settled rows of an earlier sheet, after a round of that group. */
 bool MUST_CHECK sheet_keep_settled(struct sheet *s,
 				   const struct sheet *earlier);

@@ -78,6 +78,17 @@ def test_a_selected_member_is_compared_with_the_asker(net, has_key):
 
 
 @both_paths
+def test_an_asker_that_no_seed_lists_is_compared_too(net, has_key):
+    net.common["seed.max_peers"] = 1
+    fleet(net, b={"security__require_signed": "yes", "security__sign": "yes"})
+    a = with_hook(net, "a").up()
+    assert a.run("--put", "app.k", "which b does not accept").returncode == 0
+    asked = Command(a, has_key, "--applied", "--json")
+    assert asked.end() == (1, ["b applied"])
+    assert "not all hold the same values" in asked.process.err()
+
+
+@both_paths
 def test_a_machine_that_returns_with_another_address_is_one_row(net, has_key):
     a, b = fleet(net, a={}, b={})
     release = hold(b)

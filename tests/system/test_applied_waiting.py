@@ -1,13 +1,20 @@
-"""What waiting in --applied costs, and questions about many keys at once."""
+"""What waiting for members costs, and questions about many keys at once."""
 
+import contextlib
+import os
 import time
 
+import hosts
 import pytest
-from net import wait_until
-from rollout_helpers import Command, began, fleet, hold, wait_began
+from bad_days import Day
+from local_host import KEY
+from machine_helpers import gather, switch_off
+from net import wait_until, within
+from rollout_helpers import Command, began, fleet, hold, wait_began, with_hook
 from value_host import as_import
 
 pytestmark = pytest.mark.slow
+both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
 LOGGED = {"log__level": "debug", "hooks__value_batch": "yes"}
 
 
@@ -15,7 +22,7 @@ def looks(host):
     return host.process.log_text().count(" Look ")
 
 
-@pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
+@both_paths
 def test_a_finished_member_is_asked_twice_and_a_pending_one_rarely(net, has_key):
     a, b, c = fleet(net, a=LOGGED, b=LOGGED, c=LOGGED)
     release = hold(c)
@@ -44,3 +51,83 @@ def test_each_key_of_a_question_has_its_own_result(net):
     release()
     assert asked.end()[0] == 1
     assert asked.rows()["b"].items() >= {"result": "replaced", "key": "app.3"}.items()
+
+
+@both_paths
+def test_finished_keys_are_left_alone_until_the_last_check(net, has_key):
+    a, b = fleet(net, a=LOGGED, b={"log__level": "debug", "hooks__value_keys": "app.a app.z"})
+    keys = ["app.a", *(f"app.key-with-a-long-name-{i}" for i in range(998))]
+    assert a.run("--put", "--json", "--applied", "--all",
+                 input=as_import(dict.fromkeys(keys, "1"))).returncode == 0
+    release = hold(b)
+    a.run("--put", "app.z", "1")
+    wait_began(b, "app.z=1")
+    b.process.synced_log()
+    before = looks(b)
+    asked = Command(a, has_key, "--applied", "app.>", "--all", "--json", "--wait=5m")
+    time.sleep(9)
+    assert looks(b) - before < 180  # all keys take 91
+    assert b.run("--put", "app.a", "2").returncode == 0
+    release()
+    assert asked.end()[0] == 1
+    assert asked.rows()["b"].items() >= {"result": "replaced", "key": "app.a"}.items()
+
+
+def lists_sent(seed):
+    return seed.synced_log().count(" members, up to change ") // 2  # each takes two replies
+
+
+def logged_fleet(net):
+    """Returns a seed that logs each list that it sends, and two machines."""
+    net.set_up(1)
+    net.set_key(KEY)
+    seed = net.seed(0, settings={"log.level": "debug"})
+    return seed, *gather(net, with_hook(net, "a"), with_hook(net, "b"))
+
+
+@pytest.mark.hosts
+def test_a_slow_member_list_is_not_fetched_after_the_wait(net):
+    """At a round trip of 1.5 s, the list takes 7.5 s and the answers 4.5 s."""
+    if reason := hosts.why_not():
+        pytest.skip(reason)
+    if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
+        pytest.skip("needs /dev/net/tun")
+    with hosts.Hosts(5) as network, contextlib.closing(net):
+        day = Day(net, network, None, None)
+        day.beta.configure({"hooks.timeout": "10m"})
+        day.start(values={"app.done": "1"})
+        (day.beta.directory / "app.open.pause").write_text("600")
+        day.alpha.load({"app.open": "1"})
+        network.delay_line(day.edge.number, 750, loss_percent=0)
+        for key, wait, status, seconds in ("app.done", 1, 0, 18), ("app.open", 22, 1, 31):
+            began_at = time.monotonic()
+            with within(seconds):
+                asked = day.edge.command("--applied", key, "--all", f"--wait={wait}")
+                assert asked.wait(90) == status
+            assert time.monotonic() - began_at >= wait
+        assert "4 of 5" in asked.err()
+        day.beta.down()
+
+
+def test_the_search_for_a_restarted_daemon_backs_off(net):
+    seed, a, b = logged_fleet(net)
+    asked = Command(a, True, "--query", "q", "--await-restart", "--machine=b", "--json")
+    wait_began(b, "query")
+    time.sleep(10)
+    before = lists_sent(seed)
+    time.sleep(10)
+    assert lists_sent(seed) - before <= 2
+    b.restart()
+    assert asked.end() == (0, ["b ok"]) and lists_sent(seed) > before
+
+
+def test_the_search_for_a_moved_machine_backs_off(net):
+    seed, a, b = logged_fleet(net)
+    switch_off(net, b)
+    asked = Command(a, True, "--put", "k", "1", "--confirm", "--all", "--json", "--wait=5m")
+    wait_until(asked.process.out, 30)
+    before = lists_sent(seed)
+    time.sleep(26)
+    assert 0 < lists_sent(seed) - before <= 5  # after 4, 8, 12, 18 and 27 s
+    b.up()
+    assert asked.end() == (0, ["a ok", "b ok"])

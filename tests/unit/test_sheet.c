@@ -154,3 +154,21 @@ TEST(other_text_is_no_sheet)
 		sheet_free(&s);
 	}
 }
+
+TEST(a_group_has_the_passed_keys_of_each_pending_member)
+{
+	const size_t passed[] = { 999, 0, 7 };
+	struct sheet s = { 0 };
+	struct buf group = { 0 };
+
+	assert_true(parse(&s, ALL "running\t0 999 40" A "running\t0" B
+				  "unreachable\t0d 7 40" B_MOVED));
+	assert_int_equal(s.list_ms, 40);
+	sheet_group_open(&s, &group);
+	for (size_t i = 0; i < COUNT_OF(passed); i++)
+		assert_int_equal(
+			sheet_group_passed(buf_said(&group), &s.rows[i].member),
+			passed[i]);
+	buf_free(&group);
+	sheet_free(&s);
+}

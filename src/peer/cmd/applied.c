@@ -18,6 +18,7 @@
 #define PACE_FIRST_MS 125
 #define FRESH_MS 200 /* older answers are confirmed before a success */
 #define YIELD_MS 50  /* lets other clients use the relay */
+#define SLOW_LIST_MS 1000
 
 static struct sheet latest; /* of the last round that had results */
 
@@ -117,6 +118,13 @@ static int ask_round(struct options *o, struct request *q, struct buf *why)
 	return status;
 }
 
+/* Returns how long before the end of --wait the last check begins, so that a
+ * slow member list is ready by then. */
+static int lead_ms(void)
+{
+	return latest.list_ms > SLOW_LIST_MS ? latest.list_ms : 0;
+}
+
 /* Runs a round that waits for pending members. After the first, the others are
  * left alone. */
 static int await_open(struct options *o, struct request *q, bool first,
@@ -158,19 +166,27 @@ static int repeat_rounds(struct options *o, struct request *q, struct buf *why)
 		int64_t start_ms = clock_ms();
 		int length_ms = clock_sooner((int)(start_ms - begun_ms),
 					     ROUND_MAX_MS),
-		    status;
+		    left_ms = clock_left(end_ms - lead_ms()),
+		    status = EXIT_DONE;
 		bool first = pace == PACE_FIRST_MS, over, fresh;
 
 		if (length_ms < REQUEST_ROUND_MS)
 			length_ms = REQUEST_ROUND_MS;
+		length_ms = clock_sooner(length_ms, left_ms);
 		show_progress(q);
 		o->wait_ms = clock_left(end_ms) + 1; /* for the daemon */
-		status = await_open(o, q, first,
-				    clock_sooner(length_ms, clock_left(end_ms)),
-				    why);
+		if (first || left_ms >= 2 * lead_ms())
+			status = await_open(o, q, first, length_ms, why);
+		else /* another round would delay the last check */
+			poll(NULL, 0, left_ms);
 		if (status != EXIT_DONE && latest.count == 0)
 			return status;
-		over = clock_ms() >= end_ms;
+		/* With no time left to wait, the round was a full check. */
+		if (first && status == EXIT_DONE && lead_ms() > length_ms &&
+		    (start_ms + lead_ms() >= end_ms ||
+		     sheet_judge(&latest, q) != SHEET_OPEN))
+			return status;
+		over = clock_ms() >= end_ms - lead_ms();
 		fresh = first && clock_ms() - start_ms <= FRESH_MS;
 		if (over ||
 		    (status == EXIT_DONE && sheet_is_settled(&latest))) {
@@ -183,7 +199,7 @@ static int repeat_rounds(struct options *o, struct request *q, struct buf *why)
 		}
 		poll(NULL, 0,
 		     clock_sooner(clock_left(start_ms + pace) + YIELD_MS,
-				  clock_left(end_ms)));
+				  clock_left(end_ms - lead_ms())));
 	}
 }
 

@@ -18,8 +18,8 @@
 
 #define PIPED_MS 50 /* for the writer of a pipe that has just started */
 #define PING_MS 10000
-#define PAUSE_FIRST_MS 125 /* between pings; it doubles */
-#define PAUSE_MAX_MS 2000
+#define PAUSE_FIRST_MS 125 /* between pings */
+#define PAUSE_MAX_MS 15000
 
 /* --- one group at a time --- */
 
@@ -82,13 +82,22 @@ static void ping_open(const struct batches *b, const struct sheet *s,
 	buf_free(&names);
 }
 
+/* Sleeps before the next ping, for half of the wait so far. */
+static void back_off(int64_t begun_ms, int64_t end_ms)
+{
+	int ms = PAUSE_FIRST_MS + (int)(clock_ms() - begun_ms) / 2;
+
+	ms = clock_sooner(ms, PAUSE_MAX_MS);
+	(void)poll(NULL, 0, clock_sooner(ms, clock_left(end_ms)));
+}
+
 /* Waits until the group is listed: a seed may have restarted with the last one.
  * Also notes daemons that share a name with its members. */
 static void await_listing(const struct batches *b, struct sheet *group)
 {
-	int64_t end_ms = clock_ms() + b->options->wait_ms;
+	int64_t begun_ms = clock_ms(), end_ms = begun_ms + b->options->wait_ms;
 
-	for (bool listed = false; !listed && clock_ms() < end_ms;) {
+	for (bool listed;; back_off(begun_ms, end_ms)) {
 		struct sheet pings = { 0 };
 
 		ping_open(b, group, &pings);
@@ -100,7 +109,8 @@ static void await_listing(const struct batches *b, struct sheet *group)
 							 &group->rows[k]) == 0;
 		listed = pings.count >= group->count;
 		sheet_free(&pings);
-		(void)poll(NULL, 0, listed ? 0 : PAUSE_MAX_MS);
+		if (listed || clock_ms() >= end_ms)
+			return;
 	}
 }
 
@@ -108,7 +118,7 @@ static void await_listing(const struct batches *b, struct sheet *group)
  * answer, so `disconnected` can still become a success. */
 static void await_restarts(struct batches *b, struct sheet *s)
 {
-	int64_t end_ms = b->request->deadline_ms;
+	int64_t begun_ms = clock_ms(), end_ms = b->request->deadline_ms;
 	size_t open = 0;
 
 	for (size_t i = 0; i < s->count; i++) {
@@ -118,11 +128,10 @@ static void await_restarts(struct batches *b, struct sheet *s)
 			     strcmp(r->word, "disconnected") != 0;
 		open += !r->settled;
 	}
-	for (int pause_ms = PAUSE_FIRST_MS; open > 0;
-	     pause_ms = clock_sooner(2 * pause_ms, PAUSE_MAX_MS)) {
+	while (open > 0) {
 		struct sheet pings = { 0 };
 
-		(void)poll(NULL, 0, clock_sooner(pause_ms, clock_left(end_ms)));
+		back_off(begun_ms, end_ms);
 		ping_open(b, s, &pings);
 		for (size_t i = 0; i < s->count; i++) {
 			struct sheet_row *r = &s->rows[i];
