@@ -37,6 +37,8 @@ static void work(struct job *j, struct waker *w, bool stopped)
 {
 	struct task *t = (struct task *)j;
 	const struct request *q = t->caller->request;
+	bool undialable = snapshot_is_undialable(&t->result.member) &&
+			  (q->name != NULL || q->applied);
 
 	if (t->result.member.state == MEMBER_ABSENT && !stopped && q->applied)
 		receipt_await_return(t->caller, w, &t->result.member);
@@ -45,7 +47,7 @@ static void work(struct job *j, struct waker *w, bool stopped)
 		t->result.word = "absent";
 	else if (q->lists)
 		list_member(t, stopped ? NULL : w);
-	else if (stopped)
+	else if (stopped || undialable)
 		t->result.word = "unreachable";
 	else if (q->applied)
 		receipt_applied(t->caller, w,
@@ -55,7 +57,7 @@ static void work(struct job *j, struct waker *w, bool stopped)
 		call_query(t->caller, w, &t->result);
 	else
 		receipt_collect(t->caller, w, &t->pursuit, &t->result);
-	if (strcmp(t->result.word, "unreachable") == 0)
+	if (strcmp(t->result.word, "unreachable") == 0 && !undialable)
 		t->pursuit.unreached = true;
 	atomic_store(&t->finished, true);
 }
@@ -257,6 +259,7 @@ static enum err summarize(struct round *r, struct buf *out)
 			request_counts_absent(q)
 				? ""
 				: " (counted only with --all)");
+	census_add_undialable(&r->list, q->selection, "; ", out);
 	if (r->replaced.count > 0)
 		buf_fmt(out, "; warning: another write has replaced %.*s%s",
 			(int)r->replaced.first.n, r->replaced.first.at,

@@ -58,6 +58,7 @@ def test_a_neighbor_that_cannot_be_dialed_is_absent_only_when_it_is_off(net, ser
     for command in (["query", "ping"], ["--applied"], ["send", "x", "--confirm", "--wait", "2"]):
         done = server.run(*command, "--all", "--json")
         assert done.returncode == 1 and "device unreachable" in verdicts(done)[1]
+        assert b"relay = yes" in done.stderr
     for host in server, device:
         assert any(closed in line and "relay = yes" in line for line in wrong(host))
     device.down()
