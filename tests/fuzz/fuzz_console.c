@@ -659,3 +659,16 @@ void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 	(void)out;
 	fail();
 }
+
+const struct member_record *snapshot_find(const struct snapshot *c,
+					  const struct addr *who)
+{
+	(void)c;
+	(void)who;
+	return NULL;
+}
+
+struct addr_text snapshot_place(const struct member_record *m)
+{
+	return addr_text(&m->id.addr);
+}
