@@ -20,7 +20,7 @@ LINES_MAX=70
 # rows that name it. Headers named *_impl.h never leave their folder.
 LAYERS='
 .                        base
-core/                    config wire/message.h wire/batch.h wire/record.h core core/tables
+core/                    config wire/message.h wire/batch.h wire/record.h wire/file_ref.h core core/tables
 core/(membership|gossip) core/neighbors
 core/values/             core/neighbors wire/machine.h
 core/[a-z_]+\.[ch]       core/neighbors core/membership core/gossip core/values !core/node_parts.h
@@ -34,9 +34,10 @@ delivery/                +journal/
 seed/                    +journal/ map
 member/                  +journal/ journal roster delivery
 query/                   +member/ member
-values/                  +query/
-hooks/                   +query/ values
-gateway/                 +query/ values gateway
+content/                 +query/ core/transfer
+values/                  +query/ content
+hooks/                   +values/ values
+gateway/                 +values/ values gateway
 client/                  +gateway/
 library/                 +client/ client seed
 peer/                    +client/ client map query hooks gateway/http

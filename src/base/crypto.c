@@ -177,6 +177,35 @@ bool hash_parse(const char *text, size_t len, struct hash *out)
 			      NULL) == 0;
 }
 
+struct digest digest_of(const void *bytes, size_t n)
+{
+	struct digest d;
+
+	crypto_generichash(d.b, sizeof d.b, bytes, n, NULL, 0);
+	return d;
+}
+
+bool digest_equal(struct digest a, struct digest b)
+{
+	return memcmp(a.b, b.b, sizeof a.b) == 0;
+}
+
+void digest_format(const struct digest *d, char out[DIGEST_HEX + 1])
+{
+	sodium_bin2hex(out, DIGEST_HEX + 1, d->b, sizeof d->b);
+}
+
+bool digest_parse(const char *text, struct digest *out)
+{
+	struct hash halves[2];
+
+	if (!hash_parse(text, HASH_HEX, &halves[0]) ||
+	    !hash_parse(text + HASH_HEX, HASH_HEX, &halves[1]))
+		return false;
+	memcpy(out->b, halves, sizeof out->b);
+	return true;
+}
+
 size_t base64_size(size_t n)
 {
 	return sodium_base64_encoded_len(n, sodium_base64_VARIANT_ORIGINAL) - 1;

@@ -28,6 +28,18 @@ void hash_format(const struct hash *h, char out[HASH_HEX + 1]);
 /* Exactly 32 lower-case hex digits. */
 bool hash_parse(const char *text, size_t len, struct hash *out);
 
+/* BLAKE2b-256, for the content of files. */
+struct digest {
+	uint8_t b[32];
+};
+#define DIGEST_HEX (2 * sizeof(struct digest))
+
+struct digest digest_of(const void *bytes, size_t n);
+bool digest_equal(struct digest a, struct digest b);
+void digest_format(const struct digest *d, char out[DIGEST_HEX + 1]);
+/* Reads DIGEST_HEX lower-case digits. */
+bool digest_parse(const char *text, struct digest *out);
+
 /* Forgets a secret; the compiler cannot leave it out. */
 void crypto_wipe(void *secret, size_t n);
 

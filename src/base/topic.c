@@ -6,6 +6,14 @@
 
 enum syntax { NO_PATTERN, TOPIC_PATTERN, KEY_PATTERN };
 
+size_t topic_file_prefix(const char *text, size_t n)
+{
+	const size_t length = sizeof FILE_PREFIX - 1;
+
+	return n >= length && memcmp(text, FILE_PREFIX, length) == 0 ? length
+								     : 0;
+}
+
 static size_t word_length(const char *text, size_t n)
 {
 	const char *dot = memchr(text, '.', n);
@@ -40,11 +48,12 @@ static const char *character_fault(unsigned char c, enum syntax syntax)
 
 static const char *fault(const char *text, size_t n, enum syntax syntax)
 {
+	size_t at = syntax == KEY_PATTERN ? topic_file_prefix(text, n) : 0;
 	const char *why = NULL;
 
 	if (n == 0 || n > TOPIC_MAX)
 		return "a topic must be 1 to 255 bytes long";
-	for (size_t at = 0, len; at <= n && why == NULL; at += len + 1) {
+	for (size_t len; at <= n && why == NULL; at += len + 1) {
 		len = word_length(text + at, n - at);
 		if (len == 0)
 			return "a topic needs a word on both sides of each dot";
@@ -150,8 +159,11 @@ const char *topic_filter_warning(const char *filter)
 
 static bool matches(const char *pattern, size_t m, const char *topic, size_t n)
 {
-	size_t p = 0, t = 0;
+	size_t p = topic_file_prefix(pattern, m),
+	       t = topic_file_prefix(topic, n);
 
+	if (p != t)
+		return false;
 	while (p < m && t < n) {
 		size_t want = word_length(pattern + p, m - p);
 		size_t have = word_length(topic + t, n - t);
@@ -170,7 +182,7 @@ static bool matches(const char *pattern, size_t m, const char *topic, size_t n)
 
 bool topic_passes(const char *filter, const char *topic, size_t n)
 {
-	bool passes = *filter == '\0';
+	bool passes = *filter == '\0' && topic_file_prefix(topic, n) == 0;
 
 	for (size_t m; !passes && (m = next_pattern(&filter)) > 0; filter += m)
 		passes = matches(filter, m, topic, n);
@@ -180,8 +192,10 @@ bool topic_passes(const char *filter, const char *topic, size_t n)
 /* Returns whether some key can match both patterns. */
 static bool overlap(const char *a, size_t m, const char *b, size_t n)
 {
-	size_t i = 0, k = 0;
+	size_t i = topic_file_prefix(a, m), k = topic_file_prefix(b, n);
 
+	if (i != k)
+		return false;
 	while (i < m && k < n && a[i] != '>' && b[k] != '>') {
 		if (a[i] == '*' || b[k] == '*') {
 			i += strcspn(a + i, ".>" BLANKS);
@@ -208,7 +222,10 @@ bool topic_filter_overlaps(const char *filter, const char *others)
 
 const char *topic_key_fault(const char *key, size_t n)
 {
-	if (n > 0 && n <= TOPIC_MAX && topic_fault(key, n) == NULL)
+	size_t prefix = topic_file_prefix(key, n);
+
+	if (n > 0 && n <= TOPIC_MAX &&
+	    topic_fault(key + prefix, n - prefix) == NULL)
 		return NULL;
 	return "a key is up to 255 bytes of words with dots between them; a "
 	       "word has ASCII letters, digits and - _ : / @ + =";

@@ -33,4 +33,10 @@ bool topic_passes(const char *filter, const char *topic, size_t n);
  * the patterns in `others`. */
 bool topic_filter_overlaps(const char *filter, const char *others);
 
+/* The key of a file begins with this, and so does each pattern that matches
+ * one. Releases before 0.6.0 refuse the ~, so their programs meet no file. */
+#define FILE_PREFIX "file~"
+/* Returns the length of that prefix if the text has it, and otherwise 0. */
+size_t topic_file_prefix(const char *text, size_t n);
+
 #endif

@@ -130,6 +130,8 @@ struct config_store {
 	int64_t sync_ms; /* 0: before every acknowledgement */
 	int64_t max_age_ms;
 	uint64_t values_max; /* bytes */
+	uint64_t file_max, files_quota;
+	char keep_files[TOPIC_FILTER_MAX];
 };
 
 enum replay_from { REPLAY_SURVIVORS, REPLAY_ANY };

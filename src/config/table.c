@@ -40,6 +40,8 @@ static const char *const pages[] = { "no", "look", "talk", NULL };
 #define KEYS(section, name, field, ...)                               \
 	ROW(section, name, KIND_TOPICS, field, 1, 1, false, NULL, "", \
 	    __VA_ARGS__)
+#define KEYS_OR(section, name, field, ...) \
+	ROW(section, name, KIND_TOPICS, field, 1, 1, false, NULL, __VA_ARGS__)
 #define PEER_NAME(section, name, field, ...)                             \
 	ROW(section, name, KIND_PEER_NAME, field, 0, 1, false, NULL, "", \
 	    __VA_ARGS__)
@@ -233,6 +235,12 @@ DURATION("store", "max_age", store.max_age_ms, SHORTEST, DECADE, "168h",
 	"Do not restore older messages, unless they were never acknowledged"),
 SIZE("store", "max_values", store.values_max, 128 * KB, MEMORY_MAX(16 * GB), "64M",
 	"Memory limit of the values for local writes; others may fill twice as much"),
+SIZE("store", "max_file", store.file_max, 0, 8 * GB, "1G",
+	"Maximum size of a file that is uploaded on this machine"),
+SIZE("store", "files_quota", store.files_quota, 0, MB * GB, "10G",
+	"Maximum disk space for the content of all files"),
+KEYS_OR("store", "keep_files", store.keep_files, "file~>",
+	"Patterns of the files that this machine fetches unasked, or none"),
 
 COMMAND_OR_NONE("hooks", "message", hooks.command[HOOK_MESSAGE],
 	"Run for each received message, with the message on stdin"),

@@ -29,7 +29,7 @@ uint64_t key_sketch(struct plain_text key)
 
 		hash = (hash + c) * MIXER;
 		literal &= c != '*' && c != '>';
-		if (c != '.' && c != '/' && c != ':')
+		if (c != '.' && c != '/' && c != ':' && c != '~')
 			continue;
 		sketch |= literal ? segment_bits(hash) : 0;
 		hash = 0;

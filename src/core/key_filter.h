@@ -2,9 +2,9 @@
  * them.
  *
  * The sketch of a key is a Bloom filter of its segments, which end at a dot, a
- * slash or a colon. A key that matches a pattern has each segment of the
- * pattern that contains no wildcard, and so all bits of the pattern's sketch.
- * The > of a prefix makes its last segment a wildcard. Pure. */
+ * slash, a colon or a tilde. A key that matches a pattern has each segment of
+ * the pattern that contains no wildcard, and so all bits of the pattern's
+ * sketch. The > of a prefix makes its last segment a wildcard. Pure. */
 #ifndef CORE_KEY_FILTER_H
 #define CORE_KEY_FILTER_H
 

@@ -199,10 +199,11 @@ static void toggle_sum(struct value_table *t, const struct value *v)
 }
 
 /* Gives a new key its slot. */
-static bool add_key(struct value_table *t, struct plain_text key,
+static bool add_key(struct value_table *t, const struct record *r,
 		    struct value *v, uint32_t *slot)
 {
-	struct hash place = hash_of(key.at, key.n);
+	struct plain_text key = r->key, stored = record_stored_key(r);
+	struct hash place = hash_of(stored.at, stored.n);
 
 	*slot = (uint32_t)slot_count(t);
 	t->values.failed = false;
@@ -264,7 +265,7 @@ static struct value *store(struct value_table *t, const struct record *r,
 				     .size = r->encoded.n & 0xfffff,
 				     .from = LINK_NONE };
 	if (v == NULL || !buf_reserve(&t->log, sizeof(struct change)) ||
-	    (slot == INDEX_NONE && !add_key(t, r->key, v, &slot))) {
+	    (slot == INDEX_NONE && !add_key(t, r, v, &slot))) {
 		free(v);
 		return NULL;
 	}
@@ -272,6 +273,8 @@ static struct value *store(struct value_table *t, const struct record *r,
 		replace(t, slot, v);
 	memcpy(v->encoded, r->encoded.at, v->size);
 	v->serial = ++t->serial;
+	if (is_file_key(r->key))
+		t->file_serial = v->serial;
 	buf_add(&t->log,
 		&(struct change){ v->serial, key_sketch(r->key), slot },
 		sizeof(struct change));

@@ -43,6 +43,7 @@ struct value_table {
 	uint64_t secret;      /* keys the index */
 	uint64_t serial;      /* of the last change */
 	uint64_t written;     /* the serial of the last local write */
+	uint64_t file_serial; /* of the last change of a file */
 	uint64_t live, bytes; /* values of users; memory of all records */
 	uint64_t mark_bytes;  /* memory of the deletions among them */
 	uint64_t machine_bytes; /* and of the records of machines */

@@ -51,8 +51,8 @@ static int put_record(struct db *d, const struct record *r,
 {
 	struct call c = { .statement = d->statements[PUT_RECORD] };
 
-	(void)sql.bind_text(c.statement, ++c.bound, r->key.at, (int)r->key.n,
-			    SQLITE_STATIC);
+	(void)sql.bind_text(c.statement, ++c.bound, record_stored_key(r).at,
+			    (int)record_stored_key(r).n, SQLITE_STATIC);
 	(void)sql.bind_blob(c.statement, ++c.bound, r->encoded.at,
 			    (int)r->encoded.n, SQLITE_STATIC);
 	call_number(&c, crypto_checksum(r->encoded.at, r->encoded.n));

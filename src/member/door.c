@@ -35,6 +35,13 @@ static enum err answer(struct visitor *v, const struct message *m)
 	return talk_send(&v->talk, m, clock_ms() + SEND_MS);
 }
 
+static bool serves_files(const struct visitor *v)
+{
+	return v->me->content != NULL &&
+	       (!v->me->config->security.require_signed ||
+		v->talk.proven.key[0] != '\0');
+}
+
 static enum err answer_liveliness(struct visitor *v,
 				  const struct msg_liveliness *m)
 {
@@ -49,6 +56,7 @@ static enum err answer_liveliness(struct visitor *v,
 					 .neighbors = hub_neighbors(
 						 v->me->hub, neighbors) } };
 
+	reply.liveliness_reply.files = m->files && serves_files(v);
 	if (m->queries) {
 		reply.liveliness_reply.previous = memory_previous(v->me);
 		v->invited_ms = clock_ms();
@@ -154,6 +162,11 @@ static bool serve_one(struct visitor *v, const struct message *m)
 		if (server_stand(v->conn, CONN_BUSY))
 			query_serve(v->me, &v->talk, &v->conn->remote,
 				    &m->query, v->invited_ms);
+		return false;
+	case MSG_GET_FILE:
+		if (serves_files(v) &&
+		    (m->file.probe || server_stand(v->conn, CONN_BUSY)))
+			v->me->serve_files(v->me->content, &v->talk, &m->file);
 		return false;
 	case MSG_PEER_REQUEST:
 		introduce(v, &m->peer_request);

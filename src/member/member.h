@@ -19,6 +19,7 @@
 
 #include <stdatomic.h>
 
+struct content;
 struct evidence;
 struct figures;
 struct hub;
@@ -104,6 +105,11 @@ struct member {
 	void (*view_values)(struct values *v, const struct msg_look *m,
 			    struct msg_view *view, struct buf *store,
 			    struct waker *w);
+	struct content *content; /* NULL: it holds no content of files */
+	/* Serves a connection from its first Get File on. Set with `content`.
+	 */
+	void (*serve_files)(struct content *c, struct talk *t,
+			    const struct msg_file *m);
 	struct signer *signer; /* NULL: it proves nothing */
 	struct memory memory;  /* main's */
 	struct addr bound;     /* where it listens, */

@@ -80,11 +80,24 @@ static void *run(void *arg)
 static void values_free(struct values *v)
 {
 	hub_observe_values(v->me->hub, NULL, NULL);
+	content_end(v->me);
 	db_free(v->disk.file.db);
 	hook_queue_free(&v->hook);
 	files_close(v->wake_fd);
 	mutex_destroy(&v->mu);
 	free(v);
+}
+
+/* Tells whether content that these records have replaced may be removed. A full
+ * disk may need that before it can sync them. */
+static bool may_remove_content(void *values, uint64_t serial)
+{
+	return values_sync(values, serial) || values_disk_is_failing(values);
+}
+
+static void on_content_change(void *values)
+{
+	values_notify_synced(values);
 }
 
 /* Opens values.db. If it is missing although the machine is not new, a marker
@@ -128,6 +141,10 @@ enum err values_open(struct member *me, bool persistent, bool used,
 	hub_observe_values(me->hub, values_notify, v);
 	if (e == ERR_OK && persistent)
 		e = open_file(v, used, why);
+	if (e == ERR_OK && persistent)
+		e = content_start(
+			me, &(struct content_owner){ v, may_remove_content,
+						     on_content_change });
 	if (e == ERR_OK)
 		e = thread_start(&v->thread, run, v, "values");
 	if (e != ERR_OK) {
@@ -180,6 +197,7 @@ void values_tell(struct values *v, struct figures *f)
 
 	values_unlock_hook(v);
 	figures_add(f, all);
+	content_tell(v->me->content, f);
 	figures_text(f, "values_file",
 		     up              ? "ok"
 		     : v->persistent ? trouble

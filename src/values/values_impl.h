@@ -3,6 +3,7 @@
 #ifndef VALUES_VALUES_IMPL_H
 #define VALUES_VALUES_IMPL_H
 
+#include "content/content.h"
 #include "journal/mirror.h"
 #include "member/hub_values.h"
 #include "values/values.h"
@@ -24,6 +25,7 @@ struct values {
 	struct member *me;
 	const struct value_table *table; /* under node.mu */
 	bool refused; /* under node.mu: table->refused, as last reported */
+	uint64_t file_serial; /* likewise */
 	bool persistent;
 	int wake_fd;
 	pthread_t thread;

@@ -68,6 +68,9 @@ void values_notify(void *values)
 
 	wake_watches(v, v->table, v->refused != v->table->refused);
 	v->refused = v->table->refused;
+	if (v->file_serial != v->table->file_serial && v->me->content != NULL)
+		content_wake(v->me->content);
+	v->file_serial = v->table->file_serial;
 }
 
 void values_notify_synced(struct values *v)

@@ -152,7 +152,15 @@ static enum stage carry_out(struct value_write *w)
 	struct values *v = w->values;
 	struct buf records = { 0 };
 	enum stage stage = STAGE_FAILED;
+	struct plain_text key;
 
+	if (!content_hold(v->me->content, bytes_of(&w->records), &key)) {
+		w->result = value_failure(VALUE_REFUSED,
+					  "not written: this machine does not "
+					  "have the content of %.*s",
+					  (int)key.n, key.at);
+		return stage;
+	}
 	w->result = stamp(w, &records);
 	if (w->result.status == VALUE_OK) {
 		w->committed = disk_commit(v, bytes_of(&records));
@@ -166,6 +174,7 @@ static enum stage carry_out(struct value_write *w)
 	}
 	if (stage == STAGE_MERGED)
 		log_write(w, bytes_of(&records));
+	content_release(v->me->content, bytes_of(&w->records));
 	buf_free(&records);
 	return stage;
 }

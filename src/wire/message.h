@@ -42,6 +42,8 @@
 #define CELL_SET_BYTES (VALUE_BUCKETS * BUCKET_CELLS / 8)
 #define OFFER_CHUNKS 48
 #define ALL_CHUNKS ((UINT64_C(1) << OFFER_CHUNKS) - 1)
+#define FILE_BYTES_MAX (UINT64_C(8) << 30)
+#define PIECE_BYTES 262144U
 #define SHORT_ID_BYTES 8 /* the beginning of a record's id */
 /* A public key and a signature, in base64: so they stand in the body, and
  * nothing ends them. */
@@ -89,7 +91,11 @@
 	X(CONNECT, "Connect")                   \
 	X(RING, "Ring")                         \
 	X(ACCEPT, "Accept")                     \
-	X(RELAY_REPLY, "Relay Reply")
+	X(RELAY_REPLY, "Relay Reply")           \
+	X(GET_FILE, "Get File")                 \
+	X(FILE, "File")                         \
+	X(GET_PART, "Get Part")                 \
+	X(PART, "Part")
 
 enum message_type {
 #define MESSAGE_ENUM(name, text) MSG_##name,
@@ -287,6 +293,7 @@ struct msg_peer_reply {
 struct msg_liveliness {
 	uint64_t nonce; /* 0 .. NONCE_MAX */
 	bool queries;   /* a Query is to follow */
+	bool files;     /* a Get File is to follow */
 };
 
 #define KEEPER_HOPS_MAX 3
@@ -299,6 +306,7 @@ struct msg_liveliness_reply {
 	uint64_t keeper_hops; /* to a peer that keeps messages; 0: none is near
 			       */
 	bool queries;         /* the announced Query may be sent */
+	bool files;           /* likewise the Get File */
 	bool no_cancel;       /* that field of it is understood */
 	bool long_queries;    /* it may last up to QUERY_LONG_MS_MAX */
 	uint64_t previous;    /* as in a View */
@@ -362,6 +370,35 @@ struct msg_bye {
 struct msg_identity {
 	struct identity id;
 	const char *key, *proof; /* as in a Message */
+};
+
+/* What a daemon has of a file's content. */
+enum file_state {
+	FILE_UNKNOWN, /* none of its records refers to it */
+	FILE_SKIPPED, /* it does not keep it */
+	FILE_NO_ROOM, /* or its disk fails */
+	FILE_FETCHING,
+	FILE_WHOLE, /* and synced */
+	FILE_BUSY   /* only in a File: it serves too many connections */
+};
+
+struct msg_file {
+	/* Get File: */
+	struct plain_text ref; /* see wire/file_ref.h */
+	bool wait;             /* for other pieces than in the last answer */
+	bool probe;            /* no Get Part will follow */
+	/* File: */
+	enum file_state state;
+	uint64_t held;       /* bytes of this file */
+	uint64_t received;   /* counts the bytes of all files */
+	struct bytes pieces; /* a bit for each verified one, while fetching */
+};
+
+/* A Part has only the length. So many raw bytes follow its frame. */
+struct msg_part {
+	uint64_t offset;
+	uint32_t length;
+	bool list; /* the bytes are of the list, not of the content */
 };
 
 struct msg_look {
@@ -628,6 +665,8 @@ struct message {
 		struct msg_value_request value_request;
 		struct msg_value_reply value_reply;
 		struct msg_relay relay; /* from Listen to Relay Reply */
+		struct msg_file file;   /* and Get File */
+		struct msg_part part;   /* and Get Part */
 	};
 };
 

@@ -8,6 +8,9 @@
  * writer (1) and the data (4). Numbers are big-endian. */
 enum { AT_DELETED = 8, AT_KEY_SIZE, AT_WRITER_SIZE, AT_DATA_SIZE };
 
+#define FILE_MARK "$file:"
+#define FILE_KEY_BYTES (sizeof FILE_MARK - 1 + 2 * sizeof(struct hash))
+
 static uint64_t read_number(const uint8_t *at, size_t n)
 {
 	uint64_t v = 0;
@@ -36,6 +39,43 @@ struct value_result value_failure(enum value_status status, const char *format,
 	return r;
 }
 
+static void encode_file_key(struct plain_text key, char out[FILE_KEY_BYTES + 1])
+{
+	struct hash hash = hash_of(key.at, key.n);
+
+	memcpy(out, FILE_MARK, sizeof FILE_MARK);
+	hash_format(&hash, out + sizeof FILE_MARK - 1);
+}
+
+/* Turns the record of a machine into that of a file, if its data is " KEY DATA"
+ * or, for a deletion, " KEY", and its key is the encoding of KEY. */
+static void unwrap(struct record *r)
+{
+	const uint8_t *at = r->data.at + 1, *end = r->data.at + r->data.n;
+	const uint8_t *gap = memchr(at, ' ', r->data.n - 1);
+	struct plain_text key = { (const char *)at,
+				  (size_t)((gap != NULL ? gap : end) - at) };
+	char encoded[FILE_KEY_BYTES + 1];
+
+	if (*r->data.at != ' ' || r->deleted || r->data.n > VALUE_MAX ||
+	    !is_file_key(key) || topic_key_fault(key.at, key.n) != NULL)
+		return;
+	encode_file_key(key, encoded);
+	if (memcmp(encoded, r->key.at, FILE_KEY_BYTES) != 0)
+		return;
+	r->key = key;
+	r->deleted = gap == NULL;
+	at = gap != NULL ? gap + 1 : end;
+	r->data = (struct bytes){ at, (size_t)(end - at) };
+}
+
+struct plain_text record_stored_key(const struct record *r)
+{
+	return (struct plain_text){ (const char *)r->encoded.at +
+					    RECORD_HEAD_BYTES,
+				    r->encoded.at[AT_KEY_SIZE] };
+}
+
 bool record_next(struct bytes *rest, struct record *out)
 {
 	const uint8_t *at = rest->at;
@@ -56,6 +96,9 @@ bool record_next(struct bytes *rest, struct record *out)
 					   at[AT_WRITER_SIZE] };
 	out->data = (struct bytes){ at + size - data_size, (size_t)data_size };
 	out->encoded = (struct bytes){ at, (size_t)size };
+	if (out->key.n == FILE_KEY_BYTES && is_machine_key(out->key) &&
+	    data_size > 0)
+		unwrap(out);
 	*rest = (struct bytes){ at + size, rest->n - (size_t)size };
 	return true;
 }
@@ -90,23 +133,35 @@ bool records_are_valid(struct bytes all)
 	for (struct record r; record_next(&all, &r);)
 		if (r.version > SEQ_MAX || r.encoded.at[AT_DELETED] > 1 ||
 		    r.data.n > (r.deleted ? 0 : VALUE_MAX) || !is_key(r.key) ||
-		    !is_writer(r.writer))
+		    is_file_key(record_stored_key(&r)) || !is_writer(r.writer))
 			return false;
 	return all.n == 0;
 }
 
 void record_add(struct buf *b, const struct record *r)
 {
+	bool file = is_file_key(r->key);
+	char encoded[FILE_KEY_BYTES + 1];
+	struct plain_text key = r->key;
 	uint8_t head[RECORD_HEAD_BYTES];
+	size_t data_size = r->data.n;
 
+	if (file) {
+		encode_file_key(key, encoded);
+		data_size += 1 + key.n + !r->deleted;
+		key = text_of(encoded);
+	}
 	write_number(head, 8, r->version);
-	head[AT_DELETED] = r->deleted;
-	head[AT_KEY_SIZE] = (uint8_t)r->key.n;
+	head[AT_DELETED] = r->deleted && !file;
+	head[AT_KEY_SIZE] = (uint8_t)key.n;
 	head[AT_WRITER_SIZE] = (uint8_t)r->writer.n;
-	write_number(head + AT_DATA_SIZE, 4, r->data.n);
+	write_number(head + AT_DATA_SIZE, 4, data_size);
 	buf_add(b, head, sizeof head);
-	buf_add(b, r->key.at, r->key.n);
+	buf_add(b, key.at, key.n);
 	buf_add(b, r->writer.at, r->writer.n);
+	if (file)
+		buf_fmt(b, " %.*s%s", (int)r->key.n, r->key.at,
+			r->deleted ? "" : " ");
 	buf_add(b, r->data.at, r->data.n);
 }
 

@@ -46,6 +46,9 @@ struct value_result value_failure(enum value_status status, const char *format,
 bool records_are_valid(struct bytes all);
 /* Takes the first record off a valid sequence. Returns false at its end. */
 bool record_next(struct bytes *rest, struct record *out);
+/* Returns the key in the encoded bytes. That of a file looks like a machine's,
+ * so that earlier releases store and relay its record, but never show it. */
+struct plain_text record_stored_key(const struct record *r);
 /* Appends a record, whose parts must be within their limits. */
 void record_add(struct buf *b, const struct record *r);
 /* Returns whether both are deletions, or have the same data. */
@@ -65,6 +68,11 @@ void value_request_keys(const struct msg_value_request *q,
 static inline bool is_machine_key(struct plain_text key)
 {
 	return key.n > 0 && key.at[0] == MACHINE_MARK;
+}
+
+static inline bool is_file_key(struct plain_text key)
+{
+	return topic_file_prefix(key.at, key.n) > 0;
 }
 
 static inline struct plain_text text_of(const char *text)

@@ -21,6 +21,8 @@
  *   publish.mu    one publisher at a time, its seq       node.mu, outbox.mu,
  *                                                        history.mu, journal.mu
  *   journal.mu    orders and progress of its thread      -
+ *   content.mu    the content of files, and downloads    node.mu, queue.mu,
+ *                 (held over renames and removals)       waker.mu, values.mu
  *   node.mu       the node and the links of a peer       outbox.mu, queue.mu,
  *                                                        history.mu, seeds.mu,
  *                                                        waker.mu, keys.mu,

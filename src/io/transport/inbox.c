@@ -149,6 +149,16 @@ enum err inbox_next(struct inbox *in, struct frame_head *head,
 	return ERR_OK;
 }
 
+size_t inbox_take(struct inbox *in, void *out, size_t n)
+{
+	if (n > in->opened - in->start)
+		n = in->opened - in->start;
+	if (n > 0)
+		memcpy(out, in->raw.data + in->start, n);
+	in->start += n;
+	return n;
+}
+
 const char *inbox_breach(struct inbox *in, enum err e)
 {
 	switch (e) {

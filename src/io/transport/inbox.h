@@ -38,6 +38,8 @@ enum err MUST_CHECK inbox_fill(struct inbox *in, int fd, int64_t deadline_ms,
  * a breach. */
 enum err MUST_CHECK inbox_next(struct inbox *in, struct frame_head *head,
 			       const uint8_t **frame);
+/* Takes up to n raw bytes that follow a frame. Returns how many there were. */
+size_t inbox_take(struct inbox *in, void *out, size_t n);
 /* What is wrong with the header that inbox_next refused with e; valid until
  * the next call. */
 const char *inbox_breach(struct inbox *in, enum err e);

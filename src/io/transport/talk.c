@@ -209,33 +209,40 @@ static enum err send_all(struct talk *t, struct iovec v, bool waits)
 }
 
 /* Head and body as one piece: one packet, one record when sealed. */
-static enum err send_sealed(struct talk *t, const struct message *m, bool waits)
+static enum err send_sealed(struct talk *t, const struct message *m,
+			    struct bytes raw, bool waits)
 {
 	const struct iovec *out = NULL;
 	struct batch *b = NULL;
-	struct iovec in;
+	struct iovec in[2] = { [1] = { (void *)(uintptr_t)raw.at, raw.n } };
 	int n = 0;
 	enum err e = codec_encode(m, &b);
 
 	if (e != ERR_OK)
 		return e;
-	in = (struct iovec){ b->bytes, b->items[1].at };
-	e = channel_seal(&t->channel, &in, 1, &out, &n);
+	in[0] = (struct iovec){ b->bytes, b->items[1].at };
+	e = channel_seal(&t->channel, in, raw.n > 0 ? 2 : 1, &out, &n);
 	for (int i = 0; i < n && e == ERR_OK; i++)
 		e = send_all(t, out[i], waits);
 	batch_release(b);
 	return e;
 }
 
-enum err talk_send(struct talk *t, const struct message *m, int64_t deadline_ms)
+enum err talk_send_with(struct talk *t, const struct message *m,
+			struct bytes raw, int64_t deadline_ms)
 {
 	timer_start(t, deadline_ms);
-	return explain(t, send_sealed(t, m, true));
+	return explain(t, send_sealed(t, m, raw, true));
+}
+
+enum err talk_send(struct talk *t, const struct message *m, int64_t deadline_ms)
+{
+	return talk_send_with(t, m, (struct bytes){ 0 }, deadline_ms);
 }
 
 void talk_post(struct talk *t, const struct message *m)
 {
-	if (send_sealed(t, m, false) != ERR_OK)
+	if (send_sealed(t, m, (struct bytes){ 0 }, false) != ERR_OK)
 		sock_shutdown(t->fd);
 }
 
@@ -365,6 +372,20 @@ enum err talk_recv(struct talk *t, struct message *out, int64_t deadline_ms)
 	if (e != ERR_OK)
 		message_clear(out);
 	return e;
+}
+
+enum err talk_recv_raw(struct talk *t, uint8_t *out, size_t n, size_t *got,
+		       int64_t timeout_ms)
+{
+	enum err e = ERR_OK;
+	size_t filled;
+
+	*got = 0;
+	while (e == ERR_OK &&
+	       (*got += inbox_take(&t->inbox, out + *got, n - *got)) < n)
+		e = inbox_fill(&t->inbox, t->fd,
+			       stretched(t, clock_ms() + timeout_ms), &filled);
+	return explain(t, e);
 }
 
 bool talk_is_late(const struct talk *t, int64_t deadline_ms)

@@ -99,6 +99,13 @@ void talk_post(struct talk *t, const struct message *m);
 /* All that follow: ERR_STOPPED when the waker was stopped. */
 enum err MUST_CHECK talk_send(struct talk *t, const struct message *m,
 			      int64_t deadline_ms);
+/* Sends a message, and raw bytes behind its frame. */
+enum err MUST_CHECK talk_send_with(struct talk *t, const struct message *m,
+				   struct bytes raw, int64_t deadline_ms);
+/* Receives n such bytes, unless none comes for timeout_ms. *got counts them,
+ * also after an error. */
+enum err MUST_CHECK talk_recv_raw(struct talk *t, uint8_t *out, size_t n,
+				  size_t *got, int64_t timeout_ms);
 /* Proves who we are; without a signer, or on a plain channel, there is nothing
  * to prove. */
 enum err MUST_CHECK talk_introduce(struct talk *t, const struct signer *s,

@@ -1,0 +1,359 @@
+/* Tracks which content is on the disk, and which records refer to it. */
+#include "content/content_impl.h"
+
+#include "io/os/clock.h"
+#include "member/hub_values.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#define AWAITED_MS 3000
+#define TRUSTED_MS 1000 /* content that was just stored is not read again */
+
+static size_t chain_of(const struct digest *id)
+{
+	return (id->b[0] * 256U + id->b[1]) % CATALOG_CHAINS;
+}
+
+static struct blob *find_id(const struct content *c, const struct digest *id)
+{
+	struct blob *b = c->chains[chain_of(id)];
+
+	while (b != NULL && !digest_equal(b->ref.id, *id))
+		b = b->chain;
+	return b;
+}
+
+struct blob *catalog_find(const struct content *c, const struct file_ref *r)
+{
+	struct blob *b = find_id(c, &r->id);
+
+	return b != NULL && b->ref.size == r->size ? b : NULL;
+}
+
+struct blob *catalog_add(struct content *c, const struct file_ref *r)
+{
+	struct blob *b = find_id(c, &r->id);
+
+	if (b == NULL && (b = calloc(1, sizeof *b)) != NULL) {
+		DL_APPEND(c->blobs, b);
+		LL_PREPEND2(c->chains[chain_of(&r->id)], b, chain);
+	}
+	if (b != NULL && b->keys + b->holds + b->jobs == 0 &&
+	    b->download == NULL)
+		b->ref = *r; /* the file on the disk may have been truncated */
+	return catalog_find(c, r);
+}
+
+void catalog_drop_download(struct blob *b)
+{
+	if (b->download == NULL)
+		return;
+	pieces_free(&b->download->pieces);
+	free(b->download->list);
+	free(b->download->found);
+	free(b->download);
+	b->download = NULL;
+}
+
+void catalog_remove(struct content *c, struct blob *b, bool erase)
+{
+	if (erase && b->on_disk)
+		folder_remove(c, &b->ref.id);
+	c->used -= b->charged;
+	DL_DELETE(c->blobs, b);
+	LL_DELETE2(c->chains[chain_of(&b->ref.id)], b, chain);
+	catalog_drop_download(b);
+	free(b);
+}
+
+static void scan_entry(struct content *c, int folder, const char *name)
+{
+	struct file_ref r = { 0 };
+	struct stat st;
+	struct blob *b;
+
+	if (strncmp(name, "tmp-", 4) == 0)
+		(void)unlinkat(folder, name, 0);
+	if (strlen(name) < DIGEST_HEX || !digest_parse(name, &r.id) ||
+	    fstatat(folder, name, &st, 0) != 0 ||
+	    (b = catalog_add(c, &r)) == NULL)
+		return;
+	b->on_disk = true;
+	if (!b->whole && strcmp(name + DIGEST_HEX, LIST) != 0) {
+		c->used += (uint64_t)st.st_size - b->charged;
+		b->charged = (uint64_t)st.st_size;
+		b->whole = name[DIGEST_HEX] == '\0';
+	}
+	b->ref.size = b->charged;
+	b->restart = b->whole; /* that removes a part beside it */
+}
+
+void catalog_scan(struct content *c)
+{
+	DIR *dir = opendir(c->folder);
+
+	if (dir == NULL)
+		return;
+	for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+		scan_entry(c, dirfd(dir), e->d_name);
+	(void)closedir(dir);
+	(void)folder_sync(c); /* the last run may have ended before that */
+}
+
+/* --- following the table --- */
+
+static bool is_kept(const struct config *c, struct plain_text key)
+{
+	return topic_passes(c->store.keep_files, key.at, key.n) ||
+	       (*c->hooks.command[HOOK_VALUE] != '\0' &&
+		topic_passes(c->hooks.value_keys, key.at, key.n));
+}
+
+/* Returns where a key's blob is noted, or NULL when out of memory. */
+static struct blob **place_of(struct content *c, uint32_t slot)
+{
+	const struct blob *const none[1] = { NULL };
+
+	c->by_slot.failed = false;
+	while (c->by_slot.len <= slot * sizeof none && !c->by_slot.failed)
+		buf_add(&c->by_slot, none, sizeof none);
+	return c->by_slot.failed
+		       ? NULL
+		       : (struct blob **)(void *)c->by_slot.data + slot;
+}
+
+/* Moves a key's reference to the content of its current record. A new record
+ * for old content has that verified, because its receipt must be true. */
+static void follow(struct content *c, uint32_t slot, const struct value *v,
+		   bool is_new)
+{
+	struct blob **place = place_of(c, slot), *b = NULL;
+	struct record r = value_record(v);
+	struct file_ref ref;
+
+	if (place == NULL)
+		return;
+	if (file_ref_parse(r.data.at, r.data.n, &ref))
+		b = catalog_add(c, &ref);
+	if (*place != NULL && --(*place)->keys == 0)
+		(*place)->drop_serial = v->serial;
+	*place = b;
+	if (b == NULL)
+		return;
+	b->keys++;
+	b->slot = slot;
+	b->drop_serial = 0;
+	b->retry_ms = 0;
+	b->kept |= is_kept(c->config, r.key);
+	b->suspect |= is_new && b->whole &&
+		      (b->holds == 0 || clock_ms() > b->stored_ms + TRUSTED_MS);
+	if (b->download != NULL)
+		search_succeeded(&b->download->search);
+}
+
+void catalog_lock(struct content *c) UNCHECKED
+{
+	struct key_filter files = key_filter_of(FILE_PREFIX ">");
+	uint64_t known;
+
+	mutex_lock(&c->mu);
+	known = c->config != NULL ? c->position : UINT64_MAX;
+	if (c->config != c->me->config) {
+		c->config = c->me->config;
+		c->position = 0;
+		for (struct blob *b = c->blobs; b != NULL; b = b->next)
+			b->kept = false;
+	}
+	for (bool more = true; more; hub_unlock_values(c->me->hub)) {
+		const struct value_table *t = hub_lock_values(c->me->hub);
+		int effort = SEARCH_EFFORT;
+		uint32_t slot;
+
+		if (c->position >= t->file_serial)
+			c->position = t->serial;
+		while ((slot = table_next_match(t, &c->position, &files,
+						&effort)) != INDEX_NONE)
+			follow(c, slot, table_at(t, slot), c->position > known);
+		c->complete = t->complete;
+		c->machines = t->machines;
+		more = c->position < t->serial;
+	}
+}
+
+/* --- room --- */
+
+static int check_room(const struct content *c, uint64_t bytes)
+{
+	if (bytes == 0)
+		return 0;
+	if (c->used + bytes > c->me->config->store.files_quota)
+		return EDQUOT;
+	return folder_has_room(c, c->promised + bytes) ? 0 : ENOSPC;
+}
+
+/* Unreferenced content is evicted only if the table is complete: its records
+ * may still be on their way. */
+int catalog_reserve(struct content *c, uint64_t bytes)
+{
+	int error = check_room(c, bytes);
+	bool leaving = false;
+
+	for (struct blob *b = c->blobs, *next; b != NULL && error != 0;
+	     b = next) {
+		next = b->next;
+		if (b->keys + b->holds > 0 || !b->on_disk)
+			continue;
+		leaving |= b->drop_serial != 0;
+		if (b->drop_serial == 0 && b->jobs == 0 && c->complete) {
+			catalog_remove(c, b, true);
+			error = check_room(c, bytes);
+		}
+	}
+	if (error != 0)
+		return leaving ? EAGAIN : error;
+	c->used += bytes;
+	c->promised += bytes;
+	return 0;
+}
+
+const char *content_error_text(int error)
+{
+	switch (error) {
+	case EDQUOT:
+		return "no room within [store] files_quota";
+	case ENOSPC:
+		return "no room on the disk of [peer] state_dir, where files "
+		       "leave a tenth free, or 1 GiB";
+	case EMSGSIZE:
+		return "the file is larger than [store] max_file";
+	default:
+		return strerror(error);
+	}
+}
+
+/* --- state --- */
+
+void content_wake(struct content *c)
+{
+	(void)!eventfd_write(c->wake_fd, 1);
+}
+
+void catalog_announce(struct content *c)
+{
+	cond_broadcast(&c->news);
+	content_wake(c);
+	c->owner.changed(c->owner.ctx);
+}
+
+void catalog_damaged(struct content *c, struct blob *b)
+{
+	struct content_path path = folder_path(c, &b->ref.id, WHOLE);
+
+	if (b->whole || !b->restart)
+		log_warn(c->me->log, "files", "%s is damaged; repairing it",
+			 path.s);
+	if (b->whole)
+		(void)rename(path.s, folder_path(c, &b->ref.id, PART).s);
+	b->whole = b->suspect = false;
+	b->restart = true;
+	catalog_announce(c);
+}
+
+void catalog_failed(struct content *c, struct blob *b, int error)
+{
+	if (error != b->error && !b->whole)
+		log_warn(c->me->log, "files", "cannot store %s: %s",
+			 folder_path(c, &b->ref.id, WHOLE).s,
+			 content_error_text(error));
+	b->error = error;
+	b->restart = true;
+	b->retry_ms = clock_ms() + ROOM_MS;
+	catalog_announce(c);
+}
+
+struct content_info catalog_describe(struct content *c, struct blob *b)
+{
+	struct content_info info = { FILE_UNKNOWN, .received = c->received };
+	const struct download *d = b != NULL ? b->download : NULL;
+	struct stat st;
+
+	if (b != NULL && b->whole &&
+	    (stat(folder_path(c, &b->ref.id, WHOLE).s, &st) != 0 ||
+	     (uint64_t)st.st_size != b->ref.size))
+		catalog_damaged(c, b);
+	if (b == NULL || b->keys == 0)
+		return info;
+	info.state = blob_is_wanted(b) ? FILE_FETCHING : FILE_SKIPPED;
+	if (b->whole) {
+		info.state = b->suspect ? FILE_FETCHING : FILE_WHOLE;
+		info.held = b->ref.size;
+	} else if (b->error != 0 && blob_is_wanted(b)) {
+		info.state = FILE_NO_ROOM;
+		info.error = b->error;
+	} else if (d != NULL) {
+		info.held = d->listed ? d->pieces.held : 0;
+		info.stalled_ms =
+			clock_ms() - MAX(d->search.progress_ms, d->turn_ms);
+	}
+	return info;
+}
+
+struct content_info content_state(struct content *c, const struct file_ref *r,
+				  enum content_need need)
+{
+	struct content_info info = { .state = FILE_SKIPPED };
+	struct blob *b;
+
+	if (c == NULL)
+		return info;
+	catalog_lock(c);
+	b = catalog_find(c, r);
+	if (b != NULL && need != CONTENT_LOOK) {
+		b->asked = true;
+		b->awaited_ms = clock_ms() + AWAITED_MS;
+	}
+	if (b != NULL && need == CONTENT_ASK && !b->whole) {
+		b->retry_ms = b->error = 0;
+		if (b->download != NULL)
+			b->download->search.due_ms = 0;
+		content_wake(c);
+	}
+	info = catalog_describe(c, b);
+	mutex_unlock(&c->mu);
+	return info;
+}
+
+bool content_is_erased(struct content *c, uint64_t serial)
+{
+	bool erased = true;
+
+	if (c == NULL)
+		return true;
+	catalog_lock(c);
+	for (const struct blob *b = c->blobs; b != NULL; b = b->next)
+		erased &= b->drop_serial == 0 || b->drop_serial > serial;
+	mutex_unlock(&c->mu);
+	return erased;
+}
+
+void content_tell(struct content *c, struct figures *f)
+{
+	/* clang-format off */
+	const struct figure all[] = {
+	GAUGE("files_bytes", "files_bytes", "Disk space taken by the content of files", c != NULL ? c->used : 0),
+	GAUGE("files_missing", "files_missing", "Files that this machine keeps, but does not have in full", c != NULL ? c->missing : 0),
+	COUNTER("files_received_bytes", "files_received_bytes", "Bytes of files received from other machines", c != NULL ? c->received : 0),
+	{ 0 }
+	};
+	/* clang-format on */
+
+	figures_add(f, all);
+}

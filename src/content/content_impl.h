@@ -1,0 +1,168 @@
+/* Shared by the files of this folder. Each calls only those after it:
+ * schedule.c (the thread), copies.c, fetch.c, serve.c, put.c, part.c, source.c,
+ * catalog.c and folder.c. Functions that return an int give 0 or an errno. */
+#ifndef CONTENT_CONTENT_IMPL_H
+#define CONTENT_CONTENT_IMPL_H
+
+#include "content/content.h"
+#include "core/transfer/pace.h"
+#include "core/transfer/search.h"
+#include "io/os/pool.h"
+#include "io/transport/talk.h"
+
+#define CATALOG_CHAINS 1024
+#define SYNC_BYTES (32U << 20)
+#define NEWS_MS 5000 /* a Get File with `wait` is answered within this time */
+#define ROOM_MS 5000 /* between attempts after a disk error */
+
+#define WHOLE ""
+#define PART ".part"
+#define LIST ".list"
+
+/* One connection to a source. */
+struct draw {
+	struct addr address;
+	struct waker waker;
+	bool answered;
+	int64_t since_ms; /* of its first byte; or 0 */
+};
+
+struct download {
+	struct pieces pieces; /* of the list, until `listed` */
+	struct digest *list;
+	struct digest *found; /* of the pieces that were on disk; or NULL */
+	bool listed;
+	uint64_t unsynced;
+	struct search search;
+	struct draw *draws[SOURCES_MAX];
+	int64_t round_ms; /* when the last round began */
+	int64_t turn_ms;  /* when it last had to wait for other files */
+};
+
+/* The content with one ID. All fields are under content.mu. */
+struct blob {
+	struct blob *prev, *next, *chain;
+	struct file_ref ref;
+	uint32_t slot;    /* in the table, of the latest key that named it */
+	unsigned keys;    /* that refer to it */
+	unsigned holds;   /* of writes in progress */
+	unsigned jobs;    /* that use it, its ref and its download */
+	uint64_t charged; /* against the quota */
+	uint64_t drop_serial; /* remove it once this is synced; 0: it stays */
+	bool on_disk, whole, kept, asked;
+	bool suspect; /* it is whole, but must be verified again */
+	bool restart; /* the download is void */
+	bool discard; /* and so is its part */
+	int error;
+	int64_t retry_ms, awaited_ms, stored_ms;
+	struct download *download;
+};
+
+struct content {
+	struct member *me;
+	struct content_owner owner;
+	char folder[CONFIG_TEXT_MAX + sizeof "/files"];
+	int wake_fd;
+	pthread_t thread;
+	struct pool *jobs;
+	atomic_bool closing;
+	atomic_uint served; /* connections */
+	_Atomic uint64_t used, missing, received;
+
+	struct mutex mu; /* content.mu, for the rest */
+	struct cond news;
+	struct blob *blobs, *chains[CATALOG_CHAINS];
+	struct buf by_slot; /* struct blob *, for each slot of the table */
+	const struct config *config; /* from which `kept` was derived */
+	uint64_t position;           /* in the table's changes */
+	uint64_t promised; /* room that is granted, but not yet taken */
+	size_t machines;
+	bool complete; /* the table is */
+	int64_t started_ms, linked_ms, stale_ms;
+	struct line_speed line;
+	struct rng rng;
+};
+
+static inline bool blob_is_wanted(const struct blob *b)
+{
+	return b->keys > 0 && (b->on_disk || b->kept || b->asked);
+}
+
+/* --- folder.c: state_dir/files --- */
+
+struct content_path {
+	char s[sizeof((struct content *)NULL)->folder + DIGEST_HEX + 8];
+};
+
+struct content_path folder_path(const struct content *c,
+				const struct digest *id, const char *suffix);
+/* Creates the folder if it is missing. */
+int folder_make(const struct content *c);
+int folder_sync(const struct content *c);
+/* Creates a file that the next start removes. Returns it, or -1 with errno. */
+int folder_temporary(const struct content *c, struct content_path *path);
+void folder_remove(const struct content *c, const struct digest *id);
+/* Tells whether so many more bytes leave the reserve free. */
+bool folder_has_room(const struct content *c, uint64_t bytes);
+/* These transfer exactly n bytes. A file that is too short gives EIO. */
+int folder_read(int fd, void *bytes, size_t n, uint64_t offset);
+int folder_write(int fd, const void *bytes, size_t n, uint64_t offset);
+/* Reads a piece into a buffer of PIECE_BYTES, and returns its digest, or zeros
+ * if it is unreadable. */
+struct digest folder_hash(int fd, uint64_t size, uint32_t piece, void *buffer);
+/* Reads and verifies the list. EIO: it is damaged. */
+int folder_load_list(const struct content *c, const struct file_ref *r,
+		     struct digest *list);
+int folder_save_list(const struct content *c, const struct file_ref *r,
+		     const struct digest *list);
+
+/* --- catalog.c: which content exists, and which is needed --- */
+
+void catalog_scan(struct content *c);
+/* Takes content.mu, and applies the changes of the table. */
+void catalog_lock(struct content *c) ACQUIRES(c->mu);
+/* Returns the blob with that ID and size, or NULL. */
+struct blob *catalog_find(const struct content *c, const struct file_ref *r);
+/* Finds or adds it. Returns NULL if its ID is in use with another size. */
+struct blob *catalog_add(struct content *c, const struct file_ref *r);
+void catalog_drop_download(struct blob *b);
+/* Frees a blob without jobs, and with `erase` removes its files. */
+void catalog_remove(struct content *c, struct blob *b, bool erase);
+/* Charges bytes to the quota, and promises their room on the disk. The caller
+ * takes them off c->promised. EAGAIN: a removal is about to make room. */
+int catalog_reserve(struct content *c, uint64_t bytes);
+struct content_info catalog_describe(struct content *c, struct blob *b);
+/* Wakes all that wait for a change of state. */
+void catalog_announce(struct content *c);
+/* Starts the repair of content that has failed verification. */
+void catalog_damaged(struct content *c, struct blob *b);
+/* Ends a download after a disk error, and plans the next attempt. */
+void catalog_failed(struct content *c, struct blob *b, int error);
+
+/* --- source.c: questions to another machine --- */
+
+/* Connects, and asks whether it serves files. *rtt_ms is the round trip. */
+enum err source_open(struct member *me, const struct addr *a, struct waker *w,
+		     struct talk *t, int64_t *rtt_ms);
+/* Sends Get File with the flags of `how`. The caller clears the answer. */
+enum err source_ask(struct talk *t, const struct file_ref *r,
+		    struct msg_file how, int64_t within_ms,
+		    struct message *answer);
+
+/* --- part.c: long work on the disk --- */
+
+/* Verifies a suspect blob, prepares its download, or completes that. */
+void part_work_locked(struct content *c, struct blob *b) NEEDS(c->mu);
+/* Goes on from a complete and correct list to the content. */
+int part_use_list(struct content *c, const struct file_ref *r,
+		  struct download *d);
+
+/* --- serve.c, fetch.c --- */
+
+/* Implements member.serve_files. */
+void serve_files(struct content *c, struct talk *t, const struct msg_file *m);
+/* Starts a connection in a free place of the download. */
+void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
+	NEEDS(c->mu);
+
+#endif

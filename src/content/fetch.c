@@ -1,0 +1,306 @@
+/* Draws the list and the pieces of one file from one source, on its own thread.
+ * core/transfer decides what to request, and how much. */
+#include "content/content_impl.h"
+
+#include "io/os/clock.h"
+#include "io/os/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#define REQUESTS_MAX 32 /* outstanding */
+
+struct fetch {
+	struct job job; /* must be first */
+	struct draw draw;
+	struct content *content;
+	struct blob *blob;
+	struct download *download;
+	unsigned place;
+	struct talk talk;
+	struct pace pace;
+	int fd; /* of the part */
+	int64_t timeout_ms;
+	int64_t asked_ms; /* the last frame to the source */
+	int64_t offer_ms; /* when it last had something to request */
+	enum file_state state;
+	bool has_list;
+	struct msg_part requests[REQUESTS_MAX];
+	unsigned sent, answered;
+	uint8_t offer[BITMAP_MAX];
+	uint8_t buffer[PIECE_BYTES];
+};
+
+/* Asks the source what it has. */
+static enum err refresh(struct fetch *f, bool wait)
+{
+	struct message reply;
+	struct bytes pieces;
+	enum err e = source_ask(&f->talk, &f->blob->ref,
+				(struct msg_file){ .wait = wait },
+				f->timeout_ms, &reply);
+
+	if (e != ERR_OK)
+		return e;
+	pieces = reply.file.pieces;
+	f->asked_ms = clock_ms();
+	f->state = reply.file.state;
+	f->has_list = f->state == FILE_WHOLE || pieces.n > 0;
+	mutex_lock(&f->content->mu);
+	memset(f->offer, f->state == FILE_WHOLE ? 0xff : 0, sizeof f->offer);
+	if (pieces.n > 0)
+		memcpy(f->offer, pieces.at, MIN(pieces.n, sizeof f->offer));
+	f->download->search.company |= f->state >= FILE_FETCHING;
+	if (!f->draw.answered)
+		content_wake(f->content);
+	f->draw.answered = true;
+	mutex_unlock(&f->content->mu);
+	message_clear(&reply);
+	return f->state == FILE_WHOLE || f->state == FILE_FETCHING
+		       ? ERR_OK
+		       : ERR_NOT_FOUND;
+}
+
+/* Claims an extent. If all that the source has is requested from others, an
+ * idle connection waits for what becomes of it. */
+static bool claim(struct fetch *f, uint32_t most, struct msg_part *out)
+{
+	static const uint8_t whole_list[] = { 0xff };
+	struct download *d = f->download;
+	struct content *c = f->content;
+	struct extent s = { 0 };
+	bool claimed;
+
+	mutex_lock(&c->mu);
+	do {
+		d->pieces.offers[f->place] =
+			!d->listed && f->has_list ? whole_list : f->offer;
+		claimed = pieces_claim(&d->pieces, f->place, most, &c->rng, &s);
+	} while (!claimed && f->sent == f->answered &&
+		 (f->state == FILE_WHOLE || (!d->listed && f->has_list)) &&
+		 !waker_stopped(&f->draw.waker) &&
+		 cond_wait_until(&c->news, &c->mu, f->asked_ms + NEWS_MS));
+	*out = (struct msg_part){ s.offset, s.length, !d->listed };
+	mutex_unlock(&c->mu);
+	return claimed;
+}
+
+/* Sends as many requests as the pace allows. */
+static enum err request(struct fetch *f)
+{
+	struct message m = { .type = MSG_GET_PART };
+	enum err e = ERR_OK;
+	uint32_t most;
+
+	while (e == ERR_OK && f->sent - f->answered < REQUESTS_MAX &&
+	       (most = pace_allowance(&f->pace, clock_ms())) > 0 &&
+	       claim(f, most, &m.part)) {
+		f->requests[f->sent++ % REQUESTS_MAX] = m.part;
+		f->asked_ms = clock_ms();
+		pace_request(&f->pace, f->asked_ms, m.part.length);
+		e = talk_send(&f->talk, &m, f->asked_ms + f->timeout_ms);
+	}
+	return e;
+}
+
+/* Checks the list once all of it is here. EBADMSG: it is wrong. */
+static int verify_list_locked(struct fetch *f, uint32_t index)
+{
+	struct download *d = f->download;
+	size_t n = file_list_size(f->blob->ref.size);
+
+	pieces_verify(&d->pieces, index, true);
+	if (d->pieces.verified < d->pieces.count)
+		return 0;
+	if (digest_equal(digest_of(d->list, n), f->blob->ref.id))
+		return part_use_list(f->content, &f->blob->ref, d);
+	return pieces_reset(&d->pieces, n) ? EBADMSG : ENOMEM;
+}
+
+/* Checks the piece that `last` has completed. EBADMSG: it is wrong. */
+static int verify_piece_locked(struct fetch *f, const struct msg_part *last)
+	NEEDS(f->content->mu)
+{
+	uint32_t index = (uint32_t)(last->offset / PIECE_BYTES);
+	struct download *d = f->download;
+	bool syncs = (d->unsynced += PIECE_BYTES) % SYNC_BYTES == 0, correct;
+	int error;
+
+	mutex_unlock(&f->content->mu);
+	correct = digest_equal(d->list[index],
+			       last->length == PIECE_BYTES
+				       ? digest_of(f->buffer, PIECE_BYTES)
+				       : folder_hash(f->fd, f->blob->ref.size,
+						     index, f->buffer));
+	error = syncs && fdatasync(f->fd) != 0 ? errno : 0;
+	mutex_lock(&f->content->mu);
+	f->blob->discard |= error != 0;
+	pieces_verify(&d->pieces, index, correct);
+	return error != 0 || correct ? error : EBADMSG;
+}
+
+static void count_locked(struct fetch *f, uint32_t bytes)
+{
+	struct content *c = f->content;
+	int64_t now_ms = f->offer_ms = clock_ms();
+	bool was_fast = line_is_fast(&c->line, now_ms);
+
+	c->received += bytes;
+	f->download->search.progress_ms = now_ms;
+	if (f->draw.since_ms == 0)
+		f->draw.since_ms = now_ms;
+	pace_deliver(&f->pace, now_ms, bytes);
+	line_speed_add(&c->line, now_ms, bytes);
+	if (!was_fast && line_is_fast(&c->line, now_ms))
+		content_wake(c);
+}
+
+/* Stores the bytes in the buffer. ERR_SYNTAX: they complete a wrong piece. */
+static enum err store(struct fetch *f, const struct msg_part *m)
+{
+	struct download *d = f->download;
+	int error = 0;
+
+	if (m->list)
+		memcpy((uint8_t *)d->list + m->offset, f->buffer, m->length);
+	else
+		error = folder_write(f->fd, f->buffer, m->length, m->offset);
+	mutex_lock(&f->content->mu);
+	count_locked(f, m->length);
+	if (error == 0 &&
+	    pieces_receive(&d->pieces,
+			   (struct extent){ m->offset, m->length })) {
+		error = m->list ? verify_list_locked(f, (uint32_t)(m->offset /
+								   PIECE_BYTES))
+				: verify_piece_locked(f, m);
+		cond_broadcast(&f->content->news);
+	}
+	if (error != 0 && error != EBADMSG)
+		catalog_failed(f->content, f->blob, error);
+	if (d->pieces.verified == d->pieces.count)
+		content_wake(f->content);
+	mutex_unlock(&f->content->mu);
+	if (error == 0)
+		return ERR_OK;
+	return error == EBADMSG ? ERR_SYNTAX : ERR_SYSTEM;
+}
+
+/* Receives the answer to the oldest request. Whole blocks of an interrupted
+ * answer are kept. */
+static enum err receive(struct fetch *f)
+{
+	struct msg_part asked = f->requests[f->answered++ % REQUESTS_MAX];
+	struct message m = { 0 };
+	enum err e = talk_recv(&f->talk, &m, clock_ms() + f->timeout_ms);
+	size_t got = 0;
+
+	if (e == ERR_OK &&
+	    (m.type != MSG_PART || m.part.length != asked.length))
+		e = ERR_SYNTAX;
+	message_clear(&m);
+	if (e == ERR_OK)
+		e = talk_recv_raw(&f->talk, f->buffer, asked.length, &got,
+				  f->timeout_ms);
+	if (e == ERR_OK)
+		return store(f, &asked);
+	asked.length = (uint32_t)(got - got % BLOCK_BYTES);
+	if (asked.length > 0)
+		(void)store(f, &asked);
+	return e;
+}
+
+/* Waits for new pieces at a source that is fetching too, unless it should give
+ * way to another one. */
+static enum err await_news(struct fetch *f)
+{
+	bool fast;
+
+	mutex_lock(&f->content->mu);
+	fast = line_is_fast(&f->content->line, clock_ms());
+	mutex_unlock(&f->content->mu);
+	if (clock_ms() >= f->offer_ms + NEWS_MS ||
+	    (!fast && f->draw.since_ms == 0))
+		return ERR_NOT_FOUND;
+	return refresh(f, true);
+}
+
+static enum err draw_all(struct fetch *f)
+{
+	int64_t rtt_ms = 0;
+	enum err e = source_open(f->content->me, &f->draw.address,
+				 &f->draw.waker, &f->talk, &rtt_ms);
+
+	if (e != ERR_OK)
+		return e;
+	f->pace = pace_of(rtt_ms);
+	e = refresh(f, false);
+	f->offer_ms = clock_ms();
+	while (e == ERR_OK) {
+		if (waker_stopped(&f->draw.waker) ||
+		    (clock_ms() < f->pace.resume_ms &&
+		     waker_sleep(&f->draw.waker, f->pace.resume_ms) ==
+			     ERR_STOPPED))
+			break;
+		/* After a failed request, answers may still be waiting. */
+		(void)request(f);
+		e = f->sent != f->answered ? receive(f) : await_news(f);
+	}
+	talk_close(&f->talk);
+	return e;
+}
+
+static void run(struct job *job, struct waker *w, bool stopped)
+{
+	struct fetch *f = (struct fetch *)job;
+	struct content *c = f->content;
+	enum err e = stopped ? ERR_STOPPED : draw_all(f);
+
+	(void)w;
+	if (e == ERR_SYNTAX)
+		log_event(c->me->log, LOG_WARN, KIND_WARNING, WAY_IN, "files",
+			  &f->draw.address, "wrong data for %s",
+			  file_ref_text(&f->blob->ref).s);
+	files_close(f->fd);
+	mutex_lock(&c->mu);
+	pieces_abandon(&f->download->pieces, f->place);
+	if (f->draw.since_ms != 0 && e != ERR_SYNTAX)
+		search_succeeded(&f->download->search);
+	f->download->draws[f->place] = NULL;
+	f->blob->jobs--;
+	cond_broadcast(&c->news);
+	content_wake(c);
+	mutex_unlock(&c->mu);
+	waker_destroy(&f->draw.waker);
+	free(f);
+}
+
+void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
+{
+	struct fetch *f = calloc(1, sizeof *f);
+
+	if (f == NULL)
+		return;
+	f->job.run = run;
+	f->draw.address = *a;
+	f->content = c;
+	f->blob = b;
+	f->download = b->download;
+	f->timeout_ms = c->me->config->liveness.timeout_ms;
+	while (f->download->draws[f->place] != NULL)
+		f->place++;
+	waker_init(&f->draw.waker);
+	f->fd = open(folder_path(c, &b->ref.id, PART).s, O_RDWR | O_CLOEXEC);
+	if (f->fd >= 0 && pool_submit(c->jobs, &f->job) == ERR_OK) {
+		f->download->draws[f->place] = &f->draw;
+		b->jobs++;
+		return;
+	}
+	if (f->fd < 0)
+		catalog_failed(c, b, errno);
+	files_close(f->fd);
+	waker_destroy(&f->draw.waker);
+	free(f);
+}

@@ -1,0 +1,136 @@
+/* The files in state_dir/files (docs/formats.md). */
+#include "content/content_impl.h"
+
+#include "io/os/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define RESERVE_SHARE 10
+#define RESERVE_MAX (UINT64_C(1) << 30)
+
+struct content_path folder_path(const struct content *c,
+				const struct digest *id, const char *suffix)
+{
+	struct content_path path;
+	char hex[DIGEST_HEX + 1];
+
+	digest_format(id, hex);
+	(void)snprintf(path.s, sizeof path.s, "%s/%s%s", c->folder, hex,
+		       suffix);
+	return path;
+}
+
+static int sync_directory(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int error = fd < 0 || fsync(fd) != 0 ? errno : 0;
+
+	files_close(fd);
+	return error;
+}
+
+int folder_make(const struct content *c)
+{
+	if (mkdir(c->folder, 0700) == 0)
+		return sync_directory(c->me->config->peer.state_dir);
+	return errno == EEXIST ? 0 : errno;
+}
+
+int folder_sync(const struct content *c)
+{
+	return sync_directory(c->folder);
+}
+
+int folder_temporary(const struct content *c, struct content_path *path)
+{
+	(void)snprintf(path->s, sizeof path->s, "%s/tmp-XXXXXX", c->folder);
+	return mkostemp(path->s, O_CLOEXEC);
+}
+
+void folder_remove(const struct content *c, const struct digest *id)
+{
+	(void)unlink(folder_path(c, id, LIST).s);
+	(void)unlink(folder_path(c, id, PART).s);
+	(void)unlink(folder_path(c, id, WHOLE).s);
+	(void)folder_sync(c);
+}
+
+bool folder_has_room(const struct content *c, uint64_t bytes)
+{
+	struct statvfs fs;
+	uint64_t share;
+
+	if (statvfs(c->folder, &fs) != 0 || fs.f_blocks == 0)
+		return true; /* a write will tell */
+	share = (uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_SHARE;
+	return bytes + MIN(share, RESERVE_MAX) <=
+	       (uint64_t)fs.f_bavail * fs.f_frsize;
+}
+
+int folder_read(int fd, void *bytes, size_t n, uint64_t offset)
+{
+	for (size_t done = 0; done < n;) {
+		ssize_t got = pread(fd, (char *)bytes + done, n - done,
+				    (off_t)(offset + done));
+
+		if (got <= 0)
+			return got < 0 ? errno : EIO;
+		done += (size_t)got;
+	}
+	return 0;
+}
+
+int folder_write(int fd, const void *bytes, size_t n, uint64_t offset)
+{
+	for (size_t done = 0; done < n;) {
+		ssize_t put = pwrite(fd, (const char *)bytes + done, n - done,
+				     (off_t)(offset + done));
+
+		if (put <= 0)
+			return put < 0 && errno != EDQUOT ? errno : ENOSPC;
+		done += (size_t)put;
+	}
+	return 0;
+}
+
+struct digest folder_hash(int fd, uint64_t size, uint32_t piece, void *buffer)
+{
+	uint32_t n = file_piece_size(size, piece);
+
+	if (folder_read(fd, buffer, n, (uint64_t)piece * PIECE_BYTES) != 0)
+		return (struct digest){ 0 };
+	return digest_of(buffer, n);
+}
+
+int folder_load_list(const struct content *c, const struct file_ref *r,
+		     struct digest *list)
+{
+	int fd = open(folder_path(c, &r->id, LIST).s, O_RDONLY | O_CLOEXEC);
+	size_t n = file_list_size(r->size);
+	int error = fd < 0 ? errno : folder_read(fd, list, n, 0);
+
+	files_close(fd);
+	if (error == 0 && !digest_equal(digest_of(list, n), r->id))
+		return EIO;
+	return error == ENOENT ? EIO : error;
+}
+
+/* The list is not synced, because it can be rebuilt or fetched again. */
+int folder_save_list(const struct content *c, const struct file_ref *r,
+		     const struct digest *list)
+{
+	int fd = open(folder_path(c, &r->id, LIST).s,
+		      O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	int error = fd < 0 ? errno
+			   : folder_write(fd, list, file_list_size(r->size), 0);
+
+	files_close(fd);
+	return error;
+}

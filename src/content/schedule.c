@@ -1,0 +1,388 @@
+/* The thread that removes unneeded content, and gives downloads their turns. */
+#include "content/content_impl.h"
+
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "member/hub_values.h"
+#include "wire/machine.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#define ACTIVE_MAX 4      /* files, including those that look for a source */
+#define FAST_FILES 2      /* that draw at once on a fast line */
+#define HEAD_START_MS 500 /* of a search, before the next file may start */
+#define INTERRUPT_MS 1000 /* a shorter download interrupts no other */
+#define STALE_MS 2000     /* between rounds of all files without a source */
+#define ORPHAN_MS 86400000
+#define SYNC_TICK_MS 5
+#define BUSY_TICK_MS 100
+#define IDLE_TICK_MS 1000
+
+/* One look at all blobs. */
+struct pass {
+	int64_t now_ms;
+	int wait_ms;
+	bool fast, new_link, freed;
+	struct neighbor neighbors[LINK_SLOTS];
+	size_t neighbor_count;
+	struct blob *first[ACTIVE_MAX + 1]; /* by precedence */
+	size_t count;
+	struct blob *stale; /* the one that has waited longest */
+};
+
+/* Ends the connections of a download, except for the first `kept`. */
+static void cancel(struct content *c, struct blob *b, unsigned kept)
+{
+	for (unsigned i = 0; i < SOURCES_MAX && b->download != NULL; i++) {
+		struct draw *d = b->download->draws[i];
+
+		if (d != NULL && kept > 0) {
+			kept--;
+		} else if (d != NULL && !waker_stopped(&d->waker)) {
+			waker_stop(&d->waker);
+			cond_broadcast(&c->news);
+		}
+	}
+}
+
+/* --- sources --- */
+
+/* Adds the writer, and a random sample of the other known machines. */
+static void add_machines(struct content *c, struct blob *b)
+{
+	struct key_filter filter = key_filter_of((char[]){ MACHINE_MARK, 0 });
+	const struct value_table *t = hub_lock_values(c->me->hub);
+	struct plain_text writer = value_record(table_at(t, b->slot)).writer;
+	struct addr v[1 + SEARCH_OTHERS] = { 0 };
+	uint64_t position = 0, seen = 0;
+	int effort = INT_MAX;
+	uint32_t slot;
+
+	(void)addr_parse(writer.at, writer.n, &v[0]); /* if it has no name */
+	while ((slot = table_next_match(t, &position, &filter, &effort)) !=
+	       INDEX_NONE) {
+		struct record r = value_record(table_at(t, slot));
+		uint64_t place = seen < SEARCH_OTHERS
+					 ? seen
+					 : rng_below(&c->rng, seen + 1);
+		struct member_record m;
+
+		if (!machine_next(&r.encoded, &m))
+			continue;
+		seen++;
+		if (r.key.n == writer.n + 1 &&
+		    memcmp(r.key.at + 1, writer.at, writer.n) == 0)
+			v[0] = m.id.addr;
+		if (place < SEARCH_OTHERS)
+			v[1 + place] = m.id.addr;
+	}
+	hub_unlock_values(c->me->hub);
+	for (size_t i = 0; i <= SEARCH_OTHERS; i++)
+		search_add(&b->download->search, &v[i]);
+}
+
+/* Tells whether the address is worth a connection in this stage of a round. */
+static bool is_new(struct content *c, const struct download *d,
+		   const struct pass *p, const struct addr *a)
+{
+	struct identity self = hub_self(c->me->hub);
+
+	for (unsigned i = 0; i < SOURCES_MAX; i++)
+		if (d->draws[i] != NULL && addr_equal(&d->draws[i]->address, a))
+			return false;
+	for (size_t i = 0; i < p->neighbor_count; i++)
+		if (addr_equal(&p->neighbors[i].id.addr, a))
+			return d->search.stage == SEARCH_NEIGHBORS;
+	return !addr_is_none(a) && !addr_equal(&self.addr, a);
+}
+
+/* Takes one step of the search. Returns whether another may follow. */
+static bool search_locked(struct content *c, struct blob *b,
+			  const struct pass *p) NEEDS(c->mu)
+{
+	struct download *d = b->download;
+	struct search_facts facts = { p->now_ms, .machines = c->machines,
+				      p->fast, p->now_ms < b->awaited_ms };
+	enum search_step step;
+	struct addr a;
+
+	for (unsigned i = 0; i < SOURCES_MAX; i++) {
+		facts.connections += d->draws[i] != NULL;
+		facts.unanswered +=
+			d->draws[i] != NULL && !d->draws[i]->answered;
+	}
+	step = search_next(&d->search, &facts, &c->rng, &a);
+	if (step == SEARCH_DIAL && is_new(c, d, p, &a))
+		fetch_start_locked(c, b, &a);
+	if (step == SEARCH_MACHINES)
+		add_machines(c, b);
+	if (step == SEARCH_NEIGHBORS) {
+		d->round_ms = p->now_ms;
+		for (size_t i = 0; i < p->neighbor_count; i++)
+			search_add(&d->search, &p->neighbors[i].id.addr);
+	}
+	return step != SEARCH_WAIT;
+}
+
+/* --- turns --- */
+
+/* Returns for how long a download has been receiving, or -1. */
+static int64_t drawing_ms(const struct download *d, int64_t now_ms)
+{
+	int64_t ms = -1;
+
+	for (unsigned i = 0; i < SOURCES_MAX && d != NULL; i++)
+		if (d->draws[i] != NULL && d->draws[i]->since_ms != 0 &&
+		    !waker_stopped(&d->draws[i]->waker))
+			ms = MAX(ms, now_ms - d->draws[i]->since_ms);
+	return ms;
+}
+
+/* Advances a download. Returns whether it occupies the line. */
+static bool advance_locked(struct content *c, struct blob *b,
+			   const struct pass *p) NEEDS(c->mu)
+{
+	struct download *d = b->download;
+	int64_t ms = drawing_ms(d, p->now_ms);
+
+	if (d == NULL || (d->listed && d->pieces.verified == d->pieces.count)) {
+		cancel(c, b, 0);
+		if (b->jobs == 0)
+			part_work_locked(c, b);
+		return false;
+	}
+	if (!p->fast)
+		cancel(c, b, search_wants_change(&d->search, ms) ? 0 : 1);
+	while (search_locked(c, b, p))
+		;
+	return ms >= 0 ||
+	       (b->jobs > 0 && p->now_ms < d->round_ms + HEAD_START_MS);
+}
+
+/* Notes that a download has to wait for others, and may interrupt it. */
+static void defer(struct content *c, struct blob *b, int64_t now_ms,
+		  bool interrupts)
+{
+	if (interrupts)
+		cancel(c, b, 0);
+	if (b->download != NULL && !search_is_stale(&b->download->search))
+		b->download->turn_ms = now_ms;
+}
+
+/* Awaited files go first, and then the smallest. */
+static bool precedes(const struct blob *a, const struct blob *b, int64_t now_ms)
+{
+	if ((now_ms < a->awaited_ms) != (now_ms < b->awaited_ms))
+		return now_ms < a->awaited_ms;
+	return a->ref.size < b->ref.size;
+}
+
+static void rank(struct content *c, struct pass *p, struct blob *b)
+{
+	size_t i = p->count;
+
+	for (; i > 0 && precedes(b, p->first[i - 1], p->now_ms); i--)
+		p->first[i] = p->first[i - 1];
+	p->first[i] = b;
+	if (p->count < ACTIVE_MAX)
+		p->count++;
+	else
+		defer(c, p->first[ACTIVE_MAX], p->now_ms, true);
+}
+
+/* Ranks a wanted blob if there is work for it now. Files that have long been
+ * without a source take turns, because there may be thousands. */
+static void consider(struct content *c, struct pass *p, struct blob *b)
+{
+	struct download *d = b->download;
+	bool rests =
+		d != NULL && b->jobs == 0 && d->search.stage == SEARCH_WAIT;
+	int64_t due_ms;
+
+	if (d != NULL && p->new_link)
+		d->search.due_ms = 0;
+	due_ms = rests ? d->search.due_ms : b->retry_ms;
+	if (p->now_ms < due_ms)
+		p->wait_ms = clock_sooner(p->wait_ms, clock_left(due_ms));
+	else if (!rests || !search_is_stale(&d->search) ||
+		 p->now_ms < b->awaited_ms)
+		rank(c, p, b);
+	else if (p->stale == NULL || d->round_ms < p->stale->download->round_ms)
+		p->stale = b;
+}
+
+static void give_turns_locked(struct content *c, struct pass *p) NEEDS(c->mu)
+{
+	unsigned limit = p->fast ? FAST_FILES : 1, occupied = 0, lasting = 0;
+
+	if (p->stale != NULL && p->now_ms >= c->stale_ms) {
+		c->stale_ms = p->now_ms + STALE_MS;
+		rank(c, p, p->stale);
+	}
+	for (size_t i = 0; i < p->count; i++) {
+		struct blob *b = p->first[i];
+
+		if (occupied < limit || b->download == NULL)
+			occupied += advance_locked(c, b, p);
+		else
+			defer(c, b, p->now_ms, lasting >= limit);
+		lasting += drawing_ms(b->download, p->now_ms) >= INTERRUPT_MS;
+		p->wait_ms = clock_sooner(p->wait_ms, BUSY_TICK_MS);
+	}
+}
+
+/* --- removal --- */
+
+/* Clears away a download that has ended or is void. */
+static void clear_download(struct content *c, struct blob *b)
+{
+	if (b->whole) {
+		(void)unlink(folder_path(c, &b->ref.id, PART).s);
+	} else if (b->discard) {
+		folder_remove(c, &b->ref.id);
+		c->used -= b->charged;
+		b->charged = 0;
+	}
+	catalog_drop_download(b);
+	b->restart = b->discard = false;
+}
+
+/* Removes an unreferenced blob once no crash can bring its record back. */
+static void expire(struct content *c, struct pass *p, struct blob *b)
+{
+	bool due =
+		b->drop_serial != 0
+			? c->owner.sync(c->owner.ctx,
+					MIN(b->drop_serial, c->position))
+			: c->complete && p->now_ms > c->started_ms + ORPHAN_MS;
+
+	if (due && b->jobs == 0) {
+		catalog_remove(c, b, true);
+		p->freed = true;
+	} else if (b->drop_serial != 0) {
+		p->wait_ms = clock_sooner(p->wait_ms, SYNC_TICK_MS);
+	}
+}
+
+/* --- the thread --- */
+
+/* Looks at every blob. Returns the time until the next pass. */
+static int pass_locked(struct content *c) NEEDS(c->mu)
+{
+	struct pass p = { clock_ms(), .wait_ms = IDLE_TICK_MS };
+	uint64_t missing = 0;
+
+	p.fast = line_is_fast(&c->line, p.now_ms);
+	p.neighbor_count = hub_neighbors(c->me->hub, p.neighbors);
+	for (size_t i = 0; i < p.neighbor_count; i++) {
+		p.new_link |= p.neighbors[i].since_ms > c->linked_ms;
+		c->linked_ms = MAX(c->linked_ms, p.neighbors[i].since_ms);
+	}
+	for (struct blob *b = c->blobs, *next; b != NULL; b = next) {
+		next = b->next;
+		missing += blob_is_wanted(b) && !b->whole;
+		if (b->restart || b->keys == 0)
+			cancel(c, b, 0);
+		if (b->restart && b->jobs == 0)
+			clear_download(c, b);
+		if (b->keys + b->holds == 0)
+			expire(c, &p, b);
+		else if (blob_is_wanted(b) && !b->restart &&
+			 (!b->whole || b->suspect))
+			consider(c, &p, b);
+	}
+	c->missing = missing;
+	give_turns_locked(c, &p);
+	for (struct blob *b = c->blobs; b != NULL && p.freed; b = b->next)
+		b->retry_ms = 0;
+	if (p.freed)
+		catalog_announce(c);
+	return p.wait_ms;
+}
+
+static void *run(void *arg)
+{
+	struct content *c = arg;
+	struct pollfd wake = { c->wake_fd, POLLIN, 0 };
+	eventfd_t times;
+
+	while (!c->closing) {
+		int wait_ms;
+
+		catalog_lock(c);
+		wait_ms = pass_locked(c);
+		mutex_unlock(&c->mu);
+		if (poll(&wake, 1, wait_ms) > 0)
+			(void)!eventfd_read(c->wake_fd, &times);
+	}
+	return NULL;
+}
+
+static void content_free(struct content *c)
+{
+	mutex_lock(&c->mu);
+	for (struct blob *b = c->blobs; b != NULL; b = b->next)
+		cancel(c, b, 0);
+	mutex_unlock(&c->mu);
+	if (c->jobs != NULL) {
+		pool_stop(c->jobs);
+		pool_join(c->jobs);
+	}
+	while (c->blobs != NULL)
+		catalog_remove(c, c->blobs, false);
+	buf_free(&c->by_slot);
+	files_close(c->wake_fd);
+	cond_destroy(&c->news);
+	mutex_destroy(&c->mu);
+	free(c);
+}
+
+enum err content_start(struct member *me, const struct content_owner *owner)
+{
+	struct content *c = calloc(1, sizeof *c);
+	enum err e;
+
+	if (c == NULL)
+		return ERR_NOMEM;
+	c->me = me;
+	c->owner = *owner;
+	c->started_ms = clock_ms();
+	(void)snprintf(c->folder, sizeof c->folder, "%s/files",
+		       me->config->peer.state_dir);
+	crypto_random(&c->rng, sizeof c->rng);
+	mutex_init(&c->mu);
+	cond_init(&c->news);
+	catalog_scan(c);
+	catalog_lock(c); /* before the neighbors replace restored records */
+	mutex_unlock(&c->mu);
+	c->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	e = c->wake_fd >= 0 ? pool_start(&c->jobs, "file-work", SIZE_MAX, 0)
+			    : ERR_SYSTEM;
+	if (e == ERR_OK)
+		e = thread_start(&c->thread, run, c, "files");
+	if (e != ERR_OK) {
+		content_free(c);
+		return e;
+	}
+	me->content = c;
+	me->serve_files = serve_files;
+	return ERR_OK;
+}
+
+void content_end(struct member *me)
+{
+	struct content *c = me->content;
+
+	if (c == NULL)
+		return;
+	c->closing = true;
+	content_wake(c);
+	thread_join(c->thread);
+	me->content = NULL;
+	content_free(c);
+}

@@ -1,0 +1,73 @@
+#include "core/transfer/pace.h"
+
+#include <sys/param.h>
+
+#define PERIOD_MS 500 /* plus two round trips */
+#define PERIOD_MAX_MS 2500
+#define WINDOW_MAX (4U << 20)
+#define REQUESTS_PER_WINDOW 4
+#define PAUSE_FACTOR 4
+#define PAUSE_MAX_MS 5000
+#define FAST_BYTES 65536 /* in a second */
+#define FAST_MS 3000
+
+/* Adds bytes, and returns those of the period that ends now. */
+static uint64_t meter_add(struct meter *m, int64_t now_ms, uint32_t bytes)
+{
+	int64_t slot = now_ms / m->slot_ms;
+	uint64_t sum = 0;
+
+	m->latest = MAX(m->latest, slot - METER_SLOTS);
+	while (m->latest < slot)
+		m->bytes[++m->latest % METER_SLOTS] = 0;
+	m->bytes[slot % METER_SLOTS] += bytes;
+	for (size_t i = 0; i < METER_SLOTS; i++)
+		sum += m->bytes[i];
+	return sum;
+}
+
+struct pace pace_of(int64_t rtt_ms)
+{
+	int64_t period_ms = MIN(PERIOD_MS + 2 * rtt_ms, PERIOD_MAX_MS);
+
+	return (struct pace){ .delivered.slot_ms =
+				      howmany(period_ms, METER_SLOTS) };
+}
+
+uint32_t pace_allowance(struct pace *p, int64_t now_ms)
+{
+	uint64_t window = meter_add(&p->delivered, now_ms, 0), size;
+
+	window = MIN(MAX(window, BLOCK_BYTES), WINDOW_MAX);
+	size = window / REQUESTS_PER_WINDOW / BLOCK_BYTES * BLOCK_BYTES;
+	size = MIN(MAX(size, BLOCK_BYTES), PIECE_BYTES);
+	return now_ms >= p->resume_ms && p->outstanding + size <= window
+		       ? (uint32_t)size
+		       : 0;
+}
+
+void pace_request(struct pace *p, int64_t now_ms, uint32_t bytes)
+{
+	p->alone_ms = p->outstanding == 0 ? now_ms : -1;
+	p->outstanding += bytes;
+}
+
+/* Even the smallest window may be too much if other traffic fills the line. */
+void pace_deliver(struct pace *p, int64_t now_ms, uint32_t bytes)
+{
+	int64_t excess_ms =
+		now_ms - p->alone_ms - p->delivered.slot_ms * METER_SLOTS;
+
+	(void)meter_add(&p->delivered, now_ms, bytes);
+	p->outstanding -= bytes;
+	if (p->alone_ms >= 0 && bytes <= BLOCK_BYTES && excess_ms > 0)
+		p->resume_ms =
+			now_ms + MIN(PAUSE_FACTOR * excess_ms, PAUSE_MAX_MS);
+}
+
+void line_speed_add(struct line_speed *l, int64_t now_ms, uint32_t bytes)
+{
+	l->received.slot_ms = 1000 / METER_SLOTS;
+	if (meter_add(&l->received, now_ms, bytes) >= FAST_BYTES)
+		l->fast_until_ms = now_ms + FAST_MS;
+}

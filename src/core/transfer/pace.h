@@ -1,0 +1,43 @@
+/* Limits downloads so that they fill a line, but not its queue: pings and
+ * values must still get through (R29). Pure. */
+#ifndef CORE_PACE_H
+#define CORE_PACE_H
+
+#include "core/transfer/pieces.h"
+
+#define METER_SLOTS 16
+
+/* Counts the bytes of a recent period. */
+struct meter {
+	int64_t slot_ms, latest; /* the length and number of a slot */
+	uint64_t bytes[METER_SLOTS];
+};
+
+/* The requests of one connection. */
+struct pace {
+	struct meter delivered;
+	uint64_t outstanding;
+	int64_t alone_ms;  /* when the only outstanding request left; or -1 */
+	int64_t resume_ms; /* no request before this time */
+};
+
+struct pace pace_of(int64_t rtt_ms);
+/* Returns the size of the request that may be sent now, or 0. */
+uint32_t pace_allowance(struct pace *p, int64_t now_ms);
+void pace_request(struct pace *p, int64_t now_ms, uint32_t bytes);
+void pace_deliver(struct pace *p, int64_t now_ms, uint32_t bytes);
+
+/* Whether a machine's line can take several sources. Zero-initialize it. */
+struct line_speed {
+	struct meter received;
+	int64_t fast_until_ms;
+};
+
+void line_speed_add(struct line_speed *l, int64_t now_ms, uint32_t bytes);
+
+static inline bool line_is_fast(const struct line_speed *l, int64_t now_ms)
+{
+	return now_ms < l->fast_until_ms;
+}
+
+#endif
