@@ -141,6 +141,25 @@ int seedpeer_list(seedpeer *p, const char *patterns,
  * even with "receive" set to "no". Once for a handle. */
 int seedpeer_follow(seedpeer *p, const char *patterns);
 
+/* --- files, since 0.6.0: values whose key begins with "file~" --- */
+
+/* Copying is local, and transferring is between machines. */
+enum { SEEDPEER_COPYING = 1, SEEDPEER_TRANSFERRING };
+/* Runs on the caller's thread, at least once a second. An unknown total is 0. A
+ * nonzero result cancels the call with -ECANCELED. */
+typedef int seedpeer_progress(void *ctx, int stage, uint64_t done,
+			      uint64_t total);
+
+/* Stores the rest of fd, which may be a pipe and stays open. f may be NULL. */
+int seedpeer_put_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,
+		    void *ctx);
+/* Writes the content to fd, once all of it is here and verified. */
+int seedpeer_get_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,
+		    void *ctx);
+/* Waits until the content is on this machine. */
+int seedpeer_fetch(seedpeer *p, const char *key, seedpeer_progress *f,
+		   void *ctx);
+
 /* --- for event loops, since 0.3.0 --- */
 
 typedef struct seedpeer_task seedpeer_task;

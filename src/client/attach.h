@@ -18,6 +18,9 @@ struct attach {
 	int64_t since_ms;
 	bool hasty;  /* use a short timeout, in case the daemon hangs */
 	int stop_fd; /* ends all waits when it becomes readable */
+	/* Optional. Is called often during a wait, which ends if it fails. */
+	bool (*tick)(void *ctx);
+	void *tick_ctx;
 	/* Results: */
 	struct framed conn;
 	struct identity daemon;
@@ -25,6 +28,7 @@ struct attach {
 	bool takes_pings; /* since 0.3.0 */
 	bool takes_ttl;   /* since 0.4.0 */
 	bool takes_repeats; /* since 0.5.0 */
+	bool takes_files;   /* since 0.6.0 */
 	bool has_neighbor;
 	bool denied;      /* a daemon's socket is closed to this user */
 	bool limited;     /* the connection is to the socket for readers */
@@ -44,6 +48,9 @@ char *attach_locate(const struct profile *o, struct buf *why);
 /* Does what attach_daemon does, over a connection to a member in this process,
  * which it takes over. */
 bool attach_member(struct attach *a, int fd);
+/* Waits for those events on fd, or for input on the connection. Returns 1 if
+ * only fd is ready, 0 for input, and -1 at the deadline or the stop. */
+int attach_wait(struct attach *a, int fd, short events, int64_t deadline_ms);
 /* Writes what is queued and waits for the next frame. Returns false at the
  * deadline, at the stop, and at the end of the connection. */
 bool attach_next(struct attach *a, struct frame *f, int64_t deadline_ms);

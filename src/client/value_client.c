@@ -1,14 +1,17 @@
 #include "client/value_client.h"
 
+#include "core/file_verdict.h"
 #include "core/key_filter.h"
 #include "core/value_table.h"
 #include "delivery/value_format.h"
 #include "io/os/clock.h"
 #include "io/os/user.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define NOT_WRITTEN "not written: "
 #define RETRY_MS 20
@@ -18,7 +21,10 @@
 struct value_client {
 	struct profile profile;
 	struct attach link;
-	bool allows_limited, denied;
+	bool allows_limited;
+	int error;
+	int64_t deadline_ms; /* of the call; the progress of a file moves it */
+	uint64_t *tracked;
 	bool probing;                     /* a list ends at its first value */
 	void (*waiting)(const void *ctx); /* NULL once it has been called */
 	const void *ctx;
@@ -31,7 +37,8 @@ struct value_client {
 static bool is_stopped(const struct value_client *c, int wait_ms)
 {
 	return poll(&(struct pollfd){ c->link.stop_fd, POLLIN, 0 }, 1,
-		    wait_ms) > 0;
+		    wait_ms) > 0 ||
+	       (c->link.tick != NULL && !c->link.tick(c->link.tick_ctx));
 }
 
 static enum offer find_daemon(struct value_client *c, enum value_action action,
@@ -77,17 +84,28 @@ static struct value_result attach(struct value_client *c,
 	return r;
 }
 
+/* Notes the progress of a file, and returns whether to read on. */
+static bool track(struct value_client *c, const struct msg_value_reply *m)
+{
+	c->tracked[0] = m->held;
+	c->tracked[1] = m->size;
+	return file_keeps_waiting(m, clock_ms(), c->profile.wait_ms,
+				  &c->deadline_ms);
+}
+
 /* Reads replies up to one without `more`. Returns false, and closes the
  * connection, if that does not come. */
-static bool read_replies(struct value_client *c, int64_t deadline_ms,
-			 struct buf *out, struct value_result *r)
+static bool read_replies(struct value_client *c, struct buf *out,
+			 struct value_result *r)
 {
+	int64_t deadline_ms = c->deadline_ms;
 	const struct msg_value_reply *m;
 	struct frame f;
 
 	for (bool more = true; more;
-	     deadline_ms = clock_ms() + REPLY_MS + c->profile.wait_ms) {
-		if (!attach_next(&c->link, &f, deadline_ms)) {
+	     deadline_ms = c->tracked ? MAX(c->deadline_ms, clock_ms())
+				      : clock_ms() + c->profile.wait_ms) {
+		if (!attach_next(&c->link, &f, deadline_ms + REPLY_MS)) {
 			framed_close(&c->link.conn);
 			return false;
 		}
@@ -99,7 +117,7 @@ static bool read_replies(struct value_client *c, int64_t deadline_ms,
 			r->unsaved = m->unsaved;
 			r->stale = m->stale;
 			r->clock_off = m->clock_off;
-			more = m->more;
+			more = c->tracked != NULL ? track(c, m) : m->more;
 			buf_add(out, m->records.at, m->records.n);
 		}
 		message_clear(&f.m);
@@ -129,6 +147,17 @@ static struct value_result explain_write(struct value_result r, bool in_doubt)
 	return value_failure(r.status, NOT_WRITTEN "%s", r.reason);
 }
 
+static bool names_file(const struct msg_value_request *q)
+{
+	struct bytes rest = q->data;
+
+	for (struct record r;
+	     q->action == VALUE_IMPORT && record_next(&rest, &r);)
+		if (is_file_key(r.key))
+			return true;
+	return q->keys.n > 0 && memchr(q->keys.at, '~', q->keys.n) != NULL;
+}
+
 /* Sends a request, and repeats it if the answer is lost. A repeated write
  * carries the time of its first attempt, so that it cannot overwrite a write
  * that came after that attempt (R25). */
@@ -136,30 +165,40 @@ static struct value_result call(struct value_client *c,
 				struct msg_value_request q, int64_t wait_ms,
 				struct buf *out)
 {
-	int64_t deadline_ms = clock_ms() + wait_ms;
 	bool writes = q.action >= VALUE_PUT;
 	struct value_result r;
 
+	c->deadline_ms = clock_ms() + wait_ms;
+	c->error = 0;
 	c->link.hasty = q.action == VALUE_MACHINES && wait_ms == 0;
-	while ((r = attach(c, q.action, deadline_ms)).status == VALUE_OK) {
+	while ((r = attach(c, q.action, c->deadline_ms)).status == VALUE_OK) {
 		bool sent;
 
+		if (!c->link.takes_files && names_file(&q)) {
+			r = value_failure(VALUE_FAILED,
+					  "the local daemon is too old for "
+					  "files; upgrade and restart it");
+			c->error = ENOTSUP;
+			framed_close(&c->link.conn);
+			break;
+		}
 		r = value_failure(VALUE_FAILED, "the daemon does not answer");
 		if (q.repeated && !c->link.takes_repeats)
 			break;
 		if (writes && !q.repeated && clock_wall_ms() > 0)
 			q.time = (uint64_t)clock_wall_ms();
-		q.wait_ms = (uint64_t)clock_left(deadline_ms);
+		if (q.action != VALUE_AWAIT_COPY || q.wait_ms == 0)
+			q.wait_ms = (uint64_t)clock_left(c->deadline_ms);
 		framed_say(&c->link.conn,
 			   &(struct message){ .type = MSG_VALUE_REQUEST,
 					      .value_request = q });
 		sent = !c->link.conn.deaf;
 		buf_reset(out);
-		if (read_replies(c, deadline_ms + REPLY_MS, out, &r))
+		if (read_replies(c, out, &r))
 			break;
 		q.repeated |= sent && writes;
 		r = value_failure(VALUE_FAILED, "the daemon does not answer");
-		if (clock_ms() >= deadline_ms + REPLY_MS ||
+		if (clock_ms() >= c->deadline_ms + REPLY_MS ||
 		    is_stopped(c, RETRY_MS))
 			break;
 	}
@@ -168,10 +207,11 @@ static struct value_result call(struct value_client *c,
 		r = value_failure(VALUE_INVALID,
 				  "the local daemon is too old for a pattern "
 				  "with > inside a word");
-	c->denied = c->link.limited && r.status == VALUE_REFUSED;
 	/* VALUE_REFUSED would have the exit status of a miss. */
-	if (c->denied)
+	if (c->link.limited && r.status == VALUE_REFUSED) {
 		r.status = VALUE_FAILED;
+		c->error = EACCES;
+	}
 	if (c->link.limited && q.action != VALUE_FOLLOW)
 		framed_close(&c->link.conn); /* it serves one request */
 	return writes ? explain_write(r, q.repeated || out->failed) : r;
@@ -194,6 +234,26 @@ struct value_result value_client_call(struct value_client *c,
 		       ? r
 		       : call(c, q, hasty ? WRITE_WAIT_MS : c->profile.wait_ms,
 			      out);
+}
+
+struct attach *value_client_link(struct value_client *c)
+{
+	return &c->link;
+}
+
+void value_client_track(struct value_client *c, uint64_t *bytes)
+{
+	c->tracked = bytes;
+}
+
+struct value_result value_client_await(struct value_client *c, struct buf *out)
+{
+	struct value_result r =
+		value_failure(VALUE_FAILED, "the daemon does not answer");
+
+	c->deadline_ms = clock_ms() + c->profile.wait_ms;
+	(void)read_replies(c, out, &r);
+	return r;
 }
 
 bool value_client_probe(struct value_client *c, const char *pattern,
@@ -346,9 +406,9 @@ void value_client_on_wait(struct value_client *c,
 	c->ctx = ctx;
 }
 
-bool value_client_was_denied(const struct value_client *c)
+int value_client_error(const struct value_client *c)
 {
-	return c->denied;
+	return c->error;
 }
 
 void value_client_free(struct value_client *c)

@@ -22,14 +22,23 @@ void value_client_allow_limited(struct value_client *c);
  * running. Accepts NULL for c. */
 void value_client_on_wait(struct value_client *c,
 			  void (*waiting)(const void *ctx), const void *ctx);
-/* Returns whether the last call failed because its key is not readable. */
-bool value_client_was_denied(const struct value_client *c);
+/* Returns why the last call failed, where its status does not tell: EACCES if
+ * its key is not readable, ENOTSUP if the daemon is too old for files, or 0. */
+int value_client_error(const struct value_client *c);
 
 /* Sends a request, and waits for the daemon and its answer for the profile's
  * wait_ms, not the request's. Puts the records into `out`, as values_read. */
 struct value_result value_client_call(struct value_client *c,
 				      struct msg_value_request q,
 				      struct buf *out);
+
+/* Returns the connection. If it is closed, the next call opens it again. */
+struct attach *value_client_link(struct value_client *c);
+/* Makes later calls count only time without progress, and store `held` and
+ * `size` of their replies in bytes[0] and bytes[1]. NULL ends that. */
+void value_client_track(struct value_client *c, uint64_t *bytes);
+/* Waits for another answer to the last request. */
+struct value_result value_client_await(struct value_client *c, struct buf *out);
 
 /* Asks whether the key of any value matches, and stops reading at the first.
  * Returns false if the request failed. */

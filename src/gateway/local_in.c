@@ -77,6 +77,7 @@ static void on_follow(struct host *h, struct guest *g,
 		.require_signed = c->security.require_signed,
 		.ttl = true,
 		.repeats = true,
+		.files = true,
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {

@@ -1,6 +1,7 @@
 #include "gateway/value_clients.h"
 
 #include "gateway/descriptors.h"
+#include "gateway/file_requests.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
 #include "io/os/user.h"
@@ -12,35 +13,16 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
-#include <sys/socket.h>
 
 #define PLACES_MAX 512  /* each: followers, kept connections, all others */
-#define REQUEST_MS 5000 /* idle timeout of a connection without a place */
 /* A limited client makes one request for each connection. */
 #define LIMITED_FOLLOWERS 64
 #define LIMITED_THREADS (LIMITED_FOLLOWERS + 16)
 #define LIMITED_FRAME_MAX 32768
 
-struct session {
-	struct job job; /* must be first */
-	struct member *me;
-	struct value_clients *all;
-	atomic_size_t *place; /* the counter it is in; NULL: not kept */
-	struct framed conn;
-	struct value_watch watch;
-	int wake_fd;
-	int64_t came_ms;
-	bool greeted, ended;
-};
-
-static bool is_limited(const struct session *s)
-{
-	return s->all->readable != NULL;
-}
-
 static size_t places(const struct session *s, bool follows)
 {
-	return !is_limited(s) ? PLACES_MAX : follows ? LIMITED_FOLLOWERS : 0;
+	return !s->limited ? PLACES_MAX : follows ? LIMITED_FOLLOWERS : 0;
 }
 
 static bool is_within(const struct session *s, enum descriptor_share share)
@@ -71,71 +53,6 @@ static bool take_place(struct session *s, bool follows)
 	return s->place != NULL;
 }
 
-/* Sets the watch before the caller looks, so that it misses no change. */
-static bool keeps_waiting(struct session *s)
-{
-	if (!s->ended)
-		values_watch(s->me->values, &s->watch);
-	return !s->ended;
-}
-
-/* Waits for a change or the timeout. A waiting client sends nothing, so any
- * input ends the session. */
-static void wait_for_change(struct session *s, int timeout_ms)
-{
-	struct pollfd fds[2] = { { s->conn.fd, POLLIN, 0 },
-				 { s->wake_fd, POLLIN, 0 } };
-	eventfd_t times;
-
-	(void)poll(fds, 2, timeout_ms);
-	s->ended |= fds[0].revents != 0;
-	if (fds[1].revents != 0)
-		(void)!eventfd_read(s->wake_fd, &times);
-}
-
-static void flush(struct session *s)
-{
-	struct framed *conn = &s->conn;
-
-	while (conn->out.len > 0 && !conn->out.failed) {
-		if (poll(&(struct pollfd){ conn->fd, POLLOUT, 0 }, 1,
-			 is_limited(s) && !s->place ? REQUEST_MS : -1) == 0)
-			conn->out.failed = true;
-		framed_flush(conn);
-	}
-	s->ended |= conn->deaf || conn->out.failed;
-}
-
-static void reply(struct session *s, const struct value_result *r,
-		  struct buf *records, bool more)
-{
-	struct message m = { .type = MSG_VALUE_REPLY,
-			     .value_reply = { .status = r->status,
-					      .queued = r->queued,
-					      .unsaved = r->unsaved,
-					      .stale = r->stale,
-					      .clock_off = r->clock_off,
-					      .more = more } };
-
-	/* The usual reason could name a machine. */
-	if (is_limited(s) && r->status == VALUE_UNKNOWN)
-		m.value_reply.reason =
-			text_of("the daemon's table of values is incomplete");
-	else if (*r->reason != '\0')
-		m.value_reply.reason = text_of(r->reason);
-	if (records->len > 0)
-		m.value_reply.records = bytes_of(records);
-	/* This is the last reply. The client's next request then fails to be
-	 * sent, so the client knows that it was not executed. */
-	if (s->place == NULL)
-		(void)shutdown(s->conn.fd, SHUT_RD);
-	s->ended |= records->failed;
-	if (!s->ended)
-		framed_say(&s->conn, &m);
-	buf_reset(records);
-	flush(s);
-}
-
 /* Removes the watch, and gives it that filter and position, or none. */
 static void reset_watch(struct session *s, const struct key_filter *filter,
 			uint64_t *position)
@@ -151,9 +68,9 @@ static void reset_watch(struct session *s, const struct key_filter *filter,
 static struct key_filter filter_for(const struct session *s, const char *keys)
 {
 	struct key_filter f =
-		key_filter_of(is_limited(s) ? s->all->readable : keys);
+		key_filter_of(s->limited ? s->all->readable : keys);
 
-	f.also = is_limited(s) ? keys : NULL;
+	f.also = s->limited ? keys : NULL;
 	return f;
 }
 
@@ -166,12 +83,12 @@ static void send_records(struct session *s, const struct value_call *c,
 	uint64_t position = 0;
 	bool warned = false;
 
-	if (is_limited(s) && !topic_filter_overlaps(c->keys, s->all->readable))
+	if (s->limited && !topic_filter_overlaps(c->keys, s->all->readable))
 		result = value_failure(result.status,
 				       "a pattern matches no key that this user "
 				       "may read; see [control] readable_keys");
 	reset_watch(s, &filter, &position);
-	for (bool listed = false; (follows || !listed) && keeps_waiting(s);) {
+	for (bool listed = false; (follows || !listed) && session_watch(s);) {
 		bool more =
 			values_select(c->values, &position, &filter, records);
 		bool stale = listed &&
@@ -181,9 +98,9 @@ static void send_records(struct session *s, const struct value_call *c,
 		warned = stale;
 		if (records->len > 0 || records->failed || result.stale ||
 		    (!more && !listed))
-			reply(s, &result, records, more);
+			session_reply(s, &result, records, more);
 		if (!more && listed)
-			wait_for_change(s, -1);
+			session_wait(s, -1);
 		listed |= !more;
 	}
 	reset_watch(s, NULL, NULL);
@@ -203,14 +120,14 @@ static void answer(struct session *s, struct msg_value_request q)
 	if (q.action == VALUE_LIST)
 		q.action = VALUE_FOLLOW;
 	values_begin(&c, s->me->values, &q);
-	while (!values_poll(&c, !keeps_waiting(s), &records))
-		wait_for_change(s, VALUES_TICK_MS);
+	while (!values_poll(&c, !session_watch(s), &records))
+		session_wait(s, VALUES_TICK_MS);
 	if ((q.action == VALUE_FOLLOW || q.action == VALUE_MACHINES) &&
 	    (c.result.status == VALUE_OK ||
 	     (c.result.status == VALUE_UNKNOWN && !follows)))
 		send_records(s, &c, follows, &records);
 	else
-		reply(s, &c.result, &records, false);
+		session_reply(s, &c.result, &records, false);
 	values_unwatch(s->me->values, &s->watch);
 	buf_free(&records);
 }
@@ -228,14 +145,14 @@ static void refuse_follower(struct session *s)
 					"limit of descriptors (ulimit -n)");
 
 	reject_note(&s->me->rejects, REJECT_CONNECTIONS, NULL, r.reason);
-	reply(s, &r, &(struct buf){ 0 }, false);
+	session_reply(s, &r, &(struct buf){ 0 }, false);
 }
 
 /* Looks only at the request, so that a refusal says nothing about the table. */
 static bool is_allowed(const struct session *s,
 		       const struct msg_value_request *q)
 {
-	return !is_limited(s) || q->action == VALUE_LIST ||
+	return !s->limited || q->action == VALUE_LIST ||
 	       q->action == VALUE_FOLLOW ||
 	       (q->action == VALUE_GET &&
 		topic_passes(s->all->readable, q->keys.at, q->keys.n));
@@ -247,21 +164,26 @@ static void refuse_request(struct session *s)
 		VALUE_REFUSED, "permission denied: this user may only read the "
 			       "values that match [control] readable_keys");
 
-	reply(s, &r, &(struct buf){ 0 }, false);
+	session_reply(s, &r, &(struct buf){ 0 }, false);
 }
 
 /* Serves one request, and ends the connection afterwards if it has no place. */
 static void serve_request(struct session *s, const struct msg_value_request *q)
 {
 	bool follows = q->action == VALUE_FOLLOW;
+	struct content_put *held = s->put;
 
+	s->put = NULL;
 	if (!is_allowed(s, q))
 		refuse_request(s);
-	else if (take_place(s, follows) || !follows)
-		answer(s, *q);
-	else
+	else if (!take_place(s, follows) && follows)
 		refuse_follower(s);
-	s->ended |= s->place == NULL || is_limited(s);
+	else if (q->action >= VALUE_STORE && q->action <= VALUE_HELD)
+		file_request_answer(s, q);
+	else
+		answer(s, *q);
+	content_put_free(held);
+	s->ended |= (s->place == NULL && !s->for_files) || s->limited;
 }
 
 /* Answers the Follow of a limited client. It learns whether the daemon has keys
@@ -276,7 +198,8 @@ static void greet(struct session *s, const struct msg_follow *m)
 		.id = hub_self(s->me->hub),
 		.neighbors = hub_neighbor_count(s->me->hub) > 0,
 		.keys = text_of(s->me->to_peers.keys != NULL ? "hidden" : ""),
-		.values = s->greeted
+		.values = s->greeted,
+		.files = true
 	};
 	framed_say(&s->conn, &reply);
 	s->ended = !s->greeted;
@@ -286,7 +209,7 @@ static void greet(struct session *s, const struct msg_follow *m)
 static void read_more(struct session *s)
 {
 	struct pollfd input = { s->conn.fd, POLLIN, 0 };
-	int wait_ms = is_limited(s) ? clock_left(s->came_ms + REQUEST_MS)
+	int wait_ms = s->limited ? clock_left(s->came_ms + REQUEST_MS)
 		      : s->place    ? -1
 				    : REQUEST_MS;
 
@@ -320,9 +243,11 @@ static void run(struct job *job, struct waker *w, bool stopped)
 
 	if (!stopped && waker_watch(w, s->conn.fd) == ERR_OK) {
 		s->me->counters.clients++;
-		flush(s);
+		s->waker = w;
+		session_flush(s);
 		while (!s->ended)
 			serve_next(s);
+		content_put_free(s->put);
 		leave_place(s);
 		s->me->counters.clients--;
 		waker_unwatch(w);
@@ -360,12 +285,13 @@ void value_client_serve(struct member *me, struct value_clients *all, int fd,
 	s->job.run = run;
 	s->me = me;
 	s->all = all;
+	s->limited = all->readable != NULL;
 	s->came_ms = clock_ms();
 	s->watch = (struct value_watch){ .wake = values_wake_fd,
 					 .ctx = &s->wake_fd };
 	s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	framed_open(&s->conn, fcntl(fd, F_DUPFD_CLOEXEC, 0));
-	if (is_limited(s)) {
+	if (s->limited) {
 		s->conn.inbox.body_max = LIMITED_FRAME_MAX;
 	} else if (codec_encode(accepted, &frame) == ERR_OK) {
 		struct slice whole = batch_all(frame);
@@ -375,8 +301,8 @@ void value_client_serve(struct member *me, struct value_clients *all, int fd,
 		s->greeted = s->conn.out.len > 0;
 	}
 	if (s->wake_fd >= 0 && s->conn.fd >= 0 &&
-	    (s->greeted || is_limited(s)) &&
-	    is_within(s, is_limited(s) ? SHARE_LIMITED : SHARE_REQUEST) &&
+	    (s->greeted || s->limited) &&
+	    is_within(s, s->limited ? SHARE_LIMITED : SHARE_REQUEST) &&
 	    pool_submit(all->pool, &s->job) == ERR_OK)
 		return;
 	reject_note(&me->rejects, REJECT_CONNECTIONS, NULL,

@@ -13,7 +13,7 @@ struct setup {
 	char *seed;          /* NULL: it runs no seed */
 	char topics[TOPIC_FILTER_MAX];
 	bool receive, ordered, own_peer, listen_given;
-	bool since_last, state_given;
+	bool since_last, state_given, wait_given;
 	int64_t wait_ms;
 	enum log_level log_level;
 	log_taker *log_take; /* NULL: no log */

@@ -21,6 +21,7 @@ import json
 import logging
 import math
 import os
+import queue
 import select
 import struct
 import sys
@@ -33,7 +34,7 @@ import weakref
 from collections.abc import Callable, Generator, Iterable, Mapping
 from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64, c_void_p
 from dataclasses import dataclass
-from typing import Any, TypeVar, Union
+from typing import Any, Protocol, TypeVar, Union
 
 __all__ = ["AsyncPeer", "Event", "Lost", "Member", "Members", "Message", "Peer", "Stopped", "Value"]
 
@@ -41,6 +42,7 @@ _SONAME = "libseedpeer.so.0"
 _LIBRARY_DIRECTORY = "."  # relative to this file; the installation sets it
 _MESSAGE, _LOST, _CUT_OFF, _VALUE = 1, 2, 3, 4
 _LEVELS = (logging.ERROR, logging.WARNING, logging.INFO, logging.DEBUG)
+_COPYING = 1
 _MUTE = -1  # in place of a level
 _INT_MAX = 2**31 - 1
 _TTL_MAX_SECONDS = 3650 * 86400
@@ -119,6 +121,12 @@ def _value(row: dict[str, Any]) -> Value:
 Event = Union[Message, Lost, Value]
 Data = Union[str, bytes, bytearray, memoryview]
 Settings = Mapping[str, object]
+Progress = Callable[[str, int, int], object]
+
+
+class _File(Protocol):
+    def fileno(self) -> int:
+        ...
 
 
 class Stopped(OSError):
@@ -142,6 +150,7 @@ class _Iovec(ctypes.Structure):
 
 
 _LogTaker = ctypes.CFUNCTYPE(None, c_void_p, c_int, c_char_p)
+_Progress = ctypes.CFUNCTYPE(c_int, c_void_p, c_int, c_uint64, c_uint64)
 _SIGNATURES: dict[str, list[Any]] = {  # the result, then the arguments
     "error": [c_char_p],
     "new": [c_void_p],
@@ -161,6 +170,9 @@ _SIGNATURES: dict[str, list[Any]] = {  # the result, then the arguments
     "release": [None, POINTER(_Event)],
     "commit": [c_int, c_void_p],
     "fd": [c_int, c_void_p],
+    "put_fd": [c_int, c_void_p, c_char_p, c_int, _Progress, c_void_p],
+    "get_fd": [c_int, c_void_p, c_char_p, c_int, _Progress, c_void_p],
+    "fetch": [c_int, c_void_p, c_char_p, _Progress, c_void_p],
     "begin_value": [c_int, c_void_p, c_int, c_char_p, c_char_p, c_size_t, POINTER(c_void_p)],
 }
 
@@ -314,6 +326,22 @@ def _vector(messages: Iterable[Data]) -> list[_Iovec]:
     return [_Iovec(raw, len(raw)) for raw in map(_bytes, messages)]
 
 
+@contextlib.contextmanager
+def _unbuffered(file: _File) -> Generator[int, None, None]:
+    """Yields the descriptor at the object's position, and then moves the object to its."""
+    stream: Any = file
+    fd = file.fileno()
+    getattr(file, "flush", bool)()
+    seekable = getattr(file, "seekable", bool)()
+    if seekable:
+        position = stream.tell()
+        stream.seek(0, os.SEEK_END)  # drops what it has read ahead
+        stream.seek(position)
+    yield fd
+    if seekable:
+        stream.seek(os.lseek(fd, 0, os.SEEK_CUR))
+
+
 class _Descriptor:
     """A duplicate that stays open while anything waits for it, even after close()."""
 
@@ -323,7 +351,7 @@ class _Descriptor:
 
 
 class _Handle:
-    """A handle of the library. None of its C calls waits for the network.
+    """A handle of the library. Only its C calls for files wait for the network.
 
     Threads, signal handlers and finalizers may enter at any point, so it relies on atomic list
     operations instead of a lock."""
@@ -445,6 +473,36 @@ class _Handle:
             return (yield from self.value_task(_GET, _text(key)))[0].data
         except FileNotFoundError:
             return None
+
+    def transfer(self, function: Any, progress: Progress | None, *arguments: object) -> None:
+        """Runs a call for files on a thread, and `progress` on this one: ctypes would discard an
+        exception that a signal handler raises in a callback."""
+        events: queue.SimpleQueue[Any] = queue.SimpleQueue()
+        cancel: queue.SimpleQueue[bool] = queue.SimpleQueue()
+
+        def report(_: object, stage: int, done: int, total: int) -> bool:
+            events.put(("copying" if stage == _COPYING else "transferring", done, total))
+            return cancel.get()
+
+        def run() -> None:
+            try:
+                events.put(self.call(function, *arguments, _Progress(report), None))
+            except Exception as error:
+                events.put(error)
+
+        thread = threading.Thread(target=run, daemon=True)
+        try:
+            thread.start()
+            while isinstance(event := events.get(), tuple):
+                if progress is not None:
+                    progress(*event)
+                cancel.put(False)
+        finally:
+            cancel.put(True)
+            if thread.is_alive():
+                thread.join()
+        if event:
+            raise event
 
     def stop(self) -> None:
         with contextlib.suppress(Stopped):
@@ -643,6 +701,21 @@ class Peer:
         """Adds the matching values, and then their changes, to the events. Once for a peer."""
         _run(self._handle.value_task(_FOLLOW, _patterns(patterns)))
 
+    def put_file(self, key: str, file: _File, *, progress: Progress | None = None) -> None:
+        """Stores the rest of an open file under a key that begins with "file~". It calls
+        progress(stage, done, total) with "copying" or "transferring"; an exception cancels."""
+        with _unbuffered(file) as fd:
+            self._handle.transfer(_lib.seedpeer_put_fd, progress, _text(key), fd)
+
+    def get_file(self, key: str, file: _File, *, progress: Progress | None = None) -> None:
+        """Writes the verified content to an open file, or raises FileNotFoundError."""
+        with _unbuffered(file) as fd:
+            self._handle.transfer(_lib.seedpeer_get_fd, progress, _text(key), fd)
+
+    def fetch(self, key: str, *, progress: Progress | None = None) -> None:
+        """Waits until the content of a file is on this machine."""
+        self._handle.transfer(_lib.seedpeer_fetch, progress, _text(key))
+
     def members(self) -> Members:
         """Returns the members of the network, or raises TimeoutError if no seed answers."""
         return _members(self.ask("members"))
@@ -689,8 +762,10 @@ class _Queues:
 
 
 class AsyncPeer:
-    """Peer for asyncio, with the same arguments and methods. Sends are published in the order in
-    which they start. A cancelled send may have published already, but never does so later.
+    """Peer for asyncio, with the same arguments and methods, except those for files.
+
+    Sends are published in the order in which they start.
+    A cancelled send may have published already, but never does so later.
     A cancelled receive loses nothing. The constructor blocks while the peer starts; open()
     does not."""
 

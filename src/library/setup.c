@@ -59,6 +59,7 @@ static int set_wait(struct setup *s, const char *value)
 		return failure(EINVAL,
 			       "wait: must be a duration of at most 24h");
 	s->wait_ms = ms;
+	s->wait_given = true;
 	return 0;
 }
 

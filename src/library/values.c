@@ -33,8 +33,8 @@ static struct value_client *take_client(seedpeer *p)
 	return c;
 }
 
-static int call(seedpeer *p, enum value_action action, const char *keys,
-		struct bytes data, struct buf *out)
+int values_conclude(seedpeer *p, const char *keys, struct value_result r,
+		    int error)
 {
 	static const int numbers[] = {
 		[VALUE_MISSING] = ENOENT,     [VALUE_INVALID] = EINVAL,
@@ -42,23 +42,8 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 		[VALUE_REFUSED] = EPERM,      [VALUE_UNKNOWN] = EAGAIN,
 		[VALUE_FAILED] = EIO,         [VALUE_UNCONFIRMED] = ETIMEDOUT,
 	};
-	struct msg_value_request q = { action, text_of(keys), .data = data };
-	int rc = action >= VALUE_PUT ? handle_check_unlimited(p)
-				     : handle_check_running(p);
-	struct value_client *c = rc == 0 ? take_client(p) : NULL;
-	struct value_result r;
+	int rc = error != 0 ? error : numbers[r.status];
 
-	if (c == NULL)
-		return rc < 0 ? rc : failure_of(ERR_NOMEM);
-	r = data.at == NULL && data.n > 0
-		    ? value_failure(VALUE_INVALID, "the data is NULL")
-		    : value_client_call(c, q, out);
-	rc = r.status == VALUE_FAILED && value_client_was_denied(c)
-		     ? EACCES
-		     : numbers[r.status];
-	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c != NULL; i++)
-		c = atomic_exchange(&p->parts.value_clients[i], c);
-	value_client_free(c);
 	if (r.status == VALUE_OK &&
 	    (r.unsaved || r.stale || r.clock_off || *r.reason != '\0'))
 		log_warn(p->parts.log, "values", "%s: %s", keys,
@@ -67,6 +52,32 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 		return 0;
 	return p->stopped ? failure_of(ERR_STOPPED)
 			  : failure(rc, "%s", r.reason);
+}
+
+static int call(seedpeer *p, enum value_action action, const char *keys,
+		struct bytes data, struct buf *out)
+{
+	struct msg_value_request q = { action, text_of(keys), .data = data };
+	int rc = action >= VALUE_PUT ? handle_check_unlimited(p)
+				     : handle_check_running(p);
+	struct value_client *c = rc == 0 ? take_client(p) : NULL;
+	struct value_result r;
+
+	if (c == NULL)
+		return rc < 0 ? rc : failure_of(ERR_NOMEM);
+	if (data.at == NULL && data.n > 0)
+		r = value_failure(VALUE_INVALID, "the data is NULL");
+	else if ((action == VALUE_PUT || action == VALUE_GET) &&
+		 is_file_key(q.keys))
+		r = value_failure(VALUE_INVALID, "a key that begins with file~ "
+						 "needs the calls for files");
+	else
+		r = value_client_call(c, q, out);
+	rc = r.status == VALUE_FAILED ? value_client_error(c) : 0;
+	for (size_t i = 0; i < IDLE_VALUE_CLIENTS && c != NULL; i++)
+		c = atomic_exchange(&p->parts.value_clients[i], c);
+	value_client_free(c);
+	return values_conclude(p, keys, r, rc);
 }
 
 int seedpeer_put(seedpeer *p, const char *key, const void *data, size_t size)

@@ -286,6 +286,7 @@ struct msg_peer_reply {
 	int64_t time_ms; /* as in the request */
 	bool ttl;    /* to a local client: its messages keep their TTL */
 	bool repeats; /* likewise: it knows `repeated` of a Value Request */
+	bool files;   /* likewise: it knows the keys and requests of files */
 	/* Only for local clients: ids; `at` is NULL before 0.3.0. */
 	struct plain_text keys;
 };
@@ -573,6 +574,11 @@ enum value_action {
 	VALUE_LIST,
 	VALUE_FOLLOW,
 	VALUE_MACHINES, /* lists their records */
+	/* These four are for the content of files. */
+	VALUE_STORE,
+	VALUE_AWAIT_COPY,
+	VALUE_FETCH,
+	VALUE_HELD,
 	VALUE_PUT,
 	VALUE_DELETE,
 	VALUE_IMPORT,
@@ -589,6 +595,7 @@ struct msg_value_request {
 	uint64_t time; /* when the write was first sent, in Unix ms; or 0 */
 	bool repeated; /* it was sent before, and the answer was lost */
 	struct plain_text user; /* of a write, as the client states it */
+	uint64_t size;          /* of the content to store; 0: unknown */
 };
 
 enum value_status {
@@ -608,6 +615,8 @@ struct msg_value_reply {
 	struct plain_text reason;
 	struct bytes records;
 	bool more, queued, unsaved, stale, clock_off;
+	uint64_t held, size; /* bytes of a file */
+	bool progress;       /* since the last reply */
 };
 
 enum relay_verdict {

@@ -231,3 +231,38 @@ void unix_socket_close(struct unix_socket *s)
 	free(s->path);
 	*s = (struct unix_socket){ .fd = -1 };
 }
+
+/* Sends *fd, or receives it if it is -1. */
+static bool pass_fd(int socket, int *fd)
+{
+	union {
+		struct cmsghdr head;
+		char room[CMSG_SPACE(sizeof *fd)];
+	} control = { .room = "" };
+	struct msghdr m = { .msg_iov = &(struct iovec){ &(char){ 0 }, 1 },
+			    .msg_iovlen = 1,
+			    .msg_control = &control,
+			    .msg_controllen = CMSG_LEN(sizeof *fd) };
+
+	control.head = (struct cmsghdr){ .cmsg_len = m.msg_controllen,
+					 .cmsg_level = SOL_SOCKET,
+					 .cmsg_type = SCM_RIGHTS };
+	memcpy(control.room + CMSG_LEN(0), fd, sizeof *fd);
+	if (*fd >= 0)
+		return sendmsg(socket, &m, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
+	if (recvmsg(socket, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) == 1)
+		memcpy(fd, control.room + CMSG_LEN(0), sizeof *fd);
+	return *fd >= 0;
+}
+
+bool unix_socket_send_fd(int socket, int fd)
+{
+	return pass_fd(socket, &fd);
+}
+
+int unix_socket_receive_fd(int socket)
+{
+	int fd = -1;
+
+	return pass_fd(socket, &fd) ? clofork_mark(fd) : -1;
+}

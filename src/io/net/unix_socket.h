@@ -38,5 +38,9 @@ char *unix_socket_name(const char *kind, char *entry);
  * ERR_TOO_LONG: the kernel takes paths of 107 bytes; ERR_SYSTEM with errno. */
 enum err MUST_CHECK unix_socket_connect(const char *path, int64_t wait_ms,
 					int *fd);
+/* Sends one byte with a copy of the descriptor. */
+bool unix_socket_send_fd(int socket, int fd);
+/* Receives that byte without waiting. Returns the descriptor, or -1. */
+int unix_socket_receive_fd(int socket);
 
 #endif

@@ -203,6 +203,8 @@ static int take(struct reading *r, const struct line *l, int code)
 		row = &option_rows[OPT_HELP]; /* as in --query --help */
 	if (optind < l->argc && *l->argv[optind] != '-')
 		r->after[row - option_rows] = l->argv[optind];
+	for (int i = 1; i < optind && code == LONG_CODE + OPT_APPLIED; i++)
+		r->upload_first |= strcmp(l->argv[i], "upload") == 0;
 	r->full_help |= code == LONG_CODE + OPT_HELP;
 	return option_take(r, row, value);
 }
@@ -221,6 +223,9 @@ static const struct task *verb_named(const struct reading *r)
 	t = task_named(*r->operands);
 	if (t == NULL || !owns_operands(r->task))
 		return t;
+	if (t == &task_rows[TASK_UPLOAD] &&
+	    (!r->upload_first || r->operand_count == 1))
+		return NULL; /* a pattern, as in 0.5.0 */
 	return r->task == &task_rows[TASK_APPLIED] &&
 			       (t->takes & O(APPLIED)) != 0 &&
 			       *r->operands != r->after_dashes

@@ -83,7 +83,12 @@ static int take_key(struct reading *r)
 {
 	const char *key = *r->operands,
 		   *why = topic_key_fault(key, strlen(key));
+	struct options *o = r->o;
 
+	o->content = topic_file_prefix(key, strlen(key)) > 0 &&
+		     (o->put || (o->get && !o->json));
+	if (o->content && !o->wait_given)
+		o->wait_ms = PROFILE_FILE_WAIT_MS;
 	return why == NULL ? operands_words(r) : key_error(r, key, why);
 }
 
@@ -139,6 +144,62 @@ int operands_delete(struct reading *r)
 			       : refuse(r, "--matching takes patterns");
 	return r->operand_count == 1 ? take_key(r)
 				     : refuse(r, "delete takes one key");
+}
+
+/* --- files: put, get and values, with the prefix added --- */
+
+static char *add_prefix(char out[TOPIC_FILTER_MAX], const char *name)
+{
+	(void)snprintf(out, TOPIC_FILTER_MAX, FILE_PREFIX "%s",
+		       name + topic_file_prefix(name, strlen(name)));
+	return out;
+}
+
+static int take_name(struct reading *r, const char *name)
+{
+	r->o->file_key = add_prefix(r->o->topics, name);
+	r->operands = &r->o->file_key;
+	r->operand_count = 1;
+	return take_key(r);
+}
+
+int operands_upload(struct reading *r)
+{
+	int n = r->operand_count;
+
+	if (n != 2 && (n != 1 || strcmp(*r->operands, "-") == 0))
+		return refuse(r, "write upload PATH [NAME], or upload - NAME");
+	if (r->o->json && !r->o->confirm)
+		return refuse(r, "upload takes no --json without --confirm or "
+				 "--applied");
+	r->o->put = true;
+	r->o->file = *r->operands;
+	return take_name(r, n == 2 ? r->operands[1] : basename(r->o->file));
+}
+
+int operands_download(struct reading *r)
+{
+	if (r->operand_count != 1 && r->operand_count != 2)
+		return refuse(r, "write download NAME [PATH]");
+	r->o->get = true;
+	r->o->target = r->operand_count == 2 ? r->operands[1] : ".";
+	return take_name(r, *r->operands);
+}
+
+int operands_files(struct reading *r)
+{
+	char pattern[TOPIC_FILTER_MAX];
+
+	r->o->values = true;
+	for (int i = 0; i == 0 || i < r->operand_count; i++) {
+		const char *name = r->operand_count > 0 ? r->operands[i] : ">";
+		const char *why = topic_key_filter_add(
+			r->o->topics, add_prefix(pattern, name));
+
+		if (why != NULL)
+			return key_error(r, name, why);
+	}
+	return operands_words(r);
 }
 
 /* --- messages --- */

@@ -70,6 +70,9 @@ struct options {
 	bool put, get, delete; /* the key and the value are in `words` */
 	bool values;           /* the patterns are in `topics` */
 	bool matching;         /* with `delete`; likewise */
+	bool content;          /* it puts or gets the content of a file */
+	char *file_key;        /* for `words`; it points to `topics` */
+	const char *target;    /* the PATH of download, or NULL */
 	bool verbatim;         /* "--" precedes the last operand */
 	const char *fallback;  /* of --default, or NULL */
 	bool map;             /* print the network */

@@ -8,6 +8,7 @@
 
 #define OPTIONS_FILE_SYSTEM "/etc/seedpeer/config.ini"
 #define PROFILE_WAIT_MS 10000
+#define PROFILE_FILE_WAIT_MS 60000
 #define PROFILE_SIGN_NEEDS_STATE \
 	"[security] sign needs a [peer] state_dir for the key"
 

@@ -33,6 +33,7 @@ struct reading {
 	uint64_t given;  /* a mask of options */
 	char **operands; /* without the task's word and its option's value */
 	int operand_count;
+	bool upload_first; /* that word precedes --applied */
 	bool by_word;            /* the task was not given as an option */
 	bool full_help;          /* --help rather than -h */
 	const char *after[ROWS]; /* the operand directly after each option */

@@ -127,6 +127,8 @@ static int check_options(const struct reading *r)
 	uint64_t given = r->given, wrong = given & ~accepted_by(r->task);
 	struct buf b = { 0 };
 
+	if (r->task == &task_rows[TASK_UPLOAD])
+		given |= O(PUT);
 	for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
 		const struct rule *rule = &rules[i];
 

@@ -48,6 +48,19 @@ void hint_prefixes(const struct options *o, const char *filter,
 	complain_lines("peer", &lines);
 }
 
+void hint_files(const struct options *o)
+{
+	struct value_client *c =
+		value_client_new(&(struct profile){ .config = &o->config }, -1);
+	bool found = false;
+
+	value_client_allow_limited(c);
+	if (c != NULL && value_client_probe(c, FILE_PREFIX ">", &found) && found)
+		complain("peer: files are not listed; their pattern is "
+			 "'" FILE_PREFIX ">'\n");
+	value_client_free(c);
+}
+
 void hint_literal_value(const struct options *o)
 {
 	const char *value = o->put && o->word_count == 2 ? o->words[1] : "";

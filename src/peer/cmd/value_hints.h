@@ -11,6 +11,8 @@
  * `known` matches. */
 void hint_prefixes(const struct options *o, const char *filter,
 		   struct bytes known);
+/* Mentions the pattern for files, if there are any. */
+void hint_files(const struct options *o);
 /* Warns if the value of --put is - or @FILE. */
 void hint_literal_value(const struct options *o);
 /* Returns whether stdin is an export of Consul or etcd, and then prints the

@@ -5,6 +5,7 @@
 #include "io/os/complain.h"
 #include "io/os/files.h"
 #include "peer/cmd/applied.h"
+#include "peer/cmd/files.h"
 #include "peer/cmd/query.h"
 #include "peer/cmd/value_hints.h"
 #include "peer/cmd/waiting.h"
@@ -54,12 +55,15 @@ static int print(struct buf *b, bool flush)
 	return EXIT_OUTPUT;
 }
 
-static int print_records(const struct options *o, struct bytes records)
+static int print_records(struct value_client *c, const struct options *o,
+			 struct bytes records)
 {
 	struct bytes data = value_data(records);
 	struct buf text = { 0 };
 
-	if (!o->get || o->json)
+	if (o->task == TASK_FILES)
+		file_table(&text, c, records, o->json);
+	else if (!o->get || o->json)
 		values_format(&text, records, o->json);
 	else if (isatty(STDOUT_FILENO))
 		value_format_lines(&text, data);
@@ -96,11 +100,13 @@ static struct value_result use_default(const struct options *o,
 		       : (struct value_result){ VALUE_OK };
 }
 
-static int call(struct value_client *c, const struct options *o,
+static int call(struct file_call *f, const struct options *o,
 		struct buf *stamps)
 {
 	struct buf data = { 0 }, records = { 0 };
-	int status = read_data(o, &data);
+	struct value_client *c = f->client;
+	int status = o->content ? EXIT_DONE : read_data(o, &data);
+	struct value_result r = { VALUE_OK };
 	struct msg_value_request q = {
 		o->put      ? VALUE_PUT
 		: o->get    ? VALUE_GET
@@ -115,19 +121,28 @@ static int call(struct value_client *c, const struct options *o,
 	hint_literal_value(o);
 	if (status == EXIT_DONE && o->delete)
 		hint_prefixes(o, o->words[0], bytes_of(&records));
-	if (status == EXIT_DONE) {
-		struct value_result r =
-			value_client_call(c, q, o->confirm ? stamps : &records);
-
-		if (r.status == VALUE_MISSING && o->fallback != NULL)
-			r = use_default(o, &records);
+	if (status == EXIT_DONE && !o->content)
+		r = value_client_call(c, q, o->confirm ? stamps : &records);
+	else if (status == EXIT_DONE && o->put)
+		r = upload(f, o, stamps);
+	else if (status == EXIT_DONE)
+		status = download(f, o, &r);
+	if (r.status == VALUE_MISSING && o->fallback != NULL)
+		r = use_default(o, &records);
+	if (r.status == VALUE_TOO_LARGE && !o->content)
+		r = value_failure(r.status,
+				  "%s; for more, use upload, or a key that "
+				  "begins with " FILE_PREFIX,
+				  r.reason);
+	if (status == EXIT_DONE)
 		status = conclude(&r, o->values ? "" : q.keys.at);
-	}
-	if ((status == EXIT_DONE || records.len > 0) &&
-	    print_records(o, bytes_of(&records)) != EXIT_DONE)
+	if (records.len > 0 &&
+	    print_records(c, o, bytes_of(&records)) != EXIT_DONE)
 		status = EXIT_OUTPUT;
 	if (status == EXIT_DONE && o->values)
 		hint_prefixes(o, o->topics, bytes_of(&records));
+	if (status == EXIT_DONE && o->values && *o->topics == '\0')
+		hint_files(o);
 	buf_free(&data);
 	buf_free(&records);
 	return status;
@@ -337,6 +352,7 @@ int command_values(struct options *o)
 	struct profile profile = options_profile(o);
 	struct value_client *c =
 		value_client_new(&profile, o->follow ? watched_output() : -1);
+	struct file_call file = { .client = c };
 	struct buf stamps = { 0 };
 	int status;
 
@@ -353,12 +369,19 @@ int command_values(struct options *o)
 	status = o->follow ? follow(c, o)
 		 : options_import(o) || o->matching
 			 ? import(c, o, o->confirm ? &stamps : NULL)
-			 : call(c, o, &stamps);
-	value_client_free(c);
+			 : call(&file, o, &stamps);
+	framed_close(&value_client_link(c)->conn);
 	if (status == EXIT_DONE)
 		status = o->applied && !stamps.failed
 				 ? applied_await(o, bytes_of(&stamps))
 				 : confirm(o, &stamps);
+	/* The tags may have selected no other machine. */
+	if (status == EXIT_DONE && o->content && *o->tags != '\0') {
+		struct value_result r = upload_await_copy(&file);
+
+		status = conclude(&r, "");
+	}
+	value_client_free(c);
 	buf_free(&stamps);
 	return status;
 }

@@ -1,0 +1,265 @@
+#include "peer/cmd/files.h"
+
+#include "delivery/value_format.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "io/os/files.h"
+#include "peer/cmd/query.h"
+#include "peer/cmd/target.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+#include <time.h>
+#include <unistd.h>
+
+#define QUIET_MS 500 /* a shorter command shows no progress */
+#define RATE_MS 2000 /* the rate is averaged over about this time */
+#define TERMINAL_MAX (1 << 20)
+
+struct size_text {
+	char s[32];
+};
+
+static struct size_text size_text(uint64_t bytes)
+{
+	static const char *const units[] = { "B", "KiB", "MiB", "GiB" };
+	double n = (double)bytes;
+	struct size_text text;
+	int unit = 0;
+
+	for (; n >= 1000 && unit < 3; unit++)
+		n /= 1024;
+	(void)snprintf(text.s, sizeof text.s, "%.*f %s", unit > 0, n,
+		       units[unit]);
+	return text;
+}
+
+static int percent(uint64_t done, uint64_t total)
+{
+	return done < total ? (int)(100 * done / total) : 100;
+}
+
+/* --- the progress line --- */
+
+static struct {
+	int64_t began_ms, stage_ms, last_ms;
+	uint64_t done, total, rate;
+	int stage;
+	bool shown;
+} meter;
+
+static void measure(int stage, uint64_t done, uint64_t total, int64_t now_ms)
+{
+	uint64_t old_ms = (uint64_t)MIN(meter.last_ms - meter.stage_ms, RATE_MS);
+
+	if (stage != meter.stage || total != meter.total || done < meter.done) {
+		meter.stage_ms = now_ms;
+		meter.rate = 0;
+	} else if (now_ms > meter.last_ms) {
+		meter.rate = (meter.rate * old_ms + 1000 * (done - meter.done)) /
+			     (old_ms + (uint64_t)(now_ms - meter.last_ms));
+	}
+	meter.stage = stage;
+	meter.done = done;
+	meter.total = total;
+	meter.last_ms = now_ms;
+}
+
+static int show_progress(void *ctx, int stage, uint64_t done, uint64_t total)
+{
+	struct buf line = { 0 };
+
+	(void)ctx;
+	measure(stage, done, total, clock_ms());
+	if (meter.last_ms < meter.began_ms + QUIET_MS)
+		return 0;
+	buf_fmt(&line, "%s %s",
+		stage == FILE_COPYING ? "copying" : "transferring",
+		size_text(done).s);
+	if (total > 0)
+		buf_fmt(&line, " of %s, %d%%", size_text(total).s,
+			percent(done, total));
+	buf_fmt(&line, ", %s/s ", size_text(meter.rate).s);
+	query_show(buf_said(&line));
+	meter.shown = true;
+	buf_free(&line);
+	return 0;
+}
+
+static void begin_progress(struct file_call *f, const struct options *o)
+{
+	f->key = o->words[0];
+	f->progress = show_progress;
+	meter.began_ms = clock_ms();
+}
+
+static void erase_progress(void)
+{
+	if (meter.shown)
+		query_show("");
+}
+
+/* --- putting and getting --- */
+
+/* Returns a descriptor with the data of a put, or -1 with errno. */
+static int open_input(const struct options *o)
+{
+	int fd;
+
+	if (o->file != NULL)
+		return strcmp(o->file, "-") == 0
+			       ? dup(STDIN_FILENO)
+			       : open(o->file, O_RDONLY | O_CLOEXEC);
+	fd = memfd_create("value", MFD_CLOEXEC);
+	if (dprintf(fd, "%s", o->words[1]) >= 0 && lseek(fd, 0, SEEK_SET) == 0)
+		return fd;
+	files_close(fd);
+	return -1;
+}
+
+struct value_result upload_await_copy(struct file_call *f)
+{
+	struct value_result r = { .queued = !file_await_copy(f) };
+
+	erase_progress();
+	return r;
+}
+
+struct value_result upload(struct file_call *f, const struct options *o,
+			   struct buf *stamps)
+{
+	int fd = open_input(o);
+	struct value_result r;
+
+	if (fd < 0)
+		return value_failure(VALUE_REFUSED, "not written: %.200s: %s",
+				     o->file != NULL ? o->file : "the value",
+				     strerror(errno));
+	begin_progress(f, o);
+	if (isatty(fd))
+		f->progress = NULL; /* it would erase what is being typed */
+	r = file_put(f, fd, o->confirm ? stamps : NULL);
+	files_close(fd);
+	if (r.status == VALUE_OK && !o->confirm)
+		r.queued = !file_await_copy(f);
+	erase_progress();
+	return r;
+}
+
+/* Shows the content like a value, with escapes. Returns 0 or an errno. */
+static int show_content(int content, int terminal)
+{
+	struct buf data = { 0 }, text = { 0 };
+	enum err e = files_read_all(content, TERMINAL_MAX, &data);
+	int error = e == ERR_OK ? 0 : e == ERR_TOO_LONG ? EFBIG : errno;
+
+	erase_progress();
+	if (error == EFBIG)
+		complain("peer: a terminal shows at most 1 MiB; redirect the "
+			 "output, or use download\n");
+	if (error == 0 && data.len > 0)
+		value_format_lines(&text, bytes_of(&data));
+	if (buf_text(&text) == NULL || dprintf(terminal, "%s", text.data) < 0)
+		error = errno;
+	buf_free(&data);
+	buf_free(&text);
+	return error;
+}
+
+int download(struct file_call *f, const struct options *o,
+	     struct value_result *r)
+{
+	struct target t;
+	int content = -1;
+	int error = target_open(&t, o->target != NULL ? o->target : "-",
+				basename(o->words[0] + strlen(FILE_PREFIX)));
+
+	begin_progress(f, o);
+	if (error == 0)
+		*r = file_fetch(f, &content);
+	if (content >= 0)
+		error = isatty(t.fd) ? show_content(content, t.fd)
+				     : file_copy(f, content, t.fd);
+	if (content >= 0 && error == 0)
+		error = target_commit(&t);
+	target_close(&t);
+	files_close(content);
+	erase_progress();
+	if (error == 0)
+		return EXIT_DONE;
+	complain("peer: cannot write to %s: %s\n", t.path,
+		 error == EEXIST ? "it exists; to replace it, give it as PATH"
+				 : strerror(error));
+	return error == EEXIST ? EXIT_FAILED : EXIT_OUTPUT;
+}
+
+/* --- listing --- */
+
+/* Returns how many bytes are here, or -1 if the daemon does not tell. */
+static int64_t ask_held(struct value_client *c, const struct record *r)
+{
+	struct msg_value_request q = { VALUE_HELD, r->key, .data = r->data };
+	uint64_t bytes[2] = { 0 };
+	struct buf none = { 0 };
+	bool known;
+
+	value_client_track(c, bytes);
+	known = value_client_link(c)->conn.fd >= 0 &&
+		value_client_call(c, q, &none).status == VALUE_OK;
+	value_client_track(c, NULL);
+	buf_free(&none);
+	return known ? (int64_t)bytes[0] : -1;
+}
+
+/* Appends the object of `values --json`, with two more fields. */
+static void add_object(struct buf *b, const struct record *r, uint64_t size,
+		       int64_t held)
+{
+	value_format(b, r, true);
+	b->len -= b->failed ? 0 : strlen("}\n");
+	buf_fmt(b, ",\"size\":%llu,\"held\":", (unsigned long long)size);
+	buf_fmt(b, held >= 0 ? "%lld}\n" : "null}\n", (long long)held);
+}
+
+void file_table(struct buf *b, struct value_client *c, struct bytes records,
+		bool json)
+{
+	struct buf sorted = { 0 };
+	size_t n = values_sort(records, false, &sorted);
+	const struct record *v = (const void *)sorted.data;
+	int skip = strlen(FILE_PREFIX), names = 4, writers = 6;
+
+	for (size_t i = 0; i < n; i++) {
+		names = MAX(names, (int)v[i].key.n - skip);
+		writers = MAX(writers, (int)v[i].writer.n);
+	}
+	if (n > 0 && !json)
+		buf_fmt(b, "%-*s  %10s  %-*s  %-16s  HERE\n", names, "NAME",
+			"SIZE", writers, "WRITER", "TIME");
+	for (size_t i = 0; i < n; i++) {
+		const struct record *r = &v[i];
+		struct file_ref ref = { 0 };
+		bool valid = file_ref_parse(r->data.at, r->data.n, &ref);
+		int64_t held = valid ? ask_held(c, r) : -1;
+		char when[32] = "-";
+		struct tm tm;
+
+		if (json) {
+			add_object(b, r, ref.size, held);
+			continue;
+		}
+		if (localtime_r(&(time_t){ (time_t)(r->version / 1000) }, &tm))
+			(void)strftime(when, sizeof when, "%F %R", &tm);
+		buf_fmt(b, "%-*.*s  %10s  %-*.*s  %s  ", names,
+			(int)r->key.n - skip, r->key.at + skip,
+			size_text(ref.size).s, writers, (int)r->writer.n,
+			r->writer.at, when);
+		buf_fmt(b, held >= 0 ? "%3d%%\n" : "   -\n",
+			percent((uint64_t)held, ref.size));
+	}
+	b->failed |= sorted.failed;
+	buf_free(&sorted);
+}

@@ -1,0 +1,21 @@
+/* The parts of the commands for values that are particular to files. */
+#ifndef PEER_CMD_FILES_H
+#define PEER_CMD_FILES_H
+
+#include "client/file_client.h"
+#include "io/settings/options.h"
+
+/* Puts the file, and waits for a copy unless --confirm follows. */
+struct value_result upload(struct file_call *f, const struct options *o,
+			   struct buf *stamps);
+/* Waits for a copy, and returns a result that warns if there is none. */
+struct value_result upload_await_copy(struct file_call *f);
+/* Gets the file. If that has reached the output but failed there, it prints
+ * why, and returns the exit status. Otherwise *r counts. */
+int download(struct file_call *f, const struct options *o,
+	     struct value_result *r);
+/* Appends the table of `peer files`. */
+void file_table(struct buf *b, struct value_client *c, struct bytes records,
+		bool json);
+
+#endif
