@@ -105,7 +105,7 @@ void catalog_scan(struct content *c)
 	for (const struct dirent *e; (e = readdir(dir)) != NULL;)
 		scan_entry(c, dirfd(dir), e->d_name);
 	(void)closedir(dir);
-	(void)folder_sync(c); /* the last run may have ended before that */
+	(void)folder_sync(c->folder); /* the last run may not have */
 }
 
 /* --- following the table --- */
@@ -153,6 +153,7 @@ static void follow(struct content *c, uint32_t slot, const struct value *v,
 	b->drop_serial = 0;
 	b->retry_ms = 0;
 	b->kept |= is_kept(c->config, r.key);
+	b->suspect |= b->whole && b->charged != ref.size;
 	b->suspect |= is_new && b->whole &&
 		      (b->holds == 0 || clock_ms() > b->stored_ms + TRUSTED_MS);
 	if (b->download != NULL)
@@ -190,35 +191,38 @@ void catalog_lock(struct content *c) UNCHECKED
 
 /* --- room --- */
 
-static int check_room(const struct content *c, uint64_t bytes)
+/* Checks for room as if `freed` bytes were removed. */
+static int check_room(const struct content *c, uint64_t bytes, uint64_t freed)
 {
-	if (bytes == 0)
-		return 0;
-	if (c->used + bytes > c->me->config->store.files_quota)
+	if (c->used + bytes - freed > c->me->config->store.files_quota)
 		return EDQUOT;
-	return folder_has_room(c, c->promised + bytes) ? 0 : ENOSPC;
+	return (int64_t)(c->promised + bytes - freed) > folder_room(c) ? ENOSPC
+								       : 0;
 }
 
-/* Unreferenced content is evicted only if the table is complete: its records
- * may still be on their way. */
+/* Unreferenced content is evicted only if that makes enough room, and if the
+ * table is complete: its records may still be on their way. */
 int catalog_reserve(struct content *c, uint64_t bytes)
 {
-	int error = check_room(c, bytes);
-	bool leaving = false;
+	while (bytes > 0 && check_room(c, bytes, 0) != 0) {
+		struct blob *victim = NULL;
+		uint64_t spare = 0;
+		bool leaving = false;
+		int error;
 
-	for (struct blob *b = c->blobs, *next; b != NULL && error != 0;
-	     b = next) {
-		next = b->next;
-		if (b->keys + b->holds > 0 || !b->on_disk)
-			continue;
-		leaving |= b->drop_serial != 0;
-		if (b->drop_serial == 0 && b->jobs == 0 && c->complete) {
-			catalog_remove(c, b, true);
-			error = check_room(c, bytes);
-		}
+		for (struct blob *b = c->blobs; b != NULL; b = b->next)
+			if (b->keys + b->holds == 0 &&
+			    (c->complete || b->drop_serial != 0)) {
+				leaving |= b->drop_serial != 0 || b->jobs > 0;
+				spare += b->charged;
+				victim = b;
+			}
+		error = check_room(c, bytes, spare);
+		if (error != 0 || leaving)
+			return error != 0 ? error : EAGAIN;
+		if (victim != NULL)
+			catalog_remove(c, victim, true);
 	}
-	if (error != 0)
-		return leaving ? EAGAIN : error;
 	c->used += bytes;
 	c->promised += bytes;
 	return 0;
@@ -275,7 +279,11 @@ void catalog_failed(struct content *c, struct blob *b, int error)
 			 content_error_text(error));
 	b->error = error;
 	b->restart = true;
-	b->retry_ms = clock_ms() + ROOM_MS;
+	/* Files that need more room need not try either. */
+	for (struct blob *o = c->blobs; o != NULL; o = o->next)
+		if (o == b || (o->error == error && !o->on_disk &&
+			       !b->on_disk && o->ref.size >= b->ref.size))
+			o->retry_ms = clock_ms() + ROOM_MS;
 	catalog_announce(c);
 }
 

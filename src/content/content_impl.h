@@ -35,12 +35,13 @@ struct download {
 	uint64_t unsynced;
 	struct search search;
 	struct draw *draws[SOURCES_MAX];
-	int64_t round_ms; /* when the last round began */
-	int64_t turn_ms;  /* when it last had to wait for other files */
+	int64_t turn_ms; /* when it last had to wait for other files */
 };
 
 /* The content with one ID. All fields are under content.mu. */
 struct blob {
+	struct job work; /* must be first; see part_work_locked */
+	struct content *content;
 	struct blob *prev, *next, *chain;
 	struct file_ref ref;
 	uint32_t slot;    /* in the table, of the latest key that named it */
@@ -77,8 +78,9 @@ struct content {
 	uint64_t position;           /* in the table's changes */
 	uint64_t promised; /* room that is granted, but not yet taken */
 	size_t machines;
-	bool complete; /* the table is */
-	int64_t started_ms, linked_ms, stale_ms;
+	bool complete;  /* the table is */
+	bool saturated; /* lasting downloads fill the line */
+	int64_t started_ms, linked_ms, budget_ms;
 	struct line_speed line;
 	struct rng rng;
 };
@@ -98,12 +100,10 @@ struct content_path folder_path(const struct content *c,
 				const struct digest *id, const char *suffix);
 /* Creates the folder if it is missing. */
 int folder_make(const struct content *c);
-int folder_sync(const struct content *c);
-/* Creates a file that the next start removes. Returns it, or -1 with errno. */
-int folder_temporary(const struct content *c, struct content_path *path);
+int folder_sync(const char *path); /* of a file or a folder */
 void folder_remove(const struct content *c, const struct digest *id);
-/* Tells whether so many more bytes leave the reserve free. */
-bool folder_has_room(const struct content *c, uint64_t bytes);
+/* Returns the free bytes beyond the reserve; they may be negative. */
+int64_t folder_room(const struct content *c);
 /* These transfer exactly n bytes. A file that is too short gives EIO. */
 int folder_read(int fd, void *bytes, size_t n, uint64_t offset);
 int folder_write(int fd, const void *bytes, size_t n, uint64_t offset);
@@ -151,7 +151,8 @@ enum err source_ask(struct talk *t, const struct file_ref *r,
 
 /* --- part.c: long work on the disk --- */
 
-/* Verifies a suspect blob, prepares its download, or completes that. */
+/* Verifies a suspect blob, prepares its download, or completes that. The blob
+ * must have no jobs. */
 void part_work_locked(struct content *c, struct blob *b) NEEDS(c->mu);
 /* Goes on from a complete and correct list to the content. */
 int part_use_list(struct content *c, const struct file_ref *r,

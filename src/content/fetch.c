@@ -115,7 +115,7 @@ static int verify_list_locked(struct fetch *f, uint32_t index)
 	pieces_verify(&d->pieces, index, true);
 	if (d->pieces.verified < d->pieces.count)
 		return 0;
-	if (digest_equal(digest_of(d->list, n), f->blob->ref.id))
+	if (file_has_list(&f->blob->ref, d->list))
 		return part_use_list(f->content, &f->blob->ref, d);
 	return pieces_reset(&d->pieces, n) ? EBADMSG : ENOMEM;
 }
@@ -266,8 +266,11 @@ static void run(struct job *job, struct waker *w, bool stopped)
 	files_close(f->fd);
 	mutex_lock(&c->mu);
 	pieces_abandon(&f->download->pieces, f->place);
-	if (f->draw.since_ms != 0 && e != ERR_SYNTAX)
+	f->download->search.misled |= e == ERR_SYNTAX;
+	if (f->draw.since_ms != 0 && e != ERR_SYNTAX) {
 		search_succeeded(&f->download->search);
+		c->budget_ms = 0; /* the source may have other missing files */
+	}
 	f->download->draws[f->place] = NULL;
 	f->blob->jobs--;
 	cond_broadcast(&c->news);

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -27,9 +26,9 @@ struct content_path folder_path(const struct content *c,
 	return path;
 }
 
-static int sync_directory(const char *path)
+int folder_sync(const char *path)
 {
-	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	int error = fd < 0 || fsync(fd) != 0 ? errno : 0;
 
 	files_close(fd);
@@ -39,19 +38,8 @@ static int sync_directory(const char *path)
 int folder_make(const struct content *c)
 {
 	if (mkdir(c->folder, 0700) == 0)
-		return sync_directory(c->me->config->peer.state_dir);
+		return folder_sync(c->me->config->peer.state_dir);
 	return errno == EEXIST ? 0 : errno;
-}
-
-int folder_sync(const struct content *c)
-{
-	return sync_directory(c->folder);
-}
-
-int folder_temporary(const struct content *c, struct content_path *path)
-{
-	(void)snprintf(path->s, sizeof path->s, "%s/tmp-XXXXXX", c->folder);
-	return mkostemp(path->s, O_CLOEXEC);
 }
 
 void folder_remove(const struct content *c, const struct digest *id)
@@ -59,19 +47,17 @@ void folder_remove(const struct content *c, const struct digest *id)
 	(void)unlink(folder_path(c, id, LIST).s);
 	(void)unlink(folder_path(c, id, PART).s);
 	(void)unlink(folder_path(c, id, WHOLE).s);
-	(void)folder_sync(c);
 }
 
-bool folder_has_room(const struct content *c, uint64_t bytes)
+int64_t folder_room(const struct content *c)
 {
 	struct statvfs fs;
 	uint64_t share;
 
 	if (statvfs(c->folder, &fs) != 0 || fs.f_blocks == 0)
-		return true; /* a write will tell */
+		return INT64_MAX; /* a write will tell */
 	share = (uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_SHARE;
-	return bytes + MIN(share, RESERVE_MAX) <=
-	       (uint64_t)fs.f_bavail * fs.f_frsize;
+	return (int64_t)(fs.f_bavail * fs.f_frsize - MIN(share, RESERVE_MAX));
 }
 
 int folder_read(int fd, void *bytes, size_t n, uint64_t offset)
@@ -117,9 +103,9 @@ int folder_load_list(const struct content *c, const struct file_ref *r,
 	int error = fd < 0 ? errno : folder_read(fd, list, n, 0);
 
 	files_close(fd);
-	if (error == 0 && !digest_equal(digest_of(list, n), r->id))
-		return EIO;
-	return error == ENOENT ? EIO : error;
+	return error == ENOENT || (error == 0 && !file_has_list(r, list))
+		       ? EIO
+		       : error;
 }
 
 /* The list is not synced, because it can be rebuilt or fetched again. */

@@ -14,12 +14,6 @@
 
 #define AGAIN_MS 50 /* while a removal is about to make room */
 
-struct work {
-	struct job job; /* must be first */
-	struct content *content;
-	struct blob *blob;
-};
-
 /* Computes the list of a file on the disk. The caller frees *list. */
 static int hash_all(int fd, uint64_t size, struct digest **list,
 		    content_progress *f, void *ctx)
@@ -36,11 +30,6 @@ static int hash_all(int fd, uint64_t size, struct digest **list,
 	}
 	free(buffer);
 	return error;
-}
-
-static bool is_list_of(const struct digest *list, const struct file_ref *r)
-{
-	return digest_equal(digest_of(list, file_list_size(r->size)), r->id);
 }
 
 static bool is_running(void *content, uint64_t done)
@@ -60,7 +49,7 @@ int content_open(struct content *c, const struct file_ref *r,
 	struct stat st;
 	struct blob *b;
 
-	if (error == 0 && (!is_list_of(list, r) || fstat(fd, &st) != 0 ||
+	if (error == 0 && (!file_has_list(r, list) || fstat(fd, &st) != 0 ||
 			   (uint64_t)st.st_size != r->size))
 		error = EIO;
 	free(list);
@@ -136,7 +125,7 @@ static int open_part(struct content *c, const struct file_ref *r, bool resumes,
 		return ENOMEM;
 	if (d->found != NULL)
 		memcpy(d->list, d->found, n);
-	if (is_list_of(d->list, r) || folder_load_list(c, r, d->list) == 0)
+	if (file_has_list(r, d->list) || folder_load_list(c, r, d->list) == 0)
 		return part_use_list(c, r, d);
 	return pieces_reset(&d->pieces, n) ? 0 : ENOMEM;
 }
@@ -173,20 +162,17 @@ static int prepare_locked(struct content *c, struct blob *b) NEEDS(c->mu)
 static int complete_locked(struct content *c, struct blob *b) NEEDS(c->mu)
 {
 	struct content_path part = folder_path(c, &b->ref.id, PART);
-	int fd = open(part.s, O_WRONLY | O_CLOEXEC), error;
+	int error;
 
-	if (fd < 0)
-		return errno;
 	mutex_unlock(&c->mu);
-	error = fsync(fd) != 0 ? errno : 0;
-	files_close(fd);
+	error = folder_sync(part.s);
 	mutex_lock(&c->mu);
-	b->discard |= error != 0;
+	b->discard |= error != 0 && error != EMFILE && error != ENFILE;
 	if (error != 0 || b->restart)
 		return error;
 	error = rename(part.s, folder_path(c, &b->ref.id, WHOLE).s) != 0
 			? errno
-			: folder_sync(c);
+			: folder_sync(c->folder);
 	b->whole = b->restart = error == 0;
 	b->discard = error != 0;
 	if (error == 0)
@@ -197,12 +183,11 @@ static int complete_locked(struct content *c, struct blob *b) NEEDS(c->mu)
 
 static void run(struct job *job, struct waker *w, bool stopped)
 {
-	struct content *c = ((struct work *)job)->content;
-	struct blob *b = ((struct work *)job)->blob;
+	struct blob *b = (struct blob *)job;
+	struct content *c = b->content;
 	int error = ECANCELED;
 
 	(void)w;
-	free(job);
 	mutex_lock(&c->mu);
 	if (!stopped && b->whole)
 		error = verify_locked(c, b);
@@ -222,13 +207,7 @@ static void run(struct job *job, struct waker *w, bool stopped)
 
 void part_work_locked(struct content *c, struct blob *b)
 {
-	struct work *w = malloc(sizeof *w);
-
-	if (w == NULL)
-		return;
-	*w = (struct work){ .job.run = run, c, b };
-	if (pool_submit(c->jobs, &w->job) == ERR_OK)
-		b->jobs++;
-	else
-		free(w);
+	b->work = (struct job){ .run = run };
+	b->content = c;
+	b->jobs += pool_submit(c->jobs, &b->work) == ERR_OK;
 }

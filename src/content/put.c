@@ -6,6 +6,7 @@
 #include "io/os/files.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -52,7 +53,8 @@ int content_put_begin(struct content_put **out, struct content *c,
 		return ENOMEM;
 	p->content = c;
 	error = folder_make(c);
-	p->fd = error == 0 ? folder_temporary(c, &p->path) : -1;
+	(void)snprintf(p->path.s, sizeof p->path.s, "%s/tmp-XXXXXX", c->folder);
+	p->fd = error == 0 ? mkostemp(p->path.s, O_CLOEXEC) : -1;
 	if (p->fd < 0)
 		return error != 0 ? error : errno;
 	return reserve(p, size);
@@ -106,7 +108,7 @@ static int store_locked(struct content_put *p, struct blob *b)
 	if (error == 0)
 		error = rename(p->path.s, folder_path(c, &b->ref.id, WHOLE).s)
 				? errno
-				: folder_sync(c);
+				: folder_sync(c->folder);
 	if (error != 0)
 		return error;
 	c->used -= b->charged;

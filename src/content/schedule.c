@@ -17,7 +17,6 @@
 #define FAST_FILES 2      /* that draw at once on a fast line */
 #define HEAD_START_MS 500 /* of a search, before the next file may start */
 #define INTERRUPT_MS 1000 /* a shorter download interrupts no other */
-#define STALE_MS 2000     /* between rounds of all files without a source */
 #define ORPHAN_MS 86400000
 #define SYNC_TICK_MS 5
 #define BUSY_TICK_MS 100
@@ -32,7 +31,7 @@ struct pass {
 	size_t neighbor_count;
 	struct blob *first[ACTIVE_MAX + 1]; /* by precedence */
 	size_t count;
-	struct blob *stale; /* the one that has waited longest */
+	struct blob *retry; /* the first of those that have found no source */
 };
 
 /* Ends the connections of a download, except for the first `kept`. */
@@ -116,16 +115,14 @@ static bool search_locked(struct content *c, struct blob *b,
 		facts.unanswered +=
 			d->draws[i] != NULL && !d->draws[i]->answered;
 	}
-	step = search_next(&d->search, &facts, &c->rng, &a);
+	step = search_next(&d->search, &facts, &c->budget_ms, &c->rng, &a);
 	if (step == SEARCH_DIAL && is_new(c, d, p, &a))
 		fetch_start_locked(c, b, &a);
 	if (step == SEARCH_MACHINES)
 		add_machines(c, b);
-	if (step == SEARCH_NEIGHBORS) {
-		d->round_ms = p->now_ms;
-		for (size_t i = 0; i < p->neighbor_count; i++)
-			search_add(&d->search, &p->neighbors[i].id.addr);
-	}
+	for (size_t i = 0; i < p->neighbor_count && step == SEARCH_NEIGHBORS;
+	     i++)
+		search_add(&d->search, &p->neighbors[i].id.addr);
 	return step != SEARCH_WAIT;
 }
 
@@ -143,14 +140,20 @@ static int64_t drawing_ms(const struct download *d, int64_t now_ms)
 	return ms;
 }
 
+static bool needs_source(const struct download *d)
+{
+	return d != NULL && d->pieces.verified < d->pieces.count;
+}
+
 /* Advances a download. Returns whether it occupies the line. */
-static bool advance_locked(struct content *c, struct blob *b,
-			   const struct pass *p) NEEDS(c->mu)
+static bool advance_locked(struct content *c, struct blob *b, struct pass *p)
+	NEEDS(c->mu)
 {
 	struct download *d = b->download;
 	int64_t ms = drawing_ms(d, p->now_ms);
 
-	if (d == NULL || (d->listed && d->pieces.verified == d->pieces.count)) {
+	p->wait_ms = MIN(p->wait_ms, BUSY_TICK_MS);
+	if (!needs_source(d)) {
 		cancel(c, b, 0);
 		if (b->jobs == 0)
 			part_work_locked(c, b);
@@ -160,79 +163,77 @@ static bool advance_locked(struct content *c, struct blob *b,
 		cancel(c, b, search_wants_change(&d->search, ms) ? 0 : 1);
 	while (search_locked(c, b, p))
 		;
+	if (b->jobs == 0) /* its round has ended, and the next file may begin */
+		p->wait_ms = 0;
 	return ms >= 0 ||
-	       (b->jobs > 0 && p->now_ms < d->round_ms + HEAD_START_MS);
+	       (b->jobs > 0 && p->now_ms < d->search.round_ms + HEAD_START_MS);
 }
 
 /* Notes that a download has to wait for others, and may interrupt it. */
-static void defer(struct content *c, struct blob *b, int64_t now_ms,
-		  bool interrupts)
+static void defer(struct content *c, struct blob *b, int64_t now_ms)
 {
-	if (interrupts)
+	if (c->saturated)
 		cancel(c, b, 0);
-	if (b->download != NULL && !search_is_stale(&b->download->search))
+	if (b->download != NULL)
 		b->download->turn_ms = now_ms;
 }
 
-/* Awaited files go first, and then the smallest. */
-static bool precedes(const struct blob *a, const struct blob *b, int64_t now_ms)
+static uint64_t rank_of(const struct pass *p, const struct blob *b)
 {
-	if ((now_ms < a->awaited_ms) != (now_ms < b->awaited_ms))
-		return now_ms < a->awaited_ms;
-	return a->ref.size < b->ref.size;
+	return search_rank(p->now_ms < b->awaited_ms, b->ref.size);
 }
 
 static void rank(struct content *c, struct pass *p, struct blob *b)
 {
 	size_t i = p->count;
 
-	for (; i > 0 && precedes(b, p->first[i - 1], p->now_ms); i--)
+	for (; i > 0 && rank_of(p, b) < rank_of(p, p->first[i - 1]); i--)
 		p->first[i] = p->first[i - 1];
 	p->first[i] = b;
 	if (p->count < ACTIVE_MAX)
 		p->count++;
 	else
-		defer(c, p->first[ACTIVE_MAX], p->now_ms, true);
+		defer(c, p->first[ACTIVE_MAX], p->now_ms);
 }
 
-/* Ranks a wanted blob if there is work for it now. Files that have long been
- * without a source take turns, because there may be thousands. */
+/* Ranks a wanted blob if there is work for it now. Files that have found no
+ * source take turns apart from the others, so that they delay none of those. */
 static void consider(struct content *c, struct pass *p, struct blob *b)
 {
 	struct download *d = b->download;
-	bool rests =
-		d != NULL && b->jobs == 0 && d->search.stage == SEARCH_WAIT;
-	int64_t due_ms;
+	bool searches = needs_source(d) && drawing_ms(d, p->now_ms) < 0;
+	bool awaited = p->now_ms < b->awaited_ms;
+	int64_t due_ms = b->retry_ms;
 
 	if (d != NULL && p->new_link)
 		d->search.due_ms = 0;
-	due_ms = rests ? d->search.due_ms : b->retry_ms;
+	if (searches)
+		due_ms = search_due_ms(&d->search, awaited, c->budget_ms);
 	if (p->now_ms < due_ms)
-		p->wait_ms = clock_sooner(p->wait_ms, clock_left(due_ms));
-	else if (!rests || !search_is_stale(&d->search) ||
-		 p->now_ms < b->awaited_ms)
+		p->wait_ms = (int)MIN(p->wait_ms, due_ms - p->now_ms);
+	else if (!searches || awaited || d->search.failures == 0)
 		rank(c, p, b);
-	else if (p->stale == NULL || d->round_ms < p->stale->download->round_ms)
-		p->stale = b;
+	else if (p->retry == NULL ||
+		 search_precedes(&d->search, &p->retry->download->search))
+		p->retry = b;
 }
 
 static void give_turns_locked(struct content *c, struct pass *p) NEEDS(c->mu)
 {
 	unsigned limit = p->fast ? FAST_FILES : 1, occupied = 0, lasting = 0;
 
-	if (p->stale != NULL && p->now_ms >= c->stale_ms) {
-		c->stale_ms = p->now_ms + STALE_MS;
-		rank(c, p, p->stale);
-	}
+	c->saturated = false;
+	if (p->retry != NULL)
+		(void)advance_locked(c, p->retry, p);
 	for (size_t i = 0; i < p->count; i++) {
 		struct blob *b = p->first[i];
 
-		if (occupied < limit || b->download == NULL)
+		if (occupied < limit || !needs_source(b->download))
 			occupied += advance_locked(c, b, p);
 		else
-			defer(c, b, p->now_ms, lasting >= limit);
+			defer(c, b, p->now_ms);
 		lasting += drawing_ms(b->download, p->now_ms) >= INTERRUPT_MS;
-		p->wait_ms = clock_sooner(p->wait_ms, BUSY_TICK_MS);
+		c->saturated = lasting >= limit;
 	}
 }
 
@@ -264,7 +265,7 @@ static void expire(struct content *c, struct pass *p, struct blob *b)
 	if (due && b->jobs == 0) {
 		catalog_remove(c, b, true);
 		p->freed = true;
-	} else if (b->drop_serial != 0) {
+	} else if (!due && b->drop_serial != 0) {
 		p->wait_ms = clock_sooner(p->wait_ms, SYNC_TICK_MS);
 	}
 }
@@ -292,16 +293,18 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 			clear_download(c, b);
 		if (b->keys + b->holds == 0)
 			expire(c, &p, b);
-		else if (blob_is_wanted(b) && !b->restart &&
+		else if (blob_is_wanted(b) && !b->restart && !c->closing &&
 			 (!b->whole || b->suspect))
 			consider(c, &p, b);
 	}
 	c->missing = missing;
 	give_turns_locked(c, &p);
-	for (struct blob *b = c->blobs; b != NULL && p.freed; b = b->next)
-		b->retry_ms = 0;
-	if (p.freed)
+	if (p.freed) {
+		(void)folder_sync(c->folder);
+		for (struct blob *b = c->blobs; b != NULL; b = b->next)
+			b->retry_ms = 0;
 		catalog_announce(c);
+	}
 	return p.wait_ms;
 }
 
@@ -333,6 +336,9 @@ static void content_free(struct content *c)
 		pool_stop(c->jobs);
 		pool_join(c->jobs);
 	}
+	catalog_lock(c);
+	(void)pass_locked(c); /* for the records that the stop has synced */
+	mutex_unlock(&c->mu);
 	while (c->blobs != NULL)
 		catalog_remove(c, c->blobs, false);
 	buf_free(&c->by_slot);
@@ -366,6 +372,7 @@ enum err content_start(struct member *me, const struct content_owner *owner)
 	if (e == ERR_OK)
 		e = thread_start(&c->thread, run, c, "files");
 	if (e != ERR_OK) {
+		c->closing = true;
 		content_free(c);
 		return e;
 	}

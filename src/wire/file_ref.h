@@ -36,4 +36,10 @@ static inline size_t file_list_size(uint64_t size)
 	return file_pieces(size) * sizeof(struct digest);
 }
 
+static inline bool file_has_list(const struct file_ref *r,
+				 const struct digest *list)
+{
+	return digest_equal(digest_of(list, file_list_size(r->size)), r->id);
+}
+
 #endif

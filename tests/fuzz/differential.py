@@ -76,6 +76,11 @@ SAMPLES = [
     f'{{"type":"Ring","token":{ID},"caller":{ADDRESS}}}',
     f'{{"type":"Accept","token":{ID}}}',
     '{"type":"Relay Reply","verdict":"ringing","rtt_ms":20}',
+    '{"type":"Liveliness","nonce":1,"files":true}',
+    '{"type":"Get File","file":"5 ab","wait":true,"probe":true}',
+    '{"type":"File","state":"fetching","held":5,"received":7,"pieces":"AQ=="}',
+    '{"type":"Get Part","offset":8589934592,"length":262144,"list":true}',
+    '{"type":"Part","length":1}',
     f'{{"type":"Register","address":{ADDRESS},"incarnation":7,'
     '"about":"w\\u00e4b-1 role=web,zone=b"}',
     '{"type":"Get Peer List","after":500,"since":7}',
@@ -217,7 +222,8 @@ PLAIN = {"Follow": ("seeds", "topics"), "Peer Reply": ("keys",), "Look": ("key",
          "View": ("writer", "key", "output", "keys", "states"),
          **dict.fromkeys(["Sums", "Get Ids", "Cells"], ("sums",)),
          **dict.fromkeys(["Ids End", "Get Cells", "Equal Cells"], ("equal",)),
-         **dict.fromkeys(["Values", "Offer"], ("records",))}
+         **dict.fromkeys(["Values", "Offer"], ("records",)),
+         "Get File": ("file",), "File": ("pieces",)}
 DEFAULTS = {"want": 32.0, "urgent": False, "redirect": []}
 
 

@@ -15,6 +15,7 @@
 #include "io/transport/inbox.h"
 #include "member/detail.h"
 #include "wire/gather.h"
+#include "wire/file_ref.h"
 #include "wire/machine.h"
 
 #define STREAM_MAX 65536
@@ -107,6 +108,15 @@ static void check_machines(struct bytes records)
 			    *about_split(m.about).name != '\0');
 }
 
+/* A reference has only one spelling. */
+static void check_reference(const void *text, size_t n)
+{
+	struct file_ref ref;
+
+	if (file_ref_parse(text, n, &ref))
+		assert_memory_equal(file_ref_text(&ref).s, text, n);
+}
+
 static void check_message(struct message *m)
 {
 	struct batch *b = NULL;
@@ -122,6 +132,8 @@ static void check_message(struct message *m)
 		check_topic(b, &m->message);
 	if (m->type == MSG_VALUES)
 		check_machines(m->values.records);
+	if (m->type == MSG_GET_FILE)
+		check_reference(m->file.ref.at, m->file.ref.n);
 	detail_print(m, text);
 	assert_true(strlen(text) < DETAIL_MAX);
 	if (m->type == MSG_MESSAGE)

@@ -218,6 +218,15 @@ static const struct {
 	  { .type = MSG_CONNECT, .relay.id.addr = A1 } },
 	{ "{'type':'Ring','token':" HEX ",'caller':'1.2.3.4:5'}",
 	  { .type = MSG_RING, .relay = { .id.addr = A1, .token = HASH } } },
+	{ "{'type':'Get File','file':'x','wait':true,'probe':true}",
+	  { .type = MSG_GET_FILE, .file = { { "x", 1 }, true, true } } },
+	{ "{'type':'File','state':'no-room','held':1,'received':2}",
+	  { .type = MSG_FILE,
+	    .file = { .state = FILE_NO_ROOM, .held = 1, .received = 2 } } },
+	{ "{'type':'Get Part','offset':1,'length':2,'list':true}",
+	  { .type = MSG_GET_PART, .part = { 1, 2, true } } },
+	{ "{'type':'Part','length':2}",
+	  { .type = MSG_PART, .part.length = 2 } },
 	{ "{'type':'Accept','token':" HEX "}",
 	  { .type = MSG_ACCEPT, .relay.token = HASH } },
 	{ "{'type':'Relay Reply','verdict':'ringing','rtt_ms':7}",
@@ -271,7 +280,7 @@ static enum err rewrite(const void *body, size_t n, struct batch **out,
 	if (m.type != MSG_MESSAGE && m.type != MSG_IDENTITY &&
 	    m.type != MSG_FOLLOW && m.type != MSG_QUERY &&
 	    m.type != MSG_ANSWER && m.type != MSG_VALUE_REQUEST &&
-	    m.type != MSG_VALUE_REPLY)
+	    m.type != MSG_VALUE_REPLY && m.type != MSG_GET_FILE)
 		memset(copy, 0, n);
 	assert_int_equal(codec_encode(&m, out), ERR_OK);
 	message_clear(&m);
@@ -507,6 +516,10 @@ static const struct field {
 	{ MSG_ACCEPT, .key = "token" },
 	{ MSG_RELAY_REPLY, .key = "verdict", .allowed = "'unknown'" },
 	{ MSG_RELAY_REPLY, "rtt_ms", 0, RELAY_MS_MAX, .optional = true },
+	{ MSG_FILE, "held", 0, FILE_BYTES_MAX, .optional = true },
+	{ MSG_GET_PART, .key = "offset", 0, FILE_BYTES_MAX },
+	{ MSG_GET_PART, .key = "length", 1, PIECE_BYTES },
+	{ MSG_PART, .key = "length", 1, PIECE_BYTES },
 	{ MSG_DEATH, .key = "address" },
 	{ MSG_DEATH, .key = "incarnation", 0, SEQ_MAX },
 	{ MSG_DEATH, .key = "reporter", .optional = true },

@@ -4,7 +4,7 @@
 
 TEST(names_every_type_as_the_protocol_does)
 {
-	char names[400] = "";
+	char names[600] = "";
 
 	for (int i = -1; i <= MSG_TYPES; i++)
 		sprintf(names + strlen(names), "%s, ",
@@ -19,7 +19,8 @@ TEST(names_every_type_as_the_protocol_does)
 		"Receipt, Sums, Get Ids, Ids, Ids End, "
 		"Get Cells, Cells, Equal Cells, Offer, Fetch, Values, Value "
 		"Request, "
-		"Value Reply, Listen, Connect, Ring, Accept, Relay Reply, ?, ");
+		"Value Reply, Listen, Connect, Ring, Accept, Relay Reply, "
+		"Get File, File, Get Part, Part, ?, ");
 }
 
 TEST(names_every_reason_and_verdict)

@@ -9,7 +9,11 @@
 #define PAUSE_AWAITED_MS 2000
 #define PAUSE_CONNECTED_MS 10000
 #define DOUBLINGS_MAX 16U
-#define STALE_ROUNDS 6
+#define STALE_ROUNDS 6U
+#define STALE_MS                                                     \
+	INT64_C(2000) /* between later rounds, of all files together \
+		       */
+#define STALE_BURST 16
 #define STALL_MS 500 /* for each known machine, so that few ask the writer */
 #define STALL_AWAITED_MS 5000
 #define CHANGE_MS INT64_C(5000) /* it doubles */
@@ -45,7 +49,8 @@ static struct addr take(struct search *s, struct rng *rng)
 /* Returns when to look beyond the neighbors. */
 static int64_t widen_ms(const struct search *s, const struct search_facts *f)
 {
-	if (f->connections == 0 && !s->company && s->failures > 0)
+	if (s->misled ||
+	    (f->connections == 0 && !s->company && s->failures > 0))
 		return f->now_ms;
 	return s->progress_ms +
 	       (f->awaited ? MIN(s->stall_ms, STALL_AWAITED_MS) : s->stall_ms);
@@ -66,7 +71,8 @@ static void end_round(struct search *s, const struct search_facts *f)
 }
 
 enum search_step search_next(struct search *s, const struct search_facts *f,
-			     struct rng *rng, struct addr *out)
+			     int64_t *budget_ms, struct rng *rng,
+			     struct addr *out)
 {
 	if (f->connections >= (f->fast ? SOURCES_MAX : 1))
 		return SEARCH_WAIT;
@@ -80,7 +86,13 @@ enum search_step search_next(struct search *s, const struct search_facts *f,
 		s->stall_ms = rng_between(
 			rng, STALL_MS, STALL_MS * (int64_t)(f->machines + 1));
 	if (s->stage == SEARCH_WAIT) {
-		s->company = false;
+		if (s->failures >= STALE_ROUNDS && f->connections == 0 &&
+		    !f->awaited)
+			*budget_ms = STALE_MS +
+				     MAX(*budget_ms,
+					 f->now_ms - STALE_BURST * STALE_MS);
+		s->company = s->misled = false;
+		s->round_ms = f->now_ms;
 		s->stage = SEARCH_NEIGHBORS;
 	} else if (s->stage == SEARCH_NEIGHBORS &&
 		   f->now_ms >= widen_ms(s, f)) {
@@ -105,7 +117,24 @@ bool search_wants_change(struct search *s, int64_t drawing_ms)
 	return due;
 }
 
-bool search_is_stale(const struct search *s)
+int64_t search_due_ms(const struct search *s, bool awaited, int64_t budget_ms)
 {
-	return s->failures >= STALE_ROUNDS;
+	if (s->stage != SEARCH_WAIT || awaited || s->failures < STALE_ROUNDS)
+		return s->due_ms;
+	return MAX(s->due_ms, budget_ms);
+}
+
+/* A round is finished first. Then the fewest failures win, and the latest file;
+ * those with many failures take turns. */
+bool search_precedes(const struct search *a, const struct search *b)
+{
+	unsigned x =
+		a->stage == SEARCH_WAIT ? MIN(a->failures, STALE_ROUNDS) : 0;
+	unsigned y =
+		b->stage == SEARCH_WAIT ? MIN(b->failures, STALE_ROUNDS) : 0;
+
+	if (x != y)
+		return x < y;
+	return x < STALE_ROUNDS ? a->round_ms > b->round_ms
+				: a->round_ms < b->round_ms;
 }

@@ -1,0 +1,329 @@
+"""How daemons fetch, serve, repair and remove the content of files (R29)."""
+
+import contextlib
+import hashlib
+import os
+import signal
+import time
+
+import client
+import pytest
+from journal_host import overwrite
+from net import holds, wait_until, within
+from value_host import ValueHost, pair, record, single, value_link, values_frame
+
+PIECE = 256 * 1024
+
+
+def digest(data, size=32):
+    return hashlib.blake2b(data, digest_size=size).digest()
+
+
+class File:
+    def __init__(self, size=4 * PIECE + 5):
+        self.size, self.data = size, os.urandom(size)
+        self.list = b"".join(digest(self.data[at:at + PIECE]) for at in range(0, size, PIECE))
+        self.id = digest(self.list).hex()
+        self.key, self.ref = f"file~{self.id[:12]}", f"{size} {self.id}"
+
+    def record(self, writer="fake", deleted=False):
+        key = "$file:" + digest(self.key.encode(), 16).hex()
+        data = f" {self.key}" if deleted else f" {self.key} {self.ref}"
+        return record(key.encode(), data.encode(), 1 + deleted, writer=writer.encode())
+
+    def path(self, host, suffix=""):
+        return host.journal.parent / "files" / (self.id + suffix)
+
+    def arrives(self, host, seconds=20):
+        wait_until(self.path(host).exists, seconds, "the file is whole")
+        assert self.path(host).read_bytes() == self.data
+
+    def plant(self, host):
+        """Leaves the content in the folder of a stopped daemon."""
+        self.path(host).parent.mkdir(mode=0o700, exist_ok=True)
+        self.path(host).write_bytes(self.data)
+
+    def put(self, host):
+        host.succeeds("put", self.key, "--file", "/dev/stdin", input=self.data)
+        return self
+
+    def state(self, host):
+        with client.Conn(host.listen) as conn:
+            return ask(conn, "Get File", file=self.ref, probe=True)["state"]
+
+
+def send(conn, kind, raw=b"", **fields):
+    conn.send_bytes(client.frame({"type": kind, **fields}) + raw)
+
+
+def ask(conn, kind, **fields):
+    send(conn, kind, **fields)
+    return conn.recv()
+
+
+def stored(host):
+    return {path.name for path in host.journal.parent.glob("files/*")}
+
+
+class Source:
+    """A mock that serves files, as a neighbor of `host` if that is given. It is silent once it
+    has sent `limit` bytes of content, and takes `delay` seconds to deny an unknown file."""
+
+    def __init__(self, net, host, *files, limit=float("inf"), delay=0):
+        self.files, self.limit, self.delay = {file.ref: file for file in files}, limit, delay
+        self.sent, self.asked, self.silent = 0, [], None
+        self.link = host and value_link(host)
+        self.fake = self.link.owner if host else net.fake()
+        self.otherwise, self.fake.answer = self.fake.answer, self.answer
+
+    def announce(self, *files, **how):
+        for at in range(0, len(files), 200):
+            self.link.send_bytes(values_frame(*(file.record(**how) for file in files[at:at + 200])))
+        self.link.ping()
+        return self
+
+    def answer(self, link, got):
+        if got.fields.get("files"):
+            send(link, "Liveliness Reply", nonce=got["nonce"], neighbors=4, files=True,
+                 **self.fake.who)
+        elif got.type == "Get File":
+            link.file = self.files.get(got["file"])
+            self.asked.append(got["file"])
+            time.sleep(0 if link.file else self.delay)
+            send(link, "File", state="whole" if link.file else "unknown")
+            if not link.file:
+                link.close()
+        elif got.type != "Get Part":
+            self.otherwise(link, got)
+        elif self.sent >= self.limit or link is self.silent:
+            self.silent = link
+        else:
+            data = link.file.list if "list" in got.fields else link.file.data
+            self.sent += got["length"] * (data is link.file.data)
+            send(link, "Part", data[got["offset"]:][:got["length"]], length=got["length"])
+
+
+def half_fetched(net):
+    host, file = single(net), File(16 * PIECE)
+    source = Source(net, host, file, limit=file.size // 2).announce(file)
+    wait_until(lambda: source.silent)
+    host.wait_status(files_received_bytes=source.sent + len(file.list), files_missing=1)
+    return host, file, source
+
+
+@pytest.mark.sanitize
+def test_a_reset_repeats_nothing(net):
+    host, file, source = half_fetched(net)
+    source.limit = float("inf")
+    source.silent.reset()
+    file.arrives(host)
+    assert source.sent == file.size
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("damaged", [None, ".part", ".list"])
+def test_a_kill_keeps_the_correct_pieces(net, damaged):
+    host, file, _ = half_fetched(net)
+    host.process.kill()
+    part = file.path(host, ".part").read_bytes()
+    good = [at for at in range(0, file.size, PIECE) if part[at:][:PIECE] == file.data[at:][:PIECE]]
+    if damaged:
+        overwrite(file.path(host, damaged), good.pop() if damaged == ".part" else 0, bytes(16))
+    file.path(host).with_name("tmp-left").touch()
+    source = Source(net, host.up(), file).announce(file)
+    file.arrives(host)
+    assert source.sent == file.size - len(good) * PIECE < file.size
+    assert stored(host) == {file.id, file.id + ".list"}
+
+
+@pytest.mark.slow
+def test_a_frozen_source_gives_way(net):
+    host, file, _ = half_fetched(net)
+    Source(net, host, file)
+    file.arrives(host, 40)
+
+
+@pytest.mark.sanitize
+def test_a_stop_does_not_wait_for_a_transfer(net):
+    host, file, _ = half_fetched(net)
+    with client.Conn(host.listen) as conn, within(3):
+        assert ask(conn, "Get File", file=file.ref)["state"] == "fetching"
+        send(conn, "Get File", file=file.ref, wait=True)
+        host.down()
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("wrong", ["data", "list"])
+def test_wrong_bytes_from_a_neighbor_lead_to_the_writer(net, wrong):
+    host, file, other = single(net), File(), File()
+    other.ref = file.ref
+    if wrong == "data":
+        other.list = file.list
+    Source(net, host, other).announce(file, writer=Source(net, None, file).fake.address)
+    file.arrives(host, 10)
+    host.process.wait_log("wrong data for " + file.ref)
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("suffix", ["", ".list"])
+def test_a_holder_serves_no_damage_and_repairs_it(net, suffix):
+    host, file = single(net), File()
+    source = Source(net, host, file).announce(file)
+    file.arrives(host)
+    overwrite(file.path(host, suffix), 0, bytes(16))
+    with client.Conn(host.listen) as conn:
+        assert ask(conn, "Get File", file=file.ref)["state"] == "whole"
+        with pytest.raises(client.Ended):
+            ask(conn, "Get Part", offset=0, length=16, list=bool(suffix))
+    file.arrives(host)
+    assert file.path(host, ".list").read_bytes() == file.list
+    assert source.sent == file.size + (0 if suffix else PIECE)
+
+
+def test_a_start_notices_a_truncated_file(net):
+    host, file = single(net), File()
+    Source(net, host, file).announce(file)
+    file.arrives(host)
+    host.down()
+    os.truncate(file.path(host), PIECE)
+    host.up().wait_status(files_missing=1, files_bytes=file.size)
+
+
+@pytest.mark.sanitize
+def test_limits_of_a_source(net):
+    host, file = single(net), File()
+    Source(net, host, file).announce(file)
+    file.arrives(host)
+    with contextlib.ExitStack() as stack:
+        conns = [stack.enter_context(client.Conn(host.listen)) for _ in range(17)]
+        states = [ask(conn, "Get File", file=file.ref)["state"] for conn in conns]
+        assert states == 16 * ["whole"] + ["busy"] and file.state(host) == "whole"
+        for offset, of_list in [(0, False), (file.size - 1, False), (PIECE - 1, False),
+                                (2**33, False), (len(file.list) - 1, True)]:
+            with pytest.raises(client.Ended):
+                ask(conns.pop(), "Get Part", offset=offset, length=2, list=of_list)
+        assert ask(conns[0], "Get Part", offset=file.size - 2, length=2)["length"] == 2
+        with client.Conn(host.listen) as conn:
+            assert ask(conn, "Get File", file=file.ref)["state"] == "whole"
+
+
+def test_require_signed(net):
+    net.set_key("A" * 43 + "=")
+    net.start_seeds(1)
+    a, b = (ValueHost(net, name=name, security__sign="yes", security__require_signed="yes").up()
+            for name in "ab")
+    file = File().put(a)
+    file.arrives(b)
+    with client.Conn(a.listen) as conn:
+        assert "files" not in ask(conn, "Liveliness", nonce=1, files=True).fields
+        with pytest.raises(client.Ended):
+            ask(conn, "Get File", file=file.ref)
+
+
+def test_a_failed_sync_discards_the_part(net):
+    net.start_seeds(1)
+    host, file = ValueHost(net, faulty_disk=True), File()
+    host.env["DISK_SHIM_FILE"] = file.id
+    with host.up().disk("sync"):
+        source = Source(net, host, file).announce(file)
+        host.process.wait_log("cannot store")
+    host.reload(store__files_quota="1G")  # that ends the pause
+    file.arrives(host)
+    assert source.sent == 2 * file.size
+
+
+@pytest.mark.sanitize
+def test_a_removal_makes_room_within_the_quota(net):
+    host, first, second = single(net, store__files_quota="2M"), File(), File()
+    source = Source(net, host, first, second).announce(first)
+    first.arrives(host)
+    source.announce(second)
+    wait_until(lambda: second.state(host) == "no-room")
+    assert second.ref not in source.asked
+    source.announce(first, deleted=True)
+    second.arrives(host)
+    assert stored(host) == {second.id, second.id + ".list"}
+    host.wait_status(files_bytes=second.size, files_missing=0)
+
+
+def test_a_tenth_of_the_disk_stays_free(net):
+    net.start_seeds(1)
+    host = ValueHost(net)
+    disk = os.statvfs(host.up_on_tmpfs(20))
+    large, small = (File(disk.f_bavail * disk.f_frsize - (mib << 20)) for mib in (1, 4))
+    source = Source(net, host, large, small).announce(large)
+    wait_until(lambda: large.state(host) == "no-room")
+    source.announce(small)
+    wait_until(lambda: small.state(host) == "whole")
+
+
+def test_unreferenced_content_is_evicted_only_if_that_helps(net):
+    host, _ = pair(net, store__files_quota="2M")
+    old, large, new = File(), File(3 << 20), File()
+    host.down()
+    old.plant(host)
+    host.up().wait_status(values_complete=1)
+    source = Source(net, host, new).announce(large)
+    wait_until(lambda: large.state(host) == "no-room")
+    assert stored(host) == {old.id}
+    source.announce(new)
+    new.arrives(host)
+    assert old.id not in stored(host)
+
+
+@pytest.mark.sanitize
+def test_a_deletion_cancels_the_fetch(net):
+    host, file, source = half_fetched(net)
+    source.announce(file, deleted=True)
+    assert source.silent.wait_end()
+    host.wait_status(files_bytes=0, files_missing=0)
+    assert not stored(host)
+
+
+def test_removal_awaits_the_sync_even_during_a_stop(net):
+    host, file = single(net, faulty_disk=True), File()
+    source = Source(net, host, file).announce(file)
+    file.arrives(host)
+    with host.disk("stall"):
+        source.announce(file, deleted=True)
+        host.process.send_signal(signal.SIGTERM)
+        holds(file.path(host).exists, 0.3)
+    assert host.process.wait() == 0 and not stored(host)
+
+
+@pytest.mark.slow
+def test_files_without_a_holder_delay_no_other(net):
+    host, file, lost = single(net), File(), [File(16) for _ in range(50)]
+    writer = Source(net, None, delay=2)
+    source = Source(net, host, file).announce(*lost, writer=writer.fake.address)
+    wait_until(lambda: writer.asked)
+    source.announce(file)
+    file.arrives(host, 8)
+
+
+@pytest.mark.slow
+def test_files_without_a_holder_cost_little_and_arrive_with_it(net):
+    host, files = single(net), [File(16) for _ in range(100)]
+    source = Source(net, host).announce(*files)
+    wait_until(lambda: len(source.asked) >= 600, 60)
+    holds(lambda: len(source.asked) < 660, 5)
+    Source(net, host, *files)
+    host.wait_status(files_missing=0)
+
+
+def test_many_small_files(net, full):
+    host, other = pair(net)
+    files = [File(0)] + [File(100 + i) for i in range(1000 if full else 20)]
+    host.down()
+    for file in files:
+        file.plant(host)
+    host.up().put({file.key: file.ref for file in files})
+    for file in files:
+        file.arrives(other, 60)
+
+
+@pytest.mark.slow
+def test_a_relayed_writer(net):
+    net.set_key("A" * 43 + "=")
+    other = single(net)
+    File().put(ValueHost(net, name="writer", peer__relay="yes").up()).arrives(other)

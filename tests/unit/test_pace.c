@@ -1,0 +1,51 @@
+/* How much a connection may have outstanding (R29). */
+#include "core/transfer/pace.h"
+
+#include "test.h"
+
+static uint32_t fill(struct pace *p, int64_t now_ms)
+{
+	for (uint32_t n; (n = pace_allowance(p, now_ms)) > 0;)
+		pace_request(p, now_ms, n);
+	return (uint32_t)p->outstanding;
+}
+
+TEST(the_window_is_what_was_recently_delivered)
+{
+	const uint32_t rows[][4] = {
+		/* round trip, bytes, their age, window */
+		{ 0, 0, 0, 2048 },           { 0, 65536, 400, 65536 },
+		{ 0, 65536, 600, 2048 },     { 600, 65536, 1500, 65536 },
+		{ 9000, 65536, 2600, 2048 }, { 0, 1 << 30, 0, 4 << 20 },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct pace p = pace_of(rows[i][0]);
+
+		pace_request(&p, 0, rows[i][1]);
+		pace_deliver(&p, 0, rows[i][1]);
+		assert_int_equal(fill(&p, rows[i][2]), rows[i][3]);
+	}
+}
+
+TEST(a_late_answer_causes_a_bounded_pause)
+{
+	struct pace p = pace_of(150); /* a period of 800 ms */
+
+	pace_deliver(&p, 900, fill(&p, 0));
+	assert_int_equal(fill(&p, 1299), 0);
+	assert_int_equal(fill(&p, 1300), BLOCK_BYTES);
+	pace_deliver(&p, 60000, BLOCK_BYTES);
+	assert_int_equal(p.resume_ms, 65000);
+}
+
+TEST(a_line_is_fast_from_64_kib_a_second)
+{
+	struct line_speed l = { 0 };
+
+	line_speed_add(&l, 1000, 65535);
+	line_speed_add(&l, 2100, 65535);
+	assert_false(line_is_fast(&l, 2100));
+	line_speed_add(&l, 2500, 1);
+	assert_true(line_is_fast(&l, 2500) && !line_is_fast(&l, 5500));
+}

@@ -1,0 +1,94 @@
+/* Whom a download asks, and when (R29). */
+#include "core/transfer/search.h"
+
+#include "test.h"
+
+static int64_t budget_ms;
+
+static enum search_step next(struct search *s, struct search_facts f)
+{
+	return search_next(s, &f, &budget_ms, &(struct rng){ 1 },
+			   &(struct addr){ 0 });
+}
+
+/* Runs a fruitless round. Returns whether it went beyond the neighbors. */
+static bool widens(struct search *s, int64_t now_ms, bool company, bool misled)
+{
+	struct search_facts f = { now_ms, .machines = 9 };
+
+	assert_int_equal(next(s, f), SEARCH_NEIGHBORS);
+	s->company = company;
+	s->misled = misled;
+	return next(s, f) == SEARCH_MACHINES && next(s, f) == SEARCH_WAIT;
+}
+
+TEST(the_writer_is_spared_while_a_neighbor_may_deliver)
+{
+	assert_false(widens(&(struct search){ 0 }, 0, false, false));
+	assert_true(widens(&(struct search){ .failures = 1 }, 0, false, false));
+	assert_false(
+		widens(&(struct search){ .failures = 1 }, 499, true, false));
+	assert_true(widens(&(struct search){ 0 }, 5000, true, false));
+	assert_true(widens(&(struct search){ 0 }, 0, true, true));
+}
+
+TEST(a_slow_line_has_one_source_and_changes_it_ever_later)
+{
+	struct search s = { .queued = 1 };
+
+	assert_int_equal(next(&s, (struct search_facts){ .connections = 1 }),
+			 SEARCH_WAIT);
+	assert_int_equal(next(&s, (struct search_facts){ .connections = 4,
+							 .fast = true }),
+			 SEARCH_WAIT);
+	assert_int_equal(next(&s, (struct search_facts){ .connections = 3,
+							 .fast = true }),
+			 SEARCH_DIAL);
+	for (int64_t ms = 5000; ms <= 20000; ms *= 2)
+		assert_true(!search_wants_change(&s, ms - 1) &&
+			    search_wants_change(&s, ms));
+}
+
+TEST(pauses_double_up_to_ten_minutes)
+{
+	struct search s = { 0 };
+
+	for (int i = 0; i < 100; i++) {
+		int64_t now_ms = s.due_ms;
+
+		(void)widens(&s, now_ms, false, false);
+		assert_int_equal(s.due_ms - now_ms, i < 13 ? 100 << i : 600000);
+	}
+}
+
+TEST(lost_files_share_a_budget)
+{
+	int rounds = 0;
+
+	budget_ms = 0;
+	for (int64_t now_ms = 100000; now_ms < 160000; now_ms += 10) {
+		struct search s = { .failures = 6 };
+
+		assert_int_equal(search_due_ms(&s, true, budget_ms), 0);
+		if (now_ms >= search_due_ms(&s, false, budget_ms))
+			rounds += widens(&s, now_ms, false, false);
+	}
+	assert_int_equal(rounds, 16 + 30);
+}
+
+TEST(the_order_of_files)
+{
+	const struct search v[] = {
+		{ .stage = SEARCH_MACHINES, .failures = 9 },
+		{ .failures = 1, .round_ms = 9 },
+		{ .failures = 1, .round_ms = 8 },
+		{ .failures = 99, .round_ms = 1 },
+		{ .failures = 6, .round_ms = 2 },
+	};
+
+	for (size_t i = 1; i < sizeof v / sizeof *v; i++)
+		assert_true(search_precedes(&v[i - 1], &v[i]) &&
+			    !search_precedes(&v[i], &v[i - 1]));
+	assert_true(search_rank(true, FILE_BYTES_MAX) < search_rank(false, 0));
+	assert_true(search_rank(false, 1) < search_rank(false, 2));
+}
