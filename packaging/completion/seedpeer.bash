@@ -13,7 +13,9 @@ _seedpeer_names()
 	local directory socket
 
 	case $1 in
-	keys) _seedpeer_run --values --wait 0 | cut -d' ' -f1 ;;
+	keys) { _seedpeer_run --values --wait 0 && _seedpeer_run --values 'file~>' --wait 0; } |
+		cut -d' ' -f1 ;;
+	stored) _seedpeer_run files --wait 0 | awk 'NR > 1 { print $1 }' ;;
 	machines) _seedpeer_run --members --all --wait 0 | awk '$1 != "-" { print $1 }' ;;
 	absent) _seedpeer_run --members --all --wait 0 | awk '$3 == "absent" { print $1 }' ;;
 	running)

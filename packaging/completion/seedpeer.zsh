@@ -33,7 +33,9 @@ running)
 	names=($directory/${program##*[-\/]}-*.sock(N:t:r))
 	names=(${names#*-} $($run --to help 2>/dev/null | sed -E 's/^ +([0-9], )?([a-z]+).*/\2/'))
 	;;
-keys) names=($($run --values --wait 0 2>/dev/null | cut -d' ' -f1)) ;;
+keys) names=($({ $run --values --wait 0 && $run --values 'file~>' --wait 0 } 2>/dev/null |
+	cut -d' ' -f1)) ;;
+stored) names=($($run files --wait 0 2>/dev/null | awk 'NR > 1 { print $1 }')) ;;
 machines) names=($($run --members --all --wait 0 2>/dev/null | awk '$1 != "-" { print $1 }')) ;;
 absent) names=($($run --members --all --wait 0 2>/dev/null | awk '$3 == "absent" { print $1 }')) ;;
 esac

@@ -25,7 +25,7 @@ struct value_client {
 	int error;
 	int64_t deadline_ms; /* of the call; the progress of a file moves it */
 	uint64_t *tracked;
-	bool probing;                     /* a list ends at its first value */
+	const char *probing;              /* a list ends at its first match */
 	void (*waiting)(const void *ctx); /* NULL once it has been called */
 	const void *ctx;
 	/* For a follower: a hash of the record that it was last given for each
@@ -121,7 +121,8 @@ static bool read_replies(struct value_client *c, struct buf *out,
 			buf_add(out, m->records.at, m->records.n);
 		}
 		message_clear(&f.m);
-		if (c->probing && key_pattern_matches_any(">", bytes_of(out))) {
+		if (c->probing &&
+		    key_pattern_matches_any(c->probing, bytes_of(out))) {
 			framed_close(&c->link.conn);
 			break;
 		}
@@ -263,9 +264,9 @@ bool value_client_probe(struct value_client *c, const char *pattern,
 	struct buf part = { 0 };
 	bool answered;
 
-	c->probing = true;
+	c->probing = pattern;
 	answered = value_client_call(c, q, &part).status == VALUE_OK;
-	c->probing = false;
+	c->probing = NULL;
 	*found = part.len > 0;
 	buf_free(&part);
 	return answered;

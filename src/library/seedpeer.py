@@ -328,14 +328,15 @@ def _vector(messages: Iterable[Data]) -> list[_Iovec]:
 
 @contextlib.contextmanager
 def _unbuffered(file: _File) -> Generator[int, None, None]:
-    """Yields the descriptor at the object's position, and then moves the object to its."""
+    """Yields the descriptor of a file object, and keeps their positions equal."""
     stream: Any = file
     fd = file.fileno()
     getattr(file, "flush", bool)()
     seekable = getattr(file, "seekable", bool)()
     if seekable:
         position = stream.tell()
-        stream.seek(0, os.SEEK_END)  # drops what it has read ahead
+        with contextlib.suppress(OSError):  # a file in /proc has no end
+            stream.seek(0, os.SEEK_END)  # drops what it has read ahead
         stream.seek(position)
     yield fd
     if seekable:

@@ -117,7 +117,7 @@ def test_each_task_has_a_screen_of_help_a_section_and_a_valid_example(net):
         text = screen("help", task)
         if task != "help":
             assert screen(task, "--help") == screen(task, "x", "-h") == text
-        if task not in ("help", "status", "why"):
+        if task not in ("help", "status", "why", "upload", "download", "files"):
             assert screen(f"--{task}", "--help") == text
         options = re.findall(r"^  (?:-\w,|   ) --(\S+)", text, re.M)
         assert options == re.findall(r"^\.Op Fl -(\S+)", section, re.M)

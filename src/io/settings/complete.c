@@ -20,7 +20,7 @@ static const char *kind_of_operand(const struct reading *r)
 	if (r->operand_count == 0 || r->o->matching ||
 	    strstr(t->operands, "...") != NULL)
 		return t->completes;
-	return NULL;
+	return t == &task_rows[TASK_DOWNLOAD] ? "file" : NULL;
 }
 
 static void add_options(struct buf *b, const struct reading *r,

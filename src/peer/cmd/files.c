@@ -6,6 +6,7 @@
 #include "io/os/files.h"
 #include "peer/cmd/query.h"
 #include "peer/cmd/target.h"
+#include "peer/cmd/waiting.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -89,17 +90,24 @@ static int show_progress(void *ctx, int stage, uint64_t done, uint64_t total)
 	return 0;
 }
 
-static void begin_progress(struct file_call *f, const struct options *o)
-{
-	f->key = o->words[0];
-	f->progress = show_progress;
-	meter.began_ms = clock_ms();
-}
-
 static void erase_progress(void)
 {
 	if (meter.shown)
 		query_show("");
+}
+
+static void announce_wait(const void *options)
+{
+	erase_progress();
+	waiting_announce(options);
+}
+
+static void begin_progress(struct file_call *f, const struct options *o)
+{
+	f->key = o->words[0];
+	f->progress = show_progress;
+	value_client_on_wait(f->client, announce_wait, o);
+	meter.began_ms = clock_ms();
 }
 
 /* --- putting and getting --- */

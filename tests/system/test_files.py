@@ -1,0 +1,201 @@
+"""Files through the commands and the library."""
+
+import errno
+import os
+import pty
+import select
+import socket
+import time
+
+import client
+import pytest
+from journal_host import QUEUED, overwrite
+from local_host import KEY
+from net import PEER, SLOW, wait_until
+from value_host import Accepted, Session, pair, short_path, single
+
+DATA = os.urandom(700000)
+T = 60
+slow = pytest.mark.slow
+
+
+def stored(host, pattern="*"):
+    return list((host.directory / "state" / "files").glob(pattern))
+
+
+def upload(host, name, data=DATA):
+    return host.succeeds("upload", "-", name, input=data).stderr.decode()
+
+
+def start(host, line):
+    return host.start(["sh", "-c", f'exec "$0" {line}', PEER], "get")
+
+
+def begin_upload(host):
+    process = host.pipeline("upload", "-", "a")
+    process.popen.stdin.write(DATA)
+    process.popen.stdin.flush()
+    assert stored(host, "tmp-*")
+    return process
+
+
+def without_holder(net):
+    """Returns a machine that knows the file "a", and its writer, which is down."""
+    host, writer = pair(net, store__keep_files="none")
+    assert QUEUED in upload(writer, "a")
+    wait_until(lambda: host.ask("files"), T)
+    writer.down()
+    return host, writer
+
+
+@pytest.mark.sanitize
+def test_the_commands(net):
+    host, other = pair(net, peer__name="alpha")
+    (host.directory / "a.bin").write_bytes(DATA)
+    assert host.succeeds("upload", "./a.bin").stderr == b""
+    assert [(row["size"], row["held"]) for row in other.ask("files")] == [(len(DATA), len(DATA))]
+    row = other.succeeds("files", "a.>").stdout.decode().splitlines()[1].split()
+    assert row[:4] + row[6:] == ["a.bin", "683.6", "KiB", "alpha", "100%"]
+    listing = other.succeeds("values")
+    assert listing.stdout == b"" and b"'file~>'" in listing.stderr
+
+    copy = other.directory / "a.bin"
+    other.succeeds("download", "a.bin")
+    other.fails(1, "it exists", "download", "a.bin")
+    other.fails(1, "no such value", "download", "none", "a.bin")
+    other.fails(74, "No such file", "download", "a.bin", "none/a")
+    assert copy.read_bytes() == other.succeeds("get", "file~a.bin").stdout == DATA
+    copy.chmod(0o750)
+    for text in "text", "":
+        host.succeeds("put", "file~b", text)
+        other.succeeds("download", "file~b", "a.bin")
+        assert (copy.read_text(), copy.stat().st_mode & 0o777) == (text, 0o750)
+    host.succeeds("delete", "file~b")
+    assert host.succeeds("get", "file~b", "--default", "x").stdout == b"x"
+    assert not list(other.directory.glob(".download*"))
+
+
+@pytest.mark.sanitize
+def test_a_failed_put_leaves_nothing(net):
+    host = single(net, store__max_file="1M", store__files_quota="800K")
+    (host.directory / "large").write_bytes(DATA * 2)
+    host.fails(1, "max_file", "upload", "large")
+    host.fails(1, "files_quota", "upload", "-", "a", input=DATA * 9)
+    host.fails(1, "No such file", "upload", "none")
+    host.fails(1, "Is a directory", "upload", "state")
+    host.fails(1, "use upload", "put", "a", "--file", "large")
+    host.fails(2, "only selects", "upload", "large", "--all")
+    host.fails(2, "upload - NAME", "upload", "-")
+    host.fails(1, "no key matches upload", "--applied", "--all", "upload", "large")
+    begin_upload(host).kill()
+    wait_until(lambda: not stored(host), T)
+    process = begin_upload(host)
+    host.restart()
+    process.expect = 69
+    assert process.wait(T) == 69
+    assert host.rows("file~>") == stored(host) == []
+
+
+def test_damaged_content_is_not_handed_out(net):
+    host = single(net, peer__name="alpha")
+    assert QUEUED in upload(host, "a")
+    overwrite(*stored(host, "?" * 64), 300000)
+    host.fails(69, "which alpha wrote", "get", "file~a", "--default", "x", "--wait", "0.2")
+
+
+@slow
+def test_a_user_needs_no_key_and_a_reader_gets_no_content(net):
+    net.set_key(KEY)
+    host = single(net, control__readable_keys="file~>")
+    for words in ("put", "file~a", "text"), ("download", "a"):
+        assert host.pipeline(*words, has_key=False).wait(T) == 0
+    assert (host.directory / "a").read_text() == "text"
+    host.socket = host.socket.with_name(f"read-{host.port}.sock")
+    for action in "fetch", "store", "held", "await-copy":
+        with Session(host) as reader:
+            assert reader.request(action=action, keys="file~a")["status"] == "refused"
+
+
+@slow
+def test_a_get_shows_progress_survives_a_restart_and_follows_the_key(net):
+    host, _ = without_holder(net)
+    screen, terminal = pty.openpty()
+    process = start(host, f"download a 2>{os.ttyname(terminal)}")
+    shown = b""
+    while b"transferring 0 B of 683.6 KiB, 0%" not in shown:
+        assert select.select([screen], [], [], T)[0]
+        shown += os.read(screen, 4096)
+    host.restart()
+    host.wait_clients(1)
+    assert not (host.directory / "a").exists()
+    upload(host, "a", b"later")
+    assert process.wait(T) == 0 and (host.directory / "a").read_bytes() == b"later"
+    while select.select([screen], [], [], 0)[0]:
+        shown += os.read(screen, 4096)
+    assert shown.endswith(b"\r\x1b[K") and b"/s peer:" not in shown
+    os.close(screen)
+    os.close(terminal)
+
+
+@slow
+def test_progress_extends_the_wait_across_connections_and_an_old_daemon_is_named(net):
+    host = single(net)
+    with Session(host) as session:
+        host.down()
+    with short_path(host.socket) as path:
+        listener = socket.create_server(path, family=socket.AF_UNIX)
+    with listener:
+        listener.settimeout(T)
+        process = start(host, f"get file~a --wait {SLOW} 2>said")
+        for files in True, False:
+            with Accepted(listener) as connection:
+                connection.recv()
+                connection.send_bytes(client.frame({**session.greeting.fields, "files": files}))
+                for _ in range(int(35 * SLOW) * files):
+                    time.sleep(0.1)
+                    connection.send_bytes(client.frame({
+                        "type": "Value Reply", "status": "unconfirmed", "more": True,
+                        "progress": True}))
+    process.expect = 69
+    assert process.wait(T) == 69
+    assert "too old for files" in (host.directory / "said").read_text()
+
+
+def errno_of(call, *arguments):
+    with pytest.raises(OSError) as caught:
+        call(*arguments)
+    return caught.value.errno
+
+
+def test_the_library(net, seedpeer, monkeypatch):
+    host, seen = single(net), []
+    monkeypatch.chdir(host.directory)
+    with seedpeer.Peer({"receive": "no"}) as peer, open("a", "w+b") as file:
+        file.write(b"head" + DATA)
+        file.seek(0)
+        file.read(4)
+        peer.put_file("file~a", file, progress=lambda *report: seen.append(report))
+        assert seen[0] == ("copying", 0, len(DATA)) and ("copying", len(DATA), len(DATA)) in seen
+        file.write(b"buffered")
+        peer.get_file("file~a", file)
+        file.seek(0)
+        assert file.read() == b"head" + DATA + b"buffered" + DATA
+        for stage, done in ("copying", 1), ("transferring", 0):
+            file.seek(-1, os.SEEK_END)
+            with pytest.raises(ZeroDivisionError):
+                peer.put_file(f"file~{stage}", file,
+                              progress=lambda *report: report[:2] == (stage, done) and 1 / 0)
+        peer.fetch("file~transferring")
+        assert errno_of(peer.fetch, "file~copying") == errno.ENOENT
+        assert {errno_of(peer.fetch, "a"), errno_of(peer.get, "file~a"),
+                errno_of(peer.put, "file~a", "x")} == {errno.EINVAL}
+        ends = os.pipe()
+        with open(ends[0], "rb") as reader, open(ends[1], "wb") as writer:
+            assert errno_of(peer.put_file, "file~a", writer) == errno.EBADF
+            with pytest.raises(ZeroDivisionError):  # while the pipe is full
+                peer.get_file("file~a", writer, progress=lambda _, n, end: 0 < n < end and 1 / 0)
+            reader.close()
+            assert errno_of(peer.get_file, "file~a", writer) == errno.EPIPE
+        host.configure({"peer.state_dir": ""})
+        host.restart()
+        assert errno_of(peer.fetch, "file~a") == errno.ENOTSUP
