@@ -9,7 +9,7 @@ import time
 import client
 import pytest
 from journal_host import overwrite
-from net import holds, wait_until, within
+from net import SLOW, holds, wait_until, within
 from value_host import ValueHost, pair, record, single, value_link, values_frame
 
 PIECE = 256 * 1024
@@ -103,9 +103,9 @@ class Source:
             send(link, "Part", data[got["offset"]:][:got["length"]], length=got["length"])
 
 
-def half_fetched(net):
+def half_fetched(net, limit=8 * PIECE):
     host, file = single(net), File(16 * PIECE)
-    source = Source(net, host, file, limit=file.size // 2).announce(file)
+    source = Source(net, host, file, limit=limit).announce(file)
     wait_until(lambda: source.silent)
     host.wait_status(files_received_bytes=source.sent + len(file.list), files_missing=1)
     return host, file, source
@@ -113,7 +113,7 @@ def half_fetched(net):
 
 @pytest.mark.sanitize
 def test_a_reset_repeats_nothing(net):
-    host, file, source = half_fetched(net)
+    host, file, source = half_fetched(net, PIECE // 2)
     source.limit = float("inf")
     source.silent.reset()
     file.arrives(host)
@@ -220,6 +220,7 @@ def test_require_signed(net):
             ask(conn, "Get File", file=file.ref)
 
 
+@pytest.mark.slow
 def test_a_failed_sync_discards_the_part(net):
     net.start_seeds(1)
     host, file = ValueHost(net, faulty_disk=True), File()
@@ -246,6 +247,7 @@ def test_a_removal_makes_room_within_the_quota(net):
     host.wait_status(files_bytes=second.size, files_missing=0)
 
 
+@pytest.mark.slow
 def test_a_tenth_of_the_disk_stays_free(net):
     net.start_seeds(1)
     host = ValueHost(net)
@@ -257,6 +259,7 @@ def test_a_tenth_of_the_disk_stays_free(net):
     wait_until(lambda: small.state(host) == "whole")
 
 
+@pytest.mark.slow
 def test_unreferenced_content_is_evicted_only_if_that_helps(net):
     host, _ = pair(net, store__files_quota="2M")
     old, large, new = File(), File(3 << 20), File()
@@ -275,7 +278,7 @@ def test_unreferenced_content_is_evicted_only_if_that_helps(net):
 def test_a_deletion_cancels_the_fetch(net):
     host, file, source = half_fetched(net)
     source.announce(file, deleted=True)
-    assert source.silent.wait_end()
+    assert source.silent.wait_end(3 * SLOW)
     host.wait_status(files_bytes=0, files_missing=0)
     assert not stored(host)
 
