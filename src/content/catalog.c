@@ -68,6 +68,7 @@ void catalog_remove(struct content *c, struct blob *b, bool erase)
 	if (erase && b->on_disk)
 		folder_remove(c, &b->ref.id);
 	c->used -= b->charged;
+	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): b is listed */
 	DL_DELETE(c->blobs, b);
 	LL_DELETE2(c->chains[chain_of(&b->ref.id)], b, chain);
 	catalog_drop_download(b);
