@@ -133,6 +133,7 @@ struct overlay {
 	unsigned attempt;       /* of repair, since a lasting link was lost */
 	int64_t repair_ms;      /* next repair round; NEVER_MS: none due */
 	unsigned lonely_rounds; /* rounds that ended without any link */
+	unsigned redirected;    /* dials, since one last succeeded (R4) */
 	int64_t urgent_ms;      /* when an urgent request was last granted */
 	struct addr aliases[ALIASES_CAP];
 	unsigned alias_count;
@@ -205,6 +206,7 @@ struct liveness {
 	int64_t tick_ms; /* last tick, to notice that we ourselves slept */
 	/* When each neighbor's ping last made it this end's turn to ping. */
 	int64_t turn_ms[LINK_SLOTS];
+	int64_t check_ms[LINK_SLOTS]; /* of the last EF_CHECK */
 };
 
 void liveness_start(struct step *s);
