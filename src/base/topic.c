@@ -118,6 +118,16 @@ const char *topic_key_filter_fault(const char *filter)
 	return filter_fault(filter, KEY_PATTERN);
 }
 
+const char *topic_file_filter_fault(const char *filter)
+{
+	const char *at = strcmp(filter, "none") == 0 ? "" : filter;
+
+	for (size_t n; (n = next_pattern(&at)) > 0; at += n)
+		if (topic_file_prefix(at, n) == 0)
+			return "use patterns that begin with file~, or none";
+	return topic_key_filter_fault(filter);
+}
+
 static const char *filter_add(char filter[TOPIC_FILTER_MAX],
 			      const char *pattern, enum syntax syntax)
 {

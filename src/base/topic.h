@@ -38,5 +38,7 @@ bool topic_filter_overlaps(const char *filter, const char *others);
 #define FILE_PREFIX "file~"
 /* Returns the length of that prefix if the text has it, and otherwise 0. */
 size_t topic_file_prefix(const char *text, size_t n);
+/* Checks a filter that has only patterns of files, or is "none". */
+const char *topic_file_filter_fault(const char *filter);
 
 #endif

@@ -40,8 +40,8 @@ static const char *const pages[] = { "no", "look", "talk", NULL };
 #define KEYS(section, name, field, ...)                               \
 	ROW(section, name, KIND_TOPICS, field, 1, 1, false, NULL, "", \
 	    __VA_ARGS__)
-#define KEYS_OR(section, name, field, ...) \
-	ROW(section, name, KIND_TOPICS, field, 1, 1, false, NULL, __VA_ARGS__)
+#define FILES(section, name, field, ...) \
+	ROW(section, name, KIND_TOPICS, field, 2, 2, false, NULL, __VA_ARGS__)
 #define PEER_NAME(section, name, field, ...)                             \
 	ROW(section, name, KIND_PEER_NAME, field, 0, 1, false, NULL, "", \
 	    __VA_ARGS__)
@@ -239,7 +239,7 @@ SIZE("store", "max_file", store.file_max, 0, 8 * GB, "1G",
 	"Maximum size of a file that is uploaded on this machine"),
 SIZE("store", "files_quota", store.files_quota, 0, MB * GB, "10G",
 	"Maximum disk space for the content of all files"),
-KEYS_OR("store", "keep_files", store.keep_files, "file~>",
+FILES("store", "keep_files", store.keep_files, "file~>",
 	"Patterns of the files that this machine fetches unasked, or none"),
 
 COMMAND_OR_NONE("hooks", "message", hooks.command[HOOK_MESSAGE],

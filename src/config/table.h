@@ -20,7 +20,7 @@ enum config_kind {
 			 * empty */
 	KIND_NAME,      /* of a network, or empty */
 	KIND_HOSTS,     /* names of hosts, with blanks between them; or empty */
-	KIND_TOPICS,    /* a filter of base/topic.h; min: 1 if it is for keys */
+	KIND_TOPICS,    /* a filter of base/topic.h; min: 1 for keys, 2 files */
 	KIND_PEER_NAME, /* these two: base/about.h */
 	KIND_TAGS,
 	KIND_HOSTPORT, /* min: the smallest port; max: 1 when it may be empty */

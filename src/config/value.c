@@ -242,6 +242,8 @@ static const char *filter_fault(const struct config_key *k, const char *text)
 {
 	if (k->kind != KIND_TOPICS)
 		return NULL;
+	if (k->min == 2)
+		return topic_file_filter_fault(text);
 	return k->min ? topic_key_filter_fault(text) : topic_filter_fault(text);
 }
 

@@ -1,5 +1,6 @@
 #include "core/hook_queue.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -26,6 +27,7 @@ struct failure {
 	uint64_t mark; /* that it would have set; MARK_NONE: no failure */
 	int64_t since_ms;
 	uint8_t status;
+	bool of_content; /* the hook has not run */
 	struct buf output;
 	struct task *prev, *next;
 };
@@ -122,6 +124,7 @@ static void set_failure(struct hook_queue *q, struct task *t,
 	}
 	f->mark = t->mark;
 	f->status = end->status;
+	f->of_content = t->list == TASKS_CONTENT;
 	drop_output(q, t);
 	f->output.failed = q->output_bytes >= HOOK_OUTPUT_KEPT;
 	buf_add(&f->output, end->output, end->output_bytes);
@@ -200,6 +203,13 @@ static bool remove_if_done(struct hook_queue *q, struct task *t)
 	return true;
 }
 
+static bool needs_content(const struct hook_queue *q, const struct task *t)
+{
+	struct record r = value_record(table_at(q->table, t->slot));
+
+	return is_file_key(r.key) && !r.deleted && !q->batch;
+}
+
 /* Moves the task to that list, or holds it. Stored values may be stale after a
  * start, so only local writes run before hook_queue_release. */
 static void enqueue(struct hook_queue *q, struct task *t, enum task_list to,
@@ -208,6 +218,10 @@ static void enqueue(struct hook_queue *q, struct task *t, enum task_list to,
 	bool may_run = q->released || table_at(q->table, t->slot)->local;
 
 	t->since_ms = now_ms;
+	if (needs_content(q, t)) {
+		t->then = to;
+		to = TASKS_CONTENT;
+	}
 	move(q, t, may_run ? to : TASKS_HELD);
 }
 
@@ -264,6 +278,8 @@ void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 			t->then = repeats ? TASKS_URGENT : t->then;
 		else if (!covers(q, table_at(q->table, slot)))
 			remove_task(q, t);
+		else if (t->list == TASKS_CONTENT)
+			enqueue(q, t, t->then, now_ms);
 		else if (repeats &&
 			 (t->list == TASKS_RETRY || t->list == TASKS_FAILED))
 			enqueue(q, t, TASKS_URGENT, t->since_ms);
@@ -434,6 +450,49 @@ enum err hook_queue_demand(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 	    (v->handled != MARK_NONE && !v->late))
 		return ERR_NOT_FOUND;
 	return hook_queue_rerun(q, slot, now_ms);
+}
+
+/* --- files --- */
+
+struct run_end hook_cannot_run(const char *why)
+{
+	struct run_end end = { .result = RUN_FAILED };
+
+	end.output_bytes =
+		(size_t)snprintf((char *)end.output, sizeof end.output,
+				 "[the hook cannot run: %.200s]", why);
+	return end;
+}
+
+void hook_queue_awaited(const struct hook_queue *q, struct buf *records)
+{
+	for (struct task *t = q->lists[TASKS_CONTENT]; t != NULL; t = t->next)
+		buf_add(records, table_at(q->table, t->slot)->encoded,
+			table_at(q->table, t->slot)->size);
+}
+
+/* value_spread begins only now, as machines tend to finish a file together. */
+void hook_queue_supply(struct hook_queue *q, const struct record *r, bool ready,
+		       const char *fault, int64_t now_ms)
+{
+	const struct value *v = table_find(q->table, r->key);
+	struct task *t = task_at(q, table_slot(q->table, r->key));
+	struct record current = value_record(v);
+
+	if (t == NULL || t->list != TASKS_CONTENT ||
+	    !record_has_data_of(r, &current))
+		return;
+	if (fault != NULL) {
+		struct run_end end = hook_cannot_run(fault);
+
+		t->mark = mark_of(v, q->salt);
+		set_failure(q, t, &end, now_ms);
+	} else if (t->failure.of_content) {
+		clear_failure(q, t);
+	}
+	t->since_ms = now_ms;
+	if (ready)
+		move(q, t, t->then);
 }
 
 /* --- runs --- */

@@ -18,6 +18,7 @@ enum task_list {
 	TASKS_CHANGED, /* due after this machine's share of value_spread */
 	TASKS_RETRY,   /* failed, and due again */
 	TASKS_FAILED,  /* until a write, a reload, a start or a retry */
+	TASKS_CONTENT, /* of files, until hook_queue_supply */
 	TASKS_BLOCKED, /* interrupted too often; until a write or rerun */
 	TASKS_RUNNING,
 	TASK_LISTS
@@ -97,6 +98,15 @@ void hook_queue_configure(struct hook_queue *q, const struct config_hooks *c,
 bool hook_queue_update(struct hook_queue *q, int64_t now_ms);
 /* Ends the wait after the start. */
 void hook_queue_release(struct hook_queue *q);
+
+/* Appends the records of the files that wait for their content. */
+void hook_queue_awaited(const struct hook_queue *q, struct buf *records);
+/* Reports on the content of one of them. Unless it is `ready`, the key goes on
+ * waiting, and counts as failed while there is a `fault`. */
+void hook_queue_supply(struct hook_queue *q, const struct record *r, bool ready,
+		       const char *fault, int64_t now_ms);
+/* Returns the end of a run that cannot start for that reason. */
+struct run_end hook_cannot_run(const char *why);
 
 /* Returns when the next run is due, or INT64_MAX. */
 int64_t hook_queue_due_ms(const struct hook_queue *q, int64_t now_ms);

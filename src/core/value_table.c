@@ -2,8 +2,10 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define MACHINES_ROOM (UINT64_C(16) << 20)
+#define NEW_FILES_ROOM (MACHINES_ROOM / 2) /* the rest is left to machines */
 
 struct change {
 	uint64_t serial;
@@ -220,12 +222,21 @@ static bool add_key(struct value_table *t, const struct record *r,
 	return true;
 }
 
+/* Tells whether the record counts against MACHINES_ROOM. Earlier releases take
+ * a file for a machine, and all must agree on what fits. */
+static bool uses_machines_room(const struct record *r)
+{
+	return is_machine_key(r->key) || is_file_key(r->key);
+}
+
 /* Adds the record to its count, or with -1 takes it off. */
 static void count(struct value_table *t, struct record r, int sign)
 {
-	if (is_machine_key(r.key))
+	if (uses_machines_room(&r))
 		t->machine_bytes +=
 			(uint64_t)sign * (r.encoded.n + VALUE_OVERHEAD);
+	if (is_file_key(r.key))
+		return;
 	if (r.deleted)
 		t->mark_bytes +=
 			(uint64_t)sign * (r.encoded.n + VALUE_OVERHEAD);
@@ -308,8 +319,8 @@ static int64_t growth(const struct value *old, size_t size)
 	       (old != NULL ? -(int64_t)old->size : VALUE_OVERHEAD);
 }
 
-/* A deletion of data always fits, even if its writer has a longer name. */
-static bool fits(const struct value_table *t, uint64_t bytes,
+/* A deletion of a value always fits, even if its writer has a longer name. */
+static bool fits(uint64_t bytes, uint64_t machine_bytes,
 		 const struct value *old, const struct record *r,
 		 uint64_t limit)
 {
@@ -317,11 +328,12 @@ static bool fits(const struct value_table *t, uint64_t bytes,
 
 	if (r->deleted)
 		limit += limit / 4;
-	if (is_machine_key(r->key) && limit < TABLE_UNLIMITED) {
-		bytes = t->machine_bytes;
+	if (uses_machines_room(r) && limit < TABLE_UNLIMITED) {
+		bytes = machine_bytes;
 		limit = MACHINES_ROOM;
 	}
-	return more <= 0 || (r->deleted && old != NULL) ||
+	return more <= 0 ||
+	       (r->deleted && old != NULL && !is_file_key(r->key)) ||
 	       bytes + (uint64_t)more <= limit;
 }
 
@@ -333,7 +345,7 @@ enum err table_merge(struct value_table *t, const struct record *r,
 
 	if (old != NULL && !wins(r, old))
 		return ERR_REFUSED;
-	if (!fits(t, t->bytes, old, r, limit))
+	if (!fits(t->bytes, t->machine_bytes, old, r, limit))
 		return ERR_FULL;
 	*out = store(t, r, slot);
 	return *out != NULL ? ERR_OK : ERR_NOMEM;
@@ -360,18 +372,22 @@ static enum err stamp(const struct value *old, const struct stamping *how,
 enum err table_stamp(const struct value_table *t, struct bytes writes,
 		     const struct stamping *how, struct buf *out)
 {
-	uint64_t bytes = t->bytes;
+	uint64_t bytes = t->bytes, machine_bytes = t->machine_bytes;
 
 	for (struct record r; record_next(&writes, &r);) {
 		const struct value *old = table_find(t, r.key);
 		enum err e = stamp(old, how, &r);
+		uint64_t more = (uint64_t)MAX(growth(old, r.encoded.n), 0);
 
 		if (e != ERR_OK)
 			return e;
-		if (!fits(t, bytes, old, &r, how->limit))
-			return ERR_FULL;
-		if (growth(old, r.encoded.n) > 0)
-			bytes += (uint64_t)growth(old, r.encoded.n);
+		if (!fits(bytes, machine_bytes, old, &r, how->limit))
+			return is_file_key(r.key) ? ERR_TOO_LONG : ERR_FULL;
+		bytes += more;
+		machine_bytes += uses_machines_room(&r) ? more : 0;
+		if (old == NULL && is_file_key(r.key) &&
+		    machine_bytes > NEW_FILES_ROOM)
+			return ERR_TOO_LONG;
 		record_add(out, &r);
 	}
 	return out->failed ? ERR_NOMEM : ERR_OK;

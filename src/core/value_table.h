@@ -46,7 +46,7 @@ struct value_table {
 	uint64_t file_serial; /* of the last change of a file */
 	uint64_t live, bytes; /* values of users; memory of all records */
 	uint64_t mark_bytes;  /* memory of the deletions among them */
-	uint64_t machine_bytes; /* and of the records of machines */
+	uint64_t machine_bytes; /* and of the records of machines and files */
 	size_t machines;      /* known ones */
 	uint64_t newest;      /* the highest version of a value */
 	bool complete;        /* it has received all that the network had */
@@ -89,7 +89,7 @@ void table_note_refusal(struct value_table *t);
 /* Stores a valid record if it wins, and returns its value in *out.
  * ERR_REFUSED: it does not win. ERR_FULL: it would grow the table beyond
  * `limit`, or a quarter more for the deletion of an unknown key. Records of
- * machines have room of their own. ERR_NOMEM. */
+ * machines and files have room of their own. ERR_NOMEM. */
 enum err MUST_CHECK table_merge(struct value_table *t, const struct record *r,
 				uint64_t limit, struct value **out);
 
@@ -108,7 +108,7 @@ struct stamping {
  * gets exactly the lowest version, so it loses against any that saw the first;
  * if the key's record is newer, that stands for it if it has the same data.
  * ERR_REFUSED: it has other data. ERR_FULL as above; ERR_RANGE: a key has the
- * highest version; ERR_NOMEM. */
+ * highest version; ERR_TOO_LONG: there are too many files; ERR_NOMEM. */
 enum err MUST_CHECK table_stamp(const struct value_table *t,
 				struct bytes writes, const struct stamping *how,
 				struct buf *out);

@@ -349,6 +349,8 @@ static bool execute(struct call *n, const struct command *c, int64_t timeout_ms)
 	s.input = n->value != NULL ? n->value->input.at : m.message.data;
 	s.input_bytes =
 		n->value != NULL ? n->value->input.n : m.message.data_bytes;
+	if (n->value != NULL && n->value->content_fd >= 0)
+		s.input_fd = &n->value->content_fd;
 	if (spawn_run(&s, &end) == ERR_OK)
 		log_end_of(n, &end, clock_ms() - begun_ms);
 	else

@@ -35,6 +35,7 @@ struct value_run {
 	size_t count; /* of its records */
 	bool batch;   /* they are in `input`, and not in variables */
 	struct bytes input;
+	int content_fd;     /* replaces `input` unless it is negative */
 	struct run_end end; /* set by run_command */
 };
 

@@ -3,9 +3,11 @@
  * older ones back. */
 #include "hooks/hooks_impl.h"
 
+#include "content/content.h"
 #include "delivery/value_format.h"
+#include "io/os/files.h"
 
-#define NO_MEMORY_TEXT "[the hook cannot run: no memory for its input]"
+#include <errno.h>
 
 static void end_run(struct hooks *h, const struct run_end *end)
 {
@@ -14,15 +16,72 @@ static void end_run(struct hooks *h, const struct run_end *end)
 	buf_free(&h->values.records);
 }
 
+/* Tells the queue the state of the content that it waits for. Content that can
+ * never come counts as ready, so that its run fails. Returns false when out of
+ * memory. */
+static bool supply_files(struct member *me)
+{
+	struct buf records = { 0 };
+	struct bytes rest;
+	bool good;
+
+	hook_queue_awaited(values_lock_hook(me->values), &records);
+	values_unlock_hook(me->values);
+	rest = bytes_of(&records);
+	for (struct record r; record_next(&rest, &r);) {
+		struct content_info info = { .state = FILE_WHOLE };
+		const char *fault = NULL;
+		struct file_ref ref;
+
+		if (me->content != NULL &&
+		    file_ref_parse(r.data.at, r.data.n, &ref))
+			info = content_state(me->content, &ref, CONTENT_LOOK);
+		if (info.state == FILE_NO_ROOM)
+			fault = content_error_text(info.error);
+		hook_queue_supply(values_lock_hook(me->values), &r,
+				  info.state == FILE_WHOLE, fault, clock_ms());
+		values_unlock_hook(me->values);
+	}
+	good = !records.failed;
+	buf_free(&records);
+	return good;
+}
+
+static bool is_running(void *hooks, uint64_t done)
+{
+	(void)done;
+	return !((struct hooks *)hooks)->finishing;
+}
+
+/* Verifies and opens the content for a run. Returns the reason for a failure,
+ * or NULL. If there is no descriptor even then, the run has to wait. */
+static const char *open_content(struct hooks *h, struct bytes data, int *fd)
+{
+	struct file_ref ref;
+
+	if (h->me->content == NULL)
+		return "files need a journal in [peer] state_dir";
+	if (!file_ref_parse(data.at, data.n, &ref))
+		return "the reference to the file is malformed";
+	*fd = content_open(h->me->content, &ref, is_running, h);
+	return *fd >= 0 || *fd == -EAGAIN || *fd == -ECANCELED
+		       ? NULL
+		       : content_error_text(-*fd);
+}
+
 static void run_records(struct hooks *h, bool batch)
 {
 	struct bytes rest = bytes_of(&h->values.records);
-	struct value_run run = { .batch = batch, .end.result = RUN_ABANDONED };
+	struct value_run run = { .batch = batch,
+				 .content_fd = -1,
+				 .end.result = RUN_ABANDONED };
 	struct call call = { .hooks = h,
 			     .news.what = HOOK_VALUE,
 			     .time_ms = clock_wall_ms(),
 			     .value = &run };
 	struct buf lines = { 0 };
+	const char *fault = NULL;
+	bool file;
 
 	for (struct record r; record_next(&rest, &r); run.count++) {
 		if (run.count == 0)
@@ -31,15 +90,18 @@ static void run_records(struct hooks *h, bool batch)
 			value_format(&lines, &r, true);
 	}
 	run.input = batch ? bytes_of(&lines) : run.first.data;
-	if (lines.failed || h->values.records.failed) {
-		log_warn(h->me->log, "hook",
-			 "value cannot run: no memory for its input");
-		run.end = (struct run_end){ RUN_FAILED, 0,
-					    sizeof NO_MEMORY_TEXT - 1,
-					    NO_MEMORY_TEXT };
-	} else if (!run_command(&call)) {
+	file = !batch && is_file_key(run.first.key) && !run.first.deleted;
+	if (lines.failed || h->values.records.failed)
+		fault = "no memory for its input";
+	else if (file)
+		fault = open_content(h, run.first.data, &run.content_fd);
+	if (fault != NULL) {
+		log_warn(h->me->log, "hook", "value cannot run: %s", fault);
+		run.end = hook_cannot_run(fault);
+	} else if ((!file || run.content_fd >= 0) && !run_command(&call)) {
 		run.end.result = RUN_INTERRUPTED;
 	}
+	files_close(run.content_fd);
 	buf_free(&lines);
 	end_run(h, &run.end);
 }
@@ -115,8 +177,10 @@ static bool step(struct hooks *h)
 	bool failing = values_disk_is_failing(values), abandons, batch;
 	int64_t due_ms = INT64_MAX;
 	struct hook_queue *q;
+	bool supplied;
 
 	f->released = f->released || may_release(h);
+	supplied = supply_files(h->me);
 	q = values_lock_hook(values);
 	abandons = has_run(f) && (failing || q->reloaded);
 	batch = q->batch;
@@ -131,7 +195,8 @@ static bool step(struct hooks *h)
 		return true;
 	}
 	if (!has_run(f) && due_ms > clock_ms()) {
-		values_set_alarm(values, due_ms);
+		values_set_alarm(values, supplied ? due_ms
+						  : clock_ms() + VALUES_TICK_MS);
 		return false;
 	}
 	if (!has_run(f) || !values_sync(values, f->serial))

@@ -318,6 +318,7 @@ const struct prompt_command console_commands[] = {
 	  "show or set the log level: error, warn, info or debug",
 	  set_log_level },
 	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },
+	{ DOCTOR_STUCK_FILES, NULL, NULL, console_stuck_files },
 	{ DOCTOR_FAILED_COMMANDS, NULL, NULL, show_failed_commands },
 	{ "1", NULL, NULL, report_peers },
 	{ "2", NULL, NULL, show_messages },

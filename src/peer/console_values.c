@@ -18,6 +18,11 @@ static int call(struct peer *p, const struct prompt_request *keys,
 
 	q.keys = (struct plain_text){ keys->text, keys->bytes };
 	q.user = text_of(keys->user);
+	if (is_file_key(q.keys) &&
+	    (q.action == VALUE_GET || q.action == VALUE_PUT)) {
+		buf_str(b, FILE_ACCESS_TEXT "\n");
+		return value_exit_status(VALUE_INVALID);
+	}
 	values_begin(&c, p->run.member.values, &q);
 	while (!values_poll(&c, false, &records))
 		poll(NULL, 0, POLL_MS);
@@ -108,6 +113,18 @@ int console_failed_keys(void *ctx, const struct prompt_request *q,
 	(void)q;
 	if (values != NULL)
 		values_name_failed(values, b);
+	buf_char(b, '\n');
+	return EXIT_DONE;
+}
+
+int console_stuck_files(void *ctx, const struct prompt_request *q,
+			struct buf *b)
+{
+	struct values *values = ((struct peer *)ctx)->run.member.values;
+
+	(void)q;
+	if (values != NULL)
+		values_name_stuck(values, b);
 	buf_char(b, '\n');
 	return EXIT_DONE;
 }

@@ -11,6 +11,9 @@ int console_values(void *ctx, const struct prompt_request *q, struct buf *b);
 /* Names some keys for which the hook has failed, in one line, for --doctor. */
 int console_failed_keys(void *ctx, const struct prompt_request *q,
 			struct buf *b);
+/* Likewise for files without room or progress. */
+int console_stuck_files(void *ctx, const struct prompt_request *q,
+			struct buf *b);
 /* With `waits`, a missing key is reported only once the table is complete. */
 int console_get(void *ctx, const struct prompt_request *key, bool waits,
 		struct buf *b);

@@ -195,7 +195,8 @@ static bool read_stamps(struct request *q, struct message *owner)
 	for (struct record r; record_next(&rest, &r);)
 		if (r.data.n < HASH_BYTES)
 			return false;
-	return records_are_valid(q->stamps);
+	return records_are_valid(q->stamps) &&
+	       (q->sheet || !records_have_file(q->stamps));
 }
 
 /* Takes the lines of the flag "m" off *text. */

@@ -14,6 +14,7 @@ struct caller {
 	const struct signer *signer; /* or NULL */
 	int64_t dial_ms;
 	int64_t waiting_ms; /* about when the command began to wait */
+	bool files;         /* the stamps include a file */
 	/* These limit the connections that are being opened. */
 	sem_t dials, absent_dials;
 	/* For --applied: which stamps some member has applied. */
@@ -24,6 +25,12 @@ struct caller {
 struct replaced {
 	size_t count;
 	struct plain_text first; /* its key, in the stamps of the request */
+};
+
+/* How far a member is with the file of its first pending key. */
+struct fetched {
+	uint64_t held, size;
+	uint64_t mark; /* changes with each byte that arrives; 0: unknown */
 };
 
 struct result {
@@ -44,6 +51,8 @@ struct result {
 	bool closed;         /* its port has refused every connection */
 	size_t passed;       /* keys before the first pending one */
 	int list_ms;         /* the time that its round took to list members */
+	bool not_kept;       /* it is a daemon, but skips a file */
+	struct fetched fetched;
 	bool has_counts;
 	uint64_t failed, waiting; /* keys; `failed` also without has_counts */
 	struct hash total;        /* of its table, with the counts */

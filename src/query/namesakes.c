@@ -143,8 +143,8 @@ void namesakes_follow(struct round *r, submitter *submit)
 	struct snapshot_options how = r->options->snapshot;
 	bool renews = clock_ms() >= r->relist_ms;
 
-	if ((q->range_count == 0 && q->stamps.n == 0) || q->applied ||
-	    (!renews && r->followed == r->done))
+	if ((q->range_count == 0 && q->stamps.n == 0) ||
+	    request_asks_states(q) || (!renews && r->followed == r->done))
 		return;
 	r->followed = r->done;
 	how.quiet = true;

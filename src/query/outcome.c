@@ -7,7 +7,8 @@ static bool is_stranger(const struct msg_view *v, const struct member_record *m)
 	if (v->no_daemon)
 		return m->id.incarnation != 0 &&
 		       m->id.incarnation != v->id.incarnation;
-	return v->says_hook && *about_split(m->about).name != '\0' &&
+	return (v->says_hook || v->says_file) &&
+	       *about_split(m->about).name != '\0' &&
 	       about_compare_names(m->about, v->about) != 0;
 }
 
@@ -28,7 +29,8 @@ struct judgement outcome_judge(const struct msg_view *v,
 		return (struct judgement){ OUTCOME_UNREACHABLE, true };
 	if (v->no_daemon)
 		return (struct judgement){ OUTCOME_SKIPPED, false };
-	if (!v->says_hook)
+	if (!v->says_hook ||
+	    (stamp != NULL && is_file_key(stamp->key) && !v->says_file))
 		return (struct judgement){ OUTCOME_UNSUPPORTED, false };
 	if (stamp != NULL && !v->has_value)
 		return (struct judgement){ OUTCOME_UNCONFIRMED, true };
@@ -51,15 +53,43 @@ struct judgement outcome_judge(const struct msg_view *v,
 	}
 }
 
+struct judgement outcome_judge_stored(const struct msg_view *v,
+				      const struct record *stamp,
+				      const struct member_record *listed)
+{
+	static const struct judgement by_state[] = {
+		[FILE_UNKNOWN] = { OUTCOME_UNCONFIRMED, true },
+		[FILE_SKIPPED] = { OUTCOME_NOT_KEPT, false },
+		[FILE_NO_ROOM] = { OUTCOME_NO_ROOM, true },
+		[FILE_FETCHING] = { OUTCOME_FETCHING, true },
+		[FILE_WHOLE] = { OUTCOME_STORED, false },
+	};
+	bool file = is_file_key(stamp->key);
+
+	if (is_stranger(v, listed))
+		return (struct judgement){ OUTCOME_UNREACHABLE, true };
+	if (v->no_daemon)
+		return (struct judgement){ OUTCOME_SKIPPED, false };
+	if (!(file ? v->says_file : v->says_value))
+		return (struct judgement){ OUTCOME_UNSUPPORTED, false };
+	if (!v->has_value)
+		return by_state[FILE_UNKNOWN];
+	return by_state[file ? v->file : FILE_WHOLE];
+}
+
 const char *outcome_word(enum outcome o)
 {
 	static const char *const words[] = {
 		[OUTCOME_NO_HOOK] = "no-hook",
+		[OUTCOME_STORED] = "ok",
+		[OUTCOME_NOT_KEPT] = "skipped",
 		[OUTCOME_APPLIED] = "applied",
 		[OUTCOME_LACKS_HOOK] = "no-hook",
 		[OUTCOME_RUNNING] = "running",
 		[OUTCOME_WAITING] = "waiting",
 		[OUTCOME_UNCONFIRMED] = "unconfirmed",
+		[OUTCOME_FETCHING] = "fetching",
+		[OUTCOME_NO_ROOM] = "no-room",
 		[OUTCOME_REPLACED] = "replaced",
 		[OUTCOME_FAILED] = "failed",
 		[OUTCOME_SKIPPED] = "skipped",

@@ -1,4 +1,5 @@
-/* Decides what a member's View means for --applied. Pure. */
+/* Decides what a member's View means for --applied, and for --confirm of files.
+ * Pure. */
 #ifndef QUERY_OUTCOME_H
 #define QUERY_OUTCOME_H
 
@@ -7,11 +8,15 @@
 /* Of several keys, the highest outcome is the member's result. */
 enum outcome {
 	OUTCOME_NO_HOOK,
+	OUTCOME_STORED,
+	OUTCOME_NOT_KEPT,
 	OUTCOME_APPLIED,
 	OUTCOME_LACKS_HOOK, /* although the member was selected */
 	OUTCOME_RUNNING,
 	OUTCOME_WAITING,
 	OUTCOME_UNCONFIRMED,
+	OUTCOME_FETCHING,
+	OUTCOME_NO_ROOM,
 	OUTCOME_REPLACED,
 	OUTCOME_FAILED,
 	/* These are the same for all keys: */
@@ -32,6 +37,10 @@ struct judgement outcome_judge(const struct msg_view *v,
 			       const struct record *stamp,
 			       const struct member_record *listed,
 			       bool selected);
+/* Likewise for --confirm of writes that include a file. */
+struct judgement outcome_judge_stored(const struct msg_view *v,
+				      const struct record *stamp,
+				      const struct member_record *listed);
 const char *outcome_word(enum outcome o);
 
 #endif

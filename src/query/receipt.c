@@ -11,6 +11,7 @@
 #define SINGLE_LOOKS 16 /* in flight at first, about one write each */
 #define RETRY_FIRST_MS 10
 #define RETRY_SHORT_MS 160
+#define RETRY_FILES_MS 1000
 #define RETRY_MAX_MS 2000
 #define LOOK_KEYS_BYTES 320 /* so that a Look fits FRAME_BODY_STRANGER_MAX */
 
@@ -109,6 +110,8 @@ static void clear_details(struct result *r)
 	result_free(r);
 	*r = (struct result){ .member = r->member,
 			      .previous = r->previous,
+			      .replaced = r->replaced,
+			      .fetched = r->fetched,
 			      .passed = r->passed };
 }
 
@@ -144,6 +147,24 @@ static void add_failure(struct result *r, struct plain_text key,
 	call_decode_tail(v->output, &r->output);
 }
 
+/* Judges the view, and notes the progress of the first pending key. */
+static struct judgement judge(struct receipt *r, const struct msg_view *v,
+			      const struct record *stamp)
+{
+	const struct request *q = r->caller->request;
+	const struct member_record *m = &r->result->member;
+	struct judgement j =
+		stamp != NULL && !q->applied
+			? outcome_judge_stored(v, stamp, m)
+			: outcome_judge(v, stamp, m,
+					selection_is_given(q->selection));
+
+	if (j.pending && !r->worst.pending)
+		r->result->fetched = (struct fetched){ v->held, v->size,
+						       v->held + v->received };
+	return j;
+}
+
 /* Processes the view for the next stamp, or for all keys, and keeps the worst
  * outcome. Once a key is pending the pass cannot succeed, so it ends after
  * REQUEST_ROUND_MS, however slowly the member answers. */
@@ -153,15 +174,15 @@ static void take_state(struct receipt *r, const struct msg_view *v)
 	struct record stamp = { .key = v->key };
 	struct bytes rest = r->stamps;
 	bool keyed = record_next(&rest, &stamp);
-	struct judgement j =
-		outcome_judge(v, keyed ? &stamp : NULL, &r->result->member,
-			      selection_is_given(q->selection));
+	struct judgement j = judge(r, v, keyed ? &stamp : NULL);
 
 	r->lacking = j.outcome >= OUTCOME_SKIPPED || (j.pending && r->waits);
 	if (j.pending && r->waits) {
 		r->open = j;
 		return;
 	}
+	if (!q->applied)
+		confirm_write(r, v);
 	r->stamps = rest;
 	if (keyed && stamp.encoded.n == q->stamps.n && !q->json)
 		stamp.key.n = 0; /* the summary names the only key */
@@ -226,7 +247,7 @@ static void take_any(struct receipt *r, const struct msg_look *look,
 		     const struct msg_view *v)
 {
 	r->result->previous = v->no_daemon ? 0 : v->previous;
-	if (look->applied)
+	if (look->applied || r->caller->files)
 		take_state(r, v);
 	else
 		take_view(r, look, v);
@@ -238,7 +259,9 @@ static void take_further(struct receipt *r, const struct msg_look *look,
 {
 	static const char letters[] = STATE_LETTERS;
 
-	v.has_value = true;
+	v.has_value = v.says_file = true;
+	v.file = FILE_WHOLE;
+	v.held = v.size = v.received = 0;
 	v.says_winner = false;
 	for (size_t i = 0; i < count && v.states.n == count && !r->lacking;
 	     i++) {
@@ -373,7 +396,8 @@ static bool ask(struct receipt *r, struct talk *t)
 
 /* Sleeps before the next question, for a time that grows with the wait so far.
  * Returns false if the time is over. */
-static bool pause_after(int64_t begun_ms, int64_t end_ms, struct waker *w)
+static bool pause_after(const struct caller *c, int64_t begun_ms,
+			int64_t end_ms, struct waker *w)
 {
 	int waited_ms = (int)(clock_ms() - begun_ms),
 	    left_ms = clock_left(end_ms);
@@ -383,6 +407,9 @@ static bool pause_after(int64_t begun_ms, int64_t end_ms, struct waker *w)
 	if (pause_ms < RETRY_SHORT_MS)
 		pause_ms = clock_sooner(waited_ms + RETRY_FIRST_MS,
 					RETRY_SHORT_MS);
+	if (c->files &&
+	    (waited_ms >= RETRY_FILES_MS || c->request->group != NULL))
+		pause_ms = RETRY_FILES_MS;
 	return waker_sleep(w, clock_ms() + clock_sooner(pause_ms, left_ms)) !=
 		       ERR_STOPPED &&
 	       pause_ms < left_ms;
@@ -411,7 +438,8 @@ static void ask_until_done(struct receipt *r, struct waker *w,
 			connected = false;
 		}
 		if ((!connected || r->lacking) && !r->no_values)
-			(void)pause_after(r->begun_ms, deadline_ms, w);
+			(void)pause_after(r->caller, r->begun_ms, deadline_ms,
+					  w);
 	}
 	if (connected)
 		talk_close(&t);
@@ -465,12 +493,13 @@ static struct judgement ask_states(struct caller *c, struct talk *t,
 			      record_next(&rest, &s) && rest.n > 0;
 	     r.states++) {
 		r.stamps = rest;
-		r.worst.outcome = OUTCOME_APPLIED;
+		r.worst.outcome = q->applied ? OUTCOME_APPLIED : OUTCOME_STORED;
 	}
+	out->replaced.count = 0;
 	do
 		good = ask(&r, t);
 	while (good && r.open.pending &&
-	       pause_after(c->waiting_ms, until_ms, t->waker));
+	       pause_after(c, c->waiting_ms, until_ms, t->waker));
 	out->unchanged =
 		q->fresh && r.worst.outcome == OUTCOME_APPLIED && !r.changed;
 	if (r.worst.pending || (good && !r.open.pending))
@@ -484,7 +513,7 @@ void receipt_await_return(struct caller *c, struct waker *w,
 {
 	struct talk t;
 
-	while (pause_after(c->waiting_ms, c->request->repeat_until_ms, w))
+	while (pause_after(c, c->waiting_ms, c->request->repeat_until_ms, w))
 		if (call_dial(c, w, m, &t) == ERR_OK) {
 			talk_close(&t);
 			return;
@@ -506,10 +535,11 @@ void receipt_applied(struct caller *c, struct waker *w, int64_t until_ms,
 			continue;
 		j = ask_states(c, &t, until_ms, out);
 		talk_close(&t);
-	} while (j.pending && pause_after(c->waiting_ms, until_ms, w));
+	} while (j.pending && pause_after(c, c->waiting_ms, until_ms, w));
 	out->word = outcome_word(j.outcome);
 	out->settled = !j.pending;
 	out->no_daemon = j.outcome == OUTCOME_SKIPPED;
+	out->not_kept = j.outcome == OUTCOME_NOT_KEPT;
 	out->closed = closed;
 	/* Before 0.4.0, only a query tells a pipeline from a daemon. */
 	if (strcmp(out->word, "unsupported") == 0 && !c->request->lists) {

@@ -73,6 +73,11 @@ bool request_group_has(const struct request *q, const struct member_record *m)
 	return has;
 }
 
+bool request_asks_states(const struct request *q)
+{
+	return q->applied || (q->sheet && q->stamps.n > 0);
+}
+
 bool request_counts_absent(const struct request *q)
 {
 	return q->all || *q->selection.names != '\0';

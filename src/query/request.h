@@ -53,6 +53,9 @@ bool request_selects(const struct request *q, const struct member_record *m);
 void request_add_member(struct buf *group, const struct member_record *m,
 			bool anywhere);
 bool request_group_has(const struct request *q, const struct member_record *m);
+/* Returns whether it is one of the rounds that ask for the states of keys: for
+ * --applied, or for --confirm of files. */
+bool request_asks_states(const struct request *q);
 /* Returns whether absent machines that it selects are failures. */
 bool request_counts_absent(const struct request *q);
 /* Returns whether a result counts as a success, as a failure, or as neither. */

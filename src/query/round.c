@@ -37,17 +37,18 @@ static void work(struct job *j, struct waker *w, bool stopped)
 {
 	struct task *t = (struct task *)j;
 	const struct request *q = t->caller->request;
+	bool states = request_asks_states(q);
 
-	if (t->result.member.state == MEMBER_ABSENT && !stopped && q->applied)
+	if (t->result.member.state == MEMBER_ABSENT && !stopped && states)
 		receipt_await_return(t->caller, w, &t->result.member);
 	if (t->result.member.state == MEMBER_ABSENT &&
-	    (stopped || q->lists || q->name != NULL || q->applied))
+	    (stopped || q->lists || q->name != NULL || states))
 		t->result.word = "absent";
 	else if (q->lists)
 		list_member(t, stopped ? NULL : w);
 	else if (stopped)
 		t->result.word = "unreachable";
-	else if (q->applied)
+	else if (states)
 		receipt_applied(t->caller, w,
 				t->witness ? 0 : q->repeat_until_ms,
 				&t->result);
@@ -293,6 +294,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	struct round r = {
 		.caller.request = &extended,
 		.caller.greeting = { o->snapshot.keys, CHANNEL_TO_PEER },
+		.caller.files = records_have_file(q->stamps),
 		.caller.signer = o->signer,
 		.caller.dial_ms = o->snapshot.config->overlay.dial_timeout_ms,
 		.options = o,

@@ -8,8 +8,12 @@ enum { WORD, SETTLED, INCARNATION, ADDRESS, ABOUT, FIELDS };
 void sheet_write(const struct result *r, const struct request *q,
 		 struct columns c, struct buf *out)
 {
-	buf_fmt(out, "%s\t%d%s %zu %d\t%llu\t%s\t%s\t", r->word, r->settled,
-		r->closed ? "d" : "", r->passed, r->list_ms,
+	buf_fmt(out, "%s\t%d%s%s %zu %d %llu %llu %llu\t%llu\t%s\t%s\t",
+		r->word, r->settled, r->closed ? "d" : "",
+		r->not_kept ? "k" : "", r->passed, r->list_ms,
+		(unsigned long long)r->fetched.held,
+		(unsigned long long)r->fetched.size,
+		(unsigned long long)r->fetched.mark,
 		(unsigned long long)r->member.id.incarnation,
 		addr_text(&r->member.id.addr).s, r->member.about);
 	result_print(r, q->json, c, out);
@@ -23,6 +27,11 @@ void sheet_write(const struct result *r, const struct request *q,
 static bool is(const struct sheet_row *r, const char *word)
 {
 	return strcmp(r->word, word) == 0;
+}
+
+static bool is_pipeline(const struct sheet_row *r)
+{
+	return is(r, "skipped") && !r->not_kept;
 }
 
 static bool add_row(struct sheet *s, struct sheet_row row, const char *line)
@@ -61,7 +70,11 @@ static bool read_row(struct sheet *s, char *text)
 	row.settled = *f[SETTLED] == '1';
 	row.doubtful = strchr(f[SETTLED], 'd') != NULL;
 	row.passed = strtoul(f[SETTLED] + strcspn(f[SETTLED], " "), &rest, 10);
-	s->list_ms = (int)strtol(rest, NULL, 10);
+	s->list_ms = (int)strtol(rest, &rest, 10);
+	row.not_kept = strchr(f[SETTLED], 'k') != NULL;
+	row.fetched.held = strtoull(rest, &rest, 10);
+	row.fetched.size = strtoull(rest, &rest, 10);
+	row.fetched.mark = strtoull(rest, NULL, 10);
 	return add_row(s, row, text);
 }
 
@@ -79,7 +92,7 @@ static void mark_twins(struct sheet *s)
 	for (size_t i = 0; i < s->count; i++) {
 		struct sheet_row *r = &s->rows[i];
 
-		if (is(r, "skipped") || r->doubtful || is(r, "not-started"))
+		if (is_pipeline(r) || r->doubtful || is(r, "not-started"))
 			continue;
 		if (last != NULL && snapshot_by_name(last, r) == 0)
 			last->twin = r->twin = true;
@@ -112,7 +125,7 @@ static bool may_move(const struct sheet_row *r)
  * does not stand in for another run, which may have been a daemon. */
 static bool continues(const struct sheet_row *r, const struct sheet_row *before)
 {
-	if (is(r, "skipped") || is(before, "skipped"))
+	if (is_pipeline(r) || is_pipeline(before))
 		return identity_equal(&r->member.id, &before->member.id);
 	return snapshot_by_name(r, before) == 0 &&
 	       (snapshot_by_address(r, before) == 0 || may_move(before));
@@ -132,7 +145,10 @@ static bool inherit(struct sheet *s, const struct sheet_row *before)
 		found = true;
 		r->doubtful &= before->doubtful;
 		r->twin |= before->twin;
-		if (is(before, "skipped") && is(r, "unreachable")) {
+		if (r->fetched.mark == 0)
+			r->fetched.mark = before->fetched.mark;
+		s->progressed |= r->fetched.mark != before->fetched.mark;
+		if (is_pipeline(before) && is(r, "unreachable")) {
 			free(r->line);
 			*r = *before;
 			r->line = NULL;

@@ -4,9 +4,9 @@
  *
  * The first line is SHEET_COMPLETE or SHEET_PARTIAL. Each further one has,
  * with tabs between them: the result, whether it is settled (0 or 1, then "d"
- * if it is doubtful, then optionally " PASSED LIST_MS"), the incarnation, the
- * address, the name and tags, the line for stdout, and optionally the lines for
- * a terminal.
+ * if it is doubtful, "k" for `not_kept`, and optionally " PASSED LIST_MS HELD
+ * SIZE MARK"), the incarnation, the address, the name and tags, the line for
+ * stdout, and optionally the lines for a terminal.
  * SHEET_UNEQUAL or SHEET_UNCOVERED may follow. */
 #ifndef QUERY_SHEET_H
 #define QUERY_SHEET_H
@@ -25,6 +25,8 @@ struct sheet_row {
 	bool doubtful; /* it is gone, and may have been a pipeline */
 	bool twin;     /* another live daemon has had its name */
 	size_t passed; /* keys before the first pending one */
+	bool not_kept; /* it is skipped, but no pipeline */
+	struct fetched fetched;
 	char *line;   /* owned; NULL: it has only the member and the word */
 };
 
@@ -33,6 +35,7 @@ struct sheet {
 	struct sheet_row *rows; /* sorted by name */
 	size_t count;
 	bool partial, unequal, uncovered;
+	bool progressed; /* a file has, since the rows that it has inherited */
 	int list_ms; /* the time that the member list took; 0: unknown */
 	struct buf notes; /* the end of the summary; or why the round failed */
 };

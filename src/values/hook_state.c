@@ -9,6 +9,8 @@ void values_set_alarm(struct values *v, int64_t time_ms)
 		values_wake(v);
 }
 
+static const char all_keys[] = "> " FILE_PREFIX ">";
+
 /* Marks one part of the keys. Returns whether more are left. */
 static bool rerun_part(struct hook_queue *q, const struct key_filter *f,
 		       uint64_t *position, struct rerun *out)
@@ -21,7 +23,7 @@ static bool rerun_part(struct hook_queue *q, const struct key_filter *f,
 		const struct value *v = table_at(q->table, slot);
 		enum err e = ERR_NOT_FOUND;
 
-		if (*f->text != '\0' || !mark_settles_deletion(v))
+		if (f->text != all_keys || !mark_settles_deletion(v))
 			e = hook_queue_rerun(q, slot, clock_ms());
 		out->keys += e == ERR_OK;
 		out->short_of_memory |= e == ERR_NOMEM;
@@ -32,7 +34,8 @@ static bool rerun_part(struct hook_queue *q, const struct key_filter *f,
 
 struct rerun values_rerun(struct values *v, const char *filter)
 {
-	struct key_filter f = key_filter_of(filter);
+	struct key_filter f =
+		key_filter_of(*filter != '\0' ? filter : all_keys);
 	struct rerun r = { 0 };
 	uint64_t position = 0;
 

@@ -5,6 +5,8 @@
 #include "member/hub.h"
 #include "wire/machine.h"
 
+#define STUCK_MS 60000
+
 static bool copy_value(struct values *v, const char *key, struct buf *out)
 {
 	const struct value *found =
@@ -80,6 +82,41 @@ void values_hint(struct values *v, char *patterns, uint64_t *position,
 	*position = hub_lock_values(v->me->hub)->serial;
 	hub_unlock_values(v->me->hub);
 	key_filter_hint(patterns, has_value, &s, out);
+}
+
+/* Returns why the content of a file does not arrive, or NULL. */
+static const char *why_stuck(struct content *c, const struct record *r)
+{
+	struct content_info info = { 0 };
+	struct file_ref ref;
+
+	if (file_ref_parse(r->data.at, r->data.n, &ref))
+		info = content_state(c, &ref, CONTENT_LOOK);
+	if (info.state == FILE_NO_ROOM)
+		return content_error_text(info.error);
+	return info.stalled_ms >= STUCK_MS ? "no progress for a minute" : NULL;
+}
+
+void values_name_stuck(struct values *v, struct buf *out)
+{
+	struct buf files = { 0 };
+	struct bytes rest;
+	size_t n = 0;
+
+	for (uint64_t at = 0; values_read(v, &at, FILE_PREFIX ">", &files);)
+		;
+	rest = bytes_of(&files);
+	for (struct record r; record_next(&rest, &r);) {
+		const char *why = why_stuck(v->me->content, &r);
+
+		if (why != NULL && n++ < FAILED_KEYS_SHOWN)
+			buf_fmt(out, "%s%.*s (%s)", n > 1 ? ", " : "",
+				(int)r.key.n, r.key.at, why);
+	}
+	if (n > FAILED_KEYS_SHOWN)
+		buf_fmt(out, " and %zu more", n - FAILED_KEYS_SHOWN);
+	out->failed |= files.failed;
+	buf_free(&files);
 }
 
 void values_begin(struct value_call *c, struct values *v,

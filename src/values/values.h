@@ -92,6 +92,8 @@ void values_set_alarm(struct values *v, int64_t time_ms);
 
 /* Appends the first keys for which the hook has failed, and how many follow. */
 void values_name_failed(struct values *v, struct buf *out);
+/* Likewise for files without room or progress, each with the reason. */
+void values_name_stuck(struct values *v, struct buf *out);
 
 struct rerun {
 	size_t keys;

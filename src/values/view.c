@@ -53,6 +53,8 @@ static void view_summary(struct values *v, bool detailed, struct msg_view *view,
 {
 	const struct hook_queue *q = values_lock_hook(v);
 	struct key_state s = hook_queue_summary(q);
+	bool fetches = q->counts[TASKS_CONTENT] > 0;
+	const struct file_ref any = { 0 };
 
 	view->says_hook = true;
 	view->hook = s.state;
@@ -65,6 +67,50 @@ static void view_summary(struct values *v, bool detailed, struct msg_view *view,
 		add_failure(&s, view, store);
 	}
 	values_unlock_hook(v);
+	if (fetches)
+		view->received =
+			content_state(v->me->content, &any, CONTENT_LOOK)
+				.received;
+}
+
+/* Describes the content of a file that is in the table. It is unknown if the
+ * record has changed after that serial. */
+static void view_file(struct values *v, struct plain_text key, uint64_t serial,
+		      struct msg_view *view)
+{
+	const struct value *value =
+		table_find(hub_lock_values(v->me->hub), key);
+	struct record r = value_record(value);
+	struct content_info info = { .state = FILE_UNKNOWN };
+	struct file_ref ref = { 0 };
+	bool current = value->serial <= serial;
+	bool refers = file_ref_parse(r.data.at, r.data.n, &ref);
+
+	hub_unlock_values(v->me->hub);
+	if (current && refers)
+		info = content_state(v->me->content, &ref, CONTENT_LOOK);
+	view->file = current && r.deleted ? FILE_WHOLE : info.state;
+	view->held = info.held;
+	view->size = ref.size;
+	view->received = info.state == FILE_FETCHING ? info.received : 0;
+}
+
+/* Tells whether the files among the keys are whole, and their earlier content
+ * is erased. */
+static bool has_files(struct values *v, const struct plain_text *keys, size_t n,
+		      uint64_t serial)
+{
+	struct msg_view view = { .file = FILE_UNKNOWN };
+
+	for (size_t i = 0; i < n; i++) {
+		if (!is_file_key(keys[i]))
+			continue;
+		view_file(v, keys[i], serial, &view);
+		if (view.file != FILE_WHOLE)
+			return false;
+	}
+	return view.file == FILE_UNKNOWN ||
+	       content_is_erased(v->me->content, serial);
 }
 
 /* Returns the hook's state for a key, if the Look asks for it. A fresh write
@@ -134,7 +180,7 @@ static size_t find_further(const struct value_table *t,
 	return memcmp(&sum, &m->sum, sizeof sum) == 0 ? n : 0;
 }
 
-/* Adds the states of the further keys, if their records are on disk. */
+/* Adds the states of the further keys, if their records and files are on disk. */
 static void view_further(struct values *v, const struct msg_look *m,
 			 struct msg_view *view, struct buf *store,
 			 struct waker *w)
@@ -157,7 +203,8 @@ static void view_further(struct values *v, const struct msg_look *m,
 		serial = value->serial > serial ? value->serial : serial;
 	}
 	values_unlock_hook(v);
-	if (!v->persistent || disk_await(v, serial, w))
+	if ((!v->persistent || disk_await(v, serial, w)) &&
+	    has_files(v, keys, n, serial))
 		view->states = keep(store, (struct plain_text){ letters, n });
 }
 
@@ -173,16 +220,20 @@ void values_view(struct values *v, const struct msg_look *m,
 
 	view->has_value &= ready;
 	view->says_hook = m->applied;
+	view->says_file = is_file_key(m->key);
 	view->hook = APPLY_WAITING;
 	if (ready && !m->names_value && !m->names_message)
 		view_summary(v, m->applied, view, store);
 	if (!view->has_value)
 		return;
 	serial = view_record(v, m, view, store);
+	if (view->says_file)
+		view_file(v, m->key, serial, view);
 	if (m->keys.n > 0)
 		view_further(v, m, view, store, w);
 	if (!v->persistent || (m->applied && view->hook > APPLY_APPLIED) ||
-	    disk_await(v, serial, w))
+	    (disk_await(v, serial, w) &&
+	     (!view->says_file || content_is_erased(v->me->content, serial))))
 		return;
 	if (view->hook == APPLY_APPLIED)
 		view->hook = APPLY_WAITING;

@@ -66,6 +66,11 @@ static struct value_result explain_stamp(enum err e)
 			"unconfirmed: the daemon did not answer, "
 			"and the key now has other data, which may "
 			"be newer");
+	if (e == ERR_TOO_LONG)
+		return value_failure(VALUE_FULL,
+				     "not written: the keys of files, deleted "
+				     "ones included, have reached 8 MiB; reuse "
+				     "a key, or reset the table");
 	if (e == ERR_RANGE)
 		return value_failure(VALUE_REFUSED, "not written: the key has "
 						    "the highest version");

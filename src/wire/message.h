@@ -471,6 +471,11 @@ struct msg_view {
 	struct plain_text keys; /* some failed keys, with spaces between them */
 	uint64_t failing_ms;    /* since the first of these failures */
 	bool unchanged; /* the hook did not run, because the data is the same */
+	/* Since 0.6.0, for the key of a file: */
+	bool says_file;
+	enum file_state file; /* a deletion is FILE_WHOLE */
+	uint64_t held, size;
+	uint64_t received; /* bytes of all files; only while it is fetching */
 };
 
 struct msg_query {

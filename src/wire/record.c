@@ -1,5 +1,7 @@
 #include "wire/record.h"
 
+#include "wire/file_ref.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -165,6 +167,14 @@ void record_add(struct buf *b, const struct record *r)
 	buf_add(b, r->data.at, r->data.n);
 }
 
+bool records_have_file(struct bytes all)
+{
+	for (struct record r; record_next(&all, &r);)
+		if (is_file_key(r.key))
+			return true;
+	return false;
+}
+
 bool record_has_data_of(const struct record *a, const struct record *b)
 {
 	return a->deleted == b->deleted && a->data.n == b->data.n &&
@@ -219,6 +229,9 @@ static const char *request_fault(const struct msg_value_request *q)
 		return is_import(q->data) ? NULL : "invalid records";
 	if (q->action == VALUE_FORGET)
 		return is_key(q->keys) ? NULL : "invalid name";
+	if (q->action == VALUE_PUT && is_file_key(q->keys) &&
+	    !file_ref_parse(q->data.at, q->data.n, &(struct file_ref){ 0 }))
+		return FILE_ACCESS_TEXT;
 	if (q->action == VALUE_MACHINES)
 		return NULL;
 	if (q->action != VALUE_LIST && q->action != VALUE_FOLLOW)

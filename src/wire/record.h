@@ -44,6 +44,7 @@ struct value_result value_failure(enum value_status status, const char *format,
 
 /* Returns whether the bytes are a sequence of valid records. */
 bool records_are_valid(struct bytes all);
+bool records_have_file(struct bytes all);
 /* Takes the first record off a valid sequence. Returns false at its end. */
 bool record_next(struct bytes *rest, struct record *out);
 /* Returns the key in the encoded bytes. That of a file looks like a machine's,
@@ -69,6 +70,9 @@ static inline bool is_machine_key(struct plain_text key)
 {
 	return key.n > 0 && key.at[0] == MACHINE_MARK;
 }
+
+#define FILE_ACCESS_TEXT \
+	"this key names a file; use peer upload or peer download"
 
 static inline bool is_file_key(struct plain_text key)
 {

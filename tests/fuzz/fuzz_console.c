@@ -268,6 +268,11 @@ void values_begin(struct value_call *c, struct values *v,
 				  .result = value_request_check(q) };
 }
 
+void values_name_stuck(struct values *v, struct buf *out)
+{
+	values_name_failed(v, out);
+}
+
 void values_name_failed(struct values *v, struct buf *out)
 {
 	(void)v;

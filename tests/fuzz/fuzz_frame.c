@@ -108,6 +108,19 @@ static void check_machines(struct bytes records)
 			    *about_split(m.about).name != '\0');
 }
 
+/* A record, also that of a file, has only one encoding. */
+static void check_encodings(struct bytes records)
+{
+	for (struct record r; record_next(&records, &r);) {
+		struct buf again = { 0 };
+
+		record_add(&again, &r);
+		assert_int_equal(again.len, r.encoded.n);
+		assert_memory_equal(again.data, r.encoded.at, again.len);
+		buf_free(&again);
+	}
+}
+
 /* A reference has only one spelling. */
 static void check_reference(const void *text, size_t n)
 {
@@ -130,8 +143,10 @@ static void check_message(struct message *m)
 	check_same(m, b);
 	if (m->type == MSG_MESSAGE)
 		check_topic(b, &m->message);
-	if (m->type == MSG_VALUES)
+	if (m->type == MSG_VALUES) {
 		check_machines(m->values.records);
+		check_encodings(m->values.records);
+	}
 	if (m->type == MSG_GET_FILE)
 		check_reference(m->file.ref.at, m->file.ref.n);
 	detail_print(m, text);

@@ -652,10 +652,12 @@ static void any_records(struct world *w, struct buf *out)
 	for (unsigned n = take(&w->in, 4); n > 0; n--) {
 		unsigned letter = take(&w->in, 12);
 		char key[] = { MACHINE_MARK, (char)('a' + letter), '\0' };
+		const char *name = letter < 10 ? key + 1 : key;
 		uint64_t version = any_number(w, SEQ_MAX);
 		size_t size = take(&w->in, 8);
 
-		add_record(out, letter < 10 ? key + 1 : key, version,
+		add_record(out, letter == 9 && size != 6 ? "file~j" : name,
+			   version,
 			   size == 7   ? DELETED
 			   : size == 6 ? VALUE_MAX
 			   : size == 5 ? sizeof(struct chunk_data)
@@ -744,7 +746,7 @@ static void check_table(struct world *w)
 		assert_true(records_are_valid(value_record(v).encoded));
 		if (is_machine_key(value_record(v).key))
 			machines += !value_record(v).deleted;
-		else
+		else if (!is_file_key(value_record(v).key))
 			live += !value_record(v).deleted;
 		for (size_t i = 0; i < HASH_BYTES; i++)
 			sums[v->bucket].b[i] ^= v->id.b[i];

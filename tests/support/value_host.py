@@ -176,7 +176,7 @@ def value_link(host, values=True):
     link.send_bytes(client.frame({**request, "values": values}))
     assert link.wait("Peer Reply", 10 * SLOW)["verdict"] == "accepted"
     if values:
-        link.wait("Sums", 10 * SLOW)
+        link.sums = link.wait("Sums", 10 * SLOW)
     return link
 
 

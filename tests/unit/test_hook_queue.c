@@ -434,3 +434,38 @@ QUEUE_TEST(every_failure_has_a_reason_within_a_bound_of_memory)
 	assert_memory_equal(state_of(key).output.at, "[too many", 9);
 	assert_text(hook_queue_summary(&queue).key, "a");
 }
+
+static void supply(size_t size, bool ready, const char *fault)
+{
+	struct record r = { text_of("file~a"),
+			    .data = { (const uint8_t[2]){ 0 }, size } };
+
+	hook_queue_supply(updated(), &r, ready, fault, now_ms);
+}
+
+QUEUE_TEST(a_file_waits_for_its_current_content_and_delays_no_other_key)
+{
+	write_key("file~a", 1);
+	assert_int_equal(state_of("file~a").state, APPLY_NO_HOOK);
+	strcpy(config.value_keys, "> file~>");
+	reload();
+	write_key("b", 1);
+	run("b", RUN_SUCCEEDED);
+	supply(1, false, "no room");
+	assert_int_equal(state_of("file~a").state, APPLY_FAILED);
+	supply(1, false, NULL);
+	assert_int_equal(state_of("file~a").state, APPLY_WAITING);
+	write_key("file~a", 2);
+	supply(1, true, NULL);
+	assert_int_equal(wait_ms(), -1);
+	supply(2, true, NULL);
+	run("file~a", RUN_ABANDONED);
+	assert_int_equal(wait_ms(), -1);
+	write_key("file~a", DELETED);
+	run("file~a", RUN_SUCCEEDED);
+	write_key("file~a", 1);
+	config.value_batch = true;
+	reload();
+	now_ms += 1000;
+	run("file~a", RUN_SUCCEEDED);
+}

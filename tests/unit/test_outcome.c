@@ -91,3 +91,35 @@ TEST(each_view_has_its_outcome)
 			fail_msg("row %td", r - table);
 	}
 }
+
+#define FILE_IS(state) .about = "web", .says_file = true, .file = FILE_##state
+
+TEST(a_file_is_confirmed_only_with_its_record_and_content)
+{
+	static const struct {
+		struct msg_view view;
+		const char *word;
+		bool pending;
+	} rows[] = {
+		{ { FILE_IS(WHOLE), .has_value = true }, "ok", false },
+		{ { FILE_IS(SKIPPED), .has_value = true }, "skipped", false },
+		{ { FILE_IS(FETCHING), .has_value = true }, "fetching", true },
+		{ { FILE_IS(NO_ROOM), .has_value = true }, "no-room", true },
+		{ { FILE_IS(UNKNOWN), .has_value = true }, "unconfirmed", true },
+		{ { FILE_IS(WHOLE) }, "unconfirmed", true },
+		{ { FILE_IS(SKIPPED) }, "unconfirmed", true },
+		{ { .about = "db", .says_file = true }, "unreachable", true },
+		{ { HAS, .says_value = true }, "unsupported", false },
+		{ { .no_daemon = true }, "skipped", false },
+	};
+	const struct member_record listed = { .about = "web" };
+	const struct record stamp = { .key = text_of("file~a") };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct judgement j =
+			outcome_judge_stored(&rows[i].view, &stamp, &listed);
+
+		assert_string_equal(outcome_word(j.outcome), rows[i].word);
+		assert_int_equal(j.pending, rows[i].pending);
+	}
+}

@@ -40,6 +40,8 @@ static const struct row {
 	{ ALL, GOOD SHEET_UNEQUAL "\n", SHEET_OPEN, .expect = 1 },
 	{ ALL, GOOD SHEET_UNCOVERED "\n", SHEET_FAILED, .expect = 1 },
 	/* The members change between rounds. */
+	{ GOOD "unreachable\t0" B, GOOD "skipped\t1k" B_AGAIN,
+	  .verdict = SHEET_MET },
 	{ GOOD, GOOD "waiting\t0" B, .verdict = SHEET_OPEN },
 	{ GOOD "applied\t1" B, GOOD "waiting\t0" B_AGAIN,
 	  .verdict = SHEET_OPEN },
@@ -140,6 +142,28 @@ TEST(a_member_is_back_only_as_a_new_run_of_its_daemon)
 		sheet_free(&before);
 		sheet_free(&pings);
 	}
+}
+
+TEST(only_new_bytes_are_progress)
+{
+	static const char *const rounds[] = { ALL "fetching\t0 0 0 1 9 5" B,
+					      ALL "fetching\t0 0 0 1 9 5" B,
+					      ALL "unreachable\t0" B,
+					      ALL "fetching\t0 0 0 1 9 5" B,
+					      ALL "fetching\t0 0 0 1 9 6" B };
+	struct sheet last = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(rounds); i++) {
+		struct sheet s = { 0 };
+
+		assert_true(parse(&s, rounds[i]) &&
+			    sheet_keep_missing(&s, &(struct request){ 0 },
+					       last.rows, last.count));
+		assert_int_equal(s.progressed, i == 4);
+		sheet_free(&last);
+		last = s;
+	}
+	sheet_free(&last);
 }
 
 TEST(other_text_is_no_sheet)

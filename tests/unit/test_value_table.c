@@ -1,6 +1,8 @@
 #include "records.h"
 #include "scarce.h"
 
+#include <stdio.h>
+
 /* The memory for a key of one letter with that much data. */
 #define COST(size) (VALUE_OVERHEAD + RECORD_HEAD_BYTES + 2 + (size))
 
@@ -222,5 +224,38 @@ TEST(counts_machines_apart_from_values)
 	assert_true(t.live == 1 && t.machines == 1 && t.newest == 5);
 	assert_int_equal(merge(&t, "$a", 9, DELETED), ERR_OK);
 	assert_true(t.live == 1 && t.machines == 0);
+	table_free(&t);
+}
+
+static enum err stamp_file(const struct value_table *t, const char *key)
+{
+	struct stamping how = { text_of("w"), .limit = 1 };
+	struct buf in = { 0 }, out = { 0 };
+	enum err e;
+
+	add_record(&in, key, 0, 60000);
+	e = table_stamp(t, bytes_of(&in), &how, &out);
+	buf_free(&in);
+	buf_free(&out);
+	return e;
+}
+
+TEST(files_share_the_room_of_machines_and_new_keys_get_half_of_it)
+{
+	const uint64_t cost = COST(60000) - 1 + 38 + sizeof " file~000";
+	struct value_table t = { 0 };
+	char key[32];
+
+	for (unsigned n = 1; n < 300; n++) {
+		snprintf(key, sizeof key, "file~%03u", n);
+		assert_int_equal(stamp_file(&t, key),
+				 n * cost <= 8 << 20 ? ERR_OK : ERR_TOO_LONG);
+		assert_int_equal(merge_record(&t, key, 1, 60000, 1),
+				 n * cost <= 16 << 20 ? ERR_OK : ERR_FULL);
+	}
+	assert_int_equal(stamp_file(&t, "file~001"), ERR_OK);
+	assert_int_equal(merge_record(&t, "file~001", 2, DELETED, 1), ERR_OK);
+	assert_int_equal(t.machine_bytes, t.bytes);
+	assert_true(t.live == 0 && t.machines == 0 && t.mark_bytes == 0);
 	table_free(&t);
 }

@@ -223,6 +223,8 @@ void api_values(struct api *api, const char *key, const struct http_request *q,
 		fault = "the path contains a NUL byte";
 	if (q->conditional && q->method != HTTP_GET)
 		fault = "conditional writes are not supported";
+	if (is_file_key(p.q.keys) && q->method != HTTP_DELETE)
+		fault = FILE_ACCESS_TEXT;
 	if (key == NULL)
 		p.q.keys = text_of(p.filter);
 	if (fault != NULL)

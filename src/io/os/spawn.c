@@ -245,10 +245,12 @@ static int input_file(const struct spawn *s)
  * process is killed. */
 static enum err start(struct run *r)
 {
-	int in = input_pipe(r->s), out[2] = { -1, -1 }, err[2] = { -1, -1 };
+	int in, out[2] = { -1, -1 }, err[2] = { -1, -1 };
 	int error;
 
-	if (in < 0)
+	if (r->s->input_fd != NULL)
+		in = fcntl(*r->s->input_fd, F_DUPFD_CLOEXEC, 0);
+	else if ((in = input_pipe(r->s)) < 0)
 		in = input_file(r->s);
 	if (in < 0 || pipe2(out, O_CLOEXEC) != 0 ||
 	    (r->s->dies_with_us && pipe2(r->lifeline, O_CLOEXEC) != 0) ||

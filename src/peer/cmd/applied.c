@@ -10,6 +10,7 @@
 
 #include <poll.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define APPLIED_KEYS_MAX 1000 /* without earlier deletions */
@@ -19,6 +20,8 @@
 #define FRESH_MS 200 /* older answers are confirmed before a success */
 #define YIELD_MS 50  /* lets other clients use the relay */
 #define SLOW_LIST_MS 1000
+#define FILES_ROUND_MS 1000
+#define FILES_WAIT_MS 60000
 
 static struct sheet latest; /* of the last round that had results */
 
@@ -68,10 +71,29 @@ int applied_prepare(const struct options *o, size_t keys)
 
 /* --- rounds --- */
 
+/* Names the member that has the smallest part of its file, if there is any. */
+static void add_slowest(struct buf *out)
+{
+	uint64_t least = 100;
+
+	for (size_t i = 0; i < latest.count; i++) {
+		const struct sheet_row *r = &latest.rows[i];
+		struct fetched f = r->fetched;
+
+		if (r->settled || 100 * f.held >= least * f.size)
+			continue;
+		least = 100 * f.held / f.size;
+		buf_reset(out);
+		census_add_member(out, &(size_t){ 0 }, "", &r->member);
+		buf_fmt(out, " %s, %d%% of %.1f MiB; ", r->word, (int)least,
+			(double)f.size / (1 << 20));
+	}
+}
+
 static void show_progress(const struct request *q)
 {
 	size_t open = 0, failed = 0;
-	struct buf names = { 0 };
+	struct buf names = { 0 }, slowest = { 0 };
 	char text[400];
 
 	for (size_t i = 0; i < latest.count; i++) {
@@ -83,9 +105,12 @@ static void show_progress(const struct request *q)
 		failed += r->settled &&
 			  request_weigh(q, r->word) == STANDING_FAILURE;
 	}
+	add_slowest(&slowest);
 	(void)snprintf(text, sizeof text,
-		       "waiting for %zu of %zu members, %zu failed%s ", open,
-		       latest.count, failed, buf_said(&names));
+		       "%swaiting for %zu of %zu members, %zu failed%s ",
+		       buf_said(&slowest), open, latest.count, failed,
+		       buf_said(&names));
+	buf_free(&slowest);
 	buf_free(&names);
 	query_show(latest.count > 0 ? text : "");
 }
@@ -155,23 +180,45 @@ static int check_all(struct options *o, struct request *q, struct buf *why)
 	return ask_round(o, q, why);
 }
 
+/* Returns the length of the next round. That of files is short enough to show
+ * their progress, and to notice its end. */
+static int round_ms(const struct request *q, int waited_ms, int64_t wait_ms)
+{
+	int ms = MIN(MAX(waited_ms, REQUEST_ROUND_MS), ROUND_MAX_MS);
+
+	if (!records_have_file(q->stamps))
+		return ms;
+	if (isatty(STDERR_FILENO))
+		return FILES_ROUND_MS;
+	return (int)MIN(ms, MAX(wait_ms / 4, FILES_ROUND_MS));
+}
+
+/* Starts --wait again if a file has made progress. */
+static void note_progress(struct request *q, int64_t wait_ms, int64_t *end_ms)
+{
+	if (latest.progressed)
+		*end_ms = q->deadline_ms = clock_ms() + wait_ms;
+	latest.progressed = false;
+}
+
 /* Repeats rounds until the verdict is certain or --wait is over, also across a
  * restart of the daemon or the seeds. Returns the status of the last one. */
 static int repeat_rounds(struct options *o, struct request *q, struct buf *why)
 {
 	int64_t begun_ms = clock_ms(), end_ms = q->deadline_ms;
+	int64_t wait_ms = o->wait_ms;
 
 	for (int pace = PACE_FIRST_MS;;
 	     pace = clock_sooner(2 * pace, ROUND_MAX_MS / 2)) {
 		int64_t start_ms = clock_ms();
-		int length_ms = clock_sooner((int)(start_ms - begun_ms),
-					     ROUND_MAX_MS),
+		int length_ms =
+			    round_ms(q, (int)(start_ms - begun_ms), wait_ms),
 		    left_ms = clock_left(end_ms - lead_ms()),
 		    status = EXIT_DONE;
 		bool first = pace == PACE_FIRST_MS, over, fresh;
 
 		if (length_ms < REQUEST_ROUND_MS)
-			length_ms = REQUEST_ROUND_MS;
+			pace = clock_sooner(pace, length_ms);
 		length_ms = clock_sooner(length_ms, left_ms);
 		show_progress(q);
 		o->wait_ms = clock_left(end_ms) + 1; /* for the daemon */
@@ -183,15 +230,18 @@ static int repeat_rounds(struct options *o, struct request *q, struct buf *why)
 			return status;
 		/* With no time left to wait, the round was a full check. */
 		if (first && status == EXIT_DONE && lead_ms() > length_ms &&
-		    (start_ms + lead_ms() >= end_ms ||
+		    ((start_ms + lead_ms() >= end_ms &&
+		      !records_have_file(q->stamps)) ||
 		     sheet_judge(&latest, q) != SHEET_OPEN))
 			return status;
+		note_progress(q, wait_ms, &end_ms);
 		over = clock_ms() >= end_ms - lead_ms();
 		fresh = first && clock_ms() - start_ms <= FRESH_MS;
 		if (over ||
 		    (status == EXIT_DONE && sheet_is_settled(&latest))) {
 			if (over || !fresh)
 				status = check_all(o, q, why);
+			note_progress(q, wait_ms, &end_ms);
 			if (clock_ms() >= end_ms ||
 			    (status == EXIT_DONE &&
 			     sheet_judge(&latest, q) != SHEET_OPEN))
@@ -213,7 +263,9 @@ static void summarize(const struct request *q, struct buf *out)
 
 	while (record_next(&rest, &r))
 		keys++;
-	if (keys == 1)
+	if (!q->applied)
+		buf_str(&verb, "confirmed");
+	else if (keys == 1)
 		buf_fmt(&verb, "applied %.*s", (int)r.key.n, r.key.at);
 	else if (keys > 1)
 		buf_fmt(&verb, "applied %zu keys", keys);
@@ -231,12 +283,14 @@ static void summarize(const struct request *q, struct buf *out)
 /* Asks about the records with those stamps; without any, about all keys. */
 static int ask(struct options *o, struct bytes stamps)
 {
-	struct request q = { .applied = true,
-			     .fresh = o->confirm,
+	struct request q = { .applied = o->applied,
+			     .fresh = o->applied && o->confirm,
 			     .stamps = stamps };
 	struct buf lines = { 0 }, summary = { 0 };
 	int status;
 
+	if (o->confirm && !o->wait_given && records_have_file(stamps))
+		o->wait_ms = MAX(o->wait_ms, FILES_WAIT_MS);
 	query_describe(o, &q);
 	status = o->confirm || o->wait_given ? repeat_rounds(o, &q, &summary)
 					     : ask_round(o, &q, &summary);
@@ -247,7 +301,7 @@ static int ask(struct options *o, struct bytes stamps)
 		if (sheet_judge(&latest, &q) != SHEET_MET)
 			status = EXIT_FAILED;
 	}
-	if (o->confirm)
+	if (o->confirm && (o->applied || *o->tags != '\0'))
 		buf_str(&summary, query_spread_note(o));
 	sheet_free(&latest);
 	return query_finish(status, &lines, &summary);
@@ -259,6 +313,15 @@ int applied_await(struct options *o, struct bytes stamps)
 		return ask(o, stamps);
 	complain("peer: nothing was written\n");
 	return EXIT_FAILED;
+}
+
+int command_confirm_writes(struct options *o, struct bytes stamps)
+{
+	if (records_have_file(stamps))
+		return ask(o, stamps);
+	return stamps.n > 0
+		       ? query_ask(o, &(struct request){ .stamps = stamps })
+		       : EXIT_DONE;
 }
 
 /* --- without a write --- */

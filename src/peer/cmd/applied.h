@@ -11,6 +11,8 @@
 int applied_prepare(const struct options *o, size_t keys);
 /* Waits for the writes with those stamps. */
 int applied_await(struct options *o, struct bytes stamps);
+/* Likewise for --confirm, which takes rounds if there is a file among them. */
+int command_confirm_writes(struct options *o, struct bytes stamps);
 /* Asks without a write: for the records that match the patterns, or for all. */
 int applied_ask(struct options *o, struct value_client *c);
 

@@ -245,6 +245,24 @@ static void look_at_hook(struct findings *f, const char *status, char *socket,
 	buf_free(&answer);
 }
 
+static void look_at_files(struct findings *f, const char *status, char *socket,
+			  const char *port)
+{
+	struct buf keys = { 0 };
+	int result;
+
+	if (number_of(status, "\"files_missing\":") > 0 &&
+	    control_call(socket, DOCTOR_STUCK_FILES, NULL, &result, &keys) ==
+		    ERR_OK &&
+	    result == EXIT_DONE && keys.len > 1)
+		findings_add(f, FINDING_WRONG, "files",
+			     "make room, start a machine that has the content, "
+			     "or delete the file",
+			     "daemon %s cannot fetch %.*s", port,
+			     (int)keys.len - 1, keys.data);
+	buf_free(&keys);
+}
+
 static void look_at_member_hooks(struct findings *f, const char *status,
 				 const char *port)
 {
@@ -356,6 +374,7 @@ static bool look_at_daemon(struct findings *f, const struct config *c,
 		look_at_completeness(f, buf_said(&answer), socket, port);
 		look_at_member_hooks(f, buf_said(&answer), port);
 		look_at_hook(f, buf_said(&answer), socket, port);
+		look_at_files(f, buf_said(&answer), socket, port);
 		ask_for_commands(socket, commands);
 		look_at_machines(f, buf_said(&answer));
 		if (strcmp(strrchr(c->peer.listen, ':') + 1, port) == 0)

@@ -121,7 +121,8 @@ static int route(const struct options *o, const struct request *q,
 		 struct bytes machines, struct buf *lines, struct buf *summary)
 {
 	const struct config *c = &o->config;
-	struct round_options how = { .snapshot.quiet = q->applied || q->group,
+	struct round_options how = { .snapshot.quiet = request_asks_states(q) ||
+						       q->group,
 				     .machines = machines,
 				     .progress =
 					     q->sheet ? NULL : query_progress };
@@ -267,11 +268,4 @@ int command_confirm(struct options *o, const struct published *sent)
 		return EXIT_FAILED;
 	}
 	return q.range_count > 0 ? query_ask(o, &q) : EXIT_DONE;
-}
-
-int command_confirm_writes(struct options *o, struct bytes stamps)
-{
-	return stamps.n > 0
-		       ? query_ask(o, &(struct request){ .stamps = stamps })
-		       : EXIT_DONE;
 }

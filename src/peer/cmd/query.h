@@ -8,8 +8,6 @@
 
 /* After the sender has left the network. */
 int command_confirm(struct options *o, const struct published *sent);
-/* The same for writes to values, by the stamps of their records. */
-int command_confirm_writes(struct options *o, struct bytes stamps);
 
 /* Fills in the parts of a request that come from the options. */
 void query_describe(const struct options *o, struct request *q);
