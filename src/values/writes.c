@@ -66,6 +66,11 @@ static struct value_result explain_stamp(enum err e)
 			"unconfirmed: the daemon did not answer, "
 			"and the key now has other data, which may "
 			"be newer");
+	if (e == ERR_TOO_LONG)
+		return value_failure(VALUE_FULL,
+				     "not written: the keys of files, deleted "
+				     "ones included, have reached 8 MiB; reuse "
+				     "a key, or reset the table");
 	if (e == ERR_RANGE)
 		return value_failure(VALUE_REFUSED, "not written: the key has "
 						    "the highest version");
@@ -152,7 +157,15 @@ static enum stage carry_out(struct value_write *w)
 	struct values *v = w->values;
 	struct buf records = { 0 };
 	enum stage stage = STAGE_FAILED;
+	struct plain_text key;
 
+	if (!content_hold(v->me->content, bytes_of(&w->records), &key)) {
+		w->result = value_failure(VALUE_REFUSED,
+					  "not written: this machine does not "
+					  "have the content of %.*s",
+					  (int)key.n, key.at);
+		return stage;
+	}
 	w->result = stamp(w, &records);
 	if (w->result.status == VALUE_OK) {
 		w->committed = disk_commit(v, bytes_of(&records));
@@ -166,6 +179,7 @@ static enum stage carry_out(struct value_write *w)
 	}
 	if (stage == STAGE_MERGED)
 		log_write(w, bytes_of(&records));
+	content_release(v->me->content, bytes_of(&w->records));
 	buf_free(&records);
 	return stage;
 }

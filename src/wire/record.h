@@ -44,8 +44,12 @@ struct value_result value_failure(enum value_status status, const char *format,
 
 /* Returns whether the bytes are a sequence of valid records. */
 bool records_are_valid(struct bytes all);
+bool records_have_file(struct bytes all);
 /* Takes the first record off a valid sequence. Returns false at its end. */
 bool record_next(struct bytes *rest, struct record *out);
+/* Returns the key in the encoded bytes. That of a file looks like a machine's,
+ * so that earlier releases store and relay its record, but never show it. */
+struct plain_text record_stored_key(const struct record *r);
 /* Appends a record, whose parts must be within their limits. */
 void record_add(struct buf *b, const struct record *r);
 /* Returns whether both are deletions, or have the same data. */
@@ -65,6 +69,14 @@ void value_request_keys(const struct msg_value_request *q,
 static inline bool is_machine_key(struct plain_text key)
 {
 	return key.n > 0 && key.at[0] == MACHINE_MARK;
+}
+
+#define FILE_ACCESS_TEXT \
+	"this key names a file; use peer upload or peer download"
+
+static inline bool is_file_key(struct plain_text key)
+{
+	return topic_file_prefix(key.at, key.n) > 0;
 }
 
 static inline struct plain_text text_of(const char *text)
