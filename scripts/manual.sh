@@ -48,7 +48,7 @@ keys() {
 	function limit(x) {
 		gsub(/MEMORY_MAX\(|[ *)]/, "", x)
 		sub(/SHORTEST/, "10ms", x); sub(/HOUR/, "1h", x); sub(/DAY/, "24h", x)
-		sub(/DECADE/, "87600h", x); sub(/B$/, "", x)
+		sub(/DECADE/, "87600h", x); sub(/MBGB/, "1048576G", x); sub(/B$/, "", x)
 		return (x ~ /^[KMG]$/ ? 1 : "") x
 	}
 	function range(kind, a) {
@@ -57,6 +57,7 @@ keys() {
 		if (kind == "TAGS") return "KEY=VALUE,... or empty"
 		if (kind == "HOSTS") return "names or empty"
 		if (kind == "TOPICS" || kind == "KEYS") return "topics or empty"
+		if (kind == "FILES") return "topics or empty"
 		if (kind == "HOSTPORT") return "HOST:PORT" (a[4] == 1 ? " or empty" : "")
 		if (kind == "CHOICE") return words[a[3]]
 		if (kind ~ /^(PATH|NAME|COMMAND)/)

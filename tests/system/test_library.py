@@ -16,6 +16,7 @@ EXPORTED = {f"seedpeer_{name}" for name in "ask error fd flush free load log new
 ADDED = {f"seedpeer_{name}" for name in "begin commit finish task_fd try_send try_sendv".split()}
 VALUES = {f"seedpeer_{name}" for name in "begin_value delete follow get list put".split()}
 TTL = {f"seedpeer_{name}_ttl" for name in ("send", "sendv", "try_sendv")}
+FILES = {f"seedpeer_{name}" for name in ("put_fd", "get_fd", "fetch")}
 plain = pytest.mark.skipif(SLOW > 1, reason="a sanitizer has threads and symbols of its own")
 
 
@@ -137,8 +138,9 @@ def test_only_the_public_functions_are_exported():
         return set(re.findall(r"^(?!__x86)(\S+) [B-Z] ", listed, re.M))
     assert symbols("-D", SHARED) == {f"{name}@@SEEDPEER_0" for name in EXPORTED} | {
         f"{name}@@SEEDPEER_0.3" for name in ADDED} | {
-        f"{name}@@SEEDPEER_0.4" for name in VALUES | TTL}
-    assert symbols("-g", BIN / "lib/libseedpeer.a") == EXPORTED | ADDED | VALUES | TTL
+        f"{name}@@SEEDPEER_0.4" for name in VALUES | TTL} | {
+        f"{name}@@SEEDPEER_0.6" for name in FILES}
+    assert symbols("-g", BIN / "lib/libseedpeer.a") == EXPORTED | ADDED | VALUES | TTL | FILES
     needed = subprocess.check_output(["readelf", "-d", SHARED], text=True)
     assert not re.search("microhttpd|libedit", needed)
 
