@@ -39,6 +39,16 @@ def begin_upload(host):
     return process
 
 
+@slow
+def test_a_name_without_the_prefix_gets_a_hint(net):
+    host = single(net)
+    upload(host, "a")
+    assert b"'file~a'" in host.run("get", "a").stderr
+    assert b"stays; its key is 'file~a'" in host.succeeds("delete", "a").stderr
+    for key in "b", "file~a", "a":
+        assert b"its key is" not in host.succeeds("delete", key).stderr
+
+
 def without_holder(net):
     """Returns a machine that knows the file "a", and its writer, which is down."""
     host, writer = pair(net, store__keep_files="none")

@@ -52,12 +52,19 @@ void hint_files(const struct options *o)
 {
 	struct value_client *c =
 		value_client_new(&(struct profile){ .config = &o->config }, -1);
+	char pattern[sizeof FILE_PREFIX + TOPIC_MAX];
 	bool found = false;
 
+	snprintf(pattern, sizeof pattern, FILE_PREFIX "%s",
+		 o->values ? ">" : o->words[0]);
 	value_client_allow_limited(c);
-	if (c != NULL && value_client_probe(c, FILE_PREFIX ">", &found) && found)
-		complain("peer: files are not listed; their pattern is "
-			 "'" FILE_PREFIX ">'\n");
+	if (c != NULL && value_client_probe(c, pattern, &found) && found)
+		complain("peer: %s '%s'\n",
+			 o->values   ? "files are not listed; their pattern is"
+			 : o->delete ? "warning: the file of this name stays; "
+				       "its key is"
+				     : "a file has this name; its key is",
+			 pattern);
 	value_client_free(c);
 }
 

@@ -11,7 +11,7 @@
  * `known` matches. */
 void hint_prefixes(const struct options *o, const char *filter,
 		   struct bytes known);
-/* Mentions the pattern for files, if there are any. */
+/* Mentions files that a list omits, or a file that has the name of the key. */
 void hint_files(const struct options *o);
 /* Warns if the value of --put is - or @FILE. */
 void hint_literal_value(const struct options *o);

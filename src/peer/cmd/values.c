@@ -141,7 +141,9 @@ static int call(struct file_call *f, const struct options *o,
 		status = EXIT_OUTPUT;
 	if (status == EXIT_DONE && o->values)
 		hint_prefixes(o, o->topics, bytes_of(&records));
-	if (status == EXIT_DONE && o->values && *o->topics == '\0')
+	if (r.status == VALUE_MISSING ||
+	    (status == EXIT_DONE &&
+	     (o->delete || (o->values && *o->topics == '\0'))))
 		hint_files(o);
 	buf_free(&data);
 	buf_free(&records);
