@@ -29,6 +29,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+import distribution
 import durable
 import extras
 import library
@@ -46,7 +47,7 @@ from phases import client
 
 EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
           "lockstep": lockstep.lockstep, "values": values.values, "wear": wear.wear,
-          **library.ROWS, **wire_bytes.ROWS}
+          "files": distribution.files, **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}
 
 

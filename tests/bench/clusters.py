@@ -66,6 +66,9 @@ class Daemons(Cluster):
         self.seeds = {f"s{i}": f"127.0.0.1:{base - 1 - i}" for i in range(seeds)}
         self.web = f"127.0.0.1:{base + daemons}" if http else None
 
+    def address(self, i):
+        return "127.0.0.1"
+
     def command(self, i, *options, program="peer"):
         return [self.programs / program, "-c", f"host{i}.ini", *options]
 
@@ -105,7 +108,8 @@ class Daemons(Cluster):
                     *([f"peer.name=host{i}"] if self.named else [])]
         self.daemons[i] = self.spawn(self.command(
             i, "--log-dir", f"host{i}/log", "--log-level", self.log_level,
-            "-l", f"127.0.0.1:{self.base + i}", *(f"--set={setting}" for setting in settings)))
+            "-l", f"{self.address(i)}:{self.base + i}",
+            *(f"--set={setting}" for setting in settings)))
         return self.daemons[i]
 
     def stop_daemon(self, i):

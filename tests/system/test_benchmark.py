@@ -99,6 +99,18 @@ def test_the_traffic_rows_count_at_least_the_news(tmp_path):
         assert megabytes[figure] * 1e6 > keys * 256
 
 
+@pytest.mark.slow
+@pytest.mark.hosts
+def test_the_files_rows_count_at_least_one_copy(tmp_path):
+    if obstacle := bench.distribution.namespaces.why_not():
+        pytest.skip(obstacle)
+    table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "files",
+                                          "--out", str(tmp_path)]))
+    assert raw["failures"] == []
+    assert [row.value is not None for row in table] == [True] * 4
+    assert all(one["copies"] > 1 for one, in raw["files"].values())
+
+
 def test_the_traffic_rows_say_what_they_need(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", "")
     table, raw = bench.run(bench.options(["--only", "traffic", "--out", str(tmp_path)]))
