@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Runs a local network: installs missing dependencies, builds, starts the
 # seeds of config.ini and some peers, shows that a message and a value survive
-# a crash of all peers, rolls out a version that fails on one peer until it is
-# repaired, and opens the prompt of one more peer. That peer also serves a page
-# that shows the network; its URL is printed.
+# a crash of all peers, distributes a file, rolls out a version that fails on one
+# peer until it is repaired, and opens the prompt of one more peer. That peer also
+# serves a page that shows the network; its URL is printed.
 #
 # usage: scripts/demo.sh [--peers N] [--seconds S]
 #   --peers N     this many peers in the background (default 5)
@@ -189,6 +189,24 @@ show_restart() {
 	got=$(client get app.version) && [ "$got" = 42 ] || stored=NO
 	echo "    ${got:-(the value is missing)}"
 	result $stored 'a value survived it too' "$(seconds_since "$begin") s"
+}
+
+# --- a file
+
+show_file() {
+	local begin outcome=yes
+	caption 'A file reaches every peer, in pieces that they fetch from each other'
+	head -c 5M /dev/urandom >"$directory/app.tar"
+	wait_for 10 all_answer || outcome=NO
+	begin=$(now_ms)
+	echo '    $ bin/peer upload app.tar --confirm --all'
+	client upload "$directory/app.tar" --confirm --all 2>&1 | indent || outcome=NO
+	echo '    $ bin/peer files'
+	client files 2>&1 | indent || outcome=NO
+	echo '    $ bin/peer download app.tar - | cmp - app.tar'
+	client download app.tar - | cmp - "$directory/app.tar" || outcome=NO
+	result $outcome 'every peer stored a file, and it came back unchanged' \
+		"$(seconds_since "$begin") s"
 }
 
 # --- a rollout
@@ -419,6 +437,7 @@ build_programs || exit 1
 choose_page
 start_network
 show_restart
+show_file
 [ -n "$tour" ] || show_rollout
 list_processes
 [ -n "$tour" ] || prompt

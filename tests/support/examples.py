@@ -24,7 +24,7 @@ def stays(command):
     if has("members|values"):
         return "--follow" in command
     ends = has("send|query|list|check|doctor|map|trace|print-config|genkey|to|applied|put|get"
-               "|delete|forget|status|help")
+               "|delete|forget|status|help|upload|download|files")
     return not ends and re.search(r"\b(seed|peer)(\s|$)", command)
 
 

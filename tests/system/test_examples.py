@@ -40,6 +40,7 @@ NOT_RUN = {
         "config needs a restart": PRINTED,
         '{"id":': PRINTED,
     },
+    "docs/files.md": {},
     "docs/hooks.md": {},
     "docs/monitoring.md": {},
     "docs/maintenance.md": {
@@ -198,6 +199,27 @@ def test_the_examples_of_values_work(net):
         else:
             printed.append(reader.type(command.replace("seedpeer-peer ", "peer ")))
     assert printed == ["", "42"]
+
+
+@once
+@pytest.mark.slow
+def test_the_examples_of_files_work(net):
+    net.start_seeds(1)
+    peer = net.peer(wait=True, settings={"peer.state_dir": "state", "peer.name": "alpha"})
+    wait_until(lambda: peer.address in net.known())
+    reader = Reader(net, f"{daemons.BIN}:{os.environ['PATH']}")
+    file, content = net.directory / "app.tar.zst", os.urandom(300_000)
+    file.write_bytes(content)
+    for text, command in Document("docs/files.md").commands():
+        if text.startswith("["):
+            (net.directory / "more.ini").write_text(f"{net.config.read_text()}{command}\n")
+            assert net.run(daemons.PEER, "-c", "more.ini", "--check").returncode == 0, text
+            continue
+        if " download " in command:
+            file.unlink()
+        reader.type(command.replace("seedpeer-peer ", "peer "))
+    assert file.read_bytes() == content
+    assert not list(net.directory.glob("state/files/*"))
 
 
 class Machines:
