@@ -4,7 +4,7 @@
 #
 # usage: scripts/systemd.sh [SCENARIO...]    all of them by default
 #   setup        two commands each, key rotation, a repeated setup, reboot, a late network
-#   daily_use    queries, a value rollout, metrics, a machine that is off
+#   daily_use    queries, a value rollout, a file, metrics, a machine that is off
 #   rollouts     an nginx site with a canary, bad sites, readers, encryption, signatures
 #   maintenance  machines and seeds come and go, a message is erased, backup, purge
 #   router       a machine behind NAT joins, takes part in rollouts, and reboots
@@ -185,6 +185,21 @@ roll_out_a_value() {
 	on beta "$(rollout 2)"
 	eventually on_all "$(took 42)"
 	on_all 'seedpeer-peer --get app.version | grep -x 42'
+}
+
+# bob is in the daemon's group, and can read neither the key nor state_dir.
+share_a_file() {
+	local sum bob='runuser -u bob --'
+	on_all "useradd -m -G seedpeer bob
+		$bob test ! -r /etc/seedpeer/key; $bob test ! -x /var/lib/seedpeer"
+	sum=$(on alpha 'cd /srv; head -c 40M /dev/urandom >app.bin; sha256sum app.bin')
+	on alpha "cd /srv; $bob seedpeer-peer upload app.bin --confirm --all --expect 3"
+	on_all "cd ~bob; $bob seedpeer-peer files | grep '^app.bin .* 100%'
+		$bob seedpeer-peer download app.bin; sha256sum -c <<<'$sum'"
+	on beta "cd ~bob; seq 100000 | $bob seedpeer-peer upload - numbers"
+	eventually on_all "cd ~bob; $bob seedpeer-peer download numbers - | cmp - <(seq 100000)"
+	on alpha "seedpeer-peer delete --matching 'file~>' --confirm --all --expect 3"
+	on_all 'ls -A /var/lib/seedpeer/peer-any/files | diff /dev/null -'
 }
 
 metric() { echo "curl -fsS http://127.0.0.1:9464/metrics | grep -E '^$1'"; }
@@ -486,6 +501,7 @@ daily_use() {
 	on alpha "$(guide 2)"
 	try_queries
 	roll_out_a_value
+	share_a_file
 	serve_metrics
 	check_env_file peer-any.env 'seedpeer-peer --check' 'seedpeer-peer --doctor'
 	check_env_file seed-node1.env 'seedpeer-seed --check node1'
