@@ -1,5 +1,6 @@
 #include "client/file_client.h"
 
+#include "core/file_verdict.h"
 #include "delivery/value_format.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
@@ -62,7 +63,8 @@ static struct value_result request(struct file_call *f,
 	struct buf ignored = { 0 };
 	struct value_result r;
 
-	q.keys = text_of(f->key);
+	if (f->key != NULL)
+		q.keys = text_of(f->key);
 	value_client_track(f->client,
 			   q.action != VALUE_STORE ? f->bytes : NULL);
 	r = value_client_call(f->client, q, &ignored);
@@ -107,9 +109,21 @@ static bool send_all(struct attach *a, const char *at, size_t n)
 	return true;
 }
 
+static bool has_changed(int fd, const struct stat *old)
+{
+	struct stat st;
+
+	return S_ISREG(old->st_mode) &&
+	       (fstat(fd, &st) != 0 || st.st_size != old->st_size ||
+		st.st_mtim.tv_sec != old->st_mtim.tv_sec ||
+		st.st_mtim.tv_nsec != old->st_mtim.tv_nsec);
+}
+
 /* Sends the input in chunks. Only its end produces the empty chunk, without
- * which the daemon keeps nothing. Returns the errno of the input, or 0. */
-static int send_input(struct file_call *f, struct attach *a, int fd)
+ * which the daemon keeps nothing. Returns 0, the errno of the input, or EBUSY
+ * if it no longer matches *st. */
+static int send_input(struct file_call *f, struct attach *a, int fd,
+		      const struct stat *st)
 {
 	uint32_t *chunk = malloc(sizeof *chunk + PIECE_BYTES);
 	int error = !is_open_for(fd, O_RDONLY) ? EBADF : chunk ? 0 : ENOMEM;
@@ -120,6 +134,10 @@ static int send_input(struct file_call *f, struct attach *a, int fd)
 		if (n < 0) {
 			error = errno == EINTR || errno == EAGAIN ? 0 : errno;
 			continue;
+		}
+		if (n == 0 && has_changed(fd, st)) {
+			error = EBUSY;
+			break;
 		}
 		*chunk = htonl((uint32_t)n);
 		f->bytes[0] += (uint64_t)n;
@@ -145,11 +163,12 @@ static struct value_result store(struct file_call *f, int fd, struct buf *out)
 
 	if (r.status != VALUE_OK)
 		return r;
-	f->error = error != 0 ? error : send_input(f, a, fd);
-	return f->error == 0 ? value_client_await(f->client, out)
-			     : value_failure(VALUE_REFUSED,
-					     "cannot read the input: %s",
-					     strerror(f->error));
+	f->error = error != 0 ? error : send_input(f, a, fd, &st);
+	if (f->error == 0)
+		return value_client_await(f->client, out);
+	return value_failure(VALUE_REFUSED, "cannot read the input: %s",
+			     f->error == EBUSY ? "it changed while it was read"
+					       : strerror(f->error));
 }
 
 struct value_result file_put(struct file_call *f, int fd, struct buf *stamps)
@@ -162,10 +181,14 @@ struct value_result file_put(struct file_call *f, int fd, struct buf *stamps)
 
 	if (r.status == VALUE_OK && report(f) &&
 	    file_ref_parse(q.data.at, q.data.n, &f->ref)) {
-		(void)begin_stage(f, FILE_TRANSFERRING, f->ref.size);
+		struct attach *a = begin_stage(f, FILE_TRANSFERRING, f->ref.size);
+		unsigned before = a->connections;
+
 		/* A cancelled write ends first, so that its outcome is known. */
 		f->grace_ms = clock_ms() + GRACE_MS;
 		r = value_client_call(f->client, q, stamps ? stamps : &none);
+		r.status = file_judge_write(r.status, a->connections != before);
+		r.queued = false; /* file_await_copy decides that */
 		f->grace_ms = 0;
 		f->cancelled &= r.status == VALUE_OK;
 	} else {
@@ -193,6 +216,16 @@ bool file_await_copy(struct file_call *f)
 }
 
 /* --- getting --- */
+
+int64_t file_held(struct value_client *c, const struct record *r)
+{
+	struct msg_value_request q = { VALUE_HELD, r->key, .data = r->data };
+	struct file_call f = { .client = c };
+	bool known = value_client_link(c)->conn.fd >= 0 &&
+		     request(&f, q).status == VALUE_OK;
+
+	return known ? (int64_t)f.bytes[0] : -1;
+}
 
 struct value_result file_fetch(struct file_call *f, int *fd)
 {

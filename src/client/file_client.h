@@ -30,6 +30,8 @@ struct file_call {
 struct value_result file_put(struct file_call *f, int fd, struct buf *stamps);
 /* Waits until a neighbor has the content of that put, or returns false. */
 bool file_await_copy(struct file_call *f);
+/* Returns how many bytes are here, or -1 if the daemon does not tell. */
+int64_t file_held(struct value_client *c, const struct record *r);
 /* Waits for the current content. On success *fd, which the caller closes, reads
  * it, and it is verified. */
 struct value_result file_fetch(struct file_call *f, int *fd);

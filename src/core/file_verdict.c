@@ -20,6 +20,11 @@ enum value_status file_judge(int error)
 	}
 }
 
+enum value_status file_judge_write(enum value_status status, bool reconnected)
+{
+	return status == VALUE_REFUSED && reconnected ? VALUE_FAILED : status;
+}
+
 bool file_keeps_waiting(const struct msg_value_reply *m, int64_t now_ms,
 			int64_t wait_ms, int64_t *deadline_ms)
 {

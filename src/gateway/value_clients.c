@@ -162,7 +162,8 @@ static void refuse_request(struct session *s)
 {
 	struct value_result r = value_failure(
 		VALUE_REFUSED, "permission denied: this user may only read the "
-			       "values that match [control] readable_keys");
+			       "values that match [control] readable_keys, and "
+			       "no content of files");
 
 	session_reply(s, &r, &(struct buf){ 0 }, false);
 }

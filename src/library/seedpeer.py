@@ -17,6 +17,7 @@ import base64
 import contextlib
 import ctypes
 import errno
+import io
 import json
 import logging
 import math
@@ -326,11 +327,31 @@ def _vector(messages: Iterable[Data]) -> list[_Iovec]:
     return [_Iovec(raw, len(raw)) for raw in map(_bytes, messages)]
 
 
+def _has_read_ahead(file: Any) -> bool:
+    """Returns whether the object holds input that its descriptor no longer has."""
+    if isinstance(file, io.TextIOWrapper):
+        try:
+            file.reconfigure(errors=file.errors)  # allowed only before the first read
+        except io.UnsupportedOperation:
+            return True
+        file = file.buffer
+    if not isinstance(file, io.BufferedReader):
+        return False
+    vars(file.raw)["readinto"] = lambda _: None  # keeps peek from filling an empty buffer
+    try:
+        return bool(file.peek())
+    finally:
+        del vars(file.raw)["readinto"]
+
+
 @contextlib.contextmanager
 def _unbuffered(file: _File) -> Generator[int, None, None]:
     """Yields the descriptor of a file object, and keeps their positions equal."""
     stream: Any = file
     fd = file.fileno()
+    binary = getattr(file, "buffer", file)
+    if isinstance(getattr(binary, "raw", binary), io.BufferedIOBase):  # as of gzip or urlopen
+        raise OSError(errno.EINVAL, "the object transforms its data; use a temporary file")
     getattr(file, "flush", bool)()
     seekable = getattr(file, "seekable", bool)()
     if seekable:
@@ -338,6 +359,8 @@ def _unbuffered(file: _File) -> Generator[int, None, None]:
         with contextlib.suppress(OSError):  # a file in /proc has no end
             stream.seek(0, os.SEEK_END)  # drops what it has read ahead
         stream.seek(position)
+    elif _has_read_ahead(file):
+        raise OSError(errno.EINVAL, "the object has read ahead; open it with buffering=0")
     yield fd
     if seekable:
         stream.seek(os.lseek(fd, 0, os.SEEK_CUR))

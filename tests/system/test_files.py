@@ -1,11 +1,15 @@
 """Files through the commands and the library."""
 
 import errno
+import gzip
 import os
 import pty
 import select
 import socket
+import tempfile
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import client
 import pytest
@@ -123,7 +127,30 @@ def test_a_user_needs_no_key_and_a_reader_gets_no_content(net):
     host.socket = host.socket.with_name(f"read-{host.port}.sock")
     for action in "fetch", "store", "held", "await-copy":
         with Session(host) as reader:
-            assert reader.request(action=action, keys="file~a")["status"] == "refused"
+            reply = reader.request(action=action, keys="file~a")
+            assert reply["status"] == "refused" and "no content of files" in reply["reason"]
+
+
+@slow
+def test_odd_paths(net):
+    host = single(net)
+    upload(host, "a", b"text")
+    for path in "a b", "\u00fc", ".profile", "..":
+        host.fails(2, "add a NAME", "upload", path)
+    host.fails(1, r"\x1b[m: No such", "upload", "\x1b[m", "a")
+    host.fails(74, r"\x1b[m/a: No such", "download", "a", "\x1b[m/a")
+    host.fails(74, "No space", "download", "a", "/dev/full")
+    (host.directory / "log").write_text("earlier ")
+    assert start(host, "download a /dev/fd/3 3>>log").wait(T) == 0
+    assert (host.directory / "log").read_text() == "earlier text"
+
+
+@slow
+def test_a_confirmed_upload_warns_if_it_is_the_only_copy(net):
+    host, other = pair(net, store__keep_files="none")
+    for writer, warns in (other, True), (host, False):
+        said = writer.succeeds("put", "file~a", str(warns), "--confirm").stderr.decode()
+        assert said.count(QUEUED) == warns
 
 
 @slow
@@ -209,3 +236,99 @@ def test_the_library(net, seedpeer, monkeypatch):
         host.configure({"peer.state_dir": ""})
         host.restart()
         assert errno_of(peer.fetch, "file~a") == errno.ENOTSUP
+
+
+@pytest.fixture
+def attached(net, seedpeer, monkeypatch):
+    """Yields a machine, a handle on it, and an open file with DATA."""
+    host = single(net)
+    monkeypatch.chdir(host.directory)
+    (host.directory / "a").write_bytes(DATA)
+    with seedpeer.Peer({"receive": "no"}) as peer, open("a", "r+b") as file:
+        yield host, peer, file
+
+
+def put_with(peer, file, done, action):
+    """Puts the file, and calls the action once, when that many bytes are copied."""
+    actions = [action]
+    file.seek(0)
+    peer.put_file("file~a", file,
+                  progress=lambda _, n, __: n == done and actions and actions.pop()())
+
+
+@slow
+def test_a_file_that_changes_while_it_is_read_is_not_stored(attached):
+    host, peer, file = attached
+    for change in lambda: os.pwrite(file.fileno(), b"x", 0), lambda: os.truncate("a", 5):
+        os.utime("a", (1, 1))
+        assert errno_of(put_with, peer, file, 0, change) == errno.EBUSY
+    wait_until(lambda: not stored(host), T)
+    assert not host.rows("file~>")
+    put_with(peer, file, 0, lambda: os.unlink("a"))
+
+
+@slow
+def test_a_restart_between_the_steps_of_a_put_is_no_refusal(attached):
+    host, peer, file = attached
+
+    def restart():
+        host.down()
+        for path in stored(host):  # the daemon removes them if it has the time
+            path.unlink()
+        host.up()
+    with pytest.raises(OSError, match="not written") as caught:
+        put_with(peer, file, len(DATA), restart)
+    assert caught.value.errno == errno.EIO and not host.rows("file~>")
+
+
+@slow
+def test_python_refuses_an_object_whose_descriptor_has_other_bytes(attached):
+    host, peer, _ = attached
+    (host.directory / "z").write_bytes(gzip.compress(DATA))
+    for mode in "rb", "rt":
+        with gzip.open("z", mode) as file:
+            assert errno_of(peer.put_file, "file~a", file) == errno.EINVAL
+        for reads_ahead in True, False:
+            reader, writer = os.pipe()
+            os.write(writer, b"head\nrest")
+            os.close(writer)
+            with open(reader, mode) as file:
+                if reads_ahead:
+                    file.readline()
+                    assert errno_of(peer.put_file, "file~a", file) == errno.EINVAL
+                    assert len(file.read()) == 4
+                else:
+                    peer.put_file("file~a", file)
+        for kind in tempfile.NamedTemporaryFile, tempfile.SpooledTemporaryFile:
+            with kind() as file:
+                peer.get_file("file~a", file)
+                file.seek(0)
+                assert file.read() == b"head\nrest"
+
+
+@slow
+def test_threads_share_a_handle_beside_stalled_calls_which_its_close_ends(attached):
+    host, peer, file = attached
+    copying = threading.Event()
+
+    def round_trip(n):
+        with tempfile.TemporaryFile() as own:
+            own.write(DATA[n:])
+            own.seek(0)
+            peer.put_file(f"file~{n}", own)
+            peer.get_file(f"file~{n}", own)
+            own.seek(0)
+            return own.read() == DATA[n:] * 2
+    peer.put_file("file~a", file)
+    near, far = socket.socketpair()
+    with near, far, ThreadPoolExecutor(10) as pool, peer:
+        stalled = [pool.submit(peer.put_file, "file~a", near),
+                   pool.submit(peer.get_file, "file~a", near,
+                               progress=lambda _, n, end: 0 < n < end and copying.set())]
+        wait_until(lambda: copying.is_set() and stored(host, "tmp-*"), T)
+        descriptors = len(os.listdir("/proc/self/fd"))
+        assert all(pool.map(round_trip, range(16)))
+        assert len(os.listdir("/proc/self/fd")) <= descriptors
+    assert [errno_of(call.result) for call in stalled] == [errno.ECANCELED] * 2
+    wait_until(lambda: not stored(host, "tmp-*"), T)
+    assert host.succeeds("get", "file~a").stdout == DATA

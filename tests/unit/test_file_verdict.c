@@ -21,6 +21,21 @@ TEST(each_error_has_its_status)
 		assert_int_equal(file_judge(rows[i][0]), rows[i][1]);
 }
 
+TEST(only_a_refusal_after_a_lost_connection_becomes_a_failure)
+{
+	static const enum value_status rows[][2] = {
+		{ VALUE_OK, VALUE_OK },
+		{ VALUE_FULL, VALUE_FULL },
+		{ VALUE_REFUSED, VALUE_FAILED },
+		{ VALUE_UNCONFIRMED, VALUE_UNCONFIRMED },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		assert_int_equal(file_judge_write(rows[i][0], false), rows[i][0]);
+		assert_int_equal(file_judge_write(rows[i][0], true), rows[i][1]);
+	}
+}
+
 TEST(only_time_without_progress_counts)
 {
 	static const struct {

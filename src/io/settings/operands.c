@@ -166,6 +166,7 @@ static int take_name(struct reading *r, const char *name)
 int operands_upload(struct reading *r)
 {
 	int n = r->operand_count;
+	const char *name;
 
 	if (n != 2 && (n != 1 || strcmp(*r->operands, "-") == 0))
 		return refuse(r, "write upload PATH [NAME], or upload - NAME");
@@ -174,7 +175,12 @@ int operands_upload(struct reading *r)
 				 "--applied");
 	r->o->put = true;
 	r->o->file = *r->operands;
-	return take_name(r, n == 2 ? r->operands[1] : basename(r->o->file));
+	name = n == 2 ? r->operands[1] : basename(r->o->file);
+	if (n == 1 && topic_key_fault(name, strlen(name)) != NULL)
+		return key_error(r, r->o->file,
+				 "its base name is no valid key; add a NAME, "
+				 "as in upload PATH my-file.txt");
+	return take_name(r, name);
 }
 
 int operands_download(struct reading *r)

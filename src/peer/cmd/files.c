@@ -151,8 +151,6 @@ struct value_result upload(struct file_call *f, const struct options *o,
 		f->progress = NULL; /* it would erase what is being typed */
 	r = file_put(f, fd, o->confirm ? stamps : NULL);
 	files_close(fd);
-	if (r.status == VALUE_OK && !o->confirm)
-		r.queued = !file_await_copy(f);
 	erase_progress();
 	return r;
 }
@@ -198,29 +196,14 @@ int download(struct file_call *f, const struct options *o,
 	erase_progress();
 	if (error == 0)
 		return EXIT_DONE;
-	complain("peer: cannot write to %s: %s\n", t.path,
-		 error == EEXIST ? "it exists; to replace it, give it as PATH"
-				 : strerror(error));
+	*r = value_failure(VALUE_FAILED, "cannot write to %.150s: %s", t.path,
+			   error == EEXIST
+				   ? "it exists; to replace it, give it as PATH"
+				   : strerror(error));
 	return error == EEXIST ? EXIT_FAILED : EXIT_OUTPUT;
 }
 
 /* --- listing --- */
-
-/* Returns how many bytes are here, or -1 if the daemon does not tell. */
-static int64_t ask_held(struct value_client *c, const struct record *r)
-{
-	struct msg_value_request q = { VALUE_HELD, r->key, .data = r->data };
-	uint64_t bytes[2] = { 0 };
-	struct buf none = { 0 };
-	bool known;
-
-	value_client_track(c, bytes);
-	known = value_client_link(c)->conn.fd >= 0 &&
-		value_client_call(c, q, &none).status == VALUE_OK;
-	value_client_track(c, NULL);
-	buf_free(&none);
-	return known ? (int64_t)bytes[0] : -1;
-}
 
 /* Appends the object of `values --json`, with two more fields. */
 static void add_object(struct buf *b, const struct record *r, uint64_t size,
@@ -251,7 +234,7 @@ void file_table(struct buf *b, struct value_client *c, struct bytes records,
 		const struct record *r = &v[i];
 		struct file_ref ref = { 0 };
 		bool valid = file_ref_parse(r->data.at, r->data.n, &ref);
-		int64_t held = valid ? ask_held(c, r) : -1;
+		int64_t held = valid ? file_held(c, r) : -1;
 		char when[32] = "-";
 		struct tm tm;
 

@@ -5,13 +5,13 @@
 #include "client/file_client.h"
 #include "io/settings/options.h"
 
-/* Puts the file, and waits for a copy unless --confirm follows. */
+/* Stores the content, and writes the reference. */
 struct value_result upload(struct file_call *f, const struct options *o,
 			   struct buf *stamps);
 /* Waits for a copy, and returns a result that warns if there is none. */
 struct value_result upload_await_copy(struct file_call *f);
-/* Gets the file. If that has reached the output but failed there, it prints
- * why, and returns the exit status. Otherwise *r counts. */
+/* Gets the file, and sets *r. Returns an exit status, which overrides that of
+ * *r, if the output has failed. */
 int download(struct file_call *f, const struct options *o,
 	     struct value_result *r);
 /* Appends the table of `peer files`. */

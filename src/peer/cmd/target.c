@@ -40,11 +40,16 @@ int target_open(struct target *t, const char *path, const char *name)
 {
 	struct stat st;
 	bool exists = stat(path, &st) == 0;
+	int fd = STDOUT_FILENO;
+	char *rest = NULL;
 
 	*t = (struct target){ -1, !exists || !S_ISDIR(st.st_mode),
-			      .path = "stdout" };
-	if (strcmp(path, "-") == 0 || strcmp(path, "/dev/stdout") == 0)
-		return (t->fd = dup(STDOUT_FILENO)) >= 0 ? 0 : errno;
+			      .path = "the output" };
+	if (exists && strncmp(path, "/dev/fd/", 8) == 0 && !S_ISDIR(st.st_mode))
+		fd = (int)strtol(path + 8, &rest, 10);
+	if (strcmp(path, "-") == 0 || strcmp(path, "/dev/stdout") == 0 ||
+	    (rest != NULL && *rest == '\0'))
+		return (t->fd = dup(fd)) >= 0 ? 0 : errno;
 	if (snprintf(t->path, PATH_MAX, t->replaces ? "%s" : "%s/%s", path,
 		     name) >= PATH_MAX)
 		return ENAMETOOLONG;

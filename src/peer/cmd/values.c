@@ -22,20 +22,26 @@
 #define IMPORT_PART_BYTES (512 << 10)
 #define IMPORT_LINE_MAX (1 << 20)
 
+/* Prints an error, which may contain a path. `what` may be empty. */
+static int fail(const char *what, const char *why)
+{
+	struct buf line = { 0 };
+
+	buf_visible(&line, what, strlen(what));
+	buf_str(&line, *what != '\0' ? ": " : "");
+	buf_visible(&line, why, strlen(why));
+	complain("peer: %s\n", buf_said(&line));
+	buf_free(&line);
+	return EXIT_FAILED;
+}
+
 static int conclude(const struct value_result *r, const char *key)
 {
 	if (value_warning(r) != NULL)
 		complain("peer: %s\n", value_warning(r));
 	else if (r->status != VALUE_OK)
-		complain("peer: %s%s%s\n", key, *key != '\0' ? ": " : "",
-			 r->reason);
+		(void)fail(key, r->reason);
 	return value_exit_status(r->status);
-}
-
-static int fail(const char *what, const char *why)
-{
-	complain("peer: %s: %s\n", what, why);
-	return EXIT_FAILED;
 }
 
 /* Writes and frees the buffer. A reader that has left is no error. */
@@ -136,6 +142,8 @@ static int call(struct file_call *f, const struct options *o,
 				  r.reason);
 	if (status == EXIT_DONE)
 		status = conclude(&r, o->values ? "" : q.keys.at);
+	else
+		(void)conclude(&r, "");
 	if (records.len > 0 &&
 	    print_records(c, o, bytes_of(&records)) != EXIT_DONE)
 		status = EXIT_OUTPUT;
@@ -377,8 +385,8 @@ int command_values(struct options *o)
 		status = o->applied && !stamps.failed
 				 ? applied_await(o, bytes_of(&stamps))
 				 : confirm(o, &stamps);
-	/* The tags may have selected no other machine. */
-	if (status == EXIT_DONE && o->content && *o->tags != '\0') {
+	/* Even a confirmation may have come from this machine alone. */
+	if (status == EXIT_DONE && o->content && o->put) {
 		struct value_result r = upload_await_copy(&file);
 
 		status = conclude(&r, "");
