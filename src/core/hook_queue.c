@@ -591,6 +591,10 @@ static void end_task(struct hook_queue *q, struct task *t,
 		set_mark(q, t->slot,
 			 t->starts > 0 ? t->mark + t->starts * MARK_STARTED
 				       : MARK_UNFINISHED);
+		/* value_spread begins again once the content has arrived. */
+		if (t->from == TASKS_CHANGED && t->then == TASKS_FAILED &&
+		    needs_content(q, t))
+			t->then = TASKS_CHANGED;
 	}
 	if (t->from == TASKS_RETRY)
 		q->retried_ms = now_ms;

@@ -469,3 +469,21 @@ QUEUE_TEST(a_file_waits_for_its_current_content_and_delays_no_other_key)
 	now_ms += 1000;
 	run("file~a", RUN_SUCCEEDED);
 }
+
+QUEUE_TEST(a_file_that_is_replaced_during_the_spread_is_spread_again)
+{
+	int64_t share_ms;
+
+	strcpy(config.value_keys, "file~>");
+	config.value_spread_ms = 60000;
+	reload();
+	write_key("file~a", 1);
+	supply(1, true, NULL);
+	share_ms = wait_ms();
+	assert_in_range(share_ms, 2, 60000);
+	write_key("file~a", 2);
+	now_ms += share_ms;
+	run("file~a", RUN_ABANDONED);
+	supply(2, true, NULL);
+	assert_int_equal(wait_ms(), share_ms);
+}
