@@ -35,9 +35,9 @@ struct round {
 	struct pool *pool;
 	struct task *tasks;
 	struct columns columns;
-	size_t room, total, done, absent, unchanged;
+	size_t room, total, done, absent, undialable, unchanged;
 	struct tally tally;
-	struct buf absent_names;
+	struct buf absent_names, undialable_names;
 	struct replaced replaced; /* on the member that has the most */
 };
 

@@ -12,6 +12,16 @@ static bool is_stranger(const struct msg_view *v, const struct member_record *m)
 	       about_compare_names(m->about, v->about) != 0;
 }
 
+bool outcome_is_of_other(const struct msg_view *v,
+			 const struct member_record *listed)
+{
+	return v->id.incarnation != listed->id.incarnation &&
+	       v->previous != listed->id.incarnation &&
+	       *about_split(v->about).name != '\0' &&
+	       *about_split(listed->about).name != '\0' &&
+	       about_compare_names(listed->about, v->about) != 0;
+}
+
 /* Returns whether the view is about other data. Without a digest in the stamp,
  * any newer record may have other data. */
 static bool is_replaced(const struct msg_view *v, const struct record *stamp)

@@ -41,6 +41,10 @@ struct judgement outcome_judge(const struct msg_view *v,
 struct judgement outcome_judge_stored(const struct msg_view *v,
 				      const struct record *stamp,
 				      const struct member_record *listed);
+/* Returns whether a member of another name has taken the address, and is not
+ * the listed one renamed. Its receipt for a message or value does not count. */
+bool outcome_is_of_other(const struct msg_view *v,
+			 const struct member_record *listed);
 const char *outcome_word(enum outcome o);
 
 #endif

@@ -223,6 +223,8 @@ static void take_view(struct receipt *r, const struct msg_look *look,
 		r->result->word = "absent";
 	} else if (look->names_value ? v->no_daemon : v->sends_only) {
 		r->result->word = "skipped";
+	} else if (outcome_is_of_other(v, &r->result->member)) {
+		r->result->word = "unreachable";
 	} else if (look->names_value) {
 		r->no_values = !v->says_value;
 		r->lacking |= !v->has_value;

@@ -38,8 +38,6 @@ static void work(struct job *j, struct waker *w, bool stopped)
 	struct task *t = (struct task *)j;
 	const struct request *q = t->caller->request;
 	bool states = request_asks_states(q);
-	bool undialable = snapshot_is_undialable(&t->result.member) &&
-			  (q->name != NULL || states);
 
 	if (t->result.member.state == MEMBER_ABSENT && !stopped && states)
 		receipt_await_return(t->caller, w, &t->result.member);
@@ -48,7 +46,7 @@ static void work(struct job *j, struct waker *w, bool stopped)
 		t->result.word = "absent";
 	else if (q->lists)
 		list_member(t, stopped ? NULL : w);
-	else if (stopped || undialable)
+	else if (stopped)
 		t->result.word = "unreachable";
 	else if (states)
 		receipt_applied(t->caller, w,
@@ -58,7 +56,7 @@ static void work(struct job *j, struct waker *w, bool stopped)
 		call_query(t->caller, w, &t->result);
 	else
 		receipt_collect(t->caller, w, &t->pursuit, &t->result);
-	if (strcmp(t->result.word, "unreachable") == 0 && !undialable)
+	if (strcmp(t->result.word, "unreachable") == 0)
 		t->pursuit.unreached = true;
 	atomic_store(&t->finished, true);
 }
@@ -71,6 +69,8 @@ static void submit(struct round *r, const struct member_record *m, bool witness)
 	t->job.run = work;
 	t->caller = &r->caller;
 	t->result.member = t->listed = *m;
+	if (snapshot_is_undialable(m)) /* it differs only in the report */
+		t->result.member.state = MEMBER_ABSENT;
 	t->result.passed = sheet_group_passed(r->caller.request->group, m);
 	t->witness = witness;
 	t->named = machine_find(r->options->machines, m->about, &known);
@@ -97,8 +97,15 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 		result->word = "absent";
 		result->member.state = MEMBER_ABSENT;
 	}
-	if (hides || result->member.state == MEMBER_ABSENT)
+	if (result->member.state == MEMBER_ABSENT &&
+	    snapshot_is_undialable(&t->listed)) {
+		result->member = t->listed;
+		result->word = "unreachable";
+		census_add_member(&r->undialable_names, &r->undialable, "; ",
+				  &t->listed);
+	} else if (hides || result->member.state == MEMBER_ABSENT) {
 		name_absent(r, &result->member);
+	}
 	result->closed &= !t->machine;
 	result->list_ms = r->list_ms;
 	r->unchanged += result->unchanged;
@@ -260,7 +267,9 @@ static enum err summarize(struct round *r, struct buf *out)
 			request_counts_absent(q)
 				? ""
 				: " (counted only with --all)");
-	census_add_undialable(&r->list, q->selection, "; ", out);
+	if (r->undialable > 0)
+		buf_fmt(out, "%s" UNDIALABLE_NOTE,
+			buf_said(&r->undialable_names));
 	if (r->replaced.count > 0)
 		buf_fmt(out, "; warning: another write has replaced %.*s%s",
 			(int)r->replaced.first.n, r->replaced.first.at,
@@ -335,6 +344,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	free(r.tasks);
 	free(r.caller.applied);
 	buf_free(&r.absent_names);
+	buf_free(&r.undialable_names);
 	snapshot_free(&r.list);
 	return e;
 }

@@ -454,32 +454,24 @@ void census_add_member(struct buf *names, size_t *count, const char *label,
 		buf_str(names, " and more");
 }
 
-void census_add_undialable(const struct snapshot *list, struct selection s,
-			   const char *separator, struct buf *out)
-{
-	size_t n = 0;
-
-	for (size_t i = 0; i < list->count; i++)
-		if (snapshot_is_undialable(&list->members[i]) &&
-		    selection_has(s, &list->members[i]))
-			census_add_member(out, &n, separator,
-					  &list->members[i]);
-	if (n > 0)
-		buf_str(out,
-			": linked, but cannot be dialed; " UNDIALABLE_CURE);
-}
-
 void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
 		  struct buf *notice)
 {
+	size_t undialable = 0;
+
 	if (list.doubt != NULL)
 		buf_fmt(notice, "%s%s", list.doubt,
 			!all && list.absent > 0 ? "; " : "");
 	for (size_t named = 0; !all && named < list.absent;)
 		census_add_member(notice, &named, "absent: ",
 				  &list.members[list.count + named]);
-	census_add_undialable(&list, (struct selection){ "", "" },
-			      notice->len > 0 ? "; " : "", notice);
+	for (size_t i = 0; i < list.count; i++)
+		if (snapshot_is_undialable(&list.members[i]))
+			census_add_member(notice, &undialable,
+					  notice->len > 0 ? "; " : "",
+					  &list.members[i]);
+	if (undialable > 0)
+		buf_str(notice, UNDIALABLE_NOTE);
 	if (!all)
 		list.absent = 0;
 	snapshot_print(&list, json, lines);

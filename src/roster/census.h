@@ -3,7 +3,6 @@
 #ifndef ROSTER_CENSUS_H
 #define ROSTER_CENSUS_H
 
-#include "roster/selection.h"
 #include "roster/snapshot.h"
 #include "wire/record.h"
 
@@ -29,10 +28,6 @@ enum err MUST_CHECK census_take(struct snapshot *out,
  * begins with the label. Increments *count. */
 void census_add_member(struct buf *names, size_t *count, const char *label,
 		       const struct member_record *m);
-/* Appends a clause that names the selected machines that cannot be dialed, with
- * the remedy; nothing if there is none. */
-void census_add_undialable(const struct snapshot *list, struct selection s,
-			   const char *separator, struct buf *out);
 /* Formats the output of --members: its lines, and in *notice a sentence for
  * stderr, if one is needed. */
 void census_print(struct snapshot list, bool all, bool json, struct buf *lines,

@@ -1,8 +1,12 @@
 """What people see of machines that are relayed, or that cannot be dialed."""
 
+import os
+import signal
+
 import pytest
 from machine_helpers import gather, machine, ping, rows, verdicts
 from net import PEER, free_port, wait_until
+from rollout_helpers import Command
 
 
 @pytest.fixture
@@ -65,3 +69,37 @@ def test_a_neighbor_that_cannot_be_dialed_is_absent_only_when_it_is_off(net, ser
     server.wait_status(neighbors=0)
     assert ping(server, "--all") == (1, ["device absent", "server ok"])
     assert wrong(server) == []
+
+
+def undialable(net, server, address):
+    device = machine(net, "device", peer__advertise=address).up(wait=False)
+    wait_until(lambda: "unreachable" in text(server, "members", "--all"), 20)
+    return device
+
+
+@pytest.mark.slow
+def test_a_neighbor_that_cannot_be_dialed_stops_no_batch_and_is_awaited(net, server):
+    device = undialable(net, server, f"{net.host}:{free_port(net.host)}")
+    assert ping(server, "--all", "--batch=1") == (1, ["device unreachable", "server ok"])
+    asked = Command(server, True, "put", "k", "1", "--confirm", "--all", "--json", "--wait=1m")
+    wait_until(asked.rows, 30, "the round has begun")
+    device.restart(peer__advertise=device.listen)
+    assert asked.end() == (0, ["device ok", "server ok"])
+    assert "dialed" not in asked.process.err()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("listed", [False, True])
+def test_no_machine_confirms_for_the_previous_owner_of_its_address(net, server, listed):
+    other = machine(net, "other")
+    if listed:
+        device, = gather(net, machine(net, "device"), machines=2)
+        other.configure({"peer.listen": device.listen})
+        os.kill(device.process.pid, signal.SIGSTOP)
+    else:
+        device = undialable(net, server, other.listen)
+    asked = Command(server, True, "put", "k", "1", "--confirm", "--all", "--json", "--wait=1m")
+    wait_until(asked.rows, 30, "the round has begun")
+    device.process.kill()
+    other.up(wait=False)
+    assert asked.end() == (1, ["device unreachable", "server ok"])

@@ -123,3 +123,24 @@ TEST(a_file_is_confirmed_only_with_its_record_and_content)
 		assert_int_equal(j.pending, rows[i].pending);
 	}
 }
+
+TEST(another_name_is_another_member_unless_it_continues_the_run)
+{
+	static const struct {
+		struct msg_view view;
+		bool other;
+	} rows[] = {
+		{ { .id.incarnation = 8, .about = "db" }, true },
+		{ { .id.incarnation = 8, .about = "db", .previous = 7 }, false },
+		{ { .id.incarnation = 7, .about = "db" }, false },
+		{ { .id.incarnation = 8, .about = "web" }, false },
+		{ { .id.incarnation = 8 }, false },
+	};
+	struct member_record listed = { .id.incarnation = 7, .about = "web" };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		assert_int_equal(outcome_is_of_other(&rows[i].view, &listed),
+				 rows[i].other);
+	*listed.about = '\0';
+	assert_false(outcome_is_of_other(&rows[0].view, &listed));
+}
