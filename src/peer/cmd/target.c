@@ -74,11 +74,12 @@ int target_commit(struct target *t)
 	    (t->unnamed && linkat(AT_FDCWD, self, AT_FDCWD, t->temporary,
 				  AT_SYMLINK_FOLLOW) != 0))
 		return errno;
-	if (renameat2(AT_FDCWD, t->temporary, AT_FDCWD, t->path,
-		      t->replaces ? 0 : RENAME_NOREPLACE) == 0)
+	if (!t->replaces && link(t->temporary, t->path) == 0)
 		return 0;
-	/* NFS lacks that flag. */
-	return errno == EINVAL && link(t->temporary, t->path) == 0 ? 0 : errno;
+	/* FAT has no hard links, so there the check is not atomic. */
+	if (!t->replaces && lstat(t->path, &(struct stat){ 0 }) == 0)
+		return EEXIST;
+	return rename(t->temporary, t->path) == 0 ? 0 : errno;
 }
 
 void target_close(struct target *t)
