@@ -107,8 +107,6 @@ static enum probe_outcome probe(struct seed *s, struct identity *id,
 	enum probe_outcome outcome =
 		probe_run(NULL, &s->to_peers, &id->addr, w, &limits, &found);
 
-	if (outcome == PROBE_REFUSED && addr_is_relayed(&id->addr))
-		return PROBE_MISSED; /* its lines may not be back yet */
 	if (outcome != PROBE_ALIVE)
 		return outcome;
 	if (id->incarnation == 0)

@@ -12,6 +12,7 @@
 #define RINGS_MAX 64  /* unanswered on one line */
 #define CLAIM_MS 2000 /* for a run to defend its address */
 #define CHECK_MS 100  /* between checks whether a waiting caller is gone */
+#define SLOW_MS 300   /* until a Ring is acknowledged */
 #define LINE_GRACE 2  /* the member times out first, and dials again */
 
 /* Both structs live on the stack of their connection's thread. */
@@ -41,13 +42,15 @@ static void reply(struct talk *t, enum relay_verdict verdict, int64_t rtt_ms)
 						   .rtt_ms = rtt_ms } });
 }
 
-/* Tells whether there are descriptors to spare, beside those for Register. */
-static bool has_descriptors(const struct relay *r)
+/* Tells whether enough descriptors and threads are left for Register. */
+static bool has_room_locked(const struct relay *r) NEEDS(r->mu)
 {
-	struct rlimit limit;
+	struct rlimit files, threads;
 
-	return getrlimit(RLIMIT_NOFILE, &limit) == 0 &&
-	       r->line_count + 2 * r->call_count < limit.rlim_cur / 4 * 3;
+	return getrlimit(RLIMIT_NOFILE, &files) == 0 &&
+	       getrlimit(RLIMIT_NPROC, &threads) == 0 &&
+	       r->line_count + r->claims + 2 * r->call_count <
+		       MIN(files.rlim_cur, threads.rlim_cur) / 4 * 3;
 }
 
 static struct relay_line *find_locked(struct relay *r, const struct addr *a)
@@ -104,9 +107,11 @@ static bool is_taken_locked(struct relay *r, const struct identity *id,
 		if (!pinged)
 			talk_post(l->talk,
 				  &(struct message){ .type = MSG_LIVELINESS });
+		r->claims++;
 		mutex_unlock(&r->mu);
 		(void)waker_sleep(w, clock_ms() + CHECK_MS);
 		mutex_lock(&r->mu);
+		r->claims--;
 	}
 }
 
@@ -115,12 +120,14 @@ static enum relay_verdict add_line_locked(struct relay *r, struct relay_line *l,
 {
 	struct relay_line *old;
 
+	if (r->claims > 0 && (r->claims >= lines_max || !has_room_locked(r)))
+		return RELAY_FULL;
 	if (is_taken_locked(r, &l->id, l->talk->waker))
 		return RELAY_TAKEN;
 	old = find_locked(r, &l->id.addr);
 	if (old != NULL)
 		remove_line_locked(r, old);
-	if (r->line_count >= lines_max || !has_descriptors(r))
+	if (r->line_count >= lines_max || !has_room_locked(r))
 		return RELAY_FULL;
 	l->heard_ms = clock_ms();
 	DL_APPEND(r->lines, l);
@@ -189,12 +196,15 @@ static void splice_locked(struct relay *r, struct relay_call *call, int from,
 		cond_wait(&call->changed, &r->mu);
 }
 
-/* Rings the member, and waits until it accepts or either side is gone. */
+/* Rings the member, and waits until it accepts or either side is gone. The
+ * kernel's round trip is an average, so a slow Ring is reported as well. */
 static void ring_locked(struct relay *r, struct relay_call *call,
 			const struct addr *from) NEEDS(r->mu)
 {
 	struct talk *line = call->line->talk;
-	int64_t deadline_ms = clock_ms() + RING_MS + line->far_ms;
+	uint32_t delivered = sock_flow(line->fd).delivered;
+	int64_t began_ms = clock_ms();
+	bool arrived = false;
 
 	call->line->rings++;
 	DL_APPEND(r->rings, call);
@@ -203,13 +213,21 @@ static void ring_locked(struct relay *r, struct relay_call *call,
 						      .token = call->token } });
 	reply(call->caller, RELAY_RINGING,
 	      MIN(sock_rtt_us(line->fd) / 1000, TALK_FAR_MS));
-	while (call->line != NULL)
-		if (clock_ms() >= deadline_ms ||
+	while (call->line != NULL) {
+		int64_t ms = clock_ms() - began_ms;
+
+		if (!arrived && sock_flow(line->fd).delivered != delivered) {
+			arrived = true;
+			if (ms >= SLOW_MS)
+				reply(call->caller, RELAY_RINGING, ms);
+		}
+		if (ms >= RING_MS + line->far_ms ||
 		    sock_is_readable(call->caller->fd))
 			stop_ringing_locked(r, call);
 		else
 			cond_wait_until(&call->changed, &r->mu,
 					clock_ms() + CHECK_MS);
+	}
 }
 
 static enum relay_verdict serve_call(struct relay *r, const struct conn *c,
@@ -224,9 +242,10 @@ static enum relay_verdict serve_call(struct relay *r, const struct conn *c,
 	mutex_lock(&r->mu);
 	call.line = find_locked(r, to);
 	if (call.line == NULL) {
-		verdict = RELAY_UNKNOWN;
+		verdict = clock_ms() < r->ready_ms ? RELAY_STARTING
+						   : RELAY_UNKNOWN;
 	} else if (r->call_count >= calls_max ||
-		   call.line->rings >= RINGS_MAX || !has_descriptors(r)) {
+		   call.line->rings >= RINGS_MAX || !has_room_locked(r)) {
 		verdict = RELAY_FULL;
 	} else {
 		r->call_count++;

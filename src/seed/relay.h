@@ -18,9 +18,11 @@
 /* Zero it, and initialize the mutex. Nothing blocks under that. */
 struct relay {
 	struct log *log;
+	int64_t ready_ms;         /* until then, lines may still return */
 	struct mutex mu;          /* relay.mu */
 	struct relay_line *lines; /* (mu) */
 	struct relay_call *rings; /* (mu) the calls that wait for Accept */
+	size_t claims;            /* (mu) runs that contest a line */
 	atomic_size_t line_count, call_count; /* change under mu */
 	atomic_uint_fast64_t bytes, refused;
 };

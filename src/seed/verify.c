@@ -68,6 +68,33 @@ static enum probe_outcome look(struct check *c, struct waker *w,
 	}
 }
 
+static int64_t lease_end_ms(const struct check *c)
+{
+	struct registry_entry e = { 0 };
+
+	mutex_lock(&c->seed->mu);
+	(void)!registry_get(c->seed->registry, &c->id.addr, clock_ms(), &e);
+	mutex_unlock(&c->seed->mu);
+	return e.expires_ms;
+}
+
+/* Repeats the check of a relayed run while its lines may still return: the seed
+ * has just started, or the run has renewed meanwhile (R28). */
+static enum probe_outcome look_patiently(struct check *c, struct waker *w,
+					 struct identity *found)
+{
+	for (;;) {
+		bool ready = clock_ms() >= c->seed->relay.ready_ms;
+		int64_t end_ms = lease_end_ms(c);
+		enum probe_outcome o = look(c, w, found);
+
+		if (o == PROBE_ALIVE || o == PROBE_SILENT || waker_stopped(w) ||
+		    !addr_is_relayed(&c->id.addr) ||
+		    (ready && lease_end_ms(c) <= end_ms))
+			return o;
+	}
+}
+
 static void settle(struct check *c, bool alive, const char *why)
 {
 	struct seed *s = c->seed;
@@ -104,7 +131,8 @@ static void check_run(struct job *j, struct waker *w, bool stopped)
 {
 	struct check *c = (struct check *)(void *)j;
 	struct identity found;
-	enum probe_outcome o = stopped ? PROBE_FAILED : look(c, w, &found);
+	enum probe_outcome o =
+		stopped ? PROBE_FAILED : look_patiently(c, w, &found);
 
 	if (o == PROBE_FAILED)
 		cancel(c->seed, &c->id);

@@ -628,6 +628,7 @@ enum relay_verdict {
 	RELAY_OK,
 	RELAY_RINGING, /* another reply follows if the member accepts */
 	RELAY_UNKNOWN,
+	RELAY_STARTING, /* no such line, but it may still return */
 	RELAY_FULL,
 	RELAY_TAKEN
 };

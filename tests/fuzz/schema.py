@@ -263,7 +263,7 @@ SCHEMA = {
     "Connect": ({"address": address}, {}),
     "Ring": ({"token": hash_, "caller": address}, {}),
     "Accept": ({"token": hash_}, {}),
-    "Relay Reply": ({"verdict": word("ok", "ringing", "unknown", "full", "taken")},
+    "Relay Reply": ({"verdict": word("ok", "ringing", "unknown", "starting", "full", "taken")},
                     {"rtt_ms": integer(0, 86400000)}),
     "Get File": ({"file": text}, {"wait": boolean, "probe": boolean}),
     "File": ({"state": word("unknown", "skipped", "no-room", "fetching", "whole", "busy")},

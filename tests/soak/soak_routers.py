@@ -91,6 +91,8 @@ def measure(network, servers, tills):
     yield "all seeds return, s", recovery(), 60 * SLOW
     seconds_until(lambda: all(m.seed.status()["relay_lines"] == len(tills) for m in servers),
                   "every machine has a line to every seed")
+    yield "deaths that the restarted seeds confirmed", sum(
+        m.seed.status()["deaths_confirmed"] for m in servers), 0
     yield from lose_a_server(network, servers, tills)
 
 

@@ -9,27 +9,8 @@ from pathlib import Path
 import client
 import noise
 import pytest
-from net import PEER, SLOW, free_port, wait_until
-
-
-def start_seeds(net, n=1, **settings):
-    net.set_up(n, **settings)
-    net.set_key(noise.make_key())
-    return [net.seed(i) for i in range(n)]
-
-
-def machine(net, name, relay="yes", **how):
-    return net.peer(settings={"peer.name": name, "peer.relay": relay}, **how)
-
-
-def wait_answers(net, *names):
-    """Waits until a query succeeds with an answer from each of these machines."""
-    def answered():
-        done = net.run(PEER, "-c", str(net.config), *net.options({}), "--query", "ping")
-        print(done.stderr.decode())
-        out = done.stdout.decode()
-        return done.returncode == 0 and all(out.count(n) == names.count(n) for n in names)
-    wait_until(answered, 15, f"answers of {names}")
+from net import free_port, wait_until
+from relayed import ADDRESS, listen, machine, start_seeds, tell, wait_answers
 
 
 @pytest.mark.sanitize
@@ -74,15 +55,6 @@ def test_a_seed_stops_with_open_splices_and_relays_after_its_restart(net):
     wait_answers(net, "shop1", "shop2")
 
 
-@pytest.mark.slow
-def test_a_frozen_seed_is_bypassed(net):
-    seeds = start_seeds(net, 3)
-    machine(net, "shop")
-    wait_answers(net, "shop")
-    seeds[0].send_signal(signal.SIGSTOP)
-    wait_answers(net, "shop")
-
-
 def test_a_clone_gets_a_line_of_its_own(net):
     seed, = start_seeds(net)
     port = free_port(net.host)  # part of the relayed address
@@ -125,19 +97,6 @@ def test_a_direct_link_outlasts_the_seeds(net):
     shop.kill()
 
 
-ADDRESS = "[febf:1:2:3::]:6001"
-
-
-def tell(seed, kind, **fields):
-    conn = client.Conn(seed.address, timeout=10 * SLOW)
-    conn.send_bytes(client.frame({"type": kind, **fields}))
-    return conn
-
-
-def listen(seed):
-    return tell(seed, "Listen", address=ADDRESS, incarnation=1, timeout_ms=60000)
-
-
 def test_a_seed_without_a_key_does_not_relay(net):
     seed, = net.start_seeds(1)
     with listen(seed) as line, pytest.raises(client.Ended):
@@ -145,13 +104,13 @@ def test_a_seed_without_a_key_does_not_relay(net):
 
 
 def test_calls_need_a_line_and_room_and_a_token_works_once(net):
-    seed, = start_seeds(net, seed__max_relayed=1)
+    seed, = start_seeds(net, seed__max_relayed=1, seed__verify_reply="10m")
     with contextlib.ExitStack() as stack:
         keep = stack.enter_context
         line = keep(listen(seed))
         assert line.recv()["verdict"] == "ok"
-        for address in (seed.address, "[febf:9::]:6001"):
-            assert keep(tell(seed, "Connect", address=address)).recv()["verdict"] == "unknown"
+        for address, verdict in (seed.address, "unknown"), ("[febf:9::]:6001", "starting"):
+            assert keep(tell(seed, "Connect", address=address)).recv()["verdict"] == verdict
         calls = []
         for verdict in ["ringing"] * 8 + ["full"]:
             calls.append(keep(tell(seed, "Connect", address=ADDRESS)))

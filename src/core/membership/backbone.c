@@ -47,6 +47,15 @@ unsigned backbone_links_counted(const struct neighbors *n)
 	return inner + (outer < OUTER_COUNTED ? outer : OUTER_COUNTED);
 }
 
+/* Until a seed answers, an inbound link shows that this peer can be dialed. */
+bool backbone_is_member(const struct step *s)
+{
+	const struct registration *g = &s->m->registration;
+
+	return g->reached ||
+	       (g->period_ms == 0 && links_count(s->n) > links_dialed(s->n));
+}
+
 bool backbone_may_dial(const struct step *s, const struct addr *a)
 {
 	const struct dial *dials = s->m->overlay.dials;

@@ -90,6 +90,7 @@ void registration_report(struct step *s, const struct identity *id,
 unsigned backbone_dials(const struct neighbors *n, const struct addr *who);
 /* Returns the number of backbone links, less those that this peer needs. */
 int backbone_surplus(const struct neighbors *n);
+bool backbone_is_member(const struct step *s); /* for `listed` */
 /* Returns how many links count toward backbone_dials. */
 unsigned backbone_links_counted(const struct neighbors *n);
 bool backbone_may_dial(const struct step *s, const struct addr *a);

@@ -42,5 +42,5 @@ void splice_copy(int from, int to, const atomic_uint *running,
 		else if (e == ERR_TIMEOUT && *running > 1)
 			e = ERR_OK;
 	}
-	(void)shutdown(to, e == ERR_TIMEOUT ? SHUT_RDWR : SHUT_WR);
+	(void)shutdown(to, e == ERR_CLOSED ? SHUT_WR : SHUT_RDWR);
 }

@@ -22,20 +22,28 @@ struct search {
 	int64_t rtt_ms;  /* to the most distant seed that has answered */
 	enum err result; /* if the remaining seeds fail too */
 	size_t left;     /* seeds that may still succeed */
+	bool starting;   /* a seed still expects lines to return */
 };
 
 /* Waits until the member has accepted the call. Its line to one seed may be
- * broken, so the first of several seeds gets only half of the time. */
+ * broken, so the first of several seeds gets only half of the time. Those
+ * that are left when the time is up get a short turn. */
 static enum err await_accept(struct search *s, const struct relay_seed *via,
 			     int64_t line_rtt_ms)
 {
-	bool hurry = s->result != ERR_TIMEOUT && s->left > 0 && !via->own;
+	bool hurry = s->result != ERR_TIMEOUT && s->left > 1 && !via->own;
+	bool late = s->result == ERR_TIMEOUT && clock_ms() >= s->deadline_ms;
+	int64_t ms = late ? QUICK_MS : s->span_ms / (hurry ? 2 : 1);
 	struct talk *t = s->talk;
-	struct message reply = { 0 };
+	struct message reply = { .relay.rtt_ms = line_rtt_ms };
 	enum err e;
 
-	t->far_ms = MIN(t->far_ms + TALK_ROUNDS * line_rtt_ms, TALK_FAR_MS);
-	e = talk_recv(t, &reply, clock_ms() + s->span_ms / (hurry ? 2 : 1));
+	do {
+		t->far_ms = MIN(t->far_ms + TALK_ROUNDS * reply.relay.rtt_ms,
+				TALK_FAR_MS);
+		e = talk_recv(t, &reply, clock_ms() + ms);
+	} while (e == ERR_OK && reply.type == MSG_RELAY_REPLY &&
+		 reply.relay.verdict == RELAY_RINGING);
 	if (e == ERR_OK &&
 	    (reply.type != MSG_RELAY_REPLY || reply.relay.verdict != RELAY_OK))
 		e = ERR_RESET;
@@ -45,7 +53,19 @@ static enum err await_accept(struct search *s, const struct relay_seed *via,
 	return e;
 }
 
-/* Asks one seed to connect, and clears its port unless a retry may help. */
+static void exclude(struct search *s, struct relay_seed *via)
+{
+	via->seed.port = 0;
+	s->left--;
+}
+
+/* Tells whether no seed has shown a line to the member yet. */
+static bool is_undecided(enum err e)
+{
+	return e == ERR_NO_RELAY || e == ERR_REFUSED;
+}
+
+/* Asks one seed to connect, and excludes it unless a retry may help. */
 static enum err try_seed(struct search *s, struct relay_seed *via,
 			 int64_t within_ms)
 {
@@ -58,10 +78,8 @@ static enum err try_seed(struct search *s, struct relay_seed *via,
 
 	if (e != ERR_STOPPED)
 		relays_note(keys_relays(s->to_seeds.keys), &via->seed, rtt_ms);
-	if (e == ERR_OK || e == ERR_REFUSED) {
-		via->seed.port = 0;
-		s->left--;
-	}
+	if (e == ERR_REFUSED)
+		exclude(s, via);
 	if (e == ERR_TIMEOUT && s->result == ERR_NO_RELAY)
 		s->deadline_ms += QUICK_MS; /* no fault of the member */
 	if (e != ERR_OK)
@@ -70,6 +88,9 @@ static enum err try_seed(struct search *s, struct relay_seed *via,
 	e = reply.relay.verdict == RELAY_RINGING
 		    ? await_accept(s, via, reply.relay.rtt_ms)
 		    : ERR_REFUSED;
+	if (e == ERR_REFUSED || e == ERR_TIMEOUT)
+		exclude(s, via);
+	s->starting |= reply.relay.verdict == RELAY_STARTING;
 	if (reply.relay.verdict == RELAY_FULL)
 		s->result = ERR_FULL;
 	if (reply.relay.verdict == RELAY_UNKNOWN && s->result == ERR_NO_RELAY)
@@ -90,13 +111,14 @@ static enum err try_seeds(struct search *s, struct relay_seed *v, size_t n,
 
 		if (via->seed.port == 0)
 			continue;
-		if (patient && s->result == ERR_NO_RELAY)
+		if (patient && s->result == ERR_NO_RELAY && !s->starting)
 			ms = MAX(ms, s->span_ms);
+		else if (patient)
+			ms = MAX(ms, clock_left(s->deadline_ms) / (int)s->left);
 		e = try_seed(s, via, ms);
 		if (e == ERR_OK || e == ERR_STOPPED)
 			return e;
-		if (clock_ms() >= s->deadline_ms &&
-		    (patient || s->result == ERR_TIMEOUT))
+		if (patient && clock_ms() >= s->deadline_ms)
 			break;
 	}
 	return s->result;
@@ -119,7 +141,7 @@ static enum err connect_relayed(struct talk *t, struct keys *keys,
 			    .left = n };
 	enum err e = try_seeds(&s, v, n, false);
 
-	for (int pass = 1; pass < PASSES_MAX && e == ERR_NO_RELAY; pass++) {
+	for (int pass = 1; pass < PASSES_MAX && is_undecided(e); pass++) {
 		if (s.left == 0 || clock_ms() >= s.deadline_ms)
 			break;
 		(void)poll(NULL, 0, PAUSE_MS << (pass - 1));
@@ -127,6 +149,8 @@ static enum err connect_relayed(struct talk *t, struct keys *keys,
 	}
 	if (e == ERR_OK)
 		t->far_ms = MIN(t->far_ms + clock_ms() - began_ms, TALK_FAR_MS);
+	if (e == ERR_REFUSED && (s.left > 0 || s.starting))
+		return ERR_TIMEOUT; /* another seed may have the line */
 	return e == ERR_FULL ? ERR_NO_RELAY : e;
 }
 

@@ -1,0 +1,120 @@
+"""Trouble with seeds and lines kills no relayed machine, and hides no death (R28)."""
+
+import os
+import signal
+
+import client
+import noise
+import pytest
+from net import PEER, holds, passed, wait_until
+from relayed import SHORT_START, listen, machine, start_seeds, wait_answers, wait_started
+from routers import all_answer, shops
+
+pytestmark = pytest.mark.slow
+
+
+def joined(seed):
+    """Returns the identity of the first relayed machine that the seed lists."""
+    address, incarnation = seed.wait_log(r"join (\[febf\S+) incarnation (\d+)", 20).groups()
+    return {"address": address, "incarnation": int(incarnation)}
+
+
+def report(seed, who):
+    assert client.request(seed.address, "Death", reason="reset", **who)["verdict"] == "verifying"
+
+
+def outcome(seed):
+    return seed.wait_log(r" (kept|lost) \[febf", 30)[1]
+
+
+def test_a_slow_seed_with_the_only_line_is_awaited(net):
+    net.set_up(2, **SHORT_START)
+    net.set_key(noise.make_key())
+    judge, slow = net.seed(0, settings={"seed.max_relayed": 0}), net.seed(1)
+    wait_started(judge)
+    machine(net, "shop", settings={"overlay.repair": "1m", "overlay.repair_max": "1m"})
+    who = joined(slow)
+    assert client.request(judge.address, "Register", **who)["reachable"]
+    slow.send_signal(signal.SIGSTOP)
+    report(judge, who)
+    wait_until(passed(3))
+    slow.send_signal(signal.SIGCONT)
+    assert outcome(judge) == "kept"
+
+
+def test_a_broken_line_to_the_verifying_seed_is_bypassed(net):
+    judge, other = start_seeds(net, 2, **SHORT_START)
+    wait_started(judge)
+    text = net.config.read_text()
+    net.config.write_text(text.replace(f"node1 = {judge.address}\n", ""))
+    machine(net, "shop")
+    who = joined(other)
+    assert client.request(judge.address, "Register", **who)["reachable"]
+    with listen(judge, **who) as broken:
+        assert broken.recv()["verdict"] == "ok"
+        report(judge, who)
+        assert outcome(judge) == "kept"
+
+
+def test_a_machine_without_a_line_is_listed_for_as_long_as_it_renews(net):
+    seed, = start_seeds(net, seed__verify_retry="2s", **SHORT_START)
+    shop = machine(net, "shop")
+    who = joined(seed)
+    wait_started(seed)
+    shop.kill()
+    report(seed, who)
+    holds(lambda: client.request(seed.address, "Register", **who)["reachable"], 3)
+    assert outcome(seed) == "lost"
+
+
+def test_a_seed_that_has_just_started_waits_for_lines(net):
+    seed, = start_seeds(net, seed__verify_reply="1m")
+    shop = machine(net, "shop")
+    who = joined(seed)
+    shop.send_signal(signal.SIGSTOP)  # as if it were backing off
+    with listen(seed, **who) as replacement:
+        assert replacement.recv()["verdict"] == "ok"
+    report(seed, who)
+    wait_until(passed(3))
+    shop.send_signal(signal.SIGCONT)
+    assert outcome(seed) == "kept"
+
+
+@pytest.mark.parametrize("trouble", ["starting", "down", "frozen"])
+def test_a_death_is_noticed_with_a_troubled_seed(net, trouble):
+    judge, other = start_seeds(net, 2, **SHORT_START)
+    shop = machine(net, "shop")
+    who = joined(judge)
+    if trouble != "starting":
+        wait_started(judge)
+        other.kill() if trouble == "down" else other.send_signal(signal.SIGSTOP)
+    shop.kill()
+    report(judge, who)
+    assert outcome(judge) == "lost"
+
+
+def test_every_query_bypasses_a_frozen_seed(net):
+    """A caller that waited for the frozen seed would use up its time in half of the queries."""
+    seeds = start_seeds(net, 3)
+    names = ["shop1", "shop2"]
+    for name in names:
+        machine(net, name)
+    wait_answers(net, *names)
+    wait_until(lambda: all(seed.status()["relay_lines"] == 2 for seed in seeds))
+    seeds[0].send_signal(signal.SIGSTOP)
+    for _ in range(6):
+        done = net.run(PEER, "-c", str(net.config), *net.options({"overlay.dial_timeout": "1m"}),
+                       "query", "ping", "--expect=2", "--wait=20")
+        assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.hosts
+@pytest.mark.skipif(not os.access("/dev/net/tun", os.R_OK | os.W_OK), reason="needs /dev/net/tun")
+def test_a_machine_answers_just_after_its_line_has_become_slow(net):
+    with shops(net, 1, 1) as (network, (alpha, _, _), (till,)):
+        till.configure({"peer.relay": "yes", "liveness.interval": "1m", "liveness.timeout": "3m"})
+        till.up()
+        wait_until(lambda: all_answer(alpha, 4), 30)
+        network.delay_line(till.number, 1000, 0)
+        done = alpha.run("query", "ping", "--machine", till.name, "--wait=60")
+        assert done.returncode == 0, done.stdout
