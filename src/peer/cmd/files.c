@@ -83,7 +83,11 @@ static int show_progress(void *ctx, int stage, uint64_t done, uint64_t total)
 	if (total > 0)
 		buf_fmt(&line, " of %s, %d%%", size_text(total).s,
 			percent(done, total));
-	buf_fmt(&line, ", %s/s ", size_text(meter.rate).s);
+	if (total > 0 && done >= total)
+		buf_str(&line, stage == FILE_COPYING ? ", syncing "
+						     : ", verifying ");
+	else
+		buf_fmt(&line, ", %s/s ", size_text(meter.rate).s);
 	query_show(buf_said(&line));
 	meter.shown = true;
 	buf_free(&line);
