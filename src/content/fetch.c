@@ -150,6 +150,7 @@ static void count_locked(struct fetch *f, uint32_t bytes)
 
 	c->received += bytes;
 	f->download->search.progress_ms = now_ms;
+	f->download->search.rtt_ms = f->pace.rtt_ms;
 	if (f->draw.since_ms == 0)
 		f->draw.since_ms = now_ms;
 	pace_deliver(&f->pace, now_ms, bytes);

@@ -28,6 +28,25 @@ TEST(the_window_is_what_was_recently_delivered)
 	}
 }
 
+TEST(a_prompt_first_block_widens_the_window_once)
+{
+	const uint32_t rows[][3] = {
+		/* round trip, time for the block, window */
+		{ 600, 610, 16384 }, { 600, 728, 2048 }, { 600, 128, 2048 },
+		{ 100, 100, 8192 },  { 1, 1, 2048 },
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct pace p = pace_of(rows[i][0]);
+
+		pace_deliver(&p, rows[i][1], fill(&p, 0));
+		assert_int_equal(fill(&p, rows[i][1]), rows[i][2]);
+		pace_deliver(&p, 1000, rows[i][2]);
+		pace_deliver(&p, 9000 + rows[i][0], fill(&p, 9000));
+		assert_int_equal(fill(&p, 9000 + rows[i][0]), BLOCK_BYTES);
+	}
+}
+
 TEST(a_late_answer_causes_a_bounded_pause)
 {
 	struct pace p = pace_of(150); /* a period of 800 ms */

@@ -49,6 +49,14 @@ TEST(a_slow_line_has_one_source_and_changes_it_ever_later)
 			    search_wants_change(&s, ms));
 }
 
+TEST(a_distant_source_has_time_to_gain_speed)
+{
+	struct search s = { .rtt_ms = 600 };
+
+	assert_false(search_wants_change(&s, 10999));
+	assert_true(search_wants_change(&s, 11000));
+}
+
 TEST(pauses_double_up_to_ten_minutes)
 {
 	struct search s = { 0 };

@@ -1,5 +1,6 @@
 #include "core/transfer/pace.h"
 
+#include <stdlib.h>
 #include <sys/param.h>
 
 #define PERIOD_MS 500 /* plus two round trips */
@@ -10,6 +11,8 @@
 #define PAUSE_MAX_MS 5000
 #define FAST_BYTES 65536 /* in a second */
 #define FAST_MS 3000
+#define FAST_BLOCK_MS (1000 * BLOCK_BYTES / FAST_BYTES)
+#define CREDIT_MAX 16384 /* about TCP's initial window */
 
 /* Adds bytes, and returns those of the period that ends now. */
 static uint64_t meter_add(struct meter *m, int64_t now_ms, uint32_t bytes)
@@ -31,7 +34,8 @@ struct pace pace_of(int64_t rtt_ms)
 	int64_t period_ms = MIN(PERIOD_MS + 2 * rtt_ms, PERIOD_MAX_MS);
 
 	return (struct pace){ .delivered.slot_ms =
-				      howmany(period_ms, METER_SLOTS) };
+				      howmany(period_ms, METER_SLOTS),
+			      .rtt_ms = rtt_ms };
 }
 
 uint32_t pace_allowance(struct pace *p, int64_t now_ms)
@@ -52,6 +56,17 @@ void pace_request(struct pace *p, int64_t now_ms, uint32_t bytes)
 	p->outstanding += bytes;
 }
 
+/* Widens the window at once if the first block took no longer than a bare round
+ * trip. Such a line is long rather than slow. */
+static void probe(struct pace *p, int64_t now_ms)
+{
+	int64_t credit = MIN(p->rtt_ms * FAST_BYTES / 1000, CREDIT_MAX);
+
+	p->probed = true;
+	if (llabs(now_ms - p->alone_ms - p->rtt_ms) <= FAST_BLOCK_MS)
+		(void)meter_add(&p->delivered, now_ms, (uint32_t)credit);
+}
+
 /* Even the smallest window may be too much if other traffic fills the line. */
 void pace_deliver(struct pace *p, int64_t now_ms, uint32_t bytes)
 {
@@ -60,6 +75,8 @@ void pace_deliver(struct pace *p, int64_t now_ms, uint32_t bytes)
 
 	(void)meter_add(&p->delivered, now_ms, bytes);
 	p->outstanding -= bytes;
+	if (!p->probed && bytes == BLOCK_BYTES)
+		probe(p, now_ms);
 	if (p->alone_ms >= 0 && bytes <= BLOCK_BYTES && excess_ms > 0)
 		p->resume_ms =
 			now_ms + MIN(PAUSE_FACTOR * excess_ms, PAUSE_MAX_MS);

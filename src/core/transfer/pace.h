@@ -17,6 +17,8 @@ struct meter {
 struct pace {
 	struct meter delivered;
 	uint64_t outstanding;
+	int64_t rtt_ms;
+	bool probed;       /* a whole block has arrived */
 	int64_t alone_ms;  /* when the only outstanding request left; or -1 */
 	int64_t resume_ms; /* no request before this time */
 };

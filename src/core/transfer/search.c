@@ -17,6 +17,7 @@
 #define STALL_MS 500 /* for each known machine, so that few ask the writer */
 #define STALL_AWAITED_MS 5000
 #define CHANGE_MS INT64_C(5000) /* it doubles */
+#define GROWTH_ROUND_TRIPS 10   /* until a window can show a line to be fast */
 
 void search_add(struct search *s, const struct addr *a)
 {
@@ -111,7 +112,8 @@ void search_succeeded(struct search *s)
 
 bool search_wants_change(struct search *s, int64_t drawing_ms)
 {
-	bool due = drawing_ms >= CHANGE_MS << MIN(s->changes, DOUBLINGS_MAX);
+	bool due = drawing_ms - GROWTH_ROUND_TRIPS * s->rtt_ms >=
+		   CHANGE_MS << MIN(s->changes, DOUBLINGS_MAX);
 
 	s->changes += due;
 	return due;

@@ -28,6 +28,7 @@ struct search {
 	int64_t round_ms;    /* when the last round began */
 	int64_t due_ms;      /* of the next round */
 	int64_t progress_ms; /* the last received byte, or the start */
+	int64_t rtt_ms;      /* to the source of that byte */
 	int64_t stall_ms;    /* how long to rely on the neighbors alone */
 };
 
