@@ -72,6 +72,7 @@ void catalog_remove(struct content *c, struct blob *b, bool erase)
 	DL_DELETE(c->blobs, b);
 	LL_DELETE2(c->chains[chain_of(&b->ref.id)], b, chain);
 	catalog_drop_download(b);
+	free(b->label);
 	free(b);
 }
 
@@ -88,7 +89,9 @@ static void scan_entry(struct content *c, int folder, const char *name)
 	    (b = catalog_add(c, &r)) == NULL)
 		return;
 	b->on_disk = true;
-	if (!b->whole && strcmp(name + DIGEST_HEX, LIST) != 0) {
+	if (strcmp(name + DIGEST_HEX, LABEL) == 0) {
+		label_load(c, b);
+	} else if (!b->whole && strcmp(name + DIGEST_HEX, LIST) != 0) {
 		c->used += (uint64_t)st.st_size - b->charged;
 		b->charged = (uint64_t)st.st_size;
 		b->whole = name[DIGEST_HEX] == '\0';
@@ -131,26 +134,46 @@ static struct blob **place_of(struct content *c, uint32_t slot)
 		       : (struct blob **)(void *)c->by_slot.data + slot;
 }
 
+/* Ends a key's reference. Shared content takes the label of another key. */
+static void unfollow(struct content *c, const struct value_table *t,
+		     uint32_t slot)
+{
+	struct blob **all = (void *)c->by_slot.data, *b = all[slot];
+	struct record r;
+
+	all[slot] = NULL;
+	if (--b->keys == 0) {
+		b->drop_serial = table_at(t, slot)->serial;
+		return;
+	}
+	while (all[b->slot] != b)
+		b->slot = (b->slot + 1) %
+			  (uint32_t)(c->by_slot.len / sizeof(void *));
+	r = value_record(table_at(t, b->slot));
+	label_set(b, &r);
+}
+
 /* Moves a key's reference to the content of its current record. A new record
  * for old content has that verified, because its receipt must be true. */
-static void follow(struct content *c, uint32_t slot, const struct value *v,
-		   bool is_new)
+static void follow(struct content *c, const struct value_table *t,
+		   uint32_t slot, bool is_new)
 {
 	struct blob **place = place_of(c, slot), *b = NULL;
-	struct record r = value_record(v);
+	struct record r = value_record(table_at(t, slot));
 	struct file_ref ref;
 
 	if (place == NULL)
 		return;
 	if (file_ref_parse(r.data.at, r.data.n, &ref))
 		b = catalog_add(c, &ref);
-	if (*place != NULL && --(*place)->keys == 0)
-		(*place)->drop_serial = v->serial;
+	if (*place != NULL)
+		unfollow(c, t, slot);
 	*place = b;
 	if (b == NULL)
 		return;
 	b->keys++;
 	b->slot = slot;
+	label_set(b, &r);
 	b->drop_serial = 0;
 	b->retry_ms = 0;
 	b->kept |= is_kept(c->config, r.key);
@@ -161,9 +184,21 @@ static void follow(struct content *c, uint32_t slot, const struct value *v,
 		search_succeeded(&b->download->search);
 }
 
+/* Plans the removal of content from an earlier run whose record is replaced,
+ * and of labels and lists without content. */
+static void drop_replaced(struct content *c, const struct value_table *t)
+{
+	for (struct blob *b = c->blobs; b != NULL; b = b->next)
+		if (b->keys == 0 && b->drop_serial == 0)
+			b->drop_serial = b->whole || b->charged > 0
+						 ? label_replaced(b, t)
+						 : t->serial;
+}
+
 void catalog_lock(struct content *c) UNCHECKED
 {
 	struct key_filter files = key_filter_of(FILE_PREFIX ">");
+	bool changed = false;
 	uint64_t known;
 
 	mutex_lock(&c->mu);
@@ -179,14 +214,17 @@ void catalog_lock(struct content *c) UNCHECKED
 		int effort = SEARCH_EFFORT;
 		uint32_t slot;
 
+		changed |= c->position < t->file_serial;
 		if (c->position >= t->file_serial)
 			c->position = t->serial;
 		while ((slot = table_next_match(t, &c->position, &files,
 						&effort)) != INDEX_NONE)
-			follow(c, slot, table_at(t, slot), c->position > known);
+			follow(c, t, slot, c->position > known);
 		c->complete = t->complete;
 		c->machines = t->machines;
 		more = c->position < t->serial;
+		if (changed && !more)
+			drop_replaced(c, t);
 	}
 }
 

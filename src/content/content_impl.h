@@ -1,12 +1,14 @@
 /* Shared by the files of this folder. Each calls only those after it:
  * schedule.c (the thread), copies.c, fetch.c, serve.c, put.c, part.c, source.c,
- * catalog.c and folder.c. Functions that return an int give 0 or an errno. */
+ * catalog.c, label.c and folder.c. Functions that return an int give 0 or an
+ * errno. */
 #ifndef CONTENT_CONTENT_IMPL_H
 #define CONTENT_CONTENT_IMPL_H
 
 #include "content/content.h"
 #include "core/transfer/pace.h"
 #include "core/transfer/search.h"
+#include "core/value_table.h"
 #include "io/os/pool.h"
 #include "io/transport/talk.h"
 
@@ -18,6 +20,7 @@
 #define WHOLE ""
 #define PART ".part"
 #define LIST ".list"
+#define LABEL ".key"
 
 /* One connection to a source. */
 struct draw {
@@ -50,7 +53,8 @@ struct blob {
 	unsigned jobs;    /* that use it, its ref and its download */
 	uint64_t charged; /* against the quota */
 	uint64_t drop_serial; /* remove it once this is synced; 0: it stays */
-	bool on_disk, whole, kept, asked;
+	char *label;          /* "VERSION KEY\n" of `slot`; or NULL */
+	bool on_disk, whole, kept, asked, label_saved;
 	bool suspect; /* it is whole, but must be verified again */
 	bool restart; /* the download is void */
 	bool discard; /* and so is its part */
@@ -115,6 +119,15 @@ int folder_load_list(const struct content *c, const struct file_ref *r,
 		     struct digest *list);
 int folder_save_list(const struct content *c, const struct file_ref *r,
 		     const struct digest *list);
+
+/* --- label.c: the record that content belongs to --- */
+
+void label_set(struct blob *b, const struct record *r);
+/* Writes the label if it has changed, without a sync. */
+void label_save(const struct content *c, struct blob *b);
+void label_load(const struct content *c, struct blob *b);
+/* Returns the serial of a later record of the label's key, or 0. */
+uint64_t label_replaced(const struct blob *b, const struct value_table *t);
 
 /* --- catalog.c: which content exists, and which is needed --- */
 

@@ -47,6 +47,7 @@ void folder_remove(const struct content *c, const struct digest *id)
 	(void)unlink(folder_path(c, id, LIST).s);
 	(void)unlink(folder_path(c, id, PART).s);
 	(void)unlink(folder_path(c, id, WHOLE).s);
+	(void)unlink(folder_path(c, id, LABEL).s);
 }
 
 int64_t folder_room(const struct content *c)

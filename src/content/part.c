@@ -145,6 +145,7 @@ static int prepare_locked(struct content *c, struct blob *b) NEEDS(c->mu)
 	}
 	b->charged += more;
 	b->on_disk = true;
+	label_save(c, b);
 	mutex_unlock(&c->mu);
 	error = open_part(c, &b->ref, resumes, d);
 	mutex_lock(&c->mu);

@@ -248,6 +248,7 @@ static void clear_download(struct content *c, struct blob *b)
 		folder_remove(c, &b->ref.id);
 		c->used -= b->charged;
 		b->charged = 0;
+		b->label_saved = false;
 	}
 	catalog_drop_download(b);
 	b->restart = b->discard = false;
@@ -291,6 +292,7 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 			cancel(c, b, 0);
 		if (b->restart && b->jobs == 0)
 			clear_download(c, b);
+		label_save(c, b);
 		if (b->keys + b->holds == 0)
 			expire(c, &p, b);
 		else if (blob_is_wanted(b) && !b->restart && !c->closing &&

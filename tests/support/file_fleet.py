@@ -1,9 +1,24 @@
-"""Machines whose value hook takes files."""
+"""Machines whose value hook takes files, and the names of content."""
+
+import hashlib
 
 from machine_helpers import verdicts
 from net import SLOW
 
 HOOKED = {"hooks__value_keys": "file~> app.>"}
+PIECE = 256 * 1024
+
+
+def digest(data, size=32):
+    return hashlib.blake2b(data, digest_size=size).digest()
+
+
+def piece_list(data):
+    return b"".join(digest(data[at:at + PIECE]) for at in range(0, len(data), PIECE))
+
+
+def content_id(data):
+    return digest(piece_list(data)).hex()
 
 
 def put(host, name, data, *options):

@@ -1,28 +1,23 @@
 """How daemons fetch, serve, repair and remove the content of files (R29)."""
 
 import contextlib
-import hashlib
 import os
+import shutil
 import signal
 import time
 
 import client
 import pytest
+from file_fleet import PIECE, digest, piece_list
 from journal_host import overwrite
 from net import SLOW, holds, wait_until, within
 from value_host import ValueHost, pair, record, single, value_link, values_frame
-
-PIECE = 256 * 1024
-
-
-def digest(data, size=32):
-    return hashlib.blake2b(data, digest_size=size).digest()
 
 
 class File:
     def __init__(self, size=4 * PIECE + 5):
         self.size, self.data = size, os.urandom(size)
-        self.list = b"".join(digest(self.data[at:at + PIECE]) for at in range(0, size, PIECE))
+        self.list = piece_list(self.data)
         self.id = digest(self.list).hex()
         self.key, self.ref = f"file~{self.id[:12]}", f"{size} {self.id}"
 
@@ -133,7 +128,7 @@ def test_a_kill_keeps_the_correct_pieces(net, damaged):
     source = Source(net, host.up(), file).announce(file)
     file.arrives(host)
     assert source.sent == file.size - len(good) * PIECE < file.size
-    assert stored(host) == {file.id, file.id + ".list"}
+    assert stored(host) == {file.id, file.id + ".list", file.id + ".key"}
 
 
 @pytest.mark.slow
@@ -243,7 +238,7 @@ def test_a_removal_makes_room_within_the_quota(net):
     assert second.ref not in source.asked
     source.announce(first, deleted=True)
     second.arrives(host)
-    assert stored(host) == {second.id, second.id + ".list"}
+    assert stored(host) == {second.id, second.id + ".list", second.id + ".key"}
     host.wait_status(files_bytes=second.size, files_missing=0)
 
 
@@ -292,6 +287,47 @@ def test_removal_awaits_the_sync_even_during_a_stop(net):
         host.process.send_signal(signal.SIGTERM)
         holds(file.path(host).exists, 0.3)
     assert host.process.wait() == 0 and not stored(host)
+
+
+@contextlib.contextmanager
+def rolled_back(host, pattern):
+    """Restarts the daemon after the block, with these files as they were before it."""
+    state, backup = host.journal.parent, host.directory / "backup"
+    host.down()
+    shutil.copytree(state, backup)
+    host.up()
+    yield
+    host.down()
+    for path in backup.glob(pattern):
+        shutil.copy(path, state / path.relative_to(backup))
+    host.up()
+
+
+@pytest.mark.slow
+@pytest.mark.sanitize
+def test_a_start_completes_an_interrupted_removal(net):
+    host, other = pair(net)
+    file = File().put(other)
+    with rolled_back(host, "files/*"):
+        host.succeeds("delete", file.key, "--confirm")
+        File().path(host, ".key").touch()
+    wait_until(lambda: not stored(host))
+
+
+@pytest.mark.slow
+@pytest.mark.sanitize
+def test_content_outlasts_its_lost_record_until_a_later_one(net):
+    """Neither an older record of its key counts, nor a later one of a key that has shared it."""
+    host, file = single(net), File()
+    host.succeeds("upload", "-", file.key, input=b"older")
+    with rolled_back(host, "values.db"):
+        file.put(host)
+        host.put({"file~twin": file.ref})
+        host.succeeds("delete", "file~twin")
+    host.succeeds("delete", "file~twin")
+    holds(file.path(host).exists, 1)
+    host.succeeds("delete", file.key)
+    wait_until(lambda: not stored(host))
 
 
 @pytest.mark.slow
