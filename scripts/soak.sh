@@ -5,6 +5,7 @@
 #   clients     a daemon and its clients start in every order, and it stays away
 #   journal     kills, power loss, a stalled disk, old and full journals
 #   values      kills, power loss and disk faults during writes of values
+#   files       200 uploads under faults (SEED=N repeats a plan); slow and long lines
 #   disks       ext4, XFS and btrfs on devices that fail and fill; needs root
 #   queries     receipts and queries with 100 members
 #   machines    --all with 100 machines and without seeds; distant receipts
@@ -31,7 +32,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days released pip asan tsan torture faults fuzzing
-	values disks queries machines rollouts routers http networks figures coverage systemd fresh)
+	values files disks queries machines rollouts routers http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -77,6 +78,11 @@ journal() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'the journal' \
 		processes gcc tests/soak/soak_journal.py
+}
+
+files() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'files' with_hosts processes gcc tests/soak/soak_files.py -n 2
 }
 
 disks() {

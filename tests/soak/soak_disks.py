@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 import real_disk
+from file_fleet import contents
 from hosts import run
 from journal_host import bulk, numbered
 from net import ms, wait_until
@@ -208,6 +209,28 @@ def test_a_full_file_system(net, machine):
     other.down()
     host.down()
     written.check_device(host)
+
+
+@pytest.mark.parametrize("options", [[], ["--confirm", "--all"]], ids=["plain", "confirmed"])
+@on_each_file_system
+def test_an_upload_survives_a_power_loss(machine, options):
+    """Status 0 promises the content on both disks, and with --confirm the record too."""
+    hosts, data = [machine("writer"), machine("other")], random.randbytes(3_000_000)
+    start(*hosts)
+    for host in hosts:
+        host.wait_status(values_complete=1)
+        host.device.sync()
+    assert b"queued" not in hosts[0].succeeds("upload", "-", "app", *options, input=data).stderr
+    for host in hosts:
+        host.process.kill()
+    for host in hosts:
+        host.device.lose_power()
+    for host in hosts:
+        host.device.power_on()
+        assert [path.read_bytes() == data for path in contents(host)] == [True], host.directory.name
+        if options:
+            assert host.up().succeeds("download", "app", "-").stdout == data
+            host.down()
 
 
 def delete(host, keys):

@@ -18,9 +18,9 @@ import threading
 import time
 
 import bad_days_fleet
-import hosts
 import pytest
-from net import SLOW, wait_until, within
+from file_fleet import contents
+from net import PEER, SLOW, wait_until, within
 from releases import VERSIONS, only
 
 ROWS, COLUMNS = {}, {}
@@ -31,6 +31,7 @@ LINKS = len(bad_days_fleet.NAMES) - 1
 VALUE_COPIES = 3
 MESSAGE_COPIES = LINKS + 2  # a new publisher has no tree yet, so it may use every link
 QUERY_COPIES = 1.5
+FILE_COPIES = 1.5
 IDLE_BYTES_PER_SECOND = 1000
 START_BYTES = 50_000  # registering, linking, and comparing equal tables
 ASK_BYTES = 10_000  # finding and asking one member
@@ -418,6 +419,24 @@ def query(day):
                 assert runs == 1 and good[machine.name]["data"] == data, machine.name
 
 
+@row
+def upload_and_download(day):
+    """The second upload replaces the first. Each neighbor may fetch so small a file from edge."""
+    day.start()
+    day.begin()
+    older = [m for m in day.machines if m.program != PEER]
+    keepers = [m for m in day.healthy() if m not in older]
+    for writer, reader in zip(day.turns, reversed(day.turns)):
+        data = day.payload(40_000, day.asked_over_line(writer) * FILE_COPIES)
+        (writer.directory / "site").write_text(data)
+        good = day.ask_all(writer, "ok", "upload", "site", "--confirm", may_fail=older)
+        lacking = [m.name for m in day.machines if m.name in good and not m.holds(data.encode())]
+        assert not lacking, "confirmed, but the content is missing"
+        assert {len(contents(m)) for m in keepers} == {1}, "replaced content remains"
+        day.succeed(reader, "download", "site", "copy")
+        assert reader.file("copy") == data
+
+
 def catch_up(day, table, has_table):
     """Writes 500 small values, a large one and a message while edge is off, and starts it."""
     changes = {f"k.{i}": text(10) for i in range(500)}
@@ -467,10 +486,7 @@ def make_test(cells):
     @only(VERSIONS[-1])
     @pytest.mark.parametrize("task, condition", cells)
     def test(net, released, figures, task, condition):
-        if reason := hosts.why_not():
-            pytest.skip(reason)
-        with hosts.Hosts(len(bad_days_fleet.NAMES)) as network, contextlib.ExitStack() as cleanup:
-            cleanup.callback(net.close)
+        with bad_days_fleet.network(net) as network, contextlib.ExitStack() as cleanup:
             day = COLUMNS[condition](net, network, released, cleanup)
             cleanup.callback(lambda: day.began and print(f"{task}-{condition}: {day.summary()}"))
             ROWS[task](day)

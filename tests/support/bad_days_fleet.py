@@ -1,8 +1,12 @@
 """The machines of bad_days.py, each in a network namespace and configured as --init does it."""
 
+import contextlib
 import json
 import re
 
+import pytest
+from file_fleet import content_id
+from hosts import Hosts, why_not
 from local_host import KEY, LocalHost
 from net import PEER, SEED, wait_until
 
@@ -25,6 +29,7 @@ class Machine(LocalHost):
         self.hosts, self.number, self.name = hosts, number, name
         super().__init__(net, "0.0.0.0:4000", self.name, hosts.prefix(number))
         self.program, self.process = PEER, None
+        self.state = self.directory / "state"
         self.configure({"peer.name": self.name, "peer.state_dir": "state",
                         "seed.state_dir": "seed", "hooks.resume": "yes",
                         "hooks.value_keys": "app.>"})
@@ -86,10 +91,26 @@ class Machine(LocalHost):
         path = self.directory / name
         return path.read_text() if path.exists() else ""
 
+    def holds(self, data):
+        """Tells whether this content of a file is whole on the disk."""
+        try:
+            return (self.state / "files" / content_id(data)).read_bytes() == data
+        except FileNotFoundError:
+            return False
+
     def lost_links(self):
         """Returns the address and the cause for each link that ended without a Bye."""
         log = self.process.synced_log() if self.process else ""
         return re.findall(r"^\S+ -- +lost +(\S+:\d+) +(.*)", log, re.M)
+
+
+@contextlib.contextmanager
+def network(net):
+    """Yields a host for each of NAMES, or skips the test."""
+    if reason := why_not():
+        pytest.skip(reason)
+    with Hosts(len(NAMES)) as hosts, contextlib.closing(net):
+        yield hosts
 
 
 def create(net, hosts, names=NAMES):

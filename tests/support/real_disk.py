@@ -94,6 +94,15 @@ class Disk:
         run(["umount", str(self.path)])
         self.mount()
 
+    def lose_power(self):
+        """Keeps what the device has now, for power_on. No process may be writing."""
+        run(["cp", "--sparse=always", str(self.image), str(self.pool / "kept")])
+
+    def power_on(self):
+        run(["umount", str(self.path)])
+        (self.pool / "kept").rename(self.image)
+        self.mount()
+
     def remount(self, mode):
         run(["mount", "-o", f"remount,{mode}", str(self.path)])
 

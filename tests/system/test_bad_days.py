@@ -13,6 +13,7 @@ CELLS = [
     ("absence", "slow_uplink"),
     ("confirm", "restored_state"),
     ("query", "behind_router"),
+    ("upload_and_download", "restart"),
     ("absence", "changed_address"),
     ("new_machine", "last_release"),
 ]
