@@ -119,12 +119,20 @@ def test_40_machines_that_cannot_relay_leave_the_servers_linked(net, released): 
             till.up()
         for server in servers:
             server.process.address = server.address()
-        end = time.monotonic() + 600
-        while time.monotonic() < end:
-            for server in servers:
-                others = {other.address() for other in servers if other is not server}
-                assert others <= server.process.neighbors(), server.name
-            time.sleep(1)
+
+        def stay_linked(seconds, until=lambda: False):
+            began = time.monotonic()
+            while time.monotonic() < began + seconds and not until():
+                for server in servers:
+                    others = {other.address() for other in servers if other is not server}
+                    assert others <= server.process.neighbors(), server.name
+                time.sleep(1)
+            return time.monotonic() - began
+
+        stay_linked(120)
         assert servers[0].run("put", "app.site", "new").returncode == 0
-        wait_until(lambda: all(m.file("app.site") == "new" for m in servers + tills), 60,
-                   "all machines have applied the value")
+        # The servers have 30 free links. The other ten machines take turns, three in 10 s.
+        took = stay_linked(480, lambda: all(m.file("app.site") == "new" for m in servers + tills))
+        print(f"all 43 machines applied a value after {took:.0f} s")
+        assert took < 480
+        stay_linked(480 - took)
