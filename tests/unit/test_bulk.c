@@ -361,3 +361,62 @@ BULK_TEST(a_source_gets_time_to_retransmit_after_the_line_was_full)
 	assert_false(says_with_pings(f, MSG_FETCH, 20000, 0));
 	assert_true(says_with_pings(f, MSG_FETCH, 15000, 0));
 }
+
+/* --- a writer that returns --- */
+
+static void hear_round(uint8_t slot, enum message_type type)
+{
+	hear(f, slot, &(struct message){ .type = type, .ids.round = 2 });
+}
+
+/* Two neighbors that are ahead begin a round, and the first one answers. */
+static void return_with(size_t size)
+{
+	struct message sums = { .type = MSG_SUMS,
+				.sums = { 2, .again = true, .complete = true,
+					  .bulk = true } };
+
+	put("a", 1, size);
+	for (uint8_t i = 0; i < 2; i++) {
+		hear(f, i, &sums);
+		hear_round(i, MSG_GET_IDS);
+	}
+	hear_values(0, (struct msg_values){ .round = 2 });
+	assert_null(said_to(f, 1, MSG_IDS_END, 0));
+	hear_round(0, MSG_IDS_END);
+	assert_sent(0, "a?");
+}
+
+BULK_TEST(the_next_turn_waits_until_a_large_answer_has_left)
+{
+	return_with(2 * LARGE);
+	assert_false(says_with_pings(f, MSG_IDS_END, 20000, QUEUED_MS));
+	assert_true(says_with_pings(f, MSG_IDS_END, 5000, 0));
+}
+
+BULK_TEST(other_traffic_does_not_prolong_that_turn)
+{
+	return_with(2 * LARGE);
+	assert_true(says_with_pings(f, MSG_IDS_END, 35000, QUEUED_MS));
+}
+
+BULK_TEST(the_next_turn_follows_a_small_answer_at_once)
+{
+	return_with(LARGE);
+	assert_true(says_with_pings(f, MSG_IDS_END, 1, QUEUED_MS));
+}
+
+BULK_TEST(an_answer_omits_a_listed_record_that_arrived_meanwhile)
+{
+	struct message ids = { .type = MSG_IDS, .ids.round = 2 };
+
+	hear_record(1, "a", 1);
+	hear_sums(0, 2, true);
+	hear_record(1, "a", 2);
+	hear_record(1, "b", 3);
+	ids.ids.bytes = (struct bytes){ table_find(table(), text_of("a"))->id.b,
+					SHORT_ID_BYTES };
+	hear(f, 0, &ids);
+	hear_round(0, MSG_IDS_END);
+	assert_sent(0, "b");
+}

@@ -6,6 +6,7 @@
 
 #define TURN_FIRST_MS 1000
 #define TURN_PINGS 4
+#define ANSWER_PART_MS 30000 /* the most that one part takes on a slow line */
 #define CELLS_MIN_KEYS 8192 /* in a smaller table, cells save nothing */
 #define SPARE_IDS 65536 /* ids kept of a neighbor, beyond our table's size */
 
@@ -74,8 +75,8 @@ static bool has_id(const struct value_table *t, const struct holdings *h,
 			  is_id, &(struct id_search){ h, id }) != INDEX_NONE;
 }
 
-/* The neighbor may lack any change since the comparison, unless it sent that
- * change itself. On a link without ids, only the bucket sums tell what it
+/* The neighbor may lack any change since the comparison, unless it has sent or
+ * listed that change. On a link without ids, only the bucket sums tell what it
  * has. */
 bool compare_is_needed(const struct step *s, uint8_t slot,
 		       const struct value *v)
@@ -88,9 +89,9 @@ bool compare_is_needed(const struct step *s, uint8_t slot,
 	if (!s->n->links[slot].ids)
 		return memcmp(&t->sums[v->bucket], &l->sums[v->bucket],
 			      sizeof(struct hash)) != 0;
-	return v->serial > l->start ||
-	       (!is_covered(l->has.equal, l->has.cells, v) &&
-		!has_id(t, &l->has, v->id.b));
+	return (v->serial > l->start ||
+		!is_covered(l->has.equal, l->has.cells, v)) &&
+	       !has_id(t, &l->has, v->id.b);
 }
 
 /* Adds the ids, as far as the limit and memory allow. */
@@ -162,6 +163,18 @@ static void begin_list(struct step *s, uint8_t slot)
 					  { list->equal, sizeof list->equal } };
 }
 
+/* Returns whether a turn goes on because our own answer may carry bulk. That
+ * neighbor relays it to the others, which then need no copy, and do not send
+ * the records that it replaces. */
+static bool is_answering(const struct step *s, uint8_t slot)
+{
+	const struct value_link *l = &s->x->links[slot];
+
+	return has_values(s, slot) && l->list.in_turn && s->x->last_bulk != 0 &&
+	       ((l->ready && l->answers != 0) ||
+		(l->answer_ms != 0 && s->now < l->answer_ms + ANSWER_PART_MS));
+}
+
 /* Neighbors that are ahead answer one at a time, or each would send the same
  * records. A turn lasts for a time that doubles, and then while parts arrive or
  * this machine's line is busy. So only a slow or stalled neighbor gives way.
@@ -172,7 +185,7 @@ uint8_t compare_schedule(struct step *s)
 	uint8_t last = x->turn, next = LINK_NONE;
 	bool busy = is_behind(s, last) && x->links[last].list.begun;
 	int64_t since_ms = MAX(x->turn_end_ms, x->links[last].progress_ms);
-	bool over = !busy;
+	bool over = !busy && !is_answering(s, last);
 
 	for (unsigned i = 1; i <= LINK_SLOTS; i++) {
 		uint8_t slot = (uint8_t)((last + i) % LINK_SLOTS);
@@ -191,6 +204,7 @@ uint8_t compare_schedule(struct step *s)
 	x->turn = next;
 	x->turn_ms = busy && x->turn_ms > 0 ? 2 * x->turn_ms : TURN_FIRST_MS;
 	x->turn_end_ms = s->now + x->turn_ms;
+	x->links[next].list.in_turn = true;
 	begin_list(s, next);
 	return busy ? last : LINK_NONE;
 }

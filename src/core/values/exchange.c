@@ -143,7 +143,11 @@ static void feed(struct step *s, uint8_t slot)
 		m->serial = asks ? (l->asked = t->serial) : 0;
 		note_frame(l, s->now);
 	}
+	if (l->answers != 0 && part.n >= BULK_BYTES)
+		l->answer_ms = s->now;
 	if (at_end && l->answers != 0) {
+		if (l->list.in_turn && s->x->resume_ms != NEVER_MS)
+			s->x->resume_ms = s->now; /* the next turn may begin */
 		l->answers = 0;
 		holdings_clear(&l->has);
 	}

@@ -18,7 +18,7 @@ enum answer_phase {
 };
 
 /* The records that a neighbor has reported to have, so that they are not sent
- * to it. They cover the changes up to the link's `start`. */
+ * to it. The sets cover the changes up to the link's `start`. */
 struct holdings {
 	uint8_t equal[BUCKET_SET_BYTES]; /* it has all of these buckets */
 	uint8_t cells[CELL_SET_BYTES];   /* and of these cells */
@@ -31,6 +31,7 @@ struct id_list {
 	bool wanted;   /* it has not been sent in full */
 	bool begun;    /* so the neighbor is about to send its records */
 	bool refining; /* it waits for the reply to Get Cells */
+	bool in_turn;  /* it had to wait for its turn */
 	uint32_t slot; /* of the table: the next one to list */
 	uint8_t equal[BUCKET_SET_BYTES]; /* set when it begins */
 	uint8_t cells[CELL_SET_BYTES];   /* equal ones in the other buckets */
@@ -111,6 +112,7 @@ struct value_link {
 	uint64_t sent;     /* the number of the last frame */
 	size_t queued;     /* bytes since the link last drained */
 	int64_t pace_ms;   /* records of other machines wait until then */
+	int64_t answer_ms; /* when the last large part of an answer left */
 	struct supply offer;
 	/* Receiving: */
 	uint64_t round;    /* of the last Sums that it was sent */
