@@ -370,7 +370,7 @@ static void hear_round(uint8_t slot, enum message_type type)
 }
 
 /* Two neighbors that are ahead begin a round, and the first one answers. */
-static void return_with(size_t size)
+static void begin_return(size_t size)
 {
 	struct message sums = { .type = MSG_SUMS,
 				.sums = { 2, .again = true, .complete = true,
@@ -383,6 +383,11 @@ static void return_with(size_t size)
 	}
 	hear_values(0, (struct msg_values){ .round = 2 });
 	assert_null(said_to(f, 1, MSG_IDS_END, 0));
+}
+
+static void return_with(size_t size)
+{
+	begin_return(size);
 	hear_round(0, MSG_IDS_END);
 	assert_sent(0, "a?");
 }
@@ -398,6 +403,21 @@ BULK_TEST(other_traffic_does_not_prolong_that_turn)
 {
 	return_with(2 * LARGE);
 	assert_true(says_with_pings(f, MSG_IDS_END, 35000, QUEUED_MS));
+}
+
+BULK_TEST(a_neighbor_that_never_lists_its_ids_loses_the_turn)
+{
+	begin_return(2 * LARGE);
+	assert_true(says_with_pings(f, MSG_IDS_END, 35000, QUEUED_MS));
+}
+
+BULK_TEST(later_bulk_does_not_prolong_a_finished_turn)
+{
+	return_with(2 * LARGE);
+	for (int i = 0; !says_with_pings(f, MSG_IDS_END, 500, 0); i++) {
+		f->node->x->links[0].progress_ms = f->now;
+		assert_true(i < 10);
+	}
 }
 
 BULK_TEST(the_next_turn_follows_a_small_answer_at_once)

@@ -169,10 +169,12 @@ static void begin_list(struct step *s, uint8_t slot)
 static bool is_answering(const struct step *s, uint8_t slot)
 {
 	const struct value_link *l = &s->x->links[slot];
+	bool open = l->ready && l->answers != 0;
+	int64_t from_ms = open ? MAX(s->x->turn_end_ms, l->progress_ms) : 0;
 
+	from_ms = MAX(from_ms, l->answer_ms);
 	return has_values(s, slot) && l->list.in_turn && s->x->last_bulk != 0 &&
-	       ((l->ready && l->answers != 0) ||
-		(l->answer_ms != 0 && s->now < l->answer_ms + ANSWER_PART_MS));
+	       from_ms != 0 && s->now < from_ms + ANSWER_PART_MS;
 }
 
 /* Neighbors that are ahead answer one at a time, or each would send the same
@@ -183,8 +185,11 @@ uint8_t compare_schedule(struct step *s)
 {
 	struct exchange *x = s->x;
 	uint8_t last = x->turn, next = LINK_NONE;
-	bool busy = is_behind(s, last) && x->links[last].list.begun;
-	int64_t since_ms = MAX(x->turn_end_ms, x->links[last].progress_ms);
+	const struct value_link *l = &x->links[last];
+	bool busy = is_behind(s, last) && l->list.begun;
+	bool receives = busy || l->answers != 0;
+	int64_t since_ms =
+		MAX(x->turn_end_ms, receives ? l->progress_ms : l->answer_ms);
 	bool over = !busy && !is_answering(s, last);
 
 	for (unsigned i = 1; i <= LINK_SLOTS; i++) {
