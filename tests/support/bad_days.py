@@ -51,6 +51,7 @@ class Day:
     keys = 10_000  # in the table of a machine that returns
     return_seconds = STEP_SECONDS
     extra_copies = 0
+    extra_value_copies = 0
     interrupts = False
 
     def __init_subclass__(cls, name):
@@ -102,6 +103,8 @@ class Day:
     def allow(self, size, copies):
         """Adds a transfer that is about to begin to the budget."""
         self.budget += size * (copies + self.extra_copies)
+        if copies == VALUE_COPIES:
+            self.budget += size * self.extra_value_copies
 
     def payload(self, size, copies):
         self.allow(size, copies)
@@ -244,6 +247,7 @@ class Restart(Day, name="restart"):
 
     extra_copies, interrupts = 1, True
     kill_at, kills = None, 0
+    extra_value_copies = 1  # ids have no order, so a restarted writer is sent the replaced value
 
     def spoil(self):
         self.disturbed.add(self.edge.address())
@@ -321,6 +325,7 @@ class BehindRouter(Day, name="behind_router"):
 
 class LastRelease(Day, name="last_release"):
     extra_copies = 1  # the release sends every value over every link
+    extra_value_copies = 1  # and its copy can cross ours
 
     def start(self, **how):
         self.delta.program = str(self.released / "bin" / "peer")
