@@ -79,7 +79,8 @@ int content_put_begin(struct content_put **out, struct content *c,
 		      uint64_t size);
 int content_put_write(struct content_put *p, const void *bytes, size_t n);
 /* Syncs the content, and holds it until content_put_free. */
-int content_put_end(struct content_put *p, struct file_ref *out);
+int content_put_end(struct content_put *p, struct plain_text key,
+		    struct file_ref *out);
 /* Removes new content unless a record refers to it by now. Accepts NULL. */
 void content_put_free(struct content_put *p);
 

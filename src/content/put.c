@@ -4,6 +4,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/files.h"
+#include "member/hub_values.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -105,6 +106,7 @@ static int store_locked(struct content_put *p, struct blob *b)
 	if (b->keys == 0 && !b->on_disk)
 		b->drop_serial = UINT64_MAX; /* see release_locked */
 	b->on_disk = true;
+	label_save(c, b);
 	if (error == 0)
 		error = rename(p->path.s, folder_path(c, &b->ref.id, WHOLE).s)
 				? errno
@@ -123,7 +125,23 @@ static int store_locked(struct content_put *p, struct blob *b)
 	return 0;
 }
 
-int content_put_end(struct content_put *p, struct file_ref *out)
+/* Labels new content before its record exists, so that a later write of the key
+ * removes it after a crash. Earlier writes must not: a neighbor may have the
+ * record, and need this copy. */
+static void label_early(struct content *c, struct blob *b,
+			struct plain_text key)
+{
+	const struct value *v = table_find(hub_lock_values(c->me->hub), key);
+	struct record r = { .key = key, .version = (uint64_t)clock_wall_ms() };
+
+	if (v != NULL)
+		r.version = MAX(r.version, value_record(v).version);
+	hub_unlock_values(c->me->hub);
+	label_set(b, &r);
+}
+
+int content_put_end(struct content_put *p, struct plain_text key,
+		    struct file_ref *out)
 {
 	int error = p->filled > 0 ? write_piece(p) : 0;
 	struct blob *b;
@@ -134,6 +152,8 @@ int content_put_end(struct content_put *p, struct file_ref *out)
 				  digest_of(p->list.data, p->list.len) };
 	catalog_lock(p->content);
 	b = catalog_add(p->content, out);
+	if (b != NULL && b->keys == 0 && !b->on_disk && is_file_key(key))
+		label_early(p->content, b, key);
 	error = b != NULL ? store_locked(p, b) : ENOMEM;
 	mutex_unlock(&p->content->mu);
 	return error;

@@ -61,10 +61,10 @@ static int receive_chunks(struct session *s)
 	return s->ended ? EPIPE : error;
 }
 
-static struct value_result store(struct session *s, uint64_t size,
-				 struct buf *out)
+static struct value_result
+store(struct session *s, const struct msg_value_request *q, struct buf *out)
 {
-	int error = content_put_begin(&s->put, s->me->content, size);
+	int error = content_put_begin(&s->put, s->me->content, q->size);
 	struct file_ref_text text;
 	struct file_ref ref;
 
@@ -72,7 +72,8 @@ static struct value_result store(struct session *s, uint64_t size,
 		session_reply(s, &ok, out, false);
 		error = receive_chunks(s);
 	}
-	if (error == 0 && (error = content_put_end(s->put, &ref)) == 0) {
+	if (error == 0 &&
+	    (error = content_put_end(s->put, q->keys, &ref)) == 0) {
 		text = file_ref_text(&ref);
 		record_add(out, &(struct record){ .key = text_of("reference"),
 						  .data = { (void *)text.s,
@@ -187,7 +188,7 @@ void file_request_answer(struct session *s, const struct msg_value_request *q)
 				  "the daemon holds no content of files: that "
 				  "needs a journal in [peer] state_dir");
 	else if (q->action == VALUE_STORE)
-		r = store(s, q->size, &out);
+		r = store(s, q, &out);
 	else if (q->action == VALUE_FETCH)
 		r = fetch(s, *q, &f, &out);
 	else if (!file_ref_parse(q->data.at, q->data.n, &ref))

@@ -219,11 +219,14 @@ class Trial:
         with contextlib.suppress(AssertionError):
             wait_until(lambda: self.stored() == wanted, 5)
         assert [(m.name, stem) for m, stem in self.stored() - wanted - self.interrupted] == []
-        self.counts["left by a killed upload"] = len(self.stored() - wanted)
+        self.counts["kept for a killed upload until the deletion"] = len(self.stored() - wanted)
         for machine in self.machines:
             assert not list(machine.state.glob("files/*.part"))
             used = sum(path.stat().st_size for path in machine.state.glob("files/" + "?" * 64))
             assert machine.status()["files_bytes"] == used
+        for name in self.history:
+            self.machines[0].run("delete", f"file~{name}")
+        wait_until(lambda: not self.stored(), 60, "deleting every name leaves nothing")
 
 
 def run_trial(net, uploads, default_seed):

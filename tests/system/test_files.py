@@ -282,6 +282,23 @@ def test_a_restart_between_the_steps_of_a_put_is_no_refusal(attached):
 
 
 @slow
+def test_content_of_a_killed_put_stays_until_its_key_is_deleted(attached):
+    host, peer, file = attached
+    host.succeeds("delete", "file~a")
+
+    def crash():
+        host.process.kill()
+        host.up()
+        raise InterruptedError
+    with pytest.raises(InterruptedError):
+        put_with(peer, file, len(DATA), crash)
+    host.succeeds("delete", "file~other", "--confirm")
+    assert stored(host, "?" * 64), "a neighbor might have the record"
+    host.succeeds("delete", "file~a", "--confirm")
+    assert not stored(host)
+
+
+@slow
 def test_python_refuses_an_object_whose_descriptor_has_other_bytes(attached):
     host, peer, _ = attached
     (host.directory / "z").write_bytes(gzip.compress(DATA))
