@@ -1,5 +1,6 @@
 /* seedpeer_ask: commands for the member in this process, or for the daemon. */
 #include "base/utf8.h"
+#include "client/attach.h"
 #include "io/admin/control.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
@@ -37,21 +38,47 @@ static uint16_t daemon_port(seedpeer *p)
 	return port;
 }
 
+/* Returns whether a member in this process cannot answer the command. */
+static bool needs_daemon(const char *command)
+{
+	return strcmp(command, "self") == 0 ||
+	       strcmp(command, "members all") == 0;
+}
+
+/* Finds the daemon's control socket. With `search`, the handle need not be its
+ * client. Returns 0 or a failure. */
+static int find_socket(seedpeer *p, bool search, char **path)
+{
+	unsigned port = daemon_port(p);
+	struct buf why = { 0 };
+	char name[8];
+	int rc = 0;
+
+	if (port != 0) {
+		snprintf(name, sizeof name, "%u", port);
+		*path = unix_socket_path(p->profile.config->control.directory,
+					 "peer", name);
+		return *path != NULL ? 0 : failure_of(ERR_NOMEM);
+	}
+	if (!search)
+		return failure(EAGAIN, "the daemon disconnected; try again");
+	*path = attach_locate(&p->profile, &why);
+	if (*path == NULL)
+		rc = failure(EAGAIN, "cannot use a local daemon: %s",
+			     buf_said(&why));
+	buf_free(&why);
+	return rc;
+}
+
 /* Runs the command on the daemon. Returns its exit status, or a failure. */
 static int ask_daemon(seedpeer *p, const char *command, struct buf *answer)
 {
-	unsigned port = daemon_port(p);
-	char name[8], *path;
-	int rc = 0;
+	char *path = NULL;
+	int rc = find_socket(p, needs_daemon(command), &path);
 	enum err e;
 
-	if (port == 0)
-		return failure(EAGAIN, "the daemon disconnected; try again");
-	snprintf(name, sizeof name, "%u", port);
-	path = unix_socket_path(p->profile.config->control.directory, "peer",
-				name);
-	if (path == NULL)
-		return failure_of(ERR_NOMEM);
+	if (rc < 0)
+		return rc;
 	e = control_call(path, command, &p->stopped, &rc, answer);
 	if (e == ERR_STOPPED)
 		rc = failure_of(e);
@@ -59,6 +86,9 @@ static int ask_daemon(seedpeer *p, const char *command, struct buf *answer)
 		rc = failure(errno, "%s: %s", path, strerror(errno));
 	else if (e != ERR_OK)
 		rc = failure(EAGAIN, "%s: %s", path, err_text(e));
+	else if (rc == PROMPT_USAGE && needs_daemon(command))
+		rc = failure(ENOTSUP, "the local daemon is too old for '%s'",
+			     command);
 	free(path);
 	return rc;
 }
@@ -91,7 +121,8 @@ int seedpeer_ask(seedpeer *p, const char *command, char **json)
 		return rc;
 	if (command == NULL || !utf8_valid(command, strlen(command)))
 		return failure(EINVAL, "a command must be UTF-8 text");
-	member = endpoint_hold(p->parts.run.endpoint) != NULL;
+	member = endpoint_hold(p->parts.run.endpoint) != NULL &&
+		 !needs_daemon(command);
 	if (member)
 		rc = prompt_run(commands, &p->parts.run.member, command,
 				strlen(command), true, &answer);

@@ -114,6 +114,16 @@ int report_peers(void *member, const struct prompt_request *q, struct buf *b)
 	return PROMPT_DONE;
 }
 
+int report_list(struct snapshot *list, bool json, struct buf *out)
+{
+	snapshot_print(list, json, out);
+	if (list->doubt != NULL)
+		buf_fmt(out, "%s\n",
+			json ? "{\"incomplete\":true}" : list->doubt);
+	snapshot_free(list);
+	return PROMPT_DONE;
+}
+
 int report_members(void *member, const struct prompt_request *q,
 		   struct buf *out)
 {
@@ -122,7 +132,7 @@ int report_members(void *member, const struct prompt_request *q,
 	enum err e;
 
 	if (prompt_word(q).bytes > 0) {
-		buf_str(out, "usage: members\n");
+		buf_str(out, "usage: members [all]\n");
 		return PROMPT_USAGE;
 	}
 	e = snapshot_take(&list, &o);
@@ -134,12 +144,7 @@ int report_members(void *member, const struct prompt_request *q,
 		buf_fmt(out, "no member list: %s\n", err_text(e));
 		return PROMPT_FAILED;
 	}
-	snapshot_print(&list, q->json, out);
-	if (list.doubt != NULL)
-		buf_fmt(out, "%s\n",
-			q->json ? "{\"incomplete\":true}" : list.doubt);
-	snapshot_free(&list);
-	return PROMPT_DONE;
+	return report_list(&list, q->json, out);
 }
 
 /* Returns the address of the member with that name, or none. */

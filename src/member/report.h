@@ -23,6 +23,8 @@ struct snapshot_options report_snapshot_options(const struct member *me);
  * in time; otherwise an empty list. */
 struct snapshot report_names(const struct member *me,
 			     const struct prompt_request *q);
+/* Appends the answer of `members`, frees the list, and returns PROMPT_DONE. */
+int report_list(struct snapshot *list, bool json, struct buf *out);
 /* Appends the time as HH:MM:SS. */
 void report_time(struct buf *b, int64_t wall_ms);
 

@@ -6,13 +6,16 @@
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/report.h"
+#include "member/seeds.h"
 #include "peer/cmd/doctor.h"
 #include "peer/console_values.h"
 #include "peer/map_host.h"
 #include "peer/stdio/output.h"
 #include "roster/snapshot.h"
+#include "values/machines.h"
 #include "wire/codec.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -256,6 +259,38 @@ static int show_trace(void *ctx, const struct prompt_request *all,
 	return tracer_show(ctx, digits, q.bytes, q.json, b);
 }
 
+/* Lists the members; with the word "all", also the absent machines. */
+static int show_members(void *ctx, const struct prompt_request *q,
+			struct buf *b)
+{
+	const struct prompt_request word = prompt_word(q);
+	struct peer *p = ctx;
+	struct value_result r;
+	struct snapshot list;
+
+	if (word.bytes != 3 || memcmp(word.text, "all", 3) != 0)
+		return report_members(ctx, q, b);
+	r = machines_census(&p->run.member, CENSUS_VERIFY, &list);
+	if (r.status == VALUE_OK)
+		return report_list(&list, q->json, b);
+	buf_fmt(b, "cannot list the known machines: %s\n", r.reason);
+	return EXIT_UNREACHABLE;
+}
+
+/* Shows this peer's line of the member list, without asking a seed. */
+static int show_self(void *ctx, const struct prompt_request *q, struct buf *b)
+{
+	const struct peer *p = ctx;
+	struct member_record self = { .id = hub_self(p->run.member.hub),
+				      .state = MEMBER_LISTED };
+
+	(void)snprintf(self.about, sizeof self.about, "%s",
+		       seeds_about(p->run.member.seeds));
+	snapshot_print(&(struct snapshot){ .members = &self, .count = 1 },
+		       q->json, b);
+	return EXIT_DONE;
+}
+
 static int set_log_level(void *ctx, const struct prompt_request *q,
 			 struct buf *b)
 {
@@ -308,7 +343,11 @@ const struct prompt_command console_commands[] = {
 	{ "trace", "trace ID", "show the path of a message, with arrival times",
 	  show_trace },
 	{ "members", "members", "list all members of the network",
-	  report_members },
+	  show_members },
+	{ "members", "members all", "also list the machines that are absent",
+	  show_members },
+	{ "self", "self", "show this peer's name, address, start and tags",
+	  show_self },
 	{ "status", "status", "print all counters as one line of JSON",
 	  report_status },
 	{ "why", "why ADDRESS",
