@@ -12,6 +12,16 @@ bool list_has(const char *list, const char *item, size_t n)
 	return false;
 }
 
+bool list_has_all(const char *list, const char *items)
+{
+	for (size_t n; *items != '\0'; items += n + (items[n] == ',')) {
+		n = strcspn(items, ",");
+		if (!list_has(list, items, n))
+			return false;
+	}
+	return true;
+}
+
 bool selection_is_given(struct selection s)
 {
 	return *s.tags != '\0' || *s.names != '\0';
@@ -21,11 +31,8 @@ bool selection_has(struct selection s, const struct member_record *m)
 {
 	struct about about = about_split(m->about);
 
-	for (size_t n; *s.tags != '\0'; s.tags += n + (s.tags[n] == ',')) {
-		n = strcspn(s.tags, ",");
-		if (!list_has(about.tags, s.tags, n))
-			return false;
-	}
+	if (!list_has_all(about.tags, s.tags))
+		return false;
 	return *s.names == '\0' ||
 	       list_has(s.names, about.name, strlen(about.name));
 }

@@ -12,6 +12,8 @@ struct selection {
 
 /* Returns whether a comma-separated list contains the item of n bytes. */
 bool list_has(const char *list, const char *item, size_t n);
+/* Returns whether it contains every item of another such list. */
+bool list_has_all(const char *list, const char *items);
 bool selection_is_given(struct selection s);
 bool selection_has(struct selection s, const struct member_record *m);
 /* Returns whether each name is that of a selected member or machine, and

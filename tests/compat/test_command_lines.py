@@ -88,7 +88,9 @@ def test_each_task_accepts_the_same_options_also_as_a_word(parsers):
         lines = [["peer", *first, *itertools.chain(*options)] for options in option_sets(rng)]
         words = {}
         for line, was, now in zip(lines, old(lines), new(lines)):
-            assert now == was or (was == "refused" and now in ("help", "version")), line
+            sets_tags = "--tag" in line and ("--init" in line or "--join" in line)
+            is_new = sets_tags or now in ("help", "version")
+            assert now == was or (was == "refused" and is_new), line
             accepted += was != "refused"
             if task and owners.isdisjoint(line[2:]):
                 words[("peer", line[1][2:], *line[2:])] = now

@@ -79,6 +79,21 @@ def test_a_user_gets_files_of_their_own(net):
     assert done.returncode == 0 and (net.directory / "seedpeer/join").exists()
 
 
+@pytest.mark.slow
+def test_each_machine_gets_its_own_tags(net, machine):
+    web, plain = Machine(net, "web"), Machine(net, "plain")
+    machine.set_up("init", address(), "--tag", "role=db")
+    web.refuses("a key and a value", "join", machine.join, "--tag", "web", status=2)
+    web.set_up("join", machine.join, "--tag", "role=web", "--tag", "zone=b")
+    plain.set_up("join", machine.join)
+    for repeated in [], ["--tag", "zone=b,role=web"]:
+        web.set_up("join", machine.join, *repeated)
+    for host in web, plain:
+        host.refuses("edit [peer] tags", "join", machine.join, "--tag", "role=web,zone=c")
+    for host, tags in (machine, [b"role=db"]), (web, [b"role=web,zone=b"]), (plain, []):
+        assert re.findall(rb"(?m)^tags = (\w\S*)", host.run("print-config").stdout) == tags
+
+
 @pytest.mark.sanitize
 def test_bad_hosts_change_nothing(machine):
     seed = address()

@@ -6,6 +6,7 @@
 #include "peer/setup/hosts.h"
 #include "peer/setup/join_file.h"
 #include "peer/setup/seed_lines.h"
+#include "roster/selection.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -198,6 +199,10 @@ static bool check_existing(struct plan *p)
 	p->new_config = is_sample(&old);
 	if (p->new_config)
 		return true;
+	if (!list_has_all(old.peer.about.tags, p->options->tags))
+		return fail(p, path,
+			    "already configured without these tags; edit "
+			    "[peer] tags there, and restart the daemon");
 	p->before = old;
 	if (p->options->update)
 		keep_ports(p);
@@ -325,6 +330,8 @@ static bool format_config(struct plan *p)
 			hostport_text(c->seeds[i].host, c->seeds[i].port).s);
 	buf_fmt(b, "\n[peer]\nname = %s\nlisten = %s\n", c->peer.about.name,
 		c->peer.listen);
+	if (*p->options->tags != '\0')
+		buf_fmt(b, "tags = %s\n", p->options->tags);
 	if (*c->peer.advertise != '\0')
 		buf_fmt(b, "advertise = %s\n", c->peer.advertise);
 	choose_state(p, state);
