@@ -1,0 +1,19 @@
+"""The library says when the local daemon is too old for a command."""
+
+import errno
+
+import pytest
+from releases import only
+from value_host import ValueHost
+
+
+@pytest.mark.slow
+@only("0.5.0")
+def test_self_and_members_all_are_not_supported(net, released, seedpeer, monkeypatch):
+    net.start_seeds(1)
+    monkeypatch.chdir(ValueHost(net).up(program=str(released / "bin" / "peer")).directory)
+    with seedpeer.Peer({"wait": 60}) as peer:
+        for command in "self", "members all":
+            with pytest.raises(OSError, match="too old") as failure:
+                peer.ask(command)
+            assert failure.value.errno == errno.ENOTSUP
