@@ -133,7 +133,7 @@ int seedpeer_delete(seedpeer *p, const char *key);
 int seedpeer_get(seedpeer *p, const char *key, struct seedpeer_value **value);
 /* Passes each matching value to `take`, sorted by key, and returns how many. A
  * value is valid only during that call. patterns: such as "app.> db.*", or NULL
- * for all. */
+ * for all but files and the keys that begin with "seedpeer.deploy.". */
 int seedpeer_list(seedpeer *p, const char *patterns,
 		  void (*take)(void *ctx, const struct seedpeer_value *value),
 		  void *ctx);

@@ -83,8 +83,7 @@ static bool covers(const struct hook_queue *q, const struct value *v)
 {
 	struct plain_text key = value_record(v).key;
 
-	return q->wanted && !is_machine_key(key) &&
-	       topic_passes(q->keys, key.at, key.n);
+	return q->wanted && !is_machine_key(key) && key_passes(q->keys, key);
 }
 
 /* --- tasks --- */

@@ -5,6 +5,21 @@
 
 #define BLANKS " \t"
 #define MIXER UINT64_C(0x9e3779b97f4a7c15)
+#define RESERVED_PREFIX "seedpeer.deploy."
+
+bool key_is_reserved(struct plain_text key)
+{
+	size_t at = topic_file_prefix(key.at, key.n);
+	size_t n = sizeof RESERVED_PREFIX - 1;
+
+	return key.n - at >= n && memcmp(key.at + at, RESERVED_PREFIX, n) == 0;
+}
+
+bool key_passes(const char *filter, struct plain_text key)
+{
+	return topic_passes(filter, key.at, key.n) &&
+	       (*filter != '\0' || !key_is_reserved(key));
+}
 
 /* Returns up to four bits for the hash of a segment. */
 static uint64_t segment_bits(uint64_t hash)
@@ -58,8 +73,8 @@ bool key_filter_passes(const struct key_filter *f, struct plain_text key)
 {
 	if (*f->text == MACHINE_MARK || is_machine_key(key))
 		return *f->text == MACHINE_MARK && is_machine_key(key);
-	return topic_passes(f->text, key.at, key.n) &&
-	       (f->also == NULL || topic_passes(f->also, key.at, key.n));
+	return key_passes(f->text, key) &&
+	       (f->also == NULL || key_passes(f->also, key));
 }
 
 bool key_pattern_matches_any(const char *pattern, struct bytes records)

@@ -19,6 +19,13 @@ struct key_filter {
 	const char *also; /* NULL, or a filter that keys must pass too */
 };
 
+/* Returns whether the key of a value or file has the reserved prefix. Only a
+ * pattern selects such a key. */
+bool key_is_reserved(struct plain_text key);
+/* Returns whether a valid filter selects the key. An empty one selects all but
+ * files and reserved keys. */
+bool key_passes(const char *filter, struct plain_text key);
+
 uint64_t key_sketch(struct plain_text key);
 /* Prepares a valid filter. Keys of machines pass only the text that consists of
  * MACHINE_MARK, which no user can give. */

@@ -62,6 +62,15 @@ def daemon(net):
     return host
 
 
+@pytest.mark.slow
+def test_a_reader_needs_a_pattern_for_reserved_keys(net):
+    net.set_key(KEY)
+    host = single(net, control__readable_keys=">")
+    host.put({"seedpeer.deploy.a": "1"})
+    assert "records" in ask(host, action="list", keys=">")
+    assert "records" not in ask(host, action="list")
+
+
 # --- The daemon's guard
 
 

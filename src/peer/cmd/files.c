@@ -1,5 +1,6 @@
 #include "peer/cmd/files.h"
 
+#include "core/key_filter.h"
 #include "delivery/value_format.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
@@ -219,19 +220,32 @@ static void add_object(struct buf *b, const struct record *r, uint64_t size,
 	buf_fmt(b, held >= 0 ? "%lld}\n" : "null}\n", (long long)held);
 }
 
+/* Removes the records with reserved keys, and returns how many are left. */
+static size_t drop_reserved(struct record *v, size_t n)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < n; i++)
+		if (!key_is_reserved(v[i].key))
+			v[kept++] = v[i];
+	return kept;
+}
+
 void file_table(struct buf *b, struct value_client *c, struct bytes records,
-		bool json)
+		const struct options *o)
 {
 	struct buf sorted = { 0 };
 	size_t n = values_sort(records, false, &sorted);
-	const struct record *v = (const void *)sorted.data;
+	struct record *v = (void *)sorted.data;
 	int skip = strlen(FILE_PREFIX), names = 4, writers = 6;
 
+	if (o->word_count == 0)
+		n = drop_reserved(v, n);
 	for (size_t i = 0; i < n; i++) {
 		names = MAX(names, (int)v[i].key.n - skip);
 		writers = MAX(writers, (int)v[i].writer.n);
 	}
-	if (n > 0 && !json)
+	if (n > 0 && !o->json)
 		buf_fmt(b, "%-*s  %10s  %-*s  %-16s  HERE\n", names, "NAME",
 			"SIZE", writers, "WRITER", "TIME");
 	for (size_t i = 0; i < n; i++) {
@@ -242,7 +256,7 @@ void file_table(struct buf *b, struct value_client *c, struct bytes records,
 		char when[32] = "-";
 		struct tm tm;
 
-		if (json) {
+		if (o->json) {
 			add_object(b, r, ref.size, held);
 			continue;
 		}

@@ -16,6 +16,6 @@ int download(struct file_call *f, const struct options *o,
 	     struct value_result *r);
 /* Appends the table of `peer files`. */
 void file_table(struct buf *b, struct value_client *c, struct bytes records,
-		bool json);
+		const struct options *o);
 
 #endif

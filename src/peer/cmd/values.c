@@ -68,7 +68,7 @@ static int print_records(struct value_client *c, const struct options *o,
 	struct buf text = { 0 };
 
 	if (o->task == TASK_FILES)
-		file_table(&text, c, records, o->json);
+		file_table(&text, c, records, o);
 	else if (!o->get || o->json)
 		values_format(&text, records, o->json);
 	else if (isatty(STDOUT_FILENO))
