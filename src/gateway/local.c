@@ -118,10 +118,10 @@ static void look_at_member(struct local *l)
 
 		if (g->reads && g->cursor.place < w.read_to)
 			w.read_to = g->cursor.place;
-		w.throttled |= guest_is_lagging(h, g);
+		guest_mark(g, &w.slowest);
 	}
-	l->throttled = w.throttled;
 	h->now = hub_watch(h->me->hub, &w);
+	l->throttled = w.throttled;
 	alone = h->now.single || (h->is_daemon && w.alone_ms >= HUB_ALONE_MS);
 	/* The first member of a network has no neighbor to wait for. */
 	h->linked_ms =
@@ -262,9 +262,18 @@ static bool update_interests(struct local *l)
 
 static void feed_guests(struct local *l)
 {
+	bool moved = false;
+
 	look_at_member(l);
-	for (size_t i = 0; i < l->n; i++)
-		guest_feed(&l->host, l->guests[i]);
+	for (size_t i = 0; i < l->n; i++) {
+		struct guest *g = l->guests[i];
+		uint64_t before = g->cursor.place;
+
+		guest_feed(&l->host, g);
+		moved |= g->cursor.place != before;
+	}
+	if (moved && l->throttled)
+		wake(l); /* the next look may release the publishers */
 }
 
 /* Feeds the clients from a link's thread while the local thread sleeps. */

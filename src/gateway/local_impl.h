@@ -54,13 +54,15 @@ struct guest {
 	/* The stream. */
 	bool reads, paused;
 	bool more; /* the last read did not reach the end */
+	bool held; /* it ended at a message that may not be shown yet */
 	struct cursor cursor;
 	char topics[TOPIC_FILTER_MAX];
 	/* Ranges with filtered-out messages, not yet reported to the client. */
 	struct buf skipped;
 	int64_t skipped_ms; /* when the first of them was noted */
 	/* Its read rate: the bytes sent since pace_ms. It counts as an active
-	 * reader until reading_ms. */
+	 * reader until reading_ms, which is INT64_MAX while it is up to date.
+	 */
 	size_t pace_bytes;
 	int64_t pace_ms, reading_ms;
 };
@@ -72,7 +74,8 @@ void guest_feed(struct host *h, struct guest *g);
 /* Sends a Receipt for the range r, which may be NULL. */
 void guest_receipt(struct guest *g, struct msg_receipt m,
 		   const struct range *r);
-/* Whether it is reading, but so far behind that publishers should wait. */
-bool guest_is_lagging(const struct host *h, const struct guest *g);
+/* Lowers the mark to the client's position, if publishers should wait for it.
+ */
+void guest_mark(const struct guest *g, struct read_mark *slowest);
 
 #endif

@@ -3,7 +3,6 @@
 
 #include "core/consumer/replay.h"
 #include "io/os/clock.h"
-#include "member/publisher.h"
 
 #define SKIPPED_MS 100    /* other topics wake a client at most this often */
 #define YOUNG_MS 10       /* a lower age is not worth a frame */
@@ -219,26 +218,41 @@ static void send_next(struct host *h, struct guest *g)
 	buf_free(&events);
 }
 
-static void measure_pace(struct guest *g, int64_t now_ms)
+/* Returns the client's place in the store. Unread history does not count. */
+static uint64_t place_of(const struct cursor *c)
 {
-	if (g->pace_bytes < PACE_BYTES)
-		return;
-	if (now_ms - g->pace_ms <= PACE_MS)
-		g->reading_ms = now_ms + PACE_MS;
-	g->pace_ms = now_ms;
-	g->pace_bytes = 0;
+	return c->place > c->began ? c->place : c->began;
 }
 
-bool guest_is_lagging(const struct host *h, const struct guest *g)
+/* Measures the read rate from the moment that the client falls behind. It
+ * counts as active at first: a burst can fill the store before a rate is known.
+ */
+static void measure_pace(const struct host *h, struct guest *g)
+{
+	bool starts = g->reading_ms == INT64_MAX;
+
+	if (g->held || place_of(&g->cursor) >= h->now.end) {
+		g->reading_ms = INT64_MAX;
+		g->pace_bytes = 0;
+	} else if (starts || g->pace_bytes >= PACE_BYTES) {
+		int64_t now_ms = clock_ms();
+
+		if (starts || now_ms - g->pace_ms <= PACE_MS)
+			g->reading_ms = now_ms + PACE_MS;
+		g->pace_ms = now_ms;
+		g->pace_bytes = 0;
+	}
+}
+
+void guest_mark(const struct guest *g, struct read_mark *slowest)
 {
 	const struct cursor *c = &g->cursor;
-	uint64_t place = c->place > c->began ? c->place : c->began;
 
-	return c->begun && place < h->now.end &&
-	       publisher_is_ahead(h->me->config, h->now.end - place,
-				  h->now.end_bytes - c->offset) &&
-	       (g->more || g->paused || g->conn.out.len > 0) &&
-	       clock_ms() < g->reading_ms;
+	if (!c->begun || g->held ||
+	    (g->reading_ms != INT64_MAX && clock_ms() >= g->reading_ms))
+		return;
+	if (!slowest->set || place_of(c) < slowest->place)
+		*slowest = (struct read_mark){ true, place_of(c), c->offset };
 }
 
 static void stream(struct host *h, struct guest *g)
@@ -258,8 +272,7 @@ static void stream(struct host *h, struct guest *g)
 				    g->skipped_ms <= clock_ms() - SKIPPED_MS)))
 		say_skipped(g, false);
 	framed_flush(&g->conn);
-	if (g->pace_bytes > before)
-		measure_pace(g, clock_ms());
+	g->held = !g->more && c->place < h->now.end;
 }
 
 void guest_feed(struct host *h, struct guest *g)
@@ -282,10 +295,11 @@ void guest_feed(struct host *h, struct guest *g)
 		guest_receipt(g, m,
 			      &(struct range){ h->now.self, 1, h->acks.safe });
 	}
-	g->more = false;
+	g->more = g->held = false;
 	/* Pause the stream of a client that waits to publish, so that its
 	 * socket has room for the Receipt with the seqs. */
 	if (g->reads && !g->conn.deaf && !g->paused && g->conn.out.len == 0 &&
 	    (!g->waits || framed_is_clear(&g->conn)))
 		stream(h, g);
+	measure_pace(h, g);
 }

@@ -214,6 +214,7 @@ void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 		frames += b != NULL ? b->n : 1;
 		bytes += b != NULL ? b->items[b->n].at : 0;
 	}
+	hub_throttle_locked(h);
 	if (frames <= TURN_FRAMES)
 		hub_end_with_turn(h, &w);
 	else

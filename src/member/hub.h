@@ -130,14 +130,21 @@ struct join_progress hub_progress(struct hub *h);
 #define HUB_THROTTLE_BYTES 65536
 #define HUB_ALONE_MS 1000 /* a daemon waits this long for a neighbor */
 
+/* How far the slowest active client has read, in the units of a cursor. */
+struct read_mark {
+	bool set;
+	uint64_t place, offset;
+};
+
 /* A look at the member for local clients. */
 struct reader_watch {
 	int fd; /* eventfd, written once when the node takes its next step; or
 		   -1 */
 	uint64_t read_to; /* see node_keep_from */
-	bool throttled;   /* each batch from a neighbor waits up to
-			     HUB_THROTTLE_MS */
+	struct read_mark slowest;
 	/* Results: */
+	bool throttled; /* `slowest` is half a store behind, so each batch
+			   waits up to HUB_THROTTLE_MS */
 	int64_t linked_ms, alone_ms; /* for how long; one of them is 0 */
 	bool found_none; /* the first dials are over and brought no neighbor */
 };

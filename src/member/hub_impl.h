@@ -50,6 +50,7 @@ struct hub {
 	int journal_fd;        /* (n) see hub_urgency */
 	enum urgency journal_knows; /* (n) likewise */
 	uint64_t read_to;           /* (n) see struct reader_watch */
+	struct read_mark slowest;   /* (n) likewise */
 	atomic_bool throttled; /* likewise; changes under mu */
 	struct subscriber subs[HUB_SUBS]; /* (n); a `sub` never changes */
 	size_t sub_count;                 /* (n) */
@@ -126,5 +127,8 @@ void work_release(struct work *w);
 void hub_wait_forwarded(struct hub *h, struct work *w);
 /* Likewise for consumers that are reading but have fallen behind. */
 void hub_wait_consumers(struct hub *h, size_t bytes);
+/* Updates `throttled`. Links call it too, because they can fill the store
+ * while the thread of the local clients waits for a core. */
+void hub_throttle_locked(struct hub *h) NEEDS(h->mu);
 
 #endif

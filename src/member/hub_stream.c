@@ -51,6 +51,23 @@ struct join_progress hub_progress(struct hub *h)
 	return p;
 }
 
+void hub_throttle_locked(struct hub *h)
+{
+	const struct config_gossip *c = &h->me->config->gossip;
+	const struct read_mark *m = &h->slowest;
+	bool lags = false;
+
+	if (m->set) {
+		struct outlook o = node_outlook(h->node);
+
+		lags = m->place < o.end &&
+		       (o.end - m->place > c->store_messages / 2 ||
+			o.end_bytes - m->offset > c->store_bytes / 2);
+	}
+	if (lags != h->throttled && atomic_exchange(&h->throttled, lags))
+		cond_broadcast(&h->changed);
+}
+
 struct outlook hub_watch(struct hub *h, struct reader_watch *w)
 {
 	struct outlook o;
@@ -59,8 +76,9 @@ struct outlook hub_watch(struct hub *h, struct reader_watch *w)
 	mutex_lock(&h->mu);
 	o = node_outlook(h->node);
 	h->read_to = w->read_to;
-	if (atomic_exchange(&h->throttled, w->throttled) && !w->throttled)
-		cond_broadcast(&h->changed);
+	h->slowest = w->slowest;
+	hub_throttle_locked(h);
+	w->throttled = h->throttled;
 	h->watch_fd = w->fd;
 	w->alone_ms = o.linked ? 0 : clock_ms() - h->unlinked_ms;
 	w->linked_ms = o.linked ? clock_ms() - h->linked_ms : 0;

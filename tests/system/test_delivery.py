@@ -9,6 +9,7 @@ from subprocess import PIPE
 import client
 import pytest
 from consumers import NO_CLIENTS, Consumer
+from fixtures import preloaded
 from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
 from net import BIN, SLOW, free_port, holds, ms, passed, wait_until
 
@@ -211,24 +212,32 @@ def test_stalled_member_with_a_small_store_fetches_every_line_later(net, order):
 
 
 @pytest.mark.slow
-def test_steady_client_slows_the_sender_and_loses_nothing(net, seed, figures):
-    """It reads at most 13 MB a second, and five times the store in all."""
-    net.peer(wait=True, settings={"gossip.store_bytes": "16M"})
+@pytest.mark.parametrize("store_mib,starved", [(8, "none"), (4, "local")])
+def test_steady_client_slows_the_sender_and_loses_nothing(net, seed, figures, store_mib, starved):
+    """It hesitates, and then reads at most 13 MB a second, and five times the store in all.
+    `starved` names a thread of the daemon that has to wait for a core."""
+    count = 500 * store_mib
+    net.peer(wait=True, settings={"gossip.store_bytes": f"{store_mib}M"},
+             env={**preloaded("pause_shim", net.directory), "PAUSE_THREAD": starved})
     reader = start_reader(net, settings={"gossip.max_output": "1M"})
-    (net.directory / "lines").write_bytes(text(padded(8000)))
+    (net.directory / "lines").write_bytes(text(padded(count)))
+    times = {0: time.monotonic()}  # when it began to read each half MiB
     with open(net.directory / "lines", "rb") as lines:
         sender = net.peer("--send", stdin=lines)
-    times = {}  # when it had read each half MiB
-    while sender.running():
+    while sender.running() and reader.read() == 0:
+        times[0] = time.monotonic()
+        time.sleep(0.005)
+    time.sleep(0.1)
+    while sender.running() and not reader.lost and len(reader.messages) < count:
         times.setdefault(reader.read() // 52, time.monotonic())
         time.sleep(0.005)
-    reader.wait(8000)
     # A busy machine can pause this test, and the daemon then rightly takes the client for stopped.
-    moments = [moment for part, moment in times.items() if part > 0]
-    pause_s = max((later - earlier for earlier, later in zip(moments, moments[1:])), default=0)
+    moments = [*times.values()] + [time.monotonic()] * 3
+    slowest_s = max(later - earlier for earlier, later in zip(moments, moments[3:]))
+    reader.wait(count)
     if reader.lost:
-        figures(f"the steady client lost {len(reader.lost)} lines after a pause of {pause_s:.2f} s")
-    assert_accounted(reader, 8000, with_gaps=pause_s > 0.3 and bool(reader.lost))
+        figures(f"the steady client lost {len(reader.lost)} lines; 1.5 MiB took {slowest_s:.2f} s")
+    assert_accounted(reader, count, with_gaps=slowest_s > 0.4 and bool(reader.lost))
 
 
 def test_stopped_client_does_not_block_the_sender_and_gets_a_gap(net, seed):
