@@ -3,14 +3,17 @@
 import contextlib
 import http.client
 import json
+import os
 import re
 import resource
+import signal
 import socket
 from pathlib import Path
 
 import client
 import pytest
 from api_host import MESSAGES
+from fixtures import preloaded
 from net import PEER, SLOW, wait_until
 from value_host import WITH_HOOK, Session, short_path, single
 
@@ -191,6 +194,25 @@ def test_a_list_that_a_stop_cuts_short_is_an_error(net, killed):
         (host.process.kill if killed else host.down)()
         with pytest.raises((http.client.IncompleteRead, ConnectionError)):
             response.read()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cause", ["stop", "timeout"])
+def test_a_cut_list_is_an_error_even_before_the_daemon_closes_the_socket(net, stack, cause):
+    host = with_large_table(net)
+    host.env.update(preloaded("pause_shim", net.directory), PAUSE_PORT=host.web.split(":")[-1])
+    host.restart()
+    stack.callback(host.process.send_signal, signal.SIGCONT)
+    with host.request("GET", LIST) as response:
+        assert response.read(1) == b"{"
+        if cause == "stop":
+            host.process.send_signal(signal.SIGTERM)
+        wait_until(lambda: os.waitid(os.P_PID, host.process.pid, os.WSTOPPED | os.WNOHANG), 30)
+        with pytest.raises(ConnectionError):
+            response.read()
+    stack.close()
+    if cause == "stop":
+        wait_until(lambda: not host.process.running(), 20)
 
 
 # --- imports ---

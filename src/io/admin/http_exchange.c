@@ -69,21 +69,27 @@ static bool poll_task(struct http_exchange *x)
 
 /* Sets whether closing the socket resets the connection. A list in parts ends
  * with its connection, so only a reset says that it was cut short. */
-static void reset_on_close(const struct http_exchange *x, bool on)
+static void reset_on_close(struct http_exchange *x, bool on)
 {
+	x->partial = on;
 	(void)setsockopt(x->request.fd, SOL_SOCKET, SO_LINGER,
 			 &(struct linger){ on, 0 }, sizeof(struct linger));
 }
 
-/* Ends a body. A failure resets the connection at once, because the library
- * would shut it down in order before it closes the socket. */
-static ssize_t end_body(const struct http_exchange *x, bool failed)
+void http_exchange_end_list(struct http_exchange *x, bool failed)
 {
+	if (!x->partial)
+		return;
 	if (failed)
 		(void)!connect(x->request.fd,
 			       &(struct sockaddr){ AF_UNSPEC, "" },
 			       sizeof(struct sockaddr));
 	reset_on_close(x, false);
+}
+
+static ssize_t end_body(struct http_exchange *x, bool failed)
+{
+	http_exchange_end_list(x, failed);
 	return failed ? MHD_CONTENT_READER_END_WITH_ERROR
 		      : MHD_CONTENT_READER_END_OF_STREAM;
 }
@@ -94,8 +100,7 @@ static ssize_t read_stream(void *ctx, uint64_t position, char *out, size_t max)
 	struct http_answer *a = &x->answer;
 	size_t n;
 
-	if (position == 0 && a->more)
-		reset_on_close(x, true);
+	(void)position;
 	if (a->body.len == 0 && (x->ending || !(a->stream || a->more)))
 		return end_body(x, a->more);
 	if (a->body.len == 0 && !poll_task(x)) {
@@ -145,9 +150,11 @@ static enum MHD_Result send_answer(struct http_exchange *x)
 	}
 	if (r == NULL)
 		return MHD_NO;
-	if (a->more) /* a small client cannot decode chunks */
+	if (a->more) { /* a small client cannot decode chunks */
 		mhd.set_response_options(r, MHD_RF_HTTP_VERSION_1_0_ONLY,
 					 MHD_RO_END);
+		reset_on_close(x, true);
+	}
 	if (add_headers(r, x))
 		result = mhd.queue_response(x->connection, a->status, r);
 	mhd.destroy_response(r);

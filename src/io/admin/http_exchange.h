@@ -24,6 +24,7 @@ struct http_exchange {
 	bool stays;    /* it is one of the kept ones */
 	bool reuses;   /* the client is known to reuse its connection */
 	bool has_nul;  /* in the path, escaped */
+	bool partial;  /* a list in parts has begun and not ended */
 	bool suspended;
 	bool ending; /* the next poll resumes and ends it */
 
@@ -37,6 +38,10 @@ void http_exchange_upload(struct http_exchange *x, const char *piece, size_t n);
 enum MHD_Result http_exchange_answer(struct http_exchange *x);
 /* Resumes a suspended connection if its task has something to send. */
 void http_exchange_poll(struct http_exchange *x);
+/* Ends a list in parts, if one is being sent. A failure resets the connection
+ * at once, because the library would shut it down in order before it closes the
+ * socket, and the list would look complete. */
+void http_exchange_end_list(struct http_exchange *x, bool failed);
 /* Prepares for the next request, if there is one. */
 void http_exchange_finish(struct http_exchange *x);
 void http_exchange_clear(struct http_exchange *x);

@@ -122,10 +122,13 @@ static void on_completed(void *ctx, struct MHD_Connection *connection,
 			 void **state, enum MHD_RequestTerminationCode code)
 {
 	struct client *c = *state;
+	bool failed = code != MHD_REQUEST_TERMINATED_COMPLETED_OK;
 
 	(void)ctx;
-	if (c == NULL || !c->exchange.stays ||
-	    code != MHD_REQUEST_TERMINATED_COMPLETED_OK)
+	if (c == NULL)
+		return;
+	http_exchange_end_list(&c->exchange, failed);
+	if (failed || !c->exchange.stays)
 		return;
 	http_exchange_finish(&c->exchange);
 	mhd.set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT,
@@ -268,6 +271,8 @@ static void drain(struct http_server *s)
 	}
 	for (int i = 0; i < FLUSH_RUNS; i++)
 		mhd.run(s->daemon);
+	for (size_t i = 0; i < s->count; i++)
+		http_exchange_end_list(&s->clients[i]->exchange, true);
 }
 
 static int timeout_ms(const struct http_server *s, bool paused)
