@@ -24,6 +24,7 @@
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
 #include "roster/snapshot.h"
+#include "values/machines.h"
 #include "values/values.h"
 #include "wire/codec.h"
 
@@ -656,13 +657,33 @@ void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
 	(void)out;
 }
 
-/* No seed answers here. */
+/* No seed answers here, so only `self` prints a member. */
 void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 {
-	(void)c;
-	(void)json;
+	assert_int_equal(c->count, 1);
+	buf_str(out, json ? "{}\n" : "-\n");
+}
+
+struct identity hub_self(struct hub *h)
+{
+	(void)h;
+	return (struct identity){ 0 };
+}
+
+const char *seeds_about(const struct seeds *s)
+{
+	(void)s;
+	return "";
+}
+
+struct value_result machines_census(const struct member *me,
+				    enum census_depth depth,
+				    struct snapshot *out)
+{
+	(void)me;
+	(void)depth;
 	(void)out;
-	fail();
+	return value_failure(VALUE_UNKNOWN, "no seed answers");
 }
 
 const struct member_record *snapshot_find(const struct snapshot *c,
