@@ -1,4 +1,4 @@
-# Seed and Peer. `make` builds bin/seed, bin/peer and bin/lib; see README.md.
+# Seed and Peer. `make` builds bin/seed, bin/peer, bin/deploy and bin/lib; see README.md.
 # BUILD= and BIN= move the output, SAN=address,undefined or SAN=thread
 # instruments it, WERROR=1 is what our own test run uses. For another machine give
 # its CC=, AR= and PKG_CONFIG=; none of its programs is run here.
@@ -74,16 +74,18 @@ SEED_ROOM := $(call objects,seed)
 MEMBER := $(foreach part,roster delivery journal member content values query hooks gateway client,$(call objects,$(part)))
 LIBRARY := $(call objects,library)
 PEER_ROOM := $(call objects,peer)
+DEPLOY := $(call objects,deploy)
 MAP  := $(call objects,map) $(BUILD)/map/page_files.o
 PURE := $(BASE) $(CONFIG) $(WIRE) $(CORE)
 TESTS := $(patsubst tests/unit/test_%.c,$(BUILD)/unit/test_%,$(wildcard tests/unit/test_*.c))
 
-all: $(BIN)/seed $(BIN)/peer library
+all: $(BIN)/seed $(BIN)/peer $(BIN)/deploy library
 
 # A program takes from an archive only what it calls.
 $(BIN)/seed: $(SEED_ROOM) $(MAP) $(BUILD)/library/parts.a
 $(BIN)/peer: $(PEER_ROOM) $(MEMBER) $(MAP) $(IO) $(PURE)
-$(BIN)/seed $(BIN)/peer:
+$(BIN)/deploy: $(DEPLOY) $(BIN)/lib/libseedpeer.a $(BUILD)/library/parts.a
+$(BIN)/seed $(BIN)/peer $(BIN)/deploy:
 	@mkdir -p $(@D)
 	@$(SAY) "  LD  $@"
 	@$(LINK) -o $@ $^ $(LDLIBS)

@@ -44,6 +44,13 @@ peer/                    +client/ client map query hooks gateway/http
 peer/                    peer peer/stdio peer/cmd peer/setup
 (io|peer|seed)/          !io/os/exits.h !io/settings/options.h
 (io|peer|seed)/          !io/settings/reading.h !io/settings/service_user.h
+deploy/                  deploy/pure
+deploy/(root|client)/    deploy/disk deploy/channel.h io/os
+deploy/client/           deploy/command.h !seedpeer.h
+deploy/[a-z]+\.[ch]      deploy/root deploy/client/courier.h io/os !io/os/exits.h
+deploy/.*/(target|trust) config/config.h
+deploy/.*/(record|network).c !cjson/cJSON.h
+library/                 !seedpeer.h
 tests/sim/               config wire core core/tables core/consumer core/registry sim
 tests/sim/check.c        !core/node_parts.h
 wire/codec.c             !cjson/cJSON.h !cJSON.h
@@ -78,7 +85,7 @@ fault() {
 	if [ -n "${restricted[$header]-}" ]; then
 		[[ $2 = *" !$header "* ]] || echo "$1: may not include $3"
 	elif [ "${3:0:1}" = '<' ]; then
-		[[ ! $1 =~ ^(base|config|wire|core)/ || $IMPURE != *[[:space:]]${header}[[:space:]]* ]] ||
+		[[ ! $1 =~ ^(base|config|wire|core|deploy/pure)/ || $IMPURE != *[[:space:]]${header}[[:space:]]* ]] ||
 			echo "$1: a pure module may not include $3"
 	elif [[ $header != */* ]]; then
 		[ "$own" = tests/sim ] || echo "$1: $3 does not name its folder"
@@ -166,7 +173,7 @@ self_test() {
 		fi
 	}
 	mkdir -p src/{base,config,wire,map,seed,member,library,peer,gateway/http} tests/sim \
-		src/core/{membership,gossip} src/io/{net,transport,admin}
+		src/core/{membership,gossip} src/io/{net,transport,admin} src/deploy/{client,pure,root}
 	echo '#include <stddef.h>' >src/seed/service.h
 	printf '#include "core/gossip/gossip.h"\n#include "core/node_parts.h"\n' >src/core/node.c
 	echo '#include "core/neighbors/neighbors.h"' >src/core/gossip/tree.c
@@ -216,6 +223,11 @@ self_test() {
 		src/peer/d.c histedit #include <histedit.h>\n
 		src/core/d.c time.h #include <time.h>\n
 		src/io/net/d.c folder #include "link.h"\n
+		src/peer/e.c release.h #include "deploy/pure/release.h"\n
+		src/deploy/client/a.c hub.h #include "member/hub.h"\n
+		src/deploy/root/a.c seedpeer.h #include <seedpeer.h>\n
+		src/deploy/root/b.c network.h #include "deploy/client/network.h"\n
+		src/deploy/pure/a.c unistd.h #include <unistd.h>\n
 		tests/sim/a.c clock.h #include "io/os/clock.h"\n
 		src/seed/service.c first #include "base/buf.h"\n#include "seed/service.h"\n
 	END

@@ -58,6 +58,33 @@ bool crypto_equal(const struct hash *a, const struct hash *b)
 	return sodium_memcmp(a->b, b->b, HASH_BYTES) == 0;
 }
 
+struct sha256 {
+	crypto_hash_sha256_state state;
+};
+
+struct sha256 *sha256_new(void)
+{
+	struct sha256 *s = malloc(sizeof *s);
+
+	if (s != NULL)
+		crypto_hash_sha256_init(&s->state);
+	return s;
+}
+
+void sha256_add(struct sha256 *s, const void *bytes, size_t n)
+{
+	crypto_hash_sha256_update(&s->state, bytes, n);
+}
+
+void sha256_finish(struct sha256 *s, char out[DIGEST_HEX + 1])
+{
+	struct digest d;
+
+	crypto_hash_sha256_final(&s->state, d.b);
+	digest_format(&d, out);
+	free(s);
+}
+
 void crypto_wipe(void *secret, size_t n)
 {
 	sodium_memzero(secret, n);

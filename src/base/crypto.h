@@ -40,6 +40,14 @@ void digest_format(const struct digest *d, char out[DIGEST_HEX + 1]);
 /* Reads DIGEST_HEX lower-case digits. */
 bool digest_parse(const char *text, struct digest *out);
 
+/* SHA-256, for hashes that people compare with sha256sum. */
+struct sha256;
+
+struct sha256 *sha256_new(void); /* NULL when out of memory */
+void sha256_add(struct sha256 *s, const void *bytes, size_t n);
+/* Writes the hash in lower-case digits, and frees the state. */
+void sha256_finish(struct sha256 *s, char out[DIGEST_HEX + 1]);
+
 /* Forgets a secret; the compiler cannot leave it out. */
 void crypto_wipe(void *secret, size_t n);
 

@@ -9,7 +9,7 @@
 
 #include "base/buf.h"
 
-#define STATE_NAME_MAX 32 /* of a file in it */
+#define STATE_NAME_MAX 80 /* of a file in it */
 
 struct state;
 

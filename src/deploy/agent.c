@@ -1,0 +1,73 @@
+/* `deploy agent`: starts the courier, and continues as the root process. */
+#include "deploy/client/courier.h"
+#include "deploy/command.h"
+#include "deploy/root/serve.h"
+#include "deploy/root/trust.h"
+
+#include <grp.h>
+#include <limits.h>
+#include <poll.h>
+#include <pwd.h>
+#include <signal.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SYSTEM_STATE "/var/lib/seedpeer-deploy"
+#define FAREWELL_MS 5000 /* for the courier's last writes */
+
+static bool become(const char *name)
+{
+	const struct passwd *user = getpwnam(name);
+
+	if (user == NULL)
+		return FAIL("unknown user '%s'", name);
+	return (initgroups(name, user->pw_gid) == 0 &&
+		setgid(user->pw_gid) == 0 && setuid(user->pw_uid) == 0) ||
+	       FAIL("cannot become %s: %m", name);
+}
+
+static int start_courier(int channel, const char *config, const char *user)
+{
+	setsid(); /* so that it cannot type on root's terminal */
+	if (user != NULL && !become(user))
+		return EXIT_WITH(EXIT_FAILED);
+	courier_run(channel, config);
+	return EXIT_DONE;
+}
+
+int command_agent(const struct arguments *a)
+{
+	char config[PATH_MAX], state[PATH_MAX];
+	int channel[2], stop_fd, status = EXIT_DONE;
+	pid_t courier;
+	sigset_t stop;
+
+	if (!trust_absolute(config, a->config, SYSTEM_CONFIG) ||
+	    !trust_absolute(state, a->state, SYSTEM_STATE))
+		return EXIT_WITH(EXIT_USAGE);
+	/* These signals wait until the current release is finished. */
+	sigemptyset(&stop);
+	sigaddset(&stop, SIGINT);
+	sigaddset(&stop, SIGTERM);
+	sigprocmask(SIG_BLOCK, &stop, NULL);
+	signal(SIGHUP, SIG_IGN);
+	if ((stop_fd = signalfd(-1, &stop, SFD_CLOEXEC)) < 0 ||
+	    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) !=
+		    0 ||
+	    (courier = fork()) < 0) {
+		SAY("cannot start: %m");
+		return EXIT_FAILED;
+	}
+	close(channel[courier != 0]);
+	if (courier == 0)
+		return start_courier(channel[1], config, a->user);
+	if (!serve_courier(channel[0], stop_fd, config, state))
+		status = EXIT_WITH(EXIT_FAILED);
+	shutdown(channel[0], SHUT_WR);
+	poll(&(struct pollfd){ channel[0], 0, 0 }, 1, FAREWELL_MS);
+	kill(courier, SIGKILL);
+	waitpid(courier, NULL, 0);
+	return status;
+}

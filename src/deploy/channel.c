@@ -1,0 +1,41 @@
+#include "deploy/channel.h"
+
+#include <sys/socket.h>
+
+union control {
+	struct cmsghdr header;
+	char space[CMSG_SPACE(sizeof(int))];
+};
+
+bool channel_reply(int channel, const struct reply *reply, int fd)
+{
+	union control control = { .space = { 0 } };
+	struct iovec data = { (void *)reply, sizeof *reply };
+	struct msghdr m = { .msg_iov = &data,
+			    .msg_iovlen = 1,
+			    .msg_control = &control,
+			    .msg_controllen = fd < 0 ? 0 : sizeof control };
+
+	control.header.cmsg_len = CMSG_LEN(sizeof fd);
+	control.header.cmsg_level = SOL_SOCKET;
+	control.header.cmsg_type = SCM_RIGHTS;
+	memcpy(control.space + CMSG_LEN(0), &fd, sizeof fd);
+	return sendmsg(channel, &m, MSG_NOSIGNAL) == sizeof *reply;
+}
+
+bool channel_receive(int channel, struct reply *reply, int *fd)
+{
+	union control control;
+	struct iovec data = { reply, sizeof *reply };
+	struct msghdr m = { .msg_iov = &data,
+			    .msg_iovlen = 1,
+			    .msg_control = &control,
+			    .msg_controllen = sizeof control };
+
+	*fd = -1;
+	if (recvmsg(channel, &m, MSG_CMSG_CLOEXEC) != sizeof *reply)
+		return false;
+	if (m.msg_controllen >= CMSG_LEN(sizeof *fd))
+		memcpy(fd, control.space + CMSG_LEN(0), sizeof *fd);
+	return true;
+}

@@ -1,0 +1,9 @@
+/* The unprivileged process of the agent. It takes releases and content from the
+ * daemon to the root process, and publishes the results. */
+#ifndef DEPLOY_COURIER_H
+#define DEPLOY_COURIER_H
+
+/* Works until the root process closes the channel. */
+void courier_run(int channel, const char *config);
+
+#endif

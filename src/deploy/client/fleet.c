@@ -1,0 +1,128 @@
+#include "deploy/client/fleet.h"
+
+#include "io/os/clock.h"
+
+#include <poll.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#define RETRY_MS 100
+#define MEMBERS_WAIT_MS 60000
+
+static bool await_daemon(struct fleet *f, int64_t deadline_ms)
+{
+	while (!network_machines(f->peer, "self",
+				 MAX(clock_left(deadline_ms), RETRY_MS),
+				 &f->machines, &f->count)) {
+		if (errno == ENOTSUP || clock_ms() >= deadline_ms)
+			return false;
+		poll(NULL, 0, RETRY_MS);
+	}
+	return true;
+}
+
+int fleet_open(struct fleet *f, const struct arguments *a, const char *patterns)
+{
+	int64_t deadline_ms = clock_ms() + MIN(a->wait_ms, DAEMON_WAIT_MS);
+
+	if (a->config != NULL && access(a->config, R_OK) != 0) {
+		SAY("%s: %m", a->config);
+		return EXIT_USAGE;
+	}
+	*f = (struct fleet){ network_open(a->config, a->wait_ms),
+			     .json = a->json,
+			     .result_width = (int)strlen("unselected") };
+	if (f->peer == NULL || !await_daemon(f, deadline_ms) ||
+	    !network_machines(f->peer, "members all", MEMBERS_WAIT_MS,
+			      &f->machines, &f->count) ||
+	    !network_list(f->peer, patterns, &f->values))
+		return EXIT_WITH(EXIT_UNREACHABLE);
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++) {
+		const char *agent = listing_find(
+			&f->values, key_of_machine(NULL, m->about.name).text);
+
+		/* The run of a daemon that cannot be dialed is unknown. */
+		m->has_agent = agent != NULL && (strcmp(m->since, agent) == 0 ||
+						 strcmp(m->since, "0") == 0);
+		if (m > f->machines &&
+		    strcmp(m[-1].about.name, m->about.name) == 0)
+			m[-1].duplicate = m->duplicate = true;
+		f->name_width = MAX(f->name_width, (int)strlen(m->about.name));
+		if (m->absent)
+			f->result_width = (int)strlen("applied (absent)");
+	}
+	return EXIT_DONE;
+}
+
+void fleet_close(struct fleet *f)
+{
+	seedpeer_free(f->peer);
+	free(f->machines);
+	listing_free(&f->values);
+}
+
+bool fleet_result(const struct fleet *f, const char *target,
+		  const struct machine *m, struct result *r)
+{
+	return result_decode(
+		r, listing_find(&f->values,
+				key_of_machine(target, m->about.name).text));
+}
+
+static void add_json_text(struct buf *out, const char *name, const char *text)
+{
+	buf_fmt(out, "\"%s\":", name);
+	if (*text != '\0')
+		buf_json(out, text, strlen(text));
+	buf_str(out, *text != '\0' ? "," : "null,");
+}
+
+static void add_json(struct buf *out, const struct machine *m,
+		     const struct result *r)
+{
+	add_json_text(out, "error", r->error);
+	add_json_text(out, "version", r->version);
+	add_json_text(out, "signer", r->signer);
+	if (r->serial > 0)
+		buf_fmt(out,
+			"\"serial\":%" PRIu64 ",\"since_ms\":%" PRIu64
+			",\"changed\":%s",
+			r->serial, r->since_ms, r->changed ? "true" : "false");
+	else
+		buf_str(out,
+			"\"serial\":null,\"since_ms\":null,\"changed\":null");
+	buf_fmt(out, ",\"absent\":%s}", m->absent ? "true" : "false");
+}
+
+void fleet_print(const struct fleet *f, const char *target,
+		 const struct machine *m, enum verdict v,
+		 const struct result *r)
+{
+	char result[32], since[CLOCK_TEXT_MAX];
+	struct buf line = { 0 }, out = { 0 };
+
+	if (f->json) {
+		buf_fmt(&out,
+			"{\"name\":\"%s\",\"target\":\"%s\",\"result\":\"%s\",",
+			m->about.name, target, verdict_name(v));
+		add_json(&out, m, r);
+	} else {
+		FORMAT(result, "%s%s", verdict_name(v),
+		       m->absent && v != VERDICT_ABSENT ? " (absent)" : "");
+		clock_format((int64_t)MIN(r->since_ms, INT64_C(1) << 47),
+			     since);
+		buf_fmt(&line, "%-*s  %-*s  %-*s  ", f->target_width, target,
+			f->name_width, m->about.name, f->result_width, result);
+		if (r->serial > 0)
+			buf_fmt(&line, "%-*s  %.16sZ  %s", VERSION_DIGITS,
+				r->removed ? "removed" : r->version, since,
+				r->signer);
+		buf_fmt(&line, "%s%s%s", r->serial > 0 ? "" : "-",
+			*r->error != '\0' ? "  " : "", r->error);
+		buf_visible(&out, line.data, line.len);
+	}
+	puts(buf_said(&out));
+	fflush(stdout);
+	buf_free(&line);
+	buf_free(&out);
+}

@@ -1,0 +1,30 @@
+/* The machines and their results, as `push` and `status` see and print them. */
+#ifndef DEPLOY_FLEET_H
+#define DEPLOY_FLEET_H
+
+#include "deploy/client/network.h"
+#include "deploy/command.h"
+
+struct fleet {
+	seedpeer *peer;
+	struct machine *machines;
+	size_t count;
+	struct listing values;
+	bool json;
+	int target_width, name_width, result_width;
+};
+
+/* Waits for the daemon, and lists the machines and the values. Returns an exit
+ * status. */
+int fleet_open(struct fleet *f, const struct arguments *a,
+	       const char *patterns);
+void fleet_close(struct fleet *f);
+/* Reads the machine's result. Returns false, with zeros, if it has no valid
+ * one. */
+bool fleet_result(const struct fleet *f, const char *target,
+		  const struct machine *m, struct result *r);
+void fleet_print(const struct fleet *f, const char *target,
+		 const struct machine *m, enum verdict v,
+		 const struct result *r);
+
+#endif

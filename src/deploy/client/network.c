@@ -1,0 +1,175 @@
+#include "deploy/client/network.h"
+
+#include <cjson/cJSON.h>
+#include <ctype.h>
+#include <poll.h>
+
+struct key key_of_release(const char *prefix, const struct release *r)
+{
+	struct key key;
+
+	FORMAT(key.text, "%s%s.%" PRIu64, prefix, r->name, r->serial);
+	return key;
+}
+
+struct key key_of_machine(const char *target, const char *machine)
+{
+	struct key key = { KEY_AGENT };
+
+	if (target != NULL)
+		FORMAT(key.text, KEY_RESULT "%s.", target);
+	for (const unsigned char *c = (const void *)machine; *c != '\0'; c++) {
+		size_t n = strlen(key.text);
+
+		text_format(key.text + n, sizeof key.text - n,
+			    isalnum(*c) || *c == '_' || *c == '-' ? "%c"
+								  : "=%02X",
+			    *c);
+	}
+	return key;
+}
+
+bool network_ok(int result)
+{
+	errno = -result;
+	return result >= 0 || FAIL("%s", seedpeer_error());
+}
+
+seedpeer *network_open(const char *config, int64_t wait_ms)
+{
+	seedpeer *p = allocated(seedpeer_new());
+	char wait[DECIMAL_MAX + sizeof "ms"];
+
+	FORMAT(wait, "%" PRId64 "ms", wait_ms);
+	if ((config == NULL || network_ok(seedpeer_load(p, config))) &&
+	    (wait_ms >= DAEMON_WAIT_MS ||
+	     network_ok(seedpeer_set(p, "wait", wait))) &&
+	    network_ok(seedpeer_set(p, "receive", "no")) &&
+	    network_ok(seedpeer_start(p)))
+		return p;
+	seedpeer_free(p);
+	return NULL;
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+	return strverscmp(((const struct listed *)a)->key,
+			  ((const struct listed *)b)->key);
+}
+
+static void append(void *listing, const struct seedpeer_value *v)
+{
+	struct listing *l = listing;
+
+	l->at = allocated(realloc(l->at, (l->count + 1) * sizeof *l->at));
+	l->at[l->count++] = (struct listed){ allocated(strdup(v->key)),
+					     allocated(strdup(v->data)) };
+}
+
+bool network_list(seedpeer *p, const char *patterns, struct listing *l)
+{
+	struct listing fresh = { allocated(malloc(sizeof *l->at)), 0 };
+	bool ok = network_ok(seedpeer_list(p, patterns, append, &fresh));
+
+	qsort(fresh.at, fresh.count, sizeof *l->at, compare_keys);
+	listing_free(ok ? l : &fresh);
+	if (ok)
+		*l = fresh;
+	return ok;
+}
+
+bool network_wait(seedpeer *p, int fd, int timeout_ms)
+{
+	struct pollfd fds[] = { { seedpeer_fd(p), POLLIN, 0 },
+				{ fd, POLLIN, 0 } };
+	const struct seedpeer_event *event;
+	bool changed = false;
+
+	poll(fds, 2, timeout_ms);
+	for (; seedpeer_receive(p, &event, 0) == 0; changed = true)
+		seedpeer_release(event);
+	return changed;
+}
+
+static bool parse_machine(const char *line, struct machine *m)
+{
+	cJSON *json = cJSON_Parse(line), *tag;
+	cJSON *since = cJSON_GetObjectItem(json, "since_ms"),
+	      *tags = cJSON_GetObjectItem(json, "tags");
+	const char *name =
+		cJSON_GetStringValue(cJSON_GetObjectItem(json, "name"));
+
+	*m = (struct machine){ .absent = cJSON_IsTrue(
+				       cJSON_GetObjectItem(json, "absent")) };
+	FORMAT(m->about.name, "%s", name != NULL ? name : "");
+	FORMAT(m->since, "%.0f", since != NULL ? since->valuedouble : 0);
+	for (tag = tags != NULL ? tags->child : NULL; tag != NULL;
+	     tag = tag->next) {
+		size_t n = strlen(m->about.tags);
+
+		text_format(m->about.tags + n, sizeof m->about.tags - n,
+			    "%s%s=%s", n > 0 ? "," : "", tag->string,
+			    tag->valuestring);
+	}
+	cJSON_Delete(json);
+	return *m->about.name != '\0';
+}
+
+static int compare_machines(const void *a, const void *b)
+{
+	return strcmp(((const struct machine *)a)->about.name,
+		      ((const struct machine *)b)->about.name);
+}
+
+bool network_machines(seedpeer *p, const char *command, int timeout_ms,
+		      struct machine **machines, size_t *count)
+{
+	seedpeer_task *task;
+	char *json = NULL;
+
+	if (!network_ok(seedpeer_begin(p, SEEDPEER_ASK, command, -1, &task)))
+		return false;
+	poll(&(struct pollfd){ seedpeer_task_fd(task), POLLIN, 0 }, 1,
+	     timeout_ms);
+	if (!network_ok(seedpeer_finish(task, &json)))
+		return errno == EINPROGRESS &&
+		       FAIL("the daemon does not answer");
+	*count = 0;
+	for (char *rest = json; rest != NULL;) {
+		*machines = allocated(
+			realloc(*machines, (*count + 1) * sizeof **machines));
+		*count +=
+			parse_machine(strsep(&rest, "\n"), *machines + *count);
+	}
+	qsort(*machines, *count, sizeof **machines, compare_machines);
+	free(json);
+	return true;
+}
+
+const char *listing_find(const struct listing *l, const char *key)
+{
+	const struct listed *v =
+		bsearch(&(struct listed){ (char *)key, NULL }, l->at, l->count,
+			sizeof *v, compare_keys);
+
+	return v != NULL ? v->text : NULL;
+}
+
+bool listing_offer(const struct listed *v, struct release *r,
+		   const char **trial)
+{
+	const char *id = v->key;
+
+	return text_skip(&id, KEY_RELEASE) &&
+	       release_parse_offer(r, id, v->text, trial);
+}
+
+void listing_free(struct listing *l)
+{
+	for (size_t i = 0; i < l->count; i++) {
+		free(l->at[i].key);
+		free(l->at[i].text);
+	}
+	free(l->at);
+	*l = (struct listing){ 0 };
+}

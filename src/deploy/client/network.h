@@ -1,0 +1,55 @@
+/* The values and members of the network, through libseedpeer and the local
+ * daemon. */
+#ifndef DEPLOY_NETWORK_H
+#define DEPLOY_NETWORK_H
+
+#include "deploy/pure/verdict.h"
+
+#include <errno.h>
+#include <seedpeer.h>
+
+#define KEY_RELEASE "seedpeer.deploy.release."      /* NAME.SERIAL */
+#define KEY_CONTENT "file~seedpeer.deploy.content." /* NAME.SERIAL */
+#define KEY_RESULT "seedpeer.deploy.result."        /* NAME.MACHINE */
+#define KEY_AGENT "seedpeer.deploy.agent."          /* MACHINE */
+#define DAEMON_WAIT_MS 10000
+
+struct key {
+	char text[320];
+};
+
+/* A copy of some values, sorted by key, with serials in numeric order. */
+struct listing {
+	struct listed {
+		char *key, *text;
+	} * at;
+	size_t count;
+};
+
+struct key key_of_release(const char *prefix, const struct release *r);
+/* Returns the key of the machine's result, or of its agent if `target` is NULL.
+ */
+struct key key_of_machine(const char *target, const char *machine);
+
+/* Returns whether a call of the library has succeeded. It sets errno too. */
+bool network_ok(int result);
+/* Returns a started handle, or NULL. `config` may be NULL. */
+seedpeer *network_open(const char *config, int64_t wait_ms);
+/* Replaces the listing; it is unchanged after a failure. */
+bool network_list(seedpeer *p, const char *patterns, struct listing *l);
+/* Waits for a followed value to change, and returns whether one has. A signal
+ * or a readable `fd` also ends the wait. */
+bool network_wait(seedpeer *p, int fd, int timeout_ms);
+/* Asks for "self" or "members all", and returns the named members, sorted. The
+ * caller frees them. */
+bool network_machines(seedpeer *p, const char *command, int timeout_ms,
+		      struct machine **machines, size_t *count);
+
+/* Returns the value of the key, or NULL. */
+const char *listing_find(const struct listing *l, const char *key);
+/* Parses a value if it is a release; see release_parse_offer. */
+bool listing_offer(const struct listed *v, struct release *r,
+		   const char **trial);
+void listing_free(struct listing *l);
+
+#endif

@@ -1,0 +1,335 @@
+/* `deploy push`: offers a release to one group of machines after another. */
+#include "deploy/client/bundle.h"
+#include "deploy/client/fleet.h"
+#include "io/os/clock.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#define TICK_MS 500
+#define GATHER_MS 10 /* lets results that arrive together share a listing */
+
+struct push {
+	const struct arguments *a;
+	struct bundle bundle;
+	const struct release *release;
+	struct fleet fleet; /* with only the selected machines */
+	char patterns[1024];
+	struct tally tally;
+	bool stable, proven;
+	bool unusable; /* the last call of the daemon has failed */
+};
+
+static volatile sig_atomic_t interrupted;
+
+static void interrupt(int number)
+{
+	interrupted = number;
+}
+
+/* Lets the first signal end the push with its cleanup. nohup stays in effect.
+ */
+static void catch_signal(int number)
+{
+	struct sigaction catch = { .sa_handler = interrupt,
+				   .sa_flags = number == SIGINT
+						       ? (int)SA_RESETHAND
+						       : 0 },
+			 old;
+
+	if (sigaction(number, NULL, &old) == 0 && old.sa_handler != SIG_IGN)
+		sigaction(number, &catch, NULL);
+}
+
+/* Replaces the progress line on a terminal, with wrapping turned off. */
+static void show_progress(const char *line)
+{
+	const char *terminal = getenv("TERM");
+
+	if (terminal != NULL && strcmp(terminal, "dumb") != 0 &&
+	    tcgetpgrp(STDERR_FILENO) == getpgrp())
+		fprintf(stderr, "\r\033[K\033[?7l%s\033[?7h", line);
+}
+
+static int show_upload(void *ctx, int stage, uint64_t done, uint64_t total)
+{
+	char line[64];
+
+	(void)ctx;
+	FORMAT(line, "%s the content: %" PRIu64 "%%",
+	       stage == SEEDPEER_COPYING ? "storing" : "sending",
+	       100 * done / MAX(total, 1));
+	show_progress(line);
+	return interrupted;
+}
+
+/* Keeps the machines that the target and the options select. */
+static bool select_machines(struct push *p)
+{
+	const char *names = p->a->machines.data;
+	struct fleet *f = &p->fleet;
+	size_t kept = 0;
+
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
+		if (tags_match(p->release->target.tags, m->about.tags) &&
+		    tags_match(p->a->tags.data, m->about.tags) &&
+		    (*names == '\0' || text_lists(names, ',', m->about.name,
+						  strlen(m->about.name))))
+			f->machines[kept++] = *m;
+	f->count = kept;
+	for (size_t n, i; *names != '\0'; names += n + (names[n] == ',')) {
+		n = strcspn(names, ",");
+		for (i = 0; i < kept && !text_lists(f->machines[i].about.name,
+						    ',', names, n);)
+			i++;
+		if (i == kept)
+			return FAIL(
+				"the machine %.*s is unknown or lacks the tags",
+				(int)n, names);
+	}
+	return kept > 0 || FAIL("no named machine has the tags");
+}
+
+/* Refuses a serial that was pushed before, whose old results would pass for new
+ * ones. */
+static bool check_unused(const struct push *p)
+{
+	const struct listing *values = &p->fleet.values;
+	bool used =
+		listing_find(values,
+			     key_of_release(KEY_RELEASE, p->release).text) !=
+		NULL;
+	struct result r;
+
+	for (size_t i = 0; i < values->count && !used; i++)
+		used = result_decode(&r, values->at[i].text) &&
+		       (r.serial == p->release->serial ||
+			r.failed_serial == p->release->serial);
+	return !used || FAIL("this bundle was pushed before; make a new one");
+}
+
+static enum verdict judge(const struct push *p, const struct machine *m,
+			  struct result *r)
+{
+	fleet_result(&p->fleet, p->release->name, m, r);
+	return p->a->dry_run ? verdict_of_dry_run(r, p->release->version)
+			     : verdict_of_push(m, r, p->release->serial);
+}
+
+/* Counts the verdicts, and returns a machine that is still awaited, or NULL. */
+static const struct machine *count(struct push *p)
+{
+	const struct machine *awaited = NULL;
+	struct result r;
+
+	p->tally = (struct tally){ .total = p->fleet.count };
+	for (size_t i = p->fleet.count; i-- > 0;) {
+		const struct machine *m = &p->fleet.machines[i];
+		enum verdict v = judge(p, m, &r);
+
+		p->tally.of[v]++;
+		if (verdict_is_awaited(m, v, p->a->all))
+			awaited = m;
+	}
+	p->proven |= p->tally.of[VERDICT_APPLIED] > 0;
+	return awaited;
+}
+
+/* Notes the result of a write, and returns whether to repeat it: a release may
+ * restart the daemon. */
+static bool repeats(struct push *p, int result, int64_t deadline_ms)
+{
+	p->unusable = !network_ok(result) &&
+		      (errno == EIO || errno == ETIMEDOUT || errno == EAGAIN);
+	return p->unusable && !interrupted && clock_ms() < deadline_ms &&
+	       poll(NULL, 0, TICK_MS) == 0;
+}
+
+/* Writes the release with this first line, and waits for the offered machines.
+ */
+static bool offer(struct push *p, struct buf *value)
+{
+	int64_t start_ms = clock_ms(), deadline_ms = start_ms + p->a->wait_ms;
+	struct key key = key_of_release(KEY_RELEASE, p->release);
+	struct fleet *f = &p->fleet;
+	const struct machine *awaited;
+	char line[256];
+	int result;
+
+	buf_fmt(value, "\n%s", p->release->text);
+	do
+		result = seedpeer_put(f->peer, key.text,
+				      allocated((char *)buf_text(value)),
+				      value->len);
+	while (repeats(p, result, deadline_ms));
+	buf_free(value);
+	while (result == 0 && (awaited = count(p)) != NULL && !interrupted &&
+	       clock_ms() < deadline_ms) {
+		FORMAT(line,
+		       "%s: %zu of %zu applied, %zu failed; waiting for %s "
+		       "(%" PRId64 " s)",
+		       p->stable ? "stable" : "trial",
+		       p->tally.of[VERDICT_APPLIED], f->count,
+		       p->tally.of[VERDICT_FAILED], awaited->about.name,
+		       (clock_ms() - start_ms) / 1000);
+		show_progress(line);
+		if (network_wait(f->peer, -1,
+				 MIN(TICK_MS, clock_left(deadline_ms))) ||
+		    p->unusable) {
+			poll(NULL, 0, GATHER_MS);
+			p->unusable =
+				!network_list(f->peer, p->patterns, &f->values);
+		}
+	}
+	return result == 0 && !p->unusable &&
+	       (!interrupted || FAIL("interrupted"));
+}
+
+/* Offers the release to the groups in turn, up to the first that fails. */
+static bool roll_out(struct push *p)
+{
+	bool limited = p->a->machines.len + p->a->tags.len > 0;
+	size_t size = p->a->at_once ? 0 : MAX(p->a->batch, 1), tried = 0, n;
+	struct fleet *f = &p->fleet;
+	struct buf line = { 0 };
+
+	for (; (n = wave_next(f->machines, f->count, size,
+			      p->a->all && tried == 0, &line)) > 0;
+	     size = p->a->batch) {
+		tried += n;
+		if (!offer(p, &line))
+			return false;
+		if (p->tally.of[VERDICT_APPLIED] < tried)
+			return FAIL("the trial did not succeed");
+	}
+	p->stable = !limited;
+	wave_last(f->machines, f->count, p->stable, &line);
+	return offer(p, &line);
+}
+
+/* Deletes the releases, and then the contents, that tally_cleanup names. */
+static void clean_up(struct push *p)
+{
+	enum cleanup which = tally_cleanup(&p->tally, p->stable, p->proven);
+	struct listing stored = { 0 };
+	char patterns[256];
+	bool ok;
+
+	FORMAT(patterns, KEY_RELEASE "%s.* " KEY_CONTENT "%s.*",
+	       p->release->name, p->release->name);
+	ok = network_list(p->fleet.peer, patterns, &stored);
+	for (size_t i = stored.count; ok && i-- > 0;) {
+		uint64_t serial =
+			strtoull(strrchr(stored.at[i].key, '.') + 1, NULL, 10);
+
+		if (which == CLEANUP_OWN ? serial == p->release->serial
+					 : which == CLEANUP_OLDER &&
+						   serial < p->release->serial)
+			ok = network_ok(seedpeer_delete(p->fleet.peer,
+							stored.at[i].key));
+	}
+	listing_free(&stored);
+	if (!ok)
+		SAY("cannot clean up, so the release may remain offered: %s",
+		    error_text());
+	else if (p->tally.of[VERDICT_APPLIED] < p->tally.total)
+		SAY(which == CLEANUP_OWN ? "the release is withdrawn"
+					 : "the release remains offered to the "
+					   "other machines");
+}
+
+static void print(const struct push *p)
+{
+	for (size_t i = 0; i < p->fleet.count; i++) {
+		struct machine m = p->fleet.machines[i];
+		struct result r;
+		enum verdict v = judge(p, &m, &r);
+
+		if (v != VERDICT_FAILED)
+			*r.error = '\0';
+		r.changed &= v == VERDICT_APPLIED;
+		m.absent &= v != VERDICT_APPLIED && v != VERDICT_FAILED;
+		fleet_print(&p->fleet, p->release->name, &m, v, &r);
+	}
+}
+
+static bool upload(struct push *p)
+{
+	int fd = fileno(p->bundle.content),
+	    result = seedpeer_follow(p->fleet.peer, p->patterns);
+
+	lseek(fd, 0, SEEK_SET);
+	if (result == 0 && p->release->content.size > 0)
+		result = seedpeer_put_fd(
+			p->fleet.peer,
+			key_of_release(KEY_CONTENT, p->release).text, fd,
+			show_upload, NULL);
+	repeats(p, result, 0);
+	return interrupted ? FAIL("interrupted") : result == 0;
+}
+
+static int execute(struct push *p)
+{
+	bool ok;
+
+	catch_signal(SIGINT);
+	catch_signal(SIGTERM);
+	catch_signal(SIGHUP);
+	ok = upload(p) && roll_out(p);
+	show_progress("");
+	count(p);
+	print(p);
+	SAY("%zu of %zu machines applied %s%s%s", p->tally.of[VERDICT_APPLIED],
+	    p->tally.total, p->release->version, ok ? "" : "; ",
+	    ok ? "" : error_text());
+	if (p->tally.of[VERDICT_SUPERSEDED] > 0)
+		SAY("a later release is installed; if there was no other push, "
+		    "check the clock");
+	clean_up(p);
+	if (p->unusable)
+		return EXIT_UNREACHABLE;
+	return ok && tally_passes_push(&p->tally, p->a->all) ? EXIT_DONE
+							     : EXIT_FAILED;
+}
+
+/* Checks all that can be checked before anything is signed or written. */
+static int begin(struct push *p)
+{
+	const struct arguments *a = p->a;
+
+	if (!select_machines(p) || (!a->dry_run && !check_unused(p)))
+		return EXIT_WITH(EXIT_FAILED);
+	if (a->dry_run) {
+		print(p);
+		return EXIT_DONE;
+	}
+	if (!a->at_once &&
+	    !wave_can_begin(p->fleet.machines, p->fleet.count, a->all)) {
+		print(p);
+		SAY("no selected machine is live with an agent for the trial; "
+		    "see 'setup' and --at-once");
+		return EXIT_FAILED;
+	}
+	if (a->key != NULL && !bundle_sign(&p->bundle, a->key))
+		return EXIT_WITH(EXIT_USAGE);
+	return execute(p);
+}
+
+int command_push(const struct arguments *a)
+{
+	static struct push p = { .release = &p.bundle.release };
+	int status;
+
+	p.a = a;
+	if (!bundle_load(&p.bundle, a))
+		return EXIT_WITH(EXIT_USAGE);
+	FORMAT(p.patterns, KEY_RELEASE "%s.* " KEY_RESULT "%s.* " KEY_AGENT "*",
+	       p.release->name, p.release->name);
+	status = fleet_open(&p.fleet, a, p.patterns);
+	if (status == EXIT_DONE)
+		status = begin(&p);
+	fleet_close(&p.fleet);
+	return status;
+}

@@ -1,0 +1,28 @@
+/* The command line, and the commands. Each returns its exit status. */
+#ifndef DEPLOY_COMMAND_H
+#define DEPLOY_COMMAND_H
+
+#include "deploy/pure/text.h"
+#include "io/os/exits.h"
+
+#define SYSTEM_CONFIG "/etc/seedpeer/config.ini"
+/* Prints the error, and yields the status. */
+#define EXIT_WITH(status) (SAY("%s", error_text()), (status))
+
+struct arguments {
+	char **operands;
+	int count;
+	const char *config, *key, *state, *user; /* NULL if not given */
+	struct buf machines, tags;               /* separated by commas */
+	uint64_t batch;
+	int64_t wait_ms;
+	bool all, at_once, dry_run, json, remove;
+};
+
+int command_agent(const struct arguments *a);
+int command_bundle(const struct arguments *a);
+int command_push(const struct arguments *a);
+int command_setup(const struct arguments *a);
+int command_status(const struct arguments *a);
+
+#endif

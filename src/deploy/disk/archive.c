@@ -1,0 +1,212 @@
+#include "deploy/disk/archive.h"
+
+#include <sys/param.h>
+
+/* Where bytes go: to a file, a hash, or both. */
+struct sink {
+	FILE *file;
+	struct sha256 *hash;
+	uint64_t size, max;
+	struct entry last;
+};
+
+static bool emit(struct sink *s, const void *bytes, size_t n)
+{
+	s->size += n;
+	if (s->size > s->max)
+		return FAIL("larger than %" PRIu64 " bytes", s->max);
+	if (s->hash != NULL)
+		sha256_add(s->hash, bytes, n);
+	return s->file == NULL || fwrite(bytes, 1, n, s->file) == n ||
+	       FAIL("cannot write: %m");
+}
+
+static bool emit_from(struct sink *s, FILE *in, uint64_t size)
+{
+	char block[65536];
+
+	for (size_t n; size > 0; size -= n) {
+		n = fread(block, 1, MIN(size, sizeof block), in);
+		if (n == 0)
+			return ferror(in) ? FAIL("cannot read: %m")
+					  : FAIL("the data is truncated");
+		if (!emit(s, block, n))
+			return false;
+	}
+	return true;
+}
+
+/* Frees the hash, and flushes the file if all has gone well. */
+static bool finish(struct sink *s, bool ok, struct sum *sum)
+{
+	sum->size = s->size;
+	sha256_finish(s->hash, sum->sha256);
+	return ok && (s->file == NULL || fflush(s->file) == 0 ||
+		      FAIL("cannot write: %m"));
+}
+
+FILE *archive_temporary(const char *folder)
+{
+	char path[PATH_MAX];
+	int fd;
+
+	FORMAT(path, "%s/seedpeer-XXXXXX", folder);
+	fd = mkostemp(path, O_CLOEXEC);
+	if (fd < 0) {
+		error_set("cannot create a file in %s: %m", folder);
+		return NULL;
+	}
+	unlink(path);
+	return allocated(fdopen(fd, "w+"));
+}
+
+bool archive_copy(FILE *in, FILE *out, const struct sum *expected)
+{
+	struct sink s = { out, allocated(sha256_new()), .max = CONTENT_MAX };
+	struct sum sum;
+
+	return finish(&s, emit_from(&s, in, expected->size), &sum) &&
+	       ((getc(in) == EOF &&
+		 (sum.size == 0 || sums_equal(&sum, expected))) ||
+		FAIL("the data is not what was signed"));
+}
+
+static bool is_unchanged(int fd, const struct stat *before)
+{
+	struct stat st;
+
+	return (fstat(fd, &st) == 0 && st.st_ino == before->st_ino &&
+		st.st_size == before->st_size &&
+		st.st_mtime == before->st_mtime &&
+		st.st_mtim.tv_nsec == before->st_mtim.tv_nsec) ||
+	       FAIL("it changed while it was read");
+}
+
+static bool pack_file(struct sink *s, const struct tree_node *node)
+{
+	int fd = openat(node->folder, node->name,
+			O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	FILE *file;
+	bool ok;
+
+	if (fd < 0)
+		return FAIL("%s: %m", node->path);
+	file = allocated(fdopen(fd, "r"));
+	ok = emit_from(s, file, (uint64_t)node->stat.st_size) &&
+	     is_unchanged(fd, &node->stat);
+	fclose(file);
+	return ok || FAIL("%s: %s", node->path, error_text());
+}
+
+/* Emits an entry. A fingerprint, which has no file, also covers the owner and
+ * the whole mode, and accepts whatever `prepare` has created. */
+static bool pack_node(void *sink, const struct tree_node *node)
+{
+	struct sink *s = sink;
+	const struct stat *st = &node->stat;
+	char header[PATH_MAX], link[PATH_MAX] = "",
+			       type = tree_type(st->st_mode);
+	int64_t size = type == 'f' ? st->st_size : 0;
+
+	if (type == 'l' && (size = readlinkat(node->folder, node->name, link,
+					      sizeof link - 1)) < 0)
+		return FAIL("%s: %m", node->path);
+	if (s->file == NULL) {
+		FORMAT(header, "%u:%u %o %" PRId64 " %s", st->st_uid,
+		       st->st_gid, st->st_mode, size, node->path);
+	} else {
+		FORMAT(header, "%c %o %" PRId64 " %s", type,
+		       st->st_mode & ENTRY_MODE_MASK, size, node->path);
+		if (type == '?' || (uint64_t)size > CONTENT_MAX)
+			return FAIL(
+				"%s: not a folder, link or file of up to 8 GiB",
+				node->path);
+		if (!entry_next(&s->last, header) ||
+		    (type == 'l' && !entry_check_link(node->path, link)))
+			return false;
+	}
+	return emit(s, header, strlen(header) + 1) &&
+	       (type == 'f' ? pack_file(s, node) : emit(s, link, strlen(link)));
+}
+
+static bool pack(const char *root, FILE *out, uint64_t max, struct sum *sum)
+{
+	struct sink s = { out, allocated(sha256_new()), .max = max };
+
+	return finish(
+		&s,
+		tree_walk(root, (struct tree_visitor){ pack_node, &s, false }),
+		sum);
+}
+
+bool archive_pack(const char *root, FILE *out, struct sum *sum)
+{
+	return pack(root, out, CONTENT_MAX, sum) &&
+	       (sum->size > 0 || FAIL("%s does not exist", root));
+}
+
+bool archive_fingerprint(const char *root, struct sum *sum)
+{
+	return pack(root, NULL, UINT64_MAX, sum);
+}
+
+bool archive_matches(const char *root, const struct sum *fingerprint)
+{
+	struct sum sum;
+
+	return pack(root, NULL, fingerprint->size, &sum) &&
+	       sums_equal(&sum, fingerprint);
+}
+
+static bool unpack_file(FILE *in, const struct entry *e, const char *path)
+{
+	struct sink s = { fopen(path, "wxe"), .max = e->size };
+	bool ok;
+
+	if (s.file == NULL)
+		return FAIL("%s: %m", path);
+	ok = emit_from(&s, in, e->size);
+	if (fclose(s.file) != 0 || chmod(path, e->mode) != 0)
+		return FAIL("%s: %m", path);
+	return ok;
+}
+
+static bool unpack_entry(FILE *in, const struct entry *e, const char *root)
+{
+	char path[PATH_MAX], link[ENTRY_PATH_MAX] = "";
+
+	FORMAT(path, "%s/%s", root, e->path);
+	if (strcmp(e->path, ".") == 0)
+		FORMAT(path, "%s", root);
+	if (e->type == 'f')
+		return unpack_file(in, e, path);
+	if (e->type == 'd') /* only root can fill a read-only folder */
+		return (mkdir(path, 0700) == 0 &&
+			chmod(path, e->mode | (geteuid() == 0 ? 0 : 0700)) ==
+				0) ||
+		       FAIL("%s: %m", path);
+	if (fread(link, 1, e->size, in) != e->size || strlen(link) != e->size)
+		return FAIL("malformed link %s", e->path);
+	return entry_check_link(e->path, link) &&
+	       (symlink(link, path) == 0 || FAIL("%s: %m", path));
+}
+
+bool archive_unpack(FILE *in, const char *root)
+{
+	char header[ENTRY_HEADER_MAX];
+	struct entry entry = { 0 };
+	size_t n = 0;
+
+	rewind(in);
+	for (int c; n < sizeof header && (c = getc(in)) != EOF;) {
+		header[n++] = (char)c;
+		if (c != '\0')
+			continue;
+		if (!entry_next(&entry, header) ||
+		    !unpack_entry(in, &entry, root))
+			return false;
+		n = 0;
+	}
+	return (n == 0 && !ferror(in)) ||
+	       FAIL("an entry is incomplete or too long");
+}

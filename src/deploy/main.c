@@ -1,0 +1,217 @@
+/* seedpeer-deploy installs signed files on the machines of a network. This file
+ * reads the command line. The folders beside it are:
+ *
+ *   pure/    formats and decisions, without I/O
+ *   disk/    walking, packing and unpacking files
+ *   root/    the agent's root process; begin with serve.c and install.c
+ *   client/  all that uses the network: the commands, and the agent's courier
+ */
+#include "base/crypto.h"
+#include "deploy/command.h"
+#include "deploy/pure/target.h"
+#include "io/os/signals.h"
+
+#include <errno.h>
+#include <getopt.h>
+#include <limits.h>
+#include <signal.h>
+#include <unistd.h>
+
+#define COUNT(array) (sizeof(array) / sizeof *(array))
+
+static const struct option_row {
+	char id;
+	const char *name, *value, *text;
+} options[] = {
+	{ 's', "sign", "KEY", "sign with this SSH key" },
+	{ 'r', "remove", "", "instead of SOURCE: delete what was installed" },
+	{ 'b', "batch", "N", "try all live machines, N at a time" },
+	{ 'o', "at-once", "", "skip the trial" },
+	{ 'm', "machine", "NAME",
+	  "only this machine, and only now; repeatable" },
+	{ 't', "tag", "KEY=VALUE", "likewise for the machines with this tag" },
+	{ 'a', "all", "", "absent machines must succeed too" },
+	{ 'w', "wait", "SECONDS", "limit each wait (machines 300, daemon 10)" },
+	{ 'n', "dry-run", "", "show what differs; sign and write nothing" },
+	{ 'j', "json", "", "print a JSON object for each line" },
+	{ 'd', "state", "DIR", "default /var/lib/seedpeer-deploy" },
+	{ 'u', "user", "USER", "use the network as this user" },
+	{ 'c', "config", "FILE", "the configuration file; also -c" },
+	{ 'h', "help", "", "show the help of a command; also -h" },
+	{ 'V', "version", "", "show the version" },
+};
+
+static const struct command_row {
+	const char *name;
+	int (*run)(const struct arguments *a);
+	int min, max;      /* operands */
+	const char *takes; /* the ids of its options */
+	const char *operands, *text;
+} commands[] = {
+	{ "push", command_push, 1, 2, "srbomtawnjc",
+	  "NAME.target SOURCE --sign KEY",
+	  "install a file or folder on one machine, and then on all" },
+	{ "status", command_status, 0, INT_MAX, "awjc", "[NAME...]",
+	  "show what is installed where" },
+	{ "bundle", command_bundle, 1, 2, "src",
+	  "NAME.target SOURCE --sign KEY",
+	  "print a signed release, which 'push -' reads" },
+	{ "setup", command_setup, 1, 1, "c", "FILE",
+	  "trust the public keys in FILE (- is stdin), and start the agent" },
+	{ "agent", command_agent, 0, 0, "duc", "[--state DIR] [--user USER]",
+	  "install the releases for this machine" },
+};
+
+/* Prints the help of a command, or the list of commands for NULL. */
+static int help(const struct command_row *only)
+{
+	puts("usage:");
+	for (const struct command_row *c = commands;
+	     c < commands + COUNT(commands); c++)
+		if (only == NULL || only == c)
+			printf("  %s %s %s\n      %s\n",
+			       program_invocation_short_name, c->name,
+			       c->operands, c->text);
+	puts("\noptions:");
+	for (const struct option_row *o = options; o < options + COUNT(options);
+	     o++)
+		if (strchr(only != NULL ? only->takes : "chV", o->id) != NULL)
+			printf("  --%s %-*s %s\n", o->name,
+			       14 - (int)strlen(o->name), o->value, o->text);
+	if (only == NULL || strchr(only->takes, 's') != NULL)
+		puts("\nNAME.target has lines like these; only path is "
+		     "required:\n"
+		     "  path = /etc/nginx/conf.d\n  check = nginx -tq\n"
+		     "  reload = systemctl reload nginx\n"
+		     "Other keys: tags, owner, mode, prepare, health, timeout, "
+		     "adopt");
+	puts("\nexit status: 0 success, 1 failure, 2 invalid usage or input, "
+	     "69 no daemon\n"
+	     "See also seedpeer-deploy(1).");
+	return EXIT_DONE;
+}
+
+/* Appends to a list. An empty item would select every machine. */
+static bool add_item(struct buf *list, const char *item, const char *fault)
+{
+	buf_fmt(list, "%s%s", list->len > 0 ? "," : "", item);
+	return (*item != '\0' && fault == NULL) ||
+	       FAIL("%s", fault != NULL ? fault : "the value is empty");
+}
+
+static bool take_option(struct arguments *a, int id, const char *value)
+{
+	a->config = id == 'c' ? value : a->config;
+	a->key = id == 's' ? value : a->key;
+	a->state = id == 'd' ? value : a->state;
+	a->user = id == 'u' ? value : a->user;
+	a->all |= id == 'a' || id == 'm';
+	a->at_once |= id == 'o';
+	a->dry_run |= id == 'n';
+	a->json |= id == 'j';
+	a->remove |= id == 'r';
+	if (id == 'm')
+		return add_item(&a->machines, value, about_name_fault(value));
+	if (id == 't')
+		return add_item(&a->tags, value, about_tags_fault(value));
+	if (id == 'b')
+		return (decimal_read(value, strlen(value), INT_MAX,
+				     &a->batch) &&
+			a->batch > 0) ||
+		       FAIL("must be a number above 0");
+	return id != 'w' || duration_parse(value, &a->wait_ms);
+}
+
+/* Reads the options, and marks their ids in `given`. */
+static bool read_options(struct arguments *a, int argc, char **argv,
+			 bool given[CHAR_MAX])
+{
+	struct option names[COUNT(options) + 1] = { 0 };
+
+	for (size_t i = 0; i < COUNT(options); i++)
+		names[i] = (struct option){ options[i].name,
+					    *options[i].value != '\0', NULL,
+					    options[i].id };
+	for (int id, row = 0;
+	     (id = getopt_long(argc, argv, ":c:hV", names, &row)) != -1;
+	     given[id] = true) {
+		if (id == '?' || id == ':')
+			return FAIL(id == '?' ? "invalid option '%s'"
+					      : "%s needs a value",
+				    argv[optind - 1]);
+		if (!take_option(a, id, optarg))
+			return FAIL("--%s: %s", options[row].name,
+				    error_text());
+	}
+	return (buf_text(&a->machines) != NULL && buf_text(&a->tags) != NULL) ||
+	       FAIL("%m");
+}
+
+static bool check_usage(const struct command_row *c, const struct arguments *a,
+			const bool given[CHAR_MAX])
+{
+	bool fits = a->count >= c->min && a->count <= c->max;
+
+	for (const struct option_row *o = options; o < options + COUNT(options);
+	     o++)
+		if (given[(int)o->id] && strchr(c->takes, o->id) == NULL)
+			return FAIL("%s does not take --%s", c->name, o->name);
+	if (a->at_once && a->batch > 0)
+		return FAIL("--at-once and --batch exclude each other");
+	if (fits && strchr(c->takes, 's') != NULL &&
+	    strcmp(a->operands[0], "-") == 0)
+		return (c->run == command_push && a->count == 1 && !a->remove &&
+			a->key == NULL) ||
+		       FAIL("only push reads a bundle, without SOURCE, "
+			    "--remove or --sign");
+	if (strchr(c->takes, 's') != NULL)
+		fits = a->count == (a->remove ? 1 : 2) &&
+		       (a->key != NULL || a->dry_run);
+	return fits || FAIL("usage: %s %s", c->name, c->operands);
+}
+
+static int run(int argc, char **argv)
+{
+	static struct arguments a = { .wait_ms = 300000 };
+	const struct command_row *c = NULL;
+	bool given[CHAR_MAX] = { false },
+	     ok = read_options(&a, argc, argv, given);
+
+	for (; optind < argc && strcmp(argv[optind], "help") == 0; optind++)
+		given['h'] = true;
+	for (size_t i = 0; optind < argc && i < COUNT(commands); i++)
+		c = strcmp(argv[optind], commands[i].name) == 0 ? &commands[i]
+								: c;
+	a.operands = argv + optind + 1;
+	a.count = argc - optind - 1;
+	if (ok && given['V'])
+		return puts("deploy " SEEDPEER_VERSION) < 0;
+	if (ok && given['h'])
+		return help(c);
+	if (ok &&
+	    (c != NULL ||
+	     FAIL("expected push, status, bundle, setup or agent")) &&
+	    check_usage(c, &a, given))
+		return c->run(&a);
+	SAY("%s; see --help", error_text());
+	return EXIT_USAGE;
+}
+
+int main(int argc, char **argv)
+{
+	int status;
+
+	signals_begin();
+	signal(SIGPIPE, SIG_IGN);
+	signal(SIGXFSZ, SIG_IGN);
+	signal(SIGCHLD, SIG_DFL);
+	/* ssh-keygen has the release on stdin, and would ask for a passphrase
+	 * in a window. */
+	if (isatty(STDIN_FILENO))
+		setenv("SSH_ASKPASS_REQUIRE", "never", 0);
+	status = crypto_init() == ERR_OK ? run(argc, argv) : EXIT_FAILED;
+	if (status != EXIT_DONE || (fflush(stdout) == 0 && !ferror(stdout)))
+		return status;
+	SAY("cannot write to stdout");
+	return EXIT_FAILED;
+}

@@ -1,0 +1,115 @@
+#include "deploy/pure/decide.h"
+
+#include <sys/param.h>
+
+/* Refuses a serial from the future, which would block all later releases. A
+ * clock that is well before the time of `signers` is itself wrong. */
+static bool check_clock(uint64_t serial, const struct evidence *e)
+{
+	int64_t ahead_ms = (int64_t)(serial / 1000) - e->now_ms;
+
+	return ahead_ms <= CLOCK_SLACK_MS ||
+	       e->now_ms + CLOCK_SLACK_MS < e->signers_ms ||
+	       FAIL("clock: the release is %" PRId64
+		    " minutes ahead of this machine",
+		    ahead_ms / 60000);
+}
+
+enum outcome decide_admission(const struct release *r,
+			      const struct record *record,
+			      const struct evidence *e)
+{
+	if (record != NULL && r->serial <= record->installed.release.serial)
+		return OUTCOME_OUTDATED;
+	if (!e->verified || !check_clock(r->serial, e))
+		return OUTCOME_REFUSED;
+	if (!tags_match(r->target.tags, e->machine.tags)) {
+		error_set("tags: the configuration file lacks %s",
+			  r->target.tags);
+		return OUTCOME_REFUSED;
+	}
+	/* A damaged record cannot tell whether the release is an old one. */
+	if (record != NULL &&
+	    (record->damaged || record_is_final(record, r->serial)))
+		return OUTCOME_FINAL;
+	return OUTCOME_ACCEPTED;
+}
+
+static bool overlap(const struct installation *a, const struct installation *b)
+{
+	return a->release.content.size > 0 && b->release.content.size > 0 &&
+	       (paths_overlap(a->path, b->path) ||
+		paths_overlap(a->release.target.path, b->release.target.path));
+}
+
+bool decide_overlap(const struct record *r, const struct record *list)
+{
+	for (; list != NULL; list = list->next) {
+		const struct installation *other = list->phase == PHASE_IDLE
+							   ? &list->installed
+							   : &list->attempt;
+
+		if (list != r && overlap(&r->attempt, other))
+			return FAIL("the targets %s (%s) and %s (%s) overlap",
+				    r->name, r->attempt.path, list->name,
+				    other->path);
+	}
+	return true;
+}
+
+bool decide_managed(const struct record *r)
+{
+	return r->installed.release.content.size > 0 &&
+	       strcmp(r->installed.path, r->attempt.path) == 0;
+}
+
+bool decide_replacement(const struct record *r, char old_type, char new_type,
+			bool discards)
+{
+	const char *path = r->attempt.path;
+
+	if (r->attempt.release.content.size == 0)
+		return true;
+	if (new_type != 'f' && new_type != 'd')
+		return FAIL("prepare left no file or folder at $NEW");
+	if (old_type != 0 && old_type != 'l' && old_type != new_type)
+		return FAIL("%s exists, and is not a %s", path,
+			    new_type == 'd' ? "folder" : "file");
+	return old_type != 'd' || !discards || decide_managed(r) ||
+	       r->attempt.release.target.adopt ||
+	       FAIL("%s has other files; 'adopt = yes' discards them", path);
+}
+
+bool decide_unchanged(const struct record *r)
+{
+	const struct installation *a = &r->attempt, *b = &r->installed;
+
+	return !r->unsound && decide_managed(r) &&
+	       sums_equal(&a->files, &b->files) &&
+	       strcmp(a->release.target_sha256, b->release.target_sha256) == 0;
+}
+
+const struct target *decide_restoring(const struct record *r, enum step step)
+{
+	const struct release *previous = &r->installed.release;
+
+	if (r->phase < PHASE_RELOAD)
+		return NULL;
+	if (step == STEP_HEALTH)
+		return previous->content.size > 0 ? &previous->target : NULL;
+	return *previous->target.steps[step] != '\0'
+		       ? &previous->target
+		       : &r->attempt.release.target;
+}
+
+bool decide_retry(enum outcome outcome, bool stable)
+{
+	return outcome == OUTCOME_REFUSED || outcome == OUTCOME_ACCEPTED ||
+	       (outcome == OUTCOME_FAILED && stable);
+}
+
+void backoff_extend(struct backoff *b, int64_t now_ms, int64_t max_ms)
+{
+	b->pause_ms = MIN(MAX(2 * b->pause_ms, PAUSE_MIN_MS), max_ms);
+	b->due_ms = now_ms + b->pause_ms;
+}

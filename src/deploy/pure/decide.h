@@ -1,0 +1,57 @@
+/* The decisions of the agent. */
+#ifndef DEPLOY_DECIDE_H
+#define DEPLOY_DECIDE_H
+
+#include "deploy/pure/record.h"
+
+#define CLOCK_SLACK_MS 600000
+#define INTERRUPTIONS_MAX 3
+#define PAUSE_MIN_MS 1000
+#define PAUSE_MAX_MS 3600000
+
+/* What has become of a release on this machine. */
+enum outcome {
+	OUTCOME_REFUSED,  /* not permitted, so an older release may be taken */
+	OUTCOME_ACCEPTED, /* permitted; it needs its content */
+	OUTCOME_FAILED,   /* before `reload`, so it may be tried again */
+	OUTCOME_FINAL,    /* it failed, and is not tried again */
+	OUTCOME_OUTDATED, /* not newer than the installed release */
+	OUTCOME_INSTALLED,
+};
+
+/* What the root process has found out from its own files and clock. */
+struct evidence {
+	bool verified; /* otherwise the error is set */
+	char signer[SIGNER_MAX];
+	struct about machine;
+	int64_t now_ms, signers_ms; /* the latter: when that file was written */
+};
+
+/* Decides whether to install a release. `record` is NULL for a new target. */
+enum outcome decide_admission(const struct release *r,
+			      const struct record *record,
+			      const struct evidence *e);
+/* Checks that the attempt's path overlaps no other target in the list. */
+bool decide_overlap(const struct record *r, const struct record *list);
+/* Returns whether the attempt replaces content that this target installed. */
+bool decide_managed(const struct record *r);
+/* Checks that the attempt may replace what is at its path. The types are those
+ * of entries, 0 for nothing, or '?'. `discards`: earlier files would be lost.
+ */
+bool decide_replacement(const struct record *r, char old_type, char new_type,
+			bool discards);
+/* Returns whether the attempt has the target and the files that last passed. */
+bool decide_unchanged(const struct record *r);
+/* Returns the target whose step loads or tests restored content, or NULL. */
+const struct target *decide_restoring(const struct record *r, enum step step);
+/* Returns whether a release with this outcome is offered again. */
+bool decide_retry(enum outcome outcome, bool stable);
+
+struct backoff {
+	int64_t due_ms, pause_ms; /* zero: due now */
+};
+
+/* Schedules the next try, after twice the previous pause. */
+void backoff_extend(struct backoff *b, int64_t now_ms, int64_t max_ms);
+
+#endif

@@ -1,0 +1,178 @@
+#include "deploy/pure/record.h"
+
+#include "base/utf8.h"
+
+#include <cjson/cJSON.h>
+
+#define RECORD_HEADER "seedpeer-deploy-state 1\n"
+#define AT(type, member) \
+	offsetof(struct type, member), sizeof(((struct type *)0)->member)
+
+struct field {
+	const char *name;
+	enum { TEXT, NUMBER, FLAG, OBJECT } kind;
+	size_t offset, size;
+	const struct field *members;
+};
+
+static const struct field result_fields[] = {
+	{ "serial", NUMBER, AT(result, serial), NULL },
+	{ "since_ms", NUMBER, AT(result, since_ms), NULL },
+	{ "version", TEXT, AT(result, version), NULL },
+	{ "signer", TEXT, AT(result, signer), NULL },
+	{ "changed", FLAG, AT(result, changed), NULL },
+	{ "removed", FLAG, AT(result, removed), NULL },
+	{ "edited", FLAG, AT(result, edited), NULL },
+	{ "failed_serial", NUMBER, AT(result, failed_serial), NULL },
+	{ "error", TEXT, AT(result, error), NULL },
+	{ 0 },
+};
+
+static const struct field installation_fields[] = {
+	{ "release", TEXT, AT(installation, release.text), NULL },
+	{ "path", TEXT, AT(installation, path), NULL },
+	{ "sha256", TEXT, AT(installation, files.sha256), NULL },
+	{ "size", NUMBER, AT(installation, files.size), NULL },
+	{ "uid", NUMBER, AT(installation, uid), NULL },
+	{ "gid", NUMBER, AT(installation, gid), NULL },
+	{ "mode", NUMBER, AT(installation, mode), NULL },
+	{ 0 },
+};
+
+static const struct field record_fields[] = {
+	{ "result", OBJECT, AT(record, result), result_fields },
+	{ "installed", OBJECT, AT(record, installed), installation_fields },
+	{ "attempt", OBJECT, AT(record, attempt), installation_fields },
+	{ "unsound", FLAG, AT(record, unsound), NULL },
+	{ "final", TEXT, AT(record, final), NULL },
+	{ "phase", NUMBER, AT(record, phase), NULL },
+	{ "interruptions", NUMBER, AT(record, interruptions), NULL },
+	{ "old_inode", NUMBER, AT(record, old_inode), NULL },
+	{ "new_parents", NUMBER, AT(record, new_parents), NULL },
+	{ "machine", TEXT, AT(record, machine), NULL },
+	{ "cause", TEXT, AT(record, cause), NULL },
+	{ 0 },
+};
+
+/* Appends the object, and returns the whole text. */
+static char *encode(struct buf *out, const struct field *f, const void *object)
+{
+	for (char before = '{'; f->name != NULL; f++, before = ',') {
+		const void *value = (const char *)object + f->offset;
+
+		buf_fmt(out, "%c\"%s\":", before, f->name);
+		if (f->kind == TEXT)
+			buf_json(out, value, strlen(value));
+		else if (f->kind == NUMBER)
+			buf_fmt(out, "\"%" PRIu64 "\"",
+				*(const uint64_t *)value);
+		else if (f->kind == FLAG)
+			buf_str(out, *(const bool *)value ? "true" : "false");
+		else
+			encode(out, f->members, value);
+	}
+	buf_char(out, '}');
+	return allocated((char *)buf_text(out));
+}
+
+static bool decode(const cJSON *json, const struct field *f, void *object)
+{
+	bool ok = cJSON_IsObject(json);
+
+	for (; ok && f->name != NULL; f++) {
+		cJSON *item = cJSON_GetObjectItemCaseSensitive(json, f->name);
+		const char *text = cJSON_GetStringValue(item);
+		void *value = (char *)object + f->offset;
+
+		if (f->kind == OBJECT) {
+			ok = decode(item, f->members, value);
+		} else if (f->kind == FLAG) {
+			*(bool *)value = cJSON_IsTrue(item);
+			ok = cJSON_IsBool(item);
+		} else if (text == NULL || !utf8_valid(text, strlen(text))) {
+			ok = false;
+		} else if (f->kind == NUMBER) {
+			ok = decimal_read(text, strlen(text), UINT64_MAX,
+					  value);
+		} else {
+			ok = text_format(value, f->size, "%s", text);
+		}
+	}
+	return ok;
+}
+
+static bool parse(const char *text, const struct field *f, void *object)
+{
+	cJSON *json = cJSON_Parse(text);
+	bool ok = decode(json, f, object);
+
+	cJSON_Delete(json);
+	return ok;
+}
+
+char *result_encode(const struct result *r)
+{
+	return encode(&(struct buf){ 0 }, result_fields, r);
+}
+
+char *record_encode(const struct record *r)
+{
+	struct buf out = { 0 };
+
+	buf_str(&out, RECORD_HEADER);
+	return encode(&out, record_fields, r);
+}
+
+bool result_decode(struct result *r, const char *json)
+{
+	if (json != NULL && parse(json, result_fields, r))
+		return true;
+	memset(r, 0, sizeof *r);
+	return false;
+}
+
+static bool parse_release(struct installation *i)
+{
+	return (*i->path == '\0' ||
+		(*i->path == '/' && path_is_plain(i->path + 1))) &&
+	       (*i->release.text == '\0' || release_parse(&i->release));
+}
+
+bool record_decode(struct record *r, const char *json)
+{
+	memset(r, 0, sizeof *r);
+	if (json != NULL && text_skip(&json, RECORD_HEADER) &&
+	    parse(json, record_fields, r) && parse_release(&r->installed) &&
+	    parse_release(&r->attempt) &&
+	    r->result.serial == r->installed.release.serial &&
+	    r->phase <= (*r->attempt.path != '\0' ? PHASE_RELOAD : PHASE_IDLE))
+		return true;
+	memset(r, 0, sizeof *r);
+	return false;
+}
+
+void result_fail(struct result *r, uint64_t serial, const char *error)
+{
+	if (r->failed_serial != serial ||
+	    strncmp(r->error, error, strcspn(error, ":")) != 0)
+		FORMAT(r->error, "%s", error);
+	r->failed_serial = serial;
+}
+
+bool record_is_final(const struct record *r, uint64_t serial)
+{
+	char digits[DECIMAL_MAX];
+
+	return text_lists(r->final, ' ', digits, decimal_write(digits, serial));
+}
+
+void record_set_final(struct record *r)
+{
+	char list[sizeof r->final];
+
+	if (!FORMAT(list, "%" PRIu64 " %s", r->attempt.release.serial,
+		    r->final))
+		*strrchr(list, ' ') = '\0';
+	if (!record_is_final(r, r->attempt.release.serial))
+		FORMAT(r->final, "%s", list);
+}

@@ -1,0 +1,63 @@
+/* What an agent stores about a target, and the result that it publishes. Both
+ * are JSON, with numbers in strings because they have 64 bits. */
+#ifndef DEPLOY_RECORD_H
+#define DEPLOY_RECORD_H
+
+#include "deploy/pure/release.h"
+
+#define RECORD_MAX (1 << 20)
+
+struct result {
+	uint64_t serial; /* of the installed release, or 0 */
+	uint64_t since_ms;
+	char version[VERSION_DIGITS + 1];
+	char signer[SIGNER_MAX];
+	bool changed, removed, edited;
+	uint64_t failed_serial; /* of the last failure since then, or 0 */
+	char error[2 * ERROR_MAX + 64];
+};
+
+struct installation {
+	struct release release;
+	char path[ENTRY_PATH_MAX]; /* without links in its parents */
+	struct sum files;          /* after `prepare`, with their owners */
+	uint64_t uid, gid,
+		mode; /* of what preceded the first one; mode 0: nothing */
+};
+
+/* How far an attempt may have come. Each is saved before its work begins. */
+enum phase { PHASE_IDLE, PHASE_STAGE, PHASE_SWAP, PHASE_RELOAD };
+
+struct record {
+	struct result result;
+	struct installation installed, attempt;
+	bool unsound;    /* a restoration has failed since the last success */
+	char final[512]; /* the latest serials that are not tried again */
+
+	/* About the attempt: */
+	uint64_t phase, interruptions;
+	uint64_t old_inode;   /* 0 if the path did not exist */
+	uint64_t new_parents; /* the number of folders that it creates */
+	char machine[ABOUT_NAME_MAX + 1];
+	char cause[ERROR_MAX]; /* of its failure */
+
+	/* Not stored: */
+	char name[TARGET_NAME_MAX + 1];
+	bool damaged;
+	struct record *next;
+};
+
+/* These two return a string that the caller frees. */
+char *result_encode(const struct result *r);
+char *record_encode(const struct record *r);
+/* These two zero *r if the JSON is NULL or malformed. */
+bool result_decode(struct result *r, const char *json);
+bool record_decode(struct record *r, const char *json);
+
+/* Notes a failure, unless that release last failed at the same step. */
+void result_fail(struct result *r, uint64_t serial, const char *error);
+bool record_is_final(const struct record *r, uint64_t serial);
+/* Notes that the release of the attempt is not tried again. */
+void record_set_final(struct record *r);
+
+#endif

@@ -1,0 +1,118 @@
+#include "deploy/pure/release.h"
+
+#include "base/typed.h"
+#include "base/utf8.h"
+
+#define HEADER "seedpeer-release 1\nname = "
+#define KEY_OFFSET 14 /* after "SSHSIG", a version and the key's length */
+
+bool sums_equal(const struct sum *a, const struct sum *b)
+{
+	return a->size == b->size && strcmp(a->sha256, b->sha256) == 0;
+}
+
+static void hash(const char *from, const char *to, char out[DIGEST_HEX + 1])
+{
+	struct sha256 *state = allocated(sha256_new());
+
+	sha256_add(state, from, (size_t)(to - from));
+	sha256_finish(state, out);
+}
+
+static bool parse_content(const char **at, struct sum *content)
+{
+	*content = (struct sum){ 0 };
+	if (strspn(*at, "0123456789abcdef") != DIGEST_HEX)
+		return text_skip(at, "none");
+	memcpy(content->sha256, *at, DIGEST_HEX);
+	*at += DIGEST_HEX;
+	return text_skip(at, " ") &&
+	       text_number(at, CONTENT_MAX, &content->size) &&
+	       content->size > 0;
+}
+
+bool release_parse(struct release *r)
+{
+	const char *at = r->text, *content, *end;
+	char version[DIGEST_HEX + 1];
+
+	if (!utf8_valid(at, strlen(at)) || !text_skip(&at, HEADER) ||
+	    !target_name(&at, r->name) || !text_skip(&at, "\nserial = ") ||
+	    !text_number(&at, UINT64_MAX, &r->serial) || r->serial == 0 ||
+	    !text_skip(&at, "\ncontent = "))
+		return FAIL("not a release of format 1");
+	content = at;
+	if (!parse_content(&at, &r->content) || !text_skip(&at, "\n\n"))
+		return FAIL("the content is malformed or larger than 8 GiB");
+	end = strstr(at, SIGNATURE_BEGIN);
+	end = end != NULL ? end : at + strlen(at);
+	r->signed_bytes = (size_t)(end - r->text);
+	hash(at, end, r->target_sha256);
+	hash(content, end, version);
+	FORMAT(r->version, "%.*s", VERSION_DIGITS, version);
+	return target_parse(&r->target, at, (size_t)(end - at));
+}
+
+bool release_compose(struct release *r, const char *target)
+{
+	char content[DIGEST_HEX + DECIMAL_MAX + 2] = "none";
+
+	if (strstr(target, " SSH SIGNATURE-----") != NULL)
+		return FAIL("a target cannot contain a signature");
+	if (r->content.size > 0)
+		FORMAT(content, "%s %" PRIu64, r->content.sha256,
+		       r->content.size);
+	FORMAT(r->text, HEADER "%s\nserial = %" PRIu64 "\ncontent = %s\n\n%s",
+	       r->name, r->serial, content, target);
+	return release_parse(r);
+}
+
+bool release_parse_offer(struct release *r, const char *id, const char *value,
+			 const char **trial)
+{
+	char own_id[TARGET_NAME_MAX + DECIMAL_MAX + 2];
+	const char *newline = strchr(value, '\n');
+
+	*trial = text_skip(&value, "trial ") ? value : NULL;
+	return newline != NULL &&
+	       (*trial != NULL || text_skip(&value, "stable\n")) &&
+	       FORMAT(r->text, "%s", newline + 1) && release_parse(r) &&
+	       FORMAT(own_id, "%s.%" PRIu64, r->name, r->serial) &&
+	       strcmp(id, own_id) == 0;
+}
+
+/* Extracts the public key from the signature, in base64 (PROTOCOL.sshsig). */
+static bool extract_key(const struct release *r, char key[RELEASE_MAX])
+{
+	const char *at = r->text + r->signed_bytes;
+	uint8_t blob[RELEASE_MAX];
+	size_t n = 0, length;
+
+	for (text_skip(&at, SIGNATURE_BEGIN); *at != '\0' && *at != '-'; at++)
+		if (*at != '\n')
+			key[n++] = *at;
+	if (base64_decode(key, n, blob, sizeof blob, &n) != ERR_OK ||
+	    n < KEY_OFFSET)
+		return false;
+	length = (size_t)blob[KEY_OFFSET - 2] << 8 | blob[KEY_OFFSET - 1];
+	if (length > n - KEY_OFFSET)
+		return false;
+	base64_encode(blob + KEY_OFFSET, length, key);
+	return true;
+}
+
+void release_signer(const struct release *r, const char *signers,
+		    char signer[SIGNER_MAX])
+{
+	char key[RELEASE_MAX];
+	const char *comment = extract_key(r, key) ? strstr(signers, key) : NULL;
+	size_t n;
+
+	if (comment == NULL)
+		return;
+	comment += strlen(key);
+	n = strcspn(comment, "\n");
+	typed_trim(&comment, &n);
+	if (n > 0)
+		text_escape(signer, SIGNER_MAX, comment, n);
+}

@@ -1,0 +1,50 @@
+/* A release: a header, a target file, and an OpenSSH signature of both. */
+#ifndef DEPLOY_RELEASE_H
+#define DEPLOY_RELEASE_H
+
+#include "base/crypto.h"
+#include "deploy/pure/target.h"
+
+#include <inttypes.h>
+
+#define RELEASE_MAX 16384
+#define VERSION_DIGITS 12
+#define SIGNERS "signers" /* the file of trusted keys, and its target */
+#define SIGNER_MAX 128
+#define SIGNATURE_NAMESPACE "seedpeer-deploy"
+#define SIGNATURE_BEGIN "-----BEGIN SSH SIGNATURE-----\n"
+#define SIGNATURE_END "-----END SSH SIGNATURE-----\n"
+
+/* Identifies content. A size of 0 means that there is none. */
+struct sum {
+	char sha256[DIGEST_HEX + 1];
+	uint64_t size;
+};
+
+struct release {
+	char text[RELEASE_MAX + 1];
+	size_t signed_bytes; /* the signature follows them */
+	char name[TARGET_NAME_MAX + 1];
+	uint64_t serial; /* microseconds since 1970; above 0 */
+	struct sum content;
+	struct target target;
+	char target_sha256[DIGEST_HEX + 1];
+	char version[VERSION_DIGITS + 1];
+};
+
+bool sums_equal(const struct sum *a, const struct sum *b);
+/* Parses r->text into the other fields. It verifies nothing, and the signature
+ * may be missing. */
+bool release_parse(struct release *r);
+/* Creates the unsigned release for r->name, r->serial and r->content. */
+bool release_compose(struct release *r, const char *target);
+/* Parses the value of a release, whose key ends in `id`: NAME.SERIAL. *trial
+ * becomes the line that lists its machines, or NULL if it is stable. */
+bool release_parse_offer(struct release *r, const char *id, const char *value,
+			 const char **trial);
+/* Copies the comment of the signing key from a list of signers, if it has one.
+ */
+void release_signer(const struct release *r, const char *signers,
+		    char signer[SIGNER_MAX]);
+
+#endif

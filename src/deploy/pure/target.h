@@ -1,0 +1,34 @@
+/* A target file: where content goes, and the commands that activate it. */
+#ifndef DEPLOY_TARGET_H
+#define DEPLOY_TARGET_H
+
+#include "base/about.h"
+#include "deploy/pure/entry.h"
+
+#define TARGET_MAX 8192
+#define TARGET_LINE_MAX 4096
+#define TARGET_NAME_MAX 63
+#define DURATION_MAX_MS 86400000
+
+enum step { STEP_PREPARE, STEP_CHECK, STEP_RELOAD, STEP_HEALTH, STEPS };
+
+struct target {
+	char path[ENTRY_PATH_MAX];
+	char tags[ABOUT_TAGS_MAX + 1];
+	char owner[128];
+	char steps[STEPS][TARGET_LINE_MAX];
+	int mode; /* -1 if it is not given */
+	int64_t timeout_ms;
+	bool adopt;
+};
+
+bool target_parse(struct target *t, const char *text, size_t n);
+/* Reads the name of a target, and advances *text. */
+bool target_name(const char **text, char name[TARGET_NAME_MAX + 1]);
+const char *step_name(enum step step);
+/* Returns whether a machine with these tags has all that are wanted. */
+bool tags_match(const char *wanted, const char *tags);
+/* Reads seconds, or a duration with a unit, from 1 ms to a day. */
+bool duration_parse(const char *text, int64_t *ms);
+
+#endif

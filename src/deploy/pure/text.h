@@ -1,0 +1,40 @@
+/* Bounded strings and error messages. A function of this program that fails
+ * returns false, and leaves the reason in error_text(). Main thread only. */
+#ifndef DEPLOY_TEXT_H
+#define DEPLOY_TEXT_H
+
+#include "base/buf.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ERROR_MAX 1536
+
+/* Formats into an array. Returns false if the text was truncated. */
+#define FORMAT(array, ...) text_format(array, sizeof(array), __VA_ARGS__)
+bool text_format(char *out, size_t size, const char *format, ...)
+	PRINTF_LIKE(3, 4);
+/* Copies n bytes, and escapes those that are unsafe on a terminal. */
+void text_escape(char *out, size_t size, const char *bytes, size_t n);
+/* Advances *text past the prefix, if it begins with that. */
+bool text_skip(const char **text, const char *prefix);
+/* Reads a decimal number without leading zeros, and advances *text. */
+bool text_number(const char **text, uint64_t max, uint64_t *number);
+/* Returns whether a list, which may end in a newline, has this whole item. */
+bool text_lists(const char *list, char separator, const char *item, size_t n);
+
+/* Sets the error, escaped, and keeps errno. An argument may be error_text(). */
+#define FAIL(...) (error_set(__VA_ARGS__), false)
+void error_set(const char *format, ...) PRINTF_LIKE(1, 2);
+const char *error_text(void);
+/* Prints a line on stderr. It replaces the error. */
+#define SAY(...)                 \
+	(error_set(__VA_ARGS__), \
+	 (void)fprintf(stderr, "deploy: %s\n", error_text()))
+
+/* Returns the memory, or aborts if it is NULL. The agent then recovers as after
+ * any crash. */
+void *allocated(void *memory);
+
+#endif

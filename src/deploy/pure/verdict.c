@@ -1,0 +1,121 @@
+#include "deploy/pure/verdict.h"
+
+const char *verdict_name(enum verdict v)
+{
+	static const char *const names[VERDICTS] = {
+		"duplicate",  "no-agent", "failed", "superseded", "edited",
+		"unselected", "behind",   "ahead",  "applied",    "absent",
+		"no-answer",  "skipped",  "same",   "differs"
+	};
+
+	return names[v];
+}
+
+enum verdict verdict_of_push(const struct machine *m, const struct result *r,
+			     uint64_t serial)
+{
+	if (m->duplicate)
+		return VERDICT_DUPLICATE;
+	if (r->serial == serial)
+		return VERDICT_APPLIED;
+	if (r->failed_serial == serial)
+		return VERDICT_FAILED;
+	if (!m->absent && !m->has_agent)
+		return VERDICT_NO_AGENT;
+	if (r->serial > serial)
+		return VERDICT_SUPERSEDED;
+	if (m->absent)
+		return VERDICT_ABSENT;
+	return m->offered ? VERDICT_NO_ANSWER : VERDICT_SKIPPED;
+}
+
+enum verdict verdict_of_dry_run(const struct result *r, const char *version)
+{
+	return !r->edited && strcmp(r->version, version) == 0 ? VERDICT_SAME
+							      : VERDICT_DIFFERS;
+}
+
+enum verdict verdict_of_status(const struct machine *m, const struct result *r,
+			       const struct release *stable)
+{
+	if (m->duplicate)
+		return VERDICT_DUPLICATE;
+	if (!m->absent && !m->has_agent)
+		return VERDICT_NO_AGENT;
+	if (*r->error != '\0')
+		return VERDICT_FAILED;
+	if (r->edited)
+		return VERDICT_EDITED;
+	if (stable == NULL)
+		return VERDICT_UNSELECTED;
+	if (strcmp(r->version, stable->version) == 0)
+		return VERDICT_APPLIED;
+	return r->serial > stable->serial ? VERDICT_AHEAD : VERDICT_BEHIND;
+}
+
+bool verdict_is_awaited(const struct machine *m, enum verdict v, bool all)
+{
+	return v == VERDICT_NO_ANSWER ||
+	       (v == VERDICT_ABSENT && m->offered && all);
+}
+
+bool verdict_passes_status(const struct machine *m, enum verdict v, bool all)
+{
+	return m->absent ? !all
+			 : v == VERDICT_APPLIED || v == VERDICT_UNSELECTED;
+}
+
+bool tally_passes_push(const struct tally *t, bool all)
+{
+	size_t applied = t->of[VERDICT_APPLIED];
+
+	return applied > 0 &&
+	       applied + (all ? 0 : t->of[VERDICT_ABSENT]) == t->total;
+}
+
+enum cleanup tally_cleanup(const struct tally *t, bool stable, bool proven)
+{
+	if (stable && proven)
+		return CLEANUP_OLDER;
+	if (!stable || t->of[VERDICT_FAILED] + t->of[VERDICT_SUPERSEDED] > 0)
+		return CLEANUP_OWN;
+	return CLEANUP_NOTHING;
+}
+
+static bool can_try(const struct machine *m, bool absent)
+{
+	return !m->offered && !m->duplicate &&
+	       (m->absent ? absent : m->has_agent);
+}
+
+bool wave_can_begin(const struct machine *m, size_t count, bool all)
+{
+	while (count > 0 && !can_try(&m[count - 1], all))
+		count--;
+	return count > 0;
+}
+
+size_t wave_next(struct machine *m, size_t count, size_t size, bool or_absent,
+		 struct buf *line)
+{
+	bool absent = or_absent && !wave_can_begin(m, count, false);
+	size_t n = 0;
+
+	for (; count > 0 && n < size; m++, count--) {
+		if (!can_try(m, absent))
+			continue;
+		buf_fmt(line, "%s %s", n++ == 0 ? "trial" : "", m->about.name);
+		m->offered = true;
+	}
+	return n;
+}
+
+void wave_last(struct machine *m, size_t count, bool stable, struct buf *line)
+{
+	buf_str(line, stable ? "stable" : "trial");
+	for (; count > 0; m++, count--) {
+		if (!stable)
+			buf_fmt(line, " %s", m->about.name);
+		m->offered = true;
+	}
+}

@@ -1,0 +1,66 @@
+/* The results of `push` and `status`, and their exit statuses. */
+#ifndef DEPLOY_VERDICT_H
+#define DEPLOY_VERDICT_H
+
+#include "deploy/pure/record.h"
+
+enum verdict {
+	VERDICT_DUPLICATE,
+	VERDICT_NO_AGENT,
+	VERDICT_FAILED,
+	VERDICT_SUPERSEDED,
+	VERDICT_EDITED,
+	VERDICT_UNSELECTED,
+	VERDICT_BEHIND,
+	VERDICT_AHEAD,
+	VERDICT_APPLIED,
+	VERDICT_ABSENT,
+	VERDICT_NO_ANSWER,
+	VERDICT_SKIPPED,
+	VERDICT_SAME,
+	VERDICT_DIFFERS,
+	VERDICTS
+};
+
+struct machine {
+	struct about about;
+	char since[DECIMAL_MAX + 1]; /* identifies the run of its daemon */
+	/* At the start of the command. A release may then stop the machine,
+	 * which must not pass for a harmless absence. */
+	bool absent, duplicate, has_agent;
+	bool offered; /* by this push */
+};
+
+/* The verdicts of a push, counted. */
+struct tally {
+	size_t of[VERDICTS], total;
+};
+
+enum cleanup { CLEANUP_NOTHING, CLEANUP_OWN, CLEANUP_OLDER };
+
+const char *verdict_name(enum verdict v);
+enum verdict verdict_of_push(const struct machine *m, const struct result *r,
+			     uint64_t serial);
+enum verdict verdict_of_dry_run(const struct result *r, const char *version);
+/* `stable` is the newest stable release that selects the machine, or NULL. */
+enum verdict verdict_of_status(const struct machine *m, const struct result *r,
+			       const struct release *stable);
+bool verdict_is_awaited(const struct machine *m, enum verdict v, bool all);
+bool verdict_passes_status(const struct machine *m, enum verdict v, bool all);
+bool tally_passes_push(const struct tally *t, bool all);
+/* Decides which releases a push deletes. `proven`: a machine has applied its
+ * own. */
+enum cleanup tally_cleanup(const struct tally *t, bool stable, bool proven);
+
+/* Returns whether a machine can take the first trial; with `all`, also an
+ * absent one. */
+bool wave_can_begin(const struct machine *m, size_t count, bool all);
+/* Marks up to `size` more machines as offered, and appends the first line of
+ * their release. Returns how many. If none is live, `or_absent` takes absent
+ * ones. */
+size_t wave_next(struct machine *m, size_t count, size_t size, bool or_absent,
+		 struct buf *line);
+/* Does the same for all remaining machines. */
+void wave_last(struct machine *m, size_t count, bool stable, struct buf *line);
+
+#endif

@@ -1,0 +1,39 @@
+/* The path of a target, and the staging folder beside it. New content is built
+ * there, and a swap leaves the old content there. Only trusted users can change
+ * the parents, so these names keep their meaning. */
+#ifndef DEPLOY_PLACE_H
+#define DEPLOY_PLACE_H
+
+#include "deploy/disk/tree.h"
+#include "deploy/pure/record.h"
+
+struct place {
+	const char *path;       /* /opt/app */
+	char parent[PATH_MAX];  /* /opt/ */
+	char staging[PATH_MAX]; /* /opt/.seedpeer-NAME */
+	char staged[PATH_MAX];  /* /opt/.seedpeer-NAME/app */
+};
+
+/* Resolves the links in the parents of a path, and counts the missing parents.
+ */
+bool place_resolve(const char *path, char resolved[ENTRY_PATH_MAX],
+		   uint64_t *missing);
+/* Returns the place of the record's attempt. */
+struct place place_of(const struct record *r);
+/* Creates a trusted folder and its parents durably, unless it exists. */
+bool place_make_folder(const char *path, mode_t mode);
+/* Creates the parents, and an empty staging folder. */
+bool place_create(const struct place *p);
+bool place_sync_path(const char *path);
+/* Writes the staged content to the disk. */
+bool place_sync(const struct place *p);
+/* Exchanges the path and the staged content, atomically and durably. Either may
+ * be missing. */
+bool place_swap(const struct place *p);
+/* Swaps back if the old content is in the staging folder. It can be repeated.
+ */
+bool place_restore(const struct place *p, uint64_t old_inode);
+/* Removes the staging folder, and up to so many empty parents. */
+void place_clean(const struct place *p, uint64_t parents);
+
+#endif

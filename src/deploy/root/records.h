@@ -1,0 +1,26 @@
+/* The records of the root process, each in a file NAME.state. The copy in
+ * memory stays valid when a file cannot be written. */
+#ifndef DEPLOY_RECORDS_H
+#define DEPLOY_RECORDS_H
+
+#include "deploy/disk/tree.h"
+#include "deploy/pure/record.h"
+#include "io/os/state.h"
+
+struct records {
+	char folder[PATH_MAX];
+	char scratch[PATH_MAX + 16]; /* the name of a temporary file in it */
+	struct state *state;
+	struct record *first;
+};
+
+/* Creates and locks the folder, and loads its records. */
+bool records_open(struct records *all, const char *folder);
+struct record *records_find(const struct records *all, const char *name);
+/* Adds a record from its stored form, or an empty one for NULL. */
+struct record *records_add(struct records *all, const char *name,
+			   const char *stored);
+/* Writes the record atomically and durably. */
+bool records_save(struct records *all, const struct record *r);
+
+#endif

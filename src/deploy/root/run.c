@@ -1,0 +1,81 @@
+#include "deploy/root/run.h"
+
+#include "base/typed.h"
+#include "io/os/clock.h"
+#include "io/os/spawn.h"
+
+#include <poll.h>
+#include <sys/param.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define HEALTH_PAUSE_MIN_MS 50
+#define HEALTH_PAUSE_MAX_MS 1000
+
+bool run_program(char *const *argv, const char *input, size_t input_bytes,
+		 int64_t timeout_ms, char output[OUTPUT_TAIL + 1])
+{
+	struct spawn how = { argv,
+			     environ,
+			     input,
+			     input_bytes,
+			     .timeout_ms = timeout_ms,
+			     .stop_fd = -1,
+			     .dies_with_us = true,
+			     .keeps_children = true,
+			     .tail_max = OUTPUT_TAIL };
+	struct spawn_end end;
+	const char *tail, *colon;
+
+	if (spawn_run(&how, &end) != ERR_OK)
+		return FAIL("cannot run %s: %m", argv[0]);
+	tail = buf_said(&end.errors);
+	typed_trim(&tail, &(size_t){ strlen(tail) });
+	text_format(output, OUTPUT_TAIL + 1, "%s", tail);
+	buf_free(&end.errors);
+	for (size_t n = strlen(output);
+	     n > 0 && strchr("\r\n", output[n - 1]) != NULL; n--)
+		output[n - 1] = '\0';
+	colon = *output != '\0' ? ": " : "";
+	if (end.timed_out || end.undead)
+		return FAIL("timed out%s%s", colon, output);
+	if (WIFSIGNALED(end.status))
+		return FAIL("signal %d%s%s", WTERMSIG(end.status), colon,
+			    output);
+	return end.status == 0 ||
+	       FAIL("status %d%s%s", WEXITSTATUS(end.status), colon, output);
+}
+
+static bool run_within(const struct target *t, enum step step, int64_t ms)
+{
+	char *argv[] = { "/bin/sh", "-ec", (char *)t->steps[step], NULL };
+	char output[OUTPUT_TAIL + 1];
+
+	return *argv[2] == '\0' || run_program(argv, NULL, 0, ms, output) ||
+	       FAIL("%s: %s", step_name(step), error_text());
+}
+
+bool run_step(const struct target *t, enum step step)
+{
+	return t == NULL || run_within(t, step, t->timeout_ms);
+}
+
+bool run_health(const struct target *t)
+{
+	int64_t deadline_ms = t != NULL ? clock_ms() + t->timeout_ms : 0;
+	int pause_ms = HEALTH_PAUSE_MIN_MS;
+	char last[ERROR_MAX] = "";
+
+	while (t != NULL &&
+	       !run_within(t, STEP_HEALTH, clock_left(deadline_ms))) {
+		/* A run that the deadline cut short says less than the one
+		 * before. */
+		if (*last == '\0' || clock_left(deadline_ms) > 0)
+			FORMAT(last, "%s", error_text());
+		if (clock_left(deadline_ms) <= pause_ms)
+			return FAIL("%s", last);
+		poll(NULL, 0, pause_ms);
+		pause_ms = MIN(2 * pause_ms, HEALTH_PAUSE_MAX_MS);
+	}
+	return true;
+}

@@ -1,0 +1,17 @@
+/* Runs the steps of a target, and other programs. */
+#ifndef DEPLOY_RUN_H
+#define DEPLOY_RUN_H
+
+#include "deploy/pure/target.h"
+
+#define OUTPUT_TAIL 300
+
+/* Runs a program. Its error, and `output`, have the end of what it printed. */
+bool run_program(char *const *argv, const char *input, size_t input_bytes,
+		 int64_t timeout_ms, char output[OUTPUT_TAIL + 1]);
+/* Runs a step once. It succeeds if the target is NULL or lacks the step. */
+bool run_step(const struct target *t, enum step step);
+/* Repeats `health` until it passes, or its timeout has expired. */
+bool run_health(const struct target *t);
+
+#endif

@@ -1,0 +1,114 @@
+#include "deploy/root/serve.h"
+
+#include "deploy/channel.h"
+#include "deploy/disk/archive.h"
+#include "deploy/root/install.h"
+#include "deploy/root/trust.h"
+#include "io/os/files.h"
+
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+/* Tells systemd that the boot may continue. */
+static void notify_ready(void)
+{
+	const char *path = getenv("NOTIFY_SOCKET");
+	struct sockaddr_un to = { .sun_family = AF_UNIX };
+	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+	if (fd >= 0 && path != NULL && FORMAT(to.sun_path, "%s", path))
+		sendto(fd, "READY=1", strlen("READY=1"), 0,
+		       (struct sockaddr *)&to, sizeof to);
+	files_close(fd);
+	unsetenv("NOTIFY_SOCKET");
+}
+
+/* Compares each target with the disk, and sends its result. */
+static void inspect(struct installer *in)
+{
+	for (struct record *r = in->records.first; r != NULL; r = r->next) {
+		const struct installation *i = &r->installed;
+		struct reply reply = { .kind = REPLY_TARGET };
+
+		r->result.edited =
+			i->release.content.size > 0 &&
+			!archive_matches(i->release.target.path, &i->files);
+		reply.result = r->result;
+		FORMAT(reply.name, "%s", r->name);
+		channel_reply(in->channel, &reply, -1);
+	}
+}
+
+/* Admits a release, and installs it if that is requested. Each request is
+ * verified anew. */
+static void consider(struct installer *in, const struct request *q,
+		     struct reply *reply)
+{
+	struct release release;
+	struct evidence evidence;
+	struct record *r = NULL;
+
+	reply->outcome = OUTCOME_REFUSED;
+	FORMAT(release.text, "%.*s", RELEASE_MAX, q->release);
+	if (release_parse(&release)) {
+		r = records_find(&in->records, release.name);
+		evidence =
+			trust_verify(&release, in->config, in->records.scratch);
+		reply->outcome = decide_admission(&release, r, &evidence);
+	}
+	if (reply->outcome == OUTCOME_ACCEPTED && q->kind == REQUEST_INSTALL) {
+		r = r != NULL ? r
+			      : records_add(&in->records, release.name, NULL);
+		SAY("%s: installing %s, signed by %s", r->name, release.version,
+		    evidence.signer);
+		reply->outcome = install_release(in, r, &release, &evidence);
+		SAY("%s: %s", r->name,
+		    reply->outcome == OUTCOME_INSTALLED ? "applied"
+							: r->result.error);
+	}
+	if (reply->outcome == OUTCOME_REFUSED)
+		FORMAT(reply->result.error, "%s", error_text());
+	else if (r != NULL)
+		reply->result = r->result;
+}
+
+static bool answer(struct installer *in)
+{
+	struct reply reply = { .kind = REPLY_DONE };
+	struct request q;
+
+	if (recv(in->channel, &q, sizeof q, 0) != sizeof q)
+		return false;
+	if (q.kind == REQUEST_INSPECT)
+		inspect(in);
+	else
+		consider(in, &q, &reply);
+	return channel_reply(in->channel, &reply, -1);
+}
+
+bool serve_courier(int channel, int stop_fd, const char *config,
+		   const char *state)
+{
+	static struct installer in;
+	struct pollfd fds[] = { { stop_fd, POLLIN, 0 },
+				{ channel, POLLIN, 0 } };
+
+	in = (struct installer){ config, .channel = channel };
+	umask(022);
+	if (chdir("/") != 0)
+		return FAIL("/: %m");
+	if (!records_open(&in.records, state))
+		return false;
+	/* Files are restored before services start, and commands run after
+	 * that, because they may wait for a service. */
+	for (struct record *r = in.records.first; r != NULL; r = r->next)
+		install_restore_files(r);
+	notify_ready();
+	for (struct record *r = in.records.first; r != NULL; r = r->next)
+		install_recover(&in, r);
+	while (poll(fds, 2, -1) < 0 || fds[0].revents == 0)
+		if (fds[1].revents != 0 && !answer(&in))
+			return FAIL("the agent's second process has ended");
+	return true;
+}

@@ -1,0 +1,13 @@
+/* The root process of the agent. It never uses the network or the library. Its
+ * child, the courier, brings releases and content, and is not trusted. */
+#ifndef DEPLOY_SERVE_H
+#define DEPLOY_SERVE_H
+
+#include <stdbool.h>
+
+/* Recovers from a crash, and answers the courier until `stop_fd` is readable.
+ * The paths are absolute. */
+bool serve_courier(int channel, int stop_fd, const char *config,
+		   const char *state);
+
+#endif

@@ -1,0 +1,165 @@
+#include "deploy/root/stage.h"
+
+#include "deploy/channel.h"
+#include "deploy/disk/archive.h"
+#include "deploy/root/run.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <sys/param.h>
+
+struct attributes {
+	uint64_t uid, gid;
+	const struct installation *attempt;
+};
+
+static bool receive(int channel, FILE *copy, const struct sum *content)
+{
+	static const struct reply request = { .kind = REPLY_CONTENT };
+	int ends[2];
+	FILE *in;
+	bool ok;
+
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return FAIL("%m");
+	channel_reply(channel, &request, ends[1]);
+	close(ends[1]);
+	in = allocated(fdopen(ends[0], "r"));
+	ok = archive_copy(in, copy, content);
+	fclose(in);
+	return ok;
+}
+
+/* Parses the content only from a private copy that has the signed hash. */
+static bool unpack(const struct place *p, const struct sum *content,
+		   int channel)
+{
+	FILE *copy = archive_temporary(p->staging);
+	bool ok = copy != NULL && receive(channel, copy, content) &&
+		  archive_unpack(copy, p->staged);
+
+	if (copy != NULL)
+		fclose(copy);
+	return ok || FAIL("content: %s", error_text());
+}
+
+static bool prepare(const struct place *p, const struct target *t)
+{
+	bool ok = (setenv("NEW", p->staged, 1) == 0 || FAIL("agent: %m")) &&
+		  run_step(t, STEP_PREPARE);
+
+	unsetenv("NEW");
+	return ok;
+}
+
+/* Resolves USER:GROUP, as names or numbers. A name alone implies its login
+ * group. */
+static bool find_owner(const struct target *t, struct attributes *a)
+{
+	char name[sizeof t->owner], *group_name = name;
+	const struct passwd *user;
+	const struct group *group;
+
+	FORMAT(name, "%s", t->owner);
+	user = getpwnam(strsep(&group_name, ":"));
+	if (user != NULL) {
+		a->uid = user->pw_uid;
+		a->gid = user->pw_gid;
+	} else if (group_name == NULL ||
+		   !decimal_read(name, strlen(name), INT32_MAX, &a->uid)) {
+		return FAIL("unknown user '%s'", name);
+	}
+	if (group_name == NULL)
+		return true;
+	group = getgrnam(group_name);
+	if (group != NULL)
+		a->gid = group->gr_gid;
+	return group != NULL ||
+	       decimal_read(group_name, strlen(group_name), INT32_MAX,
+			    &a->gid) ||
+	       FAIL("unknown group '%s'", group_name);
+}
+
+/* Sets the owner and the time. Caches compare times in seconds, so the time is
+ * the same on all machines, but always later than that of the replaced file. */
+static bool set_node(void *attributes, const struct tree_node *node)
+{
+	const struct attributes *a = attributes;
+	struct timespec times[2] = { { .tv_nsec = UTIME_OMIT } };
+	char old[PATH_MAX];
+	uint32_t before;
+
+	FORMAT(old, "%s/%s", a->attempt->path, node->path);
+	before = (uint32_t)tree_stat(node->depth > 0 ? old : a->attempt->path)
+			 .st_mtime;
+	times[1].tv_sec =
+		(time_t)MAX(a->attempt->release.serial / 1000000, before + 1);
+	return (utimensat(node->folder, node->name, times,
+			  AT_SYMLINK_NOFOLLOW) == 0 &&
+		fchownat(node->folder, node->name, (uid_t)a->uid, (gid_t)a->gid,
+			 AT_SYMLINK_NOFOLLOW) == 0) ||
+	       FAIL("%s: cannot set the owner and time: %m", node->path);
+}
+
+/* Applies `owner` and `mode`, or those that preceded the first deployment. */
+static bool set_attributes(const struct installation *i, const struct place *p,
+			   char type)
+{
+	const struct target *t = &i->release.target;
+	struct attributes a = { geteuid(), getegid(), i };
+	int mode = t->mode;
+
+	if (tree_type((mode_t)i->mode) == type) {
+		a = (struct attributes){ i->uid, i->gid, i };
+		if (mode < 0) /* new code does not inherit setuid */
+			mode = (int)(i->mode & (type == 'd' ? 07777 : 0777));
+	}
+	return (*t->owner == '\0' || find_owner(t, &a)) &&
+	       tree_walk(p->staged,
+			 (struct tree_visitor){ set_node, &a, true }) &&
+	       (mode < 0 || chmod(p->staged, (mode_t)mode) == 0 ||
+		FAIL("cannot set the mode: %m"));
+}
+
+static bool count_node(void *count, const struct tree_node *node)
+{
+	*(size_t *)count += node->depth > 0;
+	return true;
+}
+
+/* Checks that the staged content may replace the old, and completes it. */
+static bool complete(struct record *r, const struct place *p)
+{
+	struct installation *i = &r->attempt;
+	struct stat old = tree_stat(p->path);
+	char type = tree_type(tree_stat(p->staged).st_mode);
+	size_t earlier = 0;
+
+	if (strcmp(r->installed.path, i->path) != 0 ||
+	    (!decide_managed(r) && old.st_mode != 0)) {
+		i->uid = old.st_uid;
+		i->gid = old.st_gid;
+		i->mode = old.st_mode;
+	}
+	/* This walk fails at a mount point, which a swap would carry away. */
+	return tree_walk(p->path, (struct tree_visitor){ count_node, &earlier,
+							 false }) &&
+	       ((type != 'f' && type != 'd') || set_attributes(i, p, type)) &&
+	       archive_fingerprint(p->staged, &i->files) &&
+	       decide_replacement(r, tree_type(old.st_mode), type,
+				  earlier > 0 && !decide_managed(r) &&
+					  !archive_matches(p->path, &i->files));
+}
+
+bool stage_content(struct record *r, const struct place *p, int channel)
+{
+	const struct release *release = &r->attempt.release;
+
+	if (!place_create(p))
+		return FAIL("path: %s", error_text());
+	if (release->content.size > 0 &&
+	    !(unpack(p, &release->content, channel) &&
+	      prepare(p, &release->target)))
+		return false;
+	return complete(r, p) || FAIL("path: %s", error_text());
+}

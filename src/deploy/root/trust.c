@@ -1,0 +1,152 @@
+#include "deploy/root/trust.h"
+
+#include "config/config.h"
+#include "deploy/disk/tree.h"
+#include "deploy/root/run.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+
+#define LINKS_MAX 16
+
+static bool check_path(const char *path, bool last, unsigned links);
+
+/* Checks the last component of a path whose parents have passed. A sticky
+ * folder such as /tmp protects what we own in it, so it passes unless it is
+ * `last`. */
+static bool check_component(const char *path, bool last, unsigned links)
+{
+	char link[PATH_MAX] = "", destination[PATH_MAX];
+	struct stat st;
+
+	if (lstat(path, &st) != 0)
+		return FAIL("%s: %m", path);
+	/* In a user namespace, the owner of / is not 0. */
+	if (st.st_uid != geteuid() && st.st_uid != tree_stat("/").st_uid)
+		return FAIL("%s belongs to another user", path);
+	if (!S_ISLNK(st.st_mode))
+		return (st.st_mode & 022) == 0 ||
+		       (!last && (st.st_mode & S_ISVTX) != 0) ||
+		       FAIL("%s is writable by its group or by others", path);
+	if (links == LINKS_MAX || readlink(path, link, sizeof link - 1) < 0 ||
+	    !FORMAT(destination, "%.*s%s",
+		    *link == '/' ? 0 : (int)(strrchr(path, '/') + 1 - path),
+		    path, link))
+		return FAIL("cannot follow the link %s", path);
+	return check_path(destination, last, links + 1);
+}
+
+static bool check_path(const char *path, bool last, unsigned links)
+{
+	char prefix[PATH_MAX];
+
+	for (size_t n = 1;; n += 1 + strcspn(path + n + 1, "/")) {
+		FORMAT(prefix, "%.*s", (int)n, path);
+		if (!check_component(prefix, last && path[n] == '\0', links))
+			return false;
+		if (path[n] == '\0')
+			return true;
+	}
+}
+
+bool trust_path(const char *path, bool sticky)
+{
+	return check_path(path, !sticky, 0);
+}
+
+bool trust_absolute(char out[PATH_MAX], const char *path, const char *fallback)
+{
+	char here[PATH_MAX] = "";
+
+	path = path != NULL ? path : fallback;
+	return ((*path == '/' || getcwd(here, sizeof here) != NULL) &&
+		text_format(out, PATH_MAX, "%s%s%s", here,
+			    *path == '/' ? "" : "/", path)) ||
+	       FAIL("cannot make %s absolute", path);
+}
+
+static bool read_trusted(const char *path, size_t max, struct buf *text)
+{
+	enum err e;
+
+	if (!trust_path(path, false))
+		return false;
+	e = files_read_path(path, max, text);
+	return e == ERR_OK ||
+	       FAIL("%s: %s", path,
+		    e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+}
+
+bool trust_machine(const char *config, struct about *machine)
+{
+	static struct config c;
+	struct buf text = { 0 }, why = { 0 };
+	bool ok;
+
+	config_init(&c);
+	c.lenient = true;
+	ok = read_trusted(config, CONFIG_FILE_MAX, &text) &&
+	     (config_read(&c, config, text.data, text.len, &why) == ERR_OK ||
+	      FAIL("%s", buf_said(&why)));
+	*machine = c.peer.about;
+	buf_free(&text);
+	buf_free(&why);
+	return ok && (*machine->name != '\0' ||
+		      FAIL("%s has no [peer] name", config));
+}
+
+static bool write_signature(const struct release *r, const char *path)
+{
+	FILE *file = fopen(path, "we");
+	bool written =
+		file != NULL && fputs(r->text + r->signed_bytes, file) >= 0;
+
+	return (file != NULL && fclose(file) == 0 && written) ||
+	       FAIL("%s: %m", path);
+}
+
+/* Runs ssh-keygen, and names the signer by the key's comment or else by its
+ * fingerprint. */
+static bool verify(const struct release *r, char *signers,
+		   const char *signature, char signer[SIGNER_MAX])
+{
+	char identity[TARGET_NAME_MAX + DIGEST_HEX + 2],
+		output[OUTPUT_TAIL + 1];
+	char *argv[] = {
+		"ssh-keygen", "-Yverify",        "-n", SIGNATURE_NAMESPACE,
+		"-f",         signers,           "-I", identity,
+		"-s",         (char *)signature, NULL
+	};
+	struct buf list = { 0 };
+	const char *key;
+	bool ok;
+
+	FORMAT(identity, "%s/%s", r->name, r->target_sha256);
+	ok = read_trusted(signers, SIGNERS_MAX, &list) &&
+	     (run_program(argv, r->text, r->signed_bytes, KEYGEN_TIMEOUT_MS,
+			  output) ||
+	      FAIL("not signed by a key that %s permits for this target (%s)",
+		   signers, error_text()));
+	if (ok && (key = strstr(output, "SHA256:")) != NULL)
+		text_escape(signer, SIGNER_MAX, key, strcspn(key, "\r\n"));
+	if (ok)
+		release_signer(r, buf_said(&list), signer);
+	buf_free(&list);
+	return ok || FAIL("signature: %s", error_text());
+}
+
+struct evidence trust_verify(const struct release *r, const char *config,
+			     const char *scratch)
+{
+	struct evidence e = { .now_ms = clock_wall_ms() };
+	char signers[PATH_MAX + sizeof SIGNERS];
+
+	FORMAT(signers, "%.*s/" SIGNERS, (int)(strrchr(config, '/') - config),
+	       config);
+	e.signers_ms = (int64_t)tree_stat(signers).st_mtime * 1000;
+	if (trust_machine(config, &e.machine) && write_signature(r, scratch))
+		e.verified = verify(r, signers, scratch, e.signer);
+	else
+		error_set("agent: %s", error_text());
+	unlink(scratch);
+	return e;
+}
