@@ -1,0 +1,140 @@
+"""Machines with deploy agents, on loopback.
+
+Targets lie below `fleet.root`. With several machines, each agent sees its own folder there, in a
+mount namespace; such a test needs the marker `hosts`.
+"""
+
+import json
+import subprocess
+
+from journal_host import JournalHost
+from machine_helpers import gather, machine, rows, switch_off
+from net import BIN, SLOW, wait_until
+
+DEPLOY = str(BIN / "deploy")
+
+
+class Outcome:
+    """What `push --json` or `status --json` has printed."""
+
+    def __init__(self, done):
+        self.status, self.rows, self.stderr = done.returncode, rows(done), done.stderr.decode()
+        self.summary = " ".join([str(self.status), *(row["result"] for row in self.rows)])
+
+    def __getitem__(self, name):
+        return next(row for row in self.rows if row["name"] == name)
+
+    def expect(self, summary):
+        """Asserts the exit status and the results, such as "1 failed skipped"."""
+        assert self.summary == summary, (self.rows, self.stderr)
+        return self
+
+
+class DeployHost(JournalHost):
+    def prepare(self, fleet, shared):
+        self.name, self.files, self.enter = self.directory.name, fleet.root, []
+        if shared:
+            self.files = self.directory / "files"
+            self.files.mkdir(0o755)
+            self.enter = ["unshare", "-m", "sh", "-c", 'mount --bind files "$0" && exec "$@"',
+                          str(fleet.root)]
+        self.directory.chmod(0o755)
+        (self.directory / "config.ini").chmod(0o644)
+        done = self.deploy("setup", f"{fleet.key}.pub")
+        assert done.returncode == 0, done.stderr
+        return self
+
+    def argv(self, *words):
+        return [*self.prefix, DEPLOY, "-c", "config.ini", *map(str, words)]
+
+    def deploy(self, *words, **how):
+        return self.net.run(*self.argv(*words), **how)
+
+    def start_agent(self, *options, wait=True, **how):
+        self.agent = self.start([*self.enter, DEPLOY, "agent", "-c", "config.ini",
+                                 "--state", "agent", *options], "agent", **how)
+        if wait:
+            wait_until(lambda: "is ready" in self.agent.err(), 30, "the agent starts")
+            self.wait_agent(self)
+
+    def stop_agent(self):
+        self.agent.popen.terminate()
+        assert self.agent.wait(30) == 0
+
+    def wait_agent(self, other):
+        """Waits until this machine knows that the other has an agent."""
+        since = str(other.ask("--to", str(other.port), "self")[0]["since_ms"])
+        wait_until(lambda: self.stored("agent").get(other.name) == since, 30, "the agent is known")
+
+    def stored(self, kind):
+        """Returns the values of "release", "content", "result" or "agent", without the prefix."""
+        prefix = "file~" * (kind == "content") + f"seedpeer.deploy.{kind}."
+        return {row["key"][len(prefix):]: row["data"] for row in self.ask("values", prefix + ">")}
+
+    def read(self, name):
+        path = self.files / name
+        return path.read_text() if path.exists() else None
+
+    def record(self, target):
+        text = (self.directory / "agent" / f"{target}.state").read_text()
+        return json.loads(text.partition("\n")[2])
+
+
+class Fleet:
+    def __init__(self, net, *names, settings=None):
+        """settings: for each name, keywords such as peer__tags. Commands run on the first."""
+        self.net, self.root, self.work = net, net.directory / "root", net.directory / "work"
+        self.root.mkdir(0o755)
+        self.work.mkdir()
+        self.key = self.new_key("ann")
+        net.start_seeds(1)
+        self.hosts = gather(net, *(
+            machine(net, name, DeployHost, **(settings or {}).get(name, {}))
+            .prepare(self, len(names) > 1) for name in names))
+        self.first = self.hosts[0]
+        for host in self.hosts:
+            host.start_agent()
+            self.first.wait_agent(host)
+
+    def new_key(self, name):
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name,
+                        "-f", self.work / name], check=True)
+        return self.work / name
+
+    def target(self, name, **keys):
+        """Writes NAME.target. Its path is root/NAME by default."""
+        path = self.work / f"{name}.target"
+        keys = {"path": self.root / name, **keys}
+        path.write_text("".join(f"{key} = {value}\n" for key, value in keys.items()))
+        return path
+
+    def source(self, text):
+        path = self.work / "source"
+        path.write_text(text)
+        path.chmod(0o644)
+        return path
+
+    def push(self, *words, key=None):
+        return Outcome(self.first.deploy("push", "--json", "--sign", key or self.key,
+                                         "--wait", 60 * SLOW, *words))
+
+    def status(self, *words):
+        return Outcome(self.first.deploy("status", "--json", *words))
+
+    def wait_status(self, summary, *words):
+        def matching():
+            outcome = self.status(*words)
+            return outcome.summary == summary and outcome
+        return wait_until(matching, 30, f"status is '{summary}'")
+
+    def read(self, name):
+        return [host.read(name) for host in self.hosts]
+
+    def power_off(self, host):
+        host.stop_agent()
+        switch_off(self.net, host)
+
+    def power_on(self, host):
+        gather(self.net, host, machines=len(self.hosts))
+        host.start_agent()
+        self.first.wait_agent(host)

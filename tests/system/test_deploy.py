@@ -1,0 +1,25 @@
+"""The ordinary course of a deployment."""
+
+import pytest
+from deploy_fleet import Fleet
+
+
+def test_a_file_is_installed_and_a_bad_one_is_rolled_back(net):
+    fleet = Fleet(net, "a")
+    target = fleet.target("app", check=f"grep good {fleet.root}/app || cat missing")
+    assert fleet.push(target, fleet.source("good")).expect("0 applied")["a"]["signer"] == "ann"
+    error = fleet.push(target, fleet.source("bad")).expect("1 failed")["a"]["error"]
+    assert error.startswith("check: status 1: cat: ") and error.endswith("; restored")
+    assert fleet.read("app") == ["good"]
+
+
+@pytest.mark.slow
+@pytest.mark.hosts
+def test_a_machine_that_was_off_gets_the_release(net):
+    fleet = Fleet(net, "a", "b", "c")
+    fleet.power_off(fleet.hosts[2])
+    fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied applied absent")
+    assert fleet.read("app") == ["1", "1", None]
+    fleet.power_on(fleet.hosts[2])
+    fleet.wait_status("0 applied applied applied")
+    assert fleet.read("app") == ["1"] * 3
