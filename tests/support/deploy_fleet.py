@@ -36,8 +36,8 @@ class DeployHost(JournalHost):
         if shared:
             self.files = self.directory / "files"
             self.files.mkdir(0o755)
-            self.enter = ["unshare", "-m", "sh", "-c", 'mount --bind files "$0" && exec "$@"',
-                          str(fleet.root)]
+            self.enter = ["unshare", "-m", "sh", "-ec", 'mount --bind "$0" "$1"; shift; exec "$@"',
+                          str(self.files), str(fleet.root)]
         self.directory.chmod(0o755)
         (self.directory / "config.ini").chmod(0o644)
         done = self.deploy("setup", f"{fleet.key}.pub")
@@ -45,14 +45,14 @@ class DeployHost(JournalHost):
         return self
 
     def argv(self, *words):
-        return [*self.prefix, DEPLOY, "-c", "config.ini", *map(str, words)]
+        return ["env", "-C", self.name, DEPLOY, "-c", "config.ini", *map(str, words)]
 
     def deploy(self, *words, **how):
         return self.net.run(*self.argv(*words), **how)
 
     def start_agent(self, *options, wait=True, **how):
-        self.agent = self.start([*self.enter, DEPLOY, "agent", "-c", "config.ini",
-                                 "--state", "agent", *options], "agent", **how)
+        argv = [*self.enter, *self.argv("agent", "--state", "agent", *options)]
+        self.agent = self.net.start(argv, "agent", **how)
         if wait:
             wait_until(lambda: "is ready" in self.agent.err(), 30, "the agent starts")
             self.wait_agent(self)
