@@ -144,7 +144,7 @@ $(BUILD)/map/page_files.o: src/map/page $(PAGE) Makefile $(BUILD)/flags
 
 # A unit test is one file, linked with what it needs of all but the mains.
 LIB := $(filter-out $(BUILD)/seed/main.o $(BUILD)/peer/main.o,$(SEED_ROOM) $(PEER_ROOM)) $(MEMBER) $(MAP) $(IO) $(PURE)
-$(BUILD)/unit/all.a: $(LIB) $(LIBRARY)
+$(BUILD)/unit/all.a: $(LIB) $(LIBRARY) $(call objects,deploy/pure)
 	@mkdir -p $(@D)
 	@rm -f $@
 	@$(AR) rcs $@ $^
@@ -186,7 +186,8 @@ $(BUILD)/sim: $(SIM) $(PURE)
 # puts in the place of the operating system it defines itself. replay_NAME runs
 # inputs that are there, fuzz_NAME (clang; see scripts/fuzz.sh) finds new ones.
 # CJSON= is a directory with cJSON.c, to be instrumented, too.
-FUZZ_TARGETS := frame node seed config load console local marker base64
+FUZZ_TARGETS := frame node seed config load console local marker base64 deploy
+fuzz_deploy  := $(BASE) $(CONFIG) $(call objects,deploy/pure) $(call objects,deploy/disk)
 fuzz_base64  := $(BASE)
 fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/transport/inbox.o $(BUILD)/member/detail.o
 fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/registry.o registry/changes.o tables/index.o tables/machine_list.o tables/slab.o) \

@@ -3,7 +3,8 @@
  * A target is one file, tests/fuzz/fuzz_NAME.c. It checks with cmocka's
  * asserts; outside of a test of cmocka's a failed one ends the process, and
  * that is a finding. No target touches a clock, a file, a socket or chance:
- * the same input always does the same. Only fuzz_marker.c writes a file.
+ * the same input always does the same. Only fuzz_marker.c and fuzz_deploy.c
+ * write files.
  */
 #ifndef FUZZ_H
 #define FUZZ_H

@@ -1,0 +1,315 @@
+#include "deploy/pure/decide.h"
+#include "deploy/pure/verdict.h"
+
+#include "test.h"
+
+#define MINUTE_US UINT64_C(60000000)
+
+static struct record r;
+
+/* Makes `r` an update of /a with the same target and files. */
+static int same_again(void **state)
+{
+	(void)state;
+	r = (struct record){ .name = "app",
+			     .installed = { .path = "/a",
+					    .files = { "f", 1 } } };
+	r.installed.release = (struct release){ .serial = 50 * MINUTE_US,
+						.content.size = 1,
+						.target.path = "/link/a" };
+	r.attempt = r.installed;
+	return 0;
+}
+
+TEST_WITH(admission, same_again, NULL)
+{
+	/* Times are in minutes. It is now 100; 50 is installed, and 70 has
+	 * failed. */
+	static const struct {
+		unsigned serial, signers;
+		bool verified, damaged;
+		const char *tags;
+		enum outcome outcome;
+		const char *error;
+	} rows[] = {
+		{ 51, 0, true, false, "a=1", OUTCOME_ACCEPTED, "" },
+		{ 50, 0, true, false, "", OUTCOME_OUTDATED, "" },
+		{ 49, 0, false, false, "", OUTCOME_OUTDATED, "" },
+		{ 51, 0, false, false, "", OUTCOME_REFUSED, "" },
+		{ 51, 0, true, false, "a=2", OUTCOME_REFUSED, "tags:" },
+		{ 110, 0, true, false, "", OUTCOME_ACCEPTED, "" },
+		{ 111, 0, true, false, "", OUTCOME_REFUSED, "clock:" },
+		{ 999, 110, true, false, "", OUTCOME_REFUSED, "clock:" },
+		{ 999, 111, true, false, "", OUTCOME_ACCEPTED, "" },
+		{ 70, 0, true, false, "", OUTCOME_FINAL, "" },
+		{ 70, 0, false, false, "", OUTCOME_REFUSED, "" },
+		{ 51, 0, true, true, "", OUTCOME_FINAL, "" },
+	};
+
+	r.attempt.release.serial = 70 * MINUTE_US;
+	record_set_final(&r);
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct release release = { .serial =
+						   rows[i].serial * MINUTE_US };
+		struct evidence e = { rows[i].verified, .machine.tags = "a=1",
+				      .now_ms = 6000000,
+				      .signers_ms = rows[i].signers *
+						    INT64_C(60000) };
+
+		FORMAT(release.target.tags, "%s", rows[i].tags);
+		r.damaged = rows[i].damaged;
+		assert_int_equal(decide_admission(&release, &r, &e),
+				 rows[i].outcome);
+		assert_memory_equal(error_text(), rows[i].error,
+				    strlen(rows[i].error));
+	}
+}
+
+TEST_WITH(the_latest_final_failures_are_remembered, same_again, NULL)
+{
+	for (uint64_t i = 1; i <= 100; i++) {
+		r.attempt.release.serial = UINT64_MAX - i;
+		record_set_final(&r);
+		record_set_final(&r);
+	}
+	assert_true(record_is_final(&r, UINT64_MAX - 100) &&
+		    record_is_final(&r, UINT64_MAX - 80));
+	assert_false(record_is_final(&r, UINT64_MAX - 1));
+}
+
+TEST_WITH(replacement, same_again, NULL)
+{
+	static const struct {
+		char old, new;
+		bool discards, managed, adopt, ok;
+	} rows[] = {
+		{ 0, 'f', .ok = true },
+		{ 'f', 'f', .ok = true },
+		{ 'l', 'd', .ok = true },
+		{ 'd', 'd', .ok = true },
+		{ 'd', 'd', true, false, false, false },
+		{ 'd', 'd', true, true, false, true },
+		{ 'd', 'd', true, false, true, true },
+		{ 'd', 'f', false, true, true, false },
+		{ 'f', 'd', false, true, true, false },
+		{ '?', 'f', .ok = false },
+		{ 0, 0, .ok = false },
+		{ 0, 'l', .ok = false },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		FORMAT(r.installed.path, rows[i].managed ? "/a" : "/b");
+		r.attempt.release.target.adopt = rows[i].adopt;
+		assert_int_equal(decide_replacement(&r, rows[i].old,
+						    rows[i].new,
+						    rows[i].discards),
+				 rows[i].ok);
+	}
+}
+
+TEST_WITH(overlap, same_again, NULL)
+{
+	static const struct {
+		const char *path, *as_written;
+		bool removed, ok;
+	} rows[] = {
+		{ "/a", "/a", false, false },
+		{ "/a/b", "/a/b", false, false },
+		{ "/link", "/link", false, false },
+		{ "/ab", "/link/ab", false, true },
+		{ "/a", "/a", true, true },
+	};
+	static struct record other = { .next = &r };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		FORMAT(other.installed.path, "%s", rows[i].path);
+		FORMAT(other.installed.release.target.path, "%s",
+		       rows[i].as_written);
+		other.installed.release.content.size = !rows[i].removed;
+		assert_int_equal(decide_overlap(&r, &other), rows[i].ok);
+	}
+}
+
+TEST(any_difference_or_a_failed_restoration_forces_a_reload)
+{
+	char *const differences[] = { (char *)&r.unsound, r.attempt.path,
+				      r.attempt.files.sha256,
+				      r.attempt.release.target_sha256 };
+
+	for (size_t i = 0; i < COUNT_OF(differences); i++) {
+		same_again(NULL);
+		assert_true(decide_unchanged(&r));
+		*differences[i] = 1;
+		assert_false(decide_unchanged(&r));
+	}
+}
+
+TEST_WITH(restoring_prefers_the_previous_commands, same_again, NULL)
+{
+	struct target *previous = &r.installed.release.target;
+
+	r.phase = PHASE_RELOAD;
+	assert_ptr_equal(decide_restoring(&r, STEP_RELOAD),
+			 &r.attempt.release.target);
+	FORMAT(previous->steps[STEP_RELOAD], "true");
+	assert_ptr_equal(decide_restoring(&r, STEP_RELOAD), previous);
+	assert_ptr_equal(decide_restoring(&r, STEP_HEALTH), previous);
+	r.installed.release.content.size = 0;
+	assert_null(decide_restoring(&r, STEP_HEALTH));
+}
+
+TEST(retries_back_off_and_do_not_rewrite_the_result)
+{
+	struct result result = { 0 };
+	struct backoff b = { 0 };
+
+	for (enum outcome o = OUTCOME_REFUSED; o <= OUTCOME_INSTALLED; o++) {
+		assert_int_equal(decide_retry(o, true), "yyynnn"[o] == 'y');
+		assert_int_equal(decide_retry(o, false), "yynnnn"[o] == 'y');
+	}
+	for (int i = 0; i < 70; i++) {
+		backoff_extend(&b, 5, PAUSE_MAX_MS);
+		assert_int_equal(b.due_ms - 5, i < 12 ? 1000 << i : 3600000);
+	}
+	result_fail(&result, 1, "check: a");
+	result_fail(&result, 1, "check: b");
+	assert_string_equal(result.error, "check: a");
+	result_fail(&result, 2, "check: b");
+	assert_string_equal(result.error, "check: b");
+	result_fail(&result, 2, "path: c");
+	assert_string_equal(result.error, "path: c");
+}
+
+/* Letters: a is absent, d a duplicate, g has an agent, and o was offered the
+ * release. */
+static struct machine machine(const char *letters)
+{
+	return (struct machine){ .absent = strchr(letters, 'a'),
+				 .duplicate = strchr(letters, 'd'),
+				 .has_agent = strchr(letters, 'g'),
+				 .offered = strchr(letters, 'o') };
+}
+
+TEST(results_of_a_push)
+{
+	/* The serial is 5. `awaited`: 1 only with --all, 2 always. */
+	static const struct {
+		const char *machine;
+		unsigned serial, failed, awaited;
+		const char *result;
+	} rows[] = {
+		{ "god", 5, 0, 0, "duplicate" },
+		{ "o", 4, 0, 0, "no-agent" },
+		{ "o", 5, 0, 0, "applied" },
+		{ "go", 4, 5, 0, "failed" },
+		{ "ao", 4, 5, 0, "failed" },
+		{ "go", 6, 0, 0, "superseded" },
+		{ "ao", 6, 0, 0, "superseded" },
+		{ "go", 5, 0, 0, "applied" },
+		{ "ao", 4, 0, 1, "absent" },
+		{ "a", 4, 0, 0, "absent" },
+		{ "go", 3, 4, 2, "no-answer" },
+		{ "g", 4, 0, 0, "skipped" },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct machine m = machine(rows[i].machine);
+		struct result result = { rows[i].serial,
+					 .failed_serial = rows[i].failed };
+		enum verdict v = verdict_of_push(&m, &result, 5);
+
+		assert_string_equal(verdict_name(v), rows[i].result);
+		assert_int_equal(verdict_is_awaited(&m, v, true),
+				 rows[i].awaited >= 1);
+		assert_int_equal(verdict_is_awaited(&m, v, false),
+				 rows[i].awaited == 2);
+	}
+}
+
+TEST(results_of_status)
+{
+	/* `passes`: 1 only without --all, 2 always. */
+	static const struct release stable = { .serial = 5, .version = "s" };
+	static const struct {
+		const char *machine;
+		struct result report;
+		const struct release *stable;
+		const char *result;
+		unsigned passes;
+	} rows[] = {
+		{ "gd", { 5, .version = "s" }, &stable, "duplicate", 0 },
+		{ "", { 5, .version = "s" }, &stable, "no-agent", 0 },
+		{ "g",
+		  { 5, .version = "s", .error = "e" },
+		  &stable,
+		  "failed",
+		  0 },
+		{ "g",
+		  { 5, .version = "s", .edited = true },
+		  &stable,
+		  "edited",
+		  0 },
+		{ "g", { 5, .version = "s" }, NULL, "unselected", 2 },
+		{ "g", { 0 }, &stable, "behind", 0 },
+		{ "a", { 4, .version = "x" }, &stable, "behind", 1 },
+		{ "g", { 6, .version = "x" }, &stable, "ahead", 0 },
+		{ "g", { 6, .version = "s" }, &stable, "applied", 2 },
+		{ "a", { 5, .version = "s" }, &stable, "applied", 1 },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct machine m = machine(rows[i].machine);
+		enum verdict v =
+			verdict_of_status(&m, &rows[i].report, rows[i].stable);
+
+		assert_string_equal(verdict_name(v), rows[i].result);
+		assert_int_equal(verdict_passes_status(&m, v, false),
+				 rows[i].passes >= 1);
+		assert_int_equal(verdict_passes_status(&m, v, true),
+				 rows[i].passes == 2);
+	}
+}
+
+TEST(the_exit_status_and_the_cleanup_of_a_push)
+{
+	for (enum verdict v = 0; v < VERDICTS; v++) {
+		bool rejects = v == VERDICT_FAILED || v == VERDICT_SUPERSEDED;
+		struct tally t = { .total = 1 };
+
+		t.of[v] = 1;
+		assert_int_equal(tally_passes_push(&t, false),
+				 v == VERDICT_APPLIED);
+		assert_int_equal(tally_cleanup(&t, true, false),
+				 rejects ? CLEANUP_OWN : CLEANUP_NOTHING);
+		t.of[VERDICT_APPLIED]++;
+		t.total++;
+		assert_int_equal(tally_passes_push(&t, true),
+				 v == VERDICT_APPLIED);
+		assert_int_equal(tally_passes_push(&t, false),
+				 v == VERDICT_APPLIED || v == VERDICT_ABSENT);
+		assert_int_equal(tally_cleanup(&t, true, true), CLEANUP_OLDER);
+		assert_int_equal(tally_cleanup(&t, false, true), CLEANUP_OWN);
+	}
+}
+
+TEST(waves_take_the_live_machines_with_agents_in_order)
+{
+	struct machine m[] = { machine("ag"), machine(""),  machine("gd"),
+			       machine("g"),  machine("g"), machine("g") };
+	struct buf line = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(m); i++)
+		FORMAT(m[i].about.name, "m%zu", i);
+	assert_false(wave_can_begin(m, 3, false));
+	assert_true(wave_can_begin(m, 3, true));
+	assert_int_equal(wave_next(m, 6, 2, true, &line), 2);
+	assert_string_equal(buf_text(&line), "trial m3 m4");
+	assert_int_equal(wave_next(m, 6, 2, false, &line), 1);
+	assert_int_equal(wave_next(m, 6, 2, false, &line), 0);
+	assert_false(m[0].offered);
+	buf_reset(&line);
+	wave_last(m, 2, false, &line);
+	assert_string_equal(buf_text(&line), "trial m0 m1");
+	assert_true(m[0].offered);
+	buf_free(&line);
+}

@@ -1,0 +1,217 @@
+#include "deploy/pure/record.h"
+
+#include "test.h"
+
+#define ZEROS "0000000000000000000000000000000000000000000000000000000000000000"
+#define HEAD "seedpeer-release 1\nname = app\nserial = "
+#define REMOVAL HEAD "7\ncontent = none\n\npath = /a\n"
+
+static struct target target;
+static struct release release;
+
+static void assert_error(bool ok, const char *part)
+{
+	assert_false(ok);
+	if (strstr(error_text(), part) == NULL)
+		fail_msg("'%s' lacks '%s'", error_text(), part);
+}
+
+TEST(targets_are_read_as_people_save_them)
+{
+	static const char *const texts[] = {
+		"path=/a b\ntags=x=1,y=2\ncheck=grep 'a#b' \"c\" ; "
+		"d\nmode=440\ntimeout=120",
+		"\xef\xbb\xbfpath = /a b/\r\n\r\ntags = x=1, y=2\r\ncheck = "
+		"grep 'a#b' \"c\" ; d\r\nmode = 0440\r\ntimeout = 2m\r\n",
+		"  # c\r\tpath\xc2\xa0= \"/a b\"\r  tags = x=1,y=2 # web\r "
+		"check = grep 'a#b' \"c\" ; d \r mode = '440'\r timeout = "
+		"120s\r",
+	};
+
+	for (size_t i = 0; i < COUNT_OF(texts); i++) {
+		assert_true(target_parse(&target, texts[i], strlen(texts[i])));
+		assert_string_equal(target.path, "/a b");
+		assert_string_equal(target.tags, "x=1,y=2");
+		assert_string_equal(target.steps[STEP_CHECK],
+				    "grep 'a#b' \"c\" ; d");
+		assert_int_equal(target.mode, 0440);
+		assert_int_equal(target.timeout_ms, 120000);
+		assert_false(target.adopt);
+	}
+}
+
+TEST(a_bad_target_names_the_line_and_the_reason)
+{
+	static const char *const rows[][2] = {
+		{ "", "'path' is missing" },
+		{ "\r\n\r\ntag = a=b", "line 3: unknown key 'tag'" },
+		{ "path = /a\npath = /b", "repeated key" },
+		{ "path: /a", "expected KEY = VALUE" },
+		{ "path = a", "absolute" },
+		{ "path = /", "absolute" },
+		{ "path = /a/../b", "absolute" },
+		{ "path = /a//b", "absolute" },
+		{ "tags =", "value is missing" },
+		{ "tags = web", "a key and a value" },
+		{ "tags = a=1 b=2", "blanks" },
+		{ "mode = 999", "octal" },
+		{ "mode = 64", "octal" },
+		{ "timeout = 0", "seconds" },
+		{ "timeout = 86401", "seconds" },
+		{ "adopt = 1", "yes or no" },
+		{ "path = /\xe4", "UTF-8" },
+		{ "\033c = 1", "'\\x1bc'" },
+	};
+	static char large[TARGET_MAX + 1];
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		assert_error(
+			target_parse(&target, rows[i][0], strlen(rows[i][0])),
+			rows[i][1]);
+	assert_error(target_parse(&target, "path=/a\0b", 9), "UTF-8");
+	memset(large, '#', sizeof large);
+	assert_error(target_parse(&target, large, sizeof large), "larger");
+	assert_error(target_parse(&target, large, TARGET_LINE_MAX), "longer");
+}
+
+TEST(tags_match_only_as_a_whole)
+{
+	assert_true(tags_match("", ""));
+	assert_true(tags_match("b=2,a=1", "a=1,c=3,b=2"));
+	assert_false(tags_match("a=1,b=2", "a=1"));
+	assert_false(tags_match("a=1", "a=12,ba=1"));
+	assert_false(tags_match("a=1", ""));
+}
+
+TEST(the_version_covers_target_and_content_but_not_the_serial)
+{
+	static struct release first = { .name = "app",
+					.serial = 1,
+					.content = { ZEROS, 5 } };
+
+	assert_true(release_compose(&first, "path = /a"));
+	assert_string_equal(first.text,
+			    HEAD "1\ncontent = " ZEROS " 5\n\npath = /a");
+	assert_string_equal(first.target_sha256,
+			    "eeec5e5344ce569690789bf7f53aa47891ea8c7a80f1d59dfb"
+			    "175020f9194f6b");
+	release = first;
+	release.serial = UINT64_MAX;
+	assert_true(release_compose(&release, "path = /a"));
+	assert_string_equal(release.version, first.version);
+	assert_true(release_compose(&release, "path = /b"));
+	assert_string_not_equal(release.version, first.version);
+	release.content.sha256[0] = '1';
+	assert_true(release_compose(&release, "path = /a"));
+	assert_string_not_equal(release.version, first.version);
+	assert_error(release_compose(&release, "path = /a\n#" SIGNATURE_BEGIN),
+		     "signature");
+}
+
+TEST(text_after_the_signed_part_has_no_effect)
+{
+	FORMAT(release.text,
+	       REMOVAL SIGNATURE_BEGIN SIGNATURE_END "check = x\n");
+	assert_true(release_parse(&release));
+	assert_int_equal(release.signed_bytes, strlen(REMOVAL));
+	assert_string_equal(release.target.steps[STEP_CHECK], "");
+}
+
+TEST(an_offer_must_be_well_formed_and_match_its_key)
+{
+	static const char *const bad[][2] = {
+		{ "app.8", "stable\n" REMOVAL },
+		{ "api.7", "stable\n" REMOVAL },
+		{ "app.7", "stable x\n" REMOVAL },
+		{ "app.7", REMOVAL },
+		{ "app.7", "trial a" },
+		{ "app.0", "stable\n" HEAD "0\ncontent = none\n\npath=/a" },
+		{ "app.7", "stable\n" HEAD "07\ncontent = none\n\npath=/a" },
+		{ "app.7",
+		  "stable\n" HEAD "7\ncontent = " ZEROS " 0\n\npath=/a" },
+		{ "app.7", "stable\n" HEAD "7\ncontent = " ZEROS
+			   " 8589934593\n\npath=/a" },
+	};
+	const char *trial;
+
+	assert_true(release_parse_offer(&release, "app.7", "stable\n" REMOVAL,
+					&trial));
+	assert_null(trial);
+	assert_true(release_parse_offer(&release, "app.7",
+					"trial ab c\n" REMOVAL, &trial));
+	assert_true(text_lists(trial, ' ', "c", 1));
+	assert_false(text_lists(trial, ' ', "a", 1) ||
+		     text_lists(trial, ' ', "app", 3));
+	for (size_t i = 0; i < COUNT_OF(bad); i++)
+		assert_false(release_parse_offer(&release, bad[i][0], bad[i][1],
+						 &trial));
+}
+
+TEST(an_entry_needs_an_earlier_folder_as_its_parent)
+{
+	static const struct {
+		char type;
+		const char *before, *header;
+		bool ok;
+	} rows[] = {
+		{ 0, "", "f 644 3 .", true },
+		{ 0, "", "l 755 3 .", false },
+		{ 0, "", "d 755 0 a", false },
+		{ 'd', ".", "f 644 0 -a", true },
+		{ 'f', ".", "f 644 0 a", false },
+		{ 'd', ".", "d 755 0 .", false },
+		{ 'd', ".", "d 755 0 ..", false },
+		{ 'd', ".", "f 644 0 /a", false },
+		{ 'd', ".", "f 644 0 a/b", false },
+		{ 'd', "a", "f 644 0 a/b", true },
+		{ 'l', "a", "f 644 0 a/b", false },
+		{ 'd', "a", "f 644 0 a/b/c", false },
+		{ 'd', "a", "d 755 0 a/..", false },
+		{ 'l', "a", "d 755 0 a", false },
+		{ 'f', "a/z", "f 644 0 a-b", true },
+		{ 'f', "a-b", "f 644 0 a/z", false },
+		{ 'f', "a/z", "l 755 1 a", false },
+		{ 'f', "b", "f 644 0 a", false },
+		{ 'd', ".", "d 755 1 a", false },
+		{ 'd', ".", "p 644 0 a", false },
+		{ 'd', ".", "l 755 1024 a", false },
+		{ 'd', ".", "f 644 -1 a", false },
+		{ 'd', ".", "f 7777 0 a", true },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct entry e = { .type = rows[i].type };
+
+		FORMAT(e.path, "%s", rows[i].before);
+		if (entry_next(&e, rows[i].header) != rows[i].ok)
+			fail_msg("%s after %s", rows[i].header, rows[i].before);
+		assert_int_equal(e.mode & ~0755u, 0);
+	}
+}
+
+TEST(links_stay_inside_the_content)
+{
+	static const char *const good[] = { "x", ".", "../x/", "./../../x",
+					    "..." };
+	static const char *const bad[] = { "", "/x", "../../..", "x/..",
+					   "..//../../x" };
+
+	for (size_t i = 0; i < COUNT_OF(good); i++) {
+		assert_true(entry_check_link("a/b/link", good[i]));
+		assert_false(entry_check_link("a/b/link", bad[i]));
+	}
+}
+
+TEST(a_result_keeps_all_64_bits)
+{
+	struct result r = { UINT64_MAX, .error = "\"\\\n" }, back;
+	char *json = result_encode(&r);
+
+	assert_true(result_decode(&back, json));
+	assert_true(back.serial == UINT64_MAX);
+	assert_string_equal(back.error, r.error);
+	*strstr(json, "error") = 'x';
+	assert_false(result_decode(&back, json));
+	assert_int_equal(back.serial, 0);
+	free(json);
+}
