@@ -29,6 +29,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+import deployment
 import distribution
 import durable
 import extras
@@ -47,7 +48,8 @@ from phases import client
 
 EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
           "lockstep": lockstep.lockstep, "values": values.values, "wear": wear.wear,
-          "files": distribution.files, **library.ROWS, **wire_bytes.ROWS}
+          "files": distribution.files, "deploy": deployment.deploy,
+          **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}
 
 

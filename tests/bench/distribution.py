@@ -73,7 +73,7 @@ class Rsync(Cluster):
             "BatchMode yes\nIdentitiesOnly yes\nIdentityFile key\nUserKnownHostsFile known\n")
         (self.directory / "server").write_text(
             f'HostKey "{key}"\nAuthorizedKeysFile "{key}.pub"\nAuthenticationMethods publickey\n'
-            "StrictModes no\nPidFile none\n")
+            "StrictModes no\nPidFile none\nSubsystem sftp internal-sftp\n")
         private_run = 'mount -t tmpfs none /run && mkdir /run/sshd && exec "$0" -De -f server'
         for i in self.receivers:
             self.spawn([*self.hosts.prefix(i), "unshare", "-m", "sh", "-c", private_run,

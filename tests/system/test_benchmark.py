@@ -111,6 +111,16 @@ def test_the_files_rows_count_at_least_one_copy(tmp_path):
     assert all(one["copies"] > 1 for one, in raw["files"].values())
 
 
+@pytest.mark.slow
+@pytest.mark.hosts
+def test_the_deploy_rows_are_measured(tmp_path):
+    if obstacle := bench.distribution.namespaces.why_not():
+        pytest.skip(obstacle)
+    table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "deploy",
+                                          "--out", str(tmp_path)]))
+    assert raw["failures"] == [] and table[0].value > 0
+
+
 def test_the_traffic_rows_say_what_they_need(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", "")
     table, raw = bench.run(bench.options(["--only", "traffic", "--out", str(tmp_path)]))
