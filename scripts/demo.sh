@@ -2,8 +2,8 @@
 # Runs a local network: installs missing dependencies, builds, starts the
 # seeds of config.ini and some peers, shows that a message and a value survive
 # a crash of all peers, distributes a file, rolls out a version that fails on one
-# peer until it is repaired, and opens the prompt of one more peer. That peer also
-# serves a page that shows the network; its URL is printed.
+# peer until it is repaired, deploys a signed file, and opens the prompt of one more
+# peer. That peer also serves a page that shows the network; its URL is printed.
 #
 # usage: scripts/demo.sh [--peers N] [--seconds S]
 #   --peers N     this many peers in the background (default 5)
@@ -12,7 +12,7 @@
 #
 # Without a terminal it plays the tour too, in at most 30 s once built: shows
 # `1` and `2`, sends a message, reads the value, kills a peer, checks that the
-# seeds remove it, and ends with the rollout. Everything it started is stopped
+# seeds remove it, and ends with the deployment. Everything it started is stopped
 # when it ends, or at Ctrl-C.
 # exit status: 0 success, 1 a step failed, 2 usage error.
 set -euo pipefail
@@ -238,6 +238,56 @@ show_rollout() {
 		"$(seconds_since "$begin") s"
 }
 
+# --- a deployment
+
+deploy() { bin/deploy -c "$directory/web/config.ini" "$@" </dev/null 2>&1; }
+has_agent() { client get seedpeer.deploy.agent.web &>/dev/null; }
+
+# Starts the machine "web" with an agent, which runs as this user.
+start_web() {
+	local web=$directory/web
+	mkdir -m 700 "$web"
+	ssh-keygen -q -t ed25519 -N '' -C you -f "$web/key" || return 1
+	bin/peer "${DAEMON_OPTIONS[@]}" --set peer.name=web --set peer.tags=role=web \
+		--set "peer.state_dir=$web/state" --set "control.directory=$web/run" \
+		--print-config >"$web/config.ini" && chmod 600 "$web/config.ini" &&
+		start 'peer web' "$web/peer.err" bin/peer -c "$web/config.ini" --log-dir "$logs" &&
+		bin/deploy setup -c "$web/config.ini" "$web/key.pub" >/dev/null || return 1
+	setsid bin/deploy agent -c "$web/config.ini" --state "$web/agent" \
+		</dev/null &>"$web/agent.log" &
+	disown $!
+	remember $! 'agent web' "$web/agent.log" && wait_for 10 has_agent
+}
+
+# push_script TEXT STATUS OUTPUT: deploys the text, and expects that exit status,
+# and that output of the installed script.
+push_script() {
+	local web=$directory/web status=0 output
+	echo "$1" >"$web/new.sh"
+	echo "\$ echo '$1' >new.sh; bin/deploy push hello.target new.sh --sign key"
+	deploy push "$web/hello.target" "$web/new.sh" --sign "$web/key" --wait 10 || status=$?
+	output=$(sh "$web/hello.sh")
+	printf '%s\n' '$ sh hello.sh' "$output"
+	[ $status = "$2" ] && [ "$output" = "$3" ]
+}
+
+show_deployment() {
+	local begin outcome=yes web=$directory/web
+	caption 'A signed deployment fails its trial on a new machine; the next succeeds'
+	start_web || outcome=NO
+	echo 'echo version 1' >"$web/hello.sh"
+	echo '    $ cat hello.target'
+	printf '%s\n' 'tags = role=web' "path = $web/hello.sh" \
+		"check = sh <$(printf %q "$web")/hello.sh" |
+		tee "$web/hello.target" | indent
+	begin=$(now_ms)
+	push_script 'ecno version 2' 1 'version 1' | indent || outcome=NO
+	result $outcome 'a bad deployment was rolled back' "$(seconds_since "$begin") s"
+	begin=$(now_ms) outcome=yes
+	push_script 'echo version 2' 0 'version 2' | indent || outcome=NO
+	result $outcome 'a good deployment was installed' "$(seconds_since "$begin") s"
+}
+
 # --- with a terminal: one peer at its prompt
 
 has_ended() { ! proc_start "$1" >/dev/null; }
@@ -439,6 +489,7 @@ start_network
 show_restart
 show_file
 [ -n "$tour" ] || show_rollout
+[ -n "$tour" ] || show_deployment
 list_processes
 [ -n "$tour" ] || prompt
 begin=$(now_ms)
@@ -449,6 +500,7 @@ tour_message
 tour_value
 tour_death
 tour_rollout
+show_deployment
 [ -z "$seconds" ] ||
 	while [ $(($(now_ms) - begin)) -lt $((10#$seconds * 1000)) ]; do
 		sleep 0.1

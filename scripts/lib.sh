@@ -243,7 +243,7 @@ none_runs() {
 FORCED=0
 stop_started() {
 	local role
-	for role in peer seed; do
+	for role in agent peer seed; do
 		signal_started TERM $role
 		if ! wait_for 3 none_runs $role; then
 			FORCED=$((FORCED + $(started_that_run $role | wc -l)))
