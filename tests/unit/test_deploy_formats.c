@@ -58,6 +58,7 @@ TEST(a_bad_target_names_the_line_and_the_reason)
 		{ "mode = 64", "octal" },
 		{ "timeout = 0", "seconds" },
 		{ "timeout = 86401", "seconds" },
+		{ "check = nginx\xc2\xa0-t", "no-break space" },
 		{ "adopt = 1", "yes or no" },
 		{ "path = /\xe4", "UTF-8" },
 		{ "\033c = 1", "'\\x1bc'" },

@@ -78,6 +78,8 @@ static bool set_value(struct target *t, unsigned key, char *value)
 		return t->adopt || strcmp(value, "no") == 0 ||
 		       FAIL("must be yes or no");
 	default:
+		if (strstr(value, "\xc2\xa0") != NULL)
+			return FAIL("has a no-break space; retype its blanks");
 		return FORMAT(t->steps[key], "%s", value);
 	}
 }
