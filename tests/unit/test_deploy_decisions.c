@@ -216,7 +216,8 @@ TEST(results_of_a_push)
 		struct machine m = machine(rows[i].machine);
 		struct result result = { rows[i].serial,
 					 .failed_serial = rows[i].failed };
-		enum verdict v = verdict_of_push(&m, &result, 5);
+		enum verdict v = verdict_of_push(
+			&m, &result, &(struct release){ .serial = 5 });
 
 		assert_string_equal(verdict_name(v), rows[i].result);
 		assert_int_equal(verdict_is_awaited(&m, v, true),

@@ -2,6 +2,7 @@
 
 #include "deploy/channel.h"
 #include "deploy/client/network.h"
+#include "deploy/pure/offer.h"
 #include "io/os/clock.h"
 
 #include <poll.h>
@@ -11,27 +12,13 @@
 
 #define TICK_MS 1000
 #define INSPECTION_MS 3600000
-#define FETCH_SLICE_MS \
-	2000 /* then other targets go on, while the daemon fetches */
-#define FETCH_PAUSE_MAX_MS 60000
+#define FETCH_SLICE_MS 2000 /* then the daemon fetches in the background */
 
 /* The result that this machine publishes for a target. */
 struct report {
 	char name[TARGET_NAME_MAX + 1];
 	struct result result;
 	struct report *next;
-};
-
-/* What has become of an offered release. */
-struct offer {
-	struct key key;
-	struct hash id;
-	bool asked;
-	enum outcome outcome;
-	struct backoff retry;
-	uint64_t fetched;
-	int64_t slice_end_ms;
-	struct offer *next;
 };
 
 struct courier {
@@ -41,9 +28,11 @@ struct courier {
 	char patterns[1024];
 	struct listing values;
 	struct report *reports;
-	struct offer *offers;
+	struct offer *offers, *chosen;
+	struct key content; /* of the chosen offer */
 	struct backoff publication;
-	int64_t wake_ms, inspection_ms;
+	bool wrote; /* in the last publication, so another must follow */
+	int64_t wake_ms, inspection_ms, slice_end_ms;
 	char warning[ERROR_MAX];
 };
 
@@ -59,11 +48,6 @@ static void warn(struct courier *c)
 	if (strcmp(c->warning, error_text()) != 0)
 		SAY("%s", error_text());
 	FORMAT(c->warning, "%s", error_text());
-}
-
-static void wake_at(struct courier *c, int64_t time_ms)
-{
-	c->wake_ms = MIN(c->wake_ms, time_ms);
 }
 
 /* Returns the result for a target. A new one begins as `stored`, with the
@@ -92,13 +76,13 @@ static struct result *result_for(struct courier *c, const char *name,
 }
 
 /* Sends a request to the root process, and serves it until it is done. */
-static bool request(struct courier *c, uint8_t kind, const struct release *r,
+static bool request(struct courier *c, uint8_t kind, const char *release,
 		    struct reply *reply)
 {
 	struct request q = { .kind = kind };
 	int fd;
 
-	FORMAT(q.release, "%s", r != NULL ? r->text : "");
+	FORMAT(q.release, "%s", release);
 	if (send(c->channel, &q, sizeof q, MSG_NOSIGNAL) < 0)
 		return false;
 	while (channel_receive(c->channel, reply, &fd)) {
@@ -109,181 +93,126 @@ static bool request(struct courier *c, uint8_t kind, const struct release *r,
 				reply->result.edited;
 			continue;
 		}
-		if (!network_ok(seedpeer_get_fd(
-			    c->peer, key_of_release(KEY_CONTENT, r).text, fd,
-			    NULL, NULL)))
+		if (!network_ok(seedpeer_get_fd(c->peer, c->content.text, fd,
+						NULL, NULL)))
 			warn(c);
 		close(fd);
 	}
 	return false;
 }
 
-/* Makes a key hold the text, or deletes it for NULL. Writes without news back
- * off, because a machine of the same name would answer each with its own. */
-static bool publish_value(struct courier *c, const char *key, const char *text,
-			  bool *differs)
+/* Makes the key of a result, or for NULL that of the agent, hold the text. An
+ * empty text deletes it. */
+static bool correct(struct courier *c, const char *target, const char *text)
 {
-	const char *current = listing_find(&c->values, key);
+	struct key key = key_of_machine(target, c->self.about.name);
+	const char *current = listing_find(&c->values, key.text);
 
-	if (current == text ||
-	    (current != NULL && text != NULL && strcmp(current, text) == 0))
+	if (strcmp(current != NULL ? current : "", text) == 0)
 		return true;
-	*differs = true;
-	return clock_ms() < c->publication.due_ms ||
-	       network_ok(text != NULL ? seedpeer_put(c->peer, key, text,
-						      strlen(text))
-				       : seedpeer_delete(c->peer, key));
+	c->wrote = true;
+	if (*text == '\0')
+		return network_ok(seedpeer_delete(c->peer, key.text));
+	return network_ok(seedpeer_put(c->peer, key.text, text, strlen(text)));
 }
 
-/* Corrects the results, and only then vouches for them with the agent's key. */
+/* Corrects the results, and only then vouches for them with the agent's key.
+ * It backs off, because a machine of the same name would answer each write. */
 static void publish(struct courier *c)
 {
-	const char *machine = c->self.about.name;
-	bool ok = true, differs = false,
-	     due = clock_ms() >= c->publication.due_ms;
+	bool ok = true;
 
-	for (struct report *r = c->reports; r != NULL; r = r->next) {
-		char *text = r->result.serial > 0 || *r->result.error != '\0'
-				     ? result_encode(&r->result)
-				     : NULL;
+	c->wrote = false;
+	for (struct report *r = c->reports; ok && r != NULL; r = r->next) {
+		bool empty = r->result.serial == 0 && *r->result.error == '\0';
+		char *text = result_encode(&r->result);
 
-		ok = ok &&
-		     publish_value(c, key_of_machine(r->name, machine).text,
-				   text, &differs);
+		ok = correct(c, r->name, empty ? "" : text);
 		free(text);
 	}
-	if (!ok || !publish_value(c, key_of_machine(NULL, machine).text,
-				  c->self.since, &differs))
+	if (!ok || !correct(c, NULL, c->self.since))
 		warn(c);
-	if (differs && due)
+	if (c->wrote)
 		backoff_extend(&c->publication, clock_ms(), PAUSE_MAX_MS);
-	if (differs)
-		wake_at(c, c->publication.due_ms);
 }
 
-/* Forgets withdrawn releases, and makes refused and undelivered ones due. */
-static void reconsider(struct courier *c)
+/* Lists the releases for this machine anew, and keeps what became of them. */
+static void update_offers(struct courier *c)
 {
-	for (struct offer **at = &c->offers, *o; (o = *at) != NULL;) {
-		if (o->outcome != OUTCOME_FAILED)
-			o->retry = (struct backoff){ 0 };
-		if (listing_find(&c->values, o->key.text) != NULL) {
-			at = &o->next;
-		} else {
-			*at = o->next;
-			free(o);
-		}
+	const struct about *self = &c->self.about;
+	struct offer *old = c->offers, *o;
+	struct release r;
+	const char *trial;
+
+	c->offers = NULL;
+	for (size_t i = 0; i < c->values.count; i++) {
+		if (!listing_offer(&c->values.at[i], &r, &trial) ||
+		    !tags_match(r.target.tags, self->tags) ||
+		    (trial != NULL &&
+		     !text_lists(trial, ' ', self->name, strlen(self->name))))
+			continue;
+		o = allocated(malloc(sizeof *o));
+		*o = (struct offer){ r, .outcome = OUTCOME_ACCEPTED };
+		for (const struct offer *k = old; k != NULL; k = k->next)
+			if (strcmp(k->release.text, r.text) == 0)
+				*o = *k;
+		o->stable = trial == NULL;
+		o->next = c->offers;
+		c->offers = o;
 	}
-}
-
-static struct offer *offer_for(struct courier *c, const struct release *r)
-{
-	struct hash id = hash_of(r->text, strlen(r->text));
-	struct offer *o;
-
-	for (o = c->offers; o != NULL; o = o->next)
-		if (crypto_equal(&o->id, &id))
-			return o;
-	o = allocated(malloc(sizeof *o));
-	*o = (struct offer){ key_of_release(KEY_RELEASE, r), id,
-			     .next = c->offers };
-	return c->offers = o;
+	for (; (o = old) != NULL; free(o))
+		old = o->next;
 }
 
 /* Ends the wait for content after its slice, unless it is being verified. */
-static int watch_fetch(void *offer, int stage, uint64_t done, uint64_t total)
+static int watch_fetch(void *courier, int stage, uint64_t done, uint64_t total)
 {
-	struct offer *o = offer;
+	const struct courier *c = courier;
 
 	(void)stage;
-	if (done > o->fetched)
-		o->retry.pause_ms = 0;
-	o->fetched = MAX(o->fetched, done);
-	return clock_ms() > o->slice_end_ms && (total == 0 || done < total);
+	if (done > c->chosen->fetched)
+		c->chosen->retry.pause_ms = 0;
+	c->chosen->fetched = MAX(c->chosen->fetched, done);
+	return clock_ms() > c->slice_end_ms && (total == 0 || done < total);
 }
 
 /* Has the root process install an accepted release, if its content is here. */
-static bool deliver(struct courier *c, const struct release *r, struct offer *o,
+static bool deliver(struct courier *c, const struct release *r,
 		    struct reply *reply)
 {
-	o->slice_end_ms = clock_ms() + FETCH_SLICE_MS;
+	c->content = key_of_release(KEY_CONTENT, r);
+	c->slice_end_ms = clock_ms() + FETCH_SLICE_MS;
 	if (r->content.size == 0 ||
-	    network_ok(seedpeer_fetch(c->peer,
-				      key_of_release(KEY_CONTENT, r).text,
-				      watch_fetch, o)))
-		return request(c, REQUEST_INSTALL, r, reply);
-	if (errno == ENOSPC || errno == EPERM) {
+	    network_ok(
+		    seedpeer_fetch(c->peer, c->content.text, watch_fetch, c)))
+		return request(c, REQUEST_INSTALL, r->text, reply);
+	if (errno == ENOSPC || errno == ENOTSUP) {
 		reply->outcome = OUTCOME_FAILED;
 		FORMAT(reply->result.error, "content: %s", error_text());
 	}
 	return true;
 }
 
-static void try_release(struct courier *c, const struct release *r,
-			struct offer *o)
+static void try_offer(struct courier *c, struct offer *o)
 {
+	const struct release *r = &o->release;
 	struct result *result = result_for(c, r->name, &(struct result){ 0 });
 	struct reply reply;
 
-	if (!request(c, REQUEST_ADMIT, r, &reply) ||
-	    (reply.outcome == OUTCOME_ACCEPTED && !deliver(c, r, o, &reply)))
+	c->publication = (struct backoff){ 0 };
+	if (!request(c, REQUEST_ADMIT, r->text, &reply) ||
+	    (reply.outcome == OUTCOME_ACCEPTED && !deliver(c, r, &reply)))
 		return;
 	if (reply.outcome == OUTCOME_INSTALLED ||
 	    reply.outcome == OUTCOME_FINAL)
 		*result = reply.result;
 	if (reply.outcome == OUTCOME_FAILED)
 		result_fail(result, r->serial, reply.result.error);
-	if (reply.outcome == OUTCOME_REFUSED &&
-	    (!o->asked || o->outcome != OUTCOME_REFUSED)) {
+	if (reply.outcome == OUTCOME_REFUSED && o->outcome != OUTCOME_REFUSED) {
 		result_fail(result, r->serial, reply.result.error);
 		SAY("%s: %s", r->name, reply.result.error);
 	}
-	o->asked = true;
-	o->outcome = reply.outcome;
-	backoff_extend(&o->retry, clock_ms(),
-		       o->outcome == OUTCOME_ACCEPTED ? FETCH_PAUSE_MAX_MS
-						      : PAUSE_MAX_MS);
-	c->publication = (struct backoff){ 0 };
-}
-
-/* Chooses the offer that has been due for longest, among each target's newest
- * release that is not refused. The signers go first, because they may revoke a
- * key; the rest waits for their download, until that has stalled. */
-static struct offer *choose(struct courier *c, struct release *chosen)
-{
-	const struct about *self = &c->self.about;
-	char decided[TARGET_NAME_MAX + 1] = "";
-	struct offer *best = NULL, *o;
-	struct release r;
-	const char *trial;
-
-	for (size_t i = c->values.count; i-- > 0;) {
-		bool urgent;
-
-		if (!listing_offer(&c->values.at[i], &r, &trial) ||
-		    strcmp(r.name, decided) == 0 ||
-		    !tags_match(r.target.tags, self->tags) ||
-		    (trial != NULL &&
-		     !text_lists(trial, ' ', self->name, strlen(self->name))))
-			continue;
-		o = offer_for(c, &r);
-		if (!o->asked || o->outcome != OUTCOME_REFUSED)
-			FORMAT(decided, "%s", r.name);
-		if (o->asked && !decide_retry(o->outcome, trial == NULL))
-			continue;
-		urgent = strcmp(r.name, SIGNERS) == 0 &&
-			 (o->retry.due_ms <= clock_ms() ||
-			  (o->outcome == OUTCOME_ACCEPTED &&
-			   o->retry.pause_ms < FETCH_PAUSE_MAX_MS));
-		if (urgent || best == NULL ||
-		    o->retry.due_ms < best->retry.due_ms) {
-			best = o;
-			*chosen = r;
-		}
-		if (urgent)
-			break;
-	}
-	return best;
+	offer_note(o, reply.outcome, c->offers, clock_ms());
 }
 
 /* Has the disk inspected when that is due, and covers each published result. */
@@ -293,11 +222,11 @@ static bool inspect(struct courier *c)
 	struct reply reply;
 
 	if (clock_ms() >= c->inspection_ms) {
-		if (!request(c, REQUEST_INSPECT, NULL, &reply))
+		if (!request(c, REQUEST_INSPECT, "", &reply))
 			return false;
 		c->inspection_ms = clock_ms() + INSPECTION_MS;
 		c->publication = (struct backoff){ 0 };
-		reconsider(c);
+		offer_reconsider(c->offers);
 	}
 	for (size_t i = 0; i < c->values.count; i++) {
 		const char *key = c->values.at[i].key;
@@ -311,21 +240,22 @@ static bool inspect(struct courier *c)
 /* Publishes what is known, and then tries at most one release. */
 static bool work(struct courier *c)
 {
-	struct release r;
-	struct offer *o;
+	bool due;
 
 	if (!network_list(c->peer, c->patterns, &c->values) || !inspect(c))
 		return false;
-	c->wake_ms = c->inspection_ms;
-	publish(c);
-	o = is_stopping(c, 0) ? NULL : choose(c, &r);
-	if (o == NULL)
-		return true;
-	wake_at(c, o->retry.due_ms);
-	if (clock_ms() >= o->retry.due_ms)
-		try_release(c, &r, o);
-	if (o->outcome == OUTCOME_INSTALLED && strcmp(r.name, SIGNERS) == 0)
-		reconsider(c);
+	update_offers(c);
+	c->chosen = offer_choose(c->offers, clock_ms());
+	c->wake_ms = c->chosen != NULL ? c->chosen->retry.due_ms : INT64_MAX;
+	due = c->chosen != NULL && clock_ms() >= c->wake_ms;
+	/* A wrong result must not last through a whole installation. */
+	if (due || clock_ms() >= c->publication.due_ms)
+		publish(c);
+	c->wake_ms = MIN(c->wake_ms, c->inspection_ms);
+	if (c->wrote)
+		c->wake_ms = MIN(c->wake_ms, c->publication.due_ms);
+	if (due && !is_stopping(c, 0))
+		try_offer(c, c->chosen);
 	return true;
 }
 
@@ -395,7 +325,7 @@ void courier_run(int channel, const char *config)
 	c.channel = channel;
 	/* The root process answers once it has recovered, which may restore the
 	 * configuration. */
-	request(&c, REQUEST_ADMIT, NULL, &ready);
+	request(&c, REQUEST_ADMIT, "", &ready);
 	for (int pause_ms = 0; !is_stopping(&c, pause_ms);
 	     seedpeer_free(c.peer)) {
 		c.peer = network_open(config, DAEMON_WAIT_MS);

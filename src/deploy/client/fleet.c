@@ -51,6 +51,9 @@ int fleet_open(struct fleet *f, const struct arguments *a, const char *patterns)
 		if (m->absent)
 			f->result_width = (int)strlen("applied (absent)");
 	}
+	f->all = a->all || verdict_is_cut_off(f->machines, f->count);
+	if (f->all && !a->all)
+		SAY("this machine may be cut off, so --all applies");
 	return EXIT_DONE;
 }
 
@@ -95,9 +98,9 @@ static void add_json(struct buf *out, const struct machine *m,
 }
 
 void fleet_print(const struct fleet *f, const char *target,
-		 const struct machine *m, enum verdict v,
-		 const struct result *r)
+		 const struct machine *m, enum verdict v)
 {
+	const struct result *r = &m->result;
 	char result[32], since[CLOCK_TEXT_MAX];
 	struct buf line = { 0 }, out = { 0 };
 

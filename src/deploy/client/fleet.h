@@ -11,6 +11,7 @@ struct fleet {
 	size_t count;
 	struct listing values;
 	bool json;
+	bool all; /* absent machines must succeed too */
 	int target_width, name_width, result_width;
 };
 
@@ -24,7 +25,6 @@ void fleet_close(struct fleet *f);
 bool fleet_result(const struct fleet *f, const char *target,
 		  const struct machine *m, struct result *r);
 void fleet_print(const struct fleet *f, const char *target,
-		 const struct machine *m, enum verdict v,
-		 const struct result *r);
+		 const struct machine *m, enum verdict v);
 
 #endif

@@ -4,6 +4,9 @@
 #include <ctype.h>
 #include <poll.h>
 
+#define KEY_MACHINE_MAX 168 /* what a key has left beside the longest target \
+			     */
+
 struct key key_of_release(const char *prefix, const struct release *r)
 {
 	struct key key;
@@ -14,18 +17,24 @@ struct key key_of_release(const char *prefix, const struct release *r)
 
 struct key key_of_machine(const char *target, const char *machine)
 {
-	struct key key = { KEY_AGENT };
+	char word[KEY_MACHINE_MAX + 1] = "";
+	struct hash hash = hash_of(machine, strlen(machine));
+	struct key key;
+	bool fits = true;
 
-	if (target != NULL)
-		FORMAT(key.text, KEY_RESULT "%s.", target);
 	for (const unsigned char *c = (const void *)machine; *c != '\0'; c++) {
-		size_t n = strlen(key.text);
+		bool plain = isalnum(*c) || *c == '_' || *c == '-';
+		size_t n = strlen(word);
 
-		text_format(key.text + n, sizeof key.text - n,
-			    isalnum(*c) || *c == '_' || *c == '-' ? "%c"
-								  : "=%02X",
-			    *c);
+		fits &= text_format(word + n, sizeof word - n,
+				    plain ? "%c" : "=%02X", *c);
 	}
+	if (!fits)
+		hash_format(&hash, stpcpy(word, "=="));
+	if (target != NULL)
+		FORMAT(key.text, KEY_RESULT "%s.%s", target, word);
+	else
+		FORMAT(key.text, KEY_AGENT "%s", word);
 	return key;
 }
 
@@ -126,6 +135,7 @@ bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 {
 	seedpeer_task *task;
 	char *json = NULL;
+	bool doubtful;
 
 	if (!network_ok(seedpeer_begin(p, SEEDPEER_ASK, command, -1, &task)))
 		return false;
@@ -135,11 +145,12 @@ bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 		return errno == EINPROGRESS &&
 		       FAIL("the daemon does not answer");
 	*count = 0;
+	doubtful = strstr(json, "{\"incomplete\":true}") != NULL;
 	for (char *rest = json; rest != NULL;) {
 		*machines = allocated(
 			realloc(*machines, (*count + 1) * sizeof **machines));
-		*count +=
-			parse_machine(strsep(&rest, "\n"), *machines + *count);
+		if (parse_machine(strsep(&rest, "\n"), *machines + *count))
+			(*machines)[(*count)++].doubtful = doubtful;
 	}
 	qsort(*machines, *count, sizeof **machines, compare_machines);
 	free(json);

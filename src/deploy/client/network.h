@@ -15,7 +15,7 @@
 #define DAEMON_WAIT_MS 10000
 
 struct key {
-	char text[320];
+	char text[256];
 };
 
 /* A copy of some values, sorted by key, with serials in numeric order. */

@@ -110,27 +110,32 @@ static bool check_unused(const struct push *p)
 	return !used || FAIL("this bundle was pushed before; make a new one");
 }
 
-static enum verdict judge(const struct push *p, const struct machine *m,
-			  struct result *r)
+/* Reads and judges the machine's result. A failure stays until this release
+ * succeeds, because that of another push may replace it in the network. */
+static enum verdict judge(const struct push *p, struct machine *m)
 {
-	fleet_result(&p->fleet, p->release->name, m, r);
-	return p->a->dry_run ? verdict_of_dry_run(r, p->release->version)
-			     : verdict_of_push(m, r, p->release->serial);
+	uint64_t serial = p->release->serial;
+	struct result r;
+
+	fleet_result(&p->fleet, p->release->name, m, &r);
+	if (m->result.failed_serial != serial || r.serial == serial)
+		m->result = r;
+	return p->a->dry_run ? verdict_of_dry_run(&r, p->release->version)
+			     : verdict_of_push(m, &m->result, p->release);
 }
 
 /* Counts the verdicts, and returns a machine that is still awaited, or NULL. */
 static const struct machine *count(struct push *p)
 {
 	const struct machine *awaited = NULL;
-	struct result r;
 
 	p->tally = (struct tally){ .total = p->fleet.count };
 	for (size_t i = p->fleet.count; i-- > 0;) {
-		const struct machine *m = &p->fleet.machines[i];
-		enum verdict v = judge(p, m, &r);
+		struct machine *m = &p->fleet.machines[i];
+		enum verdict v = judge(p, m);
 
 		p->tally.of[v]++;
-		if (verdict_is_awaited(m, v, p->a->all))
+		if (verdict_is_awaited(m, v, p->fleet.all))
 			awaited = m;
 	}
 	p->proven |= p->tally.of[VERDICT_APPLIED] > 0;
@@ -209,17 +214,23 @@ static bool roll_out(struct push *p)
 	return offer(p, &line);
 }
 
-/* Deletes the releases, and then the contents, that tally_cleanup names. */
+/* Deletes the releases, and then the contents, that tally_cleanup names. Only
+ * the table tells whether the release is stable: that write may have failed. */
 static void clean_up(struct push *p)
 {
-	enum cleanup which = tally_cleanup(&p->tally, p->stable, p->proven);
+	struct key key = key_of_release(KEY_RELEASE, p->release);
 	struct listing stored = { 0 };
+	enum cleanup which;
 	char patterns[256];
+	const char *own;
 	bool ok;
 
 	FORMAT(patterns, KEY_RELEASE "%s.* " KEY_CONTENT "%s.*",
 	       p->release->name, p->release->name);
 	ok = network_list(p->fleet.peer, patterns, &stored);
+	own = ok ? listing_find(&stored, key.text) : NULL;
+	p->stable = own != NULL && text_skip(&own, "stable\n");
+	which = tally_cleanup(&p->tally, p->stable, p->proven);
 	for (size_t i = stored.count; ok && i-- > 0;) {
 		uint64_t serial =
 			strtoull(strrchr(stored.at[i].key, '.') + 1, NULL, 10);
@@ -231,6 +242,7 @@ static void clean_up(struct push *p)
 							stored.at[i].key));
 	}
 	listing_free(&stored);
+	p->unusable |= !ok;
 	if (!ok)
 		SAY("cannot clean up, so the release may remain offered: %s",
 		    error_text());
@@ -244,29 +256,31 @@ static void print(const struct push *p)
 {
 	for (size_t i = 0; i < p->fleet.count; i++) {
 		struct machine m = p->fleet.machines[i];
-		struct result r;
-		enum verdict v = judge(p, &m, &r);
+		enum verdict v = judge(p, &m);
 
 		if (v != VERDICT_FAILED)
-			*r.error = '\0';
-		r.changed &= v == VERDICT_APPLIED;
+			*m.result.error = '\0';
+		m.result.changed &= v == VERDICT_APPLIED;
 		m.absent &= v != VERDICT_APPLIED && v != VERDICT_FAILED;
-		fleet_print(&p->fleet, p->release->name, &m, v, &r);
+		fleet_print(&p->fleet, p->release->name, &m, v);
 	}
 }
 
 static bool upload(struct push *p)
 {
-	int fd = fileno(p->bundle.content),
-	    result = seedpeer_follow(p->fleet.peer, p->patterns);
+	struct key key = key_of_release(KEY_CONTENT, p->release);
+	int64_t deadline_ms = clock_ms() + p->a->wait_ms;
+	int fd = fileno(p->bundle.content), result;
 
-	lseek(fd, 0, SEEK_SET);
-	if (result == 0 && p->release->content.size > 0)
-		result = seedpeer_put_fd(
-			p->fleet.peer,
-			key_of_release(KEY_CONTENT, p->release).text, fd,
-			show_upload, NULL);
-	repeats(p, result, 0);
+	do {
+		lseek(fd, 0, SEEK_SET);
+		result = p->release->content.size == 0
+				 ? 0
+				 : seedpeer_put_fd(p->fleet.peer, key.text, fd,
+						   show_upload, NULL);
+		if (result == 0)
+			result = seedpeer_follow(p->fleet.peer, p->patterns);
+	} while (repeats(p, result, deadline_ms));
 	return interrupted ? FAIL("interrupted") : result == 0;
 }
 
@@ -288,10 +302,9 @@ static int execute(struct push *p)
 		SAY("a later release is installed; if there was no other push, "
 		    "check the clock");
 	clean_up(p);
-	if (p->unusable)
-		return EXIT_UNREACHABLE;
-	return ok && tally_passes_push(&p->tally, p->a->all) ? EXIT_DONE
-							     : EXIT_FAILED;
+	if (ok && tally_passes_push(&p->tally, p->fleet.all))
+		return EXIT_DONE;
+	return p->unusable ? EXIT_UNREACHABLE : EXIT_FAILED;
 }
 
 /* Checks all that can be checked before anything is signed or written. */

@@ -20,29 +20,47 @@ static bool find_stable(const struct fleet *f, const char *target,
 	return false;
 }
 
-/* Prints the lines of a target, and returns whether they pass. */
-static bool show(const struct fleet *f, const struct arguments *a,
-		 const char *target)
+/* Reads and judges the machine's result. Returns whether it has a line. */
+static bool judge(const struct fleet *f, const char *target, struct machine *m,
+		  enum verdict *v)
 {
-	bool passes = true, shown = false;
 	struct release stable;
-	struct result r;
+	bool selected = find_stable(f, target, m, &stable);
+	bool reported = fleet_result(f, target, m, &m->result);
 
-	for (const struct machine *m = f->machines; m < f->machines + f->count;
-	     m++) {
-		bool selected = find_stable(f, target, m, &stable);
-		enum verdict v;
+	*v = verdict_of_status(m, &m->result, selected ? &stable : NULL);
+	return selected || reported;
+}
 
-		if (!fleet_result(f, target, m, &r) && !selected)
-			continue;
-		v = verdict_of_status(m, &r, selected ? &stable : NULL);
-		fleet_print(f, target, m, v, &r);
-		passes &= verdict_passes_status(m, v, a->all);
-		shown = true;
+/* Returns whether to print the target: a retired one only if it is named. */
+static bool is_shown(const struct fleet *f, const char *target, bool named)
+{
+	enum verdict v;
+
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
+		if (judge(f, target, m, &v) &&
+		    (named || !verdict_is_retired(&m->result, v)))
+			return true;
+	return false;
+}
+
+/* Prints the lines of a target, and returns whether they pass. */
+static bool show(const struct fleet *f, const char *target, bool named)
+{
+	bool passes = true;
+	enum verdict v;
+
+	if (!is_shown(f, target, named)) {
+		if (named)
+			SAY("no machine has the target %s", target);
+		return !named;
 	}
-	if (!shown && a->count > 0)
-		SAY("no machine has the target %s", target);
-	return passes && (shown || a->count == 0);
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
+		if (judge(f, target, m, &v)) {
+			fleet_print(f, target, m, v);
+			passes &= verdict_passes_status(m, v, f->all);
+		}
+	return passes;
 }
 
 /* Replaces `name` by the next target in alphabetical order, if there is one. */
@@ -84,11 +102,12 @@ int command_status(const struct arguments *a)
 	status = fleet_open(&f, a,
 			    KEY_RELEASE "> " KEY_RESULT "> " KEY_AGENT ">");
 	for (*name = '\0'; status == EXIT_DONE && next_target(&f, a, name);)
-		f.target_width = MAX(f.target_width, (int)strlen(name));
+		if (a->count > 0 || is_shown(&f, name, false))
+			f.target_width = MAX(f.target_width, (int)strlen(name));
 	if (status == EXIT_DONE && f.target_width == 0)
-		SAY("nothing has been deployed");
+		SAY("nothing is deployed");
 	while (f.target_width > 0 && next_target(&f, a, name))
-		if (!show(&f, a, name))
+		if (!show(&f, name, a->count > 0))
 			status = EXIT_FAILED;
 	fleet_close(&f);
 	return status;

@@ -12,17 +12,18 @@ const char *verdict_name(enum verdict v)
 }
 
 enum verdict verdict_of_push(const struct machine *m, const struct result *r,
-			     uint64_t serial)
+			     const struct release *own)
 {
 	if (m->duplicate)
 		return VERDICT_DUPLICATE;
-	if (r->serial == serial)
+	/* Two operators may sign in the same microsecond. */
+	if (r->serial == own->serial && strcmp(r->version, own->version) == 0)
 		return VERDICT_APPLIED;
-	if (r->failed_serial == serial)
+	if (r->failed_serial == own->serial)
 		return VERDICT_FAILED;
 	if (!m->absent && !m->has_agent)
 		return VERDICT_NO_AGENT;
-	if (r->serial > serial)
+	if (r->serial >= own->serial)
 		return VERDICT_SUPERSEDED;
 	if (m->absent)
 		return VERDICT_ABSENT;
@@ -63,6 +64,20 @@ bool verdict_passes_status(const struct machine *m, enum verdict v, bool all)
 {
 	return m->absent ? !all
 			 : v == VERDICT_APPLIED || v == VERDICT_UNSELECTED;
+}
+
+bool verdict_is_retired(const struct result *r, enum verdict v)
+{
+	return r->removed && (v == VERDICT_APPLIED || v == VERDICT_UNSELECTED);
+}
+
+bool verdict_is_cut_off(const struct machine *m, size_t count)
+{
+	size_t unknown = 0;
+
+	for (size_t i = 0; i < count; i++)
+		unknown += m[i].absent && m[i].doubtful;
+	return unknown > 0 && unknown + 1 >= count;
 }
 
 bool tally_passes_push(const struct tally *t, bool all)

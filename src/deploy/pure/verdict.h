@@ -28,7 +28,9 @@ struct machine {
 	/* At the start of the command. A release may then stop the machine,
 	 * which must not pass for a harmless absence. */
 	bool absent, duplicate, has_agent;
-	bool offered; /* by this push */
+	bool offered;         /* by this push */
+	bool doubtful;        /* the seeds have not confirmed the list */
+	struct result result; /* for the target at hand */
 };
 
 /* The verdicts of a push, counted. */
@@ -40,13 +42,18 @@ enum cleanup { CLEANUP_NOTHING, CLEANUP_OWN, CLEANUP_OLDER };
 
 const char *verdict_name(enum verdict v);
 enum verdict verdict_of_push(const struct machine *m, const struct result *r,
-			     uint64_t serial);
+			     const struct release *own);
 enum verdict verdict_of_dry_run(const struct result *r, const char *version);
 /* `stable` is the newest stable release that selects the machine, or NULL. */
 enum verdict verdict_of_status(const struct machine *m, const struct result *r,
 			       const struct release *stable);
 bool verdict_is_awaited(const struct machine *m, enum verdict v, bool all);
 bool verdict_passes_status(const struct machine *m, enum verdict v, bool all);
+/* Returns whether the machine is rid of the target, as intended. */
+bool verdict_is_retired(const struct result *r, enum verdict v);
+/* Returns whether the local machine may be cut off, so that the absence of all
+ * others proves nothing. */
+bool verdict_is_cut_off(const struct machine *m, size_t count);
 bool tally_passes_push(const struct tally *t, bool all);
 /* Decides which releases a push deletes. `proven`: a machine has applied its
  * own. */
