@@ -14,11 +14,13 @@ import json
 import os
 import shutil
 import signal
+import subprocess
 import threading
 import time
 
 import bad_days_fleet
 import pytest
+from deploy_operator import finish
 from file_fleet import contents
 from net import PEER, SLOW, wait_until, within
 from releases import VERSIONS, only
@@ -37,6 +39,7 @@ START_BYTES = 50_000  # registering, linking, and comparing equal tables
 ASK_BYTES = 10_000  # finding and asking one member
 WAIT_BYTES_PER_SECOND = 100_000 / 60  # for each member that is asked
 RECORD_BYTES = 100  # a small value with its key, version and writer
+DEPLOY_VALUE_BYTES = 6000  # a release, a result or a deletion, which may use every link
 COMPARE_BYTES_PER_KEY = 12  # 30 s at 128 kbit/s for 40,000 keys
 
 
@@ -440,6 +443,45 @@ def upload_and_download(day):
         assert {len(contents(m)) for m in keepers} == {1}, "replaced content remains"
         day.succeed(reader, "download", "site", "copy")
         assert reader.file("copy") == data
+
+
+def wait_agents(day, asker, machines):
+    """Waits until the asker sees one run of each machine, with its agent."""
+    def are_seen():
+        day.budget += ASK_BYTES
+        agents, members = asker.values("seedpeer.deploy.agent.*") or {}, asker.ask("--members")
+        return all([str(row["since_ms"]) for row in members if row.get("name") == m.name]
+                   == [agents.get(f"seedpeer.deploy.agent.{m.name}")] for m in machines)
+    day.wait(are_seen, f"{asker.name} sees the agents", 2)
+
+
+@row
+def deploy(day):
+    """A frozen or older machine makes the status 1, and must not hold up the others."""
+    day.start()
+    key, root, target = (day.alpha.net.directory / name for name in ("ann", "root", "site.target"))
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
+    root.mkdir(0o755)
+    target.write_text(f"path = {root}/site\nreload = cp {root}/site {root}/loaded\n")
+    current = [m for m in day.machines if m.program == PEER]
+    for machine in current:
+        machine.start_agent(key, root)
+    wait_agents(day, day.alpha, current)
+    day.begin()
+    able = [m for m in day.healthy() if m in current]
+    for writer in day.turns:
+        wait_agents(day, writer, able)
+        day.budget += (2 + day.asked_over_line(writer)) * ASK_BYTES + 10 * DEPLOY_VALUE_BYTES
+        data = day.payload(40_000, day.asked_over_line(writer) * FILE_COPIES)
+        (writer.directory / "source").write_text(data)
+        push = writer.deploy("push", target, "source", "--sign", key, "--all", "--json",
+                             "--wait", 20 * SLOW if day.frozen else STEP_SECONDS)
+        day.wait(lambda: not push.running(), "the push ends", 0.02, 2 * STEP_SECONDS)
+        outcome = finish(push)
+        assert outcome.status == (0 if able == day.machines else 1), outcome.summary
+        for m in day.machines:
+            has_it = m.file("site") == m.file("loaded") == data
+            assert (outcome[m.name]["result"] == "applied") == has_it == (m in able), outcome.rows
 
 
 def catch_up(day, table, has_table):

@@ -5,6 +5,7 @@ import json
 import re
 
 import pytest
+from deploy_fleet import DEPLOY
 from file_fleet import content_id
 from hosts import Hosts, why_not
 from local_host import KEY, LocalHost
@@ -68,6 +69,17 @@ class Machine(LocalHost):
 
     def run(self, *options, **how):
         return self.net.run(*self.prefix, self.program, *options, **how)
+
+    def deploy(self, *words):
+        return self.start([DEPLOY, "-c", "config.ini", *map(str, words)], "deploy", expect=None)
+
+    def start_agent(self, key, root):
+        """Starts an agent that trusts the key, and sees the machine's directory at `root`."""
+        self.directory.chmod(0o755)
+        (self.directory / "config.ini").chmod(0o644)
+        assert self.deploy("setup", f"{key}.pub").wait() == 0
+        self.start(["unshare", "-m", "sh", "-ec", 'mount --bind . "$0"; exec "$@"', str(root),
+                    DEPLOY, "agent", "-c", "config.ini", "--state", "agent"], "agent")
 
     def prepare(self, *options, **how):
         """Runs a write or --send, and waits until every live member has it."""

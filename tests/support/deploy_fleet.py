@@ -4,6 +4,7 @@ Targets lie below `fleet.root`. With several machines, each agent sees its own f
 mount namespace; such a test needs the marker `hosts`.
 """
 
+import contextlib
 import json
 import subprocess
 
@@ -87,7 +88,8 @@ class Fleet:
         self.root.mkdir(0o755)
         self.work.mkdir()
         self.key = self.new_key("ann")
-        net.start_seeds(1)
+        self.seed, = net.start_seeds(1)
+        net.fakes.append(self)
         self.hosts = gather(net, *(
             machine(net, name, DeployHost, **(settings or {}).get(name, {}))
             .prepare(self, len(names) > 1) for name in names))
@@ -95,6 +97,14 @@ class Fleet:
         for host in self.hosts:
             host.start_agent()
             self.first.wait_agent(host)
+
+    def stop(self):
+        """Lets the agents end before net.close() stops the daemons, which they would wait for."""
+        for process in self.net.processes:
+            if process.name.endswith("-agent") and process.running() and process.can_stop():
+                process.popen.terminate()
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    process.popen.wait(1)
 
     def new_key(self, name):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name,

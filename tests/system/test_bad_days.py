@@ -14,6 +14,7 @@ CELLS = [
     ("confirm", "restored_state"),
     ("query", "behind_router"),
     ("upload_and_download", "restart"),
+    ("deploy", "behind_router"),
     ("absence", "changed_address"),
     ("new_machine", "last_release"),
 ]
