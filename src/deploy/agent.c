@@ -9,13 +9,15 @@
 #include <poll.h>
 #include <pwd.h>
 #include <signal.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define SYSTEM_STATE "/var/lib/seedpeer-deploy"
-#define FAREWELL_MS 5000 /* for the courier's last writes */
+#define INHERITED_FDS 1024 /* musl has no closefrom */
+#define FAREWELL_MS 5000   /* for the courier's last writes */
 
 static bool become(const char *name)
 {
@@ -28,12 +30,23 @@ static bool become(const char *name)
 	       FAIL("cannot become %s: %m", name);
 }
 
+/* Leaves the courier only its channel, as stdin, and the output streams. Its
+ * own session keeps it from typing on root's terminal. */
+static bool isolate(int channel)
+{
+	if (setsid() < 0 || dup2(channel, STDIN_FILENO) < 0 ||
+	    prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) != 0)
+		return FAIL("cannot start: %m");
+	for (int fd = STDERR_FILENO + 1; fd < INHERITED_FDS; fd++)
+		close(fd);
+	return true;
+}
+
 static int start_courier(int channel, const char *config, const char *user)
 {
-	setsid(); /* so that it cannot type on root's terminal */
-	if (user != NULL && !become(user))
+	if (!isolate(channel) || (user != NULL && !become(user)))
 		return EXIT_WITH(EXIT_FAILED);
-	courier_run(channel, config);
+	courier_run(STDIN_FILENO, config);
 	return EXIT_DONE;
 }
 

@@ -8,32 +8,51 @@
 
 #include <errno.h>
 #include <libgen.h>
-#include <limits.h>
+#include <pwd.h>
+#include <regex.h>
 #include <unistd.h>
 
+#define USER "seedpeer-deploy"
 #define UNIT "seedpeer-deploy.service"
-#define SYSTEMCTL_TIMEOUT_MS \
-	3600000 /* a restart waits for the current release */
+#define SYSTEMCTL_TIMEOUT_MS 3600000 /* a restart awaits the current release \
+				      */
+
+/* The parts of a line. ssh-keygen accepts more, such as an e-mail address, but
+ * that would never match a release. */
+#define LIST(item) item "(," item ")*[ \t]+"
+#define SCOPE "!?([a-z0-9?-]+/[0-9a-f]{64}|[a-z0-9?/-]*[*][a-z0-9?/*-]*)"
+#define OPTION                                                    \
+	"(cert-authority|valid-(after|before)=\"[0-9]{8,14}Z?\"|" \
+	"namespaces=\"([^\"]*,)?([*]|" SIGNATURE_NAMESPACE ")(,[^\"]*)?\")"
+#define KEY "(ssh|ecdsa|sk)-[a-z0-9@.-]+[ \t]+AAAA"
+
+/* Returns where the first group of the pattern ends, or -1 without a match. */
+static int match(const char *pattern, const char *text)
+{
+	regmatch_t groups[2];
+	regex_t regex;
+	bool found;
+
+	if (regcomp(&regex, pattern, REG_EXTENDED) != 0)
+		return -1;
+	found = regexec(&regex, text, 2, groups, 0) == 0;
+	regfree(&regex);
+	return found ? (int)groups[1].rm_eo : -1;
+}
 
 /* Appends a line with a key, after ssh-keygen has read it. A bare key may sign
  * anything. */
 static bool add_key(struct buf *list, const char *line, size_t n)
 {
-	char *argv[] = { "ssh-keygen", "-lf", "-", NULL },
-	     output[OUTPUT_TAIL + 1];
-	const char *key = memmem(line, n, " AAAA", strlen(" AAAA"));
+	int key = match("^((" LIST(SCOPE) "(" LIST(OPTION) ")?)?)" KEY, line);
+	char *argv[] = { "ssh-keygen", "-lf", "-", NULL }, output[ERROR_MAX];
 
-	while (key != NULL && key > line && key[-1] != ' ' && key[-1] != '\t')
-		key--;
-	if (key == NULL)
-		return FAIL("expected a public key, as in id_ed25519.pub");
-	if (!run_program(argv, key, n - (size_t)(key - line), KEYGEN_TIMEOUT_MS,
-			 output))
-		return false;
-	if (key > line && strcspn(line, "*/") > strcspn(line, " \t="))
-		return FAIL("expected * or NAME/DIGEST before the key");
-	buf_fmt(list, "%s%.*s\n", key > line ? "" : "* ", (int)n, line);
-	return true;
+	if (key < 0 || match(KEY ".*" KEY, line) >= 0)
+		return FAIL("expected one public key, as in id_ed25519.pub, "
+			    "alone or after * or NAME/SHA256");
+	buf_fmt(list, "%s%.*s\n", key > 0 ? "" : "* ", (int)n, line);
+	return run_program(argv, line + key, n - (size_t)key, KEYGEN_TIMEOUT_MS,
+			   output);
 }
 
 static bool read_keys(const char *path, struct buf *text, struct buf *list)
@@ -44,6 +63,8 @@ static bool read_keys(const char *path, struct buf *text, struct buf *list)
 	if (e != ERR_OK)
 		return e == ERR_SYSTEM ? FAIL("%s: %m", path)
 				       : FAIL("%s: %s", path, err_text(e));
+	if (strlen(rest) != text->len)
+		return FAIL("%s is not UTF-8 text", path);
 	for (unsigned number = 1; rest != NULL; number++) {
 		const char *line = strsep(&rest, "\n");
 		size_t n = strlen(line);
@@ -78,11 +99,23 @@ static bool write_signers(const char *config, const struct buf *list)
 
 static bool systemctl(char *verb)
 {
-	char output[OUTPUT_TAIL + 1];
+	char output[ERROR_MAX];
 
 	return run_program((char *[]){ "systemctl", verb, UNIT, NULL }, NULL, 0,
 			   SYSTEMCTL_TIMEOUT_MS, output) ||
 	       FAIL("cannot %s " UNIT ": %s", verb, error_text());
+}
+
+static void print_command(const char *config)
+{
+	printf("Start the agent with:\n  %s agent", program_invocation_name);
+	if (geteuid() != 0)
+		printf(" --state ~/.local/state/seedpeer-deploy");
+	else if (strcmp(config, SYSTEM_CONFIG) == 0 && getpwnam(USER) != NULL)
+		printf(" --user " USER);
+	for (printf(" -c '"); *config != '\0'; config++)
+		printf("%s%c", *config == '\'' ? "'\\'" : "", *config);
+	puts("'");
 }
 
 int command_setup(const struct arguments *a)
@@ -98,11 +131,7 @@ int command_setup(const struct arguments *a)
 		return EXIT_WITH(EXIT_FAILED);
 	if (strcmp(config, SYSTEM_CONFIG) != 0 ||
 	    access("/run/systemd/system", F_OK) != 0)
-		printf("Start the agent with:\n  %s agent -c '%s'%s\n",
-		       program_invocation_name, config,
-		       geteuid() == 0
-			       ? ""
-			       : " --state ~/.local/state/seedpeer-deploy");
+		print_command(config);
 	else if (systemctl("enable") && systemctl("restart"))
 		puts("Running " UNIT);
 	else

@@ -71,12 +71,12 @@ bool archive_copy(FILE *in, FILE *out, const struct sum *expected)
 		FAIL("the data is not what was signed"));
 }
 
-static bool is_unchanged(int fd, const struct stat *before)
+static bool is_complete(FILE *file, const struct stat *before)
 {
 	struct stat st;
 
-	return (fstat(fd, &st) == 0 && st.st_ino == before->st_ino &&
-		st.st_size == before->st_size &&
+	return (getc(file) == EOF && fstat(fileno(file), &st) == 0 &&
+		st.st_ino == before->st_ino &&
 		st.st_mtime == before->st_mtime &&
 		st.st_mtim.tv_nsec == before->st_mtim.tv_nsec) ||
 	       FAIL("it changed while it was read");
@@ -93,7 +93,7 @@ static bool pack_file(struct sink *s, const struct tree_node *node)
 		return FAIL("%s: %m", node->path);
 	file = allocated(fdopen(fd, "r"));
 	ok = emit_from(s, file, (uint64_t)node->stat.st_size) &&
-	     is_unchanged(fd, &node->stat);
+	     is_complete(file, &node->stat);
 	fclose(file);
 	return ok || FAIL("%s: %s", node->path, error_text());
 }

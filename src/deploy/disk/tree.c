@@ -102,7 +102,11 @@ static bool remove_node(void *ctx, const struct tree_node *node)
 	int flags = S_ISDIR(node->stat.st_mode) ? AT_REMOVEDIR : 0;
 
 	(void)ctx;
+	/* Only root can empty a read-only folder. */
 	return unlinkat(node->folder, node->name, flags) == 0 ||
+	       (errno == EACCES && node->depth > 0 &&
+		fchmod(node->folder, 0700) == 0 &&
+		unlinkat(node->folder, node->name, flags) == 0) ||
 	       FAIL("cannot remove %s: %m", node->path);
 }
 

@@ -9,11 +9,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#define OUTPUT_TAIL 300
 #define HEALTH_PAUSE_MIN_MS 50
 #define HEALTH_PAUSE_MAX_MS 1000
 
 bool run_program(char *const *argv, const char *input, size_t input_bytes,
-		 int64_t timeout_ms, char output[OUTPUT_TAIL + 1])
+		 int64_t timeout_ms, char output[ERROR_MAX])
 {
 	struct spawn how = { argv,
 			     environ,
@@ -29,13 +30,10 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 
 	if (spawn_run(&how, &end) != ERR_OK)
 		return FAIL("cannot run %s: %m", argv[0]);
-	tail = buf_said(&end.errors);
-	typed_trim(&tail, &(size_t){ strlen(tail) });
-	text_format(output, OUTPUT_TAIL + 1, "%s", tail);
+	tail = allocated((char *)buf_text(&end.errors));
+	typed_trim(&tail, &end.errors.len);
+	text_escape(output, ERROR_MAX, tail, end.errors.len);
 	buf_free(&end.errors);
-	for (size_t n = strlen(output);
-	     n > 0 && strchr("\r\n", output[n - 1]) != NULL; n--)
-		output[n - 1] = '\0';
 	colon = *output != '\0' ? ": " : "";
 	if (end.timed_out || end.undead)
 		return FAIL("timed out%s%s", colon, output);
@@ -49,7 +47,7 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 static bool run_within(const struct target *t, enum step step, int64_t ms)
 {
 	char *argv[] = { "/bin/sh", "-ec", (char *)t->steps[step], NULL };
-	char output[OUTPUT_TAIL + 1];
+	char output[ERROR_MAX];
 
 	return *argv[2] == '\0' || run_program(argv, NULL, 0, ms, output) ||
 	       FAIL("%s: %s", step_name(step), error_text());

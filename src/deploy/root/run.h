@@ -4,11 +4,9 @@
 
 #include "deploy/pure/target.h"
 
-#define OUTPUT_TAIL 300
-
 /* Runs a program. Its error, and `output`, have the end of what it printed. */
 bool run_program(char *const *argv, const char *input, size_t input_bytes,
-		 int64_t timeout_ms, char output[OUTPUT_TAIL + 1]);
+		 int64_t timeout_ms, char output[ERROR_MAX]);
 /* Runs a step once. It succeeds if the target is NULL or lacks the step. */
 bool run_step(const struct target *t, enum step step);
 /* Repeats `health` until it passes, or its timeout has expired. */

@@ -10,16 +10,20 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-/* Tells systemd that the boot may continue. */
+/* Tells systemd that the boot may continue, and waits if its socket is full. */
 static void notify_ready(void)
 {
 	const char *path = getenv("NOTIFY_SOCKET");
 	struct sockaddr_un to = { .sun_family = AF_UNIX };
 	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
-	if (fd >= 0 && path != NULL && FORMAT(to.sun_path, "%s", path))
+	if (fd >= 0 && path != NULL && FORMAT(to.sun_path, "%s", path)) {
+		if (*path == '@') /* an abstract socket */
+			*to.sun_path = '\0';
 		sendto(fd, "READY=1", strlen("READY=1"), 0,
-		       (struct sockaddr *)&to, sizeof to);
+		       (struct sockaddr *)&to,
+		       (socklen_t)(sizeof to.sun_family + strlen(path)));
+	}
 	files_close(fd);
 	unsetenv("NOTIFY_SOCKET");
 }
@@ -71,6 +75,8 @@ static void consider(struct installer *in, const struct request *q,
 		FORMAT(reply->result.error, "%s", error_text());
 	else if (r != NULL)
 		reply->result = r->result;
+	if (r != NULL && r->damaged) /* its error answers every release */
+		reply->result.failed_serial = release.serial;
 }
 
 static bool answer(struct installer *in)

@@ -43,13 +43,17 @@ static bool unpack(const struct place *p, const struct sum *content,
 	return ok || FAIL("content: %s", error_text());
 }
 
+/* Runs `prepare` in the staging folder, so that its temporary files, which may
+ * hold secrets, are private and get deleted. */
 static bool prepare(const struct place *p, const struct target *t)
 {
-	bool ok = (setenv("NEW", p->staged, 1) == 0 || FAIL("agent: %m")) &&
-		  run_step(t, STEP_PREPARE);
+	bool ok;
 
+	if (chdir(p->staging) != 0 || setenv("NEW", p->staged, 1) != 0)
+		return FAIL("agent: %m");
+	ok = run_step(t, STEP_PREPARE);
 	unsetenv("NEW");
-	return ok;
+	return chdir("/") == 0 ? ok : FAIL("agent: %m");
 }
 
 /* Resolves USER:GROUP, as names or numbers. A name alone implies its login
@@ -121,8 +125,20 @@ static bool set_attributes(const struct installation *i, const struct place *p,
 		FAIL("cannot set the mode: %m"));
 }
 
+/* Counts an old file. One that cannot be deleted would stay in the staging
+ * folder, and block every later release. */
 static bool count_node(void *count, const struct tree_node *node)
 {
+#ifdef STATX_ATTR_MOUNT_ROOT
+	struct statx st = { 0 };
+
+	statx(node->folder, node->name, AT_SYMLINK_NOFOLLOW, 0, &st);
+	if ((st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)
+		return FAIL("%s: it is a mount point", node->path);
+	if ((st.stx_attributes & (STATX_ATTR_IMMUTABLE | STATX_ATTR_APPEND)) !=
+	    0)
+		return FAIL("%s: it is immutable or append-only", node->path);
+#endif
 	*(size_t *)count += node->depth > 0;
 	return true;
 }
@@ -141,7 +157,6 @@ static bool complete(struct record *r, const struct place *p)
 		i->gid = old.st_gid;
 		i->mode = old.st_mode;
 	}
-	/* This walk fails at a mount point, which a swap would carry away. */
 	return tree_walk(p->path, (struct tree_visitor){ count_node, &earlier,
 							 false }) &&
 	       ((type != 'f' && type != 'd') || set_attributes(i, p, type)) &&

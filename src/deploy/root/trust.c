@@ -109,8 +109,7 @@ static bool write_signature(const struct release *r, const char *path)
 static bool verify(const struct release *r, char *signers,
 		   const char *signature, char signer[SIGNER_MAX])
 {
-	char identity[TARGET_NAME_MAX + DIGEST_HEX + 2],
-		output[OUTPUT_TAIL + 1];
+	char identity[TARGET_NAME_MAX + DIGEST_HEX + 2], output[ERROR_MAX];
 	char *argv[] = {
 		"ssh-keygen", "-Yverify",        "-n", SIGNATURE_NAMESPACE,
 		"-f",         signers,           "-I", identity,
@@ -127,7 +126,7 @@ static bool verify(const struct release *r, char *signers,
 	      FAIL("not signed by a key that %s permits for this target (%s)",
 		   signers, error_text()));
 	if (ok && (key = strstr(output, "SHA256:")) != NULL)
-		text_escape(signer, SIGNER_MAX, key, strcspn(key, "\r\n"));
+		text_format(signer, SIGNER_MAX, "%s", key);
 	if (ok)
 		release_signer(r, buf_said(&list), signer);
 	buf_free(&list);
