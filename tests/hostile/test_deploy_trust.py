@@ -59,12 +59,14 @@ def test_an_older_or_misnamed_release_is_ignored(solo, later, left):
     solo.applies(solo.target("app"), "0")
     solo.applies(solo.target("app"), later)
     misnamed = Release(solo.target("app", prepare=solo.note("ran")), ONE, solo.key)
+    solo.first.stop_agent()
+    solo.offer(misnamed)  # its content stays under the right name
     misnamed.name = "other"
     solo.withdraw()
     results = solo.first.stored("result")
     solo.offer(older)
     solo.offer(misnamed)
-    solo.restart_agent()
+    solo.first.start_agent()
     solo.applies(solo.target("a-later-one"), "1")
     assert (solo.read("app"), solo.notes()) == ([left], "")
     assert solo.first.stored("result")["app.a"] == results["app.a"]

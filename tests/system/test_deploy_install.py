@@ -149,6 +149,14 @@ def test_a_mount_point_fails_unchanged(solo, path, mounted):
     solo.applies(solo.target("other"), source)
 
 
+def test_the_cleanup_deletes_nothing_below_a_mount_point(solo):
+    data = folder(solo.work / "data", file="kept")
+    solo.restart_agent(prefix=with_mount(data, data))
+    target = solo.target("app", prepare=f"mount --bind {data} $NEW; exit 7")
+    outcome = solo.send(target, folder(solo.work / "site")).expect("1 failed")
+    assert (outcome["a"]["error"], os.listdir(data)) == ("prepare: status 7", ["file"])
+
+
 def test_a_file_system_that_cannot_swap_fails_unchanged(solo):
     solo.applies(solo.target("app"), "1")
     solo.restart_agent(env=preloaded("no_exchange_shim", solo.work))
