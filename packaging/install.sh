@@ -7,7 +7,7 @@
 #   BIN             where the built programs are (bin)
 #   PREFIX          (/usr/local)       DESTDIR  stands in front of everything
 #   PROGRAM_PREFIX  of the names of programs, their manual pages and units:
-#                   `peer` is a very general name
+#                   `peer` is a very general name. seedpeer-deploy keeps its name
 #   LIBDIR          of libseedpeer (PREFIX/lib)
 #   PYTHON_DIR      where Python looks (asked of PREFIX/bin/python3, or python3)
 #   ZSH_DIR         where zsh looks (PREFIX/share/zsh/site-functions)
@@ -77,6 +77,7 @@ put_link() {
 # named FILE: with the names and places that the programs have once installed
 named() {
 	sed -E -e "s,/usr/local/bin/(seed|peer)\\>,$PREFIX/bin/$P\\1,g" \
+		-e "s,/usr/local(/bin/seedpeer-deploy),$PREFIX\\1," \
 		-e "s,\\<man:(seed|peer)\\(,man:$P\\1(,g" \
 		-e "s,(^|[ '])(seed|peer)@,\\1$P\\2@,g" \
 		-e "s,^(complete .*|#compdef) seed peer\$,\\1 ${P}seed ${P}peer," "$1"
@@ -113,6 +114,14 @@ put_page() {
 	else
 		scripts/manual.sh "docs/man/$1" "$P" | put 644 "$target"
 	fi
+}
+
+put_deploy() {
+	put 755 "$PREFIX/bin/seedpeer-deploy" "$BIN/deploy"
+	put_page seedpeer-deploy.1 seedpeer-deploy.1
+	put 644 "$PREFIX/share/bash-completion/completions/seedpeer-deploy" \
+		packaging/completion/seedpeer-deploy.bash
+	put 644 "$ZSH_DIR/_seedpeer-deploy" packaging/completion/seedpeer-deploy.zsh
 }
 
 put_library() {
@@ -184,10 +193,13 @@ put_services() {
 	for unit in seed@.service peer@.service; do
 		named packaging/systemd/$unit | put 644 "$PREFIX/lib/systemd/system/$P$unit"
 	done
+	named packaging/systemd/seedpeer-deploy.service |
+		put 644 "$PREFIX/lib/systemd/system/seedpeer-deploy.service"
 	put 644 "$PREFIX/lib/sysusers.d/seedpeer.conf" packaging/systemd/sysusers.conf
 	# A package does that on the machine it comes to.
 	if [ -z "$DESTDIR$uninstall" ] && command -v systemd-sysusers >/dev/null; then
 		id seedpeer >/dev/null 2>&1 || announce 'creating the user and group seedpeer'
+		id seedpeer-deploy >/dev/null 2>&1 || announce 'creating the user and group seedpeer-deploy'
 		systemd-sysusers "$PREFIX/lib/sysusers.d/seedpeer.conf"
 	fi
 	named packaging/logrotate.conf | put 644 /etc/logrotate.d/seedpeer
@@ -212,6 +224,7 @@ put_own_config() {
 }
 
 put_programs
+put_deploy
 put_library
 put_python
 put_page peer.1 "${P}peer.1"

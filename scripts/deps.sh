@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Installs what building needs and this machine has not got.
+# Installs what building and the demo need and this machine has not got.
 #
 # usage: scripts/deps.sh [--check | --test | --full | --soak | --bench | --lint]
-#   --check  installs nothing; names the packages that building lacks
+#   --check  installs nothing; names the packages that they lack
 #   --test   also what scripts/test.sh needs: cmocka, pytest, mandoc, ip and nft
 #            for networks of its own
 #   --full   and what its --full needs: clang, the runtimes of the sanitizers,
-#            the linters, curl, jq, git, age, ssh-keygen, zsh; on Debian musl-gcc, a
+#            the linters, curl, jq, git, age, zsh; on Debian musl-gcc, a
 #            browser, node, locales, dpkg-dev
 #   --soak   and what scripts/soak.sh needs: llvm-cov, venv, mkfs for ext4, XFS and
 #            btrfs; on Debian debootstrap
@@ -34,6 +34,7 @@ libmicrohttpd libmicrohttpd-dev           libmicrohttpd-devel      libmicrohttpd
 sqlite3       libsqlite3-dev              sqlite-devel             sqlite-dev              sqlite
 uthash        uthash-dev                  uthash-devel             uthash-dev              uthash
 libxxhash     libxxhash-dev               xxhash-devel             xxhash-dev              xxhash
+ssh-keygen    openssh-client              openssh                  openssh-keygen          openssh
 '
 # It builds without, and nothing is installed for these alone.
 EXTRA_TABLE='
@@ -75,7 +76,6 @@ curl          curl                        curl                     curl         
 jq            jq                          jq                       jq                      jq
 git           git                         git                      git                     git
 age           age                         age                      age                     age
-ssh-keygen    openssh-client              openssh                  openssh-keygen          openssh
 zsh           zsh                         zsh                      zsh                     zsh
 node          nodejs                      -                        -                       -
 locales       locales                     -                        -                       -

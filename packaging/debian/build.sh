@@ -40,7 +40,7 @@ build() {
 		CFLAGS="$(flag CFLAGS) -Os -flto=auto -ffunction-sections -fdata-sections \
 -fno-asynchronous-unwind-tables" \
 		LDFLAGS="$(flag LDFLAGS) -Wl,--gc-sections,--hash-style=gnu,-z,noseparate-code,-z,pack-relative-relocs" \
-		"$build/bin/seedpeer" library
+		"$build/bin/seedpeer" "$build/bin/deploy" library
 	BIN=$(readlink -f "$build/bin")
 	rm -f "$BIN/seed" "$BIN/peer"
 	ln -s seedpeer "$BIN/seed"
@@ -136,7 +136,7 @@ mkdir -p "$root/usr/share/seedpeer"
 mv "$root/etc/seedpeer/config.ini" "$root/usr/share/seedpeer"
 (cd "$root" && find etc -type f -printf '/%p\n' | LC_ALL=C sort) >"$root/DEBIAN/conffiles"
 arch=$(dpkg --print-architecture)
-pack seedpeer "$arch" seedpeer/usr/bin/seedpeer-{peer,seed}
+pack seedpeer "$arch" seedpeer/usr/bin/seedpeer-{peer,seed,deploy}
 pack libseedpeer0 "$arch" "libseedpeer0/$lib/libseedpeer.so.0" >&2
 pack libseedpeer-dev "$arch" >&2
 pack python3-seedpeer all >&2

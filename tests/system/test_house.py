@@ -20,7 +20,8 @@ from build_helpers import ROOT, make, once
 from examples import Example
 from net import PEER, SEED, SLOW, wait_until
 
-PAGES = ["peer.1", "seed.8", "seedpeer.3", "seedpeer.ini.5", "seedpeer-protocol.7"]
+PAGES = ["peer.1", "seed.8", "seedpeer.3", "seedpeer.ini.5", "seedpeer-protocol.7",
+         "seedpeer-deploy.1"]
 T = 30 * SLOW
 
 
@@ -69,6 +70,22 @@ def check_unit(path):
     assert level and float(level.group(1)) <= 2.0, done.stdout
 
 
+def check_deploy(net, root):
+    """Checks the program and its unit, which have the same names in every installation."""
+    program = root / "usr/bin/seedpeer-deploy"
+    assert b"seedpeer-deploy" in net.run(str(program), "--help").stdout
+    assert (root / "usr/share/bash-completion/completions/seedpeer-deploy").exists()
+    assert list(root.glob("usr/share/zsh/*/_seedpeer-deploy"))
+    assert not list(root.rglob("*.wants"))
+    unit = root / "usr/lib/systemd/system/seedpeer-deploy.service"
+    user = re.search(r"=/usr/bin/seedpeer-deploy agent --user (\S+)", unit.read_text())[1]
+    assert f"\nm {user} seedpeer\n" in (root / "usr/lib/sysusers.d/seedpeer.conf").read_text()
+    if shutil.which("systemd-analyze"):
+        unit.write_text(unit.read_text().replace("/usr/bin/seedpeer-deploy", str(program)))
+        done = said_by("systemd-analyze", "verify", "--man=no", unit)
+        assert done.returncode == 0 and unit.name not in done.stdout, done.stdout
+
+
 @once
 def test_an_installation_under_other_names_fits_together_and_can_be_taken_back(net, tmp_path):
     stage = install(tmp_path, "x-")
@@ -82,6 +99,7 @@ def test_an_installation_under_other_names_fits_together_and_can_be_taken_back(n
     if shutil.which("mandoc"):
         check_pages(stage)
     check_links(stage)
+    check_deploy(net, stage)
     for name in "values", "queries", "maintenance", "operating":
         text = (stage / f"usr/share/doc/seedpeer/{name}.md").read_text()
         assert re.findall(r"(?<!x-)\bpeer (?:put|get|query|members|doctor)\b.*", text) == []
@@ -116,7 +134,7 @@ def test_programs_for_another_machine_are_installed_without_being_run(tmp_path):
     """After a cross build they are none of this one."""
     foreign = tmp_path / "foreign"
     shutil.copytree(daemons.BIN / "lib", foreign / "lib")
-    for name in ("seed", "peer"):
+    for name in ("seed", "peer", "deploy"):
         (foreign / name).write_text(f"#!/bin/sh\ntouch {tmp_path}/was_run\nexit 126\n")
         (foreign / name).chmod(0o755)
     make(tmp_path, "install", DESTDIR=tmp_path / "stage", PREFIX="/usr", BIN=foreign)
@@ -232,7 +250,7 @@ def test_manual_pages_and_completion_know_all_words_and_every_example_works(net,
     (net.directory / "bin/run/seed-eu-west.sock").unlink()
 
     path = f"{stage}/usr/bin:{os.environ['PATH']}"
-    commands = [found for page in PAGES for found in
+    commands = [found for page in PAGES if "deploy" not in page for found in
                 re.findall(r"^([$#]) (.+)$", (ROOT / "docs/man" / page).read_text(), re.M)]
     assert len(commands) >= 12
     for who, command in commands:
@@ -403,9 +421,10 @@ def test_the_debian_package_is_small_and_right(net, tmp_path):
     root = tmp_path / "root"
     subprocess.run(["dpkg-deb", "-R", deb, root], check=True)
     check_links(root)
+    check_deploy(net, root)
     assert "config.ini" not in (root / "DEBIAN/conffiles").read_text()
     control = (root / "DEBIAN/control").read_text()
-    assert re.search("^Depends:.*libsodium", control, re.M)
+    assert re.search("^Depends:.*libsodium.*openssh-client", control, re.M)
     print(re.search("^Installed-Size: .*", control, re.M)[0], "KiB")
     assert {"usr/bin/seedpeer-seed", "usr/bin/seedpeer-peer", "usr/share/seedpeer/config.ini",
             "usr/share/man/man8/seedpeer-seed.8.gz", "usr/share/doc/seedpeer/copyright",
