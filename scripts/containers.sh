@@ -42,8 +42,8 @@ on_all() {
 install_base() {
 	local packages=systemd,systemd-sysv,systemd-container,dbus,openssh-server,openssh-client
 	packages+=,curl,procps,libcjson1,libinih1,libsodium23,libmicrohttpd12,libedit2,libsqlite3-0
-	packages+=,nginx,polkitd,libpam-systemd,openssl,age
-	[ ! -x "$WORK/base/usr/sbin/nginx" ] || return 0
+	packages+=,nginx,polkitd,libpam-systemd,openssl,age,sudo,ca-certificates
+	[ ! -x "$WORK/base/usr/sbin/visudo" ] || return 0
 	. /etc/os-release
 	[ "$VERSION_CODENAME" = bookworm ] || packages=${packages/httpd12/httpd12t64}
 	scripts/debootstrap.sh "$VERSION_CODENAME" "$packages" "$WORK/base"
@@ -153,6 +153,12 @@ shut_down() {
 			[ "${HOSTS[i]}" != "$host" ] || unset "HOSTS[i]"
 		done
 	done
+}
+
+# cut_power HOST: all its processes die at once. Unsynced data survives.
+cut_power() {
+	kill -KILL "$(pgrep -P "${containers[$1]}" -x systemd)"
+	shut_down "$1"
 }
 
 shut_down_all() {

@@ -4,8 +4,9 @@
 #
 # usage: scripts/systemd.sh [SCENARIO...]    all of them by default
 #   setup        two commands each, key rotation, a repeated setup, reboot, a late network
-#   daily_use    queries, a value rollout, a file, metrics, a machine that is off
-#   rollouts     an nginx site with a canary, bad sites, readers, encryption, signatures
+#   daily_use    queries, a value rollout, readers, a file, metrics, a machine that is off
+#   rollouts     every recipe for deployments, with a machine off and one behind NAT
+#   recovery     power cuts, reboots and crashes during deployments
 #   maintenance  machines and seeds come and go, a message is erased, backup, purge
 #   router       a machine behind NAT joins, takes part in rollouts, and reboots
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
@@ -34,13 +35,6 @@ documented() {
 		{ continued = command && /&&$/ }
 		command && (block += !before) == n' | grep . ||
 		echo "echo 'docs/$1.md: no block $3 in $2'; false"
-}
-
-# listing TEXT: the indented block after the line of docs/rollouts.md that has this text.
-listing() {
-	awk -v text="$1" 'found && sub(/^    /, "") { print; begun = 1; next }
-		begun { exit }
-		index($0, text) { found = 1 }' docs/rollouts.md | grep .
 }
 
 guide() { documented operating 'Three machines' "$1"; }
@@ -267,6 +261,13 @@ add_a_machine() {
 		seedpeer-peer --receive --count 1 --wait 10 | grep -x secret'
 }
 
+join_behind_router() {
+	create_behind_router delta
+	boot delta
+	install_package delta "$package"
+	on alpha "$(maintain 'Adding a machine' 1)"
+}
+
 # delta becomes a seed in the place of gamma, which remains as a peer.
 replace_a_seed() {
 	local seeds='systemctl list-units --plain --no-legend --all "seedpeer-seed@*"'
@@ -297,7 +298,7 @@ remove_a_message() {
 purge() {
 	on "$1" "{ $(maintain Uninstalling 1); } 2>&1 | tee said
 		grep -q /etc/seedpeer/key said; grep -q /etc/seedpeer/join said
-		! pgrep -u seedpeer"
+		[ -e /etc/sudoers.d/operators ]; ! pgrep seedpeer"
 	on "$1" '! find /etc /run /usr/{bin,share} /var/{lib,log} -name "seedpeer*" | grep .'
 }
 
@@ -307,158 +308,285 @@ back_up_and_restore() {
 	on beta 'seedpeer-peer --put kept after --confirm --all'
 	shut_down beta delta
 	purge alpha
+	on alpha 'rm /etc/sudoers.d/operators'
 	install_package alpha "$package"
 	on alpha "$(maintain 'Backup and restore' 2)
-		systemctl is-enabled seedpeer-{seed@node1,peer@any}
+		systemctl is-enabled seedpeer-{seed@node1,peer@any,deploy}
 		seedpeer-peer --get kept | grep -x before"
 	boot beta delta
 	eventually on_all 'seedpeer-peer --doctor; seedpeer-peer --get kept | grep -x after'
+	eventually as_ann '! seedpeer-deploy status >status; grep "alpha *edited" status'
+	await_agents
+	follow Sudoers
+	all_applied
 	on alpha "$(maintain 'Backup and restore' 3)"
 	eventually on alpha "$(took 42)"
 	on alpha 'seedpeer-peer --put --json <values.jsonl'
 	eventually on_all 'seedpeer-peer --get kept | grep -x before'
 }
 
-recipe() { documented rollouts "$1" "$2"; }
+# as_ann SCRIPT [HOST]: runs it as the operator, who is not root. The output is also in $WORK/said.
+as_ann() {
+	on "${2-alpha}" "cd ~ann; runuser -u ann -- bash -eo pipefail -c ${1@Q}" 2>&1 | tee "$WORK/said"
+}
 
-prepare_web_servers() {
-	local host file
-	for host in "${HOSTS[@]}"; do
-		for file in /etc/seedpeer/on-site /etc/systemd/system/site.service \
-			/usr/local/sbin/install-site; do
-			listing "\`$file\`" >"$WORK/$host$file"
+# recipe HEADING: the operator's commands in docs/rollouts.md. `cat FILE` writes what it shows.
+recipe() {
+	section rollouts "$1" | awk '
+		file && (!/^    / || /^    \$ /) { print "END"; file = 0 }
+		/^    \$ cat [^ ]+$/ { print "cat >" $3 " <<\"END\""; file = 1; next }
+		sub(/^    \$ /, "") || (file && sub(/^    /, ""))' | grep . ||
+		echo "echo 'docs/rollouts.md: no commands in $1'; false"
+}
+
+follow() { as_ann "$(recipe "$1")" "${@:2}"; }
+
+push() { as_ann "seedpeer-deploy push $* --sign .ssh/id_ed25519"; }
+
+# fails_with PATTERN COMMAND...: its status is 1, and the operator sees a matching line.
+fails_with() {
+	local status=0
+	"${@:2}" || status=$?
+	[ $status = 1 ]
+	grep -q "$1" "$WORK/said"
+}
+
+all_applied() { eventually as_ann 'seedpeer-deploy status --all'; }
+
+await_agents() {
+	eventually as_ann "seedpeer-peer values 'seedpeer.deploy.agent.>' | wc -l | grep -x ${#HOSTS[@]}"
+}
+
+# machines_with_agents: beta and gamma are web servers, and ann works on alpha.
+machines_with_agents() {
+	machines_with "$package"
+	on alpha "$(guide 2 | sed 's/join -/& --tag role=web/')"
+	on_all 'if systemctl is-enabled seedpeer-deploy || pgrep seedpeer-deploy; then exit 1; fi
+		useradd -m -G seedpeer ann; echo welcome >/var/www/html/index.html'
+	as_ann 'mkdir .ssh site ca
+		ssh-keygen -q -t ed25519 -N "" -C ann -f .ssh/id_ed25519
+		for key in spare ci; do ssh-keygen -q -t ed25519 -N "" -C $key -f $key; done
+		cat .ssh/id_ed25519.pub spare.pub >keys.pub'
+	on alpha 'for host in alpha beta gamma; do scp ~ann/keys.pub $host:; done'
+	on_all "$(documented rollouts 'The first deployment' 1); pgrep -u seedpeer-deploy"
+	await_agents
+}
+
+# serves VERSION: the command that checks the first site.
+serves() { echo "curl -fsS http://localhost:8000/ | grep -x 'version $1'"; }
+
+# deploy_a_site: gamma is off afterwards.
+deploy_a_site() {
+	follow 'The first deployment'
+	on_all "$(serves 1); pgrep -nx nginx >worker"
+	as_ann 'sed -i s/listen/lisen/ site/site.conf'
+	fails_with 'check: .*unknown directive "lisen".*; restored' push site.target site
+	on_all "$(serves 1); pgrep -nx nginx | diff worker -; nginx -tq"
+	as_ann 'sed -i "s/lisen/listen 192.0.2.1:8001; listen/" site/site.conf'
+	push site.target site --machine alpha
+	eventually on beta 'curl -fsS http://alpha:8001/'
+	shut_down gamma
+	as_ann 'sed -i "s/listen 192[^;]*; //; s/version 1/version 2/" site/site.conf'
+	push site.target site
+	eventually on_all "$(serves 2)"
+	as_ann 'seedpeer-deploy status' | grep -C 9 'gamma *behind (absent)'
+}
+
+# deploy_a_certificate: the second site passes nginx -t, but its port belongs to sshd.
+deploy_a_certificate() {
+	as_ann 'cp /etc/ssh/ssh_host_ed25519_key.pub recipients
+		openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost \
+			-keyout key.pem -out site/cert.pem 2>/dev/null; cp site/cert.pem ca/company.crt'
+	follow 'A certificate with an encrypted key'
+	as_ann 'cp -r site taken; sed -i "s/listen/listen 22; &/" taken/site.conf'
+	fails_with 'reload: .*Address already in use.*; restored' push site.target taken
+	on_all 'systemctl restart nginx; ! curl -s https://localhost/'
+	push site.target site
+	follow 'A CA bundle'
+}
+
+# change_a_page_quickly: nginx derives the ETag from the size, and from the time in seconds.
+change_a_page_quickly() {
+	local etag='curl -fsSI http://localhost/page | grep ETag'
+	as_ann "echo 'path = /var/www/html/page' >page.target
+		for n in 1 2 3 4; do
+			echo \$n >page; seedpeer-deploy bundle page.target page --sign spare >page.\$n
 		done
-	done
-	on_all "$(recipe 'Preparing the web servers' 1)"
-	on beta "$(recipe 'Preparing the web servers' 2)"
-	on alpha "$(recipe 'Preparing the web servers' 3)"
-	on gamma "$(recipe 'Preparing the web servers' 3)"
-	on alpha 'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost \
-			-keyout key.pem -out cert.pem 2>/dev/null
-		scp cert.pem beta:; scp cert.pem gamma:'
-	await_machines
+		for n in 1 2 3 4; do seedpeer-deploy push - <page.\$n; $etag >>etags; done
+		sort -u etags | wc -l | grep -x 4"
+	on_all "$etag" | uniq | wc -l | grep -x 1
+}
+
+deploy_small_files() {
+	on alpha 'cat .ssh/authorized_keys ~ann/keys.pub >~ann/authorized_keys'
+	follow 'SSH keys'
+	follow Sudoers
+	follow 'A setting that differs by machine'
+	fails_with 'prepare: .*not a public key' push keys.target shops
+	fails_with 'prepare: .*syntax error' push sudoers.target keys.pub
+	on_all 'runuser -u ann -- sudo -n systemctl reload nginx; ! ls -d /etc/sudoers.d/.seed*'
+	push keys.target authorized_keys
+}
+
+# build_releases: the program is a copy of nginx, with 30 MB of data. Version 1.6 crashes.
+build_releases() {
+	as_ann 'for version in 1.4 1.5 1.6; do
+			mkdir ~/app-$version; cd ~/app-$version
+			cp /usr/sbin/nginx app; head -c 30MB /dev/urandom >data
+			echo "daemon off; pid /run/app.pid; events {}
+				http { server { listen 8080; return 200 $version; } }" >app.conf
+			printf "%s\n" [Unit] StartLimitIntervalSec=1h [Service] Restart=always \
+				"ExecStart=/opt/app/app -c /opt/app/app.conf" \
+				[Install] WantedBy=multi-user.target >app.service
+		done
+		cp /bin/false app'
+}
+
+# runs VERSION: the command that checks the release.
+runs() { echo "curl -fsS http://localhost:8080/ | grep -x $1"; }
+
+deploy_a_release() {
+	build_releases
+	follow 'A release'
+	fails_with 'health: .*; restored' push app.target app-1.6 --machine beta
+	on beta "$(runs 1.5); journalctl -u app | grep 'repeated too quickly'"
+	follow 'Going back'
+	on beta "$(runs 1.4)"
+	on alpha '[ ! -e /opt/app ]'
+}
+
+# deploy_from_outside: the laptop is gamma, without its services and its configuration.
+deploy_from_outside() {
+	follow 'Changing signers'
+	as_ann 'cp keys.pub .ssh/authorized_keys'
+	on alpha 'cp .ssh/known_hosts ~ann/.ssh; tar -C /home -c ann | ssh gamma tar -C /home -x'
+	on gamma 'systemctl stop "seedpeer-*"; mv /etc/seedpeer .'
+	follow 'From a laptop or CI' gamma
+	on gamma 'mv seedpeer /etc; systemctl start --all "seedpeer-*"'
+	all_applied
+	on gamma "$(runs 1.5)"
+	fails_with signature: as_ann 'seedpeer-deploy push keys.target ci.pub --sign ci'
+	push keys.target authorized_keys
+}
+
+# repack SUFFIX [COMMAND]: gives ann a later version of the package, changed by the command.
+repack() {
+	as_ann "rm -rf unpacked; dpkg-deb -R /opt/seedpeer.deb unpacked
+		sed -i '/^Version/s/\$/$1/' unpacked/DEBIAN/control; ${2-}
+		dpkg-deb --root-owner-group -Zgzip -b unpacked seedpeer.deb"
+}
+
+upgrade_ourselves() {
+	local upgraded='dpkg -l seedpeer | grep "^ii.*+good "
+		for unit in deploy peer@any; do
+			readlink /proc/$(systemctl show -P MainPID seedpeer-$unit)/exe | grep -v deleted
+		done'
+	on alpha 'install -o ann seedpeer_*.deb ~ann/seedpeer.deb'
+	follow 'Upgrading Seed and Peer'
+	all_applied
+	repack +good
+	follow 'Upgrading Seed and Peer'
+	eventually on_all "$upgraded"
+	all_applied
+	repack +bad 'cp /bin/false unpacked/usr/bin/seedpeer-peer'
+	as_ann 'echo "timeout = 15" >>upgrade.target'
+	fails_with 'health: .*; restored' push upgrade.target seedpeer.deb
+	eventually on_all "$upgraded"
+}
+
+check_recipes() {
+	all_applied
+	on_all 'curl -fsS https://localhost/ | grep -x welcome
+		stat -c %a /etc/nginx/conf.d/key.pem | grep -x 600
+		grep -q " spare$" .ssh/authorized_keys; [ ! -e /etc/sudoers.d/operators ]
+		! grep -rl "PRIVATE KEY" /var/lib/seedpeer*'
+	on gamma "$(runs 1.4); grep -x SHOP=23 /etc/default/shop"
+	on delta "$(runs 1.4); sha256sum </opt/app/data | grep '$(as_ann 'sha256sum <app-1.4/data')'"
+}
+
+# interrupt HOW STEP TARGET SOURCE: beta goes down during this step of a push, and boots again.
+interrupt() {
+	local pusher
+	on beta 'touch /run/pause'
+	as_ann "mkdir -p paused; sed 's,^$2 =,& rm /run/pause 2>/dev/null \&\& sleep 8;,' $3 >paused/$3"
+	push "paused/$3" "$4" --machine beta &
+	pusher=$!
+	eventually on beta '[ ! -e /run/pause ]'
+	"$1" beta
+	boot beta
+	wait $pusher
+}
+
+# started_cleanly UNIT: on beta, it started after the agent was ready, and never failed.
+started_cleanly() {
+	on beta "systemctl is-active $1
+		[ \$(systemctl show -P ActiveEnterTimestampMonotonic seedpeer-deploy) -le \\
+			\$(systemctl show -P InactiveExitTimestampMonotonic $1) ]
+		! journalctl -b -u $1 | grep 'Failed with result'"
+}
+
+lose_power_with_bad_files() {
+	follow 'The first deployment'
+	as_ann 'sed -i s/listen/lisen/ site/site.conf'
+	fails_with 'check: .*; restored' interrupt cut_power check site.target site
+	started_cleanly nginx
+	on beta "$(serves 1)"
+	on beta 'sed "s,^key_file.*,&.lost," /etc/seedpeer/config.ini | ssh alpha "cat >~ann/bad.ini"'
+	as_ann 'printf "%s\n" "path = /etc/seedpeer/config.ini" "check = seedpeer-peer check" >ini.target'
+	fails_with 'check: .*; restored' interrupt cut_power check ini.target bad.ini
+	started_cleanly seedpeer-peer@any
+}
+
+leave_a_daemon_running() {
+	as_ann 'printf "%s\n" "path = /opt/daemon" "reload = sleep 600 &" >daemon.target'
+	push daemon.target keys.pub
+	on_all 'systemctl restart seedpeer-deploy; systemctl kill -s KILL --kill-who main seedpeer-deploy'
+	eventually on_all 'systemctl show -P NRestarts seedpeer-deploy | grep -x 1'
+	eventually on_all 'pgrep -cx seedpeer-deploy | grep -x 2; pgrep -xf "sleep 600"'
+}
+
+# reboot_during_a_release: steps that fail because the machine shuts down are not final.
+reboot_during_a_release() {
+	build_releases
+	follow 'A release'
+	interrupt shut_down reload app.target app-1.4
+	on beta "$(runs 1.4)"
+	interrupt shut_down health app.target app-1.5
+	on beta "$(runs 1.5)"
+}
+
+# reach_the_start_limit: without reset-failed, the operator learns that the service is down.
+reach_the_start_limit() {
+	as_ann 'sed -i "/^reload/s/=.*;/=/; /^timeout/s/20/5/" app.target'
+	push app.target app-1.5 --machine gamma
+	fails_with 'NOT restored' push app.target app-1.6 --machine gamma
+}
+
+# remove_from_a_step: dpkg must not wait for the agent that runs it.
+remove_from_a_step() {
+	as_ann 'printf "%s\n" "path = /opt/end" "reload = dpkg -r seedpeer" >end.target'
+	fails_with no-answer push end.target keys.pub --machine gamma --wait 10
+	eventually on gamma 'dpkg -l seedpeer | grep ^rc; ! pgrep seedpeer'
 }
 
 await_machines() { eventually on_all 'seedpeer-peer --query ping --all --expect 3'; }
 
-# write_site VERSION [SED-SCRIPT]
-write_site() {
-	listing 'this `site.conf`' | sed "s/version 1/version $1/; ${2-}" >"$WORK/alpha/root/site.conf"
-}
-
-# roll_out [FILE COMMAND]: packs the site, lets COMMAND turn it into FILE, and rolls that out.
-# The output is also in $WORK/said.
-roll_out() {
-	local commands
-	commands=$(recipe 'Rolling out a site' 1)
-	on alpha "$(head -n 1 <<<"$commands"); ${2-}
-		$(sed "1d; s/site.tar/${1-site.tar}/" <<<"$commands")" 2>&1 | tee "$WORK/said"
-}
-
-# fails_with PATTERN [FILE COMMAND]: the rollout fails, and prints a matching line.
-fails_with() {
-	if roll_out "${@:2}"; then
-		die "a rollout succeeded instead of reporting: $1"
-	fi
-	grep -q "$1" "$WORK/said"
-}
-
-# serves VERSION: the command that checks the site and its certificate.
-serves() { echo "curl -fsS --cacert cert.pem https://localhost/ | grep -x 'version $1'"; }
-
-# nginx -t rejects the first site. It accepts the second, whose port belongs to sshd.
-stop_at_the_canary() {
-	write_site 2 s/listen/lisen/
-	fails_with 'beta.* failed.*unknown directive "lisen"'
-	on_all "$(serves 1)"
-	write_site 2 s/443/22/
-	fails_with 'beta.* failed.*Address already in use'
-	on_all "$(serves 1); seedpeer-peer --get web.site >current; tar -xOf current site.conf | grep 443"
-	on beta 'systemctl restart nginx'
-	on beta "$(serves 1)"
-	shut_down beta
-	boot beta
-	on beta "$(serves 1)"
-	eventually on alpha "! $(recipe 'Rolling out a site' 2) >said; grep 'beta.* failed' said"
-}
-
-# Root follows neither the links and paths of an archive, nor a link in its place.
-unpack_safely() {
-	write_site 2
-	fails_with 'beta.* failed.*key.pem' site.tar 'mkdir links; ln -s /root/key.pem links
-		tar -cf site.tar site.conf cert.pem -C links key.pem
-		tar -rPf site.tar --transform "s,.*,../../../escaped," cert.pem
-		scp key.pem beta:'
-	on beta '[ ! -e /escaped ]; [ ! -e /var/escaped ]'
-	on alpha 'tar -cf other.tar site.conf cert.pem key.pem; scp other.tar beta:'
-	on beta 'runuser -u seedpeer -- ln -sf /root/other.tar /var/lib/seedpeer/site.tar
-		if systemctl --quiet restart site; then exit 1; fi
-		grep "symbolic links" /run/site.log; rm /var/lib/seedpeer/site.tar'
-	on_all "$(serves 1)"
-}
-
-catch_up() {
-	local version
-	shut_down gamma
-	for version in 2 3; do
-		write_site $version
-		fails_with 'gamma.* absent'
-		on_all "$(serves $version)"
-	done
-	boot gamma
-	eventually on alpha "$(recipe 'Rolling out a site' 2)"
-	on_all "$(serves 3)"
-	on gamma '! grep "version 2" /var/lib/site/[ab]/site.conf'
-}
-
 read_as_a_user() {
-	local user='runuser -u ann --' get
-	get=$(listing 'Any user can now' | sed 's/^\$ //')
-	on gamma "useradd ann; $(recipe 'Read-only access' 1)"
+	local peer='runuser -u nobody -- seedpeer-peer'
+	on gamma 'printf "[control]\nreadable_keys = flags.>\n" >>/etc/seedpeer/config.ini
+		systemctl restart seedpeer-peer@any'
 	await_machines
-	on gamma "cd /; $user $get | grep -x off"
 	on alpha 'seedpeer-peer --put flags.dark on --confirm --all'
-	on gamma "cd /; $user $get | grep -x on
-		$user seedpeer-peer --values | grep -c . | grep -x 1
-		$user seedpeer-peer --get web.site || echo \$? | tee /root/status; grep -qx 69 /root/status
-		for file in /run/site/key.pem /var/lib/{site,seedpeer}/site.tar; do
-			[ -s \$file ]; $user test ! -r \$file
-		done"
+	on gamma "cd /; $peer get flags.dark | grep -x on
+		$peer values | grep -c . | grep -x 1
+		{ $peer get app.version || echo \$?; } | grep -x 69"
 }
 
 restart_one_by_one() {
-	on_all "$(recipe 'A rolling restart' 1); cp /run/nginx.pid before"
-	eventually on alpha "$(recipe 'A rolling restart' 2)"
-	on_all "$(serves 3); ! cmp -s /run/nginx.pid before"
-}
-
-# change_hook TEXT: the listing after this text replaces the third line of the original hook.
-change_hook() {
-	local host
-	listing "$1" >"$WORK/lines"
-	for host in "${HOSTS[@]}"; do
-		listing '`/etc/seedpeer/on-site`' |
-			sed -e "3r $WORK/lines" -e 3d >"$WORK/$host/etc/seedpeer/on-site"
-	done
-}
-
-encrypt_the_site() {
-	on_all "$(recipe Secrets 1)" 2>&1 | grep -o 'age1.*' >"$WORK/alpha/root/recipients"
-	change_hook "Replace the hook's third line"
-	write_site 4
-	roll_out site.age "$(recipe Secrets 2)"
-	on_all "$(serves 4)"
-}
-
-sign_the_site() {
-	on alpha "$(recipe 'Signed data' 1)
-		for host in alpha beta gamma; do scp signers \$host:/etc/seedpeer; done"
-	change_hook 'Copy `signers`'
-	write_site 5
-	fails_with 'beta.* failed'
-	on_all "$(serves 4)"
-	roll_out site.signed "$(recipe 'Signed data' 2)"
-	on_all "$(serves 5)"
+	on_all "$(documented rollouts 'A rolling restart' 1); cp /run/nginx.pid before"
+	on_all "$(documented rollouts 'A rolling restart' 2)"
+	eventually on alpha "$(documented rollouts 'A rolling restart' 3)"
+	on_all 'systemctl is-active nginx; ! cmp -s /run/nginx.pid before'
 }
 
 # released_package VERSION: prints its path.
@@ -501,6 +629,8 @@ daily_use() {
 	on alpha "$(guide 2)"
 	try_queries
 	roll_out_a_value
+	read_as_a_user
+	restart_one_by_one
 	share_a_file
 	serve_metrics
 	check_env_file peer-any.env 'seedpeer-peer --check' 'seedpeer-peer --doctor'
@@ -511,24 +641,33 @@ daily_use() {
 }
 
 rollouts() {
-	machines_with "$package"
-	on alpha "$(guide 2)"
-	prepare_web_servers
-	write_site 1
-	roll_out
-	on_all "$(serves 1)"
-	stop_at_the_canary
-	unpack_safely
-	catch_up
-	read_as_a_user
-	restart_one_by_one
-	encrypt_the_site
-	sign_the_site
+	machines_with_agents
+	deploy_a_site
+	join_behind_router
+	on delta 'useradd ann; echo welcome >/var/www/html/index.html'
+	eventually on delta "$(serves 2)"
+	deploy_a_certificate
+	change_a_page_quickly
+	deploy_small_files
+	deploy_a_release
+	boot gamma
+	check_recipes
+	deploy_from_outside
+	upgrade_ourselves
+}
+
+recovery() {
+	machines_with_agents
+	leave_a_daemon_running
+	lose_power_with_bad_files
+	reboot_during_a_release
+	reach_the_start_limit
+	remove_from_a_step
 }
 
 maintenance() {
-	machines_with "$package"
-	on alpha "$(guide 2)"
+	machines_with_agents
+	follow Sudoers
 	on alpha 'seedpeer-peer --put kept before; seedpeer-peer --send --confirm --all secret'
 	add_a_machine
 	replace_a_seed
@@ -539,12 +678,8 @@ maintenance() {
 }
 
 router() {
-	machines_with "$package"
-	on alpha "$(guide 2)"
-	create_behind_router delta
-	boot delta
-	install_package delta "$package"
-	on alpha "$(maintain 'Adding a machine' 1)"
+	machines_with_agents
+	join_behind_router
 	on_all "$(guide 3); seedpeer-peer query ping --all --expect 4"
 	on alpha 'seedpeer-peer members --json | grep delta | grep -F "[febf:"'
 	roll_out_a_value
@@ -583,7 +718,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|rollouts|maintenance|router|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|rollouts|recovery|maintenance|router|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

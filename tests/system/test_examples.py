@@ -17,6 +17,7 @@ import pytest
 
 import client
 import net as daemons
+from deploy_fleet import DEPLOY, Fleet
 from examples import Example, stays
 from net import SLOW, wait_until
 
@@ -419,11 +420,6 @@ def needs(program):
     return pytest.mark.skipif(not shutil.which(program), reason=f"needs {program}")
 
 
-def test_the_nginx_example_has_at_most_15_lines_of_script():
-    scripts = after("`/etc/seedpeer/on-site`") + after("`/usr/local/sbin/install-site`")
-    assert scripts.count("#!/bin/sh") == 2 and len(scripts.splitlines()) <= 15
-
-
 @pytest.fixture
 def three(net):
     machines = Machines(net)
@@ -485,61 +481,94 @@ def test_the_rolling_restart_stops_at_the_first_failure(net, three, reader):
     assert (net.directory / "restarts").read_text() == "\n" * 5
 
 
-class WebServer:
-    """A daemon with the hook of docs/rollouts.md, in which a recipe replaces the third line.
-    Instead of starting the unit, it copies the archive to `installed`."""
+def recipes():
+    """Returns the operator's commands in docs/rollouts.md with their output, by heading."""
+    page = (ROOT / "docs/rollouts.md").read_text(encoding="utf-8")
+    return {section.partition("\n")[0]: [
+        (command, re.sub("(?m)^    ", "", output)) for command, output in
+        re.findall(r"^    [$] (.*)\n((?:    [^$].*\n)*)", section, re.M)]
+        for section in re.split(r"(?m)^#+ ", page) if "\n    $ " in section}
 
-    SITE = bytes(range(256)) + b"\n-----END SSH SIGNATURE-----\nPRIVATE KEY"
 
-    def __init__(self, net, reader, recipe):
-        self.reader, self.directory = reader, net.directory
-        lines = after("`/etc/seedpeer/on-site`").splitlines(keepends=True)
-        lines[2] = after(recipe)
-        for name in ("etc", "lib"):
-            (net.directory / name).mkdir()
-        (net.directory / "site.tar").write_bytes(self.SITE)
-        (net.directory / "on-site").write_text(self.here("".join(lines).replace(
-            "systemctl --quiet restart site", "cp /var/lib/seedpeer/site.tar /var/lib/installed")))
-        (net.directory / "on-site").chmod(0o755)
-        net.start_seeds(1)
-        peer = net.peer(settings={"hooks.value": "./on-site"}, wait=True)
-        wait_until(lambda: peer.address in net.known())
+def test_the_targets_of_six_common_jobs_have_at_most_25_lines():
+    shown = dict(step for steps in recipes().values() for step in steps)
+    assert sum(shown[f"cat {name}.target"].count("\n")
+               for name in ("site", "keys", "sudoers", "app", "upgrade", "ca")) <= 25
+
+
+class Operator:
+    """Follows the recipes on one machine, whose files lie below the test's directory. Programs
+    that manage a whole machine only record their calls; scripts/systemd.sh runs the real ones."""
+
+    def __init__(self, net, monkeypatch):
+        self.net, self.unread, self.calls = net, recipes(), net.directory / "calls"
+        config, tools = net.directory / "alpha/config.ini", net.directory / "tools"
+        scripts = {name: f'echo {name} "$@" >>{self.calls}' for name in (
+            "nginx", "systemctl", "curl", "visudo", "dpkg", "update-ca-certificates")}
+        scripts |= {"pgrep": f"wc -l <{self.calls}", "sleep": "", "ssh": 'shift; exec "$@"',
+                    "seedpeer-deploy": f'exec "{DEPLOY}" -c {config} "$@"',
+                    "seedpeer-peer": f'exec "{daemons.PEER}" -c {config} "$@"'}
+        tools.mkdir()
+        sockets = f"export SEEDPEER_CONTROL_DIRECTORY={config.parent}/run"
+        for name, script in scripts.items():
+            (tools / name).write_text(f"#!/bin/sh\n{sockets}\n{script}\n")
+            (tools / name).chmod(0o755)
+        monkeypatch.setenv("PATH", f"{tools}:{os.environ['PATH']}")
+        self.fleet = Fleet(net, "alpha", settings={"alpha": {"peer__tags": "role=web"}})
+        self.places = {"~/.ssh/id_ed25519": self.fleet.key, "/etc/seedpeer": config.parent,
+                       "/etc/ssh/ssh_host_ed25519_key": self.fleet.new_key("host"),
+                       **{f"/{top}": self.fleet.root / top
+                          for top in ("etc", "root", "usr", "opt", "var")}}
 
     def here(self, text):
-        return (text.replace("/etc/seedpeer", f"{self.directory}/etc")
-                .replace("/var/lib/seedpeer", f"{self.directory}/lib")
-                .replace("/var/lib/installed", f"{self.directory}/installed")
-                .replace("chown seedpeer", f"chown {os.getuid()}"))
+        text = re.sub(f"(?<= )({'|'.join(self.places)})", lambda m: str(self.places[m[0]]), text)
+        assert all(Path(path).is_relative_to(self.net.directory)
+                   for path in re.findall("^path = (.*)", text, re.M))
+        return text
 
-    def roll_out(self, file, status):
-        """Returns what is installed afterwards."""
-        self.reader.type(f"peer --put web.site --file {file} --applied", status)
-        installed = self.directory / "installed"
-        return installed.read_bytes() if installed.exists() else None
+    def type(self, command):
+        done = self.net.run("bash", "-eo", "pipefail", "-c", f"cd work; {self.here(command)}",
+                            timeout=90)
+        assert done.returncode == 0, (command, done.stdout, done.stderr)
+        return done.stdout.decode()
+
+    def follow(self, heading, path):
+        """Runs a recipe, and returns the installed file. `cat` writes what it shows."""
+        def first_line(text):
+            return re.sub(r"\S*\d\S*", "", text.partition("\n")[0]).split()
+
+        for command, shown in self.unread.pop(heading):
+            if command.startswith("cat "):
+                (self.fleet.work / command.split()[1]).write_text(self.here(shown))
+            else:
+                printed = self.type(command)
+                assert not shown or first_line(printed) == first_line(shown)
+        return self.fleet.first.read(path)
 
 
 @once
 @needs("age")
 @pytest.mark.slow
-def test_a_site_encrypted_with_age(net, reader):
-    server = WebServer(net, reader, "Replace the hook's third line")
-    printed = reader.type(f"({server.here(after('create a key on each'))}) 2>&1")
-    (net.directory / "recipients").write_text(re.search(r"age1\w+", printed)[0])
-    reader.type(after("List the printed public keys"))
-    assert server.roll_out("site.tar", 1) is None
-    assert server.roll_out("site.age", 0) == server.SITE
-    assert reader.type("peer --get web.site | grep -c PRIVATE", 1) == "0\n"
-
-
-@once
-@needs("ssh-keygen")
-@pytest.mark.slow
-def test_only_a_signed_site_is_installed(net, reader):
-    server = WebServer(net, reader, "Copy `signers`")
-    create, sign = after("create a signing key"), after("Roll out `site.signed`")
-    reader.type(f"{create}cp signers etc\n{sign}")
-    reader.type("(cat site.signed; echo more) >changed")
-    reader.type(f"mkdir other; cp site.tar other; cd other\n{create}{sign}")
-    for file in ("site.tar", "changed", "other/site.signed"):
-        assert server.roll_out(file, 1) is None, file
-    assert server.roll_out("site.signed", 0) == server.SITE
+def test_the_recipes_for_deployments_work(net, monkeypatch):
+    ann = Operator(net, monkeypatch)
+    ann.fleet.new_key("ci")
+    ann.type("mkdir site ca app-1.4 app-1.5; cp host.pub recipients; "
+             "cp ann.pub keys.pub; cp ann.pub authorized_keys; "
+             "for f in key.pem ca/a.crt app-1.{4,5}/app seedpeer.deb; do echo $f >$f; done")
+    for heading, path, text in (
+            ("The first deployment", "etc/nginx/conf.d/site.conf", "version 1"),
+            ("A certificate with an encrypted key", "etc/nginx/conf.d/key.pem", "^key.pem$"),
+            ("SSH keys", "root/.ssh/authorized_keys", " ann$"),
+            ("Sudoers", "etc/sudoers.d/operators", "NOPASSWD"),
+            ("A CA bundle", "usr/local/share/ca-certificates/company/a.crt", "a.crt"),
+            ("A setting that differs by machine", "etc/default/shop", "^SHOP=17$"),
+            ("A release", "opt/app/app", "1.5"),
+            ("Going back", "opt/app/app", "1.4"),
+            ("Upgrading Seed and Peer", "opt/seedpeer.deb", "deb"),
+            ("Changing signers", "../alpha/signers", " ci$"),
+            ("From a laptop or CI", "opt/app/app", "1.5")):
+        assert re.search(text, ann.follow(heading, path)), heading
+    assert not ann.unread
+    assert ann.type("stat -c %a /etc/nginx/conf.d/key.pem; ls -A /etc/sudoers.d") == "600\n"
+    assert ann.calls.read_text().count("systemctl restart app\n") == 3
+    assert ann.fleet.status("app")["alpha"]["signer"] == "ci"
