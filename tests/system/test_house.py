@@ -83,7 +83,8 @@ def check_deploy(net, root):
     user = re.search(r"=/usr/bin/seedpeer-deploy agent --user (\S+)", unit.read_text())[1]
     assert f"\nm {user} seedpeer\n" in (root / "usr/lib/sysusers.d/seedpeer.conf").read_text()
     if shutil.which("systemd-analyze"):
-        unit.write_text(unit.read_text().replace("/usr/bin/seedpeer-deploy", str(program)))
+        unit.write_text(unit.read_text().replace("/usr/bin/seedpeer-deploy", str(program))
+                        + "[Unit]\nWants=basic.target\n")  # so that an ordering cycle shows
         done = said_by("systemd-analyze", "verify", "--man=no", unit)
         assert done.returncode == 0 and unit.name not in done.stdout, done.stdout
 
