@@ -57,7 +57,7 @@ keys() {
 		if (kind == "TAGS") return "KEY=VALUE,... or empty"
 		if (kind == "HOSTS") return "names or empty"
 		if (kind == "TOPICS" || kind == "KEYS") return "topics or empty"
-		if (kind == "FILES") return "topics or empty"
+		if (kind == "FILES") return "patterns of files, or none"
 		if (kind == "HOSTPORT") return "HOST:PORT" (a[4] == 1 ? " or empty" : "")
 		if (kind == "CHOICE") return words[a[3]]
 		if (kind ~ /^(PATH|NAME|COMMAND)/)

@@ -408,7 +408,8 @@ void config_value_range(const struct config_key *k, struct buf *out)
 		buf_str(out, "a name or empty");
 		break;
 	case KIND_TOPICS:
-		buf_str(out, "topics or empty");
+		buf_str(out, k->min == 2 ? "patterns of files, or none"
+					 : "topics or empty");
 		break;
 	case KIND_HOSTS:
 		buf_str(out, "names or empty");
