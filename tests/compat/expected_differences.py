@@ -79,11 +79,6 @@ for differences in EXPECTED.values():
         "it expects a low soft limit of descriptors to be wrong, which a daemon now raises")
     differences["test_hooks.py::test_a_hook_comes_with_a_reload_and_may_do_what_it_likes"] = (
         "it matches the old log line about processes left behind, which claimed too much")
-    for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
-                 "test_who_only_publishes_asks_for_no_history"):
-        for host in "v4", "v6":
-            differences[f"test_protocol_document.py::{test}[{host}]"] = (
-                "it rejects new fields of Peer Request; peers ignore unknown fields")
 
 EXPECTED["0.5.0"] = {
     "test_http_connections.py::test_a_script_can_read_to_the_end":
@@ -103,22 +98,30 @@ EXPECTED["0.5.0"] |= {
 EXPECTED["0.5.0"] |= {
     "test_examples.py::test_the_first_screen_of_the_readme_works_in_the_order_printed":
         "the old network.sh starts peers without names, so --all now warns on stderr",
-} | {
-    f"test_applied.py::test_a_success_of_an_earlier_round_does_not_count[{path}]":
-        "it expects the progress line to show a finished member's failure before the last check"
-    for path in ("direct", "relayed")
 }
 for version in "0.4.0", "0.5.0":
     EXPECTED[version]["test_setup.py::test_a_bare_peer_says_what_to_run_instead"] = (
         "the hint now says `peer members` instead of `peer --members`")
+    EXPECTED[version]["test_library.py::test_only_the_public_functions_are_exported"] = (
+        "the library has new functions, under a new symbol version")
+for differences in EXPECTED.values():
+    for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
+                 "test_who_only_publishes_asks_for_no_history"):
+        for host in "v4", "v6":
+            differences[f"test_protocol_document.py::{test}[{host}]"] = (
+                "it rejects new fields of Peer Request; peers ignore unknown fields")
 
-# These would contact hosts that are not theirs, so they are skipped.
+# These are skipped: they would contact hosts that are not theirs, or pass only by chance.
 NOT_RUN = {
     "test_doctor.py::"
     "test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compared":
         "its seeds list made-up addresses in 10.0.0.0/8, which --doctor now dials",
     "test_setup.py::test_bad_hosts_change_nothing":
         "it expects `a,b` to be one invalid host, but both names are now looked up",
+} | {
+    f"test_applied.py::test_a_success_of_an_earlier_round_does_not_count[{path}]":
+        "it expects the progress line to show a finished member's failure before the last check"
+    for path in ("direct", "relayed")
 }
 
 
