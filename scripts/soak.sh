@@ -10,6 +10,7 @@
 #   queries     receipts and queries with 100 members
 #   machines    --all with 100 machines and without seeds; distant receipts
 #   rollouts    --applied under faults, and with 100 machines
+#   deploy      200 pushes under faults; a kill and a power loss at each step; needs root
 #   bad-days    every task under every bad condition: slow links, restarts and more
 #   routers     300 machines behind NAT; 40 of 0.5.0 for ten minutes
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
@@ -32,7 +33,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days released pip asan tsan torture faults fuzzing
-	values files disks queries machines rollouts routers http networks figures coverage systemd fresh)
+	values files disks queries machines rollouts deploy routers http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -105,6 +106,12 @@ machines() {
 rollouts() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'rollouts' with_hosts processes gcc tests/soak/soak_rollouts.py
+}
+
+deploy() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'pushes under faults' with_hosts processes gcc tests/soak/soak_deploy.py
+	stage 'crashes of the agent' processes gcc tests/soak/soak_deploy_crashes.py -n 4
 }
 
 bad-days() {

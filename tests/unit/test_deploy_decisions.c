@@ -148,7 +148,6 @@ TEST_WITH(restoring_prefers_the_previous_commands, same_again, NULL)
 {
 	struct target *previous = &r.installed.release.target;
 
-	r.phase = PHASE_RELOAD;
 	assert_ptr_equal(decide_restoring(&r, STEP_RELOAD),
 			 &r.attempt.release.target);
 	FORMAT(previous->steps[STEP_RELOAD], "true");

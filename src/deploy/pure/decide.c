@@ -93,8 +93,6 @@ const struct target *decide_restoring(const struct record *r, enum step step)
 {
 	const struct release *previous = &r->installed.release;
 
-	if (r->phase < PHASE_RELOAD)
-		return NULL;
 	if (step == STEP_HEALTH)
 		return previous->content.size > 0 ? &previous->target : NULL;
 	return *previous->target.steps[step] != '\0'

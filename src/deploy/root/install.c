@@ -188,6 +188,8 @@ enum outcome install_release(struct installer *in, struct record *r,
 	FORMAT(r->cause, "%s", error_text());
 	if (r->phase == PHASE_RELOAD)
 		record_set_final(r);
+	/* A commit that failed in its sync may be on the disk nevertheless. */
+	records_save(&in->records, r);
 	roll_back(in, r);
 	return record_is_final(r, release->serial) ? OUTCOME_FINAL
 						   : OUTCOME_FAILED;

@@ -49,7 +49,7 @@ struct place place_of(const struct record *r)
 /* Calls fsync or syncfs for the path. */
 static bool sync_with(int (*call)(int), const char *path)
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	bool ok = fd >= 0 && call(fd) == 0;
 
 	files_close(fd);
@@ -132,10 +132,13 @@ void place_clean(const struct place *p, uint64_t parents)
 {
 	char copy[PATH_MAX], *folder = copy;
 
-	if (!tree_remove(p->staging))
+	/* A step may have handed the parents to another user. */
+	if (trust_path(p->parent, false) && !tree_remove(p->staging))
 		SAY("%s", error_text());
 	for (FORMAT(copy, "%s", p->parent); parents > 0; parents--) {
-		rmdir(folder);
+		if (trust_path(folder, false))
+			rmdir(folder);
 		folder = dirname(folder);
 	}
+	place_sync_path(folder);
 }

@@ -1,0 +1,42 @@
+"""A kill, a power loss or a disk fault at every call of the deploy agent's root process.
+
+Run by `scripts/soak.sh deploy`. For a power loss, the path and the state are on two real file
+systems, which keep only what has reached their devices.
+"""
+
+import contextlib
+
+import pytest
+import real_disk
+from deploy_crashes import SHAPES, STORIES, Rehearsal
+
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("story", STORIES),
+              pytest.mark.parametrize("shape", SHAPES)]
+
+
+def sweep(rehearsal):
+    for at in range(1, len(rehearsal.calls) + 1):
+        rehearsal.crash(at, again=at % 11 + 1)
+    return f"{len(rehearsal.calls)} calls, and {rehearsal.crash_in_recovery()} of the recovery"
+
+
+def test_kills_and_disk_faults(net, story, shape, figures):
+    rehearsal = Rehearsal(net, story, shape)
+    figures(f"kills, {story} of a {shape}: {sweep(rehearsal)}")
+    for at, (call, *_) in enumerate(rehearsal.calls, 1):
+        rehearsal.fail("error", at)
+        if call in ("mkdir", "write"):
+            rehearsal.fail("full", at)
+
+
+def test_power_losses(net, story, shape, figures):
+    kind = {"update": "btrfs", "failure": "xfs"}.get(story, "ext4")
+    if reason := real_disk.enter_namespace() or real_disk.why_not(kind):
+        pytest.skip(reason)
+    with contextlib.ExitStack() as cleanup:
+        disks = []
+        for name, system in ("path", kind), ("state", "ext4"):
+            (net.directory / name).mkdir()
+            disks.append(real_disk.Disk(system, net.directory / name, cleanup))
+        counts = sweep(Rehearsal(net, story, shape, disks))
+    figures(f"power losses, {story} of a {shape} on {kind}: {counts}")

@@ -1,0 +1,140 @@
+/* Traces the calls with which the root process of the deploy agent changes the
+ * disk, and injects a fault at one of them. For LD_PRELOAD.
+ *
+ *   CRASH_TRACE   the file that gets "CALL PATH [PATH]", separated by tabs
+ *   CRASH_AT      the number of the faulty call, from 1
+ *   CRASH_FAULT   kill: the process dies before that call; error: the call
+ *                 fails; full: from then on, all that needs space fails */
+#ifndef _GNU_SOURCE
+#define _GNU_SOURCE
+#endif
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
+
+static pid_t agent;
+static long calls_left;
+static char fault;
+static int trace;
+
+__attribute__((constructor)) static void begin(void)
+{
+	const char *path = getenv("CRASH_TRACE"), *at = getenv("CRASH_AT");
+	const char *kind = getenv("CRASH_FAULT");
+
+	if (strcmp(program_invocation_short_name, "deploy") != 0 || !path ||
+	    !at || !kind)
+		return;
+	agent = getpid();
+	calls_left = strtol(at, NULL, 10);
+	fault = *kind;
+	trace = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+	unsetenv("LD_PRELOAD");
+}
+
+/* Returns whether the call may proceed, and traces it if so. */
+static bool passes(const char *call, int fd, const char *name,
+		   const char *other)
+{
+	char link[32], folder[PATH_MAX] = "";
+
+	if (getpid() != agent)
+		return true;
+	if (--calls_left == 0 && fault == 'k')
+		kill(agent, SIGKILL);
+	errno = fault == 'e' ? EIO : ENOSPC;
+	if (fault == 'e' ? calls_left == 0
+			 : fault == 'f' && calls_left <= 0 &&
+				   strstr("mkdir write", call))
+		return false;
+	snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+	(void)!readlink(link, folder, sizeof folder - 1);
+	dprintf(trace, "%s\t%s%s%s\t%s\n", call, folder, *folder ? "/" : "",
+		name, other);
+	return true;
+}
+
+int mkdir(const char *path, mode_t mode)
+{
+	if (access(path, F_OK) == 0) /* it changes nothing */
+		return REAL(mkdir)(path, mode);
+	return passes("mkdir", -1, path, "") ? REAL(mkdir)(path, mode) : -1;
+}
+
+int rmdir(const char *path)
+{
+	return passes("rmdir", -1, path, "") ? REAL(rmdir)(path) : -1;
+}
+
+int unlinkat(int fd, const char *name, int flags)
+{
+	return passes("unlink", fd, name, "") ? REAL(unlinkat)(fd, name, flags)
+					      : -1;
+}
+
+int fchownat(int fd, const char *name, uid_t uid, gid_t gid, int flags)
+{
+	return passes("chown", fd, name, "")
+		       ? REAL(fchownat)(fd, name, uid, gid, flags)
+		       : -1;
+}
+
+ssize_t write(int fd, const void *bytes, size_t n)
+{
+	return lseek(fd, 0, SEEK_CUR) < 0 || passes("write", fd, "", "")
+		       ? REAL(write)(fd, bytes, n)
+		       : -1;
+}
+
+size_t fwrite(const void *bytes, size_t size, size_t n, FILE *file)
+{
+	return passes("write", fileno(file), "", "")
+		       ? REAL(fwrite)(bytes, size, n, file)
+		       : 0;
+}
+
+int fsync(int fd)
+{
+	return passes("fsync", fd, "", "") ? REAL(fsync)(fd) : -1;
+}
+
+/* On a shared disk it would wait for other tests; CRASH_SYNCFS enables it. */
+int syncfs(int fd)
+{
+	if (!passes("syncfs", fd, "", ""))
+		return -1;
+	return getenv("CRASH_SYNCFS") ? REAL(syncfs)(fd) : 0;
+}
+
+int renameat(int fd, const char *from, int to_fd, const char *to)
+{
+	return strcmp(from, ".") == 0 || passes("save", fd, from, "")
+		       ? REAL(renameat)(fd, from, to_fd, to)
+		       : -1;
+}
+
+long syscall(long number, ...)
+{
+	va_list args;
+	char *a[6];
+
+	va_start(args, number);
+	for (int i = 0; i < 6; i++)
+		a[i] = va_arg(args, char *);
+	va_end(args);
+	if (number == SYS_renameat2 && !passes("swap", -1, a[1], a[3]))
+		return -1;
+	return REAL(syscall)(number, a[0], a[1], a[2], a[3], a[4], a[5]);
+}

@@ -1,0 +1,121 @@
+"""The deploy agent is killed, or its disk fails. tests/soak has every call of every story."""
+
+import os
+import shutil
+
+import pytest
+from build_helpers import ROOT
+from deploy_crashes import Rehearsal
+from deploy_fleet import Fleet
+from net import wait_until
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("story, shape", [
+    ("first", "folder"), ("update", "file"), ("failure", "folder"), ("first_failure", "file"),
+    ("adoption", "folder"), ("removal", "file")])
+def test_a_kill_after_each_rename_leaves_the_last_version_that_passed(net, story, shape):
+    rehearsal = Rehearsal(net, story, shape)
+    for number, (call, *_) in enumerate(rehearsal.calls, 1):
+        if call in ("save", "swap"):
+            rehearsal.crash(number + 1, again=number % 7 + 1)
+
+
+def test_the_recovery_survives_a_kill_at_each_call(net):
+    assert Rehearsal(net, "update", "file").crash_in_recovery() > 10
+
+
+@pytest.mark.parametrize("fault, calls", [("full", "mkdir write"), ("error", "fsync swap")])
+def test_a_failing_disk_gives_a_true_report(net, fault, calls):
+    rehearsal = Rehearsal(net, "update", "file")
+    for number, (call, *_) in enumerate(rehearsal.calls, 1):
+        if call in calls.split():
+            rehearsal.fail(fault, number)
+
+
+def offer(fleet, target, source):
+    """Leaves a stable release for the next agent."""
+    fleet.first.stop_agent()
+    fleet.push(target, source, "--at-once").expect("1 no-agent")
+
+
+def start_and_die(host):
+    host.start_agent(wait=False, expect=None)
+    assert host.agent.wait(60) == -9
+
+
+def test_a_reload_that_always_kills_the_agent_ends_at_the_third_time(net):
+    fleet = Fleet(net, "a")
+    target = fleet.target("app", reload=f"cd {fleet.root}; cat app >>loads; "
+                                        "test ! -e deadly || kill -KILL $PPID")
+    fleet.push(target, fleet.source("1")).expect("0 applied")
+    (fleet.root / "deadly").touch()
+    offer(fleet, target, fleet.source("2"))
+    for _ in range(3):
+        start_and_die(fleet.first)
+    fleet.first.start_agent()
+    assert fleet.wait_status("1 failed")["a"]["error"].endswith("; NOT restored")
+    fleet.push(fleet.target("other"), fleet.source("x")).expect("0 applied")
+    assert fleet.read("app") + fleet.read("loads") == ["1", "1211"]
+
+
+def test_a_bad_release_that_restarts_the_daemon_is_not_tried_again(net):
+    fleet = Fleet(net, "a")
+    host, request = fleet.first, fleet.root / "restart"
+    (fleet.root / "app").write_text("1")
+    offer(fleet, fleet.target("app", reload=f"cd {fleet.root}; cat app >>loads; touch restart; "
+                              "while [ -e restart ]; do sleep 0.02; done; grep 1 app"),
+          fleet.source("2"))
+    host.start_agent()
+    for _ in range(2):
+        wait_until(request.exists, 30, "reload runs")
+        host.down()
+        host.up()
+        request.unlink()
+    assert fleet.wait_status("1 failed")["a"]["error"].endswith("; restored")
+    host.stop_agent()
+    host.start_agent()
+    fleet.push(fleet.target("other"), fleet.source("x")).expect("0 applied")
+    assert fleet.read("app") + fleet.read("loads") == ["1", "21"]
+
+
+def test_a_broken_configuration_is_restored_before_it_is_read(net):
+    fleet = Fleet(net, "a")
+    config = fleet.first.directory / "config.ini"
+    good = config.read_text()
+    check = f"mkdir {fleet.root}/once; echo broken >{config}; kill -KILL $PPID"
+    offer(fleet, fleet.target("config", path=config, check=check), fleet.source(good))
+    start_and_die(fleet.first)
+    assert config.read_text() == "broken\n"
+    fleet.first.start_agent()
+    fleet.first.stop_agent()
+    assert config.read_text() == good and "config.ini:1" not in fleet.first.agent.err()
+
+
+def test_nothing_is_deleted_through_a_parent_that_others_can_now_change(net):
+    fleet = Fleet(net, "a")
+    fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied")
+    (fleet.root / ".seedpeer-app").mkdir()
+    for mode, left in (0o777, [".seedpeer-app", "app"]), (0o755, ["app"]):
+        fleet.root.chmod(mode)
+        fleet.first.stop_agent()
+        fleet.first.start_agent()
+        assert sorted(os.listdir(fleet.root)) == left
+
+
+def test_a_state_of_format_1_opens_and_a_newer_one_stops_only_its_target(net):
+    fleet = Fleet(net, "a")
+    fleet.first.stop_agent()
+    state = fleet.first.directory / "agent"
+    shutil.copyfile(ROOT / "tests/fuzz/corpus/deploy/state-1", state / "app.state")
+    newer = (state / "app.state").read_text().replace("state 1", "state 2")
+    (state / "newer.state").write_text(newer)
+    for path in state.iterdir():
+        path.chmod(0o600)
+    fleet.first.start_agent()
+    row = fleet.status("app").expect("1 edited")["a"]
+    assert (row["serial"], row["signer"], row["version"]) == (7, "ann", "0123456789ab")
+    failed = fleet.push(fleet.target("newer"), fleet.source("1")).expect("1 failed")
+    assert "newer.state" in failed["a"]["error"] and (state / "newer.state").read_text() == newer
+    fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied")
