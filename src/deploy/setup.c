@@ -9,45 +9,20 @@
 #include <errno.h>
 #include <libgen.h>
 #include <pwd.h>
-#include <regex.h>
 #include <unistd.h>
 
 #define USER "seedpeer-deploy"
 #define UNIT "seedpeer-deploy.service"
-#define SYSTEMCTL_TIMEOUT_MS 3600000 /* a restart awaits the current release \
-				      */
-
-/* The parts of a line. ssh-keygen accepts more, such as an e-mail address, but
- * that would never match a release. */
-#define LIST(item) item "(," item ")*[ \t]+"
-#define SCOPE "!?([a-z0-9?-]+/[0-9a-f]{64}|[a-z0-9?/-]*[*][a-z0-9?/*-]*)"
-#define OPTION                                                    \
-	"(cert-authority|valid-(after|before)=\"[0-9]{8,14}Z?\"|" \
-	"namespaces=\"([^\"]*,)?([*]|" SIGNATURE_NAMESPACE ")(,[^\"]*)?\")"
-#define KEY "(ssh|ecdsa|sk)-[a-z0-9@.-]+[ \t]+AAAA"
-
-/* Returns where the first group of the pattern ends, or -1 without a match. */
-static int match(const char *pattern, const char *text)
-{
-	regmatch_t groups[2];
-	regex_t regex;
-	bool found;
-
-	if (regcomp(&regex, pattern, REG_EXTENDED) != 0)
-		return -1;
-	found = regexec(&regex, text, 2, groups, 0) == 0;
-	regfree(&regex);
-	return found ? (int)groups[1].rm_eo : -1;
-}
+#define SYSTEMCTL_TIMEOUT_MS 3600000 /* a restart awaits the release */
 
 /* Appends a line with a key, after ssh-keygen has read it. A bare key may sign
  * anything. */
 static bool add_key(struct buf *list, const char *line, size_t n)
 {
-	int key = match("^((" LIST(SCOPE) "(" LIST(OPTION) ")?)?)" KEY, line);
+	int key = release_find_key(line);
 	char *argv[] = { "ssh-keygen", "-lf", "-", NULL }, output[ERROR_MAX];
 
-	if (key < 0 || match(KEY ".*" KEY, line) >= 0)
+	if (key < 0)
 		return FAIL("expected one public key, as in id_ed25519.pub, "
 			    "alone or after * or NAME/SHA256");
 	buf_fmt(list, "%s%.*s\n", key > 0 ? "" : "* ", (int)n, line);

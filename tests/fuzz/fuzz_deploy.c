@@ -1,6 +1,6 @@
 /* The parsers of deploy. Each gets the whole input: as a target, an offered
- * release, a result, a record and content. Content is unpacked in a temporary
- * directory, which it must not leave. */
+ * release, a result, a record, a signer and content. Content is unpacked in a
+ * temporary directory, which it must not leave. */
 #include "fuzz.h"
 
 #include "base/utf8.h"
@@ -105,6 +105,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		try_offer(text);
 		try_record(text);
 	}
+	if (strstr(text, " AAAA") != NULL) /* compiling the pattern is slow */
+		assert_true(release_find_key(text) < (int)strlen(text));
 	if (strlen(text) < size) /* an entry has a NUL */
 		try_content(text, size);
 	assert_true(utf8_valid(error_text(), strlen(error_text())));

@@ -23,6 +23,8 @@ def assert_durable_order(calls):
         if call in ("swap", "save", "unlink"):
             needed = {"swap": {p for p in dirty if p.suffix != ".new"}, "unlink": set(),
                       "save": {p for p in dirty if ".seedpeer-" not in str(p)}}[call]
+            if call == "swap":  # it may undo a swap that is not durable yet
+                renamed -= {Path(p).parent for p in paths}
             assert not needed | renamed, f"not synced before call {number}, {call} {path}"
         if call in ("swap", "save"):
             renamed |= {Path(p).parent for p in paths if p}
@@ -162,9 +164,12 @@ class Rehearsal:
         assert self.is_over() and self.version() == self.wanted
         return killed
 
+    def after_reload(self):
+        return [n for n, call in enumerate(self.calls, 1) if call[0] == "save"][3]
+
     def crash_in_recovery(self):
         """Kills each call of the longest recovery, that after `reload`. Returns their number."""
-        at = [n for n, call in enumerate(self.calls, 1) if call[0] == "save"][3]
+        at = self.after_reload()
         return next(again for again in range(1, 100) if not self.crash(at, again)) - 1
 
     def fail(self, fault, at):

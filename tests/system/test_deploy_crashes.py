@@ -93,6 +93,47 @@ def test_a_broken_configuration_is_restored_before_it_is_read(net):
     assert config.read_text() == good and "config.ini:1" not in fleet.first.agent.err()
 
 
+@pytest.mark.parametrize("returns", [True, False])
+def test_a_rollback_waits_for_its_folder_until_the_next_release(net, returns):
+    fleet = Fleet(net, "a")
+    path = fleet.root / "disk/app"
+    fleet.push(fleet.target("app", path=path), fleet.source("1")).expect("0 applied")
+    target = fleet.target("app", path=path, check=f"mv {path.parent} {fleet.root}/away; false")
+    error = fleet.push(target, fleet.source("2")).expect("1 failed")["a"]["error"]
+    assert error.endswith("not mounted; NOT restored")
+    if returns:
+        (fleet.root / "away").rename(path.parent)
+        wait_until(lambda: path.read_text() == "1", 60, "the rollback is repeated")
+    fleet.push(fleet.target("app", path=path), fleet.source("3")).expect("0 applied")
+
+
+def test_no_command_runs_if_the_interruption_cannot_be_counted(net):
+    rehearsal = Rehearsal(net, "update", "file")
+    rehearsal.reset()
+    assert rehearsal.start(fault="kill", at=rehearsal.after_reload()).wait(60) == -9
+    rehearsal.recover(fault="full", at=1)
+    assert (rehearsal.version(), rehearsal.loads.read_text()) == ("old", "old\nnew\n")
+    rehearsal.finish()
+
+
+@pytest.mark.hosts
+def test_a_release_waits_for_the_boot_and_survives_a_shutdown(net):
+    fleet = Fleet(net, "a")
+    host, log = fleet.first, fleet.root / "log"
+    (fleet.work / "systemctl").write_text(f'#!/bin/sh\necho "$*" >>{log}; echo stopping\n')
+    (fleet.work / "systemctl").chmod(0o755)
+    offer(fleet, fleet.target("app", reload=f"echo reload >>{log}; test -z $DOWN"),
+          fleet.source("1"))
+    host.enter = ["unshare", "-m", "sh", "-ec",
+                  'mount -t tmpfs run /run; mkdir -p /run/systemd/system; exec "$@"', "sh"]
+    host.start_agent(wait=False, env={"PATH": f"{fleet.work}:{os.environ['PATH']}", "DOWN": "1"})
+    assert host.agent.wait(60) == 0
+    assert log.read_text() == "is-system-running --wait\nreload\nis-system-running\n"
+    host.enter = []
+    host.start_agent()
+    fleet.wait_status("0 applied")
+
+
 def test_nothing_is_deleted_through_a_parent_that_others_can_now_change(net):
     fleet = Fleet(net, "a")
     fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied")

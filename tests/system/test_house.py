@@ -48,8 +48,7 @@ def check_pages(stage):
     # A cross-reference is judged by what is installed on this machine.
     said = "".join(said_by("mandoc", "-Tlint", page).stdout
                    for page in (*pages, *(ROOT / "docs/man" / p for p in PAGES)))
-    harmless = ("referenced manual not found|mandoc.db|Xr order: .* after x-"
-                "|seedpeer-deploy.1.* longer than 80")
+    harmless = "referenced manual not found|mandoc.db|Xr order: .* after x-"
     assert [line for line in said.splitlines() if not re.search(harmless, line)] == []
 
 

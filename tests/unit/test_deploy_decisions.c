@@ -177,6 +177,9 @@ TEST(retries_back_off_and_do_not_rewrite_the_result)
 	assert_string_equal(result.error, "check: b");
 	result_fail(&result, 2, "path: c");
 	assert_string_equal(result.error, "path: c");
+	result_fail(&result, 2, "path: d" NOT_RESTORED);
+	result_fail(&result, 2, "path: e" NOT_RESTORED);
+	assert_string_equal(result.error, "path: d" NOT_RESTORED);
 }
 
 /* Letters: a is absent, d a duplicate, g has an agent, and o was offered the

@@ -4,8 +4,8 @@
 #include <ctype.h>
 #include <poll.h>
 
-#define KEY_MACHINE_MAX 168 /* what a key has left beside the longest target \
-			     */
+/* What a key has left beside the longest target. */
+#define KEY_MACHINE_MAX 168
 
 struct key key_of_release(const char *prefix, const struct release *r)
 {

@@ -153,7 +153,10 @@ bool record_decode(struct record *r, const char *json)
 
 void result_fail(struct result *r, uint64_t serial, const char *error)
 {
-	if (r->failed_serial != serial ||
+	bool worse = strstr(error, NOT_RESTORED) != NULL &&
+		     strstr(r->error, NOT_RESTORED) == NULL;
+
+	if (worse || r->failed_serial != serial ||
 	    strncmp(r->error, error, strcspn(error, ":")) != 0)
 		FORMAT(r->error, "%s", error);
 	r->failed_serial = serial;

@@ -6,6 +6,7 @@
 #include "deploy/pure/release.h"
 
 #define RECORD_MAX (1 << 20)
+#define NOT_RESTORED "; NOT restored" /* the end of an error */
 
 struct result {
 	uint64_t serial; /* of the installed release, or 0 */

@@ -3,6 +3,8 @@
 #include "base/typed.h"
 #include "base/utf8.h"
 
+#include <regex.h>
+
 #define HEADER "seedpeer-release 1\nname = "
 #define KEY_OFFSET 14 /* after "SSHSIG", a version and the key's length */
 
@@ -115,4 +117,34 @@ void release_signer(const struct release *r, const char *signers,
 	typed_trim(&comment, &n);
 	if (n > 0)
 		text_escape(signer, SIGNER_MAX, comment, n);
+}
+
+/* The parts of a signer. ssh-keygen accepts more, such as an e-mail address,
+ * but that would never match a release. */
+#define LIST(item) item "(," item ")*[ \t]+"
+#define SCOPE "!?([a-z0-9?-]+/[0-9a-f]{64}|[a-z0-9?/-]*[*][a-z0-9?/*-]*)"
+#define OPTION                                                    \
+	"(cert-authority|valid-(after|before)=\"[0-9]{8,14}Z?\"|" \
+	"namespaces=\"([^\"]*,)?([*]|" SIGNATURE_NAMESPACE ")(,[^\"]*)?\")"
+#define KEY "(ssh|ecdsa|sk)-[a-z0-9@.-]+[ \t]+AAAA"
+
+/* Returns where the first group of the pattern ends, or -1 without a match. */
+static int match(const char *pattern, const char *text)
+{
+	regmatch_t groups[2];
+	regex_t regex;
+	bool found;
+
+	if (regcomp(&regex, pattern, REG_EXTENDED) != 0)
+		return -1;
+	found = regexec(&regex, text, 2, groups, 0) == 0;
+	regfree(&regex);
+	return found ? (int)groups[1].rm_eo : -1;
+}
+
+int release_find_key(const char *line)
+{
+	int key = match("^((" LIST(SCOPE) "(" LIST(OPTION) ")?)?)" KEY, line);
+
+	return key < 0 || match(KEY ".*" KEY, line) >= 0 ? -1 : key;
 }

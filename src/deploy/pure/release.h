@@ -46,5 +46,7 @@ bool release_parse_offer(struct release *r, const char *id, const char *value,
  */
 void release_signer(const struct release *r, const char *signers,
 		    char signer[SIGNER_MAX]);
+/* Returns where the key begins in a line of signers, or -1 if it is invalid. */
+int release_find_key(const char *line);
 
 #endif

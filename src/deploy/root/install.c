@@ -101,7 +101,8 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 	       commit(in, r, signer, true);
 }
 
-bool install_restore_files(struct record *r)
+/* Swaps back if the attempt is open, and deletes its staging folder. */
+static bool settle_files(struct record *r)
 {
 	struct place p;
 
@@ -110,6 +111,8 @@ bool install_restore_files(struct record *r)
 	p = place_of(r);
 	if (r->phase >= PHASE_SWAP && !place_restore(&p, r->old_inode))
 		return false;
+	if (r->phase >= PHASE_SWAP && tree_stat(p.path).st_ino != r->old_inode)
+		return FAIL("the old content was moved, or is not mounted");
 	place_clean(&p, r->phase != PHASE_IDLE ? r->new_parents : 0);
 	return true;
 }
@@ -117,31 +120,27 @@ bool install_restore_files(struct record *r)
 /* Makes the service load the restored files. */
 static bool restore_service(struct installer *in, struct record *r)
 {
-	if (r->phase >= PHASE_SWAP &&
-	    tree_stat(r->attempt.path).st_ino != r->old_inode)
-		return FAIL("the old content was moved or deleted");
 	if (r->phase < PHASE_RELOAD)
 		return true;
 	if (r->interruptions >= INTERRUPTIONS_MAX)
 		return FAIL("the old files are back, but were not reloaded");
 	/* These commands may kill the agent too, which must be counted. */
-	records_save(&in->records, r);
+	if (!records_save(&in->records, r) && r->interruptions > 0)
+		return false;
 	return export_machine(r) &&
 	       run_step(decide_restoring(r, STEP_RELOAD), STEP_RELOAD) &&
 	       run_health(decide_restoring(r, STEP_HEALTH));
 }
 
-/* Undoes the attempt, and reports r->cause. If the files cannot be swapped
- * back, the attempt stays open and keeps the old content. */
-static void roll_back(struct installer *in, struct record *r)
+void install_roll_back(struct installer *in, struct record *r)
 {
-	bool has_files = install_restore_files(r);
+	bool has_files = settle_files(r);
 	bool restored = has_files && restore_service(in, r);
 	const char *cause = *r->cause != '\0' ? r->cause : "agent: interrupted";
 
 	if (!restored)
-		FORMAT(r->result.error, "%s; restoring: %s; NOT restored",
-		       cause, error_text());
+		FORMAT(r->result.error, "%s; restoring: %s" NOT_RESTORED, cause,
+		       error_text());
 	else if (*r->cause != '\0')
 		FORMAT(r->result.error, "%s%s", cause,
 		       r->phase >= PHASE_SWAP ? "; restored" : "");
@@ -153,8 +152,9 @@ static void roll_back(struct installer *in, struct record *r)
 		SAY("%s", error_text());
 }
 
-void install_recover(struct installer *in, struct record *r)
+void install_recover(struct record *r)
 {
+	settle_files(r);
 	if (r->phase == PHASE_IDLE)
 		return;
 	SAY("%s: rolling back an interrupted release", r->name);
@@ -164,7 +164,17 @@ void install_recover(struct installer *in, struct record *r)
 			FORMAT(r->cause, "agent: interrupted %d times",
 			       INTERRUPTIONS_MAX);
 	}
-	roll_back(in, r);
+}
+
+/* Gives up an open attempt for another release, unless the staging folder holds
+ * the old content. Returns whether a new attempt may begin. */
+static bool make_way(struct record *r, uint64_t serial)
+{
+	if (r->phase != PHASE_IDLE && serial != r->attempt.release.serial &&
+	    (r->old_inode == 0 ||
+	     tree_stat(place_of(r).staged).st_ino != r->old_inode))
+		r->phase = PHASE_IDLE;
+	return r->phase == PHASE_IDLE;
 }
 
 enum outcome install_release(struct installer *in, struct record *r,
@@ -172,8 +182,8 @@ enum outcome install_release(struct installer *in, struct record *r,
 			     const struct evidence *e)
 {
 	if (r->phase != PHASE_IDLE)
-		roll_back(in, r);
-	if (r->phase != PHASE_IDLE)
+		install_roll_back(in, r);
+	if (!make_way(r, release->serial))
 		return OUTCOME_FAILED;
 	if (release->serial != r->attempt.release.serial)
 		r->interruptions = 0;
@@ -182,7 +192,7 @@ enum outcome install_release(struct installer *in, struct record *r,
 	FORMAT(r->machine, "%s", e->machine.name);
 	*r->cause = '\0';
 	if (attempt(in, r, e->signer)) {
-		install_restore_files(r); /* only deletes the old content now */
+		settle_files(r);
 		return OUTCOME_INSTALLED;
 	}
 	FORMAT(r->cause, "%s", error_text());
@@ -190,7 +200,7 @@ enum outcome install_release(struct installer *in, struct record *r,
 		record_set_final(r);
 	/* A commit that failed in its sync may be on the disk nevertheless. */
 	records_save(&in->records, r);
-	roll_back(in, r);
+	install_roll_back(in, r);
 	return record_is_final(r, release->serial) ? OUTCOME_FINAL
 						   : OUTCOME_FAILED;
 }

@@ -16,9 +16,10 @@ struct installer {
 enum outcome install_release(struct installer *in, struct record *r,
 			     const struct release *release,
 			     const struct evidence *e);
-/* Puts back the files of an unfinished attempt, without running a command. */
-bool install_restore_files(struct record *r);
-/* Completes the rollback of an attempt that a crash has interrupted. */
-void install_recover(struct installer *in, struct record *r);
+/* Counts an interruption, and restores its files without running a command. */
+void install_recover(struct record *r);
+/* Undoes the attempt, and reports r->cause. If the files cannot be swapped
+ * back, the attempt stays open and keeps the old content. */
+void install_roll_back(struct installer *in, struct record *r);
 
 #endif

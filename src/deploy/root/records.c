@@ -20,7 +20,8 @@ struct record *records_add(struct records *all, const char *name,
 
 	if (!record_decode(r, stored) && stored != NULL) {
 		SAY("agent: cannot read %s/%s" SUFFIX
-		    "; remove it, and restart the agent",
+		    "; if it is damaged, and not of a newer version, remove it "
+		    "and restart the agent",
 		    all->folder, name);
 		FORMAT(r->result.error, "%s", error_text());
 		r->damaged = true;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define OUTPUT_TAIL 300
+#define BOOT_TIMEOUT_MS 120000
 #define HEALTH_PAUSE_MIN_MS 50
 #define HEALTH_PAUSE_MAX_MS 1000
 
@@ -44,13 +45,37 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 	       FAIL("status %d%s%s", WEXITSTATUS(end.status), colon, output);
 }
 
+/* Returns whether systemd reports a shutdown. `option` may be NULL. */
+static bool ask_systemd(char *option)
+{
+	char *argv[] = { "systemctl", "is-system-running", option, NULL };
+	char state[ERROR_MAX] = "";
+
+	if (access("/run/systemd/system", F_OK) == 0)
+		run_program(argv, NULL, 0, BOOT_TIMEOUT_MS, state);
+	return strcmp(state, "stopping") == 0;
+}
+
+void run_await_boot(void)
+{
+	ask_systemd("--wait");
+}
+
 static bool run_within(const struct target *t, enum step step, int64_t ms)
 {
 	char *argv[] = { "/bin/sh", "-ec", (char *)t->steps[step], NULL };
 	char output[ERROR_MAX];
 
-	return *argv[2] == '\0' || run_program(argv, NULL, 0, ms, output) ||
-	       FAIL("%s: %s", step_name(step), error_text());
+	if (*argv[2] == '\0' || run_program(argv, NULL, 0, ms, output))
+		return true;
+	FORMAT(output, "%s", error_text());
+	/* A failure during a shutdown says nothing about the release, so the
+	 * next start treats it as interrupted. */
+	if (ask_systemd(NULL)) {
+		SAY("a shutdown has interrupted the release");
+		exit(EXIT_SUCCESS);
+	}
+	return FAIL("%s: %s", step_name(step), output);
 }
 
 bool run_step(const struct target *t, enum step step)

@@ -3,7 +3,9 @@
 #include "deploy/channel.h"
 #include "deploy/disk/archive.h"
 #include "deploy/root/install.h"
+#include "deploy/root/run.h"
 #include "deploy/root/trust.h"
+#include "io/os/clock.h"
 #include "io/os/files.h"
 
 #include <poll.h>
@@ -93,12 +95,38 @@ static bool answer(struct installer *in)
 	return channel_reply(in->channel, &reply, -1);
 }
 
+/* Answers the courier, and repeats rollbacks that could not swap back. */
+static bool serve(struct installer *in, int stop_fd)
+{
+	struct backoff retry = { 0 };
+
+	for (;;) {
+		struct pollfd fds[] = { { stop_fd, POLLIN, 0 },
+					{ in->channel, POLLIN, 0 } };
+		bool due = clock_ms() >= retry.due_ms, open = false;
+
+		for (struct record *r = in->records.first; r != NULL;
+		     r = r->next) {
+			if (due && r->phase != PHASE_IDLE)
+				install_roll_back(in, r);
+			open |= r->phase != PHASE_IDLE;
+		}
+		if (!open)
+			retry = (struct backoff){ 0 };
+		else if (due)
+			backoff_extend(&retry, clock_ms(), PAUSE_MAX_MS);
+		poll(fds, 2, open ? clock_left(retry.due_ms) : -1);
+		if (fds[0].revents != 0)
+			return true;
+		if (fds[1].revents != 0 && !answer(in))
+			return FAIL("the agent's second process has ended");
+	}
+}
+
 bool serve_courier(int channel, int stop_fd, const char *config,
 		   const char *state)
 {
 	static struct installer in;
-	struct pollfd fds[] = { { stop_fd, POLLIN, 0 },
-				{ channel, POLLIN, 0 } };
 
 	in = (struct installer){ config, .channel = channel };
 	umask(022);
@@ -106,15 +134,11 @@ bool serve_courier(int channel, int stop_fd, const char *config,
 		return FAIL("/: %m");
 	if (!records_open(&in.records, state))
 		return false;
-	/* Files are restored before services start, and commands run after
-	 * that, because they may wait for a service. */
+	/* Files are restored before services start. All else comes after the
+	 * boot, so that no service starts with unchecked content. */
 	for (struct record *r = in.records.first; r != NULL; r = r->next)
-		install_restore_files(r);
+		install_recover(r);
 	notify_ready();
-	for (struct record *r = in.records.first; r != NULL; r = r->next)
-		install_recover(&in, r);
-	while (poll(fds, 2, -1) < 0 || fds[0].revents == 0)
-		if (fds[1].revents != 0 && !answer(&in))
-			return FAIL("the agent's second process has ended");
-	return true;
+	run_await_boot();
+	return serve(&in, stop_fd);
 }
