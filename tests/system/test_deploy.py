@@ -1,5 +1,7 @@
 """The ordinary course of a deployment."""
 
+import re
+
 import pytest
 from deploy_fleet import Fleet
 
@@ -23,3 +25,12 @@ def test_a_machine_that_was_off_gets_the_release(net):
     fleet.power_on(fleet.hosts[2])
     fleet.wait_status("0 applied applied applied")
     assert fleet.read("app") == ["1"] * 3
+
+
+def test_pushes_at_the_same_instant_get_different_serials(net, clock):
+    fleet = Fleet(net, "a")
+    clock.freeze(0)
+    words = "bundle", fleet.target("app"), fleet.source("1"), "--sign", fleet.key
+    serials = {int(re.search(rb"serial = (\d+)", done.stdout)[1])
+               for done in (fleet.first.deploy(*words, env=clock.env) for _ in range(3))}
+    assert 0 < max(serials) - min(serials) < 1000

@@ -1,10 +1,10 @@
 #include "deploy/client/bundle.h"
 
 #include "deploy/disk/archive.h"
+#include "io/os/clock.h"
 #include "io/os/files.h"
 
 #include <spawn.h>
-#include <sys/time.h>
 #include <sys/wait.h>
 
 static FILE *temporary(void)
@@ -57,7 +57,6 @@ bool bundle_load(struct bundle *b, const struct arguments *a)
 {
 	struct release *r = &b->release;
 	struct buf target = { 0 };
-	struct timeval now;
 	bool ok;
 
 	*b = (struct bundle){ .content = temporary() };
@@ -69,8 +68,9 @@ bool bundle_load(struct bundle *b, const struct arguments *a)
 		       FAIL("invalid bundle: %s", error_text());
 	ok = read_target(r, a->operands[0], &target) &&
 	     (a->remove || pack_source(b, a->operands[1]));
-	gettimeofday(&now, NULL);
-	r->serial = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_usec;
+	/* Pushes that start together can read the same microsecond, and would
+	 * share their keys. */
+	r->serial = (uint64_t)(clock_wall_ms() * 1000 + getpid() % 1000);
 	ok = ok && release_compose(r, target.data);
 	buf_free(&target);
 	return ok;
