@@ -93,18 +93,32 @@ def test_a_broken_configuration_is_restored_before_it_is_read(net):
     assert config.read_text() == good and "config.ini:1" not in fleet.first.agent.err()
 
 
-@pytest.mark.parametrize("returns", [True, False])
-def test_a_rollback_waits_for_its_folder_until_the_next_release(net, returns):
+def assert_not_restored(outcome):
+    assert outcome.expect("1 failed")["a"]["error"].endswith("; NOT restored")
+
+
+@pytest.mark.parametrize("old", ["1", None])
+def test_a_rollback_waits_for_its_folder(net, old):
     fleet = Fleet(net, "a")
     path = fleet.root / "disk/app"
-    fleet.push(fleet.target("app", path=path), fleet.source("1")).expect("0 applied")
+    path.parent.mkdir(0o755)
+    if old:
+        path.write_text(old)
     target = fleet.target("app", path=path, check=f"mv {path.parent} {fleet.root}/away; false")
-    error = fleet.push(target, fleet.source("2")).expect("1 failed")["a"]["error"]
-    assert error.endswith("not mounted; NOT restored")
-    if returns:
-        (fleet.root / "away").rename(path.parent)
-        wait_until(lambda: path.read_text() == "1", 60, "the rollback is repeated")
-    fleet.push(fleet.target("app", path=path), fleet.source("3")).expect("0 applied")
+    assert_not_restored(fleet.push(target, fleet.source("2")))
+    for source in fleet.source("3"), "--remove":
+        assert_not_restored(fleet.push(fleet.target("app", path=path), source))
+    (fleet.root / "away").rename(path.parent)
+    wait_until(lambda: fleet.first.record("app")["phase"] == "0", 60, "the rollback is repeated")
+    assert fleet.read("disk/app") == [old]
+
+
+def test_lost_old_content_is_reported_until_a_release_succeeds(net):
+    fleet = Fleet(net, "a")
+    fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied")
+    for check in f"rm -r {fleet.root}/.seedpeer-app; false", "false":
+        assert_not_restored(fleet.push(fleet.target("app", check=check), fleet.source("2")))
+    fleet.push(fleet.target("app"), fleet.source("3")).expect("0 applied")
 
 
 def test_no_command_runs_if_the_interruption_cannot_be_counted(net):
@@ -126,11 +140,13 @@ def test_a_release_waits_for_the_boot_and_survives_a_shutdown(net):
           fleet.source("1"))
     host.enter = ["unshare", "-m", "sh", "-ec",
                   'mount -t tmpfs run /run; mkdir -p /run/systemd/system; exec "$@"', "sh"]
-    host.start_agent(wait=False, env={"PATH": f"{fleet.work}:{os.environ['PATH']}", "DOWN": "1"})
+    env = {"PATH": f"{fleet.work}:{os.environ['PATH']}"}
+    host.start_agent(wait=False, env=env | {"DOWN": "1"})
     assert host.agent.wait(60) == 0
     assert log.read_text() == "is-system-running --wait\nreload\nis-system-running\n"
-    host.enter = []
-    host.start_agent()
+    # Another program creates the path during the boot, after it was restored.
+    (fleet.work / "systemctl").write_text(f"#!/bin/sh\ntouch {fleet.root}/app\n")
+    host.start_agent(env=env)
     fleet.wait_status("0 applied")
 
 

@@ -45,6 +45,7 @@ struct record {
 	/* Not stored: */
 	char name[TARGET_NAME_MAX + 1];
 	bool damaged;
+	bool settled; /* the files of the attempt were restored at the start */
 	struct record *next;
 };
 

@@ -111,8 +111,12 @@ static bool settle_files(struct record *r)
 	p = place_of(r);
 	if (r->phase >= PHASE_SWAP && !place_restore(&p, r->old_inode))
 		return false;
-	if (r->phase >= PHASE_SWAP && tree_stat(p.path).st_ino != r->old_inode)
-		return FAIL("the old content was moved, or is not mounted");
+	if (r->phase >= PHASE_SWAP &&
+	    (tree_stat(p.path).st_ino != r->old_inode ||
+	     (r->new_parents == 0 && tree_stat(p.parent).st_mode == 0)))
+		return FAIL(
+			"the old content of %s was moved, or is not mounted",
+			p.parent);
 	place_clean(&p, r->phase != PHASE_IDLE ? r->new_parents : 0);
 	return true;
 }
@@ -132,10 +136,18 @@ static bool restore_service(struct installer *in, struct record *r)
 	       run_health(decide_restoring(r, STEP_HEALTH));
 }
 
+/* Checks that the restored files are not left from a failed rollback. */
+static bool check_sound(const struct record *r)
+{
+	return !r->unsound || r->phase < PHASE_SWAP || !decide_managed(r) ||
+	       archive_matches(r->attempt.path, &r->installed.files) ||
+	       FAIL("the files are not those that last passed");
+}
+
 void install_roll_back(struct installer *in, struct record *r)
 {
-	bool has_files = settle_files(r);
-	bool restored = has_files && restore_service(in, r);
+	bool has_files = r->settled || settle_files(r);
+	bool restored = has_files && restore_service(in, r) && check_sound(r);
 	const char *cause = *r->cause != '\0' ? r->cause : "agent: interrupted";
 
 	if (!restored)
@@ -154,7 +166,7 @@ void install_roll_back(struct installer *in, struct record *r)
 
 void install_recover(struct record *r)
 {
-	settle_files(r);
+	r->settled = settle_files(r);
 	if (r->phase == PHASE_IDLE)
 		return;
 	SAY("%s: rolling back an interrupted release", r->name);
@@ -166,13 +178,18 @@ void install_recover(struct record *r)
 	}
 }
 
-/* Gives up an open attempt for another release, unless the staging folder holds
- * the old content. Returns whether a new attempt may begin. */
-static bool make_way(struct record *r, uint64_t serial)
+/* Completes an open rollback, or gives it up for other content if the old
+ * content is lost for good. Returns whether a new attempt may begin. */
+static bool make_way(struct installer *in, struct record *r,
+		     const struct release *next)
 {
-	if (r->phase != PHASE_IDLE && serial != r->attempt.release.serial &&
-	    (r->old_inode == 0 ||
-	     tree_stat(place_of(r).staged).st_ino != r->old_inode))
+	struct place p = place_of(r);
+
+	install_roll_back(in, r);
+	if (next->serial != r->attempt.release.serial &&
+	    next->content.size > 0 && trust_path(p.parent, false) &&
+	    (tree_stat(p.staging).st_mode == 0 ||
+	     tree_stat(p.staged).st_ino != r->old_inode))
 		r->phase = PHASE_IDLE;
 	return r->phase == PHASE_IDLE;
 }
@@ -181,9 +198,7 @@ enum outcome install_release(struct installer *in, struct record *r,
 			     const struct release *release,
 			     const struct evidence *e)
 {
-	if (r->phase != PHASE_IDLE)
-		install_roll_back(in, r);
-	if (!make_way(r, release->serial))
+	if (r->phase != PHASE_IDLE && !make_way(in, r, release))
 		return OUTCOME_FAILED;
 	if (release->serial != r->attempt.release.serial)
 		r->interruptions = 0;
@@ -191,6 +206,7 @@ enum outcome install_release(struct installer *in, struct record *r,
 	r->attempt.release = *release;
 	FORMAT(r->machine, "%s", e->machine.name);
 	*r->cause = '\0';
+	r->settled = false;
 	if (attempt(in, r, e->signer)) {
 		settle_files(r);
 		return OUTCOME_INSTALLED;
