@@ -46,7 +46,7 @@ struct local {
 	struct host host;
 	bool ticks;           /* the current wait times out after TICK_MS */
 	bool throttled;       /* for a reader that is lagging */
-	int64_t published_ms; /* number of guests; the next one to publish */
+	int64_t published_ms; /* when a guest last published */
 	size_t n, first;      /* guests, and whose turn it is to publish */
 	struct guest *guests[GUESTS_MAX];
 };
