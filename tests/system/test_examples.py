@@ -26,9 +26,13 @@ once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen o
 
 PRINTED = "is what a program prints"
 SYSTEMD = "needs systemd, and the files of a whole machine"
+TOUR = slice(3, 7)  # the blocks of the README from `network.sh up` to `down`
 NOT_RUN = {
     "README.md": {
         "./scripts/demo.sh ": "installs packages",
+        "seed   ": "is a diagram",
+        "$ cat site.target": "is the first recipe of docs/rollouts.md",
+        "$ seedpeer-deploy push site.target ": "is the first recipe of docs/rollouts.md",
     },
     "docs/values.md": {
         '{"key":': PRINTED,
@@ -110,19 +114,18 @@ def test_the_examples_of_the_readme_work(net):
     for name in ("seed", "peer"):  # as `make` leaves them
         (net.directory / "bin" / name).symlink_to(daemons.BIN / name)
     (net.directory / "app.log").write_text("a line\n")
-    port = str(client.split_address(talks.address)[1])
     with contextlib.closing(Reader(net, os.environ["PATH"])) as reader:
         readme = Document("README.md")
-        del readme.blocks[0]  # the next test runs it
+        del readme.blocks[TOUR]  # the next test runs them
         for text, command in readme.commands():
             assert re.match(r"[$] |tail -F app.log ", text), f"neither run nor listed: {text}"
             for line in command.splitlines():
                 line = re.split(r"  +", line)[0]  # a comment is what follows
-                line = line.replace("tail -F", "cat").replace(" to 5001", f" to {port}")
+                line = line.replace("tail -F", "cat")
                 free = f"127.0.0.1:{daemons.free_port('127.0.0.1')}"
                 line = re.sub(r"192\.0\.2\.\d+:\d+", free, line)
                 reader.type(line if shutil.which("jq") else line.replace("jq -r .data", "cat"))
-    assert reader.count >= 15
+    assert reader.count >= 10
 
 
 def clone(net):
@@ -143,19 +146,20 @@ def clone(net):
 
 @once
 @pytest.mark.slow
-def test_the_first_screen_of_the_readme_works_in_the_order_printed(net):
+def test_the_tour_of_the_readme_works_in_the_order_printed(net):
     def run(command):
         done = net.run("bash", "-c", f"exec 2>&1; {command}", env=env)
         return done.returncode, done.stdout.decode().strip()
 
     env = clone(net)
-    steps = re.findall(r"^[$] (.*)\n?((?:[^$].*\n?)*)", Document("README.md").blocks[0], re.M)
+    tour = "\n".join(Document("README.md").blocks[TOUR])
+    steps = re.findall(r"^[$] (.*)\n?((?:[^$].*\n?)*)", tour, re.M)
     try:
         for command, printed in steps:
             status, output = run(command)
             assert status == 0, f"{command}: {output}"
             assert not printed or output == printed.strip(), command
-        assert (net.directory / "bin/deployed").read_text() == "42"
+        assert (net.directory / "bin/copy.ini").read_text() == net.config.read_text()
         assert run("scripts/network.sh status") == (3, "The network is not up.")
     finally:
         run("scripts/network.sh down")
