@@ -131,21 +131,25 @@ def test_no_command_runs_if_the_interruption_cannot_be_counted(net):
 
 
 @pytest.mark.hosts
-def test_a_release_waits_for_the_boot_and_survives_a_shutdown(net):
+@pytest.mark.parametrize("late_disk", [False, True])
+def test_a_release_waits_for_the_boot_and_survives_a_shutdown(net, late_disk):
     fleet = Fleet(net, "a")
     host, log = fleet.first, fleet.root / "log"
     (fleet.work / "systemctl").write_text(f'#!/bin/sh\necho "$*" >>{log}; echo stopping\n')
     (fleet.work / "systemctl").chmod(0o755)
-    offer(fleet, fleet.target("app", reload=f"echo reload >>{log}; test -z $DOWN"),
-          fleet.source("1"))
+    offer(fleet, fleet.target("app", reload=f"echo reload >>{log}; test -z $DOWN",
+                              prepare=f"test ! -s {fleet.root}/app"), fleet.source("1"))
     host.enter = ["unshare", "-m", "sh", "-ec",
                   'mount -t tmpfs run /run; mkdir -p /run/systemd/system; exec "$@"', "sh"]
     env = {"PATH": f"{fleet.work}:{os.environ['PATH']}"}
     host.start_agent(wait=False, env=env | {"DOWN": "1"})
     assert host.agent.wait(60) == 0
     assert log.read_text() == "is-system-running --wait\nreload\nis-system-running\n"
-    # Another program creates the path during the boot, after it was restored.
-    (fleet.work / "systemctl").write_text(f"#!/bin/sh\ntouch {fleet.root}/app\n")
+    # During the next boot, the files appear late, or another program creates the path.
+    for name in ["app", ".seedpeer-app"] * late_disk:
+        (fleet.root / name).rename(fleet.work / name)
+    boot = f"mv app .seedpeer-app {fleet.root}" if late_disk else f"touch {fleet.root}/app"
+    (fleet.work / "systemctl").write_text(f"#!/bin/sh\ncd {fleet.work}; {boot}\n")
     host.start_agent(env=env)
     fleet.wait_status("0 applied")
 

@@ -109,6 +109,9 @@ static bool settle_files(struct record *r)
 	if (*r->attempt.path == '\0')
 		return true;
 	p = place_of(r);
+	/* A staging folder can reappear when its disk is mounted. */
+	if (r->settled && tree_stat(p.staging).st_mode == 0)
+		return true;
 	if (r->phase >= PHASE_SWAP && !place_restore(&p, r->old_inode))
 		return false;
 	if (r->phase >= PHASE_SWAP &&
@@ -146,7 +149,7 @@ static bool check_sound(const struct record *r)
 
 void install_roll_back(struct installer *in, struct record *r)
 {
-	bool has_files = r->settled || settle_files(r);
+	bool has_files = settle_files(r);
 	bool restored = has_files && restore_service(in, r) && check_sound(r);
 	const char *cause = *r->cause != '\0' ? r->cause : "agent: interrupted";
 
