@@ -354,7 +354,10 @@ fails_with() {
 all_applied() { eventually as_ann 'seedpeer-deploy status --all'; }
 
 await_agents() {
-	eventually as_ann "seedpeer-peer values 'seedpeer.deploy.agent.>' | wc -l | grep -x ${#HOSTS[@]}"
+	local host
+	for host in "${HOSTS[@]}"; do
+		eventually as_ann "seedpeer-peer get seedpeer.deploy.agent.$host"
+	done
 }
 
 # machines_with_agents: beta and gamma are web servers, and ann works on alpha.
