@@ -203,7 +203,7 @@ def exposed(request):
 def test_files_and_parents_that_another_user_can_change_are_not_trusted(solo, exposed):
     keys, real = folder(solo.work / "keys"), folder(folder(solo.work / "above") / "real")
     solo.signers.symlink_to(solo.signers.rename(keys / "signers"))
-    (solo.root / "link").symlink_to("../work/above/real")
+    (solo.root / "link").symlink_to(f"../{solo.work.name}/above/real")
     target = solo.target("app", path=solo.root / "link/app", prepare=solo.note("ran"))
     for path, step in [(keys / "signers", "signature"), (keys, "signature"),
                        (solo.first.directory / "config.ini", "agent"),

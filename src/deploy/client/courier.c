@@ -136,7 +136,7 @@ static void publish(struct courier *c)
 		backoff_extend(&c->publication, clock_ms(), PAUSE_MAX_MS);
 }
 
-/* Lists the releases for this machine anew, and keeps what became of them. */
+/* Lists the releases for this machine anew, and keeps their outcomes. */
 static void update_offers(struct courier *c)
 {
 	const struct about *self = &c->self.about;

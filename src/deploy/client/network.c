@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <poll.h>
 
-/* What a key has left beside the longest target. */
+/* The longest escaped machine name for which every key fits in 255 bytes. */
 #define KEY_MACHINE_MAX 168
 
 struct key key_of_release(const char *prefix, const struct release *r)

@@ -9,7 +9,7 @@
 #define PAUSE_MIN_MS 1000
 #define PAUSE_MAX_MS 3600000
 
-/* What has become of a release on this machine. */
+/* The root process's answer to a release, which decides about a retry. */
 enum outcome {
 	OUTCOME_REFUSED,  /* not permitted, so an older release may be taken */
 	OUTCOME_ACCEPTED, /* permitted; it needs its content */
@@ -19,7 +19,8 @@ enum outcome {
 	OUTCOME_INSTALLED,
 };
 
-/* What the root process has found out from its own files and clock. */
+/* The inputs of decide_admission. The root process reads them from its own
+ * files and clock, because it does not trust the courier. */
 struct evidence {
 	bool verified; /* otherwise the error is set */
 	char signer[SIGNER_MAX];
