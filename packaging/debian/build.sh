@@ -36,7 +36,8 @@ flag() { DEB_BUILD_MAINT_OPTIONS=hardening=+all dpkg-buildflags --get "$1"; }
 # exceptions does not need, and libraries only as Debian packages them.
 build() {
 	local build=${BUILD:-build}/deb # as it is: make knows no names with spaces
-	make -s -j"$(nproc)" BUILD="$build" BIN="$build/bin" CPPFLAGS="$(flag CPPFLAGS)" \
+	make -s -j"$(nproc)" BUILD="$build" BIN="$build/bin" \
+		CPPFLAGS="$(flag CPPFLAGS) -DCOMMAND_PREFIX='\"seedpeer-\"'" \
 		CFLAGS="$(flag CFLAGS) -Os -flto=auto -ffunction-sections -fdata-sections \
 -fno-asynchronous-unwind-tables" \
 		LDFLAGS="$(flag LDFLAGS) -Wl,--gc-sections,--hash-style=gnu,-z,noseparate-code,-z,pack-relative-relocs" \

@@ -1,5 +1,6 @@
 #include "base/keyring.h"
 
+#include "base/commands.h"
 #include "base/typed.h"
 
 #include <stdio.h>
@@ -42,8 +43,8 @@ static enum err take_line(struct keyring *r, const char *text, size_t n,
 	*why = "the file is UTF-16 or binary: save the file as UTF-8";
 	if (memchr(text, '\0', n) != NULL)
 		return ERR_SYNTAX;
-	*why = "not a key: expected 44 base64 characters, as printed by "
-	       "peer genkey";
+	*why = "not a key: expected 44 base64 characters, as printed "
+	       "by " PEER_COMMAND " genkey";
 	if (n != KEY_TEXT ||
 	    base64_decode(text, n, k.secret, sizeof k.secret, &got) != ERR_OK ||
 	    got != KEY_BYTES)

@@ -1,5 +1,7 @@
 #include "core/value_verdict.h"
 
+#include "base/commands.h"
+
 #define NOT_RECEIVED \
 	"the daemon has not yet received the values of the network: "
 
@@ -44,8 +46,8 @@ static struct value_result explain_doubt(const struct value_outlook *o)
 			VALUE_UNKNOWN,
 			NOT_RECEIVED
 			"%s is absent; if it is gone for good, run "
-			"'seed --to forget %s' for each seed, and restart the "
-			"daemon",
+			"'" SEED_COMMAND " --to forget %s' for each seed, "
+			"and restart the daemon",
 			o->missing, o->missing);
 	return value_failure(VALUE_UNKNOWN, "%s", why);
 }

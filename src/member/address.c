@@ -1,5 +1,6 @@
 #include "member/address.h"
 
+#include "base/commands.h"
 #include "base/crypto.h"
 #include "io/net/listener.h"
 #include "io/os/clock.h"
@@ -42,8 +43,8 @@ enum err address_listen(const struct config *c, struct places *listen,
 		buf_fmt(why,
 			"will not listen on %s: without a key, anyone who can "
 			"connect could read and publish; set [security] "
-			"key_file (peer --genkey generates a key), or insecure "
-			"= yes",
+			"key_file (" PEER_COMMAND " --genkey generates a key), "
+			"or insecure = yes",
 			text);
 	return status;
 }

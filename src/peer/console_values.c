@@ -1,5 +1,6 @@
 #include "peer/console_values.h"
 
+#include "base/commands.h"
 #include "delivery/value_format.h"
 #include "io/os/clock.h"
 #include "peer/peer.h"
@@ -78,7 +79,7 @@ int console_delete(void *ctx, const struct prompt_request *q, struct buf *b)
 
 	add_hints(ctx, &key, b);
 	if (b->len > 0)
-		buf_str(b, "to delete by pattern, run peer delete "
+		buf_str(b, "to delete by pattern, run " PEER_COMMAND " delete "
 			   "--matching\n");
 	return call(ctx, &key, delete, b);
 }

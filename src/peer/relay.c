@@ -1,5 +1,6 @@
 #include "peer/relay.h"
 
+#include "base/commands.h"
 #include "base/payload64.h"
 #include "delivery/value_format.h"
 #include "io/admin/control.h"
@@ -19,7 +20,7 @@
 #include <string.h>
 
 #define RELAYS_MAX (CONTROL_CLIENTS_MAX / 2)
-#define NO_SEED "no seed responds; run peer doctor"
+#define NO_SEED "no seed responds; run " PEER_COMMAND " doctor"
 
 /* Returns false, with a notice, if --all needs machines that may be missing.
  * The client has waited for them already. */

@@ -1,5 +1,6 @@
 #include "seed/daemon.h"
 
+#include "base/commands.h"
 #include "base/crypto.h"
 #include "io/admin/http.h"
 #include "io/net/listener.h"
@@ -47,8 +48,8 @@ static int say_unknown_name(const struct config *c, const char *name)
 static int say_not_loopback(const struct addr *a)
 {
 	complain("seed: %s is not loopback, and without a key anyone who can "
-		 "connect can join; set [security] key_file (peer --genkey "
-		 "generates a key), or insecure = yes\n",
+		 "connect can join; set [security] key_file (" PEER_COMMAND
+		 " --genkey generates a key), or insecure = yes\n",
 		 addr_text(a).s);
 	return EXIT_CONFIG;
 }

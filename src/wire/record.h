@@ -4,6 +4,7 @@
 #define WIRE_RECORD_H
 
 #include "base/buf.h"
+#include "base/commands.h"
 #include "base/topic.h"
 #include "wire/message.h"
 
@@ -71,8 +72,9 @@ static inline bool is_machine_key(struct plain_text key)
 	return key.n > 0 && key.at[0] == MACHINE_MARK;
 }
 
-#define FILE_ACCESS_TEXT \
-	"this key names a file; use peer upload or peer download"
+#define FILE_ACCESS_TEXT                                                      \
+	"this key names a file; use " PEER_COMMAND " upload or " PEER_COMMAND \
+	" download"
 
 static inline bool is_file_key(struct plain_text key)
 {

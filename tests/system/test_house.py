@@ -434,6 +434,9 @@ def test_the_debian_package_is_small_and_right(net, tmp_path):
     for name in ("seed", "peer"):
         done = net.run(str(root / "usr/bin" / f"seedpeer-{name}"), "--version")
         assert done.stdout.decode().startswith(f"{name} (Seed and Peer) "), done
+    advice = re.findall(rb"(seedpeer-)?\b(?:peer|seed) (?:--[a-z]|(?:doctor|genkey|init|join)\b)",
+                        (root / "usr/bin/seedpeer-peer").read_bytes())
+    assert set(advice) == {b"seedpeer-"}, "a message names a command that is not installed"
     needed = said_by("readelf", "-d", root / "usr/bin/seedpeer-peer").stdout
     assert set(re.findall(r"\[(lib\w+)\.so", needed)) <= {
         "libc", "libcjson", "libinih", "libsodium", "libmicrohttpd", "libedit"}

@@ -1,5 +1,6 @@
 #include "gateway/http/token.h"
 
+#include "base/commands.h"
 #include "io/os/files.h"
 #include "io/transport/keys.h"
 
@@ -44,7 +45,7 @@ static enum err read_file(int fd, const char *path, struct hash *out,
 		e = files_explain(
 			why, path,
 			"must hold one line of 16 to 1024 ASCII characters "
-			"without spaces; peer genkey makes one");
+			"without spaces; " PEER_COMMAND " genkey makes one");
 	if (text.len > 0)
 		crypto_wipe(text.data, text.len);
 	buf_free(&text);

@@ -5,14 +5,15 @@
 #ifndef IO_LISTENER_H
 #define IO_LISTENER_H
 
+#include "base/commands.h"
 #include "io/net/sock.h"
 
 /* The error for a name that resolves to 127.0.1.1 when there is no key. */
 #define LISTENER_OWN_NAME                                                      \
 	"%s is 127.0.1.1 here, which nobody else can reach, so it means all "  \
 	"addresses of this host; without a key anybody could join there: set " \
-	"[security] key_file (peer --genkey makes a key), or write 127.0.0.1 " \
-	"for this host alone"
+	"[security] key_file (" PEER_COMMAND " --genkey makes a key), "        \
+	"or write 127.0.0.1 for this host alone"
 
 struct listener {
 	int fds[2]; /* one of each family */

@@ -184,7 +184,7 @@ function sentence() {
 	if (machine)
 		return `${machine.name} is absent. ` +
 			(machine.relayed ? "It was relayed. " : `Its last address was ${machine.address}. `) +
-			`If it is retired, run peer forget ${machine.name}.`;
+			`If it is retired, use the command "forget ${machine.name}".`;
 	if (network.peers.has(chosen))
 		return peerSentence(network.peers.get(chosen));
 	if (seed)

@@ -1,5 +1,6 @@
 #include "peer/cmd/doctor.h"
 
+#include "base/commands.h"
 #include "core/node.h"
 #include "io/net/interfaces.h"
 #include "io/os/clock.h"
@@ -517,7 +518,8 @@ static bool look_at_key(struct doctor *d)
 	else if (d->config->security.insecure)
 		findings_add(
 			&d->findings, FINDING_NOTE, "key",
-			"create a [security] key_file with peer genkey",
+			"create a [security] key_file with " PEER_COMMAND
+			" genkey",
 			"none, so any host that reaches this peer can join");
 	else
 		findings_add(&d->findings, FINDING_OK, "key", NULL,

@@ -2,6 +2,7 @@
  * the same name. */
 #include "peer/cmd/doctor.h"
 
+#include "base/commands.h"
 #include "core/event.h"
 #include "io/transport/dial.h"
 #include "io/os/clock.h"
@@ -125,7 +126,8 @@ static void report(struct findings *f, const struct dial *d)
 			       "primary one: use the same [security] key_file "
 			       "on all hosts, and reload it"
 		     : addr_is_relayed(&d->member->id.addr)
-			     ? "it is relayed; run peer doctor there"
+			     ? "it is relayed; run " PEER_COMMAND
+			       " doctor there"
 			     : "if it is running, check the firewall, and its "
 			       "[peer] listen and advertise",
 		     "cannot reach %s%s%s: %s", about.name,

@@ -1,5 +1,6 @@
 #include "peer/cmd/doctor.h"
 
+#include "base/commands.h"
 #include "core/event.h"
 #include "hooks/hooks.h"
 #include "io/admin/control.h"
@@ -238,7 +239,7 @@ static void look_at_hook(struct findings *f, const char *status, char *socket,
 	findings_add(
 		f, FINDING_WRONG, "hook",
 		"its log says why; correct the value, or repair the hook "
-		"and run 'peer to rerun'",
+		"and run '" PEER_COMMAND " to rerun'",
 		"the value hook of daemon %s has failed for %llu key%s%s%.*s",
 		port, failed, failed == 1 ? "" : "s", n > 0 ? ": " : "", n,
 		keys);
@@ -311,7 +312,7 @@ static void look_at_machines(struct findings *f, const char *status)
 
 	if (absent > 0)
 		findings_add(f, FINDING_NOTE, "machines",
-			     "see peer members --all",
+			     "see " PEER_COMMAND " members --all",
 			     "%llu of %llu absent", absent,
 			     number_of(status, "\"machines\":"));
 }

@@ -1,5 +1,6 @@
 #include "peer/cmd/map.h"
 
+#include "base/commands.h"
 #include "io/os/complain.h"
 #include "map/map.h"
 
@@ -22,7 +23,8 @@ int map_command(const struct options *o, struct keys *keys, struct buf *b)
 		map_close(m);
 	}
 	if (e == ERR_NOT_FOUND) {
-		complain("peer: no seed answers; run peer doctor\n");
+		complain("peer: no seed answers; run " PEER_COMMAND
+			 " doctor\n");
 		return EXIT_UNREACHABLE;
 	}
 	if (e != ERR_OK)

@@ -1,5 +1,6 @@
 #include "peer/cmd/members.h"
 
+#include "base/commands.h"
 #include "io/admin/notify.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
@@ -30,7 +31,8 @@ static int fail(enum err e)
 
 static int no_seed(void)
 {
-	complain("peer: no seed answers; run peer doctor for details\n");
+	complain("peer: no seed answers; run " PEER_COMMAND
+		 " doctor for details\n");
 	return EXIT_UNREACHABLE;
 }
 

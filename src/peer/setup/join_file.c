@@ -1,5 +1,7 @@
 #include "peer/setup/join_file.h"
 
+#include "base/commands.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -94,7 +96,7 @@ static const char *verify(struct buf *text)
 	if (text->len == 0)
 		return "the join file is empty";
 	if (strncmp(text->data, JOIN_MAGIC, strlen(JOIN_MAGIC)) != 0)
-		return "not a join file; peer init writes one";
+		return "not a join file; " PEER_COMMAND " init writes one";
 	if (strncmp(text->data, JOIN_MAGIC "1 ", strlen(HEADER)) == 0)
 		return "the join file has lost its line breaks; copy it again, "
 		       "in quotes if it is in a variable";

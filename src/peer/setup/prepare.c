@@ -1,5 +1,6 @@
 #include "peer/setup/prepare.h"
 
+#include "base/commands.h"
 #include "io/os/files.h"
 #include "io/settings/places.h"
 #include "io/settings/service_user.h"
@@ -239,8 +240,9 @@ static bool generate_key(struct plan *p)
 	if (!p->new_config)
 		return fail(p, p->key_path,
 			    "the key of this configuration is missing; restore "
-			    "it with peer join, or create one with "
-			    "peer genkey");
+			    "it with " PEER_COMMAND
+			    " join, or create one with " PEER_COMMAND
+			    " genkey");
 	keyring_generate(key);
 	ok = parse_keys(p, key, KEY_TEXT);
 	crypto_wipe(key, sizeof key);
@@ -257,11 +259,10 @@ static bool choose_key(struct plan *p)
 
 	p->new_key = is_absent(p->key_path);
 	if (p->options->update && p->new_config && !joins)
-		return fail(
-			p, p->config_path,
-			"no network is set up here; run peer init --update "
-			"on a "
-			"machine that has one, as root if it has services");
+		return fail(p, p->config_path,
+			    "no network is set up here; run " PEER_COMMAND
+			    " init --update on a machine that has one, "
+			    "as root if it has services");
 	if (p->new_seeds && p->new_key)
 		return fail(p, p->key_path,
 			    "is missing, and --update needs the key of the "
@@ -298,8 +299,8 @@ static bool check_join_file(struct plan *p)
 	buf_free(&text);
 	if (ok && p->new_key)
 		return fail(p, path,
-			    "belongs to an existing network; use it with "
-			    "peer join, or move it away");
+			    "belongs to an existing network; use it "
+			    "with " PEER_COMMAND " join, or move it away");
 	return ok;
 }
 
@@ -324,7 +325,8 @@ static bool format_config(struct plan *p)
 	struct buf *b = &p->config_text;
 	char state[PATH_MAX];
 
-	buf_str(b, "# See seedpeer.ini(5), or peer print-config.\n\n[seeds]\n");
+	buf_str(b, "# See seedpeer.ini(5), or " PEER_COMMAND
+		   " print-config.\n\n[seeds]\n");
 	for (size_t i = 0; i < c->seed_count; i++)
 		buf_fmt(b, "%s = %s\n", c->seeds[i].name,
 			hostport_text(c->seeds[i].host, c->seeds[i].port).s);

@@ -1,5 +1,6 @@
 #include "peer/setup/services.h"
 
+#include "base/commands.h"
 #include "io/os/clock.h"
 #include "io/os/spawn.h"
 #include "io/settings/service_user.h"
@@ -210,7 +211,7 @@ bool services_start(struct plan *p)
 		puts("The doctor found no problems.");
 	else
 		puts("The doctor found problems. Seeds are unreachable until "
-		     "their hosts have run peer join.");
+		     "their hosts have run " PEER_COMMAND " join.");
 	return true;
 }
 

@@ -1,5 +1,6 @@
 /* --send: every line is a message.
  * Split from input.c. */
+#include "base/commands.h"
 #include "peer/stdio/arguments.h"
 #include "peer/stdio/input_impl.h"
 
@@ -122,7 +123,7 @@ static void explain(struct input *in, enum err e)
 				? "no neighbor that keeps messages answers"
 				: "the daemon of this machine does not "
 				  "answer, or can neither pass on nor store "
-				  "messages; try peer doctor");
+				  "messages; try " PEER_COMMAND " doctor");
 }
 
 int status_of(struct input *in, enum err e)
