@@ -28,9 +28,10 @@ section() {
 	awk -v heading="$2" '/^#/ { inside = $0 ~ "^#+ " heading "$" } inside' "docs/$1.md"
 }
 
-# documented PAGE HEADING N: the Nth block of commands.
+# documented PAGE HEADING N: the Nth block of commands, without their output.
 documented() {
 	section "$1" "$2" | awk -v n="$3" '
+		/^    +[^# ]/ && !continued { next }
 		{ before = command; command = sub(/^ +# /, "") || continued }
 		{ continued = command && /&&$/ }
 		command && (block += !before) == n' | grep . ||
@@ -243,7 +244,7 @@ switch_a_machine_off() {
 	for unit in seed@node1 peer@any; do
 		on alpha "journalctl -u seedpeer-$unit -o cat | grep -E ' leave .*gamma'"
 	done
-	on alpha "$(documented monitoring 'Why is it gone[?]' 1); $(documented monitoring 'Why is it gone[?]' 2)"
+	on alpha "$(documented monitoring 'Why is it gone[?]' 1)"
 	on alpha 'seedpeer-peer --put app.version 43 --confirm'
 	on alpha 'seedpeer-peer --forget gamma'
 	eventually on_all "$(metric 'seedpeer_machines_absent 0$'); seedpeer-peer --query ping --all"

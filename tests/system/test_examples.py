@@ -46,7 +46,7 @@ NOT_RUN = {
         '{"id":': PRINTED,
     },
     "docs/files.md": {},
-    "docs/hooks.md": {},
+    "docs/hooks.md": {"2026-": PRINTED},
     "docs/monitoring.md": {},
     "docs/maintenance.md": {
         "# apt ": "installs and removes packages",
@@ -429,6 +429,24 @@ def three(net):
     machines = Machines(net)
     machines.set_up()
     return machines
+
+
+@once
+@needs("jq")
+@pytest.mark.slow
+@pytest.mark.parametrize("page", ["delivery", "library", "local", "queries", "topics"])
+def test_the_first_example_prints_what_the_page_shows(net, three, reader, page):
+    block = Document(f"docs/{page}.md").blocks[0]
+    steps = re.findall(r"^[$] (.*)\n?((?:[^$].*\n?)*)", block, re.M)
+    assert steps[-1][1]
+    for command, shown in steps:
+        if command.startswith("cat "):
+            (net.directory / command.split()[1]).write_text(shown)
+            continue
+        done = net.run("bash", "-c", f"exec 2>&1; {three.here(command)}",
+                       env={"PATH": reader.path, "PYTHONPATH": str(daemons.BIN / "lib")})
+        printed = done.stdout.decode().replace(three.peers["alpha"].address, "192.0.2.1:4000")
+        assert (done.returncode, printed.strip()) == (0, shown.strip()), command
 
 
 @once
