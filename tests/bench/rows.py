@@ -132,6 +132,7 @@ def jobs(sizes, foreign=()):
         Job("logged", 16, ("ours_logged",), (small,)),
         Job("keyed", 16, ("ours_keyed",),
             (("idle", {"seconds": sizes.idle_seconds, "ask": False}), small)),
+        Job("signed", 2, ("ours_signed", "ours_keyed"), (("throughput", wide),)),
         Job("kill", 16, ("ours_logged",), (("kill", {"times": sizes.kills}),)),
     ]
     for n in sizes.growth:
@@ -197,6 +198,9 @@ def _speed_rows(foreign):
         Row("keyed", "idle memory with a key / without", "MiB",
             _at("keyed/idle/pss_mib", "ours_keyed"), _at("n16/idle/pss_mib"),
             Bar("ratio", "<=", 1.14)),  # 16 KiB a link
+        Row("signed", "two nodes with signatures / without", "deliveries/s",
+            _at("signed/throughput/per_s", "ours_signed"),
+            _at("signed/throughput/per_s", "ours_keyed")),
     ]
 
 

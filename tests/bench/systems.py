@@ -10,6 +10,7 @@ COMMON = ("--config /dev/null --set seeds.s=127.0.0.1:{boot} "
           "--set control.directory={dir}/run")
 QUIET = "--log-level warn"
 LOGGED = "--log-dir {dir}/log --log-level info --set log.color=never"
+SIGNED = "--set peer.state_dir={dir}/state{i} --set security.sign=yes"
 
 
 def _literal(path):
@@ -17,13 +18,13 @@ def _literal(path):
     return shlex.quote(str(path)).replace("{", "{{").replace("}", "}}")
 
 
-def ours(name, programs, logged=False, key_file=None):
+def ours(name, programs, logged=False, key_file=None, options=""):
     """bin/seed and bin/peer, the whole protocol."""
     common = COMMON + (f" --set security.key_file={_literal(key_file)}" if key_file else "")
     peer, seed = _literal(programs / "peer"), _literal(programs / "seed")
     return System(name,
                   f"{peer} {common} {LOGGED if logged else QUIET} --send --receive "
-                  "--listen 127.0.0.1:{port}",
+                  "--listen 127.0.0.1:{port} " + options,
                   f"{seed} {common} {QUIET} --log-dir {{dir}}/log s")
 
 
@@ -60,6 +61,7 @@ def all_of_them(programs, yards, key_file, other=None, more=()):
     """{name: System}"""
     known = [ours("ours", programs), ours("ours_logged", programs, True),
              ours("ours_keyed", programs, key_file=key_file),
+             ours("ours_signed", programs, key_file=key_file, options=SIGNED),
              floor("floor_flood", yards), floor("floor_tree", yards), nats(yards), *more]
     if other:
         known += [ours("other", other), ours("other_logged", other, True),
