@@ -298,7 +298,8 @@ fuzz: ; ./scripts/fuzz.sh
 inject: ; ./scripts/inject.sh
 
 # make install PREFIX=/usr DESTDIR=stage PROGRAM_PREFIX=seedpeer-
-# packaging/install.sh says what goes where.
+# packaging/install.sh says what goes where. Messages use such a prefix only if
+# CPPFLAGS defines COMMAND_PREFIX, as in packaging/debian/build.sh.
 INSTALL := BIN='$(BIN)' PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' \
            PROGRAM_PREFIX='$(PROGRAM_PREFIX)' packaging/install.sh
 install: all

@@ -1,5 +1,5 @@
 /* The names under which the programs are installed, for messages that tell the
- * user to run one. A package defines COMMAND_PREFIX. */
+ * user to run one. A package that renames them defines COMMAND_PREFIX. */
 #ifndef BASE_COMMANDS_H
 #define BASE_COMMANDS_H
 

@@ -331,7 +331,7 @@ PATH("control", "directory", control.directory, CONFIG_CONTROL_DIRECTORY,
 CHOICE("control", "clients", control.clients, clients, "auto",
 	"Users allowed to connect as clients; auto: those who may use --to"),
 CHOICE("control", "queries", control.queries, askers, "user",
-	"Relay --query for root and the daemon's user, or also for its group"),
+	"Send queries for root and the daemon's user, or also for its group"),
 KEYS("control", "readable_keys", control.readable_keys,
 	"Space-separated patterns of the keys that every local user may read"),
 

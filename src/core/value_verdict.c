@@ -34,7 +34,7 @@ static struct value_result explain_doubt(const struct value_outlook *o)
 
 	if (o->table == TABLE_REFUSING)
 		why = "the table is full and lacks values of other machines; "
-		      "raise [store] max_values";
+		      "raise [store] max_values and reload";
 	else if (o->exchange == EXCHANGE_STARTING ||
 		 o->exchange == EXCHANGE_RUNNING)
 		why = NOT_RECEIVED "the exchange is still going on";

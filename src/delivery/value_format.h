@@ -12,7 +12,7 @@
 
 #define STALE_WARNING                                                   \
 	"the data may be stale: the table has refused values of other " \
-	"machines; raise [store] max_values"
+	"machines; raise [store] max_values and reload"
 
 /* Returns the warning that a successful request needs, or NULL. */
 const char *value_warning(const struct value_result *r);

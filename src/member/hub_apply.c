@@ -376,7 +376,7 @@ static void note_locked(struct hub *h, const struct effect *e) NEEDS(h->mu)
 			log_warn(log, "values",
 				 "the table is full, so values of other "
 				 "machines are refused; raise [store] "
-				 "max_values");
+				 "max_values and reload");
 		h->on_values.run(h->on_values.ctx);
 	} else if (e->kind == EF_SETTLED) {
 		h->settled = true;

@@ -20,7 +20,7 @@
 #include <string.h>
 
 #define RELAYS_MAX (CONTROL_CLIENTS_MAX / 2)
-#define NO_SEED "no seed responds; run " PEER_COMMAND " doctor"
+#define NO_SEED "no seed answers; run " PEER_COMMAND " doctor"
 
 /* Returns false, with a notice, if --all needs machines that may be missing.
  * The client has waited for them already. */
@@ -329,7 +329,7 @@ int relay_serve(void *ctx, const char *text, int owner_fd, struct buf *out)
 	else if (q.name != NULL && owner_fd < 0 &&
 		 me->config->control.queries != RELAY_FOR_GROUP)
 		buf_str(out,
-			"the daemon relays queries only for root and its own "
+			"the daemon sends queries only for root and its own "
 			"user, unless it has [control] queries = group");
 	else
 		status = run_request(&(struct client){ me, owner_fd }, &q,

@@ -270,7 +270,7 @@ static void summarize(const struct request *q, struct buf *out)
 	else if (keys > 1)
 		buf_fmt(&verb, "applied %zu keys", keys);
 	else
-		buf_str(&verb, "reported no failed or waiting value");
+		buf_str(&verb, "passed the check for failed or waiting values");
 	tally_text(&t, q, buf_said(&verb), out);
 	for (size_t i = 0, named = 0; i < latest.count && t.no_hook > 0; i++)
 		if (strcmp(latest.rows[i].word, "no-hook") == 0)

@@ -190,14 +190,15 @@ static void look_at_values(struct findings *f, const char *status,
 		findings_add(
 			f, FINDING_WRONG, "values",
 			"reset the table (docs/values.md), or raise [store] "
-			"max_values on all machines",
+			"max_values on all machines and reload (do not "
+			"restart)",
 			"daemon %s has a full table: the marks of deleted "
 			"keys take %llu of its %llu bytes",
 			port, marks, bytes);
 	else if (full > 0)
 		findings_add(f, FINDING_WRONG, "values",
 			     "delete values, or raise [store] max_values on "
-			     "all machines",
+			     "all machines and reload (do not restart)",
 			     "daemon %s has a full table of %llu values, %llu "
 			     "bytes%s",
 			     port, count, bytes,

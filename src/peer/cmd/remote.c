@@ -63,7 +63,7 @@ static int print_answer(struct answer *a)
 {
 	if (a->status == EXIT_USAGE) {
 		complain("peer: the local daemon is too old for this request, "
-			 "or the message is too long to relay\n");
+			 "or the message is too long for it\n");
 		return EXIT_FAILED;
 	}
 	if (a->notice.len > 0)
@@ -283,7 +283,7 @@ static char *find_daemon(const struct options *o, struct buf *why)
 	if (e != NULL && endpoint_choose(e, why) == ERR_OK)
 		(void)decimal_write(port, endpoint_daemon(e));
 	else if (why->len == 0)
-		buf_str(why, "cannot read the key, and no daemon relays");
+		buf_str(why, "cannot read the key, and no daemon answers");
 	endpoint_free(e);
 	upkeep_end(&upkeep);
 	return *port != '\0' ? unix_socket_path(o->config.control.directory,

@@ -18,6 +18,6 @@ int remote_forget(const struct options *o);
 int remote_ask(const struct options *o, const struct request *q,
 	       struct buf *lines, struct buf *summary);
 
-#define REMOTE_TOO_OLD "the local daemon is too old to relay this request"
+#define REMOTE_TOO_OLD "the local daemon is too old for this request"
 
 #endif
