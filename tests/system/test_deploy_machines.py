@@ -82,6 +82,8 @@ def test_deleted_and_malformed_values_change_no_files(net):
     report(results["app.b"], "never-installed")
     assert a.run("delete", "--matching", "seedpeer.deploy.release.>").returncode == 0
     fleet.power_on(b)
+    results["app.b"] = results["app.b"].replace(json.loads(results["app.b"])["run"],
+                                                a.stored("agent")["b"])
     wait_until(lambda: a.stored("result") == results, 30, "the agent corrects its results")
     fleet.status().expect("0 unselected unselected")
     assert fleet.read("app") == ["1", "1"]
@@ -215,6 +217,23 @@ def test_a_restored_machine_corrects_its_result_before_it_installs(net):
     wait_until((b.files / "held").exists, 30, "it installs the second release again")
     fleet.wait_status("1 applied behind")
     (b.files / "hold").unlink()
+    fleet.wait_status(BOTH)
+
+
+def test_status_does_not_trust_the_result_of_an_earlier_run(net):
+    """A restored machine announces its agent before it learns of its newer results."""
+    fleet = OperatedFleet(net, "a", "b")
+    a, b = fleet.hosts
+    fleet.release("1").expect(BOTH)
+    earlier = a.stored("result")["app.b"]
+    fleet.power_off(b)
+    fleet.power_on(b)
+    fleet.wait_status(BOTH)
+    signal_family(b.agent.pid, signal.SIGSTOP)
+    a.run("put", "seedpeer.deploy.result.app.b", earlier)
+    status = fleet.status()
+    signal_family(b.agent.pid, signal.SIGCONT)
+    status.expect("1 applied no-answer")
     fleet.wait_status(BOTH)
 
 

@@ -253,6 +253,8 @@ TEST(results_of_status)
 		  "edited",
 		  0 },
 		{ "g", { 5, .version = "s" }, NULL, "unselected", 2 },
+		{ "g", { 5, .run = "1" }, &stable, "no-answer", 0 },
+		{ "a", { 5, .run = "1" }, &stable, "behind", 1 },
 		{ "g", { 0 }, &stable, "behind", 0 },
 		{ "a", { 4, .version = "x" }, &stable, "behind", 1 },
 		{ "g", { 6, .version = "x" }, &stable, "ahead", 0 },

@@ -125,8 +125,10 @@ static void publish(struct courier *c)
 	c->wrote = false;
 	for (struct report *r = c->reports; ok && r != NULL; r = r->next) {
 		bool empty = r->result.serial == 0 && *r->result.error == '\0';
-		char *text = result_encode(&r->result);
+		char *text;
 
+		FORMAT(r->result.run, "%s", c->self.since);
+		text = result_encode(&r->result);
 		ok = correct(c, r->name, empty ? "" : text);
 		free(text);
 	}

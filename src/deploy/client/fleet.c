@@ -42,8 +42,9 @@ int fleet_open(struct fleet *f, const struct arguments *a, const char *patterns)
 			&f->values, key_of_machine(NULL, m->about.name).text);
 
 		/* The run of a daemon that cannot be dialed is unknown. */
-		m->has_agent = agent != NULL && (strcmp(m->since, agent) == 0 ||
-						 strcmp(m->since, "0") == 0);
+		if (agent != NULL && strcmp(m->since, "0") == 0)
+			FORMAT(m->since, "%s", agent);
+		m->has_agent = agent != NULL && strcmp(m->since, agent) == 0;
 		if (m > f->machines &&
 		    strcmp(m[-1].about.name, m->about.name) == 0)
 			m[-1].duplicate = m->duplicate = true;

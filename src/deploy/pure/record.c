@@ -10,7 +10,7 @@
 
 struct field {
 	const char *name;
-	enum { TEXT, NUMBER, FLAG, OBJECT } kind;
+	enum { TEXT, OPTIONAL_TEXT, NUMBER, FLAG, OBJECT } kind;
 	size_t offset, size;
 	const struct field *members;
 };
@@ -25,6 +25,7 @@ static const struct field result_fields[] = {
 	{ "edited", FLAG, AT(result, edited), NULL },
 	{ "failed_serial", NUMBER, AT(result, failed_serial), NULL },
 	{ "error", TEXT, AT(result, error), NULL },
+	{ "run", OPTIONAL_TEXT, AT(result, run), NULL },
 	{ 0 },
 };
 
@@ -60,8 +61,10 @@ static char *encode(struct buf *out, const struct field *f, const void *object)
 	for (char before = '{'; f->name != NULL; f++, before = ',') {
 		const void *value = (const char *)object + f->offset;
 
+		if (f->kind == OPTIONAL_TEXT && *(const char *)value == '\0')
+			continue;
 		buf_fmt(out, "%c\"%s\":", before, f->name);
-		if (f->kind == TEXT)
+		if (f->kind == TEXT || f->kind == OPTIONAL_TEXT)
 			buf_json(out, value, strlen(value));
 		else if (f->kind == NUMBER)
 			buf_fmt(out, "\"%" PRIu64 "\"",
@@ -89,6 +92,8 @@ static bool decode(const cJSON *json, const struct field *f, void *object)
 		} else if (f->kind == FLAG) {
 			*(bool *)value = cJSON_IsTrue(item);
 			ok = cJSON_IsBool(item);
+		} else if (f->kind == OPTIONAL_TEXT && item == NULL) {
+			*(char *)value = '\0';
 		} else if (text == NULL || !utf8_valid(text, strlen(text))) {
 			ok = false;
 		} else if (f->kind == NUMBER) {

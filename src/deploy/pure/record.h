@@ -16,6 +16,7 @@ struct result {
 	bool changed, removed, edited;
 	uint64_t failed_serial; /* of the last failure since then, or 0 */
 	char error[2 * ERROR_MAX + 64];
+	char run[DECIMAL_MAX + 1]; /* of the daemon that has published it */
 };
 
 struct installation {

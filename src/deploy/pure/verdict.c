@@ -43,6 +43,9 @@ enum verdict verdict_of_status(const struct machine *m, const struct result *r,
 		return VERDICT_DUPLICATE;
 	if (!m->absent && !m->has_agent)
 		return VERDICT_NO_AGENT;
+	/* The machine may have been restored from a backup since that run. */
+	if (!m->absent && *r->run != '\0' && strcmp(r->run, m->since) != 0)
+		return VERDICT_NO_ANSWER;
 	if (*r->error != '\0')
 		return VERDICT_FAILED;
 	if (r->edited)
