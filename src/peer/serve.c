@@ -58,6 +58,7 @@ static bool on_signal(struct peer *p, int signal_fd)
 	switch (signals_read(signal_fd)) {
 	case WISH_REOPEN:
 		reload(p);
+		notify_reloaded();
 		return false;
 	case WISH_STATUS:
 		peer_log_status(p);

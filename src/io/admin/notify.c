@@ -70,6 +70,14 @@ static uint64_t watchdog_us(void)
 	return us < INT64_MAX ? us : 0;
 }
 
+void notify_reloaded(void)
+{
+	const char *marker = getenv("RELOAD_MARKER");
+
+	if (marker != NULL && getenv("NOTIFY_SOCKET") != NULL)
+		(void)unlink(marker);
+}
+
 void heartbeat_init(struct heartbeat *b)
 {
 	uint64_t us = getenv("NOTIFY_SOCKET") != NULL ? watchdog_us() : 0;

@@ -11,6 +11,9 @@
 /* "READY=1". While the socket is full it is the heartbeat that says it again.
  */
 void notify_ready(void);
+/* Removes the file $RELOAD_MARKER, for which the unit's ExecReload= waits.
+ * Type=notify-reload would do the same, but needs systemd 253. */
+void notify_reloaded(void);
 
 /* For its watchdog: the one thread without which nothing goes on says
  * "WATCHDOG=1" at half of the time that $WATCHDOG_USEC leaves it. Silence gets

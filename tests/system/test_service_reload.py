@@ -1,0 +1,33 @@
+"""The reload command of the systemd units returns only when the daemon has reloaded."""
+
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+from net import wait_until
+
+UNITS = Path(__file__).parents[2] / "packaging" / "systemd"
+
+
+@pytest.mark.parametrize("program", ["seed", "peer"])
+def test_a_reload_waits_for_the_daemon(net, program):
+    unit = (UNITS / f"{program}@.service").read_text()
+    script = re.search(r'^ExecReload=/bin/sh -c "(.*)"$', unit, re.M)[1]
+    marker = net.directory / "reloading"
+    env = {re.search(r"^Environment=(\w+)=%t/", unit, re.M)[1]: marker.name,
+           "NOTIFY_SOCKET": str(net.directory / "notify")}
+    net.set_up(1)
+    seed = net.seed(0, env=env)
+    daemon = seed if program == "seed" else net.peer(env=env, wait=True)
+
+    daemon.send_signal(signal.SIGSTOP)
+    reload = net.start(["sh", "-c", script], "reload", env={**env, "MAINPID": str(daemon.pid)})
+    try:
+        wait_until(marker.exists)
+        with pytest.raises(subprocess.TimeoutExpired):
+            reload.popen.wait(0.2)
+    finally:
+        daemon.send_signal(signal.SIGCONT)
+    assert reload.wait(10) == 0
