@@ -61,7 +61,8 @@ static bool write_signers(const char *config, const struct buf *list)
 
 	FORMAT(copy, "%s", config);
 	ok = (state_open(&folder, dirname(copy), &why) == ERR_OK ||
-	      FAIL("cannot write to %s; it must be writable only by this user",
+	      FAIL("cannot write to %s; run setup as its owner, normally "
+		   "root, and let nobody else write to it",
 		   copy)) &&
 	     (state_write(folder, SIGNERS, list->data, list->len) == ERR_OK ||
 	      FAIL("%s/" SIGNERS ": %m", copy));

@@ -39,6 +39,7 @@ def test_a_relayed_machine_is_shown_by_its_name(net, server):
     assert "relayed" in text(server, "to", "peers")
     assert r'"shop\nrelayed"' in text(server, "map")
     assert "has a line to the relayed daemon" in text(shop, "doctor")
+    assert ["leave it out" in text(host, "doctor") for host in (shop, server)] == [True, False]
     assert wrong(shop) == wrong(server) == []
 
 

@@ -321,8 +321,8 @@ static int begin(struct push *p)
 	if (!a->at_once &&
 	    !wave_can_begin(p->fleet.machines, p->fleet.count, a->all)) {
 		print(p);
-		SAY("no selected machine is live with an agent for the trial; "
-		    "see 'setup' and --at-once");
+		SAY("the trial needs a live machine with an agent; run 'setup' "
+		    "there as root, or skip the trial with --at-once");
 		return EXIT_FAILED;
 	}
 	if (a->key != NULL && !bundle_sign(&p->bundle, a->key))

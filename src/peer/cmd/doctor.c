@@ -348,6 +348,18 @@ static void look_at_line(struct doctor *d, size_t seed, const char *about,
 			     where);
 }
 
+/* Warns of a seed on a relayed machine, whose port may be unreachable too. */
+static void look_at_own_seed(struct doctor *d, const char *about,
+			     const struct addr *who)
+{
+	if (is_relayed(d) && (addr_is_loopback(who) || interfaces_have(who)))
+		findings_add(&d->findings, FINDING_NOTE, about,
+			     "make its port reachable, or leave it out "
+			     "with " PEER_COMMAND " init --update",
+			     "it runs on this machine, whose peer others "
+			     "cannot dial");
+}
+
 /* Its clock was read at some moment between the question and the answer. */
 static void look_at_clock(struct doctor *d, size_t seed)
 {
@@ -409,8 +421,10 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 			     "%s answers, knows %llu peer%s", where,
 			     (unsigned long long)said.count,
 			     said.count == 1 ? "" : "s");
-	if (e == ERR_OK)
+	if (e == ERR_OK) {
+		look_at_own_seed(d, about, &a->who);
 		look_at_clock(d, i);
+	}
 	message_clear(&a->reply);
 }
 
@@ -510,7 +524,8 @@ static bool look_at_key(struct doctor *d)
 	if (!good)
 		findings_add(&d->findings, FINDING_WRONG, "key",
 			     access(path, R_OK) != 0 && errno == EACCES
-				     ? "it must belong to the daemon's user"
+				     ? "only the daemon's user can check it, and "
+				       "must own it; try this as root"
 				     : NULL,
 			     "%s", buf_said(&why));
 	else if (keys != NULL)

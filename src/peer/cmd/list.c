@@ -77,11 +77,11 @@ static void print_list_json(struct buf *b, const struct config_seed *seed,
 
 static void print_list_text(struct buf *b, const struct config_seed *seed,
 			    const struct addr *who,
-			    const struct msg_peer_list *list, enum err e)
+			    const struct msg_peer_list *list, const char *why)
 {
 	if (list == NULL) {
 		buf_fmt(b, "%s %s: down (%s)\n", seed->name,
-			hostport_text(seed->host, seed->port).s, err_text(e));
+			hostport_text(seed->host, seed->port).s, why);
 		return;
 	}
 	buf_fmt(b, "%s %s: %llu peers", seed->name, addr_text(who).s,
@@ -109,7 +109,10 @@ int list_format(const struct config *c, struct keys *keys, bool json,
 		if (json)
 			print_list_json(b, &c->seeds[i], &v[i].who, l);
 		else
-			print_list_text(b, &c->seeds[i], &v[i].who, l, v[i].e);
+			print_list_text(b, &c->seeds[i], &v[i].who, l,
+					v[i].e == ERR_SYSTEM
+						? strerror(v[i].error)
+						: err_text(v[i].e));
 		if (l != NULL && l->incomplete)
 			buf_fmt(notice,
 				"%sthe list of seed %s may be incomplete: "
