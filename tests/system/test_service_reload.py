@@ -15,19 +15,23 @@ UNITS = Path(__file__).parents[2] / "packaging" / "systemd"
 def test_a_reload_waits_for_the_daemon(net, program):
     unit = (UNITS / f"{program}@.service").read_text()
     script = re.search(r'^ExecReload=/bin/sh -c "(.*)"$', unit, re.M)[1]
-    marker = net.directory / "reloading"
+    marker = net.directory / "loaded"
     env = {re.search(r"^Environment=(\w+)=%t/", unit, re.M)[1]: marker.name,
            "NOTIFY_SOCKET": str(net.directory / "notify")}
     net.set_up(1)
     seed = net.seed(0, env=env)
     daemon = seed if program == "seed" else net.peer(env=env, wait=True)
 
+    env["MAINPID"] = str(daemon.pid)
+    wait_until(marker.exists)
     daemon.send_signal(signal.SIGSTOP)
-    reload = net.start(["sh", "-c", script], "reload", env={**env, "MAINPID": str(daemon.pid)})
+    reload = net.start(["sh", "-c", script], "reload", env=env)
     try:
-        wait_until(marker.exists)
+        wait_until(lambda: not marker.exists())
         with pytest.raises(subprocess.TimeoutExpired):
             reload.popen.wait(0.2)
+        # Without a marker, as with an older daemon, it does not wait.
+        assert net.run("sh", "-c", script, env=env).returncode == 0
     finally:
         daemon.send_signal(signal.SIGCONT)
     assert reload.wait(10) == 0

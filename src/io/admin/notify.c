@@ -6,6 +6,7 @@
 #include "io/os/guest.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,6 +47,7 @@ static enum err send_state(const char *path, const char *state)
 
 void notify_ready(void)
 {
+	notify_reloaded();
 	const char *path = getenv("NOTIFY_SOCKET");
 
 	if (path != NULL)
@@ -75,7 +77,7 @@ void notify_reloaded(void)
 	const char *marker = getenv("RELOAD_MARKER");
 
 	if (marker != NULL && getenv("NOTIFY_SOCKET") != NULL)
-		(void)unlink(marker);
+		files_close(open(marker, O_CREAT | O_EXCL | O_CLOEXEC, 0600));
 }
 
 void heartbeat_init(struct heartbeat *b)

@@ -11,8 +11,8 @@
 /* "READY=1". While the socket is full it is the heartbeat that says it again.
  */
 void notify_ready(void);
-/* Removes the file $RELOAD_MARKER, for which the unit's ExecReload= waits.
- * Type=notify-reload would do the same, but needs systemd 253. */
+/* Creates the file $RELOAD_MARKER, as notify_ready does. The unit's ExecReload=
+ * removes it and waits for it; Type=notify-reload would need systemd 253. */
 void notify_reloaded(void);
 
 /* For its watchdog: the one thread without which nothing goes on says
