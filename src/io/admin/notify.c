@@ -47,9 +47,9 @@ static enum err send_state(const char *path, const char *state)
 
 void notify_ready(void)
 {
-	notify_reloaded();
 	const char *path = getenv("NOTIFY_SOCKET");
 
+	notify_reloaded();
 	if (path != NULL)
 		atomic_store(&owes_ready,
 			     send_state(path, "READY=1") == ERR_FULL);
