@@ -279,7 +279,8 @@ def _computed(row, results, sizes, which):
                             for n in sizes.growth]) for one in results]
 
 
-OTHER = {"ours": "other", "ours_logged": "other_logged", "ours_keyed": "other_keyed"}  # the binaries of --against
+OTHER = {"ours": "other", "ours_logged": "other_logged", "ours_keyed": "other_keyed",
+         "ours_signed": "other_signed"}  # the binaries of --against
 
 
 def fill(all_rows, results, sizes):

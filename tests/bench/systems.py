@@ -65,5 +65,6 @@ def all_of_them(programs, yards, key_file, other=None, more=()):
              floor("floor_flood", yards), floor("floor_tree", yards), nats(yards), *more]
     if other:
         known += [ours("other", other), ours("other_logged", other, True),
-                  ours("other_keyed", other, key_file=key_file)]
+                  ours("other_keyed", other, key_file=key_file),
+                  ours("other_signed", other, key_file=key_file, options=SIGNED)]
     return {system.name: system for system in known}

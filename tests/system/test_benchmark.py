@@ -58,7 +58,7 @@ def free_base(count):
 
 def test_a_small_benchmark_has_all_its_rows_and_loses_nothing(yards, tmp_path):
     given = bench.options(["--bin", str(daemons.BIN), "--yards", str(yards), "--rounds", "1",
-                           "--only", "n64,kill", "--nodes-max", "4",
+                           "--only", "n64,kill,signed", "--nodes-max", "4",
                            "--base", str(free_base(8) + 1), "--out", str(tmp_path)])
     given.sizes = SMALL
     report.write(given.out, *bench.run(given))
