@@ -65,7 +65,7 @@ def test_a_small_benchmark_has_all_its_rows_and_loses_nothing(yards, tmp_path):
     written = json.loads((tmp_path / "bench.json").read_text())
     assert written["failures"] == [] and written["rows"][0]["ratio"] > 0
     found = {row["title"]: row["ours"] for row in written["rows"]}
-    assert len(found) == 6 and None not in found.values()
+    assert len(found) == 7 and None not in found.values()
     assert found["delivered, the worst of all runs"] == 1
     assert found["delivered twice, in all runs"] == 0
     assert written["results"][0]["kill"]["ours_logged"]["kill"]["not_noticed"] == 0
