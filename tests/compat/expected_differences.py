@@ -2,6 +2,7 @@
 
 If a listed test passes or does not exist, the whole run fails."""
 
+import importlib
 import os
 import signal
 
@@ -155,6 +156,16 @@ def end_detached_process(request):
     pid_file = request.getfixturevalue("net").directory / "stays"
     yield
     os.kill(int(pid_file.read_text()), signal.SIGKILL)
+
+
+@pytest.fixture(autouse=True)
+def wait_for_the_log(request, monkeypatch):
+    """Makes one test wait for a log line, because it can finish before the first flush."""
+    if request.node.name == "test_members_hear_each_other_and_the_key_is_nowhere_to_be_seen":
+        net = importlib.import_module("net")  # the release's own
+        has = net.Process.log_has
+        monkeypatch.setattr(net.Process, "log_has",
+                            lambda *given: net.wait_until(lambda: has(*given)))
 
 
 def pytest_sessionfinish(session):
