@@ -20,7 +20,7 @@ def test_absent_machines_are_listed_until_they_return(page, net, tmp_path):
     assert page.run(f"return [...{row}.cells].slice(0, 4).map(cell => cell.textContent)") == [
         "db1", hosts[3].listen, "role=db", "absent"]
     page.run(f"({row}.querySelector('button') || {row}).click()")
-    page.wait("/forget db1/.test(all('#sentence')[0].textContent)")
+    page.wait("/command .forget db1/.test(all('#sentence')[0].textContent)")
     page.driver.save_screenshot(str(tmp_path / "absent.png"))
     hosts[3].up()
     page.wait(f"{count('.peer.up', 4)} && /1 absent/.test(all('#counts')[0].textContent)", 20)

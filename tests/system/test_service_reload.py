@@ -19,7 +19,7 @@ def test_a_reload_waits_for_the_daemon(net, program):
     env = {re.search(r"^Environment=(\w+)=%t/", unit, re.M)[1]: marker.name,
            "NOTIFY_SOCKET": str(net.directory / "notify")}
     net.set_up(1)
-    seed = net.seed(0, env=env)
+    seed = net.seed(0, env=env if program == "seed" else {})
     daemon = seed if program == "seed" else net.peer(env=env, wait=True)
 
     env["MAINPID"] = str(daemon.pid)
