@@ -112,6 +112,8 @@ for differences in EXPECTED.values():
             differences[f"test_protocol_document.py::{test}[{host}]"] = (
                 "it rejects new fields of Peer Request; peers ignore unknown fields")
 
+EXPECTED["0.6.0"] = {}
+
 # These are skipped: they would contact hosts that are not theirs, or pass only by chance.
 NOT_RUN = {
     "test_doctor.py::"
