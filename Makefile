@@ -96,6 +96,7 @@ $(BUILD)/%.o: src/%.c Makefile $(BUILD)/flags
 	@mkdir -p $(@D)
 	@$(SAY) "  CC  $<"
 	@$(CC) $(ALL_CFLAGS) -fPIC -fvisibility=hidden -MMD -MP -c -o $@ $<
+$(BUILD)/base/hash128_avx2.o: ALL_CFLAGS += $(if $(findstring __x86_64__,$(TARGET)),-mavx2)
 
 # libseedpeer takes from this archive only what it calls: no HTTP, no map.
 PARTS := $(BUILD)/library/parts.a
@@ -158,6 +159,7 @@ SCARCE := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(BUILD)/unit/test_inbox: SCARCE += -Wl,--wrap=channel_open
 $(BUILD)/unit/test_absence: SCARCE += -Wl,--wrap=clock_ms,--wrap=cond_wait_until,--wrap=machines_count,--wrap=machines_census
 $(BUILD)/unit/test_clock: SCARCE += -Wl,--wrap=clock_gettime
+$(BUILD)/unit/test_dedup_network: SCARCE += -Wl,--wrap=origins_cut_to_covered
 $(BUILD)/unit/test_keys: SCARCE += -Wl,--wrap=read
 $(BUILD)/unit/test_spawn: SCARCE += -Wl,--wrap=opendir
 $(BUILD)/unit/test_state: SCARCE += -Wl,--wrap=fsync
@@ -176,7 +178,7 @@ $(BUILD)/simulator/%.o: tests/sim/%.c Makefile $(BUILD)/flags
 	@$(SAY) "  CC  $<"
 	@$(CC) $(ALL_CFLAGS) -Itests -MMD -MP -c -o $@ $<
 # Tests of whole networks run in it.
-$(BUILD)/unit/test_network $(BUILD)/unit/test_idle $(BUILD)/unit/test_nat: $(BUILD)/unit/scenario.o $(filter-out %/main.o,$(SIM))
+$(addprefix $(BUILD)/unit/test_,network idle nat dedup_network): $(BUILD)/unit/scenario.o $(filter-out %/main.o,$(SIM))
 $(BUILD)/sim: $(SIM) $(PURE)
 	@mkdir -p $(@D)
 	@$(SAY) "  LD  $@"

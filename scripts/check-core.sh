@@ -37,7 +37,7 @@ foreign() {
 	case $1 in
 	wire/codec.o) echo 'cJSON_[A-Za-z0-9_]+|newlocale|freelocale|strtod_l' ;;
 	config/read.o) echo 'ini_[a-z_]+' ;;
-	base/payload64.o) echo '__cpu_model' ;;
+	base/payload64.o | base/hash128.o) echo '__cpu_model' ;;
 	base/crypto.o) echo '(sodium|crypto|randombytes)(_[a-z0-9_]+)?' ;;
 	esac
 }

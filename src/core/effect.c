@@ -102,7 +102,7 @@ static void grow(struct effects *e)
 static bool is_vital(enum effect_kind kind)
 {
 	return kind != EF_SEND && kind != EF_SAY && kind != EF_DIAL &&
-	       kind != EF_SEED;
+	       kind != EF_SEED && kind != EF_DUPLICATE;
 }
 
 struct effect *effects_add(struct effects *e, enum effect_kind kind)

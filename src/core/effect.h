@@ -21,6 +21,7 @@ enum effect_kind {
 	EF_DEATH,   /* report a death to a set of seeds: EV_SEED each */
 	EF_LEAVE,   /* Death of myself to every seed that gave me a lease */
 	EF_DELIVER, /* these of the event are new: give them to the user */
+	EF_DUPLICATE, /* these of the event were dropped: for the log */
 	EF_CHECK,   /* do bytes wait on this link? EV_CHECKED */
 	EF_WATCH,   /* EV_DRAINED once little is left to send on this link */
 	EF_LOST,   /* nobody has these messages any more: tell the user (R10) */
@@ -58,7 +59,7 @@ struct effect {
 			struct slice v;
 			uint8_t flags, hops; /* to be in the headers */
 		} send;
-		struct slice deliver;
+		struct slice deliver, duplicate;
 		bool overflows;     /* VALUES: the table has just become full */
 		struct message say; /* SAY, VERDICT */
 		struct {

@@ -206,6 +206,7 @@ void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 	struct work w;
 
 	hub_begin(h, &w);
+	w.subject = l;
 	w.news = news;
 	for (size_t i = 0; i < n; i++) {
 		const struct batch *b = v[i].messages;

@@ -8,6 +8,7 @@
 #include "io/os/clock.h"
 #include "member/detail.h"
 #include "member/dialer.h"
+#include "member/message_log.h"
 #include "member/seeds.h"
 #include "member/why.h"
 #include "wire/codec.h"
@@ -471,6 +472,9 @@ static void apply_locked(struct hub *h, const struct effect *e, struct work *w)
 		break;
 	case EF_DELIVER:
 		deliver_locked(h, &e->deliver, w);
+		break;
+	case EF_DUPLICATE:
+		message_log_duplicates(h->me, &e->duplicate, &w->subject->who);
 		break;
 	case EF_FOUND:
 	case EF_NOT_FOUND:

@@ -80,7 +80,7 @@ struct hub {
  * lock. hub_begin, steps, hub_end, and work_release at the very end. */
 struct work {
 	int64_t now_ms;
-	struct link *subject; /* of a request or a dial */
+	struct link *subject; /* of a request, a dial or arrivals */
 	struct buf *news;     /* slices that were delivered; or NULL */
 	bool delivered;       /* there are new messages */
 	link_set told_full;   /* EV_FULL was stepped: once in a section */

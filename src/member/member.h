@@ -61,11 +61,16 @@ struct counters {
 	atomic_size_t clients; /* see gateway/local.h */
 };
 
+/* Limits the rate of one kind of log line. */
+struct line_quota {
+	_Atomic int64_t until_ms; /* when `logged` starts again at 0 */
+	atomic_uint logged;
+};
+
 /* Messages that a consumer in this program was not handed. */
 struct expiries {
 	atomic_uint_fast64_t count;
-	_Atomic int64_t quota_ms; /* when `logged` starts again at 0 */
-	atomic_uint logged;
+	struct line_quota lines;
 };
 
 struct member {
@@ -78,6 +83,7 @@ struct member {
 	int64_t started_ms;       /* of the program */
 	bool takes_over;          /* the program was its client */
 	struct expiries expiries;
+	struct line_quota duplicate_lines;
 	/* member_free zeroes the rest, so that it can be opened again. */
 	struct hub *hub;
 	struct server *server;

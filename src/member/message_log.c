@@ -6,8 +6,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define EXPIRED_LINES_MAX 10 /* in EXPIRED_QUOTA_MS */
-#define EXPIRED_QUOTA_MS 60000
+#define QUOTA_LINES 10 /* in QUOTA_MS */
+#define QUOTA_MS 60000
+#define ID_SHOWN 12 /* digits, as at the prompt */
 #define BINARY_SHOWN 4 /* unprintable bytes logged of a binary message */
 #define BINARY_STEP 24 /* bytes that are decoded first, which usually suffice \
 			*/
@@ -87,25 +88,54 @@ void message_log(const struct member *me, const struct slice *v,
 	log_messages(me->log, from, (size_t)slice_count(v), describe, &l);
 }
 
+/* Takes a line from the quota. Returns the text to end that line with, or NULL
+ * if the quota is used up. */
+static const char *take_line(struct line_quota *q)
+{
+	int64_t now_ms = clock_ms();
+	unsigned line;
+
+	if (now_ms >= q->until_ms) {
+		q->until_ms = now_ms + QUOTA_MS;
+		q->logged = 0;
+	}
+	line = ++q->logged;
+	if (line > QUOTA_LINES)
+		return NULL;
+	return line < QUOTA_LINES ? "" : "; no more are logged for a minute";
+}
+
+void message_log_duplicates(struct member *me, const struct slice *v,
+			    const struct addr *from)
+{
+	if (!log_wants(me->log, LOG_INFO))
+		return;
+	for (uint64_t seq = v->first; seq <= v->last; seq++) {
+		const char *end = take_line(&me->duplicate_lines);
+		char id[HASH_HEX + 1];
+		struct hash hash;
+
+		if (end == NULL)
+			return;
+		hash = batch_id(v->batch, seq);
+		hash_format(&hash, id);
+		log_event(me->log, LOG_INFO, KIND_MESSAGE, WAY_IN, "duplicate",
+			  from, "dropped %.*s, message %llu of %s%s", ID_SHOWN,
+			  id, (unsigned long long)seq,
+			  addr_text(&v->batch->run.addr).s, end);
+	}
+}
+
 void message_log_expired(void *member, const struct range *r, int64_t late_ms)
 {
 	struct member *me = member;
-	struct expiries *x = &me->expiries;
-	unsigned line;
+	const char *end = take_line(&me->expiries.lines);
 
-	x->count++;
-	if (clock_ms() >= x->quota_ms) {
-		x->quota_ms = clock_ms() + EXPIRED_QUOTA_MS;
-		x->logged = 0;
-	}
-	line = ++x->logged;
-	if (line > EXPIRED_LINES_MAX)
+	me->expiries.count++;
+	if (end == NULL)
 		return;
 	log_warn(me->log, "expired",
 		 "skipped message %llu of %s: its TTL ended %.1f s ago%s",
 		 (unsigned long long)r->first, addr_text(&r->run.addr).s,
-		 (double)late_ms / 1000,
-		 line < EXPIRED_LINES_MAX
-			 ? ""
-			 : "; no more are logged for a minute");
+		 (double)late_ms / 1000, end);
 }

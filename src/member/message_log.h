@@ -9,6 +9,9 @@
 /* from: the neighbor, or NULL for messages that were published here. */
 void message_log(const struct member *me, const struct slice *v,
 		 const struct addr *from);
+/* Logs dropped duplicates with their ids, at a limited rate. */
+void message_log_duplicates(struct member *me, const struct slice *v,
+			    const struct addr *from);
 /* Counts and logs an expired message; a sub_expiry_taker for a struct member.
  */
 void message_log_expired(void *member, const struct range *r, int64_t late_ms);

@@ -285,6 +285,7 @@ static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 		else
 			values_changed(s, peer, about->conn);
 		break;
+	case EF_DUPLICATE:
 	case EF_FOUND:
 	case EF_NOT_FOUND:
 	case EF_SETTLED:

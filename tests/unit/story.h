@@ -36,7 +36,7 @@
  *   eager a 01                    to whom a run goes
  *   owes 0 6                      is asked for that many messages
  *   no ask         no tell 1      nothing of that kind, or not to 1
- *   silence                       no effect at all
+ *   silence                       no effect, except for the log
  *   after 300 ask 0 a1-4          not one of that kind for 299 ms, then this
  *   by 300 ask 0 a1-4             the next of that kind, in at most 300 ms
  *   quiet 300 ask                 not one of that kind for 300 ms
@@ -499,7 +499,7 @@ static inline void story_check_owed(struct story *s)
 static inline void story_check(struct story *s)
 {
 	if (story_is(s, 0, "silence"))
-		assert_int_equal(s->f->fx.n, 0);
+		assert_int_equal(s->f->fx.n, effect_count(s->f, EF_DUPLICATE));
 	else if (story_is(s, 0, "no"))
 		story_check_none(s);
 	else if (story_is(s, 0, "sent"))

@@ -111,7 +111,7 @@ STORY(a_first_message_makes_every_link_eager, 4,
 
 STORY(a_duplicate_is_answered_with_a_prune, 4,
       "3 sends a1 spread; 2 sends a1 spread known; prune 2 a;"
-      "count effects 1; eager a 013; 3 sends a2; sent 01; count prunes 1");
+      "count effects 2; eager a 013; 3 sends a2; sent 01; count prunes 1");
 
 STORY(my_own_run_has_a_tree_like_any_other, 3,
       "publish; sent 012; 1 sends me1 spread known; prune 1 me;"

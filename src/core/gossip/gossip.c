@@ -13,6 +13,7 @@ void gossip_init(struct step *s)
 	uint64_t secret;
 
 	secret = rng_u64(&s->n->rng);
+	dedup_init(&g->dedup, secret);
 	origins_init(&g->origins, c->runs_max, secret);
 	store_init(&g->store, c->store_messages, c->store_bytes, secret);
 	wants_init(&g->wants,
@@ -30,6 +31,7 @@ void gossip_free(struct step *s)
 	struct gossip *g = s->g;
 
 	free(g->fresh);
+	dedup_clear(&g->dedup);
 	wants_free(&g->wants);
 	store_free(&g->store);
 	origins_free(&g->origins);
@@ -40,6 +42,18 @@ void gossip_free(struct step *s)
 }
 
 /* --- accepting -------------------------------------------------------- */
+
+/* Returns the hashes of the messages, which are valid during this step, or NULL
+ * when out of memory. */
+static const struct hash128 *hash_bodies(struct step *s, const struct slice *v)
+{
+	struct hash128 *hashes =
+		effects_room(s->out, (size_t)slice_count(v) * sizeof *hashes);
+
+	if (hashes != NULL)
+		dedup_hash(&s->g->dedup, v, hashes);
+	return hashes;
+}
 
 /* Notes new messages everywhere, or, for want of memory, nowhere: then it is as
  * if they had not come, and can come again. */
@@ -113,11 +127,13 @@ static bool publish(struct step *s, const struct slice *v, uint8_t flags)
 	struct neighbors *n = s->n;
 	struct origin *r = gossip_record(s, own_run(n));
 	struct way way = { .flags = flags };
+	const struct hash128 *hashes = hash_bodies(s, v);
 
 	if (r != NULL && r->covered.n == 0 && v->first > 1)
 		dating_renamed(s, r, v->first - 1);
-	if (r == NULL || !take(s, r, v, LINK_NONE, 0))
+	if (r == NULL || hashes == NULL || !take(s, r, v, LINK_NONE, 0))
 		return false;
+	dedup_add(&s->g->dedup, hashes, slice_count(v));
 	dating_took(s, r, v, true);
 	n->stats.published += slice_count(v);
 	sync_queued(s, spread(s, r, v, &way), v);
@@ -204,21 +220,33 @@ static bool cut_to_copies(const struct origin *r, struct slice *v)
 	return true;
 }
 
+/* Counts and reports duplicates, and prunes the link that they came by. */
+static void drop_duplicates(struct step *s, uint8_t slot, const struct slice *v,
+			    uint8_t flags)
+{
+	struct origin *r = origins_find(&s->g->origins, &v->batch->run);
+
+	effects_add(s->out, EF_DUPLICATE)->duplicate = *v;
+	s->n->stats.duplicates += slice_count(v);
+	if (r == NULL)
+		return;
+	have_known(s, r, v->first, v->last, slot);
+	settled_note(r, slot, v->first, v->last);
+	tree_on_duplicate(s, r, slot, v->last, flags);
+}
+
 /* What is covered is a copy; as far as it is still held, one with another text
  * is told from it. Both leave in *v what they dealt with. */
 static void on_covered(struct step *s, struct origin *r, uint8_t slot,
 		       struct slice *v, uint8_t flags)
 {
-	if (!cut_to_copies(r, v)) {
+	if (r != NULL && !cut_to_copies(r, v)) {
 		v->last = v->first;
 		s->n->stats.conflicts++;
 		clash_on_conflict(s, r, v->first);
 		return;
 	}
-	s->n->stats.duplicates += slice_count(v);
-	have_known(s, r, v->first, v->last, slot);
-	settled_note(r, slot, v->first, v->last);
-	tree_on_duplicate(s, r, slot, v->last, flags);
+	drop_duplicates(s, slot, v, flags);
 }
 
 static struct range range_of(const struct slice *v)
@@ -250,7 +278,7 @@ static link_set likely_holders(const struct step *s, const struct origin *r,
 	return links;
 }
 
-static void on_news(struct step *s, struct origin *r, uint8_t slot,
+static bool on_news(struct step *s, struct origin *r, uint8_t slot,
 		    struct slice *v, const struct ev_messages *ev)
 {
 	struct neighbors *n = s->n;
@@ -266,7 +294,7 @@ static void on_news(struct step *s, struct origin *r, uint8_t slot,
 	pull_cut(s, v);
 	if (!take(s, r, v, slot, way.hops)) {
 		not_taken(s, slot, v);
-		return;
+		return false;
 	}
 	n->stats.recovered += recovery ? slice_count(v) : 0;
 	r->announced = larger(r->announced, v->last);
@@ -291,6 +319,7 @@ static void on_news(struct step *s, struct origin *r, uint8_t slot,
 	if (live)
 		pull_live(s, r, v->first, slot);
 	pull_hole(s, r, v->first, slot);
+	return true;
 }
 
 /* With which a neighbor proved to be that run, or NULL. */
@@ -361,8 +390,9 @@ static void refuse(struct step *s, uint8_t slot, const struct slice *v)
 	pull_on_not_found(s, slot, &(struct range_list){ &r, 1 });
 }
 
-/* No message of *v has come before; leaves in it those that are dealt with. */
-static void on_uncovered(struct step *s, struct origin *r, uint8_t slot,
+/* No message of *v has come before; leaves in it those that are dealt with.
+ * Returns whether they were accepted. */
+static bool on_uncovered(struct step *s, struct origin *r, uint8_t slot,
 			 struct slice *v, const struct ev_messages *ev)
 {
 	struct neighbors *n = s->n;
@@ -370,7 +400,7 @@ static void on_uncovered(struct step *s, struct origin *r, uint8_t slot,
 	if (identity_equal(&v->batch->run, own_run(n))) {
 		n->stats.conflicts +=
 			slice_count(v); /* I never published that */
-		return;
+		return false;
 	}
 	if (r == NULL)
 		r = gossip_record(s, &v->batch->run);
@@ -380,33 +410,60 @@ static void on_uncovered(struct step *s, struct origin *r, uint8_t slot,
 		n->stats.impostors += slice_count(v);
 		refuse(s, slot, v);
 	} else {
-		on_news(s, r, slot, v, ev);
+		return on_news(s, r, slot, v, ev);
+	}
+	return false;
+}
+
+/* Handles messages whose hashes are not in the set. Their seqs tell new ones
+ * from copies that have left it. Only accepted messages enter the set, so that
+ * refused ones can come again. */
+static void on_unknown_hashes(struct step *s, uint8_t slot, struct slice left,
+			      const struct hash128 *hashes,
+			      const struct ev_messages *ev)
+{
+	struct origins *o = &s->g->origins;
+
+	while (left.first <= left.last) {
+		struct origin *r = origins_find(o, &left.batch->run);
+		struct slice some = left;
+
+		if (origins_cut_to_covered(o, r, &some))
+			on_covered(s, r, slot, &some, ev->flags);
+		else if (on_uncovered(s, r, slot, &some, ev))
+			dedup_add(&s->g->dedup, hashes, slice_count(&some));
+		hashes += slice_count(&some);
+		left.first = some.last + 1;
 	}
 }
 
-/* Leaves what begins *v and is all covered, or all not. */
-static bool cut_to_covered(const struct step *s, const struct origin *r,
-			   struct slice *v)
+/* Drops the messages whose hashes are in the set, and handles the others. */
+static void deduplicate(struct step *s, uint8_t slot,
+			const struct ev_messages *ev)
 {
-	struct span known = { 1, 0 };
+	struct slice left = ev->v;
+	const struct hash128 *hashes = hash_bodies(s, &left);
 
-	if (r == NULL) {
-		known.last = origins_retired(&s->g->origins, &v->batch->run);
-		if (v->first <= known.last && known.last < v->last)
-			v->last = known.last;
-		return v->first <= known.last;
+	if (hashes == NULL) {
+		not_taken(s, slot, &left);
+		return;
 	}
-	if (!ranges_overlap(&r->covered, v->first, v->last, &known))
-		return false;
-	v->last = known.first > v->first ? known.first - 1 : known.last;
-	return known.first <= v->first;
+	while (left.first <= left.last) {
+		struct slice some = left;
+
+		if (dedup_cut(&s->g->dedup, &some, hashes))
+			drop_duplicates(s, slot, &some, ev->flags);
+		else
+			on_unknown_hashes(s, slot, some, hashes, ev);
+		hashes += slice_count(&some);
+		left.first = some.last + 1;
+	}
 }
 
 /* One after the other, as many at a time as are alike. */
 void gossip_on_messages(struct step *s, uint8_t slot,
 			const struct ev_messages *ev)
 {
-	struct neighbors *n = s->n;
 	struct slice left = ev->v;
 	const struct identity *run = &left.batch->run;
 	struct origin *r = origins_find(&s->g->origins, run);
@@ -422,18 +479,7 @@ void gossip_on_messages(struct step *s, uint8_t slot,
 	/* Also skipped ones: their sender counts on them being kept (R23). */
 	if (r != NULL && owed_reopen(r, left.first, left.last))
 		audit_watch(s, r);
-	while (left.first <= left.last) {
-		struct slice some = left;
-
-		if (!cut_to_covered(s, r, &some))
-			on_uncovered(s, r, slot, &some, ev);
-		else if (r == NULL)
-			n->stats.duplicates += slice_count(&some);
-		else
-			on_covered(s, r, slot, &some, ev->flags);
-		left.first = some.last + 1;
-		r = origins_find(&s->g->origins, run);
-	}
+	deduplicate(s, slot, ev);
 }
 
 void gossip_on_not_found(struct step *s, uint8_t slot,

@@ -9,6 +9,7 @@
 #ifndef CORE_GOSSIP_H
 #define CORE_GOSSIP_H
 
+#include "core/gossip/dedup.h"
 #include "core/gossip/origins.h"
 #include "core/gossip/store.h"
 #include "core/gossip/wants.h"
@@ -157,6 +158,7 @@ struct gossip {
 	link_set lazy;        /* lazy_until may lie ahead */
 	uint64_t taken_since; /* see struct node_options */
 	struct missed missed;
+	struct dedup dedup;
 	struct origins origins;
 	/* The highest active_ms and loss_revision of all dropped records. */
 	int64_t retired_ms;

@@ -147,6 +147,23 @@ uint64_t origins_retired(const struct origins *o, const struct identity *id)
 	return retired_last(&o->retired, id, &unsigned_taken);
 }
 
+bool origins_cut_to_covered(const struct origins *o, const struct origin *r,
+			    struct slice *v)
+{
+	struct span known = { 1, 0 };
+
+	if (r == NULL) {
+		known.last = origins_retired(o, &v->batch->run);
+		if (v->first <= known.last && known.last < v->last)
+			v->last = known.last;
+		return v->first <= known.last;
+	}
+	if (!ranges_overlap(&r->covered, v->first, v->last, &known))
+		return false;
+	v->last = known.first > v->first ? known.first - 1 : known.last;
+	return known.first <= v->first;
+}
+
 void origins_renew(struct origins *o, struct origin *r)
 {
 	ranges_free(&r->covered);

@@ -126,6 +126,10 @@ void origins_remove(struct origins *o, struct origin *r);
 void origins_retire(struct origins *o, struct origin *r);
 /* That, of a run without a record; 0: nothing is known of it. */
 uint64_t origins_retired(const struct origins *o, const struct identity *id);
+/* Cuts *v to its leading messages that are all covered, or all not. Returns
+ * whether they are. r is the record of their run, or NULL if it has none. */
+bool origins_cut_to_covered(const struct origins *o, const struct origin *r,
+			    struct slice *v);
 /* As if nothing of the run had come yet, but what is known; the store holds
  * nothing of it any more. Takes no memory. */
 void origins_renew(struct origins *o, struct origin *r);

@@ -8,6 +8,7 @@
 
 void runs_drop_messages(struct step *s, struct origin *r)
 {
+	dedup_clear(&s->g->dedup); /* a forgotten message may be needed again */
 	audit_forget(s, r);
 	custody_forget(s, r);
 	have_forget_run(s, r);

@@ -1,0 +1,23 @@
+/* A fast keyed hash of 128 bits: XXH3, from the xxHash library. It is not
+ * cryptographic, so its results must stay inside the process. */
+#ifndef BASE_HASH128_H
+#define BASE_HASH128_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct hash128 {
+	uint64_t low, high;
+};
+
+struct hash128_secret {
+	uint64_t words[24]; /* random */
+};
+
+struct hash128 hash128_of(const struct hash128_secret *secret, const void *data,
+			  size_t n);
+/* Computes the same with AVX2. hash128_of calls it where that is available. */
+struct hash128 hash128_avx2(const struct hash128_secret *secret,
+			    const void *data, size_t n);
+
+#endif

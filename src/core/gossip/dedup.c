@@ -1,0 +1,118 @@
+/* The set is a hash table with chaining. Its entries are numbered from 1, and
+ * lie in a ring. A chain leads from newer entries to older ones, and ends at
+ * the first number that has left the ring, so eviction takes no work. */
+#include "core/gossip/dedup.h"
+
+#include "base/rng.h"
+
+#include <stdlib.h>
+
+#define FIRST_CAPACITY 8
+#define BUCKETS_PER_ENTRY 4 /* a new message mostly finds its bucket empty */
+
+struct dedup_entry {
+	struct hash128 hash;
+	uint32_t older; /* the number of the next entry in the chain */
+};
+
+void dedup_init(struct dedup *d, uint64_t random_seed)
+{
+	struct rng rng;
+
+	*d = (struct dedup){ 0 };
+	rng_init(&rng, random_seed);
+	for (size_t i = 0; i < sizeof d->secret / sizeof(uint64_t); i++)
+		d->secret.words[i] = rng_u64(&rng);
+}
+
+void dedup_clear(struct dedup *d)
+{
+	free(d->ring);
+	free(d->buckets);
+	*d = (struct dedup){ .secret = d->secret };
+}
+
+void dedup_hash(const struct dedup *d, const struct slice *v,
+		struct hash128 *hashes)
+{
+	for (uint64_t seq = v->first; seq <= v->last; seq++)
+		*hashes++ = hash128_of(&d->secret, batch_body(v->batch, seq),
+				       batch_body_bytes(v->batch, seq));
+}
+
+static struct dedup_entry *entry(const struct dedup *d, uint32_t number)
+{
+	return &d->ring[number & (d->capacity - 1)];
+}
+
+static uint32_t *bucket(const struct dedup *d, struct hash128 h)
+{
+	return &d->buckets[h.low & (d->capacity * BUCKETS_PER_ENTRY - 1)];
+}
+
+static inline bool contains(const struct dedup *d, struct hash128 h)
+{
+	uint32_t number = d->capacity > 0 ? *bucket(d, h) : 0;
+
+	while (number > d->evicted) {
+		const struct dedup_entry *e = entry(d, number);
+
+		if (e->hash.low == h.low && e->hash.high == h.high)
+			return true;
+		number = e->older;
+	}
+	return false;
+}
+
+bool dedup_cut(const struct dedup *d, struct slice *v,
+	       const struct hash128 *hashes)
+{
+	bool known = contains(d, hashes[0]);
+	uint64_t n = 1;
+
+	while (n < slice_count(v) && contains(d, hashes[n]) == known)
+		n++;
+	v->last = v->first + n - 1;
+	return known;
+}
+
+static inline void insert(struct dedup *d, struct hash128 h)
+{
+	uint32_t *head = bucket(d, h), number = ++d->newest;
+
+	if (number > d->capacity)
+		d->evicted = number - d->capacity;
+	*entry(d, number) = (struct dedup_entry){ h, *head };
+	*head = number;
+}
+
+/* Doubles the capacity. Returns false when out of memory. */
+static bool grow(struct dedup *d)
+{
+	struct dedup next = { .secret = d->secret };
+
+	next.capacity = d->capacity > 0 ? 2 * d->capacity : FIRST_CAPACITY;
+	next.ring = calloc(next.capacity, sizeof *next.ring);
+	next.buckets =
+		calloc(next.capacity, BUCKETS_PER_ENTRY * sizeof *next.buckets);
+	if (next.ring == NULL || next.buckets == NULL) {
+		dedup_clear(&next);
+		return false;
+	}
+	for (uint32_t number = d->evicted; number < d->newest; number++)
+		insert(&next, entry(d, number + 1)->hash);
+	dedup_clear(d);
+	*d = next;
+	return true;
+}
+
+void dedup_add(struct dedup *d, const struct hash128 *hashes, uint64_t n)
+{
+	if (d->newest + n > UINT32_MAX)
+		dedup_clear(d); /* the numbers start again */
+	while (d->capacity < DEDUP_MAX && d->newest + n > d->capacity)
+		if (!grow(d))
+			break;
+	for (uint64_t i = 0; i < n && d->capacity > 0; i++)
+		insert(d, hashes[i]);
+}
