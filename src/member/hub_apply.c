@@ -431,6 +431,17 @@ static void check_locked(struct hub *h, const struct effect *e, link_set *quiet,
 	}
 }
 
+static void report_death_locked(struct hub *h, const struct effect *e)
+	NEEDS(h->mu)
+{
+	const struct msg_death *death = &e->death.death;
+
+	seeds_report(h->me->seeds, e);
+	tell(h, &(struct news){ .what = HOOK_DEATH,
+				.who = death->id,
+				.how = death_reason_name(death->reason) });
+}
+
 static void apply_locked(struct hub *h, const struct effect *e, struct work *w)
 	NEEDS(h->mu)
 {
@@ -461,11 +472,7 @@ static void apply_locked(struct hub *h, const struct effect *e, struct work *w)
 		seeds_ask(h->me->seeds, e);
 		break;
 	case EF_DEATH:
-		seeds_report(h->me->seeds, e);
-		tell(h, &(struct news){ .what = HOOK_DEATH,
-					.who = e->death.death.id,
-					.how = death_reason_name(
-						e->death.death.reason) });
+		report_death_locked(h, e);
 		break;
 	case EF_LEAVE:
 		seeds_leave(h->me->seeds, node_self(h->node));

@@ -223,6 +223,15 @@ static void mix_effect(struct sim *s, uint32_t peer, const struct effect *e)
 		sim_mix(s, e->lost.first ^ e->lost.last << 32);
 }
 
+static void table_changed(struct sim *s, uint32_t peer,
+			  const struct cause *about)
+{
+	if (s->options.machines)
+		machines_changed(s, peer);
+	else
+		values_changed(s, peer, about->conn);
+}
+
 static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 		  const struct cause *about, struct follow_up *f)
 {
@@ -280,10 +289,7 @@ static void apply(struct sim *s, uint32_t peer, const struct effect *e,
 		check_failed(s, "R24", "peer %u gave up its identity", peer);
 		break;
 	case EF_VALUES:
-		if (s->options.machines)
-			machines_changed(s, peer);
-		else
-			values_changed(s, peer, about->conn);
+		table_changed(s, peer, about);
 		break;
 	case EF_DUPLICATE:
 	case EF_FOUND:
