@@ -192,6 +192,8 @@ static int64_t use_line(struct line *l, struct waker *w)
 		e = follow_verdict(l, &t, reply.relay.verdict, &liveness);
 		open_ms += clock_ms();
 		talk_close(&t);
+		if (e == ERR_KEY) /* a rotation needs no warning */
+			return open_ms;
 	}
 	if (e == ERR_KEY)
 		(void)!eventfd_write(me->no_key_fd, 1);

@@ -172,6 +172,8 @@ static enum relay_verdict serve_line(struct relay *r, struct talk *t,
 	if (verdict != RELAY_OK)
 		return verdict;
 	e = answer_pings(r, &l, LINE_GRACE * m->timeout_ms);
+	if (e == ERR_KEY) /* the member may have the new key */
+		r->ready_ms = clock_ms() + r->return_ms;
 	mutex_lock(&r->mu);
 	if (l.prev != NULL)
 		remove_line_locked(r, &l);

@@ -18,7 +18,8 @@
 /* Zero it, and initialize the mutex. Nothing blocks under that. */
 struct relay {
 	struct log *log;
-	int64_t ready_ms;         /* until then, lines may still return */
+	int64_t return_ms;        /* for lines that this seed has ended */
+	_Atomic int64_t ready_ms; /* until then, lines may still return */
 	struct mutex mu;          /* relay.mu */
 	struct relay_line *lines; /* (mu) */
 	struct relay_call *rings; /* (mu) the calls that wait for Accept */

@@ -118,8 +118,9 @@ enum err seed_start(struct seed **out, const struct seed_options *o)
 	s->log = o->log;
 	s->watches_keys = o->watches_keys && o->keys != NULL;
 	s->rejects.log = s->relay.log = o->log;
-	s->relay.ready_ms = clock_ms() + o->config->seed.verify_connect_ms +
-			    o->config->seed.verify_reply_ms;
+	s->relay.return_ms = o->config->seed.verify_connect_ms +
+			     o->config->seed.verify_reply_ms;
+	s->relay.ready_ms = clock_ms() + s->relay.return_ms;
 	s->to_us = (struct greeting){ o->keys, CHANNEL_TO_SEED };
 	s->to_peers = (struct greeting){ o->keys, CHANNEL_TO_PEER };
 	mutex_init(&s->mu);

@@ -87,6 +87,7 @@ def test_key_rotation_keeps_machines_and_excludes_the_old_key(net):
     excluded.configure(excluded.key_file("old", old))
     excluded.up(wait=False, expect=None).process.wait_log("does not relay.*key")
     assert seed.status()["relay_lines"] == 2
+    assert not seed.log_has(" lost ")
 
 
 def test_a_reload_opens_and_closes_lines(net):

@@ -146,10 +146,34 @@ FIXTURE_TEST(who_says_less_than_a_hello_is_waited_for_and_let_go)
 
 /* --- keys that go ----------------------------------------------------- */
 
+static void revoke_key(struct fixture *f)
+{
+	struct buf why = { 0 };
+	bool changed;
+
+	assert_ok(keys_move(f->keys, write_keys(f, KEY_2)));
+	assert_ok(keys_reload(f->keys, &changed, &why));
+}
+
+FIXTURE_TEST(data_that_waits_when_the_key_is_removed_is_refused)
+{
+	struct message m = { .type = MSG_LIVELINESS };
+	uint8_t byte = 0;
+	size_t got;
+
+	assert_greets(f, ERR_OK);
+	assert_ok(
+		talk_send_with(&f->near, &m, (struct bytes){ &byte, 1 }, SOON));
+	assert_ok(talk_recv(&f->far, &m, SOON));
+	revoke_key(f);
+	assert_int_equal(talk_recv_raw(&f->far, &byte, 1, &got, 0), ERR_KEY);
+	assert_int_equal(talk_send(&f->far, &m, SOON), ERR_KEY);
+}
+
 FIXTURE_TEST(a_member_whose_key_was_removed_is_none)
 {
 	assert_greets(f, ERR_OK);
-	f->answerer.keys = f->others;
+	revoke_key(f);
 	assert_refused(f, "its key was removed");
 }
 
@@ -159,12 +183,9 @@ static void *speak_late(void *arg)
 {
 	struct fixture *f = arg;
 	struct message ping = { .type = MSG_LIVELINESS };
-	struct buf why = { 0 };
-	bool changed;
 
 	EVENTUALLY(asleep(f->reader));
-	assert_ok(keys_move(f->keys, write_keys(f, KEY_2)));
-	assert_ok(keys_reload(f->keys, &changed, &why));
+	revoke_key(f);
 	assert_ok(talk_send(&f->near, &ping, SOON));
 	return NULL;
 }

@@ -47,7 +47,7 @@
  *   conns.mu      the connections of a server            queue.mu, waker.mu
  *   queue.mu      entries of a pool; text for stdout     waker.mu
  *   waker.mu      the descriptor a thread is blocked on  -
- *   keys.mu       the keys of the key file               -
+ *   keys.mu       the keys, and their users              -
  *   hooks.mu      the commands of the hooks              -
  *   survivors.mu  handled messages that are announced    -
  *   checkpoint.mu the file of since_last                 resume.mu

@@ -1,5 +1,6 @@
 #include "io/transport/keys.h"
 
+#include "io/net/sock.h"
 #include "io/os/complain.h"
 #include "io/os/exits.h"
 #include "io/os/files.h"
@@ -16,11 +17,13 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+#include <utlist.h>
 
 struct keys {
 	char *path;          /* of the thread that reloads */
 	struct mutex mu;     /* keys.mu of the lock order */
 	struct keyring ring; /* (mu) */
+	struct key_use *uses; /* (mu) */
 	struct relays relays;
 };
 
@@ -253,6 +256,39 @@ static bool same_rings(const struct keyring *a, const struct keyring *b)
 	return same;
 }
 
+static void check_use_locked(struct keys *k, struct key_use *u) NEEDS(k->mu)
+{
+	if (keyring_find(&k->ring, &u->id) != NULL)
+		return;
+	u->revoked = true;
+	sock_shutdown(u->fd);
+}
+
+void keys_track(struct keys *k, struct key_use *u, const struct key_id *id,
+		int fd)
+{
+	keys_untrack(u);
+	u->keys = k;
+	u->id = *id;
+	u->fd = fd;
+	mutex_lock(&k->mu);
+	DL_APPEND(k->uses, u);
+	check_use_locked(k, u);
+	mutex_unlock(&k->mu);
+}
+
+void keys_untrack(struct key_use *u)
+{
+	struct keys *k = u->keys;
+
+	if (k == NULL)
+		return;
+	mutex_lock(&k->mu);
+	DL_DELETE(k->uses, u);
+	mutex_unlock(&k->mu);
+	u->keys = NULL;
+}
+
 enum err keys_reload(struct keys *k, bool *changed, struct buf *why)
 {
 	struct keyring ring;
@@ -263,6 +299,8 @@ enum err keys_reload(struct keys *k, bool *changed, struct buf *why)
 	mutex_lock(&k->mu);
 	*changed = !same_rings(&k->ring, &ring);
 	k->ring = ring;
+	for (struct key_use *u = k->uses; u != NULL; u = u->next)
+		check_use_locked(k, u);
 	mutex_unlock(&k->mu);
 	keyring_wipe(&ring);
 	return ERR_OK;

@@ -12,7 +12,19 @@
 #include "io/log/log.h"
 #include "io/transport/relays.h"
 
+#include <stdatomic.h>
+
 struct keys;
+
+/* A connection that depends on a key. A reload that removes the key sets
+ * `revoked` and shuts the socket down, which wakes the threads that use it. */
+struct key_use {
+	struct key_use *prev, *next;
+	struct keys *keys; /* NULL while it is not tracked */
+	struct key_id id;
+	int fd;
+	atomic_bool revoked;
+};
 
 /* On anything but ERR_OK *why says in a sentence what is wrong with the file:
  * it must be a regular one of ours or root's that nobody else can read or
@@ -54,6 +66,12 @@ void keys_log(struct keys *k, struct log *log);
 /* A copy; the caller wipes it. */
 void keys_copy(struct keys *k, struct keyring *out);
 bool keys_have(struct keys *k, const struct key_id *id);
+/* Tracks a connection, and revokes it at once if the key is already gone.
+ * `u` is zeroed or was used before. */
+void keys_track(struct keys *k, struct key_use *u, const struct key_id *id,
+		int fd);
+/* Ends the tracking, if any. Call it before the socket is closed. */
+void keys_untrack(struct key_use *u);
 /* Returns the seeds that relay for the holders of these keys; NULL for NULL. */
 struct relays *keys_relays(struct keys *k);
 

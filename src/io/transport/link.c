@@ -32,6 +32,7 @@ struct link *link_new(struct talk *t, const struct link_limits *limits,
 	if (l == NULL)
 		return NULL;
 	atomic_init(&l->refs, 1);
+	keys_untrack(&t->use); /* member/renewal.c replaces links gradually */
 	l->fd = t->fd;
 	sock_keep_short(l->fd);
 	channel_move(&l->channel, &t->channel);

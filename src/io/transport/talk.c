@@ -84,7 +84,10 @@ static enum err explain(struct talk *t, enum err e)
 {
 	if (e != ERR_OK && t->waker != NULL && waker_stopped(t->waker))
 		return ERR_STOPPED;
-	return e;
+	if (!t->use.revoked)
+		return e;
+	t->why = "its key was removed";
+	return ERR_KEY;
 }
 
 enum err talk_open(struct talk *t, const struct greeting *g,
@@ -134,6 +137,8 @@ enum err talk_hail(struct talk *t, const struct greeting *g, size_t nth,
 	enum err e = greeting_dial(g, nth, t->fd, &t->channel, &t->greeted,
 				   stretched(t, deadline_ms));
 
+	if (e == ERR_OK && channel_is_keyed(&t->channel))
+		keys_track(g->keys, &t->use, &t->channel.key, t->fd);
 	t->why = t->greeted.why;
 	return explain(t, e);
 }
@@ -147,15 +152,6 @@ void talk_accept(struct talk *t, const struct greeting *g, int fd,
 	measure(t);
 }
 
-/* Is the key still ours that who came showed to have? */
-static enum err check_key(struct talk *t)
-{
-	if (!t->has_greeted || keys_have(t->greeting->keys, &t->channel.key))
-		return ERR_OK;
-	t->why = "its key was removed";
-	return ERR_KEY;
-}
-
 /* Whoever came has to show that he is a member before anything else, and to be
  * one each time. */
 enum err talk_greet(struct talk *t, int64_t deadline_ms)
@@ -165,19 +161,22 @@ enum err talk_greet(struct talk *t, int64_t deadline_ms)
 	if (t->greeting == NULL || t->greeting->keys == NULL)
 		return ERR_OK;
 	if (t->has_greeted)
-		return check_key(t);
+		return explain(t, ERR_OK);
 	if (t->turned_away != ERR_OK)
 		return t->turned_away;
 	e = greeting_answer(t->greeting, t->fd, &t->channel, &t->greeted,
 			    stretched(t, deadline_ms));
 	t->why = t->greeted.why;
 	t->has_greeted = e == ERR_OK;
+	if (t->has_greeted)
+		keys_track(t->greeting->keys, &t->use, &t->channel.key, t->fd);
 	t->turned_away = explain(t, e);
 	return t->turned_away;
 }
 
 int talk_take_fd(struct talk *t)
 {
+	keys_untrack(&t->use);
 	if (!t->borrowed && t->waker != NULL)
 		waker_unwatch(t->waker);
 	t->borrowed = true;
@@ -368,7 +367,7 @@ enum err talk_recv(struct talk *t, struct message *out, int64_t deadline_ms)
 		e = recv_any(t, out, deadline_ms);
 	if (e != ERR_OK)
 		return e;
-	e = check_key(t); /* it may have gone while we waited */
+	e = explain(t, e); /* the key may have gone while we waited */
 	if (e != ERR_OK)
 		message_clear(out);
 	return e;
@@ -430,6 +429,7 @@ static void say_end(struct talk *t)
 
 void talk_close(struct talk *t)
 {
+	keys_untrack(&t->use);
 	say_end(t);
 	channel_free(&t->channel);
 	if (!t->borrowed) {

@@ -9,6 +9,9 @@
  * of talk_send, talk_recv or talk_ask starts again whenever data moves, and is
  * at least TALK_GAP_MS in the middle of a transfer. The waker ends it earlier.
  *
+ * Removing its key from the key file ends a talk with ERR_KEY, also after
+ * talk_strip. The keys point to it, so it must be closed before they are.
+ *
  * Owns the descriptor until talk_take_fd or talk_close. Its inbox points into
  * it: a talk is never copied. One thread at a time.
  */
@@ -52,6 +55,7 @@ struct talk {
 	bool has_greeted;                /* who came is a member, */
 	enum err turned_away;            /* or this came of his greeting */
 	struct greeted greeted;
+	struct key_use use;
 	struct proven proven;
 	struct talk_timer timer;
 	bool fixed_deadlines; /* set by the owner: progress extends none */
