@@ -179,6 +179,7 @@ static enum err store(struct fetch *f, const struct msg_part *m)
 				: verify_piece_locked(f, m);
 		cond_broadcast(&f->content->news);
 	}
+	d->pieces.exclusive |= error == EBADMSG;
 	if (error != 0 && error != EBADMSG)
 		catalog_failed(f->content, f->blob, error);
 	if (d->pieces.verified == d->pieces.count)

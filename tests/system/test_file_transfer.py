@@ -159,6 +159,22 @@ def test_wrong_bytes_from_a_neighbor_lead_to_the_writer(net, wrong):
     host.process.wait_log("wrong data for " + file.ref)
 
 
+class DistantSource(Source):
+    def answer(self, link, got):
+        time.sleep(0.01)
+        super().answer(link, got)
+
+
+def test_a_faulty_neighbor_does_not_spoil_the_piece_of_the_writer(net):
+    """Both are slow enough to be connected at the same time."""
+    host, file, other = single(net), File(PIECE), File(PIECE)
+    other.ref, other.list = file.ref, file.list
+    neighbor, writer = DistantSource(net, host, other), DistantSource(net, None, file)
+    neighbor.announce(file, writer=writer.fake.address)
+    file.arrives(host)
+    assert neighbor.sent >= PIECE and writer.sent == PIECE
+
+
 @pytest.mark.sanitize
 @pytest.mark.parametrize("suffix", ["", ".list"])
 def test_a_holder_serves_no_damage_and_repairs_it(net, suffix):
@@ -366,3 +382,16 @@ def test_a_relayed_writer(net):
     net.set_key("A" * 43 + "=")
     other = single(net)
     File().put(ValueHost(net, name="writer", peer__relay="yes").up()).arrives(other)
+
+
+@pytest.mark.parametrize("failing", ["tmp-", "files"], ids=["content", "folder"])
+def test_an_upload_fails_unless_it_is_synced(net, failing):
+    net.start_seeds(1)
+    host, file = ValueHost(net, faulty_disk=True), File()
+    host.env["DISK_SHIM_FILE"] = failing
+    host.up()
+    with host.disk("sync", 1):
+        done = host.run("put", file.key, "--file", "/dev/stdin", input=file.data)
+    assert done.returncode != 0 and b"Input/output error" in done.stderr, done.stderr
+    assert host.rows("file~>") == []
+    file.put(host).arrives(host)

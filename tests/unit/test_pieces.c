@@ -44,6 +44,19 @@ TEST(every_byte_arrives_once_although_connections_end)
 	pieces_free(&p);
 }
 
+TEST(after_wrong_bytes_a_piece_has_one_source_at_a_time)
+{
+	struct pieces p = { .exclusive = true };
+
+	assert_true(pieces_reset(&p, PIECE_BYTES));
+	p.offers[0] = p.offers[1] = all;
+	assert_int_equal(claim(&p, 0, BLOCK_BYTES).length, BLOCK_BYTES);
+	assert_int_equal(claim(&p, 1, BLOCK_BYTES).length, 0);
+	pieces_abandon(&p, 0);
+	assert_int_equal(claim(&p, 1, PIECE_BYTES).length, PIECE_BYTES);
+	pieces_free(&p);
+}
+
 TEST(an_abandoned_piece_is_continued_first)
 {
 	struct pieces p = { 0 };

@@ -32,6 +32,21 @@ TEST(the_writer_is_spared_while_a_neighbor_may_deliver)
 	assert_true(widens(&(struct search){ 0 }, 0, true, true));
 }
 
+TEST(wrong_bytes_between_rounds_widen_the_next_one)
+{
+	struct search_facts f = { .connections = 1, .fast = true };
+	struct search s = { 0 };
+
+	for (int round = 0; round < 3; round++) {
+		f.now_ms = s.progress_ms = s.due_ms;
+		assert_int_equal(next(&s, f), SEARCH_NEIGHBORS);
+		if (round == 1)
+			assert_int_equal(next(&s, f), SEARCH_MACHINES);
+		assert_int_equal(next(&s, f), SEARCH_WAIT);
+		s.misled |= round == 0;
+	}
+}
+
 TEST(a_slow_line_has_one_source_and_changes_it_ever_later)
 {
 	struct search s = { .queued = 1 };

@@ -51,6 +51,7 @@ bool pieces_reset(struct pieces *p, uint64_t size)
 	pieces_free(p);
 	*p = (struct pieces){ .size = size,
 			      .count = file_pieces(size),
+			      .exclusive = p->exclusive,
 			      .have = bits,
 			      .begun = bits + bytes };
 	return true;
@@ -137,7 +138,7 @@ bool pieces_claim(struct pieces *p, unsigned source, uint32_t most,
 		o->owner = source;
 	if (o == NULL)
 		o = begin(p, source, rng);
-	if (o == NULL)
+	if (o == NULL && !p->exclusive)
 		o = find_remainder(p, source, ANY_OWNER);
 	if (o == NULL)
 		return false;

@@ -23,6 +23,9 @@ struct pieces {
 	uint8_t *have;  /* a bit for each verified piece */
 	uint8_t *begun; /* and for each that is verified or open */
 	struct buf open;
+	/* Sources share no piece, so that a faulty one spoils only its own. Set
+	 * it after wrong bytes; a reset keeps it. */
+	bool exclusive;
 	/* The pieces that each source has; borrowed, or NULL. */
 	const uint8_t *offers[SOURCES_MAX];
 };

@@ -92,11 +92,12 @@ enum search_step search_next(struct search *s, const struct search_facts *f,
 			*budget_ms = STALE_MS +
 				     MAX(*budget_ms,
 					 f->now_ms - STALE_BURST * STALE_MS);
-		s->company = s->misled = false;
+		s->company = false;
 		s->round_ms = f->now_ms;
 		s->stage = SEARCH_NEIGHBORS;
 	} else if (s->stage == SEARCH_NEIGHBORS &&
 		   f->now_ms >= widen_ms(s, f)) {
+		s->misled = false;
 		s->stage = SEARCH_MACHINES;
 	} else {
 		end_round(s, f);

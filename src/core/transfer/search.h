@@ -24,7 +24,7 @@ struct search {
 	unsigned failures;      /* rounds since a source has delivered */
 	unsigned changes;       /* of the only source on a slow line */
 	bool company;           /* a neighbor has said that it fetches too */
-	bool misled;         /* a source has sent wrong bytes in this round */
+	bool misled;         /* wrong bytes came since SEARCH_MACHINES */
 	int64_t round_ms;    /* when the last round began */
 	int64_t due_ms;      /* of the next round */
 	int64_t progress_ms; /* the last received byte, or the start */
