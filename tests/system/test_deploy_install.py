@@ -57,6 +57,15 @@ def test_failed_health_restores_and_reloads(solo):
     assert (error, solo.notes()) == ("health: status 1; restored", "1 healthy 2 1 healthy")
 
 
+def test_old_content_that_fails_health_is_not_reported_as_restored(solo):
+    crashed = solo.work / "crashed"
+    target = solo.target("app", reload=f"grep -q good {solo.app} || touch {crashed}",
+                         health=f"test ! -e {crashed}", timeout=2 * SLOW)
+    solo.applies(target, "good")
+    assert solo.fails(target, "bad").endswith("; NOT restored")
+    assert solo.status().expect("1 failed")["a"]["error"].endswith("; NOT restored")
+
+
 def test_a_failed_first_deployment_restores_what_preceded_it(solo):
     folder(solo.root, file="old")
     site = folder(solo.work / "site", bad="bad")

@@ -5,7 +5,7 @@ import signal
 
 import deploy_faults
 import pytest
-from deploy_operator import OperatedFleet, finish
+from deploy_operator import OperatedFleet, finish, signal_family
 from net import SLOW, holds, wait_until, within
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
@@ -28,6 +28,18 @@ def test_waves_wait_for_each_other_and_end_at_a_failure(net):
     fleet.release("4", "--batch=1").expect("1 applied failed skipped")
     assert fleet.read("app") == ["4", "3", "3"] and fleet.offered() == ["stable"]
     fleet.status().expect("1 ahead failed applied")
+
+
+def test_a_silent_trial_machine_keeps_the_release_from_the_others(net):
+    fleet = OperatedFleet(net, "a", "b")
+    fleet.release("1").expect(BOTH)
+    signal_family(fleet.first.agent.pid, signal.SIGSTOP)
+    try:
+        outcome = fleet.release("2", "--wait", 3 * SLOW)
+        holds(lambda: fleet.read("app") == ["1", "1"], 0.5)
+        outcome.expect("1 no-answer skipped")
+    finally:
+        signal_family(fleet.first.agent.pid, signal.SIGCONT)
 
 
 def test_options_select_machines_only_for_now(net):
