@@ -19,6 +19,9 @@ from pathlib import Path
 
 CLONE_NEWNET = 0x40000000
 ROUTER = "10.77.0.254"
+# Most machines use CUBIC, which fills the queue of a slow link where BBR does not. Routes select
+# it, because a namespace may be forbidden to change its default.
+CUBIC = "congctl cubic"
 BOTH, TO, FROM = "both", "to", "from"
 LIBC = ctypes.CDLL(None, use_errno=True)
 os.environ["PATH"] += ":/usr/sbin:/sbin"  # nft and tc are not in an ordinary user's PATH
@@ -76,13 +79,13 @@ class Hosts:
             _settle(held)
             script += [f"link add wire{i} type veth peer name wire netns {held.pid}",
                        f"link set wire{i} up",
-                       f"route add {self.address(i)}/32 dev wire{i} src {ROUTER}"]
+                       f"route add {self.address(i)}/32 dev wire{i} src {ROUTER} {CUBIC}"]
         run(["ip", "-batch", "-"], "\n".join(script))
         for i in range(self.n):
             run(self.prefix(i) + ["ip", "-batch", "-"], "\n".join([
                 "link set lo up", f"address add {self.address(i)}/32 dev wire",
-                "link set wire up", f"route add {ROUTER} dev wire",
-                f"route add default via {ROUTER}"]))
+                "link set wire up", f"route add {ROUTER} dev wire {CUBIC}",
+                f"route add default via {ROUTER} {CUBIC}"]))
         self._rules("")
 
     # --- who is where
@@ -120,7 +123,7 @@ class Hosts:
             f"link add lan{number} up master lan type veth peer name wire netns {held.pid}")
         run([*self.prefix(-1), "ip", "-batch", "-"], "\n".join([
             "link set lo up", f"address add 192.168.1.{number}/24 dev wire", "link set wire up",
-            "route add default via 192.168.1.254"]))
+            f"route add default via 192.168.1.254 {CUBIC}"]))
         return self.prefix(-1)
 
     def forward_port(self, i, port):
@@ -185,7 +188,7 @@ class Hosts:
         self._start_relay(ms, jitter_ms)
         # What comes from a host goes through the device; what comes out of it, or from us,
         # goes to its host.
-        own = [f"route add {self.address(i)}/32 dev wire{i} src {ROUTER} table 100"
+        own = [f"route add {self.address(i)}/32 dev wire{i} src {ROUTER} {CUBIC} table 100"
                for i in range(self.n)]
         run(["ip", "-batch", "-"], "\n".join([
             "link set slow up mtu 1500", "link set slow txqueuelen 10000", *own,
@@ -237,7 +240,7 @@ class Hosts:
         old = self.address(i)
         self.moved.add(i)
         run(["ip", "-batch", "-"], f"route replace blackhole {old}/32\n"
-            f"route add {self.address(i)}/32 dev wire{i} src {ROUTER}")
+            f"route add {self.address(i)}/32 dev wire{i} src {ROUTER} {CUBIC}")
         run([*self.prefix(i), "ip", "-batch", "-"],
             f"address add {self.address(i)}/32 dev wire\naddress delete {old}/32 dev wire")
 
