@@ -130,7 +130,7 @@ SAMPLES = [
     f'"from":{ADDRESS}}}',
     ' {"a":-1.5e+10,"b":[[[[[[[]]]]]]],"c":"\u00e9","d":[false,null]}\n',
     '{"a":{"a":{"a":{"a":{"a":{"a":{"a":{}}}}}}},"b":"\\"\\\\\\/\\b\\f\\r\\t"}',
-    '{' + ",".join(f'"k{i}":{i}' for i in range(32)) + '}',
+    '{' + ",".join(f'"k{i}":{i}' for i in range(40)) + '}',
     '{"v":[' + ",".join("0" * 4000) + ']}',
     '[1,"not an object"]', '"text"', '12', 'null', '{}',
 ]
@@ -194,7 +194,7 @@ RULES = {  # as the scan says it: is the rule broken?
     b"not an object": lambda text, v: not isinstance(v, dict),
     b"nested too deeply": lambda text, v: depth(v) > 8,
     b"too many values": lambda text, v: count(v) > 4096,
-    b"too many keys in one object": lambda text, v: most_keys(v) > 32,
+    b"too many keys in one object": lambda text, v: most_keys(v) > 40,
     b"\\u0000 in a string":
         lambda text, v: any("\0" in s for s in strings(v)),
     b"lone surrogate":
@@ -207,7 +207,7 @@ SUSPECT = re.compile(rb"\\u0000|\\u[dD]|[-+.0-9eE]{64}")
 
 def check_rules(text, value):
     """An accepted text keeps all of them."""
-    if (len(text) > 4000 or SUSPECT.search(text) or text.count(b":") > 32 or
+    if (len(text) > 4000 or SUSPECT.search(text) or text.count(b":") > 40 or
             text.count(b"{") + text.count(b"[") > 8):
         for why, broken in RULES.items():
             if why == b"number too long":  # may stand in a string

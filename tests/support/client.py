@@ -142,6 +142,8 @@ def _pairs(pairs):
     out = dict(pairs)
     if len(out) != len(pairs):
         raise Malformed("a key stands twice")
+    if len(out) > 32:
+        raise Malformed("more fields than released receivers accept")
     return out
 
 

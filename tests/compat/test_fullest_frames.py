@@ -1,0 +1,57 @@
+"""Receivers accept each frame type with all of its fields, and with its longest lists."""
+
+import json
+import os
+import shlex
+import subprocess
+from pathlib import Path
+
+import pytest
+
+pytestmark = pytest.mark.slow
+ROOT = Path(__file__).parents[2]
+# A frame has only one of these groups of fields.
+EXCLUSIVE = {"Peer List": ["peers", "members"], "getData": ["ranges", "id"],
+             "Not Found": ["ranges", "id"], "Have": ["ranges", "ages"]}
+# Senders also keep these apart: the hook's summary answers only a Look that names nothing.
+SENT_APART = {"View": ["failed waiting total key keys", "hops age from through winner writer"]}
+
+
+def build(source, name, directory, *patterns):
+    files = [path for pattern in patterns for path in (source / "src").glob(pattern)]
+    subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-std=c11", "-D_GNU_SOURCE", "-w",
+                    f"-I{source}/src", f"-I{source}/include", "-o", directory / name,
+                    ROOT / f"tests/compat/{name}.c", *files, "-pthread", "-lcjson", "-lsodium",
+                    "-linih"], check=True)
+    return directory / name
+
+
+def fullest_frames(directory, exclusive):
+    program, frames = build(ROOT, "print_fields", directory, "wire/schema.c"), {}
+    for kind, name, value, length in map(json.loads, subprocess.check_output(program).splitlines()):
+        frames.setdefault(kind, {"type": kind})[name] = [value] * length or value
+    for kind, frame in frames.items():
+        for omitted in exclusive.get(kind, [""]):
+            required = {"ranges": []} if kind == "Have" else {}
+            yield required | {name: frame[name] for name in frame if name not in omitted.split()}
+
+
+def refusals(source, directory, frames):
+    """Returns why the decoder of this source refuses frames, by their type."""
+    program = build(source, "decode_frames", directory, "base/*.c", "wire/*.c")
+    lines = "".join(json.dumps(frame, separators=(",", ":")) + "\n" for frame in frames)
+    verdicts = subprocess.check_output(program, input=lines, text=True).splitlines()
+    assert len(verdicts) == len(frames) and "ok" in verdicts
+    return {frame["type"]: why for frame, why in zip(frames, verdicts) if why != "ok"}
+
+
+def test_this_version_accepts_all_fields_at_once(tmp_path):
+    assert refusals(ROOT, tmp_path, list(fullest_frames(tmp_path, EXCLUSIVE))) == {}
+
+
+def test_a_release_accepts_the_fullest_frames_that_are_sent(released, tmp_path):
+    frames = list(fullest_frames(tmp_path, EXCLUSIVE | SENT_APART))
+    query, = (frame for frame in frames if frame["type"] == "Query")
+    query["within_ms"] = 300_000  # more is sent only to members that offer long_queries
+    refused = refusals(released, tmp_path, frames)
+    assert {kind: why for kind, why in refused.items() if why != "type: unknown"} == {}
