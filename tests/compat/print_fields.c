@@ -32,9 +32,9 @@ static void print_value(const struct field *f)
 		[KIND_BOOLEAN] = "true",
 		[KIND_ADDRESS] = ADDRESS,
 		[KIND_ADDRESSES] = ADDRESS,
-		[KIND_RUNS] = "[" ADDRESS NUMBER "]",
-		[KIND_RANGES] = "[" ADDRESS NUMBER NUMBER NUMBER "]",
-		[KIND_AGES] = "[" ADDRESS NUMBER NUMBER NUMBER NUMBER "]",
+		[KIND_RUNS] = ("[" ADDRESS NUMBER "]"),
+		[KIND_RANGES] = ("[" ADDRESS NUMBER NUMBER NUMBER "]"),
+		[KIND_AGES] = ("[" ADDRESS NUMBER NUMBER NUMBER NUMBER "]"),
 		[KIND_RECORDS] = "\"AAAAAAAAAAEAAQEAAAABa3dk\"",
 	};
 	const uint64_t lengths[KIND_DATA + 1] = {

@@ -53,5 +53,7 @@ def test_a_release_accepts_the_fullest_frames_that_are_sent(released, tmp_path):
     frames = list(fullest_frames(tmp_path, EXCLUSIVE | SENT_APART))
     query, = (frame for frame in frames if frame["type"] == "Query")
     query["within_ms"] = 300_000  # more is sent only to members that offer long_queries
+    if released.name == "0.1.0":  # it never asks for members
+        frames = [frame for frame in frames if "members" not in frame]
     refused = refusals(released, tmp_path, frames)
     assert {kind: why for kind, why in refused.items() if why != "type: unknown"} == {}
