@@ -300,13 +300,18 @@ static void note_survival(struct hook_queue *q, int64_t now_ms)
 
 /* Returns the mark for a deletion that its old mark would settle. That mark may
  * be from a backup, and the hook's files newer, so the hook runs unless the key
- * has never had data, or a new machine gets it with its first values. */
+ * has never had data, the deletion directly follows an applied one, or a new
+ * machine gets it with its first values. */
 static uint64_t review_deletion(const struct hook_queue *q,
 				const struct value *v, bool written)
 {
+	bool repeated = v->handled == MARK_DELETED && !v->had_data;
+
+	if (v->ran)
+		return MARK_DELETED;
 	if (q->marks_lost)
 		return MARK_UNFINISHED;
-	if (written && v->first && !v->late)
+	if (written && (v->first || repeated) && !v->late)
 		return MARK_DELETED;
 	return written && (v->local || !v->initial) ? MARK_UNFINISHED
 						    : v->handled;
@@ -347,7 +352,7 @@ static bool take_in(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 	bool running = t != NULL && t->list == TASKS_RUNNING;
 	bool written = v->serial > q->seen && (v->local || !v->on_disk);
 
-	if (!v->ran && mark_settles_deletion(v))
+	if (mark_settles_deletion(v))
 		set_mark(q, slot, review_deletion(q, v, written));
 	else if (written && v->first && !v->late && !q->marks_lost)
 		v->ran |= v->handled == MARK_NONE; /* there was none */

@@ -253,6 +253,7 @@ static void replace(struct value_table *t, uint32_t slot, struct value *v)
 	v->bucket = old->bucket;
 	v->cell = old->cell;
 	v->was_local = old->was_local || old->local;
+	v->had_data = old->had_data || !value_record(old).deleted;
 	v->handled = old->handled;
 	v->ran = old->ran;
 	v->late = old->late;

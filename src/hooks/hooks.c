@@ -5,16 +5,13 @@
 #include "hooks/members_file.h"
 #include "hooks/messages.h"
 
-#include <fcntl.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 #include <utlist.h>
 
 #define POLL_MS 20
-#define FAILED_FILE_MAX 65536
 
 /* --- the queue -------------------------------------------------------- */
 
@@ -55,32 +52,15 @@ static void drop(struct hooks *h, uint64_t n)
 			 "too slow, its queue is full: events are dropped");
 }
 
-/* Lists a member event whose hook has failed. It is never repeated, so the file
- * stays until the operator removes it. */
-static void save_failure(const struct call *n)
-{
-	int fd = open(n->hooks->failures,
-		      O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
-		      0600);
-
-	if (fd < 0) {
-		n->hooks->failure_unsaved = true;
-		return;
-	}
-	if (lseek(fd, 0, SEEK_END) < FAILED_FILE_MAX)
-		dprintf(fd, "%s %s %s\n", hook_names[n->news.what],
-			addr_text(&n->news.who.addr).s, n->about.name);
-	(void)fsync(fd);
-	close(fd);
-}
-
 /* Returns false if the stop interrupted it. */
 static bool run_call(struct call *n)
 {
 	bool done = run_command(n);
 
-	if (done && n->failed && is_of_member(n))
-		save_failure(n);
+	if (done && n->tried && is_of_member(n))
+		hook_failures_note(&n->hooks->failures,
+				   n->news.what == HOOK_MEMBER_JOIN,
+				   &n->news.who.addr, n->about.name, n->failed);
 	if (is_half_empty(n->hooks))
 		sum_up(n->hooks);
 	return done;
@@ -398,9 +378,6 @@ enum err hooks_start(struct hooks **out, struct member *me,
 		return ERR_NOMEM;
 	h->me = me;
 	h->start = start;
-	if (has_state(me))
-		snprintf(h->failures, sizeof h->failures,
-			 "%s/" HOOKS_FAILED_FILE, me->config->peer.state_dir);
 	h->values.release_ms = clock_ms() + HOOKS_VALUES_MS;
 	h->stop_fd = eventfd(0, EFD_CLOEXEC);
 	e = h->stop_fd < 0 ? ERR_SYSTEM
@@ -413,6 +390,7 @@ enum err hooks_start(struct hooks **out, struct member *me,
 		return e;
 	}
 	mutex_init(&h->mu);
+	hook_failures_init(&h->failures, has_state(me) ? me->state : NULL);
 	*out = h;
 	commands_warn(me, true);
 	e = pool_start(&h->timer, "hook-wait", 1, UNLIMITED);
@@ -446,7 +424,7 @@ void hooks_tell(struct hooks *h, struct figures *f)
 	GAUGE("hooks_run", "hooks_run", "Runs of hooks since the start", h != NULL ? h->run : 0),
 	GAUGE("hooks_failed", "hooks_failed", "Runs of hooks since the start that failed, timed out or could not start", h != NULL ? h->failed : 0),
 	GAUGE("hooks_dropped", "hooks_dropped", "Events since the start that were dropped before their hook ran", h != NULL ? h->dropped : 0),
-	GAUGE("member_hook_failed", "member_hook_failed", "1 after a failure of member_join or member_death, until " HOOKS_FAILED_FILE " is removed", h != NULL && (h->failure_unsaved || access(h->failures, F_OK) == 0)),
+	GAUGE("member_hook_failed", "member_hook_failed", "1 after a failure of member_join or member_death, until one succeeds for that member or " HOOKS_FAILED_FILE " is removed", h != NULL && hook_failures_exist(&h->failures)),
 	{ 0 }
 	};
 	/* clang-format on */
@@ -503,6 +481,7 @@ void hooks_join(struct hooks *h)
 		pool_join(h->timer);
 	pool_join(h->pool);
 	hook_roster_close(h->roster);
+	hook_failures_free(&h->failures);
 	sum_up(h);
 	sub_free(h->sub);
 	close(h->stop_fd);

@@ -340,6 +340,7 @@ static bool execute(struct call *n, const struct command *c, int64_t timeout_ms)
 	int64_t begun_ms = clock_ms();
 
 	atomic_fetch_add(&n->hooks->run, 1);
+	n->tried = true;
 	if (!read_message(n, &m) || env_make(&env, n) != ERR_OK) {
 		message_clear(&m);
 		cannot_run(n, c->argv[0], err_text(ERR_NOMEM));

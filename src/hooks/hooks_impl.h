@@ -3,6 +3,7 @@
 #ifndef PEER_HOOKS_IMPL_H
 #define PEER_HOOKS_IMPL_H
 
+#include "hooks/failures.h"
 #include "hooks/hooks.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
@@ -61,8 +62,7 @@ struct hooks {
 	atomic_size_t members; /* the same for joins and deaths of members */
 	atomic_uint_fast64_t run, failed, dropped;
 	atomic_uint_fast64_t unsaid; /* dropped, and not yet summed up */
-	char failures[CONFIG_TEXT_MAX + 16]; /* (c) HOOKS_FAILED_FILE, or "" */
-	atomic_bool failure_unsaved;         /* it could not be created */
+	struct hook_failures failures;
 };
 
 /* A command that is to run. */
@@ -76,7 +76,7 @@ struct call {
 	struct about about;       /* of a member */
 	struct value_run *value;  /* VALUE */
 	bool saved;               /* the roster records this event */
-	bool failed;              /* set by run_command */
+	bool tried, failed;       /* set by run_command */
 	struct call *prev, *next; /* in hooks.unfinished */
 };
 

@@ -47,7 +47,8 @@ struct list_file *list_file_open(const struct config *c, const char *name,
 	return NULL;
 }
 
-struct list_file *list_file_open_machines(const struct list_file *members)
+struct list_file *list_file_open_machines(const struct list_file *members,
+					  const char *name)
 {
 	struct list_file *f = calloc(1, sizeof *f);
 
@@ -55,7 +56,7 @@ struct list_file *list_file_open_machines(const struct list_file *members)
 		free(f);
 		return NULL;
 	}
-	f->name = "machines";
+	f->name = name;
 	f->log = members->log;
 	memcpy(f->network, members->network, NETWORK_MAX);
 	return f;

@@ -5,7 +5,7 @@
  *     ADDRESS INCARNATION ABOUT     once for each member
  *     end
  *
- * The machines that it remembers are in a second file of that format.
+ * The machines that it remembers or has forgotten have files of that format.
  */
 #ifndef SEED_LIST_FILE_H
 #define SEED_LIST_FILE_H
@@ -22,8 +22,9 @@ typedef void list_file_taker(void *ctx, const struct member_record *m);
  * set, or after a warning if it cannot be used. */
 struct list_file *list_file_open(const struct config *c, const char *name,
 				 struct log *log);
-/* Opens the machines in the same directory. NULL when out of resources. */
-struct list_file *list_file_open_machines(const struct list_file *members);
+/* Opens another list in the same directory. NULL when out of resources. */
+struct list_file *list_file_open_machines(const struct list_file *members,
+					  const char *name);
 void list_file_close(struct list_file *f); /* accepts NULL */
 
 /* Passes each saved member to `take`. Returns whether a whole list was read. A

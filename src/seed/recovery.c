@@ -19,7 +19,7 @@ struct recovery {
 	struct seed *seed;
 	struct pool *pool;
 	struct list_file *file; /* or NULL */
-	struct list_file *machines_file; /* or NULL */
+	struct list_file *machines_file, *forgotten_file; /* or NULL */
 	struct saver *saver;    /* or NULL */
 	int64_t started_ms;
 	bool restored;               /* the file held a whole list */
@@ -175,6 +175,15 @@ static void add_candidate(void *ctx, const struct member_record *m)
 		submit(r, &(struct task){ .attempt = verify_candidate,
 					  .pending = true,
 					  .member = *m });
+}
+
+static void add_forgotten(void *seed, const struct member_record *m)
+{
+	struct seed *s = seed;
+
+	mutex_lock(&s->mu);
+	machine_list_merge(&s->forgotten, m);
+	mutex_unlock(&s->mu);
 }
 
 static void add_machine(void *ctx, const struct member_record *m)
@@ -336,14 +345,19 @@ static enum err restore(struct recovery *r, const char *name)
 	struct saver_options how = { .mu = &s->mu,
 				     .candidates = r->candidates,
 				     .listed = s->registry,
-				     .machines = &s->machines };
+				     .machines = &s->machines,
+				     .forgotten = &s->forgotten };
 
 	how.file = r->file = list_file_open(s->config, name, s->log);
 	if (r->file == NULL)
 		return ERR_OK;
-	how.machines_file = r->machines_file = list_file_open_machines(r->file);
-	if (r->machines_file == NULL)
+	how.machines_file = r->machines_file =
+		list_file_open_machines(r->file, "machines");
+	how.forgotten_file = r->forgotten_file =
+		list_file_open_machines(r->file, "forgotten");
+	if (r->machines_file == NULL || r->forgotten_file == NULL)
 		return ERR_NOMEM;
+	list_file_read(r->forgotten_file, add_forgotten, s);
 	list_file_read(r->machines_file, add_machine, r);
 	r->restored = list_file_read(r->file, add_candidate, r);
 	return saver_start(&r->saver, &how);
@@ -400,6 +414,7 @@ void recovery_join(struct recovery *r)
 		pool_join(r->pool);
 	saver_close(r->saver);
 	list_file_close(r->machines_file);
+	list_file_close(r->forgotten_file);
 	list_file_close(r->file);
 	registry_free(r->candidates);
 	free(r);

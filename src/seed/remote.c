@@ -95,14 +95,19 @@ static int forget(void *ctx, const struct prompt_request *q, struct buf *out)
 	struct identity id = { .incarnation = 0 }; /* whichever is known */
 	struct prompt_request word = prompt_word(q);
 	struct seed *s = ctx;
-	bool resolved = resolve(s, &word, &id.addr), known;
+	bool resolved = resolve(s, &word, &id.addr), known, forgotten;
+	struct addr given;
 	char name[ABOUT_NAME_MAX + 2];
 
 	snprintf(name, sizeof name, "%.*s", (int)word.bytes, word.text);
 	mutex_lock(&s->mu);
-	known = machine_list_remove(&s->machines, name, &id.addr);
+	known = machine_list_move(&s->machines, name, &id.addr, &s->forgotten);
 	known |= resolved && registry_remove(s->registry, &id);
+	forgotten = machine_list_has(&s->forgotten, name, &id.addr) ||
+		    (resolved && !addr_parse(word.text, word.bytes, &given));
 	mutex_unlock(&s->mu);
+	if (!known && forgotten)
+		return EXIT_DONE;
 	if (!known && !resolved) {
 		buf_str(out,
 			"usage: forget HOST:PORT, or the name of a peer\n");

@@ -12,7 +12,7 @@ struct saver {
 	struct saver_options options;
 	struct waker waker;
 	pthread_t thread;
-	uint64_t saved_changes, saved_machine_changes;
+	uint64_t saved_changes, saved_machines, saved_forgotten;
 	struct member_record page[MEMBERS_MAX];
 };
 
@@ -54,25 +54,27 @@ static size_t save_if_changed(struct saver *s)
 	return count;
 }
 
-static void save_machines_if_changed(struct saver *s)
+static void save_machines_if_changed(const struct saver_options *o,
+				     const struct machine_list *machines,
+				     struct list_file *file, uint64_t *saved)
 {
-	const struct saver_options *o = &s->options;
 	struct machine_list l;
 
 	mutex_lock(o->mu);
-	l = *o->machines;
+	l = *machines;
 	mutex_unlock(o->mu);
-	if (l.changes == s->saved_machine_changes)
+	if (l.changes == *saved)
 		return;
 	for (size_t i = 0; i < l.n; i++)
-		list_file_add(o->machines_file, &l.v[i]);
-	if (list_file_commit(o->machines_file))
-		s->saved_machine_changes = l.changes;
+		list_file_add(file, &l.v[i]);
+	if (list_file_commit(file))
+		*saved = l.changes;
 }
 
 static void *run(void *arg)
 {
 	struct saver *s = arg;
+	const struct saver_options *o = &s->options;
 	size_t count = 0;
 	enum err e;
 
@@ -80,7 +82,10 @@ static void *run(void *arg)
 		int64_t pause_ms = PAUSE_MS + (int64_t)(count / MEMBERS_PER_MS);
 
 		e = waker_sleep(&s->waker, clock_ms() + pause_ms);
-		save_machines_if_changed(s);
+		save_machines_if_changed(o, o->forgotten, o->forgotten_file,
+					 &s->saved_forgotten);
+		save_machines_if_changed(o, o->machines, o->machines_file,
+					 &s->saved_machines);
 		count = save_if_changed(s);
 	} while (e != ERR_STOPPED);
 	return NULL;

@@ -10,10 +10,10 @@
 
 /* All of these must outlive the saver. */
 struct saver_options {
-	struct list_file *file, *machines_file;
+	struct list_file *file, *machines_file, *forgotten_file;
 	struct mutex *mu; /* guards the lists */
 	const struct registry *candidates, *listed;
-	const struct machine_list *machines;
+	const struct machine_list *machines, *forgotten;
 };
 
 struct saver;

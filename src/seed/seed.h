@@ -50,6 +50,7 @@ struct seed {
 	struct mutex mu;           /* registry.mu of the lock order */
 	struct registry *registry; /* (r) */
 	struct machine_list machines;  /* (r) */
+	struct machine_list forgotten; /* (r) removed from those by `forget` */
 	struct relay relay;            /* has its own lock */
 	struct seed_counters counters; /* (a) */
 	struct rejects rejects;        /* (a) */

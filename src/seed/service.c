@@ -321,8 +321,8 @@ static void forget_machine(struct seed *s, const char *name)
 
 		if (about_compare_names(m.about, name) == 0 &&
 		    registry_match(s->registry, &m.id) != MATCH_SAME)
-			removed = machine_list_remove(&s->machines, name,
-						      &m.id.addr);
+			removed = machine_list_move(&s->machines, name,
+						    &m.id.addr, &s->forgotten);
 	}
 	mutex_unlock(&s->mu);
 	if (removed)

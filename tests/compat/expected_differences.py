@@ -114,6 +114,11 @@ for differences in EXPECTED.values():
 
 EXPECTED["0.6.0"] = {}
 
+EXPECTED["0.6.0"][
+    "test_operator_reports.py::"
+    "test_doctor_reports_a_failed_member_hook_until_its_file_is_removed[member_join]"
+] = "it expects a failed join to be reported after member_death has succeeded for that member"
+
 # These are skipped: they would contact hosts that are not theirs, or pass only by chance.
 NOT_RUN = {
     "test_doctor.py::"

@@ -3,12 +3,13 @@
 import re
 import shutil
 import signal
+import time
 
 import pytest
 from machine_helpers import is_listed
 from net import PEER, Terminal, free_port, wait_until
 from rollout_helpers import Command, began, fleet, hold, wait_began, with_hook
-from value_host import as_import
+from value_host import WITH_HOOK, as_import, record, single, value_link, values_frame
 
 pytestmark = pytest.mark.slow
 both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
@@ -38,6 +39,28 @@ def test_a_missed_deletion_runs_although_its_mark_is_lost(net, loss):
     a.up()
     roll_out(a, "app.k", "--all")
     assert began(b) == ["app.k=1", "app.k="]
+
+
+def test_a_repeated_deletion_does_not_run_after_a_restart(net):
+    a, b = fleet(net, a={}, b={})
+    roll_out(a, "--put", "app.k", "1", "--all")
+    roll_out(a, "--delete", "app.k", "--all")
+    for writer in a, b:
+        b.restart()
+        roll_out(a, "--all")
+        roll_out(writer, "--delete", "app.k", "--all")
+    assert began(b) == ["app.k=1", "app.k="]
+
+
+def test_a_missed_deletion_runs_although_the_first_neighbor_lacked_it(net):
+    host = single(net, **WITH_HOOK)
+    host.succeeds("--put", "k", "1", "--applied")
+    host.succeeds("--delete", "k", "--applied")
+    missed = record(b"k", version=int(time.time() * 1000) + 1, deleted=1)
+    host.restart()
+    link = value_link(host)
+    link.send_bytes(values_frame(round=1) + values_frame(missed, number=2))
+    host.wait_runs("k 1", "k deleted", "k deleted")
 
 
 @both_paths

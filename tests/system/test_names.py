@@ -97,7 +97,8 @@ def test_a_seed_forgets_by_name(net, seed):
     wait_until(lambda: net.known() == {web.address})
     web.kill()
     assert net.run(SEED, "--to", "node1", "forget", "büro").returncode == 2
-    assert net.run(SEED, "--to", "node1", "forget", "büro-1").returncode == 0
+    for _ in range(2):
+        assert net.run(SEED, "--to", "node1", "forget", "büro-1").returncode == 0
     assert net.gone(web.address)
 
 

@@ -34,14 +34,13 @@ def test_doctor_reports_an_incomplete_table_until_the_values_arrive(net):
 @pytest.mark.slow
 @pytest.mark.parametrize("event", ["member_join", "member_death"])
 def test_doctor_reports_a_failed_member_hook_until_its_file_is_removed(net, event):
-    hooks = {"hooks__member_join": "true", "hooks__member_death": "true",
-             f"hooks__{event}": "false"}
+    hooks = {"hooks__member_join": "true", f"hooks__{event}": "false"}
     host = single(net, hooks__resume="yes", **hooks)
     assert problems(host, "hook") == []
     other = machine(net, "web").up()
     host.wait_status(hooks_run=1)
     other.down()
-    host.wait_status(hooks_run=2, member_hook_failed=1)
+    host.wait_status(member_hook_failed=1)
     host.process.wait_log(f"hook {event} ended with status 1 .*, for {other.listen} web")
     host.restart()
     assert event in problems(host, "hook")[0]
@@ -51,13 +50,25 @@ def test_doctor_reports_a_failed_member_hook_until_its_file_is_removed(net, even
     assert problems(host, "hook") == []
 
 
-def test_a_failed_member_hook_is_reported_without_a_state_dir(net, seed):
-    host = ValueHost(net, hooks__member_join="/nonexistent")
-    del host.settings["peer.state_dir"]
-    host.set()
+@pytest.mark.slow
+@pytest.mark.parametrize("has_state", [True, False])
+def test_doctor_recovers_once_the_hook_has_succeeded_for_each_member(net, seed, has_state):
+    host = ValueHost(net, hooks__member_join="test -e repaired", hooks__resume="yes")
+    if not has_state:
+        del host.settings["peer.state_dir"], host.settings["hooks.resume"]
+        host.set()
     host.up()
-    machine(net, "web").up()
-    host.wait_status(member_hook_failed=1)
+    first, second = machine(net, "first").up(), machine(net, "second").up()
+    host.wait_status(hooks_failed=2, member_hook_failed=1)
+    (host.directory / "repaired").touch()
+    second.down()  # without a member_death, that resolves nothing
+    for runs in 3, 4:
+        first.restart()
+        host.wait_status(hooks_run=runs)
+    assert problems(host, "hook") != []
+    second.up()
+    host.wait_status(member_hook_failed=0)
+    assert problems(host, "hook") == []
 
 
 def test_the_log_reports_killed_background_processes(net):

@@ -103,6 +103,17 @@ def remember(net, seed, name, **fields):
     client.request(seed.address, "Death", reason="left", lease=lease, **fake.who)
 
 
+def test_forgetting_a_machine_again_succeeds_also_after_a_restart(net):
+    seed, = net.start_seeds(1, seed__state_dir="state")
+    remember(net, seed, "gone")
+    client.request(seed.address, "Get Peer List", after=0, forget="gone")
+    assert seed.ends() == 0
+    assert remembered(net.seed(0)) == []
+    for name, status in ("gone", 0), ("gone", 0), ("typo", 2):
+        done = net.run(SEED, "-c", str(net.config), *net.options({}), "--to", "forget", name)
+        assert done.returncode == status, done.stderr
+
+
 def test_a_reset_does_not_wait_for_a_forgotten_machine(net):
     seeds = net.start_seeds(2)
     kept, gone = machines(net, "kept", "gone")

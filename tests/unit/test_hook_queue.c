@@ -27,9 +27,11 @@ static void reload(void)
 /* Keeps the table with its marks, as values.db does. */
 static void restart(void)
 {
-	for (uint32_t slot = 0; table_at(&table, slot) != NULL; slot++)
-		table_at(&table, slot)->ran = table_at(&table, slot)->late =
-			false;
+	for (uint32_t slot = 0; table_at(&table, slot) != NULL; slot++) {
+		struct value *v = table_at(&table, slot);
+
+		v->ran = v->late = v->had_data = false;
+	}
 	hook_queue_free(&queue);
 	queue = (struct hook_queue){ .table = &table };
 	reload();
@@ -178,9 +180,10 @@ TEST(a_key_is_applied_only_if_its_last_run_has_succeeded_for_its_data)
 		{ APPLY_RUNNING, 1, false, "1b2fb" },
 		/* Deletions run unless it is known that they need not. */
 		{ APPLY_APPLIED, 0, false,
-		  "x 1x 1xd xk xl nx nxk nxl 1bsxbsx 1bsxbsk" },
+		  "x 1x 1xd xk xl nx nxk nxl 1bsxbsx 1bsxbsk "
+		  "xx xkxd 1xkxd 1bsxbskxd 1bsxbskxkxxd" },
 		{ APPLY_WAITING, 0, true,
-		  "xr u1x xx ux uxk nxx nxkx 1bsxbskx" },
+		  "xr u1x ux uxk nxx nxkx 1bsxbskux 1bsxbs1kx" },
 		/* A mark that may be from a backup proves no write. */
 		{ APPLY_APPLIED, 0, false, "1bsk1d 1bsku1 1bsu1d u1bsd xd" },
 		{ APPLY_WAITING, 0, true, "1bsku1d 1bsku21d nxd nxkd" },

@@ -20,13 +20,21 @@ static void remove_at(struct machine_list *l, size_t i)
 	l->changes++;
 }
 
-bool machine_list_remove(struct machine_list *l, const char *name,
-			 const struct addr *a)
+bool machine_list_has(const struct machine_list *l, const char *name,
+		      const struct addr *a)
+{
+	return find(l, name, a) < l->n;
+}
+
+bool machine_list_move(struct machine_list *l, const char *name,
+		       const struct addr *a, struct machine_list *to)
 {
 	size_t before = l->n;
 
-	for (size_t i; (i = find(l, name, a)) < l->n;)
+	for (size_t i; (i = find(l, name, a)) < l->n;) {
+		machine_list_put(to, &l->v[i]);
 		remove_at(l, i);
+	}
 	return l->n < before;
 }
 
@@ -40,7 +48,8 @@ void machine_list_merge(struct machine_list *l, const struct member_record *m)
 
 void machine_list_put(struct machine_list *l, const struct member_record *m)
 {
-	machine_list_remove(l, m->about, &m->id.addr);
+	for (size_t i; (i = find(l, m->about, &m->id.addr)) < l->n;)
+		remove_at(l, i);
 	if (l->n == MACHINES_MAX)
 		remove_at(l, 0);
 	machine_list_merge(l, m);

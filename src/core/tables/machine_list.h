@@ -21,8 +21,12 @@ struct machine_list {
 void machine_list_put(struct machine_list *l, const struct member_record *m);
 /* Adds a machine from another list, unless it would replace one. */
 void machine_list_merge(struct machine_list *l, const struct member_record *m);
-/* Removes those with that name or address. Returns whether there was one. */
-bool machine_list_remove(struct machine_list *l, const char *name,
-			 const struct addr *a);
+/* Moves those with that name or address to another list. Returns whether there
+ * was one. */
+bool machine_list_move(struct machine_list *l, const char *name,
+		       const struct addr *a, struct machine_list *to);
+/* Returns whether one has that name or address. */
+bool machine_list_has(const struct machine_list *l, const char *name,
+		      const struct addr *a);
 
 #endif

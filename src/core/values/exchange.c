@@ -297,6 +297,9 @@ static bool merge(struct step *s, uint8_t slot, struct bytes records)
 			grown |= v->first;
 			v->from = slot;
 			v->late |= !s->x->informed || s->x->links[slot].awaited;
+			/* The neighbor may itself be catching up. */
+			v->late |= r.deleted &&
+				   r.version < s->n->self.incarnation;
 		}
 		if (e == ERR_FULL)
 			note_refusal(s, slot);

@@ -12,6 +12,7 @@
  *                                                        view.mu
  *   view.mu       the members that the hooks know        queue.mu
  *   saved.mu      the file of these members              -
+ *   failures.mu   the list of failed member hooks        -
  *   feed.mu       the hooks' backlog and checkpoint      node.mu, sub.mu,
  *                                                        hooks.mu, queue.mu,
  *                                                        survivors.mu
