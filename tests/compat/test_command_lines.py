@@ -1,4 +1,4 @@
-"""Generated command lines give the same options as with the parser of 0.5.0.
+"""Generated command lines give the same options as with the parsers of 0.5.0 and later.
 
 A seeded sample runs by default. With ALL_COMMAND_LINES=1, every task gets every set of up to four
 options, which takes some minutes."""
@@ -11,14 +11,16 @@ import subprocess
 
 import pytest
 from build_helpers import ROOT, once
-from releases import only
+from releases import since
 
-pytestmark = [pytest.mark.slow, once, only("0.5.0")]
+pytestmark = [pytest.mark.slow, once, since("0.5.0")]
 ALL = bool(os.environ.get("ALL_COMMAND_LINES"))
 
 TASKS = ["", "get k", "put k v", "put k", "put", "delete k", "values a.>", "applied a.>", "send",
          "send x", "receive", "members", "forget a b", "query q", "query q x", "to peers", "doctor",
          "list", "map", "trace", "init h", "join f", "genkey", "check", "print-config"]
+TASKS_SINCE_0_6 = ["upload p", "download n p", "files", "status", "why a",
+                   "query q --await-restart"]
 OWNERS = "get,put,delete,values,applied,send,forget a,query q,to 5001,trace,init".split(",")
 OTHERS = """default d,matching,receive,topic t,file f,ttl 1h,count 2,ordered,since-last,members,\
 follow,batch 3,no-cancel,confirm,tag a=b,machine m,all,expect 4,json,wait 5,doctor,list,map,join f,\
@@ -65,10 +67,10 @@ def option_sets(rng):
             yield from (rng.sample(OPTIONS, n) for _ in range(2000))
 
 
-def odd_line(rng):
+def odd_line(rng, tasks):
     """Returns a line in any order, with abbreviations, repetitions and odd arguments."""
     program = rng.choice(["peer"] * 9 + ["seed"])
-    task = rng.choice(TASKS + ["to send", "to 5001 send"]) if program == "peer" else ""
+    task = rng.choice(tasks + ["to send", "to 5001 send"]) if program == "peer" else ""
     parts = [(rng.choice(["", "--"]) + task).split()]
     for name, *value in rng.choices(OPTIONS, k=rng.randrange(5)):
         name = name[:rng.randint(3, len(name))] if rng.random() < 0.2 else name
@@ -101,10 +103,11 @@ def test_each_task_accepts_the_same_options_also_as_a_word(parsers):
     assert accepted > 5000
 
 
-def test_odd_lines_that_were_accepted_mean_the_same(parsers):
+def test_odd_lines_that_were_accepted_mean_the_same(parsers, released):
     old, new = parsers
     rng = random.Random(1)
-    lines = [odd_line(rng) for _ in range(1000000 if ALL else 100000)]
+    tasks = TASKS if released.name == "0.5.0" else TASKS + TASKS_SINCE_0_6
+    lines = [odd_line(rng, tasks) for _ in range(1000000 if ALL else 100000)]
     accepted = [row for row in zip(lines, old(lines), new(lines)) if row[1] != "refused"]
     print(f"{len(lines)} lines, {len(accepted)} accepted")
     assert len(accepted) > len(lines) / 10

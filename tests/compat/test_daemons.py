@@ -71,7 +71,7 @@ def house(net, releases):
 def commands(house, program):
     """Returns [name, ..., argument if any] for each command of the released version."""
     _, text = house.ask(OLD, program, "help", "--json")
-    known = [re.split(r",? ", json.loads(line)["command"]) for line in text.splitlines()]
+    known = [re.split(r", | (?![a-z])", json.loads(line)["command"]) for line in text.splitlines()]
     assert len(known) > 5
     return known
 
@@ -94,7 +94,8 @@ def test_every_command_answers_as_before(house, program):
             for version, by in (OLD, OLD), (NEW, NEW), (OLD, NEW), (NEW, OLD):
                 other = house.peers[NEW if version == OLD else OLD].address
                 value = [values.get(argument, other)] if argument else []
-                answers.append(house.ask(version, program, words[-1], *value, *options, by=by))
+                answers.append(house.ask(version, program, *words[-1].split(), *value, *options,
+                                         by=by))
             if words[-1] == "forget":
                 del answers[2:]  # the second time there is nothing to forget
             status, text = answers[0]
@@ -144,7 +145,7 @@ def test_exit_statuses_are_the_same(net, releases):
     net.set_up(1)
     help_ = releases.run(OLD, "peer", "--help").stdout.decode()
     told = re.search(r"Exit status: .*?(?=\nExample)", help_, re.S)[0] + \
-        re.search(r"\d+(: there is something|: a fault was found| if a problem was)", help_)[0]
+        re.search(r"\d+(: there is something|: a fault was found|( if a)? problem)", help_)[0]
     seen = set()
     with socket.create_server((net.host, 0)) as taken, open("/dev/full", "wb") as full:
         listen = ["-l", f"{net.host}:{taken.getsockname()[1]}"]

@@ -1,14 +1,15 @@
-"""Releases without files store and relay their records, and never show them."""
+"""Releases without files store and relay their records, and never show them.
+Later ones exchange the content too."""
 
 import pytest
 from file_fleet import put
 from net import wait_until
-from releases import since
+from releases import only, since
 from value_host import WITH_HOOK, ValueHost, value_link
 
 
 @pytest.mark.slow
-@since("0.4.0")
+@only("0.4.0", "0.5.0")
 def test_a_released_daemon_relays_and_stores_files_without_showing_them(net, released):
     net.start_seeds(1)
     program = str(released / "bin" / "peer")
@@ -42,3 +43,16 @@ def test_a_released_daemon_relays_and_stores_files_without_showing_them(net, rel
     new.down()
     assert new.up().succeeds("--get", "file~x").stdout == b"data"
     assert old.set_aside() == new.set_aside() == []
+
+
+@pytest.mark.slow
+@since("0.6.0")
+def test_files_travel_to_and_from_a_released_daemon(net, released):
+    net.start_seeds(1)
+    old = ValueHost(net, name="old", peer__name="old").up(program=str(released / "bin" / "peer"))
+    new = ValueHost(net, peer__name="new").up()
+    new.wait_status(neighbors=1)
+    for name, writer, reader in ("x", old, new), ("y", new, old):
+        data = name.encode() * 3000000
+        assert put(writer, name, data, "--confirm") == (0, ["new ok", "old ok"])
+        assert reader.succeeds("--get", f"file~{name}").stdout == data
