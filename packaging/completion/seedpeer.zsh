@@ -15,6 +15,7 @@ run=(timeout 3 $program ${config:+-c} $config)
 for line in ${(f)"$($run --print-config 2>/dev/null)"}; do
 	case $line in
 	\[*) section=${${line#\[}%\]} ;;
+	\#[a-z]*) settings+=($section.${${line#?}%% *}=) ;;
 	[^\#]*)
 		settings+=($section.${line%% *}=)
 		[[ $section.${line%% *} != control.directory ]] || directory=${line#*= }

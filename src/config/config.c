@@ -182,6 +182,8 @@ static enum err key_set(struct config *c, const struct config_key *k,
 			c->interval_set = !unset;
 		set_interval(c);
 		set_replay(c, k);
+		if (config_is_unused_name(c, k))
+			c->relay_in_peer = !c->relay_in_peer;
 		return ERR_OK;
 	}
 	buf_fmt(&b, "%s must be ", k->name);

@@ -222,6 +222,8 @@ struct config {
 	char why[CONFIG_WHY_MAX]; /* scratch: the last reason of a refusal */
 	bool interval_set;        /* of liveness; else it follows the timeout */
 	bool replay_set;          /* of hooks; else it follows resume */
+	bool relay_in_peer;       /* it was set as [peer] relay */
+	bool log_elsewhere;       /* the default directory does not apply */
 	/* Set by the library, which may be older than the daemon whose settings
 	 * it reads. In the sections that only daemons act on, an unknown key or
 	 * value is then skipped with a warning. */
@@ -307,6 +309,8 @@ const char *config_duration_warning(const char *text);
 /* Returns the duration in ms, or 0 if it breaks that rule. */
 int64_t config_parse_ttl(const char *text);
 enum err MUST_CHECK config_parse_count(const char *text, uint64_t *out);
+/* Reads yes, true, on or 1, or their opposites, in any case. */
+enum err MUST_CHECK config_parse_switch(const char *text, bool *on);
 
 /* The next setting in which two differ, from *at (0 at first) on:
  * "section.key", or "seeds.NAME" of one that came, went or moved. False: there

@@ -55,6 +55,17 @@ static void print_queries(const struct printing *p)
 	}
 }
 
+/* Returns whether the key's line is in effect. Any other is printed as a
+ * comment, because a saved file would put it into effect. */
+static bool applies(const struct config *c, const struct config_key *k)
+{
+	if (k->offset == offsetof(struct config, gossip.history_bytes))
+		return !c->gossip.keeps_all;
+	if (k->offset == offsetof(struct config, log.directory))
+		return !c->log_elsewhere;
+	return !config_is_unused_name(c, k);
+}
+
 static void print_key(const struct printing *p, const struct config_key *k)
 {
 	const char *value = (const char *)p->config + k->offset;
@@ -67,7 +78,7 @@ static void print_key(const struct printing *p, const struct config_key *k)
 	if (!add_setter(p, k->section, k->name, "; set by ") &&
 	    memcmp(value, preset, k->size) != 0)
 		buf_str(out, "; derived");
-	buf_fmt(out, "\n%s =", k->name);
+	buf_fmt(out, "\n%s%s =", applies(p->config, k) ? "" : "#", k->name);
 	if (!config_is_text(k) || *value != '\0')
 		buf_char(out, ' ');
 	config_value_print(k, p->config, out);

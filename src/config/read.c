@@ -198,6 +198,12 @@ static bool first_time(struct reader *r, const char *section, const char *key)
 	return true;
 }
 
+static bool has_seen(const struct reader *r, const char *section,
+		     const char *key)
+{
+	return r->seen[config_key_find(section, key) - config_keys];
+}
+
 /* But for a comment. */
 static bool is_empty(const char *value)
 {
@@ -266,6 +272,10 @@ static int reader_pair(void *user, const char *section, const char *key,
 		snprintf(again, sizeof again, "%s is set a second time", key);
 		return refuse(r, ERR_SYNTAX, again);
 	}
+	if (has_seen(r, "peer", "relay") && has_seen(r, "store", "use_relay"))
+		return refuse(r, ERR_SYNTAX,
+			      "[peer] relay and [store] use_relay are one "
+			      "setting: remove [peer] relay");
 	if (config_is_seeds(section) && is_empty(r->value))
 		return refuse(r, ERR_SYNTAX, "a seed without HOST:PORT");
 	err = config_set(r->config, section, key, r->value, &why);

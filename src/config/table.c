@@ -113,7 +113,7 @@ HOSTPORT("peer", "listen", peer.listen, 0, 0, "127.0.0.1:0",
 HOSTPORT("peer", "advertise", peer.advertise, 1, 1, "",
 	"Address that other peers connect to; empty: derived from listen"),
 CHOICE("peer", "relay", peer.relay, relays, "auto",
-	"With a key, be reached through the seeds; auto: only behind NAT"),
+	"Another name of [store] use_relay, which libraries before 0.6.0 refuse"),
 NAME_OR_NONE("peer", "network", peer.network,
 	"Name of the network; peers and seeds with another name are refused"),
 PEER_NAME("peer", "name", peer.about.name,
@@ -241,6 +241,9 @@ SIZE("store", "files_quota", store.files_quota, 0, MB * GB, "10G",
 	"Maximum disk space for the content of all files"),
 FILES("store", "keep_files", store.keep_files, "file~>",
 	"Patterns of the files that this machine fetches unasked, or none"),
+/* Older libraries skip this section, even if they run a seed. */
+CHOICE("store", "use_relay", peer.relay, relays, "auto",
+	"With a key, be reached through the seeds; auto: only behind NAT"),
 
 COMMAND_OR_NONE("hooks", "message", hooks.command[HOOK_MESSAGE],
 	"Run for each received message, with the message on stdin"),
@@ -384,4 +387,10 @@ const struct config_key *config_key_find(const char *section, const char *name)
 			return k;
 	}
 	return NULL;
+}
+
+bool config_is_unused_name(const struct config *c, const struct config_key *k)
+{
+	return k->offset == offsetof(struct config, peer.relay) &&
+	       c->relay_in_peer != (strcmp(k->section, "peer") == 0);
 }

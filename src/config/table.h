@@ -60,6 +60,8 @@ bool config_is_queries(const char *section);
 enum err config_query_set(struct config *c, const char *name, const char *value,
 			  const char **why);
 const struct config_key *config_key_find(const char *section, const char *name);
+/* Returns whether k is the name of the relay setting that c does not use. */
+bool config_is_unused_name(const struct config *c, const struct config_key *k);
 
 /* The key that somebody meant who wrote another name, section or variable;
  * NULL: none is near. */

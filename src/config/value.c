@@ -31,6 +31,7 @@ static const struct unit sizes[] = {
 	{ { "M", "MB", "MiB" }, 1048576 },
 	{ { "K", "KB", "KiB" }, 1024 },
 	{ { "", "B", "byte", "bytes" }, 1 },
+	{ { "T", "TB", "TiB" }, 1099511627776 }, /* never printed either */
 	{ { NULL }, 0 },
 };
 static const char *const truths[] = { "no", "yes", "false", "true", "off",
@@ -70,6 +71,8 @@ static enum err read_fraction(const char **p, uint64_t factor, uint64_t *out)
 		return ERR_RANGE;
 	for (; first < *p; first++)
 		scale *= 10;
+	for (; scale % 2 == 0 && factor % 2 == 0; scale /= 2)
+		factor /= 2; /* keeps the product within 64 bits */
 	*out = v * factor / scale;
 	return v * factor % scale == 0 ? ERR_OK : ERR_RANGE;
 }
@@ -182,6 +185,37 @@ static enum err parse_word(const char *const *words, const char *text,
 	return ERR_SYNTAX;
 }
 
+enum err config_parse_switch(const char *text, bool *on)
+{
+	uint64_t v = 0;
+	enum err err = parse_word(truths, text, &v);
+
+	if (err == ERR_OK)
+		*on = v % 2 != 0;
+	return err;
+}
+
+/* Returns whether the text is no, off, false or 0. */
+static bool means_no(const char *text)
+{
+	bool on = true;
+
+	return config_parse_switch(text, &on) == ERR_OK && !on;
+}
+
+/* Finds the word of a choice that a spelling of yes or no stands for. */
+static enum err parse_switch_word(const char *const *words, const char *text,
+				  uint64_t *out)
+{
+	bool on = false;
+
+	if (config_parse_switch(text, &on) != ERR_OK)
+		return ERR_SYNTAX;
+	if (parse_word(words, on ? "yes" : "no", out) == ERR_OK)
+		return ERR_OK;
+	return parse_word(words, on ? "always" : "never", out);
+}
+
 /* Can a line of a file hold it? At its start a comment could begin. */
 static bool line_holds(const char *text)
 {
@@ -272,6 +306,9 @@ static enum err read_text(const struct config_key *k, char *field,
 			return err;
 		return store_text(k, field, hostport_text(host, port).s);
 	}
+	if (k->kind == KIND_TOPICS && k->min == 2 &&
+	    (means_no(text) || ascii_casecmp(text, "none") == 0))
+		return store_text(k, field, "none");
 	if (len >= k->size)
 		return ERR_TOO_LONG;
 	if (about_fault(k, text) != NULL)
@@ -287,22 +324,17 @@ static enum err read_text(const struct config_key *k, char *field,
 	return store_text(k, field, text);
 }
 
-/* Returns whether the text is no, off, false or 0. */
-static bool means_no(const char *text)
-{
-	uint64_t v = 0;
-
-	return parse_word(truths, text, &v) == ERR_OK && v % 2 == 0;
-}
-
 static enum err read_number(const struct config_key *k, const char *text,
 			    uint64_t *out)
 {
+	/* Not sync, where 0 is always, or a size, where off suggests no limit.
+	 */
+	bool zero_is_off = k->words != NULL ? k->off && means_no(k->words[0])
+					    : k->off || (k->min == 0 &&
+							 k->kind != KIND_SIZE);
 	enum err err;
 
-	/* Not where 0 has another meaning, as in sync = always. */
-	if (k->off && means_no(text) &&
-	    (k->words == NULL || means_no(k->words[0])))
+	if (zero_is_off && means_no(text))
 		text = "0";
 	if (k->words != NULL && parse_word(k->words, text, out) == ERR_OK)
 		return ERR_OK;
@@ -313,7 +345,7 @@ static enum err read_number(const struct config_key *k, const char *text,
 	else if (k->kind == KIND_COUNT)
 		err = parse_count(text, out);
 	else
-		return parse_word(k->words, text, out);
+		return parse_switch_word(k->words, text, out);
 	if (err == ERR_OK && (*out < k->min || *out > k->max) &&
 	    !(k->off && *out == 0))
 		err = ERR_RANGE;
@@ -342,12 +374,8 @@ enum err config_value_read(const struct config_key *k, struct config *c,
 
 	if (config_is_text(k))
 		return read_text(k, field, text);
-	if (k->kind == KIND_BOOL) {
-		err = parse_word(truths, text, &v);
-		if (err == ERR_OK)
-			*(bool *)field = v % 2 != 0;
-		return err;
-	}
+	if (k->kind == KIND_BOOL)
+		return config_parse_switch(text, (bool *)field);
 	err = read_number(k, text, &v);
 	if (err == ERR_OK)
 		memcpy(field, &v, sizeof v);

@@ -38,9 +38,8 @@ void setup_free(struct setup *s)
 
 static int set_flag(bool *flag, const char *key, const char *value)
 {
-	if (strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
+	if (config_parse_switch(value, flag) != ERR_OK)
 		return failure(EINVAL, "%s: must be yes or no", key);
-	*flag = strcmp(value, "yes") == 0;
 	return 0;
 }
 

@@ -143,7 +143,8 @@ enum err address_advertised(const struct config *c, struct addr *self,
 	enum err e;
 
 	if (c->peer.relay == RELAY_MODE_YES && *c->security.key_file == '\0') {
-		buf_str(why, "[peer] relay = yes needs [security] key_file");
+		buf_str(why,
+			"[store] use_relay = yes needs [security] key_file");
 		return ERR_CONFIG;
 	}
 	if (*text == '\0')

@@ -24,7 +24,7 @@ enum err address_advertised(const struct config *c, struct addr *self,
 enum err address_self(const struct config *c, const struct places *listen,
 		      const struct addr *bound, struct node_options *out,
 		      struct buf *why);
-/* Applies [peer] relay to the result of address_self (R28). */
+/* Applies [store] use_relay to the result of address_self (R28). */
 void address_relayed(const struct config *c, bool daemon,
 		     struct node_options *out);
 

@@ -7,21 +7,14 @@
 /* These need a restart: the member's address and identity, the sizes of tables,
  * and signing, since a run signs all of its messages or none (R18). */
 static const char *const fixed[] = {
-	"peer.listen",
-	"peer.advertise",
-	"peer.network",
-	"peer.name",
-	"peer.tags",
-	"peer.remember",
-	"peer.state_dir",
-	"overlay.max_candidates",
-	"gossip.max_runs",
-	"store.persist",
-	"security.sign",
-	"security.require_signed",
-	"control.clients",
-	"peer.relay",
-	NULL,
+	"peer.listen",     "peer.advertise",
+	"peer.network",    "peer.name",
+	"peer.tags",       "peer.remember",
+	"peer.state_dir",  "overlay.max_candidates",
+	"gossip.max_runs", "store.persist",
+	"security.sign",   "security.require_signed",
+	"control.clients", "peer.relay",
+	"store.use_relay", NULL,
 };
 
 static const char *const foreign[] = { "seed", NULL };

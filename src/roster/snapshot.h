@@ -36,7 +36,7 @@ const char *snapshot_error(enum err e);
 int snapshot_by_address(const void *a, const void *b);
 int snapshot_by_name(const void *a, const void *b);
 
-#define UNDIALABLE_CURE "open its port, or set [peer] relay = yes there"
+#define UNDIALABLE_CURE "open its port, or set [store] use_relay = yes there"
 #define UNDIALABLE_NOTE ": linked, but cannot be dialed; " UNDIALABLE_CURE
 /* Returns whether a census knows this machine only as a neighbor of the local
  * daemon: no seed lists it, and it cannot be dialed. */

@@ -112,7 +112,10 @@ for differences in EXPECTED.values():
             differences[f"test_protocol_document.py::{test}[{host}]"] = (
                 "it rejects new fields of Peer Request; peers ignore unknown fields")
 
-EXPECTED["0.6.0"] = {}
+EXPECTED["0.6.0"] = {
+    "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
+        "it looks for the new key [store] use_relay in the old manual",
+}
 
 EXPECTED["0.6.0"][
     "test_operator_reports.py::"

@@ -1,17 +1,18 @@
 """Configuration files, settings, variables and options of the released version still work."""
 
 import re
+import sys
 from pathlib import Path
 
 import pytest
-from releases import NEW, OLD, VERSIONS, settings
+from releases import NEW, OLD, VERSIONS, settings, since
 
 PROGRAMS = pytest.mark.parametrize("program", ["seed", "peer"])
 # Sample values, by a word in the released version's error for an invalid one.
 FORMS = {"duration": ["250ms", "1.5s", "20", "2m", "1h"], "number": ["7"],
          "size": ["524288", "512K", "1M"], "a name or": ["web-1.a_b"],
          "KEY=VALUE": ["role=web,zone=b"], "names or": ["a.example b.example"],
-         "topics or": ["a.* b.>"]}
+         "topics or": ["a.* b.>"], "patterns of files": ["file~a.>", "none"]}
 ADDRESSES = ["127.0.0.1:7001", "[::1]:7001", "some-host:7001"]
 TEXTS = ["some/where", "sh -c 'a  b'"]
 # A sample value for each placeholder in the help.
@@ -19,12 +20,14 @@ VALUES = {"FILE": "other.ini", "HOST:PORT": "127.0.0.1:7001", "DIR": "some/where
           "LEVEL": "debug", "SECTION.KEY=VALUE": "overlay.dials=3", "N": "3", "SECONDS": "2",
           "PATH": "other.ini", "TOPIC": "a.b", "NAME": "uptime", "KEY=VALUE": "role=web",
           "DURATION": "1h", "KEY": "a.b", "KEY VALUE": "a.b text", "[PATTERN...]": "a.>",
-          "VALUE": "text", "PATTERN...": "a.>", "NAME...": "web1 web2"}
+          "VALUE": "text", "PATTERN...": "a.>", "NAME...": "web1 web2",
+          "[MESSAGE...]": "a b", "NAME [DATA]": "uptime a"}
 # Options that are valid only beside others.
 NEEDS = {"file": ["--send"], "follow": ["--members"], "confirm": ["--send"],
          "ttl": ["--send"], "all": ["--members"], "no-cancel": ["--query", "uptime"],
          "machine": ["--members"],
          "default": ["--get", "a.b"], "matching": ["--delete"], "batch": ["--query", "uptime"],
+         "await-restart": ["--query", "uptime"],
          **dict.fromkeys(["tag", "expect"], ["--send", "--confirm"]),
          **dict.fromkeys(["json", "count", "since-last", "topic", "ordered"],
                          ["--receive", "--set", "peer.state_dir=state"])}
@@ -118,6 +121,28 @@ def test_every_key_takes_the_values_it_took(net, releases):
             assert lost_settings(expected, told(done)) == {}
     assert {key for key, _ in tried} == defaults.keys()
     assert len(tried) > 3 * len(defaults)
+
+
+@since("0.5.0")
+def test_no_new_key_stops_a_released_library(net, releases, released):
+    """A program may carry its own library and read the daemon's file. If this fails for a new key,
+    move it to a section that libraries skip."""
+    net.start_seeds(1)
+    printed = releases.run(NEW, "peer", "--print-config").stdout.decode()
+    every = settings(printed)
+    del every["peer.relay"]  # the older name of store.use_relay
+    new = every.keys() - told(releases.run(OLD, "peer", "--print-config")).keys()
+    # A library that runs a seed needs all of [seed].
+    assert {key for key in new if key.startswith("seed.")} <= {"seed.max_relayed"}
+    # An unknown key with an address looks like a misplaced seed.
+    addresses = re.findall(r"^# HOST:PORT.*\n#?(\w+) =", printed, re.M)
+    every |= {key: ADDRESSES[0] for key in new if key.partition(".")[2] in addresses}
+    variables = {"SEEDPEER_" + key.replace(".", "_").upper(): every[key] for key in new}
+    for text, env in (printed, {}), (file_of(every), variables):
+        net.config.write_text(text)
+        done = net.run(sys.executable, "-Bc", "import seedpeer; seedpeer.Peer().close()",
+                       env={"PYTHONPATH": str(released / "bin/lib"), **env})
+        assert done.returncode == 0, done.stderr.decode()
 
 
 # --- options and variables --------------------------------------------------------

@@ -222,7 +222,7 @@ static void wrong_use(void)
 	static char text[65537];
 	struct iovec v[] = { { text, 1 }, { text, sizeof text } };
 	seedpeer *p = start_with("wait", "10ms");
-	seedpeer *deaf = start_with("receive", "no");
+	seedpeer *deaf = start_with("receive", "Off");
 	const struct seedpeer_event *e;
 	char *json;
 

@@ -32,6 +32,8 @@ class Outcome:
 
 
 class DeployHost(JournalHost):
+    deploy_program = DEPLOY
+
     def prepare(self, fleet, shared):
         self.name, self.files, self.enter = self.directory.name, fleet.root, []
         if shared:
@@ -46,7 +48,7 @@ class DeployHost(JournalHost):
         return self
 
     def argv(self, *words):
-        return ["env", "-C", self.name, DEPLOY, "-c", "config.ini", *map(str, words)]
+        return ["env", "-C", self.name, self.deploy_program, "-c", "config.ini", *map(str, words)]
 
     def deploy(self, *words, **how):
         return self.net.run(*self.argv(*words), **how)

@@ -16,7 +16,8 @@ def start_seeds(net, n=1, **settings):
 
 
 def machine(net, name, relay="yes", settings=None, **how):
-    return net.peer(settings={"peer.name": name, "peer.relay": relay, **(settings or {})}, **how)
+    return net.peer(settings={"peer.name": name, "store.use_relay": relay, **(settings or {})},
+                    **how)
 
 
 def wait_answers(net, *names):

@@ -126,10 +126,11 @@ def lost_lines(old, new):
 
 
 def settings(text):
+    """Includes the keys that are printed as comments."""
     out, section = {}, None
     for line in text.splitlines():
         if found := re.fullmatch(r"\[(\w+)\]", line):
             section = found[1]
-        elif section and (found := re.fullmatch(r"([\w-]+) =(?: (.*))?", line)):
+        elif section and (found := re.fullmatch(r"#?([\w-]+) =(?: (.*))?", line)):
             out[f"{section}.{found[1]}"] = found[2] or ""
     return out

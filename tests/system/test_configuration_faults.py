@@ -14,9 +14,9 @@ REASON = "unknown key 'levl' in [log]"
 
 @pytest.fixture
 def saved(net):
-    """Replaces the file with the output of --print-config, which sets every key."""
+    """Replaces the file with the output of --print-config, and sets every key."""
     net.set_up(1)
-    text = net.run(PEER, "--print-config").stdout.decode()
+    text = net.run(PEER, "--set", "gossip.history=3M", "--print-config").stdout.decode()
     net.config.write_text(text)
     return text
 
@@ -52,7 +52,7 @@ def test_a_typo_in_a_saved_file_raises_in_python(net, saved):
 def limits(text):
     """Yields (section, key, value) for both ends of every range in a saved file."""
     for section, body in re.findall(r"^\[(\w+)\]\n(.*?)(?:\n\n|\Z)", text, re.M | re.S):
-        for *values, key in re.findall(r"^# (?:(\w+) or )?(\d\w*) to (\d\w*);.*\n(\w+) =", body,
+        for *values, key in re.findall(r"^# (?:(\w+) or )?(\d\w*) to (\d\w*);.*\n#?(\w+) =", body,
                                        re.M):
             yield from ((section, key, value) for value in values if value)
 

@@ -216,7 +216,7 @@ def check_words(net, stage):
             assert f".It Cm {usage}\n{what}\n" in text or usage == "help", command
     text = (man / "man5/seedpeer.ini.5").read_text()
     shown = net.run(str(daemons.BIN / "peer"), "--print-config").stdout.decode()
-    keys = re.findall(r"^# (.+)\n# (.+; default [^;\n]+).*\n(\w+) =", shown, re.M)
+    keys = re.findall(r"^# (.+)\n# (.+; default [^;\n]+).*\n#?(\w+) =", shown, re.M)
     assert len(keys) > 70
     assert [key for what, value, key in keys
             if f".It Cm {key}\n{what}\n({value}).\n" not in text] == []

@@ -179,7 +179,7 @@ CONFIG_TEST(refuses_every_other_form)
 		     "|3|16|-4|4.0|4K|x|0x8|+5|1e1|10,0|18446744073709551620");
 	refuses_each("security.insecure", "yes or no, not '", "|2|maybe|01");
 	refuses_each("log.level", "error, warn, info or debug, not '", "|loud");
-	refuses_each("log.color", "always, auto or never", "|yes");
+	refuses_each("log.color", "always, auto or never", "|red");
 	refuses_each("log.format", "text or json", "|xml");
 	refuses_each(
 		"peer.listen", "HOST:PORT (port 0 to 65535), not '",
@@ -681,6 +681,7 @@ static void change(const struct config_key *k)
 				  &why);
 	}
 	memcpy(old, field, k->size);
+	before.relay_in_peer = config.relay_in_peer;
 	memcpy(before.why, config.why, sizeof config.why);
 	assert_memory_equal(&config, &before, sizeof config);
 }
@@ -768,6 +769,7 @@ CONFIG_TEST(the_reference_agrees_with_what_is_taken)
 
 	for (char *line = strtok(text, "\n"); line != NULL;
 	     line = strtok(NULL, "\n")) {
+		line += line[0] == '#' && line[1] != ' '; /* a key */
 		if (line[0] == '#')
 			comment = line + 2;
 		else if (sscanf(line, "[%79[^]]", section) != 1) {
@@ -1131,4 +1133,52 @@ CONFIG_TEST(durations_have_weeks_but_no_months)
 			 ERR_OK);
 	assert_int_equal(config.liveness.timeout_ms, 180000);
 	assert_non_null(strstr(why, "M means minutes"));
+}
+
+TEST(switches_keywords_and_sizes_mean_what_people_type)
+{
+	static const char *const rows[][3] = {
+		{ "peer.relay", "True", "yes" },
+		{ "store.use_relay", "0", "no" },
+		{ "control.clients", "OFF", "no" },
+		{ "log.color", "false", "never" },
+		{ "log.color", "on", "always" },
+		{ "seed.max_relayed", "off", "0" },
+		{ "store.keep_files", "None", "none" },
+		{ "store.keep_files", "no", "none" },
+		{ "store.files_quota", "1 tb", "1024G" },
+		{ "store.files_quota", "1.500000000T", "1536G" },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct buf b = { 0 };
+
+		config_init(&config);
+		buf_fmt(&b, "%s=%s", rows[i][0], rows[i][1]);
+		sets(buf_said(&b));
+		buf_reset(&b);
+		config_print_value(&config, rows[i][0], &b);
+		assert_string_equal(buf_said(&b), rows[i][2]);
+		buf_free(&b);
+	}
+	refuses("control.clients=yes", "user, group or all");
+	refuses("store.files_quota=off", "a size");
+}
+
+TEST(the_relay_setting_has_two_names_and_a_file_uses_one)
+{
+	static const char both[] = "[peer]\nrelay=no\n[store]\nuse_relay=yes\n";
+	static struct config before;
+	char said[512], setting[CONFIG_SETTING_MAX];
+	size_t at = 0;
+
+	config_init(&config);
+	assert_int_equal(read_bytes(both, strlen(both), said), ERR_SYNTAX);
+	assert_non_null(strstr(said, "one setting"));
+	sets("peer.relay=no");
+	before = config;
+	sets("store.use_relay=yes");
+	assert_int_equal(config.peer.relay, RELAY_MODE_YES);
+	assert_true(config_next_change(&before, &config, &at, setting));
+	assert_string_equal(setting, "store.use_relay");
 }

@@ -4,6 +4,7 @@
 
 #define ZEROS "0000000000000000000000000000000000000000000000000000000000000000"
 #define HEAD "seedpeer-release 1\nname = app\nserial = "
+#define TYPED "#seedpeer-typed:"
 #define REMOVAL HEAD "7\ncontent = none\n\npath = /a\n"
 
 static struct target target;
@@ -59,7 +60,7 @@ TEST(a_bad_target_names_the_line_and_the_reason)
 		{ "timeout = 0", "seconds" },
 		{ "timeout = 86401", "seconds" },
 		{ "check = nginx\xc2\xa0-t", "no-break space" },
-		{ "adopt = 1", "yes or no" },
+		{ "adopt = 2", "yes or no" },
 		{ "path = /\xe4", "UTF-8" },
 		{ "\033c = 1", "'\\x1bc'" },
 	};
@@ -73,6 +74,38 @@ TEST(a_bad_target_names_the_line_and_the_reason)
 	memset(large, '#', sizeof large);
 	assert_error(target_parse(&target, large, sizeof large), "larger");
 	assert_error(target_parse(&target, large, TARGET_LINE_MAX), "longer");
+}
+
+TEST(a_release_carries_new_spellings_in_a_form_for_older_agents)
+{
+	static const char *const rows[][2] = {
+		{ "# a\r\npath=/a\radopt = 'yes' ; b",
+		  "# a\r\npath=/a\radopt = 'yes' ; b" },
+		{ " Path = /a\r\nadopt=On", TYPED
+		  " Path = /a\npath = /a\r\n" TYPED "adopt=On\nadopt = yes" },
+		{ "; a\r" TYPED "\npath=/a\nadopt=yes\n",
+		  TYPED "; a\n#\r" TYPED TYPED "\n#\npath=/a\nadopt=yes\n" },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		size_t n = strlen(rows[i][0]);
+		struct buf b = { 0 };
+
+		assert_true(target_encode(&target, rows[i][0], n, &b));
+		assert_true(target.adopt);
+		assert_string_equal(buf_text(&b), rows[i][1]);
+		assert_int_equal(target_decode(b.data), n);
+		assert_memory_equal(b.data, rows[i][0], n);
+		buf_free(&b);
+	}
+}
+
+TEST(a_line_for_older_agents_must_match_the_typed_one)
+{
+	FORMAT(release.text, REMOVAL TYPED "Check = a\ncheck = a");
+	assert_true(release_parse(&release));
+	FORMAT(release.text, REMOVAL TYPED "Check = a\ncheck = b");
+	assert_error(release_parse(&release), "typed form");
 }
 
 TEST(tags_match_only_as_a_whole)

@@ -810,6 +810,37 @@ OPTIONS_TEST(only_a_daemon_without_a_history_setting_keeps_its_whole_store)
 	assert_false(keeps_all("peer", NULL));
 }
 
+OPTIONS_TEST(a_daemon_runs_the_same_on_its_saved_configuration)
+{
+	static const char *const files[] = {
+		SEEDS,
+		SEEDS "[store]\nuse_relay = no\n[hooks]\nresume = no\n",
+		SEEDS "[peer]\nrelay = no\n[gossip]\nhistory = "
+		      "3M\n[log]\ndirectory = bin\n",
+	};
+	char *envp[] = { "HOME=/nowhere", NULL }, setting[CONFIG_SETTING_MAX];
+	static struct config before;
+
+	assert_int_equal(mkdir("etc", 0700), 0);
+	for (size_t i = 0; i < COUNT_OF(files); i++) {
+		size_t at = 0;
+
+		write_file("etc/a.ini", files[i]);
+		goes_on(run_with("peer -c etc/a.ini", envp));
+		before = options.config;
+		assert_int_equal(
+			run_with("peer -c etc/a.ini print-config", envp),
+			EXIT_DONE);
+		write_file("etc/a.ini", out);
+		goes_on(run_with("peer -c etc/a.ini", envp));
+		if (config_next_change(&before, &options.config, &at, setting))
+			fail_msg("file %zu: %s differs", i, setting);
+		assert_int_equal(options.config.gossip.keeps_all,
+				 before.gossip.keeps_all);
+	}
+	assert_int_equal(unlink("etc/a.ini") + rmdir("etc"), 0);
+}
+
 OPTIONS_TEST(a_ttl_that_looks_like_months_is_minutes_with_a_warning)
 {
 	goes_on(run("peer --send --ttl 3m x"));

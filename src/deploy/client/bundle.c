@@ -29,19 +29,27 @@ static bool read_release(struct release *r, FILE *in)
 	return FAIL("expected a signed release of up to %d bytes", RELEASE_MAX);
 }
 
-static bool read_target(struct release *r, const char *path, struct buf *text)
+static bool read_target(struct release *r, const char *path, struct buf *out)
 {
 	const char *rest = basename(path);
+	struct buf text = { 0 };
+	bool ok;
 
 	if (!target_name(&rest, r->name) || strcmp(rest, ".target") != 0)
 		return FAIL("%s: expected NAME.target, where NAME has up to %d "
 			    "of a-z, 0-9 and -",
 			    path, TARGET_NAME_MAX);
-	if (files_read_path(path, TARGET_MAX, text) == ERR_SYSTEM ||
-	    buf_text(text) == NULL)
-		return FAIL("%s: %m", path);
-	return target_parse(&r->target, text->data, text->len) ||
-	       FAIL("%s: %s", path, error_text());
+	if (files_read_path(path, TARGET_MAX, &text) == ERR_SYSTEM ||
+	    buf_text(&text) == NULL)
+		ok = FAIL("%m");
+	else
+		ok = target_encode(&r->target, text.data, text.len, out) &&
+		     (buf_text(out) != NULL || FAIL("%m")) &&
+		     (target_parse(&r->target, out->data, out->len) ||
+		      FAIL("is too large; use lowercase keys, and # for "
+			   "comments"));
+	buf_free(&text);
+	return ok || FAIL("%s: %s", path, error_text());
 }
 
 static bool pack_source(struct bundle *b, const char *source)

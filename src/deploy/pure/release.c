@@ -33,6 +33,27 @@ static bool parse_content(const char **at, struct sum *content)
 	       content->size > 0;
 }
 
+/* Reads the target as its author typed it. A signer may be limited to that
+ * file's hash, so the lines for older agents must follow from it. */
+static bool parse_target(struct release *r, const char *encoded, size_t n)
+{
+	char file[TARGET_MAX + 1];
+	struct buf again = { 0 };
+	size_t length;
+	bool ok;
+
+	if (!target_parse(&r->target, encoded, n))
+		return false;
+	FORMAT(file, "%.*s", (int)n, encoded);
+	length = target_decode(file);
+	hash(file, file + length, r->target_sha256);
+	ok = length == n ||
+	     (target_encode(&r->target, file, length, &again) &&
+	      again.len == n && memcmp(again.data, encoded, n) == 0);
+	buf_free(&again);
+	return ok || FAIL("a line of the target differs from its typed form");
+}
+
 bool release_parse(struct release *r)
 {
 	const char *at = r->text, *content, *end;
@@ -49,10 +70,9 @@ bool release_parse(struct release *r)
 	end = strstr(at, SIGNATURE_BEGIN);
 	end = end != NULL ? end : at + strlen(at);
 	r->signed_bytes = (size_t)(end - r->text);
-	hash(at, end, r->target_sha256);
 	hash(content, end, version);
 	FORMAT(r->version, "%.*s", VERSION_DIGITS, version);
-	return target_parse(&r->target, at, (size_t)(end - at));
+	return parse_target(r, at, (size_t)(end - at));
 }
 
 bool release_compose(struct release *r, const char *target)

@@ -1,8 +1,11 @@
 #include "deploy/pure/target.h"
 
+#include "base/ascii.h"
 #include "base/typed.h"
 #include "base/utf8.h"
 #include "config/config.h"
+
+#define AS_TYPED "#seedpeer-typed:"
 
 enum key { PATH = STEPS, TAGS, OWNER, MODE, TIMEOUT, ADOPT, KEYS };
 
@@ -74,8 +77,7 @@ static bool set_value(struct target *t, unsigned key, char *value)
 	case TIMEOUT:
 		return duration_parse(value, &t->timeout_ms);
 	case ADOPT:
-		t->adopt = strcmp(value, "yes") == 0;
-		return t->adopt || strcmp(value, "no") == 0 ||
+		return config_parse_switch(value, &t->adopt) == ERR_OK ||
 		       FAIL("must be yes or no");
 	default:
 		if (strstr(value, "\xc2\xa0") != NULL)
@@ -92,20 +94,24 @@ static bool trim(char out[TARGET_LINE_MAX], const char *text, size_t n)
 	       FAIL("is longer than %d bytes", TARGET_LINE_MAX - 1);
 }
 
-static bool parse_line(struct target *t, const char *line, bool seen[KEYS])
+/* Parses a line. If 0.6.0 would refuse it, `strict` gets an equivalent. */
+static bool parse_line(struct target *t, const char *line, bool seen[KEYS],
+		       struct buf *strict)
 {
 	char name[TARGET_LINE_MAX], value[TARGET_LINE_MAX];
 	size_t n = strcspn(line, "=");
 	struct buf plain = { 0 };
 	unsigned key = 0;
 
-	if (*line == '\0' || *line == '#')
+	if (*line == ';' || strncmp(line, AS_TYPED, strlen(AS_TYPED)) == 0)
+		buf_char(strict, '#');
+	if (*line == '\0' || *line == '#' || *line == ';')
 		return true;
 	if (line[n] != '=')
 		return FAIL("expected KEY = VALUE");
 	trim(name, line, n);
 	trim(value, line + n + 1, strlen(line + n + 1));
-	while (key < KEYS && strcmp(name, keys[key]) != 0)
+	while (key < KEYS && ascii_casecmp(name, keys[key]) != 0)
 		key++;
 	if (key == KEYS || seen[key])
 		return FAIL("%s key '%s'", key == KEYS ? "unknown" : "repeated",
@@ -117,12 +123,43 @@ static bool parse_line(struct target *t, const char *line, bool seen[KEYS])
 		FORMAT(value, "%s", buf_text(&plain) != NULL ? plain.data : "");
 		buf_free(&plain);
 	}
-	return set_value(t, key, value) || FAIL("%s: %s", name, error_text());
+	if (!set_value(t, key, value))
+		return FAIL("%s: %s", name, error_text());
+	if (key == ADOPT && strcmp(value, t->adopt ? "yes" : "no") != 0)
+		buf_fmt(strict, "adopt = %s", t->adopt ? "yes" : "no");
+	else if (strcmp(name, keys[key]) != 0)
+		buf_fmt(strict, "%s %s", keys[key], line + n);
+	return true;
 }
 
-bool target_parse(struct target *t, const char *text, size_t n)
+/* Parses the next line, appends its encoded form, and advances *at. */
+static bool encode_line(struct target *t, const char **at, bool seen[KEYS],
+			struct buf *out)
 {
-	char copy[TARGET_MAX + 1], line[TARGET_LINE_MAX];
+	size_t n = strcspn(*at, "\r\n");
+	char line[TARGET_LINE_MAX];
+	struct buf strict = { 0 };
+	bool ok = trim(line, *at, n) && parse_line(t, line, seen, &strict);
+
+	if (strict.len > 0)
+		buf_fmt(out, AS_TYPED "%.*s\n%s", (int)n, *at,
+			buf_said(&strict));
+	else
+		buf_add(out, *at, n);
+	out->failed |= strict.failed;
+	buf_free(&strict);
+	*at += n;
+	if (text_skip(at, "\r"))
+		buf_char(out, '\r');
+	if (text_skip(at, "\n"))
+		buf_char(out, '\n');
+	return ok;
+}
+
+bool target_encode(struct target *t, const char *text, size_t n,
+		   struct buf *out)
+{
+	char copy[TARGET_MAX + 1];
 	bool seen[KEYS] = { false };
 	const char *at = copy;
 
@@ -132,14 +169,36 @@ bool target_parse(struct target *t, const char *text, size_t n)
 	if (!utf8_valid(text, n) || memchr(text, '\0', n) != NULL)
 		return FAIL("is not UTF-8 text");
 	*(char *)mempcpy(copy, text, n) = '\0';
-	for (unsigned number = 1; *at != '\0'; number++) {
-		size_t length = strcspn(at, "\r\n");
-
-		if (!trim(line, at, length) || !parse_line(t, line, seen))
+	for (unsigned number = 1; *at != '\0'; number++)
+		if (!encode_line(t, &at, seen, out))
 			return FAIL("line %u: %s", number, error_text());
-		at += length;
-		text_skip(&at, "\r");
-		text_skip(&at, "\n");
-	}
 	return seen[PATH] || FAIL("the key 'path' is missing");
+}
+
+bool target_parse(struct target *t, const char *text, size_t n)
+{
+	struct buf unused = { 0 };
+	bool ok = target_encode(t, text, n, &unused);
+
+	buf_free(&unused);
+	return ok;
+}
+
+size_t target_decode(char *text)
+{
+	char *out = text;
+
+	for (const char *at = text; *at != '\0';) {
+		bool respelled = text_skip(&at, AS_TYPED);
+		size_t n = strcspn(at, "\r\n");
+
+		memmove(out, at, n);
+		out += n;
+		at += n;
+		if (respelled && text_skip(&at, "\n"))
+			at += strcspn(at, "\r\n");
+		if (*at != '\0')
+			*out++ = *at++;
+	}
+	return (size_t)(out - text);
 }

@@ -3,6 +3,7 @@
 #define DEPLOY_TARGET_H
 
 #include "base/about.h"
+#include "base/buf.h"
 #include "deploy/pure/entry.h"
 
 #define TARGET_MAX 8192
@@ -23,6 +24,13 @@ struct target {
 };
 
 bool target_parse(struct target *t, const char *text, size_t n);
+/* Parses a target, and appends the form that a release carries. There, a line
+ * that agents of 0.6.0 refuse becomes a comment, followed by one they accept.
+ */
+bool target_encode(struct target *t, const char *text, size_t n,
+		   struct buf *out);
+/* Restores the file from that form in place, and returns its length. */
+size_t target_decode(char *text);
 /* Reads the name of a target, and advances *text. */
 bool target_name(const char **text, char name[TARGET_NAME_MAX + 1]);
 const char *step_name(enum step step);

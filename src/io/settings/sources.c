@@ -489,8 +489,10 @@ static void choose_directories(struct reading *r, char *const *envp)
 	if (file != NULL && places_is_here(file))
 		return;
 	places_state(envp, path, CONFIG_TEXT_MAX);
-	if (strcmp(c->log.directory, CONFIG_LOG_DIRECTORY) == 0 &&
-	    !r->o->print_config && !is_chosen(r, envp, "log.directory"))
+	c->log_elsewhere =
+		strcmp(c->log.directory, CONFIG_LOG_DIRECTORY) == 0 &&
+		!is_chosen(r, envp, "log.directory");
+	if (c->log_elsewhere && !r->o->print_config)
 		(void)!config_set(c, "log", "directory", path, &why);
 	strcat(path, "/run");
 	if (strcmp(c->control.directory, CONFIG_CONTROL_DIRECTORY) == 0 &&

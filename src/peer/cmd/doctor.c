@@ -315,9 +315,9 @@ static void say_verdict(struct doctor *d, const char *about, const char *where,
 		findings_add(&d->findings, FINDING_WRONG, about,
 			     same ? "open that port in the firewall, or set "
 				    "a reachable address with --advertise, "
-				    "or [peer] relay = yes"
+				    "or [store] use_relay = yes"
 				  : "set that address with --listen or "
-				    "--advertise, or [peer] relay = yes",
+				    "--advertise, or [store] use_relay = yes",
 			     "%s sees this host as %s and cannot "
 			     "connect back to %s",
 			     where, you, addr_text(&d->self.addr).s);

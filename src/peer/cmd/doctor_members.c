@@ -283,9 +283,10 @@ static void look_at_daemon(struct findings *f, const struct snapshot_options *o,
 			     ? "it is relayed, and needs lines to most seeds"
 		     : d.error != ERR_OK
 			     ? "it cannot be reached there; correct [peer] "
-			       "advertise or set relay = yes, and restart it"
+			       "advertise or set [store] use_relay = yes, and "
+			       "restart it"
 			     : "reload it if [seeds] has changed, and check "
-			       "the firewall or set [peer] relay = yes",
+			       "the firewall or set [store] use_relay = yes",
 		     "no seed lists this machine's daemon, %s",
 		     addr_text(&f->daemon).s);
 }

@@ -135,7 +135,7 @@ static void print_network(const struct plan *p)
 	if (!seed)
 		puts("This machine has no seed's address, and runs only a "
 		     "peer. Behind NAT it needs no open port; behind a closed "
-		     "firewall, set [peer] relay = yes.");
+		     "firewall, set [store] use_relay = yes.");
 	if (*c->peer.advertise != '\0')
 		printf("Check that they can reach [peer] advertise = %s\n",
 		       c->peer.advertise);

@@ -1,0 +1,30 @@
+"""A released agent installs what this version pushes."""
+
+import hashlib
+
+import pytest
+from deploy_fleet import DEPLOY
+from deploy_solo import Solo
+from releases import since
+
+
+@pytest.mark.slow
+@since("0.6.0")
+def test_new_spellings_reach_an_old_agent_and_keep_the_hash_for_a_new_one(net, released):
+    fleet = Solo(net)
+    host = fleet.first
+    target = fleet.target("app", adopt="True", Reload=fleet.note("reloaded"))
+    target.write_text("; a comment\n" + target.read_text())
+    signers = fleet.signers.read_text()
+    digest = hashlib.sha256(target.read_bytes()).hexdigest()
+    fleet.signers.write_text(signers.replace("*", f"app/{digest}"))
+    assert digest in fleet.signers.read_text()
+    fleet.push(target, fleet.source("1")).expect("0 applied")
+
+    fleet.signers.write_text(signers)
+    host.stop_agent()
+    host.deploy_program = str(released / "bin/deploy")
+    host.start_agent()
+    host.deploy_program = DEPLOY
+    fleet.push(target, fleet.source("2")).expect("0 applied")
+    assert (fleet.app.read_text(), fleet.notes()) == ("2", "reloaded reloaded")
