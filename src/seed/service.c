@@ -310,7 +310,18 @@ static void answer_list(struct exchange *x)
 	fill_list(x, want);
 }
 
-/* Forgets the machine of that name, unless its run is listed. */
+/* Returns whether the run has registered here. A recovered entry does not count,
+ * because its run does not tell this seed when it leaves. */
+static bool is_registered_locked(struct seed *s, const struct identity *id)
+	NEEDS(s->mu)
+{
+	struct registry_entry e;
+
+	return registry_get(s->registry, &id->addr, clock_ms(), &e) == ERR_OK &&
+	       identity_equal(&e.id, id) && !e.recovered;
+}
+
+/* Forgets the machine of that name, unless its run is registered. */
 static void forget_machine(struct seed *s, const char *name)
 {
 	bool removed = false;
@@ -320,7 +331,7 @@ static void forget_machine(struct seed *s, const char *name)
 		struct member_record m = s->machines.v[i];
 
 		if (about_compare_names(m.about, name) == 0 &&
-		    registry_match(s->registry, &m.id) != MATCH_SAME)
+		    !is_registered_locked(s, &m.id))
 			removed = machine_list_move(&s->machines, name,
 						    &m.id.addr, &s->forgotten);
 	}

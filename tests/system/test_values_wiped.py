@@ -160,6 +160,19 @@ def test_a_seed_forgets_no_listed_machine_and_none_for_another_network(net):
         assert len(remembered(seed)) == left
 
 
+def test_a_seed_forgets_a_machine_whose_leave_it_has_missed_after_a_restart(net):
+    seed, = net.start_seeds(1, seed__state_dir="state")
+    gone = net.fake()
+    gone.register(seed.address, about="gone", machine=True)
+    assert seed.ends() == 0
+    seed = net.seed(0)
+    wait_until(lambda: gone.address in net.listed(0))
+    gone.stop()
+    assert remembered(seed) == ["gone"]
+    client.request(seed.address, "Get Peer List", after=0, forget="gone")
+    assert remembered(seed) == []
+
+
 @pytest.mark.parametrize("change", ["peer__listen", "peer__name"])
 def test_a_single_machine_may_be_wiped_and_changed(net, change):
     net.start_seeds(1)
