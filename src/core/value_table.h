@@ -33,7 +33,7 @@ struct value {
 	/* These pass to the next record: */
 	unsigned cell : 4;  /* within the bucket */
 	bool was_local : 1; /* this process wrote an earlier one */
-	bool had_data : 1;  /* it has replaced one that was no deletion */
+	bool had_data : 1;  /* the key may have had data since it was loaded */
 	bool late : 1;      /* one came before this machine had caught up */
 	bool ran : 1;       /* this process knows the hook's last run */
 	uint8_t encoded[];

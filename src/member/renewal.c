@@ -39,6 +39,15 @@ void renewal_reload(struct renewal *r)
 		begin(r);
 }
 
+/* Returns whether to reread the key file every second. A program that has both
+ * keys of a rotation gets neither a reload nor an error when one is revoked. */
+static bool polls_file(const struct renewal *r)
+{
+	struct keys *k = r->me->to_peers.keys;
+
+	return !r->me->is_daemon && k != NULL && keys_count(k) > 1;
+}
+
 void renewal_look(struct renewal *r)
 {
 	struct keys *k = r->me->to_peers.keys;
@@ -46,8 +55,8 @@ void renewal_look(struct renewal *r)
 	bool changed = false;
 	eventfd_t times;
 
-	if (eventfd_read(r->me->no_key_fd, &times) != 0 || k == NULL ||
-	    clock_ms() - r->read_ms < READ_MS)
+	if ((eventfd_read(r->me->no_key_fd, &times) != 0 && !polls_file(r)) ||
+	    k == NULL || clock_ms() - r->read_ms < READ_MS)
 		return;
 	r->read_ms = clock_ms();
 	if (keys_reload(k, &changed, &why) == ERR_OK && changed) {
@@ -59,7 +68,9 @@ void renewal_look(struct renewal *r)
 
 int renewal_wait(const struct renewal *r)
 {
-	return r->until_ms == 0 ? -1 : clock_left(r->next_ms);
+	if (r->until_ms != 0)
+		return clock_left(r->next_ms);
+	return polls_file(r) ? clock_left(r->read_ms + READ_MS) : -1;
 }
 
 void renewal_go_on(struct renewal *r)

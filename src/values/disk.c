@@ -2,6 +2,7 @@
 #include "values/values_impl.h"
 
 #include "io/os/clock.h"
+#include "io/os/files.h"
 #include "io/os/waker.h"
 #include "member/hub_journal.h"
 
@@ -186,6 +187,9 @@ static void restore(void *ctx, const struct ev_restore *ev)
 			value = table_find(t, r.key);
 		if (value != NULL && value->handled == 0)
 			value->handled = row.handled;
+		/* A record that predates its file may be from a backup. */
+		if (value != NULL && r.version < v->disk.created_ms)
+			value->had_data = true;
 		v->hook.position = 0;
 	} else if (ev->refused && !t->complete) {
 		table_note_refusal(t);
@@ -291,8 +295,10 @@ enum err disk_open(struct values *v, struct buf *why)
 					.log = me->log,
 					.memory = &table,
 					.ctx = v };
-	return v->disk.file.db != NULL ? mirror_start(&v->disk.file, why)
-				       : ERR_NOMEM;
+	if (v->disk.file.db == NULL)
+		return ERR_NOMEM;
+	v->disk.created_ms = files_created_ms(db_path(v->disk.file.db));
+	return mirror_start(&v->disk.file, why);
 }
 
 bool disk_commit(struct values *v, struct bytes records)

@@ -16,6 +16,7 @@ struct value_disk {
 	uint64_t position;   /* how far the changes were committed */
 	uint64_t saved;      /* `position` when it last reached the end */
 	uint64_t rewrite_to; /* up to here `on_disk` is not to be trusted */
+	uint64_t created_ms; /* of the file at the start, or 0 */
 	enum saved_state state;              /* in the file */
 	bool short_of_memory;                /* a restored record was dropped */
 	int64_t save_ms, sync_ms, upkeep_ms; /* when each is due */

@@ -52,6 +52,24 @@ def test_a_repeated_deletion_does_not_run_after_a_restart(net):
     assert began(b) == ["app.k=1", "app.k="]
 
 
+def test_a_repeated_deletion_runs_once_after_a_restore_of_all_machines(net):
+    a, = fleet(net, a={})
+    state, backup = a.directory / "state", a.directory / "backup"
+    roll_out(a, "--put", "app.k", "1")
+    roll_out(a, "--delete", "app.k")
+    a.down()
+    shutil.copytree(state, backup)
+    roll_out(a.up(), "--put", "app.k", "2")
+    a.down()
+    shutil.rmtree(state)
+    shutil.copytree(backup, state)
+    a.up()
+    for _ in range(2):
+        a.restart()
+        roll_out(a, "--delete", "app.k")
+        assert began(a) == ["app.k=1", "app.k=", "app.k=2", "app.k="]
+
+
 def test_a_missed_deletion_runs_although_the_first_neighbor_lacked_it(net):
     host = single(net, **WITH_HOOK)
     host.succeeds("--put", "k", "1", "--applied")

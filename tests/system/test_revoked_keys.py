@@ -235,3 +235,14 @@ def test_relayed_members_lose_nothing_when_the_seeds_revoke_first(net):
             said.append(b"%d" % len(said))
             source.say(said[-1] + b"\n")
     wait_until(lambda: sorted(receiver.lines()) == sorted(said), 30, "all messages")
+
+
+def test_a_pipeline_that_started_with_both_keys_needs_no_reload(net):
+    start_seeds(net)
+    old, new = client.membership.key, noise.make_key()
+    load(net, net.processes[0], new, old)
+    pipeline = net.peer("--receive", wait=True)
+    client.membership.key = old
+    link = net.fake().link(pipeline.address)
+    net.set_key(new)
+    assert link.wait_end(SOON)

@@ -29,6 +29,20 @@ enum err files_read_all(int fd, size_t max, struct buf *out)
 	return n == 0 ? ERR_OK : ERR_TOO_LONG;
 }
 
+uint64_t files_created_ms(const char *path)
+{
+#ifdef STATX_BTIME
+	struct statx st;
+
+	if (statx(AT_FDCWD, path, 0, STATX_BTIME, &st) == 0 &&
+	    (st.stx_mask & STATX_BTIME) != 0)
+		return (uint64_t)st.stx_btime.tv_sec * 1000 +
+		       st.stx_btime.tv_nsec / 1000000;
+#endif
+	(void)path;
+	return 0;
+}
+
 void files_close(int fd)
 {
 	clofork_close(fd);

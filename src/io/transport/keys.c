@@ -404,6 +404,16 @@ void keys_copy(struct keys *k, struct keyring *out)
 	mutex_unlock(&k->mu);
 }
 
+size_t keys_count(struct keys *k)
+{
+	size_t n;
+
+	mutex_lock(&k->mu);
+	n = k->ring.n;
+	mutex_unlock(&k->mu);
+	return n;
+}
+
 bool keys_have(struct keys *k, const struct key_id *id)
 {
 	bool have;

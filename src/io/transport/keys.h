@@ -65,6 +65,7 @@ void keys_ids(struct keys *k, char ids[KEYS_IDS_MAX]);
 void keys_log(struct keys *k, struct log *log);
 /* A copy; the caller wipes it. */
 void keys_copy(struct keys *k, struct keyring *out);
+size_t keys_count(struct keys *k);
 bool keys_have(struct keys *k, const struct key_id *id);
 /* Tracks a connection, and revokes it at once if the key is already gone.
  * `u` is zeroed or was used before. */
