@@ -198,7 +198,8 @@ bool scan_text(place p, place end, struct scan_text *out)
 
 	if (behind == NULL)
 		return false;
-	*out = (struct scan_text){ p + 1, (size_t)(behind - p) - 2, s.escaped };
+	*out = (struct scan_text){ p + 1, (uint32_t)(behind - p) - 2,
+				   s.escaped };
 	return true;
 }
 
@@ -442,7 +443,7 @@ static inline place scan_short_key(const struct scan *s, place p,
 	n = word_first(found);
 	if (p[n] != '"')
 		return NULL;
-	m->key = (struct scan_text){ p, n, false };
+	m->key = (struct scan_text){ p, (uint32_t)n, false };
 	m->hash = mix(0, word & ~(UINT64_MAX << 8 * n));
 	return p + n + 1;
 }
@@ -454,7 +455,7 @@ static place scan_any_key(struct scan *s, place p, struct scan_member *m)
 	p = scan_string(s, p);
 	if (p == NULL)
 		return NULL;
-	m->key = (struct scan_text){ at, (size_t)(p - 1 - at), s->escaped };
+	m->key = (struct scan_text){ at, (uint32_t)(p - 1 - at), s->escaped };
 	m->hash = s->escaped ? escaped_hash(at, m->key.n)
 			     : plain_hash(at, m->key.n);
 	return p;
@@ -577,7 +578,7 @@ static place scan_value(struct scan *s, place p, struct scan_member *m)
 
 		m->kind = (char)*from;
 		m->value.at = from + quote;
-		m->value.n = (size_t)(p - from) - 2 * quote;
+		m->value.n = (uint32_t)((size_t)(p - from) - 2 * quote);
 		m->value.escaped = quote && s->escaped;
 	}
 	return skip_space(s, p);

@@ -24,7 +24,7 @@
  * quotes. */
 struct scan_text {
 	const unsigned char *at;
-	size_t n;
+	uint32_t n;
 	bool escaped; /* a string with a backslash in it */
 };
 
