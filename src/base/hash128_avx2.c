@@ -7,8 +7,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-struct hash128 hash128_avx2(const struct hash128_secret *secret,
-			    const void *data, size_t n)
+__attribute__((flatten)) struct hash128
+hash128_avx2(const struct hash128_secret *secret, const void *data, size_t n)
 {
 	XXH128_hash_t h =
 		XXH3_128bits_withSecret(data, n, secret, sizeof *secret);

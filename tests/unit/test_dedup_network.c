@@ -5,7 +5,7 @@
 #include "core/gossip/origins.h"
 
 #define PEERS 12
-#define MESSAGES 20 /* of each peer */
+#define MESSAGES 20 /* of each peer; together they fit into the set */
 
 static unsigned seq_checks;
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #define FIRST_CAPACITY 8
-#define BUCKETS_PER_ENTRY 4 /* a new message mostly finds its bucket empty */
+#define BUCKETS_PER_ENTRY 16 /* a new message mostly finds its bucket empty */
 
 struct dedup_entry {
 	struct hash128 hash;
@@ -32,14 +32,6 @@ void dedup_clear(struct dedup *d)
 	*d = (struct dedup){ .secret = d->secret };
 }
 
-void dedup_hash(const struct dedup *d, const struct slice *v,
-		struct hash128 *hashes)
-{
-	for (uint64_t seq = v->first; seq <= v->last; seq++)
-		*hashes++ = hash128_of(&d->secret, batch_body(v->batch, seq),
-				       batch_body_bytes(v->batch, seq));
-}
-
 static struct dedup_entry *entry(const struct dedup *d, uint32_t number)
 {
 	return &d->ring[number & (d->capacity - 1)];
@@ -48,6 +40,17 @@ static struct dedup_entry *entry(const struct dedup *d, uint32_t number)
 static uint32_t *bucket(const struct dedup *d, struct hash128 h)
 {
 	return &d->buckets[h.low & (d->capacity * BUCKETS_PER_ENTRY - 1)];
+}
+
+void dedup_hash(const struct dedup *d, const struct slice *v,
+		struct hash128 *hashes)
+{
+	for (uint64_t seq = v->first; seq <= v->last; seq++, hashes++) {
+		*hashes = hash128_of(&d->secret, batch_body(v->batch, seq),
+				     batch_body_bytes(v->batch, seq));
+		if (d->capacity > 0) /* it loads during the next hash */
+			__builtin_prefetch(bucket(d, *hashes));
+	}
 }
 
 static inline bool contains(const struct dedup *d, struct hash128 h)

@@ -11,7 +11,7 @@
 #include "base/hash128.h"
 #include "wire/batch.h"
 
-#define DEDUP_MAX 1024 /* 40 KiB, which stay in the processor's cache */
+#define DEDUP_MAX 256 /* 22 KiB, which stay in the processor's cache */
 
 struct dedup_entry;
 
