@@ -138,7 +138,7 @@ tests_of_release() {
 	stage "build $version" run scripts/released.sh "$version"
 	rm -rf $mixed
 	mkdir -p $mixed/bin
-	cp -a build/gcc/bin/{seed,peer,lib} "$source/bin/tests" $mixed/bin
+	cp -a build/gcc/bin/{seed,peer,deploy,lib} "$source/bin/tests" $mixed/bin
 	cp -a build/gcc/bench $mixed
 	PYTHONPATH=$PWD/tests/compat stage "the tests of $version" \
 		processes released/mixed "$source/tests/system" \
