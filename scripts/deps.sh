@@ -6,7 +6,7 @@
 #   --test   also what scripts/test.sh needs: cmocka, pytest, mandoc, ip and nft
 #            for networks of its own
 #   --full   and what its --full needs: clang, the runtimes of the sanitizers,
-#            the linters, curl, jq, git, age, zsh; on Debian musl-gcc, a
+#            the linters, curl, jq, git, age, openssl, zsh; on Debian musl-gcc, a
 #            browser, node, locales, dpkg-dev
 #   --soak   and what scripts/soak.sh needs: llvm-cov, venv, mkfs for ext4, XFS and
 #            btrfs; on Debian debootstrap
@@ -76,6 +76,7 @@ curl          curl                        curl                     curl         
 jq            jq                          jq                       jq                      jq
 git           git                         git                      git                     git
 age           age                         age                      age                     age
+openssl       openssl                     openssl                  openssl                 openssl
 zsh           zsh                         zsh                      zsh                     zsh
 node          nodejs                      -                        -                       -
 locales       locales                     -                        -                       -
@@ -124,7 +125,7 @@ have() {
 	venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
 	flake8 | mypy) /usr/bin/python3 -m "$1" --version >/dev/null 2>&1 ;;
 	age | clang | clang-tidy | curl | git | ip | jq | mandoc | mkfs.* | nft | python3 | \
-		shellcheck | ssh-keygen | zsh)
+		openssl | shellcheck | ssh-keygen | zsh)
 		command -v "$1" >/dev/null ;;
 	# Of Debian alone:
 	chromium | chromedriver | dpkg-source | debootstrap | eslint | musl-gcc | node)

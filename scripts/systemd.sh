@@ -5,6 +5,8 @@
 # usage: scripts/systemd.sh [SCENARIO...]    all of them by default
 #   setup        two commands each, key rotation, a repeated setup, reboot, a late network
 #   daily_use    queries, a value rollout, readers, a file, metrics, a machine that is off
+#   recipes      each recipe fails, is installed, changed and removed, on one machine
+#   recipes_0_6  the same with the agent of 0.6.0
 #   rollouts     every recipe for deployments, with a machine off and one behind NAT
 #   recovery     power cuts, reboots and crashes during deployments
 #   maintenance  machines and seeds come and go, a message is erased, backup, purge
@@ -22,6 +24,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 PATH=$PATH:/usr/sbin:/sbin
 umask 022
 . scripts/containers.sh
+. scripts/recipes.sh
 
 # section PAGE HEADING: its text, up to the next heading.
 section() {
@@ -365,13 +368,18 @@ await_agents() {
 machines_with_agents() {
 	machines_with "$package"
 	on alpha "$(guide 2 | sed 's/join -/& --tag role=web/')"
+	set_up_agents
+}
+
+# set_up_agents: creates ann and her keys, which every machine then trusts.
+set_up_agents() {
 	on_all 'if systemctl is-enabled seedpeer-deploy || pgrep seedpeer-deploy; then exit 1; fi
 		useradd -m -G seedpeer ann; echo welcome >/var/www/html/index.html'
 	as_ann 'mkdir .ssh site ca
 		ssh-keygen -q -t ed25519 -N "" -C ann -f .ssh/id_ed25519
 		for key in spare ci; do ssh-keygen -q -t ed25519 -N "" -C $key -f $key; done
 		cat .ssh/id_ed25519.pub spare.pub >keys.pub'
-	on alpha 'for host in alpha beta gamma; do scp ~ann/keys.pub $host:; done'
+	on alpha "for host in ${HOSTS[*]}; do scp ~ann/keys.pub \$host:; done"
 	on_all "$(documented rollouts 'The first deployment' 1); pgrep -u seedpeer-deploy"
 	await_agents
 }
@@ -432,11 +440,11 @@ deploy_small_files() {
 	push keys.target authorized_keys
 }
 
-# build_releases: the program is a copy of nginx, with 30 MB of data. Version 1.6 crashes.
+# build_releases SIZE: the program is a copy of nginx, with that much data. Version 1.6 crashes.
 build_releases() {
 	as_ann 'for version in 1.4 1.5 1.6; do
 			mkdir ~/app-$version; cd ~/app-$version
-			cp /usr/sbin/nginx app; head -c 30MB /dev/urandom >data
+			cp /usr/sbin/nginx app; head -c '"$1"' /dev/urandom >data
 			echo "daemon off; pid /run/app.pid; events {}
 				http { server { listen 8080; return 200 $version; } }" >app.conf
 			printf "%s\n" [Unit] StartLimitIntervalSec=1h [Service] Restart=always \
@@ -450,7 +458,7 @@ build_releases() {
 runs() { echo "curl -fsS http://localhost:8080/ | grep -x $1"; }
 
 deploy_a_release() {
-	build_releases
+	build_releases 30MB
 	follow 'A release'
 	fails_with 'health: .*; restored' push app.target app-1.6 --machine beta
 	on beta "$(runs 1.5); journalctl -u app | grep 'repeated too quickly'"
@@ -551,7 +559,7 @@ leave_a_daemon_running() {
 
 # reboot_during_a_release: steps that fail because the machine shuts down are not final.
 reboot_during_a_release() {
-	build_releases
+	build_releases 30MB
 	follow 'A release'
 	interrupt shut_down reload app.target app-1.4
 	on beta "$(runs 1.4)"
@@ -644,6 +652,15 @@ daily_use() {
 	switch_a_machine_off
 }
 
+recipes() {
+	common_recipes "$package"
+}
+
+recipes_0_6() {
+	common_recipes "$(released_package 0.6.0)"
+	replace_the_old_ca_recipe
+}
+
 rollouts() {
 	machines_with_agents
 	deploy_a_site
@@ -722,7 +739,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|rollouts|recovery|maintenance|router|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

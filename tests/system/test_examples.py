@@ -570,19 +570,21 @@ class Operator:
 
 @once
 @needs("age")
+@needs("openssl")
 @pytest.mark.slow
 def test_the_recipes_for_deployments_work(net, monkeypatch):
     ann = Operator(net, monkeypatch)
     ann.fleet.new_key("ci")
     ann.type("mkdir site ca app-1.4 app-1.5; cp host.pub recipients; "
+             "openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out ca/a.crt; "
              "cp ann.pub keys.pub; cp ann.pub authorized_keys; "
-             "for f in key.pem ca/a.crt app-1.{4,5}/app seedpeer.deb; do echo $f >$f; done")
+             "for f in key.pem app-1.{4,5}/app seedpeer.deb; do echo $f >$f; done")
     for heading, path, text in (
             ("The first deployment", "etc/nginx/conf.d/site.conf", "version 1"),
             ("A certificate with an encrypted key", "etc/nginx/conf.d/key.pem", "^key.pem$"),
             ("SSH keys", "root/.ssh/authorized_keys", " ann$"),
             ("Sudoers", "etc/sudoers.d/operators", "NOPASSWD"),
-            ("A CA bundle", "usr/local/share/ca-certificates/company/a.crt", "a.crt"),
+            ("A CA bundle", "usr/local/share/ca-certificates/a.crt", "CERTIFICATE"),
             ("A setting that differs by machine", "etc/default/shop", "^SHOP=17$"),
             ("A release", "opt/app/app", "1.5"),
             ("Going back", "opt/app/app", "1.4"),
@@ -594,3 +596,24 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
     assert ann.type("stat -c %a /etc/nginx/conf.d/key.pem; ls -A /etc/sudoers.d") == "600\n"
     assert ann.calls.read_text().count("systemctl restart app\n") == 3
     assert ann.fleet.status("app")["alpha"]["signer"] == "ci"
+
+
+@once
+@needs("openssl")
+@pytest.mark.slow
+def test_the_recipes_drop_a_ca_refuse_a_private_key_and_stop_a_removed_service(net, monkeypatch):
+    ann = Operator(net, monkeypatch)
+    push = "seedpeer-deploy push --sign ~/.ssh/id_ed25519"
+    (net.directory / "tools/update-ca-certificates").write_text(ann.here(
+        f"#!/bin/sh\nfind /usr/local/share/ca-certificates -name '*.crt' -printf %f >{ann.calls}"))
+    ann.type("mkdir ca app-1.5; touch app-1.5/app; cp ann.pub authorized_keys; for n in a b; do "
+             "openssl req -x509 -newkey ed25519 -nodes -subj /CN=$n -keyout k -out ca/$n.crt; done")
+    ann.follow("A CA bundle", "usr/local/share/ca-certificates/a.crt")
+    ann.type(f"rm ca/a.crt; {push} ca.target ca")
+    assert ann.calls.read_text() == "b.crt"
+    assert "prepare:" in ann.type(f"sed -i 3d ca/b.crt; ! {push} ca.target ca")
+    ann.follow("SSH keys", "root/.ssh/authorized_keys")
+    assert "prepare:" in ann.type(f"! {push} keys.target host")
+    ann.follow("A release", "opt/app/app")
+    ann.type(f"{push} app.target --remove")
+    assert ann.calls.read_text().endswith("systemctl stop app\nsystemctl disable app\n")
