@@ -729,6 +729,17 @@ void keys_copy(struct keys *k, struct keyring *out)
 	abort();
 }
 
+void keys_track(struct keys *k, struct key_use *u, const struct key_id *id,
+		int fd)
+{
+	(void)k, (void)u, (void)id, (void)fd;
+}
+
+void keys_untrack(struct key_use *u)
+{
+	(void)u;
+}
+
 void relay_carry(struct relay *r, const struct config *config, struct conn *c,
 		 struct talk *t, const struct message *m)
 {
