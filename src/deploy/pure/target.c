@@ -7,11 +7,24 @@
 
 #define AS_TYPED "#seedpeer-typed:"
 
-enum key { PATH = STEPS, TAGS, OWNER, MODE, TIMEOUT, ADOPT, KEYS };
+enum key {
+	PATH = STEPS,
+	TAGS,
+	OWNER,
+	MODE,
+	TIMEOUT,
+	ADOPT,
+	KEEP,
+	OUTSIDE_LINKS,
+	STAY_CONNECTED,
+	KEYS
+};
 
-static const char *const keys[KEYS] = { "prepare", "check", "reload", "health",
-					"path",    "tags",  "owner",  "mode",
-					"timeout", "adopt" };
+static const char *const keys[KEYS] = {
+	"prepare", "check",         "reload",        "health",  "path",
+	"tags",    "owner",         "mode",          "timeout", "adopt",
+	"keep",    "outside_links", "stay_connected"
+};
 
 const char *step_name(enum step step)
 {
@@ -53,6 +66,30 @@ static bool set_tags(struct target *t, char *value)
 	return FORMAT(t->tags, "%s", value);
 }
 
+static bool set_switch(bool *on, const char *value)
+{
+	return config_parse_switch(value, on) == ERR_OK ||
+	       FAIL("must be yes or no");
+}
+
+/* Stores the patterns, and refuses those that could never match. */
+static bool set_keep(struct target *t, char *value)
+{
+	char *end = t->keep;
+
+	for (char *word; (word = strtok_r(value, " \t", &value)) != NULL;) {
+		char *last = word + strlen(word) - 1;
+
+		if (*last == '/')
+			*last = '\0';
+		if (*last == ',' || !path_is_plain(word))
+			return FAIL("must be paths inside the folder, without "
+				    ". or .., separated by spaces");
+		end = stpcpy(stpcpy(end, end > t->keep ? " " : ""), word);
+	}
+	return true;
+}
+
 static bool set_value(struct target *t, unsigned key, char *value)
 {
 	size_t n = strlen(value);
@@ -77,8 +114,13 @@ static bool set_value(struct target *t, unsigned key, char *value)
 	case TIMEOUT:
 		return duration_parse(value, &t->timeout_ms);
 	case ADOPT:
-		return config_parse_switch(value, &t->adopt) == ERR_OK ||
-		       FAIL("must be yes or no");
+		return set_switch(&t->adopt, value);
+	case KEEP:
+		return set_keep(t, value);
+	case OUTSIDE_LINKS:
+		return set_switch(&t->outside_links, value);
+	case STAY_CONNECTED:
+		return set_switch(&t->stay_connected, value);
 	default:
 		if (strstr(value, "\xc2\xa0") != NULL)
 			return FAIL("has a no-break space; retype its blanks");
@@ -163,7 +205,9 @@ bool target_encode(struct target *t, const char *text, size_t n,
 	bool seen[KEYS] = { false };
 	const char *at = copy;
 
-	*t = (struct target){ .mode = -1, .timeout_ms = 60000 };
+	*t = (struct target){ .mode = -1,
+			      .timeout_ms = 60000,
+			      .stay_connected = true };
 	if (n > TARGET_MAX)
 		return FAIL("is larger than %d bytes", TARGET_MAX);
 	if (!utf8_valid(text, n) || memchr(text, '\0', n) != NULL)

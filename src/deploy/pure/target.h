@@ -18,9 +18,10 @@ struct target {
 	char tags[ABOUT_TAGS_MAX + 1];
 	char owner[128];
 	char steps[STEPS][TARGET_LINE_MAX];
-	int mode; /* -1 if it is not given */
+	char keep[TARGET_LINE_MAX]; /* relative patterns, one space apart */
+	int mode;                   /* -1 if it is not given */
 	int64_t timeout_ms;
-	bool adopt;
+	bool adopt, outside_links, stay_connected;
 };
 
 bool target_parse(struct target *t, const char *text, size_t n);
