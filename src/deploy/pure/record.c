@@ -26,6 +26,7 @@ static const struct field result_fields[] = {
 	{ "failed_serial", NUMBER, AT(result, failed_serial), NULL },
 	{ "error", TEXT, AT(result, error), NULL },
 	{ "run", OPTIONAL_TEXT, AT(result, run), NULL },
+	{ "aside", OPTIONAL_TEXT, AT(result, aside), NULL },
 	{ 0 },
 };
 

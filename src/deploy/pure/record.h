@@ -17,6 +17,7 @@ struct result {
 	uint64_t failed_serial; /* of the last failure since then, or 0 */
 	char error[2 * ERROR_MAX + 64];
 	char run[DECIMAL_MAX + 1]; /* of the daemon that has published it */
+	char aside[ENTRY_PATH_MAX + 128]; /* where it has moved other files */
 };
 
 struct installation {
