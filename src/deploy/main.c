@@ -33,6 +33,8 @@ static const struct option_row {
 	{ 'a', "all", "", "absent machines must succeed too" },
 	{ 'w', "wait", "SECONDS", "limit each wait (machines 300, daemon 10)" },
 	{ 'n', "dry-run", "", "show what differs; sign and write nothing" },
+	{ 'D', "diff", "", "with --dry-run: compare with the stable release" },
+	{ 'M', "metrics", "", "print the results for Prometheus" },
 	{ 'j', "json", "", "print a JSON object for each line" },
 	{ 'd', "state", "DIR", "default /var/lib/seedpeer-deploy" },
 	{ 'u', "user", "USER", "use the network as this user" },
@@ -48,10 +50,10 @@ static const struct command_row {
 	const char *takes; /* the ids of its options */
 	const char *operands, *text;
 } commands[] = {
-	{ "push", command_push, 1, 2, "srbomtawnjc",
+	{ "push", command_push, 1, 2, "srbomtawnDjc",
 	  "NAME.target SOURCE --sign KEY",
 	  "install a file or folder on one machine, and then on all" },
-	{ "status", command_status, 0, INT_MAX, "awjc", "[NAME...]",
+	{ "status", command_status, 0, INT_MAX, "awMjc", "[NAME...]",
 	  "show what is installed where" },
 	{ "bundle", command_bundle, 1, 2, "src",
 	  "NAME.target SOURCE --sign KEY",
@@ -81,11 +83,12 @@ static int help(const struct command_row *only)
 	if (only == NULL || strchr(only->takes, 's') != NULL)
 		puts("\nNAME.target has lines like these; only path is "
 		     "required:\n"
-		     "  path = /etc/nginx/conf.d\n  check = nginx -tq\n"
+		     "  path = /etc/nginx/conf.d\n"
 		     "  reload = systemctl reload nginx\n"
-		     "Other keys: tags, owner, mode, prepare, health, timeout, "
-		     "adopt");
-	puts("\nexit status: 0 success, 1 failure, 2 invalid usage or input, "
+		     "Other keys: tags, owner, mode, prepare, check, health, "
+		     "timeout, "
+		     "adopt,\n  keep, outside_links, stay_connected");
+	puts("exit status: 0 success, 1 failure, 2 invalid usage or input, "
 	     "69 no daemon\n"
 	     "See also seedpeer-deploy(1).");
 	return EXIT_DONE;
@@ -108,6 +111,8 @@ static bool take_option(struct arguments *a, int id, const char *value)
 	a->all |= id == 'a' || id == 'm';
 	a->at_once |= id == 'o';
 	a->dry_run |= id == 'n';
+	a->diff |= id == 'D';
+	a->metrics |= id == 'M';
 	a->json |= id == 'j';
 	a->remove |= id == 'r';
 	if (id == 'm')
@@ -126,7 +131,11 @@ static bool take_option(struct arguments *a, int id, const char *value)
 static bool read_options(struct arguments *a, int argc, char **argv,
 			 bool given[CHAR_MAX])
 {
-	struct option names[COUNT(options) + 1] = { 0 };
+	/* Released abbreviations that would now be ambiguous come last. */
+	struct option names[COUNT(options) + 3] = {
+		[COUNT(options)] = { "d", no_argument, NULL, 'n' },
+		{ "m", required_argument, NULL, 'm' }
+	};
 
 	for (size_t i = 0; i < COUNT(options); i++)
 		names[i] = (struct option){ options[i].name,
@@ -140,8 +149,7 @@ static bool read_options(struct arguments *a, int argc, char **argv,
 					      : "%s needs a value",
 				    argv[optind - 1]);
 		if (!take_option(a, id, optarg))
-			return FAIL("--%s: %s", options[row].name,
-				    error_text());
+			return FAIL("--%s: %s", names[row].name, error_text());
 	}
 	return (buf_text(&a->machines) != NULL && buf_text(&a->tags) != NULL) ||
 	       FAIL("%m");
@@ -158,6 +166,10 @@ static bool check_usage(const struct command_row *c, const struct arguments *a,
 			return FAIL("%s does not take --%s", c->name, o->name);
 	if (a->at_once && a->batch > 0)
 		return FAIL("--at-once and --batch exclude each other");
+	if (a->json && (a->diff || a->metrics))
+		return FAIL("--json excludes --diff and --metrics");
+	if (a->diff && !a->dry_run)
+		return FAIL("--diff needs --dry-run");
 	if (fits && strchr(c->takes, 's') != NULL &&
 	    strcmp(a->operands[0], "-") == 0)
 		return (c->run == command_push && a->count == 1 && !a->remove &&

@@ -40,6 +40,20 @@ bool hub_clock_is_off(struct hub *h)
 	return any;
 }
 
+uint64_t hub_clock_ahead_ms(struct hub *h)
+{
+	int64_t own_ms = clock_wall_ms() - clock_ms(), latest_ms = 0;
+
+	for (unsigned i = 0; i < LINK_SLOTS; i++) {
+		int64_t other_ms = h->clocks_ms[i];
+
+		latest_ms = other_ms > latest_ms ? other_ms : latest_ms;
+	}
+	return latest_ms > 0 && own_ms - latest_ms > CLOCK_OFF_MS
+		       ? (uint64_t)(own_ms - latest_ms)
+		       : 0;
+}
+
 void hub_warn_of_clock(struct hub *h)
 {
 	bool off = hub_clock_is_off(h);

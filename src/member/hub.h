@@ -53,6 +53,8 @@ void hub_on_down(struct hub *h, struct link *l, enum down_cause cause);
 /* Returns whether the wall clock is over a minute off from that of every
  * neighbor that tells its time, and one does. Takes no lock. */
 bool hub_clock_is_off(struct hub *h);
+/* Returns how far a clock that is off is ahead of all neighbors, or 0. */
+uint64_t hub_clock_ahead_ms(struct hub *h);
 /* Logs a warning if the clock is off, once until a call finds it right. */
 void hub_warn_of_clock(struct hub *h);
 /* The keys of the links, v with room for LINK_SLOTS; how many. */

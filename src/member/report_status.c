@@ -111,6 +111,7 @@ void report_figures(void *member, struct figures *f)
 	GAUGE("uptime_ms", "uptime_seconds", "Time since the start", (uint64_t)(clock_ms() - me->started_ms)),
 	GAUGE("relayed", "relayed", "1 if other members reach this peer through the seeds", addr_is_relayed(&self.addr)),
 	GAUGE("relay_lines", "relay_lines", "Seeds through which this peer can be reached", relay_lines_open(me->lines)),
+	GAUGE("clock_ahead_ms", "clock_ahead_seconds", "Lead of the clock over all neighbors; 0 within a minute", hub_clock_ahead_ms(me->hub)),
 	{ 0 }
 	};
 	/* clang-format on */

@@ -4,7 +4,7 @@ import hashlib
 
 import pytest
 from deploy_fleet import DEPLOY
-from deploy_solo import Solo
+from deploy_solo import Solo, folder
 from releases import since
 
 
@@ -28,3 +28,21 @@ def test_new_spellings_reach_an_old_agent_and_keep_the_hash_for_a_new_one(net, r
     host.deploy_program = DEPLOY
     fleet.push(target, fleet.source("2")).expect("0 applied")
     assert (fleet.app.read_text(), fleet.notes()) == ("2", "reloaded reloaded")
+
+
+@pytest.mark.slow
+@since("0.6.0")
+def test_an_old_agent_refuses_new_keys_with_the_reason_and_opens_their_state(net, released):
+    fleet = Solo(net)
+    host, source = fleet.first, folder(fleet.work / "tree", a="1")
+    target = fleet.target("app", Check=fleet.note("checked"), keep="data", outside_links="on")
+    fleet.applies(target, source)
+    host.deploy_program = str(released / "bin/deploy")
+    fleet.restart_agent()
+    fleet.wait_status("0 applied")
+    for what in source, "--remove":
+        host.deploy_program = DEPLOY
+        assert "needs an agent of 0.7.0" in fleet.fails(target, what)
+    (source / "link").symlink_to("/usr")
+    assert "needs an agent of 0.7.0" in fleet.push(target, source).expect("1 failed").stderr
+    assert fleet.notes() == "checked"

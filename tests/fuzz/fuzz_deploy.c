@@ -86,7 +86,7 @@ static void try_content(char *bytes, size_t size)
 {
 	FILE *in = allocated(fmemopen(bytes, size, "r"));
 
-	archive_unpack(in, root);
+	archive_unpack(in, root, false);
 	fclose(in);
 	assert_true(tree_walk(directory,
 			      (struct tree_visitor){ .visit = check_node }));

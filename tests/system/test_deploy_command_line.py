@@ -27,6 +27,8 @@ def test_usage_errors_name_their_cause(net):
         "push - --tag web": "a key and a value", "push - --machine a,b": "use letters",
         "push --sign": "--sign needs a value", "status --\x1b[2J": r"invalid option '--\x1b[2J'",
         "status --remove": "status does not take --remove", "status A": "not the name of a target",
+        "push - --diff": "needs --dry-run", "status --metrics --json": "--json excludes",
+        "status --d": "does not take --dry-run", "status --m a": "does not take --machine",
         "agent x": "usage: agent", "setup": "usage: setup FILE",
     }.items():
         done = net.run(DEPLOY, *line.split())
@@ -67,5 +69,6 @@ def test_completion_offers_what_is_expected_at_the_cursor(net, shell):
     expected = {"": COMMANDS, "s": "setup status", "-c ": "FILES", "push ": "FILES",
                 "push --sign ": "FILES", "push --a": "--all --at-once", "status --a": "--all",
                 "push --machine ": "web1", "push --wait ": "", "status --all ": "app site",
+                "push --d": "--diff --dry-run", "status --m": "--metrics",
                 "-c config.ini status s": "site", "-c missing status ": ""}
     assert {line: offered(line) for line in expected} == expected

@@ -379,7 +379,7 @@ def test_the_examples_of_monitoring_work_and_the_alerts_have_their_metrics(net, 
     machines.set_up()
     machines.follow("docs/monitoring.md", reader)
     assert "<html" in machines.get("/")
-    alerts = set(re.findall(r"seedpeer_\w+", (ROOT / "docs/monitoring.md").read_text()))
+    alerts = set(re.findall(r"seedpeer_(?!deploy)\w+", (ROOT / "docs/monitoring.md").read_text()))
     assert len(alerts) >= 9
     wait_until(lambda: alerts <= set(re.findall(r"^\w+", machines.get("/metrics"), re.M)), 20)
 

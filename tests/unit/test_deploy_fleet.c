@@ -43,7 +43,7 @@ TEST(the_choice_of_the_next_release)
 		{ -1, { { "app", OUTCOME_FAILED, 0, 9, true }, app } },
 		{ -1, { { "app", OUTCOME_FINAL, 0, 9, false }, app } },
 		{ -1, { { "app", OUTCOME_INSTALLED, 0, 9, false }, app } },
-		{ 1, { { "db", OUTCOME_ACCEPTED, -9, 9, false }, app } },
+		{ 1, { { "db", OUTCOME_ACCEPTED, -9, 8000, false }, app } },
 		{ 1, { app, { SIGNERS, .outcome = UNTRIED } } },
 		{ 1, { app, { SIGNERS, OUTCOME_ACCEPTED, 9, 9, false } } },
 		{ 0, { app, { SIGNERS, OUTCOME_ACCEPTED, 9, 60000, false } } },
@@ -65,7 +65,8 @@ TEST(pauses_grow_until_new_signers_are_installed)
 		int64_t longest_ms, afterwards_ms;
 	} rows[] = { { OUTCOME_REFUSED, PAUSE_MAX_MS, 0 },
 		     { OUTCOME_ACCEPTED, FETCH_PAUSE_MAX_MS, 0 },
-		     { OUTCOME_FAILED, PAUSE_MAX_MS, PAUSE_MAX_MS } };
+		     { OUTCOME_FAILED, PAUSE_MAX_MS, 0 },
+		     { OUTCOME_FINAL, PAUSE_MAX_MS, 0 } };
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
 		make_list((struct sample[]){ { "app", .outcome = UNTRIED },
@@ -121,4 +122,69 @@ TEST(another_release_with_the_same_serial_is_not_applied)
 	assert_int_equal(verdict_of_push(&m, &r, &own), VERDICT_APPLIED);
 	*r.version = 'b';
 	assert_int_equal(verdict_of_push(&m, &r, &own), VERDICT_SUPERSEDED);
+}
+
+TEST(a_later_stable_release_waits_for_a_download_until_that_stalls)
+{
+	make_list(
+		(struct sample[]){ { "b", .outcome = UNTRIED },
+				   { "a", OUTCOME_ACCEPTED, 9, 1000, false } });
+	list[0].release.serial = 2;
+	assert_ptr_equal(offer_choose(list, NOW), &list[1]);
+	list[0].stable = false;
+	assert_ptr_equal(offer_choose(list, NOW), &list[0]);
+	list[0].stable = true;
+	list[1].retry.pause_ms = 8000;
+	assert_ptr_equal(offer_choose(list, NOW), &list[0]);
+}
+
+TEST(progress_is_reported_about_once_a_minute_and_only_if_there_is_any)
+{
+	static struct offer o;
+	unsigned reports = 0;
+
+	assert_false(offer_reports_progress(&o, NOW));
+	for (int64_t ms = 0; ms < 3600000; ms += 1000, o.fetched++)
+		reports += offer_reports_progress(&o, NOW + ms);
+	assert_in_range(reports, 60, 90);
+}
+
+TEST(a_push_deletes_only_what_it_replaces)
+{
+	static const struct release own = { .serial = 5, .target.tags = "a=1" };
+	static const struct {
+		struct stored found;
+		enum cleanup which;
+		bool deleted;
+	} rows[] = {
+		{ { 4, "b=1,a=1", false, false }, CLEANUP_OLDER, true },
+		{ { 4, "a=2", false, false }, CLEANUP_OLDER, false },
+		{ { 4, "", false, false }, CLEANUP_OLDER, false },
+		{ { 4, NULL, false, false }, CLEANUP_OLDER, false },
+		{ { 6, "a=1", false, false }, CLEANUP_OLDER, false },
+		{ { 6, "a=1", false, true }, CLEANUP_OLDER, true },
+		{ { 6, "a=1", false, true }, CLEANUP_OWN, false },
+		{ { 5, "a=1", false, false }, CLEANUP_OWN, true },
+		{ { 5, "a=1", false, false }, CLEANUP_PAUSE, false },
+		{ { 4, "a=1", false, false }, CLEANUP_PAUSE, false },
+		{ { 4, "a=1", true, false }, CLEANUP_PAUSE, true },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		assert_int_equal(cleanup_deletes(rows[i].which, false, &own,
+						 &rows[i].found),
+				 rows[i].deleted);
+}
+
+TEST(only_a_harmless_earlier_failure_is_obsolete)
+{
+	static const struct result rows[] = {
+		{ .failed_serial = 4 },
+		{ .failed_serial = 6 },
+		{ .failed_serial = 4, .serial = 3 },
+		{ .failed_serial = 4, .error = NOT_RESTORED },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		assert_int_equal(verdict_is_obsolete(&rows[i], 5), i == 0);
 }

@@ -2,6 +2,7 @@
 
 #include "deploy/channel.h"
 #include "deploy/client/network.h"
+#include "deploy/client/progress.h"
 #include "deploy/pure/offer.h"
 #include "io/os/clock.h"
 
@@ -191,6 +192,8 @@ static bool deliver(struct courier *c, const struct release *r,
 	if (errno == ENOSPC || errno == ENOTSUP) {
 		reply->outcome = OUTCOME_FAILED;
 		FORMAT(reply->result.error, "content: %s", error_text());
+	} else if (offer_reports_progress(c->chosen, clock_ms())) {
+		progress_publish(c->peer, &c->self, r, c->chosen->fetched);
 	}
 	return true;
 }

@@ -30,7 +30,7 @@ int fleet_open(struct fleet *f, const struct arguments *a, const char *patterns)
 		return EXIT_USAGE;
 	}
 	*f = (struct fleet){ network_open(a->config, a->wait_ms),
-			     .json = a->json,
+			     .json = a->json, .metrics = a->metrics,
 			     .result_width = (int)strlen("unselected") };
 	if (f->peer == NULL || !await_daemon(f, deadline_ms) ||
 	    !network_machines(f->peer, "members all", MEMBERS_WAIT_MS,
@@ -73,6 +73,23 @@ bool fleet_result(const struct fleet *f, const char *target,
 				key_of_machine(target, m->about.name).text));
 }
 
+bool fleet_stable(const struct fleet *f, const char *target,
+		  const struct machine *m, struct release *r)
+{
+	struct key prefix;
+	const char *trial;
+
+	FORMAT(prefix.text, KEY_RELEASE "%s.", target);
+	for (size_t i = f->values.count; i-- > 0;)
+		if (text_skip(&(const char *){ f->values.at[i].key },
+			      prefix.text) &&
+		    listing_offer(&f->values.at[i], r, &trial) &&
+		    trial == NULL &&
+		    (m == NULL || tags_match(r->target.tags, m->about.tags)))
+			return true;
+	return false;
+}
+
 static void add_json_text(struct buf *out, const char *name, const char *text)
 {
 	buf_fmt(out, "\"%s\":", name);
@@ -95,7 +112,12 @@ static void add_json(struct buf *out, const struct machine *m,
 	else
 		buf_str(out,
 			"\"serial\":null,\"since_ms\":null,\"changed\":null");
-	buf_fmt(out, ",\"absent\":%s}", m->absent ? "true" : "false");
+	buf_fmt(out, ",\"absent\":%s", m->absent ? "true" : "false");
+	if (*r->aside != '\0') {
+		buf_str(out, ",\"aside\":");
+		buf_json(out, r->aside, strlen(r->aside));
+	}
+	buf_str(out, *r->aside != '\0' ? "}" : ",\"aside\":null}");
 }
 
 void fleet_print(const struct fleet *f, const char *target,
@@ -105,7 +127,16 @@ void fleet_print(const struct fleet *f, const char *target,
 	char result[32], since[CLOCK_TEXT_MAX];
 	struct buf line = { 0 }, out = { 0 };
 
-	if (f->json) {
+	if (f->metrics) {
+		if (m > f->machines &&
+		    strcmp(m[-1].about.name, m->about.name) == 0)
+			return; /* a series must be unique */
+		buf_fmt(&out,
+			FLEET_METRIC "{target=\"%s\",machine=\"%s\","
+				     "result=\"%s\",absent=\"%s\"} 1",
+			target, m->about.name, verdict_name(v),
+			m->absent ? "true" : "false");
+	} else if (f->json) {
 		buf_fmt(&out,
 			"{\"name\":\"%s\",\"target\":\"%s\",\"result\":\"%s\",",
 			m->about.name, target, verdict_name(v));
@@ -123,6 +154,9 @@ void fleet_print(const struct fleet *f, const char *target,
 				r->signer);
 		buf_fmt(&line, "%s%s%s", r->serial > 0 ? "" : "-",
 			*r->error != '\0' ? "  " : "", r->error);
+		if (*r->aside != '\0')
+			buf_fmt(&line, "  (other files were moved to %s)",
+				r->aside);
 		buf_visible(&out, line.data, line.len);
 	}
 	puts(buf_said(&out));

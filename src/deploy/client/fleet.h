@@ -5,12 +5,14 @@
 #include "deploy/client/network.h"
 #include "deploy/command.h"
 
+#define FLEET_METRIC "seedpeer_deploy_result"
+
 struct fleet {
 	seedpeer *peer;
 	struct machine *machines;
 	size_t count;
 	struct listing values;
-	bool json;
+	bool json, metrics;
 	bool all; /* absent machines must succeed too */
 	int target_width, name_width, result_width;
 };
@@ -24,6 +26,9 @@ void fleet_close(struct fleet *f);
  * one. */
 bool fleet_result(const struct fleet *f, const char *target,
 		  const struct machine *m, struct result *r);
+/* Finds the target's newest stable release for the machine; NULL means any. */
+bool fleet_stable(const struct fleet *f, const char *target,
+		  const struct machine *m, struct release *r);
 void fleet_print(const struct fleet *f, const char *target,
 		 const struct machine *m, enum verdict v);
 

@@ -1,6 +1,11 @@
 /* `deploy push`: offers a release to one group of machines after another. */
 #include "deploy/client/bundle.h"
+#include "deploy/client/cleanup.h"
+#include "deploy/client/diff.h"
 #include "deploy/client/fleet.h"
+#include "deploy/client/progress.h"
+#include "deploy/client/warnings.h"
+#include "deploy/pure/decide.h"
 #include "io/os/clock.h"
 
 #include <poll.h>
@@ -8,6 +13,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#define LARGE_BYTES 65536
 #define TICK_MS 500
 #define GATHER_MS 10 /* lets results that arrive together share a listing */
 
@@ -41,6 +47,19 @@ static void catch_signal(int number)
 
 	if (sigaction(number, NULL, &old) == 0 && old.sa_handler != SIG_IGN)
 		sigaction(number, &catch, NULL);
+}
+
+static void catch_signals(void)
+{
+	catch_signal(SIGINT);
+	catch_signal(SIGTERM);
+	catch_signal(SIGHUP);
+}
+
+static int watch_signals(void *ctx, int stage, uint64_t done, uint64_t total)
+{
+	(void)ctx, (void)stage, (void)done, (void)total;
+	return interrupted;
 }
 
 /* Replaces the progress line on a terminal, with wrapping turned off. */
@@ -110,6 +129,26 @@ static bool check_unused(const struct push *p)
 	return !used || FAIL("this bundle was pushed before; make a new one");
 }
 
+/* Refuses to sign with a clock that is ahead. This machine would install the
+ * release and then refuse newer ones; the others would install it too late. */
+static bool check_clock(const struct push *p)
+{
+	static const char field[] = "\"clock_ahead_ms\":";
+	const char *at;
+	char *json = NULL;
+	int64_t ms = 0;
+
+	if (seedpeer_ask(p->fleet.peer, "status", &json) == 0 &&
+	    (at = strstr(json, field)) != NULL)
+		ms = strtoll(at + strlen(field), NULL, 10);
+	free(json);
+	return ms <= CLOCK_SLACK_MS ||
+	       FAIL("this clock is %" PRId64
+		    " minutes ahead of all neighbors; correct it, or if it is "
+		    "right, use 'bundle' and 'push -'",
+		    ms / 60000);
+}
+
 /* Reads and judges the machine's result. A failure stays until this release
  * succeeds, because that of another push may replace it in the network. */
 static enum verdict judge(const struct push *p, struct machine *m)
@@ -129,7 +168,9 @@ static const struct machine *count(struct push *p)
 {
 	const struct machine *awaited = NULL;
 
-	p->tally = (struct tally){ .total = p->fleet.count };
+	p->tally = (struct tally){ .total = p->fleet.count,
+				   .large = p->release->content.size >
+					    LARGE_BYTES };
 	for (size_t i = p->fleet.count; i-- > 0;) {
 		struct machine *m = &p->fleet.machines[i];
 		enum verdict v = judge(p, m);
@@ -187,6 +228,10 @@ static bool offer(struct push *p, struct buf *value)
 			p->unusable =
 				!network_list(f->peer, p->patterns, &f->values);
 		}
+		for (size_t i = 0; i < f->count; i++)
+			if (progress_read(&f->values, &f->machines[i],
+					  p->release))
+				deadline_ms = clock_ms() + p->a->wait_ms;
 	}
 	return result == 0 && !p->unusable &&
 	       (!interrupted || FAIL("interrupted"));
@@ -214,56 +259,36 @@ static bool roll_out(struct push *p)
 	return offer(p, &line);
 }
 
-/* Deletes the releases, and then the contents, that tally_cleanup names. Only
- * the table tells whether the release is stable: that write may have failed. */
-static void clean_up(struct push *p)
-{
-	struct key key = key_of_release(KEY_RELEASE, p->release);
-	struct listing stored = { 0 };
-	enum cleanup which;
-	char patterns[256];
-	const char *own;
-	bool ok;
-
-	FORMAT(patterns, KEY_RELEASE "%s.* " KEY_CONTENT "%s.*",
-	       p->release->name, p->release->name);
-	ok = network_list(p->fleet.peer, patterns, &stored);
-	own = ok ? listing_find(&stored, key.text) : NULL;
-	p->stable = own != NULL && text_skip(&own, "stable\n");
-	which = tally_cleanup(&p->tally, p->stable, p->proven);
-	for (size_t i = stored.count; ok && i-- > 0;) {
-		uint64_t serial =
-			strtoull(strrchr(stored.at[i].key, '.') + 1, NULL, 10);
-
-		if (which == CLEANUP_OWN ? serial == p->release->serial
-					 : which == CLEANUP_OLDER &&
-						   serial < p->release->serial)
-			ok = network_ok(seedpeer_delete(p->fleet.peer,
-							stored.at[i].key));
-	}
-	listing_free(&stored);
-	p->unusable |= !ok;
-	if (!ok)
-		SAY("cannot clean up, so the release may remain offered: %s",
-		    error_text());
-	else if (p->tally.of[VERDICT_APPLIED] < p->tally.total)
-		SAY(which == CLEANUP_OWN ? "the release is withdrawn"
-					 : "the release remains offered to the "
-					   "other machines");
-}
-
 static void print(const struct push *p)
 {
+	struct buf changed = { 0 };
+	bool maybe_old = false;
+
 	for (size_t i = 0; i < p->fleet.count; i++) {
 		struct machine m = p->fleet.machines[i];
 		enum verdict v = judge(p, &m);
 
 		if (v != VERDICT_FAILED)
 			*m.result.error = '\0';
+		if (v != VERDICT_FAILED && v != VERDICT_APPLIED)
+			*m.result.aside = '\0';
 		m.result.changed &= v == VERDICT_APPLIED;
 		m.absent &= v != VERDICT_APPLIED && v != VERDICT_FAILED;
 		fleet_print(&p->fleet, p->release->name, &m, v);
+		if (m.result.changed)
+			buf_fmt(&changed, " %s", m.about.name);
+		/* 0.6.0 may refuse a link or a signer before it can say why. */
+		maybe_old |= strstr(m.result.error, "may leave the content") !=
+				     NULL ||
+			     strstr(m.result.error, "not signed by") != NULL;
 	}
+	if (p->proven && !p->a->json)
+		fprintf(stderr, "deploy: %s%s\n",
+			changed.len > 0 ? "changed:" : "no machine changed",
+			changed.len > 0 ? buf_said(&changed) : "");
+	if (maybe_old && p->release->target.extended)
+		SAY("note: this target needs an agent of 0.7.0 or later");
+	buf_free(&changed);
 }
 
 static bool upload(struct push *p)
@@ -288,9 +313,7 @@ static int execute(struct push *p)
 {
 	bool ok;
 
-	catch_signal(SIGINT);
-	catch_signal(SIGTERM);
-	catch_signal(SIGHUP);
+	catch_signals();
 	ok = upload(p) && roll_out(p);
 	show_progress("");
 	count(p);
@@ -301,7 +324,11 @@ static int execute(struct push *p)
 	if (p->tally.of[VERDICT_SUPERSEDED] > 0)
 		SAY("a later release is installed; if there was no other push, "
 		    "check the clock");
-	clean_up(p);
+	if (p->proven)
+		warn_of_revocation(p->fleet.peer, p->release,
+				   p->bundle.content);
+	p->unusable |=
+		!cleanup_run(p->fleet.peer, p->release, &p->tally, p->proven);
 	if (ok && tally_passes_push(&p->tally, p->fleet.all))
 		return EXIT_DONE;
 	return p->unusable ? EXIT_UNREACHABLE : EXIT_FAILED;
@@ -316,8 +343,16 @@ static int begin(struct push *p)
 		return EXIT_WITH(EXIT_FAILED);
 	if (a->dry_run) {
 		print(p);
-		return EXIT_DONE;
+		warn_of_revocation(p->fleet.peer, p->release,
+				   p->bundle.content);
+		catch_signals();
+		return !a->diff || diff_print(&p->fleet, &p->bundle,
+					      watch_signals)
+			       ? EXIT_DONE
+			       : EXIT_WITH(EXIT_FAILED);
 	}
+	if (a->key != NULL && !check_clock(p))
+		return EXIT_WITH(EXIT_FAILED);
 	if (!a->at_once &&
 	    !wave_can_begin(p->fleet.machines, p->fleet.count, a->all)) {
 		print(p);
@@ -338,7 +373,9 @@ int command_push(const struct arguments *a)
 	p.a = a;
 	if (!bundle_load(&p.bundle, a))
 		return EXIT_WITH(EXIT_USAGE);
-	FORMAT(p.patterns, KEY_RELEASE "%s.* " KEY_RESULT "%s.* " KEY_AGENT "*",
+	FORMAT(p.patterns,
+	       KEY_RELEASE "%s.* " KEY_RESULT "%s.* " KEY_AGENT
+			   "* " KEY_PROGRESS "*",
 	       p.release->name, p.release->name);
 	status = fleet_open(&p.fleet, a, p.patterns);
 	if (status == EXIT_DONE)

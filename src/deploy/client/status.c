@@ -3,33 +3,18 @@
 
 #include <sys/param.h>
 
-/* Finds the target's newest stable release that selects the machine. */
-static bool find_stable(const struct fleet *f, const char *target,
-			const struct machine *m, struct release *r)
-{
-	struct key prefix;
-	const char *trial;
-
-	FORMAT(prefix.text, KEY_RELEASE "%s.", target);
-	for (size_t i = f->values.count; i-- > 0;)
-		if (text_skip(&(const char *){ f->values.at[i].key },
-			      prefix.text) &&
-		    listing_offer(&f->values.at[i], r, &trial) &&
-		    trial == NULL && tags_match(r->target.tags, m->about.tags))
-			return true;
-	return false;
-}
-
 /* Reads and judges the machine's result. Returns whether it has a line. */
 static bool judge(const struct fleet *f, const char *target, struct machine *m,
 		  enum verdict *v)
 {
 	struct release stable;
-	bool selected = find_stable(f, target, m, &stable);
+	bool selected = fleet_stable(f, target, m, &stable);
 	bool reported = fleet_result(f, target, m, &m->result);
 
 	*v = verdict_of_status(m, &m->result, selected ? &stable : NULL);
-	return selected || reported;
+	return selected ||
+	       (reported && !(fleet_stable(f, target, NULL, &stable) &&
+			      verdict_is_obsolete(&m->result, stable.serial)));
 }
 
 /* Returns whether to print the target: a retired one only if it is named. */
@@ -104,10 +89,14 @@ int command_status(const struct arguments *a)
 	for (*name = '\0'; status == EXIT_DONE && next_target(&f, a, name);)
 		if (a->count > 0 || is_shown(&f, name, false))
 			f.target_width = MAX(f.target_width, (int)strlen(name));
-	if (status == EXIT_DONE && f.target_width == 0)
+	if (status == EXIT_DONE && a->metrics)
+		puts("# HELP " FLEET_METRIC
+		     " The result of a target on a machine\n"
+		     "# TYPE " FLEET_METRIC " gauge");
+	else if (status == EXIT_DONE && f.target_width == 0)
 		SAY("nothing is deployed");
 	while (f.target_width > 0 && next_target(&f, a, name))
-		if (!show(&f, name, a->count > 0))
+		if (!show(&f, name, a->count > 0) && !a->metrics)
 			status = EXIT_FAILED;
 	fleet_close(&f);
 	return status;

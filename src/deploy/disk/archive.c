@@ -8,6 +8,7 @@ struct sink {
 	struct sha256 *hash;
 	uint64_t size, max;
 	struct entry last;
+	bool outside_links;
 };
 
 static bool emit(struct sink *s, const void *bytes, size_t n)
@@ -122,39 +123,43 @@ static bool pack_node(void *sink, const struct tree_node *node)
 				"%s: not a folder, link or file of up to 8 GiB",
 				node->path);
 		if (!entry_next(&s->last, header) ||
-		    (type == 'l' && !entry_check_link(node->path, link)))
+		    (type == 'l' && !s->outside_links &&
+		     !entry_check_link(node->path, link)))
 			return false;
 	}
 	return emit(s, header, strlen(header) + 1) &&
 	       (type == 'f' ? pack_file(s, node) : emit(s, link, strlen(link)));
 }
 
-static bool pack(const char *root, FILE *out, uint64_t max, struct sum *sum)
+static bool pack(const char *root, struct sink s, struct sum *sum)
 {
-	struct sink s = { out, allocated(sha256_new()), .max = max };
-
+	s.hash = allocated(sha256_new());
 	return finish(
 		&s,
 		tree_walk(root, (struct tree_visitor){ pack_node, &s, false }),
 		sum);
 }
 
-bool archive_pack(const char *root, FILE *out, struct sum *sum)
+bool archive_pack(const char *root, bool outside_links, FILE *out,
+		  struct sum *sum)
 {
-	return pack(root, out, CONTENT_MAX, sum) &&
+	struct sink s = { out, .max = CONTENT_MAX,
+			  .outside_links = outside_links };
+
+	return pack(root, s, sum) &&
 	       (sum->size > 0 || FAIL("%s does not exist", root));
 }
 
 bool archive_fingerprint(const char *root, struct sum *sum)
 {
-	return pack(root, NULL, UINT64_MAX, sum);
+	return pack(root, (struct sink){ .max = UINT64_MAX }, sum);
 }
 
 bool archive_matches(const char *root, const struct sum *fingerprint)
 {
 	struct sum sum;
 
-	return pack(root, NULL, fingerprint->size, &sum) &&
+	return pack(root, (struct sink){ .max = fingerprint->size }, &sum) &&
 	       sums_equal(&sum, fingerprint);
 }
 
@@ -171,7 +176,8 @@ static bool unpack_file(FILE *in, const struct entry *e, const char *path)
 	return ok;
 }
 
-static bool unpack_entry(FILE *in, const struct entry *e, const char *root)
+static bool unpack_entry(FILE *in, const struct entry *e, const char *root,
+			 bool outside_links)
 {
 	char path[PATH_MAX], link[ENTRY_PATH_MAX] = "";
 
@@ -187,11 +193,11 @@ static bool unpack_entry(FILE *in, const struct entry *e, const char *root)
 		       FAIL("%s: %m", path);
 	if (fread(link, 1, e->size, in) != e->size || strlen(link) != e->size)
 		return FAIL("malformed link %s", e->path);
-	return entry_check_link(e->path, link) &&
+	return (outside_links || entry_check_link(e->path, link)) &&
 	       (symlink(link, path) == 0 || FAIL("%s: %m", path));
 }
 
-bool archive_unpack(FILE *in, const char *root)
+bool archive_unpack(FILE *in, const char *root, bool outside_links)
 {
 	char header[ENTRY_HEADER_MAX];
 	struct entry entry = { 0 };
@@ -203,7 +209,7 @@ bool archive_unpack(FILE *in, const char *root)
 		if (c != '\0')
 			continue;
 		if (!entry_next(&entry, header) ||
-		    !unpack_entry(in, &entry, root))
+		    !unpack_entry(in, &entry, root, outside_links))
 			return false;
 		n = 0;
 	}

@@ -23,6 +23,11 @@ enum outcome decide_admission(const struct release *r,
 		return OUTCOME_OUTDATED;
 	if (!e->verified || !check_clock(r->serial, e))
 		return OUTCOME_REFUSED;
+	if (*r->target.unknown != '\0') {
+		error_set("agent: too old for this target: %s",
+			  r->target.unknown);
+		return OUTCOME_REFUSED;
+	}
 	if (!tags_match(r->target.tags, e->machine.tags)) {
 		error_set("tags: the configuration file lacks %s",
 			  r->target.tags);

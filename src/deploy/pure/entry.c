@@ -85,5 +85,7 @@ bool entry_check_link(const char *path, const char *link)
 			inside = false;
 	}
 	return inside ||
-	       FAIL("the link %s -> %s may leave the content", path, link);
+	       FAIL("the link %s -> %s may leave the content; "
+		    "'outside_links = yes' in the target permits that",
+		    path, link);
 }

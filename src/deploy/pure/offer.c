@@ -1,5 +1,7 @@
 #include "deploy/pure/offer.h"
 
+#define STALLED_PAUSE_MS 8000
+
 /* Returns whether the offer goes before all others. The signers may revoke a
  * key, so the rest waits for their download, until that has stalled. */
 static bool is_urgent(const struct offer *o, int64_t now_ms)
@@ -10,10 +12,27 @@ static bool is_urgent(const struct offer *o, int64_t now_ms)
 		 o->retry.pause_ms < FETCH_PAUSE_MAX_MS));
 }
 
+/* Returns whether an offer is new, or its download is making progress. */
+static bool is_arriving(const struct offer *o)
+{
+	return o->stable && o->outcome == OUTCOME_ACCEPTED &&
+	       o->retry.pause_ms < STALLED_PAUSE_MS;
+}
+
+/* Returns the offer that is due first; among equals, the earlier push. */
+static struct offer *sooner(struct offer *a, struct offer *b)
+{
+	if (a == NULL || b == NULL)
+		return a != NULL ? a : b;
+	if (a->retry.due_ms != b->retry.due_ms)
+		return a->retry.due_ms < b->retry.due_ms ? a : b;
+	return a->release.serial <= b->release.serial ? a : b;
+}
+
 struct offer *offer_choose(struct offer *list, int64_t now_ms)
 {
 	const char *decided = "";
-	struct offer *best = NULL;
+	struct offer *best = NULL, *oldest = NULL;
 
 	for (struct offer *o = list; o != NULL; o = o->next) {
 		if (strcmp(o->release.name, decided) == 0)
@@ -24,10 +43,13 @@ struct offer *offer_choose(struct offer *list, int64_t now_ms)
 			continue;
 		if (is_urgent(o, now_ms))
 			return o;
-		if (best == NULL || o->retry.due_ms < best->retry.due_ms)
-			best = o;
+		if (!is_arriving(o))
+			best = sooner(best, o);
+		else if (oldest == NULL ||
+			 o->release.serial < oldest->release.serial)
+			oldest = o;
 	}
-	return best;
+	return sooner(best, oldest);
 }
 
 void offer_note(struct offer *o, enum outcome outcome, struct offer *list,
@@ -37,9 +59,16 @@ void offer_note(struct offer *o, enum outcome outcome, struct offer *list,
 	backoff_extend(&o->retry, now_ms,
 		       outcome == OUTCOME_ACCEPTED ? FETCH_PAUSE_MAX_MS
 						   : PAUSE_MAX_MS);
-	if (outcome == OUTCOME_INSTALLED &&
-	    strcmp(o->release.name, SIGNERS) == 0)
+	if (outcome != OUTCOME_INSTALLED)
+		return;
+	if (strcmp(o->release.name, SIGNERS) == 0)
 		offer_reconsider(list);
+	for (o = list; o != NULL; o = o->next)
+		if (o->outcome == OUTCOME_FAILED ||
+		    o->outcome == OUTCOME_FINAL) {
+			o->outcome = OUTCOME_FAILED;
+			o->retry.due_ms = now_ms;
+		}
 }
 
 void offer_reconsider(struct offer *list)
@@ -47,4 +76,20 @@ void offer_reconsider(struct offer *list)
 	for (struct offer *o = list; o != NULL; o = o->next)
 		if (o->outcome != OUTCOME_FAILED)
 			o->retry = (struct backoff){ 0 };
+}
+
+bool offer_reports_progress(struct offer *o, int64_t now_ms)
+{
+	struct backoff *b = &o->report;
+
+	if (b->due_ms == 0 && o->stable)
+		*b = (struct backoff){ now_ms + FETCH_PAUSE_MAX_MS,
+				       FETCH_PAUSE_MAX_MS };
+	if (o->fetched <= o->reported || now_ms < b->due_ms)
+		return false;
+	if (b->pause_ms < FETCH_PAUSE_MAX_MS)
+		b->pause_ms += b->pause_ms / 8 + PAUSE_MIN_MS / 4;
+	b->due_ms = now_ms + b->pause_ms;
+	o->reported = o->fetched;
+	return true;
 }

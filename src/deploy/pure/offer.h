@@ -10,18 +10,23 @@ struct offer {
 	struct release release;
 	bool stable;
 	enum outcome outcome; /* of the last try; at first OUTCOME_ACCEPTED */
-	struct backoff retry;
-	uint64_t fetched; /* bytes of its content */
+	struct backoff retry, report;
+	uint64_t fetched, reported; /* bytes of its content */
 	struct offer *next;
 };
 
 /* Returns the offer that is due first, or NULL. The list has the releases of a
- * target together, newest first. Only the newest that is not refused counts. */
+ * target together, newest first. Only the newest that is not refused counts.
+ * Stable releases go in the order of their pushes, unless a download stalls. */
 struct offer *offer_choose(struct offer *list, int64_t now_ms);
-/* Notes the outcome of a try. After new signers, it reconsiders the list. */
+/* Notes the outcome of a try. After new signers, it reconsiders the list.
+ * Any installation makes failed releases due, because they may depend on it. */
 void offer_note(struct offer *o, enum outcome outcome, struct offer *list,
 		int64_t now_ms);
 /* Makes the refused and the undelivered releases due. */
 void offer_reconsider(struct offer *list);
+/* Decides whether to publish the progress of a download now. All machines
+ * receive that, so the pauses grow to about a minute. */
+bool offer_reports_progress(struct offer *o, int64_t now_ms);
 
 #endif

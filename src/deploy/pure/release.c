@@ -42,7 +42,9 @@ static bool parse_target(struct release *r, const char *encoded, size_t n)
 	size_t length;
 	bool ok;
 
-	if (!target_parse(&r->target, encoded, n))
+	ok = target_encode(&r->target, encoded, n, &again);
+	buf_free(&again);
+	if (!ok)
 		return false;
 	FORMAT(file, "%.*s", (int)n, encoded);
 	length = target_decode(file);
@@ -166,5 +168,10 @@ int release_find_key(const char *line)
 {
 	int key = match("^((" LIST(SCOPE) "(" LIST(OPTION) ")?)?)" KEY, line);
 
+	/* A certificate must name the release, whatever the wildcard permits.
+	 */
+	if (match("^([^ \t]*[*?][^ \t]*)[ \t]+([^ \t]*,)?cert-authority",
+		  line) >= 0)
+		return -1;
 	return key < 0 || match(KEY ".*" KEY, line) >= 0 ? -1 : key;
 }

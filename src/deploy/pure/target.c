@@ -6,6 +6,10 @@
 #include "config/config.h"
 
 #define AS_TYPED "#seedpeer-typed:"
+/* Agents of 0.6.0 ignore a release with a key that they lack. Such keys are
+ * therefore hidden from them, and they get steps that fail with the reason. */
+#define TOO_OLD " = echo this target needs an agent of 0.7.0 or later; exit 1\n"
+#define GUARD "prepare" TOO_OLD "check" TOO_OLD
 
 enum key {
 	PATH = STEPS,
@@ -137,8 +141,8 @@ static bool trim(char out[TARGET_LINE_MAX], const char *text, size_t n)
 }
 
 /* Parses a line. If 0.6.0 would refuse it, `strict` gets an equivalent. */
-static bool parse_line(struct target *t, const char *line, bool seen[KEYS],
-		       struct buf *strict)
+static bool parse_line(struct target *t, const char *line, unsigned number,
+		       bool seen[KEYS], struct buf *strict)
 {
 	char name[TARGET_LINE_MAX], value[TARGET_LINE_MAX];
 	size_t n = strcspn(line, "=");
@@ -155,9 +159,17 @@ static bool parse_line(struct target *t, const char *line, bool seen[KEYS],
 	trim(value, line + n + 1, strlen(line + n + 1));
 	while (key < KEYS && ascii_casecmp(name, keys[key]) != 0)
 		key++;
-	if (key == KEYS || seen[key])
-		return FAIL("%s key '%s'", key == KEYS ? "unknown" : "repeated",
-			    name);
+	t->extended |= key > ADOPT;
+	if (key > ADOPT || (t->extended && key <= STEP_CHECK))
+		buf_char(strict, '#');
+	if (key == KEYS) {
+		if (*t->unknown == '\0')
+			FORMAT(t->unknown, "line %u: unknown key '%.64s'",
+			       number, name);
+		return true;
+	}
+	if (seen[key])
+		return FAIL("repeated key '%s'", name);
 	seen[key] = true;
 	if (key >=
 	    STEPS) { /* in a command, the shell reads quotes and comments */
@@ -169,19 +181,20 @@ static bool parse_line(struct target *t, const char *line, bool seen[KEYS],
 		return FAIL("%s: %s", name, error_text());
 	if (key == ADOPT && strcmp(value, t->adopt ? "yes" : "no") != 0)
 		buf_fmt(strict, "adopt = %s", t->adopt ? "yes" : "no");
-	else if (strcmp(name, keys[key]) != 0)
+	else if (strict->len == 0 && strcmp(name, keys[key]) != 0)
 		buf_fmt(strict, "%s %s", keys[key], line + n);
 	return true;
 }
 
 /* Parses the next line, appends its encoded form, and advances *at. */
-static bool encode_line(struct target *t, const char **at, bool seen[KEYS],
-			struct buf *out)
+static bool encode_line(struct target *t, const char **at, unsigned number,
+			bool seen[KEYS], struct buf *out)
 {
 	size_t n = strcspn(*at, "\r\n");
 	char line[TARGET_LINE_MAX];
 	struct buf strict = { 0 };
-	bool ok = trim(line, *at, n) && parse_line(t, line, seen, &strict);
+	bool ok = trim(line, *at, n) &&
+		  parse_line(t, line, number, seen, &strict);
 
 	if (strict.len > 0)
 		buf_fmt(out, AS_TYPED "%.*s\n%s", (int)n, *at,
@@ -198,7 +211,7 @@ static bool encode_line(struct target *t, const char **at, bool seen[KEYS],
 	return ok;
 }
 
-bool target_encode(struct target *t, const char *text, size_t n,
+static bool encode(struct target *t, const char *text, size_t n, bool extended,
 		   struct buf *out)
 {
 	char copy[TARGET_MAX + 1];
@@ -207,16 +220,29 @@ bool target_encode(struct target *t, const char *text, size_t n,
 
 	*t = (struct target){ .mode = -1,
 			      .timeout_ms = 60000,
-			      .stay_connected = true };
+			      .stay_connected = true,
+			      .extended = extended };
 	if (n > TARGET_MAX)
 		return FAIL("is larger than %d bytes", TARGET_MAX);
 	if (!utf8_valid(text, n) || memchr(text, '\0', n) != NULL)
 		return FAIL("is not UTF-8 text");
 	*(char *)mempcpy(copy, text, n) = '\0';
 	for (unsigned number = 1; *at != '\0'; number++)
-		if (!encode_line(t, &at, seen, out))
+		if (!encode_line(t, &at, number, seen, out))
 			return FAIL("line %u: %s", number, error_text());
 	return seen[PATH] || FAIL("the key 'path' is missing");
+}
+
+bool target_encode(struct target *t, const char *text, size_t n,
+		   struct buf *out)
+{
+	if (!encode(t, text, n, false, out))
+		return false;
+	if (!t->extended)
+		return true;
+	buf_reset(out);
+	buf_str(out, GUARD);
+	return encode(t, text, n, true, out);
 }
 
 bool target_parse(struct target *t, const char *text, size_t n)
@@ -225,14 +251,15 @@ bool target_parse(struct target *t, const char *text, size_t n)
 	bool ok = target_encode(t, text, n, &unused);
 
 	buf_free(&unused);
-	return ok;
+	return *t->unknown == '\0' ? ok : FAIL("%s", t->unknown);
 }
 
 size_t target_decode(char *text)
 {
+	const char *at = text;
 	char *out = text;
 
-	for (const char *at = text; *at != '\0';) {
+	for (text_skip(&at, GUARD); *at != '\0';) {
 		bool respelled = text_skip(&at, AS_TYPED);
 		size_t n = strcspn(at, "\r\n");
 

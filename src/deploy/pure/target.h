@@ -22,12 +22,14 @@ struct target {
 	int mode;                   /* -1 if it is not given */
 	int64_t timeout_ms;
 	bool adopt, outside_links, stay_connected;
+	bool extended;     /* it has a key that 0.6.0 lacks */
+	char unknown[128]; /* the error for the first unknown key */
 };
 
 bool target_parse(struct target *t, const char *text, size_t n);
-/* Parses a target, and appends the form that a release carries. There, a line
+/* Parses a target, and writes the form that a release carries. There, a line
  * that agents of 0.6.0 refuse becomes a comment, followed by one they accept.
- */
+ * An unknown key only sets t->unknown, so that an agent can report it. */
 bool target_encode(struct target *t, const char *text, size_t n,
 		   struct buf *out);
 /* Restores the file from that form in place, and returns its length. */

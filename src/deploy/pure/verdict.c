@@ -1,5 +1,7 @@
 #include "deploy/pure/verdict.h"
 
+#define UPLOAD_MAX_US UINT64_C(86400000000)
+
 const char *verdict_name(enum verdict v)
 {
 	static const char *const names[VERDICTS] = {
@@ -74,6 +76,13 @@ bool verdict_is_retired(const struct result *r, enum verdict v)
 	return r->removed && (v == VERDICT_APPLIED || v == VERDICT_UNSELECTED);
 }
 
+bool verdict_is_obsolete(const struct result *r, uint64_t newest)
+{
+	return r->serial == 0 && r->failed_serial > 0 &&
+	       r->failed_serial < newest &&
+	       strstr(r->error, NOT_RESTORED) == NULL;
+}
+
 bool verdict_is_cut_off(const struct machine *m, size_t count)
 {
 	size_t unknown = 0;
@@ -95,9 +104,31 @@ enum cleanup tally_cleanup(const struct tally *t, bool stable, bool proven)
 {
 	if (stable && proven)
 		return CLEANUP_OLDER;
-	if (!stable || t->of[VERDICT_FAILED] + t->of[VERDICT_SUPERSEDED] > 0)
+	if (t->of[VERDICT_FAILED] + t->of[VERDICT_SUPERSEDED] > 0)
 		return CLEANUP_OWN;
-	return CLEANUP_NOTHING;
+	if (stable)
+		return CLEANUP_NOTHING;
+	return t->large && t->of[VERDICT_NO_ANSWER] > 0 ? CLEANUP_PAUSE
+							: CLEANUP_OWN;
+}
+
+bool cleanup_deletes(enum cleanup which, bool proven, const struct release *own,
+		     const struct stored *s)
+{
+	const char *tags = own->target.tags;
+
+	if (s->serial == own->serial)
+		return which == CLEANUP_OWN;
+	if (s->serial > own->serial && !s->future)
+		return false;
+	/* Content without a release may be an upload for other tags. */
+	if (s->tags == NULL)
+		return which == CLEANUP_OLDER &&
+		       (*tags == '\0' ||
+			s->serial + UPLOAD_MAX_US < own->serial);
+	return tags_match(tags, s->tags) &&
+	       (which == CLEANUP_OLDER ||
+		(s->paused && (proven || which == CLEANUP_PAUSE)));
 }
 
 static bool can_try(const struct machine *m, bool absent)

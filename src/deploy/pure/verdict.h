@@ -31,14 +31,28 @@ struct machine {
 	bool offered;         /* by this push */
 	bool doubtful;        /* the seeds have not confirmed the list */
 	struct result result; /* for the target at hand */
+	uint64_t fetched;     /* bytes of the pushed content */
 };
 
 /* The verdicts of a push, counted. */
 struct tally {
 	size_t of[VERDICTS], total;
+	bool large; /* the content may take long to download */
 };
 
-enum cleanup { CLEANUP_NOTHING, CLEANUP_OWN, CLEANUP_OLDER };
+enum cleanup {
+	CLEANUP_NOTHING,
+	CLEANUP_OWN,
+	CLEANUP_OLDER,
+	CLEANUP_PAUSE /* offers its own to nobody, so that downloads continue */
+};
+
+/* A release or a content that a push finds at its end. */
+struct stored {
+	uint64_t serial;
+	const char *tags; /* NULL if there is no readable release */
+	bool paused, future;
+};
 
 const char *verdict_name(enum verdict v);
 enum verdict verdict_of_push(const struct machine *m, const struct result *r,
@@ -51,6 +65,9 @@ bool verdict_is_awaited(const struct machine *m, enum verdict v, bool all);
 bool verdict_passes_status(const struct machine *m, enum verdict v, bool all);
 /* Returns whether the machine is rid of the target, as intended. */
 bool verdict_is_retired(const struct result *r, enum verdict v);
+/* Returns whether an unselected machine only reports a harmless failure from
+ * before the target's newest stable release. */
+bool verdict_is_obsolete(const struct result *r, uint64_t newest);
 /* Returns whether the local machine may be cut off, so that the absence of all
  * others proves nothing. */
 bool verdict_is_cut_off(const struct machine *m, size_t count);
@@ -58,6 +75,9 @@ bool tally_passes_push(const struct tally *t, bool all);
 /* Decides which releases a push deletes. `proven`: a machine has applied its
  * own. */
 enum cleanup tally_cleanup(const struct tally *t, bool stable, bool proven);
+/* Decides whether the push of `own` deletes what it has found. */
+bool cleanup_deletes(enum cleanup which, bool proven, const struct release *own,
+		     const struct stored *s);
 
 /* Returns whether a machine can take the first trial; with `all`, also an
  * absent one. */

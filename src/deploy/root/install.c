@@ -2,6 +2,7 @@
 
 #include "deploy/disk/archive.h"
 #include "deploy/root/run.h"
+#include "deploy/root/signers.h"
 #include "deploy/root/stage.h"
 #include "deploy/root/trust.h"
 #include "io/os/clock.h"
@@ -95,8 +96,8 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 	return swap(in, r, &p) &&
 	       trust_verify(release, in->config, in->records.scratch)
 		       .verified &&
-	       run_step(t, STEP_CHECK) && enter(in, r, PHASE_RELOAD) &&
-	       run_step(t, STEP_RELOAD) &&
+	       signers_check(in->config, p.path) && run_step(t, STEP_CHECK) &&
+	       enter(in, r, PHASE_RELOAD) && run_step(t, STEP_RELOAD) &&
 	       (release->content.size == 0 || run_health(t)) &&
 	       commit(in, r, signer, true);
 }

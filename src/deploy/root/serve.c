@@ -46,6 +46,18 @@ static void inspect(struct installer *in)
 	}
 }
 
+/* Permits another try of the other targets' failed releases, which may have
+ * needed this change. One that keeps crashing the machine stays final. */
+static void permit_retries(struct installer *in, const struct record *changed)
+{
+	for (struct record *r = in->records.first; r != NULL; r = r->next)
+		if (r != changed && *r->final != '\0' &&
+		    r->interruptions < INTERRUPTIONS_MAX) {
+			*r->final = '\0';
+			records_save(&in->records, r);
+		}
+}
+
 /* Admits a release, and installs it if that is requested. Each request is
  * verified anew. */
 static void consider(struct installer *in, const struct request *q,
@@ -69,6 +81,8 @@ static void consider(struct installer *in, const struct request *q,
 		SAY("%s: installing %s, signed by %s", r->name, release.version,
 		    evidence.signer);
 		reply->outcome = install_release(in, r, &release, &evidence);
+		if (reply->outcome == OUTCOME_INSTALLED && r->result.changed)
+			permit_retries(in, r);
 		SAY("%s: %s", r->name,
 		    reply->outcome == OUTCOME_INSTALLED ? "applied"
 							: r->result.error);

@@ -31,12 +31,11 @@ static bool receive(int channel, FILE *copy, const struct sum *content)
 }
 
 /* Parses the content only from a private copy that has the signed hash. */
-static bool unpack(const struct place *p, const struct sum *content,
-		   int channel)
+static bool unpack(const struct place *p, const struct release *r, int channel)
 {
 	FILE *copy = archive_temporary(p->staging);
-	bool ok = copy != NULL && receive(channel, copy, content) &&
-		  archive_unpack(copy, p->staged);
+	bool ok = copy != NULL && receive(channel, copy, &r->content) &&
+		  archive_unpack(copy, p->staged, r->target.outside_links);
 
 	if (copy != NULL)
 		fclose(copy);
@@ -173,8 +172,7 @@ bool stage_content(struct record *r, const struct place *p, int channel)
 	if (!place_create(p))
 		return FAIL("path: %s", error_text());
 	if (release->content.size > 0 &&
-	    !(unpack(p, &release->content, channel) &&
-	      prepare(p, &release->target)))
+	    !(unpack(p, release, channel) && prepare(p, &release->target)))
 		return false;
 	return complete(r, p) || FAIL("path: %s", error_text());
 }

@@ -1,0 +1,75 @@
+#include "deploy/client/cleanup.h"
+
+#include "deploy/pure/decide.h"
+#include "io/os/clock.h"
+
+#define PAUSED "trial \n"
+
+/* Decides about the key of a release or of its content. */
+static bool is_deleted(const struct listing *l, const char *key,
+		       const struct release *own, enum cleanup which,
+		       bool proven)
+{
+	struct stored s = { .serial =
+				    strtoull(strrchr(key, '.') + 1, NULL, 10) };
+	const char *text, *trial;
+	struct release r;
+	struct key id;
+
+	s.future =
+		(int64_t)(s.serial / 1000) > clock_wall_ms() + CLOCK_SLACK_MS;
+	FORMAT(id.text, KEY_RELEASE "%s.%" PRIu64, own->name, s.serial);
+	text = listing_find(l, id.text);
+	if (text != NULL &&
+	    release_parse_offer(&r, id.text + strlen(KEY_RELEASE), text,
+				&trial)) {
+		s.tags = r.target.tags;
+		s.paused = text_skip(&text, PAUSED);
+	}
+	if (cleanup_deletes(which, proven, own, &s))
+		return true;
+	if (s.future && strcmp(key, id.text) == 0)
+		SAY("warning: the value %s is dated in the future, and will "
+		    "replace other releases then; delete it, or correct this "
+		    "clock",
+		    key);
+	return false;
+}
+
+bool cleanup_run(seedpeer *p, const struct release *own, const struct tally *t,
+		 bool proven)
+{
+	struct key key = key_of_release(KEY_RELEASE, own);
+	char patterns[256], paused[sizeof PAUSED + RELEASE_MAX];
+	struct listing l = { 0 };
+	enum cleanup which;
+	const char *text;
+	bool ok;
+
+	FORMAT(patterns, KEY_RELEASE "%s.* " KEY_CONTENT "%s.*", own->name,
+	       own->name);
+	ok = network_list(p, patterns, &l);
+	/* The write that makes the release stable may have failed. */
+	text = ok ? listing_find(&l, key.text) : NULL;
+	which = tally_cleanup(t, text != NULL && text_skip(&text, "stable\n"),
+			      proven);
+	if (ok && which == CLEANUP_PAUSE &&
+	    FORMAT(paused, PAUSED "%s", own->text))
+		ok = network_ok(
+			seedpeer_put(p, key.text, paused, strlen(paused)));
+	for (size_t i = l.count; ok && i-- > 0;) /* releases before contents */
+		if (is_deleted(&l, l.at[i].key, own, which, proven))
+			ok = network_ok(seedpeer_delete(p, l.at[i].key));
+	listing_free(&l);
+	if (!ok)
+		SAY("cannot clean up, so the release may remain offered: %s",
+		    error_text());
+	else if (which == CLEANUP_PAUSE)
+		SAY("the release is withdrawn, but downloads continue; repeat "
+		    "the push to resume");
+	else if (t->of[VERDICT_APPLIED] < t->total)
+		SAY(which == CLEANUP_OWN ? "the release is withdrawn"
+					 : "the release remains offered to the "
+					   "other machines");
+	return ok;
+}

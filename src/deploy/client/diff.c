@@ -1,0 +1,110 @@
+#include "deploy/client/diff.h"
+
+#include "deploy/client/tool.h"
+
+/* Lists an entry, because diff shows neither modes nor empty files. */
+static bool list_node(void *file, const struct tree_node *node)
+{
+	mode_t mode = node->stat.st_mode;
+
+	fprintf(file, "%c %o %s\n", tree_type(mode), mode & 0777, node->path);
+	return true;
+}
+
+/* Creates the folder `side`. Its file `target` also lists the entries. */
+static bool unpack(const char *side, const struct release *r, FILE *content)
+{
+	const char *target = strstr(r->text, "\n\n") + 2;
+	char path[PATH_MAX], text[TARGET_MAX + 1];
+	FILE *file;
+	bool ok;
+
+	FORMAT(path, "%s/target", side);
+	if (mkdir(side, 0700) != 0 || (file = fopen(path, "we")) == NULL)
+		return FAIL("%s: %m", path);
+	FORMAT(text, "%.*s", (int)(r->text + r->signed_bytes - target), target);
+	fprintf(file, "%.*s\n", (int)target_decode(text), text);
+	FORMAT(path, "%s/content", side);
+	ok = archive_unpack(content, path, true) &&
+	     tree_walk(path, (struct tree_visitor){ list_node, file, false });
+	return fclose(file) == 0 ? ok : FAIL("cannot write: %m");
+}
+
+/* Prints a file, and escapes control characters other than tab and newline. */
+static void print_visible(FILE *file)
+{
+	struct buf raw = { 0 }, out = { 0 };
+
+	rewind(file);
+	for (int c; (c = getc(file)) != EOF;) {
+		if (c != '\t' && c != '\n') {
+			buf_char(&raw, (char)c);
+			continue;
+		}
+		buf_visible(&out, raw.data, raw.len);
+		buf_char(&out, (char)c);
+		fputs(buf_said(&out), stdout);
+		buf_free(&raw);
+		buf_free(&out);
+	}
+	buf_free(&raw);
+}
+
+/* Downloads and unpacks a release, or creates an empty folder for NULL. */
+static bool fetch(seedpeer *p, const char *side, const struct release *r,
+		  seedpeer_progress *watch)
+{
+	FILE *file;
+	bool ok;
+
+	if (r == NULL)
+		return mkdir(side, 0700) == 0 || FAIL("%s: %m", side);
+	if ((file = tool_file("", 0)) == NULL)
+		return false;
+	ok = r->content.size == 0 ||
+	     network_ok(seedpeer_get_fd(p, key_of_release(KEY_CONTENT, r).text,
+					fileno(file), watch, NULL));
+	ok = ok && unpack(side, r, file);
+	fclose(file);
+	return ok;
+}
+
+static bool compare(char *folder, char *old)
+{
+	char *argv[] = { "env",  "-C",   folder,
+			 "diff", "-ruN", "--no-dereference",
+			 old,    "new",  NULL };
+	FILE *file = tool_file("", 0);
+	int status;
+
+	if (file == NULL)
+		return false;
+	status = tool_run(argv, file, false);
+	print_visible(file);
+	fclose(file);
+	return status > 1 ? FAIL("diff failed") : status >= 0;
+}
+
+bool diff_print(const struct fleet *f, const struct bundle *b,
+		seedpeer_progress *watch)
+{
+	char folder[PATH_MAX], side[PATH_MAX];
+	struct release r;
+	bool ok;
+
+	FORMAT(folder, "%s/seedpeer-XXXXXX", tool_folder());
+	if (mkdtemp(folder) == NULL)
+		return FAIL("%s: %m", folder);
+	FORMAT(side, "%s/new", folder);
+	ok = unpack(side, &b->release, b->content);
+	for (size_t i = 0; ok && i < f->count; i++) {
+		bool found =
+			fleet_stable(f, b->release.name, &f->machines[i], &r);
+
+		FORMAT(side, "%s/%s", folder, found ? r.version : "none");
+		if (tree_stat(side).st_mode == 0)
+			ok = fetch(f->peer, side, found ? &r : NULL, watch) &&
+			     compare(folder, basename(side));
+	}
+	return tree_remove(folder) && ok;
+}

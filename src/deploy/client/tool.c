@@ -1,0 +1,40 @@
+#include "deploy/client/tool.h"
+
+#include <spawn.h>
+#include <sys/wait.h>
+
+const char *tool_folder(void)
+{
+	const char *folder = getenv("TMPDIR");
+
+	return folder != NULL && *folder != '\0' ? folder : "/var/tmp";
+}
+
+FILE *tool_file(const char *text, size_t n)
+{
+	FILE *file = archive_temporary(tool_folder());
+
+	if (file == NULL || pwrite(fileno(file), text, n, 0) == (ssize_t)n)
+		return file;
+	error_set("cannot write to %s", tool_folder());
+	fclose(file);
+	return NULL;
+}
+
+int tool_run(char *const *argv, FILE *file, bool quiet)
+{
+	posix_spawn_file_actions_t streams;
+	int error, status;
+	pid_t pid;
+
+	posix_spawn_file_actions_init(&streams);
+	for (int fd = 0; fd <= (quiet ? STDERR_FILENO : STDOUT_FILENO); fd++)
+		posix_spawn_file_actions_adddup2(&streams, fileno(file), fd);
+	error = posix_spawnp(&pid, argv[0], &streams, NULL, argv, environ);
+	posix_spawn_file_actions_destroy(&streams);
+	if (error == 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status))
+		return WEXITSTATUS(status);
+	error_set("cannot run %s: %s", argv[0],
+		  strerror(error != 0 ? error : EINTR));
+	return -1;
+}

@@ -1,0 +1,93 @@
+#include "deploy/client/warnings.h"
+
+#include "deploy/client/tool.h"
+#include "io/os/files.h"
+
+#define KEY_MAX 16384
+
+/* Searches a file in overlapping blocks. */
+static bool contains(FILE *file, const struct buf *key)
+{
+	char block[8 * KEY_MAX];
+	ssize_t n;
+
+	for (off_t at = 0;
+	     (n = pread(fileno(file), block, sizeof block, at)) > 0;
+	     at += (off_t)(sizeof block - KEY_MAX))
+		if (memmem(block, (size_t)n, key->data, key->len) != NULL)
+			return true;
+	return false;
+}
+
+void warn_of_source(const struct release *r, FILE *content, const char *key)
+{
+	char path[PATH_MAX], *suffix;
+	struct buf text = { 0 };
+	struct stat st;
+
+	if (r->content.size <= sizeof "d 755 0 .")
+		SAY("warning: the source is empty, and replaces %s",
+		    r->target.path);
+	FORMAT(path, "%s", key != NULL ? key : "");
+	if ((suffix = strrchr(path, '.')) != NULL &&
+	    strcmp(suffix, ".pub") == 0)
+		*suffix = '\0';
+	/* A key in a pipe can be read only once. */
+	if (stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
+	    files_read_path(path, KEY_MAX, &text) == ERR_OK &&
+	    strstr(buf_said(&text), "PRIVATE KEY") != NULL &&
+	    contains(content, &text))
+		SAY("warning: the source contains the signing key %s, which "
+		    "every member can then read",
+		    path);
+	buf_free(&text);
+}
+
+/* Returns whether ssh-keygen refuses the release with this list. */
+static bool is_refused(const struct release *r, const char *list)
+{
+	const char *signature = r->text + r->signed_bytes;
+	FILE *files[] = { tool_file(list, strlen(list)),
+			  tool_file(signature, strlen(signature)),
+			  tool_file(r->text, r->signed_bytes) };
+	char identity[TARGET_NAME_MAX + DIGEST_HEX + 2], paths[2][32];
+	char *argv[] = { "ssh-keygen", "-Yverify", "-n", SIGNATURE_NAMESPACE,
+			 "-f",         paths[0],   "-s", paths[1],
+			 "-I",         identity,   NULL };
+	bool ok = files[0] != NULL && files[1] != NULL && files[2] != NULL;
+
+	FORMAT(identity, "%s/%s", r->name, r->target_sha256);
+	for (int i = 0; ok && i < 2; i++)
+		ok = FORMAT(paths[i], "/dev/fd/%d", fileno(files[i])) &&
+		     fcntl(fileno(files[i]), F_SETFD, 0) == 0;
+	ok = ok && tool_run(argv, files[2], true) > 0;
+	for (int i = 0; i < 3; i++)
+		if (files[i] != NULL)
+			fclose(files[i]);
+	return ok;
+}
+
+void warn_of_revocation(seedpeer *p, const struct release *r, FILE *content)
+{
+	struct listing l = { 0 };
+	struct release other;
+	const char *trial;
+	char *list = NULL;
+	size_t size = 0;
+
+	rewind(content);
+	/* The content of a single file is a header, a NUL, and the data. */
+	if (strcmp(basename(r->target.path), SIGNERS) == 0 &&
+	    getdelim(&list, &size, '\0', content) > 0 && *list == 'f' &&
+	    getdelim(&list, &size, '\0', content) > 0 &&
+	    network_list(p, KEY_RELEASE ">", &l))
+		for (size_t i = 0; i < l.count; i++)
+			if (listing_offer(&l.at[i], &other, &trial) &&
+			    trial == NULL && strcmp(other.name, r->name) != 0 &&
+			    is_refused(&other, list))
+				SAY("%s needs a new push: this list does not "
+				    "permit the signer of %s",
+				    other.name, other.version);
+	listing_free(&l);
+	free(list);
+}

@@ -1,0 +1,78 @@
+"""What the operator is told: changes, differences, metrics, warnings and refusals."""
+
+import os
+import re
+
+import pytest
+from build_helpers import ROOT
+from deploy_solo import Release, Solo, entry, folder, public
+
+pytestmark = [pytest.mark.slow, pytest.mark.sanitize]
+
+
+def test_a_push_names_the_changed_machines_and_warns_of_its_source(net):
+    def said():
+        return solo.first.deploy("push", solo.target("app"), source, "--sign", solo.key).stderr
+
+    solo = Solo(net)
+    source = folder(solo.work / "tree")
+    assert b"the source is empty" in said()
+    folder(source, a="x" * 131000)
+    assert said().startswith(b"deploy: changed: a\n")
+    assert said().startswith(b"deploy: no machine changed\n")
+    folder(source, copy=solo.key.read_text())
+    assert b"contains the signing key" in said()
+
+
+def test_a_diff_shows_content_modes_and_target(net):
+    def diff(what, **keys):
+        done = solo.first.deploy("push", solo.target("app", **keys), what, "--dry-run", "--diff",
+                                 env={"TMPDIR": str(scratch)})
+        assert done.returncode == 0 and not os.listdir(scratch), done.stderr
+        return set(re.findall(r"^[-+][^-+\n].*", done.stdout.decode(), re.M))
+
+    solo = Solo(net)
+    source, scratch = folder(solo.work / "tree", a="old\n"), folder(solo.work / "tmp")
+    assert "+old" in diff(source)
+    solo.applies(solo.target("app"), source)
+    assert not diff(source) and "-old" in diff("--remove")
+    (folder(source, a="\tnew\x1b\n") / "a").chmod(0o755)
+    assert diff(source, keep="b") == {"-old", "+\tnew\\x1b", "-f 644 a", "+f 755 a", "+keep = b"}
+
+
+def test_the_documented_alerts_fire(net):
+    def firing():
+        done = solo.first.deploy("status", "--metrics")
+        assert done.returncode == 0
+        return [bool(re.search(rf"^{name}{{.*{label}.*}} 1$", done.stdout.decode(), re.M))
+                for name, label in alerts]
+
+    alerts = re.findall(r"`(seedpeer_deploy\w+){(.*)}`", (ROOT / "docs/monitoring.md").read_text())
+    solo = Solo(net)
+    solo.applies(solo.target("app"), "1")
+    assert firing() == [False, False]
+    solo.fails(solo.target("app", check="false"), "2")
+    assert firing() == [True, False]
+    solo.first.stop_agent()
+    assert firing() == [False, True]
+
+
+def test_a_list_of_signers_is_validated_and_names_what_it_revokes(net):
+    solo = Solo(net)
+    bob, ann = solo.new_key("bob"), f"* {public(solo.key)}"
+    target = solo.target("signers", path=solo.signers)
+    for prefix in "", "bob@example.org ", "* cert-authority ":
+        assert "line 2" in solo.fails(target, ann + prefix + public(bob))
+        assert solo.signers.read_text() == ann
+    solo.applies(target, f"{ann}* {public(bob)}")
+    solo.applies(solo.target("app"), "1", key=bob)
+    solo.applies(solo.target("site"), "1")
+    said = solo.send(target, ann).expect("0 applied").stderr
+    assert re.findall(r"(\w+) needs a new push", said) == ["app"]
+
+
+def test_an_agent_refuses_a_key_of_a_later_version(net):
+    solo = Solo(net)
+    release = Release(solo.target("app", novelty="yes"), entry("f", ".", "1"), solo.key)
+    solo.offer(release)
+    assert "unknown key 'novelty'" in solo.wait_error(release)
