@@ -1,6 +1,10 @@
 #include "deploy/disk/archive.h"
 
 #include <sys/param.h>
+#include <sys/xattr.h>
+
+#define MARK "user.seedpeer"
+#define MARK_BYTES 32 /* few enough to fit in the inode */
 
 /* Where bytes go: to a file, a hash, or both. */
 struct sink {
@@ -9,6 +13,8 @@ struct sink {
 	uint64_t size, max;
 	struct entry last;
 	bool outside_links;
+	bool released;  /* see archive_fingerprint_released */
+	unsigned depth; /* of the last entry of a sparse fingerprint */
 };
 
 static bool emit(struct sink *s, const void *bytes, size_t n)
@@ -85,8 +91,7 @@ static bool is_complete(FILE *file, const struct stat *before)
 
 static bool pack_file(struct sink *s, const struct tree_node *node)
 {
-	int fd = openat(node->folder, node->name,
-			O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	int fd = openat(node->folder, node->name, TREE_READ);
 	FILE *file;
 	bool ok;
 
@@ -117,7 +122,9 @@ static bool pack_node(void *sink, const struct tree_node *node)
 		       st->st_gid, st->st_mode, size, node->path);
 	} else {
 		FORMAT(header, "%c %o %" PRId64 " %s", type,
-		       st->st_mode & ENTRY_MODE_MASK, size, node->path);
+		       tree_plain_mode(node->folder, node->name, st->st_mode) &
+			       ENTRY_MODE_MASK,
+		       size, node->path);
 		if (type == '?' || (uint64_t)size > CONTENT_MAX)
 			return FAIL(
 				"%s: not a folder, link or file of up to 8 GiB",
@@ -131,13 +138,29 @@ static bool pack_node(void *sink, const struct tree_node *node)
 	       (type == 'f' ? pack_file(s, node) : emit(s, link, strlen(link)));
 }
 
-static bool pack(const char *root, struct sink s, struct sum *sum)
+/* Emits a file, or a folder whose children have just been emitted. */
+static bool pack_sparse(void *sink, const struct tree_node *node)
 {
+	struct sink *s = sink;
+
+	if (S_ISDIR(node->stat.st_mode)
+		    ? s->depth <= node->depth
+		    : s->released && node->depth > 0 &&
+			      node->stat.st_mtim.tv_nsec != 0)
+		return true;
+	s->depth = node->depth;
+	return pack_node(s, node);
+}
+
+static bool pack(const char *root, const char *keep, struct sink s,
+		 struct sum *sum)
+{
+	bool sparse = s.released || *keep != '\0';
+	struct tree_visitor v = { sparse ? pack_sparse : pack_node, &s,
+				  sparse };
+
 	s.hash = allocated(sha256_new());
-	return finish(
-		&s,
-		tree_walk(root, (struct tree_visitor){ pack_node, &s, false }),
-		sum);
+	return finish(&s, tree_walk_except(root, keep, v), sum);
 }
 
 bool archive_pack(const char *root, bool outside_links, FILE *out,
@@ -146,21 +169,77 @@ bool archive_pack(const char *root, bool outside_links, FILE *out,
 	struct sink s = { out, .max = CONTENT_MAX,
 			  .outside_links = outside_links };
 
-	return pack(root, s, sum) &&
+	return pack(root, "", s, sum) &&
 	       (sum->size > 0 || FAIL("%s does not exist", root));
 }
 
-bool archive_fingerprint(const char *root, struct sum *sum)
+bool archive_fingerprint(const char *root, const char *keep, struct sum *sum)
 {
-	return pack(root, (struct sink){ .max = UINT64_MAX }, sum);
+	return pack(root, keep, (struct sink){ .max = UINT64_MAX }, sum);
 }
 
-bool archive_matches(const char *root, const struct sum *fingerprint)
+bool archive_fingerprint_released(const char *root, const char *keep,
+				  struct sum *sum)
+{
+	return pack(root, keep,
+		    (struct sink){ .max = UINT64_MAX, .released = true }, sum);
+}
+
+bool archive_matches(const char *root, const char *keep,
+		     const struct sum *fingerprint)
 {
 	struct sum sum;
 
-	return pack(root, (struct sink){ .max = fingerprint->size }, &sum) &&
+	return pack(root, keep, (struct sink){ .max = fingerprint->size },
+		    &sum) &&
 	       sums_equal(&sum, fingerprint);
+}
+
+static bool hash_file(const struct tree_node *node, struct sum *sum)
+{
+	struct sink s = { NULL, allocated(sha256_new()), .max = UINT64_MAX };
+
+	return finish(&s,
+		      emit(&s, node->path, strlen(node->path) + 1) &&
+			      pack_file(&s, node),
+		      sum);
+}
+
+/* Marks a file, or deletes a marked one. A failure only costs disk space. */
+static bool visit_mark(void *removes, const struct tree_node *node)
+{
+	int fd = S_ISREG(node->stat.st_mode)
+			 ? openat(node->folder, node->name, TREE_READ)
+			 : -1;
+	char mark[MARK_BYTES];
+	struct sum sum;
+
+	if (*(bool *)removes && S_ISDIR(node->stat.st_mode))
+		unlinkat(node->folder, node->name, AT_REMOVEDIR);
+	if (fd < 0)
+		return true;
+	if (!*(bool *)removes) {
+		if (hash_file(node, &sum))
+			fsetxattr(fd, MARK, sum.sha256, MARK_BYTES, 0);
+	} else if (fgetxattr(fd, MARK, mark, MARK_BYTES) == MARK_BYTES &&
+		   hash_file(node, &sum) &&
+		   memcmp(mark, sum.sha256, MARK_BYTES) == 0) {
+		unlinkat(node->folder, node->name, 0);
+	}
+	close(fd);
+	return true;
+}
+
+void archive_mark(const char *root)
+{
+	tree_walk(root,
+		  (struct tree_visitor){ visit_mark, &(bool){ false }, true });
+}
+
+void archive_remove_marked(const char *root)
+{
+	tree_walk(root,
+		  (struct tree_visitor){ visit_mark, &(bool){ true }, true });
 }
 
 static bool unpack_file(FILE *in, const struct entry *e, const char *path)

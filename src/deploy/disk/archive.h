@@ -5,6 +5,8 @@
 #include "deploy/disk/tree.h"
 #include "deploy/pure/release.h"
 
+#define KEEP_NOTHING "/" /* a pattern that matches no path */
+
 /* Creates a file without a name in the folder. Returns NULL on failure. */
 FILE *archive_temporary(const char *folder);
 /* Writes a file or folder as content. */
@@ -14,9 +16,20 @@ bool archive_pack(const char *root, bool outside_links, FILE *out,
 bool archive_copy(FILE *in, FILE *out, const struct sum *expected);
 /* Creates `root` from content. No other user may have access to its parent. */
 bool archive_unpack(FILE *in, const char *root, bool outside_links);
-/* Hashes the names, bytes, modes and owners of a tree. */
-bool archive_fingerprint(const char *root, struct sum *sum);
+/* Hashes the names, bytes, modes and owners of a tree. With patterns in `keep`,
+ * it omits their paths, and the folders that have no other files. */
+bool archive_fingerprint(const char *root, const char *keep, struct sum *sum);
+/* Does the same, but omits what programs have written into the folder: only the
+ * files of a release have a time in whole seconds. */
+bool archive_fingerprint_released(const char *root, const char *keep,
+				  struct sum *sum);
 /* Returns whether the tree has this fingerprint. */
-bool archive_matches(const char *root, const struct sum *fingerprint);
+bool archive_matches(const char *root, const char *keep,
+		     const struct sum *fingerprint);
+/* Marks each file with a hash of its path and bytes, where the file system has
+ * extended attributes. */
+void archive_mark(const char *root);
+/* Deletes the files that still match their marks, and empty folders. */
+void archive_remove_marked(const char *root);
 
 #endif

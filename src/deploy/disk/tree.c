@@ -1,10 +1,19 @@
 #include "deploy/disk/tree.h"
 
 #include <dirent.h>
+#include <fnmatch.h>
+#include <sys/syscall.h>
+#include <sys/xattr.h>
+
+#ifndef RENAME_EXCHANGE /* musl */
+#define RENAME_NOREPLACE 1
+#define RENAME_EXCHANGE 2
+#endif
 
 #define DEPTH_MAX 256
+#define ACL_OWNING_GROUP 4
 
-static bool walk(struct tree_node *node, const struct tree_visitor *v);
+static bool walk(void *visitor, const struct tree_node *entry);
 
 static int compare_names(const void *a, const void *b)
 {
@@ -12,40 +21,51 @@ static int compare_names(const void *a, const void *b)
 }
 
 /* Appends a pointer to each name in the folder, and sorts them. */
-static bool list(DIR *folder, struct buf *names)
+static bool list(int fd, struct buf *names)
 {
+	DIR *folder = fdopendir(fcntl(fd, F_DUPFD_CLOEXEC, 0));
 	const struct dirent *e;
+	bool ok;
 
+	if (folder == NULL)
+		return false;
 	while (errno = 0, (e = readdir(folder)) != NULL)
 		if (path_is_plain(e->d_name))
 			buf_add(names,
 				&(char *){ allocated(strdup(e->d_name)) },
 				sizeof(char *));
-	if (errno != 0 || names->failed)
-		return false;
-	if (names->len > 0)
+	ok = errno == 0 && !names->failed;
+	closedir(folder);
+	if (ok && names->len > 0)
 		qsort(names->data, names->len / sizeof(char *), sizeof(char *),
 		      compare_names);
-	return true;
+	return ok;
 }
 
-static bool walk_children(const struct tree_node *node, DIR *folder,
-			  const struct tree_visitor *v)
+bool tree_each(const struct tree_node *node, int folder, int other,
+	       bool (*visit)(void *, const struct tree_node *), void *ctx)
 {
 	struct buf names = { 0 }, path = { 0 };
-	bool ok = list(folder, &names) || FAIL("%s: %m", node->path);
+	bool ok =
+		(node->depth < DEPTH_MAX ||
+		 FAIL("too deeply nested: %s", node->path)) &&
+		((list(folder, &names) && (other < 0 || list(other, &names))) ||
+		 FAIL("%s: %m", node->path));
+	char **all = (void *)names.data;
 
-	for (size_t i = 0; i < names.len / sizeof(char *); i++) {
-		char *name = ((char **)(void *)names.data)[i];
-		struct tree_node child = { dirfd(folder), name,
-					   .depth = node->depth + 1 };
+	for (size_t i = 0, n = names.len / sizeof *all; i < n; i++) {
+		char *name = all[i];
+		struct tree_node child = { folder, name,
+					   .depth = node->depth + 1,
+					   .keep = node->keep };
 
 		buf_reset(&path);
 		buf_fmt(&path, "%s/%s", node->path, name);
 		child.path = node->depth > 0
 				     ? allocated((char *)buf_text(&path))
 				     : name;
-		ok = ok && walk(&child, v);
+		if (i + 1 == n || strcmp(name, all[i + 1]) != 0)
+			ok = ok && visit(ctx, &child);
 		free(name);
 	}
 	buf_free(&names);
@@ -53,45 +73,78 @@ static bool walk_children(const struct tree_node *node, DIR *folder,
 	return ok;
 }
 
-static bool enter(const struct tree_node *node, const struct tree_visitor *v)
+int tree_open(int folder, const char *name)
 {
-	int fd = openat(node->folder, node->name,
-			O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	DIR *folder;
+	return openat(folder, name,
+		      O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+}
+
+/* Renaming "." always fails, but with EXDEV only between mounts. Unlike st_dev,
+ * that also finds bind mounts. */
+bool tree_same_mount(int a, int b)
+{
+	return renameat(a, ".", b, ".") == 0 || errno != EXDEV;
+}
+
+static bool enter(const struct tree_node *node, struct tree_visitor *v)
+{
+	int fd = tree_open(node->folder, node->name);
 	bool ok;
 
 	if (fd < 0)
 		return FAIL("%s: %m", node->path);
-	folder = allocated(fdopendir(fd));
-	/* Renaming "." always fails, but with EXDEV only between mounts. Unlike
-	 * st_dev, that also finds bind mounts. */
-	if (node->depth > 0 && renameat(node->folder, ".", fd, ".") != 0 &&
-	    errno == EXDEV)
-		ok = FAIL("%s is a mount point", node->path);
-	else if (node->depth == DEPTH_MAX)
-		ok = FAIL("too deeply nested: %s", node->path);
-	else
-		ok = walk_children(node, folder, v);
-	closedir(folder);
+	ok = (node->depth == 0 || tree_same_mount(node->folder, fd) ||
+	      FAIL("%s is a mount point", node->path)) &&
+	     tree_each(node, fd, -1, walk, v);
+	close(fd);
 	return ok;
 }
 
-static bool walk(struct tree_node *node, const struct tree_visitor *v)
+bool tree_is_kept(const struct tree_node *node)
 {
-	if (fstatat(node->folder, node->name, &node->stat,
-		    AT_SYMLINK_NOFOLLOW) != 0)
-		return errno == ENOENT || FAIL("%s: %m", node->path);
-	return (v->children_first || v->visit(v->ctx, node)) &&
-	       (!S_ISDIR(node->stat.st_mode) || enter(node, v)) &&
-	       (!v->children_first || v->visit(v->ctx, node));
+	char words[PATH_MAX], *rest = words;
+
+	FORMAT(words, "%s", node->depth > 0 ? node->keep : "");
+	for (const char *word; (word = strsep(&rest, " ")) != NULL;) {
+		bool anywhere = text_skip(&word, "**/");
+		const char *at = node->path;
+
+		do {
+			if (fnmatch(word, at, FNM_PATHNAME) == 0)
+				return true;
+			at += strcspn(at, "/");
+		} while (anywhere && text_skip(&at, "/"));
+	}
+	return false;
+}
+
+static bool walk(void *visitor, const struct tree_node *entry)
+{
+	struct tree_visitor *v = visitor;
+	struct tree_node node = *entry;
+
+	if (tree_is_kept(&node))
+		return true;
+	if (fstatat(node.folder, node.name, &node.stat, AT_SYMLINK_NOFOLLOW) !=
+	    0)
+		return errno == ENOENT || FAIL("%s: %m", node.path);
+	return (v->children_first || v->visit(v->ctx, &node)) &&
+	       (!S_ISDIR(node.stat.st_mode) || enter(&node, v)) &&
+	       (!v->children_first || v->visit(v->ctx, &node));
 }
 
 bool tree_walk(const char *root, struct tree_visitor visitor)
 {
-	struct tree_node node = { AT_FDCWD, root, .path = "." };
+	return tree_walk_except(root, "", visitor);
+}
+
+bool tree_walk_except(const char *root, const char *keep,
+		      struct tree_visitor visitor)
+{
+	struct tree_node node = { AT_FDCWD, root, ".", .keep = keep };
 	const char *reason = error_text();
 
-	if (walk(&node, &visitor))
+	if (walk(&visitor, &node))
 		return true;
 	text_skip(&reason, ".: ");
 	return FAIL("%s: %s", root, reason);
@@ -128,4 +181,57 @@ struct stat tree_stat(const char *path)
 	struct stat st;
 
 	return lstat(path, &st) == 0 ? st : (struct stat){ 0 };
+}
+
+bool tree_look(int folder, const char *name, struct stat *st)
+{
+	*st = (struct stat){ 0 };
+	return fstatat(folder, name, st, AT_SYMLINK_NOFOLLOW) == 0 ||
+	       errno == ENOENT || FAIL("%s: %m", name);
+}
+
+bool tree_move(int from, const char *name, int to, const char *new_name)
+{
+	return syscall(SYS_renameat2, from, name, to, new_name,
+		       RENAME_NOREPLACE) == 0;
+}
+
+bool tree_swap(int a, const char *a_name, int b, const char *b_name)
+{
+	struct stat in_a, in_b;
+	bool ok;
+
+	if (!tree_look(a, a_name, &in_a) || !tree_look(b, b_name, &in_b))
+		return false;
+	if (in_b.st_mode == 0)
+		ok = tree_move(a, a_name, b, b_name) || errno == ENOENT;
+	else if (in_a.st_mode == 0)
+		ok = tree_move(b, b_name, a, a_name);
+	else
+		ok = syscall(SYS_renameat2, a, a_name, b, b_name,
+			     RENAME_EXCHANGE) == 0;
+	if (!ok && (errno == EINVAL || errno == ENOSYS || errno == EXDEV))
+		return FAIL("the file system cannot swap %s atomically",
+			    a_name);
+	return ok ||
+	       FAIL("cannot replace %s: %s", a_name,
+		    errno == EBUSY ? "it is a mount point" : strerror(errno));
+}
+
+/* An ACL has a header of 4 bytes, and entries of 8: tag, rights and id. */
+mode_t tree_plain_mode(int folder, const char *name, mode_t mode)
+{
+	static unsigned char acl[65536];
+	int fd = S_ISREG(mode) || S_ISDIR(mode)
+			 ? openat(folder, name, TREE_READ)
+			 : -1;
+
+	if (fd < 0)
+		return mode;
+	for (ssize_t n = fgetxattr(fd, ACCESS_ACL, acl, sizeof acl); n > 8;
+	     n -= 8)
+		if (acl[n - 8] == ACL_OWNING_GROUP)
+			mode &= ~070U | (mode_t)acl[n - 6] << 3;
+	close(fd);
+	return mode;
 }

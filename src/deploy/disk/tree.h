@@ -11,12 +11,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define TREE_READ (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+#define ACCESS_ACL "system.posix_acl_access"
+#define DEFAULT_ACL "system.posix_acl_default"
+
 struct tree_node {
 	int folder; /* with `name`, for the calls that end in "at" */
 	const char *name;
 	const char *path; /* relative to the root, which is "." */
 	unsigned depth;
 	struct stat stat;
+	const char *keep; /* the patterns that the walk skips */
 };
 
 struct tree_visitor {
@@ -27,6 +32,25 @@ struct tree_visitor {
 
 /* Visits all that exists, in the order of entries, up to the first failure. */
 bool tree_walk(const char *root, struct tree_visitor visitor);
+/* Does the same, but skips the paths that match a target's `keep`. */
+bool tree_walk_except(const char *root, const char *keep,
+		      struct tree_visitor visitor);
+bool tree_is_kept(const struct tree_node *node);
+/* Visits each name in an open folder, or in `other` unless that is -1, once.
+ * These nodes have no `stat`. */
+bool tree_each(const struct tree_node *node, int folder, int other,
+	       bool (*visit)(void *, const struct tree_node *), void *ctx);
+/* Opens a folder, but no link to one. */
+int tree_open(int folder, const char *name);
+bool tree_same_mount(int a, int b);
+/* Renames an entry, unless the new name exists. It sets only errno. */
+bool tree_move(int from, const char *name, int to, const char *new_name);
+/* Exchanges two entries atomically. Either may be missing. */
+bool tree_swap(int a, const char *a_name, int b, const char *b_name);
+/* Gets the result of lstat, or zeros if the entry is missing. */
+bool tree_look(int folder, const char *name, struct stat *st);
+/* Returns the mode with the rights of the group in place of an ACL's mask. */
+mode_t tree_plain_mode(int folder, const char *name, mode_t mode);
 bool tree_remove(const char *root);
 /* Returns the type of an entry, 0 for the mode 0, or '?' for a special file. */
 char tree_type(mode_t mode);

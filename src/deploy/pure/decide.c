@@ -82,16 +82,36 @@ bool decide_replacement(const struct record *r, char old_type, char new_type,
 			    new_type == 'd' ? "folder" : "file");
 	return old_type != 'd' || !discards || decide_managed(r) ||
 	       r->attempt.release.target.adopt ||
-	       FAIL("%s has other files; 'adopt = yes' discards them", path);
+	       FAIL("%s has other files; 'adopt = yes' moves them aside", path);
 }
 
 bool decide_unchanged(const struct record *r)
 {
 	const struct installation *a = &r->attempt, *b = &r->installed;
 
-	return !r->unsound && decide_managed(r) &&
-	       sums_equal(&a->files, &b->files) &&
+	/* With `keep`, the fingerprint does not cover all of the content. */
+	return !r->unsound &&
+	       (*a->release.target.keep == '\0' ||
+		sums_equal(&a->release.content, &b->release.content)) &&
+	       decide_managed(r) && sums_equal(&a->files, &b->files) &&
 	       strcmp(a->release.target_sha256, b->release.target_sha256) == 0;
+}
+
+/* Programs can change the fingerprints, a restored backup the creation times,
+ * and a boot the inodes of overlayfs. */
+bool decide_swapped(const struct record *r, struct sighting path,
+		    struct sighting staged)
+{
+	bool path_is_new = path.created_ms == r->created_ms;
+
+	if (r->old_inode == 0 || staged.inode == 0)
+		return r->old_inode == staged.inode;
+	if (r->created_ms != 0 &&
+	    path_is_new != (staged.created_ms == r->created_ms))
+		return path_is_new;
+	if (path.has_new_files != staged.has_new_files)
+		return path.has_new_files;
+	return staged.inode == r->old_inode;
 }
 
 const struct target *decide_restoring(const struct record *r, enum step step)

@@ -43,6 +43,16 @@ bool decide_replacement(const struct record *r, char old_type, char new_type,
 			bool discards);
 /* Returns whether the attempt has the target and the files that last passed. */
 bool decide_unchanged(const struct record *r);
+
+/* What a rollback finds at the path or in the staging folder. */
+struct sighting {
+	uint64_t inode, created_ms; /* 0 if it is missing */
+	bool has_new_files;
+};
+
+/* Returns whether the staging folder holds the old content. */
+bool decide_swapped(const struct record *r, struct sighting path,
+		    struct sighting staged);
 /* Returns the target whose step loads or tests restored content, or NULL. */
 const struct target *decide_restoring(const struct record *r, enum step step);
 /* Returns whether a release with this outcome is offered again. */

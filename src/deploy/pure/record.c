@@ -10,7 +10,14 @@
 
 struct field {
 	const char *name;
-	enum { TEXT, OPTIONAL_TEXT, NUMBER, FLAG, OBJECT } kind;
+	enum {
+		TEXT,
+		OPTIONAL_TEXT,
+		NUMBER,
+		OPTIONAL_NUMBER,
+		FLAG,
+		OBJECT
+	} kind;
 	size_t offset, size;
 	const struct field *members;
 };
@@ -49,6 +56,9 @@ static const struct field record_fields[] = {
 	{ "final", TEXT, AT(record, final), NULL },
 	{ "phase", NUMBER, AT(record, phase), NULL },
 	{ "interruptions", NUMBER, AT(record, interruptions), NULL },
+	{ "before", OPTIONAL_TEXT, AT(record, before), NULL },
+	{ "created_ms", OPTIONAL_NUMBER, AT(record, created_ms), NULL },
+	{ "disk_id", OPTIONAL_NUMBER, AT(record, disk_id), NULL },
 	{ "old_inode", NUMBER, AT(record, old_inode), NULL },
 	{ "new_parents", NUMBER, AT(record, new_parents), NULL },
 	{ "machine", TEXT, AT(record, machine), NULL },
@@ -67,7 +77,7 @@ static char *encode(struct buf *out, const struct field *f, const void *object)
 		buf_fmt(out, "%c\"%s\":", before, f->name);
 		if (f->kind == TEXT || f->kind == OPTIONAL_TEXT)
 			buf_json(out, value, strlen(value));
-		else if (f->kind == NUMBER)
+		else if (f->kind == NUMBER || f->kind == OPTIONAL_NUMBER)
 			buf_fmt(out, "\"%" PRIu64 "\"",
 				*(const uint64_t *)value);
 		else if (f->kind == FLAG)
@@ -93,11 +103,13 @@ static bool decode(const cJSON *json, const struct field *f, void *object)
 		} else if (f->kind == FLAG) {
 			*(bool *)value = cJSON_IsTrue(item);
 			ok = cJSON_IsBool(item);
-		} else if (f->kind == OPTIONAL_TEXT && item == NULL) {
-			*(char *)value = '\0';
+		} else if (item == NULL) {
+			memset(value, 0, f->size);
+			ok = f->kind == OPTIONAL_TEXT ||
+			     f->kind == OPTIONAL_NUMBER;
 		} else if (text == NULL || !utf8_valid(text, strlen(text))) {
 			ok = false;
-		} else if (f->kind == NUMBER) {
+		} else if (f->kind == NUMBER || f->kind == OPTIONAL_NUMBER) {
 			ok = decimal_read(text, strlen(text), UINT64_MAX,
 					  value);
 		} else {

@@ -39,15 +39,18 @@ struct record {
 
 	/* About the attempt: */
 	uint64_t phase, interruptions;
-	uint64_t old_inode;   /* 0 if the path did not exist */
-	uint64_t new_parents; /* the number of folders that it creates */
+	char before[DIGEST_HEX + 1]; /* the fingerprint to restore, if known */
+	uint64_t created_ms;         /* of the new content, or 0 */
+	uint64_t disk_id;            /* see place_disk_id; or 0 */
+	uint64_t old_inode;          /* 0 if the path did not exist */
+	uint64_t new_parents;        /* the number of folders that it creates */
 	char machine[ABOUT_NAME_MAX + 1];
 	char cause[ERROR_MAX]; /* of its failure */
 
 	/* Not stored: */
 	char name[TARGET_NAME_MAX + 1];
 	bool damaged;
-	bool settled; /* the files of the attempt were restored at the start */
+	int64_t aged_ms; /* when aside_expire last counted an hour */
 	struct record *next;
 };
 

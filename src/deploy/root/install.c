@@ -1,11 +1,14 @@
 #include "deploy/root/install.h"
 
 #include "deploy/disk/archive.h"
+#include "deploy/root/aside.h"
+#include "deploy/root/merge.h"
 #include "deploy/root/run.h"
 #include "deploy/root/signers.h"
 #include "deploy/root/stage.h"
 #include "deploy/root/trust.h"
 #include "io/os/clock.h"
+#include "io/os/files.h"
 
 /* Saves a phase, so that the next start can undo its work. */
 static bool enter(struct installer *in, struct record *r, enum phase phase)
@@ -39,6 +42,7 @@ static bool commit(struct installer *in, struct record *r, const char *signer,
 		next.result.since_ms = (uint64_t)clock_wall_ms();
 	FORMAT(next.result.version, "%s", release->version);
 	FORMAT(next.result.signer, "%s", signer);
+	FORMAT(next.result.aside, "%s", r->result.aside);
 	next.unsound = false;
 	next.new_parents = 0;
 	if (!enter(in, &next, PHASE_IDLE))
@@ -63,13 +67,45 @@ static bool locate(struct installer *in, struct record *r)
 	return decide_overlap(r, in->records.first);
 }
 
+/* Takes the fingerprint that a rollback must restore. */
+static bool fingerprint(const struct record *r, const struct place *p,
+			struct sum *sum)
+{
+	return decide_managed(r)
+		       ? archive_fingerprint_released(p->path, p->keep, sum)
+		       : archive_fingerprint(p->path, p->keep, sum);
+}
+
 static bool swap(struct installer *in, struct record *r, const struct place *p)
 {
-	if (!place_sync(p))
+	bool merges = *p->keep != '\0';
+	struct sum sum;
+
+	archive_mark(p->staged);
+	if (!(merges ? merge_index(p) : place_sync(p)))
 		return FAIL("path: %s", error_text());
+	/* What a failed rollback has left is not worth restoring. */
+	if (!r->unsound || !decide_managed(r))
+		FORMAT(r->before, "%s",
+		       fingerprint(r, p, &sum) ? sum.sha256 : "");
 	r->old_inode = tree_stat(p->path).st_ino;
+	r->created_ms = files_created_ms(p->staged);
+	r->disk_id = place_disk_id(p, r->new_parents);
 	return enter(in, r, PHASE_SWAP) &&
-	       (place_swap(p) || FAIL("path: %s", error_text()));
+	       ((merges ? merge_swap(p, false) : place_swap(p)) ||
+		FAIL("path: %s", error_text()));
+}
+
+/* Writes to the disk what the target's steps, if it has any, have written. */
+static bool sync_steps(const struct target *t, const struct record *r)
+{
+	struct place p = place_of(r);
+
+	for (int step = 0; step < STEPS; step++)
+		if (*t->steps[step] != '\0')
+			return place_sync_steps(&p) ||
+			       FAIL("path: %s", error_text());
+	return true;
 }
 
 /* Runs the steps, up to the first failure. */
@@ -82,13 +118,14 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 	if (release->content.size == 0 &&
 	    r->installed.release.content.size == 0)
 		return commit(in, r, signer, false);
-	if (!locate(in, r))
+	if (!locate(in, r) || !aside_clear(&in->records, r, &r->installed))
 		return FAIL("path: %s", error_text());
 	p = place_of(r);
 	if (!export_machine(r) || !enter(in, r, PHASE_STAGE) ||
 	    !stage_content(r, &p, in->channel))
 		return false;
-	if (decide_unchanged(r) && archive_matches(p.path, &r->attempt.files) &&
+	if (decide_unchanged(r) &&
+	    archive_matches(p.path, p.keep, &r->attempt.files) &&
 	    run_step(t, STEP_HEALTH))
 		return commit(in, r, signer, false);
 	/* The second verification stops a list of signers or a configuration
@@ -99,28 +136,56 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 	       signers_check(in->config, p.path) && run_step(t, STEP_CHECK) &&
 	       enter(in, r, PHASE_RELOAD) && run_step(t, STEP_RELOAD) &&
 	       (release->content.size == 0 || run_health(t)) &&
-	       commit(in, r, signer, true);
+	       sync_steps(t, r) && commit(in, r, signer, true);
 }
 
-/* Swaps back if the attempt is open, and deletes its staging folder. */
-static bool settle_files(struct record *r)
+static struct sighting sight(const struct record *r, const char *path)
+{
+	return (struct sighting){
+		tree_stat(path).st_ino, files_created_ms(path),
+		archive_matches(path, "", &r->attempt.files)
+	};
+}
+
+/* Puts the old content back, unless it is lost. It can be repeated. */
+static bool swap_back(const struct record *r, const struct place *p)
+{
+	uint64_t disk = place_disk_id(p, r->new_parents);
+	struct stat st;
+
+	if (!tree_look(AT_FDCWD, *p->keep != '\0' ? p->index : p->staging, &st))
+		return false;
+	if (st.st_mode == 0)
+		return tree_stat(p->path).st_mode != 0 ||
+		       (r->disk_id != 0 ? disk == r->disk_id : disk != 0) ||
+		       FAIL("%s is missing; mount its disk, or create it",
+			    p->path);
+	if (!trust_path(p->staging, false) ||
+	    !tree_look(AT_FDCWD, p->staged, &st))
+		return false;
+	if (*p->keep != '\0')
+		return merge_swap(p, true);
+	return decide_swapped(r, sight(r, p->path), sight(r, p->staged))
+		       ? place_swap(p)
+		       : place_sync_folders(p);
+}
+
+/* Swaps back if the attempt is open, and removes its staging folder, which then
+ * probably holds `spent`. */
+static bool settle_files(struct installer *in, struct record *r,
+			 const struct installation *spent)
 {
 	struct place p;
 
 	if (*r->attempt.path == '\0')
 		return true;
 	p = place_of(r);
-	/* A staging folder can reappear when its disk is mounted. */
-	if (r->settled && tree_stat(p.staging).st_mode == 0)
-		return true;
-	if (r->phase >= PHASE_SWAP && !place_restore(&p, r->old_inode))
+	if (r->phase >= PHASE_SWAP && !swap_back(r, &p))
 		return false;
-	if (r->phase >= PHASE_SWAP &&
-	    (tree_stat(p.path).st_ino != r->old_inode ||
-	     (r->new_parents == 0 && tree_stat(p.parent).st_mode == 0)))
-		return FAIL(
-			"the old content of %s was moved, or is not mounted",
-			p.parent);
+	if (r->phase == PHASE_STAGE
+		    ? trust_path(p.parent, false) && !tree_remove(p.staging)
+		    : !aside_clear(&in->records, r, spent))
+		SAY("%s", error_text());
 	place_clean(&p, r->phase != PHASE_IDLE ? r->new_parents : 0);
 	return true;
 }
@@ -137,22 +202,31 @@ static bool restore_service(struct installer *in, struct record *r)
 		return false;
 	return export_machine(r) &&
 	       run_step(decide_restoring(r, STEP_RELOAD), STEP_RELOAD) &&
-	       run_health(decide_restoring(r, STEP_HEALTH));
+	       run_health(decide_restoring(r, STEP_HEALTH)) &&
+	       sync_steps(decide_restoring(r, STEP_RELOAD), r);
 }
 
-/* Checks that the restored files are not left from a failed rollback. */
-static bool check_sound(const struct record *r)
+/* Returns whether the path has its recorded fingerprint. There is none if the
+ * old files were changing, or an older agent began the attempt. */
+static bool is_restored(const struct record *r)
 {
-	return !r->unsound || r->phase < PHASE_SWAP || !decide_managed(r) ||
-	       archive_matches(r->attempt.path, &r->installed.files) ||
-	       FAIL("the files are not those that last passed");
+	const struct installation *i = &r->installed;
+	struct place p = place_of(r);
+	struct sum sum;
+
+	if (decide_managed(r) &&
+	    archive_matches(p.path, i->release.target.keep, &i->files))
+		return true;
+	if (*r->before == '\0')
+		return !r->unsound && tree_stat(p.path).st_ino == r->old_inode;
+	return fingerprint(r, &p, &sum) && strcmp(sum.sha256, r->before) == 0;
 }
 
-void install_roll_back(struct installer *in, struct record *r)
+/* Sets the result of a rollback. An interruption alone is no failure. */
+static void report(struct record *r, bool restored)
 {
-	bool has_files = settle_files(r);
-	bool restored = has_files && restore_service(in, r) && check_sound(r);
 	const char *cause = *r->cause != '\0' ? r->cause : "agent: interrupted";
+	uint64_t serial = r->attempt.release.serial;
 
 	if (!restored)
 		FORMAT(r->result.error, "%s; restoring: %s" NOT_RESTORED, cause,
@@ -160,17 +234,33 @@ void install_roll_back(struct installer *in, struct record *r)
 	else if (*r->cause != '\0')
 		FORMAT(r->result.error, "%s%s", cause,
 		       r->phase >= PHASE_SWAP ? "; restored" : "");
-	if (!restored || *r->cause != '\0')
-		r->result.failed_serial = r->attempt.release.serial;
-	r->unsound |= !restored;
-	r->phase = has_files ? PHASE_IDLE : r->phase;
+	else if (r->result.failed_serial == serial)
+		*r->result.error = '\0';
+	else
+		return;
+	r->result.failed_serial = *r->result.error != '\0' ? serial : 0;
+}
+
+void install_roll_back(struct installer *in, struct record *r)
+{
+	bool over = settle_files(in, r, &r->attempt);
+	bool has_files = over && (r->phase < PHASE_SWAP || is_restored(r));
+	bool restored =
+		over && restore_service(in, r) &&
+		(has_files || FAIL("the files are not those that last passed"));
+
+	report(r, restored);
+	if (over) {
+		r->unsound |= !restored;
+		r->phase = PHASE_IDLE;
+	}
 	if (!records_save(&in->records, r))
 		SAY("%s", error_text());
 }
 
-void install_recover(struct record *r)
+void install_recover(struct installer *in, struct record *r)
 {
-	r->settled = settle_files(r);
+	settle_files(in, r, &r->attempt);
 	if (r->phase == PHASE_IDLE)
 		return;
 	SAY("%s: rolling back an interrupted release", r->name);
@@ -182,37 +272,28 @@ void install_recover(struct record *r)
 	}
 }
 
-/* Completes an open rollback, or gives it up for other content if the old
- * content is lost for good. Returns whether a new attempt may begin. */
-static bool make_way(struct installer *in, struct record *r,
-		     const struct release *next)
-{
-	struct place p = place_of(r);
-
-	install_roll_back(in, r);
-	if (next->serial != r->attempt.release.serial &&
-	    next->content.size > 0 && trust_path(p.parent, false) &&
-	    (tree_stat(p.staging).st_mode == 0 ||
-	     tree_stat(p.staged).st_ino != r->old_inode))
-		r->phase = PHASE_IDLE;
-	return r->phase == PHASE_IDLE;
-}
-
 enum outcome install_release(struct installer *in, struct record *r,
 			     const struct release *release,
 			     const struct evidence *e)
 {
-	if (r->phase != PHASE_IDLE && !make_way(in, r, release))
+	const struct installation previous = r->installed;
+
+	if (r->phase != PHASE_IDLE)
+		install_roll_back(in, r);
+	if (r->phase != PHASE_IDLE) {
+		r->result.failed_serial = release->serial;
 		return OUTCOME_FAILED;
-	if (release->serial != r->attempt.release.serial)
+	}
+	if (release->serial != r->attempt.release.serial) {
 		r->interruptions = 0;
+		*r->result.aside = '\0';
+	}
 	r->attempt = r->installed;
 	r->attempt.release = *release;
 	FORMAT(r->machine, "%s", e->machine.name);
 	*r->cause = '\0';
-	r->settled = false;
 	if (attempt(in, r, e->signer)) {
-		settle_files(r);
+		settle_files(in, r, &previous);
 		return OUTCOME_INSTALLED;
 	}
 	FORMAT(r->cause, "%s", error_text());

@@ -17,7 +17,7 @@ enum outcome install_release(struct installer *in, struct record *r,
 			     const struct release *release,
 			     const struct evidence *e);
 /* Counts an interruption, and restores its files without running a command. */
-void install_recover(struct record *r);
+void install_recover(struct installer *in, struct record *r);
 /* Undoes the attempt, and reports r->cause. If the files cannot be swapped
  * back, the attempt stays open and keeps the old content. */
 void install_roll_back(struct installer *in, struct record *r);

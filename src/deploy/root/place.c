@@ -5,12 +5,7 @@
 #include "io/os/files.h"
 
 #include <libgen.h>
-#include <sys/syscall.h>
-
-#ifndef RENAME_EXCHANGE /* musl */
-#define RENAME_NOREPLACE 1
-#define RENAME_EXCHANGE 2
-#endif
+#include <mntent.h>
 
 bool place_resolve(const char *path, char resolved[ENTRY_PATH_MAX],
 		   uint64_t *missing)
@@ -43,6 +38,10 @@ struct place place_of(const struct record *r)
 	FORMAT(p.parent, "%.*s", (int)(name - p.path), p.path);
 	FORMAT(p.staging, "%s.seedpeer-%s", p.parent, r->name);
 	FORMAT(p.staged, "%s/%s", p.staging, name);
+	FORMAT(p.index, "%s/.seedpeer-index", p.staging);
+	FORMAT(p.spent, "%s.spent", p.staging);
+	p.name = name;
+	p.keep = r->attempt.release.target.keep;
 	return p;
 }
 
@@ -59,6 +58,30 @@ static bool sync_with(int (*call)(int), const char *path)
 bool place_sync_path(const char *path)
 {
 	return sync_with(fsync, path);
+}
+
+bool place_sync_disk(const char *path)
+{
+	return sync_with(syncfs, path);
+}
+
+/* Unlike sync(2), this waits for no server. A broken disk elsewhere must not
+ * block all releases, so only errors of the path's disk and of / count. */
+bool place_sync_steps(const struct place *p)
+{
+	bool ok = (place_sync_disk(p->parent) || errno == ENOENT) &&
+		  place_sync_disk("/");
+	FILE *mounts = setmntent("/proc/self/mounts", "re");
+
+	if (mounts == NULL)
+		return ok;
+	for (const struct mntent *m; ok && (m = getmntent(mounts)) != NULL;)
+		if (strncmp(m->mnt_fsname, "/dev/", strlen("/dev/")) == 0 ||
+		    text_lists("overlay zfs ubifs jffs2", ' ', m->mnt_type,
+			       strlen(m->mnt_type)))
+			place_sync_disk(m->mnt_dir);
+	endmntent(mounts);
+	return ok;
 }
 
 bool place_make_folder(const char *path, mode_t mode)
@@ -78,7 +101,7 @@ bool place_make_folder(const char *path, mode_t mode)
 bool place_create(const struct place *p)
 {
 	return place_make_folder(p->parent, 0755) &&
-	       trust_path(p->parent, false) && tree_remove(p->staging) &&
+	       trust_path(p->parent, false) &&
 	       place_make_folder(p->staging, 0700);
 }
 
@@ -92,40 +115,24 @@ bool place_sync(const struct place *p)
 	       place_sync_path(p->staging);
 }
 
-static bool sync_folders(const struct place *p)
+bool place_sync_folders(const struct place *p)
 {
 	return place_sync_path(p->parent) && place_sync_path(p->staging);
 }
 
 bool place_swap(const struct place *p)
 {
-	bool has_path = tree_stat(p->path).st_mode != 0;
-	bool has_staged = tree_stat(p->staged).st_mode != 0;
-
-	if ((!has_path && !has_staged) ||
-	    syscall(SYS_renameat2, AT_FDCWD, has_path ? p->path : p->staged,
-		    AT_FDCWD, has_path ? p->staged : p->path,
-		    has_path && has_staged ? RENAME_EXCHANGE
-					   : RENAME_NOREPLACE) == 0)
-		return sync_folders(p);
-	if (errno == EINVAL || errno == ENOSYS || errno == EXDEV)
-		return FAIL("the file system cannot swap %s atomically",
-			    p->path);
-	return FAIL("cannot replace %s: %s", p->path,
-		    errno == EBUSY ? "it is a mount point" : strerror(errno));
+	return tree_swap(AT_FDCWD, p->path, AT_FDCWD, p->staged) &&
+	       place_sync_folders(p);
 }
 
-bool place_restore(const struct place *p, uint64_t old_inode)
+uint64_t place_disk_id(const struct place *p, uint64_t parents)
 {
-	struct stat st = { 0 };
+	char copy[PATH_MAX], *folder = copy;
 
-	if (access(p->staging, F_OK) != 0 && errno == ENOENT)
-		return true;
-	if (!trust_path(p->staging, false))
-		return false;
-	if (lstat(p->staged, &st) != 0 && errno != ENOENT)
-		return FAIL("%s: %m", p->staged);
-	return st.st_ino == old_inode ? place_swap(p) : sync_folders(p);
+	for (FORMAT(copy, "%s", p->parent); parents > 0; parents--)
+		folder = dirname(folder);
+	return files_created_ms(folder) + (tree_stat(folder).st_mode != 0);
 }
 
 void place_clean(const struct place *p, uint64_t parents)
@@ -133,8 +140,6 @@ void place_clean(const struct place *p, uint64_t parents)
 	char copy[PATH_MAX], *folder = copy;
 
 	/* A step may have handed the parents to another user. */
-	if (trust_path(p->parent, false) && !tree_remove(p->staging))
-		SAY("%s", error_text());
 	for (FORMAT(copy, "%s", p->parent); parents > 0; parents--) {
 		if (trust_path(folder, false))
 			rmdir(folder);

@@ -8,10 +8,14 @@
 #include "deploy/pure/record.h"
 
 struct place {
-	const char *path;       /* /opt/app */
+	const char *path; /* /opt/app */
+	const char *name; /* app */
+	const char *keep;
 	char parent[PATH_MAX];  /* /opt/ */
 	char staging[PATH_MAX]; /* /opt/.seedpeer-NAME */
 	char staged[PATH_MAX];  /* /opt/.seedpeer-NAME/app */
+	char index[PATH_MAX];   /* in `staging`; see merge.h */
+	char spent[PATH_MAX];   /* `staging` while it is being removed */
 };
 
 /* Resolves the links in the parents of a path, and counts the missing parents.
@@ -25,15 +29,21 @@ bool place_make_folder(const char *path, mode_t mode);
 /* Creates the parents, and an empty staging folder. */
 bool place_create(const struct place *p);
 bool place_sync_path(const char *path);
+/* Syncs the whole file system of the path. */
+bool place_sync_disk(const char *path);
+/* Syncs all local file systems, because a step may have written anywhere. */
+bool place_sync_steps(const struct place *p);
 /* Writes the staged content to the disk. */
 bool place_sync(const struct place *p);
 /* Exchanges the path and the staged content, atomically and durably. Either may
  * be missing. */
 bool place_swap(const struct place *p);
-/* Swaps back if the old content is in the staging folder. It can be repeated.
- */
-bool place_restore(const struct place *p, uint64_t old_inode);
-/* Removes the staging folder, and up to so many empty parents. */
+/* Syncs the parent and the staging folder. */
+bool place_sync_folders(const struct place *p);
+/* Returns the creation time of the folder above so many parents, which
+ * identifies its disk: 1 if that is unknown, and 0 if the folder is missing. */
+uint64_t place_disk_id(const struct place *p, uint64_t parents);
+/* Removes up to so many empty parents. */
 void place_clean(const struct place *p, uint64_t parents);
 
 #endif

@@ -63,8 +63,9 @@ bool records_open(struct records *all, const char *folder)
 	/* A killed run may have renamed a record without syncing the folder. */
 	if (ok)
 		place_sync_path(all->folder);
-	return ok && tree_walk(all->folder,
-			       (struct tree_visitor){ load, all, false });
+	return ok &&
+	       tree_walk_except(all->folder, ASIDE,
+				(struct tree_visitor){ load, all, false });
 }
 
 bool records_save(struct records *all, const struct record *r)

@@ -7,6 +7,8 @@
 #include "deploy/pure/record.h"
 #include "io/os/state.h"
 
+#define ASIDE ".seedpeer.aside" /* see aside.h */
+
 struct records {
 	char folder[PATH_MAX];
 	char scratch[PATH_MAX + 16]; /* the name of a temporary file in it */

@@ -2,6 +2,7 @@
 
 #include "deploy/channel.h"
 #include "deploy/disk/archive.h"
+#include "deploy/root/aside.h"
 #include "deploy/root/install.h"
 #include "deploy/root/run.h"
 #include "deploy/root/trust.h"
@@ -39,7 +40,9 @@ static void inspect(struct installer *in)
 
 		r->result.edited =
 			i->release.content.size > 0 &&
-			!archive_matches(i->release.target.path, &i->files);
+			!archive_matches(i->release.target.path,
+					 i->release.target.keep, &i->files);
+		aside_expire(&in->records, r);
 		reply.result = r->result;
 		FORMAT(reply.name, "%s", r->name);
 		channel_reply(in->channel, &reply, -1);
@@ -151,7 +154,7 @@ bool serve_courier(int channel, int stop_fd, const char *config,
 	/* Files are restored before services start. All else comes after the
 	 * boot, so that no service starts with unchecked content. */
 	for (struct record *r = in.records.first; r != NULL; r = r->next)
-		install_recover(r);
+		install_recover(&in, r);
 	notify_ready();
 	run_await_boot();
 	return serve(&in, stop_fd);

@@ -7,10 +7,14 @@
 #include <grp.h>
 #include <pwd.h>
 #include <sys/param.h>
+#include <sys/xattr.h>
+
+#define CAPABILITIES "security.capability"
 
 struct attributes {
 	uint64_t uid, gid;
 	const struct installation *attempt;
+	const struct place *place;
 };
 
 static bool receive(int channel, FILE *copy, const struct sum *content)
@@ -83,6 +87,29 @@ static bool find_owner(const struct target *t, struct attributes *a)
 	       FAIL("unknown group '%s'", group_name);
 }
 
+/* Sets the user and the group, unless `prepare` has. It keeps the capabilities,
+ * which chown drops. */
+static bool set_owner(const struct attributes *a, const struct tree_node *node)
+{
+	uid_t uid = node->stat.st_uid;
+	gid_t gid = node->stat.st_gid;
+	char path[PATH_MAX], saved[64];
+	ssize_t n;
+
+	if (uid == geteuid())
+		uid = (uid_t)a->uid;
+	if (gid == getegid() || gid == tree_stat(a->place->staging).st_gid)
+		gid = (gid_t)a->gid;
+	FORMAT(path, "%s/%s", a->place->staged, node->path);
+	if (node->depth == 0)
+		FORMAT(path, "%s", node->name);
+	n = lgetxattr(path, CAPABILITIES, saved, sizeof saved);
+	return fchownat(node->folder, node->name, uid, gid,
+			AT_SYMLINK_NOFOLLOW) == 0 &&
+	       (n <= 0 ||
+		lsetxattr(path, CAPABILITIES, saved, (size_t)n, 0) == 0);
+}
+
 /* Sets the owner and the time. Caches compare times in seconds, so the time is
  * the same on all machines, but always later than that of the replaced file. */
 static bool set_node(void *attributes, const struct tree_node *node)
@@ -99,8 +126,7 @@ static bool set_node(void *attributes, const struct tree_node *node)
 		(time_t)MAX(a->attempt->release.serial / 1000000, before + 1);
 	return (utimensat(node->folder, node->name, times,
 			  AT_SYMLINK_NOFOLLOW) == 0 &&
-		fchownat(node->folder, node->name, (uid_t)a->uid, (gid_t)a->gid,
-			 AT_SYMLINK_NOFOLLOW) == 0) ||
+		set_owner(a, node)) ||
 	       FAIL("%s: cannot set the owner and time: %m", node->path);
 }
 
@@ -109,11 +135,11 @@ static bool set_attributes(const struct installation *i, const struct place *p,
 			   char type)
 {
 	const struct target *t = &i->release.target;
-	struct attributes a = { geteuid(), getegid(), i };
+	struct attributes a = { geteuid(), getegid(), i, p };
 	int mode = t->mode;
 
 	if (tree_type((mode_t)i->mode) == type) {
-		a = (struct attributes){ i->uid, i->gid, i };
+		a = (struct attributes){ i->uid, i->gid, i, p };
 		if (mode < 0) /* new code does not inherit setuid */
 			mode = (int)(i->mode & (type == 'd' ? 07777 : 0777));
 	}
@@ -138,7 +164,8 @@ static bool count_node(void *count, const struct tree_node *node)
 	    0)
 		return FAIL("%s: it is immutable or append-only", node->path);
 #endif
-	*(size_t *)count += node->depth > 0;
+	*(size_t *)count += node->depth > 0 && (*node->keep == '\0' ||
+						!S_ISDIR(node->stat.st_mode));
 	return true;
 }
 
@@ -154,15 +181,17 @@ static bool complete(struct record *r, const struct place *p)
 	    (!decide_managed(r) && old.st_mode != 0)) {
 		i->uid = old.st_uid;
 		i->gid = old.st_gid;
-		i->mode = old.st_mode;
+		i->mode = tree_plain_mode(AT_FDCWD, p->path, old.st_mode);
 	}
-	return tree_walk(p->path, (struct tree_visitor){ count_node, &earlier,
-							 false }) &&
+	return tree_walk_except(
+		       p->path, p->keep,
+		       (struct tree_visitor){ count_node, &earlier, false }) &&
 	       ((type != 'f' && type != 'd') || set_attributes(i, p, type)) &&
-	       archive_fingerprint(p->staged, &i->files) &&
-	       decide_replacement(r, tree_type(old.st_mode), type,
-				  earlier > 0 && !decide_managed(r) &&
-					  !archive_matches(p->path, &i->files));
+	       archive_fingerprint(p->staged, p->keep, &i->files) &&
+	       decide_replacement(
+		       r, tree_type(old.st_mode), type,
+		       earlier > 0 && !decide_managed(r) &&
+			       !archive_matches(p->path, p->keep, &i->files));
 }
 
 bool stage_content(struct record *r, const struct place *p, int channel)

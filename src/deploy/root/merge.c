@@ -1,0 +1,148 @@
+#include "deploy/root/merge.h"
+
+#include "io/os/files.h"
+
+#include <sys/xattr.h>
+
+/* A folder in both trees. Other users may be changing the live one. */
+struct pair {
+	const struct place *place;
+	bool back;
+	int live, staged;
+};
+
+static void index_name(const struct place *p, const char *path,
+		       char name[PATH_MAX])
+{
+	struct digest digest = digest_of(path, strlen(path));
+	char hex[DIGEST_HEX + 1];
+
+	digest_format(&digest, hex);
+	text_format(name, PATH_MAX, "%s/%s", p->index, hex);
+}
+
+static bool copy_acl(int from, int to, const char *name)
+{
+	static char acl[65536];
+	ssize_t n = fgetxattr(from, name, acl, sizeof acl);
+
+	fremovexattr(to, name);
+	return n <= 0 || fsetxattr(to, name, acl, (size_t)n, 0) == 0;
+}
+
+static bool copy_permissions(int from, int to)
+{
+	struct stat st;
+
+	return fstat(from, &st) == 0 && fchown(to, st.st_uid, st.st_gid) == 0 &&
+	       copy_acl(from, to, ACCESS_ACL) &&
+	       copy_acl(from, to, DEFAULT_ACL) &&
+	       fchmod(to, st.st_mode & 07777) == 0;
+}
+
+static bool index_node(void *place, const struct tree_node *node)
+{
+	char name[PATH_MAX];
+	int from = -1, to = -1;
+	bool ok;
+
+	index_name(place, node->path, name);
+	if (S_ISDIR(node->stat.st_mode))
+		ok = (from = tree_open(node->folder, node->name)) >= 0 &&
+		     mkdir(name, 0700) == 0 &&
+		     (to = tree_open(AT_FDCWD, name)) >= 0 &&
+		     copy_permissions(from, to);
+	else
+		ok = linkat(node->folder, node->name, AT_FDCWD, name, 0) == 0;
+	files_close(from);
+	files_close(to);
+	return ok || errno == ENOENT ||
+	       FAIL("cannot link to %s: %m", node->path);
+}
+
+bool merge_index(const struct place *p)
+{
+	return place_make_folder(p->index, 0700) &&
+	       tree_walk_except(
+		       p->path, p->keep,
+		       (struct tree_visitor){ index_node, (void *)p, false }) &&
+	       place_sync_disk(p->staging);
+}
+
+static bool swap_node(void *pair, const struct tree_node *node);
+
+/* Swaps the entries and permissions of a folder. Unless it is `wanted`, it
+ * stays only for the kept paths in it. */
+static bool swap_folder(const struct pair *parent, const struct tree_node *node,
+			const char *indexed, bool wanted)
+{
+	struct pair p = { parent->place, parent->back, -1, -1 };
+	int old = tree_open(AT_FDCWD, indexed);
+	bool ok = (mkdirat(parent->staged, node->name, 0700) == 0 ||
+		   errno == EEXIST) &&
+		  (p.live = tree_open(parent->live, node->name)) >= 0 &&
+		  (p.staged = tree_open(parent->staged, node->name)) >= 0;
+	int from = p.back ? p.live : p.staged, to = p.back ? p.staged : p.live;
+
+	ok = ok && (!(wanted || p.back) || copy_permissions(from, to)) &&
+	     (old < 0 || copy_permissions(old, from));
+	ok = (ok || FAIL("%s: %m", node->path)) &&
+	     tree_each(node, p.live, p.staged, swap_node, &p);
+	if (ok && !wanted &&
+	    unlinkat(parent->live, node->name, AT_REMOVEDIR) != 0 &&
+	    errno != ENOTEMPTY)
+		ok = FAIL("cannot remove %s: %m", node->path);
+	files_close(old);
+	files_close(p.live);
+	files_close(p.staged);
+	return ok;
+}
+
+/* Installs a kept path from the release, unless it exists. */
+static bool seed(const struct pair *p, const struct tree_node *node)
+{
+	char unused[PATH_MAX];
+
+	if (!p->back &&
+	    !tree_move(p->staged, node->name, p->live, node->name) &&
+	    errno != EEXIST)
+		return FAIL("cannot create %s: %m", node->path);
+	return p->back ||
+	       !FORMAT(unused, "%s/%s", p->place->staged, node->path) ||
+	       tree_remove(unused);
+}
+
+static bool swap_node(void *pair, const struct tree_node *node)
+{
+	const struct pair *p = pair;
+	struct stat live, staged, old;
+	char indexed[PATH_MAX];
+
+	index_name(p->place, node->path, indexed);
+	if (!tree_look(p->live, node->name, &live) ||
+	    !tree_look(p->staged, node->name, &staged) ||
+	    !tree_look(AT_FDCWD, indexed, &old))
+		return false;
+	if (tree_is_kept(node))
+		return staged.st_mode == 0 || seed(p, node);
+	if (S_ISDIR(live.st_mode) &&
+	    (S_ISDIR(staged.st_mode) || staged.st_mode == 0))
+		return swap_folder(p, node, indexed,
+				   (p->back ? old : staged).st_mode != 0);
+	if (p->back && (S_ISDIR(staged.st_mode) ? !S_ISDIR(old.st_mode)
+						: staged.st_ino != old.st_ino))
+		return true;
+	return tree_swap(p->live, node->name, p->staged, node->name);
+}
+
+bool merge_swap(const struct place *p, bool back)
+{
+	struct pair pair = { p, back, tree_open(AT_FDCWD, p->parent),
+			     tree_open(AT_FDCWD, p->staging) };
+	struct tree_node root = { pair.live, p->name, ".", .keep = p->keep };
+	bool ok = swap_node(&pair, &root) && place_sync_disk(p->parent);
+
+	files_close(pair.live);
+	files_close(pair.staged);
+	return ok;
+}

@@ -1,0 +1,16 @@
+/* Swaps two trees entry by entry, for a target with `keep`. Kept paths and the
+ * folders above them never move, so a running program can use them throughout.
+ */
+#ifndef DEPLOY_MERGE_H
+#define DEPLOY_MERGE_H
+
+#include "deploy/root/place.h"
+
+/* Fills p->index with a hard link to each old file, and an empty copy of each
+ * old folder. After a crash, these tell which entries were swapped. */
+bool merge_index(const struct place *p);
+/* Swaps the staged entries in, or the old ones back. The latter can be
+ * repeated. */
+bool merge_swap(const struct place *p, bool back);
+
+#endif
