@@ -4,11 +4,8 @@ Run by `scripts/soak.sh deploy`. For a power loss, the path and the state are on
 systems, which keep only what has reached their devices.
 """
 
-import contextlib
-
 import pytest
-import real_disk
-from deploy_crashes import SHAPES, STORIES, Rehearsal
+from deploy_crashes import SHAPES, STORIES, Rehearsal, real_disks
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("story", STORIES),
               pytest.mark.parametrize("shape", SHAPES)]
@@ -29,14 +26,9 @@ def test_kills_and_disk_faults(net, story, shape, figures):
             rehearsal.fail("full", at)
 
 
-def test_power_losses(net, story, shape, figures):
-    kind = {"update": "btrfs", "failure": "xfs"}.get(story, "ext4")
-    if reason := real_disk.enter_namespace() or real_disk.why_not(kind):
-        pytest.skip(reason)
-    with contextlib.ExitStack() as cleanup:
-        disks = []
-        for name, system in ("path", kind), ("state", "ext4"):
-            (net.directory / name).mkdir()
-            disks.append(real_disk.Disk(system, net.directory / name, cleanup))
+@pytest.mark.parametrize("overlay", [False, True])
+def test_power_losses(net, story, shape, overlay, figures):
+    kind = "overlay" if overlay else {"update": "btrfs", "failure": "xfs"}.get(story, "ext4")
+    with real_disks(net, kind) as disks:
         counts = sweep(Rehearsal(net, story, shape, disks))
     figures(f"power losses, {story} of a {shape} on {kind}: {counts}")

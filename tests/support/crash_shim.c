@@ -73,6 +73,18 @@ int mkdir(const char *path, mode_t mode)
 	return passes("mkdir", -1, path, "") ? REAL(mkdir)(path, mode) : -1;
 }
 
+int linkat(int fd, const char *from, int to_fd, const char *to, int flags)
+{
+	return passes("link", -1, to, "")
+		       ? REAL(linkat)(fd, from, to_fd, to, flags)
+		       : -1;
+}
+
+int rename(const char *from, const char *to)
+{
+	return passes("retire", -1, from, to) ? REAL(rename)(from, to) : -1;
+}
+
 int rmdir(const char *path)
 {
 	return passes("rmdir", -1, path, "") ? REAL(rmdir)(path) : -1;
@@ -113,6 +125,12 @@ int fsync(int fd)
 /* On a shared disk it would wait for other tests; CRASH_SYNCFS enables it. */
 int syncfs(int fd)
 {
+	char link[32], path[PATH_MAX] = "";
+
+	snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+	(void)!readlink(link, path, sizeof path - 1);
+	if (!strstr(path, "/files") && !strstr(path, "/state"))
+		return 0; /* a mount that is no part of the rehearsal */
 	if (!passes("syncfs", fd, "", ""))
 		return -1;
 	return getenv("CRASH_SYNCFS") ? REAL(syncfs)(fd) : 0;
@@ -134,7 +152,8 @@ long syscall(long number, ...)
 	for (int i = 0; i < 6; i++)
 		a[i] = va_arg(args, char *);
 	va_end(args);
-	if (number == SYS_renameat2 && !passes("swap", -1, a[1], a[3]))
+	if (number == SYS_renameat2 &&
+	    !passes(*a[1] == '/' ? "swap" : "merge", (int)(long)a[0], a[1], a[3]))
 		return -1;
 	return REAL(syscall)(number, a[0], a[1], a[2], a[3], a[4], a[5]);
 }

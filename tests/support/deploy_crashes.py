@@ -1,23 +1,87 @@
 """One deployment, repeated from the same start with a fault at a chosen call of the agent."""
 
+import contextlib
 import json
 import os
 import shutil
+import threading
 from pathlib import Path
 
+import pytest
+import real_disk
 from deploy_fleet import Fleet
 from fixtures import preloaded
+from hosts import run
 from net import wait_until
 
 # What is there before, and what is pushed. "own" was not deployed, and "bad" fails `health`.
 STORIES = {"first": (None, "new"), "update": ("old", "new"), "failure": ("old", "bad"),
            "first_failure": (None, "bad"), "adoption": ("own", "new"), "removal": ("old", None)}
-SHAPES = {"file": [""], "folder": ["a", "sub/b"]}
+SHAPES = {"file": [""], "folder": ["a", "sub/b"], "kept": ["a", "sub/b"]}
+
+
+class Overlay(real_disk.Disk):
+    """An overlay whose folders get other inode numbers at each boot."""
+    boots = 0
+
+    def mount(self):
+        super().mount()
+        self.boots += 1
+        lower, upper, work = self.pool / "lower", self.path / "upper", self.path / "work"
+        for folder in lower, upper, work, *(lower / name for name in "0123456"):
+            folder.mkdir(0o755, exist_ok=True)
+        run(["mount", "-t", "overlay", "overlay", str(self.path), "-o",
+             f"lowerdir={lower},upperdir={upper},workdir={work},xino=off"])
+        for number in range(self.boots % 7):
+            (self.path / str(number)).stat()
+
+    def power_on(self):
+        run(["umount", str(self.path)])
+        super().power_on()
+
+    def close(self):
+        run(["umount", "--lazy", str(self.path)])
+        super().close()
+
+
+@contextlib.contextmanager
+def real_disks(net, kind):
+    """Yields a disk of this kind for the path, and one for the state."""
+    system = kind.replace("overlay", "ext4")
+    if reason := real_disk.enter_namespace() or real_disk.why_not(system):
+        pytest.skip(reason)
+    with contextlib.ExitStack() as cleanup:
+        for name in "12":
+            (net.directory / name).mkdir()
+        first = Overlay if kind == "overlay" else real_disk.Disk
+        yield [first(system, net.directory / "1", cleanup),
+               real_disk.Disk("ext4", net.directory / "2", cleanup)]
+
+
+@contextlib.contextmanager
+def writing(folder, written):
+    """Acts as an application: creates durable files in the folder, and lists them in `written`."""
+    def write():
+        while not stop.wait(0.01):
+            with open(folder / str(len(written)), "xb", buffering=0) as file:
+                file.write(b"data")
+                os.fsync(file.fileno())
+            written.append(Path(file.name))
+        ended.set()
+
+    stop, ended, thread = threading.Event(), threading.Event(), threading.Thread(target=write)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
+    assert ended.is_set(), "a write failed"
 
 
 def assert_durable_order(calls):
     """Checks that no call relies on a change that a power loss could undo, under POSIX's rules."""
-    dirty, renamed = set(), set()
+    dirty, renamed, merged = set(), set(), False
     for number, (call, *paths) in enumerate(calls, 1):
         path = Path(paths[0])
         if call in ("swap", "save", "unlink"):
@@ -26,16 +90,24 @@ def assert_durable_order(calls):
             if call == "swap":  # it may undo a swap that is not durable yet
                 renamed -= {Path(p).parent for p in paths}
             assert not needed | renamed, f"not synced before call {number}, {call} {path}"
-        if call in ("swap", "save"):
+        if call == "merge":
+            assert not {p for p in dirty if p.name == ".seedpeer-index"}
+            merged = True
+        assert not (merged and call in ("save", "retire")), f"not synced before call {number}"
+        if call in ("swap", "save", "retire"):
             renamed |= {Path(p).parent for p in paths if p}
         if call in ("write", "chown") and not path.name.endswith("(deleted)"):
             dirty.add(path)
-        if call in ("mkdir", "rmdir", "chown"):
+        if call in ("mkdir", "rmdir", "chown", "link"):
             dirty.add(path.parent)
         if call in ("fsync", "unlink", "rmdir"):
             dirty.discard(path)
             renamed.discard(path)
         if call == "syncfs":
+            dirty, renamed = ({p for p in group if "state" in (p.name, p.parent.name)}
+                              for group in (dirty, renamed))
+            merged = False
+        if call == "retire":
             dirty = {p for p in dirty if not p.is_relative_to(path)}
     assert not renamed
 
@@ -50,6 +122,8 @@ class Rehearsal:
         bases = [disk.path for disk in disks] or [fleet.root] * 2
         self.files, self.state = bases[0] / "files", bases[1] / "state"
         self.path, self.work = self.files / "made" / "app", fleet.work
+        self.keep = {"keep": "sub/data"} if shape == "kept" else {}
+        self.data = self.path / "sub/data" if self.keep and self.before else None
         self.loads, self.trace = self.work / "loads", self.work / "trace"
         self.env = preloaded("crash_shim", self.work) | ({"CRASH_SYNCFS": "1"} if disks else {})
         self.files.mkdir(0o755)
@@ -60,7 +134,7 @@ class Rehearsal:
 
     def set_the_stage(self, fleet):
         target = fleet.target(
-            "app", path=self.path, adopt="yes", check="true",
+            "app", path=self.path, adopt="yes", check="true", **self.keep,
             reload=f"echo $(cat {self.path / self.names[0]} || echo None) >>{self.loads}",
             health=f"test $(tail -n 1 {self.loads}) != bad", timeout=60)
         self.start(wait=True)
@@ -69,6 +143,9 @@ class Rehearsal:
         elif self.before:
             self.write(self.path, self.before)
         self.host.stop_agent()
+        if self.data:
+            self.data.mkdir()
+            (self.path / "stray").write_text("not kept")
         if self.pushed == "bad":  # it fails in `reload`, because `health` would repeat
             target.write_text(target.read_text().replace("\nhealth = ", "; "))
         source = self.write(self.work / "new", self.pushed) if self.pushed else "--remove"
@@ -84,7 +161,12 @@ class Rehearsal:
             (root / name).write_text(text)
         return root
 
+    def application(self):
+        return writing(self.data, self.written) if self.data else contextlib.nullcontext()
+
     def reset(self):
+        self.written = []
+        shutil.rmtree(self.files.parent / ".seedpeer.aside", ignore_errors=True)
         for folder in self.files, self.state:
             shutil.rmtree(folder)
             shutil.copytree(self.work / folder.name, folder)
@@ -116,7 +198,8 @@ class Rehearsal:
 
     def version(self):
         """Returns what the path holds, which must be one whole version."""
-        if not self.path.exists():
+        if not any((self.path / name).exists() for name in self.names):
+            assert self.data or not self.path.exists()
             return None
         text, = {(self.path / name).read_text() for name in self.names}
         assert text in (self.before, self.pushed)
@@ -127,15 +210,24 @@ class Rehearsal:
         assert self.loads.read_text().split()[-1] == str(version)
         assert not list(self.files.rglob(".seedpeer-*"))
         assert self.before or version or os.listdir(self.files) == []
+        if self.data:
+            aside = self.record()["result"].get("aside")
+            assert bool(aside) == (version != self.before)
+            stray = (Path(aside, "app") if aside else self.path) / "stray"
+            assert stray.read_text() == "not kept"
 
     def lose_power(self):
         for disk in self.disks:
             disk.lose_power()
             disk.power_on()
+        assert all(path.read_text() == "data" for path in self.written)
+        if not self.keep:  # with it, the version is whole only after the recovery
+            self.version()
 
     def recover(self, **fault):
         """Runs only the recovery: with an unknown user, the agent ends after that."""
-        return self.start("--user", "no such user", **fault).wait(60)
+        with self.application():
+            return self.start("--user", "no such user", **fault).wait(60)
 
     def finish(self):
         """Lets the agent complete the release unaided, and returns all traced calls."""
@@ -151,12 +243,11 @@ class Rehearsal:
         """Kills the agent at a call, and again at one of its recovery. Returns False if the
         recovery has fewer calls."""
         self.reset()
-        assert self.start(fault="kill", at=at).wait(60) == -9
+        with self.application():
+            assert self.start(fault="kill", at=at).wait(60) == -9
         self.lose_power()
-        self.version()
         killed = self.recover(fault="kill", at=again) == -9
         self.lose_power()
-        self.version()
         assert self.recover() == 1
         self.assert_settled(self.wanted if self.has_passed() else self.before)
         self.finish()
@@ -170,7 +261,7 @@ class Rehearsal:
     def crash_in_recovery(self):
         """Kills each call of the longest recovery, that after `reload`. Returns their number."""
         at = self.after_reload()
-        return next(again for again in range(1, 100) if not self.crash(at, again)) - 1
+        return next(again for again in range(1, 200) if not self.crash(at, again)) - 1
 
     def fail(self, fault, at):
         """Makes a call fail, or the disk fill up there. The report must be true."""

@@ -14,11 +14,11 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.parametrize("story, shape", [
     ("first", "folder"), ("update", "file"), ("failure", "folder"), ("first_failure", "file"),
-    ("adoption", "folder"), ("removal", "file")])
+    ("adoption", "folder"), ("removal", "file"), ("update", "kept"), ("failure", "kept")])
 def test_a_kill_after_each_rename_leaves_the_last_version_that_passed(net, story, shape):
     rehearsal = Rehearsal(net, story, shape)
     for number, (call, *_) in enumerate(rehearsal.calls, 1):
-        if call in ("save", "swap"):
+        if call in ("save", "swap", "merge", "retire"):
             rehearsal.crash(number + 1, again=number % 7 + 1)
 
 
@@ -106,6 +106,7 @@ def test_a_rollback_waits_for_its_folder(net, old):
         path.write_text(old)
     target = fleet.target("app", path=path, check=f"mv {path.parent} {fleet.root}/away; false")
     assert_not_restored(fleet.push(target, fleet.source("2")))
+    path.parent.mkdir(0o755)  # an empty mount point
     for source in fleet.source("3"), "--remove":
         assert_not_restored(fleet.push(fleet.target("app", path=path), source))
     (fleet.root / "away").rename(path.parent)

@@ -144,6 +144,29 @@ TEST(any_difference_or_a_failed_restoration_forces_a_reload)
 	}
 }
 
+TEST(a_rollback_recognizes_the_old_content)
+{
+	static const struct {
+		uint64_t old_inode, created_ms;
+		struct sighting path, staged;
+	} swapped[] = {
+		{ 0, 9, { 2, 9, true }, { 0, 0, false } },  /* a first release */
+		{ 1, 0, { 0, 0, true }, { 1, 5, false } },  /* a removal */
+		{ 1, 9, { 1, 9, false }, { 2, 5, false } }, /* overlayfs */
+		{ 1, 9, { 1, 7, true }, { 2, 7, false } },  /* a backup */
+		{ 1, 0, { 2, 0, false }, { 1, 5, false } }, /* no times */
+	};
+
+	for (size_t i = 0; i < COUNT_OF(swapped); i++) {
+		struct sighting new = swapped[i].path, old = swapped[i].staged;
+
+		r.old_inode = swapped[i].old_inode;
+		r.created_ms = swapped[i].created_ms;
+		assert_true(decide_swapped(&r, new, old));
+		assert_false(decide_swapped(&r, old, new));
+	}
+}
+
 TEST_WITH(restoring_prefers_the_previous_commands, same_again, NULL)
 {
 	struct target *previous = &r.installed.release.target;
