@@ -11,6 +11,7 @@
 #   recovery     power cuts, reboots and crashes during deployments
 #   maintenance  machines and seeds come and go, a message is erased, backup, purge
 #   router       a machine behind NAT joins, takes part in rollouts, and reboots
+#   lifeline     releases that would cut that machine off are restored
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
@@ -24,6 +25,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 PATH=$PATH:/usr/sbin:/sbin
 umask 022
 . scripts/containers.sh
+. scripts/lifeline.sh
 . scripts/recipes.sh
 
 # section PAGE HEADING: its text, up to the next heading.
@@ -576,7 +578,7 @@ reach_the_start_limit() {
 
 # remove_from_a_step: dpkg must not wait for the agent that runs it.
 remove_from_a_step() {
-	as_ann 'printf "%s\n" "path = /opt/end" "reload = dpkg -r seedpeer" >end.target'
+	as_ann 'printf "%s\n" "path = /opt/end" "reload = dpkg -r seedpeer" "stay_connected = no" >end.target'
 	fails_with no-answer push end.target keys.pub --machine gamma --wait 10
 	eventually on gamma 'dpkg -l seedpeer | grep ^rc; ! pgrep seedpeer'
 }
@@ -739,7 +741,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

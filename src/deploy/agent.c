@@ -1,14 +1,18 @@
 /* `deploy agent`: starts the courier, and continues as the root process. */
+#include "deploy/channel.h"
 #include "deploy/client/courier.h"
 #include "deploy/command.h"
 #include "deploy/root/serve.h"
 #include "deploy/root/trust.h"
 
+#include <fcntl.h>
 #include <grp.h>
 #include <limits.h>
 #include <poll.h>
 #include <pwd.h>
 #include <signal.h>
+#include <sys/auxv.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -50,16 +54,37 @@ static int start_courier(int channel, const char *config, const char *user)
 	return EXIT_DONE;
 }
 
+static int probe(const char *config, const char *user)
+{
+	int terminal = open("/dev/tty", O_RDONLY | O_CLOEXEC);
+
+	/* Like the courier, it gives up root's terminal and all privileges. */
+	if (terminal >= 0) {
+		ioctl(terminal, TIOCNOTTY);
+		close(terminal);
+	}
+	prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L);
+	return (user == NULL || become(user)) && courier_probe(config)
+		       ? EXIT_DONE
+		       : EXIT_WITH(EXIT_UNREACHABLE);
+}
+
 int command_agent(const struct arguments *a)
 {
-	char config[PATH_MAX], state[PATH_MAX];
+	char config[PATH_MAX], state[PATH_MAX], program[PATH_MAX];
+	char here[PATH_MAX] = "/";
+	struct lifeline lifeline = { program, config, a->user, .folder = here };
 	int channel[2], stop_fd, status = EXIT_DONE;
 	pid_t courier;
 	sigset_t stop;
 
 	if (!trust_absolute(config, a->config, SYSTEM_CONFIG) ||
+	    !trust_absolute(program, (char *)getauxval(AT_EXECFN), "") ||
 	    !trust_absolute(state, a->state, SYSTEM_STATE))
 		return EXIT_WITH(EXIT_USAGE);
+	if (a->probe)
+		return probe(config, a->user);
+	(void)!getcwd(here, sizeof here);
 	/* These signals wait until the current release is finished. */
 	sigemptyset(&stop);
 	sigaddset(&stop, SIGINT);
@@ -67,16 +92,14 @@ int command_agent(const struct arguments *a)
 	sigprocmask(SIG_BLOCK, &stop, NULL);
 	signal(SIGHUP, SIG_IGN);
 	if ((stop_fd = signalfd(-1, &stop, SFD_CLOEXEC)) < 0 ||
-	    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) !=
-		    0 ||
-	    (courier = fork()) < 0) {
+	    !channel_open(SOCK_SEQPACKET, channel) || (courier = fork()) < 0) {
 		SAY("cannot start: %m");
 		return EXIT_FAILED;
 	}
 	close(channel[courier != 0]);
 	if (courier == 0)
 		return start_courier(channel[1], config, a->user);
-	if (!serve_courier(channel[0], stop_fd, config, state))
+	if (!serve_courier(channel[0], stop_fd, &lifeline, state))
 		status = EXIT_WITH(EXIT_FAILED);
 	shutdown(channel[0], SHUT_WR);
 	poll(&(struct pollfd){ channel[0], 0, 0 }, 1, FAREWELL_MS);

@@ -1,11 +1,23 @@
 #include "deploy/channel.h"
 
 #include <sys/socket.h>
+#include <sys/time.h>
 
 union control {
 	struct cmsghdr header;
 	char space[CMSG_SPACE(sizeof(int))];
 };
+
+bool channel_open(int type, int ends[2])
+{
+	static const struct timeval limit = { .tv_sec = 30 };
+
+	if (socketpair(AF_UNIX, type | SOCK_CLOEXEC, 0, ends) != 0)
+		return false;
+	setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+	setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+	return true;
+}
 
 bool channel_reply(int channel, const struct reply *reply, int fd)
 {

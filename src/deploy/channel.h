@@ -16,14 +16,19 @@ struct request {
 struct reply {
 	enum {
 		REPLY_TARGET,  /* an inspection has one for each target */
-		REPLY_CONTENT, /* with a pipe for the content */
+		REPLY_CONTENT, /* with a socket for the content */
 		REPLY_DONE
 	} kind;
 	enum outcome outcome;
 	char name[TARGET_NAME_MAX + 1];
 	struct result result;
+	uint64_t attempted; /* with REPLY_TARGET: the serial that was tried last */
+	int64_t review_ms;  /* when a rollback may have changed a result */
 };
 
+/* Creates a pair of sockets. The first is for the root process, whose calls on
+ * it fail after 30 seconds without progress. */
+bool channel_open(int type, int ends[2]);
 /* Sends a reply, with a descriptor unless that is -1. */
 bool channel_reply(int channel, const struct reply *reply, int fd);
 bool channel_receive(int channel, struct reply *reply, int *fd);

@@ -16,7 +16,7 @@ struct arguments {
 	struct buf machines, tags;               /* separated by commas */
 	uint64_t batch;
 	int64_t wait_ms;
-	bool all, at_once, diff, dry_run, json, metrics, remove;
+	bool all, at_once, diff, dry_run, json, metrics, probe, remove;
 };
 
 int command_agent(const struct arguments *a);

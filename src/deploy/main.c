@@ -38,6 +38,7 @@ static const struct option_row {
 	{ 'j', "json", "", "print a JSON object for each line" },
 	{ 'd', "state", "DIR", "default /var/lib/seedpeer-deploy" },
 	{ 'u', "user", "USER", "use the network as this user" },
+	{ 'p', "probe", "", "only print which new connections work" },
 	{ 'c', "config", "FILE", "the configuration file; also -c" },
 	{ 'h', "help", "", "show the help of a command; also -h" },
 	{ 'V', "version", "", "show the version" },
@@ -60,7 +61,7 @@ static const struct command_row {
 	  "print a signed release, which 'push -' reads" },
 	{ "setup", command_setup, 1, 1, "c", "FILE",
 	  "trust the public keys in FILE (- is stdin), and start the agent" },
-	{ "agent", command_agent, 0, 0, "duc", "[--state DIR] [--user USER]",
+	{ "agent", command_agent, 0, 0, "dupc", "[--state DIR] [--user USER]",
 	  "install the releases for this machine" },
 };
 
@@ -114,6 +115,7 @@ static bool take_option(struct arguments *a, int id, const char *value)
 	a->diff |= id == 'D';
 	a->metrics |= id == 'M';
 	a->json |= id == 'j';
+	a->probe |= id == 'p';
 	a->remove |= id == 'r';
 	if (id == 'm')
 		return add_item(&a->machines, value, about_name_fault(value));

@@ -41,7 +41,7 @@ static uint16_t daemon_port(seedpeer *p)
 /* Returns whether a member in this process cannot answer the command. */
 static bool needs_daemon(const char *command)
 {
-	return strcmp(command, "self") == 0 ||
+	return strcmp(command, "self") == 0 || strcmp(command, "reach") == 0 ||
 	       strcmp(command, "members all") == 0;
 }
 

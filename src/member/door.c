@@ -5,6 +5,7 @@
 #include "io/transport/talk.h"
 #include "member/hub.h"
 #include "member/query.h"
+#include "member/reach.h"
 #include "member/reader.h"
 #include "member/why.h"
 
@@ -56,6 +57,8 @@ static enum err answer_liveliness(struct visitor *v,
 					 .neighbors = hub_neighbors(
 						 v->me->hub, neighbors) } };
 
+	if (!v->known)
+		reach_note_call(v->me, &v->conn->remote);
 	reply.liveliness_reply.files = m->files && serves_files(v);
 	if (m->queries) {
 		reply.liveliness_reply.previous = memory_previous(v->me);
@@ -172,6 +175,10 @@ static bool serve_one(struct visitor *v, const struct message *m)
 		introduce(v, &m->peer_request);
 		return false;
 	default:
+		if (reach_call_back(v->me, m, &v->conn->waker))
+			return waker_watch(&v->conn->waker, v->conn->fd) ==
+				       ERR_OK &&
+			       answer_list(v, 0) == ERR_OK;
 		reject_note(&v->me->rejects, REJECT_UNEXPECTED,
 			    &v->conn->remote, message_name(m->type));
 		return false;

@@ -59,6 +59,7 @@ struct observer {
 struct counters {
 	atomic_uint_fast64_t bytes_in, bytes_out;
 	atomic_size_t clients; /* see gateway/local.h */
+	atomic_uint calls;     /* see reach_note_call */
 };
 
 /* Limits the rate of one kind of log line. */

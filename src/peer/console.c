@@ -5,6 +5,7 @@
 #include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/publisher.h"
+#include "member/reach.h"
 #include "member/report.h"
 #include "member/seeds.h"
 #include "peer/cmd/doctor.h"
@@ -356,6 +357,7 @@ const struct prompt_command console_commands[] = {
 	{ "loglevel", "loglevel [L]",
 	  "show or set the log level: error, warn, info or debug",
 	  set_log_level },
+	{ "reach", NULL, NULL, reach_report },
 	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },
 	{ DOCTOR_STUCK_FILES, NULL, NULL, console_stuck_files },
 	{ DOCTOR_FAILED_COMMANDS, NULL, NULL, show_failed_commands },

@@ -10,7 +10,7 @@
 #include "io/log/evidence.h"
 #include "io/net/sock.h"
 #include "io/os/clock.h"
-#include "io/transport/talk.h"
+#include "io/transport/seed_talk.h"
 #include "seed/recovery.h"
 
 #include <inttypes.h>
@@ -214,6 +214,8 @@ static void register_new(struct exchange *x, enum registry_match before)
 	fill_list_locked(x, &reg->id.addr, reg->want);
 	mutex_unlock(&x->seed->mu);
 
+	if (!proven && seed_talk_is_test(x->in))
+		return;
 	if (e == ERR_OK)
 		say_joined(x);
 	else if (e == ERR_FULL)

@@ -1,9 +1,11 @@
 """A released agent installs what this version pushes."""
 
 import hashlib
+import shutil
 
 import pytest
 from deploy_fleet import DEPLOY
+from deploy_lifeline import ALL_WORK, Site, firewall
 from deploy_solo import Solo, folder
 from releases import since
 
@@ -46,3 +48,34 @@ def test_an_old_agent_refuses_new_keys_with_the_reason_and_opens_their_state(net
     (source / "link").symlink_to("/usr")
     assert "needs an agent of 0.7.0" in fleet.push(target, source).expect("1 failed").stderr
     assert fleet.notes() == "checked"
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+@since("0.6.0")
+def test_old_seeds_call_back(net, released):
+    with Site(net, 1, seed_program=str(released / "bin/seed")) as site:
+        alpha, beta, relayed = site.machines
+        alpha.down()
+        beta.down()
+        assert site.probe(relayed) == ALL_WORK
+        relayed.down()
+        beta.up()
+        assert site.probe(beta) == ALL_WORK
+        site.load(beta, firewall("input"))
+        assert site.probe(beta) == ALL_WORK | {"inbound": False}
+        beta.down()
+        beta.program = str(released / "bin/peer")
+        beta.up()
+        assert site.probe(beta) == {"seed": True}
+
+
+@pytest.mark.slow
+@since("0.6.0")
+def test_an_agent_installs_its_predecessor(net, released):
+    fleet = Solo(net)
+    fleet.first.deploy_program = str(shutil.copy(DEPLOY, fleet.app))
+    fleet.app.chmod(0o755)
+    fleet.restart_agent()
+    fleet.first.deploy_program = DEPLOY
+    fleet.applies(fleet.target("app"), released / "bin/deploy")

@@ -5,6 +5,7 @@ import random
 
 import deploy_faults
 import pytest
+from deploy_lifeline import push_while_seeds_restart
 
 
 @pytest.mark.slow
@@ -16,3 +17,10 @@ def test_status_0_is_never_false_and_the_fleet_converges(net, figures, part):
     counts = deploy_faults.run(net, seed + part, 50)
     assert counts["push 0"] >= 10 and counts["push 1"] > 0 and counts["status 0"] > 0
     figures(f"deploy: {dict(sorted(counts.items()))}")
+
+
+@pytest.mark.slow
+@pytest.mark.hosts
+@pytest.mark.parametrize("seeds", [1, 2])
+def test_restarting_seeds_roll_nothing_back(net, seeds):
+    push_while_seeds_restart(net, seeds, 50)

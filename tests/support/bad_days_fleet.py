@@ -48,8 +48,8 @@ class Machine(LocalHost):
     def address(self):
         return f"{self.hosts.address(self.number)}:{self.port}"
 
-    def start_seed(self):
-        self.seed = self.start([SEED, "--log-dir", "logs", self.name], "seed")
+    def start_seed(self, program=SEED):
+        self.seed = self.start([program, "--log-dir", "logs", self.name], "seed")
         self.seed.address = self.net.seeds[self.number]
         self.seed.log_path = self.directory / "logs" / "servers" / f"output_{self.name}.log"
         self.net.wait_answer(self.seed)

@@ -1,3 +1,4 @@
+#include "deploy/pure/contact.h"
 #include "deploy/pure/decide.h"
 #include "deploy/pure/verdict.h"
 
@@ -200,9 +201,32 @@ TEST(retries_back_off_and_do_not_rewrite_the_result)
 	assert_string_equal(result.error, "check: b");
 	result_fail(&result, 2, "path: c");
 	assert_string_equal(result.error, "path: c");
-	result_fail(&result, 2, "path: d" NOT_RESTORED);
-	result_fail(&result, 2, "path: e" NOT_RESTORED);
-	assert_string_equal(result.error, "path: d" NOT_RESTORED);
+}
+
+#define REACH(seed, out, in) \
+	"{\"seed\":" #seed ",\"outbound\":" #out ",\"inbound\":" #in "}"
+
+TEST(only_connections_that_worked_must_work)
+{
+	static const struct {
+		const char *before, *after;
+		bool kept;
+	} rows[] = {
+		{ REACH(true, true, true), REACH(true, true, true), true },
+		{ REACH(true, true, true), REACH(false, true, true), false },
+		{ REACH(true, true, true), REACH(true, true, false), false },
+		{ REACH(true, true, false), REACH(true, false, false), false },
+		{ REACH(true, false, false), REACH(true, false, false), true },
+		{ REACH(false, true, true), REACH(false, true, true), true },
+		{ REACH(true, true, true), CONTACT_SEED, true },
+		{ CONTACT_SEED, REACH(true, false, false), true },
+		{ CONTACT_SEED, "", false },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		assert_int_equal(contact_kept(rows[i].before, rows[i].after),
+				 rows[i].kept);
+	assert_false(contact_exists(REACH(false, false, false)));
 }
 
 /* Letters: a is absent, d a duplicate, g has an agent, and o was offered the

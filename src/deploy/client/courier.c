@@ -3,12 +3,14 @@
 #include "deploy/channel.h"
 #include "deploy/client/network.h"
 #include "deploy/client/progress.h"
+#include "deploy/pure/contact.h"
 #include "deploy/pure/offer.h"
 #include "io/os/clock.h"
 
 #include <poll.h>
 #include <sys/param.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define TICK_MS 1000
@@ -24,6 +26,8 @@ struct report {
 
 struct courier {
 	int channel;
+	const char *config;
+	int64_t loaded_us; /* the ctime of that file, as `peer` has it */
 	seedpeer *peer;
 	struct machine self;
 	char patterns[1024];
@@ -31,7 +35,7 @@ struct courier {
 	struct report *reports;
 	struct offer *offers, *chosen;
 	struct key content; /* of the chosen offer */
-	struct backoff publication;
+	struct backoff publication, reload;
 	bool wrote; /* in the last publication, so another must follow */
 	int64_t wake_ms, inspection_ms, slice_end_ms;
 	char warning[ERROR_MAX];
@@ -76,6 +80,17 @@ static struct result *result_for(struct courier *c, const char *name,
 	return &r->result;
 }
 
+/* Takes an inspected result, unless that would hide the refusal of a release
+ * that was never attempted. */
+static void take_result(struct courier *c, const struct reply *reply)
+{
+	struct result *r = result_for(c, reply->name, &reply->result);
+
+	if (r->failed_serial == 0 || r->failed_serial == reply->attempted)
+		*r = reply->result;
+	r->edited = reply->result.edited;
+}
+
 /* Sends a request to the root process, and serves it until it is done. */
 static bool request(struct courier *c, uint8_t kind, const char *release,
 		    struct reply *reply)
@@ -87,11 +102,13 @@ static bool request(struct courier *c, uint8_t kind, const char *release,
 	if (send(c->channel, &q, sizeof q, MSG_NOSIGNAL) < 0)
 		return false;
 	while (channel_receive(c->channel, reply, &fd)) {
-		if (reply->kind == REPLY_DONE)
+		if (reply->kind == REPLY_DONE) {
+			c->inspection_ms =
+				MIN(c->inspection_ms, reply->review_ms);
 			return true;
+		}
 		if (reply->kind == REPLY_TARGET) {
-			result_for(c, reply->name, &reply->result)->edited =
-				reply->result.edited;
+			take_result(c, reply);
 			continue;
 		}
 		if (!network_ok(seedpeer_get_fd(c->peer, c->content.text, fd,
@@ -191,9 +208,13 @@ static bool deliver(struct courier *c, const struct release *r,
 		return request(c, REQUEST_INSTALL, r->text, reply);
 	if (errno == ENOSPC || errno == ENOTSUP) {
 		reply->outcome = OUTCOME_FAILED;
-		FORMAT(reply->result.error, "content: %s", error_text());
+		reply->result = *result_for(c, r->name, &reply->result);
+		error_set("content: %s", error_text());
+		result_fail(&reply->result, r->serial, error_text());
 	} else if (offer_reports_progress(c->chosen, clock_ms())) {
 		progress_publish(c->peer, &c->self, r, c->chosen->fetched);
+	} else if (errno != ECANCELED && errno != ENOENT) {
+		warn(c);
 	}
 	return true;
 }
@@ -209,10 +230,8 @@ static void try_offer(struct courier *c, struct offer *o)
 	    (reply.outcome == OUTCOME_ACCEPTED && !deliver(c, r, &reply)))
 		return;
 	if (reply.outcome == OUTCOME_INSTALLED ||
-	    reply.outcome == OUTCOME_FINAL)
+	    reply.outcome == OUTCOME_FINAL || reply.outcome == OUTCOME_FAILED)
 		*result = reply.result;
-	if (reply.outcome == OUTCOME_FAILED)
-		result_fail(result, r->serial, reply.result.error);
 	if (reply.outcome == OUTCOME_REFUSED && o->outcome != OUTCOME_REFUSED) {
 		result_fail(result, r->serial, reply.result.error);
 		SAY("%s: %s", r->name, reply.result.error);
@@ -229,7 +248,8 @@ static bool inspect(struct courier *c)
 	if (clock_ms() >= c->inspection_ms) {
 		if (!request(c, REQUEST_INSPECT, "", &reply))
 			return false;
-		c->inspection_ms = clock_ms() + INSPECTION_MS;
+		c->inspection_ms =
+			MIN(reply.review_ms, clock_ms() + INSPECTION_MS);
 		c->publication = (struct backoff){ 0 };
 		offer_reconsider(c->offers);
 	}
@@ -264,12 +284,11 @@ static bool work(struct courier *c)
 	return true;
 }
 
-static bool ask_self(const struct courier *c, struct machine *self)
+static bool ask_self(seedpeer *p, struct machine *self)
 {
 	struct machine *found = NULL;
 	size_t count;
-	bool ok = network_machines(c->peer, "self", DAEMON_WAIT_MS, &found,
-				   &count) &&
+	bool ok = network_machines(p, "self", DAEMON_WAIT_MS, &found, &count) &&
 		  (count == 1 || FAIL("the daemon has no [peer] name"));
 
 	if (ok)
@@ -278,14 +297,42 @@ static bool ask_self(const struct courier *c, struct machine *self)
 	return ok;
 }
 
+static int64_t config_time(const struct courier *c)
+{
+	struct stat st;
+
+	if (stat(c->config, &st) != 0)
+		return 0;
+	return (int64_t)st.st_ctim.tv_sec * 1000000 + st.st_ctim.tv_nsec / 1000;
+}
+
+/* Returns whether the configuration has changed, and the daemon accepts the new
+ * one. It may then refuse a handle with the old seeds. */
+static bool is_outdated(struct courier *c)
+{
+	struct machine self;
+	seedpeer *fresh;
+	bool works;
+
+	if (config_time(c) == c->loaded_us || clock_ms() < c->reload.due_ms)
+		return false;
+	fresh = network_open(c->config, TICK_MS);
+	works = fresh != NULL && ask_self(fresh, &self);
+	if (!works && c->reload.pause_ms == 0)
+		SAY("cannot use the new configuration yet: %s", error_text());
+	seedpeer_free(fresh);
+	backoff_extend(&c->reload, clock_ms(), DAEMON_WAIT_MS);
+	return works;
+}
+
 /* Waits for the daemon, and follows the values that concern its machine. */
 static bool attach(struct courier *c)
 {
 	const char *name = c->self.about.name;
 
-	while (!ask_self(c, &c->self)) {
+	while (!ask_self(c->peer, &c->self)) {
 		warn(c);
-		if (is_stopping(c, TICK_MS))
+		if (config_time(c) != c->loaded_us || is_stopping(c, TICK_MS))
 			return false;
 	}
 	FORMAT(c->patterns, KEY_RELEASE "> %s %s",
@@ -308,7 +355,9 @@ static void serve(struct courier *c)
 				 MIN(TICK_MS, clock_left(c->wake_ms))))
 			c->wake_ms = 0;
 		last = is_stopping(c, 0);
-		ok = ask_self(c, &now);
+		if (!last && is_outdated(c))
+			return;
+		ok = ask_self(c->peer, &now);
 		if (ok && strcmp(now.since, c->self.since) != 0)
 			return;
 		if (!ok || (clock_ms() >= c->wake_ms && !work(c))) {
@@ -322,17 +371,38 @@ static void serve(struct courier *c)
 	}
 }
 
+bool courier_probe(const char *config)
+{
+	struct courier c = { .peer = network_open(config, DAEMON_WAIT_MS) };
+	bool ok = c.peer != NULL && ask_self(c.peer, &c.self);
+	char *json = NULL;
+
+	if (ok && network_ok(seedpeer_ask(c.peer, "reach", &json)))
+		fputs(json, stdout);
+	else if (ok && errno == ENOTSUP &&
+		 network_ok(seedpeer_ask(c.peer, "members", &json)))
+		puts(CONTACT_SEED);
+	else
+		ok = false;
+	free(json);
+	seedpeer_free(c.peer);
+	return ok;
+}
+
 void courier_run(int channel, const char *config)
 {
 	static struct courier c;
 	struct reply ready;
 
 	c.channel = channel;
+	c.config = config;
 	/* The root process answers once it has recovered, which may restore the
 	 * configuration. */
 	request(&c, REQUEST_ADMIT, "", &ready);
 	for (int pause_ms = 0; !is_stopping(&c, pause_ms);
 	     seedpeer_free(c.peer)) {
+		c.loaded_us = config_time(&c);
+		c.reload = (struct backoff){ 0 };
 		c.peer = network_open(config, DAEMON_WAIT_MS);
 		pause_ms = c.peer != NULL && attach(&c) ? 0 : TICK_MS;
 		if (pause_ms == 0)

@@ -3,6 +3,10 @@
 #ifndef DEPLOY_COURIER_H
 #define DEPLOY_COURIER_H
 
+#include <stdbool.h>
+
+/* Prints which new connections of the daemon work; see pure/contact.h. */
+bool courier_probe(const char *config);
 /* Works until the root process closes the channel. */
 void courier_run(int channel, const char *config);
 

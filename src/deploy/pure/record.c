@@ -169,13 +169,14 @@ bool record_decode(struct record *r, const char *json)
 	return false;
 }
 
+bool errors_share_step(const char *a, const char *b)
+{
+	return strncmp(a, b, strcspn(b, ":")) == 0;
+}
+
 void result_fail(struct result *r, uint64_t serial, const char *error)
 {
-	bool worse = strstr(error, NOT_RESTORED) != NULL &&
-		     strstr(r->error, NOT_RESTORED) == NULL;
-
-	if (worse || r->failed_serial != serial ||
-	    strncmp(r->error, error, strcspn(error, ":")) != 0)
+	if (r->failed_serial != serial || !errors_share_step(r->error, error))
 		FORMAT(r->error, "%s", error);
 	r->failed_serial = serial;
 }

@@ -61,6 +61,7 @@ char *record_encode(const struct record *r);
 bool result_decode(struct result *r, const char *json);
 bool record_decode(struct record *r, const char *json);
 
+bool errors_share_step(const char *a, const char *b);
 /* Notes a failure, unless that release last failed at the same step. */
 void result_fail(struct result *r, uint64_t serial, const char *error);
 bool record_is_final(const struct record *r, uint64_t serial);

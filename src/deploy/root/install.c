@@ -128,6 +128,7 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 	    archive_matches(p.path, p.keep, &r->attempt.files) &&
 	    run_step(t, STEP_HEALTH))
 		return commit(in, r, signer, false);
+	lifeline_measure(in->lifeline, t, r->interruptions > 0);
 	/* The second verification stops a list of signers or a configuration
 	 * that would lock out its own signer. */
 	return swap(in, r, &p) &&
@@ -136,7 +137,8 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 	       signers_check(in->config, p.path) && run_step(t, STEP_CHECK) &&
 	       enter(in, r, PHASE_RELOAD) && run_step(t, STEP_RELOAD) &&
 	       (release->content.size == 0 || run_health(t)) &&
-	       sync_steps(t, r) && commit(in, r, signer, true);
+	       lifeline_holds(in->lifeline) && sync_steps(t, r) &&
+	       commit(in, r, signer, true);
 }
 
 static struct sighting sight(const struct record *r, const char *path)
@@ -277,6 +279,7 @@ enum outcome install_release(struct installer *in, struct record *r,
 			     const struct evidence *e)
 {
 	const struct installation previous = r->installed;
+	char earlier[ERROR_MAX] = "";
 
 	if (r->phase != PHASE_IDLE)
 		install_roll_back(in, r);
@@ -287,6 +290,8 @@ enum outcome install_release(struct installer *in, struct record *r,
 	if (release->serial != r->attempt.release.serial) {
 		r->interruptions = 0;
 		*r->result.aside = '\0';
+	} else {
+		FORMAT(earlier, "%s", r->cause);
 	}
 	r->attempt = r->installed;
 	r->attempt.release = *release;
@@ -296,7 +301,9 @@ enum outcome install_release(struct installer *in, struct record *r,
 		settle_files(in, r, &previous);
 		return OUTCOME_INSTALLED;
 	}
-	FORMAT(r->cause, "%s", error_text());
+	/* Every machine receives each new result, so a retry keeps its text. */
+	FORMAT(r->cause, "%s",
+	       errors_share_step(earlier, error_text()) ? earlier : error_text());
 	if (r->phase == PHASE_RELOAD)
 		record_set_final(r);
 	/* A commit that failed in its sync may be on the disk nevertheless. */

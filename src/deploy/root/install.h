@@ -4,12 +4,14 @@
 #define DEPLOY_INSTALL_H
 
 #include "deploy/pure/decide.h"
+#include "deploy/root/lifeline.h"
 #include "deploy/root/records.h"
 
 struct installer {
 	const char *config;
 	struct records records;
 	int channel; /* to the courier */
+	struct lifeline *lifeline;
 };
 
 /* Installs a release that decide_admission has accepted. */

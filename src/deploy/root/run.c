@@ -61,6 +61,18 @@ void run_await_boot(void)
 	ask_systemd("--wait");
 }
 
+void run_exit_at_shutdown(void)
+{
+	char error[ERROR_MAX];
+
+	FORMAT(error, "%s", error_text());
+	if (ask_systemd(NULL)) {
+		SAY("a shutdown has interrupted the release");
+		exit(EXIT_SUCCESS);
+	}
+	error_set("%s", error);
+}
+
 static bool run_within(const struct target *t, enum step step, int64_t ms)
 {
 	char *argv[] = { "/bin/sh", "-ec", (char *)t->steps[step], NULL };
@@ -68,14 +80,8 @@ static bool run_within(const struct target *t, enum step step, int64_t ms)
 
 	if (*argv[2] == '\0' || run_program(argv, NULL, 0, ms, output))
 		return true;
-	FORMAT(output, "%s", error_text());
-	/* A failure during a shutdown says nothing about the release, so the
-	 * next start treats it as interrupted. */
-	if (ask_systemd(NULL)) {
-		SAY("a shutdown has interrupted the release");
-		exit(EXIT_SUCCESS);
-	}
-	return FAIL("%s: %s", step_name(step), output);
+	run_exit_at_shutdown();
+	return FAIL("%s: %s", step_name(step), error_text());
 }
 
 bool run_step(const struct target *t, enum step step)

@@ -9,6 +9,9 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 		 int64_t timeout_ms, char output[ERROR_MAX]);
 /* Waits up to two minutes until systemd has completed the boot. */
 void run_await_boot(void);
+/* Exits during a shutdown, when a failure says nothing about the release. The
+ * next start treats that as interrupted. Otherwise it keeps the error. */
+void run_exit_at_shutdown(void);
 /* Runs a step once. It succeeds if the target is NULL or lacks the step. */
 bool run_step(const struct target *t, enum step step);
 /* Repeats `health` until it passes, or its timeout has expired. */

@@ -32,7 +32,7 @@ static void notify_ready(void)
 }
 
 /* Compares each target with the disk, and sends its result. */
-static void inspect(struct installer *in)
+static bool inspect(struct installer *in)
 {
 	for (struct record *r = in->records.first; r != NULL; r = r->next) {
 		const struct installation *i = &r->installed;
@@ -45,8 +45,11 @@ static void inspect(struct installer *in)
 		aside_expire(&in->records, r);
 		reply.result = r->result;
 		FORMAT(reply.name, "%s", r->name);
-		channel_reply(in->channel, &reply, -1);
+		reply.attempted = r->attempt.release.serial;
+		if (!channel_reply(in->channel, &reply, -1))
+			return false;
 	}
+	return true;
 }
 
 /* Permits another try of the other targets' failed releases, which may have
@@ -98,17 +101,20 @@ static void consider(struct installer *in, const struct request *q,
 		reply->result.failed_serial = release.serial;
 }
 
-static bool answer(struct installer *in)
+static bool answer(struct installer *in, int64_t retry_ms)
 {
-	struct reply reply = { .kind = REPLY_DONE };
+	struct reply reply = { .kind = REPLY_DONE, .review_ms = INT64_MAX };
 	struct request q;
 
 	if (recv(in->channel, &q, sizeof q, 0) != sizeof q)
 		return false;
-	if (q.kind == REQUEST_INSPECT)
-		inspect(in);
-	else
+	if (q.kind != REQUEST_INSPECT)
 		consider(in, &q, &reply);
+	else if (!inspect(in))
+		return false;
+	for (struct record *r = in->records.first; r != NULL; r = r->next)
+		if (r->phase != PHASE_IDLE)
+			reply.review_ms = retry_ms;
 	return channel_reply(in->channel, &reply, -1);
 }
 
@@ -135,17 +141,18 @@ static bool serve(struct installer *in, int stop_fd)
 		poll(fds, 2, open ? clock_left(retry.due_ms) : -1);
 		if (fds[0].revents != 0)
 			return true;
-		if (fds[1].revents != 0 && !answer(in))
+		if (fds[1].revents != 0 && !answer(in, retry.due_ms))
 			return FAIL("the agent's second process has ended");
 	}
 }
 
-bool serve_courier(int channel, int stop_fd, const char *config,
+bool serve_courier(int channel, int stop_fd, struct lifeline *lifeline,
 		   const char *state)
 {
 	static struct installer in;
 
-	in = (struct installer){ config, .channel = channel };
+	in = (struct installer){ lifeline->config, .channel = channel,
+				 .lifeline = lifeline };
 	umask(022);
 	if (chdir("/") != 0)
 		return FAIL("/: %m");

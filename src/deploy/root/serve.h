@@ -3,11 +3,11 @@
 #ifndef DEPLOY_SERVE_H
 #define DEPLOY_SERVE_H
 
-#include <stdbool.h>
+#include "deploy/root/lifeline.h"
 
 /* Recovers from a crash, and answers the courier until `stop_fd` is readable.
  * The paths are absolute. */
-bool serve_courier(int channel, int stop_fd, const char *config,
+bool serve_courier(int channel, int stop_fd, struct lifeline *lifeline,
 		   const char *state);
 
 #endif

@@ -7,6 +7,7 @@
 #include <grp.h>
 #include <pwd.h>
 #include <sys/param.h>
+#include <sys/socket.h>
 #include <sys/xattr.h>
 
 #define CAPABILITIES "security.capability"
@@ -24,12 +25,14 @@ static bool receive(int channel, FILE *copy, const struct sum *content)
 	FILE *in;
 	bool ok;
 
-	if (pipe2(ends, O_CLOEXEC) != 0)
+	if (!channel_open(SOCK_STREAM, ends))
 		return FAIL("%m");
 	channel_reply(channel, &request, ends[1]);
 	close(ends[1]);
 	in = allocated(fdopen(ends[0], "r"));
 	ok = archive_copy(in, copy, content);
+	if (!ok && ferror(in))
+		error_set("the agent's second process has stalled");
 	fclose(in);
 	return ok;
 }

@@ -24,4 +24,13 @@ enum err MUST_CHECK seed_talk(const struct config_seed *seed,
 			      int64_t timeout_ms, struct message *reply,
 			      struct addr *who);
 
+#define TEST_INCARNATION 1 /* no real run has it, so nothing gets listed */
+
+/* Returns whether the message is a Register that only asks for a call back. */
+static inline bool seed_talk_is_test(const struct message *m)
+{
+	return m->type == MSG_REGISTER && m->reg.want == 0 &&
+	       m->reg.id.incarnation == TEST_INCARNATION;
+}
+
 #endif

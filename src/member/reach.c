@@ -1,0 +1,158 @@
+#include "member/reach.h"
+
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/dial.h"
+#include "io/transport/seed_talk.h"
+#include "member/hub.h"
+
+#include <poll.h>
+
+#define HEAD_START_MS 200 /* for each witness, before the next is asked too */
+#define WITNESSES_MAX (CONFIG_SEEDS_MAX + LINK_SLOTS)
+
+struct survey {
+	struct member *me;
+	const struct config *config;
+	struct keys *keys;
+	struct message request;
+	unsigned calls; /* the counter at the start */
+	atomic_bool seed, outbound, inbound;
+};
+
+/* A seed, or else a neighbor, that is asked to call back. */
+struct witness {
+	struct job job;
+	struct survey *survey;
+	const struct config_seed *seed;
+	struct addr addr;
+};
+
+/* Returns whether the address is local. It asks for the route, because the
+ * service's sandbox hides the interfaces. */
+static bool is_this_host(const struct addr *a, const struct addr *self)
+{
+	struct addr source;
+
+	return addr_is_loopback(a) || addr_same_host(a, self) ||
+	       (sock_local_toward(a, &source) == ERR_OK &&
+		addr_same_host(a, &source));
+}
+
+void reach_note_call(struct member *me, const struct addr *remote)
+{
+	struct addr self = hub_self(me->hub).addr;
+
+	if (addr_is_relayed(&self) || !is_this_host(remote, &self))
+		me->counters.calls++;
+}
+
+bool reach_call_back(struct member *me, const struct message *m,
+		     struct waker *w)
+{
+	int64_t end_ms = clock_ms() + me->config->overlay.seed_timeout_ms;
+	struct message ping = { .type = MSG_LIVELINESS }, reply;
+	struct neighbor v[LINK_SLOTS];
+	size_t n = seed_talk_is_test(m) ? hub_neighbors(me->hub, v) : 0;
+	struct talk t;
+
+	while (n > 0 && !addr_equal(&v[n - 1].id.addr, &m->reg.id.addr))
+		n--;
+	if (n > 0 && dial_open(&t, &me->to_peers, NULL, &m->reg.id.addr, w,
+			       end_ms) == ERR_OK) {
+		(void)!talk_ask(&t, &ping, MSG_LIVELINESS_REPLY, &reply, end_ms);
+		talk_close(&t);
+	}
+	return n > 0;
+}
+
+static void ask_witness(struct job *job, struct waker *w, bool stopped)
+{
+	struct witness *x = (struct witness *)job;
+	struct survey *s = x->survey;
+	const struct addr *self = &s->request.reg.id.addr;
+	struct greeting g = { s->keys, x->seed != NULL ? CHANNEL_TO_SEED
+						       : CHANNEL_TO_PEER };
+	int64_t ms = s->config->overlay.seed_timeout_ms;
+	struct message reply = { 0 };
+	bool answered = false;
+	struct talk t;
+
+	if (!stopped && x->seed != NULL) {
+		answered = seed_talk(x->seed, &(struct asker){ &g, .from = self },
+				     &s->request, MSG_PEER_LIST, w, ms, &reply,
+				     &x->addr) == ERR_OK &&
+			   !network_differs(s->config->peer.network,
+					    reply.peer_list.network);
+		if (answered)
+			s->seed = true;
+	} else if (!stopped && !is_this_host(&x->addr, self) &&
+		   dial_open(&t, &g, NULL, &x->addr, w, clock_ms() + ms) ==
+			   ERR_OK) {
+		s->outbound = true; /* even if it is too old to call back */
+		answered = talk_ask(&t, &s->request, MSG_PEER_LIST, &reply,
+				    clock_ms() + ms) == ERR_OK;
+		talk_close(&t);
+	}
+	message_clear(&reply);
+	if (!answered || is_this_host(&x->addr, self))
+		return;
+	s->outbound = true;
+	if (s->me->counters.calls != s->calls)
+		s->inbound = true;
+}
+
+/* Asks one witness after another, until everything is proven. */
+static void ask_witnesses(struct survey *s)
+{
+	const struct observer *o = &s->me->observer;
+	struct witness all[WITNESSES_MAX];
+	struct neighbor v[LINK_SLOTS];
+	size_t n = 0, asked = 0;
+	int64_t next_ms = 0;
+	struct pool *pool;
+
+	for (; n < s->config->seed_count; n++)
+		all[n] = (struct witness){ .seed = &s->config->seeds[n] };
+	for (size_t i = hub_neighbors(s->me->hub, v); i > 0; i--)
+		all[n++] = (struct witness){ .addr = v[i - 1].id.addr };
+	if (pool_start(&pool, "reach", WITNESSES_MAX, WITNESSES_MAX) != ERR_OK)
+		return;
+	while (!(s->seed && s->inbound) && !o->is_ending(o->ctx) &&
+	       (asked < n || pool_busy(pool) > 0)) {
+		if (asked < n && (pool_busy(pool) == 0 || clock_ms() > next_ms)) {
+			all[asked].job.run = ask_witness;
+			all[asked].survey = s;
+			(void)!pool_submit(pool, &all[asked++].job);
+			next_ms = clock_ms() + HEAD_START_MS;
+		}
+		(void)poll(NULL, 0, 1);
+	}
+	pool_stop(pool);
+	pool_join(pool);
+}
+
+int reach_report(void *member, const struct prompt_request *q, struct buf *b)
+{
+	struct member *me = member;
+	struct survey s = { me, me->config, .request.type = MSG_REGISTER,
+			    .calls = me->counters.calls };
+	const char *key_file = s.config->security.key_file;
+
+	(void)q;
+	s.request.reg.id.addr = hub_self(me->hub).addr;
+	s.request.reg.id.incarnation = TEST_INCARNATION;
+	/* The file counts, because the next start will use it. */
+	if (*key_file != '\0' && keys_open(&s.keys, key_file, b) != ERR_OK) {
+		buf_char(b, '\n');
+		return PROMPT_FAILED;
+	}
+	relays_configure(keys_relays(s.keys), s.config, NULL);
+	ask_witnesses(&s);
+	keys_close(s.keys);
+	buf_fmt(b, "{\"seed\":%s,\"outbound\":%s,\"inbound\":%s}\n",
+		s.seed ? "true" : "false", s.outbound ? "true" : "false",
+		s.inbound ? "true" : "false");
+	return PROMPT_DONE;
+}
