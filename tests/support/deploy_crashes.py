@@ -104,7 +104,8 @@ def assert_durable_order(calls):
             dirty.discard(path)
             renamed.discard(path)
         if call == "syncfs":
-            dirty, renamed = ({p for p in group if "state" in (p.name, p.parent.name)}
+            dirty, renamed = ({p for p in group if p.suffix == ".new" or
+                               p.name == "state" and not path.is_relative_to(p)}
                               for group in (dirty, renamed))
             merged = False
         if call == "retire":
@@ -211,7 +212,7 @@ class Rehearsal:
         assert not list(self.files.rglob(".seedpeer-*"))
         assert self.before or version or os.listdir(self.files) == []
         if self.data:
-            aside = self.record()["result"].get("aside")
+            aside = self.record() and self.record()["result"].get("aside")
             assert bool(aside) == (version != self.before)
             stray = (Path(aside, "app") if aside else self.path) / "stray"
             assert stray.read_text() == "not kept"
@@ -267,7 +268,7 @@ class Rehearsal:
         """Makes a call fail, or the disk fill up there. The report must be true."""
         def reports():
             return [line for line in agent.err().splitlines() if line.startswith("deploy: app: ")
-                    and "installing" not in line]
+                    and "installing" not in line and "moved files" not in line]
 
         self.reset()
         agent = self.start(fault=fault, at=at)

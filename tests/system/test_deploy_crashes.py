@@ -114,6 +114,18 @@ def test_a_rollback_waits_for_its_folder(net, old):
     assert fleet.read("disk/app") == [old]
 
 
+def test_a_late_rollback_withdraws_its_error(net):
+    rehearsal = Rehearsal(net, "update", "file")
+    rehearsal.reset()
+    assert rehearsal.start(fault="kill", at=rehearsal.after_reload()).wait(60) == -9
+    away = rehearsal.path.parent.rename(rehearsal.work / "away")
+    rehearsal.recover()
+    assert rehearsal.record()["result"]["error"].endswith("; NOT restored")
+    away.rename(rehearsal.path.parent)
+    rehearsal.recover()
+    assert (rehearsal.version(), rehearsal.record()["result"]["error"]) == ("old", "")
+
+
 def test_lost_old_content_is_reported_until_a_release_succeeds(net):
     fleet = Fleet(net, "a")
     fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied")

@@ -47,7 +47,8 @@ static bool move(struct records *all, struct record *r, const char *content)
 	if (!FORMAT(r->result.aside, "%s/%" PRIu64, to,
 		    r->attempt.release.serial))
 		return FAIL("%s is too long", to);
-	if (!place_make_folder(folder, 0700) || !records_save(all, r))
+	if (!place_make_folder(folder, 0700) || !place_sync_disk(folder) ||
+	    !records_save(all, r))
 		return false;
 	FORMAT(to, "%s" HOURS, folder);
 	unlink(to);
