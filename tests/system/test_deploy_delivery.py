@@ -88,3 +88,4 @@ def test_a_slow_download_extends_the_wait_and_outlives_a_push(net):
         assert fleet.first.stored("content")
         fleet.push(target, source, "--machine=b", "--wait", 12 * SLOW).expect("0 applied")
         assert not fleet.first.stored("content")
+        run("tc qdisc del dev lo root".split())

@@ -76,3 +76,12 @@ def test_an_agent_refuses_a_key_of_a_later_version(net):
     release = Release(solo.target("app", novelty="yes"), entry("f", ".", "1"), solo.key)
     solo.offer(release)
     assert "unknown key 'novelty'" in solo.wait_error(release)
+
+
+def test_a_result_says_where_other_files_went(net):
+    solo = Solo(net)
+    target, source = solo.target("app"), folder(solo.work / "tree", a="1")
+    assert solo.applies(target, source)["aside"] is None
+    folder(solo.app, data="precious")
+    aside = solo.applies(target, folder(source, a="2"))["aside"]
+    assert os.path.exists(aside) and aside in solo.first.deploy("status").stdout.decode()
