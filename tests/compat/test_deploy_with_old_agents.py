@@ -39,9 +39,10 @@ def test_an_old_agent_refuses_new_keys_with_the_reason_and_opens_their_state(net
     host, source = fleet.first, folder(fleet.work / "tree", a="1")
     target = fleet.target("app", Check=fleet.note("checked"), keep="data", outside_links="on")
     fleet.applies(target, source)
+    folder(fleet.app, data="precious")
     host.deploy_program = str(released / "bin/deploy")
     fleet.restart_agent()
-    fleet.wait_status("0 applied")
+    assert fleet.wait_status("1 edited")["a"]["signer"] == "ann"  # it cannot skip kept files
     for what in source, "--remove":
         host.deploy_program = DEPLOY
         assert "needs an agent of 0.7.0" in fleet.fails(target, what)
