@@ -11,7 +11,7 @@ lifeline_target() {
 # survives PATTERN NAME SOURCE: the push fails with that error, and the next one arrives.
 survives() {
 	fails_with "$1" push "$2.target" "$3" --machine delta --wait 100
-	eventually as_ann 'seedpeer-peer query ping --all --expect 4'
+	eventually on alpha 'seedpeer-peer query ping --all --expect 4'
 	as_ann "echo $SECONDS >note"
 	eventually push note.target note --machine delta --wait 20
 	cmp "$WORK/alpha/home/ann/note" "$WORK/delta/opt/note"
