@@ -63,6 +63,8 @@ def test_a_reload_that_always_kills_the_agent_ends_at_the_third_time(net):
 def test_a_bad_release_that_restarts_the_daemon_is_not_tried_again(net):
     fleet = Fleet(net, "a")
     host, request = fleet.first, fleet.root / "restart"
+    # Only a change of this target would permit another try.
+    fleet.push(fleet.target("other"), fleet.source("x")).expect("0 applied")
     (fleet.root / "app").write_text("1")
     offer(fleet, fleet.target("app", reload=f"cd {fleet.root}; cat app >>loads; touch restart; "
                               "while [ -e restart ]; do sleep 0.02; done; grep 1 app"),
@@ -73,7 +75,7 @@ def test_a_bad_release_that_restarts_the_daemon_is_not_tried_again(net):
         host.down()
         host.up()
         request.unlink()
-    assert fleet.wait_status("1 failed")["a"]["error"].endswith("; restored")
+    assert fleet.wait_status("1 failed", "app")["a"]["error"].endswith("; restored")
     host.stop_agent()
     host.start_agent()
     fleet.push(fleet.target("other"), fleet.source("x")).expect("0 applied")
