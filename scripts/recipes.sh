@@ -218,6 +218,32 @@ signers_recipe() {
 	answers 1.4 localhost:8080
 }
 
+# upload NAME: nginx stores it, as www-data.
+upload() { on alpha "echo $1 | curl -fsS -T - localhost/wiki/uploads/$1"; }
+
+data_recipe() {
+	local heading='An application with its own data' aside
+	on alpha 'sed -i "s/try_files.*/dav_methods PUT;/" /etc/nginx/sites-available/default
+		systemctl restart nginx'
+	as_ann 'mkdir wiki no-index; echo 1 | tee wiki/index.html >no-index/other.html'
+	write_files "$heading"
+	unhealthy wiki.target no-index
+	answers 404 '-o /dev/null -w %{http_code} localhost/wiki/'
+	follow "$heading"
+	upload a
+	follow "$heading"
+	answers '1 a' 'localhost/wiki/{,uploads/a}'
+	as_ann 'echo 2 >wiki/index.html'
+	push wiki.target wiki
+	upload b
+	unhealthy wiki.target no-index
+	upload c
+	answers '2 a b c' 'localhost/wiki/{,uploads/{a,b,c}}'
+	aside=$(push wiki.target --remove --json | sed -n 's/.*"aside":"\([^"]*\)".*/\1/p')
+	answers 404 '-o /dev/null -w %{http_code} localhost/wiki/index.html'
+	prints 'a b c' "find '$aside' -path '*/uploads/*' -exec cat {} + | sort"
+}
+
 # common_recipes PACKAGE: those that need nothing newer than 0.6.0.
 common_recipes() {
 	local name

@@ -656,6 +656,7 @@ daily_use() {
 
 recipes() {
 	common_recipes "$package"
+	data_recipe
 }
 
 recipes_0_6() {

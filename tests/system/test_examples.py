@@ -526,7 +526,7 @@ class Operator:
         self.net, self.unread, self.calls = net, recipes(), net.directory / "calls"
         config, tools = net.directory / "alpha/config.ini", net.directory / "tools"
         scripts = {name: f'echo {name} "$@" >>{self.calls}' for name in (
-            "nginx", "systemctl", "curl", "visudo", "dpkg", "update-ca-certificates")}
+            "nginx", "systemctl", "curl", "visudo", "dpkg", "install", "update-ca-certificates")}
         scripts |= {"pgrep": f"wc -l <{self.calls}", "sleep": "", "ssh": 'shift; exec "$@"',
                     "seedpeer-deploy": f'exec "{DEPLOY}" -c {config} "$@"',
                     "seedpeer-peer": f'exec "{daemons.PEER}" -c {config} "$@"'}
@@ -575,10 +575,10 @@ class Operator:
 def test_the_recipes_for_deployments_work(net, monkeypatch):
     ann = Operator(net, monkeypatch)
     ann.fleet.new_key("ci")
-    ann.type("mkdir site ca app-1.4 app-1.5; cp host.pub recipients; "
+    ann.type("mkdir site ca wiki app-1.4 app-1.5; cp host.pub recipients; "
              "openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out ca/a.crt; "
              "cp ann.pub keys.pub; cp ann.pub authorized_keys; "
-             "for f in key.pem app-1.{4,5}/app seedpeer.deb; do echo $f >$f; done")
+             "for f in key.pem wiki/index.html app-1.{4,5}/app seedpeer.deb; do echo $f >$f; done")
     for heading, path, text in (
             ("The first deployment", "etc/nginx/conf.d/site.conf", "version 1"),
             ("A certificate with an encrypted key", "etc/nginx/conf.d/key.pem", "^key.pem$"),
@@ -587,6 +587,7 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
             ("A CA bundle", "usr/local/share/ca-certificates/a.crt", "CERTIFICATE"),
             ("A setting that differs by machine", "etc/default/shop", "^SHOP=17$"),
             ("A release", "opt/app/app", "1.5"),
+            ("An application with its own data", "var/www/html/wiki/index.html", "index"),
             ("Going back", "opt/app/app", "1.4"),
             ("Upgrading Seed and Peer", "opt/seedpeer.deb", "deb"),
             ("Changing signers", "../alpha/signers", " ci$"),
