@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 from journal_host import JournalHost
-from net import SLOW, free_port
+from net import SLOW, Patience, free_port
 
 TOKEN = "a-token-for-the-tests"
 AUTH = {"Authorization": f"Bearer {TOKEN}"}
@@ -35,7 +35,8 @@ class Stream:
         raise EOFError
 
     def next(self):
-        for _ in range(6):
+        patience = Patience(30)
+        while not patience.over():
             if event := self.event():
                 return event
         raise AssertionError("only heartbeats arrive")
