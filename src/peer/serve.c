@@ -23,6 +23,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define SHORTAGE_MS 100 /* the pause after a failed poll */
+
 static struct given given;
 
 static int fail(const char *what, const char *why)
@@ -119,8 +121,11 @@ static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 		wait = clock_sooner(wait, idle_wait(p));
 		wait = clock_sooner(wait, member_hooks_update(members));
 		n = poll(fds, 3 + RUNTIME_FDS, wait);
-		if (n < 0 && errno != EINTR)
-			return;
+		/* Short of descriptors or memory, watch only for the end. */
+		if (n < 0 && errno != EINTR) {
+			(void)poll(NULL, 0, SHORTAGE_MS);
+			n = poll(fds, 2, 0);
+		}
 		if (n > 0 && fds[1].revents != 0)
 			return;
 		if (n > 0 && fds[0].revents != 0 && on_signal(p, signal_fd))

@@ -45,6 +45,8 @@ def test_without_descriptors_links_stay_and_callers_are_served_later(net):
     before = resource.prlimit(seed.pid, resource.RLIMIT_NOFILE)[0]
     limit(victims, resource.RLIMIT_NOFILE, 5)
     callers = [Conn(p.address, timeout=30 * SLOW) for p in victims for _ in range(20)]
+    for _ in range(2):  # the first wakes the main loop, whose next poll fails
+        receiver.status()
     hears(receiver, speaker, "by the link that is there")
     limit(victims, resource.RLIMIT_NOFILE, before)
     for conn in callers:  # answered or sent away, but nobody is left hanging
