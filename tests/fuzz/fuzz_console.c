@@ -16,6 +16,7 @@
 #include "io/os/complain.h"
 #include "member/hub.h"
 #include "member/publisher.h"
+#include "member/reach.h"
 #include "member/report.h"
 #include "member/seeds.h"
 #include "peer/console.h"
@@ -260,6 +261,11 @@ int report_status(void *member, const struct prompt_request *q, struct buf *b)
 	(void)q;
 	buf_str(b, "{}\n");
 	return EXIT_DONE;
+}
+
+int reach_report(void *member, const struct prompt_request *q, struct buf *b)
+{
+	return report_status(member, q, b);
 }
 
 void values_begin(struct value_call *c, struct values *v,
