@@ -136,3 +136,17 @@ def test_the_mask_of_an_acl_grants_nothing(solo):
     for name, source in ("copy", solo.app), ("app", "new"):
         solo.applies(solo.target(name), source)
         assert (solo.root / name).stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.parametrize("link", ["site/var", "app/var", "app"])
+def test_a_kept_path_behind_a_link_is_refused(solo, link):
+    site = folder(solo.root / "site", page="1")
+    folder(site / "var")
+    (site / "va").symlink_to("var")
+    target = solo.target("app", keep="logs var/db")
+    solo.applies(target, site)
+    folder(solo.app / "var", db="rows")
+    link = solo.root / link
+    link.rename(link.with_name("moved"))
+    link.symlink_to("moved")
+    assert "'keep' needs a folder" in solo.fails(target, folder(site, page="2"))

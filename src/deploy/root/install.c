@@ -82,7 +82,7 @@ static bool swap(struct installer *in, struct record *r, const struct place *p)
 	struct sum sum;
 
 	archive_mark(p->staged);
-	if (!(merges ? merge_index(p) : place_sync(p)))
+	if (!(merges ? merge_check(p) && merge_index(p) : place_sync(p)))
 		return FAIL("path: %s", error_text());
 	/* What a failed rollback has left is not worth restoring. */
 	if (!r->unsound || !decide_managed(r))

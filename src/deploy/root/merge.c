@@ -69,6 +69,29 @@ bool merge_index(const struct place *p)
 	       place_sync_disk(p->staging);
 }
 
+/* Refuses a link or file that a pattern names as a parent. */
+static bool check_node(void *unused, const struct tree_node *node)
+{
+	char words[PATH_MAX + 1], parent[PATH_MAX];
+
+	(void)unused;
+	FORMAT(words, " %s", node->keep);
+	FORMAT(parent, " %s/", node->path);
+	return S_ISDIR(node->stat.st_mode) ||
+	       (node->depth > 0 ? strstr(words, parent) == NULL
+				: !S_ISLNK(node->stat.st_mode)) ||
+	       FAIL("%s: 'keep' needs a folder here, and follows no link",
+		    node->path);
+}
+
+bool merge_check(const struct place *p)
+{
+	struct tree_visitor v = { check_node, NULL, false };
+
+	return tree_walk_except(p->path, p->keep, v) &&
+	       tree_walk_except(p->staged, p->keep, v);
+}
+
 static bool swap_node(void *pair, const struct tree_node *node);
 
 /* Swaps the entries and permissions of a folder. Unless it is `wanted`, it

@@ -6,6 +6,8 @@
 
 #include "deploy/root/place.h"
 
+/* Checks that the parents of the kept paths are folders in both trees. */
+bool merge_check(const struct place *p);
 /* Fills p->index with a hard link to each old file, and an empty copy of each
  * old folder. After a crash, these tell which entries were swapped. */
 bool merge_index(const struct place *p);
