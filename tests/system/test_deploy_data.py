@@ -150,3 +150,17 @@ def test_a_kept_path_behind_a_link_is_refused(solo, link):
     link.rename(link.with_name("moved"))
     link.symlink_to("moved")
     assert "'keep' needs a folder" in solo.fails(target, folder(site, page="2"))
+
+
+def test_files_that_could_not_be_moved_aside_survive_a_new_path(solo):
+    site = folder(solo.work / "site", page="1")
+    solo.applies(solo.target("app"), site)
+    obstacle = solo.first.directory / "agent/.seedpeer.aside"
+    obstacle.touch()
+    folder(solo.app, db="rows")
+    solo.applies(solo.target("app"), site)
+    renamed = solo.target("app", path=solo.root / "new")
+    assert obstacle.name in solo.fails(renamed, site)
+    obstacle.unlink()
+    solo.applies(renamed, site)
+    assert texts(aside(solo)) == {"db": "rows"}

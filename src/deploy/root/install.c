@@ -274,6 +274,20 @@ void install_recover(struct installer *in, struct record *r)
 	}
 }
 
+/* Moves aside what the last attempt could not. A release with another path in
+ * the same folder would not find these files, and delete them. */
+static bool rescue(struct installer *in, struct record *r)
+{
+	struct place p;
+
+	if (*r->attempt.path == '\0')
+		return true;
+	p = place_of(r);
+	return aside_clear(&in->records, r, &r->installed) ||
+	       strcmp(r->result.aside, p.spent) != 0 ||
+	       FAIL("path: %s", error_text());
+}
+
 enum outcome install_release(struct installer *in, struct record *r,
 			     const struct release *release,
 			     const struct evidence *e)
@@ -292,6 +306,10 @@ enum outcome install_release(struct installer *in, struct record *r,
 		*r->result.aside = '\0';
 	} else {
 		FORMAT(earlier, "%s", r->cause);
+	}
+	if (!rescue(in, r)) {
+		result_fail(&r->result, release->serial, error_text());
+		return OUTCOME_FAILED;
 	}
 	r->attempt = r->installed;
 	r->attempt.release = *release;
