@@ -164,3 +164,15 @@ def test_files_that_could_not_be_moved_aside_survive_a_new_path(solo):
     obstacle.unlink()
     solo.applies(renamed, site)
     assert texts(aside(solo)) == {"db": "rows"}
+
+
+def test_a_repeated_push_with_keep_recreates_missing_folders(solo):
+    site, target = folder(solo.work / "site", page="1"), solo.target("app", keep="data")
+    folder(site / "empty")
+    folder(site / "data", seed="1")
+    solo.applies(target, site)
+    (solo.app / "data/seed").unlink()
+    assert not solo.applies(target, site)["changed"]
+    for name in "empty", "data":
+        (solo.app / name).rmdir()
+        assert solo.applies(target, site)["changed"] and (solo.app / name).is_dir()

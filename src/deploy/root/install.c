@@ -126,6 +126,7 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 		return false;
 	if (decide_unchanged(r) &&
 	    archive_matches(p.path, p.keep, &r->attempt.files) &&
+	    (*p.keep == '\0' || merge_is_complete(&p)) &&
 	    run_step(t, STEP_HEALTH))
 		return commit(in, r, signer, false);
 	lifeline_measure(in->lifeline, t, r->interruptions > 0);

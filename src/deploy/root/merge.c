@@ -60,6 +60,46 @@ static bool index_node(void *place, const struct tree_node *node)
 	       FAIL("cannot link to %s: %m", node->path);
 }
 
+/* Visits the entries of a folder, including the kept ones. */
+static bool visit_entries(void *visitor, const struct tree_node *node)
+{
+	const struct tree_visitor *v = visitor;
+	int fd;
+	bool ok;
+
+	if (!S_ISDIR(node->stat.st_mode))
+		return true;
+	fd = tree_open(node->folder, node->name);
+	ok = tree_each(node, fd, -1, v->visit, v->ctx);
+	files_close(fd);
+	return ok;
+}
+
+/* Visits the staged entries, except those inside kept folders. */
+static bool each_staged(const struct place *p,
+			bool (*visit)(void *, const struct tree_node *))
+{
+	struct tree_visitor v = { visit, (void *)p, false };
+
+	return tree_walk_except(
+		p->staged, p->keep,
+		(struct tree_visitor){ visit_entries, &v, false });
+}
+
+static bool is_live(void *place, const struct tree_node *node)
+{
+	const struct place *p = place;
+	char path[PATH_MAX];
+
+	FORMAT(path, "%s/%s", p->path, node->path);
+	return tree_stat(path).st_mode != 0;
+}
+
+bool merge_is_complete(const struct place *p)
+{
+	return each_staged(p, is_live);
+}
+
 bool merge_index(const struct place *p)
 {
 	return place_make_folder(p->index, 0700) &&

@@ -8,6 +8,9 @@
 
 /* Checks that the parents of the kept paths are folders in both trees. */
 bool merge_check(const struct place *p);
+/* Returns whether the path has all staged entries. Its fingerprint omits kept
+ * paths and empty folders. */
+bool merge_is_complete(const struct place *p);
 /* Fills p->index with a hard link to each old file, and an empty copy of each
  * old folder. After a crash, these tell which entries were swapped. */
 bool merge_index(const struct place *p);
