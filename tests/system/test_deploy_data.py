@@ -176,3 +176,15 @@ def test_a_repeated_push_with_keep_recreates_missing_folders(solo):
     for name in "empty", "data":
         (solo.app / name).rmdir()
         assert solo.applies(target, site)["changed"] and (solo.app / name).is_dir()
+
+
+def test_a_rollback_takes_back_new_kept_paths_unless_they_changed(solo):
+    def target(check):
+        return solo.target("app", keep="conf data", check=check)
+    site = folder(solo.work / "site", page="1", conf="bad")
+    folder(site / "data", seed="1")
+    assert solo.fails(target("false"), site).endswith("; restored")
+    solo.send(target(f"printf rows >{solo.app}/data/db; false"), site).expect("1 failed")
+    assert texts(solo.app) == {"data/seed": "1", "data/db": "rows"}
+    solo.applies(target(f"grep good {solo.app}/conf"), folder(site, conf="good"))
+    solo.fails(target("false"), site)
