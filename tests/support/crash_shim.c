@@ -129,7 +129,7 @@ int syncfs(int fd)
 
 	snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
 	(void)!readlink(link, path, sizeof path - 1);
-	if (!strstr(path, "/files") && !strstr(path, "/state"))
+	if (!strstr(path, "/files") && !strstr(path, ".aside"))
 		return 0; /* a mount that is no part of the rehearsal */
 	if (!passes("syncfs", fd, "", ""))
 		return -1;

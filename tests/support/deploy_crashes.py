@@ -108,6 +108,8 @@ def assert_durable_order(calls):
                                p.name == "state" and not path.is_relative_to(p)}
                               for group in (dirty, renamed))
             merged = False
+        if call == "boot":  # what was not synced is now either lost or durable
+            dirty, renamed, merged = set(), set(), False
         if call == "retire":
             dirty = {p for p in dirty if not p.is_relative_to(path)}
     assert not renamed
@@ -221,6 +223,7 @@ class Rehearsal:
         for disk in self.disks:
             disk.lose_power()
             disk.power_on()
+            self.trace.write_text(self.trace.read_text() + "boot\t/\n")
         assert all(path.read_text() == "data" for path in self.written)
         if not self.keep:  # with it, the version is whole only after the recovery
             self.version()

@@ -73,7 +73,8 @@ static bool clear_spent(struct records *all, struct record *r,
 		return tree_remove(p->spent);
 	if (!trust_path(p->spent, false) || !place_sync_path(p->parent))
 		return false;
-	if (archive_matches(
+	if (expected->files.size > 0 &&
+	    archive_matches(
 		    content,
 		    *expected->release.target.keep != '\0' ? KEEP_NOTHING : "",
 		    &expected->files))
