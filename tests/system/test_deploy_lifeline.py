@@ -6,7 +6,7 @@ import shutil
 import pytest
 from deploy_fleet import DEPLOY
 from deploy_lifeline import ALL_WORK, Site, firewall, push_while_seeds_restart
-from deploy_solo import Solo
+from deploy_solo import Release, Solo, entry
 from net import PEER, wait_until
 
 
@@ -120,3 +120,20 @@ def test_the_root_process_gives_up_on_a_frozen_courier(net):
     fleet.first.start_agent(wait=False, env={"PATH": f"{fleet.work}:/usr/bin:/bin"})
     wait_until(lambda: "has stalled" in fleet.first.agent.err(), 50, "it gives up")
     fleet.first.stop_agent()
+
+
+@pytest.mark.slow
+def test_a_release_that_cut_the_machine_off_is_not_retried(net):
+    fleet = Solo(net)
+    fleet.first.deploy_program = str(shutil.copy(DEPLOY, fleet.app))
+    fleet.app.chmod(0o755)
+    fleet.restart_agent()
+    fleet.first.deploy_program = DEPLOY
+    target = fleet.target("app", timeout=1, check=fleet.note("tried"))
+    broken = Release(target, entry("f", ".", "#!/bin/sh\nexit 3\n"), fleet.key)
+    fleet.offer(broken)
+    assert fleet.wait_error(broken).startswith("network: ")
+    fleet.fails(fleet.target("app", reload="false"), "a later failure")
+    for text in "123":
+        fleet.applies(fleet.target("other"), text)
+    assert fleet.notes() == "tried"

@@ -188,12 +188,24 @@ bool record_is_final(const struct record *r, uint64_t serial)
 	return text_lists(r->final, ' ', digits, decimal_write(digits, serial));
 }
 
+/* In `final`, the serials after this mark are never retried. */
+#define PERMANENT "! "
+
+bool record_permit_retry(struct record *r)
+{
+	size_t n = (size_t)(strchrnul(r->final, *PERMANENT) - r->final);
+
+	memmove(r->final, r->final + n, strlen(r->final + n) + 1);
+	return n > 0;
+}
+
 void record_set_final(struct record *r)
 {
+	bool cut_off = errors_share_step(r->cause, "network:");
 	char list[sizeof r->final];
 
-	if (!FORMAT(list, "%" PRIu64 " %s", r->attempt.release.serial,
-		    r->final))
+	if (!FORMAT(list, "%s%" PRIu64 " %s", cut_off ? PERMANENT : "",
+		    r->attempt.release.serial, r->final))
 		*strrchr(list, ' ') = '\0';
 	if (!record_is_final(r, r->attempt.release.serial))
 		FORMAT(r->final, "%s", list);

@@ -67,5 +67,8 @@ void result_fail(struct result *r, uint64_t serial, const char *error);
 bool record_is_final(const struct record *r, uint64_t serial);
 /* Notes that the release of the attempt is not tried again. */
 void record_set_final(struct record *r);
+/* Forgets the final failures since the last that cut the machine off, and
+ * returns whether there were any. Offline, that release would pass untested. */
+bool record_permit_retry(struct record *r);
 
 #endif

@@ -57,11 +57,9 @@ static bool inspect(struct installer *in)
 static void permit_retries(struct installer *in, const struct record *changed)
 {
 	for (struct record *r = in->records.first; r != NULL; r = r->next)
-		if (r != changed && *r->final != '\0' &&
-		    r->interruptions < INTERRUPTIONS_MAX) {
-			*r->final = '\0';
+		if (r != changed && r->interruptions < INTERRUPTIONS_MAX &&
+		    record_permit_retry(r))
 			records_save(&in->records, r);
-		}
 }
 
 /* Admits a release, and installs it if that is requested. Each request is
