@@ -137,3 +137,22 @@ def test_a_release_that_cut_the_machine_off_is_not_retried(net):
     for text in "123":
         fleet.applies(fleet.target("other"), text)
     assert fleet.notes() == "tried"
+
+
+@pytest.mark.hosts
+def test_a_reload_may_reboot_the_machine(net):
+    fleet = Solo(net)
+    systemctl, state = fleet.work / "systemctl", fleet.work / "state"
+    systemctl.write_text(f"#!/bin/sh\ncat {state}\n")
+    systemctl.chmod(0o755)
+    script = 'mount -t tmpfs run /run; mkdir -p /run/systemd/system; exec "$@"'
+    fleet.restart_agent(prefix=["unshare", "-m", "sh", "-ec", script, "sh"],
+                        env={"PATH": f"{fleet.work}:/usr/bin:/bin"})
+    hold = fleet.work / "hold"
+    hold.touch()
+    reload = f"echo stopping >{state}; while [ -e {hold} ]; do sleep 0.02; done"
+    fleet.offer(Release(fleet.target("app", reload=reload), entry("f", ".", "1"), fleet.key))
+    wait_until(state.exists, 30, "the reboot begins")
+    fleet.seed.kill()
+    hold.unlink()
+    wait_until(lambda: "app: applied" in fleet.first.agent.err(), 30, "the release is kept")

@@ -138,7 +138,7 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 	       signers_check(in->config, p.path) && run_step(t, STEP_CHECK) &&
 	       enter(in, r, PHASE_RELOAD) && run_step(t, STEP_RELOAD) &&
 	       (release->content.size == 0 || run_health(t)) &&
-	       lifeline_holds(in->lifeline) && sync_steps(t, r) &&
+	       lifeline_holds(in->lifeline, t) && sync_steps(t, r) &&
 	       commit(in, r, signer, true);
 }
 

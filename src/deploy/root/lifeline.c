@@ -78,10 +78,11 @@ void lifeline_measure(struct lifeline *l, const struct target *t,
 			 SLOW_LINE_FACTOR * (clock_ms() - began_ms);
 }
 
-bool lifeline_holds(const struct lifeline *l)
+bool lifeline_holds(const struct lifeline *l, const struct target *t)
 {
 	char after[ERROR_MAX];
 
 	return !contact_exists(l->before) ||
+	       (*t->steps[STEP_RELOAD] != '\0' && run_is_shutting_down()) ||
 	       await(l, l->before, l->patience_ms, after);
 }

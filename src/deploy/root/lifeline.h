@@ -17,7 +17,8 @@ struct lifeline {
  * reboot, the network gets time to return. */
 void lifeline_measure(struct lifeline *l, const struct target *t,
 		      bool interrupted);
-/* Waits until the same works again, or fails. */
-bool lifeline_holds(const struct lifeline *l);
+/* Waits until the same works again, or fails. A `reload` that has begun a
+ * reboot passes, because nothing can be tested then. */
+bool lifeline_holds(const struct lifeline *l, const struct target *t);
 
 #endif

@@ -61,12 +61,17 @@ void run_await_boot(void)
 	ask_systemd("--wait");
 }
 
+bool run_is_shutting_down(void)
+{
+	return ask_systemd(NULL);
+}
+
 void run_exit_at_shutdown(void)
 {
 	char error[ERROR_MAX];
 
 	FORMAT(error, "%s", error_text());
-	if (ask_systemd(NULL)) {
+	if (run_is_shutting_down()) {
 		SAY("a shutdown has interrupted the release");
 		exit(EXIT_SUCCESS);
 	}

@@ -9,6 +9,7 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 		 int64_t timeout_ms, char output[ERROR_MAX]);
 /* Waits up to two minutes until systemd has completed the boot. */
 void run_await_boot(void);
+bool run_is_shutting_down(void);
 /* Exits during a shutdown, when a failure says nothing about the release. The
  * next start treats that as interrupted. Otherwise it keeps the error. */
 void run_exit_at_shutdown(void);
