@@ -1,7 +1,9 @@
 """What the operator is told: changes, differences, metrics, warnings and refusals."""
 
+import hashlib
 import os
 import re
+import subprocess
 
 import pytest
 from build_helpers import ROOT
@@ -61,7 +63,7 @@ def test_a_list_of_signers_is_validated_and_names_what_it_revokes(net):
     solo = Solo(net)
     bob, ann = solo.new_key("bob"), f"* {public(solo.key)}"
     target = solo.target("signers", path=solo.signers)
-    for prefix in "", "bob@example.org ", "* cert-authority ":
+    for prefix in "", "bob@example.org ":
         assert "line 2" in solo.fails(target, ann + prefix + public(bob))
         assert solo.signers.read_text() == ann
     solo.applies(target, f"{ann}* {public(bob)}")
@@ -69,6 +71,18 @@ def test_a_list_of_signers_is_validated_and_names_what_it_revokes(net):
     solo.applies(solo.target("site"), "1")
     said = solo.send(target, ann).expect("0 applied").stderr
     assert re.findall(r"(\w+) needs a new push", said) == ["app"]
+
+
+def test_a_pushed_list_may_trust_an_authority_for_all_targets(net):
+    solo = Solo(net)
+    authority, bob, app = solo.new_key("authority"), solo.new_key("bob"), solo.target("app")
+    identity = f"app/{hashlib.sha256(app.read_bytes()).hexdigest()}"
+    subprocess.run(["ssh-keygen", "-qs", authority, "-I", "bob", "-n", identity, f"{bob}.pub"],
+                   check=True)
+    keys = solo.source(f"* {public(solo.key)}* cert-authority {public(authority)}")
+    assert b"line 2" in solo.first.deploy("setup", keys).stderr
+    solo.applies(solo.target("signers", path=solo.signers), keys)
+    solo.applies(app, "1", key=f"{bob}-cert.pub")
 
 
 def test_an_agent_refuses_a_key_of_a_later_version(net):

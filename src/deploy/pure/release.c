@@ -168,10 +168,11 @@ int release_find_key(const char *line)
 {
 	int key = match("^((" LIST(SCOPE) "(" LIST(OPTION) ")?)?)" KEY, line);
 
-	/* A certificate must name the release, whatever the wildcard permits.
-	 */
-	if (match("^([^ \t]*[*?][^ \t]*)[ \t]+([^ \t]*,)?cert-authority",
-		  line) >= 0)
-		return -1;
 	return key < 0 || match(KEY ".*" KEY, line) >= 0 ? -1 : key;
+}
+
+bool release_has_wildcard_authority(const char *line)
+{
+	return match("^([^ \t]*[*?][^ \t]*)[ \t]+([^ \t]*,)?cert-authority",
+		     line) >= 0;
 }

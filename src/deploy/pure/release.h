@@ -48,5 +48,8 @@ void release_signer(const struct release *r, const char *signers,
 		    char signer[SIGNER_MAX]);
 /* Returns where the key begins in a line of signers, or -1 if it is invalid. */
 int release_find_key(const char *line);
+/* Returns whether the line has a wildcard and `cert-authority`. That works, but
+ * only for certificates that name the exact NAME/SHA256. */
+bool release_has_wildcard_authority(const char *line);
 
 #endif

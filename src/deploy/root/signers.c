@@ -11,7 +11,7 @@ static bool add_key(struct buf *list, const char *line, size_t n, bool bare)
 	int key = release_find_key(line);
 	char *argv[] = { "ssh-keygen", "-lf", "-", NULL }, output[ERROR_MAX];
 
-	if (key < 0)
+	if (key < 0 || (bare && release_has_wildcard_authority(line)))
 		return FAIL("expected one public key, as in id_ed25519.pub, "
 			    "alone or after * or NAME/SHA256; "
 			    "cert-authority needs the latter");
