@@ -29,7 +29,9 @@ void dedup_clear(struct dedup *d)
 {
 	free(d->ring);
 	free(d->buckets);
-	*d = (struct dedup){ .secret = d->secret };
+	d->ring = NULL;
+	d->buckets = NULL;
+	d->capacity = d->evicted = d->newest = 0;
 }
 
 static struct dedup_entry *entry(const struct dedup *d, uint32_t number)
