@@ -188,3 +188,28 @@ def test_a_rollback_takes_back_new_kept_paths_unless_they_changed(solo):
     assert texts(solo.app) == {"data/seed": "1", "data/db": "rows"}
     solo.applies(target(f"grep good {solo.app}/conf"), folder(site, conf="good"))
     solo.fails(target("false"), site)
+
+
+def test_a_rollback_leaves_a_new_kept_file_that_the_service_may_have_open(solo):
+    site, handle = folder(solo.work / "site", page="1"), solo.work / "handle"
+    solo.applies(solo.target("app", keep="db"), site)
+    # Like an open descriptor, the hard link follows the file and not its name.
+    target = solo.target("app", keep="db", reload=f"ln {solo.app}/db {handle}; false")
+    solo.send(target, folder(site, db="empty")).expect("1 failed")
+    handle.write_text("rows")
+    assert texts(solo.app) == {"page": "1", "db": "rows"}
+
+
+def test_a_rollback_after_a_crash_leaves_a_new_kept_file(solo):
+    site = folder(solo.work / "site", page="1")
+    solo.applies(solo.target("app", keep="db"), site)
+    solo.first.stop_agent()
+    solo.push(solo.target("app", keep="db", check="kill -KILL $PPID"),
+              folder(site, page="2", db=""), "--at-once")
+    solo.first.start_agent(wait=False, expect=None)
+    solo.first.agent.wait(60)
+    with open(solo.app / "db", "r+") as db:
+        solo.first.start_agent("--user", "no one", wait=False, expect=None)
+        solo.first.agent.wait(60)
+        db.write("rows")
+    assert texts(solo.app) == {"page": "1", "db": "rows"}

@@ -8,7 +8,7 @@
 /* A folder in both trees. Other users may be changing the live one. */
 struct pair {
 	const struct place *place;
-	bool back;
+	bool back, unseeds;
 	int live, staged;
 };
 
@@ -157,7 +157,7 @@ static bool swap_node(void *pair, const struct tree_node *node);
 static bool swap_folder(const struct pair *parent, const struct tree_node *node,
 			const char *indexed, bool wanted)
 {
-	struct pair p = { parent->place, parent->back, -1, -1 };
+	struct pair p = { parent->place, parent->back, parent->unseeds, -1, -1 };
 	int old = tree_open(AT_FDCWD, indexed);
 	bool ok = (mkdirat(parent->staged, node->name, 0700) == 0 ||
 		   errno == EEXIST) &&
@@ -199,7 +199,7 @@ static bool unseed(const struct pair *p, const struct tree_node *node,
 	const char *at = text;
 	struct sum sum;
 
-	if (readlink(indexed, text, sizeof text - 1) < 0 ||
+	if (!p->unseeds || readlink(indexed, text, sizeof text - 1) < 0 ||
 	    !text_number(&at, UINT64_MAX, &sum.size) || !text_skip(&at, " "))
 		return true;
 	FORMAT(sum.sha256, "%s", at);
@@ -232,9 +232,9 @@ static bool swap_node(void *pair, const struct tree_node *node)
 	return tree_swap(p->live, node->name, p->staged, node->name);
 }
 
-bool merge_swap(const struct place *p, bool back)
+bool merge_swap(const struct place *p, bool back, bool unseeds)
 {
-	struct pair pair = { p, back, tree_open(AT_FDCWD, p->parent),
+	struct pair pair = { p, back, unseeds, tree_open(AT_FDCWD, p->parent),
 			     tree_open(AT_FDCWD, p->staging) };
 	struct tree_node root = { pair.live, p->name, ".", .keep = p->keep };
 	bool ok = swap_node(&pair, &root) && place_sync_disk(p->parent);

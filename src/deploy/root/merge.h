@@ -16,7 +16,7 @@ bool merge_is_complete(const struct place *p);
  * link holds the fingerprint of each new kept path. */
 bool merge_index(const struct place *p);
 /* Swaps the staged entries in, or the old ones back. The latter can be
- * repeated. */
-bool merge_swap(const struct place *p, bool back);
+ * repeated. If it `unseeds`, it takes back new kept paths that are unchanged. */
+bool merge_swap(const struct place *p, bool back, bool unseeds);
 
 #endif
