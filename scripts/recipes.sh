@@ -228,7 +228,7 @@ data_recipe() {
 	as_ann 'mkdir wiki no-index; echo 1 | tee wiki/index.html >no-index/other.html'
 	write_files "$heading"
 	unhealthy wiki.target no-index
-	answers 404 '-o /dev/null -w %{http_code} localhost/wiki/'
+	answers 404 '-o /dev/null -w %{http_code} localhost/wiki/other.html'
 	follow "$heading"
 	upload a
 	follow "$heading"
@@ -239,9 +239,11 @@ data_recipe() {
 	unhealthy wiki.target no-index
 	upload c
 	answers '2 a b c' 'localhost/wiki/{,uploads/{a,b,c}}'
+	on alpha 'echo note >/var/www/html/wiki/note'
 	aside=$(push wiki.target --remove --json | sed -n 's/.*"aside":"\([^"]*\)".*/\1/p')
 	answers 404 '-o /dev/null -w %{http_code} localhost/wiki/index.html'
-	prints 'a b c' "find '$aside' -path '*/uploads/*' -exec cat {} + | sort"
+	answers 'a b c' 'localhost/wiki/uploads/{a,b,c}'
+	prints note "find '$aside' -name note -exec cat {} +"
 }
 
 # common_recipes PACKAGE: those that need nothing newer than 0.6.0.

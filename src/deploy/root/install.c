@@ -92,7 +92,7 @@ static bool swap(struct installer *in, struct record *r, const struct place *p)
 	r->created_ms = files_created_ms(p->staged);
 	r->disk_id = place_disk_id(p, r->new_parents);
 	return enter(in, r, PHASE_SWAP) &&
-	       ((merges ? merge_swap(p, false, false) : place_swap(p)) ||
+	       ((merges ? merge_swap(p, false) : place_swap(p)) ||
 		FAIL("path: %s", error_text()));
 }
 
@@ -166,10 +166,8 @@ static bool swap_back(const struct record *r, const struct place *p)
 	if (!trust_path(p->staging, false) ||
 	    !tree_look(AT_FDCWD, p->staged, &st))
 		return false;
-	/* After a reload or a boot, the service may have a kept path open. */
 	if (*p->keep != '\0')
-		return merge_swap(p, true,
-				  r->phase == PHASE_SWAP && *r->cause != '\0');
+		return merge_swap(p, true);
 	return decide_swapped(r, sight(r, p->path), sight(r, p->staged))
 		       ? place_swap(p)
 		       : place_sync_folders(p);

@@ -1,6 +1,5 @@
 #include "deploy/root/merge.h"
 
-#include "deploy/disk/archive.h"
 #include "io/os/files.h"
 
 #include <sys/xattr.h>
@@ -8,7 +7,7 @@
 /* A folder in both trees. Other users may be changing the live one. */
 struct pair {
 	const struct place *place;
-	bool back, unseeds;
+	bool back;
 	int live, staged;
 };
 
@@ -101,30 +100,13 @@ bool merge_is_complete(const struct place *p)
 	return each_staged(p, is_live);
 }
 
-/* Records the fingerprint of a kept path that this release will create. */
-static bool index_seed(void *place, const struct tree_node *node)
-{
-	const struct place *p = place;
-	char path[PATH_MAX], name[PATH_MAX], text[2 * DIGEST_HEX];
-	struct sum sum;
-
-	if (!tree_is_kept(node) || is_live(place, node))
-		return true;
-	FORMAT(path, "%s/%s", p->staged, node->path);
-	if (!archive_fingerprint(path, "", &sum))
-		return false;
-	FORMAT(text, "%" PRIu64 " %s", sum.size, sum.sha256);
-	index_name(p, node->path, name);
-	return symlink(text, name) == 0 || FAIL("cannot create %s: %m", name);
-}
-
 bool merge_index(const struct place *p)
 {
 	return place_make_folder(p->index, 0700) &&
 	       tree_walk_except(
 		       p->path, p->keep,
 		       (struct tree_visitor){ index_node, (void *)p, false }) &&
-	       each_staged(p, index_seed) && place_sync_disk(p->staging);
+	       place_sync_disk(p->staging);
 }
 
 /* Refuses a link or file that a pattern names as a parent. */
@@ -157,7 +139,7 @@ static bool swap_node(void *pair, const struct tree_node *node);
 static bool swap_folder(const struct pair *parent, const struct tree_node *node,
 			const char *indexed, bool wanted)
 {
-	struct pair p = { parent->place, parent->back, parent->unseeds, -1, -1 };
+	struct pair p = { parent->place, parent->back, -1, -1 };
 	int old = tree_open(AT_FDCWD, indexed);
 	bool ok = (mkdirat(parent->staged, node->name, 0700) == 0 ||
 		   errno == EEXIST) &&
@@ -184,28 +166,13 @@ static bool seed(const struct pair *p, const struct tree_node *node)
 {
 	char unused[PATH_MAX];
 
-	if (!tree_move(p->staged, node->name, p->live, node->name) &&
+	if (!p->back &&
+	    !tree_move(p->staged, node->name, p->live, node->name) &&
 	    errno != EEXIST)
 		return FAIL("cannot create %s: %m", node->path);
-	return !FORMAT(unused, "%s/%s", p->place->staged, node->path) ||
+	return p->back ||
+	       !FORMAT(unused, "%s/%s", p->place->staged, node->path) ||
 	       tree_remove(unused);
-}
-
-/* Takes back a kept path that this release created, unless it has changed. */
-static bool unseed(const struct pair *p, const struct tree_node *node,
-		   const char *indexed)
-{
-	char path[PATH_MAX], text[2 * DIGEST_HEX] = "";
-	const char *at = text;
-	struct sum sum;
-
-	if (!p->unseeds || readlink(indexed, text, sizeof text - 1) < 0 ||
-	    !text_number(&at, UINT64_MAX, &sum.size) || !text_skip(&at, " "))
-		return true;
-	FORMAT(sum.sha256, "%s", at);
-	FORMAT(path, "%s/%s", p->place->path, node->path);
-	return !archive_matches(path, "", &sum) ||
-	       tree_swap(p->live, node->name, p->staged, node->name);
 }
 
 static bool swap_node(void *pair, const struct tree_node *node)
@@ -220,8 +187,7 @@ static bool swap_node(void *pair, const struct tree_node *node)
 	    !tree_look(AT_FDCWD, indexed, &old))
 		return false;
 	if (tree_is_kept(node))
-		return p->back ? staged.st_mode != 0 || unseed(p, node, indexed)
-			       : staged.st_mode == 0 || seed(p, node);
+		return staged.st_mode == 0 || seed(p, node);
 	if (S_ISDIR(live.st_mode) &&
 	    (S_ISDIR(staged.st_mode) || staged.st_mode == 0))
 		return swap_folder(p, node, indexed,
@@ -232,9 +198,9 @@ static bool swap_node(void *pair, const struct tree_node *node)
 	return tree_swap(p->live, node->name, p->staged, node->name);
 }
 
-bool merge_swap(const struct place *p, bool back, bool unseeds)
+bool merge_swap(const struct place *p, bool back)
 {
-	struct pair pair = { p, back, unseeds, tree_open(AT_FDCWD, p->parent),
+	struct pair pair = { p, back, tree_open(AT_FDCWD, p->parent),
 			     tree_open(AT_FDCWD, p->staging) };
 	struct tree_node root = { pair.live, p->name, ".", .keep = p->keep };
 	bool ok = swap_node(&pair, &root) && place_sync_disk(p->parent);

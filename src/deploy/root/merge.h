@@ -12,11 +12,10 @@ bool merge_check(const struct place *p);
  * paths and empty folders. */
 bool merge_is_complete(const struct place *p);
 /* Fills p->index with a hard link to each old file, and an empty copy of each
- * old folder. After a crash, these tell which entries were swapped. A symbolic
- * link holds the fingerprint of each new kept path. */
+ * old folder. After a crash, these tell which entries were swapped. */
 bool merge_index(const struct place *p);
 /* Swaps the staged entries in, or the old ones back. The latter can be
- * repeated. If it `unseeds`, it takes back new kept paths that are unchanged. */
-bool merge_swap(const struct place *p, bool back, bool unseeds);
+ * repeated. */
+bool merge_swap(const struct place *p, bool back);
 
 #endif
