@@ -94,20 +94,24 @@ static inline void insert(struct dedup *d, struct hash128 h)
 /* Doubles the capacity. Returns false when out of memory. */
 static bool grow(struct dedup *d)
 {
-	struct dedup next = { .secret = d->secret };
+	uint32_t capacity = d->capacity > 0 ? 2 * d->capacity : FIRST_CAPACITY;
+	struct dedup_entry *ring = calloc(capacity, sizeof *ring);
+	uint32_t *buckets =
+		calloc(capacity, BUCKETS_PER_ENTRY * sizeof *buckets);
+	struct dedup old = *d;
 
-	next.capacity = d->capacity > 0 ? 2 * d->capacity : FIRST_CAPACITY;
-	next.ring = calloc(next.capacity, sizeof *next.ring);
-	next.buckets =
-		calloc(next.capacity, BUCKETS_PER_ENTRY * sizeof *next.buckets);
-	if (next.ring == NULL || next.buckets == NULL) {
-		dedup_clear(&next);
+	if (ring == NULL || buckets == NULL) {
+		free(ring);
+		free(buckets);
 		return false;
 	}
-	for (uint32_t number = d->evicted; number < d->newest; number++)
-		insert(&next, entry(d, number + 1)->hash);
-	dedup_clear(d);
-	*d = next;
+	d->ring = ring;
+	d->buckets = buckets;
+	d->capacity = capacity;
+	d->evicted = d->newest = 0;
+	for (uint32_t number = old.evicted; number < old.newest; number++)
+		insert(d, entry(&old, number + 1)->hash);
+	dedup_clear(&old);
 	return true;
 }
 
