@@ -6,6 +6,7 @@
 #include "io/transport/dial.h"
 #include "io/transport/seed_talk.h"
 #include "member/hub.h"
+#include "member/seeds.h"
 
 #include <poll.h>
 
@@ -18,6 +19,8 @@ struct survey {
 	struct keys *keys;
 	struct message request;
 	unsigned calls; /* the counter at the start */
+	struct addr self;
+	bool expects_call;
 	atomic_bool seed, outbound, inbound;
 };
 
@@ -71,7 +74,7 @@ static void ask_witness(struct job *job, struct waker *w, bool stopped)
 {
 	struct witness *x = (struct witness *)job;
 	struct survey *s = x->survey;
-	const struct addr *self = &s->request.reg.id.addr;
+	const struct addr *self = &s->self;
 	struct greeting g = { s->keys, x->seed != NULL ? CHANNEL_TO_SEED
 						       : CHANNEL_TO_PEER };
 	int64_t ms = s->config->overlay.seed_timeout_ms;
@@ -119,8 +122,8 @@ static void ask_witnesses(struct survey *s)
 		all[n++] = (struct witness){ .addr = v[i - 1].id.addr };
 	if (pool_start(&pool, "reach", WITNESSES_MAX, WITNESSES_MAX) != ERR_OK)
 		return;
-	while (!(s->seed && s->inbound) && !o->is_ending(o->ctx) &&
-	       (asked < n || pool_busy(pool) > 0)) {
+	while (!(s->seed && s->outbound && (s->inbound || !s->expects_call)) &&
+	       !o->is_ending(o->ctx) && (asked < n || pool_busy(pool) > 0)) {
 		if (asked < n && (pool_busy(pool) == 0 || clock_ms() > next_ms)) {
 			all[asked].job.run = ask_witness;
 			all[asked].survey = s;
@@ -133,6 +136,16 @@ static void ask_witnesses(struct survey *s)
 	pool_join(pool);
 }
 
+/* Returns whether a seed has failed to dial this run, and no other host has
+ * ever succeeded. Another call would only run into its timeout. */
+static bool is_firewalled(struct member *me)
+{
+	struct addr seen_as;
+
+	return me->counters.calls == 0 && !seeds_reach_me(me->seeds, &seen_as) &&
+	       !addr_is_none(&seen_as);
+}
+
 int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 {
 	struct member *me = member;
@@ -141,8 +154,12 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 	const char *key_file = s.config->security.key_file;
 
 	(void)q;
-	s.request.reg.id.addr = hub_self(me->hub).addr;
-	s.request.reg.id.incarnation = TEST_INCARNATION;
+	s.self = hub_self(me->hub).addr;
+	s.expects_call = !is_firewalled(me);
+	if (s.expects_call)
+		s.request.reg.id = (struct identity){ TEST_INCARNATION, s.self };
+	else
+		s.request.type = MSG_GET_PEER_LIST;
 	/* The file counts, because the next start will use it. */
 	if (*key_file != '\0' && keys_open(&s.keys, key_file, b) != ERR_OK) {
 		buf_char(b, '\n');

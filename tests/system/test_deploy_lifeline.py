@@ -39,6 +39,21 @@ def test_a_firewall_that_spares_only_the_links_is_restored(net, number, hook, er
 
 @pytest.mark.hosts
 @pytest.mark.slow
+def test_a_machine_that_was_never_reached_does_not_wait_for_a_call(net):
+    with Site(net, 1) as site:
+        alpha, beta, _ = site.machines
+        beta.down()
+        site.load(beta, firewall("input"))
+        beta.up()
+        wait_until(lambda: beta.status().get("seen_as"))
+        assert site.probe(beta) == ALL_WORK | {"inbound": False}
+        assert "incarnation 1," not in alpha.seed.synced_log()
+        site.probe(alpha)
+        alpha.seed.wait_log("incarnation 1,")
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
 def test_a_restarting_seed_rolls_nothing_back(net):
     push_while_seeds_restart(net, seeds=1, pushes=3)
 
