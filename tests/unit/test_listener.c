@@ -66,9 +66,18 @@ TEST(a_port_that_is_taken_at_one_address_is_no_port_for_all)
 {
 	struct addr at[] = { here(ADDR_V4, 0), here(ADDR_V6, 0) }, bound, taken;
 	struct listener l;
-	int other = listen_local(ADDR_V6, &taken);
+	int other;
 
-	at[0].port = at[1].port = taken.port;
+	/* Another program may use the same number with IPv4. */
+	for (int tries = 0;; tries++) {
+		assert_true(tries < 100);
+		other = listen_local(ADDR_V6, &taken);
+		at[0].port = at[1].port = taken.port;
+		if (listener_open(&l, at, 1, &bound) == ERR_OK)
+			break;
+		sock_close(other);
+	}
+	listener_close(&l);
 	assert_int_equal(listener_open(&l, at, 2, &bound), ERR_SYSTEM);
 	assert_int_equal(errno, EADDRINUSE);
 	assert_ok(listener_open(&l, at, 1, &bound)); /* the port was released */
