@@ -136,7 +136,9 @@ tests_of_release() {
 	local version=$1 mixed=build/released/mixed
 	local source=build/released/$version
 	stage "build $version" run scripts/released.sh "$version"
-	rm -rf $mixed
+	# Its tests cannot build earlier releases, because it has no git history.
+	rm -rf $mixed "$source/build/released"
+	ln -s ../.. "$source/build/released"
 	mkdir -p $mixed/bin
 	cp -a build/gcc/bin/{seed,peer,deploy,lib} "$source/bin/tests" $mixed/bin
 	cp -a build/gcc/bench $mixed

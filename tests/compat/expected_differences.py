@@ -115,6 +115,11 @@ for differences in EXPECTED.values():
 EXPECTED["0.6.0"] = {
     "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
         "it looks for the new key [store] use_relay in the old manual",
+    "test_deploy_command_line.py::test_help_fits_a_screen_and_the_manual_page_has_the_same_options":
+        "it looks for the new options in the old manual",
+    "test_deploy_crashes.py::"
+    "test_a_kill_after_each_rename_leaves_the_last_version_that_passed[adoption-folder]":
+        "its trace of system calls takes moving the adopted files aside for a swap",
 }
 
 EXPECTED["0.6.0"][
