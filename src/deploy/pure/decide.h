@@ -44,7 +44,8 @@ bool decide_replacement(const struct record *r, char old_type, char new_type,
 /* Returns whether the attempt has the target and the files that last passed. */
 bool decide_unchanged(const struct record *r);
 
-/* What a rollback finds at the path or in the staging folder. */
+/* Identifies the tree at the path or in the staging folder, so that a rollback
+ * can tell whether the swap has happened. */
 struct sighting {
 	uint64_t inode, created_ms; /* 0 if it is missing */
 	bool has_new_files;

@@ -84,7 +84,8 @@ static bool swap(struct installer *in, struct record *r, const struct place *p)
 	archive_mark(p->staged);
 	if (!(merges ? merge_check(p) && merge_index(p) : place_sync(p)))
 		return FAIL("path: %s", error_text());
-	/* What a failed rollback has left is not worth restoring. */
+	/* After a failed rollback, the files on disk may be bad. Keep the earlier
+	 * fingerprint, so that returning to them does not count as restored. */
 	if (!r->unsound || !decide_managed(r))
 		FORMAT(r->before, "%s",
 		       fingerprint(r, p, &sum) ? sum.sha256 : "");
