@@ -19,6 +19,7 @@ from pathlib import Path
 
 CLONE_NEWNET = 0x40000000
 ROUTER = "10.77.0.254"
+CLOUD = "10.88.0.0/24"
 # Most machines use CUBIC, which fills the queue of a slow link where BBR does not. Routes select
 # it, because a namespace may be forbidden to change its default.
 CUBIC = "congctl cubic"
@@ -53,6 +54,7 @@ class Hosts:
         self.held = []
         self.relay = None
         self.moved = set()
+        self.private = {}  # the address on the interface of each host in the cloud
         self.behind = {}  # the number of hosts behind each masquerading router
         self.before = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
         _checked(LIBC.unshare(CLONE_NEWNET))
@@ -131,17 +133,40 @@ class Hosts:
         run([*self.prefix(i), "nft", "-f", "-"],
             f"add rule ip router ports iifname wire tcp dport {port} dnat to 192.168.1.1\n")
 
+    # --- hosts behind 1:1 NAT
+
+    def put_in_cloud(self, servers):
+        """Gives these hosts private addresses, under which only they reach one another.
+        address(i) becomes a public address, which the router translates, also for host i itself."""
+        for i in servers:
+            public, private = self.address(i), self.private.setdefault(i, f"10.88.0.{i + 1}")
+            run(["ip", "-batch", "-"], f"route add {private}/32 dev wire{i} src {ROUTER} {CUBIC}")
+            run([*self.prefix(i), "ip", "-batch", "-"],
+                f"address add {private}/32 dev wire\naddress delete {public}/32 dev wire")
+            inward = f"ip daddr {public} dnat to {private};"
+            run(["nft", "-f", "-"], f"""table ip cloud {{
+                chain private {{ type filter hook prerouting priority -150;
+                    ip daddr {private} ip saddr != {CLOUD} drop; }}
+                chain in {{ type nat hook prerouting priority -100; {inward} }}
+                chain own {{ type nat hook output priority -100; {inward} }}
+                chain out {{ type nat hook postrouting priority 100;
+                    ip saddr {private} ct original ip daddr != {CLOUD} snat to {public}; }}
+            }}\n""")
+
+    def interface_address(self, i):
+        return self.private.get(i, self.address(i))
+
     # --- what happens to them
 
     def _rules(self, rules):
         """All rules at once, and none of those before: one transaction."""
         run(["nft", "-f", "-"],
-             "table inet faults\ndelete table inet faults\ntable inet faults {\n"
+            "table inet faults\ndelete table inet faults\ntable inet faults {\n"
              f"chain c {{ type filter hook forward priority 0; {rules}\n}}\n}}\n")
 
     def _match(self, sources, targets):
         def group(hosts):
-            return "{ " + ", ".join(self.address(i) for i in hosts) + " }"
+            return "{ " + ", ".join(map(self.interface_address, hosts)) + " }"
         return f"ip saddr {group(sources)} ip daddr {group(targets)}"
 
     def cut(self, side, way=BOTH, verdict="drop"):
