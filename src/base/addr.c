@@ -229,6 +229,17 @@ bool addr_is_loopback(const struct addr *a)
 	return a->family == ADDR_V6 && memcmp(a->ip, one, sizeof one) == 0;
 }
 
+struct addr addr_loopback(const struct addr *like)
+{
+	struct addr a = { .family = like->family, .port = like->port };
+
+	if (a.family == ADDR_V6)
+		a.ip[15] = 1;
+	else
+		memcpy(a.ip, (const uint8_t[]){ 127, 0, 0, 1 }, 4);
+	return a;
+}
+
 bool addr_is_wildcard(const struct addr *a)
 {
 	static const uint8_t any[16];

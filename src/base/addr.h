@@ -55,6 +55,7 @@ int addr_compare(const struct addr *a, const struct addr *b);
  * of an IPv6 address, which one host has to itself as a rule. */
 struct addr addr_source(const struct addr *a);
 bool addr_is_none(const struct addr *a);
+struct addr addr_loopback(const struct addr *like); /* same family and port */
 bool addr_is_loopback(const struct addr *a);
 bool addr_is_wildcard(const struct addr *a);
 /* Makes the address of a member that is reached through the seeds (R28). It is

@@ -27,5 +27,8 @@ enum err address_self(const struct config *c, const struct places *listen,
 /* Applies [store] use_relay to the result of address_self (R28). */
 void address_relayed(const struct config *c, bool daemon,
 		     struct node_options *out);
+/* Replaces a loopback address with an interface's, if all seeds are this
+ * machine's own name, and therefore see only loopback. May block. */
+void address_outward(const struct config *c, struct addr *a);
 
 #endif

@@ -1,6 +1,7 @@
 #include "member/seeds.h"
 
 #include "io/net/interfaces.h"
+#include "member/address.h"
 #include "member/relay_lines.h"
 #include "io/log/evidence.h"
 #include "io/net/seed_names.h"
@@ -389,7 +390,7 @@ static void log_answer(struct seed_job *j, const struct addr *who, enum err e,
 			  (unsigned long long)reply->peer_list.count);
 }
 
-static void pass_on(struct seed_job *j, enum err e, const struct message *reply)
+static void pass_on(struct seed_job *j, enum err e, struct message *reply)
 {
 	struct ev_seed ev = { .question = j->question,
 			      .answered = e == ERR_OK };
@@ -400,6 +401,12 @@ static void pass_on(struct seed_job *j, enum err e, const struct message *reply)
 			ev.verdict = reply->death_reply.verdict;
 	} else {
 		ev.list = ev.answered ? &reply->peer_list : NULL;
+	}
+	/* The network may have come up, or changed, since the start. */
+	if (ev.list != NULL && addr_is_loopback(&ev.list->you)) {
+		address_outward(j->seeds->me->config, &reply->peer_list.you);
+		reply->peer_list.reachable &= !addr_is_loopback(&j->own) ||
+					      addr_is_loopback(&ev.list->you);
 	}
 	j->seeds->ended(j->seeds->me->hub, &j->seed, &ev);
 }

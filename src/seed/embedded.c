@@ -35,6 +35,7 @@ static enum err start_at(struct seed **s, const struct config_seed *entry,
 				      "without a key only loopback is served; "
 				      "set [security] key_file, or insecure",
 				      why);
+		o.entry = i == 0 ? entry : NULL;
 		o.listen = &v[i];
 		o.listen_count = n - i;
 		e = seed_start(s, &o);

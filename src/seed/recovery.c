@@ -213,6 +213,7 @@ static void spread_name(struct task *t, size_t count)
 static enum err resolve(struct task *t, struct waker *w, bool *is_self)
 {
 	static const struct addr anywhere;
+	const struct seed *s = t->recovery->seed;
 	struct addr v[SOCK_RESOLVE_MAX];
 	size_t n, count;
 	enum err e =
@@ -223,7 +224,9 @@ static enum err resolve(struct task *t, struct waker *w, bool *is_self)
 		e = seed_names_look_up(&t->source, &anywhere, w, v, &n, &count);
 	}
 	for (size_t i = 0; e == ERR_OK && i < n; i++)
-		*is_self |= addr_equal(&v[i], &t->recovery->seed->self.addr);
+		*is_self |= addr_equal(&v[i], &s->self.addr) ||
+			    (s->mark >= 0 && addr_is_loopback(&v[i]) &&
+			     v[i].port == s->self.addr.port);
 	return e;
 }
 

@@ -3,6 +3,8 @@
 #include "io/admin/control.h"
 #include "io/admin/notify.h"
 #include "io/log/evidence.h"
+#include "io/net/sock.h"
+#include "io/net/translated.h"
 #include "io/os/clock.h"
 #include "seed/recovery.h"
 
@@ -82,8 +84,21 @@ static enum err open_server(struct seed *s, const struct seed_options *o)
 				    .serve = service_serve,
 				    .ctx = s,
 				    .rejects = &s->rejects };
+	struct addr any6 = { .family = ADDR_V6 };
 
 	s->self.incarnation = (uint64_t)clock_wall_ms();
+	if (o->entry != NULL && o->keys != NULL &&
+	    translated_address(o->listen, o->listen_count) != NULL) {
+		sc.listen = (struct addr){ .family = ADDR_V4,
+					   .port = o->entry->port };
+		sc.more = &any6;
+		sc.more_count = 1;
+		s->mark = translated_mark(o->entry);
+		log_warn(s->log, "listen",
+			 "%s is on no interface, so %s listens on all "
+			 "addresses; stop it if that is another machine",
+			 o->entry->host, o->entry->name);
+	}
 	return server_open(&s->server, &sc, &s->self.addr);
 }
 
@@ -116,6 +131,7 @@ enum err seed_start(struct seed **out, const struct seed_options *o)
 		return ERR_NOMEM;
 	s->config = o->config;
 	s->log = o->log;
+	s->mark = -1;
 	s->watches_keys = o->watches_keys && o->keys != NULL;
 	s->rejects.log = s->relay.log = o->log;
 	s->relay.return_ms = o->config->seed.verify_connect_ms +
@@ -181,6 +197,7 @@ void seed_join(struct seed *s)
 	recovery_join(s->recovery);
 	if (s->verifiers)
 		pool_join(s->verifiers);
+	sock_close(s->mark);
 	registry_free(s->registry);
 	evidence_free(s->evidence);
 	waker_destroy(&s->sweeper_waker);

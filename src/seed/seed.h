@@ -45,6 +45,7 @@ struct seed {
 	struct server *server;     /* (c) */
 	struct control *control;   /* (c) NULL: it cannot be asked (--to) */
 	bool watches_keys;         /* (c) */
+	int mark;                  /* (c) from translated_mark, or -1 */
 	struct pool *verifiers;    /* (c) */
 	struct recovery *recovery; /* (c) may be NULL */
 	struct mutex mu;           /* registry.mu of the lock order */
@@ -66,6 +67,7 @@ struct seed_options {
 	struct keys *keys;           /* and these; NULL: none */
 	const struct addr *listen;   /* all of one name; read by seed_start */
 	size_t listen_count;
+	const struct config_seed *entry; /* if its address may be translated */
 	const char *name; /* of its socket; NULL: none */
 	const char *list_name; /* of its saved list; NULL: no recovery at all */
 	bool watches_keys; /* reads the key file again at each sweep */

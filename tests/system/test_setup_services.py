@@ -101,7 +101,7 @@ def test_an_update_keeps_ports_and_refuses_seeds_that_would_cut_the_machine_off(
     machine = Machine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha:6000", "beta:6000")
     before = machine.config()
-    reasons = {"own": "advertise", "127.0.0.1": "loopback", "alpha:4000": "ports"}
+    reasons = {"127.0.0.1": "loopback", "alpha:4000": "ports"}
     for host, reason in reasons.items():
         assert reason in machine.run(PEER, "--init", "--update", host, status=78)
     assert machine.config() == before
@@ -122,24 +122,28 @@ def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
 
 
 def test_a_single_seed_advertises_neither_nat_nor_a_bridge(net):
-    machine = Machine(net, "m", "10.0.2.15", docker0="172.17.0.1", lan="10.77.0.1")
-    assert "several addresses" not in machine.run(PEER, "--init", "own")
-    assert "\nadvertise = 10.77.0.1:4000\n" in machine.config()
+    machine = Machine(net, "m", "10.0.2.15", docker0="172.17.0.1", lan="10.77.0.1", wg="10.79.0.1")
+    assert "advertised as 10.77.0.1:4000" in machine.run(PEER, "--init", "own")
+    assert "advertise" not in machine.config()
 
 
-def test_the_first_of_several_addresses_is_advertised_with_a_warning(net):
-    machine = Machine(net, "m", "10.78.0.1", "10.77.0.1", wg0="10.79.0.1")
-    said = machine.run(PEER, "--init", "own")
-    assert "\nadvertise = 10.78.0.1:4000\n" in machine.config()
-    assert "advertises 10.78.0.1:4000." in said
-    assert "set [peer] advertise to 10.77.0.1:4000 or 10.79.0.1:4000," in said
+def test_an_enabled_seed_with_a_translated_address_is_recognized(net):
+    machine = Machine(net, "m", "192.168.1.1")
+    init = "sh", "-c", 'echo 0 >/proc/sys/net/ipv4/ip_nonlocal_bind; exec "$0" init "$@"', PEER
+    assert "ip_nonlocal_bind" in machine.run(PEER, "init", "beta", "--here", "beta", status=78)
+    machine.run(*init, "alpha", "beta", "--here", "beta")
+    assert machine.calls[:2] == ["enable seed@node2", "restart seed@node2"]
+    enabled = machine.root / "etc/systemd/system/multi-user.target.wants"
+    enabled.mkdir(parents=True)
+    (enabled / "seed@node2.service").touch()
+    machine.run(*init, "--update", "gamma", "beta")
+    assert machine.calls[:2] == ["enable seed@node2", "reload-or-restart seed@node2"]
 
 
 def test_listen_chooses_among_several_addresses(net):
     machine = Machine(net, "m", "10.77.0.1", "10.78.0.1")
-    said = machine.run(PEER, "--init", "own", "--listen", "10.78.0.1:4000")
+    machine.run(PEER, "--init", "own", "--listen", "10.78.0.1:4000")
     assert "\nlisten = 10.78.0.1:4000\n" in machine.config()
-    assert "\nadvertise" not in machine.config() and "several addresses" not in said
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or Path("/proc/self/setgroups").read_text() == "deny\n",

@@ -1,14 +1,19 @@
 #include "io/net/interfaces.h"
 
+#include "io/net/sock.h"
+
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
-static struct addr address_of(const struct ifaddrs *i)
+#define ADDRESSES_MAX 256
+
+static struct addr address_of(const struct sockaddr *any)
 {
-	int family = i->ifa_addr != NULL ? i->ifa_addr->sa_family : AF_UNSPEC;
-	const void *name = i->ifa_addr;
+	int family = any != NULL ? any->sa_family : AF_UNSPEC;
+	const void *name = any;
 	struct addr a = { 0 };
 
 	if (family == AF_INET) {
@@ -30,17 +35,12 @@ bool interfaces_have(const struct addr *a)
 	if (found || getifaddrs(&all) != 0)
 		return found;
 	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
-		struct addr own = address_of(i);
+		struct addr own = address_of(i->ifa_addr);
 
 		found |= addr_same_host(&own, a);
 	}
 	freeifaddrs(all);
 	return found;
-}
-
-bool interfaces_is_nat(const struct addr *a)
-{
-	return memcmp(a->ip, (const uint8_t[]){ 10, 0, 2, 15 }, 4) == 0;
 }
 
 /* Returns whether the interface is a bridge to containers or virtual machines.
@@ -59,43 +59,30 @@ static bool leads_to_guests(const char *interface)
 	       strspn(interface + 3, "0123456789abcdef") == 12;
 }
 
-/* Collects the first usable IPv4 address of each interface. The addresses of an
- * interface are adjacent in the list; an alias is named like "eth0:1". */
-static size_t collect(const struct ifaddrs *all, bool nat,
-		      struct addr out[INTERFACES_MAX])
+/* Uses ioctl, because getifaddrs needs netlink, which the services may not use.
+ * An alias is named like "eth0:1". */
+void interfaces_outward(struct addr *a)
 {
-	const char *last = "";
-	size_t n = 0;
+	static const uint8_t guest[] = { 10, 0, 2, 15 }; /* VirtualBox, QEMU */
+	struct ifreq v[ADDRESSES_MAX] = { 0 };
+	struct ifconf all = { .ifc_len = sizeof v, .ifc_req = v };
+	int fd = -1;
 
-	for (const struct ifaddrs *i = all; i != NULL && n < INTERFACES_MAX;
-	     i = i->ifa_next) {
-		struct addr a = address_of(i);
+	if (sock_open(a, &fd) != ERR_OK || ioctl(fd, SIOCGIFCONF, &all) != 0)
+		all.ifc_len = 0;
+	for (struct ifreq *i = v; i < v + all.ifc_len / (int)sizeof *v; i++) {
+		struct addr own = address_of(&i->ifr_addr);
 
-		if (a.family != ADDR_V4 ||
-		    (i->ifa_flags & (IFF_RUNNING | IFF_LOOPBACK)) !=
+		if (ioctl(fd, SIOCGIFFLAGS, i) != 0 ||
+		    (i->ifr_flags & (IFF_RUNNING | IFF_LOOPBACK)) !=
 			    IFF_RUNNING ||
-		    strchr(i->ifa_name, ':') != NULL ||
-		    strcmp(i->ifa_name, last) == 0 ||
-		    leads_to_guests(i->ifa_name) ||
-		    (a.ip[0] == 169 && a.ip[1] == 254) ||
-		    (!nat && interfaces_is_nat(&a)))
+		    strchr(i->ifr_name, ':') != NULL ||
+		    leads_to_guests(i->ifr_name) ||
+		    (own.ip[0] == 169 && own.ip[1] == 254))
 			continue;
-		last = i->ifa_name;
-		out[n++] = a;
+		memcpy(a->ip, own.ip, sizeof a->ip);
+		if (memcmp(own.ip, guest, sizeof guest) != 0)
+			break;
 	}
-	return n;
-}
-
-size_t interfaces_outward(struct addr out[INTERFACES_MAX])
-{
-	struct ifaddrs *all;
-	size_t n;
-
-	if (getifaddrs(&all) != 0)
-		return 0;
-	n = collect(all, false, out);
-	if (n == 0)
-		n = collect(all, true, out);
-	freeifaddrs(all);
-	return n;
+	sock_close(fd);
 }

@@ -24,6 +24,7 @@ static const struct {
 	{ "no", OPT_NO_COLOR },   { "no-", OPT_NO_COLOR },
 	{ "no-c", OPT_NO_COLOR }, { "con", OPT_CONFIG },
 	{ "conf", OPT_CONFIG },   { "confi", OPT_CONFIG },
+	{ "h", OPT_HELP },        { "he", OPT_HELP },
 };
 #define LONGS (ROWS + sizeof abbreviations / sizeof abbreviations[0])
 

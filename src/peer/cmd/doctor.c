@@ -3,6 +3,7 @@
 #include "base/commands.h"
 #include "core/node.h"
 #include "io/net/interfaces.h"
+#include "io/net/translated.h"
 #include "io/os/clock.h"
 #include "io/transport/greeting.h"
 #include "io/transport/seed_talk.h"
@@ -177,7 +178,7 @@ static void look_at_address(struct doctor *d)
 static bool learn(struct doctor *d, const struct addr *you)
 {
 	if (!d->may_learn || you->family != d->self.addr.family ||
-	    addr_same_host(you, &d->self.addr))
+	    addr_same_host(you, &d->self.addr) || addr_is_loopback(you))
 		return false;
 	close_ear(d);
 	d->may_learn = false;
@@ -394,6 +395,8 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 	const struct config_seed *seed = &d->config->seeds[i];
 	struct msg_peer_list said = a->reply.peer_list;
 	char about[CONFIG_NAME_MAX + 8], where[ADDR_TEXT_MAX];
+	/* Its verdict would say nothing about the way from other machines. */
+	bool here = translated_is_marked(seed);
 	enum err e = a->e;
 
 	if (e == ERR_OK &&
@@ -404,7 +407,7 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 	addr_format(&a->who, where);
 	if (e == ERR_OK) {
 		keep_list(&d->lists[i], seed->name, &said);
-		if (d->ear != NULL && !is_relayed(d))
+		if (d->ear != NULL && !is_relayed(d) && !here)
 			e = join(d, i, &said);
 	}
 	if (e != ERR_OK)
@@ -414,7 +417,7 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 			     e == ERR_SYSTEM ? strerror(errno) : err_text(e));
 	else if (is_relayed(d))
 		look_at_line(d, i, about, where, said.relays);
-	else if (d->ear != NULL)
+	else if (d->ear != NULL && !here)
 		say_verdict(d, about, where, &said);
 	else
 		findings_add(&d->findings, FINDING_OK, about, NULL,
@@ -422,7 +425,8 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 			     (unsigned long long)said.count,
 			     said.count == 1 ? "" : "s");
 	if (e == ERR_OK) {
-		look_at_own_seed(d, about, &a->who);
+		if (!here)
+			look_at_own_seed(d, about, &a->who);
 		look_at_clock(d, i);
 	}
 	message_clear(&a->reply);

@@ -8,5 +8,7 @@
  * For a new configuration it also chooses the peer's name and addresses, and
  * checks that the ports are free. */
 bool hosts_plan(struct plan *p);
+/* Looks for a seed whose address leads here, unless one is already local. */
+void hosts_probe(struct plan *p);
 
 #endif

@@ -27,6 +27,7 @@ struct plan {
 	struct buf warnings;            /* a line each */
 	struct buf config_text, sample_text; /* the new and the replaced one */
 	bool local[CONFIG_SEEDS_MAX];        /* the seeds on this machine */
+	struct addr foreign[CONFIG_SEEDS_MAX]; /* see translated_address */
 	bool loopback;                       /* no other machine can join */
 	struct buf why;
 };

@@ -334,8 +334,6 @@ static bool format_config(struct plan *p)
 		c->peer.listen);
 	if (*p->options->tags != '\0')
 		buf_fmt(b, "tags = %s\n", p->options->tags);
-	if (*c->peer.advertise != '\0')
-		buf_fmt(b, "advertise = %s\n", c->peer.advertise);
 	choose_state(p, state);
 	if (p->system) /* the units pass the state directories */
 		buf_str(b, "\n[control]\ndirectory = " SERVICE_SOCKETS "\n");

@@ -1,6 +1,7 @@
 #include "peer/setup/services.h"
 
 #include "base/commands.h"
+#include "io/net/translated.h"
 #include "io/os/clock.h"
 #include "io/os/spawn.h"
 #include "io/settings/service_user.h"
@@ -161,13 +162,15 @@ static bool start_peers(struct plan *p)
 	return ok;
 }
 
-static bool is_enabled(const char *unit)
+bool services_has(const struct plan *p, const struct config_seed *seed)
 {
 	char path[sizeof SERVICE_ENABLED + UNIT_MAX];
+	char unit[UNIT_MAX];
 	struct stat st;
 
+	name_unit(p, "seed", seed->name, unit);
 	snprintf(path, sizeof path, SERVICE_ENABLED "%s", unit);
-	return lstat(path, &st) == 0;
+	return p->system && lstat(path, &st) == 0;
 }
 
 /* Also stops an enabled unit whose seed is not known to be local: the name of a
@@ -181,7 +184,7 @@ bool services_stop_dropped(struct plan *p)
 
 		name_unit(p, "seed", s->name, unit);
 		if (config_seed_place(&p->config, s) < p->config.seed_count ||
-		    (!p->dropped[i] && !is_enabled(unit)))
+		    (!p->dropped[i] && !services_has(p, s)))
 			continue;
 		if (!run((char *[]){ "systemctl", "--quiet", "disable", "--now",
 				     unit, NULL })) {
@@ -250,7 +253,8 @@ static void print_update(const struct plan *p)
 		const struct config_seed *s = &p->config.seeds[i];
 
 		if (!p->local[i] ||
-		    config_seed_place(&p->before, s) < p->before.seed_count)
+		    (config_seed_place(&p->before, s) < p->before.seed_count &&
+		     (addr_is_none(&p->foreign[i]) || translated_is_marked(s))))
 			continue;
 		puts("Start the new seed with:");
 		print_command(p, "seed", s->name, " &");

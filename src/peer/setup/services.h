@@ -6,6 +6,8 @@
 
 /* Chooses between systemd and the user's own files. */
 bool services_find(struct plan *p);
+/* Returns whether the unit of that seed is enabled. */
+bool services_has(const struct plan *p, const struct config_seed *seed);
 /* Stops and disables the units of the seeds that --update removes. */
 bool services_stop_dropped(struct plan *p);
 /* Enables and starts the units, or has them use the current files, then runs
