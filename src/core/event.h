@@ -59,6 +59,7 @@ enum down_cause {
 struct ev_seed {
 	unsigned seed; /* its place in the configuration */
 	enum seed_question question;
+	struct addr own; /* of this peer, when it asked */
 	bool answered;
 	const struct msg_peer_list *list; /* of ASK_REGISTER and ASK_LIST */
 	struct msg_death death;           /* of ASK_DEATH: what was asked, */

@@ -168,8 +168,13 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 	relays_configure(keys_relays(s.keys), s.config, NULL);
 	ask_witnesses(&s);
 	keys_close(s.keys);
-	buf_fmt(b, "{\"seed\":%s,\"outbound\":%s,\"inbound\":%s}\n",
+	buf_fmt(b, "{\"seed\":%s,\"outbound\":%s,\"inbound\":%s",
 		s.seed ? "true" : "false", s.outbound ? "true" : "false",
 		s.inbound ? "true" : "false");
+	/* Falling back to the relay must not hide a closed firewall. */
+	if (s.inbound && s.config->peer.relay != RELAY_MODE_YES)
+		buf_fmt(b, ",\"direct\":%s",
+			addr_is_relayed(&s.self) ? "false" : "true");
+	buf_str(b, "}\n");
 	return PROMPT_DONE;
 }

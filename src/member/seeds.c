@@ -393,6 +393,7 @@ static void log_answer(struct seed_job *j, const struct addr *who, enum err e,
 static void pass_on(struct seed_job *j, enum err e, struct message *reply)
 {
 	struct ev_seed ev = { .question = j->question,
+			      .own = j->own,
 			      .answered = e == ERR_OK };
 
 	if (j->question == ASK_DEATH) {

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 from deploy_fleet import DEPLOY
-from deploy_lifeline import ALL_WORK, Site, firewall
+from deploy_lifeline import ALL_WORK, DIRECT, Site, firewall
 from deploy_solo import Solo, folder
 from releases import since
 
@@ -62,7 +62,7 @@ def test_old_seeds_call_back(net, released):
         assert site.probe(relayed) == ALL_WORK
         relayed.down()
         beta.up()
-        assert site.probe(beta) == ALL_WORK
+        assert site.probe(beta) == DIRECT
         site.load(beta, firewall("input"))
         assert site.probe(beta) == ALL_WORK | {"inbound": False}
         beta.down()

@@ -591,6 +591,7 @@ void seedside_answered(struct sim *s, const struct item *it)
 	struct event ev = { .kind = EV_SEED,
 			    .seed = { .seed = t->seed,
 				      .question = t->question,
+				      .own = t->reg.id.addr,
 				      .answered = t->answered } };
 
 	if (t->question == ASK_DEATH) {

@@ -14,6 +14,7 @@ from machine_helpers import rows
 from net import SEED, wait_until
 
 ALL_WORK = {"seed": True, "outbound": True, "inbound": True}
+DIRECT = ALL_WORK | {"direct": True}
 
 
 def firewall(hook):

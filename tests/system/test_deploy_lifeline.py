@@ -5,9 +5,10 @@ import shutil
 
 import pytest
 from deploy_fleet import DEPLOY
-from deploy_lifeline import ALL_WORK, Site, firewall, push_while_seeds_restart
+from deploy_lifeline import ALL_WORK, DIRECT, Site, firewall, push_while_seeds_restart
 from deploy_solo import Release, Solo, entry
 from net import PEER, wait_until
+from routers import all_answer
 
 
 @pytest.mark.hosts
@@ -16,7 +17,7 @@ from net import PEER, wait_until
 def test_the_probe_needs_new_connections_with_another_machine(net, seeds):
     with Site(net, seeds) as site:
         alpha = site.machines[0]
-        assert [site.probe(machine) for machine in site.machines] == [ALL_WORK] * 3
+        assert [site.probe(machine) for machine in site.machines] == [DIRECT, DIRECT, ALL_WORK]
         assert "a newer run" not in alpha.seed.synced_log()
         site.load(alpha, firewall("input"))
         assert site.probe(alpha) == ALL_WORK | {"inbound": False}
@@ -34,7 +35,7 @@ def test_a_firewall_that_spares_only_the_links_is_restored(net, number, hook, er
         site.push(steps, "flush ruleset\n", *only).expect("0 applied")
         failed = site.push(steps, firewall(hook), *only).expect("1 failed")
         assert failed.rows[0]["error"] == f"network: {error}; restored"
-        assert site.probe(site.machines[number]) == ALL_WORK
+        assert site.probe(site.machines[number]).items() >= ALL_WORK.items()
 
 
 @pytest.mark.hosts
@@ -43,6 +44,7 @@ def test_a_machine_that_was_never_reached_does_not_wait_for_a_call(net):
     with Site(net, 1) as site:
         alpha, beta, _ = site.machines
         beta.down()
+        beta.configure({"store.use_relay": "no"})
         site.load(beta, firewall("input"))
         beta.up()
         wait_until(lambda: beta.status().get("seen_as"))
@@ -50,6 +52,22 @@ def test_a_machine_that_was_never_reached_does_not_wait_for_a_call(net):
         assert "incarnation 1," not in alpha.seed.synced_log()
         site.probe(alpha)
         alpha.seed.wait_log("incarnation 1,")
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_a_server_that_restarts_behind_a_firewall_is_relayed_and_listed_once(net):
+    with Site(net, 2) as site:
+        alpha, beta, _ = site.machines
+        beta.down()
+        site.load(beta, firewall("input"))
+        beta.up()  # its own seed still reaches it
+        wait_until(lambda: site.probe(beta) == ALL_WORK | {"direct": False}, 30)
+        beta.seed.wait_log("another run answers")
+        wait_until(lambda: all_answer(alpha, 3), 30)
+        assert [m["name"] for m in beta.ask("members")].count(beta.name) == 1
+        assert beta.run("query", "echo", "x").returncode == 0
+        assert beta.file("queries") == "x"
 
 
 @pytest.mark.hosts

@@ -203,6 +203,7 @@ TEST(retries_back_off_and_do_not_rewrite_the_result)
 	assert_string_equal(result.error, "path: c");
 }
 
+#define DIRECT(is) "{\"inbound\":true,\"direct\":" #is "}"
 #define REACH(seed, out, in) \
 	"{\"seed\":" #seed ",\"outbound\":" #out ",\"inbound\":" #in "}"
 
@@ -221,6 +222,9 @@ TEST(only_connections_that_worked_must_work)
 		{ REACH(true, true, true), CONTACT_SEED, true },
 		{ CONTACT_SEED, REACH(true, false, false), true },
 		{ CONTACT_SEED, "", false },
+		{ DIRECT(true), DIRECT(false), false },
+		{ DIRECT(false), DIRECT(false), true },
+		{ DIRECT(true), REACH(true, true, true), true },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)

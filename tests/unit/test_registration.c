@@ -266,6 +266,12 @@ TEST(a_wildcard_listener_learns_its_address_and_registers_anew)
 {
 	struct fixture *f = fixture_new(5);
 	struct addr seen = host_addr(7, 40000), me = host_addr(7, 1000 + SELF);
+	struct msg_peer_list list = { .you = seen, .period_ms = 60000 };
+	struct event refusal = { .kind = EV_SEED,
+				 .seed = { .question = ASK_REGISTER,
+					   .own = node_self(f->node)->addr,
+					   .answered = true,
+					   .list = &list } };
 	struct question q[CONFIG_SEEDS_MAX];
 
 	f->node->n.learn_address = true;
@@ -276,7 +282,8 @@ TEST(a_wildcard_listener_learns_its_address_and_registers_anew)
 	for (size_t i = 0; i < 3; i++) {
 		const struct effect *e;
 
-		answer_seen_as(f, q[i].seed, seen, false, 60000);
+		refusal.seed.seed = q[i].seed;
+		step(f, &refusal);
 		assert_int_equal(effect_count(f, EF_ADDRESS), i == 0);
 		e = effect_one(f, EF_SEED);
 		assert_int_equal(e->seed.seed, q[i].seed);

@@ -44,6 +44,7 @@ static void answer_as(struct fixture *f, struct site *site,
 	step(f, &(struct event){ .kind = EV_SEED,
 				 .seed = { .seed = e->seed.seed,
 					   .question = e->seed.question,
+					   .own = e->seed.self.addr,
 					   .answered = kind != '-',
 					   .list = &list } });
 }
@@ -72,7 +73,7 @@ static unsigned rounds_until_relayed(struct fixture *f, struct site site)
 	return 0;
 }
 
-TEST(switches_only_behind_a_router_that_forwards_nothing)
+TEST(switches_at_once_behind_a_router_that_forwards_nothing)
 {
 	static const struct site sites[] = {
 		{ "router", "nnn", OUTSIDE, .relayed = true },
@@ -82,9 +83,8 @@ TEST(switches_only_behind_a_router_that_forwards_nothing)
 		{ "two seeds down", "n--", OUTSIDE, .relayed = true },
 		{ "forwarded", "nnn", OUTSIDE, .reaches = 1000 },
 		{ "forwarded, one seed", "n", OUTSIDE, .reaches = 1000 },
-		{ "reached once", "nnn", OUTSIDE, .reaches = 1 },
-		{ "firewall", "nnn", .seen = INSIDE },
-		{ "firewall, bound", "nnn", INSIDE, .bound = true },
+		{ "reached by a majority", "nnn", OUTSIDE, .reaches = 2 },
+		{ "firewall, old seeds", "ooo", .seen = INSIDE },
 		{ "old majority", "noo", .seen = OUTSIDE },
 		{ "old majority, one down", "no-", .seen = OUTSIDE },
 		{ "old majority of five", "nnooo", .seen = OUTSIDE },
@@ -126,6 +126,152 @@ TEST(refusals_of_the_inner_address_do_not_count)
 	answer_as(f, &forwarded, &second);
 	answer_as(f, &forwarded, &first); /* only this dial-back counts */
 	assert_false(addr_is_relayed(&node_self(f->node)->addr));
+	fixture_free(f);
+}
+
+/* --- giving up an address --- */
+
+#define RELAYED 0
+
+struct region {
+	const char *name;
+	/* A letter per seed. It reaches the inner address, the outer one or
+	 * none; l is local and reaches the inner one, and - is down. */
+	const char *seeds;
+	unsigned seen, ends_at;
+	int64_t outage_ms[2]; /* no dial succeeds from, and until */
+};
+
+static void answer_in(struct fixture *f, const struct region *r,
+		      const struct effect *e, int64_t ms)
+{
+	char kind = r->seeds[e->seed.seed];
+	struct addr open = host_addr(kind == 'o' ? OUTSIDE : INSIDE, PORT);
+	struct msg_peer_list list = {
+		.you = host_addr(r->seen, 40000),
+		.period_ms = 60000,
+		.relays = true,
+		.reachable = kind != 'n' && addr_equal(&open, &e->seed.self.addr) &&
+			     (ms < r->outage_ms[0] || ms >= r->outage_ms[1])
+	};
+
+	if (kind == 'l')
+		list.you = (struct addr){ { 127, 0, 0, 1 }, 40000, ADDR_V4, 0 };
+	step(f, &(struct event){ .kind = EV_SEED,
+				 .seed = { .seed = e->seed.seed,
+					   .question = e->seed.question,
+					   .own = e->seed.self.addr,
+					   .answered = kind != '-',
+					   .list = &list } });
+}
+
+static struct fixture *wildcard_node(size_t seeds, uint64_t rng_seed)
+{
+	struct node_options o = { .learn_address = true,
+				  .relayed = relayed_addr(SELF),
+				  .rng_seed = rng_seed };
+	struct fixture *f = node_at(host_addr(INSIDE, PORT), seeds, o);
+
+	start(f);
+	return f;
+}
+
+/* Runs the node for ten minutes. Returns when its address last changed. */
+static int64_t settle_in(struct fixture *f, const struct region *r)
+{
+	int64_t began_ms = f->now, changed_ms = 0;
+
+	while (f->now < began_ms + 600000) {
+		struct effect asked[32];
+
+		for (size_t next = 0, n = 0;; next++) {
+			if (effect_count(f, EF_ADDRESS) > 0)
+				changed_ms = f->now - began_ms;
+			for (size_t i = 0; i < effect_count(f, EF_SEED); i++) {
+				assert_true(n < COUNT_OF(asked));
+				asked[n++] = *effect_at(f, EF_SEED, i);
+			}
+			if (next == n)
+				break;
+			answer_in(f, r, &asked[next], f->now - began_ms);
+		}
+		assert_true(tick_until(f, EF_SEED, 100000));
+	}
+	return changed_ms;
+}
+
+TEST(an_address_is_kept_while_a_majority_can_reach_it)
+{
+	static const struct region regions[] = {
+		{ "firewall", "nnn", INSIDE, RELAYED, { 0 } },
+		{ "firewall, one seed", "n", INSIDE, RELAYED, { 0 } },
+		{ "firewall, two down", "n--", INSIDE, RELAYED, { 0 } },
+		{ "firewall, own seed", "lnn", INSIDE, RELAYED, { 0 } },
+		{ "three regions", "loo", OUTSIDE, OUTSIDE, { 0 } },
+		{ "one region down", "lo-", OUTSIDE, OUTSIDE, { 0 } },
+		{ "closed port", "lnn", OUTSIDE, RELAYED, { 0 } },
+		{ "one refuses", "iin", INSIDE, INSIDE, { 0 } },
+		{ "one refuses, one down", "in-", INSIDE, INSIDE, { 0 } },
+		{ "slow start", "iii", INSIDE, INSIDE, { 0, 5900 } },
+		{ "slow start, one seed", "i", INSIDE, INSIDE, { 0, 5900 } },
+		{ "long outage", "iii", INSIDE, INSIDE, { 1, 500000 } },
+		{ "outage in a cloud", "iii", OUTSIDE, INSIDE, { 1, 90000 } },
+	};
+
+	for (size_t i = 0; i < 20 * COUNT_OF(regions); i++) {
+		const struct region *r = &regions[i / 20];
+		struct fixture *f = wildcard_node(strlen(r->seeds), i);
+		struct addr want = r->ends_at == RELAYED
+					   ? relayed_addr(SELF)
+					   : host_addr(r->ends_at, PORT);
+		int64_t ms = settle_in(f, r);
+
+		if (!addr_equal(&node_self(f->node)->addr, &want) || ms > 7000)
+			fail_msg("%s: %s after %d ms", r->name,
+				 addr_text(&node_self(f->node)->addr).s, (int)ms);
+		fixture_free(f);
+	}
+}
+
+/* Waits for a withdrawal of the inner address, and returns it. */
+static struct msg_death withdrawal(struct fixture *f, uint64_t seeds, int64_t ms)
+{
+	struct addr inner = host_addr(INSIDE, PORT);
+	const struct effect *e;
+
+	assert_true(effect_count(f, EF_DEATH) > 0 || tick_until(f, EF_DEATH, ms));
+	e = effect_one(f, EF_DEATH);
+	assert_int_equal(e->death.seeds, seeds);
+	assert_true(addr_equal(&e->death.death.id.addr, &inner));
+	assert_false(e->death.death.has_lease);
+	assert_int_equal(e->death.death.id.incarnation, 0);
+	return e->death.death;
+}
+
+TEST(a_withdrawal_is_repeated_after_a_late_answer_and_for_a_silent_seed)
+{
+	struct region refuses = { .seeds = "nnn", .seen = OUTSIDE };
+	struct region lists = { .seeds = "iii", .seen = OUTSIDE };
+	struct fixture *f = wildcard_node(3, 0);
+	struct effect first = *effect_at(f, EF_SEED, 0);
+	struct effect late = *effect_at(f, EF_SEED, 1);
+	struct event silent = { .kind = EV_SEED,
+				.seed = { .seed = 2, .question = ASK_DEATH } };
+	int64_t began_ms = f->now;
+
+	link_up(f, 2);
+	answer_in(f, &refuses, &first, 0);
+	effect_one(f, EF_UNLINK);
+	withdrawal(f, 7, 1);
+	answer_in(f, &lists, &late, 0);
+	silent.seed.death = withdrawal(f, 7, 1);
+	for (int i = 0; i < 36; i++) {
+		step(f, &silent);
+		withdrawal(f, 4, 31000);
+	}
+	assert_true(f->now > began_ms + 60000);
+	step(f, &silent);
+	assert_false(tick_until(f, EF_DEATH, 100000));
 	fixture_free(f);
 }
 

@@ -52,7 +52,7 @@ bool backbone_is_member(const struct step *s)
 {
 	const struct registration *g = &s->m->registration;
 
-	return g->reached ||
+	return g->trial.reached != 0 ||
 	       (g->period_ms == 0 && links_count(s->n) > links_dialed(s->n));
 }
 

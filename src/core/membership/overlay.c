@@ -144,22 +144,21 @@ void overlay_ask_seeds(struct step *s, enum round_kind kind)
 
 /* Takes another address, and renews the links under it. Messages that were
  * published keep their origin, and so do later ones. */
-static void take_address(struct step *s, struct addr a, enum round_kind next)
+static void take_address(struct step *s, struct addr a, uint16_t port)
 {
 	struct neighbors *n = s->n;
 
 	if (n->stats.published > 0)
 		n->run = *own_run(n);
 	n->self.addr = a;
+	n->self.addr.port = port;
 	s->m->registration.registered = 0;
-	s->m->registration.outdated = s->m->registration.round.pending;
 	/* Open dials have named the old address: refuse their answers. */
 	for (unsigned i = 0; i < DIALS_CAP; i++)
 		s->m->overlay.dials[i].used = false;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if (n->links[i].up)
 			overlay_renew(s, i);
-	overlay_ask_seeds(s, next);
 }
 
 /* Takes a relayed address, and registers it in a new round. */
@@ -169,9 +168,9 @@ static void take_relayed(struct step *s, struct addr a)
 	bool joining = r->active && r->kind == ROUND_JOIN;
 
 	r->active = s->n->learn_address = false;
-	a.port = s->n->self.addr.port;
 	effects_add(s->out, EF_ADDRESS);
-	take_address(s, a, joining ? ROUND_JOIN : ROUND_REPAIR);
+	take_address(s, a, s->n->self.addr.port);
+	overlay_ask_seeds(s, joining ? ROUND_JOIN : ROUND_REPAIR);
 }
 
 /* While a line was down, the seeds may have removed this peer. */
@@ -195,6 +194,10 @@ void overlay_on_seed(struct step *s, const struct ev_seed *ev)
 {
 	switch (registration_on_seed(s, ev)) {
 	case SEED_NO_NEWS:
+		break;
+	case SEED_SEEN:
+		take_address(s, ev->list->you, s->n->self.addr.port);
+		registration_try_seen(s, ev);
 		break;
 	case SEED_NAT:
 		take_relayed(s, s->m->registration.relayed);
@@ -274,10 +277,8 @@ void overlay_renew(struct step *s, uint8_t slot)
 
 void overlay_move(struct step *s, uint16_t port)
 {
-	struct addr a = s->n->self.addr;
-
-	a.port = port;
-	take_address(s, a, ROUND_REPAIR);
+	take_address(s, s->n->self.addr, port);
+	overlay_ask_seeds(s, ROUND_REPAIR);
 }
 
 void overlay_introduce(struct step *s, const struct addr *a)

@@ -8,6 +8,8 @@ static const struct {
 	  "this machine cannot connect to any other" },
 	{ "\"inbound\":true", "\"inbound\":false",
 	  "no other machine can connect to this one" },
+	{ "\"direct\":true", "\"direct\":false",
+	  "no other machine can connect to this one directly" },
 };
 
 bool contact_exists(const char *answer)
