@@ -157,6 +157,17 @@ TEST(it_never_dials_itself_a_wildcard_or_a_neighbor)
 	fixture_free(f);
 }
 
+TEST(another_machine_that_answers_self_is_dialed_again)
+{
+	struct fixture *f = fixture_dialing(1);
+	struct msg_peer_reply self = { PEER_SELF, .id = number_id(1) };
+
+	dial_replies(f, dial_to(f, 1), &self);
+	repair_lists(f, &self.id.addr, 1);
+	assert_non_null(any_dial(f));
+	fixture_free(f);
+}
+
 TEST(a_dial_that_the_shell_lost_is_given_up)
 {
 	struct fixture *f = fixture_dialing(1);

@@ -385,8 +385,9 @@ static void on_reply(struct step *s, const struct dial *d,
 			overlay_candidate(s, &ev->reply->redirect.v[i],
 					  &d->to.addr);
 		break;
-	case PEER_SELF:
-		on_self(s, &d->to.addr);
+	case PEER_SELF: /* or another machine with the same private address */
+		if (identity_equal(&ev->reply->id, &s->n->self))
+			on_self(s, &d->to.addr);
 		break;
 	case PEER_DUPLICATE:
 		break;

@@ -152,7 +152,8 @@ static void take_address(struct step *s, struct addr a, uint16_t port)
 		n->run = *own_run(n);
 	n->self.addr = a;
 	n->self.addr.port = port;
-	s->m->registration.registered = 0;
+	s->m->registration.registered = s->m->overlay.attempt = 0;
+	s->m->overlay.repair_ms = NEVER_MS; /* the back-off starts again */
 	/* Open dials have named the old address: refuse their answers. */
 	for (unsigned i = 0; i < DIALS_CAP; i++)
 		s->m->overlay.dials[i].used = false;
