@@ -35,7 +35,8 @@
 	X(TIMEOUT, "timed out")                \
 	X(STOPPED, "stopping")                 \
 	X(SYSTEM, "system error")              \
-	X(NO_RELAY, "no seed can relay the connection")
+	X(NO_RELAY, "no seed can relay the connection") \
+	X(OTHER_MEMBER, "another member answers there")
 
 enum err {
 #define ERR_ENUM(name, text) ERR_##name,

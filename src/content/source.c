@@ -9,25 +9,19 @@ enum err source_open(struct member *me, const struct addr *a, struct waker *w,
 		     struct talk *t, int64_t *rtt_ms)
 {
 	struct message ping = { MSG_LIVELINESS, .liveliness.files = true };
-	int64_t within_ms = me->config->overlay.dial_timeout_ms, began_ms;
 	struct identity self = hub_self(me->hub);
 	struct message reply;
-	enum err e = dial_open_any(t, &me->to_peers, &self.addr, a, w,
-				   clock_ms() + within_ms);
+	struct dialing d = { &me->to_peers, a, w,
+			     me->config->overlay.dial_timeout_ms, self.addr,
+			     .any_key = true, .signer = me->signer,
+			     .self = self, .request = &ping, .reply = &reply };
+	enum err e = dial_open(t, &d);
 
-	if (e != ERR_OK)
+	*rtt_ms = d.rtt_ms;
+	if (e != ERR_OK || reply.liveliness_reply.files)
 		return e;
-	began_ms = clock_ms();
-	e = talk_introduce(t, me->signer, &self, began_ms + within_ms);
-	if (e == ERR_OK)
-		e = talk_ask(t, &ping, MSG_LIVELINESS_REPLY, &reply,
-			     began_ms + within_ms);
-	*rtt_ms = clock_ms() - began_ms;
-	if (e == ERR_OK && !reply.liveliness_reply.files)
-		e = ERR_VERSION;
-	if (e != ERR_OK)
-		talk_close(t);
-	return e;
+	talk_close(t);
+	return ERR_VERSION;
 }
 
 enum err source_ask(struct talk *t, const struct file_ref *r,

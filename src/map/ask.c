@@ -105,16 +105,20 @@ static enum err look(struct talk *t, const struct question *q,
 static struct answer *ask(const struct question *q, const struct greeting *g,
 			  const struct addr *v, size_t n, enum err e)
 {
+	const struct message unlogged = { .type = MSG_LOOK };
 	struct answer *a = calloc(1, sizeof *a);
 
 	if (a == NULL)
 		return NULL;
 	for (size_t i = 0; i < n; i++) {
 		int64_t deadline_ms = clock_ms() + ASK_MS;
+		struct dialing d = { g, &v[i], q->waker, ASK_MS, *q->from,
+				     .any_key = true, .any_member = true,
+				     .request = &unlogged };
 		struct talk t;
 
 		a->who = v[i];
-		e = dial_open_any(&t, g, q->from, &v[i], q->waker, deadline_ms);
+		e = dial_open(&t, &d);
 		if (e == ERR_OK) {
 			e = look(&t, q, deadline_ms, a);
 			talk_close(&t);

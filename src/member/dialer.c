@@ -38,9 +38,11 @@ static enum err ask(struct member *me, struct dial_job *j, struct talk *t,
 {
 	struct message m = { .type = MSG_PEER_REQUEST,
 			     .peer_request = j->request };
-	int64_t deadline = clock_ms() + me->config->overlay.dial_timeout_ms;
-	enum err e = dial_open(t, &me->to_peers, &j->request.id.addr, &j->to, w,
-			       deadline);
+	struct dialing d = { &me->to_peers, &j->to, w,
+			     me->config->overlay.dial_timeout_ms,
+			     j->request.id.addr, .any_member = true };
+	int64_t deadline = clock_ms() + d.within_ms;
+	enum err e = dial_open(t, &d);
 
 	if (e != ERR_OK)
 		return e;

@@ -54,19 +54,18 @@ void reach_note_call(struct member *me, const struct addr *remote)
 bool reach_call_back(struct member *me, const struct message *m,
 		     struct waker *w)
 {
-	int64_t end_ms = clock_ms() + me->config->overlay.seed_timeout_ms;
-	struct message ping = { .type = MSG_LIVELINESS }, reply;
+	struct message reply;
+	struct dialing d = { &me->to_peers, &m->reg.id.addr, w,
+			     me->config->overlay.seed_timeout_ms,
+			     .reply = &reply };
 	struct neighbor v[LINK_SLOTS];
 	size_t n = seed_talk_is_test(m) ? hub_neighbors(me->hub, v) : 0;
 	struct talk t;
 
 	while (n > 0 && !addr_equal(&v[n - 1].id.addr, &m->reg.id.addr))
 		n--;
-	if (n > 0 && dial_open(&t, &me->to_peers, NULL, &m->reg.id.addr, w,
-			       end_ms) == ERR_OK) {
-		(void)!talk_ask(&t, &ping, MSG_LIVELINESS_REPLY, &reply, end_ms);
+	if (n > 0 && dial_open(&t, &d) == ERR_OK)
 		talk_close(&t);
-	}
 	return n > 0;
 }
 
@@ -78,6 +77,7 @@ static void ask_witness(struct job *job, struct waker *w, bool stopped)
 	struct greeting g = { s->keys, x->seed != NULL ? CHANNEL_TO_SEED
 						       : CHANNEL_TO_PEER };
 	int64_t ms = s->config->overlay.seed_timeout_ms;
+	struct dialing d = { &g, &x->addr, w, .within_ms = ms };
 	struct message reply = { 0 };
 	bool answered = false;
 	struct talk t;
@@ -91,8 +91,7 @@ static void ask_witness(struct job *job, struct waker *w, bool stopped)
 		if (answered)
 			s->seed = true;
 	} else if (!stopped && !is_this_host(&x->addr, self) &&
-		   dial_open(&t, &g, NULL, &x->addr, w, clock_ms() + ms) ==
-			   ERR_OK) {
+		   dial_open(&t, &d) == ERR_OK) {
 		s->outbound = true; /* even if it is too old to call back */
 		answered = talk_ask(&t, &s->request, MSG_PEER_LIST, &reply,
 				    clock_ms() + ms) == ERR_OK;

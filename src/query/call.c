@@ -43,8 +43,8 @@ static bool take_turn(sem_t *turns, int64_t wait_ms)
 /* Semaphores limit the concurrent dials. A silent address holds its slot for a
  * long time, so absent machines have their own semaphore, and a member is
  * dialed without a slot once a quarter of the remaining time has passed. */
-enum err call_dial(struct caller *c, struct waker *w,
-		   const struct member_record *m, struct talk *t)
+static enum err dial_in_turn(struct caller *c, const struct member_record *m,
+			     struct dialing d, struct talk *t)
 {
 	bool absent = m->state == MEMBER_ABSENT;
 	sem_t *turns = absent ? &c->absent_dials : &c->dials;
@@ -52,32 +52,46 @@ enum err call_dial(struct caller *c, struct waker *w,
 	bool taken = take_turn(turns, absent ? left_ms : left_ms / 4);
 	enum err e = ERR_TIMEOUT;
 
+	d.greeting = &c->greeting;
+	d.to = &m->id.addr;
+	d.within_ms = clock_left(call_step_deadline(c));
+	d.any_key = true;
 	if (taken || !absent)
-		e = dial_open_any(t, &c->greeting, NULL, &m->id.addr, w,
-				  call_step_deadline(c));
+		e = dial_open(t, &d);
 	if (taken)
 		sem_post(turns);
 	return e;
 }
 
-/* Introduces the asker, and checks the member's run and its support for
- * queries. Returns NULL if the Query may be sent, and otherwise the result. */
-static const char *announce(const struct caller *c, struct talk *t,
-			    struct identity *listed,
-			    struct msg_liveliness_reply *offer)
+enum err call_dial(struct caller *c, struct waker *w,
+		   const struct member_record *m, struct talk *t)
 {
-	struct message ping = { .type = MSG_LIVELINESS,
-				.liveliness.queries = true };
-	struct identity self = { .incarnation = 1 };
-	int64_t deadline_ms = call_step_deadline(c);
-	struct message reply;
+	return dial_in_turn(c, m, (struct dialing){ .waker = w }, t);
+}
 
-	if (!addr_parse(NO_ADDRESS, strlen(NO_ADDRESS), &self.addr) ||
-	    talk_introduce(t, c->signer, &self, deadline_ms) != ERR_OK ||
-	    talk_ask(t, &ping, MSG_LIVELINESS_REPLY, &reply, deadline_ms) !=
-		    ERR_OK)
-		return "unreachable";
+/* Dials the member, introduces the asker, and announces a query. */
+static enum err announce(struct caller *c, struct waker *w,
+			 const struct member_record *m, struct talk *t,
+			 struct msg_liveliness_reply *offer)
+{
+	struct message ping = { MSG_LIVELINESS, .liveliness.queries = true };
+	struct message reply = { 0 };
+	struct dialing d = { .waker = w, .signer = c->signer,
+			     .self.incarnation = 1, .request = &ping,
+			     .reply = &reply };
+	enum err e = addr_parse(NO_ADDRESS, strlen(NO_ADDRESS), &d.self.addr)
+			     ? dial_in_turn(c, m, d, t)
+			     : ERR_SYNTAX;
+
 	*offer = reply.liveliness_reply;
+	return e;
+}
+
+/* Checks the member's run and its support for queries. Returns NULL if the
+ * Query may be sent, and otherwise the result. */
+static const char *judge_offer(struct identity *listed,
+			       const struct msg_liveliness_reply *offer)
+{
 	if (!offer->queries)
 		return "unsupported";
 	if (listed->incarnation != 0 &&
@@ -152,13 +166,13 @@ static void try_query(struct caller *c, struct waker *w, struct result *r)
 	bool is_long = clock_left(q->deadline_ms) > QUERY_MS_MAX;
 	struct msg_liveliness_reply offer = { 0 };
 	struct talk t;
-	enum err e = call_dial(c, w, &r->member, &t);
+	enum err e = announce(c, w, &r->member, &t, &offer);
 
 	r->word = "unreachable";
 	r->closed = e == ERR_REFUSED;
 	if (e != ERR_OK)
 		return;
-	r->word = announce(c, &t, &r->member.id, &offer);
+	r->word = judge_offer(&r->member.id, &offer);
 	r->previous = offer.previous;
 	if (r->word == NULL &&
 	    (q->name == NULL || (q->no_cancel && !offer.no_cancel)))

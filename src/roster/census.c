@@ -132,22 +132,19 @@ static void run_probe(struct job *job, struct waker *w, bool stopped)
 {
 	struct probe *p = (void *)job;
 	const struct census *c = p->census;
-	int64_t within_ms = patience_ms(c, p);
-	int64_t deadline_ms = clock_ms() + within_ms;
 	struct message look = { .type = MSG_LOOK }, reply;
+	struct dialing d = { &c->greeting, &p->addr, w, patience_ms(c, p),
+			     .any_key = true, .any_member = true,
+			     .unlisted = p->absent != NULL && !p->linked,
+			     .request = &look, .reply = &reply };
 	struct talk t;
 
-	p->error = stopped || within_ms == 0
-			   ? ERR_STOPPED
-			   : dial_open_any(&t, &c->greeting, NULL, &p->addr, w,
-					   deadline_ms);
+	p->error =
+		stopped || d.within_ms == 0 ? ERR_STOPPED : dial_open(&t, &d);
 	if (p->error != ERR_OK)
 		return;
-	p->error = talk_ask(&t, &look, MSG_VIEW, &reply, deadline_ms);
-	if (p->error == ERR_OK) {
-		keep_view(p, &reply.view);
-		message_clear(&reply);
-	}
+	keep_view(p, &reply.view);
+	message_clear(&reply);
 	talk_close(&t);
 }
 

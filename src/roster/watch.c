@@ -75,18 +75,15 @@ static int64_t check_ms(const struct watch *w)
 static enum roster_outcome ask_peer(const struct check *c, struct waker *waker,
 				    struct identity *found)
 {
-	int64_t deadline_ms = clock_ms() + check_ms(c->watch);
-	struct message question = { .type = MSG_LIVELINESS }, reply;
+	struct message reply;
+	struct dialing d = { &c->watch->to_peers, &c->id.addr, waker,
+			     check_ms(c->watch), .any_member = true,
+			     .reply = &reply };
 	struct talk t;
-	enum err e = dial_open(&t, &c->watch->to_peers, NULL, &c->id.addr,
-			       waker, deadline_ms);
+	enum err e = dial_open(&t, &d);
 
 	if (e == ERR_OK) {
-		e = talk_ask(&t, &question, MSG_LIVELINESS_REPLY, &reply,
-			     deadline_ms);
 		talk_close(&t);
-	}
-	if (e == ERR_OK) {
 		*found = reply.liveliness_reply.id;
 		message_clear(&reply);
 		return ROSTER_ANSWERED;

@@ -1,6 +1,6 @@
 #include "seed/probe.h"
 
-#include "io/transport/dial.h"
+#include "io/transport/relay_search.h"
 #include "base/crypto.h"
 #include "io/os/clock.h"
 
@@ -80,7 +80,11 @@ enum probe_outcome probe_run(struct log *log, const struct greeting *g,
 	struct talk t;
 	enum err e;
 
-	e = dial_connect(&t, g, NULL, to, w, begun_ms + limits->connect_ms);
+	end_ms = begun_ms + limits->connect_ms;
+	/* A seed lists only the direct addresses that it can dial itself. */
+	e = addr_is_relayed(to) && g != NULL && g->keys != NULL
+		    ? relay_search(&t, g->keys, to, NULL, w, end_ms)
+		    : talk_open(&t, NULL, to, w, end_ms);
 	/* Before there is a connection a timeout is no silence yet. */
 	o = e == ERR_TIMEOUT ? PROBE_MISSED : from_error(e);
 	if (e == ERR_OK) {

@@ -108,6 +108,7 @@ static enum err start_threads(struct seed *s, const struct seed_options *o)
 		pool_start(&s->verifiers, "verify", s->config->seed.verify_max,
 			   s->config->seed.verify_queue);
 
+	s->relay.server = s->server;
 	relays_configure(keys_relays(o->keys), o->config, &s->self.addr);
 	if (e == ERR_OK && o->list_name != NULL)
 		e = recovery_start(s, o->list_name);

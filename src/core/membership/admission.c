@@ -358,7 +358,9 @@ static void on_self(struct step *s, const struct addr *a)
 {
 	struct overlay *o = &s->m->overlay;
 
-	if (!overlay_is_self(s, a) && o->alias_count < ALIASES_CAP)
+	/* Behind NAT, a distant member may have this machine's address. */
+	if (!overlay_is_self(s, a) && o->alias_count < ALIASES_CAP &&
+	    !addr_is_relayed(&s->n->self.addr))
 		o->aliases[o->alias_count++] = *a;
 }
 

@@ -1,27 +1,34 @@
-/* Connections to members: direct, or through a seed if the address is relayed
- * (R28). They block. The errors are those of talk_open. For a relayed address,
- * ERR_REFUSED means that no seed has a line to it, and ERR_NO_RELAY that no
- * seed could be used, which says nothing about the member.
- *
- * `from` is as for talk_open_from, or NULL. */
+/* Connections to members: direct, through the LAN or through a seed (R28). */
 #ifndef IO_DIAL_H
 #define IO_DIAL_H
 
 #include "io/transport/talk.h"
 
-/* Connects without a handshake; talk_hail must follow. */
-enum err MUST_CHECK dial_connect(struct talk *t, const struct greeting *g,
-				 const struct addr *from, const struct addr *to,
-				 struct waker *w, int64_t deadline_ms);
-/* Connects, and runs the handshake with the primary key. */
-enum err MUST_CHECK dial_open(struct talk *t, const struct greeting *g,
-			      const struct addr *from, const struct addr *to,
-			      struct waker *w, int64_t deadline_ms);
-/* Tries each key in turn. While a key is replaced, some members have only the
- * old one and some only the new one. */
-enum err MUST_CHECK dial_open_any(struct talk *t, const struct greeting *g,
-				  const struct addr *from,
-				  const struct addr *to, struct waker *w,
-				  int64_t deadline_ms);
+enum dial_route { ROUTE_DIRECT, ROUTE_LAN, ROUTE_SEED };
+
+struct dialing {
+	const struct greeting *greeting;
+	const struct addr *to;
+	struct waker *waker;
+	int64_t within_ms; /* for each route that is tried */
+	struct addr from;  /* as for talk_open_from */
+	bool any_key;      /* not only the primary one, as during a rotation */
+	bool any_member;   /* as a last resort, accept another member there */
+	bool unlisted;     /* no seed would dial this address */
+	const struct signer *signer; /* NULL, or it proves `self` first */
+	struct identity self;
+	/* A Liveliness or a Look, whose reply shows who has answered; NULL for
+	 * a plain Liveliness. Without `reply` it is sent only for that. */
+	const struct message *request;
+	struct message *reply;
+
+	enum dial_route route; /* result */
+	int64_t rtt_ms;        /* result: of the request */
+};
+
+/* Connects, runs the handshake and sends the request. The errors are those of
+ * talk_open and talk_ask, ERR_OTHER_MEMBER, and for a relayed address those of
+ * relay_search. After an error the talk is closed. */
+enum err MUST_CHECK dial_open(struct talk *t, struct dialing *d);
 
 #endif

@@ -24,7 +24,8 @@ struct dial {
 	struct job job; /* must be first */
 	const struct snapshot_options *options;
 	const struct member_record *member;
-	enum err error; /* ERR_NOT_FOUND: another member answers there */
+	enum err error;
+	bool detour; /* its own address fails from here, but a seed reaches it */
 	enum { MAY_BE_DAEMON, IS_DAEMON, NO_DAEMON } kind; /* of run_look */
 	struct addr neighbors[LINK_SLOTS]; /* of run_look; the rest are none */
 };
@@ -35,20 +36,18 @@ static void run_dial(struct job *job, struct waker *w, bool stopped)
 	struct dial *d = (void *)job;
 	const struct greeting g = { d->options->keys, CHANNEL_TO_PEER };
 	const struct identity *id = &d->member->id;
-	int64_t deadline_ms =
-		clock_ms() + d->options->config->overlay.dial_timeout_ms;
-	struct message ping = { .type = MSG_LIVELINESS }, reply;
+	struct message reply;
+	struct dialing how = { &g, &id->addr, w,
+			       d->options->config->overlay.dial_timeout_ms,
+			       .reply = &reply };
 	struct talk t;
 
-	d->error = stopped ? ERR_STOPPED
-			   : dial_open(&t, &g, NULL, &id->addr, w, deadline_ms);
+	d->error = stopped ? ERR_STOPPED : dial_open(&t, &how);
 	if (d->error != ERR_OK)
 		return;
-	d->error =
-		talk_ask(&t, &ping, MSG_LIVELINESS_REPLY, &reply, deadline_ms);
-	if (d->error == ERR_OK &&
-	    !addr_equal(&reply.liveliness_reply.id.addr, &id->addr))
-		d->error = ERR_NOT_FOUND;
+	if (!addr_equal(&reply.liveliness_reply.id.addr, &id->addr))
+		d->error = ERR_OTHER_MEMBER;
+	d->detour = how.route == ROUTE_SEED && !addr_is_relayed(&id->addr);
 	talk_close(&t);
 }
 
@@ -60,28 +59,26 @@ static void run_look(struct job *job, struct waker *w, bool stopped)
 	struct dial *d = (void *)job;
 	const struct greeting g = { d->options->keys, CHANNEL_TO_PEER };
 	const struct addr *to = &d->member->id.addr;
-	int64_t deadline_ms = d->options->deadline_ms;
 	struct message look = { .type = MSG_LOOK,
 				.look = { .names_message = true,
 					  .origin.addr = *to,
 					  .origin.incarnation = 1,
 					  .seq = 1 } };
 	struct message reply;
+	struct dialing how = { &g, to, w, clock_left(d->options->deadline_ms),
+			       .any_member = true, .request = &look,
+			       .reply = &reply };
 	struct talk t;
 
-	if (stopped || dial_open(&t, &g, NULL, to, w, deadline_ms) != ERR_OK)
+	if (stopped || dial_open(&t, &how) != ERR_OK)
 		return;
-	if (talk_ask(&t, &look, MSG_VIEW, &reply, deadline_ms) == ERR_OK) {
-		if (!addr_equal(&reply.view.id.addr, to) ||
-		    reply.view.no_daemon)
-			d->kind = NO_DAEMON;
-		else if (reply.view.says_through)
-			d->kind = IS_DAEMON;
-		for (size_t i = 0; i < reply.view.peers.n && i < LINK_SLOTS;
-		     i++)
-			d->neighbors[i] = reply.view.peers.v[i];
-		message_clear(&reply);
-	}
+	if (!addr_equal(&reply.view.id.addr, to) || reply.view.no_daemon)
+		d->kind = NO_DAEMON;
+	else if (reply.view.says_through)
+		d->kind = IS_DAEMON;
+	for (size_t i = 0; i < reply.view.peers.n && i < LINK_SLOTS; i++)
+		d->neighbors[i] = reply.view.peers.v[i];
+	message_clear(&reply);
 	talk_close(&t);
 }
 
@@ -132,9 +129,7 @@ static void report(struct findings *f, const struct dial *d)
 			       "[peer] listen and advertise",
 		     "cannot reach %s%s%s: %s", about.name,
 		     *about.name != '\0' ? " at " : "",
-		     addr_text(&d->member->id.addr).s,
-		     d->error == ERR_NOT_FOUND ? "another member answers there"
-					       : err_text(d->error));
+		     addr_text(&d->member->id.addr).s, err_text(d->error));
 }
 
 /* Reports the members that could not be reached. It reads the list again, so
@@ -159,6 +154,26 @@ static size_t report_failures(struct findings *f, const struct dial *v,
 	return failed;
 }
 
+/* Names the members that are reached only through a seed, unless they are
+ * relayed for everyone. */
+static void report_detours(struct findings *f, const struct dial *v, size_t n)
+{
+	size_t count = 0;
+
+	for (const struct dial *d = v; d < v + n; d++) {
+		struct about about = about_split(d->member->about);
+
+		if (d->detour && ++count <= SHOWN_MAX)
+			findings_add(f, FINDING_NOTE, "members", NULL,
+				     "%s%s%s is reached only through a seed",
+				     about.name, *about.name ? " at " : "",
+				     addr_text(&d->member->id.addr).s);
+	}
+	if (count > SHOWN_MAX)
+		findings_add(f, FINDING_NOTE, "members", NULL,
+			     "%zu in all are reached only through a seed", count);
+}
+
 static void look_at_reach(struct findings *f, const struct snapshot_options *o,
 			  const struct snapshot *list)
 {
@@ -180,6 +195,7 @@ static void look_at_reach(struct findings *f, const struct snapshot_options *o,
 		findings_add(f, failed == 0 ? FINDING_OK : FINDING_WRONG,
 			     "members", NULL, "%zu of %zu%s can be reached",
 			     n - failed, n, n < list->count ? " sampled" : "");
+	report_detours(f, v, n);
 	free(v);
 }
 

@@ -1,0 +1,171 @@
+#include "io/transport/relay_search.h"
+
+#include "io/os/clock.h"
+#include "io/transport/seed_talk.h"
+
+#include <sys/param.h>
+
+#define QUICK_MS 400 /* for a seed's answer, before the next seed is tried */
+#define PAUSE_MS 50  /* before the second pass over the seeds; it doubles */
+#define PASSES_MAX 5
+
+static const struct addr anywhere;
+
+/* One search for a seed that connects to a member. */
+struct search {
+	struct talk *talk;
+	struct greeting to_seeds;
+	struct message request;
+	struct waker *waker;
+	int64_t span_ms, deadline_ms;
+	int64_t rtt_ms;  /* to the most distant seed that has answered */
+	enum err result; /* if the remaining seeds fail too */
+	size_t left;     /* seeds that may still succeed */
+	bool starting;   /* a seed still expects lines to return */
+	bool has_line;   /* the address is relayed */
+	struct addr *near;
+};
+
+/* Waits until the member has accepted the call. Its line to one seed may be
+ * broken, so the first of several seeds gets only half of the time. Those
+ * that are left when the time is up get a short turn. */
+static enum err await_accept(struct search *s, const struct relay_seed *via,
+			     int64_t line_rtt_ms)
+{
+	bool hurry = s->result != ERR_TIMEOUT && s->left > 1 && !via->own;
+	bool late = s->result == ERR_TIMEOUT && clock_ms() >= s->deadline_ms;
+	int64_t ms = late ? QUICK_MS : s->span_ms / (hurry ? 2 : 1);
+	struct talk *t = s->talk;
+	struct message reply = { .relay.rtt_ms = line_rtt_ms };
+	enum err e;
+
+	if (!s->has_line) /* the deadline of the direct attempt applies */
+		ms = MIN(ms, MAX(clock_left(s->deadline_ms), PAUSE_MS));
+	do {
+		t->far_ms = MIN(t->far_ms + TALK_ROUNDS * reply.relay.rtt_ms,
+				TALK_FAR_MS);
+		e = talk_recv(t, &reply, clock_ms() + ms);
+	} while (e == ERR_OK && reply.type == MSG_RELAY_REPLY &&
+		 reply.relay.verdict == RELAY_RINGING);
+	if (e == ERR_OK &&
+	    (reply.type != MSG_RELAY_REPLY || reply.relay.verdict != RELAY_OK))
+		e = s->has_line ? ERR_RESET : ERR_REFUSED;
+	if (e == ERR_OK)
+		t->far_ms += TALK_ROUNDS * reply.relay.rtt_ms;
+	message_clear(&reply);
+	if (e == ERR_TIMEOUT)
+		s->result = e;
+	return e;
+}
+
+static void exclude(struct search *s, struct relay_seed *via)
+{
+	via->seed.port = 0;
+	s->left--;
+}
+
+/* Tells whether no seed has shown a line to the member yet. */
+static bool is_undecided(enum err e)
+{
+	return e == ERR_NO_RELAY || e == ERR_REFUSED;
+}
+
+/* Asks one seed to connect, and excludes it unless a retry may help. */
+static enum err try_seed(struct search *s, struct relay_seed *via,
+			 int64_t within_ms)
+{
+	struct asker as = { &s->to_seeds, &anywhere, NULL, s->talk };
+	struct message reply;
+	struct addr who;
+	enum err e = seed_talk(&via->seed, &as, &s->request, MSG_RELAY_REPLY,
+			       s->waker, within_ms, &reply, &who);
+	int64_t rtt_ms = e == ERR_OK ? s->talk->far_ms / TALK_ROUNDS : -1;
+
+	if (e != ERR_STOPPED)
+		relays_note(keys_relays(s->to_seeds.keys), &via->seed, rtt_ms);
+	if (e == ERR_REFUSED)
+		exclude(s, via);
+	if (e == ERR_TIMEOUT && s->result == ERR_NO_RELAY)
+		s->deadline_ms += QUICK_MS; /* no fault of the member */
+	if (e != ERR_OK)
+		return e;
+	s->rtt_ms = MAX(s->rtt_ms, rtt_ms);
+	e = reply.relay.verdict == RELAY_RINGING
+		    ? await_accept(s, via, reply.relay.rtt_ms)
+		    : ERR_REFUSED;
+	if (e == ERR_REFUSED || e == ERR_TIMEOUT)
+		exclude(s, via);
+	s->starting |= reply.relay.verdict == RELAY_STARTING;
+	if (reply.relay.verdict == RELAY_FULL)
+		s->result = ERR_FULL;
+	if (e == ERR_REFUSED && reply.relay.verdict != RELAY_STARTING &&
+	    s->result == ERR_NO_RELAY)
+		s->result = ERR_REFUSED;
+	if (reply.relay.has_local && s->near != NULL) {
+		*s->near = reply.relay.local;
+		s->result = ERR_NOT_FOUND;
+	}
+	talk_strip(s->talk);
+	if (e != ERR_OK)
+		talk_close(s->talk);
+	return e;
+}
+
+/* Tries the remaining seeds once. Returns ERR_OK, ERR_STOPPED or s->result. */
+static enum err try_seeds(struct search *s, struct relay_seed *v, size_t n,
+			  bool patient)
+{
+	for (struct relay_seed *via = v; via < v + n; via++) {
+		int64_t ms = QUICK_MS + 2 * MAX(via->rtt_ms, s->rtt_ms);
+		enum err e;
+
+		if (via->seed.port == 0)
+			continue;
+		if (patient && s->result == ERR_NO_RELAY && !s->starting)
+			ms = MAX(ms, s->span_ms);
+		else if (patient)
+			ms = MAX(ms, clock_left(s->deadline_ms) / (int)s->left);
+		e = try_seed(s, via, ms);
+		if (e == ERR_OK || e == ERR_STOPPED)
+			return e;
+		if (s->result == ERR_NOT_FOUND ||
+		    (clock_ms() >= s->deadline_ms &&
+		     (patient || (!s->has_line && s->result == ERR_TIMEOUT))))
+			break;
+	}
+	return s->result;
+}
+
+enum err relay_search(struct talk *t, struct keys *keys, const struct addr *to,
+		      struct addr *near, struct waker *w, int64_t deadline_ms)
+{
+	int64_t began_ms = clock_ms();
+	struct relay_seed v[RELAY_SEEDS_MAX];
+	size_t n = relays_order(keys_relays(keys), v);
+	struct search s = { .talk = t,
+			    .to_seeds = { keys, CHANNEL_TO_SEED },
+			    .request = { MSG_CONNECT, .relay.id.addr = *to,
+					 .relay.near = near != NULL },
+			    .has_line = addr_is_relayed(to),
+			    .near = near,
+			    .waker = w,
+			    .span_ms = deadline_ms - began_ms,
+			    .deadline_ms = deadline_ms,
+			    .result = ERR_NO_RELAY,
+			    .left = n };
+	enum err e = try_seeds(&s, v, n, false);
+
+	for (int pass = 1; pass < PASSES_MAX && is_undecided(e); pass++) {
+		if (s.left == 0 || clock_ms() >= s.deadline_ms)
+			break;
+		if (waker_sleep(w, clock_ms() + (PAUSE_MS << (pass - 1))) ==
+		    ERR_STOPPED)
+			return ERR_STOPPED;
+		e = try_seeds(&s, v, n, true);
+	}
+	if (e == ERR_OK)
+		t->far_ms = MIN(t->far_ms + clock_ms() - began_ms, TALK_FAR_MS);
+	if (e == ERR_REFUSED && (s.left > 0 || s.starting))
+		return ERR_TIMEOUT; /* another seed may have the line */
+	return e == ERR_FULL ? ERR_NO_RELAY : e;
+}

@@ -1,0 +1,155 @@
+"""A caller reaches a member directly, in its LAN, or through a seed that dials it (R28)."""
+
+import concurrent.futures
+import contextlib
+import json
+import os
+import select
+import signal
+import socket
+import time
+
+import bad_days_fleet
+import hosts
+import pytest
+from net import wait_until
+from relayed import machine, start_seeds, tell
+from routers import all_answer, shops
+
+pytestmark = pytest.mark.slow
+
+
+def verdicts(seed, address):
+    with tell(seed, "Connect", address=address) as call:
+        first = call.recv()["verdict"]
+        return [first, call.recv()["verdict"]] if first == "ringing" else [first]
+
+
+def listed_member(net, seed):
+    member = machine(net, "server", "no")
+    wait_until(lambda: verdicts(seed, member.address) != ["unknown"], 10, "it is listed")
+    return member
+
+
+def test_a_seed_dials_only_what_it_lists(net):
+    seed, = start_seeds(net)
+    member = listed_member(net, seed)
+    assert verdicts(seed, member.address) == ["ringing", "ok"]
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        assert verdicts(seed, "%s:%d" % other.getsockname()) == ["unknown"]
+        assert not select.select([other], [], [], 0.1)[0]
+    with tell(seed, "Listen", address=member.address, incarnation=1, timeout_ms=1000) as line:
+        assert line.recv()["verdict"] == "unknown"
+    member.kill()
+    assert verdicts(seed, member.address) == ["ringing", "unknown"]
+
+
+def test_a_seed_dials_nobody_without_a_key(net):
+    net.set_up(1)
+    seed, member = net.seed(0), net.peer()
+    with tell(seed, "Connect", address=member.address) as call:
+        assert call.sock.recv(1) == b""
+
+
+@pytest.mark.sanitize
+def test_dialed_calls_are_limited_and_do_not_delay_a_stop(net):
+    seed, = start_seeds(net, seed__max_relayed=1)
+    member = listed_member(net, seed)
+    os.kill(member.pid, signal.SIGSTOP)
+    with contextlib.ExitStack() as stack:
+        for count in range(9):
+            call = stack.enter_context(tell(seed, "Connect", address=member.address))
+            if (verdict := call.recv()["verdict"]) != "ringing":
+                break
+            assert call.recv()["verdict"] == "ok"
+            call.sock.raw.sendall(b"x")
+        assert verdict == "full" and count > 4
+        assert seed.ends(seconds=5) == 0
+    member.kill()
+
+
+def relayed_bytes(servers):
+    total = 0
+    for server in servers:
+        done = server.net.run(*server.prefix, bad_days_fleet.SEED, server.name, "--to", "status")
+        total += json.loads(done.stdout)["relay_bytes"]
+    return total
+
+
+def start(servers, tills):
+    for till in tills:
+        till.up()
+    for till in tills:
+        wait_until(till.is_relayed, 30, f"{till.name} is relayed")
+    count = len(servers) + len(tills)
+    wait_until(lambda: all_answer(tills[0], count), 30, "all answer")
+
+
+@pytest.mark.hosts
+@pytest.mark.sanitize
+def test_a_shop_reaches_servers_whose_port_is_closed_to_it(net):
+    with shops(net, 1, 1) as (network, servers, (till,)):
+        assert all_answer(servers[0], 3) and relayed_bytes(servers) == 0
+        assert b"through a seed" not in servers[0].run("doctor").stdout
+        network.drop(f"ip saddr {network.address(3)} tcp dport 4000")
+        start(servers, [till])
+        data = os.urandom(100_000)
+        servers[0].prepare("upload", "-", "report", input=data)
+        assert till.holds(data)
+        till.prepare("put", "app.key", "x")
+        assert (f"beta at {servers[1].address()} is reached only through a seed"
+                in till.run("doctor").stdout.decode())
+
+
+@pytest.mark.hosts
+def test_many_distant_callers_share_the_address_of_a_seed(net):
+    with shops(net, 1, 1) as (network, servers, (till,)):
+        for server in servers:
+            server.down()
+        servers[0].configure({"peer.max_per_source": 4})
+        servers[0].up()
+        network.delay_line(3, 250, 0)
+        network.drop(f"ip saddr {network.address(3)} tcp dport 4000")
+        wait_until(lambda: till.run("query", "ping").returncode == 0, 30)
+
+        def ask(number):
+            time.sleep(number * 0.05)
+            return till.run("query", "ping", "--wait=15").returncode
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            assert list(pool.map(ask, range(16))) == [0] * 16
+
+
+@pytest.mark.hosts
+def test_a_neighbor_with_the_address_of_a_server_does_not_answer_for_it(net):
+    with shops(net, 1, 2) as (network, servers, (asker, neighbor)):
+        start(servers, [asker, neighbor])
+        hosts.run([*network.prefix(-2), "nft", "-f", "-"], f"""table ip overlap {{
+            chain out {{ type nat hook output priority -100;
+                ip daddr {network.address(1)} tcp dport 4000 dnat to 192.168.1.2; }}
+        }}\n""")
+        assert asker.run("query", "echo", "x", "--all").returncode == 0
+        assert [m.file("queries") for m in (*servers, asker, neighbor)] == ["x"] * 5
+
+
+@pytest.mark.hosts
+def test_machines_of_one_shop_use_their_lan_if_it_lets_them(net):
+    with shops(net, 1, 2) as (network, servers, (first, second)):
+        for server in servers:
+            server.down()
+        for till in first, second:
+            till.up()
+        wait_until(lambda: first.is_relayed() and second.is_relayed()
+                   and first.run("query", "ping", "--expect=2").returncode == 0, 30)
+        before, data = network.line_bytes(3), os.urandom(2_000_000)
+        first.prepare("upload", "-", "report", input=data)
+        assert second.holds(data) and network.line_bytes(3) - before < len(data) / 4
+        hosts.run([*network.prefix(-1), "ip", "route", "add", "blackhole", "192.168.1.1"])
+        assert first.run("query", "ping", "--expect=2").returncode == 0
+
+
+@pytest.mark.hosts
+def test_a_slow_direct_connection_wins_against_the_seeds(net):
+    with shops(net, 0, 0) as (network, servers, _):
+        network.delay(200, 0)
+        assert servers[0].run("query", "ping", "--expect=3", "--wait=15").returncode == 0
+        assert relayed_bytes(servers) == 0
