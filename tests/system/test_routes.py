@@ -1,6 +1,5 @@
 """A caller reaches a member directly, in its LAN, or through a seed that dials it (R28)."""
 
-import concurrent.futures
 import contextlib
 import json
 import os
@@ -10,9 +9,11 @@ import socket
 import time
 
 import bad_days_fleet
+import client
 import hosts
+import noise
 import pytest
-from net import wait_until
+from net import SLOW, ms, wait_until
 from relayed import machine, start_seeds, tell
 from routers import all_answer, shops
 
@@ -25,8 +26,13 @@ def verdicts(seed, address):
         return [first, call.recv()["verdict"]] if first == "ringing" else [first]
 
 
-def listed_member(net, seed):
-    member = machine(net, "server", "no")
+def answers(call):
+    call.send("Liveliness", nonce=1)
+    return call.recv()["type"] == "Liveliness Reply"
+
+
+def listed_member(net, seed, settings=None):
+    member = machine(net, "server", "no", settings)
     wait_until(lambda: verdicts(seed, member.address) != ["unknown"], 10, "it is listed")
     return member
 
@@ -42,6 +48,16 @@ def test_a_seed_dials_only_what_it_lists(net):
         assert line.recv()["verdict"] == "unknown"
     member.kill()
     assert verdicts(seed, member.address) == ["ringing", "unknown"]
+
+
+def test_a_seed_dials_again_if_the_member_has_not_waited_for_the_caller(net):
+    seed, = start_seeds(net)
+    member = listed_member(net, seed, {"liveness.handshake": ms(1500)})
+    with tell(seed, "Connect", address=member.address) as call:
+        assert [call.recv()["verdict"] for _ in range(2)] == ["ringing", "ok"]
+        time.sleep(2.5 * SLOW)
+        call.sock = noise.Keyed(call.sock.raw, client.membership.key, noise.TO_PEER)
+        assert answers(call)
 
 
 def test_a_seed_dials_nobody_without_a_key(net):
@@ -102,21 +118,10 @@ def test_a_shop_reaches_servers_whose_port_is_closed_to_it(net):
 
 
 @pytest.mark.hosts
-def test_many_distant_callers_share_the_address_of_a_seed(net):
-    with shops(net, 1, 1) as (network, servers, (till,)):
-        for server in servers:
-            server.down()
-        servers[0].configure({"peer.max_per_source": 4})
-        servers[0].up()
-        network.delay_line(3, 250, 0)
-        network.drop(f"ip saddr {network.address(3)} tcp dport 4000")
-        wait_until(lambda: till.run("query", "ping").returncode == 0, 30)
-
-        def ask(number):
-            time.sleep(number * 0.05)
-            return till.run("query", "ping", "--wait=15").returncode
-        with concurrent.futures.ThreadPoolExecutor(16) as pool:
-            assert list(pool.map(ask, range(16))) == [0] * 16
+def test_callers_with_the_key_may_share_an_address(net):
+    with shops(net, 0, 0) as (_, servers, _), contextlib.ExitStack() as stack:
+        for call in [stack.enter_context(client.Conn(servers[0].address())) for _ in range(24)]:
+            assert answers(call)
 
 
 @pytest.mark.hosts
