@@ -741,8 +741,9 @@ void keys_untrack(struct key_use *u)
 }
 
 void relay_carry(struct relay *r, const struct config *config, struct conn *c,
-		 struct talk *t, const struct message *m)
+		 struct talk *t, const struct message *m, bool may_dial)
 {
+	(void)may_dial;
 	(void)r, (void)config, (void)c, (void)t, (void)m;
 	fail_msg("a connection without the key reached the relay");
 }
