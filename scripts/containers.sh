@@ -3,6 +3,7 @@
 # route to the outside. Sourced by scripts/systemd.sh.
 
 WORK=$PWD/build/systemd
+NETWORK=${NETWORK-cloud} # or lan, where ADDRESSES are on the interfaces
 declare -A ADDRESSES=([alpha]=192.0.2.1 [beta]=192.0.2.2 [gamma]=192.0.2.3 [delta]=192.0.2.4)
 declare -A BRIDGES=()    # br0 unless the host is behind the router
 HOSTS=()                 # those that are running
@@ -63,26 +64,61 @@ configure_base() {
 		sed "s/^/* /" /etc/ssh/ssh_host_ed25519_key.pub >known_hosts'
 }
 
-# create HOST: its own name resolves to 127.0.1.1, as after Debian's installer.
+interface_address() {
+	case $NETWORK in
+	cloud) echo "10.0.0.${ADDRESSES[$1]##*.}" ;;
+	lan) echo "${ADDRESSES[$1]}" ;;
+	esac
+}
+
+# create HOST: in a LAN, its own name resolves to 127.0.1.1, as after Debian's installer.
 create() {
 	local host root=$WORK/$1
 	rm -rf "$root"
 	unset "BRIDGES[$1]"
 	cp -a "$WORK/base" "$root"
 	echo "$1" >"$root/etc/hostname"
-	printf '%s\n' '127.0.0.1 localhost' "127.0.1.1 $1" >"$root/etc/hosts"
+	echo '127.0.0.1 localhost' >"$root/etc/hosts"
 	for host in "${!ADDRESSES[@]}"; do
-		[ "$host" = "$1" ] || echo "${ADDRESSES[$host]} $host" >>"$root/etc/hosts"
+		echo "${ADDRESSES[$host]} $host" >>"$root/etc/hosts"
 	done
-	printf '[Match]\nName=host0\n[Network]\nAddress=%s/24\n' "${ADDRESSES[$1]}" \
+	printf '[Match]\nName=host0\n[Network]\nAddress=%s/24\n' "$(interface_address "$1")" \
 		>"$root/etc/systemd/network/10-host0.network"
+	case $NETWORK in
+	cloud) echo Gateway=10.0.0.254 >>"$root/etc/systemd/network/10-host0.network" ;;
+	lan) sed -i "s/.* $1\$/127.0.1.1 $1/" "$root/etc/hosts" ;;
+	esac
+}
+
+# start_cloud_gateway: maps ADDRESSES to private ones, and separates the two private networks.
+start_cloud_gateway() {
+	nsenter -t "$bridge" -n sh -ec 'ip address add 10.0.0.254/24 dev br0
+		ip link set br0 address 02:00:00:00:00:01 # otherwise it changes with the ports
+		sysctl -qe net.ipv4.ip_forward=1 net.bridge.bridge-nf-call-iptables=0
+		nft -f -' <<-END
+		table ip cloud {
+			chain private {
+				type filter hook prerouting priority -150
+				iifname br1 ip daddr 10.0.0.0/24 drop
+				iifname br0 ip daddr 192.168.1.0/24 drop
+			}
+			chain in {
+				type nat hook prerouting priority -90
+				dnat ip prefix to ip daddr map { 192.0.2.0/24 : 10.0.0.0/24 }
+			}
+			chain out {
+				type nat hook postrouting priority 110
+				snat ip prefix to ip saddr map { 10.0.0.0/24 : 192.0.2.0/24 }
+			}
+		}
+	END
 }
 
 # create_behind_router HOST: a masquerading router takes its address, and forwards only ssh.
 create_behind_router() {
 	create "$1"
 	BRIDGES[$1]=br1
-	sed -i 's,^Address=.*,Address=192.168.1.2/24\nGateway=192.168.1.1,' \
+	sed -i '/^Gateway/d; s,^Address=.*,Address=192.168.1.2/24\nGateway=192.168.1.1,' \
 		"$WORK/$1/etc/systemd/network/10-host0.network"
 	nsenter -t "$bridge" -n sh -ec "echo 1 >/proc/sys/net/ipv4/ip_forward
 		ip link add br1 up type bridge
@@ -90,7 +126,10 @@ create_behind_router() {
 		ip address add ${ADDRESSES[$1]}/24 dev br0
 		nft -f -" <<-END
 		table ip router {
-			chain out { type nat hook postrouting priority 100; ip saddr 192.168.1.2 masquerade; }
+			chain out {
+				type nat hook postrouting priority 100
+				ip saddr 192.168.1.2 snat to ${ADDRESSES[$1]}
+			}
 			chain in {
 				type nat hook prerouting priority -100
 				ip daddr ${ADDRESSES[$1]} tcp dport 22 dnat to 192.168.1.2
@@ -126,6 +165,7 @@ boot() {
 		unshare -n sh -ec 'ip link add br0 up type bridge; exec sleep infinity' &
 		bridge=$!
 		eventually grep -x sleep "/proc/$bridge/comm"
+		[ "$NETWORK" = lan ] || start_cloud_gateway
 	fi
 	for host in "$@"; do
 		# The kernel removes the interface of an earlier boot with a delay.
@@ -134,7 +174,7 @@ boot() {
 		containers[$host]=$!
 		HOSTS+=("$host")
 	done
-	eventually on_all 'systemctl is-active multi-user.target; hostname -I | grep 192'
+	eventually on_all 'systemctl is-active multi-user.target; hostname -I | grep -F .'
 }
 
 # shut_down HOST...: systemd-nspawn turns SIGTERM into an orderly shutdown.

@@ -12,7 +12,7 @@
 #   rollouts    --applied under faults, and with 100 machines
 #   deploy      200 pushes under faults; a kill and a power loss at each step; needs root
 #   bad-days    every task under every bad condition: slow links, restarts and more
-#   routers     300 machines behind NAT; 40 of 0.5.0 for ten minutes
+#   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   released    the system and library tests of 0.2.0 and later, with today's programs
 #   pip         pip install from a git URL and from a wheel

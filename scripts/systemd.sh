@@ -16,6 +16,7 @@
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
 #
+# The servers are behind 1:1 NAT, except with NETWORK=lan or an earlier release.
 # Needs root, Debian, debootstrap and nft. The machines and their logs stay in
 # build/systemd. exit status: 0 passed, 1 failed, 2 usage error.
 # shellcheck disable=SC2016 # the shells in the containers expand them
@@ -150,7 +151,7 @@ start_before_the_network() {
 	on gamma 'networkctl down host0; systemctl restart seedpeer-peer@any'
 	eventually on gamma 'seedpeer-seed --to list | grep -F 127.0.0.1'
 	on gamma 'networkctl up host0'
-	eventually on_all 'seedpeer-peer --members | grep -F 192.0.2.3:4000'
+	eventually on_all "seedpeer-peer --members | grep -F $(interface_address gamma):4000"
 	check_network
 }
 
@@ -396,11 +397,11 @@ deploy_a_site() {
 	as_ann 'sed -i s/listen/lisen/ site/site.conf'
 	fails_with 'check: .*unknown directive "lisen".*; restored' push site.target site
 	on_all "$(serves 1); pgrep -nx nginx | diff worker -; nginx -tq"
-	as_ann 'sed -i "s/lisen/listen 192.0.2.1:8001; listen/" site/site.conf'
+	as_ann "sed -i 's/lisen/listen $(interface_address alpha):8001; listen/' site/site.conf"
 	push site.target site --machine alpha
 	eventually on beta 'curl -fsS http://alpha:8001/'
 	shut_down gamma
-	as_ann 'sed -i "s/listen 192[^;]*; //; s/version 1/version 2/" site/site.conf'
+	as_ann 'sed -i "s/listen [0-9.]*:8001; //; s/version 1/version 2/" site/site.conf'
 	push site.target site
 	eventually on_all "$(serves 2)"
 	as_ann 'seedpeer-deploy status' | grep -C 9 'gamma *behind (absent)'
@@ -660,6 +661,7 @@ recipes() {
 }
 
 recipes_0_6() {
+	local NETWORK=lan
 	common_recipes "$(released_package 0.6.0)"
 	replace_the_old_ca_recipe
 }
@@ -716,6 +718,7 @@ router() {
 }
 
 upgrade_0_2() {
+	local NETWORK=lan
 	machines_with "$(released_package 0.2.0)"
 	on alpha 'seedpeer-peer --genkey >key; scp key beta:; scp key gamma:'
 	on_all 'install -o seedpeer -m 600 key /etc/seedpeer/key
@@ -728,6 +731,7 @@ upgrade_0_2() {
 }
 
 upgrade_0_3() {
+	local NETWORK=lan
 	machines_with "$(released_package 0.3.0)"
 	on alpha "$(guide 2 | sed 's,seedpeer-peer ,&--,')" # it has only the options
 	upgrade_one_by_one
@@ -746,8 +750,8 @@ SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|rou
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
-	if ! [[ $scenario =~ ^($SCENARIOS)$ ]]; then
-		echo "usage: scripts/systemd.sh [$SCENARIOS]..." >&2
+	if ! [[ $scenario =~ ^($SCENARIOS)$ && $NETWORK =~ ^(cloud|lan)$ ]]; then
+		echo "usage: [NETWORK=cloud|lan] scripts/systemd.sh [$SCENARIOS]..." >&2
 		exit 2
 	fi
 done

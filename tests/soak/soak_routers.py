@@ -1,15 +1,18 @@
-"""Three servers, and many machines with default settings behind masquerading routers.
+"""Three servers behind 1:1 NAT, and many machines with default settings behind routers.
 
 ROUTERS=10 makes the first test smaller.
 """
 
+import json
 import os
 import re
 import signal
 import statistics
 import time
+from collections import Counter
 from pathlib import Path
 
+import hosts
 import pytest
 from net import SLOW, wait_until
 from releases import only, released  # noqa: F401
@@ -28,16 +31,23 @@ def seconds_until(condition, what):
     return time.monotonic() - began
 
 
-def command_seconds(machine, *options):
+def results(machine, *options):
+    """Runs a command, and counts the machines by result."""
+    done = machine.run(*options, "--json")
+    counts = Counter(json.loads(line)["result"] for line in done.stdout.splitlines())
+    assert (done.returncode == 0) == (set(counts) in ({"ok"}, {"applied"})), done.stderr
+    return counts
+
+
+def command_seconds(wanted, machine, *options):
     began = time.monotonic()
-    done = machine.run(*options, "--all", "--wait=60")
-    assert done.returncode == 0, done.stderr
+    assert results(machine, *options, "--wait=60") == wanted
     return time.monotonic() - began
 
 
 def idle_megabytes_a_day(network, tills):
     def carried():
-        return sum(map(network.line_bytes, network.behind))
+        return sum(map(network.line_bytes, {till.number for till in tills}))
     before = carried()
     time.sleep(IDLE_SECONDS)
     return (carried() - before) / len(tills) * 86400 / IDLE_SECONDS / 1e6
@@ -65,21 +75,34 @@ def lose_a_server(network, servers, tills):
            max(resident_megabytes(m.seed) for m in (alpha, beta)), 80)
 
 
-def measure(network, servers, tills):
+def cut_power(network, tills):
+    """Silences the routers of these machines first, so that no connection is closed."""
+    for router in {till.number for till in tills}:
+        hosts.run([*network.prefix(router), "ip", "address", "flush", "dev", "wire"])
+    for till in tills:
+        till.process.kill()
+
+
+def measure(network, servers, tills, absent):
     """Yields the name, the value and the limit of each figure."""
     alpha, count = servers[0], len(servers) + len(tills)
+    answered, applied = Counter(ok=count, absent=absent), Counter(applied=count)
+    ping = "query", "ping", "--all"
+    scope = f"--expect={count}" if absent else "--all"  # --applied --all awaits absent machines
 
     def recovery():
-        return seconds_until(lambda: all_answer(alpha, count), "all answer")
+        return seconds_until(lambda: results(alpha, *ping, "--wait=3") == answered, "all answer")
     recovery()
-    yield "query ping --all, s", statistics.median(
-        command_seconds(alpha, "query", "ping", f"--expect={count}") for _ in range(3)), 3 * SLOW
-    yield "put --applied --all, s", statistics.median(
-        command_seconds(alpha, "put", "app.site", str(i), "--applied") for i in range(3)), 8 * SLOW
+    for asker, place in (alpha, "server"), (tills[0], "shop"):
+        yield f"query ping --all from a {place}, s", statistics.median(
+            command_seconds(answered, asker, *ping) for _ in range(3)), 3 * SLOW
+    yield f"put --applied {scope}, s", statistics.median(
+        command_seconds(applied, alpha, "put", "app.site", str(i), "--applied", scope)
+        for i in range(3)), 8 * SLOW
     assert {till.file("app.site") for till in tills} == {"2"}
     yield "idle machine, MB a day", idle_megabytes_a_day(network, tills), 120
 
-    for router in list(network.behind)[::3]:
+    for router in sorted({till.number for till in tills})[::3]:
         network.move(router)
     yield "a third of the routers get new addresses, s", recovery(), 30 * SLOW
 
@@ -96,13 +119,16 @@ def measure(network, servers, tills):
     yield from lose_a_server(network, servers, tills)
 
 
-def test_300_machines(net, figures):
-    with shops(net, ROUTERS, PER_ROUTER) as (network, servers, tills):
+@pytest.mark.parametrize("off", [0, ROUTERS // 3 * PER_ROUTER], ids=["all_on", "a_third_off"])
+def test_300_machines(net, figures, off):
+    with shops(net, ROUTERS, PER_ROUTER, cloud=True) as (network, servers, tills):
         for till in tills:
             till.up()
+        seconds_until(lambda: all_answer(servers[0], len(servers + tills)), "all have joined")
+        cut_power(network, tills[:off])
         exceeded = []
-        for name, value, limit in measure(network, servers, tills):
-            line = f"{len(tills)} machines: {name}: {value:.1f} (limit {limit:g})"
+        for name, value, limit in measure(network, servers, tills[off:], off):
+            line = f"{len(tills)} machines, {off} off: {name}: {value:.1f} (limit {limit:g})"
             print(line, flush=True)
             figures(line)
             if value > limit:

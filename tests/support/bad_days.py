@@ -326,6 +326,18 @@ class BehindRouter(Day, name="behind_router"):
         assert self.edge.is_relayed()
 
 
+class Cloud(BehindRouter, name="cloud"):
+    """All other machines are behind 1:1 NAT, so edge cannot dial their addresses."""
+
+    def __init__(self, net, network, *others):
+        network.put_in_cloud(range(network.n - 1))
+        super().__init__(net, network, *others)
+
+    def finish(self):
+        super().finish()
+        assert not any(m.is_relayed() for m in self.machines[:-1])
+
+
 class LastRelease(Day, name="last_release"):
     extra_copies = 1  # the release sends every value over every link
     extra_value_copies = 1  # and its copy can cross ours

@@ -161,7 +161,7 @@ class Hosts:
     def _rules(self, rules):
         """All rules at once, and none of those before: one transaction."""
         run(["nft", "-f", "-"],
-            "table inet faults\ndelete table inet faults\ntable inet faults {\n"
+             "table inet faults\ndelete table inet faults\ntable inet faults {\n"
              f"chain c {{ type filter hook forward priority 0; {rules}\n}}\n}}\n")
 
     def _match(self, sources, targets):

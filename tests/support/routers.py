@@ -8,11 +8,13 @@ import pytest
 
 
 @contextlib.contextmanager
-def shops(net, routers, per_router):
+def shops(net, routers, per_router, cloud=False):
     """Yields the network, the running servers, and the other machines, which do not run yet."""
     if reason := hosts.why_not():
         pytest.skip(reason)
     with hosts.Hosts(bad_days_fleet.SEEDS + routers) as network:
+        if cloud:
+            network.put_in_cloud(range(bad_days_fleet.SEEDS))
         try:
             yield network, *bad_days_fleet.create_with_routers(net, network, per_router)
         finally:

@@ -15,6 +15,7 @@ CELLS = [
     ("query", "behind_router"),
     ("upload_and_download", "restart"),
     ("deploy", "behind_router"),
+    ("upload_and_download", "cloud"),
     ("absence", "changed_address"),
     ("new_machine", "last_release"),
 ]
