@@ -130,8 +130,7 @@ PATH_OR_NONE("peer", "state_dir", peer.state_dir,
 COUNT("peer", "max_connections", peer.connections_max, 1, 65536, "64",
 	"Maximum number of inbound connections"),
 COUNT("peer", "max_per_source", peer.per_source_max, 1, 65536, "16",
-	"Maximum number of inbound connections from one remote host that "
-	"have not proved the key"),
+	"Maximum number of connections without the key from one remote host"),
 
 /* Default: the fan-out in the HyParView paper. */
 COUNT("overlay", "dials", overlay.dials, 1, 15, "4",

@@ -326,6 +326,11 @@ enum err sock_connect(int fd, const struct addr *to, int64_t deadline_ms)
 	return ERR_SYSTEM;
 }
 
+enum err sock_await_connect(int fd, int64_t deadline_ms)
+{
+	return sock_connect(fd, NULL, deadline_ms);
+}
+
 int64_t sock_rtt_us(int fd)
 {
 	(void)fd;
