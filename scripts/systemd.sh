@@ -151,7 +151,7 @@ start_before_the_network() {
 	on gamma 'networkctl down host0; systemctl restart seedpeer-peer@any'
 	eventually on gamma 'seedpeer-seed --to list | grep -F 127.0.0.1'
 	on gamma 'networkctl up host0'
-	eventually on_all "seedpeer-peer --members | grep -F $(interface_address gamma):4000"
+	eventually on_all 'seedpeer-peer --members | grep -F 192.0.2.3:4000'
 	check_network
 }
 
