@@ -159,6 +159,10 @@ int seedpeer_get_fd(seedpeer *p, const char *key, int fd, seedpeer_progress *f,
 /* Waits until the content is on this machine. */
 int seedpeer_fetch(seedpeer *p, const char *key, seedpeer_progress *f,
 		   void *ctx);
+/* Since 0.7.0, these calls and seedpeer_delete encode a name such as "a b".
+ * Returns the name in a listed key, within `buffer`, or NULL if it is no file.
+ */
+const char *seedpeer_file_name(const char *key, char buffer[256]);
 
 /* --- for event loops, since 0.3.0 --- */
 

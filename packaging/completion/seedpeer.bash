@@ -15,7 +15,7 @@ _seedpeer_names()
 	case $1 in
 	keys) { _seedpeer_run --values --wait 0 && _seedpeer_run --values 'file~>' --wait 0; } |
 		cut -d' ' -f1 ;;
-	stored) _seedpeer_run files --wait 0 | awk 'NR > 1 { print $1 }' ;;
+	stored) _seedpeer_run files --wait 0 | sed -E '1d; s/( +[^ ]+){6}$//' ;;
 	machines) _seedpeer_run --members --all --wait 0 | awk '$1 != "-" { print $1 }' ;;
 	absent) _seedpeer_run --members --all --wait 0 | awk '$3 == "absent" { print $1 }' ;;
 	running)
@@ -74,6 +74,7 @@ _seedpeer()
 		;;
 	settings) compopt -o nospace ;;
 	esac
+	[[ $kind != stored ]] || word=${word//\\/} kept=${kept//\\/}
 	while IFS= read -r name; do
 		[[ $name == "$word"* && $name != "$kept" ]] || continue
 		printf -v name %q "${name#"$kept"}"

@@ -36,7 +36,7 @@ running)
 	;;
 keys) names=($({ $run --values --wait 0 && $run --values 'file~>' --wait 0 } 2>/dev/null |
 	cut -d' ' -f1)) ;;
-stored) names=($($run files --wait 0 2>/dev/null | awk 'NR > 1 { print $1 }')) ;;
+stored) names=(${(f)"$($run files --wait 0 2>/dev/null | sed -E '1d; s/( +[^ ]+){6}$//')"}) ;;
 machines) names=($($run --members --all --wait 0 2>/dev/null | awk '$1 != "-" { print $1 }')) ;;
 absent) names=($($run --members --all --wait 0 2>/dev/null | awk '$3 == "absent" { print $1 }')) ;;
 esac

@@ -1,6 +1,7 @@
 /* Runs one hook: its environment, its process, and what the log says of it.
  * Split from hooks.c. */
 #include "hooks/hooks_impl.h"
+#include "base/file_name.h"
 #include "io/os/spawn.h"
 #include "wire/codec.h"
 
@@ -38,7 +39,7 @@ const char *const hook_names[HOOKS] = { "message",      "join", "leave",
 	X(HOPS)                                                             \
 	X(ORIGIN_KEY) X(TOPIC) X(FIRST) X(LAST) X(FROM_MS) X(TO_MS)         \
 		X(MEMBER_NAME) X(MEMBER_TAGS) X(VALUE_KEY) X(VALUE_DELETED) \
-			X(VALUE_VERSION) X(VALUE_WRITER)
+			X(VALUE_VERSION) X(VALUE_WRITER) X(FILE_NAME)
 #define VAR(name) VAR_##name,
 enum var { ALL_VARS(VAR) VARS };
 #undef VAR
@@ -85,6 +86,11 @@ static void set_message(struct env *e, const struct batch *b, uint64_t seq)
 
 static void set_value(struct env *e, const struct record *r)
 {
+	char name[TOPIC_MAX + 1];
+
+	if (is_file_key(r->key))
+		set(e, VAR_FILE_NAME, "%s",
+		    file_key_name(r->key.at, r->key.n, name));
 	set(e, VAR_VALUE_KEY, "%.*s", (int)r->key.n, r->key.at);
 	set(e, VAR_VALUE_WRITER, "%.*s", (int)r->writer.n, r->writer.at);
 	set_number(e, VAR_VALUE_VERSION, r->version);

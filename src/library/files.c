@@ -1,4 +1,5 @@
 /* The calls for files. Each has its own connection to the daemon. */
+#include "base/file_name.h"
 #include "client/file_client.h"
 #include "delivery/value_format.h"
 #include "io/os/files.h"
@@ -49,6 +50,7 @@ static int call(seedpeer *p, enum value_action action, int fd,
 		struct file_call f)
 {
 	int rc = handle_check_unlimited(p);
+	char key[TOPIC_MAX + 1];
 	struct profile profile;
 	struct value_result r;
 
@@ -58,6 +60,7 @@ static int call(seedpeer *p, enum value_action action, int fd,
 		return failure(EINVAL, "the key of a file begins with file~");
 	if (action != VALUE_FETCH && fcntl(fd, F_GETFD) < 0)
 		return failure_of(ERR_SYSTEM);
+	f.key = file_key_encode(f.key, key);
 	profile = p->profile;
 	if (!p->setup.wait_given)
 		profile.wait_ms = PROFILE_FILE_WAIT_MS;
@@ -92,4 +95,11 @@ int seedpeer_fetch(seedpeer *p, const char *key, seedpeer_progress *f,
 {
 	return call(p, VALUE_FETCH, -1,
 		    (struct file_call){ .key = key, .progress = f, .ctx = ctx });
+}
+
+const char *seedpeer_file_name(const char *key, char buffer[256])
+{
+	return buffer != NULL && is_file_key(text_of(key))
+		       ? file_key_name(key, strlen(key), buffer)
+		       : NULL;
 }

@@ -37,7 +37,8 @@ from ctypes import POINTER, byref, c_char_p, c_int, c_int64, c_size_t, c_uint64,
 from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar, Union
 
-__all__ = ["AsyncPeer", "Event", "Lost", "Member", "Members", "Message", "Peer", "Stopped", "Value"]
+__all__ = ["AsyncPeer", "Event", "Lost", "Member", "Members", "Message", "Peer", "Stopped", "Value",
+           "file_name"]
 
 _SONAME = "libseedpeer.so.0"
 _LIBRARY_DIRECTORY = "."  # relative to this file; the installation sets it
@@ -174,6 +175,7 @@ _SIGNATURES: dict[str, list[Any]] = {  # the result, then the arguments
     "put_fd": [c_int, c_void_p, c_char_p, c_int, _Progress, c_void_p],
     "get_fd": [c_int, c_void_p, c_char_p, c_int, _Progress, c_void_p],
     "fetch": [c_int, c_void_p, c_char_p, _Progress, c_void_p],
+    "file_name": [c_char_p, c_char_p, c_char_p],
     "begin_value": [c_int, c_void_p, c_int, c_char_p, c_char_p, c_size_t, POINTER(c_void_p)],
 }
 
@@ -211,6 +213,12 @@ def _topic(topic: str | None) -> bytes | None:
     if isinstance(topic, str) and topic.isascii() and "\0" not in topic:
         return topic.encode()
     return None if topic is None else _text(topic)
+
+
+def file_name(key: str) -> str | None:
+    """Returns the decoded name in the key of a file, or None for another key."""
+    name = _lib.seedpeer_file_name(_text(key), ctypes.create_string_buffer(256))
+    return None if name is None else os.fsdecode(name)
 
 
 def _patterns(patterns: Iterable[str]) -> bytes:

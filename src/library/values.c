@@ -1,5 +1,6 @@
 #include "library/values.h"
 
+#include "base/file_name.h"
 #include "client/value_client.h"
 #include "delivery/value_format.h"
 #include "library/events.h"
@@ -57,7 +58,13 @@ int values_conclude(seedpeer *p, const char *keys, struct value_result r,
 static int call(seedpeer *p, enum value_action action, const char *keys,
 		struct bytes data, struct buf *out)
 {
-	struct msg_value_request q = { action, text_of(keys), .data = data };
+	char key[TOPIC_MAX + 1];
+	struct msg_value_request q = {
+		action,
+		text_of(action == VALUE_DELETE ? file_key_encode(keys, key)
+					       : keys),
+		.data = data
+	};
 	int rc = action >= VALUE_PUT ? handle_check_unlimited(p)
 				     : handle_check_running(p);
 	struct value_client *c = rc == 0 ? take_client(p) : NULL;

@@ -135,7 +135,7 @@ def test_a_user_needs_no_key_and_a_reader_gets_no_content(net):
 def test_odd_paths(net):
     host = single(net)
     upload(host, "a", b"text")
-    for path in "a b", "\u00fc", ".profile", "..":
+    for path in "a/", "file~a":
         host.fails(2, "add a NAME", "upload", path)
     host.fails(1, r"\x1b[m: No such", "upload", "\x1b[m", "a")
     host.fails(74, r"\x1b[m/a: No such", "download", "a", "\x1b[m/a")

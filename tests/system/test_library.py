@@ -139,8 +139,9 @@ def test_only_the_public_functions_are_exported():
     assert symbols("-D", SHARED) == {f"{name}@@SEEDPEER_0" for name in EXPORTED} | {
         f"{name}@@SEEDPEER_0.3" for name in ADDED} | {
         f"{name}@@SEEDPEER_0.4" for name in VALUES | TTL} | {
-        f"{name}@@SEEDPEER_0.6" for name in FILES}
-    assert symbols("-g", BIN / "lib/libseedpeer.a") == EXPORTED | ADDED | VALUES | TTL | FILES
+        f"{name}@@SEEDPEER_0.6" for name in FILES} | {"seedpeer_file_name@@SEEDPEER_0.7"}
+    assert symbols("-g", BIN / "lib/libseedpeer.a") == {
+        *EXPORTED, *ADDED, *VALUES, *TTL, *FILES, "seedpeer_file_name"}
     needed = subprocess.check_output(["readelf", "-d", SHARED], text=True)
     assert not re.search("microhttpd|libedit", needed)
 

@@ -1,5 +1,6 @@
 #include "io/settings/operands.h"
 
+#include "base/file_name.h"
 #include "base/typed.h"
 
 #include <stdio.h>
@@ -81,12 +82,17 @@ static int key_error(const struct reading *r, const char *word, const char *why)
 
 static int take_key(struct reading *r)
 {
-	const char *key = *r->operands,
-		   *why = topic_key_fault(key, strlen(key));
 	struct options *o = r->o;
+	const char *key = file_key_encode(*r->operands, o->topics),
+		   *why = topic_key_fault(key, strlen(key));
+	bool file = topic_file_prefix(key, strlen(key)) > 0;
 
-	o->content = topic_file_prefix(key, strlen(key)) > 0 &&
-		     (o->put || (o->get && !o->json));
+	if (file && why != NULL)
+		why = "a file's name has 1 to 250 bytes once it is encoded, no "
+		      "* or >, and no path component . or ..";
+	if (key == o->topics)
+		*r->operands = o->topics;
+	o->content = file && (o->put || (o->get && !o->json));
 	if (o->content && !o->wait_given)
 		o->wait_ms = PROFILE_FILE_WAIT_MS;
 	return why == NULL ? operands_words(r) : key_error(r, key, why);
@@ -95,8 +101,9 @@ static int take_key(struct reading *r)
 int operands_patterns(struct reading *r)
 {
 	for (int i = 0; i < r->operand_count; i++) {
-		const char *why =
-			topic_key_filter_add(r->o->topics, r->operands[i]);
+		char key[TOPIC_MAX + 1];
+		const char *why = topic_key_filter_add(
+			r->o->topics, file_key_encode(r->operands[i], key));
 
 		if (why != NULL)
 			return key_error(r, r->operands[i], why);
@@ -175,11 +182,12 @@ int operands_upload(struct reading *r)
 				 "--applied");
 	r->o->put = true;
 	r->o->file = *r->operands;
+	r->o->file_name = n == 2 ? r->operands[1] : NULL;
 	name = n == 2 ? r->operands[1] : basename(r->o->file);
-	if (n == 1 && topic_key_fault(name, strlen(name)) != NULL)
+	if (n == 1 && (*name == '\0' || topic_file_prefix(name, strlen(name))))
 		return key_error(r, r->o->file,
-				 "its base name is no valid key; add a NAME, "
-				 "as in upload PATH my-file.txt");
+				 "its base name is empty or begins with file~; "
+				 "add a NAME, as in upload PATH my-file.txt");
 	return take_name(r, name);
 }
 
@@ -189,6 +197,7 @@ int operands_download(struct reading *r)
 		return refuse(r, "write download NAME [PATH]");
 	r->o->get = true;
 	r->o->target = r->operand_count == 2 ? r->operands[1] : ".";
+	r->o->file_name = *r->operands;
 	return take_name(r, *r->operands);
 }
 
@@ -200,7 +209,8 @@ int operands_files(struct reading *r)
 	for (int i = 0; i == 0 || i < r->operand_count; i++) {
 		const char *name = r->operand_count > 0 ? r->operands[i] : ">";
 		const char *why = topic_key_filter_add(
-			r->o->topics, add_prefix(pattern, name));
+			r->o->topics,
+			file_key_encode(add_prefix(pattern, name), pattern));
 
 		if (why != NULL)
 			return key_error(r, name, why);

@@ -1,5 +1,6 @@
 #include "peer/cmd/files.h"
 
+#include "base/file_name.h"
 #include "core/key_filter.h"
 #include "delivery/value_format.h"
 #include "io/os/clock.h"
@@ -14,6 +15,7 @@
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -141,6 +143,28 @@ struct value_result upload_await_copy(struct file_call *f)
 	return r;
 }
 
+/* Warns of an upload that is probably a mistake on the command line. */
+static void warn_of_input(const struct options *o, uint64_t size)
+{
+	struct buf text = { 0 };
+	struct stat named, input;
+
+	if (strcmp(o->file, "-") == 0) {
+		if (size == 0)
+			buf_str(&text, "warning: stdin was empty, so the "
+				       "stored file is empty");
+	} else if (strcmp(basename(o->file), o->file_name) != 0 &&
+		   stat(o->file_name, &named) == 0 && S_ISREG(named.st_mode) &&
+		   stat(o->file, &input) == 0 && named.st_ino != input.st_ino) {
+		buf_str(&text, "warning: upload takes one file; '");
+		buf_visible(&text, o->file, strlen(o->file));
+		buf_str(&text, "' is now stored under the name '");
+		buf_visible(&text, o->file_name, strlen(o->file_name));
+		buf_char(&text, '\'');
+	}
+	complain_lines("peer", &text);
+}
+
 struct value_result upload(struct file_call *f, const struct options *o,
 			   struct buf *stamps)
 {
@@ -157,6 +181,8 @@ struct value_result upload(struct file_call *f, const struct options *o,
 	r = file_put(f, fd, o->confirm ? stamps : NULL);
 	files_close(fd);
 	erase_progress();
+	if (r.status == VALUE_OK && o->file_name != NULL)
+		warn_of_input(o, f->ref.size);
 	return r;
 }
 
@@ -183,10 +209,12 @@ static int show_content(int content, int terminal)
 int download(struct file_call *f, const struct options *o,
 	     struct value_result *r)
 {
+	const char *name = o->file_name != NULL ? o->file_name : "";
 	struct target t;
 	int content = -1;
-	int error = target_open(&t, o->target != NULL ? o->target : "-",
-				basename(o->words[0] + strlen(FILE_PREFIX)));
+	int error = target_open(
+		&t, o->target != NULL ? o->target : "-",
+		basename(name + topic_file_prefix(name, strlen(name))));
 
 	begin_progress(f, o);
 	if (error == 0)
@@ -210,14 +238,31 @@ int download(struct file_call *f, const struct options *o,
 
 /* --- listing --- */
 
-/* Appends the object of `values --json`, with two more fields. */
+/* Replaces *b by the printable name, and returns its number of characters. */
+static int visible_name(struct buf *b, const struct record *r)
+{
+	char room[TOPIC_MAX + 1];
+	const char *name = file_key_name(r->key.at, r->key.n, room);
+	int n = 0;
+
+	buf_reset(b);
+	buf_visible(b, name, strlen(name));
+	for (size_t i = 0; i < b->len; i++)
+		n += (b->data[i] & 0xc0) != 0x80;
+	return n;
+}
+
+/* Appends the object of `values --json`, with three more fields. */
 static void add_object(struct buf *b, const struct record *r, uint64_t size,
-		       int64_t held)
+		       int64_t held, const char *name)
 {
 	value_format(b, r, true);
 	b->len -= b->failed ? 0 : strlen("}\n");
 	buf_fmt(b, ",\"size\":%llu,\"held\":", (unsigned long long)size);
-	buf_fmt(b, held >= 0 ? "%lld}\n" : "null}\n", (long long)held);
+	buf_fmt(b, held >= 0 ? "%lld,\"name\":" : "null,\"name\":",
+		(long long)held);
+	buf_json(b, name, strlen(name));
+	buf_str(b, "}\n");
 }
 
 /* Removes the records with reserved keys, and returns how many are left. */
@@ -234,15 +279,15 @@ static size_t drop_reserved(struct record *v, size_t n)
 void file_table(struct buf *b, struct value_client *c, struct bytes records,
 		const struct options *o)
 {
-	struct buf sorted = { 0 };
+	struct buf sorted = { 0 }, name = { 0 };
 	size_t n = values_sort(records, false, &sorted);
 	struct record *v = (void *)sorted.data;
-	int skip = strlen(FILE_PREFIX), names = 4, writers = 6;
+	int names = 4, writers = 6;
 
 	if (o->word_count == 0)
 		n = drop_reserved(v, n);
 	for (size_t i = 0; i < n; i++) {
-		names = MAX(names, (int)v[i].key.n - skip);
+		names = MAX(names, visible_name(&name, &v[i]));
 		writers = MAX(writers, (int)v[i].writer.n);
 	}
 	if (n > 0 && !o->json)
@@ -253,22 +298,23 @@ void file_table(struct buf *b, struct value_client *c, struct bytes records,
 		struct file_ref ref = { 0 };
 		bool valid = file_ref_parse(r->data.at, r->data.n, &ref);
 		int64_t held = valid ? file_held(c, r) : -1;
+		int padding = names - visible_name(&name, r);
 		char when[32] = "-";
 		struct tm tm;
 
 		if (o->json) {
-			add_object(b, r, ref.size, held);
+			add_object(b, r, ref.size, held, buf_said(&name));
 			continue;
 		}
 		if (localtime_r(&(time_t){ (time_t)(r->version / 1000) }, &tm))
 			(void)strftime(when, sizeof when, "%F %R", &tm);
-		buf_fmt(b, "%-*.*s  %10s  %-*.*s  %s  ", names,
-			(int)r->key.n - skip, r->key.at + skip,
-			size_text(ref.size).s, writers, (int)r->writer.n,
-			r->writer.at, when);
+		buf_fmt(b, "%s%*s  %10s  %-*.*s  %s  ", buf_said(&name),
+			padding, "", size_text(ref.size).s, writers,
+			(int)r->writer.n, r->writer.at, when);
 		buf_fmt(b, held >= 0 ? "%3d%%\n" : "   -\n",
 			percent((uint64_t)held, ref.size));
 	}
-	b->failed |= sorted.failed;
+	b->failed |= sorted.failed || name.failed;
+	buf_free(&name);
 	buf_free(&sorted);
 }
