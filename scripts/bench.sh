@@ -3,8 +3,8 @@
 # programs that do nothing but move bytes (tests/bench), and with a NATS broker
 # if there is one. The library rows also use libnats (with openssl) and zenoh-c 1.x
 # where pkg-config finds them, and the values rows use etcd if it is in PATH.
-# The files and deploy rows need root, and compare with rsync and ansible-core if
-# these and sshd are installed.
+# The files, shops, updates and deploy rows need root, and compare with rsync and
+# ansible-core if these and sshd are installed.
 #
 # usage: scripts/bench.sh [OPTION]...
 #   --rounds N       how often everything is measured; medians count (5)

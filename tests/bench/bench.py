@@ -13,6 +13,7 @@ usage: bench.py --bin DIR --yards DIR [OPTION]...
   --against DIR     other programs, in turns with those of --bin: one more column
   --system NAME=COMMAND, --boot NAME=COMMAND
                     another system to be measured beside (see network.py)
+  --release DIR     for updates: DIR/old and DIR/new instead of generated data; repeatable
   --base PORT       of node 0; a few hundred above it are used (21001)
   --nodes-max N     no network has more nodes
   --strict          status 1 when a bar is missed
@@ -38,7 +39,9 @@ import lockstep
 import machine
 import report
 import rows
+import shops
 import systems
+import updates
 import values
 import wear
 import wire_bytes
@@ -49,7 +52,7 @@ from phases import client
 EXTRAS = {"micro": extras.micro, "seed": extras.seed, "journal": durable.journal,
           "lockstep": lockstep.lockstep, "values": values.values, "wear": wear.wear,
           "files": distribution.files, "deploy": deployment.deploy,
-          **library.ROWS, **wire_bytes.ROWS}
+          "shops": shops.shops, "updates": updates.updates, **library.ROWS, **wire_bytes.ROWS}
 FAMILIES = {"library": library.ROWS, "traffic": wire_bytes.ROWS}
 
 
@@ -68,6 +71,7 @@ def options(argv):
     parser.add_argument("--against", type=Path)
     parser.add_argument("--system", type=systems.Foreign.parse, action="append", default=[])
     parser.add_argument("--boot", type=systems.Foreign.parse, action="append", default=[])
+    parser.add_argument("--release", type=Path, action="append", default=[])
     parser.add_argument("--base", type=int, default=21001)
     parser.add_argument("--nodes-max", type=int, default=100_000)
     parser.add_argument("--strict", action="store_true")
@@ -80,6 +84,9 @@ def options(argv):
     unknown = set(given.only or ()) - {*FAMILIES, *rows.groups(), *EXTRAS}
     if unknown:
         parser.error(f"--only: no row {', '.join(sorted(unknown))}")
+    for release in given.release:
+        if not all(any(release.glob(f"{version}/*")) for version in ("old", "new")):
+            parser.error(f"--release: {release} needs the folders old and new, with files")
     given.only = given.only or [*rows.groups(), *EXTRAS]
     given.sizes = rows.QUICK if given.quick else rows.Sizes()
     given.rounds = given.rounds or (1 if given.quick else 5)

@@ -114,10 +114,15 @@ def measure(system, source, receivers, mbit):
         return figures
 
 
-def measure_all(given, has_rsync):
+def has_rsync():
+    # In a user namespace, sshd cannot switch to its unprivileged user.
+    return all(map(shutil.which, ("rsync", "sshd"))) and Path("/").owner() == "root"
+
+
+def measure_all(given):
     """Returns {"SYSTEM MBIT": rounds}. Limited uplinks take long and vary little: one round."""
     systems = {"ours": partial(Upload, programs=given.bin)}
-    if has_rsync:
+    if has_rsync():
         systems["rsync"] = Rsync
     receivers, megabytes = (2, 1) if given.quick else (8, 128)
     results = {}
@@ -135,9 +140,7 @@ def measure_all(given, has_rsync):
 def files(given):
     """Returns the rows, and their figures."""
     obstacle = namespaces.why_not()
-    # In a user namespace, sshd cannot switch to its unprivileged user.
-    has_rsync = all(map(shutil.which, ("rsync", "sshd"))) and Path("/").owner() == "root"
-    results = {} if obstacle else measure_all(given, has_rsync)
+    results = {} if obstacle else measure_all(given)
 
     def row(mbit, title, unit, figure, bar):
         ours, rsync = ([one[figure] for one in results.get(f"{name} {mbit}", [])]

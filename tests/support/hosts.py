@@ -238,17 +238,20 @@ class Hosts:
 
     # --- the line of one host
 
-    def line_bytes(self, i):
-        """Returns the bytes that host i has received and sent, with headers."""
+    def line_counters(self, i):
+        """Returns the bytes that host i has received, and those it has sent, with headers."""
         devices = Path(f"/proc/{self.held[i].pid}/net/dev").read_text()
         counters = re.search(r"wire:(.*)", devices)[1].split()
-        return int(counters[0]) + int(counters[8])
+        return int(counters[0]), int(counters[8])
 
-    def limit_line(self, i, down, up):
-        """Limits host i to these rates, such as "32kbit", with a queue of 16 kB each way."""
+    def line_bytes(self, i):
+        return sum(self.line_counters(i))
+
+    def limit_line(self, i, down, up, queue=16000):
+        """Limits host i to these rates, such as "32kbit", with a queue in bytes each way."""
         for prefix, device, rate in ([], f"wire{i}", down), (self.prefix(i), "wire", up):
             run([*prefix, "tc", "qdisc", "replace", "dev", device, "root", "tbf", "rate", rate,
-                 "burst", "3000", "limit", "16000"])
+                 "burst", "3000", "limit", str(queue)])
 
     def delay_line(self, i, ms, loss_percent):
         """Delays and loses packets between host i and the others, in each direction."""

@@ -121,6 +121,17 @@ def test_the_deploy_rows_are_measured(tmp_path):
     assert raw["failures"] == [] and table[0].value > 0
 
 
+@pytest.mark.slow
+@pytest.mark.hosts
+@pytest.mark.parametrize("group, count", [("shops", 3), ("updates", 4)])
+def test_the_rows_of_slow_lines_are_measured(tmp_path, group, count):
+    if obstacle := bench.distribution.namespaces.why_not():
+        pytest.skip(obstacle)
+    table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only", group,
+                                          "--out", str(tmp_path)]))
+    assert raw["failures"] == [] and [row.value > 0 for row in table] == [True] * count
+
+
 def test_the_traffic_rows_say_what_they_need(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", "")
     table, raw = bench.run(bench.options(["--only", "traffic", "--out", str(tmp_path)]))
