@@ -32,6 +32,15 @@ def checksum(data):
     return "deleted" if data is None else hashlib.sha256(data).hexdigest()
 
 
+def edited(data, chance):
+    """Returns the data with a few short ranges inserted, removed or replaced."""
+    for _ in range(chance.randint(1, 3)):
+        at = chance.randint(0, len(data))
+        added, removed = chance.choices([0, 1, 100, 20_000], k=2)
+        data = data[:at] + chance.randbytes(added) + data[at + removed:]
+    return data
+
+
 def mount_disk(machine, cleanup):
     """Puts the state_dir on a small disk that outlasts the daemon."""
     machine.state.mkdir()
@@ -45,20 +54,24 @@ def mount_disk(machine, cleanup):
 
 
 class Trial:
-    def __init__(self, net, network, seed, cleanup):
+    def __init__(self, net, network, seed, cleanup, released):
         self.hosts, self.plan = network, random.Random(seed)
         self.machines = bad_days_fleet.create(net, network)
         self.counts = collections.Counter()
         self.history = {name: [None] for name in NAMES}  # all that may have been written
+        self.planned = {}  # the last attempt for each name, which does not depend on timing
         # Indexes in the history: the last write with status 0, and the last that all confirmed.
         self.acknowledged, self.confirmed = collections.Counter(), collections.Counter()
         self.flipped, self.interrupted = set(), set()  # of (machine, ID)
         self.faults = {}  # the current fault of each kind: its end, and its generator
-        for machine in self.machines:
+        if released:
+            self.machines[1].program = str(released / "bin" / "peer")
+        # Only slow lines get compression and differences.
+        for machine, rate in zip(self.machines, ["100mbit"] * 2 + ["16mbit"] * 3):
             mount_disk(machine, cleanup)
             (machine.directory / "hooks.value.sh").write_text(HOOK)
             machine.configure({"hooks.value_keys": "file~>"})
-            network.limit_line(machine.number, "100mbit", "100mbit")
+            network.limit_line(machine.number, rate, rate)
             machine.up()
         bad_days_fleet.wait_linked(self.machines)
 
@@ -171,15 +184,23 @@ class Trial:
         else:
             assert not output.exists()
 
+    def next_content(self, name):
+        if self.planned.get(name) and self.plan.random() < 0.6:
+            self.counts["similar contents"] += 1
+            return edited(self.planned[name], self.plan)
+        data = self.plan.randbytes(self.plan.choice(SIZES))
+        return self.plan.choice([data, data.hex().encode()[:len(data)]])  # text is compressible
+
     def run(self, uploads):
         kinds, data = [], b""
         while self.counts["uploads"] < uploads:
             kinds = kinds or self.plan.sample(
                 [self.kill, self.kill, self.cut, self.fill, self.flip, None, None], 7)
-            if self.plan.random() < 0.9:  # otherwise two names may share their content
-                data = self.plan.randbytes(self.plan.choice(SIZES))
-            self.write(self.plan.choice(NAMES), None if self.plan.random() < 0.2 else data,
-                       kinds.pop())
+            name, deletes = self.plan.choice(NAMES), self.plan.random() < 0.2
+            if not deletes and self.plan.random() < 0.9:  # or else two names may share content
+                data = self.next_content(name)
+            self.planned[name] = None if deletes else data
+            self.write(name, self.planned[name], kinds.pop())
             self.download(self.plan.choice(NAMES))
         self.heal(*self.faults)
         bad_days_fleet.wait_linked(self.machines)
@@ -229,12 +250,12 @@ class Trial:
         wait_until(lambda: not self.stored(), 60, "deleting every name leaves nothing")
 
 
-def run_trial(net, uploads, default_seed):
-    """Returns a summary of the run."""
+def run_trial(net, uploads, default_seed, released=None):
+    """Returns a summary of the run. One machine runs the release, if one is given."""
     seed = int(os.environ.get("SEED", default_seed))
     print(f"SEED={seed}")
     with bad_days_fleet.network(net) as network, contextlib.ExitStack() as cleanup:
-        trial = Trial(net, network, seed, cleanup)
+        trial = Trial(net, network, seed, cleanup, released)
         trial.run(uploads)
         trial.check_end()
     assert trial.counts["uploads with status 0"] >= uploads / 4

@@ -8,6 +8,7 @@ import pytest
 from build_helpers import ROOT
 from machine_helpers import gather, machine, switch_off
 from net import PEER, environment
+from value_host import single
 
 # The arguments are the script, the line, the end of it that bash replaces, and its words.
 BASH = """compopt() { :; }; . "$1"; COMP_LINE=$2 COMP_POINT=${#2} end=$3; shift 3
@@ -102,3 +103,11 @@ def test_names_are_text_and_nothing_waits_for_a_daemon(tmp_path):
     assert bash("get ", tmp_path, program) == r"\$\(\>ran\) \* \{a\,b\}"
     assert bash("-c $(>ran) get x", tmp_path, program) == ""
     assert not (tmp_path / "ran").exists()
+
+
+@pytest.mark.slow
+@shells
+def test_the_name_of_a_file_is_completed_whole_and_as_text(net, shell):
+    host = single(net)
+    host.succeeds("upload", "-", "a b$(id)", input=b"x")
+    assert shell("download a", host.directory) == (r"a\ b\$\(id\)" if shell is bash else "a b$(id)")
