@@ -140,10 +140,17 @@ TEST(move_renews_links_and_registration_under_the_new_port)
 TEST(move_during_a_registration_registers_again)
 {
 	struct fixture *f = fixture_new(1);
+	struct msg_peer_list list = { .registered = true,
+				      .reachable = true,
+				      .you = number_addr(SELF),
+				      .period_ms = 60000 };
 
 	start(f);
 	move(f, NEW_PORT);
-	seed_lists(f, (struct question){ 0, ASK_REGISTER }, NULL, 0);
+	step(f, &(struct event){ EV_SEED, .seed = { .question = ASK_REGISTER,
+						    .own = number_addr(SELF),
+						    .answered = true,
+						    .list = &list } });
 	assert_true(effect_count(f, EF_SEED) > 0 ||
 		    tick_until(f, EF_SEED, 5000));
 	assert_int_equal(effect_one(f, EF_SEED)->seed.question, ASK_REGISTER);

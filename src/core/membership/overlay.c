@@ -199,6 +199,7 @@ void overlay_on_seed(struct step *s, const struct ev_seed *ev)
 	case SEED_SEEN:
 		take_address(s, ev->list->you, s->n->self.addr.port);
 		registration_try_seen(s, ev);
+		plan_repair(s); /* the answer may have come after its round */
 		break;
 	case SEED_NAT:
 		take_relayed(s, s->m->registration.relayed);
