@@ -32,15 +32,15 @@ ifdef SAN
 SANFLAGS := -fsanitize=$(SAN) -fno-sanitize-recover=all -fno-omit-frame-pointer
 endif
 comma   := ,
-LIBS    := libcjson inih libsodium libmicrohttpd sqlite3
+LIBS    := libcjson inih libsodium libmicrohttpd sqlite3 libzstd
 # For the prompt (src/peer/stdio/editor.c); without it the terminal's own lines do.
 EDIT    := $(shell $(PKG_CONFIG) --libs libedit 2>/dev/null)
 ALL_CFLAGS := -std=c11 -D_GNU_SOURCE $(WIDE) -DSEEDPEER_VERSION='"$(VERSION)"' \
               -Iinclude -Isrc $(WARN) $(shell $(PKG_CONFIG) --cflags $(LIBS) 2>/dev/null) \
               $(if $(EDIT),-DHAVE_LIBEDIT) -pthread $(SANFLAGS) $(CPPFLAGS) $(CFLAGS)
 LINK    := $(CC) -pthread $(SANFLAGS) $(CFLAGS) $(LDFLAGS)
-# libmicrohttpd and SQLite are loaded on demand (src/io/admin/mhd.c, src/journal/sqlite.c).
-LDLIBS  := $(patsubst -lmicrohttpd,-ldl,$(filter-out -lsqlite3,$(shell $(PKG_CONFIG) --libs $(LIBS) 2>/dev/null)))
+# libmicrohttpd, SQLite and libzstd are loaded on demand.
+LDLIBS  := $(patsubst -lmicrohttpd,-ldl,$(filter-out -lsqlite3 -lzstd,$(shell $(PKG_CONFIG) --libs $(LIBS) 2>/dev/null)))
 
 # These call us again; demo, test, bench and fuzz install what is missing before.
 ifneq ($(filter-out demo test bench coverage fuzz inject clean uninstall deb dist,$(or $(MAKECMDGOALS),all)),)
@@ -188,7 +188,7 @@ $(BUILD)/sim: $(SIM) $(PURE)
 # puts in the place of the operating system it defines itself. replay_NAME runs
 # inputs that are there, fuzz_NAME (clang; see scripts/fuzz.sh) finds new ones.
 # CJSON= is a directory with cJSON.c, to be instrumented, too.
-FUZZ_TARGETS := frame node seed config load console local marker base64 deploy
+FUZZ_TARGETS := frame node seed config load console local marker base64 deploy part
 fuzz_deploy  := $(BASE) $(CONFIG) $(call objects,deploy/pure) $(call objects,deploy/disk)
 fuzz_base64  := $(BASE)
 fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/transport/inbox.o $(BUILD)/member/detail.o
@@ -210,6 +210,7 @@ $(BUILD)/fuzz/replay_load $(BUILD)/fuzz/fuzz_load: FUZZ_LINK := \
   -Wl,--wrap=glob,--wrap=globfree,--wrap=is_guest
 fuzz_node    := $(PURE) $(BUILD)/unit/scarce.o
 $(BUILD)/fuzz/replay_node $(BUILD)/fuzz/fuzz_node: FUZZ_LINK := $(SCARCE)
+fuzz_part    := $(BUILD)/content/pack.o $(IO) $(PURE)
 fuzz_marker  := $(IO) $(PURE)
 fuzz_local   := $(BUILD)/fuzzing/local_world.o $(BUILD)/unit/scarce.o $(MEMBER) $(IO) $(PURE)
 $(BUILD)/fuzz/replay_local $(BUILD)/fuzz/fuzz_local: FUZZ_LINK = $(SCARCE) -Wl,--wrap=accept4 \

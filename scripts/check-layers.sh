@@ -58,6 +58,7 @@ config/read.c            !ini.h
 base/crypto.c            !sodium.h
 io/admin/mhd.h           !microhttpd.h
 journal/sqlite.h         !sqlite3.h
+content/pack.c           !zstd.h
 base/hash128.*\.c        !xxhash.h
 journal/blocks.c         !xxhash.h
 peer/stdio/editor.c      !histedit.h

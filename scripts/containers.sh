@@ -42,7 +42,7 @@ on_all() {
 
 install_base() {
 	local packages=systemd,systemd-sysv,systemd-container,dbus,openssh-server,openssh-client
-	packages+=,curl,procps,libcjson1,libinih1,libsodium23,libmicrohttpd12,libedit2,libsqlite3-0
+	packages+=,curl,procps,libcjson1,libinih1,libsodium23,libmicrohttpd12,libedit2,libsqlite3-0,libzstd1
 	packages+=,nginx,polkitd,libpam-systemd,openssl,age,sudo,ca-certificates
 	[ ! -x "$WORK/base/usr/sbin/visudo" ] || return 0
 	. /etc/os-release

@@ -32,6 +32,7 @@ inih          libinih-dev                 inih-devel               inih-dev     
 libsodium     libsodium-dev               libsodium-devel          libsodium-dev           libsodium
 libmicrohttpd libmicrohttpd-dev           libmicrohttpd-devel      libmicrohttpd-dev       libmicrohttpd
 sqlite3       libsqlite3-dev              sqlite-devel             sqlite-dev              sqlite
+libzstd       libzstd-dev                 libzstd-devel            zstd-dev                zstd
 uthash        uthash-dev                  uthash-devel             uthash-dev              uthash
 libxxhash     libxxhash-dev               xxhash-devel             xxhash-dev              xxhash
 ssh-keygen    openssh-client              openssh                  openssh-keygen          openssh

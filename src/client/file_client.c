@@ -230,11 +230,12 @@ int64_t file_held(struct value_client *c, const struct record *r)
 struct value_result file_fetch(struct file_call *f, int *fd)
 {
 	struct attach *a = begin_stage(f, FILE_TRANSFERRING, 0);
+	struct msg_value_request q = { .action = f->previous ? VALUE_PREVIOUS
+							     : VALUE_FETCH };
 
 	*fd = -1;
 	for (int i = 0; i < FETCH_TRIES && !f->cancelled; i++) {
-		struct value_result r = request(
-			f, (struct msg_value_request){ .action = VALUE_FETCH });
+		struct value_result r = request(f, q);
 
 		if (r.status == VALUE_OK && report(f) && send_all(a, "", 1) &&
 		    attach_wait(a, -1, 0, clock_ms() + GRACE_MS) == 0)

@@ -15,6 +15,7 @@ struct file_call {
 	/* Optional; a nonzero result cancels. */
 	int (*progress)(void *ctx, int stage, uint64_t done, uint64_t total);
 	void *ctx;
+	bool previous; /* get the version that the current one replaces */
 
 	int error; /* the errno of a failure, where its status does not tell */
 	int stage;

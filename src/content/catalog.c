@@ -65,6 +65,9 @@ void catalog_drop_download(struct blob *b)
 
 void catalog_remove(struct content *c, struct blob *b, bool erase)
 {
+	if (erase)
+		previous_erasing(c, b);
+	previous_forget(c, b);
 	if (erase && b->on_disk)
 		folder_remove(c, &b->ref.id);
 	c->used -= b->charged;
@@ -121,34 +124,33 @@ static bool is_kept(const struct config *c, struct plain_text key)
 		topic_passes(c->hooks.value_keys, key.at, key.n));
 }
 
-/* Returns where a key's blob is noted, or NULL when out of memory. */
-static struct blob **place_of(struct content *c, uint32_t slot)
+/* Returns where a key's content is noted, or NULL when out of memory. */
+static struct versions *place_of(struct content *c, uint32_t slot)
 {
-	const struct blob *const none[1] = { NULL };
+	const struct versions none = { 0 };
 
 	c->by_slot.failed = false;
-	while (c->by_slot.len <= slot * sizeof none && !c->by_slot.failed)
-		buf_add(&c->by_slot, none, sizeof none);
-	return c->by_slot.failed
-		       ? NULL
-		       : (struct blob **)(void *)c->by_slot.data + slot;
+	while (versions_at(c, slot) == NULL && !c->by_slot.failed)
+		buf_add(&c->by_slot, &none, sizeof none);
+	return versions_at(c, slot);
 }
 
 /* Ends a key's reference. Shared content takes the label of another key. */
 static void unfollow(struct content *c, const struct value_table *t,
 		     uint32_t slot)
 {
-	struct blob **all = (void *)c->by_slot.data, *b = all[slot];
+	struct versions *all = (void *)c->by_slot.data;
+	struct blob *b = all[slot].current;
 	struct record r;
 
-	all[slot] = NULL;
+	all[slot].current = NULL;
 	if (--b->keys == 0) {
 		b->drop_serial = table_at(t, slot)->serial;
 		return;
 	}
-	while (all[b->slot] != b)
+	while (all[b->slot].current != b)
 		b->slot = (b->slot + 1) %
-			  (uint32_t)(c->by_slot.len / sizeof(void *));
+			  (uint32_t)(c->by_slot.len / sizeof *all);
 	r = value_record(table_at(t, b->slot));
 	label_set(b, &r);
 }
@@ -158,19 +160,26 @@ static void unfollow(struct content *c, const struct value_table *t,
 static void follow(struct content *c, const struct value_table *t,
 		   uint32_t slot, bool is_new)
 {
-	struct blob **place = place_of(c, slot), *b = NULL;
+	struct versions *v = place_of(c, slot);
+	struct blob *old = v != NULL ? v->current : NULL, *b = NULL;
 	struct record r = value_record(table_at(t, slot));
 	struct file_ref ref;
 
-	if (place == NULL)
+	if (v == NULL)
 		return;
 	if (file_ref_parse(r.data.at, r.data.n, &ref))
 		b = catalog_add(c, &ref);
-	if (*place != NULL)
+	if (old != NULL)
 		unfollow(c, t, slot);
-	*place = b;
-	if (b == NULL)
+	if (b == NULL) { /* a deletion erases every version */
+		*v = (struct versions){ 0 };
+		previous_release(c, slot, 0);
 		return;
+	}
+	previous_forget(c, b);
+	if (old != NULL && old != b && old->keys == 0)
+		previous_note(v, old);
+	v->current = b;
 	b->keys++;
 	b->slot = slot;
 	label_set(b, &r);
@@ -188,11 +197,20 @@ static void follow(struct content *c, const struct value_table *t,
  * and of labels and lists without content. */
 static void drop_replaced(struct content *c, const struct value_table *t)
 {
-	for (struct blob *b = c->blobs; b != NULL; b = b->next)
-		if (b->keys == 0 && b->drop_serial == 0)
-			b->drop_serial = b->whole || b->charged > 0
-						 ? label_replaced(b, t)
-						 : t->serial;
+	for (struct blob *b = c->blobs; b != NULL; b = b->next) {
+		struct versions *v;
+
+		if (b->keys > 0 || b->drop_serial != 0)
+			continue;
+		b->slot = label_replaced(b, t);
+		v = versions_at(c, b->slot);
+		if (!b->whole && b->charged == 0)
+			b->drop_serial = t->serial;
+		else if (b->slot != INDEX_NONE)
+			b->drop_serial = table_at(t, b->slot)->serial;
+		if (v != NULL && v->current != NULL && v->previous == NULL)
+			previous_note(v, b);
+	}
 }
 
 void catalog_lock(struct content *c) UNCHECKED
@@ -239,28 +257,49 @@ static int check_room(const struct content *c, uint64_t bytes, uint64_t freed)
 								       : 0;
 }
 
-/* Unreferenced content is evicted only if that makes enough room, and if the
- * table is complete: its records may still be on their way. */
+/* Evicts one blob without a key; one that is still needed goes last. It does so
+ * only if that can make enough room, and if the table is complete: its records
+ * may still be on their way. */
+static int evict(struct content *c, uint64_t bytes)
+{
+	struct blob *victim = NULL;
+	uint64_t spare = 0;
+	bool leaving = false;
+	int error;
+
+	for (struct blob *b = c->blobs; b != NULL; b = b->next) {
+		bool needed = previous_is_needed(c, b);
+
+		if (b->keys + b->holds > 0 ||
+		    (!c->complete && b->drop_serial == 0))
+			continue;
+		leaving |= (b->drop_serial != 0 && !needed) || b->jobs > 0;
+		spare += b->charged;
+		if (victim == NULL || !needed ||
+		    (!b->whole && previous_is_needed(c, victim)))
+			victim = b;
+	}
+	error = check_room(c, bytes, spare);
+	if (error != 0 || leaving || victim == NULL)
+		return error != 0 ? error : EAGAIN;
+	if (victim->drop_serial == 0) {
+		catalog_remove(c, victim, true);
+		return 0;
+	}
+	previous_forget(c, victim); /* its removal awaits the sync */
+	content_wake(c);
+	return EAGAIN;
+}
+
 int catalog_reserve(struct content *c, uint64_t bytes)
 {
+	if (bytes > 0 && check_room(c, bytes, 0) != 0)
+		previous_release(c, INDEX_NONE, INT64_MAX);
 	while (bytes > 0 && check_room(c, bytes, 0) != 0) {
-		struct blob *victim = NULL;
-		uint64_t spare = 0;
-		bool leaving = false;
-		int error;
+		int error = evict(c, bytes);
 
-		for (struct blob *b = c->blobs; b != NULL; b = b->next)
-			if (b->keys + b->holds == 0 &&
-			    (c->complete || b->drop_serial != 0)) {
-				leaving |= b->drop_serial != 0 || b->jobs > 0;
-				spare += b->charged;
-				victim = b;
-			}
-		error = check_room(c, bytes, spare);
-		if (error != 0 || leaving)
-			return error != 0 ? error : EAGAIN;
-		if (victim != NULL)
-			catalog_remove(c, victim, true);
+		if (error != 0)
+			return error;
 	}
 	c->used += bytes;
 	c->promised += bytes;
@@ -378,6 +417,22 @@ struct content_info content_state(struct content *c, const struct file_ref *r,
 	return info;
 }
 
+bool content_previous(struct content *c, struct plain_text key,
+		      struct file_ref *out)
+{
+	const struct versions *v;
+	bool found;
+
+	catalog_lock(c);
+	v = versions_at(c, table_slot(hub_lock_values(c->me->hub), key));
+	hub_unlock_values(c->me->hub);
+	found = v != NULL && v->previous != NULL && v->previous->whole;
+	if (found)
+		*out = v->previous->ref;
+	mutex_unlock(&c->mu);
+	return found;
+}
+
 bool content_is_erased(struct content *c, uint64_t serial)
 {
 	bool erased = true;
@@ -386,7 +441,8 @@ bool content_is_erased(struct content *c, uint64_t serial)
 		return true;
 	catalog_lock(c);
 	for (const struct blob *b = c->blobs; b != NULL; b = b->next)
-		erased &= b->drop_serial == 0 || b->drop_serial > serial;
+		erased &= b->drop_serial == 0 || b->drop_serial > serial ||
+			  previous_is_needed(c, b);
 	mutex_unlock(&c->mu);
 	return erased;
 }

@@ -1,11 +1,12 @@
 /* Shared by the files of this folder. Each calls only those after it:
  * schedule.c (the thread), copies.c, fetch.c, serve.c, put.c, part.c, source.c,
- * catalog.c, label.c and folder.c. Functions that return an int give 0 or an
- * errno. */
+ * catalog.c, previous.c, label.c, folder.c and pack.c. Functions that return an
+ * int give 0 or an errno. */
 #ifndef CONTENT_CONTENT_IMPL_H
 #define CONTENT_CONTENT_IMPL_H
 
 #include "content/content.h"
+#include "content/pack.h"
 #include "core/transfer/pace.h"
 #include "core/transfer/search.h"
 #include "core/value_table.h"
@@ -13,6 +14,7 @@
 #include "io/transport/talk.h"
 
 #define CATALOG_CHAINS 1024
+#define UNLINKED_MAX 32
 #define SYNC_BYTES (32U << 20)
 #define NEWS_MS 5000 /* a Get File with `wait` is answered within this time */
 #define ROOM_MS 5000 /* between attempts after a disk error */
@@ -35,6 +37,7 @@ struct download {
 	struct digest *list;
 	struct digest *found; /* of the pieces that were on disk; or NULL */
 	bool listed;
+	bool no_base; /* it has led to wrong bytes, and may be damaged */
 	uint64_t unsynced;
 	struct search search;
 	struct draw *draws[SOURCES_MAX];
@@ -63,6 +66,21 @@ struct blob {
 	struct download *download;
 };
 
+/* The content of one key. The last two are replaced, and have no other key. */
+struct versions {
+	struct blob *current;
+	struct blob *previous; /* the last that was whole */
+	struct blob *partial;  /* a later download that was cut short */
+};
+
+/* Replaced content that only serves as a base. */
+struct unlinked {
+	struct file_ref ref;
+	uint32_t slot;
+	int fd;
+	int64_t until_ms; /* 0: the entry is free */
+};
+
 struct content {
 	struct member *me;
 	struct content_owner owner;
@@ -77,7 +95,8 @@ struct content {
 	struct mutex mu; /* content.mu, for the rest */
 	struct cond news;
 	struct blob *blobs, *chains[CATALOG_CHAINS];
-	struct buf by_slot; /* struct blob *, for each slot of the table */
+	struct buf by_slot; /* struct versions, for each slot of the table */
+	struct unlinked unlinked[UNLINKED_MAX];
 	const struct config *config; /* from which `kept` was derived */
 	uint64_t position;           /* in the table's changes */
 	uint64_t promised; /* room that is granted, but not yet taken */
@@ -94,6 +113,14 @@ static inline bool blob_is_wanted(const struct blob *b)
 	return b->keys > 0 && (b->on_disk || b->kept || b->asked);
 }
 
+static inline struct versions *versions_at(const struct content *c,
+					   uint32_t slot)
+{
+	struct versions *all = (void *)c->by_slot.data;
+
+	return slot < c->by_slot.len / sizeof *all ? all + slot : NULL;
+}
+
 /* --- folder.c: state_dir/files --- */
 
 struct content_path {
@@ -102,6 +129,8 @@ struct content_path {
 
 struct content_path folder_path(const struct content *c,
 				const struct digest *id, const char *suffix);
+/* Opens the content or its part for reading. Returns -1 on failure. */
+int folder_open(const struct content *c, const struct blob *b);
 /* Creates the folder if it is missing. */
 int folder_make(const struct content *c);
 int folder_sync(const char *path); /* of a file or a folder */
@@ -126,8 +155,27 @@ void label_set(struct blob *b, const struct record *r);
 /* Writes the label if it has changed, without a sync. */
 void label_save(const struct content *c, struct blob *b);
 void label_load(const struct content *c, struct blob *b);
-/* Returns the serial of a later record of the label's key, or 0. */
-uint64_t label_replaced(const struct blob *b, const struct value_table *t);
+/* Returns the slot of a later record of the label's key, or INDEX_NONE. */
+uint32_t label_replaced(const struct blob *b, const struct value_table *t);
+/* Ranks `other` as a base for b. It is 0 unless their keys differ only in
+ * numbers; then a longer common beginning wins, and then a later version. */
+uint64_t label_likeness(const struct blob *b, const struct blob *other);
+
+/* --- previous.c: replaced content; under content.mu --- */
+
+/* Notes content that the current one has replaced, if it is of use. */
+void previous_note(struct versions *v, struct blob *old);
+void previous_forget(struct content *c, const struct blob *b);
+/* Tells whether b must stay because its successor is not whole. */
+bool previous_is_needed(const struct content *c, const struct blob *b);
+/* Keeps b open as a base if it was replaced. Its files are removed next. */
+void previous_erasing(struct content *c, const struct blob *b);
+/* Closes the unlinked content of that slot, and all that is due by now_ms. */
+void previous_release(struct content *c, uint32_t slot, int64_t now_ms);
+/* Returns a new descriptor of unlinked content, or -1. */
+int previous_open_unlinked(const struct content *c, const struct file_ref *r);
+/* Opens the base for the download of b. */
+struct base previous_choose_base(const struct content *c, const struct blob *b);
 
 /* --- catalog.c: which content exists, and which is needed --- */
 

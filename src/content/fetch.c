@@ -2,6 +2,7 @@
  * core/transfer decides what to request, and how much. */
 #include "content/content_impl.h"
 
+#include "core/transfer/yield.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
 
@@ -30,18 +31,33 @@ struct fetch {
 	bool has_list;
 	struct msg_part requests[REQUESTS_MAX];
 	unsigned sent, answered;
+	struct packer packer;
+	struct yield yield;
+	bool used_base;
 	uint8_t offer[BITMAP_MAX];
 	uint8_t buffer[PIECE_BYTES];
 };
+
+/* Sends Get File. The first one names the base. */
+static enum err ask(struct fetch *f, struct msg_file m, struct message *reply)
+{
+	const struct base *b = &f->packer.base;
+	struct file_ref_text text = file_ref_text(&b->ref);
+
+	if (b->fd >= 0 && f->asked_ms == 0) {
+		m.base = text_of(text.s);
+		m.summary = (struct bytes){ b->summary,
+					    b->partial ? SUMMARY_BYTES : 0 };
+	}
+	return source_ask(&f->talk, &f->blob->ref, m, f->timeout_ms, reply);
+}
 
 /* Asks the source what it has. */
 static enum err refresh(struct fetch *f, bool wait)
 {
 	struct message reply;
 	struct bytes pieces;
-	enum err e = source_ask(&f->talk, &f->blob->ref,
-				(struct msg_file){ .wait = wait },
-				f->timeout_ms, &reply);
+	enum err e = ask(f, (struct msg_file){ .wait = wait }, &reply);
 
 	if (e != ERR_OK)
 		return e;
@@ -64,6 +80,25 @@ static enum err refresh(struct fetch *f, bool wait)
 		       : ERR_NOT_FOUND;
 }
 
+/* Claims a piece that an interrupted download of the previous version got. They
+ * cost little, and would be lost if this version were replaced as well. */
+static bool claim_cheap(struct fetch *f, uint32_t most, struct extent *out)
+{
+	const struct base *b = &f->packer.base;
+	struct pieces *p = &f->download->pieces;
+	uint8_t cheap[BITMAP_MAX];
+	bool claimed;
+
+	if (!b->partial || !f->download->listed)
+		return false;
+	memcpy(cheap, f->offer, sizeof cheap);
+	summary_filter(b->summary, b->ref.size, cheap, p->count);
+	p->offers[f->place] = cheap;
+	claimed = pieces_claim(p, f->place, most, &f->content->rng, out);
+	p->offers[f->place] = f->offer;
+	return claimed;
+}
+
 /* Claims an extent. If all that the source has is requested from others, an
  * idle connection waits for what becomes of it. */
 static bool claim(struct fetch *f, uint32_t most, struct msg_part *out)
@@ -78,12 +113,13 @@ static bool claim(struct fetch *f, uint32_t most, struct msg_part *out)
 	do {
 		d->pieces.offers[f->place] =
 			!d->listed && f->has_list ? whole_list : f->offer;
-		claimed = pieces_claim(&d->pieces, f->place, most, &c->rng, &s);
+		claimed = claim_cheap(f, most, &s) ||
+			  pieces_claim(&d->pieces, f->place, most, &c->rng, &s);
 	} while (!claimed && f->sent == f->answered &&
 		 (f->state == FILE_WHOLE || (!d->listed && f->has_list)) &&
 		 !waker_stopped(&f->draw.waker) &&
 		 cond_wait_until(&c->news, &c->mu, f->asked_ms + NEWS_MS));
-	*out = (struct msg_part){ s.offset, s.length, !d->listed };
+	*out = (struct msg_part){ s.offset, s.length, .list = !d->listed };
 	mutex_unlock(&c->mu);
 	return claimed;
 }
@@ -97,10 +133,13 @@ static enum err request(struct fetch *f)
 
 	while (e == ERR_OK && f->sent - f->answered < REQUESTS_MAX &&
 	       (most = pace_allowance(&f->pace, clock_ms())) > 0 &&
-	       claim(f, most, &m.part)) {
+	       claim(f, yield_length(&f->yield, most), &m.part)) {
+		if (!m.part.list && yield_compresses(&f->yield) &&
+		    pack_is_available())
+			m.part.budget = most;
 		f->requests[f->sent++ % REQUESTS_MAX] = m.part;
 		f->asked_ms = clock_ms();
-		pace_request(&f->pace, f->asked_ms, m.part.length);
+		pace_request(&f->pace, f->asked_ms, part_cost(&m.part));
 		e = talk_send(&f->talk, &m, f->asked_ms + f->timeout_ms);
 	}
 	return e;
@@ -142,25 +181,29 @@ static int verify_piece_locked(struct fetch *f, const struct msg_part *last)
 	return error != 0 || correct ? error : EBADMSG;
 }
 
-static void count_locked(struct fetch *f, uint32_t bytes)
+static void count_locked(struct fetch *f, const struct msg_part *m)
 {
 	struct content *c = f->content;
 	int64_t now_ms = f->offer_ms = clock_ms();
 	bool was_fast = line_is_fast(&c->line, now_ms);
+	/* The window must also grow while nothing has changed. */
+	uint32_t bytes = MAX(part_wire_bytes(m), MIN(m->length, BLOCK_BYTES));
 
-	c->received += bytes;
+	c->received += m->length;
 	f->download->search.progress_ms = now_ms;
 	f->download->search.rtt_ms = f->pace.rtt_ms;
 	if (f->draw.since_ms == 0)
 		f->draw.since_ms = now_ms;
+	f->pace.outstanding += bytes;
 	pace_deliver(&f->pace, now_ms, bytes);
-	line_speed_add(&c->line, now_ms, bytes);
+	line_speed_add(&c->line, now_ms, part_wire_bytes(m));
+	yield_note(&f->yield, m, now_ms - f->draw.since_ms);
 	if (!was_fast && line_is_fast(&c->line, now_ms))
 		content_wake(c);
 }
 
 /* Stores the bytes in the buffer. ERR_SYNTAX: they complete a wrong piece. */
-static enum err store(struct fetch *f, const struct msg_part *m)
+static enum err store(struct fetch *f, const struct msg_part *m, uint32_t asked)
 {
 	struct download *d = f->download;
 	int error = 0;
@@ -170,7 +213,9 @@ static enum err store(struct fetch *f, const struct msg_part *m)
 	else
 		error = folder_write(f->fd, f->buffer, m->length, m->offset);
 	mutex_lock(&f->content->mu);
-	count_locked(f, m->length);
+	count_locked(f, m);
+	pieces_shorten(&d->pieces, (struct extent){ m->offset, asked },
+		       m->length);
 	if (error == 0 &&
 	    pieces_receive(&d->pieces,
 			   (struct extent){ m->offset, m->length })) {
@@ -197,20 +242,26 @@ static enum err receive(struct fetch *f)
 	struct msg_part asked = f->requests[f->answered++ % REQUESTS_MAX];
 	struct message m = { 0 };
 	enum err e = talk_recv(&f->talk, &m, clock_ms() + f->timeout_ms);
+	struct msg_part part = m.part;
 	size_t got = 0;
 
-	if (e == ERR_OK &&
-	    (m.type != MSG_PART || m.part.length != asked.length))
+	if (e == ERR_OK && (m.type != MSG_PART || !part_answers(&part, &asked)))
 		e = ERR_SYNTAX;
 	message_clear(&m);
+	if (e != ERR_OK)
+		return e;
+	f->pace.outstanding -= part_cost(&asked);
+	f->used_base |= part.base_length > 0 && f->packer.base.fd >= 0;
+	e = talk_recv_raw(&f->talk, f->buffer, part_wire_bytes(&part), &got,
+			  f->timeout_ms);
+	if (e == ERR_OK && part_is_packed(&part) &&
+	    !unpack(&f->packer, &part, f->buffer))
+		return ERR_SYNTAX;
 	if (e == ERR_OK)
-		e = talk_recv_raw(&f->talk, f->buffer, asked.length, &got,
-				  f->timeout_ms);
-	if (e == ERR_OK)
-		return store(f, &asked);
-	asked.length = (uint32_t)(got - got % BLOCK_BYTES);
-	if (asked.length > 0)
-		(void)store(f, &asked);
+		return store(f, &part, asked.length);
+	part.length = (uint32_t)(got - got % BLOCK_BYTES);
+	if (part.length > 0 && !part_is_packed(&part))
+		(void)store(f, &part, asked.length);
 	return e;
 }
 
@@ -261,12 +312,14 @@ static void run(struct job *job, struct waker *w, bool stopped)
 	enum err e = stopped ? ERR_STOPPED : draw_all(f);
 
 	(void)w;
-	if (e == ERR_SYNTAX)
+	if (e == ERR_SYNTAX && !f->used_base)
 		log_event(c->me->log, LOG_WARN, KIND_WARNING, WAY_IN, "files",
 			  &f->draw.address, "wrong data for %s",
 			  file_ref_text(&f->blob->ref).s);
 	files_close(f->fd);
+	packer_free(&f->packer);
 	mutex_lock(&c->mu);
+	f->download->no_base |= e == ERR_SYNTAX;
 	pieces_abandon(&f->download->pieces, f->place);
 	f->download->search.misled |= e == ERR_SYNTAX;
 	if (f->draw.since_ms != 0 && e != ERR_SYNTAX) {
@@ -297,6 +350,7 @@ void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
 	while (f->download->draws[f->place] != NULL)
 		f->place++;
 	waker_init(&f->draw.waker);
+	f->packer.base = previous_choose_base(c, b);
 	f->fd = open(folder_path(c, &b->ref.id, PART).s, O_RDWR | O_CLOEXEC);
 	if (f->fd >= 0 && pool_submit(c->jobs, &f->job) == ERR_OK) {
 		f->download->draws[f->place] = &f->draw;
@@ -306,6 +360,7 @@ void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
 	if (f->fd < 0)
 		catalog_failed(c, b, errno);
 	files_close(f->fd);
+	packer_free(&f->packer);
 	waker_destroy(&f->draw.waker);
 	free(f);
 }

@@ -35,6 +35,12 @@ int folder_sync(const char *path)
 	return error;
 }
 
+int folder_open(const struct content *c, const struct blob *b)
+{
+	return open(folder_path(c, &b->ref.id, b->whole ? WHOLE : PART).s,
+		    O_RDONLY | O_CLOEXEC);
+}
+
 int folder_make(const struct content *c)
 {
 	if (mkdir(c->folder, 0700) == 0)

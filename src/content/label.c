@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define DIGITS "0123456789"
+#define VERSION_BITS 53
 #define LABEL_BYTES (sizeof "18446744073709551615 \n" + TOPIC_MAX)
 
 void label_set(struct blob *b, const struct record *r)
@@ -50,14 +52,36 @@ void label_load(const struct content *c, struct blob *b)
 	files_close(fd);
 }
 
-uint64_t label_replaced(const struct blob *b, const struct value_table *t)
+uint32_t label_replaced(const struct blob *b, const struct value_table *t)
 {
 	char *key;
 	uint64_t version = strtoull(b->label != NULL ? b->label : "", &key, 10);
-	const struct value *v;
+	uint32_t slot;
 
 	if (*key++ != ' ')
+		return INDEX_NONE;
+	slot = table_slot(t, (struct plain_text){ key, strcspn(key, "\n") });
+	if (slot == INDEX_NONE ||
+	    value_record(table_at(t, slot)).version <= version)
+		return INDEX_NONE;
+	return slot;
+}
+
+uint64_t label_likeness(const struct blob *b, const struct blob *other)
+{
+	const char *x = b->label != NULL ? strchr(b->label, ' ') : NULL;
+	const char *y = other->label != NULL ? strchr(other->label, ' ') : NULL;
+	uint64_t common = 0;
+
+	if (x == NULL || y == NULL)
 		return 0;
-	v = table_find(t, (struct plain_text){ key, strcspn(key, "\n") });
-	return v != NULL && value_record(v).version > version ? v->serial : 0;
+	for (; *x != '\0' && *x == *y; x++, y++)
+		common++;
+	do {
+		x += strspn(x, DIGITS);
+		y += strspn(y, DIGITS);
+		if (*x != *y++)
+			return 0;
+	} while (*x++ != '\0');
+	return common << VERSION_BITS | strtoull(other->label, NULL, 10);
 }

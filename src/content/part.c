@@ -95,13 +95,16 @@ int part_use_list(struct content *c, const struct file_ref *r,
 	return folder_save_list(c, r, d->list);
 }
 
-/* Gives the part its size, and takes its room where the file system can. */
+/* Gives the part its size, and takes its room where the file system can. XFS
+ * wants free space even for blocks that the part already has. */
 static int allocate(int fd, uint64_t size)
 {
-	if (ftruncate(fd, (off_t)size) != 0)
+	struct stat st;
+
+	if (ftruncate(fd, (off_t)size) != 0 || fstat(fd, &st) != 0)
 		return errno;
-	if (size == 0 || fallocate(fd, 0, 0, (off_t)size) == 0 ||
-	    errno == EOPNOTSUPP)
+	if ((uint64_t)st.st_blocks * 512 >= size ||
+	    fallocate(fd, 0, 0, (off_t)size) == 0 || errno == EOPNOTSUPP)
 		return 0;
 	return errno == EDQUOT ? ENOSPC : errno;
 }

@@ -293,13 +293,14 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 		if (b->restart && b->jobs == 0)
 			clear_download(c, b);
 		label_save(c, b);
-		if (b->keys + b->holds == 0)
+		if (b->keys + b->holds == 0 && !previous_is_needed(c, b))
 			expire(c, &p, b);
 		else if (blob_is_wanted(b) && !b->restart && !c->closing &&
 			 (!b->whole || b->suspect))
 			consider(c, &p, b);
 	}
 	c->missing = missing;
+	previous_release(c, INDEX_NONE, p.now_ms);
 	give_turns_locked(c, &p);
 	if (p.freed) {
 		(void)folder_sync(c->folder);
@@ -343,6 +344,7 @@ static void content_free(struct content *c)
 	mutex_unlock(&c->mu);
 	while (c->blobs != NULL)
 		catalog_remove(c, c->blobs, false);
+	previous_release(c, INDEX_NONE, INT64_MAX);
 	buf_free(&c->by_slot);
 	files_close(c->wake_fd);
 	cond_destroy(&c->news);

@@ -5,7 +5,6 @@
 #include "io/os/files.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -23,6 +22,7 @@ struct serving {
 	struct digest *list;
 	uint8_t *piece; /* verified, unless `index` is UINT32_MAX */
 	uint32_t index;
+	struct packer packer;
 };
 
 /* Returns the pieces that can be served from a download, or NULL. */
@@ -52,6 +52,23 @@ static uint64_t describe_locked(struct serving *s, struct msg_file *out,
 	return p->verified;
 }
 
+/* Opens the base that the requester names, if it is here too. */
+static void open_base_locked(struct serving *s, const struct msg_file *m)
+{
+	struct base *base = &s->packer.base;
+	const struct blob *b;
+
+	if (base->fd >= 0 || !file_ref_parse(m->base.at, m->base.n, &base->ref))
+		return;
+	b = catalog_find(s->content, &base->ref);
+	base->fd = b != NULL && b->whole
+			   ? folder_open(s->content, b)
+			   : previous_open_unlinked(s->content, &base->ref);
+	base->partial = m->summary.n == SUMMARY_BYTES;
+	if (base->partial)
+		memcpy(base->summary, m->summary.at, SUMMARY_BYTES);
+}
+
 static enum err answer_file(struct serving *s, const struct msg_file *m)
 {
 	int64_t deadline_ms = clock_ms() + (m->wait ? NEWS_MS : 0);
@@ -61,6 +78,7 @@ static enum err answer_file(struct serving *s, const struct msg_file *m)
 	uint64_t progress;
 
 	catalog_lock(c);
+	open_base_locked(s, m);
 	while ((progress = describe_locked(s, &reply.file, bitmap)) ==
 		       s->told &&
 	       reply.file.state == FILE_FETCHING && clock_ms() < deadline_ms &&
@@ -93,9 +111,7 @@ static int admit(struct serving *s, const struct msg_part *m)
 	       (b->whole ||
 		(p != NULL && (m->list || bitmap_has(p->have, index))));
 	if (here && s->fd < 0)
-		s->fd = open(
-			folder_path(c, &s->ref.id, b->whole ? WHOLE : PART).s,
-			O_RDONLY | O_CLOEXEC);
+		s->fd = folder_open(c, b);
 	mutex_unlock(&c->mu);
 	return here && s->fd >= 0 ? 0 : ENOENT;
 }
@@ -135,6 +151,10 @@ static enum err answer_part(struct serving *s, const struct msg_part *m)
 	if (error == 0) {
 		data.at = m->list ? (const uint8_t *)s->list + m->offset
 				  : s->piece + m->offset % PIECE_BYTES;
+		if (!m->list)
+			data.n = file_piece_size(s->ref.size, s->index) -
+				 m->offset % PIECE_BYTES;
+		data = pack(&s->packer, &reply.part, data);
 		return talk_send_with(s->talk, &reply, data,
 				      clock_ms() + IDLE_MS);
 	}
@@ -148,7 +168,8 @@ static enum err answer_part(struct serving *s, const struct msg_part *m)
 
 void serve_files(struct content *c, struct talk *t, const struct msg_file *m)
 {
-	struct serving s = { c, t, .fd = -1, .index = UINT32_MAX };
+	struct serving s = { c, t, .fd = -1, .index = UINT32_MAX,
+			     .packer.base.fd = -1 };
 	enum err e = ERR_SYNTAX;
 
 	s.busy = m->probe;
@@ -172,6 +193,7 @@ void serve_files(struct content *c, struct talk *t, const struct msg_file *m)
 	}
 	c->served -= !s.busy;
 	files_close(s.fd);
+	packer_free(&s.packer);
 	free(s.list);
 	free(s.piece);
 }

@@ -123,7 +123,7 @@ static struct value_result try_open(struct session *s, struct bytes record,
 				    struct fetch *f)
 {
 	struct content_info info;
-	struct file_ref ref;
+	struct file_ref ref, old;
 	struct record r;
 	bool asked;
 
@@ -145,10 +145,29 @@ static struct value_result try_open(struct session *s, struct bytes record,
 		return result_of(MAX(-f->fd, 0));
 	return value_failure(file_judge(EAGAIN),
 			     "timed out at %llu of %llu bytes: no machine is "
-			     "sending the content, which %.*s wrote",
+			     "sending the content, which %.*s wrote%s",
 			     (unsigned long long)info.held,
 			     (unsigned long long)ref.size, (int)r.writer.n,
-			     r.writer.at);
+			     r.writer.at,
+			     content_previous(s->me->content, r.key, &old)
+				     ? "; download --previous gives the last "
+				       "version that arrived"
+				     : "");
+}
+
+static struct value_result open_previous(struct session *s,
+					 struct plain_text key, int *fd)
+{
+	struct file_ref ref;
+
+	if (!content_previous(s->me->content, key, &ref) ||
+	    (*fd = content_open(s->me->content, &ref, report_check, s)) ==
+		    -EAGAIN)
+		return value_failure(VALUE_REFUSED,
+				     "no previous version is here: it stays "
+				     "only until the current one has arrived");
+	s->file.size = s->file.held = ref.size;
+	return result_of(MAX(-*fd, 0));
 }
 
 /* Waits for the content of the key's current record, until the client leaves.
@@ -191,6 +210,8 @@ void file_request_answer(struct session *s, const struct msg_value_request *q)
 		r = store(s, q, &out);
 	else if (q->action == VALUE_FETCH)
 		r = fetch(s, *q, &f, &out);
+	else if (q->action == VALUE_PREVIOUS)
+		r = open_previous(s, q->keys, &f.fd);
 	else if (!file_ref_parse(q->data.at, q->data.n, &ref))
 		r = value_failure(VALUE_INVALID, "invalid reference");
 	else if (q->action == VALUE_HELD)

@@ -17,6 +17,7 @@ TOO_OLD = {
     "SQLite": ("sqlite3.h", "journal/sqlite.c", {"SQLITE_VERSION_NUMBER": 3026000}),
     "uthash": ("uthash.h", "core/gossip/origins.c", {"HASH_RECORD_OOM": None}),
     "xxHash": ("xxhash.h", "journal/blocks.c", {"XXH_VERSION_MINOR": 7, "XXH_VERSION_RELEASE": 3}),
+    "zstd": ("zstd.h", "content/pack.c", {"ZSTD_VERSION_MINOR": 3}),
 }
 
 

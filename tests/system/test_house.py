@@ -388,7 +388,7 @@ def test_a_signal_ends_the_first_process_of_a_container_also_when_it_only_asks(n
 def test_the_source_compiles_with_musl_too(tmp_path):
     """Alpine has its libraries; here their headers have to do, without those of glibc."""
     for name in ("cjson", "ini.h", "sodium", "sodium.h", "microhttpd.h", "uthash.h",
-                 "utlist.h", "xxhash.h", "sqlite3.h"):
+                 "utlist.h", "xxhash.h", "sqlite3.h", "zstd.h", "zstd_errors.h"):
         found = [p for p in Path("/usr/include").rglob(name) if p.parent.name != "private"]
         (tmp_path / name).symlink_to(min(found, key=lambda p: len(p.parts)))
     done = said_by("musl-gcc", "-fsyntax-only", "-std=c11", "-D_GNU_SOURCE", "-Wall", "-Werror",

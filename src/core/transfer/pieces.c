@@ -168,6 +168,16 @@ bool pieces_receive(struct pieces *p, struct extent s)
 	return o->received == file_piece_size(p->size, o->index);
 }
 
+void pieces_shorten(struct pieces *p, struct extent s, uint32_t length)
+{
+	struct open_piece *o = open_find(p, (uint32_t)(s.offset / PIECE_BYTES));
+
+	if (o != NULL)
+		memset(o->blocks +
+			       (s.offset % PIECE_BYTES + length) / BLOCK_BYTES,
+		       FREE, howmany(s.length - length, BLOCK_BYTES));
+}
+
 void pieces_verify(struct pieces *p, uint32_t piece, bool correct)
 {
 	struct open_piece *o = open_find(p, piece);
@@ -195,4 +205,55 @@ void pieces_abandon(struct pieces *p, unsigned source)
 			if (o->blocks[k] == source)
 				o->blocks[k] = FREE;
 	}
+}
+
+/* --- the summary of an incomplete file --- */
+
+static uint64_t unit_of(uint64_t size)
+{
+	uint64_t unit = BLOCK_BYTES;
+
+	while (unit * 8 * SUMMARY_BYTES < size)
+		unit *= 2;
+	return unit;
+}
+
+void pieces_summarize(const struct pieces *p, uint8_t summary[SUMMARY_BYTES])
+{
+	uint64_t unit = unit_of(p->size);
+	uint32_t blocks = (uint32_t)(unit / BLOCK_BYTES);
+
+	memset(summary, 0xff, SUMMARY_BYTES);
+	for (uint32_t i = 0; i < p->count; i++) {
+		const struct open_piece *o = open_find(p, i);
+
+		for (uint32_t k = 0; k < BLOCKS && !bitmap_has(p->have, i); k++)
+			if (o == NULL || o->blocks[k] != RECEIVED)
+				bitmap_set(summary, (i * BLOCKS + k) / blocks,
+					   false);
+	}
+}
+
+void summary_mask(const uint8_t summary[SUMMARY_BYTES], uint64_t size,
+		  struct extent range, char *bytes)
+{
+	uint64_t unit = unit_of(size);
+
+	for (uint64_t done = 0, n; done < range.length; done += n) {
+		uint64_t at = range.offset + done;
+
+		n = MIN(unit - at % unit, range.length - done);
+		if (!bitmap_has(summary, (uint32_t)(at / unit)))
+			memset(bytes + done, 0, (size_t)n);
+	}
+}
+
+void summary_filter(const uint8_t summary[SUMMARY_BYTES], uint64_t size,
+		    uint8_t *pieces, uint32_t count)
+{
+	uint64_t unit = unit_of(size), at = 0;
+
+	for (uint32_t i = 0; i < count; i++, at += PIECE_BYTES)
+		if (at >= size || !bitmap_has(summary, (uint32_t)(at / unit)))
+			bitmap_set(pieces, i, false);
 }

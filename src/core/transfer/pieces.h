@@ -10,6 +10,7 @@
 #define BLOCK_BYTES 2048 /* requests are multiples of this */
 #define SOURCES_MAX 4    /* connections of one download */
 #define BITMAP_MAX (FILE_BYTES_MAX / PIECE_BYTES / 8)
+#define SUMMARY_BYTES 128
 
 struct extent {
 	uint64_t offset;
@@ -44,9 +45,21 @@ bool pieces_claim(struct pieces *p, unsigned source, uint32_t most,
 		  struct rng *rng, struct extent *out);
 /* Records a claimed extent. Returns true if its piece can now be verified. */
 bool pieces_receive(struct pieces *p, struct extent s);
+/* Frees the end of a claimed extent, of which only `length` bytes have come. */
+void pieces_shorten(struct pieces *p, struct extent s, uint32_t length);
 /* Records whether a piece is correct. If it is not, it is fetched again. */
 void pieces_verify(struct pieces *p, uint32_t piece, bool correct);
 /* Frees the outstanding extents of a source whose connection has ended. */
 void pieces_abandon(struct pieces *p, unsigned source);
+
+/* Sets a bit for each unit that is received in full. A unit is the smallest
+ * power of two, from BLOCK_BYTES, for which the bits suffice. */
+void pieces_summarize(const struct pieces *p, uint8_t summary[SUMMARY_BYTES]);
+/* Zeroes the bytes in a range of the file that the summary does not cover. */
+void summary_mask(const uint8_t summary[SUMMARY_BYTES], uint64_t size,
+		  struct extent range, char *bytes);
+/* Clears the bits of the pieces whose beginning the summary does not cover. */
+void summary_filter(const uint8_t summary[SUMMARY_BYTES], uint64_t size,
+		    uint8_t *pieces, uint32_t count);
 
 #endif

@@ -112,6 +112,7 @@ static void announce_wait(const void *options)
 static void begin_progress(struct file_call *f, const struct options *o)
 {
 	f->key = o->words[0];
+	f->previous = o->previous;
 	f->progress = show_progress;
 	value_client_on_wait(f->client, announce_wait, o);
 	meter.began_ms = clock_ms();

@@ -1,0 +1,192 @@
+#include "content/pack.h"
+
+#include "core/transfer/anchors.h"
+#include "io/os/files.h"
+
+#include <dlfcn.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+#include <zstd.h>
+
+#if ZSTD_VERSION_NUMBER < 10400
+#error "zstd 1.4.0 or later is required"
+#endif
+
+#define LEVEL 5
+#define NEW_STRIDES 16 /* so much data without a sample is not in the base */
+
+#define FUNCTIONS(X)                                                    \
+	X(createCCtx) X(freeCCtx) X(CCtx_reset) X(CCtx_setParameter)    \
+	X(CCtx_refPrefix) X(compress2) X(createDCtx) X(freeDCtx)        \
+	X(DCtx_refPrefix) X(decompressDCtx)
+#define POINTER(name) __typeof__(ZSTD_##name) *(name);
+#define RESOLVE(name)                                                     \
+	zstd.name = (__typeof__(zstd.name))dlsym(library, "ZSTD_" #name); \
+	if (zstd.name == NULL)                                            \
+		return;
+
+/* It is loaded on demand, so that clients do not pay for it at start-up. */
+static struct {
+	FUNCTIONS(POINTER)
+	bool loaded;
+} zstd;
+
+static void load(void)
+{
+	void *library = dlopen("libzstd.so.1", RTLD_NOW);
+
+	if (library == NULL)
+		return;
+	FUNCTIONS(RESOLVE)
+	zstd.loaded = true;
+}
+
+bool pack_is_available(void)
+{
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+	return pthread_once(&once, load) == 0 && zstd.loaded;
+}
+
+/* --- the dictionary --- */
+
+/* Reads the range of the base that the part names, if any. */
+static bool read_dictionary(struct packer *p, const struct msg_part *m)
+{
+	const struct base *b = &p->base;
+	struct extent range = { m->base_offset, m->base_length };
+
+	if (range.length == 0)
+		return true;
+	if (range.offset + range.length > b->ref.size ||
+	    !buf_reserve(&p->dictionary, range.length) ||
+	    pread(b->fd, p->dictionary.data, range.length,
+		  (off_t)range.offset) != (ssize_t)range.length)
+		return false;
+	if (b->partial)
+		summary_mask(b->summary, b->ref.size, range, p->dictionary.data);
+	return true;
+}
+
+/* Takes the range at p->shift as the dictionary, with a margin on each side. */
+static void take_range(struct packer *p, struct msg_part *m, uint32_t margin)
+{
+	int64_t at = (int64_t)m->offset + p->shift - margin;
+
+	m->base_length = (uint32_t)MIN(m->length + 2 * margin, p->base.ref.size);
+	m->base_offset =
+		MIN((uint64_t)MAX(at, 0), p->base.ref.size - m->base_length);
+	if (!read_dictionary(p, m))
+		m->base_length = 0;
+}
+
+static bool is_copy(struct packer *p, struct msg_part *m, const uint8_t *data)
+{
+	take_range(p, m, 0);
+	return m->base_length == m->length &&
+	       memcmp(p->dictionary.data, data, m->length) == 0;
+}
+
+/* Updates p->shift. Returns false if the base has nothing like these bytes. */
+static bool locate(struct packer *p, const struct msg_part *m, struct bytes rest)
+{
+	struct anchors *a = p->anchors;
+	uint8_t sample[ANCHOR_BYTES];
+	int64_t at = 0;
+
+	if (a == NULL) {
+		a = p->anchors = calloc(1, sizeof *a);
+		if (a == NULL)
+			return false;
+		for (uint32_t i = 0, n = anchors_begin(a, p->base.ref.size);
+		     i < n; i++)
+			if (pread(p->base.fd, sample, sizeof sample,
+				  (off_t)(i * a->stride)) == sizeof sample)
+				anchors_add(a, i, sample);
+	}
+	if (!anchors_locate(a, rest, m->length, &at))
+		return rest.n < NEW_STRIDES * a->stride;
+	p->shift = at - (int64_t)m->offset;
+	return true;
+}
+
+/* --- parts --- */
+
+/* Sets m->packed and the dictionary. Returns false if that saves too little. */
+static bool encode(struct packer *p, struct msg_part *m, struct bytes rest)
+{
+	size_t n;
+
+	m->packed = 0;
+	if (p->base.fd >= 0 && is_copy(p, m, rest.at))
+		return true;
+	m->base_length = 0;
+	if (p->base.fd >= 0 && locate(p, m, rest)) {
+		if (is_copy(p, m, rest.at))
+			return true;
+		take_range(p, m, (DICTIONARY_MAX - PIECE_BYTES) / 2);
+	}
+	zstd.CCtx_reset(p->compressor, ZSTD_reset_session_only);
+	zstd.CCtx_setParameter(p->compressor, ZSTD_c_compressionLevel, LEVEL);
+	zstd.CCtx_setParameter(p->compressor, ZSTD_c_enableLongDistanceMatching,
+			       m->base_length > 0);
+	zstd.CCtx_refPrefix(p->compressor, p->dictionary.data, m->base_length);
+	n = zstd.compress2(p->compressor, p->packed.data, m->length, rest.at,
+			   m->length);
+	m->packed = (uint32_t)MIN(n, m->length); /* an error is a large number */
+	return m->packed < m->length - m->length / 32;
+}
+
+struct bytes pack(struct packer *p, struct msg_part *m, struct bytes rest)
+{
+	uint32_t budget = MAX(m->budget / BLOCK_BYTES, 1) * BLOCK_BYTES;
+
+	if (m->budget == 0)
+		return (struct bytes){ rest.at, m->length };
+	if (p->compressor == NULL && pack_is_available())
+		p->compressor = zstd.createCCtx();
+	while (p->compressor != NULL && buf_reserve(&p->packed, m->length) &&
+	       encode(p, m, rest)) {
+		if (m->packed <= 2 * budget)
+			return (struct bytes){ (void *)p->packed.data,
+					       m->packed };
+		m->length = m->length / m->packed * budget;
+	}
+	*m = (struct msg_part){ .length = MIN(m->length, budget) };
+	return (struct bytes){ rest.at, m->length };
+}
+
+/* libzstd writes straight into `data`, and so allocates no window. */
+bool unpack(struct packer *p, const struct msg_part *m, uint8_t *data)
+{
+	if (!read_dictionary(p, m))
+		return false;
+	if (m->packed == 0 && m->base_length == m->length) {
+		memcpy(data, p->dictionary.data, m->length);
+		return true;
+	}
+	if (p->decompressor == NULL && pack_is_available())
+		p->decompressor = zstd.createDCtx();
+	buf_reset(&p->packed);
+	buf_add(&p->packed, data, m->packed);
+	if (p->decompressor == NULL || p->packed.failed)
+		return false;
+	zstd.DCtx_refPrefix(p->decompressor, p->dictionary.data, m->base_length);
+	return zstd.decompressDCtx(p->decompressor, data, m->length,
+				   p->packed.data, m->packed) == m->length;
+}
+
+void packer_free(struct packer *p)
+{
+	if (p->compressor != NULL)
+		zstd.freeCCtx(p->compressor);
+	if (p->decompressor != NULL)
+		zstd.freeDCtx(p->decompressor);
+	files_close(p->base.fd);
+	free(p->anchors);
+	buf_free(&p->dictionary);
+	buf_free(&p->packed);
+}

@@ -1,0 +1,34 @@
+/* Compresses the parts of one connection. The dictionary is a range of the
+ * *base*, similar content that both ends have (R29). */
+#ifndef CONTENT_PACK_H
+#define CONTENT_PACK_H
+
+#include "core/transfer/pieces.h"
+
+struct base {
+	int fd; /* -1: there is none */
+	struct file_ref ref;
+	bool partial; /* whatever the summary lacks is read as zeros */
+	uint8_t summary[SUMMARY_BYTES];
+};
+
+/* Set `base`, and zero the rest. */
+struct packer {
+	struct base base;
+	void *compressor, *decompressor;
+	struct anchors *anchors;
+	int64_t shift; /* of the last part's position in the base */
+	struct buf dictionary, packed;
+};
+
+/* Loads libzstd if necessary. Returns false if it is not installed. */
+bool pack_is_available(void);
+/* Turns the request *m into its answer, which may be shorter. `rest` has the
+ * bytes from its offset to the end of the piece. Returns the bytes to send. */
+struct bytes pack(struct packer *p, struct msg_part *m, struct bytes rest);
+/* Replaces the m->packed bytes in `data` by the m->length that they stand for.
+ * Returns false if they are invalid. */
+bool unpack(struct packer *p, const struct msg_part *m, uint8_t *data);
+void packer_free(struct packer *p);
+
+#endif

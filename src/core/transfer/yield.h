@@ -1,0 +1,41 @@
+/* Sizes the requests of a connection by how well its parts compress, so that
+ * the pace can count bytes on the wire (R29). Pure. */
+#ifndef CORE_YIELD_H
+#define CORE_YIELD_H
+
+#include "core/transfer/pieces.h"
+
+/* Zero-initialize it. */
+struct yield {
+	uint32_t factor; /* of the last compressed answer */
+	uint32_t plain;  /* answers until compression is tried again */
+	uint64_t wire_bytes;
+	bool has_base; /* the source has used one, so any part may be a copy */
+};
+
+static inline bool part_is_packed(const struct msg_part *answer)
+{
+	return answer->packed > 0 || answer->base_length > 0;
+}
+
+static inline uint32_t part_wire_bytes(const struct msg_part *answer)
+{
+	return part_is_packed(answer) ? answer->packed : answer->length;
+}
+
+static inline bool yield_compresses(const struct yield *y)
+{
+	return y->plain == 0;
+}
+
+/* Returns the bytes on the wire that a request is expected to bring. */
+uint32_t part_cost(const struct msg_part *request);
+/* Checks an answer, and adds the fields that only its request has. */
+bool part_answers(struct msg_part *answer, const struct msg_part *request);
+/* Returns how much content is likely to fit into `budget` bytes on the wire. */
+uint32_t yield_length(const struct yield *y, uint32_t budget);
+/* Records an answer that came elapsed_ms after the first one. */
+void yield_note(struct yield *y, const struct msg_part *answer,
+		int64_t elapsed_ms);
+
+#endif

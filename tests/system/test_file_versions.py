@@ -1,0 +1,137 @@
+"""Files travel compressed and as differences, and a replacement leaves a whole version (R29)."""
+
+import os
+import random
+import time
+
+import client
+import pytest
+from file_fleet import PIECE, content_id, contents, digest
+from journal_host import overwrite
+from net import wait_until
+from routers import shops
+from test_file_transfer import File, Source, ask, stored
+from value_host import record, single, values_frame
+
+MB = 1_000_000
+
+
+def write(source, key, ref, version):
+    source.link.send_bytes(values_frame(record(
+        b"$file:" + digest(key.encode(), 16).hex().encode(), f" {key}{ref}".encode(), version)))
+
+
+def replace_without_content(net, host, old, version=1 << 50):
+    """Announces a new version of the file, which nobody has. Returns it and its source."""
+    new, source = File(), Source(net, host)
+    new.key = old.key
+    write(source, old.key, f" {new.ref}", version)
+    wait_until(new.path(host, ".part").exists)
+    return new, source
+
+
+@pytest.mark.sanitize
+def test_the_old_content_stays_until_its_successor_is_whole(net):
+    host = single(net)
+    old = File().put(host)
+    name = old.key.removeprefix("file~")
+    replace_without_content(net, host, old)
+    assert host.process.ends() == 0
+    new, source = replace_without_content(net, host.up(), old, 1 << 51)
+    done = host.run("download", name, "-", "--wait=1")
+    assert done.returncode == 69 and b"download --previous" in done.stderr
+    assert host.run("download", name, "-", "--previous").stdout == old.data
+    source.files[new.ref] = new
+    assert host.run("download", name, "-").stdout == new.data
+    wait_until(lambda: contents(host) == [new.path(host)])
+    done = host.run("download", name, "-", "--previous")
+    assert (done.returncode, done.stdout) == (1, b"")
+
+
+@pytest.mark.parametrize("whole", [False, True])
+@pytest.mark.parametrize("end", ["deletion", "room"])
+def test_a_deletion_or_a_lack_of_room_removes_the_old_content(net, whole, end):
+    host = single(net, store__files_quota="3M")
+    old = File().put(host)
+    new, source = replace_without_content(net, host, old)
+    if whole:
+        source.files[new.ref] = new
+        wait_until(lambda: not old.path(host).exists())
+    host.wait_status(files_bytes=2 * old.size)
+    if end == "room":
+        other = File()
+        Source(net, host, other).announce(other)
+        other.arrives(host)
+        assert not old.path(host).exists()
+    else:
+        write(source, old.key, "", 1 << 51)
+        wait_until(lambda: not stored(host))
+        host.wait_status(files_bytes=0)
+
+
+def test_an_answer_keeps_its_budget(net):
+    host, data = single(net), os.urandom(PIECE // 2).hex().encode()
+    host.succeeds("put", "file~hex", "--file=-", input=data)
+    with client.Conn(host.listen) as conn:
+        ask(conn, "Get File", file=f"{PIECE} {content_id(data)}")
+        part = ask(conn, "Get Part", offset=0, length=PIECE, budget=8192)
+        assert 0 < part["packed"] <= 2 * 8192 and part["packed"] < part["length"] < PIECE
+
+
+@pytest.fixture
+def line(net):
+    """Yields the network, a writer, and a machine on a line of 40 Mbit/s."""
+    with shops(net, 0, 0) as (network, (writer, far, third), _):
+        third.down()
+        network.limit_line(far.number, "40mbit", "40mbit")
+        yield network, writer, far
+
+
+def cost(line, name, data):
+    network, writer, far = line
+    before = network.line_bytes(far.number)
+    writer.prepare("upload", "-", name, input=data)
+    assert far.holds(data)
+    return network.line_bytes(far.number) - before
+
+
+@pytest.mark.slow
+@pytest.mark.hosts
+@pytest.mark.sanitize
+def test_only_what_is_new_crosses_the_line(line):
+    text = "".join(f"item {random.randrange(100)} is in stock\n" for _ in range(200_000))
+    assert cost(line, "text", text.encode()) < len(text) / 4
+    data = os.urandom(4 * MB)
+    assert cost(line, "app-9.bin", data) > len(data)
+    data = b"header" + data[:MB] + bytes(2 * MB) + data[MB:] + bytes(MB)
+    assert cost(line, "app-9.bin", data) < MB / 2
+    assert cost(line, "app-10.bin", data[1:]) < MB / 2
+
+
+@pytest.mark.slow
+@pytest.mark.hosts
+@pytest.mark.sanitize
+def test_a_damaged_base_only_costs_bytes(line):
+    data, far = os.urandom(MB), line[2]
+    cost(line, "app", data)
+    overwrite(far.state / "files" / content_id(data), 5000, bytes(100))
+    assert cost(line, "app", b"new" + data) < 2 * MB
+    assert "wrong data" not in far.process.synced_log()
+
+
+@pytest.mark.slow
+@pytest.mark.hosts
+@pytest.mark.parametrize("size, rate", [(PIECE - 5000, "256kbit"), (4 * MB, "3mbit")])
+def test_a_file_that_changes_faster_than_it_travels_arrives(line, size, rate):
+    network, writer, far = line
+    network.limit_line(far.number, rate, rate)
+    data = os.urandom(size)
+    for _ in range(15):
+        data = b"one more line\n" + data
+        (writer.directory / "prices").write_bytes(data)
+        upload = writer.command("upload", "prices")
+        time.sleep(3)
+        upload.kill()
+        if contents(far):
+            return
+    pytest.fail("no version has arrived")
