@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import select
 import signal
 import socket
@@ -158,3 +159,14 @@ def test_a_slow_direct_connection_wins_against_the_seeds(net):
         network.delay(200, 0)
         assert servers[0].run("query", "ping", "--expect=3", "--wait=15").returncode == 0
         assert relayed_bytes(servers) == 0
+
+
+@pytest.mark.hosts
+def test_a_server_behind_nat_leaves_without_a_verification(net):
+    with bad_days_fleet.network(net) as network:
+        network.put_in_cloud(range(4))
+        *seeds, server, _ = bad_days_fleet.create(net, network)
+        server.up()
+        wait_until(lambda: all_answer(server, 1), 30)
+        server.down()
+        assert any(re.search(r"Death Reply \S+ removed", s.seed.synced_log()) for s in seeds)
