@@ -16,6 +16,9 @@
 #endif
 
 #define LEVEL 5
+#define LEVEL_WITH_BASE 3 /* a higher one is slow to index the dictionary */
+#define MARGIN_FACTOR 32  /* of a part's length, on each side of it */
+#define MARGIN_MAX ((DICTIONARY_MAX - PIECE_BYTES) / 2)
 #define NEW_STRIDES 16 /* so much data without a sample is not in the base */
 
 #define FUNCTIONS(X)                                                    \
@@ -127,10 +130,11 @@ static bool encode(struct packer *p, struct msg_part *m, struct bytes rest)
 	if (p->base.fd >= 0 && locate(p, m, rest)) {
 		if (is_copy(p, m, rest.at))
 			return true;
-		take_range(p, m, (DICTIONARY_MAX - PIECE_BYTES) / 2);
+		take_range(p, m, MIN(MARGIN_FACTOR * m->length, MARGIN_MAX));
 	}
 	zstd.CCtx_reset(p->compressor, ZSTD_reset_session_only);
-	zstd.CCtx_setParameter(p->compressor, ZSTD_c_compressionLevel, LEVEL);
+	zstd.CCtx_setParameter(p->compressor, ZSTD_c_compressionLevel,
+			       m->base_length > 0 ? LEVEL_WITH_BASE : LEVEL);
 	zstd.CCtx_setParameter(p->compressor, ZSTD_c_enableLongDistanceMatching,
 			       m->base_length > 0);
 	zstd.CCtx_refPrefix(p->compressor, p->dictionary.data, m->base_length);
