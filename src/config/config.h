@@ -24,7 +24,7 @@
 #define CONFIG_TEXT_MAX 4096    /* a path */
 #define CONFIG_FILE_MAX 1048576 /* nobody writes more by hand */
 #define CONFIG_LOG_STDERR "stderr"         /* as [log] directory: no files */
-#define CONFIG_KEYS_MAX 112 /* rows, for arrays with one entry per key */
+#define CONFIG_KEYS_MAX 128 /* rows, for arrays with one entry per key */
 #define CONFIG_LOG_DIRECTORY "bin"         /* these two: beside ./config.ini; */
 #define CONFIG_CONTROL_DIRECTORY "bin/run" /* else io/settings/places.h has others */
 #define CONFIG_WHY_MAX 320 /* a reason, with the start of the value */
@@ -130,7 +130,7 @@ struct config_store {
 	int64_t sync_ms; /* 0: before every acknowledgement */
 	int64_t max_age_ms;
 	uint64_t values_max; /* bytes */
-	uint64_t file_max, files_quota;
+	uint64_t file_max, files_quota, files_rate;
 	char keep_files[TOPIC_FILTER_MAX];
 };
 

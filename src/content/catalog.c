@@ -15,6 +15,7 @@
 #include <utlist.h>
 
 #define AWAITED_MS 3000
+#define REPEATED_MS 120000 /* a get this soon continues the last one's wait */
 #define TRUSTED_MS 1000 /* content that was just stored is not read again */
 
 static size_t chain_of(const struct digest *id)
@@ -377,6 +378,7 @@ struct content_info catalog_describe(struct content *c, struct blob *b)
 		catalog_damaged(c, b);
 	if (b == NULL || b->keys == 0)
 		return info;
+	info.received = b->progress;
 	info.state = blob_is_wanted(b) ? FILE_FETCHING : FILE_SKIPPED;
 	if (b->whole) {
 		info.state = b->suspect ? FILE_FETCHING : FILE_WHOLE;
@@ -403,6 +405,9 @@ struct content_info content_state(struct content *c, const struct file_ref *r,
 	catalog_lock(c);
 	b = catalog_find(c, r);
 	if (b != NULL && need != CONTENT_LOOK) {
+		if (b->download != NULL &&
+		    (!b->asked || clock_ms() > b->awaited_ms + REPEATED_MS))
+			b->download->search.asked_ms = clock_ms();
 		b->asked = true;
 		b->awaited_ms = clock_ms() + AWAITED_MS;
 	}

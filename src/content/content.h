@@ -35,7 +35,9 @@ void content_wake(struct content *c);
 struct content_info {
 	enum file_state state;
 	uint64_t held;      /* bytes that are here */
-	uint64_t received;  /* counts the bytes of all downloads */
+	/* Grows while the file arrives here or at a source, or waits behind one
+	 * that arrives. For unknown content, it counts all downloads. */
+	uint64_t received;
 	int64_t stalled_ms; /* time without progress, while it is its turn */
 	int error;          /* for FILE_NO_ROOM; see content_error_text */
 };

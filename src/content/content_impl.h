@@ -1,7 +1,7 @@
 /* Shared by the files of this folder. Each calls only those after it:
- * schedule.c (the thread), copies.c, fetch.c, serve.c, put.c, part.c, source.c,
- * catalog.c, previous.c, label.c, folder.c and pack.c. Functions that return an
- * int give 0 or an errno. */
+ * schedule.c (the thread), candidates.c, copies.c, fetch.c, serve.c, put.c,
+ * part.c, source.c, catalog.c, previous.c, label.c, folder.c and pack.c.
+ * Functions that return an int give 0 or an errno. */
 #ifndef CONTENT_CONTENT_IMPL_H
 #define CONTENT_CONTENT_IMPL_H
 
@@ -11,10 +11,11 @@
 #include "core/transfer/search.h"
 #include "core/value_table.h"
 #include "io/os/pool.h"
-#include "io/transport/talk.h"
+#include "io/transport/dial.h"
 
 #define CATALOG_CHAINS 1024
 #define UNLINKED_MAX 32
+#define MISSES_MAX 64
 #define SYNC_BYTES (32U << 20)
 #define NEWS_MS 5000 /* a Get File with `wait` is answered within this time */
 #define ROOM_MS 5000 /* between attempts after a disk error */
@@ -28,7 +29,9 @@
 struct draw {
 	struct addr address;
 	struct waker waker;
+	enum source_cost cost;
 	bool answered;
+	bool leads; /* it gets the file for this LAN, so no other is needed */
 	int64_t since_ms; /* of its first byte; or 0 */
 };
 
@@ -54,6 +57,10 @@ struct blob {
 	unsigned keys;    /* that refer to it */
 	unsigned holds;   /* of writes in progress */
 	unsigned jobs;    /* that use it, its ref and its download */
+	unsigned served;  /* connections from outside the LAN */
+	uint64_t progress; /* see content_info.received */
+	int64_t waits_ms;  /* since when it waits for its turn; or 0 */
+	int64_t favored_ms; /* until then it precedes all others */
 	uint64_t charged; /* against the quota */
 	uint64_t drop_serial; /* remove it once this is synced; 0: it stays */
 	char *label;          /* "VERSION KEY\n" of `slot`; or NULL */
@@ -81,6 +88,12 @@ struct unlinked {
 	int64_t until_ms; /* 0: the entry is free */
 };
 
+/* A machine that was absent, or not in the LAN although a seed said so. */
+struct miss {
+	struct addr address;
+	int64_t until_ms;
+};
+
 struct content {
 	struct member *me;
 	struct content_owner owner;
@@ -89,7 +102,6 @@ struct content {
 	pthread_t thread;
 	struct pool *jobs;
 	atomic_bool closing;
-	atomic_uint served; /* connections */
 	_Atomic uint64_t used, missing, received;
 
 	struct mutex mu; /* content.mu, for the rest */
@@ -105,6 +117,11 @@ struct content {
 	bool saturated; /* lasting downloads fill the line */
 	int64_t started_ms, linked_ms, budget_ms;
 	struct line_speed line;
+	struct rate_limit fetching, serving;
+	struct miss misses[MISSES_MAX];
+	unsigned served;    /* connections */
+	uint64_t passed;    /* `received` at the last pass */
+	int64_t favored_ms; /* the latest of any blob */
 	struct rng rng;
 };
 
@@ -202,9 +219,16 @@ void catalog_failed(struct content *c, struct blob *b, int error);
 
 /* --- source.c: questions to another machine --- */
 
-/* Connects, and asks whether it serves files. *rtt_ms is the round trip. */
+/* Connects, and asks whether it serves files. *rtt_ms is the round trip, and
+ * `route` may be NULL. */
 enum err source_open(struct member *me, const struct addr *a, struct waker *w,
-		     struct talk *t, int64_t *rtt_ms);
+		     struct talk *t, int64_t *rtt_ms, enum dial_route *route);
+/* Returns the entry for that address, or else the oldest one. */
+struct miss *source_miss(struct content *c, const struct addr *a);
+/* Charges the bytes of a connection beyond *charged to a limit, and waits as
+ * files_rate requires. The caller holds no lock. */
+void source_throttle(struct content *c, struct rate_limit *l, struct talk *t,
+		     uint64_t *charged);
 /* Sends Get File with the flags of `how`. The caller clears the answer. */
 enum err source_ask(struct talk *t, const struct file_ref *r,
 		    struct msg_file how, int64_t within_ms,
@@ -226,5 +250,11 @@ void serve_files(struct content *c, struct talk *t, const struct msg_file *m);
 /* Starts a connection in a free place of the download. */
 void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
 	NEEDS(c->mu);
+
+/* --- candidates.c --- */
+
+/* Queues the sources for the stage that the search has just begun. */
+void candidates_add(struct content *c, struct blob *b,
+		    const struct neighbor *neighbors, size_t n);
 
 #endif

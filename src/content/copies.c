@@ -57,7 +57,8 @@ static void run(struct job *job, struct waker *w, bool stopped)
 	struct talk t;
 	int64_t rtt_ms;
 
-	if (stopped || source_open(me, &p->address, w, &t, &rtt_ms) != ERR_OK)
+	if (stopped ||
+	    source_open(me, &p->address, w, &t, &rtt_ms, NULL) != ERR_OK)
 		return;
 	for (bool more = true; more;) {
 		struct message reply = { 0 };

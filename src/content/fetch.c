@@ -5,6 +5,7 @@
 #include "core/transfer/yield.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
+#include "member/hub.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,6 +14,9 @@
 #include <unistd.h>
 
 #define REQUESTS_MAX 32 /* outstanding */
+#define MISS_MS 300000  /* for which a failed dial is remembered */
+#define RECORD_MS 1000  /* for a record to reach the rest of the LAN */
+#define RECORD_PAUSE_MS 50
 
 struct fetch {
 	struct job job; /* must be first */
@@ -29,6 +33,7 @@ struct fetch {
 	int64_t offer_ms; /* when it last had something to request */
 	enum file_state state;
 	bool has_list;
+	bool precedes; /* it is in the LAN, and has a lower address */
 	struct msg_part requests[REQUESTS_MAX];
 	unsigned sent, answered;
 	struct packer packer;
@@ -52,12 +57,33 @@ static enum err ask(struct fetch *f, struct msg_file m, struct message *reply)
 	return source_ask(&f->talk, &f->blob->ref, m, f->timeout_ms, reply);
 }
 
+/* Records an answer. In a LAN, the lowest address fetches for all, as long as
+ * it makes progress. */
+static void note_locked(struct fetch *f, const struct msg_file *m)
+{
+	struct download *d = f->download;
+	uint64_t own = d->listed ? d->pieces.held : 0;
+	int64_t now_ms = clock_ms();
+	bool gains = search_note(&d->search, f->draw.cost, m, own, now_ms);
+	int64_t news_ms = MAX(d->search.progress_ms, d->search.supply_ms);
+	bool begins = own == 0 && now_ms < MAX(news_ms, d->turn_ms) + NEWS_MS;
+
+	f->blob->progress += gains;
+	if (f->draw.cost != COST_LAN || d->pieces.exclusive)
+		return;
+	f->draw.leads |=
+		m->state == FILE_WHOLE || (f->precedes && (gains || begins));
+	if (gains)
+		f->offer_ms = now_ms;
+}
+
 /* Asks the source what it has. */
 static enum err refresh(struct fetch *f, bool wait)
 {
 	struct message reply;
 	struct bytes pieces;
-	enum err e = ask(f, (struct msg_file){ .wait = wait }, &reply);
+	struct msg_file how = { .wait = wait, .lan = f->draw.cost == COST_LAN };
+	enum err e = ask(f, how, &reply);
 
 	if (e != ERR_OK)
 		return e;
@@ -69,7 +95,7 @@ static enum err refresh(struct fetch *f, bool wait)
 	memset(f->offer, f->state == FILE_WHOLE ? 0xff : 0, sizeof f->offer);
 	if (pieces.n > 0)
 		memcpy(f->offer, pieces.at, MIN(pieces.n, sizeof f->offer));
-	f->download->search.company |= f->state >= FILE_FETCHING;
+	note_locked(f, &reply.file);
 	if (!f->draw.answered)
 		content_wake(f->content);
 	f->draw.answered = true;
@@ -190,6 +216,9 @@ static void count_locked(struct fetch *f, const struct msg_part *m)
 	uint32_t bytes = MAX(part_wire_bytes(m), MIN(m->length, BLOCK_BYTES));
 
 	c->received += m->length;
+	f->blob->progress += bytes;
+	if (f->draw.cost != COST_RELAYED)
+		f->download->search.supply_ms = now_ms;
 	f->download->search.progress_ms = now_ms;
 	f->download->search.rtt_ms = f->pace.rtt_ms;
 	if (f->draw.since_ms == 0)
@@ -275,23 +304,64 @@ static enum err await_news(struct fetch *f)
 	fast = line_is_fast(&f->content->line, clock_ms());
 	mutex_unlock(&f->content->mu);
 	if (clock_ms() >= f->offer_ms + NEWS_MS ||
-	    (!fast && f->draw.since_ms == 0))
+	    ((!fast || f->draw.cost == COST_LAN) && f->draw.since_ms == 0 &&
+	     !f->draw.leads))
 		return ERR_NOT_FOUND;
 	return refresh(f, true);
 }
 
+/* Remembers whether the source was where it was expected, and returns that. */
+static bool note_route(struct fetch *f, enum err e, enum dial_route route)
+{
+	struct content *c = f->content;
+	struct identity self = hub_self(c->me->hub);
+	const struct addr *a = &f->draw.address;
+	bool lan = f->draw.cost == COST_LAN;
+	bool found = e == ERR_OK && (!lan || route == ROUTE_LAN);
+	struct miss *m;
+
+	mutex_lock(&c->mu);
+	m = source_miss(c, a);
+	if (found && addr_equal(&m->address, a))
+		m->until_ms = 0;
+	else if (!found && !waker_stopped(&f->draw.waker))
+		*m = (struct miss){ *a, clock_ms() + MISS_MS };
+	if (route == ROUTE_LAN)
+		f->draw.cost = COST_LAN;
+	mutex_unlock(&c->mu);
+	f->precedes = lan && memcmp(a->ip, self.addr.ip, sizeof a->ip) < 0;
+	return found;
+}
+
+/* Asks for the first time. A leader may not have the record yet. */
+static enum err ask_first(struct fetch *f)
+{
+	int64_t end_ms = clock_ms() + RECORD_MS;
+	enum err e;
+
+	while ((e = refresh(f, false)) == ERR_NOT_FOUND && f->draw.leads &&
+	       f->state == FILE_UNKNOWN && clock_ms() < end_ms)
+		(void)waker_sleep(&f->draw.waker, clock_ms() + RECORD_PAUSE_MS);
+	return e;
+}
+
 static enum err draw_all(struct fetch *f)
 {
+	struct content *c = f->content;
+	enum dial_route route;
+	uint64_t charged = 0;
 	int64_t rtt_ms = 0;
 	enum err e = source_open(f->content->me, &f->draw.address,
-				 &f->draw.waker, &f->talk, &rtt_ms);
+				 &f->draw.waker, &f->talk, &rtt_ms, &route);
+	bool found = note_route(f, e, route);
 
 	if (e != ERR_OK)
 		return e;
 	f->pace = pace_of(rtt_ms);
-	e = refresh(f, false);
+	e = found ? ask_first(f) : ERR_NOT_FOUND;
 	f->offer_ms = clock_ms();
 	while (e == ERR_OK) {
+		source_throttle(c, &c->fetching, &f->talk, &charged);
 		if (waker_stopped(&f->draw.waker) ||
 		    (clock_ms() < f->pace.resume_ms &&
 		     waker_sleep(&f->draw.waker, f->pace.resume_ms) ==
@@ -343,6 +413,7 @@ void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
 		return;
 	f->job.run = run;
 	f->draw.address = *a;
+	f->draw.cost = b->download->search.dialed;
 	f->content = c;
 	f->blob = b;
 	f->download = b->download;

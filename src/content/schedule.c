@@ -4,7 +4,6 @@
 #include "io/os/clock.h"
 #include "io/os/files.h"
 #include "member/hub_values.h"
-#include "wire/machine.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -17,6 +16,8 @@
 #define FAST_FILES 2      /* that draw at once on a fast line */
 #define HEAD_START_MS 500 /* of a search, before the next file may start */
 #define INTERRUPT_MS 1000 /* a shorter download interrupts no other */
+#define STARVED_MS 15000  /* then the file that has waited longest */
+#define FAVOR_MS 5000     /* goes first for this long */
 #define ORPHAN_MS 86400000
 #define SYNC_TICK_MS 5
 #define BUSY_TICK_MS 100
@@ -32,6 +33,7 @@ struct pass {
 	struct blob *first[ACTIVE_MAX + 1]; /* by precedence */
 	size_t count;
 	struct blob *retry; /* the first of those that have found no source */
+	struct blob *longest; /* of those that wait for their turn */
 };
 
 /* Ends the connections of a download, except for the first `kept`. */
@@ -51,53 +53,18 @@ static void cancel(struct content *c, struct blob *b, unsigned kept)
 
 /* --- sources --- */
 
-/* Adds the writer, and a random sample of the other known machines. */
-static void add_machines(struct content *c, struct blob *b)
+/* Tells whether a machine in the LAN supplies the file. If so, it ends the
+ * connections that leave the LAN. */
+static bool follow_leader(struct download *d)
 {
-	struct key_filter filter = key_filter_of((char[]){ MACHINE_MARK, 0 });
-	const struct value_table *t = hub_lock_values(c->me->hub);
-	struct plain_text writer = value_record(table_at(t, b->slot)).writer;
-	struct addr v[1 + SEARCH_OTHERS] = { 0 };
-	uint64_t position = 0, seen = 0;
-	int effort = INT_MAX;
-	uint32_t slot;
-
-	(void)addr_parse(writer.at, writer.n, &v[0]); /* if it has no name */
-	while ((slot = table_next_match(t, &position, &filter, &effort)) !=
-	       INDEX_NONE) {
-		struct record r = value_record(table_at(t, slot));
-		uint64_t place = seen < SEARCH_OTHERS
-					 ? seen
-					 : rng_below(&c->rng, seen + 1);
-		struct member_record m;
-
-		if (!machine_next(&r.encoded, &m))
-			continue;
-		seen++;
-		if (r.key.n == writer.n + 1 &&
-		    memcmp(r.key.at + 1, writer.at, writer.n) == 0)
-			v[0] = m.id.addr;
-		if (place < SEARCH_OTHERS)
-			v[1 + place] = m.id.addr;
-	}
-	hub_unlock_values(c->me->hub);
-	for (size_t i = 0; i <= SEARCH_OTHERS; i++)
-		search_add(&b->download->search, &v[i]);
-}
-
-/* Tells whether the address is worth a connection in this stage of a round. */
-static bool is_new(struct content *c, const struct download *d,
-		   const struct pass *p, const struct addr *a)
-{
-	struct identity self = hub_self(c->me->hub);
+	bool led = false;
 
 	for (unsigned i = 0; i < SOURCES_MAX; i++)
-		if (d->draws[i] != NULL && addr_equal(&d->draws[i]->address, a))
-			return false;
-	for (size_t i = 0; i < p->neighbor_count; i++)
-		if (addr_equal(&p->neighbors[i].id.addr, a))
-			return d->search.stage == SEARCH_NEIGHBORS;
-	return !addr_is_none(a) && !addr_equal(&self.addr, a);
+		led |= d->draws[i] != NULL && d->draws[i]->leads;
+	for (unsigned i = 0; i < SOURCES_MAX && led; i++)
+		if (d->draws[i] != NULL && d->draws[i]->cost != COST_LAN)
+			waker_stop(&d->draws[i]->waker);
+	return led;
 }
 
 /* Takes one step of the search. Returns whether another may follow. */
@@ -105,24 +72,24 @@ static bool search_locked(struct content *c, struct blob *b,
 			  const struct pass *p) NEEDS(c->mu)
 {
 	struct download *d = b->download;
+	struct identity self = hub_self(c->me->hub);
 	struct search_facts facts = { p->now_ms, .machines = c->machines,
-				      p->fast, p->now_ms < b->awaited_ms };
+				      p->fast, p->now_ms < b->awaited_ms,
+				      addr_is_relayed(&self.addr),
+				      d->pieces.exclusive };
 	enum search_step step;
-	struct addr a;
+	struct candidate s;
 
 	for (unsigned i = 0; i < SOURCES_MAX; i++) {
 		facts.connections += d->draws[i] != NULL;
 		facts.unanswered +=
 			d->draws[i] != NULL && !d->draws[i]->answered;
 	}
-	step = search_next(&d->search, &facts, &c->budget_ms, &c->rng, &a);
-	if (step == SEARCH_DIAL && is_new(c, d, p, &a))
-		fetch_start_locked(c, b, &a);
-	if (step == SEARCH_MACHINES)
-		add_machines(c, b);
-	for (size_t i = 0; i < p->neighbor_count && step == SEARCH_NEIGHBORS;
-	     i++)
-		search_add(&d->search, &p->neighbors[i].id.addr);
+	step = search_next(&d->search, &facts, &c->budget_ms, &c->rng, &s);
+	if (step == SEARCH_DIAL)
+		fetch_start_locked(c, b, &s.address);
+	else if (step != SEARCH_WAIT)
+		candidates_add(c, b, p->neighbors, p->neighbor_count);
 	return step != SEARCH_WAIT;
 }
 
@@ -153,12 +120,15 @@ static bool advance_locked(struct content *c, struct blob *b, struct pass *p)
 	int64_t ms = drawing_ms(d, p->now_ms);
 
 	p->wait_ms = MIN(p->wait_ms, BUSY_TICK_MS);
+	b->waits_ms = 0;
 	if (!needs_source(d)) {
 		cancel(c, b, 0);
 		if (b->jobs == 0)
 			part_work_locked(c, b);
 		return false;
 	}
+	if (follow_leader(d))
+		return ms >= 0 || d->search.most[COST_LAN] > 0;
 	if (!p->fast)
 		cancel(c, b, search_wants_change(&d->search, ms) ? 0 : 1);
 	while (search_locked(c, b, p))
@@ -170,16 +140,24 @@ static bool advance_locked(struct content *c, struct blob *b, struct pass *p)
 }
 
 /* Notes that a download has to wait for others, and may interrupt it. */
-static void defer(struct content *c, struct blob *b, int64_t now_ms)
+static void defer(struct content *c, struct pass *p, struct blob *b)
 {
+	if (drawing_ms(b->download, p->now_ms) < 0 && b->waits_ms != 0)
+		b->progress += c->received - c->passed;
+	if (b->waits_ms == 0)
+		b->waits_ms = p->now_ms;
+	if (p->longest == NULL || b->waits_ms < p->longest->waits_ms)
+		p->longest = b;
 	if (c->saturated)
 		cancel(c, b, 0);
 	if (b->download != NULL)
-		b->download->turn_ms = now_ms;
+		b->download->turn_ms = p->now_ms;
 }
 
 static uint64_t rank_of(const struct pass *p, const struct blob *b)
 {
+	if (p->now_ms < b->favored_ms)
+		return 0;
 	return search_rank(p->now_ms < b->awaited_ms, b->ref.size);
 }
 
@@ -193,7 +171,7 @@ static void rank(struct content *c, struct pass *p, struct blob *b)
 	if (p->count < ACTIVE_MAX)
 		p->count++;
 	else
-		defer(c, p->first[ACTIVE_MAX], p->now_ms);
+		defer(c, p, p->first[ACTIVE_MAX]);
 }
 
 /* Ranks a wanted blob if there is work for it now. Files that have found no
@@ -231,10 +209,14 @@ static void give_turns_locked(struct content *c, struct pass *p) NEEDS(c->mu)
 		if (occupied < limit || !needs_source(b->download))
 			occupied += advance_locked(c, b, p);
 		else
-			defer(c, b, p->now_ms);
+			defer(c, p, b);
 		lasting += drawing_ms(b->download, p->now_ms) >= INTERRUPT_MS;
 		c->saturated = lasting >= limit;
 	}
+	c->passed = c->received;
+	if (p->longest != NULL &&
+	    p->now_ms >= MAX(p->longest->waits_ms, c->favored_ms) + STARVED_MS)
+		c->favored_ms = p->longest->favored_ms = p->now_ms + FAVOR_MS;
 }
 
 /* --- removal --- */
@@ -285,6 +267,8 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 		p.new_link |= p.neighbors[i].since_ms > c->linked_ms;
 		c->linked_ms = MAX(c->linked_ms, p.neighbors[i].since_ms);
 	}
+	if (p.new_link)
+		c->budget_ms = MIN(c->budget_ms, p.now_ms);
 	for (struct blob *b = c->blobs, *next; b != NULL; b = next) {
 		next = b->next;
 		missing += blob_is_wanted(b) && !b->whole;

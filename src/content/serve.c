@@ -3,6 +3,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/files.h"
+#include "member/hub.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -17,6 +18,7 @@ struct serving {
 	struct talk *talk;
 	struct file_ref ref;
 	bool busy;     /* it gets no bytes */
+	bool counted;  /* in blob.served */
 	uint64_t told; /* the progress in the last answer */
 	int fd;        /* the content; -1 until it is needed */
 	struct digest *list;
@@ -166,23 +168,59 @@ static enum err answer_part(struct serving *s, const struct msg_part *m)
 	return ERR_NOT_FOUND;
 }
 
+/* Takes a place for the connection, if one is free. Each file has a spare one,
+ * so that large files hold up no other. A relayed machine sends a file out of
+ * its LAN to one machine at a time, which passes it on. */
+static bool take_place(struct serving *s, bool lan)
+{
+	struct content *c = s->content;
+	struct identity self = hub_self(c->me->hub);
+	unsigned most = addr_is_relayed(&self.addr) && !lan ? 0 : SERVED_MAX;
+	struct blob *b;
+	bool taken;
+
+	catalog_lock(c);
+	b = catalog_find(c, &s->ref);
+	if (!lan && (b == NULL || b->served == 0))
+		most = 2 * SERVED_MAX;
+	taken = c->served < most;
+	c->served += taken;
+	s->counted = taken && !lan && b != NULL;
+	if (s->counted)
+		b->served++;
+	mutex_unlock(&c->mu);
+	return taken;
+}
+
+static void leave_place(struct serving *s)
+{
+	struct blob *b;
+
+	mutex_lock(&s->content->mu);
+	b = catalog_find(s->content, &s->ref);
+	s->content->served -= !s->busy;
+	if (s->counted && b != NULL && b->served > 0)
+		b->served--;
+	mutex_unlock(&s->content->mu);
+}
+
 void serve_files(struct content *c, struct talk *t, const struct msg_file *m)
 {
 	struct serving s = { c, t, .fd = -1, .index = UINT32_MAX,
 			     .packer.base.fd = -1 };
-	enum err e = ERR_SYNTAX;
+	uint64_t charged = 0;
+	enum err e;
 
-	s.busy = m->probe;
-	if (!s.busy && c->served++ >= SERVED_MAX) {
-		s.busy = true;
-		c->served--;
-	}
-	if (file_ref_parse(m->ref.at, m->ref.n, &s.ref))
-		e = answer_file(&s, m);
+	if (!file_ref_parse(m->ref.at, m->ref.n, &s.ref))
+		return;
+	s.busy = m->probe || !take_place(&s, m->lan);
+	e = answer_file(&s, m);
 	while (e == ERR_OK) {
 		struct message next = { 0 };
 
 		e = talk_recv(t, &next, clock_ms() + IDLE_MS);
+		if (!s.busy)
+			source_throttle(c, &c->serving, t, &charged);
 		if (e == ERR_OK && next.type == MSG_GET_PART)
 			e = answer_part(&s, &next.part);
 		else if (e == ERR_OK)
@@ -191,7 +229,7 @@ void serve_files(struct content *c, struct talk *t, const struct msg_file *m)
 				    : ERR_SYNTAX;
 		message_clear(&next);
 	}
-	c->served -= !s.busy;
+	leave_place(&s);
 	files_close(s.fd);
 	packer_free(&s.packer);
 	free(s.list);

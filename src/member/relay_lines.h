@@ -18,6 +18,9 @@ void relay_lines_update(struct relay_lines *r, const struct identity *self);
 void relay_lines_await(struct relay_lines *r, const struct config_seed *seed);
 /* Returns the number of open lines. From here on, r may be NULL. */
 size_t relay_lines_open(const struct relay_lines *r);
+/* Copies the members that a seed sees behind the same router, which may include
+ * this one. Returns how many. */
+size_t relay_lines_lan(struct relay_lines *r, struct addr out[LAN_MAX]);
 void relay_lines_stop(struct relay_lines *r);
 /* Waits for the threads, after relay_lines_stop. */
 void relay_lines_join(struct relay_lines *r);

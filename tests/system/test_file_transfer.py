@@ -209,6 +209,9 @@ def test_limits_of_a_source(net):
         conns = [stack.enter_context(client.Conn(host.listen)) for _ in range(17)]
         states = [ask(conn, "Get File", file=file.ref)["state"] for conn in conns]
         assert states == 16 * ["whole"] + ["busy"] and file.state(host) == "whole"
+        other = File(5).put(host)
+        with client.Conn(host.listen) as conn:
+            assert ask(conn, "Get File", file=other.ref)["state"] == "whole"
         for offset, of_list in [(0, False), (file.size - 1, False), (PIECE - 1, False),
                                 (2**33, False), (len(file.list) - 1, True)]:
             with pytest.raises(client.Ended):
@@ -366,6 +369,30 @@ def test_files_without_a_holder_cost_little_and_arrive_with_it(net):
     host.wait_status(files_missing=0)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("limited", [0, 1], ids=["serving", "fetching"])
+def test_files_rate_limits_all_transfers_together(net, limited):
+    hosts = pair(net)
+    hosts[limited].reload(store__files_rate="256K")
+    began = time.monotonic()
+    for file in [File(2 * PIECE).put(hosts[0]) for _ in range(2)]:
+        file.arrives(hosts[1])
+    assert time.monotonic() - began > 3
+
+
+@pytest.mark.slow
+def test_a_large_file_gets_a_turn_and_a_lost_one_times_out(net):
+    host = single(net, store__files_rate="8K")
+    small, large, lost = File(8 * PIECE), File(9 * PIECE), File(16)
+    source = Source(net, host, small, large).announce(small)
+    wait_until(lambda: source.sent > 20000)
+    source.announce(large, lost)
+    host.fails(69, "no machine is sending", "get", lost.key, "--wait=3")
+    wait_until(lambda: large.path(host, ".list").exists(), 40)
+    host.reload(store__files_rate="0")
+    large.arrives(host)
+
+
 def test_many_small_files(net, full):
     host, other = pair(net)
     files = [File(0)] + [File(100 + i) for i in range(1000 if full else 20)]
@@ -381,7 +408,15 @@ def test_many_small_files(net, full):
 def test_a_relayed_writer(net):
     net.set_key("A" * 43 + "=")
     other = single(net)
-    File().put(ValueHost(net, name="writer", peer__relay="yes").up()).arrives(other)
+    writer = ValueHost(net, name="writer", peer__relay="yes").up()
+    File().put(writer).arrives(other)
+    file = File().put(writer)
+    other.down()
+    writer.down()
+    writer.up()
+    with contextlib.ExitStack() as stack:
+        assert [ask(stack.enter_context(client.Conn(writer.listen)), "Get File", file=file.ref,
+                    lan=lan)["state"] for lan in (False, False, True)] == ["whole", "busy", "whole"]
 
 
 @pytest.mark.parametrize("failing", ["tmp-", "files"], ids=["content", "folder"])

@@ -154,6 +154,23 @@ def test_machines_of_one_shop_use_their_lan_if_it_lets_them(net):
 
 
 @pytest.mark.hosts
+def test_a_file_crosses_the_line_of_a_shop_once(net):
+    with shops(net, 1, 3) as (network, servers, tills):
+        start(servers, tills)
+        network.limit_line(3, "8mbit", "8mbit")
+
+        def copies(writer):
+            before, data = network.line_bytes(3), os.urandom(3_000_000)
+            writer.prepare("upload", "-", "report", input=data)
+            wait_until(lambda: all(m.holds(data) for m in (*servers, *tills)), 60)
+            return (network.line_bytes(3) - before) / len(data)
+
+        assert copies(servers[0]) < 1.8 and copies(tills[1]) < 2.5
+        hosts.run([*network.prefix(-1), "ip", "route", "add", "blackhole", "192.168.1.0/30"])
+        assert copies(servers[0]) < 2.8  # one machine is cut off from its LAN
+
+
+@pytest.mark.hosts
 def test_a_slow_direct_connection_wins_against_the_seeds(net):
     with shops(net, 0, 0) as (network, servers, _):
         network.delay(200, 0)

@@ -8,7 +8,7 @@ static int64_t budget_ms;
 static enum search_step next(struct search *s, struct search_facts f)
 {
 	return search_next(s, &f, &budget_ms, &(struct rng){ 1 },
-			   &(struct addr){ 0 });
+			   &(struct candidate){ 0 });
 }
 
 /* Runs a fruitless round. Returns whether it went beyond the neighbors. */
@@ -90,7 +90,7 @@ TEST(lost_files_share_a_budget)
 
 	budget_ms = 0;
 	for (int64_t now_ms = 100000; now_ms < 160000; now_ms += 10) {
-		struct search s = { .failures = 6 };
+		struct search s = { .failures = 6, .progress_ms = now_ms };
 
 		assert_int_equal(search_due_ms(&s, true, budget_ms), 0);
 		if (now_ms >= search_due_ms(&s, false, budget_ms))
@@ -114,4 +114,84 @@ TEST(the_order_of_files)
 			    !search_precedes(&v[i], &v[i - 1]));
 	assert_true(search_rank(true, FILE_BYTES_MAX) < search_rank(false, 0));
 	assert_true(search_rank(false, 1) < search_rank(false, 2));
+}
+
+static struct addr relayed(void)
+{
+	return addr_relayed((uint8_t[ADDR_RELAYED_BYTES]){ 1 }, 1);
+}
+
+TEST(the_cost_of_a_source)
+{
+	const struct candidate shop = { .address = relayed() },
+			       writer = { relayed(), .writer = true };
+	const struct {
+		enum source_cost cost;
+		struct candidate source;
+		struct search s;
+		struct search_facts f;
+	} rows[] = {
+		/* clang-format off */
+		{ COST_LAN, { relayed(), .lan = true }, .s.supply_ms = 1 },
+		{ COST_DIRECT, .s.supply_ms = 1 },
+		{ COST_TOO_HIGH, .source.absent = true, .f.now_ms = 7999 },
+		{ COST_DIRECT, .source.absent = true, .f.now_ms = 8000 },
+		{ COST_DIRECT, .source = { .absent = true, .writer = true } },
+		{ COST_TOO_HIGH, shop, .s.failures = 1 },
+		{ COST_RELAYED, shop, .s.failures = 2 },
+		{ COST_TOO_HIGH, shop, .s = { .failures = 2, .hope_ms = 1 } },
+		{ COST_TOO_HIGH, shop, .s = { .failures = 2, .supply_ms = 1, .round_ms = 8000 } },
+		{ COST_RELAYED, shop, .s = { .failures = 2, .supply_ms = 1, .round_ms = 8001 } },
+		{ COST_RELAYED, shop, .s.supply_ms = 1, .f.spoiled = true },
+		{ COST_RELAYED, writer, .s.hope_ms = 1 },
+		{ COST_RELAYED, writer, .f.relayed = true },
+		{ COST_TOO_HIGH, writer, .s.hope_ms = 1, .f.relayed = true },
+		{ COST_TOO_HIGH, writer, .s = { .supply_ms = 1, .round_ms = 3000 } },
+		{ COST_RELAYED, writer, .s = { .supply_ms = 1, .round_ms = 3001 } },
+		/* clang-format on */
+	};
+
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+		assert_int_equal(
+			search_cost(&rows[i].s, &rows[i].f, &rows[i].source),
+			rows[i].cost);
+}
+
+TEST(a_dearer_source_waits_for_the_answer_of_a_cheaper_one)
+{
+	struct search_facts f = { .fast = true };
+	struct search s = { .queued = 2, .queue[1].lan = true };
+
+	assert_true(next(&s, f) == SEARCH_DIAL && s.dialed == COST_LAN);
+	f.connections = f.unanswered = 1;
+	assert_int_equal(next(&s, f), SEARCH_WAIT);
+	f.unanswered = 0;
+	assert_true(next(&s, f) == SEARCH_DIAL && s.dialed == COST_DIRECT);
+}
+
+TEST(only_new_bytes_at_a_source_are_progress)
+{
+	struct msg_file m = { .state = FILE_FETCHING, .held = 5 };
+	struct search s = { 0 };
+
+	assert_false(search_note(&s, COST_DIRECT, &m, 5, 1));
+	assert_true(search_note(&s, COST_DIRECT, &m, 4, 2));
+	assert_false(search_note(&s, COST_DIRECT, &m, 4, 3));
+	assert_true(s.hope_ms == 1 && s.supply_ms == 2);
+}
+
+TEST(a_day_without_a_holder_takes_few_rounds)
+{
+	struct search_facts f = { .awaited = true };
+	struct search s = { 0 };
+	int rounds = 0;
+
+	for (; f.now_ms < 86400000; f.now_ms = s.due_ms)
+		rounds += next(&s, f) == SEARCH_NEIGHBORS;
+	assert_in_range(rounds, 144, 200);
+	/* Any number of files that nobody waits for: */
+	for (budget_ms = rounds = 0; budget_ms < 86400000; rounds++)
+		(void)widens(&(struct search){ .failures = 6 }, budget_ms,
+			     false, false);
+	assert_in_range(rounds, 720, 900);
 }

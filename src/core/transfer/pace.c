@@ -13,6 +13,8 @@
 #define FAST_MS 3000
 #define FAST_BLOCK_MS (1000 * BLOCK_BYTES / FAST_BYTES)
 #define CREDIT_MAX 16384 /* about TCP's initial window */
+#define RATE_MIN 4096U   /* below this, requests would time out */
+#define BURST_MS 100
 
 /* Adds bytes, and returns those of the period that ends now. */
 static uint64_t meter_add(struct meter *m, int64_t now_ms, uint32_t bytes)
@@ -87,4 +89,15 @@ void line_speed_add(struct line_speed *l, int64_t now_ms, uint32_t bytes)
 	l->received.slot_ms = 1000 / METER_SLOTS;
 	if (meter_add(&l->received, now_ms, bytes) >= FAST_BYTES)
 		l->fast_until_ms = now_ms + FAST_MS;
+}
+
+int64_t rate_wait_ms(struct rate_limit *l, uint64_t mark, uint64_t rate,
+		     int64_t now_ms)
+{
+	uint64_t per_ms = MAX(rate, RATE_MIN) / 1000;
+
+	l->granted += per_ms * (uint64_t)(now_ms - l->granted_ms);
+	l->granted = MIN(l->granted, l->used + per_ms * BURST_MS);
+	l->granted_ms = now_ms;
+	return mark > l->granted ? (int64_t)((mark - l->granted) / per_ms) : 0;
 }

@@ -42,4 +42,15 @@ static inline bool line_is_fast(const struct line_speed *l, int64_t now_ms)
 	return now_ms < l->fast_until_ms;
 }
 
+/* Limits the bytes of all connections in one direction. Zero-initialize it. */
+struct rate_limit {
+	uint64_t used, granted;
+	int64_t granted_ms;
+};
+
+/* Returns how long a connection must wait that has raised `used` to `mark`.
+ * rate: in bytes a second. */
+int64_t rate_wait_ms(struct rate_limit *l, uint64_t mark, uint64_t rate,
+		     int64_t now_ms);
+
 #endif

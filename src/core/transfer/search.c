@@ -18,33 +18,104 @@
 #define STALL_AWAITED_MS 5000
 #define CHANGE_MS INT64_C(5000) /* it doubles */
 #define GROWTH_ROUND_TRIPS 10   /* until a window can show a line to be fast */
+#define PATIENCE_MS 8000        /* with cheap sources that make no progress */
+#define PATIENCE_WRITER_MS 3000
+#define CHEAP_ROUNDS 2U     /* the second one goes beyond the neighbors */
+#define WATCH_DOUBLINGS 4U  /* of the pause, while a source makes progress */
+#define AWAITED_SHARE 8     /* a pause grows to this part of the wait so far */
+#define STALE_SHARE 32      /* and so does STALE_MS */
+#define STALE_MAX_MS 120000
 
-void search_add(struct search *s, const struct addr *a)
+void search_add(struct search *s, struct candidate source)
 {
 	for (unsigned i = 0; i < s->queued; i++)
-		if (addr_equal(&s->queue[i], a))
+		if (addr_equal(&s->queue[i].address, &source.address))
 			return;
-	if (s->queued < LINK_SLOTS)
-		s->queue[s->queued++] = *a;
+	if (s->queued < sizeof s->queue / sizeof *s->queue)
+		s->queue[s->queued++] = source;
 }
 
-/* Takes an address from the queue: direct ones before relayed ones, neighbors
- * at random, and machines in their order, which begins with the writer. */
-static struct addr take(struct search *s, struct rng *rng)
+enum source_cost search_cost(const struct search *s,
+			     const struct search_facts *f,
+			     const struct candidate *source)
 {
-	unsigned first = s->stage == SEARCH_NEIGHBORS
+	/* Some server must take the first copy from a relayed writer. */
+	bool first = source->writer && !f->relayed;
+	int64_t cheap_ms = first ? s->supply_ms : MAX(s->supply_ms, s->hope_ms);
+
+	if (source->absent && !source->writer &&
+	    f->now_ms < s->progress_ms + PATIENCE_MS)
+		return COST_TOO_HIGH;
+	if (source->lan)
+		return COST_LAN;
+	if (!addr_is_relayed(&source->address))
+		return COST_DIRECT;
+	if (f->spoiled)
+		return COST_RELAYED;
+	if (cheap_ms != 0 &&
+	    s->round_ms < cheap_ms + (first ? PATIENCE_WRITER_MS : PATIENCE_MS))
+		return COST_TOO_HIGH;
+	return source->writer || s->failures >= CHEAP_ROUNDS ? COST_RELAYED
+							     : COST_TOO_HIGH;
+}
+
+bool search_note(struct search *s, enum source_cost cost,
+		 const struct msg_file *m, uint64_t own, int64_t now_ms)
+{
+	if (m->state < FILE_FETCHING)
+		return false;
+	s->company |= cost != COST_LAN;
+	if (cost == COST_DIRECT && s->hope_ms == 0)
+		s->hope_ms = now_ms;
+	if (cost == COST_DIRECT && m->state == FILE_BUSY && m->held > own)
+		s->supply_ms = now_ms;
+	if (m->held > own && m->state == FILE_BUSY)
+		s->failures = MIN(s->failures, STALE_ROUNDS - 1);
+	if (cost == COST_RELAYED || m->held <= MAX(own, s->most[cost]))
+		return false;
+	s->most[cost] = m->held;
+	s->supply_ms = now_ms;
+	s->failures = MIN(s->failures, WATCH_DOUBLINGS);
+	return true;
+}
+
+/* Finds the cheapest source in the queue, and returns its cost. Among equals,
+ * neighbors are chosen at random, and machines begin with the writer. */
+static enum source_cost cheapest(const struct search *s,
+				 const struct search_facts *f, struct rng *rng,
+				 unsigned *out)
+{
+	unsigned first = s->stage == SEARCH_NEIGHBORS && s->queued > 0
 				 ? (unsigned)rng_below(rng, s->queued)
 				 : 0;
-	unsigned i = first;
-	struct addr a;
+	enum source_cost least = COST_TOO_HIGH;
 
-	while (i < first + s->queued &&
-	       addr_is_relayed(&s->queue[i % s->queued]))
-		i++;
-	i %= s->queued;
-	a = s->queue[i];
-	s->queue[i] = s->queue[--s->queued];
-	return a;
+	for (unsigned i = first; i < first + s->queued; i++) {
+		enum source_cost cost =
+			search_cost(s, f, &s->queue[i % s->queued]);
+
+		if (cost < least) {
+			least = cost;
+			*out = i % s->queued;
+		}
+	}
+	return least;
+}
+
+/* Returns the time since the last progress anywhere, or the last request. */
+static int64_t idle_ms(const struct search *s, int64_t now_ms)
+{
+	int64_t news_ms = MAX(s->progress_ms, s->supply_ms);
+
+	return now_ms - MAX(news_ms, s->asked_ms);
+}
+
+static void spend(const struct search *s, int64_t now_ms, int64_t *budget_ms)
+{
+	int64_t ms = MIN(idle_ms(s, now_ms) / STALE_SHARE, STALE_MAX_MS);
+
+	*budget_ms = MAX(ms, STALE_MS) +
+		     MAX(*budget_ms, now_ms - STALE_BURST * STALE_MS);
 }
 
 /* Returns when to look beyond the neighbors. */
@@ -60,12 +131,13 @@ static int64_t widen_ms(const struct search *s, const struct search_facts *f)
 static void end_round(struct search *s, const struct search_facts *f)
 {
 	int64_t pause_ms = PAUSE_MS << MIN(s->failures, DOUBLINGS_MAX);
+	int64_t share_ms = idle_ms(s, f->now_ms) / AWAITED_SHARE;
 
 	pause_ms = MIN(pause_ms, PAUSE_MAX_MS);
 	if (f->connections > 0)
 		pause_ms = MIN(pause_ms, PAUSE_CONNECTED_MS);
 	else if (f->awaited)
-		pause_ms = MIN(pause_ms, PAUSE_AWAITED_MS);
+		pause_ms = MIN(pause_ms, MAX(share_ms, PAUSE_AWAITED_MS));
 	s->due_ms = f->now_ms + pause_ms;
 	s->stage = SEARCH_WAIT;
 	s->failures++;
@@ -73,15 +145,22 @@ static void end_round(struct search *s, const struct search_facts *f)
 
 enum search_step search_next(struct search *s, const struct search_facts *f,
 			     int64_t *budget_ms, struct rng *rng,
-			     struct addr *out)
+			     struct candidate *out)
 {
-	if (f->connections >= (f->fast ? SOURCES_MAX : 1))
+	unsigned i = 0;
+	enum source_cost cost = cheapest(s, f, rng, &i);
+
+	if (f->connections >= (f->fast ? SOURCES_MAX : 1) ||
+	    (cost > s->dialed && f->unanswered > 0))
 		return SEARCH_WAIT;
-	if (s->queued > 0) {
-		*out = take(s, rng);
+	if (cost != COST_TOO_HIGH) {
+		*out = s->queue[i];
+		s->queue[i] = s->queue[--s->queued];
+		s->dialed = cost;
 		return SEARCH_DIAL;
 	}
-	if (f->unanswered > 0 || f->now_ms < s->due_ms)
+	s->queued = 0;
+	if (f->now_ms < s->due_ms)
 		return SEARCH_WAIT;
 	if (s->stall_ms == 0)
 		s->stall_ms = rng_between(
@@ -89,9 +168,7 @@ enum search_step search_next(struct search *s, const struct search_facts *f,
 	if (s->stage == SEARCH_WAIT) {
 		if (s->failures >= STALE_ROUNDS && f->connections == 0 &&
 		    !f->awaited)
-			*budget_ms = STALE_MS +
-				     MAX(*budget_ms,
-					 f->now_ms - STALE_BURST * STALE_MS);
+			spend(s, f->now_ms, budget_ms);
 		s->company = false;
 		s->round_ms = f->now_ms;
 		s->stage = SEARCH_NEIGHBORS;

@@ -16,9 +16,22 @@ enum search_step {
 	SEARCH_MACHINES   /* likewise the writer and the other machines */
 };
 
+enum source_cost {
+	COST_LAN,
+	COST_DIRECT,  /* also a server that a seed has to dial */
+	COST_RELAYED, /* its bytes take the uplink of a LAN, and a seed */
+	COST_TOO_HIGH /* it is not asked in this round */
+};
+
+struct candidate {
+	struct addr address;
+	bool lan, writer;
+	bool absent; /* a recent dial has failed, and it is no neighbor */
+};
+
 /* Zero-initialize it. */
 struct search {
-	struct addr queue[LINK_SLOTS];
+	struct candidate queue[LINK_SLOTS + LAN_MAX + SEARCH_OTHERS];
 	unsigned queued;
 	enum search_step stage; /* the last of the two lists; or SEARCH_WAIT */
 	unsigned failures;      /* rounds since a source has delivered */
@@ -30,6 +43,12 @@ struct search {
 	int64_t progress_ms; /* the last received byte, or the start */
 	int64_t rtt_ms;      /* to the source of that byte */
 	int64_t stall_ms;    /* how long to rely on the neighbors alone */
+	int64_t asked_ms;    /* when a user began to wait */
+	enum source_cost dialed; /* of the latest connection */
+	/* Of the sources that are cheaper than relayed ones: */
+	uint64_t most[COST_RELAYED]; /* bytes that one has held */
+	int64_t hope_ms;   /* when the first said that it fetches; or 0 */
+	int64_t supply_ms; /* when one last sent or gained bytes; or 0 */
 };
 
 /* What the caller knows about the download. */
@@ -39,14 +58,25 @@ struct search_facts {
 	size_t machines;
 	bool fast;    /* see line_is_fast */
 	bool awaited; /* a user is waiting */
+	bool relayed; /* this machine is */
+	bool spoiled; /* some source has sent wrong bytes */
 };
+
+/* Returns the cost of a source. A round asks the cheapest first. */
+enum source_cost search_cost(const struct search *s,
+			     const struct search_facts *f,
+			     const struct candidate *source);
+/* Records the answer of a source. Returns whether it shows progress beyond
+ * `own`, the bytes that are here. */
+bool search_note(struct search *s, enum source_cost cost,
+		 const struct msg_file *m, uint64_t own, int64_t now_ms);
 
 /* *budget_ms is shared by all files. It limits the rounds of those that have
  * long been without a source, because there may be thousands; 0 refills it. */
 enum search_step search_next(struct search *s, const struct search_facts *f,
 			     int64_t *budget_ms, struct rng *rng,
-			     struct addr *out);
-void search_add(struct search *s, const struct addr *a);
+			     struct candidate *out);
+void search_add(struct search *s, struct candidate source);
 /* Records the end of a connection that has delivered correct bytes. */
 void search_succeeded(struct search *s);
 /* Tells whether the only source on a slow line has had its turn: the source
