@@ -28,9 +28,9 @@ const char *file_key_encode(const char *text, char out[TOPIC_MAX + 1])
 		needed |= needs_escape(name, p);
 		n -= in_run && (escape || *p == '>'); /* reopens the run */
 		if (escape)
-			n += (size_t)sprintf(key + n,
-					     "%s%02X=", in_run ? "" : MARK,
-					     (unsigned char)*p);
+			n += (size_t)snprintf(key + n, sizeof key - n,
+					      "%s%02X=", in_run ? "" : MARK,
+					      (unsigned char)*p);
 		else
 			key[n++] = *p;
 		in_run = escape;

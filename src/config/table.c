@@ -240,7 +240,7 @@ SIZE("store", "max_file", store.file_max, 0, 8 * GB, "1G",
 SIZE("store", "files_quota", store.files_quota, 0, MB * GB, "10G",
 	"Maximum disk space for the content of all files"),
 SIZE("store", "files_rate", store.files_rate, 0, 16 * GB, "0",
-	"Bytes a second for files, in each direction; at least 4K apply, and 0 is no limit"),
+	"Maximum bytes a second for files, in each direction; 0 is no limit"),
 FILES("store", "keep_files", store.keep_files, "file~>",
 	"Patterns of the files that this machine fetches unasked, or none"),
 /* Older libraries skip this section, even if they run a seed. */
