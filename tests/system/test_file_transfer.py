@@ -382,13 +382,13 @@ def test_files_rate_limits_all_transfers_together(net, limited):
 
 @pytest.mark.slow
 def test_a_large_file_gets_a_turn_and_a_lost_one_times_out(net):
-    host = single(net, store__files_rate="8K")
-    small, large, lost = File(8 * PIECE), File(9 * PIECE), File(16)
-    source = Source(net, host, small, large).announce(small)
-    wait_until(lambda: source.sent > 20000)
+    host = single(net, store__files_rate="200K")
+    small, large, lost = [File(40 * PIECE), File(40 * PIECE)], File(41 * PIECE), File(16)
+    source = Source(net, host, *small, large).announce(*small)
+    wait_until(lambda: source.sent > 3 * PIECE, 30)
     source.announce(large, lost)
     host.fails(69, "no machine is sending", "get", lost.key, "--wait=3")
-    wait_until(lambda: large.path(host, ".list").exists(), 40)
+    wait_until(lambda: large.path(host, ".list").exists(), 25)
     host.reload(store__files_rate="0")
     large.arrives(host)
 
