@@ -53,6 +53,18 @@ def mount_disk(machine, cleanup):
     machine.state = Path(f"/proc/{holder.pid}/cwd/{machine.name}/state")
 
 
+def used_bytes(machine):
+    """Returns the size of all content, including the unlinked bases of differences."""
+    sizes = {}
+    for path in [*machine.state.glob("files/" + "?" * 64),
+                 *Path(f"/proc/{machine.process.pid}/fd").iterdir()]:
+        with contextlib.suppress(FileNotFoundError):
+            if path.parent.name == "files" or "/state/files/" in os.readlink(path):
+                status = path.stat()
+                sizes[status.st_ino] = status.st_size
+    return sum(sizes.values())
+
+
 class Trial:
     def __init__(self, net, network, seed, cleanup, released):
         self.hosts, self.plan = network, random.Random(seed)
@@ -243,11 +255,12 @@ class Trial:
         self.counts["kept for a killed upload until the deletion"] = len(self.stored() - wanted)
         for machine in self.machines:
             assert not list(machine.state.glob("files/*.part"))
-            used = sum(path.stat().st_size for path in machine.state.glob("files/" + "?" * 64))
-            assert machine.status()["files_bytes"] == used
+            wait_until(lambda: machine.status()["files_bytes"] == used_bytes(machine), 10,
+                       f"{machine.name} counts the bytes on its disk")
         for name in self.history:
             self.machines[0].run("delete", f"file~{name}")
         wait_until(lambda: not self.stored(), 60, "deleting every name leaves nothing")
+        wait_until(lambda: not any(map(used_bytes, self.machines)), 10, "no old content is open")
 
 
 def run_trial(net, uploads, default_seed, released=None):
