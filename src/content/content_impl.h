@@ -5,6 +5,7 @@
 #ifndef CONTENT_CONTENT_IMPL_H
 #define CONTENT_CONTENT_IMPL_H
 
+#include "base/hash128.h"
 #include "content/content.h"
 #include "content/pack.h"
 #include "core/transfer/pace.h"
@@ -15,6 +16,7 @@
 
 #define CATALOG_CHAINS 1024
 #define UNLINKED_MAX 32
+#define CHECKSUMS 4096 /* cover 1 GiB */
 #define MISSES_MAX 64
 #define SYNC_BYTES (32U << 20)
 #define NEWS_MS 5000 /* a Get File with `wait` is answered within this time */
@@ -103,6 +105,8 @@ struct content {
 	struct pool *jobs;
 	atomic_bool closing;
 	_Atomic uint64_t used, missing, received;
+	struct hash128_secret secret;
+	_Atomic uint64_t checksums[CHECKSUMS]; /* of recently verified pieces */
 
 	struct mutex mu; /* content.mu, for the rest */
 	struct cond news;
@@ -160,6 +164,11 @@ int folder_write(int fd, const void *bytes, size_t n, uint64_t offset);
 /* Reads a piece into a buffer of PIECE_BYTES, and returns its digest, or zeros
  * if it is unreadable. */
 struct digest folder_hash(int fd, uint64_t size, uint32_t piece, void *buffer);
+/* Notes a checksum of a piece with that digest, so that it can be served
+ * without computing the digest, which takes much longer. */
+void folder_note_piece(struct content *c, struct digest d, struct bytes piece);
+/* Verifies a piece from this machine's own disk. */
+bool folder_check_piece(struct content *c, struct digest d, struct bytes piece);
 /* Reads and verifies the list. EIO: it is damaged. */
 int folder_load_list(const struct content *c, const struct file_ref *r,
 		     struct digest *list);

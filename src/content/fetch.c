@@ -192,6 +192,8 @@ static int verify_piece_locked(struct fetch *f, const struct msg_part *last)
 	uint32_t index = (uint32_t)(last->offset / PIECE_BYTES);
 	struct download *d = f->download;
 	bool syncs = (d->unsynced += PIECE_BYTES) % SYNC_BYTES == 0, correct;
+	struct bytes piece = { f->buffer,
+			       file_piece_size(f->blob->ref.size, index) };
 	int error;
 
 	mutex_unlock(&f->content->mu);
@@ -200,6 +202,8 @@ static int verify_piece_locked(struct fetch *f, const struct msg_part *last)
 				       ? digest_of(f->buffer, PIECE_BYTES)
 				       : folder_hash(f->fd, f->blob->ref.size,
 						     index, f->buffer));
+	if (correct)
+		folder_note_piece(f->content, d->list[index], piece);
 	error = syncs && fdatasync(f->fd) != 0 ? errno : 0;
 	mutex_lock(&f->content->mu);
 	f->blob->discard |= error != 0;

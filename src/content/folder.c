@@ -102,6 +102,29 @@ struct digest folder_hash(int fd, uint64_t size, uint32_t piece, void *buffer)
 	return digest_of(buffer, n);
 }
 
+static uint64_t checksum_of(const struct content *c, struct digest d,
+			    struct bytes piece)
+{
+	return hash128_of(&c->secret, piece.at, piece.n).low ^
+	       hash128_of(&c->secret, &d, sizeof d).high;
+}
+
+static size_t checksum_place(struct digest d)
+{
+	return (d.b[0] * 256U + d.b[1]) % CHECKSUMS;
+}
+
+void folder_note_piece(struct content *c, struct digest d, struct bytes piece)
+{
+	c->checksums[checksum_place(d)] = checksum_of(c, d, piece);
+}
+
+bool folder_check_piece(struct content *c, struct digest d, struct bytes piece)
+{
+	return c->checksums[checksum_place(d)] == checksum_of(c, d, piece) ||
+	       digest_equal(digest_of(piece.at, piece.n), d);
+}
+
 int folder_load_list(const struct content *c, const struct file_ref *r,
 		     struct digest *list)
 {

@@ -70,6 +70,8 @@ static int write_piece(struct content_put *p)
 		error = folder_write(p->fd, p->piece, p->filled, p->written);
 	if (error != 0)
 		return error;
+	folder_note_piece(p->content, digest,
+			  (struct bytes){ p->piece, p->filled });
 	mutex_lock(&p->content->mu);
 	p->content->promised -= p->filled;
 	mutex_unlock(&p->content->mu);

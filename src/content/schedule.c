@@ -349,6 +349,7 @@ enum err content_start(struct member *me, const struct content_owner *owner)
 	(void)snprintf(c->folder, sizeof c->folder, "%s/files",
 		       me->config->peer.state_dir);
 	crypto_random(&c->rng, sizeof c->rng);
+	crypto_random(&c->secret, sizeof c->secret);
 	mutex_init(&c->mu);
 	cond_init(&c->news);
 	catalog_scan(c);

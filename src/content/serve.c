@@ -122,6 +122,7 @@ static int admit(struct serving *s, const struct msg_part *m)
 static int load(struct serving *s, const struct msg_part *m)
 {
 	uint32_t index = (uint32_t)(m->offset / PIECE_BYTES);
+	uint32_t n = file_piece_size(s->ref.size, index);
 	int error = 0;
 
 	if (s->list == NULL) {
@@ -134,10 +135,11 @@ static int load(struct serving *s, const struct msg_part *m)
 	if (error != 0 || m->list || index == s->index)
 		return error;
 	s->index = index;
-	return digest_equal(folder_hash(s->fd, s->ref.size, index, s->piece),
-			    s->list[index])
-		       ? 0
-		       : EIO;
+	if (folder_read(s->fd, s->piece, n, (uint64_t)index * PIECE_BYTES) != 0 ||
+	    !folder_check_piece(s->content, s->list[index],
+				(struct bytes){ s->piece, n }))
+		return EIO;
+	return 0;
 }
 
 static enum err answer_part(struct serving *s, const struct msg_part *m)
