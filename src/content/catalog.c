@@ -66,6 +66,8 @@ void catalog_drop_download(struct blob *b)
 
 void catalog_remove(struct content *c, struct blob *b, bool erase)
 {
+	if (erase && previous_hand_over(c, b))
+		return;
 	if (erase)
 		previous_erasing(c, b);
 	previous_forget(c, b);
@@ -178,7 +180,7 @@ static void follow(struct content *c, const struct value_table *t,
 		return;
 	}
 	previous_forget(c, b);
-	if (old != NULL && old != b && old->keys == 0)
+	if (old != NULL && old != b)
 		previous_note(v, old);
 	v->current = b;
 	b->keys++;
@@ -426,14 +428,18 @@ bool content_previous(struct content *c, struct plain_text key,
 		      struct file_ref *out)
 {
 	const struct versions *v;
+	const struct blob *b;
 	bool found;
 
 	catalog_lock(c);
 	v = versions_at(c, table_slot(hub_lock_values(c->me->hub), key));
 	hub_unlock_values(c->me->hub);
-	found = v != NULL && v->previous != NULL && v->previous->whole;
+	b = v != NULL ? v->previous : NULL;
+	if (b == NULL && v != NULL && v->current != NULL && !v->current->whole)
+		b = find_id(c, &v->shared);
+	found = b != NULL && b->whole;
 	if (found)
-		*out = v->previous->ref;
+		*out = b->ref;
 	mutex_unlock(&c->mu);
 	return found;
 }

@@ -67,6 +67,7 @@ struct blob {
 	uint64_t drop_serial; /* remove it once this is synced; 0: it stays */
 	char *label;          /* "VERSION KEY\n" of `slot`; or NULL */
 	bool on_disk, whole, kept, asked, label_saved;
+	bool shared;  /* a `struct versions` may name it so */
 	bool suspect; /* it is whole, but must be verified again */
 	bool restart; /* the download is void */
 	bool discard; /* and so is its part */
@@ -78,6 +79,7 @@ struct blob {
 /* The content of one key. The last two are replaced, and have no other key. */
 struct versions {
 	struct blob *current;
+	struct digest shared;  /* the last whole one, if another key had it too */
 	struct blob *previous; /* the last that was whole */
 	struct blob *partial;  /* a later download that was cut short */
 };
@@ -191,6 +193,9 @@ uint64_t label_likeness(const struct blob *b, const struct blob *other);
 
 /* Notes content that the current one has replaced, if it is of use. */
 void previous_note(struct versions *v, struct blob *old);
+/* Passes replaced content to another key that had it and still awaits its
+ * successor. Returns false if there is none. */
+bool previous_hand_over(struct content *c, struct blob *b);
 void previous_forget(struct content *c, const struct blob *b);
 /* Tells whether b must stay because its successor is not whole. */
 bool previous_is_needed(const struct content *c, const struct blob *b);
@@ -213,7 +218,8 @@ struct blob *catalog_find(const struct content *c, const struct file_ref *r);
 /* Finds or adds it. Returns NULL if its ID is in use with another size. */
 struct blob *catalog_add(struct content *c, const struct file_ref *r);
 void catalog_drop_download(struct blob *b);
-/* Frees a blob without jobs, and with `erase` removes its files. */
+/* Frees a blob without jobs, and with `erase` removes its files, unless another
+ * key takes it over as its previous content. */
 void catalog_remove(struct content *c, struct blob *b, bool erase);
 /* Charges bytes to the quota, and promises their room on the disk. The caller
  * takes them off c->promised. EAGAIN: a removal is about to make room. */

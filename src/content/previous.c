@@ -4,6 +4,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/files.h"
+#include "member/hub_values.h"
 
 #include <fcntl.h>
 
@@ -21,13 +22,39 @@ static struct blob **place_of(const struct content *c, const struct blob *b)
 
 void previous_note(struct versions *v, struct blob *old)
 {
-	if (old->whole) {
-		v->previous = old;
-		v->partial = NULL;
-	} else if (old->download != NULL && old->download->listed &&
-		   old->download->pieces.held > 0) {
+	if (old->whole && old->keys > 0) {
+		v->shared = old->ref.id;
+		old->shared = true;
+	} else if (old->whole) {
+		*v = (struct versions){ v->current, .previous = old };
+	} else if (old->keys == 0 && old->download != NULL &&
+		   old->download->listed && old->download->pieces.held > 0) {
 		v->partial = old;
 	}
+}
+
+bool previous_hand_over(struct content *c, struct blob *b)
+{
+	struct versions *v;
+
+	if (!b->shared || !b->whole || place_of(c, b) == NULL)
+		return false;
+	for (uint32_t slot = 0; (v = versions_at(c, slot)) != NULL; slot++) {
+		struct record r;
+
+		if (!digest_equal(v->shared, b->ref.id) || v->current->whole)
+			continue;
+		previous_forget(c, b);
+		b->slot = slot;
+		previous_note(v, b);
+		r = value_record(table_at(hub_lock_values(c->me->hub), slot));
+		r.version = 0; /* a restart finds it replaced */
+		label_set(b, &r);
+		hub_unlock_values(c->me->hub);
+		label_save(c, b);
+		return true;
+	}
+	return false;
 }
 
 void previous_forget(struct content *c, const struct blob *b)
