@@ -29,6 +29,7 @@ struct attach {
 	bool takes_ttl;   /* since 0.4.0 */
 	bool takes_repeats; /* since 0.5.0 */
 	bool takes_files;   /* since 0.6.0 */
+	bool takes_previous; /* it knows VALUE_PREVIOUS */
 	unsigned connections; /* counts those that a daemon has answered */
 	bool has_neighbor;
 	bool denied;      /* a daemon's socket is closed to this user */

@@ -175,10 +175,13 @@ static struct value_result call(struct value_client *c,
 	while ((r = attach(c, q.action, c->deadline_ms)).status == VALUE_OK) {
 		bool sent;
 
-		if (!c->link.takes_files && names_file(&q)) {
+		if ((!c->link.takes_files && names_file(&q)) ||
+		    (!c->link.takes_previous && q.action == VALUE_PREVIOUS)) {
 			r = value_failure(VALUE_FAILED,
 					  "the local daemon is too old for "
-					  "files; upgrade and restart it");
+					  "%s; upgrade and restart it",
+					  c->link.takes_files ? "--previous"
+							      : "files");
 			c->error = ENOTSUP;
 			framed_close(&c->link.conn);
 			break;

@@ -78,6 +78,7 @@ static void on_follow(struct host *h, struct guest *g,
 		.ttl = true,
 		.repeats = true,
 		.files = true,
+		.versions = true,
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {

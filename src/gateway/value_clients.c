@@ -200,7 +200,8 @@ static void greet(struct session *s, const struct msg_follow *m)
 		.neighbors = hub_neighbor_count(s->me->hub) > 0,
 		.keys = text_of(s->me->to_peers.keys != NULL ? "hidden" : ""),
 		.values = s->greeted,
-		.files = true
+		.files = true,
+		.versions = true
 	};
 	framed_say(&s->conn, &reply);
 	s->ended = !s->greeted;

@@ -2,16 +2,19 @@
 
 import os
 import random
+import subprocess
 import time
 
 import client
 import pytest
+from build_helpers import CC
 from file_fleet import PIECE, content_id, contents, digest
 from journal_host import overwrite
 from net import wait_until
+from releases import only, released  # noqa: F401
 from routers import shops
-from test_file_transfer import File, Source, ask, stored
-from value_host import record, single, values_frame
+from test_file_transfer import File, Source, ask, half_fetched, send, stored
+from value_host import pair, record, single, values_frame
 
 MB = 1_000_000
 
@@ -67,6 +70,102 @@ def test_a_deletion_or_a_lack_of_room_removes_the_old_content(net, whole, end):
         write(source, old.key, "", 1 << 51)
         wait_until(lambda: not stored(host))
         host.wait_status(files_bytes=0)
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("restart", [False, True])
+def test_a_confirmed_deletion_has_erased_every_version(net, restart):
+    host, files = single(net), [File(), File()]
+    for file in files + files:
+        file.key = files[0].key
+        file.put(host)
+    replace_without_content(net, host, files[1], int(time.time() * 1000) + 1)
+    if restart:
+        host.restart()
+    assert host.succeeds("download", files[1].key, "-", "--previous").stdout == files[1].data
+    host.succeeds("delete", files[1].key, "--confirm")
+    assert not stored(host)
+    host.wait_status(files_bytes=0)
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("wrong", [
+    {"packed": 9}, {"packed": PIECE}, {"span": 1}, {"span": 4096, "from": 8 << 30},
+    {"span": 4096, "from": 4 * PIECE}, {"span": 2 * PIECE, "packed": 1}, {"length": 1}], ids=str)
+def test_a_malformed_part_ends_only_its_connection(net, wrong):
+    host = single(net)
+    new, source = replace_without_content(net, host, File().put(host))
+    spoiled = []
+
+    def answer(link, got):
+        if "budget" in got.fields and not spoiled:
+            spoiled.append(link)
+            send(link, "Part", bytes(wrong.get("packed", 0)), **{"length": got["length"], **wrong})
+        elif link not in spoiled:
+            source.answer(link, got)
+    source.fake.answer = answer
+    source.files[new.ref] = new
+    assert host.succeeds("download", new.key, "-").stdout == new.data and spoiled
+
+
+@pytest.mark.sanitize
+def test_old_content_stays_when_another_name_for_it_is_replaced(net):
+    host = single(net)
+    old = File().put(host)
+    host.succeeds("upload", "-", "twin", input=old.data)
+    replace_without_content(net, host, old)
+    assert host.succeeds("download", old.key, "-", "--previous").stdout == old.data
+    host.succeeds("put", "file~twin", "new", "--confirm")
+    assert host.process.ends() == 0
+    assert host.up().succeeds("download", old.key, "-", "--previous").stdout == old.data
+    write(Source(net, host), old.key, "", 1 << 51)
+    host.wait_status(files_bytes=len("new"))
+
+
+@pytest.mark.slow
+@only("0.6.0")
+def test_a_daemon_without_previous_versions_is_reported(net, released):  # noqa: F811
+    host = single(net)
+    host.down()
+    host.prefix += ["sh", "-c", 'shift; exec "$0" "$@"', str(released / "bin/peer")]
+    host.up(wait=False)
+    del host.prefix[-4:]
+    host.wait_status(journal="ok")
+    host.succeeds("put", "file~price list", "text")
+    host.fails(69, "too old for --previous", "download", "price list", "--previous", "--wait=5")
+
+
+def build_library(path, code=""):
+    subprocess.run([*CC, "-shared", "-fPIC", "-xc", "-", "-o", path], input=code.encode(),
+                   check=True)
+    return str(path)
+
+
+def test_files_travel_both_ways_without_libzstd(net):
+    hosts = pair(net)
+    build_library(net.directory / "libzstd.so.1")
+    hosts[0].env["LD_LIBRARY_PATH"] = str(net.directory)
+    hosts[0].restart()
+    for writer, reader in hosts, hosts[::-1]:
+        data = os.urandom(PIECE).hex().encode()
+        writer.succeeds("upload", "-", "hex", input=data)
+        wait_until(lambda: reader.run("download", "hex", "-").stdout == data)
+    with client.Conn(hosts[0].listen) as conn:
+        ask(conn, "Get File", file=f"{len(data)} {content_id(data)}")
+        assert "packed" not in ask(conn, "Get Part", offset=0, length=PIECE, budget=8192).fields
+
+
+def test_a_resumed_part_is_not_allocated_again(net):
+    """A nearly full XFS refuses that."""
+    host, file, _ = half_fetched(net)
+    host.down()
+    host.env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+    host.env["LD_PRELOAD"] = build_library(
+        net.directory / "full.so",
+        "#include <errno.h>\nint fallocate(void) { errno = ENOSPC; return -1; }\n"
+        "int fallocate64(void) { return fallocate(); }")
+    Source(net, host.up(), file).announce(file)
+    file.arrives(host)
 
 
 def test_an_answer_keeps_its_budget(net):

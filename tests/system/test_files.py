@@ -125,7 +125,7 @@ def test_a_user_needs_no_key_and_a_reader_gets_no_content(net):
         assert host.pipeline(*words, has_key=False).wait(T) == 0
     assert (host.directory / "a").read_text() == "text"
     host.socket = host.socket.with_name(f"read-{host.port}.sock")
-    for action in "fetch", "store", "held", "await-copy":
+    for action in "fetch", "previous", "store", "held", "await-copy":
         with Session(host) as reader:
             reply = reader.request(action=action, keys="file~a")
             assert reply["status"] == "refused" and "no content of files" in reply["reason"]
