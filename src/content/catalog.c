@@ -127,14 +127,21 @@ static bool is_kept(const struct config *c, struct plain_text key)
 		topic_passes(c->hooks.value_keys, key.at, key.n));
 }
 
+static void set_versions(struct content *c, uint32_t slot, struct versions *v)
+{
+	((struct versions **)(void *)c->by_slot.data)[slot] = v;
+}
+
 /* Returns where a key's content is noted, or NULL when out of memory. */
 static struct versions *place_of(struct content *c, uint32_t slot)
 {
-	const struct versions none = { 0 };
+	const char none[sizeof(void *)] = { 0 };
 
 	c->by_slot.failed = false;
-	while (versions_at(c, slot) == NULL && !c->by_slot.failed)
-		buf_add(&c->by_slot, &none, sizeof none);
+	while (slot >= slot_count(c) && !c->by_slot.failed)
+		buf_add(&c->by_slot, none, sizeof none);
+	if (!c->by_slot.failed && versions_at(c, slot) == NULL)
+		set_versions(c, slot, calloc(1, sizeof(struct versions)));
 	return versions_at(c, slot);
 }
 
@@ -142,18 +149,17 @@ static struct versions *place_of(struct content *c, uint32_t slot)
 static void unfollow(struct content *c, const struct value_table *t,
 		     uint32_t slot)
 {
-	struct versions *all = (void *)c->by_slot.data;
-	struct blob *b = all[slot].current;
+	struct versions *v = versions_at(c, slot);
+	struct blob *b = v->current;
 	struct record r;
 
-	all[slot].current = NULL;
+	v->current = NULL;
 	if (--b->keys == 0) {
 		b->drop_serial = table_at(t, slot)->serial;
 		return;
 	}
-	while (all[b->slot].current != b)
-		b->slot = (b->slot + 1) %
-			  (uint32_t)(c->by_slot.len / sizeof *all);
+	while ((v = versions_at(c, b->slot)) == NULL || v->current != b)
+		b->slot = b->slot + 1 < slot_count(c) ? b->slot + 1 : 0;
 	r = value_record(table_at(t, b->slot));
 	label_set(b, &r);
 }
@@ -175,7 +181,8 @@ static void follow(struct content *c, const struct value_table *t,
 	if (old != NULL)
 		unfollow(c, t, slot);
 	if (b == NULL) { /* a deletion erases every version */
-		*v = (struct versions){ 0 };
+		free(v);
+		set_versions(c, slot, NULL);
 		previous_release(c, slot, 0);
 		return;
 	}

@@ -113,7 +113,7 @@ struct content {
 	struct mutex mu; /* content.mu, for the rest */
 	struct cond news;
 	struct blob *blobs, *chains[CATALOG_CHAINS];
-	struct buf by_slot; /* struct versions, for each slot of the table */
+	struct buf by_slot; /* struct versions * or NULL, by table slot */
 	struct unlinked unlinked[UNLINKED_MAX];
 	const struct config *config; /* from which `kept` was derived */
 	uint64_t position;           /* in the table's changes */
@@ -136,12 +136,17 @@ static inline bool blob_is_wanted(const struct blob *b)
 	return b->keys > 0 && (b->on_disk || b->kept || b->asked);
 }
 
+static inline uint32_t slot_count(const struct content *c)
+{
+	return (uint32_t)(c->by_slot.len / sizeof(void *));
+}
+
 static inline struct versions *versions_at(const struct content *c,
 					   uint32_t slot)
 {
-	struct versions *all = (void *)c->by_slot.data;
+	struct versions **all = (struct versions **)(void *)c->by_slot.data;
 
-	return slot < c->by_slot.len / sizeof *all ? all + slot : NULL;
+	return slot < slot_count(c) ? all[slot] : NULL;
 }
 
 /* --- folder.c: state_dir/files --- */

@@ -35,14 +35,14 @@ void previous_note(struct versions *v, struct blob *old)
 
 bool previous_hand_over(struct content *c, struct blob *b)
 {
-	struct versions *v;
-
 	if (!b->shared || !b->whole || place_of(c, b) == NULL)
 		return false;
-	for (uint32_t slot = 0; (v = versions_at(c, slot)) != NULL; slot++) {
+	for (uint32_t slot = 0; slot < slot_count(c); slot++) {
+		struct versions *v = versions_at(c, slot);
 		struct record r;
 
-		if (!digest_equal(v->shared, b->ref.id) || v->current->whole)
+		if (v == NULL || !digest_equal(v->shared, b->ref.id) ||
+		    v->current->whole)
 			continue;
 		previous_forget(c, b);
 		b->slot = slot;

@@ -329,6 +329,8 @@ static void content_free(struct content *c)
 	while (c->blobs != NULL)
 		catalog_remove(c, c->blobs, false);
 	previous_release(c, INDEX_NONE, INT64_MAX);
+	for (uint32_t slot = 0; slot < slot_count(c); slot++)
+		free(versions_at(c, slot));
 	buf_free(&c->by_slot);
 	files_close(c->wake_fd);
 	cond_destroy(&c->news);
