@@ -92,6 +92,11 @@ struct unlinked {
 	int64_t until_ms; /* 0: the entry is free */
 };
 
+/* The bytes of a connection that a limit has counted, and its files_rate. */
+struct charge {
+	uint64_t bytes, rate;
+};
+
 /* A machine that was absent, or not in the LAN although a seed said so. */
 struct miss {
 	struct addr address;
@@ -245,10 +250,13 @@ enum err source_open(struct member *me, const struct addr *a, struct waker *w,
 		     struct talk *t, int64_t *rtt_ms, enum dial_route *route);
 /* Returns the entry for that address, or else the oldest one. */
 struct miss *source_miss(struct content *c, const struct addr *a);
-/* Charges the bytes of a connection beyond *charged to a limit, and waits as
- * files_rate requires. The caller holds no lock. */
-void source_throttle(struct content *c, struct rate_limit *l, struct talk *t,
-		     uint64_t *charged);
+/* Tells whether this machine has a low files_rate. */
+bool source_is_throttled(const struct content *c);
+/* Charges the new bytes of a connection to a limit, and waits as files_rate
+ * requires. Returns false if that has changed: the connection must end, because
+ * its requests are sized for the old rate. The caller holds no lock. */
+bool source_throttle(struct content *c, struct rate_limit *l, struct talk *t,
+		     struct charge *charged);
 /* Sends Get File with the flags of `how`. The caller clears the answer. */
 enum err source_ask(struct talk *t, const struct file_ref *r,
 		    struct msg_file how, int64_t within_ms,

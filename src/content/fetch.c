@@ -34,6 +34,7 @@ struct fetch {
 	enum file_state state;
 	bool has_list;
 	bool precedes; /* it is in the LAN, and has a lower address */
+	bool lags;     /* it has a low files_rate, unlike this machine */
 	struct msg_part requests[REQUESTS_MAX];
 	unsigned sent, answered;
 	struct packer packer;
@@ -54,6 +55,7 @@ static enum err ask(struct fetch *f, struct msg_file m, struct message *reply)
 		m.summary = (struct bytes){ b->summary,
 					    b->partial ? SUMMARY_BYTES : 0 };
 	}
+	m.throttled = source_is_throttled(f->content);
 	return source_ask(&f->talk, &f->blob->ref, m, f->timeout_ms, reply);
 }
 
@@ -95,7 +97,11 @@ static enum err refresh(struct fetch *f, bool wait)
 	memset(f->offer, f->state == FILE_WHOLE ? 0xff : 0, sizeof f->offer);
 	if (pieces.n > 0)
 		memcpy(f->offer, pieces.at, MIN(pieces.n, sizeof f->offer));
-	note_locked(f, &reply.file);
+	f->lags = reply.file.throttled && !source_is_throttled(f->content);
+	if (f->lags)
+		f->draw.leads = false;
+	else
+		note_locked(f, &reply.file);
 	if (!f->draw.answered)
 		content_wake(f->content);
 	f->draw.answered = true;
@@ -221,7 +227,7 @@ static void count_locked(struct fetch *f, const struct msg_part *m)
 
 	c->received += m->length;
 	f->blob->progress += bytes;
-	if (f->draw.cost != COST_RELAYED)
+	if (f->draw.cost != COST_RELAYED && !f->lags)
 		f->download->search.supply_ms = now_ms;
 	f->download->search.progress_ms = now_ms;
 	f->download->search.rtt_ms = f->pace.rtt_ms;
@@ -353,7 +359,7 @@ static enum err draw_all(struct fetch *f)
 {
 	struct content *c = f->content;
 	enum dial_route route;
-	uint64_t charged = 0;
+	struct charge charged = { .rate = c->me->config->store.files_rate };
 	int64_t rtt_ms = 0;
 	enum err e = source_open(f->content->me, &f->draw.address,
 				 &f->draw.waker, &f->talk, &rtt_ms, &route);
@@ -365,8 +371,8 @@ static enum err draw_all(struct fetch *f)
 	e = found ? ask_first(f) : ERR_NOT_FOUND;
 	f->offer_ms = clock_ms();
 	while (e == ERR_OK) {
-		source_throttle(c, &c->fetching, &f->talk, &charged);
-		if (waker_stopped(&f->draw.waker) ||
+		if (!source_throttle(c, &c->fetching, &f->talk, &charged) ||
+		    waker_stopped(&f->draw.waker) ||
 		    (clock_ms() < f->pace.resume_ms &&
 		     waker_sleep(&f->draw.waker, f->pace.resume_ms) ==
 			     ERR_STOPPED))

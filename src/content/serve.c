@@ -88,6 +88,7 @@ static enum err answer_file(struct serving *s, const struct msg_file *m)
 		cond_wait_until(&c->news, &c->mu, clock_ms() + CHECK_MS);
 	mutex_unlock(&c->mu);
 	s->told = progress;
+	reply.file.throttled = source_is_throttled(c);
 	if (s->busy && !m->probe)
 		reply.file.state = FILE_BUSY;
 	return talk_send(s->talk, &reply, clock_ms() + IDLE_MS);
@@ -172,8 +173,9 @@ static enum err answer_part(struct serving *s, const struct msg_part *m)
 
 /* Takes a place for the connection, if one is free. Each file has a spare one,
  * so that large files hold up no other. A relayed machine sends a file out of
- * its LAN to one machine at a time, which passes it on. */
-static bool take_place(struct serving *s, bool lan)
+ * its LAN to one machine at a time, which passes it on. A throttled one
+ * would be too slow at that, and does not count. */
+static bool take_place(struct serving *s, bool lan, bool throttled)
 {
 	struct content *c = s->content;
 	struct identity self = hub_self(c->me->hub);
@@ -187,7 +189,7 @@ static bool take_place(struct serving *s, bool lan)
 		most = 2 * SERVED_MAX;
 	taken = c->served < most;
 	c->served += taken;
-	s->counted = taken && !lan && b != NULL;
+	s->counted = taken && !lan && !throttled && b != NULL;
 	if (s->counted)
 		b->served++;
 	mutex_unlock(&c->mu);
@@ -210,19 +212,19 @@ void serve_files(struct content *c, struct talk *t, const struct msg_file *m)
 {
 	struct serving s = { c, t, .fd = -1, .index = UINT32_MAX,
 			     .packer.base.fd = -1 };
-	uint64_t charged = 0;
+	struct charge charged = { .rate = c->me->config->store.files_rate };
 	enum err e;
 
 	if (!file_ref_parse(m->ref.at, m->ref.n, &s.ref))
 		return;
-	s.busy = m->probe || !take_place(&s, m->lan);
+	s.busy = m->probe || !take_place(&s, m->lan, m->throttled);
 	e = answer_file(&s, m);
 	while (e == ERR_OK) {
 		struct message next = { 0 };
 
 		e = talk_recv(t, &next, clock_ms() + IDLE_MS);
-		if (!s.busy)
-			source_throttle(c, &c->serving, t, &charged);
+		if (!s.busy && !source_throttle(c, &c->serving, t, &charged))
+			e = ERR_STOPPED;
 		if (e == ERR_OK && next.type == MSG_GET_PART)
 			e = answer_part(&s, &next.part);
 		else if (e == ERR_OK)

@@ -55,17 +55,22 @@ struct miss *source_miss(struct content *c, const struct addr *a)
 	return oldest;
 }
 
-void source_throttle(struct content *c, struct rate_limit *l, struct talk *t,
-		     uint64_t *charged)
+bool source_is_throttled(const struct content *c)
+{
+	return rate_is_low(c->me->config->store.files_rate);
+}
+
+bool source_throttle(struct content *c, struct rate_limit *l, struct talk *t,
+		     struct charge *charged)
 {
 	uint64_t total = sock_bytes(t->fd), mark = 0, rate;
 	int64_t ms;
 
 	while ((rate = c->me->config->store.files_rate) > 0 &&
-	       total > *charged) {
+	       rate == charged->rate && total > charged->bytes) {
 		mutex_lock(&c->mu);
 		if (mark == 0)
-			mark = l->used += total - *charged;
+			mark = l->used += total - charged->bytes;
 		ms = rate_wait_ms(l, mark, rate, clock_ms());
 		mutex_unlock(&c->mu);
 		if (ms == 0 ||
@@ -73,5 +78,6 @@ void source_throttle(struct content *c, struct rate_limit *l, struct talk *t,
 			    ERR_STOPPED)
 			break;
 	}
-	*charged = total;
+	charged->bytes = total;
+	return rate == charged->rate;
 }

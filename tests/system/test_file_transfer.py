@@ -10,7 +10,7 @@ import client
 import pytest
 from file_fleet import PIECE, digest, piece_list
 from journal_host import overwrite
-from net import SLOW, holds, wait_until, within
+from net import PEER, SLOW, holds, wait_until, within
 from value_host import ValueHost, pair, record, single, value_link, values_frame
 
 
@@ -378,6 +378,27 @@ def test_files_rate_limits_all_transfers_together(net, limited):
     for file in [File(2 * PIECE).put(hosts[0]) for _ in range(2)]:
         file.arrives(hosts[1])
     assert time.monotonic() - began > 3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("limited", [0, 1], ids=["serving", "fetching"])
+def test_a_lowered_files_rate_does_not_stop_a_transfer(net, limited):
+    writer, host = hosts = pair(net)
+    hosts[limited].reload(store__files_rate="2M")
+
+    def received():
+        return host.status()["files_received_bytes"]
+
+    (writer.directory / "large").write_bytes(os.urandom(64 * PIECE))
+    upload = writer.start([PEER, "upload", "large"], "upload", expect=None)
+    wait_until(lambda: received() > 8 * PIECE)
+    hosts[limited].reload(store__files_rate="4K")
+    for _ in range(8):
+        before = received()
+        wait_until(lambda: received() > before, 8)
+    assert received() - before < PIECE
+    hosts[limited].reload(store__files_rate="0")
+    assert upload.wait() == 0
 
 
 @pytest.mark.slow

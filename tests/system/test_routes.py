@@ -171,6 +171,27 @@ def test_a_file_crosses_the_line_of_a_shop_once(net):
 
 
 @pytest.mark.hosts
+def test_a_low_files_rate_holds_up_no_other_machine(net):
+    with shops(net, 1, 2) as (_, servers, tills):
+        start(servers, tills)
+        leader, other = sorted(tills, key=lambda till: socket.inet_pton(
+            socket.AF_INET6, till.status()["address"][1:].split("]")[0]))
+        for host in leader, *servers:
+            host.configure({"store.files_rate": "4K"} if host in (leader, servers[0])
+                           else {"store.keep_files": "none"})
+            host.process.send_signal(signal.SIGHUP)
+            wait_until(lambda: ": changed" in host.process.log_text())
+        for writer, slow, reader in (other, servers[0], servers[1]), (servers[1], leader, other):
+            data = os.urandom(1_000_000)
+            (writer.directory / writer.name).write_bytes(data)
+            writer.command("upload", writer.name)
+            wait_until(lambda: slow.status()["files_received_bytes"] > 8000, 30)
+            reader.command("download", writer.name, "copy")
+            wait_until(lambda: reader.holds(data), 25)
+            writer.prepare("--delete", f"file~{writer.name}")
+
+
+@pytest.mark.hosts
 def test_a_slow_direct_connection_wins_against_the_seeds(net):
     with shops(net, 0, 0) as (network, servers, _):
         network.delay(200, 0)

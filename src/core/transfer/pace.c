@@ -91,11 +91,19 @@ void line_speed_add(struct line_speed *l, int64_t now_ms, uint32_t bytes)
 		l->fast_until_ms = now_ms + FAST_MS;
 }
 
+bool rate_is_low(uint64_t rate)
+{
+	return rate > 0 && rate <= FAST_BYTES;
+}
+
 int64_t rate_wait_ms(struct rate_limit *l, uint64_t mark, uint64_t rate,
 		     int64_t now_ms)
 {
 	uint64_t per_ms = MAX(rate, RATE_MIN) / 1000;
 
+	if (rate < l->rate) /* the debt would take too long to pay */
+		l->granted = l->used;
+	l->rate = rate;
 	l->granted += per_ms * (uint64_t)(now_ms - l->granted_ms);
 	l->granted = MIN(l->granted, l->used + per_ms * BURST_MS);
 	l->granted_ms = now_ms;

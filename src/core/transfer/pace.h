@@ -44,10 +44,12 @@ static inline bool line_is_fast(const struct line_speed *l, int64_t now_ms)
 
 /* Limits the bytes of all connections in one direction. Zero-initialize it. */
 struct rate_limit {
-	uint64_t used, granted;
+	uint64_t used, granted, rate;
 	int64_t granted_ms;
 };
 
+/* Tells whether other machines should not wait for one with this limit. */
+bool rate_is_low(uint64_t rate);
 /* Returns how long a connection must wait that has raised `used` to `mark`.
  * rate: in bytes a second. */
 int64_t rate_wait_ms(struct rate_limit *l, uint64_t mark, uint64_t rate,
