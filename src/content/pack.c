@@ -16,6 +16,7 @@
 #endif
 
 #define LEVEL 5
+#define LEVEL_DENSE 1 /* it gives up quickly */
 #define LEVEL_WITH_BASE 3 /* a higher one is slow to index the dictionary */
 #define MARGIN_FACTOR 32  /* of a part's length, on each side of it */
 #define MARGIN_MAX ((DICTIONARY_MAX - PIECE_BYTES) / 2)
@@ -121,6 +122,7 @@ static bool locate(struct packer *p, const struct msg_part *m, struct bytes rest
 /* Sets m->packed and the dictionary. Returns false if that saves too little. */
 static bool encode(struct packer *p, struct msg_part *m, struct bytes rest)
 {
+	int level = p->dense ? LEVEL_DENSE : LEVEL;
 	size_t n;
 
 	m->packed = 0;
@@ -134,14 +136,15 @@ static bool encode(struct packer *p, struct msg_part *m, struct bytes rest)
 	}
 	zstd.CCtx_reset(p->compressor, ZSTD_reset_session_only);
 	zstd.CCtx_setParameter(p->compressor, ZSTD_c_compressionLevel,
-			       m->base_length > 0 ? LEVEL_WITH_BASE : LEVEL);
+			       m->base_length > 0 ? LEVEL_WITH_BASE : level);
 	zstd.CCtx_setParameter(p->compressor, ZSTD_c_enableLongDistanceMatching,
 			       m->base_length > 0);
 	zstd.CCtx_refPrefix(p->compressor, p->dictionary.data, m->base_length);
 	n = zstd.compress2(p->compressor, p->packed.data, m->length, rest.at,
 			   m->length);
 	m->packed = (uint32_t)MIN(n, m->length); /* an error is a large number */
-	return m->packed < m->length - m->length / 32;
+	p->dense = m->packed >= m->length - m->length / 32;
+	return !p->dense;
 }
 
 struct bytes pack(struct packer *p, struct msg_part *m, struct bytes rest)

@@ -18,6 +18,7 @@ struct packer {
 	void *compressor, *decompressor;
 	struct anchors *anchors;
 	int64_t shift; /* of the last part's position in the base */
+	bool dense;    /* the last part did not compress */
 	struct buf dictionary, packed;
 };
 
