@@ -209,6 +209,16 @@ static bool needs_content(const struct hook_queue *q, const struct task *t)
 	return is_file_key(r.key) && !r.deleted && !q->batch;
 }
 
+/* Returns whether the task is another machine's deletion of a key that the hook
+ * is not known to have applied. An absence can leave years of these. */
+static bool is_backlog(const struct hook_queue *q, const struct task *t)
+{
+	const struct value *v = table_at(q->table, t->slot);
+
+	return !q->batch && v->handled == MARK_UNFINISHED && !v->ran &&
+	       !v->local && value_record(v).deleted;
+}
+
 /* Moves the task to that list, or holds it. Stored values may be stale after a
  * start, so only local writes run before hook_queue_release. */
 static void enqueue(struct hook_queue *q, struct task *t, enum task_list to,
@@ -220,6 +230,8 @@ static void enqueue(struct hook_queue *q, struct task *t, enum task_list to,
 	if (needs_content(q, t)) {
 		t->then = to;
 		to = TASKS_CONTENT;
+	} else if (to == TASKS_CHANGED && is_backlog(q, t)) {
+		to = TASKS_BACKLOG;
 	}
 	move(q, t, may_run ? to : TASKS_HELD);
 }
@@ -339,7 +351,7 @@ static void place(struct hook_queue *q, struct task *t, bool written,
 		set_mark(q, t->slot, MARK_UNFINISHED);
 	if (t->list == TASKS_HELD || t->list == TASKS_BLOCKED ||
 	    (written &&
-	     (t->list >= TASKS_RETRY || (!q->released && !v->local))))
+	     (t->list >= TASKS_BACKLOG || (!q->released && !v->local))))
 		enqueue(q, t, TASKS_CHANGED, now_ms);
 }
 
@@ -425,7 +437,11 @@ bool hook_queue_update(struct hook_queue *q, int64_t now_ms)
 void hook_queue_release(struct hook_queue *q)
 {
 	q->released = true;
-	move_all(q, TASKS_HELD, TASKS_URGENT);
+	for (struct task *t; (t = q->lists[TASKS_HELD]) != NULL;) {
+		move(q, t, is_backlog(q, t) ? TASKS_BACKLOG : TASKS_URGENT);
+		if (t->list == TASKS_BACKLOG) /* a start is not spread */
+			t->since_ms -= q->share_ms;
+	}
 }
 
 enum err hook_queue_rerun(struct hook_queue *q, uint32_t slot, int64_t now_ms)
@@ -449,9 +465,13 @@ enum err hook_queue_rerun(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 enum err hook_queue_demand(struct hook_queue *q, uint32_t slot, int64_t now_ms)
 {
 	const struct value *v = table_at(q->table, slot);
+	struct task *t = task_at(q, slot);
 
-	if (task_at(q, slot) != NULL || v->ran ||
-	    (v->handled != MARK_NONE && !v->late))
+	if (t != NULL && t->list == TASKS_BACKLOG) {
+		move(q, t, TASKS_CHANGED);
+		return ERR_OK;
+	}
+	if (t != NULL || v->ran || (v->handled != MARK_NONE && !v->late))
 		return ERR_NOT_FOUND;
 	return hook_queue_rerun(q, slot, now_ms);
 }
@@ -509,6 +529,8 @@ static struct task *next_task(const struct hook_queue *q, int64_t *due_ms)
 	struct task *changed = q->lists[TASKS_CHANGED];
 	struct task *retry = q->lists[TASKS_RETRY];
 
+	if (changed == NULL && retry == NULL)
+		changed = q->lists[TASKS_BACKLOG];
 	*due_ms = changed != NULL ? changed->since_ms + q->share_ms : INT64_MAX;
 	if (urgent != NULL) {
 		*due_ms = urgent->since_ms;
@@ -544,7 +566,7 @@ static void begin_task(struct hook_queue *q, struct task *t,
 	t->mark = mark_of(v, q->salt);
 	if (!v->ran || mark_starts(v, t->mark) == 0) /* once in a process */
 		t->starts = mark_starts(v, t->mark);
-	t->from = t->list;
+	t->from = t->list == TASKS_BACKLOG ? TASKS_CHANGED : t->list;
 	t->then = TASKS_FAILED;
 	v->ran = true;
 	v->unchanged = false;

@@ -16,6 +16,7 @@ enum task_list {
 	TASKS_HELD,    /* until the first exchange after the start */
 	TASKS_URGENT,  /* due at once */
 	TASKS_CHANGED, /* due after this machine's share of value_spread */
+	TASKS_BACKLOG, /* likewise, but only when no other key waits */
 	TASKS_RETRY,   /* failed, and due again */
 	TASKS_FAILED,  /* until a write, a reload, a start or a retry */
 	TASKS_CONTENT, /* of files, until hook_queue_supply */
@@ -121,7 +122,7 @@ void hook_queue_end(struct hook_queue *q, const struct run_end *end,
 enum err hook_queue_rerun(struct hook_queue *q, uint32_t slot, int64_t now_ms);
 /* The same for a key whose write is awaited, but only if it counts as applied
  * without proof: its deletion was skipped, or it has changed since a mark that
- * may be from a backup. */
+ * may be from a backup. A key in TASKS_BACKLOG becomes an ordinary change. */
 enum err hook_queue_demand(struct hook_queue *q, uint32_t slot, int64_t now_ms);
 
 /* Returns the state of a key that is in the table. */

@@ -490,3 +490,32 @@ QUEUE_TEST(a_file_that_is_replaced_during_the_spread_is_spread_again)
 	supply(2, true, NULL);
 	assert_int_equal(wait_ms(), share_ms);
 }
+
+QUEUE_TEST(deletions_of_unknown_keys_run_when_nothing_else_waits)
+{
+	write_key("k", 1);
+	run("k", RUN_SUCCEEDED);
+	catching_up = true;
+	write_key("a", DELETED);
+	write_key("b", DELETED);
+	write_key("c", DELETED);
+	write_key("d", DELETED);
+	write_key("k", DELETED);
+	write_key("c", 1);
+	assert_int_equal(hook_queue_demand(updated(),
+					   table_slot(&table, text_of("d")),
+					   now_ms),
+			 ERR_OK);
+	run("k", RUN_SUCCEEDED);
+	run("c", RUN_SUCCEEDED);
+	run("d", RUN_SUCCEEDED);
+	run("a", RUN_SUCCEEDED);
+	write_key("e", 1);
+	config.value_spread_ms = 60000;
+	restart();
+	hook_queue_release(updated());
+	run("e", RUN_SUCCEEDED);
+	assert_int_equal(hook_queue_summary(updated()).state, APPLY_WAITING);
+	run("b", RUN_SUCCEEDED);
+	assert_int_equal(hook_queue_summary(updated()).state, APPLY_APPLIED);
+}
