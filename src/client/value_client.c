@@ -263,7 +263,8 @@ struct value_result value_client_await(struct value_client *c, struct buf *out)
 bool value_client_probe(struct value_client *c, const char *pattern,
 			bool *found)
 {
-	struct msg_value_request q = { VALUE_LIST, .keys = text_of(pattern) };
+	struct msg_value_request q = { VALUE_LIST, .keys = text_of(pattern),
+				       .live = true };
 	struct buf part = { 0 };
 	bool answered;
 

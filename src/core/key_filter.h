@@ -17,6 +17,7 @@ struct key_filter {
 	size_t count;
 	uint64_t sketches[FILTER_SKETCHES];
 	const char *also; /* NULL, or a filter that keys must pass too */
+	uint64_t deletions_after; /* a search skips those up to this serial */
 };
 
 /* Returns whether the key of a value or file has the reserved prefix. Only a
@@ -42,15 +43,5 @@ typedef bool key_search(void *ctx, const char *pattern);
  * need this hint later; the others are overwritten with blanks. */
 void key_filter_hint(char *filter, key_search *exists, void *ctx,
 		     struct buf *out);
-
-/* Returns false if no key with that sketch passes. */
-static inline bool key_filter_may_pass(const struct key_filter *f,
-				       uint64_t sketch)
-{
-	for (size_t i = 0; i < f->count; i++)
-		if ((f->sketches[i] & ~sketch) == 0)
-			return true;
-	return false;
-}
 
 #endif

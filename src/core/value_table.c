@@ -7,10 +7,18 @@
 #define MACHINES_ROOM (UINT64_C(16) << 20)
 #define NEW_FILES_ROOM (MACHINES_ROOM / 2) /* the rest is left to machines */
 
+enum { BLOCK_CHANGES = 64 };
+
 struct change {
 	uint64_t serial;
-	uint64_t sketch; /* of the key */
 	uint32_t slot;
+};
+
+/* Describes BLOCK_CHANGES consecutive changes, with one bit for each in every
+ * word, so that a search tests them all at once. */
+struct block {
+	uint64_t live;         /* it has data, and is not superseded */
+	uint64_t sketches[64]; /* by bit of the key's sketch */
 };
 
 struct search {
@@ -28,6 +36,11 @@ static size_t slot_count(const struct value_table *t)
 	return t->values.len / sizeof(struct value *);
 }
 
+static struct block *block_of(const struct value_table *t, size_t change)
+{
+	return (struct block *)(void *)t->blocks.data + change / BLOCK_CHANGES;
+}
+
 struct record value_record(const struct value *v)
 {
 	struct record r = { 0 };
@@ -42,6 +55,7 @@ void table_free(struct value_table *t)
 		free(slots(t)[i]);
 	buf_free(&t->values);
 	buf_free(&t->log);
+	buf_free(&t->blocks);
 	index_free(&t->index);
 }
 
@@ -154,16 +168,42 @@ struct value *table_next(const struct value_table *t, uint64_t *serial)
 	return NULL;
 }
 
+/* Returns the place of the first change in [i, end) that may pass, or `end`. */
+static size_t next_candidate(const struct value_table *t, size_t i, size_t end,
+			     const struct key_filter *f, bool live)
+{
+	for (; i < end; i += BLOCK_CHANGES - i % BLOCK_CHANGES) {
+		const struct block *b = block_of(t, i);
+		uint64_t among = live ? b->live : UINT64_MAX, found = 0;
+
+		for (size_t k = 0; among != 0 && k < f->count; k++) {
+			uint64_t passing = among;
+
+			for (uint64_t s = f->sketches[k]; s != 0; s &= s - 1)
+				passing &= b->sketches[__builtin_ctzll(s)];
+			found |= passing >> i % BLOCK_CHANGES;
+		}
+		if (found != 0)
+			return MIN(i + (size_t)__builtin_ctzll(found), end);
+	}
+	return end;
+}
+
 uint32_t table_next_match(const struct value_table *t, uint64_t *serial,
 			  const struct key_filter *f, int *effort)
 {
 	const struct change *log = (const void *)t->log.data;
 	size_t n = t->log.len / sizeof *log, i = first_after(t, *serial);
+	size_t old = first_after(t, f->deletions_after);
 
-	for (; *effort > 0 && i < n; i++, --*effort) {
+	while (*effort > 0 && i < n) {
+		size_t end = MIN(i < old ? old : n, i + (size_t)*effort);
+		size_t next = next_candidate(t, i, end, f, i < old);
 		const struct value *v;
 
-		if (!key_filter_may_pass(f, log[i].sketch))
+		*effort -= (int)(next - i);
+		i = next;
+		if (i == end)
 			continue;
 		*effort -= KEY_EFFORT;
 		v = slots(t)[log[i].slot];
@@ -172,6 +212,7 @@ uint32_t table_next_match(const struct value_table *t, uint64_t *serial,
 			*serial = v->serial;
 			return log[i].slot;
 		}
+		i++;
 	}
 	*serial = i < n ? log[i].serial - 1 : t->serial;
 	return INDEX_NONE;
@@ -179,18 +220,34 @@ uint32_t table_next_match(const struct value_table *t, uint64_t *serial,
 
 /* --- merging --- */
 
+/* Appends the slot's value to the log. Both buffers must have room. */
+static void log_change(struct value_table *t, uint32_t slot)
+{
+	struct change c = { slots(t)[slot]->serial, slot };
+	struct record r = value_record(slots(t)[slot]);
+	size_t i = t->log.len / sizeof c;
+	uint64_t bit = UINT64_C(1) << i % BLOCK_CHANGES;
+
+	buf_add(&t->log, &c, sizeof c);
+	if (i % BLOCK_CHANGES == 0)
+		buf_add(&t->blocks, &(struct block){ 0 }, sizeof(struct block));
+	block_of(t, i)->live |= r.deleted ? 0 : bit;
+	for (uint64_t s = key_sketch(r.key); s != 0; s &= s - 1)
+		block_of(t, i)->sketches[__builtin_ctzll(s)] |= bit;
+}
+
 /* Drops the superseded changes once they outnumber the others. */
 static void compact_log(struct value_table *t)
 {
 	struct change *log = (void *)t->log.data;
-	size_t n = t->log.len / sizeof *log, kept = 0;
+	size_t n = t->log.len / sizeof *log;
 
 	if (n <= 2 * slot_count(t))
 		return;
+	t->log.len = t->blocks.len = 0;
 	for (size_t i = 0; i < n; i++)
 		if (slots(t)[log[i].slot]->serial == log[i].serial)
-			log[kept++] = log[i];
-	t->log.len = kept * sizeof *log;
+			log_change(t, log[i].slot);
 }
 
 static void toggle_sum(struct value_table *t, const struct value *v)
@@ -249,7 +306,9 @@ static void count(struct value_table *t, struct record r, int sign)
 static void replace(struct value_table *t, uint32_t slot, struct value *v)
 {
 	struct value *old = slots(t)[slot];
+	size_t change = first_after(t, old->serial - 1);
 
+	block_of(t, change)->live &= ~(UINT64_C(1) << change % BLOCK_CHANGES);
 	v->bucket = old->bucket;
 	v->cell = old->cell;
 	v->was_local = old->was_local || old->local;
@@ -271,12 +330,13 @@ static struct value *store(struct value_table *t, const struct record *r,
 {
 	struct value *v = malloc(sizeof *v + r->encoded.n);
 
-	t->log.failed = false;
+	t->log.failed = t->blocks.failed = false;
 	if (v != NULL)
 		*v = (struct value){ .id = hash_of(r->encoded.at, r->encoded.n),
 				     .size = r->encoded.n & 0xfffff,
 				     .from = LINK_NONE };
 	if (v == NULL || !buf_reserve(&t->log, sizeof(struct change)) ||
+	    !buf_reserve(&t->blocks, sizeof(struct block)) ||
 	    (slot == INDEX_NONE && !add_key(t, r, v, &slot))) {
 		free(v);
 		return NULL;
@@ -287,9 +347,7 @@ static struct value *store(struct value_table *t, const struct record *r,
 	v->serial = ++t->serial;
 	if (is_file_key(r->key))
 		t->file_serial = v->serial;
-	buf_add(&t->log,
-		&(struct change){ v->serial, key_sketch(r->key), slot },
-		sizeof(struct change));
+	log_change(t, slot);
 	compact_log(t);
 	toggle_sum(t, v);
 	t->bytes += v->size;

@@ -57,6 +57,7 @@ struct value_table {
 	/* Private: */
 	struct buf values; /* struct value *, in order of creation */
 	struct buf log;    /* changes by serial, superseded ones included */
+	struct buf blocks; /* an index of the log, for searches */
 	struct index index;
 };
 

@@ -76,7 +76,7 @@ static struct key_filter filter_for(const struct session *s, const char *keys)
 
 /* Sends the matching records, and for a follower each later change. */
 static void send_records(struct session *s, const struct value_call *c,
-			 bool follows, struct buf *records)
+			 bool follows, bool live, struct buf *records)
 {
 	struct key_filter filter = filter_for(s, c->keys);
 	struct value_result result = c->result;
@@ -87,6 +87,8 @@ static void send_records(struct session *s, const struct value_call *c,
 		result = value_failure(result.status,
 				       "a pattern matches no key that this user "
 				       "may read; see [control] readable_keys");
+	if (live && !follows)
+		filter.deletions_after = values_serial(c->values);
 	reset_watch(s, &filter, &position);
 	for (bool listed = false; (follows || !listed) && session_watch(s);) {
 		bool more =
@@ -125,7 +127,7 @@ static void answer(struct session *s, struct msg_value_request q)
 	if ((q.action == VALUE_FOLLOW || q.action == VALUE_MACHINES) &&
 	    (c.result.status == VALUE_OK ||
 	     (c.result.status == VALUE_UNKNOWN && !follows)))
-		send_records(s, &c, follows, &records);
+		send_records(s, &c, follows, q.live, &records);
 	else
 		session_reply(s, &c.result, &records, false);
 	values_unwatch(s->me->values, &s->watch);

@@ -63,7 +63,7 @@ static int call(seedpeer *p, enum value_action action, const char *keys,
 		action,
 		text_of(action == VALUE_DELETE ? file_key_encode(keys, key)
 					       : keys),
-		.data = data
+		.data = data, .live = action == VALUE_LIST
 	};
 	int rc = action >= VALUE_PUT ? handle_check_unlimited(p)
 				     : handle_check_running(p);

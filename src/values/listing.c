@@ -6,18 +6,18 @@
 /* Appends a record without data for each match, with its slot as the version.
  * Returns whether more may be left. */
 static bool scan(const struct value_table *t, uint64_t *position,
-		 const struct key_filter *f, struct buf *keys)
+		 struct key_filter *f, struct buf *keys)
 {
 	int effort = SEARCH_EFFORT;
 	uint32_t slot;
 
+	f->deletions_after = t->serial;
 	while ((slot = table_next_match(t, position, f, &effort)) !=
 	       INDEX_NONE) {
-		struct record r = value_record(table_at(t, slot));
+		struct record r = { .key = value_record(table_at(t, slot)).key,
+				    .version = slot };
 
-		if (!r.deleted)
-			record_add(keys, &(struct record){ .key = r.key,
-							   .version = slot });
+		record_add(keys, &r);
 	}
 	return *position < t->serial;
 }

@@ -19,6 +19,24 @@ static bool copy_value(struct values *v, const char *key, struct buf *out)
 	return live;
 }
 
+uint64_t values_serial(struct values *v)
+{
+	uint64_t serial = hub_lock_values(v->me->hub)->serial;
+
+	hub_unlock_values(v->me->hub);
+	return serial;
+}
+
+/* Appends the matching records, without deletions from before the call. */
+static void read_live(struct values *v, const char *filter, struct buf *out)
+{
+	struct key_filter f = key_filter_of(filter);
+
+	f.deletions_after = values_serial(v);
+	for (uint64_t at = 0; values_select(v, &at, &f, out);)
+		;
+}
+
 bool values_read(struct values *v, uint64_t *position, const char *filter,
 		 struct buf *out)
 {
@@ -79,8 +97,7 @@ void values_hint(struct values *v, char *patterns, uint64_t *position,
 {
 	struct search s = { v, *position };
 
-	*position = hub_lock_values(v->me->hub)->serial;
-	hub_unlock_values(v->me->hub);
+	*position = values_serial(v);
 	key_filter_hint(patterns, has_value, &s, out);
 }
 
@@ -103,8 +120,7 @@ void values_name_stuck(struct values *v, struct buf *out)
 	struct bytes rest;
 	size_t n = 0;
 
-	for (uint64_t at = 0; values_read(v, &at, FILE_PREFIX ">", &files);)
-		;
+	read_live(v, FILE_PREFIX ">", &files);
 	rest = bytes_of(&files);
 	for (struct record r; record_next(&rest, &r);) {
 		const char *why = why_stuck(v->me->content, &r);
@@ -154,9 +170,7 @@ bool values_poll(struct value_call *c, bool abort, struct buf *out)
 			out->len = before;
 		return false;
 	}
-	for (uint64_t at = 0; c->action == VALUE_LIST &&
-			      c->result.status == VALUE_OK &&
-			      values_read(c->values, &at, c->keys, out);)
-		;
+	if (c->action == VALUE_LIST && c->result.status == VALUE_OK)
+		read_live(c->values, c->keys, out);
 	return true;
 }

@@ -94,6 +94,8 @@ void values_set_alarm(struct values *v, int64_t time_ms);
 void values_name_failed(struct values *v, struct buf *out);
 /* Likewise for files without room or progress, each with the reason. */
 void values_name_stuck(struct values *v, struct buf *out);
+/* Returns the serial of the table's last change. */
+uint64_t values_serial(struct values *v);
 
 struct rerun {
 	size_t keys;

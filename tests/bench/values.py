@@ -62,7 +62,7 @@ def lists(cluster, given, count):
 LOADS = (("one get after the other", "/s", gets, {"JetStream": Bar("ratio", ">=", 2.5, 5)}),
          ("one put after the other", "/s", puts, {"JetStream": Bar("ratio", ">=", 1.25, 1.7)}),
          ("from a put to a follower", "us", follows, {"JetStream": Bar("ratio", "<=", 0.6, 0.4)}),
-         ("list 10 of {table:,}", "us", lists, {"etcd": Bar("ratio", "<=", 2, 1)}))
+         ("list 10 of {table:,}", "us", lists, {"etcd": Bar("ratio", "<=", 0.8, 0.5)}))
 
 
 def has_values(programs):

@@ -53,3 +53,13 @@ def test_a_match_behind_many_other_changes_is_found(net):
     assert [row["key"] for row in host.rows("last")] == ["last"]
     with host.request("GET", "/v1/values?key=last") as response:
         assert [row["key"] for row in json.load(response)["values"]] == ["last"]
+
+
+def test_only_a_list_that_asks_for_it_omits_deletions(net):
+    host = single(net)
+    host.put({"a": "1"})
+    host.succeeds("--delete", "a")
+    with Session(host) as session:
+        assert "records" not in session.request(action="list", live=True).fields
+        assert session.request(action="list")["records"]
+        assert session.request(action="follow", live=True)["records"]

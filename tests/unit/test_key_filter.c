@@ -42,13 +42,16 @@ static void write_keys(struct value_table *t, struct rng *rng, int count)
 }
 
 static const struct value *next_plain(const struct value_table *t, uint64_t *at,
-				      const char *filter)
+				      const char *filter,
+				      uint64_t deletions_after)
 {
 	const struct value *v;
 
 	while ((v = table_next(t, at)) != NULL) {
 		struct plain_text key = value_record(v).key;
 
+		if (value_record(v).deleted && v->serial <= deletions_after)
+			continue;
 		if (is_machine_key(key) ? *filter == MACHINE_MARK
 					: topic_passes(filter, key.at, key.n))
 			break;
@@ -63,13 +66,15 @@ static size_t compare(struct value_table *t, struct rng *rng, const char *text)
 	uint64_t at = 0, plain_at = 0;
 	size_t found = 0;
 
+	f.deletions_after = rng_below(rng, 2) * rng_below(rng, t->serial + 1);
 	while (at < t->serial) {
 		int effort = (int)rng_below(rng, 500);
 		const struct value *v =
 			table_at(t, table_next_match(t, &at, &f, &effort));
 
 		if (v != NULL || at == t->serial) {
-			assert_true(v == next_plain(t, &plain_at, text));
+			assert_true(v == next_plain(t, &plain_at, text,
+						    f.deletions_after));
 			assert_int_equal(at, plain_at);
 		}
 		found += v != NULL;
@@ -117,7 +122,7 @@ TEST(every_prefix_of_a_key_finds_it)
 		snprintf(text, sizeof text, "%.*s>", n, key);
 		assert_null(topic_key_filter_fault(text));
 		f = key_filter_of(text);
-		assert_true(key_filter_may_pass(&f, key_sketch(text_of(key))));
+		assert_int_equal(f.sketches[0] & ~key_sketch(text_of(key)), 0);
 		assert_true(key_filter_passes(&f, text_of(key)));
 	}
 }
@@ -207,5 +212,22 @@ TEST(stops_when_the_effort_is_used_up)
 	fill(&t, '.');
 	assert_int_equal(table_next_match(&t, &at, &f, &effort), INDEX_NONE);
 	assert_true(at > 0 && at <= 100);
+	table_free(&t);
+}
+
+TEST(a_list_reads_no_deleted_key)
+{
+	struct key_filter f = key_filter_of("app.>");
+	struct value_table t = { 0 };
+	uint64_t at = 0;
+	int effort = INT_MAX;
+
+	assert_int_equal(merge_record(&t, "app.a", 1, 1, TABLE_UNLIMITED),
+			 ERR_OK);
+	assert_int_equal(merge_record(&t, "app.a", 2, DELETED, TABLE_UNLIMITED),
+			 ERR_OK);
+	f.deletions_after = t.serial;
+	assert_int_equal(table_next_match(&t, &at, &f, &effort), INDEX_NONE);
+	assert_true(INT_MAX - effort < KEY_EFFORT);
 	table_free(&t);
 }

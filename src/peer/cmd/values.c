@@ -119,7 +119,8 @@ static int call(struct file_call *f, const struct options *o,
 		: o->delete ? VALUE_DELETE
 			    : VALUE_LIST,
 		text_of(o->values ? o->topics : o->words[0]),
-		.data = bytes_of(&data), .stamps = o->confirm
+		.data = bytes_of(&data), .stamps = o->confirm,
+		.live = o->values
 	};
 
 	if (status == EXIT_DONE)
@@ -245,7 +246,8 @@ static int read_import(const struct options *o, struct buf *records)
 static int read_matching(struct value_client *c, const struct options *o,
 			 struct buf *records)
 {
-	struct msg_value_request q = { VALUE_LIST, .keys = text_of(o->topics) };
+	struct msg_value_request q = { VALUE_LIST, .keys = text_of(o->topics),
+				       .live = true };
 	struct buf all = { 0 }, sorted = { 0 };
 	struct value_result r = value_client_call(c, q, &all);
 	size_t n = values_sort(bytes_of(&all), false, &sorted);
