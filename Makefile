@@ -160,6 +160,7 @@ $(BUILD)/unit/test_inbox: SCARCE += -Wl,--wrap=channel_open
 $(BUILD)/unit/test_absence: SCARCE += -Wl,--wrap=clock_ms,--wrap=cond_wait_until,--wrap=machines_count,--wrap=machines_census
 $(BUILD)/unit/test_clock: SCARCE += -Wl,--wrap=clock_gettime
 $(BUILD)/unit/test_dedup_network: SCARCE += -Wl,--wrap=origins_cut_to_covered
+$(BUILD)/unit/test_log: SCARCE += -Wl,--wrap=clock_ms
 $(BUILD)/unit/test_keys: SCARCE += -Wl,--wrap=read
 $(BUILD)/unit/test_spawn: SCARCE += -Wl,--wrap=opendir
 $(BUILD)/unit/test_state: SCARCE += -Wl,--wrap=fsync

@@ -15,4 +15,9 @@ void detail_print(const struct message *m, char out[DETAIL_MAX]);
 void detail_log(struct log *log, enum log_way way, const struct addr *who,
 		const struct message *m);
 
+static inline enum log_level bye_level(struct log *log, enum bye_reason why)
+{
+	return why == BYE_ROTATE ? log_sample(log, SERIES_LINKS) : LOG_INFO;
+}
+
 #endif

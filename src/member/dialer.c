@@ -46,8 +46,9 @@ static enum err ask(struct member *me, struct dial_job *j, struct talk *t,
 
 	if (e != ERR_OK)
 		return e;
-	log_event(me->log, LOG_INFO, KIND_PEER, WAY_OUT, "Peer Request", &j->to,
-		  "neighbors=%llu%s", (unsigned long long)j->request.neighbors,
+	log_event(me->log, log_sample(me->log, SERIES_LINKS), KIND_PEER,
+		  WAY_OUT, "Peer Request", &j->to, "neighbors=%llu%s",
+		  (unsigned long long)j->request.neighbors,
 		  j->request.urgent ? " urgent" : "");
 	seeds_copy_name(me->seeds, m.peer_request.about);
 	e = talk_introduce(t, me->signer, &j->request.id, deadline);
@@ -63,9 +64,9 @@ static enum err ask(struct member *me, struct dial_job *j, struct talk *t,
 static void note_answer(struct member *me, const struct dial_job *j,
 			const struct msg_peer_reply *r, int64_t rtt_ms)
 {
-	log_event(me->log, LOG_INFO, KIND_PEER, WAY_IN, "Peer Reply", &j->to,
-		  "%s, %zu redirects", peer_verdict_name(r->verdict),
-		  r->redirect.n);
+	log_event(me->log, log_sample(me->log, SERIES_LINKS), KIND_PEER, WAY_IN,
+		  "Peer Reply", &j->to, "%s, %zu redirects",
+		  peer_verdict_name(r->verdict), r->redirect.n);
 	evidence_note(me->evidence, &j->to, "dialed: %s, in %lld ms",
 		      peer_verdict_name(r->verdict), (long long)rtt_ms);
 	why_stranger(me, &j->to, r->network);

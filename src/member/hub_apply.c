@@ -114,7 +114,8 @@ enum log_level hub_ping_level(struct hub *h)
 	const int64_t line_ms = 100, burst_ms = 10000;
 	int64_t now_ms = clock_ms(), used_ms = h->pings_ms;
 
-	if (used_ms > now_ms + burst_ms)
+	if (log_sample(h->me->log, SERIES_PINGS) == LOG_DEBUG ||
+	    used_ms > now_ms + burst_ms)
 		return LOG_DEBUG;
 	h->pings_ms = (used_ms > now_ms ? used_ms : now_ms) + line_ms;
 	return LOG_INFO;
@@ -240,9 +241,9 @@ static void verdict_locked(struct hub *h, struct work *w,
 	const struct msg_peer_reply *r = &e->say.peer_reply;
 	struct message reply = e->say;
 
-	log_event(h->me->log, LOG_INFO, KIND_PEER, WAY_OUT, "Peer Reply",
-		  &l->who, "%s, %zu redirects", peer_verdict_name(r->verdict),
-		  r->redirect.n);
+	log_event(h->me->log, log_sample(h->me->log, SERIES_LINKS), KIND_PEER,
+		  WAY_OUT, "Peer Reply", &l->who, "%s, %zu redirects",
+		  peer_verdict_name(r->verdict), r->redirect.n);
 	seeds_copy_name(h->me->seeds, reply.peer_reply.about);
 	reply.peer_reply.time_ms = r->ages ? clock_wall_ms() : 0;
 	tell_locked(h, w, l, &reply);
@@ -261,8 +262,8 @@ static void bye_locked(struct hub *h, struct work *w, struct link *l,
 		(void)!link_queue_last(l, b);
 	batch_release(b);
 	work_touch(w, l);
-	log_event(h->me->log, LOG_INFO, KIND_PEER, WAY_OUT, "Bye", &l->who,
-		  "%s", bye_reason_name(why));
+	log_event(h->me->log, bye_level(h->me->log, why), KIND_PEER, WAY_OUT,
+		  "Bye", &l->who, "%s", bye_reason_name(why));
 }
 
 static void unlink_locked(struct hub *h, struct work *w, const struct effect *e)

@@ -222,8 +222,9 @@ static void log_arrival(struct member *me, const struct link *l,
 		log_event(me->log, hub_ping_level(me->hub), KIND_LIVELINESS,
 			  WAY_IN, name, &l->who, "%s", "");
 	else if (type == MSG_BYE)
-		log_event(me->log, LOG_INFO, KIND_PEER, WAY_IN, name, &l->who,
-			  "%s", bye_reason_name(a->control.bye.reason));
+		log_event(me->log, bye_level(me->log, a->control.bye.reason),
+			  KIND_PEER, WAY_IN, name, &l->who, "%s",
+			  bye_reason_name(a->control.bye.reason));
 	else
 		detail_log(me->log, WAY_IN, &l->who, &a->control);
 }
@@ -448,8 +449,8 @@ void reader_run(struct member *me, struct link *l)
 	hub_on_down(me->hub, l,
 		    link_fault(l) == LINK_SLOW ? DOWN_SLOW : DOWN_RESET);
 	link_close(l);
-	log_event(me->log, LOG_INFO, KIND_PLAIN, WAY_NONE, "closed", &l->who,
-		  "%s", "");
+	log_event(me->log, log_sample(me->log, SERIES_LINKS), KIND_PLAIN,
+		  WAY_NONE, "closed", &l->who, "%s", "");
 }
 
 void reader_serve(void *arg, struct conn *c)

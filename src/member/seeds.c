@@ -314,8 +314,9 @@ static void log_asked(struct seed_job *j, const struct addr *who)
 			  j->seed.name, addr_text(&j->request.death.id.addr).s,
 			  death_reason_name(j->request.death.reason));
 	} else {
-		log_event(log, LOG_INFO, KIND_PLAIN, WAY_OUT,
-			  message_name(type), who, "seed=%s", j->seed.name);
+		log_event(log, log_sample(log, SERIES_SEEDS), KIND_PLAIN,
+			  WAY_OUT, message_name(type), who, "seed=%s",
+			  j->seed.name);
 	}
 }
 
@@ -329,7 +330,8 @@ static void log_verdict(struct seed_job *j, const struct addr *who,
 
 	addr_format_host(&list->you, seen);
 	if (list->reachable)
-		log_event(log, LOG_INFO, KIND_PLAIN, WAY_IN, "Peer List", who,
+		log_event(log, log_sample(log, SERIES_SEEDS), KIND_PLAIN,
+			  WAY_IN, "Peer List", who,
 			  "%zu of %llu peers; it sees me as %s and lists me",
 			  list->peers.n, (unsigned long long)list->count, seen);
 	else if (addr_is_loopback(own) && !addr_is_loopback(&list->you))
@@ -385,7 +387,8 @@ static void log_answer(struct seed_job *j, const struct addr *who, enum err e,
 	else if (reply->peer_list.registered)
 		log_verdict(j, who, &reply->peer_list);
 	else
-		log_event(log, LOG_INFO, KIND_PLAIN, WAY_IN, "Peer List", who,
+		log_event(log, log_sample(log, SERIES_SEEDS), KIND_PLAIN,
+			  WAY_IN, "Peer List", who,
 			  "%zu of %llu peers", reply->peer_list.peers.n,
 			  (unsigned long long)reply->peer_list.count);
 }

@@ -205,6 +205,13 @@ void server_greet(struct conn *c, struct talk *t, int64_t deadline_ms)
 	(void)!talk_greet(t, deadline_ms);
 }
 
+enum log_level log_sample(struct log *l, enum log_series series)
+{
+	(void)l;
+	(void)series;
+	return LOG_INFO;
+}
+
 bool log_wants(const struct log *l, enum log_level level)
 {
 	(void)l;

@@ -681,3 +681,45 @@ TEST(a_complaint_that_is_cut_still_ends_its_line)
 	assert_int_equal(strlen(said), COMPLAIN_MAX - 1 + 5);
 	assert_string_equal(said + strlen(said) - 7, "x\nnext\n");
 }
+
+static _Thread_local int64_t skipped_ms;
+
+int64_t __real_clock_ms(void);
+int64_t __wrap_clock_ms(void);
+
+int64_t __wrap_clock_ms(void)
+{
+	return __real_clock_ms() + skipped_ms;
+}
+
+/* Returns how many of 100 events are logged. */
+static int sampled(struct log *l, enum log_series series)
+{
+	int n = 0;
+
+	for (int i = 0; i < 100; i++)
+		n += log_wants(l, log_sample(l, series));
+	return n;
+}
+
+TEST(recurring_events_are_sampled_after_the_first_minutes)
+{
+	struct fixture f = { 0 };
+
+	make_fixture(&f);
+	start(&f);
+	assert_int_equal(sampled(f.log, SERIES_PINGS), 100);
+	skipped_ms += 300000;
+	assert_int_equal(sampled(f.log, SERIES_PINGS), 12);
+	assert_int_equal(sampled(f.log, SERIES_PINGS), 0);
+	assert_int_equal(sampled(f.log, SERIES_LINKS), 12);
+	skipped_ms += 600000;
+	assert_int_equal(sampled(f.log, SERIES_PINGS), 12);
+	log_set_level(f.log, LOG_DEBUG);
+	assert_int_equal(sampled(f.log, SERIES_LINKS), 100);
+	skipped_ms = 0;
+	log_close(f.log);
+	expect(f.path, "@ --  summary Liveliness and Liveliness Reply: 188 "
+		       "more in 10 minutes; level debug shows all\n");
+	remove_fixture(&f);
+}

@@ -17,6 +17,14 @@
 #include <unistd.h>
 
 #define BUFFER_KEPT 65536 /* bytes of an empty buffer */
+#define UNSAMPLED_MS 300000 /* after the start */
+#define SAMPLE_PERIOD_MS 600000
+#define SAMPLE_LINES 12 /* of each series in a period */
+
+struct sample {
+	int64_t end_ms; /* of the period */
+	uint64_t events;
+};
 
 /* (l) mu, which is log.mu of the lock order; (f) flusher once it runs;
  * (c) constant */
@@ -31,12 +39,14 @@ struct log {
 	pthread_t thread; /* (c) */
 	log_taker *take;  /* (c) */
 	void *ctx;        /* (c) */
+	int64_t opened_ms; /* (c) */
 
 	struct mutex mu;
 	struct cond wake;
 	struct buf lines, copies; /* (l) for the file, for stderr */
 	uint64_t lost;            /* (l) lines there was no room for */
 	bool reopen, closing;     /* (l) */
+	struct sample samples[LOG_SERIES]; /* (l) */
 
 	int mirror_fd; /* (c) stderr */
 	int fd;        /* (f) -1: could not be opened */
@@ -279,6 +289,36 @@ void log_event(struct log *l, enum log_level level, enum log_kind kind,
 		n = (int)utf8_shorten(details, sizeof details);
 	log_text(l, level, kind, way, what, who, details,
 		 n > 0 ? (size_t)n : 0);
+}
+
+enum log_level log_sample(struct log *l, enum log_series series)
+{
+	static const char *const names[] = {
+		[SERIES_PINGS] = "Liveliness and Liveliness Reply",
+		[SERIES_SEEDS] = "Register and Peer List",
+		[SERIES_LINKS] = "opening and closing links",
+	};
+	int64_t now_ms = clock_ms();
+	uint64_t ended = 0, events;
+
+	if (l == NULL || log_get_level(l) != LOG_INFO ||
+	    now_ms - l->opened_ms < UNSAMPLED_MS)
+		return LOG_INFO;
+	mutex_lock(&l->mu);
+	if (now_ms >= l->samples[series].end_ms) {
+		ended = l->samples[series].events;
+		l->samples[series] =
+			(struct sample){ now_ms + SAMPLE_PERIOD_MS, 0 };
+	}
+	events = ++l->samples[series].events;
+	mutex_unlock(&l->mu);
+	if (ended > SAMPLE_LINES)
+		log_event(l, LOG_INFO, KIND_ROUTINE, WAY_NONE, "summary", NULL,
+			  "%s: %llu more in %d minutes; level debug shows all",
+			  names[series],
+			  (unsigned long long)(ended - SAMPLE_LINES),
+			  SAMPLE_PERIOD_MS / 60000);
+	return events <= SAMPLE_LINES ? LOG_INFO : LOG_DEBUG;
 }
 
 /* ---- many lines at once ------------------------------------------------- */
@@ -758,6 +798,7 @@ enum err log_open(struct log **out, const struct log_options *o)
 		return ERR_SYSTEM;
 	l->format = (enum log_format)o->config->format;
 	log_configure(l, o->config);
+	l->opened_ms = clock_ms();
 	l->mirror = o->mirror;
 	l->journal = complain_to_journal();
 	l->mirror_color = o->mirror_color && l->format == FORMAT_TEXT;

@@ -39,6 +39,9 @@ enum log_kind {
 	KIND_REMOVAL
 };
 
+/* Events that recur for as long as a process runs, even if it is idle. */
+enum log_series { SERIES_PINGS, SERIES_SEEDS, SERIES_LINKS, LOG_SERIES };
+
 enum log_way { WAY_IN, WAY_OUT, WAY_NONE };
 
 /* Gets a line without its time and newline, on the log's thread. */
@@ -62,6 +65,9 @@ bool log_wants(const struct log *l, enum log_level level);
 void log_set_level(struct log *l, enum log_level level);
 enum log_level log_get_level(const struct log *l);
 const char *log_level_name(enum log_level level);
+/* Counts an event of the series, and returns its level. After the log's first
+ * minutes only a sample has LOG_INFO, and a summary line counts the rest. */
+enum log_level log_sample(struct log *l, enum log_series series);
 /* what: a message name or an event word; who may be NULL. */
 void log_event(struct log *l, enum log_level level, enum log_kind kind,
 	       enum log_way way, const char *what, const struct addr *who,
