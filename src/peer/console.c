@@ -360,6 +360,7 @@ const struct prompt_command console_commands[] = {
 	{ "reach", NULL, NULL, reach_report },
 	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },
 	{ DOCTOR_STUCK_FILES, NULL, NULL, console_stuck_files },
+	{ DOCTOR_MOVED_FILES, NULL, NULL, console_moved_files },
 	{ DOCTOR_FAILED_COMMANDS, NULL, NULL, show_failed_commands },
 	{ "1", NULL, NULL, report_peers },
 	{ "2", NULL, NULL, show_messages },

@@ -6,10 +6,14 @@
 #include "peer/peer.h"
 #include "values/values.h"
 
+#include <dirent.h>
 #include <poll.h>
+#include <string.h>
+#include <sys/stat.h>
 
 #define WAIT_MS 4000 /* less than the timeout of --to */
 #define POLL_MS 2
+#define MOVED_FILES_SHOWN 6
 
 static int call(struct peer *p, const struct prompt_request *keys,
 		struct msg_value_request q, struct buf *b)
@@ -126,6 +130,35 @@ int console_stuck_files(void *ctx, const struct prompt_request *q,
 	(void)q;
 	if (values != NULL)
 		values_name_stuck(values, b);
+	buf_char(b, '\n');
+	return EXIT_DONE;
+}
+
+int console_moved_files(void *ctx, const struct prompt_request *q,
+			struct buf *b)
+{
+	const struct config *c = ((struct peer *)ctx)->run.member.config;
+	DIR *dir = opendir(c->peer.state_dir);
+	long long bytes = 0;
+	struct stat st;
+	int n = 0;
+
+	(void)q;
+	for (struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
+		if ((strstr(e->d_name, ".db.damaged-") == NULL &&
+		     strstr(e->d_name, ".db.foreign-") == NULL) ||
+		    fstatat(dirfd(dir), e->d_name, &st, 0) != 0)
+			continue;
+		bytes += st.st_size;
+		if (n++ < MOVED_FILES_SHOWN)
+			buf_fmt(b, "%s%s", n > 1 ? ", " : "", e->d_name);
+	}
+	if (n > MOVED_FILES_SHOWN)
+		buf_fmt(b, " and %d more", n - MOVED_FILES_SHOWN);
+	if (n > 0)
+		buf_fmt(b, " (%lld bytes in %s)", bytes, c->peer.state_dir);
+	if (dir != NULL)
+		closedir(dir);
 	buf_char(b, '\n');
 	return EXIT_DONE;
 }

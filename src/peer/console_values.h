@@ -14,6 +14,9 @@ int console_failed_keys(void *ctx, const struct prompt_request *q,
 /* Likewise for files without room or progress. */
 int console_stuck_files(void *ctx, const struct prompt_request *q,
 			struct buf *b);
+/* Likewise for databases that were moved aside, with their total size. */
+int console_moved_files(void *ctx, const struct prompt_request *q,
+			struct buf *b);
 /* With `waits`, a missing key is reported only once the table is complete. */
 int console_get(void *ctx, const struct prompt_request *key, bool waits,
 		struct buf *b);

@@ -13,6 +13,7 @@ import time
 import client
 import pytest
 from net import PEER, free_port, wait_until, within
+from value_host import single
 
 KEY, OTHER = (base64.b64encode(byte * 32).decode() for byte in (b"a", b"b"))
 
@@ -174,3 +175,13 @@ def test_a_shared_name_is_wrong_only_among_daemons(net):
     assert (status, list(wrong)) == (10, ["names"])
     named = re.findall(r"[\d.]+:\d+", wrong["names"]["text"])
     assert wrong["names"]["text"].startswith("2 ") and set(named) == {first, second}
+
+
+def test_databases_that_were_moved_aside_are_named(net):
+    host = single(net)
+    assert b"moved aside" not in host.run("--doctor").stdout
+    names = "values.db.damaged-1", "messages.db.foreign-2-blocks"
+    for name in names:
+        host.journal.with_name(name).write_bytes(bytes(500))
+    note, = re.findall(r"^note .* moved aside .*", host.run("--doctor").stdout.decode(), re.M)
+    assert all(part in note for part in (*names, "1000 bytes"))

@@ -11,6 +11,7 @@
 /* The command of the control socket that names what a status only counts. */
 #define DOCTOR_FAILED_KEYS "failed-keys"
 #define DOCTOR_STUCK_FILES "stuck-files"
+#define DOCTOR_MOVED_FILES "moved-files"
 /* The one that lists the hooks and queries that the daemon cannot start. */
 #define DOCTOR_FAILED_COMMANDS "failed-commands"
 

@@ -265,6 +265,21 @@ static void look_at_files(struct findings *f, const char *status, char *socket,
 	buf_free(&keys);
 }
 
+static void look_at_moved(struct findings *f, char *socket, const char *port)
+{
+	struct buf files = { 0 };
+	int result;
+
+	if (control_call(socket, DOCTOR_MOVED_FILES, NULL, &result, &files) ==
+		    ERR_OK &&
+	    result == EXIT_DONE && files.len > 1)
+		findings_add(f, FINDING_NOTE, "state",
+			     "delete these files unless you need their data",
+			     "daemon %s has moved aside %.*s", port,
+			     (int)files.len - 1, files.data);
+	buf_free(&files);
+}
+
 static void look_at_member_hooks(struct findings *f, const char *status,
 				 const char *port)
 {
@@ -377,6 +392,7 @@ static bool look_at_daemon(struct findings *f, const struct config *c,
 		look_at_member_hooks(f, buf_said(&answer), port);
 		look_at_hook(f, buf_said(&answer), socket, port);
 		look_at_files(f, buf_said(&answer), socket, port);
+		look_at_moved(f, socket, port);
 		ask_for_commands(socket, commands);
 		look_at_machines(f, buf_said(&answer));
 		if (strcmp(strrchr(c->peer.listen, ':') + 1, port) == 0)
