@@ -129,7 +129,7 @@ struct config_store {
 	bool persist;
 	int64_t sync_ms; /* 0: before every acknowledgement */
 	int64_t max_age_ms;
-	uint64_t values_max; /* bytes */
+	uint64_t values_max, deleted_max; /* bytes */
 	uint64_t file_max, files_quota, files_rate;
 	char keep_files[TOPIC_FILTER_MAX];
 };

@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #define MACHINES_ROOM (UINT64_C(16) << 20)
-#define NEW_FILES_ROOM (MACHINES_ROOM / 2) /* the rest is left to machines */
 
 enum { BLOCK_CHANGES = 64 };
 
@@ -279,28 +278,25 @@ static bool add_key(struct value_table *t, const struct record *r,
 	return true;
 }
 
-/* Tells whether the record counts against MACHINES_ROOM. Earlier releases take
- * a file for a machine, and all must agree on what fits. */
-static bool uses_machines_room(const struct record *r)
+static uint64_t cost(const struct record *r)
 {
-	return is_machine_key(r->key) || is_file_key(r->key);
+	return r->encoded.n + VALUE_OVERHEAD;
 }
 
 /* Adds the record to its count, or with -1 takes it off. */
 static void count(struct value_table *t, struct record r, int sign)
 {
-	if (uses_machines_room(&r))
-		t->machine_bytes +=
-			(uint64_t)sign * (r.encoded.n + VALUE_OVERHEAD);
-	if (is_file_key(r.key))
-		return;
-	if (r.deleted)
-		t->mark_bytes +=
-			(uint64_t)sign * (r.encoded.n + VALUE_OVERHEAD);
-	else if (is_machine_key(r.key))
+	uint64_t bytes = (uint64_t)sign * cost(&r);
+
+	if (r.deleted) {
+		t->mark_bytes += bytes;
+	} else if (is_machine_key(r.key)) {
+		t->machine_bytes += bytes;
 		t->machines += (size_t)sign;
-	else
-		t->live += (uint64_t)sign;
+	} else {
+		t->live_bytes += bytes;
+		t->live += is_file_key(r.key) ? 0 : (uint64_t)sign;
+	}
 }
 
 static void replace(struct value_table *t, uint32_t slot, struct value *v)
@@ -372,28 +368,28 @@ static bool wins(const struct record *r, const struct value *old)
 	return memcmp(&id, &old->id, sizeof id) > 0;
 }
 
-static int64_t growth(const struct value *old, size_t size)
+/* Returns by how much the record would grow the live data. */
+static uint64_t growth(const struct value *old, const struct record *r)
 {
-	return (int64_t)size +
-	       (old != NULL ? -(int64_t)old->size : VALUE_OVERHEAD);
+	uint64_t before = old != NULL && !value_record(old).deleted
+				  ? (uint64_t)old->size + VALUE_OVERHEAD
+				  : 0;
+
+	return r->deleted || cost(r) < before ? 0 : cost(r) - before;
 }
 
-/* A deletion of a value always fits, even if its writer has a longer name. */
-static bool fits(uint64_t bytes, uint64_t machine_bytes,
-		 const struct value *old, const struct record *r,
-		 uint64_t limit)
+static bool fits(const struct value_table *t, struct plain_text key,
+		 uint64_t more, uint64_t limit)
 {
-	int64_t more = growth(old, r->encoded.n);
+	if (more == 0 || limit >= TABLE_UNLIMITED)
+		return true;
+	return is_machine_key(key) ? t->machine_bytes + more <= MACHINES_ROOM
+				   : t->live_bytes + more <= limit;
+}
 
-	if (r->deleted)
-		limit += limit / 4;
-	if (uses_machines_room(r) && limit < TABLE_UNLIMITED) {
-		bytes = machine_bytes;
-		limit = MACHINES_ROOM;
-	}
-	return more <= 0 ||
-	       (r->deleted && old != NULL && !is_file_key(r->key)) ||
-	       bytes + (uint64_t)more <= limit;
+bool table_has_room(const struct value_table *t, uint64_t limit)
+{
+	return t->live_bytes + RECORD_MAX + VALUE_OVERHEAD <= limit;
 }
 
 enum err table_merge(struct value_table *t, const struct record *r,
@@ -404,7 +400,7 @@ enum err table_merge(struct value_table *t, const struct record *r,
 
 	if (old != NULL && !wins(r, old))
 		return ERR_REFUSED;
-	if (!fits(t->bytes, t->machine_bytes, old, r, limit))
+	if (!fits(t, r->key, growth(old, r), limit))
 		return ERR_FULL;
 	*out = store(t, r, slot);
 	return *out != NULL ? ERR_OK : ERR_NOMEM;
@@ -431,21 +427,21 @@ static enum err stamp(const struct value *old, const struct stamping *how,
 enum err table_stamp(const struct value_table *t, struct bytes writes,
 		     const struct stamping *how, struct buf *out)
 {
-	uint64_t bytes = t->bytes, machine_bytes = t->machine_bytes;
+	uint64_t added = 0;
 
 	for (struct record r; record_next(&writes, &r);) {
 		const struct value *old = table_find(t, r.key);
 		enum err e = stamp(old, how, &r);
-		uint64_t more = (uint64_t)MAX(growth(old, r.encoded.n), 0);
+		bool reserved = key_is_reserved(r.key);
+		uint64_t limit = how->limit + (reserved ? how->limit / 2 : 0);
+		uint64_t more = growth(old, &r);
 
 		if (e != ERR_OK)
 			return e;
-		if (!fits(bytes, machine_bytes, old, &r, how->limit))
-			return is_file_key(r.key) ? ERR_TOO_LONG : ERR_FULL;
-		bytes += more;
-		machine_bytes += uses_machines_room(&r) ? more : 0;
-		if (old == NULL && is_file_key(r.key) &&
-		    machine_bytes > NEW_FILES_ROOM)
+		added += more;
+		if (more > 0 && !fits(t, r.key, added, limit))
+			return ERR_FULL;
+		if (old == NULL && !reserved && t->mark_bytes > how->mark_limit)
 			return ERR_TOO_LONG;
 		record_add(out, &r);
 	}

@@ -46,8 +46,8 @@ struct value_table {
 	uint64_t written;     /* the serial of the last local write */
 	uint64_t file_serial; /* of the last change of a file */
 	uint64_t live, bytes; /* values of users; memory of all records */
-	uint64_t mark_bytes;  /* memory of the deletions among them */
-	uint64_t machine_bytes; /* and of the records of machines and files */
+	/* The parts of `bytes`: values and files, deletions, and machines. */
+	uint64_t live_bytes, mark_bytes, machine_bytes;
 	size_t machines;      /* known ones */
 	uint64_t newest;      /* the highest version of a value */
 	bool complete;        /* it has received all that the network had */
@@ -88,10 +88,11 @@ struct record value_record(const struct value *v);
 void table_set_complete(struct value_table *t);
 /* Makes the table incomplete, because a record did not fit. */
 void table_note_refusal(struct value_table *t);
+/* Returns whether the largest value would keep live_bytes within the limit. */
+bool table_has_room(const struct value_table *t, uint64_t limit);
 /* Stores a valid record if it wins, and returns its value in *out.
- * ERR_REFUSED: it does not win. ERR_FULL: it would grow the table beyond
- * `limit`, or a quarter more for the deletion of an unknown key. Records of
- * machines and files have room of their own. ERR_NOMEM. */
+ * ERR_REFUSED: it does not win. ERR_FULL: it would grow live_bytes beyond
+ * `limit`. A deletion always fits; machines have their own room. ERR_NOMEM. */
 enum err MUST_CHECK table_merge(struct value_table *t, const struct record *r,
 				uint64_t limit, struct value **out);
 
@@ -99,7 +100,8 @@ enum err MUST_CHECK table_merge(struct value_table *t, const struct record *r,
 struct stamping {
 	struct plain_text writer;
 	uint64_t version; /* the lowest that they get */
-	uint64_t limit;
+	uint64_t limit;   /* reserved keys may exceed it by half */
+	uint64_t mark_limit; /* beyond it, only reserved keys may be new */
 	/* They may have been written before, with that version or a higher one.
 	 */
 	bool repeated;
@@ -110,7 +112,7 @@ struct stamping {
  * gets exactly the lowest version, so it loses against any that saw the first;
  * if the key's record is newer, that stands for it if it has the same data.
  * ERR_REFUSED: it has other data. ERR_FULL as above; ERR_RANGE: a key has the
- * highest version; ERR_TOO_LONG: there are too many files; ERR_NOMEM. */
+ * highest version; ERR_TOO_LONG: mark_limit is exceeded; ERR_NOMEM. */
 enum err MUST_CHECK table_stamp(const struct value_table *t,
 				struct bytes writes, const struct stamping *how,
 				struct buf *out);

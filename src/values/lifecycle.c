@@ -178,13 +178,16 @@ void values_tell(struct values *v, struct figures *f)
 	const struct hook_queue *hook = values_lock_hook(v);
 	const struct value_table *t = hook->table;
 	uint64_t limit = v->me->config->store.values_max;
+	uint64_t mark_limit = v->me->config->store.deleted_max;
 	int64_t ahead_ms = (int64_t)t->newest - clock_wall_ms();
 	/* clang-format off */
 	const struct figure all[] = {
 	GAUGE("values", "values", "Keys that have a value", t->live),
 	GAUGE("values_bytes", "values_bytes", "Memory used by values and deletion marks", t->bytes),
 	GAUGE("values_deleted_bytes", "values_deleted_bytes", "Memory used by deletion marks alone", t->mark_bytes),
-	GAUGE("values_full", "values_full", "1 if a local write may not fit; 2 if values of other machines are refused", o.table == TABLE_REFUSING ? 2 : t->bytes + RECORD_MAX + VALUE_OVERHEAD > limit),
+	GAUGE("values_full", "values_full", "1 if a local write may not fit; 2 if values of other machines are refused", o.table == TABLE_REFUSING ? 2 : !table_has_room(t, limit) || t->mark_bytes > mark_limit),
+	GAUGE("max_values_percent", "max_values_percent", "Share of [store] max_values that is in use", 100 * t->live_bytes / limit),
+	GAUGE("max_deleted_percent", "max_deleted_percent", "Share of [store] max_deleted that is in use", 100 * t->mark_bytes / mark_limit),
 	GAUGE("values_complete", "values_complete", "1 once the values of the network have been received", o.table == TABLE_COMPLETE || value_completes_alone(&o)),
 	GAUGE("values_ahead_ms", "values_ahead_seconds", "How far the highest version is ahead of the clock", ahead_ms > 0 ? (uint64_t)ahead_ms : 0),
 	GAUGE("values_failed", "values_failed", "Keys for which the value hook has failed", hook->failed),

@@ -130,7 +130,7 @@ struct value_result machines_forget(const struct member *me, const char *name)
 		(void)snprintf(c.result.reason, sizeof c.result.reason,
 			       "a seed may still remember %s, because it is "
 			       "unreachable, is too old, or still lists it; "
-			       "repeat forget before you reset the values",
+			       "repeat forget later",
 			       name);
 	return c.result;
 }

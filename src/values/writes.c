@@ -44,22 +44,13 @@ static void write_free(struct value_write *w)
 
 /* --- on the thread --- */
 
-static struct value_result explain_full(const struct value_table *t,
-					uint64_t limit)
+static struct value_result explain_stamp(enum err e, const struct stamping *how)
 {
-	return value_failure(
-		VALUE_FULL,
-		"not written: the table is full%s; [store] max_values is %llu "
-		"bytes",
-		t->mark_bytes > t->bytes / 2
-			? ", mostly of the marks of deleted keys, which only a "
-			  "reset removes"
-			: "",
-		(unsigned long long)limit);
-}
-
-static struct value_result explain_stamp(enum err e)
-{
+	if (e == ERR_FULL)
+		return value_failure(VALUE_FULL,
+				     "not written: the table is full; [store] "
+				     "max_values is %llu bytes",
+				     (unsigned long long)how->limit);
 	if (e == ERR_REFUSED)
 		return value_failure(
 			VALUE_UNCONFIRMED,
@@ -68,9 +59,9 @@ static struct value_result explain_stamp(enum err e)
 			"be newer");
 	if (e == ERR_TOO_LONG)
 		return value_failure(VALUE_FULL,
-				     "not written: the keys of files, deleted "
-				     "ones included, have reached 8 MiB; reuse "
-				     "a key, or reset the table");
+				     "not written: the marks of deleted keys "
+				     "exceed [store] max_deleted; raise it on "
+				     "this machine, or reuse a key");
 	if (e == ERR_RANGE)
 		return value_failure(VALUE_REFUSED, "not written: the key has "
 						    "the highest version");
@@ -92,18 +83,17 @@ static struct value_result stamp(struct value_write *w, struct buf *out)
 	struct stamping how = { { writer, strnlen(writer, WRITER_MAX) },
 				w->sent_ms,
 				c->store.values_max,
+				c->store.deleted_max,
 				w->repeated };
 	const struct value_table *t;
-	struct value_result r;
 	enum err e;
 
 	if (!w->repeated && now_ms > (int64_t)w->sent_ms)
 		how.version = (uint64_t)now_ms;
 	t = hub_lock_values(me->hub);
 	e = table_stamp(t, bytes_of(&w->records), &how, out);
-	r = e == ERR_FULL ? explain_full(t, how.limit) : explain_stamp(e);
 	hub_unlock_values(me->hub);
-	return r;
+	return explain_stamp(e, &how);
 }
 
 static void log_write(const struct value_write *w, struct bytes records)

@@ -127,6 +127,14 @@ EXPECTED["0.6.0"][
     "test_doctor_reports_a_failed_member_hook_until_its_file_is_removed[member_join]"
 ] = "it expects a failed join to be reported after member_death has succeeded for that member"
 
+EXPECTED["0.6.0"][
+    "test_deploy_push.py::test_the_old_release_stays_if_the_new_one_cannot_become_stable"
+] = "it expects a full table to stop a deployment, which may now exceed max_values by half"
+for version in "0.5.0", "0.6.0":
+    EXPECTED[version][
+        "test_values_truth.py::test_marks_of_deleted_keys_are_named_and_cannot_overfill_a_neighbor"
+    ] = "it expects deletion marks to fill max_values; they now count against max_deleted"
+
 # These are skipped: they would contact hosts that are not theirs, or pass only by chance.
 NOT_RUN = {
     "test_doctor.py::"

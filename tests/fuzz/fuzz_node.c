@@ -754,7 +754,8 @@ static void check_table(struct world *w)
 	assert_true(t->bytes == bytes && t->live == live &&
 		    t->machines == machines);
 	assert_true(memcmp(t->sums, sums, sizeof sums) == 0);
-	assert_true(bytes <= 4 * w->f.config.store.values_max);
+	assert_true(bytes == t->live_bytes + t->mark_bytes + t->machine_bytes);
+	assert_true(t->live_bytes <= 2 * w->f.config.store.values_max);
 	assert_true(node_value_outlook(w->f.node, &(struct value_setting){ 0 })
 			    .taken <= t->serial);
 }

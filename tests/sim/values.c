@@ -148,7 +148,8 @@ static void write_one(struct sim *s, uint32_t peer)
 	struct replicas *all = &s->replicas;
 	struct value_table *t = node_values(s->peers.v[peer].node);
 	struct write *w = &all->writes[++all->written];
-	struct stamping how = { .limit = TABLE_UNLIMITED };
+	struct stamping how = { .limit = TABLE_UNLIMITED,
+				.mark_limit = TABLE_UNLIMITED };
 	struct buf request = { 0 };
 	char writer[16];
 	struct value *v;

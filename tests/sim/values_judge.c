@@ -79,7 +79,7 @@ static void judge_repetition(struct sim *s, uint32_t peer, uint32_t number)
 	const struct write *w = &s->replicas.writes[number];
 	const struct value_table *t = node_values(s->peers.v[peer].node);
 	struct stamping how = { text_of("again"), w->sent_ms, TABLE_UNLIMITED,
-				true };
+				TABLE_UNLIMITED, true };
 	struct buf out = { 0 };
 	enum err e = table_stamp(t, bytes_of(&w->record), &how, &out);
 	uint32_t held = s->replicas.v[peer].now.held[w->key];

@@ -158,7 +158,7 @@ def test_the_old_release_stays_if_the_new_one_cannot_become_stable(net):
     with fleet.held_at(b, "2") as push:
         trial = max(a.stored("release"))
         assert a.run("delete", f"seedpeer.deploy.release.{trial}").returncode == 0
-        for i in range(18):
+        for i in range(27):
             assert a.run("put", f"filler{i}", "x" * 60000).returncode == 0
         a.reload(store__max_values="1M")
     assert "not written" in finish(push).expect("1 no-agent applied").stderr

@@ -6,10 +6,14 @@ import time
 import pytest
 from net import SLOW, wait_until
 from value_disk_checks import some
-from value_host import Session, ValueHost, as_import, base64_of, mock_daemon, pair, single
+from value_host import Session, ValueHost, base64_of, mock_daemon, pair, single
 
 slow = pytest.mark.slow
 SMALL = {"store__max_values": "128K"}
+
+
+def findings_with(host, text):
+    return [found["finding"] for found in host.diagnosis("values") if text in found["text"]]
 
 
 def test_a_repeated_write_never_replaces_a_later_one(net):
@@ -90,15 +94,26 @@ def test_a_table_that_has_refused_values_warns_and_stays_incomplete(net):
 
 
 @slow
-def test_marks_of_deleted_keys_are_named_and_cannot_overfill_a_neighbor(net):
-    def delete(first):
-        lines = "".join(f'{{"key":"never.{i}","deleted":true}}\n' for i in range(first, first + 50))
-        return host.run("--put", "--json", input=lines.encode())
-    host, other = pair(net, **SMALL)
-    other.restart(**SMALL)
-    refusal = next(done for first in range(0, 10000, 50) if (done := delete(first)).returncode)
-    assert refusal.returncode == 1 and b"marks of deleted keys" in refusal.stderr
-    assert host.run("--put", "--json", input=as_import({"a": "1"})).returncode == 1
-    assert any("marks of deleted keys" in finding["text"] for finding in host.diagnosis("values"))
-    other.wait_status(values_deleted_bytes=host.status()["values_deleted_bytes"])
-    assert other.status()["values_bytes"] < 170 << 10
+def test_max_deleted_warns_and_then_stops_only_new_local_keys(net):
+    def delete(count):
+        lines = "".join(f'{{"key":"never.{i:04}","deleted":true}}\n' for i in range(count))
+        host.succeeds("--put", "--json", input=lines.encode())
+    host, other = pair(net, peer__name="a", store__max_deleted="128K", **SMALL)
+    for count, expected in (800, []), (900, ["note"]), (3000, ["wrong"]):
+        delete(count)
+        assert findings_with(host, "max_deleted") == expected
+    assert host.status()["values_full"] == 1 and not findings_with(host, "full table")
+    host.fails(1, "max_deleted", "--put", "new", "1")
+    host.put({"never.0001": "reused"})
+    other.put({"remote": "1"})
+    host.wait_values({"never.0001": "reused", "remote": "1"})
+    host.reload(store__max_deleted="1M")
+    host.put({"new": "1"})
+
+
+def test_doctor_warns_before_the_table_is_full(net):
+    host = single(net, store__max_values="1M")
+    for count, percent, expected in (13, 74, []), (14, 80, ["note"]):
+        host.put({f"fill.{i}": "x" * 60000 for i in range(count)})
+        assert host.status()["max_values_percent"] == percent
+        assert findings_with(host, "max_values") == expected

@@ -269,10 +269,65 @@ EXCHANGE_TEST(a_neighbor_that_has_refused_does_not_complete_a_new_table)
 	assert_int_equal(outlook().table, TABLE_INCOMPLETE);
 }
 
-EXCHANGE_TEST(is_complete_again_once_the_same_link_has_sent_what_was_refused)
+static void hear_refusal(uint64_t round)
+{
+	hear_sums(0, (struct msg_sums){ round, .refused = true, .bulk = true });
+}
+
+EXCHANGE_TEST(tables_that_have_both_refused_are_complete_once_there_is_room)
+{
+	table_note_refusal(table());
+	link_daemon(0, NULL, false);
+	hear_refusal(1);
+	hear_machines(0);
+	for (char key[] = "a"; *key <= 'd'; ++*key)
+		hear_record(0, key, 1, LARGE);
+	answer(0, 1);
+	wait_ms(3 * RETRY_MS);
+	assert_int_equal(outlook().table, TABLE_REFUSED);
+	f->config.store.values_max *= 2;
+	wait_ms(2 * RETRY_MS);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
+}
+
+EXCHANGE_TEST(answers_repeated_refusals_after_a_pause_that_doubles)
+{
+	int64_t pause_ms = 4000;
+
+	link_daemon(0, NULL, false);
+	hear_refusal(1);
+	for (uint64_t round = 2; round < 14; round++) {
+		int64_t start_ms = f->now;
+
+		hear_refusal(round);
+		assert_null(sent(0));
+		assert_true(wait_said(f, MSG_VALUES, pause_ms));
+		assert_int_equal(sent(0)->round, round);
+		assert_int_equal(f->now - start_ms, pause_ms);
+		pause_ms = pause_ms < 1800000 ? 2 * pause_ms : 3600000;
+	}
+	hear_sums(0, (struct msg_sums){ .round = 14 });
+	assert_int_equal(sent(0)->round, 14);
+	hear_refusal(15);
+	assert_int_equal(sent(0)->round, 15);
+}
+
+EXCHANGE_TEST(sends_changes_without_offers_during_that_pause)
 {
 	link_daemon(0, NULL, false);
-	hear_sums(0, (struct msg_sums){ .round = 1, .refused = true });
+	hear_refusal(1);
+	put("offered", 5000);
+	assert_non_null(said(f, MSG_OFFER));
+	hear_refusal(2);
+	assert_text(first_record(sent(0)->records).key, "offered");
+	put("later", 5000);
+	assert_text(first_record(sent(0)->records).key, "later");
+	assert_int_equal(sent(0)->round, 0);
+}
+
+EXCHANGE_TEST(is_complete_again_once_the_same_link_has_sent_what_was_refused)
+{
+	meet(0, false);
 	hear_machines(0);
 	answer(0, 1);
 	for (char key[] = "a"; *key <= 'e'; ++*key)

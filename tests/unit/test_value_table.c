@@ -75,17 +75,14 @@ TEST(takes_only_what_shrinks_or_deletes_when_full)
 	assert_int_equal(merge_record(&t, "a", 1, 10, limit), ERR_OK);
 	assert_int_equal(merge_record(&t, "a", 2, 11, limit), ERR_FULL);
 	assert_int_equal(merge_record(&t, "b", 1, 0, limit), ERR_FULL);
-	/* A mark for an unknown key may exceed the limit by a quarter. */
-	assert_int_equal(merge_record(&t, "b", 1, DELETED, 3 * limit / 2),
-			 ERR_FULL);
-	assert_int_equal(merge_record(&t, "b", 1, DELETED, 5 * limit / 3),
-			 ERR_OK);
+	assert_int_equal(merge_record(&t, "b", 1, DELETED, 0), ERR_OK);
+	assert_int_equal(merge_record(&t, "b", 2, 0, limit), ERR_FULL);
 	assert_int_equal(merge_record(&t, "a", 2, 9, 0), ERR_OK);
 	assert_int_equal(merge_record(&t, "a", 3, DELETED, 0), ERR_OK);
 	assert_int_equal(t.bytes, 2 * COST(0));
 	assert_int_equal(t.mark_bytes, t.bytes);
 	assert_int_equal(merge_record(&t, "$machine", 1, 20, 0), ERR_OK);
-	assert_int_equal(merge(&t, "a", 4, 0), ERR_OK);
+	assert_int_equal(merge_record(&t, "a", 4, 10, limit), ERR_OK);
 	assert_int_equal(t.mark_bytes, COST(0));
 	table_free(&t);
 }
@@ -105,7 +102,8 @@ TEST(takes_the_record_of_a_machine_however_full_it_is)
 
 TEST(stamps_writes_above_the_clock_and_the_key)
 {
-	struct stamping how = { text_of("me"), 100, COST(1) + COST(6), false };
+	struct stamping how = { text_of("me"), 100, COST(1) + COST(6), 0,
+				false };
 	struct buf writes = { 0 }, out = { 0 };
 	struct value_table t = { 0 };
 	struct bytes rest;
@@ -147,7 +145,7 @@ TEST(never_raises_the_version_of_a_repeated_write)
 		{ 100, 7, ERR_REFUSED, 0 }, { 300, DELETED, ERR_REFUSED, 0 },
 	};
 	const struct stamping how = { text_of("me"), 100, TABLE_UNLIMITED,
-				      true };
+				      TABLE_UNLIMITED, true };
 
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		struct buf write = { 0 }, out = { 0 };
@@ -227,35 +225,42 @@ TEST(counts_machines_apart_from_values)
 	table_free(&t);
 }
 
-static enum err stamp_file(const struct value_table *t, const char *key)
+TEST(limits_live_data_and_marks_apart)
 {
-	struct stamping how = { text_of("w"), .limit = 1 };
-	struct buf in = { 0 }, out = { 0 };
-	enum err e;
-
-	add_record(&in, key, 0, 60000);
-	e = table_stamp(t, bytes_of(&in), &how, &out);
-	buf_free(&in);
-	buf_free(&out);
-	return e;
-}
-
-TEST(files_share_the_room_of_machines_and_new_keys_get_half_of_it)
-{
-	const uint64_t cost = COST(60000) - 1 + 38 + sizeof " file~000";
+	static const struct {
+		const char *key;
+		size_t size;
+		uint64_t limit, mark_limit;
+		enum err result;
+	} rows[] = {
+		{ "n", 1, COST(2000) + COST(1), 1000, ERR_OK },
+		{ "n", 2, COST(2000) + COST(1), 1000, ERR_FULL },
+		{ "file~n", 1, 2200, 1000, ERR_FULL },
+		{ "n", DELETED, 0, 1000, ERR_OK },
+		{ "a", DELETED, 0, 0, ERR_OK },
+		{ "n", 1, 9000, 100, ERR_TOO_LONG },
+		{ "n", DELETED, 9000, 100, ERR_TOO_LONG },
+		{ "file~gone", 1, 9000, 100, ERR_OK },
+		{ "seedpeer.deploy.n", 700, 2000, 0, ERR_OK },
+		{ "file~seedpeer.deploy.n", 1, 2000, 0, ERR_OK },
+		{ "seedpeer.deploy.n", 800, 2000, 0, ERR_FULL },
+	};
 	struct value_table t = { 0 };
-	char key[32];
 
-	for (unsigned n = 1; n < 300; n++) {
-		snprintf(key, sizeof key, "file~%03u", n);
-		assert_int_equal(stamp_file(&t, key),
-				 n * cost <= 8 << 20 ? ERR_OK : ERR_TOO_LONG);
-		assert_int_equal(merge_record(&t, key, 1, 60000, 1),
-				 n * cost <= 16 << 20 ? ERR_OK : ERR_FULL);
+	assert_int_equal(merge(&t, "a", 1, 2000), ERR_OK);
+	assert_int_equal(merge(&t, "file~gone", 1, 50), ERR_OK);
+	assert_true(t.live == 1 && t.live_bytes == t.bytes);
+	assert_int_equal(merge(&t, "file~gone", 2, DELETED), ERR_OK);
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct stamping how = { text_of("w"), 1, rows[i].limit,
+					rows[i].mark_limit, false };
+		struct buf in = { 0 }, out = { 0 };
+
+		add_record(&in, rows[i].key, 0, rows[i].size);
+		assert_int_equal(table_stamp(&t, bytes_of(&in), &how, &out),
+				 rows[i].result);
+		buf_free(&in);
+		buf_free(&out);
 	}
-	assert_int_equal(stamp_file(&t, "file~001"), ERR_OK);
-	assert_int_equal(merge_record(&t, "file~001", 2, DELETED, 1), ERR_OK);
-	assert_int_equal(t.machine_bytes, t.bytes);
-	assert_true(t.live == 0 && t.machines == 0 && t.mark_bytes == 0);
 	table_free(&t);
 }

@@ -14,6 +14,8 @@
 #define START_MS 3000 /* the longest wait for the first exchange */
 #define PACE_MS 20    /* between small frames with records of other machines */
 #define PACE_BURST 5  /* frames that a quiet link is sent without that pause */
+#define PAUSE_FIRST_MS 4000 /* between answers to a table that refuses them */
+#define PAUSE_MAX_MS 3600000
 #define BULK_BYTES (RECORDS_PART_BYTES / 2)
 
 static bool trusts_us(const struct step *s, uint8_t slot)
@@ -45,8 +47,8 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 	compare_describe(s, slot, m);
 }
 
-/* Returns whether the record is to be sent now. If it is left to offer.c, which
- * an answer never does, it is added to *h. */
+/* Returns whether the record is to be sent now. If it is left to offer.c, it is
+ * added to *h. A neighbor that awaits an answer takes no offers. */
 static bool sort_record(const struct step *s, uint8_t slot,
 			const struct value *v, struct held *h)
 {
@@ -55,7 +57,7 @@ static bool sort_record(const struct step *s, uint8_t slot,
 	if (!compare_is_needed(s, slot, v))
 		return false;
 	if (!x->links[slot].bulk || x->links[slot].answers != 0 ||
-	    !is_held(h, v))
+	    x->links[slot].postponed.round != 0 || !is_held(h, v))
 		return true;
 	h->writers |= writer_bits(v);
 	h->first = h->first != 0 ? h->first : v->serial;
@@ -187,6 +189,29 @@ static void send_changes(struct step *s, uint8_t slot)
 		feed(s, slot);
 }
 
+static void begin_answer(struct step *s, uint8_t slot, const struct msg_sums *m)
+{
+	struct value_link *l = &s->x->links[slot];
+
+	l->ready = !l->overflowed && trusts_us(s, slot);
+	l->complete = m->complete;
+	l->mute = m->mute;
+	l->refused = m->refused;
+	l->answers = m->round;
+	l->asked = 0;
+	l->bulk = m->bulk;
+	l->offer = (struct supply){ .number = l->offer.number };
+	if (m->round == 1)
+		line_begin(s, slot);
+	compare_begin(s, slot, m);
+	if (m->again)
+		send_sums(s, slot, false);
+	l->pause_ms = m->refused ? MAX(2 * l->pause_ms, PAUSE_FIRST_MS) : 0;
+	l->pause_ms = MIN(l->pause_ms, PAUSE_MAX_MS);
+	l->pause_end_ms = s->now + l->pause_ms;
+	l->postponed.round = 0;
+}
+
 /* Sends each link what is due. */
 static void serve_links(struct step *s)
 {
@@ -200,6 +225,8 @@ static void serve_links(struct step *s)
 
 		if (!has_values(s, i))
 			continue;
+		if (l->postponed.round != 0 && !waits_until(s, l->pause_end_ms))
+			begin_answer(s, i, &l->postponed);
 		fetch_serve(s, i);
 		if (l->list.wanted && l->list.begun && has_room(l))
 			compare_list(s, i);
@@ -237,23 +264,22 @@ void exchange_changed(struct step *s)
 
 /* --- receiving --- */
 
+/* Answers Sums, unless the neighbor keeps refusing the answers. Then they wait
+ * for the pause, while the link carries new changes, the held ones included. */
 static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 {
 	struct value_link *l = &s->x->links[slot];
 
-	l->ready = !l->overflowed && trusts_us(s, slot);
-	l->complete = m->complete;
-	l->mute = m->mute;
-	l->refused = m->refused;
-	l->answers = m->round;
-	l->asked = 0;
-	l->bulk = m->bulk;
+	if (!m->refused || m->again || !l->ready || l->answers != 0 ||
+	    s->now >= l->pause_end_ms) {
+		begin_answer(s, slot, m);
+		return;
+	}
+	l->postponed = *m;
+	l->postponed.sums = (struct bytes){ 0 }; /* they end with the frame */
+	if (l->offer.held.last != 0)
+		l->position = l->offer.position;
 	l->offer = (struct supply){ .number = l->offer.number };
-	if (m->round == 1)
-		line_begin(s, slot);
-	compare_begin(s, slot, m);
-	if (m->again)
-		send_sums(s, slot, false);
 }
 
 /* Marks the table as complete. If it had refused records, it sends new Sums,
@@ -448,8 +474,9 @@ int64_t exchange_deadline(const struct step *s)
 
 /* Returns whether this table or a neighbor's has refused records that none of
  * the neighbors may have. They cannot be elsewhere if every machine is linked,
- * or if all links that brought them still are. */
-static bool misses_refused(const struct step *s)
+ * or if all links that brought them still are. Two tables that have both
+ * refused do not wait, because no complete one may be left. */
+static bool misses_refused(const struct step *s, bool room)
 {
 	const struct exchange *x = s->x;
 	size_t sources = 0, owing = 0;
@@ -458,6 +485,8 @@ static bool misses_refused(const struct step *s)
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		if (!is_source(s, i))
 			continue;
+		if (room && x->table.refused && x->links[i].refused)
+			return false;
 		sources++;
 		owing += x->links[i].owes;
 		refused |= x->links[i].refused;
@@ -480,7 +509,7 @@ void exchange_tick(struct step *s, bool doubtful)
 	}
 	if (x == NULL || s->now < x->due_ms)
 		return;
-	room = x->table.bytes + RECORD_MAX + VALUE_OVERHEAD <= remote_limit(s);
+	room = table_has_room(&x->table, remote_limit(s));
 	x->full &= !room;
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		if (!is_source(s, i))
@@ -492,8 +521,8 @@ void exchange_tick(struct step *s, bool doubtful)
 		open |= x->links[i].awaited || x->links[i].lacking;
 	}
 	x->informed |= answered && !open;
-	if (answered && !open && !x->full && !doubtful && !misses_refused(s) &&
-	    s->now >= x->quiet_ms)
+	if (answered && !open && !x->full && !doubtful &&
+	    !misses_refused(s, room) && s->now >= x->quiet_ms)
 		complete(s);
 	open |= x->full || (answered && !x->table.complete);
 	x->due_ms = open ? s->now + QUIET_MS : NEVER_MS;

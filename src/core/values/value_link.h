@@ -114,6 +114,9 @@ struct value_link {
 	int64_t pace_ms;   /* records of other machines wait until then */
 	int64_t answer_ms; /* when the last large part of an answer left */
 	struct supply offer;
+	/* After Sums with `refused`, the next such Sums wait for a pause. */
+	int64_t pause_ms, pause_end_ms;
+	struct msg_sums postponed; /* its round is 0 if none wait */
 	/* Receiving: */
 	uint64_t round;    /* of the last Sums that it was sent */
 	uint64_t received; /* the number of its last frame */

@@ -22,6 +22,9 @@
 #include <unistd.h>
 
 #define TEXT_MAX 1024 /* longer ones, with a long path, are cut */
+#define WARN_PERCENT 80 /* of a limit of the table of values */
+#define VALUES_CURE \
+	"delete values, or raise [store] max_values on all machines and reload"
 
 static const char *const names[] = { "ok", "note", "wrong" };
 
@@ -175,39 +178,47 @@ static void look_at_journal(struct findings *f, const char *status,
 			port);
 }
 
-static void look_at_values(struct findings *f, const char *status,
-			   const char *port)
+static void look_at_room(struct findings *f, const char *status,
+			 const char *port)
 {
-	const char *file = field_of(status, "\"values_file\":\"", "off\"");
 	unsigned long long count = number_of(status, "\"values\":");
 	unsigned long long bytes = number_of(status, "\"values_bytes\":");
 	unsigned long long full = number_of(status, "\"values_full\":");
-	unsigned long long ahead = number_of(status, "\"values_ahead_ms\":");
+	unsigned long long live = number_of(status, "\"max_values_percent\":");
 	unsigned long long marks =
-		number_of(status, "\"values_deleted_bytes\":");
+		number_of(status, "\"max_deleted_percent\":");
 
-	if (full > 0 && marks > bytes / 2)
-		findings_add(
-			f, FINDING_WRONG, "values",
-			"reset the table (docs/values.md), or raise [store] "
-			"max_values on all machines and reload (do not "
-			"restart)",
-			"daemon %s has a full table: the marks of deleted "
-			"keys take %llu of its %llu bytes",
-			port, marks, bytes);
-	else if (full > 0)
-		findings_add(f, FINDING_WRONG, "values",
-			     "delete values, or raise [store] max_values on "
-			     "all machines and reload (do not restart)",
+	if (marks >= WARN_PERCENT)
+		findings_add(f, marks >= 100 ? FINDING_WRONG : FINDING_NOTE,
+			     "values", "raise that limit and reload",
+			     "daemon %s uses %llu%% of [store] max_deleted for "
+			     "the marks of deleted keys; beyond it, writes of "
+			     "new keys fail",
+			     port, marks);
+	if (full > 1 || (full == 1 && marks < 100))
+		findings_add(f, FINDING_WRONG, "values", VALUES_CURE,
 			     "daemon %s has a full table of %llu values, %llu "
 			     "bytes%s",
 			     port, count, bytes,
 			     full > 1 ? ", and refuses those of other machines"
 				      : "");
+	else if (live >= WARN_PERCENT)
+		findings_add(f, FINDING_NOTE, "values", VALUES_CURE,
+			     "daemon %s uses %llu%% of [store] max_values",
+			     port, live);
 	else if (bytes > 0)
 		findings_add(f, FINDING_OK, "values", NULL,
 			     "daemon %s holds %llu value%s, %llu bytes", port,
 			     count, count == 1 ? "" : "s", bytes);
+}
+
+static void look_at_values(struct findings *f, const char *status,
+			   const char *port)
+{
+	const char *file = field_of(status, "\"values_file\":\"", "off\"");
+	unsigned long long ahead = number_of(status, "\"values_ahead_ms\":");
+
+	look_at_room(f, status, port);
 	if (strncmp(file, "ok\"", 3) != 0 && strncmp(file, "off\"", 4) != 0)
 		findings_add(f, FINDING_WRONG, "values", DISK_CURE,
 			     "daemon %s keeps values in memory only, and runs "
