@@ -12,6 +12,7 @@
 #   rollouts    --applied under faults, and with 100 machines
 #   deploy      200 pushes under faults; a kill and a power loss at each step; needs root
 #   bad-days    every task under every bad condition: slow links, restarts and more
+#   years       a network that is five years old, compared with a new one
 #   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes
 #   http        the HTTP API: npm's eventsource across kills, 300 streams
 #   released    the system and library tests of 0.2.0 and later, with today's programs
@@ -32,7 +33,7 @@ set -euo pipefail
 [ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-PARTS=(clients journal bad-days released pip asan tsan torture faults fuzzing
+PARTS=(clients journal bad-days years released pip asan tsan torture faults fuzzing
 	values files disks queries machines rollouts deploy routers http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
@@ -118,6 +119,11 @@ bad-days() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'the table of bad days' with_hosts \
 		processes gcc tests/soak/soak_bad_days.py -n 8
+}
+
+years() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'an old network' with_hosts processes gcc tests/soak/soak_years.py
 }
 
 routers() {

@@ -20,6 +20,7 @@ import time
 
 import bad_days_fleet
 import pytest
+import years
 from deploy_operator import finish
 from file_fleet import contents
 from net import PEER, SLOW, wait_until, within
@@ -39,6 +40,7 @@ START_BYTES = 50_000  # registering, linking, and comparing equal tables
 ASK_BYTES = 10_000  # finding and asking one member
 WAIT_BYTES_PER_SECOND = 100_000 / 60  # for each member that is asked
 RECORD_BYTES = 100  # a small value with its key, version and writer
+RUN_BYTES = 300  # announcing a run on one link, and its share of a short message
 DEPLOY_VALUE_BYTES = 6000  # a release, a result or a deletion, which may use every link
 COMPARE_BYTES_PER_KEY = 12  # 30 s at 128 kbit/s for 40,000 keys
 
@@ -345,6 +347,33 @@ class LastRelease(Day, name="last_release"):
     def start(self, **how):
         self.delta.program = str(self.released / "bin" / "peer")
         super().start(**how)
+
+
+class FiveYearsOld(Day, name="five_years_old"):
+    """Runs, files, releases and machines have come and gone; soak_years.py has the full numbers.
+    Edge restarts, so that its links are new. Only a new machine may pay for the past."""
+
+    def __init__(self, net, *others):
+        super().__init__(net, *others)
+        self.uptime = years.Uptime(net, self.machines)
+
+    def prepare(self):
+        keys, runs = years.reports(range(2500)) + years.pushes(250), 500
+        years.retire_machines(self.alpha, 100)
+        years.come_and_go(self.alpha, keys)
+        self.alpha.prepare("delete", "file~report")
+        running = [m for m in self.machines if m.is_up()]
+        years.add_runs(running, runs)
+        self.uptime.advance_to(days=8)
+        self.spoil()  # the first restart drops the messages beyond max_age
+        self.wait_quiet()
+        history = len(keys) * 2 * RECORD_BYTES + runs * LINKS * RUN_BYTES
+        self.budget = 0 if self.edge in running else history
+
+    def spoil(self):
+        if self.edge.is_up():
+            self.edge.down()
+            self.boot(self.edge)
 
 
 # --- the rows

@@ -29,7 +29,7 @@ class Machine(LocalHost):
     def __init__(self, net, hosts, number, name):
         self.hosts, self.number, self.name = hosts, number, name
         super().__init__(net, "0.0.0.0:4000", self.name, hosts.prefix(number))
-        self.program, self.process = PEER, None
+        self.program, self.process, self.daemon_env = PEER, None, {}
         self.state = self.directory / "state"
         self.configure({"peer.name": self.name, "peer.state_dir": "state",
                         "seed.state_dir": "seed", "hooks.resume": "yes",
@@ -55,7 +55,7 @@ class Machine(LocalHost):
         self.net.wait_answer(self.seed)
 
     def up(self):
-        self.process = self.daemon(program=self.program)
+        self.process = self.daemon(program=self.program, env=self.daemon_env)
 
     def down(self):
         assert self.process.ends(seconds=20) == 0

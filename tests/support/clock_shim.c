@@ -1,7 +1,6 @@
-/* Throws the wall clock of a process, and no other clock: preloaded, it adds to
- * CLOCK_REALTIME the seconds that stand in the file named by CLOCK_SHIM (a
- * mapped int64_t, so a test can throw it while the process runs). If a second
- * number there is not 0, the clock stands still at that time. */
+/* Shifts the clocks of a running process. CLOCK_SHIM names a file with up to
+ * three int64_t, in seconds: the offset of CLOCK_REALTIME; the time at which
+ * that clock stands still, or 0; and the offset of CLOCK_BOOTTIME. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdint.h>
@@ -20,7 +19,7 @@ __attribute__((constructor)) static void map_offset(void)
 	void *p = MAP_FAILED;
 
 	if (fd >= 0) {
-		p = mmap(NULL, 2 * sizeof *offset, PROT_READ, MAP_SHARED, fd,
+		p = mmap(NULL, 3 * sizeof *offset, PROT_READ, MAP_SHARED, fd,
 			 0);
 		close(fd);
 	}
@@ -36,5 +35,7 @@ int clock_gettime(clockid_t id, struct timespec *t)
 		t->tv_sec += *offset;
 	if (e == 0 && id == CLOCK_REALTIME && offset != NULL && offset[1] != 0)
 		*t = (struct timespec){ .tv_sec = (time_t)offset[1] };
+	if (e == 0 && id == CLOCK_BOOTTIME && offset != NULL)
+		t->tv_sec += offset[2];
 	return e;
 }
