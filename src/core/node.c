@@ -158,6 +158,7 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		clash_on_ages(s, slot, &m->have.ages);
 		dating_on_have(s, slot, &m->have);
 		announced_on_have(s, slot, &m->have);
+		summary_on_have(s, slot, &m->have);
 		sync_on_have(s, slot, &m->have.ranges);
 		missed_on_have(s, slot, &m->have);
 		break;

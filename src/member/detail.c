@@ -59,6 +59,8 @@ void detail_print(const struct message *m, char out[DETAIL_MAX])
 		if (m->have.ages.n > 0)
 			snprintf(out, DETAIL_MAX, "ages of %zu runs",
 				 m->have.ages.n);
+		if (m->have.round != 0)
+			snprintf(out, DETAIL_MAX, "sums of runs");
 		break;
 	case MSG_GET_DATA:
 		if (m->get_data.has_id)

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parents[2]
 # A frame has only one of these groups of fields.
 EXCLUSIVE = {"Peer List": ["peers", "members"], "getData": ["ranges", "id"],
-             "Not Found": ["ranges", "id"], "Have": ["ranges", "ages"]}
+             "Not Found": ["ranges", "id"], "Have": ["ranges ages", "ranges sums", "ages sums"]}
 # Senders also keep these apart: the hook's summary answers only a Look that names nothing.
 SENT_APART = {"View": ["failed waiting total key keys", "hops age from through winner writer"]}
 

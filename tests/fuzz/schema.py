@@ -180,14 +180,14 @@ SCHEMA = {
                       "neighbors": count},
                      {"urgent": boolean, "history": boolean, "ages": boolean,
                       "standby": boolean, "keeps": boolean, "values": boolean, "ids": boolean,
-                      "listed": boolean, "time": integer(0, SEQ_MAX)}),
+                      "sums": boolean, "listed": boolean, "time": integer(0, SEQ_MAX)}),
     "Peer Reply": ({"verdict": word("accepted", "busy", "duplicate", "self"),
                     "address": address, "incarnation": incarnation,
                     "neighbors": count},
                    {"redirect": list_of(6, address), "ages": boolean,
                     "standby": boolean, "keeps": boolean, "keys": text,
                     "require_signed": boolean, "values": boolean, "ids": boolean,
-                    "ttl": boolean,
+                    "ttl": boolean, "sums": boolean,
                     "repeats": boolean, "files": boolean, "versions": boolean,
                     "time": integer(0, SEQ_MAX)}),
     "Liveliness": ({"nonce": nonce}, {"files": boolean}),
@@ -200,6 +200,7 @@ SCHEMA = {
                  "time": integer(0, SEQ_MAX), "data": text}, {}),
     "Have": ({"ranges": ranges}, {"all": boolean, "more": boolean,
                                   "gone": integer(0, SEQ_MAX), "journal": integer(0, SEQ_MAX),
+                                  "round": integer(0, SEQ_MAX), "sums": decoded(lambda b: True),
                                   "ages": list_of(256, run_ages), "age": integer(0, SEQ_MAX)}),
     "Graft": ({"runs": runs}, {"all": boolean}),
     "Prune": ({"runs": runs}, {}),
@@ -329,7 +330,7 @@ def judge(m):
         good = False  # one of them
     if m["type"] == "Peer List" and "members" in m and "peers" in m:
         good = False
-    if m["type"] == "Have" and m.get("ranges") and m.get("ages"):
+    if m["type"] == "Have" and sum(bool(m.get(k)) for k in ("ranges", "ages", "sums")) > 1:
         good = False
     if good and m["type"] == "Message":
         good = data_fits(m) and ("key" not in m or (

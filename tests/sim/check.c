@@ -199,6 +199,23 @@ bool check_choked(const struct sim *s, uint32_t peer)
 	return s->peers.v[peer].node->g.choked;
 }
 
+/* Returns whether sums may have replaced the announcement of that message: the
+ * peer has many runs, and would not fetch it. */
+static bool may_omit(struct sim *s, uint32_t peer, uint32_t number)
+{
+	struct node *n = s->peers.v[peer].node;
+	const struct published *m = &s->traffic.v[number];
+	const struct origin *r;
+
+	if (n == NULL || !n->n.many_runs)
+		return n == NULL;
+	r = origins_find(&n->g.origins, &m->batch->run);
+	if (r == NULL)
+		return m->seq <= origins_retired(&n->g.origins, &m->batch->run);
+	return m->seq <= r->skipped || (ranges_has(&r->covered, m->seq) &&
+					!ranges_has(&r->absent, m->seq));
+}
+
 /* What this end holds, the other end was sent or told of, or it came from
  * there. */
 static void check_side(struct sim *s, uint32_t conn, unsigned side)
@@ -207,7 +224,9 @@ static void check_side(struct sim *s, uint32_t conn, unsigned side)
 	uint32_t peer = c->side[side].peer;
 
 	for (uint32_t i = 0; i < s->traffic.n; i++)
-		if (!traffic_has(c->known[side], i) && check_holds(s, peer, i))
+		if (!traffic_has(c->known[side], i) &&
+		    check_holds(s, peer, i) &&
+		    !may_omit(s, c->side[!side].peer, i))
 			check_failed(s, "I2",
 				     "peer %u holds message %u of peer %u, and "
 				     "did not tell peer %u",

@@ -17,6 +17,10 @@ static size_t list_of(struct message *m, const void ***list)
 		*list = (const void **)&m->peer_reply.redirect.v;
 		return m->peer_reply.redirect.n * sizeof(struct addr);
 	case MSG_HAVE:
+		if (m->have.sums.n > 0) {
+			*list = (const void **)&m->have.sums.at;
+			return m->have.sums.n;
+		}
 		if (m->have.ages.n > 0) {
 			*list = (const void **)&m->have.ages.v;
 			return m->have.ages.n * sizeof(struct run_ages);

@@ -407,7 +407,7 @@ static void hear_request(struct sim *s, const struct item *it)
 	if (lacks_ages(s, it->peer) || lacks_ages(s, c->side[0].peer))
 		m.peer_request.ages = false;
 	if (lacks_ids(it->peer) || lacks_ids(c->side[0].peer))
-		m.peer_request.ids = false;
+		m.peer_request.ids = m.peer_request.sums = false;
 	ev.request.conn = it->conn;
 	ev.request.from = peers_addr(s->peers.v[c->side[0].peer].place);
 	ev.request.from.port = 50000;

@@ -290,7 +290,7 @@ void traffic_said(struct sim *s, const struct message *m, uint32_t bytes)
 	struct cost *c = &s->traffic.cost;
 	/* Renewals bring new links, which are told of all, for ever. */
 	bool upkeep = m->type == MSG_GRAFT || m->type == MSG_PRUNE ||
-		      (m->type == MSG_HAVE && m->have.all);
+		      (m->type == MSG_HAVE && (m->have.all || m->have.round));
 
 	switch (m->type) {
 	case MSG_HAVE:

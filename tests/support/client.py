@@ -48,7 +48,7 @@ FIELDS = {
     "Death Reply": {"verdict": MUST},
     "Peer Request": {"address": MUST, "incarnation": MUST, "neighbors": MUST, "urgent": False,
                      "history": OPTIONAL, "ages": OPTIONAL, "standby": OPTIONAL,
-                     "keeps": OPTIONAL, "listed": OPTIONAL, "time": OPTIONAL},
+                     "keeps": OPTIONAL, "listed": OPTIONAL, "time": OPTIONAL, "sums": OPTIONAL},
     "Peer Reply": {"verdict": MUST, "address": MUST, "incarnation": MUST, "neighbors": MUST,
                    "redirect": (), "ages": OPTIONAL, "standby": OPTIONAL, "keeps": OPTIONAL,
                    "time": OPTIONAL},

@@ -130,3 +130,35 @@ TEST(applying_the_recipe_machine_by_machine_causes_no_false_death)
 	scenario_end(s);
 	scenario_end(metered);
 }
+
+TEST(many_runs_do_not_burden_new_links)
+{
+	struct sim *s = scenario("--through-codec --full-checks");
+	uint32_t last = join(s, 16) + 15;
+	uint64_t bytes[2];
+
+	for (unsigned i = 1; i <= 60; i++) {
+		UNTIL(s, MINUTE_MS, links_of(s, last) > 0);
+		speak(s, last, 1);
+		run(s, 1000);
+		peers_end(s, last, END_LEAVE);
+		run(s, 1000);
+		last = start_again(s, last);
+		if (i % 30 != 0)
+			continue;
+		run(s, 2 * MINUTE_MS);
+		bytes[i / 60] = s->traffic.cost.bytes;
+		run(s, 10 * MINUTE_MS);
+		bytes[i / 60] = s->traffic.cost.bytes - bytes[i / 60];
+	}
+	/* Sums begin above 30 runs, and two of these peers lack them. */
+	assert_in_range(bytes[1], 1, bytes[0]);
+	cut_off(s, 0, 8);
+	run(s, MINUTE_MS);
+	speak(s, 0, 3);
+	speak(s, 9, 3);
+	run(s, MINUTE_MS);
+	net_heal(s);
+	UNTIL(s, 10 * MINUTE_MS, all_heard(s, 0));
+	scenario_end(s);
+}

@@ -4,6 +4,7 @@
 
 /* An evicted run is named in `ages` for this long. */
 #define IDLE_MS (INT64_C(7) * 24 * 3600 * 1000)
+#define LIVE_MS 10000 /* more messages may follow at any moment */
 
 int64_t ages_since(const struct step *s, int64_t then_ms)
 {
@@ -93,6 +94,25 @@ bool ages_add(struct step *s, struct ages_out *a, const struct origin *r)
 	return true;
 }
 
+void ages_send_urgent(struct step *s, uint8_t slot)
+{
+	struct ages_out out = { .to = link_bit(slot), .all = true };
+	unsigned live = 0;
+
+	for (struct origin *r = s->g->origins.table; r != NULL; r = r->hh.next)
+		if (clash_concerns(s, slot, r) ||
+		    (timeline_head(&r->timeline).ms > s->now - LIVE_MS &&
+		     live++ < AGES_MAX))
+			(void)ages_add(s, &out, r);
+	ages_flush(s, &out);
+}
+
+bool ages_names(const struct step *s, const struct origin *r)
+{
+	return r->held.n > 0 ||
+	       ages_since(s, timeline_head(&r->timeline).ms) <= IDLE_MS;
+}
+
 bool ages_walk(struct step *s, uint8_t slot, struct walk *w)
 {
 	struct ages_out out = { .to = link_bit(slot), .all = true };
@@ -101,9 +121,10 @@ bool ages_walk(struct step *s, uint8_t slot, struct walk *w)
 	     w->at = w->at->hh.next) {
 		int64_t last_ms = timeline_head(&w->at->timeline).ms;
 
-		if (w->at->held.n == 0 && ages_since(s, last_ms) > IDLE_MS)
+		if (!ages_names(s, w->at))
 			store_note_unnamed(&s->g->store, last_ms);
-		else if (!ages_add(s, &out, w->at))
+		else if ((w->at->summed & w->omits) == 0 &&
+			 !ages_add(s, &out, w->at))
 			break;
 	}
 	ages_flush(s, &out);

@@ -107,6 +107,14 @@ void clash_on_ages(struct step *s, uint8_t slot, const struct ages_list *list)
 		rename_run(s, used, (struct span){ 1, 0 });
 }
 
+bool clash_concerns(const struct step *s, uint8_t slot, const struct origin *r)
+{
+	const struct identity *id = &s->n->links[slot].info.id;
+
+	return addr_equal(&r->id.addr, &id->addr) &&
+	       r->id.incarnation >= id->incarnation;
+}
+
 void clash_on_conflict(struct step *s, const struct origin *r, uint64_t seq)
 {
 	if (r->pinned && seq == s->g->suspects.last)

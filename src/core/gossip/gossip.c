@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define EARLY_MS 30000 /* see struct feed */
+
 void gossip_init(struct step *s)
 {
 	const struct config_gossip *c = &s->n->config->gossip;
@@ -511,6 +513,7 @@ void gossip_link_up(struct step *s, uint8_t slot)
 	if (!s->n->links[slot].transient)
 		sync_set_single(s, false);
 	audit_link_up(s, slot);
+	s->g->links[slot].early = s->now - s->g->audit.linked_ms < EARLY_MS;
 	missed_link_up(s);
 	tree_link_up(s, slot);
 	pull_link_up(s);

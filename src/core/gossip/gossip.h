@@ -34,6 +34,10 @@ struct walk {
 	bool ages;         /* the first pass, which sends those */
 	struct origin *at; /* NULL: behind the last */
 	uint64_t seq;
+	link_set omits; /* the link's bit, if `summed` runs are left out */
+	unsigned rounds;
+	uint64_t round; /* of the sums that await an answer, or 0 */
+	int64_t due_ms; /* of that answer */
 };
 
 /* What a neighbor asked for and did not get yet, and what it got since its
@@ -82,6 +86,7 @@ struct feed {
 	 * and until when what it has nothing left of came */
 	bool telling, told;
 	int64_t gone_ms;
+	bool early; /* it came up soon after a time without neighbors */
 	struct walk walk;
 	struct answers answers;
 };
@@ -260,6 +265,10 @@ bool ages_add(struct step *s, struct ages_out *a, const struct origin *r);
 void ages_flush(struct step *s, struct ages_out *a);
 /* Sends the next part of all runs. Returns true after the last one. */
 bool ages_walk(struct step *s, uint8_t slot, struct walk *w);
+/* Returns whether an announcement of the whole store names the run. */
+bool ages_names(const struct step *s, const struct origin *r);
+/* Sends the ages that cannot wait for a comparison of sums. */
+void ages_send_urgent(struct step *s, uint8_t slot);
 
 /* Registers a consumer that started at since_ms. */
 void dating_subscribe(struct step *s, int64_t since_ms);
@@ -282,6 +291,8 @@ void dating_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
 
 /* Renames the own run if a neighbor's ages show that its identity is used. */
 void clash_on_ages(struct step *s, uint8_t slot, const struct ages_list *list);
+/* Returns whether the neighbor needs to hear of the run to detect a clash. */
+bool clash_concerns(const struct step *s, uint8_t slot, const struct origin *r);
 /* A copy of that message has arrived with another body. */
 void clash_on_conflict(struct step *s, const struct origin *r, uint64_t seq);
 
@@ -378,6 +389,11 @@ void have_tick(struct step *s);
 /* Before a record goes. */
 void have_forget_run(struct step *s, const struct origin *r);
 void have_forget_link(struct step *s, uint8_t slot);
+
+/* --- summary.c: runs that need no announcement (R7) ------------------- */
+
+void summary_begin(struct step *s, uint8_t slot);
+void summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
 
 /* --- settled.c: what all neighbors have ------------------------------- */
 

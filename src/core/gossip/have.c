@@ -361,7 +361,8 @@ static bool walk_step(struct walk *w, struct range *out)
 	while (w->at != NULL) {
 		struct span held;
 
-		if (ranges_overlap(&w->at->held, w->seq, SEQ_MAX, &held)) {
+		if ((w->at->summed & w->omits) == 0 &&
+		    ranges_overlap(&w->at->held, w->seq, SEQ_MAX, &held)) {
 			*out = (struct range){ w->at->id, held.first,
 					       held.last };
 			w->seq = held.last + 1;
@@ -380,7 +381,7 @@ void have_walk_on(struct step *s, uint8_t slot)
 	struct message *m;
 	size_t n = 0;
 
-	if (!w->active)
+	if (!w->active || w->round != 0)
 		return;
 	if (w->ages && !ages_walk(s, slot, w)) {
 		gossip_watch(s, slot);
@@ -429,6 +430,8 @@ void have_walk(struct step *s, uint8_t slot)
 			    .ages = s->n->links[slot].ages,
 			    .at = s->g->origins.table,
 			    .seq = 1 };
+	if (w->ages && s->n->links[slot].sums)
+		summary_begin(s, slot);
 	have_walk_on(s, slot);
 }
 
@@ -447,9 +450,16 @@ void have_tick(struct step *s)
 {
 	if (s->now >= s->g->flush_ms)
 		flush_but(s, can_wait(s));
-	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
+		struct walk *w = &s->g->links[i].walk;
+
+		if (w->round != 0 && s->now >= w->due_ms) {
+			w->round = w->omits = 0;
+			gossip_watch(s, i);
+		}
 		if (s->n->links[i].up && s->g->links[i].tell_again)
 			have_again(s, i);
+	}
 }
 
 /* Who leaves cannot be asked any more: what he was going to announce he sends,

@@ -6,6 +6,8 @@
  * lost, as if the consumer had never stopped. */
 #include "core/gossip/gossip.h"
 
+#define MANY_RUNS 32 /* fewer are announced without comparing sums */
+
 void runs_drop_messages(struct step *s, struct origin *r)
 {
 	dedup_clear(&s->g->dedup); /* a forgotten message may be needed again */
@@ -59,6 +61,7 @@ struct origin *gossip_record(struct step *s, const struct identity *id)
 	r = origins_add(&g->origins, id);
 	if (r == NULL)
 		return NULL;
+	s->n->many_runs = origins_count(&g->origins) >= MANY_RUNS;
 	r->pinned = identity_equal(id, own_run(s->n));
 	r->own = r->pinned && g->store.unsaved.enabled;
 	r->active_ms = s->now;

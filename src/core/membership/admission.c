@@ -164,6 +164,7 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 	s->n->links[slot].from = *source_of(s, ev);
 	s->n->links[slot].backbone = is_backbone(ev->request);
 	s->n->links[slot].ages = ev->request->ages;
+	s->n->links[slot].sums = ev->request->sums && s->n->many_runs;
 	s->n->links[slot].standby = ev->request->standby;
 	s->n->links[slot].no_history = s->n->links[slot].sends_only =
 		ev->request->says_history && !ev->request->history;
@@ -180,6 +181,7 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 	e->say.peer_reply.require_signed =
 		s->n->config->security.require_signed && ev->request->ages;
 	e->say.peer_reply.ages = ev->request->ages;
+	e->say.peer_reply.sums = s->n->links[slot].sums;
 	e->say.peer_reply.values = s->n->links[slot].values;
 	e->say.peer_reply.ids = s->n->links[slot].ids;
 	e->link = slot;
@@ -282,6 +284,7 @@ static void adopt(struct step *s, const struct dial *d,
 	s->n->links[slot].from = d->to.addr;
 	s->n->links[slot].backbone = !addr_is_relayed(&ev->reply->id.addr);
 	s->n->links[slot].ages = ev->reply->ages;
+	s->n->links[slot].sums = ev->reply->sums;
 	s->n->links[slot].standby = ev->reply->standby;
 	s->n->links[slot].transient =
 		ev->reply->says_keeps && !ev->reply->keeps;

@@ -55,6 +55,7 @@ struct link_state {
 	bool no_history; /* it wants no messages from before it joined */
 	bool sends_only; /* the same, for the life of the link */
 	bool ages;       /* both ends send and read `ages` */
+	bool sums;       /* both ends compare sums of their runs */
 	bool standby;    /* see struct node_options */
 	bool transient;  /* likewise */
 	bool backbone;   /* it is known to accept direct connections */
@@ -69,6 +70,7 @@ struct neighbors {
 	struct identity self;
 	struct identity run; /* after EV_MOVE: the origin of own messages */
 	bool learn_address, stopped, standby, transient;
+	bool many_runs; /* new links offer `sums` */
 	struct rng rng;
 	uint64_t nonces;
 	int64_t trickle_from_ms, trickle_until_ms; /* on any link */

@@ -1,0 +1,244 @@
+/* Finds the runs that an announcement of the whole store may omit (R7).
+ *
+ * The sender divides its runs into buckets, and sends their sums. The receiver
+ * returns the buckets that differ, which the sender divides again until they
+ * are small. A bucket is a range of incarnations, which are start times, so the
+ * old runs that only one side knows or holds share a few buckets. */
+#include "core/gossip/gossip.h"
+
+#include "base/crypto.h"
+
+#include <endian.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PARTS 16   /* of a bucket that differs */
+#define FEW_RUNS 8 /* are announced without another round */
+#define BUCKETS_MAX 512
+#define ROUNDS_MAX 5
+#define ANSWER_MS 10000
+
+/* If either sum is equal, the receiver needs nothing from the bucket. */
+struct bucket {
+	uint64_t first, last; /* incarnations */
+	uint64_t held;        /* unaffected by runs that are no longer named */
+	uint64_t seen;        /* unaffected by evictions */
+};
+
+struct buckets {
+	struct bucket *v; /* ascending */
+	size_t n;
+};
+
+/* Converts between the byte orders of the host and the wire. */
+static void convert(struct buckets l)
+{
+	for (struct bucket *b = l.v; b < l.v + l.n; b++)
+		*b = (struct bucket){ htole64(b->first), htole64(b->last),
+				      htole64(b->held), htole64(b->seen) };
+}
+
+static int locate(const void *incarnation, const void *bucket)
+{
+	uint64_t x = *(const uint64_t *)incarnation;
+	const struct bucket *b = bucket;
+
+	return (x > b->last) - (x < b->first);
+}
+
+static struct bucket *bucket_of(struct buckets l, const struct origin *r)
+{
+	return bsearch(&r->id.incarnation, l.v, l.n, sizeof *l.v, locate);
+}
+
+static uint64_t mix(uint64_t h, uint64_t a, uint64_t b)
+{
+	uint64_t words[] = { htole64(a), htole64(b) };
+
+	return le64toh(hash_keyed(htole64(h), words, sizeof words));
+}
+
+static uint64_t mix_spans(uint64_t h, const struct ranges *l, uint64_t above)
+{
+	for (size_t i = 0; i < l->n; i++)
+		if (l->v[i].last > above)
+			h = mix(h, larger(l->v[i].first, above + 1),
+				l->v[i].last);
+	return h;
+}
+
+/* Returns whether the run lacks neither ages nor messages. Others are in no
+ * sum, and so are announced in both directions. */
+static bool is_complete(const struct origin *r)
+{
+	uint64_t head = timeline_head(&r->timeline).seq;
+	struct span gap;
+
+	return r->dated && head > 0 && !ranges_gap(&r->covered, 1, head, &gap);
+}
+
+static void add(const struct step *s, struct bucket *b, const struct origin *r,
+		uint64_t round)
+{
+	const struct addr *a = &r->id.addr;
+	uint64_t head = timeline_head(&r->timeline).seq, h;
+
+	h = le64toh(hash_keyed(htole64(round), a->ip, sizeof a->ip));
+	h = mix(mix(h, a->family, a->port), r->id.incarnation, head);
+	if (ages_names(s, r))
+		b->held ^= mix_spans(h, &r->held, 0);
+	b->seen ^= mix_spans(h, &r->absent, r->skipped);
+}
+
+static void send_buckets(struct step *s, uint8_t slot, struct buckets l,
+			 struct msg_have m)
+{
+	convert(l);
+	m.sums = (struct bytes){ (const uint8_t *)l.v, l.n * sizeof *l.v };
+	say(s, link_bit(slot), MSG_HAVE)->have = m;
+}
+
+/* --- the sender --- */
+
+static int ascending(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+/* Appends buckets for n sorted incarnations, as far as there is room. */
+static void divide(struct buckets *out, const uint64_t *v, size_t n)
+{
+	size_t size = (size_t)larger(n / PARTS + 1, FEW_RUNS / 2);
+
+	for (size_t i = 0, end; i < n && out->n < BUCKETS_MAX; i = end) {
+		end = i + size < n ? i + size : n;
+		while (end < n && v[end] == v[end - 1])
+			end++;
+		out->v[out->n++] = (struct bucket){ v[i], v[end - 1], 0, 0 };
+	}
+}
+
+/* Marks the runs in `differ` to be announced, and returns the buckets of the
+ * next round. There are none where the receiver knows no run. */
+static struct buckets refine(struct step *s, uint8_t slot,
+			     struct buckets differ)
+{
+	struct origins *o = &s->g->origins;
+	uint64_t *v = malloc(((size_t)origins_count(o) + 1) * sizeof *v);
+	struct buckets next = { 0 };
+	size_t n = 0, end = 0;
+
+	next.v = effects_room(s->out, BUCKETS_MAX * sizeof *next.v);
+	for (struct origin *r = o->table; r != NULL; r = r->hh.next) {
+		const struct bucket *b = bucket_of(differ, r);
+
+		if (b == NULL)
+			continue;
+		r->summed &= (link_set)~link_bit(slot);
+		if (v != NULL && b->seen != 0 && ages_names(s, r))
+			v[n++] = r->id.incarnation;
+	}
+	if (n > 0)
+		qsort(v, n, sizeof *v, ascending);
+	for (size_t i = 0; i < differ.n && next.v != NULL; i++) {
+		size_t from = end;
+
+		while (end < n && v[end] <= differ.v[i].last)
+			end++;
+		if (end - from > FEW_RUNS)
+			divide(&next, v + from, end - from);
+	}
+	free(v);
+	return next;
+}
+
+/* Sends the next round, or ends the comparison. */
+static void ask(struct step *s, uint8_t slot, struct buckets differ)
+{
+	struct walk *w = &s->g->links[slot].walk;
+	struct buckets next = refine(s, slot, differ);
+	struct msg_have m = { .all = true, .more = true };
+
+	w->round = 0;
+	if (next.n == 0 || w->rounds++ == ROUNDS_MAX)
+		return;
+	m.round = w->round = 1 + rng_below(&s->n->rng, SEQ_MAX);
+	w->due_ms = s->now + ANSWER_MS;
+	for (struct origin *r = s->g->origins.table; r; r = r->hh.next) {
+		struct bucket *b = bucket_of(next, r);
+
+		if (b == NULL || !is_complete(r))
+			continue;
+		add(s, b, r, w->round);
+		if (!clash_concerns(s, slot, r))
+			r->summed |= link_bit(slot);
+	}
+	send_buckets(s, slot, next, m);
+}
+
+void summary_begin(struct step *s, uint8_t slot)
+{
+	struct bucket all = { .last = UINT64_MAX, .seen = 1 };
+
+	s->g->links[slot].walk.omits = link_bit(slot);
+	ages_send_urgent(s, slot);
+	ask(s, slot, (struct buckets){ &all, 1 });
+}
+
+/* --- the receiver --- */
+
+/* Returns the buckets that differ to the sender, with this peer's sums. `theirs`
+ * has room for those behind it. An early link has to announce the runs that are
+ * held here: their ages may lack a downtime, and hooks ask who holds them. */
+static void answer(struct step *s, uint8_t slot, struct buckets theirs,
+		   uint64_t round)
+{
+	struct buckets own = { theirs.v + theirs.n, theirs.n };
+	bool early = s->g->links[slot].early;
+
+	for (size_t i = 0; i < own.n; i++)
+		own.v[i] = (struct bucket){ .first = theirs.v[i].first,
+					    .last = theirs.v[i].last };
+	for (struct origin *r = s->g->origins.table; r; r = r->hh.next) {
+		struct bucket *b = bucket_of(own, r);
+
+		if (b != NULL && is_complete(r) && !(early && r->held.n > 0))
+			add(s, b, r, round);
+	}
+	for (struct origin *r = s->g->origins.table; r; r = r->hh.next) {
+		const struct bucket *b = bucket_of(own, r);
+
+		if (b != NULL && is_complete(r) && !early &&
+		    b->held == theirs.v[b - own.v].held)
+			settled_note(r, slot, 1, ranges_newest(&r->held));
+	}
+	own.n = 0;
+	for (size_t i = 0; i < theirs.n; i++)
+		if (own.v[i].held != theirs.v[i].held &&
+		    own.v[i].seen != theirs.v[i].seen)
+			own.v[own.n++] = own.v[i];
+	send_buckets(s, slot, own, (struct msg_have){ .round = round });
+}
+
+void summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
+{
+	struct buckets l = { .n = m->sums.n / sizeof *l.v };
+
+	if (m->round == 0 || !s->n->links[slot].sums ||
+	    m->sums.n % sizeof *l.v != 0)
+		return;
+	l.v = effects_room(s->out, (2 * l.n + 1) * sizeof *l.v);
+	if (l.v == NULL)
+		return; /* the sender times out */
+	if (l.n > 0)
+		memcpy(l.v, m->sums.at, m->sums.n);
+	convert(l);
+	if (m->all) {
+		answer(s, slot, l, m->round);
+	} else if (m->round == s->g->links[slot].walk.round) {
+		ask(s, slot, l);
+		have_walk_on(s, slot);
+	}
+}
