@@ -205,6 +205,108 @@ TEST(expired_messages_become_a_gap_until_a_neighbor_offers_them)
 	finish(f);
 }
 
+#define DAY_MS (INT64_C(24) * 3600 * 1000)
+
+/* Neighbor 0 says that the run had reached `seq` so many days ago. */
+static void hear_age(struct fixture *f, unsigned run, uint64_t seq, int days)
+{
+	struct run_ages a = { other_run(run), 0, 1, { { seq, days * DAY_MS } } };
+
+	hear(f, 0,
+	     &(struct message){ .type = MSG_HAVE, .have.ages = { &a, 1 } });
+}
+
+TEST(expired_messages_are_fetched_only_if_the_neighbor_calls_them_younger)
+{
+	for (int late = 0; late < 2; late++) {
+		struct fixture *f = with_expired_messages();
+
+		play(f, late ? "pass 2600" : "pass 10");
+		link_with_ages(f, 0);
+		hear_age(f, 1, 1, 8);
+		hear_age(f, 1, 2, 6);
+		play(f, "0 holds a1-2; ask 0 a2");
+		save(f);
+		restart(f, 10);
+		link_with_ages(f, 0);
+		play(f, "0 holds a1-2; ask 0 a2");
+		finish(f);
+	}
+}
+
+TEST(an_old_message_that_never_arrived_is_still_fetched)
+{
+	struct fixture *f = with_store_of(9);
+
+	play(f, "0 sends a1 a3");
+	save(f);
+	restart(f, 8 * DAY_MS);
+	link_with_ages(f, 0);
+	hear_age(f, 1, 3, 8);
+	play(f, "0 holds a1-3; ask 0 a2");
+	finish(f);
+}
+
+static void restart_later(struct fixture *f, int64_t ms)
+{
+	f->config.store.max_age_ms = 100 * DAY_MS;
+	save(f);
+	restart(f, ms);
+	link_with_ages(f, 0);
+}
+
+static bool holds(struct fixture *f, unsigned run, uint64_t seq)
+{
+	struct identity id = other_run(run);
+
+	return store_find(origins_find(&f->node->g.origins, &id), seq) != NULL;
+}
+
+TEST(a_full_store_evicts_stale_messages_first_and_by_their_age)
+{
+	struct fixture *f = with_store_of(9);
+
+	play(f, "0 sends a1-2 together; 0 sends b1-3 c1-4");
+	restart_later(f, DAY_MS / 24);
+	hear_age(f, 1, 2, 9);
+	hear_age(f, 2, 1, 10);
+	hear_age(f, 2, 2, 8);
+	hear_age(f, 2, 3, 6);
+	play(f, "0 sends c5");
+	assert_true(!holds(f, 2, 1) && holds(f, 1, 1));
+	play(f, "0 sends c6");
+	assert_true(!holds(f, 1, 1) && holds(f, 1, 2) && holds(f, 2, 2));
+	play(f, "0 sends c7-9 together");
+	assert_true(holds(f, 2, 3) && !holds(f, 3, 1) && holds(f, 3, 2));
+	finish(f);
+}
+
+TEST(queued_messages_and_late_arrivals_are_not_stale)
+{
+	struct fixture *f = with_store_of(5);
+
+	play(f, "publish");
+	restart_later(f, 9 * DAY_MS);
+	hear_age(f, 1, 1, 9);
+	play(f, "0 sends a1 b1-6");
+	assert_true(holds(f, 1, 1));
+	assert_int_equal(node_outlook(f->node).unacked, 1);
+	finish(f);
+}
+
+TEST(a_wrong_clock_makes_no_message_stale)
+{
+	struct fixture *f = with_store_of(4);
+	struct downtime down = { f->now, f->now + 9 * DAY_MS, 0 };
+
+	play(f, "0 sends a1");
+	restart_later(f, 9 * DAY_MS);
+	downtimes_add(&f->node->g.owed.downtimes, down);
+	play(f, "0 sends b1-6");
+	assert_true(holds(f, 1, 1));
+	finish(f);
+}
+
 TEST(unproven_downtime_is_left_out_of_the_ages_that_are_sent)
 {
 	struct fixture *f = with_store_of(9);

@@ -172,6 +172,7 @@ static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
 				     (struct stamp){ m->seq, ms });
 		if (ms < g->owed.since_ms)
 			r->start = larger(r->start, m->seq);
+		restore_confirm_expiry(s, r, *m);
 	}
 	r->dated = r->dated || may_date(s, r);
 	r->audit.gone = larger(r->audit.gone, a->gone);

@@ -33,6 +33,7 @@ void gossip_free(struct step *s)
 	struct gossip *g = s->g;
 
 	free(g->fresh);
+	buf_free(&g->stale);
 	dedup_clear(&g->dedup);
 	wants_free(&g->wants);
 	store_free(&g->store);
@@ -73,6 +74,7 @@ static bool take(struct step *s, struct origin *r, const struct slice *v,
 	if (closed.first != 0)
 		pull_lost(s, r, closed.first, closed.last);
 	settled_make_room(s, v);
+	stale_make_room(s, v);
 	/* What others cannot get from us might be lost to them. */
 	if (store_put(&g->store, v, r, &came) == ERR_NOMEM &&
 	    ranges_remove(&r->covered, v->first, v->last) == ERR_OK)

@@ -170,6 +170,8 @@ struct gossip {
 	uint64_t retired_loss;
 	struct store store;
 	struct settling settling;
+	struct buf stale;        /* stale.c: a heap of runs, oldest first */
+	int64_t stale_search_ms; /* when it may be rebuilt */
 	struct wants wants;
 	struct fresh *fresh; /* have.c: at most FRESH_MAX, */
 	unsigned fresh_n, fresh_cap;
@@ -416,6 +418,11 @@ bool settled_matters(const struct step *s);
  * store lets go of what is settled. */
 void settled_make_room(struct step *s, const struct slice *v);
 
+/* --- stale.c: evicting by age ----------------------------------------- */
+
+/* Evicts messages that are over a week old, as far as *v needs their room. */
+void stale_make_room(struct step *s, const struct slice *v);
+
 /* --- pull.c: fetching what is missing (R9, R10, R16) ------------------ */
 
 /* What is known of a message that came: who else has it, and whether it was
@@ -517,5 +524,8 @@ void custody_answered(struct step *s, uint8_t slot);
 /* --- restore.c: the journal's contents --------------------------------- */
 
 void restore_step(struct step *s, const struct ev_restore *ev);
+/* Counts expired messages as evicted, so that they are not fetched again, if a
+ * neighbor's stamp (with an age for a time) also puts them beyond max_age. */
+void restore_confirm_expiry(struct step *s, struct origin *r, struct stamp age);
 
 #endif

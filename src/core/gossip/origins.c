@@ -126,6 +126,7 @@ void origins_remove(struct origins *o, struct origin *r)
 	ranges_free(&r->covered);
 	ranges_free(&r->known);
 	ranges_free(&r->absent);
+	ranges_free(&r->aged);
 	timeline_free(&r->timeline);
 	timeline_free(&r->heard_ages);
 	ranges_free(&r->held);
@@ -170,6 +171,7 @@ void origins_renew(struct origins *o, struct origin *r)
 	r->covered = r->known;
 	r->known = (struct ranges){ 0 };
 	ranges_free(&r->absent);
+	ranges_free(&r->aged);
 	timeline_free(&r->timeline);
 	timeline_free(&r->heard_ages);
 	ranges_free(&r->held);

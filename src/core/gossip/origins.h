@@ -46,6 +46,7 @@ struct origin {
 	struct ranges covered;       /* seqs ever accepted */
 	struct ranges known; /* those that count as such and never came */
 	struct ranges absent; /* covered ones that were skipped or given up */
+	struct ranges aged; /* expired ones, until a neighbor confirms it */
 	uint64_t live_from;  /* first seq that came when it was said; 0: none */
 	int64_t active_ms;   /* when the newest came */
 	/* For owed.c; each number is the highest seq of its kind. */

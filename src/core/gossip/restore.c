@@ -75,15 +75,28 @@ static bool is_expired(const struct step *s, const struct origin *r,
 }
 
 /* Notes that a batch has expired, but does not mark it as seen, because the
- * clock may be wrong. It is fetched again if a neighbor has it, and audit.c
- * gives it up otherwise. */
+ * clock may be wrong. It is fetched again if a neighbor has it and calls it
+ * younger. If none has it, audit.c gives it up. */
 static void expire(struct step *s, struct origin *r,
 		   const struct saved_batch *b)
 {
+	(void)!ranges_insert(&r->aged, b->v.first, b->v.last);
 	r->expired = larger(r->expired, b->v.last);
 	r->gone = larger(r->gone, b->v.last);
 	unsaved_note_lost(&s->g->store.unsaved, b->row);
 	s->g->audit.expiry_ms = s->now + LINK_WAIT_MS;
+}
+
+void restore_confirm_expiry(struct step *s, struct origin *r, struct stamp age)
+{
+	struct span v;
+
+	while (age.ms > s->n->config->store.max_age_ms &&
+	       ranges_overlap(&r->aged, 1, age.seq, &v) &&
+	       ranges_remove(&r->aged, v.first, v.last) == ERR_OK) {
+		(void)owed_reopen(r, v.first, v.last);
+		cover(s, r, v, false);
+	}
 }
 
 static bool put(struct step *s, struct origin *r, const struct saved_batch *b,

@@ -544,6 +544,26 @@ static bool fits_without(const struct store *s, const struct slice *v,
 	       s->bytes - store_size(gone) + store_size(v) <= s->bytes_max;
 }
 
+bool store_must_evict(const struct store *s, const struct slice *v)
+{
+	return !fits(s, v) && store_fits(s, v) == slice_count(v);
+}
+
+void store_evict_for(struct store *s, struct origin *run, const struct slice *v)
+{
+	struct slice gone = run->held_oldest->v;
+	uint64_t low = gone.first, high = gone.last;
+
+	while (low < high) {
+		gone.last = low + (high - low) / 2;
+		if (fits_without(s, v, &gone))
+			high = gone.last;
+		else
+			low = gone.last + 1;
+	}
+	drop_oldest(s, run, high - gone.first + 1);
+}
+
 /* Evicts the same messages as make_room would one by one, as long as they are
  * older ones of the entry's own run, which remains the largest. */
 static void make_room_in_bulk(struct store *s, const struct stored *e,
@@ -557,10 +577,7 @@ static void make_room_in_bulk(struct store *s, const struct stored *e,
 		if ((run->own && gone.last > run->acked) ||
 		    run->held_bytes <= rival_bytes(s) + store_size(&gone))
 			return;
-		do
-			gone.last--;
-		while (gone.last >= gone.first && fits_without(s, v, &gone));
-		drop_oldest(s, run, slice_count(&gone) + 1);
+		store_evict_for(s, run, v);
 	}
 }
 

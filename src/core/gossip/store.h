@@ -97,6 +97,11 @@ void store_drop_run(struct store *s, struct origin *run);
 /* What makes way when it is full; NULL: it holds nothing. */
 const struct stored *store_first_to_go(const struct store *s);
 void store_drop_first(struct store *s);
+/* Returns whether the messages fit, but only after an eviction. */
+bool store_must_evict(const struct store *s, const struct slice *v);
+/* Evicts as much of the run's oldest entry as is needed for *v to fit. */
+void store_evict_for(struct store *s, struct origin *run,
+		     const struct slice *v);
 /* Nothing is left of a run whose newest message came then. */
 void store_note_gone(struct store *s, int64_t newest_ms);
 /* The same, and the run cannot be named in a gap either. */

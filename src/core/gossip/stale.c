@@ -1,0 +1,86 @@
+/* Evicts messages that are over a week old before any others, oldest first.
+ * Otherwise many small runs of the past would crowd out the current one.
+ *
+ * The age is the one that a wrong clock cannot raise. It grows slowly, so a
+ * full store searches for stale runs only now and then. */
+#include "core/gossip/gossip.h"
+
+#define STALE_MS (INT64_C(7) * 24 * 3600 * 1000)
+#define SEARCH_MS 60000
+/* A message that was queued for weeks is old when it arrives. Consumers and
+ * neighbors have this long to get it. */
+#define GRACE_MS 600000
+#define NOT_STALE INT64_MAX
+
+struct stale_run {
+	int64_t ms; /* the result of stale_date */
+	struct identity id;
+};
+
+/* Returns when the run's oldest entry existed, or NOT_STALE. r may be NULL. */
+static int64_t stale_date(const struct step *s, const struct origin *r)
+{
+	const struct stored *e = r != NULL ? r->held_oldest : NULL;
+	struct slice last;
+	int64_t ms;
+
+	if (e == NULL || s->now - e->came.at_ms < GRACE_MS ||
+	    (r->own && e->v.last > r->acked))
+		return NOT_STALE;
+	last = (struct slice){ e->v.batch, e->v.last, e->v.last };
+	ms = ages_existed(s->g, s->now, &last, e->came.at_ms);
+	return s->now - ms > STALE_MS ? ms : NOT_STALE;
+}
+
+static void sift_down(struct buf *heap, size_t at)
+{
+	struct stale_run *v = (void *)heap->data, moved = v[at];
+	size_t n = heap->len / sizeof *v;
+
+	for (size_t below; (below = 2 * at + 1) < n; at = below) {
+		below += below + 1 < n && v[below + 1].ms < v[below].ms;
+		if (v[below].ms >= moved.ms)
+			break;
+		v[at] = v[below];
+	}
+	v[at] = moved;
+}
+
+/* Rebuilds the heap. Without memory, it lacks runs until the next search. */
+static void search(struct step *s)
+{
+	struct gossip *g = s->g;
+
+	g->stale_search_ms = s->now + SEARCH_MS;
+	buf_free(&g->stale);
+	for (struct origin *r = g->origins.oldest; r != NULL; r = r->next) {
+		struct stale_run run = { stale_date(s, r), r->id };
+
+		if (run.ms != NOT_STALE)
+			buf_add(&g->stale, &run, sizeof run);
+	}
+	for (size_t i = g->stale.len / sizeof(struct stale_run) / 2; i-- > 0;)
+		sift_down(&g->stale, i);
+}
+
+void stale_make_room(struct step *s, const struct slice *v)
+{
+	struct gossip *g = s->g;
+
+	if (s->now >= g->stale_search_ms && store_must_evict(&g->store, v))
+		search(s);
+	while (g->stale.len > 0 && store_must_evict(&g->store, v)) {
+		struct stale_run *top = (void *)g->stale.data;
+		struct origin *r = origins_find(&g->origins, &top->id);
+		int64_t ms = stale_date(s, r);
+
+		if (top->ms == NOT_STALE) {
+			buf_free(&g->stale);
+		} else if (ms <= top->ms) {
+			store_evict_for(&g->store, r, v);
+		} else {
+			top->ms = ms;
+			sift_down(&g->stale, 0);
+		}
+	}
+}
