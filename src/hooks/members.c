@@ -130,7 +130,7 @@ int member_hooks_update(struct member_hooks *m)
 	const struct member *me = m->me;
 	const struct config *c = me->config;
 	struct watch_options how = { me->to_seeds.keys, me->log, on_change, m,
-				     false };
+				     .quiet = false };
 	enum err e = ERR_OK;
 
 	if (m->hooks == NULL ||

@@ -21,6 +21,7 @@ struct absence {
 	struct job job; /* must be first */
 	const struct member *me;
 	struct pool *pool;
+	struct snapshot_cache cache; /* only for the job */
 
 	struct mutex mu;     /* absence.mu, for the rest */
 	struct cond changed; /* signals counting, stopped, expected_ms */
@@ -90,8 +91,7 @@ static void run(struct job *job, struct waker *w, bool stopped)
 	(void)w;
 	while (!stopped) {
 		struct snapshot list;
-		struct value_result r =
-			machines_census(a->me, CENSUS_SEARCH, &list);
+		struct value_result r = machines_recount(a->me, &a->cache, &list);
 
 		stopped = !publish_and_wait(a, list, r.status == VALUE_OK);
 	}
@@ -192,6 +192,7 @@ void absence_free(struct absence *a)
 	absence_stop(a);
 	pool_join(a->pool);
 	snapshot_free(&a->list);
+	buf_free(&a->cache.records);
 	cond_destroy(&a->changed);
 	mutex_destroy(&a->mu);
 	free(a);

@@ -430,6 +430,8 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 		c.patient = true;
 		e = attempt(&c, out);
 	}
+	if (c.unlisted && o->cache != NULL)
+		o->cache->edition = 0;
 	if ((conclude(&c, out) != ERR_OK || known.failed) && e == ERR_OK)
 		e = ERR_NOMEM;
 	if (e != ERR_OK)

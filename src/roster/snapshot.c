@@ -46,39 +46,64 @@ static enum err await_list(struct watch *w, const struct snapshot_options *o)
 							   : ERR_NOT_FOUND;
 }
 
-static enum err copy_list(struct watch *w, struct snapshot *out)
+/* Asks the seeds for their edition, and for the list unless `out` is NULL. */
+static enum err read_seeds(const struct snapshot_options *o,
+			   struct snapshot_cache *list, struct snapshot *out)
 {
-	struct buf records = { 0 };
+	struct watch_options how = { .keys = o->keys,
+				     .log = o->log,
+				     .quiet = o->quiet,
+				     .edition_only = out == NULL };
+	struct watch *w = NULL;
+	enum err e = watch_start(&w, o->config, &how);
 
-	out->doubt = watch_doubt(w);
-	out->certain = watch_knows_all(w);
-	watch_each(w, collect, &records);
-	if (records.failed) {
-		buf_free(&records);
-		return ERR_NOMEM;
+	if (e == ERR_OK)
+		e = await_list(w, o);
+	list->edition = e == ERR_OK ? watch_edition(w) : 0;
+	buf_free(&list->records);
+	if (e == ERR_OK && out != NULL) {
+		out->doubt = watch_doubt(w);
+		out->certain = watch_knows_all(w);
+		watch_each(w, collect, &list->records);
 	}
-	out->members = (void *)records.data;
-	out->count = records.len / sizeof *out->members;
-	if (out->count > 0)
-		qsort(out->members, out->count, sizeof *out->members,
-		      snapshot_by_address);
-	return ERR_OK;
+	watch_close(w);
+	return e;
+}
+
+/* Reads the list, unless it is current. Checking that extends the deadline. */
+static enum err refresh(struct snapshot_options o, struct snapshot_cache *list,
+			struct snapshot *out)
+{
+	struct snapshot_cache now = { 0 };
+	int64_t start_ms = clock_ms();
+
+	out->certain = list->edition != 0 && !list->records.failed &&
+		       read_seeds(&o, &now, NULL) == ERR_OK &&
+		       now.edition == list->edition;
+	if (o.deadline_ms != 0 && o.deadline_ms != INT64_MAX)
+		o.deadline_ms += clock_ms() - start_ms;
+	return out->certain ? ERR_OK : read_seeds(&o, list, out);
 }
 
 enum err snapshot_take(struct snapshot *out, const struct snapshot_options *o)
 {
-	struct watch_options how = { .keys = o->keys,
-				     .log = o->log,
-				     .quiet = o->quiet };
-	struct watch *w = NULL;
-	enum err e = watch_start(&w, o->config, &how);
+	struct snapshot_cache own = { 0 };
+	struct snapshot_cache *list = o->cache != NULL ? o->cache : &own;
+	enum err e;
 
 	*out = (struct snapshot){ 0 };
-	if (e == ERR_OK)
-		e = await_list(w, o);
-	if (e == ERR_OK)
-		e = copy_list(w, out);
-	watch_close(w);
+	e = refresh(*o, list, out);
+	if (list != &own)
+		buf_add(&own.records, list->records.data, list->records.len);
+	out->members = (void *)own.records.data;
+	out->count = own.records.len / sizeof *out->members;
+	if (own.records.failed || list->records.failed)
+		e = ERR_NOMEM;
+	if (e != ERR_OK)
+		snapshot_free(out);
+	if (out->count > 0)
+		qsort(out->members, out->count, sizeof *out->members,
+		      snapshot_by_address);
 	return e;
 }
 

@@ -6,6 +6,13 @@
 #include "core/registry/roster.h"
 #include "io/transport/keys.h"
 
+/* The last list, for reuse while the seeds report no change. Zero-initialize
+ * it, and free `records`. */
+struct snapshot_cache {
+	struct buf records;
+	uint64_t edition; /* see watch_edition; 0: do not reuse it */
+};
+
 struct snapshot_options {
 	const struct config *config;
 	struct keys *keys;            /* NULL: none */
@@ -14,6 +21,7 @@ struct snapshot_options {
 	void *ctx;
 	int64_t deadline_ms; /* then return a partial list; 0: none */
 	bool quiet;          /* no warnings about seeds */
+	struct snapshot_cache *cache; /* or NULL */
 };
 
 struct snapshot {

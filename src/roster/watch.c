@@ -16,6 +16,7 @@
 #define RECOVERY_POLLS 20
 #define STRAGGLER_MS 100 /* plus as long as the other seeds took */
 #define CHECK_MS 250     /* likewise */
+#define EDITION_FACTOR UINT64_C(0x9e3779b97f4a7c15)
 #define DOUBT "the list may be incomplete: "
 
 /* One seed, and the thread that asks it. */
@@ -28,6 +29,7 @@ struct source {
 	struct talk talk;
 	bool connected, tried;
 	bool incomplete; /* according to its last answer */
+	uint64_t edition; /* likewise, or 0; guarded by watch.mu */
 	unsigned recovery_polls;
 	enum err trouble; /* the last one that was logged */
 };
@@ -162,6 +164,25 @@ static bool await_recovery(struct source *s)
 		       ERR_STOPPED;
 }
 
+static enum err take_reply(struct source *s, const struct msg_peer_list *list,
+			   int64_t *pause_ms)
+{
+	struct watch *w = s->watch;
+	enum err e = ERR_OK;
+
+	mutex_lock(&w->mu);
+	s->edition = list->incarnation * EDITION_FACTOR + list->changes;
+	if (network_differs(w->network, list->network))
+		e = ERR_NETWORK;
+	else if (w->options.edition_only)
+		*pause_ms = RETRY_MS;
+	else
+		e = roster_answer(w->roster, s->number, list, clock_ms(),
+				  pause_ms);
+	mutex_unlock(&w->mu);
+	return e;
+}
+
 /* Asks until the seed has no further changes. */
 static enum err catch_up(struct source *s, int64_t *pause_ms)
 {
@@ -174,22 +195,16 @@ static enum err catch_up(struct source *s, int64_t *pause_ms)
 		mutex_lock(&w->mu);
 		question.get_peer_list = roster_question(w->roster, s->number);
 		mutex_unlock(&w->mu);
+		if (w->options.edition_only)
+			question.get_peer_list = (struct msg_get_peer_list){
+				.has_since = true, .since = SEQ_MAX
+			};
 		e = ask_seed(s, &question, &reply);
 		if (e != ERR_OK)
 			break;
 		s->incomplete = reply.peer_list.incomplete;
-		if (await_recovery(s)) {
-			message_clear(&reply);
-			continue;
-		}
-		mutex_lock(&w->mu);
-		if (network_differs(w->network, reply.peer_list.network))
-			e = ERR_NETWORK;
-		else
-			e = roster_answer(w->roster, s->number,
-					  &reply.peer_list, clock_ms(),
-					  pause_ms);
-		mutex_unlock(&w->mu);
+		if (!await_recovery(s))
+			e = take_reply(s, &reply.peer_list, pause_ms);
 		message_clear(&reply);
 	}
 	return e;
@@ -428,6 +443,24 @@ bool watch_knows_all(struct watch *w)
 	all = knows_all_locked(w);
 	mutex_unlock(&w->mu);
 	return all;
+}
+
+uint64_t watch_edition(struct watch *w)
+{
+	uint64_t sum;
+	bool known;
+
+	mutex_lock(&w->mu);
+	sum = w->complete;
+	known = knows_all_locked(w) && roster_dials(w->roster) == 0;
+	for (unsigned i = 0; i < w->source_count; i++) {
+		sum = sum * EDITION_FACTOR * EDITION_FACTOR +
+		      w->sources[i].edition;
+		known &= w->sources[i].edition != 0 ||
+			 (w->complete >> i & 1) == 0;
+	}
+	mutex_unlock(&w->mu);
+	return known ? sum : 0;
 }
 
 size_t watch_each(struct watch *w, roster_taker *take, void *ctx)

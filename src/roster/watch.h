@@ -15,6 +15,7 @@ struct watch_options {
 	roster_taker *changed;
 	void *ctx;
 	bool quiet; /* no warnings about seeds */
+	bool edition_only; /* it reads no members; see watch_edition */
 };
 
 struct watch;
@@ -35,6 +36,9 @@ enum watch_state watch_wait(struct watch *w, int64_t deadline_ms);
 const char *watch_doubt(struct watch *w);
 /* Whether enough seeds gave complete lists that no member can be missing. */
 bool watch_knows_all(struct watch *w);
+/* Returns a number that stays the same while the same seeds answer and report
+ * no change. It is 0 if the list is uncertain, or a seed is too old to tell. */
+uint64_t watch_edition(struct watch *w);
 size_t watch_each(struct watch *w, roster_taker *take, void *ctx);
 /* Stops its threads and frees it. NULL is fine. */
 void watch_close(struct watch *w);

@@ -59,6 +59,7 @@ static struct bytes select_record(struct bytes records, const char *key)
 /* Takes a census of the machine with that key, or of all if it is NULL. */
 static struct value_result take_census(const struct member *me, const char *key,
 				       enum census_depth depth,
+				       struct snapshot_cache *cache,
 				       struct snapshot *out)
 {
 	struct snapshot_options o = report_snapshot_options(me);
@@ -70,6 +71,7 @@ static struct value_result take_census(const struct member *me, const char *key,
 
 	*out = (struct snapshot){ 0 };
 	o.quiet = true;
+	o.cache = cache;
 	if (r.status == VALUE_OK)
 		e = census_take(out, &o,
 				key != NULL ? select_record(all, key) : all,
@@ -84,7 +86,14 @@ struct value_result machines_census(const struct member *me,
 				    enum census_depth depth,
 				    struct snapshot *out)
 {
-	return take_census(me, NULL, depth, out);
+	return take_census(me, NULL, depth, NULL, out);
+}
+
+struct value_result machines_recount(const struct member *me,
+				     struct snapshot_cache *cache,
+				     struct snapshot *out)
+{
+	return take_census(me, NULL, CENSUS_SEARCH, cache, out);
 }
 
 static struct value_result check_absent(const struct member *me,
@@ -92,7 +101,8 @@ static struct value_result check_absent(const struct member *me,
 {
 	struct snapshot list;
 	struct machine_key key = machine_key(name);
-	struct value_result r = take_census(me, key.s, CENSUS_SINGLE, &list);
+	struct value_result r =
+		take_census(me, key.s, CENSUS_SINGLE, NULL, &list);
 	bool absent = false;
 
 	for (size_t i = list.count; i < list.count + list.absent; i++)

@@ -18,6 +18,10 @@ struct value_result machines_read(const struct member *me, int64_t deadline_ms,
 struct value_result machines_census(const struct member *me,
 				    enum census_depth depth,
 				    struct snapshot *out);
+/* Does the same with CENSUS_SEARCH, and reuses the seeds' list if it can. */
+struct value_result machines_recount(const struct member *me,
+				     struct snapshot_cache *cache,
+				     struct snapshot *out);
 /* Deletes the record of a machine, unless a live member has its name. */
 struct value_result machines_forget(const struct member *me, const char *name);
 

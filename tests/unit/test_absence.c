@@ -20,9 +20,9 @@ static struct absence *absence;
 int64_t __wrap_clock_ms(void);
 bool __wrap_cond_wait_until(struct cond *c, struct mutex *m, int64_t end_ms);
 size_t __wrap_machines_count(const struct member *me);
-struct value_result __wrap_machines_census(const struct member *me,
-					   enum census_depth depth,
-					   struct snapshot *out);
+struct value_result __wrap_machines_recount(const struct member *me,
+					    struct snapshot_cache *cache,
+					    struct snapshot *out);
 
 int64_t __wrap_clock_ms(void)
 {
@@ -51,12 +51,12 @@ size_t __wrap_machines_count(const struct member *me)
 }
 
 /* The nth census finds n machines absent. */
-struct value_result __wrap_machines_census(const struct member *me,
-					   enum census_depth depth,
-					   struct snapshot *out)
+struct value_result __wrap_machines_recount(const struct member *me,
+					    struct snapshot_cache *cache,
+					    struct snapshot *out)
 {
 	(void)me;
-	(void)depth;
+	(void)cache;
 	while (stalled)
 		(void)poll(NULL, 0, POLL_MS);
 	*out = (struct snapshot){ .absent = ++censuses };

@@ -189,6 +189,28 @@ STORY(seeds_that_agree_need_no_dial)
 	assert_int_equal(w.dialed, 0);
 }
 
+/* Returns how many changes a new reader gets from seed A at that time. */
+static size_t history_at(int64_t minutes)
+{
+	static struct member_record room[MEMBERS_MAX];
+	struct msg_get_peer_list q = { .has_since = true };
+	struct msg_peer_list list;
+
+	registry_lapsed(w.seeds[0], minutes * 60000, 0, NULL);
+	registry_members(w.seeds[0], &q, room, &list);
+	return list.members.n;
+}
+
+STORY(a_new_reader_gets_only_the_changes_that_a_seed_may_have_missed)
+{
+	assert_int_equal(history_at(4), 1);
+	kill_peer(A, 2);
+	assert_int_equal(history_at(7), 2);
+	assert_int_equal(history_at(8), 1);
+	NEXT("", 1);
+	assert_int_equal(history_at(12), 0);
+}
+
 STORY(one_seed_with_the_report_is_enough)
 {
 	NEXT("", 2);

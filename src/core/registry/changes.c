@@ -7,6 +7,15 @@ void changes_add(struct changes *c, const struct identity *id,
 		(struct change){ id->incarnation, id->addr, state };
 }
 
+void changes_age(struct changes *c, int64_t now_ms, int64_t age_ms)
+{
+	if (now_ms - c->aged_ms < age_ms)
+		return;
+	c->old = c->aging;
+	c->aging = c->count;
+	c->aged_ms = now_ms;
+}
+
 bool changes_next(const struct changes *c, uint64_t *at,
 		  struct member_record *out)
 {

@@ -830,6 +830,8 @@ void registry_members(const struct registry *r,
 	out->has_members = true;
 	out->next = q->has_after ? q->after : 0;
 	out->changes = q->has_after ? r->changes.count : q->since;
+	if (out->changes == 0) /* all seeds have noticed the older deaths */
+		out->changes = r->changes.old;
 	out->members.v = room;
 	out->members.n = q->has_after ? list_page(r, &out->next, room)
 				      : list_changes(r, &out->changes, room);
@@ -846,6 +848,7 @@ size_t registry_lapsed(struct registry *r, int64_t now_ms, size_t max,
 {
 	size_t first, n;
 
+	changes_age(&r->changes, now_ms, lease_ms(r) + registry_period_ms(r));
 	lapse(r, now_ms);
 	first = r->end[GROUP_LISTED];
 	n = r->end[GROUP_LAPSED] - first;

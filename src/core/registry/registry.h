@@ -129,7 +129,8 @@ void registry_members(const struct registry *r,
 /* Notes a Death of a run that is not listed here as a change: the seeds that
  * list it may have missed the report. */
 void registry_note_report(struct registry *r, const struct identity *id);
-/* Up to max runs whose lease has run out and that nobody verifies (R17). */
+/* Up to max runs whose lease has run out and that nobody verifies (R17).
+ * Also ages the changes, so that new readers skip those older than a lease. */
 size_t registry_lapsed(struct registry *r, int64_t now_ms, size_t max,
 		       struct identity *out);
 /* Renewal period to announce now: max(period, N k / (n 5000/s)), where k is
