@@ -158,7 +158,8 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 		clash_on_ages(s, slot, &m->have.ages);
 		dating_on_have(s, slot, &m->have);
 		announced_on_have(s, slot, &m->have);
-		summary_on_have(s, slot, &m->have);
+		if (summary_on_have(s, slot, &m->have))
+			have_walk_on(s, slot);
 		sync_on_have(s, slot, &m->have.ranges);
 		missed_on_have(s, slot, &m->have);
 		break;

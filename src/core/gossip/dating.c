@@ -56,6 +56,37 @@ void dating_subscribe(struct step *s, int64_t since_ms)
 			unskip(s, r, owed_start(s->g, r, since_ms));
 }
 
+/* --- expiry --- */
+
+void dating_cover(struct step *s, struct origin *r, struct span all,
+		  bool absent)
+{
+	for (struct span v = { 0, all.first - 1 };
+	     ranges_gap(&r->covered, v.last + 1, all.last, &v);) {
+		if (ranges_insert(&r->covered, v.first, v.last) != ERR_OK)
+			return;
+		if (absent)
+			owed_note_absent(s, r, v);
+		r->gone = larger(r->gone, v.last);
+		pull_forget(s, &r->id, v.first, v.last);
+		store_revise(&s->g->store, r);
+	}
+}
+
+/* Counts expired messages as evicted, so that they are not fetched again, if a
+ * neighbor's stamp (with an age for a time) also puts them beyond max_age. */
+static void confirm_expiry(struct step *s, struct origin *r, struct stamp age)
+{
+	struct span v;
+
+	while (age.ms > s->n->config->store.max_age_ms &&
+	       ranges_overlap(&r->aged, 1, age.seq, &v) &&
+	       ranges_remove(&r->aged, v.first, v.last) == ERR_OK) {
+		(void)owed_reopen(r, v.first, v.last);
+		dating_cover(s, r, v, false);
+	}
+}
+
 /* --- learning the ages of messages --- */
 
 /* Returns whether the run's timeline can be trusted. While a neighbor without
@@ -172,7 +203,7 @@ static bool merge(struct step *s, struct origin *r, const struct run_ages *a)
 				     (struct stamp){ m->seq, ms });
 		if (ms < g->owed.since_ms)
 			r->start = larger(r->start, m->seq);
-		restore_confirm_expiry(s, r, *m);
+		confirm_expiry(s, r, *m);
 	}
 	r->dated = r->dated || may_date(s, r);
 	r->audit.gone = larger(r->audit.gone, a->gone);

@@ -276,6 +276,9 @@ void ages_send_urgent(struct step *s, uint8_t slot);
 void dating_subscribe(struct step *s, int64_t since_ms);
 /* Messages up to `last` are not fetched. */
 void dating_skip(struct step *s, struct origin *r, uint64_t last);
+/* Marks the messages in `all` as seen, unless they already are. */
+void dating_cover(struct step *s, struct origin *r, struct span all,
+		  bool absent);
 /* Messages arrived. dates: had the run older ones, their ages would be known.
  */
 void dating_took(struct step *s, struct origin *r, const struct slice *v,
@@ -395,7 +398,8 @@ void have_forget_link(struct step *s, uint8_t slot);
 /* --- summary.c: runs that need no announcement (R7) ------------------- */
 
 void summary_begin(struct step *s, uint8_t slot);
-void summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
+/* Returns whether the frame was the answer that the announcement waits for. */
+bool summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
 
 /* --- settled.c: what all neighbors have ------------------------------- */
 
@@ -524,8 +528,5 @@ void custody_answered(struct step *s, uint8_t slot);
 /* --- restore.c: the journal's contents --------------------------------- */
 
 void restore_step(struct step *s, const struct ev_restore *ev);
-/* Counts expired messages as evicted, so that they are not fetched again, if a
- * neighbor's stamp (with an age for a time) also puts them beyond max_age. */
-void restore_confirm_expiry(struct step *s, struct origin *r, struct stamp age);
 
 #endif

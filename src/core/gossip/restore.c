@@ -6,22 +6,6 @@
 
 #define LINK_WAIT_MS 2000
 
-/* Marks the messages in `all` as seen, unless they already are. */
-static void cover(struct step *s, struct origin *r, struct span all,
-		  bool absent)
-{
-	for (struct span v = { 0, all.first - 1 };
-	     ranges_gap(&r->covered, v.last + 1, all.last, &v);) {
-		if (ranges_insert(&r->covered, v.first, v.last) != ERR_OK)
-			return;
-		if (absent)
-			owed_note_absent(s, r, v);
-		r->gone = larger(r->gone, v.last);
-		pull_forget(s, &r->id, v.first, v.last);
-		store_revise(&s->g->store, r);
-	}
-}
-
 /* Adds a restored stamp. Its messages count as older than this run, regardless
  * of the clock. */
 static void add_stamp(struct origin *r, struct stamp m)
@@ -60,9 +44,9 @@ static void restore_run(struct step *s, const struct saved_run *saved)
 	for (size_t i = 0; i < saved->stamp_count; i++)
 		add_stamp(r, saved->stamps[i]);
 	for (size_t i = 0; i < saved->evicted.n; i++)
-		cover(s, r, saved->evicted.v[i], false);
+		dating_cover(s, r, saved->evicted.v[i], false);
 	for (size_t i = 0; i < saved->absent.n; i++)
-		cover(s, r, saved->absent.v[i], true);
+		dating_cover(s, r, saved->absent.v[i], true);
 }
 
 static bool is_expired(const struct step *s, const struct origin *r,
@@ -85,18 +69,6 @@ static void expire(struct step *s, struct origin *r,
 	r->gone = larger(r->gone, b->v.last);
 	unsaved_note_lost(&s->g->store.unsaved, b->row);
 	s->g->audit.expiry_ms = s->now + LINK_WAIT_MS;
-}
-
-void restore_confirm_expiry(struct step *s, struct origin *r, struct stamp age)
-{
-	struct span v;
-
-	while (age.ms > s->n->config->store.max_age_ms &&
-	       ranges_overlap(&r->aged, 1, age.seq, &v) &&
-	       ranges_remove(&r->aged, v.first, v.last) == ERR_OK) {
-		(void)owed_reopen(r, v.first, v.last);
-		cover(s, r, v, false);
-	}
 }
 
 static bool put(struct step *s, struct origin *r, const struct saved_batch *b,
@@ -133,7 +105,7 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 	if (b->single)
 		store_acknowledge(&s->g->store, r, all.last);
 	if (ev->refused || gossip_is_impostor(s, r, b->v.batch)) {
-		cover(s, r, all, true);
+		dating_cover(s, r, all, true);
 	} else if (is_expired(s, r, b)) {
 		expire(s, r, b);
 		return used;

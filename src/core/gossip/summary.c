@@ -222,23 +222,25 @@ static void answer(struct step *s, uint8_t slot, struct buckets theirs,
 	send_buckets(s, slot, own, (struct msg_have){ .round = round });
 }
 
-void summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
+bool summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct buckets l = { .n = m->sums.n / sizeof *l.v };
 
 	if (m->round == 0 || !s->n->links[slot].sums ||
 	    m->sums.n % sizeof *l.v != 0)
-		return;
+		return false;
 	l.v = effects_room(s->out, (2 * l.n + 1) * sizeof *l.v);
 	if (l.v == NULL)
-		return; /* the sender times out */
+		return false; /* the sender times out */
 	if (l.n > 0)
 		memcpy(l.v, m->sums.at, m->sums.n);
 	convert(l);
 	if (m->all) {
 		answer(s, slot, l, m->round);
-	} else if (m->round == s->g->links[slot].walk.round) {
-		ask(s, slot, l);
-		have_walk_on(s, slot);
+		return false;
 	}
+	if (m->round != s->g->links[slot].walk.round)
+		return false;
+	ask(s, slot, l);
+	return true;
 }
