@@ -186,7 +186,7 @@ static void follow(struct content *c, const struct value_table *t,
 		previous_release(c, slot, 0);
 		return;
 	}
-	previous_forget(c, b);
+	previous_reuse(c, b);
 	if (old != NULL && old != b)
 		previous_note(v, old);
 	v->current = b;

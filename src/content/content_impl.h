@@ -207,6 +207,9 @@ void previous_note(struct versions *v, struct blob *old);
  * successor. Returns false if there is none. */
 bool previous_hand_over(struct content *c, struct blob *b);
 void previous_forget(struct content *c, const struct blob *b);
+/* Notes that a key refers to b. If b was another key's previous content, the
+ * two now share it. */
+void previous_reuse(struct content *c, struct blob *b);
 /* Tells whether b must stay because its successor is not whole. */
 bool previous_is_needed(const struct content *c, const struct blob *b);
 /* Keeps b open as a base if it was replaced. Its files are removed next. */

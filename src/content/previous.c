@@ -65,6 +65,15 @@ void previous_forget(struct content *c, const struct blob *b)
 		*place = NULL;
 }
 
+void previous_reuse(struct content *c, struct blob *b)
+{
+	if (b->whole && place_of(c, b) != NULL) {
+		versions_at(c, b->slot)->shared = b->ref.id;
+		b->shared = true;
+	}
+	previous_forget(c, b);
+}
+
 bool previous_is_needed(const struct content *c, const struct blob *b)
 {
 	const struct blob *next =

@@ -122,6 +122,17 @@ def test_old_content_stays_when_another_name_for_it_is_replaced(net):
     host.wait_status(files_bytes=len("new"))
 
 
+@pytest.mark.sanitize
+@pytest.mark.slow
+def test_old_content_stays_when_it_is_saved_under_another_name(net):
+    host = single(net)
+    old = File().put(host)
+    replace_without_content(net, host, old)
+    for data in old.data, b"new":
+        host.succeeds("upload", "-", "saved", "--confirm", input=data)
+        assert host.succeeds("download", old.key, "-", "--previous").stdout == old.data
+
+
 @pytest.mark.slow
 @only("0.6.0")
 def test_a_daemon_without_previous_versions_is_reported(net, released):  # noqa: F811
