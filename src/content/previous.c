@@ -122,19 +122,24 @@ void previous_erasing(struct content *c, const struct blob *b)
 
 /* --- bases --- */
 
-/* Finds the whole content whose key is most like that of b. */
+/* Finds the old content that b's key shared with another, or else the whole
+ * content whose key is most like it. */
 static const struct blob *find_sibling(const struct content *c,
 				       const struct blob *b)
 {
+	struct digest shared = versions_at(c, b->slot)->shared;
 	const struct blob *best = NULL;
 	uint64_t most = 0, likeness;
 
-	for (const struct blob *o = c->blobs; o != NULL; o = o->next)
+	for (const struct blob *o = c->blobs; o != NULL; o = o->next) {
+		if (o->whole && digest_equal(o->ref.id, shared))
+			return o;
 		if (o->whole && o->keys > 0 &&
 		    (likeness = label_likeness(b, o)) > most) {
 			most = likeness;
 			best = o;
 		}
+	}
 	return best;
 }
 

@@ -133,6 +133,20 @@ def test_old_content_stays_when_it_is_saved_under_another_name(net):
         assert host.succeeds("download", old.key, "-", "--previous").stdout == old.data
 
 
+def test_old_content_that_another_name_has_is_the_base(net):
+    host, bases = single(net), []
+    old = File().put(host)
+    host.succeeds("upload", "-", "twin", input=old.data)
+    _, source = replace_without_content(net, host, old)
+
+    def answer(link, got):
+        if got.type == "Get File":
+            bases.append(got.fields.get("base"))
+        source.answer(link, got)
+    source.fake.answer = answer
+    assert wait_until(lambda: bases)[0] == old.ref
+
+
 @pytest.mark.slow
 @only("0.6.0")
 def test_a_daemon_without_previous_versions_is_reported(net, released):  # noqa: F811
