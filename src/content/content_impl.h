@@ -59,7 +59,8 @@ struct blob {
 	unsigned keys;    /* that refer to it */
 	unsigned holds;   /* of writes in progress */
 	unsigned jobs;    /* that use it, its ref and its download */
-	unsigned served;  /* connections from outside the LAN */
+	/* Connections from outside the LAN; [1] counts the throttled ones. */
+	unsigned served[2];
 	uint64_t progress; /* see content_info.received */
 	int64_t waits_ms;  /* since when it waits for its turn; or 0 */
 	int64_t favored_ms; /* until then it precedes all others */

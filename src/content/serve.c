@@ -17,10 +17,11 @@ struct serving {
 	struct content *content;
 	struct talk *talk;
 	struct file_ref ref;
-	bool busy;     /* it gets no bytes */
-	bool counted;  /* in blob.served */
-	uint64_t told; /* the progress in the last answer */
-	int fd;        /* the content; -1 until it is needed */
+	bool busy;      /* it gets no bytes */
+	bool counted;   /* in blob.served */
+	bool throttled; /* the requester has a low files_rate */
+	uint64_t told;  /* the progress in the last answer */
+	int fd;         /* the content; -1 until it is needed */
 	struct digest *list;
 	uint8_t *piece; /* verified, unless `index` is UINT32_MAX */
 	uint32_t index;
@@ -174,8 +175,8 @@ static enum err answer_part(struct serving *s, const struct msg_part *m)
 /* Takes a place for the connection, if one is free. Each file has a spare one,
  * so that large files hold up no other. A relayed machine sends a file out of
  * its LAN to one machine at a time, which passes it on. A throttled one
- * would be too slow at that, and does not count. */
-static bool take_place(struct serving *s, bool lan, bool throttled)
+ * would be too slow at that, so it keeps out only other throttled ones. */
+static bool take_place(struct serving *s, bool lan)
 {
 	struct content *c = s->content;
 	struct identity self = hub_self(c->me->hub);
@@ -185,13 +186,13 @@ static bool take_place(struct serving *s, bool lan, bool throttled)
 
 	catalog_lock(c);
 	b = catalog_find(c, &s->ref);
-	if (!lan && (b == NULL || b->served == 0))
+	if (!lan && (b == NULL || b->served[0] + b->served[s->throttled] == 0))
 		most = 2 * SERVED_MAX;
 	taken = c->served < most;
 	c->served += taken;
-	s->counted = taken && !lan && !throttled && b != NULL;
+	s->counted = taken && !lan && b != NULL;
 	if (s->counted)
-		b->served++;
+		b->served[s->throttled]++;
 	mutex_unlock(&c->mu);
 	return taken;
 }
@@ -203,8 +204,8 @@ static void leave_place(struct serving *s)
 	mutex_lock(&s->content->mu);
 	b = catalog_find(s->content, &s->ref);
 	s->content->served -= !s->busy;
-	if (s->counted && b != NULL && b->served > 0)
-		b->served--;
+	if (s->counted && b != NULL && b->served[s->throttled] > 0)
+		b->served[s->throttled]--;
 	mutex_unlock(&s->content->mu);
 }
 
@@ -217,7 +218,8 @@ void serve_files(struct content *c, struct talk *t, const struct msg_file *m)
 
 	if (!file_ref_parse(m->ref.at, m->ref.n, &s.ref))
 		return;
-	s.busy = m->probe || !take_place(&s, m->lan, m->throttled);
+	s.throttled = m->throttled;
+	s.busy = m->probe || !take_place(&s, m->lan);
 	e = answer_file(&s, m);
 	while (e == ERR_OK) {
 		struct message next = { 0 };

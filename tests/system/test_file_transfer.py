@@ -436,8 +436,12 @@ def test_a_relayed_writer(net):
     writer.down()
     writer.up()
     with contextlib.ExitStack() as stack:
-        assert [ask(stack.enter_context(client.Conn(writer.listen)), "Get File", file=file.ref,
-                    lan=lan)["state"] for lan in (False, False, True)] == ["whole", "busy", "whole"]
+        def state(**flags):
+            conn = stack.enter_context(client.Conn(writer.listen))
+            return ask(conn, "Get File", file=file.ref, **flags)["state"]
+
+        assert [state(throttled=True), state(throttled=True)] == ["whole", "busy"]
+        assert [state(), state(), state(lan=True)] == ["whole", "busy", "whole"]
 
 
 @pytest.mark.parametrize("failing", ["tmp-", "files"], ids=["content", "folder"])
