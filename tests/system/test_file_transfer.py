@@ -409,6 +409,7 @@ def test_a_large_file_gets_a_turn_and_a_lost_one_times_out(net):
     wait_until(lambda: source.sent > 3 * PIECE, 30)
     source.announce(large, lost)
     host.fails(69, "no machine is sending", "get", lost.key, "--wait=3")
+    assert not large.path(host).exists()
     wait_until(lambda: large.path(host, ".list").exists(), 25)
     host.reload(store__files_rate="0")
     large.arrives(host)

@@ -2,6 +2,7 @@
 
 import os
 import random
+import struct
 import subprocess
 import time
 
@@ -9,6 +10,7 @@ import client
 import pytest
 from build_helpers import CC
 from file_fleet import PIECE, content_id, contents, digest
+from fixtures import preloaded
 from journal_host import overwrite
 from net import wait_until
 from releases import only, released  # noqa: F401
@@ -70,6 +72,34 @@ def test_a_deletion_or_a_lack_of_room_removes_the_old_content(net, whole, end):
         write(source, old.key, "", 1 << 51)
         wait_until(lambda: not stored(host))
         host.wait_status(files_bytes=0)
+
+
+@pytest.mark.slow
+def test_a_lack_of_room_removes_a_replaced_part_before_the_whole_version(net):
+    host = single(net, store__files_quota="4M")
+    old = File().put(host)
+    new, source = replace_without_content(net, host, old)
+    source.limit, source.files[new.ref] = PIECE, new
+    wait_until(lambda: source.silent)
+    host.wait_status(files_received_bytes=source.sent + len(new.list))
+    replace_without_content(net, host, old, 1 << 51)
+    assert new.path(host, ".part").exists()
+    File().put(host)
+    assert old.path(host).exists() and not new.path(host, ".part").exists()
+
+
+def test_a_base_gives_up_its_room_after_an_hour(net):
+    host, uptime = single(net), net.directory / "uptime"
+    uptime.write_bytes(bytes(24))
+    host.env.update(preloaded("clock_shim", net.directory), CLOCK_SHIM=str(uptime))
+    host.restart()
+    old, new = File().put(host), File()
+    new.key = old.key
+    new.put(host)
+    wait_until(lambda: not old.path(host).exists())
+    host.wait_status(files_bytes=old.size + new.size)
+    overwrite(uptime, 16, struct.pack("q", 3600))
+    host.wait_status(files_bytes=new.size)
 
 
 @pytest.mark.sanitize
