@@ -22,8 +22,11 @@ def start(net, *options, **settings):
 
 
 def keeper(net, name="keeper"):
-    """Starts a daemon with a journal."""
-    return net.peer(wait=True, settings={"peer.state_dir": name})
+    """Starts a daemon with a journal, and waits until the seed lists it. A daemon that starts
+    before that finds no neighbor, and runs its hooks without one."""
+    daemon = net.peer(wait=True, settings={"peer.state_dir": name})
+    daemon.wait_log("registered", 20)
+    return daemon
 
 
 def saved(net, neighbor):
