@@ -40,7 +40,8 @@ static enum err ask(struct member *me, struct dial_job *j, struct talk *t,
 			     .peer_request = j->request };
 	struct dialing d = { &me->to_peers, &j->to, w,
 			     me->config->overlay.dial_timeout_ms,
-			     j->request.id.addr, .any_member = true };
+			     j->request.id.addr, .any_member = true,
+			     .lasting = true };
 	int64_t deadline = clock_ms() + d.within_ms;
 	enum err e = dial_open(t, &d);
 

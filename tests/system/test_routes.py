@@ -85,12 +85,16 @@ def test_dialed_calls_are_limited_and_do_not_delay_a_stop(net):
     member.kill()
 
 
-def relayed_bytes(servers):
+def seed_total(servers, field):
     total = 0
     for server in servers:
         done = server.net.run(*server.prefix, bad_days_fleet.SEED, server.name, "--to", "status")
-        total += json.loads(done.stdout)["relay_bytes"]
+        total += json.loads(done.stdout)[field]
     return total
+
+
+def relayed_bytes(servers):
+    return seed_total(servers, "relay_bytes")
 
 
 def start(servers, tills):
@@ -197,6 +201,20 @@ def test_a_slow_direct_connection_wins_against_the_seeds(net):
         network.delay(200, 0)
         assert servers[0].run("query", "ping", "--expect=3", "--wait=15").returncode == 0
         assert relayed_bytes(servers) == 0
+
+
+@pytest.mark.hosts
+def test_a_lost_packet_does_not_leave_a_link_at_a_seed(net):
+    with bad_days_fleet.network(net) as network:
+        *servers, late, _ = bad_days_fleet.create(net, network)
+        for server in servers:
+            server.up()
+        bad_days_fleet.wait_linked(servers)
+        network.drop(f"ip saddr {network.address(3)} ip daddr {network.address(0)} "
+                     "tcp dport 4000 tcp flags == syn quota until 100 bytes")
+        late.up()
+        bad_days_fleet.wait_linked([*servers, late])
+        wait_until(lambda: seed_total(servers, "relay_splices") == 0, 5, "no link is relayed")
 
 
 @pytest.mark.hosts

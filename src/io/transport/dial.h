@@ -15,6 +15,7 @@ struct dialing {
 	bool any_key;      /* not only the primary one, as during a rotation */
 	bool any_member;   /* as a last resort, accept another member there */
 	bool unlisted;     /* no seed would dial this address */
+	bool lasting;      /* a direct route is worth a second attempt */
 	const struct signer *signer; /* NULL, or it proves `self` first */
 	struct identity self;
 	/* A Liveliness or a Look, whose reply shows who has answered; NULL for
