@@ -114,7 +114,8 @@ static struct answer *ask(const struct question *q, const struct greeting *g,
 		int64_t deadline_ms = clock_ms() + ASK_MS;
 		struct dialing d = { g, &v[i], q->waker, ASK_MS, *q->from,
 				     .any_key = true, .any_member = true,
-				     .request = &unlogged };
+				     .request = q->deaf_run == 0 ? &unlogged
+								 : NULL };
 		struct talk t;
 
 		a->who = v[i];

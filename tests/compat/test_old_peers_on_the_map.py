@@ -1,8 +1,10 @@
 """The map of a network in which some daemons are of a release."""
 
+import contextlib
 import json
 import urllib.request
 
+import hosts
 import pytest
 from net import PEER, free_port, wait_until
 from releases import NEW, OLD, only
@@ -36,6 +38,23 @@ def test_old_daemons_are_in_the_map(net, releases, released, keyed):
     else:
         assert old == set()
         assert b"5 of 5 peers have it" in traced.stdout
+
+
+@pytest.mark.hosts
+@only("0.1.0")
+def test_the_check_of_an_address_does_not_need_look(net, releases):
+    """Callers with a key check who answers, except on loopback."""
+    if reason := hosts.why_not():
+        pytest.skip(reason)
+    with hosts.Hosts(1), contextlib.closing(net):
+        net.host = hosts.ROUTER
+        net.set_up(1)
+        net.set_key(releases.run(OLD, "peer", "--genkey").stdout.decode().strip())
+        releases.seed(NEW, 0)
+        releases.peer(OLD)
+        wait_until(lambda: all(net.lists()), 10, "it is listed")
+        done = releases.run(NEW, "peer", "-c", str(net.config), *net.options({}), "--map", "--json")
+        assert [peer["up"] for peer in json.loads(done.stdout)["peers"]] == [True]
 
 
 @only("0.1.0")

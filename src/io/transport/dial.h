@@ -19,7 +19,8 @@ struct dialing {
 	const struct signer *signer; /* NULL, or it proves `self` first */
 	struct identity self;
 	/* A Liveliness or a Look, whose reply shows who has answered; NULL for
-	 * a plain Liveliness. Without `reply` it is sent only for that. */
+	 * a plain Liveliness. Without `reply` it is sent only for that check,
+	 * and a plain Liveliness follows it, which every release answers. */
 	const struct message *request;
 	struct message *reply;
 
