@@ -14,7 +14,7 @@ import client
 import hosts
 import noise
 import pytest
-from net import SLOW, ms, wait_until
+from net import PEER, SLOW, ms, wait_until
 from relayed import machine, start_seeds, tell
 from routers import all_answer, shops
 
@@ -83,6 +83,16 @@ def test_dialed_calls_are_limited_and_do_not_delay_a_stop(net):
         assert verdict == "full" and count > 4
         assert seed.ends(seconds=5) == 0
     member.kill()
+
+
+def test_a_member_that_has_left_loopback_is_not_asked_there(net):
+    """It may be listed under its new address too, and would run the query twice."""
+    seed, = net.start_seeds(1)
+    member = net.fake()
+    member.register(seed.address)
+    member.address = f"127.0.0.2:{member.port}"
+    done = net.run(PEER, "-c", str(net.config), *net.options({}), "query", "ping", "--json")
+    assert json.loads(done.stdout)["result"] == "unreachable"
 
 
 def seed_total(servers, field):

@@ -45,8 +45,6 @@ static void run_dial(struct job *job, struct waker *w, bool stopped)
 	d->error = stopped ? ERR_STOPPED : dial_open(&t, &how);
 	if (d->error != ERR_OK)
 		return;
-	if (!addr_equal(&reply.liveliness_reply.id.addr, &id->addr))
-		d->error = ERR_OTHER_MEMBER;
 	d->detour = how.route == ROUTE_SEED && !addr_is_relayed(&id->addr);
 	talk_close(&t);
 }
