@@ -85,6 +85,16 @@ def test_dialed_calls_are_limited_and_do_not_delay_a_stop(net):
     member.kill()
 
 
+def test_a_renewal_from_behind_nat_is_no_join(net):
+    seed, = start_seeds(net)
+    net.host = "127.0.0.2"
+    member = listed_member(net, seed)
+    who = {key: client.request(member.address, "Liveliness", nonce=1)[key]
+           for key in ("address", "incarnation")}
+    assert client.request(seed.address, "Register", want=0, **who)["reachable"]  # from 127.0.0.1
+    assert len(re.findall(rf" join +{member.address}", seed.synced_log())) == 1
+
+
 def test_a_member_that_has_left_loopback_is_not_asked_there(net):
     """It may be listed under its new address too, and would run the query twice."""
     seed, = net.start_seeds(1)
