@@ -51,6 +51,17 @@ def test_a_seed_dials_only_what_it_lists(net):
     assert verdicts(seed, member.address) == ["ringing", "unknown"]
 
 
+@pytest.mark.hosts
+def test_a_seed_dials_its_loopback_only_for_its_own_machine(net):
+    with bad_days_fleet.network(net):
+        net.host = hosts.ROUTER
+        seed, = start_seeds(net)
+        net.host = "127.0.0.1"
+        member = machine(net, "private", "no")
+        wait_until(lambda: member.address in net.lists()[0], 10, "it is listed")
+        assert verdicts(seed, member.address) == ["unknown"]
+
+
 def test_a_seed_dials_again_if_the_member_has_not_waited_for_the_caller(net):
     seed, = start_seeds(net)
     member = listed_member(net, seed, {"liveness.handshake": ms(1500)})
@@ -150,15 +161,18 @@ def test_callers_with_the_key_may_share_an_address(net):
 
 
 @pytest.mark.hosts
-def test_a_neighbor_with_the_address_of_a_server_does_not_answer_for_it(net):
-    with shops(net, 1, 2) as (network, servers, (asker, neighbor)):
-        start(servers, [asker, neighbor])
-        hosts.run([*network.prefix(-2), "nft", "-f", "-"], f"""table ip overlap {{
+def test_another_machine_or_program_does_not_answer_for_a_member(net):
+    """The addresses of a server and of a machine in the LAN lead to a neighbor, and that of
+    another server to a program that refuses the handshake."""
+    with shops(net, 1, 3) as (network, servers, tills):
+        start(servers, tills)
+        hosts.run([*network.prefix(-3), "nft", "-f", "-"], f"""table ip overlap {{
             chain out {{ type nat hook output priority -100;
-                ip daddr {network.address(1)} tcp dport 4000 dnat to 192.168.1.2; }}
+                ip daddr {{ {network.address(1)}, 192.168.1.3 }} tcp dport 4000 dnat to 192.168.1.2;
+                ip daddr {network.address(2)} tcp dport 4000 dnat to {net.seeds[2]}; }}
         }}\n""")
-        assert asker.run("query", "echo", "x", "--all").returncode == 0
-        assert [m.file("queries") for m in (*servers, asker, neighbor)] == ["x"] * 5
+        assert tills[0].run("query", "echo", "x", "--all").returncode == 0
+        assert [m.file("queries") for m in (*servers, *tills)] == ["x"] * 6
 
 
 @pytest.mark.hosts
