@@ -25,6 +25,9 @@ show) cat "/run/started/$4" ;;
 esac
 """
 HOSTS = "127.0.1.1 own\n10.77.0.1 alpha\n10.77.0.2 beta\n10.77.0.3 gamma\n10.77.0.4 delta\n"
+runs_doctor = pytest.mark.skipif(
+    os.geteuid() != 0 or Path("/proc/self/setgroups").read_text() == "deny\n",
+    reason="switching to the user seedpeer needs root")
 
 
 class Machine:
@@ -121,6 +124,7 @@ def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
         assert machine.calls[1::2] == ["restart seed@node1", "start peer@any"]
 
 
+@runs_doctor
 def test_a_single_seed_advertises_neither_nat_nor_a_bridge(net):
     machine = Machine(net, "m", "10.0.2.15", docker0="172.17.0.1", lan="10.77.0.1", wg="10.79.0.1")
     assert "advertised as 10.77.0.1:4000" in machine.run(PEER, "--init", "own")
@@ -146,8 +150,7 @@ def test_listen_chooses_among_several_addresses(net):
     assert "\nlisten = 10.78.0.1:4000\n" in machine.config()
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or Path("/proc/self/setgroups").read_text() == "deny\n",
-                    reason="switching to the user seedpeer needs root")
+@runs_doctor
 def test_check_and_doctor_read_the_files_of_the_units(net):
     machine = Machine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha")
