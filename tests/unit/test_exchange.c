@@ -325,6 +325,35 @@ EXCHANGE_TEST(sends_changes_without_offers_during_that_pause)
 	assert_int_equal(sent(0)->round, 0);
 }
 
+/* Refuses a record, makes room by a deletion, and returns the next Sums. */
+static struct msg_sums refuse_and_ask(uint64_t round)
+{
+	hear_record(0, "a", 2 * round, LARGE);
+	hear_record(0, "e", 1, LARGE);
+	answer(0, round);
+	hear_record(0, "a", 2 * round + 1, DELETED);
+	assert_true(wait_said(f, MSG_SUMS, 2 * RETRY_MS));
+	return said_to(f, 0, MSG_SUMS, 0)->sums;
+}
+
+/* Leaves a table that waits for a neighbor's pause. */
+static void enter_pause(void)
+{
+	meet(0, true);
+	for (char key[] = "b"; *key <= 'd'; ++*key)
+		hear_record(0, key, 1, LARGE);
+	(void)refuse_and_ask(1);
+	assert_false(refuse_and_ask(2).again);
+}
+
+EXCHANGE_TEST(sends_its_writes_while_it_waits_for_that_pause)
+{
+	enter_pause();
+	put("own", 1);
+	assert_non_null(sent(0));
+	assert_text(first_record(sent(0)->records).key, "own");
+}
+
 EXCHANGE_TEST(is_complete_again_once_the_same_link_has_sent_what_was_refused)
 {
 	meet(0, false);

@@ -103,13 +103,15 @@ static struct bytes take_part(struct step *s, uint8_t slot)
 }
 
 /* Returns whether the link may be sent records. An incomplete table first waits
- * for a complete neighbor's answer, so that it does not echo those records. */
+ * for a complete neighbor's answer, so that it does not echo those records, but
+ * not once it has refused some: the next answer may follow a long pause. */
 static bool may_send(const struct step *s, uint8_t slot)
 {
 	const struct value_link *l = &s->x->links[slot];
 
-	return l->ready && (s->x->table.complete || l->told_complete ||
-			    !l->complete || !l->awaited || !is_source(s, slot));
+	return l->ready &&
+	       (s->x->table.complete || l->told_complete || l->owes ||
+		!l->complete || !l->awaited || !is_source(s, slot));
 }
 
 /* Counts a frame against the link's pace: a token bucket, kept as the time of
