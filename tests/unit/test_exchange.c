@@ -342,7 +342,7 @@ static void enter_pause(void)
 	meet(0, true);
 	for (char key[] = "b"; *key <= 'd'; ++*key)
 		hear_record(0, key, 1, LARGE);
-	(void)refuse_and_ask(1);
+	assert_true(refuse_and_ask(1).again);
 	assert_false(refuse_and_ask(2).again);
 }
 
@@ -352,6 +352,29 @@ EXCHANGE_TEST(sends_its_writes_while_it_waits_for_that_pause)
 	put("own", 1);
 	assert_non_null(sent(0));
 	assert_text(first_record(sent(0)->records).key, "own");
+}
+
+EXCHANGE_TEST(ends_that_pause_once_when_its_limit_is_raised)
+{
+	enter_pause();
+	assert_false(wait_said(f, MSG_SUMS, 3 * RETRY_MS));
+	f->config.store.values_max *= 2;
+	assert_true(wait_said(f, MSG_SUMS, RETRY_MS));
+	assert_true(said_to(f, 0, MSG_SUMS, 0)->sums.again);
+	assert_false(wait_said(f, MSG_SUMS, 3 * RETRY_MS));
+}
+
+EXCHANGE_TEST(answers_at_once_the_sums_that_it_has_requested)
+{
+	link_daemon(0, NULL, false);
+	hear_refusal(1);
+	frames[0]++;
+	table_note_refusal(table());
+	answer(0, 1);
+	assert_true(wait_said(f, MSG_SUMS, RETRY_MS));
+	hear_refusal(2);
+	assert_non_null(sent(0));
+	assert_int_equal(sent(0)->round, 2);
 }
 
 EXCHANGE_TEST(is_complete_again_once_the_same_link_has_sent_what_was_refused)

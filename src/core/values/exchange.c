@@ -43,6 +43,8 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 				.mute = !trusts_us(s, slot) };
 	l->awaited = true;
 	l->lacking = false;
+	if (again) /* the neighbor may answer only after it is answered */
+		l->pause_end_ms = 0;
 	fetch_clear(&l->fetch);
 	compare_describe(s, slot, m);
 }
@@ -497,6 +499,19 @@ static bool misses_refused(const struct step *s, bool room)
 	       (owing == 0 || owing < x->owing);
 }
 
+/* Asks again for records that were not stored. The first request on a link, and
+ * the first after the limit is raised, use `again` to skip the pause. */
+static void ask_again(struct step *s, uint8_t slot)
+{
+	struct value_link *l = &s->x->links[slot];
+	bool raised = remote_limit(s) > l->limit;
+
+	if (l->awaited ? !raised || l->limit == 0 : !l->lacking)
+		return;
+	l->limit = remote_limit(s);
+	send_sums(s, slot, raised && s->x->table.refused);
+}
+
 /* Asks again for records that were not stored, once there is room. If no
  * neighbor is complete, as in a new network, the table counts as complete when
  * all of them have answered and the arrivals are over. */
@@ -516,8 +531,8 @@ void exchange_tick(struct step *s, bool doubtful)
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		if (!is_source(s, i))
 			continue;
-		if (x->links[i].lacking && !x->links[i].awaited && room)
-			send_sums(s, i, false);
+		if (room)
+			ask_again(s, i);
 		answered = true;
 		doubtful |= x->links[i].fetch.adds_keys;
 		open |= x->links[i].awaited || x->links[i].lacking;

@@ -119,6 +119,7 @@ struct value_link {
 	struct msg_sums postponed; /* its round is 0 if none wait */
 	/* Receiving: */
 	uint64_t round;    /* of the last Sums that it was sent */
+	uint64_t limit;    /* of the table when it last asked again, or 0 */
 	uint64_t received; /* the number of its last frame */
 	bool awaited;      /* that round has not been answered yet */
 	bool mute;         /* it will not be, as its Sums said */
