@@ -7,7 +7,7 @@ from net import PEER, wait_until
 from releases import only
 from value_host import ValueHost, pair
 
-NAMES = 100000
+NAMES = 90000  # a little over its room, because the pause grows with the rest
 
 
 @pytest.mark.slow

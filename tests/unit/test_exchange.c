@@ -312,6 +312,24 @@ EXCHANGE_TEST(answers_repeated_refusals_after_a_pause_that_doubles)
 	assert_int_equal(sent(0)->round, 15);
 }
 
+EXCHANGE_TEST(lengthens_that_pause_by_the_marks_that_it_repeats)
+{
+	int64_t start_ms;
+	size_t bytes;
+
+	for (char key[] = "a"; *key <= 'z'; ++*key)
+		put(key, DELETED);
+	link_daemon(0, NULL, false);
+	hear_refusal(1);
+	hear_refusal(2);
+	assert_true(wait_said(f, MSG_VALUES, 4000));
+	bytes = sent(0)->records.n;
+	start_ms = f->now;
+	hear_refusal(3);
+	assert_true(wait_said(f, MSG_VALUES, 9000));
+	assert_int_equal(f->now - start_ms, 8000 + bytes / 10);
+}
+
 EXCHANGE_TEST(sends_changes_without_offers_during_that_pause)
 {
 	link_daemon(0, NULL, false);

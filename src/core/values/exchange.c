@@ -16,6 +16,7 @@
 #define PACE_BURST 5  /* frames that a quiet link is sent without that pause */
 #define PAUSE_FIRST_MS 4000 /* between answers to a table that refuses them */
 #define PAUSE_MAX_MS 3600000
+#define MARK_BYTES_PER_MS 10 /* the budget of marks in repeated answers */
 #define BULK_BYTES (RECORDS_PART_BYTES / 2)
 
 static bool trusts_us(const struct step *s, uint8_t slot)
@@ -128,6 +129,23 @@ static void note_frame(struct value_link *l, int64_t now_ms)
 		l->pace_ms += PACE_MS;
 }
 
+/* Lengthens the pause for the marks in a repeated answer. Only daemons before
+ * 0.7.0 refuse marks, and links rotate before the doubling alone stops that.
+ * The first two answers stay prompt: such a daemon sends only right after one,
+ * and the second finds its comparison finished. */
+static void pause_for_marks(struct value_link *l, struct bytes part,
+			    int64_t now_ms)
+{
+	int64_t bytes = 0;
+
+	if (l->answers == 0 || l->pause_ms <= PAUSE_FIRST_MS)
+		return;
+	for (struct record r; record_next(&part, &r);)
+		bytes += r.deleted ? (int64_t)r.encoded.n : 0;
+	l->pause_end_ms = MIN(l->pause_end_ms + bytes / MARK_BYTES_PER_MS,
+			      now_ms + PAUSE_MAX_MS);
+}
+
 /* Sends the next part of the changes. Only the frame that reaches their end
  * completes a round or asks for an acknowledgement, because a key that changes
  * meanwhile moves to the end. */
@@ -149,6 +167,7 @@ static void feed(struct step *s, uint8_t slot)
 		m->serial = asks ? (l->asked = t->serial) : 0;
 		note_frame(l, s->now);
 	}
+	pause_for_marks(l, part, s->now);
 	if (l->answers != 0 && part.n >= BULK_BYTES)
 		l->answer_ms = s->now;
 	if (at_end && l->answers != 0) {
