@@ -114,11 +114,11 @@ def clock(tmp_path):
     """clock(seconds) throws the wall clock of all that were started with clock.env.
     clock.freeze(seconds) stops it so far from now."""
     library, offset = preloaded("clock_shim", tmp_path), tmp_path / "offset"
-    offset.write_bytes(struct.pack("qq", 0, 0))
+    offset.write_bytes(struct.pack("qqq", 0, 0, 0))
 
-    def throw(seconds, frozen=0):
+    def throw(seconds, frozen=0, uptime=0):
         with open(offset, "r+b") as f:
-            f.write(struct.pack("qq", int(seconds), int(frozen)))
+            f.write(struct.pack("qqq", int(seconds), int(frozen), uptime))
     throw.freeze = lambda seconds: throw(0, time.time() + seconds)
     throw.env = {**library, "CLOCK_SHIM": str(offset)}
     return throw

@@ -664,6 +664,23 @@ def test_the_log_of_a_peer_has_a_line_for_each_event(net):
         assert peers[0].log_has(event), event
 
 
+def test_pings_and_links_are_sampled_after_the_first_minutes(net, clock):
+    net.start_seeds(1)
+    peer = net.peer(wait=True, env=clock.env)
+    clock(0, uptime=300)
+    for _ in range(20):
+        link = net.fake().link(peer.address, T)
+        link.ping(T)
+        link.send("Bye", reason="rotate")
+        link.wait_end()
+    log = peer.synced_log()
+    log = log[log.index("--  join"):]
+    assert "in  Liveliness" in log and "out Liveliness Reply" in log
+    assert len(re.findall(r" Liveliness ", log)) <= 12
+    assert len(re.findall(r" (Peer Request|Peer Reply|Bye|closed) ", log)) <= 12
+    assert log.count("--  join") == 20
+
+
 def test_a_long_message_is_cut_in_the_log(net):
     net.start_seeds(1)
     peer = net.peer(wait=True)

@@ -312,6 +312,18 @@ EXCHANGE_TEST(answers_repeated_refusals_after_a_pause_that_doubles)
 	assert_int_equal(sent(0)->round, 15);
 }
 
+EXCHANGE_TEST(skips_that_pause_for_again_and_after_an_overflow)
+{
+	link_daemon(0, NULL, false);
+	hear_refusal(1);
+	hear_sums(0, (struct msg_sums){ 2, .again = true, .refused = true });
+	assert_non_null(sent(0));
+	link_event(f, 0, EV_FULL);
+	link_event(f, 0, EV_DRAINED);
+	hear_refusal(3);
+	assert_non_null(sent(0));
+}
+
 EXCHANGE_TEST(lengthens_that_pause_by_the_marks_that_it_repeats)
 {
 	int64_t start_ms;

@@ -519,3 +519,25 @@ QUEUE_TEST(deletions_of_unknown_keys_run_when_nothing_else_waits)
 	run("b", RUN_SUCCEEDED);
 	assert_int_equal(hook_queue_summary(updated()).state, APPLY_APPLIED);
 }
+
+QUEUE_TEST(known_and_local_deletions_and_retries_precede_unknown_ones)
+{
+	config.value_retry_ms = 1000;
+	write_key("k", 1);
+	run("k", RUN_SUCCEEDED);
+	restart();
+	hook_queue_release(updated());
+	catching_up = true;
+	write_key("a", DELETED);
+	write_key("k", DELETED);
+	assert_int_equal(
+		merge_record(&table, "l", ++version, DELETED, TABLE_UNLIMITED),
+		ERR_OK);
+	table_find(&table, text_of("l"))->local = true;
+	table_find(&table, text_of("l"))->late = true;
+	run("k", RUN_SUCCEEDED);
+	run("l", RUN_FAILED);
+	now_ms += 1000;
+	run("l", RUN_SUCCEEDED);
+	run("a", RUN_SUCCEEDED);
+}
