@@ -288,6 +288,8 @@ static void count(struct value_table *t, struct record r, int sign)
 {
 	uint64_t bytes = (uint64_t)sign * cost(&r);
 
+	if (is_file_key(r.key))
+		t->file_bytes += bytes;
 	if (r.deleted) {
 		t->mark_bytes += bytes;
 	} else if (is_machine_key(r.key)) {
@@ -390,6 +392,11 @@ static bool fits(const struct value_table *t, struct plain_text key,
 bool table_has_room(const struct value_table *t, uint64_t limit)
 {
 	return t->live_bytes + RECORD_MAX + VALUE_OVERHEAD <= limit;
+}
+
+bool table_has_many_files(const struct value_table *t)
+{
+	return t->file_bytes + t->machine_bytes > MACHINES_ROOM;
 }
 
 enum err table_merge(struct value_table *t, const struct record *r,

@@ -48,6 +48,7 @@ struct value_table {
 	uint64_t live, bytes; /* values of users; memory of all records */
 	/* The parts of `bytes`: values and files, deletions, and machines. */
 	uint64_t live_bytes, mark_bytes, machine_bytes;
+	uint64_t file_bytes;  /* of the names of files, also deleted ones */
 	size_t machines;      /* known ones */
 	uint64_t newest;      /* the highest version of a value */
 	bool complete;        /* it has received all that the network had */
@@ -90,6 +91,8 @@ void table_set_complete(struct value_table *t);
 void table_note_refusal(struct value_table *t);
 /* Returns whether the largest value would keep live_bytes within the limit. */
 bool table_has_room(const struct value_table *t, uint64_t limit);
+/* Returns whether daemons before 0.7.0 would refuse some of the files. */
+bool table_has_many_files(const struct value_table *t);
 /* Stores a valid record if it wins, and returns its value in *out.
  * ERR_REFUSED: it does not win. ERR_FULL: it would grow live_bytes beyond
  * `limit`. A deletion always fits; machines have their own room. ERR_NOMEM. */

@@ -20,7 +20,7 @@ MB = 10**6
 FILES, PUSHES, RETIRED = 182_500, 1825, 200
 IDLE_SECONDS = 60  # one period of renewal and rotation
 MIXED_MINUTES = 4
-MIXED_BYTES_PER_SECOND = 1.5 * MB  # two new links a minute carry the marks twice each
+MIXED_BYTES_PER_SECOND = 0.25 * MB  # room for two new links; without R6 there are eight
 LIMITS = {"memory, MB": 70, "values.db, MB": 70, "new machine, MB": 30, "return, MB": 0.5,
           "CPU of a start, s": 3 * SLOW}
 

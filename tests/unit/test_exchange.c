@@ -342,6 +342,51 @@ EXCHANGE_TEST(lengthens_that_pause_by_the_marks_that_it_repeats)
 	assert_int_equal(f->now - start_ms, 8000 + bytes / 10);
 }
 
+/* Returns how many of 600 requests or rotations become links. */
+static unsigned links_made(uint64_t others, bool marks, bool dialed)
+{
+	struct msg_peer_request request = { number_id(1), others,
+					    .values = true, .marks = marks };
+	struct msg_peer_reply reply = { PEER_ACCEPTED, request.id, others + 1,
+					.values = true, .marks = marks };
+	unsigned made = 0;
+
+	for (int i = 0; i < 600; i++) {
+		if (dialed) {
+			step(f, &(struct event){ .kind = EV_DIAL,
+						 .dial = request.id.addr });
+			dial_replies(f, effect_one(f, EF_DIAL)->dial.id,
+				     &reply);
+		} else {
+			(void)request_as(f, &request);
+		}
+		if (f->node->n.links[0].up) {
+			made++;
+			hear_bye(f, 0);
+		}
+	}
+	return made;
+}
+
+EXCHANGE_TEST(rarely_rotates_with_a_daemon_that_cannot_hold_its_files)
+{
+	char key[64];
+
+	assert_int_equal(links_made(4, false, false), 600);
+	for (int i = 0; !table_has_many_files(table()); i++) {
+		assert_true(i < 200000);
+		(void)snprintf(key, sizeof key, "file~report-%d", i);
+		assert_int_equal(merge_record(table(), key, 1, DELETED, 1),
+				 ERR_OK);
+	}
+	step_kind(f, EV_VALUES);
+	for (int dialed = 0; dialed < 2; dialed++) {
+		assert_in_range(links_made(4, false, dialed), 1, 30);
+		assert_int_equal(links_made(3, false, dialed), 600);
+		assert_int_equal(links_made(4, true, dialed), 600);
+	}
+}
+
 EXCHANGE_TEST(sends_changes_without_offers_during_that_pause)
 {
 	link_daemon(0, NULL, false);

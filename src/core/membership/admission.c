@@ -6,6 +6,7 @@
 
 #define DOUBT_MS 75000 /* longer than R6 takes to dial it again */
 #define REDIRECTED_MAX 16
+#define SMALL_TABLE_ODDS 60 /* leaves one rotation an hour */
 
 /* Of another network, which got an address that ours had. */
 static bool is_stranger(const struct neighbors *n, const char *network)
@@ -124,6 +125,16 @@ static const struct addr *source_of(const struct step *s,
 		       : &ev->from;
 }
 
+/* Returns whether to decline a link to a daemon that cannot hold the table,
+ * and has `others` links without it. Each new link would repeat all that it
+ * lacks. A few rotations remain, so that partitions still merge (R6). */
+static bool declines_small_table(struct step *s, const struct addr *a,
+				 uint64_t others)
+{
+	return s->n->many_files && others >= backbone_dials(s->n, a) &&
+	       rng_below(&s->n->rng, SMALL_TABLE_ODDS) != 0;
+}
+
 /* --- being asked ------------------------------------------------------ */
 
 static struct effect *answer(struct step *s, uint64_t conn,
@@ -184,6 +195,7 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 	e->say.peer_reply.sums = s->n->links[slot].sums;
 	e->say.peer_reply.values = s->n->links[slot].values;
 	e->say.peer_reply.ids = s->n->links[slot].ids;
+	e->say.peer_reply.marks = s->x != NULL && ev->request->marks;
 	e->link = slot;
 	s->m->overlay.lonely_rounds = 0;
 	s->tell->up(s, slot);
@@ -232,6 +244,9 @@ void admission_on_request(struct step *s, const struct ev_request *ev)
 		answer(s, ev->conn, PEER_BUSY);
 	else if (slot != LINK_NONE)
 		on_known(s, ev, slot);
+	else if (ev->request->values && !ev->request->marks &&
+		 declines_small_table(s, a, ev->request->neighbors))
+		answer(s, ev->conn, PEER_BUSY);
 	else if (links_kind_full(n, a, ev->request->standby) ||
 		 links_kind_full(n, source_of(s, ev), ev->request->standby) ||
 		 (!ev->request->urgent && !backbone_may_accept(n, a)))
@@ -329,6 +344,12 @@ static void on_accepted(struct step *s, const struct dial *d,
 			return;
 		}
 		link_remove(s, slot, UNLINK_BYE_SENT, BYE_DUPLICATE);
+	} else if (d->purpose == DIAL_ROTATE && ev->reply->values &&
+		   !ev->reply->marks && ev->reply->neighbors > 0 &&
+		   declines_small_table(s, &id->addr,
+					ev->reply->neighbors - 1)) {
+		refuse_dialed(s, ev->conn, BYE_ROTATE);
+		return;
 	}
 	if (links_count(n) >= n->config->overlay.links_max &&
 	    !addr_is_relayed(&id->addr) && backbone_surplus(n) < 0)

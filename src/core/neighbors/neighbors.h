@@ -71,6 +71,7 @@ struct neighbors {
 	struct identity run; /* after EV_MOVE: the origin of own messages */
 	bool learn_address, stopped, standby, transient;
 	bool many_runs; /* new links offer `sums` */
+	bool many_files; /* more than a daemon without `marks` can hold */
 	struct rng rng;
 	uint64_t nonces;
 	int64_t trickle_from_ms, trickle_until_ms; /* on any link */

@@ -130,7 +130,7 @@ static void note_frame(struct value_link *l, int64_t now_ms)
 }
 
 /* Lengthens the pause for the marks in a repeated answer. Only daemons before
- * 0.7.0 refuse marks, and links rotate before the doubling alone stops that.
+ * 0.7.0 refuse marks, and the doubling alone would repeat them ten times.
  * The first two answers stay prompt: such a daemon sends only right after one,
  * and the second finds its comparison finished. */
 static void pause_for_marks(struct value_link *l, struct bytes part,
@@ -278,6 +278,7 @@ void exchange_changed(struct step *s)
 {
 	if (s->x == NULL)
 		return;
+	s->n->many_files = table_has_many_files(&s->x->table);
 	if (may_enroll(s))
 		enroll(&s->x->table, &s->n->config->peer, &s->n->self,
 		       &s->x->enrolled);
