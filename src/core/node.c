@@ -135,6 +135,8 @@ static void on_control(struct step *s, uint8_t slot, const struct message *m)
 	case MSG_LIVELINESS_REPLY:
 		if (!liveness_on_reply(s, slot, &m->liveliness_reply))
 			break;
+		if (summary_on_ping_reply(s, slot))
+			have_walk_on(s, slot);
 		audit_answered(s, slot);
 		sync_answered(s, slot);
 		exchange_link_answered(s, slot);

@@ -196,9 +196,21 @@ TEST(without_a_valid_answer_all_is_announced)
 	m.have.round--;
 	m.have.sums = (struct bytes){ (const uint8_t *)"cut", 3 };
 	hear(a, NEW, &m);
-	assert_true(tick_heard_until(a, EF_WATCH, 12000));
-	link_event(a, NEW, EV_DRAINED);
+	while (!a->node->n.links[NEW].pinging)
+		assert_true(wait_said(a, MSG_LIVELINESS, 60000));
+	answer_ping(a, NEW);
 	assert_int_equal(finish().ranges, RUNS);
+}
+
+TEST(a_slow_answer_still_counts)
+{
+	begin(0, 0);
+	add_link(b, true);
+	add_link(a, true);
+	hear(b, NEW, said_to(a, NEW, MSG_HAVE, 0));
+	assert_false(tick_heard_until(a, EF_WATCH, 50000));
+	hear(a, NEW, said_to(b, NEW, MSG_HAVE, 0));
+	assert_int_equal(finish().ranges, 0);
 }
 
 TEST(sums_beside_a_list_are_refused)

@@ -37,7 +37,7 @@ struct walk {
 	link_set omits; /* the link's bit, if `summed` runs are left out */
 	unsigned rounds;
 	uint64_t round; /* of the sums that await an answer, or 0 */
-	int64_t due_ms; /* of that answer */
+	uint64_t nonce; /* of the last ping before those sums */
 };
 
 /* What a neighbor asked for and did not get yet, and what it got since its
@@ -400,6 +400,9 @@ void have_forget_link(struct step *s, uint8_t slot);
 void summary_begin(struct step *s, uint8_t slot);
 /* Returns whether the frame was the answer that the announcement waits for. */
 bool summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m);
+/* Ends the comparison if the neighbor has read the sums and not answered them.
+ * Returns whether it did; the announcement then omits nothing. */
+bool summary_on_ping_reply(struct step *s, uint8_t slot);
 
 /* --- settled.c: what all neighbors have ------------------------------- */
 

@@ -450,16 +450,9 @@ void have_tick(struct step *s)
 {
 	if (s->now >= s->g->flush_ms)
 		flush_but(s, can_wait(s));
-	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
-		struct walk *w = &s->g->links[i].walk;
-
-		if (w->round != 0 && s->now >= w->due_ms) {
-			w->round = w->omits = 0;
-			gossip_watch(s, i);
-		}
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
 		if (s->n->links[i].up && s->g->links[i].tell_again)
 			have_again(s, i);
-	}
 }
 
 /* Who leaves cannot be asked any more: what he was going to announce he sends,

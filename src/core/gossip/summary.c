@@ -16,7 +16,6 @@
 #define FEW_RUNS 8 /* are announced without another round */
 #define BUCKETS_MAX 512
 #define ROUNDS_MAX 5
-#define ANSWER_MS 10000
 
 /* If either sum is equal, the receiver needs nothing from the bucket. */
 struct bucket {
@@ -165,7 +164,7 @@ static void ask(struct step *s, uint8_t slot, struct buckets differ)
 	if (next.n == 0 || w->rounds++ == ROUNDS_MAX)
 		return;
 	m.round = w->round = 1 + rng_below(&s->n->rng, SEQ_MAX);
-	w->due_ms = s->now + ANSWER_MS;
+	w->nonce = s->n->links[slot].ping_nonce;
 	for (struct origin *r = s->g->origins.table; r; r = r->hh.next) {
 		struct bucket *b = bucket_of(next, r);
 
@@ -185,6 +184,17 @@ void summary_begin(struct step *s, uint8_t slot)
 	s->g->links[slot].walk.omits = link_bit(slot);
 	ages_send_urgent(s, slot);
 	ask(s, slot, (struct buckets){ &all, 1 });
+}
+
+/* A timeout would announce everything on just those links that are too slow. */
+bool summary_on_ping_reply(struct step *s, uint8_t slot)
+{
+	struct walk *w = &s->g->links[slot].walk;
+
+	if (w->round == 0 || w->nonce == s->n->links[slot].ping_nonce)
+		return false;
+	w->round = w->omits = 0;
+	return true;
 }
 
 /* --- the receiver --- */
@@ -231,7 +241,7 @@ bool summary_on_have(struct step *s, uint8_t slot, const struct msg_have *m)
 		return false;
 	l.v = effects_room(s->out, (2 * l.n + 1) * sizeof *l.v);
 	if (l.v == NULL)
-		return false; /* the sender times out */
+		return false; /* see summary_on_ping_reply */
 	if (l.n > 0)
 		memcpy(l.v, m->sums.at, m->sums.n);
 	convert(l);
