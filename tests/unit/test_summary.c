@@ -213,6 +213,20 @@ TEST(a_slow_answer_still_counts)
 	assert_int_equal(finish().ranges, 0);
 }
 
+TEST(omitted_messages_can_settle)
+{
+	for (unsigned evicted = 0; evicted < RUNS; evicted += RUNS - 1) {
+		begin(0, 0);
+		evict(b, 0, evicted, 1);
+		add_link(b, true);
+		add_link(a, true);
+		hear(b, NEW, said_to(a, NEW, MSG_HAVE, 0));
+		assert_int_equal(record(b, RUNS - 1)->neighbor_has[NEW], 1);
+		fixture_free(a);
+		fixture_free(b);
+	}
+}
+
 TEST(sums_beside_a_list_are_refused)
 {
 	const char *text = "{\"type\":\"Have\",\"sums\":\"AAAA\","

@@ -199,6 +199,19 @@ bool summary_on_ping_reply(struct step *s, uint8_t slot)
 
 /* --- the receiver --- */
 
+static bool agree(const struct bucket *a, const struct bucket *b)
+{
+	return a->held == b->held || a->seen == b->seen;
+}
+
+/* Returns whether the run's messages need not be kept for the neighbor. Own
+ * ones count as acknowledged then, so the neighbor has to hold them. */
+static bool settles(const struct origin *r, const struct bucket *own,
+		    const struct bucket *theirs)
+{
+	return r->pinned ? own->held == theirs->held : agree(own, theirs);
+}
+
 /* Returns the buckets that differ to the sender, with this peer's sums. `theirs`
  * has room for those behind it. An early link has to announce the runs that are
  * held here: their ages may lack a downtime, and hooks ask who holds them. */
@@ -221,13 +234,12 @@ static void answer(struct step *s, uint8_t slot, struct buckets theirs,
 		const struct bucket *b = bucket_of(own, r);
 
 		if (b != NULL && is_complete(r) && !early &&
-		    b->held == theirs.v[b - own.v].held)
+		    settles(r, b, &theirs.v[b - own.v]))
 			settled_note(r, slot, 1, ranges_newest(&r->held));
 	}
 	own.n = 0;
 	for (size_t i = 0; i < theirs.n; i++)
-		if (own.v[i].held != theirs.v[i].held &&
-		    own.v[i].seen != theirs.v[i].seen)
+		if (!agree(&own.v[i], &theirs.v[i]))
 			own.v[own.n++] = own.v[i];
 	send_buckets(s, slot, own, (struct msg_have){ .round = round });
 }
