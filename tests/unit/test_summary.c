@@ -213,6 +213,22 @@ TEST(a_slow_answer_still_counts)
 	assert_int_equal(finish().ranges, 0);
 }
 
+TEST(an_old_message_does_not_overtake_its_age)
+{
+	struct identity old = run(RUNS);
+
+	begin(0, 0);
+	date(a, old, 1);
+	a->now += 10;
+	add_link(a, true);
+	assert_true(hear_recovery(a, 0, &old, 1));
+	assert_int_equal(said_count(a, NEW, MSG_HAVE), 1);
+	assert_true(identity_equal(
+		&said_to(a, NEW, MSG_HAVE, 0)->have.ages.v[0].run, &old));
+	fixture_free(a);
+	fixture_free(b);
+}
+
 TEST(omitted_messages_can_settle)
 {
 	for (unsigned evicted = 0; evicted < RUNS; evicted += RUNS - 1) {

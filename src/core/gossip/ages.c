@@ -94,6 +94,11 @@ bool ages_add(struct step *s, struct ages_out *a, const struct origin *r)
 	return true;
 }
 
+static bool is_live(const struct step *s, const struct origin *r)
+{
+	return timeline_head(&r->timeline).ms > s->now - LIVE_MS;
+}
+
 void ages_send_urgent(struct step *s, uint8_t slot)
 {
 	struct ages_out out = { .to = link_bit(slot), .all = true };
@@ -101,9 +106,21 @@ void ages_send_urgent(struct step *s, uint8_t slot)
 
 	for (struct origin *r = s->g->origins.table; r != NULL; r = r->hh.next)
 		if (clash_concerns(s, slot, r) ||
-		    (timeline_head(&r->timeline).ms > s->now - LIVE_MS &&
-		     live++ < AGES_MAX))
+		    (is_live(s, r) && live++ < AGES_MAX))
 			(void)ages_add(s, &out, r);
+	ages_flush(s, &out);
+}
+
+void ages_send_ahead(struct step *s, const struct origin *r)
+{
+	struct ages_out out = { 0 };
+
+	if (is_live(s, r))
+		return;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if (s->g->links[i].walk.round != 0)
+			out.to |= link_bit(i);
+	(void)ages_add(s, &out, r);
 	ages_flush(s, &out);
 }
 

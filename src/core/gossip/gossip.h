@@ -271,6 +271,9 @@ bool ages_walk(struct step *s, uint8_t slot, struct walk *w);
 bool ages_names(const struct step *s, const struct origin *r);
 /* Sends the ages that cannot wait for a comparison of sums. */
 void ages_send_urgent(struct step *s, uint8_t slot);
+/* Sends the ages of an idle run, whose messages are about to be forwarded, to
+ * the links that still compare sums. Old messages would look new there. */
+void ages_send_ahead(struct step *s, const struct origin *r);
 
 /* Registers a consumer that started at since_ms. */
 void dating_subscribe(struct step *s, int64_t since_ms);
