@@ -158,7 +158,7 @@ $(BUILD)/unit/%.o: tests/unit/%.c Makefile $(BUILD)/flags
 SCARCE := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(BUILD)/unit/test_inbox: SCARCE += -Wl,--wrap=channel_open
 $(BUILD)/unit/test_absence: SCARCE += -Wl,--wrap=clock_ms,--wrap=cond_wait_until,--wrap=machines_count,--wrap=machines_recount
-$(BUILD)/unit/test_snapshot: SCARCE += -Wl,--wrap=seed_talk,--wrap=talk_ask,--wrap=talk_close
+$(BUILD)/unit/test_snapshot: SCARCE += -Wl,--wrap=seed_talk,--wrap=talk_ask,--wrap=talk_close,--wrap=dial_open
 $(BUILD)/unit/test_clock: SCARCE += -Wl,--wrap=clock_gettime
 $(BUILD)/unit/test_dedup_network: SCARCE += -Wl,--wrap=origins_cut_to_covered
 $(BUILD)/unit/test_log: SCARCE += -Wl,--wrap=clock_ms

@@ -84,15 +84,20 @@ static bool publish_and_wait(struct absence *a, struct snapshot list,
 	return running;
 }
 
+/* Counts while there is interest. A census that lacks the seeds' list dials
+ * every member, so the later ones wait for that list: requests then have the
+ * previous count to show. */
 static void run(struct job *job, struct waker *w, bool stopped)
 {
 	struct absence *a = (void *)job;
 
 	(void)w;
+	a->cache.patient = false;
 	while (!stopped) {
 		struct snapshot list;
 		struct value_result r = machines_recount(a->me, &a->cache, &list);
 
+		a->cache.patient |= !list.certain;
 		stopped = !publish_and_wait(a, list, r.status == VALUE_OK);
 	}
 }

@@ -383,11 +383,11 @@ static enum err attempt(struct census *c, struct snapshot *out)
 {
 	struct snapshot_options how = *c->options;
 	bool single = c->depth == CENSUS_SINGLE;
+	bool patient = c->patient || (how.cache != NULL && how.cache->patient);
 	enum err e;
 
 	if (single || (c->depth > CENSUS_LISTED && c->machines.n > 0))
-		how.deadline_ms =
-			c->patient ? INT64_MAX : clock_ms() + SEEDS_MS;
+		how.deadline_ms = patient ? INT64_MAX : clock_ms() + SEEDS_MS;
 	e = snapshot_take(out, &how);
 	out->searched = how.deadline_ms != 0;
 	c->certain = out->certain;

@@ -11,6 +11,7 @@
 struct snapshot_cache {
 	struct buf records;
 	uint64_t edition; /* see watch_edition; 0: do not reuse it */
+	bool patient;     /* a census waits for the seeds without a deadline */
 };
 
 struct snapshot_options {

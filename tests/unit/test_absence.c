@@ -16,6 +16,7 @@ static _Atomic int64_t repeat_ms; /* when the idle thread would count again */
 static atomic_uint censuses;
 static atomic_bool stalled; /* a census does not end */
 static struct absence *absence;
+static atomic_bool patient; /* the last census */
 
 int64_t __wrap_clock_ms(void);
 bool __wrap_cond_wait_until(struct cond *c, struct mutex *m, int64_t end_ms);
@@ -56,7 +57,7 @@ struct value_result __wrap_machines_recount(const struct member *me,
 					    struct snapshot *out)
 {
 	(void)me;
-	(void)cache;
+	patient = cache->patient;
 	while (stalled)
 		(void)poll(NULL, 0, POLL_MS);
 	*out = (struct snapshot){ .absent = ++censuses };
@@ -155,4 +156,13 @@ TEST_WITH(a_count_from_an_hour_ago_is_not_shown, begin, end)
 	stalled = true;
 	pass(3600);
 	assert_int_equal(ask(), -1);
+}
+
+TEST_WITH(only_the_first_census_gives_up_on_slow_seeds, begin, end)
+{
+	assert_int_equal(ask(), 1);
+	assert_false(patient);
+	pass(60);
+	assert_int_equal(ask(), 2);
+	assert_true(patient);
 }

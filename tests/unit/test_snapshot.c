@@ -2,13 +2,20 @@
 #include "test.h"
 
 #include "core/registry/registry.h"
+#include "io/os/clock.h"
+#include "io/transport/dial.h"
 #include "io/transport/seed_talk.h"
-#include "roster/snapshot.h"
+#include "roster/census.h"
+
+#include <stdatomic.h>
 
 static struct registry *registry; /* NULL: the seed is down */
 static uint64_t starts;
 static size_t records_sent;
+static int connect_ms; /* to the seed */
+static atomic_uint probes;
 
+__typeof__(dial_open) __wrap_dial_open;
 __typeof__(seed_talk) __wrap_seed_talk;
 __typeof__(talk_ask) __wrap_talk_ask;
 __typeof__(talk_close) __wrap_talk_close;
@@ -36,13 +43,23 @@ enum err __wrap_seed_talk(const struct config_seed *seed,
 			  int64_t timeout_ms, struct message *reply,
 			  struct addr *who)
 {
-	(void)seed, (void)w, (void)who;
+	(void)seed, (void)who;
+	if (connect_ms > 0 &&
+	    waker_sleep(w, clock_ms() + connect_ms) == ERR_STOPPED)
+		return ERR_STOPPED;
 	return __wrap_talk_ask(as->keep, question, type, reply, timeout_ms);
 }
 
 void __wrap_talk_close(struct talk *t)
 {
 	(void)t;
+}
+
+enum err __wrap_dial_open(struct talk *t, struct dialing *d)
+{
+	(void)t, (void)d;
+	probes++;
+	return ERR_REFUSED;
 }
 
 static struct identity peer(uint16_t port)
@@ -96,5 +113,42 @@ TEST(the_list_is_reused_until_the_seed_changes_restarts_or_stops)
 	registry_free(registry);
 	registry = NULL;
 	expect_list(&cache, 0, false);
+	buf_free(&cache.records);
+}
+
+/* Counts with one known machine, which is off. Returns the number of probes. */
+static unsigned count(struct snapshot_cache *cache)
+{
+	static const struct config config = { .seed_count = 1 };
+	struct snapshot_options o = { &config, .quiet = true, .cache = cache };
+	struct record off = { .key = { "$off", 4 },
+			      .writer = { "off", 3 },
+			      .data = { (const uint8_t *)"127.0.0.1:99 ", 13 },
+			      .version = 1 };
+	struct buf machines = { 0 };
+	struct snapshot list;
+
+	probes = 0;
+	record_add(&machines, &off);
+	assert_int_equal(census_take(&list, &o,
+				     (struct bytes){ (void *)machines.data,
+						     machines.len },
+				     CENSUS_SEARCH),
+			 ERR_OK);
+	assert_int_equal(list.count, 3);
+	assert_int_equal(list.absent, 1);
+	snapshot_free(&list);
+	buf_free(&machines);
+	return probes;
+}
+
+TEST(a_patient_count_waits_for_a_distant_seed)
+{
+	struct snapshot_cache cache = { .patient = true };
+
+	start_seed(3);
+	connect_ms = 450;
+	assert_int_equal(count(&cache), 1);
+	connect_ms = 0;
 	buf_free(&cache.records);
 }
