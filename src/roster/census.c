@@ -13,6 +13,7 @@
 #define CONNECT_MS 300 /* for an address that no member is linked to */
 #define LINKED_MS 1000 /* for the others */
 #define ABSENT_MS 4000 /* for all absent machines, with CENSUS_SEARCH */
+#define CONFIRMED_MS 3600000 /* between searches, while the list is the same */
 #define PROBES_AT_ONCE 128
 #define PROBES_MAX 65536
 #define POLL_MS 2
@@ -354,6 +355,32 @@ static enum err search(struct census *c)
 	return e;
 }
 
+static size_t count_absent(const struct census *c)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < c->machines.n; i++)
+		n += c->machines.v[i].state == MEMBER_ABSENT;
+	return n;
+}
+
+/* Searches, unless a recent search has found nothing to correct in this list.
+ * A probe of a machine behind NAT costs a handshake with each seed. */
+static enum err search_unless_confirmed(struct census *c)
+{
+	struct snapshot_cache *cache = c->options->cache;
+	size_t absent = count_absent(c), listed = c->members.len;
+	enum err e;
+
+	if (cache != NULL && clock_ms() < cache->confirmed_until_ms)
+		return ERR_OK;
+	e = search(c);
+	if (cache != NULL && e == ERR_OK && count_absent(c) == absent &&
+	    c->members.len == listed)
+		cache->confirmed_until_ms = clock_ms() + CONFIRMED_MS;
+	return e;
+}
+
 /* --- the result --- */
 
 /* Moves the members and the absent machines into *out. */
@@ -398,7 +425,7 @@ static enum err attempt(struct census *c, struct snapshot *out)
 	buf_add(&c->members, out->members, out->count * sizeof *out->members);
 	mark_present(c);
 	if (e == ERR_OK && out->searched)
-		e = search(c);
+		e = search_unless_confirmed(c);
 	if (e == ERR_OK && c->unlisted && !c->crawls && !single) {
 		c->crawls = true;
 		e = search(c);

@@ -60,6 +60,7 @@ static enum err read_seeds(const struct snapshot_options *o,
 	if (e == ERR_OK)
 		e = await_list(w, o);
 	list->edition = e == ERR_OK ? watch_edition(w) : 0;
+	list->confirmed_until_ms = 0;
 	buf_free(&list->records);
 	if (e == ERR_OK && out != NULL) {
 		out->doubt = watch_doubt(w);

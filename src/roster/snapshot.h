@@ -11,6 +11,8 @@
 struct snapshot_cache {
 	struct buf records;
 	uint64_t edition; /* see watch_edition; 0: do not reuse it */
+	/* Until then a census trusts the list without probing; 0: not at all */
+	int64_t confirmed_until_ms;
 	bool patient;     /* a census waits for the seeds without a deadline */
 };
 

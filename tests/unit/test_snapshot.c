@@ -152,3 +152,17 @@ TEST(a_patient_count_waits_for_a_distant_seed)
 	connect_ms = 0;
 	buf_free(&cache.records);
 }
+
+TEST(absent_machines_are_probed_again_after_a_change_or_an_hour)
+{
+	struct snapshot_cache cache = { .patient = true };
+
+	start_seed(3);
+	assert_int_equal(count(&cache), 1);
+	assert_int_equal(count(&cache), 0);
+	cache.confirmed_until_ms -= 3600000;
+	assert_int_equal(count(&cache), 1);
+	start_seed(3);
+	assert_int_equal(count(&cache), 1);
+	buf_free(&cache.records);
+}
