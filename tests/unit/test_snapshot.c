@@ -55,16 +55,23 @@ void __wrap_talk_close(struct talk *t)
 	(void)t;
 }
 
-enum err __wrap_dial_open(struct talk *t, struct dialing *d)
-{
-	(void)t, (void)d;
-	probes++;
-	return ERR_REFUSED;
-}
-
 static struct identity peer(uint16_t port)
 {
 	return (struct identity){ 1, { { 127, 0, 0, 1 }, port, ADDR_V4, 0 } };
+}
+
+/* Only a pipeline answers, at port 1. It has the name of the machine. */
+enum err __wrap_dial_open(struct talk *t, struct dialing *d)
+{
+	(void)t;
+	probes++;
+	if (d->to->port != 1)
+		return ERR_REFUSED;
+	*d->reply = (struct message){
+		MSG_VIEW,
+		.view = { .id = peer(1), .about = "off", .no_daemon = true }
+	};
+	return ERR_OK;
 }
 
 static void start_seed(uint16_t members)
@@ -164,5 +171,20 @@ TEST(absent_machines_are_probed_again_after_a_change_or_an_hour)
 	assert_int_equal(count(&cache), 1);
 	start_seed(3);
 	assert_int_equal(count(&cache), 1);
+	buf_free(&cache.records);
+}
+
+TEST(a_list_that_the_probes_correct_is_never_trusted)
+{
+	struct snapshot_cache cache = { .patient = true };
+	struct identity pipeline = peer(1);
+
+	start_seed(3);
+	registry_remove(registry, &pipeline);
+	assert_int_equal(registry_put_about(registry, &pipeline,
+					    &(struct hash){ 0 }, "off", 0),
+			 ERR_OK);
+	assert_int_equal(count(&cache), 2);
+	assert_int_equal(count(&cache), 2);
 	buf_free(&cache.records);
 }

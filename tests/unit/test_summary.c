@@ -136,6 +136,36 @@ TEST(a_missing_or_abandoned_message_is_announced)
 	}
 }
 
+TEST(an_abandoned_message_beside_a_held_one_is_announced)
+{
+	begin(0, 1);
+	give(a, run(0), 2);
+	give(b, run(0), 2);
+	assert_false(loses_within(b, 120000));
+	assert_true(ranges_has(&record(b, 0)->absent, 1));
+	assert_in_range(compare().ranges, 1, 8);
+}
+
+TEST(a_run_whose_ages_are_in_doubt_is_announced)
+{
+	begin(0, 0);
+	record(b, 333)->dated = false;
+	assert_in_range(compare().ages, 1, 8);
+}
+
+TEST(own_messages_that_the_neighbor_lacks_do_not_settle)
+{
+	begin(0, 0);
+	evict(a, 333, 334, 1);
+	record(b, 333)->pinned = true;
+	add_link(b, true);
+	add_link(a, true);
+	hear(b, NEW, said_to(a, NEW, MSG_HAVE, 0));
+	assert_int_equal(record(b, 333)->neighbor_has[NEW], 0);
+	fixture_free(a);
+	fixture_free(b);
+}
+
 TEST(different_evictions_cost_nothing)
 {
 	begin(0, 0);
