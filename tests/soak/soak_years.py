@@ -18,7 +18,8 @@ from releases import only, released  # noqa: F401
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 MB = 10**6
 FILES, PUSHES, RETIRED = 182_500, 1825, 200
-IDLE_SECONDS = 60  # one period of renewal and rotation
+PERIOD_SECONDS = 60  # of renewal and rotation
+IDLE_SECONDS = 3 * PERIOD_SECONDS  # single periods differ by a quarter
 MIXED_MINUTES = 4
 MIXED_BYTES_PER_SECOND = 0.25 * MB  # room for two new links; without R6 there are eight
 LIMITS = {"memory, MB": 70, "values.db, MB": 70, "new machine, MB": 30, "return, MB": 0.5,
@@ -119,7 +120,8 @@ def test_deleted_files_pushes_and_retired_machines(net, figures):
     assert not {name: old[name] for name, limit in LIMITS.items() if old[name] > limit}
 
 
-def test_idle_daemons_after_many_runs(net, figures):
+@pytest.mark.parametrize("count, limit", [(1000, 1.2), (30_000, 1.5)])
+def test_idle_daemons_after_many_runs(net, figures, count, limit):
     def idle_traffic(runs):
         wait_quiet(*machines)
         before, cpu = traffic(*machines), sum(map(cpu_seconds, machines))
@@ -136,11 +138,10 @@ def test_idle_daemons_after_many_runs(net, figures):
         for machine in machines:
             machine.up()
         wait_until(lambda: all(m.status()["machines"] == 12 for m in machines), 40)
+        time.sleep(PERIOD_SECONDS)  # the first period has fewer rotations
         fresh = idle_traffic(0)
-        years.add_runs(machines, 1000)
-        some = idle_traffic(1000)
-        years.add_runs(machines, 29_000)
-        many = idle_traffic(30_000)
+        years.add_runs(machines, count)
+        old = idle_traffic(count)
         for days in 0, 8, 9:
             uptime.advance_to(days)
             wait_quiet(*machines)
@@ -148,7 +149,7 @@ def test_idle_daemons_after_many_runs(net, figures):
             cost = boot(machines[-1], machines[0])
             figures(f"a restart {days} days later: {cost / MB:.2f} MB, "
                     f"{cpu_seconds(machines[-1]):.2f} s of CPU")
-    assert some <= 1.2 * fresh and many <= 1.5 * fresh
+    assert old <= limit * fresh
 
 
 @only("0.6.0")
@@ -174,7 +175,7 @@ def test_a_daemon_that_cannot_hold_the_marks(net, figures, released):  # noqa: F
             boot(machine, alpha)
         old.up()
         wait_until(lambda: old.get("app.gone") == "", 120, "the deletion arrives")
-        time.sleep(IDLE_SECONDS)
+        time.sleep(PERIOD_SECONDS)
         before = traffic(old)
         old.run("put", "app.own", "1")
         alpha.run("put", "app.later", "1")
