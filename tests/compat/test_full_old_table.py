@@ -7,7 +7,7 @@ from net import PEER, wait_until
 from releases import only
 from value_host import ValueHost, pair
 
-NAMES = 90000  # a little over its room, because the pause grows with the rest
+NAMES = 100000
 
 
 @pytest.mark.slow
@@ -30,8 +30,8 @@ def test_it_goes_quiet_still_shares_changes_and_is_complete_once_upgraded(net, r
     host.put(values)
     wait_until(lambda: old.run("--get", "small").returncode == 0, 30, "the changes arrive")
     assert old.lookup(values) == values and old.status()["values"] == 2
-    old.run("--put", "own", "1", "--wait", "1")
-    wait_until(lambda: "own" in host.values(), 150, "its write arrives")
+    old.succeeds("--put", "own", "1")
+    wait_until(lambda: "own" in host.values(), 30, "its write arrives")
     old.down()
     old.up(program=PEER).wait_status(values_complete=1, values_bytes=host.status()["values_bytes"])
     for machine in host, other, old:

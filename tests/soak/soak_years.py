@@ -21,7 +21,7 @@ FILES, PUSHES, RETIRED = 182_500, 1825, 200
 PERIOD_SECONDS = 60  # of renewal and rotation
 IDLE_SECONDS = 3 * PERIOD_SECONDS  # single periods differ by a quarter
 MIXED_MINUTES = 4
-MIXED_BYTES_PER_SECOND = 0.25 * MB  # room for two new links; without R6 there are eight
+MIXED_BYTES_PER_SECOND = 0.15 * MB  # room for two new links; without R6 there are eight
 LIMITS = {"memory, MB": 70, "values.db, MB": 70, "new machine, MB": 30, "return, MB": 0.5,
           "CPU of a start, s": 3 * SLOW}
 

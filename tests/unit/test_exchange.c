@@ -324,67 +324,118 @@ EXCHANGE_TEST(skips_that_pause_for_again_and_after_an_overflow)
 	assert_non_null(sent(0));
 }
 
-EXCHANGE_TEST(lengthens_that_pause_by_the_marks_that_it_repeats)
-{
-	int64_t start_ms;
-	size_t bytes;
-
-	for (char key[] = "a"; *key <= 'z'; ++*key)
-		put(key, DELETED);
-	link_daemon(0, NULL, false);
-	hear_refusal(1);
-	hear_refusal(2);
-	assert_true(wait_said(f, MSG_VALUES, 4000));
-	bytes = sent(0)->records.n;
-	start_ms = f->now;
-	hear_refusal(3);
-	assert_true(wait_said(f, MSG_VALUES, 9000));
-	assert_int_equal(f->now - start_ms, 8000 + bytes / 10);
-}
-
-/* Returns how many of 600 requests or rotations become links. */
-static unsigned links_made(uint64_t others, bool marks, bool dialed)
-{
-	struct msg_peer_request request = { number_id(1), others,
-					    .values = true, .marks = marks };
-	struct msg_peer_reply reply = { PEER_ACCEPTED, request.id, others + 1,
-					.values = true, .marks = marks };
-	unsigned made = 0;
-
-	for (int i = 0; i < 600; i++) {
-		if (dialed) {
-			step(f, &(struct event){ .kind = EV_DIAL,
-						 .dial = request.id.addr });
-			dial_replies(f, effect_one(f, EF_DIAL)->dial.id,
-				     &reply);
-		} else {
-			(void)request_as(f, &request);
-		}
-		if (f->node->n.links[0].up) {
-			made++;
-			hear_bye(f, 0);
-		}
-	}
-	return made;
-}
-
-EXCHANGE_TEST(rarely_rotates_with_a_daemon_that_cannot_hold_its_files)
+/* Adds marks of files up to the room of older daemons, and returns how many. */
+static int add_many_files(void)
 {
 	char key[64];
+	int n = 0;
 
-	assert_int_equal(links_made(4, false, false), 600);
-	for (int i = 0; !table_has_many_files(table()); i++) {
-		assert_true(i < 200000);
-		(void)snprintf(key, sizeof key, "file~report-%d", i);
+	for (; !table_has_many_files(table()) && n < 200000; n++) {
+		(void)snprintf(key, sizeof key, "file~report-%d", n);
 		assert_int_equal(merge_record(table(), key, 1, DELETED, 1),
 				 ERR_OK);
 	}
 	step_kind(f, EV_VALUES);
-	for (int dialed = 0; dialed < 2; dialed++) {
-		assert_in_range(links_made(4, false, dialed), 1, 30);
-		assert_int_equal(links_made(3, false, dialed), 600);
-		assert_int_equal(links_made(4, true, dialed), 600);
+	return n;
+}
+
+enum approach { ASKS, REPEATS, ROTATION, REPAIR, INTRODUCTION };
+
+/* Returns whether that daemon becomes a neighbor, and removes it again. */
+static bool is_linked(enum approach how, struct msg_peer_request m)
+{
+	struct msg_peer_reply reply = { PEER_ACCEPTED, m.id, m.neighbors + 1,
+					.values = m.values, .marks = m.marks };
+	struct dial *d = &f->node->m.overlay.dials[0];
+	bool linked;
+
+	f->node->m.overlay.declined_ms = f->now - 54000;
+	if (how >= ROTATION) {
+		step(f, &(struct event){ .kind = EV_DIAL, .dial = m.id.addr });
+		assert_true(effect_one(f, EF_DIAL)->dial.request.marks);
+		if (how != INTRODUCTION)
+			d->to.via = (struct addr){ 0 };
+		if (how == REPAIR)
+			d->purpose = DIAL_LINK;
+		dial_replies(f, d->id, &reply);
+	} else if (request_as(f, &m) == 0) {
+		assert_int_equal(
+			effect_one(f, EF_VERDICT)->say.peer_reply.marks,
+			m.marks);
+	} else if (how == REPEATS) {
+		(void)request_as(f, &m);
 	}
+	linked = f->node->n.links[0].up;
+	if (linked)
+		hear_bye(f, 0);
+	return linked;
+}
+
+EXCHANGE_TEST(rarely_rotates_with_a_daemon_that_cannot_hold_its_files)
+{
+	struct identity id = number_id(1), relayed = { 1, relayed_addr(1) };
+	const struct {
+		struct msg_peer_request daemon;
+		enum approach how;
+		bool rare;
+	} rows[] = {
+		{ { id, 4, .values = true }, ASKS, true },
+		{ { id, 4, .values = true }, ROTATION, true },
+		{ { relayed, 2, .values = true }, ASKS, true },
+		{ { id, 4, .values = true }, REPEATS, false },
+		{ { id, 4, .values = true }, REPAIR, false },
+		{ { id, 4, .values = true }, INTRODUCTION, false },
+		{ { id, 3, .values = true }, ASKS, false },
+		{ { id, 3, .values = true }, ROTATION, false },
+		{ { id, 4, .values = true, .marks = true }, ASKS, false },
+		{ { id, 4, .values = true, .marks = true }, ROTATION, false },
+		{ { id, 4, .values = false }, ASKS, false },
+		{ { id, 4, .values = false }, ROTATION, false },
+	};
+
+	assert_true(is_linked(ASKS, rows[0].daemon));
+	put("large", LARGE);
+	assert_int_equal(table()->file_bytes, 0);
+	assert_in_range(add_many_files(), 80000, 120000);
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		unsigned links = 0;
+
+		print_message("row %zu\n", i);
+		for (int k = 0; k < 600; k++)
+			links += is_linked(rows[i].how, rows[i].daemon);
+		assert_in_range(links, rows[i].rare ? 1 : 600,
+				rows[i].rare ? 30 : 600);
+	}
+}
+
+/* Has a new neighbor refuse a whole answer, and ask again. Returns whether it
+ * is told to expect no answer. */
+static bool is_told_mute(uint8_t slot, bool marks)
+{
+	struct msg_peer_request m = { number_id(slot), .values = true,
+				      .marks = marks };
+	struct msg_sums sums = { 1, .refused = true };
+
+	assert_int_equal(request_as(f, &m), slot);
+	hear_sums(slot, sums);
+	while (sent(slot)->round == 0)
+		link_event(f, slot, EV_DRAINED);
+	link_event(f, slot, EV_DRAINED);
+	f->now += marks ? 0 : 60000; /* a slow line outlasts the first pauses */
+	sums.round++;
+	hear_sums(slot, sums);
+	assert_null(sent(slot));
+	return said_count(f, slot, MSG_SUMS) == 1 &&
+	       said_to(f, slot, MSG_SUMS, 0)->sums.mute;
+}
+
+EXCHANGE_TEST(tells_such_a_daemon_once_to_expect_no_more_answers)
+{
+	(void)add_many_files();
+	assert_false(is_told_mute(0, true));
+	assert_true(is_told_mute(1, false));
+	hear_sums(1, (struct msg_sums){ 3, .refused = true });
+	assert_int_equal(said_count(f, 1, MSG_SUMS), 0);
 }
 
 EXCHANGE_TEST(sends_changes_without_offers_during_that_pause)

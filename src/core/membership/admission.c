@@ -7,6 +7,7 @@
 #define DOUBT_MS 75000 /* longer than R6 takes to dial it again */
 #define REDIRECTED_MAX 16
 #define SMALL_TABLE_ODDS 60 /* leaves one rotation an hour */
+#define REPAIR_MS 50000     /* a repair dials again sooner, a rotation later */
 
 /* Of another network, which got an address that ours had. */
 static bool is_stranger(const struct neighbors *n, const char *network)
@@ -135,6 +136,32 @@ static bool declines_small_table(struct step *s, const struct addr *a,
 	       rng_below(&s->n->rng, SMALL_TABLE_ODDS) != 0;
 }
 
+/* Returns whether to decline a request for that reason. A repeated one is a
+ * repair: not all links of the dialer may count (R28). */
+static bool declines_request(struct step *s, const struct msg_peer_request *m)
+{
+	struct overlay *o = &s->m->overlay;
+
+	if (!m->values || m->marks ||
+	    (addr_equal(&o->declined, &m->id.addr) &&
+	     s->now - o->declined_ms < REPAIR_MS) ||
+	    !declines_small_table(s, &m->id.addr, m->neighbors))
+		return false;
+	o->declined = m->id.addr;
+	o->declined_ms = s->now;
+	return true;
+}
+
+/* Returns whether to drop an accepted dial for that reason. A dial that was
+ * asked for has `via`. */
+static bool declines_reply(struct step *s, const struct dial *d,
+			   const struct msg_peer_reply *m)
+{
+	return d->purpose == DIAL_ROTATE && addr_is_none(&d->to.via) &&
+	       m->values && !m->marks && m->neighbors > 0 &&
+	       declines_small_table(s, &m->id.addr, m->neighbors - 1);
+}
+
 /* --- being asked ------------------------------------------------------ */
 
 static struct effect *answer(struct step *s, uint64_t conn,
@@ -185,6 +212,7 @@ static void accept_request(struct step *s, const struct ev_request *ev)
 	s->n->links[slot].require_signed = ev->request->require_signed;
 	s->n->links[slot].values = s->x != NULL && ev->request->values;
 	s->n->links[slot].ids = s->n->links[slot].values && ev->request->ids;
+	s->n->links[slot].marks = ev->request->marks;
 	known_note(&s->m->known, &ev->request->id.addr, false);
 	e = answer(s, ev->conn, PEER_ACCEPTED);
 	e->say.peer_reply.standby = s->n->standby && ev->request->ages;
@@ -244,8 +272,7 @@ void admission_on_request(struct step *s, const struct ev_request *ev)
 		answer(s, ev->conn, PEER_BUSY);
 	else if (slot != LINK_NONE)
 		on_known(s, ev, slot);
-	else if (ev->request->values && !ev->request->marks &&
-		 declines_small_table(s, a, ev->request->neighbors))
+	else if (declines_request(s, ev->request))
 		answer(s, ev->conn, PEER_BUSY);
 	else if (links_kind_full(n, a, ev->request->standby) ||
 		 links_kind_full(n, source_of(s, ev), ev->request->standby) ||
@@ -306,6 +333,7 @@ static void adopt(struct step *s, const struct dial *d,
 	s->n->links[slot].require_signed = ev->reply->require_signed;
 	s->n->links[slot].values = s->x != NULL && ev->reply->values;
 	s->n->links[slot].ids = s->n->links[slot].values && ev->reply->ids;
+	s->n->links[slot].marks = ev->reply->marks;
 	s->n->links[slot].info.rtt_ms = ev->rtt_ms;
 	known_note(&s->m->known, &d->to.addr, true);
 	e = effects_add(s->out, EF_ADOPT);
@@ -344,10 +372,7 @@ static void on_accepted(struct step *s, const struct dial *d,
 			return;
 		}
 		link_remove(s, slot, UNLINK_BYE_SENT, BYE_DUPLICATE);
-	} else if (d->purpose == DIAL_ROTATE && ev->reply->values &&
-		   !ev->reply->marks && ev->reply->neighbors > 0 &&
-		   declines_small_table(s, &id->addr,
-					ev->reply->neighbors - 1)) {
+	} else if (declines_reply(s, d, ev->reply)) {
 		refuse_dialed(s, ev->conn, BYE_ROTATE);
 		return;
 	}

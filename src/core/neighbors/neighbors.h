@@ -56,6 +56,7 @@ struct link_state {
 	bool sends_only; /* the same, for the life of the link */
 	bool ages;       /* both ends send and read `ages` */
 	bool sums;       /* both ends compare sums of their runs */
+	bool marks;      /* it stores any number of deletion marks */
 	bool standby;    /* see struct node_options */
 	bool transient;  /* likewise */
 	bool backbone;   /* it is known to accept direct connections */

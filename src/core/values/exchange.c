@@ -16,7 +16,6 @@
 #define PACE_BURST 5  /* frames that a quiet link is sent without that pause */
 #define PAUSE_FIRST_MS 4000 /* between answers to a table that refuses them */
 #define PAUSE_MAX_MS 3600000
-#define MARK_BYTES_PER_MS 10 /* the budget of marks in repeated answers */
 #define BULK_BYTES (RECORDS_PART_BYTES / 2)
 
 static bool trusts_us(const struct step *s, uint8_t slot)
@@ -27,6 +26,12 @@ static bool trusts_us(const struct step *s, uint8_t slot)
 static uint64_t remote_limit(const struct step *s)
 {
 	return 2 * s->n->config->store.values_max;
+}
+
+/* Returns whether the neighbor will refuse part of every answer. */
+static bool is_too_small(const struct step *s, uint8_t slot)
+{
+	return s->n->many_files && !s->n->links[slot].marks;
 }
 
 /* --- sending --- */
@@ -41,7 +46,7 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 				.again = again,
 				.refused = t->refused,
 				.bulk = s->n->links[slot].ids,
-				.mute = !trusts_us(s, slot) };
+				.mute = !trusts_us(s, slot) || l->told_mute };
 	l->awaited = true;
 	l->lacking = false;
 	if (again) /* the neighbor may answer only after it is answered */
@@ -129,23 +134,6 @@ static void note_frame(struct value_link *l, int64_t now_ms)
 		l->pace_ms += PACE_MS;
 }
 
-/* Lengthens the pause for the marks in a repeated answer. Only daemons before
- * 0.7.0 refuse marks, and the doubling alone would repeat them ten times.
- * The first two answers stay prompt: such a daemon sends only right after one,
- * and the second finds its comparison finished. */
-static void pause_for_marks(struct value_link *l, struct bytes part,
-			    int64_t now_ms)
-{
-	int64_t bytes = 0;
-
-	if (l->answers == 0 || l->pause_ms <= PAUSE_FIRST_MS)
-		return;
-	for (struct record r; record_next(&part, &r);)
-		bytes += r.deleted ? (int64_t)r.encoded.n : 0;
-	l->pause_end_ms = MIN(l->pause_end_ms + bytes / MARK_BYTES_PER_MS,
-			      now_ms + PAUSE_MAX_MS);
-}
-
 /* Sends the next part of the changes. Only the frame that reaches their end
  * completes a round or asks for an acknowledgement, because a key that changes
  * meanwhile moves to the end. */
@@ -167,7 +155,6 @@ static void feed(struct step *s, uint8_t slot)
 		m->serial = asks ? (l->asked = t->serial) : 0;
 		note_frame(l, s->now);
 	}
-	pause_for_marks(l, part, s->now);
 	if (l->answers != 0 && part.n >= BULK_BYTES)
 		l->answer_ms = s->now;
 	if (at_end && l->answers != 0) {
@@ -230,7 +217,8 @@ static void begin_answer(struct step *s, uint8_t slot, const struct msg_sums *m)
 	if (m->again)
 		send_sums(s, slot, false);
 	l->pause_ms = m->refused ? MAX(2 * l->pause_ms, PAUSE_FIRST_MS) : 0;
-	l->pause_ms = MIN(l->pause_ms, PAUSE_MAX_MS);
+	if (l->pause_ms > PAUSE_MAX_MS || is_too_small(s, slot))
+		l->pause_ms = PAUSE_MAX_MS;
 	l->pause_end_ms = s->now + l->pause_ms;
 	l->postponed.round = 0;
 }
@@ -289,7 +277,9 @@ void exchange_changed(struct step *s)
 /* --- receiving --- */
 
 /* Answers Sums, unless the neighbor keeps refusing the answers. Then they wait
- * for the pause, while the link carries new changes, the held ones included. */
+ * for the pause, while the link carries new changes, the held ones included.
+ * An older daemon sends nothing while it expects an answer. If it can never
+ * hold the table, it is told to expect none, and so also stops asking. */
 static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 {
 	struct value_link *l = &s->x->links[slot];
@@ -304,6 +294,10 @@ static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 	if (l->offer.held.last != 0)
 		l->position = l->offer.position;
 	l->offer = (struct supply){ .number = l->offer.number };
+	if (is_too_small(s, slot) && !l->told_mute) {
+		l->told_mute = true;
+		send_sums(s, slot, false);
+	}
 }
 
 /* Marks the table as complete. If it had refused records, it sends new Sums,

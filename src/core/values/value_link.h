@@ -104,6 +104,7 @@ struct value_link {
 	bool current;                     /* as its Sums said */
 	struct hash total;                /* likewise */
 	bool told_complete, told_current; /* as the last Sums to it said */
+	bool told_mute;                   /* likewise, although it is trusted */
 	struct holdings has;
 	uint64_t answers; /* the round that is being answered, or 0 */
 	uint64_t start;   /* the table's serial when the tables were compared */
