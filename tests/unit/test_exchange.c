@@ -290,6 +290,38 @@ EXCHANGE_TEST(tables_that_have_both_refused_are_complete_once_there_is_room)
 	assert_int_equal(outlook().table, TABLE_COMPLETE);
 }
 
+EXCHANGE_TEST(a_neighbor_that_is_still_full_does_not_complete_such_a_table)
+{
+	table_note_refusal(table());
+	link_daemon(0, NULL, false);
+	hear_sums(0, (struct msg_sums){ 1, .refused = true, .full = true });
+	hear_machines(0);
+	answer(0, 1);
+	wait_ms(3 * RETRY_MS);
+	assert_int_equal(outlook().table, TABLE_REFUSED);
+	hear_refusal(2);
+	wait_ms(3 * RETRY_MS);
+	assert_int_equal(outlook().table, TABLE_COMPLETE);
+}
+
+EXCHANGE_TEST(tells_its_neighbors_once_that_it_has_room_again)
+{
+	for (char key[] = "a"; *key <= 'd'; ++*key)
+		put(key, LARGE);
+	table_note_refusal(table());
+	link_daemon(0, NULL, false);
+	assert_true(said_to(f, 0, MSG_SUMS, 0)->sums.full);
+	hear_sums(0, (struct msg_sums){ 1, .refused = true, .full = true });
+	hear_machines(0);
+	answer(0, 1);
+	assert_false(wait_said(f, MSG_SUMS, 3 * RETRY_MS));
+	hear_record(0, "a", 2, DELETED);
+	assert_true(wait_said(f, MSG_SUMS, 2 * RETRY_MS));
+	assert_false(said_to(f, 0, MSG_SUMS, 0)->sums.full);
+	answer(0, 2);
+	assert_false(wait_said(f, MSG_SUMS, 3 * RETRY_MS));
+}
+
 EXCHANGE_TEST(answers_repeated_refusals_after_a_pause_that_doubles)
 {
 	int64_t pause_ms = 4000;

@@ -42,9 +42,11 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 	const struct value_table *t = &s->x->table;
 	struct msg_sums *m = &say(s, link_bit(slot), MSG_SUMS)->sums;
 
+	l->told_full = t->refused && !table_has_room(t, remote_limit(s));
 	*m = (struct msg_sums){ .round = ++l->round,
 				.again = again,
 				.refused = t->refused,
+				.full = l->told_full,
 				.bulk = s->n->links[slot].ids,
 				.mute = !trusts_us(s, slot) || l->told_mute };
 	l->awaited = true;
@@ -207,6 +209,7 @@ static void begin_answer(struct step *s, uint8_t slot, const struct msg_sums *m)
 	l->complete = m->complete;
 	l->mute = m->mute;
 	l->refused = m->refused;
+	l->full = m->full;
 	l->answers = m->round;
 	l->asked = 0;
 	l->bulk = m->bulk;
@@ -493,7 +496,7 @@ int64_t exchange_deadline(const struct step *s)
 /* Returns whether this table or a neighbor's has refused records that none of
  * the neighbors may have. They cannot be elsewhere if every machine is linked,
  * or if all links that brought them still are. Two tables that have both
- * refused do not wait, because no complete one may be left. */
+ * refused and have room again do not wait, as no complete one may be left. */
 static bool misses_refused(const struct step *s, bool room)
 {
 	const struct exchange *x = s->x;
@@ -503,7 +506,8 @@ static bool misses_refused(const struct step *s, bool room)
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
 		if (!is_source(s, i))
 			continue;
-		if (room && x->table.refused && x->links[i].refused)
+		if (room && x->table.refused && x->links[i].refused &&
+		    !x->links[i].full)
 			return false;
 		sources++;
 		owing += x->links[i].owes;
@@ -513,14 +517,16 @@ static bool misses_refused(const struct step *s, bool room)
 	       (owing == 0 || owing < x->owing);
 }
 
-/* Asks again for records that were not stored. The first request on a link, and
- * the first after the limit is raised, use `again` to skip the pause. */
+/* Asks again for records that were not stored, or to show that there is room.
+ * The first request on a link, and the first after the limit is raised, use
+ * `again` to skip the pause. */
 static void ask_again(struct step *s, uint8_t slot)
 {
 	struct value_link *l = &s->x->links[slot];
 	bool raised = remote_limit(s) > l->limit;
 
-	if (l->awaited ? !raised || l->limit == 0 : !l->lacking)
+	if (l->awaited ? !raised || l->limit == 0
+		       : !l->lacking && !l->told_full)
 		return;
 	l->limit = remote_limit(s);
 	send_sums(s, slot, raised && s->x->table.refused);

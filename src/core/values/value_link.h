@@ -125,6 +125,8 @@ struct value_link {
 	bool awaited;      /* that round has not been answered yet */
 	bool mute;         /* it will not be, as its Sums said */
 	bool refused;      /* of its table, likewise */
+	bool full;         /* likewise */
+	bool told_full;    /* as the last Sums to it said */
 	bool owes;         /* it has sent records that were refused */
 	bool lacking;      /* records of that round or later were not stored */
 	struct id_list list;
