@@ -322,6 +322,19 @@ EXCHANGE_TEST(tells_its_neighbors_once_that_it_has_room_again)
 	assert_false(wait_said(f, MSG_SUMS, 3 * RETRY_MS));
 }
 
+EXCHANGE_TEST(tells_a_refusal_also_to_the_neighbors_that_did_not_cause_it)
+{
+	meet(0, false);
+	answer(0, 1);
+	meet(1, false);
+	for (char key[] = "a"; *key <= 'e'; ++*key)
+		hear_record(1, key, 1, LARGE);
+	hear_bye(f, 1);
+	hear_record(0, "a", 2, DELETED);
+	assert_true(wait_said(f, MSG_SUMS, 2 * RETRY_MS));
+	assert_true(said_to(f, 0, MSG_SUMS, 0)->sums.refused);
+}
+
 EXCHANGE_TEST(answers_repeated_refusals_after_a_pause_that_doubles)
 {
 	int64_t pause_ms = 4000;
@@ -371,7 +384,7 @@ static int add_many_files(void)
 	return n;
 }
 
-enum approach { ASKS, REPEATS, ROTATION, REPAIR, INTRODUCTION };
+enum approach { ASKS, FOLLOWS_ANOTHER, REPEATS, ROTATION, REPAIR, INTRODUCTION };
 
 /* Returns whether that daemon becomes a neighbor, and removes it again. */
 static bool is_linked(enum approach how, struct msg_peer_request m)
@@ -382,6 +395,10 @@ static bool is_linked(enum approach how, struct msg_peer_request m)
 	bool linked;
 
 	f->node->m.overlay.declined_ms = f->now - 54000;
+	if (how == FOLLOWS_ANOTHER) {
+		f->node->m.overlay.declined = number_addr(2);
+		f->node->m.overlay.declined_ms = f->now;
+	}
 	if (how >= ROTATION) {
 		step(f, &(struct event){ .kind = EV_DIAL, .dial = m.id.addr });
 		assert_true(effect_one(f, EF_DIAL)->dial.request.marks);
@@ -398,8 +415,10 @@ static bool is_linked(enum approach how, struct msg_peer_request m)
 		(void)request_as(f, &m);
 	}
 	linked = f->node->n.links[0].up;
-	if (linked)
+	if (linked) {
+		assert_int_equal(f->node->n.links[0].marks, m.marks);
 		hear_bye(f, 0);
+	}
 	return linked;
 }
 
@@ -412,6 +431,7 @@ EXCHANGE_TEST(rarely_rotates_with_a_daemon_that_cannot_hold_its_files)
 		bool rare;
 	} rows[] = {
 		{ { id, 4, .values = true }, ASKS, true },
+		{ { id, 4, .values = true }, FOLLOWS_ANOTHER, true },
 		{ { id, 4, .values = true }, ROTATION, true },
 		{ { relayed, 2, .values = true }, ASKS, true },
 		{ { id, 4, .values = true }, REPEATS, false },
@@ -440,34 +460,37 @@ EXCHANGE_TEST(rarely_rotates_with_a_daemon_that_cannot_hold_its_files)
 	}
 }
 
-/* Has a new neighbor refuse a whole answer, and ask again. Returns whether it
- * is told to expect no answer. */
-static bool is_told_mute(uint8_t slot, bool marks)
+/* Returns whether Sums that follow a whole answer are answered within a day. */
+static bool is_answered_again(uint8_t slot)
 {
-	struct msg_peer_request m = { number_id(slot), .values = true,
-				      .marks = marks };
-	struct msg_sums sums = { 1, .refused = true };
-
-	assert_int_equal(request_as(f, &m), slot);
-	hear_sums(slot, sums);
 	while (sent(slot)->round == 0)
 		link_event(f, slot, EV_DRAINED);
 	link_event(f, slot, EV_DRAINED);
-	f->now += marks ? 0 : 60000; /* a slow line outlasts the first pauses */
-	sums.round++;
-	hear_sums(slot, sums);
-	assert_null(sent(slot));
-	return said_count(f, slot, MSG_SUMS) == 1 &&
-	       said_to(f, slot, MSG_SUMS, 0)->sums.mute;
+	f->now += 86400000;
+	hear_sums(slot, (struct msg_sums){ 3, .refused = true });
+	return sent(slot) != NULL;
 }
 
-EXCHANGE_TEST(tells_such_a_daemon_once_to_expect_no_more_answers)
+EXCHANGE_TEST(answers_such_a_daemon_once_and_does_not_hold_up_its_writes)
 {
+	struct msg_peer_request m = { number_id(1), .values = true };
+	struct msg_sums sums = { 2, .refused = true };
+
+	table_set_complete(table());
+	meet(0, true);
 	(void)add_many_files();
-	assert_false(is_told_mute(0, true));
-	assert_true(is_told_mute(1, false));
-	hear_sums(1, (struct msg_sums){ 3, .refused = true });
-	assert_int_equal(said_count(f, 1, MSG_SUMS), 0);
+	hear_sums(0, sums);
+	assert_false(said_to(f, 0, MSG_SUMS, 0)->sums.complete);
+	link_event(f, 0, EV_DRAINED);
+	assert_false(is_answered_again(0));
+	assert_int_equal(request_as(f, &m), 1);
+	assert_false(said_to(f, 1, MSG_SUMS, 0)->sums.complete);
+	m.id = number_id(2);
+	m.marks = true;
+	assert_int_equal(request_as(f, &m), 2);
+	assert_true(said_to(f, 2, MSG_SUMS, 0)->sums.complete);
+	hear_sums(2, sums);
+	assert_true(is_answered_again(2));
 }
 
 EXCHANGE_TEST(sends_changes_without_offers_during_that_pause)

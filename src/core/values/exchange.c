@@ -28,12 +28,6 @@ static uint64_t remote_limit(const struct step *s)
 	return 2 * s->n->config->store.values_max;
 }
 
-/* Returns whether the neighbor will refuse part of every answer. */
-static bool is_too_small(const struct step *s, uint8_t slot)
-{
-	return s->n->many_files && !s->n->links[slot].marks;
-}
-
 /* --- sending --- */
 
 static void send_sums(struct step *s, uint8_t slot, bool again)
@@ -42,13 +36,13 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 	const struct value_table *t = &s->x->table;
 	struct msg_sums *m = &say(s, link_bit(slot), MSG_SUMS)->sums;
 
-	l->told_full = t->refused && !table_has_room(t, remote_limit(s));
+	l->retell = t->refused && !table_has_room(t, remote_limit(s));
 	*m = (struct msg_sums){ .round = ++l->round,
 				.again = again,
 				.refused = t->refused,
-				.full = l->told_full,
+				.full = l->retell,
 				.bulk = s->n->links[slot].ids,
-				.mute = !trusts_us(s, slot) || l->told_mute };
+				.mute = !trusts_us(s, slot) };
 	l->awaited = true;
 	l->lacking = false;
 	if (again) /* the neighbor may answer only after it is answered */
@@ -217,12 +211,12 @@ static void begin_answer(struct step *s, uint8_t slot, const struct msg_sums *m)
 	if (m->round == 1)
 		line_begin(s, slot);
 	compare_begin(s, slot, m);
-	if (m->again)
+	if (m->again || (l->told_complete && is_too_small(s, slot)))
 		send_sums(s, slot, false);
 	l->pause_ms = m->refused ? MAX(2 * l->pause_ms, PAUSE_FIRST_MS) : 0;
-	if (l->pause_ms > PAUSE_MAX_MS || is_too_small(s, slot))
-		l->pause_ms = PAUSE_MAX_MS;
-	l->pause_end_ms = s->now + l->pause_ms;
+	l->pause_ms = MIN(l->pause_ms, PAUSE_MAX_MS);
+	l->pause_end_ms =
+		is_too_small(s, slot) ? NEVER_MS : s->now + l->pause_ms;
 	l->postponed.round = 0;
 }
 
@@ -281,8 +275,7 @@ void exchange_changed(struct step *s)
 
 /* Answers Sums, unless the neighbor keeps refusing the answers. Then they wait
  * for the pause, while the link carries new changes, the held ones included.
- * An older daemon sends nothing while it expects an answer. If it can never
- * hold the table, it is told to expect none, and so also stops asking. */
+ * For a neighbor that can never hold the table, the pause does not end. */
 static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 {
 	struct value_link *l = &s->x->links[slot];
@@ -297,10 +290,6 @@ static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 	if (l->offer.held.last != 0)
 		l->position = l->offer.position;
 	l->offer = (struct supply){ .number = l->offer.number };
-	if (is_too_small(s, slot) && !l->told_mute) {
-		l->told_mute = true;
-		send_sums(s, slot, false);
-	}
 }
 
 /* Marks the table as complete. If it had refused records, it sends new Sums,
@@ -328,6 +317,8 @@ static void note_refusal(struct step *s, uint8_t slot)
 		x->owing = 1; /* a link of an earlier run */
 	x->owing += !x->links[slot].owes;
 	x->links[slot].owes = x->full = true;
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		x->links[i].retell |= !x->table.refused;
 	table_note_refusal(&x->table);
 }
 
@@ -525,8 +516,7 @@ static void ask_again(struct step *s, uint8_t slot)
 	struct value_link *l = &s->x->links[slot];
 	bool raised = remote_limit(s) > l->limit;
 
-	if (l->awaited ? !raised || l->limit == 0
-		       : !l->lacking && !l->told_full)
+	if (l->awaited ? !raised || l->limit == 0 : !l->lacking && !l->retell)
 		return;
 	l->limit = remote_limit(s);
 	send_sums(s, slot, raised && s->x->table.refused);

@@ -104,7 +104,6 @@ struct value_link {
 	bool current;                     /* as its Sums said */
 	struct hash total;                /* likewise */
 	bool told_complete, told_current; /* as the last Sums to it said */
-	bool told_mute;                   /* likewise, although it is trusted */
 	struct holdings has;
 	uint64_t answers; /* the round that is being answered, or 0 */
 	uint64_t start;   /* the table's serial when the tables were compared */
@@ -126,7 +125,7 @@ struct value_link {
 	bool mute;         /* it will not be, as its Sums said */
 	bool refused;      /* of its table, likewise */
 	bool full;         /* likewise */
-	bool told_full;    /* as the last Sums to it said */
+	bool retell;       /* it gets new Sums once the table has room */
 	bool owes;         /* it has sent records that were refused */
 	bool lacking;      /* records of that round or later were not stored */
 	struct id_list list;
@@ -170,6 +169,12 @@ static inline bool is_source(const struct step *s, uint8_t slot)
 {
 	return has_values(s, slot) && is_trusted(s, slot) &&
 	       !s->x->links[slot].mute;
+}
+
+/* Returns whether the neighbor will refuse part of every answer. */
+static inline bool is_too_small(const struct step *s, uint8_t slot)
+{
+	return s->n->many_files && !s->n->links[slot].marks;
 }
 
 /* Returns whether that time is still to come, and if so, has the links served
