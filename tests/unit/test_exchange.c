@@ -460,37 +460,44 @@ EXCHANGE_TEST(rarely_rotates_with_a_daemon_that_cannot_hold_its_files)
 	}
 }
 
-/* Returns whether Sums that follow a whole answer are answered within a day. */
-static bool is_answered_again(uint8_t slot)
+/* Lets the link drain until the answer has ended. */
+static void finish_answer(uint8_t slot)
 {
 	while (sent(slot)->round == 0)
 		link_event(f, slot, EV_DRAINED);
+}
+
+/* Returns whether a refusal is answered a day later. */
+static bool is_answered_again(uint8_t slot)
+{
 	link_event(f, slot, EV_DRAINED);
 	f->now += 86400000;
-	hear_sums(slot, (struct msg_sums){ 3, .refused = true });
+	hear_sums(slot, (struct msg_sums){ 2, .refused = true });
 	return sent(slot) != NULL;
 }
 
 EXCHANGE_TEST(answers_such_a_daemon_once_and_does_not_hold_up_its_writes)
 {
-	struct msg_peer_request m = { number_id(1), .values = true };
-	struct msg_sums sums = { 2, .refused = true };
-
 	table_set_complete(table());
-	meet(0, true);
 	(void)add_many_files();
-	hear_sums(0, sums);
-	assert_false(said_to(f, 0, MSG_SUMS, 0)->sums.complete);
-	link_event(f, 0, EV_DRAINED);
-	assert_false(is_answered_again(0));
-	assert_int_equal(request_as(f, &m), 1);
-	assert_false(said_to(f, 1, MSG_SUMS, 0)->sums.complete);
-	m.id = number_id(2);
-	m.marks = true;
-	assert_int_equal(request_as(f, &m), 2);
-	assert_true(said_to(f, 2, MSG_SUMS, 0)->sums.complete);
-	hear_sums(2, sums);
-	assert_true(is_answered_again(2));
+	for (uint8_t marks = 0; marks < 2; marks++) {
+		struct msg_peer_request m = { number_id(marks), .values = true,
+					      .marks = marks };
+		uint8_t slot = request_as(f, &m);
+
+		assert_true(said_to(f, slot, MSG_SUMS, 0)->sums.complete);
+		hear_sums(slot, (struct msg_sums){ 1, .refused = true });
+		finish_answer(slot);
+		assert_int_equal(said_count(f, slot, MSG_SUMS), !marks);
+		assert_true(marks ||
+			    !said_to(f, slot, MSG_SUMS, 0)->sums.complete);
+		assert_int_equal(is_answered_again(slot), marks);
+	}
+	/* After a lost frame, it may wait for its answer before it gives one. */
+	frames[0]++;
+	answer(0, 2);
+	assert_true(wait_said(f, MSG_SUMS, 2 * RETRY_MS));
+	assert_non_null(sent(0));
 }
 
 EXCHANGE_TEST(sends_changes_without_offers_during_that_pause)

@@ -316,9 +316,8 @@ void compare_describe(struct step *s, uint8_t slot, struct msg_sums *m)
 	struct value_link *l = &s->x->links[slot];
 
 	l->list = (struct id_list){ 0 };
-	/* An older daemon holds its writes until a complete table answers. */
 	l->told_complete = m->complete =
-		s->x->table.complete && !is_too_small(s, slot);
+		s->x->table.complete && !l->hides_complete;
 	if (s->n->links[slot].ids) {
 		l->told_current = m->current = is_current(s);
 		m->total = table_total(&s->x->table);

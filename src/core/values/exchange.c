@@ -45,7 +45,8 @@ static void send_sums(struct step *s, uint8_t slot, bool again)
 				.mute = !trusts_us(s, slot) };
 	l->awaited = true;
 	l->lacking = false;
-	if (again) /* the neighbor may answer only after it is answered */
+	/* The neighbor may answer only after it is answered. */
+	if (again || l->pause_end_ms == NEVER_MS)
 		l->pause_end_ms = 0;
 	fetch_clear(&l->fetch);
 	compare_describe(s, slot, m);
@@ -130,6 +131,19 @@ static void note_frame(struct value_link *l, int64_t now_ms)
 		l->pace_ms += PACE_MS;
 }
 
+/* Makes this answer the last to a daemon that can never hold the table. It would
+ * keep its writes until a complete table answers again, so it gets Sums without
+ * `complete`, before it asks again. */
+static void stop_answering(struct step *s, uint8_t slot)
+{
+	struct value_link *l = &s->x->links[slot];
+
+	l->hides_complete = true;
+	if (l->told_complete)
+		send_sums(s, slot, false);
+	l->pause_end_ms = NEVER_MS;
+}
+
 /* Sends the next part of the changes. Only the frame that reaches their end
  * completes a round or asks for an acknowledgement, because a key that changes
  * meanwhile moves to the end. */
@@ -158,6 +172,8 @@ static void feed(struct step *s, uint8_t slot)
 			s->x->resume_ms = s->now; /* the next turn may begin */
 		l->answers = 0;
 		holdings_clear(&l->has);
+		if (s->n->many_files && !s->n->links[slot].marks)
+			stop_answering(s, slot);
 	}
 	if (!at_end)
 		l->pace_ms = s->now;
@@ -211,12 +227,11 @@ static void begin_answer(struct step *s, uint8_t slot, const struct msg_sums *m)
 	if (m->round == 1)
 		line_begin(s, slot);
 	compare_begin(s, slot, m);
-	if (m->again || (l->told_complete && is_too_small(s, slot)))
+	if (m->again)
 		send_sums(s, slot, false);
 	l->pause_ms = m->refused ? MAX(2 * l->pause_ms, PAUSE_FIRST_MS) : 0;
 	l->pause_ms = MIN(l->pause_ms, PAUSE_MAX_MS);
-	l->pause_end_ms =
-		is_too_small(s, slot) ? NEVER_MS : s->now + l->pause_ms;
+	l->pause_end_ms = s->now + l->pause_ms;
 	l->postponed.round = 0;
 }
 
@@ -274,8 +289,7 @@ void exchange_changed(struct step *s)
 /* --- receiving --- */
 
 /* Answers Sums, unless the neighbor keeps refusing the answers. Then they wait
- * for the pause, while the link carries new changes, the held ones included.
- * For a neighbor that can never hold the table, the pause does not end. */
+ * for the pause, while the link carries new changes, the held ones included. */
 static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 {
 	struct value_link *l = &s->x->links[slot];

@@ -104,6 +104,7 @@ struct value_link {
 	bool current;                     /* as its Sums said */
 	struct hash total;                /* likewise */
 	bool told_complete, told_current; /* as the last Sums to it said */
+	bool hides_complete;              /* see stop_answering */
 	struct holdings has;
 	uint64_t answers; /* the round that is being answered, or 0 */
 	uint64_t start;   /* the table's serial when the tables were compared */
@@ -169,12 +170,6 @@ static inline bool is_source(const struct step *s, uint8_t slot)
 {
 	return has_values(s, slot) && is_trusted(s, slot) &&
 	       !s->x->links[slot].mute;
-}
-
-/* Returns whether the neighbor will refuse part of every answer. */
-static inline bool is_too_small(const struct step *s, uint8_t slot)
-{
-	return s->n->many_files && !s->n->links[slot].marks;
 }
 
 /* Returns whether that time is still to come, and if so, has the links served
