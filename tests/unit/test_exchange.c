@@ -500,6 +500,27 @@ EXCHANGE_TEST(answers_such_a_daemon_once_and_does_not_hold_up_its_writes)
 	assert_non_null(sent(0));
 }
 
+EXCHANGE_TEST(answers_such_a_daemon_again_if_their_sums_have_crossed)
+{
+	struct msg_peer_request m = { number_id(0), .values = true,
+				      .ids = true };
+	struct message get_ids = { .type = MSG_GET_IDS, .ids = { 2 } };
+
+	table_set_complete(table());
+	(void)add_many_files();
+	assert_int_equal(request_as(f, &m), 0);
+	answer(0, 1);
+	for (uint64_t round = 1; round <= 2; round++) {
+		hear_sums(0, (struct msg_sums){ round, .refused = true,
+						.total = table_total(table()) });
+		assert_non_null(sent(0));
+		assert_int_equal(sent(0)->round, round);
+	}
+	hear(f, 0, &get_ids);
+	hear_sums(0, (struct msg_sums){ 3, .refused = true });
+	assert_int_equal(f->node->x->links[0].postponed.round, 3);
+}
+
 EXCHANGE_TEST(sends_changes_without_offers_during_that_pause)
 {
 	link_daemon(0, NULL, false);

@@ -288,6 +288,17 @@ void exchange_changed(struct step *s)
 
 /* --- receiving --- */
 
+/* Returns whether the neighbor's Sums have crossed those of stop_answering. It
+ * has then not asked for ids, and will not before it is answered. */
+static bool has_crossed(const struct step *s, uint8_t slot)
+{
+	const struct value_link *l = &s->x->links[slot];
+
+	return l->pause_end_ms == NEVER_MS && s->n->links[slot].ids &&
+	       is_source(s, slot) && l->awaited && !l->list.wanted &&
+	       !l->list.begun;
+}
+
 /* Answers Sums, unless the neighbor keeps refusing the answers. Then they wait
  * for the pause, while the link carries new changes, the held ones included. */
 static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
@@ -295,7 +306,7 @@ static void on_sums(struct step *s, uint8_t slot, const struct msg_sums *m)
 	struct value_link *l = &s->x->links[slot];
 
 	if (!m->refused || m->again || !l->ready || l->answers != 0 ||
-	    s->now >= l->pause_end_ms) {
+	    s->now >= l->pause_end_ms || has_crossed(s, slot)) {
 		begin_answer(s, slot, m);
 		return;
 	}
