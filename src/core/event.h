@@ -35,7 +35,7 @@ enum event_kind {
 	EV_FIND,   /* the user wants a message by id (EF_FOUND, EF_NOT_FOUND) */
 	EV_CONFIG, /* another configuration is in force, with the same
 		    * max_candidates and max_runs */
-	EV_MOVE,   /* this peer listens on another port now */
+	EV_MOVE,   /* this peer has another port or other keys: join again */
 	EV_LINE,   /* a line to a seed is back, or its address is taken */
 	EV_DIAL,   /* the user wants a link to that peer */
 	/* Whether this daemon is the only member. Its messages then count as

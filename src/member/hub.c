@@ -16,6 +16,7 @@
 #define PATH_LOOK_MS 10 /* a publisher pings after each message */
 #define DISTANT_MS 150  /* the timers for an unknown RTT are too short */
 #define CLOCK_OFF_MS 60000
+#define NO_ERA UINT64_MAX /* of a connection whose key was removed */
 
 /* --- clocks ----------------------------------------------------------- */
 
@@ -62,6 +63,64 @@ void hub_warn_of_clock(struct hub *h)
 		log_warn(h->me->log, "clock", CLOCK_WARNING);
 }
 
+/* --- keys ------------------------------------------------------------- */
+
+static bool is_stale(const struct link *l, struct keys *k)
+{
+	return l != NULL && k != NULL && channel_is_keyed(&l->channel) &&
+	       !keys_have(k, &l->channel.key);
+}
+
+/* Closes all links after a reload that kept no key. A move to the same port does
+ * that, and also registers and dials again without any backoff. */
+static void follow_keys_locked(struct hub *h, struct work *w) NEEDS(h->mu)
+{
+	uint64_t era = keys_era(h->me->to_peers.keys);
+	struct event ev = { .kind = EV_MOVE,
+			    .port = node_self(h->node)->addr.port };
+
+	if (era == h->era || h->stopping)
+		return;
+	h->era = era;
+	log_event(h->me->log, LOG_INFO, KIND_START, WAY_NONE, "keys", NULL,
+		  "no key was kept: closing all links");
+	relay_lines_restart(h->me->lines, node_self(h->node));
+	hub_step_locked(h, &ev, w);
+}
+
+void hub_follow_keys(struct hub *h)
+{
+	struct work w;
+
+	hub_begin(h, &w);
+	follow_keys_locked(h, &w);
+	hub_done(h, &w);
+}
+
+/* Tells whether the key of a new connection lets it become a link. The keys can
+ * change at any time, so the era is checked again after the key. */
+static bool admit_locked(struct hub *h, struct link *l, struct work *w)
+	NEEDS(h->mu)
+{
+	struct keys *k = h->me->to_peers.keys;
+
+	follow_keys_locked(h, w);
+	l->era = !is_stale(l, k) && keys_era(k) == h->era ? h->era : NO_ERA;
+	return l->era != NO_ERA;
+}
+
+/* Ends a dial as failed, so that the node meets its answer with a Bye. */
+static void disown_locked(struct hub *h, const struct event *ev, struct work *w)
+	NEEDS(h->mu)
+{
+	struct event failed = { .kind = EV_DIALED,
+				.dialed = { .dial = ev->dialed.dial,
+					    .result = DIAL_FAILED } };
+
+	hub_step_locked(h, &failed, w);
+	hub_step_locked(h, ev, w);
+}
+
 /* --- events ----------------------------------------------------------- */
 
 /* A step about a connection: is it a neighbor's link afterwards? */
@@ -72,7 +131,10 @@ static bool step_about(struct hub *h, const struct event *ev, struct link *l)
 
 	hub_begin(h, &w);
 	w.subject = l;
-	hub_step_locked(h, ev, &w);
+	if (l == NULL || admit_locked(h, l, &w))
+		hub_step_locked(h, ev, &w);
+	else if (ev->kind == EV_DIALED)
+		disown_locked(h, ev, &w);
 	linked = l != NULL && l->slot != LINK_NONE;
 	if (linked)
 		note_clock_locked(h, l->slot,
@@ -222,7 +284,8 @@ void hub_on_arrivals(struct hub *h, struct link *l, const struct arrival *v,
 	hub_begin(h, &w);
 	w.subject = l;
 	w.news = news;
-	for (size_t i = 0; i < n; i++) {
+	/* A link is read beyond its Bye, but not beyond the end of its era. */
+	for (size_t i = 0; i < n && l->era == h->era; i++) {
 		const struct batch *b = v[i].messages;
 
 		arrive_locked(h, l, &v[i], &w);
@@ -275,12 +338,6 @@ size_t hub_link_keys(struct hub *h, struct key_id *v)
 			v[n++] = h->links[i]->channel.key;
 	mutex_unlock(&h->mu);
 	return n;
-}
-
-static bool is_stale(const struct link *l, struct keys *k)
-{
-	return l != NULL && channel_is_keyed(&l->channel) &&
-	       !keys_have(k, &l->channel.key);
 }
 
 bool hub_renew_link(struct hub *h, struct keys *k)
@@ -550,6 +607,7 @@ enum err hub_new(struct hub **out, struct member *me,
 	if (h == NULL)
 		return ERR_NOMEM;
 	h->me = me;
+	h->era = keys_era(me->to_peers.keys);
 	h->watch_fd = h->journal_fd = h->feed_fd = -1;
 	h->read_to = STREAM_NO_READER;
 	h->unlinked_ms = clock_ms();

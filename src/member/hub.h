@@ -59,6 +59,8 @@ uint64_t hub_clock_ahead_ms(struct hub *h);
 void hub_warn_of_clock(struct hub *h);
 /* The keys of the links, v with room for LINK_SLOTS; how many. */
 size_t hub_link_keys(struct hub *h, struct key_id *v);
+/* Closes all links and joins again, if a reload has kept no key. */
+void hub_follow_keys(struct hub *h);
 /* Makes one link anew whose key is none of these any more. False: all are. */
 bool hub_renew_link(struct hub *h, struct keys *k);
 /* Little is left to send on a watched link (its writer thread). */

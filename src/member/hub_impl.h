@@ -30,6 +30,7 @@ struct hub {
 	struct node *node;              /* (n) */
 	struct effects effects;         /* (n) */
 	struct link *links[LINK_SLOTS]; /* (n) a reference each */
+	uint64_t era;          /* (n) keys_era of all those links */
 	uint64_t dropped;      /* (n) effects, as far as that was dealt with */
 	link_set overflowed;   /* (n) EV_FULL is due after the effects, */
 	link_set starved;      /* (n) or at the next tick: memory is short */

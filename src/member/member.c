@@ -91,8 +91,8 @@ enum err member_open(struct member *me, const struct profile *o,
 	me->only_publishes =
 		me->transient && !o->needs_history && !me->takes_over;
 	me->no_key_fd = -1;
-	me->to_peers = (struct greeting){ keys, CHANNEL_TO_PEER };
-	me->to_seeds = (struct greeting){ keys, CHANNEL_TO_SEED };
+	me->to_peers = (struct greeting){ keys, .role = CHANNEL_TO_PEER };
+	me->to_seeds = (struct greeting){ keys, .role = CHANNEL_TO_SEED };
 	relays_configure(keys_relays(keys), me->config, NULL);
 	mutex_init(&me->publish_mu);
 	history_init(&me->history);

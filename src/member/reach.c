@@ -74,8 +74,9 @@ static void ask_witness(struct job *job, struct waker *w, bool stopped)
 	struct witness *x = (struct witness *)job;
 	struct survey *s = x->survey;
 	const struct addr *self = &s->self;
-	struct greeting g = { s->keys, x->seed != NULL ? CHANNEL_TO_SEED
-						       : CHANNEL_TO_PEER };
+	struct greeting g = { .keys = s->keys,
+			      .role = x->seed != NULL ? CHANNEL_TO_SEED
+						      : CHANNEL_TO_PEER };
 	int64_t ms = s->config->overlay.seed_timeout_ms;
 	struct dialing d = { &g, &x->addr, w, .within_ms = ms };
 	struct message reply = { 0 };

@@ -13,6 +13,8 @@ enum err MUST_CHECK relay_lines_start(struct relay_lines **out,
 /* Keeps a line to each configured seed if the address is relayed, and ends all
  * other lines. Never blocks. */
 void relay_lines_update(struct relay_lines *r, const struct identity *self);
+/* Replaces all lines, so that none sits out its backoff. Never blocks. */
+void relay_lines_restart(struct relay_lines *r, const struct identity *self);
 /* Waits for the first attempt to open a line to that seed, so that the seed can
  * verify a Register. */
 void relay_lines_await(struct relay_lines *r, const struct config_seed *seed);

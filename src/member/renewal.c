@@ -7,8 +7,6 @@
 #include <sys/eventfd.h>
 
 #define PAUSE_MS 200 /* between two links, and up to as much again */
-/* Who greeted with a key before it was removed may become a link after that. */
-#define LOOK_MS 15000
 #define READ_MS 1000
 
 void renewal_init(struct renewal *r, struct member *me)
@@ -26,8 +24,9 @@ static int64_t pause_ms(void)
 
 static void begin(struct renewal *r)
 {
+	if (r->me->hub != NULL)
+		hub_follow_keys(r->me->hub);
 	r->next_ms = clock_ms() + pause_ms();
-	r->until_ms = clock_ms() + LOOK_MS;
 }
 
 void renewal_reload(struct renewal *r)
@@ -68,18 +67,16 @@ void renewal_look(struct renewal *r)
 
 int renewal_wait(const struct renewal *r)
 {
-	if (r->until_ms != 0)
+	if (r->next_ms != 0)
 		return clock_left(r->next_ms);
 	return polls_file(r) ? clock_left(r->read_ms + READ_MS) : -1;
 }
 
 void renewal_go_on(struct renewal *r)
 {
-	if (r->until_ms == 0 || clock_ms() < r->next_ms)
+	if (r->next_ms == 0 || clock_ms() < r->next_ms)
 		return;
-	if (hub_renew_link(r->me->hub, r->me->to_peers.keys))
-		r->until_ms = clock_ms() + LOOK_MS;
-	r->next_ms = clock_ms() + pause_ms();
-	if (clock_ms() > r->until_ms)
-		r->until_ms = 0;
+	r->next_ms = hub_renew_link(r->me->hub, r->me->to_peers.keys)
+			     ? clock_ms() + pause_ms()
+			     : 0;
 }

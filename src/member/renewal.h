@@ -1,6 +1,6 @@
 /* After a key was removed: the links under it are made anew under another, one
  * after the other and with pauses, so that no peer loses all its links at once.
- * Main thread. */
+ * If no key was kept, they are all closed at once. Main thread. */
 #ifndef MEMBER_RENEWAL_H
 #define MEMBER_RENEWAL_H
 
@@ -8,8 +8,8 @@
 
 struct renewal {
 	struct member *me;
-	int64_t next_ms, until_ms; /* NEVER while there is nothing to do */
-	int64_t read_ms;           /* when the key file was last looked at */
+	int64_t next_ms; /* 0 while there is nothing to do */
+	int64_t read_ms; /* when the key file was last looked at */
 };
 
 void renewal_init(struct renewal *r, struct member *me);

@@ -26,7 +26,10 @@ static void tell_keys(struct member *me, struct figures *f)
 		GAUGE("keys", "links", "Links, by network key", 0);
 	struct key_id v[LINK_SLOTS];
 	size_t n = hub_link_keys(me->hub, v), same;
+	char ids[KEYS_IDS_MAX];
 
+	keys_ids(me->to_peers.keys, ids);
+	figures_text(f, "key_ids", ids);
 	figures_open(f, &group, "key");
 	for (; n > 0; n -= same) {
 		char id[KEY_ID_TEXT + 1];

@@ -357,6 +357,7 @@ const struct prompt_command console_commands[] = {
 	{ "loglevel", "loglevel [L]",
 	  "show or set the log level: error, warn, info or debug",
 	  set_log_level },
+	{ "reload", "reload", PROMPT_RELOAD_HELP, prompt_reload },
 	{ "reach", NULL, NULL, reach_report },
 	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },
 	{ DOCTOR_STUCK_FILES, NULL, NULL, console_stuck_files },

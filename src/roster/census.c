@@ -442,7 +442,7 @@ enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 	struct census c = { .options = o,
 			    .depth = depth,
 			    .local = machines_total(machines).version,
-			    .greeting = { o->keys, CHANNEL_TO_PEER },
+			    .greeting = { o->keys, .role = CHANNEL_TO_PEER },
 			    .dial_ms = o->config->overlay.dial_timeout_ms };
 	struct buf known = { 0 };
 	enum err e;

@@ -369,8 +369,8 @@ enum err watch_start(struct watch **out, const struct config *c,
 	w->options = *o;
 	w->started_ms = clock_ms();
 	w->enough_ms = INT64_MAX;
-	w->to_seeds = (struct greeting){ o->keys, CHANNEL_TO_SEED };
-	w->to_peers = (struct greeting){ o->keys, CHANNEL_TO_PEER };
+	w->to_seeds = (struct greeting){ o->keys, .role = CHANNEL_TO_SEED };
+	w->to_peers = (struct greeting){ o->keys, .role = CHANNEL_TO_PEER };
 	memcpy(w->network, c->peer.network, NETWORK_MAX);
 	mutex_init(&w->mu);
 	cond_init(&w->progress);

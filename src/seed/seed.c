@@ -138,8 +138,11 @@ enum err seed_start(struct seed **out, const struct seed_options *o)
 	s->relay.return_ms = o->config->seed.verify_connect_ms +
 			     o->config->seed.verify_reply_ms;
 	s->relay.ready_ms = clock_ms() + s->relay.return_ms;
-	s->to_us = (struct greeting){ o->keys, CHANNEL_TO_SEED };
-	s->to_peers = (struct greeting){ o->keys, CHANNEL_TO_PEER };
+	s->to_us = (struct greeting){ o->keys, .role = CHANNEL_TO_SEED,
+				      .find_pass = notice_file_find_pass,
+				      .ctx = &s->notice };
+	s->to_peers = (struct greeting){ o->keys, .role = CHANNEL_TO_PEER };
+	notice_file_init(&s->notice, o->config_path, o->log);
 	mutex_init(&s->mu);
 	mutex_init(&s->relay.mu);
 	waker_init(&s->sweeper_waker);
@@ -199,6 +202,7 @@ void seed_join(struct seed *s)
 	if (s->verifiers)
 		pool_join(s->verifiers);
 	sock_close(s->mark);
+	notice_file_free(&s->notice);
 	registry_free(s->registry);
 	evidence_free(s->evidence);
 	waker_destroy(&s->sweeper_waker);

@@ -19,6 +19,7 @@
 #include "io/transport/greeting.h"
 #include "io/transport/reject.h"
 #include "io/transport/server.h"
+#include "seed/notice_file.h"
 #include "seed/probe.h"
 #include "seed/relay.h"
 
@@ -53,6 +54,7 @@ struct seed {
 	struct machine_list machines;  /* (r) */
 	struct machine_list forgotten; /* (r) removed from those by `forget` */
 	struct relay relay;            /* has its own lock */
+	struct notice_file notice;     /* likewise */
 	struct seed_counters counters; /* (a) */
 	struct rejects rejects;        /* (a) */
 	struct evidence *evidence;     /* (c) on peers, present and former */
@@ -70,6 +72,7 @@ struct seed_options {
 	const struct config_seed *entry; /* if its address may be translated */
 	const char *name; /* of its socket; NULL: none */
 	const char *list_name; /* of its saved list; NULL: no recovery at all */
+	const char *config_path; /* the notice is beside it; NULL: none */
 	bool watches_keys; /* reads the key file again at each sweep */
 };
 

@@ -5,6 +5,7 @@ void seed_tell(void *ctx, struct figures *f)
 {
 	struct seed *s = ctx;
 	struct seed_counters *c = &s->counters;
+	char ids[KEYS_IDS_MAX];
 	struct server_stats net = server_stats(s->server);
 	/* clang-format off */
 	const struct figure all[] = {
@@ -28,6 +29,8 @@ void seed_tell(void *ctx, struct figures *f)
 
 	figures_text(f, "address", addr_text(&s->self.addr).s);
 	figures_text(f, "security", keys_security(s->to_us.keys, s->config));
+	keys_ids(s->to_us.keys, ids);
+	figures_text(f, "key_ids", ids);
 	figures_add(f, all);
 	reject_tell(&s->rejects, f);
 	figures_close(f);

@@ -68,8 +68,8 @@ bool channel_is_hello(const uint8_t in[CHANNEL_HELLO_BYTES])
 	return memcmp(in, magic, sizeof magic) == 0;
 }
 
-static enum err read_hello(const uint8_t in[CHANNEL_HELLO_BYTES],
-			   enum channel_role self, struct key_id *id)
+enum err channel_read_hello(const uint8_t in[CHANNEL_HELLO_BYTES],
+			    enum channel_role self, struct key_id *id)
 {
 	if (!channel_is_hello(in))
 		return ERR_SYNTAX;
@@ -119,7 +119,7 @@ enum err channel_answer(const struct keyring *ring, enum channel_role self,
 	const struct member_key *k;
 	const uint8_t *nothing;
 	struct noise x;
-	enum err e = read_hello(in, self, id);
+	enum err e = channel_read_hello(in, self, id);
 
 	if (e != ERR_OK)
 		return e;

@@ -34,7 +34,11 @@
 
 /* Whom the dialer means to talk to: nobody in between can send him to a daemon
  * of the other kind. */
-enum channel_role { CHANNEL_TO_PEER = 1, CHANNEL_TO_SEED = 2 };
+enum channel_role {
+	CHANNEL_TO_PEER = 1,
+	CHANNEL_TO_SEED = 2,
+	CHANNEL_FOR_NOTICE = 3 /* a seed, under a pass (wire/notice.h) */
+};
 
 struct channel {
 	uint8_t kind;
@@ -67,6 +71,10 @@ enum err MUST_CHECK channel_dialed(struct noise *x, const struct member_key *k,
 /* May this be the begin of a greeting, so that the rest is worth waiting for?
  */
 bool channel_is_hello(const uint8_t in[CHANNEL_HELLO_BYTES]);
+/* Checks a hello, and reads the id of its key. Errors as for channel_answer. */
+enum err MUST_CHECK channel_read_hello(const uint8_t in[CHANNEL_HELLO_BYTES],
+				       enum channel_role self,
+				       struct key_id *id);
 /* Who was dialed, and is of kind `self`: `in` is what came, and overwritten.
  * ERR_SYNTAX: not a hello; ERR_VERSION; ERR_NOT_FOUND: a key we do not have,
  * *id says which; ERR_RESET: it is ours, but not his; ERR_UNKNOWN: he means a

@@ -45,7 +45,8 @@ static void open_both(struct fixture *f)
 	room_make(f->room);
 	assert_ok(keys_open(&f->keys, write_keys(f, KEY_1), &why));
 	assert_ok(keys_open(&f->others, write_keys(f, KEY_2), &why));
-	f->dialer = f->answerer = (struct greeting){ f->keys, CHANNEL_TO_PEER };
+	f->dialer = f->answerer =
+		(struct greeting){ f->keys, .role = CHANNEL_TO_PEER };
 	tcp_pair(ADDR_V4, f->fd);
 	talk_accept(&f->near, NULL, f->fd[0], NULL, FRAME_BODY_MAX);
 	f->near.dialed = true;

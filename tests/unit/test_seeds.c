@@ -71,7 +71,7 @@ TEST(a_slow_look_up_and_a_dead_address_leave_time_for_the_seed)
 {
 	struct message m = { .type = MSG_GET_PEER_LIST }, reply = { 0 };
 	struct addr anywhere = { 0 }, who = { 0 }, second, bound;
-	struct greeting plain = { NULL, CHANNEL_TO_SEED };
+	struct greeting plain = { NULL, .role = CHANNEL_TO_SEED };
 	struct asker as = { .greeting = &plain, .from = &anywhere };
 	struct config_seed seed = { .host = "two.example" };
 	struct full_listener full;

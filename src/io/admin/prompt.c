@@ -4,7 +4,9 @@
 #include "base/typed.h"
 #include "io/os/exits.h"
 
+#include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 _Static_assert((int)PROMPT_DONE == EXIT_DONE &&
 		       (int)PROMPT_FAILED == EXIT_FAILED &&
@@ -167,5 +169,18 @@ int prompt_loglevel(struct log *l, const struct prompt_request *q,
 	}
 	buf_fmt(out, q->json ? "{\"level\":\"%s\"}\n" : "%s\n",
 		log_level_name(log_get_level(l)));
+	return EXIT_DONE;
+}
+
+int prompt_reload(void *ctx, const struct prompt_request *q, struct buf *out)
+{
+	(void)ctx;
+	if (prompt_word(q).bytes > 0) {
+		buf_str(out, "usage: reload\n");
+		return EXIT_USAGE;
+	}
+	kill(getpid(), SIGHUP);
+	buf_str(out, q->json ? "{\"requested\":true}\n"
+			     : "reload requested; the log shows the result\n");
 	return EXIT_DONE;
 }

@@ -42,6 +42,7 @@
  *   history.mu    the last messages of a peer            -
  *   seeds.mu      leases and standing of the seeds       -
  *   registry.mu   a seed's peer list                     -
+ *   notice.mu     its notice (held over reading the head) -
  *   relay.mu      a seed's lines and calls               waker.mu
  *   lines.mu      the lines of a relayed member          queue.mu
  *   relays.mu     the seeds that may relay a dial        -

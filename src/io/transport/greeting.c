@@ -1,6 +1,7 @@
 #include "io/transport/greeting.h"
 
 #include "io/net/sock.h"
+#include "wire/notice.h"
 
 #include <stdio.h>
 
@@ -66,6 +67,8 @@ enum err greeting_dial(const struct greeting *g, size_t nth, int fd,
 	enum err e;
 
 	channel_init_plain(c);
+	if (g != NULL && g->pass != NULL)
+		return dial_with(g->pass, g->role, fd, c, out, deadline_ms);
 	if (is_plain(g))
 		return ERR_OK;
 	keys_copy(g->keys, &ring);
@@ -84,7 +87,9 @@ static enum err explain(enum err e, struct greeted *out)
 	case ERR_OK:
 		return ERR_OK;
 	case ERR_NOT_FOUND:
-		return not_ours(out, "key %s is not in the key file");
+		return not_ours(out, out->by_pass
+					     ? "pass %s is unknown"
+					     : "key %s is not in the key file");
 	case ERR_RESET:
 		return not_ours(out, "wrong secret for key %s");
 	case ERR_UNKNOWN:
@@ -110,6 +115,16 @@ static enum err receive_first(int fd, uint8_t first[CHANNEL_FIRST_BYTES],
 		       CHANNEL_FIRST_BYTES - CHANNEL_HELLO_BYTES, deadline_ms);
 }
 
+/* Replaces the keys by the passes that may answer a hello with this id. */
+static void take_passes(const struct greeting *g, const struct key_id *id,
+			struct keyring *ring)
+{
+	for (size_t i = 0; i < ring->n; i++)
+		ring->v[i] = notice_pass_of(&ring->v[i]);
+	if (g->find_pass(g->ctx, id, &ring->v[0]))
+		ring->n = 1;
+}
+
 enum err greeting_answer(const struct greeting *g, int fd, struct channel *c,
 			 struct greeted *out, int64_t deadline_ms)
 {
@@ -125,9 +140,15 @@ enum err greeting_answer(const struct greeting *g, int fd, struct channel *c,
 	if (e != ERR_OK)
 		return e;
 	keys_copy(g->keys, &ring);
+	out->by_pass = g->find_pass != NULL &&
+		       channel_read_hello(first, CHANNEL_FOR_NOTICE,
+					  &out->key) == ERR_OK;
+	if (out->by_pass)
+		take_passes(g, &out->key, &ring);
 	crypto_random(secret, sizeof secret); /* fresh for each greeting */
-	e = explain(channel_answer(&ring, g->role, secret, first, second, c,
-				   &out->key),
+	e = explain(channel_answer(&ring,
+				   out->by_pass ? CHANNEL_FOR_NOTICE : g->role,
+				   secret, first, second, c, &out->key),
 		    out);
 	crypto_wipe(secret, sizeof secret);
 	keyring_wipe(&ring);

@@ -10,10 +10,18 @@
 #include "io/transport/keys.h"
 #include "wire/channel.h"
 
+typedef bool pass_finder(void *ctx, const struct key_id *id,
+			 struct member_key *out);
+
 /* The keys, NULL for none, and which kind of daemon is dialed, or is us. */
 struct greeting {
 	struct keys *keys;
 	enum channel_role role;
+	const struct member_key *pass; /* to dial with, instead of keys */
+	/* If set, CHANNEL_FOR_NOTICE is answered too: under the passes that this
+	 * finds, and those of the keys. */
+	pass_finder *find_pass;
+	void *ctx;
 };
 
 #define GREETING_WHY_MAX 64
@@ -21,6 +29,7 @@ struct greeting {
 /* What became of it, whether it went well or not. */
 struct greeted {
 	struct key_id key; /* the one we dialed with, or that was named to us */
+	bool by_pass;      /* the caller is no member */
 	char why[GREETING_WHY_MAX]; /* ERR_KEY: in a few words */
 };
 

@@ -24,6 +24,7 @@ struct keys {
 	struct mutex mu;     /* keys.mu of the lock order */
 	struct keyring ring; /* (mu) */
 	struct key_use *uses; /* (mu) */
+	_Atomic uint64_t era; /* changes under mu */
 	struct relays relays;
 };
 
@@ -256,6 +257,19 @@ static bool same_rings(const struct keyring *a, const struct keyring *b)
 	return same;
 }
 
+static bool share_key(const struct keyring *a, const struct keyring *b)
+{
+	for (size_t i = 0; i < a->n; i++)
+		if (keyring_find(b, &a->v[i].id) != NULL)
+			return true;
+	return false;
+}
+
+uint64_t keys_era(const struct keys *k)
+{
+	return k != NULL ? k->era : 0;
+}
+
 static void check_use_locked(struct keys *k, struct key_use *u) NEEDS(k->mu)
 {
 	if (keyring_find(&k->ring, &u->id) != NULL)
@@ -298,6 +312,7 @@ enum err keys_reload(struct keys *k, bool *changed, struct buf *why)
 		return e;
 	mutex_lock(&k->mu);
 	*changed = !same_rings(&k->ring, &ring);
+	k->era += !share_key(&k->ring, &ring);
 	k->ring = ring;
 	for (struct key_use *u = k->uses; u != NULL; u = u->next)
 		check_use_locked(k, u);

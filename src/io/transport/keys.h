@@ -67,6 +67,8 @@ void keys_log(struct keys *k, struct log *log);
 void keys_copy(struct keys *k, struct keyring *out);
 size_t keys_count(struct keys *k);
 bool keys_have(struct keys *k, const struct key_id *id);
+/* Returns how many reloads have kept no key; 0 for NULL. */
+uint64_t keys_era(const struct keys *k);
 /* Tracks a connection, and revokes it at once if the key is already gone.
  * `u` is zeroed or was used before. */
 void keys_track(struct keys *k, struct key_use *u, const struct key_id *id,

@@ -97,6 +97,7 @@ struct link {
 	struct link_batch batch;  /* (f) */
 
 	uint8_t slot;       /* (o) */
+	uint64_t era;       /* (o) keys_era when it was admitted */
 	atomic_bool behind; /* (o) to write: waiting for it is no use */
 	int64_t path_ms;    /* (o) when its path may be checked again */
 	struct path_watch path; /* (o) */

@@ -143,7 +143,7 @@ enum err relay_search(struct talk *t, struct keys *keys, const struct addr *to,
 	struct relay_seed v[RELAY_SEEDS_MAX];
 	size_t n = relays_order(keys_relays(keys), v);
 	struct search s = { .talk = t,
-			    .to_seeds = { keys, CHANNEL_TO_SEED },
+			    .to_seeds = { keys, .role = CHANNEL_TO_SEED },
 			    .request = { MSG_CONNECT, .relay.id.addr = *to,
 					 .relay.near = near != NULL },
 			    .has_line = addr_is_relayed(to),

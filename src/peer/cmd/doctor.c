@@ -523,8 +523,8 @@ static bool look_at_key(struct doctor *d)
 	bool good = *path == '\0' || keys_open(&keys, path, &why) == ERR_OK;
 
 	relays_configure(keys_relays(keys), d->config, NULL);
-	d->to_seeds = (struct greeting){ keys, CHANNEL_TO_SEED };
-	d->to_peers = (struct greeting){ keys, CHANNEL_TO_PEER };
+	d->to_seeds = (struct greeting){ keys, .role = CHANNEL_TO_SEED };
+	d->to_peers = (struct greeting){ keys, .role = CHANNEL_TO_PEER };
 	if (!good)
 		findings_add(&d->findings, FINDING_WRONG, "key",
 			     access(path, R_OK) != 0 && errno == EACCES

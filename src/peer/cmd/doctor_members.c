@@ -34,7 +34,7 @@ struct dial {
 static void run_dial(struct job *job, struct waker *w, bool stopped)
 {
 	struct dial *d = (void *)job;
-	const struct greeting g = { d->options->keys, CHANNEL_TO_PEER };
+	const struct greeting g = { d->options->keys, .role = CHANNEL_TO_PEER };
 	const struct identity *id = &d->member->id;
 	struct message reply;
 	struct dialing how = { &g, &id->addr, w,
@@ -55,7 +55,7 @@ static void run_dial(struct job *job, struct waker *w, bool stopped)
 static void run_look(struct job *job, struct waker *w, bool stopped)
 {
 	struct dial *d = (void *)job;
-	const struct greeting g = { d->options->keys, CHANNEL_TO_PEER };
+	const struct greeting g = { d->options->keys, .role = CHANNEL_TO_PEER };
 	const struct addr *to = &d->member->id.addr;
 	struct message look = { .type = MSG_LOOK,
 				.look = { .names_message = true,

@@ -96,7 +96,7 @@ static void print_list_text(struct buf *b, const struct config_seed *seed,
 int list_format(const struct config *c, struct keys *keys, bool json,
 		struct buf *b, struct buf *notice)
 {
-	const struct greeting g = { keys, CHANNEL_TO_SEED };
+	const struct greeting g = { keys, .role = CHANNEL_TO_SEED };
 	struct seed_answer v[CONFIG_SEEDS_MAX];
 	struct addr anywhere = { 0 };
 	bool any = false;

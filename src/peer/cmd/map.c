@@ -11,10 +11,12 @@ static const struct config *config(void *ctx)
 
 int map_command(const struct options *o, struct keys *keys, struct buf *b)
 {
-	const struct map_host host = { .ctx = (void *)&o->config,
-				       .to_peers = { keys, CHANNEL_TO_PEER },
-				       .to_seeds = { keys, CHANNEL_TO_SEED },
-				       .config = config };
+	const struct map_host host = {
+		.ctx = (void *)&o->config,
+		.to_peers = { keys, .role = CHANNEL_TO_PEER },
+		.to_seeds = { keys, .role = CHANNEL_TO_SEED },
+		.config = config,
+	};
 	struct map *m;
 	enum err e = map_new(&m, &host);
 

@@ -1,0 +1,41 @@
+#include "io/transport/notice_ask.h"
+
+#include "io/transport/seed_talk.h"
+
+static enum err receive(struct talk *t, size_t length, int64_t timeout_ms,
+			struct buf *out)
+{
+	size_t got;
+	enum err e;
+
+	if (!buf_reserve(out, length))
+		return ERR_NOMEM;
+	e = talk_recv_raw(t, (uint8_t *)out->data + out->len, length, &got,
+			  timeout_ms);
+	if (e == ERR_OK)
+		out->len += length;
+	return e;
+}
+
+enum err notice_ask(const struct config_seed *seed,
+		    const struct member_key *pass, uint64_t after,
+		    int64_t timeout_ms, struct buf *out)
+{
+	const struct greeting g = { .role = CHANNEL_FOR_NOTICE, .pass = pass };
+	struct message reply,
+		request = { .type = MSG_GET_NOTICE, .notice.serial = after };
+	struct addr anywhere = { 0 }, who;
+	struct talk t;
+	struct asker as = { &g, &anywhere, NULL, &t };
+	enum err e = seed_talk(seed, &as, &request, MSG_NOTICE, NULL,
+			       timeout_ms, &reply, &who);
+
+	if (e != ERR_OK)
+		return e;
+	if (reply.notice.serial > after && reply.notice.length > 0)
+		e = receive(&t, reply.notice.length, timeout_ms, out);
+	message_clear(&reply);
+	talk_strip(&t); /* the seed no longer reads, so spare the last record */
+	talk_close(&t);
+	return e;
+}
