@@ -44,11 +44,15 @@ peer/                    +client/ client map query hooks gateway/http
 peer/                    peer peer/stdio peer/cmd peer/setup
 (io|peer|seed)/          !io/os/exits.h !io/settings/options.h
 (io|peer|seed)/          !io/settings/reading.h !io/settings/service_user.h
-deploy/                  deploy/pure
+deploy/                  deploy/pure wire/notice.h
 deploy/(root|client)/    deploy/disk deploy/channel.h io/os
 deploy/client/           deploy/command.h !seedpeer.h
 deploy/[a-z]+\.[ch]      deploy/root deploy/client/courier.h io/os !io/os/exits.h
+deploy/keys/             deploy/root deploy/client deploy/command.h io/os
 deploy/.*/(target|trust) config/config.h
+deploy/root/keystore.c   config/join_file.h
+deploy/root/daemons.c    io/admin/control.h io/net/unix_socket.h
+deploy/root/fetch.c      io/net/seed_names.h io/transport/notice_ask.h
 deploy/.*/(record|network).c !cjson/cJSON.h
 library/                 !seedpeer.h
 tests/sim/               config wire core core/tables core/consumer core/registry sim

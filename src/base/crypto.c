@@ -233,6 +233,28 @@ bool digest_parse(const char *text, struct digest *out)
 	return true;
 }
 
+bool box_seal(const uint8_t public_key[KEY_BYTES], const uint8_t key[KEY_BYTES],
+	      uint8_t box[BOX_BYTES])
+{
+	uint8_t point[KEY_BYTES];
+
+	_Static_assert(BOX_BYTES == KEY_BYTES + crypto_box_SEALBYTES, "a box");
+	return crypto_sign_ed25519_pk_to_curve25519(point, public_key) == 0 &&
+	       crypto_box_seal(box, key, KEY_BYTES, point) == 0;
+}
+
+bool box_open(const uint8_t secret[SIGN_SECRET_BYTES],
+	      const uint8_t box[BOX_BYTES], uint8_t key[KEY_BYTES])
+{
+	uint8_t scalar[KEY_BYTES], point[KEY_BYTES];
+	bool ok = crypto_sign_ed25519_sk_to_curve25519(scalar, secret) == 0 &&
+		  crypto_scalarmult_base(point, scalar) == 0 &&
+		  crypto_box_seal_open(key, box, BOX_BYTES, point, scalar) == 0;
+
+	crypto_wipe(scalar, sizeof scalar);
+	return ok;
+}
+
 size_t base64_size(size_t n)
 {
 	return sodium_base64_encoded_len(n, sodium_base64_VARIANT_ORIGINAL) - 1;

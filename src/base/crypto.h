@@ -97,6 +97,15 @@ bool MUST_CHECK sign_is_by(const uint8_t public_key[KEY_BYTES],
 			   const void *bytes, size_t n,
 			   const uint8_t signature[SIGNATURE_BYTES]);
 
+#define BOX_BYTES (KEY_BYTES + 48)
+
+/* Encrypts a key for the owner of an Ed25519 key, as a sealed box. It fails if
+ * the public key is no valid point. */
+bool MUST_CHECK box_seal(const uint8_t public_key[KEY_BYTES],
+			 const uint8_t key[KEY_BYTES], uint8_t box[BOX_BYTES]);
+bool MUST_CHECK box_open(const uint8_t secret[SIGN_SECRET_BYTES],
+			 const uint8_t box[BOX_BYTES], uint8_t key[KEY_BYTES]);
+
 /* Base64 with padding (RFC 4648 section 4). */
 size_t base64_size(size_t n); /* characters, without a NUL */
 void base64_encode(const void *bytes, size_t n, char *out /* size + NUL */);

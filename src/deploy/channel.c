@@ -8,7 +8,7 @@ union control {
 	char space[CMSG_SPACE(sizeof(int))];
 };
 
-bool channel_open(int type, int ends[2])
+bool channel_pair(int type, int ends[2])
 {
 	static const struct timeval limit = { .tv_sec = 30 };
 

@@ -1,9 +1,10 @@
-/* The packets between the two processes of the agent. The courier sends a
- * request, and reads replies up to REPLY_DONE. */
+/* The packets between the processes of the agent. The courier sends the root
+ * process a request, and reads replies up to REPLY_DONE. */
 #ifndef DEPLOY_CHANNEL_H
 #define DEPLOY_CHANNEL_H
 
 #include "deploy/pure/decide.h"
+#include "deploy/pure/report.h"
 
 enum { REQUEST_INSPECT, REQUEST_ADMIT, REQUEST_INSTALL };
 
@@ -26,9 +27,23 @@ struct reply {
 	int64_t review_ms;  /* when a rollback may have changed a result */
 };
 
+enum { KEEPER_REPORT, KEEPER_ASK };
+
+/* What the courier tells the keeper. Only KEEPER_ASK is answered. */
+struct keeper_request {
+	uint8_t kind;
+	uint64_t hint;
+	char text[REPORT_MAX + 1]; /* any machine's report; the daemon's run */
+};
+
+struct keeper_reply {
+	unsigned epoch; /* when it changes, the keeper needs all reports again */
+	char report[REPORT_MAX + 1]; /* of this machine; empty for none */
+};
+
 /* Creates a pair of sockets. The first is for the root process, whose calls on
  * it fail after 30 seconds without progress. */
-bool channel_open(int type, int ends[2]);
+bool channel_pair(int type, int ends[2]);
 /* Sends a reply, with a descriptor unless that is -1. */
 bool channel_reply(int channel, const struct reply *reply, int fd);
 bool channel_receive(int channel, struct reply *reply, int *fd);

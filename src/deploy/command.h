@@ -5,23 +5,26 @@
 #include "deploy/pure/text.h"
 #include "io/os/exits.h"
 
-#define SYSTEM_CONFIG "/etc/seedpeer/config.ini"
 /* Prints the error, and yields the status. */
 #define EXIT_WITH(status) (SAY("%s", error_text()), (status))
 
 struct arguments {
 	char **operands;
 	int count;
-	const char *config, *key, *state, *user; /* NULL if not given */
-	struct buf machines, tags;               /* separated by commas */
+	const char *config, *key, *since, *state, *user; /* NULL if not given */
+	struct buf machines, tags, kept; /* separated by commas */
 	uint64_t batch;
 	int64_t wait_ms;
-	bool all, at_once, diff, dry_run, json, metrics, probe, remove;
+	bool all, at_once, diff, draft, dry_run, force, json, metrics, probe,
+		remove;
 };
 
 int command_agent(const struct arguments *a);
 int command_bundle(const struct arguments *a);
+int command_exclude(const struct arguments *a); /* and rekey */
+int command_machines(const struct arguments *a);
 int command_push(const struct arguments *a);
+int command_refresh(const struct arguments *a);
 int command_setup(const struct arguments *a);
 int command_status(const struct arguments *a);
 

@@ -3,8 +3,10 @@
  *
  *   pure/    formats and decisions, without I/O
  *   disk/    walking, packing and unpacking files
- *   root/    the agent's root process; begin with serve.c and install.c
- *   client/  all that uses the network: the commands, and the agent's courier
+ *   root/    the agent's root processes: serve.c installs releases, and
+ *            keeper.c network keys
+ *   keys/    the commands that change the network key, which run as root
+ *   client/  all that uses the daemon: the other commands, and the agent's courier
  */
 #include "base/crypto.h"
 #include "deploy/command.h"
@@ -36,6 +38,11 @@ static const struct option_row {
 	{ 'D', "diff", "", "with --dry-run: compare with the stable release" },
 	{ 'M', "metrics", "", "print the results for Prometheus" },
 	{ 'j', "json", "", "print a JSON object for each line" },
+	{ 'S', "since", "TIME",
+	  "when all was last safe: 2026-12-20, 2026-12-20T18:00Z or now" },
+	{ 'k', "keep", "NAME=KEY", "include this machine key; repeatable" },
+	{ 'f', "force", "", "go on, although machines may be cut off" },
+	{ 'R', "draft", "", "instead of --sign: print the notice to sign" },
 	{ 'd', "state", "DIR", "default /var/lib/seedpeer-deploy" },
 	{ 'u', "user", "USER", "use the network as this user" },
 	{ 'p', "probe", "", "only print which new connections work" },
@@ -59,6 +66,15 @@ static const struct command_row {
 	{ "bundle", command_bundle, 1, 2, "src",
 	  "NAME.target SOURCE --sign KEY",
 	  "print a signed release, which 'push -' reads" },
+	{ "exclude", command_exclude, 1, INT_MAX, "SskfRwjc",
+	  "NAME... --since TIME --sign KEY",
+	  "give all other machines a new network key; - reads a signed draft" },
+	{ "rekey", command_exclude, 0, 0, "SskfRwjc", "--since TIME --sign KEY",
+	  "give all machines a new network key" },
+	{ "machines", command_machines, 0, 0, "jc", "[--json]",
+	  "show the machines' keys, and who uses only the newest network key" },
+	{ "refresh", command_refresh, 0, 0, "uc", "[--user USER]",
+	  "get a new network key from the seeds, before the daemons start" },
 	{ "setup", command_setup, 1, 1, "c", "FILE",
 	  "trust the public keys in FILE (- is stdin), and start the agent" },
 	{ "agent", command_agent, 0, 0, "dupc", "[--state DIR] [--user USER]",
@@ -81,7 +97,7 @@ static int help(const struct command_row *only)
 		if (strchr(only != NULL ? only->takes : "chV", o->id) != NULL)
 			printf("  --%s %-*s %s\n", o->name,
 			       14 - (int)strlen(o->name), o->value, o->text);
-	if (only == NULL || strchr(only->takes, 's') != NULL)
+	if (only == NULL || strchr(only->takes, 'r') != NULL)
 		puts("\nNAME.target has lines like these; only path is "
 		     "required:\n"
 		     "  path = /etc/nginx/conf.d\n"
@@ -109,6 +125,9 @@ static bool take_option(struct arguments *a, int id, const char *value)
 	a->key = id == 's' ? value : a->key;
 	a->state = id == 'd' ? value : a->state;
 	a->user = id == 'u' ? value : a->user;
+	a->since = id == 'S' ? value : a->since;
+	a->force |= id == 'f';
+	a->draft |= id == 'R';
 	a->all |= id == 'a' || id == 'm';
 	a->at_once |= id == 'o';
 	a->dry_run |= id == 'n';
@@ -119,6 +138,8 @@ static bool take_option(struct arguments *a, int id, const char *value)
 	a->remove |= id == 'r';
 	if (id == 'm')
 		return add_item(&a->machines, value, about_name_fault(value));
+	if (id == 'k')
+		return add_item(&a->kept, value, NULL);
 	if (id == 't')
 		return add_item(&a->tags, value, about_tags_fault(value));
 	if (id == 'b')
@@ -134,9 +155,11 @@ static bool read_options(struct arguments *a, int argc, char **argv,
 			 bool given[CHAR_MAX])
 {
 	/* Released abbreviations that would now be ambiguous come last. */
-	struct option names[COUNT(options) + 3] = {
+	struct option names[COUNT(options) + 5] = {
 		[COUNT(options)] = { "d", no_argument, NULL, 'n' },
-		{ "m", required_argument, NULL, 'm' }
+		{ "dr", no_argument, NULL, 'n' },
+		{ "m", required_argument, NULL, 'm' },
+		{ "si", required_argument, NULL, 's' }
 	};
 
 	for (size_t i = 0; i < COUNT(options); i++)
@@ -157,6 +180,20 @@ static bool read_options(struct arguments *a, int argc, char **argv,
 	       FAIL("%m");
 }
 
+static bool check_order(const struct arguments *a)
+{
+	if (a->count > 0 && strcmp(a->operands[0], "-") == 0)
+		return (a->count == 1 && a->since == NULL && a->key == NULL &&
+			a->kept.len == 0 && !a->draft) ||
+		       FAIL("a signed draft takes no names, --since, --keep, "
+			    "--sign or --draft");
+	if (a->since == NULL)
+		return FAIL("--since is required: when was the machine or the "
+			    "key last certainly safe?");
+	return (a->key != NULL) != a->draft ||
+	       FAIL("give either --sign or --draft");
+}
+
 static bool check_usage(const struct command_row *c, const struct arguments *a,
 			const bool given[CHAR_MAX])
 {
@@ -172,13 +209,15 @@ static bool check_usage(const struct command_row *c, const struct arguments *a,
 		return FAIL("--json excludes --diff and --metrics");
 	if (a->diff && !a->dry_run)
 		return FAIL("--diff needs --dry-run");
-	if (fits && strchr(c->takes, 's') != NULL &&
+	if (fits && c->run == command_exclude)
+		return check_order(a);
+	if (fits && strchr(c->takes, 'r') != NULL &&
 	    strcmp(a->operands[0], "-") == 0)
 		return (c->run == command_push && a->count == 1 && !a->remove &&
 			a->key == NULL) ||
 		       FAIL("only push reads a bundle, without SOURCE, "
 			    "--remove or --sign");
-	if (strchr(c->takes, 's') != NULL)
+	if (strchr(c->takes, 'r') != NULL)
 		fits = a->count == (a->remove ? 1 : 2) &&
 		       (a->key != NULL || a->dry_run);
 	return fits || FAIL("usage: %s %s", c->name, c->operands);
@@ -204,7 +243,8 @@ static int run(int argc, char **argv)
 		return help(c);
 	if (ok &&
 	    (c != NULL ||
-	     FAIL("expected push, status, bundle, setup or agent")) &&
+	     FAIL("expected push, status, bundle, exclude, rekey, machines, "
+		  "refresh, setup or agent")) &&
 	    check_usage(c, &a, given))
 		return c->run(&a);
 	SAY("%s; see --help", error_text());

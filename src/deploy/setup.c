@@ -1,5 +1,6 @@
 /* `deploy setup`: writes the list of signers, and starts the service. */
 #include "deploy/command.h"
+#include "deploy/root/child.h"
 #include "deploy/root/run.h"
 #include "deploy/root/signers.h"
 #include "deploy/root/trust.h"
@@ -7,10 +8,8 @@
 
 #include <errno.h>
 #include <libgen.h>
-#include <pwd.h>
 #include <unistd.h>
 
-#define USER "seedpeer-deploy"
 #define UNIT "seedpeer-deploy.service"
 #define SYSTEMCTL_TIMEOUT_MS 3600000 /* a restart awaits the release */
 
@@ -44,16 +43,24 @@ static bool systemctl(char *verb)
 	       FAIL("cannot %s " UNIT ": %s", verb, error_text());
 }
 
-static void print_command(const char *config)
+static void print_config(const char *config)
 {
-	printf("Start the agent with:\n  %s agent", program_invocation_name);
-	if (geteuid() != 0)
-		printf(" --state ~/.local/state/seedpeer-deploy");
-	else if (strcmp(config, SYSTEM_CONFIG) == 0 && getpwnam(USER) != NULL)
-		printf(" --user " USER);
 	for (printf(" -c '"); *config != '\0'; config++)
 		printf("%s%c", *config == '\'' ? "'\\'" : "", *config);
 	puts("'");
+}
+
+static void print_commands(const char *config)
+{
+	printf("At each boot, before the daemons start, run:\n  %s refresh",
+	       program_invocation_name);
+	print_config(config);
+	printf("Start the agent with:\n  %s agent", program_invocation_name);
+	if (geteuid() != 0)
+		printf(" --state ~/.local/state/seedpeer-deploy");
+	else if (child_default_user(config) != NULL)
+		printf(" --user %s", child_default_user(config));
+	print_config(config);
 }
 
 int command_setup(const struct arguments *a)
@@ -67,9 +74,8 @@ int command_setup(const struct arguments *a)
 		return EXIT_WITH(EXIT_USAGE);
 	if (!trust_machine(config, &machine) || !write_signers(config, &list))
 		return EXIT_WITH(EXIT_FAILED);
-	if (strcmp(config, SYSTEM_CONFIG) != 0 ||
-	    access("/run/systemd/system", F_OK) != 0)
-		print_command(config);
+	if (!run_has_services(config))
+		print_commands(config);
 	else if (systemctl("enable") && systemctl("restart"))
 		puts("Running " UNIT);
 	else

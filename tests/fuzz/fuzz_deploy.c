@@ -42,7 +42,7 @@ static void try_offer(const char *text)
 	if (!release_parse_offer(&r, "app.7", text, &trial))
 		return;
 	check_target(&r.target);
-	release_signer(&r, text, signer);
+	signature_signer(r.text + r.signed_bytes, text, signer);
 	assert_true(utf8_valid(signer, strlen(signer)));
 	FORMAT(cut.text, "%.*s", (int)r.signed_bytes, r.text);
 	assert_true(release_parse(&cut));

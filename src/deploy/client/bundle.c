@@ -84,22 +84,18 @@ bool bundle_load(struct bundle *b, const struct arguments *a)
 
 bool bundle_sign(struct bundle *b, const char *key)
 {
-	char *argv[] = { "ssh-keygen",        "-q", "-Ysign",    "-n",
-			 SIGNATURE_NAMESPACE, "-f", (char *)key, NULL };
 	struct release *r = &b->release;
-	FILE *file = tool_file(r->text, strlen(r->text));
-	int status;
+	struct buf text = { 0 };
+	FILE *in = NULL;
 	bool ok;
 
-	if (file == NULL)
-		return false;
-	status = tool_run(argv, file, false);
-	ok = status > 0 ? FAIL("ssh-keygen cannot sign with %s", key)
-			: status == 0;
-	rewind(file);
+	buf_str(&text, r->text);
 	*r->text = '\0';
-	ok = ok && read_release(r, file);
-	fclose(file);
+	ok = tool_sign(&text, SIGNATURE_NAMESPACE, key) &&
+	     read_release(r, in = allocated(fmemopen(text.data, text.len, "r")));
+	if (in != NULL)
+		fclose(in);
+	buf_free(&text);
 	return ok;
 }
 

@@ -3,6 +3,7 @@
 #include "deploy/channel.h"
 #include "deploy/client/network.h"
 #include "deploy/client/progress.h"
+#include "deploy/client/reporter.h"
 #include "deploy/pure/contact.h"
 #include "deploy/pure/offer.h"
 #include "io/os/clock.h"
@@ -33,6 +34,7 @@ struct courier {
 	char patterns[1024];
 	struct listing values;
 	struct report *reports;
+	struct reporter reporter;
 	struct offer *offers, *chosen;
 	struct key content; /* of the chosen offer */
 	struct backoff publication, reload;
@@ -43,8 +45,10 @@ struct courier {
 
 static bool is_stopping(const struct courier *c, int wait_ms)
 {
-	return poll(&(struct pollfd){ c->channel, POLLRDHUP, 0 }, 1, wait_ms) >
-	       0;
+	struct pollfd fds[] = { { c->channel, POLLRDHUP, 0 },
+				{ c->reporter.keeper, POLLRDHUP, 0 } };
+
+	return poll(fds, 2, wait_ms) > 0;
 }
 
 /* Logs the error, unless it repeats the previous one. */
@@ -329,6 +333,7 @@ static bool is_outdated(struct courier *c)
 static bool attach(struct courier *c)
 {
 	const char *name = c->self.about.name;
+	char all[sizeof c->patterns + sizeof MACHINE_PATTERNS];
 
 	while (!ask_self(c->peer, &c->self)) {
 		warn(c);
@@ -338,7 +343,9 @@ static bool attach(struct courier *c)
 	FORMAT(c->patterns, KEY_RELEASE "> %s %s",
 	       key_of_machine("*", name).text, key_of_machine(NULL, name).text);
 	c->wake_ms = c->inspection_ms = 0;
-	return network_ok(seedpeer_follow(c->peer, c->patterns));
+	c->reporter.changed = true;
+	FORMAT(all, "%s " MACHINE_PATTERNS, c->patterns);
+	return network_ok(seedpeer_follow(c->peer, all));
 }
 
 /* Works for one run of the daemon. A stop still publishes the last result. */
@@ -352,14 +359,18 @@ static void serve(struct courier *c)
 		bool ok;
 
 		if (network_wait(c->peer, c->channel,
-				 MIN(TICK_MS, clock_left(c->wake_ms))))
+				 MIN(TICK_MS, clock_left(c->wake_ms)))) {
 			c->wake_ms = 0;
+			c->reporter.changed = true;
+		}
 		last = is_stopping(c, 0);
 		if (!last && is_outdated(c))
 			return;
 		ok = ask_self(c->peer, &now);
 		if (ok && strcmp(now.since, c->self.since) != 0)
 			return;
+		if (ok && !last && !reporter_work(&c->reporter, c->peer, &now))
+			warn(c);
 		if (!ok || (clock_ms() >= c->wake_ms && !work(c))) {
 			warn(c);
 			c->wake_ms = clock_ms() + TICK_MS;
@@ -389,7 +400,7 @@ bool courier_probe(const char *config)
 	return ok;
 }
 
-void courier_run(int channel, const char *config)
+void courier_run(int channel, int keeper, const char *config)
 {
 	static struct courier c;
 	struct reply ready;
@@ -399,6 +410,7 @@ void courier_run(int channel, const char *config)
 	/* The root process answers once it has recovered, which may restore the
 	 * configuration. */
 	request(&c, REQUEST_ADMIT, "", &ready);
+	reporter_start(&c.reporter, keeper);
 	for (int pause_ms = 0; !is_stopping(&c, pause_ms);
 	     seedpeer_free(c.peer)) {
 		c.loaded_us = config_time(&c);

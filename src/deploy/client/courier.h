@@ -7,7 +7,7 @@
 
 /* Prints which new connections of the daemon work; see pure/contact.h. */
 bool courier_probe(const char *config);
-/* Works until the root process closes the channel. */
-void courier_run(int channel, const char *config);
+/* Works until the root process or the keeper closes its channel. */
+void courier_run(int channel, int keeper, const char *config);
 
 #endif

@@ -15,7 +15,7 @@ struct key key_of_release(const char *prefix, const struct release *r)
 	return key;
 }
 
-struct key key_of_machine(const char *target, const char *machine)
+struct key key_below(const char *prefix, const char *machine)
 {
 	char word[KEY_MACHINE_MAX + 1] = "";
 	struct hash hash = hash_of(machine, strlen(machine));
@@ -31,11 +31,17 @@ struct key key_of_machine(const char *target, const char *machine)
 	}
 	if (!fits)
 		hash_format(&hash, stpcpy(word, "=="));
-	if (target != NULL)
-		FORMAT(key.text, KEY_RESULT "%s.%s", target, word);
-	else
-		FORMAT(key.text, KEY_AGENT "%s", word);
+	FORMAT(key.text, "%s%s", prefix, word);
 	return key;
+}
+
+struct key key_of_machine(const char *target, const char *machine)
+{
+	struct key prefix = { KEY_AGENT };
+
+	if (target != NULL)
+		FORMAT(prefix.text, KEY_RESULT "%s.", target);
+	return key_below(prefix.text, machine);
 }
 
 bool network_ok(int result)
@@ -164,6 +170,15 @@ const char *listing_find(const struct listing *l, const char *key)
 			sizeof *v, compare_keys);
 
 	return v != NULL ? v->text : NULL;
+}
+
+uint64_t listing_hint(const struct listing *l)
+{
+	const char *text = listing_find(l, KEY_HINT);
+	uint64_t serial;
+
+	return text != NULL && text_number(&text, UINT64_MAX, &serial) ? serial
+								       : 0;
 }
 
 bool listing_offer(const struct listed *v, struct release *r,

@@ -12,6 +12,9 @@
 #define KEY_CONTENT "file~seedpeer.deploy.content." /* NAME.SERIAL */
 #define KEY_RESULT "seedpeer.deploy.result."        /* NAME.MACHINE */
 #define KEY_AGENT "seedpeer.deploy.agent."          /* MACHINE */
+#define KEY_REPORT "seedpeer.deploy.machine."       /* MACHINE */
+#define KEY_HINT "seedpeer.deploy.notice"
+#define MACHINE_PATTERNS KEY_REPORT "* " KEY_HINT
 #define DAEMON_WAIT_MS 10000
 
 struct key {
@@ -30,6 +33,8 @@ struct key key_of_release(const char *prefix, const struct release *r);
 /* Returns the key of the machine's result, or of its agent if `target` is NULL.
  */
 struct key key_of_machine(const char *target, const char *machine);
+/* Returns the key of the machine below a prefix such as KEY_REPORT. */
+struct key key_below(const char *prefix, const char *machine);
 
 /* Returns whether a call of the library has succeeded. It sets errno too. */
 bool network_ok(int result);
@@ -47,6 +52,8 @@ bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 
 /* Returns the value of the key, or NULL. */
 const char *listing_find(const struct listing *l, const char *key);
+/* Returns the serial of the latest notice, as any member claims it, or 0. */
+uint64_t listing_hint(const struct listing *l);
 /* Parses a value if it is a release; see release_parse_offer. */
 bool listing_offer(const struct listed *v, struct release *r,
 		   const char **trial);

@@ -1,12 +1,6 @@
 #include "deploy/client/progress.h"
 
-static struct key key_of_progress(const struct machine *m)
-{
-	struct key agent = key_of_machine(NULL, m->about.name), key;
-
-	FORMAT(key.text, KEY_PROGRESS "%s", agent.text + strlen(KEY_AGENT));
-	return key;
-}
+#include <unistd.h>
 
 void progress_publish(seedpeer *p, const struct machine *m,
 		      const struct release *r, uint64_t bytes)
@@ -14,13 +8,15 @@ void progress_publish(seedpeer *p, const struct machine *m,
 	char text[sizeof(struct key)];
 
 	FORMAT(text, "%s %" PRIu64, key_of_release("", r).text, bytes);
-	seedpeer_put(p, key_of_progress(m).text, text, strlen(text));
+	seedpeer_put(p, key_below(KEY_PROGRESS, m->about.name).text, text,
+		     strlen(text));
 }
 
 bool progress_read(const struct listing *l, struct machine *m,
 		   const struct release *r)
 {
-	const char *text = listing_find(l, key_of_progress(m).text);
+	const char *text =
+		listing_find(l, key_below(KEY_PROGRESS, m->about.name).text);
 	uint64_t bytes;
 
 	if (text == NULL || !text_skip(&text, key_of_release("", r).text) ||
@@ -29,4 +25,13 @@ bool progress_read(const struct listing *l, struct machine *m,
 		return false;
 	m->fetched = bytes;
 	return true;
+}
+
+void progress_show(const char *line)
+{
+	const char *terminal = getenv("TERM");
+
+	if (terminal != NULL && strcmp(terminal, "dumb") != 0 &&
+	    tcgetpgrp(STDERR_FILENO) == getpgrp())
+		fprintf(stderr, "\r\033[K\033[?7l%s\033[?7h", line);
 }

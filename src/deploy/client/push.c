@@ -62,16 +62,6 @@ static int watch_signals(void *ctx, int stage, uint64_t done, uint64_t total)
 	return interrupted;
 }
 
-/* Replaces the progress line on a terminal, with wrapping turned off. */
-static void show_progress(const char *line)
-{
-	const char *terminal = getenv("TERM");
-
-	if (terminal != NULL && strcmp(terminal, "dumb") != 0 &&
-	    tcgetpgrp(STDERR_FILENO) == getpgrp())
-		fprintf(stderr, "\r\033[K\033[?7l%s\033[?7h", line);
-}
-
 static int show_upload(void *ctx, int stage, uint64_t done, uint64_t total)
 {
 	char line[64];
@@ -80,7 +70,7 @@ static int show_upload(void *ctx, int stage, uint64_t done, uint64_t total)
 	FORMAT(line, "%s the content: %" PRIu64 "%%",
 	       stage == SEEDPEER_COPYING ? "storing" : "sending",
 	       100 * done / MAX(total, 1));
-	show_progress(line);
+	progress_show(line);
 	return interrupted;
 }
 
@@ -220,7 +210,7 @@ static bool offer(struct push *p, struct buf *value)
 		       p->tally.of[VERDICT_APPLIED], f->count,
 		       p->tally.of[VERDICT_FAILED], awaited->about.name,
 		       (clock_ms() - start_ms) / 1000);
-		show_progress(line);
+		progress_show(line);
 		if (network_wait(f->peer, -1,
 				 MIN(TICK_MS, clock_left(deadline_ms))) ||
 		    p->unusable) {
@@ -315,7 +305,7 @@ static int execute(struct push *p)
 
 	catch_signals();
 	ok = upload(p) && roll_out(p);
-	show_progress("");
+	progress_show("");
 	count(p);
 	print(p);
 	SAY("%zu of %zu machines applied %s%s%s", p->tally.of[VERDICT_APPLIED],

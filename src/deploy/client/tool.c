@@ -1,5 +1,7 @@
 #include "deploy/client/tool.h"
 
+#include "io/os/files.h"
+
 #include <spawn.h>
 #include <sys/wait.h>
 
@@ -37,4 +39,24 @@ int tool_run(char *const *argv, FILE *file, bool quiet)
 	error_set("cannot run %s: %s", argv[0],
 		  strerror(error != 0 ? error : EINTR));
 	return -1;
+}
+
+bool tool_sign(struct buf *text, const char *space, const char *key)
+{
+	const char *argv[] = { "ssh-keygen", "-q", "-Ysign", "-n",
+			       space,        "-f", key,      NULL };
+	FILE *file = tool_file(text->data, text->len);
+	int status;
+	bool ok;
+
+	if (file == NULL)
+		return false;
+	status = tool_run((char **)argv, file, false);
+	ok = status > 0 ? FAIL("ssh-keygen cannot sign with %s", key)
+			: status == 0;
+	ok = ok && ((lseek(fileno(file), (off_t)text->len, SEEK_SET) >= 0 &&
+		     files_read_all(fileno(file), SIZE_MAX / 2, text) == ERR_OK) ||
+		    FAIL("cannot read the signature: %m"));
+	fclose(file);
+	return ok;
 }

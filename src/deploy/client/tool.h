@@ -12,5 +12,7 @@ FILE *tool_file(const char *text, size_t n);
  * `file` to its end, and appends its output; with `quiet`, also its errors.
  * Returns its exit status, or -1 with the error set. */
 int tool_run(char *const *argv, FILE *file, bool quiet);
+/* Signs the text with ssh-keygen in a namespace, and appends the signature. */
+bool tool_sign(struct buf *text, const char *space, const char *key);
 
 #endif

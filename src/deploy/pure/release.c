@@ -105,10 +105,9 @@ bool release_parse_offer(struct release *r, const char *id, const char *value,
 	       strcmp(id, own_id) == 0;
 }
 
-/* Extracts the public key from the signature, in base64 (PROTOCOL.sshsig). */
-static bool extract_key(const struct release *r, char key[RELEASE_MAX])
+bool signature_key(const char *signature, char key[RELEASE_MAX])
 {
-	const char *at = r->text + r->signed_bytes;
+	const char *at = signature;
 	uint8_t blob[RELEASE_MAX];
 	size_t n = 0, length;
 
@@ -125,11 +124,12 @@ static bool extract_key(const struct release *r, char key[RELEASE_MAX])
 	return true;
 }
 
-void release_signer(const struct release *r, const char *signers,
-		    char signer[SIGNER_MAX])
+void signature_signer(const char *signature, const char *signers,
+		      char signer[SIGNER_MAX])
 {
 	char key[RELEASE_MAX];
-	const char *comment = extract_key(r, key) ? strstr(signers, key) : NULL;
+	const char *comment =
+		signature_key(signature, key) ? strstr(signers, key) : NULL;
 	size_t n;
 
 	if (comment == NULL)

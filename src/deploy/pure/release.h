@@ -42,10 +42,13 @@ bool release_compose(struct release *r, const char *target);
  * becomes the line that lists its machines, or NULL if it is stable. */
 bool release_parse_offer(struct release *r, const char *id, const char *value,
 			 const char **trial);
+/* Extracts the public key, in base64, from a signature of up to RELEASE_MAX
+ * bytes (PROTOCOL.sshsig). */
+bool signature_key(const char *signature, char key[RELEASE_MAX]);
 /* Copies the comment of the signing key from a list of signers, if it has one.
  */
-void release_signer(const struct release *r, const char *signers,
-		    char signer[SIGNER_MAX]);
+void signature_signer(const char *signature, const char *signers,
+		      char signer[SIGNER_MAX]);
 /* Returns where the key begins in a line of signers, or -1 if it is invalid. */
 int release_find_key(const char *line);
 /* Returns whether the line has a wildcard and `cert-authority`. That works, but

@@ -46,6 +46,15 @@ bool text_number(const char **text, uint64_t max, uint64_t *number)
 	       decimal_read(digits, n, max, number);
 }
 
+bool text_word(const char **text, char *out, size_t size)
+{
+	size_t n = strcspn(*text, " \n");
+
+	*text += n;
+	return n > 0 && n < size &&
+	       text_format(out, size, "%.*s", (int)n, *text - n);
+}
+
 bool text_lists(const char *list, char separator, const char *item, size_t n)
 {
 	for (size_t length;; list += length + 1) {

@@ -21,6 +21,10 @@ void text_escape(char *out, size_t size, const char *bytes, size_t n);
 bool text_skip(const char **text, const char *prefix);
 /* Reads a decimal number without leading zeros, and advances *text. */
 bool text_number(const char **text, uint64_t max, uint64_t *number);
+/* Copies the text up to the next blank or newline, and advances *text. It fails
+ * if that is empty or too long. */
+#define TEXT_WORD(text, array) text_word(text, array, sizeof(array))
+bool text_word(const char **text, char *out, size_t size);
 /* Returns whether a list, which may end in a newline, has this whole item. */
 bool text_lists(const char *list, char separator, const char *item, size_t n);
 

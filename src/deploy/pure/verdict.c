@@ -7,7 +7,7 @@ const char *verdict_name(enum verdict v)
 	static const char *const names[VERDICTS] = {
 		"duplicate",  "no-agent", "failed", "superseded", "edited",
 		"unselected", "behind",   "ahead",  "applied",    "absent",
-		"no-answer",  "skipped",  "same",   "differs"
+		"no-answer",  "skipped",  "same",   "differs",    "excluded"
 	};
 
 	return names[v];

@@ -14,6 +14,12 @@
 #define HEALTH_PAUSE_MIN_MS 50
 #define HEALTH_PAUSE_MAX_MS 1000
 
+bool run_has_services(const char *config)
+{
+	return strcmp(config, SYSTEM_CONFIG) == 0 &&
+	       access("/run/systemd/system", F_OK) == 0;
+}
+
 bool run_program(char *const *argv, const char *input, size_t input_bytes,
 		 int64_t timeout_ms, char output[ERROR_MAX])
 {

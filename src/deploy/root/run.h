@@ -4,6 +4,10 @@
 
 #include "deploy/pure/target.h"
 
+#define SYSTEM_CONFIG "/etc/seedpeer/config.ini"
+
+/* Returns whether systemd runs the daemons of this configuration. */
+bool run_has_services(const char *config);
 /* Runs a program. Its error, and `output`, have the end of what it printed. */
 bool run_program(char *const *argv, const char *input, size_t input_bytes,
 		 int64_t timeout_ms, char output[ERROR_MAX]);

@@ -57,14 +57,13 @@ bool signers_read(const char *path, bool bare, struct buf *list)
 
 bool signers_check(const char *config, const char *replaced)
 {
-	char path[PATH_MAX], real[PATH_MAX];
+	struct path path = trust_beside(config, SIGNERS);
 	struct buf list = { 0 };
-	bool ok;
+	char real[PATH_MAX];
+	bool ok = realpath(path.text, real) == NULL ||
+		  !paths_overlap(real, replaced) ||
+		  signers_read(path.text, false, &list);
 
-	FORMAT(path, "%.*s/" SIGNERS, (int)(strrchr(config, '/') - config),
-	       config);
-	ok = realpath(path, real) == NULL || !paths_overlap(real, replaced) ||
-	     signers_read(path, false, &list);
 	buf_free(&list);
 	return ok || FAIL("signature: %s", error_text());
 }

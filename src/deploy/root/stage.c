@@ -25,7 +25,7 @@ static bool receive(int channel, FILE *copy, const struct sum *content)
 	FILE *in;
 	bool ok;
 
-	if (!channel_open(SOCK_STREAM, ends))
+	if (!channel_pair(SOCK_STREAM, ends))
 		return FAIL("%m");
 	channel_reply(channel, &request, ends[1]);
 	close(ends[1]);

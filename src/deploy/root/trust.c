@@ -1,6 +1,5 @@
 #include "deploy/root/trust.h"
 
-#include "config/config.h"
 #include "deploy/disk/tree.h"
 #include "deploy/root/run.h"
 #include "io/os/clock.h"
@@ -64,7 +63,7 @@ bool trust_absolute(char out[PATH_MAX], const char *path, const char *fallback)
 	       FAIL("cannot make %s absolute", path);
 }
 
-static bool read_trusted(const char *path, size_t max, struct buf *text)
+bool trust_read(const char *path, size_t max, struct buf *text)
 {
 	enum err e;
 
@@ -76,59 +75,73 @@ static bool read_trusted(const char *path, size_t max, struct buf *text)
 		    e == ERR_SYSTEM ? strerror(errno) : err_text(e));
 }
 
-bool trust_machine(const char *config, struct about *machine)
+struct path trust_beside(const char *config, const char *name)
 {
-	static struct config c;
+	struct path p;
+
+	FORMAT(p.text, "%.*s/%s", (int)(strrchr(config, '/') - config), config,
+	       name);
+	return p;
+}
+
+bool trust_config(const char *path, struct config *c)
+{
 	struct buf text = { 0 }, why = { 0 };
 	bool ok;
 
-	config_init(&c);
-	c.lenient = true;
-	ok = read_trusted(config, CONFIG_FILE_MAX, &text) &&
-	     (config_read(&c, config, text.data, text.len, &why) == ERR_OK ||
+	config_init(c);
+	c->lenient = true;
+	ok = trust_read(path, CONFIG_FILE_MAX, &text) &&
+	     (config_read(c, path, text.data, text.len, &why) == ERR_OK ||
 	      FAIL("%s", buf_said(&why)));
-	*machine = c.peer.about;
 	buf_free(&text);
 	buf_free(&why);
-	return ok && (*machine->name != '\0' ||
-		      FAIL("%s has no [peer] name", config));
+	return ok && (*c->peer.about.name != '\0' ||
+		      FAIL("%s has no [peer] name", path));
 }
 
-static bool write_signature(const struct release *r, const char *path)
+bool trust_machine(const char *config, struct about *machine)
+{
+	static struct config c;
+	bool ok = trust_config(config, &c);
+
+	*machine = c.peer.about;
+	return ok;
+}
+
+static bool write_signature(const char *signature, const char *path)
 {
 	FILE *file = fopen(path, "we");
-	bool written =
-		file != NULL && fputs(r->text + r->signed_bytes, file) >= 0;
+	bool written = file != NULL && fputs(signature, file) >= 0;
 
 	return (file != NULL && fclose(file) == 0 && written) ||
 	       FAIL("%s: %m", path);
 }
 
-/* Runs ssh-keygen, and names the signer by the key's comment or else by its
- * fingerprint. */
-static bool verify(const struct release *r, char *signers,
-		   const char *signature, char signer[SIGNER_MAX])
+bool trust_signature(const struct signed_text *s, const char *config,
+		     const char *scratch, char signer[SIGNER_MAX])
 {
-	char identity[TARGET_NAME_MAX + DIGEST_HEX + 2], output[ERROR_MAX];
-	char *argv[] = {
-		"ssh-keygen", "-Yverify",        "-n", SIGNATURE_NAMESPACE,
-		"-f",         signers,           "-I", identity,
-		"-s",         (char *)signature, NULL
-	};
+	struct path signers = trust_beside(config, SIGNERS);
+	const char *argv[] = { "ssh-keygen", "-Yverify",   "-n", s->space,
+			       "-f",         signers.text, "-I", s->identity,
+			       "-s",         scratch,      NULL };
+	char output[ERROR_MAX];
 	struct buf list = { 0 };
 	const char *key;
 	bool ok;
 
-	FORMAT(identity, "%s/%s", r->name, r->target_sha256);
-	ok = read_trusted(signers, SIGNERS_MAX, &list) &&
-	     (run_program(argv, r->text, r->signed_bytes, KEYGEN_TIMEOUT_MS,
+	if (!write_signature(s->signature, scratch))
+		return FAIL("agent: %s", error_text());
+	ok = trust_read(signers.text, SIGNERS_MAX, &list) &&
+	     (run_program((char **)argv, s->text,
+			  (size_t)(s->signature - s->text), KEYGEN_TIMEOUT_MS,
 			  output) ||
-	      FAIL("not signed by a key that %s permits for this target (%s)",
-		   signers, error_text()));
+	      FAIL("not signed by a key that %s permits for %s (%s)",
+		   signers.text, s->purpose, error_text()));
 	if (ok && (key = strstr(output, "SHA256:")) != NULL)
 		text_format(signer, SIGNER_MAX, "%s", key);
 	if (ok)
-		release_signer(r, buf_said(&list), signer);
+		signature_signer(s->signature, buf_said(&list), signer);
 	buf_free(&list);
 	return ok || FAIL("signature: %s", error_text());
 }
@@ -137,13 +150,16 @@ struct evidence trust_verify(const struct release *r, const char *config,
 			     const char *scratch)
 {
 	struct evidence e = { .now_ms = clock_wall_ms() };
-	char signers[PATH_MAX + sizeof SIGNERS];
+	char identity[TARGET_NAME_MAX + DIGEST_HEX + 2];
+	struct signed_text s = { r->text, r->text + r->signed_bytes,
+				 SIGNATURE_NAMESPACE, identity, "this target" };
 
-	FORMAT(signers, "%.*s/" SIGNERS, (int)(strrchr(config, '/') - config),
-	       config);
-	e.signers_ms = (int64_t)tree_stat(signers).st_mtime * 1000;
-	if (trust_machine(config, &e.machine) && write_signature(r, scratch))
-		e.verified = verify(r, signers, scratch, e.signer);
+	FORMAT(identity, "%s/%s", r->name, r->target_sha256);
+	e.signers_ms =
+		(int64_t)tree_stat(trust_beside(config, SIGNERS).text).st_mtime *
+		1000;
+	if (trust_machine(config, &e.machine))
+		e.verified = trust_signature(&s, config, scratch, e.signer);
 	else
 		error_set("agent: %s", error_text());
 	unlink(scratch);

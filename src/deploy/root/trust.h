@@ -1,8 +1,9 @@
 /* What the root process trusts: files that no other user can change, and
- * releases that a key in `signers` has signed. */
+ * texts that a key in `signers` has signed. */
 #ifndef DEPLOY_TRUST_H
 #define DEPLOY_TRUST_H
 
+#include "config/config.h"
 #include "deploy/pure/decide.h"
 
 #include <limits.h>
@@ -10,13 +11,33 @@
 #define SIGNERS_MAX (1 << 20)
 #define KEYGEN_TIMEOUT_MS 60000
 
+struct path {
+	char text[PATH_MAX];
+};
+
+struct signed_text {
+	const char *text, *signature; /* which follows it directly */
+	const char *space, *identity; /* for ssh-keygen */
+	const char *purpose;          /* for the error */
+};
+
 /* Makes the path, or else `fallback`, absolute. Links stay, to be checked. */
 bool trust_absolute(char out[PATH_MAX], const char *path, const char *fallback);
 /* Checks that only root and this user can change or redirect an absolute path.
  * With `sticky`, it may itself be a folder like /tmp. */
 bool trust_path(const char *path, bool sticky);
-/* Reads the name and the tags from a trusted configuration file. */
+/* Appends a file that passes trust_path. */
+bool trust_read(const char *path, size_t max, struct buf *text);
+/* Returns the path of a file in the folder of the configuration. */
+struct path trust_beside(const char *config, const char *name);
+/* Reads a trusted configuration file, which must name the machine. */
+bool trust_config(const char *path, struct config *c);
+/* Does the same for only the name and the tags. */
 bool trust_machine(const char *config, struct about *machine);
+/* Verifies a signature with the current list of signers, and names the signer by
+ * the key's comment or else by its fingerprint. It writes the file `scratch`. */
+bool trust_signature(const struct signed_text *s, const char *config,
+		     const char *scratch, char signer[SIGNER_MAX]);
 /* Verifies the release against the current files. It overwrites the file
  * `scratch`. */
 struct evidence trust_verify(const struct release *r, const char *config,

@@ -1,11 +1,11 @@
 #include "peer/setup/prepare.h"
 
 #include "base/commands.h"
+#include "config/join_file.h"
 #include "io/os/files.h"
 #include "io/settings/places.h"
 #include "io/settings/service_user.h"
 #include "peer/setup/hosts.h"
-#include "peer/setup/join_file.h"
 #include "peer/setup/seed_lines.h"
 #include "roster/selection.h"
 

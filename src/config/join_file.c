@@ -1,4 +1,4 @@
-#include "peer/setup/join_file.h"
+#include "config/join_file.h"
 
 #include "base/commands.h"
 

@@ -1,7 +1,7 @@
 /* The join file: the seeds and keys of a network, as text with a checksum.
  * docs/formats.md describes the format. */
-#ifndef PEER_SETUP_JOIN_FILE_H
-#define PEER_SETUP_JOIN_FILE_H
+#ifndef CONFIG_JOIN_FILE_H
+#define CONFIG_JOIN_FILE_H
 
 #include "base/keyring.h"
 #include "config/config.h"

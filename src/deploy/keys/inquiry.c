@@ -1,0 +1,137 @@
+#include "deploy/keys/inquiry.h"
+
+#include "deploy/root/child.h"
+#include "deploy/root/fetch.h"
+#include "io/os/clock.h"
+
+#include <sys/param.h>
+
+/* Keeps a seed's notice if it is genuine, and of this network. */
+static bool collect(void *inquiry, const char *text, uint64_t serial)
+{
+	struct inquiry *q = inquiry;
+	struct keystore *k = &q->store;
+	struct member_key pass = notice_own_pass(&k->notice, &k->keys);
+	struct notice n = { 0 };
+
+	if ((k->notice.text != NULL && strcmp(text, k->notice.text) == 0) ||
+	    !keystore_lock(k))
+		return true;
+	if (!keystore_verify(k, text, &n))
+		SAY("ignoring a seed's notice %" PRIu64 ": %s", serial,
+		    error_text());
+	keystore_unlock(k);
+	if (notice_head_find(&n.head, &pass.id) == NULL) {
+		notice_free(&n);
+		return true;
+	}
+	q->offered = allocated(
+		realloc(q->offered, (q->offered_count + 1) * sizeof n));
+	q->offered[q->offered_count++] = n;
+	return true;
+}
+
+int inquiry_open(struct inquiry *q, const struct arguments *a)
+{
+	struct fetcher f = { &q->store, .take = collect, .ctx = q };
+	struct arguments same = *a;
+
+	if (!keystore_init(&q->store, a->config) || !keystore_lock(&q->store)) {
+		SAY("%s%s", error_text(),
+		    errno == EACCES ? "; run this as root" : "");
+		return EXIT_USAGE;
+	}
+	keystore_unlock(&q->store);
+	f.user = child_default_user(q->store.path);
+	fetch_all(&f, 0); /* before the library starts its threads */
+	q->seed_answered = f.answered;
+	same.config = q->store.path;
+	same.all = true;
+	return fleet_open(&q->fleet, &same, MACHINE_PATTERNS);
+}
+
+static const char *report_of(const void *values, const char *name)
+{
+	return listing_find(values, key_below(KEY_REPORT, name).text);
+}
+
+struct survey inquiry_survey(const struct inquiry *q)
+{
+	const struct keystore *k = &q->store;
+
+	return (struct survey){ .name = k->config.peer.about.name,
+				.public_key = k->own.public_key,
+				.keys = &k->keys,
+				.notice = &k->notice,
+				.known = &k->known,
+				.members = q->fleet.machines,
+				.member_count = q->fleet.count,
+				.offered = q->offered,
+				.offered_count = q->offered_count,
+				.seed_answered = q->seed_answered,
+				.hint = listing_hint(&q->fleet.values),
+				.report_of = report_of,
+				.ctx = &q->fleet.values };
+}
+
+/* Names and keys are validated, and so need no escapes. */
+static void print_row(const struct survey_row *row, bool json, int name_width)
+{
+	const struct key_entry *e = &row->machine;
+	char key[PUBLIC_KEY_TEXT + 3] = "null", time[CLOCK_TEXT_MAX] = "null";
+
+	if (!json) {
+		clock_format((int64_t)MIN(e->time, INT64_C(1) << 47), time);
+		printf("%-*s  %-9s  %-*s  %.19s%s\n", name_width, e->name,
+		       verdict_name(row->verdict), PUBLIC_KEY_TEXT, e->key,
+		       e->time > 0 ? time : "-", e->time > 0 ? "Z" : "");
+		return;
+	}
+	if (strcmp(e->key, NO_PUBLIC_KEY) != 0)
+		FORMAT(key, "\"%s\"", e->key);
+	if (e->time > 0)
+		FORMAT(time, "%" PRIu64, e->time);
+	printf("{\"name\":\"%s\",\"result\":\"%s\",\"key\":%s,\"since_ms\":%s}"
+	       "\n",
+	       e->name, verdict_name(row->verdict), key, time);
+}
+
+int inquiry_print(const struct inquiry *q, struct survey_result *r)
+{
+	int width = 0;
+
+	for (size_t i = 0; i < r->count; i++)
+		width = MAX(width, (int)strlen(r->rows[i].machine.name));
+	for (size_t i = 0; i < r->count; i++)
+		print_row(&r->rows[i], q->fleet.json, width);
+	fflush(stdout);
+	SAY("%zu of %zu machines use only the newest network key", r->applied,
+	    r->staying);
+	free(r->rows);
+	return survey_passes(r) ? EXIT_DONE : EXIT_FAILED;
+}
+
+void inquiry_close(struct inquiry *q)
+{
+	fleet_close(&q->fleet);
+	for (size_t i = 0; i < q->offered_count; i++)
+		notice_free(&q->offered[i]);
+	free(q->offered);
+}
+
+int command_machines(const struct arguments *a)
+{
+	static struct inquiry q;
+	int status = inquiry_open(&q, a);
+
+	if (status == EXIT_DONE) {
+		struct survey s = inquiry_survey(&q);
+		struct survey_result r = survey_judge(&s, NULL);
+
+		if (!survey_is_current(&s))
+			SAY("%s", error_text());
+		status = inquiry_print(&q, &r);
+	}
+	inquiry_close(&q);
+	return status;
+}

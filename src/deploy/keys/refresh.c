@@ -1,0 +1,46 @@
+/* `deploy refresh`: takes a new network key before the daemons start, so that
+ * they do not link to a machine that was excluded in the meantime. */
+#include "deploy/command.h"
+#include "deploy/root/child.h"
+#include "deploy/root/fetch.h"
+
+#include <sys/param.h>
+#include <sys/stat.h>
+
+struct refresh {
+	struct keystore store;
+	uint64_t offered; /* the highest serial */
+};
+
+static bool take(void *refresh, const char *text, uint64_t serial)
+{
+	struct refresh *r = refresh;
+
+	r->offered = MAX(r->offered, serial);
+	if (!keystore_take(&r->store, text, serial))
+		SAY("%s", error_text());
+	return true;
+}
+
+int command_refresh(const struct arguments *a)
+{
+	static struct refresh r;
+	struct keystore *k = &r.store;
+	struct fetcher f = { k, a->user, take, .ctx = &r };
+	bool ok;
+
+	umask(022);
+	if (!keystore_init(k, a->config) || !keystore_lock(k))
+		return EXIT_WITH(EXIT_FAILED);
+	ok = keystore_install(k);
+	keystore_unlock(k);
+	if (!ok)
+		return EXIT_WITH(EXIT_FAILED);
+	f.user = f.user != NULL ? f.user : child_default_user(k->path);
+	fetch_all(&f, k->notice.head.serial);
+	if (!notice_is_up_to_date(&k->notice, &k->keys, r.offered))
+		return EXIT_WITH(EXIT_FAILED);
+	if (!f.answered)
+		SAY("no seed answers");
+	return f.answered ? EXIT_DONE : EXIT_UNREACHABLE;
+}

@@ -1,0 +1,66 @@
+#include "deploy/pure/key_list.h"
+
+#include <inttypes.h>
+
+#define BASE64 \
+	"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+#define TIME_MAX (UINT64_C(1) << 53)
+
+struct key_entry *key_list_add(struct key_list *l, const struct key_entry *e)
+{
+	if ((l->count & (l->count + 1)) == 0) /* doubles its room */
+		l->at = allocated(
+			realloc(l->at, (2 * l->count + 1) * sizeof *l->at));
+	l->at[l->count] = *e;
+	return &l->at[l->count++];
+}
+
+struct key_entry *key_list_find(const struct key_list *l, const char *name,
+				const char *key)
+{
+	for (size_t i = l->count; i-- > 0;)
+		if ((name == NULL || strcmp(l->at[i].name, name) == 0) &&
+		    (key == NULL || strcmp(l->at[i].key, key) == 0))
+			return &l->at[i];
+	return NULL;
+}
+
+static bool parse_entry(const char **at, struct key_entry *e)
+{
+	return TEXT_WORD(at, e->name) && about_name_fault(e->name) == NULL &&
+	       text_skip(at, " ") && TEXT_WORD(at, e->key) &&
+	       (strspn(e->key, BASE64) == PUBLIC_KEY_TEXT ||
+		strcmp(e->key, NO_PUBLIC_KEY) == 0) &&
+	       text_skip(at, " ") && text_number(at, TIME_MAX, &e->time) &&
+	       (!text_skip(at, " ") || TEXT_WORD(at, e->box)) &&
+	       text_skip(at, "\n");
+}
+
+bool key_list_parse(struct key_list *l, const char **text, const char *prefix)
+{
+	for (size_t lines = 0; text_skip(text, prefix); lines++) {
+		struct key_entry e = { 0 };
+
+		if (lines == KEY_LIST_MAX || !parse_entry(text, &e))
+			return false;
+		key_list_add(l, &e);
+	}
+	return true;
+}
+
+void key_list_format(const struct key_list *l, size_t first, const char *prefix,
+		     struct buf *out)
+{
+	for (size_t i = first; i < l->count; i++) {
+		const struct key_entry *e = &l->at[i];
+
+		buf_fmt(out, "%s%s %s %" PRIu64 "%s%s\n", prefix, e->name,
+			e->key, e->time, *e->box != '\0' ? " " : "", e->box);
+	}
+}
+
+void key_list_free(struct key_list *l)
+{
+	free(l->at);
+	*l = (struct key_list){ 0 };
+}

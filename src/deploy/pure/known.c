@@ -1,0 +1,72 @@
+#include "deploy/pure/known.h"
+
+#define HEADER "seedpeer-known-machines 1\nkey "
+#define SEEN "seen "
+
+bool known_parse(const char *text, const struct notice *n,
+		 const struct member_key *key, struct known *out)
+{
+	char id[KEY_ID_TEXT + 1];
+
+	*out = (struct known){ 0 };
+	if (notice_brings(n, key))
+		out->inherited = n->machines.count;
+	for (size_t i = 0; i < out->inherited; i++)
+		*key_list_add(&out->all, &n->machines.at[i])->box = '\0';
+	key_id_format(&key->id, id);
+	if (!text_skip(&text, HEADER))
+		return *text == '\0';
+	if (!text_skip(&text, id) ||
+	    (text_skip(&text, "\n") && key_list_parse(&out->all, &text, SEEN) &&
+	     *text == '\0'))
+		return true;
+	out->all.count = out->inherited;
+	return false;
+}
+
+void known_format(const struct known *k, const struct member_key *key,
+		  struct buf *out)
+{
+	char id[KEY_ID_TEXT + 1];
+
+	key_id_format(&key->id, id);
+	buf_fmt(out, HEADER "%s\n", id);
+	key_list_format(&k->all, k->inherited, SEEN, out);
+}
+
+bool known_note(struct known *k, const struct notice *n,
+		const struct machine_report *r, uint64_t now_ms)
+{
+	const struct key_entry *last = key_list_find(&k->all, r->name, NULL);
+	struct key_entry e = { .time = now_ms };
+
+	if (!r->proven || (last != NULL && strcmp(last->key, r->key) == 0) ||
+	    k->all.count - k->inherited >= KNOWN_LINES_MAX ||
+	    notice_excludes(n, r->key) || !machine_key_is_valid(r->key))
+		return false;
+	FORMAT(e.name, "%s", r->name);
+	FORMAT(e.key, "%s", r->key);
+	key_list_add(&k->all, &e);
+	return true;
+}
+
+const struct key_entry *known_before(const struct known *k, const char *name,
+				     uint64_t time_ms)
+{
+	for (size_t i = k->all.count; i-- > 0;)
+		if (k->all.at[i].time < time_ms &&
+		    strcmp(k->all.at[i].name, name) == 0)
+			return &k->all.at[i];
+	return NULL;
+}
+
+const struct key_entry *known_first(const struct known *k,
+				    const struct key_entry *e)
+{
+	const struct key_entry *first = k->all.at;
+
+	while (strcmp(first->name, e->name) != 0 ||
+	       strcmp(first->key, e->key) != 0)
+		first++;
+	return first;
+}

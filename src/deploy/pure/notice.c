@@ -1,0 +1,163 @@
+#include "deploy/pure/notice.h"
+
+#include "deploy/pure/release.h"
+
+#define EXCLUDED "excluded "
+#define MACHINE "machine "
+
+const char *notice_signature(const char *text)
+{
+	const char *begin = strstr(text, SIGNATURE_BEGIN);
+	const char *end = begin != NULL ? strstr(begin, SIGNATURE_END) : NULL;
+
+	return end != NULL && strcmp(end, SIGNATURE_END) == 0 &&
+			       strlen(begin) <= RELEASE_MAX
+		       ? begin
+		       : NULL;
+}
+
+static bool parse_body(struct notice *n)
+{
+	const char *at = n->text + n->head.bytes;
+
+	if (!key_list_parse(&n->excluded, &at, EXCLUDED) ||
+	    !key_list_parse(&n->machines, &at, MACHINE))
+		return false;
+	n->signature = at;
+	return n->machines.count > 0 &&
+	       (*at == '\0' || notice_signature(at) == at);
+}
+
+bool notice_parse(const char *text, struct notice *out)
+{
+	*out = (struct notice){ .text = allocated(strdup(text)) };
+	if (strlen(text) <= NOTICE_MAX && notice_head_parse(text, &out->head) &&
+	    parse_body(out))
+		return true;
+	notice_free(out);
+	return FAIL("not a notice of format 1, or beyond its limits");
+}
+
+void notice_format(const struct notice *n, struct buf *out)
+{
+	char pass[KEY_TEXT + 1];
+
+	buf_fmt(out, NOTICE_HEADER "%" PRIu64 "\n", n->head.serial);
+	for (size_t i = 0; i < n->head.pass_count; i++) {
+		base64_encode(n->head.passes[i].secret, KEY_BYTES, pass);
+		buf_fmt(out, "pass %s\n", pass);
+	}
+	key_list_format(&n->excluded, 0, EXCLUDED, out);
+	key_list_format(&n->machines, 0, MACHINE, out);
+}
+
+void notice_free(struct notice *n)
+{
+	free(n->text);
+	notice_head_free(&n->head);
+	key_list_free(&n->excluded);
+	key_list_free(&n->machines);
+	*n = (struct notice){ 0 };
+}
+
+struct member_key notice_own_pass(const struct notice *own,
+				  const struct keyring *keys)
+{
+	return own->head.pass_count > 0 ? own->head.passes[0]
+					: notice_pass_of(&keys->v[0]);
+}
+
+static const struct member_key *find_pass(const struct notice *n,
+					  const struct member_key *key)
+{
+	struct member_key pass = notice_pass_of(key);
+
+	return n != NULL ? notice_head_find(&n->head, &pass.id) : NULL;
+}
+
+bool notice_brings(const struct notice *n, const struct member_key *key)
+{
+	return n->head.pass_count > 0 &&
+	       find_pass(n, key) == &n->head.passes[n->head.pass_count - 1];
+}
+
+bool notice_excludes(const struct notice *n, const char *public_key)
+{
+	return key_list_find(&n->excluded, NULL, public_key) != NULL &&
+	       key_list_find(&n->machines, NULL, public_key) == NULL;
+}
+
+/* Returns the serial of the last exclusion of a name, or 0. */
+static uint64_t excluded_at(const struct notice *n, const char *name)
+{
+	uint64_t serial = 0;
+
+	for (size_t i = 0; i < n->excluded.count; i++)
+		if (strcmp(n->excluded.at[i].name, name) == 0 &&
+		    n->excluded.at[i].time > serial)
+			serial = n->excluded.at[i].time;
+	return serial;
+}
+
+bool notice_drops(const struct notice *n, const struct notice *earlier,
+		  struct buf *names)
+{
+	bool drops = false;
+
+	for (size_t i = 0; i < earlier->excluded.count; i++) {
+		const struct key_entry *e = &earlier->excluded.at[i];
+
+		if (excluded_at(n, e->name) >= e->time)
+			continue;
+		drops = true;
+		if (!text_lists(buf_said(names), ' ', e->name, strlen(e->name)))
+			buf_fmt(names, " %s", e->name);
+	}
+	return drops;
+}
+
+bool notice_may_follow(const struct notice *n, const struct notice *own,
+		       const struct keyring *keys)
+{
+	struct member_key pass = notice_own_pass(own, keys);
+	struct buf names = { 0 };
+	bool ok = (n->head.serial > own->head.serial ||
+		   FAIL("it is not newer than this machine's notice")) &&
+		  (notice_head_find(&n->head, &pass.id) != NULL ||
+		   FAIL("it belongs to another network")) &&
+		  (!notice_drops(n, own, &names) ||
+		   FAIL("it would undo the exclusion of:%s", buf_said(&names)));
+
+	buf_free(&names);
+	return ok;
+}
+
+bool notice_revokes(const struct notice *n, const struct notice *earlier,
+		    const struct keyring *keys)
+{
+	for (const struct member_key *k = keys->v; k < keys->v + keys->n; k++)
+		if (!notice_brings(n, k) &&
+		    (find_pass(n, k) != NULL || find_pass(earlier, k) != NULL))
+			return true;
+	return false;
+}
+
+bool notice_is_up_to_date(const struct notice *own, const struct keyring *keys,
+			  uint64_t offered)
+{
+	if (notice_revokes(own, NULL, keys))
+		return FAIL("this machine lacks the key of its notice: it is "
+			    "excluded, or the key is not installed yet");
+	return offered <= own->head.serial ||
+	       FAIL("a seed has a newer notice than this machine");
+}
+
+bool notice_open(const struct notice *n, const struct machine_key *own,
+		 struct member_key *key)
+{
+	const struct key_entry *e =
+		key_list_find(&n->machines, NULL, own->public_key);
+
+	return e != NULL && machine_key_open(own, e->box, key) &&
+	       notice_brings(n, key);
+}

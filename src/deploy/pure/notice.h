@@ -1,0 +1,56 @@
+/* A notice: a new network key, encrypted for each machine that stays, and
+ * signed by an operator. This file has its format, and the rules by which a
+ * machine takes one. A zeroed notice stands for none. */
+#ifndef DEPLOY_NOTICE_H
+#define DEPLOY_NOTICE_H
+
+#include "deploy/pure/key_list.h"
+#include "wire/notice.h"
+
+#define NOTICE_NAMESPACE "seedpeer-notice"
+#define NOTICE_IDENTITY "*" /* matches only a signer that is listed under it \
+			     */
+
+struct notice {
+	char *text;
+	const char *signature; /* in the text; empty in a draft */
+	struct notice_head head;
+	struct key_list excluded, machines;
+};
+
+/* Returns the signature at the end of the text, or NULL. It parses nothing. */
+const char *notice_signature(const char *text);
+/* Parses a notice or a draft, and copies the text. It verifies nothing. */
+bool notice_parse(const char *text, struct notice *out);
+/* Appends the text of a draft. */
+void notice_format(const struct notice *n, struct buf *out);
+void notice_free(struct notice *n);
+
+/* Returns the pass with which a machine asks the seeds. */
+struct member_key notice_own_pass(const struct notice *own,
+				  const struct keyring *keys);
+/* Returns whether the key is the one that the notice brings. */
+bool notice_brings(const struct notice *n, const struct member_key *key);
+/* Returns whether the notice excludes a machine key, and does not keep it. */
+bool notice_excludes(const struct notice *n, const char *public_key);
+/* Appends the names whose exclusion by `earlier` the notice would drop, each
+ * after a blank. Returns whether there is one. */
+bool notice_drops(const struct notice *n, const struct notice *earlier,
+		  struct buf *names);
+/* Checks that a machine may replace its own notice by a verified one. */
+bool notice_may_follow(const struct notice *n, const struct notice *own,
+		       const struct keyring *keys);
+/* Returns whether the key file has a key that the notice revokes. `earlier` is
+ * the notice before it, or NULL. A key that was installed by hand is in
+ * neither, and so stays. */
+bool notice_revokes(const struct notice *n, const struct notice *earlier,
+		    const struct keyring *keys);
+/* Checks that a machine has no revoked key, and that its notice is as new as
+ * the serial that the seeds have offered. */
+bool notice_is_up_to_date(const struct notice *own, const struct keyring *keys,
+			  uint64_t offered);
+/* Decrypts the new network key. It fails if the notice has none for `own`. */
+bool notice_open(const struct notice *n, const struct machine_key *own,
+		 struct member_key *key);
+
+#endif

@@ -1,0 +1,122 @@
+#include "deploy/pure/report.h"
+
+#include "deploy/pure/notice.h"
+#include "deploy/pure/release.h"
+
+/* Hashes a public key, which ends at a blank. */
+static void fingerprint(const char *key, char out[HASH_HEX + 1])
+{
+	struct hash hash = hash_of(key, strcspn(key, " \t\r"));
+
+	hash_format(&hash, out);
+	out[FINGERPRINT_TEXT] = '\0';
+}
+
+/* Returns the public key in a line of signers if it may sign a notice. */
+static const char *key_for_notices(char *line)
+{
+	int key = release_find_key(line);
+	const char *digits = key > 0 ? strstr(line + key, "AAAA") : NULL;
+	const char *spaces;
+
+	if (digits == NULL)
+		return NULL;
+	line[key - 1] = '\0';
+	spaces = strstr(line, "namespaces=");
+	if (spaces != NULL && strchr(spaces, '*') == NULL &&
+	    strstr(spaces, NOTICE_NAMESPACE) == NULL)
+		return NULL;
+	line[strcspn(line, " \t")] = '\0';
+	return text_lists(line, ',', NOTICE_IDENTITY, 1) ? digits : NULL;
+}
+
+void report_set_signers(struct machine_report *r, const char *list)
+{
+	char *copy = allocated(strdup(list)), *rest = copy, print[HASH_HEX + 1];
+	char *end = r->signers;
+
+	FORMAT(r->signers, "-");
+	for (size_t n = 0; rest != NULL && n < REPORT_SIGNERS_MAX;) {
+		char *line = strsep(&rest, "\n");
+		const char *key = key_for_notices(line + strspn(line, " \t"));
+
+		if (key == NULL)
+			continue;
+		fingerprint(key, print);
+		end = stpcpy(stpcpy(end, n++ > 0 ? "," : ""), print);
+	}
+	free(copy);
+}
+
+bool report_trusts(const struct machine_report *r, const char *signature)
+{
+	char key[RELEASE_MAX], print[HASH_HEX + 1];
+
+	if (!signature_key(signature, key))
+		return false;
+	fingerprint(key, print);
+	return text_lists(r->signers, ',', print, FINGERPRINT_TEXT);
+}
+
+/* No other keyed hash of the network key has an input as long as a report. */
+static struct hash prove(const char *text, size_t n,
+			 const struct member_key *key)
+{
+	struct hash proof;
+
+	hash_with_key(key->secret, text, n, proof.b, sizeof proof.b);
+	return proof;
+}
+
+void report_format(const struct machine_report *r, const struct member_key *key,
+		   char out[REPORT_MAX + 1])
+{
+	struct hash proof;
+
+	text_format(out, REPORT_MAX + 1, "%s %s %s %" PRIu64 " %s ", r->name,
+		    r->key, r->run, r->key_count, r->signers);
+	proof = prove(out, strlen(out), key);
+	hash_format(&proof, out + strlen(out));
+}
+
+bool report_parse(const char *text, const struct member_key *key,
+		  struct machine_report *out)
+{
+	const char *at = text;
+	struct hash given, proof;
+
+	*out = (struct machine_report){ 0 };
+	if (text == NULL || strlen(text) > REPORT_MAX ||
+	    !TEXT_WORD(&at, out->name) || about_name_fault(out->name) != NULL ||
+	    !text_skip(&at, " ") || !TEXT_WORD(&at, out->key) ||
+	    strlen(out->key) != PUBLIC_KEY_TEXT || !text_skip(&at, " ") ||
+	    !TEXT_WORD(&at, out->run) || !text_skip(&at, " ") ||
+	    !text_number(&at, UINT8_MAX, &out->key_count) ||
+	    !text_skip(&at, " ") || !TEXT_WORD(&at, out->signers) || *at != ' ')
+		return false;
+	at = strrchr(at, ' ') + 1; /* later versions may add words */
+	proof = prove(text, (size_t)(at - text), key);
+	out->proven = hash_parse(at, strlen(at), &given) &&
+		      crypto_equal(&given, &proof);
+	return true;
+}
+
+bool report_status_has(const char *status, const struct keyring *keys)
+{
+	char ids[KEYRING_MAX * (KEY_ID_TEXT + 1) + 1] = "";
+	const char *own = strstr(status, "\"key_ids\":\"");
+	const char *links = strstr(status, "\"keys\":{");
+
+	for (size_t i = 0; i < keys->n; i++)
+		key_id_format(&keys->v[i].id,
+			      stpcpy(ids + strlen(ids), i > 0 ? " " : ""));
+	if (links != NULL)
+		links = strchr(links, '{');
+	for (; links != NULL && (*links == '{' || *links == ',');
+	     links += 1 + strcspn(links + 1, ",}"))
+		if (links[1] == '"' &&
+		    !text_lists(ids, ' ', links + 2, strcspn(links + 2, "\"")))
+			return false;
+	return own != NULL && text_skip(&own, "\"key_ids\":\"") &&
+	       text_skip(&own, ids) && *own == '"';
+}

@@ -1,0 +1,140 @@
+#include "deploy/pure/survey.h"
+
+const struct machine *survey_member(const struct survey *s, const char *name)
+{
+	const struct machine *found = NULL;
+
+	for (size_t i = 0; i < s->member_count; i++)
+		if (strcmp(s->members[i].about.name, name) == 0 &&
+		    (found == NULL || found->absent))
+			found = &s->members[i];
+	return found;
+}
+
+bool survey_report(const struct survey *s, const char *name,
+		   struct machine_report *r)
+{
+	if (s->keys->n > 0 &&
+	    report_parse(s->report_of(s->ctx, name), &s->keys->v[0], r) &&
+	    strcmp(r->name, name) == 0)
+		return true;
+	*r = (struct machine_report){ 0 };
+	return false;
+}
+
+bool survey_is_fresh(const struct survey *s, const char *name)
+{
+	const struct machine *m = survey_member(s, name);
+	struct machine_report r;
+
+	/* The run of a daemon that cannot be dialed is unknown. */
+	return survey_report(s, name, &r) && r.proven &&
+	       (m == NULL || m->absent ||
+		(!m->duplicate &&
+		 (strcmp(m->since, "0") == 0 || strcmp(m->since, r.run) == 0)));
+}
+
+bool survey_is_current(const struct survey *s)
+{
+	uint64_t offered = 0;
+
+	for (size_t i = 0; i < s->offered_count; i++)
+		if (notice_may_follow(&s->offered[i], s->notice, s->keys))
+			offered = s->offered[i].head.serial;
+	return notice_is_up_to_date(s->notice, s->keys, offered) &&
+	       (s->seed_answered || FAIL("no seed answers"));
+}
+
+static void add_row(struct survey_result *r, const struct key_entry *e,
+		    enum verdict v)
+{
+	r->rows = allocated(realloc(r->rows, (r->count + 1) * sizeof *r->rows));
+	r->rows[r->count] = (struct survey_row){ *e, v };
+	if (v == VERDICT_EXCLUDED) /* its line has a serial instead */
+		r->rows[r->count].machine.time = 0;
+	r->count++;
+	r->staying += v != VERDICT_EXCLUDED;
+	r->applied += v == VERDICT_APPLIED;
+}
+
+/* Judges a machine that stays. `counts`: its report is recent enough. */
+static enum verdict judge(const struct survey *s, const struct key_entry *e,
+			  bool counts)
+{
+	const struct machine *m = survey_member(s, e->name);
+	struct machine_report r;
+
+	if (counts && survey_report(s, e->name, &r) && r.proven &&
+	    r.key_count == 1 && strcmp(r.key, e->key) == 0)
+		return VERDICT_APPLIED;
+	return m == NULL || m->absent ? VERDICT_ABSENT : VERDICT_NO_ANSWER;
+}
+
+/* A proof with the key of this notice is recent, whatever its run. */
+static void judge_issued(const struct survey *s, const struct notice *n,
+			 struct survey_result *r)
+{
+	bool current = notice_brings(n, &s->keys->v[0]);
+
+	for (size_t i = 0; i < n->machines.count; i++)
+		add_row(r, &n->machines.at[i],
+			judge(s, &n->machines.at[i], current));
+}
+
+static void judge_known(const struct survey *s, struct survey_result *r)
+{
+	const struct key_list *all = &s->known->all;
+	bool current = survey_is_current(s);
+
+	for (size_t i = 0; i < all->count; i++) {
+		const struct key_entry *e = &all->at[i];
+
+		if (key_list_find(all, e->name, NULL) == e &&
+		    !notice_excludes(s->notice, e->key))
+			add_row(r, known_first(s->known, e),
+				judge(s, e,
+				      current && survey_is_fresh(s, e->name)));
+	}
+	for (size_t i = 0; i < s->member_count; i++) {
+		struct key_entry e = { .key = NO_PUBLIC_KEY };
+
+		FORMAT(e.name, "%s", s->members[i].about.name);
+		if (key_list_find(all, e.name, NULL) == NULL &&
+		    key_list_find(&s->notice->excluded, e.name, NULL) == NULL)
+			add_row(r, &e, VERDICT_NO_AGENT);
+	}
+}
+
+static int compare_rows(const void *a, const void *b)
+{
+	const struct survey_row *x = a, *y = b;
+	int order = strcmp(x->machine.name, y->machine.name);
+
+	return order != 0 ? order : strcmp(x->machine.key, y->machine.key);
+}
+
+struct survey_result survey_judge(const struct survey *s,
+				  const struct notice *issued)
+{
+	const struct notice *n = issued != NULL ? issued : s->notice;
+	struct survey_result r = { 0 };
+
+	if (issued != NULL)
+		judge_issued(s, issued, &r);
+	else
+		judge_known(s, &r);
+	for (size_t i = 0; i < n->excluded.count; i++)
+		if (notice_excludes(n, n->excluded.at[i].key))
+			add_row(&r, &n->excluded.at[i], VERDICT_EXCLUDED);
+	if (r.count > 0)
+		qsort(r.rows, r.count, sizeof *r.rows, compare_rows);
+	for (size_t i = r.count; i-- > 0;)
+		if (r.rows[i].verdict == VERDICT_NO_ANSWER)
+			r.awaited = r.rows[i].machine.name;
+	return r;
+}
+
+bool survey_passes(const struct survey_result *r)
+{
+	return r->applied > 0 && r->applied == r->staying;
+}

@@ -1,0 +1,53 @@
+/* What `exclude`, `rekey` and `machines` know about the network, and the result
+ * of each machine that follows from it. */
+#ifndef DEPLOY_SURVEY_H
+#define DEPLOY_SURVEY_H
+
+#include "deploy/pure/known.h"
+#include "deploy/pure/verdict.h"
+
+struct survey {
+	const char *name, *public_key; /* of this machine */
+	const struct keyring *keys;
+	const struct notice *notice;
+	const struct known *known;
+	const struct machine *members; /* live and remembered */
+	size_t member_count;
+	const struct notice *offered; /* by seeds; verified, of this network */
+	size_t offered_count;
+	bool seed_answered;
+	uint64_t hint;
+	/* Returns the text of a machine's report, or NULL. */
+	const char *(*report_of)(const void *ctx, const char *name);
+	const void *ctx;
+};
+
+struct survey_row {
+	struct key_entry machine;
+	enum verdict verdict;
+};
+
+struct survey_result {
+	struct survey_row *rows; /* sorted by name; the caller frees them */
+	size_t count, staying, applied;
+	const char *awaited; /* a live machine that has not applied, or NULL */
+};
+
+/* Returns the member with this name, a live one if possible, or NULL. */
+const struct machine *survey_member(const struct survey *s, const char *name);
+/* Reads the machine's report. Returns false, with zeros, if it has none. */
+bool survey_report(const struct survey *s, const char *name,
+		   struct machine_report *r);
+/* Returns whether the machine has a proven report. That of a live machine must
+ * be from the current run of its daemon, and no other may have its name. */
+bool survey_is_fresh(const struct survey *s, const char *name);
+/* Checks that this machine has the newest network key, as far as the seeds
+ * show. Without that, the reports that it can verify prove nothing. */
+bool survey_is_current(const struct survey *s);
+/* Judges the machines of a notice that was just issued, or for NULL all that
+ * are known. */
+struct survey_result survey_judge(const struct survey *s,
+				  const struct notice *issued);
+bool survey_passes(const struct survey_result *r);
+
+#endif

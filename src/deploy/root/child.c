@@ -1,0 +1,44 @@
+#include "deploy/root/child.h"
+
+#include "deploy/root/run.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#define USER "seedpeer-deploy"
+#define INHERITED_FDS 1024 /* musl has no closefrom */
+
+const char *child_default_user(const char *config)
+{
+	return geteuid() == 0 && strcmp(config, SYSTEM_CONFIG) == 0 &&
+			       getpwnam(USER) != NULL
+		       ? USER
+		       : NULL;
+}
+
+bool child_become(const char *name)
+{
+	const struct passwd *user;
+
+	if (prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) != 0)
+		return FAIL("cannot start: %m");
+	if (name == NULL)
+		return true;
+	if ((user = getpwnam(name)) == NULL)
+		return FAIL("unknown user '%s'", name);
+	return (initgroups(name, user->pw_gid) == 0 &&
+		setgid(user->pw_gid) == 0 && setuid(user->pw_uid) == 0) ||
+	       FAIL("cannot become %s: %m", name);
+}
+
+bool child_isolate(int channel, int other)
+{
+	if (setsid() < 0 || dup2(channel, STDIN_FILENO) < 0)
+		return FAIL("cannot start: %m");
+	for (int fd = STDERR_FILENO + 1; fd < INHERITED_FDS; fd++)
+		if (fd != other)
+			close(fd);
+	return true;
+}

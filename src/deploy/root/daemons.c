@@ -1,0 +1,71 @@
+#include "deploy/root/daemons.h"
+
+#include "deploy/root/run.h"
+#include "io/admin/control.h"
+#include "io/net/unix_socket.h"
+
+#include <dirent.h>
+#include <errno.h>
+
+#define ANSWER_MS 3000
+#define RESTART_MS 120000
+
+/* Restarts the services of a kind, whose names begin as this program's does. */
+static void restart(const char *kind)
+{
+	const char *program = program_invocation_short_name;
+	const char *stem_end = strstr(program, "deploy");
+	char units[NAME_MAX + 32], output[ERROR_MAX];
+	char *argv[] = { "systemctl", "try-restart", units, NULL };
+
+	FORMAT(units, "%.*s%s@*.service",
+	       stem_end != NULL ? (int)(stem_end - program) : 0, program, kind);
+	SAY("restarting %s, because a reload has kept the old key", units);
+	if (!run_program(argv, NULL, 0, RESTART_MS, output))
+		SAY("cannot restart %s: %s", units, error_text());
+}
+
+/* Counts the daemon at a socket. Returns whether it has other keys. */
+static bool check(const struct keystore *k, char *path, enum remedy remedy,
+		  struct daemons *count)
+{
+	struct buf answer = { 0 };
+	int status = 0;
+	enum err e = control_call_within(path, "status", ANSWER_MS, &status,
+					 &answer);
+	bool current = e == ERR_OK && status == 0 &&
+		       report_status_has(buf_said(&answer), &k->keys);
+
+	count->current += current;
+	count->other +=
+		!current && e != ERR_REFUSED; /* a killed one's socket */
+	if (e == ERR_OK && !current && remedy != REMEDY_NONE)
+		(void)!control_call_within(path, "reload", ANSWER_MS, &status,
+					   &answer);
+	buf_free(&answer);
+	return e == ERR_OK && !current;
+}
+
+struct daemons daemons_check(const struct keystore *k, const char *kind,
+			     enum remedy remedy)
+{
+	const char *directory = k->config.control.directory;
+	DIR *sockets = opendir(directory);
+	struct daemons count = { 0 };
+	bool outdated = false;
+
+	for (struct dirent *e; sockets != NULL && (e = readdir(sockets));) {
+		char *name = unix_socket_name(kind, e->d_name), *path;
+
+		if (name == NULL)
+			continue;
+		path = allocated(unix_socket_path(directory, kind, name));
+		outdated |= check(k, path, remedy, &count);
+		free(path);
+	}
+	if (sockets != NULL)
+		closedir(sockets);
+	if (outdated && remedy == REMEDY_RESTART && run_has_services(k->path))
+		restart(kind);
+	return count;
+}

@@ -1,0 +1,89 @@
+#include "deploy/root/durable.h"
+
+#include "deploy/root/place.h"
+#include "deploy/root/trust.h"
+#include "io/os/files.h"
+
+bool durable_rename(const char *from, const char *to)
+{
+	return (rename(from, to) == 0 || FAIL("cannot replace %s: %m", to)) &&
+	       place_sync_path(trust_beside(to, "").text);
+}
+
+static bool fill(int fd, const struct buf *text, struct rights rights)
+{
+	errno = text->failed ? ENOMEM : ENOSPC; /* a short write sets none */
+	return !text->failed &&
+	       write(fd, text->data, text->len) == (ssize_t)text->len &&
+	       fchown(fd, rights.user, rights.group) == 0 &&
+	       fchmod(fd, rights.mode) == 0 && fsync(fd) == 0;
+}
+
+bool durable_write(const char *path, const struct buf *text,
+		   struct rights rights)
+{
+	char temporary[PATH_MAX + sizeof DURABLE_SUFFIX];
+	bool ok;
+	int fd;
+
+	FORMAT(temporary, "%s" DURABLE_SUFFIX, path);
+	unlink(temporary);
+	fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	ok = ((fd >= 0 && fill(fd, text, rights)) ||
+	      FAIL("cannot write %s: %m", path)) &&
+	     durable_rename(temporary, path);
+	files_close(fd);
+	if (!ok)
+		unlink(temporary);
+	return ok;
+}
+
+/* Follows links. The file may belong to the daemon, but its folder must not. */
+static bool resolve(const char *path, char real[PATH_MAX])
+{
+	return trust_path(trust_beside(path, ".").text, false) &&
+	       (realpath(path, real) != NULL || FAIL("%s: %m", path)) &&
+	       trust_path(trust_beside(real, ".").text, false);
+}
+
+bool durable_replace(const char *path, const struct buf *text)
+{
+	char real[PATH_MAX];
+	struct stat st;
+
+	return resolve(path, real) &&
+	       (stat(real, &st) == 0 || FAIL("%s: %m", real)) &&
+	       durable_write(real, text,
+			     (struct rights){ st.st_uid, st.st_gid,
+					      tree_plain_mode(AT_FDCWD, real,
+							      st.st_mode) &
+						      0777 });
+}
+
+static bool is_mount_point(const char *path, const char *folder)
+{
+#ifdef STATX_ATTR_MOUNT_ROOT
+	struct statx st;
+
+	if (statx(AT_FDCWD, path, 0, 0, &st) == 0 &&
+	    (st.stx_attributes_mask & STATX_ATTR_MOUNT_ROOT) != 0)
+		return (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+#endif
+	return tree_stat(path).st_dev != tree_stat(folder).st_dev;
+}
+
+bool durable_can_replace(const char *path)
+{
+	char real[PATH_MAX];
+	struct path folder;
+
+	if (!resolve(path, real))
+		return false;
+	folder = trust_beside(real, ".");
+	/* The mode 0400 is no obstacle, but the attribute "immutable" is. */
+	if (access(folder.text, W_OK) != 0 ||
+	    (access(real, W_OK) != 0 && errno != EACCES))
+		return FAIL("cannot replace %s: %m", real);
+	return !is_mount_point(real, folder.text) ||
+	       FAIL("cannot replace %s: it is a mount point", real);
+}

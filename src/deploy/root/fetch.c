@@ -1,0 +1,151 @@
+#include "deploy/root/fetch.h"
+
+#include "deploy/root/child.h"
+#include "io/net/seed_names.h"
+#include "io/os/clock.h"
+#include "io/transport/notice_ask.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/param.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SILENCE_MS 5000
+#define READ_BYTES 65536
+
+/* Runs in the child, and prints the answer of each seed behind the entry. */
+static void ask(struct config *c, size_t entry, const struct member_key *pass,
+		uint64_t after, uint64_t refused)
+{
+	FILE *out = allocated(fdopen(STDIN_FILENO, "w"));
+
+	c->seeds[0] = c->seeds[entry];
+	c->seed_count = 1;
+	seed_names_spread_all(c);
+	/* A serial that one seed has claimed must not hide another's notice. */
+	after = c->seed_count == 1 ? MAX(after, refused) : after;
+	for (size_t i = 0; i < c->seed_count; i++) {
+		struct buf text = { 0 };
+
+		if (notice_ask(&c->seeds[i], pass, after, SILENCE_MS, &text) ==
+			    ERR_OK &&
+		    buf_text(&text) != NULL)
+			fwrite(text.data, 1, strlen(text.data) + 1, out);
+		fflush(out);
+		buf_free(&text);
+	}
+}
+
+static void run_child(struct fetcher *f, size_t entry, uint64_t after, int fd)
+{
+	struct keystore *k = f->store;
+	struct member_key pass = notice_own_pass(&k->notice, &k->keys);
+	const struct fetch *own = &f->of[entry];
+
+	keyring_wipe(&k->keys);
+	crypto_wipe(&k->own, sizeof k->own);
+	if (child_isolate(fd, -1) && child_become(f->user) &&
+	    prctl(PR_SET_PDEATHSIG, (long)SIGKILL, 0L, 0L, 0L) == 0)
+		ask(&k->config, entry, &pass, after,
+		    clock_ms() < own->retry.due_ms ? own->refused : 0);
+	else
+		SAY("%s", error_text());
+	_exit(EXIT_SUCCESS);
+}
+
+void fetch_start(struct fetcher *f, size_t entry, uint64_t after)
+{
+	struct fetch *own = &f->of[entry];
+	int ends[2];
+
+	if (own->pid > 0 || f->store->keys.n == 0 ||
+	    pipe2(ends, O_CLOEXEC) != 0)
+		return;
+	if ((own->pid = fork()) == 0)
+		run_child(f, entry, after, ends[1]);
+	close(ends[1]);
+	own->fd = ends[0];
+	if (own->pid < 0)
+		close(own->fd);
+}
+
+static void stop(struct fetch *own)
+{
+	if (own->pid <= 0)
+		return;
+	kill(own->pid, SIGKILL);
+	waitpid(own->pid, NULL, 0);
+	close(own->fd);
+	buf_free(&own->output);
+	own->pid = 0;
+}
+
+static void handle(struct fetcher *f, struct fetch *own, const char *text)
+{
+	const char *digits = text;
+	uint64_t serial = 0;
+
+	f->answered = true;
+	if (*text == '\0')
+		return;
+	if (!text_skip(&digits, NOTICE_HEADER) ||
+	    !text_number(&digits, (UINT64_C(1) << 53) - 1, &serial))
+		serial = 0;
+	if (f->take(f->ctx, text, serial))
+		return;
+	own->refused = serial;
+	backoff_extend(&own->retry, clock_ms(), PAUSE_MAX_MS);
+}
+
+static void receive(struct fetcher *f, struct fetch *own)
+{
+	struct buf *b = &own->output;
+	ssize_t n = b->len <= NOTICE_MAX && buf_reserve(b, READ_BYTES)
+			    ? read(own->fd, b->data + b->len, READ_BYTES)
+			    : 0;
+
+	b->len += (size_t)MAX(n, 0);
+	while (b->len > 0 && memchr(b->data, '\0', b->len) != NULL) {
+		handle(f, own, b->data);
+		buf_drop(b, strlen(b->data) + 1);
+	}
+	if (n <= 0)
+		stop(own);
+}
+
+bool fetch_wait(struct fetcher *f, int fd, int timeout_ms)
+{
+	struct pollfd fds[CONFIG_SEEDS_MAX + 1];
+
+	for (size_t i = 0; i < CONFIG_SEEDS_MAX; i++)
+		fds[i] = (struct pollfd){ f->of[i].pid > 0 ? f->of[i].fd : -1,
+					  POLLIN, 0 };
+	fds[CONFIG_SEEDS_MAX] = (struct pollfd){ fd, POLLIN, 0 };
+	poll(fds, CONFIG_SEEDS_MAX + 1, timeout_ms);
+	for (size_t i = 0; i < CONFIG_SEEDS_MAX; i++)
+		if (fds[i].revents != 0)
+			receive(f, &f->of[i]);
+	return fds[CONFIG_SEEDS_MAX].revents != 0;
+}
+
+void fetch_all(struct fetcher *f, uint64_t after)
+{
+	int64_t deadline_ms = clock_ms() + FETCH_ALL_MS;
+
+	for (size_t i = 0; i < f->store->config.seed_count; i++)
+		fetch_start(f, i, after);
+	for (size_t i = 0; i < CONFIG_SEEDS_MAX; i++) {
+		while (f->of[i].pid > 0 && clock_ms() < deadline_ms)
+			fetch_wait(f, -1, clock_left(deadline_ms));
+		stop(&f->of[i]);
+	}
+}
+
+void fetch_reconsider(struct fetcher *f)
+{
+	for (size_t i = 0; i < CONFIG_SEEDS_MAX; i++)
+		f->of[i].retry = (struct backoff){ 0 };
+}

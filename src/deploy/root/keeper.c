@@ -1,0 +1,255 @@
+#include "deploy/root/keeper.h"
+
+#include "deploy/channel.h"
+#include "deploy/root/daemons.h"
+#include "deploy/root/durable.h"
+#include "deploy/root/fetch.h"
+#include "deploy/root/place.h"
+#include "io/os/clock.h"
+
+#include <poll.h>
+#include <sys/param.h>
+#include <sys/socket.h>
+
+#define TICK_MS 1000
+#define SETTLE_MS 200 /* for a reload */
+#define REVIEW_MAX_MS 60000
+#define RESTART_ROUND 3 /* of the reviews that find the old key */
+#define WARNING_ROUND 5
+/* Lets the daemon pass a hint on before the new key closes its links. */
+#define HINT_GRACE_MS 500
+#define SEARCH_GAP_MS 5000
+
+struct keeper {
+	int channel;
+	struct keystore store;
+	struct fetcher fetcher;
+	struct keeper_reply reply;
+	char run[DECIMAL_MAX + 1]; /* of the daemon; empty until it is known */
+	bool prepared;             /* the files are read, and up to date */
+	bool unsaved;              /* the list of known machines */
+	struct backoff review, restart;
+	unsigned round; /* reviews in a row that have failed */
+	uint64_t hint;
+	struct backoff search; /* asking all seeds */
+	int64_t searched_ms, poll_ms;
+	size_t turn;
+	char warning[ERROR_MAX];
+};
+
+/* Logs the error, unless it repeats the previous one. */
+static void warn(struct keeper *k)
+{
+	if (strcmp(k->warning, error_text()) == 0)
+		return;
+	FORMAT(k->warning, "%s", error_text());
+	SAY("%s", k->warning);
+}
+
+static void review_now(struct keeper *k, bool reload)
+{
+	k->prepared &= !reload;
+	k->review = (struct backoff){ 0 };
+	k->round = 0;
+}
+
+static bool take(void *keeper, const char *text, uint64_t serial)
+{
+	struct keeper *k = keeper;
+	bool ok = keystore_take(&k->store, text, serial);
+
+	if (!ok)
+		warn(k);
+	review_now(k, true);
+	return ok;
+}
+
+/* Reads the files, and completes what they call for. The folder is synced,
+ * because a killed process may have renamed a file without that. */
+static bool prepare(struct keeper *k)
+{
+	struct keystore *s = &k->store;
+	bool ok;
+
+	k->reply.epoch++;
+	k->unsaved = false;
+	if (!keystore_load(s) || !keystore_claim(s) || !keystore_lock(s))
+		return false;
+	ok = keystore_install(s) && keystore_renew_own(s) &&
+	     durable_can_replace(s->key_path) &&
+	     place_sync_path(trust_beside(s->key_path, "").text) &&
+	     place_sync_path(trust_beside(s->path, "").text);
+	keystore_unlock(s);
+	if (ok && !notice_is_up_to_date(&s->notice, &s->keys, 0))
+		warn(k);
+	return ok;
+}
+
+/* Returns whether all daemons have the keys of the file. They get a reload only
+ * for the key of a notice, so a rotation by hand works as without an agent. */
+static bool switch_daemons(struct keeper *k)
+{
+	const struct keystore *s = &k->store;
+	bool ours = s->keys.n == 1 && notice_brings(&s->notice, &s->keys.v[0]);
+	bool hard =
+		k->round >= RESTART_ROUND && clock_ms() >= k->restart.due_ms;
+	enum remedy remedy = !ours  ? REMEDY_NONE
+			     : hard ? REMEDY_RESTART
+				    : REMEDY_RELOAD;
+	struct daemons seeds = daemons_check(s, "seed", remedy);
+	struct daemons peers = daemons_check(s, "peer", remedy);
+
+	if (remedy == REMEDY_RESTART && seeds.other + peers.other > 0) {
+		k->restart.pause_ms = MAX(k->restart.pause_ms, REVIEW_MAX_MS);
+		backoff_extend(&k->restart, clock_ms(), PAUSE_MAX_MS);
+		review_now(k, false);
+	}
+	if (seeds.other + peers.other > 0)
+		return FAIL("a local daemon is silent, of an old release, or "
+			    "has other keys than %s",
+			    s->key_path);
+	return peers.current > 0 ||
+	       FAIL("no peer runs in %s", s->config.control.directory);
+}
+
+static void write_report(struct keeper *k)
+{
+	const struct keystore *s = &k->store;
+	struct machine_report r = { .key_count = s->keys.n };
+	struct buf list = { 0 };
+
+	FORMAT(r.name, "%s", s->own.name);
+	FORMAT(r.key, "%s", s->own.public_key);
+	FORMAT(r.run, "%s", k->run);
+	if (!trust_read(trust_beside(s->path, SIGNERS).text, SIGNERS_MAX,
+			&list))
+		buf_reset(&list);
+	report_set_signers(&r, buf_said(&list));
+	report_format(&r, &s->keys.v[0], k->reply.report);
+	buf_free(&list);
+}
+
+/* Brings the files and the daemons up to date, and only then vouches for them.
+ */
+static void review(struct keeper *k)
+{
+	if (keystore_has_changed(&k->store)) {
+		review_now(k, true);
+		fetch_reconsider(&k->fetcher);
+	}
+	if (clock_ms() < k->review.due_ms)
+		return;
+	*k->reply.report = '\0';
+	k->prepared = k->prepared || prepare(k);
+	if (k->prepared && switch_daemons(k)) {
+		if (*k->run != '\0')
+			write_report(k);
+		review_now(k, false);
+		k->restart = (struct backoff){ 0 };
+		/* A seed that was starting may still have read the old key. */
+		k->review.due_ms = clock_ms() + REVIEW_MAX_MS;
+		return;
+	}
+	if (*k->store.config.security.key_file != '\0' &&
+	    (!k->prepared || (k->round >= WARNING_ROUND && *k->run != '\0'))) {
+		error_set("this machine cannot report its key: %s",
+			  error_text());
+		warn(k);
+	}
+	if (k->round++ == 0)
+		k->review.due_ms = clock_ms() + SETTLE_MS;
+	else
+		backoff_extend(&k->review, clock_ms(), REVIEW_MAX_MS);
+}
+
+/* Asks all seeds at the start and while the hint is ahead, and otherwise one in
+ * each period. Returns when that is due next. */
+static int64_t ask_seeds(struct keeper *k)
+{
+	const struct config *c = &k->store.config;
+	uint64_t serial = k->store.notice.head.serial;
+	bool behind = k->hint > serial || k->searched_ms == 0;
+
+	if (!k->prepared || c->seed_count == 0)
+		return INT64_MAX;
+	if (behind && clock_ms() >= k->search.due_ms) {
+		for (size_t i = 0; i < c->seed_count; i++)
+			fetch_start(&k->fetcher, i, serial);
+		if (k->searched_ms == 0)
+			k->poll_ms = clock_ms() + c->seed.period_ms;
+		k->searched_ms = clock_ms();
+		k->search.pause_ms = MAX(k->search.pause_ms, SEARCH_GAP_MS / 2);
+		backoff_extend(&k->search, clock_ms(), PAUSE_MAX_MS);
+	} else if (clock_ms() >= k->poll_ms) {
+		fetch_start(&k->fetcher, k->turn++ % c->seed_count, serial);
+		k->poll_ms = clock_ms() + c->seed.period_ms;
+	}
+	return behind ? MIN(k->poll_ms, k->search.due_ms) : k->poll_ms;
+}
+
+static void note_report(struct keeper *k, const char *text)
+{
+	struct keystore *s = &k->store;
+	struct machine_report r;
+
+	if (k->prepared && report_parse(text, &s->keys.v[0], &r))
+		k->unsaved |= known_note(&s->known, &s->notice, &r,
+					 (uint64_t)MAX(clock_wall_ms(), 1));
+}
+
+/* Notes the hint and the daemon's run, and answers with the own report. */
+static bool answer(struct keeper *k, const struct keeper_request *q)
+{
+	if (q->hint != k->hint)
+		k->search =
+			(struct backoff){ MAX(clock_ms() + HINT_GRACE_MS,
+					      k->searched_ms + SEARCH_GAP_MS),
+					  0 };
+	k->hint = q->hint;
+	if (strncmp(k->run, q->text, DECIMAL_MAX) != 0) {
+		FORMAT(k->run, "%.*s", (int)strspn(q->text, "0123456789"),
+		       q->text);
+		review_now(k, false);
+	}
+	if (k->unsaved && k->prepared && keystore_save_known(&k->store))
+		k->unsaved = false;
+	else if (k->unsaved && k->prepared)
+		warn(k);
+	review(k);
+	return send(k->channel, &k->reply, sizeof k->reply, MSG_NOSIGNAL) ==
+	       sizeof k->reply;
+}
+
+static bool receive(struct keeper *k)
+{
+	struct keeper_request q;
+
+	if (recv(k->channel, &q, sizeof q, 0) != sizeof q)
+		return false;
+	q.text[REPORT_MAX] = '\0';
+	if (q.kind == KEEPER_ASK)
+		return answer(k, &q);
+	note_report(k, q.text);
+	return true;
+}
+
+void keeper_run(int channel, const char *config, const char *user)
+{
+	static struct keeper k;
+	bool readable = false;
+
+	k.channel = channel;
+	k.fetcher = (struct fetcher){ &k.store, user, take, .ctx = &k };
+	umask(022);
+	keystore_init(&k.store, config);
+	poll(&(struct pollfd){ channel, POLLIN, 0 }, 1, -1);
+	while (!readable || receive(&k)) {
+		int64_t due_ms;
+
+		review(&k);
+		due_ms = MIN(clock_ms() + TICK_MS, k.review.due_ms);
+		readable = fetch_wait(&k.fetcher, channel,
+				      clock_sooner(clock_left(due_ms),
+						   clock_left(ask_seeds(&k))));
+	}
+}

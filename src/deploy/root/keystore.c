@@ -1,0 +1,331 @@
+#include "deploy/root/keystore.h"
+
+#include "config/join_file.h"
+#include "deploy/root/durable.h"
+#include "deploy/root/place.h"
+#include "deploy/root/run.h"
+#include "io/os/files.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <sys/prctl.h>
+
+#define LOCK_FILE NOTICE_FILE ".lock"
+#define NEXT_FILE NOTICE_FILE ".next"
+#define KEY_FILE "machine-key"
+#define KNOWN_FILE "known-machines"
+#define BESIDE(k, name) (trust_beside((k)->path, name).text)
+#define OWNED(mode) ((struct rights){ (uid_t)-1, (gid_t)-1, mode })
+
+enum { BYTE_OF_CHANGES, BYTE_OF_AGENT }; /* the two locks in LOCK_FILE */
+
+bool keystore_init(struct keystore *k, const char *config)
+{
+	k->lock_fd = -1;
+	prctl(PR_SET_DUMPABLE, 0L, 0L, 0L, 0L); /* no key in a core dump */
+	return trust_absolute(k->path, config, SYSTEM_CONFIG);
+}
+
+static struct hash stamp(const struct keystore *k)
+{
+	const char *paths[] = { k->path, k->key_path, BESIDE(k, NOTICE_FILE),
+				BESIDE(k, KEY_FILE), BESIDE(k, SIGNERS) };
+	int64_t marks[sizeof paths / sizeof *paths][3] = { 0 };
+	struct stat st;
+
+	for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+		if (stat(paths[i], &st) != 0)
+			continue;
+		marks[i][0] = (int64_t)st.st_ino ^ st.st_size << 32;
+		marks[i][1] = st.st_ctim.tv_sec;
+		marks[i][2] = st.st_ctim.tv_nsec;
+	}
+	return hash_of(marks, sizeof marks);
+}
+
+bool keystore_has_changed(const struct keystore *k)
+{
+	struct hash now = stamp(k);
+
+	return !crypto_equal(&now, &k->stamp);
+}
+
+/* Reads a secret without leaving a copy on the heap. */
+static bool read_secret(const char *path, char *text, size_t size)
+{
+	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	ssize_t n = fd >= 0 ? read(fd, text, size - 1) : -1;
+
+	files_close(fd);
+	text[n > 0 ? n : 0] = '\0';
+	return n >= 0 || FAIL("%s: %m", path);
+}
+
+static bool load_secrets(struct keystore *k)
+{
+	struct path own = trust_beside(k->path, KEY_FILE);
+	char text[KEYRING_TEXT_MAX + 1];
+	const char *why = "";
+	unsigned line;
+	bool ok = read_secret(k->key_path, text, sizeof text) &&
+		  (keyring_parse(text, strlen(text), &k->keys, &line, &why) ==
+			   ERR_OK ||
+		   FAIL("%s: %s", k->key_path, why));
+
+	if (ok && (access(own.text, F_OK) == 0 || errno != ENOENT)) {
+		ok = trust_path(own.text, false) &&
+		     read_secret(own.text, text, sizeof text);
+		machine_key_parse(ok ? text : "", &k->own);
+	}
+	crypto_wipe(text, sizeof text);
+	return ok;
+}
+
+/* Reads the notice and the list. Ignoring a bad one lets the machine recover by
+ * itself: the seeds supply the notice again, and all keys count as new. */
+static void load_lists(struct keystore *k)
+{
+	struct path notice = trust_beside(k->path, NOTICE_FILE);
+	struct path known = trust_beside(k->path, KNOWN_FILE);
+	struct buf text = { 0 };
+
+	if (access(notice.text, F_OK) == 0 &&
+	    !(trust_read(notice.text, NOTICE_MAX, &text) &&
+	      notice_parse(buf_said(&text), &k->notice)))
+		SAY("ignoring %s: %s", notice.text, error_text());
+	buf_reset(&text);
+	if (access(known.text, F_OK) == 0 &&
+	    !trust_read(known.text, KNOWN_FILE_MAX, &text)) {
+		SAY("ignoring %s: %s", known.text, error_text());
+		buf_reset(&text);
+	}
+	if (!known_parse(buf_said(&text), &k->notice, &k->keys.v[0], &k->known))
+		SAY("ignoring %s: it is damaged", known.text);
+	buf_free(&text);
+}
+
+bool keystore_load(struct keystore *k)
+{
+	const char *key_file = k->config.security.key_file;
+	struct config_fault fault;
+
+	k->stamp = stamp(k);
+	keyring_wipe(&k->keys);
+	crypto_wipe(&k->own, sizeof k->own);
+	notice_free(&k->notice);
+	key_list_free(&k->known.all);
+	if (!trust_config(k->path, &k->config))
+		return false;
+	if (config_go_home(&k->config, getenv("HOME"), &fault) != ERR_OK)
+		return FAIL("%s: %s", k->path, fault.why);
+	if (*key_file == '\0')
+		return FAIL("%s has no [security] key_file", k->path);
+	if (!trust_absolute(k->key_path, key_file, "") || !load_secrets(k))
+		return false;
+	load_lists(k);
+	return true;
+}
+
+/* Applies a command of fcntl to one of the locks. Returns the lock's type after
+ * it, or -1. The file stays open, because closing it would release both. */
+static int use_lock(struct keystore *k, int command, short type, off_t byte)
+{
+	struct flock lock = { .l_type = type, .l_start = byte, .l_len = 1 };
+	struct path path = trust_beside(k->path, LOCK_FILE);
+
+	if (k->lock_fd < 0 && !trust_path(BESIDE(k, "."), false))
+		return -1;
+	if (k->lock_fd < 0)
+		k->lock_fd =
+			open(path.text,
+			     O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	if (k->lock_fd >= 0 && fcntl(k->lock_fd, command, &lock) == 0)
+		return lock.l_type;
+	error_set("cannot lock %s: %m", path.text);
+	return -1;
+}
+
+bool keystore_lock(struct keystore *k)
+{
+	if (use_lock(k, F_SETLKW, F_WRLCK, BYTE_OF_CHANGES) < 0)
+		return false;
+	/* Completes keystore_save after a crash. */
+	if ((access(BESIDE(k, NEXT_FILE), F_OK) != 0 ||
+	     durable_rename(BESIDE(k, NEXT_FILE), BESIDE(k, NOTICE_FILE))) &&
+	    keystore_load(k))
+		return true;
+	keystore_unlock(k);
+	return false;
+}
+
+void keystore_unlock(struct keystore *k)
+{
+	use_lock(k, F_SETLK, F_UNLCK, BYTE_OF_CHANGES);
+}
+
+bool keystore_claim(struct keystore *k)
+{
+	return use_lock(k, F_SETLK, F_WRLCK, BYTE_OF_AGENT) >= 0;
+}
+
+bool keystore_is_claimed(struct keystore *k)
+{
+	return use_lock(k, F_GETLK, F_WRLCK, BYTE_OF_AGENT) == F_WRLCK;
+}
+
+bool keystore_verify(const struct keystore *k, const char *text,
+		     struct notice *out)
+{
+	struct signed_text s = { text, notice_signature(text), NOTICE_NAMESPACE,
+				 NOTICE_IDENTITY, "everything" };
+	struct path scratch = trust_beside(k->path, NOTICE_FILE ".signature");
+	char signer[SIGNER_MAX];
+	bool ok = (s.signature != NULL || FAIL("it ends in no signature")) &&
+		  trust_signature(&s, k->path, scratch.text, signer);
+
+	unlink(scratch.text);
+	return ok && notice_parse(text, out);
+}
+
+/* Returns rights with which the seed can read a file of root's. It runs as the
+ * owner of the key file, or with LoadCredential= as the user of the units. */
+static struct rights rights_for_seed(const struct keystore *k)
+{
+	const struct passwd *user;
+	struct stat st;
+
+	if (geteuid() != 0 || stat(k->key_path, &st) != 0)
+		return OWNED(0600);
+	user = st.st_uid != 0                        ? getpwuid(st.st_uid)
+	       : strcmp(k->path, SYSTEM_CONFIG) == 0 ? getpwnam("seedpeer")
+						     : NULL;
+	return (struct rights){ 0, user != NULL ? user->pw_gid : st.st_gid,
+				0640 };
+}
+
+/* The notice is on the disk before the seed can see it. Otherwise a power loss
+ * could erase the only copy after some machines have taken its key. */
+bool keystore_save(const struct keystore *k, const struct notice *n)
+{
+	return durable_write(BESIDE(k, NEXT_FILE),
+			     &(struct buf){ n->text, .len = strlen(n->text) },
+			     rights_for_seed(k)) &&
+	       durable_rename(BESIDE(k, NEXT_FILE), BESIDE(k, NOTICE_FILE));
+}
+
+/* Writes the key file, or the join file. */
+static bool write_key(const struct keystore *k, const struct keyring *keys,
+		      const char *path)
+{
+	struct buf text = { 0 };
+	bool ok;
+
+	buf_reserve(&text, JOIN_FILE_MAX); /* growing would leave copies */
+	if (path == k->key_path)
+		join_format_keys(keys, "", &text);
+	else
+		join_format(&k->config, keys, &text);
+	ok = durable_replace(path, &text);
+	crypto_wipe(text.data, text.len);
+	buf_free(&text);
+	return ok;
+}
+
+/* Replaces a revoked key. The key file comes last, so that the work is repeated
+ * after a crash. */
+static bool install(struct keystore *k, const struct notice *n)
+{
+	struct keyring keys = { .n = 1 };
+	struct path join = trust_beside(k->path, "join");
+	char magic[sizeof JOIN_MAGIC];
+	bool ok;
+
+	if (!notice_revokes(n, &k->notice, &k->keys) ||
+	    !notice_open(n, &k->own, &keys.v[0]))
+		return true;
+	if (read_secret(join.text, magic, sizeof magic) &&
+	    strcmp(magic, JOIN_MAGIC) == 0 && !write_key(k, &keys, join.text))
+		SAY("%s", error_text());
+	ok = write_key(k, &keys, k->key_path);
+	keyring_wipe(&keys);
+	if (ok)
+		SAY("installed the network key of notice %" PRIu64,
+		    n->head.serial);
+	return ok;
+}
+
+bool keystore_install(struct keystore *k)
+{
+	return install(k, &k->notice) && keystore_load(k);
+}
+
+/* The key comes first, because only the earlier notice may show that the old
+ * key is revoked. After a crash in between, the seeds supply the notice again.
+ */
+bool keystore_take(struct keystore *k, const char *text, uint64_t serial)
+{
+	struct notice n = { 0 };
+	bool ok = keystore_lock(k);
+
+	if (ok) {
+		ok = (serial > 0 && serial <= k->notice.head.serial) ||
+		     (keystore_verify(k, text, &n) &&
+		      notice_may_follow(&n, &k->notice, &k->keys) &&
+		      install(k, &n) && keystore_save(k, &n) &&
+		      keystore_load(k));
+		keystore_unlock(k);
+	}
+	notice_free(&n);
+	return ok ||
+	       FAIL("not taking notice %" PRIu64 ": %s", serial, error_text());
+}
+
+static bool generate(struct keystore *k)
+{
+	struct path fresh = trust_beside(k->path, KEY_FILE DURABLE_SUFFIX);
+	char *name = k->config.peer.about.name, output[ERROR_MAX];
+	char *argv[] = { "ssh-keygen", "-qted25519", "-N",       "",  "-C",
+			 name,         "-f",         fresh.text, NULL };
+	bool ok;
+
+	unlink(fresh.text);
+	ok = (run_program(argv, NULL, 0, KEYGEN_TIMEOUT_MS, output) ||
+	      FAIL("cannot create %s: %s", fresh.text, error_text())) &&
+	     place_sync_path(fresh.text) &&
+	     durable_rename(fresh.text, BESIDE(k, KEY_FILE));
+	unlink(BESIDE(k, KEY_FILE DURABLE_SUFFIX ".pub"));
+	return ok && keystore_load(k) &&
+	       (strcmp(k->own.name, name) == 0 ||
+		FAIL("cannot read the key that ssh-keygen has written"));
+}
+
+/* The public file is derived from the private one, so they cannot differ. */
+bool keystore_renew_own(struct keystore *k)
+{
+	struct path path = trust_beside(k->path, KEY_FILE ".pub");
+	struct buf old = { 0 }, text = { 0 };
+	bool ok = true;
+
+	if (strcmp(k->own.name, k->config.peer.about.name) != 0 ||
+	    (notice_brings(&k->notice, &k->keys.v[0]) &&
+	     notice_excludes(&k->notice, k->own.public_key)))
+		ok = generate(k);
+	buf_fmt(&text, "ssh-ed25519 %s %s\n", k->own.public_key, k->own.name);
+	if (ok && (!trust_read(path.text, MACHINE_KEY_MAX, &old) ||
+		   strcmp(buf_said(&old), buf_said(&text)) != 0))
+		ok = durable_write(path.text, &text, OWNED(0644));
+	buf_free(&old);
+	buf_free(&text);
+	return ok;
+}
+
+bool keystore_save_known(const struct keystore *k)
+{
+	struct buf text = { 0 };
+	bool ok;
+
+	known_format(&k->known, &k->keys.v[0], &text);
+	ok = durable_write(BESIDE(k, KNOWN_FILE), &text, OWNED(0644));
+	buf_free(&text);
+	return ok;
+}
