@@ -28,7 +28,7 @@ bool survey_is_fresh(const struct survey *s, const char *name)
 	struct machine_report r;
 
 	/* The run of a daemon that cannot be dialed is unknown. */
-	return survey_report(s, name, &r) && r.proven &&
+	return survey_report(s, name, &r) &&
 	       (m == NULL || m->absent ||
 		(!m->duplicate &&
 		 (strcmp(m->since, "0") == 0 || strcmp(m->since, r.run) == 0)));

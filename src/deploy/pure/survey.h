@@ -38,8 +38,9 @@ const struct machine *survey_member(const struct survey *s, const char *name);
 /* Reads the machine's report. Returns false, with zeros, if it has none. */
 bool survey_report(const struct survey *s, const char *name,
 		   struct machine_report *r);
-/* Returns whether the machine has a proven report. That of a live machine must
- * be from the current run of its daemon, and no other may have its name. */
+/* Returns whether the machine has a report, proven or not. That of a live one
+ * must be from the current run of its daemon, and no other may have its name.
+ */
 bool survey_is_fresh(const struct survey *s, const char *name);
 /* Checks that this machine has the newest network key, as far as the seeds
  * show. Without that, the reports that it can verify prove nothing. */
