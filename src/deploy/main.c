@@ -39,7 +39,7 @@ static const struct option_row {
 	{ 'M', "metrics", "", "print the results for Prometheus" },
 	{ 'j', "json", "", "print a JSON object for each line" },
 	{ 'S', "since", "TIME",
-	  "when all was last safe: 2026-12-20, 2026-12-20T18:00Z or now" },
+	  "last safe time, UTC: 2026-12-20, 2026-12-20T18:00Z or now" },
 	{ 'k', "keep", "NAME=KEY", "include this machine key; repeatable" },
 	{ 'f', "force", "", "go on, although machines may be cut off" },
 	{ 'R', "draft", "", "instead of --sign: print the notice to sign" },
@@ -91,13 +91,13 @@ static int help(const struct command_row *only)
 			printf("  %s %s %s\n      %s\n",
 			       program_invocation_short_name, c->name,
 			       c->operands, c->text);
-	puts("\noptions:");
+	puts(only != NULL ? "\noptions:" : "options:");
 	for (const struct option_row *o = options; o < options + COUNT(options);
 	     o++)
 		if (strchr(only != NULL ? only->takes : "chV", o->id) != NULL)
 			printf("  --%s %-*s %s\n", o->name,
 			       14 - (int)strlen(o->name), o->value, o->text);
-	if (only == NULL || strchr(only->takes, 'r') != NULL)
+	if (only != NULL && strchr(only->takes, 'r') != NULL)
 		puts("\nNAME.target has lines like these; only path is "
 		     "required:\n"
 		     "  path = /etc/nginx/conf.d\n"

@@ -8,7 +8,7 @@ import pytest
 from build_helpers import ROOT
 from deploy_fleet import DEPLOY, Fleet
 
-COMMANDS = "agent bundle push setup status"
+COMMANDS = "agent bundle exclude machines push refresh rekey setup status"
 SHELLS = {
     "bash": """compopt() { echo FILES; }; . "$1"; shift; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
         _seedpeer_deploy "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}" """,
