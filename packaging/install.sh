@@ -193,8 +193,9 @@ put_services() {
 	for unit in seed@.service peer@.service; do
 		named packaging/systemd/$unit | put 644 "$PREFIX/lib/systemd/system/$P$unit"
 	done
-	named packaging/systemd/seedpeer-deploy.service |
-		put 644 "$PREFIX/lib/systemd/system/seedpeer-deploy.service"
+	for unit in seedpeer-deploy.service seedpeer-refresh.service; do
+		named packaging/systemd/$unit | put 644 "$PREFIX/lib/systemd/system/$unit"
+	done
 	put 644 "$PREFIX/lib/sysusers.d/seedpeer.conf" packaging/systemd/sysusers.conf
 	# A package does that on the machine it comes to.
 	if [ -z "$DESTDIR$uninstall" ] && command -v systemd-sysusers >/dev/null; then

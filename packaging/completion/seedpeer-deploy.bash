@@ -15,11 +15,13 @@ _seedpeer_deploy()
 	case "$command $3 $2" in
 	*' --machine '*) names=$("${run[@]}" status --wait 0.2 | awk '{ print $2 }') ;;
 	*' --user '*) names=$(compgen -u) ;;
-	*' --batch '* | *' --tag '* | *' --wait '*) ;;
-	*' -c '* | *' --config '*) compopt -o default ;;
+	*' --batch '* | *' --keep '* | *' --since '* | *' --tag '* | *' --wait '*) ;;
+	*' -c '* | *' --config '* | *' --sign '*) compopt -o default ;;
 	*' '*' -'*) names=$("${run[@]}" help "$command" | awk '/^  --/ { print $1 }') ;;
 	' '*) names=$commands ;;
 	status*) names=$("${run[@]}" status --wait 0.2 | awk '{ print $1 }') ;;
+	exclude*) names=$("${run[@]}" status --wait 0.2 | awk '{ print $2 }') ;;
+	machines* | refresh* | rekey*) ;;
 	*) compopt -o default ;;
 	esac
 	while IFS= read -r name; do

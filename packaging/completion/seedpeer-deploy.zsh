@@ -16,11 +16,13 @@ run+=(${config:+-c} $config)
 case "$command $typed[-1] $PREFIX" in
 *' --machine '*) names=($($run status --wait 0.2 2>/dev/null | awk '{ print $2 }')) ;;
 *' --user '*) _users; return ;;
-*' --batch '* | *' --tag '* | *' --wait '*) return ;;
-*' -c '* | *' --config '*) _files; return ;;
+*' --batch '* | *' --keep '* | *' --since '* | *' --tag '* | *' --wait '*) return ;;
+*' -c '* | *' --config '* | *' --sign '*) _files; return ;;
 *' '*' -'*) names=($($run help $command | awk '/^  --/ { print $1 }')) ;;
 ' '*) ;;
 status*) names=($($run status --wait 0.2 2>/dev/null | awk '{ print $1 }')) ;;
+exclude*) names=($($run status --wait 0.2 2>/dev/null | awk '{ print $2 }')) ;;
+machines* | refresh* | rekey*) return ;;
 *) _files; return ;;
 esac
 compadd -a names

@@ -72,7 +72,7 @@ def check_unit(path):
 
 
 def check_deploy(net, root):
-    """Checks the program and its unit, which have the same names in every installation."""
+    """Checks the program and its units, which have the same names in every installation."""
     program = root / "usr/bin/seedpeer-deploy"
     assert b"seedpeer-deploy" in net.run(str(program), "--help").stdout
     assert (root / "usr/share/bash-completion/completions/seedpeer-deploy").exists()
@@ -81,11 +81,18 @@ def check_deploy(net, root):
     unit = root / "usr/lib/systemd/system/seedpeer-deploy.service"
     user = re.search(r"=/usr/bin/seedpeer-deploy agent --user (\S+)", unit.read_text())[1]
     assert f"\nm {user} seedpeer\n" in (root / "usr/lib/sysusers.d/seedpeer.conf").read_text()
-    if shutil.which("systemd-analyze"):
-        unit.write_text(unit.read_text().replace("/usr/bin/seedpeer-deploy", str(program))
+    refresh = unit.with_name("seedpeer-refresh.service")
+    assert "\nExecStart=/usr/bin/seedpeer-deploy refresh\n" in refresh.read_text()
+    assert re.search(r"^SuccessExitStatus=.*\b69\b", refresh.read_text(), re.M)
+    for name in "seed", "peer":
+        daemon, = unit.parent.glob(f"*{name}@.service")
+        assert re.findall(rf"^(\w+)=.*{refresh.name}", daemon.read_text(), re.M) == [
+            "Wants", "After"]
+    for path in (unit, refresh) if shutil.which("systemd-analyze") else ():
+        path.write_text(path.read_text().replace("/usr/bin/seedpeer-deploy", str(program))
                         + "[Unit]\nWants=basic.target\n")  # so that an ordering cycle shows
-        done = said_by("systemd-analyze", "verify", "--man=no", unit)
-        assert done.returncode == 0 and unit.name not in done.stdout, done.stdout
+        done = said_by("systemd-analyze", "verify", "--man=no", path)
+        assert done.returncode == 0 and path.name not in done.stdout, done.stdout
 
 
 @once
