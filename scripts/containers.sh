@@ -4,8 +4,9 @@
 
 WORK=$PWD/build/systemd
 NETWORK=${NETWORK-cloud} # or lan, where ADDRESSES are on the interfaces
-declare -A ADDRESSES=([alpha]=192.0.2.1 [beta]=192.0.2.2 [gamma]=192.0.2.3 [delta]=192.0.2.4)
-declare -A BRIDGES=()    # br0 unless the host is behind the router
+declare -A ADDRESSES=([alpha]=192.0.2.1 [beta]=192.0.2.2 [gamma]=192.0.2.3 [delta]=192.0.2.4
+	[shop17]=192.0.2.17 [shop18]=192.0.2.18 [shop19]=192.0.2.19)
+declare -A BRIDGES=()    # br0 unless the host is behind a router
 HOSTS=()                 # those that are running
 declare -A containers=() # the pid of systemd-nspawn for each host
 bridge=
@@ -43,8 +44,8 @@ on_all() {
 install_base() {
 	local packages=systemd,systemd-sysv,systemd-container,dbus,openssh-server,openssh-client
 	packages+=,curl,procps,libcjson1,libinih1,libsodium23,libmicrohttpd12,libedit2,libsqlite3-0,libzstd1
-	packages+=,nginx,polkitd,libpam-systemd,openssl,age,sudo,ca-certificates
-	[ ! -x "$WORK/base/usr/sbin/visudo" ] || return 0
+	packages+=,nginx,polkitd,libpam-systemd,openssl,age,sudo,ca-certificates,jq
+	[ ! -x "$WORK/base/usr/bin/jq" ] || return 0
 	. /etc/os-release
 	[ "$VERSION_CODENAME" = bookworm ] || packages=${packages/httpd12/httpd12t64}
 	scripts/debootstrap.sh "$VERSION_CODENAME" "$packages" "$WORK/base"
@@ -90,7 +91,7 @@ create() {
 	esac
 }
 
-# start_cloud_gateway: maps ADDRESSES to private ones, and separates the two private networks.
+# start_cloud_gateway: maps ADDRESSES to private ones, and separates the private networks.
 start_cloud_gateway() {
 	nsenter -t "$bridge" -n sh -ec 'ip address add 10.0.0.254/24 dev br0
 		ip link set br0 address 02:00:00:00:00:01 # otherwise it changes with the ports
@@ -99,8 +100,8 @@ start_cloud_gateway() {
 		table ip cloud {
 			chain private {
 				type filter hook prerouting priority -150
-				iifname br1 ip daddr 10.0.0.0/24 drop
-				iifname br0 ip daddr 192.168.1.0/24 drop
+				iifname != br0 ip daddr 10.0.0.0/24 drop
+				ip daddr 192.168.0.0/16 drop
 			}
 			chain in {
 				type nat hook prerouting priority -90
@@ -116,23 +117,24 @@ start_cloud_gateway() {
 
 # create_behind_router HOST: a masquerading router takes its address, and forwards only ssh.
 create_behind_router() {
+	local n=${ADDRESSES[$1]##*.}
 	create "$1"
-	BRIDGES[$1]=br1
-	sed -i '/^Gateway/d; s,^Address=.*,Address=192.168.1.2/24\nGateway=192.168.1.1,' \
+	BRIDGES[$1]=br$n
+	sed -i "/^Gateway/d; s,^Address=.*,Address=192.168.$n.2/24\\nGateway=192.168.$n.1," \
 		"$WORK/$1/etc/systemd/network/10-host0.network"
 	nsenter -t "$bridge" -n sh -ec "echo 1 >/proc/sys/net/ipv4/ip_forward
-		ip link add br1 up type bridge
-		ip address add 192.168.1.1/24 dev br1
+		ip link add br$n up type bridge
+		ip address add 192.168.$n.1/24 dev br$n
 		ip address add ${ADDRESSES[$1]}/24 dev br0
 		nft -f -" <<-END
 		table ip router {
 			chain out {
 				type nat hook postrouting priority 100
-				ip saddr 192.168.1.2 snat to ${ADDRESSES[$1]}
+				ip saddr 192.168.$n.2 snat to ${ADDRESSES[$1]}
 			}
 			chain in {
 				type nat hook prerouting priority -100
-				ip daddr ${ADDRESSES[$1]} tcp dport 22 dnat to 192.168.1.2
+				ip daddr ${ADDRESSES[$1]} tcp dport 22 dnat to 192.168.$n.2
 			}
 		}
 	END
@@ -200,6 +202,9 @@ cut_power() {
 	kill -KILL "$(pgrep -P "${containers[$1]}" -x systemd)"
 	shut_down "$1"
 }
+
+# pull_cable HOST: until its next boot.
+pull_cable() { nsenter -t "$bridge" -n ip link set "vb-$1" down; }
 
 shut_down_all() {
 	[ -n "$bridge" ] || return 0

@@ -62,7 +62,8 @@ presents() { accepts "$1" 'curl -f --cacert $name.crt https://localhost/'; }
 
 certificate_recipe() {
 	local heading='A certificate with an encrypted key'
-	as_ann 'cp /etc/ssh/ssh_host_ed25519_key.pub recipients; cp one.key key.pem; cp two.crt site/cert.pem'
+	collect_recipients
+	as_ann 'cp one.key key.pem; cp two.crt site/cert.pem'
 	fails_with 'check: .*mismatch.*; restored' follow "$heading"
 	answers closed https://localhost
 	as_ann 'cp one.crt site/cert.pem'
@@ -254,7 +255,7 @@ common_recipes() {
 	on alpha 'seedpeer-peer init alpha --tag role=web'
 	set_up_agents
 	create_identities
-	for name in site certificate keys sudoers ca setting release signers; do
+	for name in site keys sudoers ca setting release signers; do
 		"${name}_recipe"
 		echo "== the $name recipe passed after $SECONDS s"
 	done

@@ -12,6 +12,7 @@
 #   maintenance  machines and seeds come and go, a message is erased, backup, purge
 #   router       a machine behind NAT joins, takes part in rollouts, and reboots
 #   lifeline     releases that would cut that machine off are restored
+#   shops        without a login: upgrade, settings, two exclusions and a new seed
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
@@ -28,6 +29,7 @@ umask 022
 . scripts/containers.sh
 . scripts/lifeline.sh
 . scripts/recipes.sh
+. scripts/shops.sh
 
 # section PAGE HEADING: its text, up to the next heading.
 section() {
@@ -277,8 +279,10 @@ join_behind_router() {
 
 # delta becomes a seed in the place of gamma, which remains as a peer.
 replace_a_seed() {
-	local seeds='systemctl list-units --plain --no-legend --all "seedpeer-seed@*"'
-	on alpha "$(maintain 'Replacing a seed' 1)"
+	local host seeds='systemctl list-units --plain --no-legend --all "seedpeer-seed@*"'
+	for host in delta alpha beta gamma; do
+		on $host "$(maintain 'Replacing a seed' 1)"
+	done
 	on_all 'grep -q delta:5345 /etc/seedpeer/config.ini; ! grep gamma:5345 /etc/seedpeer/config.ini'
 	on delta "$seeds | grep -w running"
 	on gamma "! $seeds | grep -w running"
@@ -337,13 +341,13 @@ as_ann() {
 	on "${2-alpha}" "cd ~ann; runuser -u ann -- bash -eo pipefail -c ${1@Q}" 2>&1 | tee "$WORK/said"
 }
 
-# recipe HEADING: the operator's commands in docs/rollouts.md. `cat FILE` writes what it shows.
+# recipe HEADING [PAGE]: the operator's commands, by default in rollouts. `cat FILE` writes what it shows.
 recipe() {
-	section rollouts "$1" | awk '
+	section "${2-rollouts}" "$1" | awk '
 		file && (!/^    / || /^    \$ /) { print "END"; file = 0 }
 		/^    \$ cat [^ ]+$/ { print "cat >" $3 " <<\"END\""; file = 1; next }
 		sub(/^    \$ /, "") || (file && sub(/^    /, ""))' | grep . ||
-		echo "echo 'docs/rollouts.md: no commands in $1'; false"
+		echo "echo 'docs/${2-rollouts}.md: no commands in $1'; false"
 }
 
 follow() { as_ann "$(recipe "$1")" "${@:2}"; }
@@ -407,10 +411,20 @@ deploy_a_site() {
 	as_ann 'seedpeer-deploy status' | grep -C 9 'gamma *behind (absent)'
 }
 
+# collect_recipients: in a shell without pipefail, because a machine may be off.
+collect_recipients() {
+	local host
+	for host in "${HOSTS[@]}"; do
+		eventually on alpha "set +o pipefail; cd ~ann
+			$(documented rollouts 'A certificate with an encrypted key' 1)
+			grep -q ' $host\$' recipients"
+	done
+}
+
 # deploy_a_certificate: the second site passes nginx -t, but its port belongs to sshd.
 deploy_a_certificate() {
-	as_ann 'cp /etc/ssh/ssh_host_ed25519_key.pub recipients
-		openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost \
+	collect_recipients
+	as_ann 'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost \
 			-keyout key.pem -out site/cert.pem 2>/dev/null; cp site/cert.pem ca/company.crt'
 	follow 'A certificate with an encrypted key'
 	as_ann 'cp -r site taken; sed -i "s/listen/listen 22; &/" taken/site.conf'
@@ -657,6 +671,7 @@ daily_use() {
 
 recipes() {
 	common_recipes "$package"
+	certificate_recipe
 	data_recipe
 }
 
@@ -746,7 +761,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|shops|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do

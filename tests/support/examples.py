@@ -6,6 +6,7 @@ import signal
 import socket
 import struct
 import subprocess
+from pathlib import Path
 
 from net import SLOW, wait_until
 
@@ -58,3 +59,12 @@ class Example:
         assert self.shell.popen.returncode in (statuses or (0,)), (
             f"{self.command}: {self.shell.err()}")
         return self.shell.out().decode()
+
+
+def recipes(name):
+    """Returns the operator's commands in docs/NAME.md with their output, by heading."""
+    page = (Path(__file__).parents[2] / f"docs/{name}.md").read_text(encoding="utf-8")
+    return {section.partition("\n")[0]: [
+        (command, re.sub("(?m)^    ", "", output)) for command, output in
+        re.findall(r"^    [$] (.*)\n((?:    [^$].*\n)*)", section, re.M)]
+        for section in re.split(r"(?m)^#+ ", page) if "\n    $ " in section}

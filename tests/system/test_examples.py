@@ -18,7 +18,7 @@ import pytest
 import client
 import net as daemons
 from deploy_fleet import DEPLOY, Fleet
-from examples import Example, stays
+from examples import Example, recipes, stays
 from net import SLOW, wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -52,7 +52,6 @@ NOT_RUN = {
         "# apt ": "installs and removes packages",
         "# ssh ": "needs other machines",
         "# seedpeer-peer init --update ": "needs other machines",
-        "# for host in ": "needs other machines",
         "# (umask 077; cd /; tar ": SYSTEMD,
         "# tar -C / ": SYSTEMD,
         "# rm -rf ": SYSTEMD,
@@ -503,17 +502,8 @@ def test_the_rolling_restart_stops_at_the_first_failure(net, three, reader):
     assert (net.directory / "restarts").read_text() == "\n" * 5
 
 
-def recipes():
-    """Returns the operator's commands in docs/rollouts.md with their output, by heading."""
-    page = (ROOT / "docs/rollouts.md").read_text(encoding="utf-8")
-    return {section.partition("\n")[0]: [
-        (command, re.sub("(?m)^    ", "", output)) for command, output in
-        re.findall(r"^    [$] (.*)\n((?:    [^$].*\n)*)", section, re.M)]
-        for section in re.split(r"(?m)^#+ ", page) if "\n    $ " in section}
-
-
 def test_the_targets_of_six_common_jobs_have_at_most_25_lines():
-    shown = dict(step for steps in recipes().values() for step in steps)
+    shown = dict(step for steps in recipes("rollouts").values() for step in steps)
     assert sum(shown[f"cat {name}.target"].count("\n")
                for name in ("site", "keys", "sudoers", "app", "upgrade", "ca")) <= 25
 
@@ -523,7 +513,7 @@ class Operator:
     that manage a whole machine only record their calls; scripts/systemd.sh runs the real ones."""
 
     def __init__(self, net, monkeypatch):
-        self.net, self.unread, self.calls = net, recipes(), net.directory / "calls"
+        self.net, self.unread, self.calls = net, recipes("rollouts"), net.directory / "calls"
         config, tools = net.directory / "alpha/config.ini", net.directory / "tools"
         scripts = {name: f'echo {name} "$@" >>{self.calls}' for name in (
             "nginx", "systemctl", "curl", "visudo", "dpkg", "install", "update-ca-certificates")}
@@ -538,7 +528,6 @@ class Operator:
         monkeypatch.setenv("PATH", f"{tools}:{os.environ['PATH']}")
         self.fleet = Fleet(net, "alpha", settings={"alpha": {"peer__tags": "role=web"}})
         self.places = {"~/.ssh/id_ed25519": self.fleet.key, "/etc/seedpeer": config.parent,
-                       "/etc/ssh/ssh_host_ed25519_key": self.fleet.new_key("host"),
                        **{f"/{top}": self.fleet.root / top
                           for top in ("etc", "root", "usr", "opt", "var")}}
 
@@ -570,12 +559,15 @@ class Operator:
 
 @once
 @needs("age")
+@needs("jq")
 @needs("openssl")
 @pytest.mark.slow
 def test_the_recipes_for_deployments_work(net, monkeypatch):
     ann = Operator(net, monkeypatch)
     ann.fleet.new_key("ci")
-    ann.type("mkdir site ca wiki app-1.4 app-1.5; cp host.pub recipients; "
+    wait_until(lambda: "applied" in ann.type("seedpeer-deploy machines || :"), 30)
+    ann.type(after("check the names"))
+    ann.type("mkdir site ca wiki app-1.4 app-1.5; "
              "openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out ca/a.crt; "
              "cp ann.pub keys.pub; cp ann.pub authorized_keys; "
              "for f in key.pem wiki/index.html app-1.{4,5}/app seedpeer.deb; do echo $f >$f; done")
@@ -614,7 +606,7 @@ def test_the_recipes_drop_a_ca_refuse_a_private_key_and_stop_a_removed_service(n
     assert ann.calls.read_text() == "b.crt"
     assert "prepare:" in ann.type(f"sed -i 3d ca/b.crt; ! {push} ca.target ca")
     ann.follow("SSH keys", "root/.ssh/authorized_keys")
-    assert "prepare:" in ann.type(f"! {push} keys.target host")
+    assert "prepare:" in ann.type(f"! {push} keys.target ann")
     ann.follow("A release", "opt/app/app")
     ann.type(f"{push} app.target --remove")
     assert ann.calls.read_text().endswith("systemctl stop app\nsystemctl disable app\n")
