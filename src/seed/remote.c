@@ -159,7 +159,9 @@ const struct prompt_command seed_commands[] = {
 	  forget },
 	{ "loglevel", "loglevel [L]",
 	  "show or set the log level: error, warn, info or debug", loglevel },
-	{ "reload", "reload", PROMPT_RELOAD_HELP, prompt_reload },
+	{ "reload", "reload",
+	  "request a reload of the configuration and the keys, like SIGHUP",
+	  prompt_reload },
 	{ NULL, NULL, NULL, NULL },
 };
 

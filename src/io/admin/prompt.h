@@ -58,6 +58,5 @@ int prompt_loglevel(struct log *l, const struct prompt_request *q,
 		    struct buf *out);
 /* `reload`: sends this process a SIGHUP, which its main thread handles later. */
 int prompt_reload(void *ctx, const struct prompt_request *q, struct buf *out);
-#define PROMPT_RELOAD_HELP "request a reload of configuration and keys (SIGHUP)"
 
 #endif

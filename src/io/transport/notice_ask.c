@@ -1,17 +1,25 @@
 #include "io/transport/notice_ask.h"
 
+#include "io/net/sock.h"
 #include "io/transport/seed_talk.h"
 
+/* Appends the content. Segments count as progress even if they cannot be read
+ * yet, because a slow line takes long to repair a loss. */
 static enum err receive(struct talk *t, size_t length, int64_t timeout_ms,
 			struct buf *out)
 {
-	size_t got;
+	size_t at = 0, got;
+	uint32_t segments;
 	enum err e;
 
 	if (!buf_reserve(out, length))
 		return ERR_NOMEM;
-	e = talk_recv_raw(t, (uint8_t *)out->data + out->len, length, &got,
-			  timeout_ms);
+	do {
+		segments = sock_flow(t->fd).received;
+		e = talk_recv_raw(t, (uint8_t *)out->data + out->len + at,
+				  length - at, &got, timeout_ms);
+		at += got;
+	} while (e == ERR_TIMEOUT && sock_flow(t->fd).received != segments);
 	if (e == ERR_OK)
 		out->len += length;
 	return e;
