@@ -163,6 +163,7 @@ $(BUILD)/unit/test_clock: SCARCE += -Wl,--wrap=clock_gettime
 $(BUILD)/unit/test_dedup_network: SCARCE += -Wl,--wrap=origins_cut_to_covered
 $(BUILD)/unit/test_log: SCARCE += -Wl,--wrap=clock_ms
 $(BUILD)/unit/test_keys: SCARCE += -Wl,--wrap=read
+$(BUILD)/unit/test_notice_ask: SCARCE += -Wl,--wrap=talk_recv_raw,--wrap=sock_flow
 $(BUILD)/unit/test_spawn: SCARCE += -Wl,--wrap=opendir
 $(BUILD)/unit/test_state: SCARCE += -Wl,--wrap=fsync
 $(BUILD)/unit/test_seed_service: SCARCE += -Wl,--wrap=sock_connect
@@ -190,9 +191,10 @@ $(BUILD)/sim: $(SIM) $(PURE)
 # puts in the place of the operating system it defines itself. replay_NAME runs
 # inputs that are there, fuzz_NAME (clang; see scripts/fuzz.sh) finds new ones.
 # CJSON= is a directory with cJSON.c, to be instrumented, too.
-FUZZ_TARGETS := frame node seed config load console local marker base64 deploy part
+FUZZ_TARGETS := frame node seed config load console local marker base64 deploy part head
 fuzz_deploy  := $(BASE) $(CONFIG) $(call objects,deploy/pure) $(call objects,deploy/disk)
 fuzz_base64  := $(BASE)
+fuzz_head    := $(BASE) $(BUILD)/wire/notice.o
 fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/transport/inbox.o $(BUILD)/member/detail.o
 fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/registry.o registry/changes.o tables/index.o tables/machine_list.o tables/slab.o) \
                 $(addprefix $(BUILD)/io/,$(addprefix transport/,inbox.o talk.o greeting.o reject.o) os/waker.o log/figures.o) \

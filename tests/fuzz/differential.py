@@ -81,6 +81,8 @@ SAMPLES = [
     '{"type":"File","state":"fetching","held":5,"received":7,"pieces":"AQ=="}',
     '{"type":"Get Part","offset":8589934592,"length":262144,"list":true}',
     '{"type":"Part","length":1}',
+    '{"type":"Get Notice","serial":0}',
+    '{"type":"Notice","serial":7,"length":8388608}',
     '{"type":"Value Request","action":"store","keys":"file~a","size":5}',
     '{"type":"Value Reply","status":"ok","held":1,"size":5,"progress":true}',
     f'{{"type":"View","address":{ADDRESS},"incarnation":7,"time":1,"count":0,'

@@ -30,6 +30,7 @@
 #include "wire/codec.h"
 
 #include <poll.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <unistd.h>
 
@@ -55,6 +56,7 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
 	(void)argc;
 	(void)argv;
+	signal(SIGHUP, SIG_IGN); /* of the command `reload` */
 	config_init(&preset);
 	return crypto_init() == ERR_OK ? 0 : 1;
 }

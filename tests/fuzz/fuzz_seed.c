@@ -66,6 +66,7 @@ static struct {
 	unsigned depth, requests;
 	uint64_t secrets; /* leases made so far */
 	int locks;
+	bool by_pass; /* all callers have only a pass */
 } world;
 
 static struct config preset;
@@ -203,6 +204,7 @@ void server_greet(struct conn *c, struct talk *t, int64_t deadline_ms)
 {
 	(void)c;
 	(void)!talk_greet(t, deadline_ms);
+	t->greeted.by_pass = world.by_pass;
 }
 
 enum log_level log_sample(struct log *l, enum log_series series)
@@ -517,6 +519,7 @@ static void check_answer(struct line *l, const struct message *m)
 		[MSG_LIVELINESS] = MSG_LIVELINESS_REPLY,
 	};
 
+	assert_false(world.by_pass);
 	assert_non_null(current(l)); /* nothing is said unasked */
 	assert_int_equal(m->type, answers[l->said.type]);
 	if (m->type == MSG_PEER_LIST)
@@ -579,6 +582,8 @@ static struct message any_request(void)
 	struct message m = { .type = types[take(&world.in, COUNT_OF(types))] };
 	bool leased = take(&world.in, 2) == 1;
 
+	if (m.type == MSG_BYE && world.by_pass)
+		m.type = MSG_GET_NOTICE;
 	if (m.type == MSG_REGISTER) {
 		m.reg.id = any_identity();
 		m.reg.want = take(&world.in, WANT_REGISTER_MAX + 1);
@@ -760,6 +765,17 @@ void relay_carry(struct relay *r, const struct config *config, struct conn *c,
 	fail_msg("a connection without the key reached the relay");
 }
 
+void notice_file_send(struct notice_file *f, struct talk *t,
+		      const struct addr *who, uint64_t after,
+		      int64_t timeout_ms)
+{
+	const struct message *m = current(&world.lines[t->fd - SEED_FD]);
+
+	(void)f, (void)who, (void)timeout_ms;
+	assert_true(world.by_pass && m != NULL && m->type == MSG_GET_NOTICE);
+	assert_int_equal(after, m->notice.serial);
+}
+
 bool keys_have(struct keys *k, const struct key_id *id)
 {
 	(void)k;
@@ -866,6 +882,7 @@ static void create(void)
 	rc.per_host_max = (b & 4) != 0 ? 1 : 0;
 	rc.seeds = 1 + (b >> 3) % 4;
 	rc.rng_seed = b;
+	world.by_pass = b >= 0xf0;
 	world.seed = (struct seed){ .config = c };
 	world.seed.self.incarnation = 5;
 	world.seed.self.addr = place_addr(PLACES);

@@ -282,6 +282,8 @@ SCHEMA = {
                  {"list": boolean, "budget": integer(0, 2**18)}),
     "Part": ({"length": integer(1, 2**18)},
              {"packed": integer(0, 2**18), "from": integer(0, 2**33), "span": integer(0, 2**21)}),
+    "Get Notice": ({"serial": integer(0, SEQ_MAX)}, {}),
+    "Notice": ({"serial": integer(0, SEQ_MAX), "length": integer(0, 2**23)}, {}),
     "Query": ({"name": name, "within_ms": integer(0, 86400000)},
               {"data": text, "no_cancel": boolean}),
     "Answer": ({"verdict": word("ok", "failed", "timeout", "no-handler",

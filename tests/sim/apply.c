@@ -124,6 +124,8 @@ static void dial(struct sim *s, uint32_t peer, const struct effect *e)
 
 	if (addr_is_relayed(&e->dial.to) && !net_can_relay(s, peer, to))
 		refused.flags = DIAL_FAILED;
+	if (to != NOBODY && s->peers.v[to].key != s->peers.v[peer].key)
+		refused.flags = DIAL_FAILED;
 	if (to == NOBODY || refused.flags == DIAL_FAILED) {
 		queue_push(&s->queue, sim_now(s) + 1, &refused);
 		return;

@@ -68,6 +68,7 @@ struct peer {
 	uint8_t state; /* enum peer_state */
 	uint8_t reach; /* enum reach */
 	uint8_t half;  /* of a network that is split */
+	uint8_t key; /* a dial to a peer with another one fails */
 	bool joiner;   /* it came in mid-stream */
 	bool leaving;  /* it will stop as soon as all it said is taken, */
 	bool taken;    /* as it is now */

@@ -11,7 +11,7 @@ import hmac
 import os
 import struct
 
-TO_PEER, TO_SEED = 1, 2
+TO_PEER, TO_SEED, FOR_NOTICE = 1, 2, 3
 MAGIC = b"\xd5SnP"
 NAME = b"Noise_NNpsk0_25519_ChaChaPoly_BLAKE2b"
 RECORD_MAX = 16384
@@ -30,6 +30,11 @@ def secret_of(key):
 
 def key_id(key):
     return hashlib.blake2b(b"id", key=secret_of(key), digest_size=16).digest()[:8]
+
+
+def pass_of(key):
+    return base64.b64encode(hashlib.blake2b(b"pass", key=secret_of(key), digest_size=32).digest()
+                            ).decode()
 
 
 # --- X25519 (RFC 7748) ---------------------------------------------------------

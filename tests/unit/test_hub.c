@@ -49,6 +49,7 @@ static atomic_int events[EV_STOP + 1];       /* how many came */
 static atomic_llong deadline_ms = INT64_MAX; /* of the next tick */
 static atomic_int output_slow;               /* of the last EV_OUTPUT */
 static enum down_cause cause;                /* of the first EV_DOWN */
+static enum dial_result first_dial;
 static uint64_t next_seq;                    /* to be published, */
 static uint64_t takes_max; /* and how many at a time there is memory for */
 static struct identity self;
@@ -145,6 +146,8 @@ void node_step(struct node *n, int64_t now_ms, const struct event *ev,
 		atomic_store(&output_slow, ev->output_slow);
 	if (ev->kind == EV_DOWN && count(EV_DOWN) == 0)
 		cause = ev->down;
+	if (ev->kind == EV_DIALED && count(EV_DIALED) == 0)
+		first_dial = ev->dialed.result;
 	if (ev->kind == EV_PUBLISH)
 		next_seq += slice_count(&ev->publish) < takes_max
 				    ? slice_count(&ev->publish)
@@ -594,6 +597,77 @@ FIXTURE_TEST(a_neighbor_is_not_dead_because_we_have_no_memory)
 	assert_true(scarce_end() > 0);
 	reader_run(&f->peer.run.member, f->links[0]);
 	assert_int_equal(cause, DOWN_LOCAL);
+}
+
+/* --- keys -------------------------------------------------------------- */
+
+#define KEY_1 "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=\n"
+#define KEY_2 "AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgI=\n"
+
+/* Gives the member these keys, without telling the hub. */
+static void set_keys(struct fixture *f, const char *text)
+{
+	struct keys **k = &f->peer.run.member.to_peers.keys;
+	char path[] = "/tmp/key-XXXXXX";
+	struct buf why = { 0 };
+	int fd = mkstemp(path);
+	bool changed;
+
+	assert_int_equal(write(fd, text, strlen(text)), strlen(text));
+	close(fd);
+	if (*k == NULL)
+		assert_ok(keys_open(k, path, &why));
+	assert_ok(keys_move(*k, path));
+	assert_ok(keys_reload(*k, &changed, &why));
+	unlink(path);
+}
+
+/* Makes link 1 a new connection under the member's primary key. */
+static struct link *greeted_link(struct fixture *f)
+{
+	struct keyring ring;
+
+	keys_copy(f->peer.run.member.to_peers.keys, &ring);
+	make_keyed(f->links[1]);
+	f->links[1]->channel.key = ring.v[0].id;
+	f->links[1]->slot = LINK_NONE;
+	return f->links[1];
+}
+
+FIXTURE_TEST(old_links_end_before_a_new_key_is_admitted)
+{
+	struct member *me = &f->peer.run.member;
+	struct msg_peer_request request = { .neighbors = 0 };
+
+	set_keys(f, KEY_1);
+	set_keys(f, KEY_2 KEY_1);
+	set_keys(f, KEY_2);
+	hub_follow_keys(me->hub);
+	assert_int_equal(count(EV_MOVE), 0);
+	set_keys(f, KEY_1);
+	assert_true(
+		hub_on_request(me->hub, greeted_link(f), &self.addr, &request));
+	assert_int_equal(count(EV_MOVE), 1);
+	hub_follow_keys(me->hub);
+	assert_int_equal(count(EV_MOVE), 1);
+	keys_close(me->to_peers.keys);
+}
+
+FIXTURE_TEST(a_connection_whose_key_was_removed_is_not_admitted)
+{
+	struct member *me = &f->peer.run.member;
+	struct msg_peer_request request = { .neighbors = 0 };
+	struct msg_peer_reply reply = { .verdict = PEER_ACCEPTED };
+	struct link *l;
+
+	set_keys(f, KEY_1 KEY_2);
+	l = greeted_link(f);
+	set_keys(f, KEY_2);
+	assert_false(hub_on_request(me->hub, l, &self.addr, &request));
+	assert_false(
+		hub_on_dialed(me->hub, &(struct ev_dialed){ .reply = &reply }, l));
+	assert_int_equal(first_dial, DIAL_FAILED);
+	keys_close(me->to_peers.keys);
 }
 
 /* --- waiting ----------------------------------------------------------- */

@@ -20,7 +20,7 @@ TEST(names_every_type_as_the_protocol_does)
 		"Get Cells, Cells, Equal Cells, Offer, Fetch, Values, Value "
 		"Request, "
 		"Value Reply, Listen, Connect, Ring, Accept, Relay Reply, "
-		"Get File, File, Get Part, Part, ?, ");
+		"Get File, File, Get Part, Part, Get Notice, Notice, ?, ");
 }
 
 TEST(names_every_reason_and_verdict)

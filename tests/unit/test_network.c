@@ -461,3 +461,26 @@ TEST(nonsense_from_a_neighbor_harms_nobody)
 	assert_true(are_linked(s, 0, 1));
 	scenario_end(s);
 }
+
+/* Peer 0 is excluded, and the others take a new key within five seconds. */
+TEST(a_hundred_peers_meet_again_under_a_new_key)
+{
+	struct sim *s = scenario("--seeds 3");
+
+	join(s, 100);
+	UNTIL(s, 10000, is_whole(s));
+	run(s, 10000);
+	for (uint32_t i = 1; i < 100; i++) {
+		struct peer *p = &s->peers.v[i];
+		struct event ev = { .kind = EV_MOVE,
+				    .port = node_self(p->node)->addr.port };
+
+		p->key = 1;
+		peers_step(s, i, &ev, &(struct cause){ NOBODY, NOBODY, 0 });
+		speak(s, 1 + i * 37 % 99, 1);
+		run(s, 50);
+	}
+	peers_end(s, 0, END_PROCESS);
+	UNTIL(s, 5000, is_whole(s) && all_heard(s, 0));
+	scenario_end(s);
+}
