@@ -132,7 +132,7 @@ static enum err send_content(struct talk *t, int fd, size_t length,
 		if (pread(fd, chunk, n, (off_t)at) != (ssize_t)n)
 			return ERR_SYSTEM;
 		e = talk_send_with(t, NULL, (struct bytes){ chunk, n },
-				   clock_ms() + timeout_ms);
+				   clock_ms() + MAX(timeout_ms, TALK_GAP_MS));
 	}
 	return e;
 }

@@ -114,8 +114,8 @@ def test_a_slow_reader_gets_the_version_that_it_began_with(net):
         save(net, content := notice(2, LISTED))
         assert fetch(seed.address, PASS) == (2, content)
         count = len(conn.held) + len(conn.sock.plain)
-        for _ in range(30):
+        for _ in range(170):  # longer than any timeout
             time.sleep(0.1)
-            count += len(conn.sock.raw.recv(1 << 15))
+            count += len(conn.sock.raw.recv(1 << 14))
         assert count + received(conn) > NOTICE_MAX
     seed.wait_log(rf"out Notice .*serial 1, {NOTICE_MAX} bytes: sent")
