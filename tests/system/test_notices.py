@@ -84,8 +84,8 @@ def test_the_longest_head_is_read(net):
 def test_sent_notices_cannot_flood_the_log(net):
     seed = start(net)
     save(net, notice(1, PASS))
-    before = seed.fds()
+    before = seed.status()["fds"]
     for _ in range(45):
         fetch(seed.address, PASS)
     assert 20 <= seed.synced_log().count("out Notice") <= 40  # a new minute may begin
-    wait_until(lambda: seed.fds() <= before + 1)
+    wait_until(lambda: seed.status()["fds"] <= before + 1)
