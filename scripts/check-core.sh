@@ -19,7 +19,7 @@ ALLOWED='
 malloc calloc realloc free
 memcpy memmove memset memcmp bcmp memchr memrchr memmem
 strlen strnlen strcmp strncmp strcasecmp strncasecmp strchr strrchr strstr
-strcspn strspn strpbrk strcpy stpcpy strdup strndup strtok_r
+strcspn strspn strpbrk strcpy stpcpy strdup strndup strtok_r strsep
 strtod strtol strtoll strtoul strtoull __isoc23_strto[a-z]+
 snprintf vsnprintf qsort bsearch
 inet_pton inet_ntop htons ntohs htonl ntohl
