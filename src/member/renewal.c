@@ -38,13 +38,11 @@ void renewal_reload(struct renewal *r)
 		begin(r);
 }
 
-/* Returns whether to reread the key file every second. A program that has both
- * keys of a rotation gets neither a reload nor an error when one is revoked. */
+/* Returns whether to reread the key file every second. A program that is no
+ * daemon gets no reload, and would keep its links under a revoked key. */
 static bool polls_file(const struct renewal *r)
 {
-	struct keys *k = r->me->to_peers.keys;
-
-	return !r->me->is_daemon && k != NULL && keys_count(k) > 1;
+	return !r->me->is_daemon && r->me->to_peers.keys != NULL;
 }
 
 void renewal_look(struct renewal *r)

@@ -237,10 +237,13 @@ def test_relayed_members_lose_nothing_when_the_seeds_revoke_first(net):
     wait_until(lambda: sorted(receiver.lines()) == sorted(said), 30, "all messages")
 
 
-def test_a_pipeline_that_started_with_both_keys_needs_no_reload(net):
+@pytest.mark.parametrize("both", [True, pytest.param(False, marks=pytest.mark.slow)])
+def test_a_pipeline_needs_no_reload(net, both):
     start_seeds(net)
     old, new = client.membership.key, noise.make_key()
     load(net, net.processes[0], new, old)
+    if not both:  # the seed still accepts the old key, so no handshake fails
+        net.set_key(old)
     pipeline = net.peer("--receive", wait=True)
     client.membership.key = old
     link = net.fake().link(pipeline.address)
