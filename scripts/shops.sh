@@ -149,6 +149,19 @@ exclude_twice() {
 	excludes shop17 "$(remote 'A lost machine')"
 }
 
+# forget_the_lost: the seeds list them until their leases end.
+forget_the_lost() {
+	local host deadline=$((SECONDS + 240))
+	for host in gamma shop17; do
+		until on alpha "seedpeer-peer members --all | grep '^$host .*absent'"; do
+			[ $SECONDS -lt $deadline ]
+			sleep 1
+		done
+		on alpha "$(maintain 'Removing a machine' 2 | sed "s/gamma/$host/")"
+		echo "== $host is forgotten $((EPOCHSECONDS - ${excluded[$host]})) s after its exclusion"
+	done
+}
+
 change_seeds() {
 	timed 'both pushes of seeds' as_ann "$(remote 'Changing seeds')"
 	on delta 'systemctl list-units --plain --no-legend "seedpeer-seed@*" | grep -w running'
@@ -238,6 +251,7 @@ shops() {
 	change_settings
 	loss=$(date -u +%FT%TZ)
 	exclude_twice
+	forget_the_lost
 	change_seeds
 	reopen_the_shop
 	run_a_command

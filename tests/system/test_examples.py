@@ -566,7 +566,7 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
     ann = Operator(net, monkeypatch)
     ann.fleet.new_key("ci")
     wait_until(lambda: "applied" in ann.type("seedpeer-deploy machines || :"), 30)
-    ann.type(after("check the names"))
+    ann.type(after("review its changes"))
     ann.type("mkdir site ca wiki app-1.4 app-1.5; "
              "openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out ca/a.crt; "
              "cp ann.pub keys.pub; cp ann.pub authorized_keys; "
