@@ -33,9 +33,11 @@ install_till() {
 
 # use_credential HOST: installs the drop-in of docs/security.md.
 use_credential() {
-	local folder=$WORK/$1/etc/systemd/system/seedpeer-peer@.service.d
-	mkdir "$folder"
-	section security Keys | grep -A2 -F '[Service]' >"$folder/key.conf"
+	local folder
+	for folder in "$WORK/$1"/etc/systemd/system/seedpeer-{seed,peer}@.service.d; do
+		mkdir "$folder"
+		section security Keys | grep -A2 -F '[Service]' >"$folder/key.conf"
+	done
 }
 
 # join_with HOST PACKAGE
@@ -51,7 +53,8 @@ install_servers() {
 	local host
 	machines_with "$1"
 	on_all 'echo "127.0.1.1 $HOSTNAME" >hosts; grep -vw $HOSTNAME /etc/hosts >>hosts; cp hosts /etc'
-	on alpha "$(guide 2)"
+	use_credential alpha
+	on alpha "systemctl daemon-reload; $(guide 2)"
 	set_up_agents
 	on alpha 'echo "ann ALL = NOPASSWD: /usr/bin/seedpeer-deploy" >/etc/sudoers.d/ann
 		install -o ann seedpeer_*.deb ~ann/seedpeer.deb
@@ -144,8 +147,12 @@ excludes() {
 }
 
 # exclude_twice: gamma is first, so that its seed and its daemon keep the key that shop18 has.
+# On alpha, the agent's restart of the daemons also starts seedpeer-refresh.
 exclude_twice() {
+	on alpha 'systemctl stop seedpeer-refresh'
 	excludes gamma "$(remote 'Signing on a laptop' | sed s/shop17/gamma/)" beta
+	on alpha 'systemctl is-active seedpeer-refresh'
+	on shop19 'journalctl -u seedpeer-deploy | grep "restarting seedpeer-peer"'
 	excludes shop17 "$(remote 'A lost machine')"
 }
 
@@ -224,7 +231,7 @@ fetch_without_root() {
 
 undo_an_exclusion() {
 	local key
-	key=$(as_ann 'sudo seedpeer-deploy machines --json' | jq -r 'select(.name == "shop17").key')
+	key=$(as_ann 'sudo seedpeer-deploy machines --json 2>/dev/null' | jq -r 'select(.name == "shop17").key')
 	shut_down shop17
 	fails_with '^shop17 *absent' as_ann "$(remote 'Undoing an exclusion' | sed "s,=KEY,=$key,")"
 	boot shop17

@@ -35,19 +35,24 @@ class Site:
                              "seedpeer-peer": f'exec "{PEER}" -c {config} "$@"'}.items():
             (tools / name).write_text(f"#!/bin/sh\n{script}\n")
             (tools / name).chmod(0o755)
-        self.env = {"PATH": f"{tools}:{os.environ['PATH']}", "XDG_STATE_HOME": str(net.directory)}
+        self.env = {"PATH": f"{tools}:{os.environ['PATH']}"}
         self.type("ssh-keygen -q -t ed25519 -N '' -f ann")
         for name in names:
             self.add(name)
         self.await_agents(len(names))
 
     def add(self, name):
-        config = self.net.directory / name / "config.ini"
-        task = f"join {self.first}/join" if self.agents else f"init {self.seeds['alpha']}"
-        self.type(f"umask 022; '{PEER}' -c {config} -l 127.0.0.1:{free_port('127.0.0.1')} {task}\n"
-                  f"sed -i 's/^name =.*/name = {name}/' {config}\n"
-                  f"printf '[seed]\\nperiod = 2s\\n' >>{config}\n"
-                  f"'{DEPLOY}' -c {config} setup ann.pub")
+        folder = self.net.directory / name
+        config = folder / "config.ini"
+        folder.mkdir(0o755)
+        config.write_text(
+            f"[seeds]\nnode1 = {self.seeds['alpha']}\n[seed]\nperiod = 2s\n"
+            f"[peer]\nname = {name}\nlisten = 127.0.0.1:{free_port('127.0.0.1')}\n"
+            f"state_dir = {folder}/state\n[control]\ndirectory = {folder}/run\n"
+            f"[security]\nkey_file = {folder}/key\n")
+        config.chmod(0o644)
+        source = f"cat {self.first}/key" if self.agents else f"'{PEER}' genkey"
+        self.type(f"umask 077; {source} >{name}/key; '{DEPLOY}' -c {config} setup ann.pub")
         if not self.agents:
             self.start("seed", SEED, config, "--log-dir", "logs", "node1")
         self.start("peer", PEER, config, "--log-dir", "logs")
