@@ -70,5 +70,6 @@ def test_completion_offers_what_is_expected_at_the_cursor(net, shell):
                 "push --sign ": "FILES", "push --a": "--all --at-once", "status --a": "--all",
                 "push --machine ": "web1", "push --wait ": "", "status --all ": "app site",
                 "push --d": "--diff --dry-run", "status --m": "--metrics",
+                "exclude ": "web1", "exclude --since ": "", "rekey --sign ": "FILES", "rekey ": "",
                 "-c config.ini status s": "site", "-c missing status ": ""}
     assert {line: offered(line) for line in expected} == expected
