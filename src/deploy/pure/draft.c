@@ -65,6 +65,8 @@ static const char *lost_key(const struct survey *s, const struct order *o,
 	return e != NULL ? e->key : exists ? NO_PUBLIC_KEY : NULL;
 }
 
+/* Excludes a name. A key that stays is not recorded, because the thief can
+ * report that of an honest machine as its own. */
 static bool add_exclusion(const struct survey *s, const struct order *o,
 			  const char *name, struct notice *n)
 {
@@ -78,9 +80,8 @@ static bool add_exclusion(const struct survey *s, const struct order *o,
 		return FAIL("%s is this machine; run the command on another "
 			    "one with a seed",
 			    name);
-	if (key_list_find(&o->kept, name, NULL) != NULL ||
-	    key_list_find(&o->kept, NULL, key) != NULL)
-		return FAIL("%s cannot be both excluded and kept", name);
+	if (key_list_find(&n->machines, NULL, key) != NULL)
+		key = NO_PUBLIC_KEY;
 	FORMAT(e.name, "%s", name);
 	FORMAT(e.key, "%s", key);
 	earlier = key_list_find(&n->excluded, name, key);
@@ -88,24 +89,23 @@ static bool add_exclusion(const struct survey *s, const struct order *o,
 	return true;
 }
 
-/* Adds the keys that stay whatever their dates: this machine's, and the kept.
- */
+/* Adds the keys that stay whatever their dates: the local one and the kept. */
 static bool add_kept(const struct survey *s, const struct order *o,
-		     struct notice *n)
+		     const struct key_list *lost, struct notice *n)
 {
-	const struct key_entry *own =
-		key_list_find(&s->known->all, s->name, s->public_key);
-	struct key_entry e = {
-		.time = own != NULL ? known_first(s->known, own)->time
-				    : o->now_ms
-	};
+	struct key_entry e = { .time = o->now_ms };
 
 	FORMAT(e.name, "%s", s->name);
 	FORMAT(e.key, "%s", s->public_key);
+	e = known_first(s->known, &e);
 	key_list_add(&n->machines, &e);
 	for (size_t i = 0; i < o->kept.count; i++) {
 		const struct key_entry *k = &o->kept.at[i];
 
+		if (is_named(o, k->name) ||
+		    key_list_find(lost, NULL, k->key) != NULL)
+			return FAIL("%s cannot be both excluded and kept",
+				    k->name);
 		if (key_list_find(&n->machines, k->name, NULL) == NULL)
 			key_list_add(&n->machines, k);
 		else if (key_list_find(&n->machines, k->name, k->key) == NULL)
@@ -114,37 +114,56 @@ static bool add_kept(const struct survey *s, const struct order *o,
 	return true;
 }
 
-/* Returns whether an excluded machine had this key before its loss. Later, the
- * thief can report the key of an honest machine as its own. */
-static bool is_lost(const struct survey *s, const struct order *o,
-		    const char *key)
+/* Adds the last key of each name from before the loss, unless it is lost. */
+static void add_known(const struct survey *s, const struct order *o,
+		      const struct key_list *lost, struct notice *n)
 {
+	for (size_t i = 0; i < s->known->all.count; i++) {
+		struct key_entry e =
+			known_first(s->known, &s->known->all.at[i]);
+
+		if (known_before(s->known, e.name, o->since_ms) ==
+			    &s->known->all.at[i] &&
+		    !notice_excludes(s->notice, e.key) &&
+		    key_list_find(lost, NULL, e.key) == NULL &&
+		    key_list_find(&n->machines, e.name, NULL) == NULL)
+			key_list_add(&n->machines, &e);
+	}
+}
+
+/* Lists the machines that stay. `lost` has the keys that the excluded ones had
+ * at their loss, which no other name may bring back. */
+static bool add_machines(const struct survey *s, const struct order *o,
+			 struct notice *n)
+{
+	struct key_list lost = { 0 };
+	bool ok;
+
 	for (size_t i = 0; i < o->count; i++) {
 		const struct key_entry *e =
 			known_before(s->known, o->names[i], o->since_ms);
 
-		if (e != NULL && strcmp(e->key, key) == 0)
-			return true;
+		if (e != NULL)
+			key_list_add(&lost, e);
 	}
-	return false;
+	ok = add_kept(s, o, &lost, n);
+	add_known(s, o, &lost, n);
+	key_list_free(&lost);
+	return ok;
 }
 
-/* Adds the last key of each other name from before the loss. */
-static void add_known(const struct survey *s, const struct order *o,
-		      struct notice *n, struct key_list *late)
+/* Lists the keys that are left out although they were reported after the loss.
+ * That includes an old key that has returned, as from a backup. */
+static void find_late(const struct survey *s, const struct order *o,
+		      const struct notice *n, struct key_list *late)
 {
 	for (size_t i = 0; i < s->known->all.count; i++) {
 		const struct key_entry *e = &s->known->all.at[i];
-		const struct key_entry *first = known_first(s->known, e);
 
-		if (is_named(o, e->name) || notice_excludes(s->notice, e->key))
-			continue;
-		if (e == known_before(s->known, e->name, o->since_ms) &&
-		    !is_lost(s, o, e->key) &&
-		    key_list_find(&n->machines, e->name, NULL) == NULL)
-			key_list_add(&n->machines, first);
-		if (e == first && e->time >= o->since_ms &&
-		    key_list_find(&n->machines, e->name, e->key) == NULL)
+		if (e->time >= o->since_ms && !is_named(o, e->name) &&
+		    !notice_excludes(s->notice, e->key) &&
+		    key_list_find(&n->machines, e->name, e->key) == NULL &&
+		    key_list_find(late, e->name, e->key) == NULL)
 			key_list_add(late, e);
 	}
 }
@@ -155,15 +174,16 @@ bool draft_create(const struct survey *s, const struct order *o,
 {
 	struct notice n = { 0 };
 	struct buf text = { 0 };
-	bool ok = o->since_ms <= o->now_ms || FAIL("--since is in the future");
+	bool ok = (o->since_ms <= o->now_ms ||
+		   FAIL("--since is in the future")) &&
+		  add_machines(s, o, &n);
 
 	fill_head(s, o, key, &n.head);
 	for (size_t i = 0; i < s->notice->excluded.count; i++)
 		key_list_add(&n.excluded, &s->notice->excluded.at[i]);
 	for (size_t i = 0; ok && i < o->count; i++)
 		ok = add_exclusion(s, o, o->names[i], &n);
-	ok = ok && add_kept(s, o, &n);
-	add_known(s, o, &n, late);
+	find_late(s, o, &n, late);
 	for (size_t i = 0; ok && i < n.machines.count; i++)
 		ok = machine_key_seal(n.machines.at[i].key, key,
 				      n.machines.at[i].box);
@@ -171,22 +191,6 @@ bool draft_create(const struct survey *s, const struct order *o,
 	ok = ok && notice_parse(buf_said(&text), out);
 	notice_free(&n);
 	buf_free(&text);
-	return ok;
-}
-
-/* Checks that the notice keeps the exclusions of all that the seeds have. */
-static bool check_offered(const struct survey *s, const struct notice *n)
-{
-	struct buf names = { 0 };
-	bool ok;
-
-	for (size_t i = 0; i < s->offered_count; i++)
-		notice_drops(n, &s->offered[i], &names);
-	ok = names.len == 0 ||
-	     FAIL("a seed has a notice that excludes other machines; add these "
-		  "names:%s",
-		  buf_said(&names));
-	buf_free(&names);
 	return ok;
 }
 
@@ -246,5 +250,5 @@ bool draft_check(const struct survey *s, const struct notice *n,
 	if (key_list_find(&n->machines, s->name, s->public_key) == NULL)
 		return FAIL("the draft has no key for this machine");
 	find_doubts(s, n, doubts);
-	return check_offered(s, n);
+	return survey_check_rivals(s, n);
 }

@@ -22,8 +22,7 @@ struct key_list {
 
 /* Appends a copy of an entry that is not in the list, and returns the copy. */
 struct key_entry *key_list_add(struct key_list *l, const struct key_entry *e);
-/* Returns the last entry with this name and key, or NULL. A NULL matches all.
- */
+/* Returns the last entry with this name and key, or NULL. NULL matches all. */
 struct key_entry *key_list_find(const struct key_list *l, const char *name,
 				const char *key);
 /* Appends the lines at *text that begin with the prefix, and advances *text. */

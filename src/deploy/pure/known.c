@@ -12,7 +12,7 @@ bool known_parse(const char *text, const struct notice *n,
 	if (notice_brings(n, key))
 		out->inherited = n->machines.count;
 	for (size_t i = 0; i < out->inherited; i++)
-		*key_list_add(&out->all, &n->machines.at[i])->box = '\0';
+		key_list_add(&out->all, &n->machines.at[i]);
 	key_id_format(&key->id, id);
 	if (!text_skip(&text, HEADER))
 		return *text == '\0';
@@ -60,13 +60,11 @@ const struct key_entry *known_before(const struct known *k, const char *name,
 	return NULL;
 }
 
-const struct key_entry *known_first(const struct known *k,
-				    const struct key_entry *e)
+struct key_entry known_first(const struct known *k, const struct key_entry *e)
 {
-	const struct key_entry *first = k->all.at;
-
-	while (strcmp(first->name, e->name) != 0 ||
-	       strcmp(first->key, e->key) != 0)
-		first++;
-	return first;
+	for (size_t i = 0; i < k->all.count; i++)
+		if (strcmp(k->all.at[i].key, e->key) == 0 &&
+		    strcmp(k->all.at[i].name, e->name) == 0)
+			return k->all.at[i];
+	return *e;
 }

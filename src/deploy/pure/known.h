@@ -30,8 +30,7 @@ bool known_note(struct known *k, const struct notice *n,
 /* Returns the last entry for a name from before that time, or NULL. */
 const struct key_entry *known_before(const struct known *k, const char *name,
 				     uint64_t time_ms);
-/* Returns the first entry with the name and key of a listed one. */
-const struct key_entry *known_first(const struct known *k,
-				    const struct key_entry *e);
+/* Returns the first entry with the name and key of `e`, or else `e` itself. */
+struct key_entry known_first(const struct known *k, const struct key_entry *e);
 
 #endif

@@ -8,8 +8,7 @@
 #include "wire/notice.h"
 
 #define NOTICE_NAMESPACE "seedpeer-notice"
-#define NOTICE_IDENTITY "*" /* matches only a signer that is listed under it \
-			     */
+#define NOTICE_IDENTITY "*" /* matches only the signers under * */
 
 struct notice {
 	char *text;

@@ -3,6 +3,8 @@
 #include "deploy/pure/notice.h"
 #include "deploy/pure/release.h"
 
+#define NAMESPACES "namespaces=\""
+
 /* Hashes a public key, which ends at a blank. */
 static void fingerprint(const char *key, char out[HASH_HEX + 1])
 {
@@ -12,22 +14,29 @@ static void fingerprint(const char *key, char out[HASH_HEX + 1])
 	out[FINGERPRINT_TEXT] = '\0';
 }
 
-/* Returns the public key in a line of signers if it may sign a notice. */
+/* Returns the public key in a line of signers if it may sign a notice. It only
+ * predicts the answer of ssh-keygen, and ignores dates and other patterns. */
 static const char *key_for_notices(char *line)
 {
-	int key = release_find_key(line);
-	const char *digits = key > 0 ? strstr(line + key, "AAAA") : NULL;
-	const char *spaces;
+	const char *names = strsep(&line, " \t"), *spaces;
+	char *key = line != NULL ? strstr(line, "AAAA") : NULL;
 
-	if (digits == NULL)
+	if (key == NULL || *names == '#' ||
+	    !text_lists(names, ',', NOTICE_IDENTITY, 1))
 		return NULL;
-	line[key - 1] = '\0';
-	spaces = strstr(line, "namespaces=");
-	if (spaces != NULL && strchr(spaces, '*') == NULL &&
-	    strstr(spaces, NOTICE_NAMESPACE) == NULL)
+	key[-1] = '\0';
+	if (strstr(line, "cert-authority") != NULL)
 		return NULL;
-	line[strcspn(line, " \t")] = '\0';
-	return text_lists(line, ',', NOTICE_IDENTITY, 1) ? digits : NULL;
+	line = strstr(line, NAMESPACES);
+	if (line == NULL)
+		return key;
+	line += strlen(NAMESPACES);
+	spaces = strsep(&line, "\"");
+	return text_lists(spaces, ',', "*", 1) ||
+			       text_lists(spaces, ',', NOTICE_NAMESPACE,
+					  strlen(NOTICE_NAMESPACE))
+		       ? key
+		       : NULL;
 }
 
 void report_set_signers(struct machine_report *r, const char *list)

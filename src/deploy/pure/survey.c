@@ -1,21 +1,21 @@
 #include "deploy/pure/survey.h"
 
+static int compare_member(const void *name, const void *member)
+{
+	return strcmp(name, ((const struct machine *)member)->about.name);
+}
+
 const struct machine *survey_member(const struct survey *s, const char *name)
 {
-	const struct machine *found = NULL;
-
-	for (size_t i = 0; i < s->member_count; i++)
-		if (strcmp(s->members[i].about.name, name) == 0 &&
-		    (found == NULL || found->absent))
-			found = &s->members[i];
-	return found;
+	return s->member_count > 0 ? bsearch(name, s->members, s->member_count,
+					     sizeof *s->members, compare_member)
+				   : NULL;
 }
 
 bool survey_report(const struct survey *s, const char *name,
 		   struct machine_report *r)
 {
-	if (s->keys->n > 0 &&
-	    report_parse(s->report_of(s->ctx, name), &s->keys->v[0], r) &&
+	if (report_parse(s->report_of(s->ctx, name), &s->keys->v[0], r) &&
 	    strcmp(r->name, name) == 0)
 		return true;
 	*r = (struct machine_report){ 0 };
@@ -29,9 +29,9 @@ bool survey_is_fresh(const struct survey *s, const char *name)
 
 	/* The run of a daemon that cannot be dialed is unknown. */
 	return survey_report(s, name, &r) &&
-	       (m == NULL || m->absent ||
-		(!m->duplicate &&
-		 (strcmp(m->since, "0") == 0 || strcmp(m->since, r.run) == 0)));
+	       (m == NULL ||
+		(!m->duplicate && (m->absent || strcmp(m->since, "0") == 0 ||
+				   strcmp(m->since, r.run) == 0)));
 }
 
 bool survey_is_current(const struct survey *s)
@@ -43,6 +43,21 @@ bool survey_is_current(const struct survey *s)
 			offered = s->offered[i].head.serial;
 	return notice_is_up_to_date(s->notice, s->keys, offered) &&
 	       (s->seed_answered || FAIL("no seed answers"));
+}
+
+bool survey_check_rivals(const struct survey *s, const struct notice *n)
+{
+	struct buf names = { 0 };
+	bool ok;
+
+	for (size_t i = 0; i < s->offered_count; i++)
+		notice_drops(n, &s->offered[i], &names);
+	ok = names.len == 0 ||
+	     FAIL("a seed has a notice that excludes other machines; add these "
+		  "names:%s",
+		  buf_said(&names));
+	buf_free(&names);
+	return ok;
 }
 
 static void add_row(struct survey_result *r, const struct key_entry *e,
@@ -81,25 +96,30 @@ static void judge_issued(const struct survey *s, const struct notice *n,
 			judge(s, &n->machines.at[i], current));
 }
 
+/* Judges the last key of each name, and the members that have none. A machine
+ * that only a rival notice excludes has our key, and can forge any proof. */
 static void judge_known(const struct survey *s, struct survey_result *r)
 {
 	const struct key_list *all = &s->known->all;
-	bool current = survey_is_current(s);
+	bool current =
+		survey_is_current(s) && survey_check_rivals(s, s->notice);
 
 	for (size_t i = 0; i < all->count; i++) {
-		const struct key_entry *e = &all->at[i];
+		struct key_entry e = known_first(s->known, &all->at[i]);
 
-		if (key_list_find(all, e->name, NULL) == e &&
-		    !notice_excludes(s->notice, e->key))
-			add_row(r, known_first(s->known, e),
-				judge(s, e,
-				      current && survey_is_fresh(s, e->name)));
+		if (key_list_find(all, e.name, NULL) == &all->at[i] &&
+		    !notice_excludes(s->notice, e.key))
+			add_row(r, &e,
+				judge(s, &e,
+				      current && survey_is_fresh(s, e.name)));
 	}
 	for (size_t i = 0; i < s->member_count; i++) {
 		struct key_entry e = { .key = NO_PUBLIC_KEY };
+		const struct key_entry *last;
 
 		FORMAT(e.name, "%s", s->members[i].about.name);
-		if (key_list_find(all, e.name, NULL) == NULL &&
+		last = key_list_find(all, e.name, NULL);
+		if ((last == NULL || notice_excludes(s->notice, last->key)) &&
 		    key_list_find(&s->notice->excluded, e.name, NULL) == NULL)
 			add_row(r, &e, VERDICT_NO_AGENT);
 	}

@@ -11,7 +11,7 @@ struct survey {
 	const struct keyring *keys;
 	const struct notice *notice;
 	const struct known *known;
-	const struct machine *members; /* live and remembered */
+	const struct machine *members; /* live and remembered; by name */
 	size_t member_count;
 	const struct notice *offered; /* by seeds; verified, of this network */
 	size_t offered_count;
@@ -33,7 +33,7 @@ struct survey_result {
 	const char *awaited; /* a live machine that has not applied, or NULL */
 };
 
-/* Returns the member with this name, a live one if possible, or NULL. */
+/* Returns a member with this name, or NULL. */
 const struct machine *survey_member(const struct survey *s, const char *name);
 /* Reads the machine's report. Returns false, with zeros, if it has none. */
 bool survey_report(const struct survey *s, const char *name,
@@ -45,6 +45,8 @@ bool survey_is_fresh(const struct survey *s, const char *name);
 /* Checks that this machine has the newest network key, as far as the seeds
  * show. Without that, the reports that it can verify prove nothing. */
 bool survey_is_current(const struct survey *s);
+/* Checks that a notice keeps the exclusions of all that the seeds have. */
+bool survey_check_rivals(const struct survey *s, const struct notice *n);
 /* Judges the machines of a notice that was just issued, or for NULL all that
  * are known. */
 struct survey_result survey_judge(const struct survey *s,
