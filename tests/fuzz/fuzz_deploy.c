@@ -1,13 +1,16 @@
 /* The parsers of deploy. Each gets the whole input: as a target, an offered
- * release, a result, a record, a signer and content. Content is unpacked in a
- * temporary directory, which it must not leave. */
+ * release, a result, a record, a signer, content, and each format of
+ * exclusions. Content is unpacked in a temporary directory, which it must not
+ * leave. */
 #include "fuzz.h"
 
 #include "base/utf8.h"
 #include "deploy/disk/archive.h"
+#include "deploy/pure/known.h"
 #include "deploy/pure/record.h"
 
 static char directory[PATH_MAX], root[PATH_MAX];
+static struct keyring keys = { .n = 1 }; /* the key of the saved inputs */
 
 static void remove_directory(void)
 {
@@ -22,6 +25,8 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
 	(void)argv;
 	assert_non_null(realpath(allocated(mkdtemp(name)), directory));
 	FORMAT(root, "%s/root", directory);
+	memset(keys.v[0].secret, '1', KEY_BYTES);
+	keys.v[0].id = key_id_of(keys.v[0].secret);
 	return atexit(remove_directory);
 }
 
@@ -68,6 +73,82 @@ static void try_record(const char *text)
 	free(twice);
 }
 
+/* Checks that a notice has one spelling, and that its signature covers all that
+ * is parsed. */
+static void try_notice(const char *text)
+{
+	const char *signature = notice_signature(text);
+	struct machine_report r = { 0 };
+	struct buf again = { 0 };
+	struct notice n;
+
+	if (!notice_parse(text, &n))
+		return;
+	notice_format(&n, &again);
+	assert_string_equal(n.signature, signature != NULL ? signature : "");
+	buf_str(&again, n.signature);
+	assert_string_equal(buf_said(&again), text);
+	assert_false(notice_drops(&n, &n, &again));
+	assert_false(report_trusts(&r, n.signature));
+	buf_free(&again);
+	notice_free(&n);
+}
+
+static void try_known(const char *text)
+{
+	struct buf again = { 0 };
+	struct known k;
+	bool intact = known_parse(text, &(struct notice){ 0 }, keys.v, &k);
+
+	known_format(&k, keys.v, &again);
+	assert_true(intact || k.all.count == 0);
+	if (k.all.count > 0)
+		assert_string_equal(buf_said(&again), text);
+	buf_free(&again);
+	key_list_free(&k.all);
+}
+
+/* Checks that a report can be written again, also with the text as its list of
+ * signers. Only the one that was written may have a valid proof. */
+static void try_report(const char *text)
+{
+	struct machine_report r, again;
+	char written[REPORT_MAX + 1];
+
+	if (!report_parse(text, keys.v, &r)) {
+		r = (struct machine_report){ "a", .run = "1" };
+		memset(r.key, 'A', PUBLIC_KEY_TEXT);
+		report_set_signers(&r, text);
+	}
+	report_format(&r, keys.v, written);
+	assert_int_equal(r.proven, strcmp(written, text) == 0);
+	assert_true(report_parse(written, keys.v, &again) && again.proven);
+	assert_string_equal(again.signers, r.signers);
+}
+
+/* Checks that a private key opens the boxes for its public key. */
+static void try_machine_key(const char *text)
+{
+	struct machine_key own;
+	struct member_key key;
+	char box[BOX_TEXT + 1];
+
+	if (!machine_key_parse(text, &own))
+		return;
+	assert_true(machine_key_seal(own.public_key, keys.v, box));
+	assert_true(machine_key_open(&own, box, &key));
+	assert_memory_equal(&key, keys.v, sizeof key);
+}
+
+static void try_status(const char *text)
+{
+	char id[KEY_ID_TEXT + 1];
+
+	key_id_format(&keys.v[0].id, id);
+	if (report_status_has(text, &keys))
+		assert_non_null(strstr(text, id));
+}
+
 static bool check_node(void *ctx, const struct tree_node *node)
 {
 	char path[PATH_MAX], real[PATH_MAX];
@@ -104,6 +185,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			check_target(&target);
 		try_offer(text);
 		try_record(text);
+		try_notice(text);
+		try_known(text);
+		try_report(text);
+		try_machine_key(text);
+		try_status(text);
 	}
 	if (strstr(text, " AAAA") != NULL) /* compiling the pattern is slow */
 		assert_true(release_find_key(text) < (int)strlen(text));
