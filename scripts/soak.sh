@@ -11,6 +11,7 @@
 #   machines    --all with 100 machines and without seeds; distant receipts
 #   rollouts    --applied under faults, and with 100 machines
 #   deploy      200 pushes under faults; a kill and a power loss at each step; needs root
+#   exclusion   a kill and a power loss at each step of an exclusion; needs root
 #   bad-days    every task under every bad condition: slow links, restarts and more
 #   years       a network that is five years old, compared with a new one
 #   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes
@@ -34,7 +35,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days years released pip asan tsan torture faults fuzzing
-	values files disks queries machines rollouts deploy routers http networks figures coverage systemd fresh)
+	values files disks queries machines rollouts deploy exclusion routers http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -113,6 +114,12 @@ deploy() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'pushes under faults' with_hosts processes gcc tests/soak/soak_deploy.py
 	stage 'crashes of the agent' processes gcc tests/soak/soak_deploy_crashes.py -n 4
+}
+
+exclusion() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'crashes during an exclusion' \
+		processes gcc tests/soak/soak_exclusion_crashes.py -n 4
 }
 
 bad-days() {

@@ -10,9 +10,11 @@ daemon and an agent; the first ones also run a seed. Commands run on the first b
 """
 
 import base64
+import hashlib
 import os
 import signal
 import time
+from pathlib import Path
 
 from deploy_fleet import DeployHost, Fleet, Outcome
 from deploy_operator import signal_family
@@ -49,8 +51,18 @@ class Machine(DeployHost):
         fresh.chmod(mode)
         fresh.rename(self.directory / name)
 
+    def key_path(self):
+        return Path(self.settings["security.key_file"])
+
     def key(self):
-        return self.file("key").strip()
+        return self.key_path().read_text().strip()
+
+    def join_file(self):
+        """Returns what `init` would write for the present key."""
+        lines = ["seedpeer-join 1", *(f"seed {seed}" for seed in self.net.seeds),
+                 f"key {self.key()}", ""]
+        text = "\n".join(lines)
+        return f"{text}check {hashlib.blake2b(text.encode(), digest_size=16).hexdigest()}\n"
 
     def public_key(self):
         return (self.file("machine-key.pub") or "- -").split()[1]
@@ -151,11 +163,18 @@ class Site(Fleet):
             raise AssertionError(f"not applied: {last[0].rows} {last[0].stderr}") from None
         return last[0]
 
-    def order(self, *words, on=None, since="now", key=None, wait=30 * SLOW):
+    def wait_key(self, *hosts):
+        """Waits until these have the key of the first machine, and that is a new one."""
+        wait_until(lambda: {host.key() for host in hosts} == {self.first.key()} - {self.first_key},
+                   30, "they have the new key")
+
+    def order_options(self, since="now", key=None, wait=30 * SLOW):
+        return ["--since", since, "--sign", key or self.key, "--wait", wait, "--json"]
+
+    def order(self, *words, on=None, env=None, **how):
         """Runs `exclude` or `rekey`. The rows of its Outcome are sorted by name."""
         host = on or self.first
-        return Outcome(host.deploy(*words, "--since", since, "--sign", key or self.key,
-                                   "--wait", wait, "--json", env=host.env))
+        return Outcome(host.deploy(*words, *self.order_options(**how), env=env or host.env))
 
     def exclude(self, *words, **how):
         return self.order("exclude", *words, **how)
