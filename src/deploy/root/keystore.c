@@ -28,8 +28,14 @@ bool keystore_init(struct keystore *k, const char *config)
 
 static struct hash stamp(const struct keystore *k)
 {
-	const char *paths[] = { k->path, k->key_path, BESIDE(k, NOTICE_FILE),
-				BESIDE(k, KEY_FILE), BESIDE(k, SIGNERS) };
+	const struct path beside[] = { trust_beside(k->path, NOTICE_FILE),
+				       trust_beside(k->path, NEXT_FILE),
+				       trust_beside(k->path, KEY_FILE),
+				       trust_beside(k->path, SIGNERS) };
+	const char *paths[] = {
+		k->path,        k->key_path,    beside[0].text,
+		beside[1].text, beside[2].text, beside[3].text
+	};
 	int64_t marks[sizeof paths / sizeof *paths][3] = { 0 };
 	struct stat st;
 
