@@ -10,6 +10,7 @@ daemon and an agent; the first ones also run a seed. Commands run on the first b
 """
 
 import base64
+import contextlib
 import hashlib
 import os
 import signal
@@ -33,9 +34,14 @@ def next_second():
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(second))
 
 
+def assert_refusal(outcome, reason):
+    assert outcome.summary == "2" and reason in outcome.stderr, (outcome.rows, outcome.stderr)
+
+
 class Machine(DeployHost):
     seed_name = seed = agent = None
     seed_program = SEED
+    wrapper = ()  # the command that runs `deploy`
 
     def file(self, name):
         """Returns the text of a file beside the configuration, or None."""
@@ -67,9 +73,12 @@ class Machine(DeployHost):
     def public_key(self):
         return (self.file("machine-key.pub") or "- -").split()[1]
 
-    def start_seed(self, wait=True):
-        self.seed = self.start([self.seed_program, "--log-dir", "logs", self.seed_name], "seed",
-                               env=self.env)
+    def argv(self, *words):
+        return [*self.wrapper, *super().argv(*words)]
+
+    def start_seed(self, *options, wait=True):
+        self.seed = self.start([self.seed_program, "--log-dir", "logs", *options, self.seed_name],
+                               "seed", env=self.env)
         self.seed.log_path = self.directory / "logs" / "servers" / f"output_{self.seed_name}.log"
         if wait:
             wait_until(lambda: self.net.run(*self.prefix, SEED, "--to", "status").returncode == 0,
@@ -181,6 +190,20 @@ class Site(Fleet):
 
     def rekey(self, *words, **how):
         return self.order("rekey", *words, **how)
+
+    @contextlib.contextmanager
+    def unchanged(self):
+        """Asserts that the block changes no key file and no notice."""
+        def files():
+            return [(host.key(), host.file("notice"), host.file("notice.next"))
+                    for host in self.hosts]
+        before = files()
+        yield
+        assert files() == before
+
+    def assert_refused(self, reason, *words, **how):
+        with self.unchanged():
+            assert_refusal(self.order(*words, **how), reason)
 
     def draft(self, *words, on=None):
         done = (on or self.first).deploy(*words, "--since", "now", "--draft")

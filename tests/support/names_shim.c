@@ -3,7 +3,8 @@
  * which this is one if NO_IPV6 is set; "two.test" is two hosts, 127.0.0.2 and
  * 127.0.0.1, and "own.test" 127.0.1.1, as the own name on Debian; for
  * "slow.test" there is no answer, for "later.test" none yet, and "never.test"
- * is no host.
+ * is no host. "moving.test" is 127.0.0.1, and 127.0.0.2 once the file exists
+ * that NAME_MOVED names.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -28,6 +29,7 @@ int getaddrinfo(const char *host, const char *service,
 		{ NULL, NULL, NULL }
 	};
 	lookup *real = (lookup *)dlsym(RTLD_NEXT, "getaddrinfo");
+	const char *moved = getenv("NAME_MOVED");
 	int error, i = 0;
 
 	while (strcmp(host, "slow.test") == 0)
@@ -36,6 +38,8 @@ int getaddrinfo(const char *host, const char *service,
 		return EAI_AGAIN;
 	if (strcmp(host, "never.test") == 0)
 		return EAI_NONAME;
+	if (moved != NULL && strcmp(host, "moving.test") == 0)
+		host = access(moved, F_OK) == 0 ? "127.0.0.2" : "127.0.0.1";
 	while (known[i][0] != NULL && strcmp(host, known[i][0]) != 0)
 		i++;
 	if (known[i][0] == NULL)

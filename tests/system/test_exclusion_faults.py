@@ -1,0 +1,191 @@
+"""Exclusions that must be refused, and those on machines where something is wrong."""
+
+import signal
+import subprocess
+
+import pytest
+from deploy_operator import signal_family
+from exclusion import Site
+from fixtures import preloaded
+from local_host import OBEY_FILE_MODES
+from net import PEER, free_port, holds, ms, wait_until
+from releases import only, released  # noqa: F401
+
+pytestmark = pytest.mark.slow
+OFTEN = {"seed__period": ms(300)}
+
+
+def test_mistakes_and_missing_agents_are_refused(net):
+    site = Site(net, "alpha", "lost", "shop", **OFTEN)
+    alpha, lost, shop = site.hosts
+    site.assert_refused("no machine is named lots", "exclude", "lots", "--force")
+    site.assert_refused("alpha is this machine", "exclude", "alpha", "--force")
+    site.assert_refused("in the future", "exclude", "lost", "--force", since="2200-01-01")
+    site.assert_refused("no seed runs here", "exclude", "lost", "--force", on=shop)
+    site.assert_refused("shop would be left out", "exclude", "lost", since="2020-01-01")
+    bob = site.new_key("bob")
+    site.assert_refused("not signed by", "exclude", "lost", "--force", key=bob)
+    alpha.write("signers", f"* {bob.with_suffix('.pub').read_text()}", 0o644)
+    site.assert_refused("shop does not list this signer", "exclude", "lost", key=bob)
+    alpha.write("signers", shop.file("signers"), 0o644)
+
+    alpha.stop_agent()
+    site.assert_refused("no agent runs here", "exclude", "lost", "--force")
+    alpha.start_agent()
+    shop.halt()
+    shop.up()
+    wait_until(lambda: site.machines().summary == "1 applied applied no-answer", 30)
+    site.assert_refused("shop is live, but its agent has not reported", "exclude", "lost")
+    assert site.exclude("lost", "--force", wait=ms(100)).status == 1
+    shop.start_agent()
+    site.wait_applied(alpha, shop).expect("0 applied excluded applied")
+
+
+@only("0.6.0")
+def test_a_seed_or_daemon_of_an_old_release_is_refused(net, released):  # noqa: F811
+    site = Site(net, "alpha", "shop", start=False, **OFTEN)
+    alpha, shop = site.hosts
+    alpha.boot()
+    shop.process = shop.daemon(program=str(released / "bin" / "peer"))
+    shop.start_agent(wait=True)
+    wait_until(lambda: site.machines().summary == "1 applied no-agent", 30)
+    site.assert_refused("shop would be left out", "rekey")
+
+    assert alpha.seed.ends() == 0
+    alpha.seed_program = str(released / "bin" / "seed")
+    alpha.start_seed()
+    site.assert_refused("of an old release", "rekey", "--force")
+
+
+@pytest.mark.parametrize("obstacle", ["read-only", pytest.param("mount", marks=pytest.mark.hosts)])
+def test_a_key_file_that_cannot_be_replaced_is_refused(net, obstacle):
+    site = Site(net, "alpha", "shop", start=False, **OFTEN)
+    alpha, shop = site.hosts
+    if obstacle == "mount" and subprocess.run(["unshare", "-m", "true"]).returncode != 0:
+        pytest.skip("cannot mount here")
+    for host in site.hosts:
+        (host.directory / "secret").mkdir(0o700)
+        host.configure(host.key_file("secret/key", site.first_key))
+
+    def obstruct(host):
+        host.wrapper = ["unshare", "-m", "sh", "-ec", 'mount --bind "$0" "$0"; exec "$@"',
+                        str(host.key_path())]
+        if obstacle == "read-only":
+            host.wrapper = OBEY_FILE_MODES
+            host.key_path().parent.chmod(0o500)
+
+    obstruct(shop)
+    alpha.boot()
+    shop.boot()
+    shop.wait_said(f"cannot replace {shop.key_path()}")
+    wait_until(lambda: site.machines().summary == "1 applied no-agent", 30)
+    site.assert_refused("shop would be left out", "rekey")
+    obstruct(alpha)
+    site.assert_refused(f"cannot replace {alpha.key_path()}", "rekey", "--force")
+    for host in site.hosts:
+        host.key_path().parent.chmod(0o700)
+
+
+def test_a_machine_finds_the_notice_after_the_name_of_the_seed_has_moved(net, names):
+    site = Site(net, "alpha", "beta", "shop", start=False, **OFTEN)
+    alpha, beta, shop = site.hosts
+    moved = site.work / "moved"
+    net.config.write_text(net.config.read_text().replace(net.host, "moving.test"))
+    for host in site.hosts:
+        host.env = names | {"NAME_MOVED": str(moved)}
+        host.prefix += [f"{name}={value}" for name, value in host.env.items()]
+        host.set()
+    site.boot()
+    signal_family(shop.agent.pid, signal.SIGSTOP)
+    try:
+        assert site.rekey(wait=ms(100)).status == 1
+        site.wait_applied(alpha, beta)
+        alpha.halt()
+        moved.touch()
+        beta.seed_name = alpha.seed_name
+        beta.start_seed()
+    finally:
+        signal_family(shop.agent.pid, signal.SIGCONT)
+    site.wait_applied(beta, shop, on=beta)
+    assert shop.key() == alpha.key() != site.first_key
+
+
+def test_a_full_disk_gives_no_status_0_and_strands_nobody(net):
+    site = Site(net, "alpha", "shop", start=False, **OFTEN)
+    alpha, shop = site.hosts
+    full = site.work / "full"  # the disks are full while this file exists
+    env = preloaded("crash_shim", site.work) | {
+        "CRASH_TRACE": str(full), "CRASH_FAULT": "full", "CRASH_AT": "1"}
+    alpha.boot()
+    shop.up().start_agent(env=env | {"CRASH_KEYS": "keeper"})
+    site.wait_applied()
+    full.touch()
+    with site.unchanged():
+        outcome = site.rekey(env=env | {"CRASH_KEYS": "command"})
+    assert outcome.status != 0 and "No space left" in outcome.stderr
+
+    assert site.rekey(wait=ms(100)).status == 1
+    shop.wait_said("No space left")
+    assert site.wait_applied(alpha).status == 1 and shop.key() == site.first_key
+    full.unlink()
+    site.wait_applied().expect("0 applied applied")
+    assert not [path for host in site.hosts for path in host.directory.glob("*.new")]
+
+
+def test_damaged_files_are_replaced(net):
+    site = Site(net, "alpha", "lost", "shop", **OFTEN)
+    alpha, lost, shop = site.hosts
+    site.exclude("lost").expect("0 applied excluded applied")
+    notice, public = alpha.file("notice"), shop.public_key()
+    shop.write("notice", notice[:-100])
+    shop.write("machine-key", shop.file("machine-key")[:100])
+    wait_until(lambda: shop.file("notice") == notice and shop.public_key() != public, 30)
+    site.wait_applied(alpha, shop)
+
+    # The only seed must not forget the exclusion.
+    alpha.write("notice", "damaged\n")
+    site.wait_applied(alpha, shop)
+    site.assert_refused("copy the file 'notice' from another one", "rekey")
+    alpha.write("notice", notice)
+    alpha.stop_agent()
+    alpha.write("known-machines", alpha.file("known-machines")[:-20])
+    alpha.start_agent()
+    alpha.wait_said("known-machines: it is damaged")
+    site.wait_applied(alpha, shop)
+    site.rekey().expect("0 applied excluded applied")
+    assert lost.key() == site.first_key
+
+
+def test_wrong_clocks_do_not_hold_up_a_notice(net, clock):
+    site = Site(net, "alpha", "shop", **OFTEN)
+    alpha, shop = site.hosts
+    clock(400 * 86400)
+    site.rekey(env=clock.env).expect("0 applied applied")
+    key = shop.key()
+    clock(-400 * 86400)
+    shop.stop_agent()
+    shop.start_agent(env=clock.env)
+    site.assert_refused("after --since", "rekey", env=clock.env)
+    site.rekey().expect("0 applied applied")
+    assert alpha.key() == shop.key() != key
+
+
+@pytest.mark.parametrize("trouble", ["frozen", "stubborn"])
+def test_a_local_daemon_with_the_old_key_prevents_status_0(net, trouble):
+    site = Site(net, "alpha", "shop", **OFTEN)
+    alpha, shop = site.hosts
+    port = free_port(net.host)
+    settings = {"peer.listen": f"{net.host}:{port}", "peer.name": "", "peer.state_dir": ""}
+    if trouble == "stubborn":  # it has a copy of the key, as with LoadCredential=
+        settings |= shop.key_file("credential", site.first_key)
+    shop.write_config("second.ini", shop.settings | settings)
+    second = shop.start([PEER, "-c", "second.ini"], "second")
+    wait_until(lambda: shop.ask("--to", str(port), "status"), 20)
+    if trouble == "frozen":
+        second.send_signal(signal.SIGSTOP)
+    assert site.rekey("--force", wait=ms(100)).status == 1
+    site.wait_applied(alpha)
+    wait_until(lambda: shop.status().get("key_ids") == alpha.status()["key_ids"], 30)
+    holds(lambda: site.machines().status == 1, 4 if trouble == "frozen" else 1.5)
+    second.kill()
+    site.wait_applied().expect("0 applied applied")
