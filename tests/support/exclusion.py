@@ -13,12 +13,14 @@ import base64
 import contextlib
 import hashlib
 import os
+import shutil
 import signal
 import time
 from pathlib import Path
 
 from deploy_fleet import DeployHost, Fleet, Outcome
-from deploy_operator import signal_family
+from deploy_operator import shutil
+import signal_family
 from machine_helpers import machine
 from net import PEER, SEED, SLOW, ms, wait_until
 
@@ -56,6 +58,10 @@ class Machine(DeployHost):
         fresh.write_text(text)
         fresh.chmod(mode)
         fresh.rename(self.directory / name)
+
+    def move_to(self, folder):
+        """Puts the machine's files on another disk, before it starts."""
+        self.directory.symlink_to(shutil.move(self.directory, folder))
 
     def key_path(self):
         return Path(self.settings["security.key_file"])

@@ -50,7 +50,7 @@ def cut_power(processes):
 def unsynced(calls):
     """Returns the files and the renames that a power loss may undo, under POSIX's rules. Asserts
     that no rename and no report relies on one of them."""
-    synced, written, renames = set(), set(), []
+    synced, written, renames, inherited = set(), set(), [], []
     for number, (call, path, other) in enumerate(calls, 1):
         if call in ("create", "write", "chown", "chmod", "unlink"):
             synced.discard(path)
@@ -60,8 +60,11 @@ def unsynced(calls):
             renames = [pair for pair in renames if pair[1].parent != path]
         if call == RENAME:
             assert path in synced or path.name == "notice.next", f"{path} is not synced: {number}"
+        if call == "fault":  # the next process may repeat the work before it syncs
+            inherited = renames[:]
         if call in (RENAME, "report"):
-            assert not renames, f"{renames} is not synced before call {number}, {call}"
+            needed = [pair for pair in renames if call == "report" or pair not in inherited]
+            assert not needed, f"{needed} is not synced before call {number}, {call}"
         if call == RENAME:
             renames.append((path, other))
     return written - synced, renames
@@ -82,7 +85,7 @@ class Rehearsal:
         self.trace, self.shim = site.work / "trace", preloaded("crash_shim", site.work)
         self.counts, self.commands = collections.Counter(), []
         if disk:
-            self.victim.directory.symlink_to(shutil.move(self.victim.directory, disk.path))
+            self.victim.move_to(disk.path)
         for host in self.alpha, self.shop:
             (host.directory / "secret").mkdir(0o700)
             host.configure(host.key_file("secret/key", site.first_key))
