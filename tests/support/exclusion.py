@@ -19,8 +19,7 @@ import time
 from pathlib import Path
 
 from deploy_fleet import DeployHost, Fleet, Outcome
-from deploy_operator import shutil
-import signal_family
+from deploy_operator import signal_family
 from machine_helpers import machine
 from net import PEER, SEED, SLOW, ms, wait_until
 
