@@ -34,6 +34,7 @@ struct keeper_request {
 	uint8_t kind;
 	uint64_t hint;
 	char text[REPORT_MAX + 1]; /* any machine's report; the daemon's run */
+	char name[ABOUT_NAME_MAX + 1]; /* of the daemon */
 };
 
 struct keeper_reply {

@@ -7,18 +7,20 @@
 #define LIST_GAP_MS 300 /* lets reports that arrive together share a listing \
 			 */
 
-static bool tell(const struct reporter *r, uint8_t kind, const char *text)
+static bool tell(const struct reporter *r, uint8_t kind, const char *text,
+		 const char *name)
 {
-	struct keeper_request q = { kind, listing_hint(&r->values), "" };
+	struct keeper_request q = { kind, listing_hint(&r->values), "", "" };
 
 	FORMAT(q.text, "%s", text);
+	FORMAT(q.name, "%s", name);
 	return send(r->keeper, &q, sizeof q, MSG_NOSIGNAL) == sizeof q;
 }
 
 void reporter_start(struct reporter *r, int keeper)
 {
 	r->keeper = keeper;
-	tell(r, KEEPER_REPORT, "");
+	tell(r, KEEPER_REPORT, "", "");
 }
 
 /* Sends the reports that differ from those in `old`. */
@@ -30,7 +32,7 @@ static void pass_on(const struct reporter *r, const struct listing *old)
 			old->count > 0 ? listing_find(old, v->key) : NULL;
 
 		if (before == NULL || strcmp(before, v->text) != 0)
-			tell(r, KEEPER_REPORT, v->text);
+			tell(r, KEEPER_REPORT, v->text, "");
 	}
 }
 
@@ -69,7 +71,7 @@ bool reporter_work(struct reporter *r, seedpeer *p, const struct machine *self)
 
 	if (r->changed && clock_ms() >= r->list_ms && !list(r, p))
 		return false;
-	if (!tell(r, KEEPER_ASK, self->since) ||
+	if (!tell(r, KEEPER_ASK, self->since, self->about.name) ||
 	    recv(r->keeper, &reply, sizeof reply, 0) != sizeof reply)
 		return FAIL("the agent's process for keys has ended");
 	if (reply.epoch != r->last.epoch)

@@ -26,6 +26,7 @@ struct keeper {
 	struct fetcher fetcher;
 	struct keeper_reply reply;
 	char run[DECIMAL_MAX + 1]; /* of the daemon; empty until it is known */
+	char name[ABOUT_NAME_MAX + 1]; /* likewise */
 	bool prepared;             /* the files are read, and up to date */
 	bool unsaved;              /* the list of known machines */
 	struct backoff review, restart;
@@ -75,7 +76,7 @@ static bool prepare(struct keeper *k)
 	k->unsaved = false;
 	if (!keystore_load(s) || !keystore_claim(s) || !keystore_lock(s))
 		return false;
-	ok = keystore_install(s) && keystore_renew_own(s) &&
+	ok = keystore_install(s) && keystore_renew_own(s, k->name) &&
 	     durable_can_replace(s->key_path) &&
 	     place_sync_path(trust_beside(s->key_path, "").text) &&
 	     place_sync_path(trust_beside(s->path, "").text);
@@ -197,7 +198,7 @@ static void note_report(struct keeper *k, const char *text)
 					 (uint64_t)MAX(clock_wall_ms(), 1));
 }
 
-/* Notes the hint and the daemon's run, and answers with the own report. */
+/* Notes the hint and the daemon, and answers with the own report. */
 static bool answer(struct keeper *k, const struct keeper_request *q)
 {
 	if (q->hint != k->hint)
@@ -210,6 +211,10 @@ static bool answer(struct keeper *k, const struct keeper_request *q)
 		FORMAT(k->run, "%.*s", (int)strspn(q->text, "0123456789"),
 		       q->text);
 		review_now(k, false);
+	}
+	if (strcmp(k->name, q->name) != 0) {
+		FORMAT(k->name, "%s", q->name);
+		review_now(k, strcmp(k->name, k->store.own.name) != 0);
 	}
 	if (k->unsaved && k->prepared && keystore_save_known(&k->store))
 		k->unsaved = false;
@@ -226,7 +231,7 @@ static bool receive(struct keeper *k)
 
 	if (recv(k->channel, &q, sizeof q, 0) != sizeof q)
 		return false;
-	q.text[REPORT_MAX] = '\0';
+	q.text[REPORT_MAX] = q.name[ABOUT_NAME_MAX] = '\0';
 	if (q.kind == KEEPER_ASK)
 		return answer(k, &q);
 	note_report(k, q.text);

@@ -306,13 +306,16 @@ static bool generate(struct keystore *k)
 }
 
 /* The public file is derived from the private one, so they cannot differ. */
-bool keystore_renew_own(struct keystore *k)
+bool keystore_renew_own(struct keystore *k, const char *daemon_name)
 {
+	const char *name = k->config.peer.about.name;
 	struct path path = trust_beside(k->path, KEY_FILE ".pub");
 	struct buf old = { 0 }, text = { 0 };
 	bool ok = true;
 
-	if (strcmp(k->own.name, k->config.peer.about.name) != 0 ||
+	if (*k->own.name == '\0' ||
+	    (strcmp(k->own.name, name) != 0 &&
+	     strcmp(daemon_name, name) == 0) ||
 	    (notice_brings(&k->notice, &k->keys.v[0]) &&
 	     notice_excludes(&k->notice, k->own.public_key)))
 		ok = generate(k);

@@ -44,8 +44,10 @@ bool keystore_verify(const struct keystore *k, const char *text,
 bool keystore_save(const struct keystore *k, const struct notice *n);
 /* Installs the key of the saved notice, if that is still to be done. */
 bool keystore_install(struct keystore *k);
-/* Creates the machine key if it is missing, excluded, or of another name. */
-bool keystore_renew_own(struct keystore *k);
+/* Creates the machine key if it is missing, excluded, or of another name. A new
+ * name counts once the daemon has it, which the courier reports only between
+ * releases: one that is rolled back must not destroy the key. */
+bool keystore_renew_own(struct keystore *k, const char *daemon_name);
 bool keystore_save_known(const struct keystore *k);
 
 #endif
