@@ -21,3 +21,28 @@ def test_only_a_name_that_the_daemon_uses_replaces_the_machine_key(net):
     alpha.up()
     wait_until(lambda: alpha.file("machine-key.pub").endswith(" beta\n"))
     assert alpha.public_key() != key
+
+
+def test_a_machine_that_a_restored_server_does_not_know_can_be_kept(net):
+    site = Site(net, "alpha")
+    alpha = site.first
+    site.rekey().expect("0 applied")
+    shop = site.add("shop")
+    shop.write("key", alpha.file("key"))
+    assert shop.deploy("refresh").returncode == 0
+    shop.boot()
+    site.wait_applied()
+    shop.halt()
+
+    alpha.halt()
+    for name in "notice", "known-machines":
+        (alpha.directory / name).unlink()
+    alpha.write("key", site.first_key)
+    alpha.boot()
+    site.wait_applied(alpha)
+    site.rekey("--force").expect("0 applied")
+    assert shop.deploy("refresh").returncode == 1
+
+    site.rekey("--keep", f"shop={shop.public_key()}", "--force").expect("1 applied absent")
+    assert shop.deploy("refresh").returncode == 0
+    assert shop.file("key") == alpha.file("key")

@@ -246,9 +246,12 @@ static bool install(struct keystore *k, const struct notice *n)
 	char magic[sizeof JOIN_MAGIC];
 	bool ok;
 
-	if (!notice_revokes(n, &k->notice, &k->keys) ||
-	    !notice_open(n, &k->own, &keys.v[0]))
+	if (!notice_revokes(n, &k->notice, &k->keys))
 		return true;
+	/* A key that no saved notice lists would pass for one installed by hand. */
+	if (!notice_open(n, &k->own, &keys.v[0]))
+		return notice_revokes(n, NULL, &k->keys) ||
+		       FAIL("it has no key for this machine");
 	if (read_secret(join.text, magic, sizeof magic) &&
 	    strcmp(magic, JOIN_MAGIC) == 0 && !write_key(k, &keys, join.text))
 		SAY("%s", error_text());
