@@ -148,7 +148,9 @@ void notice_file_send(struct notice_file *f, struct talk *t,
 
 	mutex_lock(&f->mu);
 	m.notice.serial = f->head.serial;
-	if (m.notice.serial > after) {
+	/* A key that was installed by hand is newer than the notice. */
+	if (m.notice.serial > after &&
+	    notice_head_find(&f->head, &t->greeted.key) != NULL) {
 		m.notice.length = (uint32_t)f->seen.st_size;
 		fd = fcntl(f->fd, F_DUPFD_CLOEXEC, 0);
 		level = count_locked(f);

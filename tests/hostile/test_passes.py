@@ -19,7 +19,7 @@ REQUEST = client.frame({"type": "Get Notice", "serial": 0})
 def start(net, size=0, **settings):
     net.set_up(1, **settings)
     net.set_key(KEY)
-    save(net, notice(1, LISTED, size=size))
+    save(net, notice(1, LISTED, PASS, size=size))
     return net.seed(0)
 
 
@@ -111,7 +111,7 @@ def test_a_slow_reader_gets_the_version_that_it_began_with(net):
     seed = start(net, NOTICE_MAX, seed__idle=ms(500))
     with call(seed.address, PASS) as conn:
         assert ask(conn)["length"] == NOTICE_MAX
-        save(net, content := notice(2, LISTED))
+        save(net, content := notice(2, LISTED, PASS))
         assert fetch(seed.address, PASS) == (2, content)
         count = len(conn.held) + len(conn.sock.plain)
         for _ in range(170):  # longer than any timeout

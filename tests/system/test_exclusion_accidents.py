@@ -1,7 +1,7 @@
 """Exclusions after a failed release, a restored server, and a rotation by hand."""
 
 import pytest
-from exclusion import Site
+from exclusion import Site, new_network_key
 from net import ms, wait_until
 
 pytestmark = pytest.mark.slow
@@ -46,3 +46,15 @@ def test_a_machine_that_a_restored_server_does_not_know_can_be_kept(net):
     site.rekey("--keep", f"shop={shop.public_key()}", "--force").expect("1 applied absent")
     assert shop.deploy("refresh").returncode == 0
     assert shop.file("key") == alpha.file("key")
+
+
+def test_a_key_that_is_newer_than_the_notice_is_up_to_date(net):
+    site = Site(net, "alpha")
+    alpha = site.first
+    site.rekey().expect("0 applied")
+    alpha.halt()
+    site.first_key = new_network_key()
+    alpha.write("key", site.first_key)
+    alpha.start_seed()
+    done = site.add("shop").deploy("refresh")
+    assert (done.returncode, done.stderr) == (0, b"")

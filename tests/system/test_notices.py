@@ -28,12 +28,13 @@ def test_polls_without_a_notice_leave_no_trace(net):
 
 def test_the_file_is_followed_without_a_reload(net):
     seed = start(net)
-    save(net, first := notice(5, FORMER_PASS, size=40000))
+    save(net, first := notice(5, FORMER_PASS, PASS, size=40000))
     assert fetch(seed.address, FORMER_PASS, 4) == fetch(seed.address, PASS) == (5, first)
     assert fetch(seed.address, FORMER_PASS, 5) == fetch(seed.address, PASS, 6) == (5, b"")
     assert len(re.findall(r"out Notice .*serial 5", seed.synced_log())) == 2
     save(net, second := notice(6, FORMER_PASS, size=40000))
     assert fetch(seed.address, FORMER_PASS, 5) == (6, second)
+    assert fetch(seed.address, PASS) == (6, b"")
     (net.directory / "notice").write_bytes(third := notice(7, FORMER_PASS))
     assert fetch(seed.address, FORMER_PASS, 5) == (7, third)
     (net.directory / "notice").unlink()
