@@ -1,5 +1,7 @@
 """Exclusions after a failed release, a restored server, and a rotation by hand."""
 
+import time
+
 import pytest
 from exclusion import Site, new_network_key
 from net import ms, wait_until
@@ -58,3 +60,11 @@ def test_a_key_that_is_newer_than_the_notice_is_up_to_date(net):
     alpha.start_seed()
     done = site.add("shop").deploy("refresh")
     assert (done.returncode, done.stderr) == (0, b"")
+
+
+def test_status_0_leaves_programs_their_second_to_read_the_key(net):
+    site = Site(net, "alpha", "beta", "shop")
+    for _ in range(3):
+        site.rekey().expect("0 applied applied applied")
+        ended = time.time()
+        assert ended - max((host.directory / "key").stat().st_mtime for host in site.hosts) > 1

@@ -13,6 +13,8 @@
 
 #define TICK_MS 500
 #define GATHER_MS 50 /* lets reports that arrive together share a listing */
+/* Members that are no daemons report nothing, and read their key every second. */
+#define PROGRAMS_MS 1100
 
 struct exclusion {
 	const struct arguments *a;
@@ -213,6 +215,8 @@ static int await(struct exclusion *x)
 		s = inquiry_survey(q);
 		r = survey_judge(&s, &x->notice);
 		if (r.awaited == NULL || clock_ms() >= deadline_ms) {
+			if (survey_passes(&r))
+				poll(NULL, 0, PROGRAMS_MS);
 			progress_show("");
 			return inquiry_print(q, &r);
 		}
