@@ -68,3 +68,16 @@ def test_status_0_leaves_programs_their_second_to_read_the_key(net):
         site.rekey().expect("0 applied applied applied")
         ended = time.time()
         assert ended - max((host.directory / "key").stat().st_mtime for host in site.hosts) > 1
+
+
+def test_a_replacement_under_an_excluded_name_is_not_cut_off_silently(net):
+    site = Site(net, "alpha", "shop")
+    alpha, shop = site.hosts
+    shop.halt()
+    site.exclude("shop").expect("0 applied excluded")
+    shop.write("key", alpha.file("key"))
+    shop.up()
+    wait_until(lambda: "shop" in {row["name"] for row in alpha.ask("members")})
+    header, serial, rest = site.draft("rekey").split("\n", 2)
+    next_day = f"{header}\nserial {int(serial.split()[1]) + 86400000}\n{rest}"
+    assert "shop would be left out" in site.submit(site.sign(next_day)).expect("2").stderr
