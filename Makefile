@@ -170,8 +170,6 @@ $(BUILD)/unit/test_seed_service: SCARCE += -Wl,--wrap=sock_connect
 $(BUILD)/unit/test_talk: SCARCE += -Wl,--wrap=sock_rtt_us
 $(BUILD)/unit/test_sock: SCARCE += -Wl,--wrap=connect,--wrap=getsockopt
 $(BUILD)/unit/test_sock $(BUILD)/unit/test_seeds $(BUILD)/unit/test_seed_names: SCARCE += -Wl,--wrap=getaddrinfo,--wrap=freeaddrinfo
-# The archive has a second known_note, that of the core.
-$(addprefix $(BUILD)/unit/test_deploy_,exclusion key_formats rivals): $(BUILD)/deploy/pure/known.o
 $(BUILD)/unit/test_%: $(BUILD)/unit/test_%.o $(BUILD)/unit/main.o $(BUILD)/unit/scarce.o $(BUILD)/unit/all.a
 	@$(SAY) "  LD  $@"
 	@$(LINK) $(SCARCE) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(LDLIBS) -lcmocka

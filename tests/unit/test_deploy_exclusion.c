@@ -422,7 +422,7 @@ static bool note(int name, int key, bool proven)
 	struct machine_report r = { { (char)name }, .proven = proven };
 
 	FORMAT(r.key, "%s", machine_key(key)->public_key);
-	return known_note(&w.known, &w.notice, &r, 7);
+	return known_keep(&w.known, &w.notice, &r, 7);
 }
 
 TEST(which_reports_are_listed)

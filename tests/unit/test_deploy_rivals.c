@@ -101,7 +101,7 @@ static void report(unsigned host, unsigned server)
 
 	FORMAT(r.key, "%s",
 	       machine_key((thief ? 'N' : 'A') + (int)host)->public_key);
-	known_note(&k, &h->notice, &r, w.now_ms);
+	known_keep(&k, &h->notice, &r, w.now_ms);
 	buf_reset(&h->known);
 	known_format(&k, &h->keys.v[0], &h->known);
 	key_list_free(&k.all);

@@ -128,7 +128,7 @@ int command_machines(const struct arguments *a)
 		struct survey s = inquiry_survey(&q);
 		struct survey_result r = survey_judge(&s, NULL);
 
-		if (!survey_is_current(&s))
+		if (!survey_is_current(&s) || !survey_check_rivals(&s, s.notice))
 			SAY("%s", error_text());
 		status = inquiry_print(&q, &r);
 	}

@@ -34,7 +34,7 @@ void known_format(const struct known *k, const struct member_key *key,
 	key_list_format(&k->all, k->inherited, SEEN, out);
 }
 
-bool known_note(struct known *k, const struct notice *n,
+bool known_keep(struct known *k, const struct notice *n,
 		const struct machine_report *r, uint64_t now_ms)
 {
 	const struct key_entry *last = key_list_find(&k->all, r->name, NULL);

@@ -25,7 +25,7 @@ void known_format(const struct known *k, const struct member_key *key,
 		  struct buf *out);
 /* Appends the key of a proven report if it is new for its name, and not
  * excluded. Returns whether it did. */
-bool known_note(struct known *k, const struct notice *n,
+bool known_keep(struct known *k, const struct notice *n,
 		const struct machine_report *r, uint64_t now_ms);
 /* Returns the last entry for a name from before that time, or NULL. */
 const struct key_entry *known_before(const struct known *k, const char *name,

@@ -194,7 +194,7 @@ static void note_report(struct keeper *k, const char *text)
 	struct machine_report r;
 
 	if (k->prepared && report_parse(text, &s->keys.v[0], &r))
-		k->unsaved |= known_note(&s->known, &s->notice, &r,
+		k->unsaved |= known_keep(&s->known, &s->notice, &r,
 					 (uint64_t)MAX(clock_wall_ms(), 1));
 }
 
