@@ -213,6 +213,7 @@ def test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll(net):
             assert_refusal(site.submit(notice, "--force"), reason)
 
     alpha.stop_agent()  # it trusts its own file
+    notices.popitem()  # a seed does not send a notice without the caller's pass
     for notice, reason in notices.items():
         serial = notice.split()[3]
 
