@@ -22,6 +22,7 @@ struct exclusion {
 	struct inquiry inquiry;
 	struct buf text; /* of the notice */
 	struct notice notice;
+	struct key_list late; /* keys that were first seen after --since */
 	struct buf doubts;
 };
 
@@ -102,58 +103,30 @@ static bool check_machine(struct inquiry *q)
 	return durable_can_replace(q->store.key_path) && survey_is_current(&s);
 }
 
-static void doubt_late_keys(const struct key_list *late, struct buf *doubts)
-{
-	char time[CLOCK_TEXT_MAX];
-
-	for (size_t i = 0; i < late->count; i++) {
-		const struct key_entry *e = &late->at[i];
-
-		clock_format((int64_t)MIN(e->time, INT64_C(1) << 47), time);
-		buf_fmt(doubts,
-			"a key of %s was first seen at %.19sZ, after --since; "
-			"if "
-			"it is genuine, add --keep %s=%s\n",
-			e->name, time, e->name, e->key);
-	}
-}
-
-/* Checks the notice as it is now, and collects the doubts that are new. */
+/* Checks the notice as it is now. Its doubts replace those of the last check. */
 static bool check(struct exclusion *x)
 {
 	struct survey s = inquiry_survey(&x->inquiry);
-	struct buf all = { 0 };
-	bool ok = draft_check(&s, &x->notice, &all);
 
-	for (const char *at = buf_said(&all); ok && *at != '\0';) {
-		size_t n = strcspn(at, "\n") + 1;
-
-		if (memmem(buf_said(&x->doubts), x->doubts.len, at, n) == NULL)
-			buf_add(&x->doubts, at, n);
-		at += n;
-	}
-	buf_free(&all);
-	return ok && (x->doubts.len == 0 || x->a->force ||
-		      FAIL("these machines could be cut off; resolve that, or "
-			   "add --force"));
+	buf_reset(&x->doubts);
+	return draft_check(&s, &x->notice, &x->doubts) &&
+	       (x->late.count + x->doubts.len == 0 || x->a->force ||
+		FAIL("these machines could be cut off; resolve that, or add "
+		     "--force"));
 }
 
 /* Creates the draft, and has it signed unless it is to be printed. */
 static bool compose(struct exclusion *x)
 {
 	struct survey s = inquiry_survey(&x->inquiry);
-	struct key_list late = { 0 };
 	struct member_key key;
 	bool ok;
 
 	crypto_random(key.secret, sizeof key.secret);
-	ok = draft_create(&s, &x->order, &key, &x->notice, &late);
+	ok = draft_create(&s, &x->order, &key, &x->notice, &x->late);
 	crypto_wipe(&key, sizeof key);
-	if (ok) {
-		doubt_late_keys(&late, &x->doubts);
+	if (ok)
 		buf_str(&x->text, x->notice.text);
-	}
-	key_list_free(&late);
 	return ok && check(x) &&
 	       (x->a->draft ||
 		tool_sign(&x->text, NOTICE_NAMESPACE, x->a->key));
@@ -232,12 +205,20 @@ static int await(struct exclusion *x)
 	}
 }
 
-static void print_doubts(struct buf *doubts)
+static void print_doubts(struct exclusion *x)
 {
-	char error[ERROR_MAX];
+	char error[ERROR_MAX], time[CLOCK_TEXT_MAX];
 
 	FORMAT(error, "%s", error_text());
-	for (const char *at = buf_said(doubts); *at != '\0';
+	for (size_t i = 0; i < x->late.count; i++) {
+		const struct key_entry *e = &x->late.at[i];
+
+		clock_format((int64_t)MIN(e->time, INT64_C(1) << 47), time);
+		SAY("a key of %s was first seen at %.19sZ, after --since; "
+		    "if it is genuine, add --keep %s=%s",
+		    e->name, time, e->name, e->key);
+	}
+	for (const char *at = buf_said(&x->doubts); *at != '\0';
 	     at += strcspn(at, "\n") + 1)
 		SAY("%.*s", (int)strcspn(at, "\n"), at);
 	error_set("%s", error);
@@ -249,7 +230,7 @@ static int execute(struct exclusion *x)
 		  (x->a->since == NULL || compose(x)) &&
 		  (x->a->draft || admit(x));
 
-	print_doubts(&x->doubts);
+	print_doubts(x);
 	if (!ok) {
 		SAY("%s; nothing was changed", error_text());
 		return EXIT_USAGE;
