@@ -19,6 +19,7 @@ import client
 import net as daemons
 from deploy_fleet import DEPLOY, Fleet
 from examples import Example, recipes, stays
+from exclusion import new_network_key
 from net import SLOW, wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -526,6 +527,7 @@ class Operator:
             (tools / name).write_text(f"#!/bin/sh\n{sockets}\n{script}\n")
             (tools / name).chmod(0o755)
         monkeypatch.setenv("PATH", f"{tools}:{os.environ['PATH']}")
+        net.set_key(new_network_key())
         self.fleet = Fleet(net, "alpha", settings={"alpha": {"peer__tags": "role=web"}})
         self.places = {"~/.ssh/id_ed25519": self.fleet.key, "/etc/seedpeer": config.parent,
                        **{f"/{top}": self.fleet.root / top
