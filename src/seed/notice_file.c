@@ -119,8 +119,7 @@ static enum log_level count_locked(struct notice_file *f) NEEDS(f->mu)
 	return f->sent <= LINES_PER_MINUTE ? LOG_INFO : LOG_DEBUG;
 }
 
-static enum err send_content(struct talk *t, int fd, size_t length,
-			     int64_t timeout_ms)
+static enum err send_content(struct talk *t, int fd, size_t length)
 {
 	uint8_t chunk[CHANNEL_RECORD_MAX];
 	enum err e = ERR_OK;
@@ -132,7 +131,7 @@ static enum err send_content(struct talk *t, int fd, size_t length,
 		if (pread(fd, chunk, n, (off_t)at) != (ssize_t)n)
 			return ERR_SYSTEM;
 		e = talk_send_with(t, NULL, (struct bytes){ chunk, n },
-				   clock_ms() + MAX(timeout_ms, TALK_GAP_MS));
+				   clock_ms() + NOTICE_GAP_MS);
 	}
 	return e;
 }
@@ -158,7 +157,7 @@ void notice_file_send(struct notice_file *f, struct talk *t,
 	mutex_unlock(&f->mu);
 	e = talk_send(t, &m, clock_ms() + timeout_ms);
 	if (e == ERR_OK)
-		e = send_content(t, fd, m.notice.length, timeout_ms);
+		e = send_content(t, fd, m.notice.length);
 	files_close(fd);
 	log_event(f->log, level, KIND_PLAIN, WAY_OUT, "Notice", who,
 		  "serial %" PRIu64 ", %" PRIu32 " bytes: %s", m.notice.serial,

@@ -29,7 +29,7 @@ void notice_file_free(struct notice_file *f);
 bool notice_file_find_pass(void *file, const struct key_id *id,
 			   struct member_key *out);
 /* Answers a Get Notice. timeout_ms is time without progress; the content gets
- * at least TALK_GAP_MS. */
+ * NOTICE_GAP_MS. */
 void notice_file_send(struct notice_file *f, struct talk *t,
 		      const struct addr *who, uint64_t after,
 		      int64_t timeout_ms);

@@ -10,6 +10,9 @@
 #define NOTICE_HEADER "seedpeer-notice 1\nserial "
 #define NOTICE_MAX (8 << 20)
 #define NOTICE_PASSES_MAX 4096
+/* Both sides allow the content this long without progress. It cannot be resumed,
+ * and on a full slow line a segment that is lost three times takes 40 s. */
+#define NOTICE_GAP_MS 60000
 
 struct notice_head {
 	uint64_t serial;           /* from 1 to SEQ_MAX */

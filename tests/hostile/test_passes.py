@@ -99,10 +99,10 @@ def test_a_request_that_trickles_is_cut_off(net):
 
 @pytest.mark.slow
 def test_a_caller_that_stops_reading_is_dropped(net):
-    seed = start(net, NOTICE_MAX, seed__idle="1s")
+    seed = start(net, NOTICE_MAX)
     with call(seed.address, PASS) as conn:
         conn.send_bytes(REQUEST)
-        seed.wait_log(r"out Notice .*: timed out", 30)
+        seed.wait_log(r"out Notice .*: timed out", 80)
         assert received(conn) < NOTICE_MAX
 
 
@@ -114,7 +114,7 @@ def test_a_slow_reader_gets_the_version_that_it_began_with(net):
         save(net, content := notice(2, LISTED, PASS))
         assert fetch(seed.address, PASS) == (2, content)
         count = len(conn.held) + len(conn.sock.plain)
-        for _ in range(170):  # longer than any timeout
+        for _ in range(170):  # longer than the timeouts of requests
             time.sleep(0.1)
             count += len(conn.sock.raw.recv(1 << 14))
         assert count + received(conn) > NOTICE_MAX

@@ -203,6 +203,7 @@ enum err __wrap_talk_recv_raw(struct talk *t, uint8_t *out, size_t n,
 enum err __wrap_talk_recv_raw(struct talk *t, uint8_t *out, size_t n,
 			      size_t *got, int64_t timeout_ms)
 {
+	assert_int_equal(timeout_ms, NOTICE_GAP_MS);
 	if (timeouts-- <= 0)
 		return __real_talk_recv_raw(t, out, n, got, timeout_ms);
 	assert_ok(__real_talk_recv_raw(t, out, 1, got, timeout_ms));

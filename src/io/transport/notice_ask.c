@@ -2,11 +2,11 @@
 
 #include "io/net/sock.h"
 #include "io/transport/seed_talk.h"
+#include "wire/notice.h"
 
 /* Appends the content. Segments count as progress even if they cannot be read
  * yet, because a slow line takes long to repair a loss. */
-static enum err receive(struct talk *t, size_t length, int64_t timeout_ms,
-			struct buf *out)
+static enum err receive(struct talk *t, size_t length, struct buf *out)
 {
 	size_t at = 0, got;
 	uint32_t segments;
@@ -17,7 +17,7 @@ static enum err receive(struct talk *t, size_t length, int64_t timeout_ms,
 	do {
 		segments = sock_flow(t->fd).received;
 		e = talk_recv_raw(t, (uint8_t *)out->data + out->len + at,
-				  length - at, &got, timeout_ms);
+				  length - at, &got, NOTICE_GAP_MS);
 		at += got;
 	} while (e == ERR_TIMEOUT && sock_flow(t->fd).received != segments);
 	if (e == ERR_OK)
@@ -41,7 +41,7 @@ enum err notice_ask(const struct config_seed *seed,
 	if (e != ERR_OK)
 		return e;
 	if (reply.notice.serial > after && reply.notice.length > 0)
-		e = receive(&t, reply.notice.length, timeout_ms, out);
+		e = receive(&t, reply.notice.length, out);
 	message_clear(&reply);
 	talk_strip(&t); /* the seed no longer reads, so spare the last record */
 	talk_close(&t);

@@ -8,7 +8,8 @@
 
 /* Appends the seed's notice, unverified, if its serial is above `after`. Appends
  * nothing otherwise, or after an error. ERR_KEY: the seed closed the handshake.
- * timeout_ms is time without progress, and starts after the name is resolved. */
+ * timeout_ms is time without progress, and starts after the name is resolved.
+ * The content gets NOTICE_GAP_MS instead. */
 enum err MUST_CHECK notice_ask(const struct config_seed *seed,
 			       const struct member_key *pass, uint64_t after,
 			       int64_t timeout_ms, struct buf *out);
