@@ -806,6 +806,9 @@ OPTIONS_TEST(only_a_daemon_without_a_history_setting_keeps_its_whole_store)
 	assert_ok(options_read_settings(&options, "config.ini", &none, NULL,
 					&why));
 	assert_false(options.config.gossip.keeps_all); /* the library */
+	/* A member checks again once a name has turned out to be several seeds. */
+	assert_ok(options_check(&options, &options.config,
+				&(struct config_fault){ 0 }));
 	write_file("config.ini", SEEDS "[gossip]\nhistory = 3M\n");
 	assert_false(keeps_all("peer", NULL));
 }

@@ -163,7 +163,7 @@ enum err options_read_settings(struct options *o, const char *path,
 			       const struct buf *settings, char *const *envp,
 			       struct buf *why)
 {
-	char *no_words[] = { NULL };
+	static char *no_words[] = { NULL };
 	struct invocation how = { PROGRAM_PEER, 0, no_words, envp };
 	struct reading r = { .o = o, .path = path, .why = why };
 	const char *text = settings->data;
@@ -180,6 +180,6 @@ enum err options_read_settings(struct options *o, const char *path,
 	if (e == ERR_OK && sources_load(&r, envp) != GO_ON)
 		e = ERR_SYNTAX;
 	reading_end(&r);
-	o->invocation = (struct invocation){ .program = PROGRAM_PEER };
+	o->invocation = (struct invocation){ PROGRAM_PEER, .argv = no_words };
 	return e;
 }
