@@ -13,7 +13,7 @@ struct scene {
 	 * old run, 2 two keys, s without the signer, n under another name. */
 	const char *reports;
 	const char *offered[2];
-	unsigned hint;
+	unsigned hint, now_ms;
 	bool no_seed;
 };
 
@@ -72,6 +72,7 @@ static struct survey survey_of(const struct scene *c)
 			    .offered = w.offered,
 			    .seed_answered = !c->no_seed,
 			    .hint = c->hint,
+			    .now_ms = c->now_ms,
 			    .report_of = report_of,
 			    .ctx = c->reports };
 
@@ -310,6 +311,10 @@ TEST(results_of_machines)
 	{ { "1", FIRST, "", "b2 b2", "aA1. bB1." }, "[1b " },
 	{ { "1", FIRST, "", "c-", "aA1. bB1." }, "[1 aA1:applied bB1:applied c-0:no-agent " },
 	{ { "2", FIRST, "aA1 cX2", "c+", "aA2. cX2." }, "[1 aA1:applied c-0:no-agent xX0:excluded]" },
+	/* A member that is live long after the exclusion of its name is a replacement. */
+	{ { "1", FIRST, "", "x+", "aA1. bB1.", .now_ms = 600004 }, "[0 " },
+	{ { "1", FIRST, "", "x+", "aA1. bB1.", .now_ms = 600005 }, "x-0:no-agent" },
+	{ { "1", FIRST, "", "x-", "aA1. bB1.", .now_ms = 600005 }, "[0 " },
 	/* Valid proofs show nothing if this machine's key may be the lost one. */
 	{ { "0", FIRST, "aA1", "", "aA0." }, "[1 " },
 	{ { "0", "", "aA1", "", "aA0.", { FIRST } }, "[1 " },

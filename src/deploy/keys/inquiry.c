@@ -70,6 +70,7 @@ struct survey inquiry_survey(const struct inquiry *q)
 				.offered_count = q->offered_count,
 				.seed_answered = q->seed_answered,
 				.hint = listing_hint(&q->fleet.values),
+				.now_ms = (uint64_t)clock_wall_ms(),
 				.report_of = report_of,
 				.ctx = &q->fleet.values };
 }

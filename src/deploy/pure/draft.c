@@ -2,8 +2,6 @@
 
 #include <sys/param.h>
 
-#define LISTED_MS 600000 /* an excluded machine has left the seeds' lists by then */
-
 static bool is_named(const struct order *o, const char *name)
 {
 	for (size_t i = 0; i < o->count; i++)
@@ -214,16 +212,6 @@ static void doubt_machine(const struct survey *s, const struct notice *n,
 		buf_fmt(doubts, "%s does not list this signer under *\n", name);
 }
 
-/* Returns whether the notice excludes a member. One that is live long after the
- * exclusion of its name has the network key, and so is a replacement. */
-static bool is_excluded(const struct notice *n, const struct machine *m)
-{
-	const struct key_entry *e =
-		key_list_find(&n->excluded, m->about.name, NULL);
-
-	return e != NULL && (m->absent || n->head.serial < e->time + LISTED_MS);
-}
-
 static void find_doubts(const struct survey *s, const struct notice *n,
 			struct buf *doubts)
 {
@@ -231,7 +219,7 @@ static void find_doubts(const struct survey *s, const struct notice *n,
 		const char *name = s->members[i].about.name;
 
 		if (key_list_find(&n->machines, name, NULL) == NULL &&
-		    !is_excluded(n, &s->members[i]))
+		    !survey_is_excluded(n, &s->members[i], n->head.serial))
 			buf_fmt(doubts, "%s would be left out: %s\n", name,
 				key_list_find(&s->known->all, name, NULL) !=
 						NULL

@@ -87,8 +87,7 @@ bool notice_excludes(const struct notice *n, const char *public_key)
 	       key_list_find(&n->machines, NULL, public_key) == NULL;
 }
 
-/* Returns the serial of the last exclusion of a name, or 0. */
-static uint64_t excluded_at(const struct notice *n, const char *name)
+uint64_t notice_excluded_at(const struct notice *n, const char *name)
 {
 	uint64_t serial = 0;
 
@@ -107,7 +106,7 @@ bool notice_drops(const struct notice *n, const struct notice *earlier,
 	for (size_t i = 0; i < earlier->excluded.count; i++) {
 		const struct key_entry *e = &earlier->excluded.at[i];
 
-		if (excluded_at(n, e->name) >= e->time)
+		if (notice_excluded_at(n, e->name) >= e->time)
 			continue;
 		drops = true;
 		if (!text_lists(buf_said(names), ' ', e->name, strlen(e->name)))

@@ -32,6 +32,8 @@ struct member_key notice_own_pass(const struct notice *own,
 bool notice_brings(const struct notice *n, const struct member_key *key);
 /* Returns whether the notice excludes a machine key, and does not keep it. */
 bool notice_excludes(const struct notice *n, const char *public_key);
+/* Returns the serial of the last exclusion of a name, or 0. */
+uint64_t notice_excluded_at(const struct notice *n, const char *name);
 /* Appends the names whose exclusion by `earlier` the notice would drop, each
  * after a blank. Returns whether there is one. */
 bool notice_drops(const struct notice *n, const struct notice *earlier,

@@ -1,5 +1,7 @@
 #include "deploy/pure/survey.h"
 
+#define LISTED_MS 600000 /* then the seeds have dropped an excluded machine */
+
 static int compare_member(const void *name, const void *member)
 {
 	return strcmp(name, ((const struct machine *)member)->about.name);
@@ -10,6 +12,14 @@ const struct machine *survey_member(const struct survey *s, const char *name)
 	return s->member_count > 0 ? bsearch(name, s->members, s->member_count,
 					     sizeof *s->members, compare_member)
 				   : NULL;
+}
+
+bool survey_is_excluded(const struct notice *n, const struct machine *m,
+			uint64_t now_ms)
+{
+	uint64_t serial = notice_excluded_at(n, m->about.name);
+
+	return serial > 0 && (m->absent || now_ms < serial + LISTED_MS);
 }
 
 bool survey_report(const struct survey *s, const char *name,
@@ -120,7 +130,7 @@ static void judge_known(const struct survey *s, struct survey_result *r)
 		FORMAT(e.name, "%s", s->members[i].about.name);
 		last = key_list_find(all, e.name, NULL);
 		if ((last == NULL || notice_excludes(s->notice, last->key)) &&
-		    key_list_find(&s->notice->excluded, e.name, NULL) == NULL)
+		    !survey_is_excluded(s->notice, &s->members[i], s->now_ms))
 			add_row(r, &e, VERDICT_NO_AGENT);
 	}
 }

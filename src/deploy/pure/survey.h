@@ -16,7 +16,7 @@ struct survey {
 	const struct notice *offered; /* by seeds; verified, of this network */
 	size_t offered_count;
 	bool seed_answered;
-	uint64_t hint;
+	uint64_t hint, now_ms;
 	/* Returns the text of a machine's report, or NULL. */
 	const char *(*report_of)(const void *ctx, const char *name);
 	const void *ctx;
@@ -35,6 +35,10 @@ struct survey_result {
 
 /* Returns a member with this name, or NULL. */
 const struct machine *survey_member(const struct survey *s, const char *name);
+/* Returns whether the notice excludes a member. One that is live long after the
+ * exclusion of its name has the network key, and so is a replacement. */
+bool survey_is_excluded(const struct notice *n, const struct machine *m,
+			uint64_t now_ms);
 /* Reads the machine's report. Returns false, with zeros, if it has none. */
 bool survey_report(const struct survey *s, const char *name,
 		   struct machine_report *r);
