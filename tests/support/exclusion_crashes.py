@@ -71,8 +71,8 @@ def unsynced(calls):
 
 
 class Rehearsal:
-    """alpha has the seed, shop stays, and lost is off. The key files have their own folders,
-    so that syncing the other files does not save them."""
+    """alpha has the seed, shop stays, and lost is off. The key files are links into other
+    folders, so that syncing the other files does not save them."""
 
     def __init__(self, net, story, disk=None):
         """disk: a real_disk.Disk for the machine with the fault. Otherwise a power loss is
@@ -88,7 +88,8 @@ class Rehearsal:
             self.victim.move_to(disk.path)
         for host in self.alpha, self.shop:
             (host.directory / "secret").mkdir(0o700)
-            host.configure(host.key_file("secret/key", site.first_key))
+            host.key_path().rename(host.directory / "secret" / "key")
+            host.key_path().symlink_to("secret/key")
             host.write("join", host.join_file())
         site.boot()
         for host in lost, self.shop, self.alpha:
@@ -97,7 +98,7 @@ class Rehearsal:
             for path in self.shop.directory.glob("machine-key*"):
                 path.unlink()
         for host in self.alpha, self.shop:
-            shutil.copytree(host.directory, site.work / host.name,
+            shutil.copytree(host.directory, site.work / host.name, symlinks=True,
                             ignore=shutil.ignore_patterns("run", "logs"))
         self.calls = self.play("none", 0)
 
@@ -105,7 +106,7 @@ class Rehearsal:
         self.trace.unlink(missing_ok=True)
         for host in self.alpha, self.shop:
             shutil.rmtree(host.directory.resolve())
-            shutil.copytree(self.site.work / host.name, host.directory.resolve())
+            shutil.copytree(self.site.work / host.name, host.directory.resolve(), symlinks=True)
         if self.disk:
             self.disk.sync()
 

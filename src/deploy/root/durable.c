@@ -60,6 +60,14 @@ bool durable_replace(const char *path, const struct buf *text)
 						      0777 });
 }
 
+bool durable_sync(const char *path)
+{
+	char real[PATH_MAX];
+
+	return resolve(path, real) &&
+	       place_sync_path(trust_beside(real, "").text);
+}
+
 static bool is_mount_point(const char *path, const char *folder)
 {
 #ifdef STATX_ATTR_MOUNT_ROOT

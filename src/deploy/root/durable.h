@@ -21,6 +21,8 @@ bool durable_write(const char *path, const struct buf *text,
 		   struct rights rights);
 /* Replaces an existing file, or that behind a link, and keeps its rights. */
 bool durable_replace(const char *path, const struct buf *text);
+/* Completes a durable_replace that was killed after its rename. */
+bool durable_sync(const char *path);
 /* Checks, without a change, that durable_replace is permitted. */
 bool durable_can_replace(const char *path);
 

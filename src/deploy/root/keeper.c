@@ -77,8 +77,7 @@ static bool prepare(struct keeper *k)
 	if (!keystore_load(s) || !keystore_claim(s) || !keystore_lock(s))
 		return false;
 	ok = keystore_install(s) && keystore_renew_own(s, k->name) &&
-	     durable_can_replace(s->key_path) &&
-	     place_sync_path(trust_beside(s->key_path, "").text) &&
+	     durable_can_replace(s->key_path) && durable_sync(s->key_path) &&
 	     place_sync_path(trust_beside(s->path, "").text);
 	keystore_unlock(s);
 	if (ok && !notice_is_up_to_date(&s->notice, &s->keys, 0))
