@@ -134,8 +134,9 @@ class Site(Fleet):
         self.root.mkdir(0o755)
         self.work.mkdir()
         self.key, self.first_key, self.rounds = self.new_key("ann"), new_network_key(), 0
-        self.settings = {"seed__period": ms(1000), "overlay__repair": "100ms",
-                         "overlay__repair_max": ms(1000), **settings}
+        # Agents ask often, but a machine that is slow to change its key keeps its lease.
+        self.settings = {"seed__period": ms(300), "seed__lease_periods": 600,
+                         "overlay__repair": "100ms", "overlay__repair_max": ms(1000), **settings}
         net.set_up(seeds)
         net.fakes.append(self)
         self.hosts = []

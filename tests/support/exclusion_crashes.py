@@ -11,7 +11,7 @@ from pathlib import Path
 from deploy_operator import finish
 from exclusion import Site
 from fixtures import preloaded
-from net import ms, wait_until
+from net import wait_until
 
 # The machine and the process that have the fault. In "enrollment", the agent creates its key.
 STORIES = {"command": ("alpha", "command"), "seed": ("alpha", "keeper"),
@@ -77,8 +77,7 @@ class Rehearsal:
     def __init__(self, net, story, disk=None):
         """disk: a real_disk.Disk for the machine with the fault. Otherwise a power loss is
         derived from the trace."""
-        site = self.site = Site(net, "alpha", "lost", "shop", start=False, seed__period=ms(300),
-                                seed__lease_periods=100)
+        site = self.site = Site(net, "alpha", "lost", "shop", start=False)
         self.alpha, lost, self.shop = site.hosts
         name, self.process = STORIES[story]
         self.story, self.disk, self.victim = story, disk, getattr(self, name)

@@ -15,7 +15,7 @@ from net import holds, ms, wait_until
 
 @pytest.mark.sanitize
 def test_the_lost_machine_neither_reads_nor_writes(net):
-    site = Site(net, "alpha", "lost", "shop", seed__period=ms(200))
+    site = Site(net, "alpha", "lost", "shop")
     alpha, lost, shop = site.hosts
     site.exclude("lost").expect("0 applied excluded applied")
     assert alpha.key() == shop.key() != lost.key() == site.first_key
@@ -69,7 +69,7 @@ def test_rekey_needs_no_poll_and_renews_the_files(net):
 
 @pytest.mark.slow
 def test_a_draft_is_signed_elsewhere_and_keep_undoes_its_exclusion(net):
-    site = Site(net, "alpha", "wronged", seed__period=ms(300))
+    site = Site(net, "alpha", "wronged")
     alpha, wronged = site.hosts
     with site.unchanged():
         draft, rival = site.draft("exclude", "wronged"), site.draft("rekey")
@@ -90,7 +90,7 @@ def test_a_draft_is_signed_elsewhere_and_keep_undoes_its_exclusion(net):
 @pytest.mark.slow
 def test_the_output_of_machines(net):
     start_ms = int(time.time() * 1000)
-    site = Site(net, "alpha", "lost", "off", seed__period=ms(300))
+    site = Site(net, "alpha", "lost", "off")
     alpha, lost, off = site.hosts
     off.halt()
     site.exclude("lost").expect("1 applied excluded absent")
@@ -145,7 +145,7 @@ def test_a_rotation_by_hand_works_before_a_notice_and_stays_after_one(net):
 
 @pytest.mark.slow
 def test_the_key_arrives_during_a_release_and_without_a_daemon(net):
-    site = Site(net, "alpha", "busy", "down", seed__period=ms(300))
+    site = Site(net, "alpha", "busy", "down")
     alpha, busy, down = site.hosts
     held = site.root / "held"
     target = site.target("app", reload=f"touch {held}; while test -e {held}; do sleep 0.1; done")
@@ -165,7 +165,7 @@ def test_the_key_arrives_during_a_release_and_without_a_daemon(net):
 
 @pytest.mark.slow
 def test_a_renamed_or_cloned_machine_gets_a_new_key(net):
-    site = Site(net, "alpha", "lost", seed__period=ms(300))
+    site = Site(net, "alpha", "lost")
     alpha, lost = site.hosts
     stolen, since = lost.public_key(), next_second()
     image = shutil.copy(lost.directory / "machine-key", site.work)
@@ -194,7 +194,7 @@ def test_a_renamed_or_cloned_machine_gets_a_new_key(net):
 
 @pytest.mark.slow
 def test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll(net):
-    site = Site(net, "alpha", "shop", start=False, seed__period=ms(50), seed__lease_periods=200)
+    site = Site(net, "alpha", "shop", start=False, seed__period=ms(50))
     alpha, shop = site.hosts
     limited = site.new_key("bob")
     for host in site.hosts:

@@ -12,11 +12,10 @@ from net import PEER, free_port, holds, ms, wait_until
 from releases import only, released  # noqa: F401
 
 pytestmark = pytest.mark.slow
-OFTEN = {"seed__period": ms(300)}
 
 
 def test_mistakes_and_missing_agents_are_refused(net):
-    site = Site(net, "alpha", "lost", "shop", **OFTEN)
+    site = Site(net, "alpha", "lost", "shop")
     alpha, lost, shop = site.hosts
     site.assert_refused("no machine is named lots", "exclude", "lots", "--force")
     site.assert_refused("alpha is this machine", "exclude", "alpha", "--force")
@@ -43,7 +42,7 @@ def test_mistakes_and_missing_agents_are_refused(net):
 
 @only("0.6.0")
 def test_a_seed_or_daemon_of_an_old_release_is_refused(net, released):  # noqa: F811
-    site = Site(net, "alpha", "shop", start=False, **OFTEN)
+    site = Site(net, "alpha", "shop", start=False)
     alpha, shop = site.hosts
     alpha.boot()
     shop.process = shop.daemon(program=str(released / "bin" / "peer"))
@@ -59,7 +58,7 @@ def test_a_seed_or_daemon_of_an_old_release_is_refused(net, released):  # noqa: 
 
 @pytest.mark.parametrize("obstacle", ["read-only", pytest.param("mount", marks=pytest.mark.hosts)])
 def test_a_key_file_that_cannot_be_replaced_is_refused(net, obstacle):
-    site = Site(net, "alpha", "shop", start=False, **OFTEN)
+    site = Site(net, "alpha", "shop", start=False)
     alpha, shop = site.hosts
     if obstacle == "mount" and subprocess.run(["unshare", "-m", "true"]).returncode != 0:
         pytest.skip("cannot mount here")
@@ -87,7 +86,7 @@ def test_a_key_file_that_cannot_be_replaced_is_refused(net, obstacle):
 
 
 def test_a_machine_finds_the_notice_after_the_name_of_the_seed_has_moved(net, names):
-    site = Site(net, "alpha", "beta", "shop", start=False, **OFTEN)
+    site = Site(net, "alpha", "beta", "shop", start=False)
     alpha, beta, shop = site.hosts
     moved = site.work / "moved"
     net.config.write_text(net.config.read_text().replace(net.host, "moving.test"))
@@ -111,7 +110,7 @@ def test_a_machine_finds_the_notice_after_the_name_of_the_seed_has_moved(net, na
 
 
 def test_a_full_disk_gives_no_status_0_and_strands_nobody(net):
-    site = Site(net, "alpha", "shop", start=False, **OFTEN)
+    site = Site(net, "alpha", "shop", start=False)
     alpha, shop = site.hosts
     full = site.work / "full"  # the disks are full while this file exists
     env = preloaded("crash_shim", site.work) | {
@@ -133,7 +132,7 @@ def test_a_full_disk_gives_no_status_0_and_strands_nobody(net):
 
 
 def test_damaged_files_are_replaced(net):
-    site = Site(net, "alpha", "lost", "shop", **OFTEN)
+    site = Site(net, "alpha", "lost", "shop")
     alpha, lost, shop = site.hosts
     site.exclude("lost").expect("0 applied excluded applied")
     notice, public = alpha.file("notice"), shop.public_key()
@@ -157,7 +156,7 @@ def test_damaged_files_are_replaced(net):
 
 
 def test_wrong_clocks_do_not_hold_up_a_notice(net, clock):
-    site = Site(net, "alpha", "shop", **OFTEN)
+    site = Site(net, "alpha", "shop")
     alpha, shop = site.hosts
     clock(400 * 86400)
     site.rekey(env=clock.env).expect("0 applied applied")
@@ -172,7 +171,7 @@ def test_wrong_clocks_do_not_hold_up_a_notice(net, clock):
 
 @pytest.mark.parametrize("trouble", ["frozen", "stubborn"])
 def test_a_local_daemon_with_the_old_key_prevents_status_0(net, trouble):
-    site = Site(net, "alpha", "shop", **OFTEN)
+    site = Site(net, "alpha", "shop")
     alpha, shop = site.hosts
     port = free_port(net.host)
     settings = {"peer.listen": f"{net.host}:{port}", "peer.name": "", "peer.state_dir": ""}

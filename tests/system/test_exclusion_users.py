@@ -11,7 +11,7 @@ import pytest
 from exclusion import Site
 from exclusion_crashes import family
 from machine_helpers import AS_NOBODY, NOBODY, needs_root
-from net import BIN, ms, wait_until
+from net import BIN, wait_until
 
 pytestmark = [pytest.mark.slow, needs_root]
 AS_STRANGER = ["setpriv", "--reuid=12345", "--regid=12345", "--clear-groups"]
@@ -33,7 +33,7 @@ def give_to_nobody(*paths):
 
 
 def site_with_daemons_of_nobody(net):
-    site = Site(net, "alpha", "shop", start=False, seed__period=ms(300))
+    site = Site(net, "alpha", "shop", start=False)
     for host in site.hosts:
         host.prefix = [*AS_NOBODY, "env", "-C", host.name,
                        "sh", "-c", 'exec "../${0##*/}" "$@"']
