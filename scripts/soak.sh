@@ -118,8 +118,8 @@ deploy() {
 
 exclusion() {
 	stage 'build with gcc' build gcc gcc '' all
-	stage 'crashes during an exclusion' \
-		processes gcc tests/soak/soak_exclusion_crashes.py -n 4
+	stage 'exclusions under faults' \
+		processes gcc tests/soak/soak_exclusion{,_crashes}.py -n 4
 }
 
 bad-days() {

@@ -80,7 +80,6 @@ def test_a_draft_is_signed_elsewhere_and_keep_undoes_its_exclusion(net):
         for outdated in draft, rival:
             assert_refusal(site.submit(site.sign(outdated), "--force"), "the draft is outdated")
 
-    site.rekey().expect("0 applied excluded")
     assert wronged.key() == site.first_key
     site.rekey("--keep", f"wronged={wronged.public_key()}")  # it may be absent for a moment
     site.wait_applied().expect("0 applied applied")

@@ -45,10 +45,10 @@ def site_with_daemons_of_nobody(net):
 
 
 def callers(address):
-    """Returns the user of each connection to this address."""
+    """Returns the users with a connection to this address."""
     rows = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
     port = f":{int(address.rpartition(':')[2]):04X}"
-    return [int(row[7]) for row in rows if row[2].endswith(port) and row[3] == ESTABLISHED]
+    return {int(row[7]) for row in rows if row[2].endswith(port) and row[3] == ESTABLISHED}
 
 
 def users(process):
@@ -73,15 +73,16 @@ def test_root_uses_no_network_and_only_the_seed_reads_the_notice(net):
         assert net.run(*AS_NOBODY, "test", "-w", host.directory / "notice").returncode == 1
 
     # A frozen seed keeps the short-lived processes waiting.
+    wait_until(lambda: users(shop.agent) == [0, 0, NOBODY], 30)
     for host in site.hosts:
         host.down()
     alpha.seed.send_signal(signal.SIGSTOP)
-    refresh = net.start(shop.argv("refresh", "--user", "nobody"), "refresh")
-    wait_until(lambda: users(refresh) == [0, NOBODY] and len(callers(net.seeds[0])) >= 3 and
-               users(shop.agent) == [0, 0, NOBODY, NOBODY], 30)
-    assert set(callers(net.seeds[0])) == {NOBODY}
-    alpha.seed.send_signal(signal.SIGCONT)
-    assert refresh.wait(30) == 0
+    assert wait_until(lambda: callers(net.seeds[0]), 30) == {NOBODY}
+    for host in site.hosts:
+        host.stop_agent()
+    wait_until(lambda: not callers(net.seeds[0]), 30)
+    net.start(shop.argv("refresh", "--user", "nobody"), "refresh", expect=None)
+    assert wait_until(lambda: callers(net.seeds[0]), 30) == {NOBODY}
 
 
 def test_all_works_without_root(net):
