@@ -146,6 +146,7 @@ def test_a_local_daemon_with_the_old_key_prevents_status_0(net, trouble):
     assert site.rekey("--force", wait=ms(100)).status == 1
     site.wait_applied(alpha)
     wait_until(lambda: shop.status().get("key_ids") == alpha.status()["key_ids"], 30)
-    holds(lambda: site.machines().status == 1, 4 if trouble == "frozen" else 1.5)
+    # The agent reviews twice before it reports, and waits 3 s for a frozen daemon each time.
+    holds(lambda: site.machines().status == 1, 8 if trouble == "frozen" else 1.5)
     second.kill()
     site.wait_applied().expect("0 applied applied")
