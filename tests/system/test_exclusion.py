@@ -225,7 +225,10 @@ def test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll(net):
         assert (shop.key(), shop.file("notice")) == (site.first_key, None)
 
     alpha.write("notice", site.sign(good))  # its serial is lower than the refused ones
-    assert shop.deploy("refresh").returncode == 0 and shop.key() != site.first_key
+    wait_until(lambda: shop.key() != site.first_key, 30, "the refused serials do not hide it")
+    serial = good.split()[3]
+    assert wait_until(answers, 30)[:2] != ["0", "0"]  # it does not wait for a retry
+    assert shop.deploy("refresh").returncode == 0
 
 
 USAGE_ERRORS = {

@@ -135,6 +135,7 @@ FIXTURE_TEST(only_a_newer_notice_is_appended)
 	start(f, f->path);
 	buf_char(&f->got, '>');
 	assert_ok(ask(f, key_of(2), 7));
+	assert_int_equal(ask(f, key_of(2), 8), ERR_RANGE);
 	assert_int_equal(ask(f, key_of(3), 0), ERR_KEY);
 	assert_int_equal(f->got.len, 1);
 	assert_ok(ask(f, key_of(2), 6));

@@ -95,6 +95,21 @@ TEST(the_own_family_is_asked_first_and_tells_how_many_seeds_there_are)
 	assert_int_equal(count, 0);
 }
 
+TEST(an_entry_in_turn_is_one_seed_however_many_there_are)
+{
+	struct config_seed seed = { .host = "seeds.example",
+				    .nth = 4,
+				    .of = SEED_NAMES_IN_TURN };
+	size_t count;
+
+	answer = "312";
+	assert_string_equal(asked(&seed, ADDR_V4, &count), "2");
+	answer = "32";
+	assert_string_equal(asked(&seed, ADDR_V4, &count), "2");
+	answer = "61";
+	assert_string_equal(asked(&seed, ADDR_V4, &count), "16");
+}
+
 /* Even if the name server changes their order each time. */
 TEST(each_entry_of_a_name_is_one_of_its_addresses)
 {

@@ -14,49 +14,54 @@
 #include <unistd.h>
 
 #define SILENCE_MS 5000
+#define REFUSED_MAX_MS (6 * 3600000) /* until a refused notice is tried again */
 #define READ_BYTES 65536
 
-/* Runs in the child, and prints the answer of each seed behind the entry. */
-static void ask(struct config *c, size_t entry, const struct member_key *pass,
-		uint64_t after, uint64_t refused)
+/* Runs in the child, and prints the answer of a seed. A refused serial must not
+ * hide a lower one, because another seed may have claimed it. */
+static void ask(const struct config_seed *seed, const struct member_key *pass,
+		uint64_t after, uint64_t refused, FILE *out)
 {
-	FILE *out = allocated(fdopen(STDIN_FILENO, "w"));
+	struct buf text = { 0 };
+	enum err e =
+		notice_ask(seed, pass, MAX(after, refused), SILENCE_MS, &text);
 
-	c->seeds[0] = c->seeds[entry];
-	c->seed_count = 1;
-	seed_names_spread_all(c);
-	/* A serial that one seed has claimed must not hide another's notice. */
-	after = c->seed_count == 1 ? MAX(after, refused) : after;
-	for (size_t i = 0; i < c->seed_count; i++) {
-		struct buf text = { 0 };
-
-		if (notice_ask(&c->seeds[i], pass, after, SILENCE_MS, &text) ==
-			    ERR_OK &&
-		    buf_text(&text) != NULL)
-			fwrite(text.data, 1, strlen(text.data) + 1, out);
-		fflush(out);
-		buf_free(&text);
-	}
+	if (e == ERR_RANGE && refused > after)
+		e = notice_ask(seed, pass, after, SILENCE_MS, &text);
+	if ((e == ERR_OK || e == ERR_RANGE) && buf_text(&text) != NULL)
+		fwrite(text.data, 1, strlen(text.data) + 1, out);
+	fflush(out);
+	buf_free(&text);
 }
 
-static void run_child(struct fetcher *f, size_t entry, uint64_t after, int fd)
+static void run_child(struct fetcher *f, const struct fetch *own,
+		      struct config_seed seed, uint64_t after, int fd)
 {
 	struct keystore *k = f->store;
 	struct member_key pass = notice_own_pass(&k->notice, &k->keys);
-	const struct fetch *own = &f->of[entry];
+	uint64_t refused = clock_ms() < own->retry.due_ms ? own->refused : 0;
+	struct config *c = &k->config;
+	FILE *out;
 
 	keyring_wipe(&k->keys);
 	crypto_wipe(&k->own, sizeof k->own);
-	if (child_isolate(fd, -1) && child_become(f->user) &&
-	    prctl(PR_SET_PDEATHSIG, (long)SIGKILL, 0L, 0L, 0L) == 0)
-		ask(&k->config, entry, &pass, after,
-		    clock_ms() < own->retry.due_ms ? own->refused : 0);
-	else
+	if (!child_isolate(fd, -1) || !child_become(f->user) ||
+	    prctl(PR_SET_PDEATHSIG, (long)SIGKILL, 0L, 0L, 0L) != 0) {
 		SAY("%s", error_text());
+		_exit(EXIT_SUCCESS);
+	}
+	out = allocated(fdopen(STDIN_FILENO, "w"));
+	c->seeds[0] = seed;
+	c->seed_count = 1;
+	if (seed.of != SEED_NAMES_IN_TURN)
+		seed_names_spread_all(c);
+	for (size_t i = 0; i < c->seed_count; i++)
+		ask(&c->seeds[i], &pass, after, refused, out);
 	_exit(EXIT_SUCCESS);
 }
 
-void fetch_start(struct fetcher *f, size_t entry, uint64_t after)
+static void start(struct fetcher *f, size_t entry, struct config_seed seed,
+		  uint64_t after)
 {
 	struct fetch *own = &f->of[entry];
 	int ends[2];
@@ -65,11 +70,27 @@ void fetch_start(struct fetcher *f, size_t entry, uint64_t after)
 	    pipe2(ends, O_CLOEXEC) != 0)
 		return;
 	if ((own->pid = fork()) == 0)
-		run_child(f, entry, after, ends[1]);
+		run_child(f, own, seed, after, ends[1]);
 	close(ends[1]);
 	own->fd = ends[0];
 	if (own->pid < 0)
 		close(own->fd);
+}
+
+void fetch_start(struct fetcher *f, size_t entry, uint64_t after)
+{
+	start(f, entry, f->store->config.seeds[entry], after);
+}
+
+void fetch_next(struct fetcher *f, uint64_t after)
+{
+	const struct config *c = &f->store->config;
+	size_t entry = f->turn % c->seed_count;
+	struct config_seed seed = c->seeds[entry];
+
+	seed.nth = (uint8_t)(f->turn++ / c->seed_count);
+	seed.of = SEED_NAMES_IN_TURN;
+	start(f, entry, seed, after);
 }
 
 static void stop(struct fetch *own)
@@ -96,8 +117,10 @@ static void handle(struct fetcher *f, struct fetch *own, const char *text)
 		serial = 0;
 	if (f->take(f->ctx, text, serial))
 		return;
+	if (serial != own->refused)
+		own->retry = (struct backoff){ 0 };
 	own->refused = serial;
-	backoff_extend(&own->retry, clock_ms(), PAUSE_MAX_MS);
+	backoff_extend(&own->retry, clock_ms(), REFUSED_MAX_MS);
 }
 
 static void receive(struct fetcher *f, struct fetch *own)

@@ -23,6 +23,7 @@ struct fetcher {
 	bool (*take)(void *ctx, const char *text, uint64_t serial);
 	void *ctx;
 	bool answered; /* by any seed, also without a notice */
+	size_t turn;   /* of fetch_next */
 	struct fetch of[CONFIG_SEEDS_MAX];
 };
 
@@ -30,6 +31,9 @@ struct fetcher {
  * asked.
  */
 void fetch_start(struct fetcher *f, size_t entry, uint64_t after);
+/* Does the same for one seed in turn, even if an entry stands for several. There
+ * must be an entry. */
+void fetch_next(struct fetcher *f, uint64_t after);
 /* Handles what arrives first, and returns whether `fd`, or -1, is readable. */
 bool fetch_wait(struct fetcher *f, int fd, int timeout_ms);
 /* Asks all seeds, and waits for them for up to FETCH_ALL_MS. */

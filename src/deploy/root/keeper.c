@@ -34,7 +34,6 @@ struct keeper {
 	uint64_t hint;
 	struct backoff search; /* asking all seeds */
 	int64_t searched_ms, poll_ms;
-	size_t turn;
 	char warning[ERROR_MAX];
 };
 
@@ -181,7 +180,7 @@ static int64_t ask_seeds(struct keeper *k)
 		k->search.pause_ms = MAX(k->search.pause_ms, SEARCH_GAP_MS / 2);
 		backoff_extend(&k->search, clock_ms(), PAUSE_MAX_MS);
 	} else if (clock_ms() >= k->poll_ms) {
-		fetch_start(&k->fetcher, k->turn++ % c->seed_count, serial);
+		fetch_next(&k->fetcher, serial);
 		k->poll_ms = clock_ms() + c->seed.period_ms;
 	}
 	return behind ? MIN(k->poll_ms, k->search.due_ms) : k->poll_ms;

@@ -42,6 +42,8 @@ enum err notice_ask(const struct config_seed *seed,
 		return e;
 	if (reply.notice.serial > after && reply.notice.length > 0)
 		e = receive(&t, reply.notice.length, out);
+	else if (reply.notice.serial < after)
+		e = ERR_RANGE;
 	message_clear(&reply);
 	talk_strip(&t); /* the seed no longer reads, so spare the last record */
 	talk_close(&t);

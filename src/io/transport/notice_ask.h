@@ -8,6 +8,7 @@
 
 /* Appends the seed's notice, unverified, if its serial is above `after`. Appends
  * nothing otherwise, or after an error. ERR_KEY: the seed closed the handshake.
+ * ERR_RANGE: it has answered, and its serial is below `after`.
  * timeout_ms is time without progress, and starts after the name is resolved.
  * The content gets NOTICE_GAP_MS instead. */
 enum err MUST_CHECK notice_ask(const struct config_seed *seed,
