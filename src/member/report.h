@@ -13,6 +13,8 @@
 int report_peers(void *member, const struct prompt_request *q, struct buf *b);
 int report_members(void *member, const struct prompt_request *q, struct buf *b);
 int report_status(void *member, const struct prompt_request *q, struct buf *b);
+/* Prints only the keys of the status, which needs no traffic. */
+int report_keys(void *member, const struct prompt_request *q, struct buf *b);
 int report_why(void *member, const struct prompt_request *q, struct buf *b);
 /* All figures of `status` and /metrics. */
 void report_figures(void *member, struct figures *f);

@@ -20,10 +20,11 @@ static void tell_verdict(struct member *me, struct figures *f)
 	figures_truth(f, "reachable", reachable);
 }
 
-static void tell_keys(struct member *me, struct figures *f)
+static void tell_keys(void *member, struct figures *f)
 {
 	static const struct figure group =
 		GAUGE("keys", "links", "Links, by network key", 0);
+	struct member *me = member;
 	struct key_id v[LINK_SLOTS];
 	size_t n = hub_link_keys(me->hub, v), same;
 	char ids[KEYS_IDS_MAX];
@@ -141,6 +142,14 @@ int report_status(void *member, const struct prompt_request *q, struct buf *b)
 {
 	(void)q;
 	figures_print(report_figures, member, false, b);
+	buf_char(b, '\n');
+	return PROMPT_DONE;
+}
+
+int report_keys(void *member, const struct prompt_request *q, struct buf *b)
+{
+	(void)q;
+	figures_print(tell_keys, member, false, b);
 	buf_char(b, '\n');
 	return PROMPT_DONE;
 }

@@ -361,6 +361,7 @@ const struct prompt_command console_commands[] = {
 	  "request a reload of the configuration and the keys, like SIGHUP",
 	  prompt_reload },
 	{ "reach", NULL, NULL, reach_report },
+	{ "key-status", NULL, NULL, report_keys },
 	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },
 	{ DOCTOR_STUCK_FILES, NULL, NULL, console_stuck_files },
 	{ DOCTOR_MOVED_FILES, NULL, NULL, console_moved_files },

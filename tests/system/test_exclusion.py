@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 import time
+from pathlib import Path
 
 import pytest
 from deploy_fleet import DEPLOY
@@ -229,6 +230,22 @@ def test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll(net):
     serial = good.split()[3]
     assert wait_until(answers, 30)[:2] != ["0", "0"]  # it does not wait for a retry
     assert shop.deploy("refresh").returncode == 0
+
+
+def test_the_agent_does_not_make_its_daemon_count_the_machines(net):
+    """On every machine at once, that can take a connection for each pair of them."""
+    host = Site(net, "alpha", start=False).first
+    host.start_seed()
+    host.process = host.daemon(wait=False)
+    wait_until(host.socket.exists, 20, "the daemon starts")
+    host.start_agent()
+    wait_until(lambda: host.get("seedpeer.deploy.machine.alpha"), 30, "the agent reports")
+
+    def counts():
+        threads = Path(f"/proc/{host.process.pid}/task").glob("*/comm")
+        return "absence" in net.run("cat", *map(str, threads)).stdout.decode().split()
+    assert not counts()
+    assert host.status() and wait_until(counts)
 
 
 USAGE_ERRORS = {

@@ -25,14 +25,17 @@ static void restart(const char *kind)
 		SAY("cannot restart %s: %s", units, error_text());
 }
 
-/* Counts the daemon at a socket. Returns whether it has other keys. */
-static bool check(const struct keystore *k, char *path, enum remedy remedy,
-		  struct daemons *count)
+/* Counts the daemon at a socket. Returns whether it has other keys. A peer's
+ * whole status would count the absent machines, and might dial every member. */
+static bool check(const struct keystore *k, const char *kind, char *path,
+		  enum remedy remedy, struct daemons *count)
 {
+	const char *command =
+		strcmp(kind, "peer") == 0 ? "key-status" : "status";
 	struct buf answer = { 0 };
 	int status = 0;
-	enum err e = control_call_within(path, "status", ANSWER_MS, &status,
-					 &answer);
+	enum err e =
+		control_call_within(path, command, ANSWER_MS, &status, &answer);
 	bool current = e == ERR_OK && status == 0 &&
 		       report_status_has(buf_said(&answer), &k->keys);
 
@@ -60,7 +63,7 @@ struct daemons daemons_check(const struct keystore *k, const char *kind,
 		if (name == NULL)
 			continue;
 		path = allocated(unix_socket_path(directory, kind, name));
-		outdated |= check(k, path, remedy, &count);
+		outdated |= check(k, kind, path, remedy, &count);
 		free(path);
 	}
 	if (sockets != NULL)
