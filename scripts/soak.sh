@@ -11,7 +11,7 @@
 #   machines    --all with 100 machines and without seeds; distant receipts
 #   rollouts    --applied under faults, and with 100 machines
 #   deploy      200 pushes under faults; a kill and a power loss at each step; needs root
-#   exclusion   a kill and a power loss at each step of an exclusion; needs root
+#   exclusion   a kill and a power loss at each step; 100 machines; slow lines; needs root
 #   bad-days    every task under every bad condition: slow links, restarts and more
 #   years       a network that is five years old, compared with a new one
 #   routers     300 machines behind NAT, also with a third off; 40 of 0.5.0 for ten minutes
@@ -120,6 +120,7 @@ exclusion() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'exclusions under faults' \
 		processes gcc tests/soak/soak_exclusion{,_crashes}.py -n 4
+	stage 'exclusions at scale' with_hosts processes gcc tests/soak/soak_exclusion_scale.py -n 2
 }
 
 bad-days() {
