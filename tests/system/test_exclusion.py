@@ -172,8 +172,8 @@ def test_a_renamed_or_cloned_machine_gets_a_new_key(net):
     clone = site.add("clone")
     shutil.copy(image, clone.directory)
     clone.boot()
+    wait_until(lambda: clone.public_key() not in (stolen, "-"), 30)
     site.wait_applied()
-    assert clone.public_key() != stolen
 
     keep = f"clone={clone.public_key()}"
     site.assert_refused(f"add --keep {keep}", "exclude", "lost", since=since)
