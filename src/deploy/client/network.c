@@ -165,9 +165,10 @@ bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 
 const char *listing_find(const struct listing *l, const char *key)
 {
-	const struct listed *v =
-		bsearch(&(struct listed){ (char *)key, NULL }, l->at, l->count,
-			sizeof *v, compare_keys);
+	const struct listed wanted = { (char *)key, NULL };
+	const struct listed *v = l->count > 0 ? bsearch(&wanted, l->at, l->count,
+							sizeof *v, compare_keys)
+					      : NULL;
 
 	return v != NULL ? v->text : NULL;
 }

@@ -28,8 +28,7 @@ static void pass_on(const struct reporter *r, const struct listing *old)
 {
 	for (size_t i = 0; i < r->values.count; i++) {
 		const struct listed *v = &r->values.at[i];
-		const char *before =
-			old->count > 0 ? listing_find(old, v->key) : NULL;
+		const char *before = listing_find(old, v->key);
 
 		if (before == NULL || strcmp(before, v->text) != 0)
 			tell(r, KEEPER_REPORT, v->text, "");
