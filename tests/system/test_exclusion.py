@@ -220,9 +220,11 @@ def test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll(net):
         def answers():
             return re.findall(rf"serial {serial}, (\d+) bytes", alpha.seed.log_text())
         alpha.write("notice", notice)
-        wait_until(lambda: re.search(f"notice {serial}: .*{reason}", shop.agent.err()), 30)
+        served = reason != "another network"  # the seed finds no pass of the caller in that one
+        if served:
+            wait_until(lambda: re.search(f"notice {serial}: .*{reason}", shop.agent.err()), 30)
         wait_until(lambda: answers().count("0") >= 5, 30, "polls download nothing")
-        assert shop.deploy("refresh").returncode == 1
+        assert shop.deploy("refresh").returncode == (1 if served else 0)
         assert (shop.key(), shop.file("notice")) == (site.first_key, None)
 
     alpha.write("notice", site.sign(good))  # its serial is lower than the refused ones
