@@ -257,6 +257,11 @@ bool output_has_room(struct output *o, int64_t deadline_ms)
 	return true;
 }
 
+int report_keys(void *member, const struct prompt_request *q, struct buf *b)
+{
+	return report_status(member, q, b);
+}
+
 int report_status(void *member, const struct prompt_request *q, struct buf *b)
 {
 	(void)member;
