@@ -2,12 +2,15 @@
 
 #include "io/admin/control.h"
 #include "io/net/unix_socket.h"
+#include "io/os/clock.h"
 #include "io/transport/keys.h"
+#include "wire/notice.h"
 
 #include <endian.h>
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -18,6 +21,7 @@
 #define GROUPS_MAX 1024
 #define ACL_ENTRIES_MAX 64
 #define LINKS_MAX 8
+#define KEY_CHANGE_S 15 /* includes the restart of a service */
 
 /* The tags of system.posix_acl_access that name a user or a group. */
 enum { TAG_USER = 0x02, TAG_OWNING_GROUP = 0x04, TAG_GROUP = 0x08 };
@@ -202,6 +206,18 @@ bool trust_lacks_key(const struct config *c)
 	keyring_wipe(&ring);
 	buf_free(&why);
 	return lacks;
+}
+
+bool trust_key_is_changing(const struct config *c)
+{
+	char copy[CONFIG_TEXT_MAX], lock[CONFIG_TEXT_MAX + sizeof NOTICE_LOCK];
+	struct stat st;
+
+	snprintf(lock, sizeof lock, "%s/" NOTICE_LOCK,
+		 dirname(strcpy(copy, c->security.key_file)));
+	return access(lock, F_OK) == 0 &&
+	       stat(c->security.key_file, &st) == 0 &&
+	       llabs(clock_wall_ms() / 1000 - st.st_ctime) < KEY_CHANGE_S;
 }
 
 /* Checks that `ids`, any text with the daemon's key ids, has one of ours. */

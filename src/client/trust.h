@@ -17,6 +17,9 @@ const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
 /* The same for a reader, to whom the daemon does not name its keys. */
 const char *trust_any_key(const struct config *c,
 			  const struct msg_peer_reply *m);
+/* Returns whether a deploy agent may just have replaced the key file, so that
+ * the daemon is about to load it. */
+bool trust_key_is_changing(const struct config *c);
 /* Returns whether a key file is set that this user cannot use to join. */
 bool trust_lacks_key(const struct config *c);
 

@@ -7,6 +7,7 @@
 #include "base/keyring.h"
 
 #define NOTICE_FILE "notice" /* beside the configuration */
+#define NOTICE_LOCK "notice.lock" /* likewise, where an agent runs */
 #define NOTICE_HEADER "seedpeer-notice 1\nserial "
 #define NOTICE_MAX (8 << 20)
 #define NOTICE_PASSES_MAX 4096

@@ -1,10 +1,11 @@
 """Exclusions after a failed release, a restored server, and a rotation by hand."""
 
+import signal
 import time
 
 import pytest
 from exclusion import Site, new_network_key
-from net import ms, wait_until
+from net import PEER, ms, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -81,3 +82,15 @@ def test_a_replacement_under_an_excluded_name_is_not_cut_off_silently(net):
     header, serial, rest = site.draft("rekey").split("\n", 2)
     next_day = f"{header}\nserial {int(serial.split()[1]) + 86400000}\n{rest}"
     assert "shop would be left out" in site.submit(site.sign(next_day)).expect("2").stderr
+
+
+def test_a_client_waits_until_the_daemon_has_the_new_key(net):
+    alpha = Site(net, "alpha").first
+    alpha.kill_agent()
+    alpha.write("key", new_network_key())
+    client = net.start([*alpha.prefix, PEER, "put", "a", "1", "--wait", "30"], "client")
+    time.sleep(1)
+    assert client.poll() is None
+    alpha.seed.send_signal(signal.SIGHUP)
+    assert alpha.peer("to", "reload").returncode == 0
+    assert client.wait(30) == 0

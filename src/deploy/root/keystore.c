@@ -10,14 +10,13 @@
 #include <pwd.h>
 #include <sys/prctl.h>
 
-#define LOCK_FILE NOTICE_FILE ".lock"
 #define NEXT_FILE NOTICE_FILE ".next"
 #define KEY_FILE "machine-key"
 #define KNOWN_FILE "known-machines"
 #define BESIDE(k, name) (trust_beside((k)->path, name).text)
 #define OWNED(mode) ((struct rights){ (uid_t)-1, (gid_t)-1, mode })
 
-enum { BYTE_OF_CHANGES, BYTE_OF_AGENT }; /* the two locks in LOCK_FILE */
+enum { BYTE_OF_CHANGES, BYTE_OF_AGENT }; /* the two locks in NOTICE_LOCK */
 
 bool keystore_init(struct keystore *k, const char *config)
 {
@@ -137,7 +136,7 @@ bool keystore_load(struct keystore *k)
 static int use_lock(struct keystore *k, int command, short type, off_t byte)
 {
 	struct flock lock = { .l_type = type, .l_start = byte, .l_len = 1 };
-	struct path path = trust_beside(k->path, LOCK_FILE);
+	struct path path = trust_beside(k->path, NOTICE_LOCK);
 
 	if (k->lock_fd < 0 && !trust_path(BESIDE(k, "."), false))
 		return -1;
