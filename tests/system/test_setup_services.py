@@ -168,7 +168,8 @@ def test_check_and_doctor_read_the_files_of_the_units(net):
 def test_purge_leaves_the_key_and_says_so(net):
     machine = Machine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha")
-    for name in "machine-key", "machine-key.pub", "notice", "notice.lock", "known-machines":
+    for name in ("machine-key", "machine-key.pub", "notice", "notice.lock", "notice.next",
+                 "known-machines"):
         (machine.files / name).touch()
     said = machine.run("sh", "-s", "purge", input=POSTRM.read_bytes())
     assert sorted(os.listdir(machine.files)) == ["join", "key"]
