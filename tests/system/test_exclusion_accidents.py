@@ -90,7 +90,7 @@ def test_a_client_waits_until_the_daemon_has_the_new_key(net):
     alpha.write("key", new_network_key())
     client = net.start([*alpha.prefix, PEER, "put", "a", "1", "--wait", "30"], "client")
     time.sleep(1)
-    assert client.poll() is None
+    assert client.popen.poll() is None
     alpha.seed.send_signal(signal.SIGHUP)
     assert alpha.peer("to", "reload").returncode == 0
     assert client.wait(30) == 0
