@@ -1,11 +1,13 @@
 """Exclusions after a failed release, a restored server, and a rotation by hand."""
 
+import contextlib
 import signal
 import time
 
 import pytest
 from exclusion import Site, new_network_key
 from net import PEER, ms, wait_until
+from proxy import Proxy
 
 pytestmark = pytest.mark.slow
 
@@ -94,3 +96,35 @@ def test_a_client_waits_until_the_daemon_has_the_new_key(net):
     alpha.seed.send_signal(signal.SIGHUP)
     assert alpha.peer("to", "reload").returncode == 0
     assert client.wait(30) == 0
+
+
+def test_a_newer_notice_that_cannot_be_verified_prevents_status_0(net):
+    site = Site(net, "alpha", "beta", seeds=2)
+    alpha, beta = site.hosts
+    signers = beta.file("signers")
+    beta.write("signers", "", 0o644)
+    assert site.rekey("--force", wait=ms(100)).status == 1
+    outcome = site.machines(on=beta)
+    assert outcome.status == 1 and "a seed has a newer notice" in outcome.stderr, outcome.stderr
+    beta.write("signers", signers, 0o644)
+    site.wait_applied(on=beta).expect("0 applied applied")
+
+
+def test_a_download_that_breaks_off_prevents_status_0(net):
+    site = Site(net, "alpha", "beta", seeds=2, start=False)
+    alpha, beta = site.hosts
+    alpha.boot()
+    beta.start_seed()  # it has no agent, and so gets no notice
+    site.wait_applied(alpha)
+    site.rekey().expect("0 applied")
+
+    def cut(data, forth):
+        excess = 0 if forth else len(proxy.seen[-1][1]) - len(alpha.file("notice"))
+        return data[:-excess] if excess > 0 else data
+    with contextlib.closing(Proxy("127.0.0.1")) as proxy:
+        proxy.target, proxy.change = net.seeds[0], cut
+        beta.write("config.ini", beta.file("config.ini").replace(proxy.target, proxy.address),
+                   0o644)
+        done = beta.deploy("refresh")
+    assert done.returncode == 1 and b"a seed has a newer notice" in done.stderr, done.stderr
+    assert beta.file("notice") is None

@@ -126,7 +126,7 @@ FIXTURE(open_seed, close_seed);
 
 static enum err ask(struct fixture *f, struct member_key pass, uint64_t after)
 {
-	return notice_ask(&f->entry, &pass, after, PATIENCE_MS, &f->got);
+	return notice_ask(&f->entry, &pass, after, PATIENCE_MS, NULL, &f->got);
 }
 
 FIXTURE_TEST(only_a_newer_notice_is_appended)

@@ -45,6 +45,7 @@ int inquiry_open(struct inquiry *q, const struct arguments *a)
 	f.user = child_default_user(q->store.path);
 	fetch_all(&f, 0); /* before the library starts its threads */
 	q->seed_answered = f.answered;
+	q->claimed = f.claimed;
 	same.config = q->store.path;
 	same.all = true;
 	return fleet_open(&q->fleet, &same, MACHINE_PATTERNS);
@@ -69,6 +70,7 @@ struct survey inquiry_survey(const struct inquiry *q)
 				.offered = q->offered,
 				.offered_count = q->offered_count,
 				.seed_answered = q->seed_answered,
+				.claimed = q->claimed,
 				.hint = listing_hint(&q->fleet.values),
 				.now_ms = (uint64_t)clock_wall_ms(),
 				.report_of = report_of,
@@ -129,7 +131,7 @@ int command_machines(const struct arguments *a)
 		struct survey s = inquiry_survey(&q);
 		struct survey_result r = survey_judge(&s, NULL);
 
-		if (!survey_is_current(&s) || !survey_check_rivals(&s, s.notice))
+		if (!survey_trusts_proofs(&s))
 			SAY("%s", error_text());
 		status = inquiry_print(&q, &r);
 	}

@@ -13,6 +13,7 @@ struct inquiry {
 	struct notice *offered;
 	size_t offered_count;
 	bool seed_answered;
+	uint64_t claimed;
 };
 
 /* Reads the files, and asks the seeds and the daemon. Returns an exit status.

@@ -4,29 +4,20 @@
 #include "deploy/root/child.h"
 #include "deploy/root/fetch.h"
 
-#include <sys/param.h>
 #include <sys/stat.h>
 
-struct refresh {
-	struct keystore store;
-	uint64_t offered; /* the highest serial */
-};
-
-static bool take(void *refresh, const char *text, uint64_t serial)
+static bool take(void *store, const char *text, uint64_t serial)
 {
-	struct refresh *r = refresh;
-
-	r->offered = MAX(r->offered, serial);
-	if (!keystore_take(&r->store, text, serial))
+	if (!keystore_take(store, text, serial))
 		SAY("%s", error_text());
 	return true;
 }
 
 int command_refresh(const struct arguments *a)
 {
-	static struct refresh r;
-	struct keystore *k = &r.store;
-	struct fetcher f = { k, a->user, take, .ctx = &r };
+	static struct keystore store;
+	struct keystore *k = &store;
+	struct fetcher f = { k, a->user, take, .ctx = k };
 	bool ok;
 
 	umask(022);
@@ -38,7 +29,7 @@ int command_refresh(const struct arguments *a)
 		return EXIT_WITH(EXIT_FAILED);
 	f.user = f.user != NULL ? f.user : child_default_user(k->path);
 	fetch_all(&f, k->notice.head.serial);
-	if (!notice_is_up_to_date(&k->notice, &k->keys, r.offered))
+	if (!notice_is_up_to_date(&k->notice, &k->keys, f.claimed))
 		return EXIT_WITH(EXIT_FAILED);
 	if (!f.answered)
 		SAY("no seed answers");

@@ -70,6 +70,12 @@ bool survey_check_rivals(const struct survey *s, const struct notice *n)
 	return ok;
 }
 
+bool survey_trusts_proofs(const struct survey *s)
+{
+	return survey_is_current(s) && survey_check_rivals(s, s->notice) &&
+	       notice_is_up_to_date(s->notice, s->keys, s->claimed);
+}
+
 static void add_row(struct survey_result *r, const struct key_entry *e,
 		    enum verdict v)
 {
@@ -111,8 +117,7 @@ static void judge_issued(const struct survey *s, const struct notice *n,
 static void judge_known(const struct survey *s, struct survey_result *r)
 {
 	const struct key_list *all = &s->known->all;
-	bool current =
-		survey_is_current(s) && survey_check_rivals(s, s->notice);
+	bool current = survey_trusts_proofs(s);
 
 	for (size_t i = 0; i < all->count; i++) {
 		struct key_entry e = known_first(s->known, &all->at[i]);

@@ -16,6 +16,7 @@ struct survey {
 	const struct notice *offered; /* by seeds; verified, of this network */
 	size_t offered_count;
 	bool seed_answered;
+	uint64_t claimed; /* the highest serial of any seed; unverified */
 	uint64_t hint, now_ms;
 	/* Returns the text of a machine's report, or NULL. */
 	const char *(*report_of)(const void *ctx, const char *name);
@@ -51,6 +52,9 @@ bool survey_is_fresh(const struct survey *s, const char *name);
 bool survey_is_current(const struct survey *s);
 /* Checks that a notice keeps the exclusions of all that the seeds have. */
 bool survey_check_rivals(const struct survey *s, const struct notice *n);
+/* Checks both for the own notice, and that no seed claims a newer one. A lost
+ * seed can claim anything, so this must not hold up an exclusion. */
+bool survey_trusts_proofs(const struct survey *s);
 /* Judges the machines of a notice that was just issued, or for NULL all that
  * are known. */
 struct survey_result survey_judge(const struct survey *s,

@@ -17,17 +17,23 @@
 #define REFUSED_MAX_MS (6 * 3600000) /* until a refused notice is tried again */
 #define READ_BYTES 65536
 
+/* Prints the serial of a notice before its download, which may never end. */
+static void announce(uint64_t serial)
+{
+	dprintf(STDIN_FILENO, "%" PRIu64 "%c", serial, '\0');
+}
+
 /* Runs in the child, and prints the answer of a seed. A refused serial must not
  * hide a lower one, because another seed may have claimed it. */
 static void ask(const struct config_seed *seed, const struct member_key *pass,
 		uint64_t after, uint64_t refused, FILE *out)
 {
 	struct buf text = { 0 };
-	enum err e =
-		notice_ask(seed, pass, MAX(after, refused), SILENCE_MS, &text);
+	enum err e = notice_ask(seed, pass, MAX(after, refused), SILENCE_MS,
+				announce, &text);
 
 	if (e == ERR_RANGE && refused > after)
-		e = notice_ask(seed, pass, after, SILENCE_MS, &text);
+		e = notice_ask(seed, pass, after, SILENCE_MS, announce, &text);
 	if ((e == ERR_OK || e == ERR_RANGE) && buf_text(&text) != NULL)
 		fwrite(text.data, 1, strlen(text.data) + 1, out);
 	fflush(out);
@@ -107,14 +113,15 @@ static void stop(struct fetch *own)
 static void handle(struct fetcher *f, struct fetch *own, const char *text)
 {
 	const char *digits = text;
+	bool is_notice = text_skip(&digits, NOTICE_HEADER);
 	uint64_t serial = 0;
 
-	f->answered = true;
-	if (*text == '\0')
-		return;
-	if (!text_skip(&digits, NOTICE_HEADER) ||
-	    !text_number(&digits, (UINT64_C(1) << 53) - 1, &serial))
+	if (!text_number(&digits, (UINT64_C(1) << 53) - 1, &serial))
 		serial = 0;
+	f->claimed = MAX(f->claimed, serial);
+	f->answered = true;
+	if (!is_notice)
+		return;
 	if (f->take(f->ctx, text, serial))
 		return;
 	if (serial != own->refused)

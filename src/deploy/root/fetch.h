@@ -11,7 +11,7 @@
 struct fetch {
 	pid_t pid; /* 0: none runs */
 	int fd;
-	struct buf output;    /* the answers, each with a NUL */
+	struct buf output;    /* serials and notices, each with a NUL */
 	uint64_t refused;     /* this serial is not fetched again, */
 	struct backoff retry; /* until this is due */
 };
@@ -22,8 +22,9 @@ struct fetcher {
 	/* Gets each notice, which is unverified. Returns false to refuse it. */
 	bool (*take)(void *ctx, const char *text, uint64_t serial);
 	void *ctx;
-	bool answered; /* by any seed, also without a notice */
-	size_t turn;   /* of fetch_next */
+	bool answered;    /* by any seed, also without a notice */
+	uint64_t claimed; /* the highest serial that one has begun to send */
+	size_t turn;      /* of fetch_next */
 	struct fetch of[CONFIG_SEEDS_MAX];
 };
 

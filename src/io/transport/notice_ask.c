@@ -27,7 +27,8 @@ static enum err receive(struct talk *t, size_t length, struct buf *out)
 
 enum err notice_ask(const struct config_seed *seed,
 		    const struct member_key *pass, uint64_t after,
-		    int64_t timeout_ms, struct buf *out)
+		    int64_t timeout_ms, void (*announce)(uint64_t serial),
+		    struct buf *out)
 {
 	const struct greeting g = { .role = CHANNEL_FOR_NOTICE, .pass = pass };
 	struct message reply,
@@ -40,10 +41,13 @@ enum err notice_ask(const struct config_seed *seed,
 
 	if (e != ERR_OK)
 		return e;
-	if (reply.notice.serial > after && reply.notice.length > 0)
+	if (reply.notice.serial > after && reply.notice.length > 0) {
+		if (announce != NULL)
+			announce(reply.notice.serial);
 		e = receive(&t, reply.notice.length, out);
-	else if (reply.notice.serial < after)
+	} else if (reply.notice.serial < after) {
 		e = ERR_RANGE;
+	}
 	message_clear(&reply);
 	talk_strip(&t); /* the seed no longer reads, so spare the last record */
 	talk_close(&t);

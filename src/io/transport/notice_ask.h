@@ -10,9 +10,12 @@
  * nothing otherwise, or after an error. ERR_KEY: the seed closed the handshake.
  * ERR_RANGE: it has answered, and its serial is below `after`.
  * timeout_ms is time without progress, and starts after the name is resolved.
- * The content gets NOTICE_GAP_MS instead. */
+ * The content gets NOTICE_GAP_MS instead. `announce` may be NULL, and is called
+ * before the content is read. */
 enum err MUST_CHECK notice_ask(const struct config_seed *seed,
 			       const struct member_key *pass, uint64_t after,
-			       int64_t timeout_ms, struct buf *out);
+			       int64_t timeout_ms,
+			       void (*announce)(uint64_t serial),
+			       struct buf *out);
 
 #endif
