@@ -119,7 +119,7 @@ deploy() {
 exclusion() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'exclusions under faults' \
-		processes gcc tests/soak/soak_exclusion{,_crashes}.py -n 4
+		processes gcc tests/soak/soak_exclusion.py tests/soak/soak_exclusion_crashes.py -n 4
 	stage 'exclusions at scale' with_hosts processes gcc tests/soak/soak_exclusion_scale.py -n 2
 }
 
