@@ -1,5 +1,6 @@
 """Exclusions that must be refused, and those on machines where something is wrong."""
 
+import re
 import signal
 import subprocess
 
@@ -101,6 +102,8 @@ def test_a_full_disk_gives_no_status_0_and_strands_nobody(net):
     assert site.rekey(wait=ms(100)).status == 1
     shop.wait_said("No space left")
     assert site.wait_applied(alpha).status == 1 and shop.key() == site.first_key
+    wait_until(lambda: len(re.findall(r"\d\d bytes: sent", alpha.seed.log_text())) >= 12, 40,
+               "each poll tries again")
     full.unlink()
     site.wait_applied().expect("0 applied applied")
     assert not [path for host in site.hosts for path in host.directory.glob("*.new")]

@@ -7,6 +7,7 @@
 #include "deploy/root/place.h"
 #include "io/os/clock.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <sys/param.h>
 #include <sys/socket.h>
@@ -53,15 +54,20 @@ static void review_now(struct keeper *k, bool reload)
 	k->round = 0;
 }
 
+/* Takes a notice. A full disk is no refusal, whose pauses would keep the machine
+ * cut off for hours after the fault. */
 static bool take(void *keeper, const char *text, uint64_t serial)
 {
 	struct keeper *k = keeper;
-	bool ok = keystore_take(&k->store, text, serial);
+	bool ok, full;
 
+	errno = 0;
+	ok = keystore_take(&k->store, text, serial);
+	full = errno == ENOSPC;
 	if (!ok)
 		warn(k);
 	review_now(k, true);
-	return ok;
+	return ok || full;
 }
 
 /* Reads the files, and completes what they call for. The folder is synced,
