@@ -91,6 +91,7 @@ def test_a_full_disk_gives_no_status_0_and_strands_nobody(net):
     full = site.work / "full"  # the disks are full while this file exists
     env = preloaded("crash_shim", site.work) | {
         "CRASH_TRACE": str(full), "CRASH_FAULT": "full", "CRASH_AT": "1"}
+    alpha.set(log__level="debug")
     alpha.boot()
     shop.up().start_agent(env=env | {"CRASH_KEYS": "keeper"})
     site.wait_applied()
@@ -102,8 +103,11 @@ def test_a_full_disk_gives_no_status_0_and_strands_nobody(net):
     assert site.rekey(wait=ms(100)).status == 1
     shop.wait_said("No space left")
     assert site.wait_applied(alpha).status == 1 and shop.key() == site.first_key
-    wait_until(lambda: len(re.findall(r"\d\d bytes: sent", alpha.seed.log_text())) >= 12, 40,
-               "each poll tries again")
+
+    def downloads():
+        return len(re.findall(r"\d\d bytes: sent", alpha.seed.log_text()))
+    before = downloads()
+    wait_until(lambda: downloads() >= before + 10, 30, "each poll tries again")
     full.unlink()
     site.wait_applied().expect("0 applied applied")
     assert not [path for host in site.hosts for path in host.directory.glob("*.new")]

@@ -7,7 +7,6 @@
 #include "deploy/root/place.h"
 #include "io/os/clock.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <sys/param.h>
 #include <sys/socket.h>
@@ -54,20 +53,17 @@ static void review_now(struct keeper *k, bool reload)
 	k->round = 0;
 }
 
-/* Takes a notice. A full disk is no refusal, whose pauses would keep the machine
- * cut off for hours after the fault. */
+/* Takes a notice. If the list cannot be saved either, the disk is at fault. That
+ * is no refusal, whose pauses would keep the machine cut off for hours. */
 static bool take(void *keeper, const char *text, uint64_t serial)
 {
 	struct keeper *k = keeper;
-	bool ok, full;
+	bool ok = keystore_take(&k->store, text, serial);
 
-	errno = 0;
-	ok = keystore_take(&k->store, text, serial);
-	full = errno == ENOSPC;
 	if (!ok)
 		warn(k);
 	review_now(k, true);
-	return ok || full;
+	return ok || k->store.keys.n == 0 || !keystore_save_known(&k->store);
 }
 
 /* Reads the files, and completes what they call for. The folder is synced,
