@@ -277,7 +277,7 @@ def test_the_courier_keeps_nothing_of_root(open_net):
         "setpriv", "--groups=0", "sh", "-c", 'exec "$@" <$0 3<$0 9<$0', solo.key])
     solo.applies(solo.target("app", check=solo.note("$(id -u)")), "1")
     pid = solo.first.agent.pid
-    courier, = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+    _keeper, courier = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
     assert solo.notes() == "0" and os.getsid(int(courier)) == int(courier)
     for field in "Uid", "Gid", "Groups":
         assert set(process_status(courier, field)) == {str(NOBODY)}

@@ -6,6 +6,8 @@
 
 #include "deploy/root/keystore.h"
 
+#include <sys/types.h>
+
 #define FETCH_ALL_MS 10000
 
 struct fetch {
