@@ -188,8 +188,8 @@ static bool check_order(const struct arguments *a)
 		       FAIL("a signed draft takes no names, --since, --keep, "
 			    "--sign or --draft");
 	if (a->since == NULL)
-		return FAIL("--since is required: when was the machine or the "
-			    "key last certainly safe?");
+		return FAIL("--since is required: the time when the machine or "
+			    "the key was last certainly safe");
 	return (a->key != NULL) != a->draft ||
 	       FAIL("give either --sign or --draft");
 }
