@@ -128,3 +128,25 @@ def test_a_download_that_breaks_off_prevents_status_0(net):
         done = beta.deploy("refresh")
     assert done.returncode == 1 and b"a seed has a newer notice" in done.stderr, done.stderr
     assert beta.file("notice") is None
+
+
+def test_a_machine_key_that_fails_during_a_download_leaves_the_known_machines(net):
+    site = Site(net, "alpha", "shop")
+    shop = site.hosts[1]
+    wait_until(lambda: " alpha " in (shop.file("known-machines") or ""))
+    shop.stop_agent()
+    known = shop.file("known-machines")
+    assert site.rekey(wait=ms(100)).status == 1
+
+    def spoil(data, forth):
+        (shop.directory / "machine-key").chmod(0o666)
+        return data
+    with contextlib.closing(Proxy("127.0.0.1")) as proxy:
+        proxy.target, proxy.change = net.seeds[0], spoil
+        shop.down()
+        shop.write("config.ini", shop.file("config.ini").replace(proxy.target, proxy.address),
+                   0o644)
+        shop.start_agent()
+        wait_until(lambda: "cannot report" in shop.agent.err().partition("not taking")[2],
+                   30, "the agent has finished with the notice")
+    assert shop.file("known-machines") == known

@@ -125,8 +125,10 @@ bool keystore_load(struct keystore *k)
 		return FAIL("%s: %s", k->path, fault.why);
 	if (*key_file == '\0')
 		return FAIL("%s has no [security] key_file", k->path);
-	if (!trust_absolute(k->key_path, key_file, "") || !load_secrets(k))
+	if (!trust_absolute(k->key_path, key_file, "") || !load_secrets(k)) {
+		keyring_wipe(&k->keys);
 		return false;
+	}
 	load_lists(k);
 	return true;
 }

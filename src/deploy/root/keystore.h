@@ -23,7 +23,8 @@ struct keystore {
 bool keystore_init(struct keystore *k, const char *config);
 /* Returns whether a file has changed since the last keystore_load. */
 bool keystore_has_changed(const struct keystore *k);
-/* Reads the files. A notice or list that is damaged counts as missing. */
+/* Reads the files. A notice or list that is damaged counts as missing.
+ * After a failure the store has no keys, and its list must not be saved. */
 bool keystore_load(struct keystore *k);
 /* Waits for the lock, and then loads. It holds the lock only if it succeeds. */
 bool keystore_lock(struct keystore *k);
