@@ -236,7 +236,9 @@ undo_an_exclusion() {
 	fails_with '^shop17 *absent' as_ann "$(remote 'Undoing an exclusion' | sed "s,=KEY,=$key,")"
 	boot shop17
 	eventually has_seen alpha shop17 $EPOCHSECONDS
-	eventually as_ann 'seedpeer-deploy status --all config' # it restarts the daemon
+	# The setting that it has missed restarts its daemon, and a later push waits for that.
+	as_ann 'echo true >job'
+	push run.target job --machine shop17
 	eventually as_ann 'sudo seedpeer-deploy machines'
 	timed 'rekey' as_ann "$(remote 'A leaked join file')"
 	shuts_out gamma "${excluded[gamma]}" alpha shop{17,18,19}
