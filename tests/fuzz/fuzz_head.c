@@ -32,10 +32,12 @@ static void check(const char *text, const struct notice_head *h)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	char *text = strndup(size > 0 ? (const char *)data : "", size);
+	char *text = calloc(1, size + 1);
 	struct notice_head h;
 
 	assert_non_null(text);
+	if (size > 0)
+		memcpy(text, data, size);
 	if (notice_head_parse(text, &h))
 		check(text, &h);
 	else

@@ -36,16 +36,23 @@ static bool parse_entry(const char **at, struct key_entry *e)
 	       text_skip(at, "\n");
 }
 
+/* Each line is parsed in a copy, because under ASan every string function would
+ * otherwise scan the rest of a file of megabytes. */
 bool key_list_parse(struct key_list *l, const char **text, const char *prefix)
 {
-	for (size_t lines = 0; text_skip(text, prefix); lines++) {
+	for (size_t lines = 0;; lines++) {
 		struct key_entry e = { 0 };
+		char line[2 * sizeof e] = "";
+		const char *at = line;
 
-		if (lines == KEY_LIST_MAX || !parse_entry(text, &e))
+		memcpy(line, *text, strnlen(*text, sizeof line - 1));
+		if (!text_skip(&at, prefix))
+			return true;
+		if (lines == KEY_LIST_MAX || !parse_entry(&at, &e))
 			return false;
 		key_list_add(l, &e);
+		*text += at - line;
 	}
-	return true;
 }
 
 void key_list_format(const struct key_list *l, size_t first, const char *prefix,
