@@ -29,7 +29,7 @@ struct reply {
 
 enum { KEEPER_REPORT, KEEPER_ASK };
 
-/* What the courier tells the keeper. Only KEEPER_ASK is answered. */
+/* A packet from the courier to the keeper, which replies only to KEEPER_ASK. */
 struct keeper_request {
 	uint8_t kind;
 	uint64_t hint;
