@@ -16,8 +16,8 @@
 #include "peer/absence.h"
 #include "peer/cmd/commands.h"
 #include "peer/console.h"
+#include "peer/delegation.h"
 #include "peer/map_host.h"
-#include "peer/relay.h"
 #include "peer/status.h"
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
@@ -196,7 +196,7 @@ static void start_control(struct peer *p)
 		.program = "peer",
 		.name = port,
 		.commands = console_commands,
-		.relay = relay_serve,
+		.relay = delegation_serve,
 		.ctx = p,
 		.patience_ms = CONTROL_PATIENCE_MS
 	};

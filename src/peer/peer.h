@@ -35,7 +35,7 @@ struct peer {
 	struct sub *sub;   /* of stdout; without --receive it stays empty */
 	struct published *published; /* NULL: without --confirm */
 	struct absence *absence;     /* NULL: it is no daemon */
-	atomic_uint relays;          /* requests that it is relaying */
+	atomic_uint delegated;       /* requests that it is serving */
 	struct output *output;
 	struct notices notices;  /* open if it has a prompt on a terminal */
 	struct input *input;     /* NULL: nobody reads stdin */

@@ -87,18 +87,18 @@ static enum err announce(struct caller *c, struct waker *w,
 	return e;
 }
 
-/* Checks the member's run and its support for queries. Returns NULL if the
- * Query may be sent, and otherwise the result. */
-static const char *judge_offer(struct identity *listed,
-			       const struct msg_liveliness_reply *offer)
+/* Checks the member's run and its support for queries. Returns OUTCOME_OK if
+ * the Query may be sent. */
+static enum outcome judge_offer(struct identity *listed,
+				const struct msg_liveliness_reply *offer)
 {
 	if (!offer->queries)
-		return "unsupported";
+		return OUTCOME_UNSUPPORTED;
 	if (listed->incarnation != 0 &&
 	    listed->incarnation != offer->id.incarnation)
-		return "restarted";
+		return OUTCOME_RESTARTED;
 	listed->incarnation = offer->id.incarnation;
-	return NULL;
+	return OUTCOME_OK;
 }
 
 /* Drops the part of a character that truncation has left at the end of text. */
@@ -119,8 +119,8 @@ void call_decode_tail(struct plain_text base64, struct buf *b)
 		buf_drop(b, 1);
 }
 
-static const char *query(const struct request *q, struct talk *t, int limit_ms,
-			 struct result *r)
+static enum outcome query(const struct request *q, struct talk *t, int limit_ms,
+			  struct result *r)
 {
 	int left_ms = clock_sooner(clock_left(q->deadline_ms), limit_ms);
 	struct message m = { .type = MSG_QUERY,
@@ -136,7 +136,8 @@ static const char *query(const struct request *q, struct talk *t, int limit_ms,
 	e = talk_ask(t, &m, MSG_ANSWER, &reply,
 		     clock_ms() + left_ms + GRACE_MS);
 	if (e != ERR_OK)
-		return e == ERR_TIMEOUT ? "timeout" : "disconnected";
+		return e == ERR_TIMEOUT ? OUTCOME_TIMEOUT
+					: OUTCOME_DISCONNECTED;
 	r->has_status = reply.answer.has_status;
 	r->status = reply.answer.status;
 	r->truncated = !query_decode(reply.answer.data, &r->output) ||
@@ -145,19 +146,19 @@ static const char *query(const struct request *q, struct talk *t, int limit_ms,
 		trim_end(&r->output);
 	call_decode_tail(reply.answer.errors, &r->errors);
 	r->no_daemon = reply.answer.verdict == ANSWER_SKIPPED;
-	return answer_verdict_name(reply.answer.verdict);
+	return outcome_of(answer_verdict_name(reply.answer.verdict));
 }
 
 /* Returns the result for a member that is too old for the request. Only a query
  * tells whether it is a pipeline, of which nothing is expected. */
-static const char *judge_old(const struct request *q, struct talk *t,
-			     struct result *r)
+static enum outcome judge_old(const struct request *q, struct talk *t,
+			      struct result *r)
 {
 	struct request ping = { .name = CONFIG_QUERY_PING,
 				.deadline_ms = q->deadline_ms };
 
 	(void)query(&ping, t, QUERY_MS_MAX, r);
-	return r->no_daemon ? "skipped" : "unsupported";
+	return r->no_daemon ? OUTCOME_SKIPPED : OUTCOME_UNSUPPORTED;
 }
 
 static void try_query(struct caller *c, struct waker *w, struct result *r)
@@ -168,32 +169,32 @@ static void try_query(struct caller *c, struct waker *w, struct result *r)
 	struct talk t;
 	enum err e = announce(c, w, &r->member, &t, &offer);
 
-	r->word = "unreachable";
+	r->outcome = OUTCOME_UNREACHABLE;
 	r->closed = e == ERR_REFUSED;
 	if (e != ERR_OK)
 		return;
-	r->word = judge_offer(&r->member.id, &offer);
+	r->outcome = judge_offer(&r->member.id, &offer);
 	r->previous = offer.previous;
-	if (r->word == NULL &&
+	if (r->outcome == OUTCOME_OK &&
 	    (q->name == NULL || (q->no_cancel && !offer.no_cancel)))
-		r->word = judge_old(q, &t, r);
-	else if (r->word == NULL)
-		r->word = query(q, &t,
-				offer.long_queries ? QUERY_LONG_MS_MAX
-						   : QUERY_MS_MAX,
-				r);
-	if (is_long && !offer.long_queries && strcmp(r->word, "timeout") == 0)
+		r->outcome = judge_old(q, &t, r);
+	else if (r->outcome == OUTCOME_OK)
+		r->outcome = query(q, &t,
+				   offer.long_queries ? QUERY_LONG_MS_MAX
+						      : QUERY_MS_MAX,
+				   r);
+	if (is_long && !offer.long_queries && r->outcome == OUTCOME_TIMEOUT)
 		buf_str(&r->errors, "[this member's release ends a query after "
 				    "5 minutes]");
 	talk_close(&t);
 }
 
-/* On a poor line, two lost packets can use up the time of a step. A second
+/* On a poor link, two lost packets can use up the time of a step. A second
  * attempt is safe, because an unreachable member was sent no Query. */
 void call_query(struct caller *c, struct waker *w, struct result *r)
 {
 	try_query(c, w, r);
-	if (strcmp(r->word, "unreachable") == 0 && !r->closed &&
+	if (r->outcome == OUTCOME_UNREACHABLE && !r->closed &&
 	    clock_left(c->request->deadline_ms) > c->dial_ms)
 		try_query(c, w, r);
 }

@@ -15,6 +15,7 @@ struct caller {
 	int64_t dial_ms;
 	int64_t waiting_ms; /* about when the command began to wait */
 	bool files;         /* the stamps include a file */
+	bool states;        /* see request_asks_states */
 	/* These limit the connections that are being opened. */
 	sem_t dials, absent_dials;
 	/* For --applied: which stamps some member has applied. */
@@ -35,14 +36,15 @@ struct fetched {
 
 struct result {
 	struct member_record member; /* updated if an absent machine returns */
-	const char *word; /* static; see docs/queries.md */
+	enum outcome outcome;
 	bool has_status, truncated, no_daemon;
 	uint32_t status;
 	struct buf output, errors;
 	struct replaced replaced;
 	uint64_t previous; /* the incarnation of its run before this one */
-	/* For --applied: */
+	/* For receipts and --applied: */
 	bool settled;            /* waiting would not change it */
+	bool answered;           /* at least once */
 	char key[TOPIC_MAX + 1]; /* that has this result, if it is a failure */
 	char writer[WRITER_MAX + 1]; /* of the write that replaced it */
 	struct buf keys;     /* some failed ones, with spaces between them */
@@ -51,7 +53,6 @@ struct result {
 	bool closed;         /* its port has refused every connection */
 	size_t passed;       /* keys before the first pending one */
 	int list_ms;         /* the time that its round took to list members */
-	bool not_kept;       /* it is a daemon, but skips a file */
 	struct fetched fetched;
 	bool has_counts;
 	uint64_t failed, waiting; /* keys; `failed` also without has_counts */

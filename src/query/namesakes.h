@@ -8,8 +8,6 @@
 #include "query/receipt.h"
 #include "query/round.h"
 
-#define RELIST_MS 4000 /* the least time between searches for moved machines */
-
 struct task {
 	struct job job; /* first: a job is its task */
 	struct caller *caller;
@@ -21,28 +19,23 @@ struct task {
 	bool named;   /* it has the name of a known machine */
 	bool machine; /* and also its address */
 	bool witness; /* it is not selected; only its table counts */
+	bool unlisted; /* it has left the list; only an answer counts */
 };
 
 struct round {
 	struct caller caller;
 	const struct round_options *options;
 	struct snapshot list;
-	int list_ms;           /* the time that it took */
-	struct snapshot newer; /* for namesakes_follow, as are these: */
-	int64_t relist_ms;
-	size_t followed;
-	size_t planned; /* tasks at the start; namesakes there may be clones */
+	int list_ms; /* the time that it took; 0: it is that of an earlier round
+		      */
 	struct pool *pool;
 	struct task *tasks;
 	struct columns columns;
 	size_t room, total, done, absent, undialable, unchanged;
 	struct tally tally;
 	struct buf absent_names, undialable_names;
-	struct replaced replaced; /* on the member that has the most */
+	struct round_findings *findings;
 };
-
-typedef void submitter(struct round *r, const struct member_record *m,
-		       bool witness);
 
 /* Returns whether another listed member has the name of this one. */
 bool namesake_is_listed(const struct round *r, const struct member_record *m);
@@ -54,7 +47,7 @@ bool namesake_is_pending(const struct round *r, const struct task *t);
 /* Returns whether a finished task is left out, because its machine is asked at
  * another address. */
 bool namesake_supersedes(const struct round *r, const struct task *t);
-/* Looks for the machines that receipts cannot reach at other addresses. */
-void namesakes_follow(struct round *r, submitter *submit);
+/* Ends the wait for each silent run whose successor has answered. */
+void namesakes_release(struct round *r);
 
 #endif

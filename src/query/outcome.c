@@ -1,5 +1,52 @@
 #include "query/outcome.h"
 
+#include <string.h>
+
+static const char *const words[] = {
+	[OUTCOME_NO_HOOK] = "no-hook",
+	[OUTCOME_OK] = "ok",
+	[OUTCOME_NOT_KEPT] = "skipped",
+	[OUTCOME_APPLIED] = "applied",
+	[OUTCOME_LACKS_HOOK] = "no-hook",
+	[OUTCOME_RUNNING] = "running",
+	[OUTCOME_WAITING] = "waiting",
+	[OUTCOME_UNCONFIRMED] = "unconfirmed",
+	[OUTCOME_FETCHING] = "fetching",
+	[OUTCOME_NO_ROOM] = "no-room",
+	[OUTCOME_REPLACED] = "replaced",
+	[OUTCOME_FAILED] = "failed",
+	[OUTCOME_SKIPPED] = "skipped",
+	[OUTCOME_UNSUPPORTED] = "unsupported",
+	[OUTCOME_UNREACHABLE] = "unreachable",
+	[OUTCOME_ABSENT] = "absent",
+	[OUTCOME_RESTARTED] = "restarted",
+	[OUTCOME_NO_HANDLER] = "no-handler",
+	[OUTCOME_BUSY] = "busy",
+	[OUTCOME_EXPIRED] = "expired",
+	[OUTCOME_REFUSED] = "refused",
+	[OUTCOME_TIMEOUT] = "timeout",
+	[OUTCOME_DISCONNECTED] = "disconnected",
+	[OUTCOME_NOT_STARTED] = "not-started",
+	[OUTCOME_NOT_RESTARTED] = "not-restarted",
+	[OUTCOME_NOT_RETURNED] = "not-returned",
+	[OUTCOME_UNKNOWN] = "unknown",
+};
+
+const char *outcome_word(enum outcome o)
+{
+	return words[o];
+}
+
+enum outcome outcome_of(const char *word)
+{
+	int o = 0;
+
+	while (o < OUTCOME_UNKNOWN &&
+	       (o == OUTCOME_NOT_KEPT || strcmp(word, words[o]) != 0))
+		o++;
+	return (enum outcome)o;
+}
+
 /* Returns whether another program has taken the address. A daemon that has
  * restarted is still the same member. */
 static bool is_stranger(const struct msg_view *v, const struct member_record *m)
@@ -12,8 +59,10 @@ static bool is_stranger(const struct msg_view *v, const struct member_record *m)
 	       about_compare_names(m->about, v->about) != 0;
 }
 
-bool outcome_is_of_other(const struct msg_view *v,
-			 const struct member_record *listed)
+/* Returns whether a member of another name has taken the address, and is not
+ * the listed one renamed. */
+static bool is_of_other(const struct msg_view *v,
+			const struct member_record *listed)
 {
 	return v->id.incarnation != listed->id.incarnation &&
 	       v->previous != listed->id.incarnation &&
@@ -72,7 +121,7 @@ struct judgement outcome_judge_stored(const struct msg_view *v,
 		[FILE_SKIPPED] = { OUTCOME_NOT_KEPT, false },
 		[FILE_NO_ROOM] = { OUTCOME_NO_ROOM, true },
 		[FILE_FETCHING] = { OUTCOME_FETCHING, true },
-		[FILE_WHOLE] = { OUTCOME_STORED, false },
+		[FILE_WHOLE] = { OUTCOME_OK, false },
 	};
 	bool file = is_file_key(stamp->key);
 
@@ -87,25 +136,20 @@ struct judgement outcome_judge_stored(const struct msg_view *v,
 	return by_state[file ? v->file : FILE_WHOLE];
 }
 
-const char *outcome_word(enum outcome o)
+struct judgement outcome_judge_receipt(const struct msg_view *v,
+				       const struct msg_look *look,
+				       const struct member_record *listed)
 {
-	static const char *const words[] = {
-		[OUTCOME_NO_HOOK] = "no-hook",
-		[OUTCOME_STORED] = "ok",
-		[OUTCOME_NOT_KEPT] = "skipped",
-		[OUTCOME_APPLIED] = "applied",
-		[OUTCOME_LACKS_HOOK] = "no-hook",
-		[OUTCOME_RUNNING] = "running",
-		[OUTCOME_WAITING] = "waiting",
-		[OUTCOME_UNCONFIRMED] = "unconfirmed",
-		[OUTCOME_FETCHING] = "fetching",
-		[OUTCOME_NO_ROOM] = "no-room",
-		[OUTCOME_REPLACED] = "replaced",
-		[OUTCOME_FAILED] = "failed",
-		[OUTCOME_SKIPPED] = "skipped",
-		[OUTCOME_UNSUPPORTED] = "unsupported",
-		[OUTCOME_UNREACHABLE] = "unreachable",
-	};
+	bool has = look->names_value ? v->has_value
+		   : v->says_through ? v->through >= look->seq
+				     : v->holds_message;
 
-	return words[o];
+	if (look->names_value ? v->no_daemon : v->sends_only)
+		return (struct judgement){ OUTCOME_SKIPPED, false };
+	if (is_of_other(v, listed))
+		return (struct judgement){ OUTCOME_UNREACHABLE, true };
+	if (look->names_value && !v->says_value)
+		return (struct judgement){ OUTCOME_UNSUPPORTED, false };
+	return (struct judgement){ has ? OUTCOME_OK : OUTCOME_UNCONFIRMED,
+				   !has };
 }

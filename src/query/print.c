@@ -88,7 +88,7 @@ static void add_head(const struct result *r, struct columns c, struct buf *out)
 
 	buf_fmt(out, "%-*s  %-*s  %s", c.name,
 		*about.name != '\0' ? about.name : "-", c.address,
-		snapshot_place(&r->member).s, r->word);
+		snapshot_place(&r->member).s, outcome_word(r->outcome));
 	if (r->status != 0)
 		buf_fmt(out, " (status %u)", (unsigned)r->status);
 	if (r->truncated)
@@ -167,7 +167,7 @@ static void result_json(const struct result *r, struct buf *out)
 {
 	struct buf text = { 0 };
 
-	buf_fmt(out, "{\"result\":\"%s\",", r->word);
+	buf_fmt(out, "{\"result\":\"%s\",", outcome_word(r->outcome));
 	if (r->has_status)
 		buf_fmt(out, "\"status\":%u,", (unsigned)r->status);
 	add_hook_fields(r, out);

@@ -1,11 +1,10 @@
 #include "query/receipt.h"
 
 #include "io/os/clock.h"
-#include "query/outcome.h"
-#include "wire/record.h"
 
 #include <poll.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define LOOKS_MAX 64    /* in flight, about messages */
 #define SINGLE_LOOKS 16 /* in flight at first, about one write each */
@@ -15,33 +14,26 @@
 #define RETRY_MAX_MS 2000
 #define LOOK_KEYS_BYTES 320 /* so that a Look fits FRAME_BODY_STRANGER_MAX */
 
+/* The questions on one connection. */
 struct receipt {
 	struct caller *caller;
-	struct result *result; /* its word is set once it is certain */
+	struct result *result;
 	/* The first message, or the first write, that is not confirmed: */
 	const struct range *range, *end;
 	uint64_t offset;
 	struct bytes stamps;
-	bool answered;
-	bool lacking;   /* the last answer lacked something */
-	bool one_each;  /* it answers for one message at a time, as before 0.4.0
-			 */
-	bool no_values; /* it has no values, as before 0.4.0 */
-	int64_t deadline_ms; /* for one pass over the writes */
+	bool lacking;  /* the last answer has ended the pass */
+	bool one_each; /* it answers for one message at a time, as before 0.4.0
+			*/
+	int64_t deadline_ms; /* for one pass */
 	bool singly;         /* in that pass, each Look names one key */
 	int64_t begun_ms;
-	/* For --applied: */
-	bool waits;             /* a pass stops at the first pending key */
-	struct judgement open;  /* of that key */
-	struct judgement worst; /* of the keys before it */
-	size_t states; /* answers processed */
-	bool changed;  /* the hook has run for some key */
+	bool waits;             /* a pass stops at the first pending answer */
+	struct judgement open;  /* of that answer */
+	struct judgement worst; /* of those before it */
+	size_t states;          /* keys processed */
+	bool changed;           /* the hook has run for some key */
 };
-
-static bool is_complete(const struct receipt *r)
-{
-	return r->range == r->end && r->stamps.n == 0;
-}
 
 /* Fills in the next questions about messages, and returns how many. */
 static size_t next_looks(const struct receipt *r, struct msg_look v[LOOKS_MAX])
@@ -88,17 +80,6 @@ static bool identify(struct member_record *m, const struct msg_view *v)
 	return true;
 }
 
-/* Moves past the first write, which the view has confirmed. */
-static void confirm_write(struct receipt *r, const struct msg_view *v)
-{
-	struct record stamp;
-
-	if (record_next(&r->stamps, &stamp) && v->says_winner &&
-	    record_stamp_differs(&stamp, &v->winner) &&
-	    r->result->replaced.count++ == 0)
-		r->result->replaced.first = stamp.key;
-}
-
 static void copy_text(char *out, size_t size, struct plain_text text)
 {
 	(void)snprintf(out, size, "%.*s", (int)text.n,
@@ -109,6 +90,8 @@ static void clear_details(struct result *r)
 {
 	result_free(r);
 	*r = (struct result){ .member = r->member,
+			      .no_daemon = r->no_daemon,
+			      .answered = r->answered,
 			      .previous = r->previous,
 			      .replaced = r->replaced,
 			      .fetched = r->fetched,
@@ -147,43 +130,41 @@ static void add_failure(struct result *r, struct plain_text key,
 	call_decode_tail(v->output, &r->output);
 }
 
-/* Judges the view, and notes the progress of the first pending key. */
-static struct judgement judge(struct receipt *r, const struct msg_view *v,
-			      const struct record *stamp)
+/* Judges the view for the Look's message, for the next stamp, or for all keys.
+ */
+static struct judgement judge(struct receipt *r, const struct msg_look *look,
+			      const struct msg_view *v)
 {
 	const struct request *q = r->caller->request;
-	const struct member_record *m = &r->result->member;
-	struct judgement j =
-		stamp != NULL && !q->applied
-			? outcome_judge_stored(v, stamp, m)
-			: outcome_judge(v, stamp, m,
-					selection_is_given(q->selection));
+	struct member_record *m = &r->result->member;
+	struct bytes rest = r->stamps;
+	struct record stamp;
+	bool keyed = record_next(&rest, &stamp);
 
-	if (j.pending && !r->worst.pending)
-		r->result->fetched = (struct fetched){ v->held, v->size,
-						       v->held + v->received };
-	return j;
+	if (!identify(m, v))
+		return (struct judgement){ OUTCOME_ABSENT, true };
+	if (!r->caller->states)
+		return outcome_judge_receipt(v, look, m);
+	return keyed && !q->applied
+		       ? outcome_judge_stored(v, &stamp, m)
+		       : outcome_judge(v, keyed ? &stamp : NULL, m,
+				       selection_is_given(q->selection));
 }
 
-/* Processes the view for the next stamp, or for all keys, and keeps the worst
- * outcome. Once a key is pending the pass cannot succeed, so it ends after
- * REQUEST_ROUND_MS, however slowly the member answers. */
-static void take_state(struct receipt *r, const struct msg_view *v)
+/* Moves past the next stamp, if there is one, and keeps the worst outcome. Once
+ * a key is pending the pass cannot succeed, so it ends after REQUEST_ROUND_MS,
+ * however slowly the member answers. */
+static void take_state(struct receipt *r, const struct msg_view *v,
+		       struct judgement j)
 {
 	const struct request *q = r->caller->request;
 	struct record stamp = { .key = v->key };
-	struct bytes rest = r->stamps;
-	bool keyed = record_next(&rest, &stamp);
-	struct judgement j = judge(r, v, keyed ? &stamp : NULL);
+	bool keyed = record_next(&r->stamps, &stamp);
 
-	r->lacking = j.outcome >= OUTCOME_SKIPPED || (j.pending && r->waits);
-	if (j.pending && r->waits) {
-		r->open = j;
-		return;
-	}
-	if (!q->applied)
-		confirm_write(r, v);
-	r->stamps = rest;
+	if (keyed && !q->applied && v->says_winner &&
+	    record_stamp_differs(&stamp, &v->winner) &&
+	    r->result->replaced.count++ == 0)
+		r->result->replaced.first = stamp.key;
 	if (keyed && stamp.encoded.n == q->stamps.n && !q->json)
 		stamp.key.n = 0; /* the summary names the only key */
 	if (j.outcome > r->worst.outcome) {
@@ -213,27 +194,27 @@ static void take_state(struct receipt *r, const struct msg_view *v)
 static void take_view(struct receipt *r, const struct msg_look *look,
 		      const struct msg_view *v)
 {
-	struct range got = { look->origin, look->seq,
-			     v->says_through ? v->through
-					     : look->seq - !v->holds_message };
+	struct result *out = r->result;
+	struct judgement j = judge(r, look, v);
 
-	r->answered = true;
-	r->result->no_daemon = v->no_daemon;
-	if (!identify(&r->result->member, v)) {
-		r->result->word = "absent";
-	} else if (look->names_value ? v->no_daemon : v->sends_only) {
-		r->result->word = "skipped";
-	} else if (outcome_is_of_other(v, &r->result->member)) {
-		r->result->word = "unreachable";
-	} else if (look->names_value) {
-		r->no_values = !v->says_value;
-		r->lacking |= !v->has_value;
-		if (!r->lacking)
-			confirm_write(r, v);
-	} else {
+	out->answered |= j.outcome < OUTCOME_SKIPPED;
+	out->previous = v->no_daemon ? 0 : v->previous;
+	out->no_daemon =
+		r->caller->states ? j.outcome == OUTCOME_SKIPPED : v->no_daemon;
+	if (j.pending && !r->worst.pending)
+		out->fetched = (struct fetched){ v->held, v->size,
+						 v->held + v->received };
+	r->lacking = j.outcome >= OUTCOME_SKIPPED || (j.pending && r->waits);
+	if (j.pending && r->waits) {
+		r->open = j;
+	} else if (look->names_message) {
+		r->worst = j;
 		r->one_each = !v->says_through;
-		r->lacking |= got.last < got.first;
-		advance(r, &got);
+		advance(r, &(struct range){ look->origin, look->seq,
+					    r->one_each ? look->seq
+							: v->through });
+	} else {
+		take_state(r, v, j);
 	}
 }
 
@@ -243,16 +224,6 @@ static bool send_look(struct receipt *r, struct talk *t,
 	struct message m = { .type = MSG_LOOK, .look = *look };
 
 	return talk_send(t, &m, call_step_deadline(r->caller)) == ERR_OK;
-}
-
-static void take_any(struct receipt *r, const struct msg_look *look,
-		     const struct msg_view *v)
-{
-	r->result->previous = v->no_daemon ? 0 : v->previous;
-	if (look->applied || r->caller->files)
-		take_state(r, v);
-	else
-		take_view(r, look, v);
 }
 
 /* Processes the view for each of the Look's further keys. */
@@ -275,7 +246,7 @@ static void take_further(struct receipt *r, const struct msg_look *look,
 		v.unchanged = letter - letters > APPLY_FAILED;
 		v.hook = v.unchanged ? APPLY_APPLIED
 				     : (enum apply_state)(letter - letters);
-		take_any(r, look, &v);
+		take_view(r, look, &v);
 	}
 }
 
@@ -289,23 +260,29 @@ static bool receive_view(struct receipt *r, struct talk *t,
 		    m.type == MSG_VIEW;
 
 	if (good && look != NULL) {
-		take_any(r, look, &m.view);
+		take_view(r, look, &m.view);
 		take_further(r, look, m.view, further);
 	}
 	message_clear(&m);
 	return good;
 }
 
+/* Asks about the messages in order until an answer leaves one open. */
 static bool ask_messages(struct receipt *r, struct talk *t)
 {
-	struct msg_look looks[LOOKS_MAX];
-	size_t n = next_looks(r, looks);
 	bool good = true;
 
-	for (size_t i = 0; i < n && good; i++)
-		good = send_look(r, t, &looks[i]);
-	for (size_t i = 0; i < n && good; i++)
-		good = receive_view(r, t, &looks[i], 0);
+	while (good && !r->lacking && r->range < r->end) {
+		struct msg_look looks[LOOKS_MAX];
+		size_t n = next_looks(r, looks);
+
+		good = !talk_is_late(t, r->deadline_ms);
+		for (size_t i = 0; i < n && good; i++)
+			good = send_look(r, t, &looks[i]);
+		for (size_t i = 0; i < n && good; i++)
+			good = receive_view(r, t, r->lacking ? NULL : &looks[i],
+					    0);
+	}
 	return good;
 }
 
@@ -379,8 +356,7 @@ static bool ask_writes(struct receipt *r, struct talk *t)
 	if (!ask_in_order(r, t, 1))
 		return false;
 	r->singly = true;
-	return r->stamps.n == 0 || r->result->word != NULL ||
-	       ask_in_order(r, t, SINGLE_LOOKS);
+	return r->stamps.n == 0 || ask_in_order(r, t, SINGLE_LOOKS);
 }
 
 /* Sends the next requests. Returns false if the connection must be closed. */
@@ -396,88 +372,30 @@ static bool ask(struct receipt *r, struct talk *t)
 		       : send_look(r, t, &all) && receive_view(r, t, &all, 0);
 }
 
-/* Sleeps before the next question, for a time that grows with the wait so far.
- * Returns false if the time is over. */
-static bool pause_after(const struct caller *c, int64_t begun_ms,
-			int64_t end_ms, struct waker *w)
+/* Sleeps before the next question. The pause grows with the wait so far, and
+ * shrinks toward the deadline. Returns false if until_ms has come. */
+static bool pause_until(const struct caller *c, int64_t until_ms,
+			struct waker *w)
 {
-	int waited_ms = (int)(clock_ms() - begun_ms),
-	    left_ms = clock_left(end_ms);
-	int pause_ms = clock_sooner(clock_sooner(waited_ms / 4, left_ms / 2),
-				    RETRY_MAX_MS);
+	int waited_ms = (int)(clock_ms() - c->waiting_ms),
+	    left_ms = clock_left(until_ms);
+	int pause_ms = MIN(MIN(waited_ms / 4, RETRY_MAX_MS),
+			   clock_left(c->request->deadline_ms) / 2);
 
 	if (pause_ms < RETRY_SHORT_MS)
-		pause_ms = clock_sooner(waited_ms + RETRY_FIRST_MS,
-					RETRY_SHORT_MS);
+		pause_ms = MIN(waited_ms + RETRY_FIRST_MS, RETRY_SHORT_MS);
 	if (c->files &&
 	    (waited_ms >= RETRY_FILES_MS || c->request->group != NULL))
 		pause_ms = RETRY_FILES_MS;
-	return waker_sleep(w, clock_ms() + clock_sooner(pause_ms, left_ms)) !=
+	return waker_sleep(w, clock_ms() + MIN(pause_ms, left_ms)) !=
 		       ERR_STOPPED &&
 	       pause_ms < left_ms;
 }
 
-/* Repeats Look, which has no side effects, until all is confirmed or the
- * deadline passes, also across a restart of the member. */
-static void ask_until_done(struct receipt *r, struct waker *w,
-			   struct pursuit *p)
-{
-	int64_t deadline_ms = r->caller->request->deadline_ms;
-	bool connected = false;
-	struct talk t;
-
-	while (!is_complete(r) && r->result->word == NULL && !r->no_values &&
-	       clock_ms() < deadline_ms && !waker_stopped(w) && !p->moved) {
-		enum err e = connected ? ERR_OK
-				       : call_dial(r->caller, w,
-						   &r->result->member, &t);
-
-		connected = e == ERR_OK;
-		p->unreached = !connected;
-		r->result->closed = e == ERR_REFUSED && !r->answered;
-		if (connected && !ask(r, &t)) {
-			talk_close(&t);
-			connected = false;
-		}
-		if ((!connected || r->lacking) && !r->no_values)
-			(void)pause_after(r->caller, r->begun_ms, deadline_ms,
-					  w);
-	}
-	if (connected)
-		talk_close(&t);
-}
-
-void receipt_collect(struct caller *c, struct waker *w, struct pursuit *p,
-		     struct result *out)
-{
-	const struct request *q = c->request;
-	struct receipt r = { .caller = c,
-			     .result = out,
-			     .stamps = q->stamps,
-			     .deadline_ms = q->deadline_ms,
-			     .begun_ms = clock_ms() };
-
-	if (q->range_count > 0) {
-		r.range = q->ranges;
-		r.end = q->ranges + q->range_count;
-	}
-	ask_until_done(&r, w, p);
-	if (out->word != NULL)
-		return;
-	if (r.no_values)
-		call_query(c, w, out);
-	else if (is_complete(&r))
-		out->word = "ok";
-	else if (out->member.state == MEMBER_ABSENT)
-		out->word = "absent";
-	else
-		out->word = r.answered ? "unconfirmed" : "unreachable";
-}
-
-/* Asks for the states on one connection, and until that time again for the
- * first pending key. Returns the judgement of all keys that were answered. */
-static struct judgement ask_states(struct caller *c, struct talk *t,
-				   int64_t until_ms, struct result *out)
+/* Asks on one connection, and until that time again for the first pending
+ * answer. Returns the judgement of all that was answered. */
+static struct judgement converse(struct caller *c, struct talk *t,
+				 int64_t until_ms, struct result *out)
 {
 	const struct request *q = c->request;
 	struct receipt r = { .caller = c,
@@ -485,23 +403,29 @@ static struct judgement ask_states(struct caller *c, struct talk *t,
 			     .stamps = q->stamps,
 			     .deadline_ms = q->deadline_ms,
 			     .begun_ms = clock_ms(),
-			     .waits = until_ms != 0 };
+			     .waits = until_ms != 0 || !c->states };
+	size_t skips = q->group != NULL || !c->states ? out->passed : 0;
 	struct bytes rest = q->stamps;
 	bool good;
 
-	/* A group's round only waits, and a check of all keys follows. Skipped
-	 * keys count as applied, so the member is missed if it leaves. */
-	for (struct record s; q->group != NULL && r.states < out->passed &&
-			      record_next(&rest, &s) && rest.n > 0;
+	if (q->range_count > 0) {
+		r.range = q->ranges;
+		r.end = q->ranges + q->range_count;
+	}
+	/* A receipt stays true, and a final check of all states follows.
+	 * Skipped keys count as successes, so the member is missed if it
+	 * leaves. */
+	for (struct record s;
+	     r.states < skips && record_next(&rest, &s) && rest.n > 0;
 	     r.states++) {
 		r.stamps = rest;
-		r.worst.outcome = q->applied ? OUTCOME_APPLIED : OUTCOME_STORED;
+		r.worst.outcome = q->applied ? OUTCOME_APPLIED : OUTCOME_OK;
 	}
-	out->replaced.count = 0;
+	if (r.states == 0)
+		out->replaced.count = 0;
 	do
 		good = ask(&r, t);
-	while (good && r.open.pending &&
-	       pause_after(c, c->waiting_ms, until_ms, t->waker));
+	while (good && r.open.pending && pause_until(c, until_ms, t->waker));
 	out->unchanged =
 		q->fresh && r.worst.outcome == OUTCOME_APPLIED && !r.changed;
 	if (r.worst.pending || (good && !r.open.pending))
@@ -510,20 +434,9 @@ static struct judgement ask_states(struct caller *c, struct talk *t,
 	return good ? r.open : (struct judgement){ OUTCOME_UNREACHABLE, true };
 }
 
-void receipt_await_return(struct caller *c, struct waker *w,
-			  const struct member_record *m)
-{
-	struct talk t;
-
-	while (pause_after(c, c->waiting_ms, c->request->repeat_until_ms, w))
-		if (call_dial(c, w, m, &t) == ERR_OK) {
-			talk_close(&t);
-			return;
-		}
-}
-
-void receipt_applied(struct caller *c, struct waker *w, int64_t until_ms,
-		     struct result *out)
+/* A Look has no side effects, so it is repeated across a restart. */
+void receipt_ask(struct caller *c, struct waker *w, struct pursuit *p,
+		 int64_t until_ms, struct result *out)
 {
 	struct judgement j = { OUTCOME_UNREACHABLE, true };
 	bool closed = true;
@@ -533,20 +446,24 @@ void receipt_applied(struct caller *c, struct waker *w, int64_t until_ms,
 		enum err e = call_dial(c, w, &out->member, &t);
 
 		closed &= e == ERR_REFUSED;
+		p->unreached = e != ERR_OK;
 		if (e != ERR_OK)
 			continue;
-		j = ask_states(c, &t, until_ms, out);
+		j = converse(c, &t, until_ms, out);
 		talk_close(&t);
-	} while (j.pending && pause_after(c, c->waiting_ms, until_ms, w));
-	out->word = outcome_word(j.outcome);
+	} while (j.pending && pause_until(c, until_ms, w) && !p->moved);
+	out->outcome = j.outcome;
 	out->settled = !j.pending;
-	out->no_daemon = j.outcome == OUTCOME_SKIPPED;
-	out->not_kept = j.outcome == OUTCOME_NOT_KEPT;
 	out->closed = closed;
-	/* Before 0.4.0, only a query tells a pipeline from a daemon. */
-	if (strcmp(out->word, "unsupported") == 0 && !c->request->lists) {
+	if (out->member.state == MEMBER_ABSENT) {
+		out->outcome = OUTCOME_ABSENT;
+	} else if (j.outcome == OUTCOME_UNREACHABLE && out->answered &&
+		   !c->states) {
+		out->outcome = OUTCOME_UNCONFIRMED;
+	} else if (j.outcome == OUTCOME_UNSUPPORTED && !c->request->lists) {
+		/* Before 0.4.0, only a query tells a pipeline from a daemon. */
 		call_query(c, w, out);
 		out->settled =
-			out->no_daemon || strcmp(out->word, "unsupported") == 0;
+			out->no_daemon || out->outcome == OUTCOME_UNSUPPORTED;
 	}
 }

@@ -59,6 +59,24 @@ void request_add_member(struct buf *group, const struct member_record *m,
 		about_split(m->about).name);
 }
 
+bool request_next_member(const char **group, struct member_record *m)
+{
+	while (*group != NULL && **group != '\0') {
+		const char *item = *group;
+		size_t n = strcspn(item, ","), space = strcspn(item, " ,");
+
+		*group += n + (item[n] == ',');
+		*m = (struct member_record){ .state = MEMBER_ABSENT };
+		if (space == n || n - space > sizeof m->about)
+			continue;
+		memcpy(m->about, item + space + 1, n - space - 1);
+		if (about_is_valid(m->about) &&
+		    addr_parse(item, space, &m->id.addr))
+			return true;
+	}
+	return false;
+}
+
 bool request_group_has(const struct request *q, const struct member_record *m)
 {
 	bool has = q->group == NULL;
@@ -75,7 +93,13 @@ bool request_group_has(const struct request *q, const struct member_record *m)
 
 bool request_asks_states(const struct request *q)
 {
-	return q->applied || (q->sheet && q->stamps.n > 0);
+	return q->applied || records_have_file(q->stamps);
+}
+
+bool request_wants_receipts(const struct request *q)
+{
+	return q->range_count > 0 ||
+	       (q->stamps.n > 0 && !request_asks_states(q));
 }
 
 bool request_counts_absent(const struct request *q)
@@ -83,33 +107,33 @@ bool request_counts_absent(const struct request *q)
 	return q->all || *q->selection.names != '\0';
 }
 
-enum standing request_weigh(const struct request *q, const char *word)
+enum standing request_weigh(const struct request *q, enum outcome o)
 {
-	if (strcmp(word, q->applied ? "applied" : "ok") == 0)
+	if (o == (q->applied ? OUTCOME_APPLIED : OUTCOME_OK))
 		return STANDING_SUCCESS;
-	if (strcmp(word, "no-hook") == 0 && !selection_is_given(q->selection))
+	if (o == OUTCOME_NO_HOOK && !selection_is_given(q->selection))
 		return STANDING_NEUTRAL;
-	return strcmp(word, "skipped") == 0 ? STANDING_NEUTRAL
-					    : STANDING_FAILURE;
+	return o == OUTCOME_SKIPPED || o == OUTCOME_NOT_KEPT ? STANDING_NEUTRAL
+							     : STANDING_FAILURE;
 }
 
-bool request_prints(const struct request *q, const char *word)
+bool request_prints(const struct request *q, enum outcome o)
 {
 	return q->json || q->name != NULL ||
-	       request_weigh(q, word) == STANDING_FAILURE;
+	       request_weigh(q, o) == STANDING_FAILURE;
 }
 
-void tally_add(struct tally *t, const struct request *q, const char *word)
+void tally_add(struct tally *t, const struct request *q, enum outcome o)
 {
-	enum standing standing = request_weigh(q, word);
-	bool skipped = strcmp(word, "skipped") == 0;
+	enum standing standing = request_weigh(q, o);
+	bool skipped = o == OUTCOME_SKIPPED || o == OUTCOME_NOT_KEPT;
 
 	t->asked += standing != STANDING_NEUTRAL;
 	t->ok += standing == STANDING_SUCCESS;
 	t->skipped += skipped;
 	t->no_hook += standing == STANDING_NEUTRAL && !skipped;
-	t->timeouts += strcmp(word, "timeout") == 0;
-	t->not_started += strcmp(word, "not-started") == 0;
+	t->timeouts += o == OUTCOME_TIMEOUT;
+	t->not_started += o == OUTCOME_NOT_STARTED;
 }
 
 void tally_text(const struct tally *t, const struct request *q,

@@ -3,10 +3,10 @@
 #define QUERY_REQUEST_H
 
 #include "io/transport/talk.h"
+#include "query/outcome.h"
 #include "roster/selection.h"
-#include "wire/record.h"
 
-#define REQUEST_ROUND_MS 2000 /* the first round of --applied */
+#define REQUEST_ROUND_MS 2000 /* the length of the first rounds of a wait */
 
 struct request {
 	const char *name;           /* of the query; NULL: collect receipts */
@@ -22,12 +22,14 @@ struct request {
 	uint64_t expect; /* 0: not given */
 	int64_t deadline_ms;
 	bool json;
+	bool terminal; /* the output of a hook may have lines of its own */
 	bool all; /* absent machines count */
 	bool no_cancel;
 	/* It asks for the value hooks' states: for the stamps, or all keys. */
 	bool applied;
 	bool fresh; /* with that: the stamps are of writes that it has made */
-	int64_t repeat_until_ms; /* with that, while a state is pending; or 0 */
+	int64_t repeat_until_ms; /* it asks pending members again; or 0 */
+	bool keeps_list; /* the member list of the previous round will do */
 	bool sheet; /* the results have the form of query/sheet.h */
 	bool lists; /* only list the members that would be asked */
 };
@@ -52,17 +54,22 @@ bool request_selects(const struct request *q, const struct member_record *m);
 /* Appends a member to the text of a group. anywhere: at any address. */
 void request_add_member(struct buf *group, const struct member_record *m,
 			bool anywhere);
+/* Takes the next member with an address off that text, which may be NULL. It is
+ * marked as absent. Returns false at the end. */
+bool request_next_member(const char **group, struct member_record *m);
 bool request_group_has(const struct request *q, const struct member_record *m);
-/* Returns whether it is one of the rounds that ask for the states of keys: for
- * --applied, or for --confirm of files. */
+/* Returns whether it asks for states that can be lost again, and so need a
+ * final check: for --applied, or for --confirm of files. */
 bool request_asks_states(const struct request *q);
+/* Returns whether it is for any other --confirm: a receipt stays true. */
+bool request_wants_receipts(const struct request *q);
 /* Returns whether absent machines that it selects are failures. */
 bool request_counts_absent(const struct request *q);
 /* Returns whether a result counts as a success, as a failure, or as neither. */
-enum standing request_weigh(const struct request *q, const char *word);
+enum standing request_weigh(const struct request *q, enum outcome o);
 /* Returns whether a result gets a line on stdout. */
-bool request_prints(const struct request *q, const char *word);
-void tally_add(struct tally *t, const struct request *q, const char *word);
+bool request_prints(const struct request *q, enum outcome o);
+void tally_add(struct tally *t, const struct request *q, enum outcome o);
 /* Appends the beginning of a summary: "2 of 3 members VERB, 1 skipped". */
 void tally_text(const struct tally *t, const struct request *q,
 		const char *verb, struct buf *out);

@@ -1,6 +1,8 @@
 #include "query/round.h"
 
 #include "io/os/clock.h"
+#include "io/os/exits.h"
+#include "query/kept_list.h"
 #include "query/namesakes.h"
 #include "query/sheet.h"
 #include "roster/census.h"
@@ -8,6 +10,7 @@
 
 #include <poll.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,13 +26,13 @@ static void list_member(struct task *t, struct waker *w)
 	struct result seen = { .member = t->result.member };
 
 	if (w != NULL)
-		receipt_applied(t->caller, w, 0, &seen);
-	t->result.word = seen.no_daemon ? "skipped" : "not-started";
+		receipt_ask(t->caller, w, &t->pursuit, 0, &seen);
+	t->result.outcome =
+		seen.no_daemon ? OUTCOME_SKIPPED : OUTCOME_NOT_STARTED;
 	t->result.settled = seen.no_daemon;
 	t->result.closed = seen.closed;
 	t->result.previous = seen.previous;
-	t->pursuit.unreached =
-		w != NULL && strcmp(seen.word, "unreachable") == 0;
+	t->pursuit.unreached = seen.outcome == OUTCOME_UNREACHABLE;
 	result_free(&seen);
 }
 
@@ -37,31 +40,27 @@ static void work(struct job *j, struct waker *w, bool stopped)
 {
 	struct task *t = (struct task *)j;
 	const struct request *q = t->caller->request;
-	bool states = request_asks_states(q);
+	/* A new census has just looked for the absent machines. */
+	bool seeks = q->repeat_until_ms != 0 || q->keeps_list;
 
-	if (t->result.member.state == MEMBER_ABSENT && !stopped && states)
-		receipt_await_return(t->caller, w, &t->result.member);
-	if (t->result.member.state == MEMBER_ABSENT &&
-	    (stopped || q->lists || q->name != NULL || states))
-		t->result.word = "absent";
+	if (t->result.member.state == MEMBER_ABSENT && (stopped || !seeks))
+		t->result.outcome = OUTCOME_ABSENT;
 	else if (q->lists)
 		list_member(t, stopped ? NULL : w);
 	else if (stopped)
-		t->result.word = "unreachable";
-	else if (states)
-		receipt_applied(t->caller, w,
-				t->witness ? 0 : q->repeat_until_ms,
-				&t->result);
+		t->result.outcome = OUTCOME_UNREACHABLE;
 	else if (q->name != NULL)
 		call_query(t->caller, w, &t->result);
 	else
-		receipt_collect(t->caller, w, &t->pursuit, &t->result);
-	if (strcmp(t->result.word, "unreachable") == 0)
+		receipt_ask(t->caller, w, &t->pursuit,
+			    t->witness ? 0 : q->repeat_until_ms, &t->result);
+	if (t->result.outcome == OUTCOME_UNREACHABLE)
 		t->pursuit.unreached = true;
 	atomic_store(&t->finished, true);
 }
 
-static void submit(struct round *r, const struct member_record *m, bool witness)
+/* Starts the next task. The caller may have set its flags. */
+static void submit(struct round *r, const struct member_record *m)
 {
 	struct task *t = &r->tasks[r->total++];
 	struct member_record known;
@@ -72,7 +71,6 @@ static void submit(struct round *r, const struct member_record *m, bool witness)
 	if (snapshot_is_undialable(m)) /* it differs only in the report */
 		t->result.member.state = MEMBER_ABSENT;
 	t->result.passed = sheet_group_passed(r->caller.request->group, m);
-	t->witness = witness;
 	t->named = machine_find(r->options->machines, m->about, &known);
 	t->machine = t->named && snapshot_by_address(m, &known) == 0;
 	if ((r->caller.request->lists && t->machine &&
@@ -94,33 +92,41 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 
 	if (hides && request_counts_absent(q)) {
 		result->settled = false;
-		result->word = "absent";
+		result->outcome = OUTCOME_ABSENT;
 		result->member.state = MEMBER_ABSENT;
 	}
 	if (result->member.state == MEMBER_ABSENT &&
 	    snapshot_is_undialable(&t->listed)) {
 		result->member = t->listed;
-		result->word = "unreachable";
+		result->outcome = OUTCOME_UNREACHABLE;
 		census_add_member(&r->undialable_names, &r->undialable, "; ",
 				  &t->listed);
 	} else if (hides || result->member.state == MEMBER_ABSENT) {
 		name_absent(r, &result->member);
 	}
-	result->closed &= !t->machine;
+	/* A receipt is expected of a pipeline, too. */
+	result->closed &= !t->machine && !request_wants_receipts(q);
 	result->list_ms = r->list_ms;
 	r->unchanged += result->unchanged;
-	tally_add(&r->tally, q, result->word);
-	if (result->replaced.count > r->replaced.count)
-		r->replaced = result->replaced;
+	tally_add(&r->tally, q, result->outcome);
+	if (result->replaced.count > r->findings->replaced.count)
+		r->findings->replaced = result->replaced;
 	if (q->sheet)
 		sheet_write(result, q, r->columns, lines);
-	else if (request_prints(q, result->word))
+	else if (request_prints(q, result->outcome))
 		result_print(result, q->json, r->columns, lines);
 }
 
 static void finish(struct round *r, struct task *t, struct buf *lines)
 {
-	if (!t->witness && !namesake_supersedes(r, t))
+	const struct member_record *m = &t->result.member;
+	/* An absent machine may have returned with other tags. */
+	bool selected =
+		!r->caller.states || request_selects(r->caller.request, m);
+
+	if (!t->witness && selected &&
+	    !(t->unlisted && m->state == MEMBER_ABSENT) &&
+	    !namesake_supersedes(r, t))
 		report(r, t, lines);
 	t->reported = true;
 	r->done++;
@@ -133,9 +139,32 @@ static void submit_witnesses(struct round *r)
 {
 	if (machines_total(r->options->machines).data.at != NULL)
 		return;
-	for (size_t i = 0; i < r->list.count; i++)
-		if (!request_selects(r->caller.request, &r->list.members[i]))
-			submit(r, &r->list.members[i], true);
+	for (size_t i = 0; i < r->list.count; i++) {
+		if (request_selects(r->caller.request, &r->list.members[i]))
+			continue;
+		r->tasks[r->total].witness = true;
+		submit(r, &r->list.members[i]);
+	}
+}
+
+/* Asks the members of the group that have left the list at their last address,
+ * because a daemon that restarts answers there before the list is read again.
+ */
+static void submit_unlisted(struct round *r, const char *group)
+{
+	for (struct member_record m; request_next_member(&group, &m);) {
+		const struct task *t = r->tasks;
+
+		while (t < r->tasks + r->total &&
+		       snapshot_by_address(&t->listed, &m) != 0 &&
+		       (*m.about == '\0' ||
+			snapshot_by_name(&t->listed, &m) != 0))
+			t++;
+		if (t < r->tasks + r->total)
+			continue;
+		r->tasks[r->total].unlisted = true;
+		submit(r, &m);
+	}
 }
 
 /* Submits the members first, so that absent machines take no thread of theirs.
@@ -155,10 +184,12 @@ static void submit_all(struct round *r)
 		}
 		columns_fit(&r->columns, m);
 		if (request_group_has(q, m))
-			submit(r, m, false);
+			submit(r, m);
 	}
 	if (q->applied && q->stamps.n == 0 && q->group == NULL)
 		submit_witnesses(r);
+	if (q->repeat_until_ms != 0)
+		submit_unlisted(r, q->group);
 }
 
 static bool is_partial(const struct round *r)
@@ -225,6 +256,20 @@ static void add_shortfall(const struct round *r, struct buf *lines,
 	}
 }
 
+/* Shows the progress of a round of all members, and passes on its lines unless
+ * they are a sheet. */
+static void show_progress(const struct round *r, struct buf *lines)
+{
+	const struct request *q = r->caller.request;
+	char text[80];
+
+	(void)snprintf(text, sizeof text, ROUND_PROGRESS " ",
+		       r->total - r->done, r->total);
+	if (r->options->progress != NULL && q->group == NULL)
+		r->options->progress(q->sheet ? &(struct buf){ 0 } : lines,
+				     text);
+}
+
 static void collect(struct round *r, struct buf *lines)
 {
 	const struct round_options *o = r->options;
@@ -232,8 +277,6 @@ static void collect(struct round *r, struct buf *lines)
 	if (r->caller.request->sheet)
 		buf_fmt(lines, "%s\n",
 			is_partial(r) ? SHEET_PARTIAL : SHEET_COMPLETE);
-	r->relist_ms = clock_ms() + RELIST_MS;
-	r->planned = r->total;
 	while (r->done < r->total) {
 		(void)poll(NULL, 0, r->caller.request->lists ? 1 : POLL_MS);
 		if (o->snapshot.cancelled != NULL &&
@@ -243,25 +286,25 @@ static void collect(struct round *r, struct buf *lines)
 			if (!t->reported && atomic_load(&t->finished) &&
 			    !namesake_is_pending(r, t))
 				finish(r, t, lines);
-		if (o->progress != NULL)
-			o->progress(lines, r->done, r->total);
-		namesakes_follow(r, submit);
+		show_progress(r, lines);
+		namesakes_release(r);
 	}
 	pool_stop(r->pool);
 	pool_join(r->pool);
-	snapshot_free(&r->newer);
 }
 
 static enum err summarize(struct round *r, struct buf *out)
 {
 	const struct request *q = r->caller.request;
 	const struct tally *t = &r->tally;
+	struct round_findings *f = r->findings;
 
 	if (!q->sheet)
-		tally_text(t, q, q->name != NULL ? "succeeded" : "confirmed",
-			   out);
-	if (r->list.doubt != NULL)
-		buf_fmt(out, "; %s", r->list.doubt);
+		tally_text(t, q, "succeeded", out);
+	if (q->group == NULL)
+		f->doubt = r->list.doubt;
+	if (f->doubt != NULL)
+		buf_fmt(out, "; %s", f->doubt);
 	if (r->absent > 0)
 		buf_fmt(out, "; %s%s", buf_said(&r->absent_names),
 			request_counts_absent(q)
@@ -270,52 +313,65 @@ static enum err summarize(struct round *r, struct buf *out)
 	if (r->undialable > 0)
 		buf_fmt(out, "%s" UNDIALABLE_NOTE,
 			buf_said(&r->undialable_names));
-	if (r->replaced.count > 0)
+	if (f->replaced.count > 0)
 		buf_fmt(out, "; warning: another write has replaced %.*s%s",
-			(int)r->replaced.first.n, r->replaced.first.at,
-			r->replaced.count > 1 ? " and other keys" : "");
+			(int)f->replaced.first.n, f->replaced.first.at,
+			f->replaced.count > 1 ? " and other keys" : "");
 	return q->sheet || request_is_met(q, t->asked, t->ok, is_partial(r))
 		       ? ERR_OK
 		       : ERR_REFUSED;
 }
 
-/* Sets the times of the round once it has its list. If that has used up the
- * time for waiting, a round of all members becomes a full check. */
-static void set_times(struct round *r, struct request *q, int64_t begun_ms)
+/* Gets the member list, and then sets the times of the round. If the list has
+ * used up the time for waiting, a round of all states becomes a final check. */
+static enum err take_list(struct round *r, struct request *q)
 {
-	int64_t now_ms = clock_ms();
+	const struct round_options *o = r->options;
+	int64_t begun_ms = clock_ms(), now_ms;
+	enum err e = ERR_OK;
 
-	r->list_ms = (int)(now_ms - begun_ms);
+	q->keeps_list = q->keeps_list && kept_list_get(q->all, &r->list);
+	if (!q->keeps_list)
+		e = census_take(&r->list, &o->snapshot, o->machines,
+				q->all ? CENSUS_SEARCH : CENSUS_LISTED);
+	if (!q->keeps_list && e == ERR_OK && q->name == NULL)
+		kept_list_put(q->all, &r->list, begun_ms);
+	r->caller.waiting_ms = now_ms = clock_ms();
+	r->list_ms = q->keeps_list ? 0 : (int)(now_ms - begun_ms) + 1;
 	q->deadline_ms += clock_sooner(r->list_ms, ROUND_LIST_MS);
-	r->caller.waiting_ms = now_ms;
 	if (q->group != NULL) {
 		/* It waits for as long as the earlier rounds took. */
 		r->caller.waiting_ms -= clock_left(q->repeat_until_ms);
-	} else if (q->repeat_until_ms != 0 && q->repeat_until_ms < now_ms) {
+	} else if (r->caller.states && q->repeat_until_ms != 0 &&
+		   q->repeat_until_ms < now_ms) {
 		q->repeat_until_ms = 0;
 		if (q->deadline_ms < now_ms + r->caller.dial_ms)
 			q->deadline_ms = now_ms + r->caller.dial_ms;
 	}
+	return e;
 }
 
-enum err round_run(const struct request *q, const struct round_options *o,
-		   struct buf *lines, struct buf *summary)
+int round_run(const struct request *q, const struct round_options *o,
+	      struct buf *lines, struct buf *summary)
 {
 	struct request extended = *q;
-	int64_t begun_ms = clock_ms();
+	struct round_findings own = { 0 };
 	struct round r = {
 		.caller.request = &extended,
 		.caller.greeting = { o->snapshot.keys, CHANNEL_TO_PEER },
 		.caller.files = records_have_file(q->stamps),
+		.caller.states = request_asks_states(q),
 		.caller.signer = o->signer,
 		.caller.dial_ms = o->snapshot.config->overlay.dial_timeout_ms,
 		.options = o,
+		.findings = o->findings != NULL ? o->findings : &own,
 	};
-	enum err e = census_take(&r.list, &o->snapshot, o->machines,
-				 q->all ? CENSUS_SEARCH : CENSUS_LISTED);
+	enum err e = take_list(&r, &extended);
+	const char *group = q->group;
 
-	set_times(&r, &extended, begun_ms);
-	r.room = 2 * (r.list.count + r.list.absent); /* each may move */
+	r.room = r.list.count + r.list.absent;
+	for (struct member_record m; request_next_member(&group, &m);)
+		r.room++;
 	r.tasks = calloc(r.room + 1, sizeof *r.tasks);
 	r.caller.applied =
 		calloc(q->stamps.n / HASH_BYTES + 1, sizeof *r.caller.applied);
@@ -346,5 +402,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	buf_free(&r.absent_names);
 	buf_free(&r.undialable_names);
 	snapshot_free(&r.list);
-	return e;
+	return e == ERR_OK          ? EXIT_DONE
+	       : e == ERR_NOT_FOUND ? EXIT_UNREACHABLE
+				    : EXIT_FAILED;
 }

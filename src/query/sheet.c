@@ -9,9 +9,11 @@ void sheet_write(const struct result *r, const struct request *q,
 		 struct columns c, struct buf *out)
 {
 	buf_fmt(out, "%s\t%d%s%s %zu %d %llu %llu %llu\t%llu\t%s\t%s\t",
-		r->word, r->settled, r->closed ? "d" : "",
-		r->not_kept ? "k" : "", r->passed, r->list_ms,
-		(unsigned long long)r->fetched.held,
+		outcome_word(r->outcome), r->settled, r->closed ? "d" : "",
+		r->outcome == OUTCOME_NOT_KEPT                 ? "k"
+		: r->no_daemon && r->outcome < OUTCOME_SKIPPED ? "p"
+							       : "",
+		r->passed, r->list_ms, (unsigned long long)r->fetched.held,
 		(unsigned long long)r->fetched.size,
 		(unsigned long long)r->fetched.mark,
 		(unsigned long long)r->member.id.incarnation,
@@ -22,16 +24,6 @@ void sheet_write(const struct result *r, const struct request *q,
 	out->len--; /* the newline */
 	result_print_tall(r, c, out);
 	buf_char(out, '\n');
-}
-
-static bool is(const struct sheet_row *r, const char *word)
-{
-	return strcmp(r->word, word) == 0;
-}
-
-static bool is_pipeline(const struct sheet_row *r)
-{
-	return is(r, "skipped") && !r->not_kept;
 }
 
 static bool add_row(struct sheet *s, struct sheet_row row, const char *line)
@@ -63,15 +55,19 @@ static bool read_row(struct sheet *s, char *text)
 	    !decimal_read(f[INCARNATION], strlen(f[INCARNATION]), UINT64_MAX,
 			  &m->id.incarnation))
 		return false;
-	(void)snprintf(row.word, sizeof row.word, "%s", f[WORD]);
+	row.outcome = strchr(f[SETTLED], 'k') != NULL ? OUTCOME_NOT_KEPT
+						      : outcome_of(f[WORD]);
 	(void)snprintf(m->about, sizeof m->about, "%s", f[ABOUT]);
 	m->state =
-		strcmp(row.word, "absent") == 0 ? MEMBER_ABSENT : MEMBER_LISTED;
+		row.outcome == OUTCOME_ABSENT ? MEMBER_ABSENT : MEMBER_LISTED;
+	row.lost = row.outcome >= OUTCOME_UNREACHABLE &&
+		   row.outcome <= OUTCOME_RESTARTED;
+	row.pipeline = row.outcome == OUTCOME_SKIPPED ||
+		       strchr(f[SETTLED], 'p') != NULL;
 	row.settled = *f[SETTLED] == '1';
 	row.doubtful = strchr(f[SETTLED], 'd') != NULL;
 	row.passed = strtoul(f[SETTLED] + strcspn(f[SETTLED], " "), &rest, 10);
 	s->list_ms = (int)strtol(rest, &rest, 10);
-	row.not_kept = strchr(f[SETTLED], 'k') != NULL;
 	row.fetched.held = strtoull(rest, &rest, 10);
 	row.fetched.size = strtoull(rest, &rest, 10);
 	row.fetched.mark = strtoull(rest, NULL, 10);
@@ -92,7 +88,8 @@ static void mark_twins(struct sheet *s)
 	for (size_t i = 0; i < s->count; i++) {
 		struct sheet_row *r = &s->rows[i];
 
-		if (is_pipeline(r) || r->doubtful || is(r, "not-started"))
+		if (r->pipeline || r->doubtful ||
+		    r->outcome == OUTCOME_NOT_STARTED)
 			continue;
 		if (last != NULL && snapshot_by_name(last, r) == 0)
 			last->twin = r->twin = true;
@@ -100,15 +97,22 @@ static void mark_twins(struct sheet *s)
 	}
 }
 
-bool sheet_read(struct sheet *s, char *text)
+bool sheet_read(struct sheet *s, struct buf *text)
 {
-	const char *head = strsep(&text, "\n");
+	char *rest = buf_text(text) != NULL ? text->data : NULL;
+	const char *head = rest != NULL ? strsep(&rest, "\n") : "";
 	bool good;
 
 	s->partial = strcmp(head, SHEET_PARTIAL) == 0;
 	good = s->partial || strcmp(head, SHEET_COMPLETE) == 0;
-	while (good && text != NULL && *text != '\0')
-		good = read_row(s, strsep(&text, "\n"));
+	while (good && rest != NULL && *rest != '\0')
+		good = read_row(s, strsep(&rest, "\n"));
+	if (!good) {
+		sheet_free(s);
+		buf_str(&s->notes,
+			SHEET_LOST "the members: out of memory, or a "
+				   "malformed answer");
+	}
 	if (s->count > 0)
 		qsort(s->rows, s->count, sizeof *s->rows, by_name);
 	mark_twins(s);
@@ -125,15 +129,17 @@ static bool may_move(const struct sheet_row *r)
  * does not stand in for another run, which may have been a daemon. */
 static bool continues(const struct sheet_row *r, const struct sheet_row *before)
 {
-	if (is_pipeline(r) || is_pipeline(before))
+	if (r->pipeline || before->pipeline)
 		return identity_equal(&r->member.id, &before->member.id);
 	return snapshot_by_name(r, before) == 0 &&
 	       (snapshot_by_address(r, before) == 0 || may_move(before));
 }
 
-/* Passes on what an earlier row knew of its member. Returns whether that member
- * still has a row. */
-static bool inherit(struct sheet *s, const struct sheet_row *before)
+/* Passes on what an earlier row knew of its member. A receipt stays true, and a
+ * lost member keeps its last one. Returns whether the member still has a row.
+ */
+static bool inherit(struct sheet *s, const struct sheet_row *before,
+		    bool receipts)
 {
 	bool found = false;
 
@@ -148,49 +154,59 @@ static bool inherit(struct sheet *s, const struct sheet_row *before)
 		if (r->fetched.mark == 0)
 			r->fetched.mark = before->fetched.mark;
 		s->progressed |= r->fetched.mark != before->fetched.mark;
-		if (is_pipeline(before) && is(r, "unreachable")) {
+		if (receipts ? before->settled ||
+				       (r->lost &&
+					before->outcome != OUTCOME_ABSENT)
+			     : before->pipeline &&
+				       r->outcome == OUTCOME_UNREACHABLE) {
+			bool lost = r->lost;
+
 			free(r->line);
 			*r = *before;
 			r->line = NULL;
+			r->lost = lost;
 		}
 	}
 	return found;
 }
 
-const char *sheet_judge_restart(const struct sheet *pings,
-				const struct sheet_row *before)
+enum outcome sheet_judge_restart(const struct sheet *pings,
+				 const struct sheet_row *before)
 {
-	bool back = false;
+	enum outcome result = OUTCOME_NOT_RETURNED;
 
 	for (size_t i = 0; i < pings->count; i++) {
 		const struct sheet_row *r = &pings->rows[i];
 
-		if (!is(r, "ok") || !continues(r, before))
+		if (r->outcome != OUTCOME_OK || !continues(r, before))
 			continue;
 		if (r->member.id.incarnation == before->member.id.incarnation)
-			return "not-restarted";
-		back = true;
+			return OUTCOME_NOT_RESTARTED;
+		result = OUTCOME_OK;
 	}
-	return back ? NULL : "not-returned";
+	return result;
 }
 
 bool sheet_keep_missing(struct sheet *s, const struct request *q,
 			const struct sheet_row *earlier, size_t n)
 {
-	bool good = true;
+	bool good = true, receipts = request_wants_receipts(q);
 
 	for (size_t i = 0; i < n && good; i++) {
-		const struct sheet_row *r = &earlier[i];
-		struct sheet_row gone = { r->member, .word = "unreachable",
-					  .twin = r->twin };
-		enum standing was = request_weigh(q, r->word);
+		struct sheet_row r = earlier[i];
+		enum standing was = request_weigh(q, r.outcome);
+		bool stays = receipts || (r.settled && q->group != NULL);
 
-		if (inherit(s, r) || was == STANDING_NEUTRAL || r->doubtful ||
-		    r->member.state == MEMBER_ABSENT)
+		if (inherit(s, &r, receipts) ||
+		    (!stays && (was == STANDING_NEUTRAL || r.doubtful ||
+				r.member.state == MEMBER_ABSENT)))
 			continue;
-		good = r->settled && was == STANDING_FAILURE
-			       ? add_row(s, *r, r->line)
-			       : add_row(s, gone, NULL);
+		if (!stays && !(r.settled && was == STANDING_FAILURE))
+			r = (struct sheet_row){ r.member,
+						.outcome = OUTCOME_UNREACHABLE,
+						.twin = r.twin };
+		r.lost = !r.settled;
+		good = add_row(s, r, r.line);
 	}
 	return good;
 }
@@ -204,7 +220,7 @@ void sheet_group_open(const struct sheet *s, struct buf *group)
 			request_add_member(group, &r->member, false);
 		if (!r->settled && may_move(r))
 			request_add_member(group, &r->member, true);
-		/* Older relays ignore this item, as it matches no member. */
+		/* Older daemons ignore this item, as it matches no member. */
 		if (!r->settled && r->passed > 0)
 			buf_fmt(group, ",%s=%zu",
 				addr_text(&r->member.id.addr).s, r->passed);
@@ -220,25 +236,12 @@ size_t sheet_group_passed(const char *group, const struct member_record *m)
 	return at != NULL ? strtoul(at + n, NULL, 10) : 0;
 }
 
-bool sheet_keep_settled(struct sheet *s, const struct sheet *earlier)
-{
-	bool good = true;
-
-	for (size_t i = 0; i < earlier->count && good; i++) {
-		const struct sheet_row *r = &earlier->rows[i];
-
-		if (r->settled && !inherit(s, r))
-			good = add_row(s, *r, r->line);
-	}
-	return good;
-}
-
 struct tally sheet_tally(const struct sheet *s, const struct request *q)
 {
 	struct tally t = { 0 };
 
 	for (size_t i = 0; i < s->count; i++)
-		tally_add(&t, q, s->rows[i].word);
+		tally_add(&t, q, s->rows[i].outcome);
 	return t;
 }
 
@@ -271,24 +274,26 @@ static void print_line(const char *line, bool terminal, struct buf *out)
 		buf_fmt(out, "%.*s\n", (int)strcspn(tall + 1, "\t"), tall + 1);
 }
 
-void sheet_print(const struct sheet *s, const struct sheet *whole,
-		 const struct request *q, bool terminal, struct buf *out)
+void sheet_print(struct sheet *s, const struct sheet *whole,
+		 const struct request *q, bool all, struct buf *out)
 {
 	struct columns columns = { 0 };
 
 	for (size_t i = 0; i < whole->count; i++)
 		columns_fit(&columns, &whole->rows[i].member);
 	for (size_t i = 0; i < s->count; i++) {
-		const struct sheet_row *r = &s->rows[i];
+		struct sheet_row *r = &s->rows[i];
 
-		if (!request_prints(q, r->word))
+		if (r->printed || !(all || r->settled) ||
+		    !request_prints(q, r->outcome))
 			continue;
+		r->printed = true;
 		if (r->line != NULL)
-			print_line(r->line, terminal, out);
+			print_line(r->line, q->terminal, out);
 		else
-			result_print(
-				&(struct result){ r->member, .word = r->word },
-				q->json, columns, out);
+			result_print(&(struct result){ r->member,
+						       .outcome = r->outcome },
+				     q->json, columns, out);
 	}
 }
 

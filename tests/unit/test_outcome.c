@@ -124,23 +124,62 @@ TEST(a_file_is_confirmed_only_with_its_record_and_content)
 	}
 }
 
-TEST(another_name_is_another_member_unless_it_continues_the_run)
+#define RUN(n) .id.incarnation = (n)
+#define VALUE .says_value = true, .has_value = true
+#define THROUGH(seq) .says_through = true, .through = (seq)
+
+TEST(a_receipt_counts_only_from_the_listed_member)
 {
 	static const struct {
 		struct msg_view view;
-		bool other;
+		const char *message, *value;
 	} rows[] = {
-		{ { .id.incarnation = 8, .about = "db" }, true },
-		{ { .id.incarnation = 8, .about = "db", .previous = 7 }, false },
-		{ { .id.incarnation = 7, .about = "db" }, false },
-		{ { .id.incarnation = 8, .about = "web" }, false },
-		{ { .id.incarnation = 8 }, false },
+		{ { THROUGH(5), VALUE }, "ok", "ok" },
+		{ { THROUGH(4), .says_value = true },
+		  "unconfirmed",
+		  "unconfirmed" },
+		{ { .holds_message = true }, "ok", "unsupported" },
+		{ { RUN(7) }, "unconfirmed", "unsupported" },
+		{ { THROUGH(5), .no_daemon = true }, "ok", "skipped" },
+		{ { .no_daemon = true, .sends_only = true },
+		  "skipped",
+		  "skipped" },
+		{ { THROUGH(5), VALUE, RUN(8), .about = "db" },
+		  "unreachable",
+		  "unreachable" },
+		{ { THROUGH(5), VALUE, RUN(8), .about = "db", .previous = 7 },
+		  "ok",
+		  "ok" },
+		{ { THROUGH(5), VALUE, RUN(7), .about = "db" }, "ok", "ok" },
+		{ { THROUGH(5), VALUE, RUN(8), .about = "web" }, "ok", "ok" },
 	};
-	struct member_record listed = { .id.incarnation = 7, .about = "web" };
+	const struct member_record listed = { RUN(7), .about = "web" };
 
-	for (size_t i = 0; i < COUNT_OF(rows); i++)
-		assert_int_equal(outcome_is_of_other(&rows[i].view, &listed),
-				 rows[i].other);
-	*listed.about = '\0';
-	assert_false(outcome_is_of_other(&rows[0].view, &listed));
+	for (size_t i = 0; i < 2 * COUNT_OF(rows); i++) {
+		struct msg_look look = { .names_message = i % 2 == 0,
+					 .names_value = i % 2 == 1,
+					 .seq = 5 };
+		struct judgement j = outcome_judge_receipt(&rows[i / 2].view,
+							   &look, &listed);
+
+		assert_string_equal(outcome_word(j.outcome),
+				    look.names_value ? rows[i / 2].value
+						     : rows[i / 2].message);
+		assert_int_equal(j.pending,
+				 j.outcome == OUTCOME_UNCONFIRMED ||
+					 j.outcome == OUTCOME_UNREACHABLE);
+	}
+}
+
+TEST(each_word_is_read_back)
+{
+	for (enum outcome o = 0; o < OUTCOME_UNKNOWN; o++)
+		assert_string_equal(outcome_word(outcome_of(outcome_word(o))),
+				    outcome_word(o));
+	for (enum answer_verdict v = 0; v <= ANSWER_SKIPPED; v++)
+		assert_int_not_equal(outcome_of(answer_verdict_name(v)),
+				     OUTCOME_UNKNOWN);
+	assert_int_equal(outcome_of("skipped"), OUTCOME_SKIPPED);
+	assert_int_equal(outcome_of("no-hook"), OUTCOME_NO_HOOK);
+	assert_int_equal(outcome_of("new"), OUTCOME_UNKNOWN);
 }

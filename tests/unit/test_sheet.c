@@ -76,10 +76,12 @@ static const struct row {
 
 static bool parse(struct sheet *s, const char *text)
 {
-	char *copy = strdup(text);
-	bool good = sheet_read(s, copy);
+	struct buf copy = { 0 };
+	bool good;
 
-	free(copy);
+	buf_str(&copy, text);
+	good = sheet_read(s, &copy);
+	buf_free(&copy);
 	return good;
 }
 
@@ -102,6 +104,50 @@ TEST(the_verdict_needs_every_member_in_the_last_round)
 	}
 }
 
+TEST(a_receipt_stays_true_and_only_the_member_can_give_it)
+{
+	/* The first round, the round of its open members, and the results. */
+	static const char *const rows[][3] = {
+		{ ALL "ok\t1" A "unconfirmed\t0" B, ALL "ok\t1" B, "ok ok " },
+		{ ALL "ok\t1" B, ALL "unreachable\t0" B, "ok " },
+		{ ALL "skipped\t1" B, ALL, "skipped " },
+		{ ALL "unconfirmed\t0" B, ALL, "unconfirmed? " },
+		{ ALL "unconfirmed\t0" B, ALL "unreachable\t0" B,
+		  "unconfirmed? " },
+		{ ALL "unreachable\t0" B, ALL "absent\t0" B, "unreachable? " },
+		{ ALL "absent\t0" B, ALL "ok\t1" B_MOVED, "ok " },
+		{ ALL "absent\t0" B, ALL, "absent? " },
+		{ ALL "unreachable\t0" B, ALL "ok\t1" B_MOVED, "ok " },
+		/* A pipeline or a clone with the name of the daemon: */
+		{ ALL "unreachable\t0" B, ALL "ok\t1p" B_MOVED,
+		  "ok unreachable? " },
+		{ ALL "unreachable\t0" B "ok\t1" B_MOVED, ALL "ok\t1" B_MOVED,
+		  "ok unreachable? " },
+	};
+	const struct request q = { .range_count = 1,
+				   .group = "",
+				   .selection = { "", "" } };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct sheet earlier = { 0 }, now = { 0 };
+		struct buf results = { 0 };
+
+		assert_true(parse(&earlier, rows[i][0]) &&
+			    parse(&now, rows[i][1]) &&
+			    sheet_keep_missing(&now, &q, earlier.rows,
+					       earlier.count));
+		for (size_t k = 0; k < now.count; k++)
+			buf_fmt(&results, "%s%s ",
+				outcome_word(now.rows[k].outcome),
+				now.rows[k].lost && !now.rows[k].settled ? "?"
+									 : "");
+		assert_string_equal(buf_said(&results), rows[i][2]);
+		buf_free(&results);
+		sheet_free(&earlier);
+		sheet_free(&now);
+	}
+}
+
 TEST(a_daemon_that_has_answered_is_never_doubtful)
 {
 	struct request q = { .applied = true, .selection = { "", "" } };
@@ -119,8 +165,8 @@ TEST(a_member_is_back_only_as_a_new_run_of_its_daemon)
 {
 	static const char *const rows[][3] = {
 		{ ALL "ok\t0" B, ALL "ok\t0" B, "not-restarted" },
-		{ ALL "ok\t0" B, ALL "ok\t0" B_AGAIN, "back" },
-		{ ALL "ok\t0" B, ALL "ok\t0" B_MOVED, "back" },
+		{ ALL "ok\t0" B, ALL "ok\t0" B_AGAIN, "ok" },
+		{ ALL "ok\t0" B, ALL "ok\t0" B_MOVED, "ok" },
 		{ ALL "ok\t0" B, ALL "ok\t0" B "ok\t0" B_MOVED,
 		  "not-restarted" },
 		{ ALL "ok\t0" B "ok\t0" B_MOVED, ALL "ok\t0" B_MOVED,
@@ -133,12 +179,12 @@ TEST(a_member_is_back_only_as_a_new_run_of_its_daemon)
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
 		struct sheet before = { 0 }, pings = { 0 };
-		const char *word;
 
 		assert_true(parse(&before, rows[i][0]) &&
 			    parse(&pings, rows[i][1]));
-		word = sheet_judge_restart(&pings, before.rows);
-		assert_string_equal(word != NULL ? word : "back", rows[i][2]);
+		assert_string_equal(
+			outcome_word(sheet_judge_restart(&pings, before.rows)),
+			rows[i][2]);
 		sheet_free(&before);
 		sheet_free(&pings);
 	}

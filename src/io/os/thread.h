@@ -55,6 +55,7 @@
  *   checkpoint.mu the file of since_last                 resume.mu
  *   resume.mu     the ranges that wait for that file     -
  *   published.mu  the messages that --confirm asks for   -
+ *   kept.mu       the last member list of a wait         -
  *   route.mu      whether a program is client or member  client.mu
  *   client.mu     the backlog of a local client          -
  *   control.mu    who asked the daemon to leave          -

@@ -1,5 +1,5 @@
-/* --applied: asks in rounds until the value hooks have run. Main thread, once
- * in a process; all return an exit status. */
+/* --applied, and --confirm of writes. Main thread, once in a process; all
+ * return an exit status. */
 #ifndef PEER_CMD_APPLIED_H
 #define PEER_CMD_APPLIED_H
 
@@ -11,7 +11,7 @@
 int applied_prepare(const struct options *o, size_t keys);
 /* Waits for the writes with those stamps. */
 int applied_await(struct options *o, struct bytes stamps);
-/* Likewise for --confirm, which takes rounds if there is a file among them. */
+/* Likewise for --confirm. */
 int command_confirm_writes(struct options *o, struct bytes stamps);
 /* Asks without a write: for the records that match the patterns, or for all. */
 int applied_ask(struct options *o, struct value_client *c);

@@ -9,9 +9,8 @@
 #include "io/settings/service_user.h"
 #include "peer/cmd/machines.h"
 #include "peer/cmd/remote.h"
-#include "peer/relay.h"
-#include "peer/verdict.h"
-#include "query/round.h"
+#include "peer/delegation.h"
+#include "query/wait.h"
 
 #include <poll.h>
 #include <signal.h>
@@ -22,14 +21,16 @@
 #include <unistd.h>
 
 #define CONFIRM_MIN_MS 1000 /* however short the TTL is */
-#define BUSY_MS 20  /* between tries for a place in the relay */
+#define BUSY_MS 20          /* between attempts while the daemon is busy */
 
 /* A line that wraps could not be erased, so it is cut to the terminal. */
 void query_show(const char *text)
 {
+	const char *term = getenv("TERM");
 	struct winsize size;
 
-	if (ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0)
+	if ((term == NULL || strcmp(term, "dumb") != 0) &&
+	    ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0)
 		complain("\r\033[K%.*s", size.ws_col - 1, text);
 }
 
@@ -55,17 +56,14 @@ static void print_lines(struct buf *lines)
 	lines->len = 0;
 }
 
-void query_progress(struct buf *lines, size_t done, size_t total)
+void query_progress(struct buf *lines, const char *text)
 {
-	static size_t shown = SIZE_MAX;
-	char text[80];
+	static char shown[COMPLAIN_MAX];
 
-	if (done == shown)
+	if (lines->len == 0 && strcmp(text, shown) == 0)
 		return;
-	shown = done;
+	(void)snprintf(shown, sizeof shown, "%s", text);
 	print_lines(lines);
-	(void)snprintf(text, sizeof text, "waiting for %zu of %zu members ",
-		       total - done, total);
 	query_show(text);
 }
 
@@ -146,8 +144,7 @@ static int route(const struct options *o, const struct request *q,
 		relays_configure(keys_relays(how.snapshot.keys),
 				 how.snapshot.config, NULL);
 		if (status == EXIT_DONE)
-			status = exit_status_of(
-				round_run(q, &how, lines, summary));
+			status = wait_serve(q, &how, lines, summary);
 		keys_close(how.snapshot.keys);
 	}
 	signer_wipe(&signer);
@@ -162,11 +159,12 @@ void query_describe(const struct options *o, struct request *q)
 	q->expect = o->expect;
 	q->deadline_ms = clock_ms() + o->wait_ms;
 	q->json = o->json;
+	q->terminal = q->applied && isatty(STDOUT_FILENO);
 	q->all = o->all;
 	q->no_cancel = o->no_cancel;
 }
 
-/* Waits for a place in the relay. A query has its whole time after that. */
+/* Retries while the daemon is busy. A query has its whole time after that. */
 static int route_when_free(const struct options *o, struct request *q,
 			   struct bytes machines, struct buf *lines,
 			   struct buf *summary)
@@ -179,7 +177,7 @@ static int route_when_free(const struct options *o, struct request *q,
 		if (q->name != NULL)
 			q->deadline_ms = clock_ms() + o->wait_ms;
 		status = route(o, q, machines, lines, summary);
-		if (strcmp(buf_said(summary), RELAY_BUSY) != 0 ||
+		if (strcmp(buf_said(summary), DELEGATION_BUSY) != 0 ||
 		    clock_ms() >= give_up_ms)
 			return status;
 		buf_free(lines);
@@ -198,13 +196,8 @@ int query_round(const struct options *o, struct request *q, struct sheet *out)
 					 &out->notes);
 	else
 		buf_str(&out->notes, "--all needs the local daemon");
-	if (status == EXIT_DONE &&
-	    (buf_text(&text) == NULL || !sheet_read(out, text.data))) {
-		sheet_free(out);
-		buf_str(&out->notes, REMOTE_LOST "the members: out of memory, "
-						 "or a malformed answer");
+	if (status == EXIT_DONE && !sheet_read(out, &text))
 		status = EXIT_FAILED;
-	}
 	buf_free(&machines);
 	buf_free(&text);
 	return status;

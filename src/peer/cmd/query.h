@@ -14,15 +14,16 @@ void query_describe(const struct options *o, struct request *q);
 /* Runs one round, directly or through the daemon, into an empty sheet. Its
  * notes have the reason for a failure. */
 int query_round(const struct options *o, struct request *q, struct sheet *out);
-/* Replaces the progress line of a terminal. */
+/* Replaces the progress line, if stderr is a terminal that can erase it. */
 void query_show(const char *text);
 /* Returns the end of a summary that says where a write goes. */
 const char *query_spread_note(const struct options *o);
 /* Prints and frees both texts. Returns the status, unless stdout has failed. */
 int query_finish(int status, struct buf *lines, struct buf *summary);
-/* Prints and removes the lines, and shows how many members are left. */
-void query_progress(struct buf *lines, size_t done, size_t total);
-/* Runs one round, prints its results, and returns the exit status. */
+/* A round_progress. */
+void query_progress(struct buf *lines, const char *text);
+/* Runs a query or waits for receipts, prints the results, and returns the exit
+ * status. */
 int query_ask(struct options *o, struct request *q);
 /* Returns the address of the local daemon; its port is 0 if there is none. */
 struct addr query_own_daemon(const struct options *o);

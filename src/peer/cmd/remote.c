@@ -9,8 +9,9 @@
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "peer/cmd/machines.h"
-#include "peer/relay.h"
+#include "peer/delegation.h"
 #include "query/round.h"
+#include "query/sheet.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -89,7 +90,7 @@ static int inspect(const struct session *s, const char *verb,
 		o->topics, argument != NULL ? argument : "");
 	command.failed |= argument == NULL;
 	fault = call(s->socket, &command, ANSWER_MS, &a);
-	if (strstr(verb, RELAY_SOME) == verb &&
+	if (strstr(verb, SOME_PREFIX) == verb &&
 	    strcmp(buf_said(&a.notice), err_text(ERR_SYNTAX)) == 0)
 		a.status = EXIT_USAGE;
 	if (fault == NULL)
@@ -156,9 +157,9 @@ static int inspect_selection(const struct session *s)
 	int status;
 
 	buf_fmt(&both, "%s %s", o->tags, o->names);
-	status = inspect(s,
-			 o->all ? RELAY_SOME "machines" : RELAY_SOME "members",
-			 buf_text(&both));
+	status = inspect(
+		s, o->all ? SOME_PREFIX "machines" : SOME_PREFIX "members",
+		buf_text(&both));
 	buf_free(&both);
 	return status;
 }
@@ -321,11 +322,12 @@ static void write_request(const struct request *q, struct buf *b)
 
 	buf_str(b, CONTROL_RELAY);
 	if (q->all || q->no_cancel || q->stamps.n > 0 || more)
-		buf_fmt(b, FLAGS_PREFIX "%s%s%s%s%s%s%s%s\n", q->all ? "a" : "",
-			q->no_cancel ? "n" : "", q->stamps.n > 0 ? "w" : "",
-			q->sheet ? "s" : "", q->lists ? "l" : "",
-			q->applied ? "p" : "", q->fresh ? "f" : "",
-			more ? "m" : "");
+		buf_fmt(b, FLAGS_PREFIX "%s%s%s%s%s%s%s%s%s\n",
+			q->all ? "a" : "", q->no_cancel ? "n" : "",
+			q->stamps.n > 0 ? "w" : "", q->sheet ? "s" : "",
+			q->lists ? "l" : "", q->applied ? "p" : "",
+			q->fresh ? "f" : "", more ? "m" : "",
+			q->keeps_list ? "k" : "");
 	if (more)
 		buf_fmt(b, "%s\n%s\n%lld\n", q->selection.names,
 			q->group != NULL ? q->group : "",
@@ -340,7 +342,7 @@ static void write_request(const struct request *q, struct buf *b)
 	else if (q->range_count > 0)
 		write_ranges(q, b);
 	if (q->expect == 1)
-		buf_str(b, "\n" RELAY_EXPECT_GIVEN);
+		buf_str(b, "\n" DELEGATION_EXPECT);
 }
 
 int remote_ask(const struct options *o, const struct request *q,
@@ -356,13 +358,14 @@ int remote_ask(const struct options *o, const struct request *q,
 	write_request(q, &command);
 	fault = call(path, &command, clock_left(q->deadline_ms) + GRACE_MS, &a);
 	if (fault != NULL) {
-		buf_fmt(&a.notice, REMOTE_LOST "%s: %s", path, fault);
+		buf_fmt(&a.notice, SHEET_LOST "%s: %s", path, fault);
 		a.status = EXIT_UNREACHABLE;
 	} else if (a.status == EXIT_USAGE ||
-		   strcmp(buf_said(&a.notice), RELAY_MALFORMED) == 0) {
+		   strcmp(buf_said(&a.notice), DELEGATION_MALFORMED) == 0) {
 		buf_reset(&a.notice);
 		buf_str(&a.notice,
-			q->stamps.n > 0 && !q->applied
+			q->keeps_list ? REMOTE_TOO_OLD
+			: q->stamps.n > 0 && !q->applied
 				? "the values were written, but are too many "
 				  "to confirm through the daemon"
 			: q->stamps.n > CONTROL_RELAY_LINE_MAX / 2

@@ -1,20 +1,17 @@
 /* Runs commands through the local daemon, for users who cannot read the key.
- * peer/relay.h has the format. Main thread; all return an exit status. */
+ * peer/delegation.h has the format. Main thread; all return an exit status. */
 #ifndef PEER_CMD_REMOTE_H
 #define PEER_CMD_REMOTE_H
 
 #include "peer/stdio/arguments.h"
 #include "query/request.h"
 
-/* Begins the summary of a request that the daemon may have carried out. */
-#define REMOTE_LOST "no results from "
-
 /* --members, --list, --map, --trace and --doctor. Returns -1 if this process
  * must do the work itself. */
 int remote_inspect(const struct options *o, const struct given *given);
 /* --forget, which the daemon does for all users. */
 int remote_forget(const struct options *o);
-/* --query, --confirm and --applied, as round_run. *lines must be empty. */
+/* --query, --confirm and --applied, as wait_serve. *lines must be empty. */
 int remote_ask(const struct options *o, const struct request *q,
 	       struct buf *lines, struct buf *summary);
 

@@ -5,7 +5,7 @@
 #include "io/os/files.h"
 #include "member/query.h"
 #include "peer/cmd/query.h"
-#include "peer/cmd/remote.h"
+#include "query/round.h"
 #include "roster/census.h"
 
 #include <errno.h>
@@ -33,25 +33,29 @@ struct batches {
 	struct buf lines, summary;
 };
 
-static void report_rows(struct batches *b, const struct sheet *s)
+static void report_rows(struct batches *b, struct sheet *s)
 {
+	char text[80];
+
 	for (size_t i = 0; i < s->count; i++) {
 		const struct sheet_row *r = &s->rows[i];
 
-		tally_add(&b->tally, b->request, r->word);
-		b->stopped |=
-			request_weigh(b->request, r->word) == STANDING_FAILURE;
+		tally_add(&b->tally, b->request, r->outcome);
+		b->stopped |= request_weigh(b->request, r->outcome) ==
+			      STANDING_FAILURE;
 	}
-	sheet_print(s, &b->plan, b->request, false, &b->lines);
-	query_progress(&b->lines, b->tally.asked + b->tally.skipped,
+	sheet_print(s, &b->plan, b->request, true, &b->lines);
+	(void)snprintf(text, sizeof text, ROUND_PROGRESS " ",
+		       b->plan.count - b->tally.asked - b->tally.skipped,
 		       b->plan.count);
+	query_progress(&b->lines, text);
 }
 
-static void set_word(struct sheet_row *r, const char *word)
+static void set_outcome(struct sheet_row *r, enum outcome outcome)
 {
-	if (strcmp(r->word, word) == 0)
+	if (r->outcome == outcome)
 		return;
-	(void)snprintf(r->word, sizeof r->word, "%s", word);
+	r->outcome = outcome;
 	free(r->line);
 	r->line = NULL;
 }
@@ -124,8 +128,8 @@ static void await_restarts(struct batches *b, struct sheet *s)
 	for (size_t i = 0; i < s->count; i++) {
 		struct sheet_row *r = &s->rows[i];
 
-		r->settled = strcmp(r->word, "ok") != 0 &&
-			     strcmp(r->word, "disconnected") != 0;
+		r->settled = r->outcome != OUTCOME_OK &&
+			     r->outcome != OUTCOME_DISCONNECTED;
 		open += !r->settled;
 	}
 	while (open > 0) {
@@ -135,13 +139,14 @@ static void await_restarts(struct batches *b, struct sheet *s)
 		ping_open(b, s, &pings);
 		for (size_t i = 0; i < s->count; i++) {
 			struct sheet_row *r = &s->rows[i];
-			const char *word = sheet_judge_restart(&pings, r);
+			enum outcome now = sheet_judge_restart(&pings, r);
 
-			if (r->settled || (word != NULL && clock_ms() < end_ms))
+			if (r->settled ||
+			    (now != OUTCOME_OK && clock_ms() < end_ms))
 				continue;
 			b->cut_off +=
-				word == NULL && strcmp(r->word, "ok") != 0;
-			set_word(r, word != NULL ? word : "ok");
+				now == OUTCOME_OK && r->outcome != OUTCOME_OK;
+			set_outcome(r, now);
 			r->settled = true;
 			open--;
 		}
@@ -150,7 +155,7 @@ static void await_restarts(struct batches *b, struct sheet *s)
 }
 
 /* Runs the query on those members of the plan, and reports them. own: the group
- * is the local daemon, which may be the relay that restarts. */
+ * is the local daemon, which may restart while it serves the request. */
 static int run_group(struct batches *b, struct sheet group, bool own)
 {
 	struct request *q = b->request;
@@ -170,9 +175,9 @@ static int run_group(struct batches *b, struct sheet group, bool own)
 	if (status == EXIT_DONE &&
 	    !sheet_keep_missing(&results, q, group.rows, group.count))
 		status = EXIT_FAILED;
-	lost = strstr(buf_said(&results.notes), REMOTE_LOST) != NULL;
+	lost = strstr(buf_said(&results.notes), SHEET_LOST) != NULL;
 	for (size_t i = 0; i < group.count && lost; i++)
-		set_word(&group.rows[i], "disconnected");
+		set_outcome(&group.rows[i], OUTCOME_DISCONNECTED);
 	if (status == EXIT_DONE)
 		rows = &results;
 	else if (lost && own)
@@ -196,7 +201,7 @@ static size_t put_first(struct sheet *s, const struct addr *last)
 	for (size_t i = 0; i < s->count; i++) {
 		struct sheet_row row = s->rows[i];
 
-		if (strcmp(row.word, "not-started") == 0 &&
+		if (row.outcome == OUTCOME_NOT_STARTED &&
 		    (last == NULL || addr_equal(&row.member.id.addr, last)))
 			continue;
 		memmove(s->rows + n + 1, s->rows + n, (i - n) * sizeof row);
@@ -205,8 +210,8 @@ static size_t put_first(struct sheet *s, const struct addr *last)
 	return n;
 }
 
-/* Runs the plan. A restart of this machine may end the command or its relay, so
- * it comes last, and alone. */
+/* Runs the plan. A restart of this machine may end the command or its daemon,
+ * so it comes last, and alone. */
 static int run_groups(struct batches *b)
 {
 	const struct options *o = b->options;

@@ -1,4 +1,4 @@
-#include "peer/relay.h"
+#include "peer/delegation.h"
 
 #include "base/commands.h"
 #include "base/payload64.h"
@@ -11,7 +11,7 @@
 #include "peer/cmd/list.h"
 #include "peer/map_host.h"
 #include "peer/verdict.h"
-#include "query/round.h"
+#include "query/wait.h"
 #include "values/machines.h"
 #include "wire/codec.h"
 
@@ -19,7 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RELAYS_MAX (CONTROL_CLIENTS_MAX / 2)
+#define REQUESTS_MAX (CONTROL_CLIENTS_MAX / 2)
 #define NO_SEED "no seed answers; run " PEER_COMMAND " doctor"
 
 /* Returns false, with a notice, if --all needs machines that may be missing.
@@ -133,8 +133,8 @@ static int dispatch(const struct inspection *q)
 
 	if (id == NULL)
 		return conclude(q, ERR_SYNTAX);
-	if (strstr(verb, RELAY_SOME) == verb)
-		verb += strlen(RELAY_SOME);
+	if (strstr(verb, SOME_PREFIX) == verb)
+		verb += strlen(SOME_PREFIX);
 	if (strcmp(verb, "members") == 0 || strcmp(verb, "machines") == 0)
 		return serve_members(q, strcmp(verb, "machines") == 0);
 	if (strcmp(verb, "forget") == 0)
@@ -229,10 +229,11 @@ static bool read_flags(char **text, struct request *q, bool *stamps)
 			       .no_cancel = strchr(flags, 'n') != NULL,
 			       .sheet = strchr(flags, 's') != NULL,
 			       .lists = strchr(flags, 'l') != NULL,
+			       .keeps_list = strchr(flags, 'k') != NULL,
 			       .fresh = strchr(flags, 'f') != NULL,
 			       .applied = strchr(flags, 'p') != NULL };
 	*stamps = strchr(flags, 'w') != NULL;
-	return flags[strspn(flags, "anwslpmf")] == '\0' &&
+	return flags[strspn(flags, "anwslpmfk")] == '\0' &&
 	       (strchr(flags, 'm') == NULL || read_more(text, q));
 }
 
@@ -258,7 +259,7 @@ static bool read_request(char *text, struct request *q, struct message *have)
 	q->selection.tags = parts[TAGS];
 	q->data = text_of(parts[DATA]);
 	if (q->expect == 1 &&
-	    (text == NULL || strcmp(text, RELAY_EXPECT_GIVEN) != 0))
+	    (text == NULL || strcmp(text, DELEGATION_EXPECT) != 0))
 		q->expect = 0;
 	if (*parts[NAME] != '\0') {
 		q->name = parts[NAME];
@@ -303,13 +304,13 @@ static int run_request(struct client *c, const struct request *q,
 	how.snapshot.quiet = true;
 	if (read_machines(c->me, q->all, &machines, notice)) {
 		how.machines = bytes_of(&machines);
-		status = exit_status_of(round_run(q, &how, lines, notice));
+		status = wait_serve(q, &how, lines, notice);
 	}
 	buf_free(&machines);
 	return status;
 }
 
-int relay_serve(void *ctx, const char *text, int owner_fd, struct buf *out)
+int delegation_serve(void *ctx, const char *text, int owner_fd, struct buf *out)
 {
 	struct peer *p = ctx;
 	const struct member *me = &p->run.member;
@@ -319,13 +320,13 @@ int relay_serve(void *ctx, const char *text, int owner_fd, struct buf *out)
 	int status = EXIT_FAILED;
 	struct request q;
 
-	if (atomic_fetch_add(&p->relays, 1) >= RELAYS_MAX)
-		buf_str(out, RELAY_BUSY);
+	if (atomic_fetch_add(&p->delegated, 1) >= REQUESTS_MAX)
+		buf_str(out, DELEGATION_BUSY);
 	else if (copy != NULL && strstr(copy, INSPECT_PREFIX) == copy)
 		status = inspect_serve(p, copy + strlen(INSPECT_PREFIX), &lines,
 				       out);
 	else if (copy == NULL || !read_request(copy, &q, &have))
-		buf_str(out, RELAY_MALFORMED);
+		buf_str(out, DELEGATION_MALFORMED);
 	else if (q.name != NULL && owner_fd < 0 &&
 		 me->config->control.queries != RELAY_FOR_GROUP)
 		buf_str(out,
@@ -334,7 +335,7 @@ int relay_serve(void *ctx, const char *text, int owner_fd, struct buf *out)
 	else
 		status = run_request(&(struct client){ me, owner_fd }, &q,
 				     &lines, out);
-	atomic_fetch_sub(&p->relays, 1);
+	atomic_fetch_sub(&p->delegated, 1);
 	buf_char(out, '\n');
 	buf_add(out, lines.data, lines.len);
 	out->failed |= lines.failed;

@@ -1,0 +1,311 @@
+/* When a command that waits for members asks, checks, sleeps and ends (R31). */
+#include "query/wait_step.h"
+
+#include "test.h"
+
+#include <sys/param.h>
+
+#define A "\t1\t127.0.0.1:1\ta\tline\n"
+#define DONE "complete\napplied\t1" A
+#define CONFIRMED "complete\nok\t1" A
+#define FAILED "complete\nfailed\t1" A
+#define PENDING "complete\nrunning\t0" A
+#define LOST "complete\nunreachable\t0" A
+#define PARTIAL "partial\napplied\t1" A
+#define NOBODY "complete\n"
+
+#define T0 100000 /* the start of each wait */
+
+enum kind { RECEIPT, APPLIED, FILE_STORED };
+
+static struct request request_of(enum kind kind, struct buf *stamps)
+{
+	struct record r = { .key = text_of(kind == FILE_STORED ? "file~a"
+							       : "a"),
+			    .version = 1 };
+
+	record_add_stamp(stamps, &r);
+	return (struct request){ .applied = kind == APPLIED,
+				 .stamps = bytes_of(stamps),
+				 .selection = { "", "" } };
+}
+
+static struct sheet sheet_of(const char *text)
+{
+	struct sheet s = { 0 };
+	struct buf copy = { 0 };
+
+	buf_str(&copy, text);
+	assert_true(sheet_read(&s, &copy));
+	buf_free(&copy);
+	return s;
+}
+
+/* Describes a step: its action, its end, and "all" and "census" if they apply.
+ */
+static void describe(struct wait_step step, struct buf *out)
+{
+	static const char *const names[] = { "ask", "check", "sleep",
+					     "finish" };
+
+	buf_str(out, names[step.action]);
+	if (step.until_ms != 0)
+		buf_fmt(out, " %d", (int)(step.until_ms - T0));
+	buf_str(out, step.everyone ? " all" : "");
+	buf_str(out, step.relists ? " census" : "");
+}
+
+#define ROUND(n, from, to) \
+	.rounds = (n), .asked_ms = T0 + (from), .answered_ms = T0 + (to)
+#define LIST(at, ms) .listed_ms = T0 + (at), .list_ms = (ms)
+#define NEAR LIST(0, 10)
+#define FAR LIST(0, 7000)
+
+/* Each wait lasts 60 s. */
+static const struct row {
+	enum kind kind;
+	int now_ms;
+	const char *members;
+	struct wait_state state;
+	const char *step;
+} table[] = {
+	/* The first round, without and with a list from before the write: */
+	{ RECEIPT, 0, NOBODY, { 0 }, "ask 2000 all census" },
+	{ APPLIED, 0, PENDING, { LIST(-50, 10) }, "ask 2000 all" },
+	{ APPLIED, 0, PENDING, { LIST(-5000, 10) }, "ask 2000 all census" },
+	{ APPLIED, 0, PENDING, { LIST(-9000, 7000) }, "ask 2000 all" },
+	{ APPLIED, 5, NOBODY, { ROUND(1, 0, 5), .failed = true }, "finish" },
+	/* Receipts need no final check. */
+	{ RECEIPT, 900, CONFIRMED, { ROUND(1, 0, 900), NEAR }, "finish" },
+	{ RECEIPT, 60000, PENDING, { ROUND(9, 55000, 60000), NEAR }, "finish" },
+	{ RECEIPT,
+	  55000,
+	  PENDING,
+	  { ROUND(9, 46000, 54000), FAR },
+	  "ask 60000" },
+	/* States do, unless they are certain already. */
+	{ APPLIED, 900, DONE, { ROUND(1, 0, 900), NEAR }, "check all census" },
+	{ APPLIED,
+	  900,
+	  FAILED,
+	  { ROUND(1, 0, 900), NEAR },
+	  "check all census" },
+	{ FILE_STORED,
+	  900,
+	  CONFIRMED,
+	  { ROUND(1, 0, 900), NEAR },
+	  "check all census" },
+	{ APPLIED,
+	  50,
+	  DONE,
+	  { ROUND(1, 0, 50), NEAR, .checked = true },
+	  "finish" },
+	{ APPLIED,
+	  50,
+	  FAILED,
+	  { ROUND(1, 0, 50), NEAR, .checked = true },
+	  "finish" },
+	{ APPLIED,
+	  50,
+	  PARTIAL,
+	  { ROUND(1, 0, 50), NEAR, .checked = true },
+	  "sleep 175" },
+	{ APPLIED,
+	  950,
+	  DONE,
+	  { ROUND(2, 900, 950), NEAR, .checked = true, .failed = true },
+	  "sleep 1200" },
+	/* Rounds grow, and take no census while all members answer. */
+	{ APPLIED, 2000, PENDING, { ROUND(1, 0, 2000), NEAR }, "sleep 2050" },
+	{ APPLIED, 2050, PENDING, { ROUND(1, 0, 2000), NEAR }, "ask 4100" },
+	{ APPLIED,
+	  30000,
+	  PENDING,
+	  { ROUND(6, 21000, 29000), NEAR },
+	  "ask 38000" },
+	{ APPLIED,
+	  9001,
+	  PENDING,
+	  { ROUND(9, 9000, 9001), NEAR, .failed = true },
+	  "sleep 13050" },
+	{ FILE_STORED,
+	  30000,
+	  PENDING,
+	  { ROUND(6, 28000, 29000), NEAR, .watched = true },
+	  "ask 31000" },
+	/* A lost member is looked for at growing intervals, and until the end.
+	 */
+	{ RECEIPT, 2050, LOST, { ROUND(1, 0, 2000), NEAR }, "ask 4100 census" },
+	{ RECEIPT,
+	  30000,
+	  LOST,
+	  { ROUND(6, 21000, 29000), LIST(21000, 10) },
+	  "ask 38000" },
+	{ RECEIPT,
+	  30000,
+	  LOST,
+	  { ROUND(6, 21000, 29000), LIST(13000, 10) },
+	  "ask 38000 census" },
+	{ RECEIPT,
+	  54000,
+	  LOST,
+	  { ROUND(9, 45000, 53000), LIST(45000, 10) },
+	  "ask 57000 census" },
+	{ RECEIPT, 54000, LOST, { ROUND(9, 45000, 53000), FAR }, "ask 57000" },
+	/* The end: only a check that ends after it gives up. */
+	{ APPLIED,
+	  59000,
+	  PENDING,
+	  { ROUND(9, 50000, 58000), NEAR },
+	  "ask 60000" },
+	{ APPLIED,
+	  60000,
+	  PENDING,
+	  { ROUND(9, 59000, 60000), NEAR },
+	  "check all census" },
+	{ APPLIED,
+	  60000,
+	  PENDING,
+	  { ROUND(9, 59000, 59900), NEAR, .checked = true },
+	  "check all census" },
+	{ APPLIED,
+	  60050,
+	  PENDING,
+	  { ROUND(9, 60000, 60050), NEAR, .checked = true },
+	  "finish" },
+	{ APPLIED,
+	  50000,
+	  PENDING,
+	  { ROUND(9, 41000, 49000), FAR },
+	  "ask 53000" },
+	{ APPLIED,
+	  53000,
+	  PENDING,
+	  { ROUND(9, 45000, 53000), FAR },
+	  "check all" },
+	{ APPLIED,
+	  30000,
+	  DONE,
+	  { ROUND(9, 25000, 30000), FAR },
+	  "check all census" },
+	{ APPLIED,
+	  61000,
+	  PENDING,
+	  { ROUND(1, 0, 61000), FAR, .checked = true },
+	  "finish" },
+	{ FILE_STORED,
+	  61000,
+	  PENDING,
+	  { ROUND(1, 0, 61000), FAR, .checked = true },
+	  "check all" },
+};
+
+TEST(the_next_step_follows_from_the_time_and_the_members)
+{
+	for (const struct row *r = table; r < table + COUNT_OF(table); r++) {
+		struct buf stamps = { 0 }, text = { 0 };
+		struct request q = request_of(r->kind, &stamps);
+		struct sheet s = sheet_of(r->members);
+		struct wait_state w = r->state;
+
+		wait_begin(&w, T0, 60000, 0);
+		describe(wait_next(&w, T0 + r->now_ms, &q, &s), &text);
+		if (strcmp(buf_said(&text), r->step) != 0)
+			fail_msg("row %td: %s", r - table, buf_said(&text));
+		sheet_free(&s);
+		buf_free(&stamps);
+		buf_free(&text);
+	}
+}
+
+TEST(a_first_round_is_final_only_without_time_or_reason_to_wait)
+{
+	static const struct {
+		const char *members;
+		int list_ms, took_ms;
+		bool everyone, checked;
+	} rows[] = {
+		{ DONE, 10, 200, true, true },
+		{ DONE, 10, 300, true, false },
+		{ DONE, 10, 200, false, false },
+		{ PENDING, 10, 200, true, false },
+		{ PENDING, 1900, 9000, true, false },
+		{ PENDING, 2100, 9000, true, true },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct wait_step step = { WAIT_ASK, T0 + 2000, rows[i].everyone,
+					  true };
+		struct sheet s = sheet_of(rows[i].members);
+		struct wait_state w = { 0 };
+
+		s.list_ms = rows[i].list_ms;
+		wait_record(&w, step, T0, T0 + rows[i].took_ms, &s);
+		assert_int_equal(w.checked, rows[i].checked);
+		sheet_free(&s);
+	}
+}
+
+TEST(the_list_before_the_write_counts_and_progress_restarts_the_wait)
+{
+	static const int rows[][3] = { { 10000, 3000, 7000 },
+				       { 10000, 9500, 2000 },
+				       { 500, 9500, 500 } };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct wait_state w = { 0 };
+
+		wait_begin(&w, T0, rows[i][0], rows[i][1]);
+		assert_int_equal(w.end_ms, T0 + rows[i][2]);
+		wait_record(&w, (struct wait_step){ 0 }, T0, T0 + 400,
+			    &(struct sheet){ .progressed = true });
+		assert_int_equal(w.end_ms, T0 + 400 + rows[i][0]);
+	}
+}
+
+/* Runs a whole wait on a virtual clock, and returns its duration. A census
+ * takes five round trips, and a question four. */
+static int64_t run(enum kind kind, const char *members, int wait_ms, int rtt_ms)
+{
+	struct buf stamps = { 0 };
+	struct request q = request_of(kind, &stamps);
+	struct sheet s = sheet_of(members);
+	struct wait_state w = { LIST(-5 * rtt_ms, 5 * rtt_ms) };
+	int64_t now_ms = T0;
+
+	wait_begin(&w, now_ms, wait_ms, 0);
+	for (struct wait_step step;
+	     (step = wait_next(&w, now_ms, &q, &s)).action != WAIT_FINISH;) {
+		int64_t asked_ms = now_ms;
+
+		s.list_ms = step.relists ? 5 * rtt_ms : 0;
+		if (step.action != WAIT_SLEEP)
+			now_ms += s.list_ms + 4 * rtt_ms;
+		now_ms = MAX(now_ms, step.until_ms);
+		assert_true(now_ms > asked_ms && w.rounds < 100);
+		if (step.action != WAIT_SLEEP)
+			wait_record(&w, step, asked_ms, now_ms, &s);
+	}
+	sheet_free(&s);
+	buf_free(&stamps);
+	return now_ms - T0;
+}
+
+TEST(a_wait_never_ends_early_and_at_most_one_question_late)
+{
+	for (int rtt_ms = 1; rtt_ms < 3000; rtt_ms += rtt_ms / 2 + 1) {
+		/* With a quick census, the last two rounds may each take one.
+		 */
+		int late_ms = (rtt_ms > 200 ? 4 : 18) * rtt_ms;
+
+		for (int wait_ms = 0; wait_ms < 200000;
+		     wait_ms += wait_ms / 8 + 333)
+			for (enum kind k = RECEIPT; k <= APPLIED; k++) {
+				assert_in_range(
+					run(k, PENDING, wait_ms, rtt_ms),
+					wait_ms, wait_ms + late_ms);
+				assert_in_range(run(k, LOST, wait_ms, rtt_ms),
+						wait_ms, wait_ms + late_ms);
+			}
+	}
+}
