@@ -499,29 +499,22 @@ def places(rows, name):
     return list(dict.fromkeys((r["series"], r["x"]) for r in of_set(rows, name)))
 
 
-def two_digits(v):
-    return f"{v:.2f}"
-
-
 def table_size(rows):
-    columns = (("redundancy", copies), ("redundancy_all", copies),
-               ("have_per_delivery", two_digits), ("bytes_per_delivery", count),
-               ("median_ms", millis), ("p99_ms", millis), ("last_median_ms", millis),
-               ("max_hops", count))
-    head = ["peers", "mode", "redundancy", "with first messages", "`Have` per delivery",
-            "bytes per delivery", "median", "99th percentile", "last peer", "most hops"]
-    return table(head, [[count(x), series, *cells(rows, "size", series, x, columns)]
-                        for series, x in places(rows, "size")])
+    cost = (("bytes_per_delivery", count),)
+    columns = (("median_ms", millis), ("p99_ms", millis), *cost)
+    head = ["peers", "median latency", "99th percentile", "bytes per delivery",
+            "bytes with flooding"]
+    return table(head, [[count(x), *cells(rows, "size", series, x, columns),
+                         *cells(rows, "size", "flood", x, cost)]
+                        for series, x in places(rows, "size") if series == "tree"])
 
 
 def table_crash(rows):
-    columns = ((after("redundancy"), copies), ("getdata_per_delivery", copies),
-               (after("median_ms"), millis), (after("p99_ms"), millis),
-               (after("max_ms"), millis), ("one_component_after_s", whole))
-    head = ["crashed", "failure", "redundancy", "`getData` per delivery", "median",
-            "99th percentile", "slowest", "reconnected"]
+    columns = ((after("median_ms"), millis), (after("p99_ms"), millis),
+               ("one_component_after_s", whole))
+    head = ["crashed", "failure", "median latency", "99th percentile", "reconnected"]
     return table(head, [[f"{x * 100:g} %", series, *cells(rows, "crash", series, x, columns)]
-                        for series, x in places(rows, "crash")])
+                        for series, x in places(rows, "crash") if series != "none"])
 
 
 def total(rows, key):
@@ -529,15 +522,12 @@ def total(rows, key):
 
 
 def summary(rows):
-    least = min((r["figures"]["reliability"] for r in rows), default=1)
     broken = sum(1 for r in rows if r["status"] != 0)
     deliveries = total(rows, "deliveries")
-    most = max((r["figures"]["degree_max"] for r in rows), default=0)
     said = textwrap.fill(
         f"{len(rows)} runs, {deliveries:,} deliveries: {total(rows, 'lost'):,} messages lost, "
         f"{total(rows, 'duplicates'):,} delivered twice, {broken} runs that violated an "
-        f"invariant. The lowest reliability of a run is {least:.6f}; at the end of the runs no "
-        f"peer had more than {most} links.", 80) + "\n"
+        "invariant.", 80) + "\n"
     if max((int(option(r, "peers")) for r in rows), default=0) <= QUICK_PEERS:
         said += "\n**A quick run, with fewer and smaller networks (`--quick`).**\n"
     return said
@@ -545,8 +535,7 @@ def summary(rows):
 
 def crash_counted(rows):
     if told_apart(rows):
-        return ("Redundancy and latency are those of the 20 messages published in the two "
-                "seconds\nafter the crash; `getData` is counted over the whole run.\n")
+        return "Latency is that of the 20 messages published in the two seconds after the crash.\n"
     return ("The figures are of all messages, half of them published before the crash, "
             "when all\npeers were alive: the median says little.\n")
 
