@@ -612,9 +612,9 @@ read_as_a_user() {
 }
 
 restart_one_by_one() {
-	on_all "$(documented rollouts 'A rolling restart' 1); cp /run/nginx.pid before"
-	on_all "$(documented rollouts 'A rolling restart' 2)"
-	eventually on alpha "$(documented rollouts 'A rolling restart' 3)"
+	on_all "$(documented queries 'A rolling restart' 1); cp /run/nginx.pid before"
+	on_all "$(documented queries 'A rolling restart' 2)"
+	eventually on alpha "$(documented queries 'A rolling restart' 3)"
 	on_all 'systemctl is-active nginx; ! cmp -s /run/nginx.pid before'
 }
 

@@ -37,6 +37,7 @@ NOT_RUN = {
     },
     "docs/values.md": {
         '{"key":': PRINTED,
+        "# ": "undoes a write, which the tests of going back do",
     },
     "docs/operating.md": {
         "# apt install ": "installs packages",
@@ -413,9 +414,9 @@ def test_the_examples_of_maintenance_work_and_erase_a_message(net, reader):
     assert machines.applied() == ["42"] * 5  # three machines, the container, and the rerun
 
 
-def after(text):
-    """Returns the block that follows this text in docs/rollouts.md, without prompts."""
-    page = (ROOT / "docs/rollouts.md").read_text(encoding="utf-8")
+def after(name, text):
+    """Returns the block that follows this text in docs/NAME.md, without prompts."""
+    page = (ROOT / f"docs/{name}.md").read_text(encoding="utf-8")
     block = re.search(r"(?:^    .*\n)+", page[page.index(text):], re.M)[0]
     return re.sub(r"(?m)^    ([#$] )?", "", block)
 
@@ -457,8 +458,8 @@ def test_going_back_with_git(three, reader):
     reader.type("git init -q && git config user.name ann && git config user.email ann@example.org")
     for version in (42, 43):
         reader.type(f"peer --put app.version {version} --applied --all")
-        reader.type(three.here(after("commit the values to git")))
-    reader.type(three.here(after("Restore the previous commit")))
+        reader.type(three.here(after("values", "commit the values to git")))
+    reader.type(three.here(after("values", "Restore the previous commit")))
     assert three.applied() == ["42"] * 3 + ["43"] * 3 + ["42"] * 3
 
 
@@ -470,7 +471,7 @@ def test_going_back_with_a_follower_that_was_restarted(net, three, reader):
         wait_until(lambda: history.exists() and history.read_text().count("\n") == count)
 
     def follow():
-        command = three.here(after("keep a follower running"))
+        command = three.here(after("values", "keep a follower running"))
         return net.start(["bash", "-c", f"exec {command}"], "follower",
                          env={"PATH": reader.path}, expect=None)
 
@@ -483,7 +484,7 @@ def test_going_back_with_a_follower_that_was_restarted(net, three, reader):
     follower = follow()
     has_lines(4)
     follower.ends()
-    reader.type(three.here(after("Any of its lines")))
+    reader.type(three.here(after("values", "Any of its lines")))
     assert three.applied()[6:] == ["43"] * 3 + ["42"] * 3
 
 
@@ -493,10 +494,10 @@ def test_the_rolling_restart_stops_at_the_first_failure(net, three, reader):
     """The second restart fails."""
     stand_in = net.directory / "restart"
     stand_in.write_text('echo >>restarts; [ "$(wc -l <restarts)" != 2 ]\n')
-    define = after("Define a query").splitlines()[0]
+    define = after("queries", "Define a query").splitlines()[0]
     reader.type(three.here(define.replace("systemctl restart nginx", "sh restart")))
     three.systemctl("reload")
-    restart = three.here(after("one machine's nginx at a time"))
+    restart = three.here(after("queries", "one machine's nginx at a time"))
     assert re.search(r"gamma .* not-started", reader.type(restart, 1))
     assert (net.directory / "restarts").read_text() == "\n" * 2
     reader.type(restart)
@@ -568,7 +569,7 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
     ann = Operator(net, monkeypatch)
     ann.fleet.new_key("ci")
     wait_until(lambda: "applied" in ann.type("seedpeer-deploy machines || :"), 30)
-    ann.type(after("review its changes"))
+    ann.type(after("rollouts", "review its changes"))
     ann.type("mkdir site ca wiki app-1.4 app-1.5; "
              "openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out ca/a.crt; "
              "cp ann.pub keys.pub; cp ann.pub authorized_keys; "
