@@ -45,7 +45,6 @@ NOT_RUN = {
         "# install -Dm644 ": SYSTEMD,
         "# systemctl daemon-reload ": SYSTEMD,
         "config needs a restart": PRINTED,
-        '{"id":': PRINTED,
     },
     "docs/files.md": {},
     "docs/hooks.md": {"2026-": PRINTED},
