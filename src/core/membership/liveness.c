@@ -4,7 +4,6 @@
 
 #define RTT_WEIGHT 8     /* a new sample counts 1/8, as in TCP */
 #define LATE_INTERVALS 3 /* a tick is due every interval: two late (R13) */
-#define QUEUE_MS 200     /* more delay shows a full line */
 #define RECHECK_MS 1000
 #define LEAD_PARTS 25    /* the end whose turn it is pings 1/25 early */
 
@@ -55,21 +54,6 @@ void liveness_reassure(struct step *s, uint8_t slot)
 	send_reply(s, slot, NONCE_MAX); /* which link_ping never uses */
 }
 
-/* Notes whether a ping has waited in a queue. A link that came up during a slow
- * transfer has never seen the empty line. */
-static void note_delay(const struct step *s, struct link_state *l, int64_t rtt)
-{
-	int64_t usual = l->info.rtt_ms;
-	bool biased = s->now < s->n->trickle_until_ms &&
-		      l->info.since_ms >= s->n->trickle_from_ms;
-
-	if (!biased && usual >= 0 &&
-	    (l->least_rtt_ms == 0 || usual < l->least_rtt_ms))
-		l->least_rtt_ms = usual > 0 ? usual : 1;
-	if (rtt > l->least_rtt_ms + QUEUE_MS)
-		l->delayed_ms = l->ping_ms;
-}
-
 bool liveness_on_reply(struct step *s, uint8_t slot,
 		       const struct msg_liveliness_reply *m)
 {
@@ -82,7 +66,12 @@ bool liveness_on_reply(struct step *s, uint8_t slot,
 	if (!l->pinging || m->nonce != l->ping_nonce)
 		return false;
 	l->pinging = false;
-	note_delay(s, l, rtt);
+	/* A link that came up during a slow transfer knows no idle uplink. */
+	if (old >= 0 && (s->now >= s->n->trickle_until_ms ||
+			 l->info.since_ms < s->n->trickle_from_ms))
+		l->uplink.calibrated = true;
+	uplink_note_rtt(&l->uplink, old);
+	uplink_on_reply(&l->uplink, l->ping_ms, s->now);
 	l->info.rtt_ms = old < 0 ? rtt : old + (rtt - old) / RTT_WEIGHT;
 	return true;
 }
@@ -112,7 +101,7 @@ static void repeat_ping(struct step *s, uint8_t slot)
 {
 	struct link_state *l = &s->n->links[slot];
 
-	l->ping_ms = l->delayed_ms = s->now;
+	l->ping_ms = l->uplink.delayed_ms = s->now;
 	if (s->now < s->n->trickle_until_ms)
 		liveness_reassure(s, slot);
 	else

@@ -124,6 +124,7 @@ uint8_t link_add(struct step *s, const struct identity *id, const char *key,
 			  .rtt_ms = -1,
 			  .neighbors = neighbors },
 		.ping_ms = s->now,
+		.uplink.least_ms = -1,
 	};
 	n->up = (link_set)(n->up | link_bit(slot));
 	if (key != NULL)
@@ -193,7 +194,7 @@ link_set links_probe(struct step *s, link_set links, int64_t since_ms)
 			continue;
 		if (l->ping_ms < since_ms || l->ping_nonce == 0)
 			link_ping(s, i);
-		else if (l->delayed_ms < since_ms)
+		else if (l->uplink.delayed_ms < since_ms)
 			prompt |= link_bit(i);
 	}
 	return prompt;

@@ -8,6 +8,7 @@
 #define CORE_NEIGHBORS_H
 
 #include "base/rng.h"
+#include "core/neighbors/uplink.h"
 #include "core/node.h"
 
 #define NEVER_MS INT64_MAX
@@ -46,8 +47,7 @@ struct link_state {
 	struct addr from;    /* where it connected from, or was dialed */
 	int64_t ping_ms;     /* last Liveliness sent */
 	uint64_t ping_nonce; /* unanswered if pinging */
-	int64_t least_rtt_ms;
-	int64_t delayed_ms;       /* the last ping that waited in a queue */
+	struct uplink uplink;
 	int64_t trickle_until_ms; /* a slow transfer is arriving until then */
 	bool pinging, checking;
 	bool overflowed; /* frames before the ping may have been dropped */
@@ -125,8 +125,7 @@ static inline bool link_is_trickling(const struct step *s, uint8_t slot)
 	return s->now < s->n->links[slot].trickle_until_ms;
 }
 /* Returns those of the links that have promptly answered every ping since that
- * time, and sends the missing pings. This tells a slow neighbor, which another
- * can replace, from a full line of our own, where a second copy only harms. */
+ * time, and sends the missing pings: the probe of R30. */
 link_set links_probe(struct step *s, link_set links, int64_t since_ms);
 /* Picks up to `want` random neighbors other than `except`, and returns how
  * many. The list is allocated with the effects. */

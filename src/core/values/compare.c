@@ -1,7 +1,5 @@
 #include "core/values/compare.h"
 
-#include "core/values/line.h"
-
 #include <string.h>
 
 #define TURN_FIRST_MS 1000
@@ -202,7 +200,7 @@ uint8_t compare_schedule(struct step *s)
 			continue;
 		}
 		next = next == LINK_NONE ? slot : next;
-		over = over || line_is_idle(s, slot, since_ms, TURN_PINGS);
+		over = over || test_idle(s, slot, since_ms, TURN_PINGS);
 	}
 	if (next == LINK_NONE || !over)
 		return LINK_NONE;

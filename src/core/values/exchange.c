@@ -3,7 +3,6 @@
 #include "core/values/compare.h"
 #include "core/values/enroll.h"
 #include "core/values/fetch.h"
-#include "core/values/line.h"
 #include "core/values/offer.h"
 
 #include <stdlib.h>
@@ -214,6 +213,7 @@ static void send_changes(struct step *s, uint8_t slot)
 static void begin_answer(struct step *s, uint8_t slot, const struct msg_sums *m)
 {
 	struct value_link *l = &s->x->links[slot];
+	struct link_state *n = &s->n->links[slot];
 
 	l->ready = !l->overflowed && trusts_us(s, slot);
 	l->complete = m->complete;
@@ -224,8 +224,10 @@ static void begin_answer(struct step *s, uint8_t slot, const struct msg_sums *m)
 	l->asked = 0;
 	l->bulk = m->bulk;
 	l->offer = (struct supply){ .number = l->offer.number };
-	if (m->round == 1)
-		line_begin(s, slot);
+	if (m->round == 1) /* the first Sums took a round trip */
+		uplink_note_rtt(&n->uplink, n->info.rtt_ms >= 0
+						    ? n->info.rtt_ms
+						    : s->now - n->info.since_ms);
 	compare_begin(s, slot, m);
 	if (m->again)
 		send_sums(s, slot, false);
@@ -469,10 +471,8 @@ void exchange_link_full(struct step *s, uint8_t slot)
 
 void exchange_link_answered(struct step *s, uint8_t slot)
 {
-	if (!has_values(s, slot))
-		return;
-	line_on_reply(s, slot);
-	serve_links(s);
+	if (has_values(s, slot))
+		serve_links(s);
 }
 
 void exchange_link_drained(struct step *s, uint8_t slot)

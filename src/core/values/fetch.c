@@ -1,7 +1,5 @@
 #include "core/values/fetch.h"
 
-#include "core/values/line.h"
-
 #define CHUNK_SCAN_MAX 2048 /* twice the most records of a chunk */
 #define STALE_MS 1000 /* then keys of an offer may have been overwritten */
 #define PINGS_MAX 256
@@ -106,7 +104,7 @@ static uint8_t find_source(const struct step *s, const struct fetch *f)
  * full line has dropped. The line looks idle during that pause. */
 static bool may_retransmit(struct step *s, uint8_t source, uint8_t slot)
 {
-	int64_t full_ms = s->n->links[slot].delayed_ms;
+	int64_t full_ms = s->n->links[slot].uplink.delayed_ms;
 
 	return link_is_trickling(s, source) &&
 	       full_ms > s->x->links[source].fetch.time_ms &&
@@ -128,8 +126,8 @@ void fetch_serve(struct step *s, uint8_t slot)
 		int pings = MAX(l->fetch.pings, 4);
 		bool heard = s->n->links[i].info.heard_ms > since_ms;
 
-		if (!line_is_idle(s, slot, MAX(since_ms, f->time_ms),
-				  heard ? pings : 2) ||
+		if (!test_idle(s, slot, MAX(since_ms, f->time_ms),
+			       heard ? pings : 2) ||
 		    may_retransmit(s, i, slot))
 			return;
 		f->pings = MIN(4 * pings, PINGS_MAX);

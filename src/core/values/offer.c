@@ -1,7 +1,5 @@
 #include "core/values/offer.h"
 
-#include "core/values/line.h"
-
 #define LARGE_WRITE_BYTES 4096
 #define CHUNK_BYTES 16384
 #define RELAY_MAX_MS 2000 /* for a neighbor to pass on what it has fetched */
@@ -218,7 +216,7 @@ void offer_serve(struct step *s, uint8_t slot)
 		struct supply *leader = find_leader(s, o);
 
 		if (leader != NULL &&
-		    !line_is_idle(s, slot, MAX(o->time_ms, leader->time_ms), 2))
+		    !test_idle(s, slot, MAX(o->time_ms, leader->time_ms), 2))
 			return;
 		if (leader != NULL)
 			leader->leads = false;

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #define SCAN_MAX 8192 /* records that one step looks at for a link */
+#define IDLE_WAIT_MAX_MS 300000 /* then the route may have become longer */
 
 /* The progress of the answer to a neighbor's Sums. */
 enum answer_phase {
@@ -85,17 +86,8 @@ struct fetch {
 	bool adds_keys; /* the neighbor has keys that the table lacks */
 };
 
-/* The round-trip times of a link's pings. A rise means that this machine's own
- * network connection is saturated, so another source would be no faster. */
-struct line_view {
-	int64_t least_ms; /* the shortest round trip */
-	int64_t idle_ms;  /* when the last ping without a delay was sent */
-	int64_t busy_ms;  /* the line counts as busy until then */
-};
-
 struct value_link {
 	bool bulk; /* as its Sums said */
-	struct line_view line;
 	/* Sending: */
 	bool ready;      /* its Sums have arrived */
 	bool overflowed; /* frames may be lost; start again when drained */
@@ -179,6 +171,21 @@ static inline bool waits_until(struct step *s, int64_t time_ms)
 	if (s->now < time_ms && time_ms < s->x->resume_ms)
 		s->x->resume_ms = time_ms;
 	return s->now < time_ms;
+}
+
+/* Runs the idle test (R30) on a link that waits for another one's transfer. */
+static inline bool test_idle(struct step *s, uint8_t slot, int64_t since_ms,
+			     int pings)
+{
+	const struct link_state *l = &s->n->links[slot];
+	int64_t next_ms;
+
+	if (uplink_is_idle(&l->uplink, since_ms, pings, l->ping_ms, &next_ms) ||
+	    !waits_until(s, since_ms + IDLE_WAIT_MAX_MS))
+		return true;
+	if (!l->pinging && !waits_until(s, next_ms))
+		link_ping(s, slot);
+	return false;
 }
 
 static inline struct msg_values *say_values(struct step *s, uint8_t slot)
