@@ -3,7 +3,7 @@
 
 #include "io/os/clock.h"
 #include "member/hub_values.h"
-#include "member/relay_lines.h"
+#include "member/tunnels.h"
 #include "wire/machine.h"
 
 #include <limits.h>
@@ -85,9 +85,9 @@ void candidates_add(struct content *c, struct blob *b,
 		direct += !addr_is_relayed(&neighbors[i].id.addr);
 	if (wide || direct < n)
 		read_machines(&all, b->slot);
-	/* The lines exist once there is a neighbor. */
+	/* The tunnels exist once there is a neighbor. */
 	if (!wide && n > 0 && b->ref.size >= LAN_BYTES)
-		lan_count = relay_lines_lan(c->me->lines, lan);
+		lan_count = tunnels_lan(c->me->tunnels, lan);
 	for (size_t i = 0; i < lan_count; i++)
 		add(&all, &lan[i], true);
 	for (size_t i = 0; i < n; i++)

@@ -126,9 +126,9 @@ struct content {
 	uint64_t promised; /* room that is granted, but not yet taken */
 	size_t machines;
 	bool complete;  /* the table is */
-	bool saturated; /* lasting downloads fill the line */
+	bool saturated; /* lasting downloads fill the uplink */
 	int64_t started_ms, linked_ms, budget_ms;
-	struct line_speed line;
+	struct uplink_speed uplink;
 	struct rate_limit fetching, serving;
 	struct miss misses[MISSES_MAX];
 	unsigned served;    /* connections */

@@ -221,7 +221,7 @@ static void count_locked(struct fetch *f, const struct msg_part *m)
 {
 	struct content *c = f->content;
 	int64_t now_ms = f->offer_ms = clock_ms();
-	bool was_fast = line_is_fast(&c->line, now_ms);
+	bool was_fast = uplink_is_fast(&c->uplink, now_ms);
 	/* The window must also grow while nothing has changed. */
 	uint32_t bytes = MAX(part_wire_bytes(m), MIN(m->length, BLOCK_BYTES));
 
@@ -235,9 +235,9 @@ static void count_locked(struct fetch *f, const struct msg_part *m)
 		f->draw.since_ms = now_ms;
 	f->pace.outstanding += bytes;
 	pace_deliver(&f->pace, now_ms, bytes);
-	line_speed_add(&c->line, now_ms, part_wire_bytes(m));
+	uplink_speed_add(&c->uplink, now_ms, part_wire_bytes(m));
 	yield_note(&f->yield, m, now_ms - f->draw.since_ms);
-	if (!was_fast && line_is_fast(&c->line, now_ms))
+	if (!was_fast && uplink_is_fast(&c->uplink, now_ms))
 		content_wake(c);
 }
 
@@ -311,7 +311,7 @@ static enum err await_news(struct fetch *f)
 	bool fast;
 
 	mutex_lock(&f->content->mu);
-	fast = line_is_fast(&f->content->line, clock_ms());
+	fast = uplink_is_fast(&f->content->uplink, clock_ms());
 	mutex_unlock(&f->content->mu);
 	if (clock_ms() >= f->offer_ms + NEWS_MS ||
 	    ((!fast || f->draw.cost == COST_LAN) && f->draw.since_ms == 0 &&

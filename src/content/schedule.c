@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #define ACTIVE_MAX 4      /* files, including those that look for a source */
-#define FAST_FILES 2      /* that draw at once on a fast line */
+#define FAST_FILES 2      /* that draw at once on a fast uplink */
 #define HEAD_START_MS 500 /* of a search, before the next file may start */
 #define INTERRUPT_MS 1000 /* a shorter download interrupts no other */
 #define STARVED_MS 15000  /* then the file that has waited longest */
@@ -112,7 +112,7 @@ static bool needs_source(const struct download *d)
 	return d != NULL && d->pieces.verified < d->pieces.count;
 }
 
-/* Advances a download. Returns whether it occupies the line. */
+/* Advances a download. Returns whether it occupies the uplink. */
 static bool advance_locked(struct content *c, struct blob *b, struct pass *p)
 	NEEDS(c->mu)
 {
@@ -261,7 +261,7 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 	struct pass p = { clock_ms(), .wait_ms = IDLE_TICK_MS };
 	uint64_t missing = 0;
 
-	p.fast = line_is_fast(&c->line, p.now_ms);
+	p.fast = uplink_is_fast(&c->uplink, p.now_ms);
 	p.neighbor_count = hub_neighbors(c->me->hub, p.neighbors);
 	for (size_t i = 0; i < p.neighbor_count; i++) {
 		p.new_link |= p.neighbors[i].since_ms > c->linked_ms;

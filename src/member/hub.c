@@ -1,6 +1,6 @@
 #include "member/hub.h"
 
-#include "member/relay_lines.h"
+#include "member/tunnels.h"
 #include "delivery/value_format.h"
 #include "io/admin/notify.h"
 #include "io/log/evidence.h"
@@ -84,7 +84,7 @@ static void follow_keys_locked(struct hub *h, struct work *w) NEEDS(h->mu)
 	h->era = era;
 	log_event(h->me->log, LOG_INFO, KIND_START, WAY_NONE, "keys", NULL,
 		  "no key was kept: closing all links");
-	relay_lines_restart(h->me->lines, node_self(h->node));
+	tunnels_restart(h->me->tunnels, node_self(h->node));
 	hub_step_locked(h, &ev, w);
 }
 
@@ -432,7 +432,7 @@ void hub_configure(struct hub *h, const struct config *c)
 	hub_begin(h, &w);
 	h->me->config = c; /* what the node asks for is meant by this one */
 	seeds_configure(h->me->seeds, c);
-	relay_lines_update(h->me->lines, node_self(h->node));
+	tunnels_update(h->me->tunnels, node_self(h->node));
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		if (h->links[i] != NULL)
 			link_limit(h->links[i], &limits);

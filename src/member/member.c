@@ -1,6 +1,6 @@
 #include "member/member.h"
 
-#include "member/relay_lines.h"
+#include "member/tunnels.h"
 #include "io/log/evidence.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
@@ -187,7 +187,7 @@ enum err member_start(struct member *me)
 		e = pool_start(&me->services, "query-log", QUERY_SERVICES_MAX,
 			       0);
 	if (e == ERR_OK)
-		e = relay_lines_start(&me->lines, me, hub_on_line);
+		e = tunnels_start(&me->tunnels, me, hub_on_line);
 	if (e == ERR_OK)
 		e = seeds_start(&me->seeds, me, hub_on_seed, forget_missed);
 	if (e != ERR_OK)
@@ -244,7 +244,7 @@ void member_leave(struct member *me)
 		pool_stop(me->dials);
 	if (me->begun)
 		hub_stop(me->hub);
-	relay_lines_stop(me->lines);
+	tunnels_stop(me->tunnels);
 }
 
 static bool seeds_at_work(struct member *me)
@@ -267,7 +267,7 @@ void member_stop(struct member *me)
 void member_join(struct member *me)
 {
 	hub_join(me->hub);
-	relay_lines_join(me->lines);
+	tunnels_join(me->tunnels);
 	if (me->dials != NULL)
 		pool_join(me->dials);
 	me->dials = NULL;
@@ -298,7 +298,7 @@ void member_free(struct member *me)
 		server_join(me->server);
 	}
 	hub_free(me->hub);
-	relay_lines_free(me->lines);
+	tunnels_free(me->tunnels);
 	history_free(&me->history);
 	evidence_free(me->evidence);
 	mutex_destroy(&me->publish_mu);

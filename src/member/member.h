@@ -26,7 +26,7 @@ struct hub;
 struct journal;
 struct places;
 struct pool;
-struct relay_lines;
+struct tunnels;
 struct seeds;
 struct state;
 struct talk;
@@ -96,7 +96,7 @@ struct member {
 	void (*dialed)(struct member *me, const struct ev_dialed *d,
 		       struct talk *t);
 	struct seeds *seeds;
-	struct relay_lines *lines;
+	struct tunnels *tunnels;
 	struct history history;
 	struct evidence *evidence;
 	struct mutex publish_mu; /* one publisher at a time */

@@ -18,7 +18,7 @@ struct plain_text query_encode(const struct buf *data, struct buf *out);
 bool query_decode(struct plain_text text, struct buf *out);
 
 /* Returns how long a Query or Answer may make no progress. An asker with the
- * key gets longer than usual: its transfers to all members share one line, on
+ * key gets longer than usual: its transfers to all members share one uplink, on
  * which TCP can starve one until the others have ended. */
 int64_t query_timeout_ms(const struct talk *t, int64_t usual_ms);
 

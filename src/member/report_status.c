@@ -3,8 +3,8 @@
 #include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/journal.h"
-#include "member/relay_lines.h"
 #include "member/seeds.h"
+#include "member/tunnels.h"
 
 /* Adds the address that the seeds saw at registration, and whether they could
  * connect to it. */
@@ -114,7 +114,7 @@ void report_figures(void *member, struct figures *f)
 	GAUGE("incarnation", "incarnation", "Incarnation number, which increases with each start", self.incarnation),
 	GAUGE("uptime_ms", "uptime_seconds", "Time since the start", (uint64_t)(clock_ms() - me->started_ms)),
 	GAUGE("relayed", "relayed", "1 if other members reach this peer through the seeds", addr_is_relayed(&self.addr)),
-	GAUGE("relay_lines", "relay_lines", "Seeds through which this peer can be reached", relay_lines_open(me->lines)),
+	GAUGE("relay_lines", "relay_lines", "Seeds through which this peer can be reached", tunnels_open(me->tunnels)),
 	GAUGE("clock_ahead_ms", "clock_ahead_seconds", "Lead of the clock over all neighbors; 0 within a minute", hub_clock_ahead_ms(me->hub)),
 	{ 0 }
 	};

@@ -2,7 +2,7 @@
 
 #include "io/net/interfaces.h"
 #include "member/address.h"
-#include "member/relay_lines.h"
+#include "member/tunnels.h"
 #include "io/log/evidence.h"
 #include "io/net/seed_names.h"
 #include "io/os/pool.h"
@@ -513,7 +513,7 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 	}
 	if (j->request.type == MSG_REGISTER) {
 		if (addr_is_relayed(&j->own))
-			relay_lines_await(me->lines, &j->seed);
+			tunnels_await(me->tunnels, &j->seed);
 		known = standing_of(j->seeds, &j->seed);
 		j->request.reg.has_lease = known.held;
 		j->request.reg.lease = known.value;
@@ -571,7 +571,7 @@ void seeds_ask(struct seeds *s, const struct effect *e)
 
 	if (j == NULL)
 		return;
-	relay_lines_update(s->me->lines, &e->seed.self);
+	tunnels_update(s->me->tunnels, &e->seed.self);
 	if (e->seed.question == ASK_REGISTER) {
 		j->request.type = MSG_REGISTER;
 		j->request.reg.id = e->seed.self;

@@ -434,7 +434,7 @@ static enum err attempt(struct census *c, struct snapshot *out)
 }
 
 /* The first attempt has short timeouts. If neither the seeds nor a linked
- * member meet them, the line is probably slow, and the second has longer ones.
+ * member meet them, the uplink may be slow, and the second has longer ones.
  */
 enum err census_take(struct snapshot *out, const struct snapshot_options *o,
 		     struct bytes machines, enum census_depth depth)

@@ -17,7 +17,7 @@ void seed_tell(void *ctx, struct figures *f)
 	COUNTER("deaths_refuted", "deaths_refuted", "Reported peers that were alive", atomic_load(&c->deaths_refuted)),
 	GAUGE("connections", "connections", "Open connections", net.connections),
 	COUNTER("refused", "connections_refused", "Connections closed for lack of resources", net.refused),
-	GAUGE("relay_lines", "relay_lines", "Peers that can be reached through this seed", s->relay.line_count),
+	GAUGE("relay_lines", "relay_lines", "Peers that can be reached through this seed", s->relay.tunnel_count),
 	GAUGE("relay_splices", "relay_splices", "Connections that this seed relays", s->relay.call_count),
 	COUNTER("relay_bytes", "relay_bytes", "Bytes relayed", s->relay.bytes),
 	COUNTER("relay_refused", "relay_refused", "Lines and connections refused at the limits of the relay", s->relay.refused),

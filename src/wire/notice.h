@@ -12,7 +12,7 @@
 #define NOTICE_MAX (8 << 20)
 #define NOTICE_PASSES_MAX 4096
 /* Both sides allow the content this long without progress. It cannot be resumed,
- * and on a full slow line a segment that is lost three times takes 40 s. */
+ * and on a full slow uplink a segment that is lost three times takes 40 s. */
 #define NOTICE_GAP_MS 60000
 
 struct notice_head {

@@ -58,13 +58,13 @@ TEST(a_late_answer_causes_a_bounded_pause)
 	assert_int_equal(p.resume_ms, 65000);
 }
 
-TEST(a_line_is_fast_from_64_kib_a_second)
+TEST(an_uplink_is_fast_from_64_kib_a_second)
 {
-	struct line_speed l = { 0 };
+	struct uplink_speed l = { 0 };
 
-	line_speed_add(&l, 1000, 65535);
-	line_speed_add(&l, 2100, 65535);
-	assert_false(line_is_fast(&l, 2100));
-	line_speed_add(&l, 2500, 1);
-	assert_true(line_is_fast(&l, 2500) && !line_is_fast(&l, 5500));
+	uplink_speed_add(&l, 1000, 65535);
+	uplink_speed_add(&l, 2100, 65535);
+	assert_false(uplink_is_fast(&l, 2100));
+	uplink_speed_add(&l, 2500, 1);
+	assert_true(uplink_is_fast(&l, 2500) && !uplink_is_fast(&l, 5500));
 }

@@ -59,7 +59,7 @@ void pace_request(struct pace *p, int64_t now_ms, uint32_t bytes)
 }
 
 /* Widens the window at once if the first block took no longer than a bare round
- * trip. Such a line is long rather than slow. */
+ * trip. Such a path is long rather than slow. */
 static void probe(struct pace *p, int64_t now_ms)
 {
 	int64_t credit = MIN(p->rtt_ms * FAST_BYTES / 1000, CREDIT_MAX);
@@ -69,7 +69,7 @@ static void probe(struct pace *p, int64_t now_ms)
 		(void)meter_add(&p->delivered, now_ms, (uint32_t)credit);
 }
 
-/* Even the smallest window may be too much if other traffic fills the line. */
+/* Pauses if other traffic leaves no room for even the smallest window. */
 void pace_deliver(struct pace *p, int64_t now_ms, uint32_t bytes)
 {
 	int64_t excess_ms =
@@ -84,7 +84,7 @@ void pace_deliver(struct pace *p, int64_t now_ms, uint32_t bytes)
 			now_ms + MIN(PAUSE_FACTOR * excess_ms, PAUSE_MAX_MS);
 }
 
-void line_speed_add(struct line_speed *l, int64_t now_ms, uint32_t bytes)
+void uplink_speed_add(struct uplink_speed *l, int64_t now_ms, uint32_t bytes)
 {
 	l->received.slot_ms = 1000 / METER_SLOTS;
 	if (meter_add(&l->received, now_ms, bytes) >= FAST_BYTES)

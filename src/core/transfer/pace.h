@@ -1,4 +1,4 @@
-/* Limits downloads so that they fill a line, but not its queue: pings and
+/* Limits downloads so that they fill the uplink, but not its queue: pings and
  * values must still get through (R29). Pure. */
 #ifndef CORE_PACE_H
 #define CORE_PACE_H
@@ -29,15 +29,15 @@ uint32_t pace_allowance(struct pace *p, int64_t now_ms);
 void pace_request(struct pace *p, int64_t now_ms, uint32_t bytes);
 void pace_deliver(struct pace *p, int64_t now_ms, uint32_t bytes);
 
-/* Whether a machine's line can take several sources. Zero-initialize it. */
-struct line_speed {
+/* Whether the uplink can take several sources (R30). Zero-initialize it. */
+struct uplink_speed {
 	struct meter received;
 	int64_t fast_until_ms;
 };
 
-void line_speed_add(struct line_speed *l, int64_t now_ms, uint32_t bytes);
+void uplink_speed_add(struct uplink_speed *l, int64_t now_ms, uint32_t bytes);
 
-static inline bool line_is_fast(const struct line_speed *l, int64_t now_ms)
+static inline bool uplink_is_fast(const struct uplink_speed *l, int64_t now_ms)
 {
 	return now_ms < l->fast_until_ms;
 }

@@ -17,7 +17,7 @@
 #define STALL_MS 500 /* for each known machine, so that few ask the writer */
 #define STALL_AWAITED_MS 5000
 #define CHANGE_MS INT64_C(5000) /* it doubles */
-#define GROWTH_ROUND_TRIPS 10   /* until a window can show a line to be fast */
+#define GROWTH_ROUND_TRIPS 10   /* until a window can show a fast uplink */
 #define PATIENCE_MS 8000        /* with cheap sources that make no progress */
 #define PATIENCE_WRITER_MS 3000
 #define CHEAP_ROUNDS 2U     /* the second one goes beyond the neighbors */

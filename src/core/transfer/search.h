@@ -35,7 +35,7 @@ struct search {
 	unsigned queued;
 	enum search_step stage; /* the last of the two lists; or SEARCH_WAIT */
 	unsigned failures;      /* rounds since a source has delivered */
-	unsigned changes;       /* of the only source on a slow line */
+	unsigned changes;       /* of the only source on a slow uplink */
 	bool company;           /* a neighbor has said that it fetches too */
 	bool misled;         /* wrong bytes came since SEARCH_MACHINES */
 	int64_t round_ms;    /* when the last round began */
@@ -56,7 +56,7 @@ struct search_facts {
 	int64_t now_ms;
 	unsigned connections, unanswered; /* the latter among the former */
 	size_t machines;
-	bool fast;    /* see line_is_fast */
+	bool fast;    /* see uplink_is_fast */
 	bool awaited; /* a user is waiting */
 	bool relayed; /* this machine is */
 	bool spoiled; /* some source has sent wrong bytes */
@@ -79,7 +79,7 @@ enum search_step search_next(struct search *s, const struct search_facts *f,
 void search_add(struct search *s, struct candidate source);
 /* Records the end of a connection that has delivered correct bytes. */
 void search_succeeded(struct search *s);
-/* Tells whether the only source on a slow line has had its turn: the source
+/* Tells whether the only source on a slow uplink has had its turn: the source
  * may be what is slow. */
 bool search_wants_change(struct search *s, int64_t drawing_ms);
 /* Returns when a search has its next step. */

@@ -4,7 +4,7 @@
 
 #define TURN_FIRST_MS 1000
 #define TURN_PINGS 4
-#define ANSWER_PART_MS 30000 /* the most that one part takes on a slow line */
+#define ANSWER_PART_MS 30000 /* the longest that a slow part may take */
 #define CELLS_MIN_KEYS 8192 /* in a smaller table, cells save nothing */
 #define SPARE_IDS 65536 /* ids kept of a neighbor, beyond our table's size */
 
@@ -177,7 +177,7 @@ static bool is_answering(const struct step *s, uint8_t slot)
 
 /* Neighbors that are ahead answer one at a time, or each would send the same
  * records. A turn lasts for a time that doubles, and then while parts arrive or
- * this machine's line is busy. So only a slow or stalled neighbor gives way.
+ * this machine's uplink is busy. So only a slow or stalled neighbor gives way.
  * The next list includes what has arrived by then. */
 uint8_t compare_schedule(struct step *s)
 {

@@ -101,7 +101,7 @@ static uint8_t find_source(const struct step *s, const struct fetch *f)
 }
 
 /* Returns whether a source may be waiting to retransmit what this machine's
- * full line has dropped. The line looks idle during that pause. */
+ * full uplink has dropped. The uplink looks idle during that pause. */
 static bool may_retransmit(struct step *s, uint8_t source, uint8_t slot)
 {
 	int64_t full_ms = s->n->links[slot].uplink.delayed_ms;
@@ -111,7 +111,7 @@ static bool may_retransmit(struct step *s, uint8_t source, uint8_t slot)
 	       waits_until(s, full_ms + RETRANSMIT_MS);
 }
 
-/* A source gives way only while this machine's line is idle. One that is heard
+/* A source gives way only while the uplink is idle (R30). One that is heard
  * gets longer, and its successor longer still, in case all are slow. */
 void fetch_serve(struct step *s, uint8_t slot)
 {

@@ -12,7 +12,7 @@
 #define RUNNING_PROGRAM "/proc/self/exe"
 #define PROBE_TIMEOUT_MS 60000
 #define PATIENCE_MIN_MS 10000
-#define SLOW_LINE_FACTOR 10 /* times the duration of the first probe */
+#define SLOW_UPLINK_FACTOR 10 /* times the duration of the first probe */
 #define PROBE_PAUSE_MIN_MS 100
 #define PROBE_PAUSE_MAX_MS 2000
 
@@ -75,7 +75,7 @@ void lifeline_measure(struct lifeline *l, const struct target *t,
 	    !await(l, "", interrupted ? PATIENCE_MIN_MS : 0, l->before))
 		SAY("installing without a test of the %s", error_text());
 	l->patience_ms = MAX(t->timeout_ms, PATIENCE_MIN_MS) +
-			 SLOW_LINE_FACTOR * (clock_ms() - began_ms);
+			 SLOW_UPLINK_FACTOR * (clock_ms() - began_ms);
 }
 
 bool lifeline_holds(const struct lifeline *l, const struct target *t)

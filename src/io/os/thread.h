@@ -29,7 +29,7 @@
  *                                                        waker.mu, keys.mu,
  *                                                        sub.mu, hooks.mu,
  *                                                        survivors.mu,
- *                                                        values.mu, lines.mu
+ *                                                        values.mu, tunnels.mu
  *   values.mu     queued writes, watches of values       queue.mu
  *   absence.mu    the last census of the machines        queue.mu
  *   exit.mu       the library's open handles             -
@@ -44,7 +44,7 @@
  *   registry.mu   a seed's peer list                     -
  *   notice.mu     its notice (held over reading the head) -
  *   relay.mu      a seed's lines and calls               waker.mu
- *   lines.mu      the lines of a relayed member          queue.mu
+ *   tunnels.mu    the tunnels of a relayed member        queue.mu
  *   relays.mu     the seeds that may relay a dial        -
  *   conns.mu      the connections of a server            queue.mu, waker.mu
  *   queue.mu      entries of a pool; text for stdout     waker.mu

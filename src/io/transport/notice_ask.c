@@ -5,7 +5,7 @@
 #include "wire/notice.h"
 
 /* Appends the content. Segments count as progress even if they cannot be read
- * yet, because a slow line takes long to repair a loss. */
+ * yet, because a slow uplink takes long to repair a loss. */
 static enum err receive(struct talk *t, size_t length, struct buf *out)
 {
 	size_t at = 0, got;

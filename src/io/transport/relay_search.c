@@ -21,25 +21,25 @@ struct search {
 	int64_t rtt_ms;  /* to the most distant seed that has answered */
 	enum err result; /* if the remaining seeds fail too */
 	size_t left;     /* seeds that may still succeed */
-	bool starting;   /* a seed still expects lines to return */
-	bool has_line;   /* the address is relayed */
+	bool starting;   /* a seed still expects tunnels to return */
+	bool has_tunnel; /* the address is relayed */
 	struct addr *near;
 };
 
-/* Waits until the member has accepted the call. Its line to one seed may be
+/* Waits until the member has accepted the call. Its tunnel to one seed may be
  * broken, so the first of several seeds gets only half of the time. Those
  * that are left when the time is up get a short turn. */
 static enum err await_accept(struct search *s, const struct relay_seed *via,
-			     int64_t line_rtt_ms)
+			     int64_t tunnel_rtt_ms)
 {
 	bool hurry = s->result != ERR_TIMEOUT && s->left > 1 && !via->own;
 	bool late = s->result == ERR_TIMEOUT && clock_ms() >= s->deadline_ms;
 	int64_t ms = late ? QUICK_MS : s->span_ms / (hurry ? 2 : 1);
 	struct talk *t = s->talk;
-	struct message reply = { .relay.rtt_ms = line_rtt_ms };
+	struct message reply = { .relay.rtt_ms = tunnel_rtt_ms };
 	enum err e;
 
-	if (!s->has_line) /* the deadline of the direct attempt applies */
+	if (!s->has_tunnel) /* the deadline of the direct attempt applies */
 		ms = MIN(ms, MAX(clock_left(s->deadline_ms), PAUSE_MS));
 	do {
 		t->far_ms = MIN(t->far_ms + TALK_ROUNDS * reply.relay.rtt_ms,
@@ -49,7 +49,7 @@ static enum err await_accept(struct search *s, const struct relay_seed *via,
 		 reply.relay.verdict == RELAY_RINGING);
 	if (e == ERR_OK &&
 	    (reply.type != MSG_RELAY_REPLY || reply.relay.verdict != RELAY_OK))
-		e = s->has_line ? ERR_RESET : ERR_REFUSED;
+		e = s->has_tunnel ? ERR_RESET : ERR_REFUSED;
 	if (e == ERR_OK)
 		t->far_ms += TALK_ROUNDS * reply.relay.rtt_ms;
 	message_clear(&reply);
@@ -64,7 +64,7 @@ static void exclude(struct search *s, struct relay_seed *via)
 	s->left--;
 }
 
-/* Tells whether no seed has shown a line to the member yet. */
+/* Tells whether no seed has shown a tunnel to the member yet. */
 static bool is_undecided(enum err e)
 {
 	return e == ERR_NO_RELAY || e == ERR_REFUSED;
@@ -130,7 +130,7 @@ static enum err try_seeds(struct search *s, struct relay_seed *v, size_t n,
 			return e;
 		if (s->result == ERR_NOT_FOUND ||
 		    (clock_ms() >= s->deadline_ms &&
-		     (patient || (!s->has_line && s->result == ERR_TIMEOUT))))
+		     (patient || (!s->has_tunnel && s->result == ERR_TIMEOUT))))
 			break;
 	}
 	return s->result;
@@ -146,7 +146,7 @@ enum err relay_search(struct talk *t, struct keys *keys, const struct addr *to,
 			    .to_seeds = { keys, .role = CHANNEL_TO_SEED },
 			    .request = { MSG_CONNECT, .relay.id.addr = *to,
 					 .relay.near = near != NULL },
-			    .has_line = addr_is_relayed(to),
+			    .has_tunnel = addr_is_relayed(to),
 			    .near = near,
 			    .waker = w,
 			    .span_ms = deadline_ms - began_ms,
@@ -166,6 +166,6 @@ enum err relay_search(struct talk *t, struct keys *keys, const struct addr *to,
 	if (e == ERR_OK)
 		t->far_ms = MIN(t->far_ms + clock_ms() - began_ms, TALK_FAR_MS);
 	if (e == ERR_REFUSED && (s.left > 0 || s.starting))
-		return ERR_TIMEOUT; /* another seed may have the line */
+		return ERR_TIMEOUT; /* another seed may have the tunnel */
 	return e == ERR_FULL ? ERR_NO_RELAY : e;
 }

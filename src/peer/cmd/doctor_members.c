@@ -294,7 +294,7 @@ static void look_at_daemon(struct findings *f, const struct snapshot_options *o,
 		     d.error == ERR_KEY ? "it runs with another key than this "
 					  "configuration has; restart it"
 		     : addr_is_relayed(&f->daemon)
-			     ? "it is relayed, and needs lines to most seeds"
+			     ? "it is relayed, and needs to reach most seeds"
 		     : d.error != ERR_OK
 			     ? "it cannot be reached there; correct [peer] "
 			       "advertise or set [store] use_relay = yes, and "

@@ -1,4 +1,4 @@
-#include "member/relay_lines.h"
+#include "member/tunnels.h"
 
 #include "io/net/lookup.h"
 #include "io/os/clock.h"
@@ -11,16 +11,16 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-#define PAUSE_MS 250 /* before a line is dialed again; it doubles */
+#define PAUSE_MS 250 /* before a tunnel is dialed again; it doubles */
 #define PAUSE_MAX_MS 8000
 #define CALLS_MAX 64 /* that are being accepted */
 #define ACCEPT_PAUSE_MS 50
 #define ACCEPT_MS 10000
 
-struct line {
+struct tunnel {
 	struct job job; /* must be first */
-	struct line *prev, *next;
-	struct relay_lines *owner;
+	struct tunnel *prev, *next;
+	struct tunnels *owner;
 	struct config_seed seed;
 	struct identity self;
 	struct addr address;  /* at which the seed has answered */
@@ -38,15 +38,15 @@ struct call {
 	struct msg_relay ring;
 };
 
-struct relay_lines {
+struct tunnels {
 	struct member *me;
-	on_line *tell;
+	on_tunnel *tell;
 	struct addr bound; /* the host on which the member listens */
 	struct pool *threads, *calls;
 	atomic_size_t open;
-	struct mutex mu; /* lines.mu; guards the rest */
+	struct mutex mu; /* tunnels.mu; guards the rest */
 	struct cond tried;
-	struct line *lines;
+	struct tunnel *tunnels;
 	bool stopped;
 };
 
@@ -88,7 +88,7 @@ static void run_call(struct job *job, struct waker *w, bool stopped)
 	free(job);
 }
 
-static void on_ring(const struct line *l, const struct msg_relay *ring)
+static void on_ring(const struct tunnel *l, const struct msg_relay *ring)
 {
 	struct call *c = malloc(sizeof *c);
 
@@ -101,9 +101,9 @@ static void on_ring(const struct line *l, const struct msg_relay *ring)
 		free(c);
 }
 
-/* --- one line --- */
+/* --- one tunnel --- */
 
-static void note_lan(struct line *l, struct addr_list lan)
+static void note_lan(struct tunnel *l, struct addr_list lan)
 {
 	mutex_lock(&l->owner->mu);
 	for (l->lan_count = 0; l->lan_count < lan.n; l->lan_count++)
@@ -111,9 +111,9 @@ static void note_lan(struct line *l, struct addr_list lan)
 	mutex_unlock(&l->owner->mu);
 }
 
-/* Pings the seed and takes its calls, until the line fails or is obsolete. */
-static enum err hold_line(struct line *l, struct talk *t,
-			  const struct config_liveness *c)
+/* Pings the seed and takes its calls, until the tunnel fails or is obsolete. */
+static enum err hold_tunnel(struct tunnel *l, struct talk *t,
+			    const struct config_liveness *c)
 {
 	const struct message ping = { .type = MSG_LIVELINESS };
 	int64_t dead_ms = clock_ms() + c->timeout_ms + t->far_ms;
@@ -142,11 +142,11 @@ static enum err hold_line(struct line *l, struct talk *t,
 	return ERR_STOPPED;
 }
 
-/* Logs the state of a line, with one warning for a series of failures.
+/* Logs the state of a tunnel, with one warning for a series of failures.
  * trouble: NULL if it is open. */
-static void note_state(struct line *l, const char *trouble)
+static void note_state(struct tunnel *l, const char *trouble)
 {
-	struct relay_lines *r = l->owner;
+	struct tunnels *r = l->owner;
 
 	if (trouble == NULL)
 		log_event(r->me->log, LOG_INFO, KIND_PEER, WAY_NONE, "relay",
@@ -164,11 +164,11 @@ static void note_state(struct line *l, const char *trouble)
 	mutex_unlock(&r->mu);
 }
 
-static enum err follow_verdict(struct line *l, struct talk *t,
+static enum err follow_verdict(struct tunnel *l, struct talk *t,
 			       enum relay_verdict verdict,
 			       const struct config_liveness *c)
 {
-	struct relay_lines *r = l->owner;
+	struct tunnels *r = l->owner;
 	struct ev_line news = { l->self.addr, verdict == RELAY_TAKEN };
 	enum err e;
 
@@ -180,13 +180,14 @@ static enum err follow_verdict(struct line *l, struct talk *t,
 		return verdict == RELAY_FULL ? ERR_FULL : ERR_NETWORK;
 	r->open++;
 	note_state(l, NULL);
-	e = hold_line(l, t, c);
+	e = hold_tunnel(l, t, c);
 	r->open--;
 	return e;
 }
 
 /* Finds the address at which other machines of this LAN can dial the member. */
-static bool find_local(const struct line *l, struct waker *w, struct addr *out)
+static bool find_local(const struct tunnel *l, struct waker *w,
+		       struct addr *out)
 {
 	struct addr v[SOCK_RESOLVE_MAX];
 	size_t n;
@@ -201,8 +202,8 @@ static bool find_local(const struct line *l, struct waker *w, struct addr *out)
 	return !addr_is_wildcard(out) && !addr_is_loopback(out);
 }
 
-/* Opens the line and holds it. Returns for how long it was open. */
-static int64_t use_line(struct line *l, struct waker *w)
+/* Opens the tunnel and holds it. Returns for how long it was open. */
+static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 {
 	struct member *me = l->owner->me;
 	struct config_liveness liveness = me->config->liveness;
@@ -237,63 +238,63 @@ static int64_t use_line(struct line *l, struct waker *w)
 	return open_ms;
 }
 
-static void run_line(struct job *job, struct waker *w, bool stopped)
+static void run_tunnel(struct job *job, struct waker *w, bool stopped)
 {
-	struct line *l = (struct line *)job;
-	struct relay_lines *r = l->owner;
+	struct tunnel *l = (struct tunnel *)job;
+	struct tunnels *r = l->owner;
 
 	for (int64_t ms = PAUSE_MS; !stopped && !l->obsolete;
 	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
-		if (use_line(l, w) > ms)
+		if (use_tunnel(l, w) > ms)
 			ms = PAUSE_MS;
 		stopped = back_off(w, ms) == ERR_STOPPED;
 	}
 	mutex_lock(&r->mu);
-	DL_DELETE(r->lines, l);
+	DL_DELETE(r->tunnels, l);
 	cond_broadcast(&r->tried);
 	mutex_unlock(&r->mu);
 	free(l);
 }
 
-/* --- all lines --- */
+/* --- all tunnels --- */
 
-static struct line *find_locked(struct relay_lines *r,
-				const struct config_seed *seed) NEEDS(r->mu)
+static struct tunnel *find_locked(struct tunnels *r,
+				  const struct config_seed *seed) NEEDS(r->mu)
 {
-	struct line *l = r->lines;
+	struct tunnel *l = r->tunnels;
 
 	while (l != NULL && (l->obsolete || !config_seed_same(&l->seed, seed)))
 		l = l->next;
 	return l;
 }
 
-/* Starts a line. If that fails, the next update tries again. */
-static void add_locked(struct relay_lines *r, const struct config_seed *seed,
+/* Starts a tunnel. If that fails, the next update tries again. */
+static void add_locked(struct tunnels *r, const struct config_seed *seed,
 		       const struct identity *self) NEEDS(r->mu)
 {
-	struct line *l = malloc(sizeof *l);
+	struct tunnel *l = malloc(sizeof *l);
 
 	if (l == NULL)
 		return;
-	*l = (struct line){
-		.job.run = run_line, .owner = r, .seed = *seed, .self = *self
+	*l = (struct tunnel){
+		.job.run = run_tunnel, .owner = r, .seed = *seed, .self = *self
 	};
 	if (pool_submit(r->threads, &l->job) == ERR_OK)
-		DL_APPEND(r->lines, l);
+		DL_APPEND(r->tunnels, l);
 	else
 		free(l);
 }
 
-void relay_lines_update(struct relay_lines *r, const struct identity *self)
+void tunnels_update(struct tunnels *r, const struct identity *self)
 {
 	const struct config *c;
-	struct line *l;
+	struct tunnel *l;
 
 	if (!addr_is_relayed(&self->addr))
 		return;
 	c = r->me->config;
 	mutex_lock(&r->mu);
-	DL_FOREACH (r->lines, l)
+	DL_FOREACH (r->tunnels, l)
 		if (!identity_equal(&l->self, self) ||
 		    config_seed_place(c, &l->seed) >= c->seed_count)
 			l->obsolete = true;
@@ -303,20 +304,20 @@ void relay_lines_update(struct relay_lines *r, const struct identity *self)
 	mutex_unlock(&r->mu);
 }
 
-void relay_lines_restart(struct relay_lines *r, const struct identity *self)
+void tunnels_restart(struct tunnels *r, const struct identity *self)
 {
 	if (!addr_is_relayed(&self->addr))
 		return;
 	mutex_lock(&r->mu);
-	for (struct line *l = r->lines; l != NULL; l = l->next)
+	for (struct tunnel *l = r->tunnels; l != NULL; l = l->next)
 		l->obsolete = true;
 	mutex_unlock(&r->mu);
-	relay_lines_update(r, self);
+	tunnels_update(r, self);
 }
 
-void relay_lines_await(struct relay_lines *r, const struct config_seed *seed)
+void tunnels_await(struct tunnels *r, const struct config_seed *seed)
 {
-	const struct line *l;
+	const struct tunnel *l;
 
 	mutex_lock(&r->mu);
 	while ((l = find_locked(r, seed)) != NULL && !l->tried)
@@ -324,12 +325,12 @@ void relay_lines_await(struct relay_lines *r, const struct config_seed *seed)
 	mutex_unlock(&r->mu);
 }
 
-size_t relay_lines_lan(struct relay_lines *r, struct addr out[LAN_MAX])
+size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX])
 {
 	size_t n = 0;
 
 	mutex_lock(&r->mu);
-	for (const struct line *l = r->lines; l != NULL; l = l->next)
+	for (const struct tunnel *l = r->tunnels; l != NULL; l = l->next)
 		if (l->lan_count > n) {
 			n = l->lan_count;
 			memcpy(out, l->lan, sizeof l->lan);
@@ -338,15 +339,14 @@ size_t relay_lines_lan(struct relay_lines *r, struct addr out[LAN_MAX])
 	return n;
 }
 
-size_t relay_lines_open(const struct relay_lines *r)
+size_t tunnels_open(const struct tunnels *r)
 {
 	return r != NULL ? r->open : 0;
 }
 
-enum err relay_lines_start(struct relay_lines **out, struct member *me,
-			   on_line *tell)
+enum err tunnels_start(struct tunnels **out, struct member *me, on_tunnel *tell)
 {
-	struct relay_lines *r = calloc(1, sizeof *r);
+	struct tunnels *r = calloc(1, sizeof *r);
 	enum err e;
 
 	if (r == NULL)
@@ -357,12 +357,12 @@ enum err relay_lines_start(struct relay_lines **out, struct member *me,
 	mutex_init(&r->mu);
 	cond_init(&r->tried);
 	*out = r;
-	e = pool_start(&r->threads, "relay-line", SIZE_MAX, 0);
+	e = pool_start(&r->threads, "tunnel", SIZE_MAX, 0);
 	return e == ERR_OK ? pool_start(&r->calls, "relay-call", CALLS_MAX, 0)
 			   : e;
 }
 
-void relay_lines_stop(struct relay_lines *r)
+void tunnels_stop(struct tunnels *r)
 {
 	if (r == NULL || r->calls == NULL)
 		return;
@@ -373,7 +373,7 @@ void relay_lines_stop(struct relay_lines *r)
 	pool_stop(r->calls);
 }
 
-void relay_lines_join(struct relay_lines *r)
+void tunnels_join(struct tunnels *r)
 {
 	if (r != NULL && r->threads != NULL)
 		pool_join(r->threads);
@@ -381,7 +381,7 @@ void relay_lines_join(struct relay_lines *r)
 		pool_join(r->calls);
 }
 
-void relay_lines_free(struct relay_lines *r)
+void tunnels_free(struct tunnels *r)
 {
 	if (r == NULL)
 		return;
