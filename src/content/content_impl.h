@@ -15,10 +15,10 @@
 #include "io/transport/dial.h"
 
 #define CATALOG_CHAINS 1024
-#define UNLINKED_MAX 32
+#define UNLINKED_MAX 32 /* replaced contents that stay open as bases */
 #define CHECKSUMS 4096 /* cover 1 GiB */
 #define MISSES_MAX 64
-#define SYNC_BYTES (32U << 20)
+#define SYNC_BYTES (32U << 20) /* between syncs of a part */
 #define NEWS_MS 5000 /* a Get File with `wait` is answered within this time */
 #define ROOM_MS 5000 /* between attempts after a disk error */
 

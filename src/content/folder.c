@@ -11,7 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define RESERVE_SHARE 10
+#define RESERVE_SHARE 10 /* a tenth of the disk stays free */
 #define RESERVE_MAX (UINT64_C(1) << 30)
 
 struct content_path folder_path(const struct content *c,

@@ -8,7 +8,7 @@
 
 #include <fcntl.h>
 
-#define UNLINKED_MS 3600000
+#define UNLINKED_MS 3600000 /* replaced content stays open as a base */
 
 /* Returns where the blob is noted as previous content, or NULL. */
 static struct blob **place_of(const struct content *c, const struct blob *b)

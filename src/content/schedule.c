@@ -18,7 +18,7 @@
 #define INTERRUPT_MS 1000 /* a shorter download interrupts no other */
 #define STARVED_MS 15000  /* then the file that has waited longest */
 #define FAVOR_MS 5000     /* goes first for this long */
-#define ORPHAN_MS 86400000
+#define ORPHAN_MS 86400000 /* of uptime, before unreferenced content goes */
 #define SYNC_TICK_MS 5
 #define BUSY_TICK_MS 100
 #define IDLE_TICK_MS 1000

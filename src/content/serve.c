@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define SERVED_MAX 16
-#define IDLE_MS 30000
+#define SERVED_MAX 16 /* connections; as many again for unserved files */
+#define IDLE_MS 30000 /* then a silent requester is dropped */
 #define CHECK_MS 200 /* between checks whether the daemon is stopping */
 
 struct serving {

@@ -3,7 +3,7 @@
 #include "core/membership/membership.h"
 
 #define OUTER_COUNTED 2 /* links outside the backbone that count as dials */
-#define RELAYED_ACCEPTED 8
+#define RELAYED_ACCEPTED 8 /* relayed neighbors; more only if urgent */
 
 static unsigned count_backbone(const struct neighbors *n)
 {

@@ -3,18 +3,18 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define PERIOD_MS 500 /* plus two round trips */
+#define PERIOD_MS 500 /* plus two round trips: its bytes are the window */
 #define PERIOD_MAX_MS 2500
-#define WINDOW_MAX (4U << 20)
+#define WINDOW_MAX (4U << 20) /* outstanding bytes of one connection */
 #define REQUESTS_PER_WINDOW 4
-#define PAUSE_FACTOR 4
+#define PAUSE_FACTOR 4 /* times the lateness of a minimal request */
 #define PAUSE_MAX_MS 5000
-#define FAST_BYTES 65536 /* in a second */
-#define FAST_MS 3000
+#define FAST_BYTES 65536 /* in a second: enough for several sources */
+#define FAST_MS 3000 /* for which the uplink then counts as fast */
 #define FAST_BLOCK_MS (1000 * BLOCK_BYTES / FAST_BYTES)
 #define CREDIT_MAX 16384 /* about TCP's initial window */
 #define RATE_MIN 4096U   /* below this, requests would time out */
-#define BURST_MS 100
+#define BURST_MS 100 /* of unused files_rate may be saved up */
 
 /* Adds bytes, and returns those of the period that ends now. */
 static uint64_t meter_add(struct meter *m, int64_t now_ms, uint32_t bytes)

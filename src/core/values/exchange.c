@@ -8,14 +8,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define QUIET_MS 1000
+#define QUIET_MS 1000 /* without records, before a new table is complete */
 #define BUSY_MS 5000  /* the longest wait for a pause in steady writes */
 #define START_MS 3000 /* the longest wait for the first exchange */
 #define PACE_MS 20    /* between small frames with records of other machines */
 #define PACE_BURST 5  /* frames that a quiet link is sent without that pause */
 #define PAUSE_FIRST_MS 4000 /* between answers to a table that refuses them */
-#define PAUSE_MAX_MS 3600000
-#define BULK_BYTES (RECORDS_PART_BYTES / 2)
+#define PAUSE_MAX_MS 3600000 /* it doubles up to this */
+#define BULK_BYTES (RECORDS_PART_BYTES / 2) /* a frame that shows progress */
 
 static bool trusts_us(const struct step *s, uint8_t slot)
 {

@@ -2,8 +2,8 @@
 
 #define CHUNK_SCAN_MAX 2048 /* twice the most records of a chunk */
 #define STALE_MS 1000 /* then keys of an offer may have been overwritten */
-#define PINGS_MAX 256
-#define RETRANSMIT_MS 30000
+#define PINGS_MAX 256 /* idle pings before a slow source is replaced */
+#define RETRANSMIT_MS 30000 /* for a source to resend what was dropped */
 
 /* Returns whether the table has the records of a chunk. They are found by their
  * order, which relaying keeps; another order only costs traffic. */

@@ -1,7 +1,7 @@
 #include "core/values/offer.h"
 
-#define LARGE_WRITE_BYTES 4096
-#define CHUNK_BYTES 16384
+#define LARGE_WRITE_BYTES 4096 /* from here on, a write is offered as bulk */
+#define CHUNK_BYTES 16384 /* the unit in which bulk is offered and fetched */
 #define RELAY_MAX_MS 2000 /* for a neighbor to pass on what it has fetched */
 
 /* Consecutive held records of one write, which have the same version. */
