@@ -150,3 +150,22 @@ def test_a_machine_key_that_fails_during_a_download_leaves_the_known_machines(ne
         wait_until(lambda: "cannot report" in shop.agent.err().partition("not taking")[2],
                    30, "the agent has finished with the notice")
     assert shop.file("known-machines") == known
+
+
+def test_refresh_fails_on_a_machine_that_missed_a_rotation_by_hand(net):
+    site = Site(net, "alpha", "shop")
+    alpha, shop = site.hosts
+    site.rekey().expect("0 applied applied")
+    for host in shop, alpha:
+        host.halt()
+        host.write("key", new_network_key())
+    missed = shop.key()
+    alpha.boot()
+    site.wait_applied(alpha)
+    site.rekey("--keep", f"shop={shop.public_key()}", "--force").expect("1 applied absent")
+    for _ in range(2):  # with a new notice, and with the saved one
+        done = shop.deploy("refresh")
+        assert done.returncode == 1 and b"not that of the notice" in done.stderr, done.stderr
+        assert (shop.key(), shop.file("notice")) == (missed, alpha.file("notice"))
+    shop.write("key", alpha.key())
+    assert shop.deploy("refresh").returncode == 0

@@ -18,20 +18,24 @@ int command_refresh(const struct arguments *a)
 	static struct keystore store;
 	struct keystore *k = &store;
 	struct fetcher f = { k, a->user, take, .ctx = k };
-	bool ok;
 
 	umask(022);
-	if (!keystore_init(k, a->config) || !keystore_lock(k))
+	if (!keystore_init(k, a->config) || !keystore_lock(k) ||
+	    !keystore_install(k))
 		return EXIT_WITH(EXIT_FAILED);
-	ok = keystore_install(k);
 	keystore_unlock(k);
-	if (!ok)
-		return EXIT_WITH(EXIT_FAILED);
 	f.user = f.user != NULL ? f.user : child_default_user(k->path);
 	fetch_all(&f, k->notice.head.serial);
 	if (!notice_is_up_to_date(&k->notice, &k->keys, f.claimed))
 		return EXIT_WITH(EXIT_FAILED);
-	if (!f.answered)
+	if (!f.answered) {
 		SAY("no seed answers");
-	return f.answered ? EXIT_DONE : EXIT_UNREACHABLE;
+		return EXIT_UNREACHABLE;
+	}
+	if (k->notice.text == NULL || notice_brings(&k->notice, &k->keys.v[0]))
+		return EXIT_DONE;
+	SAY("the key in %s is not that of the notice; unless it is newer, copy "
+	    "the file from a working machine",
+	    k->key_path);
+	return EXIT_FAILED;
 }

@@ -120,9 +120,7 @@ static void handle(struct fetcher *f, struct fetch *own, const char *text)
 		serial = 0;
 	f->claimed = MAX(f->claimed, serial);
 	f->answered = true;
-	if (!is_notice)
-		return;
-	if (f->take(f->ctx, text, serial))
+	if (!is_notice || f->take(f->ctx, text, serial))
 		return;
 	if (serial != own->refused)
 		own->retry = (struct backoff){ 0 };
