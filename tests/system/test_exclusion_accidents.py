@@ -1,6 +1,7 @@
 """Exclusions after a failed release, a restored server, and a rotation by hand."""
 
 import contextlib
+import itertools
 import signal
 import time
 
@@ -169,3 +170,17 @@ def test_refresh_fails_on_a_machine_that_missed_a_rotation_by_hand(net):
         assert (shop.key(), shop.file("notice")) == (missed, alpha.file("notice"))
     shop.write("key", alpha.key())
     assert shop.deploy("refresh").returncode == 0
+
+
+def test_a_hint_that_keeps_changing_does_not_postpone_the_search(net):
+    site = Site(net, "alpha", "shop", seed__period="1h")
+    alpha, shop = site.hosts
+    notice = site.sign(site.draft("rekey"))
+    alpha.stop_agent()
+    alpha.write("notice", notice)
+    hints = itertools.count(int(notice.split()[3]))
+
+    def has_searched():
+        shop.peer("put", "seedpeer.deploy.notice", next(hints))
+        return shop.key() != site.first_key
+    wait_until(has_searched, 15)

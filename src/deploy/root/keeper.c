@@ -32,7 +32,7 @@ struct keeper {
 	struct backoff review, restart;
 	unsigned round; /* reviews in a row that have failed */
 	uint64_t hint;
-	struct backoff search; /* asking all seeds */
+	struct backoff search; /* asking all seeds; pending without a pause */
 	int64_t searched_ms, poll_ms;
 	char warning[ERROR_MAX];
 };
@@ -163,13 +163,13 @@ static void review(struct keeper *k)
 		backoff_extend(&k->review, clock_ms(), REVIEW_MAX_MS);
 }
 
-/* Asks all seeds at the start and while the hint is ahead, and otherwise one in
- * each period. Returns when that is due next. */
+/* Asks all seeds if a search is pending or the hint is ahead, and otherwise one
+ * in each period. Returns when that is due next. */
 static int64_t ask_seeds(struct keeper *k)
 {
 	const struct config *c = &k->store.config;
 	uint64_t serial = k->store.notice.head.serial;
-	bool behind = k->hint > serial || k->searched_ms == 0;
+	bool behind = k->hint > serial || k->search.pause_ms == 0;
 
 	if (!k->prepared || c->seed_count == 0)
 		return INT64_MAX;
@@ -201,7 +201,8 @@ static void note_report(struct keeper *k, const char *text)
 /* Notes the hint and the daemon, and answers with the own report. */
 static bool answer(struct keeper *k, const struct keeper_request *q)
 {
-	if (q->hint != k->hint)
+	if (q->hint != k->hint && q->hint > k->store.notice.head.serial &&
+	    k->search.pause_ms > 0)
 		k->search =
 			(struct backoff){ MAX(clock_ms() + HINT_GRACE_MS,
 					      k->searched_ms + SEARCH_GAP_MS),
