@@ -1,13 +1,14 @@
 """Exclusions after a failed release, a restored server, and a rotation by hand."""
 
 import contextlib
+import fcntl
 import itertools
 import signal
 import time
 
 import pytest
 from exclusion import Site, new_network_key
-from net import PEER, ms, wait_until
+from net import PEER, ms, wait_until, within
 from proxy import Proxy
 
 pytestmark = pytest.mark.slow
@@ -184,3 +185,42 @@ def test_a_hint_that_keeps_changing_does_not_postpone_the_search(net):
         shop.peer("put", "seedpeer.deploy.notice", next(hints))
         return shop.key() != site.first_key
     wait_until(has_searched, 15)
+
+
+def lock_notice(host, files):
+    """Takes the lock as a command does, until the ExitStack `files` is closed."""
+    fcntl.lockf(files.enter_context(open(host.directory / "notice.lock", "a")), fcntl.LOCK_EX, 1)
+
+
+def test_a_command_that_keeps_the_lock_stops_no_deployment(net):
+    site = Site(net, "alpha")
+    alpha = site.first
+    notice = site.sign(site.draft("rekey"))
+    with contextlib.ExitStack() as files:
+        lock_notice(alpha, files)
+        alpha.write("notice", notice)
+        with within(3):
+            alpha.wait_said("another process holds")
+        site.push(site.target("app"), site.source("1")).expect("0 applied")
+        assert alpha.key() == site.first_key
+    site.wait_key(alpha)
+    site.wait_applied().expect("0 applied")
+
+
+def test_a_command_that_cannot_get_the_lock_skips_no_notice(net):
+    site = Site(net, "alpha", "beta", seeds=2)
+    alpha, beta = site.hosts
+    rival = site.sign(site.draft("exclude", "alpha", on=beta))
+    alpha.halt()
+    beta.stop_agent()
+    beta.write("notice", rival)
+
+    def lock(data, forth):
+        lock_notice(alpha, files)
+        return data
+    with contextlib.ExitStack() as files, contextlib.closing(Proxy("127.0.0.1")) as proxy:
+        proxy.target, proxy.change = net.seeds[1], lock
+        alpha.write("config.ini", alpha.file("config.ini").replace(proxy.target, proxy.address),
+                    0o644)
+        done = alpha.deploy("machines")
+    assert done.returncode == 2 and b"another process holds" in done.stderr, done.stderr

@@ -14,9 +14,10 @@ static bool collect(void *inquiry, const char *text, uint64_t serial)
 	struct member_key pass = notice_own_pass(&k->notice, &k->keys);
 	struct notice n = { 0 };
 
-	if ((k->notice.text != NULL && strcmp(text, k->notice.text) == 0) ||
-	    !keystore_lock(k))
+	if (k->notice.text != NULL && strcmp(text, k->notice.text) == 0)
 		return true;
+	if (!keystore_lock(k)) /* skipping it could undo its exclusions */
+		exit(EXIT_WITH(EXIT_USAGE));
 	if (!keystore_verify(k, text, &n))
 		SAY("ignoring a seed's notice %" PRIu64 ": %s", serial,
 		    error_text());

@@ -248,6 +248,7 @@ void keeper_run(int channel, const char *config, const char *user)
 	k.fetcher = (struct fetcher){ &k.store, user, take, .ctx = &k };
 	umask(022);
 	keystore_init(&k.store, config);
+	k.store.lock_wait_ms = TICK_MS; /* deployments wait for this process */
 	poll(&(struct pollfd){ channel, POLLIN, 0 }, 1, -1);
 	while (!readable || receive(&k)) {
 		int64_t due_ms;

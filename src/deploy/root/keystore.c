@@ -4,15 +4,17 @@
 #include "deploy/root/durable.h"
 #include "deploy/root/place.h"
 #include "deploy/root/run.h"
+#include "io/os/clock.h"
 #include "io/os/files.h"
 
-#include <grp.h>
+#include <poll.h>
 #include <pwd.h>
 #include <sys/prctl.h>
 
 #define NEXT_FILE NOTICE_FILE ".next"
 #define KEY_FILE "machine-key"
 #define KNOWN_FILE "known-machines"
+#define LOCK_RETRY_MS 10
 #define BESIDE(k, name) (trust_beside((k)->path, name).text)
 #define OWNED(mode) ((struct rights){ (uid_t)-1, (gid_t)-1, mode })
 
@@ -21,6 +23,7 @@ enum { BYTE_OF_CHANGES, BYTE_OF_AGENT }; /* the two locks in NOTICE_LOCK */
 bool keystore_init(struct keystore *k, const char *config)
 {
 	k->lock_fd = -1;
+	k->lock_wait_ms = 15000; /* `exclude` may need 10 s for the hint */
 	prctl(PR_SET_DUMPABLE, 0L, 0L, 0L, 0L); /* no key in a core dump */
 	return trust_absolute(k->path, config, SYSTEM_CONFIG);
 }
@@ -148,14 +151,21 @@ static int use_lock(struct keystore *k, int command, short type, off_t byte)
 			     O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (k->lock_fd >= 0 && fcntl(k->lock_fd, command, &lock) == 0)
 		return lock.l_type;
-	error_set("cannot lock %s: %m", path.text);
+	error_set("cannot lock %s: %s", path.text,
+		  errno == EAGAIN ? "another process holds it"
+				  : strerror(errno));
 	return -1;
 }
 
 bool keystore_lock(struct keystore *k)
 {
-	if (use_lock(k, F_SETLKW, F_WRLCK, BYTE_OF_CHANGES) < 0)
-		return false;
+	int64_t deadline_ms = clock_ms() + k->lock_wait_ms;
+
+	while (use_lock(k, F_SETLK, F_WRLCK, BYTE_OF_CHANGES) < 0) {
+		if (k->lock_fd < 0 || clock_ms() >= deadline_ms)
+			return false;
+		poll(NULL, 0, LOCK_RETRY_MS);
+	}
 	/* Completes keystore_save after a crash. */
 	if ((access(BESIDE(k, NEXT_FILE), F_OK) != 0 ||
 	     durable_rename(BESIDE(k, NEXT_FILE), BESIDE(k, NOTICE_FILE))) &&

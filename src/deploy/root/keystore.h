@@ -16,7 +16,7 @@ struct keystore {
 	struct machine_key own; /* zeros if it is missing or damaged */
 	struct known known;
 	struct hash stamp; /* of the files, when they were read */
-	int lock_fd;
+	int lock_fd, lock_wait_ms;
 };
 
 /* Prepares a zeroed store for a configuration file; NULL is the system's. */
