@@ -4,11 +4,12 @@ import contextlib
 import fcntl
 import itertools
 import signal
+import socket
 import time
 
 import pytest
 from exclusion import Site, new_network_key
-from net import PEER, ms, wait_until, within
+from net import PEER, SLOW, ms, wait_until, within
 from proxy import Proxy
 
 pytestmark = pytest.mark.slow
@@ -224,3 +225,16 @@ def test_a_command_that_cannot_get_the_lock_skips_no_notice(net):
                     0o644)
         done = alpha.deploy("machines")
     assert done.returncode == 2 and b"another process holds" in done.stderr, done.stderr
+
+
+def test_root_stops_reading_an_overlong_answer(net):
+    site = Site(net, "alpha")
+    alpha = site.first
+    alpha.stop_agent()
+    path = alpha.socket.with_name("seed-verbose.sock")
+    with socket.create_server(str(path), family=socket.AF_UNIX) as listener:
+        listener.settimeout(30 * SLOW)
+        command = net.start(alpha.argv("rekey", *site.order_options()), "rekey", expect=2)
+        with listener.accept()[0] as client, pytest.raises(ConnectionError):
+            client.sendall(bytes(4 << 20))
+    assert command.wait(30) == 2 and "the local seed is silent" in command.err()

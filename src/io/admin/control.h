@@ -77,7 +77,8 @@ int control_ask(const struct options *o, const char *program,
 enum err MUST_CHECK control_call(char *path, const char *command,
 				 const atomic_bool *cancel, int *status,
 				 struct buf *out);
-/* The same for a command that may take patience_ms. */
+/* The same for a command that may take patience_ms. Except with CONTROL_RELAY,
+ * an answer beyond CONTROL_LINE_MAX gives ERR_NOMEM. */
 enum err MUST_CHECK control_call_within(char *path, const char *command,
 					int64_t patience_ms, int *status,
 					struct buf *out);

@@ -29,6 +29,7 @@ struct question {
 	const atomic_bool *cancel; /* or NULL */
 	const char *program;
 	int64_t patience_ms; /* for the answer */
+	bool is_short;       /* the answer has at most CONTROL_LINE_MAX bytes */
 	char *path;          /* of the socket */
 	struct buf request;  /* one line */
 	struct buf answer;
@@ -249,14 +250,16 @@ static int prepare(struct question *q, const struct options *o,
 
 /* --- and the answer --------------------------------------------------- */
 
-static enum err receive_all(int fd, struct buf *b, int64_t deadline_ms)
+static enum err receive_all(int fd, struct question *q, int64_t deadline_ms)
 {
+	struct buf *b = &q->answer;
 	enum err e = ERR_OK;
 
 	while (e == ERR_OK) {
 		size_t got = 0;
 
-		if (!buf_reserve(b, READ_BYTES))
+		if ((q->is_short && b->len > CONTROL_LINE_MAX) ||
+		    !buf_reserve(b, READ_BYTES))
 			return ERR_NOMEM;
 		e = sock_recv(fd, b->data + b->len, READ_BYTES, &got,
 			      deadline_ms);
@@ -271,11 +274,11 @@ static enum err await_answer(struct question *q, int fd)
 	enum err e = ERR_TIMEOUT;
 
 	if (q->cancel == NULL)
-		return receive_all(fd, &q->answer, deadline_ms);
+		return receive_all(fd, q, deadline_ms);
 	while (e == ERR_TIMEOUT && clock_ms() < deadline_ms) {
 		if (atomic_load(q->cancel))
 			return ERR_STOPPED;
-		e = receive_all(fd, &q->answer, clock_ms() + CANCEL_MS);
+		e = receive_all(fd, q, clock_ms() + CANCEL_MS);
 	}
 	return e;
 }
@@ -353,6 +356,7 @@ enum err control_call_within(char *path, const char *command,
 {
 	struct question q = { .patience_ms = patience_ms, .path = path };
 
+	q.is_short = strstr(command, CONTROL_RELAY) != command;
 	return call(q, command, status, out);
 }
 
