@@ -234,6 +234,20 @@ def test_failures_have_keys_an_age_and_a_reason(net, has_key):
     wait_until(lambda: re.search(rb"\) for \d+ s ", a.run("--applied").stdout))
 
 
+@both_paths
+@pytest.mark.parametrize("ending", ["exit 3", "kill -9 $$"], ids=["status", "signal"])
+def test_log_data_no_keeps_the_output_of_a_hook_on_its_machine(net, has_key, ending):
+    shown, hidden = fleet(net, shown={}, hidden={"log__data": "no"})
+    for host in shown, hidden:
+        (host.directory / "hook.sh").write_text(f"echo SECRET; echo SECRET >&2; {ending}")
+    for options in ["--put", "app.a", "1", "--applied"], ["--applied", "app.a"], ["--applied"]:
+        asked = Command(shown, has_key, "--json", "--wait", "1m", *options)
+        assert asked.end() == (1, ["hidden failed", "shown failed"])
+        assert [name for name, row in asked.rows().items() if "SECRET" in str(row)] == ["shown"]
+    hidden.down()
+    assert "SECRET" not in hidden.process.log_text()
+
+
 def test_a_terminal_names_pending_machines_and_indents_output(net):
     a, b = fleet(net, a={"hooks__value": ""}, b={})
     assert "unchanged" not in roll_out(a, "--put", "app.k", "1")

@@ -103,3 +103,18 @@ def test_a_group_whose_answer_is_lost_may_have_run(net):
     a.process.kill()
     assert asked.end() == (69, ["a ok", "b disconnected", "c not-started"])
     release()
+
+
+@pytest.mark.slow
+@both_paths
+@pytest.mark.parametrize("more", [[], ["--no-cancel"]], ids=["cancel", "no-cancel"])
+def test_no_group_starts_after_a_timeout(net, has_key, more):
+    a, b = fleet(net, a={}, b={})
+    hold(a)
+    for wait in "1", "4", "20":  # a busy machine needs longer to start the program
+        result = Command(b, has_key, "--query", "q", "--json", "--batch", "1", "--wait", wait,
+                         *more).end()
+        if began(a):
+            break
+    assert result == (1, ["a timeout", "b not-started"])
+    assert began(b) == []

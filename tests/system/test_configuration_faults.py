@@ -1,12 +1,14 @@
-"""No configuration crashes a program: neither a typo, nor a valid value at its limit."""
+"""No configuration crashes or hangs a program: a typo, a value at its limit, or a silent pipe."""
 
+import contextlib
+import os
 import re
 import signal
 import sys
 
 import pytest
 
-from net import BIN, PEER, SEED, SLOW
+from net import BIN, PEER, SEED, SLOW, wait_until
 
 TYPO = "[log]\nlevl = debug\n"
 REASON = "unknown key 'levl' in [log]"
@@ -73,3 +75,15 @@ def test_daemons_survive_a_reload_with_each_number_at_its_limits(net):
             assert daemon.status(), change
         accepted += any(d.log_has("changed:.* {}.{}".format(*change)) for d in daemons)
     assert accepted > 80  # the others contradict a default, or need a restart
+
+
+@pytest.mark.parametrize("program", [SEED, PEER], ids=["seed", "peer"])
+def test_a_signal_ends_a_program_that_waits_for_its_configuration(net, program):
+    def connect():
+        with contextlib.suppress(OSError):
+            return os.open(net.directory / "pipe", os.O_WRONLY | os.O_NONBLOCK)
+
+    os.mkfifo(net.directory / "pipe")
+    process = net.start([program, "-c", "pipe"], "waiting", expect=None)
+    with open(wait_until(connect), "wb"):
+        assert process.ends() == -signal.SIGTERM

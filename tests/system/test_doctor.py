@@ -12,8 +12,9 @@ import time
 
 import client
 import pytest
+from machine_helpers import gather, machine, switch_off
 from net import PEER, free_port, wait_until, within
-from value_host import single
+from value_host import ValueHost, single
 
 KEY, OTHER = (base64.b64encode(byte * 32).decode() for byte in (b"a", b"b"))
 
@@ -25,6 +26,10 @@ def doctor(net, *options, **how):
     found = [json.loads(line) for line in done.stdout.splitlines()]
     assert all(f["text"] for f in found)
     return done.returncode, {f["about"]: f for f in found if f["finding"] == "wrong"}
+
+
+def problems(host, subject):
+    return [f["text"] for f in host.diagnosis(subject) if f["finding"] == "wrong"]
 
 
 def seen(peer):
@@ -185,3 +190,62 @@ def test_databases_that_were_moved_aside_are_named(net):
         host.journal.with_name(name).write_bytes(bytes(500))
     note, = re.findall(r"^note .* moved aside .*", host.run("--doctor").stdout.decode(), re.M)
     assert all(part in note for part in (*names, "1000 bytes"))
+
+
+def test_doctor_reports_one_seed_under_two_names(net, seed):
+    port = client.split_address(seed.address)[1]
+    done = net.run(PEER, "--doctor", "--set", f"seeds.twin=localhost:{port}")
+    assert done.returncode == 10 and b"node1 and twin are the same seed" in done.stdout
+
+
+@pytest.mark.slow
+def test_doctor_reports_an_incomplete_table_until_the_values_arrive(net):
+    net.start_seeds(1)
+    old, = gather(net, machine(net, "old"))
+    switch_off(net, old)
+    new = machine(net, "new").up()
+    text, = problems(new, "values")
+    assert re.search('incomplete table: [^"]*old is absent.*forget', text)
+    old.up()
+    new.wait_status(values_complete=1)
+    assert problems(new, "values") == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("event", ["member_join", "member_death"])
+def test_doctor_reports_a_failed_member_hook_until_its_file_is_removed(net, event):
+    hooks = {"hooks__member_join": "true", f"hooks__{event}": "false"}
+    host = single(net, hooks__resume="yes", **hooks)
+    assert problems(host, "hook") == []
+    other = machine(net, "web").up()
+    host.wait_status(hooks_run=1)
+    other.down()
+    host.wait_status(member_hook_failed=1)
+    host.process.wait_log(f"hook {event} ended with status 1 .*, for {other.listen} web")
+    host.restart()
+    assert event in problems(host, "hook")[0]
+    path = host.directory / "state" / "hooks.failed"
+    assert path.read_text() == f"{event} {other.listen} web\n"
+    path.unlink()
+    assert problems(host, "hook") == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_state", [True, False])
+def test_doctor_recovers_once_the_hook_has_succeeded_for_each_member(net, seed, has_state):
+    host = ValueHost(net, hooks__member_join="test -e repaired", hooks__resume="yes")
+    if not has_state:
+        del host.settings["peer.state_dir"], host.settings["hooks.resume"]
+        host.set()
+    host.up()
+    first, second = machine(net, "first").up(), machine(net, "second").up()
+    host.wait_status(hooks_failed=2, member_hook_failed=1)
+    (host.directory / "repaired").touch()
+    second.down()  # without a member_death, that resolves nothing
+    for runs in 3, 4:
+        first.restart()
+        host.wait_status(hooks_run=runs)
+    assert problems(host, "hook") != []
+    second.up()
+    host.wait_status(member_hook_failed=0)
+    assert problems(host, "hook") == []

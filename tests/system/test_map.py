@@ -6,6 +6,7 @@ import re
 import signal
 import socket
 import urllib.parse
+from pathlib import Path
 
 import client
 import pytest
@@ -176,6 +177,12 @@ def test_the_page_shows_as_much_as_is_configured(net):
     net.send([b"secret"])
     message = wait_until(lambda: draw(peer)[1]["messages"], 5)[0]
     assert message["size"] == 6 and "text" not in message
+
+
+def test_the_page_has_only_relative_addresses_and_so_works_behind_a_proxy():
+    page = Path(__file__).parents[2] / "src/map/page"
+    texts = [path.read_text() for path in page.iterdir() if path.suffix in (".html", ".js")]
+    assert texts and not re.findall(r"""["'`]/[a-z]+""", "".join(texts))
 
 
 def test_slow_readers_hold_up_nobody(net, eight):

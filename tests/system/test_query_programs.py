@@ -14,12 +14,17 @@ from journal_host import JournalHost
 from local_host import KEY
 from machine_helpers import AS_NOBODY, NOBODY, needs_root, rows
 from net import PEER, holds, ms, wait_until
+from value_host import single
 
 
 # Both end at the latest when the test removes `gate`.
 WAITING = "echo $$ >pid; while [ -e gate ]; do sleep 0.02; done; touch ended"
 SERVER = """(while [ -e gate ]; do echo out; echo err >&2; echo >>beats; sleep 0.02; done) &
 echo started"""
+# A service that runs the script `step` whenever it appears, until `gate` is removed.
+SERVICE = """(while [ -e gate ]; do
+if [ -e step ]; then sh step || exit; rm step; fi; sleep 0.02; done) >/dev/null &"""
+FLOOD = "seq 500000 >&2"
 
 
 @pytest.fixture
@@ -67,6 +72,53 @@ def test_a_server_outlives_the_program_that_started_it(serve):
         step()
         before = len(beats.read_text())
         wait_until(lambda before=before: len(beats.read_text()) > before + 10, 10, "it goes on")
+
+
+@pytest.fixture
+def service(net):
+    """Yields a host on which a query has started SERVICE, and a function that runs a step."""
+    def step(script):
+        (host.directory / "draft").write_text(script)
+        path = (host.directory / "draft").rename(host.directory / "step")
+        wait_until(lambda: not path.exists(), 40, "the service goes on")
+
+    host = single(net, queries__start="sh")
+    (host.directory / "gate").touch()
+    wait_until(net.known)
+    host.succeeds("--query", "start", SERVICE)
+    yield host, step
+    (host.directory / "gate").unlink()
+
+
+@pytest.mark.sanitize
+def test_the_stderr_of_a_service_is_escaped_and_bounded(service):
+    host, step = service
+    step(r"printf 'lost\033[2J' >&2")
+    host.process.wait_log(r"query start: lost\\x1b\[2J")
+    step(FLOOD)
+    host.down()
+    log = host.process.log_text()
+    assert re.search(r"start printed \d+ bytes before", log)
+    assert 100 < log.count("query start: ") < 1000
+    step(FLOOD)
+
+
+def test_log_data_no_hides_the_stderr_of_a_service(service):
+    host, step = service
+    host.reload(log__data="no")
+    step(FLOOD)
+    host.down()
+    assert "query start" not in host.process.log_text()
+
+
+@pytest.mark.slow
+def test_a_frozen_daemon_does_not_block_a_service_for_ever(service):
+    host, step = service
+    host.process.send_signal(signal.SIGSTOP)
+    try:
+        step(FLOOD)
+    finally:
+        host.process.send_signal(signal.SIGCONT)
 
 
 def test_a_cancelled_program_ends_with_its_children(serve):

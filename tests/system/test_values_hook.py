@@ -112,3 +112,11 @@ def test_a_new_machine_runs_it_for_current_values_only(net):
     new.wait_runs("a 2")
     old.succeeds("--delete", "a")
     new.wait_runs("a 2", "a deleted")
+
+
+def test_the_log_reports_killed_background_processes(net):
+    host = single(net, hooks__value="sh")
+    for script in "true & wait", "nohup sleep 100 >/dev/null 2>&1 &":
+        host.succeeds("--put", "app", script, "--applied")
+    host.down()
+    assert host.process.log_text().count("hook value left processes behind in the background") == 1

@@ -4,6 +4,7 @@ import json
 
 import pytest
 from net import wait_until
+from rollout_helpers import hold
 from value_host import WITH_HOOK, pair, single
 
 
@@ -66,6 +67,26 @@ def test_a_rerun_of_more_keys_than_one_commit_takes_survives_a_kill(net):
     (host.directory / "gate").unlink()
     host.up().wait_status(values_waiting=0)
     assert len(set(host.runs())) == 10000
+
+
+@pytest.mark.slow
+def test_marks_that_need_several_commits_are_all_saved(net):
+    """`rerun` changes all marks at once. Their records fill four commits, and the hook is held,
+    so nothing else saves them."""
+    keys = {f"k{i}": "x" * 60000 for i in range(60)}
+    host = single(net, faulty_disk=True, hooks__value="sh held.sh")
+    (host.directory / "held.sh").write_text(
+        "while [ -e hold ]; do sleep 0.02; done; echo $SEEDPEER_VALUE_KEY >>runs")
+    host.put(keys)
+    host.wait_status(hooks_run=len(keys), values_waiting=0)
+    host.restart()
+    host.wait_status(hooks_run=0, values_waiting=0)
+    release = hold(host)
+    with host.power_loss_after():
+        assert host.ask("--to", str(host.port), "rerun") == [{"keys": len(keys)}]
+    release()
+    host.up().wait_status(values_waiting=0)
+    assert sorted(host.runs()) == sorted([*keys, *keys])
 
 
 def test_a_command_that_has_changed_during_a_stop_runs_for_each_key(net):
