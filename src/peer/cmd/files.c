@@ -6,8 +6,8 @@
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
+#include "peer/cmd/download_output.h"
 #include "peer/cmd/query.h"
-#include "peer/cmd/target.h"
 #include "peer/cmd/waiting.h"
 
 #include <errno.h>
@@ -211,26 +211,26 @@ int download(struct file_call *f, const struct options *o,
 	     struct value_result *r)
 {
 	const char *name = o->file_name != NULL ? o->file_name : "";
-	struct target t;
+	struct download_output out;
 	int content = -1;
-	int error = target_open(
-		&t, o->target != NULL ? o->target : "-",
+	int error = download_output_open(
+		&out, o->target != NULL ? o->target : "-",
 		basename(name + topic_file_prefix(name, strlen(name))));
 
 	begin_progress(f, o);
 	if (error == 0)
 		*r = file_fetch(f, &content);
 	if (content >= 0)
-		error = isatty(t.fd) ? show_content(content, t.fd)
-				     : file_copy(f, content, t.fd);
+		error = isatty(out.fd) ? show_content(content, out.fd)
+				       : file_copy(f, content, out.fd);
 	if (content >= 0 && error == 0)
-		error = target_commit(&t);
-	target_close(&t);
+		error = download_output_commit(&out);
+	download_output_close(&out);
 	files_close(content);
 	erase_progress();
 	if (error == 0)
 		return EXIT_DONE;
-	*r = value_failure(VALUE_FAILED, "cannot write to %.150s: %s", t.path,
+	*r = value_failure(VALUE_FAILED, "cannot write to %.150s: %s", out.path,
 			   error == EEXIST
 				   ? "it exists; to replace it, give it as PATH"
 				   : strerror(error));

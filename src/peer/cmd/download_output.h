@@ -1,12 +1,12 @@
 /* The output of a download. A regular file appears only when it is whole. An
  * int is 0 or an errno. */
-#ifndef PEER_CMD_TARGET_H
-#define PEER_CMD_TARGET_H
+#ifndef PEER_CMD_DOWNLOAD_OUTPUT_H
+#define PEER_CMD_DOWNLOAD_OUTPUT_H
 
 #include <limits.h>
 #include <stdbool.h>
 
-struct target {
+struct download_output {
 	int fd;
 	bool replaces, unnamed;
 	char path[PATH_MAX];
@@ -14,10 +14,11 @@ struct target {
 };
 
 /* Opens a path, or stdout for -. In a directory it creates `name`, which must
- * not exist. target_close is due in any case. */
-int target_open(struct target *t, const char *path, const char *name);
+ * not exist. Call download_output_close even if this fails. */
+int download_output_open(struct download_output *o, const char *path,
+			 const char *name);
 /* Syncs the file, and gives it its name. */
-int target_commit(struct target *t);
-void target_close(struct target *t);
+int download_output_commit(struct download_output *o);
+void download_output_close(struct download_output *o);
 
 #endif
