@@ -1,19 +1,19 @@
 #!/usr/bin/env bash
-# Runs a local network: installs missing dependencies, builds, starts the
-# seeds of config.ini and some peers, shows that a message and a value survive
-# a crash of all peers, distributes a file, rolls out a version that fails on one
-# peer until it is repaired, deploys a signed file, and opens the prompt of one more
-# peer. That peer also serves a page that shows the network; its URL is printed.
+# Runs a local network: installs missing dependencies, builds, and starts the
+# seeds of config.ini and some peers. It first shows the seed and the peer:
+# registration, neighbors, a message, and the death of a peer. Then a message and
+# a value survive a crash of all peers, a file is distributed, a rollout fails on
+# one peer until it is repaired, and a signed file is deployed. At last it opens the
+# prompt of one more peer, which also serves a page that shows the network.
 #
 # usage: scripts/demo.sh [--peers N] [--seconds S]
 #   --peers N     this many peers in the background (default 5)
 #   --seconds S   no prompt: play the tour and leave after S seconds, or when
 #                 the tour has ended, whichever is later
 #
-# Without a terminal it plays the tour too, in at most 30 s once built: shows
-# `1` and `2`, sends a message, reads the value, kills a peer, checks that the
-# seeds remove it, and ends with the deployment. Everything it started is stopped
-# when it ends, or at Ctrl-C.
+# In a terminal it waits for Enter between its parts. Without one it plays the
+# tour, in at most 30 s once built, and ends with a summary instead of the prompt.
+# Everything it started is stopped when it ends, or at Ctrl-C.
 # exit status: 0 success, 1 a step failed, 2 usage error.
 set -euo pipefail
 [ "$(uname -s)" = Linux ] || { echo 'Seed and Peer runs on Linux only' >&2; exit 1; }
@@ -50,7 +50,9 @@ results=() failed=0 lists=
 # result OUTCOME TEXT [TIME]
 result() {
 	results+=("$(printf '%-4s %-52s %s' "$1" "$2" "${3-}")")
-	[ "$1" = yes ] || failed=1
+	[ "$1" != yes ] || return 0
+	failed=1
+	echo "    FAILED: $2"
 }
 
 bold='' plain=''
@@ -60,6 +62,14 @@ fi
 caption() { printf '\n%s%s%s\n' "$bold" "$*" "$plain"; }
 indent() { sed 's/^/    /'; }
 uncolored() { sed 's/\x1b\[[0-9;]*m//g'; }
+excerpt() { uncolored | sed -E 's/^[^ ]*Z //; s/ incarnation [0-9]+//; s/^/  /' | indent; }
+
+# pause NEXT: in a terminal, leaves time to read.
+pause() {
+	[ -z "$tour" ] || return 0
+	echo
+	read -rp "Press Enter for $1, or Ctrl-C to stop. " _ || echo
+}
 
 # --- start and stop
 
@@ -73,7 +83,7 @@ finish() {
 	set +e                    # and the terminal may be gone:
 	trap '' INT TERM HUP PIPE # nothing stops the stopping
 	[ ${#STARTED[@]} = 0 ] || [ -n "$tour" ] ||
-		echo "Stopping ${#STARTED[@]} processes ..." 2>/dev/null
+		printf '\nStopping all processes ...\n' 2>/dev/null
 	stop_started || code=1
 	rm -rf "$directory"
 	exit "$code"
@@ -145,6 +155,7 @@ start_network() {
 	choose_ports
 	seed_count=$(wc -l <<<"$seeds")
 	caption "Starting $seed_count seeds and $peers peers"
+	echo '    A seed keeps the list of live peers. Peers exchange messages directly.'
 	start_seeds "$directory" && start_journaled_peers || exit 1
 }
 
@@ -273,19 +284,18 @@ push_script() {
 
 show_deployment() {
 	local begin outcome=yes web=$directory/web
-	caption 'A signed deployment fails its trial on a new machine; the next succeeds'
+	caption 'A signed deployment is installed on a new machine; a bad one is rolled back'
 	start_web || outcome=NO
-	echo 'echo version 1' >"$web/hello.sh"
 	echo '    $ cat hello.target'
 	printf '%s\n' 'tags = role=web' "path = $web/hello.sh" \
 		"check = sh <$(printf %q "$web")/hello.sh" |
 		tee "$web/hello.target" | indent
 	begin=$(now_ms)
+	push_script 'echo version 1' 0 'version 1' | indent || outcome=NO
+	result $outcome 'a good deployment was installed' "$(seconds_since "$begin") s"
+	begin=$(now_ms) outcome=yes
 	push_script 'ecno version 2' 1 'version 1' | indent || outcome=NO
 	result $outcome 'a bad deployment was rolled back' "$(seconds_since "$begin") s"
-	begin=$(now_ms) outcome=yes
-	push_script 'echo version 2' 0 'version 2' | indent || outcome=NO
-	result $outcome 'a good deployment was installed' "$(seconds_since "$begin") s"
 }
 
 # --- with a terminal: one peer at its prompt
@@ -319,10 +329,10 @@ prompt() {
 	exit $code
 }
 
-# --- without: the tour
+# --- the tour, which types at the prompt of one peer
 
 start_talking_peer() {
-	mkfifo "$directory/in"
+	[ -p "$directory/in" ] || mkfifo "$directory/in"
 	exec 4<>"$directory/in" # both ways: never blocks, never SIGPIPE
 	START_IN=$directory/in START_OUT=$directory/out
 	start 'peer yours' "$directory/yours.err" \
@@ -384,29 +394,32 @@ tour_page() {
 	begin=$(now_ms)
 	caption 'The network in a browser'
 	echo "    http://127.0.0.1:$page/"
-	wait_for 10 page_shows $((peers + 1)) || outcome=NO
+	wait_for 10 page_shows $((10#$peers + 2)) || outcome=NO
 	result $outcome 'the page in a browser shows all peers' \
 		"$(seconds_since "$begin") s"
 }
 
 tour_join() {
-	local begin outcome=yes
+	local begin outcome=yes log=${STARTED[-1]#* * * * }
 	begin=$(now_ms)
 	caption "Each peer registers with a majority of the seeds and connects to other peers"
 	wait_for 10 all_joined || outcome=NO
+	echo "    from the log of the newest peer, on port $(log_port "$log"):"
+	wait_for 2 grep -qF 'Peer Request' "$log" || :
+	grep -E 'Register|Peer List|Peer Request' "$log" | sed '/Peer Request/q' | excerpt || :
 	while read -r line; do
 		echo "seed $(json_field seed <<<"$line") lists $(json_field count <<<"$line") peers"
 	done <<<"$lists" | indent
-	result $outcome "$((peers + 1)) peers are listed and have neighbors" \
+	result $outcome "$((10#$peers + 1)) peers are listed and have neighbors" \
 		"$(seconds_since "$begin") s"
-	caption 'One peer lists its neighbors'
+	caption 'It lists its neighbors'
 	show 1 || result NO 'the peer answers at its prompt'
 }
 
 tour_message() {
 	local begin outcome=yes line role name log
-	text="hello from the demo, number $$"
-	caption 'One peer publishes a message, and all others receive it'
+	text="hello $$"
+	caption 'It publishes a message, which the peers forward until all have it'
 	begin=$(now_ms)
 	show "send $text" || result NO 'the peer accepts a message'
 	wait_for 5 for_each_peer has_text || outcome=NO
@@ -415,10 +428,11 @@ tour_message() {
 	for line in "${STARTED[@]}"; do
 		read -r _ _ role name log <<<"$line"
 		[ "$role" != seed ] && [ "$name" != yours ] || continue
-		printf 'peer %-3s %s\n' "$name" \
-			"$(grep -m 1 -F "$text" "$log" | uncolored)"
+		printf 'peer %s (port %s) got it %s\n' "$name" "$(log_port "$log")" \
+			"$(grep -m 1 -F "$text" "$log" |
+				sed -E 's/.* Message ([^ ]+) .* hops=([0-9]+) .*/from \1, at hop \2/')"
 	done | indent
-	caption 'The messages it has sent and received'
+	caption 'It lists its messages'
 	show 2 || result NO 'the peer answers at its prompt'
 }
 
@@ -442,33 +456,39 @@ dropped() {
 		! grep -q ":$1\"" <<<"$lists"
 }
 
-# death_lines PORT: what the seeds' logs, written every 100 ms, say of it.
-death_lines() { grep -h "Death.*:$1 " "$logs"/servers/*.log; }
+# death_lines PORT: a neighbor's report and the removal, from the log of one seed.
+death_lines() {
+	local found
+	found=$(grep -l " lost .*:$1 " "$logs"/servers/*.log) || return 1
+	grep -E " (Death|lost) .*:$1 " "${found%%$'\n'*}" | sed -n '1p; / lost /p'
+}
 
 tour_death() {
 	local begin took outcome=yes pid ticks log port line
 	read -r pid ticks _ _ log <<<"${STARTED[seed_count]}" # peer 1
 	port=$(log_port "$log")
-	caption "Peer 1 (port $port) crashes: kill -KILL $pid"
+	caption "Peer 1 (port $port) crashes, and its neighbors report that to the seeds"
 	seed_lists | while read -r line; do
 		! grep -q ":$port\"" <<<"$line" ||
 			echo "seed $(json_field seed <<<"$line") lists it"
 	done | indent
+	echo "    \$ kill -KILL $pid"
 	begin=$(now_ms)
 	! proc_is "$pid" "$ticks" || kill -KILL "$pid"
 	wait_for 10 dropped "$port" || outcome=NO
 	took=$(seconds_since "$begin")
 	if [ $outcome = yes ]; then
-		echo "    all seeds removed it within $took s; from their logs:"
-		wait_for 1 death_lines "$port" | tail -n 2 | uncolored | indent || :
+		echo "    after $took s, no seed lists it; from the log of a seed:"
+		wait_for 5 death_lines "$port" | excerpt || :
 	fi
 	result $outcome 'every seed removed the killed peer' "$took s"
 }
 
-tour_rollout() {
-	caption 'Peer 1 starts again'
-	start_journaled_peer 1 || exit 1
-	show_rollout
+stop_talking_peer() {
+	local pid
+	read -r pid _ <<<"${STARTED[-1]}"
+	printf '3\n' >&4
+	wait_for 10 has_ended "$pid" || result NO 'the peer exits at its prompt'
 }
 
 tour_end() {
@@ -485,22 +505,26 @@ tour_end() {
 
 build_programs || exit 1
 choose_page
-start_network
-show_restart
-show_file
-[ -n "$tour" ] || show_rollout
-[ -n "$tour" ] || show_deployment
-list_processes
-[ -n "$tour" ] || prompt
 begin=$(now_ms)
+start_network
 start_talking_peer
 tour_join
-tour_page
 tour_message
-tour_value
 tour_death
-tour_rollout
+stop_talking_peer
+start_journaled_peer 1 || exit 1
+echo '    peer 1 starts again'
+pause 'journals, values, files and deployments'
+show_restart
+show_file
+show_rollout
 show_deployment
+pause 'a peer of your own'
+list_processes
+[ -n "$tour" ] || prompt
+start_talking_peer
+tour_value
+tour_page
 [ -z "$seconds" ] ||
 	while [ $(($(now_ms) - begin)) -lt $((10#$seconds * 1000)) ]; do
 		sleep 0.1

@@ -58,7 +58,7 @@ build_programs() {
 		return 1
 	fi
 	scripts/deps.sh --check 2>/dev/null || scripts/deps.sh || return 1
-	make -q >/dev/null 2>&1 || echo "Building bin/seed and bin/peer ..."
+	make -q >/dev/null 2>&1 || echo "Building the programs, which can take a few minutes ..."
 	if ! log=$(make -s -j"$(nproc)" 2>&1); then
 		printf '%s\n' "$log" >&2
 		return 1

@@ -135,7 +135,8 @@ def clone(net):
     shutil.rmtree(net.directory / "bin", ignore_errors=True)
     (net.directory / "tools").mkdir()
     for name, script in (("scripts/deps.sh", ""), ("tools/make", (
-            f"mkdir -p bin && ln -sf '{daemons.SEED}' '{daemons.PEER}' bin"))):
+            f"mkdir -p bin && ln -sf '{daemons.SEED}' '{daemons.PEER}' "
+            f"'{daemons.BIN}/deploy' bin"))):
         (net.directory / name).write_text(f"#!/bin/sh\n{script}\n")
         (net.directory / name).chmod(0o755)
     net.config.write_text(re.sub(r"(?m)^(node\d = 127.0.0.1):\d+$",
@@ -163,6 +164,17 @@ def test_the_tour_of_the_readme_works_in_the_order_printed(net):
         assert run("scripts/network.sh status") == (3, "The network is not up.")
     finally:
         run("scripts/network.sh down")
+
+
+@once
+@pytest.mark.slow
+def test_the_demo_shows_the_seed_and_the_peer_first(net):
+    done = net.run("scripts/demo.sh", "--peers", "1", env=clone(net), timeout=300)
+    output = done.stdout.decode()
+    assert done.returncode == 0, output + done.stderr.decode()
+    captions = " ".join(re.findall(r"^\S.*", output, re.M))
+    assert re.search("registers .* neighbors .* publishes .* crashes.* survive .* file .* "
+                     "rollout .* deployment .* Summary", captions), captions
 
 
 @once
