@@ -12,7 +12,7 @@ from net import PEER, Terminal, wait_until
 from rollout_helpers import Command, fleet, hold, wait_began, with_hook
 from value_host import as_import
 
-both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
+both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "delegated"])
 PUT = "--put", "app.k", "1", "--applied", "--json"
 
 

@@ -12,7 +12,7 @@ from rollout_helpers import Command, began, fleet, hold, wait_began, with_hook
 from value_host import WITH_HOOK, as_import, record, single, value_link, values_frame
 
 pytestmark = pytest.mark.slow
-both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
+both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "delegated"])
 BOTH = 0, ["a applied", "b applied"]
 
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import signal
 import time
 
 import hosts
@@ -9,12 +10,12 @@ import pytest
 from bad_days import Day
 from local_host import KEY
 from machine_helpers import gather, switch_off
-from net import wait_until, within
+from net import PEER, Terminal, wait_until, within
 from rollout_helpers import Command, began, fleet, hold, wait_began, with_hook
 from value_host import as_import
 
 pytestmark = pytest.mark.slow
-both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
+both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "delegated"])
 LOGGED = {"log__level": "debug", "hooks__value_batch": "yes"}
 
 
@@ -87,7 +88,8 @@ def logged_fleet(net):
 
 @pytest.mark.hosts
 def test_a_slow_member_list_is_not_fetched_after_the_wait(net):
-    """At a round trip of 1.5 s, the list takes 7.5 s and the answers 4.5 s."""
+    """At a round trip of 1.5 s, the list takes 7.5 s and the answers 4.5 s. --wait includes the
+    list before a write."""
     if reason := hosts.why_not():
         pytest.skip(reason)
     if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
@@ -106,7 +108,53 @@ def test_a_slow_member_list_is_not_fetched_after_the_wait(net):
                 assert asked.wait(90) == status
             assert time.monotonic() - began_at >= wait
         assert "4 of 5" in asked.err()
+        for has_key in True, False:
+            with within(18):
+                asked = Command(day.edge, has_key, "--put", "app.open", "2", "--applied", "--all",
+                                "--wait=10", "--json")
+                assert asked.end()[0] == 1
+            assert asked.rows()["beta"]["result"] == "waiting"
         day.beta.down()
+
+
+@both_paths
+def test_no_list_is_read_while_all_members_answer(net, has_key):
+    seed, a, b = logged_fleet(net)
+    release = hold(b)
+    asked = Command(a, has_key, "--put", "app.k", "1", "--applied", "--all", "--json")
+    wait_began(b, "app.k=1")
+    time.sleep(2.5)
+    before = lists_sent(seed)
+    time.sleep(7)  # two more rounds begin
+    assert lists_sent(seed) == before
+    gather(net, with_hook(net, "c"), machines=3)  # the final check finds it
+    release()
+    assert asked.end() == (0, ["a applied", "b applied", "c applied"])
+
+
+def test_a_member_that_has_left_the_list_is_asked_at_its_last_address(net):
+    seed, a, b = logged_fleet(net)
+    b.process.send_signal(signal.SIGSTOP)
+    asked = Command(a, True, "--put", "k", "1", "--confirm", "--json", "--wait=5m")
+    wait_until(asked.process.out, 30)
+    b.process.kill()
+    wait_until(lambda: b.listen not in net.known(), 60)
+    before = lists_sent(seed)
+    wait_until(lambda: lists_sent(seed) > before, 60)
+    seed.kill()
+    b.up(wait=False)
+    assert b.run("--put", "k", "2", "--wait=1m").returncode == 0  # a newer write counts
+    assert asked.end() == (0, ["a ok", "b ok"])
+
+
+@pytest.mark.parametrize("term, erases", [("xterm", True), ("dumb", False)])
+def test_the_progress_line_needs_a_terminal_that_can_erase_it(net, term, erases):
+    a, = fleet(net, a={})
+    for words in "query ping", "put k 1 --confirm", "put app.k 1 --applied":
+        terminal = Terminal(net, [*a.prefix, f"TERM={term}", PEER, *words.split()], "operator")
+        terminal.wait("1 of 1 member [sca]", 60)
+        assert terminal.process.wait() == 0 and (b"\033" in terminal.screen) == erases
+        terminal.close()
 
 
 def test_the_search_for_a_restarted_daemon_backs_off(net):
@@ -128,6 +176,6 @@ def test_the_search_for_a_moved_machine_backs_off(net):
     wait_until(asked.process.out, 30)
     before = lists_sent(seed)
     time.sleep(26)
-    assert 0 < lists_sent(seed) - before <= 5  # after 4, 8, 12, 18 and 27 s
+    assert 0 < lists_sent(seed) - before <= 5  # after 2, 4, 8, 16 and 24 s
     b.up()
     assert asked.end() == (0, ["a ok", "b ok"])

@@ -5,7 +5,7 @@ import pytest
 from net import PEER, SLOW, free_port, wait_until
 from rollout_helpers import Command, began, fleet, hold, wait_began
 
-both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
+both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "delegated"])
 QUERY = "--query", "q", "--await-restart", "--json", "--all"
 
 

@@ -8,7 +8,7 @@ from machine_helpers import switch_off
 from net import wait_until
 from rollout_helpers import Command, began, fleet, hold, wait_began
 
-both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
+both_paths = pytest.mark.parametrize("has_key", [True, False], ids=["direct", "delegated"])
 QUERY = "--query", "q", "--json", "--wait", "1m"
 
 

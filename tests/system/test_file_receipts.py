@@ -16,7 +16,7 @@ from rollout_helpers import Command, fleet
 from value_host import as_import, record, single, value_link, values_frame
 
 
-@pytest.mark.parametrize("has_key", [True, False], ids=["direct", "relayed"])
+@pytest.mark.parametrize("has_key", [True, False], ids=["direct", "delegated"])
 def test_a_receipt_stands_for_stored_and_for_erased_content(net, has_key):
     a, b, c = fleet(net, a={}, b={}, c={"store__keep_files": "none"})
     for data in b"first", b"second":
