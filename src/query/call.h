@@ -44,6 +44,7 @@ struct result {
 	uint64_t previous; /* the incarnation of its run before this one */
 	/* For receipts and --applied: */
 	bool settled;            /* waiting would not change it */
+	bool stays; /* it is no known machine, so its name may be reused */
 	bool answered;           /* at least once */
 	char key[TOPIC_MAX + 1]; /* that has this result, if it is a failure */
 	char writer[WRITER_MAX + 1]; /* of the write that replaced it */

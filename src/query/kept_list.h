@@ -9,5 +9,7 @@
 void kept_list_put(bool all, const struct snapshot *list, int64_t begun_ms);
 /* Copies the kept census. Returns false if there is none. */
 bool kept_list_get(bool all, struct snapshot *out);
+/* Appends the records of the last members that have left the lists. */
+void kept_list_departed(struct buf *records);
 
 #endif

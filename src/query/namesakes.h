@@ -28,6 +28,7 @@ struct round {
 	struct snapshot list;
 	int list_ms; /* the time that it took; 0: it is that of an earlier round
 		      */
+	struct buf departed; /* see kept_list_departed */
 	struct pool *pool;
 	struct task *tasks;
 	struct columns columns;

@@ -59,35 +59,16 @@ void request_add_member(struct buf *group, const struct member_record *m,
 		about_split(m->about).name);
 }
 
-bool request_next_member(const char **group, struct member_record *m)
+bool request_group_has(const struct request *q, const struct member_record *m,
+		       bool anywhere)
 {
-	while (*group != NULL && **group != '\0') {
-		const char *item = *group;
-		size_t n = strcspn(item, ","), space = strcspn(item, " ,");
+	struct buf item = { 0 };
+	bool has;
 
-		*group += n + (item[n] == ',');
-		*m = (struct member_record){ .state = MEMBER_ABSENT };
-		if (space == n || n - space > sizeof m->about)
-			continue;
-		memcpy(m->about, item + space + 1, n - space - 1);
-		if (about_is_valid(m->about) &&
-		    addr_parse(item, space, &m->id.addr))
-			return true;
-	}
-	return false;
-}
-
-bool request_group_has(const struct request *q, const struct member_record *m)
-{
-	bool has = q->group == NULL;
-
-	for (int anywhere = 0; anywhere < 2 && !has; anywhere++) {
-		struct buf item = { 0 };
-
-		request_add_member(&item, m, anywhere);
-		has = !item.failed && list_has(q->group, item.data, item.len);
-		buf_free(&item);
-	}
+	request_add_member(&item, m, anywhere);
+	has = q->group == NULL ||
+	      (!item.failed && list_has(q->group, item.data, item.len));
+	buf_free(&item);
 	return has;
 }
 

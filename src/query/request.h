@@ -54,10 +54,10 @@ bool request_selects(const struct request *q, const struct member_record *m);
 /* Appends a member to the text of a group. anywhere: at any address. */
 void request_add_member(struct buf *group, const struct member_record *m,
 			bool anywhere);
-/* Takes the next member with an address off that text, which may be NULL. It is
- * marked as absent. Returns false at the end. */
-bool request_next_member(const char **group, struct member_record *m);
-bool request_group_has(const struct request *q, const struct member_record *m);
+/* Returns whether the group has that item. Without a group, it has every one.
+ */
+bool request_group_has(const struct request *q, const struct member_record *m,
+		       bool anywhere);
 /* Returns whether it asks for states that can be lost again, and so need a
  * final check: for --applied, or for --confirm of files. */
 bool request_asks_states(const struct request *q);

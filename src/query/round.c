@@ -106,6 +106,7 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 	}
 	/* A receipt is expected of a pipeline, too. */
 	result->closed &= !t->machine && !request_wants_receipts(q);
+	result->stays = !t->named && request_wants_receipts(q);
 	result->list_ms = r->list_ms;
 	r->unchanged += result->unchanged;
 	tally_add(&r->tally, q, result->outcome);
@@ -124,8 +125,7 @@ static void finish(struct round *r, struct task *t, struct buf *lines)
 	bool selected =
 		!r->caller.states || request_selects(r->caller.request, m);
 
-	if (!t->witness && selected &&
-	    !(t->unlisted && m->state == MEMBER_ABSENT) &&
+	if (!t->witness && selected && (!t->unlisted || t->result.answered) &&
 	    !namesake_supersedes(r, t))
 		report(r, t, lines);
 	t->reported = true;
@@ -150,20 +150,22 @@ static void submit_witnesses(struct round *r)
 /* Asks the members of the group that have left the list at their last address,
  * because a daemon that restarts answers there before the list is read again.
  */
-static void submit_unlisted(struct round *r, const char *group)
+static void submit_unlisted(struct round *r)
 {
-	for (struct member_record m; request_next_member(&group, &m);) {
+	const struct member_record *v = (void *)r->departed.data;
+
+	for (size_t i = r->departed.len / sizeof *v; i-- > 0;) {
 		const struct task *t = r->tasks;
 
+		if (!request_group_has(r->caller.request, &v[i], false))
+			continue;
 		while (t < r->tasks + r->total &&
-		       snapshot_by_address(&t->listed, &m) != 0 &&
-		       (*m.about == '\0' ||
-			snapshot_by_name(&t->listed, &m) != 0))
+		       snapshot_by_address(&t->listed, &v[i]) != 0)
 			t++;
 		if (t < r->tasks + r->total)
 			continue;
 		r->tasks[r->total].unlisted = true;
-		submit(r, &m);
+		submit(r, &v[i]);
 	}
 }
 
@@ -179,17 +181,18 @@ static void submit_all(struct round *r)
 		if (!request_selects(q, m))
 			continue;
 		if (m->state == MEMBER_ABSENT && !request_counts_absent(q)) {
-			name_absent(r, m);
+			if (q->group == NULL || !request_group_has(q, m, true))
+				name_absent(r, m);
 			continue;
 		}
 		columns_fit(&r->columns, m);
-		if (request_group_has(q, m))
+		if (request_group_has(q, m, false) ||
+		    request_group_has(q, m, true))
 			submit(r, m);
 	}
 	if (q->applied && q->stamps.n == 0 && q->group == NULL)
 		submit_witnesses(r);
-	if (q->repeat_until_ms != 0)
-		submit_unlisted(r, q->group);
+	submit_unlisted(r);
 }
 
 static bool is_partial(const struct round *r)
@@ -277,7 +280,7 @@ static void collect(struct round *r, struct buf *lines)
 	if (r->caller.request->sheet)
 		buf_fmt(lines, "%s\n",
 			is_partial(r) ? SHEET_PARTIAL : SHEET_COMPLETE);
-	while (r->done < r->total) {
+	for (size_t shown = SIZE_MAX; r->done < r->total; shown = r->done) {
 		(void)poll(NULL, 0, r->caller.request->lists ? 1 : POLL_MS);
 		if (o->snapshot.cancelled != NULL &&
 		    o->snapshot.cancelled(o->snapshot.ctx))
@@ -286,7 +289,8 @@ static void collect(struct round *r, struct buf *lines)
 			if (!t->reported && atomic_load(&t->finished) &&
 			    !namesake_is_pending(r, t))
 				finish(r, t, lines);
-		show_progress(r, lines);
+		if (r->done != shown)
+			show_progress(r, lines);
 		namesakes_release(r);
 	}
 	pool_stop(r->pool);
@@ -322,23 +326,52 @@ static enum err summarize(struct round *r, struct buf *out)
 		       : ERR_REFUSED;
 }
 
-/* Gets the member list, and then sets the times of the round. If the list has
- * used up the time for waiting, a round of all states becomes a final check. */
+/* Cancels a census that would leave the members no time before the deadline. */
+static bool is_census_late(void *round)
+{
+	const struct round *r = round;
+	const struct snapshot_options *o = &r->options->snapshot;
+
+	return clock_left(r->caller.request->deadline_ms) < GLANCE_MS ||
+	       (o->cancelled != NULL && o->cancelled(o->ctx));
+}
+
+/* Takes a census, unless the kept one will do. It always does for the later
+ * rounds of a wait, if the seeds fail. */
 static enum err take_list(struct round *r, struct request *q)
 {
-	const struct round_options *o = r->options;
-	int64_t begun_ms = clock_ms(), now_ms;
+	struct snapshot_options how = r->options->snapshot;
+	bool later = q->group != NULL && q->name == NULL;
+	int64_t begun_ms = clock_ms();
 	enum err e = ERR_OK;
 
+	if (later) {
+		how.cancelled = is_census_late;
+		how.ctx = r;
+	}
 	q->keeps_list = q->keeps_list && kept_list_get(q->all, &r->list);
 	if (!q->keeps_list)
-		e = census_take(&r->list, &o->snapshot, o->machines,
+		e = census_take(&r->list, &how, r->options->machines,
 				q->all ? CENSUS_SEARCH : CENSUS_LISTED);
-	if (!q->keeps_list && e == ERR_OK && q->name == NULL)
+	if (!q->keeps_list && e == ERR_OK) {
+		r->list_ms = (int)(clock_ms() - begun_ms) + 1;
 		kept_list_put(q->all, &r->list, begun_ms);
-	r->caller.waiting_ms = now_ms = clock_ms();
-	r->list_ms = q->keeps_list ? 0 : (int)(now_ms - begun_ms) + 1;
-	q->deadline_ms += clock_sooner(r->list_ms, ROUND_LIST_MS);
+	}
+	if (later)
+		kept_list_departed(&r->departed);
+	else
+		q->deadline_ms += clock_sooner(r->list_ms, ROUND_LIST_MS);
+	return e != ERR_OK && later && kept_list_get(q->all, &r->list) ? ERR_OK
+								       : e;
+}
+
+/* Sets the times of the round once it has its list. If that has used up the
+ * time for waiting, a round of all states becomes a final check. */
+static void set_times(struct round *r, struct request *q)
+{
+	int64_t now_ms = clock_ms();
+
+	r->caller.waiting_ms = now_ms;
 	if (q->group != NULL) {
 		/* It waits for as long as the earlier rounds took. */
 		r->caller.waiting_ms -= clock_left(q->repeat_until_ms);
@@ -348,7 +381,8 @@ static enum err take_list(struct round *r, struct request *q)
 		if (q->deadline_ms < now_ms + r->caller.dial_ms)
 			q->deadline_ms = now_ms + r->caller.dial_ms;
 	}
-	return e;
+	if (q->lists && r->caller.dial_ms > GLANCE_MS)
+		r->caller.dial_ms = GLANCE_MS;
 }
 
 int round_run(const struct request *q, const struct round_options *o,
@@ -367,16 +401,13 @@ int round_run(const struct request *q, const struct round_options *o,
 		.findings = o->findings != NULL ? o->findings : &own,
 	};
 	enum err e = take_list(&r, &extended);
-	const char *group = q->group;
 
-	r.room = r.list.count + r.list.absent;
-	for (struct member_record m; request_next_member(&group, &m);)
-		r.room++;
+	set_times(&r, &extended);
+	r.room = r.list.count + r.list.absent +
+		 r.departed.len / sizeof(struct member_record);
 	r.tasks = calloc(r.room + 1, sizeof *r.tasks);
 	r.caller.applied =
 		calloc(q->stamps.n / HASH_BYTES + 1, sizeof *r.caller.applied);
-	if (q->lists && r.caller.dial_ms > GLANCE_MS)
-		r.caller.dial_ms = GLANCE_MS;
 	if (r.tasks == NULL || r.caller.applied == NULL)
 		e = ERR_NOMEM;
 	if (e == ERR_OK && q->group == NULL &&
@@ -399,6 +430,7 @@ int round_run(const struct request *q, const struct round_options *o,
 	}
 	free(r.tasks);
 	free(r.caller.applied);
+	buf_free(&r.departed);
 	buf_free(&r.absent_names);
 	buf_free(&r.undialable_names);
 	snapshot_free(&r.list);

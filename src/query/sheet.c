@@ -8,8 +8,9 @@ enum { WORD, SETTLED, INCARNATION, ADDRESS, ABOUT, FIELDS };
 void sheet_write(const struct result *r, const struct request *q,
 		 struct columns c, struct buf *out)
 {
-	buf_fmt(out, "%s\t%d%s%s %zu %d %llu %llu %llu\t%llu\t%s\t%s\t",
+	buf_fmt(out, "%s\t%d%s%s%s %zu %d %llu %llu %llu\t%llu\t%s\t%s\t",
 		outcome_word(r->outcome), r->settled, r->closed ? "d" : "",
+		r->stays ? "t" : "",
 		r->outcome == OUTCOME_NOT_KEPT                 ? "k"
 		: r->no_daemon && r->outcome < OUTCOME_SKIPPED ? "p"
 							       : "",
@@ -66,6 +67,7 @@ static bool read_row(struct sheet *s, char *text)
 		       strchr(f[SETTLED], 'p') != NULL;
 	row.settled = *f[SETTLED] == '1';
 	row.doubtful = strchr(f[SETTLED], 'd') != NULL;
+	row.twin = strchr(f[SETTLED], 't') != NULL;
 	row.passed = strtoul(f[SETTLED] + strcspn(f[SETTLED], " "), &rest, 10);
 	s->list_ms = (int)strtol(rest, &rest, 10);
 	row.fetched.held = strtoull(rest, &rest, 10);
@@ -122,7 +124,8 @@ bool sheet_read(struct sheet *s, struct buf *text)
 /* Returns whether the row's member is recognized by its name alone. */
 static bool may_move(const struct sheet_row *r)
 {
-	return !r->twin && *about_split(r->member.about).name != '\0';
+	return !r->twin && !r->pipeline &&
+	       *about_split(r->member.about).name != '\0';
 }
 
 /* Returns whether the row is of the same member as an earlier one. A pipeline
@@ -135,11 +138,9 @@ static bool continues(const struct sheet_row *r, const struct sheet_row *before)
 	       (snapshot_by_address(r, before) == 0 || may_move(before));
 }
 
-/* Passes on what an earlier row knew of its member. A receipt stays true, and a
- * lost member keeps its last one. Returns whether the member still has a row.
- */
-static bool inherit(struct sheet *s, const struct sheet_row *before,
-		    bool receipts)
+/* Passes on what an earlier row knew of its member. Returns whether that member
+ * still has a row. */
+static bool inherit(struct sheet *s, const struct sheet_row *before)
 {
 	bool found = false;
 
@@ -154,17 +155,10 @@ static bool inherit(struct sheet *s, const struct sheet_row *before,
 		if (r->fetched.mark == 0)
 			r->fetched.mark = before->fetched.mark;
 		s->progressed |= r->fetched.mark != before->fetched.mark;
-		if (receipts ? before->settled ||
-				       (r->lost &&
-					before->outcome != OUTCOME_ABSENT)
-			     : before->pipeline &&
-				       r->outcome == OUTCOME_UNREACHABLE) {
-			bool lost = r->lost;
-
+		if (before->pipeline && r->outcome == OUTCOME_UNREACHABLE) {
 			free(r->line);
 			*r = *before;
 			r->line = NULL;
-			r->lost = lost;
 		}
 	}
 	return found;
@@ -190,25 +184,44 @@ enum outcome sheet_judge_restart(const struct sheet *pings,
 bool sheet_keep_missing(struct sheet *s, const struct request *q,
 			const struct sheet_row *earlier, size_t n)
 {
-	bool good = true, receipts = request_wants_receipts(q);
+	bool good = true;
 
 	for (size_t i = 0; i < n && good; i++) {
-		struct sheet_row r = earlier[i];
-		enum standing was = request_weigh(q, r.outcome);
-		bool stays = receipts || (r.settled && q->group != NULL);
+		const struct sheet_row *r = &earlier[i];
+		struct sheet_row gone = { r->member, OUTCOME_UNREACHABLE,
+					  .twin = r->twin, .lost = true };
+		enum standing was = request_weigh(q, r->outcome);
 
-		if (inherit(s, &r, receipts) ||
-		    (!stays && (was == STANDING_NEUTRAL || r.doubtful ||
-				r.member.state == MEMBER_ABSENT)))
+		if (inherit(s, r))
 			continue;
-		if (!stays && !(r.settled && was == STANDING_FAILURE))
-			r = (struct sheet_row){ r.member,
-						.outcome = OUTCOME_UNREACHABLE,
-						.twin = r.twin };
-		r.lost = !r.settled;
-		good = add_row(s, r, r.line);
+		if (r->settled && (q->group != NULL || was == STANDING_FAILURE))
+			good = add_row(s, *r, r->line);
+		else if (was != STANDING_NEUTRAL && !r->doubtful &&
+			 r->member.state != MEMBER_ABSENT)
+			good = add_row(s, gone, NULL);
 	}
 	return good;
+}
+
+void sheet_add_receipts(struct sheet *s, struct sheet *round)
+{
+	for (struct sheet_row *r = s->rows; r < s->rows + s->count; r++) {
+		r->lost = true;
+		for (size_t i = 0; i < round->count && !r->settled; i++) {
+			struct sheet_row *answer = &round->rows[i];
+
+			if (answer->lost || !continues(answer, r))
+				continue;
+			free(r->line);
+			answer->twin = r->twin;
+			*r = *answer;
+			answer->line = NULL;
+			answer->lost = true; /* it counts only once */
+		}
+	}
+	s->list_ms = round->list_ms;
+	buf_reset(&s->notes);
+	buf_str(&s->notes, buf_said(&round->notes));
 }
 
 void sheet_group_open(const struct sheet *s, struct buf *group)

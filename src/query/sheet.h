@@ -5,9 +5,10 @@
  * The first line is SHEET_COMPLETE or SHEET_PARTIAL. Each further one has,
  * with tabs between them: the result, whether it is settled (0 or 1, then "d"
  * if it is doubtful, "k" for OUTCOME_NOT_KEPT, "p" for a pipeline's receipt,
- * and optionally " PASSED LIST_MS HELD SIZE MARK"), the incarnation, the
- * address, the name and tags, the line for stdout, and optionally the lines for
- * a terminal. SHEET_UNEQUAL or SHEET_UNCOVERED may follow. */
+ * "t" for `twin`, and optionally " PASSED LIST_MS HELD SIZE MARK"), the
+ * incarnation, the address, the name and tags, the line for stdout, and
+ * optionally the lines for a terminal. SHEET_UNEQUAL or SHEET_UNCOVERED may
+ * follow. */
 #ifndef QUERY_SHEET_H
 #define QUERY_SHEET_H
 
@@ -26,7 +27,7 @@ struct sheet_row {
 	enum outcome outcome;
 	bool settled; /* waiting would not change it */
 	bool doubtful; /* it is gone, and may have been a pipeline */
-	bool twin;     /* another live daemon has had its name */
+	bool twin;     /* its name does not identify it, as for clones */
 	size_t passed; /* keys before the first pending one */
 	bool pipeline; /* it has answered as one */
 	bool lost;     /* it was not found at its address in the last round */
@@ -58,6 +59,9 @@ bool MUST_CHECK sheet_read(struct sheet *s, struct buf *text);
  * false when out of memory. */
 bool MUST_CHECK sheet_keep_missing(struct sheet *s, const struct request *q,
 				   const struct sheet_row *earlier, size_t n);
+/* Updates the open rows with the answers of a later round of receipts. A
+ * receipt stays true, so no row is added or dropped. */
+void sheet_add_receipts(struct sheet *s, struct sheet *round);
 /* Appends the members whose rows are not settled to the text of a group. */
 void sheet_group_open(const struct sheet *s, struct buf *group);
 /* Returns the `passed` of the member's row from that text, or else 0. */

@@ -68,21 +68,22 @@ static int run_round(struct wait *w, struct request *q, struct wait_step step,
 	q->group = step.everyone ? NULL : buf_said(&group);
 	q->repeat_until_ms = step.until_ms;
 	q->keeps_list = !step.relists;
-	if (!group.failed)
+	if (!group.failed) /* or else this round is left out */
 		status = w->round(w->ctx, q, &next);
 	buf_reset(why);
-	if (status != EXIT_DONE && !group.failed) {
+	if (status != EXIT_DONE) {
 		buf_str(why, buf_said(&next.notes));
-	} else if (group.failed || !sheet_keep_missing(&next, q, w->sheet.rows,
-						       w->sheet.count)) {
-		buf_str(why, err_text(ERR_NOMEM));
-		status = EXIT_FAILED;
-	} else {
+	} else if (!step.everyone && request_wants_receipts(q)) {
+		sheet_add_receipts(&w->sheet, &next);
+	} else if (sheet_keep_missing(&next, q, w->sheet.rows,
+				      w->sheet.count)) {
 		struct sheet earlier = w->sheet;
 
-		next.partial = step.everyone ? next.partial : earlier.partial;
 		w->sheet = next;
 		next = earlier;
+	} else {
+		buf_str(why, err_text(ERR_NOMEM));
+		status = EXIT_FAILED;
 	}
 	wait_record(&w->state, step, asked_ms, clock_ms(),
 		    status == EXIT_DONE ? &w->sheet : NULL);
@@ -120,32 +121,45 @@ static void summarize(struct sheet *s, const struct request *q, struct buf *out)
 	buf_free(&verb);
 }
 
+/* Sleeps until a round is due, or the wait is over or cancelled. */
+static struct wait_step await_step(const struct wait *w,
+				   const struct request *q,
+				   const struct snapshot_options *o)
+{
+	for (;;) {
+		struct wait_step step =
+			wait_next(&w->state, clock_ms(), q, &w->sheet);
+
+		if (w->state.rounds > 0 && o->cancelled != NULL &&
+		    o->cancelled(o->ctx))
+			step.action = WAIT_FINISH;
+		if (step.action != WAIT_SLEEP)
+			return step;
+		(void)poll(NULL, 0, MIN(clock_left(step.until_ms), CANCEL_MS));
+	}
+}
+
 int wait_run(struct wait *w, struct request *q, const struct round_options *o,
 	     struct buf *lines, struct buf *summary)
 {
-	const struct snapshot_options *so = &o->snapshot;
+	int64_t dial_ms = o->snapshot.config->overlay.dial_timeout_ms;
 	int status = EXIT_DONE; /* of the last round of all members */
-	struct wait_step step;
 
-	while ((step = wait_next(&w->state, clock_ms(), q, &w->sheet)).action !=
-		       WAIT_FINISH &&
-	       (w->state.rounds == 0 || so->cancelled == NULL ||
-		!so->cancelled(so->ctx))) {
+	for (;;) {
+		struct wait_step step;
+		int result;
+
 		if (o->progress != NULL && w->sheet.count > 0)
 			show_progress(&w->sheet, q, o->progress, lines);
+		step = await_step(w, q, &o->snapshot);
+		if (step.action == WAIT_FINISH)
+			break;
 		q->deadline_ms = MAX(q->deadline_ms, w->state.end_ms);
 		if (step.action == WAIT_CHECK)
-			q->deadline_ms = MAX(
-				q->deadline_ms,
-				clock_ms() +
-					so->config->overlay.dial_timeout_ms);
-		if (step.action == WAIT_SLEEP)
-			(void)poll(NULL, 0,
-				   MIN(clock_left(step.until_ms), CANCEL_MS));
-		else if (step.everyone)
-			status = run_round(w, q, step, summary);
-		else
-			(void)run_round(w, q, step, summary);
+			q->deadline_ms =
+				MAX(q->deadline_ms, clock_ms() + dial_ms);
+		result = run_round(w, q, step, summary);
+		status = step.everyone ? result : status;
 	}
 	if (status == EXIT_DONE) {
 		sheet_print(&w->sheet, &w->sheet, q, true, lines);

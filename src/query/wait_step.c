@@ -46,6 +46,13 @@ static bool has_lost(const struct sheet *s)
 	return false;
 }
 
+/* Returns whether the list is too old for a success. A new one would take, and
+ * so be behind by, as long as the last one took. */
+static bool is_stale(const struct wait_state *w, int64_t now_ms)
+{
+	return now_ms > w->listed_ms + w->list_ms + FRESH_MS;
+}
+
 static bool is_over(const struct wait_state *w, int64_t now_ms,
 		    const struct request *q, const struct sheet *s)
 {
@@ -54,30 +61,28 @@ static bool is_over(const struct wait_state *w, int64_t now_ms,
 	if (!request_asks_states(q))
 		return sheet_is_settled(s) || now_ms >= w->end_ms;
 	if (w->checked && !w->failed && sheet_judge(s, q) != SHEET_OPEN)
-		return true;
+		return !w->stale || sheet_judge(s, q) == SHEET_FAILED;
 	/* It takes two rounds to see whether a file makes progress. */
 	return w->checked && w->answered_ms >= w->end_ms &&
 	       (w->rounds > 1 || w->wait_ms == 0 ||
 		!records_have_file(q->stamps));
 }
 
-/* Returns whether a round needs a new census. A round of all members does
- * unless the list is current. Other rounds only look for lost members, less
- * often as the wait goes on. A slow census is left out if it would overrun
- * --wait. */
+/* Returns whether a round needs a new census. A round of all members does if
+ * the list is stale. Other rounds only look for lost members, less often as the
+ * wait goes on. Only for a success may a slow census overrun --wait. */
 static bool needs_census(const struct wait_state *w, int64_t now_ms,
-			 struct wait_step step, const struct sheet *s)
+			 bool everyone, bool succeeds, const struct sheet *s)
 {
-	int64_t age_ms = now_ms - w->listed_ms - 2 * (int64_t)w->list_ms;
+	int64_t age_ms = now_ms - w->sought_ms - 2 * (int64_t)w->list_ms;
 	int64_t pause_ms = MIN(now_ms - w->begun_ms, w->end_ms - now_ms) / 3;
 
 	if (w->listed_ms == 0)
 		return true;
-	if (lead_ms(w) > 0 && now_ms + 2 * lead_ms(w) > w->end_ms)
+	if (!succeeds && lead_ms(w) > 0 && now_ms + 2 * lead_ms(w) > w->end_ms)
 		return false;
-	if (step.everyone)
-		return age_ms > FRESH_MS + w->list_ms;
-	return has_lost(s) && age_ms >= MIN(pause_ms, RELIST_MAX_MS);
+	return everyone ? is_stale(w, now_ms)
+			: has_lost(s) && age_ms >= MIN(pause_ms, RELIST_MAX_MS);
 }
 
 /* Returns when the next round may start, but at most limit_ms. */
@@ -87,7 +92,8 @@ static int64_t due_ms(const struct wait_state *w, const struct request *q,
 	int64_t pace_ms = (int64_t)PACE_FIRST_MS
 			  << MIN(w->rounds - 1, PACE_DOUBLINGS);
 
-	pace_ms = MIN(pace_ms, longest_ms(w, q));
+	pace_ms = MIN(pace_ms, w->until_ms != 0 ? w->until_ms - w->asked_ms
+						: longest_ms(w, q));
 	return MIN(MAX(w->asked_ms + pace_ms, w->answered_ms) + YIELD_MS,
 		   limit_ms);
 }
@@ -97,8 +103,7 @@ struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
 {
 	bool checks = request_asks_states(q), first = w->rounds == 0;
 	bool settled = !first && sheet_is_settled(s);
-	/* From here on only final checks start, so that none ends much later.
-	 */
+	/* Only final checks start later, so that none overruns by much. */
 	int64_t last_ms = w->end_ms - (checks ? lead_ms(w) : 0);
 	int64_t length_ms = now_ms - w->begun_ms;
 	struct wait_step step = { .action = WAIT_SLEEP };
@@ -121,7 +126,8 @@ struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
 		step = (struct wait_step){ WAIT_ASK,
 					   MIN(now_ms + length_ms, last_ms),
 					   .everyone = first };
-	step.relists = needs_census(w, now_ms, step, s);
+	step.relists = needs_census(w, now_ms, step.everyone,
+				    sheet_judge(s, q) == SHEET_MET, s);
 	return step;
 }
 
@@ -132,6 +138,7 @@ void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
 
 	w->rounds++;
 	w->asked_ms = asked_ms;
+	w->until_ms = step.until_ms;
 	w->answered_ms = now_ms;
 	w->failed = s == NULL;
 	/* A first round is as good as a final check if it had no time to wait,
@@ -141,10 +148,13 @@ void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
 		      (asked_ms + list_ms > step.until_ms + 1 ||
 		       (now_ms - asked_ms - list_ms <= FRESH_MS &&
 			sheet_is_settled(s))));
-	if (step.relists || list_ms > 0)
-		w->listed_ms = asked_ms;
-	if (list_ms > 0)
+	if (step.relists)
+		w->sought_ms = asked_ms;
+	if (list_ms > 0) {
+		w->listed_ms = asked_ms + list_ms;
 		w->list_ms = list_ms;
+	}
+	w->stale = !step.relists && is_stale(w, asked_ms);
 	if (s != NULL && s->progressed)
 		w->end_ms = now_ms + w->wait_ms;
 }

@@ -23,13 +23,15 @@ struct wait_state {
 	int64_t begun_ms, end_ms;
 	int64_t wait_ms; /* --wait */
 	bool watched;    /* a terminal shows the progress */
-	/* The last census: its start (0: none yet), and its duration. */
+	/* The last census: its end (0: none yet), and its duration. */
 	int64_t listed_ms;
 	int list_ms;
+	int64_t sought_ms; /* the start of the last attempt at one */
 	unsigned rounds;
 	/* The last round: */
-	int64_t asked_ms, answered_ms;
+	int64_t asked_ms, until_ms, answered_ms;
 	bool failed;  /* it had no results */
+	bool stale;   /* its list was not current */
 	bool checked; /* it counts as a final check */
 };
 

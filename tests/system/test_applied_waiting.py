@@ -142,9 +142,24 @@ def test_a_member_that_has_left_the_list_is_asked_at_its_last_address(net):
     before = lists_sent(seed)
     wait_until(lambda: lists_sent(seed) > before, 60)
     seed.kill()
+    b.set(peer__name="renamed")
     b.up(wait=False)
     assert b.run("--put", "k", "2", "--wait=1m").returncode == 0  # a newer write counts
     assert asked.end() == (0, ["a ok", "b ok"])
+
+
+def test_silent_seeds_neither_delay_nor_prevent_receipts(net):
+    seed, a, b = logged_fleet(net)
+    b.process.send_signal(signal.SIGSTOP)
+    late, patient = [Command(a, True, "--put", "k", "1", "--confirm", "--json", f"--wait={wait}",
+                             "--set", "overlay.dial_timeout=1s") for wait in (5, 300)]
+    wait_until(lambda: late.process.out() and patient.process.out(), 30)
+    seed.send_signal(signal.SIGSTOP)
+    with within(5):
+        assert late.end() == (1, ["a ok", "b unreachable"])
+    b.process.send_signal(signal.SIGCONT)
+    assert patient.end() == (0, ["a ok", "b ok"])
+    seed.send_signal(signal.SIGCONT)
 
 
 @pytest.mark.parametrize("term, erases", [("xterm", True), ("dumb", False)])

@@ -26,17 +26,3 @@ TEST(only_a_met_expect_excuses_a_partial_list)
 			fail_msg("row %td", r - table);
 	}
 }
-
-TEST(only_the_items_with_an_address_and_a_valid_name_are_members)
-{
-	const char *group =
-		"* a,127.0.0.1:1 a,127.0.0.1:1=7,,x y,127.0.0.1:2 \t,"
-		"127.0.0.1:3 ";
-	struct member_record m;
-
-	assert_true(request_next_member(&group, &m));
-	assert_true(m.id.addr.port == 1 && strcmp(m.about, "a") == 0);
-	assert_true(request_next_member(&group, &m));
-	assert_true(m.id.addr.port == 3 && *m.about == '\0');
-	assert_false(request_next_member(&group, &m));
-}

@@ -106,45 +106,44 @@ TEST(the_verdict_needs_every_member_in_the_last_round)
 
 TEST(a_receipt_stays_true_and_only_the_member_can_give_it)
 {
-	/* The first round, the round of its open members, and the results. */
+	/* The first round, the round of its open members, and the results;
+	 * "?" marks a lost member. */
 	static const char *const rows[][3] = {
 		{ ALL "ok\t1" A "unconfirmed\t0" B, ALL "ok\t1" B, "ok ok " },
-		{ ALL "ok\t1" B, ALL "unreachable\t0" B, "ok " },
-		{ ALL "skipped\t1" B, ALL, "skipped " },
+		{ ALL "ok\t1" B, ALL "unconfirmed\t0" B, "ok " },
+		{ ALL "unreachable\t0" B, ALL "unconfirmed\t0" B,
+		  "unconfirmed " },
 		{ ALL "unconfirmed\t0" B, ALL, "unconfirmed? " },
 		{ ALL "unconfirmed\t0" B, ALL "unreachable\t0" B,
 		  "unconfirmed? " },
 		{ ALL "unreachable\t0" B, ALL "absent\t0" B, "unreachable? " },
-		{ ALL "absent\t0" B, ALL "ok\t1" B_MOVED, "ok " },
 		{ ALL "absent\t0" B, ALL, "absent? " },
+		{ ALL "absent\t0" B, ALL "ok\t1" B_MOVED, "ok " },
 		{ ALL "unreachable\t0" B, ALL "ok\t1" B_MOVED, "ok " },
-		/* A pipeline or a clone with the name of the daemon: */
+		/* No pipeline, clone or namesake stands in for a member. */
 		{ ALL "unreachable\t0" B, ALL "ok\t1p" B_MOVED,
-		  "ok unreachable? " },
-		{ ALL "unreachable\t0" B "ok\t1" B_MOVED, ALL "ok\t1" B_MOVED,
-		  "ok unreachable? " },
+		  "unreachable? " },
+		{ ALL "unreachable\t0t" B, ALL "ok\t1" B_MOVED,
+		  "unreachable? " },
+		{ ALL "unconfirmed\t0p" B, ALL "ok\t1" B_MOVED,
+		  "unconfirmed? " },
+		{ ALL "unreachable\t0" B "unconfirmed\t0" B_MOVED,
+		  ALL "ok\t1" B_MOVED, "unreachable? ok " },
 	};
-	const struct request q = { .range_count = 1,
-				   .group = "",
-				   .selection = { "", "" } };
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {
-		struct sheet earlier = { 0 }, now = { 0 };
+		struct sheet s = { 0 }, round = { 0 };
 		struct buf results = { 0 };
 
-		assert_true(parse(&earlier, rows[i][0]) &&
-			    parse(&now, rows[i][1]) &&
-			    sheet_keep_missing(&now, &q, earlier.rows,
-					       earlier.count));
-		for (size_t k = 0; k < now.count; k++)
-			buf_fmt(&results, "%s%s ",
-				outcome_word(now.rows[k].outcome),
-				now.rows[k].lost && !now.rows[k].settled ? "?"
-									 : "");
+		assert_true(parse(&s, rows[i][0]) && parse(&round, rows[i][1]));
+		sheet_add_receipts(&s, &round);
+		for (struct sheet_row *r = s.rows; r < s.rows + s.count; r++)
+			buf_fmt(&results, "%s%s ", outcome_word(r->outcome),
+				r->lost && !r->settled ? "?" : "");
 		assert_string_equal(buf_said(&results), rows[i][2]);
 		buf_free(&results);
-		sheet_free(&earlier);
-		sheet_free(&now);
+		sheet_free(&s);
+		sheet_free(&round);
 	}
 }
 

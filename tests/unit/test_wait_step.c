@@ -57,7 +57,8 @@ static void describe(struct wait_step step, struct buf *out)
 
 #define ROUND(n, from, to) \
 	.rounds = (n), .asked_ms = T0 + (from), .answered_ms = T0 + (to)
-#define LIST(at, ms) .listed_ms = T0 + (at), .list_ms = (ms)
+#define LIST(at, ms) \
+	.sought_ms = T0 + (at), .listed_ms = T0 + (at) + (ms), .list_ms = (ms)
 #define NEAR LIST(0, 10)
 #define FAR LIST(0, 7000)
 
@@ -115,6 +116,34 @@ static const struct row {
 	  DONE,
 	  { ROUND(2, 900, 950), NEAR, .checked = true, .failed = true },
 	  "sleep 1200" },
+	/* A success needs a current list, however late it is. */
+	{ APPLIED,
+	  55000,
+	  DONE,
+	  { ROUND(9, 50000, 55000), FAR },
+	  "check all census" },
+	{ APPLIED,
+	  61000,
+	  DONE,
+	  { ROUND(9, 55000, 61000), FAR, .checked = true, .stale = true },
+	  "check all census" },
+	{ APPLIED,
+	  61000,
+	  FAILED,
+	  { ROUND(9, 55000, 61000), FAR, .checked = true, .stale = true },
+	  "finish" },
+	{ APPLIED, 14000, DONE, { ROUND(1, 8000, 14000), FAR }, "check all" },
+	{ APPLIED,
+	  900,
+	  DONE,
+	  { ROUND(2, 850, 900), .listed_ms = T0, .sought_ms = T0 + 850 },
+	  "check all census" },
+	/* A short round is followed by no long pause. */
+	{ RECEIPT,
+	  57050,
+	  PENDING,
+	  { ROUND(9, 55000, 57000), NEAR, .until_ms = T0 + 57000 },
+	  "ask 60000" },
 	/* Rounds grow, and take no census while all members answer. */
 	{ APPLIED, 2000, PENDING, { ROUND(1, 0, 2000), NEAR }, "sleep 2050" },
 	{ APPLIED, 2050, PENDING, { ROUND(1, 0, 2000), NEAR }, "ask 4100" },
@@ -244,6 +273,20 @@ TEST(a_first_round_is_final_only_without_time_or_reason_to_wait)
 		assert_int_equal(w.checked, rows[i].checked);
 		sheet_free(&s);
 	}
+}
+
+TEST(a_list_is_stale_unless_a_census_has_renewed_it)
+{
+	struct wait_state w = { NEAR };
+
+	wait_record(&w, (struct wait_step){ .relists = true }, T0 + 900,
+		    T0 + 950, NULL);
+	wait_record(&w, (struct wait_step){ 0 }, T0 + 1000, T0 + 1050,
+		    &(struct sheet){ 0 });
+	assert_true(w.stale);
+	wait_record(&w, (struct wait_step){ 0 }, T0 + 2000, T0 + 2050,
+		    &(struct sheet){ .list_ms = 10 });
+	assert_false(w.stale);
 }
 
 TEST(the_list_before_the_write_counts_and_progress_restarts_the_wait)

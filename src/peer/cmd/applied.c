@@ -41,6 +41,7 @@ static bool is_daemon_old(const struct options *o)
 int applied_prepare(const struct options *o, size_t keys)
 {
 	struct request q = { .lists = true };
+	struct wait_state *w = &waiting.state;
 	struct sheet *listed = &waiting.sheet;
 	int status;
 
@@ -54,10 +55,11 @@ int applied_prepare(const struct options *o, size_t keys)
 		return refuse("the local daemon is too old for --applied",
 			      EXIT_FAILED);
 	query_describe(o, &q);
-	waiting.state.listed_ms = clock_ms();
+	w->sought_ms = clock_ms();
 	status = query_round(o, &q, listed);
-	waiting.state.list_ms = listed->list_ms;
-	prepared_ms = clock_ms() - waiting.state.listed_ms;
+	w->list_ms = listed->list_ms;
+	w->listed_ms = w->sought_ms + w->list_ms;
+	prepared_ms = clock_ms() - w->sought_ms;
 	if (status != EXIT_DONE)
 		return refuse(buf_said(&listed->notes), status);
 	if (listed->count > 0)

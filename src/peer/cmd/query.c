@@ -58,11 +58,6 @@ static void print_lines(struct buf *lines)
 
 void query_progress(struct buf *lines, const char *text)
 {
-	static char shown[COMPLAIN_MAX];
-
-	if (lines->len == 0 && strcmp(text, shown) == 0)
-		return;
-	(void)snprintf(shown, sizeof shown, "%s", text);
 	print_lines(lines);
 	query_show(text);
 }
