@@ -304,7 +304,7 @@ static int run_request(struct client *c, const struct request *q,
 	how.snapshot.quiet = true;
 	if (read_machines(c->me, q->all, &machines, notice)) {
 		how.machines = bytes_of(&machines);
-		status = wait_serve(q, &how, lines, notice);
+		status = exit_status_of(wait_serve(q, &how, lines, notice));
 	}
 	buf_free(&machines);
 	return status;

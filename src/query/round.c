@@ -1,7 +1,6 @@
 #include "query/round.h"
 
 #include "io/os/clock.h"
-#include "io/os/exits.h"
 #include "query/kept_list.h"
 #include "query/namesakes.h"
 #include "query/sheet.h"
@@ -385,8 +384,8 @@ static void set_times(struct round *r, struct request *q)
 		r->caller.dial_ms = GLANCE_MS;
 }
 
-int round_run(const struct request *q, const struct round_options *o,
-	      struct buf *lines, struct buf *summary)
+enum err round_run(const struct request *q, const struct round_options *o,
+		   struct buf *lines, struct buf *summary)
 {
 	struct request extended = *q;
 	struct round_findings own = { 0 };
@@ -434,7 +433,5 @@ int round_run(const struct request *q, const struct round_options *o,
 	buf_free(&r.absent_names);
 	buf_free(&r.undialable_names);
 	snapshot_free(&r.list);
-	return e == ERR_OK          ? EXIT_DONE
-	       : e == ERR_NOT_FOUND ? EXIT_UNREACHABLE
-				    : EXIT_FAILED;
+	return e;
 }

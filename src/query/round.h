@@ -27,9 +27,10 @@ struct round_options {
 	struct round_findings *findings; /* of the earlier rounds; or NULL */
 };
 
-/* Returns an exit status. The summary is one line without its newline. For a
- * sheet it has only the notes, and the results do not affect the status. */
-int round_run(const struct request *q, const struct round_options *o,
-	      struct buf *lines, struct buf *summary);
+/* ERR_NOT_FOUND: no seed answers; ERR_REFUSED: see request_is_met. The summary
+ * is one line without its newline. For a sheet it has only the notes, and the
+ * results do not make it an error. ERR_RANGE: a selected name is unknown. */
+enum err round_run(const struct request *q, const struct round_options *o,
+		   struct buf *lines, struct buf *summary);
 
 #endif

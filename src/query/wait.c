@@ -1,7 +1,6 @@
 #include "query/wait.h"
 
 #include "io/os/clock.h"
-#include "io/os/exits.h"
 #include "roster/census.h"
 
 #include <poll.h>
@@ -55,13 +54,13 @@ static void show_progress(struct sheet *s, const struct request *q,
 
 /* Runs the round of a step, and replaces the results. If it fails, *why has the
  * reason, and the earlier results stay. */
-static int run_round(struct wait *w, struct request *q, struct wait_step step,
-		     struct buf *why)
+static enum err run_round(struct wait *w, struct request *q,
+			  struct wait_step step, struct buf *why)
 {
 	int64_t asked_ms = clock_ms();
 	struct buf group = { 0 };
 	struct sheet next = { 0 };
-	int status = EXIT_FAILED;
+	enum err e = ERR_NOMEM;
 
 	if (!step.everyone)
 		sheet_group_open(&w->sheet, &group);
@@ -69,9 +68,9 @@ static int run_round(struct wait *w, struct request *q, struct wait_step step,
 	q->repeat_until_ms = step.until_ms;
 	q->keeps_list = !step.relists;
 	if (!group.failed) /* or else this round is left out */
-		status = w->round(w->ctx, q, &next);
+		e = w->round(w->ctx, q, &next);
 	buf_reset(why);
-	if (status != EXIT_DONE) {
+	if (e != ERR_OK) {
 		buf_str(why, buf_said(&next.notes));
 	} else if (!step.everyone && request_wants_receipts(q)) {
 		sheet_add_receipts(&w->sheet, &next);
@@ -83,14 +82,14 @@ static int run_round(struct wait *w, struct request *q, struct wait_step step,
 		next = earlier;
 	} else {
 		buf_str(why, err_text(ERR_NOMEM));
-		status = EXIT_FAILED;
+		e = ERR_NOMEM;
 	}
 	wait_record(&w->state, step, asked_ms, clock_ms(),
-		    status == EXIT_DONE ? &w->sheet : NULL);
+		    e == ERR_OK ? &w->sheet : NULL);
 	q->group = NULL;
 	sheet_free(&next);
 	buf_free(&group);
-	return status;
+	return e;
 }
 
 static void summarize(struct sheet *s, const struct request *q, struct buf *out)
@@ -139,15 +138,16 @@ static struct wait_step await_step(const struct wait *w,
 	}
 }
 
-int wait_run(struct wait *w, struct request *q, const struct round_options *o,
-	     struct buf *lines, struct buf *summary)
+enum err wait_run(struct wait *w, struct request *q,
+		  const struct round_options *o, struct buf *lines,
+		  struct buf *summary)
 {
 	int64_t dial_ms = o->snapshot.config->overlay.dial_timeout_ms;
-	int status = EXIT_DONE; /* of the last round of all members */
+	enum err e = ERR_OK; /* of the last round of all members */
 
 	for (;;) {
 		struct wait_step step;
-		int result;
+		enum err result;
 
 		if (o->progress != NULL && w->sheet.count > 0)
 			show_progress(&w->sheet, q, o->progress, lines);
@@ -159,33 +159,34 @@ int wait_run(struct wait *w, struct request *q, const struct round_options *o,
 			q->deadline_ms =
 				MAX(q->deadline_ms, clock_ms() + dial_ms);
 		result = run_round(w, q, step, summary);
-		status = step.everyone ? result : status;
+		e = step.everyone ? result : e;
 	}
-	if (status == EXIT_DONE) {
+	if (e == ERR_OK) {
 		sheet_print(&w->sheet, &w->sheet, q, true, lines);
 		summarize(&w->sheet, q, summary);
 		if (sheet_judge(&w->sheet, q) != SHEET_MET)
-			status = EXIT_FAILED;
+			e = ERR_REFUSED;
 	}
 	sheet_free(&w->sheet);
-	return status;
+	return e;
 }
 
-static int run_own_round(void *options, struct request *q, struct sheet *out)
+static enum err run_own_round(void *options, struct request *q,
+			      struct sheet *out)
 {
 	struct round_options *o = options;
 	struct buf text = { 0 };
-	int status = round_run(q, o, &text, &out->notes);
+	enum err e = round_run(q, o, &text, &out->notes);
 
-	if (status == EXIT_DONE && !sheet_read(out, &text))
-		status = EXIT_FAILED;
+	if (e == ERR_OK && !sheet_read(out, &text))
+		e = ERR_SYNTAX;
 	o->snapshot.quiet = true; /* it has warned about the seeds once */
 	buf_free(&text);
-	return status;
+	return e;
 }
 
-int wait_serve(const struct request *q, const struct round_options *o,
-	       struct buf *lines, struct buf *summary)
+enum err wait_serve(const struct request *q, const struct round_options *o,
+		    struct buf *lines, struct buf *summary)
 {
 	struct round_findings findings = { 0 };
 	struct round_options how = *o;

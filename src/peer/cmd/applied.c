@@ -16,6 +16,7 @@
 #define FILES_WAIT_MS 60000
 
 static struct wait waiting;
+static int round_status; /* of the last round */
 static int64_t
 	prepared_ms; /* the part of --wait that is spent before the write */
 
@@ -71,18 +72,17 @@ int applied_prepare(const struct options *o, size_t keys)
 
 /* Runs a round, without the flags that the daemon is too old for: 0.6.0 keeps
  * no list, and 0.5.0 knows no fresh writes either. */
-static int run_round(void *options, struct request *q, struct sheet *out)
+static enum err run_round(void *options, struct request *q, struct sheet *out)
 {
 	struct options *o = options;
 
 	if (o->confirm || o->wait_given) /* the time to wait for the daemon */
 		o->wait_ms = clock_left(waiting.state.end_ms) + 1;
 	for (;; sheet_free(out)) {
-		int status = query_round(o, q, out);
-
+		round_status = query_round(o, q, out);
 		if (strcmp(buf_said(&out->notes), REMOTE_TOO_OLD) != 0 ||
 		    (!q->keeps_list && !q->fresh))
-			return status;
+			return round_status == EXIT_DONE ? ERR_OK : ERR_SYSTEM;
 		q->fresh &= q->keeps_list;
 		q->keeps_list = false;
 	}
@@ -97,7 +97,7 @@ static int ask(struct options *o, struct bytes stamps)
 	struct round_options how = { .snapshot.config = &o->config,
 				     .progress = query_progress };
 	struct buf lines = { 0 }, summary = { 0 };
-	int status;
+	int status = EXIT_DONE;
 
 	if (o->confirm && !o->wait_given && records_have_file(stamps))
 		o->wait_ms = MAX(o->wait_ms, FILES_WAIT_MS);
@@ -109,7 +109,8 @@ static int ask(struct options *o, struct bytes stamps)
 	waiting.state.watched = isatty(STDERR_FILENO);
 	waiting.round = run_round;
 	waiting.ctx = o;
-	status = wait_run(&waiting, &q, &how, &lines, &summary);
+	if (wait_run(&waiting, &q, &how, &lines, &summary) != ERR_OK)
+		status = round_status != EXIT_DONE ? round_status : EXIT_FAILED;
 	if (o->confirm && (o->applied || *o->tags != '\0'))
 		buf_str(&summary, query_spread_note(o));
 	return query_finish(status, &lines, &summary);

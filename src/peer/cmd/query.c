@@ -10,6 +10,7 @@
 #include "peer/cmd/machines.h"
 #include "peer/cmd/remote.h"
 #include "peer/delegation.h"
+#include "peer/verdict.h"
 #include "query/wait.h"
 
 #include <poll.h>
@@ -139,7 +140,8 @@ static int route(const struct options *o, const struct request *q,
 		relays_configure(keys_relays(how.snapshot.keys),
 				 how.snapshot.config, NULL);
 		if (status == EXIT_DONE)
-			status = wait_serve(q, &how, lines, summary);
+			status = exit_status_of(
+				wait_serve(q, &how, lines, summary));
 		keys_close(how.snapshot.keys);
 	}
 	signer_wipe(&signer);
