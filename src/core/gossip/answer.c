@@ -4,6 +4,7 @@
  * At most ANSWER_MESSAGES or ANSWER_BYTES are queued on a link before it has
  * drained; the rest of a question waits here as ranges, at most ANSWER_RANGES
  * for a link. Who asks for more than that asks again. */
+#include "base/array.h"
 #include "core/gossip/gossip.h"
 
 #include <stdlib.h>
@@ -37,19 +38,11 @@ static uint64_t send_some(struct step *s, uint8_t slot, const struct origin *r,
 static bool reserve(struct answers *a, size_t more)
 {
 	size_t cap = a->n + more;
-	struct range *v;
 
 	if (a->first > 0)
-		memmove(a->v, a->v + a->first, a->n * sizeof *v);
+		memmove(a->v, a->v + a->first, a->n * sizeof *a->v);
 	a->first = 0;
-	if (cap <= a->cap)
-		return true;
-	v = realloc(a->v, cap * sizeof *v);
-	if (v == NULL)
-		return false;
-	a->v = v;
-	a->cap = cap;
-	return true;
+	return cap <= a->cap || ARRAY_RESIZE(a->v, a->cap, cap);
 }
 
 static bool same_range(const struct range *a, const struct range *b)

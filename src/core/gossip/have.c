@@ -2,6 +2,7 @@
  *
  * New messages collect for a moment and go out as ranges; a new link, and one
  * that fell behind and has drained, is told of the whole store. */
+#include "base/array.h"
 #include "core/gossip/gossip.h"
 
 #include <stdlib.h>
@@ -40,16 +41,9 @@ static void flush_but(struct step *s, link_set later);
 static bool make_room(struct gossip *g)
 {
 	unsigned cap = g->fresh_cap ? g->fresh_cap * 2 : FRESH_FIRST;
-	struct fresh *v;
 
-	if (g->fresh_n < g->fresh_cap)
-		return true;
-	v = cap <= FRESH_MAX ? realloc(g->fresh, cap * sizeof *v) : NULL;
-	if (v == NULL)
-		return false;
-	g->fresh = v;
-	g->fresh_cap = cap;
-	return true;
+	return g->fresh_n < g->fresh_cap ||
+	       (cap <= FRESH_MAX && ARRAY_RESIZE(g->fresh, g->fresh_cap, cap));
 }
 
 /* Neighbors would tell each other at the same moment. Drawn, it is one who

@@ -1,5 +1,7 @@
 #include "core/gossip/store.h"
 
+#include "base/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -86,15 +88,11 @@ static void heap_down(struct store *s, uint32_t pos, struct origin *run)
 
 static enum err heap_add(struct store *s, struct origin *run)
 {
-	if (s->heap_n == s->heap_cap) {
-		uint32_t cap = s->heap_cap ? s->heap_cap * 2 : 16;
-		struct origin **h = realloc(s->heap, cap * sizeof(*h));
+	uint32_t cap = s->heap_cap ? s->heap_cap * 2 : 16;
 
-		if (h == NULL)
-			return ERR_NOMEM;
-		s->heap = h;
-		s->heap_cap = cap;
-	}
+	if (s->heap_n == s->heap_cap &&
+	    !ARRAY_RESIZE(s->heap, s->heap_cap, cap))
+		return ERR_NOMEM;
 	heap_up(s, s->heap_n++, run);
 	return ERR_OK;
 }
@@ -133,21 +131,15 @@ static uint32_t count_before(const struct shelf *f, uint64_t seq)
 static enum err shelf_room(struct shelf *f)
 {
 	uint32_t cap = f->cap > 0 ? f->cap * 2 : 1;
-	struct stored **v;
 
 	if (f->start + f->n < f->cap)
 		return ERR_OK;
 	if (f->start > f->cap / 2) {
-		memmove(f->v, f->v + f->start, f->n * sizeof(*v));
+		memmove(f->v, f->v + f->start, f->n * sizeof(*f->v));
 		f->start = 0;
 		return ERR_OK;
 	}
-	v = realloc(f->v, cap * sizeof(*v));
-	if (v == NULL)
-		return ERR_NOMEM;
-	f->v = v;
-	f->cap = cap;
-	return ERR_OK;
+	return ARRAY_RESIZE(f->v, f->cap, cap) ? ERR_OK : ERR_NOMEM;
 }
 
 /* There is room. */

@@ -1,6 +1,7 @@
 /* The backlog of announced messages that could not be added to the wants,
  * because of their limit or a lack of memory. Each link has a list, which is
  * retried until there is room. */
+#include "base/array.h"
 #include "core/gossip/gossip.h"
 
 #include <stdlib.h>
@@ -27,7 +28,6 @@ static bool join(struct unnoted *l, const struct range *v, bool graft)
 static bool make_room(struct unnoted *l)
 {
 	size_t cap = l->cap ? l->cap * 2 : UNNOTED_FIRST;
-	struct unnoted_range *v;
 
 	if (l->first + l->n < l->cap)
 		return true;
@@ -36,12 +36,7 @@ static bool make_room(struct unnoted *l)
 		l->first = 0;
 		return true;
 	}
-	v = cap <= 2 * UNNOTED_MAX ? realloc(l->v, cap * sizeof *v) : NULL;
-	if (v == NULL)
-		return false;
-	l->v = v;
-	l->cap = cap;
-	return true;
+	return cap <= 2 * UNNOTED_MAX && ARRAY_RESIZE(l->v, l->cap, cap);
 }
 
 void unnoted_add(struct step *s, uint8_t slot, const struct range *v,

@@ -3,6 +3,7 @@
 
 #include "core/gossip/wants.h"
 
+#include "base/array.h"
 #include "base/crypto.h"
 
 #include <limits.h>
@@ -72,15 +73,10 @@ static void heap_down(struct wants *w, uint32_t pos, struct want *t)
 
 static enum err heap_add(struct wants *w, struct want *t)
 {
-	if (w->n == w->cap) {
-		uint32_t cap = w->cap ? w->cap * 2 : 8;
-		struct want **h = realloc(w->heap, cap * sizeof(*h));
+	uint32_t cap = w->cap ? w->cap * 2 : 8;
 
-		if (h == NULL)
-			return ERR_NOMEM;
-		w->heap = h;
-		w->cap = cap;
-	}
+	if (w->n == w->cap && !ARRAY_RESIZE(w->heap, w->cap, cap))
+		return ERR_NOMEM;
 	heap_up(w, w->n++, t);
 	return ERR_OK;
 }

@@ -12,6 +12,7 @@
  */
 #include "core/registry/registry.h"
 
+#include "base/array.h"
 #include "core/event.h"
 #include "core/registry/changes.h"
 #include "core/tables/index.h"
@@ -380,17 +381,10 @@ static void lapse(struct registry *r, int64_t now_ms)
 
 static bool dense_reserve(struct registry *r)
 {
-	uint32_t *grown;
 	size_t cap = r->dense_cap + r->dense_cap / 4 + 16;
 
-	if (r->end[GROUP_HIDDEN] < r->dense_cap)
-		return true;
-	grown = realloc(r->dense, cap * sizeof *grown);
-	if (!grown)
-		return false;
-	r->dense = grown;
-	r->dense_cap = cap;
-	return true;
+	return r->end[GROUP_HIDDEN] < r->dense_cap ||
+	       ARRAY_RESIZE(r->dense, r->dense_cap, cap);
 }
 
 /* A slot that can be found by its address, and is counted; or SLAB_NONE. */

@@ -1,5 +1,7 @@
 #include "core/tables/ranges.h"
 
+#include "base/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -60,15 +62,10 @@ static void remove_spans(struct ranges *r, size_t i, size_t count)
 
 static enum err insert_span(struct ranges *r, size_t i, struct span s)
 {
-	if (r->n == r->cap) {
-		uint32_t cap = r->cap ? r->cap * 2 : 1;
-		struct span *v = realloc(r->v, cap * sizeof *v);
+	uint32_t cap = r->cap ? r->cap * 2 : 1;
 
-		if (v == NULL)
-			return ERR_NOMEM;
-		r->v = v;
-		r->cap = cap;
-	}
+	if (r->n == r->cap && !ARRAY_RESIZE(r->v, r->cap, cap))
+		return ERR_NOMEM;
 	memmove(&r->v[i + 1], &r->v[i], (r->n - i) * sizeof *r->v);
 	r->v[i] = s;
 	r->n++;

@@ -1,5 +1,7 @@
 #include "core/tables/slab.h"
 
+#include "base/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,15 +16,10 @@ void slab_free(struct slab *s)
 static char *add_block(struct slab *s)
 {
 	size_t cap = s->block_cap * 2 + 4;
-	char **grown;
 
-	if (s->block_count == s->block_cap) {
-		grown = realloc(s->blocks, cap * sizeof *grown);
-		if (!grown)
-			return NULL;
-		s->blocks = grown;
-		s->block_cap = cap;
-	}
+	if (s->block_count == s->block_cap &&
+	    !ARRAY_RESIZE(s->blocks, s->block_cap, cap))
+		return NULL;
 	s->blocks[s->block_count] = malloc(SLAB_BLOCK_ITEMS * s->item_bytes);
 	return s->blocks[s->block_count] ? s->blocks[s->block_count++] : NULL;
 }

@@ -1,5 +1,7 @@
 #include "core/tables/timeline.h"
 
+#include "base/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -50,17 +52,11 @@ static void thin(struct timeline *t)
 static bool reserve(struct timeline *t, uint64_t seq)
 {
 	uint8_t cap = t->cap < 4 ? (uint8_t)(3 * t->cap + 1) : STAMPS_MAX + 1;
-	struct stamp *v;
 
-	if (t->n < t->cap)
+	if (t->n < t->cap || ARRAY_RESIZE(t->v, t->cap, cap))
 		return true;
-	v = realloc(t->v, cap * sizeof *v);
-	if (v != NULL) {
-		t->v = v;
-		t->cap = cap;
-	} else if (t->n > 1 || (t->n == 1 && seq >= t->v[0].seq)) {
+	if (t->n > 1 || (t->n == 1 && seq >= t->v[0].seq))
 		thin(t);
-	}
 	return t->n < t->cap;
 }
 

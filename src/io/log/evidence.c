@@ -1,6 +1,7 @@
 #include "io/log/evidence.h"
 
 #include "base/about.h"
+#include "base/array.h"
 #include "base/utf8.h"
 #include "io/os/clock.h"
 #include "io/os/exits.h"
@@ -173,18 +174,11 @@ static void drop_line(struct subject *s, unsigned i)
 static bool make_room(struct subject *s)
 {
 	unsigned cap = s->cap > 0 ? 2 * s->cap : 2;
-	struct line *lines;
 
 	if (s->count < s->cap)
 		return true;
-	if (s->cap < EVIDENCE_LINES) {
-		lines = realloc(s->lines, cap * sizeof *lines);
-		if (lines != NULL) {
-			s->lines = lines;
-			s->cap = cap;
-			return true;
-		}
-	}
+	if (s->cap < EVIDENCE_LINES && ARRAY_RESIZE(s->lines, s->cap, cap))
+		return true;
 	if (s->count == 0)
 		return false;
 	drop_line(s, 0);

@@ -1,0 +1,22 @@
+/* Arrays on the heap that grow by a rule of their owner. */
+#ifndef BASE_ARRAY_H
+#define BASE_ARRAY_H
+
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Gives the array `v` room for `n` items, and sets its capacity `cap`. Without
+ * memory, it changes nothing and is false. It evaluates `n` twice. */
+#define ARRAY_RESIZE(v, cap, n) \
+	(array_realloc(&(v), (v), (n) * sizeof *(v)) && ((cap) = (n), true))
+
+static inline bool array_realloc(void *pointer, void *items, size_t bytes)
+{
+	items = realloc(items, bytes);
+	if (items != NULL)
+		memcpy(pointer, &items, sizeof items);
+	return items != NULL;
+}
+
+#endif
