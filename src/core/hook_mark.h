@@ -4,6 +4,7 @@
 #ifndef CORE_HOOK_MARK_H
 #define CORE_HOOK_MARK_H
 
+#include "base/big_endian.h"
 #include "core/value_table.h"
 
 #define MARK_NONE 0       /* no run is known */
@@ -16,11 +17,8 @@
 static inline uint64_t short_hash(const void *bytes, size_t n)
 {
 	struct hash hash = hash_of(bytes, n);
-	uint64_t number = 0;
 
-	for (size_t i = 0; i < 7; i++)
-		number = number << 8 | hash.b[i];
-	return number;
+	return big_endian(hash.b, 7);
 }
 
 /* Returns the mark that a success sets. salt: the hash of the command. */

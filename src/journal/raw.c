@@ -1,5 +1,6 @@
 #include "journal/raw.h"
 
+#include "base/big_endian.h"
 #include "base/buf.h"
 #include "io/os/files.h"
 
@@ -36,15 +37,6 @@ struct image {
 	struct buf row;
 	uint8_t page[PAGE_MAX + PADDING], other[FRAME_HEAD + PAGE_MAX];
 };
-
-static uint64_t big_endian(const uint8_t *p, size_t n)
-{
-	uint64_t value = 0;
-
-	while (n-- > 0)
-		value = value << 8 | *p++;
-	return value;
-}
 
 static uint64_t varint(const uint8_t **p)
 {

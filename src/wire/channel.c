@@ -1,5 +1,7 @@
 #include "wire/channel.h"
 
+#include "base/big_endian.h"
+
 #include <string.h>
 
 enum { CHANNEL_PLAIN, CHANNEL_KEYED };
@@ -141,21 +143,6 @@ enum err channel_answer(const struct keyring *ring, enum channel_role self,
 
 /* --- records ---------------------------------------------------------- */
 
-static void write_length(uint8_t out[HEAD_BYTES], size_t n)
-{
-	for (unsigned i = 0; i < HEAD_BYTES; i++)
-		out[i] = (uint8_t)(n >> 8 * (HEAD_BYTES - 1 - i));
-}
-
-static size_t read_length(const uint8_t in[HEAD_BYTES])
-{
-	size_t n = 0;
-
-	for (unsigned i = 0; i < HEAD_BYTES; i++)
-		n = n << 8 | in[i];
-	return n;
-}
-
 /* Where a reader of many vectors is. */
 struct cursor {
 	const struct iovec *v;
@@ -185,7 +172,7 @@ static void add_record(struct channel *c, struct cursor *from, size_t n)
 {
 	uint8_t *head = (uint8_t *)c->sealed.data + c->sealed.len;
 
-	write_length(head, n + TAG_BYTES);
+	big_endian_write(head, HEAD_BYTES, n + TAG_BYTES);
 	copy_from(from, head + HEAD_BYTES, n);
 	noise_seal(&c->sending, head, HEAD_BYTES, head + HEAD_BYTES, n);
 	c->sealed.len += HEAD_BYTES + n + TAG_BYTES;
@@ -257,7 +244,7 @@ static enum err open_record(struct channel *c, uint8_t *at, size_t n,
 	*used = *plain_n = 0;
 	if (n < HEAD_BYTES)
 		return ERR_OK;
-	length = read_length(at);
+	length = (size_t)big_endian(at, HEAD_BYTES);
 	if (length < TAG_BYTES || length > CHANNEL_RECORD_MAX + TAG_BYTES)
 		return ERR_SYNTAX;
 	if (n < HEAD_BYTES + length)

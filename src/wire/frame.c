@@ -1,10 +1,11 @@
 #include "wire/frame.h"
 
+#include "base/big_endian.h"
+
 enum err frame_head_read(const uint8_t bytes[FRAME_HEAD_BYTES], uint32_t limit,
 			 struct frame_head *out)
 {
-	uint32_t n = (uint32_t)bytes[4] << 24 | (uint32_t)bytes[5] << 16 |
-		     (uint32_t)bytes[6] << 8 | (uint32_t)bytes[7];
+	uint32_t n = (uint32_t)big_endian(bytes + 4, 4);
 
 	if (bytes[0] != FRAME_VERSION)
 		return ERR_VERSION;
@@ -25,10 +26,7 @@ void frame_head_write(const struct frame_head *h,
 	bytes[1] = h->flags;
 	bytes[2] = h->hops;
 	bytes[3] = 0;
-	bytes[4] = (uint8_t)(h->body_bytes >> 24);
-	bytes[5] = (uint8_t)(h->body_bytes >> 16);
-	bytes[6] = (uint8_t)(h->body_bytes >> 8);
-	bytes[7] = (uint8_t)h->body_bytes;
+	big_endian_write(bytes + 4, 4, h->body_bytes);
 }
 
 void frame_head_mark(uint8_t bytes[FRAME_HEAD_BYTES], uint8_t flags,

@@ -1,5 +1,6 @@
 #include "wire/record.h"
 
+#include "base/big_endian.h"
 #include "wire/file_ref.h"
 
 #include <stdarg.h>
@@ -12,22 +13,6 @@ enum { AT_DELETED = 8, AT_KEY_SIZE, AT_WRITER_SIZE, AT_DATA_SIZE };
 
 #define FILE_MARK "$file:"
 #define FILE_KEY_BYTES (sizeof FILE_MARK - 1 + 2 * sizeof(struct hash))
-
-static uint64_t read_number(const uint8_t *at, size_t n)
-{
-	uint64_t v = 0;
-
-#pragma GCC unroll 8 /* so that it becomes one load */
-	for (size_t i = 0; i < n; i++)
-		v = v << 8 | at[i];
-	return v;
-}
-
-static void write_number(uint8_t *at, size_t n, uint64_t v)
-{
-	for (size_t i = n; i-- > 0; v >>= 8)
-		at[i] = (uint8_t)v;
-}
 
 struct value_result value_failure(enum value_status status, const char *format,
 				  ...)
@@ -85,12 +70,12 @@ bool record_next(struct bytes *rest, struct record *out)
 
 	if (rest->n < RECORD_HEAD_BYTES)
 		return false;
-	data_size = read_number(at + AT_DATA_SIZE, 4);
+	data_size = big_endian(at + AT_DATA_SIZE, 4);
 	size = RECORD_HEAD_BYTES + data_size + at[AT_KEY_SIZE] +
 	       at[AT_WRITER_SIZE];
 	if (size > rest->n)
 		return false;
-	out->version = read_number(at, 8);
+	out->version = big_endian(at, 8);
 	out->deleted = at[AT_DELETED] != 0;
 	out->key = (struct plain_text){ (const char *)at + RECORD_HEAD_BYTES,
 					at[AT_KEY_SIZE] };
@@ -153,11 +138,11 @@ void record_add(struct buf *b, const struct record *r)
 		data_size += 1 + key.n + !r->deleted;
 		key = text_of(encoded);
 	}
-	write_number(head, 8, r->version);
+	big_endian_write(head, 8, r->version);
 	head[AT_DELETED] = r->deleted && !file;
 	head[AT_KEY_SIZE] = (uint8_t)key.n;
 	head[AT_WRITER_SIZE] = (uint8_t)r->writer.n;
-	write_number(head + AT_DATA_SIZE, 4, data_size);
+	big_endian_write(head + AT_DATA_SIZE, 4, data_size);
 	buf_add(b, head, sizeof head);
 	buf_add(b, key.at, key.n);
 	buf_add(b, r->writer.at, r->writer.n);
