@@ -57,13 +57,14 @@ static void check_run(const struct wanted_run *r)
 
 	for (const struct want *t = r->first; t != NULL; t = t->next) {
 		assert_ptr_equal(t->run, r);
-		assert_ptr_equal(t->prev, before);
+		assert_true(before == NULL || t->prev == before);
 		assert_true(t->first <= t->last);
 		assert_true(before == NULL || before->last < t->first);
 		before = t;
 		count++;
 	}
 	assert_true(count > 0); /* an empty run does not stay */
+	assert_ptr_equal(r->first->prev, before);
 	assert_int_equal(r->count, count);
 }
 

@@ -47,9 +47,7 @@ bool holdback_take(struct holdback **list, uint64_t *bytes, uint64_t seq,
 
 	if (h == NULL || h->event.range.last > seq)
 		return false;
-	*list = h->next;
-	if (h->next != NULL)
-		h->next->prev = h->prev;
+	DL_DELETE(*list, h);
 	*out = h->event;
 	*bytes -= sub_event_bytes(out, OVERHEAD);
 	free(h);

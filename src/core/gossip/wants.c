@@ -148,31 +148,6 @@ static void drop_run_if_empty(struct wants *w, struct wanted_run *r)
 	free(r);
 }
 
-static void link_behind(struct wanted_run *r, struct want *after,
-			struct want *t)
-{
-	t->prev = after;
-	t->next = after != NULL ? after->next : r->first;
-	if (t->next != NULL)
-		t->next->prev = t;
-	if (after != NULL)
-		after->next = t;
-	else
-		r->first = t;
-	r->count++;
-}
-
-static void unlink_want(struct wanted_run *r, struct want *t)
-{
-	if (t->prev != NULL)
-		t->prev->next = t->next;
-	else
-		r->first = t->next;
-	if (t->next != NULL)
-		t->next->prev = t->prev;
-	r->count--;
-}
-
 /* A copy of `like`, with its place behind `after`; NULL when out of memory. */
 static struct want *insert(struct wants *w, const struct want *like,
 			   struct want *after)
@@ -188,7 +163,8 @@ static struct want *insert(struct wants *w, const struct want *like,
 		free(t);
 		return NULL;
 	}
-	link_behind(t->run, after, t);
+	DL_APPEND_ELEM(t->run->first, after, t);
+	t->run->count++;
 	if (t->maker != LINK_NONE) {
 		w->made[t->maker]++;
 		t->run->made[t->maker]++;
@@ -216,7 +192,8 @@ void wants_drop(struct wants *w, struct want *t)
 
 	wants_leave_line(w, t);
 	heap_remove(w, t);
-	unlink_want(r, t);
+	DL_DELETE(r->first, t);
+	r->count--;
 	if (t->maker != LINK_NONE) {
 		w->made[t->maker]--;
 		r->made[t->maker]--;

@@ -52,7 +52,7 @@ struct want {
 
 struct wanted_run {
 	struct identity id;
-	struct want *first;
+	struct want *first; /* utlist head */
 	unsigned count;
 	uint16_t made[LINK_SLOTS]; /* on behalf of that link */
 	UT_hash_handle hh;

@@ -22,7 +22,7 @@ struct pool {
 	struct mutex mu;
 	size_t threads_max, queue_max; /* (q) */
 	struct cond gone;              /* a worker left */
-	struct job *first, **last;     /* (q) waiting */
+	struct job *first;             /* (q) waiting */
 	size_t queued, running;        /* (q) */
 	size_t workers;                /* (q) threads */
 	struct worker *alive;          /* (q) */
@@ -42,7 +42,6 @@ enum err pool_start(struct pool **out, const char *name, size_t threads_max,
 	p->name = name;
 	p->threads_max = threads_max;
 	p->queue_max = queue_max;
-	p->last = &p->first;
 	mutex_init(&p->mu);
 	cond_init(&p->gone);
 	*out = p;
@@ -74,9 +73,7 @@ static struct job *take_locked(struct pool *p, struct worker *w) NEEDS(p->mu)
 	struct job *j = p->first;
 
 	if (w->job == NULL && j != NULL && !surplus_locked(p)) {
-		p->first = j->next;
-		if (p->first == NULL)
-			p->last = &p->first;
+		DL_DELETE(p->first, j);
 		p->queued--;
 		p->running++;
 		return j;
@@ -188,9 +185,7 @@ static enum err submit_locked(struct pool *p, struct job *j) NEEDS(p->mu)
 		return ERR_SYSTEM;
 	if (p->queued >= p->queue_max)
 		return ERR_FULL;
-	j->next = NULL;
-	*p->last = j;
-	p->last = &j->next;
+	DL_APPEND(p->first, j);
 	p->queued++;
 	return ERR_OK;
 }
@@ -240,7 +235,6 @@ void pool_stop(struct pool *p)
 	p->stopped = true;
 	waiting = p->first;
 	p->first = NULL;
-	p->last = &p->first;
 	p->queued = 0;
 	for (struct worker *w = p->alive; w != NULL; w = w->next)
 		waker_stop(&w->waker);

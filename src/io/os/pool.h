@@ -13,7 +13,7 @@
 #define POOL_IDLE_MS 1000
 
 struct job {
-	struct job *next;
+	struct job *prev, *next;
 	/* Runs once and owns the job from then on. With stopped true it must
 	 * only free it: the pool ended before its turn came (w is NULL). */
 	void (*run)(struct job *j, struct waker *w, bool stopped);
