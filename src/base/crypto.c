@@ -294,3 +294,10 @@ enum err base64_decode(const char *text, size_t len, void *out, size_t cap,
 	*out_len = n;
 	return ERR_OK;
 }
+
+bool base64_decode_exact(const char *text, size_t len, void *out, size_t size)
+{
+	size_t n = 0;
+
+	return base64_decode(text, len, out, size, &n) == ERR_OK && n == size;
+}

@@ -112,5 +112,7 @@ void base64_encode(const void *bytes, size_t n, char *out /* size + NUL */);
 /* ERR_SYNTAX, or ERR_TOO_LONG when cap does not hold it. */
 enum err MUST_CHECK base64_decode(const char *text, size_t len, void *out,
 				  size_t cap, size_t *out_len);
+/* Decodes a text that must hold exactly `size` bytes. */
+bool base64_decode_exact(const char *text, size_t len, void *out, size_t size);
 
 #endif

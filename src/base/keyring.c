@@ -33,7 +33,6 @@ static enum err take_line(struct keyring *r, const char *text, size_t n,
 {
 	const char *comment = memchr(text, '#', n); /* no key has a '#' */
 	struct member_key k;
-	size_t got = 0;
 
 	if (comment != NULL)
 		n = (size_t)(comment - text);
@@ -46,8 +45,7 @@ static enum err take_line(struct keyring *r, const char *text, size_t n,
 	*why = "not a key: expected 44 base64 characters, as printed "
 	       "by " PEER_COMMAND " genkey";
 	if (n != KEY_TEXT ||
-	    base64_decode(text, n, k.secret, sizeof k.secret, &got) != ERR_OK ||
-	    got != KEY_BYTES)
+	    !base64_decode_exact(text, n, k.secret, sizeof k.secret))
 		return ERR_SYNTAX;
 	k.id = key_id_of(k.secret);
 	*why = "duplicate key";

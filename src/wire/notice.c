@@ -27,13 +27,11 @@ static bool is_pass_line(const char *line)
 
 static bool parse_passes(const char *lines, struct notice_head *h)
 {
-	for (size_t i = 0, n = 0; i < h->pass_count; i++) {
+	for (size_t i = 0; i < h->pass_count; i++) {
 		struct member_key *pass = &h->passes[i];
 
-		if (base64_decode(lines + i * PASS_LINE + strlen(PASS),
-				  KEY_TEXT, pass->secret, KEY_BYTES,
-				  &n) != ERR_OK ||
-		    n != KEY_BYTES)
+		if (!base64_decode_exact(lines + i * PASS_LINE + strlen(PASS),
+					 KEY_TEXT, pass->secret, KEY_BYTES))
 			return false;
 		pass->id = key_id_of(pass->secret);
 	}

@@ -48,22 +48,15 @@ static void sign(const struct signer *by, const uint8_t hash[HASH_FULL_BYTES],
 	base64_encode(signature, sizeof signature, text);
 }
 
-static bool decode(const char *text, size_t n, uint8_t *out, size_t bytes)
-{
-	size_t got = 0;
-
-	return text != NULL &&
-	       base64_decode(text, n, out, bytes, &got) == ERR_OK &&
-	       got == bytes;
-}
-
 static bool check(const char *key, const char *signature,
 		  const uint8_t hash[HASH_FULL_BYTES])
 {
 	uint8_t public_key[KEY_BYTES], proof[SIGNATURE_BYTES];
 
-	return decode(key, SIGN_KEY_TEXT, public_key, sizeof public_key) &&
-	       decode(signature, SIGNATURE_TEXT, proof, sizeof proof) &&
+	return key != NULL && signature != NULL &&
+	       base64_decode_exact(key, SIGN_KEY_TEXT, public_key, KEY_BYTES) &&
+	       base64_decode_exact(signature, SIGNATURE_TEXT, proof,
+				   sizeof proof) &&
 	       sign_is_by(public_key, hash, HASH_FULL_BYTES, proof);
 }
 

@@ -9,14 +9,6 @@
 #define AT_SECRET 161
 #define AT_COMMENT (AT_SECRET + SIGN_SECRET_BYTES + 4)
 
-static bool decode(const char *text, uint8_t *out, size_t size)
-{
-	size_t n = 0;
-
-	return base64_decode(text, strlen(text), out, size, &n) == ERR_OK &&
-	       n == size;
-}
-
 /* Takes the key from the decoded file, if its two halves belong together. */
 static bool take_key(const uint8_t *file, size_t n, struct machine_key *out)
 {
@@ -56,7 +48,8 @@ bool machine_key_seal(const char *public_key, const struct member_key *key,
 {
 	uint8_t blob[PUBLIC_BYTES], sealed[BOX_BYTES];
 
-	if (!decode(public_key, blob, sizeof blob) ||
+	if (!base64_decode_exact(public_key, strlen(public_key), blob,
+				 sizeof blob) ||
 	    memcmp(blob, PUBLIC_HEAD, sizeof PUBLIC_HEAD - 1) != 0 ||
 	    !box_seal(blob + PUBLIC_BYTES - KEY_BYTES, key->secret, sealed))
 		return FAIL("'%s' is not the second word of a machine-key.pub",
@@ -77,7 +70,7 @@ bool machine_key_open(const struct machine_key *own, const char *box,
 {
 	uint8_t sealed[BOX_BYTES];
 
-	if (!decode(box, sealed, sizeof sealed) ||
+	if (!base64_decode_exact(box, strlen(box), sealed, sizeof sealed) ||
 	    !box_open(own->secret, sealed, key->secret))
 		return false;
 	key->id = key_id_of(key->secret);
