@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 #define RETRY_FIRST_MS 1000
@@ -44,11 +45,6 @@ struct task {
 	struct failure failure;
 	struct task *prev, *next;
 };
-
-static int64_t earlier(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
 
 /* --- marks --- */
 
@@ -399,7 +395,7 @@ static void update_retries(struct hook_queue *q, int64_t now_ms)
 	move_all(q, TASKS_FAILED, TASKS_RETRY);
 	q->retried_ms = now_ms;
 	q->retry_ms = INT64_MAX;
-	q->pause_ms = earlier(2 * q->pause_ms, q->retry_max_ms);
+	q->pause_ms = MIN(2 * q->pause_ms, q->retry_max_ms);
 }
 
 bool hook_queue_update(struct hook_queue *q, int64_t now_ms)
@@ -548,11 +544,11 @@ int64_t hook_queue_due_ms(const struct hook_queue *q, int64_t now_ms)
 	int64_t due_ms, quiet_ms = q->changed_ms + BATCH_QUIET_MS;
 
 	if (next_task(q, &due_ms) != NULL && q->batch && quiet_ms > due_ms)
-		due_ms = earlier(quiet_ms, due_ms + BATCH_WAIT_MAX_MS);
+		due_ms = MIN(quiet_ms, due_ms + BATCH_WAIT_MAX_MS);
 	if (q->retry_max_ms > 0 && q->lists[TASKS_RETRY] == NULL &&
 	    q->lists[TASKS_FAILED] != NULL)
-		due_ms = earlier(due_ms, q->retry_ms);
-	return q->short_of_memory ? earlier(due_ms, now_ms + NO_MEMORY_MS)
+		due_ms = MIN(due_ms, q->retry_ms);
+	return q->short_of_memory ? MIN(due_ms, now_ms + NO_MEMORY_MS)
 				  : due_ms;
 }
 
@@ -595,7 +591,7 @@ void hook_queue_begin(struct hook_queue *q, int64_t now_ms, struct buf *records)
 /* Resets the backoff, so that a key's first failure is retried soon. */
 static void hasten_retry(struct hook_queue *q, int64_t now_ms)
 {
-	q->pause_ms = earlier(RETRY_FIRST_MS, q->retry_max_ms);
+	q->pause_ms = MIN(RETRY_FIRST_MS, q->retry_max_ms);
 	if (q->lists[TASKS_FAILED] == NULL ||
 	    q->retry_ms > now_ms + q->pause_ms)
 		q->retry_ms = now_ms + q->pause_ms;

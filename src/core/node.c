@@ -26,11 +26,6 @@ static const struct listener listener = {
 	.load = tree_load,
 };
 
-static int64_t earlier(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
-
 static struct step step_of(struct node *n, int64_t now_ms, struct effects *out)
 {
 	return (struct step){ .n = &n->n,

@@ -5,6 +5,8 @@
 #include "io/os/clock.h"
 #include "wire/record.h"
 
+#include <sys/param.h>
+
 #define MIB (UINT64_C(1) << 20)
 #define SHARED_EXTRA (8 * MIB)
 #define OVERSIZE (2 * MIB)      /* excess that triggers a compaction */
@@ -27,11 +29,6 @@
 static uint64_t less(uint64_t a, uint64_t b)
 {
 	return a > b ? a - b : 0;
-}
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
 }
 
 /* Runs a statement that counts pages. */
@@ -112,7 +109,7 @@ static uint64_t log_bytes(const struct db *d)
 size_t db_records_max(const struct db *d)
 {
 	return 1 +
-	       (size_t)smaller(d->disk_free / 4 / RECORD_LOG_MAX, INT32_MAX);
+	       (size_t)MIN(d->disk_free / 4 / RECORD_LOG_MAX, INT32_MAX);
 }
 
 /* Sets *fits to whether `bytes` of values leave DELETE_RESERVE free. A disk
@@ -176,7 +173,7 @@ static enum err limit_blocks(struct db *d)
 	share = less(2 * (*d->config)->gossip.store_bytes + SHARED_EXTRA,
 		     d->bytes);
 	d->blocks_max = d->can_shrink && !db_is_successor(d)
-				? smaller(share, d->blocks_disk_max)
+				? MIN(share, d->blocks_disk_max)
 				: 0;
 	if (e == ERR_OK && needs_compaction(d, share))
 		return db_compact_blocks(d);
@@ -198,8 +195,8 @@ enum err db_tidy(struct db *d)
  * log. */
 static enum err shrink(struct db *d, uint64_t free_bytes)
 {
-	uint64_t step = smaller(VACUUM_STEP, d->disk_free / 4);
-	uint64_t pages = smaller(free_bytes, step) / (uint64_t)d->page_bytes;
+	uint64_t step = MIN(VACUUM_STEP, d->disk_free / 4);
+	uint64_t pages = MIN(free_bytes, step) / (uint64_t)d->page_bytes;
 	struct buf text = { 0 };
 	enum err e;
 

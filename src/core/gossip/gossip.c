@@ -599,11 +599,6 @@ void gossip_tick(struct step *s)
 	custody_tick(s);
 }
 
-static int64_t earlier(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
-
 int64_t gossip_deadline(const struct step *s)
 {
 	const struct gossip *g = s->g;

@@ -28,6 +28,11 @@ static inline uint64_t larger(uint64_t a, uint64_t b)
 	return a > b ? a : b;
 }
 
+static inline int64_t earlier(int64_t a, int64_t b)
+{
+	return a < b ? a : b;
+}
+
 /* How far a link has been told what the store holds (R7), a chunk at a time. */
 struct walk {
 	bool active;

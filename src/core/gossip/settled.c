@@ -9,6 +9,7 @@
 #include "core/gossip/gossip.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 /* History always grows as far as is configured, and by this much in a second
  * beyond it. */
@@ -92,11 +93,6 @@ static bool is_settled(const struct step *s, const struct stored *e)
 	return true;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 /* How far history may have grown by now. What was kept beyond that for others
  * does not count; nor does more than a moment without anything to keep, into
  * which any message has to fit. */
@@ -108,8 +104,7 @@ static uint64_t allowed(struct step *s, uint64_t size)
 	uint64_t grown = per_ms * (uint64_t)(s->now - t->room_ms);
 
 	t->room_ms = s->now;
-	t->room = smaller(t->room + smaller(grown, credit),
-			  s->g->store.bytes + credit);
+	t->room = MIN(t->room + MIN(grown, credit), s->g->store.bytes + credit);
 	t->room = larger(t->room, s->n->config->gossip.history_bytes);
 	return t->room;
 }
