@@ -13,6 +13,11 @@
 #define LINK_NONE 0xff /* no link: a connection that was one, or never was */
 typedef uint16_t link_set;
 
+static inline link_set link_bit(uint8_t slot)
+{
+	return (link_set)(slot < LINK_SLOTS ? 1u << slot : 0);
+}
+
 enum event_kind {
 	EV_START,    /* once, first */
 	EV_TICK,     /* time passed; due at node_deadline_ms */

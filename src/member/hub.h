@@ -172,6 +172,9 @@ bool hub_seek(struct hub *h, int64_t now_ms, struct cursor *c,
 	      const int64_t *position);
 /* Has the eventfd written once, at the next change of the node; -1 cancels. */
 void hub_wake_on_change(struct hub *h, int eventfd);
+/* Ends an empty locked section. That refills the subscriptions, and wakes the
+ * thread of the local clients, so that it checks the state again. */
+void hub_wake_watch(void *hub);
 void hub_held(struct hub *h, struct buf *ranges);
 void hub_update_age(struct hub *h, struct sub_event *e);
 enum fate hub_fate(struct hub *h, struct range *r);

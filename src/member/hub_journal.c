@@ -79,14 +79,6 @@ uint64_t hub_announced(struct hub *h, const struct identity *run)
 	return seq;
 }
 
-void hub_wake_watch(struct hub *h)
-{
-	struct work w;
-
-	hub_begin(h, &w);
-	hub_done(h, &w);
-}
-
 void hub_seek_acknowledgement(struct hub *h)
 {
 	struct outlook o = hub_outlook(h);

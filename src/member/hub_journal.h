@@ -13,8 +13,6 @@ void hub_mark_unsaved(struct hub *h);
 void hub_restore(struct hub *h, const struct ev_restore *ev);
 void hub_reserve_row(struct hub *h, struct saved_batch *b);
 void hub_drop_row(struct hub *h, const struct saved_batch *b);
-/* Wakes the thread of the local clients, so that it checks the state again. */
-void hub_wake_watch(struct hub *h);
 /* Asks the neighbors to acknowledge own messages that no client waits for. */
 void hub_seek_acknowledgement(struct hub *h);
 

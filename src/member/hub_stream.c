@@ -184,8 +184,7 @@ static void put(void *sub, const struct sub_event *e)
 	sub_put(sub, e);
 }
 
-/* Refills the subscriptions, as a side effect of ending a locked section. */
-static void refill(void *hub)
+void hub_wake_watch(void *hub)
 {
 	struct hub *h = hub;
 	struct work w;
@@ -206,7 +205,7 @@ void hub_subscribe(struct hub *h, struct sub *sub, bool from_now)
 				     !h->me->config->gossip.catch_up };
 	struct work w;
 
-	sub_connect(sub, refill, h);
+	sub_connect(sub, hub_wake_watch, h);
 	hub_begin(h, &w);
 	h->subs[h->sub_count++] =
 		(struct subscriber){ .sub = sub,

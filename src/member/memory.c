@@ -6,6 +6,7 @@
 #include "member/member.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
 #define FILE_NAME "memory"
@@ -18,30 +19,21 @@
 
 /* --- the file ---------------------------------------------------------- */
 
-static void add_number(struct buf *b, const char *name, uint64_t v)
-{
-	buf_str(b, name);
-	buf_char(b, ' ');
-	buf_u64(b, v);
-	buf_char(b, '\n');
-}
-
 void facts_format(struct buf *b, const struct facts *f)
 {
-	char text[ADDR_TEXT_MAX], hex[HASH_HEX + 1];
+	char hex[HASH_HEX + 1];
 	struct hash hash;
 
 	buf_str(b, HEAD);
-	add_number(b, "port", f->port);
-	add_number(b, "incarnation", f->incarnation);
-	add_number(b, "published", f->published);
+	buf_fmt(b, "port %u\n", f->port);
+	buf_fmt(b, "incarnation %" PRIu64 "\n", f->incarnation);
+	buf_fmt(b, "published %" PRIu64 "\n", f->published);
 	if (f->only_senders)
-		add_number(b, "only_senders", 1);
-	for (size_t i = 0; i < f->known_count; i++) {
-		addr_format(&f->known[i].addr, text);
+		buf_str(b, "only_senders 1\n");
+	for (size_t i = 0; i < f->known_count; i++)
 		buf_fmt(b, "%s %s\n",
-			f->known[i].dialed ? "dialed" : "accepted", text);
-	}
+			f->known[i].dialed ? "dialed" : "accepted",
+			addr_text(&f->known[i].addr).s);
 	hash = hash_of(b->data, b->len);
 	hash_format(&hash, hex);
 	buf_fmt(b, CHECK "%s\n", hex);

@@ -136,10 +136,8 @@ static void feed_everything(struct step *s, uint8_t slot)
 		return;
 	l->all = true;
 	l->fed_ms = s->now;
-	for (r = s->g->origins.table; r != NULL; r = r->hh.next) {
-		r->eager = (link_set)(r->eager | link_bit(slot));
-		r->pruned = (link_set)(r->pruned & ~link_bit(slot));
-	}
+	for (r = s->g->origins.table; r != NULL; r = r->hh.next)
+		tree_feed(s, r, slot);
 }
 
 /* Send me everything, and I do as much for you. */

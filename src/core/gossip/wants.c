@@ -11,11 +11,6 @@
 #include <string.h>
 #include <utlist.h>
 
-static link_set bit(uint8_t link)
-{
-	return (link_set)(link < LINK_SLOTS ? 1u << link : 0);
-}
-
 void wants_init(struct wants *w, uint32_t max, uint64_t secret)
 {
 	memset(w, 0, sizeof *w);
@@ -291,8 +286,8 @@ static struct want *add_new(struct wants *w, struct wanted_run *r,
 	struct want t = { .first = s.first,
 			  .last = s.last,
 			  .run = r,
-			  .announced = a->guess ? 0 : bit(a->link),
-			  .guessed = a->guess ? bit(a->link) : 0,
+			  .announced = a->guess ? 0 : link_bit(a->link),
+			  .guessed = a->guess ? link_bit(a->link) : 0,
 			  .asked = LINK_NONE,
 			  .maker = a->link,
 			  .graft = a->graft,
@@ -313,10 +308,10 @@ static void add_source(struct wants *w, struct want *t, bool whole,
 		       const struct announcement *a)
 {
 	if (whole && !a->guess)
-		t->announced = (link_set)(t->announced | bit(a->link));
+		t->announced = (link_set)(t->announced | link_bit(a->link));
 	else
-		t->guessed = (link_set)(t->guessed | bit(a->link));
-	t->denied = (link_set)(t->denied & ~bit(a->link));
+		t->guessed = (link_set)(t->guessed | link_bit(a->link));
+	t->denied = (link_set)(t->denied & ~link_bit(a->link));
 	t->hopeless_ms = -1;
 	if (t->asked == LINK_NONE && a->due_ms < t->due_ms)
 		wants_set_due(w, t, a->due_ms);
@@ -411,11 +406,11 @@ void wants_deny(struct wants *w, const struct identity *run, uint64_t first,
 	struct want *t = r != NULL ? r->first : NULL;
 
 	for (; t != NULL && t->first <= last; t = t->next) {
-		if (t->last < first || (t->denied & bit(link)) != 0 ||
-		    ((t->announced | t->guessed) & bit(link)) == 0)
+		if (t->last < first || (t->denied & link_bit(link)) != 0 ||
+		    ((t->announced | t->guessed) & link_bit(link)) == 0)
 			continue;
 		t = carve(w, t, first, last);
-		t->denied = (link_set)(t->denied | bit(link));
+		t->denied = (link_set)(t->denied | link_bit(link));
 		if (t->asked == link || t->asked == LINK_NONE)
 			wants_set_due(w, t, now_ms);
 	}
@@ -427,10 +422,10 @@ void wants_forget_link(struct wants *w, uint8_t link, int64_t now_ms)
 
 	HASH_ITER (hh, w->runs, r, next)
 		for (struct want *t = r->first; t != NULL; t = t->next) {
-			t->announced = (link_set)(t->announced & ~bit(link));
-			t->guessed = (link_set)(t->guessed & ~bit(link));
-			t->denied = (link_set)(t->denied & ~bit(link));
-			t->tried = (link_set)(t->tried & ~bit(link));
+			t->announced &= (link_set)~link_bit(link);
+			t->guessed &= (link_set)~link_bit(link);
+			t->denied &= (link_set)~link_bit(link);
+			t->tried &= (link_set)~link_bit(link);
 			if (t->maker == link) {
 				t->maker = LINK_NONE;
 				w->made[link]--;

@@ -86,11 +86,6 @@ static inline const struct identity *own_run(const struct neighbors *n)
 	return n->run.incarnation != 0 ? &n->run : &n->self;
 }
 
-static inline link_set link_bit(uint8_t slot)
-{
-	return (link_set)(slot < LINK_SLOTS ? 1u << slot : 0);
-}
-
 link_set links_up(const struct neighbors *n);
 /* Returns the keepers: the neighbors that keep messages. */
 link_set links_keepers(const struct neighbors *n);

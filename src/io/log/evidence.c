@@ -72,11 +72,7 @@ void evidence_free(struct evidence *e)
 static struct subject **chain_locked(struct evidence *e, const struct addr *a)
 	NEEDS(e->mu)
 {
-	uint32_t hash = a->port;
-
-	for (size_t i = 0; i < sizeof a->ip; i++)
-		hash = hash * 31 + a->ip[i];
-	return &e->chains[hash % CHAINS];
+	return &e->chains[addr_hash(a, 0) % CHAINS];
 }
 
 static struct subject *find_locked(struct evidence *e, const struct addr *a)
