@@ -5,11 +5,9 @@
 #include "journal/mirror.h"
 #include "member/hub_journal.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/eventfd.h>
 
 /* Each commit rewrites whole pages, so a trickle of messages is grouped. */

@@ -6,7 +6,6 @@
 #include "core/gossip/gossip.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 /* So many are announced at once: ranges, and messages. At full speed a Have for
  * every 256 messages was a third of all frames. */

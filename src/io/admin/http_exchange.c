@@ -4,7 +4,6 @@
 #include "io/os/clock.h"
 
 #include <string.h>
-#include <strings.h>
 #include <sys/socket.h>
 
 #define BURST_MS 100 /* between an answer and the next POST */

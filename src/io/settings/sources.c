@@ -530,11 +530,6 @@ static void note_sources(struct reading *r, char *const *envp)
 
 /* --- all of them ------------------------------------------------------ */
 
-bool options_use_values(const struct options *o)
-{
-	return o->put || o->get || o->delete || o->values;
-}
-
 bool options_publishes(const struct options *o)
 {
 	if (o->receive && !o->send)

@@ -136,8 +136,7 @@ void writer_remove(struct writer *w, struct writer_task *t)
 
 static void writer_free(struct writer *w)
 {
-	if (w->wake_fd >= 0)
-		files_close(w->wake_fd);
+	files_close(w->wake_fd);
 	cond_destroy(&w->turn_over);
 	mutex_destroy(&w->mu);
 	free(w);
