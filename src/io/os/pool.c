@@ -231,6 +231,8 @@ void pool_stop(struct pool *p)
 {
 	struct job *waiting;
 
+	if (p == NULL)
+		return;
 	mutex_lock(&p->mu);
 	p->stopped = true;
 	waiting = p->first;
@@ -252,6 +254,9 @@ void pool_join(struct pool *p)
 {
 	struct worker *last;
 
+	if (p == NULL)
+		return;
+	pool_stop(p);
 	mutex_lock(&p->mu);
 	while (p->workers > 0)
 		cond_wait(&p->gone, &p->mu);

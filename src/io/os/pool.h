@@ -33,7 +33,7 @@ void pool_limit(struct pool *p, size_t threads_max, size_t queue_max);
 /* Jobs queued or running. */
 size_t pool_busy(struct pool *p);
 /* Wakes every worker; waiting jobs are run with stopped = true. */
-void pool_stop(struct pool *p);
-void pool_join(struct pool *p); /* after pool_stop; frees the pool */
+void pool_stop(struct pool *p); /* NULL is fine */
+void pool_join(struct pool *p); /* stops and frees the pool; NULL is fine */
 
 #endif
