@@ -191,7 +191,6 @@ void burst_free(struct burst *b)
 {
 	if (b == NULL)
 		return;
-	pool_stop(b->pool);
 	pool_join(b->pool);
 	mutex_destroy(&b->mu);
 	mutex_destroy(&b->drain_mu);

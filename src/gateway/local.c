@@ -370,10 +370,7 @@ void local_free(struct local *l)
 
 	if (l == NULL)
 		return;
-	if (l->pool != NULL) {
-		pool_stop(l->pool);
-		pool_join(l->pool);
-	}
+	pool_join(l->pool);
 	value_clients_end(&l->host.value_clients);
 	dismiss(l, true);
 	unix_socket_close(&l->socket);

@@ -271,9 +271,6 @@ enum err value_clients_start(struct value_clients *all, const char *readable)
 
 void value_clients_end(struct value_clients *all)
 {
-	if (all->pool == NULL)
-		return;
-	pool_stop(all->pool);
 	pool_join(all->pool);
 	all->pool = NULL;
 }

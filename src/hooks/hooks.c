@@ -453,8 +453,7 @@ void hooks_stop(struct hooks *h)
 		return;
 	(void)!eventfd_write(h->stop_fd, 1);
 	pool_stop(h->pool);
-	if (h->timer != NULL)
-		pool_stop(h->timer);
+	pool_stop(h->timer);
 }
 
 void hooks_wait(struct hooks *h)
@@ -477,8 +476,7 @@ void hooks_join(struct hooks *h)
 	left = hooks_feed_close(h->feed);
 	if (!h->resume)
 		(void)count_dropped(h, left);
-	if (h->timer != NULL)
-		pool_join(h->timer);
+	pool_join(h->timer);
 	pool_join(h->pool);
 	hook_roster_close(h->roster);
 	hook_failures_free(&h->failures);

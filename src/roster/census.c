@@ -164,7 +164,6 @@ static enum err run_probes(const struct census *c, struct probe *v, size_t n)
 		if (o->cancelled != NULL && o->cancelled(o->ctx))
 			e = ERR_STOPPED;
 	}
-	pool_stop(pool);
 	pool_join(pool);
 	return e;
 }

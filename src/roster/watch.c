@@ -478,10 +478,7 @@ void watch_close(struct watch *w)
 	if (w == NULL)
 		return;
 	stop_sources(w);
-	if (w->dials != NULL) {
-		pool_stop(w->dials);
-		pool_join(w->dials);
-	}
+	pool_join(w->dials);
 	roster_free(w->roster);
 	cond_destroy(&w->progress);
 	mutex_destroy(&w->mu);

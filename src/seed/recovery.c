@@ -405,7 +405,7 @@ enum err recovery_start(struct seed *s, const char *name)
 
 void recovery_stop(struct recovery *r)
 {
-	if (r != NULL && r->pool != NULL)
+	if (r != NULL)
 		pool_stop(r->pool);
 }
 
@@ -413,8 +413,7 @@ void recovery_join(struct recovery *r)
 {
 	if (r == NULL)
 		return;
-	if (r->pool != NULL)
-		pool_join(r->pool);
+	pool_join(r->pool);
 	saver_close(r->saver);
 	list_file_close(r->machines_file);
 	list_file_close(r->forgotten_file);

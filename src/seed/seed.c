@@ -185,8 +185,7 @@ void seed_stop(struct seed *s)
 	control_stop(s->control);
 	recovery_stop(s->recovery);
 	waker_stop(&s->sweeper_waker);
-	if (s->verifiers)
-		pool_stop(s->verifiers);
+	pool_stop(s->verifiers);
 }
 
 /* The verifiers last: connections and the sweeper give them work. */
@@ -199,8 +198,7 @@ void seed_join(struct seed *s)
 	if (s->sweeping)
 		thread_join(s->sweeper);
 	recovery_join(s->recovery);
-	if (s->verifiers)
-		pool_join(s->verifiers);
+	pool_join(s->verifiers);
 	sock_close(s->mark);
 	notice_file_free(&s->notice);
 	registry_free(s->registry);

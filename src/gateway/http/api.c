@@ -149,9 +149,8 @@ const struct http_api *api_handlers(struct api *api)
 
 void api_join(struct api *api)
 {
-	if (api == NULL || api->pool == NULL)
+	if (api == NULL)
 		return;
-	pool_stop(api->pool);
 	pool_join(api->pool);
 	api->pool = NULL;
 }

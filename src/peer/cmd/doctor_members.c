@@ -91,7 +91,6 @@ static bool dial_all(struct dial *v, size_t n)
 		e = pool_submit(pool, &v[i].job);
 	while (pool_busy(pool) > 0)
 		(void)poll(NULL, 0, 1);
-	pool_stop(pool);
 	pool_join(pool);
 	return e == ERR_OK;
 }
