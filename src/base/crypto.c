@@ -192,6 +192,14 @@ void hash_format(const struct hash *h, char out[HASH_HEX + 1])
 	sodium_bin2hex(out, HASH_HEX + 1, h->b, HASH_BYTES);
 }
 
+struct hash_text hash_text(struct hash h)
+{
+	struct hash_text text;
+
+	hash_format(&h, text.s);
+	return text;
+}
+
 bool hash_parse(const char *text, size_t len, struct hash *out)
 {
 	/* libsodium takes capitals too; one spelling is enough. */

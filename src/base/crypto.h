@@ -25,6 +25,11 @@ uint32_t crypto_checksum(const void *bytes, size_t n);
 bool crypto_equal(const struct hash *a, const struct hash *b);
 
 void hash_format(const struct hash *h, char out[HASH_HEX + 1]);
+/* The same as an argument: hash_text(h).s lives until the statement ends. */
+struct hash_text {
+	char s[HASH_HEX + 1];
+};
+struct hash_text hash_text(struct hash h);
 /* Exactly 32 lower-case hex digits. */
 bool hash_parse(const char *text, size_t len, struct hash *out);
 
