@@ -5,6 +5,7 @@
 #include "io/os/clock.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -90,56 +91,40 @@ static void forget_surplus(struct checkpoint *t, struct buf *b)
 
 /* --- lines -------------------------------------------------------------- */
 
-static void seal_text(const char *line, size_t n, char hex[HASH_HEX + 1])
+static struct hash_text seal_of(const char *line, size_t n)
 {
-	struct hash hash = hash_of(line, n);
-
-	hash_format(&hash, hex);
+	return hash_text(hash_of(line, n));
 }
 
 static void end_line(struct buf *b, size_t start)
 {
-	char hex[HASH_HEX + 1];
-
 	if (b->failed)
 		return;
-	seal_text(b->data + start, b->len - start, hex);
-	buf_add(b, hex, SEAL_HEX);
+	buf_add(b, seal_of(b->data + start, b->len - start).s, SEAL_HEX);
 	buf_char(b, '\n');
 }
 
 static void add_head(struct buf *out, const struct checkpoint *t)
 {
-	buf_str(out, HEAD);
-	buf_u64(out, t->since);
-	buf_char(out, ' ');
-	buf_u64(out, t->until);
-	buf_char(out, ' ');
+	buf_fmt(out, HEAD "%" PRIu64 " %" PRIu64 " ", t->since, t->until);
 	end_line(out, 0);
 }
 
 /* until: as of then; 0: the head says it. */
 static void add_lines(struct buf *out, const struct buf *from, uint64_t until)
 {
-	char text[ADDR_TEXT_MAX];
 	size_t n;
 	const struct mark *v = marks(from, &n);
 
 	for (; n > 0; n--, v++) {
 		size_t start = out->len;
 
-		buf_add(out, text, addr_format(&v->range.run.addr, text));
-		buf_char(out, ' ');
-		buf_u64(out, v->range.run.incarnation);
-		buf_char(out, ' ');
-		buf_u64(out, v->range.first);
-		buf_char(out, ' ');
-		buf_u64(out, v->range.last);
-		buf_char(out, ' ');
-		if (until != 0) {
-			buf_u64(out, until);
-			buf_char(out, ' ');
-		}
+		buf_fmt(out, "%s %" PRIu64 " %" PRIu64 " %" PRIu64 " ",
+			addr_text(&v->range.run.addr).s,
+			v->range.run.incarnation, v->range.first,
+			v->range.last);
+		if (until != 0)
+			buf_fmt(out, "%" PRIu64 " ", until);
 		end_line(out, start);
 	}
 }
@@ -167,13 +152,11 @@ static bool next_number(const char **at, const char *end, uint64_t *v)
 /* Without its seal; false if that is not right. */
 static bool open_line(const char *line, const char **end)
 {
-	char hex[HASH_HEX + 1];
-
 	if (*end - line <= SEAL_HEX)
 		return false;
 	*end -= SEAL_HEX;
-	seal_text(line, (size_t)(*end - line), hex);
-	return memcmp(*end, hex, SEAL_HEX) == 0;
+	return memcmp(*end, seal_of(line, (size_t)(*end - line)).s,
+		      SEAL_HEX) == 0;
 }
 
 /* The last number, `until`, is not in all lines, and older releases ignore it.

@@ -22,20 +22,18 @@ void output_json_data(struct buf *b, struct bytes data, bool base64)
 void output_json(struct buf *b, const struct slice *one, int hops)
 {
 	const struct batch *of = one->batch;
-	char id[HASH_HEX + 1], origin[ADDR_TEXT_MAX];
-	struct hash hash = batch_id(of, one->first);
 	struct message m;
 
 	if (codec_open(of, one->first, &m) != ERR_OK) {
 		b->failed = true;
 		return;
 	}
-	hash_format(&hash, id);
-	addr_format(&of->run.addr, origin);
 	buf_fmt(b,
 		"{\"id\":\"%s\",\"origin\":\"%s\",\"incarnation\":%llu,"
 		"\"seq\":%llu,\"time_ms\":%lld,",
-		id, origin, (unsigned long long)of->run.incarnation,
+		hash_text(batch_id(of, one->first)).s,
+		addr_text(&of->run.addr).s,
+		(unsigned long long)of->run.incarnation,
 		(unsigned long long)one->first, (long long)m.message.time_ms);
 	if (hops != OUTPUT_NO_HOPS) {
 		buf_str(b, "\"hops\":");
@@ -108,14 +106,13 @@ static uint64_t range_size(const struct range *r)
 void output_format_gap(struct buf *b, const struct range *r, bool nobody,
 		       bool json)
 {
-	char origin[ADDR_TEXT_MAX];
+	struct addr_text origin = addr_text(&r->run.addr);
 
-	addr_format(&r->run.addr, origin);
 	if (json)
 		buf_fmt(b,
 			"{\"event\":\"gap\",\"origin\":\"%s\","
 			"\"incarnation\":%llu,\"first\":%llu,\"last\":%llu}\n",
-			origin, (unsigned long long)r->run.incarnation,
+			origin.s, (unsigned long long)r->run.incarnation,
 			(unsigned long long)r->first,
 			(unsigned long long)r->last);
 	if (json && nobody)
@@ -126,7 +123,7 @@ void output_format_gap(struct buf *b, const struct range *r, bool nobody,
 			  "peer"
 			: "not printed, stdout was not read or "
 			  "memory is short",
-		 origin, (unsigned long long)r->first,
+		 origin.s, (unsigned long long)r->first,
 		 (unsigned long long)r->last);
 }
 

@@ -71,11 +71,7 @@ static void set_number(struct env *e, enum var var, uint64_t n)
 
 static void set_message(struct env *e, const struct batch *b, uint64_t seq)
 {
-	struct hash hash = batch_id(b, seq);
-	char id[HASH_HEX + 1];
-
-	hash_format(&hash, id);
-	set(e, VAR_ID, "%s", id);
+	set(e, VAR_ID, "%s", hash_text(batch_id(b, seq)).s);
 	set(e, VAR_ORIGIN, "%s", addr_text(&b->run.addr).s);
 	set_number(e, VAR_INCARNATION, b->run.incarnation);
 	set_number(e, VAR_SEQ, seq);

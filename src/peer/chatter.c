@@ -31,7 +31,7 @@ int chatter_wait(const struct chatter *c)
 void chatter_say(struct chatter *c)
 {
 	static const char *const words[] = { "hello", "hi", "bye" };
-	char text[128], address[ADDR_TEXT_MAX];
+	char text[128];
 	struct identity self;
 	struct range said;
 	int n;
@@ -40,10 +40,9 @@ void chatter_say(struct chatter *c)
 		return;
 	c->said_ms = clock_ms();
 	self = hub_self(c->peer->run.member.hub);
-	addr_format(&self.addr, address);
 	c->number++;
 	n = snprintf(text, sizeof text, "%s from %s, number %llu",
-		     words[(c->number - 1) % 3], address,
+		     words[(c->number - 1) % 3], addr_text(&self.addr).s,
 		     (unsigned long long)c->number);
 	/* A demo message that cannot be sent is no loss. */
 	(void)!publisher_send(

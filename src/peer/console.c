@@ -30,21 +30,18 @@ static void show_message(struct buf *b, const struct history_entry *e,
 {
 	const struct batch *of = e->v.batch;
 	uint64_t seq = e->v.first;
-	char id[HASH_HEX + 1], origin[ADDR_TEXT_MAX];
 	struct plain_text topic = batch_topic(of, seq);
-	struct hash hash = batch_id(of, seq);
 	struct message m;
 	size_t n, shown;
 	const uint8_t *data = codec_data(of, seq, &n, &m);
 
-	hash_format(&hash, id);
-	addr_format(&of->run.addr, origin);
 	buf_str(b, "  ");
 	report_time(b, e->wall_ms);
-	buf_fmt(b, "  %-8s  %s", e->sent ? "sent" : "received", origin);
+	buf_fmt(b, "  %-8s  %s", e->sent ? "sent" : "received",
+		addr_text(&of->run.addr).s);
 	snapshot_label(names, &of->run.addr, false, b);
 	buf_fmt(b, "  seq %llu  %.*s  hops %u  ", (unsigned long long)seq,
-		ID_SHOWN, id, (unsigned)of->hops);
+		ID_SHOWN, hash_text(batch_id(of, seq)).s, (unsigned)of->hops);
 	if (names != NULL && topic.n > 0)
 		buf_fmt(b, "[%.*s]  ", (int)topic.n, topic.at);
 	shown = n < TEXT_SHOWN ? n : TEXT_SHOWN;
@@ -139,7 +136,6 @@ static int do_send(void *ctx, const struct prompt_request *q, struct buf *b)
 static int show_found(struct buf *b, const struct slice *found,
 		      const struct hash *id, bool json)
 {
-	char origin[ADDR_TEXT_MAX], hex[HASH_HEX + 1];
 	struct message m;
 	size_t n;
 	const uint8_t *data;
@@ -154,9 +150,8 @@ static int show_found(struct buf *b, const struct slice *found,
 		buf_str(b, "out of memory\n");
 		return EXIT_FAILED;
 	}
-	hash_format(id, hex);
-	addr_format(&found->batch->run.addr, origin);
-	buf_fmt(b, "%s from %s, seq %llu, %zu bytes\n", hex, origin,
+	buf_fmt(b, "%s from %s, seq %llu, %zu bytes\n", hash_text(*id).s,
+		addr_text(&found->batch->run.addr).s,
 		(unsigned long long)found->first, n);
 	buf_visible(b, data, n);
 	buf_char(b, '\n');

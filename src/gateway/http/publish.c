@@ -18,13 +18,10 @@ struct request {
 
 static void add_receipt(struct buf *b, const struct post *p)
 {
-	char id[HASH_HEX + 1];
-
-	hash_format(&p->id, id);
 	buf_fmt(b,
 		"{\"id\":\"%s\",\"origin\":\"%s\",\"incarnation\":%llu,"
 		"\"seq\":%llu,\"queued\":%s%s%s}\n",
-		id, addr_text(&p->origin.addr).s,
+		hash_text(p->id).s, addr_text(&p->origin.addr).s,
 		(unsigned long long)p->origin.incarnation,
 		(unsigned long long)p->seq, p->queued ? "true" : "false",
 		p->unsaved ? ",\"unsaved\":true" : "",

@@ -309,14 +309,12 @@ static bool check_join_file(struct plan *p)
 static void choose_state(const struct plan *p, char state[PATH_MAX])
 {
 	struct hash hash = hash_of(p->config_path, strlen(p->config_path));
-	char hex[HASH_HEX + 1];
 	size_t n;
 
 	places_state(environ, state, PATH_MAX);
 	n = strlen(state);
-	hash_format(&hash, hex);
 	if (p->options->config_path != NULL)
-		snprintf(state + n, PATH_MAX - n, "/%.8s", hex);
+		snprintf(state + n, PATH_MAX - n, "/%.8s", hash_text(hash).s);
 }
 
 static bool format_config(struct plan *p)
