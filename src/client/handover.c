@@ -49,11 +49,6 @@ static int64_t deadline(struct member *me)
 	return clock_ms() + (lags ? PATIENCE_MS : EVICTED_MS);
 }
 
-static bool is_stopped(const struct attach *a)
-{
-	return poll(&(struct pollfd){ a->stop_fd, POLLIN, 0 }, 1, 0) > 0;
-}
-
 bool handover(struct member *me, struct attach *daemon)
 {
 	int64_t deadline_ms = deadline(me);
@@ -68,7 +63,8 @@ bool handover(struct member *me, struct attach *daemon)
 		if (!identity_equal(&v[i].run, &daemon->daemon))
 			v[n++] = v[i];
 	for (bool dialed = false;
-	     done < n && clock_ms() < deadline_ms && !is_stopped(daemon);) {
+	     done < n && clock_ms() < deadline_ms &&
+	     !sock_is_readable(daemon->stop_fd);) {
 		size_t more = ask(daemon, v + done, n - done);
 
 		done += more;

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -67,10 +68,8 @@ static void merge(struct buf *b)
 			v[++kept] = v[i];
 			continue;
 		}
-		if (v[i].range.last > m->range.last)
-			m->range.last = v[i].range.last;
-		if (v[i].place > m->place)
-			m->place = v[i].place;
+		m->range.last = MAX(m->range.last, v[i].range.last);
+		m->place = MAX(m->place, v[i].place);
 	}
 	b->len = (kept + 1) * sizeof *v;
 	qsort(v, kept + 1, sizeof *v, by_place);
@@ -84,8 +83,7 @@ static void forget_surplus(struct checkpoint *t, struct buf *b)
 
 	over = n > MARKS_MAX ? n - MARKS_MAX : 0;
 	for (size_t i = 0; i < over; i++)
-		if (v[i].range.run.incarnation > t->since)
-			t->since = v[i].range.run.incarnation;
+		t->since = MAX(t->since, v[i].range.run.incarnation);
 	buf_drop(b, over * sizeof *v);
 }
 

@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <utlist.h>
 
 /* Both count from the start of the last flush. Closing takes 0.2 s more. */
 #define LAST_FLUSH_MS 1600
@@ -41,20 +42,15 @@ __attribute__((constructor)) static void watch_forks(void)
 static void open_handles_add(seedpeer *p)
 {
 	mutex_lock(&mu);
-	p->next_open = handles;
-	handles = p;
+	LL_PREPEND2(handles, p, next_open);
 	mutex_unlock(&mu);
 }
 
 static void open_handles_remove(seedpeer *p)
 {
-	seedpeer **at = &handles;
-
 	mutex_lock(&mu);
-	while (*at != NULL && *at != p)
-		at = &(*at)->next_open;
-	if (*at != NULL)
-		*at = p->next_open;
+	if (handles != NULL)
+		LL_DELETE2(handles, p, next_open);
 	mutex_unlock(&mu);
 }
 

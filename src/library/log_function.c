@@ -1,5 +1,7 @@
 #include "library/log_function.h"
 
+#include <utlist.h>
+
 static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* taker.mu */
 static seedpeer *handles; /* the handles with a log function */
 
@@ -25,8 +27,7 @@ void log_function_set(seedpeer *p, log_taker *take, void *ctx)
 	if (take == NULL)
 		return;
 	mutex_lock(&mu);
-	p->next_logging = handles;
-	handles = p;
+	LL_PREPEND2(handles, p, next_logging);
 	mutex_unlock(&mu);
 }
 
@@ -62,12 +63,8 @@ bool log_function_mute_all(log_taker *take)
 
 void log_function_remove(seedpeer *p)
 {
-	seedpeer **at = &handles;
-
 	mutex_lock(&mu);
-	while (*at != NULL && *at != p)
-		at = &(*at)->next_logging;
-	if (*at != NULL)
-		*at = p->next_logging;
+	if (handles != NULL)
+		LL_DELETE2(handles, p, next_logging);
 	mutex_unlock(&mu);
 }

@@ -39,16 +39,11 @@ struct seed_seen *picture_find_seed(const struct picture *p,
 	return NULL;
 }
 
-/* Hashes with FNV-1a. It needs no key, because even crafted collisions cannot
- * make a chain longer than PICTURE_MAX. */
+/* Needs no salt, because even crafted collisions cannot make a chain longer
+ * than PICTURE_MAX. */
 static size_t chain_of(const struct addr *a)
 {
-	const uint8_t *bytes = (const uint8_t *)a;
-	uint32_t h = 2166136261;
-
-	for (size_t i = 0; i < sizeof *a; i++)
-		h = (h ^ bytes[i]) * 16777619;
-	return (h ^ h >> 16) % CHAINS;
+	return (size_t)(addr_hash(a, 0) % CHAINS);
 }
 
 size_t picture_find(const struct picture *p, const struct addr *a)

@@ -10,10 +10,9 @@
 /* It has joined when it has a neighbor, or is the first. */
 static const char *trouble(void *ctx)
 {
-	struct neighbor neighbors[LINK_SLOTS];
 	struct peer *p = ctx;
 
-	return hub_neighbors(p->run.member.hub, neighbors) > 0
+	return hub_neighbor_count(p->run.member.hub) > 0
 		       ? NULL
 		       : seeds_trouble(p->run.member.seeds);
 }

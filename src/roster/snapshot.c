@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define POLL_MS 20
 
@@ -241,10 +242,8 @@ void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
 		size_t name = characters(about_split(c->members[i].about).name);
 		size_t address = strlen(snapshot_place(&c->members[i]).s);
 
-		if (name > widths.name)
-			widths.name = name;
-		if (address > widths.address)
-			widths.address = address;
+		widths.name = MAX(widths.name, name);
+		widths.address = MAX(widths.address, address);
 	}
 	for (size_t i = 0; i < c->count + c->absent; i++) {
 		if (json) {

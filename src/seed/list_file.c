@@ -131,10 +131,9 @@ bool list_file_read(struct list_file *f, list_file_taker *take, void *ctx)
 	struct buf text = { 0 };
 	enum err e = state_read(f->state, f->name, FILE_MAX, &text);
 
-	if (e == ERR_OK) {
-		buf_char(&text, '\0');
-		e = text.failed ? ERR_NOMEM : parse(f, text.data, take, ctx);
-	}
+	if (e == ERR_OK)
+		e = buf_text(&text) != NULL ? parse(f, text.data, take, ctx)
+					    : ERR_NOMEM;
 	if (e == ERR_SYNTAX || e == ERR_TOO_LONG) {
 		char renamed[sizeof "renamed to .bad" + STATE_NAME_MAX];
 

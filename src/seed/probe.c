@@ -5,6 +5,7 @@
 #include "io/os/clock.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 const char *probe_outcome_name(enum probe_outcome o)
 {
@@ -65,11 +66,6 @@ static enum err ask(struct talk *t, int64_t deadline_ms, struct identity *found)
 	return e;
 }
 
-static int64_t shorter(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
-
 enum probe_outcome probe_run(struct log *log, const struct greeting *g,
 			     const struct addr *to, struct waker *w,
 			     const struct probe_limits *limits,
@@ -89,8 +85,10 @@ enum probe_outcome probe_run(struct log *log, const struct greeting *g,
 	o = e == ERR_TIMEOUT ? PROBE_MISSED : from_error(e);
 	if (e == ERR_OK) {
 		/* If that took longer, we did not wait: we were stopped. */
-		left_ms -= shorter(clock_ms() - begun_ms, limits->connect_ms);
-		end_ms = clock_ms() + shorter(limits->reply_ms, left_ms);
+		int64_t took_ms = clock_ms() - begun_ms;
+
+		left_ms -= MIN(took_ms, limits->connect_ms);
+		end_ms = clock_ms() + MIN(limits->reply_ms, left_ms);
 		e = talk_hail(&t, g, 0, end_ms);
 		if (e == ERR_OK) {
 			log_event(log, LOG_INFO, KIND_LIVELINESS, WAY_OUT,

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define SWEEP_MAX_MS 1000 /* a dead peer outlives its lease by this */
 #define SWEEP_MIN_MS 5
@@ -22,9 +23,7 @@ static int64_t sweep_interval_ms(const struct config *c)
 {
 	int64_t ms = c->seed.period_ms / SWEEPS_PER_PERIOD;
 
-	if (ms > SWEEP_MAX_MS)
-		return SWEEP_MAX_MS;
-	return ms < SWEEP_MIN_MS ? SWEEP_MIN_MS : ms;
+	return MIN(MAX(ms, SWEEP_MIN_MS), SWEEP_MAX_MS);
 }
 
 /* A file that is being written is read again at the next sweep. */
@@ -47,8 +46,7 @@ static void *sweep(void *arg)
 	heartbeat_init(&beat);
 	for (;;) {
 		until_ms = clock_ms() + sweep_interval_ms(s->config);
-		if (beat.due_ms < until_ms)
-			until_ms = beat.due_ms;
+		until_ms = MIN(until_ms, beat.due_ms);
 		if (waker_sleep(&s->sweeper_waker, until_ms) == ERR_STOPPED)
 			return NULL;
 		verify_lapsed(s);

@@ -129,8 +129,6 @@ int list_command(const struct options *o, struct keys *keys, struct buf *b)
 	struct buf notice = { 0 };
 	int status = list_format(&o->config, keys, o->json, b, &notice);
 
-	if (notice.len > 0)
-		complain("peer: %s\n", buf_said(&notice));
-	buf_free(&notice);
+	complain_lines("peer", &notice);
 	return status;
 }

@@ -10,7 +10,6 @@
 #include "roster/selection.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -32,12 +31,8 @@ static bool is_absent(const char *path)
 static bool read_file(struct plan *p, const char *path, size_t max,
 		      struct buf *out)
 {
-	int fd = strcmp(path, "-") == 0
-			 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
-			 : open(path, O_RDONLY | O_CLOEXEC);
-	enum err e = fd >= 0 ? files_read_all(fd, max, out) : ERR_SYSTEM;
+	enum err e = files_read_path(path, max, out);
 
-	files_close(fd);
 	if (e == ERR_OK && buf_text(out) == NULL)
 		e = ERR_NOMEM;
 	return e == ERR_OK ||

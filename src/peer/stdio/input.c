@@ -24,8 +24,7 @@ static void input_free(struct input *in)
 {
 	if (in->read_fd != in->fd)
 		close(in->read_fd);
-	if (in->wake_fd >= 0)
-		close(in->wake_fd);
+	files_close(in->wake_fd);
 	buf_free(&in->buf);
 	free(in);
 }
