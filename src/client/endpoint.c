@@ -205,13 +205,7 @@ static enum err wait_all(struct endpoint *e, struct patience w)
 	return err == ERR_OK ? wait_confirmed(e, &r, count, w) : err;
 }
 
-enum err endpoint_flush(struct endpoint *e, int64_t deadline_ms)
-{
-	return endpoint_flush_with(
-		e, (struct patience){ .deadline_ms = deadline_ms });
-}
-
-enum err endpoint_flush_with(struct endpoint *e, struct patience w)
+enum err endpoint_flush(struct endpoint *e, struct patience w)
 {
 	enum err err = wait_all(e, w);
 	uint64_t abandoned = client_state(e->client).abandoned;

@@ -81,11 +81,6 @@ enum err MUST_CHECK endpoint_send(struct endpoint *e, const struct line *v,
 				  size_t n, size_t *sent);
 /* The same backpressure for a daemon, which publishes through its member. */
 enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n);
-/* Waits until all that was published is acknowledged (docs/delivery.md).
- * ERR_STOPPED; ERR_TIMEOUT at the deadline, or, if there is none, after wait_ms
- * without any acknowledgement; ERR_RESET, once, if the fate of some messages is
- * known only to the journal of a daemon that has not returned. */
-enum err MUST_CHECK endpoint_flush(struct endpoint *e, int64_t deadline_ms);
 
 /* The limits of a wait. */
 struct patience {
@@ -94,7 +89,11 @@ struct patience {
 	bool ignores_stop;         /* endpoint_stop does not end it */
 };
 
-enum err MUST_CHECK endpoint_flush_with(struct endpoint *e, struct patience w);
+/* Waits until all that was published is acknowledged (docs/delivery.md).
+ * ERR_STOPPED; ERR_TIMEOUT at the deadline, or, if there is none, after wait_ms
+ * without any acknowledgement; ERR_RESET, once, if the fate of some messages is
+ * known only to the journal of a daemon that has not returned. */
+enum err MUST_CHECK endpoint_flush(struct endpoint *e, struct patience w);
 /* endpoint_send in two halves. The first gives ERR_FULL instead of waiting. */
 enum err MUST_CHECK endpoint_try_send(struct endpoint *e, const struct line *v,
 				      size_t n, size_t *sent);

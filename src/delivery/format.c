@@ -96,11 +96,6 @@ void output_format(struct buf *b, const struct slice *one, bool json,
 	free(m.memory);
 }
 
-static uint64_t range_size(const struct range *r)
-{
-	return r->last - r->first + 1;
-}
-
 /* Who reads JSON finds every gap among the messages; what nobody had is no
  * trouble of his that stderr should tell him of as well. */
 void output_format_gap(struct buf *b, const struct range *r, bool nobody,
@@ -118,7 +113,7 @@ void output_format_gap(struct buf *b, const struct range *r, bool nobody,
 	if (json && nobody)
 		return;
 	complain("peer: %llu messages %s: %s seq %llu to %llu\n",
-		 (unsigned long long)range_size(r),
+		 (unsigned long long)(r->last - r->first + 1),
 		 nobody ? "lost in the network, no longer available from any "
 			  "peer"
 			: "not printed, stdout was not read or "

@@ -51,8 +51,9 @@ bool hooks_run_member(struct hooks *h, const struct member_record *m);
 
 /* Resumes a hook that found no thread or memory. Main thread, now and then. */
 void hooks_retry(struct hooks *h);
-/* Repeats the value hook's failed runs, like hooks_configure. Main thread. */
-void hooks_repeat_failed(struct hooks *h);
+/* Passes the settings to the value hook's queue, which repeats its failed runs,
+ * and starts the job. Main thread. */
+void value_hook_start(struct hooks *h);
 
 /* Above 0 while events wait or run. */
 size_t hooks_busy(struct hooks *h);

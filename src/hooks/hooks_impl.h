@@ -92,8 +92,6 @@ bool run_command(struct call *n);
 
 /* --- value_hook.c --- */
 
-/* Passes the settings to the queue, and starts the job. Main thread. */
-void value_hook_start(struct hooks *h);
 /* Once the pool is idle. */
 void value_hook_end(struct hooks *h);
 

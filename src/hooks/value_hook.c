@@ -244,7 +244,7 @@ void value_hook_start(struct hooks *h)
 {
 	struct hook_queue *q;
 
-	if (h->me->values == NULL)
+	if (h == NULL || h->me->values == NULL)
 		return;
 	q = values_lock_hook(h->me->values);
 	mutex_lock(&h->mu);
@@ -269,12 +269,6 @@ void value_hook_end(struct hooks *h)
 		return;
 	values_unwatch(h->me->values, &h->values.watch);
 	end_run(h, &(struct run_end){ .result = RUN_ABANDONED });
-}
-
-void hooks_repeat_failed(struct hooks *h)
-{
-	if (h != NULL)
-		value_hook_start(h);
 }
 
 void hooks_retry(struct hooks *h)

@@ -170,7 +170,7 @@ bool events_add_value(struct events *q, const struct record *r)
 	return true;
 }
 
-static enum err take_value(struct events *q, struct seedpeer_event **out)
+static enum err take_value(struct events *q, const struct seedpeer_event **out)
 	NEEDS(q->take_mu)
 {
 	*out = q->values[q->first_value++ % VALUES_MAX];
@@ -190,7 +190,7 @@ void events_cut_off(struct events *q, const char *why)
 	update_fd(q);
 }
 
-static enum err take_notice(struct events *q, struct seedpeer_event **out)
+static enum err take_notice(struct events *q, const struct seedpeer_event **out)
 {
 	*out = atomic_exchange(&q->notice, NULL);
 	if (*out == NULL)
@@ -199,7 +199,7 @@ static enum err take_notice(struct events *q, struct seedpeer_event **out)
 	return ERR_OK;
 }
 
-static enum err take_locked(struct events *q, struct seedpeer_event **out)
+static enum err take_locked(struct events *q, const struct seedpeer_event **out)
 	NEEDS(q->take_mu)
 {
 	struct sub_event *e = &q->current;
@@ -232,7 +232,7 @@ static enum err take_locked(struct events *q, struct seedpeer_event **out)
 	return ERR_OK;
 }
 
-enum err events_take(struct events *q, struct seedpeer_event **out)
+enum err events_take(struct events *q, const struct seedpeer_event **out)
 {
 	enum err e;
 

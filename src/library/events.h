@@ -17,7 +17,8 @@ struct sub *events_sub(const struct events *q);
 
 /* Takes the next event, to be freed with free(). ERR_NOT_FOUND: there is none.
  * ERR_NOMEM: it stays queued. */
-enum err MUST_CHECK events_take(struct events *q, struct seedpeer_event **out);
+enum err MUST_CHECK events_take(struct events *q,
+				const struct seedpeer_event **out);
 /* Calls `taken` for each event that is taken or skipped; of SUB_MESSAGES only
  * the first is taken. Required with since_last, before there is a source. */
 void events_observe(struct events *q,

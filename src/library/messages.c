@@ -174,8 +174,7 @@ int messages_flush(seedpeer *p, int timeout_ms, const atomic_bool *cancel)
 
 	if (rc < 0 || !atomic_load(&p->has_sent))
 		return rc;
-	rc = publishing_failure(p,
-				endpoint_flush_with(p->parts.run.endpoint, w));
+	rc = publishing_failure(p, endpoint_flush(p->parts.run.endpoint, w));
 	if (rc == -ETIMEDOUT)
 		p->warned = true;
 	return rc;
@@ -190,7 +189,7 @@ int messages_last_flush(seedpeer *p, int64_t deadline_ms)
 {
 	struct patience w = { deadline_ms, NULL, true };
 	int rc = publishing_failure(
-		p, endpoint_flush_with(p->parts.run.endpoint, w));
+		p, endpoint_flush(p->parts.run.endpoint, w));
 	struct balance b = endpoint_balance(p->parts.run.endpoint);
 	unsigned long long count = b.unsent + b.unconfirmed;
 	char why[400];
@@ -201,15 +200,6 @@ int messages_last_flush(seedpeer *p, int64_t deadline_ms)
 	snprintf(why, sizeof why, "%s", seedpeer_error());
 	return failure(-rc, "%llu %s unconfirmed and may be lost: %s", count,
 		       count == 1 ? "message is" : "messages are", why);
-}
-
-static enum err take(seedpeer *p, const struct seedpeer_event **event)
-{
-	struct seedpeer_event *next = NULL;
-	enum err e = events_take(p->parts.events, &next);
-
-	*event = next;
-	return e;
 }
 
 static enum err wait_and_take(seedpeer *p, const struct seedpeer_event **event,
@@ -226,7 +216,8 @@ static enum err wait_and_take(seedpeer *p, const struct seedpeer_event **event,
 			return ERR_TIMEOUT;
 		if (poll(&fd, 1, left_ms) < 0)
 			return ERR_SYSTEM;
-		e = atomic_load(&p->stopped) ? ERR_STOPPED : take(p, event);
+		e = p->stopped ? ERR_STOPPED
+			       : events_take(p->parts.events, event);
 	}
 	return e;
 }
@@ -245,7 +236,7 @@ int seedpeer_receive(seedpeer *p, const struct seedpeer_event **event,
 		return rc;
 	if (!p->profile.subscribes && p->parts.follower == NULL)
 		return failure(EINVAL, "the peer was set to receive = no");
-	e = take(p, event);
+	e = events_take(p->parts.events, event);
 	if (e == ERR_NOT_FOUND)
 		e = wait_and_take(p, event, deadline_of(timeout_ms));
 	/* If a signal handler stopped the peer, report that, not EINTR. */

@@ -100,7 +100,8 @@ static enum err make_batch(struct member *me, const struct line *lines,
 static bool tell(const struct proxy *proxy, const struct range *numbers,
 		 uint64_t journal)
 {
-	return proxy == NULL || proxy->numbered(proxy->ctx, numbers, journal);
+	return proxy == NULL || proxy->numbered == NULL ||
+	       proxy->numbered(proxy->ctx, numbers, journal);
 }
 
 /* Commits before sending, so that after a crash a message is in the journal or

@@ -46,7 +46,7 @@ enum err MUST_CHECK publisher_send_lines(struct member *me,
 struct proxy {
 	/* Hears their numbers first, under publish_mu, and the id of the
 	 * journal that will commit them, or 0. If that fails it is called
-	 * again, with neither. False: publish nothing. */
+	 * again, with neither. False: publish nothing. May be NULL. */
 	bool (*numbered)(void *ctx, const struct range *numbers,
 			 uint64_t journal);
 	void *ctx;

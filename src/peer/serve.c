@@ -27,12 +27,6 @@
 
 static struct given given;
 
-static int fail(const char *what, const char *why)
-{
-	complain("peer: %s: %s\n", what, why);
-	return EXIT_FAILED;
-}
-
 static void reload(struct peer *p)
 {
 	const struct config *c;
@@ -42,7 +36,7 @@ static void reload(struct peer *p)
 	if (p->hooks != NULL)
 		commands_warn(&p->run.member, false);
 	if (c == NULL) {
-		hooks_repeat_failed(p->hooks);
+		value_hook_start(p->hooks); /* repeats the failed runs */
 		return;
 	}
 	endpoint_reconsider(p->run.endpoint);
@@ -177,9 +171,9 @@ int serve(struct options *o)
 	/* Up to here names are looked up, and a signal just ends it. */
 	signal_fd = signals_block();
 	if (signal_fd < 0) {
-		status = fail("signals", strerror(errno));
+		complain("peer: signals: %s\n", strerror(errno));
 		peer_free(peer);
-		return status;
+		return EXIT_FAILED;
 	}
 	peer->signal_fd = signal_fd;
 	status = peer_start(peer);

@@ -455,12 +455,12 @@ void endpoint_trouble(struct endpoint *e, struct buf *out)
 	buf_str(out, "and none of 3 seeds answers");
 }
 
-enum err endpoint_flush(struct endpoint *e, int64_t deadline_ms)
+enum err endpoint_flush(struct endpoint *e, struct patience w)
 {
 	static const enum err errors[] = { ERR_OK, ERR_TIMEOUT, ERR_STOPPED };
 
 	(void)e;
-	(void)deadline_ms;
+	(void)w;
 	return errors[take(&world.choices, COUNT_OF(errors))];
 }
 

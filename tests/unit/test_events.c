@@ -53,7 +53,7 @@ static bool is_readable(void)
 
 static void expect(int kind, uint64_t seq, uint64_t last)
 {
-	struct seedpeer_event *e;
+	const struct seedpeer_event *e;
 
 	assert_true(is_readable());
 	assert_int_equal(events_take(q, &e), ERR_OK);
@@ -62,7 +62,7 @@ static void expect(int kind, uint64_t seq, uint64_t last)
 	assert_int_equal(e->last, last);
 	assert_string_equal(e->origin, seq > 0 ? "192.0.2.7:4000" : "");
 	assert_string_equal(e->data, kind == SEEDPEER_MESSAGE ? "text" : "");
-	free(e);
+	free((void *)e);
 }
 
 TEST_WITH(full_queue_yields_every_message_and_gap_in_order, begin, end)
@@ -91,7 +91,7 @@ TEST_WITH(losses_that_cannot_be_named_are_still_reported, begin, end)
 TEST_WITH(a_lack_of_memory_loses_nothing_in_silence, begin, end)
 {
 	struct sub_event other = messages(2, 2);
-	struct seedpeer_event *e;
+	const struct seedpeer_event *e;
 
 	other.range.run.incarnation++; /* a new run needs memory */
 	tell(messages(1, 1));

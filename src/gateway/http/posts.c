@@ -30,21 +30,11 @@ struct posts {
 	enum err error;
 };
 
-static bool accept_numbers(void *ctx, const struct range *numbers,
-			   uint64_t journal)
-{
-	(void)ctx;
-	(void)numbers;
-	(void)journal;
-	return true;
-}
-
 static void publish_batch(struct job *job, struct waker *w, bool stopped)
 {
 	struct posts *s = (void *)job;
 	const struct config_security *c = &s->me->config->security;
-	struct proxy proxy = { .numbered = accept_numbers,
-			       .is_news = c->sign || !c->require_signed,
+	struct proxy proxy = { .is_news = c->sign || !c->require_signed,
 			       .ids = s->ids };
 
 	(void)w;

@@ -138,6 +138,7 @@ int status_of(struct input *in, enum err e)
 void run_send(struct input *in)
 {
 	struct endpoint *net = in->peer->run.endpoint;
+	struct patience no_deadline = { .deadline_ms = INT64_MAX };
 	struct line lines[PUBLISH_MAX];
 	enum err e = ERR_OK;
 	size_t n;
@@ -153,9 +154,9 @@ void run_send(struct input *in)
 		in->unsent += count_unsent(in);
 	in->interrupted = e == ERR_OK && in->stopped && endpoint_is_member(net);
 	if (e == ERR_OK && !in->interrupted)
-		e = endpoint_flush(net, INT64_MAX);
+		e = endpoint_flush(net, no_deadline);
 	else if (e == ERR_OK && endpoint_is_linked(net))
-		(void)!endpoint_flush(net, INT64_MAX);
+		(void)!endpoint_flush(net, no_deadline);
 	explain(in, e);
 	atomic_store(&in->sent, true);
 	if (e != ERR_OK || in->broken || !in->peer->options->receive)
