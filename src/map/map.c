@@ -13,7 +13,7 @@
 
 const struct config *map_config(const struct map *m)
 {
-	return m->host.config(m->host.ctx);
+	return *m->host.config;
 }
 
 /* --- the network ------------------------------------------------------ */

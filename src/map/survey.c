@@ -344,7 +344,7 @@ static void look_at_myself_locked(struct survey *s) NEEDS(s->mu)
 
 static void begin_locked(struct survey *s) NEEDS(s->mu)
 {
-	const struct config *c = s->host->config(s->host->ctx);
+	const struct config *c = *s->host->config;
 
 	picture_free(&s->before);
 	s->before = s->now;

@@ -13,13 +13,6 @@
 #define TEXT_SHOWN 4096
 #define SPREAD_MS 2000 /* wait for peers that lack the message so far */
 
-static const struct config *config(void *ctx)
-{
-	const struct peer *p = ctx;
-
-	return p->run.member.config;
-}
-
 static void view(void *ctx, const struct msg_look *m,
 		 struct addr room[WANT_LIST_MAX], struct message *out)
 {
@@ -161,7 +154,7 @@ enum err peer_network_start(struct peer *p)
 	const struct map_host host = { .ctx = p,
 				       .to_peers = p->run.member.to_peers,
 				       .to_seeds = p->run.member.to_seeds,
-				       .config = config,
+				       .config = &p->run.member.config,
 				       .view = view,
 				       .messages = messages,
 				       .absent = p->absence != NULL ? absent

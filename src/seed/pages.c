@@ -3,13 +3,6 @@
 #include "map/map.h"
 #include "seed/seed.h"
 
-static const struct config *config(void *ctx)
-{
-	const struct seed *s = ctx;
-
-	return s->config;
-}
-
 static void view(void *ctx, const struct msg_look *m,
 		 struct addr room[WANT_LIST_MAX], struct message *out)
 {
@@ -23,7 +16,7 @@ static enum err make_map(struct seed *s, struct map **map)
 				       .is_seed = true,
 				       .to_peers = s->to_peers,
 				       .to_seeds = s->to_us,
-				       .config = config,
+				       .config = &s->config,
 				       .view = view };
 
 	return map_new(map, &host);

@@ -4,18 +4,13 @@
 #include "io/os/complain.h"
 #include "map/map.h"
 
-static const struct config *config(void *ctx)
-{
-	return ctx;
-}
-
 int map_command(const struct options *o, struct keys *keys, struct buf *b)
 {
+	const struct config *_Atomic config = &o->config;
 	const struct map_host host = {
-		.ctx = (void *)&o->config,
 		.to_peers = { keys, .role = CHANNEL_TO_PEER },
 		.to_seeds = { keys, .role = CHANNEL_TO_SEED },
-		.config = config,
+		.config = &config,
 	};
 	struct map *m;
 	enum err e = map_new(&m, &host);
