@@ -41,20 +41,13 @@ struct client {
 
 /* --- one connection --- */
 
-/* Warns once for each failure of the daemon's journal. */
-static void note_unsaved(struct client *c, bool unsaved)
+/* Warns once for each period with that fault, which *had remembers. */
+static void note_fault(const struct client *c, bool *had, bool has,
+		       const char *topic, const char *warning)
 {
-	if (unsaved && !c->unsaved)
-		log_warn(c->program->log, "journal", UNSAVED_WARNING);
-	c->unsaved = unsaved;
-}
-
-/* Warns once for each period in which the clock is off. */
-static void note_clock(struct client *c, bool off)
-{
-	if (off && !c->clock_off)
-		log_warn(c->program->log, "clock", CLOCK_WARNING);
-	c->clock_off = off;
+	if (has && !*had)
+		log_warn(c->program->log, topic, "%s", warning);
+	*had = has;
 }
 
 static bool on_receipt(struct client *c, const struct msg_receipt *m)
@@ -63,7 +56,8 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 	bool good = true, expires;
 
 	if (m->state == RECEIPT_TAKEN)
-		note_unsaved(c, m->unsaved);
+		note_fault(c, &c->unsaved, m->unsaved, "journal",
+			   UNSAVED_WARNING);
 	mutex_lock(&c->mu);
 	if (m->state == RECEIPT_NUMBERED)
 		backlog_note_journal(&c->backlog, m->journal);
@@ -72,7 +66,8 @@ static bool on_receipt(struct client *c, const struct msg_receipt *m)
 	expires = c->backlog.confirmed < c->backlog.expiring;
 	mutex_unlock(&c->mu);
 	if (m->state == RECEIPT_TAKEN && expires)
-		note_clock(c, m->clock_off);
+		note_fault(c, &c->clock_off, m->clock_off, "clock",
+			   CLOCK_WARNING);
 	for (size_t i = 0; i < m->ranges.n && good; i++) {
 		mutex_lock(&c->mu);
 		good = backlog_receipt(&c->backlog, m->state, &m->ranges.v[i]);

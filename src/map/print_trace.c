@@ -34,13 +34,16 @@ static int by_hops(const void *a, const void *b)
 	return x->place < y->place ? -1 : 1;
 }
 
+static const struct msg_view *view_of(const struct trace *t, size_t i)
+{
+	return picture_view(&t->picture->peers[t->v[i].place].target);
+}
+
 /* Returns the index of the peer that sent the message to peer i, or i if the
  * sender is not in the trace. */
 static size_t parent_of(const struct trace *t, size_t i)
 {
-	const struct peer_seen *peers = t->picture->peers;
-	const struct msg_view *v = picture_view(&peers[t->v[i].place].target);
-	size_t from = picture_find(t->picture, &v->from);
+	size_t from = picture_find(t->picture, &view_of(t, i)->from);
 
 	for (size_t k = 0; k < i && from != PICTURE_NONE; k++)
 		if (t->v[k].place == from && t->v[k].hops < t->v[i].hops)
@@ -106,22 +109,12 @@ static const struct addr *address_of(const struct trace *t, size_t i)
 	return &t->picture->peers[t->v[i].place].addr;
 }
 
-static const struct addr *source_of(const struct trace *t, size_t i)
-{
-	return &picture_view(&t->picture->peers[t->v[i].place].target)->from;
-}
-
-static struct about about_of(const struct trace *t, size_t i)
-{
-	return about_split(
-		picture_view(&t->picture->peers[t->v[i].place].target)->about);
-}
-
 void print_trace_json(const struct trace *t, struct buf *out)
 {
 	buf_str(out, "{\"arrivals\":[");
 	for (size_t i = 0; i < t->n; i++) {
 		const struct arrived *a = &t->v[i];
+		struct about about = about_split(view_of(t, i)->about);
 
 		buf_fmt(out, "%s{\"a\":\"%s\",\"hops\":%u", i > 0 ? "," : "",
 			addr_text(address_of(t, i)).s, a->hops);
@@ -129,11 +122,11 @@ void print_trace_json(const struct trace *t, struct buf *out)
 			buf_fmt(out, ",\"ms\":%.1f,\"error_ms\":%.1f",
 				(double)a->us / 1000,
 				(double)a->error_us / 1000);
-		if (!addr_is_none(source_of(t, i)))
+		if (!addr_is_none(&view_of(t, i)->from))
 			buf_fmt(out, ",\"from\":\"%s\"",
-				addr_text(source_of(t, i)).s);
-		if (*about_of(t, i).name != '\0')
-			buf_fmt(out, ",\"name\":\"%s\"", about_of(t, i).name);
+				addr_text(&view_of(t, i)->from).s);
+		if (*about.name != '\0')
+			buf_fmt(out, ",\"name\":\"%s\"", about.name);
 		buf_char(out, '}');
 	}
 	buf_fmt(out, "],\"asked\":%zu}", t->asked);
@@ -145,6 +138,7 @@ static void put_row(const struct trace *t, size_t i, unsigned depth,
 		    struct buf *out)
 {
 	const struct arrived *a = &t->v[i];
+	struct about about = about_split(view_of(t, i)->about);
 
 	buf_fmt(out, "%*s%-*s  %3u hop%s", (int)(2 * depth), "",
 		2 * depth < WIDTH ? (int)(WIDTH - 2 * depth) : 0,
@@ -152,10 +146,10 @@ static void put_row(const struct trace *t, size_t i, unsigned depth,
 		a->hops == 1 ? " " : "s");
 	if (a->timed)
 		buf_fmt(out, "  %8.1f ms", (double)a->us / 1000);
-	if (a->parent == i && !addr_is_none(source_of(t, i)))
-		buf_fmt(out, "  from %s", addr_text(source_of(t, i)).s);
-	if (*about_of(t, i).name != '\0')
-		buf_fmt(out, "  %s", about_of(t, i).name);
+	if (a->parent == i && !addr_is_none(&view_of(t, i)->from))
+		buf_fmt(out, "  from %s", addr_text(&view_of(t, i)->from).s);
+	if (*about.name != '\0')
+		buf_fmt(out, "  %s", about.name);
 	buf_char(out, '\n');
 }
 

@@ -232,6 +232,15 @@ static void look_at_values(struct findings *f, const char *status,
 			port, ahead / 1000);
 }
 
+/* Returns whether the daemon has carried out the command. */
+static bool ask(char *socket, const char *command, struct buf *answer)
+{
+	int result;
+
+	return control_call(socket, command, NULL, &result, answer) == ERR_OK &&
+	       result == EXIT_DONE;
+}
+
 /* Reports a failed value hook. A status is public, so it has no keys. */
 static void look_at_hook(struct findings *f, const char *status, char *socket,
 			 const char *port)
@@ -239,13 +248,11 @@ static void look_at_hook(struct findings *f, const char *status, char *socket,
 	unsigned long long failed = number_of(status, "\"values_failed\":");
 	struct buf answer = { 0 };
 	const char *keys = "";
-	int result, n;
+	int n;
 
 	if (failed == 0)
 		return;
-	if (control_call(socket, DOCTOR_FAILED_KEYS, NULL, &result, &answer) ==
-		    ERR_OK &&
-	    result == EXIT_DONE)
+	if (ask(socket, DOCTOR_FAILED_KEYS, &answer))
 		keys = buf_said(&answer);
 	n = (int)strcspn(keys, "\n");
 	findings_add(
@@ -262,12 +269,9 @@ static void look_at_files(struct findings *f, const char *status, char *socket,
 			  const char *port)
 {
 	struct buf keys = { 0 };
-	int result;
 
 	if (number_of(status, "\"files_missing\":") > 0 &&
-	    control_call(socket, DOCTOR_STUCK_FILES, NULL, &result, &keys) ==
-		    ERR_OK &&
-	    result == EXIT_DONE && keys.len > 1)
+	    ask(socket, DOCTOR_STUCK_FILES, &keys) && keys.len > 1)
 		findings_add(f, FINDING_WRONG, "files",
 			     "make room, start a machine that has the content, "
 			     "or delete the file",
@@ -279,11 +283,8 @@ static void look_at_files(struct findings *f, const char *status, char *socket,
 static void look_at_moved(struct findings *f, char *socket, const char *port)
 {
 	struct buf files = { 0 };
-	int result;
 
-	if (control_call(socket, DOCTOR_MOVED_FILES, NULL, &result, &files) ==
-		    ERR_OK &&
-	    result == EXIT_DONE && files.len > 1)
+	if (ask(socket, DOCTOR_MOVED_FILES, &files) && files.len > 1)
 		findings_add(f, FINDING_NOTE, "state",
 			     "delete these files unless you need their data",
 			     "daemon %s has moved aside %.*s", port,
@@ -349,11 +350,8 @@ static void look_at_machines(struct findings *f, const char *status)
 static void ask_for_commands(char *socket, struct buf *lines)
 {
 	struct buf answer = { 0 };
-	int result;
 
-	if (control_call(socket, DOCTOR_FAILED_COMMANDS, NULL, &result,
-			 &answer) == ERR_OK &&
-	    result == EXIT_DONE)
+	if (ask(socket, DOCTOR_FAILED_COMMANDS, &answer))
 		buf_add(lines, answer.data, answer.len);
 	buf_free(&answer);
 }
