@@ -32,8 +32,8 @@ struct endpoint_options {
 	/* That of the program's member. Its config, sub and observer are also
 	 * used while the program is a client. */
 	struct upkeep *upkeep;
-	bool (*join)(void *ctx);  /* opens and starts that member */
-	void (*leave)(void *ctx); /* ends and frees it */
+	bool (*join)(struct member *me);  /* opens and starts that member */
+	void (*leave)(struct member *me); /* ends and frees it */
 	/* Releases resources outside the member that have become `reserved`; or
 	 * NULL. */
 	void (*release)(void *ctx);

@@ -103,18 +103,18 @@ static void stop_member(struct runtime *r, int64_t deadline_ms)
 
 /* --- for the endpoint, which changes between client and member --- */
 
-static void leave(void *ctx)
+static void leave(struct member *me)
 {
-	struct runtime *r = ctx;
+	struct runtime *r = (struct runtime *)me;
 
 	stop_member(r, clock_ms() + RUNTIME_LEAVE_MS);
 	member_free(&r->member);
 	r->attached = true;
 }
 
-static bool join(void *ctx)
+static bool join(struct member *me)
 {
-	struct runtime *r = ctx;
+	struct runtime *r = (struct runtime *)me;
 	struct buf why = { 0 };
 	enum err e = open_member(r, &why);
 
@@ -122,25 +122,10 @@ static bool join(void *ctx)
 		e = start_member(r);
 	if (conclude(r, e, &why) != ERR_OK) {
 		r->o.notify(r->o.ctx, NOTICE_START, buf_said(&why));
-		leave(r);
+		leave(me);
 	}
 	buf_free(&why);
 	return e == ERR_OK;
-}
-
-static void release(void *ctx)
-{
-	struct runtime *r = ctx;
-
-	if (r->o.release != NULL)
-		r->o.release(r->o.ctx);
-}
-
-static void notify(void *ctx, enum notice what, const char *text)
-{
-	struct runtime *r = ctx;
-
-	r->o.notify(r->o.ctx, what, text);
 }
 
 /* --- opening and closing --- */
@@ -152,9 +137,9 @@ enum err runtime_open(struct runtime *r, const struct runtime_options *o,
 					.upkeep = &r->upkeep,
 					.join = join,
 					.leave = leave,
-					.release = release,
-					.notify = notify,
-					.ctx = r,
+					.release = o->release,
+					.notify = o->notify,
+					.ctx = o->ctx,
 					.cancel = o->cancel,
 					.uses_values = o->uses_values };
 	enum err e;

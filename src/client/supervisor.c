@@ -209,7 +209,7 @@ static void connect_pair(struct endpoint *e)
 
 static bool join(struct endpoint *e)
 {
-	if (!e->o.join(e->o.ctx)) {
+	if (!e->o.join(e->me)) {
 		e->retry_ms = clock_ms() + PROFILE_WAIT_MS;
 		return false;
 	}
@@ -327,7 +327,7 @@ static void look_as_member(struct endpoint *e, struct buf *why)
 			clock_ms() + (why->len > 0 ? UNFIT_MS : MARKER_LOOK_MS);
 		return;
 	}
-	e->o.leave(e->o.ctx);
+	e->o.leave(e->me);
 	client_link(e->client)->skip = false;
 	set_role(e, ROLE_WAITING);
 }
