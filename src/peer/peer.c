@@ -13,12 +13,12 @@
 #include "member/hub.h"
 #include "member/journal.h"
 #include "member/report.h"
+#include "member/seeds.h"
 #include "peer/absence.h"
 #include "peer/cmd/commands.h"
 #include "peer/console.h"
 #include "peer/delegation.h"
 #include "peer/map_host.h"
-#include "peer/status.h"
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
 #include "peer/verdict.h"
@@ -207,6 +207,27 @@ static void start_control(struct peer *p)
 	p->control = control_begin(&c, p->run.member.log);
 }
 
+/* It has joined when it has a neighbor, or is the first. */
+static const char *trouble(void *ctx)
+{
+	struct peer *p = ctx;
+
+	return hub_neighbor_count(p->run.member.hub) > 0
+		       ? NULL
+		       : seeds_trouble(p->run.member.seeds);
+}
+
+static enum err start_http(struct peer *p)
+{
+	struct http_pages pages = { .ctx = p,
+				    .figures = report_figures,
+				    .trouble = trouble,
+				    .api = api_handlers(p->api),
+				    .more = { p->map, map_answer } };
+
+	return http_start(p->http, &pages, p->run.member.log);
+}
+
 static enum err on_started(void *ctx)
 {
 	struct peer *p = ctx;
@@ -219,7 +240,7 @@ static enum err on_started(void *ctx)
 	start_control(p);
 	if (p->control != NULL && p->profile.daemon)
 		p->local = local_listen(&p->run.member);
-	return peer_http_start(p);
+	return start_http(p);
 }
 
 static void join_input(struct peer *p)

@@ -10,7 +10,8 @@ static void view(void *ctx, const struct msg_look *m,
 	view_fill(ctx, room, out);
 }
 
-static enum err make_map(struct seed *s, struct map **map)
+/* /healthz needs no `trouble`: a seed that answers is healthy. */
+enum err seed_http_start(struct seed *s, struct http *h, struct map **map)
 {
 	const struct map_host host = { .ctx = s,
 				       .is_seed = true,
@@ -18,14 +19,7 @@ static enum err make_map(struct seed *s, struct map **map)
 				       .to_seeds = s->to_us,
 				       .config = &s->config,
 				       .view = view };
-
-	return map_new(map, &host);
-}
-
-/* /healthz needs no `trouble`: a seed that answers is healthy. */
-enum err seed_http_start(struct seed *s, struct http *h, struct map **map)
-{
-	enum err e = make_map(s, map);
+	enum err e = map_new(map, &host);
 	struct http_pages pages = { .ctx = s,
 				    .figures = seed_tell,
 				    .more = { *map, map_answer } };
