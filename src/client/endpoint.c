@@ -6,7 +6,6 @@
 #include "member/hub.h"
 #include "member/seeds.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define STEP_MS 50  /* waits check this often for a stop and a new route */

@@ -8,7 +8,6 @@
 #include "io/os/clock.h"
 #include "io/os/clofork.h"
 #include "io/os/pool.h"
-#include "member/publisher.h"
 #include "member/seeds.h"
 
 #include <errno.h>

@@ -2,7 +2,6 @@
  * name this host. Otherwise a foreign web page could point its own domain at
  * this address and read the answers (DNS rebinding). */
 #include "map/map_impl.h"
-#include "map/print.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,6 @@
 
 #include "delivery/format.h"
 #include "hooks/check.h"
-#include "io/os/clock.h"
 #include "member/hub.h"
 #include "member/publisher.h"
 #include "member/reach.h"

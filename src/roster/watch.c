@@ -5,7 +5,6 @@
 #include "io/os/pool.h"
 #include "io/transport/seed_talk.h"
 
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
