@@ -28,11 +28,11 @@ enum err map_put_trace(struct map *m, const struct msg_look *what,
 		       struct buf *out);
 
 struct page_file {
-	const char *name, *type, *data;
+	const char *type, *data;
 	size_t bytes;
 };
 
-/* Returns the built-in file for a URL path, or NULL. "/" is index.html. */
-const struct page_file *page_find(const char *path, struct page_file *out);
+/* Finds the built-in file for a URL path. "/" is index.html. */
+bool page_find(const char *path, struct page_file *out);
 
 #endif

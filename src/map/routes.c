@@ -169,26 +169,25 @@ static const char *type_of(const char *name)
 	return "application/octet-stream";
 }
 
-const struct page_file *page_find(const char *path, struct page_file *out)
+bool page_find(const char *path, struct page_file *out)
 {
 	const char *name = strcmp(path, "/") == 0 ? "index.html" : path + 1;
 	const char *at = map_page_files;
 
 	if (path[0] != '/')
-		return NULL;
+		return false;
 	while (*at != '\0') {
 		const char *size = at + strlen(at) + 1;
 
-		out->name = at;
 		out->bytes = strtoul(size, NULL, 10);
 		out->data = size + strlen(size) + 1;
 		if (strcmp(at, name) == 0) {
 			out->type = type_of(name);
-			return out;
+			return true;
 		}
 		at = out->data + out->bytes;
 	}
-	return NULL;
+	return false;
 }
 
 /* --- routes ----------------------------------------------------------- */
@@ -217,11 +216,10 @@ bool map_answer(void *map, const struct http_request *q, struct http_answer *a)
 	struct map *m = map;
 	const struct config *c = map_config(m);
 	const struct route *r = find_route(q->path);
-	struct page_file room;
-	const struct page_file *file =
-		r == NULL ? page_find(q->path, &room) : NULL;
+	struct page_file file = { 0 };
 
-	if (c->http.page == PAGE_NO || (r == NULL && file == NULL))
+	if (c->http.page == PAGE_NO ||
+	    (r == NULL && !page_find(q->path, &file)))
 		return false;
 	if (!is_own_host(q->host, c->http.hosts)) {
 		http_say(a, HTTP_MISDIRECTED,
@@ -234,8 +232,8 @@ bool map_answer(void *map, const struct http_request *q, struct http_answer *a)
 	} else if (r != NULL) {
 		r->answer(m, q, a);
 	} else {
-		a->type = file->type;
-		buf_add(&a->body, file->data, file->bytes);
+		a->type = file.type;
+		buf_add(&a->body, file.data, file.bytes);
 	}
 	return true;
 }

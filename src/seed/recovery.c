@@ -18,8 +18,7 @@
 struct recovery {
 	struct seed *seed;
 	struct pool *pool;
-	struct list_file *file; /* or NULL */
-	struct list_file *machines_file, *forgotten_file; /* or NULL */
+	struct saver_options saved; /* its files may be NULL */
 	struct saver *saver;    /* or NULL */
 	int64_t started_ms;
 	bool restored;               /* the file held a whole list */
@@ -272,7 +271,7 @@ bool recovery_is_incomplete(const struct recovery *r)
 	period_ms = registry_period_ms(r->seed->registry);
 	if (clock_ms() > r->started_ms + period_ms + period_ms / 10)
 		return false;
-	return r->missed || (r->file == NULL && !fetched_enough(r) &&
+	return r->missed || (r->saved.file == NULL && !fetched_enough(r) &&
 			     registry_recovered(r->seed->registry) > 0);
 }
 
@@ -345,25 +344,24 @@ void recovery_recheck(struct recovery *r)
 static enum err restore(struct recovery *r, const char *name)
 {
 	struct seed *s = r->seed;
-	struct saver_options how = { .mu = &s->mu,
+	struct saver_options *o = &r->saved;
+
+	*o = (struct saver_options){ .mu = &s->mu,
 				     .candidates = r->candidates,
 				     .listed = s->registry,
 				     .machines = &s->machines,
 				     .forgotten = &s->forgotten };
-
-	how.file = r->file = list_file_open(s->config, name, s->log);
-	if (r->file == NULL)
+	o->file = list_file_open(s->config, name, s->log);
+	if (o->file == NULL)
 		return ERR_OK;
-	how.machines_file = r->machines_file =
-		list_file_open_machines(r->file, "machines");
-	how.forgotten_file = r->forgotten_file =
-		list_file_open_machines(r->file, "forgotten");
-	if (r->machines_file == NULL || r->forgotten_file == NULL)
+	o->machines_file = list_file_open_machines(o->file, "machines");
+	o->forgotten_file = list_file_open_machines(o->file, "forgotten");
+	if (o->machines_file == NULL || o->forgotten_file == NULL)
 		return ERR_NOMEM;
-	list_file_read(r->forgotten_file, add_forgotten, s);
-	list_file_read(r->machines_file, add_machine, r);
-	r->restored = list_file_read(r->file, add_candidate, r);
-	return saver_start(&r->saver, &how);
+	list_file_read(o->forgotten_file, add_forgotten, s);
+	list_file_read(o->machines_file, add_machine, r);
+	r->restored = list_file_read(o->file, add_candidate, r);
+	return saver_start(&r->saver, o);
 }
 
 /* Compares without a look-up, so that the only seed of a new network has a
@@ -415,9 +413,9 @@ void recovery_join(struct recovery *r)
 		return;
 	pool_join(r->pool);
 	saver_close(r->saver);
-	list_file_close(r->machines_file);
-	list_file_close(r->forgotten_file);
-	list_file_close(r->file);
+	list_file_close(r->saved.machines_file);
+	list_file_close(r->saved.forgotten_file);
+	list_file_close(r->saved.file);
 	registry_free(r->candidates);
 	free(r);
 }

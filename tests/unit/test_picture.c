@@ -262,15 +262,14 @@ TEST(all_files_of_the_page_are_in_the_program)
 		assert_non_null(f);
 		n = fread(text, 1, sizeof text, f);
 		fclose(f);
-		assert_non_null(
-			page_find(path + strlen("src/map/page"), &file));
+		assert_true(page_find(path + strlen("src/map/page"), &file));
 		assert_int_equal(file.bytes, n);
 		assert_memory_equal(file.data, text, n);
 		count++;
 	}
 	closedir(d);
 	assert_true(count >= 3);
-	assert_non_null(page_find("/", &file));
+	assert_true(page_find("/", &file));
 	assert_string_equal(file.type, "text/html; charset=utf-8");
-	assert_null(page_find("/../page/map.js", &file));
+	assert_false(page_find("/../page/map.js", &file));
 }

@@ -145,16 +145,13 @@ static int wait_writable(struct output *o)
 		struct pollfd fds[2] = { { .fd = o->fd, .events = POLLOUT },
 					 { .fd = o->wake_fd,
 					   .events = POLLIN } };
-		int64_t deadline = write_deadline(o), left = -1;
-		/* Once closing, the eventfd stays readable: do not poll it. */
-		nfds_t n = deadline == INT64_MAX ? 2 : 1;
+		int64_t deadline = write_deadline(o);
+		int left = deadline == INT64_MAX ? -1 : clock_left(deadline);
 
-		if (n == 1) {
-			left = deadline - clock_ms();
-			if (left <= 0)
-				return ETIMEDOUT;
-		}
-		if (poll(fds, n, (int)left) < 0 && errno != EINTR)
+		if (left == 0)
+			return ETIMEDOUT;
+		/* Once closing, the eventfd stays readable: do not poll it. */
+		if (poll(fds, left < 0 ? 2 : 1, left) < 0 && errno != EINTR)
 			return errno;
 		if (fds[0].revents != 0)
 			return 0;
