@@ -403,3 +403,12 @@ bool decimal_read(const char *text, size_t n, uint64_t max, uint64_t *out)
 		*out = v;
 	return n > 0;
 }
+
+size_t count_newlines(const char *text, size_t n)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < n; i++)
+		count += text[i] == '\n';
+	return count;
+}

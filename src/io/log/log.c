@@ -481,15 +481,6 @@ static void rotate(struct log *l)
 		l->size = 0;
 }
 
-static uint64_t count_lines(const char *p, size_t n)
-{
-	uint64_t lines = 0;
-
-	for (size_t i = 0; i < n; i++)
-		lines += p[i] == '\n';
-	return lines;
-}
-
 /* How much of it was written. */
 static size_t write_bytes(struct log *l, const char *p, size_t n)
 {
@@ -565,7 +556,7 @@ static bool write_lines(struct log *l, const char *p, size_t n)
 		p += done;
 		n -= done;
 		if (done < piece) {
-			l->unwritten += count_lines(p, n);
+			l->unwritten += count_newlines(p, n);
 			return false;
 		}
 	}
@@ -605,7 +596,7 @@ static void write_file(struct log *l, const struct buf *b, bool reopen_asked)
 		return;
 	look_at_file(l);
 	if (!tell_gap(l))
-		l->unwritten += count_lines(b->data, b->len);
+		l->unwritten += count_newlines(b->data, b->len);
 	else if (write_lines(l, b->data, b->len) && b->len > 0)
 		l->said = l->astray; /* that trouble goes on */
 }

@@ -8,17 +8,6 @@
 	(64 * 1048576) /* read only to say what was not sent \
 			*/
 
-static uint64_t count_lines(const char *p, size_t n, bool *open)
-{
-	uint64_t lines = 0;
-
-	for (size_t i = 0; i < n; i++)
-		lines += p[i] == '\n';
-	if (n > 0)
-		*open = p[n - 1] != '\n';
-	return lines;
-}
-
 /* Lines that stand in the buffer, and that stdin has without waiting. */
 static uint64_t count_unsent(struct input *in)
 {
@@ -30,16 +19,19 @@ static uint64_t count_unsent(struct input *in)
 
 	if (in->peer->given != NULL)
 		return in->peer->given->count - in->line_number;
-	if (in->buf.len > in->start)
-		lines = count_lines(in->buf.data + in->start,
-				    in->buf.len - in->start, &open);
+	if (in->buf.len > in->start) {
+		lines = count_newlines(in->buf.data + in->start,
+				       in->buf.len - in->start);
+		open = in->buf.data[in->buf.len - 1] != '\n';
+	}
 	while (!in->ended && total < COUNT_REST_BYTES && poll(&fd, 1, 0) > 0) {
 		ssize_t n = read(in->read_fd, chunk, sizeof chunk);
 
 		if (n <= 0)
 			break;
 		total += (size_t)n;
-		lines += count_lines(chunk, (size_t)n, &open);
+		lines += count_newlines(chunk, (size_t)n);
+		open = chunk[n - 1] != '\n';
 	}
 	lines += open;
 	/* The first may be the rest of one that was refused already. */

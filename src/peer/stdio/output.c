@@ -513,16 +513,6 @@ int output_fd(const struct output *o)
 	return o->fd;
 }
 
-/* Lines that were formatted and not written, one of them maybe in part. */
-static uint64_t count_lines(const struct output *o)
-{
-	uint64_t lines = 0;
-
-	for (size_t i = o->done; i < o->out.len; i++)
-		lines += o->out.data[i] == '\n';
-	return lines;
-}
-
 uint64_t output_close(struct output *o, int64_t deadline_ms)
 {
 	uint64_t left = 0;
@@ -546,7 +536,9 @@ uint64_t output_close(struct output *o, int64_t deadline_ms)
 			left += sub_event_count(&e);
 		batch_release(e.batch);
 	}
-	left += count_lines(o);
+	if (o->done < o->out.len) /* formatted, but not or partly written */
+		left += count_newlines(o->out.data + o->done,
+				       o->out.len - o->done);
 	report_told(o);
 	return left;
 }
