@@ -43,6 +43,11 @@ size_t config_seed_place(const struct config *c, const struct config_seed *s)
 	return i;
 }
 
+bool config_has_seed(const struct config *c, const struct config_seed *s)
+{
+	return config_seed_place(c, s) < c->seed_count;
+}
+
 /* First those of a, gone or with another address; then the new ones of b. */
 static bool other_seed(const struct config *a, const struct config *b,
 		       size_t at, char setting[CONFIG_SETTING_MAX])

@@ -327,6 +327,7 @@ size_t config_seed_find(const struct config *c, const char *name);
 bool config_seed_same(const struct config_seed *a, const struct config_seed *b);
 /* Its place in c; seed_count if it is none of them. */
 size_t config_seed_place(const struct config *c, const struct config_seed *s);
+bool config_has_seed(const struct config *c, const struct config_seed *s);
 /* The seeds as HOST:PORT with blanks between them; and whether such a list
  * names one of them. */
 void config_seeds_print(const struct config *c, struct buf *out);

@@ -128,7 +128,7 @@ static bool is_sample(const struct config *c)
 static bool same_seeds(const struct config *a, const struct config *b)
 {
 	for (size_t i = 0; i < a->seed_count; i++)
-		if (config_seed_place(b, &a->seeds[i]) == b->seed_count)
+		if (!config_has_seed(b, &a->seeds[i]))
 			return false;
 	return a->seed_count == b->seed_count;
 }
@@ -155,8 +155,7 @@ static void keep_ports(struct plan *p)
 		for (size_t k = 0; k < p->before.seed_count; k++)
 			if (p->portless[i] &&
 			    strcasecmp(p->before.seeds[k].host, s->host) == 0 &&
-			    config_seed_place(&p->before, s) ==
-				    p->before.seed_count)
+			    !config_has_seed(&p->before, s))
 				s->port = p->before.seeds[k].port;
 	}
 }

@@ -3,17 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
-static bool has_seed(const struct config *c, const struct config_seed *s)
-{
-	return config_seed_place(c, s) < c->seed_count;
-}
-
 void seed_lines_name(const struct config *old, struct config *wanted)
 {
 	for (size_t i = 0; i < wanted->seed_count; i++) {
 		struct config_seed *s = &wanted->seeds[i];
 
-		if (has_seed(old, s))
+		if (config_has_seed(old, s))
 			*s = old->seeds[config_seed_place(old, s)];
 		else
 			*s->name = '\0';
@@ -55,7 +50,7 @@ static void add_new_seeds(const struct config *old, const struct config *wanted,
 	for (size_t i = 0; i < wanted->seed_count; i++) {
 		const struct config_seed *s = &wanted->seeds[i];
 
-		if (has_seed(old, s))
+		if (config_has_seed(old, s))
 			continue;
 		if (out->len > 0 && out->data[out->len - 1] != '\n')
 			buf_str(out, newline);
@@ -81,7 +76,7 @@ void seed_lines_replace(const struct buf *text, const struct config *old,
 		const struct config_seed *s = seed_at(lines, old, number);
 
 		n = end != NULL ? (size_t)(end - line) + 1 : text->len - at;
-		if (s == NULL || has_seed(wanted, s))
+		if (s == NULL || config_has_seed(wanted, s))
 			buf_add(out, line, n);
 		if (number == last)
 			add_new_seeds(old, wanted, newline, out);

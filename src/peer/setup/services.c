@@ -183,7 +183,7 @@ bool services_stop_dropped(struct plan *p)
 		const struct config_seed *s = &p->before.seeds[i];
 
 		name_unit(p, "seed", s->name, unit);
-		if (config_seed_place(&p->config, s) < p->config.seed_count ||
+		if (config_has_seed(&p->config, s) ||
 		    (!p->dropped[i] && !services_has(p, s)))
 			continue;
 		if (!run((char *[]){ "systemctl", "--quiet", "disable", "--now",
@@ -253,7 +253,7 @@ static void print_update(const struct plan *p)
 		const struct config_seed *s = &p->config.seeds[i];
 
 		if (!p->local[i] ||
-		    (config_seed_place(&p->before, s) < p->before.seed_count &&
+		    (config_has_seed(&p->before, s) &&
 		     (addr_is_none(&p->foreign[i]) || translated_is_marked(s))))
 			continue;
 		puts("Start the new seed with:");
