@@ -69,7 +69,7 @@ EXPECTED["0.4.0"] = {
     "test_http_connections.py::test_a_library_keeps_its_connection_only_in_a_burst":
         "without User-Agent the answer says `close`, and a library connects again",
     "test_setup_services.py::test_several_addresses_are_refused_with_a_cure":
-        "the setup succeeds with a warning, as programs written for 0.3.0 expect",
+        "the setup succeeds, as programs written for 0.3.0 expect",
     "test_values.py::test_a_full_table_refuses_only_growth":
         "it rejects the new metric values_deleted_bytes",
     "test_query_programs.py::test_a_failure_has_the_end_of_stderr_and_truncated_text_stays_text":
@@ -134,6 +134,19 @@ for version in "0.5.0", "0.6.0":
     EXPECTED[version][
         "test_values_truth.py::test_marks_of_deleted_keys_are_named_and_cannot_overfill_a_neighbor"
     ] = "it expects deletion marks to fill max_values; they now count against max_deleted"
+
+for version in "0.4.0", "0.5.0", "0.6.0":
+    EXPECTED[version] |= {
+        "test_setup_services.py::test_a_single_seed_advertises_neither_nat_nor_a_bridge":
+            "it expects a stored address, which became stale; the peer now finds the same one",
+        "test_setup_services.py::"
+        "test_an_update_keeps_ports_and_refuses_seeds_that_would_cut_the_machine_off":
+            "it expects a refusal to become the only seed without `advertise`, which now works",
+    }
+for version in "0.5.0", "0.6.0":
+    EXPECTED[version][
+        "test_setup_services.py::test_the_first_of_several_addresses_is_advertised_with_a_warning"
+    ] = "it expects a stored address, which became stale, and the warning about that choice"
 
 # These are skipped: they would contact hosts that are not theirs, or pass only by chance.
 NOT_RUN = {
