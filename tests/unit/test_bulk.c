@@ -262,6 +262,20 @@ BULK_TEST(a_slow_uplink_carries_one_copy_until_that_could_be_relayed)
 	assert_sent(2, "a?");
 }
 
+BULK_TEST(a_write_that_replaces_a_deferred_one_is_deferred_too)
+{
+	hear_record(0, "a", 1);
+	hear_fetch(1, 1);
+	hear_fetch(2, 1);
+	put("a", 2, LARGE);
+	hear_fetch(0, 1);
+	assert_sent(0, "a?");
+	hear_fetch(1, 0); /* the first version has arrived */
+	assert_non_null(said_to(f, 2, MSG_OFFER, 0));
+	hear_fetch(2, 1);
+	assert_sent(2, "");
+}
+
 BULK_TEST(a_slow_receiver_does_not_hold_up_the_others)
 {
 	all_fetch();

@@ -265,7 +265,8 @@ void offer_on_fetch(struct step *s, uint8_t slot, const struct msg_fetch *m)
 		o->phase = OFFER_IDLE;
 	} else if (first == o->n) {
 		o->phase = OFFER_SENDING;
-	} else if (o->begin >= o->waited && find_leader(s, o) != NULL) {
+	} else if (o->ends[first] > o->waited && find_leader(s, o) != NULL) {
+		/* Not `begin`, which may precede a replaced record. */
 		say_offer(s, slot, (struct bytes){ 0 }, OFFER_DEFERRED);
 	} else {
 		o->phase = OFFER_SENDING;
