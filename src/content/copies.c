@@ -99,7 +99,6 @@ static bool ask_neighbors(struct copies *all, int64_t wait_ms, struct waker *w,
 				ERR_STOPPED &&
 			!all->found && f(ctx, all->most) &&
 			clock_ms() < all->progress_ms + wait_ms;
-	pool_stop(pool);
 	pool_join(pool);
 	return going;
 }

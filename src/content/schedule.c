@@ -319,10 +319,7 @@ static void content_free(struct content *c)
 	for (struct blob *b = c->blobs; b != NULL; b = b->next)
 		cancel(c, b, 0);
 	mutex_unlock(&c->mu);
-	if (c->jobs != NULL) {
-		pool_stop(c->jobs);
-		pool_join(c->jobs);
-	}
+	pool_join(c->jobs);
 	catalog_lock(c);
 	(void)pass_locked(c); /* for the records that the stop has synced */
 	mutex_unlock(&c->mu);

@@ -56,7 +56,6 @@ size_t forget_at_seeds(const struct member *me, const char *name)
 	}
 	while (pool_busy(pool) > 0 && !me->observer.is_ending(me->observer.ctx))
 		(void)poll(NULL, 0, POLL_MS);
-	pool_stop(pool);
 	pool_join(pool);
 	for (size_t i = 0; i < n; i++)
 		left += !all[i].done;

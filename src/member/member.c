@@ -240,8 +240,7 @@ void member_release(struct member *me, const struct profile *o)
 
 void member_leave(struct member *me)
 {
-	if (me->dials != NULL)
-		pool_stop(me->dials);
+	pool_stop(me->dials);
 	if (me->begun)
 		hub_stop(me->hub);
 	tunnels_stop(me->tunnels);
@@ -268,15 +267,11 @@ void member_join(struct member *me)
 {
 	hub_join(me->hub);
 	tunnels_join(me->tunnels);
-	if (me->dials != NULL)
-		pool_join(me->dials);
+	pool_join(me->dials);
 	me->dials = NULL;
 	server_join(me->server);
 	me->server = NULL;
-	if (me->services != NULL) {
-		pool_stop(me->services);
-		pool_join(me->services);
-	}
+	pool_join(me->services);
 	me->services = NULL;
 	if (me->seeds != NULL)
 		seeds_join(me->seeds);

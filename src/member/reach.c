@@ -132,7 +132,6 @@ static void ask_witnesses(struct survey *s)
 		}
 		(void)poll(NULL, 0, 1);
 	}
-	pool_stop(pool);
 	pool_join(pool);
 }
 

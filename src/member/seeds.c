@@ -682,8 +682,7 @@ void seeds_stop(struct seeds *s)
 void seeds_join(struct seeds *s)
 {
 	for (int i = 0; i < POOLS; i++)
-		if (s->pools[i] != NULL)
-			pool_join(s->pools[i]);
+		pool_join(s->pools[i]);
 	if (s->moved_fd >= 0)
 		close(s->moved_fd);
 	mutex_destroy(&s->mu);

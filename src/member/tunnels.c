@@ -375,10 +375,10 @@ void tunnels_stop(struct tunnels *r)
 
 void tunnels_join(struct tunnels *r)
 {
-	if (r != NULL && r->threads != NULL)
-		pool_join(r->threads);
-	if (r != NULL && r->calls != NULL)
-		pool_join(r->calls);
+	if (r == NULL)
+		return;
+	pool_join(r->threads);
+	pool_join(r->calls);
 }
 
 void tunnels_free(struct tunnels *r)

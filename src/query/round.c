@@ -292,7 +292,6 @@ static void collect(struct round *r, struct buf *lines)
 			show_progress(r, lines);
 		namesakes_release(r);
 	}
-	pool_stop(r->pool);
 	pool_join(r->pool);
 }
 

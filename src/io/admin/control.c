@@ -346,8 +346,7 @@ void control_free(struct control *c)
 	if (c == NULL)
 		return;
 	unix_socket_close(&c->socket);
-	if (c->pool != NULL) /* of one that did not start */
-		pool_join(c->pool);
+	pool_join(c->pool); /* of one that did not start */
 	LL_FOREACH_SAFE(c->leavers, k, next)
 	drop(k);
 	waker_destroy(&c->waker);
