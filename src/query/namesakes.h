@@ -26,13 +26,12 @@ struct round {
 	struct caller caller;
 	const struct round_options *options;
 	struct snapshot list;
-	int list_ms; /* the time that it took; 0: it is that of an earlier round
-		      */
+	int list_ms;         /* the time that it took; 0: it is a kept one */
 	struct buf departed; /* see kept_list_departed */
 	struct pool *pool;
 	struct task *tasks;
 	struct columns columns;
-	size_t room, total, done, absent, undialable, unchanged;
+	size_t total, done, absent, undialable, unchanged;
 	struct tally tally;
 	struct buf absent_names, undialable_names;
 	struct round_findings *findings;

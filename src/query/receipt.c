@@ -23,8 +23,7 @@ struct receipt {
 	uint64_t offset;
 	struct bytes stamps;
 	bool lacking;  /* the last answer has ended the pass */
-	bool one_each; /* it answers for one message at a time, as before 0.4.0
-			*/
+	bool one_each; /* one message in each answer, as before 0.4.0 */
 	int64_t deadline_ms; /* for one pass */
 	bool singly;         /* in that pass, each Look names one key */
 	int64_t begun_ms;
@@ -130,8 +129,7 @@ static void add_failure(struct result *r, struct plain_text key,
 	call_decode_tail(v->output, &r->output);
 }
 
-/* Judges the view for the Look's message, for the next stamp, or for all keys.
- */
+/* Judges the view for the Look's message, the next stamp, or all keys. */
 static struct judgement judge(struct receipt *r, const struct msg_look *look,
 			      const struct msg_view *v)
 {

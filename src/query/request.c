@@ -2,7 +2,6 @@
 
 #include "core/consumer/replay.h"
 
-#include <stdio.h>
 #include <string.h>
 
 void published_add(struct published *p, const struct range *r, bool as_member)

@@ -54,8 +54,7 @@ bool request_selects(const struct request *q, const struct member_record *m);
 /* Appends a member to the text of a group. anywhere: at any address. */
 void request_add_member(struct buf *group, const struct member_record *m,
 			bool anywhere);
-/* Returns whether the group has that item. Without a group, it has every one.
- */
+/* Returns whether the group has that item. NULL has every item. */
 bool request_group_has(const struct request *q, const struct member_record *m,
 		       bool anywhere);
 /* Returns whether it asks for states that can be lost again, and so need a

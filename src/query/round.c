@@ -8,7 +8,6 @@
 #include "wire/machine.h"
 
 #include <poll.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -147,8 +146,7 @@ static void submit_witnesses(struct round *r)
 }
 
 /* Asks the members of the group that have left the list at their last address,
- * because a daemon that restarts answers there before the list is read again.
- */
+ * because a daemon that restarts answers there before the next census. */
 static void submit_unlisted(struct round *r)
 {
 	const struct member_record *v = (void *)r->departed.data;
@@ -399,11 +397,11 @@ enum err round_run(const struct request *q, const struct round_options *o,
 		.findings = o->findings != NULL ? o->findings : &own,
 	};
 	enum err e = take_list(&r, &extended);
+	size_t room = r.list.count + r.list.absent +
+		      r.departed.len / sizeof(struct member_record);
 
 	set_times(&r, &extended);
-	r.room = r.list.count + r.list.absent +
-		 r.departed.len / sizeof(struct member_record);
-	r.tasks = calloc(r.room + 1, sizeof *r.tasks);
+	r.tasks = calloc(room + 1, sizeof *r.tasks);
 	r.caller.applied =
 		calloc(q->stamps.n / HASH_BYTES + 1, sizeof *r.caller.applied);
 	if (r.tasks == NULL || r.caller.applied == NULL)
@@ -412,7 +410,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	    !selection_check(q->selection, &r.list, summary))
 		e = ERR_RANGE;
 	if (e == ERR_OK)
-		e = pool_start(&r.pool, "ask", CALLS_MAX, r.room);
+		e = pool_start(&r.pool, "ask", CALLS_MAX, room);
 	if (e == ERR_OK) {
 		sem_init(&r.caller.dials, 0, DIALS_MAX);
 		sem_init(&r.caller.absent_dials, 0, DIALS_MAX);

@@ -17,8 +17,7 @@
 
 static struct wait waiting;
 static int round_status; /* of the last round */
-static int64_t
-	prepared_ms; /* the part of --wait that is spent before the write */
+static int64_t prepared_ms; /* of --wait, spent before the write */
 
 static int refuse(const char *why, int status)
 {

@@ -48,19 +48,15 @@ struct addr query_own_daemon(const struct options *o)
 	return found ? a.daemon.addr : (struct addr){ 0 };
 }
 
-static void print_lines(struct buf *lines)
+void query_progress(struct buf *lines, const char *text)
 {
 	query_show("");
 	if (lines->len > 0)
 		(void)fwrite(lines->data, 1, lines->len, stdout);
 	(void)fflush(stdout);
 	lines->len = 0;
-}
-
-void query_progress(struct buf *lines, const char *text)
-{
-	print_lines(lines);
-	query_show(text);
+	if (*text != '\0')
+		query_show(text);
 }
 
 static bool read_identity(const struct config *c, struct signer *out)
@@ -211,7 +207,7 @@ const char *query_spread_note(const struct options *o)
 
 int query_finish(int status, struct buf *lines, struct buf *summary)
 {
-	print_lines(lines);
+	query_progress(lines, "");
 	if (summary->len > 0)
 		complain("peer: %s\n", buf_said(summary));
 	if (lines->failed || ferror(stdout)) {
