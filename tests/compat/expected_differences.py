@@ -148,7 +148,18 @@ for version in "0.5.0", "0.6.0":
         "test_setup_services.py::test_the_first_of_several_addresses_is_advertised_with_a_warning"
     ] = "it expects a stored address, which became stale, and the warning about that choice"
 
-# These are skipped: they would contact hosts that are not theirs, or pass only by chance.
+EXPECTED["0.6.0"] |= {
+    "test_files.py::test_odd_paths": "it expects a refusal of file names that are now valid",
+    "test_library.py::test_only_the_public_functions_are_exported":
+        "the library has new functions, under a new symbol version",
+    "test_words.py::test_each_task_has_a_screen_of_help_a_section_and_a_valid_example":
+        "it looks for the new options in the old manual",
+} | {
+    f"test_deploy_command_line.py::test_completion_offers_what_is_expected_at_the_cursor[{shell}]":
+        "it rejects the new tasks of deploy" for shell in ("bash", "zsh")
+}
+
+# These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 NOT_RUN = {
     "test_doctor.py::"
     "test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compared":
@@ -159,6 +170,12 @@ NOT_RUN = {
     f"test_applied.py::test_a_success_of_an_earlier_round_does_not_count[{path}]":
         "it expects the progress line to show a finished member's failure before the last check"
     for path in ("direct", "relayed")
+}
+NOT_RUN |= {
+    "test_file_faults.py::test_uploads_under_faults":
+        "it omits replaced content that is kept as a base, which files_bytes counts",
+    "test_deploy_crashes.py::test_a_bad_release_that_restarts_the_daemon_is_not_tried_again":
+        "a change of another target now permits a retry, and its reload then waits for ever",
 }
 
 
