@@ -63,10 +63,12 @@ static enum err dial_in_turn(struct caller *c, const struct member_record *m,
 	return e;
 }
 
-enum err call_dial(struct caller *c, struct waker *w,
+enum err call_dial(struct caller *c, struct waker *w, bool direct,
 		   const struct member_record *m, struct talk *t)
 {
-	return dial_in_turn(c, m, (struct dialing){ .waker = w }, t);
+	struct dialing d = { .waker = w, .unlisted = direct };
+
+	return dial_in_turn(c, m, d, t);
 }
 
 /* Dials the member, introduces the asker, and announces a query. */

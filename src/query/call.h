@@ -63,7 +63,8 @@ struct result {
 void result_free(struct result *r);
 /* Returns the deadline for one exchange that begins now. */
 int64_t call_step_deadline(const struct caller *c);
-enum err MUST_CHECK call_dial(struct caller *c, struct waker *w,
+/* direct: a relay would probably fail, so the seeds are not asked for one. */
+enum err MUST_CHECK call_dial(struct caller *c, struct waker *w, bool direct,
 			      const struct member_record *m, struct talk *t);
 /* Decodes the end of a program's output, without a partial first character. */
 void call_decode_tail(struct plain_text base64, struct buf *out);

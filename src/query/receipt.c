@@ -441,7 +441,7 @@ void receipt_ask(struct caller *c, struct waker *w, struct pursuit *p,
 
 	do {
 		struct talk t;
-		enum err e = call_dial(c, w, &out->member, &t);
+		enum err e = call_dial(c, w, p->unreached, &out->member, &t);
 
 		closed &= e == ERR_REFUSED;
 		p->unreached = e != ERR_OK;

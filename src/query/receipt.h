@@ -7,7 +7,7 @@
 
 /* Shared by receipt_ask and the thread that waits for it. */
 struct pursuit {
-	atomic_bool unreached; /* the last dial has failed */
+	atomic_bool unreached; /* it is unlisted, or the last dial has failed */
 	atomic_bool moved;     /* its machine has answered elsewhere; give up */
 };
 

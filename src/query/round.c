@@ -69,6 +69,7 @@ static void submit(struct round *r, const struct member_record *m)
 	if (snapshot_is_undialable(m)) /* it differs only in the report */
 		t->result.member.state = MEMBER_ABSENT;
 	t->result.passed = sheet_group_passed(r->caller.request->group, m);
+	t->pursuit.unreached = t->unlisted || m->state == MEMBER_ABSENT;
 	t->named = machine_find(r->options->machines, m->about, &known);
 	t->machine = t->named && snapshot_by_address(m, &known) == 0;
 	if ((r->caller.request->lists && t->machine &&

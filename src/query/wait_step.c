@@ -10,6 +10,7 @@
 #define YIELD_MS 50       /* lets other clients delegate their requests */
 #define FRESH_MS 200      /* an answer or a list of this age is still current */
 #define SLOW_LIST_MS 1000 /* beyond this, the members are probably far away */
+#define RELIST_MIN_MS 3500 /* between searches for a lost member */
 #define RELIST_MAX_MS 60000
 
 void wait_begin(struct wait_state *w, int64_t now_ms, int64_t wait_ms,
@@ -77,12 +78,13 @@ static bool needs_census(const struct wait_state *w, int64_t now_ms,
 	int64_t age_ms = now_ms - w->sought_ms - 2 * (int64_t)w->list_ms;
 	int64_t pause_ms = MIN(now_ms - w->begun_ms, w->end_ms - now_ms) / 3;
 
+	pause_ms = MIN(pause_ms, RELIST_MAX_MS);
 	if (w->listed_ms == 0)
 		return true;
 	if (!succeeds && lead_ms(w) > 0 && now_ms + 2 * lead_ms(w) > w->end_ms)
 		return false;
 	return everyone ? is_stale(w, now_ms)
-			: has_lost(s) && age_ms >= MIN(pause_ms, RELIST_MAX_MS);
+			: has_lost(s) && age_ms >= MAX(pause_ms, RELIST_MIN_MS);
 }
 
 /* Returns when the next round may start, but at most limit_ms. */

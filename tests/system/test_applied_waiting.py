@@ -172,6 +172,20 @@ def test_the_progress_line_needs_a_terminal_that_can_erase_it(net, term, erases)
         terminal.close()
 
 
+@pytest.mark.hosts
+def test_the_wait_for_an_absent_machine_asks_no_seed_to_relay(net):
+    if reason := hosts.why_not():
+        pytest.skip(reason)
+    with hosts.Hosts(5) as network, contextlib.closing(net):
+        day = Day(net, network, None, None)
+        day.start()
+        day.beta.down()
+        before = network.line_bytes(day.edge.number)
+        asked = day.edge.command("--put", "app.k", "1", "--confirm", "--all", "--wait=7")
+        assert asked.wait(60) == 1 and "4 of 5" in asked.err()
+        assert network.line_bytes(day.edge.number) - before < 70_000  # 103 kB with relays
+
+
 def test_the_search_for_a_restarted_daemon_backs_off(net):
     seed, a, b = logged_fleet(net)
     asked = Command(a, True, "--query", "q", "--await-restart", "--machine=b", "--json")
@@ -191,6 +205,6 @@ def test_the_search_for_a_moved_machine_backs_off(net):
     wait_until(asked.process.out, 30)
     before = lists_sent(seed)
     time.sleep(26)
-    assert 0 < lists_sent(seed) - before <= 5  # after 2, 4, 8, 16 and 24 s
+    assert 0 < lists_sent(seed) - before <= 5  # after 4, 8, 16 and 24 s
     b.up()
     assert asked.end() == (0, ["a ok", "b ok"])

@@ -164,7 +164,12 @@ static const struct row {
 	  "ask 31000" },
 	/* A lost member is looked for at growing intervals, and until the end.
 	 */
-	{ RECEIPT, 2050, LOST, { ROUND(1, 0, 2000), NEAR }, "ask 4100 census" },
+	{ RECEIPT, 2050, LOST, { ROUND(1, 0, 2000), NEAR }, "ask 4100" },
+	{ RECEIPT,
+	  4100,
+	  LOST,
+	  { ROUND(2, 2050, 4050), NEAR },
+	  "ask 8200 census" },
 	{ RECEIPT,
 	  30000,
 	  LOST,
