@@ -276,6 +276,24 @@ BULK_TEST(a_write_that_replaces_a_deferred_one_is_deferred_too)
 	assert_sent(2, "");
 }
 
+/* Link 0 gets each version first, and forwards none to link 2. */
+BULK_TEST(steady_rewrites_do_not_defer_a_neighbor_forever)
+{
+	put("a", 1, LARGE / 4);
+	hear_fetch(0, 1);
+	hear_fetch(2, 1);
+	for (uint64_t version = 2; version <= 7; version++) {
+		put("a", version, LARGE / 4);
+		hear_fetch(0, 0);
+		hear_fetch(0, 1);
+		assert_sent(0, "a?");
+		if (version == 4 || version == 7)
+			hear_fetch(2, 0);
+		hear_fetch(2, 1);
+		assert_sent(2, version % 3 == 0 ? "a?" : "");
+	}
+}
+
 BULK_TEST(a_slow_receiver_does_not_hold_up_the_others)
 {
 	all_fetch();

@@ -229,7 +229,7 @@ void offer_serve(struct step *s, uint8_t slot)
 }
 
 /* Gives a neighbor that has received its records as long again to pass them on.
- * Those that still lack them then are not deferred again. */
+ * Those that still lack them then are deferred only for a rewrite, and once. */
 static void release_deferred(struct step *s, const struct supply *done)
 {
 	for (uint8_t i = 0; i < LINK_SLOTS; i++) {
@@ -239,7 +239,8 @@ static void release_deferred(struct step *s, const struct supply *done)
 			continue;
 		o->phase = OFFER_IDLE;
 		o->time_ms = s->now + MIN(s->now - done->time_ms, RELAY_MAX_MS);
-		o->waited = MIN(o->end, done->end);
+		o->waited = o->begin < o->waited ? UINT64_MAX
+						 : MIN(o->end, done->end);
 	}
 }
 
@@ -273,4 +274,5 @@ void offer_on_fetch(struct step *s, uint8_t slot, const struct msg_fetch *m)
 		o->leads = true;
 		s->x->served = MAX(s->x->served, o->end);
 	}
+	o->waited = MIN(o->waited, o->end);
 }

@@ -69,7 +69,7 @@ struct supply {
 	uint64_t position;       /* bulk up to this serial was dealt with */
 	uint64_t begin, end, ends[OFFER_CHUNKS]; /* serials; of each chunk */
 	unsigned n;                              /* chunks */
-	uint64_t waited; /* bulk up to this serial was deferred once */
+	uint64_t waited; /* bulk up to this serial is not deferred again */
 	int64_t time_ms; /* of the last Fetch, or of the next offer */
 	bool leads;      /* other links wait for this transfer */
 	bool promised;   /* the neighbor expects another offer */
