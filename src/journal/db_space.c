@@ -108,8 +108,7 @@ static uint64_t log_bytes(const struct db *d)
 
 size_t db_records_max(const struct db *d)
 {
-	return 1 +
-	       (size_t)MIN(d->disk_free / 4 / RECORD_LOG_MAX, INT32_MAX);
+	return 1 + (size_t)MIN(d->disk_free / 4 / RECORD_LOG_MAX, INT32_MAX);
 }
 
 /* Sets *fits to whether `bytes` of values leave DELETE_RESERVE free. A disk

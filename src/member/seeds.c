@@ -5,6 +5,7 @@
 #include "member/tunnels.h"
 #include "io/log/evidence.h"
 #include "io/net/seed_names.h"
+#include "io/os/files.h"
 #include "io/os/pool.h"
 #include "io/transport/seed_talk.h"
 
@@ -12,7 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #define SEEDS_AT_ONCE 8
 #define SEEDS_QUEUED 4096 /* deaths of a crowd, to each of the seeds */
@@ -683,8 +683,7 @@ void seeds_join(struct seeds *s)
 {
 	for (int i = 0; i < POOLS; i++)
 		pool_join(s->pools[i]);
-	if (s->moved_fd >= 0)
-		close(s->moved_fd);
+	files_close(s->moved_fd);
 	mutex_destroy(&s->mu);
 	free(s);
 }

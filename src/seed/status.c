@@ -20,7 +20,7 @@ void seed_tell(void *ctx, struct figures *f)
 	GAUGE("relay_lines", "relay_lines", "Peers that can be reached through this seed", s->relay.tunnel_count),
 	GAUGE("relay_splices", "relay_splices", "Connections that this seed relays", s->relay.call_count),
 	COUNTER("relay_bytes", "relay_bytes", "Bytes relayed", s->relay.bytes),
-	COUNTER("relay_refused", "relay_refused", "Lines and connections refused at the limits of the relay", s->relay.refused),
+	COUNTER("relay_refused", "relay_refused", "Tunnels and connections refused at the limits of the relay", s->relay.refused),
 	GAUGE("threads", "threads", "Threads of the process", figures_threads()),
 	GAUGE("fds", "open_fds", "File descriptors in use", figures_fds()),
 	{ 0 }
