@@ -147,6 +147,21 @@ TEST(a_receipt_stays_true_and_only_the_member_can_give_it)
 	}
 }
 
+TEST(a_clone_gives_no_receipt_after_a_round_that_has_left_it_out)
+{
+	struct sheet s = { 0 }, alone = { 0 }, clone = { 0 };
+
+	assert_true(parse(&s, ALL "unreachable\t0" B "ok\t1" B_MOVED) &&
+		    parse(&alone, ALL "unconfirmed\t0" B) &&
+		    parse(&clone, ALL "ok\t1" B_MOVED));
+	sheet_add_receipts(&s, &alone);
+	sheet_add_receipts(&s, &clone);
+	assert_true(s.rows[0].outcome == OUTCOME_UNCONFIRMED);
+	sheet_free(&s);
+	sheet_free(&alone);
+	sheet_free(&clone);
+}
+
 TEST(a_daemon_that_has_answered_is_never_doubtful)
 {
 	struct request q = { .applied = true, .selection = { "", "" } };
