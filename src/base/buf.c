@@ -412,3 +412,17 @@ size_t count_newlines(const char *text, size_t n)
 		count += text[i] == '\n';
 	return count;
 }
+
+void buf_shell_word(struct buf *b, const char *word)
+{
+	bool plain =
+		word[strcspn(word, " \t\n!\"#$&'()*;<>?[\\]^`{|}~")] == '\0';
+
+	buf_str(b, plain ? "" : "'");
+	for (; *word != '\0'; word++)
+		if (*word == '\'')
+			buf_str(b, "'\\''");
+		else
+			buf_char(b, *word);
+	buf_str(b, plain ? "" : "'");
+}

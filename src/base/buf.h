@@ -39,6 +39,8 @@ void buf_json(struct buf *b, const void *bytes, size_t n);
  * control characters, C1 controls and bytes that are not UTF-8 as \n or \x1b.
  */
 void buf_visible(struct buf *b, const void *bytes, size_t n);
+/* Appends a word, in quotes if a shell would change it. */
+void buf_shell_word(struct buf *b, const char *word);
 /* The first max of these bytes, and "..." if there are more. */
 void buf_excerpt(struct buf *b, const void *bytes, size_t n, size_t max);
 /* buf_visible as a JSON string, which cannot hold bytes that are no text. */

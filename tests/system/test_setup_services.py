@@ -90,7 +90,9 @@ def test_a_replaced_seed_stops_and_its_successor_starts(net):
     assert alpha.calls == ["enable seed@node1", "restart seed@node1",
                            "enable peer@any", "restart peer@any"]
     for other in (gamma, delta):
-        other.run(PEER, "--join", "-", input=alpha.join())
+        said = other.run(PEER, "--join", "-", input=alpha.join())
+        # Without a seed it may be behind NAT, and waits for its daemon before the doctor runs.
+        assert ("waiting up to 10 s" in said) == (other is delta), said
     reloaded = ["try-reload-or-restart peer@*"]  # the mock leaves no unit enabled
     alpha.run(PEER, "--init", "--update", "alpha", "beta", "delta")
     assert alpha.calls == ["enable seed@node1", "reload-or-restart seed@node1", *reloaded]

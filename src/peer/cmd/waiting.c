@@ -7,36 +7,21 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Appends a word, in quotes if a shell would change it. */
-static void add_word(struct buf *b, const char *word)
-{
-	bool plain =
-		word[strcspn(word, " \t\n!\"#$&'()*;<>?[\\]^`{|}~")] == '\0';
-
-	buf_str(b, plain ? "" : "'");
-	for (; *word != '\0'; word++)
-		if (*word == '\'')
-			buf_str(b, "'\\''");
-		else
-			buf_char(b, *word);
-	buf_str(b, plain ? "" : "'");
-}
-
 void waiting_add_command(struct buf *b, const struct options *o)
 {
 	char *const *arg = o->invocation.argv;
 
-	add_word(b, *arg);
+	buf_shell_word(b, *arg);
 	if (o->config_path != NULL) {
 		buf_str(b, " -c ");
-		add_word(b, o->config_path);
+		buf_shell_word(b, o->config_path);
 	}
 	while (*++arg != NULL && strcmp(*arg, "--") != 0) {
 		bool apart = strcmp(*arg, "--set") == 0 && arg[1] != NULL;
 
 		if (apart || strncmp(*arg, "--set=", 6) == 0) {
 			buf_str(b, " --set ");
-			add_word(b, apart ? *++arg : *arg + 6);
+			buf_shell_word(b, apart ? *++arg : *arg + 6);
 		}
 	}
 }

@@ -199,48 +199,41 @@ bool services_stop_dropped(struct plan *p)
 
 bool services_start(struct plan *p)
 {
+	bool may_be_relayed = !p->options->update;
 	char unit[UNIT_MAX];
 
 	for (size_t i = 0; i < p->config.seed_count; i++) {
+		may_be_relayed &= !p->local[i];
 		name_unit(p, "seed", p->config.seeds[i].name, unit);
 		if (p->local[i] && !start(p, unit))
 			return false;
 	}
 	if (!start_peers(p))
 		return false;
+	/* Wait for the table: behind NAT, the doctor would not wait enough. */
+	if (may_be_relayed)
+		(void)run((char *[]){ "/proc/self/exe", "-c", p->config_path,
+				      "values", "seedpeer.none", NULL });
 	putchar('\n');
 	if (run((char *[]){ "/proc/self/exe", "-c", p->config_path, "--doctor",
 			    NULL }))
 		puts("The doctor found no problems.");
 	else
-		puts("The doctor found problems. Seeds are unreachable until "
-		     "their hosts have run " PEER_COMMAND " join.");
+		puts("The doctor found problems. A seed is unreachable until "
+		     "its host has run " PEER_COMMAND " join.");
 	return true;
-}
-
-static void print_quoted(const char *word)
-{
-	if (strpbrk(word, " \t\n!\"#$&'()*;<>?[\\]`{|}") == NULL) {
-		fputs(word, stdout);
-		return;
-	}
-	putchar('\'');
-	for (; *word != '\0'; word++) {
-		if (*word == '\'')
-			fputs("'\\'", stdout);
-		putchar(*word);
-	}
-	putchar('\'');
 }
 
 static void print_command(const struct plan *p, const char *program,
 			  const char *argument, const char *end)
 {
-	fputs("    ", stdout);
-	print_quoted(p->stem);
-	printf("%s -c ", program);
-	print_quoted(p->config_path);
-	printf(" %s%s\n", argument, end);
+	struct buf line = { 0 };
+
+	buf_shell_word(&line, p->stem);
+	buf_fmt(&line, "%s -c ", program);
+	buf_shell_word(&line, p->config_path);
+	printf("    %s %s%s\n", buf_said(&line), argument, end);
+	buf_free(&line);
 }
 
 static void print_update(const struct plan *p)
