@@ -10,7 +10,7 @@ import pytest
 from bad_days import Day
 from local_host import KEY
 from machine_helpers import gather, switch_off
-from net import PEER, Terminal, wait_until, within
+from net import PEER, Terminal, free_port, wait_until, within
 from rollout_helpers import Command, began, fleet, hold, wait_began, with_hook
 from value_host import as_import
 
@@ -146,6 +146,38 @@ def test_a_member_that_has_left_the_list_is_asked_at_its_last_address(net):
     b.up(wait=False)
     assert b.run("--put", "k", "2", "--wait=1m").returncode == 0  # a newer write counts
     assert asked.end() == (0, ["a ok", "b ok"])
+
+
+def start_reader(net, host, name, address):
+    reader = host.start([PEER, "--receive", "-l", address, "--set", f"peer.name={name}",
+                         "--set", "peer.state_dir="], "reader", expect=None)
+    wait_until(lambda: address in net.known(), 30)
+    return reader
+
+
+def test_a_daemon_gives_no_receipt_for_a_reader_of_its_name(net):
+    a, = fleet(net, a={})
+    b = with_hook(net, "b")
+    reader = start_reader(net, b, "b", f"{net.host}:{free_port(net.host)}")
+    reader.send_signal(signal.SIGSTOP)
+    asked = Command(a, True, "--send", "x", "--confirm", "--json", "--wait=8",
+                    "--set", "overlay.dial_timeout=1s")
+    wait_until(asked.process.out, 30)
+    b.up()
+    assert asked.end() == (1, ["a ok", "b unreachable"])
+    reader.kill()
+
+
+def test_no_success_without_a_current_list(net):
+    seed, a, b = logged_fleet(net)
+    release = hold(b)
+    asked = Command(a, True, "--put", "app.k", "1", "--applied", "--wait=5")
+    wait_began(b, "app.k=1")
+    time.sleep(1)  # the list becomes too old
+    seed.kill()
+    release()
+    status, _, errors = asked.texts()
+    assert status != 0 and "no seed answers" in errors, errors
 
 
 def test_silent_seeds_neither_delay_nor_prevent_receipts(net):
