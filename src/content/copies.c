@@ -39,8 +39,7 @@ static bool note(struct copies *all, const struct msg_file *m,
 {
 	if (m->state == FILE_WHOLE)
 		all->found = true;
-	if (m->held > all->most)
-		all->most = m->held;
+	all->most = MAX(all->most, m->held);
 	if (m->state == FILE_FETCHING && m->received > *received)
 		all->progress_ms = clock_ms();
 	*received = m->received;

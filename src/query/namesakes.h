@@ -31,9 +31,9 @@ struct round {
 	struct pool *pool;
 	struct task *tasks;
 	struct columns columns;
-	size_t total, done, absent, undialable, unchanged;
+	size_t total, done, undialable, unchanged;
 	struct tally tally;
-	struct buf absent_names, undialable_names;
+	struct buf undialable_names;
 	struct round_findings *findings;
 };
 

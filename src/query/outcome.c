@@ -3,33 +3,9 @@
 #include <string.h>
 
 static const char *const words[] = {
-	[OUTCOME_NO_HOOK] = "no-hook",
-	[OUTCOME_OK] = "ok",
-	[OUTCOME_NOT_KEPT] = "skipped",
-	[OUTCOME_APPLIED] = "applied",
-	[OUTCOME_LACKS_HOOK] = "no-hook",
-	[OUTCOME_RUNNING] = "running",
-	[OUTCOME_WAITING] = "waiting",
-	[OUTCOME_UNCONFIRMED] = "unconfirmed",
-	[OUTCOME_FETCHING] = "fetching",
-	[OUTCOME_NO_ROOM] = "no-room",
-	[OUTCOME_REPLACED] = "replaced",
-	[OUTCOME_FAILED] = "failed",
-	[OUTCOME_SKIPPED] = "skipped",
-	[OUTCOME_UNSUPPORTED] = "unsupported",
-	[OUTCOME_UNREACHABLE] = "unreachable",
-	[OUTCOME_ABSENT] = "absent",
-	[OUTCOME_RESTARTED] = "restarted",
-	[OUTCOME_NO_HANDLER] = "no-handler",
-	[OUTCOME_BUSY] = "busy",
-	[OUTCOME_EXPIRED] = "expired",
-	[OUTCOME_REFUSED] = "refused",
-	[OUTCOME_TIMEOUT] = "timeout",
-	[OUTCOME_DISCONNECTED] = "disconnected",
-	[OUTCOME_NOT_STARTED] = "not-started",
-	[OUTCOME_NOT_RESTARTED] = "not-restarted",
-	[OUTCOME_NOT_RETURNED] = "not-returned",
-	[OUTCOME_UNKNOWN] = "unknown",
+#define OUTCOME(name, word) word,
+#include "query/outcomes.def"
+#undef OUTCOME
 };
 
 const char *outcome_word(enum outcome o)
@@ -143,11 +119,13 @@ struct judgement outcome_judge_receipt(const struct msg_view *v,
 	bool has = look->names_value ? v->has_value
 		   : v->says_through ? v->through >= look->seq
 				     : v->holds_message;
+	bool skips = look->names_value ? v->no_daemon : v->sends_only;
 
-	if (look->names_value ? v->no_daemon : v->sends_only)
-		return (struct judgement){ OUTCOME_SKIPPED, false };
-	if (is_of_other(v, listed))
+	if (skips ? look->names_value && is_stranger(v, listed)
+		  : is_of_other(v, listed))
 		return (struct judgement){ OUTCOME_UNREACHABLE, true };
+	if (skips)
+		return (struct judgement){ OUTCOME_SKIPPED, false };
 	if (look->names_value && !v->says_value)
 		return (struct judgement){ OUTCOME_UNSUPPORTED, false };
 	return (struct judgement){ has ? OUTCOME_OK : OUTCOME_UNCONFIRMED,

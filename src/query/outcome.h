@@ -4,38 +4,10 @@
 
 #include "wire/record.h"
 
-/* docs/queries.md explains each word. Of several keys, the highest outcome is
- * the member's result. */
 enum outcome {
-	OUTCOME_NO_HOOK,
-	OUTCOME_OK,
-	OUTCOME_NOT_KEPT, /* "skipped": a daemon that does not want the file */
-	OUTCOME_APPLIED,
-	OUTCOME_LACKS_HOOK, /* "no-hook", although the member was selected */
-	OUTCOME_RUNNING,
-	OUTCOME_WAITING,
-	OUTCOME_UNCONFIRMED,
-	OUTCOME_FETCHING,
-	OUTCOME_NO_ROOM,
-	OUTCOME_REPLACED,
-	OUTCOME_FAILED,
-	/* These are the same for all keys: */
-	OUTCOME_SKIPPED, /* it is no daemon, or for messages no recipient */
-	OUTCOME_UNSUPPORTED,
-	OUTCOME_UNREACHABLE,
-	OUTCOME_ABSENT,
-	OUTCOME_RESTARTED,
-	/* Only queries have these: */
-	OUTCOME_NO_HANDLER,
-	OUTCOME_BUSY,
-	OUTCOME_EXPIRED,
-	OUTCOME_REFUSED,
-	OUTCOME_TIMEOUT,
-	OUTCOME_DISCONNECTED,
-	OUTCOME_NOT_STARTED,
-	OUTCOME_NOT_RESTARTED,
-	OUTCOME_NOT_RETURNED,
-	OUTCOME_UNKNOWN /* a word of a newer daemon */
+#define OUTCOME(name, word) OUTCOME_##name,
+#include "query/outcomes.def"
+#undef OUTCOME
 };
 
 struct judgement {

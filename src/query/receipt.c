@@ -119,8 +119,7 @@ static void add_failure(struct result *r, struct plain_text key,
 		buf_str(&r->keys, r->keys.len > 0 ? " " : "");
 		buf_add(&r->keys, keys.at, keys.n);
 	}
-	if (v->failing_ms > r->failing_ms)
-		r->failing_ms = v->failing_ms;
+	r->failing_ms = MAX(r->failing_ms, v->failing_ms);
 	if (r->failed > 1 && (r->output.len > 0 || v->output.n == 0))
 		return;
 	copy_text(r->key, sizeof r->key, key);

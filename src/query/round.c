@@ -80,7 +80,11 @@ static void submit(struct round *r, const struct member_record *m)
 
 static void name_absent(struct round *r, const struct member_record *m)
 {
-	census_add_member(&r->absent_names, &r->absent, "absent: ", m);
+	struct round_findings *f = r->findings;
+
+	if (r->caller.request->group == NULL ||
+	    request_counts_absent(r->caller.request))
+		census_add_member(&f->absent_names, &f->absent, "absent: ", m);
 }
 
 static void report(struct round *r, struct task *t, struct buf *lines)
@@ -105,7 +109,7 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 	}
 	/* A receipt is expected of a pipeline, too. */
 	result->closed &= !t->machine && !request_wants_receipts(q);
-	result->stays = !t->named && request_wants_receipts(q);
+	result->stays = !t->machine && request_wants_receipts(q);
 	result->list_ms = r->list_ms;
 	r->unchanged += result->unchanged;
 	tally_add(&r->tally, q, result->outcome);
@@ -179,8 +183,7 @@ static void submit_all(struct round *r)
 		if (!request_selects(q, m))
 			continue;
 		if (m->state == MEMBER_ABSENT && !request_counts_absent(q)) {
-			if (q->group == NULL || !request_group_has(q, m, true))
-				name_absent(r, m);
+			name_absent(r, m);
 			continue;
 		}
 		columns_fit(&r->columns, m);
@@ -306,8 +309,8 @@ static enum err summarize(struct round *r, struct buf *out)
 		f->doubt = r->list.doubt;
 	if (f->doubt != NULL)
 		buf_fmt(out, "; %s", f->doubt);
-	if (r->absent > 0)
-		buf_fmt(out, "; %s%s", buf_said(&r->absent_names),
+	if (f->absent > 0)
+		buf_fmt(out, "; %s%s", buf_said(&f->absent_names),
 			request_counts_absent(q)
 				? ""
 				: " (counted only with --all)");
@@ -428,7 +431,7 @@ enum err round_run(const struct request *q, const struct round_options *o,
 	free(r.tasks);
 	free(r.caller.applied);
 	buf_free(&r.departed);
-	buf_free(&r.absent_names);
+	buf_free(&own.absent_names);
 	buf_free(&r.undialable_names);
 	snapshot_free(&r.list);
 	return e;

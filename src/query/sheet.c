@@ -8,7 +8,7 @@ enum { WORD, SETTLED, INCARNATION, ADDRESS, ABOUT, FIELDS };
 void sheet_write(const struct result *r, const struct request *q,
 		 struct columns c, struct buf *out)
 {
-	buf_fmt(out, "%s\t%d%s%s%s %zu %d %llu %llu %llu\t%llu\t%s\t%s\t",
+	buf_fmt(out, "%s\t%d%s%s%s %zu %d %llu %llu %llu %llu\t%llu\t%s\t%s\t",
 		outcome_word(r->outcome), r->settled, r->closed ? "d" : "",
 		r->stays ? "t" : "",
 		r->outcome == OUTCOME_NOT_KEPT                 ? "k"
@@ -17,6 +17,7 @@ void sheet_write(const struct result *r, const struct request *q,
 		r->passed, r->list_ms, (unsigned long long)r->fetched.held,
 		(unsigned long long)r->fetched.size,
 		(unsigned long long)r->fetched.mark,
+		(unsigned long long)r->previous,
 		(unsigned long long)r->member.id.incarnation,
 		addr_text(&r->member.id.addr).s, r->member.about);
 	result_print(r, q->json, c, out);
@@ -72,7 +73,8 @@ static bool read_row(struct sheet *s, char *text)
 	s->list_ms = (int)strtol(rest, &rest, 10);
 	row.fetched.held = strtoull(rest, &rest, 10);
 	row.fetched.size = strtoull(rest, &rest, 10);
-	row.fetched.mark = strtoull(rest, NULL, 10);
+	row.fetched.mark = strtoull(rest, &rest, 10);
+	row.previous = strtoull(rest, NULL, 10);
 	return add_row(s, row, text);
 }
 
@@ -133,7 +135,8 @@ static bool may_move(const struct sheet_row *r)
 static bool continues(const struct sheet_row *r, const struct sheet_row *before)
 {
 	if (r->pipeline || before->pipeline)
-		return identity_equal(&r->member.id, &before->member.id);
+		return before->member.state != MEMBER_ABSENT &&
+		       identity_equal(&r->member.id, &before->member.id);
 	return snapshot_by_name(r, before) == 0 &&
 	       (snapshot_by_address(r, before) == 0 || may_move(before));
 }
@@ -205,20 +208,35 @@ bool sheet_keep_missing(struct sheet *s, const struct request *q,
 
 void sheet_add_receipts(struct sheet *s, struct sheet *round)
 {
-	for (struct sheet_row *r = s->rows; r < s->rows + s->count; r++) {
-		r->lost = true;
-		for (size_t i = 0; i < round->count && !r->settled; i++) {
-			struct sheet_row *answer = &round->rows[i];
+	for (size_t i = s->count; i-- > 0;) {
+		struct sheet_row *r = &s->rows[i];
+		bool superseded = false;
 
+		r->lost = !r->settled;
+		for (size_t k = 0; k < round->count && !r->settled; k++) {
+			struct sheet_row *answer = &round->rows[k];
+
+			superseded |=
+				answer->previous != 0 &&
+				answer->previous == r->member.id.incarnation &&
+				snapshot_by_name(answer, r) == 0;
 			if (answer->lost || !continues(answer, r))
 				continue;
 			free(r->line);
 			answer->twin = r->twin;
 			*r = *answer;
 			answer->line = NULL;
-			answer->lost = true; /* it counts only once */
+		}
+		if (r->lost && superseded) {
+			free(r->line);
+			*r = s->rows[--s->count];
 		}
 	}
+	for (struct sheet_row *r = round->rows; r < round->rows + round->count;
+	     r++)
+		if (r->outcome == OUTCOME_SKIPPED && !inherit(s, r))
+			(void)add_row(s, *r,
+				      r->line); /* it counts for nothing */
 	s->list_ms = round->list_ms;
 	buf_reset(&s->notes);
 	buf_str(&s->notes, buf_said(&round->notes));

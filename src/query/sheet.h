@@ -5,8 +5,8 @@
  * The first line is SHEET_COMPLETE or SHEET_PARTIAL. Each further one has,
  * with tabs between them: the result, whether it is settled (0 or 1, then "d"
  * if it is doubtful, "k" for OUTCOME_NOT_KEPT, "p" for a pipeline's receipt,
- * "t" for `twin`, and optionally " PASSED LIST_MS HELD SIZE MARK"), the
- * incarnation, the address, the name and tags, the line for stdout, and
+ * "t" for `twin`, and optionally " PASSED LIST_MS HELD SIZE MARK PREVIOUS"),
+ * the incarnation, the address, the name and tags, the line for stdout, and
  * optionally the lines for a terminal. SHEET_UNEQUAL or SHEET_UNCOVERED may
  * follow. */
 #ifndef QUERY_SHEET_H
@@ -32,6 +32,7 @@ struct sheet_row {
 	bool pipeline; /* it has answered as one */
 	bool lost;     /* it was not found at its address in the last round */
 	bool printed;
+	uint64_t previous; /* the incarnation of its run before this one */
 	struct fetched fetched;
 	char *line; /* owned; NULL: it has only the member and the outcome */
 };
@@ -59,8 +60,8 @@ bool MUST_CHECK sheet_read(struct sheet *s, struct buf *text);
  * false when out of memory. */
 bool MUST_CHECK sheet_keep_missing(struct sheet *s, const struct request *q,
 				   const struct sheet_row *earlier, size_t n);
-/* Updates the open rows with the answers of a later round of receipts. A
- * receipt stays true, so no row is added or dropped. */
+/* Updates the open rows with the answers of a later round of receipts. It adds
+ * only skipped members, and drops only a silent run that has a successor. */
 void sheet_add_receipts(struct sheet *s, struct sheet *round);
 /* Appends the members whose rows are not settled to the text of a group. */
 void sheet_group_open(const struct sheet *s, struct buf *group);

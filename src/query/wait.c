@@ -176,8 +176,14 @@ static enum err run_own_round(void *options, struct request *q,
 {
 	struct round_options *o = options;
 	struct buf text = { 0 };
-	enum err e = round_run(q, o, &text, &out->notes);
+	enum err e;
 
+	if (request_counts_absent(
+		    q)) { /* each round names those that still are */
+		buf_reset(&o->findings->absent_names);
+		o->findings->absent = 0;
+	}
+	e = round_run(q, o, &text, &out->notes);
 	if (e == ERR_OK && !sheet_read(out, &text))
 		e = ERR_SYNTAX;
 	o->snapshot.quiet = true; /* it has warned about the seeds once */
@@ -192,11 +198,14 @@ enum err wait_serve(const struct request *q, const struct round_options *o,
 	struct round_options how = *o;
 	struct request rounds = *q;
 	struct wait w = { .round = run_own_round, .ctx = &how };
+	enum err e;
 
 	if (q->sheet || !request_wants_receipts(q))
 		return round_run(q, o, lines, summary);
 	how.findings = &findings;
 	rounds.sheet = true;
 	wait_begin(&w.state, clock_ms(), clock_left(q->deadline_ms), 0);
-	return wait_run(&w, &rounds, o, lines, summary);
+	e = wait_run(&w, &rounds, o, lines, summary);
+	buf_free(&findings.absent_names);
+	return e;
 }

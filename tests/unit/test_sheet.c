@@ -120,9 +120,16 @@ TEST(a_receipt_stays_true_and_only_the_member_can_give_it)
 		{ ALL "absent\t0" B, ALL, "absent? " },
 		{ ALL "absent\t0" B, ALL "ok\t1" B_MOVED, "ok " },
 		{ ALL "unreachable\t0" B, ALL "ok\t1" B_MOVED, "ok " },
+		/* The silent run before the one that has answered: */
+		{ ALL "unreachable\t0" B "unreachable\t0" B_MOVED,
+		  ALL "ok\t1 0 0 0 0 0 1" B_MOVED, "ok " },
+		{ ALL "unreachable\t0" B "unreachable\t0" B_MOVED,
+		  ALL "unconfirmed\t0" B "ok\t1 0 0 0 0 0 1" B_MOVED,
+		  "unconfirmed ok " },
 		/* No pipeline, clone or namesake stands in for a member. */
 		{ ALL "unreachable\t0" B, ALL "ok\t1p" B_MOVED,
 		  "unreachable? " },
+		{ ALL "absent\t0" B, ALL "ok\t1p" B, "absent? " },
 		{ ALL "unreachable\t0t" B, ALL "ok\t1" B_MOVED,
 		  "unreachable? " },
 		{ ALL "unconfirmed\t0p" B, ALL "ok\t1" B_MOVED,

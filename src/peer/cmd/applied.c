@@ -25,22 +25,10 @@ static int refuse(const char *why, int status)
 	return status;
 }
 
-static bool is_daemon_old(const struct options *o)
-{
-	struct profile profile = options_profile(o);
-	struct attach a = { &profile, &o->config, .values = true, .stop_fd = -1,
-			    .conn.fd = -1 };
-	struct buf why = { 0 };
-	bool old = attach_daemon(&a, &why) >= OFFER_PARTIAL && !a.takes_repeats;
-
-	framed_close(&a.conn);
-	buf_free(&why);
-	return old;
-}
-
 int applied_prepare(const struct options *o, size_t keys)
 {
 	struct request q = { .lists = true };
+	struct attach a = { .values = true };
 	struct wait_state *w = &waiting.state;
 	struct sheet *listed = &waiting.sheet;
 	int status;
@@ -51,7 +39,7 @@ int applied_prepare(const struct options *o, size_t keys)
 		return refuse(keys == 0 ? "there is no key to apply"
 					: "--applied takes at most 1,000 keys",
 			      EXIT_FAILED);
-	if (is_daemon_old(o))
+	if (attach_probe(options_profile(o), &a) && !a.takes_repeats)
 		return refuse("the local daemon is too old for --applied",
 			      EXIT_FAILED);
 	query_describe(o, &q);

@@ -35,19 +35,6 @@ void query_show(const char *text)
 		complain("\r\033[K%.*s", size.ws_col - 1, text);
 }
 
-struct addr query_own_daemon(const struct options *o)
-{
-	struct profile profile = options_profile(o);
-	struct attach a = { &profile, &o->config, .stop_fd = -1,
-			    .conn.fd = -1 };
-	struct buf why = { 0 };
-	bool found = attach_daemon(&a, &why) >= OFFER_PARTIAL;
-
-	framed_close(&a.conn);
-	buf_free(&why);
-	return found ? a.daemon.addr : (struct addr){ 0 };
-}
-
 void query_progress(struct buf *lines, const char *text)
 {
 	query_show("");
@@ -80,18 +67,10 @@ static bool read_identity(const struct config *c, struct signer *out)
  * down, root becomes the service's user. Returns -1, or the exit status. */
 static int stand_in_for_daemon(const struct options *o)
 {
-	struct profile profile = options_profile(o);
-	struct buf why = { 0 };
-	char *socket;
-	bool down;
-
-	if (!service_user_has_key(o))
+	if (!service_user_has_key(o) ||
+	    attach_probe(options_profile(o), &(struct attach){ 0 }))
 		return -1;
-	socket = attach_locate(&profile, &why);
-	down = socket == NULL;
-	free(socket);
-	buf_free(&why);
-	return down ? service_user_become() : -1;
+	return service_user_become();
 }
 
 /* Returns a copy of the configuration with a seed for each address of a name.

@@ -25,7 +25,5 @@ void query_progress(struct buf *lines, const char *text);
 /* Runs a query or waits for receipts, prints the results, and returns the exit
  * status. */
 int query_ask(struct options *o, struct request *q);
-/* Returns the address of the local daemon; its port is 0 if there is none. */
-struct addr query_own_daemon(const struct options *o);
 
 #endif

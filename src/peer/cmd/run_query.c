@@ -1,5 +1,6 @@
 #include "peer/cmd/run_query.h"
 
+#include "client/attach.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
@@ -76,7 +77,8 @@ static void ping_open(const struct batches *b, const struct sheet *s,
 	query_show(buf_said(&names));
 	brief = *b->options;
 	brief.wait_ms = PING_MS;
-	brief.all = brief.all && query_own_daemon(&brief).port != 0;
+	brief.all = brief.all && attach_probe(options_profile(&brief),
+					      &(struct attach){ 0 });
 	brief.no_cancel = false;
 	query_describe(&brief, &q);
 	q.selection = (struct selection){ "", "" }; /* tags may change */
@@ -216,9 +218,12 @@ static int run_groups(struct batches *b)
 {
 	const struct options *o = b->options;
 	struct sheet *plan = &b->plan;
-	struct addr own =
-		o->await_restart ? query_own_daemon(o) : (struct addr){ 0 };
-	size_t done = put_first(plan, NULL), others = put_first(plan, &own);
+	struct attach own = { 0 };
+	bool has_own =
+		o->await_restart && attach_probe(options_profile(o), &own);
+	size_t done = put_first(plan, NULL);
+	size_t others =
+		has_own ? put_first(plan, &own.daemon.addr) : plan->count;
 	int status = EXIT_DONE;
 
 	report_rows(b, &(struct sheet){ plan->rows, .count = done });
