@@ -12,10 +12,11 @@ import client
 from api_host import ApiHost
 from net import SLOW, wait_until
 
+# It leaves out padding, because a kill could tear a line that takes several writes.
 HOOK = """data=$(cat)
 [ ! -e ending ] || read -r ending <ending
 while [ "$data" = slow ] && [ -e gate ]; do echo $$ >started; sleep 0.02; done
-echo "$SEEDPEER_VALUE_KEY ${SEEDPEER_VALUE_DELETED:+deleted}$data" >>runs
+echo "$SEEDPEER_VALUE_KEY ${SEEDPEER_VALUE_DELETED:+deleted}${data%%  *}" >>runs
 eval "$ending"
 """
 WITH_HOOK = {"hooks__value": "/bin/sh hook.sh"}
