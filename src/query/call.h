@@ -63,7 +63,7 @@ struct result {
 void result_free(struct result *r);
 /* Returns the deadline for one exchange that begins now. */
 int64_t call_step_deadline(const struct caller *c);
-/* direct: a relay would probably fail, so the seeds are not asked for one. */
+/* direct: no seed is asked to relay, unless the address is a relayed one. */
 enum err MUST_CHECK call_dial(struct caller *c, struct waker *w, bool direct,
 			      const struct member_record *m, struct talk *t);
 /* Decodes the end of a program's output, without a partial first character. */

@@ -114,18 +114,19 @@ struct judgement outcome_judge_stored(const struct msg_view *v,
 
 struct judgement outcome_judge_receipt(const struct msg_view *v,
 				       const struct msg_look *look,
-				       const struct member_record *listed)
+				       const struct member_record *listed,
+				       bool machine)
 {
 	bool has = look->names_value ? v->has_value
 		   : v->says_through ? v->through >= look->seq
 				     : v->holds_message;
-	bool skips = look->names_value ? v->no_daemon : v->sends_only;
 
-	if (skips ? look->names_value && is_stranger(v, listed)
-		  : is_of_other(v, listed))
+	if (machine && v->no_daemon && is_stranger(v, listed))
 		return (struct judgement){ OUTCOME_UNREACHABLE, true };
-	if (skips)
+	if (look->names_value ? v->no_daemon : v->sends_only)
 		return (struct judgement){ OUTCOME_SKIPPED, false };
+	if (is_of_other(v, listed))
+		return (struct judgement){ OUTCOME_UNREACHABLE, true };
 	if (look->names_value && !v->says_value)
 		return (struct judgement){ OUTCOME_UNSUPPORTED, false };
 	return (struct judgement){ has ? OUTCOME_OK : OUTCOME_UNCONFIRMED,

@@ -26,10 +26,12 @@ struct judgement outcome_judge(const struct msg_view *v,
 struct judgement outcome_judge_stored(const struct msg_view *v,
 				      const struct record *stamp,
 				      const struct member_record *listed);
-/* Likewise for --confirm of the message or the write that the Look names. */
+/* Likewise for --confirm of the message or the write that the Look names.
+ * machine: the listed member has the name and address of a known machine. */
 struct judgement outcome_judge_receipt(const struct msg_view *v,
 				       const struct msg_look *look,
-				       const struct member_record *listed);
+				       const struct member_record *listed,
+				       bool machine);
 const char *outcome_word(enum outcome o);
 /* Of two outcomes with that word, returns the neutral and general one. */
 enum outcome outcome_of(const char *word);

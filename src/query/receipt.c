@@ -90,6 +90,7 @@ static void clear_details(struct result *r)
 	result_free(r);
 	*r = (struct result){ .member = r->member,
 			      .no_daemon = r->no_daemon,
+			      .stays = r->stays,
 			      .answered = r->answered,
 			      .previous = r->previous,
 			      .replaced = r->replaced,
@@ -141,7 +142,7 @@ static struct judgement judge(struct receipt *r, const struct msg_look *look,
 	if (!identify(m, v))
 		return (struct judgement){ OUTCOME_ABSENT, true };
 	if (!r->caller->states)
-		return outcome_judge_receipt(v, look, m);
+		return outcome_judge_receipt(v, look, m, !r->result->stays);
 	return keyed && !q->applied
 		       ? outcome_judge_stored(v, &stamp, m)
 		       : outcome_judge(v, keyed ? &stamp : NULL, m,

@@ -16,8 +16,7 @@ struct request {
 	struct bytes stamps;  /* or the writes; see record_add_stamp */
 	struct identity self; /* a run that is not asked */
 	struct selection selection;
-	/* Of the selected members, it asks only these; see request_add_member.
-	 */
+	/* It asks only these selected members; see request_add_member. */
 	const char *group; /* or NULL */
 	uint64_t expect; /* 0: not given */
 	int64_t deadline_ms;

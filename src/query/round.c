@@ -17,8 +17,7 @@
 #define POLL_MS 10
 #define GLANCE_MS 1000 /* to learn whether a member is a pipeline */
 
-/* Lists a member, and finds out whether it is a pipeline while it still runs.
- */
+/* Lists a member, and finds out whether it is a pipeline while it runs. */
 static void list_member(struct task *t, struct waker *w)
 {
 	struct result seen = { .member = t->result.member };
@@ -60,6 +59,7 @@ static void work(struct job *j, struct waker *w, bool stopped)
 /* Starts the next task. The caller may have set its flags. */
 static void submit(struct round *r, const struct member_record *m)
 {
+	const struct request *q = r->caller.request;
 	struct task *t = &r->tasks[r->total++];
 	struct member_record known;
 
@@ -68,12 +68,12 @@ static void submit(struct round *r, const struct member_record *m)
 	t->result.member = t->listed = *m;
 	if (snapshot_is_undialable(m)) /* it differs only in the report */
 		t->result.member.state = MEMBER_ABSENT;
-	t->result.passed = sheet_group_passed(r->caller.request->group, m);
+	t->result.passed = sheet_group_passed(q->group, m);
 	t->pursuit.unreached = t->unlisted || m->state == MEMBER_ABSENT;
 	t->named = machine_find(r->options->machines, m->about, &known);
 	t->machine = t->named && snapshot_by_address(m, &known) == 0;
-	if ((r->caller.request->lists && t->machine &&
-	     !namesake_is_listed(r, m)) ||
+	t->result.stays = !t->machine && request_wants_receipts(q);
+	if ((q->lists && t->machine && !namesake_is_listed(r, m)) ||
 	    pool_submit(r->pool, &t->job) != ERR_OK)
 		work(&t->job, NULL, true);
 }
@@ -104,12 +104,12 @@ static void report(struct round *r, struct task *t, struct buf *lines)
 		result->outcome = OUTCOME_UNREACHABLE;
 		census_add_member(&r->undialable_names, &r->undialable, "; ",
 				  &t->listed);
-	} else if (hides || result->member.state == MEMBER_ABSENT) {
+	} else if ((hides && result->outcome != OUTCOME_UNREACHABLE) ||
+		   result->member.state == MEMBER_ABSENT) {
 		name_absent(r, &result->member);
 	}
 	/* A receipt is expected of a pipeline, too. */
 	result->closed &= !t->machine && !request_wants_receipts(q);
-	result->stays = !t->machine && request_wants_receipts(q);
 	result->list_ms = r->list_ms;
 	r->unchanged += result->unchanged;
 	tally_add(&r->tally, q, result->outcome);
@@ -171,8 +171,7 @@ static void submit_unlisted(struct round *r)
 	}
 }
 
-/* Submits the members first, so that absent machines take no thread of theirs.
- */
+/* Submits the members first, so that absent machines cannot delay them. */
 static void submit_all(struct round *r)
 {
 	const struct request *q = r->caller.request;

@@ -232,11 +232,10 @@ void sheet_add_receipts(struct sheet *s, struct sheet *round)
 			*r = s->rows[--s->count];
 		}
 	}
-	for (struct sheet_row *r = round->rows; r < round->rows + round->count;
-	     r++)
-		if (r->outcome == OUTCOME_SKIPPED && !inherit(s, r))
-			(void)add_row(s, *r,
-				      r->line); /* it counts for nothing */
+	for (size_t k = 0; k < round->count; k++)
+		if (round->rows[k].outcome == OUTCOME_SKIPPED &&
+		    !inherit(s, &round->rows[k]))
+			(void)add_row(s, round->rows[k], round->rows[k].line);
 	s->list_ms = round->list_ms;
 	buf_reset(&s->notes);
 	buf_str(&s->notes, buf_said(&round->notes));

@@ -142,7 +142,7 @@ TEST(a_receipt_counts_only_from_the_listed_member)
 		{ { RUN(7) }, "unconfirmed", "unsupported" },
 		{ { THROUGH(5), RUN(7), .no_daemon = true }, "ok", "skipped" },
 		{ { THROUGH(5), RUN(8), .no_daemon = true },
-		  "ok",
+		  "unreachable",
 		  "unreachable" },
 		{ { RUN(7), .no_daemon = true, .sends_only = true },
 		  "skipped",
@@ -162,8 +162,8 @@ TEST(a_receipt_counts_only_from_the_listed_member)
 		struct msg_look look = { .names_message = i % 2 == 0,
 					 .names_value = i % 2 == 1,
 					 .seq = 5 };
-		struct judgement j = outcome_judge_receipt(&rows[i / 2].view,
-							   &look, &listed);
+		struct judgement j = outcome_judge_receipt(
+			&rows[i / 2].view, &look, &listed, true);
 
 		assert_string_equal(outcome_word(j.outcome),
 				    look.names_value ? rows[i / 2].value
@@ -172,6 +172,17 @@ TEST(a_receipt_counts_only_from_the_listed_member)
 				 j.outcome == OUTCOME_UNCONFIRMED ||
 					 j.outcome == OUTCOME_UNREACHABLE);
 	}
+}
+
+TEST(a_pipeline_may_replace_a_member_that_is_no_machine)
+{
+	struct msg_view v = { THROUGH(5), RUN(8), .no_daemon = true };
+	struct msg_look look = { .names_message = true, .seq = 5 };
+	struct member_record listed = { RUN(7) };
+
+	assert_int_equal(
+		outcome_judge_receipt(&v, &look, &listed, false).outcome,
+		OUTCOME_OK);
 }
 
 TEST(each_word_is_read_back)

@@ -211,9 +211,11 @@ bool services_start(struct plan *p)
 	if (!start_peers(p))
 		return false;
 	/* Wait for the table: behind NAT, the doctor would not wait enough. */
-	if (may_be_relayed)
+	if (may_be_relayed) {
+		puts("Waiting for the network");
 		(void)run((char *[]){ "/proc/self/exe", "-c", p->config_path,
 				      "values", "seedpeer.none", NULL });
+	}
 	putchar('\n');
 	if (run((char *[]){ "/proc/self/exe", "-c", p->config_path, "--doctor",
 			    NULL }))
