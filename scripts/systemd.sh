@@ -387,7 +387,8 @@ set_up_agents() {
 		for key in spare ci; do ssh-keygen -q -t ed25519 -N "" -C $key -f $key; done
 		cat .ssh/id_ed25519.pub spare.pub >keys.pub'
 	on alpha "for host in ${HOSTS[*]}; do scp ~ann/keys.pub \$host:; done"
-	on_all "$(documented rollouts 'The first deployment' 1); pgrep -u seedpeer-deploy"
+	on_all "$(documented rollouts 'The first deployment' 1)
+		timeout 30 sh -c 'until pgrep -u seedpeer-deploy; do sleep 0.2; done'"
 	await_agents
 }
 
