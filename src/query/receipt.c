@@ -381,7 +381,7 @@ static bool pause_until(const struct caller *c, int64_t until_ms,
 			   clock_left(c->request->deadline_ms) / 2);
 
 	if (pause_ms < RETRY_SHORT_MS)
-		pause_ms = MIN(waited_ms + RETRY_FIRST_MS, RETRY_SHORT_MS);
+		pause_ms = MIN(waited_ms / 3 + RETRY_FIRST_MS, RETRY_SHORT_MS);
 	if (c->files &&
 	    (waited_ms >= RETRY_FILES_MS || c->request->group != NULL))
 		pause_ms = RETRY_FILES_MS;
