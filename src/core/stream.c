@@ -24,6 +24,8 @@ struct outlook node_outlook(const struct node *n)
 
 	if (!g->store.unsaved.enabled && g->syncing)
 		o.unacked = o.published - o.taken;
+	for (unsigned i = 0; i < DIALS_CAP; i++)
+		o.dialing |= n->m.overlay.dials[i].used;
 	o.informed = looked && o.linked && g->unnoted == 0;
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		o.informed &= !n->n.links[i].up || !g->links[i].telling;

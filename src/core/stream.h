@@ -51,6 +51,7 @@ struct outlook {
 	bool linked;               /* to a neighbor */
 	bool kept;                 /* to one that keeps messages */
 	bool single;               /* see EV_SINGLE */
+	bool dialing;              /* a dial is pending */
 	/* With a journal these include earlier runs; without, the size is 0. */
 	uint64_t unacked, unacked_bytes;
 	bool told;     /* one neighbor has announced its whole store, */

@@ -141,7 +141,7 @@ static void catch_up(struct hook_feed *f)
 
 	if (p.outlook.linked) {
 		bool seeking = f->survivors != NULL &&
-			       survivors_seek(f->survivors, now_ms);
+			       survivors_seek(f->survivors, p.outlook.dialing);
 
 		f->collecting = true;
 		f->caught_up = (p.outlook.current && !seeking) ||

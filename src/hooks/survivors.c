@@ -4,8 +4,7 @@
 
 #include <stdlib.h>
 
-#define DIALS 3           /* former neighbors that are tried */
-#define DIAL_WAIT_MS 1000 /* for their inventories */
+#define DIALS 3 /* former neighbors that are tried */
 
 struct survivors {
 	struct hub *hub;
@@ -16,9 +15,8 @@ struct survivors {
 
 	struct checkpoint neighbors, retired;
 	struct addr former[DIALS]; /* the most recent neighbors */
-	size_t former_count;
-	int64_t dialed_ms; /* 0: not yet */
-	bool decided;      /* the retired messages were added */
+	size_t former_count, dialed;
+	bool decided; /* the retired messages were added */
 	struct identity saved[LINK_SLOTS];
 	size_t saved_count;
 
@@ -88,19 +86,16 @@ bool survivors_allow(struct survivors *s, const struct range *message)
 /* In a large network the new neighbors are rarely the former ones. Dialing
  * waits until a handled message is announced, so that a machine that was moved
  * to another network does not dial the old one. */
-bool survivors_seek(struct survivors *s, int64_t now_ms)
+bool survivors_seek(struct survivors *s, bool dialing)
 {
 	bool needed;
 
 	mutex_lock(&s->mu);
 	needed = s->by_other && !s->by_survivor && s->former_count > 0;
 	mutex_unlock(&s->mu);
-	if (needed && s->dialed_ms == 0) {
-		s->dialed_ms = now_ms;
-		for (size_t i = 0; i < s->former_count; i++)
-			hub_dial(s->hub, &s->former[i]);
-	}
-	return needed && now_ms - s->dialed_ms < DIAL_WAIT_MS;
+	for (; needed && s->dialed < s->former_count; dialing = true)
+		hub_dial(s->hub, &s->former[s->dialed++]);
+	return needed && dialing;
 }
 
 /* --- the files --- */

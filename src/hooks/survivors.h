@@ -21,8 +21,8 @@ enum err MUST_CHECK survivors_open(struct survivors **out, struct hub *hub,
 /* Returns whether the hook is to run for this single message. */
 bool survivors_allow(struct survivors *s, const struct range *message);
 /* Dials former neighbors once, if only other peers announce handled messages.
- * Returns whether their inventories are still worth waiting for. */
-bool survivors_seek(struct survivors *s, int64_t now_ms);
+ * Returns whether to wait for them. dialing: a dial was pending just before. */
+bool survivors_seek(struct survivors *s, bool dialing);
 /* Saves the current neighbors. The first time, it retires the messages that no
  * survivor has announced, so call it only after the backlog has arrived. */
 void survivors_save(struct survivors *s);

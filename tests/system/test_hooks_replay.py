@@ -1,5 +1,7 @@
 """Which handled messages run again after a restart, when [hooks] resume is not set."""
 
+import time
+
 import pytest
 from hook_helpers import expect, expect_replay, handle, keeper, publisher, saved, start, stop
 from net import PEER, SLOW, wait_until
@@ -88,7 +90,8 @@ def test_another_incarnation_is_a_restart_whatever_the_clocks_say(net, step):
     expect(net, "new")
 
 
-def test_former_neighbors_are_dialed_if_only_new_ones_hold_the_messages(net):
+@pytest.mark.parametrize("delay", [0, pytest.param(1.5, marks=pytest.mark.slow)])
+def test_former_neighbors_are_dialed_if_only_new_ones_hold_the_messages(net, delay):
     net.start_seeds(1)
     peer, former, origin = start(net), net.fake(), net.fake()
     link = former.link(peer.address, 20 * SLOW)
@@ -101,6 +104,8 @@ def test_former_neighbors_are_dialed_if_only_new_ones_hold_the_messages(net):
         answer = fake.answer
 
         def answer_and_announce(link, got):
+            if got.type == "Peer Request" and fake is former:
+                time.sleep(delay)
             answer(link, got)
             if got.type == "Peer Request":
                 link.send("Have", **inventory)
