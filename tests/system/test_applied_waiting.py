@@ -109,7 +109,7 @@ def test_a_slow_member_list_is_not_fetched_after_the_wait(net):
             assert time.monotonic() - began_at >= wait
         assert "4 of 5" in asked.err()
         for has_key in True, False:
-            with within(18):
+            with within(15):  # 12 s; 18 s if the list did not count
                 asked = Command(day.edge, has_key, "--put", "app.open", "2", "--applied", "--all",
                                 "--wait=10", "--json")
                 assert asked.end()[0] == 1

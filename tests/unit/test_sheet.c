@@ -263,3 +263,23 @@ TEST(a_group_has_the_passed_keys_of_each_pending_member)
 	buf_free(&group);
 	sheet_free(&s);
 }
+
+TEST(only_a_daemon_with_a_unique_name_is_sought_at_other_addresses)
+{
+	static const char *const rows[][2] = {
+		{ ALL "unconfirmed\t0" B, "127.0.0.1:2 b,* b" },
+		{ ALL "unconfirmed\t0p" B, "127.0.0.1:2 b" },
+		{ ALL "unconfirmed\t0t" B, "127.0.0.1:2 b" },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct sheet s = { 0 };
+		struct buf group = { 0 };
+
+		assert_true(parse(&s, rows[i][0]));
+		sheet_group_open(&s, &group);
+		assert_string_equal(buf_said(&group), rows[i][1]);
+		buf_free(&group);
+		sheet_free(&s);
+	}
+}
