@@ -32,6 +32,7 @@ LINKS = len(bad_days_fleet.NAMES) - 1
 
 # The budget for edge's line, in both directions together and with headers.
 VALUE_COPIES = 3
+IDLE_VALUE_COPIES = LINKS * 4 / 3  # an idle uplink serves each link that asks (R25), in base64
 MESSAGE_COPIES = LINKS + 2  # a new publisher has no tree yet, so it may use every link
 QUERY_COPIES = 1.5
 FILE_COPIES = 1.5
@@ -58,6 +59,7 @@ class Day:
     extra_copies = 0
     extra_value_copies = 0
     interrupts = False
+    slow = False  # edge's line
 
     def __init_subclass__(cls, name):
         COLUMNS[name] = cls
@@ -107,9 +109,10 @@ class Day:
 
     def allow(self, size, copies):
         """Adds a transfer that is about to begin to the budget."""
-        self.budget += size * (copies + self.extra_copies)
+        total = copies + self.extra_copies
         if copies == VALUE_COPIES:
-            self.budget += size * self.extra_value_copies
+            total = max(total + self.extra_value_copies, 0 if self.slow else IDLE_VALUE_COPIES)
+        self.budget += size * total
 
     def payload(self, size, copies):
         self.allow(size, copies)
@@ -191,18 +194,22 @@ class Day:
 # --- the columns
 
 class SlowLink(Day, name="slow_link"):
+    slow = True
+
     def spoil(self):
         self.hosts.limit_line(self.edge.number, "32kbit", "32kbit")
 
 
 class SlowUplink(Day, name="slow_uplink"):
-    keys, return_seconds = 40_000, 30
+    keys, return_seconds, slow = 40_000, 30, True
 
     def spoil(self):
         self.hosts.limit_line(self.edge.number, "8mbit", "128kbit")
 
 
 class LongRoundTrip(Day, name="long_round_trip"):
+    slow = True
+
     def spoil(self):
         if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
             pytest.skip("needs /dev/net/tun")
@@ -250,7 +257,7 @@ class FrozenNeighbor(Day, name="frozen_neighbor"):
 class Restart(Day, name="restart"):
     """Edge's daemon is killed and started in each transfer, on a line that leaves time for it."""
 
-    extra_copies, interrupts = 1, True
+    extra_copies, interrupts, slow = 1, True, True
     kill_at, kills = None, 0
     extra_value_copies = 1  # ids have no order, so a restarted writer is sent the replaced value
 
