@@ -7,6 +7,7 @@
 /* From the start of one round to that of the next; it doubles. */
 #define PACE_FIRST_MS 125
 #define PACE_DOUBLINGS 5
+#define SPREAD_MS 50      /* for a write to reach 100 members */
 #define YIELD_MS 50       /* lets other clients delegate their requests */
 #define FRESH_MS 200      /* an answer or a list of this age is still current */
 #define SLOW_LIST_MS 1000 /* beyond this, the members are probably far away */
@@ -112,7 +113,9 @@ struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
 
 	if (!first && is_over(w, now_ms, q, s))
 		return (struct wait_step){ .action = WAIT_FINISH };
-	if (!first && (!settled || w->checked || w->failed))
+	if (first) /* it has rows only after a write, which gets a head start */
+		step.until_ms = w->begun_ms + MIN((int)s->count / 2, SPREAD_MS);
+	else if (!settled || w->checked || w->failed)
 		step.until_ms = due_ms(w, q,
 				       w->checked && w->answered_ms >= last_ms
 					       ? w->end_ms

@@ -252,6 +252,27 @@ TEST(the_next_step_follows_from_the_time_and_the_members)
 	}
 }
 
+TEST(a_write_to_many_members_gets_a_head_start)
+{
+	static const size_t rows[][2] = { { 4, 2 }, { 100, 50 }, { 900, 50 } };
+	struct buf stamps = { 0 };
+	struct request q = request_of(APPLIED, &stamps);
+	struct wait_state w = { LIST(-20, 10) };
+
+	wait_begin(&w, T0, 60000, 0);
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		static struct sheet_row members[900];
+		struct sheet s = { .rows = members, .count = rows[i][0] };
+		struct wait_step step = wait_next(&w, T0, &q, &s);
+
+		assert_int_equal(step.action, WAIT_SLEEP);
+		assert_int_equal(step.until_ms - T0, rows[i][1]);
+		step = wait_next(&w, step.until_ms, &q, &s);
+		assert_true(step.action == WAIT_ASK && !step.relists);
+	}
+	buf_free(&stamps);
+}
+
 TEST(a_first_round_is_final_only_without_time_or_reason_to_wait)
 {
 	static const struct {
