@@ -140,8 +140,9 @@ static void catch_up(struct hook_feed *f)
 	bool wait;
 
 	if (p.outlook.linked) {
-		bool seeking = f->survivors != NULL &&
-			       survivors_seek(f->survivors, p.outlook.dialing);
+		bool seeking =
+			f->survivors != NULL &&
+			survivors_seek(f->survivors, now_ms, p.outlook.dialing);
 
 		f->collecting = true;
 		f->caught_up = (p.outlook.current && !seeking) ||

@@ -3,8 +3,10 @@
 #include "core/consumer/replay.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define DIALS 3 /* former neighbors that are tried */
+#define DIALS 3           /* former neighbors that are tried */
+#define DIAL_WAIT_MS 1000 /* for their inventories, after the last dial */
 
 struct survivors {
 	struct hub *hub;
@@ -16,7 +18,8 @@ struct survivors {
 	struct checkpoint neighbors, retired;
 	struct addr former[DIALS]; /* the most recent neighbors */
 	size_t former_count, dialed;
-	bool decided; /* the retired messages were added */
+	int64_t dialing_ms; /* when a dial was last pending */
+	bool decided;       /* the retired messages were added */
 	struct identity saved[LINK_SLOTS];
 	size_t saved_count;
 
@@ -37,13 +40,10 @@ static const struct range *ranges_of(const struct buf *set, size_t *n)
 static void widen(struct span *s, const struct range *limit,
 		  const struct range *r)
 {
-	uint64_t first = r->first > limit->first ? r->first : limit->first;
-	uint64_t last = r->last < limit->last ? r->last : limit->last;
+	uint64_t first = MAX(r->first, limit->first);
 
-	if (s->first == 0 || first < s->first)
-		s->first = first;
-	if (last > s->last)
-		s->last = last;
+	s->first = s->first == 0 ? first : MIN(s->first, first);
+	s->last = MAX(s->last, MIN(r->last, limit->last));
 }
 
 /* Notes the replayable messages in a part of an inventory. Under node.mu. */
@@ -86,7 +86,7 @@ bool survivors_allow(struct survivors *s, const struct range *message)
 /* In a large network the new neighbors are rarely the former ones. Dialing
  * waits until a handled message is announced, so that a machine that was moved
  * to another network does not dial the old one. */
-bool survivors_seek(struct survivors *s, bool dialing)
+bool survivors_seek(struct survivors *s, int64_t now_ms, bool dialing)
 {
 	bool needed;
 
@@ -95,7 +95,8 @@ bool survivors_seek(struct survivors *s, bool dialing)
 	mutex_unlock(&s->mu);
 	for (; needed && s->dialed < s->former_count; dialing = true)
 		hub_dial(s->hub, &s->former[s->dialed++]);
-	return needed && dialing;
+	s->dialing_ms = dialing ? now_ms : s->dialing_ms;
+	return needed && now_ms - s->dialing_ms < DIAL_WAIT_MS;
 }
 
 /* --- the files --- */

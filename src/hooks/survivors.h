@@ -22,7 +22,7 @@ enum err MUST_CHECK survivors_open(struct survivors **out, struct hub *hub,
 bool survivors_allow(struct survivors *s, const struct range *message);
 /* Dials former neighbors once, if only other peers announce handled messages.
  * Returns whether to wait for them. dialing: a dial was pending just before. */
-bool survivors_seek(struct survivors *s, bool dialing);
+bool survivors_seek(struct survivors *s, int64_t now_ms, bool dialing);
 /* Saves the current neighbors. The first time, it retires the messages that no
  * survivor has announced, so call it only after the backlog has arrived. */
 void survivors_save(struct survivors *s);

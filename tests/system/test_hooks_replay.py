@@ -104,10 +104,11 @@ def test_former_neighbors_are_dialed_if_only_new_ones_hold_the_messages(net, del
         answer = fake.answer
 
         def answer_and_announce(link, got):
-            if got.type == "Peer Request" and fake is former:
-                time.sleep(delay)
+            pause = delay if got.type == "Peer Request" and fake is former else 0
+            time.sleep(pause)
             answer(link, got)
             if got.type == "Peer Request":
+                time.sleep(pause / 10)
                 link.send("Have", **inventory)
         fake.answer = answer_and_announce
     # A listed neighbor is dialed at once. A daemon that is alone for a moment does not wait.
