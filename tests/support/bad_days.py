@@ -32,7 +32,7 @@ LINKS = len(bad_days_fleet.NAMES) - 1
 
 # The budget for edge's line, in both directions together and with headers.
 VALUE_COPIES = 3
-IDLE_VALUE_COPIES = LINKS * 4 / 3  # an idle uplink serves each link that asks (R25), in base64
+FAST_VALUE_COPIES = 4.5  # a quick transfer leaves its receiver little time to forward it (R25)
 MESSAGE_COPIES = LINKS + 2  # a new publisher has no tree yet, so it may use every link
 QUERY_COPIES = 1.5
 FILE_COPIES = 1.5
@@ -111,7 +111,7 @@ class Day:
         """Adds a transfer that is about to begin to the budget."""
         total = copies + self.extra_copies
         if copies == VALUE_COPIES:
-            total = max(total + self.extra_value_copies, 0 if self.slow else IDLE_VALUE_COPIES)
+            total = max(total + self.extra_value_copies, 0 if self.slow else FAST_VALUE_COPIES)
         self.budget += size * total
 
     def payload(self, size, copies):
