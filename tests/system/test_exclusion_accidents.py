@@ -142,7 +142,8 @@ def test_a_machine_key_that_fails_during_a_download_leaves_the_known_machines(ne
     assert site.rekey(wait=ms(100)).status == 1
 
     def spoil(data, forth):
-        (shop.directory / "machine-key").chmod(0o666)
+        if not forth and len(data) > 500:  # the notice; without its key, the agent cannot ask again
+            (shop.directory / "machine-key").chmod(0o666)
         return data
     with contextlib.closing(Proxy("127.0.0.1")) as proxy:
         proxy.target, proxy.change = net.seeds[0], spoil
