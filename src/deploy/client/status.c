@@ -42,6 +42,8 @@ static bool show(const struct fleet *f, const char *target, bool named)
 	}
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
 		if (judge(f, target, m, &v)) {
+			if (!f->json) /* `push` has said it */
+				*m->result.aside = '\0';
 			fleet_print(f, target, m, v);
 			passes &= verdict_passes_status(m, v, f->all);
 		}

@@ -155,7 +155,7 @@ static bool pack_sparse(void *sink, const struct tree_node *node)
 static bool pack(const char *root, const char *keep, struct sink s,
 		 struct sum *sum)
 {
-	bool sparse = s.released || *keep != '\0';
+	bool sparse = s.released || (*keep != '\0' && *keep != ' ');
 	struct tree_visitor v = { sparse ? pack_sparse : pack_node, &s,
 				  sparse };
 
@@ -205,6 +205,15 @@ static bool hash_file(const struct tree_node *node, struct sum *sum)
 		      sum);
 }
 
+/* Returns whether the node is a database with commits that it does not show. */
+static bool has_log(const struct tree_node *node)
+{
+	char name[PATH_MAX];
+
+	FORMAT(name, "%s-wal", node->name);
+	return faccessat(node->folder, name, F_OK, 0) == 0;
+}
+
 /* Marks a file, or deletes a marked one. A failure only costs disk space. */
 static bool visit_mark(void *removes, const struct tree_node *node)
 {
@@ -222,7 +231,7 @@ static bool visit_mark(void *removes, const struct tree_node *node)
 		if (hash_file(node, &sum))
 			fsetxattr(fd, MARK, sum.sha256, MARK_BYTES, 0);
 	} else if (fgetxattr(fd, MARK, mark, MARK_BYTES) == MARK_BYTES &&
-		   hash_file(node, &sum) &&
+		   !has_log(node) && hash_file(node, &sum) &&
 		   memcmp(mark, sum.sha256, MARK_BYTES) == 0) {
 		unlinkat(node->folder, node->name, 0);
 	}

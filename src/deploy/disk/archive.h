@@ -17,7 +17,8 @@ bool archive_copy(FILE *in, FILE *out, const struct sum *expected);
 /* Creates `root` from content. No other user may have access to its parent. */
 bool archive_unpack(FILE *in, const char *root, bool outside_links);
 /* Hashes the names, bytes, modes and owners of a tree. With patterns in `keep`,
- * it omits their paths, and the folders that have no other files. */
+ * it omits their paths. It then also omits the folders that have no other
+ * files, unless `keep` begins with a space. */
 bool archive_fingerprint(const char *root, const char *keep, struct sum *sum);
 /* Does the same, but omits what programs have written into the folder: only the
  * files of a release have a time in whole seconds. */

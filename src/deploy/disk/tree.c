@@ -100,22 +100,45 @@ static bool enter(const struct tree_node *node, struct tree_visitor *v)
 	return ok;
 }
 
-bool tree_is_kept(const struct tree_node *node)
+bool tree_database_of(const char *path, char database[PATH_MAX])
+{
+	const char *suffix = strrchr(path, '-');
+
+	return suffix != NULL &&
+	       text_lists("-wal -shm -journal", ' ', suffix, strlen(suffix)) &&
+	       text_format(database, PATH_MAX, "%.*s", (int)(suffix - path),
+			   path);
+}
+
+static bool matches(const char *patterns, const char *path)
 {
 	char words[PATH_MAX], *rest = words;
 
-	FORMAT(words, "%s", node->depth > 0 ? node->keep : "");
+	FORMAT(words, "%s", patterns);
 	for (const char *word; (word = strsep(&rest, " ")) != NULL;) {
 		bool anywhere = text_skip(&word, "**/");
-		const char *at = node->path;
+		const char *at = path;
 
 		do {
-			if (fnmatch(word, at, FNM_PATHNAME) == 0)
+			if (*word != '\0' &&
+			    fnmatch(word, at, FNM_PATHNAME) == 0)
 				return true;
 			at += strcspn(at, "/");
 		} while (anywhere && text_skip(&at, "/"));
 	}
 	return false;
+}
+
+bool tree_is_kept(const struct tree_node *node)
+{
+	char database[PATH_MAX];
+	struct stat st;
+
+	return node->depth > 0 && (matches(node->keep, node->path) ||
+				   (tree_database_of(node->path, database) &&
+				    matches(node->keep, database) &&
+				    tree_look(node->folder, node->name, &st) &&
+				    !S_ISDIR(st.st_mode)));
 }
 
 static bool walk(void *visitor, const struct tree_node *entry)

@@ -35,7 +35,12 @@ bool tree_walk(const char *root, struct tree_visitor visitor);
 /* Does the same, but skips the paths that match a target's `keep`. */
 bool tree_walk_except(const char *root, const char *keep,
 		      struct tree_visitor visitor);
+/* Returns whether a pattern matches the node, or the database that it serves.
+ */
 bool tree_is_kept(const struct tree_node *node);
+/* Returns whether the path names a side file of SQLite, and copies the path of
+ * its database. */
+bool tree_database_of(const char *path, char database[PATH_MAX]);
 /* Visits each name in an open folder, or in `other` unless that is -1, once.
  * These nodes have no `stat`. */
 bool tree_each(const struct tree_node *node, int folder, int other,

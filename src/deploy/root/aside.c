@@ -12,7 +12,26 @@
 #define HOURS_MAX 720
 #define HOUR_MS 3600000
 
-static bool can_move(const char *from, const char *to)
+/* Lists the places for the target's folder, in the order of preference: the
+ * state, and then as far above the path as possible, where no service searches.
+ * *at is NULL at first. Returns false after the last. */
+static bool next_top(const struct records *all, const struct record *r,
+		     const char **at, char top[PATH_MAX])
+{
+	const char *path = r->attempt.path;
+	const char *slash = *at != NULL ? strchr(*at, '/') : NULL;
+
+	if (*at == NULL) {
+		*at = path;
+		return text_format(top, PATH_MAX, "%s/", all->folder);
+	}
+	if (slash == NULL)
+		return false;
+	*at = slash + 1;
+	return text_format(top, PATH_MAX, "%.*s", (int)(*at - path), path);
+}
+
+static bool may_move(const char *from, const char *to)
 {
 	int a = tree_open(AT_FDCWD, from), b = tree_open(AT_FDCWD, to);
 	bool ok = tree_same_mount(a, b) && trust_path(to, false);
@@ -22,43 +41,57 @@ static bool can_move(const char *from, const char *to)
 	return ok;
 }
 
-/* Finds the target's folder: in the state, or else as far above the path as its
- * mount permits, where no service searches. */
-static void find_home(const struct records *all, const struct record *r,
-		      char home[PATH_MAX])
+/* Moves the content into r->result.aside, which is saved first. A release that
+ * fails before `reload` is retried for ever, so of the files that those
+ * attempts leave, only the first and the latest stay. */
+static bool move_into(struct records *all, struct record *r,
+		      const char *content)
 {
-	struct place p = place_of(r);
-	char top[PATH_MAX];
+	const char *folder = r->result.aside, *name = strrchr(content, '/');
+	char to[PATH_MAX];
 
-	FORMAT(top, "%s/", all->folder);
-	for (const char *at = p.path;
-	     !can_move(p.parent, top) && (at = strchr(at, '/')) != NULL; at++)
-		FORMAT(top, "%.*s/", (int)(at - p.path), p.path);
-	text_format(home, PATH_MAX, "%s" ASIDE "/%s", top, r->name);
-}
-
-/* Moves the content aside. The result names the folder before it is filled. */
-static bool move(struct records *all, struct record *r, const char *content)
-{
-	char to[PATH_MAX], *folder = r->result.aside;
-	const char *name = strrchr(content, '/');
-
-	find_home(all, r, to);
-	if (!FORMAT(r->result.aside, "%s/%" PRIu64, to,
-		    r->attempt.release.serial))
-		return FAIL("%s is too long", to);
 	if (!place_make_folder(folder, 0700) || !place_sync_disk(folder) ||
 	    !records_save(all, r))
 		return false;
 	FORMAT(to, "%s" HOURS, folder);
 	unlink(to);
 	FORMAT(to, "%s%s", folder, name);
+	if (r->phase == PHASE_SWAP && *r->cause != '\0' &&
+	    tree_stat(to).st_mode != 0 &&
+	    FORMAT(to, "%s%.200s.retry", folder, name))
+		tree_remove(to);
 	for (unsigned n = 2; tree_stat(to).st_mode != 0; n++)
 		FORMAT(to, "%s%.200s.%u", folder, name, n);
 	if (!tree_move(AT_FDCWD, content, AT_FDCWD, to))
 		return FAIL("cannot move %s aside: %m", content);
 	SAY("%s: moved files that no release installed to %s", r->name, to);
 	return true;
+}
+
+/* Moves the content aside. Only the rename itself can tell whether a subvolume
+ * or a project quota is in its way. */
+static bool move(struct records *all, struct record *r, const char *content)
+{
+	struct place p = place_of(r);
+	char top[PATH_MAX];
+
+	for (const char *at = NULL; next_top(all, r, &at, top);) {
+		if (!may_move(p.parent, top))
+			continue;
+		if (!FORMAT(r->result.aside, "%s" ASIDE "/%s/%" PRIu64, top,
+			    r->name, r->attempt.release.serial))
+			return FAIL("%s is too long", top);
+		errno = 0;
+		if (move_into(all, r, content))
+			return true;
+		if (errno != EXDEV)
+			return false;
+		while (strstr(r->result.aside, ASIDE) != NULL &&
+		       rmdir(r->result.aside) == 0)
+			*strrchr(r->result.aside, '/') = '\0';
+	}
+	return FAIL("cannot move %s aside: no folder above it takes it",
+		    content);
 }
 
 static bool clear_spent(struct records *all, struct record *r,
@@ -122,18 +155,17 @@ static bool age_node(void *hours, const struct tree_node *node)
 void aside_expire(struct records *all, struct record *r)
 {
 	int hours = r->aged_ms != 0 && clock_ms() - r->aged_ms >= HOUR_MS;
-	char homes[2][PATH_MAX] = { "", "" };
+	char top[PATH_MAX], path[PATH_MAX];
 
 	if (r->aged_ms == 0 || hours > 0)
 		r->aged_ms = clock_ms();
-	FORMAT(homes[0], "%s/" ASIDE "/%s", all->folder, r->name);
-	if (*r->attempt.path != '\0')
-		find_home(all, r, homes[1]);
-	for (int i = strcmp(homes[0], homes[1]) == 0; i < 2; i++) {
-		struct tree_node home = { .path = homes[i], .depth = 1 };
-		int fd = tree_open(AT_FDCWD, home.path);
+	for (const char *at = NULL; next_top(all, r, &at, top);) {
+		struct tree_node home = { .path = path, .depth = 1 };
+		int fd;
 
-		if (fd >= 0 && trust_path(home.path, false))
+		FORMAT(path, "%s" ASIDE "/%s", top, r->name);
+		fd = tree_open(AT_FDCWD, path);
+		if (fd >= 0 && trust_path(path, false))
 			tree_each(&home, fd, -1, age_node, &hours);
 		files_close(fd);
 	}

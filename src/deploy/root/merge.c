@@ -4,6 +4,8 @@
 
 #include <sys/xattr.h>
 
+#define ADDED ".added" /* marks the entries that the live tree lacked */
+
 /* A folder in both trees. Other users may be changing the live one. */
 struct pair {
 	const struct place *place;
@@ -12,13 +14,13 @@ struct pair {
 };
 
 static void index_name(const struct place *p, const char *path,
-		       char name[PATH_MAX])
+		       const char *suffix, char name[PATH_MAX])
 {
 	struct digest digest = digest_of(path, strlen(path));
 	char hex[DIGEST_HEX + 1];
 
 	digest_format(&digest, hex);
-	text_format(name, PATH_MAX, "%s/%s", p->index, hex);
+	text_format(name, PATH_MAX, "%s/%s%s", p->index, hex, suffix);
 }
 
 static bool copy_acl(int from, int to, const char *name)
@@ -40,13 +42,14 @@ static bool copy_permissions(int from, int to)
 	       fchmod(to, st.st_mode & 07777) == 0;
 }
 
-static bool index_node(void *place, const struct tree_node *node)
+static bool index_as(const struct place *p, const struct tree_node *node,
+		     const char *suffix)
 {
 	char name[PATH_MAX];
 	int from = -1, to = -1;
 	bool ok;
 
-	index_name(place, node->path, name);
+	index_name(p, node->path, suffix, name);
 	if (S_ISDIR(node->stat.st_mode))
 		ok = (from = tree_open(node->folder, node->name)) >= 0 &&
 		     mkdir(name, 0700) == 0 &&
@@ -95,9 +98,30 @@ static bool is_live(void *place, const struct tree_node *node)
 	return tree_stat(path).st_mode != 0;
 }
 
+/* Returns whether the staged entry is live, or is a side file, which need not
+ * be.
+ */
+static bool is_settled(void *place, const struct tree_node *node)
+{
+	char database[PATH_MAX];
+
+	return is_live(place, node) ||
+	       (tree_is_kept(node) && tree_database_of(node->path, database));
+}
+
 bool merge_is_complete(const struct place *p)
 {
-	return each_staged(p, is_live);
+	return each_staged(p, is_settled);
+}
+
+static bool index_old(void *place, const struct tree_node *node)
+{
+	return index_as(place, node, "");
+}
+
+static bool index_added(void *place, const struct tree_node *node)
+{
+	return is_live(place, node) || index_as(place, node, ADDED);
 }
 
 bool merge_index(const struct place *p)
@@ -105,7 +129,10 @@ bool merge_index(const struct place *p)
 	return place_make_folder(p->index, 0700) &&
 	       tree_walk_except(
 		       p->path, p->keep,
-		       (struct tree_visitor){ index_node, (void *)p, false }) &&
+		       (struct tree_visitor){ index_old, (void *)p, false }) &&
+	       tree_walk(p->staged,
+			 (struct tree_visitor){ index_added, (void *)p,
+						false }) &&
 	       place_sync_disk(p->staging);
 }
 
@@ -161,18 +188,54 @@ static bool swap_folder(const struct pair *parent, const struct tree_node *node,
 	return ok;
 }
 
-/* Installs a kept path from the release, unless it exists. */
+/* Returns the status of the entry that the release adds at a path, or zeros. */
+static struct stat added_at(const struct place *p, const char *path,
+			    char indexed[PATH_MAX])
+{
+	index_name(p, path, ADDED, indexed);
+	return tree_stat(indexed);
+}
+
+/* Installs a kept path from the release, unless it exists. The side file of a
+ * database would corrupt any other than the release's own. */
 static bool seed(const struct pair *p, const struct tree_node *node)
 {
-	char unused[PATH_MAX];
+	char database[PATH_MAX], path[PATH_MAX];
+	bool foreign = tree_database_of(node->path, database) &&
+		       is_live((void *)p->place,
+			       &(struct tree_node){ .path = database }) &&
+		       added_at(p->place, database, path).st_mode == 0;
 
-	if (!p->back &&
+	if (!foreign &&
 	    !tree_move(p->staged, node->name, p->live, node->name) &&
 	    errno != EEXIST)
 		return FAIL("cannot create %s: %m", node->path);
-	return p->back ||
-	       !FORMAT(unused, "%s/%s", p->place->staged, node->path) ||
-	       tree_remove(unused);
+	return !FORMAT(path, "%s/%s", p->place->staged, node->path) ||
+	       tree_remove(path);
+}
+
+/* Takes back what the release has installed in a kept path. What the
+ * application has created there stays, except the side files of a database that
+ * has left. */
+static bool unseed(const struct pair *p, const struct tree_node *node,
+		   const struct stat *live)
+{
+	char database[PATH_MAX], indexed[PATH_MAX];
+	struct stat added = added_at(p->place, node->path, indexed);
+	struct tree_node folder = *node;
+
+	folder.keep = "**/*";
+	if (S_ISDIR(live->st_mode))
+		return !S_ISDIR(added.st_mode) ||
+		       swap_folder(p, &folder, indexed, false);
+	if (added.st_ino != live->st_ino &&
+	    (!tree_database_of(node->path, database) ||
+	     added_at(p->place, database, indexed).st_mode == 0 ||
+	     is_live((void *)p->place,
+		     &(struct tree_node){ .path = database })))
+		return true;
+	return tree_move(p->live, node->name, p->staged, node->name) ||
+	       errno == EEXIST || FAIL("cannot remove %s: %m", node->path);
 }
 
 static bool swap_node(void *pair, const struct tree_node *node)
@@ -181,13 +244,14 @@ static bool swap_node(void *pair, const struct tree_node *node)
 	struct stat live, staged, old;
 	char indexed[PATH_MAX];
 
-	index_name(p->place, node->path, indexed);
+	index_name(p->place, node->path, "", indexed);
 	if (!tree_look(p->live, node->name, &live) ||
 	    !tree_look(p->staged, node->name, &staged) ||
 	    !tree_look(AT_FDCWD, indexed, &old))
 		return false;
 	if (tree_is_kept(node))
-		return staged.st_mode == 0 || seed(p, node);
+		return p->back ? live.st_mode == 0 || unseed(p, node, &live)
+			       : staged.st_mode == 0 || seed(p, node);
 	if (S_ISDIR(live.st_mode) &&
 	    (S_ISDIR(staged.st_mode) || staged.st_mode == 0))
 		return swap_folder(p, node, indexed,

@@ -12,10 +12,11 @@ bool merge_check(const struct place *p);
  * paths and empty folders. */
 bool merge_is_complete(const struct place *p);
 /* Fills p->index with a hard link to each old file, and an empty copy of each
- * old folder. After a crash, these tell which entries were swapped. */
+ * old folder, and likewise for the entries that the release adds. After a
+ * crash, these tell which entries were swapped. */
 bool merge_index(const struct place *p);
-/* Swaps the staged entries in, or the old ones back. The latter can be
- * repeated. */
+/* Swaps the staged entries in, or the old ones back. The latter also takes back
+ * the kept files that the release has installed, and can be repeated. */
 bool merge_swap(const struct place *p, bool back);
 
 #endif

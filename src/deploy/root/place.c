@@ -7,6 +7,12 @@
 #include <libgen.h>
 #include <mntent.h>
 
+#define AGENT_FILES                                                     \
+	"machine-key machine-key.pub* machine-key.new* known-machines " \
+	"known-machines.new notice notice.next* notice.lock notice.signature"
+
+static char keys_folder[PATH_MAX]; /* without links, with a final slash */
+
 bool place_resolve(const char *path, char resolved[ENTRY_PATH_MAX],
 		   uint64_t *missing)
 {
@@ -30,6 +36,30 @@ bool place_resolve(const char *path, char resolved[ENTRY_PATH_MAX],
 	       FAIL("%s is too long or not UTF-8", real);
 }
 
+void place_protect(const char *config)
+{
+	char real[PATH_MAX];
+
+	if (realpath(trust_beside(config, ".").text, real) != NULL)
+		FORMAT(keys_folder, "%s/", real);
+}
+
+void place_keep(const struct installation *i, char keep[PATH_MAX])
+{
+	char names[] = AGENT_FILES, *rest = names, folder[PATH_MAX];
+	const char *below = keys_folder;
+
+	text_format(keep, PATH_MAX, "%s", i->release.target.keep);
+	if (!text_skip(&below, i->path) || !text_skip(&below, "/"))
+		return;
+	FORMAT(folder, "%s", below);
+	for (char *special; (special = strpbrk(folder, " *[\\")) != NULL;)
+		*special = '?';
+	for (size_t n; n = strlen(keep), rest != NULL;)
+		text_format(keep + n, PATH_MAX - n, " %s%s", folder,
+			    strsep(&rest, " "));
+}
+
 struct place place_of(const struct record *r)
 {
 	struct place p = { .path = r->attempt.path };
@@ -41,7 +71,7 @@ struct place place_of(const struct record *r)
 	FORMAT(p.index, "%s/.seedpeer-index", p.staging);
 	FORMAT(p.spent, "%s.spent", p.staging);
 	p.name = name;
-	p.keep = r->attempt.release.target.keep;
+	place_keep(&r->attempt, p.keep);
 	return p;
 }
 

@@ -8,9 +8,9 @@
 #include "deploy/pure/record.h"
 
 struct place {
-	const char *path; /* /opt/app */
-	const char *name; /* app */
-	const char *keep;
+	const char *path;       /* /opt/app */
+	const char *name;       /* app */
+	char keep[PATH_MAX];    /* see place_keep */
 	char parent[PATH_MAX];  /* /opt/ */
 	char staging[PATH_MAX]; /* /opt/.seedpeer-NAME */
 	char staged[PATH_MAX];  /* /opt/.seedpeer-NAME/app */
@@ -22,6 +22,11 @@ struct place {
  */
 bool place_resolve(const char *path, char resolved[ENTRY_PATH_MAX],
 		   uint64_t *missing);
+/* Notes the folder of the configuration, where the agent has its keys. */
+void place_protect(const char *config);
+/* Copies the target's `keep`. If its path contains the agent's keys, a space
+ * and the patterns for those follow. */
+void place_keep(const struct installation *i, char keep[PATH_MAX]);
 /* Returns the place of the record's attempt. */
 struct place place_of(const struct record *r);
 /* Creates a trusted folder and its parents durably, unless it exists. */

@@ -11,6 +11,8 @@
 #include <sys/xattr.h>
 
 #define CAPABILITIES "security.capability"
+#define TAR_OPTIONS "TAR_OPTIONS"
+#define SET_IDS (S_ISUID | S_ISGID)
 
 struct attributes {
 	uint64_t uid, gid;
@@ -50,15 +52,24 @@ static bool unpack(const struct place *p, const struct release *r, int channel)
 }
 
 /* Runs `prepare` in the staging folder, so that its temporary files, which may
- * hold secrets, are private and get deleted. */
+ * hold secrets, are private and get deleted. As root, tar would restore the
+ * user ids of an archive's builder. Only a script that is run as a job may want
+ * that.
+ */
 static bool prepare(const struct place *p, const struct target *t)
 {
+	bool unpacks = getenv(TAR_OPTIONS) == NULL &&
+		       (S_ISDIR(tree_stat(p->staged).st_mode) ||
+			strstr(t->steps[STEP_PREPARE], "tar ") != NULL);
 	bool ok;
 
-	if (chdir(p->staging) != 0 || setenv("NEW", p->staged, 1) != 0)
+	if (chdir(p->staging) != 0 || setenv("NEW", p->staged, 1) != 0 ||
+	    (unpacks && setenv(TAR_OPTIONS, "--no-same-owner", 1) != 0))
 		return FAIL("agent: %m");
 	ok = run_step(t, STEP_PREPARE);
 	unsetenv("NEW");
+	if (unpacks)
+		unsetenv(TAR_OPTIONS);
 	return chdir("/") == 0 ? ok : FAIL("agent: %m");
 }
 
@@ -90,8 +101,8 @@ static bool find_owner(const struct target *t, struct attributes *a)
 	       FAIL("unknown group '%s'", group_name);
 }
 
-/* Sets the user and the group, unless `prepare` has. It keeps the capabilities,
- * which chown drops. */
+/* Sets the user and the group, unless `prepare` has. It keeps the capabilities
+ * and the setuid and setgid bits, which chown drops. */
 static bool set_owner(const struct attributes *a, const struct tree_node *node)
 {
 	uid_t uid = node->stat.st_uid;
@@ -109,6 +120,8 @@ static bool set_owner(const struct attributes *a, const struct tree_node *node)
 	n = lgetxattr(path, CAPABILITIES, saved, sizeof saved);
 	return fchownat(node->folder, node->name, uid, gid,
 			AT_SYMLINK_NOFOLLOW) == 0 &&
+	       ((node->stat.st_mode & SET_IDS) == 0 ||
+		chmod(path, node->stat.st_mode & 07777) == 0) &&
 	       (n <= 0 ||
 		lsetxattr(path, CAPABILITIES, saved, (size_t)n, 0) == 0);
 }
@@ -139,12 +152,16 @@ static bool set_attributes(const struct installation *i, const struct place *p,
 {
 	const struct target *t = &i->release.target;
 	struct attributes a = { geteuid(), getegid(), i, p };
+	/* A folder may only have inherited its bit from the staging folder. */
+	mode_t own_bits =
+		SET_IDS & ~(type == 'd' ? tree_stat(p->staging).st_mode : 0);
 	int mode = t->mode;
 
 	if (tree_type((mode_t)i->mode) == type) {
 		a = (struct attributes){ i->uid, i->gid, i, p };
 		if (mode < 0) /* new code does not inherit setuid */
-			mode = (int)(i->mode & (type == 'd' ? 07777 : 0777));
+			mode = (int)((i->mode & (type == 'd' ? 07777 : 0777)) |
+				     (tree_stat(p->staged).st_mode & own_bits));
 	}
 	return (*t->owner == '\0' || find_owner(t, &a)) &&
 	       tree_walk(p->staged,
