@@ -55,6 +55,23 @@ uint64_t hub_clock_ahead_ms(struct hub *h)
 		       : 0;
 }
 
+uint64_t hub_clock_behind_ms(struct hub *h)
+{
+	int64_t own_ms = clock_wall_ms() - clock_ms(), lag_ms = 0;
+
+	for (unsigned i = 0; i < LINK_SLOTS; i++) {
+		int64_t other_ms = h->clocks_ms[i];
+		int votes = 0; /* for a time that is at least this late */
+
+		for (unsigned k = 0; k < LINK_SLOTS; k++)
+			if (h->clocks_ms[k] != 0)
+				votes += h->clocks_ms[k] >= other_ms ? 1 : -1;
+		if (other_ms != 0 && votes > 0 && other_ms - own_ms > lag_ms)
+			lag_ms = other_ms - own_ms;
+	}
+	return lag_ms > CLOCK_OFF_MS ? (uint64_t)lag_ms : 0;
+}
+
 void hub_warn_of_clock(struct hub *h)
 {
 	bool off = hub_clock_is_off(h);

@@ -55,6 +55,8 @@ void hub_on_down(struct hub *h, struct link *l, enum down_cause cause);
 bool hub_clock_is_off(struct hub *h);
 /* Returns how far a clock that is off is ahead of all neighbors, or 0. */
 uint64_t hub_clock_ahead_ms(struct hub *h);
+/* Returns how far it is behind most of them, or 0 if that is within a minute. */
+uint64_t hub_clock_behind_ms(struct hub *h);
 /* Logs a warning if the clock is off, once until a call finds it right. */
 void hub_warn_of_clock(struct hub *h);
 /* The keys of the links, v with room for LINK_SLOTS; how many. */

@@ -116,6 +116,7 @@ void report_figures(void *member, struct figures *f)
 	GAUGE("relayed", "relayed", "1 if other members reach this peer through the seeds", addr_is_relayed(&self.addr)),
 	GAUGE("relay_lines", "relay_lines", "Seeds through which this peer can be reached", tunnels_open(me->tunnels)),
 	GAUGE("clock_ahead_ms", "clock_ahead_seconds", "Lead of the clock over all neighbors; 0 within a minute", hub_clock_ahead_ms(me->hub)),
+	GAUGE("clock_behind_ms", "clock_behind_seconds", "Lag of the clock behind most neighbors; 0 within a minute", hub_clock_behind_ms(me->hub)),
 	{ 0 }
 	};
 	/* clang-format on */
