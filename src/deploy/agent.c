@@ -7,6 +7,7 @@
 #include "deploy/root/keeper.h"
 #include "deploy/root/run.h"
 #include "deploy/root/serve.h"
+#include "deploy/root/stand_in.h"
 #include "deploy/root/trust.h"
 
 #include <fcntl.h>
@@ -55,7 +56,7 @@ static void end_child(pid_t pid)
 	waitpid(pid, NULL, 0);
 }
 
-static int probe(const char *config, const char *user)
+static int probe(const char *config, const char *user, bool indirect)
 {
 	int terminal = open("/dev/tty", O_RDONLY | O_CLOEXEC);
 
@@ -64,7 +65,7 @@ static int probe(const char *config, const char *user)
 		ioctl(terminal, TIOCNOTTY);
 		close(terminal);
 	}
-	return child_become(user) && courier_probe(config)
+	return child_become(user) && courier_probe(config, indirect)
 		       ? EXIT_DONE
 		       : EXIT_WITH(EXIT_UNREACHABLE);
 }
@@ -82,8 +83,8 @@ int command_agent(const struct arguments *a)
 	    !trust_absolute(program, (char *)getauxval(AT_EXECFN), "") ||
 	    !trust_absolute(state, a->state, SYSTEM_STATE))
 		return EXIT_WITH(EXIT_USAGE);
-	if (a->probe)
-		return probe(config, a->user);
+	if (a->probe || a->indirect)
+		return probe(config, a->user, a->indirect);
 	(void)!getcwd(here, sizeof here);
 	/* These signals wait until the current release is finished. */
 	sigemptyset(&stop);
@@ -91,6 +92,10 @@ int command_agent(const struct arguments *a)
 	sigaddset(&stop, SIGTERM);
 	sigprocmask(SIG_BLOCK, &stop, NULL);
 	signal(SIGHUP, SIG_IGN);
+	if (stand_in_is_running(&lifeline, state))
+		return serve_courier(-1, -1, &lifeline, state)
+			       ? EXIT_DONE
+			       : EXIT_WITH(EXIT_FAILED);
 	if ((keeper = start_keeper(config, a->user, &to_keeper)) < 0 ||
 	    (stop_fd = signalfd(-1, &stop, SFD_CLOEXEC)) < 0 ||
 	    !channel_pair(SOCK_SEQPACKET, channel) || (courier = fork()) < 0) {

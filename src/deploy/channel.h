@@ -11,6 +11,7 @@ enum { REQUEST_INSPECT, REQUEST_ADMIT, REQUEST_INSTALL };
 /* This and the content are all that the root process takes from the courier. */
 struct request {
 	uint8_t kind;
+	struct claims claims;
 	char release[RELEASE_MAX + 1];
 };
 
@@ -23,7 +24,8 @@ struct reply {
 	enum outcome outcome;
 	char name[TARGET_NAME_MAX + 1];
 	struct result result;
-	uint64_t attempted; /* with REPLY_TARGET: the serial that was tried last */
+	uint64_t attempted; /* with REPLY_TARGET: the serial that was tried last
+			     */
 	int64_t review_ms;  /* when a rollback may have changed a result */
 };
 
@@ -38,7 +40,8 @@ struct keeper_request {
 };
 
 struct keeper_reply {
-	unsigned epoch; /* when it changes, the keeper needs all reports again */
+	unsigned
+		epoch; /* when it changes, the keeper needs all reports again */
 	char report[REPORT_MAX + 1]; /* of this machine; empty for none */
 };
 

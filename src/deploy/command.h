@@ -15,8 +15,8 @@ struct arguments {
 	struct buf machines, tags, kept; /* separated by commas */
 	uint64_t batch;
 	int64_t wait_ms;
-	bool all, at_once, diff, draft, dry_run, force, json, metrics, probe,
-		remove;
+	bool all, at_once, diff, draft, dry_run, force, indirect, json, metrics,
+		probe, remove;
 };
 
 int command_agent(const struct arguments *a);

@@ -6,7 +6,8 @@
  *   root/    the agent's root processes: serve.c installs releases, and
  *            keeper.c network keys
  *   keys/    the commands that change the network key, which run as root
- *   client/  all that uses the daemon: the other commands, and the agent's courier
+ *   client/  all that uses the daemon: the other commands, and the agent's
+ * courier
  */
 #include "base/crypto.h"
 #include "deploy/command.h"
@@ -46,6 +47,7 @@ static const struct option_row {
 	{ 'd', "state", "DIR", "default /var/lib/seedpeer-deploy" },
 	{ 'u', "user", "USER", "use the network as this user" },
 	{ 'p', "probe", "", "only print which new connections work" },
+	{ 'i', "indirect", "", "the same, after switching to the relay" },
 	{ 'c', "config", "FILE", "the configuration file; also -c" },
 	{ 'h', "help", "", "show the help of a command; also -h" },
 	{ 'V', "version", "", "show the version" },
@@ -77,7 +79,7 @@ static const struct command_row {
 	  "get a new network key from the seeds, before the daemons start" },
 	{ "setup", command_setup, 1, 1, "c", "FILE",
 	  "trust the public keys in FILE (- is stdin), and start the agent" },
-	{ "agent", command_agent, 0, 0, "dupc", "[--state DIR] [--user USER]",
+	{ "agent", command_agent, 0, 0, "dupic", "[--state DIR] [--user USER]",
 	  "install the releases for this machine" },
 };
 
@@ -135,6 +137,7 @@ static bool take_option(struct arguments *a, int id, const char *value)
 	a->metrics |= id == 'M';
 	a->json |= id == 'j';
 	a->probe |= id == 'p';
+	a->indirect |= id == 'i';
 	a->remove |= id == 'r';
 	if (id == 'm')
 		return add_item(&a->machines, value, about_name_fault(value));

@@ -37,6 +37,7 @@ struct courier {
 	struct reporter reporter;
 	struct offer *offers, *chosen;
 	struct key content; /* of the chosen offer */
+	struct claims claims;
 	struct backoff publication, reload;
 	bool wrote; /* in the last publication, so another must follow */
 	int64_t wake_ms, inspection_ms, slice_end_ms;
@@ -99,7 +100,7 @@ static void take_result(struct courier *c, const struct reply *reply)
 static bool request(struct courier *c, uint8_t kind, const char *release,
 		    struct reply *reply)
 {
-	struct request q = { .kind = kind };
+	struct request q = { kind, c->claims, "" };
 	int fd;
 
 	FORMAT(q.release, "%s", release);
@@ -123,11 +124,9 @@ static bool request(struct courier *c, uint8_t kind, const char *release,
 	return false;
 }
 
-/* Makes the key of a result, or for NULL that of the agent, hold the text. An
- * empty text deletes it. */
-static bool correct(struct courier *c, const char *target, const char *text)
+/* Makes the key hold the text. An empty text deletes it. */
+static bool correct(struct courier *c, struct key key, const char *text)
 {
-	struct key key = key_of_machine(target, c->self.about.name);
 	const char *current = listing_find(&c->values, key.text);
 
 	if (strcmp(current != NULL ? current : "", text) == 0)
@@ -138,23 +137,39 @@ static bool correct(struct courier *c, const char *target, const char *text)
 	return network_ok(seedpeer_put(c->peer, key.text, text, strlen(text)));
 }
 
+/* Publishes how much of the chosen offer has arrived. */
+static bool report_progress(struct courier *c, uint64_t bytes)
+{
+	const struct offer *o = c->chosen;
+
+	return correct(
+		c, key_below(KEY_PROGRESS, c->self.about.name),
+		progress_format(&c->self, o != NULL ? &o->release : NULL, bytes)
+			.text);
+}
+
 /* Corrects the results, and only then vouches for them with the agent's key.
  * It backs off, because a machine of the same name would answer each write. */
 static void publish(struct courier *c)
 {
+	const char *name = c->self.about.name;
 	bool ok = true;
 
 	c->wrote = false;
+	/* A push deletes the progress to ask for it. */
+	if (!progress_is_current(&c->values, &c->self))
+		report_progress(c, c->chosen != NULL ? c->chosen->fetched : 0);
 	for (struct report *r = c->reports; ok && r != NULL; r = r->next) {
 		bool empty = r->result.serial == 0 && *r->result.error == '\0';
 		char *text;
 
 		FORMAT(r->result.run, "%s", c->self.since);
 		text = result_encode(&r->result);
-		ok = correct(c, r->name, empty ? "" : text);
+		ok = correct(c, key_of_machine(r->name, name),
+			     empty ? "" : text);
 		free(text);
 	}
-	if (!ok || !correct(c, NULL, c->self.since))
+	if (!ok || !correct(c, key_of_machine(NULL, name), c->self.since))
 		warn(c);
 	if (c->wrote)
 		backoff_extend(&c->publication, clock_ms(), PAUSE_MAX_MS);
@@ -200,6 +215,20 @@ static int watch_fetch(void *courier, int stage, uint64_t done, uint64_t total)
 	return clock_ms() > c->slice_end_ms && (total == 0 || done < total);
 }
 
+/* Tells the push that its trial begins here, so that it does not move on if
+ * this machine goes silent. It relies on that only from an agent that has
+ * published its progress. */
+static bool announce(struct courier *c)
+{
+	if (c->chosen->stable ||
+	    report_progress(c, c->chosen->release.content.size) ||
+	    !progress_is_current(&c->values, &c->self))
+		return true;
+	warn(c);
+	offer_note(c->chosen, OUTCOME_ACCEPTED, c->offers, clock_ms());
+	return false;
+}
+
 /* Has the root process install an accepted release, if its content is here. */
 static bool deliver(struct courier *c, const struct release *r,
 		    struct reply *reply)
@@ -209,14 +238,15 @@ static bool deliver(struct courier *c, const struct release *r,
 	if (r->content.size == 0 ||
 	    network_ok(
 		    seedpeer_fetch(c->peer, c->content.text, watch_fetch, c)))
-		return request(c, REQUEST_INSTALL, r->text, reply);
+		return announce(c) &&
+		       request(c, REQUEST_INSTALL, r->text, reply);
 	if (errno == ENOSPC || errno == ENOTSUP) {
 		reply->outcome = OUTCOME_FAILED;
 		reply->result = *result_for(c, r->name, &reply->result);
 		error_set("content: %s", error_text());
 		result_fail(&reply->result, r->serial, error_text());
 	} else if (offer_reports_progress(c->chosen, clock_ms())) {
-		progress_publish(c->peer, &c->self, r, c->chosen->fetched);
+		report_progress(c, c->chosen->fetched);
 	} else if (errno != ECANCELED && errno != ENOENT) {
 		warn(c);
 	}
@@ -230,10 +260,15 @@ static void try_offer(struct courier *c, struct offer *o)
 	struct reply reply;
 
 	c->publication = (struct backoff){ 0 };
+	c->claims = (struct claims){ .backlog = offer_backlog(c->offers) };
+	if ((int64_t)(r->serial / 1000) > clock_wall_ms() + CLOCK_SLACK_MS)
+		c->claims.behind_ms =
+			network_figure(c->peer, "clock_behind_ms");
 	if (!request(c, REQUEST_ADMIT, r->text, &reply) ||
 	    (reply.outcome == OUTCOME_ACCEPTED && !deliver(c, r, &reply)))
 		return;
 	if (reply.outcome == OUTCOME_INSTALLED ||
+	    reply.outcome == OUTCOME_POSTPONED ||
 	    reply.outcome == OUTCOME_FINAL || reply.outcome == OUTCOME_FAILED)
 		*result = reply.result;
 	if (reply.outcome == OUTCOME_REFUSED && o->outcome != OUTCOME_REFUSED) {
@@ -340,8 +375,9 @@ static bool attach(struct courier *c)
 		if (config_time(c) != c->loaded_us || is_stopping(c, TICK_MS))
 			return false;
 	}
-	FORMAT(c->patterns, KEY_RELEASE "> %s %s",
-	       key_of_machine("*", name).text, key_of_machine(NULL, name).text);
+	FORMAT(c->patterns, KEY_RELEASE "> %s %s %s",
+	       key_of_machine("*", name).text, key_of_machine(NULL, name).text,
+	       key_below(KEY_PROGRESS, name).text);
 	c->wake_ms = c->inspection_ms = 0;
 	c->reporter.changed = true;
 	FORMAT(all, "%s " MACHINE_PATTERNS, c->patterns);
@@ -382,13 +418,14 @@ static void serve(struct courier *c)
 	}
 }
 
-bool courier_probe(const char *config)
+bool courier_probe(const char *config, bool indirect)
 {
 	struct courier c = { .peer = network_open(config, DAEMON_WAIT_MS) };
 	bool ok = c.peer != NULL && ask_self(c.peer, &c.self);
 	char *json = NULL;
 
-	if (ok && network_ok(seedpeer_ask(c.peer, "reach", &json)))
+	if (ok && network_ok(seedpeer_ask(
+			  c.peer, indirect ? "reach relay" : "reach", &json)))
 		fputs(json, stdout);
 	else if (ok && errno == ENOTSUP &&
 		 network_ok(seedpeer_ask(c.peer, "members", &json)))

@@ -5,8 +5,9 @@
 
 #include <stdbool.h>
 
-/* Prints which new connections of the daemon work; see pure/contact.h. */
-bool courier_probe(const char *config);
+/* Prints which new connections of the daemon work; see pure/contact.h.
+ * `indirect` first makes the daemon use the relay. */
+bool courier_probe(const char *config, bool indirect);
 /* Works until the root process or the keeper closes its channel. */
 void courier_run(int channel, int keeper, const char *config);
 

@@ -1,5 +1,6 @@
 #include "deploy/client/fleet.h"
 
+#include "deploy/client/progress.h"
 #include "io/os/clock.h"
 
 #include <poll.h>
@@ -30,7 +31,8 @@ int fleet_open(struct fleet *f, const struct arguments *a, const char *patterns)
 		return EXIT_USAGE;
 	}
 	*f = (struct fleet){ network_open(a->config, a->wait_ms),
-			     .json = a->json, .metrics = a->metrics,
+			     .patterns = patterns, .json = a->json,
+			     .metrics = a->metrics,
 			     .result_width = (int)strlen("unselected") };
 	if (f->peer == NULL || !await_daemon(f, deadline_ms) ||
 	    !network_machines(f->peer, "members all", MEMBERS_WAIT_MS,
@@ -56,6 +58,24 @@ int fleet_open(struct fleet *f, const struct arguments *a, const char *patterns)
 	if (f->all && !a->all)
 		SAY("this machine may be cut off, so --all applies");
 	return EXIT_DONE;
+}
+
+void fleet_note_absences(struct fleet *f, const struct release *own)
+{
+	struct machine *now = NULL;
+	size_t count = 0;
+
+	network_machines(f->peer, "members all", MEMBERS_WAIT_MS, &now, &count);
+	network_list(f->peer, f->patterns, &f->values);
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++) {
+		progress_read(&f->values, m, own);
+		for (size_t i = 0; i < count; i++)
+			if (now[i].absent && !now[i].doubtful && !m->absent &&
+			    strcmp(now[i].about.name, m->about.name) == 0 &&
+			    wave_is_untouched(m, own))
+				m->absent = m->passed_over = true;
+	}
+	free(now);
 }
 
 void fleet_close(struct fleet *f)

@@ -11,6 +11,7 @@ struct fleet {
 	seedpeer *peer;
 	struct machine *machines;
 	size_t count;
+	const char *patterns; /* of the values */
 	struct listing values;
 	bool json, metrics;
 	bool all; /* absent machines must succeed too */
@@ -21,6 +22,9 @@ struct fleet {
  * status. */
 int fleet_open(struct fleet *f, const struct arguments *a,
 	       const char *patterns);
+/* Passes over the machines that have gone absent without beginning the release.
+ */
+void fleet_note_absences(struct fleet *f, const struct release *own);
 void fleet_close(struct fleet *f);
 /* Reads the machine's result. Returns false, with zeros, if it has no valid
  * one. */

@@ -163,12 +163,25 @@ bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 	return true;
 }
 
+uint64_t network_figure(seedpeer *p, const char *name)
+{
+	char *text = NULL;
+	cJSON *json = seedpeer_ask(p, "status", &text) == 0 ? cJSON_Parse(text)
+							    : NULL;
+	double number = cJSON_GetNumberValue(cJSON_GetObjectItem(json, name));
+
+	cJSON_Delete(json);
+	free(text);
+	return number > 0 && number < (double)INT64_MAX ? (uint64_t)number : 0;
+}
+
 const char *listing_find(const struct listing *l, const char *key)
 {
 	const struct listed wanted = { (char *)key, NULL };
-	const struct listed *v = l->count > 0 ? bsearch(&wanted, l->at, l->count,
-							sizeof *v, compare_keys)
-					      : NULL;
+	const struct listed *v = l->count > 0
+					 ? bsearch(&wanted, l->at, l->count,
+						   sizeof *v, compare_keys)
+					 : NULL;
 
 	return v != NULL ? v->text : NULL;
 }

@@ -49,6 +49,8 @@ bool network_wait(seedpeer *p, int fd, int timeout_ms);
  * caller frees them. */
 bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 		      struct machine **machines, size_t *count);
+/* Returns a number of the daemon's `status`, or 0. */
+uint64_t network_figure(seedpeer *p, const char *name);
 
 /* Returns the value of the key, or NULL. */
 const char *listing_find(const struct listing *l, const char *key);

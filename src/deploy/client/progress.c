@@ -1,30 +1,46 @@
 #include "deploy/client/progress.h"
 
+#include <sys/param.h>
 #include <unistd.h>
 
-void progress_publish(seedpeer *p, const struct machine *m,
-		      const struct release *r, uint64_t bytes)
+struct key progress_format(const struct machine *m, const struct release *r,
+			   uint64_t bytes)
 {
-	char text[sizeof(struct key)];
+	struct key value;
 
-	FORMAT(text, "%s %" PRIu64, key_of_release("", r).text, bytes);
-	seedpeer_put(p, key_below(KEY_PROGRESS, m->about.name).text, text,
-		     strlen(text));
+	FORMAT(value.text, "%s %" PRIu64 " %s",
+	       r != NULL ? key_of_release("", r).text : "-", bytes, m->since);
+	return value;
+}
+
+static const char *find(const struct listing *l, const struct machine *m)
+{
+	return listing_find(l, key_below(KEY_PROGRESS, m->about.name).text);
+}
+
+bool progress_is_current(const struct listing *l, const struct machine *m)
+{
+	const char *text = find(l, m);
+	const char *run = text != NULL ? strrchr(text, ' ') : NULL;
+
+	return run != NULL && strcmp(run + 1, m->since) == 0;
 }
 
 bool progress_read(const struct listing *l, struct machine *m,
 		   const struct release *r)
 {
-	const char *text =
-		listing_find(l, key_below(KEY_PROGRESS, m->about.name).text);
-	uint64_t bytes;
+	const char *text = find(l, m);
+	uint64_t bytes, before = m->fetched;
 
+	if (!m->passed_over)
+		m->announces = progress_is_current(l, m);
 	if (text == NULL || !text_skip(&text, key_of_release("", r).text) ||
 	    !text_skip(&text, " ") ||
-	    !text_number(&text, r->content.size, &bytes) || bytes <= m->fetched)
+	    !text_number(&text, r->content.size, &bytes))
 		return false;
-	m->fetched = bytes;
-	return true;
+	m->begun |= bytes == r->content.size;
+	m->fetched = MAX(before, bytes);
+	return bytes > before;
 }
 
 void progress_show(const char *line)

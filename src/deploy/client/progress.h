@@ -1,4 +1,4 @@
-/* The progress of a slow download, which keeps `push` waiting, and of a command. */
+/* The progress of a machine, which keeps `push` waiting, and of a command. */
 #ifndef DEPLOY_PROGRESS_H
 #define DEPLOY_PROGRESS_H
 
@@ -6,9 +6,14 @@
 
 #define KEY_PROGRESS "seedpeer.deploy.progress." /* MACHINE */
 
-void progress_publish(seedpeer *p, const struct machine *m,
-		      const struct release *r, uint64_t bytes);
-/* Updates m->fetched, and returns whether it has grown. */
+/* Returns the value that says how many bytes of a release, which may be NULL,
+ * the machine has. An agent reports all of them before it begins a trial. */
+struct key progress_format(const struct machine *m, const struct release *r,
+			   uint64_t bytes);
+/* Returns whether the machine's progress is of its daemon's current run. */
+bool progress_is_current(const struct listing *l, const struct machine *m);
+/* Updates m->fetched, m->announces and m->begun. Returns whether the machine
+ * has advanced. */
 bool progress_read(const struct listing *l, struct machine *m,
 		   const struct release *r);
 /* Replaces the progress line on a terminal, with wrapping turned off. */

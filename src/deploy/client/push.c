@@ -15,6 +15,9 @@
 
 #define LARGE_BYTES 65536
 #define TICK_MS 500
+#define CENSUS_PAUSE_MS 5000
+#define ASKED_MAX 4 /* machines that are asked for their progress at once */
+#define SILENT_WAVES_MAX 3 /* more suggest that the release silences them */
 #define GATHER_MS 10 /* lets results that arrive together share a listing */
 
 struct push {
@@ -24,8 +27,8 @@ struct push {
 	struct fleet fleet; /* with only the selected machines */
 	char patterns[1024];
 	struct tally tally;
-	bool stable, proven;
-	bool unusable; /* the last call of the daemon has failed */
+	bool last, stable, proven; /* last: the trial is over */
+	bool unusable;             /* the last call of the daemon has failed */
 };
 
 static volatile sig_atomic_t interrupted;
@@ -123,17 +126,10 @@ static bool check_unused(const struct push *p)
  * release and then refuse newer ones; the others would install it too late. */
 static bool check_clock(const struct push *p)
 {
-	static const char field[] = "\"clock_ahead_ms\":";
-	const char *at;
-	char *json = NULL;
-	int64_t ms = 0;
+	uint64_t ms = network_figure(p->fleet.peer, "clock_ahead_ms");
 
-	if (seedpeer_ask(p->fleet.peer, "status", &json) == 0 &&
-	    (at = strstr(json, field)) != NULL)
-		ms = strtoll(at + strlen(field), NULL, 10);
-	free(json);
 	return ms <= CLOCK_SLACK_MS ||
-	       FAIL("this clock is %" PRId64
+	       FAIL("this clock is %" PRIu64
 		    " minutes ahead of all neighbors; correct it, or if it is "
 		    "right, use 'bundle' and 'push -'",
 		    ms / 60000);
@@ -147,7 +143,8 @@ static enum verdict judge(const struct push *p, struct machine *m)
 	struct result r;
 
 	fleet_result(&p->fleet, p->release->name, m, &r);
-	if (m->result.failed_serial != serial || r.serial == serial)
+	if (m->result.failed_serial != serial || r.serial == serial ||
+	    r.failed_serial == serial)
 		m->result = r;
 	return p->a->dry_run ? verdict_of_dry_run(&r, p->release->version)
 			     : verdict_of_push(m, &m->result, p->release);
@@ -183,69 +180,156 @@ static bool repeats(struct push *p, int result, int64_t deadline_ms)
 	       poll(NULL, 0, TICK_MS) == 0;
 }
 
-/* Writes the release with this first line, and waits for the offered machines.
- */
-static bool offer(struct push *p, struct buf *value)
+static bool is_awaited(const struct push *p, struct machine *m)
 {
-	int64_t start_ms = clock_ms(), deadline_ms = start_ms + p->a->wait_ms;
-	struct key key = key_of_release(KEY_RELEASE, p->release);
+	return verdict_is_awaited(m, judge(p, m), p->fleet.all);
+}
+
+/* Looks into a silence. In the trial, the machine may have gone off before it
+ * began. Afterwards agents report a download only once a minute, so a few are
+ * asked, by deleting their progress. */
+static void inquire(struct push *p)
+{
 	struct fleet *f = &p->fleet;
+	size_t asked = 0;
+
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++) {
+		if (!m->announces || m->begun || !is_awaited(p, m))
+			continue;
+		if (!p->last) {
+			fleet_note_absences(f, p->release);
+			return;
+		}
+		if (p->stable && p->tally.large && asked++ < ASKED_MAX)
+			seedpeer_delete(
+				f->peer,
+				key_below(KEY_PROGRESS, m->about.name).text);
+	}
+}
+
+/* Waits for news, and returns whether a machine has advanced. */
+static bool watch(struct push *p, int64_t deadline_ms)
+{
+	struct fleet *f = &p->fleet;
+	bool advanced = false;
+
+	if (network_wait(f->peer, -1, MIN(TICK_MS, clock_left(deadline_ms))) ||
+	    p->unusable) {
+		poll(NULL, 0, GATHER_MS);
+		p->unusable = !network_list(f->peer, p->patterns, &f->values);
+	}
+	for (size_t i = 0; i < f->count; i++)
+		advanced |=
+			progress_read(&f->values, &f->machines[i], p->release);
+	return advanced;
+}
+
+/* Waits for the offered machines, until --wait passes without progress. */
+static void await(struct push *p)
+{
+	int64_t wait_ms = p->a->wait_ms, start_ms = clock_ms();
+	int64_t pause_ms =
+		p->last ? wait_ms / 4 : MIN(wait_ms / 4, CENSUS_PAUSE_MS);
+	int64_t deadline_ms = start_ms + wait_ms,
+		inquiry_ms = start_ms + pause_ms;
 	const struct machine *awaited;
 	char line[256];
-	int result;
 
-	buf_fmt(value, "\n%s", p->release->text);
-	do
-		result = seedpeer_put(f->peer, key.text,
-				      allocated((char *)buf_text(value)),
-				      value->len);
-	while (repeats(p, result, deadline_ms));
-	buf_free(value);
-	while (result == 0 && (awaited = count(p)) != NULL && !interrupted &&
+	while ((awaited = count(p)) != NULL && !interrupted &&
 	       clock_ms() < deadline_ms) {
 		FORMAT(line,
 		       "%s: %zu of %zu applied, %zu failed; waiting for %s "
 		       "(%" PRId64 " s)",
 		       p->stable ? "stable" : "trial",
-		       p->tally.of[VERDICT_APPLIED], f->count,
+		       p->tally.of[VERDICT_APPLIED], p->fleet.count,
 		       p->tally.of[VERDICT_FAILED], awaited->about.name,
 		       (clock_ms() - start_ms) / 1000);
 		progress_show(line);
-		if (network_wait(f->peer, -1,
-				 MIN(TICK_MS, clock_left(deadline_ms))) ||
-		    p->unusable) {
-			poll(NULL, 0, GATHER_MS);
-			p->unusable =
-				!network_list(f->peer, p->patterns, &f->values);
+		if (clock_ms() >= inquiry_ms) {
+			inquire(p);
+			inquiry_ms = clock_ms() + pause_ms;
 		}
-		for (size_t i = 0; i < f->count; i++)
-			if (progress_read(&f->values, &f->machines[i],
-					  p->release))
-				deadline_ms = clock_ms() + p->a->wait_ms;
+		if (watch(p, deadline_ms)) {
+			deadline_ms = clock_ms() + wait_ms;
+			inquiry_ms = clock_ms() + pause_ms;
+		}
 	}
+}
+
+/* Writes the release with this first line, and waits for the offered machines.
+ */
+static bool offer(struct push *p, struct buf *value)
+{
+	int64_t deadline_ms = clock_ms() + p->a->wait_ms;
+	struct key key = key_of_release(KEY_RELEASE, p->release);
+	int result;
+
+	buf_fmt(value, "\n%s", p->release->text);
+	do
+		result = seedpeer_put(p->fleet.peer, key.text,
+				      allocated((char *)buf_text(value)),
+				      value->len);
+	while (repeats(p, result, deadline_ms));
+	buf_free(value);
+	if (result == 0)
+		await(p);
 	return result == 0 && !p->unusable &&
 	       (!interrupted || FAIL("interrupted"));
 }
 
-/* Offers the release to the groups in turn, up to the first that fails. */
-static bool roll_out(struct push *p)
+/* Passes over the silent machines that have not begun. Returns whether the
+ * trial may go on. */
+static bool end_wave(struct push *p)
 {
-	bool limited = p->a->machines.len + p->a->tags.len > 0;
-	size_t size = p->a->at_once ? 0 : MAX(p->a->batch, 1), tried = 0, n;
+	struct fleet *f = &p->fleet;
+	bool ok = true;
+
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++) {
+		enum verdict v = judge(p, m);
+
+		m->passed_over |= v == VERDICT_NO_ANSWER &&
+				  wave_is_untouched(m, p->release);
+		ok &= !m->offered || wave_may_go_on(m, v);
+	}
+	return ok;
+}
+
+/* Offers the release to the groups in turn, up to the first that fails. Without
+ * --batch, the first machine that applies it ends the trial. */
+static bool try_out(struct push *p)
+{
+	const size_t *of = p->tally.of;
 	struct fleet *f = &p->fleet;
 	struct buf line = { 0 };
+	size_t silent = 0;
 
-	for (; (n = wave_next(f->machines, f->count, size,
-			      p->a->all && tried == 0, &line)) > 0;
-	     size = p->a->batch) {
-		tried += n;
+	for (bool first = true;
+	     (p->a->batch > 0 || !p->proven) &&
+	     wave_next(f->machines, f->count, MAX(p->a->batch, 1),
+		       p->a->all && first, &line) > 0;
+	     first = false) {
+		size_t answers = of[VERDICT_APPLIED] + of[VERDICT_FAILED];
+
 		if (!offer(p, &line))
 			return false;
-		if (p->tally.of[VERDICT_APPLIED] < tried)
+		silent = of[VERDICT_APPLIED] + of[VERDICT_FAILED] > answers
+				 ? 0
+				 : silent + 1;
+		if (!end_wave(p) || silent == SILENT_WAVES_MAX)
 			return FAIL("the trial did not succeed");
 	}
-	p->stable = !limited;
-	wave_last(f->machines, f->count, p->stable, &line);
+	return p->proven || FAIL("the trial did not succeed");
+}
+
+static bool roll_out(struct push *p)
+{
+	struct buf line = { 0 };
+
+	if (!p->a->at_once && !try_out(p))
+		return false;
+	p->last = true;
+	p->stable = p->a->machines.len + p->a->tags.len == 0;
+	wave_last(p->fleet.machines, p->fleet.count, p->stable, &line);
 	return offer(p, &line);
 }
 

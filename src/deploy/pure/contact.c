@@ -1,27 +1,58 @@
 #include "deploy/pure/contact.h"
 
+enum kind { SEED, OUTBOUND, SEED_PORT, INBOUND, DIRECT, KINDS };
+
 static const struct {
-	const char *works, *fails, *error;
-} kinds[] = {
-	{ "\"seed\":true", "\"seed\":false", "no seed accepts this machine" },
-	{ "\"outbound\":true", "\"outbound\":false",
-	  "this machine cannot connect to any other" },
-	{ "\"inbound\":true", "\"inbound\":false",
-	  "no other machine can connect to this one" },
-	{ "\"direct\":true", "\"direct\":false",
-	  "no other machine can connect to this one directly" },
+	const char *name, *error;
+} kinds[KINDS] = {
+	{ "seed", "no seed accepts this machine" },
+	{ "outbound", "this machine cannot connect to any other" },
+	{ "seed_port", "no other machine can connect to this one's seed" },
+	{ "inbound", "no other machine can connect to this one" },
+	{ "direct", "no other machine can connect to this one directly" },
 };
+
+/* Returns whether the answer has this value. It may have neither. */
+static bool says(const char *answer, enum kind kind, bool works)
+{
+	char field[32];
+
+	FORMAT(field, "\"%s\":%s", kinds[kind].name, works ? "true" : "false");
+	return strstr(answer, field) != NULL;
+}
+
+/* Returns the first kind that has stopped working, or KINDS. */
+static enum kind first_lost(const char *before, const char *after)
+{
+	enum kind k = SEED;
+
+	while (k < KINDS && !(says(before, k, true) && says(after, k, false)))
+		k++;
+	return k;
+}
 
 bool contact_exists(const char *answer)
 {
 	return strstr(answer, "\":true") != NULL;
 }
 
-bool contact_kept(const char *before, const char *after)
+bool contact_kept(const char *before, const char *after, bool may_relay)
 {
-	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-		if (strstr(before, kinds[i].works) != NULL &&
-		    strstr(after, kinds[i].fails) != NULL)
-			return FAIL("%s", kinds[i].error);
+	enum kind lost = first_lost(before, after);
+
+	if (lost <
+	    (may_relay && !says(before, SEED_PORT, false) ? DIRECT : KINDS))
+		return FAIL("%s", kinds[lost].error);
 	return contact_exists(after) || FAIL("the agent reports no connection");
+}
+
+bool contact_is_down(const char *before, const char *after)
+{
+	return first_lost(before, after) <= OUTBOUND || !contact_exists(after);
+}
+
+bool contact_needs_relay(const char *before, const char *after)
+{
+	return first_lost(before, after) == INBOUND &&
+	       says(before, DIRECT, true) && !says(before, SEED_PORT, false);
 }

@@ -9,6 +9,7 @@ static bool check_clock(uint64_t serial, const struct evidence *e)
 	int64_t ahead_ms = (int64_t)(serial / 1000) - e->now_ms;
 
 	return ahead_ms <= CLOCK_SLACK_MS ||
+	       (uint64_t)(ahead_ms - CLOCK_SLACK_MS) <= e->claims.behind_ms ||
 	       e->now_ms + CLOCK_SLACK_MS < e->signers_ms ||
 	       FAIL("clock: the release is %" PRId64
 		    " minutes ahead of this machine",
@@ -125,9 +126,18 @@ const struct target *decide_restoring(const struct record *r, enum step step)
 		       : &r->attempt.release.target;
 }
 
+bool decide_second_chance(const struct record *failed, uint64_t changed_serial)
+{
+	/* One that keeps crashing the machine stays final. */
+	return failed->phase == PHASE_IDLE &&
+	       failed->interruptions < INTERRUPTIONS_MAX &&
+	       changed_serial <= failed->backlog;
+}
+
 bool decide_retry(enum outcome outcome, bool stable)
 {
 	return outcome == OUTCOME_REFUSED || outcome == OUTCOME_ACCEPTED ||
+	       outcome == OUTCOME_POSTPONED ||
 	       (outcome == OUTCOME_FAILED && stable);
 }
 

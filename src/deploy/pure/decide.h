@@ -17,6 +17,14 @@ enum outcome {
 	OUTCOME_FINAL,    /* it failed, and is not tried again */
 	OUTCOME_OUTDATED, /* not newer than the installed release */
 	OUTCOME_INSTALLED,
+	OUTCOME_POSTPONED, /* until the line is back */
+};
+
+/* What only the courier can know. False claims can at most have a signed
+ * release tried early, or again. */
+struct claims {
+	uint64_t behind_ms; /* of this clock, compared with its neighbors */
+	uint64_t backlog;   /* the newest stable serial for this machine */
 };
 
 /* The inputs of decide_admission. The root process reads them from its own
@@ -26,6 +34,7 @@ struct evidence {
 	char signer[SIGNER_MAX];
 	struct about machine;
 	int64_t now_ms, signers_ms; /* the latter: when that file was written */
+	struct claims claims;
 };
 
 /* Decides whether to install a release. `record` is NULL for a new target. */
@@ -56,6 +65,9 @@ bool decide_swapped(const struct record *r, struct sighting path,
 		    struct sighting staged);
 /* Returns the target whose step loads or tests restored content, or NULL. */
 const struct target *decide_restoring(const struct record *r, enum step step);
+/* Returns whether a final failure gets another try, because a release that was
+ * already waiting then has now changed the machine. */
+bool decide_second_chance(const struct record *failed, uint64_t changed_serial);
 /* Returns whether a release with this outcome is offered again. */
 bool decide_retry(enum outcome outcome, bool stable);
 

@@ -1,5 +1,7 @@
 #include "deploy/pure/offer.h"
 
+#include <sys/param.h>
+
 #define STALLED_PAUSE_MS 8000
 
 /* Returns whether the offer goes before all others. The signers may revoke a
@@ -52,20 +54,34 @@ struct offer *offer_choose(struct offer *list, int64_t now_ms)
 	return sooner(best, oldest);
 }
 
+uint64_t offer_backlog(const struct offer *list)
+{
+	uint64_t newest = 0;
+
+	for (const struct offer *o = list; o != NULL; o = o->next)
+		if (o->stable && o->outcome != OUTCOME_REFUSED)
+			newest = MAX(newest, o->release.serial);
+	return newest;
+}
+
 void offer_note(struct offer *o, enum outcome outcome, struct offer *list,
 		int64_t now_ms)
 {
+	bool waits =
+		outcome == OUTCOME_ACCEPTED || outcome == OUTCOME_POSTPONED;
+	uint64_t serial = o->release.serial;
+
 	o->outcome = outcome;
+	o->backlog = offer_backlog(list);
 	backoff_extend(&o->retry, now_ms,
-		       outcome == OUTCOME_ACCEPTED ? FETCH_PAUSE_MAX_MS
-						   : PAUSE_MAX_MS);
+		       waits ? FETCH_PAUSE_MAX_MS : PAUSE_MAX_MS);
 	if (outcome != OUTCOME_INSTALLED)
 		return;
 	if (strcmp(o->release.name, SIGNERS) == 0)
 		offer_reconsider(list);
 	for (o = list; o != NULL; o = o->next)
-		if (o->outcome == OUTCOME_FAILED ||
-		    o->outcome == OUTCOME_FINAL) {
+		if (serial <= o->backlog && (o->outcome == OUTCOME_FAILED ||
+					     o->outcome == OUTCOME_FINAL)) {
 			o->outcome = OUTCOME_FAILED;
 			o->retry.due_ms = now_ms;
 		}

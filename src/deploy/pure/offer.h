@@ -12,6 +12,7 @@ struct offer {
 	enum outcome outcome; /* of the last try; at first OUTCOME_ACCEPTED */
 	struct backoff retry, report;
 	uint64_t fetched, reported; /* bytes of its content */
+	uint64_t backlog;           /* at its last try; see struct claims */
 	struct offer *next;
 };
 
@@ -19,8 +20,11 @@ struct offer {
  * target together, newest first. Only the newest that is not refused counts.
  * Stable releases go in the order of their pushes, unless a download stalls. */
 struct offer *offer_choose(struct offer *list, int64_t now_ms);
-/* Notes the outcome of a try. After new signers, it reconsiders the list.
- * Any installation makes failed releases due, because they may depend on it. */
+/* Returns the newest serial among the stable offers that are not refused. */
+uint64_t offer_backlog(const struct offer *list);
+/* Notes the outcome of a try. After new signers, it reconsiders the list. An
+ * installation makes those releases due that failed while it was waiting,
+ * because they may depend on it. */
 void offer_note(struct offer *o, enum outcome outcome, struct offer *list,
 		int64_t now_ms);
 /* Makes the refused and the undelivered releases due. */

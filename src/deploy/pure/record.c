@@ -62,7 +62,13 @@ static const struct field record_fields[] = {
 	{ "old_inode", NUMBER, AT(record, old_inode), NULL },
 	{ "new_parents", NUMBER, AT(record, new_parents), NULL },
 	{ "machine", TEXT, AT(record, machine), NULL },
+	{ "signer", OPTIONAL_TEXT, AT(record, signer), NULL },
 	{ "cause", TEXT, AT(record, cause), NULL },
+	{ "contact", OPTIONAL_TEXT, AT(record, contact), NULL },
+	{ "patience_ms", OPTIONAL_NUMBER, AT(record, patience_ms), NULL },
+	{ "resume", OPTIONAL_NUMBER, AT(record, resume), NULL },
+	{ "starts", OPTIONAL_NUMBER, AT(record, starts), NULL },
+	{ "backlog", OPTIONAL_NUMBER, AT(record, backlog), NULL },
 	{ 0 },
 };
 
@@ -163,6 +169,8 @@ bool record_decode(struct record *r, const char *json)
 	    parse(json, record_fields, r) && parse_release(&r->installed) &&
 	    parse_release(&r->attempt) &&
 	    r->result.serial == r->installed.release.serial &&
+	    r->resume <= (r->phase == PHASE_RELOAD ? RESUME_ROLLBACK
+						   : RESUME_NOTHING) &&
 	    r->phase <= (*r->attempt.path != '\0' ? PHASE_RELOAD : PHASE_IDLE))
 		return true;
 	memset(r, 0, sizeof *r);
@@ -209,4 +217,15 @@ void record_set_final(struct record *r)
 		*strrchr(list, ' ') = '\0';
 	if (!record_is_final(r, r->attempt.release.serial))
 		FORMAT(r->final, "%s", list);
+}
+
+void record_lift_final(struct record *r)
+{
+	const char *rest = r->final;
+	uint64_t serial;
+
+	text_skip(&rest, PERMANENT);
+	if (text_number(&rest, UINT64_MAX, &serial) &&
+	    serial == r->attempt.release.serial && text_skip(&rest, " "))
+		memmove(r->final, rest, strlen(rest) + 1);
 }

@@ -7,6 +7,8 @@
 
 #define RECORD_MAX (1 << 20)
 #define NOT_RESTORED "; NOT restored" /* the end of an error */
+/* Follows the cause of a failure that says nothing about the release. */
+#define LINE_DOWN ", also with the old content, so it will be tried again"
 
 struct result {
 	uint64_t serial; /* of the installed release, or 0 */
@@ -15,7 +17,7 @@ struct result {
 	char signer[SIGNER_MAX];
 	bool changed, removed, edited;
 	uint64_t failed_serial; /* of the last failure since then, or 0 */
-	char error[2 * ERROR_MAX + 64];
+	char error[2 * ERROR_MAX + 128];
 	char run[DECIMAL_MAX + 1]; /* of the daemon that has published it */
 	char aside[ENTRY_PATH_MAX + 128]; /* where it has moved other files */
 };
@@ -30,6 +32,8 @@ struct installation {
 
 /* How far an attempt may have come. Each is saved before its work begins. */
 enum phase { PHASE_IDLE, PHASE_STAGE, PHASE_SWAP, PHASE_RELOAD };
+/* What goes on after the reboot that a `reload` has begun. */
+enum resume { RESUME_NOTHING, RESUME_RELEASE, RESUME_ROLLBACK };
 
 struct record {
 	struct result result;
@@ -45,7 +49,13 @@ struct record {
 	uint64_t old_inode;          /* 0 if the path did not exist */
 	uint64_t new_parents;        /* the number of folders that it creates */
 	char machine[ABOUT_NAME_MAX + 1];
-	char cause[ERROR_MAX]; /* of its failure */
+	char signer[SIGNER_MAX];
+	char cause[ERROR_MAX];   /* of its failure */
+	char contact[ERROR_MAX]; /* what worked before it, until it is judged */
+	uint64_t patience_ms;    /* for that to work again */
+	uint64_t resume,
+		starts;   /* the latter: of the agent, since the former */
+	uint64_t backlog; /* see struct claims */
 
 	/* Not stored: */
 	char name[TARGET_NAME_MAX + 1];
@@ -67,6 +77,8 @@ void result_fail(struct result *r, uint64_t serial, const char *error);
 bool record_is_final(const struct record *r, uint64_t serial);
 /* Notes that the release of the attempt is not tried again. */
 void record_set_final(struct record *r);
+/* Undoes that. */
+void record_lift_final(struct record *r);
 /* Forgets the final failures since the last that cut the machine off, and
  * returns whether there were any. Offline, that release would pass untested. */
 bool record_permit_retry(struct record *r);

@@ -124,6 +124,7 @@ static bool set_value(struct target *t, unsigned key, char *value)
 	case OUTSIDE_LINKS:
 		return set_switch(&t->outside_links, value);
 	case STAY_CONNECTED:
+		t->stay_direct = true;
 		return set_switch(&t->stay_connected, value);
 	default:
 		if (strstr(value, "\xc2\xa0") != NULL)

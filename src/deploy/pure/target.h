@@ -22,6 +22,8 @@ struct target {
 	int mode;                   /* -1 if it is not given */
 	int64_t timeout_ms;
 	bool adopt, outside_links, stay_connected;
+	bool stay_direct;  /* stay_connected is given, so the relay will not do
+			    */
 	bool extended;     /* it has a key that 0.6.0 lacks */
 	char unknown[128]; /* the error for the first unknown key */
 };

@@ -27,7 +27,7 @@ enum verdict verdict_of_push(const struct machine *m, const struct result *r,
 		return VERDICT_NO_AGENT;
 	if (r->serial >= own->serial)
 		return VERDICT_SUPERSEDED;
-	if (m->absent)
+	if (m->absent && !(m->begun && m->passed_over))
 		return VERDICT_ABSENT;
 	return m->offered ? VERDICT_NO_ANSWER : VERDICT_SKIPPED;
 }
@@ -61,7 +61,10 @@ enum verdict verdict_of_status(const struct machine *m, const struct result *r,
 
 bool verdict_is_awaited(const struct machine *m, enum verdict v, bool all)
 {
+	if (m->passed_over && !m->begun)
+		return false;
 	return v == VERDICT_NO_ANSWER ||
+	       (v == VERDICT_FAILED && strstr(m->result.error, LINE_DOWN)) ||
 	       (v == VERDICT_ABSENT && m->offered && all);
 }
 
@@ -144,6 +147,43 @@ bool wave_can_begin(const struct machine *m, size_t count, bool all)
 	return count > 0;
 }
 
+bool wave_is_untouched(const struct machine *m, const struct release *own)
+{
+	/* Such a release may cut the line before the announcement has left. */
+	return !m->offered ||
+	       (m->announces && !m->begun && own->target.stay_connected);
+}
+
+/* Returns whether the error is the machine's own, from before the swap. */
+static bool cannot_judge(const char *error)
+{
+	static const struct {
+		const char *step, *text;
+	} own[] = { { "clock:", "" },
+		    { "tags:", "" },
+		    { "content:", "" },
+		    { "agent:", "" },
+		    { "path:", "No space left on device" },
+		    { "path:", "Read-only file system" },
+		    { "path:", "Input/output error" },
+		    { "prepare:", "this target needs an agent of" } };
+	bool found = false;
+
+	for (size_t i = 0; i < sizeof own / sizeof *own; i++)
+		found |= errors_share_step(error, own[i].step) &&
+			 strstr(error, own[i].text) != NULL;
+	return found && strstr(error, " restored") == NULL &&
+	       strstr(error, "agent: interrupted") == NULL;
+}
+
+bool wave_may_go_on(const struct machine *m, enum verdict v)
+{
+	if (v == VERDICT_NO_ANSWER || v == VERDICT_ABSENT)
+		return m->passed_over && !m->begun;
+	return v == VERDICT_APPLIED ||
+	       (v == VERDICT_FAILED && cannot_judge(m->result.error));
+}
+
 size_t wave_next(struct machine *m, size_t count, size_t size, bool or_absent,
 		 struct buf *line)
 {
@@ -166,5 +206,6 @@ void wave_last(struct machine *m, size_t count, bool stable, struct buf *line)
 		if (!stable)
 			buf_fmt(line, " %s", m->about.name);
 		m->offered = true;
+		m->passed_over &= !m->absent; /* --all waits for it */
 	}
 }

@@ -33,6 +33,9 @@ struct machine {
 	bool doubtful;        /* the seeds have not confirmed the list */
 	struct result result; /* for the target at hand */
 	uint64_t fetched;     /* bytes of the pushed content */
+	bool announces;       /* its agent says when it begins a trial */
+	bool begun;           /* it has said so */
+	bool passed_over;     /* it was silent, and the trial has moved on */
 };
 
 /* The verdicts of a push, counted. */
@@ -83,6 +86,12 @@ bool cleanup_deletes(enum cleanup which, bool proven, const struct release *own,
 /* Returns whether a machine can take the first trial; with `all`, also an
  * absent one. */
 bool wave_can_begin(const struct machine *m, size_t count, bool all);
+/* Returns whether the machine has certainly not begun the release, so that its
+ * silence says nothing about that. */
+bool wave_is_untouched(const struct machine *m, const struct release *own);
+/* Returns whether the trial may go on after this verdict of an offered machine:
+ * it has applied the release, or has said nothing about it. */
+bool wave_may_go_on(const struct machine *m, enum verdict v);
 /* Marks up to `size` more machines as offered, and appends the first line of
  * their release. Returns how many. If none is live, `or_absent` takes absent
  * ones. */

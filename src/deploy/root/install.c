@@ -3,12 +3,19 @@
 #include "deploy/disk/archive.h"
 #include "deploy/root/aside.h"
 #include "deploy/root/merge.h"
+#include "deploy/root/mounts.h"
 #include "deploy/root/run.h"
 #include "deploy/root/signers.h"
 #include "deploy/root/stage.h"
+#include "deploy/root/stand_in.h"
 #include "deploy/root/trust.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
+
+#define LINE_WAIT_MS \
+	3000 /* for the network after a rollback without a reboot */
+#define TOO_OLD \
+	"network: an older agent cannot test this release after its reboot"
 
 /* Saves a phase, so that the next start can undo its work. */
 static bool enter(struct installer *in, struct record *r, enum phase phase)
@@ -28,8 +35,7 @@ static bool export_machine(const struct record *r)
 }
 
 /* Makes the attempt the installed release, once that is on the disk. */
-static bool commit(struct installer *in, struct record *r, const char *signer,
-		   bool changed)
+static bool commit(struct installer *in, struct record *r, bool changed)
 {
 	const struct release *release = &r->attempt.release;
 	struct record next = *r;
@@ -41,10 +47,11 @@ static bool commit(struct installer *in, struct record *r, const char *signer,
 	if (changed || r->result.serial == 0)
 		next.result.since_ms = (uint64_t)clock_wall_ms();
 	FORMAT(next.result.version, "%s", release->version);
-	FORMAT(next.result.signer, "%s", signer);
+	FORMAT(next.result.signer, "%s", r->signer);
 	FORMAT(next.result.aside, "%s", r->result.aside);
 	next.unsound = false;
 	next.new_parents = 0;
+	*next.contact = '\0';
 	if (!enter(in, &next, PHASE_IDLE))
 		return false;
 	*r = next;
@@ -84,8 +91,9 @@ static bool swap(struct installer *in, struct record *r, const struct place *p)
 	archive_mark(p->staged);
 	if (!(merges ? merge_check(p) && merge_index(p) : place_sync(p)))
 		return FAIL("path: %s", error_text());
-	/* After a failed rollback, the files on disk may be bad. Keep the earlier
-	 * fingerprint, so that returning to them does not count as restored. */
+	/* After a failed rollback, the files on disk may be bad. Keep the
+	 * earlier fingerprint, so that returning to them does not count as
+	 * restored. */
 	if (!r->unsound || !decide_managed(r))
 		FORMAT(r->before, "%s",
 		       fingerprint(r, p, &sum) ? sum.sha256 : "");
@@ -109,8 +117,47 @@ static bool sync_steps(const struct target *t, const struct record *r)
 	return true;
 }
 
+/* Exits if the target's `reload` has begun a reboot, and leaves the rest to the
+ * next start. An agent that does not know `resume` then finds a failed release.
+ * Returns if there is no reboot, or it is cancelled. */
+static bool pass_reboot(struct installer *in, struct record *r,
+			const struct target *t, enum resume resume)
+{
+	struct record next;
+
+	if (*t->steps[STEP_RELOAD] == '\0' || !run_expects_shutdown())
+		return true;
+	next = *r;
+	next.resume = resume;
+	next.starts = 0;
+	if (resume == RESUME_RELEASE) {
+		FORMAT(next.cause, TOO_OLD);
+		record_set_final(&next);
+	}
+	if (!sync_steps(t, r) || !records_save(&in->records, &next))
+		return false;
+	stand_in_create(in->lifeline, in->records.folder);
+	SAY("%s: continuing after the reboot", r->name);
+	run_await_shutdown();
+	stand_in_remove(in->lifeline, in->records.folder);
+	return records_save(&in->records, r);
+}
+
+/* Tests the release that `reload` has loaded, and commits it. */
+static bool confirm(struct installer *in, struct record *r)
+{
+	const struct release *release = &r->attempt.release;
+	const struct target *t = &release->target;
+	struct place p = place_of(r);
+
+	return (release->content.size == 0 || run_health(t)) &&
+	       mounts_await_release(&p, t->timeout_ms) &&
+	       lifeline_holds(in->lifeline, r) && sync_steps(t, r) &&
+	       commit(in, r, true);
+}
+
 /* Runs the steps, up to the first failure. */
-static bool attempt(struct installer *in, struct record *r, const char *signer)
+static bool attempt(struct installer *in, struct record *r)
 {
 	const struct release *release = &r->attempt.release;
 	const struct target *t = &release->target;
@@ -118,7 +165,7 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 
 	if (release->content.size == 0 &&
 	    r->installed.release.content.size == 0)
-		return commit(in, r, signer, false);
+		return commit(in, r, false);
 	if (!locate(in, r) || !aside_clear(&in->records, r, &r->installed))
 		return FAIL("path: %s", error_text());
 	p = place_of(r);
@@ -129,8 +176,8 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 	    archive_matches(p.path, p.keep, &r->attempt.files) &&
 	    (*p.keep == '\0' || merge_is_complete(&p)) &&
 	    run_step(t, STEP_HEALTH))
-		return commit(in, r, signer, false);
-	lifeline_measure(in->lifeline, t, r->interruptions > 0);
+		return commit(in, r, false);
+	lifeline_measure(in->lifeline, r);
 	/* The second verification stops a list of signers or a configuration
 	 * that would lock out its own signer. */
 	return swap(in, r, &p) &&
@@ -138,9 +185,8 @@ static bool attempt(struct installer *in, struct record *r, const char *signer)
 		       .verified &&
 	       signers_check(in->config, p.path) && run_step(t, STEP_CHECK) &&
 	       enter(in, r, PHASE_RELOAD) && run_step(t, STEP_RELOAD) &&
-	       (release->content.size == 0 || run_health(t)) &&
-	       lifeline_holds(in->lifeline, t) && sync_steps(t, r) &&
-	       commit(in, r, signer, true);
+	       (!t->stay_connected || pass_reboot(in, r, t, RESUME_RELEASE)) &&
+	       confirm(in, r);
 }
 
 static struct sighting sight(const struct record *r, const char *path)
@@ -151,13 +197,30 @@ static struct sighting sight(const struct record *r, const char *path)
 	};
 }
 
+/* Returns whether the swap goes entry by entry. Without `keep` it does so only
+ * around the agent's keys, and not if an older agent has begun it. */
+static bool is_merged(const struct record *r, const struct place *p)
+{
+	return *r->attempt.release.target.keep != '\0' ||
+	       tree_stat(p->index).st_mode != 0;
+}
+
+/* Returns whether the new content is in place, and the old one beside it. */
+static bool is_swapped(const struct record *r, const struct place *p)
+{
+	if (is_merged(r, p))
+		return tree_stat(p->index).st_mode != 0;
+	return tree_stat(p->staging).st_mode != 0 &&
+	       decide_swapped(r, sight(r, p->path), sight(r, p->staged));
+}
+
 /* Puts the old content back, unless it is lost. It can be repeated. */
 static bool swap_back(const struct record *r, const struct place *p)
 {
 	uint64_t disk = place_disk_id(p, r->new_parents);
 	struct stat st;
 
-	if (!tree_look(AT_FDCWD, *p->keep != '\0' ? p->index : p->staging, &st))
+	if (!tree_look(AT_FDCWD, is_merged(r, p) ? p->index : p->staging, &st))
 		return false;
 	if (st.st_mode == 0)
 		return tree_stat(p->path).st_mode != 0 ||
@@ -167,11 +230,9 @@ static bool swap_back(const struct record *r, const struct place *p)
 	if (!trust_path(p->staging, false) ||
 	    !tree_look(AT_FDCWD, p->staged, &st))
 		return false;
-	if (*p->keep != '\0')
+	if (is_merged(r, p))
 		return merge_swap(p, true);
-	return decide_swapped(r, sight(r, p->path), sight(r, p->staged))
-		       ? place_swap(p)
-		       : place_sync_folders(p);
+	return is_swapped(r, p) ? place_swap(p) : place_sync_folders(p);
 }
 
 /* Swaps back if the attempt is open, and removes its staging folder, which then
@@ -195,19 +256,26 @@ static bool settle_files(struct installer *in, struct record *r,
 }
 
 /* Makes the service load the restored files. */
-static bool restore_service(struct installer *in, struct record *r)
+static bool reload_restored(struct installer *in, struct record *r)
 {
-	if (r->phase < PHASE_RELOAD)
-		return true;
+	const struct target *t = decide_restoring(r, STEP_RELOAD);
+
 	if (r->interruptions >= INTERRUPTIONS_MAX)
 		return FAIL("the old files are back, but were not reloaded");
 	/* These commands may kill the agent too, which must be counted. */
 	if (!records_save(&in->records, r) && r->interruptions > 0)
 		return false;
-	return export_machine(r) &&
-	       run_step(decide_restoring(r, STEP_RELOAD), STEP_RELOAD) &&
-	       run_health(decide_restoring(r, STEP_HEALTH)) &&
-	       sync_steps(decide_restoring(r, STEP_RELOAD), r);
+	return run_step(t, STEP_RELOAD) &&
+	       pass_reboot(in, r, t, RESUME_ROLLBACK);
+}
+
+static bool restore_service(struct installer *in, struct record *r)
+{
+	return r->phase < PHASE_RELOAD ||
+	       (export_machine(r) &&
+		(r->resume == RESUME_ROLLBACK || reload_restored(in, r)) &&
+		run_health(decide_restoring(r, STEP_HEALTH)) &&
+		sync_steps(decide_restoring(r, STEP_RELOAD), r));
 }
 
 /* Returns whether the path has its recorded fingerprint. There is none if the
@@ -216,27 +284,43 @@ static bool is_restored(const struct record *r)
 {
 	const struct installation *i = &r->installed;
 	struct place p = place_of(r);
+	char keep[PATH_MAX];
 	struct sum sum;
 
-	if (decide_managed(r) &&
-	    archive_matches(p.path, i->release.target.keep, &i->files))
+	place_keep(i, keep);
+	if (decide_managed(r) && archive_matches(p.path, keep, &i->files))
 		return true;
 	if (*r->before == '\0')
 		return !r->unsound && tree_stat(p.path).st_ino == r->old_inode;
 	return fingerprint(r, &p, &sum) && strcmp(sum.sha256, r->before) == 0;
 }
 
-/* Sets the result of a rollback. An interruption alone is no failure. */
-static void report(struct record *r, bool restored)
+/* Returns whether the release has failed for lack of a network that the old
+ * content lacks too. That counts as an interruption, and the third is final. */
+static bool blame_line(struct installer *in, struct record *r)
+{
+	return r->phase == PHASE_RELOAD &&
+	       errors_share_step(r->cause, "network:") &&
+	       r->interruptions + 1 < INTERRUPTIONS_MAX &&
+	       lifeline_is_down(in->lifeline, r,
+				r->resume == RESUME_ROLLBACK
+					? (int64_t)r->patience_ms
+					: LINE_WAIT_MS);
+}
+
+/* Sets the result of a rollback, which has failed unless `trouble` is empty. An
+ * interruption alone is no failure. */
+static void report(struct record *r, const char *trouble, bool line_down)
 {
 	const char *cause = *r->cause != '\0' ? r->cause : "agent: interrupted";
+	const char *excuse = line_down ? LINE_DOWN : "";
 	uint64_t serial = r->attempt.release.serial;
 
-	if (!restored)
-		FORMAT(r->result.error, "%s; restoring: %s" NOT_RESTORED, cause,
-		       error_text());
+	if (*trouble != '\0')
+		FORMAT(r->result.error, "%s%s; restoring: %s" NOT_RESTORED,
+		       cause, excuse, trouble);
 	else if (*r->cause != '\0')
-		FORMAT(r->result.error, "%s%s", cause,
+		FORMAT(r->result.error, "%s%s%s", cause, excuse,
 		       r->phase >= PHASE_SWAP ? "; restored" : "");
 	else if (r->result.failed_serial == serial)
 		*r->result.error = '\0';
@@ -247,16 +331,26 @@ static void report(struct record *r, bool restored)
 
 void install_roll_back(struct installer *in, struct record *r)
 {
-	bool over = settle_files(in, r, &r->attempt);
+	bool over = settle_files(in, r, &r->attempt), line_down;
 	bool has_files = over && (r->phase < PHASE_SWAP || is_restored(r));
 	bool restored =
 		over && restore_service(in, r) &&
 		(has_files || FAIL("the files are not those that last passed"));
+	char trouble[ERROR_MAX];
 
-	report(r, restored);
+	FORMAT(trouble, "%s", restored ? "" : error_text());
+	line_down = has_files && blame_line(in, r);
+	report(r, trouble, line_down);
+	if (line_down) {
+		r->interruptions++;
+		record_lift_final(r);
+	} else if (over && *r->cause != '\0') {
+		*r->contact = '\0';
+	}
 	if (over) {
 		r->unsound |= !restored;
 		r->phase = PHASE_IDLE;
+		r->resume = RESUME_NOTHING;
 	}
 	if (!records_save(&in->records, r))
 		SAY("%s", error_text());
@@ -264,6 +358,17 @@ void install_roll_back(struct installer *in, struct record *r)
 
 void install_recover(struct installer *in, struct record *r)
 {
+	if (r->resume != RESUME_NOTHING && ++r->starts <= INTERRUPTIONS_MAX) {
+		records_save(&in->records, r);
+		return;
+	}
+	if (r->resume == RESUME_RELEASE)
+		FORMAT(r->cause, "agent: interrupted %d times after the reboot",
+		       INTERRUPTIONS_MAX);
+	if (r->resume != RESUME_NOTHING) {
+		r->resume = RESUME_NOTHING;
+		records_save(&in->records, r);
+	}
 	settle_files(in, r, &r->attempt);
 	if (r->phase == PHASE_IDLE)
 		return;
@@ -290,6 +395,65 @@ static bool rescue(struct installer *in, struct record *r)
 	       FAIL("path: %s", error_text());
 }
 
+/* Cleans up after a release, and gives another try to those of other targets
+ * that may have needed it. */
+static enum outcome succeed(struct installer *in, struct record *r,
+			    const struct installation *previous)
+{
+	settle_files(in, r, previous);
+	for (struct record *other = in->records.first;
+	     other != NULL && r->result.changed; other = other->next)
+		if (other != r &&
+		    decide_second_chance(other, r->result.serial) &&
+		    record_permit_retry(other))
+			records_save(&in->records, other);
+	return OUTCOME_INSTALLED;
+}
+
+/* Rolls back an attempt that has failed for this cause. */
+static enum outcome fail(struct installer *in, struct record *r,
+			 const char *cause)
+{
+	FORMAT(r->cause, "%s", cause);
+	if (r->phase == PHASE_RELOAD)
+		record_set_final(r);
+	/* A commit that failed in its sync may be on the disk nevertheless. */
+	records_save(&in->records, r);
+	install_roll_back(in, r);
+	if (record_is_final(r, r->attempt.release.serial))
+		return OUTCOME_FINAL;
+	return strstr(r->result.error, LINE_DOWN) != NULL ? OUTCOME_POSTPONED
+							  : OUTCOME_FAILED;
+}
+
+void install_resume(struct installer *in, struct record *r)
+{
+	const struct installation previous = r->installed;
+	struct place p = place_of(r);
+
+	run_await_shutdown(); /* if only the agent has restarted */
+	if (r->resume == RESUME_ROLLBACK) {
+		install_roll_back(in, r);
+		return;
+	}
+	r->resume = RESUME_NOTHING;
+	*r->cause = '\0';
+	record_lift_final(r);
+	if ((is_swapped(r, &p) ||
+	     FAIL("path: %s has changed during the reboot", p.path)) &&
+	    export_machine(r) && confirm(in, r))
+		succeed(in, r, &previous);
+	else
+		fail(in, r, error_text());
+}
+
+bool install_is_postponed(const struct installer *in, const struct record *r,
+			  uint64_t serial)
+{
+	return r->phase == PHASE_IDLE && r->attempt.release.serial == serial &&
+	       lifeline_is_down(in->lifeline, r, 0);
+}
+
 enum outcome install_release(struct installer *in, struct record *r,
 			     const struct release *release,
 			     const struct evidence *e)
@@ -305,7 +469,7 @@ enum outcome install_release(struct installer *in, struct record *r,
 	}
 	if (release->serial != r->attempt.release.serial) {
 		r->interruptions = 0;
-		*r->result.aside = '\0';
+		*r->result.aside = *r->contact = '\0';
 	} else {
 		FORMAT(earlier, "%s", r->cause);
 	}
@@ -315,20 +479,14 @@ enum outcome install_release(struct installer *in, struct record *r,
 	}
 	r->attempt = r->installed;
 	r->attempt.release = *release;
+	r->backlog = e->claims.backlog;
 	FORMAT(r->machine, "%s", e->machine.name);
+	FORMAT(r->signer, "%s", e->signer);
 	*r->cause = '\0';
-	if (attempt(in, r, e->signer)) {
-		settle_files(in, r, &previous);
-		return OUTCOME_INSTALLED;
-	}
+	if (attempt(in, r))
+		return succeed(in, r, &previous);
 	/* Every machine receives each new result, so a retry keeps its text. */
-	FORMAT(r->cause, "%s",
-	       errors_share_step(earlier, error_text()) ? earlier : error_text());
-	if (r->phase == PHASE_RELOAD)
-		record_set_final(r);
-	/* A commit that failed in its sync may be on the disk nevertheless. */
-	records_save(&in->records, r);
-	install_roll_back(in, r);
-	return record_is_final(r, release->serial) ? OUTCOME_FINAL
-						   : OUTCOME_FAILED;
+	return fail(in, r,
+		    errors_share_step(earlier, error_text()) ? earlier
+							     : error_text());
 }

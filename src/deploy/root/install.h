@@ -11,15 +11,21 @@ struct installer {
 	const char *config;
 	struct records records;
 	int channel; /* to the courier */
-	struct lifeline *lifeline;
+	const struct lifeline *lifeline;
 };
 
+/* Returns whether a release that was never judged still awaits its line. */
+bool install_is_postponed(const struct installer *in, const struct record *r,
+			  uint64_t serial);
 /* Installs a release that decide_admission has accepted. */
 enum outcome install_release(struct installer *in, struct record *r,
 			     const struct release *release,
 			     const struct evidence *e);
-/* Counts an interruption, and restores its files without running a command. */
+/* Counts an interruption, and restores its files without running a command.
+ * A reboot that `reload` has asked for is none. */
 void install_recover(struct installer *in, struct record *r);
+/* Completes the release or the rollback whose `reload` has rebooted. */
+void install_resume(struct installer *in, struct record *r);
 /* Undoes the attempt, and reports r->cause. If the files cannot be swapped
  * back, the attempt stays open and keeps the old content. */
 void install_roll_back(struct installer *in, struct record *r);

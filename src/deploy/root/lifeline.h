@@ -4,21 +4,22 @@
 #ifndef DEPLOY_LIFELINE_H
 #define DEPLOY_LIFELINE_H
 
-#include "deploy/pure/target.h"
+#include "deploy/pure/record.h"
+
+#define RUNNING_PROGRAM "/proc/self/exe"
 
 struct lifeline {
 	const char *program, *config, *user; /* the user may be NULL */
-	const char *folder; /* where the agent was started */
-	char before[ERROR_MAX];
-	int64_t patience_ms;
+	const char *folder;                  /* where the agent was started */
 };
 
-/* Notes what works before a release. If that was `interrupted`, perhaps by a
+/* Records what works before the attempt. After an interruption, perhaps by a
  * reboot, the network gets time to return. */
-void lifeline_measure(struct lifeline *l, const struct target *t,
-		      bool interrupted);
-/* Waits until the same works again, or fails. A `reload` that has begun a
- * reboot passes, because nothing can be tested then. */
-bool lifeline_holds(const struct lifeline *l, const struct target *t);
+void lifeline_measure(const struct lifeline *l, struct record *r);
+/* Waits until the same works again, or fails. */
+bool lifeline_holds(const struct lifeline *l, const struct record *r);
+/* Returns whether the machine's own connections still fail after so long. */
+bool lifeline_is_down(const struct lifeline *l, const struct record *r,
+		      int64_t wait_ms);
 
 #endif

@@ -11,6 +11,9 @@
 
 #define OUTPUT_TAIL 300
 #define BOOT_TIMEOUT_MS 120000
+#define SHUTDOWN_NEAR_MS 180000 /* a push waits for 300 s by default */
+#define SHUTDOWN_PAUSE_MS 500
+#define LOGIND_TIMEOUT_MS 10000
 #define HEALTH_PAUSE_MIN_MS 50
 #define HEALTH_PAUSE_MAX_MS 1000
 
@@ -67,9 +70,47 @@ void run_await_boot(void)
 	ask_systemd("--wait");
 }
 
-bool run_is_shutting_down(void)
+/* Returns whether logind is delaying a shutdown, or has scheduled one soon. It
+ * answers, for example, `b false`, and then `(st) "reboot" MICROSECONDS`. */
+static bool is_shutdown_near(void)
 {
-	return ask_systemd(NULL);
+	char *argv[] = { "busctl",
+			 "get-property",
+			 "org.freedesktop.login1",
+			 "/org/freedesktop/login1",
+			 "org.freedesktop.login1.Manager",
+			 "PreparingForShutdown",
+			 "ScheduledShutdown",
+			 NULL };
+	char answer[ERROR_MAX];
+	const char *at;
+	uint64_t due_us;
+
+	if (access("/run/systemd/seats", F_OK) != 0 ||
+	    !run_program(argv, NULL, 0, LOGIND_TIMEOUT_MS, answer))
+		return false;
+	at = strrchr(answer, '"');
+	return strstr(answer, "b true") != NULL ||
+	       (at != NULL && strstr(answer, "\"\"") == NULL &&
+		strstr(answer, "dry-") == NULL && text_skip(&at, "\" ") &&
+		text_number(&at, INT64_MAX, &due_us) &&
+		(int64_t)due_us / 1000 < clock_wall_ms() + SHUTDOWN_NEAR_MS);
+}
+
+/* logind comes first, because it hands a shutdown over to systemd. */
+bool run_expects_shutdown(void)
+{
+	return is_shutdown_near() || ask_systemd(NULL);
+}
+
+void run_await_shutdown(void)
+{
+	while (!ask_systemd(NULL)) {
+		if (!run_expects_shutdown())
+			return;
+		poll(NULL, 0, SHUTDOWN_PAUSE_MS);
+	}
+	exit(EXIT_SUCCESS);
 }
 
 void run_exit_at_shutdown(void)
@@ -77,7 +118,7 @@ void run_exit_at_shutdown(void)
 	char error[ERROR_MAX];
 
 	FORMAT(error, "%s", error_text());
-	if (run_is_shutting_down()) {
+	if (ask_systemd(NULL)) {
 		SAY("a shutdown has interrupted the release");
 		exit(EXIT_SUCCESS);
 	}

@@ -4,7 +4,9 @@
 #include "deploy/disk/archive.h"
 #include "deploy/root/aside.h"
 #include "deploy/root/install.h"
+#include "deploy/root/place.h"
 #include "deploy/root/run.h"
+#include "deploy/root/stand_in.h"
 #include "deploy/root/trust.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
@@ -37,11 +39,12 @@ static bool inspect(struct installer *in)
 	for (struct record *r = in->records.first; r != NULL; r = r->next) {
 		const struct installation *i = &r->installed;
 		struct reply reply = { .kind = REPLY_TARGET };
+		char keep[PATH_MAX];
 
-		r->result.edited =
-			i->release.content.size > 0 &&
-			!archive_matches(i->release.target.path,
-					 i->release.target.keep, &i->files);
+		place_keep(i, keep);
+		r->result.edited = i->release.content.size > 0 &&
+				   !archive_matches(i->release.target.path,
+						    keep, &i->files);
 		aside_expire(&in->records, r);
 		reply.result = r->result;
 		FORMAT(reply.name, "%s", r->name);
@@ -50,16 +53,6 @@ static bool inspect(struct installer *in)
 			return false;
 	}
 	return true;
-}
-
-/* Permits another try of the other targets' failed releases, which may have
- * needed this change. One that keeps crashing the machine stays final. */
-static void permit_retries(struct installer *in, const struct record *changed)
-{
-	for (struct record *r = in->records.first; r != NULL; r = r->next)
-		if (r != changed && r->interruptions < INTERRUPTIONS_MAX &&
-		    record_permit_retry(r))
-			records_save(&in->records, r);
 }
 
 /* Admits a release, and installs it if that is requested. Each request is
@@ -77,16 +70,18 @@ static void consider(struct installer *in, const struct request *q,
 		r = records_find(&in->records, release.name);
 		evidence =
 			trust_verify(&release, in->config, in->records.scratch);
+		evidence.claims = q->claims;
 		reply->outcome = decide_admission(&release, r, &evidence);
 	}
+	if (reply->outcome == OUTCOME_ACCEPTED && q->kind == REQUEST_ADMIT &&
+	    r != NULL && install_is_postponed(in, r, release.serial))
+		reply->outcome = OUTCOME_POSTPONED;
 	if (reply->outcome == OUTCOME_ACCEPTED && q->kind == REQUEST_INSTALL) {
 		r = r != NULL ? r
 			      : records_add(&in->records, release.name, NULL);
 		SAY("%s: installing %s, signed by %s", r->name, release.version,
 		    evidence.signer);
 		reply->outcome = install_release(in, r, &release, &evidence);
-		if (reply->outcome == OUTCOME_INSTALLED && r->result.changed)
-			permit_retries(in, r);
 		SAY("%s: %s", r->name,
 		    reply->outcome == OUTCOME_INSTALLED ? "applied"
 							: r->result.error);
@@ -144,7 +139,7 @@ static bool serve(struct installer *in, int stop_fd)
 	}
 }
 
-bool serve_courier(int channel, int stop_fd, struct lifeline *lifeline,
+bool serve_courier(int channel, int stop_fd, const struct lifeline *lifeline,
 		   const char *state)
 {
 	static struct installer in;
@@ -156,11 +151,21 @@ bool serve_courier(int channel, int stop_fd, struct lifeline *lifeline,
 		return FAIL("/: %m");
 	if (!records_open(&in.records, state))
 		return false;
+	place_protect(in.config);
 	/* Files are restored before services start. All else comes after the
 	 * boot, so that no service starts with unchecked content. */
 	for (struct record *r = in.records.first; r != NULL; r = r->next)
 		install_recover(&in, r);
 	notify_ready();
 	run_await_boot();
-	return serve(&in, stop_fd);
+	for (struct record *r = in.records.first; r != NULL; r = r->next)
+		if (r->resume != RESUME_NOTHING) {
+			install_resume(&in, r);
+			SAY("%s: %s", r->name,
+			    r->result.serial == r->attempt.release.serial
+				    ? "applied"
+				    : r->result.error);
+		}
+	stand_in_remove(lifeline, in.records.folder);
+	return channel < 0 || serve(&in, stop_fd);
 }

@@ -6,8 +6,8 @@
 #include "deploy/root/lifeline.h"
 
 /* Recovers from a crash, and answers the courier until `stop_fd` is readable.
- * The paths are absolute. */
-bool serve_courier(int channel, int stop_fd, struct lifeline *lifeline,
+ * The paths are absolute. With the channel -1, it only recovers. */
+bool serve_courier(int channel, int stop_fd, const struct lifeline *lifeline,
 		   const char *state);
 
 #endif

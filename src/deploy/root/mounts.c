@@ -1,0 +1,84 @@
+#include "deploy/root/mounts.h"
+
+#include "io/os/clock.h"
+
+#include <glob.h>
+#include <poll.h>
+
+#define PAUSE_MS 500
+
+/* Checks a line of the mountinfo of a process, such as "/proc/7". It names the
+ * mount's source relative to its file system, where another staging folder can
+ * have the same name. A mount of the path onto itself, as in the sandbox of a
+ * service, has moved with the old content, and hides nothing. */
+static bool check_mount(const struct place *p, const char *process, char *line)
+{
+	char name[NAME_MAX], ours[PATH_MAX], theirs[PATH_MAX], *field[5];
+	const char *below;
+	struct stat a, b;
+
+	for (size_t i = 0; i < sizeof field / sizeof *field; i++)
+		if ((field[i] = strsep(&line, " ")) == NULL)
+			return true;
+	FORMAT(name, "%s/", strrchr(p->staging, '/'));
+	below = strstr(field[3], name);
+	if (below == NULL || strstr(field[4], name) != NULL)
+		return true;
+	FORMAT(ours, "%s%s", p->parent, below + 1);
+	FORMAT(theirs, "%s/root%s", process, field[4]);
+	return (stat(ours, &a) == 0 && stat(theirs, &b) == 0 &&
+		(a.st_ino != b.st_ino || a.st_dev != b.st_dev)) ||
+	       FAIL("path: process %s still has the old content mounted at %s; "
+		    "restart its container in 'reload', or mount %s instead",
+		    strrchr(process, '/') + 1, field[4], p->parent);
+}
+
+/* Checks the mounts of a process, unless `seen` lists its namespace. */
+static bool check_process(const struct place *p, const char *process,
+			  struct buf *seen)
+{
+	char path[PATH_MAX], space[64] = "", *line = NULL;
+	size_t size = 0;
+	bool ok = true;
+	FILE *mounts;
+
+	FORMAT(path, "%s/ns/mnt", process);
+	if (readlink(path, space, sizeof space - 1) > 0 &&
+	    strstr(buf_said(seen), space) != NULL)
+		return true;
+	FORMAT(path, "%s/mountinfo", process);
+	if ((mounts = fopen(path, "re")) == NULL)
+		return true;
+	buf_str(seen, space);
+	while (ok && getline(&line, &size, mounts) > 0)
+		ok = check_mount(p, process, line);
+	free(line);
+	fclose(mounts);
+	return ok;
+}
+
+static bool check_all(const struct place *p)
+{
+	struct buf seen = { 0 };
+	glob_t found = { 0 };
+	bool ok = true;
+
+	glob("/proc/[1-9]*", GLOB_NOSORT, NULL, &found);
+	for (size_t i = 0; ok && i < found.gl_pathc; i++)
+		ok = check_process(p, found.gl_pathv[i], &seen);
+	globfree(&found);
+	buf_free(&seen);
+	return ok;
+}
+
+bool mounts_await_release(const struct place *p, int64_t timeout_ms)
+{
+	int64_t deadline_ms = clock_ms() + timeout_ms;
+
+	while (tree_stat(p->staged).st_mode != 0 && !check_all(p)) {
+		if (clock_ms() >= deadline_ms)
+			return false;
+		poll(NULL, 0, PAUSE_MS);
+	}
+	return true;
+}

@@ -1,0 +1,11 @@
+/* Finds mounts of replaced content. A container that has mounted the path keeps
+ * the old content after the swap, and would lose it when that is deleted. */
+#ifndef DEPLOY_MOUNTS_H
+#define DEPLOY_MOUNTS_H
+
+#include "deploy/root/place.h"
+
+/* Waits until no process has a mount that leads into the staging folder. */
+bool mounts_await_release(const struct place *p, int64_t timeout_ms);
+
+#endif
