@@ -146,16 +146,16 @@ int unlink(const char *path)
 		       : -1;
 }
 
-static int open_traced(const char *path, int flags, va_list args)
+static int open_traced(int fd, const char *path, int flags, va_list args)
 {
 	mode_t mode = (flags & O_CREAT) != 0 || (flags & O_TMPFILE) == O_TMPFILE
 			      ? va_arg(args, mode_t)
 			      : 0;
 
 	return keys == NULL || (flags & O_CREAT) == 0 ||
-			       access(path, F_OK) == 0 ||
-			       passes("create", -1, path, "")
-		       ? openat(AT_FDCWD, path, flags, mode)
+			       faccessat(fd, path, F_OK, 0) == 0 ||
+			       passes("create", fd, path, "")
+		       ? REAL(openat)(fd, path, flags, mode)
 		       : -1;
 }
 
@@ -165,7 +165,18 @@ int open(const char *path, int flags, ...)
 	int fd;
 
 	va_start(args, flags);
-	fd = open_traced(path, flags, args);
+	fd = open_traced(AT_FDCWD, path, flags, args);
+	va_end(args);
+	return fd;
+}
+
+int openat(int folder, const char *path, int flags, ...)
+{
+	va_list args;
+	int fd;
+
+	va_start(args, flags);
+	fd = open_traced(folder, path, flags, args);
 	va_end(args);
 	return fd;
 }
@@ -241,6 +252,8 @@ int syncfs(int fd)
 
 int renameat(int fd, const char *from, int to_fd, const char *to)
 {
+	if (fd == AT_FDCWD && to_fd == AT_FDCWD)
+		return rename(from, to);
 	return strcmp(from, ".") == 0 || passes("save", fd, from, "")
 		       ? REAL(renameat)(fd, from, to_fd, to)
 		       : -1;

@@ -120,6 +120,9 @@ FIXTURE_TEST(a_file_is_replaced_as_a_whole)
 	put(s, "name", "second");
 	expect(s, "name", "second");
 	assert_false(state_has(s, "name.new"));
+	put(s, "name.new", "left by a crash");
+	put(s, "name", "second");
+	expect(s, "name", "second");
 	/* In the way of the new one. */
 	assert_int_equal(mkdir(state_path(s, "name.new"), 0700), 0);
 	assert_int_equal(state_write(s, "name", "new", 3), ERR_SYSTEM);

@@ -2,7 +2,6 @@
 
 #include "deploy/root/place.h"
 #include "deploy/root/trust.h"
-#include "io/os/files.h"
 
 bool durable_rename(const char *from, const char *to)
 {
@@ -10,32 +9,13 @@ bool durable_rename(const char *from, const char *to)
 	       place_sync_path(trust_beside(to, "").text);
 }
 
-static bool fill(int fd, const struct buf *text, struct rights rights)
-{
-	errno = text->failed ? ENOMEM : ENOSPC; /* a short write sets none */
-	return !text->failed &&
-	       write(fd, text->data, text->len) == (ssize_t)text->len &&
-	       fchown(fd, rights.user, rights.group) == 0 &&
-	       fchmod(fd, rights.mode) == 0 && fsync(fd) == 0;
-}
-
 bool durable_write(const char *path, const struct buf *text,
 		   struct rights rights)
 {
-	char temporary[PATH_MAX + sizeof DURABLE_SUFFIX];
-	bool ok;
-	int fd;
+	struct atomic_file file = { AT_FDCWD, path, .suffix = DURABLE_SUFFIX };
 
-	FORMAT(temporary, "%s" DURABLE_SUFFIX, path);
-	unlink(temporary);
-	fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	ok = ((fd >= 0 && fill(fd, text, rights)) ||
-	      FAIL("cannot write %s: %m", path)) &&
-	     durable_rename(temporary, path);
-	files_close(fd);
-	if (!ok)
-		unlink(temporary);
-	return ok;
+	return files_write(&file, text, &rights) ||
+	       FAIL("cannot %s %s: %m", file.step, path);
 }
 
 /* Follows links. The file may belong to the daemon, but its folder must not. */

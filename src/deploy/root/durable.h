@@ -3,16 +3,9 @@
 #define DEPLOY_DURABLE_H
 
 #include "deploy/pure/text.h"
-
-#include <sys/types.h>
+#include "io/os/files.h"
 
 #define DURABLE_SUFFIX ".new" /* of the temporary file */
-
-struct rights {
-	uid_t user; /* -1, also for the group: as for any new file */
-	gid_t group;
-	mode_t mode;
-};
 
 /* Renames a file that is on the disk, and syncs the folder. */
 bool durable_rename(const char *from, const char *to);

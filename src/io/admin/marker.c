@@ -10,8 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #define PREFIX "daemon-"
 #define HEAD "seedpeer-marker 1\n"
@@ -130,25 +128,6 @@ static void name_marker(const struct config *c, struct buf *name)
 	buf_fmt(name, PREFIX "%.8s", hex);
 }
 
-static bool replace(int dir, const char *name, const struct buf *text)
-{
-	char temp[32];
-	bool good;
-	int fd;
-
-	snprintf(temp, sizeof temp, ".marker-%ld", (long)getpid());
-	fd = openat(dir, temp,
-		    O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC,
-		    0600);
-	good = fd >= 0 && fchmod(fd, 0644) == 0 &&
-	       write(fd, text->data, text->len) == (ssize_t)text->len &&
-	       renameat(dir, temp, dir, name) == 0;
-	files_close(fd);
-	if (!good)
-		(void)unlinkat(dir, temp, 0);
-	return good;
-}
-
 /* Fails silently: the control socket reports an unusable directory. */
 bool marker_write(const struct profile *o, const struct config *c)
 {
@@ -160,10 +139,12 @@ bool marker_write(const struct profile *o, const struct config *c)
 	describe(o, c, &text);
 	if (buf_text(&name) != NULL && !text.failed &&
 	    directory_open(c->control.directory, &dir, &old) == ERR_OK) {
+		struct atomic_file file = { dir, name.data, .unsynced = true };
+
 		read_file(dir, name.data, &old);
 		written = (old.len != text.len ||
 			   memcmp(old.data, text.data, text.len) != 0) &&
-			  replace(dir, name.data, &text);
+			  files_write(&file, &text, OWN_RIGHTS(0644));
 	}
 	files_close(dir);
 	buf_free(&name);

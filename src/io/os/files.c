@@ -1,5 +1,6 @@
 #include "io/os/files.h"
 
+#include "base/crypto.h"
 #include "io/os/clofork.h"
 
 #include <errno.h>
@@ -82,6 +83,116 @@ bool stream_ends_torn(const char *path)
 		(void)!pread(fd, &last, 1, size - 1);
 	close(fd);
 	return last != '\n';
+}
+
+/* --- writing ----------------------------------------------------------- */
+
+bool files_write_all(int fd, const char *bytes, size_t n)
+{
+	for (ssize_t wrote; n > 0; bytes += wrote, n -= (size_t)wrote)
+		while ((wrote = write(fd, bytes, n)) < 0)
+			if (errno != EINTR)
+				return false;
+	return true;
+}
+
+bool files_sync(int fd)
+{
+	return fsync(fd) == 0 || errno == EINVAL || errno == EOPNOTSUPP ||
+	       errno == ENOSYS;
+}
+
+bool files_sync_folder(const char *path)
+{
+	char copy[PATH_MAX];
+	bool ok;
+	int fd;
+
+	snprintf(copy, sizeof copy, "%s", path);
+	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	ok = fd >= 0 ? files_sync(fd) : errno == EACCES;
+	files_close(fd);
+	return ok;
+}
+
+/* Without a suffix, the file has no name if possible, so that a signal leaves
+ * nothing. With one, it replaces what an earlier crash has left. */
+bool files_begin(struct atomic_file *f, mode_t mode)
+{
+	const int flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC;
+	const char *slash = strrchr(f->path, '/');
+	int n = slash != NULL ? (int)(slash + 1 - f->path) : 0;
+	char *name = f->temporary;
+	unsigned long long id;
+
+	f->step = "write";
+	f->fd = -1;
+	if (f->suffix != NULL) {
+		snprintf(name, sizeof f->temporary, "%s%s", f->path, f->suffix);
+	} else {
+		snprintf(name, sizeof f->temporary, "%.*s.", n, f->path);
+		if (access("/proc/self/fd", X_OK) == 0)
+			f->fd = openat(f->folder, name,
+				       O_TMPFILE | O_WRONLY | O_CLOEXEC, mode);
+		crypto_random(&id, sizeof id);
+		snprintf(name + n, 32, ".tmp-%llx", id);
+	}
+	f->unnamed = f->fd >= 0;
+	if (!f->unnamed && (f->fd = openat(f->folder, name, flags, mode)) < 0 &&
+	    errno == EEXIST && unlinkat(f->folder, name, 0) == 0)
+		f->fd = openat(f->folder, name, flags, mode);
+	return f->fd >= 0;
+}
+
+/* Moves the temporary file to its path. */
+static bool put_in_place(struct atomic_file *f)
+{
+	int at = f->folder;
+	struct stat st;
+	char self[32];
+
+	f->step = "replace";
+	snprintf(self, sizeof self, "/proc/self/fd/%d", f->fd);
+	if (f->unnamed &&
+	    linkat(AT_FDCWD, self, at, f->temporary, AT_SYMLINK_FOLLOW) != 0)
+		return false;
+	if (f->exclusive && linkat(at, f->temporary, at, f->path, 0) == 0)
+		return unlinkat(at, f->temporary, 0) == 0;
+	/* FAT has no hard links, so there the check is not atomic. */
+	if (f->exclusive && fstatat(at, f->path, &st, AT_SYMLINK_NOFOLLOW) == 0)
+		errno = EEXIST;
+	return (!f->exclusive || errno == ENOENT) &&
+	       renameat(at, f->temporary, at, f->path) == 0;
+}
+
+bool files_finish(struct atomic_file *f, bool complete)
+{
+	bool ok = complete && (f->unsynced || files_sync(f->fd)) &&
+		  put_in_place(f);
+	int error = errno;
+
+	if (!ok && f->fd >= 0)
+		(void)unlinkat(f->folder, f->temporary, 0);
+	files_close(f->fd);
+	errno = error;
+	if (!ok || f->unsynced)
+		return ok;
+	f->step = "sync";
+	return f->folder == AT_FDCWD ? files_sync_folder(f->path)
+				     : files_sync(f->folder);
+}
+
+bool files_write(struct atomic_file *f, const struct buf *text,
+		 const struct rights *r)
+{
+	bool ok = files_begin(f, 0600) && !text->failed &&
+		  files_write_all(f->fd, text->data, text->len);
+
+	errno = text->failed ? ENOMEM : errno;
+	if (ok && r != NULL && (r->user != (uid_t)-1 || r->group != (gid_t)-1))
+		ok = fchown(f->fd, r->user, r->group) == 0;
+	ok = ok && (r == NULL || fchmod(f->fd, r->mode) == 0);
+	return files_finish(f, ok);
 }
 
 /* --- directories ------------------------------------------------------- */

@@ -4,6 +4,9 @@
 
 #include "base/buf.h"
 
+#include <limits.h>
+#include <sys/types.h>
+
 /* All that is left of fd, behind what is in out. ERR_TOO_LONG: more than max
  * bytes, of which some are there; ERR_NOMEM; ERR_SYSTEM with errno. */
 enum err MUST_CHECK files_read_all(int fd, size_t max, struct buf *out);
@@ -24,6 +27,35 @@ int stream_twin(int fd, int access);
 /* A file that a crash or a full disk ended within a line: the next one would
  * become a part of that. Not for a FIFO, which may block. */
 bool stream_ends_torn(const char *path);
+
+/* A file that a crash or a power loss leaves whole, either old or new. */
+struct atomic_file {
+	int folder; /* the directory of a plain name, or AT_FDCWD */
+	const char *path, *suffix; /* without a suffix, `temporary` is random */
+	bool exclusive, unsynced;  /* replace nothing; do not await the disk */
+	int fd;                    /* files_begin sets it, and the rest */
+	bool unnamed;
+	const char *step; /* that failed: "write", "replace" or "sync" */
+	char temporary[PATH_MAX + 32];
+};
+
+struct rights {
+	uid_t user; /* -1, also for the group: as for any new file */
+	gid_t group;
+	mode_t mode;
+};
+#define OWN_RIGHTS(mode) (&(struct rights){ (uid_t)-1, (gid_t)-1, mode })
+
+/* Writes it, with the mode 0600 for NULL. All of these set errno. */
+bool files_write(struct atomic_file *f, const struct buf *text,
+		 const struct rights *r);
+/* Do the same around writes to f->fd. An incomplete file is discarded. */
+bool files_begin(struct atomic_file *f, mode_t mode);
+bool files_finish(struct atomic_file *f, bool complete);
+bool files_write_all(int fd, const char *bytes, size_t n);
+/* Sync a file, or the folder of a path, if that is supported and permitted. */
+bool files_sync(int fd);
+bool files_sync_folder(const char *path);
 
 /* A directory that is a daemon's own: nobody else can put anything into it.
  * Opens it, made when it is not there (0700, its parents as by mkdir -p). On

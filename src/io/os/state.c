@@ -107,52 +107,13 @@ bool state_has(struct state *s, const char *name)
 	       errno != ENOENT;
 }
 
-static bool write_all(int fd, const char *bytes, size_t n)
-{
-	while (n > 0) {
-		ssize_t wrote = write(fd, bytes, n);
-
-		if (wrote < 0 && errno != EINTR)
-			return false;
-		if (wrote > 0) {
-			bytes += wrote;
-			n -= (size_t)wrote;
-		}
-	}
-	return true;
-}
-
-/* Some file systems cannot do this for a directory, or at all: then it is as
- * safe there as they make it. */
-static bool is_on_disk(int fd)
-{
-	return fsync(fd) == 0 || errno == EINVAL || errno == EOPNOTSUPP ||
-	       errno == ENOSYS;
-}
-
-/* A new file takes the place of the old one when all of it is on the disk. */
 enum err state_write(struct state *s, const char *name, const void *bytes,
 		     size_t n)
 {
-	char temp[STATE_NAME_MAX + 5];
-	bool good;
-	int fd, saved;
+	struct atomic_file file = { s->fd, name, .suffix = ".new" };
+	struct buf text = { (char *)bytes, .len = n };
 
-	snprintf(temp, sizeof temp, "%s.new", name);
-	fd = openat(s->fd, temp,
-		    O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC,
-		    0600);
-	if (fd < 0)
-		return ERR_SYSTEM;
-	good = write_all(fd, bytes, n) && is_on_disk(fd);
-	files_close(fd);
-	if (good && renameat(s->fd, temp, s->fd, name) == 0 &&
-	    is_on_disk(s->fd))
-		return ERR_OK;
-	saved = errno;
-	(void)unlinkat(s->fd, temp, 0);
-	errno = saved;
-	return ERR_SYSTEM;
+	return files_write(&file, &text, NULL) ? ERR_OK : ERR_SYSTEM;
 }
 
 enum err state_append(struct state *s, const char *name, const void *bytes,
@@ -167,7 +128,7 @@ enum err state_append(struct state *s, const char *name, const void *bytes,
 
 	if (fd < 0)
 		return ERR_SYSTEM;
-	good = fstat(fd, &st) == 0 && write_all(fd, bytes, n);
+	good = fstat(fd, &st) == 0 && files_write_all(fd, bytes, n);
 	saved = errno;
 	if (!good) /* a full disk took a part of it */
 		(void)!ftruncate(fd, st.st_size);
@@ -180,7 +141,7 @@ enum err state_sync(struct state *s, const char *name)
 {
 	int fd = openat(s->fd, name,
 			O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-	bool good = fd >= 0 && is_on_disk(fd);
+	bool good = fd >= 0 && files_sync(fd);
 
 	files_close(fd);
 	return good ? ERR_OK : ERR_SYSTEM;

@@ -216,16 +216,16 @@ int download(struct file_call *f, const struct options *o,
 	int error = download_output_open(
 		&out, o->target != NULL ? o->target : "-",
 		basename(name + topic_file_prefix(name, strlen(name))));
+	int fd = out.file.fd;
 
 	begin_progress(f, o);
 	if (error == 0)
 		*r = file_fetch(f, &content);
 	if (content >= 0)
-		error = isatty(out.fd) ? show_content(content, out.fd)
-				       : file_copy(f, content, out.fd);
-	if (content >= 0 && error == 0)
-		error = download_output_commit(&out);
-	download_output_close(&out);
+		error = isatty(fd) ? show_content(content, fd)
+				   : file_copy(f, content, fd);
+	if (!download_output_close(&out, content >= 0 && error == 0))
+		error = errno;
 	files_close(content);
 	erase_progress();
 	if (error == 0)
