@@ -57,9 +57,7 @@ void typed_trim(const char **p, size_t *n)
 		*n -= blank;
 }
 
-/* Returns the ASCII equivalent of the quote at p, and its size in *bytes.
- * Returns NUL if there is no quote. */
-static char quote_at(const char *p, size_t n, size_t *bytes)
+char typed_quote(const char *p, size_t n, size_t *bytes)
 {
 	*bytes = 1;
 	if (n > 0 && (*p == '"' || *p == '\''))
@@ -88,14 +86,14 @@ static bool is_comment(const char *text, size_t at, size_t n)
 static bool unquote(const char **p, size_t *n)
 {
 	size_t first, last;
-	char quote = quote_at(*p, *n, &first);
+	char quote = typed_quote(*p, *n, &first);
 
 	if (quote == '\0')
 		return false;
 	for (last = 1; last <= 3 && first + last <= *n; last++) {
 		size_t bytes;
 
-		if (quote_at(*p + *n - last, last, &bytes) == quote &&
+		if (typed_quote(*p + *n - last, last, &bytes) == quote &&
 		    bytes == last) {
 			*p += first;
 			*n -= first + last;
@@ -147,12 +145,12 @@ static size_t plain_quoted(const char *p, size_t n)
 static size_t copy_typographic(const char *p, size_t n, struct buf *out)
 {
 	size_t first, last, end;
-	char quote = quote_at(p, n, &first);
+	char quote = typed_quote(p, n, &first);
 
 	if (quote == '\0' || first == 1)
 		return 0;
 	for (end = first; end < n; end++)
-		if (quote_at(p + end, n - end, &last) == quote && last > 1 &&
+		if (typed_quote(p + end, n - end, &last) == quote && last > 1 &&
 		    (end + last == n ||
 		     typed_blank(p + end + last, n - end - last) > 0))
 			break;

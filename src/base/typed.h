@@ -15,6 +15,9 @@ size_t typed_blank(const char *p, size_t n);
 /* Takes blanks off both ends. */
 void typed_trim(const char **p, size_t *n);
 
+/* Returns the ASCII equivalent of the quote at p, and its size in *bytes.
+ * Returns NUL if there is no quote. */
+char typed_quote(const char *p, size_t n, size_t *bytes);
 /* Do they begin with a dash that only looks like a '-'? Word processors make
  * one of the two in front of an option. */
 bool typed_dash(const char *p, size_t n);

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from deploy_fleet import DEPLOY
-from deploy_solo import Solo, folder, public
+from deploy_solo import Release, Solo, entry, folder, public
 from machine_helpers import AS_NOBODY, NOBODY
 from net import PEER, SLOW, free_port, wait_until
 
@@ -93,6 +93,22 @@ def test_bundle_refuses_bad_input(solo):
     assert_refused(bundle(env={"PATH": str(solo.root)}), "cannot run ssh-keygen")
     with open("/dev/full", "wb") as full:
         assert_refused(bundle(stdout=full), "No space", 1)
+
+
+def test_a_misleading_keep_is_refused_only_before_it_is_signed(solo):
+    site = folder(solo.work / "site", page="1")
+    for keep, cure in ("a, b", "[,]"), ('"my files"', "write ? for a space"):
+        target = solo.target("app", keep=keep)
+        for words in ["bundle", "--sign", solo.key], ["push", "--dry-run"]:
+            assert_refused(solo.first.deploy(*words, target, site), cure)
+    solo.applies(Release(target, entry("d", "."), solo.key))
+
+    target = solo.target("app", keep="my?files a[,]b [{]c}")
+    solo.applies(target, site)
+    kept = dict.fromkeys(("my files", "a,b", "{c}"), "data")
+    folder(solo.app, **kept)
+    solo.applies(target, folder(site, page="2"))
+    assert {path.name: path.read_text() for path in solo.app.iterdir()} == kept | {"page": "2"}
 
 
 def test_a_bundle_needs_no_configuration_and_is_pushed_whole_and_once(solo):

@@ -76,6 +76,73 @@ TEST(a_bad_target_names_the_line_and_the_reason)
 	assert_error(target_parse(&target, large, TARGET_LINE_MAX), "longer");
 }
 
+/* Parses `keep` as an agent does, which must accept whatever was signed. */
+static const char *keep_fault(const char *value)
+{
+	FORMAT(release.text, REMOVAL "keep = %s\n", value);
+	assert_true(release_parse(&release));
+	return release.target.keep_fault;
+}
+
+TEST(a_keep_that_would_be_misread_has_a_fault_but_still_parses)
+{
+	static const char *const rows[][2] = {
+		{ "a,b", "[,]" },
+		{ "a ,b", "[,]" },
+		{ "a; b", "[;]" },
+		{ "@(a|b)", "[|]" },
+		{ "a\uff0cb", "[,]" },
+		{ "[a,b]", "[,]" },
+		{ "var/{a,b}", "braces" },
+		{ "log{1..3}", "braces" },
+		{ "\"a b\"", "quotes" },
+		{ "'a\tb' # c", "quotes" },
+		{ "\u201ca b\u201d", "quotes" },
+		{ "\"a\" \"b\"", "quotes" },
+		{ "a \u2018b\u2019", "quotes" },
+		{ "a \u00abb\u00bb", "quotes" },
+		{ "var/'a'/b", "quotes" },
+		{ "'a", "quotes" },
+		{ "[\"a\"]", "quotes" },
+		{ "a\\ b", "backslash" },
+		{ "var\\cache", "backslash" },
+		{ "a\\", "backslash" },
+		{ "a[ ]b", "not closed" },
+		{ "a\u00a0b", "no-break" },
+		{ "a \u200bb", "invisible" },
+		{ "a\vb", "invisible" },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		const char *fault = keep_fault(rows[i][0]);
+
+		if (fault == NULL || strstr(fault, rows[i][1]) == NULL)
+			fail_msg("%s: %s", rows[i][0], fault ? fault : "none");
+	}
+}
+
+TEST(a_keep_that_means_what_it_says_has_no_fault)
+{
+	static const char *const rows[][2] = {
+		{ "a/ \t**/*.log", "a **/*.log" },
+		{ "\"a\"", "a" },
+		{ "\u201ca\u201d # b, \"c\"", "a" },
+		{ "a b ; c, d", "a b" },
+		{ "\u00a0a\u200b", "a" },
+		{ "a?b \\* \\{a\\,b\\} c\\\\d" },
+		{ "a[,]b [{]c} [[]d [;] *.[c,h] []e]" },
+		{ "[0-9]" },
+		{ "[,]" },
+		{ "ann's bob\u2019s \u00fcber" },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		assert_null(keep_fault(rows[i][0]));
+		assert_string_equal(release.target.keep,
+				    rows[i][rows[i][1] != NULL]);
+	}
+}
+
 TEST(a_release_carries_new_spellings_in_a_form_for_older_agents)
 {
 	static const char *const rows[][2] = {

@@ -42,6 +42,8 @@ static bool read_target(struct release *r, const char *path, struct buf *out)
 		     (target_parse(&encoded, out->data, out->len) ||
 		      FAIL("is too large; use lowercase keys, and # for "
 			   "comments"));
+	if (r->target.keep_fault != NULL)
+		ok = FAIL("keep: %s", r->target.keep_fault);
 	buf_free(&text);
 	return ok || FAIL("%s: %s", path, error_text());
 }

@@ -5,11 +5,16 @@
 #include "base/utf8.h"
 #include "config/config.h"
 
+#include <ctype.h>
+
 #define AS_TYPED "#seedpeer-typed:"
 /* Agents of 0.6.0 ignore a release with a key that they lack. Such keys are
  * therefore hidden from them, and they get steps that fail with the reason. */
 #define TOO_OLD " = echo this target needs an agent of 0.7.0 or later; exit 1\n"
 #define GUARD "prepare" TOO_OLD "check" TOO_OLD
+#define KEEP_QUOTES                                                           \
+	"quotes do not group words; remove them, and write ? for a space in " \
+	"a name, or * for a quote"
 
 enum key {
 	PATH = STEPS,
@@ -74,6 +79,55 @@ static bool set_switch(bool *on, const char *value)
 {
 	return config_parse_switch(value, on) == ERR_OK ||
 	       FAIL("must be yes or no");
+}
+
+/* Returns why a character of `keep` would be misread, or NULL. */
+static const char *character_fault(const char *p, bool first)
+{
+	size_t n = strlen(p), bytes;
+	char quote = typed_quote(p, n, &bytes);
+
+	if (typed_blank(p, n) > 1 || (iscntrl((uint8_t)*p) && *p != '\t'))
+		return "has a no-break space or an invisible character; retype "
+		       "it, with * for one that is part of a name";
+	if (strchr(",;|", *p) != NULL || text_skip(&p, "\xef\xbc\x8c"))
+		return "separate the paths with spaces only; write [,] for a "
+		       "comma in a name, and likewise [;] and [|]";
+	if (*p == '{')
+		return "braces are not expanded; write each path in full, as "
+		       "in var/a var/b, or [{] for a brace in a name";
+	if (*p == '\\')
+		return "a backslash only escapes punctuation; write / between "
+		       "folders, and ? for a space in a name";
+	if (*p == '[')
+		return "a [ is not closed; write ? for a space in a name, and "
+		       "[[] for a bracket";
+	if (quote == '\'' && !first && isalnum((uint8_t)p[-1]) &&
+	    isalnum((uint8_t)p[bytes]))
+		return NULL; /* an apostrophe */
+	return quote != '\0' ? KEEP_QUOTES : NULL;
+}
+
+/* Returns why `keep` would not mean what was typed, or NULL. All agents split
+ * it at spaces and pass the words to fnmatch, so it cannot get more syntax. */
+static const char *keep_fault(const char *typed, const char *value)
+{
+	const char *fault = NULL;
+
+	if (typed_quote(typed, strlen(typed), &(size_t){ 0 }) != '\0' &&
+	    strpbrk(value, " \t") != NULL)
+		return KEEP_QUOTES;
+	for (const char *p = value; *p != '\0' && fault == NULL; p++) {
+		size_t n = *p == '[' ? strcspn(p + 1, "] \t") + 1 : 0;
+
+		if (p[n] != ']' || n == 0)
+			n = *p == '\\' && ispunct((uint8_t)p[1]);
+		else if (p == value && p[n + 1] == '\0' && n > 2)
+			continue; /* brackets around all of it may be a list */
+		fault = n == 0 ? character_fault(p, p == value) : NULL;
+		p += n;
+	}
+	return fault;
 }
 
 /* Stores the patterns, and refuses those that could never match. */
@@ -175,6 +229,8 @@ static bool parse_line(struct target *t, const char *line, unsigned number,
 	if (key >=
 	    STEPS) { /* in a command, the shell reads quotes and comments */
 		typed_value(value, &plain);
+		if (key == KEEP)
+			t->keep_fault = keep_fault(value, buf_said(&plain));
 		FORMAT(value, "%s", buf_text(&plain) != NULL ? plain.data : "");
 		buf_free(&plain);
 	}

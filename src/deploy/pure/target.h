@@ -26,6 +26,7 @@ struct target {
 			    */
 	bool extended;     /* it has a key that 0.6.0 lacks */
 	char unknown[128]; /* the error for the first unknown key */
+	const char *keep_fault; /* why it must not be signed, or NULL */
 };
 
 bool target_parse(struct target *t, const char *text, size_t n);
