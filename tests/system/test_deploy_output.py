@@ -42,6 +42,44 @@ def test_a_diff_shows_content_modes_and_target(net):
     assert diff(source, keep="b") == {"-old", "+\tnew\\x1b", "-f 644 a", "+f 755 a", "+keep = b"}
 
 
+def dry_diff(solo, source):
+    done = solo.first.deploy("push", solo.target("app"), source, "--dry-run", "--diff")
+    assert done.returncode == 0, done.stderr
+    return done.stdout.decode().splitlines()
+
+
+def test_a_diff_shows_links(net):
+    solo = Solo(net)
+    old, new = folder(solo.work / "old", a="", file="text\n"), folder(solo.work / "new", a="")
+    folder(old / "folder", inner="")
+    for source, links in (old, "gone moved same back"), (new, "added same file folder"):
+        for name in links.split():
+            (source / name).symlink_to("a")
+    (new / "moved").symlink_to("nowhere")
+    folder(new, back="")
+    assert "+l 777 gone -> a" in dry_diff(solo, old)
+    solo.applies(solo.target("app"), old)
+    assert {line for line in dry_diff(solo, new) if re.match("[-+][^-+]", line)} == {
+        "+l 777 added -> a", "-l 777 gone -> a", "-l 777 moved -> a", "+l 777 moved -> nowhere",
+        "-f 644 file", "-text", "+l 777 file -> a", "-l 777 back -> a", "+f 644 back",
+        "-d 755 folder", "-f 644 folder/inner", "+l 777 folder -> a"}
+
+
+@pytest.mark.sanitize
+def test_no_name_forges_a_line_of_a_diff(net):
+    solo, name = Solo(net), "\t\x1b[2J\r\nFORGED"
+    old, new = folder(solo.work / "old", **{f"kind{name}": ""}), folder(solo.work / "new")
+    solo.applies(solo.target("app"), old)
+    folder(new / f"kind{name}")
+    folder(new / f"folder{name}", binary="\0", **{name: "text\n"})
+    folder(new, **{"\n" * 254 + end: f"{end}\n" for end in "12"})
+    (new / f"link{name}").symlink_to(name)
+    lines, shown = dry_diff(solo, new), r"\t\x1b[2J\r\nFORGED"
+    assert {f"+l 777 link{shown} -> {shown}", f"+f 644 folder{shown}/binary", "+text", "+1",
+            "+2"} <= set(lines)
+    assert not [line for line in lines if re.search("^.?FORGED|\t.*FORGED|\x1b", line)]
+
+
 def test_the_documented_alerts_fire(net):
     def firing():
         done = solo.first.deploy("status", "--metrics")

@@ -1,14 +1,41 @@
 #include "deploy/client/diff.h"
 
+#include "base/crypto.h"
 #include "deploy/client/tool.h"
 
-/* Lists an entry, because diff shows neither modes nor empty files. */
+/* Lists an entry, because diff shows no modes, links or empty files. */
 static bool list_node(void *file, const struct tree_node *node)
 {
+	char line[2 * PATH_MAX], link[PATH_MAX] = "", shown[4 * PATH_MAX];
 	mode_t mode = node->stat.st_mode;
 
-	fprintf(file, "%c %o %s\n", tree_type(mode), mode & 0777, node->path);
+	if (S_ISLNK(mode) &&
+	    readlinkat(node->folder, node->name, link, sizeof link - 1) < 0)
+		return FAIL("%s: %m", node->path);
+	FORMAT(line, "%s%s%s", node->path, *link != '\0' ? " -> " : "", link);
+	text_escape(shown, sizeof shown, line, strlen(line));
+	fprintf(file, "%c %o %s\n", tree_type(mode), mode & 0777, shown);
 	return true;
+}
+
+/* Removes a link, at which diff fails if only one side has it. Escapes a name
+ * that would break diff's lines; a hash keeps the result unique. */
+static bool tame_node(void *unused, const struct tree_node *node)
+{
+	struct hash hash = hash_of(node->name, strlen(node->name));
+	char name[NAME_MAX + 1], hex[HASH_HEX + 1];
+
+	(void)unused;
+	if (S_ISLNK(node->stat.st_mode))
+		return unlinkat(node->folder, node->name, 0) == 0 ||
+		       FAIL("%s: %m", node->path);
+	if (node->depth == 0 || strpbrk(node->name, "\t\n") == NULL)
+		return true;
+	hash_format(&hash, hex);
+	text_escape(name, sizeof name - 17, node->name, strlen(node->name));
+	text_format(name + strlen(name), 18, "~%.16s", hex);
+	return tree_move(node->folder, node->name, node->folder, name) ||
+	       FAIL("%s: %m", node->path);
 }
 
 /* Creates the folder `side`. Its file `target` also lists the entries. */
@@ -26,7 +53,8 @@ static bool unpack(const char *side, const struct release *r, FILE *content)
 	fprintf(file, "%.*s\n", (int)target_decode(text), text);
 	FORMAT(path, "%s/content", side);
 	ok = archive_unpack(content, path, true) &&
-	     tree_walk(path, (struct tree_visitor){ list_node, file, false });
+	     tree_walk(path, (struct tree_visitor){ list_node, file, false }) &&
+	     tree_walk(path, (struct tree_visitor){ tame_node, NULL, true });
 	return fclose(file) == 0 ? ok : FAIL("cannot write: %m");
 }
 
@@ -71,9 +99,9 @@ static bool fetch(seedpeer *p, const char *side, const struct release *r,
 
 static bool compare(char *folder, char *old)
 {
-	char *argv[] = { "env",  "-C",   folder,
-			 "diff", "-ruN", "--no-dereference",
-			 old,    "new",  NULL };
+	char *argv[] = {
+		"env", "-C", folder, "diff", "-ruN", old, "new", NULL
+	};
 	FILE *file = tool_file("", 0);
 	int status;
 
