@@ -39,9 +39,6 @@ static enum err take_line(struct keyring *r, const char *text, size_t n,
 	typed_trim(&text, &n);
 	if (n == 0)
 		return ERR_OK;
-	*why = "the file is UTF-16 or binary: save the file as UTF-8";
-	if (memchr(text, '\0', n) != NULL)
-		return ERR_SYNTAX;
 	*why = "not a key: expected 44 base64 characters, as printed "
 	       "by " PEER_COMMAND " genkey";
 	if (n != KEY_TEXT ||
@@ -67,6 +64,9 @@ enum err keyring_parse(const char *text, size_t n, struct keyring *out,
 
 	memset(out, 0, sizeof *out);
 	*line = 0;
+	*why = "the file " TYPED_UTF16;
+	if (typed_is_utf16(text, n))
+		return ERR_SYNTAX;
 	while (text < end && e == ERR_OK) {
 		const char *eol = memchr(text, '\n', (size_t)(end - text));
 		const char *last = eol != NULL ? eol : end;

@@ -57,6 +57,34 @@ void typed_trim(const char **p, size_t *n)
 		*n -= blank;
 }
 
+bool typed_unmark(char *text, size_t n)
+{
+	bool found = false, indent = true;
+
+	for (size_t i = 0; i < n; i++) {
+		size_t blank = indent ? typed_blank(text + i, n - i) : 0;
+
+		if (blank > 1)
+			memset(text + i, ' ', blank);
+		found |= blank > 1;
+		indent = blank > 0 || text[i] == '\n';
+	}
+	return found;
+}
+
+bool typed_is_utf16(const char *p, size_t n)
+{
+	return starts(p, n, "\xff\xfe") || starts(p, n, "\xfe\xff") ||
+	       (n >= 2 && (p[0] == '\0') != (p[1] == '\0'));
+}
+
+const char *typed_encoding_fault(const char *p, size_t n)
+{
+	if (starts(p, n, "\xef\xbb\xbf"))
+		return "begins with a byte order mark: save it without one";
+	return typed_is_utf16(p, n) ? TYPED_UTF16 : NULL;
+}
+
 char typed_quote(const char *p, size_t n, size_t *bytes)
 {
 	*bytes = 1;

@@ -15,6 +15,16 @@ size_t typed_blank(const char *p, size_t n);
 /* Takes blanks off both ends. */
 void typed_trim(const char **p, size_t *n);
 
+/* Overwrites with spaces the byte order marks and other blanks beyond ASCII
+ * that begin a line. Returns whether there was one. */
+bool typed_unmark(char *text, size_t n);
+/* Returns whether a text is UTF-16, with or without a byte order mark. */
+bool typed_is_utf16(const char *p, size_t n);
+#define TYPED_UTF16 "is UTF-16: save it as UTF-8"
+/* Returns that, or the same about a mark, for a text that is taken byte for
+ * byte. NULL: it has neither fault. */
+const char *typed_encoding_fault(const char *p, size_t n);
+
 /* Returns the ASCII equivalent of the quote at p, and its size in *bytes.
  * Returns NUL if there is no quote. */
 char typed_quote(const char *p, size_t n, size_t *bytes);

@@ -141,7 +141,9 @@ bool join_parse(const struct buf *text, struct config *c, struct keyring *keys,
 	bool ok;
 
 	normalize(text, &clean);
-	reason = verify(&clean);
+	reason = typed_is_utf16(text->data, text->len)
+			 ? "the join file " TYPED_UTF16
+			 : verify(&clean);
 	if (reason != NULL)
 		buf_str(why, reason);
 	ok = reason == NULL && parse_lines(clean.data, c, keys, why);

@@ -52,21 +52,13 @@ static bool refuse(struct reader *r, enum err err, const char *why)
 	return false;
 }
 
-static bool is_utf16(const char *text, size_t len)
-{
-	return len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 ||
-			    memcmp(text, "\xfe\xff", 2) == 0 ||
-			    text[0] == '\0' || text[1] == '\0');
-}
-
 /* What no line may have, whatever it says. */
 static bool bytes_valid(struct reader *r, const char *line, size_t len)
 {
 	char why[80];
 
-	if (r->line == 1 && is_utf16(line, len))
-		return refuse(r, ERR_SYNTAX,
-			      "this is UTF-16: save the file as UTF-8");
+	if (r->line == 1 && typed_is_utf16(line, r->left))
+		return refuse(r, ERR_SYNTAX, "this " TYPED_UTF16);
 	for (size_t i = 0; i < len; i++) {
 		unsigned char c = (unsigned char)line[i];
 

@@ -1,6 +1,7 @@
 #include "wire/json_line.h"
 
 #include "base/topic.h"
+#include "base/typed.h"
 #include "wire/codec_message.h"
 
 #include <stdio.h>
@@ -94,8 +95,7 @@ static const char *scan_line(const char *line, size_t n,
 
 	if (scan_user_members(line, n, all, &why) == ERR_OK)
 		return NULL;
-	/* JSON begins with an ASCII character, after any byte order mark. */
-	if (n > 0 && memchr(line, '\0', n < 4 ? n : 4) != NULL)
+	if (typed_is_utf16(line, n))
 		return "the input is UTF-16 or binary: convert it with "
 		       "iconv -f UTF-16 -t UTF-8";
 	return n > 0 && n <= 2 && (*line == '{' || *line == '[')

@@ -163,6 +163,10 @@ def test_check_and_doctor_read_the_files_of_the_units(net):
     assert "seed-node1.env" in machine.run(SEED, "--check", "node1", status=78)
     peer.write_text("SEEDPEER_LOG_LEVEL=loud\n")
     assert "peer-any.env" in machine.run(PEER, "--doctor", status=78)
+    peer.write_text("SEEDPEER_LOG_LEVEL=info\n", "utf-16")
+    assert "peer-any.env: is UTF-16" in machine.run(PEER, "--check", status=78)
+    peer.write_text("SEEDPEER_LOG_LEVEL=info\n", "utf-8-sig")
+    assert "byte order mark" in machine.run(PEER, "--check")
     peer.write_text("SEEDPEER_SECURITY_KEY_FILE=/run/nosuch\n")
     assert "/run/nosuch" in machine.run(PEER, "--check", status=78)
 

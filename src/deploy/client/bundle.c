@@ -1,5 +1,6 @@
 #include "deploy/client/bundle.h"
 
+#include "base/typed.h"
 #include "deploy/client/tool.h"
 #include "deploy/client/warnings.h"
 #include "io/os/clock.h"
@@ -19,6 +20,17 @@ static bool read_release(struct release *r, FILE *in)
 				FAIL("%s", r->target.unknown));
 	}
 	return FAIL("expected a signed release of up to %d bytes", RELEASE_MAX);
+}
+
+static bool read_bundle(struct bundle *b)
+{
+	struct release *r = &b->release;
+
+	if (typed_encoding_fault(r->text, fread(r->text, 1, 3, stdin)) != NULL)
+		return FAIL("it was saved as UTF-16 or with a byte order mark; "
+			    "copy it as a binary file");
+	return read_release(r, stdin) &&
+	       archive_copy(stdin, b->content, &r->content);
 }
 
 static bool read_target(struct release *r, const char *path, struct buf *out)
@@ -71,8 +83,7 @@ bool bundle_load(struct bundle *b, const struct arguments *a)
 	if (b->content == NULL)
 		return false;
 	if (strcmp(a->operands[0], "-") == 0)
-		return (read_release(r, stdin) &&
-			archive_copy(stdin, b->content, &r->content)) ||
+		return read_bundle(b) ||
 		       FAIL("invalid bundle: %s", error_text());
 	ok = read_target(r, a->operands[0], &target) &&
 	     (a->remove || pack_source(b, a->operands[1], a->key));

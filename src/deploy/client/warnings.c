@@ -1,5 +1,6 @@
 #include "deploy/client/warnings.h"
 
+#include "base/typed.h"
 #include "deploy/client/tool.h"
 #include "io/os/files.h"
 
@@ -40,6 +41,9 @@ void warn_of_source(const struct release *r, FILE *content, const char *key)
 		SAY("warning: the source contains the signing key %s, which "
 		    "every member can then read",
 		    path);
+	if (typed_encoding_fault(text.data, text.len) != NULL)
+		SAY("warning: the key %s %s", path,
+		    typed_encoding_fault(text.data, text.len));
 	buf_free(&text);
 }
 
@@ -81,13 +85,14 @@ void warn_of_revocation(seedpeer *p, const struct release *r, FILE *content)
 	    getdelim(&list, &size, '\0', content) > 0 && *list == 'f' &&
 	    getdelim(&list, &size, '\0', content) > 0 &&
 	    network_list(p, KEY_RELEASE ">", &l))
-		for (size_t i = 0; i < l.count; i++)
-			if (listing_offer(&l.at[i], &other, &trial) &&
-			    trial == NULL && strcmp(other.name, r->name) != 0 &&
-			    is_refused(&other, list))
-				SAY("%s needs a new push: this list does not "
-				    "permit the signer of %s",
-				    other.name, other.version);
+		typed_unmark(list, strlen(list));
+	for (size_t i = 0; i < l.count; i++)
+		if (listing_offer(&l.at[i], &other, &trial) && trial == NULL &&
+		    strcmp(other.name, r->name) != 0 &&
+		    is_refused(&other, list))
+			SAY("%s needs a new push: this list does not "
+			    "permit the signer of %s",
+			    other.name, other.version);
 	listing_free(&l);
 	free(list);
 }

@@ -1,4 +1,5 @@
 /* `deploy exclude` and `rekey`: issue a notice, and wait for the machines. */
+#include "base/typed.h"
 #include "deploy/client/progress.h"
 #include "deploy/client/tool.h"
 #include "deploy/keys/inquiry.h"
@@ -73,6 +74,7 @@ static bool read_kept(char *list, struct key_list *kept)
 static bool read_input(struct exclusion *x)
 {
 	const struct arguments *a = x->a;
+	const char *fault;
 	enum err e;
 
 	x->order = (struct order){ a->operands, .count = (size_t)a->count };
@@ -81,6 +83,9 @@ static bool read_input(struct exclusion *x)
 		       read_kept(a->kept.len > 0 ? a->kept.data : NULL,
 				 &x->order.kept);
 	e = files_read_all(STDIN_FILENO, NOTICE_MAX, &x->text);
+	fault = typed_encoding_fault(x->text.data, x->text.len);
+	if (fault != NULL)
+		return FAIL("the draft %s, and then sign it", fault);
 	return e == ERR_OK || FAIL("cannot read the draft: %s", err_text(e));
 }
 

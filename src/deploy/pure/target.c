@@ -279,6 +279,8 @@ static bool encode(struct target *t, const char *text, size_t n, bool extended,
 			      .timeout_ms = 60000,
 			      .stay_connected = true,
 			      .extended = extended };
+	if (typed_is_utf16(text, n))
+		return FAIL(TYPED_UTF16);
 	if (n > TARGET_MAX)
 		return FAIL("is larger than %d bytes", TARGET_MAX);
 	if (!utf8_valid(text, n) || memchr(text, '\0', n) != NULL)

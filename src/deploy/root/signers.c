@@ -32,6 +32,8 @@ static bool read_keys(const char *path, bool bare, struct buf *text,
 	if (e != ERR_OK)
 		return e == ERR_SYSTEM ? FAIL("%s: %m", path)
 				       : FAIL("%s: %s", path, err_text(e));
+	if (typed_is_utf16(rest, text->len))
+		return FAIL("%s " TYPED_UTF16, path);
 	if (strlen(rest) != text->len)
 		return FAIL("%s is not UTF-8 text", path);
 	for (unsigned number = 1; rest != NULL; number++) {

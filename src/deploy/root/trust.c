@@ -1,5 +1,6 @@
 #include "deploy/root/trust.h"
 
+#include "base/typed.h"
 #include "deploy/disk/tree.h"
 #include "deploy/root/run.h"
 #include "io/os/clock.h"
@@ -63,16 +64,26 @@ bool trust_absolute(char out[PATH_MAX], const char *path, const char *fallback)
 	       FAIL("cannot make %s absolute", path);
 }
 
-bool trust_read(const char *path, size_t max, struct buf *text)
+static bool read_exactly(const char *path, size_t max, struct buf *text)
 {
 	enum err e;
 
 	if (!trust_path(path, false))
 		return false;
 	e = files_read_path(path, max, text);
+	if (typed_is_utf16(text->data, text->len))
+		return FAIL("%s " TYPED_UTF16, path);
 	return e == ERR_OK ||
 	       FAIL("%s: %s", path,
 		    e == ERR_SYSTEM ? strerror(errno) : err_text(e));
+}
+
+bool trust_read(const char *path, size_t max, struct buf *text)
+{
+	bool ok = read_exactly(path, max, text);
+
+	typed_unmark(text->data, text->len);
+	return ok;
 }
 
 struct path trust_beside(const char *config, const char *name)
@@ -109,10 +120,10 @@ bool trust_machine(const char *config, struct about *machine)
 	return ok;
 }
 
-static bool write_signature(const char *signature, const char *path)
+static bool write_text(const char *text, const char *path)
 {
 	FILE *file = fopen(path, "we");
-	bool written = file != NULL && fputs(signature, file) >= 0;
+	bool written = file != NULL && fputs(text, file) >= 0;
 
 	return (file != NULL && fclose(file) == 0 && written) ||
 	       FAIL("%s: %m", path);
@@ -121,7 +132,7 @@ static bool write_signature(const char *signature, const char *path)
 bool trust_signature(const struct signed_text *s, const char *config,
 		     const char *scratch, char signer[SIGNER_MAX])
 {
-	struct path signers = trust_beside(config, SIGNERS);
+	struct path signers = trust_beside(config, SIGNERS), copy;
 	const char *argv[] = { "ssh-keygen", "-Yverify",   "-n", s->space,
 			       "-f",         signers.text, "-I", s->identity,
 			       "-s",         scratch,      NULL };
@@ -130,14 +141,20 @@ bool trust_signature(const struct signed_text *s, const char *config,
 	const char *key;
 	bool ok;
 
-	if (!write_signature(s->signature, scratch))
+	if (!write_text(s->signature, scratch))
 		return FAIL("agent: %s", error_text());
-	ok = trust_read(signers.text, SIGNERS_MAX, &list) &&
-	     (run_program((char **)argv, s->text,
-			  (size_t)(s->signature - s->text), KEYGEN_TIMEOUT_MS,
-			  output) ||
-	      FAIL("not signed by a key that %s permits for %s (%s)",
-		   signers.text, s->purpose, error_text()));
+	ok = read_exactly(signers.text, SIGNERS_MAX, &list);
+	/* ssh-keygen would take a byte order mark for a part of the line. */
+	FORMAT(copy.text, "%s.signers", scratch);
+	if (ok && typed_unmark(list.data, list.len) &&
+	    write_text(buf_said(&list), copy.text))
+		argv[5] = copy.text;
+	ok = ok && (run_program((char **)argv, s->text,
+				(size_t)(s->signature - s->text),
+				KEYGEN_TIMEOUT_MS, output) ||
+		    FAIL("not signed by a key that %s permits for %s (%s)",
+			 signers.text, s->purpose, error_text()));
+	unlink(copy.text);
 	if (ok && (key = strstr(output, "SHA256:")) != NULL)
 		text_format(signer, SIGNER_MAX, "%s", key);
 	if (ok)

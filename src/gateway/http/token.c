@@ -1,6 +1,7 @@
 #include "gateway/http/token.h"
 
 #include "base/commands.h"
+#include "base/typed.h"
 #include "io/os/files.h"
 #include "io/transport/keys.h"
 
@@ -23,13 +24,15 @@ static size_t trimmed_length(const char *text, size_t n)
 static bool parse(const struct buf *text, struct hash *out)
 {
 	size_t n = trimmed_length(text->data, text->len);
+	const char *token = text->data;
 
+	typed_trim(&token, &n);
 	if (n < TOKEN_MIN || n > TOKEN_MAX)
 		return false;
 	for (size_t i = 0; i < n; i++)
-		if (text->data[i] <= ' ' || text->data[i] > '~')
+		if (token[i] <= ' ' || token[i] > '~')
 			return false;
-	*out = hash_of(text->data, n);
+	*out = hash_of(token, n);
 	return true;
 }
 
@@ -37,10 +40,12 @@ static enum err read_file(int fd, const char *path, struct hash *out,
 			  struct buf *why)
 {
 	struct buf text = { 0 };
-	enum err e = files_read_all(fd, TOKEN_MAX + strlen("\r\n"), &text);
+	enum err e = files_read_all(fd, 2 * (size_t)TOKEN_MAX, &text);
 
 	if (e != ERR_OK && e != ERR_TOO_LONG)
 		e = files_explain(why, path, strerror(errno));
+	else if (typed_is_utf16(text.data, text.len))
+		e = files_explain(why, path, TYPED_UTF16);
 	else if (e != ERR_OK || !parse(&text, out))
 		e = files_explain(
 			why, path,

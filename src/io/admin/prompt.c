@@ -85,7 +85,9 @@ static int run(const struct prompt_command *table, void *ctx,
 		return help(table, w->q.json, out);
 	buf_str(out, "unknown command: ");
 	buf_excerpt(out, w->name, w->name_n, NAME_SHOWN);
-	buf_str(out, " (try help)\n");
+	buf_str(out, typed_is_utf16(w->name, w->name_n)
+			     ? " (the input " TYPED_UTF16 ")\n"
+			     : " (try help)\n");
 	return EXIT_USAGE;
 }
 

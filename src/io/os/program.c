@@ -1,5 +1,6 @@
 #include "io/os/program.h"
 
+#include "base/typed.h"
 #include "io/os/spawn.h"
 
 #include <errno.h>
@@ -101,8 +102,9 @@ static const char *interpreter_fault(char *line, const struct launcher *l,
 }
 
 /* Reads the beginning of a file as a string. Returns false for a binary file,
- * and for one that this user cannot read. */
-static bool read_script(const char *file, char head[HEAD_BYTES + 1])
+ * for one that this user cannot read, and with *fault for a wrong encoding. */
+static bool read_script(const char *file, char head[HEAD_BYTES + 1],
+			const char **fault)
 {
 	int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	ssize_t n;
@@ -114,7 +116,8 @@ static bool read_script(const char *file, char head[HEAD_BYTES + 1])
 	if (n < 0)
 		return false;
 	head[n] = '\0';
-	return strlen(head) == (size_t)n;
+	*fault = typed_encoding_fault(head, (size_t)n);
+	return *fault == NULL && strlen(head) == (size_t)n;
 }
 
 bool program_can_start(const char *name, const struct launcher *l,
@@ -123,7 +126,7 @@ bool program_can_start(const char *name, const struct launcher *l,
 	char file[PATH_MAX], head[HEAD_BYTES + 1] = "";
 	const char *fault = find(name, true, l, file), *interpreter = NULL;
 
-	if (fault == NULL && read_script(file, head))
+	if (fault == NULL && read_script(file, head, &fault))
 		fault = strncmp(head, "#!", 2) == 0
 				? interpreter_fault(head + 2, l, &interpreter)
 				: "does not begin with a #! line";

@@ -3,6 +3,7 @@
 #include "io/settings/reading.h"
 
 #include "base/ascii.h"
+#include "base/typed.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
 #include "io/os/guest.h"
@@ -216,6 +217,8 @@ static int read_unit_file(struct reading *r, const char *path, bool only,
 	    buf_text(&r->unit_text) == NULL) {
 		buf_str(&why, "; it was not checked");
 		(void)config_error(r, false, path, buf_said(&why));
+	} else if (typed_is_utf16(r->unit_text.data, r->unit_text.len)) {
+		status = config_error(r, false, path, TYPED_UTF16);
 	} else {
 		free((void *)r->unit_envp);
 		r->unit_envp =
@@ -232,8 +235,9 @@ static int read_unit_file(struct reading *r, const char *path, bool only,
 		if (status == GO_ON && unit_env_has_stray(r->unit_envp))
 			(void)config_error(
 				r, false, path,
-				"systemd ignores a variable with 'export' or "
-				"anything else before its name");
+				"systemd ignores a variable with 'export', a "
+				"byte "
+				"order mark or anything else before its name");
 	}
 	buf_free(&why);
 	return status;

@@ -87,8 +87,6 @@ static void read_head(const char *line, char head[EXPORT_HEAD_BYTES])
 {
 	size_t n = 0;
 
-	if (strncmp(line, "\xef\xbb\xbf", 3) == 0) /* a byte order mark */
-		line += 3;
 	for (; *line != '\0' && n + 1 < EXPORT_HEAD_BYTES; line++)
 		if (!isspace((unsigned char)*line))
 			head[n++] = *line;

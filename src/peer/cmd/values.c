@@ -1,5 +1,6 @@
 #include "peer/cmd/values.h"
 
+#include "base/typed.h"
 #include "client/value_client.h"
 #include "delivery/value_format.h"
 #include "io/os/complain.h"
@@ -203,6 +204,7 @@ static size_t read_line(char line[IMPORT_LINE_MAX + 2])
 			(c = getc_unlocked(stdin)) != EOF;)
 		line[n++] = (char)c;
 	line[n] = '\0';
+	typed_unmark(line, n < 3 ? 0 : 3); /* only a leading mark */
 	return n;
 }
 

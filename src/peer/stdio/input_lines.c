@@ -1,5 +1,6 @@
 /* Reads stdin and cuts it into lines.
  * Split from input.c. */
+#include "base/typed.h"
 #include "peer/console.h"
 #include "peer/stdio/editor.h"
 #include "peer/stdio/input_impl.h"
@@ -188,8 +189,7 @@ static bool decode_line(struct input *in, struct line *line)
 	char ttl[JSON_TTL_MAX];
 	enum err e;
 
-	if (line->bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-		memset(text, ' ', 3); /* a byte order mark */
+	typed_unmark(text, line->bytes < 3 ? 0 : 3); /* only a leading mark */
 	if (is_blank(text, line->bytes))
 		return false;
 	e = json_line_read(text, line->bytes, &m, ttl, &fault);
@@ -216,6 +216,13 @@ static bool decode_line(struct input *in, struct line *line)
 	complain("peer: line %llu not sent: %s\n",
 		 (unsigned long long)in->line_number, why);
 	return false;
+}
+
+static void warn_of_encoding(const struct options *o, const char *p, size_t n)
+{
+	if (o->send && !reads_json(o) && typed_encoding_fault(p, n) != NULL)
+		complain("peer: warning: stdin is sent unchanged, but %s\n",
+			 typed_encoding_fault(p, n));
 }
 
 enum taken { TAKEN_LINE, TAKEN_NONE, TAKEN_MORE };
@@ -256,6 +263,8 @@ static enum taken take_line(struct input *in, struct line *line)
 			continue;
 		}
 		*line = (struct line){ .text = p, .bytes = len };
+		if (in->line_number == 1)
+			warn_of_encoding(in->peer->options, p, len);
 		if (!reads_json(in->peer->options) || decode_line(in, line))
 			return TAKEN_LINE;
 	}
