@@ -133,7 +133,7 @@ TEST(a_keep_that_means_what_it_says_has_no_fault)
 		{ "a[,]b [{]c} [[]d [;] *.[c,h] []e]" },
 		{ "[0-9]" },
 		{ "[,]" },
-		{ "ann's bob\u2019s \u00fcber" },
+		{ "ann's bob\u2019s l'\u00e9t\u00e9" },
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++) {

@@ -102,8 +102,8 @@ static const char *character_fault(const char *p, bool first)
 	if (*p == '[')
 		return "a [ is not closed; write ? for a space in a name, and "
 		       "[[] for a bracket";
-	if (quote == '\'' && !first && isalnum((uint8_t)p[-1]) &&
-	    isalnum((uint8_t)p[bytes]))
+	if (quote == '\'' && !first && strchr(" \t/", p[-1]) == NULL &&
+	    strchr(" \t/", p[bytes]) == NULL)
 		return NULL; /* an apostrophe */
 	return quote != '\0' ? KEEP_QUOTES : NULL;
 }
