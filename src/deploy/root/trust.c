@@ -120,10 +120,10 @@ bool trust_machine(const char *config, struct about *machine)
 	return ok;
 }
 
-static bool write_text(const char *text, const char *path)
+static bool write_signature(const char *signature, const char *path)
 {
 	FILE *file = fopen(path, "we");
-	bool written = file != NULL && fputs(text, file) >= 0;
+	bool written = file != NULL && fputs(signature, file) >= 0;
 
 	return (file != NULL && fclose(file) == 0 && written) ||
 	       FAIL("%s: %m", path);
@@ -136,19 +136,21 @@ bool trust_signature(const struct signed_text *s, const char *config,
 	const char *argv[] = { "ssh-keygen", "-Yverify",   "-n", s->space,
 			       "-f",         signers.text, "-I", s->identity,
 			       "-s",         scratch,      NULL };
+	struct atomic_file file = { AT_FDCWD, .unsynced = true };
 	char output[ERROR_MAX];
 	struct buf list = { 0 };
 	const char *key;
 	bool ok;
 
-	if (!write_text(s->signature, scratch))
+	if (!write_signature(s->signature, scratch))
 		return FAIL("agent: %s", error_text());
 	ok = read_exactly(signers.text, SIGNERS_MAX, &list);
 	/* ssh-keygen would take a byte order mark for a part of the line. */
 	FORMAT(copy.text, "%s.signers", scratch);
-	if (ok && typed_unmark(list.data, list.len) &&
-	    write_text(buf_said(&list), copy.text))
-		argv[5] = copy.text;
+	if (ok && typed_unmark(list.data, list.len)) {
+		argv[5] = file.path = copy.text;
+		ok = files_write(&file, &list, NULL) || FAIL("%s: %m", argv[5]);
+	}
 	ok = ok && (run_program((char **)argv, s->text,
 				(size_t)(s->signature - s->text),
 				KEYGEN_TIMEOUT_MS, output) ||
