@@ -37,6 +37,11 @@ def test_init_and_join_sync_their_folder_and_its_new_parents(net, shim):
         assert "etc" in seen[str(home.parent)] and home.parent.name in seen[str(trace.parent)]
 
 
+def test_init_reports_a_folder_that_fails_to_sync(net, shim):
+    done = set_up(net, net.directory / "etc", shim | {"SYNC_ERRNO": str(errno.EIO)})
+    assert done.returncode == 1 and b"key: Input/output error" in done.stderr
+
+
 def test_init_keeps_a_key_that_appears_meanwhile(net, shim):
     home = net.directory / "etc"
     done = set_up(net, home, shim | {"SYNC_RIVAL": str(home / "key")})
