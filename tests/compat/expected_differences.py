@@ -159,6 +159,8 @@ EXPECTED["0.6.0"] |= {
         "it rejects the new tasks of deploy" for shell in ("bash", "zsh")
 }
 
+EXPECTED["0.7.0"] = {}
+
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 NOT_RUN = {
     "test_doctor.py::"

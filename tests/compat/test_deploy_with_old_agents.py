@@ -7,7 +7,7 @@ import pytest
 from deploy_fleet import DEPLOY
 from deploy_lifeline import ALL_WORK, DIRECT, Site, firewall
 from deploy_solo import Solo, folder
-from releases import since
+from releases import only, since
 
 
 @pytest.mark.slow
@@ -33,7 +33,7 @@ def test_new_spellings_reach_an_old_agent_and_keep_the_hash_for_a_new_one(net, r
 
 
 @pytest.mark.slow
-@since("0.6.0")
+@only("0.6.0")
 def test_an_old_agent_refuses_new_keys_with_the_reason_and_opens_their_state(net, released):
     fleet = Solo(net)
     host, source = fleet.first, folder(fleet.work / "tree", a="1")
@@ -68,7 +68,8 @@ def test_old_seeds_call_back(net, released):
         beta.down()
         beta.program = str(released / "bin/peer")
         beta.up()
-        assert site.probe(beta) == {"seed": True}
+        assert site.probe(beta) == ({"seed": True} if released.name == "0.6.0" else
+                                    ALL_WORK | {"inbound": False})
 
 
 @pytest.mark.slow

@@ -1,11 +1,12 @@
-"""A released seed closes a hello under a pass, and goes on serving members."""
+"""A seed without notices closes a hello under a pass, and goes on serving members."""
 
 import noise
 import pytest
 from passes import call, notice, save
-from releases import OLD
+from releases import OLD, before
 
 
+@before("0.7.0")
 def test_an_old_seed_closes_the_hello(net, releases):
     net.set_up(1)
     net.set_key(key := noise.make_key())

@@ -27,7 +27,7 @@ NEEDS = {"file": ["--send"], "follow": ["--members"], "confirm": ["--send"],
          "ttl": ["--send"], "all": ["--members"], "no-cancel": ["--query", "uptime"],
          "machine": ["--members"],
          "default": ["--get", "a.b"], "matching": ["--delete"], "batch": ["--query", "uptime"],
-         "await-restart": ["--query", "uptime"],
+         "await-restart": ["--query", "uptime"], "previous": ["download", "a"],
          **dict.fromkeys(["tag", "expect"], ["--send", "--confirm"]),
          **dict.fromkeys(["json", "count", "since-last", "topic", "ordered"],
                          ["--receive", "--set", "peer.state_dir=state"])}
@@ -97,9 +97,11 @@ def rounds(releases, values):
 
 
 def file_of(chosen):
-    """The text of a configuration file; a section may come more than once."""
+    """The text of a configuration file; a section may come more than once. It may have only one
+    name of the relay setting, and gets the one that prevails among options."""
     return "".join("[{}]\n{} = {}\n".format(*key.split("."), value)
-                   for key, value in chosen.items())
+                   for key, value in chosen.items()
+                   if key != "peer.relay" or "store.use_relay" not in chosen)
 
 
 def test_every_key_takes_the_values_it_took(net, releases):
@@ -156,13 +158,13 @@ def options_of(releases, version, program):
 
 @PROGRAMS
 def test_every_option_is_taken_and_sets_the_same(net, releases, program):
-    """Those that go with --to are in test_daemons.py. --init, --join and --update set up the
-    machine, so the release's own tests cover them."""
+    """Those that go with --to are in test_daemons.py. --init, --join, --update and --here set up
+    the machine, so the release's own tests cover them."""
     net.set_up(1)
     (net.directory / "other.ini").write_text("[seeds]\nelsewhere = 127.0.0.1:7002\n")
     options = options_of(releases, OLD, program)
     assert {"config", "listen", "to", "json", "help"} <= options.keys()
-    for name in "to", "init", "join", "update":
+    for name in "to", "init", "join", "update", "here":
         options.pop(name, None)
     if program == "seed":
         del options["json"]

@@ -6,7 +6,7 @@
     settings(text)          what --print-config says, as {"section.key": value}
 
 Two fixtures, for a conftest.py: `released` builds the old version, `releases` is a Releases.
-A test that uses them runs once for each release, unless it is marked with only() or since().
+A test that uses them runs once for each release, unless only(), since() or before() marks it.
 """
 
 import json
@@ -20,7 +20,7 @@ import pytest
 SCRIPT = Path(__file__).parents[2] / "scripts" / "released.sh"
 HISTORY_IS_MISSING = 3
 
-VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"]
+VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"]
 OLD, NEW = "released", "this"
 PROSE = ("text", "help", "error")
 
@@ -69,6 +69,11 @@ def only(*versions):
 def since(version):
     """Marks a test of a feature that came with this release."""
     return only(*VERSIONS[VERSIONS.index(version):])
+
+
+def before(version):
+    """Marks a test of the releases that lack a feature of this one."""
+    return only(*VERSIONS[:VERSIONS.index(version)])
 
 
 @pytest.fixture(scope="session", params=VERSIONS)
