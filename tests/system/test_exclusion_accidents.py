@@ -3,6 +3,7 @@
 import contextlib
 import fcntl
 import itertools
+import re
 import signal
 import socket
 import time
@@ -111,6 +112,19 @@ def test_a_newer_notice_that_cannot_be_verified_prevents_status_0(net):
     assert outcome.status == 1 and "a seed has a newer notice" in outcome.stderr, outcome.stderr
     beta.write("signers", signers, 0o644)
     site.wait_applied(on=beta).expect("0 applied applied")
+
+
+def test_an_agent_refuses_a_signed_notice_that_forgets_an_exclusion(net):
+    site = Site(net, "alpha", "shop", "lost")
+    alpha, shop, _ = site.hosts
+    site.exclude("lost").expect("0 applied excluded applied")
+    forgetful = site.sign(re.sub(r"(?m)^excluded .*\n", "", site.draft("rekey")))
+    alpha.stop_agent()  # it trusts its own file, which its seed serves
+    before = shop.key(), shop.file("notice")
+    alpha.write("notice", forgetful)
+    shop.wait_said("it would undo the exclusion of: lost")
+    assert shop.deploy("refresh").returncode == 1
+    assert (shop.key(), shop.file("notice")) == before
 
 
 def test_a_download_that_breaks_off_prevents_status_0(net):
