@@ -83,14 +83,15 @@ named() {
 		-e "s,^(complete .*|#compdef) seed peer\$,\\1 ${P}seed ${P}peer," "$1"
 }
 
+TASKS=$(sed -nE 's/^TASK\(\w+, "([a-z-]+)".*/\1/p' src/io/settings/tasks.def | paste -sd'|')
+
 # described FILE: a document whose commands have their installed names: one is followed by
 # an option, or stands in bin/, or is followed by a task where a shell command can begin
 described() {
-	local tasks start='seedpeer-|^    +|[`"]|\$\(|([$#|;&!=]|--|sudo|exec|ssh [^ ]+) +'
-	tasks=$(sed -nE 's/^TASK\(\w+, "([a-z-]+)".*/\1/p' src/io/settings/tasks.def | paste -sd'|')
+	local start='seedpeer-|^    +|[`"]|\$\(|([$#|;&!=]|--|sudo|exec|ssh [^ ]+) +'
 	sed -E -e "s,\\<(bin/)?(seed|peer)( --?[a-z]),$P\\2\\3,g" -e "s,\\<bin/(seed|peer)\\>,$P\\1,g" \
-		-e "s,($start)(peer ($tasks))\\>,\\1$P\\3,g" \
-		-e "/^\`\`\`/,/^\`\`\`/s,(^|[[:space:]])(peer ($tasks))\\>,\\1$P\\2,g" \
+		-e "s,($start)(peer ($TASKS))\\>,\\1$P\\3,g" \
+		-e "/^\`\`\`/,/^\`\`\`/s,(^|[[:space:]])(peer ($TASKS))\\>,\\1$P\\2,g" \
 		-e "s,\\<(seed|peer)(@|\\([1-9]\\)),$P\\1\\2,g" \
 		-e "s,\\<seedpeer-$P(seed|peer)\\>,$P\\1,g" "$1"
 }

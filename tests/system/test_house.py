@@ -18,7 +18,7 @@ import net as daemons
 import pytest
 from build_helpers import ROOT, make, once
 from examples import Example
-from net import PEER, SEED, SLOW, wait_until
+from net import PEER, SEED, SLOW, wait_until, within
 
 PAGES = ["peer.1", "seed.8", "seedpeer.3", "seedpeer.ini.5", "seedpeer-protocol.7",
          "seedpeer-deploy.1"]
@@ -34,9 +34,11 @@ def files(directory):
     return sorted(str(p.relative_to(directory)) for p in directory.rglob("*") if not p.is_dir())
 
 
-def said_by(*argv, timeout=T):
-    return subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=timeout)
+def said_by(*argv, seconds=30, **how):
+    """Runs a command. Its limit does not count the time in which it waits for a core."""
+    with within(seconds):
+        return subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              timeout=5 * seconds * SLOW, **how)
 
 
 # --- installing --------------------------------------------------------------
@@ -167,14 +169,13 @@ def test_a_user_who_may_not_write_to_etc_installs_at_home(tmp_path):
     system = Path("/etc/seedpeer/config.ini")
     config = system if system.exists() else home / ".config/seedpeer/config.ini"
     for more, said in (([], 1), (["--uninstall"], 0)):
-        done = subprocess.run([*closed, ROOT / "packaging/install.sh", *more], text=True, cwd=ROOT,
-                              stderr=subprocess.PIPE, timeout=T, env=env)
-        outside = f"{'removing' if more else 'writing'} {config}" in done.stderr
+        done = said_by(*closed, ROOT / "packaging/install.sh", *more, cwd=ROOT, env=env)
+        outside = f"{'removing' if more else 'writing'} {config}" in done.stdout
         assert outside == (config != system)
-        assert (done.returncode, done.stderr.count("\n")) == (0, said + outside), done.stderr
+        assert (done.returncode, done.stdout.count("\n")) == (0, said + outside), done.stdout
         assert (home / ".local/bin/peer").exists() == (not more)
         if not more:
-            assert str(config) in done.stderr
+            assert str(config) in done.stdout
             done = subprocess.run([home / ".local/bin/peer", "--check"], text=True, cwd="/",
                                   stdout=subprocess.PIPE, env=env)
             assert done.stdout.startswith(f"{config}: ok, "), done
@@ -401,7 +402,7 @@ def test_the_source_compiles_with_musl_too(tmp_path):
     done = said_by("musl-gcc", "-fsyntax-only", "-std=c11", "-D_GNU_SOURCE", "-Wall", "-Werror",
                    '-DSEEDPEER_VERSION="0"', f"-I{ROOT}/include", f"-I{ROOT}/src", "-isystem",
                    tmp_path, "-isystem", tmp_path / "cjson", *ROOT.glob("src/**/*.c"),
-                   timeout=10 * T)
+                   seconds=300)
     assert done.returncode == 0, done.stdout
 
 
