@@ -30,6 +30,7 @@ struct reader {
 	bool seen[CONFIG_KEYS_MAX];
 	char seeds[CONFIG_SEEDS_MAX][CONFIG_NAME_MAX];
 	size_t seed_count;
+	int64_t relay; /* from the line that print_queries adds */
 };
 
 /* "x.ini:7: why", behind other such lines. */
@@ -247,6 +248,21 @@ static bool may_skip(struct config *c, const char *section, const char *key,
 	return true;
 }
 
+/* Reads the line that print_queries adds. Any other value makes it a query. */
+static bool read_relay(struct reader *r, const char *section, const char *key)
+{
+	const char *why;
+	struct config c;
+
+	if (!config_is_queries(section) || strcmp(key, "relay") != 0)
+		return false;
+	c = *r->config;
+	if (config_set(&c, "peer", key, r->value, &why) != ERR_OK)
+		return false;
+	r->relay = c.peer.relay;
+	return true;
+}
+
 static int reader_pair(void *user, const char *section, const char *key,
 		       const char *value)
 {
@@ -260,6 +276,8 @@ static int reader_pair(void *user, const char *section, const char *key,
 	if (section[0] == '\0')
 		return refuse(r, ERR_SYNTAX,
 			      "a key before the first [section]");
+	if (read_relay(r, section, key))
+		return 1;
 	if (!first_time(r, section, key)) {
 		snprintf(again, sizeof again, "%s is set a second time", key);
 		return refuse(r, ERR_SYNTAX, again);
@@ -296,6 +314,8 @@ enum err config_read(struct config *c, const char *name, const char *text,
 		refuse(&r, ERR_NOMEM, err_text(ERR_NOMEM));
 	else if (bad > 0)
 		refuse(&r, ERR_SYNTAX, "invalid syntax");
+	if (next.peer.relay == RELAY_MODE_AUTO)
+		next.peer.relay = r.relay;
 	if (r.err == ERR_OK)
 		*c = next;
 	buf_free(&r.text);

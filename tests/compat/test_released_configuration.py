@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from releases import NEW, OLD, VERSIONS, settings, since
+from releases import NEW, OLD, VERSIONS, only, settings, since
 
 PROGRAMS = pytest.mark.parametrize("program", ["seed", "peer"])
 # Sample values, by a word in the released version's error for an invalid one.
@@ -145,6 +145,17 @@ def test_no_new_key_stops_a_released_library(net, releases, released):
         done = net.run(sys.executable, "-Bc", "import seedpeer; seedpeer.Peer().close()",
                        env={"PYTHONPATH": str(released / "bin/lib"), **env})
         assert done.returncode == 0, done.stderr.decode()
+
+
+@only("0.7.0")
+@pytest.mark.parametrize("name", ["relay", "use_relay"])
+def test_a_printed_file_can_be_edited_under_either_name_of_relay(net, releases, name):
+    net.set_up(1)
+    printed = releases.run(NEW, "peer", "print-config").stdout.decode()
+    assert re.findall(rf"^{name} = (.*)", printed, re.M) == ["auto"]
+    net.config.write_text(re.sub(rf"^{name} = .*", f"{name} = no", printed, flags=re.M))
+    edited = told(releases.run(NEW, "peer", "print-config"))
+    assert edited["store.use_relay"] == "no" and "queries.relay" not in edited
 
 
 # --- options and variables --------------------------------------------------------

@@ -772,7 +772,8 @@ CONFIG_TEST(the_reference_agrees_with_what_is_taken)
 		line += line[0] == '#' && line[1] != ' '; /* a key */
 		if (line[0] == '#')
 			comment = line + 2;
-		else if (sscanf(line, "[%79[^]]", section) != 1) {
+		else if (sscanf(line, "[%79[^]]", section) != 1 &&
+			 !config_is_queries(section)) {
 			assert_int_equal(sscanf(line, "%79s =", name), 1);
 			check_reference(config_key_find(section, name),
 					comment);
