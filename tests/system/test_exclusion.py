@@ -51,7 +51,7 @@ def test_machines_that_were_off_return_with_and_without_refresh(net):
 def test_rekey_needs_no_poll_and_renews_the_files(net):
     site = Site(net, "alpha", "shop", start=False, seed__period="1h")
     alpha, shop = site.hosts
-    alpha.write("join", alpha.join_file(), 0o640)
+    alpha.write("join", "\ufeff" + alpha.join_file(), 0o640)
     shop.write("join", "not ours\n")
     shop.key_path().chmod(0o400)
     site.boot()

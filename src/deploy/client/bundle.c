@@ -105,7 +105,8 @@ bool bundle_sign(struct bundle *b, const char *key)
 	buf_str(&text, r->text);
 	*r->text = '\0';
 	ok = tool_sign(&text, SIGNATURE_NAMESPACE, key) &&
-	     read_release(r, in = allocated(fmemopen(text.data, text.len, "r")));
+	     read_release(r,
+			  in = allocated(fmemopen(text.data, text.len, "r")));
 	if (in != NULL)
 		fclose(in);
 	buf_free(&text);

@@ -14,7 +14,8 @@
 
 #define TICK_MS 500
 #define GATHER_MS 50 /* lets reports that arrive together share a listing */
-/* Members that are no daemons report nothing, and read their key every second. */
+/* Members that are no daemons report nothing, and read their key every second.
+ */
 #define PROGRAMS_MS 1100
 
 struct exclusion {
@@ -108,7 +109,8 @@ static bool check_machine(struct inquiry *q)
 	return durable_can_replace(q->store.key_path) && survey_is_current(&s);
 }
 
-/* Checks the notice as it is now. Its doubts replace those of the last check. */
+/* Checks the notice as it is now. Its doubts replace those of the last check.
+ */
 static bool check(struct exclusion *x)
 {
 	struct survey s = inquiry_survey(&x->inquiry);

@@ -254,17 +254,19 @@ static bool install(struct keystore *k, const struct notice *n)
 {
 	struct keyring keys = { .n = 1 };
 	struct path join = trust_beside(k->path, "join");
-	char magic[sizeof JOIN_MAGIC];
+	char magic[sizeof JOIN_MAGIC + 3]; /* for a byte order mark */
 	bool ok;
 
 	if (!notice_revokes(n, &k->notice, &k->keys))
 		return true;
-	/* A key that no saved notice lists would pass for one installed by hand. */
+	/* A key that no saved notice lists would pass for one installed by
+	 * hand. */
 	if (!notice_open(n, &k->own, &keys.v[0]))
 		return notice_revokes(n, NULL, &k->keys) ||
 		       FAIL("it has no key for this machine");
 	if (read_secret(join.text, magic, sizeof magic) &&
-	    strcmp(magic, JOIN_MAGIC) == 0 && !write_key(k, &keys, join.text))
+	    strstr(magic, JOIN_MAGIC) != NULL &&
+	    !write_key(k, &keys, join.text))
 		SAY("%s", error_text());
 	ok = write_key(k, &keys, k->key_path);
 	keyring_wipe(&keys);

@@ -174,9 +174,9 @@ struct evidence trust_verify(const struct release *r, const char *config,
 				 SIGNATURE_NAMESPACE, identity, "this target" };
 
 	FORMAT(identity, "%s/%s", r->name, r->target_sha256);
-	e.signers_ms =
-		(int64_t)tree_stat(trust_beside(config, SIGNERS).text).st_mtime *
-		1000;
+	e.signers_ms = (int64_t)tree_stat(trust_beside(config, SIGNERS).text)
+			       .st_mtime *
+		       1000;
 	if (trust_machine(config, &e.machine))
 		e.verified = trust_signature(&s, config, scratch, e.signer);
 	else
