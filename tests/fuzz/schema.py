@@ -170,7 +170,8 @@ SCHEMA = {
                  {"want": integer(0, 32), "lease": hash_, "about": about,
                   "machine": boolean, "signs": boolean, "relays": boolean}),
     "Get Peer List": ({}, {"want": integer(0, 1000), "after": count,
-                           "since": integer(0, SEQ_MAX), "relays": boolean}),
+                           "since": integer(0, SEQ_MAX), "relays": boolean,
+                           "test_seed": address}),
     "Death": ({"address": address, "incarnation": integer(0, SEQ_MAX),
                "reason": word("left", "silent", "reset", "refused")},
               {"reporter": address, "lease": hash_}),
@@ -309,7 +310,7 @@ def schema_of(m):
     kind = m["type"]
     if kind == "Peer List":  # to a Register there is more
         must = MEMBERS if "members" in m else LIST
-        may = {"machines": list_of(32, member), "relays": boolean}
+        may = {"machines": list_of(32, member), "relays": boolean, "seed_open": boolean}
         return {**must, **ANSWER} if "period_ms" in m else must, may
     if kind == "Look":
         must, may = LOOK_FOR if "origin" in m else LOOK

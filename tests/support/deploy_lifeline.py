@@ -15,6 +15,7 @@ from net import SEED, wait_until
 
 ALL_WORK = {"seed": True, "outbound": True, "inbound": True}
 DIRECT = ALL_WORK | {"direct": True}
+SEED_OPEN, SEED_CLOSED = {"seed_port": True}, {"seed_port": False}
 
 
 def firewall(hook):

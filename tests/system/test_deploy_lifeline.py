@@ -5,7 +5,8 @@ import shutil
 
 import pytest
 from deploy_fleet import DEPLOY
-from deploy_lifeline import ALL_WORK, DIRECT, Site, firewall, push_while_seeds_restart
+from deploy_lifeline import (ALL_WORK, DIRECT, SEED_CLOSED, SEED_OPEN, Site, firewall,
+                             push_while_seeds_restart)
 from deploy_solo import Release, Solo, entry
 from net import PEER, wait_until
 from routers import all_answer
@@ -17,10 +18,11 @@ from routers import all_answer
 def test_the_probe_needs_new_connections_with_another_machine(net, seeds):
     with Site(net, seeds) as site:
         alpha = site.machines[0]
-        assert [site.probe(machine) for machine in site.machines] == [DIRECT, DIRECT, ALL_WORK]
+        assert [site.probe(machine) for machine in site.machines] == [
+            DIRECT | SEED_OPEN, DIRECT | SEED_OPEN if seeds == 2 else DIRECT, ALL_WORK]
         assert "a newer run" not in alpha.seed.synced_log()
         site.load(alpha, firewall("input"))
-        assert site.probe(alpha) == ALL_WORK | {"inbound": False}
+        assert site.probe(alpha) == ALL_WORK | SEED_CLOSED | {"inbound": False}
 
 
 @pytest.mark.hosts
@@ -62,7 +64,7 @@ def test_a_server_that_restarts_behind_a_firewall_is_relayed_and_listed_once(net
         beta.down()
         site.load(beta, firewall("input"))
         beta.up()  # its own seed still reaches it
-        wait_until(lambda: site.probe(beta) == ALL_WORK | {"direct": False}, 30)
+        wait_until(lambda: site.probe(beta) == ALL_WORK | SEED_CLOSED | {"direct": False}, 30)
         beta.seed.wait_log("another run answers")
         wait_until(lambda: all_answer(alpha, 3), 30)
         assert [m["name"] for m in beta.ask("members")].count(beta.name) == 1

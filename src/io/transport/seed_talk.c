@@ -41,3 +41,18 @@ enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 	}
 	return e;
 }
+
+bool seed_talk_is_open(const struct addr *seed, const struct addr *asker,
+		       struct keys *keys, struct waker *w, int64_t timeout_ms)
+{
+	struct greeting g = { .keys = keys, .role = CHANNEL_TO_SEED };
+	struct talk t;
+
+	if (addr_is_none(seed) ||
+	    (keys == NULL && !addr_same_host(seed, asker)) ||
+	    sock_is_taken(seed) ||
+	    talk_open(&t, &g, seed, w, clock_ms() + timeout_ms) != ERR_OK)
+		return false;
+	talk_close(&t);
+	return true;
+}

@@ -24,6 +24,11 @@ enum err MUST_CHECK seed_talk(const struct config_seed *seed,
 			      int64_t timeout_ms, struct message *reply,
 			      struct addr *who);
 
+/* Returns whether a seed on another machine accepts a connection. Without keys
+ * it dials only the host of `asker`, so that nobody can aim it at others. */
+bool seed_talk_is_open(const struct addr *seed, const struct addr *asker,
+		       struct keys *keys, struct waker *w, int64_t timeout_ms);
+
 #define TEST_INCARNATION 1 /* no real run has it, so nothing gets listed */
 
 /* Returns whether the message is a Register that only asks for a call back. */
