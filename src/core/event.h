@@ -43,6 +43,7 @@ enum event_kind {
 	EV_MOVE,   /* this peer has another port or other keys: join again */
 	EV_LINE,   /* a line to a seed is back, or its address is taken */
 	EV_DIAL,   /* the user wants a link to that peer */
+	EV_RELAY,  /* the user wants this peer to become relayed (R28) */
 	/* Whether this daemon is the only member. Its messages then count as
 	 * acknowledged, until it gets a neighbor that keeps messages. */
 	EV_SINGLE,

@@ -293,6 +293,9 @@ static void on_request_of_user(struct step *s, const struct event *ev)
 	case EV_LINE:
 		overlay_on_line(s, &ev->line);
 		break;
+	case EV_RELAY:
+		overlay_relay(s);
+		break;
 	case EV_DIAL:
 		overlay_introduce(s, &ev->dial);
 		break;

@@ -42,6 +42,7 @@ static uint16_t daemon_port(seedpeer *p)
 static bool needs_daemon(const char *command)
 {
 	return strcmp(command, "self") == 0 || strcmp(command, "reach") == 0 ||
+	       strcmp(command, "reach relay") == 0 ||
 	       strcmp(command, "members all") == 0;
 }
 

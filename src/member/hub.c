@@ -428,6 +428,11 @@ void hub_move(struct hub *h, uint16_t port)
 	hub_step(h, &(struct event){ .kind = EV_MOVE, .port = port });
 }
 
+void hub_relay(struct hub *h)
+{
+	hub_step(h, &(struct event){ .kind = EV_RELAY });
+}
+
 void hub_dial(struct hub *h, const struct addr *a)
 {
 	hub_step(h, &(struct event){ .kind = EV_DIAL, .dial = *a });

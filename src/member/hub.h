@@ -72,6 +72,7 @@ void hub_on_seed(struct hub *h, const struct config_seed *who,
 		 const struct ev_seed *ev);
 void hub_move(struct hub *h, uint16_t port);        /* EV_MOVE */
 void hub_dial(struct hub *h, const struct addr *a); /* EV_DIAL */
+void hub_relay(struct hub *h);                      /* EV_RELAY */
 /* What a configuration says of each link. */
 struct link_limits hub_link_limits(const struct config *c);
 /* Another configuration for the node, the seed client and all who read it from

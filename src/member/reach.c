@@ -12,6 +12,7 @@
 #include "member/seeds.h"
 
 #include <poll.h>
+#include <string.h>
 
 #define HEAD_START_MS 200 /* for each witness, before the next is asked too */
 /* The same for a seed's port, and for all witnesses together. Old ones cannot
@@ -239,14 +240,21 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 	struct survey s = { me, me->config, .request.type = MSG_REGISTER,
 			    .calls = me->counters.calls };
 	const char *key_file = s.config->security.key_file;
+	struct prompt_request word = prompt_word(q);
 
-	(void)q;
+	if (word.bytes > 0 &&
+	    (word.bytes != 5 || memcmp(word.text, "relay", 5) != 0)) {
+		buf_str(b, "usage: reach [relay]\n");
+		return PROMPT_USAGE;
+	}
 	/* The file counts, because the next start will use it. */
 	if (*key_file != '\0' && keys_open(&s.keys, key_file, b) != ERR_OK) {
 		buf_char(b, '\n');
 		return PROMPT_FAILED;
 	}
 	relays_configure(keys_relays(s.keys), s.config, NULL);
+	if (word.bytes > 0)
+		hub_relay(me->hub);
 	report_survey(&s, b);
 	keys_close(s.keys);
 	return PROMPT_DONE;

@@ -6,7 +6,8 @@
 #include "member/report.h"
 #include "wire/message.h"
 
-/* Runs the command `reach`. It asks seeds, and then neighbors, to call back. */
+/* Runs the command `reach`. It asks seeds, and then neighbors, to call back.
+ * `reach relay` first makes this peer relayed, if it may be (R28). */
 int reach_report(void *member, const struct prompt_request *q, struct buf *b);
 /* Counts a connection that began with Liveliness, if another host made it. */
 void reach_note_call(struct member *me, const struct addr *remote);

@@ -275,6 +275,44 @@ TEST(a_withdrawal_is_repeated_after_a_late_answer_and_for_a_silent_seed)
 	fixture_free(f);
 }
 
+TEST(a_listed_peer_switches_on_request_if_it_may)
+{
+	static const struct site sites[] = {
+		{ "three seeds", "nnn", .relayed = true },
+		{ "one seed", "n", .relayed = true },
+		{ "two seeds down", "n--", .relayed = true },
+		{ "one of two is old", "no", .relayed = true },
+		{ "old majority", .seeds = "noo" },
+		{ "old seed, others down", .seeds = "o--" },
+		{ "all down", .seeds = "---" },
+		{ "relay = no", "nnn", .disabled = true },
+	};
+	const struct event relay = { .kind = EV_RELAY };
+
+	for (size_t i = 0; i < COUNT_OF(sites); i++) {
+		struct site site = sites[i];
+		size_t seeds = strlen(site.seeds);
+		struct node_options o = { 0 };
+		struct fixture *f;
+
+		site.seen = INSIDE;
+		site.reaches = 1000;
+		if (!site.disabled)
+			o.relayed = relayed_addr(SELF);
+		f = node_at(host_addr(INSIDE, PORT), seeds, o);
+		assert_int_equal(rounds_until_relayed(f, site), 0);
+		step(f, &relay);
+		if (addr_is_relayed(&node_self(f->node)->addr) != site.relayed)
+			fail_msg("%s", site.name);
+		if (site.relayed)
+			withdrawal(f, (1u << seeds) - 1, 1);
+		step(f, &relay);
+		assert_int_equal(effect_count(f, EF_ADDRESS), 0);
+		assert_false(tick_until(f, EF_DEATH, 1000));
+		fixture_free(f);
+	}
+}
+
 /* --- a relayed member --- */
 
 static struct fixture *relayed_node(const struct addr *listed, size_t n)

@@ -174,6 +174,12 @@ static void take_relayed(struct step *s, struct addr a)
 	overlay_ask_seeds(s, joining ? ROUND_JOIN : ROUND_REPAIR);
 }
 
+void overlay_relay(struct step *s)
+{
+	if (!s->n->stopped && registration_give_up_address(s))
+		take_relayed(s, s->m->registration.relayed);
+}
+
 /* While a line was down, the seeds may have removed this peer. */
 void overlay_on_line(struct step *s, const struct ev_line *ev)
 {
