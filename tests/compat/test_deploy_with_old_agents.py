@@ -2,11 +2,15 @@
 
 import hashlib
 import shutil
+import signal
 
 import pytest
 from deploy_fleet import DEPLOY
 from deploy_lifeline import ALL_WORK, DIRECT, Site, firewall
-from deploy_solo import Solo, folder
+from deploy_operator import OperatedFleet, signal_family
+from deploy_reboots import Systemd
+from deploy_solo import Release, Solo, entry, folder
+from net import SLOW, holds
 from releases import only, since
 
 
@@ -81,3 +85,39 @@ def test_an_agent_installs_its_predecessor(net, released):
     fleet.restart_agent()
     fleet.first.deploy_program = DEPLOY
     fleet.applies(fleet.target("app"), released / "bin/deploy")
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+@since("0.6.0")
+def test_an_old_agent_restores_a_release_that_awaits_its_reboot(net, released):
+    fleet = Solo(net)
+    systemd = Systemd(fleet.work)
+    fleet.first.stop_agent()
+    systemd.start(fleet.first)
+    target = fleet.target("app", reload=f"[ ! -e {fleet.app} ] || {systemd.reboot}")
+    release = Release(target, entry("f", ".", "1"), fleet.key)
+    fleet.offer(release)
+    fleet.first.deploy_program = str(released / "bin/deploy")
+    systemd.boot(fleet.first)
+    assert "an older agent cannot test" in fleet.wait_error(release)
+    holds(lambda: not fleet.app.exists(), 2)
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+@since("0.6.0")
+def test_the_trial_does_not_pass_over_an_old_agent_that_is_silent(net, released):
+    """It does not say when it begins, so the release may have silenced it."""
+    fleet = OperatedFleet(net, "a", "b")
+    a, b = fleet.hosts
+    a.stop_agent()
+    a.restart()
+    a.deploy_program = str(released / "bin/deploy")
+    a.start_agent()
+    b.wait_agent(a)
+    signal_family(a.agent.pid, signal.SIGSTOP)
+    try:
+        fleet.release("1", "--wait", 3 * SLOW, on=b).expect("1 no-answer skipped")
+    finally:
+        signal_family(a.agent.pid, signal.SIGCONT)

@@ -6,6 +6,7 @@ systems, which keep only what has reached their devices.
 
 import pytest
 from deploy_crashes import SHAPES, STORIES, Rehearsal, real_disks
+from deploy_reboots import RebootRehearsal
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("story", STORIES),
               pytest.mark.parametrize("shape", SHAPES)]
@@ -32,3 +33,9 @@ def test_power_losses(net, story, shape, overlay, figures):
     with real_disks(net, kind) as disks:
         counts = sweep(Rehearsal(net, story, shape, disks))
     figures(f"power losses, {story} of a {shape} on {kind}: {counts}")
+
+
+def test_power_losses_around_a_reboot(net, story, shape, figures):
+    with real_disks(net, "ext4") as disks:
+        count = RebootRehearsal(net, story, shape, disks).sweep()
+    figures(f"power losses around a reboot, {story} of a {shape}: {count} calls")

@@ -138,7 +138,8 @@ class Rehearsal:
     def set_the_stage(self, fleet):
         target = fleet.target(
             "app", path=self.path, adopt="yes", check="true", **self.keep,
-            reload=f"echo $(cat {self.path / self.names[0]} || echo None) >>{self.loads}",
+            reload=f"echo $(cat {self.path / self.names[0]} || echo None) >>{self.loads}; "
+                   + self.after_load(),
             health=f"test $(tail -n 1 {self.loads}) != bad", timeout=60)
         self.start(wait=True)
         if self.before == "old":
@@ -149,13 +150,21 @@ class Rehearsal:
         if self.data:
             self.data.mkdir()
             (self.path / "stray").write_text("not kept")
-        if self.pushed == "bad":  # it fails in `reload`, because `health` would repeat
-            target.write_text(target.read_text().replace("\nhealth = ", "; "))
+        self.adapt(target)
         source = self.write(self.work / "new", self.pushed) if self.pushed else "--remove"
         fleet.push(target, source, "--at-once").expect("1 no-agent")
         self.serial = max(self.host.stored("release")).removeprefix("app.")
         for folder in self.files, self.state:
             shutil.copytree(folder, self.work / folder.name)
+
+    def after_load(self):
+        """Returns the end of `reload`."""
+        return "true"
+
+    def adapt(self, target):
+        """Changes the target for the release that is rehearsed."""
+        if self.pushed == "bad":  # it fails in `reload`, because `health` would repeat
+            target.write_text(target.read_text().replace("\nhealth = ", "; "))
 
     def write(self, root, text):
         root.parent.mkdir(0o755, exist_ok=True)

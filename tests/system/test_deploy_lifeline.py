@@ -42,6 +42,25 @@ def test_a_firewall_that_spares_only_the_links_is_restored(net, number, hook, er
 
 @pytest.mark.hosts
 @pytest.mark.slow
+@pytest.mark.parametrize("port, keys, error", [
+    (4000, "", None),
+    (4000, "stay_connected = yes\n", "no other machine can connect to this one"),
+    (5345, "", "no other machine can connect to this one's seed")],
+    ids=["peer", "peer_strict", "seed"])
+def test_only_the_port_of_the_peer_may_close(net, port, keys, error):
+    with Site(net, 2, agents=True) as site:
+        alpha, beta, _ = site.machines
+        steps = f"reload = nft -f {site.root}/app\ntimeout = 5\n{keys}"
+        site.push(steps, "flush ruleset\n", "--machine", alpha.name).expect("0 applied")
+        rules = firewall("input").replace("wire tcp", f"wire tcp dport {port} tcp")
+        row, = site.push(steps, rules, "--machine", alpha.name).rows
+        assert row["error"] == (error and f"network: {error}; restored")
+        assert alpha.status()["relayed"] == (not error)
+        wait_until(lambda: all_answer(beta, 3), 30)
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
 def test_a_machine_that_was_never_reached_does_not_wait_for_a_call(net):
     with Site(net, 1) as site:
         alpha, beta, _ = site.machines
@@ -172,22 +191,3 @@ def test_a_release_that_cut_the_machine_off_is_not_retried(net):
     for text in "123":
         fleet.applies(fleet.target("other"), text)
     assert fleet.notes() == "tried"
-
-
-@pytest.mark.hosts
-def test_a_reload_may_reboot_the_machine(net):
-    fleet = Solo(net)
-    systemctl, state = fleet.work / "systemctl", fleet.work / "state"
-    systemctl.write_text(f"#!/bin/sh\ncat {state}\n")
-    systemctl.chmod(0o755)
-    script = 'mount -t tmpfs run /run; mkdir -p /run/systemd/system; exec "$@"'
-    fleet.restart_agent(prefix=["unshare", "-m", "sh", "-ec", script, "sh"],
-                        env={"PATH": f"{fleet.work}:/usr/bin:/bin"})
-    hold = fleet.work / "hold"
-    hold.touch()
-    reload = f"echo stopping >{state}; while [ -e {hold} ]; do sleep 0.02; done"
-    fleet.offer(Release(fleet.target("app", reload=reload), entry("f", ".", "1"), fleet.key))
-    wait_until(state.exists, 30, "the reboot begins")
-    fleet.seed.kill()
-    hold.unlink()
-    wait_until(lambda: "app: applied" in fleet.first.agent.err(), 30, "the release is kept")

@@ -135,5 +135,7 @@ def test_a_result_says_where_other_files_went(net):
     target, source = solo.target("app"), folder(solo.work / "tree", a="1")
     assert solo.applies(target, source)["aside"] is None
     folder(solo.app, data="precious")
-    aside = solo.applies(target, folder(source, a="2"))["aside"]
-    assert os.path.exists(aside) and aside in solo.first.deploy("status").stdout.decode()
+    pushed = solo.first.deploy("push", target, folder(source, a="2"), "--sign", solo.key)
+    aside = solo.status()["a"]["aside"]
+    assert os.path.exists(aside) and aside in pushed.stdout.decode()
+    assert "moved" not in solo.first.deploy("status").stdout.decode()

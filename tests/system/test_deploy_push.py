@@ -30,18 +30,6 @@ def test_waves_wait_for_each_other_and_end_at_a_failure(net):
     fleet.status().expect("1 ahead failed applied")
 
 
-def test_a_silent_trial_machine_keeps_the_release_from_the_others(net):
-    fleet = OperatedFleet(net, "a", "b")
-    fleet.release("1").expect(BOTH)
-    signal_family(fleet.first.agent.pid, signal.SIGSTOP)
-    try:
-        outcome = fleet.release("2", "--wait", 3 * SLOW)
-        holds(lambda: fleet.read("app") == ["1", "1"], 0.5)
-        outcome.expect("1 no-answer skipped")
-    finally:
-        signal_family(fleet.first.agent.pid, signal.SIGCONT)
-
-
 def test_options_select_machines_only_for_now(net):
     tags = {"a": "role=db,zone=1", "ab": "role=web,zone=1", "b": "role=web,zone=2"}
     fleet = OperatedFleet(net, *tags, settings={name: {"peer__tags": tags[name]} for name in tags})

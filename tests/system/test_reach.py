@@ -4,7 +4,7 @@ import socket
 
 import client
 import pytest
-from deploy_lifeline import ALL_WORK, DIRECT, SEED_CLOSED, SEED_OPEN, Site
+from deploy_lifeline import ALL_WORK, DIRECT, SEED_CLOSED, SEED_OPEN, Site, firewall
 from hosts import ROUTER
 from net import SEED, wait_until
 from routers import all_answer
@@ -138,3 +138,15 @@ def test_the_settings_can_forbid_the_switch(net, setting):
         beta.up()
         wait_until(lambda: reach(beta) == DIRECT)
         assert reach(beta, "relay") == DIRECT
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_a_seed_on_the_same_host_proves_no_outbound_connection(net):
+    with Site(net, 1) as site:
+        alpha, _, relayed = site.machines
+        relayed.down()  # the local seed would relay a connection to it
+        assert site.probe(alpha)["outbound"]
+        site.load(alpha, firewall("output"))
+        answer = site.probe(alpha)
+        assert (answer["seed"], answer["outbound"]) == (True, False)

@@ -151,8 +151,8 @@ TEST(a_rollback_recognizes_the_old_content)
 		uint64_t old_inode, created_ms;
 		struct sighting path, staged;
 	} swapped[] = {
-		{ 0, 9, { 2, 9, true }, { 0, 0, false } },  /* a first release */
-		{ 1, 0, { 0, 0, true }, { 1, 5, false } },  /* a removal */
+		{ 0, 9, { 2, 9, true }, { 0, 0, false } }, /* a first release */
+		{ 1, 0, { 0, 0, true }, { 1, 5, false } }, /* a removal */
 		{ 1, 9, { 1, 9, false }, { 2, 5, false } }, /* overlayfs */
 		{ 1, 9, { 1, 7, true }, { 2, 7, false } },  /* a backup */
 		{ 1, 0, { 2, 0, false }, { 1, 5, false } }, /* no times */
@@ -228,9 +228,86 @@ TEST(only_connections_that_worked_must_work)
 	};
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++)
-		assert_int_equal(contact_kept(rows[i].before, rows[i].after),
-				 rows[i].kept);
+		assert_int_equal(
+			contact_kept(rows[i].before, rows[i].after, false),
+			rows[i].kept);
 	assert_false(contact_exists(REACH(false, false, false)));
+}
+
+#define ANSWER(out, port, in) \
+	"{\"seed\":true,\"outbound\":" #out port ",\"inbound\":" in "}"
+#define PORT(is) ",\"seed_port\":" #is
+#define STRAIGHT "true,\"direct\":true"
+#define RELAYED "true,\"direct\":false"
+
+TEST(the_relay_replaces_only_the_port_of_the_peer)
+{
+	static const struct {
+		const char *before, *after;
+		bool kept, needs_relay, down;
+	} rows[] = {
+		{ ANSWER(true, "", STRAIGHT), ANSWER(true, "", RELAYED), true,
+		  false, false },
+		{ ANSWER(true, "", STRAIGHT), ANSWER(true, "", "false"), false,
+		  true, false },
+		{ ANSWER(true, "", RELAYED), ANSWER(true, "", "false"), false,
+		  false, false },
+		{ ANSWER(true, "", STRAIGHT), ANSWER(false, "", "false"), false,
+		  false, true },
+		{ ANSWER(true, "", STRAIGHT), "", false, false, true },
+		{ ANSWER(true, PORT(true), STRAIGHT),
+		  ANSWER(true, PORT(true), RELAYED), true, false, false },
+		{ ANSWER(true, PORT(true), STRAIGHT),
+		  ANSWER(true, PORT(false), STRAIGHT), false, false, false },
+		{ ANSWER(true, PORT(true), STRAIGHT),
+		  ANSWER(true, PORT(false), "false"), false, false, false },
+		{ ANSWER(true, PORT(true), STRAIGHT),
+		  ANSWER(true, "", STRAIGHT), true, false, false },
+		{ ANSWER(true, PORT(false), STRAIGHT),
+		  ANSWER(true, PORT(false), RELAYED), false, false, false },
+		{ ANSWER(true, PORT(false), STRAIGHT),
+		  ANSWER(true, PORT(false), "false"), false, false, false },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		const char *before = rows[i].before, *after = rows[i].after;
+
+		assert_int_equal(contact_kept(before, after, true),
+				 rows[i].kept);
+		assert_int_equal(contact_needs_relay(before, after),
+				 rows[i].needs_relay);
+		assert_int_equal(contact_is_down(before, after), rows[i].down);
+	}
+}
+
+TEST_WITH(the_neighbors_vouch_only_for_their_own_time, same_again, NULL)
+{
+	struct evidence e = { true, .now_ms = 6000000,
+			      .claims.behind_ms = 60000 };
+	struct release release = { .serial = 111 * MINUTE_US };
+
+	assert_int_equal(decide_admission(&release, &r, &e), OUTCOME_ACCEPTED);
+	release.serial += MINUTE_US;
+	assert_int_equal(decide_admission(&release, &r, &e), OUTCOME_REFUSED);
+}
+
+TEST_WITH(only_a_waiting_release_gives_a_second_chance, same_again, NULL)
+{
+	r.backlog = 7;
+	assert_true(decide_second_chance(&r, 7));
+	assert_false(decide_second_chance(&r, 8));
+	r.interruptions = INTERRUPTIONS_MAX;
+	assert_false(decide_second_chance(&r, 7));
+}
+
+TEST_WITH(lifting_a_failure_leaves_the_earlier_ones, same_again, NULL)
+{
+	FORMAT(r.final, "! 4 3 ");
+	FORMAT(r.cause, "network: none");
+	record_lift_final(&r);
+	record_set_final(&r);
+	record_lift_final(&r);
+	assert_string_equal(r.final, "! 4 3 ");
 }
 
 /* Letters: a is absent, d a duplicate, g has an agent, and o was offered the
@@ -277,6 +354,61 @@ TEST(results_of_a_push)
 				 rows[i].awaited >= 1);
 		assert_int_equal(verdict_is_awaited(&m, v, false),
 				 rows[i].awaited == 2);
+	}
+}
+
+TEST(the_trial_goes_on_only_past_what_says_nothing_about_the_release)
+{
+	static const struct {
+		const char *error;
+		bool passed_over, begun, awaited, goes_on;
+	} rows[] = {
+		{ "", false, false, true, false },
+		{ "", true, false, false, true },
+		{ "", true, true, true, false },
+		{ "clock: the release is ahead", .goes_on = true },
+		{ "content: no room", .goes_on = true },
+		{ "agent: too old for this target", .goes_on = true },
+		{ "path: cannot create /a: Read-only file system",
+		  .goes_on = true },
+		{ "prepare: status 1: this target needs an agent of 0.7.0",
+		  .goes_on = true },
+		{ "path: /a has other files", .goes_on = false },
+		{ "prepare: status 1: No space left on device",
+		  .goes_on = false },
+		{ "signature: not signed", .goes_on = false },
+		{ "agent: config.ini:1: invalid; restored", .goes_on = false },
+		{ "agent: interrupted 3 times", .goes_on = false },
+		{ "network: none; restored", .goes_on = false },
+		{ "network: none" LINE_DOWN "; restored", .awaited = true },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct machine m = machine("go");
+		enum verdict v = *rows[i].error != '\0' ? VERDICT_FAILED
+							: VERDICT_NO_ANSWER;
+
+		m.passed_over = rows[i].passed_over;
+		m.begun = rows[i].begun;
+		FORMAT(m.result.error, "%s", rows[i].error);
+		assert_int_equal(verdict_is_awaited(&m, v, false),
+				 rows[i].awaited);
+		assert_int_equal(wave_may_go_on(&m, v), rows[i].goes_on);
+	}
+}
+
+TEST(silence_is_harmless_only_before_an_announcement)
+{
+	static struct release own;
+
+	for (unsigned bits = 0; bits < 16; bits++) {
+		struct machine m = { .offered = bits & 1,
+				     .announces = bits & 2,
+				     .begun = bits & 4 };
+
+		own.target.stay_connected = bits & 8;
+		assert_int_equal(wave_is_untouched(&m, &own),
+				 !m.offered || bits == 11);
 	}
 }
 

@@ -65,6 +65,7 @@ TEST(pauses_grow_until_new_signers_are_installed)
 		int64_t longest_ms, afterwards_ms;
 	} rows[] = { { OUTCOME_REFUSED, PAUSE_MAX_MS, 0 },
 		     { OUTCOME_ACCEPTED, FETCH_PAUSE_MAX_MS, 0 },
+		     { OUTCOME_POSTPONED, FETCH_PAUSE_MAX_MS, 0 },
 		     { OUTCOME_FAILED, PAUSE_MAX_MS, 0 },
 		     { OUTCOME_FINAL, PAUSE_MAX_MS, 0 } };
 
@@ -78,6 +79,16 @@ TEST(pauses_grow_until_new_signers_are_installed)
 		offer_note(&list[1], OUTCOME_INSTALLED, list, 0);
 		assert_int_equal(list[0].retry.due_ms, rows[i].afterwards_ms);
 	}
+}
+
+TEST(a_later_push_does_not_make_a_failed_release_due)
+{
+	make_list((struct sample[]){ { "job", .outcome = UNTRIED },
+				     { "app", .outcome = UNTRIED } });
+	offer_note(&list[0], OUTCOME_FAILED, list, NOW);
+	list[1].release.serial = 1;
+	offer_note(&list[1], OUTCOME_INSTALLED, list, NOW);
+	assert_true(list[0].retry.due_ms > NOW);
 }
 
 TEST(a_machine_is_cut_off_if_neither_seeds_nor_members_answer)

@@ -1,0 +1,113 @@
+"""A machine that says nothing about a release does not keep it from the others."""
+
+import contextlib
+import os
+import signal
+
+import pytest
+from deploy_fleet import Fleet
+from deploy_operator import OperatedFleet, finish, signal_family
+from deploy_solo import Release, Solo, entry
+from hosts import Hosts, run
+from machine_helpers import switch_off
+from net import SLOW, holds, wait_until
+
+pytestmark = [pytest.mark.hosts, pytest.mark.slow]
+
+
+@contextlib.contextmanager
+def frozen(*hosts):
+    for host in hosts:
+        signal_family(host.agent.pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for host in hosts:
+            signal_family(host.agent.pid, signal.SIGCONT)
+
+
+@pytest.mark.sanitize
+def test_the_trial_passes_over_a_machine_that_goes_off_before_it_begins(net):
+    fleet = OperatedFleet(net, "a", "b", "c")
+    a, _, c = fleet.hosts
+    c.wait_agent(a)
+    with frozen(a):
+        push = fleet.begin("1", on=c)
+        wait_until(lambda: c.stored("release"), 30, "the trial is offered")
+        switch_off(net, a)
+        finish(push).expect("0 absent applied applied")
+
+
+def test_a_machine_that_goes_off_during_the_trial_stops_it(net):
+    fleet = OperatedFleet(net, "a", "b")
+    a, b = fleet.hosts
+    b.wait_agent(a)
+    with fleet.held_at(a, "1", "--wait", 6 * SLOW, on=b) as push:
+        switch_off(net, a)
+        finish(push).expect("1 no-answer skipped")
+        a.up()
+
+
+def test_the_trial_passes_over_a_frozen_agent_but_not_over_three(net):
+    fleet = OperatedFleet(net, "a", "b", "c", "d")
+    wait = "--wait", 3 * SLOW
+    with frozen(fleet.first):
+        fleet.release("1", *wait).expect("1 no-answer applied applied applied")
+        fleet.release("bad", *wait).expect("1 no-answer failed skipped skipped")
+        risky = fleet.target("risky", stay_connected="no")
+        fleet.release("1", *wait, target=risky).expect("1 no-answer skipped skipped skipped")
+    fleet.wait_files("1", "1", "1", "1")
+    with frozen(*fleet.hosts[:3]):
+        fleet.release("2", *wait).expect("1 no-answer no-answer no-answer skipped")
+
+
+def test_the_trial_passes_over_a_machine_that_cannot_store_the_content(net):
+    fleet = OperatedFleet(net, "a", "b", "c", settings={"a": {"store__files_quota": "1M"}})
+    fleet.hosts[1].wait_agent(fleet.hosts[2])
+    for options in [], ["--batch=1"]:
+        outcome = fleet.release("x" * 2_000_000, *options, on=fleet.hosts[1])
+        assert outcome.expect("1 failed applied applied")["a"]["error"].startswith("content: ")
+
+
+def test_a_slow_clock_yields_to_most_neighbors(net, clock):
+    fleet = Fleet(net, "a", "b", "c")
+    a, _, c = fleet.hosts
+    c.stop_agent()
+    c.down()
+    os.utime(c.directory / "signers", (0, 0))
+    clock(-86400)
+    c.env = clock.env
+    c.up()
+    c.start_agent(env=clock.env)
+    wait_until(lambda: c.ask("status")[0]["clock_behind_ms"] > 86e6, 30, "it compares the clocks")
+    assert a.ask("status")[0]["clock_behind_ms"] == 0
+    a.wait_agent(c)
+    fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied applied applied")
+    now = Release(fleet.target("app"), entry("f", ".", "2"), fleet.key).serial
+    ahead = Release(fleet.target("app"), entry("f", ".", "2"), fleet.key, now + 3600 * 10**6)
+    assert a.deploy("push", "-", input=bytes(ahead)).stdout.count(b"clock: ") == 3
+
+
+def test_a_download_after_the_trial_extends_the_wait(net):
+    with Hosts(1):
+        fleet = Fleet(net, "a", "b", settings={"b": {"store__keep_files": "none"}})
+        source = fleet.work / "large"
+        source.write_bytes(os.urandom(int(6e6 * SLOW)))
+        run("ip link set lo mtu 1500".split())
+        run("tc qdisc add dev lo root tbf rate 2mbit burst 3000 limit 16000".split())
+        fleet.push(fleet.target("app"), source, "--wait", 12 * SLOW).expect("0 applied applied")
+        run("tc qdisc del dev lo root".split())
+
+
+def test_a_final_failure_is_not_retried_for_a_later_push(net):
+    solo = Solo(net)
+    job = solo.target("job", reload=f"[ ! -e {solo.root}/job ] || {solo.note('ran')}; false")
+    release = Release(job, entry("f", ".", "1"), solo.key)
+    solo.offer(release)
+    solo.wait_error(release)
+    solo.applies(solo.target("app"), "1")
+    solo.first.stop_agent()
+    solo.offer(Release(solo.target("app"), entry("f", ".", "2"), solo.key))
+    solo.first.start_agent()
+    wait_until(lambda: solo.read("app") == ["2"], 30, "it catches up")
+    holds(lambda: solo.notes() == "ran", 2)
