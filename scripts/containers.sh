@@ -160,6 +160,14 @@ exec_container() {
 		--link-journal=no --resolv-conf=off --console=read-only
 }
 
+power_on() {
+	# The kernel removes the interface of an earlier boot with a delay.
+	eventually nsenter -t "$bridge" -n sh -c "! ip link show vb-$1"
+	exec_container "$1" &>"$WORK/$1.log" </dev/null &
+	containers[$1]=$!
+	HOSTS+=("$1")
+}
+
 # boot HOST...
 boot() {
 	local host
@@ -170,11 +178,7 @@ boot() {
 		[ "$NETWORK" = lan ] || start_cloud_gateway
 	fi
 	for host in "$@"; do
-		# The kernel removes the interface of an earlier boot with a delay.
-		eventually nsenter -t "$bridge" -n sh -c "! ip link show vb-$host"
-		exec_container "$host" &>"$WORK/$host.log" </dev/null &
-		containers[$host]=$!
-		HOSTS+=("$host")
+		power_on "$host"
 	done
 	eventually on_all 'systemctl is-active multi-user.target; hostname -I | grep -F .'
 }
@@ -195,6 +199,25 @@ shut_down() {
 			[ "${HOSTS[i]}" != "$host" ] || unset "HOSTS[i]"
 		done
 	done
+}
+
+# with_reboots 'HOST...' COMMAND...: while it runs, exactly these machines reboot, in this
+# order. systemd-nspawn leaves the new start to its caller.
+with_reboots() {
+	local command host rebooted=()
+	"${@:2}" &
+	command=$!
+	while [ -d /proc/$command ]; do
+		for host in "${HOSTS[@]}"; do
+			[ ! -d "/proc/${containers[$host]}" ] || continue
+			shut_down "$host" 2>/dev/null
+			power_on "$host"
+			rebooted+=("$host")
+		done
+		sleep 0.2
+	done
+	wait $command
+	[ "${rebooted[*]}" = "$1" ] || die "expected reboots of '$1', but saw '${rebooted[*]}'"
 }
 
 # cut_power HOST: all its processes die at once. Unsynced data survives.

@@ -73,3 +73,37 @@ lifeline() {
 	survive_firewalls
 	survive_upgrades
 }
+
+reboot_in_batches() {
+	lifeline_target boot /opt/boot 'systemctl reboot'
+	as_ann 'echo "health = curl -fsS http://localhost/" >>boot.target'
+	with_reboots 'beta delta gamma' \
+		push boot.target keys.pub --batch 1 --machine beta --machine gamma --machine delta
+	lifeline_target boot /opt/boot 'shutdown -r +1'
+	with_reboots delta push boot.target keys.pub --machine delta
+}
+
+# reboot_into_other_agents: a broken one is restored, and an older one is tested.
+reboot_into_other_agents() {
+	on alpha 'cp seedpeer_*.deb /opt/seedpeer.deb'
+	lifeline_target upgrade /opt/seedpeer.deb 'dpkg --force-confold -i /opt/seedpeer.deb; reboot'
+	with_reboots delta push upgrade.target /opt/seedpeer.deb --machine delta
+	repack +agent 'cp /bin/false unpacked/usr/bin/seedpeer-deploy'
+	with_reboots 'delta delta' survives 'network: .*; restored' upgrade seedpeer.deb
+	cp "$(released_package 0.7.0)" "$WORK/alpha/home/ann/seedpeer.deb"
+	with_reboots delta push upgrade.target seedpeer.deb --machine delta
+	on delta 'seedpeer-deploy --version | grep -F 0.7.0
+		! find /etc/systemd /var/lib/seedpeer-deploy -name "*stand-in*" | grep .'
+}
+
+reboots() {
+	machines_with_agents
+	join_behind_router
+	lifeline_target note /opt/note true
+	eventually push note.target keys.pub --machine delta
+	reboot_in_batches
+	lifeline_target key /etc/seedpeer/key 'systemctl reboot'
+	as_ann 'seedpeer-peer genkey >key'
+	with_reboots 'delta delta' survives 'network: .*; restored' key key
+	reboot_into_other_agents
+}

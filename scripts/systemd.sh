@@ -12,6 +12,7 @@
 #   maintenance  machines and seeds come and go, a message is erased, backup, purge
 #   router       a machine behind NAT joins, takes part in rollouts, and reboots
 #   lifeline     releases that would cut that machine off are restored
+#   reboots      releases that reboot: good ones, a wrong key, a broken and an older agent
 #   shops        without a login: upgrade, settings, two exclusions and a new seed
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
@@ -762,7 +763,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|shops|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
