@@ -1,14 +1,14 @@
 #include "deploy/pure/contact.h"
 
-enum kind { SEED, OUTBOUND, SEED_PORT, INBOUND, DIRECT, KINDS };
+enum kind { SEED, OUTBOUND, INBOUND, SEED_PORT, DIRECT, KINDS };
 
 static const struct {
 	const char *name, *error;
 } kinds[KINDS] = {
 	{ "seed", "no seed accepts this machine" },
 	{ "outbound", "this machine cannot connect to any other" },
-	{ "seed_port", "no other machine can connect to this one's seed" },
 	{ "inbound", "no other machine can connect to this one" },
+	{ "seed_port", "no other machine can connect to this one's seed" },
 	{ "direct", "no other machine can connect to this one directly" },
 };
 
@@ -54,5 +54,6 @@ bool contact_is_down(const char *before, const char *after)
 bool contact_needs_relay(const char *before, const char *after)
 {
 	return first_lost(before, after) == INBOUND &&
-	       says(before, DIRECT, true) && !says(before, SEED_PORT, false);
+	       says(before, DIRECT, true) && !says(before, SEED_PORT, false) &&
+	       !says(after, SEED_PORT, false);
 }
