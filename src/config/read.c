@@ -251,16 +251,20 @@ static bool may_skip(struct config *c, const char *section, const char *key,
 /* Reads the line that print_queries adds. Any other value makes it a query. */
 static bool read_relay(struct reader *r, const char *section, const char *key)
 {
-	const char *why;
-	struct config c;
+	struct buf text = { 0 };
+	bool found = false;
 
 	if (!config_is_queries(section) || strcmp(key, "relay") != 0)
 		return false;
-	c = *r->config;
-	if (config_set(&c, "peer", key, r->value, &why) != ERR_OK)
-		return false;
-	r->relay = c.peer.relay;
-	return true;
+	typed_value(r->value, &text);
+	for (int mode = RELAY_MODE_AUTO; mode <= RELAY_MODE_NO; mode++)
+		if (strcmp(buf_said(&text),
+			   config_key_find("peer", key)->words[mode]) == 0) {
+			r->relay = mode;
+			found = true;
+		}
+	buf_free(&text);
+	return found;
 }
 
 static int reader_pair(void *user, const char *section, const char *key,
