@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import signal
 import sqlite3
 import stat
 import subprocess
@@ -68,6 +69,17 @@ def test_a_mount_of_the_old_content_fails_the_release(solo, part):
 
 
 @pytest.mark.hosts
+def test_a_container_that_keeps_the_failed_content_is_not_restored(solo):
+    site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
+    solo.applies(solo.target("app", reload="true", timeout=1), site)
+    start = (f"unshare -m sh -c 'mount --bind {solo.app} {view}; echo $$ >{view}.pid; "
+             f"exec sleep 30' & until [ -s {view}.pid ]; do sleep 0.05; done; false")
+    error = solo.send(solo.target("app", reload=start), folder(site, page="2"))["a"]["error"]
+    os.kill(int(view.with_suffix(".pid").read_text()), signal.SIGKILL)
+    assert "restart its container" in error and error.endswith("; NOT restored")
+
+
+@pytest.mark.hosts
 def test_harmless_mounts_do_not(solo):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
     solo.applies(solo.target("app"), site)
@@ -82,7 +94,6 @@ def test_harmless_mounts_do_not(solo):
 @pytest.mark.sanitize
 def test_the_side_files_of_a_kept_database_stay_and_no_others_come(solo):
     site, target = folder(solo.work / "site", page="1"), solo.target("app", keep="db")
-    folder(site / "db-journal.d", code="1")
     solo.applies(target, site)
     with database(solo.app / "db", 1):
         solo.applies(target, folder(site, page="2"))
@@ -93,11 +104,13 @@ def test_the_side_files_of_a_kept_database_stay_and_no_others_come(solo):
     assert rows_of(solo.app, solo.work / "second") == [1]
 
 
-def test_a_folder_with_the_name_of_a_side_file_is_code(solo):
+def test_a_folder_or_text_with_the_name_of_a_side_file_is_code(solo):
     site, target = folder(solo.work / "site"), solo.target("app", keep="trade")
+    solo.applies(target, folder(site, trade="rows"))
     for text in "12":
-        solo.applies(target, folder(site / "trade-journal", code=text).parent)
-        assert solo.read("app/trade-journal/code") == [text]
+        folder(site / "trade-journal", code=text)
+        solo.applies(target, folder(site, **{"trade-wal": text}))
+        assert solo.read("app/trade-journal/code") == solo.read("app/trade-wal") == [text]
 
 
 @pytest.mark.sanitize
@@ -107,16 +120,16 @@ def test_a_failed_release_takes_back_only_its_own_kept_files(solo, first):
     if not first:
         solo.applies(solo.target("app"), site)
     folder(site, settings="typo", db="rows")
-    folder(folder(site / "data", sample="typo") / "empty")
-    keep = "settings data db"
-    check = f"cd {solo.app}; echo 1 >data/upload; echo 1 >db-wal; false"
+    folder(site / "data", sample="typo")
+    folder(folder(site / "uploads") / "new")
+    keep = "settings data uploads db"
+    check = f"cd {solo.app}; echo 1 | tee data/log uploads/photo; touch db-wal; false"
     failed = solo.send(solo.target("app", keep=keep, check=check), site)["a"]
     assert failed["error"].endswith("; restored")
-    assert names(solo.app) == ["data/upload"] + ["page"] * (not first)
-    assert not (solo.app / "data/empty").exists()
-    assert {"db", "db-wal"} <= set(names(Path(failed["aside"], "app")))
+    assert names(solo.app) == ["page"] * (not first) + ["uploads/photo"]
+    assert {"db", "db-wal", "data/log"} <= set(names(Path(failed["aside"], "app")))
     solo.applies(solo.target("app", keep=keep), folder(site, settings="good"))
-    assert solo.read("app/settings") + solo.read("app/data/upload") == ["good", "1\n"]
+    assert solo.read("app/settings") + solo.read("app/data/sample") == ["good", "typo"]
     solo.fails(solo.target("app", keep=keep, check="false"), site)
 
 
@@ -174,12 +187,18 @@ def test_the_setuid_and_setgid_bits_of_prepare_stay(solo):
 def test_tar_brings_the_owners_of_an_archive_only_to_a_job(solo):
     def built(info):
         info.uid, info.gid, info.uname, info.gname = 1001, 1001, "", ""
+        info.mode = 0o4755
         return info
     site = folder(solo.work / "site", unpack='tar -xf "$1/a.tar" -C "$2"')
     with tarfile.open(site / "a.tar", "w") as archive:
         archive.add(site / "unpack", "file", filter=built)
     solo.applies(solo.target("app", owner="12:34", prepare="sh $NEW/unpack $NEW $NEW"), site)
-    solo.applies(solo.target("one", prepare="tar -xf $NEW; mv file $NEW"), site / "a.tar")
+    folder(solo.work, unpack='tar -xf "$NEW"; mv file "$NEW"')
+    solo.applies(solo.target("one", prepare=f"sh {solo.work}/unpack"), site / "a.tar")
+    for name, more, mode in ("plain", "", 0o755), ("asked", "; chmod 4755 $NEW", 0o4755):
+        target = solo.target(name, prepare=f"tar -xf $NEW; mv file $NEW{more}")
+        solo.applies(target, site / "a.tar")
+        assert stat.S_IMODE((solo.root / name).stat().st_mode) == mode
     solo.applies(solo.target("job", prepare=f"sh $NEW {site} {solo.work}"), site / "unpack")
     assert [path.stat().st_uid for path in (solo.app / "file", solo.root / "one",
                                             solo.work / "file")] == [12, 0, 1001]

@@ -5,7 +5,7 @@ import signal
 
 import deploy_faults
 import pytest
-from deploy_operator import OperatedFleet, finish, signal_family
+from deploy_operator import OperatedFleet, finish
 from net import SLOW, holds, wait_until, within
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]

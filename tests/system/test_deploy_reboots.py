@@ -120,8 +120,8 @@ def test_a_copy_of_the_agent_restores_a_broken_successor_after_the_reboot(net):
     host.stop_agent()
     shutil.copytree(host.directory, etc / "seedpeer", ignore=shutil.ignore_patterns("run", "agent"))
     (fleet.work / "overlay").mkdir()
-    systemd = Systemd(fleet.work, f"""mount -t overlay etc /etc \
-        -o lowerdir=/etc,upperdir={etc},workdir={fleet.work}/overlay; mkdir -p /etc/systemd/system""")
+    layers = f"lowerdir=/etc,upperdir={etc},workdir={fleet.work}/overlay"
+    systemd = Systemd(fleet.work, f"mount -t overlay etc /etc -o {layers}")
     shutil.copy(DEPLOY, fleet.app)
     fleet.app.chmod(0o755)
     agent = net.start([*systemd.enter, fleet.app, "agent", "--state", state], "agent",
@@ -134,7 +134,7 @@ def test_a_copy_of_the_agent_restores_a_broken_successor_after_the_reboot(net):
     assert (unit.parent / "multi-user.target.wants" / unit.name).is_symlink()
     copy, *argv = unit.read_text().split("ExecStart=")[1].split("\n")[0].replace('"', "").split()
     subprocess.run([*systemd.enter, "bash", "-c", 'exec -a "$1" "$0" "${@:2}"', copy[1:], *argv],
-                   env=systemd.env, check=True, timeout=60 * SLOW)
+                   env=systemd.env, cwd=net.directory, check=True, timeout=60 * SLOW)
     assert fleet.app.read_bytes() == Path(DEPLOY).read_bytes()
     assert not list(etc.rglob("*stand-in*")) and not Path(copy[1:]).exists()
     host.start_agent()
@@ -149,6 +149,16 @@ def drop_the_line(fleet, runs):
     wait_until(lambda: fleet.first.record("app")["phase"] == "0", 40, "it is restored")
     (fleet.work / "hold").touch()
     return fleet.first.record("app")["result"]["error"]
+
+
+def test_the_line_is_not_blamed_if_the_old_content_was_not_loaded(net):
+    fleet = Solo(net)
+    hold = fleet.work / "hold"
+    hold.touch()
+    offer(fleet, "new", timeout=10, reload=f"cat {fleet.app}; {fleet.note('new')}; "
+          f"while [ -e {hold} ]; do sleep 0.02; done")
+    error = drop_the_line(fleet, 1)
+    assert error.endswith("; NOT restored") and "tried again" not in error
 
 
 @pytest.mark.parametrize("outages", [1, 3])

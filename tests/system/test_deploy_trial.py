@@ -48,6 +48,25 @@ def test_a_machine_that_goes_off_during_the_trial_stops_it(net):
         a.up()
 
 
+def test_a_machine_that_goes_off_once_another_has_the_release_is_not_absent(net):
+    """The release may have cut it off, for example as its router."""
+    fleet = OperatedFleet(net, "a", "b", "c")
+    a, b, _ = fleet.hosts
+    with frozen(b):
+        with fleet.held_at(a, "2", "--batch=2", "--wait", 8 * SLOW) as push:
+            switch_off(net, b)
+            holds(push.running, 3)
+        finish(push).expect("1 applied no-answer applied")
+
+
+def test_only_a_trial_that_can_move_on_is_announced(net):
+    fleet = OperatedFleet(net, "a", "b")
+    serial = str(fleet.release("1", "--machine=a", "--machine=b")["a"]["serial"])
+    assert [serial in text for text in fleet.first.stored("progress").values()] == [True, False]
+    fleet.first.stop_agent()
+    assert list(fleet.first.stored("progress")) == ["b"]
+
+
 def test_the_trial_passes_over_a_frozen_agent_but_not_over_three(net):
     fleet = OperatedFleet(net, "a", "b", "c", "d")
     wait = "--wait", 3 * SLOW
@@ -85,7 +104,9 @@ def test_a_slow_clock_yields_to_most_neighbors(net, clock):
     fleet.push(fleet.target("app"), fleet.source("1")).expect("0 applied applied applied")
     now = Release(fleet.target("app"), entry("f", ".", "2"), fleet.key).serial
     ahead = Release(fleet.target("app"), entry("f", ".", "2"), fleet.key, now + 3600 * 10**6)
-    assert a.deploy("push", "-", input=bytes(ahead)).stdout.count(b"clock: ") == 3
+    assert a.deploy("push", "-", input=bytes(ahead)).stdout.count(b"clock: ") == 1
+    assert b"clock: " in a.deploy("push", "-", "--machine=c", input=bytes(Release(
+        fleet.target("app"), entry("f", ".", "2"), fleet.key, ahead.serial + 1))).stdout
 
 
 def test_a_download_after_the_trial_extends_the_wait(net):

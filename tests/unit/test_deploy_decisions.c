@@ -375,6 +375,8 @@ TEST(the_trial_goes_on_only_past_what_says_nothing_about_the_release)
 		  .goes_on = true },
 		{ "path: /a has other files", .goes_on = false },
 		{ "prepare: status 1: No space left on device",
+		  .goes_on = true },
+		{ "check: status 1: No space left on device; restored",
 		  .goes_on = false },
 		{ "signature: not signed", .goes_on = false },
 		{ "agent: config.ini:1: invalid; restored", .goes_on = false },
@@ -393,7 +395,10 @@ TEST(the_trial_goes_on_only_past_what_says_nothing_about_the_release)
 		FORMAT(m.result.error, "%s", rows[i].error);
 		assert_int_equal(verdict_is_awaited(&m, v, false),
 				 rows[i].awaited);
-		assert_int_equal(wave_may_go_on(&m, v), rows[i].goes_on);
+		assert_int_equal(wave_may_go_on(&m, v, false), rows[i].goes_on);
+		assert_int_equal(wave_may_go_on(&m, v, true),
+				 rows[i].goes_on && strstr(rows[i].error,
+							   "clock") == NULL);
 	}
 }
 
@@ -497,7 +502,7 @@ TEST(waves_take_the_live_machines_with_agents_in_order)
 	assert_false(m[0].offered);
 	buf_reset(&line);
 	wave_last(m, 2, false, &line);
-	assert_string_equal(buf_text(&line), "trial m0 m1");
+	assert_string_equal(buf_text(&line), "trial * m0 m1");
 	assert_true(m[0].offered);
 	buf_free(&line);
 }

@@ -196,6 +196,7 @@ static void update_offers(struct courier *c)
 			if (strcmp(k->release.text, r.text) == 0)
 				*o = *k;
 		o->stable = trial == NULL;
+		o->last = o->stable || text_skip(&trial, LAST_WAVE " ");
 		o->next = c->offers;
 		c->offers = o;
 	}
@@ -220,7 +221,7 @@ static int watch_fetch(void *courier, int stage, uint64_t done, uint64_t total)
  * published its progress. */
 static bool announce(struct courier *c)
 {
-	if (c->chosen->stable ||
+	if (c->chosen->last ||
 	    report_progress(c, c->chosen->release.content.size) ||
 	    !progress_is_current(&c->values, &c->self))
 		return true;
@@ -384,6 +385,13 @@ static bool attach(struct courier *c)
 	return network_ok(seedpeer_follow(c->peer, all));
 }
 
+/* Deletes what vouches for this agent. The next one may be an older release. */
+static void take_leave(struct courier *c, const char *name)
+{
+	seedpeer_delete(c->peer, key_of_machine(NULL, name).text);
+	seedpeer_delete(c->peer, key_below(KEY_PROGRESS, name).text);
+}
+
 /* Works for one run of the daemon. A stop still publishes the last result. */
 static void serve(struct courier *c)
 {
@@ -412,9 +420,7 @@ static void serve(struct courier *c)
 			c->wake_ms = clock_ms() + TICK_MS;
 		}
 		if (ok && last)
-			seedpeer_delete(
-				c->peer,
-				key_of_machine(NULL, now.about.name).text);
+			take_leave(c, now.about.name);
 	}
 }
 

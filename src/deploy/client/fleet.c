@@ -69,12 +69,14 @@ void fleet_note_absences(struct fleet *f, const struct release *own)
 	network_list(f->peer, f->patterns, &f->values);
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++) {
 		progress_read(&f->values, m, own);
+		if (!wave_is_untouched(m, own))
+			count = 0;
+	}
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
 		for (size_t i = 0; i < count; i++)
 			if (now[i].absent && !now[i].doubtful && !m->absent &&
-			    strcmp(now[i].about.name, m->about.name) == 0 &&
-			    wave_is_untouched(m, own))
+			    strcmp(now[i].about.name, m->about.name) == 0)
 				m->absent = m->passed_over = true;
-	}
 	free(now);
 }
 

@@ -22,8 +22,8 @@ struct fleet {
  * status. */
 int fleet_open(struct fleet *f, const struct arguments *a,
 	       const char *patterns);
-/* Passes over the machines that have gone absent without beginning the release.
- */
+/* Passes over the machines that have gone absent, as long as no machine may
+ * have begun the release: it could cut off others too. */
 void fleet_note_absences(struct fleet *f, const struct release *own);
 void fleet_close(struct fleet *f);
 /* Reads the machine's result. Returns false, with zeros, if it has no valid

@@ -17,8 +17,8 @@
 #define TICK_MS 500
 #define CENSUS_PAUSE_MS 5000
 #define ASKED_MAX 4 /* machines that are asked for their progress at once */
-#define SILENT_WAVES_MAX 3 /* more suggest that the release silences them */
-#define GATHER_MS 10 /* lets results that arrive together share a listing */
+#define IDLE_WAVES_MAX 3 /* so many suggest that the release is the cause */
+#define GATHER_MS 10     /* lets results that arrive together share a listing */
 
 struct push {
 	const struct arguments *a;
@@ -196,7 +196,7 @@ static void inquire(struct push *p)
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++) {
 		if (!m->announces || m->begun || !is_awaited(p, m))
 			continue;
-		if (!p->last) {
+		if (!p->last && !p->proven) {
 			fleet_note_absences(f, p->release);
 			return;
 		}
@@ -281,6 +281,8 @@ static bool offer(struct push *p, struct buf *value)
  * trial may go on. */
 static bool end_wave(struct push *p)
 {
+	bool ahead = (int64_t)(p->release->serial / 1000) >
+		     clock_wall_ms() + CLOCK_SLACK_MS;
 	struct fleet *f = &p->fleet;
 	bool ok = true;
 
@@ -289,7 +291,7 @@ static bool end_wave(struct push *p)
 
 		m->passed_over |= v == VERDICT_NO_ANSWER &&
 				  wave_is_untouched(m, p->release);
-		ok &= !m->offered || wave_may_go_on(m, v);
+		ok &= !m->offered || wave_may_go_on(m, v, ahead);
 	}
 	return ok;
 }
@@ -298,24 +300,21 @@ static bool end_wave(struct push *p)
  * --batch, the first machine that applies it ends the trial. */
 static bool try_out(struct push *p)
 {
-	const size_t *of = p->tally.of;
 	struct fleet *f = &p->fleet;
 	struct buf line = { 0 };
-	size_t silent = 0;
+	size_t idle = 0; /* waves in a row without a success */
 
 	for (bool first = true;
 	     (p->a->batch > 0 || !p->proven) &&
 	     wave_next(f->machines, f->count, MAX(p->a->batch, 1),
 		       p->a->all && first, &line) > 0;
 	     first = false) {
-		size_t answers = of[VERDICT_APPLIED] + of[VERDICT_FAILED];
+		size_t applied = p->tally.of[VERDICT_APPLIED];
 
 		if (!offer(p, &line))
 			return false;
-		silent = of[VERDICT_APPLIED] + of[VERDICT_FAILED] > answers
-				 ? 0
-				 : silent + 1;
-		if (!end_wave(p) || silent == SILENT_WAVES_MAX)
+		idle = p->tally.of[VERDICT_APPLIED] > applied ? 0 : idle + 1;
+		if (!end_wave(p) || idle == IDLE_WAVES_MAX)
 			return FAIL("the trial did not succeed");
 	}
 	return p->proven || FAIL("the trial did not succeed");

@@ -84,15 +84,16 @@ void warn_of_revocation(seedpeer *p, const struct release *r, FILE *content)
 	if (strcmp(basename(r->target.path), SIGNERS) == 0 &&
 	    getdelim(&list, &size, '\0', content) > 0 && *list == 'f' &&
 	    getdelim(&list, &size, '\0', content) > 0 &&
-	    network_list(p, KEY_RELEASE ">", &l))
+	    network_list(p, KEY_RELEASE ">", &l)) {
 		typed_unmark(list, strlen(list));
-	for (size_t i = 0; i < l.count; i++)
-		if (listing_offer(&l.at[i], &other, &trial) && trial == NULL &&
-		    strcmp(other.name, r->name) != 0 &&
-		    is_refused(&other, list))
-			SAY("%s needs a new push: this list does not "
-			    "permit the signer of %s",
-			    other.name, other.version);
+		for (size_t i = 0; i < l.count; i++)
+			if (listing_offer(&l.at[i], &other, &trial) &&
+			    trial == NULL && strcmp(other.name, r->name) != 0 &&
+			    is_refused(&other, list))
+				SAY("%s needs a new push: this list does not "
+				    "permit the signer of %s",
+				    other.name, other.version);
+	}
 	listing_free(&l);
 	free(list);
 }

@@ -110,6 +110,17 @@ bool tree_database_of(const char *path, char database[PATH_MAX])
 			   path);
 }
 
+bool tree_is_text(int folder, const char *name)
+{
+	char start[512];
+	int fd = openat(folder, name, TREE_READ);
+	ssize_t n = fd >= 0 ? read(fd, start, sizeof start) : 0;
+
+	if (fd >= 0)
+		close(fd);
+	return n < 0 || (n > 0 && memchr(start, '\0', (size_t)n) == NULL);
+}
+
 static bool matches(const char *patterns, const char *path)
 {
 	char words[PATH_MAX], *rest = words;
@@ -132,13 +143,11 @@ static bool matches(const char *patterns, const char *path)
 bool tree_is_kept(const struct tree_node *node)
 {
 	char database[PATH_MAX];
-	struct stat st;
 
 	return node->depth > 0 && (matches(node->keep, node->path) ||
 				   (tree_database_of(node->path, database) &&
 				    matches(node->keep, database) &&
-				    tree_look(node->folder, node->name, &st) &&
-				    !S_ISDIR(st.st_mode)));
+				    !tree_is_text(node->folder, node->name)));
 }
 
 static bool walk(void *visitor, const struct tree_node *entry)

@@ -41,6 +41,8 @@ bool tree_is_kept(const struct tree_node *node);
 /* Returns whether the path names a side file of SQLite, and copies the path of
  * its database. */
 bool tree_database_of(const char *path, char database[PATH_MAX]);
+/* Returns whether an entry is a folder, or a file that begins with text. */
+bool tree_is_text(int folder, const char *name);
 /* Visits each name in an open folder, or in `other` unless that is -1, once.
  * These nodes have no `stat`. */
 bool tree_each(const struct tree_node *node, int folder, int other,

@@ -13,6 +13,7 @@ struct offer {
 	struct backoff retry, report;
 	uint64_t fetched, reported; /* bytes of its content */
 	uint64_t backlog;           /* at its last try; see struct claims */
+	bool last; /* the push cannot move on to other machines */
 	struct offer *next;
 };
 

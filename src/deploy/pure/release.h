@@ -10,6 +10,7 @@
 #define RELEASE_MAX 16384
 #define VERSION_DIGITS 12
 #define SIGNERS "signers" /* the file of trusted keys, and its target */
+#define LAST_WAVE "*"     /* among the machines of a trial: no others follow */
 #define SIGNER_MAX 128
 #define SIGNATURE_NAMESPACE "seedpeer-deploy"
 #define SIGNATURE_BEGIN "-----BEGIN SSH SIGNATURE-----\n"

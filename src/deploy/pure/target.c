@@ -5,6 +5,8 @@
 #include "base/utf8.h"
 #include "config/config.h"
 
+#include <fnmatch.h>
+
 #include <ctype.h>
 
 #define AS_TYPED "#seedpeer-typed:"
@@ -38,6 +40,19 @@ static const char *const keys[KEYS] = {
 const char *step_name(enum step step)
 {
 	return keys[step];
+}
+
+bool target_calls_tar(const struct target *t)
+{
+	return strstr(t->steps[STEP_PREPARE], "tar ") != NULL;
+}
+
+bool target_keeps_set_ids(const struct target *t)
+{
+	const char *command = t->steps[STEP_PREPARE];
+
+	return !target_calls_tar(t) || strstr(command, "+s ") != NULL ||
+	       fnmatch("*[ 0=m][246][57][0157][015] *", command, 0) == 0;
 }
 
 bool target_name(const char **text, char name[TARGET_NAME_MAX + 1])

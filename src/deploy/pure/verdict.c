@@ -155,33 +155,29 @@ bool wave_is_untouched(const struct machine *m, const struct release *own)
 }
 
 /* Returns whether the error is the machine's own, from before the swap. */
-static bool cannot_judge(const char *error)
+static bool cannot_judge(const char *error, bool ahead)
 {
-	static const struct {
-		const char *step, *text;
-	} own[] = { { "clock:", "" },
-		    { "tags:", "" },
-		    { "content:", "" },
-		    { "agent:", "" },
-		    { "path:", "No space left on device" },
-		    { "path:", "Read-only file system" },
-		    { "path:", "Input/output error" },
-		    { "prepare:", "this target needs an agent of" } };
-	bool found = false;
+	static const char *const causes[] = { "No space left on device",
+					      "Disk quota exceeded",
+					      "Read-only file system",
+					      "Input/output error",
+					      "this target needs an agent of" };
+	bool own = text_lists("tags content agent", ' ', error,
+			      strcspn(error, ":")) ||
+		   (!ahead && errors_share_step(error, "clock:"));
 
-	for (size_t i = 0; i < sizeof own / sizeof *own; i++)
-		found |= errors_share_step(error, own[i].step) &&
-			 strstr(error, own[i].text) != NULL;
-	return found && strstr(error, " restored") == NULL &&
+	for (size_t i = 0; i < sizeof causes / sizeof *causes; i++)
+		own |= strstr(error, causes[i]) != NULL;
+	return own && strstr(error, " restored") == NULL &&
 	       strstr(error, "agent: interrupted") == NULL;
 }
 
-bool wave_may_go_on(const struct machine *m, enum verdict v)
+bool wave_may_go_on(const struct machine *m, enum verdict v, bool ahead)
 {
 	if (v == VERDICT_NO_ANSWER || v == VERDICT_ABSENT)
 		return m->passed_over && !m->begun;
 	return v == VERDICT_APPLIED ||
-	       (v == VERDICT_FAILED && cannot_judge(m->result.error));
+	       (v == VERDICT_FAILED && cannot_judge(m->result.error, ahead));
 }
 
 size_t wave_next(struct machine *m, size_t count, size_t size, bool or_absent,
@@ -201,7 +197,7 @@ size_t wave_next(struct machine *m, size_t count, size_t size, bool or_absent,
 
 void wave_last(struct machine *m, size_t count, bool stable, struct buf *line)
 {
-	buf_str(line, stable ? "stable" : "trial");
+	buf_str(line, stable ? "stable" : "trial " LAST_WAVE);
 	for (; count > 0; m++, count--) {
 		if (!stable)
 			buf_fmt(line, " %s", m->about.name);

@@ -90,8 +90,9 @@ bool wave_can_begin(const struct machine *m, size_t count, bool all);
  * silence says nothing about that. */
 bool wave_is_untouched(const struct machine *m, const struct release *own);
 /* Returns whether the trial may go on after this verdict of an offered machine:
- * it has applied the release, or has said nothing about it. */
-bool wave_may_go_on(const struct machine *m, enum verdict v);
+ * it has applied the release, or has said nothing about it. `ahead`: the
+ * release is dated in the future here too. */
+bool wave_may_go_on(const struct machine *m, enum verdict v, bool ahead);
 /* Marks up to `size` more machines as offered, and appends the first line of
  * their release. Returns how many. If none is live, `or_absent` takes absent
  * ones. */

@@ -12,8 +12,7 @@
 #include "io/os/clock.h"
 #include "io/os/files.h"
 
-#define LINE_WAIT_MS \
-	3000 /* for the network after a rollback without a reboot */
+#define LINE_WAIT_MS 3000
 #define TOO_OLD \
 	"network: an older agent cannot test this release after its reboot"
 
@@ -148,12 +147,10 @@ static bool confirm(struct installer *in, struct record *r)
 {
 	const struct release *release = &r->attempt.release;
 	const struct target *t = &release->target;
-	struct place p = place_of(r);
 
 	return (release->content.size == 0 || run_health(t)) &&
-	       mounts_await_release(&p, t->timeout_ms) &&
-	       lifeline_holds(in->lifeline, r) && sync_steps(t, r) &&
-	       commit(in, r, true);
+	       mounts_await_release(r, t) && lifeline_holds(in->lifeline, r) &&
+	       sync_steps(t, r) && commit(in, r, true);
 }
 
 /* Runs the steps, up to the first failure. */
@@ -275,6 +272,7 @@ static bool restore_service(struct installer *in, struct record *r)
 	       (export_machine(r) &&
 		(r->resume == RESUME_ROLLBACK || reload_restored(in, r)) &&
 		run_health(decide_restoring(r, STEP_HEALTH)) &&
+		mounts_await_release(r, decide_restoring(r, STEP_RELOAD)) &&
 		sync_steps(decide_restoring(r, STEP_RELOAD), r));
 }
 
@@ -296,16 +294,20 @@ static bool is_restored(const struct record *r)
 }
 
 /* Returns whether the release has failed for lack of a network that the old
- * content lacks too. That counts as an interruption, and the third is final. */
-static bool blame_line(struct installer *in, struct record *r)
+ * content lacks too, although that was loaded. This counts as an interruption.
+ * A line that returns during the wait puts the blame on the release, so the
+ * first wait is short. */
+static bool blame_line(struct installer *in, struct record *r,
+		       const char *trouble)
 {
+	bool brief = r->interruptions == 0 && r->resume == RESUME_NOTHING;
+
 	return r->phase == PHASE_RELOAD &&
 	       errors_share_step(r->cause, "network:") &&
+	       (*trouble == '\0' || errors_share_step(trouble, "health:")) &&
 	       r->interruptions + 1 < INTERRUPTIONS_MAX &&
 	       lifeline_is_down(in->lifeline, r,
-				r->resume == RESUME_ROLLBACK
-					? (int64_t)r->patience_ms
-					: LINE_WAIT_MS);
+				brief ? LINE_WAIT_MS : (int64_t)r->patience_ms);
 }
 
 /* Sets the result of a rollback, which has failed unless `trouble` is empty. An
@@ -339,7 +341,7 @@ void install_roll_back(struct installer *in, struct record *r)
 	char trouble[ERROR_MAX];
 
 	FORMAT(trouble, "%s", restored ? "" : error_text());
-	line_down = has_files && blame_line(in, r);
+	line_down = has_files && blame_line(in, r, trouble);
 	report(r, trouble, line_down);
 	if (line_down) {
 		r->interruptions++;

@@ -13,6 +13,11 @@ struct pair {
 	int live, staged;
 };
 
+struct origins {
+	const struct place *place;
+	size_t released, others;
+};
+
 static void index_name(const struct place *p, const char *path,
 		       const char *suffix, char name[PATH_MAX])
 {
@@ -89,12 +94,11 @@ static bool each_staged(const struct place *p,
 		(struct tree_visitor){ visit_entries, &v, false });
 }
 
-static bool is_live(void *place, const struct tree_node *node)
+static bool exists(const struct place *p, const char *relative)
 {
-	const struct place *p = place;
 	char path[PATH_MAX];
 
-	FORMAT(path, "%s/%s", p->path, node->path);
+	FORMAT(path, "%s/%s", p->path, relative);
 	return tree_stat(path).st_mode != 0;
 }
 
@@ -105,7 +109,7 @@ static bool is_settled(void *place, const struct tree_node *node)
 {
 	char database[PATH_MAX];
 
-	return is_live(place, node) ||
+	return exists(place, node->path) ||
 	       (tree_is_kept(node) && tree_database_of(node->path, database));
 }
 
@@ -121,7 +125,7 @@ static bool index_old(void *place, const struct tree_node *node)
 
 static bool index_added(void *place, const struct tree_node *node)
 {
-	return is_live(place, node) || index_as(place, node, ADDED);
+	return exists(place, node->path) || index_as(place, node, ADDED);
 }
 
 bool merge_index(const struct place *p)
@@ -188,12 +192,12 @@ static bool swap_folder(const struct pair *parent, const struct tree_node *node,
 	return ok;
 }
 
-/* Returns the status of the entry that the release adds at a path, or zeros. */
-static struct stat added_at(const struct place *p, const char *path,
-			    char indexed[PATH_MAX])
+static bool is_added(const struct place *p, const char *path)
 {
+	char indexed[PATH_MAX];
+
 	index_name(p, path, ADDED, indexed);
-	return tree_stat(indexed);
+	return tree_stat(indexed).st_mode != 0;
 }
 
 /* Installs a kept path from the release, unless it exists. The side file of a
@@ -202,9 +206,8 @@ static bool seed(const struct pair *p, const struct tree_node *node)
 {
 	char database[PATH_MAX], path[PATH_MAX];
 	bool foreign = tree_database_of(node->path, database) &&
-		       is_live((void *)p->place,
-			       &(struct tree_node){ .path = database }) &&
-		       added_at(p->place, database, path).st_mode == 0;
+		       exists(p->place, database) &&
+		       !is_added(p->place, database);
 
 	if (!foreign &&
 	    !tree_move(p->staged, node->name, p->live, node->name) &&
@@ -214,33 +217,46 @@ static bool seed(const struct pair *p, const struct tree_node *node)
 	       tree_remove(path);
 }
 
-/* Takes back what the release has installed in a kept path. What the
- * application has created there stays, except the side files of a database that
- * has left. */
-static bool unseed(const struct pair *p, const struct tree_node *node,
-		   const struct stat *live)
+/* Counts a file, or those in a folder, by who has put them there. */
+static bool count_origins(void *origins, const struct tree_node *node)
 {
-	char database[PATH_MAX], indexed[PATH_MAX];
-	struct stat added = added_at(p->place, node->path, indexed);
-	struct tree_node folder = *node;
+	struct origins *o = origins;
+	int fd = tree_open(node->folder, node->name);
 
-	folder.keep = "**/*";
-	if (S_ISDIR(live->st_mode))
-		return !S_ISDIR(added.st_mode) ||
-		       swap_folder(p, &folder, indexed, false);
-	if (added.st_ino != live->st_ino &&
-	    (!tree_database_of(node->path, database) ||
-	     added_at(p->place, database, indexed).st_mode == 0 ||
-	     is_live((void *)p->place,
-		     &(struct tree_node){ .path = database })))
-		return true;
-	return tree_move(p->live, node->name, p->staged, node->name) ||
+	if (fd >= 0)
+		tree_each(node, fd, -1, count_origins, o);
+	else if (is_added(o->place, node->path))
+		o->released++;
+	else
+		o->others++;
+	files_close(fd);
+	return true;
+}
+
+/* Takes back a kept path that the release has installed, as a whole, so that
+ * the next release installs it again. A folder stays if only the application
+ * has files in it. A side file follows its database. */
+static bool unseed(const struct pair *p, const struct tree_node *node,
+		   bool is_folder)
+{
+	struct origins o = { p->place, 0, 0 };
+	char database[PATH_MAX];
+	bool leaves =
+		is_added(p->place, node->path) ||
+		(tree_database_of(node->path, database) &&
+		 is_added(p->place, database) && !exists(p->place, database));
+
+	if (leaves && is_folder)
+		count_origins(&o, node);
+	return !leaves || (o.others > 0 && o.released == 0) ||
+	       tree_move(p->live, node->name, p->staged, node->name) ||
 	       errno == EEXIST || FAIL("cannot remove %s: %m", node->path);
 }
 
 static bool swap_node(void *pair, const struct tree_node *node)
 {
 	const struct pair *p = pair;
+	struct tree_node present = *node;
 	struct stat live, staged, old;
 	char indexed[PATH_MAX];
 
@@ -249,8 +265,10 @@ static bool swap_node(void *pair, const struct tree_node *node)
 	    !tree_look(p->staged, node->name, &staged) ||
 	    !tree_look(AT_FDCWD, indexed, &old))
 		return false;
-	if (tree_is_kept(node))
-		return p->back ? live.st_mode == 0 || unseed(p, node, &live)
+	present.folder = live.st_mode != 0 ? p->live : p->staged;
+	if (tree_is_kept(&present))
+		return p->back ? live.st_mode == 0 ||
+					 unseed(p, node, S_ISDIR(live.st_mode))
 			       : staged.st_mode == 0 || seed(p, node);
 	if (S_ISDIR(live.st_mode) &&
 	    (S_ISDIR(staged.st_mode) || staged.st_mode == 0))

@@ -20,7 +20,9 @@ static bool check_mount(const struct place *p, const char *process, char *line)
 	for (size_t i = 0; i < sizeof field / sizeof *field; i++)
 		if ((field[i] = strsep(&line, " ")) == NULL)
 			return true;
-	FORMAT(name, "%s/", strrchr(p->staging, '/'));
+	FORMAT(name, "%s/", strrchr(p->spent, '/'));
+	if (strstr(field[3], name) == NULL)
+		FORMAT(name, "%s/", strrchr(p->staging, '/'));
 	below = strstr(field[3], name);
 	if (below == NULL || strstr(field[4], name) != NULL)
 		return true;
@@ -28,16 +30,18 @@ static bool check_mount(const struct place *p, const char *process, char *line)
 	FORMAT(theirs, "%s/root%s", process, field[4]);
 	return (stat(ours, &a) == 0 && stat(theirs, &b) == 0 &&
 		(a.st_ino != b.st_ino || a.st_dev != b.st_dev)) ||
-	       FAIL("path: process %s still has the old content mounted at %s; "
+	       FAIL("path: process %s still has replaced content mounted at "
+		    "%s; "
 		    "restart its container in 'reload', or mount %s instead",
 		    strrchr(process, '/') + 1, field[4], p->parent);
 }
 
-/* Checks the mounts of a process, unless `seen` lists its namespace. */
+/* Checks the mounts of a process, unless `seen` lists its namespace. A process
+ * in a chroot sees only some of them. */
 static bool check_process(const struct place *p, const char *process,
 			  struct buf *seen)
 {
-	char path[PATH_MAX], space[64] = "", *line = NULL;
+	char path[PATH_MAX], space[64] = "", root[2], *line = NULL;
 	size_t size = 0;
 	bool ok = true;
 	FILE *mounts;
@@ -49,7 +53,9 @@ static bool check_process(const struct place *p, const char *process,
 	FORMAT(path, "%s/mountinfo", process);
 	if ((mounts = fopen(path, "re")) == NULL)
 		return true;
-	buf_str(seen, space);
+	FORMAT(path, "%s/root", process);
+	if (readlink(path, root, sizeof root) == 1)
+		buf_str(seen, space);
 	while (ok && getline(&line, &size, mounts) > 0)
 		ok = check_mount(p, process, line);
 	free(line);
@@ -71,11 +77,12 @@ static bool check_all(const struct place *p)
 	return ok;
 }
 
-bool mounts_await_release(const struct place *p, int64_t timeout_ms)
+bool mounts_await_release(const struct record *r, const struct target *t)
 {
-	int64_t deadline_ms = clock_ms() + timeout_ms;
+	int64_t deadline_ms = clock_ms() + t->timeout_ms;
+	struct place p = place_of(r);
 
-	while (tree_stat(p->staged).st_mode != 0 && !check_all(p)) {
+	while (!check_all(&p)) {
 		if (clock_ms() >= deadline_ms)
 			return false;
 		poll(NULL, 0, PAUSE_MS);

@@ -5,7 +5,8 @@
 
 #include "deploy/root/place.h"
 
-/* Waits until no process has a mount that leads into the staging folder. */
-bool mounts_await_release(const struct place *p, int64_t timeout_ms);
+/* Waits, for up to the target's timeout, until no process has a mount that
+ * leads into the staging folder, or into content that was deleted there. */
+bool mounts_await_release(const struct record *r, const struct target *t);
 
 #endif

@@ -58,9 +58,10 @@ static bool unpack(const struct place *p, const struct release *r, int channel)
  */
 static bool prepare(const struct place *p, const struct target *t)
 {
-	bool unpacks = getenv(TAR_OPTIONS) == NULL &&
-		       (S_ISDIR(tree_stat(p->staged).st_mode) ||
-			strstr(t->steps[STEP_PREPARE], "tar ") != NULL);
+	bool unpacks =
+		getenv(TAR_OPTIONS) == NULL &&
+		(S_ISDIR(tree_stat(p->staged).st_mode) ||
+		 !tree_is_text(AT_FDCWD, p->staged) || target_calls_tar(t));
 	bool ok;
 
 	if (chdir(p->staging) != 0 || setenv("NEW", p->staged, 1) != 0 ||
@@ -121,6 +122,7 @@ static bool set_owner(const struct attributes *a, const struct tree_node *node)
 	return fchownat(node->folder, node->name, uid, gid,
 			AT_SYMLINK_NOFOLLOW) == 0 &&
 	       ((node->stat.st_mode & SET_IDS) == 0 ||
+		!target_keeps_set_ids(&a->attempt->release.target) ||
 		chmod(path, node->stat.st_mode & 07777) == 0) &&
 	       (n <= 0 ||
 		lsetxattr(path, CAPABILITIES, saved, (size_t)n, 0) == 0);
@@ -161,7 +163,10 @@ static bool set_attributes(const struct installation *i, const struct place *p,
 		a = (struct attributes){ i->uid, i->gid, i, p };
 		if (mode < 0) /* new code does not inherit setuid */
 			mode = (int)((i->mode & (type == 'd' ? 07777 : 0777)) |
-				     (tree_stat(p->staged).st_mode & own_bits));
+				     (target_keeps_set_ids(t)
+					      ? tree_stat(p->staged).st_mode &
+							own_bits
+					      : 0));
 	}
 	return (*t->owner == '\0' || find_owner(t, &a)) &&
 	       tree_walk(p->staged,
