@@ -234,6 +234,18 @@ static void report_survey(struct survey *s, struct buf *b)
 	buf_str(b, "}\n");
 }
 
+/* Makes the peer relayed. Without the leases, the seeds would list it twice until
+ * their dials of the closed port have timed out. */
+static void switch_to_relay(struct member *me)
+{
+	struct identity former = hub_self(me->hub), now;
+
+	hub_relay(me->hub);
+	now = hub_self(me->hub);
+	if (!addr_equal(&now.addr, &former.addr))
+		seeds_withdraw(me->seeds, &former);
+}
+
 int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 {
 	struct member *me = member;
@@ -254,7 +266,7 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 	}
 	relays_configure(keys_relays(s.keys), s.config, NULL);
 	if (word.bytes > 0)
-		hub_relay(me->hub);
+		switch_to_relay(me);
 	report_survey(&s, b);
 	keys_close(s.keys);
 	return PROMPT_DONE;

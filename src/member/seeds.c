@@ -478,20 +478,27 @@ static bool is_leaving(struct seeds *s, struct identity *self)
 	return leaving;
 }
 
-void seeds_leave(struct seeds *s, const struct identity *self)
+void seeds_withdraw(struct seeds *s, const struct identity *self)
 {
 	struct standing all[CONFIG_SEEDS_MAX];
 	size_t n;
 
 	mutex_lock(&s->mu);
-	s->leaving = true;
-	s->self = *self;
 	n = s->count;
 	memcpy(all, s->standings, sizeof all);
 	mutex_unlock(&s->mu);
 	for (size_t i = 0; i < n; i++)
 		if (all[i].listed) /* as far as we know */
 			say_leave(s, &all[i], self);
+}
+
+void seeds_leave(struct seeds *s, const struct identity *self)
+{
+	mutex_lock(&s->mu);
+	s->leaving = true;
+	s->self = *self;
+	mutex_unlock(&s->mu);
+	seeds_withdraw(s, self);
 }
 
 static void run_seed_job(struct job *job, struct waker *w, bool stopped)

@@ -29,6 +29,8 @@ void seeds_ask(struct seeds *s, const struct effect *e);    /* EF_SEED */
 void seeds_report(struct seeds *s, const struct effect *e); /* EF_DEATH */
 /* Death of myself, with the lease, to every seed that lists me. */
 void seeds_leave(struct seeds *s, const struct identity *self);
+/* Does the same for a former address, and keeps registering. */
+void seeds_withdraw(struct seeds *s, const struct identity *self);
 /* Why a peer without neighbors has not joined, with SEEDS_ALONE before it: NULL
  * when a seed lists it and nobody else, for then it is the first. Valid until
  * this thread asks again. */

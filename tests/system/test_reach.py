@@ -102,8 +102,9 @@ def test_a_running_daemon_becomes_relayed_on_request(net, place, seeds, verdict)
         assert reach(alpha) == ALL_WORK | SEED_OPEN | {"inbound": False}
         assert not alpha.is_relayed()
         switch(alpha)
-        wait_until(lambda: [m["address"][:6] for m in beta.ask("members")
-                            if m["name"] == alpha.name] == ["[febf:"], 20, "it is listed once")
+        listed = wait_until(lambda: [m["address"][:6] for m in beta.ask("members")
+                                     if m["name"] == alpha.name], 20)
+        assert listed == ["[febf:"]
         wait_until(lambda: all_answer(beta, 3), 20)
         assert alpha.ask("--to", str(alpha.port), "self")[0]["since_ms"] == since_ms
         site.push("", "new", "--all").expect("0 applied applied applied")
