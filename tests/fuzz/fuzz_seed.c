@@ -13,6 +13,7 @@
 #include "io/log/evidence.h"
 #include "io/net/sock.h"
 #include "io/os/clock.h"
+#include "io/transport/seed_talk.h"
 #include "seed/probe.h"
 #include "seed/recovery.h"
 #include "seed/seed.h"
@@ -376,6 +377,14 @@ static void note_for_request(const struct waker *w,
 	}
 	if (p != NULL)
 		p->kept = true;
+}
+
+bool seed_talk_is_open(const struct addr *seed, const struct addr *asker,
+		       struct keys *keys, struct waker *w, int64_t timeout_ms)
+{
+	(void)seed, (void)asker, (void)keys, (void)w, (void)timeout_ms;
+	assert_int_equal(world.locks, 0);
+	return false;
 }
 
 enum probe_outcome probe_run(struct log *log, const struct greeting *g,
