@@ -7,6 +7,7 @@ import signal
 import sqlite3
 import stat
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
@@ -69,14 +70,28 @@ def test_a_mount_of_the_old_content_fails_the_release(solo, part):
 
 
 @pytest.mark.hosts
-def test_a_container_that_keeps_the_failed_content_is_not_restored(solo):
+@pytest.mark.parametrize("work", ["true", "touch log"])
+def test_a_container_that_keeps_the_failed_content_is_not_restored(solo, work):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
     solo.applies(solo.target("app", reload="true", timeout=1), site)
-    start = (f"unshare -m sh -c 'mount --bind {solo.app} {view}; echo $$ >{view}.pid; "
+    start = (f"cd {solo.app}; {work}; cd /; unshare -m sh -c 'mount --bind {solo.app} {view}; echo $$ >{view}.pid; "
              f"exec sleep 30' & until [ -s {view}.pid ]; do sleep 0.05; done; false")
     error = solo.send(solo.target("app", reload=start), folder(site, page="2"))["a"]["error"]
     os.kill(int(view.with_suffix(".pid").read_text()), signal.SIGKILL)
     assert "restart its container" in error and error.endswith("; NOT restored")
+
+
+@needs_root
+def test_a_process_in_a_chroot_hides_no_mount_of_its_namespace(solo):
+    site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
+    solo.applies(solo.target("app"), site)
+    script = (f"import os, time\nif os.fork(): os.chroot('{site}'); print(1, flush=True)\n"
+              "time.sleep(8)")
+    jail = solo.net.start(["unshare", "-m", "sh", "-ec", f'mount --bind {solo.app} {view}; '
+                           'exec "$0" -c "$1"', sys.executable, script], "jail")
+    wait_until(jail.out)
+    assert "mounted" in solo.fails(solo.target("app", timeout=1), folder(site, page="2"))
+    assert jail.wait(30) == 0
 
 
 @pytest.mark.hosts
@@ -195,6 +210,7 @@ def test_tar_brings_the_owners_of_an_archive_only_to_a_job(solo):
     solo.applies(solo.target("app", owner="12:34", prepare="sh $NEW/unpack $NEW $NEW"), site)
     folder(solo.work, unpack='tar -xf "$NEW"; mv file "$NEW"')
     solo.applies(solo.target("one", prepare=f"sh {solo.work}/unpack"), site / "a.tar")
+    assert stat.S_IMODE((solo.root / "one").stat().st_mode) == 0o755
     for name, more, mode in ("plain", "", 0o755), ("asked", "; chmod 4755 $NEW", 0o4755):
         target = solo.target(name, prepare=f"tar -xf $NEW; mv file $NEW{more}")
         solo.applies(target, site / "a.tar")

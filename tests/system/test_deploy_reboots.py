@@ -124,7 +124,7 @@ def test_a_copy_of_the_agent_restores_a_broken_successor_after_the_reboot(net):
     systemd = Systemd(fleet.work, f"mount -t overlay etc /etc -o {layers}")
     shutil.copy(DEPLOY, fleet.app)
     fleet.app.chmod(0o755)
-    agent = net.start([*systemd.enter, fleet.app, "agent", "--state", state], "agent",
+    agent = net.start([*systemd.enter, str(fleet.app), "agent", "--state", str(state)], "agent",
                       env=systemd.env)
     release = offer(fleet, "#!/bin/sh\nexit 3\n", timeout=1,
                     reload=f"grep -q ELF {fleet.app} || {systemd.reboot}")
@@ -174,7 +174,8 @@ def test_a_release_is_tried_again_when_the_line_is_back_but_not_for_ever(net, ou
         if run == 1:
             fleet.first.stop_agent()
             fleet.first.start_agent(wait=False)
-            holds(lambda: fleet.notes() == "new old", 3, "offline, it would pass untested")
+            wait_until(lambda: "is ready" in fleet.first.agent.err(), 30)
+            holds(lambda: "installing" not in fleet.first.agent.err(), 3, "it awaits the line")
         if run == outages:
             hold.unlink()
         fleet.seed = net.seed(0)

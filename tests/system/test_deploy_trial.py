@@ -64,7 +64,22 @@ def test_only_a_trial_that_can_move_on_is_announced(net):
     serial = str(fleet.release("1", "--machine=a", "--machine=b")["a"]["serial"])
     assert [serial in text for text in fleet.first.stored("progress").values()] == [True, False]
     fleet.first.stop_agent()
-    assert list(fleet.first.stored("progress")) == ["b"]
+    assert [len(text.split()) for text in fleet.first.stored("progress").values()] == [2, 3]
+
+
+def test_the_trial_passes_over_a_machine_that_shuts_down_before_its_download(net):
+    fleet = OperatedFleet(net, "a", "b", settings={"a": {"store__keep_files": "none"}})
+    a, b = fleet.hosts
+    b.wait_agent(a)
+    with frozen(a):
+        push = fleet.begin("1", on=b)
+        wait_until(lambda: a.stored("release"), 30, "the trial is offered")
+        a.agent.popen.terminate()
+        os.kill(a.agent.pid, signal.SIGCONT)  # only root, which then tells the courier to stop
+        holds(push.running, 0.5)
+    assert a.agent.wait(30) == 0
+    switch_off(net, a)
+    finish(push).expect("0 absent applied")
 
 
 def test_the_trial_passes_over_a_frozen_agent_but_not_over_three(net):

@@ -181,6 +181,31 @@ TEST_WITH(restoring_prefers_the_previous_commands, same_again, NULL)
 	assert_null(decide_restoring(&r, STEP_HEALTH));
 }
 
+TEST(set_id_bits_stay_only_if_prepare_means_them)
+{
+	static const struct {
+		const char *prepare;
+		unsigned bits;
+	} rows[] = {
+		{ "tar -xf $NEW/a-4755.tar -C $NEW; chmod 755 $NEW", 0 },
+		{ "/usr/bin/unpack $NEW; chown 4000 $NEW", 0 },
+		{ "chmod 4111 $NEW", 04000 },
+		{ "chmod -R 02775 $NEW", 02000 },
+		{ "install -Dm6755 a $NEW", 06000 },
+		{ "chmod go-w,u+xs $NEW", 04000 },
+		{ "tar -xf a; chmod g+s $NEW/uploads", 02000 },
+		{ "chmod +s $NEW", 06000 },
+		{ "sh $NEW/setup", 06000 },
+		{ "umask 077; $NEW/setup", 06000 },
+	};
+	static struct target t;
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		FORMAT(t.steps[STEP_PREPARE], "%s", rows[i].prepare);
+		assert_int_equal(target_set_ids(&t), rows[i].bits);
+	}
+}
+
 TEST(retries_back_off_and_do_not_rewrite_the_result)
 {
 	struct result result = { 0 };

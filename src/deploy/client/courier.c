@@ -385,11 +385,21 @@ static bool attach(struct courier *c)
 	return network_ok(seedpeer_follow(c->peer, all));
 }
 
-/* Deletes what vouches for this agent. The next one may be an older release. */
+/* Withdraws what vouches for this agent. The next one may be an older release.
+ */
 static void take_leave(struct courier *c, const char *name)
 {
+	struct key key = key_below(KEY_PROGRESS, name);
+	struct seedpeer_value *v;
+
 	seedpeer_delete(c->peer, key_of_machine(NULL, name).text);
-	seedpeer_delete(c->peer, key_below(KEY_PROGRESS, name).text);
+	if (seedpeer_get(c->peer, key.text, &v) != 0)
+		return;
+	if (strrchr(v->data, ' ') != NULL) /* before the run */
+		seedpeer_put(c->peer, key.text, v->data,
+			     (size_t)(strrchr(v->data, ' ') -
+				      (const char *)v->data));
+	free(v);
 }
 
 /* Works for one run of the daemon. A stop still publishes the last result. */

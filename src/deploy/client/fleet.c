@@ -47,6 +47,7 @@ int fleet_open(struct fleet *f, const struct arguments *a, const char *patterns)
 		if (agent != NULL && strcmp(m->since, "0") == 0)
 			FORMAT(m->since, "%s", agent);
 		m->has_agent = agent != NULL && strcmp(m->since, agent) == 0;
+		m->announces = progress_is_current(&f->values, m);
 		if (m > f->machines &&
 		    strcmp(m[-1].about.name, m->about.name) == 0)
 			m[-1].duplicate = m->duplicate = true;

@@ -32,7 +32,9 @@ bool progress_read(const struct listing *l, struct machine *m,
 	const char *text = find(l, m);
 	uint64_t bytes, before = m->fetched;
 
-	if (!m->passed_over)
+	/* An agent that has stopped begins nothing. */
+	if (!m->passed_over &&
+	    listing_find(l, key_of_machine(NULL, m->about.name).text) != NULL)
 		m->announces = progress_is_current(l, m);
 	if (text == NULL || !text_skip(&text, key_of_release("", r).text) ||
 	    !text_skip(&text, " ") ||

@@ -3,8 +3,6 @@
 #include "base/typed.h"
 #include "base/utf8.h"
 
-#include <regex.h>
-
 #define HEADER "seedpeer-release 1\nname = "
 #define KEY_OFFSET 14 /* after "SSHSIG", a version and the key's length */
 
@@ -150,29 +148,17 @@ void signature_signer(const char *signature, const char *signers,
 	"namespaces=\"([^\"]*,)?([*]|" SIGNATURE_NAMESPACE ")(,[^\"]*)?\")"
 #define KEY "(ssh|ecdsa|sk)-[a-z0-9@.-]+[ \t]+AAAA"
 
-/* Returns where the first group of the pattern ends, or -1 without a match. */
-static int match(const char *pattern, const char *text)
-{
-	regmatch_t groups[2];
-	regex_t regex;
-	bool found;
-
-	if (regcomp(&regex, pattern, REG_EXTENDED) != 0)
-		return -1;
-	found = regexec(&regex, text, 2, groups, 0) == 0;
-	regfree(&regex);
-	return found ? (int)groups[1].rm_eo : -1;
-}
-
 int release_find_key(const char *line)
 {
-	int key = match("^((" LIST(SCOPE) "(" LIST(OPTION) ")?)?)" KEY, line);
+	int key = text_match("^((" LIST(SCOPE) "(" LIST(OPTION) ")?)?)" KEY,
+			     line);
 
-	return key < 0 || match(KEY ".*" KEY, line) >= 0 ? -1 : key;
+	return key < 0 || text_match(KEY ".*" KEY, line) >= 0 ? -1 : key;
 }
 
 bool release_has_wildcard_authority(const char *line)
 {
-	return match("^([^ \t]*[*?][^ \t]*)[ \t]+([^ \t]*,)?cert-authority",
-		     line) >= 0;
+	return text_match(
+		       "^([^ \t]*[*?][^ \t]*)[ \t]+([^ \t]*,)?cert-authority",
+		       line) >= 0;
 }

@@ -5,8 +5,6 @@
 #include "base/utf8.h"
 #include "config/config.h"
 
-#include <fnmatch.h>
-
 #include <ctype.h>
 
 #define AS_TYPED "#seedpeer-typed:"
@@ -42,17 +40,18 @@ const char *step_name(enum step step)
 	return keys[step];
 }
 
-bool target_calls_tar(const struct target *t)
-{
-	return strstr(t->steps[STEP_PREPARE], "tar ") != NULL;
-}
+#define RUNS_CONTENT "(^|[;&|] *|sh +)\"?[$]NEW"
+#define MODE_OPTION "(chmod( +-[A-Za-z]+)* +|-[A-Za-z]*m *|--mode[ =])"
+#define SETS(digit, who)                                         \
+	"(" RUNS_CONTENT "|" MODE_OPTION "(0?" digit "[0-7]{3}|" \
+	"([^ ]*,)?([ugoa]*" who "[ugoa]*)?[+=][rwxXt]*s))"
 
-bool target_keeps_set_ids(const struct target *t)
+unsigned target_set_ids(const struct target *t)
 {
 	const char *command = t->steps[STEP_PREPARE];
 
-	return !target_calls_tar(t) || strstr(command, "+s ") != NULL ||
-	       fnmatch("*[ 0=m][246][57][0157][015] *", command, 0) == 0;
+	return (text_match(SETS("[4-7]", "[ua]"), command) >= 0 ? 04000U : 0) |
+	       (text_match(SETS("[2367]", "[ga]"), command) >= 0 ? 02000U : 0);
 }
 
 bool target_name(const char **text, char name[TARGET_NAME_MAX + 1])

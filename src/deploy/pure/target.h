@@ -39,11 +39,10 @@ bool target_encode(struct target *t, const char *text, size_t n,
 size_t target_decode(char *text);
 /* Reads the name of a target, and advances *text. */
 bool target_name(const char **text, char name[TARGET_NAME_MAX + 1]);
-bool target_calls_tar(const struct target *t);
-/* Returns whether the setuid and setgid bits that `prepare` leaves are meant.
- * An archive must not bring them unasked: its signer may have no right to root.
- */
-bool target_keeps_set_ids(const struct target *t);
+/* Returns which of the setuid (04000) and setgid (02000) bits `prepare` means
+ * to set. An archive must not bring them unasked, because its signer may have
+ * no right to root. Content that `prepare` runs has that right anyway. */
+unsigned target_set_ids(const struct target *t);
 const char *step_name(enum step step);
 /* Returns whether a machine with these tags has all that are wanted. */
 bool tags_match(const char *wanted, const char *tags);

@@ -3,6 +3,7 @@
 #include "base/utf8.h"
 
 #include <errno.h>
+#include <regex.h>
 #include <stdarg.h>
 
 static char last_error[ERROR_MAX];
@@ -64,6 +65,19 @@ bool text_lists(const char *list, char separator, const char *item, size_t n)
 		if (list[length] != separator)
 			return false;
 	}
+}
+
+int text_match(const char *pattern, const char *text)
+{
+	regmatch_t groups[2];
+	regex_t regex;
+	bool found;
+
+	if (regcomp(&regex, pattern, REG_EXTENDED) != 0)
+		return -1;
+	found = regexec(&regex, text, 2, groups, 0) == 0;
+	regfree(&regex);
+	return found ? (int)groups[1].rm_eo : -1;
 }
 
 void error_set(const char *format, ...)

@@ -27,6 +27,9 @@ bool text_number(const char **text, uint64_t max, uint64_t *number);
 bool text_word(const char **text, char *out, size_t size);
 /* Returns whether a list, which may end in a newline, has this whole item. */
 bool text_lists(const char *list, char separator, const char *item, size_t n);
+/* Returns where the first group of an extended regular expression ends, or -1
+ * without a match. */
+int text_match(const char *pattern, const char *text);
 
 /* Sets the error, escaped, and keeps errno. An argument may be error_text(). */
 #define FAIL(...) (error_set(__VA_ARGS__), false)

@@ -1,5 +1,6 @@
 #include "deploy/root/mounts.h"
 
+#include "deploy/root/records.h"
 #include "io/os/clock.h"
 
 #include <glob.h>
@@ -20,7 +21,10 @@ static bool check_mount(const struct place *p, const char *process, char *line)
 	for (size_t i = 0; i < sizeof field / sizeof *field; i++)
 		if ((field[i] = strsep(&line, " ")) == NULL)
 			return true;
-	FORMAT(name, "%s/", strrchr(p->spent, '/'));
+	FORMAT(name, "/" ASIDE "/%s/",
+	       strchr(strrchr(p->staging, '/'), '-') + 1);
+	if (strstr(field[3], name) == NULL)
+		FORMAT(name, "%s/", strrchr(p->spent, '/'));
 	if (strstr(field[3], name) == NULL)
 		FORMAT(name, "%s/", strrchr(p->staging, '/'));
 	below = strstr(field[3], name);

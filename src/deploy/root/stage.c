@@ -12,12 +12,12 @@
 
 #define CAPABILITIES "security.capability"
 #define TAR_OPTIONS "TAR_OPTIONS"
-#define SET_IDS (S_ISUID | S_ISGID)
 
 struct attributes {
 	uint64_t uid, gid;
 	const struct installation *attempt;
 	const struct place *place;
+	mode_t set_ids; /* see target_set_ids */
 };
 
 static bool receive(int channel, FILE *copy, const struct sum *content)
@@ -58,10 +58,10 @@ static bool unpack(const struct place *p, const struct release *r, int channel)
  */
 static bool prepare(const struct place *p, const struct target *t)
 {
-	bool unpacks =
-		getenv(TAR_OPTIONS) == NULL &&
-		(S_ISDIR(tree_stat(p->staged).st_mode) ||
-		 !tree_is_text(AT_FDCWD, p->staged) || target_calls_tar(t));
+	bool unpacks = getenv(TAR_OPTIONS) == NULL &&
+		       (S_ISDIR(tree_stat(p->staged).st_mode) ||
+			!tree_is_text(AT_FDCWD, p->staged) ||
+			strstr(t->steps[STEP_PREPARE], "tar ") != NULL);
 	bool ok;
 
 	if (chdir(p->staging) != 0 || setenv("NEW", p->staged, 1) != 0 ||
@@ -121,9 +121,9 @@ static bool set_owner(const struct attributes *a, const struct tree_node *node)
 	n = lgetxattr(path, CAPABILITIES, saved, sizeof saved);
 	return fchownat(node->folder, node->name, uid, gid,
 			AT_SYMLINK_NOFOLLOW) == 0 &&
-	       ((node->stat.st_mode & SET_IDS) == 0 ||
-		!target_keeps_set_ids(&a->attempt->release.target) ||
-		chmod(path, node->stat.st_mode & 07777) == 0) &&
+	       ((node->stat.st_mode & a->set_ids) == 0 ||
+		S_ISDIR(node->stat.st_mode) ||
+		chmod(path, node->stat.st_mode & (01777 | a->set_ids)) == 0) &&
 	       (n <= 0 ||
 		lsetxattr(path, CAPABILITIES, saved, (size_t)n, 0) == 0);
 }
@@ -153,20 +153,16 @@ static bool set_attributes(const struct installation *i, const struct place *p,
 			   char type)
 {
 	const struct target *t = &i->release.target;
-	struct attributes a = { geteuid(), getegid(), i, p };
-	/* A folder may only have inherited its bit from the staging folder. */
-	mode_t own_bits =
-		SET_IDS & ~(type == 'd' ? tree_stat(p->staging).st_mode : 0);
+	struct attributes a = { geteuid(), getegid(), i, p, target_set_ids(t) };
 	int mode = t->mode;
 
 	if (tree_type((mode_t)i->mode) == type) {
-		a = (struct attributes){ i->uid, i->gid, i, p };
+		a.uid = i->uid;
+		a.gid = i->gid;
 		if (mode < 0) /* new code does not inherit setuid */
 			mode = (int)((i->mode & (type == 'd' ? 07777 : 0777)) |
-				     (target_keeps_set_ids(t)
-					      ? tree_stat(p->staged).st_mode &
-							own_bits
-					      : 0));
+				     (tree_stat(p->staged).st_mode &
+				      a.set_ids));
 	}
 	return (*t->owner == '\0' || find_owner(t, &a)) &&
 	       tree_walk(p->staged,
