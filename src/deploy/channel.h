@@ -34,7 +34,7 @@ enum { KEEPER_REPORT, KEEPER_ASK };
 /* A packet from the courier to the keeper, which replies only to KEEPER_ASK. */
 struct keeper_request {
 	uint8_t kind;
-	uint64_t hint;
+	uint64_t refusals;         /* changes when a seed refuses the key */
 	char text[REPORT_MAX + 1]; /* any machine's report; the daemon's run */
 	char name[ABOUT_NAME_MAX + 1]; /* of the daemon */
 };

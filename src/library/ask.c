@@ -43,7 +43,8 @@ static bool needs_daemon(const char *command)
 {
 	return strcmp(command, "self") == 0 || strcmp(command, "reach") == 0 ||
 	       strcmp(command, "reach relay") == 0 ||
-	       strcmp(command, "members all") == 0;
+	       strcmp(command, "members all") == 0 ||
+	       strstr(command, "forget-excluded ") == command;
 }
 
 /* Finds the daemon's control socket. With `search`, the handle need not be its

@@ -6,6 +6,7 @@
 #include "io/log/evidence.h"
 #include "io/net/seed_names.h"
 #include "io/os/files.h"
+#include "io/os/clock.h"
 #include "io/os/pool.h"
 #include "io/transport/seed_talk.h"
 
@@ -13,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 
 #define SEEDS_AT_ONCE 8
 #define SEEDS_QUEUED 4096 /* deaths of a crowd, to each of the seeds */
@@ -25,6 +27,8 @@ enum {
 	LATE, /* nor, once that is known, reports to other seeds */
 	POOLS
 };
+
+#define REFUSAL_PAUSE_MAX_MS 3600000
 
 /* What we know of one seed. */
 struct standing {
@@ -39,6 +43,7 @@ struct standing {
 	uint64_t doubts; /* seeds.doubts when `company` was requested */
 	struct hash value;
 	size_t count; /* seeds that its name stands for; 0: not known */
+	int64_t refusal_ms, refusal_pause_ms; /* see seeds_note_key */
 };
 
 struct seeds {
@@ -48,6 +53,7 @@ struct seeds {
 	char abouts[2][ABOUT_MAX + 1]; /* at the start, and after a move */
 	const char *_Atomic about;
 	_Atomic uint64_t doubts; /* calls of seeds_doubt */
+	_Atomic uint64_t refusals;
 	struct pool *pools[POOLS];
 	struct mutex mu;
 	struct standing standings[CONFIG_SEEDS_MAX]; /* (mu) */
@@ -296,6 +302,30 @@ enum company seeds_company(struct seeds *s)
 	return result;
 }
 
+void seeds_note_key(struct seeds *s, const struct config_seed *seed, enum err e)
+{
+	struct standing *l;
+
+	if (e == ERR_KEY)
+		(void)!eventfd_write(s->me->no_key_fd, 1);
+	mutex_lock(&s->mu);
+	l = standing_locked(s, seed);
+	if (l != NULL && e == ERR_OK)
+		l->refusal_ms = l->refusal_pause_ms = 0;
+	if (l != NULL && e == ERR_KEY && clock_ms() >= l->refusal_ms) {
+		l->refusal_pause_ms = MIN(MAX(4 * l->refusal_pause_ms, 1000),
+					  REFUSAL_PAUSE_MAX_MS);
+		l->refusal_ms = clock_ms() + l->refusal_pause_ms;
+		s->refusals++;
+	}
+	mutex_unlock(&s->mu);
+}
+
+uint64_t seeds_refusals(const struct seeds *s)
+{
+	return s->refusals;
+}
+
 void seeds_doubt(struct seeds *s)
 {
 	s->doubts++;
@@ -530,8 +560,7 @@ static void run_seed_job(struct job *job, struct waker *w, bool stopped)
 		      j->question == ASK_DEATH ? MSG_DEATH_REPLY
 					       : MSG_PEER_LIST,
 		      w, me->config->overlay.seed_timeout_ms, &reply, &who);
-	if (e == ERR_KEY)
-		(void)!eventfd_write(me->no_key_fd, 1);
+	seeds_note_key(j->seeds, &j->seed, e);
 	note_count(j->seeds, &j->seed, count);
 	log_asked(j, &who);
 	if (e == ERR_OK && reply.type == MSG_PEER_LIST &&

@@ -56,6 +56,11 @@ enum company seeds_company(struct seeds *s);
  * thread, with or without node.mu. */
 void seeds_doubt(struct seeds *s);
 
+/* Notes whether a seed has accepted the key. A refusal makes the peer reread its
+ * key file, and is counted. While it lasts, it counts ever more rarely. */
+void seeds_note_key(struct seeds *s, const struct config_seed *seed, enum err e);
+uint64_t seeds_refusals(const struct seeds *s);
+
 /* Conversations under way. */
 size_t seeds_busy(struct seeds *s);
 void seeds_stop(struct seeds *s);

@@ -4,10 +4,10 @@
 #include "io/os/clock.h"
 #include "io/os/pool.h"
 #include "io/transport/seed_talk.h"
+#include "member/seeds.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/param.h>
 #include <utlist.h>
 
@@ -219,6 +219,7 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 	memcpy(listen.relay.network, me->config->peer.network, NETWORK_MAX);
 	e = seed_talk(&l->seed, &as, &listen, MSG_RELAY_REPLY, w,
 		      me->config->overlay.seed_timeout_ms, &reply, &l->address);
+	seeds_note_key(me->seeds, &l->seed, e);
 	if (e == ERR_OK) {
 		open_ms = -clock_ms();
 		note_lan(l, reply.relay.lan);
@@ -230,8 +231,6 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 		if (e == ERR_KEY) /* a rotation needs no warning */
 			return open_ms;
 	}
-	if (e == ERR_KEY)
-		(void)!eventfd_write(me->no_key_fd, 1);
 	if (e != ERR_STOPPED)
 		note_state(l, e == ERR_FULL ? "[seed] max_relayed is reached"
 					    : err_text(e));

@@ -15,6 +15,7 @@
 #include "values/machines.h"
 #include "wire/codec.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -283,7 +284,29 @@ static int show_self(void *ctx, const struct prompt_request *q, struct buf *b)
 		       seeds_about(p->run.member.seeds));
 	snapshot_print(&(struct snapshot){ .members = &self, .count = 1 },
 		       q->json, b);
+	if (q->json && !b->failed && seeds_refusals(p->run.member.seeds) > 0) {
+		b->len -= strlen("}\n");
+		buf_fmt(b, ",\"key_refusals\":%" PRIu64 "}\n",
+			seeds_refusals(p->run.member.seeds));
+	}
 	return EXIT_DONE;
+}
+
+/* Forgets a machine that has lost the network key. */
+static int retire(void *ctx, const struct prompt_request *q, struct buf *b)
+{
+	const struct prompt_request word = prompt_word(q);
+	char name[ABOUT_NAME_MAX + 1];
+	struct value_result r;
+
+	(void)snprintf(name, sizeof name, "%.*s", (int)word.bytes, word.text);
+	if (*name == '\0' || about_name_fault(name) != NULL)
+		return PROMPT_USAGE;
+	r = machines_forget(&((const struct peer *)ctx)->run.member, name, true);
+	if (r.status == VALUE_OK || r.status == VALUE_MISSING)
+		return EXIT_DONE;
+	buf_fmt(b, "%s\n", r.reason);
+	return EXIT_FAILED;
 }
 
 static int set_log_level(void *ctx, const struct prompt_request *q,
@@ -355,6 +378,7 @@ const struct prompt_command console_commands[] = {
 	  "request a reload of the configuration and the keys, like SIGHUP",
 	  prompt_reload },
 	{ "reach", NULL, NULL, reach_report },
+	{ "forget-excluded", NULL, NULL, retire },
 	{ "key-status", NULL, NULL, report_keys },
 	{ DOCTOR_FAILED_KEYS, NULL, NULL, console_failed_keys },
 	{ DOCTOR_STUCK_FILES, NULL, NULL, console_stuck_files },

@@ -91,7 +91,7 @@ static int serve_forget(const struct inspection *q)
 
 	if (*name == '\0' || about_name_fault(name) != NULL)
 		return conclude(q, ERR_SYNTAX);
-	r = machines_forget(&q->peer->run.member, name);
+	r = machines_forget(&q->peer->run.member, name, false);
 	buf_str(q->notice, r.reason);
 	*r.reason = '\0';
 	if (value_warning(&r) != NULL)

@@ -125,6 +125,27 @@ static int forget(void *ctx, const struct prompt_request *q, struct buf *out)
 	return EXIT_DONE;
 }
 
+/* Removes every run with this name, which has lost the network key. Unlike
+ * forget, it never follows a name to its former address. */
+static int drop(void *ctx, const struct prompt_request *q, struct buf *out)
+{
+	struct prompt_request word = prompt_word(q);
+	struct registry_entry v[LIST_MAX];
+	struct seed *s = ctx;
+	uint32_t cursor = 0;
+
+	(void)out;
+	mutex_lock(&s->mu);
+	for (size_t n; (n = registry_list(s->registry, &cursor, clock_ms(),
+					  LIST_MAX, v)) > 0;)
+		for (size_t i = 0; i < n; i++)
+			if (word.bytes > 0 && strlen(v[i].name) == word.bytes &&
+			    memcmp(v[i].name, word.text, word.bytes) == 0)
+				registry_remove(s->registry, &v[i].id);
+	mutex_unlock(&s->mu);
+	return EXIT_DONE;
+}
+
 static int show_evidence(void *ctx, const struct prompt_request *q,
 			 struct buf *out)
 {
@@ -157,6 +178,7 @@ const struct prompt_command seed_commands[] = {
 	{ "forget", "forget ADDR",
 	  "remove a peer by address or name; a live one registers again",
 	  forget },
+	{ "drop-excluded", NULL, NULL, drop },
 	{ "loglevel", "loglevel [L]",
 	  "show or set the log level: error, warn, info or debug", loglevel },
 	{ "reload", "reload",

@@ -4,6 +4,7 @@
 #include "member/forget.h"
 #include "member/hub_values.h"
 #include "member/report.h"
+#include "member/seeds.h"
 #include "values/values.h"
 #include "wire/machine.h"
 
@@ -96,8 +97,19 @@ struct value_result machines_recount(const struct member *me,
 	return take_census(me, NULL, CENSUS_SEARCH, cache, out);
 }
 
+/* Reports a run to all seeds. They verify that, so it harms no live member. */
+static void suspect(const struct member *me, const struct identity *id)
+{
+	struct effect e = { .death.seeds = UINT64_MAX };
+
+	e.death.death = (struct msg_death){ .id = *id,
+					    .reporter = hub_self(me->hub).addr,
+					    .reason = DEATH_RESET };
+	seeds_report(me->seeds, &e);
+}
+
 static struct value_result check_absent(const struct member *me,
-					const char *name)
+					const char *name, bool excluded)
 {
 	struct snapshot list;
 	struct machine_key key = machine_key(name);
@@ -107,30 +119,37 @@ static struct value_result check_absent(const struct member *me,
 
 	for (size_t i = list.count; i < list.count + list.absent; i++)
 		absent |= about_compare_names(list.members[i].about, name) == 0;
-	for (size_t i = 0; i < list.count && !absent; i++)
-		if (about_compare_names(list.members[i].about, name) == 0)
-			r = value_failure(
-				VALUE_REFUSED,
-				"%s is a live member, at %s; stop its daemon "
-				"first",
-				name, addr_text(&list.members[i].id.addr).s);
+	for (size_t i = 0; i < list.count && !absent; i++) {
+		if (about_compare_names(list.members[i].about, name) != 0)
+			continue;
+		if (excluded)
+			suspect(me, &list.members[i].id);
+		r = value_failure(VALUE_REFUSED, "%s is a live member, at %s%s",
+				  name, addr_text(&list.members[i].id.addr).s,
+				  excluded ? "" : "; stop its daemon first");
+	}
 	snapshot_free(&list);
 	return r;
 }
 
 /* A machine that was forgotten before is no error, but a misspelled one is. */
-struct value_result machines_forget(const struct member *me, const char *name)
+struct value_result machines_forget(const struct member *me, const char *name,
+				    bool excluded)
 {
 	struct machine_key key = machine_key(name);
 	struct msg_value_request q = { VALUE_FORGET, text_of(key.s),
 				       .wait_ms = MACHINES_WAIT_MS };
-	struct value_result r = check_absent(me, name);
+	struct value_result r = check_absent(me, name, excluded);
+	const struct value *record;
 	struct value_call c;
-	bool known;
+	bool known, has_key;
 
 	if (r.status != VALUE_OK)
 		return r;
-	known = table_find(hub_lock_values(me->hub), q.keys) != NULL;
+	record = table_find(hub_lock_values(me->hub), q.keys);
+	known = record != NULL;
+	has_key = known && !value_record(record).deleted &&
+		  me->to_seeds.keys != NULL;
 	hub_unlock_values(me->hub);
 	if (!known)
 		return value_failure(VALUE_MISSING, "no machine is named %s",
@@ -142,5 +161,13 @@ struct value_result machines_forget(const struct member *me, const char *name)
 			       "unreachable, is too old, or still lists it; "
 			       "repeat forget later",
 			       name);
+	if (c.result.status == VALUE_OK && has_key) {
+		size_t n = strlen(c.result.reason);
+
+		(void)snprintf(c.result.reason + n, sizeof c.result.reason - n,
+			       "%s%s still has the network key; "
+			       "'seedpeer-deploy exclude' takes it away",
+			       n > 0 ? "; " : "", name);
+	}
 	return c.result;
 }

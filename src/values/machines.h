@@ -22,7 +22,10 @@ struct value_result machines_census(const struct member *me,
 struct value_result machines_recount(const struct member *me,
 				     struct snapshot_cache *cache,
 				     struct snapshot *out);
-/* Deletes the record of a machine, unless a live member has its name. */
-struct value_result machines_forget(const struct member *me, const char *name);
+/* Deletes the record of a machine, unless a live member has its name. If it is
+ * `excluded`, the seeds are then asked to verify that member. The reason of a
+ * success says what remains to do. */
+struct value_result machines_forget(const struct member *me, const char *name,
+				    bool excluded);
 
 #endif

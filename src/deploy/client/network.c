@@ -110,12 +110,14 @@ static bool parse_machine(const char *line, struct machine *m)
 {
 	cJSON *json = cJSON_Parse(line), *tag;
 	cJSON *since = cJSON_GetObjectItem(json, "since_ms"),
-	      *tags = cJSON_GetObjectItem(json, "tags");
+	      *tags = cJSON_GetObjectItem(json, "tags"),
+	      *refusals = cJSON_GetObjectItem(json, "key_refusals");
 	const char *name =
 		cJSON_GetStringValue(cJSON_GetObjectItem(json, "name"));
 
 	*m = (struct machine){ .absent = cJSON_IsTrue(
 				       cJSON_GetObjectItem(json, "absent")) };
+	m->refusals = refusals != NULL ? (uint64_t)refusals->valueint : 0;
 	FORMAT(m->about.name, "%s", name != NULL ? name : "");
 	FORMAT(m->since, "%.0f", since != NULL ? since->valuedouble : 0);
 	for (tag = tags != NULL ? tags->child : NULL; tag != NULL;
@@ -184,15 +186,6 @@ const char *listing_find(const struct listing *l, const char *key)
 					 : NULL;
 
 	return v != NULL ? v->text : NULL;
-}
-
-uint64_t listing_hint(const struct listing *l)
-{
-	const char *text = listing_find(l, KEY_HINT);
-	uint64_t serial;
-
-	return text != NULL && text_number(&text, UINT64_MAX, &serial) ? serial
-								       : 0;
 }
 
 bool listing_offer(const struct listed *v, struct release *r,

@@ -13,8 +13,7 @@
 #define KEY_RESULT "seedpeer.deploy.result."        /* NAME.MACHINE */
 #define KEY_AGENT "seedpeer.deploy.agent."          /* MACHINE */
 #define KEY_REPORT "seedpeer.deploy.machine."       /* MACHINE */
-#define KEY_HINT "seedpeer.deploy.notice"
-#define MACHINE_PATTERNS KEY_REPORT "* " KEY_HINT
+#define MACHINE_PATTERNS KEY_REPORT "*"
 #define DAEMON_WAIT_MS 10000
 
 struct key {
@@ -54,8 +53,6 @@ uint64_t network_figure(seedpeer *p, const char *name);
 
 /* Returns the value of the key, or NULL. */
 const char *listing_find(const struct listing *l, const char *key);
-/* Returns the serial of the latest notice, as any member claims it, or 0. */
-uint64_t listing_hint(const struct listing *l);
 /* Parses a value if it is a release; see release_parse_offer. */
 bool listing_offer(const struct listed *v, struct release *r,
 		   const char **trial);

@@ -4,13 +4,14 @@
 
 #include <sys/socket.h>
 
-#define LIST_GAP_MS 300 /* lets reports that arrive together share a listing \
-			 */
+#define LIST_GAP_MS                                              \
+	300 /* lets reports that arrive together share a listing \
+	     */
 
 static bool tell(const struct reporter *r, uint8_t kind, const char *text,
 		 const char *name)
 {
-	struct keeper_request q = { kind, listing_hint(&r->values), "", "" };
+	struct keeper_request q = { kind, r->refusals, "", "" };
 
 	FORMAT(q.text, "%s", text);
 	FORMAT(q.name, "%s", name);
@@ -68,6 +69,7 @@ bool reporter_work(struct reporter *r, seedpeer *p, const struct machine *self)
 {
 	struct keeper_reply reply;
 
+	r->refusals = self->refusals;
 	if (r->changed && clock_ms() >= r->list_ms && !list(r, p))
 		return false;
 	if (!tell(r, KEEPER_ASK, self->since, self->about.name) ||

@@ -1,5 +1,5 @@
-/* The courier's work for the keeper: it passes on the hint and the reports of
- * all machines, and publishes the report of this one. */
+/* The courier's work for the keeper: it passes on the seeds' refusals and the
+ * reports of all machines, and publishes the report of this one. */
 #ifndef DEPLOY_REPORTER_H
 #define DEPLOY_REPORTER_H
 
@@ -10,6 +10,7 @@ struct reporter {
 	int keeper;
 	bool changed; /* set by the courier: the values may have changed */
 	int64_t list_ms;
+	uint64_t refusals;
 	struct listing values;
 	struct keeper_reply last;
 	struct backoff publication;

@@ -3,6 +3,7 @@
 #include "deploy/client/progress.h"
 #include "deploy/client/tool.h"
 #include "deploy/keys/inquiry.h"
+#include "deploy/keys/retire.h"
 #include "deploy/pure/draft.h"
 #include "deploy/root/daemons.h"
 #include "deploy/root/durable.h"
@@ -12,8 +13,11 @@
 #include <poll.h>
 #include <sys/param.h>
 
+#define KEY_HINT "seedpeer.deploy.notice"
+#define DAY_MS 86400000
 #define TICK_MS 500
-#define GATHER_MS 50 /* lets reports that arrive together share a listing */
+#define EARLY_MS 10000 /* a wait for stragglers may be interrupted */
+#define GATHER_MS 50   /* lets reports that arrive together share a listing */
 /* Members that are no daemons report nothing, and read their key every second.
  */
 #define PROGRAMS_MS 1100
@@ -26,6 +30,7 @@ struct exclusion {
 	struct notice notice;
 	struct key_list late; /* keys that were first seen after --since */
 	struct buf doubts;
+	bool had_crlf; /* the signed draft on stdin */
 };
 
 static bool read_since(const char *text, struct order *o)
@@ -87,6 +92,7 @@ static bool read_input(struct exclusion *x)
 	fault = typed_encoding_fault(x->text.data, x->text.len);
 	if (fault != NULL)
 		return FAIL("the draft %s, and then sign it", fault);
+	x->had_crlf = notice_tidy(&x->text);
 	return e == ERR_OK || FAIL("cannot read the draft: %s", err_text(e));
 }
 
@@ -149,35 +155,64 @@ static bool admit(struct exclusion *x)
 	if (!keystore_lock(k))
 		return false;
 	if ((keystore_verify(k, buf_said(&x->text), &x->notice) ||
-	     FAIL("invalid notice: %s", error_text())) &&
+	     FAIL("invalid notice: %s%s", error_text(),
+		  x->had_crlf ? "; its line ends are CRLF, so sign it again "
+				"with LF, fetched without ssh -t"
+			      : "")) &&
 	    check(x))
 		return true;
 	keystore_unlock(k);
 	return false;
 }
 
-/* Saves the notice and sends the hint. The lock keeps the agent from closing
- * the links before the hint has left. */
+/* Tells agents of 0.7.0 to ask the seeds. This comes before the notice, whose
+ * key closes the links, and so between two checks. */
+static bool announce(struct exclusion *x)
+{
+	char hint[DECIMAL_MAX + 1];
+
+	keystore_unlock(&x->inquiry.store);
+	FORMAT(hint, "%" PRIu64, x->notice.head.serial);
+	if (!network_ok(seedpeer_put(x->inquiry.fleet.peer, KEY_HINT, hint,
+				     strlen(hint))))
+		SAY("agents of 0.7.0 may need some minutes to find the notice: "
+		    "%s",
+		    error_text());
+	return true;
+}
+
 static bool issue(struct exclusion *x)
 {
 	struct keystore *k = &x->inquiry.store;
-	char hint[DECIMAL_MAX + 1];
 	bool ok = keystore_save(k, &x->notice);
 
-	FORMAT(hint, "%" PRIu64, x->notice.head.serial);
-	if (ok && !network_ok(seedpeer_put(x->inquiry.fleet.peer, KEY_HINT,
-					   hint, strlen(hint))))
-		SAY("the machines may need some minutes to find the notice: %s",
-		    error_text());
 	keystore_unlock(k);
 	return ok;
+}
+
+/* Forgets the excluded machines, and prints the result. */
+static int conclude(struct exclusion *x, struct survey_result *r,
+		    int64_t deadline_ms)
+{
+	int64_t programs_ms = clock_ms() + (survey_passes(r) ? PROGRAMS_MS : 0);
+	bool retired = retire_excluded(&x->inquiry, &x->notice, deadline_ms);
+	int status;
+
+	progress_show("");
+	if (!retired)
+		SAY("%s; other commands may still wait for it, so repeat this "
+		    "one",
+		    error_text());
+	poll(NULL, 0, clock_left(programs_ms));
+	status = inquiry_print(&x->inquiry, r);
+	return retired ? status : EXIT_FAILED;
 }
 
 static int await(struct exclusion *x)
 {
 	int64_t start_ms = clock_ms(), deadline_ms = start_ms + x->a->wait_ms;
 	struct inquiry *q = &x->inquiry;
-	bool follows = false, stale = true;
+	bool follows = false, stale = true, retired = false;
 	char line[256];
 
 	for (;;) {
@@ -194,12 +229,10 @@ static int await(struct exclusion *x)
 					      &q->fleet.values);
 		s = inquiry_survey(q);
 		r = survey_judge(&s, &x->notice);
-		if (r.awaited == NULL || clock_ms() >= deadline_ms) {
-			if (survey_passes(&r))
-				poll(NULL, 0, PROGRAMS_MS);
-			progress_show("");
-			return inquiry_print(q, &r);
-		}
+		if (r.awaited == NULL || clock_ms() >= deadline_ms)
+			return conclude(x, &r, deadline_ms);
+		if (!retired && clock_ms() >= start_ms + EARLY_MS)
+			retired = retire_excluded(q, &x->notice, 0);
 		FORMAT(line,
 		       "%zu of %zu applied; waiting for %s (%" PRId64 " s)",
 		       r.applied, r.staying, r.awaited,
@@ -215,6 +248,7 @@ static int await(struct exclusion *x)
 static void print_doubts(struct exclusion *x)
 {
 	char error[ERROR_MAX], time[CLOCK_TEXT_MAX];
+	bool same_day = false;
 
 	FORMAT(error, "%s", error_text());
 	for (size_t i = 0; i < x->late.count; i++) {
@@ -224,7 +258,13 @@ static void print_doubts(struct exclusion *x)
 		SAY("a key of %s was first seen at %.19sZ, after --since; "
 		    "if it is genuine, add --keep %s=%s",
 		    e->name, time, e->name, e->key);
+		same_day |= e->time < x->order.since_ms + DAY_MS;
 	}
+	if (same_day && strchr(x->a->since, '-') != NULL &&
+	    strchr(x->a->since, 'T') == NULL)
+		SAY("--since %s means 00:00 UTC; if the machine was safe later "
+		    "that day, give the time too, such as %sT18:00Z",
+		    x->a->since, x->a->since);
 	for (const char *at = buf_said(&x->doubts); *at != '\0';
 	     at += strcspn(at, "\n") + 1)
 		SAY("%.*s", (int)strcspn(at, "\n"), at);
@@ -235,7 +275,7 @@ static int execute(struct exclusion *x)
 {
 	bool ok = check_machine(&x->inquiry) &&
 		  (x->a->since == NULL || compose(x)) &&
-		  (x->a->draft || admit(x));
+		  (x->a->draft || (admit(x) && announce(x) && admit(x)));
 
 	print_doubts(x);
 	if (!ok) {

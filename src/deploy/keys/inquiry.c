@@ -72,7 +72,6 @@ struct survey inquiry_survey(const struct inquiry *q)
 				.offered_count = q->offered_count,
 				.seed_answered = q->seed_answered,
 				.claimed = q->claimed,
-				.hint = listing_hint(&q->fleet.values),
 				.now_ms = (uint64_t)clock_wall_ms(),
 				.report_of = report_of,
 				.ctx = &q->fleet.values };
@@ -102,6 +101,7 @@ static void print_row(const struct survey_row *row, bool json, int name_width)
 
 int inquiry_print(const struct inquiry *q, struct survey_result *r)
 {
+	struct survey s = inquiry_survey(q);
 	int width = 0;
 
 	for (size_t i = 0; i < r->count; i++)
@@ -109,6 +109,13 @@ int inquiry_print(const struct inquiry *q, struct survey_result *r)
 	for (size_t i = 0; i < r->count; i++)
 		print_row(&r->rows[i], q->fleet.json, width);
 	fflush(stdout);
+	for (size_t i = 0; i < r->count; i++) {
+		const char *name = r->rows[i].machine.name;
+
+		if (survey_fault(&s, name) != NULL)
+			SAY("%s cannot take a new key: %s", name,
+			    survey_fault(&s, name));
+	}
 	SAY("%zu of %zu machines use only the newest network key", r->applied,
 	    r->staying);
 	free(r->rows);

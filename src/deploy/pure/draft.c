@@ -202,6 +202,9 @@ static void doubt_machine(const struct survey *s, const struct notice *n,
 
 	if (m != NULL && m->duplicate)
 		buf_fmt(doubts, "%s is the name of two members\n", name);
+	else if (survey_fault(s, name) != NULL)
+		buf_fmt(doubts, "%s cannot take a new key: %s\n", name,
+			survey_fault(s, name));
 	else if (m != NULL && !m->absent && !survey_is_fresh(s, name))
 		buf_fmt(doubts,
 			"%s is live, but its agent has not reported since its "
@@ -215,20 +218,28 @@ static void doubt_machine(const struct survey *s, const struct notice *n,
 static void find_doubts(const struct survey *s, const struct notice *n,
 			struct buf *doubts)
 {
+	struct machine_report r;
+	bool behind = false;
+
 	for (size_t i = 0; i < s->member_count; i++) {
 		const char *name = s->members[i].about.name;
 
 		if (key_list_find(&n->machines, name, NULL) == NULL &&
 		    !survey_is_excluded(n, &s->members[i], n->head.serial))
 			buf_fmt(doubts, "%s would be left out: %s\n", name,
-				key_list_find(&s->known->all, name, NULL) !=
+				survey_fault(s, name) != NULL
+					? survey_fault(s, name)
+				: key_list_find(&s->known->all, name, NULL) !=
 						NULL
 					? "it has no key from before --since"
 					: "it has never reported a key");
 	}
-	for (size_t i = 0; i < n->machines.count; i++)
+	for (size_t i = 0; i < n->machines.count; i++) {
 		doubt_machine(s, n, n->machines.at[i].name, doubts);
-	if (s->hint > newest_serial(s))
+		behind |= survey_report(s, n->machines.at[i].name, &r) &&
+			  r.proven && r.serial > newest_serial(s);
+	}
+	if (behind)
 		buf_str(doubts,
 			"the network has a newer notice than this machine; "
 			"copy the file '" NOTICE_FILE "' from another one\n");

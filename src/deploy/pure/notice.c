@@ -16,6 +16,22 @@ const char *notice_signature(const char *text)
 		       : NULL;
 }
 
+bool notice_tidy(struct buf *text)
+{
+	size_t n = 0, before = text->len;
+	bool had_cr;
+
+	for (size_t i = 0; i < before; i++)
+		if (text->data[i] != '\r')
+			text->data[n++] = text->data[i];
+	had_cr = n < before;
+	while (n > 0 && strchr(" \t\n", text->data[n - 1]) != NULL)
+		n--;
+	text->len = n;
+	buf_char(text, '\n');
+	return had_cr;
+}
+
 static bool parse_body(struct notice *n)
 {
 	const char *at = n->text + n->head.bytes;
@@ -96,6 +112,12 @@ uint64_t notice_excluded_at(const struct notice *n, const char *name)
 		    n->excluded.at[i].time > serial)
 			serial = n->excluded.at[i].time;
 	return serial;
+}
+
+bool notice_bans(const struct notice *n, const char *name)
+{
+	return notice_excluded_at(n, name) > 0 &&
+	       key_list_find(&n->machines, name, NULL) == NULL;
 }
 
 bool notice_drops(const struct notice *n, const struct notice *earlier,

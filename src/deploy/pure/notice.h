@@ -19,6 +19,9 @@ struct notice {
 
 /* Returns the signature at the end of the text, or NULL. It parses nothing. */
 const char *notice_signature(const char *text);
+/* Undoes what terminals and shells do to a text: CRLF, and lost or added
+ * newlines at its end. Returns whether it had a CR. */
+bool notice_tidy(struct buf *text);
 /* Parses a notice or a draft, and copies the text. It verifies nothing. */
 bool notice_parse(const char *text, struct notice *out);
 /* Appends the text of a draft. */
@@ -32,6 +35,9 @@ struct member_key notice_own_pass(const struct notice *own,
 bool notice_brings(const struct notice *n, const struct member_key *key);
 /* Returns whether the notice excludes a machine key, and does not keep it. */
 bool notice_excludes(const struct notice *n, const char *public_key);
+/* Returns whether it excludes a name, and gives no machine of that name a key.
+ */
+bool notice_bans(const struct notice *n, const char *name);
 /* Returns the serial of the last exclusion of a name, or 0. */
 uint64_t notice_excluded_at(const struct notice *n, const char *name);
 /* Appends the names whose exclusion by `earlier` the notice would drop, each

@@ -1,5 +1,6 @@
 #include "deploy/pure/report.h"
 
+#include "base/utf8.h"
 #include "deploy/pure/notice.h"
 #include "deploy/pure/release.h"
 
@@ -82,10 +83,26 @@ void report_format(const struct machine_report *r, const struct member_key *key,
 {
 	struct hash proof;
 
-	text_format(out, REPORT_MAX + 1, "%s %s %s %" PRIu64 " %s ", r->name,
-		    r->key, r->run, r->key_count, r->signers);
+	text_format(out, REPORT_MAX + 1, "%s %s %s %" PRIu64 " %s %" PRIu64 " ",
+		    r->name, r->key, r->run, r->key_count, r->signers,
+		    r->serial);
 	proof = prove(out, strlen(out), key);
 	hash_format(&proof, out + strlen(out));
+}
+
+void report_format_fault(const char *run, const char *error,
+			 char out[REPORT_MAX + 1])
+{
+	if (!text_format(out, REPORT_MAX + 1, "! %s %s", run, error))
+		utf8_shorten(out, REPORT_MAX + 1);
+}
+
+const char *report_fault(const char *text, const char *run)
+{
+	return text != NULL && text_skip(&text, "! ") &&
+			       text_skip(&text, run) && text_skip(&text, " ")
+		       ? text
+		       : NULL;
 }
 
 bool report_parse(const char *text, const struct member_key *key,
@@ -103,7 +120,10 @@ bool report_parse(const char *text, const struct member_key *key,
 	    !text_number(&at, UINT8_MAX, &out->key_count) ||
 	    !text_skip(&at, " ") || !TEXT_WORD(&at, out->signers) || *at != ' ')
 		return false;
-	at = strrchr(at, ' ') + 1; /* later versions may add words */
+	if (strchr(++at, ' ') != NULL &&
+	    !text_number(&at, UINT64_MAX, &out->serial))
+		out->serial = 0;
+	at = strrchr(text, ' ') + 1; /* later versions may add words */
 	proof = prove(text, (size_t)(at - text), key);
 	out->proven = hash_parse(at, strlen(at), &given) &&
 		      crypto_equal(&given, &proof);

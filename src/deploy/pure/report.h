@@ -16,7 +16,8 @@ struct machine_report {
 	uint64_t key_count;        /* in its key file */
 	/* Their fingerprints, separated by commas; "-" for none. */
 	char signers[REPORT_SIGNERS_MAX * (FINGERPRINT_TEXT + 1)];
-	bool proven; /* set by report_parse */
+	uint64_t serial; /* of its notice; 0 if it has none, or is of 0.7.0 */
+	bool proven;     /* set by report_parse */
 };
 
 /* Sets r->signers to those of a list that may sign a notice. */
@@ -25,6 +26,11 @@ void report_set_signers(struct machine_report *r, const char *list);
 bool report_trusts(const struct machine_report *r, const char *signature);
 void report_format(const struct machine_report *r, const struct member_key *key,
 		   char out[REPORT_MAX + 1]);
+/* Formats what an agent publishes instead, if it cannot use its key files. */
+void report_format_fault(const char *run, const char *error,
+			 char out[REPORT_MAX + 1]);
+/* Returns that error if the text is of this run of the daemon, or else NULL. */
+const char *report_fault(const char *text, const char *run);
 /* Parses a report, which may be NULL, and checks its proof with the key. */
 bool report_parse(const char *text, const struct member_key *key,
 		  struct machine_report *out);

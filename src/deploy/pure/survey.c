@@ -32,6 +32,15 @@ bool survey_report(const struct survey *s, const char *name,
 	return false;
 }
 
+const char *survey_fault(const struct survey *s, const char *name)
+{
+	const struct machine *m = survey_member(s, name);
+
+	return m != NULL && !m->absent
+		       ? report_fault(s->report_of(s->ctx, name), m->since)
+		       : NULL;
+}
+
 bool survey_is_fresh(const struct survey *s, const char *name)
 {
 	const struct machine *m = survey_member(s, name);
@@ -110,6 +119,15 @@ static void judge_issued(const struct survey *s, const struct notice *n,
 	for (size_t i = 0; i < n->machines.count; i++)
 		add_row(r, &n->machines.at[i],
 			judge(s, &n->machines.at[i], current));
+}
+
+bool survey_has_switched(const struct survey *s, const struct notice *n)
+{
+	const struct key_entry *own =
+		key_list_find(&n->machines, s->name, NULL);
+
+	return own != NULL && judge(s, own, notice_brings(n, &s->keys->v[0])) ==
+				      VERDICT_APPLIED;
 }
 
 /* Judges the last key of each name, and the members that have none. A machine

@@ -17,7 +17,7 @@ struct survey {
 	size_t offered_count;
 	bool seed_answered;
 	uint64_t claimed; /* the highest serial of any seed; unverified */
-	uint64_t hint, now_ms;
+	uint64_t now_ms;
 	/* Returns the text of a machine's report, or NULL. */
 	const char *(*report_of)(const void *ctx, const char *name);
 	const void *ctx;
@@ -43,6 +43,8 @@ bool survey_is_excluded(const struct notice *n, const struct machine *m,
 /* Reads the machine's report. Returns false, with zeros, if it has none. */
 bool survey_report(const struct survey *s, const char *name,
 		   struct machine_report *r);
+/* Returns why a live machine cannot take a new key, if its agent says so. */
+const char *survey_fault(const struct survey *s, const char *name);
 /* Returns whether the machine has a report, proven or not. That of a live one
  * must be from the current run of its daemon, and no other may have its name.
  */
@@ -55,6 +57,8 @@ bool survey_check_rivals(const struct survey *s, const struct notice *n);
 /* Checks both for the own notice, and that no seed claims a newer one. A lost
  * seed can claim anything, so this must not hold up an exclusion. */
 bool survey_trusts_proofs(const struct survey *s);
+/* Returns whether the local daemons use only the key of this notice. */
+bool survey_has_switched(const struct survey *s, const struct notice *n);
 /* Judges the machines of a notice that was just issued, or for NULL all that
  * are known. */
 struct survey_result survey_judge(const struct survey *s,

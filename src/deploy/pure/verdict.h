@@ -32,6 +32,7 @@ struct machine {
 	bool offered;         /* by this push */
 	bool doubtful;        /* the seeds have not confirmed the list */
 	struct result result; /* for the target at hand */
+	uint64_t refusals;    /* of its key by seeds; only for "self" */
 	uint64_t fetched;     /* bytes of the pushed content */
 	bool announces;       /* its agent says when it begins a trial */
 	bool begun;           /* it has said so */

@@ -49,26 +49,46 @@ static bool check(const struct keystore *k, const char *kind, char *path,
 	return e == ERR_OK && !current;
 }
 
-struct daemons daemons_check(const struct keystore *k, const char *kind,
-			     enum remedy remedy)
+/* Returns the next socket of a kind, which the caller frees. Closes the folder
+ * and returns NULL at its end. */
+static char *next_socket(DIR *sockets, const struct keystore *k,
+			 const char *kind)
 {
-	const char *directory = k->config.control.directory;
-	DIR *sockets = opendir(directory);
-	struct daemons count = { 0 };
-	bool outdated = false;
-
 	for (struct dirent *e; sockets != NULL && (e = readdir(sockets));) {
-		char *name = unix_socket_name(kind, e->d_name), *path;
+		char *name = unix_socket_name(kind, e->d_name);
 
-		if (name == NULL)
-			continue;
-		path = allocated(unix_socket_path(directory, kind, name));
-		outdated |= check(k, kind, path, remedy, &count);
-		free(path);
+		if (name != NULL)
+			return allocated(unix_socket_path(
+				k->config.control.directory, kind, name));
 	}
 	if (sockets != NULL)
 		closedir(sockets);
+	return NULL;
+}
+
+struct daemons daemons_check(const struct keystore *k, const char *kind,
+			     enum remedy remedy)
+{
+	DIR *sockets = opendir(k->config.control.directory);
+	struct daemons count = { 0 };
+	bool outdated = false;
+
+	for (char *path; (path = next_socket(sockets, k, kind)); free(path))
+		outdated |= check(k, kind, path, remedy, &count);
 	if (outdated && remedy == REMEDY_RESTART && run_has_services(k->path))
 		restart(kind);
 	return count;
+}
+
+void daemons_tell(const struct keystore *k, const char *kind,
+		  const char *command)
+{
+	DIR *sockets = opendir(k->config.control.directory);
+	struct buf answer = { 0 };
+	int status;
+
+	for (char *path; (path = next_socket(sockets, k, kind)); free(path))
+		(void)!control_call_within(path, command, ANSWER_MS, &status,
+					   &answer);
+	buf_free(&answer);
 }

@@ -16,5 +16,8 @@ struct daemons {
  */
 struct daemons daemons_check(const struct keystore *k, const char *kind,
 			     enum remedy remedy);
+/* Sends a command to each of them, and ignores the answers. */
+void daemons_tell(const struct keystore *k, const char *kind,
+		  const char *command);
 
 #endif

@@ -16,9 +16,7 @@
 #define REVIEW_MAX_MS 60000
 #define RESTART_ROUND 3 /* of the reviews that find the old key */
 #define WARNING_ROUND 5
-/* Lets the daemon pass a hint on before the new key closes its links. */
-#define HINT_GRACE_MS 500
-#define SEARCH_GAP_MS 5000
+#define FAULT_ROUND 2
 
 struct keeper {
 	int channel;
@@ -27,13 +25,14 @@ struct keeper {
 	struct keeper_reply reply;
 	char run[DECIMAL_MAX + 1]; /* of the daemon; empty until it is known */
 	char name[ABOUT_NAME_MAX + 1]; /* likewise */
-	bool prepared;             /* the files are read, and up to date */
-	bool unsaved;              /* the list of known machines */
+	bool prepared;                 /* the files are read, and up to date */
+	bool unsaved;                  /* the list of known machines */
 	struct backoff review, restart;
 	unsigned round; /* reviews in a row that have failed */
-	uint64_t hint;
-	struct backoff search; /* asking all seeds; pending without a pause */
-	int64_t searched_ms, poll_ms;
+	uint64_t refusals;
+	bool searched;  /* all seeds were asked since the last refusal */
+	bool switching; /* the seeds still list what their new key excludes */
+	int64_t poll_ms;
 	char warning[ERROR_MAX];
 };
 
@@ -53,8 +52,8 @@ static void review_now(struct keeper *k, bool reload)
 	k->round = 0;
 }
 
-/* Takes a notice. If the list cannot be saved either, the disk is at fault. That
- * is no refusal, whose pauses would keep the machine cut off for hours. */
+/* Takes a notice. If the list cannot be saved either, the disk is at fault.
+ * That is no refusal, whose pauses would keep the machine cut off for hours. */
 static bool take(void *keeper, const char *text, uint64_t serial)
 {
 	struct keeper *k = keeper;
@@ -86,6 +85,20 @@ static bool prepare(struct keeper *k)
 	return ok;
 }
 
+/* Makes the local seeds unlist the excluded machines, which cannot return now.
+ */
+static void drop_excluded(const struct keystore *s)
+{
+	for (size_t i = 0; i < s->notice.excluded.count; i++) {
+		const char *name = s->notice.excluded.at[i].name;
+		char command[ABOUT_NAME_MAX + 32];
+
+		FORMAT(command, "drop-excluded %s", name);
+		if (notice_bans(&s->notice, name))
+			daemons_tell(s, "seed", command);
+	}
+}
+
 /* Returns whether all daemons have the keys of the file. They get a reload only
  * for the key of a notice, so a rotation by hand works as without an agent. */
 static bool switch_daemons(struct keeper *k)
@@ -105,6 +118,9 @@ static bool switch_daemons(struct keeper *k)
 		backoff_extend(&k->restart, clock_ms(), PAUSE_MAX_MS);
 		review_now(k, false);
 	}
+	if (k->switching && seeds.other == 0)
+		drop_excluded(s);
+	k->switching = ours && seeds.other > 0;
 	if (seeds.other + peers.other > 0)
 		return FAIL("a local daemon is silent, of an old release, or "
 			    "has other keys than %s",
@@ -116,7 +132,8 @@ static bool switch_daemons(struct keeper *k)
 static void write_report(struct keeper *k)
 {
 	const struct keystore *s = &k->store;
-	struct machine_report r = { .key_count = s->keys.n };
+	struct machine_report r = { .key_count = s->keys.n,
+				    .serial = s->notice.head.serial };
 	struct buf list = { 0 };
 
 	FORMAT(r.name, "%s", s->own.name);
@@ -141,7 +158,8 @@ static void review(struct keeper *k)
 	if (clock_ms() < k->review.due_ms)
 		return;
 	*k->reply.report = '\0';
-	k->prepared = k->prepared || prepare(k);
+	k->prepared = (k->prepared && durable_can_replace(k->store.key_path)) ||
+		      prepare(k);
 	if (k->prepared && switch_daemons(k)) {
 		if (*k->run != '\0')
 			write_report(k);
@@ -153,6 +171,9 @@ static void review(struct keeper *k)
 	}
 	if (*k->store.config.security.key_file != '\0' &&
 	    (!k->prepared || (k->round >= WARNING_ROUND && *k->run != '\0'))) {
+		if (!k->prepared && k->round >= FAULT_ROUND)
+			report_format_fault(k->run, error_text(),
+					    k->reply.report);
 		error_set("this machine cannot report its key: %s",
 			  error_text());
 		warn(k);
@@ -163,29 +184,26 @@ static void review(struct keeper *k)
 		backoff_extend(&k->review, clock_ms(), REVIEW_MAX_MS);
 }
 
-/* Asks all seeds if a search is pending or the hint is ahead, and otherwise one
- * in each period. Returns when that is due next. */
+/* Asks all seeds at the start and after a refusal, and otherwise one in each
+ * period. The former replaces a round of the latter, so that a machine that is
+ * locked out asks no more than others. Returns when the next is due. */
 static int64_t ask_seeds(struct keeper *k)
 {
 	const struct config *c = &k->store.config;
 	uint64_t serial = k->store.notice.head.serial;
-	bool behind = k->hint > serial || k->search.pause_ms == 0;
+	size_t periods = k->searched || k->poll_ms == 0 ? 1 : c->seed_count;
 
 	if (!k->prepared || c->seed_count == 0)
 		return INT64_MAX;
-	if (behind && clock_ms() >= k->search.due_ms) {
-		for (size_t i = 0; i < c->seed_count; i++)
-			fetch_start(&k->fetcher, i, serial);
-		if (k->searched_ms == 0)
-			k->poll_ms = clock_ms() + c->seed.period_ms;
-		k->searched_ms = clock_ms();
-		k->search.pause_ms = MAX(k->search.pause_ms, SEARCH_GAP_MS / 2);
-		backoff_extend(&k->search, clock_ms(), PAUSE_MAX_MS);
-	} else if (clock_ms() >= k->poll_ms) {
+	if (k->searched && clock_ms() < k->poll_ms)
+		return k->poll_ms;
+	if (k->searched)
 		fetch_next(&k->fetcher, serial);
-		k->poll_ms = clock_ms() + c->seed.period_ms;
-	}
-	return behind ? MIN(k->poll_ms, k->search.due_ms) : k->poll_ms;
+	for (size_t i = 0; !k->searched && i < c->seed_count; i++)
+		fetch_start(&k->fetcher, i, serial);
+	k->searched = true;
+	k->poll_ms = clock_ms() + (int64_t)periods * c->seed.period_ms;
+	return k->poll_ms;
 }
 
 static void note_report(struct keeper *k, const char *text)
@@ -198,16 +216,13 @@ static void note_report(struct keeper *k, const char *text)
 					 (uint64_t)MAX(clock_wall_ms(), 1));
 }
 
-/* Notes the hint and the daemon, and answers with the own report. */
+/* Notes a refusal and the daemon, and answers with the own report. */
 static bool answer(struct keeper *k, const struct keeper_request *q)
 {
-	if (q->hint != k->hint && q->hint > k->store.notice.head.serial &&
-	    k->search.pause_ms > 0)
-		k->search =
-			(struct backoff){ MAX(clock_ms() + HINT_GRACE_MS,
-					      k->searched_ms + SEARCH_GAP_MS),
-					  0 };
-	k->hint = q->hint;
+	if (q->refusals > 0 && (q->refusals != k->refusals ||
+				strncmp(k->run, q->text, DECIMAL_MAX) != 0))
+		k->searched = false;
+	k->refusals = q->refusals;
 	if (strncmp(k->run, q->text, DECIMAL_MAX) != 0) {
 		FORMAT(k->run, "%.*s", (int)strspn(q->text, "0123456789"),
 		       q->text);

@@ -1,6 +1,6 @@
 /* The agent's second root process, which keeps the network key up to date. It
  * works while a release runs or the daemon is down. The courier brings it the
- * hint and the reports, and is not trusted. */
+ * refusals and the reports, and is not trusted. */
 #ifndef DEPLOY_KEEPER_H
 #define DEPLOY_KEEPER_H
 

@@ -23,7 +23,7 @@ enum { BYTE_OF_CHANGES, BYTE_OF_AGENT }; /* the two locks in NOTICE_LOCK */
 bool keystore_init(struct keystore *k, const char *config)
 {
 	k->lock_fd = -1;
-	k->lock_wait_ms = 15000; /* `exclude` may need 10 s for the hint */
+	k->lock_wait_ms = 15000;
 	prctl(PR_SET_DUMPABLE, 0L, 0L, 0L, 0L); /* no key in a core dump */
 	return trust_absolute(k->path, config, SYSTEM_CONFIG);
 }

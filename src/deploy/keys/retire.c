@@ -1,0 +1,63 @@
+#include "deploy/keys/retire.h"
+
+#include "deploy/client/progress.h"
+#include "io/os/clock.h"
+
+#include <poll.h>
+
+#define PAUSE_MS 500
+
+static bool forget(seedpeer *p, const char *name)
+{
+	char command[ABOUT_NAME_MAX + 32], *answer = NULL;
+	bool ok;
+
+	FORMAT(command, "forget-excluded %s", name);
+	ok = network_ok(seedpeer_ask(p, command, &answer));
+	free(answer);
+	return ok;
+}
+
+static bool delete_values(seedpeer *p, const char *name)
+{
+	char patterns[4 * sizeof(struct key)];
+	struct listing l = { 0 };
+	bool ok;
+
+	FORMAT(patterns, "%s %s %s %s", key_of_machine("*", name).text,
+	       key_of_machine(NULL, name).text,
+	       key_below(KEY_REPORT, name).text,
+	       key_below(KEY_PROGRESS, name).text);
+	ok = network_list(p, patterns, &l);
+	for (size_t i = 0; ok && i < l.count; i++)
+		ok = network_ok(seedpeer_delete(p, l.at[i].key));
+	listing_free(&l);
+	return ok;
+}
+
+bool retire_excluded(const struct inquiry *q, const struct notice *n,
+		     int64_t deadline_ms)
+{
+	struct survey s = inquiry_survey(q);
+	seedpeer *p = q->fleet.peer;
+
+	for (size_t i = 0; i < n->excluded.count; i++) {
+		const char *name = n->excluded.at[i].name;
+
+		if (!notice_bans(n, name))
+			continue;
+		/* Over the old links, the machine would see that and return. */
+		if (!survey_has_switched(&s, n))
+			return FAIL("cannot forget %s: this machine does not "
+				    "use the new key yet",
+				    name);
+		while (!((survey_member(&s, name) == NULL || forget(p, name)) &&
+			 delete_values(p, name))) {
+			if (errno == ENOTSUP || clock_ms() >= deadline_ms)
+				return FAIL("cannot forget %s: %s", name,
+					    error_text());
+			poll(NULL, 0, PAUSE_MS);
+		}
+	}
+	return true;
+}
