@@ -156,17 +156,12 @@ exclude_twice() {
 	excludes shop17 "$(remote 'A lost machine')"
 }
 
-# forget_the_lost: the seeds list them until their leases end.
-forget_the_lost() {
-	local host deadline=$((SECONDS + 240))
-	for host in gamma shop17; do
-		until on alpha "seedpeer-peer members --all | grep '^$host .*absent'"; do
-			[ $SECONDS -lt $deadline ]
-			sleep 1
-		done
-		on alpha "$(maintain 'Removing a machine' 2 | sed "s/gamma/$host/")"
-		echo "== $host is forgotten $((EPOCHSECONDS - ${excluded[$host]})) s after its exclusion"
-	done
+# push_at_once: the lost machines are still running, and gamma comes before the shops by name.
+push_at_once() {
+	as_ann 'echo "path = /etc/password" >password.target; echo new >password'
+	timed 'a push after the exclusions' push password.target password --wait 30
+	cmp "$WORK"/{alpha/home/ann,shop19/etc}/password
+	on alpha '! { seedpeer-peer members --all; seedpeer-deploy status; } | grep -wE "gamma|shop17"'
 }
 
 change_seeds() {
@@ -244,6 +239,12 @@ undo_an_exclusion() {
 	shuts_out gamma "${excluded[gamma]}" alpha shop{17,18,19}
 }
 
+retire_a_shop() {
+	shut_down shop17
+	timed 'retiring shop17' as_ann "$(remote 'A retired machine')"
+	on alpha 'seedpeer-peer query ping --all; seedpeer-deploy machines | grep "^shop17 *excluded"'
+}
+
 # remove_when_excluded: the failed unit stops no daemon, and goes with the package.
 remove_when_excluded() {
 	shut_down gamma
@@ -261,11 +262,12 @@ shops() {
 	change_settings
 	loss=$(date -u +%FT%TZ)
 	exclude_twice
-	forget_the_lost
+	push_at_once
 	change_seeds
 	reopen_the_shop
 	run_a_command
 	undo_an_exclusion
+	retire_a_shop
 	fetch_without_root
 	remove_when_excluded
 }

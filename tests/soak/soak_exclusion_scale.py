@@ -71,12 +71,6 @@ class AgentMachine(Machine):
     def key(self):
         return self.file("key")
 
-    def missed_hints(self):
-        """Counts the changes of the key that no hint has preceded."""
-        *before, _ = self.process.log_text(older=True).split("no key was kept")
-        hints = [set(re.findall(r"deploy\.notice writer.*", part)) for part in before]
-        return sum(not new - old for old, new in zip([set(), *hints], hints))
-
     def changed_at(self, name):
         return (self.directory / name).stat().st_mtime
 
@@ -267,7 +261,9 @@ class Traffic:
         return len(wanted)
 
 
-def test_100_machines_under_traffic(net, report):
+@only("0.7.0")
+@pytest.mark.parametrize("mixed", [False, True], ids=["this", "half_released"])
+def test_100_machines_under_traffic(net, report, released, mixed):  # noqa: F811
     """Each round excludes a shop, and the last one a server with a seed."""
     signal.alarm(int(300 * ROUNDS * SLOW))  # replaces the time limit of slow tests
     places = [SEEDS + i // PER_ROUTER for i in range(MACHINES - SEEDS)]
@@ -276,6 +272,9 @@ def test_100_machines_under_traffic(net, report):
         fleet = Fleet(net, network, places)
         for shop in fleet.shops:
             shop.put_behind_router()
+        for machine in fleet.machines[1::2] * mixed:
+            machine.programs = released / "bin"
+            machine.program = str(machine.programs / "peer")
         fleet.boot()
         alpha, staying, lost, slowest = fleet.alpha, list(fleet.machines), {}, 0
         traffic = Traffic(staying, fleet.servers[:2] + fleet.shops[-1:-10:-PER_ROUTER])
@@ -288,6 +287,8 @@ def test_100_machines_under_traffic(net, report):
                 lost[victim] = time.time()
                 assert outcome.status == 0, outcome.stderr
                 assert {m.key() for m in staying} == {alpha.key()} != {victim.key()}
+                assert f'"{victim.name}"' not in alpha.run("members", "--all",
+                                                           "--json").stdout.decode()
                 traffic.wait_for_next_message(staying)
                 delays = sorted(m.changed_at("key") - alpha.changed_at("notice") for m in staying)
                 took = lost[victim] - began
@@ -299,7 +300,6 @@ def test_100_machines_under_traffic(net, report):
                        f"at most {delays[-1]:.1f} s; CPU {fleet.cpu_seconds() - cpu:.1f} s")
             time.sleep(5)
         report(f"{traffic.check(staying, lost)} messages and writes reached all that stay once; "
-               f"missed hints: {sum(m.missed_hints() for m in staying[1:])}; "
                f"failed commands: {dict(Counter(traffic.failures))}")
         assert slowest < 60 * SLOW
 

@@ -2,7 +2,6 @@
 
 import contextlib
 import fcntl
-import itertools
 import re
 import signal
 import socket
@@ -187,20 +186,6 @@ def test_refresh_fails_on_a_machine_that_missed_a_rotation_by_hand(net):
         assert (shop.key(), shop.file("notice")) == (missed, alpha.file("notice"))
     shop.write("key", alpha.key())
     assert shop.deploy("refresh").returncode == 0
-
-
-def test_a_hint_that_keeps_changing_does_not_postpone_the_search(net):
-    site = Site(net, "alpha", "shop", seed__period="1h")
-    alpha, shop = site.hosts
-    notice = site.sign(site.draft("rekey"))
-    alpha.stop_agent()
-    alpha.write("notice", notice)
-    hints = itertools.count(int(notice.split()[3]))
-
-    def has_searched():
-        shop.peer("put", "seedpeer.deploy.notice", next(hints))
-        return shop.key() != site.first_key
-    wait_until(has_searched, 15)
 
 
 def lock_notice(host, files):

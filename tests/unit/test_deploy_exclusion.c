@@ -10,10 +10,11 @@ struct scene {
 	/* A name, and + live, - absent, 2 duplicate, or ? of an unknown run. */
 	const char *members;
 	/* A name, its key, the network key of the proof, and . or a flaw: r an
-	 * old run, 2 two keys, s without the signer, n under another name. */
+	 * old run, 2 two keys, s without the signer, n under another name,
+	 * + the notice 7, ! a fault instead. */
 	const char *reports;
 	const char *offered[2];
-	unsigned hint, now_ms;
+	unsigned now_ms;
 	bool no_seed;
 };
 
@@ -45,7 +46,8 @@ static const char *report_of(const void *reports, const char *name)
 {
 	static char text[REPORT_MAX + 1];
 
-	EACH (t, reports, 4) {
+	EACH(t, reports, 4)
+	{
 		struct machine_report r = { { t[3] == 'n' ? 'z' : *t },
 					    .run = { t[3] == 'r' ? '6' : '7' },
 					    .key_count = t[3] == '2' ? 2 : 1 };
@@ -55,7 +57,10 @@ static const char *report_of(const void *reports, const char *name)
 			continue;
 		FORMAT(r.key, "%s", machine_key(t[1])->public_key);
 		report_set_signers(&r, t[3] == 's' ? "" : "* ssh-x " SIGNER);
+		r.serial = t[3] == '+' ? 7 : 0;
 		report_format(&r, &key, text);
+		if (t[3] == '!')
+			report_format_fault(r.run, "no disk", text);
 		return text;
 	}
 	return NULL;
@@ -71,7 +76,6 @@ static struct survey survey_of(const struct scene *c)
 			    w.members,
 			    .offered = w.offered,
 			    .seed_answered = !c->no_seed,
-			    .hint = c->hint,
 			    .now_ms = c->now_ms,
 			    .report_of = report_of,
 			    .ctx = c->reports };
@@ -81,12 +85,12 @@ static struct survey survey_of(const struct scene *c)
 	w.notice = notice_of(c->notice);
 	assert_true(known_parse("", &w.notice, &w.keys.v[0], &w.known));
 	add_entries(&w.known.all, c->seen);
-	EACH (t, c->members, 2)
-		w.members[s.member_count++] =
-			(struct machine){ .about.name = { *t },
-					  .since = { t[1] == '?' ? '0' : '7' },
-					  .absent = t[1] == '-',
-					  .duplicate = t[1] == '2' };
+	EACH(t, c->members, 2)
+	w.members[s.member_count++] =
+		(struct machine){ .about.name = { *t },
+				  .since = { t[1] == '?' ? '0' : '7' },
+				  .absent = t[1] == '-',
+				  .duplicate = t[1] == '2' };
 	for (size_t i = 0; i < 2 && c->offered[i] != NULL; i++)
 		w.offered[s.offered_count++] = notice_of(c->offered[i]);
 	return s;
@@ -101,7 +105,8 @@ static bool create(const struct survey *s, const char *names, unsigned since,
 	struct member_key key = network_key('9');
 	bool ok;
 
-	EACH (t, names, 1) {
+	EACH(t, names, 1)
+	{
 		words[o.count] = letters[o.count];
 		*words[o.count++] = *t;
 	}
@@ -116,7 +121,8 @@ static const char *shown_draft(void)
 {
 	buf_fmt(&w.text, "[%d/", (int)w.draft.head.serial);
 	for (size_t i = 0; i < w.draft.head.pass_count; i++)
-		EACH (t, "0123456789", 1) {
+		EACH(t, "0123456789", 1)
+		{
 			struct member_key key = network_key(*t);
 
 			key = notice_pass_of(&key);
@@ -217,8 +223,11 @@ TEST(refusals_and_doubts)
 	{ { "2", FIRST }, "6/013/xX5/aA1", "the network key has changed" },
 	{ { "0" }, "5/01//aG1 bA1", "no key for this machine" },
 	{ { "1", FIRST, .offered = { "7/02/yY7 zZ7/aA1", "6/03/yY6 wW6/aA1" } }, "8/014/xX5 zZ8/aA1", "names: y w" },
-	{ { "1", FIRST, .offered = { "7/02/yY7/aA1" }, .hint = 7 }, "8/014/xX5 yY8/aA1", "", "" },
-	{ { "1", FIRST, .hint = 6 }, "8/014/xX5/aA1", "", "copy the file 'notice'" },
+	{ { "1", FIRST, .offered = { "7/02/yY7/aA1" }, .reports = "aA1+" }, "8/014/xX5 yY8/aA1", "", "" },
+	{ { "1", FIRST, .reports = "bB1+" }, "8/014/xX5/aA1 bB1", "", "copy the file 'notice'" },
+	{ { "1", FIRST, .reports = "bB1+" }, "8/014/xX5 bB8/aA1", "", "" }, /* the lost one claims it */
+	{ { "1", FIRST, .reports = "bB0+" }, "8/014/xX5/aA1 bB1", "", "" },
+	{ { "0", "", OLD, "b+", "bB0!" }, FIRST, "", "b cannot take a new key: no disk" },
 	{ { "0", "", OLD, "c-" }, FIRST, "", "c would be left out: it has never" },
 	{ { "0", "", "cC5", "c+" }, FIRST, "", "c would be left out: it has no key" },
 	{ { "0", "", OLD, "b2 b2", "bB0." }, FIRST, "", "b is the name of two" },
@@ -434,8 +443,8 @@ TEST(which_reports_are_listed)
 {
 	survey_of(&(struct scene){ "1", FIRST });
 	assert_false(note('c', 'C', false));
-	EACH (t, "bB cC cC bG bB xX gX xY d-", 2)
-		note(t[0], t[1], true);
+	EACH(t, "bB cC cC bG bB xX gX xY d-", 2)
+	note(t[0], t[1], true);
 	show_entries(&w.known.all, &w.text);
 	assert_string_equal(buf_said(&w.text), "aA1 bB1 cC7 bG7 bB7 xY7");
 	while (w.known.all.count < 2 + 9999)

@@ -81,11 +81,13 @@ static struct hash prove(const char *text, size_t n,
 void report_format(const struct machine_report *r, const struct member_key *key,
 		   char out[REPORT_MAX + 1])
 {
+	char serial[DECIMAL_MAX + 2] = "";
 	struct hash proof;
 
-	text_format(out, REPORT_MAX + 1, "%s %s %s %" PRIu64 " %s %" PRIu64 " ",
-		    r->name, r->key, r->run, r->key_count, r->signers,
-		    r->serial);
+	if (r->serial > 0)
+		FORMAT(serial, "%" PRIu64 " ", r->serial);
+	text_format(out, REPORT_MAX + 1, "%s %s %s %" PRIu64 " %s %s", r->name,
+		    r->key, r->run, r->key_count, r->signers, serial);
 	proof = prove(out, strlen(out), key);
 	hash_format(&proof, out + strlen(out));
 }

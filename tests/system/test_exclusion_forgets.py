@@ -1,0 +1,139 @@
+"""`exclude` needs no second command, agents find the notice unaided, and refusals name a cause."""
+
+import signal
+import time
+
+import pytest
+from deploy_operator import signal_family
+from exclusion import Site, assert_refusal
+from machine_helpers import needs_root, ping
+from net import SLOW, holds, wait_until, within
+
+pytestmark = pytest.mark.slow
+
+
+def traces(host, name):
+    """Returns the members and the values of agents that have this name."""
+    return ([row for row in host.ask("members", "--all") if row["name"] == name] +
+            [row["key"] for row in host.ask("values", "seedpeer.deploy.>")
+             if row["key"].endswith(f".{name}")])
+
+
+@pytest.mark.sanitize
+@pytest.mark.parametrize("state", ["relayed", "frozen", "off"])
+def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
+    site = Site(net, "alpha", "beta", seeds=2, start=False)
+    alpha, beta = site.hosts
+    lost = site.add("aisle", peer__relay="yes" if state == "relayed" else "no")
+    site.boot()
+    site.push(site.target("app"), site.source("1"), "--machine=aisle").expect("0 applied")
+    assert len(traces(beta, "aisle")) == 5
+    if state == "off":
+        lost.halt()
+    elif state == "frozen":
+        lost.process.send_signal(signal.SIGSTOP)
+    with within(9):  # the seeds would need longer to verify it
+        site.exclude("aisle").expect("0 excluded applied applied")
+    assert traces(alpha, "aisle") == []
+    assert ping(alpha, "--all") == (0, ["alpha ok", "beta ok"])
+    wait_until(lambda: not traces(beta, "aisle"), 10)
+    assert site.machines().expect("0 excluded applied applied")["aisle"]["key"] == lost.public_key()
+    assert alpha.peer("forget", "aisle").stderr == b""
+    if state == "off":
+        lost.boot()
+    elif state == "frozen":
+        lost.process.send_signal(signal.SIGCONT)
+    site.rekey("--keep", f"aisle={lost.public_key()}", "--force")
+    site.wait_applied()
+    wait_until(lambda: len(traces(beta, "aisle")) == 5, 30, "it is back with its values")
+    site.rekey().expect("0 applied applied applied")
+    assert ping(alpha, "--all")[1] == ["aisle ok", "alpha ok", "beta ok"]
+
+
+def test_a_seed_without_an_agent_verifies_the_excluded_machine(net):
+    site = Site(net, "alpha", "beta", "lost", seeds=2)
+    alpha, beta, _ = site.hosts
+    beta.stop_agent()
+    assert site.exclude("lost", wait=2 * SLOW).status == 1
+    beta.write("key", alpha.key() + "\n")
+    beta.seed.send_signal(signal.SIGHUP)
+    beta.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: any(row["name"] == "lost" and not row.get("absent")
+                           for row in alpha.ask("members")), 20, "its seed still lists it")
+    beta.start_agent()
+    site.wait_applied(alpha, beta)
+    assert alpha.peer("--to", alpha.port, "forget-excluded", "lost").returncode == 1
+    wait_until(lambda: not traces(alpha, "lost"), 30, "the report makes the seed verify it")
+
+
+def test_exclude_fails_if_it_cannot_forget(net):
+    site = Site(net, "alpha", "lost")
+    signal_family(site.first.agent.pid, signal.SIGSTOP)
+    try:
+        outcome = site.exclude("lost", wait=SLOW)
+    finally:
+        signal_family(site.first.agent.pid, signal.SIGCONT)
+    assert outcome.status == 1 and "cannot forget lost" in outcome.stderr
+    site.wait_applied(site.first)
+    site.rekey().expect("0 applied excluded")
+    assert traces(site.first, "lost") == []
+
+
+def test_forget_says_that_the_machine_has_the_key(net):
+    site = Site(net, "alpha", "old")
+    site.hosts[1].halt()
+    done = wait_until(lambda: (d := site.first.peer("forget", "old")).returncode == 0 and d, 20)
+    assert b"still has the network key" in done.stderr and b"exclude" in done.stderr
+
+
+def test_a_refusal_starts_the_search_and_the_hint_does_not(net):
+    site = Site(net, "alpha", "shop", seed__period="1h")
+    alpha, shop = site.hosts
+    notice = site.sign(site.draft("rekey"))
+    shop.peer("put", "seedpeer.deploy.notice", 2 ** 50)
+    alpha.stop_agent()
+    alpha.write("notice", notice)
+    holds(lambda: shop.key() == site.first_key, 3)
+    alpha.start_agent()
+    site.wait_key(shop)
+    site.wait_applied()
+    site.rekey().expect("0 applied applied")
+
+
+def test_a_machine_that_stays_locked_out_searches_ever_more_rarely(net):
+    site = Site(net, "alpha", "lost", seed__period="1h")
+    alpha, lost = site.hosts
+    site.exclude("lost").expect("0 applied excluded")
+    began = time.monotonic()
+    wait_until(lambda: time.monotonic() > began + 8, 20)
+    searches = lost.ask("--to", str(lost.port), "self")[0]["key_refusals"]
+    assert 1 <= searches <= 4 < alpha.seed.status()["rejected"]
+
+
+def test_a_date_alone_is_explained(net):
+    site = Site(net, "alpha", "shop", "lost")
+    first_seen = time.gmtime(site.machines()["shop"]["since_ms"] / 1000)
+    site.assert_refused("give the time too", "exclude", "lost",
+                        since=time.strftime("%Y-%m-%d", first_seen))
+    assert "give the time" not in site.exclude("lost", since="2020-01-01").stderr
+
+
+def test_a_signed_draft_may_pass_through_a_terminal(net):
+    site = Site(net, "alpha")
+    signed_crlf = site.sign(site.draft("rekey").replace("\n", "\r\n"))
+    assert_refusal(site.submit(signed_crlf), "line ends are CRLF")
+    for change in lambda t: t.replace("\n", "\r\n"), str.rstrip, lambda t: t + " \n\n":
+        site.submit(change(site.sign(site.draft("rekey")))).expect("0 applied")
+
+
+@needs_root
+def test_a_machine_with_a_read_only_configuration_says_so(net):
+    site = Site(net, "alpha", "shop", "lost")
+    shop = site.hosts[1]
+    shop.stop_agent()
+    shop.enter = ["unshare", "-m", "sh", "-ec", f"""cd {shop.directory}; mount --bind agent agent
+        mount --rbind . .; mount -o remount,bind,ro {shop.directory}; cd {net.directory}
+        exec "$@" """, "sh"]
+    shop.start_agent()
+    wait_until(lambda: "shop cannot take a new key" in site.machines().stderr, 30)
+    site.assert_refused("Read-only file system", "exclude", "lost")
