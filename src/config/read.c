@@ -19,6 +19,7 @@
 
 struct reader {
 	struct config *config;
+	const struct config *earlier; /* before this file */
 	const char *name; /* of the file, for messages */
 	const char *at;   /* what is left of the text */
 	size_t left;
@@ -30,7 +31,8 @@ struct reader {
 	bool seen[CONFIG_KEYS_MAX];
 	char seeds[CONFIG_SEEDS_MAX][CONFIG_NAME_MAX];
 	size_t seed_count;
-	int64_t relay; /* from the line that print_queries adds */
+	bool seen_query[CONFIG_QUERIES_MAX];
+	int64_t relay; /* from the line that print_queries adds, or -1 */
 };
 
 /* "x.ini:7: why", behind other such lines. */
@@ -172,6 +174,7 @@ static char *reader_line(char *out, int cap, void *user)
 static bool first_time(struct reader *r, const char *section, const char *key)
 {
 	const struct config_key *k = config_key_find(section, key);
+	const struct config_query *q = config_query_find(r->config, key);
 
 	if (k != NULL) {
 		bool seen = r->seen[k - config_keys];
@@ -180,7 +183,7 @@ static bool first_time(struct reader *r, const char *section, const char *key)
 		return !seen;
 	}
 	if (config_is_queries(section))
-		return config_query_find(r->config, key) == NULL;
+		return q == NULL || !r->seen_query[q - r->config->queries];
 	if (!config_is_seeds(section))
 		return true;
 	for (size_t i = 0; i < r->seed_count; i++)
@@ -195,6 +198,16 @@ static bool has_seen(const struct reader *r, const char *section,
 		     const char *key)
 {
 	return r->seen[config_key_find(section, key) - config_keys];
+}
+
+/* Returns whether a name would add a seed where it probably means to replace
+ * one. */
+static bool is_other_case(const struct config *c, const char *name)
+{
+	for (size_t i = 0; i < c->seed_count; i++)
+		if (ascii_casecmp(c->seeds[i].name, name) == 0)
+			return config_seed_find(c, name) == c->seed_count;
+	return false;
 }
 
 /* But for a comment. */
@@ -272,6 +285,7 @@ static int reader_pair(void *user, const char *section, const char *key,
 {
 	struct reader *r = user;
 	char again[KEY_SHOWN + 40];
+	const struct config_query *q;
 	const char *why = "";
 	enum err err;
 
@@ -292,10 +306,17 @@ static int reader_pair(void *user, const char *section, const char *key,
 			      "setting: remove [peer] relay");
 	if (config_is_seeds(section) && is_empty(r->value))
 		return refuse(r, ERR_SYNTAX, "a seed without HOST:PORT");
+	if (config_is_seeds(section) && is_other_case(r->earlier, key))
+		return refuse(r, ERR_SYNTAX,
+			      "an earlier file has this seed's name in another "
+			      "case: use the same spelling");
 	err = config_set(r->config, section, key, r->value, &why);
 	if (err != ERR_OK &&
 	    (err == ERR_NOMEM || !may_skip(r->config, section, key, r->value)))
 		return refuse(r, err, why);
+	q = config_query_find(r->config, key);
+	if (q != NULL && config_is_queries(section))
+		r->seen_query[q - r->config->queries] = true;
 	if (why[0] != '\0')
 		say(r, why);
 	if (err != ERR_OK)
@@ -308,17 +329,21 @@ enum err config_read(struct config *c, const char *name, const char *text,
 {
 	struct config next = *c;
 	struct reader r = { .config = &next,
+			    .earlier = c,
 			    .name = name,
 			    .at = text,
 			    .left = len,
-			    .message = message };
+			    .message = message,
+			    .relay = -1 };
 	int bad = ini_parse_stream(reader_line, &r, reader_pair, &r);
 
 	if (bad < 0)
 		refuse(&r, ERR_NOMEM, err_text(ERR_NOMEM));
 	else if (bad > 0)
 		refuse(&r, ERR_SYNTAX, "invalid syntax");
-	if (next.peer.relay == RELAY_MODE_AUTO)
+	if (r.relay >= 0 && (next.peer.relay == RELAY_MODE_AUTO ||
+			     !(has_seen(&r, "peer", "relay") ||
+			       has_seen(&r, "store", "use_relay"))))
 		next.peer.relay = r.relay;
 	if (r.err == ERR_OK)
 		*c = next;
