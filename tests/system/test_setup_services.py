@@ -118,7 +118,9 @@ def test_an_update_keeps_ports_and_refuses_seeds_that_would_cut_the_machine_off(
 def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
     machine = Machine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha")
-    for name in ("config.ini", "key"):
+    (machine.files / "config.ini.d").mkdir()
+    (machine.files / "config.ini.d/a.ini").touch()
+    for name in ("config.ini", "key", "config.ini.d/a.ini"):
         machine.starts("seed@node1")
         (machine.files / name).write_bytes((machine.files / name).read_bytes())
         machine.starts("peer@any")
@@ -171,11 +173,21 @@ def test_check_and_doctor_read_the_files_of_the_units(net):
     assert "/run/nosuch" in machine.run(PEER, "--check", status=78)
 
 
+@runs_doctor
+def test_check_as_root_refuses_a_drop_in_that_the_service_cannot_read(net):
+    machine = Machine(net, "m", "10.77.0.1")
+    (machine.root / "etc/passwd").write_text("seedpeer:x:990:990::/:/bin/false\n")
+    machine.run(PEER, "--init", "alpha")
+    (machine.files / "config.ini.d").mkdir(0o700)
+    assert "config.ini.d: Permission denied" in machine.run(PEER, "--check", status=78)
+
+
 def test_purge_leaves_the_key_and_says_so(net):
     machine = Machine(net, "m", "10.77.0.1")
     machine.run(PEER, "--init", "alpha")
+    (machine.files / "config.ini.d").mkdir()
     for name in ("machine-key", "machine-key.pub", "notice", "notice.lock", "notice.next",
-                 "known-machines"):
+                 "known-machines", "config.ini.d/a.ini"):
         (machine.files / name).touch()
     said = machine.run("sh", "-s", "purge", input=POSTRM.read_bytes())
     assert sorted(os.listdir(machine.files)) == ["join", "key"]

@@ -7,6 +7,7 @@
 #include "deploy/pure/contact.h"
 #include "deploy/pure/offer.h"
 #include "io/os/clock.h"
+#include "io/os/dropins.h"
 
 #include <poll.h>
 #include <sys/param.h>
@@ -337,13 +338,15 @@ static bool ask_self(seedpeer *p, struct machine *self)
 	return ok;
 }
 
+/* Returns a number that changes with the configuration and its drop-ins. */
 static int64_t config_time(const struct courier *c)
 {
 	struct stat st;
 
 	if (stat(c->config, &st) != 0)
 		return 0;
-	return (int64_t)st.st_ctim.tv_sec * 1000000 + st.st_ctim.tv_nsec / 1000;
+	return dropins_stamp(c->config) ^
+	       ((int64_t)st.st_ctim.tv_sec * 1000000 + st.st_ctim.tv_nsec / 1000);
 }
 
 /* Returns whether the configuration has changed, and the daemon accepts the new

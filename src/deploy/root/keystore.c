@@ -5,6 +5,7 @@
 #include "deploy/root/place.h"
 #include "deploy/root/run.h"
 #include "io/os/clock.h"
+#include "io/os/dropins.h"
 #include "io/os/files.h"
 
 #include <poll.h>
@@ -48,6 +49,7 @@ static struct hash stamp(const struct keystore *k)
 		marks[i][1] = st.st_ctim.tv_sec;
 		marks[i][2] = st.st_ctim.tv_nsec;
 	}
+	marks[0][0] ^= dropins_stamp(k->path);
 	return hash_of(marks, sizeof marks);
 }
 

@@ -4,6 +4,7 @@
 #include "deploy/disk/tree.h"
 #include "deploy/root/run.h"
 #include "io/os/clock.h"
+#include "io/os/dropins.h"
 #include "io/os/files.h"
 
 #define LINKS_MAX 16
@@ -95,8 +96,14 @@ struct path trust_beside(const char *config, const char *name)
 	return p;
 }
 
+static bool is_trusted(const char *path)
+{
+	return trust_path(path, false);
+}
+
 bool trust_config(const char *path, struct config *c)
 {
+	struct dropins d = { .is_trusted = is_trusted };
 	struct buf text = { 0 }, why = { 0 };
 	bool ok;
 
@@ -104,7 +111,10 @@ bool trust_config(const char *path, struct config *c)
 	c->lenient = true;
 	ok = trust_read(path, CONFIG_FILE_MAX, &text) &&
 	     (config_read(c, path, text.data, text.len, &why) == ERR_OK ||
-	      FAIL("%s", buf_said(&why)));
+	      FAIL("%s", buf_said(&why))) &&
+	     ((dropins_read(&d, path, &why) && dropins_apply(&d, c, &why)) ||
+	      (why.len > 0 && FAIL("%s", buf_said(&why))));
+	dropins_free(&d);
 	buf_free(&text);
 	buf_free(&why);
 	return ok && (*c->peer.about.name != '\0' ||

@@ -1,6 +1,8 @@
 #include "io/settings/options.h"
 
 #include "base/keyring.h"
+#include "io/os/files.h"
+#include "io/settings/places.h"
 #include "io/settings/reading.h"
 
 #include <errno.h>
@@ -41,14 +43,27 @@ static int print_new_key(const struct reading *r)
 	return print_out(r->name, &b);
 }
 
+/* Reads the drop-ins again, because root has become the service's user by now. */
 int options_print_check(const struct options *o)
 {
 	const char *path = o->config_path;
 	size_t n = o->config.seed_count;
+	struct dropins d = { 0 };
 	struct buf b = { 0 };
 
+	if (path != NULL && !dropins_read(&d, path, &b) &&
+	    places_is_system(path)) {
+		fprintf(stderr, "%s\n", buf_said(&b));
+		dropins_free(&d);
+		buf_free(&b);
+		return EXIT_CONFIG;
+	}
+	buf_reset(&b);
 	reading_add_word(&b, path != NULL ? path : "no file");
 	buf_fmt(&b, ": ok, %zu seed%s\n", n, n == 1 ? "" : "s");
+	for (size_t i = 0; i < d.count; i++)
+		(void)files_explain(&b, buf_said(&d.paths[i]), "ok\n");
+	dropins_free(&d);
 	return print_out(name_of(o->invocation.program), &b);
 }
 
@@ -120,6 +135,7 @@ static enum err reading_begin(struct reading *r, const struct invocation *how)
 static void reading_end(struct reading *r)
 {
 	buf_free(&r->text);
+	dropins_free(&r->dropins);
 	buf_free(&r->unit_text);
 	free((void *)r->unit_envp);
 	free(r->settings);

@@ -4,6 +4,7 @@
 #define IO_READING_H
 
 #include "base/buf.h"
+#include "io/os/dropins.h"
 #include "io/settings/tables.h"
 
 #define GO_ON (-1) /* not an exit status */
@@ -22,6 +23,7 @@ struct reading {
 	const char *path;         /* of -c, or NULL */
 	const char *after_dashes; /* the argument after "--", or NULL */
 	struct buf text;          /* of the file that was read */
+	struct dropins dropins;   /* of that file */
 	struct buf unit_text;     /* of a unit's .env file, */
 	char **unit_envp;         /* and its variables; or NULL */
 	struct setting *settings; /* room for argc of them */

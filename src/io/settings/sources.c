@@ -141,6 +141,24 @@ static enum err parse_config(const struct reading *r, const char *path,
 	return config_read(c, path, r->text.data, r->text.len, message);
 }
 
+/* Applies the drop-ins. Only daemons and --check report stray files. */
+static int read_dropins(struct reading *r, const char *path)
+{
+	struct buf message = { 0 };
+	bool ok = dropins_read(&r->dropins, path, &message);
+
+	if (ok && (r->o->has_task || r->name == NULL))
+		buf_reset(&message);
+	else if (ok)
+		warn(r, &message);
+	if (ok && dropins_apply(&r->dropins, &r->o->config, &message)) {
+		warn(r, &message);
+		return GO_ON;
+	}
+	reading_complain(r, &message);
+	return EXIT_CONFIG;
+}
+
 /* optional: a file that is not there is no error. */
 static int read_config(struct reading *r, const char *path, bool optional)
 {
@@ -165,6 +183,7 @@ static int read_config(struct reading *r, const char *path, bool optional)
 	} else {
 		warn(r, &message);
 		r->o->config_path = path;
+		status = read_dropins(r, path);
 	}
 	return status;
 }
@@ -371,12 +390,18 @@ static int variable_error(const struct reading *r, const char *variable,
 	return config_error(r, false, name, why);
 }
 
+/* Finds the last line of all files that sets it. */
+static struct file_line line_of(const struct reading *r, const char *setting)
+{
+	return dropins_find(&r->dropins, r->o->config_path, &r->text, setting);
+}
+
 /* For --print-config: what set that value last, as it overrides. */
 void sources_setter(void *ctx, const char *setting, struct buf *out)
 {
 	const struct reading *r = ctx;
 	const char *variable = variable_of(r->o->invocation.envp, setting);
-	unsigned line = config_line_of(r->text.data, r->text.len, setting);
+	struct file_line at = line_of(r, setting);
 
 	if (r->o->no_color && strcmp(setting, "log.color") == 0) {
 		buf_str(out, "--no-color");
@@ -401,9 +426,9 @@ void sources_setter(void *ctx, const char *setting, struct buf *out)
 	if (variable != NULL) {
 		buf_str(out, "environment ");
 		buf_visible(out, variable, strcspn(variable, "="));
-	} else if (line > 0) {
-		reading_add_word(out, r->o->config_path);
-		buf_fmt(out, ":%u", line);
+	} else if (at.line > 0) {
+		reading_add_word(out, at.path);
+		buf_fmt(out, ":%u", at.line);
 	}
 }
 
@@ -426,13 +451,13 @@ static int no_file_error(const struct reading *r, const char *why)
 }
 
 /* The one that was said last, as it overrides: an option, a variable, or the
- * later of two lines of the file. */
+ * later of two lines of the files. */
 static int contradiction(const struct reading *r, char *const *envp,
 			 const struct config_fault *fault)
 {
 	const char *path = r->o->config_path;
 	struct buf name = { 0 };
-	unsigned line = 0;
+	struct file_line last = { 0 };
 	int status;
 
 	for (size_t i = r->setting_count; i-- > 0;)
@@ -441,18 +466,19 @@ static int contradiction(const struct reading *r, char *const *envp,
 			return setting_error(r, &r->settings[i], fault->why);
 	for (size_t i = 0; i < 2 && fault->keys[i][0] != '\0'; i++) {
 		const char *variable = variable_of(envp, fault->keys[i]);
-		unsigned n = config_line_of(r->text.data, r->text.len,
-					    fault->keys[i]);
+		struct file_line at = line_of(r, fault->keys[i]);
 
 		if (variable != NULL)
 			return variable_error(r, variable, fault->why);
-		line = n > line ? n : line;
+		if (at.file != last.file ? at.file > last.file
+					 : at.line > last.line)
+			last = at;
 	}
 	if (path == NULL)
 		return no_file_error(r, fault->why);
-	if (line == 0)
+	if (last.line == 0)
 		return config_error(r, false, path, fault->why);
-	buf_fmt(&name, "%s:%u", path, line);
+	buf_fmt(&name, "%s:%u", last.path, last.line);
 	status = config_error(r, false, buf_text(&name), fault->why);
 	buf_free(&name);
 	return status;
@@ -468,7 +494,7 @@ static bool is_chosen(const struct reading *r, char *const *envp,
 	for (size_t i = 0; i < r->setting_count; i++)
 		if (option_sets(&r->settings[i], setting))
 			return true;
-	if (variable_of(envp, setting) != NULL)
+	if (variable_of(envp, setting) != NULL || line_of(r, setting).file > 0)
 		return true;
 	return file != NULL && strcmp(file, r->o->own_file) != 0 &&
 	       strcmp(file, OPTIONS_FILE_SYSTEM) != 0 &&

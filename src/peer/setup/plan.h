@@ -4,6 +4,7 @@
 #define PEER_SETUP_PLAN_H
 
 #include "base/keyring.h"
+#include "io/os/dropins.h"
 #include "io/settings/options.h"
 
 #include <limits.h>
@@ -12,6 +13,7 @@
 struct plan {
 	const struct options *options;
 	struct config config;
+	struct dropins dropins; /* are part of `config` and `before` */
 	struct keyring keys;
 	bool system; /* systemd services, instead of a user's own files */
 	uid_t uid;   /* the owner of the key, or -1 */

@@ -146,6 +146,25 @@ static bool parse_config(struct plan *p, const struct buf *text,
 	return true;
 }
 
+/* Applies the drop-ins to the planned file, and fails if they defeat the plan. */
+static bool keeps_plan(struct plan *p, const struct config *wanted)
+{
+	const struct config *c = &p->config;
+
+	if (!dropins_apply(&p->dropins, &p->config, &p->why))
+		return false;
+	buf_reset(&p->why); /* warnings */
+	return p->dropins.count == 0 ||
+	       (same_seeds(c, wanted) &&
+		strcmp(c->security.key_file, p->key_path) == 0 &&
+		list_has_all(c->peer.about.tags, p->options->tags) &&
+		(!p->new_config || p->options->setup_listen == NULL ||
+		 strcmp(c->peer.listen, wanted->peer.listen) == 0)) ||
+	       fail(p, p->dropins.folder.data,
+		    "a file there overrides the seeds, key_file, tags or listen "
+		    "of this command; remove that setting");
+}
+
 /* With --update, a seed that is named without a port keeps its own. */
 static void keep_ports(struct plan *p)
 {
@@ -169,7 +188,8 @@ static bool replace_seeds(struct plan *p)
 	seed_lines_name(&p->before, &wanted);
 	seed_lines_replace(&p->sample_text, &p->before, &wanted,
 			   &p->config_text);
-	if (!parse_config(p, &p->config_text, &p->config))
+	if (!parse_config(p, &p->config_text, &p->config) ||
+	    !keeps_plan(p, &wanted))
 		return false;
 	if (!same_seeds(&p->config, &wanted))
 		return fail(p, p->config_path,
@@ -185,6 +205,9 @@ static bool check_existing(struct plan *p)
 	static struct config old;
 	const char *path = p->config_path;
 
+	if (!dropins_read(&p->dropins, path, &p->why))
+		return false;
+	buf_reset(&p->why); /* stray files */
 	p->new_config = is_absent(path);
 	if (p->new_config)
 		return true;
@@ -194,8 +217,13 @@ static bool check_existing(struct plan *p)
 	p->new_config = is_sample(&old);
 	if (p->new_config)
 		return true;
+	if (!dropins_apply(&p->dropins, &old, &p->why))
+		return false;
+	buf_reset(&p->why); /* warnings */
 	if (!list_has_all(old.peer.about.tags, p->options->tags))
-		return fail(p, path,
+		return fail(p,
+			    dropins_find(&p->dropins, path, &p->sample_text,
+					 "peer.tags").path,
 			    "already configured without these tags; edit "
 			    "[peer] tags there, and restart the daemon");
 	p->before = old;
@@ -313,6 +341,7 @@ static void choose_state(const struct plan *p, char state[PATH_MAX])
 
 static bool format_config(struct plan *p)
 {
+	static struct config wanted;
 	struct config *c = &p->config;
 	struct buf *b = &p->config_text;
 	char state[PATH_MAX];
@@ -336,9 +365,11 @@ static bool format_config(struct plan *p)
 			state, state, state);
 	buf_fmt(b, "\n[security]\nkey_file = %s\n\n[hooks]\nresume = yes\n",
 		p->key_path);
+	wanted = *c;
 	return parse_config(p, b, c) &&
 	       (strcmp(c->security.key_file, p->key_path) == 0 ||
-		fail(p, p->key_path, "not a valid path in a configuration"));
+		fail(p, p->key_path, "not a valid path in a configuration")) &&
+	       keeps_plan(p, &wanted);
 }
 
 bool prepare_plan(struct plan *p)

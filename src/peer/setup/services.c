@@ -117,6 +117,9 @@ static char *verb_for(const struct plan *p, char *unit)
 	if (p->new_seeds)
 		return "reload-or-restart";
 	ms = age_ms(unit);
+	for (size_t i = 0; i < p->dropins.count; i++)
+		if (is_written_within(p->dropins.paths[i].data, ms))
+			return "restart";
 	return is_written_within(p->config_path, ms) ||
 			       is_written_within(p->key_path, ms)
 		       ? "restart"
