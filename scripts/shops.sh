@@ -109,10 +109,10 @@ has_settings() {
 
 change_settings() {
 	timed 'a setting' as_ann "$(remote 'Changing a setting, hook or tag')"
-	as_ann 'seedpeer-peer put banner sale; sed "s/^data/dato/" config.sh >typo.sh'
+	as_ann 'seedpeer-peer put banner sale; cp -r settings typo; sed -i "s/^data/dato/" typo/10-all.ini'
 	eventually has_settings shop19
-	fails_with 'unknown key .dato.*; restored' push config.target typo.sh --machine shop19
-	push config.target config.sh --tag role=shop
+	fails_with '10-all.ini:4: unknown key .dato.*; restored' push settings.target typo/ --machine shop19
+	push settings.target settings/ --tag role=shop
 }
 
 # time_seen READER WRITER: the last time that one till has from another.
@@ -168,7 +168,6 @@ change_seeds() {
 	timed 'both pushes of seeds' as_ann "$(remote 'Changing seeds')"
 	on delta 'systemctl list-units --plain --no-legend "seedpeer-seed@*" | grep -w running'
 	eventually on alpha 'seedpeer-peer doctor'
-	push config.target config.sh
 }
 
 has_returned() {
@@ -231,7 +230,7 @@ undo_an_exclusion() {
 	fails_with '^shop17 *absent' as_ann "$(remote 'Undoing an exclusion' | sed "s,=KEY,=$key,")"
 	boot shop17
 	eventually has_seen alpha shop17 $EPOCHSECONDS
-	# The setting that it has missed restarts its daemon, and a later push waits for that.
+	# The seeds that it has missed reload its daemon, and a later push waits for that.
 	as_ann 'echo true >job'
 	push run.target job --machine shop17
 	eventually as_ann 'sudo seedpeer-deploy machines'

@@ -80,9 +80,12 @@ def test_seeds_and_settings_change_and_a_command_runs_once(net, monkeypatch):
     seeds, settings, command = DEPLOYED
     ann = Operator(net, monkeypatch, "shop18")
     shop = ann.site.first
-    ann.follow(settings)
     before = shop.file("config.ini")
-    assert "\ntags = role=shop\n" in before
+    ann.follow(settings)
+    assert "\ntags = role=shop\n" in ann.type("seedpeer-peer print-config")
+    ann.type("cp -r settings typo; sed -i s/^data/dato/ typo/10-all.ini")
+    assert re.search("10-all.ini:4: unknown key .dato.*; restored",
+                     ann.type("seedpeer-deploy push settings.target typo/ --sign ann", 1))
     ann.follow(settings)
     assert shop.file("config.ini") == before
     ann.type("seedpeer-peer put banner sale --applied")
