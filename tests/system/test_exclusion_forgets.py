@@ -50,20 +50,16 @@ def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
     assert ping(alpha, "--all")[1] == ["aisle ok", "alpha ok", "beta ok"]
 
 
-def test_a_seed_without_an_agent_verifies_the_excluded_machine(net):
-    site = Site(net, "alpha", "beta", "lost", seeds=2)
-    alpha, beta, _ = site.hosts
-    beta.stop_agent()
-    assert site.exclude("lost", wait=2 * SLOW).status == 1
-    beta.write("key", alpha.key() + "\n")
-    beta.seed.send_signal(signal.SIGHUP)
-    beta.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: any(row["name"] == "lost" and not row.get("absent")
-                           for row in alpha.ask("members")), 20, "its seed still lists it")
-    beta.start_agent()
-    site.wait_applied(alpha, beta)
-    assert alpha.peer("--to", alpha.port, "forget-excluded", "lost").returncode == 1
-    wait_until(lambda: not traces(alpha, "lost"), 30, "the report makes the seed verify it")
+def test_a_seed_that_still_lists_the_machine_is_made_to_verify_it(net):
+    site = Site(net, "alpha", "lost")
+    alpha, lost = site.hosts
+    lost.stop_agent()
+    command = "--to", alpha.port, "forget-excluded", "lost"
+    assert alpha.peer(*command).returncode == 1  # it is alive
+    alpha.seed.wait_log("Death")
+    assert ping(alpha, "--all") == (0, ["alpha ok", "lost ok"])
+    lost.process.kill()
+    wait_until(lambda: alpha.peer(*command).returncode == 0, 30)
 
 
 def test_exclude_fails_if_it_cannot_forget(net):
@@ -107,7 +103,7 @@ def test_a_machine_that_stays_locked_out_searches_ever_more_rarely(net):
     began = time.monotonic()
     wait_until(lambda: time.monotonic() > began + 8, 20)
     searches = lost.ask("--to", str(lost.port), "self")[0]["key_refusals"]
-    assert 1 <= searches <= 4 < alpha.seed.status()["rejected"]
+    assert 1 <= searches <= 4 < sum(alpha.seed.status()["rejected"].values())
 
 
 def test_a_date_alone_is_explained(net):

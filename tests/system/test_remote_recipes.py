@@ -12,7 +12,8 @@ from net import PEER, free_port
 
 pytestmark = [once, pytest.mark.slow]
 
-LOST = ["A lost machine", "Undoing an exclusion", "Signing on a laptop", "A leaked join file"]
+LOST = ["A lost machine", "Undoing an exclusion", "Signing on a laptop", "A leaked join file",
+        "A retired machine"]
 DEPLOYED = ["Changing seeds", "Changing a setting, hook or tag", "Running a command"]
 
 
@@ -59,12 +60,12 @@ def test_every_recipe_has_a_test():
 
 
 def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
-    exclude, undo, laptop, rekey = LOST
+    exclude, undo, laptop, rekey, retire = LOST
     ann = Operator(net, monkeypatch, "alpha", "shop17", "shop18")
     alpha, shop17, shop18 = ann.site.hosts
     thief = ann.site.add("thief")
     loss = {"2026-12-20": next_second()}
-    for heading in exclude, laptop:
+    for heading in exclude, laptop, retire:
         assert re.search("^shop17 +excluded", ann.follow(heading, loss), re.M)
         assert alpha.key() == shop18.key() != shop17.key()
         ann.follow(undo, {**loss, "=KEY": f"={ann.site.machines()['shop17']['key']}"})
