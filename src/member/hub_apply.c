@@ -291,6 +291,9 @@ static void unlink_locked(struct hub *h, struct work *w, const struct effect *e)
 	if (h->kept && h->me->is_daemon)
 		seeds_doubt(h->me->seeds);
 	h->kept = node_outlook(h->node).kept;
+	if (e->unlink.cause == UNLINK_BYE_GOT && e->unlink.bye == BYE_ROTATE &&
+	    h->me->is_daemon)
+		seeds_note_sign(h->me->seeds, SIGN_RENEWAL);
 	if (e->unlink.cause == UNLINK_BYE_SENT)
 		bye_locked(h, w, l, e->unlink.bye);
 	announce_locked(h, l, HOOK_LEAVE, left ? "leave" : "lost",

@@ -28,7 +28,8 @@ enum {
 	POOLS
 };
 
-#define REFUSAL_PAUSE_MAX_MS 3600000
+#define REFUSAL_PAUSE_MAX_MS 60000
+#define SIGNS_APART_MS 5000
 
 /* What we know of one seed. */
 struct standing {
@@ -54,6 +55,7 @@ struct seeds {
 	const char *_Atomic about;
 	_Atomic uint64_t doubts; /* calls of seeds_doubt */
 	_Atomic uint64_t refusals;
+	_Atomic int64_t signs_ms[2]; /* by enum key_sign */
 	struct pool *pools[POOLS];
 	struct mutex mu;
 	struct standing standings[CONFIG_SEEDS_MAX]; /* (mu) */
@@ -312,13 +314,24 @@ void seeds_note_key(struct seeds *s, const struct config_seed *seed, enum err e)
 	l = standing_locked(s, seed);
 	if (l != NULL && e == ERR_OK)
 		l->refusal_ms = l->refusal_pause_ms = 0;
-	if (l != NULL && e == ERR_KEY && clock_ms() >= l->refusal_ms) {
-		l->refusal_pause_ms = MIN(MAX(4 * l->refusal_pause_ms, 1000),
-					  REFUSAL_PAUSE_MAX_MS);
+	if (l != NULL && e == ERR_KEY && clock_ms() >= l->refusal_ms &&
+	    l->refusal_pause_ms < REFUSAL_PAUSE_MAX_MS) {
+		l->refusal_pause_ms = MAX(4 * l->refusal_pause_ms, 1000);
 		l->refusal_ms = clock_ms() + l->refusal_pause_ms;
 		s->refusals++;
 	}
 	mutex_unlock(&s->mu);
+}
+
+void seeds_note_sign(struct seeds *s, enum key_sign sign)
+{
+	int64_t other_ms = s->signs_ms[!sign];
+
+	s->signs_ms[sign] = clock_ms();
+	if (other_ms == 0 || clock_ms() - other_ms > SIGNS_APART_MS)
+		return;
+	s->signs_ms[SIGN_RENEWAL] = 0;
+	s->refusals++;
 }
 
 uint64_t seeds_refusals(const struct seeds *s)

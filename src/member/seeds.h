@@ -57,8 +57,14 @@ enum company seeds_company(struct seeds *s);
 void seeds_doubt(struct seeds *s);
 
 /* Notes whether a seed has accepted the key. A refusal makes the peer reread its
- * key file, and is counted. While it lasts, it counts ever more rarely. */
+ * key file, and is counted. While it lasts, it counts ever more rarely, and
+ * finally no longer. */
 void seeds_note_key(struct seeds *s, const struct config_seed *seed, enum err e);
+/* A neighbor with a new key ends its link, and at once dials with that key. Both
+ * signs together count as a refusal, because a peer with enough other links would
+ * not ask a seed for a long time. Takes no lock. */
+enum key_sign { SIGN_RENEWAL, SIGN_OTHER_KEY };
+void seeds_note_sign(struct seeds *s, enum key_sign sign);
 uint64_t seeds_refusals(const struct seeds *s);
 
 /* Conversations under way. */

@@ -263,14 +263,16 @@ class Traffic:
 
 @only("0.7.0")
 @pytest.mark.parametrize("mixed", [False, True], ids=["this", "half_released"])
-def test_100_machines_under_traffic(net, report, released, mixed):  # noqa: F811
+@pytest.mark.parametrize("nat", [True, False], ids=["behind_routers", "direct"])
+def test_100_machines_under_traffic(net, report, released, mixed, nat):  # noqa: F811
     """Each round excludes a shop, and the last one a server with a seed."""
     signal.alarm(int(300 * ROUNDS * SLOW))  # replaces the time limit of slow tests
-    places = [SEEDS + i // PER_ROUTER for i in range(MACHINES - SEEDS)]
+    places = [SEEDS + i // (PER_ROUTER if nat else 1) for i in range(MACHINES - SEEDS)]
     with namespaces(net, places[-1] + 1) as network:
-        network.put_in_cloud(range(SEEDS))
+        if nat:
+            network.put_in_cloud(range(SEEDS))
         fleet = Fleet(net, network, places)
-        for shop in fleet.shops:
+        for shop in fleet.shops * nat:
             shop.put_behind_router()
         for machine in fleet.machines[1::2] * mixed:
             machine.programs = released / "bin"

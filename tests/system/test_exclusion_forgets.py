@@ -96,6 +96,23 @@ def test_a_refusal_starts_the_search_and_the_hint_does_not(net):
     site.rekey().expect("0 applied applied")
 
 
+def test_a_machine_with_enough_links_notices_the_new_key_of_a_neighbor(net):
+    """It has no reason to ask a seed, because the others keep their key and their links."""
+    site = Site(net, "alpha", *"bcdef", seed__period="1h")
+    alpha, shop, *others = site.hosts
+    for host in alpha, *others:
+        shop.peer("--to", shop.port, "connect", host.listen)
+    shop.wait_status(neighbors=5)
+    for host in others:
+        signal_family(host.agent.pid, signal.SIGSTOP)
+    try:
+        site.rekey(wait=SLOW)
+        site.wait_key(shop)
+    finally:
+        for host in others:
+            signal_family(host.agent.pid, signal.SIGCONT)
+
+
 def test_a_machine_that_stays_locked_out_searches_ever_more_rarely(net):
     site = Site(net, "alpha", "lost", seed__period="1h")
     alpha, lost = site.hosts
@@ -103,7 +120,7 @@ def test_a_machine_that_stays_locked_out_searches_ever_more_rarely(net):
     began = time.monotonic()
     wait_until(lambda: time.monotonic() > began + 8, 20)
     searches = lost.ask("--to", str(lost.port), "self")[0]["key_refusals"]
-    assert 1 <= searches <= 4 < sum(alpha.seed.status()["rejected"].values())
+    assert 1 <= searches <= 5 < sum(alpha.seed.status()["rejected"].values())
 
 
 def test_a_date_alone_is_explained(net):

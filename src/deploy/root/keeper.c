@@ -185,13 +185,11 @@ static void review(struct keeper *k)
 }
 
 /* Asks all seeds at the start and after a refusal, and otherwise one in each
- * period. The former replaces a round of the latter, so that a machine that is
- * locked out asks no more than others. Returns when the next is due. */
+ * period. Returns when that is due next. */
 static int64_t ask_seeds(struct keeper *k)
 {
 	const struct config *c = &k->store.config;
 	uint64_t serial = k->store.notice.head.serial;
-	size_t periods = k->searched || k->poll_ms == 0 ? 1 : c->seed_count;
 
 	if (!k->prepared || c->seed_count == 0)
 		return INT64_MAX;
@@ -202,7 +200,7 @@ static int64_t ask_seeds(struct keeper *k)
 	for (size_t i = 0; !k->searched && i < c->seed_count; i++)
 		fetch_start(&k->fetcher, i, serial);
 	k->searched = true;
-	k->poll_ms = clock_ms() + (int64_t)periods * c->seed.period_ms;
+	k->poll_ms = clock_ms() + c->seed.period_ms;
 	return k->poll_ms;
 }
 
