@@ -128,6 +128,20 @@ def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
         assert machine.calls[1::2] == ["restart seed@node1", "start peer@any"]
 
 
+def test_a_join_that_changes_the_key_restarts_the_services(net):
+    machine, other = Machine(net, "m", "10.77.0.1"), Machine(net, "n", "10.77.0.1")
+    for each in machine, other:
+        each.run(PEER, "--init", "alpha")
+    script = f"""cd /etc/seedpeer; {SEED} -c config.ini node1 </dev/null & trap "kill $!" EXIT
+        until {PEER} -c config.ini list; do kill -0 $!; done; eval "$0"; {PEER} join - --update"""
+    # In the second case, its own seed still runs with the key that is being replaced.
+    outdate = f"{PEER} genkey >key; sed -i '/^node1/a node2 = beta:5345' config.ini"
+    for change, source in (outdate, machine), ("rm key", other):
+        machine.run("sh", "-ec", script, change, input=source.join())
+        assert "restart seed@node1" in machine.calls
+        assert (machine.files / "key").read_bytes() in source.join()
+
+
 @runs_doctor
 def test_a_single_seed_advertises_neither_nat_nor_a_bridge(net):
     machine = Machine(net, "m", "10.0.2.15", docker0="172.17.0.1", lan="10.77.0.1", wg="10.79.0.1")

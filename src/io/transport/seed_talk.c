@@ -7,6 +7,8 @@
 #include "io/os/clock.h"
 #include "io/transport/talk.h"
 
+#define GREETING_MS 3000
+
 enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 		   const struct message *m, enum message_type want,
 		   struct waker *w, int64_t timeout_ms, struct message *reply,
@@ -40,6 +42,29 @@ enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 			break;
 	}
 	return e;
+}
+
+enum err seed_talk_try(const struct config_seed *seed, const struct greeting *g,
+		       int64_t connect_ms)
+{
+	struct addr addrs[SOCK_RESOLVE_MAX], any = { 0 };
+	enum err result = ERR_UNREACHED;
+	size_t n, count;
+
+	if (seed_names_look_up(seed, &any, NULL, addrs, &n, &count) != ERR_OK)
+		return result;
+	for (size_t i = 0; i < n && result != ERR_OK; i++) {
+		struct talk t;
+		enum err e = talk_connect(&t, &any, &addrs[i], NULL,
+					  clock_ms() + connect_ms / (int64_t)n);
+
+		if (e == ERR_OK)
+			e = talk_hail(&t, g, 0, clock_ms() + GREETING_MS);
+		talk_close(&t);
+		if (e == ERR_OK || e == ERR_KEY)
+			result = e;
+	}
+	return result;
 }
 
 bool seed_talk_is_open(const struct addr *seed, const struct addr *asker,

@@ -24,6 +24,11 @@ enum err MUST_CHECK seed_talk(const struct config_seed *seed,
 			      int64_t timeout_ms, struct message *reply,
 			      struct addr *who);
 
+/* Only greets the seed, at each address of its name until one accepts. Returns
+ * ERR_OK then, ERR_KEY if one has refused, and otherwise ERR_UNREACHED. */
+enum err seed_talk_try(const struct config_seed *seed, const struct greeting *g,
+		       int64_t connect_ms);
+
 /* Returns whether a seed on another machine accepts a connection. Without keys
  * it dials only the host of `asker`, so that nobody can aim it at others. */
 bool seed_talk_is_open(const struct addr *seed, const struct addr *asker,

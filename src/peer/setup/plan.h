@@ -14,13 +14,15 @@ struct plan {
 	const struct options *options;
 	struct config config;
 	struct dropins dropins; /* are part of `config` and `before` */
-	struct keyring keys;
+	struct keyring keys, join_keys; /* to be used; of the join file */
 	bool system; /* systemd services, instead of a user's own files */
 	uid_t uid;   /* the owner of the key, or -1 */
 	gid_t gid;
 	char stem[PATH_MAX]; /* this program's path without the final "peer" */
 	char config_path[PATH_MAX], key_path[PATH_MAX], join_path[PATH_MAX];
 	bool new_config, new_key;
+	bool replaces_key; /* join --update overwrites an outdated one */
+	bool peer_has_key; /* a running peer has loaded the written one */
 	bool new_seeds; /* --update changes [seeds] of an existing file */
 	struct config
 		before; /* as that file has it; no seeds if there is none */

@@ -6,6 +6,7 @@
 #include "io/settings/places.h"
 #include "io/settings/service_user.h"
 #include "peer/setup/hosts.h"
+#include "peer/setup/key_check.h"
 #include "peer/setup/seed_lines.h"
 #include "roster/selection.h"
 
@@ -96,7 +97,8 @@ static bool read_network(struct plan *p)
 	config_init(&p->config);
 	if (o->join != NULL)
 		ok = read_file(p, o->join, JOIN_FILE_MAX, &text) &&
-		     join_parse(&text, &p->config, &p->keys, &p->why);
+		     join_parse(&text, &p->config, &p->join_keys, &p->why);
+	p->keys = p->join_keys;
 	for (int i = 0; ok && i < o->word_count; i++)
 		ok = add_hosts(p, o->words[i]);
 	buf_free(&text);
@@ -273,7 +275,6 @@ static bool generate_key(struct plan *p)
 
 static bool choose_key(struct plan *p)
 {
-	struct key_id wanted = p->keys.v[0].id;
 	bool joins = p->options->join != NULL;
 	struct buf text = { 0 };
 	struct stat st;
@@ -285,7 +286,7 @@ static bool choose_key(struct plan *p)
 			    "no network is set up here; run " PEER_COMMAND
 			    " init --update on a machine that has one, "
 			    "as root if it has services");
-	if (p->new_seeds && p->new_key)
+	if (p->new_seeds && p->new_key && !joins)
 		return fail(p, p->key_path,
 			    "is missing, and --update needs the key of the "
 			    "network");
@@ -294,10 +295,6 @@ static bool choose_key(struct plan *p)
 	ok = read_file(p, p->key_path, KEYRING_TEXT_MAX, &text) &&
 	     parse_keys(p, text.data, text.len);
 	buf_free(&text);
-	if (ok && joins && keyring_find(&p->keys, &wanted) == NULL)
-		return fail(p, p->key_path,
-			    "holds a different key; use a current join file, "
-			    "or move the key away");
 	if (!ok || !p->new_config || stat(p->key_path, &st) != 0)
 		return ok;
 	if (p->system && st.st_uid != p->uid)
@@ -376,5 +373,6 @@ bool prepare_plan(struct plan *p)
 {
 	return choose_paths(p) && read_network(p) && check_existing(p) &&
 	       choose_key(p) && check_join_file(p) && hosts_plan(p) &&
+	       (p->options->join == NULL || key_check(p)) &&
 	       (!p->new_config || format_config(p));
 }

@@ -19,6 +19,7 @@
 
 #define UNIT_MAX 512
 #define SHOW_MS 30000
+#define RELOAD_MS 5000
 
 static bool run(char *const *argv)
 {
@@ -112,7 +113,7 @@ static char *verb_for(const struct plan *p, char *unit)
 {
 	int64_t ms;
 
-	if (p->new_config || p->new_key)
+	if (p->new_config || p->new_key || p->replaces_key)
 		return "restart";
 	if (p->new_seeds)
 		return "reload-or-restart";
@@ -241,9 +242,44 @@ static void print_command(const struct plan *p, const char *program,
 	buf_free(&line);
 }
 
-static void print_update(const struct plan *p)
+/* Returns whether the running peer answers the command with that text. */
+static bool tell_peer(struct plan *p, char *command, const char *expected)
 {
-	puts("\nNo services were changed. Send SIGHUP to the running daemons.");
+	char *argv[] = { "/proc/self/exe", "-c",    p->config_path,
+			 "--to",           command, NULL };
+	struct spawn how = { .argv = argv,
+			     .envp = environ,
+			     .output_max = PATH_MAX,
+			     .timeout_ms = RELOAD_MS,
+			     .stop_fd = -1 };
+	struct spawn_end end = { 0 };
+	bool ok = spawn_run(&how, &end) == ERR_OK && end.status == 0 &&
+		  strstr(buf_said(&end.output), expected) != NULL;
+
+	buf_free(&end.output);
+	return ok;
+}
+
+void services_load_key(struct plan *p)
+{
+	int64_t deadline_ms = clock_ms() + RELOAD_MS;
+	char id[KEY_ID_TEXT + 1];
+
+	key_id_format(&p->keys.v[0].id, id);
+	while (!p->peer_has_key && clock_ms() < deadline_ms &&
+	       tell_peer(p, "reload", ""))
+		p->peer_has_key = tell_peer(p, "key-status", id);
+}
+
+static void print_update(struct plan *p)
+{
+	if (!p->replaces_key && !p->new_key)
+		puts("\nNo services were changed. Send SIGHUP to the running "
+		     "daemons.");
+	else if (p->peer_has_key && tell_peer(p, "reload", ""))
+		puts("\nReloaded the peer. Restart any other daemons.");
+	else
+		puts("\nNo services were changed. Restart the daemons.");
 	for (size_t i = 0; i < p->before.seed_count; i++)
 		if (p->dropped[i])
 			printf("Stop the seed %s.\n", p->before.seeds[i].name);
@@ -259,7 +295,7 @@ static void print_update(const struct plan *p)
 	}
 }
 
-void services_print_commands(const struct plan *p)
+void services_print_commands(struct plan *p)
 {
 	if (p->options->update && !p->new_config) {
 		print_update(p);

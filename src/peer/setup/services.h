@@ -13,7 +13,11 @@ bool services_stop_dropped(struct plan *p);
 /* Enables and starts the units, or has them use the current files, then runs
  * --doctor. */
 bool services_start(struct plan *p);
-/* Prints the commands that start the daemons without systemd. */
-void services_print_commands(const struct plan *p);
+/* Has a running peer load the key file. This must precede new seeds, because a
+ * peer rejects a reload that replaces all keys and all seeds. */
+void services_load_key(struct plan *p);
+/* Prints the commands that start the daemons without systemd. After
+ * services_load_key, it reloads the peer again. */
+void services_print_commands(struct plan *p);
 
 #endif

@@ -1,0 +1,129 @@
+#include "peer/setup/key_check.h"
+
+#include "io/os/files.h"
+#include "io/transport/seed_talk.h"
+#include "wire/notice.h"
+
+#include <string.h>
+
+#define CONNECT_MS 500 /* the most that seeds which are not up add to a join */
+#define REPAIR_CONNECT_MS 5000 /* a repair cannot do without their answers */
+
+struct question {
+	const struct config_seed *seed;
+	const struct greeting *greeting;
+	int64_t connect_ms;
+	pthread_t thread;
+	bool started;
+	enum err answer;
+};
+
+static void *ask(void *question)
+{
+	struct question *q = question;
+
+	q->answer = seed_talk_try(q->seed, q->greeting, q->connect_ms);
+	return NULL;
+}
+
+/* Asks all seeds of c at once. A refusal by this machine's own seed does not
+ * count, because that seed gets its key from this setup. */
+static struct votes vote(const struct plan *p, const struct config *c,
+			 const struct member_key *key, int64_t connect_ms)
+{
+	const struct greeting g = { .role = CHANNEL_TO_SEED, .pass = key };
+	struct question q[CONFIG_SEEDS_MAX];
+	struct votes v = { 0 };
+	size_t n = c->seed_count;
+
+	for (size_t i = 0; i < n; i++) {
+		q[i] = (struct question){ &c->seeds[i], &g,
+					  .connect_ms = connect_ms };
+		q[i].started =
+			thread_start(&q[i].thread, ask, &q[i], "ask") == ERR_OK;
+	}
+	for (size_t i = 0; i < n; i++) {
+		bool ours = c == &p->config && p->local[i] && !p->loopback;
+
+		if (q[i].started)
+			thread_join(q[i].thread);
+		else
+			ask(&q[i]);
+		v.accepted += q[i].answer == ERR_OK;
+		v.refused += q[i].answer == ERR_KEY && !ours;
+	}
+	return v;
+}
+
+/* Returns whether the notice beside the configuration has replaced the key. */
+static bool is_revoked(const struct plan *p, const struct member_key *key)
+{
+	struct member_key pass = notice_pass_of(key);
+	struct buf path = { 0 }, text = { 0 };
+	struct notice_head h = { 0 };
+	const struct member_key *found = NULL;
+	bool revoked;
+
+	buf_add(&path, p->join_path, strlen(p->join_path) - strlen("join"));
+	buf_str(&path, NOTICE_FILE);
+	if (files_read_path(buf_said(&path), NOTICE_MAX, &text) == ERR_OK &&
+	    notice_head_parse(buf_said(&text), &h))
+		found = notice_head_find(&h, &pass.id);
+	revoked = found != NULL && found != &h.passes[h.pass_count - 1];
+	notice_head_free(&h);
+	buf_free(&path);
+	buf_free(&text);
+	return revoked;
+}
+
+/* Returns whether a key is in use. One seed that accepts it is no proof, because
+ * an excluded seed keeps the old key. */
+static bool is_in_use(struct votes v)
+{
+	return v.accepted > 0 && v.accepted >= v.refused;
+}
+
+enum key_verdict key_judge(const struct key_facts *f)
+{
+	if (f->revoked || (f->file.refused > 0 && f->file.accepted == 0))
+		return KEY_OUTDATED;
+	if (f->replaces && is_in_use(f->file) && !is_in_use(f->own))
+		return KEY_REPLACES;
+	return f->foreign ? KEY_DIFFERS : KEY_FITS;
+}
+
+bool key_check(struct plan *p)
+{
+	const struct member_key *key = &p->join_keys.v[0], *own = &p->keys.v[0];
+	bool other = !key_id_equal(&key->id, &own->id);
+	struct key_facts f = {
+		.foreign = keyring_find(&p->keys, &key->id) == NULL,
+		.revoked = other && is_revoked(p, key),
+		.replaces = other && p->options->update && !p->new_config
+	};
+	enum key_verdict verdict;
+
+	f.file = vote(p, &p->config, key,
+		      f.replaces ? REPAIR_CONNECT_MS : CONNECT_MS);
+	if (f.replaces && f.file.accepted > 0)
+		f.own = vote(p, &p->before, own, REPAIR_CONNECT_MS);
+	verdict = key_judge(&f);
+	if (verdict == KEY_OUTDATED)
+		buf_str(&p->why, "the join file is outdated: the network no "
+				 "longer accepts its key; the current one is "
+				 "/etc/seedpeer/join on the machine that ran "
+				 "init (after a rotation by hand, repeat init)");
+	else if (verdict == KEY_DIFFERS)
+		buf_fmt(&p->why,
+			"%s: holds a different key; use a current join file "
+			"with --update while its seeds run, or move the key "
+			"away",
+			p->key_path);
+	else if (f.file.refused > 0)
+		buf_str(&p->warnings, "Warning: some seeds refuse this key; "
+				      "the join file may be outdated.\n");
+	p->replaces_key = verdict == KEY_REPLACES;
+	if (p->replaces_key)
+		p->keys = p->join_keys;
+	return verdict == KEY_FITS || verdict == KEY_REPLACES;
+}
