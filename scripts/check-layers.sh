@@ -53,6 +53,7 @@ deploy/.*/(target|trust) config/config.h
 deploy/root/keystore.c   config/join_file.h
 deploy/root/daemons.c    io/admin/control.h io/net/unix_socket.h
 deploy/root/fetch.c      io/net/seed_names.h io/transport/notice_ask.h
+deploy/root/fetch.c      io/transport/seed_talk.h
 deploy/.*/(record|network).c !cjson/cJSON.h
 library/                 !seedpeer.h
 tests/sim/               config wire core core/tables core/consumer core/registry sim

@@ -159,7 +159,10 @@ EXPECTED["0.6.0"] |= {
         "it rejects the new tasks of deploy" for shell in ("bash", "zsh")
 }
 
-EXPECTED["0.7.0"] = {}
+EXPECTED["0.7.0"] = {
+    "test_exclusion.py::test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll":
+        "it expects status 0 of `refresh` while the only seed refuses the key",
+}
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 NOT_RUN = {

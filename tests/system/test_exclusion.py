@@ -231,7 +231,9 @@ def test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll(net):
     wait_until(lambda: shop.key() != site.first_key, 30, "the refused serials do not hide it")
     serial = good.split()[3]
     assert wait_until(answers, 30)[:2] != ["0", "0"]  # it does not wait for a retry
-    assert shop.deploy("refresh").returncode == 0
+    assert b"the seeds refuse the key" in shop.deploy("refresh").stderr  # alpha has the old one
+    alpha.start_agent()
+    wait_until(lambda: shop.deploy("refresh").returncode == 0, 30)
 
 
 def test_the_agent_does_not_make_its_daemon_count_the_machines(net):

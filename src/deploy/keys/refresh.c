@@ -1,6 +1,8 @@
 /* `deploy refresh`: takes a new network key before the daemons start, so that
  * they do not link to a machine that was excluded in the meantime. */
+#include "base/commands.h"
 #include "deploy/command.h"
+#include "deploy/pure/key_state.h"
 #include "deploy/root/child.h"
 #include "deploy/root/fetch.h"
 
@@ -13,11 +15,36 @@ static bool take(void *store, const char *text, uint64_t serial)
 	return true;
 }
 
+/* Returns the exit status, and says the reason for a failure. */
+static int conclude(const struct keystore *k, const struct fetcher *f)
+{
+	enum key_state state =
+		key_state_of(f->accepted, f->refused, f->answered);
+
+	if (!notice_is_up_to_date(&k->notice, &k->keys, f->claimed))
+		return EXIT_WITH(EXIT_FAILED);
+	if (state == KEY_UNCONFIRMED) {
+		SAY("no seed answers");
+		return EXIT_UNREACHABLE;
+	}
+	if (state == KEY_REFUSED)
+		SAY("the seeds refuse the key in %s; run " PEER_COMMAND
+		    " join --update with a current join file",
+		    k->key_path);
+	if (k->notice.text == NULL || notice_brings(&k->notice, &k->keys.v[0]))
+		return state == KEY_CURRENT ? EXIT_DONE : EXIT_FAILED;
+	SAY("the key in %s is not that of the notice; unless it is newer, copy "
+	    "the file from a working machine",
+	    k->key_path);
+	return EXIT_FAILED;
+}
+
 int command_refresh(const struct arguments *a)
 {
 	static struct keystore store;
 	struct keystore *k = &store;
-	struct fetcher f = { k, a->user, take, .ctx = k };
+	struct fetcher f = { k, a->user, take, .ctx = k, .tries_key = true };
+	struct key_id tried;
 
 	umask(022);
 	if (!keystore_init(k, a->config) || !keystore_lock(k) ||
@@ -25,17 +52,9 @@ int command_refresh(const struct arguments *a)
 		return EXIT_WITH(EXIT_FAILED);
 	keystore_unlock(k);
 	f.user = f.user != NULL ? f.user : child_default_user(k->path);
+	tried = k->keys.v[0].id;
 	fetch_all(&f, k->notice.head.serial);
-	if (!notice_is_up_to_date(&k->notice, &k->keys, f.claimed))
-		return EXIT_WITH(EXIT_FAILED);
-	if (!f.answered) {
-		SAY("no seed answers");
-		return EXIT_UNREACHABLE;
-	}
-	if (k->notice.text == NULL || notice_brings(&k->notice, &k->keys.v[0]))
-		return EXIT_DONE;
-	SAY("the key in %s is not that of the notice; unless it is newer, copy "
-	    "the file from a working machine",
-	    k->key_path);
-	return EXIT_FAILED;
+	if (!key_id_equal(&tried, &k->keys.v[0].id))
+		fetch_all(&f, k->notice.head.serial);
+	return conclude(k, &f);
 }

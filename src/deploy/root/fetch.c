@@ -4,6 +4,7 @@
 #include "io/net/seed_names.h"
 #include "io/os/clock.h"
 #include "io/transport/notice_ask.h"
+#include "io/transport/seed_talk.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -16,6 +17,8 @@
 #define SILENCE_MS 5000
 #define REFUSED_MAX_MS (6 * 3600000) /* until a refused notice is tried again */
 #define READ_BYTES 65536
+#define ACCEPTED "+" /* what a child prints about the network key */
+#define REFUSED "-"
 
 /* Prints the serial of a notice before its download, which may never end. */
 static void announce(uint64_t serial)
@@ -26,7 +29,8 @@ static void announce(uint64_t serial)
 /* Runs in the child, and prints the answer of a seed. A refused serial must not
  * hide a lower one, because another seed may have claimed it. */
 static void ask(const struct config_seed *seed, const struct member_key *pass,
-		uint64_t after, uint64_t refused, FILE *out)
+		const uint8_t *greeting, uint64_t after, uint64_t refused,
+		FILE *out)
 {
 	struct buf text = { 0 };
 	enum err e = notice_ask(seed, pass, MAX(after, refused), SILENCE_MS,
@@ -34,10 +38,18 @@ static void ask(const struct config_seed *seed, const struct member_key *pass,
 
 	if (e == ERR_RANGE && refused > after)
 		e = notice_ask(seed, pass, after, SILENCE_MS, announce, &text);
-	if ((e == ERR_OK || e == ERR_RANGE) && buf_text(&text) != NULL)
+	if ((e == ERR_OK || e == ERR_RANGE) && buf_text(&text) != NULL &&
+	    strlen(text.data) != strlen(ACCEPTED))
 		fwrite(text.data, 1, strlen(text.data) + 1, out);
 	fflush(out);
 	buf_free(&text);
+	if (greeting == NULL || e == ERR_TIMEOUT)
+		return;
+	e = seed_talk_try(seed, &(struct greeting){ .prepared = greeting },
+			  SILENCE_MS);
+	if (e == ERR_OK || e == ERR_KEY)
+		dprintf(STDIN_FILENO, "%s%c", e == ERR_OK ? ACCEPTED : REFUSED,
+			'\0');
 }
 
 static void run_child(struct fetcher *f, const struct fetch *own,
@@ -47,8 +59,10 @@ static void run_child(struct fetcher *f, const struct fetch *own,
 	struct member_key pass = notice_own_pass(&k->notice, &k->keys);
 	uint64_t refused = clock_ms() < own->retry.due_ms ? own->refused : 0;
 	struct config *c = &k->config;
+	uint8_t greeting[CHANNEL_FIRST_BYTES];
 	FILE *out;
 
+	greeting_prepare(&k->keys.v[0], greeting);
 	keyring_wipe(&k->keys);
 	crypto_wipe(&k->own, sizeof k->own);
 	if (!child_isolate(fd, -1) || !child_become(f->user) ||
@@ -62,7 +76,8 @@ static void run_child(struct fetcher *f, const struct fetch *own,
 	if (seed.of != SEED_NAMES_IN_TURN)
 		seed_names_spread_all(c);
 	for (size_t i = 0; i < c->seed_count; i++)
-		ask(&c->seeds[i], &pass, after, refused, out);
+		ask(&c->seeds[i], &pass, f->tries_key ? greeting : NULL, after,
+		    refused, out);
 	_exit(EXIT_SUCCESS);
 }
 
@@ -116,6 +131,10 @@ static void handle(struct fetcher *f, struct fetch *own, const char *text)
 	bool is_notice = text_skip(&digits, NOTICE_HEADER);
 	uint64_t serial = 0;
 
+	f->accepted += strcmp(text, ACCEPTED) == 0;
+	f->refused += strcmp(text, REFUSED) == 0;
+	if (strcmp(text, ACCEPTED) == 0 || strcmp(text, REFUSED) == 0)
+		return;
 	if (!text_number(&digits, (UINT64_C(1) << 53) - 1, &serial))
 		serial = 0;
 	f->claimed = MAX(f->claimed, serial);
@@ -163,6 +182,7 @@ void fetch_all(struct fetcher *f, uint64_t after)
 {
 	int64_t deadline_ms = clock_ms() + FETCH_ALL_MS;
 
+	f->accepted = f->refused = 0;
 	for (size_t i = 0; i < f->store->config.seed_count; i++)
 		fetch_start(f, i, after);
 	for (size_t i = 0; i < CONFIG_SEEDS_MAX; i++) {

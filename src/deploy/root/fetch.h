@@ -24,6 +24,8 @@ struct fetcher {
 	/* Gets each notice, which is unverified. Returns false to refuse it. */
 	bool (*take)(void *ctx, const char *text, uint64_t serial);
 	void *ctx;
+	bool tries_key;   /* also ask whether they accept the network key */
+	size_t accepted, refused; /* how many did, in the last fetch_all */
 	bool answered;    /* by any seed, also without a notice */
 	uint64_t claimed; /* the highest serial that one has begun to send */
 	size_t turn;      /* of fetch_next */

@@ -59,6 +59,28 @@ static enum err dial_with(const struct member_key *k, enum channel_role role,
 	return e;
 }
 
+void greeting_prepare(const struct member_key *k,
+		      uint8_t first[CHANNEL_FIRST_BYTES])
+{
+	uint8_t secret[KEY_BYTES];
+	struct noise x;
+
+	crypto_random(secret, sizeof secret);
+	channel_dial(&x, k, CHANNEL_TO_SEED, secret, first);
+	crypto_wipe(secret, sizeof secret);
+	noise_wipe(&x);
+}
+
+static enum err dial_prepared(const uint8_t *first, int fd, int64_t deadline_ms)
+{
+	uint8_t second[CHANNEL_SECOND_BYTES];
+	enum err e = sock_send(fd, first, CHANNEL_FIRST_BYTES, deadline_ms);
+
+	if (e == ERR_OK)
+		e = receive(fd, second, sizeof second, deadline_ms);
+	return e == ERR_CLOSED || e == ERR_RESET ? ERR_KEY : e;
+}
+
 enum err greeting_dial(const struct greeting *g, size_t nth, int fd,
 		       struct channel *c, struct greeted *out,
 		       int64_t deadline_ms)
@@ -67,6 +89,8 @@ enum err greeting_dial(const struct greeting *g, size_t nth, int fd,
 	enum err e;
 
 	channel_init_plain(c);
+	if (g != NULL && g->prepared != NULL)
+		return dial_prepared(g->prepared, fd, deadline_ms);
 	if (g != NULL && g->pass != NULL)
 		return dial_with(g->pass, g->role, fd, c, out, deadline_ms);
 	if (is_plain(g))

@@ -18,6 +18,9 @@ struct greeting {
 	struct keys *keys;
 	enum channel_role role;
 	const struct member_key *pass; /* to dial with, instead of keys */
+	/* From greeting_prepare, instead of any key. The dialer then learns only
+	 * whether the other side answers, and gets no channel. */
+	const uint8_t *prepared;
 	/* If set, CHANNEL_FOR_NOTICE is answered too: under the passes that this
 	 * finds, and those of the keys. */
 	pass_finder *find_pass;
@@ -33,6 +36,9 @@ struct greeted {
 	char why[GREETING_WHY_MAX]; /* ERR_KEY: in a few words */
 };
 
+/* Computes the first message to a seed. It does not reveal the key. */
+void greeting_prepare(const struct member_key *k,
+		      uint8_t first[CHANNEL_FIRST_BYTES]);
 /* Who dialed, with the nth of the keys: 0 is the one to dial with. ERR_KEY: the
  * other side does not answer to it; ERR_NOT_FOUND: there are not so many; else
  * errors of sock_send and sock_recv. */
