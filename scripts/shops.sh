@@ -252,6 +252,24 @@ remove_when_excluded() {
 		apt remove -y seedpeer; systemctl is-system-running'
 }
 
+# join_late: a new shop tries the join file from before the exclusions, and then the current one.
+# gamma's seed must be gone, because it would accept the old key.
+join_late() {
+	local command status=0
+	command=$(maintain 'Adding a machine' 1 | sed s/delta/shop20/)
+	ADDRESSES[shop20]=192.0.2.20
+	create_behind_router shop20
+	boot shop20
+	install_package shop20 "$package"
+	on alpha "echo '${ADDRESSES[shop20]} shop20' >>/etc/hosts"
+	on alpha "${command/\/etc\/seedpeer\/join/old-join}" &>"$WORK/said" || status=$?
+	grep 'the join file is outdated' "$WORK/said"
+	[ $status = 78 ]
+	on shop20 '[ ! -e /etc/seedpeer/key ]; ! systemctl is-enabled seedpeer-peer@any'
+	timed 'the join of shop20' on alpha "$command"
+	eventually on alpha 'seedpeer-peer members | grep "^shop20 "'
+}
+
 shops() {
 	local loss
 	local -A excluded
@@ -260,6 +278,7 @@ shops() {
 	close_a_shop
 	change_settings
 	loss=$(date -u +%FT%TZ)
+	on alpha 'cp /etc/seedpeer/join old-join'
 	exclude_twice
 	push_at_once
 	change_seeds
@@ -269,4 +288,5 @@ shops() {
 	retire_a_shop
 	fetch_without_root
 	remove_when_excluded
+	join_late
 }
