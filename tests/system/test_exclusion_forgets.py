@@ -98,11 +98,14 @@ def test_a_refusal_starts_the_search_and_the_hint_does_not(net):
 
 def test_a_machine_with_enough_links_notices_the_new_key_of_a_neighbor(net):
     """It has no reason to ask a seed, because the others keep their key and their links."""
-    site = Site(net, "alpha", *"bcdef", seed__period="1h")
-    alpha, shop, *others = site.hosts
-    for host in alpha, *others:
-        shop.peer("--to", shop.port, "connect", host.listen)
-    shop.wait_status(neighbors=5)
+    site = Site(net, "alpha", *"bcdefgh", seed__period="1h")
+    alpha, *others = site.hosts
+
+    def links(host):
+        return [row["address"] for row in host.ask("--to", str(host.port), "peers")]
+    shop = max((host for host in others if alpha.listen in links(host)),
+               key=lambda host: len(links(host)))
+    others.remove(shop)
     for host in others:
         signal_family(host.agent.pid, signal.SIGSTOP)
     try:
