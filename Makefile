@@ -207,7 +207,7 @@ $(BUILD)/fuzz/replay_console $(BUILD)/fuzz/fuzz_console: FUZZ_LINK := \
   -Wl,--wrap=read,--wrap=poll,--wrap=open,--wrap=close,--wrap=eventfd,--wrap=isatty,--wrap=tcgetpgrp \
   -Wl,--wrap=clock_ms,--wrap=clock_wall_ms
 fuzz_config  := $(BASE) $(CONFIG)
-fuzz_load    := $(BASE) $(CONFIG) $(addprefix $(BUILD)/io/os/,clofork.o complain.o files.o guest.o) \
+fuzz_load    := $(BASE) $(CONFIG) $(addprefix $(BUILD)/io/os/,clofork.o complain.o dropins.o files.o guest.o) \
                 $(filter-out %/service_user.o,$(call objects,io/settings))
 $(BUILD)/fuzz/replay_load $(BUILD)/fuzz/fuzz_load: FUZZ_LINK := \
   -Wl,--wrap=open,--wrap=__open_2,--wrap=stat,--wrap=access,--wrap=readlink \

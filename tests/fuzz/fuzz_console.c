@@ -689,6 +689,19 @@ const char *seeds_about(const struct seeds *s)
 	return "";
 }
 
+uint64_t seeds_refusals(const struct seeds *s)
+{
+	(void)s;
+	return 1;
+}
+
+struct value_result machines_forget(const struct member *me, const char *name,
+				    bool excluded)
+{
+	(void)me, (void)name, (void)excluded;
+	return (struct value_result){ .status = VALUE_OK };
+}
+
 struct value_result machines_census(const struct member *me,
 				    enum census_depth depth,
 				    struct snapshot *out)
