@@ -187,7 +187,8 @@ enum err member_start(struct member *me)
 		e = pool_start(&me->services, "query-log", QUERY_SERVICES_MAX,
 			       0);
 	if (e == ERR_OK)
-		e = tunnels_start(&me->tunnels, me, hub_on_line);
+		e = tunnels_start(&me->tunnels, me, hub_on_line,
+				  seeds_note_key);
 	if (e == ERR_OK)
 		e = seeds_start(&me->seeds, me, hub_on_seed, forget_missed);
 	if (e != ERR_OK)

@@ -4,7 +4,6 @@
 #include "io/os/clock.h"
 #include "io/os/pool.h"
 #include "io/transport/seed_talk.h"
-#include "member/seeds.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -41,6 +40,7 @@ struct call {
 struct tunnels {
 	struct member *me;
 	on_tunnel *tell;
+	on_attempt *note;
 	struct addr bound; /* the host on which the member listens */
 	struct pool *threads, *calls;
 	atomic_size_t open;
@@ -219,7 +219,7 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 	memcpy(listen.relay.network, me->config->peer.network, NETWORK_MAX);
 	e = seed_talk(&l->seed, &as, &listen, MSG_RELAY_REPLY, w,
 		      me->config->overlay.seed_timeout_ms, &reply, &l->address);
-	seeds_note_key(me->seeds, &l->seed, e);
+	me->tunnels->note(me->seeds, &l->seed, e);
 	if (e == ERR_OK) {
 		open_ms = -clock_ms();
 		note_lan(l, reply.relay.lan);
@@ -343,7 +343,8 @@ size_t tunnels_open(const struct tunnels *r)
 	return r != NULL ? r->open : 0;
 }
 
-enum err tunnels_start(struct tunnels **out, struct member *me, on_tunnel *tell)
+enum err tunnels_start(struct tunnels **out, struct member *me, on_tunnel *tell,
+		       on_attempt *note)
 {
 	struct tunnels *r = calloc(1, sizeof *r);
 	enum err e;
@@ -352,6 +353,7 @@ enum err tunnels_start(struct tunnels **out, struct member *me, on_tunnel *tell)
 		return ERR_NOMEM;
 	r->me = me;
 	r->tell = tell;
+	r->note = note;
 	r->bound = me->bound;
 	mutex_init(&r->mu);
 	cond_init(&r->tried);
