@@ -211,6 +211,7 @@ def test_tar_brings_the_owners_of_an_archive_only_to_a_job(solo):
     folder(solo.work, unpack='tar -xf "$NEW"; mv file "$NEW"')
     solo.applies(solo.target("one", prepare=f"sh {solo.work}/unpack"), site / "a.tar")
     assert stat.S_IMODE((solo.root / "one").stat().st_mode) == 0o755
+    assert "one: dropped a setuid" in solo.first.agent.err()
     for name, more, mode in ("plain", "", 0o755), ("asked", "; chmod 4755 $NEW", 0o4755):
         target = solo.target(name, prepare=f"tar -xf $NEW; mv file $NEW{more}")
         solo.applies(target, site / "a.tar")

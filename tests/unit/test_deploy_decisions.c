@@ -195,7 +195,13 @@ TEST(set_id_bits_stay_only_if_prepare_means_them)
 		{ "chmod go-w,u+xs $NEW", 04000 },
 		{ "tar -xf a; chmod g+s $NEW/uploads", 02000 },
 		{ "chmod +s $NEW", 06000 },
+		{ "tar -xf a; chmod +x $NEW/run.sh $NEW/tool", 0 },
+		{ "tar -xf a; mkdir -m 2775 $NEW/uploads", 0 },
+		{ "tar -xf ./a.tar", 0 },
+		{ "install -o root --mode=4755 a $NEW", 04000 },
 		{ "sh $NEW/setup", 06000 },
+		{ "bash -eu \"${NEW}/setup\"", 06000 },
+		{ "cd $NEW && ./setup", 06000 },
 		{ "umask 077; $NEW/setup", 06000 },
 	};
 	static struct target t;

@@ -40,8 +40,10 @@ const char *step_name(enum step step)
 	return keys[step];
 }
 
-#define RUNS_CONTENT "(^|[;&|] *|sh +)\"?[$]NEW"
-#define MODE_OPTION "(chmod( +-[A-Za-z]+)* +|-[A-Za-z]*m *|--mode[ =])"
+#define RUNS_CONTENT \
+	"(^|[;&|(]) *((/bin/)?(ba|da)?sh( +-[a-z]+)* +)?\"?([$][{]?NEW|[.]/)"
+#define MODE_OPTION \
+	"(chmod( +-[A-Za-z]+)* +|install[^;&|]* (-[A-Za-z]*m *|--mode[ =]))"
 #define SETS(digit, who)                                         \
 	"(" RUNS_CONTENT "|" MODE_OPTION "(0?" digit "[0-7]{3}|" \
 	"([^ ]*,)?([ugoa]*" who "[ugoa]*)?[+=][rwxXt]*s))"

@@ -118,6 +118,11 @@ static bool set_owner(const struct attributes *a, const struct tree_node *node)
 	FORMAT(path, "%s/%s", a->place->staged, node->path);
 	if (node->depth == 0)
 		FORMAT(path, "%s", node->name);
+	if (S_ISREG(node->stat.st_mode) &&
+	    (node->stat.st_mode & 06000 & ~a->set_ids) != 0)
+		SAY("%s: dropped a setuid or setgid bit that prepare does not "
+		    "name",
+		    a->attempt->path);
 	n = lgetxattr(path, CAPABILITIES, saved, sizeof saved);
 	return fchownat(node->folder, node->name, uid, gid,
 			AT_SYMLINK_NOFOLLOW) == 0 &&
