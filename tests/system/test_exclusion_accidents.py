@@ -84,7 +84,9 @@ def test_a_replacement_under_an_excluded_name_is_not_cut_off_silently(net):
     shop.write("key", alpha.file("key"))
     shop.up()
     wait_until(lambda: "shop" in {row["name"] for row in alpha.ask("members")})
-    header, serial, rest = site.draft("rekey").split("\n", 2)
+    assert site.machines().status == 1
+    site.assert_refused("shop would be left out", "rekey")
+    header, serial, rest = site.draft("rekey", "--force").split("\n", 2)
     next_day = f"{header}\nserial {int(serial.split()[1]) + 86400000}\n{rest}"
     assert "shop would be left out" in site.submit(site.sign(next_day)).expect("2").stderr
 

@@ -18,8 +18,14 @@ bool survey_is_excluded(const struct notice *n, const struct machine *m,
 			uint64_t now_ms)
 {
 	uint64_t serial = notice_excluded_at(n, m->about.name);
+	const char *digits = m->since;
+	uint64_t since_ms = 0;
+	bool started_later = now_ms > serial &&
+			     text_number(&digits, INT64_MAX, &since_ms) &&
+			     since_ms > serial;
 
-	return serial > 0 && (m->absent || now_ms < serial + LISTED_MS);
+	return serial > 0 &&
+	       (m->absent || (!started_later && now_ms < serial + LISTED_MS));
 }
 
 bool survey_report(const struct survey *s, const char *name,

@@ -36,8 +36,9 @@ struct survey_result {
 
 /* Returns a member with this name, or NULL. */
 const struct machine *survey_member(const struct survey *s, const char *name);
-/* Returns whether the notice excludes a member. One that is live long after the
- * exclusion of its name has the network key, and so is a replacement. */
+/* Returns whether the notice excludes a member. A live one that has started
+ * after the exclusion of its name, or is listed long after it, has the network
+ * key, and so is a replacement. */
 bool survey_is_excluded(const struct notice *n, const struct machine *m,
 			uint64_t now_ms);
 /* Reads the machine's report. Returns false, with zeros, if it has none. */
