@@ -75,6 +75,20 @@ def test_setup_detects_the_seed_that_leads_here(net, network):
     assert "node1" not in server.run("init", "beta", "alpha")
 
 
+def test_the_own_outdated_seed_does_not_prevent_a_repair(net, network):
+    server = Machine(net, "server", network.prefix(0))
+    server.run("init", "alpha", "beta")
+    other = join(net, network, server)
+    other.start(SEED, "node2")
+    (server.home / "key").write_text(server.run("--genkey"))
+    server.run("init", "alpha", "beta")
+    server.start(SEED, "node1")
+    server.wait_for("ok     seed node1", "doctor")
+    other.wait_for("ok     seed node2", "doctor")
+    other.run("join", server.home / "join", "--update")
+    assert (other.home / "key").read_text() == (server.home / "key").read_text()
+
+
 def test_here_sets_up_a_seed_that_cannot_dial_itself(net, network, server):
     for seed, here in ("alpha", "beta"), ("several", "several"):
         assert "one of the seeds" in server.run("init", seed, "--here", here, status=78)

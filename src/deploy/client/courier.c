@@ -346,7 +346,8 @@ static int64_t config_time(const struct courier *c)
 	if (stat(c->config, &st) != 0)
 		return 0;
 	return dropins_stamp(c->config) ^
-	       ((int64_t)st.st_ctim.tv_sec * 1000000 + st.st_ctim.tv_nsec / 1000);
+	       ((int64_t)st.st_ctim.tv_sec * 1000000 +
+		st.st_ctim.tv_nsec / 1000);
 }
 
 /* Returns whether the configuration has changed, and the daemon accepts the new

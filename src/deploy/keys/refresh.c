@@ -18,8 +18,8 @@ static bool take(void *store, const char *text, uint64_t serial)
 /* Returns the exit status, and says the reason for a failure. */
 static int conclude(const struct keystore *k, const struct fetcher *f)
 {
-	enum key_state state =
-		key_state_of(f->accepted, f->refused, f->answered);
+	enum key_state state = key_state_of(
+		f->accepted, f->refused, f->answered, k->notice.text != NULL);
 
 	if (!notice_is_up_to_date(&k->notice, &k->keys, f->claimed))
 		return EXIT_WITH(EXIT_FAILED);

@@ -24,9 +24,9 @@ struct fetcher {
 	/* Gets each notice, which is unverified. Returns false to refuse it. */
 	bool (*take)(void *ctx, const char *text, uint64_t serial);
 	void *ctx;
-	bool tries_key;   /* also ask whether they accept the network key */
+	bool tries_key; /* also ask whether they accept the network key */
 	size_t accepted, refused; /* how many did, in the last fetch_all */
-	bool answered;    /* by any seed, also without a notice */
+	bool answered;            /* by any seed, also without a notice */
 	uint64_t claimed; /* the highest serial that one has begun to send */
 	size_t turn;      /* of fetch_next */
 	struct fetch of[CONFIG_SEEDS_MAX];
@@ -36,8 +36,8 @@ struct fetcher {
  * asked.
  */
 void fetch_start(struct fetcher *f, size_t entry, uint64_t after);
-/* Does the same for one seed in turn, even if an entry stands for several. There
- * must be an entry. */
+/* Does the same for one seed in turn, even if an entry stands for several.
+ * There must be an entry. */
 void fetch_next(struct fetcher *f, uint64_t after);
 /* Handles what arrives first, and returns whether `fd`, or -1, is readable. */
 bool fetch_wait(struct fetcher *f, int fd, int timeout_ms);

@@ -30,12 +30,14 @@ bool trust_path(const char *path, bool sticky);
 bool trust_read(const char *path, size_t max, struct buf *text);
 /* Returns the path of a file in the folder of the configuration. */
 struct path trust_beside(const char *config, const char *name);
-/* Reads a trusted configuration and its drop-ins; they must name the machine. */
+/* Reads a trusted configuration and its drop-ins; they must name the machine.
+ */
 bool trust_config(const char *path, struct config *c);
 /* Does the same for only the name and the tags. */
 bool trust_machine(const char *config, struct about *machine);
-/* Verifies a signature with the current list of signers, and names the signer by
- * the key's comment or else by its fingerprint. It writes the file `scratch`. */
+/* Verifies a signature with the current list of signers, and names the signer
+ * by the key's comment or else by its fingerprint. It writes the file
+ * `scratch`. */
 bool trust_signature(const struct signed_text *s, const char *config,
 		     const char *scratch, char signer[SIGNER_MAX]);
 /* Verifies the release against the current files. It overwrites the file

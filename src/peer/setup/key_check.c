@@ -26,15 +26,25 @@ static void *ask(void *question)
 	return NULL;
 }
 
-/* Asks all seeds of c at once. A refusal by this machine's own seed does not
- * count, because that seed gets its key from this setup. */
+/* Returns whether seed i of c runs on this machine, in a network with others. */
+static bool is_ours(const struct plan *p, const struct config *c, size_t i)
+{
+	size_t k = config_seed_place(&p->config, &c->seeds[i]);
+
+	return !p->loopback &&
+	       (k < p->config.seed_count ? p->local[k] : p->dropped[i]);
+}
+
+/* Asks all seeds of c at once. This machine's own seed gets its key from this
+ * setup. Its refusal therefore never counts, and it speaks for the old key only
+ * if no other seed refuses that. */
 static struct votes vote(const struct plan *p, const struct config *c,
 			 const struct member_key *key, int64_t connect_ms)
 {
 	const struct greeting g = { .role = CHANNEL_TO_SEED, .pass = key };
 	struct question q[CONFIG_SEEDS_MAX];
 	struct votes v = { 0 };
-	size_t n = c->seed_count;
+	size_t n = c->seed_count, ours = 0;
 
 	for (size_t i = 0; i < n; i++) {
 		q[i] = (struct question){ &c->seeds[i], &g,
@@ -43,15 +53,16 @@ static struct votes vote(const struct plan *p, const struct config *c,
 			thread_start(&q[i].thread, ask, &q[i], "ask") == ERR_OK;
 	}
 	for (size_t i = 0; i < n; i++) {
-		bool ours = c == &p->config && p->local[i] && !p->loopback;
-
 		if (q[i].started)
 			thread_join(q[i].thread);
 		else
 			ask(&q[i]);
 		v.accepted += q[i].answer == ERR_OK;
-		v.refused += q[i].answer == ERR_KEY && !ours;
+		v.refused += q[i].answer == ERR_KEY && !is_ours(p, c, i);
+		ours += q[i].answer == ERR_OK && is_ours(p, c, i);
 	}
+	if (c == &p->before && v.refused > 0)
+		v.accepted -= ours;
 	return v;
 }
 
