@@ -15,8 +15,7 @@
 #include <unistd.h>
 
 #define SILENCE_MS 5000
-#define REFUSED_MAX_MS (6 * 3600000) /* until a refused notice is tried again \
-				      */
+#define REFUSED_MAX_MS (6 * 3600000) /* until a refused notice is tried again */
 #define READ_BYTES 65536
 #define ACCEPTED "+" /* what a child prints about the network key */
 #define REFUSED "-"
