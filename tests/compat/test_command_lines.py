@@ -38,6 +38,7 @@ def build(source, program):
              if path.stem not in ("reload", "service_user")]
     files += [source / f"src/io/os/{name}.c"
               for name in ("clock", "clofork", "complain", "files", "guest")]
+    files += source.glob("src/io/os/dropins.c")
     subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-std=c11", "-D_GNU_SOURCE", "-w",
                     "-O2" if ALL else "-O0", '-DSEEDPEER_VERSION="0"', f"-I{source}/src",
                     f"-I{source}/include", "-Wl,--wrap=sources_load,--wrap=config_init", "-o",

@@ -74,7 +74,8 @@ def test_a_mount_of_the_old_content_fails_the_release(solo, part):
 def test_a_container_that_keeps_the_failed_content_is_not_restored(solo, work):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
     solo.applies(solo.target("app", reload="true", timeout=1), site)
-    start = (f"cd {solo.app}; {work}; cd /; unshare -m sh -c 'mount --bind {solo.app} {view}; echo $$ >{view}.pid; "
+    start = (f"cd {solo.app}; {work}; cd /; "
+             f"unshare -m sh -c 'mount --bind {solo.app} {view}; echo $$ >{view}.pid; "
              f"exec sleep 30' & until [ -s {view}.pid ]; do sleep 0.05; done; false")
     error = solo.send(solo.target("app", reload=start), folder(site, page="2"))["a"]["error"]
     os.kill(int(view.with_suffix(".pid").read_text()), signal.SIGKILL)

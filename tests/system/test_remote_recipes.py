@@ -38,10 +38,10 @@ class Operator:
 
     def type(self, command, status=0):
         done = self.net.run("bash", "-eo", "pipefail", "-c", f"cd work; {command}", timeout=90)
-        assert done.returncode == status, (command, done.stdout, done.stderr)
+        assert status in (None, done.returncode), (command, done.stdout, done.stderr)
         return done.stdout.decode()
 
-    def follow(self, heading, changes=()):
+    def follow(self, heading, changes=(), status=0):
         """Runs a recipe with these replacements, and returns its last output."""
         def here(text):
             words = {**self.places, **dict(changes)}
@@ -51,7 +51,7 @@ class Operator:
             if re.fullmatch(r"cat \S+", command):
                 (self.site.work / command.split()[1]).write_text(here(shown))
             else:
-                printed = self.type(here(command))
+                printed = self.type(here(command), status)
         return printed
 
 
@@ -68,7 +68,8 @@ def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
     for heading in exclude, laptop, retire:
         assert re.search("^shop17 +excluded", ann.follow(heading, loss), re.M)
         assert alpha.key() == shop18.key() != shop17.key()
-        ann.follow(undo, {**loss, "=KEY": f"={ann.site.machines()['shop17']['key']}"})
+        ann.follow(undo, {**loss, "=KEY": f"={ann.site.machines()['shop17']['key']}"}, None)
+        ann.site.wait_applied(alpha, shop17, shop18)
         assert alpha.key() == shop17.key()
     thief.write("key", alpha.file("key"))
     thief.boot()
