@@ -40,8 +40,11 @@ const char *step_name(enum step step)
 	return keys[step];
 }
 
-#define RUNS_CONTENT \
-	"(^|[;&|(]) *((/bin/)?(ba|da)?sh( +-[a-z]+)* +)?\"?([$][{]?NEW|[.]/)"
+#define NEW "\"?[$][{]?NEW"
+#define SHELL "(^|[ ;&|(/])(ba|da)?sh( +-[a-z]+)* +"
+#define RUNS_CONTENT                                  \
+	"(^|[;&(] *|[|] +|" SHELL ")" NEW "|cd +" NEW \
+	"[^;&]*(;|&&) *([.]/|(ba|da)?sh )"
 #define MODE_OPTION \
 	"(chmod( +-[A-Za-z]+)* +|install[^;&|]* (-[A-Za-z]*m *|--mode[ =]))"
 #define SETS(digit, who)                                         \
