@@ -40,6 +40,18 @@ def test_mistakes_and_missing_agents_are_refused(net):
     site.wait_applied(alpha, shop).expect("0 applied excluded applied")
 
 
+@only("0.7.0")
+def test_a_daemon_that_cannot_forget_prevents_status_0(net, released):  # noqa: F811
+    site = Site(net, "alpha", "lost", start=False)
+    alpha, lost = site.hosts
+    alpha.start_seed()
+    alpha.process = alpha.daemon(program=str(released / "bin" / "peer"))
+    alpha.start_agent(wait=True)
+    lost.boot()
+    site.wait_applied()
+    assert "cannot forget lost" in site.exclude("lost").expect("1 applied excluded").stderr
+
+
 @only("0.6.0")
 def test_a_seed_or_daemon_of_an_old_release_is_refused(net, released):  # noqa: F811
     site = Site(net, "alpha", "shop", start=False)

@@ -85,6 +85,11 @@ def test_the_own_outdated_seed_does_not_prevent_a_repair(net, network):
     server.start(SEED, "node1")
     server.wait_for("ok     seed node1", "doctor")
     other.wait_for("ok     seed node2", "doctor")
+    stranger = Machine(net, "stranger", network.prefix(0))
+    stranger.run("init", "alpha:6000")
+    stranger.start(SEED, "node1")
+    stranger.wait_for("ok     seed node1", "doctor")
+    assert "different key" in other.run("join", stranger.home / "join", "--update", status=78)
     other.run("join", server.home / "join", "--update")
     assert (other.home / "key").read_text() == (server.home / "key").read_text()
 

@@ -88,7 +88,7 @@ static struct survey survey_of(const struct scene *c)
 	EACH(t, c->members, 2)
 	w.members[s.member_count++] =
 		(struct machine){ .about.name = { *t },
-				  .since = { t[1] == '?' ? '0' : '7' },
+				  .since = { t[1] == '?' ? '0' : t[1] == '3' ? '3' : '7' },
 				  .absent = t[1] == '-',
 				  .duplicate = t[1] == '2' };
 	for (size_t i = 0; i < 2 && c->offered[i] != NULL; i++)
@@ -320,9 +320,11 @@ TEST(results_of_machines)
 	{ { "1", FIRST, "", "b2 b2", "aA1. bB1." }, "[1b " },
 	{ { "1", FIRST, "", "c-", "aA1. bB1." }, "[1 aA1:applied bB1:applied c-0:no-agent " },
 	{ { "2", FIRST, "aA1 cX2", "c+", "aA2. cX2." }, "[1 aA1:applied c-0:no-agent xX0:excluded]" },
-	/* A member that is live long after the exclusion of its name is a replacement. */
-	{ { "1", FIRST, "", "x+", "aA1. bB1.", .now_ms = 600004 }, "[0 " },
-	{ { "1", FIRST, "", "x+", "aA1. bB1.", .now_ms = 600005 }, "x-0:no-agent" },
+	/* A member that has started after the exclusion of its name, or is live long after it,
+	 * is a replacement. The member x3 has started at 3. */
+	{ { "1", FIRST, "", "x+", "aA1. bB1.", .now_ms = 8 }, "x-0:no-agent" },
+	{ { "1", FIRST, "", "x3", "aA1. bB1.", .now_ms = 600004 }, "[0 " },
+	{ { "1", FIRST, "", "x3", "aA1. bB1.", .now_ms = 600005 }, "x-0:no-agent" },
 	{ { "1", FIRST, "", "x-", "aA1. bB1.", .now_ms = 600005 }, "[0 " },
 	/* Valid proofs show nothing if this machine's key may be the lost one. */
 	{ { "0", FIRST, "aA1", "", "aA0." }, "[1 " },

@@ -6,7 +6,7 @@ TEST(what_refresh_makes_of_the_answers)
 {
 	static const struct {
 		size_t accepted, refused;
-		bool answered, has_notice;
+		bool answered, has_excluded;
 		enum key_state state;
 	} rows[] = {
 		{ 1, 0, true, false, KEY_CURRENT },
@@ -24,6 +24,6 @@ TEST(what_refresh_makes_of_the_answers)
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
 		if (key_state_of(rows[i].accepted, rows[i].refused,
 				 rows[i].answered,
-				 rows[i].has_notice) != rows[i].state)
+				 rows[i].has_excluded) != rows[i].state)
 			fail_msg("row %zu", i);
 }

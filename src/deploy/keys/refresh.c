@@ -18,8 +18,9 @@ static bool take(void *store, const char *text, uint64_t serial)
 /* Returns the exit status, and says the reason for a failure. */
 static int conclude(const struct keystore *k, const struct fetcher *f)
 {
-	enum key_state state = key_state_of(
-		f->accepted, f->refused, f->answered, k->notice.text != NULL);
+	enum key_state state =
+		key_state_of(f->accepted, f->refused, f->answered,
+			     k->notice.excluded.count > 0);
 
 	if (!notice_is_up_to_date(&k->notice, &k->keys, f->claimed))
 		return EXIT_WITH(EXIT_FAILED);
@@ -27,7 +28,11 @@ static int conclude(const struct keystore *k, const struct fetcher *f)
 		SAY("no seed answers");
 		return EXIT_UNREACHABLE;
 	}
-	if (state == KEY_REFUSED)
+	if (state == KEY_REFUSED && f->refused == f->accepted)
+		SAY("half of the seeds refuse the key in %s; either they or "
+		    "this machine have missed a rotation",
+		    k->key_path);
+	else if (state == KEY_REFUSED)
 		SAY("the seeds refuse the key in %s; run " PEER_COMMAND
 		    " join --update with a current join file",
 		    k->key_path);

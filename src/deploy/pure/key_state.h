@@ -8,13 +8,13 @@ enum key_state { KEY_CURRENT, KEY_REFUSED, KEY_UNCONFIRMED };
 
 /* Returns the state after so many seeds have accepted and refused the key. The
  * majority decides, because an excluded seed keeps the old key. A tie passes
- * only for the key of a notice: otherwise the seed that agrees may be the
- * outdated one. `answered`: a seed has told whether it has a notice. */
+ * only after an exclusion: otherwise the seed that agrees may be the outdated
+ * one. `answered`: a seed has told whether it has a notice. */
 static inline enum key_state key_state_of(size_t accepted, size_t refused,
-					  bool answered, bool has_notice)
+					  bool answered, bool has_excluded)
 {
 	if (refused > accepted ||
-	    (refused > 0 && refused == accepted && !has_notice))
+	    (refused > 0 && refused == accepted && !has_excluded))
 		return KEY_REFUSED;
 	return accepted > 0 && answered ? KEY_CURRENT : KEY_UNCONFIRMED;
 }

@@ -37,7 +37,7 @@ static bool is_ours(const struct plan *p, const struct config *c, size_t i)
 
 /* Asks all seeds of c at once. This machine's own seed gets its key from this
  * setup. Its refusal therefore never counts, and it speaks for the old key only
- * if no other seed refuses that. */
+ * if no other seed of the join file refuses that. */
 static struct votes vote(const struct plan *p, const struct config *c,
 			 const struct member_key *key, int64_t connect_ms)
 {
@@ -45,6 +45,7 @@ static struct votes vote(const struct plan *p, const struct config *c,
 	struct question q[CONFIG_SEEDS_MAX];
 	struct votes v = { 0 };
 	size_t n = c->seed_count, ours = 0;
+	bool overruled = false;
 
 	for (size_t i = 0; i < n; i++) {
 		q[i] = (struct question){ &c->seeds[i], &g,
@@ -60,8 +61,10 @@ static struct votes vote(const struct plan *p, const struct config *c,
 		v.accepted += q[i].answer == ERR_OK;
 		v.refused += q[i].answer == ERR_KEY && !is_ours(p, c, i);
 		ours += q[i].answer == ERR_OK && is_ours(p, c, i);
+		overruled |= q[i].answer == ERR_KEY &&
+			     config_has_seed(&p->config, &c->seeds[i]);
 	}
-	if (c == &p->before && v.refused > 0)
+	if (c == &p->before && overruled)
 		v.accepted -= ours;
 	return v;
 }
