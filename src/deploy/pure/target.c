@@ -41,10 +41,10 @@ const char *step_name(enum step step)
 }
 
 #define NEW "\"?[$][{]?NEW"
-#define SHELL "(^|[ ;&|(/])(ba|da)?sh( +-[a-z]+)* +"
-#define RUNS_CONTENT                                  \
-	"(^|[;&(] *|[|] +|" SHELL ")" NEW "|cd +" NEW \
-	"[^;&]*(;|&&) *([.]/|(ba|da)?sh )"
+#define SHELL "(ba|da)?sh( +-[^cn ]+)* +" /* -c and -n run no file */
+#define RUNS_PATH "(^|[;&(] *|[|][| ] *|(^|[ ;&|(/])" SHELL ")" NEW
+#define RUNS_INSIDE "cd +" NEW ".*(;|&&) *([.]/|([a-z/]*/)?" SHELL "[^- ])"
+#define RUNS_CONTENT RUNS_PATH "|" RUNS_INSIDE
 #define MODE_OPTION \
 	"(chmod( +-[A-Za-z]+)* +|install[^;&|]* (-[A-Za-z]*m *|--mode[ =]))"
 #define SETS(digit, who)                                         \
