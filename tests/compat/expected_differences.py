@@ -162,7 +162,34 @@ EXPECTED["0.6.0"] |= {
 EXPECTED["0.7.0"] = {
     "test_exclusion.py::test_a_bad_notice_is_refused_and_not_downloaded_at_each_poll":
         "it expects status 0 of `refresh` while the only seed refuses the key",
+    "test_deploy_command_line.py::test_help_fits_a_screen_and_the_manual_page_has_the_same_options":
+        "it looks for the new options in the old manual",
+    "test_deploy_push.py::test_a_silent_trial_machine_keeps_the_release_from_the_others":
+        "the trial now moves on from a machine that is silent before it begins",
+    "test_deploy_output.py::test_a_result_says_where_other_files_went":
+        "only `push` and `--json` now say where files were moved aside",
+    "test_deploy_lifeline.py::test_a_reload_may_reboot_the_machine":
+        "it expects `applied` before the reboot, which left the release untested",
+    "test_exclusion_accidents.py::test_a_hint_that_keeps_changing_does_not_postpone_the_search":
+        "a refusal now starts the search, and the hint does not",
+    "test_exclusion_accidents.py::"
+    "test_a_replacement_under_an_excluded_name_is_not_cut_off_silently":
+        "it expects a draft that leaves the replacement out without a word",
+} | {
+    f"test_deploy_lifeline.py::{test}": "it rejects the new field `seed_port`"
+    for test in ("test_the_probe_needs_new_connections_with_another_machine[1]",
+                 "test_the_probe_needs_new_connections_with_another_machine[2]",
+                 "test_a_server_that_restarts_behind_a_firewall_is_relayed_and_listed_once")
+} | {
+    f"test_exclusion_crashes.py::test_an_agent_reports_{what}_only_when_it_is_durable":
+        "its trace of system calls misses renameat" for what in ("a_key", "its_machine_key")
 }
+for version in "0.5.0", "0.6.0", "0.7.0":
+    for shell in "bash", "zsh":
+        EXPECTED[version][
+            "test_completion.py::"
+            f"test_keys_machines_and_queries_are_offered_where_they_are_expected[{shell}]"
+        ] = "the old completion offers the printed line `relay` as a query"
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 NOT_RUN = {
