@@ -128,6 +128,7 @@ def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
         assert machine.calls[1::2] == ["restart seed@node1", "start peer@any"]
 
 
+@runs_doctor
 def test_a_join_that_changes_the_key_restarts_the_services(net):
     machine, other = Machine(net, "m", "10.77.0.1"), Machine(net, "n", "10.77.0.1")
     for each in machine, other:
