@@ -20,8 +20,9 @@ enum outcome {
 	OUTCOME_POSTPONED, /* until the line is back */
 };
 
-/* What only the courier can know. False claims can at most have a signed
- * release tried early, or again. */
+/* Facts about the network that the unprivileged courier reports, because the
+ * root process has no network access. They cannot be verified. A false one can
+ * only make the agent try a correctly signed release early, or again. */
 struct claims {
 	uint64_t behind_ms; /* of this clock, compared with its neighbors */
 	uint64_t backlog;   /* the newest stable serial for this machine */

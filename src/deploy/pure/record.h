@@ -32,7 +32,8 @@ struct installation {
 
 /* How far an attempt may have come. Each is saved before its work begins. */
 enum phase { PHASE_IDLE, PHASE_STAGE, PHASE_SWAP, PHASE_RELOAD };
-/* What goes on after the reboot that a `reload` has begun. */
+/* The operation that the agent continues at the next boot, because its `reload`
+ * step has started a reboot before the result could be tested. */
 enum resume { RESUME_NOTHING, RESUME_RELEASE, RESUME_ROLLBACK };
 
 struct record {
