@@ -24,8 +24,7 @@ struct reply {
 	enum outcome outcome;
 	char name[TARGET_NAME_MAX + 1];
 	struct result result;
-	uint64_t attempted; /* with REPLY_TARGET: the serial that was tried last
-			     */
+	uint64_t attempted; /* with REPLY_TARGET: the serial last tried */
 	int64_t review_ms;  /* when a rollback may have changed a result */
 };
 
@@ -40,8 +39,7 @@ struct keeper_request {
 };
 
 struct keeper_reply {
-	unsigned
-		epoch; /* when it changes, the keeper needs all reports again */
+	unsigned epoch; /* changes when the keeper needs all reports again */
 	char report[REPORT_MAX + 1]; /* of this machine; empty for none */
 };
 

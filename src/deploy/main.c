@@ -6,8 +6,8 @@
  *   root/    the agent's root processes: serve.c installs releases, and
  *            keeper.c network keys
  *   keys/    the commands that change the network key, which run as root
- *   client/  all that uses the daemon: the other commands, and the agent's
- * courier
+ *   client/  all that uses the daemon: the other commands, and the
+ *            agent's courier
  */
 #include "base/crypto.h"
 #include "deploy/command.h"

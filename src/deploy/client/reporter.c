@@ -4,9 +4,7 @@
 
 #include <sys/socket.h>
 
-#define LIST_GAP_MS                                              \
-	300 /* lets reports that arrive together share a listing \
-	     */
+#define LIST_GAP_MS 300 /* lets simultaneous reports share a listing */
 
 static bool tell(const struct reporter *r, uint8_t kind, const char *text,
 		 const char *name)

@@ -54,9 +54,9 @@ struct record {
 	char cause[ERROR_MAX];   /* of its failure */
 	char contact[ERROR_MAX]; /* what worked before it, until it is judged */
 	uint64_t patience_ms;    /* for that to work again */
-	uint64_t resume,
-		starts;   /* the latter: of the agent, since the former */
-	uint64_t backlog; /* see struct claims */
+	uint64_t resume;         /* an enum resume */
+	uint64_t starts;         /* of the agent, since `resume` was set */
+	uint64_t backlog;        /* see struct claims */
 
 	/* Not stored: */
 	char name[TARGET_NAME_MAX + 1];
