@@ -4,22 +4,23 @@
 #define DEPLOY_CHANNEL_H
 
 #include "deploy/pure/decide.h"
+#include "deploy/pure/question.h"
 #include "deploy/pure/report.h"
 
-enum { REQUEST_INSPECT, REQUEST_ADMIT, REQUEST_INSTALL };
+enum { REQUEST_INSPECT, REQUEST_ADMIT, REQUEST_INSTALL, REQUEST_ANSWER };
 
 /* This and the content are all that the root process takes from the courier. */
 struct request {
 	uint8_t kind;
 	struct claims claims;
-	char release[RELEASE_MAX + 1];
+	char text[QUESTION_MAX + 1]; /* a release, or a question */
 };
 
 struct reply {
 	enum {
 		REPLY_TARGET,  /* an inspection has one for each target */
 		REPLY_CONTENT, /* with a socket for the content */
-		REPLY_DONE
+		REPLY_DONE /* for a question, with a socket for its answer */
 	} kind;
 	enum outcome outcome;
 	char name[TARGET_NAME_MAX + 1];

@@ -21,10 +21,12 @@ struct arguments {
 
 int command_agent(const struct arguments *a);
 int command_bundle(const struct arguments *a);
+int command_check(const struct arguments *a);
 int command_exclude(const struct arguments *a); /* and rekey */
 int command_machines(const struct arguments *a);
 int command_push(const struct arguments *a);
 int command_refresh(const struct arguments *a);
+int command_run(const struct arguments *a);
 int command_setup(const struct arguments *a);
 int command_status(const struct arguments *a);
 

@@ -3,8 +3,8 @@
  *
  *   pure/    formats and decisions, without I/O
  *   disk/    walking, packing and unpacking files
- *   root/    the agent's root processes: serve.c installs releases, and
- *            keeper.c network keys
+ *   root/    the agent's root processes: serve.c installs releases,
+ *            keeper.c network keys, and respond.c runs commands and checks
  *   keys/    the commands that change the network key, which run as root
  *   client/  all that uses the daemon: the other commands, and the
  *            agent's courier
@@ -20,6 +20,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#define CHECK_WAIT_MS 90000 /* more than the default timeout of a step */
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
 static const struct option_row {
@@ -33,8 +34,9 @@ static const struct option_row {
 	{ 'm', "machine", "NAME",
 	  "only this machine, and only now; repeatable" },
 	{ 't', "tag", "KEY=VALUE", "likewise for the machines with this tag" },
-	{ 'a', "all", "", "absent machines must succeed too" },
-	{ 'w', "wait", "SECONDS", "limit each wait (machines 300, daemon 10)" },
+	{ 'a', "all", "", "all machines must succeed, absent ones too" },
+	{ 'w', "wait", "SECONDS",
+	  "limit each wait (machines 300, in check 90; daemon 10)" },
 	{ 'n', "dry-run", "", "show what differs; sign and write nothing" },
 	{ 'D', "diff", "", "with --dry-run: compare with the stable release" },
 	{ 'M', "metrics", "", "print the results for Prometheus" },
@@ -65,6 +67,11 @@ static const struct command_row {
 	  "install a file or folder on one machine, and then on all" },
 	{ "status", command_status, 0, INT_MAX, "awMjc", "[NAME...]",
 	  "show what is installed where" },
+	{ "check", command_check, 0, 0, "mtwMjc", "[--metrics]",
+	  "examine all machines now, and show only the problems" },
+	{ "run", command_run, 1, 1, "smtawjc",
+	  "COMMAND --sign KEY (--machine NAME | --tag KEY=VALUE | --all)",
+	  "run a command once, as root; - reads a script" },
 	{ "bundle", command_bundle, 1, 2, "src",
 	  "NAME.target SOURCE --sign KEY",
 	  "print a signed release, which 'push -' reads" },
@@ -212,6 +219,9 @@ static bool check_usage(const struct command_row *c, const struct arguments *a,
 		return FAIL("--json excludes --diff and --metrics");
 	if (a->diff && !a->dry_run)
 		return FAIL("--diff needs --dry-run");
+	if (c->run == command_run)
+		fits &= a->key != NULL &&
+			given['a'] != (given['m'] || given['t']);
 	if (fits && c->run == command_exclude)
 		return check_order(a);
 	if (fits && strchr(c->takes, 'r') != NULL &&
@@ -240,14 +250,16 @@ static int run(int argc, char **argv)
 								: c;
 	a.operands = argv + optind + 1;
 	a.count = argc - optind - 1;
+	if (c != NULL && c->run == command_check && !given['w'])
+		a.wait_ms = CHECK_WAIT_MS;
 	if (ok && given['V'])
 		return puts("deploy " SEEDPEER_VERSION) < 0;
 	if (ok && given['h'])
 		return help(c);
 	if (ok &&
 	    (c != NULL ||
-	     FAIL("expected push, status, bundle, exclude, rekey, machines, "
-		  "refresh, setup or agent")) &&
+	     FAIL("expected push, status, check, run, bundle, exclude, rekey, "
+		  "machines, refresh, setup or agent")) &&
 	    check_usage(c, &a, given))
 		return c->run(&a);
 	SAY("%s; see --help", error_text());

@@ -1,7 +1,7 @@
 #include "deploy/client/courier.h"
 
 #include "deploy/channel.h"
-#include "deploy/client/network.h"
+#include "deploy/client/answers.h"
 #include "deploy/client/progress.h"
 #include "deploy/client/reporter.h"
 #include "deploy/pure/contact.h"
@@ -36,6 +36,7 @@ struct courier {
 	struct listing values;
 	struct report *reports;
 	struct reporter reporter;
+	struct answers answers;
 	struct offer *offers, *chosen;
 	struct key content; /* of the chosen offer */
 	struct claims claims;
@@ -97,15 +98,35 @@ static void take_result(struct courier *c, const struct reply *reply)
 	r->edited = reply->result.edited;
 }
 
+static bool send_request(const struct courier *c, uint8_t kind,
+			 const char *text)
+{
+	struct request q = { kind, c->claims, "" };
+
+	FORMAT(q.text, "%s", text);
+	return send(c->channel, &q, sizeof q, MSG_NOSIGNAL) == sizeof q;
+}
+
+/* Passes a question to the root process, and returns the socket of its answer.
+ */
+static int ask_root(void *courier, const char *text)
+{
+	const struct courier *c = courier;
+	struct reply reply;
+	int fd = -1;
+
+	if (send_request(c, REQUEST_ANSWER, text))
+		channel_receive(c->channel, &reply, &fd);
+	return fd;
+}
+
 /* Sends a request to the root process, and serves it until it is done. */
 static bool request(struct courier *c, uint8_t kind, const char *release,
 		    struct reply *reply)
 {
-	struct request q = { kind, c->claims, "" };
 	int fd;
 
-	FORMAT(q.release, "%s", release);
-	if (send(c->channel, &q, sizeof q, MSG_NOSIGNAL) < 0)
+	if (!send_request(c, kind, release))
 		return false;
 	while (channel_receive(c->channel, reply, &fd)) {
 		if (reply->kind == REPLY_DONE) {
@@ -149,6 +170,21 @@ static bool report_progress(struct courier *c, uint64_t bytes)
 			.text);
 }
 
+/* Keeps a note of a target that only an earlier disk had, because its result is
+ * about to be deleted. An installation or a removal deletes the note. */
+static bool note_loss(struct courier *c, const struct report *r)
+{
+	const char *name = c->self.about.name;
+	struct result old;
+
+	if (r->result.serial > 0)
+		return correct(c, key_of_had(r->name, name), "");
+	result_decode(&old, listing_find(&c->values,
+					 key_of_machine(r->name, name).text));
+	return old.serial == 0 || old.removed ||
+	       correct(c, key_of_had(r->name, name), old.version);
+}
+
 /* Corrects the results, and only then vouches for them with the agent's key.
  * It backs off, because a machine of the same name would answer each write. */
 static void publish(struct courier *c)
@@ -166,11 +202,13 @@ static void publish(struct courier *c)
 
 		FORMAT(r->result.run, "%s", c->self.since);
 		text = result_encode(&r->result);
-		ok = correct(c, key_of_machine(r->name, name),
+		ok = note_loss(c, r) &&
+		     correct(c, key_of_machine(r->name, name),
 			     empty ? "" : text);
 		free(text);
 	}
-	if (!ok || !correct(c, key_of_machine(NULL, name), c->self.since))
+	if (!ok || !correct(c, key_below(KEY_READY, name), c->self.since) ||
+	    !correct(c, key_of_machine(NULL, name), c->self.since))
 		warn(c);
 	if (c->wrote)
 		backoff_extend(&c->publication, clock_ms(), PAUSE_MAX_MS);
@@ -303,10 +341,11 @@ static bool inspect(struct courier *c)
 	return true;
 }
 
-/* Publishes what is known, and then tries at most one release. */
-static bool work(struct courier *c)
+/* Publishes what is known, serves the questions, and then tries at most one
+ * release. */
+static bool work(struct courier *c, bool last)
 {
-	bool due;
+	bool due, ok;
 
 	if (!network_list(c->peer, c->patterns, &c->values) || !inspect(c))
 		return false;
@@ -320,9 +359,12 @@ static bool work(struct courier *c)
 	c->wake_ms = MIN(c->wake_ms, c->inspection_ms);
 	if (c->wrote)
 		c->wake_ms = MIN(c->wake_ms, c->publication.due_ms);
+	ok = answers_work(&c->answers, c->peer, &c->values, c->self.about.name,
+			  last);
+	c->wake_ms = MIN(c->wake_ms, c->answers.due_ms);
 	if (due && !is_stopping(c, 0))
 		try_offer(c, c->chosen);
-	return true;
+	return ok;
 }
 
 static bool ask_self(seedpeer *p, struct machine *self)
@@ -380,9 +422,8 @@ static bool attach(struct courier *c)
 		if (config_time(c) != c->loaded_us || is_stopping(c, TICK_MS))
 			return false;
 	}
-	FORMAT(c->patterns, KEY_RELEASE "> %s %s %s",
-	       key_of_machine("*", name).text, key_of_machine(NULL, name).text,
-	       key_below(KEY_PROGRESS, name).text);
+	FORMAT(c->patterns, KEY_RELEASE "> " KEY_QUESTION "*.* %s",
+	       patterns_of_agent(name).text);
 	c->wake_ms = c->inspection_ms = 0;
 	c->reporter.changed = true;
 	FORMAT(all, "%s " MACHINE_PATTERNS, c->patterns);
@@ -397,6 +438,7 @@ static void take_leave(struct courier *c, const char *name)
 	struct seedpeer_value *v;
 
 	seedpeer_delete(c->peer, key_of_machine(NULL, name).text);
+	seedpeer_delete(c->peer, key_below(KEY_READY, name).text);
 	if (seedpeer_get(c->peer, key.text, &v) != 0)
 		return;
 	if (strrchr(v->data, ' ') != NULL) /* before the run */
@@ -406,6 +448,22 @@ static void take_leave(struct courier *c, const char *name)
 	free(v);
 }
 
+/* Waits for a change, an answer, or the end of the root process. After a
+ * failure, an answer that is still unpublished must not end each wait. */
+static void await_work(struct courier *c, bool failed)
+{
+	int fds[1 + PENDING_MAX] = { c->channel };
+	size_t count = 1;
+
+	for (size_t i = 0; !failed && i < c->answers.count; i++)
+		fds[count++] = c->answers.at[i].socket;
+	if (network_wait(c->peer, fds, count,
+			 MIN(TICK_MS, clock_left(c->wake_ms)))) {
+		c->wake_ms = 0;
+		c->reporter.changed = true;
+	}
+}
+
 /* Works for one run of the daemon. A stop still publishes the last result. */
 static void serve(struct courier *c)
 {
@@ -413,14 +471,10 @@ static void serve(struct courier *c)
 
 	SAY("the agent of %s is ready", c->self.about.name);
 	*c->warning = '\0';
-	for (bool last = false; !last;) {
+	for (bool last = false, failed = false; !last;) {
 		bool ok;
 
-		if (network_wait(c->peer, c->channel,
-				 MIN(TICK_MS, clock_left(c->wake_ms)))) {
-			c->wake_ms = 0;
-			c->reporter.changed = true;
-		}
+		await_work(c, failed);
 		last = is_stopping(c, 0);
 		if (!last && is_outdated(c))
 			return;
@@ -429,7 +483,9 @@ static void serve(struct courier *c)
 			return;
 		if (ok && !last && !reporter_work(&c->reporter, c->peer, &now))
 			warn(c);
-		if (!ok || (clock_ms() >= c->wake_ms && !work(c))) {
+		failed = !ok ||
+			 ((last || clock_ms() >= c->wake_ms) && !work(c, last));
+		if (failed) {
 			warn(c);
 			c->wake_ms = clock_ms() + TICK_MS;
 		}
@@ -464,6 +520,7 @@ void courier_run(int channel, int keeper, const char *config)
 
 	c.channel = channel;
 	c.config = config;
+	c.answers = (struct answers){ .ask = ask_root, .ctx = &c };
 	/* The root process answers once it has recovered, which may restore the
 	 * configuration. */
 	request(&c, REQUEST_ADMIT, "", &ready);

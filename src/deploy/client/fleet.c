@@ -10,6 +10,33 @@
 #define RETRY_MS 100
 #define MEMBERS_WAIT_MS 60000
 
+volatile sig_atomic_t fleet_interrupted;
+
+static void interrupt(int number)
+{
+	fleet_interrupted = number;
+}
+
+/* Catches a signal unless it is ignored, so that nohup stays in effect. */
+static void catch_signal(int number)
+{
+	struct sigaction catch = { .sa_handler = interrupt,
+				   .sa_flags = number == SIGINT
+						       ? (int)SA_RESETHAND
+						       : 0 },
+			 old;
+
+	if (sigaction(number, NULL, &old) == 0 && old.sa_handler != SIG_IGN)
+		sigaction(number, &catch, NULL);
+}
+
+void fleet_catch_signals(void)
+{
+	catch_signal(SIGINT);
+	catch_signal(SIGTERM);
+	catch_signal(SIGHUP);
+}
+
 static bool await_daemon(struct fleet *f, int64_t deadline_ms)
 {
 	while (!network_machines(f->peer, "self",
@@ -19,6 +46,10 @@ static bool await_daemon(struct fleet *f, int64_t deadline_ms)
 			return false;
 		poll(NULL, 0, RETRY_MS);
 	}
+	if (f->count > 0)
+		FORMAT(f->self, "%s", f->machines->about.name);
+	else
+		gethostname(f->self, sizeof f->self - 1);
 	return true;
 }
 
@@ -59,6 +90,31 @@ int fleet_open(struct fleet *f, const struct arguments *a, const char *patterns)
 	if (f->all && !a->all)
 		SAY("this machine may be cut off, so --all applies");
 	return EXIT_DONE;
+}
+
+bool fleet_select(struct fleet *f, const struct arguments *a, const char *tags)
+{
+	const char *names = a->machines.data;
+	size_t kept = 0;
+
+	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
+		if (tags_match(tags, m->about.tags) &&
+		    tags_match(a->tags.data, m->about.tags) &&
+		    (*names == '\0' || text_lists(names, ',', m->about.name,
+						  strlen(m->about.name))))
+			f->machines[kept++] = *m;
+	f->count = kept;
+	for (size_t n, i; *names != '\0'; names += n + (names[n] == ',')) {
+		n = strcspn(names, ",");
+		for (i = 0; i < kept && !text_lists(f->machines[i].about.name,
+						    ',', names, n);)
+			i++;
+		if (i == kept)
+			return FAIL(
+				"the machine %.*s is unknown or lacks the tags",
+				(int)n, names);
+	}
+	return kept > 0 || FAIL("no named machine has the tags");
 }
 
 void fleet_note_absences(struct fleet *f, const struct release *own)
@@ -113,7 +169,41 @@ bool fleet_stable(const struct fleet *f, const char *target,
 	return false;
 }
 
-static void add_json_text(struct buf *out, const char *name, const char *text)
+bool fleet_judge(const struct fleet *f, const char *target, struct machine *m,
+		 enum verdict *v)
+{
+	struct release stable;
+	bool selected = fleet_stable(f, target, m, &stable);
+	bool reported = fleet_result(f, target, m, &m->result);
+
+	m->result.edited &= !f->ignores_edits;
+	*v = verdict_of_status(m, &m->result, selected ? &stable : NULL);
+	return selected ||
+	       (reported && !(fleet_stable(f, target, NULL, &stable) &&
+			      verdict_is_obsolete(&m->result, stable.serial)));
+}
+
+bool fleet_next_target(const struct fleet *f, const struct arguments *a,
+		       char name[TARGET_NAME_MAX + 1])
+{
+	char next[TARGET_NAME_MAX + 1] = "", other[TARGET_NAME_MAX + 1];
+
+	for (size_t i = 0;
+	     i < (a->count > 0 ? (size_t)a->count : f->values.count); i++) {
+		const char *text =
+			a->count > 0 ? a->operands[i] : f->values.at[i].key;
+
+		if ((a->count > 0 || text_skip(&text, KEY_RELEASE) ||
+		     text_skip(&text, KEY_RESULT)) &&
+		    target_name(&text, other) && strcmp(other, name) > 0 &&
+		    (*next == '\0' || strcmp(other, next) < 0))
+			FORMAT(next, "%s", other);
+	}
+	memcpy(name, next, sizeof next);
+	return *name != '\0';
+}
+
+void fleet_json_text(struct buf *out, const char *name, const char *text)
 {
 	buf_fmt(out, "\"%s\":", name);
 	if (*text != '\0')
@@ -124,9 +214,9 @@ static void add_json_text(struct buf *out, const char *name, const char *text)
 static void add_json(struct buf *out, const struct machine *m,
 		     const struct result *r)
 {
-	add_json_text(out, "error", r->error);
-	add_json_text(out, "version", r->version);
-	add_json_text(out, "signer", r->signer);
+	fleet_json_text(out, "error", r->error);
+	fleet_json_text(out, "version", r->version);
+	fleet_json_text(out, "signer", r->signer);
 	if (r->serial > 0)
 		buf_fmt(out,
 			"\"serial\":%" PRIu64 ",\"since_ms\":%" PRIu64

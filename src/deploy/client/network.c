@@ -44,6 +44,50 @@ struct key key_of_machine(const char *target, const char *machine)
 	return key_below(prefix.text, machine);
 }
 
+struct key key_of_had(const char *target, const char *machine)
+{
+	struct key prefix;
+
+	FORMAT(prefix.text, KEY_HAD "%s.", target);
+	return key_below(prefix.text, machine);
+}
+
+struct key key_of_asker(const char *machine)
+{
+	struct key key;
+
+	FORMAT(key.text, "%.12s",
+	       hash_text(hash_of(machine, strlen(machine))).s);
+	return key;
+}
+
+struct key key_of_question(const char *lane)
+{
+	struct key key;
+
+	FORMAT(key.text, KEY_QUESTION "%s", lane);
+	return key;
+}
+
+struct key key_of_answer(const char *lane, const char *machine)
+{
+	struct key prefix;
+
+	FORMAT(prefix.text, KEY_ANSWER "%s.", lane);
+	return key_below(prefix.text, machine);
+}
+
+struct patterns patterns_of_agent(const char *machine)
+{
+	struct patterns p;
+
+	FORMAT(p.text, "%s %s %s %s",
+	       key_below("seedpeer.deploy.*.", machine).text,
+	       key_of_machine("*", machine).text, key_of_had("*", machine).text,
+	       key_of_answer("*.*", machine).text);
+	return p;
+}
+
 bool network_ok(int result)
 {
 	errno = -result;
@@ -93,14 +137,20 @@ bool network_list(seedpeer *p, const char *patterns, struct listing *l)
 	return ok;
 }
 
-bool network_wait(seedpeer *p, int fd, int timeout_ms)
+bool network_wait(seedpeer *p, const int *others, size_t count, int timeout_ms)
 {
-	struct pollfd fds[] = { { seedpeer_fd(p), POLLIN, 0 },
-				{ fd, POLLIN, 0 } };
+	struct pollfd *fds = allocated(calloc(count + 1, sizeof *fds));
 	const struct seedpeer_event *event;
 	bool changed = false;
 
-	poll(fds, 2, timeout_ms);
+	for (size_t i = 0; i <= count; i++)
+		fds[i] =
+			(struct pollfd){ i > 0 ? others[i - 1] : seedpeer_fd(p),
+					 POLLIN, 0 };
+	poll(fds, count + 1, timeout_ms);
+	for (size_t i = 1; i <= count; i++)
+		changed |= fds[i].revents != 0;
+	free(fds);
 	for (; seedpeer_receive(p, &event, 0) == 0; changed = true)
 		seedpeer_release(event);
 	return changed;

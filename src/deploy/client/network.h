@@ -13,11 +13,24 @@
 #define KEY_RESULT "seedpeer.deploy.result."        /* NAME.MACHINE */
 #define KEY_AGENT "seedpeer.deploy.agent."          /* MACHINE */
 #define KEY_REPORT "seedpeer.deploy.machine."       /* MACHINE */
+#define KEY_PROGRESS "seedpeer.deploy.progress."    /* MACHINE */
+#define KEY_READY "seedpeer.deploy.ready."          /* MACHINE */
+#define KEY_HAD "seedpeer.deploy.had."              /* NAME.MACHINE */
+#define KEY_QUESTION "seedpeer.deploy.question."    /* LANE */
+#define KEY_ANSWER "seedpeer.deploy.answer."        /* LANE.MACHINE */
+/* A lane is the asker, a dot, one of these words, and a digit. */
+#define LANE_RUN "run"
+#define LANE_CHECK "check"
+#define LANE_MAX 24
 #define MACHINE_PATTERNS KEY_REPORT "*"
 #define DAEMON_WAIT_MS 10000
 
 struct key {
 	char text[256];
+};
+
+struct patterns {
+	char text[4 * sizeof(struct key)];
 };
 
 /* A copy of some values, sorted by key, with serials in numeric order. */
@@ -34,6 +47,13 @@ struct key key_of_release(const char *prefix, const struct release *r);
 struct key key_of_machine(const char *target, const char *machine);
 /* Returns the key of the machine below a prefix such as KEY_REPORT. */
 struct key key_below(const char *prefix, const char *machine);
+struct key key_of_had(const char *target, const char *machine);
+/* Returns the first word of the machine's lanes: a short hash of its name. */
+struct key key_of_asker(const char *machine);
+struct key key_of_question(const char *lane);
+struct key key_of_answer(const char *lane, const char *machine);
+/* Returns the patterns of the values that the machine's agent writes. */
+struct patterns patterns_of_agent(const char *machine);
 
 /* Returns whether a call of the library has succeeded. It sets errno too. */
 bool network_ok(int result);
@@ -42,8 +62,8 @@ seedpeer *network_open(const char *config, int64_t wait_ms);
 /* Replaces the listing; it is unchanged after a failure. */
 bool network_list(seedpeer *p, const char *patterns, struct listing *l);
 /* Waits for a followed value to change, and returns whether one has. A signal
- * or a readable `fd` also ends the wait. */
-bool network_wait(seedpeer *p, int fd, int timeout_ms);
+ * also ends the wait. So does one of the `others`, which counts as a change. */
+bool network_wait(seedpeer *p, const int *others, size_t count, int timeout_ms);
 /* Asks for "self" or "members all", and returns the named members, sorted. The
  * caller frees them. */
 bool network_machines(seedpeer *p, const char *command, int timeout_ms,

@@ -4,8 +4,6 @@
 
 #include "deploy/client/network.h"
 
-#define KEY_PROGRESS "seedpeer.deploy.progress." /* MACHINE */
-
 /* Returns the value that says how many bytes of a release, which may be NULL,
  * the machine has. An agent reports all of them before it begins a trial. */
 struct key progress_format(const struct machine *m, const struct release *r,

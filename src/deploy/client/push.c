@@ -9,7 +9,6 @@
 #include "io/os/clock.h"
 
 #include <poll.h>
-#include <signal.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -31,38 +30,10 @@ struct push {
 	bool unusable;             /* the last call of the daemon has failed */
 };
 
-static volatile sig_atomic_t interrupted;
-
-static void interrupt(int number)
-{
-	interrupted = number;
-}
-
-/* Lets the first signal end the push with its cleanup. nohup stays in effect.
- */
-static void catch_signal(int number)
-{
-	struct sigaction catch = { .sa_handler = interrupt,
-				   .sa_flags = number == SIGINT
-						       ? (int)SA_RESETHAND
-						       : 0 },
-			 old;
-
-	if (sigaction(number, NULL, &old) == 0 && old.sa_handler != SIG_IGN)
-		sigaction(number, &catch, NULL);
-}
-
-static void catch_signals(void)
-{
-	catch_signal(SIGINT);
-	catch_signal(SIGTERM);
-	catch_signal(SIGHUP);
-}
-
 static int watch_signals(void *ctx, int stage, uint64_t done, uint64_t total)
 {
 	(void)ctx, (void)stage, (void)done, (void)total;
-	return interrupted;
+	return fleet_interrupted;
 }
 
 static int show_upload(void *ctx, int stage, uint64_t done, uint64_t total)
@@ -74,34 +45,7 @@ static int show_upload(void *ctx, int stage, uint64_t done, uint64_t total)
 	       stage == SEEDPEER_COPYING ? "storing" : "sending",
 	       100 * done / MAX(total, 1));
 	progress_show(line);
-	return interrupted;
-}
-
-/* Keeps the machines that the target and the options select. */
-static bool select_machines(struct push *p)
-{
-	const char *names = p->a->machines.data;
-	struct fleet *f = &p->fleet;
-	size_t kept = 0;
-
-	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
-		if (tags_match(p->release->target.tags, m->about.tags) &&
-		    tags_match(p->a->tags.data, m->about.tags) &&
-		    (*names == '\0' || text_lists(names, ',', m->about.name,
-						  strlen(m->about.name))))
-			f->machines[kept++] = *m;
-	f->count = kept;
-	for (size_t n, i; *names != '\0'; names += n + (names[n] == ',')) {
-		n = strcspn(names, ",");
-		for (i = 0; i < kept && !text_lists(f->machines[i].about.name,
-						    ',', names, n);)
-			i++;
-		if (i == kept)
-			return FAIL(
-				"the machine %.*s is unknown or lacks the tags",
-				(int)n, names);
-	}
-	return kept > 0 || FAIL("no named machine has the tags");
+	return fleet_interrupted;
 }
 
 /* Refuses a serial that was pushed before, whose old results would pass for new
@@ -176,7 +120,7 @@ static bool repeats(struct push *p, int result, int64_t deadline_ms)
 {
 	p->unusable = !network_ok(result) &&
 		      (errno == EIO || errno == ETIMEDOUT || errno == EAGAIN);
-	return p->unusable && !interrupted && clock_ms() < deadline_ms &&
+	return p->unusable && !fleet_interrupted && clock_ms() < deadline_ms &&
 	       poll(NULL, 0, TICK_MS) == 0;
 }
 
@@ -213,7 +157,8 @@ static bool watch(struct push *p, int64_t deadline_ms)
 	struct fleet *f = &p->fleet;
 	bool advanced = false;
 
-	if (network_wait(f->peer, -1, MIN(TICK_MS, clock_left(deadline_ms))) ||
+	if (network_wait(f->peer, NULL, 0,
+			 MIN(TICK_MS, clock_left(deadline_ms))) ||
 	    p->unusable) {
 		poll(NULL, 0, GATHER_MS);
 		p->unusable = !network_list(f->peer, p->patterns, &f->values);
@@ -235,7 +180,7 @@ static void await(struct push *p)
 	const struct machine *awaited;
 	char line[256];
 
-	while ((awaited = count(p)) != NULL && !interrupted &&
+	while ((awaited = count(p)) != NULL && !fleet_interrupted &&
 	       clock_ms() < deadline_ms) {
 		FORMAT(line,
 		       "%s: %zu of %zu applied, %zu failed; waiting for %s "
@@ -274,7 +219,7 @@ static bool offer(struct push *p, struct buf *value)
 	if (result == 0)
 		await(p);
 	return result == 0 && !p->unusable &&
-	       (!interrupted || FAIL("interrupted"));
+	       (!fleet_interrupted || FAIL("interrupted"));
 }
 
 /* Passes over the silent machines that have not begun. Returns whether the
@@ -379,14 +324,14 @@ static bool upload(struct push *p)
 		if (result == 0)
 			result = seedpeer_follow(p->fleet.peer, p->patterns);
 	} while (repeats(p, result, deadline_ms));
-	return interrupted ? FAIL("interrupted") : result == 0;
+	return fleet_interrupted ? FAIL("interrupted") : result == 0;
 }
 
 static int execute(struct push *p)
 {
 	bool ok;
 
-	catch_signals();
+	fleet_catch_signals();
 	ok = upload(p) && roll_out(p);
 	progress_show("");
 	count(p);
@@ -412,13 +357,14 @@ static int begin(struct push *p)
 {
 	const struct arguments *a = p->a;
 
-	if (!select_machines(p) || (!a->dry_run && !check_unused(p)))
+	if (!fleet_select(&p->fleet, a, p->release->target.tags) ||
+	    (!a->dry_run && !check_unused(p)))
 		return EXIT_WITH(EXIT_FAILED);
 	if (a->dry_run) {
 		print(p);
 		warn_of_revocation(p->fleet.peer, p->release,
 				   p->bundle.content);
-		catch_signals();
+		fleet_catch_signals();
 		return !a->diff || diff_print(&p->fleet, &p->bundle,
 					      watch_signals)
 			       ? EXIT_DONE

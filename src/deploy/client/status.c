@@ -3,27 +3,13 @@
 
 #include <sys/param.h>
 
-/* Reads and judges the machine's result. Returns whether it has a line. */
-static bool judge(const struct fleet *f, const char *target, struct machine *m,
-		  enum verdict *v)
-{
-	struct release stable;
-	bool selected = fleet_stable(f, target, m, &stable);
-	bool reported = fleet_result(f, target, m, &m->result);
-
-	*v = verdict_of_status(m, &m->result, selected ? &stable : NULL);
-	return selected ||
-	       (reported && !(fleet_stable(f, target, NULL, &stable) &&
-			      verdict_is_obsolete(&m->result, stable.serial)));
-}
-
 /* Returns whether to print the target: a retired one only if it is named. */
 static bool is_shown(const struct fleet *f, const char *target, bool named)
 {
 	enum verdict v;
 
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
-		if (judge(f, target, m, &v) &&
+		if (fleet_judge(f, target, m, &v) &&
 		    (named || !verdict_is_retired(&m->result, v)))
 			return true;
 	return false;
@@ -41,34 +27,13 @@ static bool show(const struct fleet *f, const char *target, bool named)
 		return !named;
 	}
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++)
-		if (judge(f, target, m, &v)) {
+		if (fleet_judge(f, target, m, &v)) {
 			if (!f->json) /* `push` has said it */
 				*m->result.aside = '\0';
 			fleet_print(f, target, m, v);
 			passes &= verdict_passes_status(m, v, f->all);
 		}
 	return passes;
-}
-
-/* Replaces `name` by the next target in alphabetical order, if there is one. */
-static bool next_target(const struct fleet *f, const struct arguments *a,
-			char name[TARGET_NAME_MAX + 1])
-{
-	char next[TARGET_NAME_MAX + 1] = "", other[TARGET_NAME_MAX + 1];
-
-	for (size_t i = 0;
-	     i < (a->count > 0 ? (size_t)a->count : f->values.count); i++) {
-		const char *text =
-			a->count > 0 ? a->operands[i] : f->values.at[i].key;
-
-		if ((a->count > 0 || text_skip(&text, KEY_RELEASE) ||
-		     text_skip(&text, KEY_RESULT)) &&
-		    target_name(&text, other) && strcmp(other, name) > 0 &&
-		    (*next == '\0' || strcmp(other, next) < 0))
-			FORMAT(next, "%s", other);
-	}
-	memcpy(name, next, sizeof next);
-	return *name != '\0';
 }
 
 int command_status(const struct arguments *a)
@@ -88,7 +53,8 @@ int command_status(const struct arguments *a)
 	}
 	status = fleet_open(&f, a,
 			    KEY_RELEASE "> " KEY_RESULT "> " KEY_AGENT ">");
-	for (*name = '\0'; status == EXIT_DONE && next_target(&f, a, name);)
+	for (*name = '\0';
+	     status == EXIT_DONE && fleet_next_target(&f, a, name);)
 		if (a->count > 0 || is_shown(&f, name, false))
 			f.target_width = MAX(f.target_width, (int)strlen(name));
 	if (status == EXIT_DONE && a->metrics)
@@ -97,7 +63,7 @@ int command_status(const struct arguments *a)
 		     "# TYPE " FLEET_METRIC " gauge");
 	else if (status == EXIT_DONE && f.target_width == 0)
 		SAY("nothing is deployed");
-	while (f.target_width > 0 && next_target(&f, a, name))
+	while (f.target_width > 0 && fleet_next_target(&f, a, name))
 		if (!show(&f, name, a->count > 0) && !a->metrics)
 			status = EXIT_FAILED;
 	fleet_close(&f);

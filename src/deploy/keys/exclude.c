@@ -239,7 +239,7 @@ static int await(struct exclusion *x)
 		       (clock_ms() - start_ms) / 1000);
 		progress_show(line);
 		free(r.rows);
-		stale |= network_wait(q->fleet.peer, -1,
+		stale |= network_wait(q->fleet.peer, NULL, 0,
 				      MIN(TICK_MS, clock_left(deadline_ms)));
 		poll(NULL, 0, GATHER_MS);
 	}

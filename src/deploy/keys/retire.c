@@ -1,6 +1,5 @@
 #include "deploy/keys/retire.h"
 
-#include "deploy/client/progress.h"
 #include "io/os/clock.h"
 
 #include <poll.h>
@@ -18,16 +17,17 @@ static bool forget(seedpeer *p, const char *name)
 	return ok;
 }
 
+/* Deletes the values of the agent, and the questions of the machine with their
+ * answers. */
 static bool delete_values(seedpeer *p, const char *name)
 {
-	char patterns[4 * sizeof(struct key)];
+	char patterns[sizeof(struct patterns)];
+	struct key asker = key_of_asker(name);
 	struct listing l = { 0 };
 	bool ok;
 
-	FORMAT(patterns, "%s %s %s %s", key_of_machine("*", name).text,
-	       key_of_machine(NULL, name).text,
-	       key_below(KEY_REPORT, name).text,
-	       key_below(KEY_PROGRESS, name).text);
+	FORMAT(patterns, "%s " KEY_QUESTION "%s.* " KEY_ANSWER "%s.>",
+	       patterns_of_agent(name).text, asker.text, asker.text);
 	ok = network_list(p, patterns, &l);
 	for (size_t i = 0; ok && i < l.count; i++)
 		ok = network_ok(seedpeer_delete(p, l.at[i].key));

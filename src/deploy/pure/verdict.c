@@ -5,9 +5,12 @@
 const char *verdict_name(enum verdict v)
 {
 	static const char *const names[VERDICTS] = {
-		"duplicate",  "no-agent", "failed", "superseded", "edited",
-		"unselected", "behind",   "ahead",  "applied",    "absent",
-		"no-answer",  "skipped",  "same",   "differs",    "excluded"
+		"duplicate", "no-agent",   "failed",    "superseded",
+		"edited",    "unselected", "behind",    "ahead",
+		"applied",   "absent",     "no-answer", "skipped",
+		"same",      "differs",    "excluded",  "ok",
+		"timeout",   "unknown",    "refused",   "unsupported",
+		"unhealthy", "revoked"
 	};
 
 	return names[v];

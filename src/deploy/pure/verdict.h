@@ -1,4 +1,4 @@
-/* The results of `push` and `status`, and their exit statuses. */
+/* The results of all commands, and the exit statuses of `push` and `status`. */
 #ifndef DEPLOY_VERDICT_H
 #define DEPLOY_VERDICT_H
 
@@ -20,6 +20,13 @@ enum verdict {
 	VERDICT_SAME,
 	VERDICT_DIFFERS,
 	VERDICT_EXCLUDED,
+	VERDICT_OK,
+	VERDICT_TIMEOUT,
+	VERDICT_UNKNOWN,
+	VERDICT_REFUSED,
+	VERDICT_UNSUPPORTED,
+	VERDICT_UNHEALTHY,
+	VERDICT_REVOKED,
 	VERDICTS
 };
 

@@ -28,6 +28,16 @@ static bool enter(struct installer *in, struct record *r, enum phase phase)
 	return false;
 }
 
+bool install_is_edited(const struct record *r)
+{
+	const struct installation *i = &r->installed;
+	char keep[PATH_MAX];
+
+	place_keep(i, keep);
+	return i->release.content.size > 0 &&
+	       !archive_matches(i->release.target.path, keep, &i->files);
+}
+
 static bool export_machine(const struct record *r)
 {
 	return setenv("MACHINE", r->machine, 1) == 0 || FAIL("agent: %m");

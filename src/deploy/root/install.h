@@ -17,6 +17,8 @@ struct installer {
 /* Returns whether a release that was never judged still awaits its line. */
 bool install_is_postponed(const struct installer *in, const struct record *r,
 			  uint64_t serial);
+/* Returns whether the files differ from those that were installed. */
+bool install_is_edited(const struct record *r);
 /* Installs a release that decide_admission has accepted. */
 enum outcome install_release(struct installer *in, struct record *r,
 			     const struct release *release,

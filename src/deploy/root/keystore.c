@@ -202,7 +202,6 @@ bool keystore_verify(const struct keystore *k, const char *text,
 	bool ok = (s.signature != NULL || FAIL("it ends in no signature")) &&
 		  trust_signature(&s, k->path, scratch.text, signer);
 
-	unlink(scratch.text);
 	return ok && notice_parse(text, out);
 }
 

@@ -65,6 +65,11 @@ static bool ask_systemd(char *option)
 	return strcmp(state, "stopping") == 0;
 }
 
+bool run_is_shutting_down(void)
+{
+	return ask_systemd(NULL);
+}
+
 void run_await_boot(void)
 {
 	ask_systemd("--wait");

@@ -13,6 +13,7 @@ bool run_program(char *const *argv, const char *input, size_t input_bytes,
 		 int64_t timeout_ms, char output[ERROR_MAX]);
 /* Waits up to two minutes until systemd has completed the boot. */
 void run_await_boot(void);
+bool run_is_shutting_down(void);
 /* Returns whether a shutdown has begun, or is due within three minutes. */
 bool run_expects_shutdown(void);
 /* Exits once such a shutdown begins. Returns if there is none, or no longer. */

@@ -1,10 +1,10 @@
 #include "deploy/root/serve.h"
 
 #include "deploy/channel.h"
-#include "deploy/disk/archive.h"
 #include "deploy/root/aside.h"
 #include "deploy/root/install.h"
 #include "deploy/root/place.h"
+#include "deploy/root/respond.h"
 #include "deploy/root/run.h"
 #include "deploy/root/stand_in.h"
 #include "deploy/root/trust.h"
@@ -14,6 +14,8 @@
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+
+#define REAP_MS 1000
 
 /* Tells systemd that the boot may continue, and waits if its socket is full. */
 static void notify_ready(void)
@@ -37,14 +39,9 @@ static void notify_ready(void)
 static bool inspect(struct installer *in)
 {
 	for (struct record *r = in->records.first; r != NULL; r = r->next) {
-		const struct installation *i = &r->installed;
 		struct reply reply = { .kind = REPLY_TARGET };
-		char keep[PATH_MAX];
 
-		place_keep(i, keep);
-		r->result.edited = i->release.content.size > 0 &&
-				   !archive_matches(i->release.target.path,
-						    keep, &i->files);
+		r->result.edited = install_is_edited(r);
 		aside_expire(&in->records, r);
 		reply.result = r->result;
 		FORMAT(reply.name, "%s", r->name);
@@ -65,7 +62,7 @@ static void consider(struct installer *in, const struct request *q,
 	struct record *r = NULL;
 
 	reply->outcome = OUTCOME_REFUSED;
-	FORMAT(release.text, "%.*s", RELEASE_MAX, q->release);
+	FORMAT(release.text, "%.*s", RELEASE_MAX, q->text);
 	if (release_parse(&release)) {
 		r = records_find(&in->records, release.name);
 		evidence =
@@ -94,26 +91,37 @@ static void consider(struct installer *in, const struct request *q,
 		reply->result.failed_serial = release.serial;
 }
 
-static bool answer(struct installer *in, int64_t retry_ms)
+static bool answer(struct installer *in, struct responder *responder,
+		   int64_t retry_ms)
 {
 	struct reply reply = { .kind = REPLY_DONE, .review_ms = INT64_MAX };
-	struct request q;
+	static struct request q;
+	int fd = -1;
+	bool ok;
 
 	if (recv(in->channel, &q, sizeof q, 0) != sizeof q)
 		return false;
-	if (q.kind != REQUEST_INSPECT)
+	q.text[QUESTION_MAX] = '\0';
+	if (q.kind == REQUEST_INSTALL)
+		respond_interrupt(responder);
+	if (q.kind == REQUEST_ANSWER)
+		fd = respond(responder, q.text);
+	else if (q.kind != REQUEST_INSPECT)
 		consider(in, &q, &reply);
 	else if (!inspect(in))
 		return false;
 	for (struct record *r = in->records.first; r != NULL; r = r->next)
 		if (r->phase != PHASE_IDLE)
 			reply.review_ms = retry_ms;
-	return channel_reply(in->channel, &reply, -1);
+	ok = channel_reply(in->channel, &reply, fd);
+	files_close(fd);
+	return ok;
 }
 
 /* Answers the courier, and repeats rollbacks that could not swap back. */
 static bool serve(struct installer *in, int stop_fd)
 {
+	struct responder responder = { .installer = in, .stop_fd = stop_fd };
 	struct backoff retry = { 0 };
 
 	for (;;) {
@@ -131,10 +139,15 @@ static bool serve(struct installer *in, int stop_fd)
 			retry = (struct backoff){ 0 };
 		else if (due)
 			backoff_extend(&retry, clock_ms(), PAUSE_MAX_MS);
-		poll(fds, 2, open ? clock_left(retry.due_ms) : -1);
-		if (fds[0].revents != 0)
+		poll(fds, 2,
+		     clock_sooner(open ? clock_left(retry.due_ms) : -1,
+				  respond_reap(&responder) ? REAP_MS : -1));
+		if (fds[0].revents != 0) {
+			respond_stop(&responder);
 			return true;
-		if (fds[1].revents != 0 && !answer(in, retry.due_ms))
+		}
+		if (fds[1].revents != 0 &&
+		    !answer(in, &responder, retry.due_ms))
 			return FAIL("the agent's second process has ended");
 	}
 }

@@ -7,6 +7,8 @@
 #include "io/os/dropins.h"
 #include "io/os/files.h"
 
+#include <sys/mman.h>
+
 #define LINKS_MAX 16
 
 static bool check_path(const char *path, bool last, unsigned links);
@@ -130,49 +132,78 @@ bool trust_machine(const char *config, struct about *machine)
 	return ok;
 }
 
-static bool write_signature(const char *signature, const char *path)
-{
-	FILE *file = fopen(path, "we");
-	bool written = file != NULL && fputs(signature, file) >= 0;
+/* A temporary file for ssh-keygen to read. */
+struct handover {
+	struct path path; /* empty until it exists */
+	int memory;       /* its descriptor if it is not on the disk, or -1 */
+};
 
+/* Writes the file `scratch` with a suffix, or one in memory for NULL. */
+static bool hand_over(struct handover *h, const char *scratch,
+		      const char *suffix, const char *text)
+{
+	char self[DECIMAL_MAX + 1] = "";
+	FILE *file;
+	bool written;
+
+	if (scratch != NULL) {
+		FORMAT(h->path.text, "%s%s", scratch, suffix);
+	} else if (readlink("/proc/self", self, sizeof self - 1) > 0 &&
+		   (h->memory = memfd_create("signed", MFD_CLOEXEC)) >= 0) {
+		FORMAT(h->path.text, "/proc/%s/fd/%d", self, h->memory);
+	} else {
+		return FAIL("agent: cannot use /proc/self/fd: %m");
+	}
+	file = fopen(h->path.text, "we");
+	written = file != NULL && fputs(text, file) >= 0;
 	return (file != NULL && fclose(file) == 0 && written) ||
-	       FAIL("%s: %m", path);
+	       FAIL("agent: %s: %m", h->path.text);
+}
+
+static void take_back(const struct handover *h)
+{
+	if (h->memory >= 0)
+		close(h->memory);
+	else if (*h->path.text != '\0')
+		unlink(h->path.text);
 }
 
 bool trust_signature(const struct signed_text *s, const char *config,
 		     const char *scratch, char signer[SIGNER_MAX])
 {
-	struct path signers = trust_beside(config, SIGNERS), copy;
-	const char *argv[] = { "ssh-keygen", "-Yverify",   "-n", s->space,
-			       "-f",         signers.text, "-I", s->identity,
-			       "-s",         scratch,      NULL };
-	struct atomic_file file = { AT_FDCWD, .unsynced = true };
+	struct handover signature = { .memory = -1 }, copy = { .memory = -1 };
+	struct path signers = trust_beside(config, SIGNERS);
+	const char *argv[] = {
+		"ssh-keygen", "-Yverify",          "-n", s->space,
+		"-f",         signers.text,        "-I", s->identity,
+		"-s",         signature.path.text, NULL
+	};
 	char output[ERROR_MAX];
 	struct buf list = { 0 };
 	const char *key;
-	bool ok;
+	bool ok = hand_over(&signature, scratch, "", s->signature) &&
+		  (read_exactly(signers.text, SIGNERS_MAX, &list) ||
+		   FAIL("signature: %s", error_text()));
 
-	if (!write_signature(s->signature, scratch))
-		return FAIL("agent: %s", error_text());
-	ok = read_exactly(signers.text, SIGNERS_MAX, &list);
 	/* ssh-keygen would take a byte order mark for a part of the line. */
-	FORMAT(copy.text, "%s.signers", scratch);
 	if (ok && typed_unmark(list.data, list.len)) {
-		argv[5] = file.path = copy.text;
-		ok = files_write(&file, &list, NULL) || FAIL("%s: %m", argv[5]);
+		ok = hand_over(&copy, scratch, ".signers", buf_said(&list));
+		argv[5] = copy.path.text;
 	}
 	ok = ok && (run_program((char **)argv, s->text,
 				(size_t)(s->signature - s->text),
 				KEYGEN_TIMEOUT_MS, output) ||
-		    FAIL("not signed by a key that %s permits for %s (%s)",
+		    FAIL("signature: not signed by a key that %s permits for "
+			 "%s (%s)",
 			 signers.text, s->purpose, error_text()));
-	unlink(copy.text);
+	take_back(&copy);
+	take_back(&signature);
 	if (ok && (key = strstr(output, "SHA256:")) != NULL)
 		text_format(signer, SIGNER_MAX, "%s", key);
 	if (ok)
 		signature_signer(s->signature, buf_said(&list), signer);
 	buf_free(&list);
-	return ok || FAIL("signature: %s", error_text());
+	return ok;
 }
 
 struct evidence trust_verify(const struct release *r, const char *config,
@@ -191,6 +222,5 @@ struct evidence trust_verify(const struct release *r, const char *config,
 		e.verified = trust_signature(&s, config, scratch, e.signer);
 	else
 		error_set("agent: %s", error_text());
-	unlink(scratch);
 	return e;
 }

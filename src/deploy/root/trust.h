@@ -37,11 +37,11 @@ bool trust_config(const char *path, struct config *c);
 bool trust_machine(const char *config, struct about *machine);
 /* Verifies a signature with the current list of signers, and names the signer
  * by the key's comment or else by its fingerprint. It writes the file
- * `scratch`. */
+ * `scratch`. For NULL it uses memory, which works on a full disk but not in a
+ * process that forbids core dumps. */
 bool trust_signature(const struct signed_text *s, const char *config,
 		     const char *scratch, char signer[SIGNER_MAX]);
-/* Verifies the release against the current files. It overwrites the file
- * `scratch`. */
+/* Verifies the release against the current files, with `scratch` as above. */
 struct evidence trust_verify(const struct release *r, const char *config,
 			     const char *scratch);
 

@@ -1,0 +1,204 @@
+#include "deploy/client/ask.h"
+
+#include "deploy/client/progress.h"
+#include "io/os/clock.h"
+
+#include <poll.h>
+#include <sys/param.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define LANES 8
+#define TICK_MS 500
+#define GATHER_MS 10 /* lets answers that arrive together share a listing */
+#define ALL_OUTPUT_MAX (1 << 20) /* every machine receives every answer */
+
+/* Takes a key that no other command uses now. Later ones reuse it, because each
+ * deleted key leaves a mark. The lock is an abstract socket, which needs no
+ * rights and ends with the process. */
+static bool take_lane(struct asking *k, const char *kind)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	for (int i = 0; fd >= 0 && i < LANES; i++) {
+		struct sockaddr_un lock = { AF_UNIX, "" };
+
+		FORMAT(k->lane, "%s.%s%d", key_of_asker(k->fleet.self).text,
+		       kind, i);
+		text_format(lock.sun_path + 1, sizeof lock.sun_path - 1, "%s",
+			    key_of_question(k->lane).text);
+		if (bind(fd, (struct sockaddr *)&lock, sizeof lock) == 0)
+			return true;
+	}
+	return errno == EADDRINUSE
+		       ? FAIL("%d such commands are running on this machine",
+			      LANES)
+		       : FAIL("cannot create a lock: %m");
+}
+
+int ask_open(struct asking *k, const struct arguments *a, const char *kind,
+	     const char *patterns)
+{
+	struct arguments all = *a;
+	struct fleet *f = &k->fleet;
+	int status;
+
+	all.all = true; /* an absent machine never passes */
+	status = fleet_open(f, &all, KEY_AGENT "* " KEY_READY "*");
+	if (status != EXIT_DONE)
+		return status;
+	if (!fleet_select(f, a, "") || !take_lane(k, kind))
+		return EXIT_WITH(EXIT_FAILED);
+	k->at = allocated(calloc(f->count, sizeof *k->at));
+	for (size_t i = 0; i < f->count; i++) {
+		const struct machine *m = &f->machines[i];
+		struct key ready = key_below(KEY_READY, m->about.name);
+
+		k->at[i].result =
+			asked_before(m, listing_find(&f->values, ready.text));
+		k->at[i].answer.body = "";
+	}
+	FORMAT(k->patterns, KEY_ANSWER "%s.*%s", k->lane, patterns);
+	if (!network_ok(seedpeer_follow(f->peer, k->patterns)) ||
+	    !network_list(f->peer, k->patterns, &f->values))
+		return EXIT_WITH(EXIT_UNREACHABLE);
+	fleet_catch_signals();
+	return EXIT_DONE;
+}
+
+size_t ask_compose(struct asking *k, enum question_kind kind,
+		   int64_t deadline_ms)
+{
+	struct question *q = &k->question;
+	size_t count = 0;
+	uint32_t random;
+
+	crypto_random(&random, sizeof random);
+	*q = (struct question){
+		kind,
+		.output_max = MIN(OUTPUT_MAX, ALL_OUTPUT_MAX / k->fleet.count)
+	};
+	FORMAT(q->id, "%" PRId64 "-%08x", clock_wall_ms(), random);
+	buf_reset(&k->text);
+	question_begin(q, &k->text);
+	for (size_t i = 0; i < k->fleet.count; i++) {
+		struct asked *m = &k->at[i];
+
+		if (m->result != VERDICT_OK)
+			continue;
+		/* The ticket was issued before its answer arrived, so it ends
+		 * no later than the deadline. */
+		q->life_ms = (uint64_t)(deadline_ms - m->answered_ms);
+		(void)!hash_parse(m->answer.body, strlen(m->answer.body),
+				  &q->ticket);
+		question_add(q, k->fleet.machines[i].about.name, &k->text);
+		free(m->text);
+		*m = (struct asked){ .awaited = true, .answer.body = "" };
+		count++;
+	}
+	buf_char(&k->text, '\n');
+	k->sent = false;
+	return count;
+}
+
+/* Takes the machine's answer if that is to the current question. */
+static void take_answer(struct asking *k, struct asked *m, const char *name)
+{
+	const char *text = listing_find(&k->fleet.values,
+					key_of_answer(k->lane, name).text);
+	struct answer answer;
+
+	if (!answer_parse(text, &answer) ||
+	    strcmp(answer.id, k->question.id) != 0)
+		return;
+	m->text = allocated(strdup(text));
+	answer_parse(m->text, &m->answer);
+	m->result = asked_answered(k->question.kind, &m->answer);
+	m->answered_ms = clock_ms();
+	m->awaited = false;
+}
+
+/* Takes the new answers, shows the progress, and returns how many are missing.
+ */
+static size_t collect(struct asking *k, int64_t start_ms)
+{
+	const char *first = "";
+	size_t missing = 0;
+	char line[256];
+
+	for (size_t i = k->fleet.count; i-- > 0;) {
+		const char *name = k->fleet.machines[i].about.name;
+
+		if (k->at[i].awaited)
+			take_answer(k, &k->at[i], name);
+		first = k->at[i].awaited ? name : first;
+		missing += k->at[i].awaited;
+	}
+	FORMAT(line, "%zu of %zu machines done; waiting for %s (%" PRId64 " s)",
+	       k->fleet.count - missing, k->fleet.count, first,
+	       (clock_ms() - start_ms) / 1000);
+	progress_show(missing > 0 ? line : "");
+	return missing;
+}
+
+/* Gives the machines that are still awaited their result. */
+static void give_up(struct asking *k)
+{
+	progress_show("");
+	if (k->unusable && k->sent)
+		SAY("%s", error_text());
+	for (struct asked *m = k->at; m < k->at + k->fleet.count; m++) {
+		if (!m->awaited)
+			continue;
+		m->result = asked_silent(k->question.kind, k->sent);
+		m->awaited = false;
+		if (!k->sent)
+			m->answer.body =
+				fleet_interrupted
+					? "interrupted before sending"
+					: "--wait ended before sending";
+	}
+}
+
+void ask_await(struct asking *k, int64_t deadline_ms, int64_t patience_ms)
+{
+	struct key key = key_of_question(k->lane);
+	int64_t start_ms = clock_ms(), end_ms = deadline_ms;
+	struct fleet *f = &k->fleet;
+	bool stored = false;
+
+	for (size_t before = 0, missing; (missing = collect(k, start_ms)) > 0;
+	     before = missing) {
+		if (missing != before)
+			end_ms = MIN(deadline_ms, clock_ms() + patience_ms);
+		if (fleet_interrupted || clock_ms() >= end_ms)
+			break;
+		k->sent = true; /* a write that fails may still take effect */
+		stored = stored ||
+			 network_ok(seedpeer_put(f->peer, key.text,
+						 k->text.data, k->text.len));
+		if (network_wait(f->peer, NULL, 0,
+				 MIN(TICK_MS, clock_left(end_ms))) ||
+		    k->unusable || !stored) {
+			poll(NULL, 0, GATHER_MS);
+			k->unusable =
+				!stored ||
+				!network_list(f->peer, k->patterns, &f->values);
+		}
+	}
+	give_up(k);
+}
+
+int ask_close(struct asking *k, size_t passed)
+{
+	static const int statuses[] = { [ENDING_SUCCESS] = EXIT_DONE,
+					[ENDING_FAILURE] = EXIT_FAILED,
+					[ENDING_NO_DAEMON] = EXIT_UNREACHABLE };
+	struct asked_tally t = { passed, k->fleet.count, k->unusable,
+				 fleet_interrupted != 0, k->fleet.metrics };
+
+	seedpeer_delete(k->fleet.peer, key_of_question(k->lane).text);
+	fleet_close(&k->fleet);
+	return statuses[asked_ending(&t)];
+}

@@ -1,0 +1,112 @@
+/* `deploy run`: collects a ticket from each machine, and signs the command for
+ * these tickets. */
+#include "deploy/client/ask.h"
+#include "deploy/client/tool.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+
+#define TICKET_PATIENCE_MS 10000
+#define GRACE_MS 5000 /* for the answer of a command that has timed out */
+
+static bool read_script(const char *operand, struct buf *script)
+{
+	bool from_file = strcmp(operand, "-") == 0;
+
+	if (!from_file)
+		buf_str(script, operand);
+	else if (files_read_all(STDIN_FILENO, 2 * (size_t)SCRIPT_MAX, script) ==
+		 ERR_SYSTEM)
+		return FAIL("cannot read the script: %m");
+	return question_prepare_script(script, from_file);
+}
+
+static bool sign(struct asking *k, const struct buf *script, const char *key)
+{
+	buf_add(&k->text, script->data, script->len);
+	return tool_sign(&k->text, RUN_NAMESPACE, key) &&
+	       (k->text.len <= QUESTION_MAX ||
+		FAIL("the command and the list of its machines exceed %d "
+		     "bytes; select fewer machines",
+		     QUESTION_MAX));
+}
+
+/* Appends indented lines, and escapes all control characters but tabs. */
+static void add_lines(struct buf *out, const char *text)
+{
+	for (size_t n; *text != '\0'; text += n + (text[n] == '\n')) {
+		n = strcspn(text, "\n");
+		buf_str(out, "\n    ");
+		for (size_t i = 0, length; i < n; i += length + 1) {
+			length = strcspn(text + i, "\t\n");
+			buf_visible(out, text + i, length);
+			if (i + length < n)
+				buf_char(out, '\t');
+		}
+	}
+}
+
+static void print(const struct fleet *f, const char *name,
+		  const struct asked *m)
+{
+	const struct answer *a = &m->answer;
+	bool ended = m->result == VERDICT_OK || m->result == VERDICT_FAILED;
+	bool ran = ended || m->result == VERDICT_TIMEOUT;
+	bool truncated = ran && a->bytes > strlen(a->body);
+	struct buf out = { 0 };
+
+	if (f->json) {
+		buf_fmt(&out, "{\"name\":\"%s\",\"result\":\"%s\",", name,
+			verdict_name(m->result));
+		fleet_json_text(&out, "error", ran ? "" : a->body);
+		buf_fmt(&out, ended ? "\"status\":%d" : "\"status\":null",
+			(int)a->status);
+		buf_fmt(&out, ",\"truncated\":%s,\"output\":",
+			truncated ? "true" : "false");
+		buf_json(&out, a->body, ran ? strlen(a->body) : 0);
+		buf_char(&out, '}');
+	} else {
+		buf_fmt(&out, "%-*s  %s", f->name_width, name,
+			verdict_name(m->result));
+		if (m->result == VERDICT_FAILED)
+			buf_fmt(&out, " (status %d)", (int)a->status);
+		if (truncated)
+			buf_fmt(&out, "; the last %zu of %" PRIu64 " bytes:",
+				strlen(a->body), a->bytes);
+		add_lines(&out, a->body);
+	}
+	puts(buf_said(&out));
+	buf_free(&out);
+}
+
+int command_run(const struct arguments *a)
+{
+	static struct asking k;
+	static struct buf script;
+	int64_t deadline_ms;
+	size_t passed = 0;
+	int status;
+
+	if (!read_script(a->operands[0], &script))
+		return EXIT_WITH(EXIT_USAGE);
+	if ((status = ask_open(&k, a, LANE_RUN, "")) != EXIT_DONE)
+		return status;
+	ask_compose(&k, QUESTION_TICKET, 0);
+	ask_await(&k, clock_ms() + a->wait_ms, TICKET_PATIENCE_MS);
+	deadline_ms = clock_ms() + a->wait_ms;
+	if (ask_compose(&k, QUESTION_RUN, deadline_ms) > 0 &&
+	    !fleet_interrupted && !sign(&k, &script, a->key)) {
+		SAY("%s", error_text());
+		ask_close(&k, 0);
+		return EXIT_USAGE;
+	}
+	ask_await(&k, deadline_ms + GRACE_MS, a->wait_ms + GRACE_MS);
+	for (size_t i = 0; i < k.fleet.count; i++) {
+		print(&k.fleet, k.fleet.machines[i].about.name, &k.at[i]);
+		passed += k.at[i].result == VERDICT_OK;
+	}
+	fflush(stdout);
+	SAY("%zu of %zu machines succeeded%s", passed, k.fleet.count,
+	    k.sent && fleet_interrupted ? "; commands that have begun continue"
+					: "");
+	return ask_close(&k, passed);
+}

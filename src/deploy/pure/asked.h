@@ -1,0 +1,32 @@
+/* The decisions of `run` and `check`: the result of each asked machine, and the
+ * exit status. */
+#ifndef DEPLOY_ASKED_H
+#define DEPLOY_ASKED_H
+
+#include "deploy/pure/question.h"
+
+/* Returns why a machine cannot be asked, or VERDICT_OK. `ready` is the run of
+ * the daemon for which its agent takes questions, or NULL. */
+enum verdict asked_before(const struct machine *m, const char *ready);
+/* Returns the result of an answer. Only one that is complete and consistent is
+ * VERDICT_OK, and only a refusal says that a command did not run. */
+enum verdict asked_answered(enum question_kind kind, const struct answer *a);
+/* Returns the result without an answer. `sent`: the question may have left. */
+enum verdict asked_silent(enum question_kind kind, bool sent);
+/* Decides whether a verdict of `status` is a problem for `check`. `wanted`:
+ * other tags have a stable release. `had`: an earlier disk had the target. */
+bool asked_is_problem(enum verdict v, const struct result *r, bool wanted,
+		      bool had);
+
+enum ending { ENDING_SUCCESS, ENDING_FAILURE, ENDING_NO_DAEMON };
+
+struct asked_tally {
+	size_t passed, total; /* machines */
+	bool unusable;        /* the last call of the daemon has failed */
+	bool interrupted, metrics;
+};
+
+/* Decides the exit status. With `metrics`, the results do not affect it. */
+enum ending asked_ending(const struct asked_tally *t);
+
+#endif

@@ -1,0 +1,176 @@
+#include "deploy/pure/question.h"
+
+#include "base/typed.h"
+#include "base/utf8.h"
+
+#include <sys/param.h>
+
+#define HEADER "seedpeer-question 1 "
+#define LIFE_MAX_MS (2 * (uint64_t)DURATION_MAX_MS)
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+
+static const char *const kinds[] = { "check ", "ticket ", "run " };
+
+void question_begin(const struct question *q, struct buf *out)
+{
+	buf_fmt(out, HEADER "%s%s %" PRIu64 "\n", kinds[q->kind], q->id,
+		q->output_max);
+}
+
+void question_add(const struct question *q, const char *machine,
+		  struct buf *out)
+{
+	buf_str(out, machine);
+	if (q->kind == QUESTION_RUN)
+		buf_fmt(out, " %s %" PRIu64, hash_text(q->ticket).s,
+			q->life_ms);
+	buf_char(out, '\n');
+}
+
+/* Reads an ID and the blank after it. IDs are logged, so they are plain. */
+static bool read_id(const char **at, char id[ID_MAX + 1])
+{
+	return text_word(at, id, ID_MAX + 1) &&
+	       id[strspn(id, "0123456789abcdef-")] == '\0' &&
+	       text_skip(at, " ");
+}
+
+/* Reads a machine's ticket, and finds the signature. That is the last one,
+ * because the script may contain another. */
+static bool read_command(const char *at, struct question *q)
+{
+	char ticket[HASH_HEX + 1];
+
+	for (const char *s = q->script; (s = strstr(s, SIGNATURE_BEGIN)); s++)
+		q->signature = s;
+	return TEXT_WORD(&at, ticket) &&
+	       hash_parse(ticket, strlen(ticket), &q->ticket) &&
+	       text_skip(&at, " ") &&
+	       text_number(&at, LIFE_MAX_MS, &q->life_ms) && *at == '\n' &&
+	       q->signature != NULL && q->signature - q->script <= SCRIPT_MAX;
+}
+
+bool question_parse(const char *text, const char *machine, struct question *q)
+{
+	const char *at = text, *end;
+	char line[ABOUT_NAME_MAX + 3];
+
+	*q = (struct question){ 0 };
+	if (strlen(text) > QUESTION_MAX || !text_skip(&at, HEADER))
+		return false;
+	while (!text_skip(&at, kinds[q->kind]))
+		if (q->kind++ == QUESTION_RUN)
+			return false;
+	FORMAT(line, "\n%s%c", machine, q->kind == QUESTION_RUN ? ' ' : '\n');
+	if (!read_id(&at, q->id) ||
+	    !text_number(&at, OUTPUT_MAX, &q->output_max) || *at != '\n' ||
+	    (end = strstr(at, "\n\n")) == NULL ||
+	    (at = strstr(at, line)) == NULL || at >= end)
+		return false;
+	q->script = end + 2;
+	return q->kind != QUESTION_RUN || read_command(at + strlen(line), q);
+}
+
+static void tidy(struct buf *script)
+{
+	const char *text = buf_said(script);
+
+	text_skip(&text, BYTE_ORDER_MARK);
+	for (script->len = 0; *text != '\0'; text++)
+		if (text[0] != '\r' || text[1] != '\n')
+			script->data[script->len++] = *text;
+}
+
+bool question_prepare_script(struct buf *script, bool from_file)
+{
+	const char *text = buf_said(script);
+
+	if (script->len >= SCRIPT_MAX)
+		return FAIL("a command must be shorter than %d bytes",
+			    SCRIPT_MAX);
+	if (typed_is_utf16(text, script->len))
+		return FAIL("the script " TYPED_UTF16);
+	if (strlen(text) != script->len)
+		return FAIL("the script contains a NUL");
+	if (from_file)
+		tidy(script);
+	buf_char(script, '\n');
+	text = buf_said(script);
+	if (text[strspn(text, " \t\n")] == '\0')
+		return FAIL("the command is empty");
+	/* sh would run a part of a script for another interpreter. */
+	return strncmp(text, "#!", 2) != 0 ||
+	       text_match("^(#! *(/usr)?/bin/(env +)?sh *\n)", text) > 0 ||
+	       FAIL("commands run in plain sh, so the line '%.*s' would be "
+		    "ignored",
+		    (int)strcspn(text, "\n"), text);
+}
+
+void answer_begin(enum verdict result, int status, uint64_t bytes,
+		  struct buf *out)
+{
+	buf_fmt(out, "%s %d %" PRIu64 "\n", verdict_name(result), status,
+		bytes);
+}
+
+void answer_add_text(const char *bytes, size_t n, struct buf *out)
+{
+	for (size_t i = 0, length; i < n; i += MAX(length, 1)) {
+		length = bytes[i] != '\0'
+				 ? utf8_sequence((const void *)(bytes + i),
+						 n - i)
+				 : 0;
+		buf_add(out, length > 0 ? bytes + i : "?", MAX(length, 1));
+	}
+}
+
+/* Reads the name of a result, and the blank after it. */
+static bool read_result(const char **at, enum verdict *v)
+{
+	char word[16];
+
+	if (!TEXT_WORD(at, word))
+		return false;
+	for (*v = 0; *v < VERDICTS; (*v)++)
+		if (strcmp(word, verdict_name(*v)) == 0)
+			return text_skip(at, " ");
+	return false;
+}
+
+bool answer_parse(const char *text, struct answer *a)
+{
+	const char *at = text;
+	bool ok = text != NULL && strlen(text) <= ANSWER_MAX &&
+		  utf8_valid(text, strlen(text)) && read_id(&at, a->id) &&
+		  read_result(&at, &a->result) &&
+		  text_number(&at, UINT8_MAX, &a->status) &&
+		  text_skip(&at, " ") &&
+		  text_number(&at, UINT64_MAX, &a->bytes) &&
+		  text_skip(&at, "\n");
+
+	a->body = at;
+	if (!ok)
+		*a = (struct answer){ .body = "" };
+	return ok;
+}
+
+void finding_format(const char *target, enum verdict result, const char *error,
+		    struct buf *out)
+{
+	buf_fmt(out, "%s %s %s\n", target, verdict_name(result), error);
+}
+
+bool finding_parse(const char **text, struct finding *f)
+{
+	const char *at = *text, *end = strchr(at, '\n');
+	bool ok =
+		end != NULL && target_name(&at, f->target) &&
+		text_skip(&at, " ") && read_result(&at, &f->result) &&
+		(f->result == VERDICT_EDITED || f->result == VERDICT_REVOKED ||
+		 f->result == VERDICT_UNHEALTHY) &&
+		FORMAT(f->error, "%.*s", (int)(end - at), at);
+
+	if (ok)
+		*text = end + 1;
+	return ok;
+}

@@ -1,0 +1,66 @@
+/* The formats of a question to the agents and of an answer; see formats.md.
+ * Any member can write both, so nothing here is trusted. */
+#ifndef DEPLOY_QUESTION_H
+#define DEPLOY_QUESTION_H
+
+#include "deploy/pure/verdict.h"
+
+#define QUESTION_MAX 65536 /* the limit of a value */
+#define SCRIPT_MAX 16384
+#define OUTPUT_MAX 32768
+#define ID_MAX 32
+#define ANSWER_MAX (OUTPUT_MAX + 2 * ERROR_MAX)
+#define RUN_NAMESPACE "seedpeer-run"
+
+enum question_kind { QUESTION_CHECK, QUESTION_TICKET, QUESTION_RUN };
+
+/* A question, as it concerns one machine. */
+struct question {
+	enum question_kind kind;
+	char id[ID_MAX + 1];
+	uint64_t output_max;
+	/* Only for QUESTION_RUN: */
+	struct hash ticket;
+	uint64_t life_ms;               /* of the ticket, from its issue */
+	const char *script, *signature; /* in the text; each ends the other */
+};
+
+struct answer {
+	char id[ID_MAX + 1];
+	enum verdict result;
+	uint64_t status, bytes; /* of a command, and of all its output */
+	const char *body;       /* output, an error, a ticket or findings */
+};
+
+/* A problem that the examination of a target has found. */
+struct finding {
+	char target[TARGET_NAME_MAX + 1];
+	enum verdict result;
+	char error[ERROR_MAX];
+};
+
+/* Appends the first line. The machines and an empty line must follow. */
+void question_begin(const struct question *q, struct buf *out);
+/* Appends the line of a machine; with QUESTION_RUN, also its ticket. */
+void question_add(const struct question *q, const char *machine,
+		  struct buf *out);
+/* Parses a question. It fails unless that names the machine. */
+bool question_parse(const char *text, const char *machine, struct question *q);
+/* Checks a script, and adds the final newline. One `from_file` loses its byte
+ * order mark and the CR of each CRLF. */
+bool question_prepare_script(struct buf *script, bool from_file);
+
+/* Appends the first line of an answer, without the ID that precedes it. */
+void answer_begin(enum verdict result, int status, uint64_t bytes,
+		  struct buf *out);
+/* Appends bytes, with a '?' for each that is NUL or not UTF-8. */
+void answer_add_text(const char *bytes, size_t n, struct buf *out);
+/* Parses an answer. It zeroes *a if the text is NULL or malformed. */
+bool answer_parse(const char *text, struct answer *a);
+
+void finding_format(const char *target, enum verdict result, const char *error,
+		    struct buf *out);
+/* Parses a line of findings, and advances *text if it is valid. */
+bool finding_parse(const char **text, struct finding *f);
+
+#endif

@@ -1,0 +1,31 @@
+/* The tickets of the root process. A command is signed for one ticket, which it
+ * spends, so it runs at most once. Tickets exist only in memory: no restart or
+ * backup revives one. Their times are those of the machine's own uptime. */
+#ifndef DEPLOY_TICKET_H
+#define DEPLOY_TICKET_H
+
+#include "deploy/pure/question.h"
+
+#define TICKETS 64
+
+struct ticket {
+	struct hash number;
+	int64_t issued_ms;
+	bool valid;
+	int worker; /* the process that runs its command, or 0 */
+};
+
+/* Stores a ticket in a free slot, or else in place of the oldest unspent one.
+ * It fails if all slots have a worker. */
+bool ticket_issue(struct ticket all[TICKETS], struct hash number,
+		  int64_t now_ms);
+/* Invalidates the question's ticket, and returns it; NULL if it is unknown. */
+struct ticket *ticket_spend(struct ticket all[TICKETS],
+			    const struct question *q);
+/* Returns how long the command may still run; 0 if it must not start. */
+int64_t ticket_left_ms(const struct ticket *t, const struct question *q,
+		       int64_t now_ms);
+/* Returns the result of a command that has run. */
+enum verdict ticket_result(bool timed_out, int status);
+
+#endif
