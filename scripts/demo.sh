@@ -282,6 +282,17 @@ push_script() {
 	[ $status = "$2" ] && [ "$output" = "$3" ]
 }
 
+# Edits the deployed script with a remote command, which the check must report.
+run_and_check() {
+	local web=$directory/web
+	echo "\$ bin/deploy run 'echo oops | tee hello.sh' --machine web --sign key"
+	deploy run "echo oops | tee $(printf %q "$web")/hello.sh" --machine web \
+		--sign "$web/key" --wait 10 || return 1
+	echo '$ bin/deploy check --machine web'
+	deploy check --machine web --wait 10 | awk '{ print } /edited/ { found = 1 } END { exit !found }'
+	[ "${PIPESTATUS[*]}" = '1 0' ]
+}
+
 show_deployment() {
 	local begin outcome=yes web=$directory/web
 	caption 'A signed deployment is installed on a new machine; a bad one is rolled back'
@@ -296,6 +307,9 @@ show_deployment() {
 	begin=$(now_ms) outcome=yes
 	push_script 'ecno version 2' 1 'version 1' | indent || outcome=NO
 	result $outcome 'a bad deployment was rolled back' "$(seconds_since "$begin") s"
+	begin=$(now_ms) outcome=yes
+	run_and_check | indent || outcome=NO
+	result $outcome 'a signed command ran, and a check found its edit' "$(seconds_since "$begin") s"
 }
 
 # --- with a terminal: one peer at its prompt

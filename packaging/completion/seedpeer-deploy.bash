@@ -21,7 +21,7 @@ _seedpeer_deploy()
 	' '*) names=$commands ;;
 	status*) names=$("${run[@]}" status --wait 0.2 | awk '{ print $1 }') ;;
 	exclude*) names=$("${run[@]}" status --wait 0.2 | awk '{ print $2 }') ;;
-	machines* | refresh* | rekey*) ;;
+	check* | machines* | refresh* | rekey* | run*) ;;
 	*) compopt -o default ;;
 	esac
 	while IFS= read -r name; do

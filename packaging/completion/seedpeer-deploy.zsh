@@ -22,7 +22,7 @@ case "$command $typed[-1] $PREFIX" in
 ' '*) ;;
 status*) names=($($run status --wait 0.2 2>/dev/null | awk '{ print $1 }')) ;;
 exclude*) names=($($run status --wait 0.2 2>/dev/null | awk '{ print $2 }')) ;;
-machines* | refresh* | rekey*) return ;;
+check* | machines* | refresh* | rekey* | run*) return ;;
 *) _files; return ;;
 esac
 compadd -a names

@@ -36,7 +36,7 @@ static const struct option_row {
 	{ 't', "tag", "KEY=VALUE", "likewise for the machines with this tag" },
 	{ 'a', "all", "", "all machines must succeed, absent ones too" },
 	{ 'w', "wait", "SECONDS",
-	  "limit each wait (machines 300, in check 90; daemon 10)" },
+	  "limit each wait (machines 300, check 90, daemon 10)" },
 	{ 'n', "dry-run", "", "show what differs; sign and write nothing" },
 	{ 'D', "diff", "", "with --dry-run: compare with the stable release" },
 	{ 'M', "metrics", "", "print the results for Prometheus" },
@@ -64,43 +64,46 @@ static const struct command_row {
 } commands[] = {
 	{ "push", command_push, 1, 2, "srbomtawnDjc",
 	  "NAME.target SOURCE --sign KEY",
-	  "install a file or folder on one machine, and then on all" },
+	  "install files on one machine, and then on all" },
 	{ "status", command_status, 0, INT_MAX, "awMjc", "[NAME...]",
 	  "show what is installed where" },
 	{ "check", command_check, 0, 0, "mtwMjc", "[--metrics]",
-	  "examine all machines now, and show only the problems" },
+	  "examine all machines now, and show their problems" },
 	{ "run", command_run, 1, 1, "smtawjc",
-	  "COMMAND --sign KEY (--machine NAME | --tag KEY=VALUE | --all)",
+	  "COMMAND --sign KEY --machine NAME|--tag TAG|--all",
 	  "run a command once, as root; - reads a script" },
 	{ "bundle", command_bundle, 1, 2, "src",
 	  "NAME.target SOURCE --sign KEY",
 	  "print a signed release, which 'push -' reads" },
 	{ "exclude", command_exclude, 1, INT_MAX, "SskfRwjc",
 	  "NAME... --since TIME --sign KEY",
-	  "give all other machines a new network key; - reads a signed draft" },
+	  "give the others a new network key; - reads a draft" },
 	{ "rekey", command_exclude, 0, 0, "SskfRwjc", "--since TIME --sign KEY",
 	  "give all machines a new network key" },
 	{ "machines", command_machines, 0, 0, "jc", "[--json]",
-	  "show the machines' keys, and who uses only the newest network key" },
+	  "show who uses only the newest network key" },
 	{ "refresh", command_refresh, 0, 0, "uc", "[--user USER]",
-	  "get a new network key from the seeds, before the daemons start" },
+	  "get a new network key from the seeds, as at boot" },
 	{ "setup", command_setup, 1, 1, "c", "FILE",
-	  "trust the public keys in FILE (- is stdin), and start the agent" },
+	  "start the agent, and trust the keys in FILE or -" },
 	{ "agent", command_agent, 0, 0, "dupic", "[--state DIR] [--user USER]",
-	  "install the releases for this machine" },
+	  "install releases and run commands on this machine" },
 };
 
 /* Prints the help of a command, or the list of commands for NULL. */
 static int help(const struct command_row *only)
 {
-	puts("usage:");
+	const char *program = program_invocation_short_name;
+
+	puts(only != NULL ? "usage:" : "commands; 'help COMMAND' says more:");
 	for (const struct command_row *c = commands;
 	     c < commands + COUNT(commands); c++)
-		if (only == NULL || only == c)
-			printf("  %s %s %s\n      %s\n",
-			       program_invocation_short_name, c->name,
+		if (only == NULL)
+			printf("  %s %-8s %s\n", program, c->name, c->text);
+		else if (only == c)
+			printf("  %s %s %s\n      %s\n", program, c->name,
 			       c->operands, c->text);
-	puts(only != NULL ? "\noptions:" : "options:");
+	puts("\noptions:");
 	for (const struct option_row *o = options; o < options + COUNT(options);
 	     o++)
 		if (strchr(only != NULL ? only->takes : "chV", o->id) != NULL)

@@ -5,7 +5,7 @@ import shutil
 import signal
 
 import pytest
-from deploy_fleet import DEPLOY
+from deploy_fleet import DEPLOY, Outcome
 from deploy_lifeline import ALL_WORK, DIRECT, Site, firewall
 from deploy_operator import OperatedFleet, signal_family
 from deploy_reboots import Systemd
@@ -34,6 +34,20 @@ def test_new_spellings_reach_an_old_agent_and_keep_the_hash_for_a_new_one(net, r
     host.deploy_program = DEPLOY
     fleet.push(target, fleet.source("2")).expect("0 applied")
     assert (fleet.app.read_text(), fleet.notes()) == ("2", "reloaded reloaded")
+
+
+@pytest.mark.slow
+@since("0.6.0")
+def test_an_old_agent_is_not_awaited_by_run_and_check(net, released):
+    fleet = Solo(net)
+    fleet.first.deploy_program = str(released / "bin/deploy")
+    fleet.restart_agent()
+    fleet.first.deploy_program = DEPLOY
+    fleet.run(fleet.note("ran")).expect("1 unsupported")
+    Outcome(fleet.first.deploy("check", "--json")).expect("1 unsupported")
+    fleet.restart_agent()
+    fleet.run(fleet.note("ran")).expect("0 ok")
+    assert fleet.notes() == "ran"
 
 
 @pytest.mark.slow

@@ -1,11 +1,12 @@
 /* The parsers of deploy. Each gets the whole input: as a target, an offered
- * release, a result, a record, a signer, content, and each format of
- * exclusions. Content is unpacked in a temporary directory, which it must not
- * leave. */
+ * release, a result, a record, a signer, content, a question, an answer, a
+ * script, and each format of exclusions. Content is unpacked in a temporary
+ * directory, which it must not leave. */
 #include "fuzz.h"
 
 #include "base/utf8.h"
 #include "deploy/disk/archive.h"
+#include "deploy/pure/asked.h"
 #include "deploy/pure/known.h"
 #include "deploy/pure/record.h"
 
@@ -149,6 +150,56 @@ static void try_status(const char *text)
 		assert_non_null(strstr(text, id));
 }
 
+/* Checks that the signed bytes alone determine a command, and that they name
+ * the machine with its ticket before the script. */
+static void try_question(const char *text)
+{
+	struct buf signed_part = { 0 }, line = { 0 };
+	struct question q, again;
+
+	if (!question_parse(text, "a", &q) || q.kind != QUESTION_RUN)
+		return;
+	assert_in_range(q.signature - q.script, 0, SCRIPT_MAX);
+	assert_true(q.output_max <= OUTPUT_MAX);
+	buf_add(&signed_part, text, (size_t)(q.signature - text));
+	buf_str(&signed_part, SIGNATURE_BEGIN);
+	assert_true(question_parse(buf_said(&signed_part), "a", &again));
+	assert_int_equal(again.signature - again.script,
+			 q.signature - q.script);
+	buf_char(&line, '\n');
+	question_add(&again, "a", &line);
+	assert_non_null(
+		memmem(text, (size_t)(q.script - text), line.data, line.len));
+	buf_free(&signed_part);
+	buf_free(&line);
+}
+
+/* Checks that any output can be answered, and that what is parsed is text. */
+static void try_answer(const char *text, size_t size)
+{
+	struct buf written = { 0 };
+	struct answer a;
+
+	answer_parse(text, &a);
+	assert_true(utf8_valid(a.body, strlen(a.body)));
+	if (asked_answered(QUESTION_TICKET, &a) == VERDICT_OK)
+		assert_int_equal(strspn(a.body, "0123456789abcdef"),
+				 strlen(a.body));
+	if (asked_answered(QUESTION_CHECK, &a) == VERDICT_OK)
+		assert_int_equal(a.result, VERDICT_OK);
+	buf_str(&written, "1 ok 0 0\n");
+	answer_add_text(text, size, &written);
+	assert_true(size > OUTPUT_MAX ||
+		    (answer_parse(buf_said(&written), &a) &&
+		     strlen(a.body) == size));
+	buf_reset(&written);
+	buf_add(&written, text, size);
+	if (question_prepare_script(&written, true))
+		assert_true(written.len <= SCRIPT_MAX &&
+			    strlen(buf_said(&written)) == written.len);
+	buf_free(&written);
+}
+
 static bool check_node(void *ctx, const struct tree_node *node)
 {
 	char path[PATH_MAX], real[PATH_MAX];
@@ -190,6 +241,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		try_report(text);
 		try_machine_key(text);
 		try_status(text);
+		try_question(text);
+		try_answer(text, size);
 	}
 	if (strstr(text, " AAAA") != NULL) /* compiling the pattern is slow */
 		assert_true(release_find_key(text) < (int)strlen(text));

@@ -16,7 +16,7 @@ DEPLOY = str(BIN / "deploy")
 
 
 class Outcome:
-    """What `push --json` or `status --json` has printed."""
+    """What a command with --json has printed."""
 
     def __init__(self, done):
         self.status, self.rows, self.stderr = done.returncode, rows(done), done.stderr.decode()
@@ -129,6 +129,10 @@ class Fleet:
     def push(self, *words, key=None):
         return Outcome(self.first.deploy("push", "--json", "--sign", key or self.key,
                                          "--wait", 60 * SLOW, *words))
+
+    def run(self, command, *words, key=None, **how):
+        return Outcome(self.first.deploy("run", command, "--json", "--sign", key or self.key,
+                                         "--wait", 60 * SLOW, *(words or ["--all"]), **how))
 
     def status(self, *words):
         return Outcome(self.first.deploy("status", "--json", *words))

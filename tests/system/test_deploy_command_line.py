@@ -8,7 +8,7 @@ import pytest
 from build_helpers import ROOT
 from deploy_fleet import DEPLOY, Fleet
 
-COMMANDS = "agent bundle exclude machines push refresh rekey setup status"
+COMMANDS = "agent bundle check exclude machines push refresh rekey run setup status"
 SHELLS = {
     "bash": """compopt() { echo FILES; }; . "$1"; shift; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
         _seedpeer_deploy "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}" """,
@@ -29,6 +29,9 @@ def test_usage_errors_name_their_cause(net):
         "status --remove": "status does not take --remove", "status A": "not the name of a target",
         "push - --diff": "needs --dry-run", "status --metrics --json": "--json excludes",
         "status --d": "does not take --dry-run", "status --m a": "does not take --machine",
+        "run true --all": "usage: run", "run true --sign k": "usage: run", "check a": "usage: ch",
+        "run df / --all --sign k": "usage: run", "run true --all --tag a=b --sign k": "usage: run",
+        "run - --all --sign k": "the command is empty", "check --sign k": "does not take --sign",
         "agent x": "usage: agent", "setup": "usage: setup FILE",
     }.items():
         done = net.run(DEPLOY, *line.split())

@@ -48,7 +48,7 @@ NOT_RUN = {
     },
     "docs/files.md": {},
     "docs/hooks.md": {"2026-": PRINTED},
-    "docs/monitoring.md": {},
+    "docs/monitoring.md": {"$ seedpeer-deploy check": "needs agents; test_deploy_check.py runs it"},
     "docs/maintenance.md": {
         "# apt ": "installs and removes packages",
         "# ssh ": "needs other machines",

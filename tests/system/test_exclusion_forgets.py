@@ -4,6 +4,7 @@ import signal
 import time
 
 import pytest
+from deploy_fleet import Outcome
 from deploy_operator import signal_family
 from exclusion import Site, assert_refusal
 from machine_helpers import needs_root, ping
@@ -27,14 +28,16 @@ def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
     lost = site.add("aisle", peer__relay="yes" if state == "relayed" else "no")
     site.boot()
     site.push(site.target("app"), site.source("1"), "--machine=aisle").expect("0 applied")
-    assert len(traces(beta, "aisle")) == 5
+    Outcome(alpha.deploy("check", "--machine=aisle")).expect("0")
+    Outcome(lost.deploy("check", "--machine=beta")).expect("0")
+    assert len(traces(beta, "aisle")) == 7 and len(beta.stored("answer")) == 2
     if state == "off":
         lost.halt()
     elif state == "frozen":
         lost.process.send_signal(signal.SIGSTOP)
     with within(9):  # the seeds would need longer to verify it
         site.exclude("aisle").expect("0 excluded applied applied")
-    assert traces(alpha, "aisle") == []
+    assert traces(alpha, "aisle") == [] and not alpha.stored("answer")
     assert ping(alpha, "--all") == (0, ["alpha ok", "beta ok"])
     wait_until(lambda: not traces(beta, "aisle"), 10)
     assert site.machines().expect("0 excluded applied applied")["aisle"]["key"] == lost.public_key()
@@ -45,7 +48,7 @@ def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
         lost.process.send_signal(signal.SIGCONT)
     site.rekey("--keep", f"aisle={lost.public_key()}", "--force")
     site.wait_applied()
-    wait_until(lambda: len(traces(beta, "aisle")) == 5, 30, "it is back with its values")
+    wait_until(lambda: len(traces(beta, "aisle")) == 6, 30, "it is back with its values")
     site.rekey().expect("0 applied applied applied")
     assert ping(alpha, "--all")[1] == ["aisle ok", "alpha ok", "beta ok"]
 

@@ -1,0 +1,126 @@
+"""`deploy check` examines the machines now, and prints only their problems."""
+
+import shutil
+import signal
+import time
+
+import pytest
+from deploy_fleet import Fleet, Outcome
+from deploy_operator import finish, signal_family
+from deploy_solo import Solo, public
+from net import SLOW, wait_until
+
+pytestmark = pytest.mark.slow
+
+
+def problems(fleet, *words):
+    outcome = Outcome(fleet.first.deploy("check", "--json", *words))
+    assert outcome.status == bool(outcome.rows), outcome.stderr
+    return [" ".join(filter(None, (row["name"], row["target"], row["result"])))
+            for row in outcome.rows]
+
+
+def begin(fleet):
+    return fleet.net.start(fleet.first.argv("check", "--json"), "check", expect=None)
+
+
+@pytest.mark.sanitize
+def test_each_check_finds_what_is_wrong_now(net):
+    fleet = Solo(net)
+    down = fleet.work / "down"
+    fleet.applies(fleet.target("app", health=f"! cat {down}"), "1")
+    done = fleet.first.deploy("check")
+    assert (done.returncode, done.stdout, done.stderr) == (
+        0, b"", b"deploy: 1 of 1 machines are fine\n")
+    down.write_text('"\033[2J\nb')
+    fleet.app.write_text("mine")
+    done = fleet.first.deploy("check")
+    assert done.returncode == 1 and done.stdout.startswith(
+        b'a  edited       app\na  unhealthy    app  health: status 1: "\\')
+    assert b"\033" not in done.stdout and done.stdout.count(b"\n") == 2
+    fleet.restart_agent()  # its inspection reports the edit
+    fleet.wait_status("1 edited")
+    fleet.app.write_text("1")
+    done = fleet.first.deploy("check", "--metrics")
+    assert done.returncode == 0
+    assert [line for line in done.stdout.decode().splitlines() if line[0] != "#"] == [
+        'seedpeer_deploy_problem{machine="a",target="app",result="unhealthy"} 1',
+        "seedpeer_deploy_fine_machines 0"]
+
+
+def test_health_of_a_revoked_signer_does_not_run_and_a_failure_shows(net):
+    fleet = Solo(net)
+    fleet.applies(fleet.target("app", health=fleet.note("health")), "1")
+    fleet.fails(fleet.target("db", check="false"), "1")
+    fleet.signers.write_text(f"* {public(fleet.new_key('bob'))}")
+    assert problems(fleet) == ["a db failed", "a app revoked"]
+    assert fleet.notes() == "health"
+
+
+def test_checks_that_wait_share_the_next_examination_after_a_rest(net):
+    fleet = Solo(net)
+    fleet.applies(fleet.target("app", health=fleet.note("$(date +%s.%N)")), "1")
+    assert problems(fleet) == []
+    for process in [begin(fleet) for _ in range(3)]:
+        finish(process).expect("0")
+    times = list(map(float, fleet.notes().split()))[1:]
+    assert len(times) < 4 and times[1] - times[0] >= 3
+
+
+def test_an_installation_interrupts_an_examination_which_then_begins_anew(net):
+    fleet = Solo(net)
+    hold = fleet.work / "hold"
+    target = fleet.target("app", health=f"v=$(cat {fleet.app}); {fleet.note('$v')}; "
+                                        f"while grep -qs $v {hold}; do sleep 0.05; done; "
+                                        f"grep -q $v {fleet.app}")
+    fleet.applies(target, "1")
+    hold.write_text("1")
+    check = begin(fleet)
+    wait_until(lambda: fleet.notes() == "1 1", 30, "the examination begins")
+    fleet.applies(target, "2")
+    hold.unlink()
+    assert {row["result"] for row in finish(check).rows} <= {"ahead"}  # the trial's moment
+    assert fleet.notes() == "1 1 2 2"
+
+
+@pytest.mark.hosts
+def test_a_machine_that_cannot_answer_has_one_line(net):
+    fleet = Fleet(net, "a", "b", "c", "d")
+    _, b, c, d = fleet.hosts
+    before = time.time() * 1000
+    assert problems(fleet) == []
+    after = time.time() * 1000
+    c.stop_agent()
+    fleet.power_off(d)
+    signal_family(b.agent.pid, signal.SIGSTOP)
+    try:
+        outcome = Outcome(fleet.first.deploy("check", "--json", "--wait", 5 * SLOW))
+    finally:
+        signal_family(b.agent.pid, signal.SIGCONT)
+    outcome.expect("1 no-answer no-agent absent")
+    assert all(before <= row["seen_ms"] + 1 <= after for row in outcome.rows)
+    assert b"last answer 2" in fleet.first.deploy("check", "--machine", "d").stdout
+
+
+def test_a_new_disk_without_the_tag_is_a_problem_until_the_target_is_removed(net):
+    fleet = Solo(net, peer__tags="role=shop")
+    host = fleet.first
+
+    def replace_disk():
+        host.stop_agent()
+        shutil.rmtree(host.directory / "agent")
+        host.start_agent()
+
+    fleet.applies(fleet.target("app", tags="role=shop"), "1")
+    host.stop_agent()
+    host.set(peer__tags="role=other")
+    host.restart()
+    host.start_agent()
+    assert problems(fleet) == ["a app unselected"]
+    for _ in range(2):
+        replace_disk()
+        assert problems(fleet) == ["a app unselected"]
+    fleet.push(fleet.target("app"), "--remove", "--machine", "a").expect("0 applied")
+    assert problems(fleet) == []
+    replace_disk()
+    assert problems(fleet) == []

@@ -1,0 +1,237 @@
+"""`deploy run` runs a signed command at most once, on time, and reports what happened."""
+
+import contextlib
+import os
+import pty
+import signal
+import subprocess
+import time
+
+import pytest
+from deploy_fleet import Fleet, Outcome
+from deploy_operator import finish, signal_family
+from deploy_reboots import Systemd
+from deploy_solo import Solo, public
+from exclusion import Site
+from machine_helpers import needs_root
+from net import SLOW, holds, wait_until, within
+
+
+def begin(fleet, command, *words, **how):
+    argv = fleet.first.argv("run", command, "--json", "--sign", fleet.key, *(words or ["--all"]))
+    return fleet.net.start(["env", "--default-signal", *argv], "run", expect=None, **how)
+
+
+@contextlib.contextmanager
+def running(fleet, first=":"):
+    """Yields a `run` whose command lasts until the end of the block, and then notes "end"."""
+    hold = fleet.work / "hold"
+    hold.touch()
+    try:
+        process = begin(fleet, f"{first}; echo $$ >{hold}; while [ -e {hold} ]; do sleep 0.05; "
+                               f"done; echo end | tee -a {fleet.work}/notes")
+        process.script = int(wait_until(hold.read_text, 30, "the command begins"))
+        yield process
+    finally:
+        hold.unlink()
+
+
+class Member:
+    """Writes questions by hand, as any member can."""
+
+    def __init__(self, fleet):
+        self.fleet, self.count = fleet, 0
+
+    def ask(self, text):
+        """Returns the result and the body of the answer. Each question has a new lane."""
+        self.count += 1
+        lane, host = f"member.other{self.count}", self.fleet.first
+        done = host.run("--put", f"seedpeer.deploy.question.{lane}", "--file", "-",
+                        input=text.encode())
+        assert done.returncode == 0
+        answer = wait_until(lambda: host.stored("answer").get(f"{lane}.a"), 30, "it answers")
+        return answer.split()[1], answer.partition("\n")[2]
+
+    def ticket(self):
+        return self.ask("seedpeer-question 1 ticket 1 0\na\n\n")[1]
+
+    def signed(self, life_ms=600000, space="seedpeer-run"):
+        text = (f"seedpeer-question 1 run 2 99\na {self.ticket()} {life_ms}\n\n"
+                f"{self.fleet.note('ran')}\n")
+        return text + subprocess.check_output(
+            ["ssh-keygen", "-q", "-Ysign", "-n", space, "-f", self.fleet.key], input=text,
+            text=True)
+
+
+@pytest.mark.sanitize
+def test_status_and_output_come_back_as_text_and_then_leave_the_network(net):
+    fleet = Solo(net)
+    row = fleet.run("echo $MACHINE $PWD; cat; echo error >&2").expect("0 ok")["a"]
+    assert row == {"name": "a", "result": "ok", "status": 0, "output": "a /\nerror\n",
+                   "truncated": False, "error": None}
+    assert fleet.run("kill -KILL $$").expect("1 failed")["a"]["status"] == 137
+    row = fleet.run(r"seq 20000; printf '\377\0\033'").expect("0 ok")["a"]
+    assert row["truncated"] and len(row["output"]) == 32768
+    assert row["output"].endswith("20000\n??\033")
+    done = fleet.first.deploy("run", "-", "--all", "--sign", fleet.key,
+                              input=b"printf '\\033[2J\\tx\\r\\nb  ok'\r\nexit 3\r\n")
+    assert (done.returncode, done.stdout) == (
+        1, b"a  failed (status 3)\n    \\x1b[2J\tx\\r\n    b  ok\n")
+    wait_until(lambda: not fleet.first.stored("answer"), 10, "the output is deleted")
+    assert not fleet.first.stored("question") and fleet.status().summary == "0"
+    assert "signed by ann: kill -KILL $$\n" in fleet.first.agent.err()
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_only_the_selected_machines_that_are_live_run_it(net):
+    shop = {"peer__tags": "role=shop"}
+    fleet = Fleet(net, "a", "b", "c", settings={"b": shop, "c": shop})
+    note = f"echo -n x >>{fleet.root}/runs"
+    fleet.run(note, "--tag", "role=shop").expect("0 ok ok")
+    fleet.run(note, "--machine", "b").expect("0 ok")
+    fleet.run(note, "--machine", "a", "--machine", "z").expect("1")
+    fleet.run(note, key=fleet.work / "missing").expect("2")
+    fleet.hosts[1].stop_agent()
+    fleet.power_off(fleet.hosts[2])
+    fleet.run(note).expect("1 ok no-agent absent")
+    fleet.hosts[1].start_agent()
+    fleet.power_on(fleet.hosts[2])
+    fleet.first.wait_agent(fleet.hosts[1])
+    fleet.run("true").expect("0 ok ok ok")
+    assert fleet.read("runs") == ["x", "xx", "x"]
+
+
+@pytest.mark.slow
+@pytest.mark.sanitize
+def test_a_command_needs_a_signer_of_everything_and_an_unspent_ticket(net):
+    fleet = Solo(net)
+    member, ci = Member(fleet), fleet.new_key("ci")
+    fleet.signers.write_text("\ufeff" + fleet.signers.read_text() + f"app/* {public(ci)}")
+    for key in ci, fleet.new_key("eve"):
+        row = fleet.run(fleet.note("ran"), key=key).expect("1 refused")["a"]
+        assert row["error"].startswith("signature:") and row["status"] is None
+    assert member.ask(member.signed(space="seedpeer-deploy"))[0] == "refused"
+    assert member.ask(member.signed(life_ms=1)) == ("refused", "it arrived after the end of --wait")
+    text = member.signed()
+    assert member.ask(text.replace("echo ran", "echo edited"))[0] == "refused"
+    assert member.ask(text)[0] == "unknown"
+    assert fleet.notes() == ""
+    text, spare = member.signed(), member.signed()
+    assert [member.ask(text)[0], member.ask(text)[0]] == ["ok", "unknown"]
+    fleet.restart_agent()
+    assert [member.ask(text)[0], member.ask(spare)[0]] == ["unknown", "unknown"]
+    assert fleet.notes() == "ran"
+
+
+@pytest.mark.slow
+def test_the_root_process_takes_its_name_from_its_own_configuration(net):
+    fleet = Solo(net)
+    member, config = Member(fleet), fleet.first.directory / "config.ini"
+    text = member.signed()
+    config.write_text(config.read_text().replace("name = a", "name = b"))
+    assert member.ask(text) == ("unknown", "agent: the configuration has the name b")
+    assert fleet.notes() == ""
+
+
+@pytest.mark.slow
+def test_the_end_of_the_wait_kills_the_command_and_a_terminal_shows_progress(net):
+    fleet = Solo(net)
+    row = fleet.run("echo $$; trap '' TERM; sleep 99", "--all", "--wait", 2 * SLOW)["a"]
+    assert (row["result"], row["status"]) == ("timeout", None)
+    assert not os.path.exists(f"/proc/{int(row['output'])}")
+    screen, terminal = pty.openpty()
+    with open(screen, "rb", buffering=0) as shown, open(terminal, "wb") as tty:
+        subprocess.run(["setsid", "-cw", *fleet.first.argv("run", "sleep 1.6", "--all", "--sign",
+                                                           fleet.key)],
+                       stdin=tty, stdout=subprocess.DEVNULL, stderr=tty, cwd=net.directory,
+                       env=os.environ | {"TERM": "xterm"}, check=True)
+        assert b"0 of 1 machines done; waiting for a (1 s)" in shown.read(4096)
+
+
+@pytest.mark.slow
+def test_the_time_of_signing_counts_against_the_wait(net):
+    fleet = Solo(net)
+    tool = fleet.work / "ssh-keygen"
+    tool.write_text(f'#!/bin/sh\nsleep {2 * SLOW}; exec /usr/bin/ssh-keygen "$@"\n')
+    tool.chmod(0o755)
+    finish(begin(fleet, fleet.note("ran"), "--all", "--wait", 2 * SLOW,
+                 env={"PATH": f"{fleet.work}:/usr/bin:/bin"})).expect("1 refused")
+    assert fleet.notes() == ""
+
+
+@pytest.mark.slow
+@pytest.mark.sanitize
+def test_a_long_command_holds_up_nothing_and_outlasts_a_restart_of_the_daemon(net):
+    fleet = Solo(net)
+    with running(fleet) as run:
+        fleet.run("true").expect("0 ok")
+        fleet.applies(fleet.target("app"), "1")
+        Outcome(fleet.first.deploy("check", "--json")).expect("0")
+        fleet.first.down()
+    wait_until(lambda: fleet.notes() == "end", 10)
+    time.sleep(1.5)  # the courier tries to publish the answer
+    fleet.first.up()
+    assert finish(run).expect("0 ok")["a"]["output"] == "end\n"
+
+
+@pytest.mark.slow
+def test_a_new_network_key_does_not_wait_for_a_command(net):
+    site = Site(net, "alpha")
+    with running(site) as run:
+        site.rekey().expect("0 applied")
+    finish(run).expect("0 ok")
+
+
+@pytest.mark.slow
+def test_a_restart_of_the_agent_or_ctrl_c_ends_only_the_wait(net):
+    fleet = Solo(net)
+    with running(fleet) as run:
+        fleet.first.stop_agent()
+        assert "the agent stopped" in finish(run).expect("1 unknown")["a"]["error"]
+        fleet.first.start_agent()
+        fleet.run("true").expect("0 ok")
+    wait_until(lambda: fleet.notes() == "end", 10)
+    with running(fleet) as run:
+        run.send_signal(signal.SIGINT)
+        assert "continue" in finish(run).expect("1 unknown").stderr
+    wait_until(lambda: fleet.notes() == "end end", 10)
+    wait_until(lambda: not fleet.first.stored("answer"), 10)
+    holds(lambda: not fleet.first.stored("answer"), 1)
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_a_shutdown_ends_a_command_at_once(net):
+    fleet = Solo(net)
+    systemd = Systemd(fleet.work)
+    fleet.first.stop_agent()
+    systemd.start(fleet.first)
+    fleet.first.wait_agent(fleet.first)
+    with running(fleet, f"trap '' TERM; {systemd.reboot}") as run, within(4):
+        fleet.first.stop_agent()
+        finish(run).expect("1 unknown")
+        wait_until(lambda: not os.path.exists(f"/proc/{run.script}"), 4)
+    assert fleet.notes() == ""
+
+
+@pytest.mark.slow
+def test_an_agent_that_gives_no_ticket_never_runs_the_command(net):
+    fleet = Solo(net)
+    signal_family(fleet.first.agent.pid, signal.SIGSTOP)
+    try:
+        fleet.run(fleet.note("late"), "--all", "--wait", 1).expect("1 no-answer")
+    finally:
+        signal_family(fleet.first.agent.pid, signal.SIGCONT)
+    fleet.run(fleet.note("next")).expect("0 ok")
+    assert fleet.notes() == "next"
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+@needs_root
+def test_a_command_runs_as_root_on_a_full_disk(net):
+    fleet = Solo(net)
+    fill = 'mount -t tmpfs -o size=64k,mode=700 full a/agent; ! cp /dev/zero a/agent/log'
+    fleet.restart_agent(prefix=["unshare", "-m", "sh", "-ec", fill + '; exec "$@"', "sh"])
+    assert fleet.run(f"rm {fleet.first.directory}/agent/log; id -u")["a"]["output"] == "0\n"

@@ -1,0 +1,249 @@
+#include "deploy/pure/asked.h"
+#include "deploy/pure/ticket.h"
+
+#include "test.h"
+
+#define NUMBER "0123456789abcdef0123456789abcdef"
+#define RUN "seedpeer-question 1 run 1-a 10\n"
+#define CHECK "seedpeer-question 1 check 1-a 10\n"
+#define SIGNED "\ntrue\n" SIGNATURE_BEGIN
+
+TEST(a_question_concerns_only_the_machines_in_its_list)
+{
+	static const struct {
+		bool valid;
+		const char *text;
+	} rows[] = {
+		{ true, CHECK "a\nb\n\n" },
+		{ true, "seedpeer-question 1 ticket 1 0\nb\n\n" },
+		{ true, RUN "a " NUMBER " 5\nb " NUMBER " 5\n" SIGNED },
+		{ false, CHECK "ab\nba\n\n" },
+		{ false, CHECK "a\n\nb\n\n" },
+		{ false, CHECK "b\n" },
+		{ false, RUN "a " NUMBER " 5\n\nb " NUMBER " 5\n" SIGNED },
+		{ false, RUN "b " NUMBER " 5\n\ntrue\n" },
+		{ false, RUN "b " NUMBER "0 5\n" SIGNED },
+		{ false, RUN "b " NUMBER " 172800001\n" SIGNED },
+		{ false, RUN "b\n" SIGNED },
+		{ false, "seedpeer-question 2 check 1 0\nb\n\n" },
+		{ false, "seedpeer-question 1 other 1 0\nb\n\n" },
+		{ false, "seedpeer-question 1 check \033 0\nb\n\n" },
+		{ false, "seedpeer-question 1 check 1 32769\nb\n\n" },
+	};
+	struct question q;
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		assert_int_equal(question_parse(rows[i].text, "b", &q),
+				 rows[i].valid);
+}
+
+TEST(a_script_may_contain_a_signature)
+{
+	struct question q;
+
+	assert_true(question_parse(RUN "b " NUMBER " 5\n" SIGNED
+				       "x\n" SIGNATURE_BEGIN "y",
+				   "b", &q));
+	assert_string_equal(q.signature, SIGNATURE_BEGIN "y");
+	assert_string_equal(hash_text(q.ticket).s, NUMBER);
+	assert_int_equal(q.life_ms, 5);
+}
+
+TEST(scripts_as_people_save_them)
+{
+	static const char *const rows[][2] = {
+		{ "true", "true\n" },
+		{ "\xef\xbb\xbf#!/bin/sh\r\ny\rz\r\n", "#!/bin/sh\ny\rz\n\n" },
+		{ "#! /usr/bin/env sh\ntrue", "#! /usr/bin/env sh\ntrue\n" },
+		{ "#!/bin/bash\ntrue", NULL },
+		{ "#!/bin/sh -e\ntrue", NULL },
+		{ "\xff\xfe", NULL },
+		{ " \r\n", NULL },
+	};
+	struct buf script = { 0 };
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++, buf_reset(&script)) {
+		buf_str(&script, rows[i][0]);
+		assert_int_equal(question_prepare_script(&script, true),
+				 rows[i][1] != NULL);
+		if (rows[i][1] != NULL)
+			assert_string_equal(buf_said(&script), rows[i][1]);
+	}
+	buf_fmt(&script, "%*s", SCRIPT_MAX - 1, ":");
+	assert_true(question_prepare_script(&script, false));
+	assert_false(question_prepare_script(&script, false));
+	buf_free(&script);
+}
+
+TEST(only_a_live_agent_that_takes_questions_is_asked)
+{
+	static const struct {
+		enum verdict result;
+		bool duplicate, absent, has_agent;
+		const char *ready;
+	} rows[] = {
+		{ VERDICT_OK, false, false, true, "7" },
+		{ VERDICT_UNSUPPORTED, false, false, true, "6" },
+		{ VERDICT_UNSUPPORTED, false, false, true, NULL },
+		{ VERDICT_NO_AGENT, false, false, false, "7" },
+		{ VERDICT_ABSENT, false, true, true, "7" },
+		{ VERDICT_DUPLICATE, true, false, true, "7" },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct machine m = { .since = "7",
+				     .absent = rows[i].absent,
+				     .duplicate = rows[i].duplicate,
+				     .has_agent = rows[i].has_agent };
+
+		assert_int_equal(asked_before(&m, rows[i].ready),
+				 rows[i].result);
+	}
+}
+
+TEST(the_result_of_an_answer)
+{
+	static const struct {
+		enum question_kind kind;
+		enum verdict result;
+		const char *text;
+	} rows[] = {
+		{ QUESTION_TICKET, VERDICT_OK, "1 ok 0 0\n" NUMBER },
+		{ QUESTION_TICKET, VERDICT_REFUSED, "1 ok 0 0\n" NUMBER "\nx" },
+		{ QUESTION_TICKET, VERDICT_REFUSED, "1 unknown 0 0\n" NUMBER },
+		{ QUESTION_RUN, VERDICT_OK, "1 ok 0 1\nx" },
+		{ QUESTION_RUN, VERDICT_FAILED, "1 failed 3 0\n" },
+		{ QUESTION_RUN, VERDICT_TIMEOUT, "1 timeout 0 0\n" },
+		{ QUESTION_RUN, VERDICT_REFUSED, "1 refused 0 0\nwhy" },
+		{ QUESTION_RUN, VERDICT_UNKNOWN, "1 ok 3 0\n" },
+		{ QUESTION_RUN, VERDICT_UNKNOWN, "1 failed 0 0\n" },
+		{ QUESTION_RUN, VERDICT_UNKNOWN, "1 absent 0 0\n" },
+		{ QUESTION_RUN, VERDICT_UNKNOWN, "1 ok 0 0\n\xff" },
+		{ QUESTION_CHECK, VERDICT_OK, "1 ok 0 0\n" },
+		{ QUESTION_CHECK, VERDICT_OK,
+		  "1 ok 0 0\na edited \nb revoked why\n" },
+		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 ok 0 0\na edited " },
+		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 ok 0 0\na applied \n" },
+		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 ok 0 0\n\" edited \n" },
+		{ QUESTION_CHECK, VERDICT_NO_ANSWER, "1 unknown 0 0\n" },
+	};
+	struct answer a;
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		answer_parse(rows[i].text, &a);
+		assert_int_equal(asked_answered(rows[i].kind, &a),
+				 rows[i].result);
+	}
+}
+
+TEST(silence_is_unknown_once_a_command_may_have_left)
+{
+	assert_int_equal(asked_silent(QUESTION_RUN, true), VERDICT_UNKNOWN);
+	assert_int_equal(asked_silent(QUESTION_RUN, false), VERDICT_REFUSED);
+	assert_int_equal(asked_silent(QUESTION_TICKET, true),
+			 VERDICT_NO_ANSWER);
+	assert_int_equal(asked_silent(QUESTION_CHECK, true), VERDICT_NO_ANSWER);
+}
+
+TEST(a_command_that_exits_with_0_at_its_timeout_is_not_ok)
+{
+	assert_int_equal(ticket_result(true, 0), VERDICT_TIMEOUT);
+	assert_int_equal(ticket_result(false, 0), VERDICT_OK);
+	assert_int_equal(ticket_result(false, 137), VERDICT_FAILED);
+}
+
+TEST(the_problems_of_a_target)
+{
+	static const struct {
+		bool problem;
+		enum verdict verdict;
+		bool installed, removed, wanted, had;
+	} rows[] = {
+		{ false, VERDICT_APPLIED, true, false, true, true },
+		{ true, VERDICT_FAILED, false, false, false, false },
+		{ true, VERDICT_BEHIND, true, false, true, false },
+		{ true, VERDICT_AHEAD, true, false, true, false },
+		{ true, VERDICT_NO_ANSWER, true, false, true, false },
+		{ true, VERDICT_UNSELECTED, true, false, true, false },
+		{ true, VERDICT_UNSELECTED, false, false, true, true },
+		{ false, VERDICT_UNSELECTED, false, false, true, false },
+		{ false, VERDICT_UNSELECTED, true, true, true, true },
+		{ false, VERDICT_UNSELECTED, true, false, false, true },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++) {
+		struct result r = { rows[i].installed,
+				    .removed = rows[i].removed };
+
+		assert_int_equal(asked_is_problem(rows[i].verdict, &r,
+						  rows[i].wanted, rows[i].had),
+				 rows[i].problem);
+	}
+}
+
+TEST(the_exit_status_of_run_and_check)
+{
+	static const struct {
+		enum ending ending;
+		struct asked_tally tally;
+	} rows[] = {
+		{ ENDING_SUCCESS, { .passed = 2, 2 } },
+		{ ENDING_SUCCESS, { .passed = 1, 2, .metrics = true } },
+		{ ENDING_FAILURE, { .passed = 1, 2 } },
+		{ ENDING_FAILURE, { .passed = 0, 0 } },
+		{ ENDING_FAILURE,
+		  { 1, 2, .interrupted = true, .metrics = true } },
+		{ ENDING_NO_DAEMON, { 1, 2, .unusable = true } },
+		{ ENDING_NO_DAEMON,
+		  { 1, 2, .unusable = true, .metrics = true } },
+	};
+
+	for (size_t i = 0; i < COUNT_OF(rows); i++)
+		assert_int_equal(asked_ending(&rows[i].tally), rows[i].ending);
+}
+
+static struct question command(int number)
+{
+	return (struct question){ .ticket = hash_of(&number, sizeof number),
+				  .life_ms = 100 };
+}
+
+static struct ticket *spend(struct ticket *all, int number)
+{
+	struct question q = command(number);
+
+	return ticket_spend(all, &q);
+}
+
+TEST(a_ticket_is_spent_once_and_expires)
+{
+	struct ticket all[TICKETS] = { 0 }, *t;
+	struct question q = command(1);
+
+	assert_null(ticket_spend(all, &(struct question){ 0 }));
+	assert_true(ticket_issue(all, q.ticket, 1000));
+	assert_null(spend(all, 2));
+	t = spend(all, 1);
+	assert_non_null(t);
+	assert_null(spend(all, 1));
+	assert_int_equal(ticket_left_ms(t, &q, 1099), 1);
+	assert_int_equal(ticket_left_ms(t, &q, 1100), 0);
+	assert_int_equal(ticket_left_ms(t, &q, 9999), 0);
+}
+
+TEST(a_new_ticket_takes_a_free_slot_or_else_the_oldest_without_a_worker)
+{
+	struct ticket all[TICKETS] = { 0 };
+
+	for (int i = 0; i < TICKETS; i++)
+		assert_true(ticket_issue(all, command(i).ticket, i));
+	spend(all, 0)->worker = 7;
+	assert_non_null(spend(all, 9));
+	assert_true(ticket_issue(all, command(100).ticket, 100));
+	assert_true(ticket_issue(all, command(101).ticket, 101));
+	assert_null(spend(all, 1));
+	for (int i = 2; i < 102; i++)
+		if (i != 9 && (i < TICKETS || i >= 100))
+			spend(all, i)->worker = 7;
+	assert_false(ticket_issue(all, command(102).ticket, 102));
+}
