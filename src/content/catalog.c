@@ -66,10 +66,6 @@ void catalog_drop_download(struct blob *b)
 
 void catalog_remove(struct content *c, struct blob *b, bool erase)
 {
-	if (erase && previous_hand_over(c, b))
-		return;
-	if (erase)
-		previous_erasing(c, b);
 	previous_forget(c, b);
 	if (erase && b->on_disk)
 		folder_remove(c, &b->ref.id);
@@ -183,7 +179,6 @@ static void follow(struct content *c, const struct value_table *t,
 	if (b == NULL) { /* a deletion erases every version */
 		free(v);
 		set_versions(c, slot, NULL);
-		previous_release(c, slot, 0);
 		return;
 	}
 	previous_reuse(c, b);
@@ -218,7 +213,8 @@ static void drop_replaced(struct content *c, const struct value_table *t)
 			b->drop_serial = t->serial;
 		else if (b->slot != INDEX_NONE)
 			b->drop_serial = table_at(t, b->slot)->serial;
-		if (v != NULL && v->current != NULL && v->previous == NULL)
+		if (v != NULL && v->current != NULL &&
+		    b->replaced_ms != UNWRITTEN)
 			previous_note(v, b);
 	}
 }
@@ -267,9 +263,19 @@ static int check_room(const struct content *c, uint64_t bytes, uint64_t freed)
 								       : 0;
 }
 
-/* Evicts one blob without a key; one that is still needed goes last. It does so
- * only if that can make enough room, and if the table is complete: its records
- * may still be on their way. */
+/* Returns how many bytes are missing in the quota or on the disk. */
+static uint64_t shortfall(const struct content *c, uint64_t bytes)
+{
+	uint64_t quota = c->me->config->store.files_quota;
+	int64_t room = folder_room(c), wanted = (int64_t)(c->promised + bytes);
+
+	return MAX(c->used + bytes > quota ? c->used + bytes - quota : 0,
+		   wanted > room ? (uint64_t)(wanted - room) : 0);
+}
+
+/* Evicts spare versions, or else one blob without a key; one that is still
+ * needed goes last. It does so only if that can make enough room, and if the
+ * table is complete: its records may still be on their way. */
 static int evict(struct content *c, uint64_t bytes)
 {
 	struct blob *victim = NULL;
@@ -283,7 +289,8 @@ static int evict(struct content *c, uint64_t bytes)
 		if (b->keys + b->holds > 0 ||
 		    (!c->complete && b->drop_serial == 0))
 			continue;
-		leaving |= (b->drop_serial != 0 && !needed) || b->jobs > 0;
+		leaving |= (b->drop_serial != 0 && !previous_is_kept(c, b)) ||
+			   b->jobs > 0;
 		spare += b->charged;
 		if (victim == NULL || !needed ||
 		    (!b->whole && previous_is_needed(c, victim)))
@@ -292,19 +299,19 @@ static int evict(struct content *c, uint64_t bytes)
 	error = check_room(c, bytes, spare);
 	if (error != 0 || leaving || victim == NULL)
 		return error != 0 ? error : EAGAIN;
-	if (victim->drop_serial == 0) {
-		catalog_remove(c, victim, true);
-		return 0;
+	if (!previous_trim(c, shortfall(c, bytes))) {
+		if (victim->drop_serial == 0) {
+			catalog_remove(c, victim, true);
+			return 0;
+		}
+		previous_forget(c, victim); /* its removal awaits the sync */
 	}
-	previous_forget(c, victim); /* its removal awaits the sync */
 	content_wake(c);
 	return EAGAIN;
 }
 
 int catalog_reserve(struct content *c, uint64_t bytes)
 {
-	if (bytes > 0 && check_room(c, bytes, 0) != 0)
-		previous_release(c, INDEX_NONE, INT64_MAX);
 	while (bytes > 0 && check_room(c, bytes, 0) != 0) {
 		int error = evict(c, bytes);
 
@@ -314,6 +321,18 @@ int catalog_reserve(struct content *c, uint64_t bytes)
 	c->used += bytes;
 	c->promised += bytes;
 	return 0;
+}
+
+void catalog_limit_spare(struct content *c, uint64_t spare)
+{
+	uint64_t quota = c->me->config->store.files_quota;
+	int64_t room = folder_room(c);
+
+	if (c->used > quota)
+		(void)previous_trim(c, c->used - quota);
+	else if ((int64_t)spare > room)
+		(void)previous_trim(c,
+				    (uint64_t)((int64_t)spare - room) / 2 + 1);
 }
 
 const char *content_error_text(int error)
@@ -441,10 +460,10 @@ bool content_previous(struct content *c, struct plain_text key,
 	catalog_lock(c);
 	v = versions_at(c, table_slot(hub_lock_values(c->me->hub), key));
 	hub_unlock_values(c->me->hub);
-	b = v != NULL ? v->previous : NULL;
-	if (b == NULL && v != NULL && v->current != NULL && !v->current->whole)
+	b = v != NULL ? v->old[0] : NULL;
+	if (b == NULL && v != NULL)
 		b = find_id(c, &v->shared);
-	found = b != NULL && b->whole;
+	found = b != NULL && b->whole && b != v->current;
 	if (found)
 		*out = b->ref;
 	mutex_unlock(&c->mu);
@@ -460,7 +479,7 @@ bool content_is_erased(struct content *c, uint64_t serial)
 	catalog_lock(c);
 	for (const struct blob *b = c->blobs; b != NULL; b = b->next)
 		erased &= b->drop_serial == 0 || b->drop_serial > serial ||
-			  previous_is_needed(c, b);
+			  previous_is_kept(c, b);
 	mutex_unlock(&c->mu);
 	return erased;
 }

@@ -52,11 +52,11 @@ enum content_need {
  * it, and FILE_SKIPPED for NULL. */
 struct content_info content_state(struct content *c, const struct file_ref *r,
 				  enum content_need need);
-/* Finds the last whole content of a key whose current one has not arrived. */
+/* Finds the last whole content that a key's current record has replaced. */
 bool content_previous(struct content *c, struct plain_text key,
 		      struct file_ref *out);
 /* Tells whether all content that has lost its last reference to a record up to
- * that serial is off the disk, unless it awaits its successor. Accepts NULL. */
+ * that serial is off the disk, or is an old version of a key. Accepts NULL. */
 bool content_is_erased(struct content *c, uint64_t serial);
 /* Explains an errno of this module, and names the setting involved. EDQUOT
  * stands for files_quota, and EMSGSIZE for max_file. */

@@ -15,7 +15,8 @@
 #include "io/transport/dial.h"
 
 #define CATALOG_CHAINS 1024
-#define UNLINKED_MAX 32 /* replaced contents that stay open as bases */
+#define VERSIONS_MAX 4 /* replaced contents of one key */
+#define UNWRITTEN (-1) /* see blob.replaced_ms */
 #define CHECKSUMS 4096 /* cover 1 GiB */
 #define MISSES_MAX 64
 #define SYNC_BYTES (32U << 20) /* between syncs of a part */
@@ -67,6 +68,10 @@ struct blob {
 	uint64_t charged; /* against the quota */
 	uint64_t drop_serial; /* remove it once this is synced; 0: it stays */
 	char *label;          /* "VERSION KEY\n" of `slot`; or NULL */
+	/* Since 1970; 0 while it is current, and UNWRITTEN before its record.
+	 */
+	int64_t replaced_ms;
+	bool given_up; /* as an old version */
 	bool on_disk, whole, kept, asked, label_saved;
 	bool shared;  /* a `struct versions` may name it so */
 	bool suspect; /* it is whole, but must be verified again */
@@ -81,16 +86,8 @@ struct blob {
 struct versions {
 	struct blob *current;
 	struct digest shared;  /* the last whole one, if another key had it too */
-	struct blob *previous; /* the last that was whole */
+	struct blob *old[VERSIONS_MAX]; /* whole ones, the newest first */
 	struct blob *partial;  /* a later download that was cut short */
-};
-
-/* Replaced content that only serves as a base. */
-struct unlinked {
-	struct file_ref ref;
-	uint32_t slot;
-	int fd;
-	int64_t until_ms; /* 0: the entry is free */
 };
 
 /* The bytes of a connection that a limit has counted, and its files_rate. */
@@ -120,7 +117,6 @@ struct content {
 	struct cond news;
 	struct blob *blobs, *chains[CATALOG_CHAINS];
 	struct buf by_slot; /* struct versions * or NULL, by table slot */
-	struct unlinked unlinked[UNLINKED_MAX];
 	const struct config *config; /* from which `kept` was derived */
 	uint64_t position;           /* in the table's changes */
 	uint64_t promised; /* room that is granted, but not yet taken */
@@ -191,9 +187,15 @@ int folder_save_list(const struct content *c, const struct file_ref *r,
 /* --- label.c: the record that content belongs to --- */
 
 void label_set(struct blob *b, const struct record *r);
+void label_set_replaced(struct blob *b, int64_t replaced_ms);
 /* Writes the label if it has changed, without a sync. */
 void label_save(const struct content *c, struct blob *b);
 void label_load(const struct content *c, struct blob *b);
+uint64_t label_version(const struct blob *b);
+/* Tells whether b is the content of a deployment's release. */
+bool label_is_release(const struct blob *b);
+/* Tells whether b is a later release of the same target as `other`. */
+bool label_is_later_release(const struct blob *b, const struct blob *other);
 /* Returns the slot of a later record of the label's key, or INDEX_NONE. */
 uint32_t label_replaced(const struct blob *b, const struct value_table *t);
 /* Ranks `other` as a base for b. It is 0 unless their keys differ only in
@@ -204,21 +206,19 @@ uint64_t label_likeness(const struct blob *b, const struct blob *other);
 
 /* Notes content that the current one has replaced, if it is of use. */
 void previous_note(struct versions *v, struct blob *old);
-/* Passes replaced content to another key that had it and still awaits its
- * successor. Returns false if there is none. */
-bool previous_hand_over(struct content *c, struct blob *b);
 void previous_forget(struct content *c, const struct blob *b);
 /* Notes that a key refers to b. If b was another key's previous content, the
  * two now share it. */
 void previous_reuse(struct content *c, struct blob *b);
 /* Tells whether b must stay because its successor is not whole. */
 bool previous_is_needed(const struct content *c, const struct blob *b);
-/* Keeps b open as a base if it was replaced. Its files are removed next. */
-void previous_erasing(struct content *c, const struct blob *b);
-/* Closes the unlinked content of that slot, and all that is due by now_ms. */
-void previous_release(struct content *c, uint32_t slot, int64_t now_ms);
-/* Returns a new descriptor of unlinked content, or -1. */
-int previous_open_unlinked(const struct content *c, const struct file_ref *r);
+/* Tells whether b is needed or spare. */
+bool previous_is_kept(const struct content *c, const struct blob *b);
+/* Decides whether a blob without a key stays for now. */
+bool previous_review(struct content *c, struct blob *b);
+/* Gives up so many bytes of spare content, each key's oldest first. Returns
+ * false if there is none. */
+bool previous_trim(struct content *c, uint64_t bytes);
 /* Opens the base for the download of b. */
 struct base previous_choose_base(const struct content *c, const struct blob *b);
 
@@ -232,12 +232,14 @@ struct blob *catalog_find(const struct content *c, const struct file_ref *r);
 /* Finds or adds it. Returns NULL if its ID is in use with another size. */
 struct blob *catalog_add(struct content *c, const struct file_ref *r);
 void catalog_drop_download(struct blob *b);
-/* Frees a blob without jobs, and with `erase` removes its files, unless another
- * key takes it over as its previous content. */
+/* Frees a blob without jobs, and with `erase` removes its files. */
 void catalog_remove(struct content *c, struct blob *b, bool erase);
 /* Charges bytes to the quota, and promises their room on the disk. The caller
  * takes them off c->promised. EAGAIN: a removal is about to make room. */
 int catalog_reserve(struct content *c, uint64_t bytes);
+/* Gives up spare versions beyond the quota, or if they take more than the disk
+ * has left, because other programs need room too. */
+void catalog_limit_spare(struct content *c, uint64_t spare);
 struct content_info catalog_describe(struct content *c, struct blob *b);
 /* Wakes all that wait for a change of state. */
 void catalog_announce(struct content *c);

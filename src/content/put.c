@@ -140,6 +140,7 @@ static void label_early(struct content *c, struct blob *b,
 		r.version = MAX(r.version, value_record(v).version);
 	hub_unlock_values(c->me->hub);
 	label_set(b, &r);
+	label_set_replaced(b, UNWRITTEN);
 }
 
 int content_put_end(struct content_put *p, struct plain_text key,

@@ -259,7 +259,7 @@ static void expire(struct content *c, struct pass *p, struct blob *b)
 static int pass_locked(struct content *c) NEEDS(c->mu)
 {
 	struct pass p = { clock_ms(), .wait_ms = IDLE_TICK_MS };
-	uint64_t missing = 0;
+	uint64_t missing = 0, spare = 0;
 
 	p.fast = uplink_is_fast(&c->uplink, p.now_ms);
 	p.neighbor_count = hub_neighbors(c->me->hub, p.neighbors);
@@ -277,14 +277,17 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 		if (b->restart && b->jobs == 0)
 			clear_download(c, b);
 		label_save(c, b);
-		if (b->keys + b->holds == 0 && !previous_is_needed(c, b))
+		if (b->keys + b->holds == 0 && !previous_review(c, b))
 			expire(c, &p, b);
+		else if (b->keys + b->holds == 0 && !previous_is_needed(c, b))
+			spare += b->charged;
 		else if (blob_is_wanted(b) && !b->restart && !c->closing &&
 			 (!b->whole || b->suspect))
 			consider(c, &p, b);
 	}
 	c->missing = missing;
-	previous_release(c, INDEX_NONE, p.now_ms);
+	if (spare > 0 && !p.freed)
+		catalog_limit_spare(c, spare);
 	give_turns_locked(c, &p);
 	if (p.freed) {
 		(void)folder_sync(c->folder);
@@ -325,7 +328,6 @@ static void content_free(struct content *c)
 	mutex_unlock(&c->mu);
 	while (c->blobs != NULL)
 		catalog_remove(c, c->blobs, false);
-	previous_release(c, INDEX_NONE, INT64_MAX);
 	for (uint32_t slot = 0; slot < slot_count(c); slot++)
 		free(versions_at(c, slot));
 	buf_free(&c->by_slot);

@@ -64,9 +64,7 @@ static void open_base_locked(struct serving *s, const struct msg_file *m)
 	if (base->fd >= 0 || !file_ref_parse(m->base.at, m->base.n, &base->ref))
 		return;
 	b = catalog_find(s->content, &base->ref);
-	base->fd = b != NULL && b->whole
-			   ? folder_open(s->content, b)
-			   : previous_open_unlinked(s->content, &base->ref);
+	base->fd = b != NULL && b->whole ? folder_open(s->content, b) : -1;
 	base->partial = m->summary.n == SUMMARY_BYTES;
 	if (base->partial)
 		memcpy(base->summary, m->summary.at, SUMMARY_BYTES);

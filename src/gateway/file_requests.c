@@ -165,7 +165,7 @@ static struct value_result open_previous(struct session *s,
 		    -EAGAIN)
 		return value_failure(VALUE_REFUSED,
 				     "no previous version is here: it stays "
-				     "only until the current one has arrived");
+				     "for a week, unless room is needed");
 	s->file.size = s->file.held = ref.size;
 	return result_of(MAX(-*fd, 0));
 }

@@ -611,6 +611,7 @@ struct value_outlook exchange_outlook(const struct step *s,
 			o.company = VALUES_SHARED;
 		awaiting |= is_source(s, i) && x->links[i].awaited;
 	}
+	o.catching_up = awaiting;
 	if (!x->informed && o.company != VALUES_ALONE &&
 	    setting->age_ms <
 		    (awaiting || setting->joining ? START_MS : QUIET_MS))
