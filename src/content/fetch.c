@@ -17,6 +17,7 @@
 #define MISS_MS 300000  /* for which a failed dial is remembered */
 #define RECORD_MS 1000  /* for a record to reach the rest of the LAN */
 #define RECORD_PAUSE_MS 50
+#define STREAM_MIN_BYTES 16384 /* a stream takes megabytes of memory */
 
 struct fetch {
 	struct job job; /* must be first */
@@ -55,6 +56,7 @@ static enum err ask(struct fetch *f, struct msg_file m, struct message *reply)
 		m.summary = (struct bytes){ b->summary,
 					    b->partial ? SUMMARY_BYTES : 0 };
 	}
+	m.stream = f->asked_ms == 0 && f->blob->ref.size > STREAM_MIN_BYTES;
 	m.throttled = source_is_throttled(f->content);
 	return source_ask(&f->talk, &f->blob->ref, m, f->timeout_ms, reply);
 }
@@ -253,6 +255,7 @@ static enum err store(struct fetch *f, const struct msg_part *m, uint32_t asked)
 		error = folder_write(f->fd, f->buffer, m->length, m->offset);
 	mutex_lock(&f->content->mu);
 	count_locked(f, m);
+	d->pieces.in_order[f->place] = m->stream && f->yield.factor > 1;
 	pieces_shorten(&d->pieces, (struct extent){ m->offset, asked },
 		       m->length);
 	if (error == 0 &&

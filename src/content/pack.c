@@ -20,12 +20,16 @@
 #define LEVEL_WITH_BASE 3 /* a higher one is slow to index the dictionary */
 #define MARGIN_FACTOR 32  /* of a part's length, on each side of it */
 #define MARGIN_MAX ((DICTIONARY_MAX - PIECE_BYTES) / 2)
+#define WINDOW_LOG 21      /* of a stream */
+#define STREAM_OVERHEAD 64 /* of a slice that does not compress */
 #define NEW_STRIDES 16 /* so much data without a sample is not in the base */
 
-#define FUNCTIONS(X)                                                    \
-	X(createCCtx) X(freeCCtx) X(CCtx_reset) X(CCtx_setParameter)    \
-	X(CCtx_refPrefix) X(compress2) X(createDCtx) X(freeDCtx)        \
-	X(DCtx_refPrefix) X(decompressDCtx)
+#define FUNCTIONS(X)                                                     \
+	X(createCCtx)                                                    \
+	X(freeCCtx) X(CCtx_reset) X(CCtx_setParameter) X(CCtx_refPrefix) \
+		X(compress2) X(createDCtx) X(freeDCtx) X(DCtx_refPrefix) \
+			X(decompressDCtx) X(compressStream2)             \
+				X(DCtx_setParameter) X(decompressStream)
 #define POINTER(name) __typeof__(ZSTD_##name) *(name);
 #define RESOLVE(name)                                                     \
 	zstd.name = (__typeof__(zstd.name))dlsym(library, "ZSTD_" #name); \
@@ -117,6 +121,62 @@ static bool locate(struct packer *p, const struct msg_part *m, struct bytes rest
 	return true;
 }
 
+/* --- the stream --- */
+
+static bool open_stream(struct packer *p)
+{
+	if (p->stream_out == NULL && pack_is_available() &&
+	    (p->stream_out = zstd.createCCtx()) != NULL) {
+		zstd.CCtx_setParameter(p->stream_out, ZSTD_c_compressionLevel,
+				       LEVEL);
+		zstd.CCtx_setParameter(p->stream_out, ZSTD_c_windowLog,
+				       WINDOW_LOG);
+	}
+	return p->stream_out != NULL && buf_reserve(&p->packed, PIECE_BYTES);
+}
+
+/* Appends as much of the part to the stream as its budget allows. A stream
+ * cannot take bytes back, so each slice must fit even if it does not compress.
+ */
+static bool encode_stream(struct packer *p, struct msg_part *m,
+			  const uint8_t *data, uint32_t budget)
+{
+	ZSTD_outBuffer out = { p->packed.data, MIN(2 * budget, PIECE_BYTES),
+			       0 };
+	ZSTD_inBuffer in = { data, 0, 0 };
+
+	while (in.pos < m->length &&
+	       out.pos + STREAM_OVERHEAD + BLOCK_BYTES <= out.size) {
+		size_t room = out.size - out.pos - STREAM_OVERHEAD;
+
+		in.size = MIN(in.pos + room - room % BLOCK_BYTES, m->length);
+		if (zstd.compressStream2(p->stream_out, &out, &in,
+					 ZSTD_e_flush) != 0) {
+			p->streams = false;
+			return false;
+		}
+	}
+	*m = (struct msg_part){ .length = (uint32_t)in.pos,
+				.packed = (uint32_t)out.pos,
+				.stream = true };
+	p->dense = m->packed >= m->length - m->length / 32;
+	return true;
+}
+
+static bool decode_stream(struct packer *p, const struct msg_part *m,
+			  uint8_t *data)
+{
+	ZSTD_inBuffer in = { p->packed.data, m->packed, 0 };
+	ZSTD_outBuffer out = { data, m->length, 0 };
+
+	if (p->stream_in == NULL && (p->stream_in = zstd.createDCtx()) != NULL)
+		zstd.DCtx_setParameter(p->stream_in, ZSTD_d_windowLogMax,
+				       WINDOW_LOG);
+	if (p->stream_in != NULL)
+		zstd.decompressStream(p->stream_in, &out, &in);
+	return in.pos == in.size && out.pos == out.size;
+}
+
 /* --- parts --- */
 
 /* Sets m->packed and the dictionary. Returns false if that saves too little. */
@@ -153,6 +213,9 @@ struct bytes pack(struct packer *p, struct msg_part *m, struct bytes rest)
 
 	if (m->budget == 0)
 		return (struct bytes){ rest.at, m->length };
+	if (p->streams && p->base.fd < 0 && !p->dense && open_stream(p) &&
+	    encode_stream(p, m, rest.at, budget))
+		return (struct bytes){ (void *)p->packed.data, m->packed };
 	if (p->compressor == NULL && pack_is_available())
 		p->compressor = zstd.createCCtx();
 	while (p->compressor != NULL && buf_reserve(&p->packed, m->length) &&
@@ -166,7 +229,8 @@ struct bytes pack(struct packer *p, struct msg_part *m, struct bytes rest)
 	return (struct bytes){ rest.at, m->length };
 }
 
-/* libzstd writes straight into `data`, and so allocates no window. */
+/* libzstd writes straight into `data`, and allocates a window only for a
+ * stream. */
 bool unpack(struct packer *p, const struct msg_part *m, uint8_t *data)
 {
 	if (!read_dictionary(p, m))
@@ -175,11 +239,14 @@ bool unpack(struct packer *p, const struct msg_part *m, uint8_t *data)
 		memcpy(data, p->dictionary.data, m->length);
 		return true;
 	}
-	if (p->decompressor == NULL && pack_is_available())
-		p->decompressor = zstd.createDCtx();
 	buf_reset(&p->packed);
 	buf_add(&p->packed, data, m->packed);
-	if (p->decompressor == NULL || p->packed.failed)
+	if (!pack_is_available() || p->packed.failed)
+		return false;
+	if (m->stream)
+		return decode_stream(p, m, data);
+	if (p->decompressor == NULL &&
+	    (p->decompressor = zstd.createDCtx()) == NULL)
 		return false;
 	zstd.DCtx_refPrefix(p->decompressor, p->dictionary.data, m->base_length);
 	return zstd.decompressDCtx(p->decompressor, data, m->length,
@@ -188,10 +255,14 @@ bool unpack(struct packer *p, const struct msg_part *m, uint8_t *data)
 
 void packer_free(struct packer *p)
 {
-	if (p->compressor != NULL)
+	if (p->compressor != NULL || p->stream_out != NULL) {
 		zstd.freeCCtx(p->compressor);
-	if (p->decompressor != NULL)
+		zstd.freeCCtx(p->stream_out);
+	}
+	if (p->decompressor != NULL || p->stream_in != NULL) {
 		zstd.freeDCtx(p->decompressor);
+		zstd.freeDCtx(p->stream_in);
+	}
 	files_close(p->base.fd);
 	free(p->anchors);
 	buf_free(&p->dictionary);

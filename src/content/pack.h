@@ -1,5 +1,6 @@
 /* Compresses the parts of one connection. The dictionary is a range of the
- * *base*, similar content that both ends have (R29). */
+ * *base*, similar content that both ends have. Without one, the parts form a
+ * *stream*, so that each can refer to the earlier ones (R29). */
 #ifndef CONTENT_PACK_H
 #define CONTENT_PACK_H
 
@@ -12,10 +13,12 @@ struct base {
 	uint8_t summary[SUMMARY_BYTES];
 };
 
-/* Set `base`, and zero the rest. */
+/* Set `base` and `streams`, and zero the rest. */
 struct packer {
 	struct base base;
+	bool streams; /* the other end reads a stream */
 	void *compressor, *decompressor;
+	void *stream_out, *stream_in;
 	struct anchors *anchors;
 	int64_t shift; /* of the last part's position in the base */
 	bool dense;    /* the last part did not compress */

@@ -217,6 +217,7 @@ void serve_files(struct content *c, struct talk *t, const struct msg_file *m)
 	if (!file_ref_parse(m->ref.at, m->ref.n, &s.ref))
 		return;
 	s.throttled = m->throttled;
+	s.packer.streams = m->stream;
 	s.busy = m->probe || !take_place(&s, m->lan);
 	e = answer_file(&s, m);
 	while (e == ERR_OK) {

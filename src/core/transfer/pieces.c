@@ -92,12 +92,16 @@ static unsigned new_bits(const struct pieces *p, unsigned source, bool rare,
 }
 
 /* Draws a new piece uniformly, so that machines which fetch from one source get
- * different pieces. Returns p->count if there is none. */
+ * different pieces; but see `in_order`. Returns p->count if there is none. */
 static uint32_t draw(const struct pieces *p, unsigned source, bool rare,
 		     struct rng *rng)
 {
 	uint32_t bytes = howmany(p->count, 8), total = 0, skip;
+	uint32_t next = p->last[source] + 1;
 
+	if (p->in_order[source] && next < p->count &&
+	    (new_bits(p, source, rare, next / 8) & 1U << next % 8) != 0)
+		return next;
 	for (uint32_t i = 0; i < bytes; i++)
 		total += (uint32_t)__builtin_popcount(
 			new_bits(p, source, rare, i));
@@ -124,6 +128,7 @@ static struct open_piece *begin(struct pieces *p, unsigned source,
 	memset(o.blocks, FREE,
 	       howmany(file_piece_size(p->size, o.index), BLOCK_BYTES));
 	bitmap_set(p->begun, o.index, true);
+	p->last[source] = o.index;
 	buf_add(&p->open, &o, sizeof o);
 	return open_at(p, open_count(p) - 1);
 }

@@ -29,6 +29,10 @@ struct pieces {
 	bool exclusive;
 	/* The pieces that each source has; borrowed, or NULL. */
 	const uint8_t *offers[SOURCES_MAX];
+	/* The source continues with the piece after its last if it can, because
+	 * neighboring pieces compress best together. */
+	bool in_order[SOURCES_MAX];
+	uint32_t last[SOURCES_MAX];
 };
 
 static inline bool bitmap_has(const uint8_t *bits, uint32_t i)
