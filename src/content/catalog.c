@@ -213,8 +213,11 @@ static void drop_replaced(struct content *c, const struct value_table *t)
 			b->drop_serial = t->serial;
 		else if (b->slot != INDEX_NONE)
 			b->drop_serial = table_at(t, b->slot)->serial;
+		/* Without its record, a deletion may have been forgotten. */
+		b->given_up |= b->slot == INDEX_NONE;
 		if (v != NULL && v->current != NULL &&
-		    b->replaced_ms != UNWRITTEN)
+		    b->replaced_ms != UNWRITTEN &&
+		    !(b->given_up && v->current->whole))
 			previous_note(v, b);
 	}
 }
@@ -222,10 +225,11 @@ static void drop_replaced(struct content *c, const struct value_table *t)
 void catalog_lock(struct content *c) UNCHECKED
 {
 	struct key_filter files = key_filter_of(FILE_PREFIX ">");
-	bool changed = false;
+	bool changed;
 	uint64_t known;
 
 	mutex_lock(&c->mu);
+	changed = c->config == NULL;
 	known = c->config != NULL ? c->position : UINT64_MAX;
 	if (c->config != c->me->config) {
 		c->config = c->me->config;

@@ -37,10 +37,10 @@ struct value_outlook {
 	enum exchange_state exchange;
 	enum value_company company;
 	enum disk_state disk;
-	bool catching_up; /* a neighbor's answer to Sums is due */
 	uint64_t taken; /* a neighbor has the local writes up to this serial */
 	/* A machine whose values an incomplete table awaits; or empty. */
 	char missing[ABOUT_NAME_MAX + 1];
+	bool catching_up; /* a neighbor's answer to Sums is due */
 };
 
 /* The inputs of the outlook that depend on the seeds, the disk and the clock.

@@ -1,4 +1,4 @@
-"""The rows of `--only updates`: the bytes of a first release and of its update, beside `rsync -cz`.
+"""The rows of `--only updates`: the bytes of a first release and of updates, beside `rsync -cz`.
 
 One machine gets a folder over a line of 8 Mbit/s down and 512 kbit/s up. All bytes on that line
 count, in both directions and with headers. rsync uses an ssh connection that is already open.
@@ -62,16 +62,57 @@ def push(cluster, folder):
     return used
 
 
-def measure(system, release):
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as directory, namespaces.Hosts(2) as hosts, \
+def missed(cluster):
+    """Makes three releases that add a line, while the machine is off. Returns the bytes on the
+    line from its return until it has the last. Our servers restart meanwhile, so that they have
+    only what they have stored."""
+    def edit(number):
+        with open(cluster.directory / "source/missed.txt", "a") as file:
+            file.write(f"release {number}\n")
+
+    def has_arrived():
+        return subprocess.run(["diff", "-qr", "source", "files1/app"], cwd=cluster.directory,
+                              capture_output=True).returncode == 0
+
+    if ours := isinstance(cluster, Deploy):
+        cluster.stop_daemon(1)
+    for number in range(3):
+        edit(number)
+        if ours:
+            cluster.output([word for word in cluster.push() if word != "--all"])
+    for i in (0, 2) if ours else ():
+        cluster.stop_daemon(i)
+        cluster.start_daemon(i)
+        cluster.wait_linked(i, 1)
+    before = cluster.hosts.line_bytes(1)
+    if ours:
+        cluster.start_daemon(1)
+    else:
+        cluster.spawn(cluster.push()).wait(LIMIT_SECONDS)
+    cluster.wait(has_arrived, "the release", pause=0.2)
+    return cluster.hosts.line_bytes(1) - before
+
+
+@contextlib.contextmanager
+def started(system, count):
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as directory, \
+            namespaces.Hosts(count) as hosts, \
             contextlib.closing(system(Path(directory), hosts)) as cluster:
         for i in range(hosts.n):
             Path(directory, f"files{i}").mkdir(0o755)
         hosts.limit_line(1, "8mbit", "512kbit", queue=64000)
         cluster.start()
-        size = sum(path.stat().st_size for path in release.glob("old/**/*") if path.is_file())
-        return {"first release": 100 * push(cluster, release / "old") / size,
-                "update": push(cluster, release / "new") / 1000}
+        yield cluster
+
+
+def measure(system, release):
+    size = sum(path.stat().st_size for path in release.glob("old/**/*") if path.is_file())
+    with started(system, 2) as cluster:
+        figures = {"first release": 100 * push(cluster, release / "old") / size,
+                   "update": push(cluster, release / "new") / 1000}
+    with started(system, 3) as cluster:  # a release needs a machine that is on
+        push(cluster, release / "new")
+        return figures | {"three missed releases": missed(cluster) / 1000}
 
 
 def updates(given):
@@ -92,5 +133,7 @@ def updates(given):
                    unit, None, bar=bar if rsync else None, values=[result["ours"][figure]],
                    references=rsync)
 
-    kinds = ("first release", "% of size", None), ("update", "kB", Bar("ratio", "<=", 2, 0.5))
+    kinds = [("first release", "% of size", Bar("ratio", "<=", 1.25, 1)),
+             ("update", "kB", Bar("ratio", "<=", 2, 0.5)),
+             ("three missed releases", "kB", Bar("ratio", "<=", 2, 0.5))]
     return [row(result, *kind) for result in results for kind in kinds], results

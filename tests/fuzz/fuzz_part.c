@@ -34,6 +34,30 @@ static void try_unpack(struct packer *p, const struct msg_part *m,
 	free(out);
 }
 
+/* Sends the data twice as one stream, and then a frame that may be anything. */
+static void try_stream(struct bytes data, uint32_t budget)
+{
+	struct packer p = { .base.fd = -1, .streams = true };
+	struct msg_part m;
+
+	for (int i = 0; i < 2; i++) {
+		struct msg_part asked = { .length = (uint32_t)data.n,
+					  .budget = budget };
+		struct bytes sent;
+
+		m = asked;
+		sent = pack(&p, &m, data);
+		assert_true(part_answers(&m, &asked) && (m.stream || i > 0));
+		assert_true(sent.n <= 2 * (size_t)budget);
+		if (part_is_packed(&m))
+			try_unpack(&p, &m, sent.at, data.at);
+	}
+	m.stream = true;
+	m.packed = (uint32_t)data.n;
+	try_unpack(&p, &m, data.at, NULL);
+	packer_free(&p);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct tape in = { data, MIN(size, PIECE_BYTES) };
@@ -62,6 +86,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		m.base_length = mask;
 		m.packed = asked.length;
 		try_unpack(&p, &m, in.p, NULL);
+		try_stream((struct bytes){ in.p, in.n },
+			   BLOCK_BYTES << mask % 8);
 	}
 	packer_free(&p);
 	return 0;

@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 MB, MIB = 1_000_000, 1 << 20
 
 
-@only("0.6.0")
+@only("0.7.0")
 def test_200_uploads_under_faults(net, figures, released):  # noqa: F811
     figures(run_trial(net, 200, default_seed=time.time(), released=released))
 

@@ -22,7 +22,6 @@ import bad_days_fleet
 import pytest
 import years
 from deploy_operator import finish
-from file_fleet import contents
 from net import PEER, SLOW, wait_until, within
 from releases import VERSIONS, only
 
@@ -481,14 +480,12 @@ def upload_and_download(day):
     day.start()
     day.begin()
     older = [m for m in day.machines if m.program != PEER]
-    keepers = [m for m in day.healthy() if m not in older]
     for writer, reader in zip(day.turns, reversed(day.turns)):
         data = day.payload(40_000, day.asked_over_line(writer) * FILE_COPIES)
         (writer.directory / "site").write_text(data)
         good = day.ask_all(writer, "ok", "upload", "site", "--confirm", may_fail=older)
         lacking = [m.name for m in day.machines if m.name in good and not m.holds(data.encode())]
         assert not lacking, "confirmed, but the content is missing"
-        assert {len(contents(m)) for m in keepers} == {1}, "replaced content remains"
         day.succeed(reader, "download", "site", "copy")
         assert reader.file("copy") == data
 

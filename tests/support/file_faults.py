@@ -54,7 +54,7 @@ def mount_disk(machine, cleanup):
 
 
 def used_bytes(machine):
-    """Returns the size of all content, including the unlinked bases of differences."""
+    """Returns the size of all content, including any that is unlinked but still open."""
     sizes = {}
     for path in [*machine.state.glob("files/" + "?" * 64),
                  *Path(f"/proc/{machine.process.pid}/fd").iterdir()]:
@@ -180,7 +180,7 @@ class Trial:
             assert writer.name in holders and len(holders) >= least, "status 0 without the content"
         if options:
             self.confirmed[name] = len(history) - 1
-        if "--confirm" in options:
+        if "--confirm" in options and data is None:
             self.check_erased(name)
         if "--applied" in options:
             assert {self.applied(m, name)[-1] for m in self.machines} == {checksum(data)}
@@ -230,11 +230,21 @@ class Trial:
         replaced = set(self.history[name]) - shared - {self.history[name][-1]}
         ids = set(map(content_id, replaced))
         left = [(m.name, stem) for m, stem in self.stored() - self.interrupted if stem in ids]
-        assert not left, "confirmed, but replaced content remains"
+        assert not left, "a confirmed deletion has left content"
+
+    def old_versions(self, machine, wanted):
+        """Returns their number for each name."""
+        names = collections.Counter()
+        for m, stem in self.stored() - wanted - self.interrupted:
+            with contextlib.suppress(FileNotFoundError):
+                if m is machine:
+                    names[(m.state / "files" / f"{stem}.key").read_text().split()[1]] += 1
+        return names.values()
 
     def check_end(self):
-        """All machines have the latest content, and nothing else. The exception is content whose
-        daemon was killed in the upload: it cannot know that no other machine has the record."""
+        """All machines have the latest content, and up to four old versions of each name. They may
+        also have content whose daemon was killed in the upload: it cannot know that no other
+        machine has the record."""
         wait_until(lambda: len({str(m.values("file~>")) for m in self.machines}) == 1, 60,
                    "the tables are equal")
         wanted = set()
@@ -249,12 +259,11 @@ class Trial:
                 assert set(self.applied(machine, name)) <= set(map(checksum, history)), "a hook"
                 if data is not None:
                     wanted.add((machine, content_id(data)))
-        with contextlib.suppress(AssertionError):
-            wait_until(lambda: self.stored() == wanted, 5)
-        assert [(m.name, stem) for m, stem in self.stored() - wanted - self.interrupted] == []
-        self.counts["kept for a killed upload until the deletion"] = len(self.stored() - wanted)
+        self.counts["old versions at the end"] = len(self.stored() - wanted)
         for machine in self.machines:
-            assert not list(machine.state.glob("files/*.part"))
+            wait_until(lambda: max(self.old_versions(machine, wanted), default=0) <= 4, 5,
+                       f"{machine.name} has few old versions")
+            wait_until(lambda: not list(machine.state.glob("files/*.part")), 5)
             wait_until(lambda: machine.status()["files_bytes"] == used_bytes(machine), 10,
                        f"{machine.name} counts the bytes on its disk")
         for name in self.history:

@@ -23,7 +23,7 @@ def test_a_receipt_stands_for_stored_and_for_erased_content(net, has_key):
         (a.directory / "x").write_bytes(data)
         asked = Command(a, has_key, "put", "file~x", "--file=x", "--confirm", "--all", "--json")
         assert asked.end() == (0, ["a ok", "b ok", "c skipped"])
-        assert [path.read_bytes() for path in contents(b)] == [data]
+        assert {path.read_bytes() for path in contents(b)} == {b"first", data}
     asked = Command(a, has_key, "delete", "file~x", "--confirm", "--json")
     assert asked.end() == (0, ["a ok", "b ok", "c ok"])
     assert contents(a) + contents(b) + contents(c) == []

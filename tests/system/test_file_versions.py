@@ -12,13 +12,13 @@ from build_helpers import CC
 from file_fleet import PIECE, content_id, contents, digest
 from fixtures import preloaded
 from journal_host import overwrite
-from net import wait_until
+from net import holds, wait_until
 from releases import only, released  # noqa: F401
 from routers import shops
 from test_file_transfer import File, Source, ask, half_fetched, send, stored
-from value_host import pair, record, single, values_frame
+from value_host import ValueHost, pair, record, single, values_frame
 
-MB = 1_000_000
+MB, DAY = 1_000_000, 86400
 
 
 def write(source, key, ref, version):
@@ -48,9 +48,7 @@ def test_the_old_content_stays_until_its_successor_is_whole(net):
     assert host.run("download", name, "-", "--previous").stdout == old.data
     source.files[new.ref] = new
     assert host.run("download", name, "-").stdout == new.data
-    wait_until(lambda: contents(host) == [new.path(host)])
-    done = host.run("download", name, "-", "--previous")
-    assert (done.returncode, done.stdout) == (1, b"")
+    assert host.run("download", name, "-", "--previous").stdout == old.data
 
 
 @pytest.mark.parametrize("whole", [False, True])
@@ -61,7 +59,7 @@ def test_a_deletion_or_a_lack_of_room_removes_the_old_content(net, whole, end):
     new, source = replace_without_content(net, host, old)
     if whole:
         source.files[new.ref] = new
-        wait_until(lambda: not old.path(host).exists())
+        new.arrives(host)
     host.wait_status(files_bytes=2 * old.size)
     if end == "room":
         other = File()
@@ -88,18 +86,118 @@ def test_a_lack_of_room_removes_a_replaced_part_before_the_whole_version(net):
     assert old.path(host).exists() and not new.path(host, ".part").exists()
 
 
-def test_a_base_gives_up_its_room_after_an_hour(net):
-    host, uptime = single(net), net.directory / "uptime"
-    uptime.write_bytes(bytes(24))
-    host.env.update(preloaded("clock_shim", net.directory), CLOCK_SHIM=str(uptime))
+def versions(host, count, size=5000):
+    """Uploads so many versions of one file."""
+    files = [File(size) for _ in range(count)]
+    for file in files:
+        file.key = files[0].key
+        file.put(host)
+    return files
+
+
+def wait_only(host, files):
+    wait_until(lambda: set(contents(host)) == {file.path(host) for file in files})
+
+
+def previous(host, file):
+    done = host.run("download", file.key, "-", "--previous")
+    assert done.returncode == (done.stdout == b"")
+    return done.stdout
+
+
+@pytest.mark.sanitize
+def test_four_versions_stay_for_a_week_across_restarts(net):
+    host, clock = single(net), net.directory / "clock"
+    clock.write_bytes(bytes(24))
+    host.env.update(preloaded("clock_shim", net.directory), CLOCK_SHIM=str(clock))
     host.restart()
-    old, new = File().put(host), File()
-    new.key = old.key
-    new.put(host)
-    wait_until(lambda: not old.path(host).exists())
-    host.wait_status(files_bytes=old.size + new.size)
-    overwrite(uptime, 16, struct.pack("q", 3600))
-    host.wait_status(files_bytes=new.size)
+    files = versions(host, 6)
+    wait_only(host, files[1:])
+    overwrite(clock, 0, struct.pack("q", 6 * DAY))
+    host.restart()
+    assert previous(host, files[0]) == files[-2].data
+    last = File()
+    last.key = files[0].key
+    last.put(host)
+    wait_only(host, [*files[2:], last])
+    overwrite(clock, 0, struct.pack("q", 7 * DAY + 60))
+    wait_only(host, [files[-1], last])
+    overwrite(clock, 0, struct.pack("q", -365 * DAY))
+    wait_only(host, [last])
+    assert previous(host, last) == b""
+    host.wait_status(files_bytes=last.size)
+
+
+@pytest.mark.sanitize
+def test_the_oldest_versions_make_room_first(net):
+    host = single(net, store__files_quota="4500K")
+    files = versions(host, 4, MB)
+    other = File(MB).put(host)
+    wait_only(host, [*files[1:], other])
+    host.reload(store__files_quota="3500K")
+    wait_only(host, [*files[2:], other])
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_old_versions_leave_other_programs_as_much_room_as_they_take(net):
+    net.start_seeds(1)
+    host = ValueHost(net)
+    host.up_on_tmpfs(44)
+    versions(host, 5, 7 * MB)
+    host.wait_status(files_bytes=21 * MB)
+
+
+def test_an_upload_without_a_record_and_a_reset_leave_no_versions(net):
+    host = single(net)
+    files, unwritten = versions(host, 2), File()
+    host.down()
+    unwritten.plant(host)
+    version = files[1].path(host, ".key").read_text().split()[0]
+    unwritten.path(host, ".key").write_text(f"{int(version) - 1} {files[0].key}\nreplaced -1\n")
+    wait_only(host.up(), files)
+    assert previous(host, files[0]) == files[0].data
+    host.down()
+    for path in host.journal.parent.glob("values.db*"):
+        path.unlink()
+    files[1].put(host.up())
+    wait_only(host, files[1:])
+
+
+@pytest.mark.sanitize
+def test_a_deleted_release_is_a_version_of_the_next_one_of_its_target(net):
+    def upload(name):
+        file = File(5000)
+        file.key = f"file~seedpeer.deploy.content.{name}"
+        return file.put(host)
+
+    def delete(*files):
+        for file in files:
+            host.succeeds("delete", file.key, "--confirm")
+
+    host = single(net)
+    one, two, other, three, trial = map(upload, ["app.8", "app.9", "app2.99", "app.10", "app.11"])
+    delete(one, trial, two)
+    assert len(contents(host)) == 4
+    host.restart()
+    delete(upload("app.12"))
+    wait_only(host, [one, two, three, other])
+    delete(three)
+    assert contents(host) == [other.path(host)]
+
+
+@pytest.mark.slow
+def test_a_catch_up_keeps_a_deleted_release_until_the_next_one_is_known(net):
+    host, old, new = single(net), File(), File()
+    old.key, new.key = (f"file~seedpeer.deploy.content.app.{serial}" for serial in (1, 2))
+    old.put(host)
+    source = Source(net, host)
+    write(source, old.key, "", 1 << 50)
+    source.link.ping()
+    holds(old.path(host).exists, 1)
+    source.link.send_bytes(values_frame(new.record(), number=2, round=1))
+    wait_until(new.path(host, ".part").exists)
+    holds(old.path(host).exists, 1.2)
 
 
 @pytest.mark.sanitize
@@ -121,7 +219,8 @@ def test_a_confirmed_deletion_has_erased_every_version(net, restart):
 @pytest.mark.sanitize
 @pytest.mark.parametrize("wrong", [
     {"packed": 9}, {"packed": PIECE}, {"span": 1}, {"span": 4096, "from": 8 << 30},
-    {"span": 4096, "from": 4 * PIECE}, {"span": 2 * PIECE, "packed": 1}, {"length": 1}], ids=str)
+    {"span": 4096, "from": 4 * PIECE}, {"span": 2 * PIECE, "packed": 1}, {"length": 1},
+    {"packed": 9, "stream": True}, {"span": 1, "stream": True}], ids=str)
 def test_a_malformed_part_ends_only_its_connection(net, wrong):
     host = single(net)
     new, source = replace_without_content(net, host, File().put(host))
@@ -223,12 +322,14 @@ def test_a_resumed_part_is_not_allocated_again(net):
     file.arrives(host)
 
 
-def test_an_answer_keeps_its_budget(net):
+@pytest.mark.parametrize("offer", [{}, {"stream": True}], ids=str)
+def test_an_answer_keeps_its_budget_and_is_a_stream_only_on_request(net, offer):
     host, data = single(net), os.urandom(PIECE // 2).hex().encode()
     host.succeeds("put", "file~hex", "--file=-", input=data)
     with client.Conn(host.listen) as conn:
-        ask(conn, "Get File", file=f"{PIECE} {content_id(data)}")
+        ask(conn, "Get File", file=f"{PIECE} {content_id(data)}", **offer)
         part = ask(conn, "Get Part", offset=0, length=PIECE, budget=8192)
+        assert part.fields.get("stream") == offer.get("stream")
         assert 0 < part["packed"] <= 2 * 8192 and part["packed"] < part["length"] < PIECE
 
 
@@ -260,6 +361,32 @@ def test_only_what_is_new_crosses_the_line(line):
     data = b"header" + data[:MB] + bytes(2 * MB) + data[MB:] + bytes(MB)
     assert cost(line, "app-9.bin", data) < MB / 2
     assert cost(line, "app-10.bin", data[1:]) < MB / 2
+
+
+@pytest.mark.slow
+@pytest.mark.hosts
+@pytest.mark.sanitize
+def test_a_first_transfer_sends_what_repeats_once(line):
+    data = os.urandom(MB // 4).hex().encode() * 16 + os.urandom(MB // 2)
+    assert cost(line, "repeats", data) < 2.5 * MB
+
+
+@pytest.mark.slow
+@pytest.mark.hosts
+def test_a_machine_that_missed_versions_and_a_restart_gets_the_difference(line):
+    network, writer, far = line
+    data = os.urandom(2 * MB)
+    cost(line, "app", data)
+    far.down()
+    for _ in range(3):
+        data = b"new" + data
+        writer.prepare("upload", "-", "app", input=data)
+    writer.down()
+    writer.up()
+    before = network.line_bytes(far.number)
+    far.up()
+    wait_until(lambda: far.holds(data), 30)
+    assert network.line_bytes(far.number) - before < MB / 4
 
 
 @pytest.mark.slow

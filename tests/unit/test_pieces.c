@@ -16,6 +16,26 @@ static struct extent claim(struct pieces *p, unsigned source, uint32_t most)
 	return e;
 }
 
+TEST(a_source_in_order_continues_with_the_next_piece_that_only_it_has)
+{
+	static const uint8_t fourth[] = { 1 << 4 };
+
+	for (int round = 0; round < 20; round++) {
+		struct pieces p = { 0 };
+
+		assert_true(pieces_reset(&p, SIZE));
+		p.offers[0] = all;
+		p.offers[1] = fourth;
+		p.in_order[0] = true;
+		for (uint64_t i = 1; i < 4; i++)
+			assert_int_equal(claim(&p, 0, PIECE_BYTES).offset,
+					 i * PIECE_BYTES);
+		assert_int_not_equal(claim(&p, 0, PIECE_BYTES).offset,
+				     4 * PIECE_BYTES);
+		pieces_free(&p);
+	}
+}
+
 TEST(every_byte_arrives_once_although_connections_end)
 {
 	struct extent open[SOURCES_MAX] = { 0 };
