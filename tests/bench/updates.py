@@ -50,10 +50,16 @@ def generate(root, files):
     return [root / release for release in changes]
 
 
-def push(cluster, folder):
-    """Deploys the folder, compares the result with it, and returns the bytes on the line."""
+def copy(cluster, folder, line):
     shutil.rmtree(cluster.directory / "source", ignore_errors=True)
     shutil.copytree(folder, cluster.directory / "source", symlinks=True)
+    if line:
+        (cluster.directory / "source/line").write_text(line)
+
+
+def push(cluster, folder, line=""):
+    """Deploys the folder, compares the result with it, and returns the bytes on the line."""
+    copy(cluster, folder, line)
     before = cluster.hosts.line_bytes(1)
     if cluster.spawn(cluster.push()).wait(LIMIT_SECONDS) != 0:
         raise Failed(cluster.errors.read_text()[-1000:])
@@ -62,35 +68,41 @@ def push(cluster, folder):
     return used
 
 
-def missed(cluster):
-    """Makes three releases that add a line, while the machine is off. Returns the bytes on the
-    line from its return until it has the last. Our servers restart meanwhile, so that they have
-    only what they have stored."""
-    def edit(number):
-        with open(cluster.directory / "source/missed.txt", "a") as file:
-            file.write(f"release {number}\n")
-
-    def has_arrived():
-        return subprocess.run(["diff", "-qr", "source", "files1/app"], cwd=cluster.directory,
+def catch_up(cluster):
+    """Starts our machine, and returns the bytes on its line until it has the source."""
+    def is_done():
+        same = subprocess.run(["diff", "-qr", "source", "files1/app"], cwd=cluster.directory,
                               capture_output=True).returncode == 0
+        return same and cluster.status(1).get("neighbors") == 2 and subprocess.run(
+            cluster.command(0, "get", "seedpeer.deploy.agent.host1"), cwd=cluster.directory,
+            capture_output=True).stdout not in (b"", agent.encode())
 
-    if ours := isinstance(cluster, Deploy):
-        cluster.stop_daemon(1)
-    for number in range(3):
-        edit(number)
-        if ours:
-            cluster.output([word for word in cluster.push() if word != "--all"])
-    for i in (0, 2) if ours else ():
+    agent = cluster.output(cluster.command(0, "get", "seedpeer.deploy.agent.host1"))
+    before = cluster.hosts.line_bytes(1)
+    cluster.start_daemon(1)
+    cluster.wait(is_done, "the release", pause=0.2)
+    return cluster.hosts.line_bytes(1) - before
+
+
+def missed(cluster, folder):
+    """Returns the bytes for a machine that has missed the folder, and two more lines after it.
+    Our servers restart meanwhile, so that they have only what they have stored. Like rsync's
+    login, a start with nothing to fetch does not count."""
+    if not isinstance(cluster, Deploy):
+        return push(cluster, folder, "2")
+    cluster.stop_daemon(1)
+    login = catch_up(cluster)
+    cluster.stop_daemon(1)
+    for line in "", "1", "2":
+        copy(cluster, folder, line)
+        cluster.output([word for word in cluster.push() if word != "--all"])
+    for i in 0, 2:
         cluster.stop_daemon(i)
         cluster.start_daemon(i)
         cluster.wait_linked(i, 1)
-    before = cluster.hosts.line_bytes(1)
-    if ours:
-        cluster.start_daemon(1)
-    else:
-        cluster.spawn(cluster.push()).wait(LIMIT_SECONDS)
-    cluster.wait(has_arrived, "the release", pause=0.2)
-    return cluster.hosts.line_bytes(1) - before
+    total = catch_up(cluster)
+    print(f"a start takes {login} bytes, and {total} after the releases")
+    return total - login
 
 
 @contextlib.contextmanager
@@ -111,8 +123,8 @@ def measure(system, release):
         figures = {"first release": 100 * push(cluster, release / "old") / size,
                    "update": push(cluster, release / "new") / 1000}
     with started(system, 3) as cluster:  # a release needs a machine that is on
-        push(cluster, release / "new")
-        return figures | {"three missed releases": missed(cluster) / 1000}
+        push(cluster, release / "old")
+        return figures | {"three missed releases": missed(cluster, release / "new") / 1000}
 
 
 def updates(given):
