@@ -14,6 +14,10 @@ bool channel_pair(int type, int ends[2])
 
 	if (socketpair(AF_UNIX, type | SOCK_CLOEXEC, 0, ends) != 0)
 		return false;
+	/* A packet must fit whole, whatever net.core.wmem_default is. */
+	for (int i = 0; type == SOCK_SEQPACKET && i < 2; i++)
+		setsockopt(ends[i], SOL_SOCKET, SO_SNDBUF,
+			   &(int){ 2 * sizeof(struct request) }, sizeof(int));
 	setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
 	setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
 	return true;

@@ -194,7 +194,7 @@ static void try_answer(const char *text, size_t size)
 		     strlen(a.body) == size));
 	buf_reset(&written);
 	buf_add(&written, text, size);
-	if (question_prepare_script(&written, true))
+	if (question_prepare_script(&written))
 		assert_true(written.len <= SCRIPT_MAX &&
 			    strlen(buf_said(&written)) == written.len);
 	buf_free(&written);

@@ -7,7 +7,7 @@ import time
 import pytest
 from deploy_fleet import Fleet, Outcome
 from deploy_operator import finish, signal_family
-from deploy_solo import Solo, public
+from deploy_solo import Release, Solo, public
 from net import SLOW, wait_until
 
 pytestmark = pytest.mark.slow
@@ -67,6 +67,14 @@ def test_checks_that_wait_share_the_next_examination_after_a_rest(net):
     assert len(times) < 4 and times[1] - times[0] >= 3
 
 
+def test_a_second_health_that_hangs_does_not_hide_the_first(net):
+    fleet, hang = Solo(net), net.directory / "hang"
+    for name in "app", "db":
+        fleet.applies(fleet.target(name, health=f"[ ! -e {hang} ] || sleep 99", timeout=21), "1")
+    hang.touch()
+    assert problems(fleet, "--wait", 35) == ["a db unhealthy"]
+
+
 def test_an_installation_interrupts_an_examination_which_then_begins_anew(net):
     fleet = Solo(net)
     hold = fleet.work / "hold"
@@ -116,6 +124,7 @@ def test_a_new_disk_without_the_tag_is_a_problem_until_the_target_is_removed(net
     host.set(peer__tags="role=other")
     host.restart()
     host.start_agent()
+    fleet.offer(Release(fleet.target("app", tags="role=old"), b"", fleet.key))  # a removal
     assert problems(fleet) == ["a app unselected"]
     for _ in range(2):
         replace_disk()

@@ -8,6 +8,7 @@ import subprocess
 import time
 
 import pytest
+from build_helpers import CC
 from deploy_fleet import Fleet, Outcome
 from deploy_operator import finish, signal_family
 from deploy_reboots import Systemd
@@ -79,7 +80,8 @@ def test_status_and_output_come_back_as_text_and_then_leave_the_network(net):
         1, b"a  failed (status 3)\n    \\x1b[2J\tx\\r\n    b  ok\n")
     wait_until(lambda: not fleet.first.stored("answer"), 10, "the output is deleted")
     assert not fleet.first.stored("question") and fleet.status().summary == "0"
-    assert "signed by ann: kill -KILL $$\n" in fleet.first.agent.err()
+    fleet.run(f"#{'x' * 16000}\n: the end").expect("0 ok")
+    assert f"signed by ann: #{'x' * 16000}\\n: the end\\n\n" in fleet.first.agent.err()
 
 
 @pytest.mark.hosts
@@ -173,6 +175,33 @@ def test_a_long_command_holds_up_nothing_and_outlasts_a_restart_of_the_daemon(ne
     time.sleep(1.5)  # the courier tries to publish the answer
     fleet.first.up()
     assert finish(run).expect("0 ok")["a"]["output"] == "end\n"
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_an_operator_in_a_container_has_a_lane_of_its_own(net):
+    fleet = Solo(net)
+    with running(fleet) as run:
+        argv = fleet.first.argv("run", "true", "--all", "--sign", fleet.key)
+        assert net.run("unshare", "-n", *argv).returncode == 0
+    finish(run).expect("0 ok")
+
+
+@pytest.mark.slow
+def test_small_socket_buffers_do_not_stop_the_agent(net):
+    fleet, shim = Solo(net), net.directory / "small.so"
+    subprocess.run([*CC, "-shared", "-fPIC", "-xc", "-", "-o", shim], check=True, input=b"""
+        #include <sys/socket.h>
+        #include <sys/syscall.h>
+        #include <unistd.h>
+        int socketpair(int domain, int type, int protocol, int ends[2]) {
+            long result = syscall(SYS_socketpair, domain, type, protocol, ends);
+            for (int i = 0; i < 2; i++)
+                setsockopt(ends[i], SOL_SOCKET, SO_SNDBUF, &(int){ 16384 }, sizeof(int));
+            return (int)result;
+        }""")
+    fleet.restart_agent(env={"LD_PRELOAD": str(shim)})
+    fleet.run("seq 20000").expect("0 ok")
 
 
 @pytest.mark.slow

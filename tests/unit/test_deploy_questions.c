@@ -53,6 +53,7 @@ TEST(scripts_as_people_save_them)
 {
 	static const char *const rows[][2] = {
 		{ "true", "true\n" },
+		{ "true\r", "true\n" },
 		{ "\xef\xbb\xbf#!/bin/sh\r\ny\rz\r\n", "#!/bin/sh\ny\rz\n\n" },
 		{ "#! /usr/bin/env sh\ntrue", "#! /usr/bin/env sh\ntrue\n" },
 		{ "#!/bin/bash\ntrue", NULL },
@@ -64,14 +65,14 @@ TEST(scripts_as_people_save_them)
 
 	for (size_t i = 0; i < COUNT_OF(rows); i++, buf_reset(&script)) {
 		buf_str(&script, rows[i][0]);
-		assert_int_equal(question_prepare_script(&script, true),
+		assert_int_equal(question_prepare_script(&script),
 				 rows[i][1] != NULL);
 		if (rows[i][1] != NULL)
 			assert_string_equal(buf_said(&script), rows[i][1]);
 	}
 	buf_fmt(&script, "%*s", SCRIPT_MAX - 1, ":");
-	assert_true(question_prepare_script(&script, false));
-	assert_false(question_prepare_script(&script, false));
+	assert_true(question_prepare_script(&script));
+	assert_false(question_prepare_script(&script));
 	buf_free(&script);
 }
 

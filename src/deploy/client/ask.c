@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <sys/param.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -16,16 +17,20 @@
 
 /* Takes a key that no other command uses now. Later ones reuse it, because each
  * deleted key leaves a mark. The lock is an abstract socket, which needs no
- * rights and ends with the process. */
+ * rights and ends with the process. It holds only within a network namespace,
+ * so each of those has its own lanes. */
 static bool take_lane(struct asking *k, const char *kind)
 {
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	struct stat space = { 0 };
 
+	stat("/proc/self/ns/net", &space);
 	for (int i = 0; fd >= 0 && i < LANES; i++) {
 		struct sockaddr_un lock = { AF_UNIX, "" };
 
-		FORMAT(k->lane, "%s.%s%d", key_of_asker(k->fleet.self).text,
-		       kind, i);
+		FORMAT(k->lane, "%s.%s%d-%04x",
+		       key_of_asker(k->fleet.self).text, kind, i,
+		       (uint16_t)space.st_ino);
 		text_format(lock.sun_path + 1, sizeof lock.sun_path - 1, "%s",
 			    key_of_question(k->lane).text);
 		if (bind(fd, (struct sockaddr *)&lock, sizeof lock) == 0)
@@ -48,6 +53,8 @@ int ask_open(struct asking *k, const struct arguments *a, const char *kind,
 	status = fleet_open(f, &all, KEY_AGENT "* " KEY_READY "*");
 	if (status != EXIT_DONE)
 		return status;
+	if (verdict_is_cut_off(f->machines, f->count))
+		SAY("this machine may be cut off");
 	if (!fleet_select(f, a, "") || !take_lane(k, kind))
 		return EXIT_WITH(EXIT_FAILED);
 	k->at = allocated(calloc(f->count, sizeof *k->at));

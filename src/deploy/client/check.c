@@ -60,13 +60,29 @@ static uint64_t last_seen(const struct listing *answers, const char *machine)
 
 	for (size_t i = 0; i < answers->count; i++) {
 		const char *key = answers->at[i].key, *id = answers->at[i].text;
+		const char *last = strrchr(key, '.');
+		const char *lane = strstr(key, "." LANE_CHECK);
 
-		if (strcmp(strrchr(key, '.'), end.text) == 0 &&
-		    strstr(key, "." LANE_CHECK) != NULL &&
-		    text_number(&id, TIME_MAX_MS, &ms))
+		if (strcmp(last, end.text) == 0 && lane != NULL &&
+		    lane < last && text_number(&id, TIME_MAX_MS, &ms))
 			seen_ms = MAX(seen_ms, ms);
 	}
 	return seen_ms;
+}
+
+/* Returns whether the target has a stable release with content, for any tags.
+ */
+static bool is_wanted(const struct fleet *f, const char *target)
+{
+	struct release r;
+	const char *trial;
+
+	for (size_t i = 0; i < f->values.count; i++)
+		if (listing_offer(&f->values.at[i], &r, &trial) &&
+		    trial == NULL && r.content.size > 0 &&
+		    strcmp(r.name, target) == 0)
+			return true;
+	return false;
 }
 
 /* Prints where the machine's results differ from the stable releases, and
@@ -81,9 +97,7 @@ static bool print_results(const struct fleet *f, const struct arguments *a,
 	p.error = m->result.error;
 	while (fleet_next_target(f, a, target)) {
 		struct key had = key_of_had(target, m->about.name);
-		struct release stable;
-		bool wanted = fleet_stable(f, target, NULL, &stable) &&
-			      stable.content.size > 0;
+		bool wanted = is_wanted(f, target);
 
 		if (!fleet_judge(f, target, m, &p.result)) {
 			p.result = VERDICT_UNSELECTED;

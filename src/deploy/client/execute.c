@@ -10,14 +10,12 @@
 
 static bool read_script(const char *operand, struct buf *script)
 {
-	bool from_file = strcmp(operand, "-") == 0;
-
-	if (!from_file)
+	if (strcmp(operand, "-") != 0)
 		buf_str(script, operand);
 	else if (files_read_all(STDIN_FILENO, 2 * (size_t)SCRIPT_MAX, script) ==
 		 ERR_SYSTEM)
 		return FAIL("cannot read the script: %m");
-	return question_prepare_script(script, from_file);
+	return question_prepare_script(script);
 }
 
 static bool sign(struct asking *k, const struct buf *script, const char *key)

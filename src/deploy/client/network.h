@@ -18,7 +18,7 @@
 #define KEY_HAD "seedpeer.deploy.had."              /* NAME.MACHINE */
 #define KEY_QUESTION "seedpeer.deploy.question."    /* LANE */
 #define KEY_ANSWER "seedpeer.deploy.answer."        /* LANE.MACHINE */
-/* A lane is the asker, a dot, one of these words, and a digit. */
+/* A lane is the asker, a dot, one of these words, and its number. */
 #define LANE_RUN "run"
 #define LANE_CHECK "check"
 #define LANE_MAX 24

@@ -18,7 +18,7 @@ FILE *tool_file(const char *text, size_t n)
 
 	if (file == NULL || pwrite(fileno(file), text, n, 0) == (ssize_t)n)
 		return file;
-	error_set("cannot write to %s", tool_folder());
+	error_set("cannot write to %s; set TMPDIR", tool_folder());
 	fclose(file);
 	return NULL;
 }

@@ -81,7 +81,7 @@ static void tidy(struct buf *script)
 			script->data[script->len++] = *text;
 }
 
-bool question_prepare_script(struct buf *script, bool from_file)
+bool question_prepare_script(struct buf *script)
 {
 	const char *text = buf_said(script);
 
@@ -92,9 +92,8 @@ bool question_prepare_script(struct buf *script, bool from_file)
 		return FAIL("the script " TYPED_UTF16);
 	if (strlen(text) != script->len)
 		return FAIL("the script contains a NUL");
-	if (from_file)
-		tidy(script);
 	buf_char(script, '\n');
+	tidy(script);
 	text = buf_said(script);
 	if (text[strspn(text, " \t\n")] == '\0')
 		return FAIL("the command is empty");

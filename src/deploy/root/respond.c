@@ -17,6 +17,9 @@
 #include <sys/wait.h>
 
 #define REST_MS 3000 /* after an examination, at least */
+/* A rest, or an examination with findings, ends after this. It leaves the 60 s
+ * of a `health` that hangs within the 90 s of `check`. */
+#define LONG_MS 20000
 
 /* A question that is being answered. */
 struct job {
@@ -100,6 +103,19 @@ static void execute(const struct job *j, int64_t left_ms, int stop_fd)
 	free(script);
 }
 
+/* Logs the whole script, which SAY would truncate. */
+static void log_command(const struct question *q, const char *signer)
+{
+	struct buf line = { 0 };
+
+	buf_fmt(&line, "deploy: command %s, signed by ", q->id);
+	buf_visible(&line, signer, strlen(signer));
+	buf_str(&line, ": ");
+	buf_visible(&line, q->script, (size_t)(q->signature - q->script));
+	fprintf(stderr, "%s\n", buf_said(&line));
+	buf_free(&line);
+}
+
 /* Runs the command if it is signed and on time. The time is checked last,
  * because verifying may be slow. */
 static void run_command(const struct responder *r, const struct job *j,
@@ -113,8 +129,7 @@ static void run_command(const struct responder *r, const struct job *j,
 	int64_t left_ms;
 
 	if (ok)
-		SAY("command %s, signed by %s: %.*s", q->id, signer,
-		    (int)(q->signature - q->script) - 1, q->script);
+		log_command(q, signer);
 	left_ms = ticket_left_ms(t, q, uptime_ms());
 	if (ok && (left_ms > 0 || FAIL("it arrived after the end of --wait"))) {
 		execute(j, left_ms, r->stop_fd);
@@ -178,20 +193,23 @@ static void start_examination(struct responder *r, struct job *j)
 	int64_t start_ms = clock_ms();
 	struct buf answer = { 0 };
 	pid_t pid = fork_worker(r, j);
-	size_t limit; /* is exceeded only if there are findings */
+	size_t empty; /* the length of an answer without findings */
 
 	r->examiner = MAX(pid, 0);
 	if (pid != 0)
 		return;
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	answer_begin(VERDICT_OK, 0, 0, &answer);
-	limit = answer.len + j->question.output_max;
-	for (struct record *t = in->records.first; t != NULL; t = t->next)
-		if (t->installed.release.content.size > 0 &&
-		    answer.len <= limit)
+	empty = answer.len;
+	for (struct record *t = in->records.first; t != NULL; t = t->next) {
+		if (t->installed.release.content.size > 0)
 			examine(t, in->config, &answer);
+		if (answer.len > empty + j->question.output_max ||
+		    (answer.len > empty && clock_ms() > start_ms + LONG_MS))
+			break;
+	}
 	send_answer(j, &answer);
-	poll(NULL, 0, (int)MAX(REST_MS, clock_ms() - start_ms));
+	poll(NULL, 0, (int)MIN(MAX(REST_MS, clock_ms() - start_ms), LONG_MS));
 	_exit(EXIT_SUCCESS);
 }
 

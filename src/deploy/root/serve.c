@@ -54,8 +54,8 @@ static bool inspect(struct installer *in)
 
 /* Admits a release, and installs it if that is requested. Each request is
  * verified anew. */
-static void consider(struct installer *in, const struct request *q,
-		     struct reply *reply)
+static void consider(struct installer *in, struct responder *responder,
+		     const struct request *q, struct reply *reply)
 {
 	struct release release;
 	struct evidence evidence;
@@ -78,6 +78,7 @@ static void consider(struct installer *in, const struct request *q,
 			      : records_add(&in->records, release.name, NULL);
 		SAY("%s: installing %s, signed by %s", r->name, release.version,
 		    evidence.signer);
+		respond_interrupt(responder);
 		reply->outcome = install_release(in, r, &release, &evidence);
 		SAY("%s: %s", r->name,
 		    reply->outcome == OUTCOME_INSTALLED ? "applied"
@@ -102,12 +103,10 @@ static bool answer(struct installer *in, struct responder *responder,
 	if (recv(in->channel, &q, sizeof q, 0) != sizeof q)
 		return false;
 	q.text[QUESTION_MAX] = '\0';
-	if (q.kind == REQUEST_INSTALL)
-		respond_interrupt(responder);
 	if (q.kind == REQUEST_ANSWER)
 		fd = respond(responder, q.text);
 	else if (q.kind != REQUEST_INSPECT)
-		consider(in, &q, &reply);
+		consider(in, responder, &q, &reply);
 	else if (!inspect(in))
 		return false;
 	for (struct record *r = in->records.first; r != NULL; r = r->next)
