@@ -196,9 +196,8 @@ reopen_the_shop() {
 run_a_command() {
 	eventually as_ann 'seedpeer-deploy status'
 	as_ann "$(remote 'Running a command')" | grep -C 9 'Mounted on'
-	as_ann 'echo "id -un; exit 3" >job'
-	fails_with 'prepare: status 3' push run.target job --machine shop18
-	as_ann 'seedpeer-peer download out.shop18 - | grep -x root'
+	fails_with '^shop18 *failed (status 3)' run 'id -un; exit 3' --machine shop18
+	grep -x ' *root' "$WORK/said"
 }
 
 # calls_seeds_as HOST USER: all its connections to port 5345 belong to that user.
@@ -231,8 +230,7 @@ undo_an_exclusion() {
 	boot shop17
 	eventually has_seen alpha shop17 $EPOCHSECONDS
 	# The seeds that it has missed reload its daemon, and a later push waits for that.
-	as_ann 'echo true >job'
-	push run.target job --machine shop17
+	push password.target password --machine shop17
 	eventually as_ann 'sudo seedpeer-deploy machines'
 	timed 'rekey' as_ann "$(remote 'A leaked join file')"
 	shuts_out gamma "${excluded[gamma]}" alpha shop{17,18,19}

@@ -14,6 +14,7 @@
 #   lifeline     releases that would cut that machine off are restored
 #   reboots      releases that reboot: good ones, a wrong key, a broken and an older agent
 #   shops        without a login: upgrade, settings, two exclusions and a new seed
+#   commands     run and check behind routers, across reboots, restarts and new keys
 #   upgrade_0_2  a manual setup of 0.2.0, a rolling upgrade, --init and --join, reboot
 #   upgrade_0_3  the same after the --init and --join of 0.3.0
 #   one_seed     only the first machine is a seed
@@ -27,6 +28,7 @@ set -Eeuo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 PATH=$PATH:/usr/sbin:/sbin
 umask 022
+. scripts/commands.sh
 . scripts/containers.sh
 . scripts/lifeline.sh
 . scripts/recipes.sh
@@ -763,7 +765,7 @@ one_seed() {
 	reboot_and_check
 }
 
-SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|upgrade_0_2|upgrade_0_3|one_seed'
+SCENARIOS='setup|daily_use|recipes|recipes_0_6|rollouts|recovery|maintenance|router|lifeline|reboots|shops|commands|upgrade_0_2|upgrade_0_3|one_seed'
 # shellcheck disable=SC2086 # a list of names
 [ $# != 0 ] || set -- ${SCENARIOS//|/ }
 for scenario in "$@"; do
