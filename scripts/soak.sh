@@ -11,6 +11,7 @@
 #   machines    --all with 100 machines and without seeds; distant receipts
 #   rollouts    --applied under faults, and with 100 machines
 #   deploy      200 pushes under faults; a kill and a power loss at each step; needs root
+#   commands    deploy run and deploy check with 100 machines behind NAT
 #   exclusion   a kill and a power loss at each step; 100 machines; slow lines; needs root
 #   bad-days    every task under every bad condition: slow links, restarts and more
 #   years       a network that is five years old, compared with a new one
@@ -35,7 +36,7 @@ set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
 PARTS=(clients journal bad-days years released pip asan tsan torture faults fuzzing
-	values files disks queries machines rollouts deploy exclusion routers http networks figures coverage systemd fresh)
+	values files disks queries machines rollouts deploy commands exclusion routers http networks figures coverage systemd fresh)
 usage() { sed -n '/^# usage/,/^#$/p' scripts/soak.sh | sed '$d; s/^# //'; }
 for part in "$@"; do
 	case " --help ${PARTS[*]} " in
@@ -114,6 +115,11 @@ deploy() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'pushes under faults' with_hosts processes gcc tests/soak/soak_deploy.py
 	stage 'crashes of the agent' processes gcc tests/soak/soak_deploy_crashes.py -n 4
+}
+
+commands() {
+	stage 'build with gcc' build gcc gcc '' all
+	stage 'run and check at scale' with_hosts processes gcc tests/soak/soak_commands.py
 }
 
 exclusion() {

@@ -50,6 +50,16 @@ def figures(record_property):
     return lambda text: record_property("figures", text)
 
 
+@pytest.fixture
+def report(figures):
+    """Like `figures`, but adds the load, and also prints the line at once."""
+    def add(text):
+        line = f"{text} (load {os.getloadavg()[0]:.0f})"
+        print(line, flush=True)
+        figures(line)
+    return add
+
+
 def pytest_terminal_summary(terminalreporter):
     lines = [text for report in terminalreporter.getreports("passed") if "slow" in report.keywords
              for name, text in report.user_properties if name == "figures"]
