@@ -1,10 +1,12 @@
-"""The rows of `--only deploy`: a small file goes to 20 machines, beside Ansible.
+"""The rows of `--only deploy`: 20 machines get a small file, and run `true`, beside Ansible.
 
 Each machine is a network namespace. Both systems only replace the file. Ansible has pipelining,
-20 forks and open ssh connections, and gathers no facts. The first push of each is not timed.
+20 forks and open ssh connections, and gathers no facts. The first round of each is not timed.
+`run --all` also runs on the operator's machine, so on one more than Ansible.
 """
 
 import contextlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -19,6 +21,8 @@ from rows import Bar, Row
 
 
 class Deploy(Upload):
+    RAN = r"(?m)^(host\d+) +ok$"
+
     def configure(self, i):
         super().configure(i)
         path = self.directory / f"host{i}.ini"
@@ -35,18 +39,23 @@ class Deploy(Upload):
         self.output(self.command(1, "setup", "signer.pub", program="deploy"))
         (self.directory / "app.target").write_text(
             f"path = {self.directory}/files0/app\ntags = role=web\n")
-        for i in range(1, self.hosts.n):
+        for i in range(self.hosts.n):
             self.spawn(["unshare", "-m", "sh", "-ec", f'mount --bind files{i} files0; exec "$@"',
                         "sh", *self.command(i, "agent", f"--state=agent{i}", program="deploy")])
         agents = self.command(0, "values", "seedpeer.deploy.agent.*")
-        self.wait(lambda: self.output(agents).count("\n") == self.hosts.n - 1, "the agents")
+        self.wait(lambda: self.output(agents).count("\n") == self.hosts.n, "the agents")
 
     def push(self):
         return self.command(0, "push", "app.target", "source", "--sign=signer", "--all",
                             program="deploy")
 
+    def run(self, script):
+        return self.command(0, "run", script, "--sign=signer", "--all", program="deploy")
+
 
 class Ansible(Rsync):
+    RAN = r"(?m)^(\S+) \| CHANGED \| rc=0"
+
     def start(self):
         super().start()
         (self.directory / "inventory").write_text("".join(
@@ -59,21 +68,39 @@ class Ansible(Rsync):
             self.spawn([*self.hosts.prefix(0), "ssh", "-NMF", "client", "-S", "master-%h", address])
             self.wait((self.directory / f"master-{address}").exists, "ssh")
 
-    def push(self):
+    def ansible(self, *words):
         return [*self.hosts.prefix(0), "env", "LC_ALL=C.UTF-8", "ANSIBLE_CONFIG=ansible.cfg",
-                "ansible", "all", "-m", "copy", "-a", "src=source dest={{place}}/app"]
+                "ansible", "all", *words]
+
+    def push(self):
+        return self.ansible("-m", "copy", "-a", "src=source dest={{place}}/app")
+
+    def run(self, script):
+        return self.ansible("-a", script)
+
+
+def timed(cluster, argv):
+    """Returns the ended command, and its figures."""
+    start, cpu = time.monotonic(), machine.busy_seconds()
+    done = subprocess.run(argv, cwd=cluster.directory, capture_output=True, text=True,
+                          stdin=subprocess.DEVNULL, timeout=LIMIT_SECONDS)
+    return done, {"seconds": time.monotonic() - start, "cpu": machine.busy_seconds() - cpu}
 
 
 def push_once(cluster, text):
     (cluster.directory / "source").write_text(text)
-    start, cpu = time.monotonic(), machine.busy_seconds()
-    done = subprocess.run(cluster.push(), cwd=cluster.directory, capture_output=True, text=True,
-                          stdin=subprocess.DEVNULL, timeout=LIMIT_SECONDS)
-    figures = {"seconds": time.monotonic() - start, "cpu": machine.busy_seconds() - cpu}
+    done, figures = timed(cluster, cluster.push())
     copies = [path.read_text() for path in cluster.directory.glob("files*/app")]
     if done.returncode != 0 or copies != [text] * (cluster.hosts.n - 1):
         raise Failed(f"the file is not everywhere: {done.stdout[-500:]}{done.stderr[-500:]}")
     return figures
+
+
+def run_once(cluster):
+    done, figures = timed(cluster, cluster.run("true"))
+    if done.returncode != 0 or len(set(re.findall(cluster.RAN, done.stdout))) < cluster.hosts.n - 1:
+        raise Failed(f"`true` did not run everywhere: {done.stdout[-500:]}{done.stderr[-500:]}")
+    return {f"run_{name}": value for name, value in figures.items()}
 
 
 def measure(system, given):
@@ -84,7 +111,8 @@ def measure(system, given):
         for i in range(hosts.n):
             Path(directory, f"files{i}").mkdir(0o755)
         cluster.start()
-        return [push_once(cluster, f"version {i}\n" * 100) for i in range(given.rounds + 1)][1:]
+        return [{**push_once(cluster, f"version {i}\n" * 100), **run_once(cluster)}
+                for i in range(given.rounds + 1)][1:]
 
 
 def deploy(given):
@@ -95,11 +123,12 @@ def deploy(given):
         systems["ansible"] = Ansible
     results = {} if obstacle else {name: measure(one, given) for name, one in systems.items()}
 
-    def row(title, figure):
+    def row(title, figure, must, aim):
         ours, theirs = ([one[figure] for one in results.get(name, [])]
                         for name in ("ours", "ansible"))
         return Row("deploy", f"deploy: {title} / Ansible{'' if theirs else ' (not run)'}", "s",
-                   None, bar=Bar("ratio", "<=", 0.33, 0.1) if theirs else None, values=ours,
+                   None, bar=Bar("ratio", "<=", must, aim) if theirs else None, values=ours,
                    references=theirs, note=obstacle or "")
 
-    return [row("time", "seconds"), row("CPU", "cpu")], results
+    return [row("time", "seconds", 0.33, 0.1), row("CPU", "cpu", 0.33, 0.1),
+            row("run true, time", "run_seconds", 0.2, 0.05)], results
