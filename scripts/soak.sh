@@ -115,6 +115,8 @@ deploy() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'pushes under faults' with_hosts processes gcc tests/soak/soak_deploy.py
 	stage 'crashes of the agent' processes gcc tests/soak/soak_deploy_crashes.py -n 4
+	stage 'crashes during deploy run' with_hosts \
+		processes gcc tests/soak/soak_deploy_run_crashes.py -n 8
 }
 
 commands() {

@@ -1,0 +1,35 @@
+"""A kill after every step of each process that takes part in `deploy run`.
+
+Run by `scripts/soak.sh deploy`. The tests wait most of the time, so many can run at once.
+"""
+
+import pytest
+from deploy_run_crashes import VICTIMS, Rehearsal
+
+PARTS = 4  # of each sweep, so that no test reaches its time limit
+# Each process makes more calls than this in any run.
+MIN_STEPS = {"command": 40, "own_daemon": 80, "daemon": 48, "courier": 56, "root": 16, "worker": 48}
+
+pytestmark = [pytest.mark.slow, pytest.mark.hosts, pytest.mark.parametrize("part", range(PARTS))]
+
+
+def sweep(net, victim, part, late):
+    rehearsal = Rehearsal(net)
+    rehearsal.sweep(victim, part + 1, PARTS, late)
+    summary = rehearsal.conclude()
+    assert sum(rehearsal.kills.values()) >= MIN_STEPS[victim] // PARTS, summary
+    if victim.endswith("daemon") and not late:  # courier and command outlast a short gap
+        assert "ok, ran" in rehearsal.outcomes, summary
+    else:
+        assert len(rehearsal.outcomes) > 1, summary
+    return f"{victim}{', late restart' * late}, part {part + 1}: {summary}"
+
+
+@pytest.mark.parametrize("victim", VICTIMS)
+def test_a_kill_after_each_step(net, victim, part, figures):
+    figures(sweep(net, victim, part, late=False))
+
+
+@pytest.mark.parametrize("victim", ["own_daemon", "daemon", "courier", "root"])
+def test_a_restart_only_after_the_wait(net, victim, part, figures):
+    figures(sweep(net, victim, part, late=True))
