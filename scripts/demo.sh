@@ -284,11 +284,11 @@ push_script() {
 
 # Edits the deployed script with a remote command, which the check must report.
 run_and_check() {
-	local web=$directory/web
-	echo "\$ bin/deploy run 'echo oops | tee hello.sh' --machine web --sign key"
-	deploy run "echo oops | tee $(printf %q "$web")/hello.sh" --machine web \
-		--sign "$web/key" --wait 10 || return 1
-	echo '$ bin/deploy check --machine web'
+	local web=$directory/web command
+	command="echo oops | tee $(printf %q "$web")/hello.sh"
+	echo "\$ bin/deploy run '$command' --machine web --sign key"
+	deploy run "$command" --machine web --sign "$web/key" --wait 10 || return 1
+	echo '$ bin/deploy check --machine web  # finds the failed release, and this edit'
 	deploy check --machine web --wait 10 | awk '{ print } /edited/ { found = 1 } END { exit !found }'
 	[ "${PIPESTATUS[*]}" = '1 0' ]
 }

@@ -34,7 +34,7 @@ static const struct option_row {
 	{ 'm', "machine", "NAME",
 	  "only this machine, and only now; repeatable" },
 	{ 't', "tag", "KEY=VALUE", "likewise for the machines with this tag" },
-	{ 'a', "all", "", "all machines must succeed, absent ones too" },
+	{ 'a', "all", "", "every machine must succeed; run selects them all" },
 	{ 'w', "wait", "SECONDS",
 	  "limit each wait (machines 300, check 90, daemon 10)" },
 	{ 'n', "dry-run", "", "show what differs; sign and write nothing" },
@@ -207,6 +207,16 @@ static bool check_order(const struct arguments *a)
 	       FAIL("give either --sign or --draft");
 }
 
+static bool check_run(const struct arguments *a, const bool given[CHAR_MAX])
+{
+	if (a->count > 1 || given['h'] || given['V'])
+		return FAIL("put the whole command in quotes");
+	if (a->key == NULL)
+		return FAIL("--sign is required");
+	return given['a'] != (given['m'] || given['t']) ||
+	       FAIL("give either --all, or --machine or --tag");
+}
+
 static bool check_usage(const struct command_row *c, const struct arguments *a,
 			const bool given[CHAR_MAX])
 {
@@ -222,9 +232,6 @@ static bool check_usage(const struct command_row *c, const struct arguments *a,
 		return FAIL("--json excludes --diff and --metrics");
 	if (a->diff && !a->dry_run)
 		return FAIL("--diff needs --dry-run");
-	if (c->run == command_run)
-		fits &= a->key != NULL &&
-			given['a'] != (given['m'] || given['t']);
 	if (fits && c->run == command_exclude)
 		return check_order(a);
 	if (fits && strchr(c->takes, 'r') != NULL &&
@@ -255,6 +262,9 @@ static int run(int argc, char **argv)
 	a.count = argc - optind - 1;
 	if (c != NULL && c->run == command_check && !given['w'])
 		a.wait_ms = CHECK_WAIT_MS;
+	/* `run df -h` must not end with status 0. */
+	if (ok && c != NULL && c->run == command_run && a.count > 0)
+		ok = check_run(&a, given);
 	if (ok && given['V'])
 		return puts("deploy " SEEDPEER_VERSION) < 0;
 	if (ok && given['h'])

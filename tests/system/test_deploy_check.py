@@ -70,9 +70,9 @@ def test_checks_that_wait_share_the_next_examination_after_a_rest(net):
 def test_a_second_health_that_hangs_does_not_hide_the_first(net):
     fleet, hang = Solo(net), net.directory / "hang"
     for name in "app", "db":
-        fleet.applies(fleet.target(name, health=f"[ ! -e {hang} ] || sleep 99", timeout=21), "1")
+        fleet.applies(fleet.target(name, health=f"[ ! -e {hang} ] || sleep 99", timeout=15), "1")
     hang.touch()
-    assert problems(fleet, "--wait", 35) == ["a db unhealthy"]
+    assert problems(fleet, "--wait", 25) == ["a db unhealthy"]
 
 
 def test_an_installation_interrupts_an_examination_which_then_begins_anew(net):
@@ -89,6 +89,19 @@ def test_an_installation_interrupts_an_examination_which_then_begins_anew(net):
     hold.unlink()
     assert {row["result"] for row in finish(check).rows} <= {"ahead"}  # the trial's moment
     assert fleet.notes() == "1 1 2 2"
+
+
+def test_an_answer_that_a_member_has_written_stays_text(net):
+    fleet = Solo(net)
+    signal_family(fleet.first.agent.pid, signal.SIGSTOP)
+    try:
+        check = net.start(fleet.first.argv("check"), "check", expect=1)
+        (lane, text), = wait_until(lambda: fleet.first.stored("question"), 30).items()
+        fleet.first.run("--put", f"seedpeer.deploy.answer.{lane}.a",
+                        f"{text.split()[3]} ok 0 0\napp unhealthy \033[2J\n")
+        assert (check.wait(30), check.out()) == (1, b"a  unhealthy    app  \\x1b[2J\n")
+    finally:
+        signal_family(fleet.first.agent.pid, signal.SIGCONT)
 
 
 @pytest.mark.hosts

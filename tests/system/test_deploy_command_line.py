@@ -29,8 +29,9 @@ def test_usage_errors_name_their_cause(net):
         "status --remove": "status does not take --remove", "status A": "not the name of a target",
         "push - --diff": "needs --dry-run", "status --metrics --json": "--json excludes",
         "status --d": "does not take --dry-run", "status --m a": "does not take --machine",
-        "run true --all": "usage: run", "run true --sign k": "usage: run", "check a": "usage: ch",
-        "run df / --all --sign k": "usage: run", "run true --all --tag a=b --sign k": "usage: run",
+        "run true --all": "--sign is", "run true --sign k": "give either", "check a": "usage: ch",
+        "run df / --all --sign k": "in quotes", "run df -h --all --sign k": "in quotes",
+        "run true --all --tag a=b --sign k": "give either", "run --all --sign k": "usage: run",
         "run - --all --sign k": "the command is empty", "check --sign k": "does not take --sign",
         "agent x": "usage: agent", "setup": "usage: setup FILE",
     }.items():

@@ -100,8 +100,8 @@ bool question_prepare_script(struct buf *script)
 	/* sh would run a part of a script for another interpreter. */
 	return strncmp(text, "#!", 2) != 0 ||
 	       text_match("^(#! *(/usr)?/bin/(env +)?sh *\n)", text) > 0 ||
-	       FAIL("commands run in plain sh, so the line '%.*s' would be "
-		    "ignored",
+	       FAIL("commands run in plain sh, which would ignore '%.*s'; use "
+		    "'set -e', or call that program",
 		    (int)strcspn(text, "\n"), text);
 }
 

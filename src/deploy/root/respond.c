@@ -17,9 +17,9 @@
 #include <sys/wait.h>
 
 #define REST_MS 3000 /* after an examination, at least */
-/* A rest, or an examination with findings, ends after this. It leaves the 60 s
- * of a `health` that hangs within the 90 s of `check`. */
-#define LONG_MS 20000
+/* A rest, or an examination with findings, ends after this. Both and the 60 s
+ * of a `health` that hangs then fit into the 90 s of `check`. */
+#define LONG_MS 14000
 
 /* A question that is being answered. */
 struct job {
