@@ -21,6 +21,7 @@
 #define MARGIN_FACTOR 32  /* of a part's length, on each side of it */
 #define MARGIN_MAX ((DICTIONARY_MAX - PIECE_BYTES) / 2)
 #define WINDOW_LOG 21      /* of a stream */
+#define MIN_MATCH 6 /* shorter ones cost more than they save in that window */
 #define STREAM_OVERHEAD 64 /* of a slice that does not compress */
 #define NEW_STRIDES 16 /* so much data without a sample is not in the base */
 
@@ -131,6 +132,8 @@ static bool open_stream(struct packer *p)
 				       LEVEL);
 		zstd.CCtx_setParameter(p->stream_out, ZSTD_c_windowLog,
 				       WINDOW_LOG);
+		zstd.CCtx_setParameter(p->stream_out, ZSTD_c_minMatch,
+				       MIN_MATCH);
 	}
 	return p->stream_out != NULL && buf_reserve(&p->packed, PIECE_BYTES);
 }
