@@ -2,6 +2,8 @@
 
 import contextlib
 import socket
+import threading
+import time
 
 import pytest
 from exclusion import Site, new_network_key
@@ -38,22 +40,49 @@ def test_join_fails_if_the_seeds_that_answer_refuse_the_key(net):
     assert_update_refused(shop, join_file(shop.key(), *net.seeds), "is outdated")
 
 
+def dropping_seed(stack):
+    """Returns a listener whose full backlog drops further connections."""
+    listener = stack.enter_context(
+        socket.create_server(("127.0.0.1", free_port("127.0.0.1")), backlog=0))
+    stack.enter_context(socket.create_connection(listener.getsockname()))
+    return listener
+
+
+def newcomer(net, seeds):
+    machine = Machine(net, "m")
+    machine.home.mkdir()
+    machine.config.write_text(
+        "[seeds]\n" + "".join(f"node{i} = {seed}\n" for i, seed in enumerate(seeds, 1)) +
+        f"[security]\nkey_file = {machine.key}\n")
+    return machine
+
+
 @pytest.mark.slow
-def test_seeds_that_drop_packets_hardly_delay_join(net):
+def test_seeds_that_drop_packets_hardly_delay_join_if_one_answers(net):
+    _, shop = lone_seed(net)
     with contextlib.ExitStack() as stack:
-        seeds = []
-        for _ in range(8):  # a full backlog drops further connections
-            listener = stack.enter_context(
-                socket.create_server(("127.0.0.1", free_port("127.0.0.1")), backlog=0))
-            stack.enter_context(socket.create_connection(listener.getsockname()))
-            seeds.append("%s:%d" % listener.getsockname())
-        machine, text = Machine(net, "m"), join_file(new_network_key(), *seeds)
-        machine.home.mkdir()
-        machine.config.write_text(
-            "[seeds]\n" + "".join(f"node{i} = {seed}\n" for i, seed in enumerate(seeds, 1)) +
-            f"[security]\nkey_file = {machine.key}\n")
+        seeds = net.seeds + ["%s:%d" % dropping_seed(stack).getsockname() for _ in range(8)]
+        machine, text = newcomer(net, seeds), join_file(shop.key(), *seeds)
         with within(2):
             machine.set_up("join", "-", input=text)
+
+
+@pytest.mark.slow
+def test_join_awaits_the_refusal_of_a_seed_that_is_slow_to_connect(net):
+    def refuse_late():
+        time.sleep(1.2)
+        with contextlib.suppress(OSError):
+            while True:
+                with listener.accept()[0] as connection:
+                    connection.shutdown(socket.SHUT_WR)
+    with contextlib.ExitStack() as stack:
+        listener = dropping_seed(stack)
+        seed, thread = "%s:%d" % listener.getsockname(), threading.Thread(target=refuse_late)
+        thread.start()
+        stack.callback(thread.join)
+        stack.callback(listener.shutdown, socket.SHUT_RDWR)
+        newcomer(net, [seed]).refuses("is outdated", "join", "-",
+                                      input=join_file(new_network_key(), seed))
 
 
 @pytest.mark.slow

@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#define CONNECT_MS 500 /* the most that seeds which are not up add to a join */
-#define REPAIR_CONNECT_MS 5000 /* a repair cannot do without their answers */
+#define CONNECT_MS 500 /* for seeds that are not up, if another one answers */
+#define SLOW_CONNECT_MS 5000 /* if none does, and for a repair */
 
 struct question {
 	const struct config_seed *seed;
@@ -117,10 +117,12 @@ bool key_check(struct plan *p)
 	};
 	enum key_verdict verdict;
 
-	f.file = vote(p, &p->config, key,
-		      f.replaces ? REPAIR_CONNECT_MS : CONNECT_MS);
+	if (!f.replaces)
+		f.file = vote(p, &p->config, key, CONNECT_MS);
+	if (f.file.accepted + f.file.refused == 0)
+		f.file = vote(p, &p->config, key, SLOW_CONNECT_MS);
 	if (f.replaces && f.file.accepted > 0)
-		f.own = vote(p, &p->before, own, REPAIR_CONNECT_MS);
+		f.own = vote(p, &p->before, own, SLOW_CONNECT_MS);
 	verdict = key_judge(&f);
 	if (verdict == KEY_OUTDATED)
 		buf_str(&p->why, "the join file is outdated: the network no "
