@@ -36,7 +36,8 @@
 	X(STOPPED, "stopping")                 \
 	X(SYSTEM, "system error")              \
 	X(NO_RELAY, "no seed can relay the connection") \
-	X(OTHER_MEMBER, "another member answers there")
+	X(OTHER_MEMBER, "another member answers there") \
+	X(NO_ROUTE, "no route from this host")
 
 enum err {
 #define ERR_ENUM(name, text) ERR_##name,

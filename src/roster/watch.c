@@ -90,7 +90,7 @@ static enum roster_outcome ask_peer(const struct check *c, struct waker *waker,
 		return ROSTER_ANSWERED;
 	}
 	if (e == ERR_NOMEM || e == ERR_SYSTEM || e == ERR_STOPPED ||
-	    e == ERR_NO_RELAY)
+	    e == ERR_NO_RELAY || e == ERR_NO_ROUTE)
 		return ROSTER_UNTRIED;
 	return e == ERR_REFUSED ? ROSTER_REFUSED : ROSTER_SILENT;
 }

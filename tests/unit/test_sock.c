@@ -169,8 +169,8 @@ TEST(tells_what_the_network_said_from_what_is_wrong_here)
 		int error;
 		enum err when_at_once, when_later;
 	} rows[] = {
-		{ EHOSTUNREACH, ERR_SYSTEM, ERR_UNREACHED },
-		{ ENETUNREACH, ERR_SYSTEM, ERR_UNREACHED },
+		{ EHOSTUNREACH, ERR_NO_ROUTE, ERR_UNREACHED },
+		{ ENETUNREACH, ERR_NO_ROUTE, ERR_UNREACHED },
 		{ EACCES, ERR_SYSTEM, ERR_UNREACHED },
 		{ EPROTO, ERR_SYSTEM, ERR_UNREACHED },
 		{ ECONNREFUSED, ERR_REFUSED, ERR_REFUSED },
