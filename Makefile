@@ -162,6 +162,7 @@ $(BUILD)/unit/test_snapshot: SCARCE += -Wl,--wrap=seed_talk,--wrap=talk_ask,--wr
 $(BUILD)/unit/test_clock: SCARCE += -Wl,--wrap=clock_gettime
 $(BUILD)/unit/test_dedup_network: SCARCE += -Wl,--wrap=origins_cut_to_covered
 $(BUILD)/unit/test_log: SCARCE += -Wl,--wrap=clock_ms
+$(BUILD)/unit/test_lookup: SCARCE += -Wl,--wrap=sock_resolve
 $(BUILD)/unit/test_keys: SCARCE += -Wl,--wrap=read
 $(BUILD)/unit/test_notice_ask: SCARCE += -Wl,--wrap=talk_recv_raw,--wrap=sock_flow
 $(BUILD)/unit/test_spawn: SCARCE += -Wl,--wrap=opendir

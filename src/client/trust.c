@@ -3,6 +3,7 @@
 #include "io/admin/control.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
+#include "io/os/files.h"
 #include "io/transport/keys.h"
 #include "wire/notice.h"
 
@@ -138,41 +139,14 @@ static bool reaches_key(int fd, const struct ucred *peer, const char *key_file)
 	return is_admitted(fd, peer, at, &st);
 }
 
-/* Returns whether only root and `uid` can change the directory or a component
- * of its path. In a sticky directory such as /tmp, root must own the entry. */
-static bool is_exclusive(uid_t uid, const char *directory)
-{
-	char path[PATH_MAX], *at = strcpy(path, directory);
-	bool step_is_roots = false;
-	struct stat st;
-
-	for (;; at = dirname(at)) {
-		if (lstat(at, &st) != 0 || (st.st_uid != 0 && st.st_uid != uid))
-			return false;
-		if (S_ISDIR(st.st_mode) &&
-		    (st.st_mode & (S_IWGRP | S_IWOTH)) != 0 &&
-		    !((st.st_mode & S_ISVTX) != 0 && step_is_roots))
-			return false;
-		if (strcmp(at, "/") == 0 || strcmp(at, "//") == 0 ||
-		    strcmp(at, ".") == 0)
-			return true;
-		/* After a trailing slash, lstat has followed a link. */
-		step_is_roots = st.st_uid == 0 && at[strlen(at) - 1] != '/';
-	}
-}
-
 /* Returns whether root has given the process behind fd both access to the key
  * and the control directory. Neither proves enough alone: a group such as
  * ssl-cert has members that cannot read this key. */
 static bool is_appointed(int fd, const struct ucred *peer,
 			 const struct config *c)
 {
-	char real[PATH_MAX];
-
 	return reaches_key(fd, peer, c->security.key_file) &&
-	       realpath(c->control.directory, real) != NULL &&
-	       is_exclusive(peer->uid, real) &&
-	       is_exclusive(peer->uid, c->control.directory);
+	       directory_is_exclusive(c->control.directory, peer->uid);
 }
 
 const char *trust_owner(const struct config *c, int fd)

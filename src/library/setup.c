@@ -1,5 +1,6 @@
 #include "library/setup.h"
 
+#include "io/net/remembered.h"
 #include "library/failure.h"
 #include "library/log_function.h"
 
@@ -235,6 +236,7 @@ int setup_read(seedpeer *p, struct buf *warnings)
 	struct config *c = NULL;
 	enum err e = profile_read(&p->profile, &c, path, &s->settings,
 				  wary ? NULL : environ, warnings);
+	int rc;
 
 	if (e == ERR_NOMEM)
 		return failure_of(e);
@@ -250,5 +252,8 @@ int setup_read(seedpeer *p, struct buf *warnings)
 	c->gossip.catch_up |= s->since_last;
 	c->log.level = s->log_level;
 	describe(s, &p->profile);
-	return anchor_paths(p, c);
+	rc = anchor_paths(p, c);
+	if (rc == 0)
+		remembered_use(c);
+	return rc;
 }

@@ -219,6 +219,7 @@ static void report_survey(struct survey *s, struct buf *b)
 		s->request.reg.id = (struct identity){ TEST_INCARNATION, s->self };
 	else
 		s->request.type = MSG_GET_PEER_LIST;
+	lookup_seeds(s->config, 0);
 	for (size_t i = 0; i < s->config->seed_count; i++)
 		s->own_seeds[i] = own_seed(&s->config->seeds[i]);
 	ask_witnesses(s, HEAD_START_MS, INT64_MAX);

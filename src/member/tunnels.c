@@ -193,8 +193,8 @@ static bool find_local(const struct tunnel *l, struct waker *w,
 	size_t n;
 
 	*out = l->owner->bound;
-	if (addr_is_wildcard(out) &&
-	    lookup(l->seed.host, l->seed.port, w, v, &n) == ERR_OK)
+	if (addr_is_wildcard(out) && lookup(l->seed.host, l->seed.port, w,
+					    LOOKUP_QUICK_MS, v, &n) == ERR_OK)
 		for (size_t i = 0; i < n && addr_is_wildcard(out); i++)
 			if (v[i].family == out->family || out->family == ADDR_V6)
 				(void)!sock_local_toward(&v[i], out);

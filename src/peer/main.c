@@ -29,7 +29,7 @@ static int inspect(struct options *o)
 
 	if (status >= 0)
 		return status;
-	seed_names_spread_all(&o->config);
+	seed_names_spread_all(&o->config, INT64_MAX);
 	return o->doctor ? doctor_run(o) : inspect_print(o);
 }
 
@@ -77,5 +77,8 @@ int main(int argc, char **argv)
 		complain("peer: libsodium: no source of random numbers\n");
 		return EXIT_FAILED;
 	}
+	remembered_use(&options.config);
+	if (options.task != TASK_DAEMON)
+		lookup_limit(options.wait_ms);
 	return run_task(options.check ? TASK_CHECK : options.task, &options);
 }

@@ -2,6 +2,7 @@
  * exists, so that all of them wait for main. */
 #include "io/admin/control.h"
 #include "io/admin/notify.h"
+#include "io/net/remembered.h"
 #include "io/os/heap.h"
 #include "io/os/signals.h"
 #include "io/settings/service_user.h"
@@ -48,6 +49,7 @@ int main(int argc, char **argv)
 		status = service_user_prepare(&d.options);
 	if (status >= 0)
 		return status;
+	remembered_use(&d.options.config);
 	signal_fd = signals_block();
 	if (d.options.check) {
 		signals_let_kill();

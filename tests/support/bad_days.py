@@ -23,6 +23,7 @@ import pytest
 import years
 from deploy_operator import finish
 from file_fleet import contents
+from name_server import SILENT, NameServer
 from net import PEER, SLOW, wait_until, within
 from releases import VERSIONS, only
 
@@ -345,6 +346,26 @@ class Cloud(BehindRouter, name="cloud"):
     def finish(self):
         super().finish()
         assert not any(m.is_relayed() for m in self.machines[:-1])
+
+
+class SilentNameServer(Day, name="silent_name_server"):
+    """The seeds have names, which edge has resolved before. Then no look-up is answered."""
+
+    def __init__(self, net, network, released, cleanup):
+        self.dns = NameServer(network, net.directory)
+        cleanup.callback(self.dns.close)
+        super().__init__(net, network, released, cleanup)
+
+    def spoil(self):
+        if not self.edge.is_up():
+            self.edge.state.mkdir(0o700, exist_ok=True)
+            self.edge.run("--list")
+        self.dns.mode = SILENT
+
+    def finish(self):
+        for asker in self.turns:
+            with within(3):
+                self.ask_all(asker, "ok", "--query", "ping")
 
 
 class LastRelease(Day, name="last_release"):

@@ -128,8 +128,9 @@ def network(net):
 def create(net, hosts, names=NAMES):
     """Starts the seeds, and returns the machines, whose daemons do not run yet."""
     net.seeds[:] = [f"{hosts.address(i)}:5345" for i in range(SEEDS)]
+    entries = [f"{name}:5345" for name in hosts.names[:SEEDS]] if hosts.names else net.seeds
     net.config.write_text("[seeds]\n" + "".join(
-        f"{name} = {address}\n" for name, address in zip(NAMES, net.seeds)))
+        f"{name} = {entry}\n" for name, entry in zip(NAMES, entries)))
     net.set_key(KEY)
     machines = [Machine(net, hosts, number, name) for number, name in enumerate(names)]
     for machine in machines[:SEEDS]:

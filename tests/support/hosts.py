@@ -54,6 +54,7 @@ class Hosts:
         self.held = []
         self.relay = None
         self.moved = set()
+        self.names, self.wrapper = None, []  # see name_server.py
         self.private = {}  # the address on the interface of each host in the cloud
         self.behind = {}  # the number of hosts behind each masquerading router
         self.before = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
@@ -97,7 +98,7 @@ class Hosts:
 
     def prefix(self, i):
         """What a command starts with that is to run on host i; its pid stays the same."""
-        return ["nsenter", f"--net=/proc/{self.held[i].pid}/ns/net", "--"]
+        return ["nsenter", f"--net=/proc/{self.held[i].pid}/ns/net", "--", *self.wrapper]
 
     # --- hosts as masquerading routers
 

@@ -17,6 +17,7 @@ CELLS = [
     ("deploy", "behind_router"),
     ("upload_and_download", "cloud"),
     ("absence", "changed_address"),
+    ("confirm", "silent_name_server"),
     ("new_machine", "five_years_old"),
     ("new_machine", "last_release"),
 ]

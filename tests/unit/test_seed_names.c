@@ -90,6 +90,7 @@ TEST(the_own_family_is_asked_first_and_tells_how_many_seeds_there_are)
 		assert_int_equal(count, rows[i].count);
 	}
 	answer = "";
+	strcpy(seed.host, "unknown.example");
 	assert_string_equal(asked(&seed, ADDR_V4, &count),
 			    err_text(ERR_NOT_FOUND));
 	assert_int_equal(count, 0);

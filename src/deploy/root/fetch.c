@@ -7,6 +7,7 @@
 #include "io/transport/seed_talk.h"
 
 #include <fcntl.h>
+#include <glob.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/param.h>
@@ -16,6 +17,7 @@
 
 #define SILENCE_MS 5000
 #define REFUSED_MAX_MS (6 * 3600000) /* until a refused notice is tried again */
+#define UNIT_STATE "/var/lib/seedpeer"
 #define READ_BYTES 65536
 #define ACCEPTED "+" /* what a child prints about the network key */
 #define REFUSED "-"
@@ -52,6 +54,21 @@ static void ask(const struct config_seed *seed, const struct member_key *pass,
 			'\0');
 }
 
+/* Reads a seed's remembered addresses. Before the daemons start, only their
+ * private folders have them, and the shipped units name those. */
+static void recall(const struct config *c, const char *host)
+{
+	glob_t found = { 0 };
+
+	remembered_use(c);
+	remembered_use_folder(UNIT_STATE);
+	(void)glob(UNIT_STATE "/peer-*", 0, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++)
+		remembered_use_folder(found.gl_pathv[i]);
+	globfree(&found);
+	lookup_recall(host);
+}
+
 static void run_child(struct fetcher *f, const struct fetch *own,
 		      struct config_seed seed, uint64_t after, int fd)
 {
@@ -65,6 +82,7 @@ static void run_child(struct fetcher *f, const struct fetch *own,
 	greeting_prepare(&k->keys.v[0], greeting);
 	keyring_wipe(&k->keys);
 	crypto_wipe(&k->own, sizeof k->own);
+	recall(c, seed.host);
 	if (!child_isolate(fd, -1) || !child_become(f->user) ||
 	    prctl(PR_SET_PDEATHSIG, (long)SIGKILL, 0L, 0L, 0L) != 0) {
 		SAY("%s", error_text());
@@ -74,7 +92,7 @@ static void run_child(struct fetcher *f, const struct fetch *own,
 	c->seeds[0] = seed;
 	c->seed_count = 1;
 	if (seed.of != SEED_NAMES_IN_TURN)
-		seed_names_spread_all(c);
+		seed_names_spread_all(c, INT64_MAX);
 	for (size_t i = 0; i < c->seed_count; i++)
 		ask(&c->seeds[i], &pass, f->tries_key ? greeting : NULL, after,
 		    refused, out);

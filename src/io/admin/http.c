@@ -2,7 +2,7 @@
 
 #include "io/admin/http_server.h"
 #include "io/admin/mhd.h"
-#include "io/net/sock.h"
+#include "io/net/lookup.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -32,7 +32,7 @@ static enum err find_place(const struct config_http *c, struct addr *out,
 	enum err e = hostport_split(c->listen, true, host, &port);
 
 	if (e == ERR_OK)
-		e = sock_resolve(host, port, addrs, &n);
+		e = lookup(host, port, NULL, LOOKUP_SLOW_MS, addrs, &n);
 	if (e == ERR_RESOLVER)
 		return refuse(e, c, err_text(e), why);
 	if (e != ERR_OK)

@@ -1,5 +1,7 @@
 #include "io/net/listener.h"
 
+#include "io/net/lookup.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -10,7 +12,7 @@
 
 static const uint8_t own_name[4] = { 127, 0, 1, 1 };
 
-static bool is_own_name(const char *host, const struct addr *a)
+bool listener_is_own_name(const char *host, const struct addr *a)
 {
 	return a->family == ADDR_V4 && memcmp(a->ip, own_name, 4) == 0 &&
 	       strcmp(host, "127.0.1.1") != 0;
@@ -20,11 +22,12 @@ enum err listener_resolve(const char *host, uint16_t port,
 			  struct addr out[SOCK_RESOLVE_MAX], size_t *n,
 			  bool *itself)
 {
-	enum err e = sock_resolve(host, port, out, n);
+	/* An outdated address would end the program, so this is patient. */
+	enum err e = lookup(host, port, NULL, LOOKUP_SLOW_MS, out, n);
 
 	*itself = false;
 	for (size_t i = 0; e == ERR_OK && i < *n; i++)
-		*itself |= is_own_name(host, &out[i]);
+		*itself |= listener_is_own_name(host, &out[i]);
 	if (*itself) {
 		out[0] = (struct addr){ .family = ADDR_V4, .port = port };
 		out[1] = (struct addr){ .family = ADDR_V6, .port = port };

@@ -27,6 +27,8 @@ struct listener {
 enum err MUST_CHECK listener_resolve(const char *host, uint16_t port,
 				     struct addr out[SOCK_RESOLVE_MAX],
 				     size_t *n, bool *itself);
+/* Returns whether `a` is that address, and `host` a name for it. */
+bool listener_is_own_name(const char *host, const struct addr *a);
 
 /* Listens at the first address, which must work; *bound is that address with
  * its actual port. Also listens at the first address of the other family that

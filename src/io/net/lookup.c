@@ -1,66 +1,64 @@
 #include "io/net/lookup.h"
 
+#include "io/os/clock.h"
+
 #include <arpa/inet.h>
+#include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-/* Belongs to the thread, which shares no memory with its caller. */
-struct question {
+#define NAMES_MAX (4 * CONFIG_SEEDS_MAX)
+#define CHECK_MS 10 /* between checks of a waker */
+
+struct name {
 	char host[HOST_MAX];
-	uint16_t port;
-	int fd; /* takes the answer */
+	struct addresses last;
+	enum err error; /* of the last look-up that has ended */
+	bool running;   /* a thread uses this entry */
+	int64_t began_ms;
 };
 
-struct answer {
-	enum err error;
-	size_t n;
-	struct addr v[SOCK_RESOLVE_MAX];
-};
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* lookup.mu */
+static struct cond ended;
+static struct name names[NAMES_MAX]; /* (mu) */
+static size_t count;                 /* (mu) */
+static _Atomic int64_t limit_ms = INT32_MAX;
 
-static void *resolve(void *arg)
+/* Starts afresh, also in a forked child, which has none of the threads. */
+static void reset(void)
 {
-	struct question q = *(struct question *)arg;
-	struct answer a;
-
-	free(arg);
-	memset(&a, 0, sizeof a);
-	a.error = sock_resolve(q.host, q.port, a.v, &a.n);
-	(void)!sock_send(q.fd, &a, sizeof a, INT64_MAX);
-	sock_close(q.fd);
-	return NULL;
+	mutex_init(&mu);
+	cond_init(&ended);
+	count = 0;
 }
 
-/* Takes over fd. */
-static enum err ask(const char *host, uint16_t port, int fd)
+__attribute__((constructor)) static void prepare(void)
 {
-	struct question *q = malloc(sizeof *q);
-	pthread_t thread;
+	reset();
+	(void)pthread_atfork(NULL, NULL, reset);
+}
 
-	if (q != NULL) {
-		*q = (struct question){ .port = port, .fd = fd };
-		snprintf(q->host, sizeof q->host, "%s", host);
-		if (thread_start(&thread, resolve, q, "look-up") == ERR_OK) {
-			pthread_detach(thread);
-			return ERR_OK;
-		}
+/* Returns the entry of a name. In a full table, a new one replaces the one that
+ * is idle longest; if none is idle, the result is NULL. */
+static struct name *find(const char *host) NEEDS(mu)
+{
+	struct name *oldest = NULL;
+
+	for (struct name *x = names; x < names + count; x++) {
+		if (strcmp(x->host, host) == 0)
+			return x;
+		if (!x->running &&
+		    (oldest == NULL || x->began_ms < oldest->began_ms))
+			oldest = x;
 	}
-	free(q);
-	sock_close(fd);
-	return ERR_SYSTEM;
-}
-
-static enum err await(int fd, struct waker *w, struct answer *a)
-{
-	enum err e = waker_watch(w, fd);
-	size_t got;
-
-	if (e == ERR_OK)
-		e = sock_recv(fd, a, sizeof *a, &got, INT64_MAX);
-	waker_unwatch(w);
-	if (e == ERR_OK)
-		return a->error;
-	return waker_stopped(w) ? ERR_STOPPED : e;
+	if (count < NAMES_MAX)
+		oldest = &names[count++];
+	if (oldest != NULL) {
+		*oldest = (struct name){ .began_ms = clock_ms() };
+		snprintf(oldest->host, sizeof oldest->host, "%s", host);
+	}
+	return oldest;
 }
 
 static bool is_numeric(const char *host)
@@ -71,24 +69,161 @@ static bool is_numeric(const char *host)
 	       inet_pton(AF_INET6, host, &ip) == 1;
 }
 
-enum err lookup(const char *host, uint16_t port, struct waker *w,
-		struct addr out[SOCK_RESOLVE_MAX], size_t *n)
+/* Returns a copy of the entry once its look-up has ended, the deadline has
+ * come, or it has run for patience_ms with addresses or for limit_ms without.
+ */
+static struct name await(const char *host, struct waker *w, int64_t patience_ms,
+			 int64_t deadline_ms)
 {
-	struct answer a;
-	int fds[2];
+	struct name copy = { .error = ERR_RESOLVER }, *x;
+
+	if (is_numeric(host)) {
+		copy.error = sock_resolve(host, 1, copy.last.v, &copy.last.n);
+		return copy;
+	}
+	mutex_lock(&mu);
+	while ((x = find(host)) != NULL) {
+		int64_t end_ms =
+			x->began_ms + (x->last.n > 0 ? patience_ms : limit_ms);
+		/* Another caller may have begun the next one already. */
+		bool over = copy.running && copy.began_ms != x->began_ms;
+
+		copy = *x;
+		copy.running &= !over;
+		if (!copy.running || clock_ms() >= MIN(end_ms, deadline_ms) ||
+		    (w != NULL && waker_stopped(w)))
+			break;
+		(void)cond_wait_until(&ended, &mu, clock_ms() + CHECK_MS);
+	}
+	mutex_unlock(&mu);
+	return copy;
+}
+
+static void *resolve(void *arg)
+{
+	struct name *x = arg;
+	struct addresses a = await(x->host, NULL, 0, 0).last;
 	enum err e;
 
-	if (w == NULL || is_numeric(host))
-		return sock_resolve(host, port, out, n);
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds) != 0)
-		return ERR_SYSTEM;
-	e = ask(host, port, fds[1]);
+	remembered_write(x->host, &a, false); /* a reboot empties /run */
+	e = sock_resolve(x->host, 1, a.v, &a.n);
+	mutex_lock(&mu);
+	x->error = e;
 	if (e == ERR_OK)
-		e = await(fds[0], w, &a);
-	sock_close(fds[0]);
-	if (e == ERR_OK) {
-		memcpy(out, a.v, sizeof a.v);
-		*n = a.n;
+		x->last = a;
+	mutex_unlock(&mu);
+	remembered_write(x->host, &a, e == ERR_OK);
+	mutex_lock(&mu);
+	x->running = false;
+	cond_broadcast(&ended);
+	mutex_unlock(&mu);
+	return NULL;
+}
+
+void lookup_recall(const char *host)
+{
+	struct addresses a;
+	struct name *x;
+
+	if (await(host, NULL, 0, 0).last.n > 0)
+		return;
+	a = remembered_read(host);
+	mutex_lock(&mu);
+	x = find(host);
+	if (x != NULL && x->last.n == 0)
+		x->last = a;
+	mutex_unlock(&mu);
+}
+
+/* Starts a look-up unless one runs. Its thread may outlive the caller's signal
+ * mask, so it takes no signals. */
+static void start(const char *host)
+{
+	sigset_t all, before;
+	pthread_t thread;
+	struct name *x;
+	bool idle;
+
+	if (is_numeric(host))
+		return;
+	lookup_recall(host);
+	mutex_lock(&mu);
+	x = find(host);
+	idle = x != NULL && !x->running;
+	if (idle) {
+		x->running = true;
+		x->began_ms = clock_ms();
 	}
-	return e;
+	mutex_unlock(&mu);
+	if (!idle)
+		return;
+	sigfillset(&all);
+	pthread_sigmask(SIG_BLOCK, &all, &before);
+	if (thread_start(&thread, resolve, x, "look-up") == ERR_OK)
+		pthread_detach(thread);
+	else
+		resolve(x);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
+
+static size_t with_port(struct addresses a, uint16_t port, struct addr *out)
+{
+	for (size_t i = 0; i < a.n; i++) {
+		out[i] = a.v[i];
+		out[i].port = port;
+	}
+	return a.n;
+}
+
+enum err lookup(const char *host, uint16_t port, struct waker *w,
+		int64_t patience_ms, struct addr out[SOCK_RESOLVE_MAX],
+		size_t *n)
+{
+	struct name x;
+
+	start(host);
+	x = await(host, w, patience_ms, INT64_MAX);
+	if (w != NULL && waker_stopped(w))
+		return ERR_STOPPED;
+	if (x.last.n == 0)
+		return x.error != ERR_OK ? x.error : ERR_RESOLVER;
+	*n = with_port(x.last, port, out);
+	return ERR_OK;
+}
+
+void lookup_limit(int64_t ms)
+{
+	limit_ms = MIN(MAX(ms, LOOKUP_GUESS_MS), INT32_MAX);
+}
+
+void lookup_seeds(const struct config *c, int64_t deadline_ms)
+{
+	for (size_t i = 0; i < c->seed_count; i++)
+		start(c->seeds[i].host);
+	for (size_t i = 0; i < c->seed_count; i++)
+		(void)await(c->seeds[i].host, NULL, LOOKUP_QUICK_MS,
+			    deadline_ms);
+}
+
+size_t lookup_last(const char *host, uint16_t port,
+		   struct addr out[SOCK_RESOLVE_MAX])
+{
+	return with_port(await(host, NULL, 0, 0).last, port, out);
+}
+
+enum err lookup_doubt(const char *host)
+{
+	struct name x = await(host, NULL, LOOKUP_QUICK_MS, INT64_MAX);
+
+	return x.running && x.error == ERR_OK ? ERR_TIMEOUT : x.error;
+}
+
+bool lookup_has_moved(const char *host, const struct addr *from,
+		      struct waker *w, int64_t deadline_ms)
+{
+	struct name x = await(host, w, 0, 0);
+
+	if (x.error == ERR_OK && addresses_have(&x.last, from))
+		x = await(host, w, LOOKUP_SLOW_MS, deadline_ms);
+	return x.last.n > 0 && !addresses_have(&x.last, from);
 }

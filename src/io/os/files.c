@@ -297,6 +297,35 @@ enum err directory_check(const char *path, struct buf *why)
 	return wrong == NULL ? ERR_OK : files_explain(why, path, wrong);
 }
 
+static bool is_exclusive(uid_t uid, const char *directory)
+{
+	char path[PATH_MAX], *at = strcpy(path, directory);
+	bool step_is_roots = false;
+	struct stat st;
+
+	for (;; at = dirname(at)) {
+		if (lstat(at, &st) != 0 || (st.st_uid != 0 && st.st_uid != uid))
+			return false;
+		if (S_ISDIR(st.st_mode) &&
+		    (st.st_mode & (S_IWGRP | S_IWOTH)) != 0 &&
+		    !((st.st_mode & S_ISVTX) != 0 && step_is_roots))
+			return false;
+		if (strcmp(at, "/") == 0 || strcmp(at, "//") == 0 ||
+		    strcmp(at, ".") == 0)
+			return true;
+		/* After a trailing slash, lstat has followed a link. */
+		step_is_roots = st.st_uid == 0 && at[strlen(at) - 1] != '/';
+	}
+}
+
+bool directory_is_exclusive(const char *path, uid_t uid)
+{
+	char real[PATH_MAX];
+
+	return realpath(path, real) != NULL && is_exclusive(uid, real) &&
+	       is_exclusive(uid, path);
+}
+
 enum err files_read_path(const char *path, size_t max, struct buf *out)
 {
 	int fd = strcmp(path, "-") == 0

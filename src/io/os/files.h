@@ -67,6 +67,9 @@ enum err MUST_CHECK directory_open(const char *path, int *fd, struct buf *why);
 enum err MUST_CHECK directory_check(const char *path, struct buf *why);
 /* May we write there, or, if it is not there, make it? Else errno says why. */
 bool directory_would_do(const char *path);
+/* Returns whether only root and `uid` can change the directory or a component
+ * of its path. In a sticky directory such as /tmp, root must own the entry. */
+bool directory_is_exclusive(const char *path, uid_t uid);
 
 /* Makes the directories on the way to path, as mkdir -p does, with the usual
  * mode. Returns 0, or why that failed: open would only say that one is missing.

@@ -48,6 +48,7 @@
  *   relays.mu     the seeds that may relay a dial        -
  *   conns.mu      the connections of a server            queue.mu, waker.mu
  *   queue.mu      entries of a pool; text for stdout     waker.mu
+ *   lookup.mu     the last addresses of names            waker.mu
  *   waker.mu      the descriptor a thread is blocked on  -
  *   keys.mu       the keys, and their users              -
  *   hooks.mu      the commands of the hooks              -

@@ -9,10 +9,10 @@
 
 #define GREETING_MS 3000
 
-enum err seed_talk(const struct config_seed *seed, const struct asker *as,
-		   const struct message *m, enum message_type want,
-		   struct waker *w, int64_t timeout_ms, struct message *reply,
-		   struct addr *who)
+static enum err ask(const struct config_seed *seed, const struct asker *as,
+		    const struct message *m, enum message_type want,
+		    struct waker *w, int64_t timeout_ms, struct message *reply,
+		    struct addr *who)
 {
 	struct addr addrs[SOCK_RESOLVE_MAX];
 	size_t n = 0, count;
@@ -41,6 +41,23 @@ enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 		if (e == ERR_OK || e == ERR_STOPPED)
 			break;
 	}
+	return e;
+}
+
+enum err seed_talk(const struct config_seed *seed, const struct asker *as,
+		   const struct message *m, enum message_type want,
+		   struct waker *w, int64_t timeout_ms, struct message *reply,
+		   struct addr *who)
+{
+	int64_t deadline_ms = clock_ms() + 2 * timeout_ms;
+	enum err e;
+
+	*who = (struct addr){ 0 };
+	e = ask(seed, as, m, want, w, timeout_ms, reply, who);
+	/* A slow name server may be about to say where the seed has gone. */
+	if (e != ERR_OK && e != ERR_STOPPED && !addr_is_none(who) &&
+	    lookup_has_moved(seed->host, who, w, deadline_ms))
+		e = ask(seed, as, m, want, w, timeout_ms, reply, who);
 	return e;
 }
 

@@ -3,6 +3,7 @@
 #include "base/commands.h"
 #include "core/node.h"
 #include "io/net/interfaces.h"
+#include "io/net/lookup.h"
 #include "io/net/translated.h"
 #include "io/os/clock.h"
 #include "io/transport/greeting.h"
@@ -218,6 +219,8 @@ static const char *cure_of(enum err e, bool keyed)
 	case ERR_TIMEOUT:
 	case ERR_UNREACHED:
 		return "check its host and the firewall";
+	case ERR_NO_ROUTE:
+		return "check the network settings of this host";
 	case ERR_KEY:
 	case ERR_CLOSED:
 	case ERR_RESET:
@@ -389,6 +392,21 @@ static void look_at_clock(struct doctor *d, size_t seed)
 		d->within_ms = llabs(ahead_ms) + half_ms;
 }
 
+/* Reports a name whose remembered addresses are in use. */
+static void look_at_name(struct doctor *d, const char *about, const char *host)
+{
+	enum err e = lookup_doubt(host);
+
+	if (e != ERR_OK)
+		findings_add(&d->findings,
+			     e == ERR_TIMEOUT ? FINDING_NOTE : FINDING_WRONG,
+			     about, cure_of(ERR_RESOLVER, false),
+			     "%s: %s; using its remembered address", host,
+			     e == ERR_TIMEOUT
+				     ? "the name server is slow or silent"
+				     : err_text(e));
+}
+
 /* It answered, or not, when all were asked for their lists. */
 static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 {
@@ -424,6 +442,8 @@ static void look_at_seed(struct doctor *d, size_t i, struct seed_answer *a)
 			     "%s answers, knows %llu peer%s", where,
 			     (unsigned long long)said.count,
 			     said.count == 1 ? "" : "s");
+	if (!addr_is_none(&a->who))
+		look_at_name(d, about, seed->host);
 	if (e == ERR_OK) {
 		if (!here)
 			look_at_own_seed(d, about, &a->who);

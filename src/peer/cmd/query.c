@@ -74,14 +74,16 @@ static int stand_in_for_daemon(const struct options *o)
 }
 
 /* Returns a copy of the configuration with a seed for each address of a name.
- * The original must go on matching that of the local daemon. */
-static const struct config *spread_seeds(const struct config *c)
+ * The original must go on matching that of the local daemon. A name without an
+ * answer leaves a third of the time for the other seeds. */
+static const struct config *spread_seeds(const struct config *c, int left_ms)
 {
 	static struct config copy;
 
 	if (copy.seed_count == 0) {
 		copy = *c;
-		seed_names_spread_all(&copy);
+		seed_names_spread_all(&copy,
+				      clock_ms() + left_ms - left_ms / 3);
 	}
 	return &copy;
 }
@@ -109,7 +111,8 @@ static int route(const struct options *o, const struct request *q,
 			query_show("asking through the local daemon ");
 		status = remote_ask(o, q, lines, summary);
 	} else {
-		how.snapshot.config = spread_seeds(c);
+		how.snapshot.config =
+			spread_seeds(c, clock_left(q->deadline_ms));
 		status = keys_start(&how.snapshot.keys, "peer",
 				    c->security.key_file);
 		relays_configure(keys_relays(how.snapshot.keys),

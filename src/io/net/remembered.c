@@ -1,0 +1,138 @@
+#include "io/net/remembered.h"
+
+#include "io/os/files.h"
+
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define HEAD "seedpeer-addresses 1\n"
+#define TEXT_MAX (sizeof HEAD + (size_t)SOCK_RESOLVE_MAX * ADDR_TEXT_MAX)
+#define FOLDERS_MAX 32
+
+static char *_Atomic folders[FOLDERS_MAX + 1]; /* only grows; ends with NULL */
+
+void remembered_use_folder(const char *path)
+{
+	char *copy = *path != '\0' ? strdup(path) : NULL;
+
+	for (size_t i = 0; copy != NULL && i < FOLDERS_MAX; i++) {
+		char *found = NULL;
+
+		if (atomic_compare_exchange_strong(&folders[i], &found, copy))
+			return;
+		if (strcmp(found, copy) == 0)
+			break;
+	}
+	free(copy);
+}
+
+void remembered_use(const struct config *c)
+{
+	remembered_use_folder(c->control.directory);
+	remembered_use_folder(c->peer.state_dir);
+	remembered_use_folder(c->seed.state_dir);
+}
+
+bool addresses_have(const struct addresses *a, const struct addr *host)
+{
+	for (size_t i = 0; i < a->n; i++)
+		if (addr_same_host(&a->v[i], host))
+			return true;
+	return false;
+}
+
+static bool make_path(const char *folder, const char *host, char out[PATH_MAX])
+{
+	return strchr(host, '/') == NULL &&
+	       snprintf(out, PATH_MAX, "%s/addresses-%s", folder, host) <
+		       PATH_MAX;
+}
+
+static struct addresses parse(char *text)
+{
+	struct addresses a = { 0 };
+
+	if (strncmp(text, HEAD, strlen(HEAD)) != 0)
+		return a;
+	for (text += strlen(HEAD); *text != '\0' && a.n < SOCK_RESOLVE_MAX;) {
+		struct hostport_text line =
+			hostport_text(strsep(&text, "\n"), 1);
+
+		if (text == NULL ||
+		    !addr_parse(line.s, strlen(line.s), &a.v[a.n++]))
+			return (struct addresses){ 0 };
+	}
+	return a;
+}
+
+/* Reads one file, if it is this user's, or if its owner controls the folder. */
+static struct addresses read_file(const char *folder, const char *host,
+				  struct stat *st)
+{
+	char path[PATH_MAX], text[TEXT_MAX] = "";
+	int fd = -1;
+
+	if (make_path(folder, host, path))
+		fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	if (fd >= 0 && fstat(fd, st) == 0 && S_ISREG(st->st_mode) &&
+	    (st->st_mode & (S_IWGRP | S_IWOTH)) == 0 &&
+	    (st->st_uid == geteuid() ||
+	     directory_is_exclusive(folder, st->st_uid)))
+		(void)!read(fd, text, sizeof text - 1);
+	files_close(fd);
+	return parse(text);
+}
+
+struct addresses remembered_read(const char *host)
+{
+	struct addresses newest = { 0 };
+	time_t changed = 0;
+
+	for (size_t i = 0; folders[i] != NULL; i++) {
+		struct stat st = { 0 };
+		struct addresses a = read_file(folders[i], host, &st);
+
+		if (a.n > 0 && (newest.n == 0 || st.st_mtime > changed)) {
+			newest = a;
+			changed = st.st_mtime;
+		}
+	}
+	return newest;
+}
+
+/* Compares without regard to the order, which name servers vary. */
+static bool are_same(const struct addresses *a, const struct addresses *b)
+{
+	for (size_t i = 0; i < b->n; i++)
+		if (!addresses_have(a, &b->v[i]))
+			return false;
+	return a->n == b->n;
+}
+
+void remembered_write(const char *host, const struct addresses *a, bool fresh)
+{
+	char path[PATH_MAX], line[ADDR_TEXT_MAX];
+	struct buf text = { 0 };
+	struct stat st;
+
+	buf_str(&text, HEAD);
+	for (size_t i = 0; i < a->n; i++) {
+		addr_format_host(&a->v[i], line);
+		buf_fmt(&text, "%s\n", line);
+	}
+	for (size_t i = 0; a->n > 0 && folders[i] != NULL; i++) {
+		struct atomic_file file = { AT_FDCWD, .path = path };
+		struct addresses old = read_file(folders[i], host, &st);
+
+		if ((old.n == 0 || (fresh && !are_same(a, &old))) &&
+		    stat(folders[i], &st) == 0 && st.st_uid == geteuid() &&
+		    make_path(folders[i], host, path))
+			(void)files_write(&file, &text, OWN_RIGHTS(0644));
+	}
+	buf_free(&text);
+}

@@ -1,0 +1,134 @@
+"""Seeds with names, while the name server is silent, fails or is slow."""
+
+import contextlib
+import shutil
+import signal
+import socket
+import sys
+from pathlib import Path
+from subprocess import PIPE
+
+import bad_days_fleet
+import pytest
+from deploy_fleet import DEPLOY
+from hosts import ROUTER, run
+from local_host import LIBRARY_CHAT
+from name_server import NXDOMAIN, SERVFAIL, SILENT, NameServer
+from net import BIN, wait_until, within
+
+pytestmark = [pytest.mark.slow, pytest.mark.hosts]
+
+
+@pytest.fixture
+def network(net):
+    with bad_days_fleet.network(net) as hosts:
+        yield hosts
+
+
+@pytest.fixture
+def dns(net, network):
+    with contextlib.closing(NameServer(network, net.directory)) as server:
+        yield server
+
+
+def refresh_as_at_boot(machine):
+    """Runs `refresh` while the state is where only the shipped unit names it."""
+    moved = machine.directory / "lib" / "seedpeer" / "peer-main"
+    moved.parent.mkdir(parents=True)
+    machine.state.rename(moved)
+    user = ["--user", "nobody"] if can_switch_users() else []
+    done = machine.net.run(*machine.prefix, "sh", "-ec", 'mount --bind lib /var/lib; exec "$@"',
+                           "sh", DEPLOY, "-c", "config.ini", "refresh", *user)
+    moved.rename(machine.state)
+    return done.returncode
+
+
+def can_switch_users():
+    return Path("/proc/self/uid_map").read_text().split()[2] != "1"
+
+
+def test_a_machine_reboots_without_a_name_server(net, network, dns):
+    alpha, *_, edge = bad_days_fleet.create(net, network)
+    (edge.directory / "config.ini").chmod(0o644)
+    for machine in alpha, edge:
+        machine.up()
+    wait_until(lambda: len(list(edge.state.glob("addresses-*"))) == 3)
+    wait_until(lambda: list(alpha.directory.glob("seed/addresses-host-0.test")))
+    edge.down()
+    shutil.rmtree(edge.directory / "run")
+
+    dns.mode = NXDOMAIN
+    alpha.down()
+    assert alpha.seed.ends() == 0
+    for folder in "run", "state":
+        shutil.rmtree(alpha.directory / folder)
+    alpha.start_seed()
+    alpha.up()
+    done = alpha.run("doctor")
+    assert b"host-0.test: not found; using its remembered address" in done.stdout
+
+    dns.mode = SERVFAIL
+    assert refresh_as_at_boot(edge) == 0
+
+    dns.mode = SILENT
+    sender = edge.start([sys.executable, LIBRARY_CHAT, "20"], "library", stdin=PIPE,
+                        env={"PYTHONPATH": str(BIN / "lib")})
+    wait_until(lambda: alpha.status()["neighbors"] == 1, 8, "the library has joined")
+    sender.kill()
+    (edge.directory / "run").mkdir(0o755, exist_ok=True)
+    edge.up()
+    wait_until(lambda: len(list(edge.directory.glob("run/addresses-*"))) == 3, 8)
+    done = edge.run("doctor", "--set", "peer.state_dir=")
+    assert b"slow or silent; using its remembered address" in done.stdout
+
+
+def test_wait_holds_without_a_remembered_address(net, network, dns):
+    edge = bad_days_fleet.create(net, network)[-1]
+    dns.mode = SILENT
+    with within(4):
+        commands = [edge.command(*words, "--wait=1")
+                    for words in (["members"], ["query", "ping"], ["send", "hello"])]
+        assert all(command.wait(40) != 0 for command in commands)
+
+
+def test_a_slow_name_server_tells_a_command_where_the_seeds_have_moved(net, network, dns):
+    edge = bad_days_fleet.create(net, network)[-1]
+    edge.state.mkdir()
+    files = [edge.state / f"addresses-{name}" for name in network.names[:3]]
+    for file in files:
+        file.write_text(f"seedpeer-addresses 1\n{network.address(3)}\n")
+        file.chmod(0o644)
+    dns.delay = 1
+    assert edge.run("members").returncode == 0
+    assert any(network.address(i) in file.read_text() for i, file in enumerate(files))
+
+
+def test_a_daemon_starts_before_the_first_answer_and_finds_its_address(net, network, dns):
+    edge = bad_days_fleet.create(net, network)[-1]
+    dns.delay = 1.5
+    edge.up()
+    wait_until(lambda: edge.status()["address"] == edge.address(), 20)
+
+
+def test_a_missing_route_is_named(net, network):
+    edge = bad_days_fleet.create(net, network)[-1]
+    run([*network.prefix(edge.number), "ip", "route", "delete", "default"])
+    edge.up()
+    edge.process.wait_log("no route from this host")
+
+
+def test_a_silent_proxy_is_bypassed_and_a_frozen_member_costs_one_timeout(net, network):
+    *_, delta, edge = bad_days_fleet.create(net, network)
+    delta.up()
+    wait_until(lambda: len(edge.ask("members")) == 1)
+    with socket.create_server((ROUTER, 3128)):
+        run(["nft", "-f", "-"], f"""table ip proxy {{ chain in {{
+            type nat hook prerouting priority -100;
+            ip saddr {network.address(edge.number)} tcp dport 4000 dnat to {ROUTER}:3128; }}; }}\n""")
+        with within(10):
+            assert edge.run("query", "ping", "--wait=40", "--set=overlay.dial_timeout=30s"
+                            ).returncode == 0
+    run(["nft", "delete", "table", "ip", "proxy"])
+    delta.process.send_signal(signal.SIGSTOP)
+    with within(3.5):
+        assert b"unreachable" in edge.run("query", "ping", "--wait=2").stdout

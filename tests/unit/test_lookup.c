@@ -1,0 +1,225 @@
+#include "io/net/lookup.h"
+
+#include "sockets.h"
+
+#include "io/os/files.h"
+
+#include <fcntl.h>
+#include <ftw.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#define HEAD "seedpeer-addresses 1\n"
+#define NOBODY 65534
+#define PATIENT INT32_MAX
+
+/* The Makefile wraps the real function with this. */
+enum err __wrap_sock_resolve(const char *host, uint16_t port,
+			     struct addr out[SOCK_RESOLVE_MAX], size_t *n);
+
+/* Every name is 127.0.0.N for each digit N; without any, it is not found. */
+static const char *_Atomic answer;
+static atomic_bool silent;
+static atomic_int questions;
+static char folder[] = "/tmp/seedpeer-lookup-XXXXXX";
+
+enum err __wrap_sock_resolve(const char *host, uint16_t port,
+			     struct addr out[SOCK_RESOLVE_MAX], size_t *n)
+{
+	const char *digits;
+
+	(void)host;
+	questions++;
+	while (silent)
+		usleep(1000);
+	digits = answer;
+	if (*digits == '\0')
+		return ERR_NOT_FOUND;
+	for (*n = 0; *digits != '\0'; digits++)
+		out[(*n)++] = (struct addr){ { 127, 0, 0, (uint8_t)(*digits - '0') },
+					     port, .family = ADDR_V4 };
+	return ERR_OK;
+}
+
+static int remove_entry(const char *path, const struct stat *st, int kind,
+			struct FTW *where)
+{
+	(void)st;
+	(void)kind;
+	(void)where;
+	return remove(path);
+}
+
+static void remove_folder(void)
+{
+	(void)nftw(folder, remove_entry, 2, FTW_DEPTH | FTW_PHYS);
+}
+
+static const char *path_of(const char *host)
+{
+	static char path[PATH_MAX];
+
+	if (path[0] == '\0') {
+		assert_non_null(mkdtemp(folder));
+		assert_int_equal(atexit(remove_folder), 0);
+		remembered_use_folder(folder);
+	}
+	snprintf(path, sizeof path, "%s/addresses-%s", folder, host);
+	return path;
+}
+
+static void put(const char *host, const char *text)
+{
+	struct atomic_file file = { AT_FDCWD, .path = path_of(host),
+				    .unsynced = true };
+	struct buf b = { (char *)text, .len = strlen(text) };
+
+	assert_true(files_write(&file, &b, OWN_RIGHTS(0644)));
+}
+
+static void assert_file(const char *host, const char *text)
+{
+	struct buf b = { 0 };
+
+	assert_ok(files_read_path(path_of(host), 1000, &b));
+	assert_string_equal(buf_said(&b), text);
+	buf_free(&b);
+}
+
+/* Returns the last number of the first address, or the negative error. */
+static int find(const char *host, int64_t patience_ms)
+{
+	struct addr v[SOCK_RESOLVE_MAX];
+	size_t n;
+	enum err e = lookup(host, 80, NULL, patience_ms, v, &n);
+
+	return e != ERR_OK ? -(int)e : v[0].port == 80 ? v[0].ip[3] : 0;
+}
+
+static int find_as(const char *host, const char *digits)
+{
+	(void)path_of(host);
+	answer = digits;
+	silent = false;
+	return find(host, PATIENT);
+}
+
+TEST(the_last_address_serves_after_a_failure_and_a_new_one_at_once)
+{
+	assert_int_equal(find_as("a", ""), -ERR_NOT_FOUND);
+	assert_int_equal(find_as("a", "1"), 1);
+	assert_int_equal(find_as("a", ""), 1);
+	assert_int_equal(lookup_doubt("a"), ERR_NOT_FOUND);
+	assert_int_equal(find_as("a", "23"), 2);
+	assert_ok(lookup_doubt("a"));
+	assert_int_equal(find_as("a", "32"), 3);
+	assert_file("a", HEAD "127.0.0.2\n127.0.0.3\n");
+}
+
+TEST(a_silent_server_gets_one_question_and_its_late_answer_counts)
+{
+	const struct addr old = { { 127, 0, 0, 1 }, .family = ADDR_V4 };
+
+	put("b", HEAD "127.0.0.1\n");
+	questions = 0;
+	silent = true;
+	for (int i = 0; i < 100; i++)
+		assert_int_equal(find("b", LOOKUP_QUICK_MS), 1);
+	assert_int_equal(lookup_doubt("b"), ERR_TIMEOUT);
+	assert_false(lookup_has_moved("b", &old, NULL, clock_ms() + 20));
+	EVENTUALLY(questions > 0);
+	assert_int_equal(questions, 1);
+	answer = "2";
+	silent = false;
+	EVENTUALLY(lookup_doubt("b") == ERR_OK);
+	assert_true(lookup_has_moved("b", &old, NULL, 0));
+	assert_file("b", HEAD "127.0.0.2\n");
+}
+
+TEST(the_names_of_all_seeds_are_asked_at_once)
+{
+	static struct config c = { .seed_count = CONFIG_SEEDS_MAX };
+
+	for (size_t i = 0; i < c.seed_count; i++)
+		snprintf(c.seeds[i].host, HOST_MAX, "seed-%zu", i);
+	questions = 0;
+	silent = true;
+	lookup_seeds(&c, clock_ms() + 20);
+	EVENTUALLY(questions == CONFIG_SEEDS_MAX);
+	for (size_t i = 0; i < c.seed_count; i++)
+		assert_int_equal(find_as(c.seeds[i].host, ""), -ERR_NOT_FOUND);
+}
+
+TEST(a_damaged_file_is_ignored_and_replaced)
+{
+	static const char *const texts[] = {
+		"", HEAD, HEAD "127.0.0.1", HEAD "127.0.0.1\nname\n",
+		"seedpeer-addresses 2\n127.0.0.1\n"
+	};
+
+	for (size_t i = 0; i < COUNT_OF(texts); i++) {
+		put("c", texts[i]);
+		assert_int_equal(remembered_read("c").n, 0);
+		assert_int_equal(find_as("c", "4"), 4);
+		assert_file("c", HEAD "127.0.0.4\n");
+	}
+	put("c", HEAD "2001:db8::1\n127.0.0.1\n");
+	assert_int_equal(remembered_read("c").n, 2);
+}
+
+TEST(a_lost_file_is_restored_while_the_name_fails)
+{
+	assert_int_equal(find_as("d", "5"), 5);
+	assert_int_equal(unlink(path_of("d")), 0);
+	assert_int_equal(find_as("d", ""), 5);
+	assert_file("d", HEAD "127.0.0.5\n");
+}
+
+TEST(a_failed_write_leaves_the_old_file_and_is_repeated)
+{
+	struct rlimit before, full;
+	int found;
+
+	assert_int_equal(find_as("e", "1"), 1);
+	assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
+	full = (struct rlimit){ 10, before.rlim_max };
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &full), 0);
+	found = find_as("e", "2");
+	assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
+	assert_int_equal(found, 2);
+	assert_file("e", HEAD "127.0.0.1\n");
+	assert_int_equal(find_as("e", "2"), 2);
+	assert_file("e", HEAD "127.0.0.2\n");
+}
+
+TEST(a_file_that_another_user_can_have_written_is_ignored)
+{
+	put("f", HEAD "127.0.0.1\n");
+	assert_int_equal(chmod(path_of("f"), 0664), 0);
+	assert_int_equal(remembered_read("f").n, 0);
+	assert_int_equal(chmod(path_of("f"), 0644), 0);
+	if (geteuid() != 0 || chown(path_of("f"), NOBODY, NOBODY) != 0)
+		return;
+	assert_int_equal(remembered_read("f").n, 1);
+	assert_int_equal(chmod(folder, 01777), 0);
+	assert_int_equal(remembered_read("f").n, 0);
+	assert_int_equal(chmod(folder, 0700), 0);
+}
+
+TEST(a_forked_child_does_not_await_the_look_up_of_its_parent)
+{
+	int status = -1;
+	pid_t pid;
+
+	put("g", HEAD "127.0.0.1\n");
+	questions = 0;
+	silent = true;
+	assert_int_equal(find("g", 0), 1);
+	EVENTUALLY(questions == 1);
+	if ((pid = fork()) == 0)
+		_exit(lookup_doubt("g"));
+	assert_int_equal(waitpid(pid, &status, 0), pid);
+	assert_int_equal(find_as("g", "2"), 2);
+	assert_int_equal(status, 0);
+}
