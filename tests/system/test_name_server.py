@@ -71,9 +71,10 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
     assert refresh_as_at_boot(edge) == 0
 
     dns.mode = SILENT
+    wait_until(lambda: net.known() == {alpha.address()})
     sender = edge.start([sys.executable, LIBRARY_CHAT, "20"], "library", stdin=PIPE,
                         env={"PYTHONPATH": str(BIN / "lib")})
-    wait_until(lambda: alpha.status()["neighbors"] == 1, 8, "the library has joined")
+    wait_until(lambda: len(net.known()) == 2, 8, "a seed lists the library")
     sender.kill()
     (edge.directory / "run").mkdir(0o755, exist_ok=True)
     edge.up()

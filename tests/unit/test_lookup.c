@@ -37,8 +37,10 @@ enum err __wrap_sock_resolve(const char *host, uint16_t port,
 	if (*digits == '\0')
 		return ERR_NOT_FOUND;
 	for (*n = 0; *digits != '\0'; digits++)
-		out[(*n)++] = (struct addr){ { 127, 0, 0, (uint8_t)(*digits - '0') },
-					     port, .family = ADDR_V4 };
+		out[(*n)++] =
+			(struct addr){ { 127, 0, 0, (uint8_t)(*digits - '0') },
+				       port,
+				       .family = ADDR_V4 };
 	return ERR_OK;
 }
 

@@ -10,8 +10,7 @@
 
 /* How long a look-up may take before the last addresses serve. */
 #define LOOKUP_QUICK_MS 250
-#define LOOKUP_SLOW_MS 6000  /* the resolver tries its second server after 5 s \
-			      */
+#define LOOKUP_SLOW_MS 6000  /* a second name server is asked after 5 s */
 #define LOOKUP_GUESS_MS 1000 /* for a name without any, if a guess will do */
 
 /* As sock_resolve, with that patience; also ERR_STOPPED. */
