@@ -125,7 +125,8 @@ def test_a_silent_proxy_is_bypassed_and_a_frozen_member_costs_one_timeout(net, n
     with socket.create_server((ROUTER, 3128)):
         run(["nft", "-f", "-"], f"""table ip proxy {{ chain in {{
             type nat hook prerouting priority -100;
-            ip saddr {network.address(edge.number)} tcp dport 4000 dnat to {ROUTER}:3128; }}; }}\n""")
+            ip saddr {network.address(edge.number)} tcp dport 4000\
+            dnat to {ROUTER}:3128; }}; }}\n""")
         with within(10):
             assert edge.run("query", "ping", "--wait=40", "--set=overlay.dial_timeout=30s"
                             ).returncode == 0
