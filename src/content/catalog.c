@@ -181,7 +181,7 @@ static void follow(struct content *c, const struct value_table *t,
 		set_versions(c, slot, NULL);
 		return;
 	}
-	previous_reuse(c, b);
+	previous_reuse(c, b, slot);
 	if (old != NULL && old != b)
 		previous_note(v, old);
 	v->current = b;
@@ -258,13 +258,16 @@ void catalog_lock(struct content *c) UNCHECKED
 
 /* --- room --- */
 
-/* Checks for room as if `freed` bytes were removed. */
-static int check_room(const struct content *c, uint64_t bytes, uint64_t freed)
+/* Checks for room as if `freed` bytes were removed, which take `footprint` on
+ * the disk. */
+static int check_room(const struct content *c, uint64_t bytes, uint64_t freed,
+		      uint64_t footprint)
 {
 	if (c->used + bytes - freed > c->me->config->store.files_quota)
 		return EDQUOT;
-	return (int64_t)(c->promised + bytes - freed) > folder_room(c) ? ENOSPC
-								       : 0;
+	return (int64_t)(c->promised + bytes - footprint) > folder_room(c)
+		       ? ENOSPC
+		       : 0;
 }
 
 /* Returns how many bytes are missing in the quota or on the disk. */
@@ -283,7 +286,7 @@ static uint64_t shortfall(const struct content *c, uint64_t bytes)
 static int evict(struct content *c, uint64_t bytes)
 {
 	struct blob *victim = NULL;
-	uint64_t spare = 0;
+	uint64_t spare = 0, footprint = 0;
 	bool leaving = false;
 	int error;
 
@@ -293,14 +296,16 @@ static int evict(struct content *c, uint64_t bytes)
 		if (b->keys + b->holds > 0 ||
 		    (!c->complete && b->drop_serial == 0))
 			continue;
-		leaving |= (b->drop_serial != 0 && !previous_is_kept(c, b)) ||
+		leaving |= (b->drop_serial != 0 && !previous_is_kept(c, b) &&
+			    (b->given_up || b->awaits_ms <= clock_ms())) ||
 			   b->jobs > 0;
 		spare += b->charged;
+		footprint += blob_footprint(b);
 		if (victim == NULL || !needed ||
 		    (!b->whole && previous_is_needed(c, victim)))
 			victim = b;
 	}
-	error = check_room(c, bytes, spare);
+	error = check_room(c, bytes, spare, footprint);
 	if (error != 0 || leaving || victim == NULL)
 		return error != 0 ? error : EAGAIN;
 	if (!previous_trim(c, shortfall(c, bytes))) {
@@ -309,6 +314,7 @@ static int evict(struct content *c, uint64_t bytes)
 			return 0;
 		}
 		previous_forget(c, victim); /* its removal awaits the sync */
+		victim->given_up = true;
 	}
 	content_wake(c);
 	return EAGAIN;
@@ -316,7 +322,7 @@ static int evict(struct content *c, uint64_t bytes)
 
 int catalog_reserve(struct content *c, uint64_t bytes)
 {
-	while (bytes > 0 && check_room(c, bytes, 0) != 0) {
+	while (bytes > 0 && check_room(c, bytes, 0, 0) != 0) {
 		int error = evict(c, bytes);
 
 		if (error != 0)

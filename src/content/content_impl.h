@@ -18,6 +18,7 @@
 #define VERSIONS_MAX 4 /* replaced contents of one key */
 #define UNWRITTEN (-1) /* see blob.replaced_ms */
 #define CHECKSUMS 4096 /* cover 1 GiB */
+#define DISK_BLOCK 4096
 #define MISSES_MAX 64
 #define SYNC_BYTES (32U << 20) /* between syncs of a part */
 #define NEWS_MS 5000 /* a Get File with `wait` is answered within this time */
@@ -71,6 +72,9 @@ struct blob {
 	/* Since 1970; 0 while it is current, and UNWRITTEN before its record.
 	 */
 	int64_t replaced_ms;
+	int64_t awaits_ms; /* until then a deleted release awaits the next one
+			    */
+	bool release;      /* it is labelled as the content of a deployment */
 	bool given_up; /* as an old version */
 	bool on_disk, whole, kept, asked, label_saved;
 	bool shared;  /* a `struct versions` may name it so */
@@ -138,6 +142,12 @@ static inline bool blob_is_wanted(const struct blob *b)
 	return b->keys > 0 && (b->on_disk || b->kept || b->asked);
 }
 
+/* Returns about what the content, its list and its label take on the disk. */
+static inline uint64_t blob_footprint(const struct blob *b)
+{
+	return b->on_disk ? (b->charged / DISK_BLOCK + 3) * DISK_BLOCK : 0;
+}
+
 static inline uint32_t slot_count(const struct content *c)
 {
 	return (uint32_t)(c->by_slot.len / sizeof(void *));
@@ -192,8 +202,6 @@ void label_set_replaced(struct blob *b, int64_t replaced_ms);
 void label_save(const struct content *c, struct blob *b);
 void label_load(const struct content *c, struct blob *b);
 uint64_t label_version(const struct blob *b);
-/* Tells whether b is the content of a deployment's release. */
-bool label_is_release(const struct blob *b);
 /* Tells whether b is a later release of the same target as `other`. */
 bool label_is_later_release(const struct blob *b, const struct blob *other);
 /* Returns the slot of a later record of the label's key, or INDEX_NONE. */
@@ -207,15 +215,15 @@ uint64_t label_likeness(const struct blob *b, const struct blob *other);
 /* Notes content that the current one has replaced, if it is of use. */
 void previous_note(struct versions *v, struct blob *old);
 void previous_forget(struct content *c, const struct blob *b);
-/* Notes that a key refers to b. If b was another key's previous content, the
- * two now share it. */
-void previous_reuse(struct content *c, struct blob *b);
+/* Notes that the key in that slot refers to b. If b was another key's previous
+ * content, the two now share it. */
+void previous_reuse(struct content *c, struct blob *b, uint32_t slot);
 /* Tells whether b must stay because its successor is not whole. */
 bool previous_is_needed(const struct content *c, const struct blob *b);
 /* Tells whether b is needed or spare. */
 bool previous_is_kept(const struct content *c, const struct blob *b);
 /* Decides whether a blob without a key stays for now. */
-bool previous_review(struct content *c, struct blob *b);
+bool previous_review(struct content *c, struct blob *b, int64_t wall_ms);
 /* Gives up so many bytes of spare content, each key's oldest first. Returns
  * false if there is none. */
 bool previous_trim(struct content *c, uint64_t bytes);

@@ -29,7 +29,6 @@ struct fetch {
 	struct talk talk;
 	struct pace pace;
 	int fd; /* of the part */
-	int64_t timeout_ms;
 	int64_t asked_ms; /* the last frame to the source */
 	int64_t offer_ms; /* when it last had something to request */
 	enum file_state state;
@@ -45,6 +44,11 @@ struct fetch {
 	uint8_t buffer[PIECE_BYTES];
 };
 
+static int64_t timeout_ms(const struct fetch *f)
+{
+	return f->content->me->config->liveness.timeout_ms;
+}
+
 /* Sends Get File. The first one names the base. */
 static enum err ask(struct fetch *f, struct msg_file m, struct message *reply)
 {
@@ -58,7 +62,7 @@ static enum err ask(struct fetch *f, struct msg_file m, struct message *reply)
 	}
 	m.stream = f->asked_ms == 0 && f->blob->ref.size > STREAM_MIN_BYTES;
 	m.throttled = source_is_throttled(f->content);
-	return source_ask(&f->talk, &f->blob->ref, m, f->timeout_ms, reply);
+	return source_ask(&f->talk, &f->blob->ref, m, timeout_ms(f), reply);
 }
 
 /* Records an answer. In a LAN, the lowest address fetches for all, as long as
@@ -174,7 +178,7 @@ static enum err request(struct fetch *f)
 		f->requests[f->sent++ % REQUESTS_MAX] = m.part;
 		f->asked_ms = clock_ms();
 		pace_request(&f->pace, f->asked_ms, part_cost(&m.part));
-		e = talk_send(&f->talk, &m, f->asked_ms + f->timeout_ms);
+		e = talk_send(&f->talk, &m, f->asked_ms + timeout_ms(f));
 	}
 	return e;
 }
@@ -283,7 +287,7 @@ static enum err receive(struct fetch *f)
 {
 	struct msg_part asked = f->requests[f->answered++ % REQUESTS_MAX];
 	struct message m = { 0 };
-	enum err e = talk_recv(&f->talk, &m, clock_ms() + f->timeout_ms);
+	enum err e = talk_recv(&f->talk, &m, clock_ms() + timeout_ms(f));
 	struct msg_part part = m.part;
 	size_t got = 0;
 
@@ -295,7 +299,7 @@ static enum err receive(struct fetch *f)
 	f->pace.outstanding -= part_cost(&asked);
 	f->used_base |= part.base_length > 0 && f->packer.base.fd >= 0;
 	e = talk_recv_raw(&f->talk, f->buffer, part_wire_bytes(&part), &got,
-			  f->timeout_ms);
+			  timeout_ms(f));
 	if (e == ERR_OK && part_is_packed(&part) &&
 	    !unpack(&f->packer, &part, f->buffer))
 		return ERR_SYNTAX;
@@ -430,7 +434,6 @@ void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
 	f->content = c;
 	f->blob = b;
 	f->download = b->download;
-	f->timeout_ms = c->me->config->liveness.timeout_ms;
 	while (f->download->draws[f->place] != NULL)
 		f->place++;
 	waker_init(&f->draw.waker);

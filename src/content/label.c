@@ -27,6 +27,7 @@ void label_set(struct blob *b, const struct record *r)
 	b->label_saved &= b->label != NULL && strcmp(b->label, text) == 0;
 	free(b->label);
 	b->label = strdup(text);
+	b->release = b->label != NULL && strstr(b->label, RELEASE) != NULL;
 	label_set_replaced(b, 0);
 }
 
@@ -67,6 +68,7 @@ void label_load(const struct content *c, struct blob *b)
 				    UNWRITTEN);
 	}
 	b->label_saved = b->label != NULL;
+	b->release = b->label != NULL && strstr(b->label, RELEASE) != NULL;
 	files_close(fd);
 }
 
@@ -75,17 +77,12 @@ uint64_t label_version(const struct blob *b)
 	return strtoull(b->label != NULL ? b->label : "", NULL, 10);
 }
 
-bool label_is_release(const struct blob *b)
-{
-	return b->label != NULL && strstr(b->label, RELEASE) != NULL;
-}
-
 bool label_is_later_release(const struct blob *b, const struct blob *other)
 {
 	const char *x, *y;
 	size_t n;
 
-	if (!label_is_release(b) || !label_is_release(other))
+	if (!b->release || !other->release)
 		return false;
 	x = strstr(b->label, RELEASE);
 	y = strstr(other->label, RELEASE);

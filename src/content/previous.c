@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 #define SPARE_MS (7 * INT64_C(86400000))
+#define LATE_MS 30000      /* an older deletion has come with a catch-up, */
+#define CATCH_UP_MS 600000 /* whose other records may take this long */
 
 /* Returns where the blob is noted as replaced content, or NULL. */
 static struct blob **place_of(const struct content *c, const struct blob *b)
@@ -75,16 +77,23 @@ void previous_forget(struct content *c, const struct blob *b)
 		cut(v, (size_t)(place - v->old));
 }
 
-void previous_reuse(struct content *c, struct blob *b)
+void previous_reuse(struct content *c, struct blob *b, uint32_t slot)
 {
 	struct versions *v = versions_at(c, b->slot);
+	struct blob **at = place_of(c, b);
 
-	if (b->whole && v != NULL && v->old[0] == b) {
+	if (at != NULL && at == v->old && slot != b->slot && !b->release) {
 		v->shared = b->ref.id;
 		b->shared = true;
+		cut(v, 0);
+	} else if (at != NULL) {
+		for (; at != &v->partial && at < v->old + VERSIONS_MAX - 1;
+		     at++)
+			at[0] = at[1];
+		*at = NULL;
 	}
-	previous_forget(c, b);
 	b->given_up = false;
+	b->awaits_ms = 0;
 }
 
 bool previous_is_kept(const struct content *c, const struct blob *b)
@@ -97,7 +106,9 @@ bool previous_is_needed(const struct content *c, const struct blob *b)
 	const struct versions *v = versions_at(c, b->slot);
 
 	return v != NULL && (!v->current->whole || v->current->suspect) &&
-	       (v->partial == b || (v->old[0] == b && !label_is_release(b)));
+	       (v->partial == b ||
+		(v->old[0] == b &&
+		 (!b->release || blob_is_wanted(v->current))));
 }
 
 /* Passes spare content to another key that had it and still needs it. */
@@ -111,7 +122,7 @@ static void hand_over(struct content *c, struct blob *b)
 		if (v == NULL || !digest_equal(v->shared, b->ref.id) ||
 		    v->current->whole)
 			continue;
-		previous_reuse(c, b);
+		previous_reuse(c, b, slot);
 		b->slot = slot;
 		r = value_record(table_at(hub_lock_values(c->me->hub), slot));
 		r.version--; /* a restart finds it replaced */
@@ -123,14 +134,21 @@ static void hand_over(struct content *c, struct blob *b)
 	}
 }
 
-/* Tells whether records are arriving that the catalog has yet to follow. */
-static bool is_behind(const struct content *c)
+/* Tells whether the successor of a deleted release may be on its way. A
+ * catch-up brings the deletion first, and may be interrupted or forwarded. */
+static bool awaits_next(struct content *c, struct blob *b, int64_t wall_ms)
 {
 	bool behind = hub_value_outlook(c->me->hub, DISK_NONE).catching_up;
+	const struct value_table *t = hub_lock_values(c->me->hub);
+	const struct value *deletion = table_at(t, b->slot);
+	bool late = deletion != NULL &&
+		    (int64_t)value_record(deletion).version < wall_ms - LATE_MS;
 
-	behind |= hub_lock_values(c->me->hub)->file_serial > c->position;
+	behind |= t->file_serial > c->position;
 	hub_unlock_values(c->me->hub);
-	return behind;
+	if (b->awaits_ms == 0)
+		b->awaits_ms = clock_ms() + (late ? CATCH_UP_MS : 0);
+	return behind || clock_ms() < b->awaits_ms;
 }
 
 /* Makes a deleted release a version of the target's next one. Each release has
@@ -145,22 +163,22 @@ static bool adopt(struct content *c, struct blob *b)
 			next = o;
 	if (next != NULL) {
 		b->slot = next->slot;
+		b->awaits_ms = 0;
 		insert(versions_at(c, b->slot), b);
 	}
 	return next != NULL;
 }
 
-bool previous_review(struct content *c, struct blob *b)
+bool previous_review(struct content *c, struct blob *b, int64_t wall_ms)
 {
-	/* A catch-up brings the deletion before the next release. */
-	if (b->whole && b->drop_serial != 0 && !b->given_up &&
-	    label_is_release(b) && !previous_is_kept(c, b) && !adopt(c, b))
-		return is_behind(c);
+	if (b->release && b->whole && b->drop_serial != 0 && !b->given_up &&
+	    !previous_is_kept(c, b) && !adopt(c, b))
+		return awaits_next(c, b, wall_ms);
 	if (b->shared && b->whole && previous_is_kept(c, b) &&
 	    !previous_is_needed(c, b))
 		hand_over(c, b);
 	if (!previous_is_needed(c, b) &&
-	    (!b->whole || llabs(clock_wall_ms() - b->replaced_ms) > SPARE_MS))
+	    (!b->whole || llabs(wall_ms - b->replaced_ms) > SPARE_MS))
 		previous_forget(c, b);
 	return previous_is_kept(c, b);
 }

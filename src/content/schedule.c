@@ -260,6 +260,7 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 {
 	struct pass p = { clock_ms(), .wait_ms = IDLE_TICK_MS };
 	uint64_t missing = 0, spare = 0;
+	int64_t wall_ms = clock_wall_ms();
 
 	p.fast = uplink_is_fast(&c->uplink, p.now_ms);
 	p.neighbor_count = hub_neighbors(c->me->hub, p.neighbors);
@@ -277,10 +278,10 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 		if (b->restart && b->jobs == 0)
 			clear_download(c, b);
 		label_save(c, b);
-		if (b->keys + b->holds == 0 && !previous_review(c, b))
+		if (b->keys + b->holds == 0 && !previous_review(c, b, wall_ms))
 			expire(c, &p, b);
 		else if (b->keys + b->holds == 0 && !previous_is_needed(c, b))
-			spare += b->charged;
+			spare += blob_footprint(b);
 		else if (blob_is_wanted(b) && !b->restart && !c->closing &&
 			 (!b->whole || b->suspect))
 			consider(c, &p, b);

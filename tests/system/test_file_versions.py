@@ -148,6 +148,28 @@ def test_old_versions_leave_other_programs_as_much_room_as_they_take(net):
     host.wait_status(files_bytes=21 * MB)
 
 
+@pytest.mark.hosts
+@pytest.mark.slow
+def test_the_blocks_of_small_versions_make_room_too(net):
+    net.start_seeds(1)
+    host = ValueHost(net)
+    host.up_on_tmpfs(12)
+    for _ in range(20):
+        versions(host, 5, 100)
+    room = os.statvfs(f"/proc/{host.process.pid}/root{net.directory}/small")
+    File(room.f_bavail * room.f_frsize - 12 * 2**20 // 10 + 400_000).put(host)
+
+
+@pytest.mark.sanitize
+def test_going_back_to_a_version_keeps_the_others(net):
+    host = single(net)
+    files = versions(host, 4)
+    for index, before in (2, 3), (1, 2), (2, 1):
+        files[index].put(host)
+        assert previous(host, files[0]) == files[before].data
+    holds(lambda: len(contents(host)) == 4, 0.3)
+
+
 def test_an_upload_without_a_record_and_a_reset_leave_no_versions(net):
     host = single(net)
     files, unwritten = versions(host, 2), File()
@@ -187,15 +209,22 @@ def test_a_deleted_release_is_a_version_of_the_next_one_of_its_target(net):
 
 
 @pytest.mark.slow
-def test_a_catch_up_keeps_a_deleted_release_until_the_next_one_is_known(net):
+@pytest.mark.parametrize("interrupted", [False, True])
+def test_a_catch_up_keeps_a_deleted_release_until_the_next_one_is_known(net, interrupted):
     host, old, new = single(net), File(), File()
     old.key, new.key = (f"file~seedpeer.deploy.content.app.{serial}" for serial in (1, 2))
-    old.put(host)
+    source = Source(net, host, old).announce(old)
+    old.arrives(host)
+    source.link.close()
     source = Source(net, host)
-    write(source, old.key, "", 1 << 50)
+    write(source, old.key, "", 2 if interrupted else 1 << 50)
     source.link.ping()
+    if interrupted:
+        host.restart()
     holds(old.path(host).exists, 1)
-    source.link.send_bytes(values_frame(new.record(), number=2, round=1))
+    if interrupted:
+        source = Source(net, host)
+    source.link.send_bytes(values_frame(new.record(), number=2 - interrupted, round=1))
     wait_until(new.path(host, ".part").exists)
     holds(old.path(host).exists, 1.2)
 
