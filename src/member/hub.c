@@ -449,12 +449,19 @@ void hub_configure(struct hub *h, const struct config *c)
 {
 	struct event ev = { .kind = EV_CONFIG, .config = c };
 	struct link_limits limits = hub_link_limits(c);
+	struct config_liveness old;
 	struct work w;
 
 	hub_begin(h, &w);
+	old = h->me->config->liveness;
 	h->me->config = c; /* what the node asks for is meant by this one */
 	seeds_configure(h->me->seeds, c);
-	tunnels_update(h->me->tunnels, node_self(h->node));
+	/* A seed learns the timeout only when a tunnel opens. */
+	if (old.interval_ms != c->liveness.interval_ms ||
+	    old.timeout_ms != c->liveness.timeout_ms)
+		tunnels_restart(h->me->tunnels, node_self(h->node));
+	else
+		tunnels_update(h->me->tunnels, node_self(h->node));
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		if (h->links[i] != NULL)
 			link_limit(h->links[i], &limits);

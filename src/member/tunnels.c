@@ -23,7 +23,7 @@ struct tunnel {
 	struct config_seed seed;
 	struct identity self;
 	struct addr address;  /* at which the seed has answered */
-	atomic_bool obsolete; /* the seed or the identity has changed */
+	atomic_bool obsolete; /* another one takes its place, if any */
 	struct addr lan[LAN_MAX]; /* as this seed says; under the lock */
 	size_t lan_count;
 	bool tried;           /* written under the lock, by its thread */
@@ -231,7 +231,7 @@ static int64_t use_tunnel(struct tunnel *l, struct waker *w)
 		if (e == ERR_KEY) /* a rotation needs no warning */
 			return open_ms;
 	}
-	if (e != ERR_STOPPED)
+	if (e != ERR_STOPPED && !l->obsolete)
 		note_state(l, e == ERR_FULL ? "[seed] max_relayed is reached"
 					    : err_text(e));
 	return open_ms;
