@@ -30,6 +30,8 @@ struct reading {
 	bool whole;      /* there was a frame; reset by who wants to know */
 	enum err breach; /* what ended it early, or ERR_OK */
 	const char *why;
+	int64_t read_ms; /* when bytes last arrived */
+	bool idle;       /* they came after a silence */
 	/* Not zeroed: a quiet link never touches most of these pages. */
 	struct gather gather; /* Messages that go into v[n] */
 	struct arrival v[ARRIVALS];
@@ -374,6 +376,21 @@ static bool fill(struct member *me, struct link *l, const struct pace *pace,
 	return true;
 }
 
+/* Lets the reply to the next ping carry TCP's acknowledgement, which after a
+ * silence would take a packet of its own. That ends with the first read of a
+ * burst, whose sender may be waiting for acknowledgements. */
+static void time_acks(const struct member *me, const struct link *l,
+		      struct reading *r)
+{
+	int64_t now_ms = clock_ms();
+	bool idle = now_ms - r->read_ms >= me->config->liveness.interval_ms / 2;
+
+	if (idle || r->idle)
+		sock_acknowledge(l->fd, idle);
+	r->idle = idle;
+	r->read_ms = now_ms;
+}
+
 static bool read_some(struct member *me, struct link *l, struct reading *r,
 		      struct pace *pace)
 {
@@ -388,6 +405,8 @@ static bool read_some(struct member *me, struct link *l, struct reading *r,
 		if (!take_some(me, l, r))
 			return false;
 	} while (r->full);
+	if (got > 0)
+		time_acks(me, l, r);
 	partial = inbox_partial(&l->inbox);
 	c = &me->config->gossip;
 	strict = link_has_minimum_rate(l, c->slow_bytes);

@@ -133,7 +133,7 @@ static enum outcome query(const struct request *q, struct talk *t, int limit_ms,
 	enum err e;
 
 	memcpy(m.query.name, q->name, strnlen(q->name, NETWORK_MAX - 1));
-	sock_keep_alive(t->fd, KEEPALIVE_PROBES);
+	sock_keep_alive(t->fd, KEEPALIVE_PROBES, 0);
 	t->fixed_deadlines = true; /* --wait is the total */
 	e = talk_ask(t, &m, MSG_ANSWER, &reply,
 		     clock_ms() + left_ms + GRACE_MS);

@@ -6,6 +6,7 @@
 #define BUFFER_BYTES 65536
 #define IDLE_MS 15000
 #define STALL_MS 60000     /* without room for a single byte */
+#define PROBED_MS 10000    /* a shorter silence costs no probe */
 #define KEEPALIVE_PROBES 6 /* a minute */
 
 static enum err send_all(int fd, struct iovec v)
@@ -24,19 +25,32 @@ static enum err send_all(int fd, struct iovec v)
 	return e;
 }
 
+/* Spares a connection the probes during a silence as long as the one that has
+ * just ended: a link with rare pings watches itself. */
+static void allow_silence(int fd, int64_t ms)
+{
+	if (ms >= PROBED_MS)
+		sock_keep_alive(fd, KEEPALIVE_PROBES, (int)(ms / 1000));
+}
+
 void splice_copy(int from, int to, const atomic_uint *running,
 		 atomic_uint_fast64_t *bytes)
 {
 	char buffer[BUFFER_BYTES];
 	enum err e = sock_patience(from, IDLE_MS) ? ERR_OK : ERR_SYSTEM;
+	int64_t heard_ms = clock_ms();
 
-	sock_keep_alive(from, KEEPALIVE_PROBES);
+	sock_keep_alive(from, KEEPALIVE_PROBES, 0);
 	sock_keep_short(from);
 	while (e == ERR_OK) {
 		size_t n = 0;
 
 		e = sock_recv(from, buffer, sizeof buffer, &n, INT64_MAX);
 		*bytes += n;
+		if (n > 0) {
+			allow_silence(from, clock_ms() - heard_ms);
+			heard_ms = clock_ms();
+		}
 		if (e == ERR_OK)
 			e = send_all(to, (struct iovec){ buffer, n });
 		else if (e == ERR_TIMEOUT && *running > 1)
