@@ -57,6 +57,7 @@ static enum err ask(struct member *me, struct dial_job *j, struct talk *t,
 		return e;
 	*rtt_ms = clock_ms();
 	m.peer_request.time_ms = clock_wall_ms();
+	m.peer_request.brief = true;
 	e = talk_ask(t, &m, MSG_PEER_REPLY, reply, deadline);
 	*rtt_ms = clock_ms() - *rtt_ms;
 	return e;

@@ -148,6 +148,9 @@ static bool step_about(struct hub *h, const struct event *ev, struct link *l)
 
 	hub_begin(h, &w);
 	w.subject = l;
+	if (l != NULL)
+		l->brief = ev->kind == EV_REQUEST ? ev->request.request->brief
+						  : ev->dialed.reply->brief;
 	if (l == NULL || admit_locked(h, l, &w))
 		hub_step_locked(h, ev, &w);
 	else if (ev->kind == EV_DIALED)
@@ -279,7 +282,8 @@ static void arrive_locked(struct hub *h, struct link *l,
 	arrival_event(&ev, l, a);
 	if (control)
 		note_life(h, l, &a->control);
-	if (control && a->control.type == MSG_LIVELINESS_REPLY)
+	if (control && a->control.type == MSG_LIVELINESS_REPLY &&
+	    (a->control.liveliness_reply.time_ms != 0 || !l->brief))
 		note_clock_locked(h, l->slot,
 				  a->control.liveliness_reply.time_ms);
 	if (control && a->control.type == MSG_HAVE)

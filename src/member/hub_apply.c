@@ -142,6 +142,26 @@ static void log_said(struct hub *h, const struct link *l,
 		detail_log(log, WAY_OUT, &l->who, m);
 }
 
+/* Turns a ping or its reply into the brief form, if the link has it. The time
+ * is told once in each minute of the clock, and so at once after a jump. */
+static void shorten(struct link *l, struct message *m)
+{
+	const int64_t minute_ms = 60000;
+	int64_t minute;
+
+	if (l == NULL || !l->brief)
+		return;
+	if (m->type == MSG_LIVELINESS)
+		m->type = MSG_PING;
+	if (m->type != MSG_LIVELINESS_REPLY)
+		return;
+	m->type = MSG_PONG;
+	minute = m->liveliness_reply.time_ms / minute_ms;
+	if (minute == l->minute)
+		m->liveliness_reply.time_ms = 0;
+	l->minute = minute;
+}
+
 static void say_locked(struct hub *h, struct work *w, const struct effect *e)
 	NEEDS(h->mu)
 {
@@ -151,6 +171,8 @@ static void say_locked(struct hub *h, struct work *w, const struct effect *e)
 
 	if (m.type == MSG_LIVELINESS_REPLY)
 		m.liveliness_reply.time_ms = clock_wall_ms();
+	if (e->links != 0) /* a ping or reply is for a single link */
+		shorten(h->links[__builtin_ctz(e->links)], &m);
 	b = encode(h, &m);
 	/* An announcement is not made twice: they are told of everything. Not
 	 * at once, or who has drained already would be told without end. */
@@ -246,6 +268,7 @@ static void verdict_locked(struct hub *h, struct work *w,
 		  peer_verdict_name(r->verdict), r->redirect.n);
 	seeds_copy_name(h->me->seeds, reply.peer_reply.about);
 	reply.peer_reply.time_ms = r->ages ? clock_wall_ms() : 0;
+	reply.peer_reply.brief = l->brief;
 	tell_locked(h, w, l, &reply);
 	if (e->link != LINK_NONE)
 		enter_locked(h, l, e->link, "accepted");

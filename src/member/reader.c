@@ -160,6 +160,9 @@ static enum err next(struct member *me, struct link *l, struct reading *r)
 		free(m.memory);
 		return e;
 	}
+	if (m.type == MSG_PING || m.type == MSG_PONG)
+		m.type = m.type == MSG_PING ? MSG_LIVELINESS
+					    : MSG_LIVELINESS_REPLY;
 	e = end_batch(r);
 	if (e == ERR_OK)
 		r->v[r->n++] = (struct arrival){ .control = m };

@@ -81,6 +81,8 @@ SAMPLES = [
     '{"type":"File","state":"fetching","held":5,"received":7,"pieces":"AQ=="}',
     '{"type":"Get Part","offset":8589934592,"length":262144,"list":true}',
     '{"type":"Part","length":1}',
+    '{"type":"Ping","n":1}',
+    '{"type":"Pong","n":1,"l":4,"t":1764000090790,"k":2}',
     '{"type":"Get Notice","serial":0}',
     '{"type":"Notice","serial":7,"length":8388608}',
     '{"type":"Value Request","action":"store","keys":"file~a","size":5}',

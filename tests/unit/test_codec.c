@@ -109,6 +109,10 @@ static const struct {
 	  "'time':" MAX "}",
 	  { .type = MSG_LIVELINESS_REPLY,
 	    .liveliness_reply = { 4, { 1, A1 }, 3, SEQ_MAX } } },
+	{ "{'type':'Ping','n':4}", { .type = MSG_PING, .liveliness = { 4 } } },
+	{ "{'type':'Pong','n':4,'l':3,'t':" MAX ",'k':2}",
+	  { .type = MSG_PONG,
+	    .liveliness_reply = { 4, { 0 }, 3, SEQ_MAX, 2 } } },
 	{ "{'type':'Message','origin':'1.2.3.4:5','incarnation':3,'seq':1,"
 	  "'time':2,'data':'it is me',"
 	  "'key':'" KEY "','signature':'" SIGNATURE "'}",

@@ -20,7 +20,8 @@ TEST(names_every_type_as_the_protocol_does)
 		"Get Cells, Cells, Equal Cells, Offer, Fetch, Values, Value "
 		"Request, "
 		"Value Reply, Listen, Connect, Ring, Accept, Relay Reply, "
-		"Get File, File, Get Part, Part, Get Notice, Notice, ?, ");
+		"Get File, File, Get Part, Part, Get Notice, Notice, "
+		"Ping, Pong, ?, ");
 }
 
 TEST(names_every_reason_and_verdict)

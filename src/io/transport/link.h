@@ -99,6 +99,8 @@ struct link {
 	uint8_t slot;       /* (o) */
 	uint64_t era;       /* (o) keys_era when it was admitted */
 	atomic_bool behind; /* (o) to write: waiting for it is no use */
+	bool brief;         /* (o) both ends know Ping and Pong */
+	int64_t minute;     /* (o) of the last time that a Pong told */
 	int64_t path_ms;    /* (o) when its path may be checked again */
 	struct path_watch path; /* (o) */
 	struct link_silence {
