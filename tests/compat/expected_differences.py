@@ -105,12 +105,6 @@ for version in "0.4.0", "0.5.0":
         "the hint now says `peer members` instead of `peer --members`")
     EXPECTED[version]["test_library.py::test_only_the_public_functions_are_exported"] = (
         "the library has new functions, under a new symbol version")
-for differences in EXPECTED.values():
-    for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
-                 "test_who_only_publishes_asks_for_no_history"):
-        for host in "v4", "v6":
-            differences[f"test_protocol_document.py::{test}[{host}]"] = (
-                "it rejects new fields of Peer Request; peers ignore unknown fields")
 
 EXPECTED["0.6.0"] = {
     "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works":
@@ -190,6 +184,12 @@ for version in "0.5.0", "0.6.0", "0.7.0":
             "test_completion.py::"
             f"test_keys_machines_and_queries_are_offered_where_they_are_expected[{shell}]"
         ] = "the old completion offers the printed line `relay` as a query"
+for differences in EXPECTED.values():
+    for test in ("test_what_a_peer_sends_by_itself_has_the_form_of_the_document",
+                 "test_who_only_publishes_asks_for_no_history"):
+        for host in "v4", "v6":
+            differences[f"test_protocol_document.py::{test}[{host}]"] = (
+                "it rejects new fields of Peer Request; peers ignore unknown fields")
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 NOT_RUN = {
