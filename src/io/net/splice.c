@@ -25,20 +25,12 @@ static enum err send_all(int fd, struct iovec v)
 	return e;
 }
 
-/* Spares a connection the probes during a silence as long as the one that has
- * just ended: a link with rare pings watches itself. */
-static void allow_silence(int fd, int64_t ms)
-{
-	if (ms >= PROBED_MS)
-		sock_keep_alive(fd, KEEPALIVE_PROBES, (int)(ms / 1000));
-}
-
 void splice_copy(int from, int to, const atomic_uint *running,
 		 atomic_uint_fast64_t *bytes)
 {
 	char buffer[BUFFER_BYTES];
 	enum err e = sock_patience(from, IDLE_MS) ? ERR_OK : ERR_SYSTEM;
-	int64_t heard_ms = clock_ms();
+	int64_t heard_ms = clock_ms(), quiet_ms;
 
 	sock_keep_alive(from, KEEPALIVE_PROBES, 0);
 	sock_keep_short(from);
@@ -47,10 +39,13 @@ void splice_copy(int from, int to, const atomic_uint *running,
 
 		e = sock_recv(from, buffer, sizeof buffer, &n, INT64_MAX);
 		*bytes += n;
-		if (n > 0) {
-			allow_silence(from, clock_ms() - heard_ms);
-			heard_ms = clock_ms();
-		}
+		quiet_ms = clock_ms() - heard_ms;
+		/* A link with rare pings needs no probes between them. */
+		if (n > 0 && quiet_ms >= PROBED_MS)
+			sock_keep_alive(from, KEEPALIVE_PROBES,
+					(int)(quiet_ms / 1000));
+		if (n > 0)
+			heard_ms += quiet_ms;
 		if (e == ERR_OK)
 			e = send_all(to, (struct iovec){ buffer, n });
 		else if (e == ERR_TIMEOUT && *running > 1)
