@@ -148,6 +148,9 @@ static bool step_about(struct hub *h, const struct event *ev, struct link *l)
 
 	hub_begin(h, &w);
 	w.subject = l;
+	if (l != NULL)
+		l->brief = ev->kind == EV_REQUEST ? ev->request.request->brief
+						  : ev->dialed.reply->brief;
 	if (l == NULL || admit_locked(h, l, &w))
 		hub_step_locked(h, ev, &w);
 	else if (ev->kind == EV_DIALED)
@@ -279,7 +282,8 @@ static void arrive_locked(struct hub *h, struct link *l,
 	arrival_event(&ev, l, a);
 	if (control)
 		note_life(h, l, &a->control);
-	if (control && a->control.type == MSG_LIVELINESS_REPLY)
+	if (control && a->control.type == MSG_LIVELINESS_REPLY &&
+	    (a->control.liveliness_reply.time_ms != 0 || !l->brief))
 		note_clock_locked(h, l->slot,
 				  a->control.liveliness_reply.time_ms);
 	if (control && a->control.type == MSG_HAVE)
@@ -449,12 +453,19 @@ void hub_configure(struct hub *h, const struct config *c)
 {
 	struct event ev = { .kind = EV_CONFIG, .config = c };
 	struct link_limits limits = hub_link_limits(c);
+	struct config_liveness old;
 	struct work w;
 
 	hub_begin(h, &w);
+	old = h->me->config->liveness;
 	h->me->config = c; /* what the node asks for is meant by this one */
 	seeds_configure(h->me->seeds, c);
-	tunnels_update(h->me->tunnels, node_self(h->node));
+	/* A seed learns the timeout only when a tunnel opens. */
+	if (old.interval_ms != c->liveness.interval_ms ||
+	    old.timeout_ms != c->liveness.timeout_ms)
+		tunnels_restart(h->me->tunnels, node_self(h->node));
+	else
+		tunnels_update(h->me->tunnels, node_self(h->node));
 	for (unsigned i = 0; i < LINK_SLOTS; i++)
 		if (h->links[i] != NULL)
 			link_limit(h->links[i], &limits);

@@ -6,6 +6,7 @@
 #define BUFFER_BYTES 65536
 #define IDLE_MS 15000
 #define STALL_MS 60000     /* without room for a single byte */
+#define PROBED_MS 10000    /* a shorter silence costs no probe */
 #define KEEPALIVE_PROBES 6 /* a minute */
 
 static enum err send_all(int fd, struct iovec v)
@@ -29,14 +30,22 @@ void splice_copy(int from, int to, const atomic_uint *running,
 {
 	char buffer[BUFFER_BYTES];
 	enum err e = sock_patience(from, IDLE_MS) ? ERR_OK : ERR_SYSTEM;
+	int64_t heard_ms = clock_ms(), quiet_ms;
 
-	sock_keep_alive(from, KEEPALIVE_PROBES);
+	sock_keep_alive(from, KEEPALIVE_PROBES, 0);
 	sock_keep_short(from);
 	while (e == ERR_OK) {
 		size_t n = 0;
 
 		e = sock_recv(from, buffer, sizeof buffer, &n, INT64_MAX);
 		*bytes += n;
+		quiet_ms = clock_ms() - heard_ms;
+		/* A link with rare pings needs no probes between them. */
+		if (n > 0 && quiet_ms >= PROBED_MS)
+			sock_keep_alive(from, KEEPALIVE_PROBES,
+					(int)(quiet_ms / 1000));
+		if (n > 0)
+			heard_ms += quiet_ms;
 		if (e == ERR_OK)
 			e = send_all(to, (struct iovec){ buffer, n });
 		else if (e == ERR_TIMEOUT && *running > 1)
