@@ -1,9 +1,11 @@
 """Seeds with names, while the name server is silent, fails or is slow."""
 
 import contextlib
+import re
 import shutil
 import signal
 import socket
+import subprocess
 import sys
 from pathlib import Path
 from subprocess import PIPE
@@ -13,6 +15,7 @@ import pytest
 from deploy_fleet import DEPLOY
 from hosts import ROUTER, run
 from local_host import LIBRARY_CHAT
+from machine_helpers import needs_root
 from name_server import NXDOMAIN, SERVFAIL, SILENT, NameServer
 from net import BIN, wait_until, within
 
@@ -92,15 +95,17 @@ def test_wait_holds_without_a_remembered_address(net, network, dns):
         assert all(command.wait(40) != 0 for command in commands)
 
 
-def test_a_slow_name_server_tells_a_command_where_the_seeds_have_moved(net, network, dns):
+@pytest.mark.parametrize("delay, command", [(0.4, "map"), (1.2, "members")])
+def test_a_slow_name_server_tells_a_command_where_the_seeds_have_moved(net, network, dns, delay,
+                                                                       command):
     edge = bad_days_fleet.create(net, network)[-1]
     edge.state.mkdir()
     files = [edge.state / f"addresses-{name}" for name in network.names[:3]]
     for file in files:
         file.write_text(f"seedpeer-addresses 1\n{network.address(3)}\n")
         file.chmod(0o644)
-    dns.delay = 1
-    assert edge.run("members").returncode == 0
+    dns.delay = delay
+    assert edge.run(command).returncode == 0
     assert any(network.address(i) in file.read_text() for i, file in enumerate(files))
 
 
@@ -134,3 +139,32 @@ def test_a_silent_proxy_is_bypassed_and_a_frozen_member_costs_one_timeout(net, n
     delta.process.send_signal(signal.SIGSTOP)
     with within(3.5):
         assert b"unreachable" in edge.run("query", "ping", "--wait=2").stdout
+
+
+def test_a_link_stays_direct_if_its_handshake_only_loses_packets(net, network):
+    *_, delta, edge = bad_days_fleet.create(net, network)
+    delta.up()
+    wait_until(lambda: len(edge.ask("members")) == 1)
+    run(["nft", "-f", "-"], f"""table ip loss {{ chain out {{
+        type filter hook prerouting priority -100;
+        ip saddr {network.address(edge.number)} ip daddr {network.address(delta.number)}\
+        tcp dport 4000 ip length > 80 counter drop; }}; }}\n""")
+    edge.up()
+    wait_until(lambda: re.search(r"packets [3-9]", subprocess.getoutput("nft list table ip loss")))
+    run(["nft", "delete", "table", "ip", "loss"])
+    wait_until(lambda: edge.status()["neighbors"] == 1)
+    assert f"{network.address(delta.number)}:4000" in subprocess.check_output(
+        [*network.prefix(edge.number), "ss", "-Htn", "state", "established"], text=True)
+
+
+@needs_root
+def test_root_writes_no_addresses_through_another_users_link(net, network, dns):
+    edge = bad_days_fleet.create(net, network)[-1]
+    own, theirs = net.directory / "own", net.directory / "theirs"
+    for folder in own, theirs:
+        folder.mkdir(0o755)
+    (theirs / "link").symlink_to(own)
+    shutil.chown(theirs, "nobody")
+    for folder, count in (theirs / "link", 0), (own, 3):
+        edge.run("list", f"--set=peer.state_dir={folder}")
+        assert len(list(own.glob("addresses-*"))) == count

@@ -3,7 +3,7 @@
 #include "base/ascii.h"
 #include "base/utf8.h"
 #include "io/net/interfaces.h"
-#include "io/net/sock.h"
+#include "io/net/lookup.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
@@ -179,7 +179,7 @@ static int find_address(const struct question *q, const struct options *o,
 	struct addr found[SOCK_RESOLVE_MAX];
 	size_t n = 0;
 
-	if (sock_resolve(host, port, found, &n) != ERR_OK || n == 0 ||
+	if (lookup(host, port, NULL, LOOKUP_QUICK_MS, found, &n) != ERR_OK ||
 	    !interfaces_have(&found[0]))
 		return usage(q, "--to: ", o->to,
 			     " is not on this machine; run the command there");

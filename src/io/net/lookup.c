@@ -84,7 +84,8 @@ static struct name await(const char *host, struct waker *w, int64_t patience_ms,
 	mutex_lock(&mu);
 	while ((x = find(host)) != NULL) {
 		int64_t end_ms =
-			x->began_ms + (x->last.n > 0 ? patience_ms : limit_ms);
+			x->began_ms +
+			MIN(x->last.n > 0 ? patience_ms : INT32_MAX, limit_ms);
 		/* Another caller may have begun the next one already. */
 		bool over = copy.running && copy.began_ms != x->began_ms;
 

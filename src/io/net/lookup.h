@@ -9,7 +9,7 @@
 #include "io/os/waker.h"
 
 /* How long a look-up may take before the last addresses serve. */
-#define LOOKUP_QUICK_MS 250
+#define LOOKUP_QUICK_MS 800
 #define LOOKUP_SLOW_MS 6000  /* a second name server is asked after 5 s */
 #define LOOKUP_GUESS_MS 1000 /* for a name without any, if a guess will do */
 
@@ -17,8 +17,7 @@
 enum err MUST_CHECK lookup(const char *host, uint16_t port, struct waker *w,
 			   int64_t patience_ms,
 			   struct addr out[SOCK_RESOLVE_MAX], size_t *n);
-/* Lets a name without addresses fail after that time, for the rest of the
- * process's life. */
+/* Limits each wait for a look-up, for the rest of the process's life. */
 void lookup_limit(int64_t ms);
 /* Looks up the names of all seeds at once, and waits until the deadline at
  * most. lookup_last has the results. */

@@ -131,6 +131,7 @@ void remembered_write(const char *host, const struct addresses *a, bool fresh)
 
 		if ((old.n == 0 || (fresh && !are_same(a, &old))) &&
 		    stat(folders[i], &st) == 0 && st.st_uid == geteuid() &&
+		    (st.st_uid != 0 || directory_is_exclusive(folders[i], 0)) &&
 		    make_path(folders[i], host, path))
 			(void)files_write(&file, &text, OWN_RIGHTS(0644));
 	}

@@ -17,8 +17,9 @@ void remembered_use_folder(const char *path);
 void remembered_use(const struct config *c);
 /* Returns the newest addresses that no untrusted user can have written. */
 struct addresses remembered_read(const char *host);
-/* Saves the addresses in each folder that belongs to this user. Unless they are
- * `fresh` from the name server, they replace no others. */
+/* Saves the addresses in each folder that belongs to this user; for root, its
+ * path must too. Unless they are `fresh` from the name server, they replace no
+ * others. */
 void remembered_write(const char *host, const struct addresses *a, bool fresh);
 bool addresses_have(const struct addresses *a, const struct addr *host);
 

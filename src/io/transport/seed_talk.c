@@ -49,7 +49,7 @@ enum err seed_talk(const struct config_seed *seed, const struct asker *as,
 		   struct waker *w, int64_t timeout_ms, struct message *reply,
 		   struct addr *who)
 {
-	int64_t deadline_ms = clock_ms() + 2 * timeout_ms;
+	int64_t deadline_ms = clock_ms() + timeout_ms;
 	enum err e;
 
 	*who = (struct addr){ 0 };
