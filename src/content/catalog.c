@@ -480,7 +480,7 @@ bool content_previous(struct content *c, struct plain_text key,
 	return found;
 }
 
-bool content_is_erased(struct content *c, uint64_t serial)
+bool content_is_erased(struct content *c, uint64_t serial, bool releases)
 {
 	bool erased = true;
 
@@ -489,7 +489,7 @@ bool content_is_erased(struct content *c, uint64_t serial)
 	catalog_lock(c);
 	for (const struct blob *b = c->blobs; b != NULL; b = b->next)
 		erased &= b->drop_serial == 0 || b->drop_serial > serial ||
-			  previous_is_kept(c, b);
+			  previous_is_kept(c, b) || (b->release && !releases);
 	mutex_unlock(&c->mu);
 	return erased;
 }

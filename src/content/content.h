@@ -56,8 +56,10 @@ struct content_info content_state(struct content *c, const struct file_ref *r,
 bool content_previous(struct content *c, struct plain_text key,
 		      struct file_ref *out);
 /* Tells whether all content that has lost its last reference to a record up to
- * that serial is off the disk, or is an old version of a key. Accepts NULL. */
-bool content_is_erased(struct content *c, uint64_t serial);
+ * that serial is off the disk, or is an old version of a key. A deleted release
+ * may wait for its successor, and so counts only with `releases`. Accepts NULL.
+ */
+bool content_is_erased(struct content *c, uint64_t serial, bool releases);
 /* Explains an errno of this module, and names the setting involved. EDQUOT
  * stands for files_quota, and EMSGSIZE for max_file. */
 const char *content_error_text(int error);

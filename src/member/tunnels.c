@@ -47,6 +47,7 @@ struct tunnels {
 	struct mutex mu; /* tunnels.mu; guards the rest */
 	struct cond tried;
 	struct tunnel *tunnels;
+	bool restarted; /* a new tunnel may replace one that was down */
 	bool stopped;
 };
 
@@ -174,7 +175,7 @@ static enum err follow_verdict(struct tunnel *l, struct talk *t,
 
 	if (news.taken)
 		note_state(l, "another machine has the same name");
-	if (news.taken || (verdict == RELAY_OK && l->tried))
+	if (news.taken || (verdict == RELAY_OK && (l->tried || r->restarted)))
 		r->tell(r->me->hub, &news);
 	if (verdict != RELAY_OK)
 		return verdict == RELAY_FULL ? ERR_FULL : ERR_NETWORK;
@@ -310,6 +311,7 @@ void tunnels_restart(struct tunnels *r, const struct identity *self)
 	mutex_lock(&r->mu);
 	for (struct tunnel *l = r->tunnels; l != NULL; l = l->next)
 		l->obsolete = true;
+	r->restarted = true;
 	mutex_unlock(&r->mu);
 	tunnels_update(r, self);
 }

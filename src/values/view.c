@@ -2,6 +2,7 @@
 #include "values/values_impl.h"
 
 #include "base/payload64.h"
+#include "core/key_filter.h"
 #include "io/os/clock.h"
 
 #define FURTHER_KEYS_MAX 256 /* in one Look */
@@ -101,16 +102,18 @@ static bool has_files(struct values *v, const struct plain_text *keys, size_t n,
 		      uint64_t serial)
 {
 	struct msg_view view = { .file = FILE_UNKNOWN };
+	bool releases = false;
 
 	for (size_t i = 0; i < n; i++) {
 		if (!is_file_key(keys[i]))
 			continue;
+		releases |= key_is_reserved(keys[i]);
 		view_file(v, keys[i], serial, &view);
 		if (view.file != FILE_WHOLE)
 			return false;
 	}
 	return view.file == FILE_UNKNOWN ||
-	       content_is_erased(v->me->content, serial);
+	       content_is_erased(v->me->content, serial, releases);
 }
 
 /* Returns the hook's state for a key, if the Look asks for it. A fresh write
@@ -233,7 +236,8 @@ void values_view(struct values *v, const struct msg_look *m,
 		view_further(v, m, view, store, w);
 	if (!v->persistent || (m->applied && view->hook > APPLY_APPLIED) ||
 	    (disk_await(v, serial, w) &&
-	     (!view->says_file || content_is_erased(v->me->content, serial))))
+	     (!view->says_file || content_is_erased(v->me->content, serial,
+						    key_is_reserved(m->key)))))
 		return;
 	if (view->hook == APPLY_APPLIED)
 		view->hook = APPLY_WAITING;

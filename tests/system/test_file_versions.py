@@ -223,6 +223,7 @@ def test_a_catch_up_keeps_a_deleted_release_until_the_next_one_is_known(net, int
         host.restart()
     holds(old.path(host).exists, 1)
     if interrupted:
+        host.succeeds("upload", "-", "other", "--confirm", input=b"is not held up")
         source = Source(net, host)
     source.link.send_bytes(values_frame(new.record(), number=2 - interrupted, round=1))
     wait_until(new.path(host, ".part").exists)
