@@ -120,6 +120,27 @@ def test_deleted_files_pushes_and_retired_machines(net, figures):
     assert not {name: old[name] for name, limit in LIMITS.items() if old[name] > limit}
 
 
+def test_old_versions_do_not_pile_up(net, figures):
+    with fleet(net, 3) as (alpha, beta, _):
+        alpha.configure({"peer.tags": "role=web"})
+        alpha.up()
+        beta.up()
+        bad_days_fleet.wait_linked([alpha, beta])
+        push = prepare_push(alpha)
+        for number in range(100):
+            (alpha.directory / "report").write_text(f"file {number}\n" * 10_000)
+            assert alpha.run("upload", "report", "--confirm", "--all").returncode == 0
+            (alpha.directory / "report").write_text(f"release {number}\n" * 10_000)
+            assert push() == 0
+            if number % 25 == 0:
+                beta.down()
+                beta.up()
+        for machine in alpha, beta:
+            wait_until(lambda: len(list(machine.state.glob("files/*"))) == 2 * 5 * 3, 10,
+                       "both have five versions, each with its list and label")
+        figures(f"after 100 uploads and 100 releases: {beta.status()['files_bytes']} bytes")
+
+
 @pytest.mark.parametrize("count, limit", [(1000, 1.2), (30_000, 1.5)])
 def test_idle_daemons_after_many_runs(net, figures, count, limit):
     def idle_traffic(runs):
