@@ -80,21 +80,23 @@ def test_no_name_forges_a_line_of_a_diff(net):
     assert not [line for line in lines if re.search("^.?FORGED|\t.*FORGED|\x1b", line)]
 
 
-def test_the_documented_alerts_fire(net):
-    def firing():
-        done = solo.first.deploy("status", "--metrics")
-        assert done.returncode == 0
-        return [bool(re.search(rf"^{name}{{.*{label}.*}} 1$", done.stdout.decode(), re.M))
-                for name, label in alerts]
+def test_the_documented_metrics_name_the_problem(net):
+    def results(command, metric):
+        done = solo.first.deploy(command, "--metrics")
+        assert done.returncode == 0 and f"`{metric}`" in (ROOT / "docs/monitoring.md").read_text()
+        return re.findall(rf'^{metric}{{.*result="(.*?)".*}} 1$', done.stdout.decode(), re.M)
 
-    alerts = re.findall(r"`(seedpeer_deploy\w+){(.*)}`", (ROOT / "docs/monitoring.md").read_text())
+    def firing():
+        return (results("status", "seedpeer_deploy_result"),
+                results("check", "seedpeer_deploy_problem"))
+
     solo = Solo(net)
     solo.applies(solo.target("app"), "1")
-    assert firing() == [False, False]
+    assert firing() == (["applied"], [])
     solo.fails(solo.target("app", check="false"), "2")
-    assert firing() == [True, False]
+    assert firing() == (["failed"], ["failed"])
     solo.first.stop_agent()
-    assert firing() == [False, True]
+    assert firing() == (["no-agent"], ["no-agent"])
 
 
 def test_a_list_of_signers_is_validated_and_names_what_it_revokes(net):
