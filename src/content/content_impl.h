@@ -69,13 +69,12 @@ struct blob {
 	uint64_t charged; /* against the quota */
 	uint64_t drop_serial; /* remove it once this is synced; 0: it stays */
 	char *label;          /* "VERSION KEY\n" of `slot`; or NULL */
-	/* Since 1970; 0 while it is current, and UNWRITTEN before its record.
-	 */
+	/* When a record replaced it, in ms since 1970. It is 0 while the
+	 * content is current, and UNWRITTEN before its first record. */
 	int64_t replaced_ms;
-	int64_t awaits_ms; /* until then a deleted release awaits the next one
-			    */
+	int64_t awaits_ms; /* a deleted release awaits the next until then */
 	bool release;      /* it is labelled as the content of a deployment */
-	bool given_up; /* as an old version */
+	bool given_up;     /* it is no longer kept as an old version */
 	bool on_disk, whole, kept, asked, label_saved;
 	bool shared;  /* a `struct versions` may name it so */
 	bool suspect; /* it is whole, but must be verified again */
