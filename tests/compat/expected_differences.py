@@ -178,6 +178,23 @@ EXPECTED["0.7.0"] = {
     f"test_exclusion_crashes.py::test_an_agent_reports_{what}_only_when_it_is_durable":
         "its trace of system calls misses renameat" for what in ("a_key", "its_machine_key")
 }
+OLD_VERSIONS = "it expects replaced content to be gone, which now stays for a week"
+for version in "0.6.0", "0.7.0":
+    EXPECTED[version] |= dict.fromkeys((
+        "test_file_receipts.py::test_a_receipt_stands_for_stored_and_for_erased_content[direct]",
+        "test_file_receipts.py::test_a_receipt_stands_for_stored_and_for_erased_content[delegated]",
+    ), OLD_VERSIONS)
+EXPECTED["0.7.0"] |= {
+    f"test_file_versions.py::{test}": OLD_VERSIONS
+    for test in ("test_the_old_content_stays_until_its_successor_is_whole",
+                 "test_a_deletion_or_a_lack_of_room_removes_the_old_content[deletion-True]",
+                 "test_a_deletion_or_a_lack_of_room_removes_the_old_content[room-True]",
+                 "test_a_base_gives_up_its_room_after_an_hour")
+} | {
+    "test_deploy_command_line.py::"
+    f"test_completion_offers_what_is_expected_at_the_cursor[{shell}]":
+        "the commands `check` and `run` are new" for shell in ("bash", "zsh")
+}
 for version in "0.5.0", "0.6.0", "0.7.0":
     for shell in "bash", "zsh":
         EXPECTED[version][

@@ -46,7 +46,10 @@ def test_self_is_the_daemon_as_others_see_it(net, seedpeer, monkeypatch, relay):
     monkeypatch.chdir(host.directory)
     with seedpeer.Peer({"wait": 60}) as peer:
         seed.kill()
-        assert all(peer.ask("self") == listed for _ in range(200))
+        for _ in range(200):
+            row, = peer.ask("self")
+            row.pop("key_refusals", None)  # a seed that dies in a handshake looks like one
+            assert [row] == listed
         assert host.process.synced_log().count("\n") < 200
         host.down()
         assert_no_daemon(peer)
