@@ -183,18 +183,20 @@ for version in "0.6.0", "0.7.0":
     EXPECTED[version] |= dict.fromkeys((
         "test_file_receipts.py::test_a_receipt_stands_for_stored_and_for_erased_content[direct]",
         "test_file_receipts.py::test_a_receipt_stands_for_stored_and_for_erased_content[delegated]",
-    ), OLD_VERSIONS)
-EXPECTED["0.7.0"] |= {
-    f"test_file_versions.py::{test}": OLD_VERSIONS
-    for test in ("test_the_old_content_stays_until_its_successor_is_whole",
-                 "test_a_deletion_or_a_lack_of_room_removes_the_old_content[deletion-True]",
-                 "test_a_deletion_or_a_lack_of_room_removes_the_old_content[room-True]",
-                 "test_a_base_gives_up_its_room_after_an_hour")
-} | {
-    "test_deploy_command_line.py::"
-    f"test_completion_offers_what_is_expected_at_the_cursor[{shell}]":
-        "the commands `check` and `run` are new" for shell in ("bash", "zsh")
-}
+    ), OLD_VERSIONS) | {
+        "test_deploy_command_line.py::"
+        f"test_completion_offers_what_is_expected_at_the_cursor[{shell}]":
+            "the commands `check` and `run` are new" for shell in ("bash", "zsh")}
+EXPECTED["0.6.0"]["test_bad_days.py::test_cell[upload_and_download-restart-0.5.0]"] = OLD_VERSIONS
+EXPECTED["0.7.0"] |= dict.fromkeys((
+    "test_bad_days.py::test_cell[upload_and_download-restart-0.6.0]",
+    "test_bad_days.py::test_cell[upload_and_download-cloud-0.6.0]",
+    "test_file_versions.py::test_the_old_content_stays_until_its_successor_is_whole",
+    "test_file_versions.py::"
+    "test_a_deletion_or_a_lack_of_room_removes_the_old_content[deletion-True]",
+    "test_file_versions.py::test_a_deletion_or_a_lack_of_room_removes_the_old_content[room-True]",
+    "test_file_versions.py::test_a_base_gives_up_its_room_after_an_hour",
+), OLD_VERSIONS)
 for version in "0.5.0", "0.6.0", "0.7.0":
     for shell in "bash", "zsh":
         EXPECTED[version][
