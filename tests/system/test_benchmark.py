@@ -123,7 +123,7 @@ def test_the_deploy_rows_are_measured(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.hosts
-@pytest.mark.parametrize("group, count", [("shops", 3), ("updates", 4)])
+@pytest.mark.parametrize("group, count", [("shops", 3), ("updates", 6)])
 def test_the_rows_of_slow_lines_are_measured(tmp_path, group, count):
     if obstacle := bench.distribution.namespaces.why_not():
         pytest.skip(obstacle)
