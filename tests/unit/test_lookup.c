@@ -220,7 +220,7 @@ TEST(a_forked_child_does_not_await_the_look_up_of_its_parent)
 	assert_int_equal(find("g", 0), 1);
 	EVENTUALLY(questions == 1);
 	if ((pid = fork()) == 0)
-		_exit(lookup_doubt("g"));
+		_exit((int)lookup_doubt("g"));
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	assert_int_equal(find_as("g", "2"), 2);
 	assert_int_equal(status, 0);
