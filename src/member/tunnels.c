@@ -47,7 +47,7 @@ struct tunnels {
 	struct mutex mu; /* tunnels.mu; guards the rest */
 	struct cond tried;
 	struct tunnel *tunnels;
-	bool restarted; /* a new tunnel may replace one that was down */
+	atomic_bool restarted; /* a new tunnel may replace one that was down */
 	bool stopped;
 };
 

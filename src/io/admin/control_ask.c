@@ -178,9 +178,12 @@ static int find_address(const struct question *q, const struct options *o,
 {
 	struct addr found[SOCK_RESOLVE_MAX];
 	size_t n = 0;
+	enum err e = lookup(host, port, NULL, LOOKUP_QUICK_MS, found, &n);
 
-	if (lookup(host, port, NULL, LOOKUP_QUICK_MS, found, &n) != ERR_OK ||
-	    !interfaces_have(&found[0]))
+	if (e == ERR_RESOLVER)
+		return usage(q, "--to: ", o->to,
+			     " cannot be resolved now; give the port alone");
+	if (e != ERR_OK || !interfaces_have(&found[0]))
 		return usage(q, "--to: ", o->to,
 			     " is not on this machine; run the command there");
 	snprintf(name, CONFIG_NAME_MAX, "%u", (unsigned)port);
