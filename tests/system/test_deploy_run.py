@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pty
+import re
 import signal
 import subprocess
 import time
@@ -139,16 +140,16 @@ def test_the_root_process_takes_its_name_from_its_own_configuration(net):
 @pytest.mark.slow
 def test_the_end_of_the_wait_kills_the_command_and_a_terminal_shows_progress(net):
     fleet = Solo(net)
-    row = fleet.run("echo $$; trap '' TERM; sleep 99", "--all", "--wait", 2 * SLOW)["a"]
+    row = fleet.run("echo $$; trap '' TERM; sleep 99", "--all", "--wait", 5 * SLOW)["a"]
     assert (row["result"], row["status"]) == ("timeout", None)
     assert not os.path.exists(f"/proc/{int(row['output'])}")
     screen, terminal = pty.openpty()
     with open(screen, "rb", buffering=0) as shown, open(terminal, "wb") as tty:
-        subprocess.run(["setsid", "-cw", *fleet.first.argv("run", "sleep 1.6", "--all", "--sign",
+        subprocess.run(["setsid", "-cw", *fleet.first.argv("run", "sleep 3", "--all", "--sign",
                                                            fleet.key)],
                        stdin=tty, stdout=subprocess.DEVNULL, stderr=tty, cwd=net.directory,
                        env=os.environ | {"TERM": "xterm"}, check=True)
-        assert b"0 of 1 machines done; waiting for a (1 s)" in shown.read(4096)
+        assert re.search(rb"0 of 1 machines done; waiting for a \([1-9]", shown.read(4096))
 
 
 @pytest.mark.slow

@@ -35,21 +35,25 @@ struct key key_below(const char *prefix, const char *machine)
 	return key;
 }
 
+/* Returns the machine's key below a prefix and a target or lane. */
+static struct key key_within(const char *prefix, const char *group,
+			     const char *machine)
+{
+	struct key both;
+
+	FORMAT(both.text, "%s%s.", prefix, group);
+	return key_below(both.text, machine);
+}
+
 struct key key_of_machine(const char *target, const char *machine)
 {
-	struct key prefix = { KEY_AGENT };
-
-	if (target != NULL)
-		FORMAT(prefix.text, KEY_RESULT "%s.", target);
-	return key_below(prefix.text, machine);
+	return target != NULL ? key_within(KEY_RESULT, target, machine)
+			      : key_below(KEY_AGENT, machine);
 }
 
 struct key key_of_had(const char *target, const char *machine)
 {
-	struct key prefix;
-
-	FORMAT(prefix.text, KEY_HAD "%s.", target);
-	return key_below(prefix.text, machine);
+	return key_within(KEY_HAD, target, machine);
 }
 
 struct key key_of_asker(const char *machine)
@@ -71,10 +75,7 @@ struct key key_of_question(const char *lane)
 
 struct key key_of_answer(const char *lane, const char *machine)
 {
-	struct key prefix;
-
-	FORMAT(prefix.text, KEY_ANSWER "%s.", lane);
-	return key_below(prefix.text, machine);
+	return key_within(KEY_ANSWER, lane, machine);
 }
 
 struct patterns patterns_of_agent(const char *machine)
