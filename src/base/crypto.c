@@ -130,32 +130,79 @@ bool dh_shared(const uint8_t secret[KEY_BYTES],
 	return crypto_scalarmult(out, secret, their_public) == 0;
 }
 
-static void nonce_of(uint64_t counter,
-		     uint8_t out[crypto_aead_chacha20poly1305_ietf_NPUBBYTES])
+#define NONCE_BYTES 12
+
+enum cipher cipher_fastest(void)
+{
+	return crypto_aead_aes256gcm_is_available() ? CIPHER_AES
+						    : CIPHER_CHACHA;
+}
+
+static void nonce_of(enum cipher cipher, uint64_t counter,
+		     uint8_t out[NONCE_BYTES])
 {
 	memset(out, 0, 4);
 	for (unsigned i = 0; i < 8; i++)
-		out[4 + i] = (uint8_t)(counter >> 8 * i);
+		out[cipher == CIPHER_AES ? 11 - i : 4 + i] =
+			(uint8_t)(counter >> 8 * i);
 }
 
-void aead_seal(const uint8_t key[KEY_BYTES], uint64_t counter, const void *ad,
-	       size_t ad_n, uint8_t *bytes, size_t n)
-{
-	uint8_t nonce[crypto_aead_chacha20poly1305_ietf_NPUBBYTES];
+static enum aes_result (*other_aes)(const struct aes_record *r);
 
-	nonce_of(counter, nonce);
-	crypto_aead_chacha20poly1305_ietf_encrypt(bytes, NULL, bytes, n, ad,
-						  ad_n, NULL, nonce, key);
+void crypto_use_aes(enum aes_result (*run)(const struct aes_record *r))
+{
+	other_aes = run;
 }
 
-bool aead_open(const uint8_t key[KEY_BYTES], uint64_t counter, const void *ad,
-	       size_t ad_n, uint8_t *bytes, size_t n)
+/* A record that failed is wiped, so that no plaintext is sent or used. */
+static enum aes_result offer(enum cipher cipher, const struct aes_record *r)
 {
-	uint8_t nonce[crypto_aead_chacha20poly1305_ietf_NPUBBYTES];
+	enum aes_result result = cipher == CIPHER_AES && other_aes != NULL
+					 ? other_aes(r)
+					 : AES_DECLINED;
+
+	if (result == AES_FAILED)
+		crypto_wipe(r->bytes, r->n + TAG_BYTES);
+	return result;
+}
+
+void aead_seal(enum cipher cipher, const uint8_t key[KEY_BYTES],
+	       uint64_t counter, const void *ad, size_t ad_n, uint8_t *bytes,
+	       size_t n)
+{
+	uint8_t nonce[NONCE_BYTES];
+	struct aes_record r = { true, key, nonce, ad, ad_n, bytes, n };
+
+	nonce_of(cipher, counter, nonce);
+	if (offer(cipher, &r) != AES_DECLINED)
+		return;
+	if (cipher == CIPHER_AES)
+		crypto_aead_aes256gcm_encrypt(bytes, NULL, bytes, n, ad, ad_n,
+					      NULL, nonce, key);
+	else
+		crypto_aead_chacha20poly1305_ietf_encrypt(
+			bytes, NULL, bytes, n, ad, ad_n, NULL, nonce, key);
+}
+
+bool aead_open(enum cipher cipher, const uint8_t key[KEY_BYTES],
+	       uint64_t counter, const void *ad, size_t ad_n, uint8_t *bytes,
+	       size_t n)
+{
+	uint8_t nonce[NONCE_BYTES];
+	struct aes_record r = { false, key,   nonce,        ad,
+				ad_n,  bytes, n - TAG_BYTES };
+	enum aes_result result;
 
 	if (n < TAG_BYTES)
 		return false;
-	nonce_of(counter, nonce);
+	nonce_of(cipher, counter, nonce);
+	result = offer(cipher, &r);
+	if (result != AES_DECLINED)
+		return result == AES_DONE;
+	if (cipher == CIPHER_AES)
+		return crypto_aead_aes256gcm_decrypt(bytes, NULL, NULL, bytes,
+						     n, ad, ad_n, nonce,
+						     key) == 0;
 	return crypto_aead_chacha20poly1305_ietf_decrypt(
 		       bytes, NULL, NULL, bytes, n, ad, ad_n, nonce, key) == 0;
 }

@@ -76,16 +76,38 @@ bool MUST_CHECK dh_shared(const uint8_t secret[KEY_BYTES],
 			  const uint8_t their_public[KEY_BYTES],
 			  uint8_t out[KEY_BYTES]);
 
-/* ChaCha20-Poly1305 (RFC 8439) in place, its nonce 32 zero bits and the counter
- * in little endian. A counter is used once with a key. Sealing makes of n bytes
- * n + TAG_BYTES. */
-void aead_seal(const uint8_t key[KEY_BYTES], uint64_t counter, const void *ad,
-	       size_t ad_n, uint8_t *bytes, size_t n);
+enum cipher {
+	CIPHER_CHACHA, /* ChaCha20-Poly1305, RFC 8439 */
+	CIPHER_AES     /* AES-256-GCM; only if cipher_fastest returns it */
+};
+
+/* Returns CIPHER_AES if this processor has the instructions for it. */
+enum cipher cipher_fastest(void);
+/* Encrypts n bytes in place, and appends TAG_BYTES. The nonce is made of the
+ * counter as Noise specifies; a counter must be used only once with a key. */
+void aead_seal(enum cipher cipher, const uint8_t key[KEY_BYTES],
+	       uint64_t counter, const void *ad, size_t ad_n, uint8_t *bytes,
+	       size_t n);
 /* Of n bytes, the tag included, it makes n - TAG_BYTES; false, and they are
  * worth nothing, if a bit of them or of ad is not what was sealed. */
-bool MUST_CHECK aead_open(const uint8_t key[KEY_BYTES], uint64_t counter,
-			  const void *ad, size_t ad_n, uint8_t *bytes,
-			  size_t n);
+bool MUST_CHECK aead_open(enum cipher cipher, const uint8_t key[KEY_BYTES],
+			  uint64_t counter, const void *ad, size_t ad_n,
+			  uint8_t *bytes, size_t n);
+
+/* One record for another implementation of AES-256-GCM, which works in place.
+ */
+struct aes_record {
+	bool seals;
+	const uint8_t *key, *nonce, *ad;
+	size_t ad_n;
+	uint8_t *bytes; /* n, and then the tag */
+	size_t n;
+};
+
+enum aes_result { AES_DECLINED, AES_DONE, AES_FAILED };
+
+/* Offers each AES record to `run` first. Call it before any thread exists. */
+void crypto_use_aes(enum aes_result (*run)(const struct aes_record *r));
 
 /* --- who somebody is (wire/proof) --------------------------------------- */
 

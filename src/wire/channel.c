@@ -95,6 +95,7 @@ void channel_dial(struct noise *x, const struct member_key *k,
 {
 	write_hello(k, to, out);
 	noise_begin(x, k->secret, out, CHANNEL_HELLO_BYTES, secret);
+	x->cipher = cipher_fastest();
 	noise_write_first(x, NULL, 0, out + CHANNEL_HELLO_BYTES);
 }
 
@@ -129,6 +130,7 @@ enum err channel_answer(const struct keyring *ring, enum channel_role self,
 	if (k == NULL)
 		return ERR_NOT_FOUND;
 	noise_begin(&x, k->secret, in, CHANNEL_HELLO_BYTES, secret);
+	x.cipher = cipher_fastest();
 	if (noise_read_first(&x, in + CHANNEL_HELLO_BYTES, NOISE_MESSAGE_BYTES,
 			     &nothing) &&
 	    noise_write_second(&x, NULL, 0, out)) {

@@ -9,8 +9,8 @@
  *
  * Greeting: who dialed sends 64 bytes, a hello and the first message of the
  * handshake (wire/noise) whose prologue it is; who holds the key that the hello
- * names answers with the 48 of the second, everybody else with nothing. There
- * is nothing to negotiate.
+ * names answers with the 48 of the second, everybody else with nothing. Only
+ * the cipher of the records is negotiated.
  *
  * Record: four bytes of length, most significant first, that are authenticated
  * with what follows; then the sealed bytes and their tag. One without bytes is

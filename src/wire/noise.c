@@ -5,6 +5,7 @@
 #include <string.h>
 
 #define BLOCK_BYTES 128 /* of BLAKE2b, for HMAC */
+#define AES_BIT 0x80    /* in the last byte of an ephemeral key */
 
 static const char name[] = "Noise_NNpsk0_25519_ChaChaPoly_BLAKE2b";
 
@@ -86,6 +87,23 @@ static void mix_ephemeral(struct noise *x, const uint8_t key[KEY_BYTES])
 	mix_key(x, key);
 }
 
+static void write_ephemeral(struct noise *x, uint8_t *message)
+{
+	dh_public(x->secret, x->public_key);
+	if (x->cipher == CIPHER_AES)
+		x->public_key[KEY_BYTES - 1] |= AES_BIT;
+	memcpy(message, x->public_key, KEY_BYTES);
+	mix_ephemeral(x, x->public_key);
+}
+
+static void read_ephemeral(struct noise *x, const uint8_t *message)
+{
+	memcpy(x->theirs, message, KEY_BYTES);
+	mix_ephemeral(x, x->theirs);
+	if ((x->theirs[KEY_BYTES - 1] & AES_BIT) == 0)
+		x->cipher = CIPHER_CHACHA;
+}
+
 /* Token ee. */
 static bool mix_shared(struct noise *x)
 {
@@ -137,9 +155,7 @@ void noise_begin(struct noise *x, const uint8_t psk[KEY_BYTES],
 void noise_write_first(struct noise *x, const void *payload, size_t n,
 		       uint8_t *message)
 {
-	dh_public(x->secret, x->public_key);
-	memcpy(message, x->public_key, KEY_BYTES);
-	mix_ephemeral(x, x->public_key);
+	write_ephemeral(x, message);
 	seal_and_hash(x, payload, n, message + KEY_BYTES);
 }
 
@@ -148,8 +164,7 @@ bool noise_read_first(struct noise *x, uint8_t *message, size_t message_n,
 {
 	if (message_n < NOISE_MESSAGE_BYTES)
 		return false;
-	memcpy(x->theirs, message, KEY_BYTES);
-	mix_ephemeral(x, x->theirs);
+	read_ephemeral(x, message);
 	*payload = message + KEY_BYTES;
 	return open_and_hash(x, message + KEY_BYTES, message_n - KEY_BYTES);
 }
@@ -157,9 +172,7 @@ bool noise_read_first(struct noise *x, uint8_t *message, size_t message_n,
 bool noise_write_second(struct noise *x, const void *payload, size_t n,
 			uint8_t *message)
 {
-	dh_public(x->secret, x->public_key);
-	memcpy(message, x->public_key, KEY_BYTES);
-	mix_ephemeral(x, x->public_key);
+	write_ephemeral(x, message);
 	if (!mix_shared(x))
 		return false;
 	seal_and_hash(x, payload, n, message + KEY_BYTES);
@@ -171,8 +184,7 @@ bool noise_read_second(struct noise *x, uint8_t *message, size_t message_n,
 {
 	if (message_n < NOISE_MESSAGE_BYTES)
 		return false;
-	memcpy(x->theirs, message, KEY_BYTES);
-	mix_ephemeral(x, x->theirs);
+	read_ephemeral(x, message);
 	*payload = message + KEY_BYTES;
 	return mix_shared(x) &&
 	       open_and_hash(x, message + KEY_BYTES, message_n - KEY_BYTES);
@@ -186,6 +198,7 @@ void noise_split(struct noise *x, struct noise_half *dialed,
 	hkdf(x->chain, NULL, 0, 2, out);
 	set_key(dialed, out[0]);
 	set_key(answered, out[1]);
+	dialed->cipher = answered->cipher = x->cipher;
 	crypto_wipe(out, sizeof out);
 	memcpy(hash, x->hash, sizeof hash);
 	noise_wipe(x);
@@ -206,7 +219,7 @@ static void move_on(struct noise_half *h)
 
 	if (++h->counter % NOISE_REKEY_RECORDS != 0)
 		return;
-	aead_seal(h->key, UINT64_MAX, NULL, 0, next, KEY_BYTES);
+	aead_seal(h->cipher, h->key, UINT64_MAX, NULL, 0, next, KEY_BYTES);
 	memcpy(h->key, next, KEY_BYTES);
 	crypto_wipe(next, sizeof next);
 }
@@ -214,14 +227,14 @@ static void move_on(struct noise_half *h)
 void noise_seal(struct noise_half *h, const void *ad, size_t ad_n,
 		uint8_t *bytes, size_t n)
 {
-	aead_seal(h->key, h->counter, ad, ad_n, bytes, n);
+	aead_seal(h->cipher, h->key, h->counter, ad, ad_n, bytes, n);
 	move_on(h);
 }
 
 bool noise_open(struct noise_half *h, const void *ad, size_t ad_n,
 		uint8_t *bytes, size_t n)
 {
-	if (!aead_open(h->key, h->counter, ad, ad_n, bytes, n))
+	if (!aead_open(h->cipher, h->key, h->counter, ad, ad_n, bytes, n))
 		return false;
 	move_on(h);
 	return true;

@@ -3,6 +3,10 @@
  * hold one key and agree on fresh secrets. Whoever learns the key later cannot
  * read what was sent before.
  *
+ * Records may use AES-GCM instead. A side asks for that with the top bit of its
+ * ephemeral key, which X25519 ignores and the handshake authenticates. The
+ * responder sets it only if the dialer has.
+ *
  * Bytes in, bytes out: chance comes in as the ephemeral secret of each side,
  * 32 random bytes that are never used again. Pure; one thread at a time.
  */
@@ -13,12 +17,15 @@
 
 /* A message is an ephemeral key and a sealed payload, which may be empty. */
 #define NOISE_MESSAGE_BYTES (KEY_BYTES + TAG_BYTES)
+/* TLS 1.3 allows 2^24.5 records of 16 KiB for an AES-GCM key (RFC 8446, 5.5).
+ */
 #define NOISE_REKEY_RECORDS (UINT64_C(1) << 20)
 
 /* One direction after the handshake: what keeps its records apart. */
 struct noise_half {
 	uint8_t key[KEY_BYTES];
 	uint64_t counter; /* records so far */
+	enum cipher cipher;
 };
 
 struct noise {
@@ -27,6 +34,8 @@ struct noise {
 	uint8_t secret[KEY_BYTES], public_key[KEY_BYTES]; /* ephemeral ones */
 	uint8_t theirs[KEY_BYTES];
 	struct noise_half seal; /* of the payloads */
+	/* For the records. Set it after noise_begin to offer CIPHER_AES. */
+	enum cipher cipher;
 };
 
 /* Both sides, with the same psk and prologue. */
