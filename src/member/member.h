@@ -85,6 +85,7 @@ struct member {
 	bool takes_over;          /* the program was its client */
 	struct expiries expiries;
 	struct line_quota duplicate_lines;
+	_Atomic int64_t message_lines_ms; /* see may_log_each */
 	/* member_free zeroes the rest, so that it can be opened again. */
 	struct hub *hub;
 	struct server *server;

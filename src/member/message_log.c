@@ -8,6 +8,7 @@
 
 #define QUOTA_LINES 10 /* in QUOTA_MS */
 #define QUOTA_MS 60000
+#define FLOOD_LINES 10000 /* then one a millisecond; see may_log_each */
 #define ID_SHOWN 12 /* digits, as at the prompt */
 #define BINARY_SHOWN 4 /* unprintable bytes logged of a binary message */
 #define BINARY_STEP 24 /* bytes that are decoded first, which usually suffice \
@@ -69,7 +70,23 @@ static size_t describe(void *ctx, size_t index, char text[LOG_DETAILS_MAX])
 	return (size_t)(at - text);
 }
 
-void message_log(const struct member *me, const struct slice *v,
+/* Returns whether these messages get a line each. Every line costs a
+ * millisecond of credit. A flood would cost a tenth of the CPU time, and rotate
+ * all other lines out of the log within seconds. */
+static bool may_log_each(struct member *me, uint64_t count)
+{
+	int64_t now_ms = clock_ms(), paid_ms = me->message_lines_ms;
+
+	if (count == 1 || log_wants(me->log, LOG_DEBUG))
+		return true;
+	if (paid_ms > now_ms + FLOOD_LINES)
+		return false;
+	me->message_lines_ms =
+		(paid_ms > now_ms ? paid_ms : now_ms) + (int64_t)count;
+	return true;
+}
+
+void message_log(struct member *me, const struct slice *v,
 		 const struct addr *from)
 {
 	struct lines l = {
@@ -78,6 +95,15 @@ void message_log(const struct member *me, const struct slice *v,
 
 	if (!log_wants(me->log, LOG_INFO))
 		return;
+	if (!may_log_each(me, slice_count(v))) {
+		log_event(me->log, LOG_INFO, KIND_MESSAGE,
+			  from != NULL ? WAY_IN : WAY_OUT, "Messages", from,
+			  "origin=%s seq=%llu..%llu",
+			  addr_text(&v->batch->run.addr).s,
+			  (unsigned long long)v->first,
+			  (unsigned long long)v->last);
+		return;
+	}
 	if (from != NULL) {
 		l.before.n = (size_t)snprintf(
 			l.before.text, sizeof l.before.text,

@@ -7,7 +7,7 @@
 #include "wire/batch.h"
 
 /* from: the neighbor, or NULL for messages that were published here. */
-void message_log(const struct member *me, const struct slice *v,
+void message_log(struct member *me, const struct slice *v,
 		 const struct addr *from);
 /* Logs dropped duplicates with their ids, at a limited rate. */
 void message_log_duplicates(struct member *me, const struct slice *v,
