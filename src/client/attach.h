@@ -30,6 +30,7 @@ struct attach {
 	bool takes_repeats; /* since 0.5.0 */
 	bool takes_files;   /* since 0.6.0 */
 	bool takes_previous; /* it knows VALUE_PREVIOUS */
+	bool takes_copies;   /* of deferred messages */
 	unsigned connections; /* counts those that a daemon has answered */
 	bool has_neighbor;
 	bool denied;      /* a daemon's socket is closed to this user */

@@ -6,6 +6,12 @@
 #include <string.h>
 
 #define SEND_BYTES 262144
+#define AHEAD_BYTES 4096 /* the distance of a prefetch, */
+#define FETCH_BYTES 384  /* and its length: about one small frame */
+#define CACHE_LINE_BYTES 64
+/* Stands for a journal that no daemon has. One that lacks a message then says
+ * `unknown` instead of `dropped`. */
+#define OTHER_JOURNAL 1
 #define KEPT_BYTES (1 << 20) /* the most that an empty backlog keeps */
 
 void backlog_free(struct backlog *b)
@@ -36,14 +42,40 @@ enum err backlog_add(struct backlog *b, const struct line *l)
 	return e;
 }
 
-/* Returns the end offset of the frame that begins at `at`. */
-static size_t frame_end(const struct backlog *b, size_t at)
+enum err backlog_defer(struct backlog *b, const struct line *l)
+{
+	struct line dated = *l;
+	size_t at = b->frames.len;
+	enum err e;
+
+	if (dated.time_ms == 0)
+		dated.time_ms = clock_wall_ms();
+	e = backlog_add(b, &dated);
+	if (e != ERR_OK)
+		return e;
+	frame_head_mark((uint8_t *)b->frames.data + at, FRAME_DEFERRED, 0);
+	b->deferred = b->added;
+	return ERR_OK;
+}
+
+static struct frame_head head_at(const struct backlog *b, size_t at)
 {
 	struct frame_head head = { 0 };
 
 	(void)!frame_head_read((const uint8_t *)b->frames.data + at,
 			       FRAME_BODY_MAX, &head);
-	return at + FRAME_HEAD_BYTES + head.body_bytes;
+	return head;
+}
+
+/* Returns the end offset of the frame that begins at `at`. */
+static size_t frame_end(const struct backlog *b, size_t at)
+{
+	/* Each step through a long backlog would otherwise miss the cache. */
+	for (size_t i = at + AHEAD_BYTES;
+	     i < at + AHEAD_BYTES + FETCH_BYTES && i < b->frames.len;
+	     i += CACHE_LINE_BYTES)
+		__builtin_prefetch(b->frames.data + i);
+	return at + FRAME_HEAD_BYTES + head_at(b, at).body_bytes;
 }
 
 void backlog_send(struct backlog *b, struct buf *out)
@@ -180,6 +212,44 @@ void backlog_disconnect(struct backlog *b)
 	b->in_doubt = true;
 	b->unnumbered = 0;
 	tidy(b);
+}
+
+static void add_copy(const struct backlog *b, size_t at,
+		     const struct identity *run, uint64_t seq, struct buf *out)
+{
+	const uint8_t *body = (uint8_t *)b->frames.data + at + FRAME_HEAD_BYTES;
+	struct batch_item items[2];
+	struct message m;
+
+	if (codec_decode(body, head_at(b, at).body_bytes, &m, NULL) != ERR_OK) {
+		out->failed = true;
+		return;
+	}
+	m.message.origin = *run;
+	m.message.seq = seq;
+	if (codec_append(out, &m.message, items) == ERR_OK)
+		frame_head_mark((uint8_t *)out->data + items->at, FRAME_COPY,
+				0);
+	else
+		out->failed = true;
+	message_clear(&m);
+}
+
+void backlog_copy(struct backlog *b, struct buf *out)
+{
+	size_t n, at = b->front;
+	const struct range *v = numbers(b, &n);
+
+	for (size_t i = 0; i < n; i++)
+		for (uint64_t seq = v[i].first; seq <= v[i].last;
+		     seq++, at = frame_end(b, at)) {
+			if (head_at(b, at).flags != FRAME_DEFERRED)
+				continue;
+			if (out != NULL)
+				add_copy(b, at, &v[i].run, seq, out);
+			else if (b->journal != 0)
+				b->journal = OTHER_JOURNAL;
+		}
 }
 
 struct range_list backlog_doubts(const struct backlog *b)

@@ -17,6 +17,7 @@ struct backlog {
 	bool in_doubt;      /* `numbers` came from an earlier connection */
 	uint64_t added, confirmed;     /* messages so far */
 	uint64_t numbered, unnumbered; /* messages from front to sent */
+	uint64_t deferred;             /* `added` at the last deferred one */
 	uint64_t expiring;             /* `added` at the last one with a TTL */
 	/* The id of the journal with all published numbered messages, or 0. */
 	uint64_t journal;
@@ -26,6 +27,8 @@ struct backlog {
 void backlog_free(struct backlog *b);
 bool backlog_is_full(const struct backlog *b);
 enum err MUST_CHECK backlog_add(struct backlog *b, const struct line *l);
+/* The same for a message that nobody waits for; see FRAME_DEFERRED. */
+enum err MUST_CHECK backlog_defer(struct backlog *b, const struct line *l);
 /* Appends the next frames for the daemon; none while any are in doubt, which
  * keeps the order. */
 void backlog_send(struct backlog *b, struct buf *out);
@@ -37,6 +40,10 @@ bool backlog_receipt(struct backlog *b, enum receipt_state state,
 		     const struct range *r);
 /* Marks the numbered messages as in doubt, because the connection has ended. */
 void backlog_disconnect(struct backlog *b);
+/* Appends a copy of each deferred message in doubt, with its numbers. If the
+ * daemon takes none (`out` is NULL), makes sure that it does not mistake them
+ * for unsent messages. Call it once for each connection. */
+void backlog_copy(struct backlog *b, struct buf *out);
 /* Returns the ranges to ask the next daemon about; valid until a change. */
 struct range_list backlog_doubts(const struct backlog *b);
 

@@ -246,6 +246,11 @@ enum err endpoint_wait_linked(struct endpoint *e)
 	return ERR_STOPPED;
 }
 
+int endpoint_wait_event(struct endpoint *e, int events_fd, int timeout_ms)
+{
+	return client_wait_event(e->client, events_fd, timeout_ms);
+}
+
 void endpoint_stop(struct endpoint *e)
 {
 	e->stopped = true;

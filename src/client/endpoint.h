@@ -99,6 +99,9 @@ enum err MUST_CHECK endpoint_try_send(struct endpoint *e, const struct line *v,
 				      size_t n, size_t *sent);
 enum err MUST_CHECK endpoint_wait_room(struct endpoint *e,
 				       const atomic_bool *cancel);
+/* Works like a poll of events_fd, which the subscription makes readable. A
+ * client may read its socket meanwhile, and return early. */
+int endpoint_wait_event(struct endpoint *e, int events_fd, int timeout_ms);
 
 /* The outcome of the messages of endpoint_send; final after endpoint_close. */
 struct balance {

@@ -7,10 +7,12 @@
 struct outlook node_outlook(const struct node *n)
 {
 	const struct gossip *g = &n->g;
+	const struct stored *next = g->store.unsaved.next;
 	bool looked = g->missed.look_ms == NEVER_MS;
 	struct outlook o = { .self = *own_run(&n->n),
 			     .end = g->store.arrived,
 			     .end_bytes = g->store.arrived_bytes,
+			     .unsaved = g->store.unsaved.writing,
 			     .revision = g->store.urgent,
 			     .published = n->n.stats.published,
 			     .taken = g->taken,
@@ -22,6 +24,8 @@ struct outlook node_outlook(const struct node *n)
 			     .unacked_bytes = g->store.unacked_bytes,
 			     .told = looked || g->missed.told };
 
+	if (next != NULL && next->place < o.unsaved)
+		o.unsaved = next->place;
 	if (!g->store.unsaved.enabled && g->syncing)
 		o.unacked = o.published - o.taken;
 	for (unsigned i = 0; i < DIALS_CAP; i++)

@@ -45,6 +45,7 @@ struct cursor {
 struct outlook {
 	struct identity self;
 	uint64_t end, end_bytes; /* of the stream */
+	uint64_t unsaved;        /* a journal has committed all before it */
 	uint64_t revision; /* a cursor with a lower one has gaps to read */
 	uint64_t published, taken; /* own seqs; taken: a neighbor has them */
 	uint64_t asked; /* acknowledgement was requested up to this seq */

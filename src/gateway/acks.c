@@ -11,6 +11,20 @@ static void advance(uint64_t *seq, uint64_t a, uint64_t b)
 		*seq = a < b ? a : b;
 }
 
+/* Local readers see a deferred message at once, because its publisher would
+ * repeat it under the same id. */
+void acks_add(struct acks *a, const struct outlook *node, uint64_t last,
+	      bool deferred, int64_t now_ms)
+{
+	if (!deferred)
+		a->awaited = last;
+	else if (a->shown >= a->given)
+		a->shown = last;
+	if (deferred && (a->asked >= a->given || node->taken >= a->given))
+		a->defer_ms = now_ms + ACKS_DEFER_MS;
+	a->given = last;
+}
+
 static bool renew_question(struct acks *a, uint64_t taken, int64_t now_ms)
 {
 	if (taken >= a->given) {
@@ -20,9 +34,11 @@ static bool renew_question(struct acks *a, uint64_t taken, int64_t now_ms)
 	if (taken < a->asked)
 		return false;
 	a->taken_bytes = a->asked_bytes;
+	a->asked_ms = now_ms;
+	if (taken >= a->awaited && now_ms < a->defer_ms)
+		return false;
 	a->asked = a->given;
 	a->asked_bytes = a->given_bytes;
-	a->asked_ms = now_ms;
 	return true;
 }
 
@@ -65,10 +81,14 @@ struct journal_state acks_step(struct acks *a, struct member *me,
 				 .now_ms = clock_ms(),
 				 .patience_ms = patience_ms };
 
+	if (acks_window_is_full(a, me, node))
+		a->awaited = a->given;
 	if (acks_update(a, &in) && node->asked < a->given)
 		hub_ask_taken(me->hub);
 	if (a->queued > a->safe)
-		journal_hurry(me->journal, a->queued);
+		journal_hurry(me->journal, a->queued, a->queued);
+	if (journal.id != 0 && a->awaited > journal.committed)
+		journal_hurry(me->journal, a->awaited, 0);
 	return journal;
 }
 

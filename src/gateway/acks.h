@@ -8,9 +8,10 @@
 #include "member/journal.h"
 
 #define ACKS_PATIENCE_MS 1000 /* for a neighbor's answer */
+#define ACKS_DEFER_MS 40      /* deferred messages share one request */
 
 struct acks {
-	uint64_t given, given_bytes; /* assigned; the caller advances these */
+	uint64_t given, given_bytes; /* assigned; the caller adds the bytes */
 	uint64_t safe;               /* acknowledged to the publishers */
 	uint64_t shown;              /* visible to local readers */
 	uint64_t queued;             /* to be acknowledged by an fsync alone */
@@ -18,6 +19,10 @@ struct acks {
 	/* The pending request for an acknowledgement up to `asked`. */
 	uint64_t asked, asked_bytes;
 	int64_t asked_ms;
+	/* A publisher waits for the messages up to `awaited`. Later ones are
+	 * deferred, and cause no request before defer_ms. */
+	uint64_t awaited;
+	int64_t defer_ms;
 };
 
 struct acks_input {
@@ -27,6 +32,9 @@ struct acks_input {
 	int64_t now_ms, patience_ms;
 };
 
+/* Notes the messages up to `last` as published. Pure. */
+void acks_add(struct acks *a, const struct outlook *node, uint64_t last,
+	      bool deferred, int64_t now_ms);
 /* Advances the seqs. Returns whether the neighbors must be asked for an
  * acknowledgement. Pure. */
 bool acks_update(struct acks *a, const struct acks_input *in);

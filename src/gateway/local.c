@@ -129,6 +129,8 @@ static void look_at_member(struct local *l)
 			: w.linked_ms;
 	h->cut_off = w.alone_ms >= CUT_OFF_MS;
 	h->ready = alone || h->now.told || w.linked_ms >= TELL_MS;
+	if (l->end_ms != 0)
+		h->acks.awaited = h->acks.given;
 	h->journal = acks_step(&h->acks, h->me, &h->now,
 			       l->end_ms != 0 ? ENDING_MS : ACKS_PATIENCE_MS);
 	h->may_publish = l->end_ms == 0 &&

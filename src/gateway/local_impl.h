@@ -51,6 +51,10 @@ struct guest {
 	uint64_t data_max;
 	struct identity run;       /* of its oldest unconfirmed message */
 	uint64_t given, confirmed; /* its last seq; `safe` as last sent */
+	/* Its copies of deferred messages. */
+	bool copies;        /* as in its Follow */
+	bool copy_refused;  /* one of them could not be restored */
+	uint64_t copied_to; /* the end of the stream after the last one; or 0 */
 	/* The stream. */
 	bool reads, paused;
 	bool more; /* the last read did not reach the end */

@@ -79,6 +79,7 @@ static void on_follow(struct host *h, struct guest *g,
 		.repeats = true,
 		.files = true,
 		.versions = true,
+		.copies = true,
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {
@@ -103,6 +104,7 @@ static void on_follow(struct host *h, struct guest *g,
 	if (g->accepted && !g->cursor.fresh)
 		hub_fetch_since(h->me->hub, g->cursor.since_ms);
 	g->data_max = m->data_max;
+	g->copies = m->copies;
 	g->conn.opening.passes = !c->security.sign;
 	framed_say(&g->conn, &reply);
 	guest_feed(h, g); /* before another client publishes */
@@ -167,7 +169,8 @@ static bool judge(struct host *h, struct guest *g, uint64_t journal,
 		  struct range *r)
 {
 	enum fate fate = hub_fate(h->me->hub, r);
-	bool exact = journal != 0 && journal == h->journal.id;
+	bool exact =
+		journal != 0 && journal == h->journal.id && !g->copy_refused;
 	struct msg_receipt m = { .state = RECEIPT_TAKEN };
 
 	if (fate == FATE_WANTED ||
@@ -187,6 +190,25 @@ static bool judge(struct host *h, struct guest *g, uint64_t journal,
 	return true;
 }
 
+static void on_copy(struct host *h, struct guest *g,
+		    const struct msg_message *m)
+{
+	if (publisher_restore(h->me, m))
+		g->copied_to = hub_outlook(h->me->hub).end;
+	else
+		g->copy_refused = true;
+}
+
+/* Returns whether the client's copies are committed or, if the journal has
+ * failed, with a neighbor. */
+static bool are_copies_safe(const struct host *h, const struct guest *g)
+{
+	return g->copied_to == 0 ||
+	       (h->now.end >= g->copied_to &&
+		(h->journal.failing ? h->now.unacked == 0
+				    : h->now.unsaved > g->copied_to));
+}
+
 /* Handles Have, which lists messages that an earlier connection numbered but
  * did not confirm. Their outcomes are reported in order. */
 static void on_doubts(struct host *h, struct guest *g, const struct msg_have *m)
@@ -194,7 +216,7 @@ static void on_doubts(struct host *h, struct guest *g, const struct msg_have *m)
 	const struct range_list *doubts = &m->ranges;
 	size_t looks = 0;
 
-	if (doubts->n == 0)
+	if (doubts->n == 0 || !are_copies_safe(h, g))
 		return;
 	for (const struct range *v = doubts->v; v < doubts->v + doubts->n; v++)
 		for (struct range r = *v; r.first <= v->last;
@@ -208,6 +230,8 @@ static void on_doubts(struct host *h, struct guest *g, const struct msg_have *m)
 
 static void on_control(struct host *h, struct guest *g, const struct message *m)
 {
+	if (m->type == MSG_LIVELINESS && g->given > h->acks.awaited)
+		h->acks.awaited = g->given;
 	if (!g->accepted && m->type == MSG_FOLLOW)
 		on_follow(h, g, &m->follow);
 	else if (!g->accepted)
@@ -240,6 +264,7 @@ struct intake {
 	struct guest *guest;
 	struct range numbers;
 	size_t n, max;
+	bool deferred; /* all of the lines */
 	struct line lines[PUBLISH_MAX];
 	void *memory[PUBLISH_MAX]; /* of lines that had to be decoded */
 };
@@ -261,10 +286,19 @@ static bool say_numbers(void *ctx, const struct range *numbers,
 	return unsent->len == 0 && !unsent->failed;
 }
 
+/* Returns whether a message may be sent before its commit. The next daemon
+ * accepts copies only for a run that the journal has. */
+static bool can_defer(const struct host *h)
+{
+	return h->journal.id != 0 && !h->journal.stalled &&
+	       h->journal.committed > 0 && h->now.kept;
+}
+
 static void publish(struct host *h, struct guest *g, struct intake *in)
 {
 	struct proxy proxy = { say_numbers, in,
-			       .is_news = h->is_daemon && !hides_own(h) };
+			       .is_news = h->is_daemon && !hides_own(h),
+			       .defers = in->deferred && can_defer(h) };
 	struct range said;
 	enum err e = publisher_send_for(h->me, &proxy, in->lines, in->n, &said);
 
@@ -274,7 +308,9 @@ static void publish(struct host *h, struct guest *g, struct intake *in)
 	if (said.last >= said.first) {
 		if (g->confirmed >= g->given)
 			g->run = said.run;
-		g->given = h->acks.given = said.last;
+		g->given = said.last;
+		acks_add(&h->acks, &h->now, said.last, proxy.defers,
+			 clock_ms());
 		in->numbers.first = said.last + 1;
 	}
 	/* After an error the client connects again and repeats the rest. */
@@ -289,9 +325,12 @@ static void publish(struct host *h, struct guest *g, struct intake *in)
 }
 
 /* Handles one frame. Returns false if it has to wait for the next round. */
-static bool take(struct host *h, struct guest *g, struct message *m,
+static bool take(struct host *h, struct guest *g, struct frame *f,
 		 struct intake *in)
 {
+	uint8_t flags = g->copies ? f->head.flags : 0;
+	struct message *m = &f->m;
+
 	if (m->type != MSG_MESSAGE || !g->accepted) {
 		if (in->n == 0)
 			on_control(h, g, m);
@@ -302,10 +341,17 @@ static bool take(struct host *h, struct guest *g, struct message *m,
 		      "a message is longer than its max_data");
 		return true;
 	}
+	if (flags == FRAME_COPY) {
+		on_copy(h, g, &m->message);
+		return true;
+	}
 	if (!h->may_publish || in->n == in->max ||
 	    (in->n == 0 && !framed_is_clear(&g->conn)))
 		return false;
 	in->lines[in->n] = publisher_line(&m->message);
+	if (flags == FRAME_DEFERRED) /* a copy must have the same time */
+		in->lines[in->n].time_ms = m->message.time_ms;
+	in->deferred &= flags == FRAME_DEFERRED;
 	in->memory[in->n++] = m->memory;
 	m->memory = NULL;
 	return true;
@@ -322,12 +368,13 @@ bool guest_hear(struct host *h, struct guest *g)
 	in.guest = g;
 	in.numbers = (struct range){ .first = 1 };
 	in.n = 0;
+	in.deferred = true;
 	in.max = share < PUBLISH_MAX ? share : PUBLISH_MAX;
 	g->waits = false;
 	while (!g->waits && !g->ended &&
 	       (e = framed_next(&g->conn, &f, &why)) == ERR_OK) {
-		g->waits = !take(h, g, &f.m, &in);
-		message_clear(&f.m);
+		g->waits = !take(h, g, &f, &in);
+		free(f.m.memory);
 	}
 	if (g->waits)
 		framed_put_back(&g->conn, &f);

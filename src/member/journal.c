@@ -33,7 +33,7 @@ struct journal {
 	struct saved_batch
 		own;     /* with a reference, until the thread takes it */
 	int64_t own_row; /* the last one that was committed */
-	uint64_t wanted; /* see journal_hurry */
+	uint64_t wanted_commit, wanted_sync; /* see journal_hurry */
 	uint64_t flushes_asked, flushes_done;
 	int64_t busy_ms; /* start of the current round; INT64_MAX: idle */
 	bool closing;
@@ -44,6 +44,7 @@ struct orders {
 	struct saved_batch own;
 	uint64_t flushes;
 	bool flush, sync, closing;
+	bool behind; /* deferred messages must be committed first */
 };
 
 /* --- writing --- */
@@ -202,8 +203,11 @@ static struct orders take_orders(struct journal *j)
 	o = (struct orders){ .own = j->own,
 			     .flushes = j->flushes_asked,
 			     .flush = j->flushes_asked > j->flushes_done,
-			     .sync = j->wanted > j->state.synced,
+			     .sync = j->wanted_sync > j->state.synced,
 			     .closing = j->closing };
+	o.behind = j->wanted_commit > j->state.committed ||
+		   (o.own.v.batch != NULL &&
+		    o.own.v.first > j->state.committed + 1);
 	j->own.v.batch = NULL;
 	j->busy_ms = clock_ms();
 	mutex_unlock(&j->mu);
@@ -259,8 +263,10 @@ static enum err tidy(struct journal *j)
 
 static enum err work(struct journal *j, const struct orders *o, bool upkeep)
 {
-	enum err e = o->own.v.batch != NULL ? write_own(j, &o->own) : ERR_OK;
+	enum err e = o->behind ? write_changes(j) : ERR_OK;
 
+	if (e == ERR_OK && o->own.v.batch != NULL)
+		e = write_own(j, &o->own);
 	if (e == ERR_OK && (o->flush || are_changes_due(j, upkeep)))
 		e = write_changes(j);
 	if (e == ERR_OK && (o->sync || o->closing || clock_ms() >= j->sync_ms))
@@ -417,15 +423,17 @@ void journal_retract(struct journal *j, uint64_t seq)
 	mutex_unlock(&j->mu);
 }
 
-void journal_hurry(struct journal *j, uint64_t seq)
+void journal_hurry(struct journal *j, uint64_t commit, uint64_t sync)
 {
 	if (j == NULL)
 		return;
 	mutex_lock(&j->mu);
-	if (seq > j->wanted) {
-		j->wanted = seq;
+	if (commit > j->wanted_commit || sync > j->wanted_sync)
 		wake(j);
-	}
+	if (commit > j->wanted_commit)
+		j->wanted_commit = commit;
+	if (sync > j->wanted_sync)
+		j->wanted_sync = sync;
 	mutex_unlock(&j->mu);
 }
 

@@ -40,7 +40,8 @@ bool journal_commit(struct journal *j, const struct saved_batch *b);
 /* Withdraws the messages from that seq on, which could not be published. Waits
  * until their row is gone, because their publisher will repeat them. */
 void journal_retract(struct journal *j, uint64_t seq);
-/* Requests an fsync that covers that seq. hub_wake_watch follows it. */
-void journal_hurry(struct journal *j, uint64_t seq);
+/* Requests a commit and an fsync that cover these seqs, without waiting for the
+ * next group. hub_wake_watch follows them. */
+void journal_hurry(struct journal *j, uint64_t commit, uint64_t sync);
 
 #endif

@@ -105,20 +105,22 @@ static bool tell(const struct proxy *proxy, const struct range *numbers,
 }
 
 /* Commits before sending, so that after a crash a message is in the journal or
- * nowhere. */
+ * nowhere. For a deferred message, the client's copy stands in for the commit.
+ */
 static enum err hand_in(struct member *me, const struct proxy *proxy,
 			struct batch *b, size_t *count)
 {
 	struct range numbers = { b->run, b->first, b->first + b->n - 1 };
+	bool defers = proxy != NULL && proxy->defers;
 	struct publication p = { .messages.v = batch_all(b),
-				 .asks = proxy != NULL,
+				 .asks = proxy != NULL && !defers,
 				 .is_news = proxy != NULL && proxy->is_news };
 	uint64_t journal = journal_id(me->journal);
 	enum err e = ERR_REFUSED;
 
 	if (!tell(proxy, &numbers, journal))
 		return e;
-	if (journal == 0)
+	if (journal == 0 || defers)
 		return hub_publish(me->hub, &p, count);
 	hub_reserve_row(me->hub, &p.messages);
 	p.committed = journal_commit(me->journal, &p.messages);
@@ -216,6 +218,30 @@ enum err publisher_send(struct member *me, const struct line *line, bool wait,
 	    !wait_for_room(me, wait ? me->config->gossip.publish_wait_ms : 0))
 		return ERR_FULL;
 	return publisher_send_lines(me, line, 1, wait, said);
+}
+
+bool publisher_restore(struct member *me, const struct msg_message *copy)
+{
+	struct msg_message m = { .origin = copy->origin, .seq = copy->seq };
+	struct range r = { m.origin, m.seq, m.seq };
+	struct saved_batch saved = { .came_ms = clock_ms(), .own = true };
+	struct line line = publisher_line(copy);
+	struct batch *b = NULL;
+	enum fate fate;
+
+	line.time_ms = copy->time_ms;
+	if (!hub_takes_copy(me->hub, &m.origin, m.seq))
+		return false;
+	fate = hub_fate(me->hub, &r);
+	if (fate != FATE_HELD && fate != FATE_GONE &&
+	    make_batch(me, &line, 1, &m, &b) == ERR_OK) {
+		saved.v = batch_all(b);
+		hub_restore(me->hub, &(struct ev_restore){ .batch = &saved,
+							   .copy = true });
+		batch_release(b);
+		fate = hub_fate(me->hub, &r);
+	}
+	return fate == FATE_HELD || fate == FATE_GONE;
 }
 
 void publisher_repeat_clashed(struct member *me)

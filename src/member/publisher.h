@@ -15,7 +15,7 @@ struct line {
 	bool encoded; /* as in struct msg_message; such a line cannot be signed
 		       */
 	int64_t ttl_ms;  /* 0: none */
-	int64_t time_ms; /* when its TTL began, since 1970; 0: now */
+	int64_t time_ms; /* when it was published, since 1970; 0: now */
 };
 
 /* Returns the line that publishes this Message anew, with the same expiry. */
@@ -51,6 +51,7 @@ struct proxy {
 			 uint64_t journal);
 	void *ctx;
 	bool is_news; /* to the member's subscriptions */
+	bool defers;  /* send before the commit, and ask for no answer yet */
 	struct hash *ids; /* receives those of the sent messages; or NULL */
 };
 
@@ -60,6 +61,10 @@ enum err MUST_CHECK publisher_send_for(struct member *me,
 				       const struct proxy *proxy,
 				       const struct line *lines, size_t n,
 				       struct range *said);
+
+/* Restores a deferred message of an earlier run from a client's copy, under its
+ * original identity. Returns whether the store has it, or has evicted it. */
+bool publisher_restore(struct member *me, const struct msg_message *copy);
 
 /* Puts a line into a Message, whose time is now_ms unless the line has one. */
 void publisher_fill(struct msg_message *m, const struct line *l,

@@ -12,6 +12,10 @@
 #define FRAME_BODY_STRANGER_MAX 512
 
 enum { FRAME_RECOVERY = 1, FRAME_SPREAD = 2, FRAME_FLAGS = 3 };
+/* The same bits from a local client. Nobody waits for the acknowledgement of a
+ * deferred message, so the daemon may send it before it commits it. If the
+ * daemon is killed in between, the client gives the next one a copy. */
+enum { FRAME_COPY = FRAME_RECOVERY, FRAME_DEFERRED = FRAME_SPREAD };
 
 struct frame_head {
 	uint8_t flags;

@@ -97,7 +97,7 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 	const struct saved_batch *b = ev->batch;
 	struct origin *r = record_of(s, &b->v.batch->run, b->own);
 	struct span all = { b->v.first, b->v.last };
-	bool used = ev->continues;
+	bool used = ev->continues || ev->copy;
 
 	if (r == NULL)
 		return used;
@@ -155,4 +155,6 @@ void restore_step(struct step *s, const struct ev_restore *ev)
 	else if (!restore_batch(s, ev))
 		unsaved_drop_row(&s->g->store.unsaved, ev->batch->row,
 				 UNSAVED_URGENT);
+	if (ev->copy)
+		custody_pump(s);
 }

@@ -58,6 +58,8 @@
  *   published.mu  the messages that --confirm asks for   -
  *   kept.mu       the last member list of a wait         -
  *   route.mu      whether a program is client or member  client.mu
+ *   input.mu      who reads a local client's socket      client.mu, and those
+ *                                                        of a delivery
  *   client.mu     the backlog of a local client          -
  *   control.mu    who asked the daemon to leave          -
  *   evidence.mu   what is known of other peers           -
