@@ -49,3 +49,41 @@ TEST(acknowledgement_follows_the_table)
 				 (int)a.safe, (int)a.shown, (int)a.queued);
 	}
 }
+
+/* Updates the seqs at that time. Returns whether a neighbor must be asked. */
+static bool asks_at(struct acks *a, uint64_t taken, uint64_t committed,
+		    int64_t now_ms)
+{
+	struct outlook node = { .published = a->given,
+				.taken = taken,
+				.kept = true };
+	struct journal_state journal = { .id = 7, .committed = committed };
+
+	return acks_update(a, &(struct acks_input){ &node, &journal, false,
+						    now_ms, ACKS_PATIENCE_MS });
+}
+
+TEST(deferred_messages_share_a_request_and_are_shown_at_once)
+{
+	struct acks a = { 0 };
+
+	for (int64_t ms = 1; ms <= ACKS_DEFER_MS; ms++) {
+		acks_add(&a, &(struct outlook){ 0 }, (uint64_t)ms, true, ms);
+		assert_false(asks_at(&a, 0, 0, ms));
+		assert_int_equal(a.shown, ms);
+	}
+	assert_true(asks_at(&a, 0, 0, 1 + ACKS_DEFER_MS));
+	assert_false(asks_at(&a, a.given, 3, 2 + ACKS_DEFER_MS));
+	assert_int_equal(a.safe, 3);
+}
+
+TEST(a_waiting_publisher_ends_the_deferral)
+{
+	struct acks a = { 0 };
+
+	acks_add(&a, &(struct outlook){ 0 }, 1, true, 0);
+	acks_add(&a, &(struct outlook){ 0 }, 2, false, 0);
+	acks_add(&a, &(struct outlook){ 0 }, 3, true, 0);
+	assert_true(asks_at(&a, 0, 0, 0));
+	assert_int_equal(a.shown, 1); /* the second one is not committed */
+}

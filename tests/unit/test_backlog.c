@@ -178,3 +178,54 @@ TEST_WITH(last_message_with_a_ttl_is_noted, set_up, tear_down)
 	add("h");
 	assert_int_equal(b.expiring, 7);
 }
+
+/* Adds g, which is deferred, and numbers f and g with journal 7. */
+static void defer_and_disconnect(void)
+{
+	assert_int_equal(backlog_defer(&b, &(struct line){ .text = "g",
+							   .bytes = 1,
+							   .time_ms = 5 }),
+			 ERR_OK);
+	expect_sent("g");
+	receipt(RECEIPT_NUMBERED, 1, 31, 32);
+	((struct range *)(void *)b.numbers.data)[2].run.addr =
+		(struct addr){ .family = ADDR_V4, .port = 9 };
+	b.journal = 7;
+	backlog_disconnect(&b);
+}
+
+TEST_WITH(only_deferred_messages_are_copied_with_their_numbers, set_up,
+	  tear_down)
+{
+	struct buf out = { 0 };
+	struct frame_head head;
+	struct message m;
+
+	defer_and_disconnect();
+	backlog_copy(&b, &out);
+	assert_int_equal(
+		frame_head_read((uint8_t *)out.data, FRAME_BODY_MAX, &head),
+		ERR_OK);
+	assert_int_equal(head.flags, FRAME_COPY);
+	assert_int_equal(FRAME_HEAD_BYTES + head.body_bytes, out.len);
+	assert_int_equal(codec_decode((uint8_t *)out.data + FRAME_HEAD_BYTES,
+				      head.body_bytes, &m, NULL),
+			 ERR_OK);
+	assert_int_equal(m.message.origin.addr.port, 9);
+	assert_int_equal(m.message.seq, 32);
+	assert_int_equal(m.message.time_ms, 5);
+	assert_int_equal(b.journal, 7);
+	message_clear(&m);
+	buf_free(&out);
+}
+
+TEST_WITH(an_old_daemon_cannot_prove_a_deferred_message_unsent, set_up,
+	  tear_down)
+{
+	b.journal = 7;
+	backlog_copy(&b, NULL);
+	assert_int_equal(b.journal, 7);
+	defer_and_disconnect();
+	backlog_copy(&b, NULL);
+	assert_true(b.journal != 7 && b.journal != 0);
+}

@@ -561,3 +561,34 @@ TEST(journal_mirrors_the_store_through_random_histories)
 	}
 	finish(f);
 }
+
+TEST(a_copy_continues_an_own_run_and_is_saved_and_pushed)
+{
+	struct fixture *f = with_store_of(9);
+	struct identity run = *node_self(f->node), other = other_run(1);
+	struct saved_batch copy = { .own = true };
+
+	play(f, "publish; 0 sends a1");
+	save(f);
+	restart(f, 1000);
+	link_with_ages(f, 0);
+	answer_ping(f, 0);
+	save(f);
+	assert_true(node_takes_copy(f->node, &run, 2));
+	assert_false(node_takes_copy(f->node, &run, 11));
+	assert_true(holds(f, 1, 1));
+	assert_false(node_takes_copy(f->node, &other, 2));
+	copy.v = batch_all(batch_of(&run, 2, 2, "x"));
+	copy.came_ms = f->now;
+	restore(f, (struct ev_restore){ .batch = &copy, .copy = true });
+	batch_release(copy.v.batch);
+	assert_int_equal(sent_count(f, 0), 1);
+	assert_true(node_outlook(f->node).unsaved <= node_outlook(f->node).end);
+	save(f);
+	node_note_committed(f->node);
+	assert_true(node_outlook(f->node).unsaved > node_outlook(f->node).end);
+	restart(f, 1000);
+	assert_int_equal(node_fate(f->node, &(struct range){ run, 2, 2 }),
+			 FATE_HELD);
+	finish(f);
+}
