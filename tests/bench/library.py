@@ -58,7 +58,7 @@ CASES = {
     "library-eight-16k": Case("members 1:8, 16 KiB", 1.2, hosts=EIGHT, size=16384),
     "library-daemons": Case("daemons 1:8, 256 B", 1.0, 1.5, hosts=EIGHT, daemons=2),
     "library-hosts": Case("3 hosts, key, log", 1.05, 1.6, **DEPLOYED),
-    "library-journals": Case("3 hosts, key, log, journals", 0.8, 1.2, journal=True, **DEPLOYED),
+    "library-journals": Case("3 hosts, key, log, journals", 0.95, 1.2, journal=True, **DEPLOYED),
     "library-topics": Case("100 clients, a topic each", 0.9, 2, hosts=(1,) * 100, topics=100,
                            daemons=2),
     "library-async": Case("AsyncPeer", 0.5, 0.8, daemons=2, python=True),
