@@ -82,6 +82,8 @@ journal() {
 	stage 'build with gcc' build gcc gcc '' all
 	stage 'the journal' \
 		processes gcc tests/soak/soak_journal.py
+	stage 'kills among lone messages' \
+		processes gcc tests/soak/soak_lone_messages.py -n 3
 }
 
 files() {

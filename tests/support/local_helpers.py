@@ -39,10 +39,10 @@ def text(lines):
 class Raw:
     """A client that writes the frames itself."""
 
-    def __init__(self, net, daemon, **follow):
+    def __init__(self, net, daemon, run="bin/run", **follow):
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(20 * SLOW)
-        directory = os.open(net.directory / "bin" / "run", os.O_RDONLY)  # the path may be long
+        directory = os.open(net.directory / run, os.O_RDONLY)  # the path may be long
         self.sock.connect(f"/proc/self/fd/{directory}/local-{port_of(daemon)}.sock")
         os.close(directory)
         self.file = self.sock.makefile("rb")
@@ -50,8 +50,8 @@ class Raw:
             self.say({"type": "Follow", "seeds": net.seeds[0], **follow})
             self.verdict = self.hear()["verdict"]
 
-    def say(self, fields):
-        self.sock.sendall(client.frame(fields))
+    def say(self, fields, flags=0):
+        self.sock.sendall(client.frame(fields, flags))
 
     def hear(self):
         """The next frame, or None at the end."""
