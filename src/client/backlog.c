@@ -18,6 +18,7 @@ void backlog_free(struct backlog *b)
 {
 	buf_free(&b->frames);
 	buf_free(&b->numbers);
+	buf_free(&b->orphans);
 }
 
 bool backlog_is_full(const struct backlog *b)
@@ -110,6 +111,39 @@ static bool note_numbers(struct backlog *b, const struct range *r)
 	return true;
 }
 
+/* Appends the copy of the frame at `at`, with these numbers. */
+static void add_copy(const struct backlog *b, size_t at,
+		     const struct identity *run, uint64_t seq, struct buf *out)
+{
+	const uint8_t *body = (uint8_t *)b->frames.data + at + FRAME_HEAD_BYTES;
+	struct batch_item items[2];
+	struct message m;
+
+	if (codec_decode(body, head_at(b, at).body_bytes, &m, NULL) != ERR_OK) {
+		out->failed = true;
+		return;
+	}
+	m.message.origin = *run;
+	m.message.seq = seq;
+	if (codec_append(out, &m.message, items) == ERR_OK)
+		frame_head_mark((uint8_t *)out->data + items->at, FRAME_COPY,
+				0);
+	else
+		out->failed = true;
+	message_clear(&m);
+}
+
+/* Appends copies of the deferred ones among the frames from `at` on, which have
+ * the numbers of r. Returns the offset after them. */
+static size_t add_copies(const struct backlog *b, size_t at, struct range r,
+			 struct buf *out)
+{
+	for (; r.first <= r.last; r.first++, at = frame_end(b, at))
+		if (head_at(b, at).flags == FRAME_DEFERRED)
+			add_copy(b, at, &r.run, r.first, out);
+	return at;
+}
+
 /* Settles the first `count` numbered messages: confirms them if `taken`, and
  * otherwise adds them to the dropped ones, which are sent again. */
 static void advance(struct backlog *b, uint64_t count, bool taken)
@@ -136,7 +170,8 @@ static bool covers(const struct range *r, const struct identity *run,
 	       seq <= r->last;
 }
 
-static void settle_first(struct backlog *b, const struct range *r, bool taken)
+static void settle_first(struct backlog *b, const struct range *r,
+			 enum receipt_state state)
 {
 	size_t n, i = 0;
 	struct range *v = numbers(b, &n);
@@ -144,7 +179,12 @@ static void settle_first(struct backlog *b, const struct range *r, bool taken)
 	while (i < n && covers(r, &v[i].run, v[i].first)) {
 		uint64_t last = r->last < v[i].last ? r->last : v[i].last;
 
-		advance(b, last - v[i].first + 1, taken);
+		if (state == RECEIPT_UNKNOWN)
+			(void)add_copies(
+				b, b->front,
+				(struct range){ v[i].run, v[i].first, last },
+				&b->orphans);
+		advance(b, last - v[i].first + 1, state != RECEIPT_DROPPED);
 		v[i].first = last + 1;
 		i += last == v[i].last;
 	}
@@ -200,7 +240,7 @@ bool backlog_receipt(struct backlog *b, enum receipt_state state,
 	if (state == RECEIPT_DROPPED && !b->in_doubt)
 		withdraw_last(b, r);
 	else
-		settle_first(b, r, state != RECEIPT_DROPPED);
+		settle_first(b, r, state);
 	if (state == RECEIPT_UNKNOWN)
 		b->abandoned += b->confirmed - before;
 	tidy(b);
@@ -214,42 +254,21 @@ void backlog_disconnect(struct backlog *b)
 	tidy(b);
 }
 
-static void add_copy(const struct backlog *b, size_t at,
-		     const struct identity *run, uint64_t seq, struct buf *out)
-{
-	const uint8_t *body = (uint8_t *)b->frames.data + at + FRAME_HEAD_BYTES;
-	struct batch_item items[2];
-	struct message m;
-
-	if (codec_decode(body, head_at(b, at).body_bytes, &m, NULL) != ERR_OK) {
-		out->failed = true;
-		return;
-	}
-	m.message.origin = *run;
-	m.message.seq = seq;
-	if (codec_append(out, &m.message, items) == ERR_OK)
-		frame_head_mark((uint8_t *)out->data + items->at, FRAME_COPY,
-				0);
-	else
-		out->failed = true;
-	message_clear(&m);
-}
-
 void backlog_copy(struct backlog *b, struct buf *out)
 {
 	size_t n, at = b->front;
 	const struct range *v = numbers(b, &n);
+	struct buf unsent = { 0 };
 
+	if (out != NULL && b->orphans.len > 0) {
+		buf_add(out, b->orphans.data, b->orphans.len);
+		buf_free(&b->orphans);
+	}
 	for (size_t i = 0; i < n; i++)
-		for (uint64_t seq = v[i].first; seq <= v[i].last;
-		     seq++, at = frame_end(b, at)) {
-			if (head_at(b, at).flags != FRAME_DEFERRED)
-				continue;
-			if (out != NULL)
-				add_copy(b, at, &v[i].run, seq, out);
-			else if (b->journal != 0)
-				b->journal = OTHER_JOURNAL;
-		}
+		at = add_copies(b, at, v[i], out != NULL ? out : &unsent);
+	if ((unsent.len > 0 || unsent.failed) && b->journal != 0)
+		b->journal = OTHER_JOURNAL;
+	buf_free(&unsent);
 }
 
 struct range_list backlog_doubts(const struct backlog *b)

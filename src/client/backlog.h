@@ -22,6 +22,9 @@ struct backlog {
 	/* The id of the journal with all published numbered messages, or 0. */
 	uint64_t journal;
 	uint64_t abandoned; /* part of `confirmed`: outcome unknown */
+	/* Copies of the deferred ones among those, for a daemon that returns.
+	 */
+	struct buf orphans;
 };
 
 void backlog_free(struct backlog *b);

@@ -216,12 +216,15 @@ void node_assign_row(struct node *n, const struct saved_batch *b,
 		u->rows = b->row;
 }
 
-bool node_takes_copy(struct node *n, const struct identity *run, uint64_t seq)
+enum err node_check_copy(struct node *n, const struct identity *run,
+			 uint64_t seq)
 {
 	const struct origin *r = origins_find(&n->g.origins, run);
 
-	return r != NULL && r->own && !ranges_has(&r->absent, seq) &&
-	       seq <= ranges_newest(&r->covered) + n->g.store.count_max;
+	if (r == NULL || !r->own ||
+	    seq > ranges_newest(&r->covered) + n->g.store.count_max)
+		return ERR_NOT_FOUND;
+	return ranges_has(&r->absent, seq) ? ERR_REFUSED : ERR_OK;
 }
 
 uint64_t node_announced(struct node *n, const struct identity *run)

@@ -53,7 +53,7 @@ struct ev_restore {
 	const struct saved_run *run;
 	const struct saved_batch *batch;
 	bool continues;     /* the row of the previous batch */
-	bool copy; /* from a client, without a row; see node_takes_copy */
+	bool copy; /* from a client, without a row; see node_check_copy */
 	bool refused;       /* by the current rules for signatures */
 	int64_t unnamed_ms,
 		lost; /* in the last event: see struct store_changes */
@@ -100,9 +100,10 @@ void node_claim_row(struct node *n, const struct saved_batch *b);
  * it after EV_PUBLISH, or instead of it. */
 void node_assign_row(struct node *n, const struct saved_batch *b,
 		     bool committed);
-/* Returns whether a local client may supply this message. It must continue a
- * run that the journal knows as its own, and must not have been given up. */
-bool node_takes_copy(struct node *n, const struct identity *run, uint64_t seq);
+/* Checks whether a local client may supply this message. ERR_NOT_FOUND: it does
+ * not continue a run of this daemon. ERR_REFUSED: it has been given up. */
+enum err node_check_copy(struct node *n, const struct identity *run,
+			 uint64_t seq);
 /* Returns the highest seq of a run that a neighbor has announced or sent. */
 uint64_t node_announced(struct node *n, const struct identity *run);
 

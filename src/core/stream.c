@@ -12,7 +12,8 @@ struct outlook node_outlook(const struct node *n)
 	struct outlook o = { .self = *own_run(&n->n),
 			     .end = g->store.arrived,
 			     .end_bytes = g->store.arrived_bytes,
-			     .unsaved = g->store.unsaved.writing,
+			     .unsaved = next != NULL ? next->place
+						     : g->store.arrived + 1,
 			     .revision = g->store.urgent,
 			     .published = n->n.stats.published,
 			     .taken = g->taken,
@@ -24,8 +25,8 @@ struct outlook node_outlook(const struct node *n)
 			     .unacked_bytes = g->store.unacked_bytes,
 			     .told = looked || g->missed.told };
 
-	if (next != NULL && next->place < o.unsaved)
-		o.unsaved = next->place;
+	if (g->store.unsaved.writing < o.unsaved)
+		o.unsaved = g->store.unsaved.writing;
 	if (!g->store.unsaved.enabled && g->syncing)
 		o.unacked = o.published - o.taken;
 	for (unsigned i = 0; i < DIALS_CAP; i++)

@@ -24,6 +24,7 @@ struct host {
 	/* How long it has had a neighbor; for the first member of a network,
 	 * the time since its start. */
 	int64_t linked_ms;
+	struct range first; /* the clients' first messages in the current run */
 	struct acks acks;
 	struct journal_state journal;
 };

@@ -79,7 +79,7 @@ static void on_follow(struct host *h, struct guest *g,
 		.repeats = true,
 		.files = true,
 		.versions = true,
-		.copies = true,
+		.copies = h->is_daemon,
 		.values = m->values && h->me->values != NULL
 	};
 	if (g->accepted && reply.peer_reply.values) {
@@ -190,23 +190,30 @@ static bool judge(struct host *h, struct guest *g, uint64_t journal,
 	return true;
 }
 
+/* A working journal that does not know the run proves that none of its messages
+ * was deferred (see can_defer). */
 static void on_copy(struct host *h, struct guest *g,
 		    const struct msg_message *m)
 {
-	if (publisher_restore(h->me, m))
-		g->copied_to = hub_outlook(h->me->hub).end;
-	else
-		g->copy_refused = true;
+	enum err e = publisher_restore(h->me, m);
+
+	g->copy_refused |=
+		e != ERR_OK && (e != ERR_NOT_FOUND || h->journal.id == 0);
+	if (e != ERR_OK)
+		return;
+	g->copied_to = hub_outlook(h->me->hub).end;
+	journal_hurry_stream(h->me->journal, g->copied_to);
 }
 
-/* Returns whether the client's copies are committed or, if the journal has
- * failed, with a neighbor. */
+/* Returns whether the client's copies are synced or, if the journal has failed,
+ * with a neighbor. */
 static bool are_copies_safe(const struct host *h, const struct guest *g)
 {
-	return g->copied_to == 0 ||
-	       (h->now.end >= g->copied_to &&
-		(h->journal.failing ? h->now.unacked == 0
-				    : h->now.unsaved > g->copied_to));
+	if (g->copied_to == 0)
+		return true;
+	if (h->journal.id != 0)
+		return h->journal.unsynced > g->copied_to;
+	return h->now.end >= g->copied_to && h->now.unacked == 0;
 }
 
 /* Handles Have, which lists messages that an earlier connection numbered but
@@ -287,18 +294,24 @@ static bool say_numbers(void *ctx, const struct range *numbers,
 }
 
 /* Returns whether a message may be sent before its commit. The next daemon
- * accepts copies only for a run that the journal has. */
-static bool can_defer(const struct host *h)
+ * takes copies only for a run that the journal has. Only one client at a time
+ * has such messages, so that one that does not return leaves no hole. */
+static bool can_defer(const struct host *h, const struct guest *g)
 {
-	return h->journal.id != 0 && !h->journal.stalled &&
-	       h->journal.committed > 0 && h->now.kept;
+	const struct journal_state *j = &h->journal;
+
+	return j->id != 0 && !j->stalled && h->now.kept &&
+	       h->me->config->store.sync_ms != 0 &&
+	       identity_equal(&h->first.run, &h->now.self) &&
+	       j->committed >= h->first.last &&
+	       (g->given == h->acks.given || j->committed >= h->acks.given);
 }
 
 static void publish(struct host *h, struct guest *g, struct intake *in)
 {
 	struct proxy proxy = { say_numbers, in,
 			       .is_news = h->is_daemon && !hides_own(h),
-			       .defers = in->deferred && can_defer(h) };
+			       .defers = in->deferred && can_defer(h, g) };
 	struct range said;
 	enum err e = publisher_send_for(h->me, &proxy, in->lines, in->n, &said);
 
@@ -308,6 +321,8 @@ static void publish(struct host *h, struct guest *g, struct intake *in)
 	if (said.last >= said.first) {
 		if (g->confirmed >= g->given)
 			g->run = said.run;
+		if (!identity_equal(&h->first.run, &said.run))
+			h->first = said;
 		g->given = said.last;
 		acks_add(&h->acks, &h->now, said.last, proxy.defers,
 			 clock_ms());

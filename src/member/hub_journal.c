@@ -54,14 +54,14 @@ void hub_restore(struct hub *h, const struct ev_restore *ev)
 	hub_done(h, &w);
 }
 
-bool hub_takes_copy(struct hub *h, const struct identity *run, uint64_t seq)
+enum err hub_check_copy(struct hub *h, const struct identity *run, uint64_t seq)
 {
-	bool takes;
+	enum err e;
 
 	mutex_lock(&h->mu);
-	takes = node_takes_copy(h->node, run, seq);
+	e = node_check_copy(h->node, run, seq);
 	mutex_unlock(&h->mu);
-	return takes;
+	return e;
 }
 
 void hub_reserve_row(struct hub *h, struct saved_batch *b)

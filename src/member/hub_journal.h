@@ -11,7 +11,8 @@ void hub_take_changes(struct hub *h, struct store_changes *out);
 void hub_note_committed(struct hub *h);
 void hub_mark_unsaved(struct hub *h);
 void hub_restore(struct hub *h, const struct ev_restore *ev);
-bool hub_takes_copy(struct hub *h, const struct identity *run, uint64_t seq);
+enum err hub_check_copy(struct hub *h, const struct identity *run,
+			uint64_t seq);
 void hub_reserve_row(struct hub *h, struct saved_batch *b);
 void hub_drop_row(struct hub *h, const struct saved_batch *b);
 /* Asks the neighbors to acknowledge own messages that no client waits for. */

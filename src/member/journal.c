@@ -34,6 +34,7 @@ struct journal {
 		own;     /* with a reference, until the thread takes it */
 	int64_t own_row; /* the last one that was committed */
 	uint64_t wanted_commit, wanted_sync; /* see journal_hurry */
+	uint64_t wanted_place; /* see journal_hurry_stream; 0: none */
 	uint64_t flushes_asked, flushes_done;
 	int64_t busy_ms; /* start of the current round; INT64_MAX: idle */
 	bool closing;
@@ -57,12 +58,17 @@ static void schedule_sync(struct journal *j)
 
 static enum err sync_now(struct journal *j)
 {
+	uint64_t unsaved = hub_outlook(j->me->hub).unsaved;
 	enum err e = j->sync_ms != INT64_MAX ? db_sync(j->db) : ERR_OK;
 
 	j->sync_ms = INT64_MAX;
 	mutex_lock(&j->mu);
-	if (e == ERR_OK)
+	if (e == ERR_OK) {
 		j->state.synced = j->state.committed;
+		j->state.unsynced = unsaved;
+		if (j->wanted_place < unsaved)
+			j->wanted_place = 0;
+	}
 	mutex_unlock(&j->mu);
 	hub_wake_watch(j->me->hub);
 	return e;
@@ -145,7 +151,7 @@ static void unsave(void *ctx)
 
 	j->changes.own_seq = 0;
 	mutex_lock(&j->mu);
-	j->state.committed = j->state.synced = 0;
+	j->state.committed = j->state.synced = j->state.unsynced = 0;
 	j->starts = *db_starts(j->db);
 	mutex_unlock(&j->mu);
 	hub_mark_unsaved(j->me->hub);
@@ -203,9 +209,11 @@ static struct orders take_orders(struct journal *j)
 	o = (struct orders){ .own = j->own,
 			     .flushes = j->flushes_asked,
 			     .flush = j->flushes_asked > j->flushes_done,
-			     .sync = j->wanted_sync > j->state.synced,
+			     .sync = j->wanted_sync > j->state.synced ||
+				     j->wanted_place != 0,
 			     .closing = j->closing };
-	o.behind = j->wanted_commit > j->state.committed ||
+	o.behind = j->wanted_place != 0 ||
+		   j->wanted_commit > j->state.committed ||
 		   (o.own.v.batch != NULL &&
 		    o.own.v.first > j->state.committed + 1);
 	j->own.v.batch = NULL;
@@ -434,6 +442,17 @@ void journal_hurry(struct journal *j, uint64_t commit, uint64_t sync)
 		j->wanted_commit = commit;
 	if (sync > j->wanted_sync)
 		j->wanted_sync = sync;
+	mutex_unlock(&j->mu);
+}
+
+void journal_hurry_stream(struct journal *j, uint64_t place)
+{
+	if (j == NULL)
+		return;
+	mutex_lock(&j->mu);
+	if (place > j->wanted_place)
+		j->wanted_place = place;
+	wake(j);
 	mutex_unlock(&j->mu);
 }
 

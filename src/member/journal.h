@@ -17,6 +17,7 @@ struct journal_state {
 	/* Own messages up to `committed` survive a crash; up to `synced`, a
 	 * power loss. */
 	uint64_t committed, synced;
+	uint64_t unsynced; /* all before this place of the stream is synced */
 	uint64_t failures;
 	char trouble[160]; /* the reason of the current failure */
 };
@@ -43,5 +44,7 @@ void journal_retract(struct journal *j, uint64_t seq);
 /* Requests a commit and an fsync that cover these seqs, without waiting for the
  * next group. hub_wake_watch follows them. */
 void journal_hurry(struct journal *j, uint64_t commit, uint64_t sync);
+/* The same for all messages up to that place of the stream. */
+void journal_hurry_stream(struct journal *j, uint64_t place);
 
 #endif

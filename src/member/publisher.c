@@ -220,18 +220,19 @@ enum err publisher_send(struct member *me, const struct line *line, bool wait,
 	return publisher_send_lines(me, line, 1, wait, said);
 }
 
-bool publisher_restore(struct member *me, const struct msg_message *copy)
+enum err publisher_restore(struct member *me, const struct msg_message *copy)
 {
 	struct msg_message m = { .origin = copy->origin, .seq = copy->seq };
 	struct range r = { m.origin, m.seq, m.seq };
 	struct saved_batch saved = { .came_ms = clock_ms(), .own = true };
 	struct line line = publisher_line(copy);
 	struct batch *b = NULL;
+	enum err e = hub_check_copy(me->hub, &m.origin, m.seq);
 	enum fate fate;
 
 	line.time_ms = copy->time_ms;
-	if (!hub_takes_copy(me->hub, &m.origin, m.seq))
-		return false;
+	if (e != ERR_OK)
+		return e;
 	fate = hub_fate(me->hub, &r);
 	if (fate != FATE_HELD && fate != FATE_GONE &&
 	    make_batch(me, &line, 1, &m, &b) == ERR_OK) {
@@ -241,7 +242,7 @@ bool publisher_restore(struct member *me, const struct msg_message *copy)
 		batch_release(b);
 		fate = hub_fate(me->hub, &r);
 	}
-	return fate == FATE_HELD || fate == FATE_GONE;
+	return fate == FATE_HELD || fate == FATE_GONE ? ERR_OK : ERR_NOMEM;
 }
 
 void publisher_repeat_clashed(struct member *me)

@@ -63,8 +63,9 @@ enum err MUST_CHECK publisher_send_for(struct member *me,
 				       struct range *said);
 
 /* Restores a deferred message of an earlier run from a client's copy, under its
- * original identity. Returns whether the store has it, or has evicted it. */
-bool publisher_restore(struct member *me, const struct msg_message *copy);
+ * original identity. On ERR_OK the store has it, or has evicted it.
+ * Otherwise ERR_NOMEM, or the errors of node_check_copy. */
+enum err publisher_restore(struct member *me, const struct msg_message *copy);
 
 /* Puts a line into a Message, whose time is now_ms unless the line has one. */
 void publisher_fill(struct msg_message *m, const struct line *l,

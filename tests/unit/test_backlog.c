@@ -229,3 +229,20 @@ TEST_WITH(an_old_daemon_cannot_prove_a_deferred_message_unsent, set_up,
 	backlog_copy(&b, NULL);
 	assert_true(b.journal != 7 && b.journal != 0);
 }
+
+TEST_WITH(an_abandoned_deferred_message_is_offered_to_the_next_daemon, set_up,
+	  tear_down)
+{
+	struct buf first = { 0 }, later = { 0 };
+
+	defer_and_disconnect();
+	backlog_copy(&b, &first);
+	receipt(RECEIPT_UNKNOWN, 1, 1, 99);
+	backlog_copy(&b, NULL);
+	backlog_copy(&b, &later);
+	backlog_copy(&b, &later);
+	assert_int_equal(later.len, first.len);
+	assert_memory_equal(later.data, first.data, first.len);
+	buf_free(&first);
+	buf_free(&later);
+}

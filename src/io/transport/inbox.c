@@ -79,7 +79,6 @@ static void learn(struct inbox *in, size_t asked, size_t got)
 		in->room *= 4;
 	if (in->room > INBOX_READ_BYTES)
 		in->room = INBOX_READ_BYTES;
-	in->drained = got < asked;
 	in->calm = got < INBOX_IDLE_BYTES ? in->calm + 1 : 0;
 }
 

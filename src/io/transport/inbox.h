@@ -22,7 +22,6 @@ struct inbox {
 	size_t opened; /* raw from here on: as received, not yet opened */
 	size_t room;   /* how much the next read should have space for */
 	unsigned calm; /* small reads in a row */
-	bool drained;  /* the last read emptied the socket */
 	uint32_t body_max;   /* grows once the other side introduced itself */
 	char breach[INBOX_BREACH_MAX]; /* see inbox_breach */
 };
