@@ -189,8 +189,8 @@ def test_flush_does_not_wait_for_the_timers(net):
 @uses_library
 def test_deferred_messages_share_their_requests(net):
     net.set_key(KEY)
-    host, other, _ = pair(net)
-    publisher = Publisher(host)
+    host, other, _ = pair(net, log__level="debug")  # otherwise only some requests are logged
+    publisher = Publisher(host, settings={"log.level": "warn"})
 
     def requests():
         return host.process.synced_log().count(f" out Liveliness {other.listen} ")
