@@ -221,10 +221,15 @@ enum err node_check_copy(struct node *n, const struct identity *run,
 {
 	const struct origin *r = origins_find(&n->g.origins, run);
 
-	if (r == NULL || !r->own ||
-	    seq > ranges_newest(&r->covered) + n->g.store.count_max)
+	if (r == NULL)
+		return origins_retired(&n->g.origins, run) > 0 ? ERR_REFUSED
+							       : ERR_NOT_FOUND;
+	if (!r->own || seq > ranges_newest(&r->covered) + 1)
 		return ERR_NOT_FOUND;
-	return ranges_has(&r->absent, seq) ? ERR_REFUSED : ERR_OK;
+	if (ranges_has(&r->absent, seq) ||
+	    (seq <= r->acked && !ranges_has(&r->covered, seq)))
+		return ERR_REFUSED;
+	return ERR_OK;
 }
 
 uint64_t node_announced(struct node *n, const struct identity *run)

@@ -53,6 +53,7 @@ struct guest {
 	struct identity run;       /* of its oldest unconfirmed message */
 	uint64_t given, confirmed; /* its last seq; `safe` as last sent */
 	/* Its copies of deferred messages. */
+	uint64_t deferred;  /* its last seq, if that was deferred */
 	bool copies;        /* as in its Follow */
 	bool copy_refused;  /* one of them could not be restored */
 	uint64_t copied_to; /* the end of the stream after the last one; or 0 */

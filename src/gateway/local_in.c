@@ -190,8 +190,8 @@ static bool judge(struct host *h, struct guest *g, uint64_t journal,
 	return true;
 }
 
-/* A working journal that does not know the run proves that none of its messages
- * was deferred (see can_defer). */
+/* A deferred message follows committed ones, or copies of the same client (see
+ * can_defer). If a working journal finds otherwise, it was never deferred. */
 static void on_copy(struct host *h, struct guest *g,
 		    const struct msg_message *m)
 {
@@ -293,18 +293,19 @@ static bool say_numbers(void *ctx, const struct range *numbers,
 	return unsent->len == 0 && !unsent->failed;
 }
 
-/* Returns whether a message may be sent before its commit. The next daemon
- * takes copies only for a run that the journal has. Only one client at a time
- * has such messages, so that one that does not return leaves no hole. */
+/* Returns whether a message may be sent before its commit. The journal must
+ * have the run, and all earlier messages that this client could not restore. */
 static bool can_defer(const struct host *h, const struct guest *g)
 {
 	const struct journal_state *j = &h->journal;
+	uint64_t last = h->acks.given > h->now.published ? h->acks.given
+							 : h->now.published;
 
 	return j->id != 0 && !j->stalled && h->now.kept &&
 	       h->me->config->store.sync_ms != 0 &&
 	       identity_equal(&h->first.run, &h->now.self) &&
 	       j->committed >= h->first.last &&
-	       (g->given == h->acks.given || j->committed >= h->acks.given);
+	       (j->committed >= last || g->deferred == last);
 }
 
 static void publish(struct host *h, struct guest *g, struct intake *in)
@@ -324,6 +325,7 @@ static void publish(struct host *h, struct guest *g, struct intake *in)
 		if (!identity_equal(&h->first.run, &said.run))
 			h->first = said;
 		g->given = said.last;
+		g->deferred = proxy.defers ? said.last : 0;
 		acks_add(&h->acks, &h->now, said.last, proxy.defers,
 			 clock_ms());
 		in->numbers.first = said.last + 1;

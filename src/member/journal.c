@@ -45,7 +45,7 @@ struct orders {
 	struct saved_batch own;
 	uint64_t flushes;
 	bool flush, sync, closing;
-	bool behind; /* deferred messages must be committed first */
+	bool behind; /* somebody waits for unsaved messages */
 };
 
 /* --- writing --- */
@@ -212,10 +212,8 @@ static struct orders take_orders(struct journal *j)
 			     .sync = j->wanted_sync > j->state.synced ||
 				     j->wanted_place != 0,
 			     .closing = j->closing };
-	o.behind = j->wanted_place != 0 ||
-		   j->wanted_commit > j->state.committed ||
-		   (o.own.v.batch != NULL &&
-		    o.own.v.first > j->state.committed + 1);
+	o.behind =
+		j->wanted_place != 0 || j->wanted_commit > j->state.committed;
 	j->own.v.batch = NULL;
 	j->busy_ms = clock_ms();
 	mutex_unlock(&j->mu);
@@ -269,13 +267,29 @@ static enum err tidy(struct journal *j)
 	return e;
 }
 
+/* Commits the deferred messages before that seq, so that the run has no hole.
+ * Other messages may be ahead of them, but at most a whole store. */
+static enum err write_deferred(struct journal *j, uint64_t seq)
+{
+	enum err e = ERR_OK;
+
+	for (uint64_t done = 0;
+	     e == ERR_OK && journal_state(j).committed + 1 < seq &&
+	     done <= store_bytes(j);
+	     done += SAVE_BYTES)
+		e = write_changes(j);
+	return e;
+}
+
 static enum err work(struct journal *j, const struct orders *o, bool upkeep)
 {
-	enum err e = o->behind ? write_changes(j) : ERR_OK;
+	bool own = o->own.v.batch != NULL;
+	enum err e = own ? write_deferred(j, o->own.v.first) : ERR_OK;
 
-	if (e == ERR_OK && o->own.v.batch != NULL)
+	if (e == ERR_OK && own)
 		e = write_own(j, &o->own);
-	if (e == ERR_OK && (o->flush || are_changes_due(j, upkeep)))
+	if (e == ERR_OK &&
+	    (o->flush || o->behind || are_changes_due(j, upkeep)))
 		e = write_changes(j);
 	if (e == ERR_OK && (o->sync || o->closing || clock_ms() >= j->sync_ms))
 		e = sync_now(j);

@@ -92,6 +92,7 @@ static enum err make_batch(struct member *me, const struct line *lines,
 	(*out)->run = m->origin;
 	(*out)->first = first;
 	(*out)->expires = expires;
+	(*out)->signs_topics = m->is_signed;
 	if (m->is_signed)
 		memcpy((*out)->key, m->key, SIGN_KEY_TEXT);
 	return e;

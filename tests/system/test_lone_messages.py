@@ -55,6 +55,36 @@ def test_a_message_that_reached_nobody_is_restored_unchanged(net, sign, data, op
     assert scene.far.events()[len(EARLIER)]["id"] == original["id"]  # a hash of all fields
 
 
+@uses_library
+def test_a_client_that_does_not_return_leaves_no_hole(net):
+    scene = Scene(net)
+    second = Guest(scene.host, copies=True)
+    scene.other.process.send_signal(signal.SIGSTOP)
+    with scene.host.disk("stall"):
+        first = scene.defer()
+        second.message("second", DEFERRED)
+        receipt = second.hear()
+        for process in scene.publisher.process, scene.host.process, scene.other.process:
+            process.kill()
+    second.close()
+    scene.host.up()
+    second = Guest(scene.host, copies=True)
+    second.message("second", COPY, first["origin"], first["incarnation"], first["seq"] + 1)
+    second.say(client.message("Have", ranges=receipt["ranges"], journal=receipt["journal"]))
+    assert second.hear()["state"] == "dropped"
+    second.close()
+
+
+@uses_library
+def test_an_acknowledged_copy_survives_a_power_loss(net):
+    scene = restart_without_the_copy(net)
+    with scene.host.power_loss_after():
+        scene.publisher.process.send_signal(signal.SIGCONT)
+        assert scene.publisher.flush() == "ok"
+        scene.publisher.process.kill()
+    scene.host.up().expect([*EARLIER, "lone"])
+
+
 def restart_without_the_copy(net):
     """The publisher is frozen, so the test can break the disk before the copy arrives."""
     scene = Scene(net)

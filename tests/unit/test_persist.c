@@ -575,7 +575,7 @@ TEST(a_copy_continues_an_own_run_and_is_saved_and_pushed)
 	answer_ping(f, 0);
 	save(f);
 	assert_int_equal(node_check_copy(f->node, &run, 2), ERR_OK);
-	assert_int_equal(node_check_copy(f->node, &run, 11), ERR_NOT_FOUND);
+	assert_int_equal(node_check_copy(f->node, &run, 3), ERR_NOT_FOUND);
 	assert_true(holds(f, 1, 1));
 	assert_int_equal(node_check_copy(f->node, &other, 2), ERR_NOT_FOUND);
 	copy.v = batch_all(batch_of(&run, 2, 2, "x"));

@@ -128,26 +128,6 @@ static bool restore_batch(struct step *s, const struct ev_restore *ev)
 	return used;
 }
 
-static void offer_to_neighbors(struct step *s)
-{
-	for (uint8_t i = 0; i < LINK_SLOTS; i++)
-		if ((tree_usable(s) & link_bit(i)) != 0)
-			have_walk(s, i);
-	custody_pump(s);
-}
-
-/* A copy behind the acknowledged seq would not be pushed, so it is announced.
- */
-static void offer_copy(struct step *s, const struct slice *v)
-{
-	const struct origin *r = origins_find(&s->g->origins, &v->batch->run);
-
-	if (r != NULL && v->first <= r->acked)
-		offer_to_neighbors(s);
-	else
-		custody_pump(s);
-}
-
 static void finish(struct step *s, const struct ev_restore *ev)
 {
 	unsaved_note_lost(&s->g->store.unsaved, ev->lost);
@@ -158,7 +138,10 @@ static void finish(struct step *s, const struct ev_restore *ev)
 					timeline_head(&r->timeline).ms);
 		audit_watch(s, r);
 	}
-	offer_to_neighbors(s);
+	for (uint8_t i = 0; i < LINK_SLOTS; i++)
+		if ((tree_usable(s) & link_bit(i)) != 0)
+			have_walk(s, i);
+	custody_pump(s);
 }
 
 void restore_step(struct step *s, const struct ev_restore *ev)
@@ -172,6 +155,6 @@ void restore_step(struct step *s, const struct ev_restore *ev)
 	else if (!restore_batch(s, ev))
 		unsaved_drop_row(&s->g->store.unsaved, ev->batch->row,
 				 UNSAVED_URGENT);
-	if (ev->copy && ev->batch != NULL)
-		offer_copy(s, &ev->batch->v);
+	if (ev->copy)
+		custody_pump(s);
 }
