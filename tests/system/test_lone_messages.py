@@ -57,22 +57,20 @@ def test_a_message_that_reached_nobody_is_restored_unchanged(net, sign, data, op
 
 @uses_library
 def test_a_client_that_does_not_return_leaves_no_hole(net):
+    """The message after the lost one cannot have been deferred, so its client repeats it."""
     scene = Scene(net)
-    second = Guest(scene.host, copies=True)
-    scene.other.process.send_signal(signal.SIGSTOP)
-    with scene.host.disk("stall"):
-        first = scene.defer()
-        second.message("second", DEFERRED)
-        receipt = second.hear()
-        for process in scene.publisher.process, scene.host.process, scene.other.process:
-            process.kill()
-    second.close()
-    scene.host.up()
-    second = Guest(scene.host, copies=True)
-    second.message("second", COPY, first["origin"], first["incarnation"], first["seq"] + 1)
-    second.say(client.message("Have", ranges=receipt["ranges"], journal=receipt["journal"]))
-    assert second.hear()["state"] == "dropped"
-    second.close()
+    lost = scene.crash(reaches_neighbor=False)
+    scene.publisher.process.kill()
+    guest = Guest(scene.host.up(), copies=True)
+    guest.message("for the journal's id", 0)
+    journal = guest.hear()["journal"]
+    run, seq = (lost["origin"], lost["incarnation"]), lost["seq"] + 1
+    guest.message("next", COPY, *run, seq)
+    guest.say({"type": "Have", "ranges": [[*run, seq, seq]], "journal": journal})
+    while (receipt := guest.hear())["ranges"][0][1] != lost["incarnation"]:
+        pass
+    guest.close()
+    assert receipt["state"] == "dropped"
 
 
 @uses_library
