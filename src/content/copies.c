@@ -14,7 +14,10 @@
 struct copies {
 	struct content *content;
 	const struct file_ref *ref;
-	int64_t began_ms;
+	int64_t began_ms, wait_ms;
+	struct waker *waker;
+	content_progress *report;
+	void *ctx;
 	atomic_bool found;
 	_Atomic uint64_t most;
 	_Atomic int64_t progress_ms;
@@ -76,16 +79,26 @@ static void run(struct job *job, struct waker *w, bool stopped)
 	talk_close(&t);
 }
 
+/* Pauses, and reports the progress. Returns whether the wait is over. */
+static bool is_over(void *copies)
+{
+	struct copies *all = copies;
+
+	return waker_sleep(all->waker, clock_ms() + pause_ms(all) / 4) ==
+		       ERR_STOPPED ||
+	       all->found || !all->report(all->ctx, all->most) ||
+	       clock_ms() >= all->progress_ms + all->wait_ms;
+}
+
 /* Asks the current neighbors until none is left that fetches the content.
  * Returns whether that is why it has ended. */
-static bool ask_neighbors(struct copies *all, int64_t wait_ms, struct waker *w,
-			  content_progress *f, void *ctx)
+static bool ask_neighbors(struct copies *all)
 {
 	struct neighbor v[LINK_SLOTS];
 	struct probe probes[LINK_SLOTS];
 	size_t n = hub_neighbors(all->content->me->hub, v);
 	struct pool *pool;
-	bool going = true;
+	bool ended;
 
 	if (pool_start(&pool, "file-copies", LINK_SLOTS, 0) != ERR_OK)
 		return false;
@@ -93,13 +106,9 @@ static bool ask_neighbors(struct copies *all, int64_t wait_ms, struct waker *w,
 		probes[i] = (struct probe){ .job.run = run, all, v[i].id.addr };
 		(void)!pool_submit(pool, &probes[i].job);
 	}
-	while (going && pool_busy(pool) > 0)
-		going = waker_sleep(w, clock_ms() + pause_ms(all) / 4) !=
-				ERR_STOPPED &&
-			!all->found && f(ctx, all->most) &&
-			clock_ms() < all->progress_ms + wait_ms;
+	ended = pool_wait(pool, is_over, all);
 	pool_join(pool);
-	return going;
+	return ended;
 }
 
 /* A round that saw progress has lost its connections, so it is repeated. */
@@ -107,12 +116,13 @@ bool content_await_copy(struct content *c, const struct file_ref *r,
 			int64_t wait_ms, struct waker *w, content_progress *f,
 			void *ctx)
 {
-	struct copies all = { c, r, clock_ms(), .progress_ms = clock_ms() };
+	struct copies all = { c, r, clock_ms(), wait_ms,
+			      w, f, ctx,        .progress_ms = clock_ms() };
 	int64_t before_ms;
 
 	do
 		before_ms = all.progress_ms;
-	while (ask_neighbors(&all, wait_ms, w, f, ctx) && !all.found &&
+	while (ask_neighbors(&all) && !all.found &&
 	       all.progress_ms != before_ms);
 	return all.found;
 }

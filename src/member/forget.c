@@ -5,10 +5,6 @@
 #include "member/hub_values.h"
 #include "wire/machine.h"
 
-#include <poll.h>
-
-#define POLL_MS 5
-
 struct request {
 	struct job job; /* must be first */
 	const struct member *me;
@@ -54,8 +50,7 @@ size_t forget_at_seeds(const struct member *me, const char *name)
 					   c->seeds[i], name };
 		(void)!pool_submit(pool, &all[i].job);
 	}
-	while (pool_busy(pool) > 0 && !me->observer.is_ending(me->observer.ctx))
-		(void)poll(NULL, 0, POLL_MS);
+	(void)pool_wait(pool, me->observer.is_ending, me->observer.ctx);
 	pool_join(pool);
 	for (size_t i = 0; i < n; i++)
 		left += !all[i].done;

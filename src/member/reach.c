@@ -11,7 +11,6 @@
 #include "member/hub.h"
 #include "member/seeds.h"
 
-#include <poll.h>
 #include <string.h>
 
 #define HEAD_START_MS 200 /* for each witness, before the next is asked too */
@@ -31,6 +30,7 @@ struct survey {
 	struct addr own_seeds[CONFIG_SEEDS_MAX]; /* see own_seed */
 	bool expects_call, tests_port;
 	atomic_bool seed, outbound, inbound, seed_port;
+	int64_t turn_ms; /* when the next witness is asked */
 };
 
 /* A seed, or else a neighbor, that is asked to call back. */
@@ -147,15 +147,25 @@ static bool is_proven(const struct survey *s)
 	return s->seed && s->outbound && (s->inbound || !s->expects_call);
 }
 
+static bool is_over(struct survey *s, int64_t end_ms)
+{
+	const struct observer *o = &s->me->observer;
+
+	return is_proven(s) || clock_ms() >= end_ms || o->is_ending(o->ctx);
+}
+
+static bool is_turn_over(void *survey)
+{
+	return is_over(survey, ((struct survey *)survey)->turn_ms);
+}
+
 /* Asks one witness after another, until everything is proven. */
 static void ask_witnesses(struct survey *s, int64_t head_start_ms,
 			  int64_t end_ms)
 {
-	const struct observer *o = &s->me->observer;
 	struct witness all[WITNESSES_MAX];
 	struct neighbor v[LINK_SLOTS];
-	size_t n = 0, asked = 0;
-	int64_t next_ms = 0;
+	size_t n = 0;
 	struct pool *pool;
 
 	for (size_t i = 0; i < s->config->seed_count; i++) {
@@ -167,15 +177,14 @@ static void ask_witnesses(struct survey *s, int64_t head_start_ms,
 		all[n++] = (struct witness){ .addr = v[i - 1].id.addr };
 	if (pool_start(&pool, "reach", WITNESSES_MAX, WITNESSES_MAX) != ERR_OK)
 		return;
-	while (!is_proven(s) && clock_ms() < end_ms && !o->is_ending(o->ctx) &&
-	       (asked < n || pool_busy(pool) > 0)) {
-		if (asked < n && (pool_busy(pool) == 0 || clock_ms() > next_ms)) {
-			all[asked].job.run = ask_witness;
-			all[asked].survey = s;
-			(void)!pool_submit(pool, &all[asked++].job);
-			next_ms = clock_ms() + head_start_ms;
-		}
-		(void)poll(NULL, 0, 1);
+	for (size_t i = 0; i < n && !is_over(s, end_ms); i++) {
+		all[i].job.run = ask_witness;
+		all[i].survey = s;
+		(void)!pool_submit(pool, &all[i].job);
+		s->turn_ms = clock_ms() + head_start_ms;
+		if (i + 1 == n || s->turn_ms > end_ms)
+			s->turn_ms = end_ms;
+		(void)pool_wait(pool, is_turn_over, s);
 	}
 	pool_join(pool);
 }

@@ -4,7 +4,6 @@
 #include "io/os/pool.h"
 #include "values/machines.h"
 
-#include <poll.h>
 #include <stdlib.h>
 
 #define WAIT_MS 450 /* for a census, from its start */
@@ -186,8 +185,7 @@ void absence_stop(struct absence *a)
 	cond_broadcast(&a->changed);
 	mutex_unlock(&a->mu);
 	pool_stop(a->pool);
-	while (pool_busy(a->pool) > 0)
-		(void)poll(NULL, 0, 1);
+	(void)pool_wait(a->pool, NULL, NULL);
 }
 
 void absence_free(struct absence *a)

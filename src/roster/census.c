@@ -6,7 +6,6 @@
 #include "io/os/pool.h"
 #include "wire/machine.h"
 
-#include <poll.h>
 #include <stdlib.h>
 
 #define SEEDS_MS 350   /* wait for the seeds, if machines can be probed */
@@ -16,7 +15,6 @@
 #define CONFIRMED_MS 3600000 /* between searches, while the list is the same */
 #define PROBES_AT_ONCE 128
 #define PROBES_MAX 65536
-#define POLL_MS 2
 #define NAMES_SHOWN 10
 
 /* An array of struct member_record. */
@@ -159,11 +157,8 @@ static enum err run_probes(const struct census *c, struct probe *v, size_t n)
 		return e;
 	for (size_t i = 0; i < n && e == ERR_OK; i++)
 		e = pool_submit(pool, &v[i].job);
-	while (e == ERR_OK && pool_busy(pool) > 0) {
-		(void)poll(NULL, 0, POLL_MS);
-		if (o->cancelled != NULL && o->cancelled(o->ctx))
-			e = ERR_STOPPED;
-	}
+	if (e == ERR_OK && !pool_wait(pool, o->cancelled, o->ctx))
+		e = ERR_STOPPED;
 	pool_join(pool);
 	return e;
 }

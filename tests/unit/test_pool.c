@@ -305,3 +305,32 @@ POOL_TEST(without_a_thread_the_job_stays_with_the_caller)
 		skip();
 	assert_int_equal(WEXITSTATUS(status), 0);
 }
+
+static bool is_third_time(void *count)
+{
+	return ++*(int *)count == 3;
+}
+
+static void sleep_until_woken(struct job *j, struct waker *w, bool stopped)
+{
+	(void)j;
+	if (!stopped && waker_sleep(w, SOON) != ERR_STOPPED)
+		abort();
+}
+
+TEST(a_wait_ends_with_the_jobs_or_when_it_gives_up)
+{
+	struct job job = { .run = sleep_until_woken };
+	struct pool *pool;
+	int asked = 0;
+
+	assert_int_equal(pool_start(&pool, "test", 1, 1), ERR_OK);
+	assert_true(pool_wait(pool, is_third_time, &asked));
+	assert_int_equal(pool_submit(pool, &job), ERR_OK);
+	assert_false(pool_wait(pool, is_third_time, &asked));
+	assert_int_equal(asked, 3);
+	pool_stop(pool);
+	assert_true(pool_wait(pool, NULL, NULL));
+	assert_int_equal(pool_busy(pool), 0);
+	pool_join(pool);
+}

@@ -21,7 +21,7 @@ struct pool {
 	const char *name; /* (c) */
 	struct mutex mu;
 	size_t threads_max, queue_max; /* (q) */
-	struct cond gone;              /* a worker left */
+	struct cond gone;              /* a worker left, or a job ended */
 	struct job *first;             /* (q) waiting */
 	size_t queued, running;        /* (q) */
 	size_t workers;                /* (q) threads */
@@ -128,6 +128,7 @@ static void *worker_main(void *arg)
 		j->run(j, stopped ? NULL : &w->waker, stopped);
 		mutex_lock(&p->mu);
 		p->running--;
+		cond_broadcast(&p->gone);
 	}
 	before = leave_locked(p, w);
 	mutex_unlock(&p->mu);
@@ -225,6 +226,21 @@ size_t pool_busy(struct pool *p)
 	n = p->queued + p->running;
 	mutex_unlock(&p->mu);
 	return n;
+}
+
+bool pool_wait(struct pool *p, bool (*gives_up)(void *ctx), void *ctx)
+{
+	bool idle;
+
+	do {
+		mutex_lock(&p->mu);
+		if (p->queued + p->running > 0)
+			cond_wait_until(&p->gone, &p->mu,
+					clock_ms() + POOL_ASK_MS);
+		idle = p->queued + p->running == 0;
+		mutex_unlock(&p->mu);
+	} while (!idle && (gives_up == NULL || !gives_up(ctx)));
+	return idle;
 }
 
 void pool_stop(struct pool *p)

@@ -11,6 +11,7 @@
 #include "io/os/waker.h"
 
 #define POOL_IDLE_MS 1000
+#define POOL_ASK_MS 5
 
 struct job {
 	struct job *prev, *next;
@@ -32,6 +33,10 @@ enum err MUST_CHECK pool_submit(struct pool *p, struct job *j);
 void pool_limit(struct pool *p, size_t threads_max, size_t queue_max);
 /* Jobs queued or running. */
 size_t pool_busy(struct pool *p);
+/* Waits until there are none, and returns true; or until `gives_up`, which may
+ * be NULL, returns true. It is asked whenever a job ends, and every
+ * POOL_ASK_MS. */
+bool pool_wait(struct pool *p, bool (*gives_up)(void *ctx), void *ctx);
 /* Wakes every worker; waiting jobs are run with stopped = true. */
 void pool_stop(struct pool *p); /* NULL is fine */
 void pool_join(struct pool *p); /* stops and frees the pool; NULL is fine */

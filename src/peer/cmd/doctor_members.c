@@ -89,8 +89,7 @@ static bool dial_all(struct dial *v, size_t n)
 		return false;
 	for (size_t i = 0; i < n && e == ERR_OK; i++)
 		e = pool_submit(pool, &v[i].job);
-	while (pool_busy(pool) > 0)
-		(void)poll(NULL, 0, 1);
+	(void)pool_wait(pool, NULL, NULL);
 	pool_join(pool);
 	return e == ERR_OK;
 }
