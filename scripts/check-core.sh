@@ -6,8 +6,8 @@
 # usage: scripts/check-core.sh [BUILD]     default build; `make pure` first
 #        scripts/check-core.sh --self-test
 #
-# Foreign libraries: cJSON only in wire/codec.o, inih only in config/read.o,
-# libsodium only in base/crypto.o. Judges plain builds of gcc or clang, for a
+# Foreign libraries: cJSON only in wire/codec.o and answer.o, inih only in
+# config/read.o, libsodium only in base/crypto.o. Judges plain builds of gcc or clang, for a
 # sanitizer imports what it likes.
 # exit status: 0 pure, 1 a breach (each is printed), 2 wrong usage or no build.
 set -euo pipefail
@@ -36,6 +36,7 @@ __(u?div|u?mod|u?divmod|mul|ashl|ashr|lshr)[sdt]i[34]
 foreign() {
 	case $1 in
 	wire/codec.o) echo 'cJSON_[A-Za-z0-9_]+|newlocale|freelocale|strtod_l' ;;
+	wire/answer.o) echo 'cJSON_[A-Za-z0-9_]+' ;;
 	config/read.o) echo 'ini_[a-z_]+' ;;
 	base/payload64.o | base/hash128.o) echo '__cpu_model' ;;
 	base/crypto.o) echo '(sodium|crypto|randombytes)(_[a-z0-9_]+)?' ;;

@@ -44,7 +44,7 @@ peer/                    +client/ client map query hooks gateway/http
 peer/                    peer peer/stdio peer/cmd peer/setup
 (io|peer|seed)/          !io/os/exits.h !io/settings/options.h
 (io|peer|seed)/          !io/settings/reading.h !io/settings/service_user.h
-deploy/                  deploy/pure wire/notice.h
+deploy/                  deploy/pure wire/notice.h wire/answer.h
 deploy/(root|client)/    deploy/disk deploy/channel.h io/os
 deploy/client/           deploy/command.h !seedpeer.h
 deploy/[a-z]+\.[ch]      deploy/root deploy/client/courier.h io/os !io/os/exits.h
@@ -58,7 +58,7 @@ deploy/.*/(record|network).c !cjson/cJSON.h
 library/                 !seedpeer.h
 tests/sim/               config wire core core/tables core/consumer core/registry sim
 tests/sim/check.c        !core/node_parts.h
-wire/codec.c             !cjson/cJSON.h !cJSON.h
+wire/(codec|answer).c    !cjson/cJSON.h !cJSON.h
 config/read.c            !ini.h
 base/crypto.c            !sodium.h
 io/admin/mhd.h           !microhttpd.h

@@ -6,6 +6,7 @@
 #include "io/os/files.h"
 #include "io/transport/keys.h"
 #include "wire/notice.h"
+#include "wire/answer.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -214,12 +215,12 @@ static const char *compare(const struct config *c, const void *ids, size_t n)
  * its links, so there may be none. */
 static const char *judge_status(const struct config *c, const char *status)
 {
-	const char *keys = strstr(status, "\"keys\":{\"");
+	struct answer_field keys = answer_field(status, "keys");
 
-	if (*status != '\0' && strstr(status, "\"security\":\"keyed\"") == NULL)
+	if (*status != '\0' && !answer_is(status, "security", "keyed"))
 		return NO_KEY;
-	if (keys != NULL)
-		return compare(c, keys, strcspn(keys, "}"));
+	if (*keys.s != '\0')
+		return compare(c, keys.s, strlen(keys.s));
 	return trust_lacks_key(c) ? NULL : "the daemon's key is unknown";
 }
 

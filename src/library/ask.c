@@ -7,6 +7,7 @@
 #include "library/failure.h"
 #include "library/handle.h"
 #include "member/report.h"
+#include "wire/answer.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -102,11 +103,10 @@ static int command_failure(int status, const char *answer)
 	int number = status == PROMPT_USAGE         ? EINVAL
 		     : status == PROMPT_UNREACHABLE ? ETIMEDOUT
 						    : EIO;
-	const char *begin = strstr(answer, ":\""), *end = strrchr(answer, '"');
+	struct answer_field error = answer_field(answer, "error");
 
-	if (begin == NULL || end < begin + 2)
-		return failure(number, "the command failed");
-	return failure(number, "%.*s", (int)(end - begin - 2), begin + 2);
+	return failure(number, "%s",
+		       error.found ? error.s : "the command failed");
 }
 
 int seedpeer_ask(seedpeer *p, const char *command, char **json)

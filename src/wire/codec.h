@@ -1,4 +1,5 @@
-/* Bodies <-> message structs; src/wire/codec.c alone includes cJSON.
+/* Bodies <-> message structs. cJSON parses their lists, and wire/scan.h the
+ * rest.
  *
  * Decoding is strict about what the protocol names (type, range, presence)
  * and ignores fields it does not know. Pure but for memory; any thread.

@@ -1,5 +1,7 @@
 #include "deploy/client/network.h"
 
+#include "wire/answer.h"
+
 #include <cjson/cJSON.h>
 #include <ctype.h>
 #include <poll.h>
@@ -204,7 +206,7 @@ bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 		return errno == EINPROGRESS &&
 		       FAIL("the daemon does not answer");
 	*count = 0;
-	doubtful = strstr(json, "{\"incomplete\":true}") != NULL;
+	doubtful = answer_is(json, "incomplete", "true");
 	for (char *rest = json; rest != NULL;) {
 		*machines = allocated(
 			realloc(*machines, (*count + 1) * sizeof **machines));
@@ -219,13 +221,12 @@ bool network_machines(seedpeer *p, const char *command, int timeout_ms,
 uint64_t network_figure(seedpeer *p, const char *name)
 {
 	char *text = NULL;
-	cJSON *json = seedpeer_ask(p, "status", &text) == 0 ? cJSON_Parse(text)
-							    : NULL;
-	double number = cJSON_GetNumberValue(cJSON_GetObjectItem(json, name));
+	uint64_t number = seedpeer_ask(p, "status", &text) == 0
+				  ? answer_field(text, name).number
+				  : 0;
 
-	cJSON_Delete(json);
 	free(text);
-	return number > 0 && number < (double)INT64_MAX ? (uint64_t)number : 0;
+	return number;
 }
 
 const char *listing_find(const struct listing *l, const char *key)

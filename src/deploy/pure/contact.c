@@ -1,5 +1,7 @@
 #include "deploy/pure/contact.h"
 
+#include "wire/answer.h"
+
 enum kind { SEED, OUTBOUND, INBOUND, SEED_PORT, DIRECT, KINDS };
 
 static const struct {
@@ -15,10 +17,7 @@ static const struct {
 /* Returns whether the answer has this value. It may have neither. */
 static bool says(const char *answer, enum kind kind, bool works)
 {
-	char field[32];
-
-	FORMAT(field, "\"%s\":%s", kinds[kind].name, works ? "true" : "false");
-	return strstr(answer, field) != NULL;
+	return answer_is(answer, kinds[kind].name, works ? "true" : "false");
 }
 
 /* Returns the first kind that has stopped working, or KINDS. */
@@ -33,7 +32,11 @@ static enum kind first_lost(const char *before, const char *after)
 
 bool contact_exists(const char *answer)
 {
-	return strstr(answer, "\":true") != NULL;
+	enum kind k = SEED;
+
+	while (k < KINDS && !says(answer, k, true))
+		k++;
+	return k < KINDS;
 }
 
 bool contact_kept(const char *before, const char *after, bool may_relay)

@@ -3,6 +3,7 @@
 #include "base/utf8.h"
 #include "deploy/pure/notice.h"
 #include "deploy/pure/release.h"
+#include "wire/answer.h"
 
 #define NAMESPACES "namespaces=\""
 
@@ -135,19 +136,14 @@ bool report_parse(const char *text, const struct member_key *key,
 bool report_status_has(const char *status, const struct keyring *keys)
 {
 	char ids[KEYRING_MAX * (KEY_ID_TEXT + 1) + 1] = "";
-	const char *own = strstr(status, "\"key_ids\":\"");
-	const char *links = strstr(status, "\"keys\":{");
+	struct answer_field links = answer_field(status, "keys");
 
 	for (size_t i = 0; i < keys->n; i++)
 		key_id_format(&keys->v[i].id,
 			      stpcpy(ids + strlen(ids), i > 0 ? " " : ""));
-	if (links != NULL)
-		links = strchr(links, '{');
-	for (; links != NULL && (*links == '{' || *links == ',');
-	     links += 1 + strcspn(links + 1, ",}"))
-		if (links[1] == '"' &&
-		    !text_lists(ids, ' ', links + 2, strcspn(links + 2, "\"")))
+	for (char *rest = links.s, *id;
+	     *links.s != '\0' && (id = strsep(&rest, " ")) != NULL;)
+		if (!text_lists(ids, ' ', id, strlen(id)))
 			return false;
-	return own != NULL && text_skip(&own, "\"key_ids\":\"") &&
-	       text_skip(&own, ids) && *own == '"';
+	return answer_is(status, "key_ids", ids);
 }

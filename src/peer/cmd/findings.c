@@ -10,6 +10,7 @@
 #include "io/os/files.h"
 #include "io/settings/service_user.h"
 #include "peer/cmd/commands.h"
+#include "wire/answer.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -139,34 +140,25 @@ static void look_at_state(struct findings *f, const struct config *c)
 	"daemon retries by itself"
 #define AHEAD_MS 60000
 
-/* Returns what follows that name in a status, or `missing`. */
-static const char *field_of(const char *status, const char *name,
-			    const char *missing)
-{
-	const char *at = strstr(status, name);
-
-	return at != NULL ? at + strlen(name) : missing;
-}
-
 static unsigned long long number_of(const char *status, const char *name)
 {
-	return strtoull(field_of(status, name, "0"), NULL, 10);
+	return answer_field(status, name).number;
 }
 
 /* The daemon holds its journal exclusively, so its status has to tell. */
 static void look_at_journal(struct findings *f, const char *status,
 			    const char *port)
 {
-	const char *state = field_of(status, "\"journal\":\"", "off\"");
+	struct answer_field state = answer_field(status, "journal");
 
-	if (strncmp(state, "ok\"", 3) == 0)
+	if (strcmp(state.s, "ok") == 0)
 		findings_add(f, FINDING_OK, "journal", NULL,
 			     "daemon %s keeps its messages on disk", port);
-	else if (strncmp(state, "off\"", 4) != 0)
+	else if (state.found && strcmp(state.s, "off") != 0)
 		findings_add(f, FINDING_WRONG, "journal", DISK_CURE,
-			     "daemon %s keeps messages in memory only: %.*s",
-			     port, (int)strcspn(state, "\""), state);
-	if (number_of(status, "\"journal_copy_on_write\":") > 0)
+			     "daemon %s keeps messages in memory only: %s",
+			     port, state.s);
+	if (number_of(status, "journal_copy_on_write") > 0)
 		findings_add(
 			f, FINDING_NOTE, "journal",
 			"stop the daemon; in its state_dir, run chattr -c . "
@@ -181,12 +173,11 @@ static void look_at_journal(struct findings *f, const char *status,
 static void look_at_room(struct findings *f, const char *status,
 			 const char *port)
 {
-	unsigned long long count = number_of(status, "\"values\":");
-	unsigned long long bytes = number_of(status, "\"values_bytes\":");
-	unsigned long long full = number_of(status, "\"values_full\":");
-	unsigned long long live = number_of(status, "\"max_values_percent\":");
-	unsigned long long marks =
-		number_of(status, "\"max_deleted_percent\":");
+	unsigned long long count = number_of(status, "values");
+	unsigned long long bytes = number_of(status, "values_bytes");
+	unsigned long long full = number_of(status, "values_full");
+	unsigned long long live = number_of(status, "max_values_percent");
+	unsigned long long marks = number_of(status, "max_deleted_percent");
 
 	if (marks >= WARN_PERCENT)
 		findings_add(f, marks >= 100 ? FINDING_WRONG : FINDING_NOTE,
@@ -215,15 +206,16 @@ static void look_at_room(struct findings *f, const char *status,
 static void look_at_values(struct findings *f, const char *status,
 			   const char *port)
 {
-	const char *file = field_of(status, "\"values_file\":\"", "off\"");
-	unsigned long long ahead = number_of(status, "\"values_ahead_ms\":");
+	struct answer_field file = answer_field(status, "values_file");
+	unsigned long long ahead = number_of(status, "values_ahead_ms");
 
 	look_at_room(f, status, port);
-	if (strncmp(file, "ok\"", 3) != 0 && strncmp(file, "off\"", 4) != 0)
+	if (file.found && strcmp(file.s, "ok") != 0 &&
+	    strcmp(file.s, "off") != 0)
 		findings_add(f, FINDING_WRONG, "values", DISK_CURE,
 			     "daemon %s keeps values in memory only, and runs "
-			     "no value hook: %.*s",
-			     port, (int)strcspn(file, "\""), file);
+			     "no value hook: %s",
+			     port, file.s);
 	if (ahead > AHEAD_MS)
 		findings_add(
 			f, FINDING_NOTE, "values", NULL,
@@ -245,7 +237,7 @@ static bool ask(char *socket, const char *command, struct buf *answer)
 static void look_at_hook(struct findings *f, const char *status, char *socket,
 			 const char *port)
 {
-	unsigned long long failed = number_of(status, "\"values_failed\":");
+	unsigned long long failed = number_of(status, "values_failed");
 	struct buf answer = { 0 };
 	const char *keys = "";
 	int n;
@@ -270,7 +262,7 @@ static void look_at_files(struct findings *f, const char *status, char *socket,
 {
 	struct buf keys = { 0 };
 
-	if (number_of(status, "\"files_missing\":") > 0 &&
+	if (number_of(status, "files_missing") > 0 &&
 	    ask(socket, DOCTOR_STUCK_FILES, &keys) && keys.len > 1)
 		findings_add(f, FINDING_WRONG, "files",
 			     "make room, start a machine that has the content, "
@@ -295,7 +287,7 @@ static void look_at_moved(struct findings *f, char *socket, const char *port)
 static void look_at_member_hooks(struct findings *f, const char *status,
 				 const char *port)
 {
-	if (number_of(status, "\"member_hook_failed\":") > 0)
+	if (number_of(status, "member_hook_failed") > 0)
 		findings_add(f, FINDING_WRONG, "hook",
 			     "its log says why, and " HOOKS_FAILED_FILE " in "
 			     "its state_dir lists the events; handle them by "
@@ -313,36 +305,38 @@ static void look_at_member_hooks(struct findings *f, const char *status,
 static void look_at_completeness(struct findings *f, const char *status,
 				 char *socket, const char *port)
 {
+	struct answer_field complete = answer_field(status, "values_complete");
 	struct buf why = { 0 };
 	int result;
 
-	if (strstr(status, "\"values_complete\":0") != NULL &&
-	    number_of(status, "\"values_full\":") < 2 &&
+	if (complete.found && complete.number == 0 &&
+	    number_of(status, "values_full") < 2 &&
 	    control_call(socket, "values any", NULL, &result, &why) == ERR_OK &&
 	    result == EXIT_UNREACHABLE) {
-		const char *text =
-			field_of(buf_said(&why), "\"error\":\"", "");
-		bool unused = number_of(status, "\"values\":") == 0 &&
-			      strstr(text, "no neighbor holds values") != NULL;
+		struct answer_field error =
+			answer_field(buf_said(&why), "error");
+		bool unused =
+			number_of(status, "values") == 0 &&
+			strstr(error.s, "no neighbor holds values") != NULL;
 
 		findings_add(f, unused ? FINDING_NOTE : FINDING_WRONG, "values",
 			     "misses and lists fail until it is "
 			     "linked with a daemon that has the values",
-			     "daemon %s has an incomplete table: %.*s", port,
-			     (int)strcspn(text, "\""), text);
+			     "daemon %s has an incomplete table: %s", port,
+			     error.s);
 	}
 	buf_free(&why);
 }
 
 static void look_at_machines(struct findings *f, const char *status)
 {
-	unsigned long long absent = number_of(status, "\"machines_absent\":");
+	unsigned long long absent = number_of(status, "machines_absent");
 
 	if (absent > 0)
 		findings_add(f, FINDING_NOTE, "machines",
 			     "see " PEER_COMMAND " members --all",
 			     "%llu of %llu absent", absent,
-			     number_of(status, "\"machines\":"));
+			     number_of(status, "machines"));
 }
 
 /* Appends the commands that a daemon cannot start. Only the daemon knows its
@@ -378,12 +372,11 @@ static void report_commands(struct findings *f, const char *lines)
 
 static void identify_daemon(struct findings *f, const char *status)
 {
-	const char *address = field_of(status, "\"address\":\"", "");
+	struct answer_field address = answer_field(status, "address");
 
-	(void)addr_parse(address, strcspn(address, "\""), &f->daemon);
-	f->incarnation = number_of(status, "\"incarnation\":");
-	f->started_ms =
-		clock_ms() - (int64_t)number_of(status, "\"uptime_ms\":");
+	(void)addr_parse(address.s, strlen(address.s), &f->daemon);
+	f->incarnation = number_of(status, "incarnation");
+	f->started_ms = clock_ms() - (int64_t)number_of(status, "uptime_ms");
 }
 
 /* Returns whether a daemon is behind the socket. */
