@@ -94,8 +94,7 @@ def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
     assert shop.file("banner") == "sale"
 
     addresses = {name: f"{net.host}:{free_port(net.host)}" for name in ("beta", "gamma", "delta")}
-    ann.follow(seeds, {"alpha": net.seeds[0], **addresses,
-                       "/seeds)": "/seeds); seedpeer-peer to reload"})
+    ann.follow(seeds, {"alpha": net.seeds[0], **addresses})
     assert [name for name in addresses if addresses[name] in shop.file("config.ini")] == [
         "beta", "delta"]
 

@@ -205,6 +205,17 @@ def test_update_changes_only_the_seeds(net, machine):
         assert (each.config.stat().st_mode & 0o777, each.key.read_bytes()) == (0o640, key)
 
 
+def test_update_reloads_a_running_peer(net, machine):
+    kept, env = address(), {"SEEDPEER_CONTROL_DIRECTORY": "run"}  # short enough for a socket
+    commands = re.findall(r"(?m)^ +(.*?)(?: </dev/null)? &$", machine.set_up("--init", kept))
+    for name, command in zip(("seed", "peer"), commands):
+        net.start([*shlex.split(command), "--log-dir", name], name, env=env)
+    wait_until(lambda: net.run(PEER, "-c", machine.config, "status", env=env).returncode == 0)
+    assert "Reloaded the peer." in machine.set_up("--init", "--update", kept, address(), env=env)
+    wait_until(lambda: any(re.search("changed: .*seeds", log.read_text())
+                           for log in net.directory.glob("peer/**/*.log")))
+
+
 @pytest.mark.sanitize
 def test_update_needs_the_existing_key(machine):
     machine.refuses("no network is set up", "--init", "--update", address())

@@ -273,13 +273,14 @@ void services_load_key(struct plan *p)
 
 static void print_update(struct plan *p)
 {
-	if (!p->replaces_key && !p->new_key)
-		puts("\nNo services were changed. Send SIGHUP to the running "
-		     "daemons.");
-	else if (p->peer_has_key && tell_peer(p, "reload", ""))
-		puts("\nReloaded the peer. Restart any other daemons.");
+	bool same_key = !p->replaces_key && !p->new_key;
+	const char *verb = same_key ? "Send SIGHUP to" : "Restart";
+
+	if ((same_key || p->peer_has_key) && tell_peer(p, "reload", ""))
+		printf("\nReloaded the peer. %s any other daemons.\n", verb);
 	else
-		puts("\nNo services were changed. Restart the daemons.");
+		printf("\nNo services were changed. %s the %sdaemons.\n", verb,
+		       same_key ? "running " : "");
 	for (size_t i = 0; i < p->before.seed_count; i++)
 		if (p->dropped[i])
 			printf("Stop the seed %s.\n", p->before.seeds[i].name);
