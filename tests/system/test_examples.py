@@ -9,7 +9,6 @@ import os
 import re
 import shutil
 import signal
-import subprocess
 import urllib.request
 from pathlib import Path
 
@@ -45,6 +44,7 @@ NOT_RUN = {
         "# install -Dm644 ": SYSTEMD,
         "# systemctl daemon-reload ": SYSTEMD,
         "config needs a restart": PRINTED,
+        "$ ": "is the setup without the package, which has a test of its own",
     },
     "docs/files.md": {},
     "docs/hooks.md": {"2026-": PRINTED},
@@ -125,7 +125,7 @@ def test_the_examples_of_the_readme_work(net):
                 free = f"127.0.0.1:{daemons.free_port('127.0.0.1')}"
                 line = re.sub(r"192\.0\.2\.\d+:\d+", free, line)
                 reader.type(line if shutil.which("jq") else line.replace("jq -r .data", "cat"))
-    assert reader.count >= 10
+    assert reader.count >= 7
 
 
 def clone(net):
@@ -340,11 +340,8 @@ class Machines:
             elif text.startswith("# seedpeer-seed "):  # on a machine whose seed lists gamma
                 host = wait_until(lambda: self.seed_that_lists("gamma"))
                 reader.type(f"SEEDPEER_CONTROL_DIRECTORY=run-{host} {self.here(command)}")
-            elif text.startswith("name=ann"):
-                reader.type(self.here(command), stdin=subprocess.PIPE)
-                reader.open_ones[-1].shell.say("anybody there?\n")
             else:
-                assert re.match(r"# |seedpeer-peer |echo |export ", text), (
+                assert re.match(r"# |seedpeer-peer |export ", text), (
                     f"neither run nor listed: {text}")
                 reader.type(self.here(command))
 
@@ -363,15 +360,32 @@ def reader(net):
 @once
 def test_the_examples_of_the_setup_work(net, reader):
     machines = Machines(net)
-    (net.directory / "cache").mkdir()
-    (net.directory / "cache" / "users:17").touch()
     machines.follow("docs/operating.md", reader)
     wait_until(lambda: all(peer.log_has("hook value: taking version 42$")
                            for peer in machines.peers.values()), 10)
-    wait_until(lambda: not (net.directory / "cache" / "users:17").exists(), 10)
     kept = net.directory / "events.jsonl"
-    wait_until(lambda: "ann: anybody there?" in kept.read_text(), 10)
-    assert reader.count >= 12
+    wait_until(lambda: '"data":"hello"' in kept.read_text(), 10)
+    assert reader.count >= 10
+
+
+@once
+def test_the_setup_without_the_package_works(net, reader):
+    """Edits the checkout's config.ini with the settings that the page shows."""
+    page = (ROOT / "docs/operating.md").read_text(encoding="utf-8")
+    section = re.search(r"(?s)## Without the package\n.*?\n## ", page)[0]
+    seed, peer = (f"127.0.0.1:{daemons.free_port('127.0.0.1')}" for _ in range(2))
+    section = section.replace("192.0.2.1:5345", seed)
+    config = re.sub(r"(?m)^node[23] .*\n", "", (ROOT / "config.ini").read_text())
+    config = re.sub(r"(?m)^message_interval .*", "name = alpha", config)
+    for key, value in [*re.findall(r"`(\w+) = (\S+)`", section), ("listen", peer)]:
+        config = re.sub(rf"(?m)^#?{key} = .*", f"{key} = {value}", config, count=1)
+    net.config.write_text(config)
+    (net.directory / "bin").mkdir(exist_ok=True)
+    for name in ("seed", "peer"):
+        (net.directory / "bin" / name).symlink_to(daemons.BIN / name)
+    for command in re.findall(r"(?m)^    [$] (.*)", section):
+        reader.type(command)
+    wait_until(lambda: reader.type("bin/peer members").split()[:2] == ["alpha", peer], 10)
 
 
 @once
