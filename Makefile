@@ -71,7 +71,7 @@ WIRE := $(call objects,wire)
 CORE := $(call objects,core)
 IO   := $(call objects,io)
 SEED_ROOM := $(call objects,seed)
-MEMBER := $(foreach part,roster delivery journal member content values query hooks gateway client,$(call objects,$(part)))
+ENGINE := $(call objects,engine)
 LIBRARY := $(call objects,library)
 PEER_ROOM := $(call objects,peer)
 DEPLOY := $(call objects,deploy)
@@ -83,7 +83,7 @@ all: $(BIN)/seed $(BIN)/peer $(BIN)/deploy library
 
 # A program takes from an archive only what it calls.
 $(BIN)/seed: $(SEED_ROOM) $(MAP) $(BUILD)/library/parts.a
-$(BIN)/peer: $(PEER_ROOM) $(MEMBER) $(MAP) $(IO) $(PURE)
+$(BIN)/peer: $(PEER_ROOM) $(ENGINE) $(MAP) $(IO) $(PURE)
 $(BIN)/deploy: $(DEPLOY) $(BIN)/lib/libseedpeer.a $(BUILD)/library/parts.a
 $(BIN)/seed $(BIN)/peer $(BIN)/deploy:
 	@mkdir -p $(@D)
@@ -101,7 +101,7 @@ $(BUILD)/base/hash128_avx2.o: ALL_CFLAGS += $(if $(findstring __x86_64__,$(TARGE
 # libseedpeer takes from this archive only what it calls: no HTTP, no map.
 PARTS := $(BUILD)/library/parts.a
 library: $(addprefix $(BIN)/lib/,libseedpeer.so.0 libseedpeer.a seedpeer.py)
-$(PARTS): $(filter-out %/main.o,$(SEED_ROOM) $(MEMBER) $(IO) $(PURE))
+$(PARTS): $(filter-out %/main.o,$(SEED_ROOM) $(ENGINE) $(IO) $(PURE))
 	@mkdir -p $(@D)
 	@rm -f $@
 	@$(AR) rcs $@ $^
@@ -144,7 +144,7 @@ $(BUILD)/map/page_files.o: src/map/page $(PAGE) Makefile $(BUILD)/flags
 	  $(CC) $(CFLAGS) -x assembler -c -o $@ -
 
 # A unit test is one file, linked with what it needs of all but the mains.
-LIB := $(filter-out $(BUILD)/seed/main.o $(BUILD)/peer/main.o,$(SEED_ROOM) $(PEER_ROOM)) $(MEMBER) $(MAP) $(IO) $(PURE)
+LIB := $(filter-out $(BUILD)/seed/main.o $(BUILD)/peer/main.o,$(SEED_ROOM) $(PEER_ROOM)) $(ENGINE) $(MAP) $(IO) $(PURE)
 $(BUILD)/unit/all.a: $(LIB) $(LIBRARY) $(call objects,deploy/pure)
 	@mkdir -p $(@D)
 	@rm -f $@
@@ -196,14 +196,14 @@ FUZZ_TARGETS := frame node seed config load console local marker base64 deploy p
 fuzz_deploy  := $(BASE) $(CONFIG) $(addprefix $(BUILD)/wire/,answer.o notice.o) $(call objects,deploy/pure) $(call objects,deploy/disk)
 fuzz_base64  := $(BASE)
 fuzz_head    := $(BASE) $(BUILD)/wire/notice.o
-fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/transport/inbox.o $(BUILD)/member/detail.o
+fuzz_frame   := $(BASE) $(WIRE) $(BUILD)/io/transport/inbox.o $(BUILD)/engine/member/detail.o
 fuzz_seed    := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/core/,registry/registry.o registry/changes.o tables/index.o tables/machine_list.o tables/slab.o) \
                 $(addprefix $(BUILD)/io/,$(addprefix transport/,inbox.o talk.o greeting.o reject.o) os/waker.o log/figures.o) \
                 $(addprefix $(BUILD)/seed/,service.o verify.o)
 $(BUILD)/fuzz/replay_seed $(BUILD)/fuzz/fuzz_seed: FUZZ_LINK := -Wl,--wrap=crypto_random
 fuzz_console := $(BASE) $(CONFIG) $(WIRE) $(addprefix $(BUILD)/io/,os/clock.o admin/prompt.o log/evidence.o os/files.o os/clofork.o os/guest.o) \
                 $(filter $(BUILD)/peer/console% $(BUILD)/peer/stdio/input% %/notices.o,$(PEER_ROOM)) \
-                $(addprefix $(BUILD)/,member/history.o member/report.o delivery/format.o delivery/value_format.o)
+                $(addprefix $(BUILD)/engine/,member/history.o member/report.o delivery/format.o delivery/value_format.o)
 $(BUILD)/fuzz/replay_console $(BUILD)/fuzz/fuzz_console: FUZZ_LINK := \
   -Wl,--wrap=read,--wrap=poll,--wrap=open,--wrap=close,--wrap=eventfd,--wrap=isatty,--wrap=tcgetpgrp \
   -Wl,--wrap=clock_ms,--wrap=clock_wall_ms
@@ -215,9 +215,9 @@ $(BUILD)/fuzz/replay_load $(BUILD)/fuzz/fuzz_load: FUZZ_LINK := \
   -Wl,--wrap=glob,--wrap=globfree,--wrap=is_guest
 fuzz_node    := $(PURE) $(BUILD)/unit/scarce.o
 $(BUILD)/fuzz/replay_node $(BUILD)/fuzz/fuzz_node: FUZZ_LINK := $(SCARCE)
-fuzz_part    := $(BUILD)/content/pack.o $(IO) $(PURE)
+fuzz_part    := $(BUILD)/engine/content/pack.o $(IO) $(PURE)
 fuzz_marker  := $(IO) $(PURE)
-fuzz_local   := $(BUILD)/fuzzing/local_world.o $(BUILD)/unit/scarce.o $(MEMBER) $(IO) $(PURE)
+fuzz_local   := $(BUILD)/fuzzing/local_world.o $(BUILD)/unit/scarce.o $(ENGINE) $(IO) $(PURE)
 $(BUILD)/fuzz/replay_local $(BUILD)/fuzz/fuzz_local: FUZZ_LINK = $(SCARCE) -Wl,--wrap=accept4 \
   $(shell sed -n 's/^FAKE.[^,]*, \([a-z0-9_]*\),.*/-Wl,--wrap=\1/p' tests/fuzz/local_world.c)
 ifdef CJSON

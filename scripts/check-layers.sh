@@ -28,19 +28,19 @@ io/                      config io/os
 io/(transport|admin)/    wire io/log io/net
 io/(settings|admin)/     io/log io/settings
 map/                     config wire io/os io/log io/net io/transport io/settings io/admin
-journal/                 +map/ core core/tables core/consumer core/registry
-roster/                  +journal/
-delivery/                +journal/
-seed/                    +journal/ map
-member/                  +journal/ journal roster delivery
-query/                   +member/ member
-content/                 +query/ core/transfer
-values/                  +query/ content
-hooks/                   +values/ values
-gateway/                 +values/ values gateway
-client/                  +gateway/
-library/                 +client/ client seed
-peer/                    +client/ client map query hooks gateway/http
+engine/journal/          +map/ core core/tables core/consumer core/registry
+engine/roster/           +engine/journal/
+engine/delivery/         +engine/journal/
+seed/                    +engine/journal/ map
+engine/member/           +engine/journal/ engine/journal engine/roster engine/delivery
+engine/query/            +engine/member/ engine/member
+engine/content/          +engine/query/ core/transfer
+engine/values/           +engine/query/ engine/content
+engine/hooks/            +engine/values/ engine/values
+engine/gateway/          +engine/values/ engine/values engine/gateway
+engine/client/           +engine/gateway/
+library/                 +engine/client/ engine/client seed
+peer/                    +engine/client/ engine/client map engine/query engine/hooks engine/gateway/http
 peer/                    peer peer/stdio peer/cmd peer/setup
 (io|peer|seed)/          !io/os/exits.h !io/settings/options.h
 (io|peer|seed)/          !io/settings/reading.h !io/settings/service_user.h
@@ -62,10 +62,10 @@ wire/(codec|answer).c    !cjson/cJSON.h !cJSON.h
 config/read.c            !ini.h
 base/crypto.c            !sodium.h
 io/admin/mhd.h           !microhttpd.h
-journal/sqlite.h         !sqlite3.h
-content/pack.c           !zstd.h
+engine/journal/sqlite.h  !sqlite3.h
+engine/content/pack.c    !zstd.h
 base/hash128.*\.c        !xxhash.h
-journal/blocks.c         !xxhash.h
+engine/journal/blocks.c  !xxhash.h
 peer/stdio/editor.c      !histedit.h
 '
 IMPURE=' unistd.h fcntl.h time.h poll.h signal.h pthread.h threads.h netdb.h dirent.h
@@ -179,15 +179,15 @@ self_test() {
 			failed=1
 		fi
 	}
-	mkdir -p src/{base,config,wire,map,seed,member,library,peer,gateway/http} tests/sim \
+	mkdir -p src/{base,config,wire,map,seed,library,peer,engine/member,engine/gateway/http} tests/sim \
 		src/core/{membership,gossip} src/io/{net,transport,admin} src/deploy/{client,pure,root}
 	echo '#include <stddef.h>' >src/seed/service.h
 	printf '#include "core/gossip/gossip.h"\n#include "core/node_parts.h"\n' >src/core/node.c
 	echo '#include "core/neighbors/neighbors.h"' >src/core/gossip/tree.c
 	printf '#include "base/buf.h"\n#include <cjson/cJSON.h>\n' >src/wire/codec.c
 	printf '#include <poll.h>\n#include "wire/frame.h"\n' >src/io/transport/link.c
-	printf '#include "core/node.h"\n#include "member/hub_impl.h"\n' >src/member/hub.c
-	printf '#include "member/hub.h"\n#include "io/os/exits.h"\n' >src/peer/main.c
+	printf '#include "core/node.h"\n#include "engine/member/hub_impl.h"\n' >src/engine/member/hub.c
+	printf '#include "engine/member/hub.h"\n#include "io/os/exits.h"\n' >src/peer/main.c
 	{
 		printf '/* a */\nstatic int\nlong_one(int a,\n\tint b)\n{\n'
 		printf '\ta += %d;\n' {1..64}
@@ -212,16 +212,16 @@ self_test() {
 		src/io/admin/a.c link.h #include "io/transport/link.h"\n
 		src/map/a.c core/node.h #include "core/node.h"\n
 		src/peer/a.c seed/service.h #include "seed/service.h"\n
-		src/member/a.c hooks.h #include "hooks/hooks.h"\n
-		src/member/b.c map/map.h #include "map/map.h"\n
-		src/member/c.c gossip.h #include "core/gossip/gossip.h"\n
-		src/gateway/a.c api.h #include "gateway/http/api.h"\n
-		src/seed/b.c member/hub.h #include "member/hub.h"\n
+		src/engine/member/a.c hooks.h #include "engine/hooks/hooks.h"\n
+		src/engine/member/b.c map/map.h #include "map/map.h"\n
+		src/engine/member/c.c gossip.h #include "core/gossip/gossip.h"\n
+		src/engine/gateway/a.c api.h #include "engine/gateway/http/api.h"\n
+		src/seed/b.c member/hub.h #include "engine/member/hub.h"\n
 		src/peer/b.c node_parts.h #include "core/node_parts.h"\n
-		src/gateway/http/a.c private #include "member/hub_impl.h"\n
+		src/engine/gateway/http/a.c private #include "engine/member/hub_impl.h"\n
 		src/core/gossip/a.c membership.h #include "core/membership/membership.h"\n
 		src/core/membership/a.c node_parts.h #include "core/node_parts.h"\n
-		src/member/d.c exits.h #include "io/os/exits.h"\n
+		src/engine/member/d.c exits.h #include "io/os/exits.h"\n
 		src/library/a.c options.h #include "io/settings/options.h"\n
 		src/core/c.c cJSON #include <cjson/cJSON.h>\n
 		src/io/net/c.c sodium #include <sodium.h>\n
@@ -231,7 +231,7 @@ self_test() {
 		src/core/d.c time.h #include <time.h>\n
 		src/io/net/d.c folder #include "link.h"\n
 		src/peer/e.c release.h #include "deploy/pure/release.h"\n
-		src/deploy/client/a.c hub.h #include "member/hub.h"\n
+		src/deploy/client/a.c hub.h #include "engine/member/hub.h"\n
 		src/deploy/root/a.c seedpeer.h #include <seedpeer.h>\n
 		src/deploy/root/b.c network.h #include "deploy/client/network.h"\n
 		src/deploy/pure/a.c unistd.h #include <unistd.h>\n

@@ -57,7 +57,7 @@ for program in build/cov/unit/test_*[!.]? build/cov/bin/{seed,peer}; do
 	objects+=(-object "$program")
 done
 sources=()
-for source in src/*/*.c src/*/*/*.c; do
+for source in src/*/*.c src/*/*/*.c src/*/*/*/*.c; do
 	sources+=("$PWD/$source")
 done
 

@@ -1,12 +1,12 @@
 /* seedpeer_ask: commands for the member in this process, or for the daemon. */
 #include "base/utf8.h"
-#include "client/attach.h"
+#include "engine/client/attach.h"
 #include "io/admin/control.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
 #include "library/failure.h"
 #include "library/handle.h"
-#include "member/report.h"
+#include "engine/member/report.h"
 #include "wire/answer.h"
 
 #include <errno.h>

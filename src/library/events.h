@@ -3,7 +3,7 @@
 #ifndef LIBRARY_EVENTS_H
 #define LIBRARY_EVENTS_H
 
-#include "delivery/subscription.h"
+#include "engine/delivery/subscription.h"
 #include "wire/record.h"
 
 #include <seedpeer.h>

@@ -1,7 +1,7 @@
 /* The calls for files. Each has its own connection to the daemon. */
 #include "base/file_name.h"
-#include "client/file_client.h"
-#include "delivery/value_format.h"
+#include "engine/client/file_client.h"
+#include "engine/delivery/value_format.h"
 #include "io/os/files.h"
 #include "library/failure.h"
 #include "library/values.h"

@@ -2,7 +2,7 @@
 #ifndef LIBRARY_HANDLE_H
 #define LIBRARY_HANDLE_H
 
-#include "client/runtime.h"
+#include "engine/client/runtime.h"
 
 #include <seedpeer.h>
 

@@ -1,8 +1,8 @@
 #include "library/values.h"
 
 #include "base/file_name.h"
-#include "client/value_client.h"
-#include "delivery/value_format.h"
+#include "engine/client/value_client.h"
+#include "engine/delivery/value_format.h"
 #include "library/events.h"
 #include "library/failure.h"
 

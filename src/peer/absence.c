@@ -2,7 +2,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/pool.h"
-#include "values/machines.h"
+#include "engine/values/machines.h"
 
 #include <stdlib.h>
 

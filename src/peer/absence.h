@@ -5,7 +5,7 @@
 #define PEER_ABSENCE_H
 
 #include "io/log/figures.h"
-#include "member/member.h"
+#include "engine/member/member.h"
 
 struct absence;
 

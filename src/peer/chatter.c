@@ -1,8 +1,8 @@
 #include "peer/chatter.h"
 
 #include "io/os/clock.h"
-#include "member/hub.h"
-#include "member/publisher.h"
+#include "engine/member/hub.h"
+#include "engine/member/publisher.h"
 
 #include <stdio.h>
 

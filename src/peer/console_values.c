@@ -1,10 +1,10 @@
 #include "peer/console_values.h"
 
 #include "base/commands.h"
-#include "delivery/value_format.h"
+#include "engine/delivery/value_format.h"
 #include "io/os/clock.h"
 #include "peer/peer.h"
-#include "values/values.h"
+#include "engine/values/values.h"
 
 #include <dirent.h>
 #include <poll.h>

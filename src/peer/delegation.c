@@ -2,17 +2,17 @@
 
 #include "base/commands.h"
 #include "base/payload64.h"
-#include "delivery/value_format.h"
+#include "engine/delivery/value_format.h"
 #include "io/admin/control.h"
 #include "io/os/clock.h"
 #include "map/map.h"
-#include "member/report.h"
+#include "engine/member/report.h"
 #include "peer/cmd/doctor.h"
 #include "peer/cmd/list.h"
 #include "peer/map_host.h"
 #include "peer/verdict.h"
-#include "query/wait.h"
-#include "values/machines.h"
+#include "engine/query/wait.h"
+#include "engine/values/machines.h"
 #include "wire/codec.h"
 
 #include <poll.h>

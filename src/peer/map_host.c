@@ -2,8 +2,8 @@
 
 #include "base/utf8.h"
 #include "map/map.h"
-#include "member/hub.h"
-#include "member/publisher.h"
+#include "engine/member/hub.h"
+#include "engine/member/publisher.h"
 #include "peer/absence.h"
 #include "wire/codec.h"
 

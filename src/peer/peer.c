@@ -1,8 +1,8 @@
 #include "peer/peer.h"
 
-#include "gateway/http/api.h"
-#include "gateway/local.h"
-#include "hooks/hooks.h"
+#include "engine/gateway/http/api.h"
+#include "engine/gateway/local.h"
+#include "engine/hooks/hooks.h"
 #include "io/admin/control.h"
 #include "io/admin/http.h"
 #include "io/os/clock.h"
@@ -10,10 +10,10 @@
 #include "io/os/signals.h"
 #include "io/os/state.h"
 #include "map/map.h"
-#include "member/hub.h"
-#include "member/journal.h"
-#include "member/report.h"
-#include "member/seeds.h"
+#include "engine/member/hub.h"
+#include "engine/member/journal.h"
+#include "engine/member/report.h"
+#include "engine/member/seeds.h"
 #include "peer/absence.h"
 #include "peer/cmd/commands.h"
 #include "peer/console.h"
@@ -22,8 +22,8 @@
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
 #include "peer/verdict.h"
-#include "query/request.h"
-#include "values/values.h"
+#include "engine/query/request.h"
+#include "engine/values/values.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -9,7 +9,7 @@
 #ifndef PEER_PEER_H
 #define PEER_PEER_H
 
-#include "client/runtime.h"
+#include "engine/client/runtime.h"
 #include "io/settings/options.h"
 #include "peer/stdio/notices.h"
 

@@ -1,9 +1,9 @@
 #include "peer/serve.h"
 
-#include "gateway/local.h"
-#include "hooks/check.h"
-#include "hooks/hooks.h"
-#include "hooks/members.h"
+#include "engine/gateway/local.h"
+#include "engine/hooks/check.h"
+#include "engine/hooks/hooks.h"
+#include "engine/hooks/members.h"
 #include "io/admin/notify.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"

@@ -13,7 +13,7 @@
 
 #include "io/net/sock.h"
 #include "io/transport/inbox.h"
-#include "member/detail.h"
+#include "engine/member/detail.h"
 #include "wire/gather.h"
 #include "wire/file_ref.h"
 #include "wire/machine.h"

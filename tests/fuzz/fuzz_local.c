@@ -15,10 +15,10 @@
  */
 #include "local_world.h"
 
-#include "client/client.h"
-#include "client/handover.h"
-#include "gateway/local.h"
-#include "values/values_impl.h"
+#include "engine/client/client.h"
+#include "engine/client/handover.h"
+#include "engine/gateway/local.h"
+#include "engine/values/values_impl.h"
 
 static struct profile profile;
 static struct client *client;

@@ -3,7 +3,7 @@
  * range, unpack must stay within the part's length. */
 #include "fuzz.h"
 
-#include "content/pack.h"
+#include "engine/content/pack.h"
 #include "core/transfer/yield.h"
 
 #include <sys/mman.h>

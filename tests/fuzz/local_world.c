@@ -6,9 +6,9 @@
 #include "io/os/clock.h"
 #include "io/os/files.h"
 #include "io/os/pool.h"
-#include "member/hub.h"
-#include "member/seeds.h"
-#include "values/values_impl.h"
+#include "engine/member/hub.h"
+#include "engine/member/seeds.h"
+#include "engine/values/values_impl.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -6,7 +6,7 @@
 #include "fuzz.h"
 #include "node_fixture.h"
 
-#include "member/member.h"
+#include "engine/member/member.h"
 
 #define CONNECTIONS 4
 #define KEY_ID "0000000000000000" /* of the client's key */

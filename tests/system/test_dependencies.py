@@ -14,10 +14,10 @@ TOO_OLD = {
               {"CJSON_VERSION_MINOR": 7, "CJSON_VERSION_PATCH": 12}),
     "libsodium": ("sodium.h", "base/crypto.c", {"sodium_base64_VARIANT_ORIGINAL": None}),
     "libmicrohttpd": ("microhttpd.h", "io/admin/mhd.c", {"MHD_VERSION": 0x00097000}),
-    "SQLite": ("sqlite3.h", "journal/sqlite.c", {"SQLITE_VERSION_NUMBER": 3026000}),
+    "SQLite": ("sqlite3.h", "engine/journal/sqlite.c", {"SQLITE_VERSION_NUMBER": 3026000}),
     "uthash": ("uthash.h", "core/gossip/origins.c", {"HASH_RECORD_OOM": None}),
-    "xxHash": ("xxhash.h", "journal/blocks.c", {"XXH_VERSION_MINOR": 7, "XXH_VERSION_RELEASE": 3}),
-    "zstd": ("zstd.h", "content/pack.c", {"ZSTD_VERSION_MINOR": 3}),
+    "xxHash": ("xxhash.h", "engine/journal/blocks.c", {"XXH_VERSION_MINOR": 7, "XXH_VERSION_RELEASE": 3}),
+    "zstd": ("zstd.h", "engine/content/pack.c", {"ZSTD_VERSION_MINOR": 3}),
 }
 
 
@@ -45,7 +45,7 @@ def test_an_older_header_stops_the_build_and_names_the_version(tmp_path, library
     assert f"{library} {oldest(library)} or later is required" in done.stderr
 
 
-@pytest.mark.parametrize("source", ["journal/sqlite.c", "journal/db_sql.c"])
+@pytest.mark.parametrize("source", ["engine/journal/sqlite.c", "engine/journal/db_sql.c"])
 def test_the_header_of_the_oldest_sqlite_is_enough(tmp_path, source):
     macros = {"SQLITE_VERSION_NUMBER": 3027000, "SQLITE_IOERR_CORRUPTFS": None}
     done = compile_with(tmp_path, "sqlite3.h", source, macros, "-fsyntax-only")
@@ -60,7 +60,7 @@ def test_the_package_asks_for_the_same_versions_of_what_is_loaded_on_demand():
 
 def test_an_older_sqlite_is_refused_at_run_time(net):
     net.set_up(1)
-    names = re.findall(r"^\tX\((\w+)\)", (ROOT / "src/journal/sqlite.h").read_text(), re.M)
+    names = re.findall(r"^\tX\((\w+)\)", (ROOT / "src/engine/journal/sqlite.h").read_text(), re.M)
     subprocess.run([*CC, "-shared", "-fPIC", "-xc", "-", "-o", net.directory / "libsqlite3.so.0"],
                    input="".join(f"int sqlite3_{name}(void) {{ return 3026000; }}\n"
                                  for name in names), text=True, check=True)

@@ -3,7 +3,7 @@
 
 #include "io/os/thread.h"
 #include "peer/absence.h"
-#include "values/machines.h"
+#include "engine/values/machines.h"
 
 #include <poll.h>
 #include <stdatomic.h>

@@ -1,4 +1,4 @@
-#include "gateway/acks.h"
+#include "engine/gateway/acks.h"
 
 #include "test.h"
 

@@ -1,4 +1,4 @@
-#include "client/backlog.h"
+#include "engine/client/backlog.h"
 
 #include "test.h"
 

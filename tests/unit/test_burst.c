@@ -1,4 +1,4 @@
-#include "client/burst.h"
+#include "engine/client/burst.h"
 
 #include "sockets.h"
 

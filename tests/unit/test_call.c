@@ -1,5 +1,5 @@
 /* The limits on the dials of a round. */
-#include "query/call.h"
+#include "engine/query/call.h"
 
 #include "io/os/clock.h"
 #include "test.h"

@@ -1,4 +1,4 @@
-#include "member/detail.h"
+#include "engine/member/detail.h"
 
 #include "test.h"
 

@@ -1,6 +1,6 @@
 /* The visibility of a message that a local client publishes through a real
  * hub. */
-#include "gateway/local_impl.h"
+#include "engine/gateway/local_impl.h"
 
 #include "node_fixture.h"
 

@@ -1,4 +1,4 @@
-#include "member/history.h"
+#include "engine/member/history.h"
 
 #include "frames.h"
 

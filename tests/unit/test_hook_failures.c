@@ -1,7 +1,7 @@
 /* Which successes of a member hook resolve which failures. */
 #include "test.h"
 
-#include "hooks/failures.h"
+#include "engine/hooks/failures.h"
 
 #include <stdio.h>
 #include <string.h>

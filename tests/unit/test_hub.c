@@ -1,13 +1,13 @@
 /* Flow control of the hub: a scripted node in place of core/node.c says what
  * is to be sent, real links and a real output tell how it went. */
-#include "member/hub.h"
+#include "engine/member/hub.h"
 
 #include "frames.h"
 #include "scarce.h"
 #include "sockets.h"
 
 #include "io/transport/talk.h"
-#include "member/reader.h"
+#include "engine/member/reader.h"
 #include "peer/stdio/output.h"
 #include "wire/codec.h"
 

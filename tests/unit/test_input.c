@@ -1,4 +1,4 @@
-#include "client/input.h"
+#include "engine/client/input.h"
 
 #include "test.h"
 

@@ -1,5 +1,5 @@
 /* The member list that the rounds of a wait share. */
-#include "query/kept_list.h"
+#include "engine/query/kept_list.h"
 
 #include "test.h"
 

@@ -1,4 +1,4 @@
-#include "member/memory.h"
+#include "engine/member/memory.h"
 
 #include "test.h"
 

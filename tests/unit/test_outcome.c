@@ -1,5 +1,5 @@
 /* Tests the result that --applied derives from a View. */
-#include "query/outcome.h"
+#include "engine/query/outcome.h"
 
 #include "test.h"
 

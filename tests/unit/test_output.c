@@ -3,7 +3,7 @@
 #include "frames.h"
 #include "sockets.h"
 
-#include "delivery/format.h"
+#include "engine/delivery/format.h"
 
 #include <fcntl.h>
 #include <signal.h>

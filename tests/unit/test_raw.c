@@ -1,7 +1,7 @@
-#include "journal/raw.h"
+#include "engine/journal/raw.h"
 
 #include "base/rng.h"
-#include "journal/sqlite.h"
+#include "engine/journal/sqlite.h"
 #include "test.h"
 
 #include <fcntl.h>

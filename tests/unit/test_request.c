@@ -1,5 +1,5 @@
 /* The decision behind the exit status of --query and --confirm. */
-#include "query/request.h"
+#include "engine/query/request.h"
 
 #include "test.h"
 

@@ -1,7 +1,7 @@
-#include "client/resume.h"
+#include "engine/client/resume.h"
 
 #include "base/crypto.h"
-#include "delivery/checkpoint.h"
+#include "engine/delivery/checkpoint.h"
 #include "io/os/clock.h"
 #include "io/os/state.h"
 

@@ -1,5 +1,5 @@
 /* role_next against a table in which each situation matches exactly one row. */
-#include "client/role.h"
+#include "engine/client/role.h"
 
 #include "test.h"
 

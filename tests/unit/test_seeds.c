@@ -1,4 +1,4 @@
-#include "member/seeds.h"
+#include "engine/member/seeds.h"
 
 #include "sockets.h"
 

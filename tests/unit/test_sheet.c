@@ -1,5 +1,5 @@
 /* The decision behind the exit status of --applied. */
-#include "query/sheet.h"
+#include "engine/query/sheet.h"
 
 #include "test.h"
 

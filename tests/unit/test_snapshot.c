@@ -5,7 +5,7 @@
 #include "io/os/clock.h"
 #include "io/transport/dial.h"
 #include "io/transport/seed_talk.h"
-#include "roster/census.h"
+#include "engine/roster/census.h"
 
 #include <stdatomic.h>
 

@@ -1,4 +1,4 @@
-#include "delivery/subscription.h"
+#include "engine/delivery/subscription.h"
 
 #include "transcript.h"
 

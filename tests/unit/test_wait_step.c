@@ -1,5 +1,5 @@
 /* When a command that waits for members asks, checks, sleeps and ends (R31). */
-#include "query/wait_step.h"
+#include "engine/query/wait_step.h"
 
 #include "test.h"
 

@@ -1,12 +1,12 @@
 #include "peer/cmd/applied.h"
 
-#include "delivery/value_format.h"
+#include "engine/delivery/value_format.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "peer/cmd/query.h"
 #include "peer/cmd/remote.h"
 #include "peer/cmd/value_hints.h"
-#include "query/wait.h"
+#include "engine/query/wait.h"
 
 #include <string.h>
 #include <sys/param.h>

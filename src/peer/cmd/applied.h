@@ -3,7 +3,7 @@
 #ifndef PEER_CMD_APPLIED_H
 #define PEER_CMD_APPLIED_H
 
-#include "client/value_client.h"
+#include "engine/client/value_client.h"
 #include "io/settings/options.h"
 
 /* Checks that --applied can follow a write of that many keys, and notes the

@@ -1,6 +1,6 @@
 #include "peer/cmd/commands.h"
 
-#include "hooks/check.h"
+#include "engine/hooks/check.h"
 #include "io/settings/places.h"
 #include "io/settings/service_user.h"
 

@@ -10,7 +10,7 @@
 #include "io/transport/seed_talk.h"
 #include "io/transport/server.h"
 #include "io/transport/talk.h"
-#include "member/address.h"
+#include "engine/member/address.h"
 #include "peer/cmd/list.h"
 
 #include <errno.h>

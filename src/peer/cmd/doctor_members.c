@@ -7,7 +7,7 @@
 #include "io/transport/dial.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
-#include "roster/snapshot.h"
+#include "engine/roster/snapshot.h"
 
 #include <poll.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 
 #include "base/file_name.h"
 #include "core/key_filter.h"
-#include "delivery/value_format.h"
+#include "engine/delivery/value_format.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"

@@ -2,7 +2,7 @@
 #ifndef PEER_CMD_FILES_H
 #define PEER_CMD_FILES_H
 
-#include "client/file_client.h"
+#include "engine/client/file_client.h"
 #include "io/settings/options.h"
 
 /* Stores the content, and writes the reference. */

@@ -2,7 +2,7 @@
 
 #include "base/commands.h"
 #include "core/event.h"
-#include "hooks/hooks.h"
+#include "engine/hooks/hooks.h"
 #include "io/admin/control.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"

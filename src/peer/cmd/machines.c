@@ -1,6 +1,6 @@
 #include "peer/cmd/machines.h"
 
-#include "client/value_client.h"
+#include "engine/client/value_client.h"
 #include "io/os/complain.h"
 #include "peer/cmd/waiting.h"
 #include "wire/machine.h"

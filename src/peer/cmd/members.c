@@ -7,9 +7,9 @@
 #include "io/os/signals.h"
 #include "io/os/thread.h"
 #include "peer/cmd/machines.h"
-#include "roster/census.h"
-#include "roster/selection.h"
-#include "roster/watch.h"
+#include "engine/roster/census.h"
+#include "engine/roster/selection.h"
+#include "engine/roster/watch.h"
 
 #include <errno.h>
 #include <limits.h>

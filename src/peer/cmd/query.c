@@ -1,7 +1,7 @@
 #include "peer/cmd/query.h"
 
-#include "client/attach.h"
-#include "client/trust.h"
+#include "engine/client/attach.h"
+#include "engine/client/trust.h"
 #include "io/net/seed_names.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
@@ -11,7 +11,7 @@
 #include "peer/cmd/remote.h"
 #include "peer/delegation.h"
 #include "peer/verdict.h"
-#include "query/wait.h"
+#include "engine/query/wait.h"
 
 #include <poll.h>
 #include <signal.h>

@@ -4,7 +4,7 @@
 #define PEER_CMD_QUERY_H
 
 #include "io/settings/options.h"
-#include "query/sheet.h"
+#include "engine/query/sheet.h"
 
 /* After the sender has left the network. */
 int command_confirm(struct options *o, const struct published *sent);

@@ -1,17 +1,17 @@
 #include "peer/cmd/remote.h"
 
 #include "base/payload64.h"
-#include "client/attach.h"
-#include "client/endpoint.h"
-#include "client/trust.h"
+#include "engine/client/attach.h"
+#include "engine/client/endpoint.h"
+#include "engine/client/trust.h"
 #include "io/admin/control.h"
 #include "io/net/unix_socket.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "peer/cmd/machines.h"
 #include "peer/delegation.h"
-#include "query/round.h"
-#include "query/sheet.h"
+#include "engine/query/round.h"
+#include "engine/query/sheet.h"
 
 #include <errno.h>
 #include <stdio.h>

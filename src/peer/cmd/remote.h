@@ -4,7 +4,7 @@
 #define PEER_CMD_REMOTE_H
 
 #include "peer/stdio/arguments.h"
-#include "query/request.h"
+#include "engine/query/request.h"
 
 /* --members, --list, --map, --trace and --doctor. Returns -1 if this process
  * must do the work itself. */

@@ -1,13 +1,13 @@
 #include "peer/cmd/run_query.h"
 
-#include "client/attach.h"
+#include "engine/client/attach.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
-#include "member/query.h"
+#include "engine/member/query.h"
 #include "peer/cmd/query.h"
-#include "query/round.h"
-#include "roster/census.h"
+#include "engine/query/round.h"
+#include "engine/roster/census.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 #include "peer/cmd/value_hints.h"
 
-#include "client/value_client.h"
+#include "engine/client/value_client.h"
 #include "core/key_filter.h"
 #include "io/os/complain.h"
 #include "peer/cmd/waiting.h"

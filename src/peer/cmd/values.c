@@ -1,8 +1,8 @@
 #include "peer/cmd/values.h"
 
 #include "base/typed.h"
-#include "client/value_client.h"
-#include "delivery/value_format.h"
+#include "engine/client/value_client.h"
+#include "engine/delivery/value_format.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"
 #include "peer/cmd/applied.h"

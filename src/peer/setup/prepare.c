@@ -8,7 +8,7 @@
 #include "peer/setup/hosts.h"
 #include "peer/setup/key_check.h"
 #include "peer/setup/seed_lines.h"
-#include "roster/selection.h"
+#include "engine/roster/selection.h"
 
 #include <errno.h>
 #include <stdio.h>

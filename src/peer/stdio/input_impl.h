@@ -6,8 +6,8 @@
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/thread.h"
-#include "member/hub.h"
-#include "member/publisher.h"
+#include "engine/member/hub.h"
+#include "engine/member/publisher.h"
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
 

@@ -1,7 +1,7 @@
 #include "peer/stdio/notices.h"
 
 #include "io/os/clock.h"
-#include "member/report.h"
+#include "engine/member/report.h"
 
 #include <fcntl.h>
 #include <string.h>

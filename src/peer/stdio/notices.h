@@ -4,7 +4,7 @@
 #define PEER_STDIO_NOTICES_H
 
 #include "base/buf.h"
-#include "member/member.h"
+#include "engine/member/member.h"
 
 struct notices {
 	bool open; /* otherwise all functions do nothing */

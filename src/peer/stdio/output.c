@@ -1,6 +1,6 @@
 #include "peer/stdio/output.h"
 
-#include "delivery/format.h"
+#include "engine/delivery/format.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/files.h"

@@ -1,0 +1,305 @@
+#include "engine/client/attach.h"
+
+#include "engine/client/trust.h"
+#include "engine/gateway/local.h"
+#include "engine/gateway/readers.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <grp.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define CONNECT_MS 100 /* while the daemon's backlog is full */
+#define REPLY_MS 2000
+#define HASTY_MS 300
+#define TICK_MS 100
+
+static void say_follow(struct attach *a)
+{
+	const struct profile *o = a->profile;
+	const struct config *c = a->config;
+	struct message m = { .type = MSG_FOLLOW };
+	struct buf seeds = { 0 };
+
+	config_seeds_print(c, &seeds);
+	m.follow = (struct msg_follow){
+		.seeds = { seeds.data, seeds.len },
+		.receive = a->receive,
+		.skip = a->skip,
+		.values = a->values,
+		.copies = !a->values,
+		.catch_up = o->subscribes && c->gossip.catch_up,
+		.data_max = o->publishes ? c->gossip.data_max : 0,
+		.sign = c->security.sign,
+		.require_signed = o->subscribes && c->security.require_signed
+	};
+	m.follow.says_age = o->subscribes;
+	if (a->resumes)
+		m.follow.age_ms = (uint64_t)(clock_ms() - a->since_ms) + 1;
+	if (o->subscribes && *o->topics != '\0')
+		m.follow.topics =
+			(struct plain_text){ o->topics, strlen(o->topics) };
+	memcpy(m.follow.network, c->peer.network, NETWORK_MAX);
+	framed_say(&a->conn, &m);
+	buf_free(&seeds);
+}
+
+int attach_wait(struct attach *a, int fd, short events, int64_t deadline_ms)
+{
+	struct pollfd fds[3] = { { a->stop_fd, POLLIN, 0 },
+				 { a->conn.fd, POLLIN, 0 },
+				 { fd, events, 0 } };
+
+	while (clock_ms() < deadline_ms &&
+	       (a->tick == NULL || a->tick(a->tick_ctx)))
+		if (poll(fds, 3,
+			 a->tick != NULL ? TICK_MS : clock_left(deadline_ms)) > 0)
+			return fds[0].revents != 0 ? -1 : fds[1].revents == 0;
+	return -1;
+}
+
+bool attach_next(struct attach *a, struct frame *f, int64_t deadline_ms)
+{
+	const char *why;
+	enum err e;
+
+	while ((e = framed_next(&a->conn, f, &why)) == ERR_NOT_FOUND) {
+		if (attach_wait(a, a->conn.out.len > 0 ? a->conn.fd : -1,
+				POLLOUT, deadline_ms) < 0 ||
+		    !framed_fill(&a->conn))
+			return false;
+		framed_flush(&a->conn);
+	}
+	return e == ERR_OK;
+}
+
+static enum offer judge(struct attach *a, const struct msg_peer_reply *m,
+			const char *name, const char **fault)
+{
+	a->daemon = m->id;
+	a->has_neighbor = m->neighbors > 0;
+	a->takes_ttl = m->ttl;
+	a->takes_repeats = m->repeats;
+	a->takes_files = m->files;
+	a->takes_previous = m->versions;
+	a->takes_copies = m->copies;
+	a->connections++;
+	a->takes_pings = m->keys.at != NULL;
+	*fault = "the daemon has different values for seeds, network, "
+		 "max_data, catch_up, sign or require_signed";
+	if (m->verdict != PEER_ACCEPTED)
+		return OFFER_UNFIT;
+	*fault = a->limited     ? trust_any_key(a->config, m)
+		 : name != NULL ? trust_keys(a->config, m, name)
+				: NULL;
+	if (*fault != NULL && trust_key_is_changing(a->config))
+		return OFFER_NONE;
+	if (*fault == NULL && a->values && !m->values)
+		*fault = "the daemon is older than 0.4.0, and holds no values";
+	if (*fault != NULL)
+		return OFFER_UNFIT;
+	if (!a->profile->subscribes || !m->require_signed ||
+	    a->config->security.require_signed)
+		return OFFER_FULL;
+	*fault = "the daemon has require_signed, and drops unsigned messages";
+	return OFFER_PARTIAL;
+}
+
+/* Sends Follow on fd, and evaluates the reply. `name` is that of the daemon's
+ * socket, or NULL for a member in this process. */
+static enum offer introduce(struct attach *a, int fd, const char *name,
+			    const char **fault)
+{
+	enum offer offer = OFFER_NONE;
+	struct frame f;
+
+	framed_open(&a->conn, fd);
+	a->conn.opening.skims = true;
+	*fault = trust_owner(a->config, fd);
+	if (*fault != NULL)
+		return OFFER_UNFIT;
+	say_follow(a);
+	*fault = "the daemon is full or does not answer";
+	if (!attach_next(a, &f, clock_ms() + (a->hasty ? HASTY_MS : REPLY_MS)))
+		return OFFER_NONE;
+	if (f.m.type == MSG_PEER_REPLY)
+		offer = judge(a, &f.m.peer_reply, name, fault);
+	message_clear(&f.m);
+	return offer;
+}
+
+bool attach_member(struct attach *a, int fd)
+{
+	const char *fault;
+
+	if (introduce(a, fd, NULL, &fault) == OFFER_FULL)
+		return true;
+	framed_close(&a->conn);
+	return false;
+}
+
+static void explain_forbidden(const char *path, struct buf *why)
+{
+	struct group entry, *group = NULL;
+	char room[16384];
+	struct stat st;
+
+	buf_reset(why);
+	(void)files_explain(why, path, "permission denied; ");
+	if (stat(path, &st) == 0 && (st.st_mode & S_IRGRP) != 0)
+		(void)getgrgid_r(st.st_gid, &entry, room, sizeof room, &group);
+	if (group != NULL)
+		buf_fmt(why,
+			"members of group %s can use the daemon: sudo usermod "
+			"-aG %s $USER, then log in again",
+			group->gr_name, group->gr_name);
+	else
+		buf_str(why, "the daemon admits other users with [control] "
+			     "clients = group or all");
+}
+
+static const char *prefix_of(const struct attach *a)
+{
+	return a->limited ? READERS_PREFIX : LOCAL_PREFIX;
+}
+
+/* Returns whether the daemon's main socket is closed to this user. */
+static bool is_denied(const struct attach *a, const char *name)
+{
+	char *path = unix_socket_path(a->config->control.directory,
+				      LOCAL_PREFIX, name);
+	int fd = -1;
+	bool denied =
+		path != NULL &&
+		unix_socket_connect(path, CONNECT_MS, &fd) == ERR_SYSTEM &&
+		errno == EACCES;
+
+	files_close(fd);
+	free(path);
+	return denied;
+}
+
+static enum offer try_daemon(struct attach *a, const char *name,
+			     struct buf *why)
+{
+	char *path = unix_socket_path(a->config->control.directory,
+				      prefix_of(a), name);
+	enum offer offer = OFFER_NONE;
+	const char *fault = NULL;
+	int fd = -1;
+	enum err e = path != NULL ? unix_socket_connect(path, CONNECT_MS, &fd)
+				  : ERR_NOMEM;
+
+	if (a->limited) {
+		a->met_readers = true;
+		fault = "the daemon does not answer";
+	} else if (e == ERR_SYSTEM && errno == EACCES) {
+		a->denied = true;
+		offer = OFFER_UNFIT;
+		explain_forbidden(path, why);
+	}
+	framed_close(&a->conn);
+	if (e == ERR_OK)
+		offer = introduce(a, fd, name, &fault);
+	/* The main socket denies everyone for a moment while it is created.
+	 * Check it again, so that a permitted user gets no partial list. */
+	if (offer >= OFFER_PARTIAL && a->limited && !is_denied(a, name))
+		offer = OFFER_NONE;
+	if (offer >= OFFER_PARTIAL) {
+		a->port = (uint16_t)strtoul(name, NULL, 10);
+		buf_reset(why);
+	} else {
+		framed_close(&a->conn);
+	}
+	if (fault != NULL && why->len == 0)
+		(void)files_explain(why, path, fault);
+	free(path);
+	return offer;
+}
+
+static enum offer search(struct attach *a, struct buf *why)
+{
+	const char *directory = a->config->control.directory, *best_name = NULL;
+	enum offer best = OFFER_NONE, last = OFFER_NONE;
+	struct dirent **entries = NULL;
+	int n = scandir(directory, &entries, NULL, alphasort);
+
+	if (n < 0 && errno == EACCES) {
+		explain_forbidden(directory, why);
+		return OFFER_UNFIT;
+	}
+	for (int i = 0; i < n && !(last == OFFER_FULL && a->has_neighbor);
+	     i++) {
+		const char *name =
+			unix_socket_name(prefix_of(a), entries[i]->d_name);
+
+		if (name != NULL && (last = try_daemon(a, name, why)) >= best) {
+			best = last;
+			best_name = name;
+		}
+	}
+	if (last < best && best >= OFFER_PARTIAL)
+		best = try_daemon(a, best_name, why);
+	for (int i = 0; i < n; i++)
+		free(entries[i]);
+	free(entries);
+	return best;
+}
+
+enum offer attach_daemon(struct attach *a, struct buf *why)
+{
+	a->denied = a->limited = false;
+	return search(a, why);
+}
+
+enum offer attach_reader(struct attach *a, struct buf *why)
+{
+	struct buf fault = { 0 };
+	enum offer offer;
+
+	a->limited = true;
+	offer = search(a, &fault);
+	if (offer >= OFFER_PARTIAL || fault.len > 0) {
+		buf_reset(why);
+		buf_add(why, fault.data, fault.len);
+	}
+	buf_free(&fault);
+	return offer == OFFER_NONE && !a->met_readers ? OFFER_UNFIT : offer;
+}
+
+bool attach_probe(struct profile o, struct attach *a)
+{
+	struct buf why = { 0 };
+	bool found;
+
+	*a = (struct attach){ &o, o.config, .values = a->values, .stop_fd = -1,
+			      .conn.fd = -1 };
+	found = attach_daemon(a, &why) >= OFFER_PARTIAL;
+	a->profile = NULL;
+	framed_close(&a->conn);
+	buf_free(&why);
+	return found;
+}
+
+char *attach_locate(const struct profile *o, struct buf *why)
+{
+	struct attach a = {
+		.profile = o, .config = o->config, .stop_fd = -1, .conn.fd = -1
+	};
+	char port[DECIMAL_MAX + 1] = "";
+
+	if (attach_daemon(&a, why) < OFFER_PARTIAL) {
+		if (why->len == 0)
+			buf_str(why, "none is running");
+		return NULL;
+	}
+	framed_close(&a.conn);
+	(void)decimal_write(port, a.port);
+	return unix_socket_path(o->config->control.directory, "peer", port);
+}

@@ -1,0 +1,490 @@
+#include "engine/client/client.h"
+
+#include "engine/client/backlog.h"
+#include "engine/client/incoming.h"
+#include "engine/client/input.h"
+#include "engine/delivery/value_format.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+
+#define ASK_MS 100 /* unanswered requests are repeated this often */
+
+struct client {
+	const struct member *program;
+	int wake_fd;
+	atomic_bool was_full;
+	struct input input;
+	/* Owned by that thread or, while it is parked, by read_as_waiter: */
+	struct attach link;
+	struct incoming incoming;
+	bool unread; /* frames may have come with the reply to Follow */
+	bool settled; /* messages were settled; waiters must be woken */
+	bool heard;   /* frames arrived in this round */
+	int64_t ask_ms;
+	/* When to ping a quiet daemon or, if pinged, to report it silent. */
+	int64_t ping_ms;
+	bool pinged;
+	bool unsaved; /* the last acknowledgement was by a neighbor alone */
+	bool clock_off; /* as of the last receipt for a message with a TTL */
+
+	struct mutex mu; /* client.mu, for the rest */
+	struct cond confirmed;
+	struct backlog backlog;
+	struct client_state state;
+	uint64_t unanswered;  /* sent but not numbered at client_close */
+	uint64_t burst_began; /* messages before the last burst */
+	bool woken;           /* the thread is about to check the backlog */
+	bool lent;            /* a publisher may write to the socket itself */
+	bool may_defer;       /* the daemon takes copies */
+	bool unawaited;       /* nobody has waited since the last message */
+	bool hurries;         /* somebody waits for a deferred message */
+};
+
+/* --- one connection --- */
+
+/* Warns once for each period with that fault, which *had remembers. */
+static void note_fault(const struct client *c, bool *had, bool has,
+		       const char *topic, const char *warning)
+{
+	if (has && !*had)
+		log_warn(c->program->log, topic, "%s", warning);
+	*had = has;
+}
+
+static bool on_receipt(struct client *c, const struct msg_receipt *m)
+{
+	const struct observer *o = &c->program->observer;
+	bool good = true, expires;
+
+	if (m->state == RECEIPT_TAKEN)
+		note_fault(c, &c->unsaved, m->unsaved, "journal",
+			   UNSAVED_WARNING);
+	mutex_lock(&c->mu);
+	if (m->state == RECEIPT_NUMBERED)
+		backlog_note_journal(&c->backlog, m->journal);
+	else if (m->state == RECEIPT_TAKEN)
+		c->state.queued = m->queued;
+	expires = c->backlog.confirmed < c->backlog.expiring;
+	mutex_unlock(&c->mu);
+	if (m->state == RECEIPT_TAKEN && expires)
+		note_fault(c, &c->clock_off, m->clock_off, "clock",
+			   CLOCK_WARNING);
+	for (size_t i = 0; i < m->ranges.n && good; i++) {
+		mutex_lock(&c->mu);
+		good = backlog_receipt(&c->backlog, m->state, &m->ranges.v[i]);
+		mutex_unlock(&c->mu);
+		c->settled |= m->state != RECEIPT_NUMBERED;
+		if (m->state == RECEIPT_NUMBERED && o->published != NULL)
+			o->published(o->ctx, &m->ranges.v[i]);
+		if (m->state == RECEIPT_DROPPED && o->withdrawn != NULL)
+			o->withdrawn(o->ctx, &m->ranges.v[i]);
+	}
+	return good;
+}
+
+/* Handles the frames that were read. Returns false if the connection must be
+ * closed. */
+static bool hear(struct client *c)
+{
+	bool good = true, receives = c->link.receive;
+	enum err e = ERR_OK;
+	const char *why;
+	struct frame f;
+
+	while (good && (e = framed_next(&c->link.conn, &f, &why)) == ERR_OK) {
+		good = (f.m.type != MSG_RECEIPT ||
+			on_receipt(c, &f.m.receipt)) &&
+		       (!receives || incoming_frame(&c->incoming, &f));
+		free(f.m.memory);
+	}
+	if (receives) {
+		good &= incoming_deliver(&c->incoming);
+		sub_notify(c->incoming.sub);
+	}
+	c->link.skip &= c->incoming.skip;
+	c->heard = true;
+	c->pinged = false;
+	c->ping_ms = clock_ms() + c->program->config->liveness.interval_ms;
+	return good && e == ERR_NOT_FOUND;
+}
+
+static bool is_blocked_locked(const struct client *c) NEEDS(c->mu)
+{
+	return c->state.strips_ttl &&
+	       c->backlog.confirmed < c->backlog.expiring;
+}
+
+static void queue_backlog_locked(struct client *c) NEEDS(c->mu)
+{
+	if (!is_blocked_locked(c))
+		backlog_send(&c->backlog, &c->link.conn.out);
+}
+
+/* Queues the next frames for the daemon. Returns poll's timeout. */
+static int speak(struct client *c)
+{
+	struct framed *conn = &c->link.conn;
+	struct message doubts = { .type = MSG_HAVE };
+	bool asks, hurries;
+
+	framed_flush(conn);
+	if (c->link.receive)
+		incoming_pace(&c->incoming, conn);
+	if (conn->out.len > 0 || conn->deaf)
+		return -1;
+	mutex_lock(&c->mu);
+	queue_backlog_locked(c);
+	c->woken = conn->out.len > 0;
+	doubts.have.ranges = backlog_doubts(&c->backlog);
+	doubts.have.journal = c->backlog.journal;
+	hurries = c->hurries;
+	c->hurries = false;
+	mutex_unlock(&c->mu);
+	if (hurries && c->link.takes_copies)
+		framed_say(conn, &(struct message){ .type = MSG_LIVELINESS });
+	asks = doubts.have.ranges.n > 0 ||
+	       (c->link.receive && sub_has_holes(c->incoming.sub));
+	if (asks && clock_ms() >= c->ask_ms) {
+		if (doubts.have.ranges.n > 0)
+			framed_say(conn, &doubts);
+		if (c->link.receive)
+			incoming_ask(&c->incoming, conn);
+		c->ask_ms = clock_ms() + ASK_MS;
+	}
+	return asks ? clock_left(c->ask_ms) : -1;
+}
+
+/* Returns whether to ping the daemon. It stops reading at a message that has to
+ * wait, so only a reader with an empty backlog can expect an answer. */
+static bool pings(struct client *c)
+{
+	struct client_state s = client_state(c);
+
+	return c->link.receive && c->link.takes_pings && s.confirmed == s.added;
+}
+
+static enum client_news check_liveness(struct client *c)
+{
+	if (clock_ms() < c->ping_ms || !pings(c))
+		return CLIENT_FINE;
+	if (c->pinged) {
+		c->ping_ms = INT64_MAX;
+		return CLIENT_SILENT;
+	}
+	framed_say(&c->link.conn, &(struct message){ .type = MSG_LIVELINESS });
+	c->pinged = true;
+	c->ping_ms = clock_ms() + c->program->config->liveness.timeout_ms;
+	return CLIENT_FINE;
+}
+
+static void lend_socket(struct client *c, bool lent)
+{
+	const struct framed *conn = &c->link.conn;
+
+	mutex_lock(&c->mu);
+	c->lent = lent && conn->out.len == 0 && !conn->deaf;
+	mutex_unlock(&c->mu);
+}
+
+/* Returns whether frames arrive one at a time, and nothing waits to be sent. In
+ * a burst it is faster to read on one thread and consume on another. */
+static bool is_quiet(const struct client *c)
+{
+	const struct framed *conn = &c->link.conn;
+
+	return c->link.receive && conn->inbox.calm > 1 && conn->out.len == 0 &&
+	       !conn->out.failed;
+}
+
+int client_watch(struct client *c, struct pollfd fds[CLIENT_FDS])
+{
+	struct framed *conn = &c->link.conn;
+	int wait_ms,
+		interval_ms = (int)c->program->config->liveness.interval_ms;
+	bool quiet;
+
+	fds[0] = fds[1] = (struct pollfd){ .fd = -1 };
+	if (conn->fd < 0)
+		return -1;
+	input_unpark(&c->input);
+	lend_socket(c, false);
+	wait_ms = speak(c);
+	fds[0] = (struct pollfd){ conn->fd,
+				  conn->out.len > 0 ? POLLIN | POLLOUT : POLLIN,
+				  0 };
+	fds[1] = (struct pollfd){ c->wake_fd, POLLIN, 0 };
+	if (c->unread || conn->out.failed)
+		return 0;
+	quiet = is_quiet(c);
+	lend_socket(c, true);
+	wait_ms = clock_sooner(wait_ms, pings(c) ? clock_left(c->ping_ms) : -1);
+	if (!quiet || !input_park(&c->input, fds))
+		return wait_ms;
+	/* A waiter may read the receipts after which pings are due. */
+	return clock_sooner(wait_ms, interval_ms);
+}
+
+/* Reads in place of the parked thread. */
+static enum input_result read_as_waiter(void *client)
+{
+	struct client *c = client;
+	struct framed *conn = &c->link.conn;
+	bool done;
+
+	lend_socket(c, false);
+	conn->out.failed |= !framed_fill(conn) || !hear(c);
+	done = speak(c) < 0 && is_quiet(c);
+	lend_socket(c, done);
+	if (c->settled)
+		cond_broadcast(&c->confirmed);
+	c->settled = c->heard = false;
+	if (!done)
+		return INPUT_WORK;
+	return sub_is_empty(c->incoming.sub) ? INPUT_NO_EVENT : INPUT_EVENT;
+}
+
+static enum client_news close_ended(struct client *c)
+{
+	client_close(c);
+	mutex_lock(&c->mu);
+	/* The daemon closed the connection, and it numbers messages before it
+	 * publishes them, so the others were not published. */
+	c->unanswered = 0;
+	mutex_unlock(&c->mu);
+	return CLIENT_CLOSED;
+}
+
+/* A failed write does not close the connection: the daemon's last receipts must
+ * still be read. */
+enum client_news client_tend(struct client *c,
+			     const struct pollfd fds[CLIENT_FDS])
+{
+	struct framed *conn = &c->link.conn;
+	eventfd_t times;
+	enum client_news news;
+	bool good;
+
+	if (conn->fd < 0)
+		return CLIENT_FINE;
+	input_unpark(&c->input);
+	lend_socket(c, false);
+	good = !conn->out.failed;
+	if (fds[1].revents != 0)
+		(void)!eventfd_read(c->wake_fd, &times);
+	if (c->unread)
+		good &= hear(c);
+	else if ((fds[0].revents & ~POLLOUT) != 0)
+		good &= framed_fill(conn) && hear(c);
+	c->unread = false;
+	news = good ? check_liveness(c) : close_ended(c);
+	/* Before the broadcast, because a woken publisher may run at once. */
+	lend_socket(c, good);
+	if (c->settled)
+		cond_broadcast(&c->confirmed);
+	if (c->heard && c->link.receive)
+		sub_wait_room(c->incoming.sub);
+	c->settled = c->heard = false;
+	return news;
+}
+
+/* --- connecting and disconnecting --- */
+
+static void wake(void *client)
+{
+	struct client *c = client;
+
+	(void)!eventfd_write(c->wake_fd, 1);
+}
+
+static void note_connection(struct client *c, bool connected)
+{
+	mutex_lock(&c->mu);
+	c->state = (struct client_state){ .connected = connected,
+					  .port = c->link.port,
+					  .strips_ttl = connected &&
+							!c->link.takes_ttl,
+					  .queued = c->state.queued };
+	c->unanswered = c->backlog.unnumbered;
+	c->may_defer = connected && c->link.takes_copies;
+	if (connected)
+		backlog_copy(&c->backlog,
+			     c->may_defer ? &c->link.conn.out : NULL);
+	else
+		backlog_disconnect(&c->backlog);
+	mutex_unlock(&c->mu);
+}
+
+struct attach *client_link(struct client *c)
+{
+	return &c->link;
+}
+
+void client_begin(struct client *c)
+{
+	c->unread = true;
+	c->incoming.paused = false;
+	c->incoming.age_ms = 0;
+	if (c->link.receive)
+		sub_connect(c->incoming.sub, wake, c);
+	note_connection(c, true);
+}
+
+void client_hang_up(struct client *c)
+{
+	(void)shutdown(c->link.conn.fd, SHUT_WR);
+}
+
+void client_close(struct client *c)
+{
+	if (c->link.conn.fd < 0)
+		return;
+	input_forget(&c->input);
+	lend_socket(c, false);
+	framed_close(&c->link.conn);
+	if (c->link.receive)
+		sub_disconnect(c->incoming.sub);
+	note_connection(c, false);
+}
+
+/* --- other threads --- */
+
+/* Writes the backlog in place of the thread. Returns whether all is written. */
+static bool write_locked(struct client *c) NEEDS(c->mu)
+{
+	struct framed *conn = &c->link.conn;
+
+	queue_backlog_locked(c);
+	framed_flush(conn);
+	return conn->out.len == 0 && !conn->out.failed &&
+	       c->backlog.sent == c->backlog.frames.len;
+}
+
+/* Returns whether the publisher sends one message at a time, each after the
+ * previous one is numbered. */
+static bool is_lockstep_locked(struct client *c) NEEDS(c->mu)
+{
+	uint64_t added = c->backlog.added, burst = added - c->burst_began;
+
+	if (c->backlog.confirmed + c->backlog.numbered < added)
+		return false;
+	c->burst_began = added;
+	return burst <= 1;
+}
+
+/* In lockstep the publisher writes to the socket itself, which saves a wake-up.
+ * In a burst the thread writes, many messages at a time. A lone message is
+ * deferred unless the program has waited for the previous one. */
+enum err client_send(struct client *c, const struct line *v, size_t n,
+		     size_t *sent)
+{
+	enum err e = ERR_OK;
+	bool writes, defers, wakes;
+
+	mutex_lock(&c->mu);
+	writes = is_lockstep_locked(c) && c->lent && !c->woken;
+	defers = writes && n == 1 && c->may_defer && c->unawaited;
+	c->unawaited = true;
+	for (*sent = 0; *sent < n && e == ERR_OK; *sent += e == ERR_OK)
+		e = v[*sent].ttl_ms != 0 && c->state.strips_ttl ? ERR_VERSION
+		    : defers ? backlog_defer(&c->backlog, &v[*sent])
+			     : backlog_add(&c->backlog, &v[*sent]);
+	atomic_store_explicit(&c->was_full, backlog_is_full(&c->backlog),
+			      memory_order_relaxed);
+	wakes = writes ? !write_locked(c) : !c->woken;
+	c->woken |= wakes;
+	mutex_unlock(&c->mu);
+	if (wakes)
+		wake(c);
+	return e;
+}
+
+int client_wait_event(struct client *c, int events_fd, int timeout_ms)
+{
+	return input_wait(&c->input, events_fd, timeout_ms);
+}
+
+bool client_is_full(const struct client *c)
+{
+	return c->was_full;
+}
+
+bool client_wait_confirmed(struct client *c, uint64_t count,
+			   int64_t deadline_ms)
+{
+	bool confirmed;
+
+	mutex_lock(&c->mu);
+	if (c->unawaited && c->backlog.confirmed < c->backlog.deferred) {
+		c->hurries = true;
+		wake(c);
+	}
+	c->unawaited = false;
+	while (c->backlog.confirmed < count &&
+	       cond_wait_until(&c->confirmed, &c->mu, deadline_ms))
+		;
+	confirmed = c->backlog.confirmed >= count;
+	mutex_unlock(&c->mu);
+	return confirmed;
+}
+
+struct client_state client_state(struct client *c)
+{
+	struct client_state s;
+
+	mutex_lock(&c->mu);
+	s = c->state;
+	s.full = backlog_is_full(&c->backlog);
+	s.blocked = is_blocked_locked(c);
+	s.added = c->backlog.added;
+	s.confirmed = c->backlog.confirmed;
+	s.unsent = s.added - s.confirmed - c->backlog.numbered -
+		   c->backlog.unnumbered - c->unanswered;
+	s.abandoned = c->backlog.abandoned;
+	mutex_unlock(&c->mu);
+	return s;
+}
+
+/* --- creation --- */
+
+struct client *client_new(const struct member *program)
+{
+	const struct config *config = program->config;
+	struct client *c = calloc(1, sizeof *c);
+
+	if (c == NULL)
+		return NULL;
+	c->program = program;
+	c->link.conn.fd = -1;
+	c->incoming.sub = program->sub;
+	c->incoming.verified =
+		config->security.sign || config->security.require_signed;
+	c->link.skip = c->incoming.skip = !config->gossip.catch_up;
+	c->input = (struct input){ .read = read_as_waiter,
+				   .wake = wake,
+				   .ctx = c };
+	input_init(&c->input);
+	mutex_init(&c->mu);
+	cond_init(&c->confirmed);
+	c->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	if (c->wake_fd >= 0)
+		return c;
+	client_free(c);
+	return NULL;
+}
+
+void client_free(struct client *c)
+{
+	if (c == NULL)
+		return;
+	framed_close(&c->link.conn);
+	files_close(c->wake_fd);
+	input_free(&c->input);
+	backlog_free(&c->backlog);
+	cond_destroy(&c->confirmed);
+	mutex_destroy(&c->mu);
+	free(c);
+}

@@ -1,0 +1,355 @@
+#include "engine/client/endpoint.h"
+
+#include "engine/client/endpoint_impl.h"
+#include "engine/gateway/local.h"
+#include "io/os/clock.h"
+#include "engine/member/hub.h"
+#include "engine/member/seeds.h"
+
+#include <string.h>
+
+#define STEP_MS 50  /* waits check this often for a stop and a new route */
+#define ASK_MS 5000 /* interval of requests for an acknowledgement */
+/* A daemon or a new member needs this long, however short --wait is. */
+#define ANSWER_MS 2000
+
+/* --- the route --- */
+
+static struct route hold(struct endpoint *e)
+{
+	mutex_lock(&e->mu);
+	while (e->frozen)
+		cond_wait(&e->changed, &e->mu);
+	e->holders++;
+	mutex_unlock(&e->mu);
+	return e->route;
+}
+
+struct member *endpoint_hold(struct endpoint *e)
+{
+	return hold(e).member;
+}
+
+void endpoint_release(struct endpoint *e)
+{
+	mutex_lock(&e->mu);
+	if (--e->holders == 0 && e->frozen)
+		cond_broadcast(&e->changed);
+	mutex_unlock(&e->mu);
+}
+
+bool route_freeze(struct endpoint *e, int64_t deadline_ms)
+{
+	bool free;
+
+	mutex_lock(&e->mu);
+	e->frozen = true;
+	while (e->holders > 0 &&
+	       cond_wait_until(&e->changed, &e->mu, deadline_ms))
+		;
+	free = e->holders == 0;
+	mutex_unlock(&e->mu);
+	return free;
+}
+
+void route_thaw(struct endpoint *e)
+{
+	mutex_lock(&e->mu);
+	e->frozen = false;
+	cond_broadcast(&e->changed);
+	mutex_unlock(&e->mu);
+}
+
+/* --- state --- */
+
+bool endpoint_is_member(const struct endpoint *e)
+{
+	return e->role == ROLE_MEMBER;
+}
+
+bool endpoint_is_limited(const struct endpoint *e)
+{
+	return e->role == ROLE_LIMITED;
+}
+
+uint16_t endpoint_daemon(struct endpoint *e)
+{
+	return e->role == ROLE_CLIENT ? client_state(e->client).port : 0;
+}
+
+struct balance endpoint_balance(struct endpoint *e)
+{
+	struct route r = hold(e);
+	struct client_state s = client_state(e->client);
+	struct balance b = { .unsent = s.unsent + burst_queued(e->burst),
+			     .unconfirmed = s.added - s.confirmed - s.unsent +
+					    s.abandoned,
+			     .queued = s.queued };
+
+	if (r.direct) {
+		struct outlook o = hub_outlook(r.member->hub);
+
+		b.unconfirmed += o.published - o.taken;
+	}
+	endpoint_release(e);
+	return b;
+}
+
+void endpoint_name_socket(struct endpoint *e, struct buf *out)
+{
+	const char *directory = e->me->config->control.directory;
+	unsigned port = client_state(e->client).port;
+
+	buf_visible(out, directory, strlen(directory));
+	if (port != 0)
+		buf_fmt(out, "/" LOCAL_PREFIX "-%u.sock", port);
+	else
+		buf_str(out, "/" LOCAL_PREFIX "-*.sock");
+}
+
+bool endpoint_is_linked(struct endpoint *e)
+{
+	struct member *me = endpoint_hold(e);
+	bool linked = me != NULL ? hub_neighbor_count(me->hub) > 0
+				 : client_state(e->client).connected;
+
+	endpoint_release(e);
+	return linked;
+}
+
+void endpoint_trouble(struct endpoint *e, struct buf *out)
+{
+	struct member *me = endpoint_hold(e);
+	const char *why = me != NULL ? seeds_trouble(me->seeds) : NULL;
+
+	if (me != NULL) {
+		buf_str(out, why != NULL ? why + strlen(SEEDS_ALONE)
+					 : "and no seed knows another peer");
+	} else {
+		buf_str(out,
+			"and the daemon of this machine does not answer at ");
+		endpoint_name_socket(e, out);
+	}
+	endpoint_release(e);
+}
+
+/* --- waiting --- */
+
+static int64_t next_step(int64_t deadline_ms)
+{
+	int64_t step_ms = clock_ms() + STEP_MS;
+
+	return deadline_ms < step_ms ? deadline_ms : step_ms;
+}
+
+/* Returns how many messages are confirmed. A member is replaced only after a
+ * daemon has all of its messages. */
+static uint64_t wait_step(struct endpoint *e, const struct route *r,
+			  uint64_t count, int64_t step_ms)
+{
+	if (!r->direct)
+		return client_wait_confirmed(e->client, count, step_ms)
+			       ? count
+			       : client_state(e->client).confirmed;
+	if (hold(e).number == r->number &&
+	    !hub_wait_taken(r->member->hub, count, step_ms))
+		count = hub_outlook(r->member->hub).taken;
+	endpoint_release(e);
+	return count;
+}
+
+static bool is_overdue(struct endpoint *e, int64_t progress_ms)
+{
+	int64_t now_ms = clock_ms();
+
+	if (now_ms - progress_ms < e->o.profile->wait_ms)
+		return false;
+	return e->role == ROLE_CUT_OFF ||
+	       (now_ms - progress_ms >= ANSWER_MS &&
+		(now_ms - e->role_ms >= ANSWER_MS || e->role != ROLE_MEMBER));
+}
+
+/* count: of the client's messages, or on a direct route a seq. */
+static enum err wait_confirmed(struct endpoint *e, const struct route *r,
+			       uint64_t count, struct patience w)
+{
+	int64_t progress_ms = clock_ms(), deadline_ms = w.deadline_ms;
+	uint64_t confirmed, before = 0;
+
+	while ((confirmed = wait_step(e, r, count, next_step(deadline_ms))) <
+	       count) {
+		if (confirmed > before)
+			progress_ms = clock_ms();
+		before = confirmed;
+		if ((e->stopped && !w.ignores_stop) ||
+		    (w.cancel != NULL && *w.cancel))
+			return ERR_STOPPED;
+		if (!r->direct && client_state(e->client).blocked)
+			return ERR_VERSION;
+		if (deadline_ms != INT64_MAX ? clock_ms() >= deadline_ms
+					     : is_overdue(e, progress_ms))
+			return ERR_TIMEOUT;
+	}
+	return ERR_OK;
+}
+
+static enum err wait_all(struct endpoint *e, struct patience w)
+{
+	enum err err = burst_drain(e->burst);
+	struct route r = hold(e);
+	uint64_t count = r.direct ? hub_ask_taken(r.member->hub)
+				  : client_state(e->client).added;
+
+	endpoint_release(e);
+	return err == ERR_OK ? wait_confirmed(e, &r, count, w) : err;
+}
+
+enum err endpoint_flush(struct endpoint *e, struct patience w)
+{
+	enum err err = wait_all(e, w);
+	uint64_t abandoned = client_state(e->client).abandoned;
+
+	if (w.cancel != NULL && *w.cancel)
+		/* Return first, to keep ERR_RESET for the next flush. */
+		return ERR_STOPPED;
+	if (err == ERR_OK &&
+	    atomic_exchange(&e->reported, abandoned) < abandoned)
+		return ERR_RESET;
+	return err;
+}
+
+void endpoint_wait_settled(struct endpoint *e, int64_t deadline_ms)
+{
+	struct member *me = endpoint_hold(e);
+
+	if (me != NULL)
+		hub_wait_settled(me->hub, deadline_ms);
+	endpoint_release(e);
+}
+
+enum err endpoint_wait_linked(struct endpoint *e)
+{
+	int64_t deadline_ms = clock_ms() + e->o.profile->wait_ms;
+
+	while (!e->stopped) {
+		struct member *me = endpoint_hold(e);
+		bool linked =
+			me == NULL ||
+			hub_wait_neighbor(me->hub, next_step(deadline_ms));
+
+		endpoint_release(e);
+		if (linked)
+			return ERR_OK;
+		if (clock_ms() >= deadline_ms)
+			return ERR_TIMEOUT;
+	}
+	return ERR_STOPPED;
+}
+
+int endpoint_wait_event(struct endpoint *e, int events_fd, int timeout_ms)
+{
+	return client_wait_event(e->client, events_fd, timeout_ms);
+}
+
+void endpoint_stop(struct endpoint *e)
+{
+	e->stopped = true;
+}
+
+/* --- publishing --- */
+
+/* Waits while too much is unconfirmed, on either kind of route. */
+static enum err wait_room(struct endpoint *e, const atomic_bool *cancel)
+{
+	struct patience w = { .deadline_ms = INT64_MAX, .cancel = cancel };
+	struct client_state s;
+	enum err err = ERR_OK;
+
+	if (publisher_is_ahead(e->me->config, e->ahead_messages,
+			       e->ahead_bytes) &&
+	    (err = wait_all(e, w)) == ERR_OK)
+		e->ahead_messages = e->ahead_bytes = 0;
+	if (!e->congested)
+		return err;
+	e->congested = false;
+	if (hold(e).direct)
+		hub_wait_room(e->me->hub);
+	endpoint_release(e);
+	while (err == ERR_OK && (s = client_state(e->client)).full)
+		err = wait_confirmed(e, &(struct route){ 0 }, s.confirmed + 1,
+				     w);
+	if (err != ERR_OK)
+		e->congested = true;
+	return err;
+}
+
+/* Counts direct messages. It requests an acknowledgement every ASK_MS, even
+ * below the limit, because a stop leaves no time to confirm hours of them. */
+static void count_ahead(struct endpoint *e, const struct line *v, size_t n)
+{
+	if (e->ahead_messages > 0 && clock_ms() >= e->ask_ms) {
+		(void)hub_ask_taken(e->me->hub);
+		e->ask_ms = clock_ms() + ASK_MS;
+	}
+	e->ahead_messages += n;
+	e->ahead_bytes += publisher_weight(v, n);
+}
+
+enum err endpoint_keep_pace(struct endpoint *e, const struct line *v, size_t n)
+{
+	count_ahead(e, v, n);
+	return wait_room(e, NULL);
+}
+
+enum err route_publish(void *endpoint, const struct line *v, size_t n,
+		       size_t *sent)
+{
+	struct endpoint *e = endpoint;
+	struct range said;
+	enum err err;
+	bool full;
+
+	if (hold(e).direct) {
+		count_ahead(e, v, n);
+		err = publisher_send_lines(e->me, v, n, false, &said);
+		*sent = (size_t)(said.last + 1 - said.first);
+		full = !hub_has_room(e->me->hub);
+	} else {
+		err = client_send(e->client, v, n, sent);
+		full = client_is_full(e->client);
+	}
+	endpoint_release(e);
+	if (full)
+		e->congested = true;
+	return err;
+}
+
+/* Only a member queues messages: a client's backlog does its own batching. */
+enum err endpoint_send(struct endpoint *e, const struct line *v, size_t n,
+		       size_t *sent)
+{
+	enum err err = e->stopped ? ERR_STOPPED : wait_room(e, NULL);
+
+	*sent = 0;
+	if (err != ERR_OK)
+		return err;
+	return burst_send(e->burst, v, n, e->role == ROLE_MEMBER, sent);
+}
+
+enum err endpoint_try_send(struct endpoint *e, const struct line *v, size_t n,
+			   size_t *sent)
+{
+	*sent = 0;
+	if (e->congested || e->frozen ||
+	    publisher_is_ahead(e->me->config, e->ahead_messages,
+			       e->ahead_bytes))
+		return ERR_FULL;
+	return burst_send(e->burst, v, n, e->role == ROLE_MEMBER, sent);
+}
+
+enum err endpoint_wait_room(struct endpoint *e, const atomic_bool *cancel)
+{
+	(void)hold(e); /* waits for a change of the route */
+	endpoint_release(e);
+	return wait_room(e, cancel);
+}

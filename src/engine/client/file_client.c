@@ -1,0 +1,277 @@
+#include "engine/client/file_client.h"
+
+#include "core/file_verdict.h"
+#include "engine/delivery/value_format.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/clofork.h"
+#include "io/os/files.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#define REPORT_MS 100
+#define FIRST_MS 800
+#define GRACE_MS 2000 /* for a step that needs no waiting */
+#define FETCH_TRIES 3 /* the daemon may end just before it passes the content */
+
+/* Reports the progress, and returns whether to go on. */
+static bool report(struct file_call *f)
+{
+	if (f->progress != NULL && !f->cancelled)
+		f->cancelled = f->progress(f->ctx, f->stage, f->bytes[0],
+					   f->bytes[1]) != 0;
+	f->report_ms = clock_ms() + REPORT_MS;
+	f->reported_total = f->bytes[1];
+	return !f->cancelled;
+}
+
+static bool tick(void *call)
+{
+	struct file_call *f = call;
+
+	if (clock_ms() >= f->report_ms || f->bytes[1] != f->reported_total)
+		(void)report(f);
+	return !f->cancelled || clock_ms() < f->grace_ms;
+}
+
+static struct attach *begin_stage(struct file_call *f, int stage,
+				  uint64_t total)
+{
+	struct attach *a = value_client_link(f->client);
+
+	a->tick = tick;
+	a->tick_ctx = f;
+	f->stage = stage;
+	f->bytes[0] = 0;
+	f->bytes[1] = total;
+	/* A get learns its total from the first reply. */
+	f->report_ms = stage == FILE_COPYING || total > 0
+			       ? 0
+			       : clock_ms() + FIRST_MS;
+	return a;
+}
+
+static struct value_result request(struct file_call *f,
+				   struct msg_value_request q)
+{
+	struct buf ignored = { 0 };
+	struct value_result r;
+
+	if (f->key != NULL)
+		q.keys = text_of(f->key);
+	value_client_track(f->client,
+			   q.action != VALUE_STORE ? f->bytes : NULL);
+	r = value_client_call(f->client, q, &ignored);
+	value_client_track(f->client, NULL);
+	f->error = r.status == VALUE_REFUSED ? ENOTSUP
+					     : value_client_error(f->client);
+	buf_free(&ignored);
+	return r;
+}
+
+/* Returns whether fd is open for that access; poll would not tell. */
+static bool is_open_for(int fd, int access)
+{
+	int flags = fcntl(fd, F_GETFL);
+
+	return flags >= 0 &&
+	       ((flags & O_ACCMODE) == access || (flags & O_ACCMODE) == O_RDWR);
+}
+
+/* --- putting --- */
+
+/* Sends raw bytes. Returns false if the daemon has answered or ended instead,
+ * and also closes the connection after a timeout. */
+static bool send_all(struct attach *a, const char *at, size_t n)
+{
+	while (n > 0) {
+		int ready = attach_wait(a, a->conn.fd, POLLOUT,
+					clock_ms() + a->profile->wait_ms +
+						GRACE_MS);
+		ssize_t sent;
+
+		if (ready < 0)
+			(void)shutdown(a->conn.fd, SHUT_RDWR);
+		if (ready <= 0)
+			return false;
+		sent = send(a->conn.fd, at, n, MSG_DONTWAIT | MSG_NOSIGNAL);
+		if (sent < 0 && errno != EAGAIN && errno != EINTR)
+			return false;
+		at += MAX(sent, 0);
+		n -= (size_t)MAX(sent, 0);
+	}
+	return true;
+}
+
+static bool has_changed(int fd, const struct stat *old)
+{
+	struct stat st;
+
+	return S_ISREG(old->st_mode) &&
+	       (fstat(fd, &st) != 0 || st.st_size != old->st_size ||
+		st.st_mtim.tv_sec != old->st_mtim.tv_sec ||
+		st.st_mtim.tv_nsec != old->st_mtim.tv_nsec);
+}
+
+/* Sends the input in chunks. Only its end produces the empty chunk, without
+ * which the daemon keeps nothing. Returns 0, the errno of the input, or EBUSY
+ * if it no longer matches *st. */
+static int send_input(struct file_call *f, struct attach *a, int fd,
+		      const struct stat *st)
+{
+	uint32_t *chunk = malloc(sizeof *chunk + PIECE_BYTES);
+	int error = !is_open_for(fd, O_RDONLY) ? EBADF : chunk ? 0 : ENOMEM;
+
+	while (error == 0 && attach_wait(a, fd, POLLIN, INT64_MAX) > 0) {
+		ssize_t n = read(fd, chunk + 1, PIECE_BYTES);
+
+		if (n < 0) {
+			error = errno == EINTR || errno == EAGAIN ? 0 : errno;
+			continue;
+		}
+		if (n == 0 && has_changed(fd, st)) {
+			error = EBUSY;
+			break;
+		}
+		*chunk = htonl((uint32_t)n);
+		f->bytes[0] += (uint64_t)n;
+		if (!send_all(a, (char *)chunk, sizeof *chunk + (size_t)n) ||
+		    n == 0)
+			break;
+	}
+	free(chunk);
+	return error;
+}
+
+static struct value_result store(struct file_call *f, int fd, struct buf *out)
+{
+	off_t at = lseek(fd, 0, SEEK_CUR);
+	struct stat st;
+	int error = fstat(fd, &st) == 0 ? 0 : errno;
+	uint64_t size = error == 0 && at >= 0 && st.st_size > at
+				? (uint64_t)(st.st_size - at)
+				: 0;
+	struct attach *a = begin_stage(f, FILE_COPYING, size);
+	struct value_result r = request(
+		f, (struct msg_value_request){ VALUE_STORE, .size = size });
+
+	if (r.status != VALUE_OK)
+		return r;
+	f->error = error != 0 ? error : send_input(f, a, fd, &st);
+	if (f->error == 0)
+		return value_client_await(f->client, out);
+	return value_failure(VALUE_REFUSED, "cannot read the input: %s",
+			     f->error == EBUSY ? "it changed while it was read"
+					       : strerror(f->error));
+}
+
+struct value_result file_put(struct file_call *f, int fd, struct buf *stamps)
+{
+	struct buf stored = { 0 }, none = { 0 };
+	struct value_result r = store(f, fd, &stored);
+	struct msg_value_request q = { VALUE_PUT, text_of(f->key),
+				       value_data(bytes_of(&stored)),
+				       .stamps = stamps != NULL };
+
+	if (r.status == VALUE_OK && report(f) &&
+	    file_ref_parse(q.data.at, q.data.n, &f->ref)) {
+		struct attach *a = begin_stage(f, FILE_TRANSFERRING, f->ref.size);
+		unsigned before = a->connections;
+
+		/* A cancelled write ends first, so that its outcome is known. */
+		f->grace_ms = clock_ms() + GRACE_MS;
+		r = value_client_call(f->client, q, stamps ? stamps : &none);
+		r.status = file_judge_write(r.status, a->connections != before);
+		r.queued = false; /* file_await_copy decides that */
+		f->grace_ms = 0;
+		f->cancelled &= r.status == VALUE_OK;
+	} else {
+		r = value_failure(r.status != VALUE_OK ? r.status : VALUE_FAILED,
+				  "not written: %s", r.reason);
+	}
+	buf_free(&stored);
+	buf_free(&none);
+	return r;
+}
+
+bool file_await_copy(struct file_call *f)
+{
+	struct file_ref_text ref = file_ref_text(&f->ref);
+	struct msg_value_request q = { VALUE_AWAIT_COPY,
+				       .data = { (void *)ref.s,
+						 strlen(ref.s) } };
+	struct value_result r = request(f, q);
+	bool copied = r.status == VALUE_OK && !r.queued;
+
+	if (copied)
+		f->bytes[0] = f->ref.size;
+	(void)report(f);
+	return copied;
+}
+
+/* --- getting --- */
+
+int64_t file_held(struct value_client *c, const struct record *r)
+{
+	struct msg_value_request q = { VALUE_HELD, r->key, .data = r->data };
+	struct file_call f = { .client = c };
+	bool known = value_client_link(c)->conn.fd >= 0 &&
+		     request(&f, q).status == VALUE_OK;
+
+	return known ? (int64_t)f.bytes[0] : -1;
+}
+
+struct value_result file_fetch(struct file_call *f, int *fd)
+{
+	struct attach *a = begin_stage(f, FILE_TRANSFERRING, 0);
+	struct msg_value_request q = { .action = f->previous ? VALUE_PREVIOUS
+							     : VALUE_FETCH };
+
+	*fd = -1;
+	for (int i = 0; i < FETCH_TRIES && !f->cancelled; i++) {
+		struct value_result r = request(f, q);
+
+		if (r.status == VALUE_OK && report(f) && send_all(a, "", 1) &&
+		    attach_wait(a, -1, 0, clock_ms() + GRACE_MS) == 0)
+			*fd = unix_socket_receive_fd(a->conn.fd);
+		framed_close(&a->conn);
+		if (r.status != VALUE_OK || *fd >= 0)
+			return r;
+	}
+	return value_failure(VALUE_FAILED,
+			     "cannot receive a descriptor from the daemon");
+}
+
+int file_copy(struct file_call *f, int content, int fd)
+{
+	struct attach *a = begin_stage(f, FILE_COPYING, f->bytes[1]);
+	int twin = clofork_mark(stream_twin(fd, O_WRONLY));
+	/* No write may block, or the reports would pause. */
+	size_t step = twin >= 0 || lseek(fd, 0, SEEK_CUR) >= 0 ? 16 * PIPE_BUF
+							       : PIPE_BUF;
+	char *chunk = malloc(step);
+	int error = !is_open_for(fd, O_WRONLY) ? EBADF : chunk ? 0 : ENOMEM;
+
+	while (error == 0 && f->bytes[0] < f->bytes[1] &&
+	       attach_wait(a, fd, POLLOUT, INT64_MAX) > 0) {
+		ssize_t n = pread(content, chunk, step, (off_t)f->bytes[0]);
+
+		if (n > 0)
+			n = write(twin >= 0 ? twin : fd, chunk, (size_t)n);
+		if (n > 0)
+			f->bytes[0] += (uint64_t)n;
+		else if (n == 0 || (errno != EINTR && errno != EAGAIN))
+			error = n == 0 ? EIO : errno;
+	}
+	free(chunk);
+	files_close(twin);
+	if (error == 0 && (f->bytes[0] != f->bytes[1] || !report(f)))
+		error = ECANCELED;
+	return error;
+}

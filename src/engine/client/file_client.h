@@ -1,0 +1,42 @@
+/* Puts and gets the content of a file through this machine's daemon. The calls
+ * block, and their timeout counts only time without progress. */
+#ifndef CLIENT_FILE_CLIENT_H
+#define CLIENT_FILE_CLIENT_H
+
+#include "engine/client/value_client.h"
+#include "wire/file_ref.h"
+
+enum { FILE_COPYING = 1, FILE_TRANSFERRING }; /* as in seedpeer.h */
+
+/* One put or get. The caller sets the first group, and zeroes the rest. */
+struct file_call {
+	struct value_client *client;
+	const char *key;
+	/* Optional; a nonzero result cancels. */
+	int (*progress)(void *ctx, int stage, uint64_t done, uint64_t total);
+	void *ctx;
+	bool previous; /* get the version that the current one replaces */
+
+	int error; /* the errno of a failure, where its status does not tell */
+	int stage;
+	uint64_t bytes[2]; /* done and total */
+	uint64_t reported_total;
+	int64_t report_ms, grace_ms;
+	bool cancelled;
+	struct file_ref ref; /* of a put */
+};
+
+/* Copies the rest of fd to the daemon, and writes the reference. stamps: NULL
+ * if they are not wanted. */
+struct value_result file_put(struct file_call *f, int fd, struct buf *stamps);
+/* Waits until a neighbor has the content of that put, or returns false. */
+bool file_await_copy(struct file_call *f);
+/* Returns how many bytes are here, or -1 if the daemon does not tell. */
+int64_t file_held(struct value_client *c, const struct record *r);
+/* Waits for the current content. On success *fd, which the caller closes, reads
+ * it, and it is verified. */
+struct value_result file_fetch(struct file_call *f, int *fd);
+/* Copies that content. Returns 0 or an errno. */
+int file_copy(struct file_call *f, int content, int fd);
+
+#endif

@@ -1,0 +1,155 @@
+#include "engine/client/input.h"
+
+#include "io/os/clock.h"
+#include "io/os/files.h"
+
+#include <errno.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+
+struct waiter {
+	struct input *in;
+	struct pollfd fds[2]; /* the events, and the socket if it is borrowed */
+	int timeout_ms;
+};
+
+void input_init(struct input *in)
+{
+	in->set_fd = in->socket = -1;
+	mutex_init(&in->mu);
+}
+
+void input_free(struct input *in)
+{
+	files_close(in->set_fd);
+	mutex_destroy(&in->mu);
+}
+
+static bool watch(const struct input *in, int how, int socket, uint32_t events)
+{
+	return epoll_ctl(in->set_fd, how, socket,
+			 &(struct epoll_event){ .events = events }) == 0;
+}
+
+/* Changing a descriptor that is in the set cannot fail. */
+static void lend_locked(struct input *in, const struct waiter *to) NEEDS(in->mu)
+{
+	if (in->borrower != to)
+		(void)watch(in, EPOLL_CTL_MOD, in->socket,
+			    to != NULL ? 0 : EPOLLIN);
+	in->borrower = to;
+}
+
+/* --- the supervisor --- */
+
+bool input_park(struct input *in, struct pollfd *socket)
+{
+	bool parks;
+
+	mutex_lock(&in->mu);
+	if (in->wanted && in->set_fd < 0)
+		in->set_fd = epoll_create1(EPOLL_CLOEXEC);
+	if (in->set_fd >= 0 && in->socket < 0 &&
+	    watch(in, EPOLL_CTL_ADD, socket->fd, EPOLLIN))
+		in->socket = socket->fd;
+	in->parked = parks = in->socket >= 0;
+	if (parks)
+		socket->fd = in->set_fd;
+	mutex_unlock(&in->mu);
+	return parks;
+}
+
+void input_unpark(struct input *in)
+{
+	mutex_lock(&in->mu);
+	in->parked = false;
+	lend_locked(in, NULL);
+	mutex_unlock(&in->mu);
+}
+
+/* The poll of a former borrower would keep the connection open. The shutdown
+ * ends both. */
+void input_forget(struct input *in)
+{
+	input_unpark(in);
+	mutex_lock(&in->mu);
+	if (in->socket >= 0) {
+		(void)watch(in, EPOLL_CTL_DEL, in->socket, 0);
+		(void)shutdown(in->socket, SHUT_RDWR);
+	}
+	in->socket = -1;
+	mutex_unlock(&in->mu);
+}
+
+/* --- a waiter --- */
+
+static void borrow(struct waiter *w)
+{
+	struct input *in = w->in;
+
+	mutex_lock(&in->mu);
+	in->wanted = true;
+	if (in->parked && in->borrower == NULL) {
+		lend_locked(in, w);
+		w->fds[1].fd = in->socket;
+	}
+	mutex_unlock(&in->mu);
+}
+
+static void give_back(void *waiter)
+{
+	struct input *in = ((struct waiter *)waiter)->in;
+	int error = errno;
+
+	mutex_lock(&in->mu);
+	if (in->borrower == waiter)
+		lend_locked(in, NULL);
+	mutex_unlock(&in->mu);
+	errno = error;
+}
+
+/* Reads the socket if it is still borrowed. Returns whether to wait on. */
+static bool take_turn(struct waiter *w)
+{
+	enum input_result result = INPUT_EVENT;
+	struct input *in = w->in;
+	int cancel;
+
+	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
+	mutex_lock(&in->mu);
+	if (in->borrower == w)
+		result = in->read(in->ctx);
+	if (result == INPUT_WORK) {
+		in->parked = false;
+		in->wake(in->ctx);
+	}
+	mutex_unlock(&in->mu);
+	pthread_setcancelstate(cancel, NULL);
+	return result == INPUT_NO_EVENT;
+}
+
+static int poll_and_read(struct waiter *w)
+{
+	int64_t end_ms =
+		w->timeout_ms < 0 ? INT64_MAX : clock_ms() + w->timeout_ms;
+	int n, left_ms = w->timeout_ms;
+
+	while ((n = poll(w->fds, 2, left_ms)) > 0 && w->fds[0].revents == 0 &&
+	       take_turn(w) && left_ms != 0)
+		left_ms = end_ms == INT64_MAX ? -1 : clock_left(end_ms);
+	return n;
+}
+
+int input_wait(struct input *in, int events_fd, int timeout_ms)
+{
+	struct waiter w = { in,
+			    { { events_fd, POLLIN, 0 }, { -1, POLLIN, 0 } },
+			    timeout_ms };
+	int n;
+
+	borrow(&w);
+	pthread_cleanup_push(give_back, &w);
+	n = poll_and_read(&w);
+	pthread_cleanup_pop(true);
+	return n;
+}

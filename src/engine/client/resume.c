@@ -1,0 +1,245 @@
+#include "engine/client/resume.h"
+
+#include "core/consumer/replay.h"
+#include "engine/delivery/checkpoint.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "engine/member/hub.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+
+#define FILE_NAME "printed"
+#define SHARED_NAME "printed.shared"
+#define LOCK_NAME "printed.lock"
+#define LIST_MAX (UINT64_C(4) << 20) /* bytes */
+
+/* The buffers hold struct range. */
+struct resume {
+	struct resume_options o;
+	struct member *me;
+	int wake_fd; /* `recorded` is no longer empty */
+	/* Owned by the supervising thread: */
+	struct buf taken; /* delivered by earlier runs */
+	bool due;         /* something is to be written at next_ms */
+	int64_t next_ms;
+
+	struct mutex file_mu; /* checkpoint.mu */
+	struct checkpoint file;
+
+	struct mutex mu; /* resume.mu, for the rest */
+	struct buf recorded, noted;
+	bool uncommitted; /* any event awaits a commit, even without a range */
+};
+
+/* Appends a range. A full list drops it, so its messages are redelivered. */
+static void add_range(struct buf *list, const struct range *r)
+{
+	if (range_list_extend(list, r))
+		return;
+	if (list->len < LIST_MAX)
+		buf_add(list, r, sizeof *r);
+	else
+		list->failed = true;
+}
+
+void resume_record(struct resume *r, const struct range *range)
+{
+	bool first;
+
+	if (r == NULL)
+		return;
+	mutex_lock(&r->mu);
+	first = r->recorded.len == 0;
+	add_range(&r->recorded, range);
+	mutex_unlock(&r->mu);
+	if (first)
+		(void)!eventfd_write(r->wake_fd, 1);
+}
+
+void resume_note(struct resume *r, const struct range *range)
+{
+	if (r == NULL)
+		return;
+	mutex_lock(&r->mu);
+	r->uncommitted = true;
+	if (range != NULL)
+		add_range(&r->noted, range);
+	mutex_unlock(&r->mu);
+}
+
+/* Moves a list into the file's buffer. Returns false if it had dropped ranges.
+ */
+static bool collect(struct resume *r, struct buf *list)
+{
+	struct buf ranges;
+	bool whole;
+
+	mutex_lock(&r->mu);
+	ranges = *list;
+	*list = (struct buf){ 0 };
+	r->uncommitted &= list != &r->noted;
+	mutex_unlock(&r->mu);
+	whole = !ranges.failed;
+	checkpoint_add_all(&r->file, &ranges);
+	buf_free(&ranges);
+	return whole;
+}
+
+enum err resume_commit(struct resume *r, struct buf *why)
+{
+	enum err e;
+	bool due;
+	int error;
+
+	mutex_lock(&r->file_mu);
+	(void)collect(r, &r->recorded);
+	e = collect(r, &r->noted) ? ERR_OK : ERR_FULL;
+	due = r->file.unwritten.len > 0;
+	if (!checkpoint_flush(&r->file))
+		(void)!eventfd_write(r->wake_fd, 1); /* for the retry */
+	error = r->file.error;
+	if (due && error != 0) {
+		buf_str(why, state_path(r->file.state, FILE_NAME));
+		e = ERR_SYSTEM;
+	}
+	mutex_unlock(&r->file_mu);
+	errno = error;
+	return e;
+}
+
+/* --- the supervising thread --- */
+
+void resume_look(struct resume *r)
+{
+	bool current;
+
+	if (r == NULL || !sub_is_current(r->me->sub) ||
+	    (r->me->hub != NULL && !hub_stats(r->me->hub).current) ||
+	    !r->o.is_idle(r->o.ctx))
+		return;
+	mutex_lock(&r->file_mu);
+	mutex_lock(&r->mu);
+	current = !r->uncommitted;
+	mutex_unlock(&r->mu);
+	if (current)
+		r->file.until = (uint64_t)clock_wall_ms();
+	mutex_unlock(&r->file_mu);
+}
+
+int resume_watch(const struct resume *r, struct pollfd *fd)
+{
+	*fd = (struct pollfd){ r != NULL && !r->due ? r->wake_fd : -1, POLLIN,
+			       0 };
+	return r != NULL && r->due ? clock_left(r->next_ms) : -1;
+}
+
+void resume_tend(struct resume *r, const struct pollfd *fd)
+{
+	eventfd_t times;
+
+	if (r == NULL)
+		return;
+	resume_look(r);
+	r->due |= fd->revents != 0;
+	if (!r->due || clock_ms() < r->next_ms)
+		return;
+	(void)!eventfd_read(r->wake_fd, &times);
+	mutex_lock(&r->file_mu);
+	(void)collect(r, &r->recorded);
+	r->due = !checkpoint_flush(&r->file);
+	mutex_unlock(&r->file_mu);
+	r->next_ms = clock_ms() + (r->due ? r->o.retry_ms : r->o.pause_ms);
+}
+
+/* --- opening and closing --- */
+
+/* Reads the identity of a client's previous run from the state_dir. */
+static enum err recall(struct member *me, struct buf *why)
+{
+	enum err e;
+
+	if (me->opened || me->reserved.state_dir)
+		return ERR_OK;
+	e = state_open(&me->state, me->config->peer.state_dir, why);
+	if (e != ERR_OK)
+		return e;
+	memory_open(me);
+	state_close(me->state);
+	me->state = NULL;
+	return ERR_OK;
+}
+
+/* Skips the messages of the consumer's previous run, even if that run kept no
+ * checkpoint. */
+static void add_own(struct checkpoint *t, const struct member *me,
+		    const struct identity *self)
+{
+	struct range own = { *self, 1, SEQ_MAX };
+	const struct facts *last = &me->memory.last;
+
+	/* The last run in a directory that a daemon uses was the daemon's. */
+	if (me->reserved.state_dir)
+		(void)!state_append(t->state, SHARED_NAME, "", 0);
+	if (last->port == 0 || last->published == 0 ||
+	    state_has(t->state, SHARED_NAME))
+		return;
+	own.run.incarnation = last->incarnation;
+	if (last->port != me->bound.port)
+		own.run.addr.port = last->port;
+	checkpoint_add(t, &own);
+}
+
+/* Takes a lock of its own, so that a daemon can use the same directory. */
+enum err resume_open(struct resume **out, const struct resume_options *o,
+		     struct member *me, struct node_options *node,
+		     struct buf *why)
+{
+	uint64_t now_ms = (uint64_t)clock_wall_ms();
+	struct resume *r = *out = calloc(1, sizeof *r);
+
+	if (r == NULL)
+		return ERR_NOMEM;
+	r->o = *o;
+	r->me = me;
+	mutex_init(&r->file_mu);
+	mutex_init(&r->mu);
+	r->file = (struct checkpoint){ .name = FILE_NAME,
+				       .verb = o->verb,
+				       .log = &me->log,
+				       .output_fd = o->output_fd,
+				       .since = node->self.incarnation };
+	if (r->file.since > now_ms) /* the clock was set back */
+		r->file.since = now_ms;
+	r->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	if (r->wake_fd < 0)
+		return ERR_SYSTEM;
+	if (recall(me, why) != ERR_OK ||
+	    state_share(&r->file.state, me->config->peer.state_dir, LOCK_NAME,
+			why) != ERR_OK)
+		return ERR_CONFIG;
+	add_own(&r->file, me, &node->self);
+	return checkpoint_open(&r->file, &r->taken, node);
+}
+
+void resume_begun(struct resume *r)
+{
+	if (r != NULL)
+		buf_free(&r->taken);
+}
+
+void resume_close(struct resume *r)
+{
+	if (r == NULL)
+		return;
+	(void)collect(r, &r->recorded);
+	checkpoint_close(&r->file);
+	state_close(r->file.state);
+	buf_free(&r->taken);
+	buf_free(&r->noted);
+	files_close(r->wake_fd);
+	mutex_destroy(&r->mu);
+	mutex_destroy(&r->file_mu);
+	free(r);
+}

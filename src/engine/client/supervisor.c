@@ -1,0 +1,480 @@
+/* Finds out the situation, lets role.c decide, and changes between client and
+ * member accordingly. All of it runs on the program's supervising thread. */
+#include "engine/client/endpoint_impl.h"
+
+#include "engine/client/handover.h"
+#include "engine/client/trust.h"
+#include "engine/gateway/local.h"
+#include "io/os/clock.h"
+#include "io/os/state.h"
+#include "engine/member/identity.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define RETRY_FIRST_MS 5 /* first pause between searches for a daemon */
+#define RETRY_MAX_MS 250
+#define UNFIT_MS 2000 /* a member asks an unfit daemon this often */
+#define FREEZE_MS 200
+
+_Static_assert(ENDPOINT_FDS == CLIENT_FDS + UPKEEP_FDS, "both can be in use");
+
+/* --- the situation --- */
+
+static bool must_sign(const struct endpoint *e)
+{
+	return e->o.profile->publishes && e->me->config->security.sign;
+}
+
+/* Returns whether the program can sign with the key in a state_dir of its own,
+ * by which readers may know it. */
+static bool has_signing_key(const struct endpoint *e)
+{
+	const char *path = e->me->config->peer.state_dir;
+	struct state *state = NULL;
+	struct buf why = { 0 };
+	bool has = *path != '\0' && !e->me->reserved.state_dir &&
+		   (e->me->state != NULL ||
+		    state_open(&state, path, &why) == ERR_OK);
+
+	state_close(state);
+	buf_free(&why);
+	return has;
+}
+
+/* Updates the settings that are reserved for a daemon. A daemon before 0.3.0
+ * leaves no marker, so its clients reserve everything. */
+static void read_markers(struct endpoint *e)
+{
+	struct reserved *r = &e->me->reserved;
+
+	*r = marker_check(e->o.profile, e->me->config);
+	if (*r->withheld == '\0')
+		e->unreserved_ms = clock_ms();
+	if (!r->marked && e->me->takes_over)
+		r->marked = r->port = r->http = r->state_dir = r->name =
+			r->tags = true;
+	if (must_sign(e) && e->o.profile->may_attach && has_signing_key(e))
+		strcpy(r->unshared, "peer.state_dir");
+}
+
+/* Returns whether the program can run a member of its own. Without any sign of
+ * a daemon, a missing key file counts as yes, so that the attempt to join
+ * reports the configuration error. */
+static bool can_join(const struct endpoint *e, enum offer offer)
+{
+	const struct config *c = e->me->config;
+	bool expected = e->me->reserved.marked || offer != OFFER_NONE;
+
+	if (clock_ms() < e->retry_ms)
+		return false;
+	if (trust_lacks_key(c))
+		return !expected && access(c->security.key_file, F_OK) != 0 &&
+		       errno == ENOENT;
+	if (!must_sign(e) || has_signing_key(e) || !expected)
+		return true;
+	return e->role == ROLE_STARTING &&
+	       (offer == OFFER_UNFIT ||
+		(e->me->reserved.state_dir && identity_is_readable(c)));
+}
+
+static void prepare_link(const struct endpoint *e, struct attach *a,
+			 bool stream)
+{
+	a->profile = e->o.profile;
+	a->config = e->me->config;
+	a->stop_fd = e->stop_fd;
+	a->receive = stream && e->me->sub != NULL;
+	a->resumes = e->role != ROLE_STARTING && e->me->sub != NULL;
+	a->since_ms = a->resumes ? sub_since_ms(e->me->sub) : 0;
+}
+
+static enum offer find_daemon(struct endpoint *e, struct attach *a,
+			      struct buf *why)
+{
+	const char *unshared = e->me->reserved.unshared;
+	enum offer offer;
+
+	if (*unshared != '\0' && can_join(e, OFFER_PARTIAL))
+		return OFFER_PARTIAL;
+	offer = attach_daemon(a, why);
+	if (offer != OFFER_FULL || *unshared == '\0')
+		return offer;
+	buf_fmt(why, "%s is ignored: the daemon uses a different value",
+		unshared);
+	return OFFER_PARTIAL;
+}
+
+/* Finds out whether a program that the daemon denies can start as a reader. */
+static void assess_reading(struct endpoint *e, struct situation *s,
+			   struct buf *why)
+{
+	struct attach probe = { .values = true, .conn.fd = -1 };
+	struct buf unused = { 0 };
+	enum offer offer;
+
+	prepare_link(e, &probe, false);
+	offer = attach_reader(&probe, &unused);
+	framed_close(&probe.conn);
+	buf_free(&unused);
+	if (e->o.profile->subscribes && offer >= OFFER_PARTIAL)
+		buf_str(why, "; to read values only, set receive = no");
+	else if (!e->o.profile->subscribes && offer == OFFER_NONE)
+		s->offer = OFFER_NONE;
+	else
+		s->may_read = offer >= OFFER_PARTIAL;
+}
+
+/* Collects the inputs of role_next. The grace period for a daemon's restart is
+ * at most PROFILE_WAIT_MS, so that a long --wait does not stall a program that
+ * can join; with pending messages it leaves half of --wait for the member. */
+static struct situation assess(struct endpoint *e, struct attach *a,
+			       struct buf *why)
+{
+	struct situation s = { .pinned = !e->o.profile->may_attach };
+	struct client_state client = client_state(e->client);
+	int64_t waited_ms;
+
+	if (s.pinned)
+		return s;
+	s.offer = find_daemon(e, a, why);
+	s.can_join = s.offer != OFFER_FULL && e->role != ROLE_MEMBER &&
+		     can_join(e, s.offer);
+	if (e->o.uses_values && !e->started && !s.can_join &&
+	    s.offer == OFFER_UNFIT && a->denied)
+		assess_reading(e, &s, why);
+	waited_ms = clock_ms() - e->role_ms;
+	s.wait_over =
+		e->role == ROLE_CUT_OFF || waited_ms >= e->o.profile->wait_ms;
+	s.grace_over = s.wait_over || waited_ms >= PROFILE_WAIT_MS ||
+		       (client.confirmed < client.added &&
+			waited_ms >= e->o.profile->wait_ms / 2);
+	return s;
+}
+
+/* --- changes --- */
+
+static void set_role(struct endpoint *e, enum role role)
+{
+	int64_t now_ms = clock_ms(), pause_ms;
+
+	if (role != e->role)
+		e->role_ms = now_ms;
+	e->role = role;
+	pause_ms = RETRY_FIRST_MS + (now_ms - e->role_ms) / 8;
+	if (role == ROLE_CLIENT || role == ROLE_LIMITED || e->o.profile->daemon)
+		e->look_ms = INT64_MAX;
+	else if (role == ROLE_MEMBER)
+		e->look_ms = now_ms + MARKER_LOOK_MS;
+	else
+		e->look_ms = now_ms + (pause_ms < RETRY_MAX_MS ? pause_ms
+							       : RETRY_MAX_MS);
+}
+
+/* Changes the route. The caller has frozen it. */
+static void set_route(struct endpoint *e, struct member *member)
+{
+	struct client_state s = client_state(e->client);
+
+	e->route = (struct route){ member,
+				   member != NULL && s.confirmed == s.added,
+				   e->route.number + 1 };
+	e->ahead_messages = e->ahead_bytes = 0;
+}
+
+static void end_pair(struct endpoint *e)
+{
+	local_end(e->local, clock_ms());
+	local_free(e->local);
+	e->local = NULL;
+}
+
+/* Connects the client to the program's own member, which settles the backlog as
+ * the next daemon would have. */
+static void connect_pair(struct endpoint *e)
+{
+	struct attach *link = client_link(e->client);
+	int fd = -1;
+
+	if (e->route.direct || client_state(e->client).connected)
+		return;
+	end_pair(e);
+	e->local = local_pair(e->me, &fd);
+	prepare_link(e, link, false);
+	if (e->local != NULL && attach_member(link, fd))
+		client_begin(e->client);
+}
+
+static bool join(struct endpoint *e)
+{
+	if (!e->o.join(e->me)) {
+		e->retry_ms = clock_ms() + PROFILE_WAIT_MS;
+		return false;
+	}
+	(void)route_freeze(e, INT64_MAX);
+	set_route(e, e->me);
+	route_thaw(e);
+	connect_pair(e);
+	return true;
+}
+
+static void explain_cut_off(struct endpoint *e, struct buf *why)
+{
+	if (why->len == 0) {
+		endpoint_name_socket(e, why);
+		buf_fmt(why, ": no daemon within %g s",
+			(double)e->o.profile->wait_ms / 1000);
+	}
+	buf_str(why, ", and this program cannot join the network without it");
+	if (trust_lacks_key(e->me->config))
+		buf_str(why, ": this user cannot use the key file");
+	else if (must_sign(e))
+		buf_str(why, ": to sign, it needs a state_dir of its own");
+}
+
+/* Warns once that this member runs without the settings that a marker reserves,
+ * unless it only publishes beside a running daemon. */
+static void warn_withheld(struct endpoint *e, bool no_daemon)
+{
+	const char *directory = e->me->config->control.directory;
+	struct buf text = { 0 };
+
+	if (e->warned || *e->me->reserved.withheld == '\0' ||
+	    !(no_daemon || e->o.profile->subscribes))
+		return;
+	e->warned = true;
+	buf_fmt(&text,
+		"running without the settings reserved for this machine's "
+		"daemon: %s; if that daemon is retired, remove its marker, ",
+		e->me->reserved.withheld);
+	buf_visible(&text, directory, strlen(directory));
+	buf_str(&text, "/daemon-*");
+	e->o.notify(e->o.ctx, NOTICE_IGNORED, buf_said(&text));
+	buf_free(&text);
+}
+
+/* Chooses the role of a program that has neither a connection nor a member. */
+static void decide(struct endpoint *e, struct buf *why)
+{
+	struct attach *link = client_link(e->client);
+	struct situation s;
+	enum role next;
+
+	read_markers(e);
+	prepare_link(e, link, true);
+	s = assess(e, link, why);
+	next = role_next(e->role, &s);
+	if (next != ROLE_CLIENT)
+		framed_close(&link->conn);
+	if (next == ROLE_MEMBER && e->started && !join(e))
+		/* The next decision knows that the join has failed. */
+		next = e->role;
+	if (next == ROLE_CUT_OFF)
+		explain_cut_off(e, why);
+	if (next == ROLE_CUT_OFF && e->role != next && e->started)
+		e->o.notify(e->o.ctx, NOTICE_CUT_OFF, buf_said(why));
+	if (next == ROLE_CLIENT && s.offer == OFFER_PARTIAL && !e->warned) {
+		e->warned = true;
+		e->o.notify(e->o.ctx, NOTICE_IGNORED, buf_said(why));
+	}
+	if (next == ROLE_MEMBER)
+		warn_withheld(e, !s.pinned && s.offer == OFFER_NONE);
+	if (next == ROLE_CLIENT) {
+		e->me->takes_over = true;
+		client_begin(e->client);
+	}
+	set_role(e, next);
+}
+
+/* Tries to hand the member's messages over to a daemon; returns whether the
+ * program can become its client. The first handover does the bulk while the
+ * program still publishes; the second covers messages published meanwhile. */
+static bool try_to_move(struct endpoint *e, struct buf *why)
+{
+	struct attach probe = { .conn.fd = -1 };
+	struct situation s;
+	bool moves;
+
+	prepare_link(e, &probe, false);
+	s = assess(e, &probe, why);
+	if (s.offer == OFFER_FULL && handover(e->me, &probe) &&
+	    route_freeze(e, clock_ms() + FREEZE_MS)) {
+		end_pair(e);
+		s.handed_over = handover(e->me, &probe);
+	}
+	framed_close(&probe.conn);
+	moves = role_next(e->role, &s) == ROLE_CLIENT;
+	if (moves)
+		set_route(e, NULL);
+	route_thaw(e);
+	return moves;
+}
+
+static void look_as_member(struct endpoint *e, struct buf *why)
+{
+	read_markers(e);
+	if (e->o.release != NULL)
+		e->o.release(e->o.ctx);
+	member_release(e->me, e->o.profile);
+	connect_pair(e);
+	if (!try_to_move(e, why)) {
+		/* The daemon of a new marker may still be starting. */
+		if (clock_ms() - e->unreserved_ms > 2 * MARKER_WAIT_MS)
+			warn_withheld(e, false);
+		e->look_ms =
+			clock_ms() + (why->len > 0 ? UNFIT_MS : MARKER_LOOK_MS);
+		return;
+	}
+	e->o.leave(e->me);
+	client_link(e->client)->skip = false;
+	set_role(e, ROLE_WAITING);
+}
+
+/* --- the loop --- */
+
+enum err endpoint_choose(struct endpoint *e, struct buf *why)
+{
+	if (e->o.profile->daemon)
+		set_role(e, ROLE_MEMBER);
+	while (e->role == ROLE_STARTING || e->role == ROLE_WAITING) {
+		if (e->role == ROLE_WAITING)
+			poll(NULL, 0, clock_left(e->look_ms));
+		if (e->role == ROLE_WAITING && e->o.cancel != NULL &&
+		    *e->o.cancel)
+			return ERR_STOPPED;
+		buf_reset(why);
+		decide(e, why);
+	}
+	if (e->role == ROLE_REFUSED || e->role == ROLE_CUT_OFF)
+		return e->role == ROLE_REFUSED ? ERR_REFUSED : ERR_TIMEOUT;
+	buf_reset(why);
+	return e->role == ROLE_MEMBER ? ERR_NOT_FOUND : ERR_OK;
+}
+
+void endpoint_start(struct endpoint *e, int stop_fd)
+{
+	e->started = true;
+	e->stop_fd = stop_fd;
+	if (e->role == ROLE_MEMBER) {
+		set_route(e, e->me);
+	} else if (e->o.profile->since_last) {
+		/* Reconnect: the first Follow preceded the checkpoint. */
+		client_close(e->client);
+		set_role(e, ROLE_WAITING);
+		e->look_ms = 0;
+	}
+}
+
+/* Returns when to choose the role again. The last receipts of a member that has
+ * left must be read before connecting to a daemon. */
+static int64_t next_look_ms(struct endpoint *e)
+{
+	return e->ending || (e->role != ROLE_MEMBER &&
+			     client_link(e->client)->conn.fd >= 0)
+		       ? INT64_MAX
+		       : e->look_ms;
+}
+
+int endpoint_watch(struct endpoint *e, struct pollfd fds[ENDPOINT_FDS])
+{
+	int wait_ms = client_watch(e->client, fds);
+
+	for (size_t i = CLIENT_FDS; i < ENDPOINT_FDS; i++)
+		fds[i] = (struct pollfd){ .fd = -1 };
+	if (e->role == ROLE_MEMBER && !e->ending)
+		wait_ms = clock_sooner(
+			wait_ms, upkeep_watch(e->o.upkeep, fds + CLIENT_FDS));
+	return clock_sooner(wait_ms, clock_left(next_look_ms(e)));
+}
+
+void endpoint_tend(struct endpoint *e, const struct pollfd fds[ENDPOINT_FDS])
+{
+	enum client_news news = client_tend(e->client, fds);
+	struct buf why = { 0 };
+
+	if (news == CLIENT_SILENT) {
+		endpoint_name_socket(e, &why);
+		buf_str(&why, ": the daemon does not answer; still waiting");
+		e->o.notify(e->o.ctx, NOTICE_SILENT, buf_said(&why));
+	} else if (news == CLIENT_CLOSED && e->role == ROLE_CLIENT) {
+		set_role(e, ROLE_WAITING);
+	} else if (clock_ms() >= next_look_ms(e)) {
+		(e->role == ROLE_MEMBER ? look_as_member : decide)(e, &why);
+	}
+	if (e->role == ROLE_MEMBER && !e->ending)
+		upkeep_go_on(e->o.upkeep);
+	buf_free(&why);
+}
+
+void endpoint_reconsider(struct endpoint *e)
+{
+	e->warned = false;
+	if (e->role == ROLE_CLIENT)
+		client_hang_up(e->client);
+}
+
+void endpoint_linger(struct endpoint *e, int ms)
+{
+	struct pollfd fds[ENDPOINT_FDS];
+
+	e->ending = true;
+	ms = clock_sooner(ms, endpoint_watch(e, fds));
+	if (poll(fds, ENDPOINT_FDS, ms) >= 0)
+		endpoint_tend(e, fds);
+}
+
+int64_t endpoint_steady_ms(const struct endpoint *e)
+{
+	return e->role == ROLE_CLIENT || e->role == ROLE_MEMBER ? e->role_ms
+								: INT64_MAX;
+}
+
+struct addr endpoint_daemon_address(struct endpoint *e)
+{
+	return client_link(e->client)->daemon.addr;
+}
+
+/* --- creation --- */
+
+struct endpoint *endpoint_new(const struct endpoint_options *o)
+{
+	struct endpoint *e = calloc(1, sizeof *e);
+
+	if (e == NULL)
+		return NULL;
+	e->o = *o;
+	e->me = o->upkeep->me;
+	e->stop_fd = -1;
+	e->role_ms = clock_ms();
+	e->client = client_new(e->me);
+	e->burst = e->client != NULL ? burst_new(route_publish, e) : NULL;
+	if (e->burst == NULL) {
+		client_free(e->client);
+		free(e);
+		return NULL;
+	}
+	mutex_init(&e->mu);
+	cond_init(&e->changed);
+	return e;
+}
+
+void endpoint_close(struct endpoint *e)
+{
+	(void)burst_drain(e->burst);
+	client_close(e->client);
+	end_pair(e);
+}
+
+void endpoint_free(struct endpoint *e)
+{
+	if (e == NULL)
+		return;
+	endpoint_close(e);
+	burst_free(e->burst);
+	client_free(e->client);
+	cond_destroy(&e->changed);
+	mutex_destroy(&e->mu);
+	free(e);
+}

@@ -1,0 +1,255 @@
+#include "engine/client/trust.h"
+
+#include "io/admin/control.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "io/transport/keys.h"
+#include "wire/notice.h"
+#include "wire/answer.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define NO_KEY "the daemon runs without a key"
+#define GROUPS_MAX 1024
+#define ACL_ENTRIES_MAX 64
+#define LINKS_MAX 8
+#define KEY_CHANGE_S 15 /* includes the restart of a service */
+
+/* The tags of system.posix_acl_access that name a user or a group. */
+enum { TAG_USER = 0x02, TAG_OWNING_GROUP = 0x04, TAG_GROUP = 0x08 };
+
+/* Returns the owner of the file or, if it cannot be seen, of its nearest
+ * visible directory. */
+static uid_t owner_of(const char *path)
+{
+	char copy[CONFIG_TEXT_MAX], *at = strcpy(copy, path);
+	struct stat st;
+
+	for (; stat(at, &st) != 0; at = dirname(at))
+		if (strchr(at + 1, '/') == NULL)
+			return 0;
+	return st.st_uid;
+}
+
+/* Only root creates entries in /run, so the owner of a service's directory
+ * there is root's choice. That service may get its key as a credential, and a
+ * client may have a copy of the key: then no key file names the daemon's user.
+ */
+static bool owns_service_directory(uid_t uid, const char *path)
+{
+	char *real = realpath(path, NULL);
+	struct stat st, run;
+	bool owns = real != NULL && stat(real, &st) == 0 && st.st_uid == uid &&
+		    strcmp(dirname(real), "/run") == 0 &&
+		    stat("/run", &run) == 0 && run.st_uid == 0 &&
+		    ((st.st_mode | run.st_mode) & (S_IWGRP | S_IWOTH)) == 0;
+
+	free(real);
+	return owns;
+}
+
+/* Returns whether the process behind fd is in the group. */
+static bool is_in_group(int fd, const struct ucred *peer, gid_t group)
+{
+	gid_t groups[GROUPS_MAX];
+	socklen_t size = sizeof groups;
+
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size) != 0)
+		size = 0;
+	for (size_t i = 0; i < size / sizeof *groups; i++)
+		if (groups[i] == group)
+			return true;
+	return peer->gid == group;
+}
+
+/* Returns whether the process behind fd may read a file, or enter a directory,
+ * that is closed to other users: as its owner, by its group or by its ACL. */
+static bool is_admitted(int fd, const struct ucred *peer, const char *path,
+			const struct stat *st)
+{
+	unsigned right = S_ISDIR(st->st_mode) ? S_IXOTH : S_IROTH;
+	struct {
+		uint32_t version;
+		struct {
+			uint16_t tag, rights;
+			uint32_t id;
+		} v[ACL_ENTRIES_MAX];
+	} acl;
+	ssize_t size;
+
+	if ((st->st_mode & right) != 0)
+		return false;
+	if (st->st_uid == peer->uid)
+		return true;
+	if ((st->st_mode & (right << 3)) == 0) /* with an ACL: its mask */
+		return false;
+	size = getxattr(path, "system.posix_acl_access", &acl, sizeof acl);
+	if (size < (ssize_t)sizeof acl.version)
+		return errno != ERANGE && is_in_group(fd, peer, st->st_gid);
+	for (size_t i = 0; i < (size_t)size / sizeof *acl.v; i++) {
+		unsigned tag = le16toh(acl.v[i].tag);
+		uint32_t id = tag == TAG_OWNING_GROUP ? st->st_gid
+						      : le32toh(acl.v[i].id);
+
+		if ((le16toh(acl.v[i].rights) & right) != 0 &&
+		    (tag == TAG_USER
+			     ? id == peer->uid
+			     : (tag == TAG_OWNING_GROUP || tag == TAG_GROUP) &&
+				       is_in_group(fd, peer, id)))
+			return true;
+	}
+	return false;
+}
+
+/* Returns whether the process behind fd may read the key file, or enter the
+ * directory that hides it from this user. Follows symbolic links. */
+static bool reaches_key(int fd, const struct ucred *peer, const char *key_file)
+{
+	char path[PATH_MAX], target[PATH_MAX], *at = strcpy(path, key_file);
+	struct stat st;
+
+	for (int links = 0; stat(at, &st) != 0;) {
+		ssize_t n = readlink(at, target, sizeof target - 1);
+		const char *slash = strrchr(at, '/');
+		size_t keep;
+
+		if (n < 0 && (errno != EACCES || slash == NULL))
+			return false;
+		if (n < 0) {
+			at = dirname(at);
+			continue;
+		}
+		keep = *target == '/' || slash == NULL
+			       ? 0
+			       : (size_t)(slash - at) + 1;
+		if (++links > LINKS_MAX || keep + (size_t)n >= sizeof path)
+			return false;
+		memcpy(at + keep, target, (size_t)n);
+		at[keep + (size_t)n] = '\0';
+	}
+	return is_admitted(fd, peer, at, &st);
+}
+
+/* Returns whether root has given the process behind fd both access to the key
+ * and the control directory. Neither proves enough alone: a group such as
+ * ssl-cert has members that cannot read this key. */
+static bool is_appointed(int fd, const struct ucred *peer,
+			 const struct config *c)
+{
+	return reaches_key(fd, peer, c->security.key_file) &&
+	       directory_is_exclusive(c->control.directory, peer->uid);
+}
+
+const char *trust_owner(const struct config *c, int fd)
+{
+	socklen_t size = sizeof(struct ucred);
+	struct ucred peer;
+
+	if (*c->security.key_file == '\0' ||
+	    (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 &&
+	     (peer.uid == 0 || peer.uid == geteuid() ||
+	      peer.uid == owner_of(c->security.key_file) ||
+	      owns_service_directory(peer.uid, c->control.directory) ||
+	      is_appointed(fd, &peer, c))))
+		return NULL;
+	return "the daemon belongs to neither root, this user nor the owner of "
+	       "the key file";
+}
+
+bool trust_lacks_key(const struct config *c)
+{
+	const char *path = c->security.key_file;
+	struct buf why = { 0 };
+	struct keyring ring;
+	bool lacks;
+
+	if (*path == '\0' || access(path, R_OK) != 0)
+		return *path != '\0';
+	/* Any other fault of the file is a configuration error. */
+	lacks = owner_of(path) != geteuid() &&
+		keys_read(path, &ring, &why) != ERR_OK;
+	keyring_wipe(&ring);
+	buf_free(&why);
+	return lacks;
+}
+
+bool trust_key_is_changing(const struct config *c)
+{
+	char copy[CONFIG_TEXT_MAX], lock[CONFIG_TEXT_MAX + sizeof NOTICE_LOCK];
+	struct stat st;
+
+	snprintf(lock, sizeof lock, "%s/" NOTICE_LOCK,
+		 dirname(strcpy(copy, c->security.key_file)));
+	return access(lock, F_OK) == 0 &&
+	       stat(c->security.key_file, &st) == 0 &&
+	       llabs(clock_wall_ms() / 1000 - st.st_ctime) < KEY_CHANGE_S;
+}
+
+/* Checks that `ids`, any text with the daemon's key ids, has one of ours. */
+static const char *compare(const struct config *c, const void *ids, size_t n)
+{
+	struct key_id own[KEYRING_MAX];
+	size_t count = keys_peek(c->security.key_file, own);
+
+	for (size_t i = 0; i < count; i++) {
+		char text[KEY_ID_TEXT + 1];
+
+		key_id_format(&own[i], text);
+		if (memmem(ids, n, text, KEY_ID_TEXT) != NULL)
+			return NULL;
+	}
+	return count > 0 ? "the daemon has another key" : NULL;
+}
+
+/* Checks the keys in the status of a 0.2.0 daemon. It names only the keys of
+ * its links, so there may be none. */
+static const char *judge_status(const struct config *c, const char *status)
+{
+	struct answer_field keys = answer_field(status, "keys");
+
+	if (*status != '\0' && !answer_is(status, "security", "keyed"))
+		return NO_KEY;
+	if (*keys.s != '\0')
+		return compare(c, keys.s, strlen(keys.s));
+	return trust_lacks_key(c) ? NULL : "the daemon's key is unknown";
+}
+
+const char *trust_any_key(const struct config *c,
+			  const struct msg_peer_reply *m)
+{
+	return *c->security.key_file != '\0' && m->keys.n == 0 ? NO_KEY : NULL;
+}
+
+const char *trust_keys(const struct config *c, const struct msg_peer_reply *m,
+		       const char *name)
+{
+	struct buf answer = { 0 };
+	const char *fault;
+	int status = 0;
+	char *path;
+
+	if (*c->security.key_file == '\0')
+		return NULL;
+	if (m->keys.at != NULL)
+		return m->keys.n > 0 ? compare(c, m->keys.at, m->keys.n)
+				     : NO_KEY;
+	path = unix_socket_path(c->control.directory, "peer", name);
+	if (path == NULL ||
+	    control_call(path, "status", NULL, &status, &answer) != ERR_OK ||
+	    buf_text(&answer) == NULL)
+		buf_reset(&answer);
+	fault = judge_status(c, answer.len > 0 ? answer.data : "");
+	buf_free(&answer);
+	free(path);
+	return fault;
+}

@@ -1,0 +1,301 @@
+/* Shared by the files of this folder. Each calls only those after it:
+ * schedule.c (the thread), candidates.c, copies.c, fetch.c, serve.c, put.c,
+ * part.c, source.c, catalog.c, previous.c, label.c, folder.c and pack.c.
+ * Functions that return an int give 0 or an errno. */
+#ifndef CONTENT_CONTENT_IMPL_H
+#define CONTENT_CONTENT_IMPL_H
+
+#include "base/hash128.h"
+#include "engine/content/content.h"
+#include "engine/content/pack.h"
+#include "core/transfer/pace.h"
+#include "core/transfer/search.h"
+#include "core/value_table.h"
+#include "io/os/pool.h"
+#include "io/transport/dial.h"
+
+#define CATALOG_CHAINS 1024
+#define VERSIONS_MAX 4 /* replaced contents of one key */
+#define UNWRITTEN (-1) /* see blob.replaced_ms */
+#define CHECKSUMS 4096 /* cover 1 GiB */
+#define DISK_BLOCK 4096
+#define MISSES_MAX 64
+#define SYNC_BYTES (32U << 20) /* between syncs of a part */
+#define NEWS_MS 5000 /* a Get File with `wait` is answered within this time */
+#define ROOM_MS 5000 /* between attempts after a disk error */
+
+#define WHOLE ""
+#define PART ".part"
+#define LIST ".list"
+#define LABEL ".key"
+
+/* One connection to a source. */
+struct draw {
+	struct addr address;
+	struct waker waker;
+	enum source_cost cost;
+	bool answered;
+	bool leads; /* it gets the file for this LAN, so no other is needed */
+	int64_t since_ms; /* of its first byte; or 0 */
+};
+
+struct download {
+	struct pieces pieces; /* of the list, until `listed` */
+	struct digest *list;
+	struct digest *found; /* of the pieces that were on disk; or NULL */
+	bool listed;
+	bool no_base; /* it has led to wrong bytes, and may be damaged */
+	uint64_t unsynced;
+	struct search search;
+	struct draw *draws[SOURCES_MAX];
+	int64_t turn_ms; /* when it last had to wait for other files */
+};
+
+/* The content with one ID. All fields are under content.mu. */
+struct blob {
+	struct job work; /* must be first; see part_work_locked */
+	struct content *content;
+	struct blob *prev, *next, *chain;
+	struct file_ref ref;
+	uint32_t slot;    /* in the table, of the latest key that named it */
+	unsigned keys;    /* that refer to it */
+	unsigned holds;   /* of writes in progress */
+	unsigned jobs;    /* that use it, its ref and its download */
+	/* Connections from outside the LAN; [1] counts the throttled ones. */
+	unsigned served[2];
+	uint64_t progress; /* see content_info.received */
+	int64_t waits_ms;  /* since when it waits for its turn; or 0 */
+	int64_t favored_ms; /* until then it precedes all others */
+	uint64_t charged; /* against the quota */
+	uint64_t drop_serial; /* remove it once this is synced; 0: it stays */
+	char *label;          /* "VERSION KEY\n" of `slot`; or NULL */
+	/* When a record replaced it, in ms since 1970. It is 0 while the
+	 * content is current, and UNWRITTEN before its first record. */
+	int64_t replaced_ms;
+	int64_t awaits_ms; /* a deleted release awaits the next until then */
+	bool release;      /* it is labelled as the content of a deployment */
+	bool given_up;     /* it is no longer kept as an old version */
+	bool on_disk, whole, kept, asked, label_saved;
+	bool shared;  /* a `struct versions` may name it so */
+	bool suspect; /* it is whole, but must be verified again */
+	bool restart; /* the download is void */
+	bool discard; /* and so is its part */
+	int error;
+	int64_t retry_ms, awaited_ms, stored_ms;
+	struct download *download;
+};
+
+/* The content of one key. The last two are replaced, and have no other key. */
+struct versions {
+	struct blob *current;
+	struct digest shared;  /* the last whole one, if another key had it too */
+	struct blob *old[VERSIONS_MAX]; /* whole ones, the newest first */
+	struct blob *partial;  /* a later download that was cut short */
+};
+
+/* The bytes of a connection that a limit has counted, and its files_rate. */
+struct charge {
+	uint64_t bytes, rate;
+};
+
+/* A machine that was absent, or not in the LAN although a seed said so. */
+struct miss {
+	struct addr address;
+	int64_t until_ms;
+};
+
+struct content {
+	struct member *me;
+	struct content_owner owner;
+	char folder[CONFIG_TEXT_MAX + sizeof "/files"];
+	int wake_fd;
+	pthread_t thread;
+	struct pool *jobs;
+	atomic_bool closing;
+	_Atomic uint64_t used, missing, received;
+	struct hash128_secret secret;
+	_Atomic uint64_t checksums[CHECKSUMS]; /* of recently verified pieces */
+
+	struct mutex mu; /* content.mu, for the rest */
+	struct cond news;
+	struct blob *blobs, *chains[CATALOG_CHAINS];
+	struct buf by_slot; /* struct versions * or NULL, by table slot */
+	const struct config *config; /* from which `kept` was derived */
+	uint64_t position;           /* in the table's changes */
+	uint64_t promised; /* room that is granted, but not yet taken */
+	size_t machines;
+	bool complete;  /* the table is */
+	bool saturated; /* lasting downloads fill the uplink */
+	int64_t started_ms, linked_ms, budget_ms;
+	struct uplink_speed uplink;
+	struct rate_limit fetching, serving;
+	struct miss misses[MISSES_MAX];
+	unsigned served;    /* connections */
+	uint64_t passed;    /* `received` at the last pass */
+	int64_t favored_ms; /* the latest of any blob */
+	struct rng rng;
+};
+
+static inline bool blob_is_wanted(const struct blob *b)
+{
+	return b->keys > 0 && (b->on_disk || b->kept || b->asked);
+}
+
+/* Returns about what the content, its list and its label take on the disk. */
+static inline uint64_t blob_footprint(const struct blob *b)
+{
+	return b->on_disk ? (b->charged / DISK_BLOCK + 3) * DISK_BLOCK : 0;
+}
+
+static inline uint32_t slot_count(const struct content *c)
+{
+	return (uint32_t)(c->by_slot.len / sizeof(void *));
+}
+
+static inline struct versions *versions_at(const struct content *c,
+					   uint32_t slot)
+{
+	struct versions **all = (struct versions **)(void *)c->by_slot.data;
+
+	return slot < slot_count(c) ? all[slot] : NULL;
+}
+
+/* --- folder.c: state_dir/files --- */
+
+struct content_path {
+	char s[sizeof((struct content *)NULL)->folder + DIGEST_HEX + 8];
+};
+
+struct content_path folder_path(const struct content *c,
+				const struct digest *id, const char *suffix);
+/* Opens the content or its part for reading. Returns -1 on failure. */
+int folder_open(const struct content *c, const struct blob *b);
+/* Creates the folder if it is missing. */
+int folder_make(const struct content *c);
+int folder_sync(const char *path); /* of a file or a folder */
+void folder_remove(const struct content *c, const struct digest *id);
+/* Returns the free bytes beyond the reserve; they may be negative. */
+int64_t folder_room(const struct content *c);
+/* These transfer exactly n bytes. A file that is too short gives EIO. */
+int folder_read(int fd, void *bytes, size_t n, uint64_t offset);
+int folder_write(int fd, const void *bytes, size_t n, uint64_t offset);
+/* Reads a piece into a buffer of PIECE_BYTES, and returns its digest, or zeros
+ * if it is unreadable. */
+struct digest folder_hash(int fd, uint64_t size, uint32_t piece, void *buffer);
+/* Notes a checksum of a piece with that digest, so that it can be served
+ * without computing the digest, which takes much longer. */
+void folder_note_piece(struct content *c, struct digest d, struct bytes piece);
+/* Verifies a piece from this machine's own disk. */
+bool folder_check_piece(struct content *c, struct digest d, struct bytes piece);
+/* Reads and verifies the list. EIO: it is damaged. */
+int folder_load_list(const struct content *c, const struct file_ref *r,
+		     struct digest *list);
+int folder_save_list(const struct content *c, const struct file_ref *r,
+		     const struct digest *list);
+
+/* --- label.c: the record that content belongs to --- */
+
+void label_set(struct blob *b, const struct record *r);
+void label_set_replaced(struct blob *b, int64_t replaced_ms);
+/* Writes the label if it has changed, without a sync. */
+void label_save(const struct content *c, struct blob *b);
+void label_load(const struct content *c, struct blob *b);
+uint64_t label_version(const struct blob *b);
+/* Tells whether b is a later release of the same target as `other`. */
+bool label_is_later_release(const struct blob *b, const struct blob *other);
+/* Returns the slot of a later record of the label's key, or INDEX_NONE. */
+uint32_t label_replaced(const struct blob *b, const struct value_table *t);
+/* Ranks `other` as a base for b. It is 0 unless their keys differ only in
+ * numbers; then a longer common beginning wins, and then a later version. */
+uint64_t label_likeness(const struct blob *b, const struct blob *other);
+
+/* --- previous.c: replaced content; under content.mu --- */
+
+/* Notes content that the current one has replaced, if it is of use. */
+void previous_note(struct versions *v, struct blob *old);
+void previous_forget(struct content *c, const struct blob *b);
+/* Notes that the key in that slot refers to b. If b was another key's previous
+ * content, the two now share it. */
+void previous_reuse(struct content *c, struct blob *b, uint32_t slot);
+/* Tells whether b must stay because its successor is not whole. */
+bool previous_is_needed(const struct content *c, const struct blob *b);
+/* Tells whether b is needed or spare. */
+bool previous_is_kept(const struct content *c, const struct blob *b);
+/* Decides whether a blob without a key stays for now. */
+bool previous_review(struct content *c, struct blob *b, int64_t wall_ms);
+/* Gives up so many bytes of spare content, each key's oldest first. Returns
+ * false if there is none. */
+bool previous_trim(struct content *c, uint64_t bytes);
+/* Opens the base for the download of b. */
+struct base previous_choose_base(const struct content *c, const struct blob *b);
+
+/* --- catalog.c: which content exists, and which is needed --- */
+
+void catalog_scan(struct content *c);
+/* Takes content.mu, and applies the changes of the table. */
+void catalog_lock(struct content *c) ACQUIRES(c->mu);
+/* Returns the blob with that ID and size, or NULL. */
+struct blob *catalog_find(const struct content *c, const struct file_ref *r);
+/* Finds or adds it. Returns NULL if its ID is in use with another size. */
+struct blob *catalog_add(struct content *c, const struct file_ref *r);
+void catalog_drop_download(struct blob *b);
+/* Frees a blob without jobs, and with `erase` removes its files. */
+void catalog_remove(struct content *c, struct blob *b, bool erase);
+/* Charges bytes to the quota, and promises their room on the disk. The caller
+ * takes them off c->promised. EAGAIN: a removal is about to make room. */
+int catalog_reserve(struct content *c, uint64_t bytes);
+/* Gives up spare versions beyond the quota, or if they take more than the disk
+ * has left, because other programs need room too. */
+void catalog_limit_spare(struct content *c, uint64_t spare);
+struct content_info catalog_describe(struct content *c, struct blob *b);
+/* Wakes all that wait for a change of state. */
+void catalog_announce(struct content *c);
+/* Starts the repair of content that has failed verification. */
+void catalog_damaged(struct content *c, struct blob *b);
+/* Ends a download after a disk error, and plans the next attempt. */
+void catalog_failed(struct content *c, struct blob *b, int error);
+
+/* --- source.c: questions to another machine --- */
+
+/* Connects, and asks whether it serves files. *rtt_ms is the round trip, and
+ * `route` may be NULL. */
+enum err source_open(struct member *me, const struct addr *a, struct waker *w,
+		     struct talk *t, int64_t *rtt_ms, enum dial_route *route);
+/* Returns the entry for that address, or else the oldest one. */
+struct miss *source_miss(struct content *c, const struct addr *a);
+/* Tells whether this machine has a low files_rate. */
+bool source_is_throttled(const struct content *c);
+/* Charges the new bytes of a connection to a limit, and waits as files_rate
+ * requires. Returns false if that has changed: the connection must end, because
+ * its requests are sized for the old rate. The caller holds no lock. */
+bool source_throttle(struct content *c, struct rate_limit *l, struct talk *t,
+		     struct charge *charged);
+/* Sends Get File with the flags of `how`. The caller clears the answer. */
+enum err source_ask(struct talk *t, const struct file_ref *r,
+		    struct msg_file how, int64_t within_ms,
+		    struct message *answer);
+
+/* --- part.c: long work on the disk --- */
+
+/* Verifies a suspect blob, prepares its download, or completes that. The blob
+ * must have no jobs. */
+void part_work_locked(struct content *c, struct blob *b) NEEDS(c->mu);
+/* Goes on from a complete and correct list to the content. */
+int part_use_list(struct content *c, const struct file_ref *r,
+		  struct download *d);
+
+/* --- serve.c, fetch.c --- */
+
+/* Implements member.serve_files. */
+void serve_files(struct content *c, struct talk *t, const struct msg_file *m);
+/* Starts a connection in a free place of the download. */
+void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
+	NEEDS(c->mu);
+
+/* --- candidates.c --- */
+
+/* Queues the sources for the stage that the search has just begun. */
+void candidates_add(struct content *c, struct blob *b,
+		    const struct neighbor *neighbors, size_t n);
+
+#endif

@@ -1,0 +1,453 @@
+/* Draws the list and the pieces of one file from one source, on its own thread.
+ * core/transfer decides what to request, and how much. */
+#include "engine/content/content_impl.h"
+
+#include "core/transfer/yield.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "engine/member/hub.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#define REQUESTS_MAX 32 /* outstanding */
+#define MISS_MS 300000  /* for which a failed dial is remembered */
+#define RECORD_MS 1000  /* for a record to reach the rest of the LAN */
+#define RECORD_PAUSE_MS 50
+#define STREAM_MIN_BYTES 16384 /* a stream takes megabytes of memory */
+
+struct fetch {
+	struct job job; /* must be first */
+	struct draw draw;
+	struct content *content;
+	struct blob *blob;
+	struct download *download;
+	unsigned place;
+	struct talk talk;
+	struct pace pace;
+	int fd; /* of the part */
+	int64_t asked_ms; /* the last frame to the source */
+	int64_t offer_ms; /* when it last had something to request */
+	enum file_state state;
+	bool has_list;
+	bool precedes; /* it is in the LAN, and has a lower address */
+	bool lags;     /* it has a low files_rate, unlike this machine */
+	struct msg_part requests[REQUESTS_MAX];
+	unsigned sent, answered;
+	struct packer packer;
+	struct yield yield;
+	bool used_base;
+	uint8_t offer[BITMAP_MAX];
+	uint8_t buffer[PIECE_BYTES];
+};
+
+static int64_t timeout_ms(const struct fetch *f)
+{
+	return f->content->me->config->liveness.timeout_ms;
+}
+
+/* Sends Get File. The first one names the base. */
+static enum err ask(struct fetch *f, struct msg_file m, struct message *reply)
+{
+	const struct base *b = &f->packer.base;
+	struct file_ref_text text = file_ref_text(&b->ref);
+
+	if (b->fd >= 0 && f->asked_ms == 0) {
+		m.base = text_of(text.s);
+		m.summary = (struct bytes){ b->summary,
+					    b->partial ? SUMMARY_BYTES : 0 };
+	}
+	m.stream = f->asked_ms == 0 && f->blob->ref.size > STREAM_MIN_BYTES;
+	m.throttled = source_is_throttled(f->content);
+	return source_ask(&f->talk, &f->blob->ref, m, timeout_ms(f), reply);
+}
+
+/* Records an answer. In a LAN, the lowest address fetches for all, as long as
+ * it makes progress. */
+static void note_locked(struct fetch *f, const struct msg_file *m)
+{
+	struct download *d = f->download;
+	uint64_t own = d->listed ? d->pieces.held : 0;
+	int64_t now_ms = clock_ms();
+	bool gains = search_note(&d->search, f->draw.cost, m, own, now_ms);
+	int64_t news_ms = MAX(d->search.progress_ms, d->search.supply_ms);
+	bool begins = own == 0 && now_ms < MAX(news_ms, d->turn_ms) + NEWS_MS;
+
+	f->blob->progress += gains;
+	if (f->draw.cost != COST_LAN || d->pieces.exclusive)
+		return;
+	f->draw.leads |=
+		m->state == FILE_WHOLE || (f->precedes && (gains || begins));
+	if (gains)
+		f->offer_ms = now_ms;
+}
+
+/* Asks the source what it has. */
+static enum err refresh(struct fetch *f, bool wait)
+{
+	struct message reply;
+	struct bytes pieces;
+	struct msg_file how = { .wait = wait, .lan = f->draw.cost == COST_LAN };
+	enum err e = ask(f, how, &reply);
+
+	if (e != ERR_OK)
+		return e;
+	pieces = reply.file.pieces;
+	f->asked_ms = clock_ms();
+	f->state = reply.file.state;
+	f->has_list = f->state == FILE_WHOLE || pieces.n > 0;
+	mutex_lock(&f->content->mu);
+	memset(f->offer, f->state == FILE_WHOLE ? 0xff : 0, sizeof f->offer);
+	if (pieces.n > 0)
+		memcpy(f->offer, pieces.at, MIN(pieces.n, sizeof f->offer));
+	f->lags = reply.file.throttled && !source_is_throttled(f->content);
+	if (f->lags)
+		f->draw.leads = false;
+	else
+		note_locked(f, &reply.file);
+	if (!f->draw.answered)
+		content_wake(f->content);
+	f->draw.answered = true;
+	mutex_unlock(&f->content->mu);
+	message_clear(&reply);
+	return f->state == FILE_WHOLE || f->state == FILE_FETCHING
+		       ? ERR_OK
+		       : ERR_NOT_FOUND;
+}
+
+/* Claims a piece that an interrupted download of the previous version got. They
+ * cost little, and would be lost if this version were replaced as well. */
+static bool claim_cheap(struct fetch *f, uint32_t most, struct extent *out)
+{
+	const struct base *b = &f->packer.base;
+	struct pieces *p = &f->download->pieces;
+	uint8_t cheap[BITMAP_MAX];
+	bool claimed;
+
+	if (!b->partial || !f->download->listed)
+		return false;
+	memcpy(cheap, f->offer, sizeof cheap);
+	summary_filter(b->summary, b->ref.size, cheap, p->count);
+	p->offers[f->place] = cheap;
+	claimed = pieces_claim(p, f->place, most, &f->content->rng, out);
+	p->offers[f->place] = f->offer;
+	return claimed;
+}
+
+/* Claims an extent. If all that the source has is requested from others, an
+ * idle connection waits for what becomes of it. */
+static bool claim(struct fetch *f, uint32_t most, struct msg_part *out)
+{
+	static const uint8_t whole_list[] = { 0xff };
+	struct download *d = f->download;
+	struct content *c = f->content;
+	struct extent s = { 0 };
+	bool claimed;
+
+	mutex_lock(&c->mu);
+	do {
+		d->pieces.offers[f->place] =
+			!d->listed && f->has_list ? whole_list : f->offer;
+		claimed = claim_cheap(f, most, &s) ||
+			  pieces_claim(&d->pieces, f->place, most, &c->rng, &s);
+	} while (!claimed && f->sent == f->answered &&
+		 (f->state == FILE_WHOLE || (!d->listed && f->has_list)) &&
+		 !waker_stopped(&f->draw.waker) &&
+		 cond_wait_until(&c->news, &c->mu, f->asked_ms + NEWS_MS));
+	*out = (struct msg_part){ s.offset, s.length, .list = !d->listed };
+	mutex_unlock(&c->mu);
+	return claimed;
+}
+
+/* Sends as many requests as the pace allows. */
+static enum err request(struct fetch *f)
+{
+	struct message m = { .type = MSG_GET_PART };
+	enum err e = ERR_OK;
+	uint32_t most;
+
+	while (e == ERR_OK && f->sent - f->answered < REQUESTS_MAX &&
+	       (most = pace_allowance(&f->pace, clock_ms())) > 0 &&
+	       claim(f, yield_length(&f->yield, most), &m.part)) {
+		if (!m.part.list && yield_compresses(&f->yield) &&
+		    pack_is_available())
+			m.part.budget = most;
+		f->requests[f->sent++ % REQUESTS_MAX] = m.part;
+		f->asked_ms = clock_ms();
+		pace_request(&f->pace, f->asked_ms, part_cost(&m.part));
+		e = talk_send(&f->talk, &m, f->asked_ms + timeout_ms(f));
+	}
+	return e;
+}
+
+/* Checks the list once all of it is here. EBADMSG: it is wrong. */
+static int verify_list_locked(struct fetch *f, uint32_t index)
+{
+	struct download *d = f->download;
+	size_t n = file_list_size(f->blob->ref.size);
+
+	pieces_verify(&d->pieces, index, true);
+	if (d->pieces.verified < d->pieces.count)
+		return 0;
+	if (file_has_list(&f->blob->ref, d->list))
+		return part_use_list(f->content, &f->blob->ref, d);
+	return pieces_reset(&d->pieces, n) ? EBADMSG : ENOMEM;
+}
+
+/* Checks the piece that `last` has completed. EBADMSG: it is wrong. */
+static int verify_piece_locked(struct fetch *f, const struct msg_part *last)
+	NEEDS(f->content->mu)
+{
+	uint32_t index = (uint32_t)(last->offset / PIECE_BYTES);
+	struct download *d = f->download;
+	bool syncs = (d->unsynced += PIECE_BYTES) % SYNC_BYTES == 0, correct;
+	struct bytes piece = { f->buffer,
+			       file_piece_size(f->blob->ref.size, index) };
+	int error;
+
+	mutex_unlock(&f->content->mu);
+	correct = digest_equal(d->list[index],
+			       last->length == PIECE_BYTES
+				       ? digest_of(f->buffer, PIECE_BYTES)
+				       : folder_hash(f->fd, f->blob->ref.size,
+						     index, f->buffer));
+	if (correct)
+		folder_note_piece(f->content, d->list[index], piece);
+	error = syncs && fdatasync(f->fd) != 0 ? errno : 0;
+	mutex_lock(&f->content->mu);
+	f->blob->discard |= error != 0;
+	pieces_verify(&d->pieces, index, correct);
+	return error != 0 || correct ? error : EBADMSG;
+}
+
+static void count_locked(struct fetch *f, const struct msg_part *m)
+{
+	struct content *c = f->content;
+	int64_t now_ms = f->offer_ms = clock_ms();
+	bool was_fast = uplink_is_fast(&c->uplink, now_ms);
+	/* The window must also grow while nothing has changed. */
+	uint32_t bytes = MAX(part_wire_bytes(m), MIN(m->length, BLOCK_BYTES));
+
+	c->received += m->length;
+	f->blob->progress += bytes;
+	if (f->draw.cost != COST_RELAYED && !f->lags)
+		f->download->search.supply_ms = now_ms;
+	f->download->search.progress_ms = now_ms;
+	f->download->search.rtt_ms = f->pace.rtt_ms;
+	if (f->draw.since_ms == 0)
+		f->draw.since_ms = now_ms;
+	f->pace.outstanding += bytes;
+	pace_deliver(&f->pace, now_ms, bytes);
+	uplink_speed_add(&c->uplink, now_ms, part_wire_bytes(m));
+	yield_note(&f->yield, m, now_ms - f->draw.since_ms);
+	if (!was_fast && uplink_is_fast(&c->uplink, now_ms))
+		content_wake(c);
+}
+
+/* Stores the bytes in the buffer. ERR_SYNTAX: they complete a wrong piece. */
+static enum err store(struct fetch *f, const struct msg_part *m, uint32_t asked)
+{
+	struct download *d = f->download;
+	int error = 0;
+
+	if (m->list)
+		memcpy((uint8_t *)d->list + m->offset, f->buffer, m->length);
+	else
+		error = folder_write(f->fd, f->buffer, m->length, m->offset);
+	mutex_lock(&f->content->mu);
+	count_locked(f, m);
+	d->pieces.in_order[f->place] = m->stream && f->yield.factor > 1;
+	pieces_shorten(&d->pieces, (struct extent){ m->offset, asked },
+		       m->length);
+	if (error == 0 &&
+	    pieces_receive(&d->pieces,
+			   (struct extent){ m->offset, m->length })) {
+		error = m->list ? verify_list_locked(f, (uint32_t)(m->offset /
+								   PIECE_BYTES))
+				: verify_piece_locked(f, m);
+		cond_broadcast(&f->content->news);
+	}
+	d->pieces.exclusive |= error == EBADMSG;
+	if (error != 0 && error != EBADMSG)
+		catalog_failed(f->content, f->blob, error);
+	if (d->pieces.verified == d->pieces.count)
+		content_wake(f->content);
+	mutex_unlock(&f->content->mu);
+	if (error == 0)
+		return ERR_OK;
+	return error == EBADMSG ? ERR_SYNTAX : ERR_SYSTEM;
+}
+
+/* Receives the answer to the oldest request. Whole blocks of an interrupted
+ * answer are kept. */
+static enum err receive(struct fetch *f)
+{
+	struct msg_part asked = f->requests[f->answered++ % REQUESTS_MAX];
+	struct message m = { 0 };
+	enum err e = talk_recv(&f->talk, &m, clock_ms() + timeout_ms(f));
+	struct msg_part part = m.part;
+	size_t got = 0;
+
+	if (e == ERR_OK && (m.type != MSG_PART || !part_answers(&part, &asked)))
+		e = ERR_SYNTAX;
+	message_clear(&m);
+	if (e != ERR_OK)
+		return e;
+	f->pace.outstanding -= part_cost(&asked);
+	f->used_base |= part.base_length > 0 && f->packer.base.fd >= 0;
+	e = talk_recv_raw(&f->talk, f->buffer, part_wire_bytes(&part), &got,
+			  timeout_ms(f));
+	if (e == ERR_OK && part_is_packed(&part) &&
+	    !unpack(&f->packer, &part, f->buffer))
+		return ERR_SYNTAX;
+	if (e == ERR_OK)
+		return store(f, &part, asked.length);
+	part.length = (uint32_t)(got - got % BLOCK_BYTES);
+	if (part.length > 0 && !part_is_packed(&part))
+		(void)store(f, &part, asked.length);
+	return e;
+}
+
+/* Waits for new pieces at a source that is fetching too, unless it should give
+ * way to another one. */
+static enum err await_news(struct fetch *f)
+{
+	bool fast;
+
+	mutex_lock(&f->content->mu);
+	fast = uplink_is_fast(&f->content->uplink, clock_ms());
+	mutex_unlock(&f->content->mu);
+	if (clock_ms() >= f->offer_ms + NEWS_MS ||
+	    ((!fast || f->draw.cost == COST_LAN) && f->draw.since_ms == 0 &&
+	     !f->draw.leads))
+		return ERR_NOT_FOUND;
+	return refresh(f, true);
+}
+
+/* Remembers whether the source was where it was expected, and returns that. */
+static bool note_route(struct fetch *f, enum err e, enum dial_route route)
+{
+	struct content *c = f->content;
+	struct identity self = hub_self(c->me->hub);
+	const struct addr *a = &f->draw.address;
+	bool lan = f->draw.cost == COST_LAN;
+	bool found = e == ERR_OK && (!lan || route == ROUTE_LAN);
+	struct miss *m;
+
+	mutex_lock(&c->mu);
+	m = source_miss(c, a);
+	if (found && addr_equal(&m->address, a))
+		m->until_ms = 0;
+	else if (!found && !waker_stopped(&f->draw.waker))
+		*m = (struct miss){ *a, clock_ms() + MISS_MS };
+	if (route == ROUTE_LAN)
+		f->draw.cost = COST_LAN;
+	mutex_unlock(&c->mu);
+	f->precedes = lan && memcmp(a->ip, self.addr.ip, sizeof a->ip) < 0;
+	return found;
+}
+
+/* Asks for the first time. A leader may not have the record yet. */
+static enum err ask_first(struct fetch *f)
+{
+	int64_t end_ms = clock_ms() + RECORD_MS;
+	enum err e;
+
+	while ((e = refresh(f, false)) == ERR_NOT_FOUND && f->draw.leads &&
+	       f->state == FILE_UNKNOWN && clock_ms() < end_ms)
+		(void)waker_sleep(&f->draw.waker, clock_ms() + RECORD_PAUSE_MS);
+	return e;
+}
+
+static enum err draw_all(struct fetch *f)
+{
+	struct content *c = f->content;
+	enum dial_route route;
+	struct charge charged = { .rate = c->me->config->store.files_rate };
+	int64_t rtt_ms = 0;
+	enum err e = source_open(f->content->me, &f->draw.address,
+				 &f->draw.waker, &f->talk, &rtt_ms, &route);
+	bool found = note_route(f, e, route);
+
+	if (e != ERR_OK)
+		return e;
+	f->pace = pace_of(rtt_ms);
+	e = found ? ask_first(f) : ERR_NOT_FOUND;
+	f->offer_ms = clock_ms();
+	while (e == ERR_OK) {
+		if (!source_throttle(c, &c->fetching, &f->talk, &charged) ||
+		    waker_stopped(&f->draw.waker) ||
+		    (clock_ms() < f->pace.resume_ms &&
+		     waker_sleep(&f->draw.waker, f->pace.resume_ms) ==
+			     ERR_STOPPED))
+			break;
+		/* After a failed request, answers may still be waiting. */
+		(void)request(f);
+		e = f->sent != f->answered ? receive(f) : await_news(f);
+	}
+	talk_close(&f->talk);
+	return e;
+}
+
+static void run(struct job *job, struct waker *w, bool stopped)
+{
+	struct fetch *f = (struct fetch *)job;
+	struct content *c = f->content;
+	enum err e = stopped ? ERR_STOPPED : draw_all(f);
+
+	(void)w;
+	if (e == ERR_SYNTAX && !f->used_base)
+		log_event(c->me->log, LOG_WARN, KIND_WARNING, WAY_IN, "files",
+			  &f->draw.address, "wrong data for %s",
+			  file_ref_text(&f->blob->ref).s);
+	files_close(f->fd);
+	packer_free(&f->packer);
+	mutex_lock(&c->mu);
+	f->download->no_base |= e == ERR_SYNTAX;
+	pieces_abandon(&f->download->pieces, f->place);
+	f->download->search.misled |= e == ERR_SYNTAX;
+	if (f->draw.since_ms != 0 && e != ERR_SYNTAX) {
+		search_succeeded(&f->download->search);
+		c->budget_ms = 0; /* the source may have other missing files */
+	}
+	f->download->draws[f->place] = NULL;
+	f->blob->jobs--;
+	cond_broadcast(&c->news);
+	content_wake(c);
+	mutex_unlock(&c->mu);
+	waker_destroy(&f->draw.waker);
+	free(f);
+}
+
+void fetch_start_locked(struct content *c, struct blob *b, const struct addr *a)
+{
+	struct fetch *f = calloc(1, sizeof *f);
+
+	if (f == NULL)
+		return;
+	f->job.run = run;
+	f->draw.address = *a;
+	f->draw.cost = b->download->search.dialed;
+	f->content = c;
+	f->blob = b;
+	f->download = b->download;
+	while (f->download->draws[f->place] != NULL)
+		f->place++;
+	waker_init(&f->draw.waker);
+	f->packer.base = previous_choose_base(c, b);
+	f->fd = open(folder_path(c, &b->ref.id, PART).s, O_RDWR | O_CLOEXEC);
+	if (f->fd >= 0 && pool_submit(c->jobs, &f->job) == ERR_OK) {
+		f->download->draws[f->place] = &f->draw;
+		b->jobs++;
+		return;
+	}
+	if (f->fd < 0)
+		catalog_failed(c, b, errno);
+	files_close(f->fd);
+	packer_free(&f->packer);
+	waker_destroy(&f->draw.waker);
+	free(f);
+}

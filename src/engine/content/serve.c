@@ -1,0 +1,242 @@
+/* Answers Get File and Get Part on one connection, which is about one file. */
+#include "engine/content/content_impl.h"
+
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "engine/member/hub.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define SERVED_MAX 16 /* connections; as many again for unserved files */
+#define IDLE_MS 30000 /* then a silent requester is dropped */
+#define CHECK_MS 200 /* between checks whether the daemon is stopping */
+
+struct serving {
+	struct content *content;
+	struct talk *talk;
+	struct file_ref ref;
+	bool busy;      /* it gets no bytes */
+	bool counted;   /* in blob.served */
+	bool throttled; /* the requester has a low files_rate */
+	uint64_t told;  /* the progress in the last answer */
+	int fd;         /* the content; -1 until it is needed */
+	struct digest *list;
+	uint8_t *piece; /* verified, unless `index` is UINT32_MAX */
+	uint32_t index;
+	struct packer packer;
+};
+
+/* Returns the pieces that can be served from a download, or NULL. */
+static const struct pieces *pieces_of(const struct blob *b)
+{
+	return b != NULL && !b->restart && b->download != NULL &&
+			       b->download->listed
+		       ? &b->download->pieces
+		       : NULL;
+}
+
+/* Fills in the answer. Returns a number that changes when there is news. */
+static uint64_t describe_locked(struct serving *s, struct msg_file *out,
+				uint8_t bitmap[BITMAP_MAX])
+{
+	struct blob *b = catalog_find(s->content, &s->ref);
+	struct content_info info = catalog_describe(s->content, b);
+	const struct pieces *p = pieces_of(b);
+
+	*out = (struct msg_file){ .state = info.state,
+				  .held = info.held,
+				  .received = info.received };
+	if (p == NULL || p->verified == 0 || s->busy)
+		return 0;
+	out->pieces = (struct bytes){ bitmap, howmany(p->count, 8) };
+	memcpy(bitmap, p->have, out->pieces.n);
+	return p->verified;
+}
+
+/* Opens the base that the requester names, if it is here too. */
+static void open_base_locked(struct serving *s, const struct msg_file *m)
+{
+	struct base *base = &s->packer.base;
+	const struct blob *b;
+
+	if (base->fd >= 0 || !file_ref_parse(m->base.at, m->base.n, &base->ref))
+		return;
+	b = catalog_find(s->content, &base->ref);
+	base->fd = b != NULL && b->whole ? folder_open(s->content, b) : -1;
+	base->partial = m->summary.n == SUMMARY_BYTES;
+	if (base->partial)
+		memcpy(base->summary, m->summary.at, SUMMARY_BYTES);
+}
+
+static enum err answer_file(struct serving *s, const struct msg_file *m)
+{
+	int64_t deadline_ms = clock_ms() + (m->wait ? NEWS_MS : 0);
+	struct message reply = { .type = MSG_FILE };
+	struct content *c = s->content;
+	uint8_t bitmap[BITMAP_MAX];
+	uint64_t progress;
+
+	catalog_lock(c);
+	open_base_locked(s, m);
+	while ((progress = describe_locked(s, &reply.file, bitmap)) ==
+		       s->told &&
+	       reply.file.state == FILE_FETCHING && clock_ms() < deadline_ms &&
+	       !waker_stopped(s->talk->waker))
+		cond_wait_until(&c->news, &c->mu, clock_ms() + CHECK_MS);
+	mutex_unlock(&c->mu);
+	s->told = progress;
+	reply.file.throttled = source_is_throttled(c);
+	if (s->busy && !m->probe)
+		reply.file.state = FILE_BUSY;
+	return talk_send(s->talk, &reply, clock_ms() + IDLE_MS);
+}
+
+/* Checks that the request is for something that is here, and opens the file. */
+static int admit(struct serving *s, const struct msg_part *m)
+{
+	uint64_t size = m->list ? file_list_size(s->ref.size) : s->ref.size;
+	uint32_t index = (uint32_t)(m->offset / PIECE_BYTES);
+	struct content *c = s->content;
+	const struct pieces *p;
+	const struct blob *b;
+	bool here;
+
+	if (s->busy || m->offset + m->length > size ||
+	    m->offset % PIECE_BYTES + m->length > PIECE_BYTES)
+		return EINVAL;
+	mutex_lock(&c->mu);
+	b = catalog_find(c, &s->ref);
+	p = pieces_of(b);
+	here = b != NULL && b->keys > 0 &&
+	       (b->whole ||
+		(p != NULL && (m->list || bitmap_has(p->have, index))));
+	if (here && s->fd < 0)
+		s->fd = folder_open(c, b);
+	mutex_unlock(&c->mu);
+	return here && s->fd >= 0 ? 0 : ENOENT;
+}
+
+/* Reads and verifies what the request needs. EIO: it is damaged. */
+static int load(struct serving *s, const struct msg_part *m)
+{
+	uint32_t index = (uint32_t)(m->offset / PIECE_BYTES);
+	uint32_t n = file_piece_size(s->ref.size, index);
+	int error = 0;
+
+	if (s->list == NULL) {
+		s->list = malloc(file_list_size(s->ref.size));
+		s->piece = malloc(PIECE_BYTES);
+		error = s->list != NULL && s->piece != NULL
+				? folder_load_list(s->content, &s->ref, s->list)
+				: ENOMEM;
+	}
+	if (error != 0 || m->list || index == s->index)
+		return error;
+	s->index = index;
+	if (folder_read(s->fd, s->piece, n, (uint64_t)index * PIECE_BYTES) != 0 ||
+	    !folder_check_piece(s->content, s->list[index],
+				(struct bytes){ s->piece, n }))
+		return EIO;
+	return 0;
+}
+
+static enum err answer_part(struct serving *s, const struct msg_part *m)
+{
+	struct message reply = { .type = MSG_PART, .part = *m };
+	struct content *c = s->content;
+	struct bytes data = { NULL, m->length };
+	int error = admit(s, m);
+	struct blob *b;
+
+	if (error == 0)
+		error = load(s, m);
+	if (error == 0) {
+		data.at = m->list ? (const uint8_t *)s->list + m->offset
+				  : s->piece + m->offset % PIECE_BYTES;
+		if (!m->list)
+			data.n = file_piece_size(s->ref.size, s->index) -
+				 m->offset % PIECE_BYTES;
+		data = pack(&s->packer, &reply.part, data);
+		return talk_send_with(s->talk, &reply, data,
+				      clock_ms() + IDLE_MS);
+	}
+	mutex_lock(&c->mu);
+	b = catalog_find(c, &s->ref);
+	if (b != NULL && error == EIO)
+		catalog_damaged(c, b);
+	mutex_unlock(&c->mu);
+	return ERR_NOT_FOUND;
+}
+
+/* Takes a place for the connection, if one is free. Each file has a spare one,
+ * so that large files hold up no other. A relayed machine sends a file out of
+ * its LAN to one machine at a time, which passes it on. A throttled one
+ * would be too slow at that, so it keeps out only other throttled ones. */
+static bool take_place(struct serving *s, bool lan)
+{
+	struct content *c = s->content;
+	struct identity self = hub_self(c->me->hub);
+	unsigned most = addr_is_relayed(&self.addr) && !lan ? 0 : SERVED_MAX;
+	struct blob *b;
+	bool taken;
+
+	catalog_lock(c);
+	b = catalog_find(c, &s->ref);
+	if (!lan && (b == NULL || b->served[0] + b->served[s->throttled] == 0))
+		most = 2 * SERVED_MAX;
+	taken = c->served < most;
+	c->served += taken;
+	s->counted = taken && !lan && b != NULL;
+	if (s->counted)
+		b->served[s->throttled]++;
+	mutex_unlock(&c->mu);
+	return taken;
+}
+
+static void leave_place(struct serving *s)
+{
+	struct blob *b;
+
+	mutex_lock(&s->content->mu);
+	b = catalog_find(s->content, &s->ref);
+	s->content->served -= !s->busy;
+	if (s->counted && b != NULL && b->served[s->throttled] > 0)
+		b->served[s->throttled]--;
+	mutex_unlock(&s->content->mu);
+}
+
+void serve_files(struct content *c, struct talk *t, const struct msg_file *m)
+{
+	struct serving s = { c, t, .fd = -1, .index = UINT32_MAX,
+			     .packer.base.fd = -1 };
+	struct charge charged = { .rate = c->me->config->store.files_rate };
+	enum err e;
+
+	if (!file_ref_parse(m->ref.at, m->ref.n, &s.ref))
+		return;
+	s.throttled = m->throttled;
+	s.packer.streams = m->stream;
+	s.busy = m->probe || !take_place(&s, m->lan);
+	e = answer_file(&s, m);
+	while (e == ERR_OK) {
+		struct message next = { 0 };
+
+		e = talk_recv(t, &next, clock_ms() + IDLE_MS);
+		if (!s.busy && !source_throttle(c, &c->serving, t, &charged))
+			e = ERR_STOPPED;
+		if (e == ERR_OK && next.type == MSG_GET_PART)
+			e = answer_part(&s, &next.part);
+		else if (e == ERR_OK)
+			e = next.type == MSG_GET_FILE
+				    ? answer_file(&s, &next.file)
+				    : ERR_SYNTAX;
+		message_clear(&next);
+	}
+	leave_place(&s);
+	files_close(s.fd);
+	packer_free(&s.packer);
+	free(s.list);
+	free(s.piece);
+}

@@ -1,0 +1,142 @@
+#include "engine/delivery/format.h"
+
+#include "base/payload64.h"
+#include "io/os/clock.h"
+#include "io/os/complain.h"
+#include "wire/codec.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void output_json_data(struct buf *b, struct bytes data, bool base64)
+{
+	if (!base64) {
+		buf_json(b, data.at, data.n);
+		return;
+	}
+	buf_char(b, '"');
+	payload64_add(b, data.at, data.n);
+	buf_str(b, "\",\"encoding\":\"base64\"");
+}
+
+void output_json(struct buf *b, const struct slice *one, int hops)
+{
+	const struct batch *of = one->batch;
+	struct message m;
+
+	if (codec_open(of, one->first, &m) != ERR_OK) {
+		b->failed = true;
+		return;
+	}
+	buf_fmt(b,
+		"{\"id\":\"%s\",\"origin\":\"%s\",\"incarnation\":%llu,"
+		"\"seq\":%llu,\"time_ms\":%lld,",
+		hash_text(batch_id(of, one->first)).s,
+		addr_text(&of->run.addr).s,
+		(unsigned long long)of->run.incarnation,
+		(unsigned long long)one->first, (long long)m.message.time_ms);
+	if (hops != OUTPUT_NO_HOPS) {
+		buf_str(b, "\"hops\":");
+		buf_u64(b, (uint64_t)hops);
+		buf_char(b, ',');
+	}
+	buf_str(b, "\"data\":");
+	output_json_data(b,
+			 (struct bytes){ m.message.data, m.message.data_bytes },
+			 m.message.base64);
+	if (of->key[0] != '\0')
+		buf_fmt(b, ",\"origin_key\":\"%s\"", of->key);
+	if (m.message.topic.n > 0)
+		buf_fmt(b, ",\"topic\":\"%.*s\"", (int)m.message.topic.n,
+			m.message.topic.at);
+	if (m.message.ttl_ms != 0)
+		buf_fmt(b, ",\"ttl_ms\":%lld", (long long)m.message.ttl_ms);
+	message_clear(&m);
+}
+
+/* A message stays a line. */
+static void format_plain(struct buf *b, const uint8_t *data, size_t n)
+{
+	while (n > 0) {
+		const uint8_t *nl = memchr(data, '\n', n);
+		size_t len = nl != NULL ? (size_t)(nl - data) : n;
+
+		buf_add(b, data, len);
+		if (nl == NULL)
+			return;
+		buf_str(b, "\\n");
+		data += len + 1;
+		n -= len + 1;
+	}
+}
+
+void output_format(struct buf *b, const struct slice *one, bool json,
+		   bool terminal)
+{
+	struct message m;
+	const uint8_t *data;
+	size_t n;
+
+	if (json) {
+		output_json(b, one, one->batch->hops);
+		buf_str(b, "}\n");
+		return;
+	}
+	data = codec_data(one->batch, one->first, &n, &m);
+	if (data == NULL)
+		b->failed = true;
+	else if (terminal)
+		buf_visible(b, data, n);
+	else if (m.memory ==
+		 NULL) /* as it was sent: a newline would be escaped */
+		buf_add(b, data, n);
+	else
+		format_plain(b, data, n);
+	buf_char(b, '\n');
+	free(m.memory);
+}
+
+/* Who reads JSON finds every gap among the messages; what nobody had is no
+ * trouble of his that stderr should tell him of as well. */
+void output_format_gap(struct buf *b, const struct range *r, bool nobody,
+		       bool json)
+{
+	struct addr_text origin = addr_text(&r->run.addr);
+
+	if (json)
+		buf_fmt(b,
+			"{\"event\":\"gap\",\"origin\":\"%s\","
+			"\"incarnation\":%llu,\"first\":%llu,\"last\":%llu}\n",
+			origin.s, (unsigned long long)r->run.incarnation,
+			(unsigned long long)r->first,
+			(unsigned long long)r->last);
+	if (json && nobody)
+		return;
+	complain("peer: %llu messages %s: %s seq %llu to %llu\n",
+		 (unsigned long long)(r->last - r->first + 1),
+		 nobody ? "lost in the network, no longer available from any "
+			  "peer"
+			: "not printed, stdout was not read or "
+			  "memory is short",
+		 origin.s, (unsigned long long)r->first,
+		 (unsigned long long)r->last);
+}
+
+/* The same of whole runs: nobody knows whose they were, or how many. */
+void output_format_missed(struct buf *b, const struct period *v, bool json)
+{
+	char from[CLOCK_TEXT_MAX], to[CLOCK_TEXT_MAX];
+
+	if (json) {
+		buf_fmt(b,
+			"{\"event\":\"missed\",\"from_ms\":%lld,"
+			"\"to_ms\":%lld}\n",
+			(long long)v->from_ms, (long long)v->to_ms);
+		return;
+	}
+	clock_format(v->from_ms, from);
+	clock_format(v->to_ms, to);
+	complain("peer: messages from %s to %s lost in the network, no longer "
+		 "available from any peer\n",
+		 from, to);
+}

@@ -1,0 +1,103 @@
+#include "engine/gateway/acks.h"
+
+#include "io/os/clock.h"
+#include "engine/member/hub.h"
+#include "engine/member/publisher.h"
+
+/* Raises *seq to the smaller of the two. */
+static void advance(uint64_t *seq, uint64_t a, uint64_t b)
+{
+	if (a > *seq && b > *seq)
+		*seq = a < b ? a : b;
+}
+
+/* Local readers see a deferred message at once, because its publisher would
+ * repeat it under the same id. */
+void acks_add(struct acks *a, const struct outlook *node, uint64_t last,
+	      bool deferred, int64_t now_ms)
+{
+	if (!deferred)
+		a->awaited = last;
+	else if (a->shown >= a->given)
+		a->shown = last;
+	if (deferred && (a->asked >= a->given || node->taken >= a->given))
+		a->defer_ms = now_ms + ACKS_DEFER_MS;
+	a->given = last;
+}
+
+static bool renew_question(struct acks *a, uint64_t taken, int64_t now_ms)
+{
+	if (taken >= a->given) {
+		a->taken_bytes = a->asked_bytes = a->given_bytes;
+		return false;
+	}
+	if (taken < a->asked)
+		return false;
+	a->taken_bytes = a->asked_bytes;
+	a->asked_ms = now_ms;
+	if (taken >= a->awaited && now_ms < a->defer_ms)
+		return false;
+	a->asked = a->given;
+	a->asked_bytes = a->given_bytes;
+	return true;
+}
+
+/* Local readers do not see a message until it is committed or a neighbor has
+ * it: if this process were killed before, the publisher would repeat the
+ * message under another id. */
+bool acks_update(struct acks *a, const struct acks_input *in)
+{
+	const struct journal_state *j = in->journal;
+	uint64_t taken = in->node->taken;
+	bool asks = renew_question(a, taken, in->now_ms);
+	bool open = taken < a->given;
+	bool overdue = open && in->now_ms - a->asked_ms >= in->patience_ms;
+
+	if (j->id == 0) {
+		/* A single machine counts its own messages as taken. */
+		if (!j->failing || in->node->kept)
+			advance(&a->safe, taken, taken);
+	} else {
+		if (overdue || (open && !in->node->kept))
+			a->queued = a->given;
+		advance(&a->safe, taken,
+			in->sync_always ? j->synced : j->committed);
+		advance(&a->safe, a->queued, j->synced);
+		advance(&a->shown, a->given, j->committed);
+	}
+	advance(&a->shown, taken, taken);
+	if (overdue || a->shown >= a->given)
+		a->shown = in->node->published;
+	return asks;
+}
+
+struct journal_state acks_step(struct acks *a, struct member *me,
+			       const struct outlook *node, int64_t patience_ms)
+{
+	struct journal_state journal = journal_state(me->journal);
+	struct acks_input in = { .node = node,
+				 .journal = &journal,
+				 .sync_always = me->config->store.sync_ms == 0,
+				 .now_ms = clock_ms(),
+				 .patience_ms = patience_ms };
+
+	if (acks_window_is_full(a, me, node))
+		a->awaited = a->given;
+	if (acks_update(a, &in) && node->asked < a->given)
+		hub_ask_taken(me->hub);
+	if (a->queued > a->safe)
+		journal_hurry(me->journal, a->queued, a->queued);
+	if (journal.id != 0 && a->awaited > journal.committed)
+		journal_hurry(me->journal, a->awaited, 0);
+	return journal;
+}
+
+bool acks_window_is_full(const struct acks *a, const struct member *me,
+			 const struct outlook *node)
+{
+	uint64_t ahead = a->given > node->taken ? a->given - node->taken : 0;
+
+	return publisher_is_full(me, node) ||
+	       publisher_is_ahead(me->config, ahead,
+				  a->given_bytes - a->taken_bytes);
+}

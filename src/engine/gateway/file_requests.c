@@ -1,0 +1,230 @@
+#include "engine/gateway/file_requests.h"
+
+#include "core/file_verdict.h"
+#include "io/net/sock.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define REPORT_MS 100
+
+static const struct value_result ok = { VALUE_OK };
+
+static struct value_result result_of(int error)
+{
+	return value_failure(file_judge(error), "%s",
+			     error != 0 ? content_error_text(error) : "");
+}
+
+/* Sends an interim reply if one is due. Returns whether the client is there. */
+static bool report(struct session *s, const struct value_result *r)
+{
+	if (clock_ms() >= s->report_ms) {
+		session_reply(s, r, &(struct buf){ 0 }, true);
+		s->report_ms = clock_ms() + REPORT_MS;
+		s->file.progress = false;
+	}
+	return !s->ended;
+}
+
+/* Reads n raw bytes, or else ends the session. */
+static bool receive(struct session *s, void *out, size_t n)
+{
+	size_t done = inbox_take(&s->conn.inbox, out, n);
+
+	for (size_t got = 0; done < n && !s->ended; done += got) {
+		(void)poll(&(struct pollfd){ s->conn.fd, POLLIN, 0 }, 1, -1);
+		s->ended = sock_recv(s->conn.fd, (char *)out + done, n - done,
+				     &got, clock_ms() + REQUEST_MS) != ERR_OK;
+	}
+	return !s->ended;
+}
+
+/* Stores chunks up to the empty one. Returns 0 or an errno. */
+static int receive_chunks(struct session *s)
+{
+	char *chunk = malloc(PIECE_BYTES);
+	int error = chunk != NULL ? 0 : ENOMEM;
+	uint32_t n;
+
+	while (error == 0 && receive(s, &n, sizeof n) && (n = ntohl(n)) > 0)
+		error = n <= PIECE_BYTES && receive(s, chunk, n)
+				? content_put_write(s->put, chunk, n)
+				: EPROTO;
+	free(chunk);
+	return s->ended ? EPIPE : error;
+}
+
+static struct value_result
+store(struct session *s, const struct msg_value_request *q, struct buf *out)
+{
+	int error = content_put_begin(&s->put, s->me->content, q->size);
+	struct file_ref_text text;
+	struct file_ref ref;
+
+	if (error == 0) {
+		session_reply(s, &ok, out, false);
+		error = receive_chunks(s);
+	}
+	if (error == 0 &&
+	    (error = content_put_end(s->put, q->keys, &ref)) == 0) {
+		text = file_ref_text(&ref);
+		record_add(out, &(struct record){ .key = text_of("reference"),
+						  .data = { (void *)text.s,
+							    strlen(text.s) } });
+	}
+	return result_of(error);
+}
+
+static bool report_copy(void *session, uint64_t done)
+{
+	struct session *s = session;
+
+	s->file.progress |= done > s->file.held;
+	s->file.held = done;
+	return report(s, &ok);
+}
+
+static bool await_copy(struct session *s, const struct file_ref *ref,
+		       int64_t wait_ms)
+{
+	int64_t deadline_ms = clock_ms() + wait_ms;
+
+	s->file.size = ref->size;
+	while (values_outlook(s->me->values).exchange == EXCHANGE_STARTING &&
+	       clock_ms() < deadline_ms && report(s, &ok))
+		session_wait(s, VALUES_TICK_MS);
+	return content_await_copy(s->me->content, ref, wait_ms, s->waker,
+				  report_copy, s);
+}
+
+static bool report_check(void *session, uint64_t done)
+{
+	struct session *s = session;
+
+	s->file.progress |= done > 0;
+	return report(s, &ok);
+}
+
+struct fetch {
+	struct digest asked;
+	uint64_t received;
+	int fd;
+};
+
+/* Opens the content of a record if it is whole, and otherwise asks for it. */
+static struct value_result try_open(struct session *s, struct bytes record,
+				    struct fetch *f)
+{
+	struct content_info info;
+	struct file_ref ref, old;
+	struct record r;
+	bool asked;
+
+	if (!record_next(&record, &r) ||
+	    !file_ref_parse(r.data.at, r.data.n, &ref))
+		return value_failure(VALUE_FAILED, "its reference is invalid");
+	asked = digest_equal(f->asked, ref.id);
+	info = content_state(s->me->content, &ref,
+			     asked ? CONTENT_AWAIT : CONTENT_ASK);
+	s->file.progress |= asked && info.received != f->received;
+	s->file.held = info.held;
+	s->file.size = ref.size;
+	*f = (struct fetch){ ref.id, info.received, -EAGAIN };
+	if (info.state == FILE_NO_ROOM && info.error != EAGAIN)
+		return result_of(info.error);
+	if (info.held == ref.size)
+		f->fd = content_open(s->me->content, &ref, report_check, s);
+	if (f->fd != -EAGAIN)
+		return result_of(MAX(-f->fd, 0));
+	return value_failure(file_judge(EAGAIN),
+			     "timed out at %llu of %llu bytes: no machine is "
+			     "sending the content, which %.*s wrote%s",
+			     (unsigned long long)info.held,
+			     (unsigned long long)ref.size, (int)r.writer.n,
+			     r.writer.at,
+			     content_previous(s->me->content, r.key, &old)
+				     ? "; download --previous gives the last "
+				       "version that arrived"
+				     : "");
+}
+
+static struct value_result open_previous(struct session *s,
+					 struct plain_text key, int *fd)
+{
+	struct file_ref ref;
+
+	if (!content_previous(s->me->content, key, &ref) ||
+	    (*fd = content_open(s->me->content, &ref, report_check, s)) ==
+		    -EAGAIN)
+		return value_failure(VALUE_REFUSED,
+				     "no previous version is here: it stays "
+				     "for a week, unless room is needed");
+	s->file.size = s->file.held = ref.size;
+	return result_of(MAX(-*fd, 0));
+}
+
+/* Waits for the content of the key's current record, until the client leaves.
+ */
+static struct value_result fetch(struct session *s, struct msg_value_request q,
+				 struct fetch *f, struct buf *record)
+{
+	struct value_result r;
+	struct value_call c;
+
+	for (q.action = VALUE_GET;; q.wait_ms = 0) {
+		buf_reset(record);
+		values_begin(&c, s->me->values, &q);
+		while (!values_poll(&c, !session_watch(s), record))
+			if (report(s, &ok))
+				session_wait(s, VALUES_TICK_MS);
+		if (c.result.status != VALUE_OK)
+			return c.result;
+		r = try_open(s, bytes_of(record), f);
+		if (r.status != VALUE_UNCONFIRMED || !report(s, &r))
+			return r.status == VALUE_OK ? c.result : r;
+		session_wait(s, REPORT_MS);
+	}
+}
+
+void file_request_answer(struct session *s, const struct msg_value_request *q)
+{
+	struct content *content = s->me->content;
+	struct fetch f = { .fd = -1 };
+	struct value_result r = ok;
+	struct buf out = { 0 };
+	struct file_ref ref;
+
+	s->for_files = true;
+	if (content == NULL && q->action != VALUE_HELD)
+		r = value_failure(VALUE_REFUSED,
+				  "the daemon holds no content of files: that "
+				  "needs a journal in [peer] state_dir");
+	else if (q->action == VALUE_STORE)
+		r = store(s, q, &out);
+	else if (q->action == VALUE_FETCH)
+		r = fetch(s, *q, &f, &out);
+	else if (q->action == VALUE_PREVIOUS)
+		r = open_previous(s, q->keys, &f.fd);
+	else if (!file_ref_parse(q->data.at, q->data.n, &ref))
+		r = value_failure(VALUE_INVALID, "invalid reference");
+	else if (q->action == VALUE_HELD)
+		s->file.held = content_state(content, &ref, CONTENT_LOOK).held;
+	else
+		r.queued = !await_copy(s, &ref, (int64_t)q->wait_ms);
+	values_unwatch(s->me->values, &s->watch);
+	session_reply(s, &r, &out, false);
+	/* The client asks for the descriptor: a read of frames would drop it. */
+	if (f.fd >= 0 && receive(s, &(char){ 0 }, 1))
+		s->ended = !unix_socket_send_fd(s->conn.fd, f.fd);
+	s->ended |= r.status != VALUE_OK;
+	s->file = (struct msg_value_reply){ 0 };
+	files_close(MAX(f.fd, -1));
+	buf_free(&out);
+}

@@ -1,0 +1,168 @@
+#include "engine/gateway/http/api.h"
+
+#include "engine/gateway/http/routes.h"
+#include "engine/gateway/http/token.h"
+#include "io/os/files.h"
+#include "engine/member/hub.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+
+#define WORKERS 3 /* one publishes, two ask the seeds */
+#define VALUES_ROUTE "/v1/values"
+#define POST_TICK_MS 50
+#define STREAM_TICK_MS 500
+
+static size_t body_limit(void *ctx, const struct http_request *q)
+{
+	struct api *api = ctx;
+
+	if (token_fault(&api->token, q->authorization) != NULL)
+		return 0;
+	if (q->method == HTTP_PUT)
+		return VALUE_MAX;
+	return (size_t)api->me->config->gossip.data_max;
+}
+
+static bool is_below(const char *path, const char *route)
+{
+	size_t n = strlen(route);
+
+	return strncmp(path, route, n) == 0 &&
+	       (path[n] == '/' || path[n] == '\0');
+}
+
+static void answer_values(struct api *api, const struct http_request *q,
+			  struct http_answer *a)
+{
+	const char *rest = q->path + strlen(VALUES_ROUTE);
+	bool writes = q->method == HTTP_PUT || q->method == HTTP_DELETE;
+
+	if (*rest == '/')
+		a->allow = "GET, HEAD, PUT, DELETE";
+	if (q->method == HTTP_GET || (writes && *rest == '/'))
+		api_values(api, *rest == '/' ? rest + 1 : NULL, q, a);
+	else
+		http_error(a, HTTP_METHOD_NOT_ALLOWED, "bad_method",
+			   "method not allowed");
+}
+
+static void answer(void *ctx, const struct http_request *q,
+		   struct http_answer *a)
+{
+	struct api *api = ctx;
+	const char *fault = token_fault(&api->token, q->authorization);
+	bool messages = strcmp(q->path, "/v1/messages") == 0;
+
+	a->type = "application/json";
+	if (messages)
+		a->allow = "GET, HEAD, POST";
+	if (fault != NULL)
+		http_error(a, HTTP_UNAUTHORIZED, "unauthorized", fault);
+	else if (is_below(q->path, VALUES_ROUTE))
+		answer_values(api, q, a);
+	else if (!messages && strcmp(q->path, "/v1/members") != 0)
+		http_error(a, HTTP_NOT_FOUND, "not_found",
+			   "the routes are /v1/messages, /v1/values and "
+			   "/v1/members");
+	else if (messages && q->method == HTTP_POST)
+		api_publish(api, q, a);
+	else if (q->method != HTTP_GET)
+		http_error(a, HTTP_METHOD_NOT_ALLOWED, "bad_method",
+			   "method not allowed");
+	else if (messages)
+		api_subscribe(api, q, a);
+	else
+		api_members(api, q, a);
+	if (a->task != NULL)
+		(void)!eventfd_write(api->http.wake_fd, 1);
+}
+
+static int step(void *ctx, bool stopping)
+{
+	struct api *api = ctx;
+	bool watches = !stopping && api->streams + api->requests > 0;
+
+	api->stopping = stopping;
+	hub_wake_on_change(api->me->hub, watches ? api->http.wake_fd : -1);
+	if (posts_step(api->posts, stopping) || api->requests > 0)
+		return POST_TICK_MS;
+	return watches ? STREAM_TICK_MS : -1;
+}
+
+static bool is_enabled(const struct config_http *c, struct buf *why)
+{
+	if (c->token_file[0] != '\0' && c->listen[0] == '\0')
+		buf_str(why,
+			"[http] token_file has no effect: [http] listen is "
+			"empty\n");
+	return c->token_file[0] != '\0' && c->listen[0] != '\0';
+}
+
+static enum err load_token(const struct config_http *c, struct hash *token,
+			   struct buf *why)
+{
+	struct buf reason = { 0 };
+	enum err e = token_read(c->token_file, token, &reason);
+
+	if (e != ERR_OK)
+		buf_fmt(why, "[http] token_file: %s", buf_said(&reason));
+	buf_free(&reason);
+	return e == ERR_OK ? e : ERR_CONFIG;
+}
+
+enum err api_check(const struct config_http *c, struct buf *why)
+{
+	struct hash token;
+
+	return is_enabled(c, why) ? load_token(c, &token, why) : ERR_OK;
+}
+
+static bool init(struct api *api, struct member *me)
+{
+	int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
+	api->me = me;
+	api->http = (struct http_api){ api, fd, step, body_limit, answer };
+	if (fd >= 0 &&
+	    pool_start(&api->pool, "api", WORKERS, WORKERS) == ERR_OK)
+		api->posts = posts_new(me, api->pool, fd);
+	return api->posts != NULL;
+}
+
+enum err api_open(struct api **out, struct member *me, struct buf *why)
+{
+	*out = NULL;
+	if (!is_enabled(&me->config->http, why))
+		return ERR_OK;
+	*out = calloc(1, sizeof **out);
+	return *out != NULL && init(*out, me)
+		       ? load_token(&me->config->http, &(*out)->token, why)
+		       : ERR_SYSTEM;
+}
+
+const struct http_api *api_handlers(struct api *api)
+{
+	return api != NULL ? &api->http : NULL;
+}
+
+void api_join(struct api *api)
+{
+	if (api == NULL)
+		return;
+	pool_join(api->pool);
+	api->pool = NULL;
+}
+
+void api_free(struct api *api)
+{
+	if (api == NULL)
+		return;
+	api_join(api);
+	posts_free(api->posts);
+	snapshot_free(&api->snapshots[0].list);
+	snapshot_free(&api->snapshots[1].list);
+	files_close(api->http.wake_fd);
+	free(api);
+}

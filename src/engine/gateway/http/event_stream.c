@@ -1,0 +1,149 @@
+#include "engine/gateway/http/event_stream.h"
+
+#include "io/os/clock.h"
+#include "engine/member/hub.h"
+#include "engine/member/journal.h"
+#include "engine/member/message_log.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define POSITION_MAX (INT64_C(1) << 61)
+
+struct feed_reader {
+	struct member *me;
+	uint64_t run;
+	struct sub *sub;
+	struct cursor cursor;
+	int64_t position;     /* of the last event that was passed on */
+	int64_t started_ms;   /* wall time of the first connection */
+	struct period missed; /* to_ms is 0 if there is none to report */
+};
+
+/* require_signed also applies to messages that were published here. */
+static void put(void *ctx, const struct sub_event *e)
+{
+	struct feed_reader *f = ctx;
+	bool hidden = e->batch != NULL && e->batch->key[0] == '\0' &&
+		      f->me->config->security.require_signed;
+
+	sub_put(f->sub, hidden ? &(struct sub_event){ .kind = SUB_SKIPPED,
+						      .range = e->range }
+			       : e);
+}
+
+/* Reads a number and the colon after it. */
+static bool read_field(const char **text, uint64_t *out)
+{
+	const char *start = *text, *colon = strchr(start, ':');
+
+	if (colon == NULL)
+		return false;
+	*text = colon + 1;
+	return decimal_read(start, (size_t)(colon - start), SEQ_MAX, out);
+}
+
+/* Translates an id, RUN:STARTED:POSITION, into a position of this run. */
+static bool locate(struct feed_reader *f, const char *id, int64_t *position)
+{
+	uint64_t run, started_ms;
+	char *end;
+
+	if (!read_field(&id, &run) || !read_field(&id, &started_ms))
+		return false;
+	*position = strtoll(id, &end, 10);
+	if (end == id || *end != '\0' || *position < -POSITION_MAX ||
+	    *position > POSITION_MAX)
+		return false;
+	if ((int64_t)started_ms < f->started_ms)
+		f->started_ms = (int64_t)started_ms;
+	return run == f->run || journal_locate(f->me->journal, run, position);
+}
+
+static void begin(struct feed_reader *f, const char *last_id)
+{
+	struct hub *h = f->me->hub;
+	int64_t position, now_ms = clock_ms(), wall_ms = clock_wall_ms();
+	int64_t start_ms;
+	bool known, complete;
+
+	f->started_ms = wall_ms;
+	known = last_id != NULL && locate(f, last_id, &position);
+	complete = hub_seek(h, now_ms, &f->cursor, known ? &position : NULL);
+	f->position = f->cursor.position;
+	start_ms = now_ms - (wall_ms - f->started_ms);
+	if (known && start_ms < f->cursor.since_ms)
+		f->cursor.earlier_ms = f->cursor.since_ms - start_ms;
+	if (known)
+		hub_fetch_since(h, start_ms);
+	else
+		f->started_ms = wall_ms;
+	if (last_id == NULL || complete)
+		return;
+	f->missed.to_ms = wall_ms;
+	if (f->cursor.since_ms < now_ms)
+		f->missed.from_ms = wall_ms - (now_ms - f->cursor.since_ms);
+}
+
+struct feed_reader *feed_open(struct member *me, const char *filter,
+			      const char *last_id, bool catch_up)
+{
+	struct sub_options o = { .config = me->config,
+				 .filter = filter,
+				 .max_bytes = me->config->gossip.output_max };
+	struct feed_reader *f = calloc(1, sizeof *f);
+
+	if (f == NULL)
+		return NULL;
+	f->sub = sub_new(&o);
+	if (f->sub == NULL) {
+		free(f);
+		return NULL;
+	}
+	sub_observe_expiry(f->sub, message_log_expired, me);
+	f->me = me;
+	f->run = hub_self(me->hub).incarnation;
+	f->cursor = (struct cursor){ .put = put, .ctx = f, .skips = !catch_up };
+	begin(f, last_id);
+	return f;
+}
+
+static bool take(struct feed_reader *f, struct sub_event *e)
+{
+	if (f->missed.to_ms != 0) {
+		*e = (struct sub_event){ .kind = SUB_MISSED,
+					 .period = f->missed };
+		f->missed.to_ms = 0;
+		return true;
+	}
+	for (bool more = true; more && sub_is_empty(f->sub);) {
+		f->cursor.committed = journal_state(f->me->journal).id != 0;
+		more = hub_read(f->me->hub, &f->cursor);
+	}
+	return sub_read(f->sub, e, 1, 0) > 0;
+}
+
+bool feed_next(struct feed_reader *f, struct sub_event *e, char id[FEED_ID_MAX])
+{
+	bool any;
+
+	do
+		any = take(f, e);
+	while (any && e->kind == SUB_SKIPPED);
+	if (sub_is_empty(f->sub))
+		f->position = f->cursor.position;
+	else if (any && e->kind == SUB_MESSAGES)
+		f->position = e->offset + (int64_t)e->range.last;
+	snprintf(id, FEED_ID_MAX, "%" PRIu64 ":%" PRId64 ":%" PRId64, f->run,
+		 f->started_ms, f->position);
+	return any;
+}
+
+void feed_close(struct feed_reader *f)
+{
+	if (f != NULL)
+		sub_free(f->sub);
+	free(f);
+}

@@ -1,0 +1,146 @@
+/* GET /v1/members */
+#include "engine/gateway/http/routes.h"
+
+#include "engine/values/machines.h"
+
+#include <stdlib.h>
+#include <sys/eventfd.h>
+
+struct request {
+	struct http_task task; /* must be first */
+	struct api *api;
+	struct api_snapshot *snapshot;
+};
+
+static bool is_stopping(void *ctx)
+{
+	struct api *api = ctx;
+
+	return api->stopping;
+}
+
+static struct value_result result_of(enum err e)
+{
+	return value_failure(e == ERR_OK ? VALUE_OK : VALUE_FAILED, "%s",
+			     snapshot_error(e));
+}
+
+static void take_snapshot(struct job *job, struct waker *w, bool stopped)
+{
+	struct api_snapshot *c = (void *)job;
+	struct api *api = c->api;
+	struct snapshot_options o = { .config = api->me->config,
+				      .keys = api->me->to_seeds.keys,
+				      .log = api->me->log,
+				      .cancelled = is_stopping,
+				      .ctx = api };
+
+	(void)w;
+	snapshot_free(&c->list);
+	if (stopped)
+		c->result = result_of(ERR_STOPPED);
+	else if (c->all)
+		c->result = machines_census(api->me, CENSUS_VERIFY, &c->list);
+	else
+		c->result = result_of(snapshot_take(&c->list, &o));
+	c->running = false;
+	(void)!eventfd_write(api->http.wake_fd, 1);
+}
+
+static void start_snapshot(struct api *api, bool all)
+{
+	struct api_snapshot *c = &api->snapshots[all];
+	enum err e;
+
+	c->job.run = take_snapshot;
+	c->api = api;
+	c->all = all;
+	c->running = true;
+	e = pool_submit(api->pool, &c->job);
+	if (e != ERR_OK) {
+		c->result = result_of(e);
+		c->running = false;
+	}
+}
+
+static void add_list(struct buf *b, const struct snapshot *list)
+{
+	buf_str(b, "{\"members\":");
+	snapshot_array(b, list, 0);
+	buf_fmt(b, ",\"incomplete\":%s}\n",
+		list->doubt != NULL ? "true" : "false");
+}
+
+static void refuse(struct http_answer *a, const char *reason)
+{
+	http_error(a, HTTP_UNAVAILABLE, "unavailable", reason);
+}
+
+static bool poll_request(struct http_task *task, struct http_answer *a,
+			 bool last)
+{
+	struct request *r = (void *)task;
+	struct api_snapshot *c = r->snapshot;
+
+	if (last)
+		refuse(a, "the daemon is stopping");
+	else if (c->running)
+		return false;
+	else if (c->result.status != VALUE_OK)
+		refuse(a, c->result.reason);
+	else
+		add_list(&a->body, &c->list);
+	c->waiting--;
+	return true;
+}
+
+static void release(struct http_task *task)
+{
+	struct request *r = (void *)task;
+
+	r->api->requests--;
+	free(r);
+}
+
+static void start(struct api *api, bool all, struct http_answer *a)
+{
+	struct request *r = malloc(sizeof *r);
+
+	if (r == NULL) {
+		refuse(a, err_text(ERR_NOMEM));
+		return;
+	}
+	*r = (struct request){ { poll_request, release },
+			       api,
+			       &api->snapshots[all] };
+	api->requests++;
+	a->task = &r->task;
+	if (r->snapshot->waiting++ == 0)
+		start_snapshot(api, all);
+}
+
+static const char *read_parameter(void *ctx, const char *name,
+				  const char *value)
+{
+	bool *all = ctx;
+
+	if (strcmp(name, "all") != 0)
+		return "the only parameter is all";
+	*all = strcmp(value, "yes") == 0;
+	return *all || strcmp(value, "no") == 0 ? NULL
+						: "all must be yes or no";
+}
+
+void api_members(struct api *api, const struct http_request *q,
+		 struct http_answer *a)
+{
+	bool all = false;
+	const char *fault = http_each_argument(q, read_parameter, &all);
+
+	if (fault != NULL)
+		http_error(a, HTTP_BAD_REQUEST, "bad_request", fault);
+	else if (api->requests >= API_REQUESTS_MAX)
+		refuse(a, "too many requests are waiting");
+	else
+		start(api, all, a);
+}

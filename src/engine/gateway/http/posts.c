@@ -1,0 +1,206 @@
+#include "engine/gateway/http/posts.h"
+
+#include "engine/gateway/acks.h"
+#include "io/os/clock.h"
+#include "engine/member/hub.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+
+#define STOP_PATIENCE_MS 100
+#define BATCH_BYTES 65536
+#define BUSY "the disk or a neighbor is too slow"
+
+struct posts {
+	struct job job; /* must be first */
+	struct member *me;
+	struct pool *pool;
+	int wake_fd;
+	int64_t started_ms;
+	struct post *head, **tail;
+	struct acks acks;
+	atomic_bool working, has_result;
+	/* The batch belongs to the worker until has_result is set. */
+	size_t count;
+	struct post *batch[PUBLISH_MAX];
+	struct line lines[PUBLISH_MAX];
+	struct hash ids[PUBLISH_MAX];
+	struct range sent;
+	enum err error;
+};
+
+static void publish_batch(struct job *job, struct waker *w, bool stopped)
+{
+	struct posts *s = (void *)job;
+	const struct config_security *c = &s->me->config->security;
+	struct proxy proxy = { .is_news = c->sign || !c->require_signed,
+			       .ids = s->ids };
+
+	(void)w;
+	if (stopped)
+		return;
+	s->error =
+		publisher_send_for(s->me, &proxy, s->lines, s->count, &s->sent);
+	s->has_result = true;
+	if (!hub_has_room(s->me->hub)) {
+		(void)!eventfd_write(s->wake_fd, 1);
+		hub_wait_room(s->me->hub);
+	}
+	s->working = false;
+	(void)!eventfd_write(s->wake_fd, 1);
+}
+
+static void collect_batch(struct posts *s)
+{
+	for (size_t i = 0; i < s->count; i++) {
+		struct post *p = s->batch[i];
+
+		if (s->sent.first + i <= s->sent.last) {
+			p->state = POST_PUBLISHED;
+			p->id = s->ids[i];
+			p->origin = s->sent.run;
+			p->seq = s->acks.given = s->sent.first + i;
+			s->acks.given_bytes += publisher_weight(&p->line, 1);
+		} else if (s->error == ERR_REFUSED) { /* the address changed */
+			p->state = POST_WAITING;
+		} else {
+			p->state = POST_FAILED;
+			p->obstacle = err_text(s->error);
+		}
+	}
+	s->count = 0;
+}
+
+static void submit_batch(struct posts *s)
+{
+	const struct config_gossip *c = &s->me->config->gossip;
+	uint64_t bytes = 0;
+
+	for (struct post *p = s->head; p != NULL; p = p->next) {
+		if (p->state != POST_WAITING)
+			continue;
+		s->batch[s->count] = p;
+		s->lines[s->count++] = p->line;
+		bytes += publisher_weight(&p->line, 1);
+		if (s->count == PUBLISH_MAX ||
+		    s->count > c->store_messages / 4 || bytes >= BATCH_BYTES ||
+		    bytes > c->store_bytes / 4)
+			break;
+	}
+	s->working = true;
+	if (s->count == 0 || pool_submit(s->pool, &s->job) != ERR_OK) {
+		s->working = false;
+		s->count = 0;
+	}
+	for (size_t i = 0; i < s->count; i++)
+		s->batch[i]->state = POST_PUBLISHING;
+}
+
+/* Returns the reason why nothing can be published now, or NULL. */
+static const char *find_obstacle(const struct posts *s, const struct outlook *o,
+				 bool journaled)
+{
+	bool may_queue =
+		journaled && clock_ms() - s->started_ms >= HUB_ALONE_MS;
+
+	if (!o->linked && !o->single && !may_queue)
+		return "the daemon has no neighbor";
+	if (acks_window_is_full(&s->acks, s->me, o))
+		return "half of the store is waiting for a neighbor";
+	return s->working || s->count > 0 ? BUSY : NULL;
+}
+
+static void advance(struct posts *s, bool stopping)
+{
+	struct outlook node = hub_outlook(s->me->hub);
+	struct journal_state journal =
+		acks_step(&s->acks, s->me, &node,
+			  stopping ? STOP_PATIENCE_MS : ACKS_PATIENCE_MS);
+	const char *obstacle =
+		stopping ? "the daemon is stopping"
+			 : find_obstacle(s, &node, journal.id != 0);
+
+	for (struct post *p = s->head; p != NULL; p = p->next) {
+		if (p->state == POST_WAITING)
+			p->obstacle = obstacle != NULL ? obstacle : BUSY;
+		if (p->state == POST_PUBLISHED && p->seq <= s->acks.safe) {
+			p->state = POST_ACKNOWLEDGED;
+			p->queued = p->seq > node.taken;
+			p->unsaved = journal.failing;
+			p->clock_off = p->line.ttl_ms != 0 &&
+				       hub_clock_is_off(s->me->hub);
+		}
+	}
+	if (obstacle == NULL)
+		submit_batch(s);
+}
+
+bool posts_step(struct posts *s, bool stopping)
+{
+	if (atomic_exchange(&s->has_result, false))
+		collect_batch(s);
+	for (s->tail = &s->head; *s->tail != NULL;) {
+		struct post *p = *s->tail;
+
+		if (p->released && p->state != POST_PUBLISHING) {
+			*s->tail = p->next;
+			free(p);
+		} else {
+			s->tail = &p->next;
+		}
+	}
+	if (s->head != NULL)
+		advance(s, stopping);
+	return s->head != NULL;
+}
+
+struct post *posts_add(struct posts *s, const struct line *line)
+{
+	struct post *p = calloc(1, sizeof *p + line->bytes + line->topic.n);
+
+	if (p == NULL)
+		return NULL;
+	memcpy(p->bytes, line->text, line->bytes);
+	if (line->topic.n > 0)
+		memcpy(p->bytes + line->bytes, line->topic.at, line->topic.n);
+	p->line = *line;
+	p->line.text = p->bytes;
+	p->line.topic.at = p->bytes + line->bytes;
+	p->line.time_ms = line->ttl_ms != 0 ? clock_wall_ms() : 0;
+	p->obstacle = BUSY;
+	*s->tail = p;
+	s->tail = &p->next;
+	return p;
+}
+
+void post_release(struct post *p)
+{
+	p->released = true;
+}
+
+struct posts *posts_new(struct member *me, struct pool *pool, int wake_fd)
+{
+	struct posts *s = calloc(1, sizeof *s);
+
+	if (s == NULL)
+		return NULL;
+	s->job.run = publish_batch;
+	s->me = me;
+	s->pool = pool;
+	s->wake_fd = wake_fd;
+	s->started_ms = clock_ms();
+	s->tail = &s->head;
+	return s;
+}
+
+void posts_free(struct posts *s)
+{
+	while (s != NULL && s->head != NULL) {
+		struct post *p = s->head;
+
+		s->head = p->next;
+		free(p);
+	}
+	free(s);
+}

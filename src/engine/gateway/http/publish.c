@@ -1,0 +1,130 @@
+/* POST /v1/messages */
+#include "engine/gateway/http/routes.h"
+
+#include "base/topic.h"
+#include "io/os/clock.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define WAIT_MS 10000
+
+struct request {
+	struct http_task task; /* must be first */
+	struct api *api;
+	struct post *post; /* NULL once it is answered */
+	int64_t deadline_ms;
+};
+
+static void add_receipt(struct buf *b, const struct post *p)
+{
+	buf_fmt(b,
+		"{\"id\":\"%s\",\"origin\":\"%s\",\"incarnation\":%llu,"
+		"\"seq\":%llu,\"queued\":%s%s%s}\n",
+		hash_text(p->id).s, addr_text(&p->origin.addr).s,
+		(unsigned long long)p->origin.incarnation,
+		(unsigned long long)p->seq, p->queued ? "true" : "false",
+		p->unsaved ? ",\"unsaved\":true" : "",
+		p->clock_off ? ",\"clock_off\":true" : "");
+}
+
+static void refuse(struct http_answer *a, const char *reason)
+{
+	http_error(a, HTTP_UNAVAILABLE, "not_published", reason);
+}
+
+static bool poll_request(struct http_task *task, struct http_answer *a,
+			 bool last)
+{
+	struct request *r = (void *)task;
+	struct post *p = r->post;
+	bool expired = last || clock_ms() >= r->deadline_ms;
+
+	if (p->state == POST_ACKNOWLEDGED)
+		add_receipt(&a->body, p);
+	else if (p->state == POST_FAILED ||
+		 (expired && p->state == POST_WAITING))
+		refuse(a, p->obstacle);
+	else if (expired)
+		http_error(a, HTTP_UNAVAILABLE, "unconfirmed",
+			   "the message was not acknowledged in time, but may "
+			   "still be delivered");
+	else
+		return false;
+	post_release(p);
+	r->post = NULL;
+	return true;
+}
+
+static void release(struct http_task *task)
+{
+	struct request *r = (void *)task;
+
+	if (r->post != NULL)
+		post_release(r->post);
+	r->api->requests--;
+	free(r);
+}
+
+static void start(struct api *api, const struct line *line,
+		  struct http_answer *a)
+{
+	struct request *r = malloc(sizeof *r);
+	struct post *post = r != NULL ? posts_add(api->posts, line) : NULL;
+
+	if (post == NULL) {
+		free(r);
+		refuse(a, err_text(ERR_NOMEM));
+		return;
+	}
+	*r = (struct request){
+		{ poll_request, release }, api, post, clock_ms() + WAIT_MS
+	};
+	api->requests++;
+	a->task = &r->task;
+}
+
+static const char *read_parameter(void *ctx, const char *name,
+				  const char *value)
+{
+	struct line *line = ctx;
+	struct plain_text *topic = &line->topic;
+
+	if (strcmp(name, "ttl") == 0) {
+		line->ttl_ms = config_parse_ttl(value);
+		return line->ttl_ms != 0 ? NULL
+					 : "ttl must be " CONFIG_TTL_RULE;
+	}
+	if (strcmp(name, "topic") != 0)
+		return "the parameters are topic and ttl";
+	if (topic->at != NULL)
+		return "a message has only one topic";
+	*topic = (struct plain_text){ value, strlen(value) };
+	return topic_fault(topic->at, topic->n);
+}
+
+static void refuse_size(const struct http_request *q, struct http_answer *a)
+{
+	struct buf text = { 0 };
+
+	buf_fmt(&text, "the body has %zu bytes; [gossip] max_data is %zu",
+		q->body_bytes, q->body_limit);
+	http_error(a, HTTP_TOO_LARGE, "too_large", buf_said(&text));
+	buf_free(&text);
+}
+
+void api_publish(struct api *api, const struct http_request *q,
+		 struct http_answer *a)
+{
+	struct line line = { .text = q->body, .bytes = q->body_bytes };
+	const char *fault = http_each_argument(q, read_parameter, &line);
+
+	if (fault != NULL)
+		http_error(a, HTTP_BAD_REQUEST, "bad_request", fault);
+	else if (q->body_bytes > q->body_limit)
+		refuse_size(q, a);
+	else if (api->requests >= API_REQUESTS_MAX)
+		refuse(a, "too many requests are waiting");
+	else
+		start(api, &line, a);
+}

@@ -1,0 +1,465 @@
+#include "engine/gateway/local.h"
+
+#include "engine/gateway/descriptors.h"
+#include "engine/gateway/local_impl.h"
+#include "engine/gateway/readers.h"
+#include "io/net/sock.h"
+#include "io/net/unix_socket.h"
+#include "io/os/clock.h"
+#include "io/os/clofork.h"
+#include "io/os/pool.h"
+#include "engine/member/seeds.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+
+#define CUT_OFF_MS 5000 /* without a neighbor; then stop waiting for one */
+#define ENDING_MS 200   /* for a neighbor's answer during a stop */
+#define TELL_MS 50      /* wait for the first neighbor's announcements */
+#define FOLLOW_MS 5000 /* for a client's first frame */
+#define TICK_MS 50     /* how often these timeouts are checked */
+/* With more clients, a link would wait too long for take_turn. */
+#define TURN_CLIENTS 16
+/* A client of the values also takes a guest slot until its first frame. */
+#define GUESTS_MAX (LOCAL_CLIENTS_MAX + 128)
+
+struct local {
+	struct job job; /* must be first; waits for slow neighbors */
+	struct pool *pool;
+	atomic_bool congested; /* that job is running */
+	atomic_bool reloaded;
+	_Atomic int64_t end_ms; /* 0: not ending */
+	int wake_fd, epoll_fd;
+	pthread_t thread;
+	/* The rest belongs to `thread`, or to take_turn while it sleeps. */
+	struct unix_socket socket;
+	struct interest woken, called; /* of wake_fd and of the socket */
+	struct readers readers;
+	struct interest reader_called;
+	int64_t accept_ms;  /* when to retry a failed accept */
+	int64_t restore_ms; /* when to check that the socket exists */
+	struct host host;
+	bool ticks;           /* the current wait times out after TICK_MS */
+	bool throttled;       /* for a reader that is lagging */
+	int64_t published_ms; /* when a guest last published */
+	size_t n, first;      /* guests, and whose turn it is to publish */
+	struct guest *guests[GUESTS_MAX];
+};
+
+static void wake(struct local *l)
+{
+	(void)!eventfd_write(l->wake_fd, 1);
+}
+
+/* Sets the epoll events of a descriptor; 0 removes it. With poll, each message
+ * would cost three scans of hundreds of idle clients. */
+static bool want(struct local *l, int fd, struct interest *i, uint32_t events)
+{
+	struct epoll_event e = { events, { .ptr = i } };
+	int how = events == 0      ? EPOLL_CTL_DEL
+		  : i->wanted == 0 ? EPOLL_CTL_ADD
+				   : EPOLL_CTL_MOD;
+
+	i->seen = 0;
+	if (events != i->wanted && epoll_ctl(l->epoll_fd, how, fd, &e) != 0)
+		return false;
+	i->wanted = events;
+	return true;
+}
+
+/* --- the member --- */
+
+static void wait_room(struct job *j, struct waker *w, bool stopped)
+{
+	struct local *l = (struct local *)(void *)j;
+
+	(void)w;
+	if (!stopped)
+		hub_wait_room(l->host.me->hub);
+	l->congested = false;
+	wake(l);
+}
+
+static bool has_room(const struct local *l)
+{
+	const struct host *h = &l->host;
+
+	return !l->congested &&
+	       (!l->throttled ||
+		clock_ms() - l->published_ms >= HUB_THROTTLE_MS) &&
+	       !acks_window_is_full(&h->acks, h->me, &h->now);
+}
+
+static void after_publishing(struct local *l)
+{
+	l->published_ms = clock_ms();
+	if (!hub_has_room(l->host.me->hub)) {
+		l->congested = true;
+		if (pool_submit(l->pool, &l->job) != ERR_OK)
+			l->congested = false;
+	}
+	l->host.may_publish = has_room(l);
+}
+
+static void look_at_member(struct local *l)
+{
+	struct host *h = &l->host;
+	struct reader_watch w = { .fd = l->n > 0 ? l->wake_fd : -1,
+			   .read_to = STREAM_NO_READER };
+	bool alone;
+
+	for (size_t i = 0; i < l->n; i++) {
+		const struct guest *g = l->guests[i];
+
+		if (g->reads && g->cursor.place < w.read_to)
+			w.read_to = g->cursor.place;
+		guest_mark(g, &w.slowest);
+	}
+	h->now = hub_watch(h->me->hub, &w);
+	l->throttled = w.throttled;
+	alone = h->now.single || (h->is_daemon && w.alone_ms >= HUB_ALONE_MS);
+	/* The first member of a network has no neighbor to wait for. */
+	h->linked_ms =
+		alone && w.found_none && seeds_trouble(h->me->seeds) == NULL
+			? w.alone_ms
+			: w.linked_ms;
+	h->cut_off = w.alone_ms >= CUT_OFF_MS;
+	h->ready = alone || h->now.told || w.linked_ms >= TELL_MS;
+	if (l->end_ms != 0)
+		h->acks.awaited = h->acks.given;
+	h->journal = acks_step(&h->acks, h->me, &h->now,
+			       l->end_ms != 0 ? ENDING_MS : ACKS_PATIENCE_MS);
+	h->may_publish = l->end_ms == 0 &&
+			 (alone || (h->ready && h->now.linked)) && has_room(l);
+}
+
+/* --- connecting and disconnecting clients --- */
+
+static bool admit(struct local *l, int fd)
+{
+	bool room =
+		!l->host.is_daemon ||
+		(l->n < GUESTS_MAX && descriptor_is_within(fd, SHARE_REQUEST));
+	struct guest *g = room ? calloc(1, sizeof *g) : NULL;
+
+	if (g == NULL) {
+		reject_note(&l->host.me->rejects, REJECT_CONNECTIONS, NULL,
+			    "too many local clients");
+		sock_close(fd);
+		return false;
+	}
+	framed_open(&g->conn, fd);
+	g->came_ms = clock_ms();
+	l->guests[l->n++] = g;
+	return true;
+}
+
+/* Accepts one connection. A client of the read-only socket gets its own thread
+ * at once, so it takes no guest slot. */
+static void accept_from(struct local *l, const struct unix_socket *s)
+{
+	int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC);
+
+	if (fd < 0) {
+		l->accept_ms = clock_ms() + TICK_MS;
+	} else if (s == &l->socket) {
+		(void)admit(l, fd);
+	} else {
+		value_client_serve(l->host.me, &l->readers.clients, fd, NULL);
+		sock_close(fd);
+	}
+}
+
+static void restore(struct local *l, struct unix_socket *s, struct interest *i)
+{
+	if (!unix_socket_restore(s))
+		return;
+	i->wanted = 0; /* epoll has dropped the old one */
+	log_warn(l->host.me->log, "clients", "%s was removed; created it again",
+		 s->path);
+}
+
+static void restore_sockets(struct local *l)
+{
+	if (clock_ms() < l->restore_ms)
+		return;
+	l->restore_ms = clock_ms() + UNIX_SOCKET_LOOK_MS / 2;
+	restore(l, &l->readers.socket, &l->reader_called);
+	restore(l, &l->socket, &l->called);
+}
+
+static void apply_reload(struct local *l)
+{
+	l->reloaded = false;
+	(void)want(l, l->readers.socket.fd, &l->reader_called, 0);
+	readers_configure(&l->readers, l->host.me);
+}
+
+static void dismiss(struct local *l, bool all)
+{
+	for (size_t i = l->n; i-- > 0;) {
+		struct guest *g = l->guests[i];
+		bool mute = !g->accepted && clock_ms() - g->came_ms > FOLLOW_MS;
+
+		if (!all && !mute && !g->ended && !g->conn.out.failed)
+			continue;
+		if (mute)
+			reject_note(&l->host.me->rejects, REJECT_HANDSHAKE,
+				    NULL, "a local client sent no Follow");
+		(void)want(l, g->conn.fd, &g->events, 0);
+		l->host.me->counters.clients -= g->accepted;
+		l->host.accepted -= g->accepted;
+		framed_close(&g->conn);
+		buf_free(&g->skipped);
+		free(g);
+		l->guests[i] = l->guests[--l->n];
+	}
+}
+
+/* --- the thread --- */
+
+static uint32_t events_of(const struct host *h, const struct guest *g)
+{
+	bool writes =
+		g->conn.out.len > 0 || g->more ||
+		(g->waits && (h->may_publish || !framed_is_clear(&g->conn)));
+
+	return (g->waits ? 0 : EPOLLIN) | (writes ? EPOLLOUT : 0);
+}
+
+/* Returns whether the state can change with time alone, without an event. */
+static bool needs_ticks(const struct local *l)
+{
+	const struct host *h = &l->host;
+	bool steady = (h->ready && h->now.linked) || h->cut_off;
+
+	return l->end_ms != 0 || l->throttled || h->acks.safe < h->acks.given ||
+	       (l->n > 0 && !steady);
+}
+
+/* Returns whether the wait needs a timeout of one tick. */
+static bool update_interests(struct local *l)
+{
+	bool rests = clock_ms() < l->accept_ms, ticks = rests || needs_ticks(l);
+
+	ticks |= !want(l, l->wake_fd, &l->woken, EPOLLIN);
+	ticks |= !want(l, l->socket.fd, &l->called,
+		       rests || l->socket.fd < 0 ? 0 : EPOLLIN);
+	ticks |= !want(l, l->readers.socket.fd, &l->reader_called,
+		       rests || l->readers.socket.fd < 0 ? 0 : EPOLLIN);
+	for (size_t i = 0; i < l->n; i++) {
+		struct guest *g = l->guests[i];
+
+		ticks |= !want(l, g->conn.fd, &g->events,
+			       events_of(&l->host, g)) ||
+			 !g->accepted || g->waits || g->skipped.len > 0;
+	}
+	return ticks;
+}
+
+static void feed_guests(struct local *l)
+{
+	bool moved = false;
+
+	look_at_member(l);
+	for (size_t i = 0; i < l->n; i++) {
+		struct guest *g = l->guests[i];
+		uint64_t before = g->cursor.place;
+
+		guest_feed(&l->host, g);
+		moved |= g->cursor.place != before;
+	}
+	if (moved && l->throttled)
+		wake(l); /* the next look may release the publishers */
+}
+
+/* Feeds the clients from a link's thread while the local thread sleeps. */
+static void take_turn(void *arg)
+{
+	struct local *l = arg;
+	bool failed = false;
+
+	feed_guests(l);
+	for (size_t i = 0; i < l->n; i++)
+		failed |= l->guests[i]->conn.out.failed;
+	if ((update_interests(l) && !l->ticks) || failed)
+		wake(l);
+}
+
+static void wait_for_work(struct local *l)
+{
+	struct epoll_event seen[LOCAL_CLIENTS_MAX];
+	bool lends = l->n <= TURN_CLIENTS && l->end_ms == 0;
+	eventfd_t times;
+	int n;
+
+	l->ticks = update_interests(l);
+	hub_watcher_sleeps(l->host.me->hub, lends ? take_turn : NULL, l);
+	n = epoll_wait(l->epoll_fd, seen, LOCAL_CLIENTS_MAX,
+		       l->ticks ? TICK_MS : UNIX_SOCKET_LOOK_MS);
+	hub_watcher_wakes(l->host.me->hub);
+	for (int i = 0; i < n; i++)
+		((struct interest *)seen[i].data.ptr)->seen = seen[i].events;
+	if (l->woken.seen != 0)
+		(void)!eventfd_read(l->wake_fd, &times);
+}
+
+/* Reads from the clients that are ready. Publishers are served round-robin: the
+ * next round begins after the last one served. */
+static void hear_guests(struct local *l)
+{
+	for (size_t k = 0, first = l->first; k < l->n; k++) {
+		size_t i = (first + k) % l->n;
+		struct guest *g = l->guests[i];
+
+		if (g->events.seen == 0)
+			continue;
+		framed_flush(&g->conn);
+		if (!g->waits && g->events.seen != EPOLLOUT)
+			g->ended |= !framed_fill(&g->conn);
+		if (guest_hear(&l->host, g)) {
+			l->first = i + 1;
+			after_publishing(l);
+		}
+	}
+}
+
+static bool is_done(struct local *l)
+{
+	const struct host *h = &l->host;
+	bool due = h->acks.safe < h->acks.given &&
+		   (h->now.linked || h->journal.id != 0);
+
+	if (l->end_ms == 0)
+		return false;
+	unix_socket_close(&l->socket);
+	for (size_t i = 0; i < l->n; i++)
+		due |= l->guests[i]->more || l->guests[i]->conn.out.len > 0;
+	return !due || clock_ms() >= l->end_ms;
+}
+
+static void *run(void *arg)
+{
+	struct local *l = arg;
+
+	for (;;) {
+		dismiss(l, false);
+		feed_guests(l);
+		if (is_done(l))
+			return NULL;
+		restore_sockets(l);
+		wait_for_work(l);
+		if (l->reloaded)
+			apply_reload(l);
+		hear_guests(l);
+		if (l->called.seen != 0)
+			accept_from(l, &l->socket);
+		if (l->reader_called.seen != 0)
+			accept_from(l, &l->readers.socket);
+	}
+}
+
+/* --- start and stop --- */
+
+void local_free(struct local *l)
+{
+	int saved = errno;
+
+	if (l == NULL)
+		return;
+	pool_join(l->pool);
+	value_clients_end(&l->host.value_clients);
+	dismiss(l, true);
+	unix_socket_close(&l->socket);
+	readers_close(&l->readers);
+	sock_close(l->wake_fd);
+	sock_close(l->epoll_fd);
+	free(l);
+	errno = saved;
+}
+
+static struct local *local_new(struct member *me, bool is_daemon)
+{
+	struct local *l = calloc(1, sizeof *l);
+
+	if (l == NULL)
+		return NULL;
+	l->job.run = wait_room;
+	l->host = (struct host){ .me = me, .is_daemon = is_daemon };
+	l->socket.fd = l->readers.socket.fd = -1;
+	l->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	l->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+	if (l->wake_fd >= 0 && l->epoll_fd >= 0 &&
+	    pool_start(&l->pool, "local", 1, 1) == ERR_OK &&
+	    value_clients_start(&l->host.value_clients, NULL) == ERR_OK)
+		return l;
+	local_free(l);
+	return NULL;
+}
+
+struct local *local_listen(struct member *me)
+{
+	const struct config_control *c = &me->config->control;
+	struct buf why = { 0 };
+	struct local *l;
+	char port[8];
+
+	if (c->clients == CLIENTS_NO)
+		return NULL;
+	snprintf(port, sizeof port, "%u", (unsigned)me->bound.port);
+	l = local_new(me, true);
+	if (l != NULL) /* first, or readers would find only the main socket */
+		readers_configure(&l->readers, me);
+	if (l != NULL &&
+	    unix_socket_listen(&l->socket, c->directory, LOCAL_PREFIX, port,
+			       (enum clients)c->clients, &why) == ERR_OK &&
+	    thread_start(&l->thread, run, l, "local") == ERR_OK)
+		return l;
+	log_warn(me->log, "clients", "pipelines cannot use this peer: %s",
+		 why.len > 0 ? buf_said(&why) : strerror(errno));
+	buf_free(&why);
+	local_free(l);
+	return NULL;
+}
+
+struct local *local_pair(struct member *me, int *fd)
+{
+	struct local *l = local_new(me, false);
+	int pair[2] = { -1, -1 };
+
+	if (l != NULL &&
+	    socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) == 0 &&
+	    admit(l, clofork_mark(pair[0])) &&
+	    thread_start(&l->thread, run, l, "local") == ERR_OK) {
+		*fd = clofork_mark(pair[1]);
+		return l;
+	}
+	sock_close(pair[1]);
+	local_free(l);
+	return NULL;
+}
+
+void local_reload(struct local *l)
+{
+	if (l == NULL)
+		return;
+	l->reloaded = true;
+	wake(l);
+}
+
+void local_end(struct local *l, int64_t deadline_ms)
+{
+	if (l == NULL)
+		return;
+	l->end_ms = deadline_ms;
+	wake(l);
+	thread_join(l->thread);
+	readers_close(&l->readers);
+	pool_stop(l->host.value_clients.pool);
+	dismiss(l, true);
+	look_at_member(l); /* without clients this ends the watch */
+}

@@ -1,0 +1,404 @@
+/* The frames that a local client sends: Follow, messages to publish, and
+ * questions about messages. */
+#include "engine/gateway/local_impl.h"
+
+#include "engine/gateway/descriptors.h"
+#include "engine/gateway/local.h"
+#include "io/os/clock.h"
+#include "engine/member/publisher.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define IN_FLIGHT_MS \
+	1000 /* the last messages of a killed daemon may take this long */
+#define PIECES_MAX 256 /* ranges examined for one request */
+#define UNREAD_MAX \
+	(16 << 20) /* bytes of unread replies; more drops the client */
+
+static void expel(struct host *h, struct guest *g, enum reject_reason reason,
+		  const char *why)
+{
+	struct buf text = { 0 };
+
+	buf_fmt(&text, "a local client: %s", why);
+	reject_note(&h->me->rejects, reason, NULL, buf_said(&text));
+	buf_free(&text);
+	g->ended = true;
+}
+
+/* --- Follow --- */
+
+/* Returns whether this daemon's settings give the client all that it would get
+ * as a member with its own configuration. */
+static bool can_serve(const struct config *c, const struct msg_follow *m)
+{
+	const struct config_security *s = &c->security;
+
+	return m->data_max <= c->gossip.data_max &&
+	       (!m->catch_up || c->gossip.catch_up) && (!m->sign || s->sign) &&
+	       (!m->require_signed || s->require_signed);
+}
+
+/* A filter that is too long is left to the client, which applies it anyway. */
+static void subscribe(struct guest *g, const struct msg_follow *m)
+{
+	g->cursor =
+		(struct cursor){ .since_ms = clock_ms() - (int64_t)m->age_ms,
+				 .fresh = m->age_ms == 0,
+				 .skips = m->says_age ? !m->catch_up : m->skip,
+				 .old_client = !m->says_age };
+	if (m->topics.n > 0 && m->topics.n < sizeof g->topics)
+		memcpy(g->topics, m->topics.at, m->topics.n);
+}
+
+static bool has_place(const struct host *h, const struct guest *g,
+		      const struct msg_follow *m)
+{
+	return h->accepted < LOCAL_CLIENTS_MAX &&
+	       descriptor_is_within(g->conn.fd, m->receive ? SHARE_READER
+							   : SHARE_PUBLISHER);
+}
+
+static void on_follow(struct host *h, struct guest *g,
+		      const struct msg_follow *m)
+{
+	const struct config *c = h->me->config;
+	struct message reply = { .type = MSG_PEER_REPLY };
+	char ids[KEYS_IDS_MAX];
+
+	keys_ids(h->me->to_peers.keys, ids);
+	g->accepted = !h->is_daemon || (follow_is_for(m, c) && can_serve(c, m));
+	reply.peer_reply = (struct msg_peer_reply){
+		.verdict = g->accepted ? PEER_ACCEPTED : PEER_BUSY,
+		.id = h->now.self,
+		.neighbors = hub_neighbor_count(h->me->hub),
+		.keys = { ids, strlen(ids) },
+		.require_signed = c->security.require_signed,
+		.ttl = true,
+		.repeats = true,
+		.files = true,
+		.versions = true,
+		.copies = h->is_daemon,
+		.values = m->values && h->me->values != NULL
+	};
+	if (g->accepted && reply.peer_reply.values) {
+		value_client_serve(h->me, &h->value_clients, g->conn.fd,
+				   &reply);
+		g->accepted = false;
+		g->ended = true;
+		return;
+	}
+	if (g->accepted && h->is_daemon && !has_place(h, g, m)) {
+		reject_note(&h->me->rejects, REJECT_CONNECTIONS, NULL,
+			    "too many local clients");
+		g->accepted = false;
+		g->ended = true;
+		return;
+	}
+	h->accepted += g->accepted;
+	h->me->counters.clients += g->accepted; /* count before the reply */
+	g->ended = !g->accepted;
+	g->reads = g->accepted && m->receive;
+	subscribe(g, m);
+	if (g->accepted && !g->cursor.fresh)
+		hub_fetch_since(h->me->hub, g->cursor.since_ms);
+	g->data_max = m->data_max;
+	g->copies = m->copies;
+	g->conn.opening.passes = !c->security.sign;
+	framed_say(&g->conn, &reply);
+	guest_feed(h, g); /* before another client publishes */
+}
+
+/* --- requests; the client repeats those that get no reply --- */
+
+/* Returns whether a message that has not arrived can no longer be in flight. */
+static bool is_sure(const struct host *h, const struct guest *g)
+{
+	return (h->now.informed || h->cut_off) &&
+	       clock_ms() - g->came_ms >= IN_FLIGHT_MS;
+}
+
+/* Returns whether the first messages of *r are lost, and cuts *r to those. A
+ * known loss counts only once the client has read the whole stream, which
+ * reports it too. Messages that no neighbor has heard of count as lost after
+ * lost_after. */
+static bool is_lost(struct host *h, const struct guest *g, struct range *r)
+{
+	int64_t wait_ms = h->me->config->gossip.lost_after_ms;
+	enum fate fate = hub_fate(h->me->hub, r);
+
+	if (fate == FATE_HELD || fate == FATE_WANTED)
+		return false;
+	if (fate == FATE_UNKNOWN)
+		return h->linked_ms >= wait_ms &&
+		       clock_ms() - g->came_ms >= wait_ms;
+	return g->cursor.old_client ||
+	       (g->cursor.place >= h->now.end && g->skipped.len == 0 &&
+		g->cursor.revision >= h->now.revision);
+}
+
+/* Handles getData, which lists the client's holes: reports the lost ones. */
+static void on_holes(struct host *h, struct guest *g,
+		     const struct range_list *holes)
+{
+	struct range lost[PIECES_MAX];
+	size_t n = 0, looks = 0;
+
+	if (holes->n == 0)
+		return;
+	for (const struct range *v = holes->v; v < holes->v + holes->n; v++)
+		for (struct range r = *v;
+		     r.first <= v->last && looks++ < PIECES_MAX;
+		     r.first = r.last + 1) {
+			r.last = v->last;
+			if (is_lost(h, g, &r))
+				lost[n++] = r;
+		}
+	if (n > 0 && g->conn.out.len == 0)
+		framed_say(&g->conn, &(struct message){
+					     .type = MSG_NOT_FOUND,
+					     .not_found.ranges = { lost, n } });
+}
+
+/* Sends a Receipt with the outcome of the first messages of *r, and cuts *r to
+ * those. Returns false if the outcome is not known yet. Only the journal that
+ * committed a message can prove that it was never sent, and it needs no
+ * neighbor for that. */
+static bool judge(struct host *h, struct guest *g, uint64_t journal,
+		  struct range *r)
+{
+	enum fate fate = hub_fate(h->me->hub, r);
+	bool exact =
+		journal != 0 && journal == h->journal.id && !g->copy_refused;
+	struct msg_receipt m = { .state = RECEIPT_TAKEN };
+
+	if (fate == FATE_WANTED ||
+	    (fate != FATE_HELD && !exact && !is_sure(h, g)))
+		return false;
+	if (fate >= FATE_LOST)
+		m.state = exact || journal == 0 ? RECEIPT_DROPPED
+						: RECEIPT_UNKNOWN;
+	else if (identity_equal(&r->run, &h->now.self) &&
+		 r->last > h->acks.safe)
+		return false;
+	else
+		m.queued = exact && h->now.unacked > 0 && !h->now.kept &&
+			   !h->now.single;
+	m.unsaved = m.state == RECEIPT_TAKEN && h->journal.failing;
+	guest_receipt(g, m, r);
+	return true;
+}
+
+/* A deferred message follows committed ones, or copies of the same client (see
+ * can_defer). If a working journal finds otherwise, it was never deferred. */
+static void on_copy(struct host *h, struct guest *g,
+		    const struct msg_message *m)
+{
+	enum err e = publisher_restore(h->me, m);
+
+	g->copy_refused |=
+		e != ERR_OK && (e != ERR_NOT_FOUND || h->journal.id == 0);
+	if (e != ERR_OK)
+		return;
+	g->copied_to = hub_outlook(h->me->hub).end;
+	journal_hurry_stream(h->me->journal, g->copied_to);
+}
+
+/* Returns whether the client's copies are synced or, if the journal has failed,
+ * with a neighbor. */
+static bool are_copies_safe(const struct host *h, const struct guest *g)
+{
+	if (g->copied_to == 0)
+		return true;
+	if (h->journal.id != 0)
+		return h->journal.unsynced > g->copied_to;
+	return h->now.end >= g->copied_to && h->now.unacked == 0;
+}
+
+/* Handles Have, which lists messages that an earlier connection numbered but
+ * did not confirm. Their outcomes are reported in order. */
+static void on_doubts(struct host *h, struct guest *g, const struct msg_have *m)
+{
+	const struct range_list *doubts = &m->ranges;
+	size_t looks = 0;
+
+	if (doubts->n == 0 || !are_copies_safe(h, g))
+		return;
+	for (const struct range *v = doubts->v; v < doubts->v + doubts->n; v++)
+		for (struct range r = *v; r.first <= v->last;
+		     r.first = r.last + 1) {
+			r.last = v->last;
+			if (looks++ == PIECES_MAX ||
+			    !judge(h, g, m->journal, &r))
+				return;
+		}
+}
+
+static void on_control(struct host *h, struct guest *g, const struct message *m)
+{
+	if (m->type == MSG_LIVELINESS && g->given > h->acks.awaited)
+		h->acks.awaited = g->given;
+	if (!g->accepted && m->type == MSG_FOLLOW)
+		on_follow(h, g, &m->follow);
+	else if (!g->accepted)
+		expel(h, g, REJECT_UNEXPECTED,
+		      "the first frame must be Follow");
+	else if (g->conn.out.len > UNREAD_MAX)
+		expel(h, g, REJECT_STALLED, "it does not read its answers");
+	else if (m->type == MSG_GET_DATA)
+		on_holes(h, g, &m->get_data.ranges);
+	else if (m->type == MSG_HAVE)
+		on_doubts(h, g, &m->have);
+	else if (m->type == MSG_PRUNE || m->type == MSG_GRAFT)
+		g->paused = m->type == MSG_PRUNE;
+	else if (m->type == MSG_LIVELINESS)
+		framed_say(
+			&g->conn,
+			&(struct message){ .type = MSG_LIVELINESS_REPLY,
+					   .liveliness_reply = {
+						   .nonce = m->liveliness.nonce,
+						   .id = h->now.self } });
+	else if (m->type == MSG_BYE)
+		g->ended = true;
+	else
+		expel(h, g, REJECT_UNEXPECTED, message_name(m->type));
+}
+
+/* --- publishing --- */
+
+struct intake {
+	struct guest *guest;
+	struct range numbers;
+	size_t n, max;
+	bool deferred; /* all of the lines */
+	struct line lines[PUBLISH_MAX];
+	void *memory[PUBLISH_MAX]; /* of lines that had to be decoded */
+};
+
+/* Sends the client the seqs of its messages before they are published: if this
+ * process is killed, the client asks the next daemon about them. */
+static bool say_numbers(void *ctx, const struct range *numbers,
+			uint64_t journal)
+{
+	struct intake *in = ctx;
+	const struct buf *unsent = &in->guest->conn.out;
+
+	if (numbers != NULL)
+		in->numbers = *numbers;
+	guest_receipt(in->guest,
+		      (struct msg_receipt){ .state = RECEIPT_NUMBERED,
+					    .journal = journal },
+		      numbers);
+	return unsent->len == 0 && !unsent->failed;
+}
+
+/* Returns whether a message may be sent before its commit. The journal must
+ * have the run, and all earlier messages that this client could not restore. */
+static bool can_defer(const struct host *h, const struct guest *g)
+{
+	const struct journal_state *j = &h->journal;
+	uint64_t last = h->acks.given > h->now.published ? h->acks.given
+							 : h->now.published;
+
+	return j->id != 0 && !j->stalled && h->now.kept &&
+	       h->me->config->store.sync_ms != 0 &&
+	       identity_equal(&h->first.run, &h->now.self) &&
+	       j->committed >= h->first.last &&
+	       (j->committed >= last || g->deferred == last);
+}
+
+static void publish(struct host *h, struct guest *g, struct intake *in)
+{
+	struct proxy proxy = { say_numbers, in,
+			       .is_news = h->is_daemon && !hides_own(h),
+			       .defers = in->deferred && can_defer(h, g) };
+	struct range said;
+	enum err e = publisher_send_for(h->me, &proxy, in->lines, in->n, &said);
+
+	if (h->is_daemon && hides_own(h))
+		reject_note(&h->me->rejects, REJECT_UNSIGNED, NULL,
+			    "a local client: this daemon does not sign");
+	if (said.last >= said.first) {
+		if (g->confirmed >= g->given)
+			g->run = said.run;
+		if (!identity_equal(&h->first.run, &said.run))
+			h->first = said;
+		g->given = said.last;
+		g->deferred = proxy.defers ? said.last : 0;
+		acks_add(&h->acks, &h->now, said.last, proxy.defers,
+			 clock_ms());
+		in->numbers.first = said.last + 1;
+	}
+	/* After an error the client connects again and repeats the rest. */
+	if (e != ERR_OK && in->numbers.first <= in->numbers.last)
+		guest_receipt(g,
+			      (struct msg_receipt){ .state = RECEIPT_DROPPED },
+			      &in->numbers);
+	g->ended |= e != ERR_OK;
+	h->acks.given_bytes += publisher_weight(in->lines, in->n);
+	for (size_t i = 0; i < in->n; i++)
+		free(in->memory[i]);
+}
+
+/* Handles one frame. Returns false if it has to wait for the next round. */
+static bool take(struct host *h, struct guest *g, struct frame *f,
+		 struct intake *in)
+{
+	uint8_t flags = g->copies ? f->head.flags : 0;
+	struct message *m = &f->m;
+
+	if (m->type != MSG_MESSAGE || !g->accepted) {
+		if (in->n == 0)
+			on_control(h, g, m);
+		return in->n == 0;
+	}
+	if (m->message.data_bytes > g->data_max) {
+		expel(h, g, REJECT_OVERSIZED,
+		      "a message is longer than its max_data");
+		return true;
+	}
+	if (flags == FRAME_COPY) {
+		on_copy(h, g, &m->message);
+		return true;
+	}
+	if (!h->may_publish || in->n == in->max ||
+	    (in->n == 0 && !framed_is_clear(&g->conn)))
+		return false;
+	in->lines[in->n] = publisher_line(&m->message);
+	if (flags == FRAME_DEFERRED) /* a copy must have the same time */
+		in->lines[in->n].time_ms = m->message.time_ms;
+	in->deferred &= flags == FRAME_DEFERRED;
+	in->memory[in->n++] = m->memory;
+	m->memory = NULL;
+	return true;
+}
+
+bool guest_hear(struct host *h, struct guest *g)
+{
+	uint64_t share = h->me->config->gossip.store_messages / 4 + 1;
+	struct intake in; /* its arrays are too large to be zeroed each time */
+	const char *why = err_text(ERR_NOMEM);
+	struct frame f;
+	enum err e = ERR_OK;
+
+	in.guest = g;
+	in.numbers = (struct range){ .first = 1 };
+	in.n = 0;
+	in.deferred = true;
+	in.max = share < PUBLISH_MAX ? share : PUBLISH_MAX;
+	g->waits = false;
+	while (!g->waits && !g->ended &&
+	       (e = framed_next(&g->conn, &f, &why)) == ERR_OK) {
+		g->waits = !take(h, g, &f, &in);
+		free(f.m.memory);
+	}
+	if (g->waits)
+		framed_put_back(&g->conn, &f);
+	if (in.n > 0)
+		publish(h, g, &in);
+	if (e != ERR_OK && e != ERR_NOT_FOUND)
+		expel(h, g, e == ERR_NOMEM ? REJECT_MEMORY : REJECT_MALFORMED,
+		      why);
+	return in.n > 0;
+}

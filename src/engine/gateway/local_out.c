@@ -1,0 +1,305 @@
+/* The frames sent to a local client: the stream, and receipts. */
+#include "engine/gateway/local_impl.h"
+
+#include "core/consumer/replay.h"
+#include "io/os/clock.h"
+
+#define SKIPPED_MS 100    /* other topics wake a client at most this often */
+#define YOUNG_MS 10       /* a lower age is not worth a frame */
+#define TURN_READS 32     /* reads of the store for one client in a round */
+#define TURN_BYTES 196608 /* bytes sent to one client in a round */
+#define DIRECT_BYTES 16384 /* a slice this large is sent without a copy */
+#define PACE_BYTES 524288  /* a client that reads less than this */
+#define PACE_MS 500        /* within this time counts as stalled */
+
+_Static_assert(STREAM_SLICES <= FRAMED_SLICES, "a read is sent at once");
+
+void guest_receipt(struct guest *g, struct msg_receipt m, const struct range *r)
+{
+	m.ranges = (struct range_list){ r, r != NULL };
+	framed_say(&g->conn,
+		   &(struct message){ .type = MSG_RECEIPT, .receipt = m });
+}
+
+static void say_have(struct guest *g, struct msg_have have)
+{
+	framed_say(&g->conn,
+		   &(struct message){ .type = MSG_HAVE, .have = have });
+}
+
+/* --- messages that are left out --- */
+
+/* Reports the skipped ranges, which the client would otherwise take for holes.
+ * A range may include messages that were already sent. */
+static void say_skipped(struct guest *g, bool more)
+{
+	struct range_list list = { (const void *)g->skipped.data,
+				   g->skipped.len / sizeof *list.v };
+
+	g->conn.out.failed |= g->skipped.failed;
+	say_have(g, (struct msg_have){ .ranges = list, .more = more });
+	buf_reset(&g->skipped);
+}
+
+static void note_skipped(struct guest *g, const struct range *r)
+{
+	if (range_list_extend(&g->skipped, r))
+		return;
+	if (g->skipped.len == RANGES_MAX * sizeof *r)
+		say_skipped(g, true);
+	if (g->skipped.len == 0)
+		g->skipped_ms = clock_ms();
+	buf_add(&g->skipped, r, sizeof *r);
+}
+
+/* --- events as frames; each function returns how many events it took --- */
+
+/* Returns the age that the client must know for the expiry, or 0. */
+static uint64_t age_to_tell(const struct sub_event *e)
+{
+	int64_t age_ms = e->batch->expires ? clock_ms() - e->existed_ms : 0;
+
+	if (age_ms < YOUNG_MS)
+		return 0;
+	return (uint64_t)age_ms < SEQ_MAX ? (uint64_t)age_ms : SEQ_MAX;
+}
+
+static size_t send_messages(struct guest *g, const struct sub_event *e,
+			    size_t n)
+{
+	struct slice v[STREAM_SLICES];
+	size_t count = 0;
+
+	for (; count < n && count < STREAM_SLICES &&
+	       e[count].kind == SUB_MESSAGES &&
+	       (count == 0 || age_to_tell(&e[count]) == 0);
+	     count++) {
+		v[count] = sub_event_slice(&e[count]);
+		g->pace_bytes += slice_bytes(&v[count]);
+	}
+	framed_send(&g->conn, v, count);
+	return count;
+}
+
+static size_t send_filtered(struct guest *g, const struct sub_event *e)
+{
+	bool all = true;
+
+	for (struct slice v = sub_event_slice(e); v.first <= e->range.last;
+	     v.first = v.last + 1) {
+		v.last = e->range.last;
+		if (!slice_filter(&v, g->topics)) {
+			all = false;
+			continue;
+		}
+		if (slice_bytes(&v) >= DIRECT_BYTES)
+			framed_send(&g->conn, &v, 1);
+		else
+			buf_add(&g->conn.out,
+				v.batch->bytes +
+					batch_item(v.batch, v.first)->at,
+				slice_bytes(&v));
+		g->pace_bytes += slice_bytes(&v);
+	}
+	if (!all)
+		note_skipped(g, &e->range);
+	return 1;
+}
+
+/* Sends messages, preceded by their age if they can expire. The client applies
+ * an age until the next Have. */
+static size_t send_with_age(struct guest *g, const struct sub_event *e,
+			    size_t n)
+{
+	uint64_t age_ms = age_to_tell(e);
+
+	if (age_ms != 0)
+		say_have(g,
+			 (struct msg_have){ .age_ms = age_ms, .more = true });
+	n = *g->topics != '\0' ? send_filtered(g, e)
+			       : send_messages(g, e, age_ms != 0 ? 1 : n);
+	if (age_ms != 0)
+		say_have(g, (struct msg_have){ .more = true });
+	return n;
+}
+
+/* A client before 0.3.0 would report every claim as a loss. */
+static size_t send_gaps(struct guest *g, const struct sub_event *e, size_t n)
+{
+	struct range v[RANGES_MAX];
+	struct message m = { .type = MSG_NOT_FOUND };
+	size_t count = 0;
+
+	for (; count < n && count < RANGES_MAX && e[count].kind == SUB_GAP &&
+	       e[count].claim == e->claim && e[count].evicted == e->evicted;
+	     count++)
+		v[count] = e[count].range;
+	m.not_found = (struct msg_not_found){ .ranges = { v, count },
+					      .claim = e->claim,
+					      .evicted = e->evicted };
+	if (!g->cursor.old_client || e->claim == CLAIM_OWED)
+		framed_say(&g->conn, &m);
+	return count;
+}
+
+static size_t send_expected(struct guest *g, const struct sub_event *e)
+{
+	struct run_ages head = { e->range.run, 0, 1, { { e->range.last, 0 } } };
+
+	say_have(g, (struct msg_have){ .ages = { &head, 1 }, .more = true });
+	return 1;
+}
+
+static size_t send_state(struct guest *g, const struct sub_event *e)
+{
+	struct msg_have have = { .all = true, .more = e->kind == SUB_BEHIND };
+
+	if (e->kind == SUB_CURRENT && e->period.to_ms != INT64_MIN) {
+		uint64_t age_ms = (uint64_t)(clock_ms() - e->period.to_ms);
+
+		have.says_gone = true;
+		have.gone_ms = age_ms < SEQ_MAX ? age_ms : SEQ_MAX;
+	}
+	say_have(g, have);
+	return 1;
+}
+
+static size_t send_events(struct guest *g, const struct sub_event *e, size_t n)
+{
+	if (e->kind == SUB_SKIPPED) {
+		note_skipped(g, &e->range);
+		g->skipped_ms = INT64_MIN; /* history: report before messages */
+		return 1;
+	}
+	if (g->skipped.len > 0 &&
+	    (e->kind != SUB_MESSAGES || g->skipped_ms == INT64_MIN))
+		say_skipped(g, true);
+	if (e->kind == SUB_MESSAGES)
+		return send_with_age(g, e, n);
+	if (e->kind == SUB_EXPECTED)
+		return send_expected(g, e);
+	return e->kind == SUB_GAP ? send_gaps(g, e, n) : send_state(g, e);
+}
+
+/* --- the stream --- */
+
+/* Copies an event under node.mu; the frames are encoded after the unlock. */
+static void collect(void *ctx, const struct sub_event *e)
+{
+	struct buf *events = ctx;
+
+	buf_add(events, e, sizeof *e);
+	if (!events->failed && e->batch != NULL)
+		batch_hold(e->batch);
+}
+
+static void send_next(struct host *h, struct guest *g)
+{
+	struct buf events = { 0 };
+	struct sub_event *v;
+	size_t n;
+
+	g->cursor.put = collect;
+	g->cursor.ctx = &events;
+	g->cursor.unshown = h->acks.shown + 1;
+	g->cursor.alone = h->cut_off && h->is_daemon;
+	g->more = hub_read(h->me->hub, &g->cursor);
+	g->cursor.ctx = NULL;
+	g->conn.out.failed |= events.failed;
+	v = (void *)events.data;
+	n = events.len / sizeof *v;
+	for (size_t i = 0; i < n && hides_own(h); i++)
+		if (v[i].kind == SUB_MESSAGES && v[i].batch->key[0] == '\0')
+			v[i].kind = SUB_SKIPPED;
+	for (size_t i = 0; i < n;)
+		i += send_events(g, v + i, n - i);
+	for (size_t i = 0; i < n; i++)
+		batch_release(v[i].batch);
+	buf_free(&events);
+}
+
+/* Returns the client's place in the store. Unread history does not count. */
+static uint64_t place_of(const struct cursor *c)
+{
+	return c->place > c->began ? c->place : c->began;
+}
+
+/* Measures the read rate from the moment that the client falls behind. It
+ * counts as active at first: a burst can fill the store before a rate is known.
+ */
+static void measure_pace(const struct host *h, struct guest *g)
+{
+	bool starts = g->reading_ms == INT64_MAX;
+
+	if (g->held || place_of(&g->cursor) >= h->now.end) {
+		g->reading_ms = INT64_MAX;
+		g->pace_bytes = 0;
+	} else if (starts || g->pace_bytes >= PACE_BYTES) {
+		int64_t now_ms = clock_ms();
+
+		if (starts || now_ms - g->pace_ms <= PACE_MS)
+			g->reading_ms = now_ms + PACE_MS;
+		g->pace_ms = now_ms;
+		g->pace_bytes = 0;
+	}
+}
+
+void guest_mark(const struct guest *g, struct read_mark *slowest)
+{
+	const struct cursor *c = &g->cursor;
+
+	if (!c->begun || g->held ||
+	    (g->reading_ms != INT64_MAX && clock_ms() >= g->reading_ms))
+		return;
+	if (!slowest->set || place_of(c) < slowest->place)
+		*slowest = (struct read_mark){ true, place_of(c), c->offset };
+}
+
+static void stream(struct host *h, struct guest *g)
+{
+	const struct cursor *c = &g->cursor;
+	bool first = !c->begun;
+	size_t before = g->pace_bytes;
+
+	g->more = !c->current || c->place < h->now.end ||
+		  c->revision < h->now.revision;
+	for (int i = 0; i < TURN_READS && g->more && !g->conn.out.failed &&
+			g->pace_bytes - before < TURN_BYTES;
+	     i++)
+		send_next(h, g);
+	if ((first && c->skips) ||
+	    (g->skipped.len > 0 && (g->pace_bytes > before ||
+				    g->skipped_ms <= clock_ms() - SKIPPED_MS)))
+		say_skipped(g, false);
+	framed_flush(&g->conn);
+	g->held = !g->more && c->place < h->now.end;
+}
+
+void guest_feed(struct host *h, struct guest *g)
+{
+	framed_flush(&g->conn);
+	if (g->confirmed < g->given && g->confirmed < h->acks.safe) {
+		struct msg_receipt m = { .state = RECEIPT_TAKEN,
+					 .queued =
+						 h->acks.safe > h->now.taken &&
+						 g->given > h->now.taken,
+					 .unsaved = h->journal.failing };
+
+		g->confirmed = h->acks.safe;
+		m.clock_off = hub_clock_is_off(h->me->hub);
+		/* After a new incarnation (R24), confirm the old run too. */
+		if (g->run.incarnation != h->now.self.incarnation)
+			guest_receipt(
+				g, m,
+				&(struct range){ g->run, 1, h->acks.safe });
+		guest_receipt(g, m,
+			      &(struct range){ h->now.self, 1, h->acks.safe });
+	}
+	g->more = g->held = false;
+	/* Pause the stream of a client that waits to publish, so that its
+	 * socket has room for the Receipt with the seqs. */
+	if (g->reads && !g->conn.deaf && !g->paused && g->conn.out.len == 0 &&
+	    (!g->waits || framed_is_clear(&g->conn)))
+		stream(h, g);
+	measure_pace(h, g);
+}

@@ -1,0 +1,312 @@
+#include "engine/gateway/value_clients.h"
+
+#include "engine/gateway/descriptors.h"
+#include "engine/gateway/file_requests.h"
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "io/os/user.h"
+#include "io/transport/framed.h"
+#include "engine/member/hub.h"
+#include "engine/values/values.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+
+#define PLACES_MAX 512  /* each: followers, kept connections, all others */
+/* A limited client makes one request for each connection. */
+#define LIMITED_FOLLOWERS 64
+#define LIMITED_THREADS (LIMITED_FOLLOWERS + 16)
+#define LIMITED_FRAME_MAX 32768
+
+static size_t places(const struct session *s, bool follows)
+{
+	return !s->limited ? PLACES_MAX : follows ? LIMITED_FOLLOWERS : 0;
+}
+
+static bool is_within(const struct session *s, enum descriptor_share share)
+{
+	return descriptor_is_within(s->conn.fd, share) &&
+	       descriptor_is_within(s->wake_fd, share);
+}
+
+static void leave_place(struct session *s)
+{
+	if (s->place != NULL)
+		(*s->place)--;
+	s->place = NULL;
+}
+
+/* Returns whether the connection may stay open, to follow or to be reused. */
+static bool take_place(struct session *s, bool follows)
+{
+	atomic_size_t *place = follows ? &s->all->followers : &s->all->kept;
+
+	if (s->place == place)
+		return true;
+	leave_place(s);
+	s->place = place;
+	if ((*place)++ >= places(s, follows) ||
+	    !is_within(s, follows ? SHARE_READER : SHARE_IDLE))
+		leave_place(s);
+	return s->place != NULL;
+}
+
+/* Removes the watch, and gives it that filter and position, or none. */
+static void reset_watch(struct session *s, const struct key_filter *filter,
+			uint64_t *position)
+{
+	values_unwatch(s->me->values, &s->watch);
+	s->watch.filter = filter;
+	s->watch.position = position;
+}
+
+/* Returns the key filter of a request. For a limited client the search uses
+ * readable_keys, and the client's patterns only filter its results: otherwise
+ * the search time could reveal that other keys exist. */
+static struct key_filter filter_for(const struct session *s, const char *keys)
+{
+	struct key_filter f =
+		key_filter_of(s->limited ? s->all->readable : keys);
+
+	f.also = s->limited ? keys : NULL;
+	return f;
+}
+
+/* Sends the matching records, and for a follower each later change. */
+static void send_records(struct session *s, const struct value_call *c,
+			 bool follows, bool live, struct buf *records)
+{
+	struct key_filter filter = filter_for(s, c->keys);
+	struct value_result result = c->result;
+	uint64_t position = 0;
+	bool warned = false;
+
+	if (s->limited && !topic_filter_overlaps(c->keys, s->all->readable))
+		result = value_failure(result.status,
+				       "a pattern matches no key that this user "
+				       "may read; see [control] readable_keys");
+	if (live && !follows)
+		filter.deletions_after = values_serial(c->values);
+	reset_watch(s, &filter, &position);
+	for (bool listed = false; (follows || !listed) && session_watch(s);) {
+		bool more =
+			values_select(c->values, &position, &filter, records);
+		bool stale = listed &&
+			     values_outlook(c->values).table >= TABLE_REFUSED;
+
+		result.stale = stale && !warned;
+		warned = stale;
+		if (records->len > 0 || records->failed || result.stale ||
+		    (!more && !listed))
+			session_reply(s, &result, records, more);
+		if (!more && listed)
+			session_wait(s, -1);
+		listed |= !more;
+	}
+	reset_watch(s, NULL, NULL);
+}
+
+/* Answers one request. A list is sent in parts, as to a follower, so that it
+ * needs no copy. Even an incomplete list is sent, so that a user can choose
+ * keys to delete from a full table. */
+static void answer(struct session *s, struct msg_value_request q)
+{
+	bool follows = q.action == VALUE_FOLLOW;
+	struct buf records = { 0 };
+	struct user_text user = user_describe(s->conn.fd, q.user.at, q.user.n);
+	struct value_call c;
+
+	q.user = text_of(user.s);
+	if (q.action == VALUE_LIST)
+		q.action = VALUE_FOLLOW;
+	values_begin(&c, s->me->values, &q);
+	while (!values_poll(&c, !session_watch(s), &records))
+		session_wait(s, VALUES_TICK_MS);
+	if ((q.action == VALUE_FOLLOW || q.action == VALUE_MACHINES) &&
+	    (c.result.status == VALUE_OK ||
+	     (c.result.status == VALUE_UNKNOWN && !follows)))
+		send_records(s, &c, follows, q.live, &records);
+	else
+		session_reply(s, &c.result, &records, false);
+	values_unwatch(s->me->values, &s->watch);
+	buf_free(&records);
+}
+
+static void refuse_follower(struct session *s)
+{
+	struct value_result r =
+		is_within(s, SHARE_READER)
+			? value_failure(VALUE_FAILED,
+					"too many followers: the daemon serves "
+					"at most %zu",
+					places(s, true))
+			: value_failure(VALUE_FAILED,
+					"too many followers for the daemon's "
+					"limit of descriptors (ulimit -n)");
+
+	reject_note(&s->me->rejects, REJECT_CONNECTIONS, NULL, r.reason);
+	session_reply(s, &r, &(struct buf){ 0 }, false);
+}
+
+/* Looks only at the request, so that a refusal says nothing about the table. */
+static bool is_allowed(const struct session *s,
+		       const struct msg_value_request *q)
+{
+	return !s->limited || q->action == VALUE_LIST ||
+	       q->action == VALUE_FOLLOW ||
+	       (q->action == VALUE_GET &&
+		topic_passes(s->all->readable, q->keys.at, q->keys.n));
+}
+
+static void refuse_request(struct session *s)
+{
+	struct value_result r = value_failure(
+		VALUE_REFUSED, "permission denied: this user may only read the "
+			       "values that match [control] readable_keys, and "
+			       "no content of files");
+
+	session_reply(s, &r, &(struct buf){ 0 }, false);
+}
+
+/* Serves one request, and ends the connection afterwards if it has no place. */
+static void serve_request(struct session *s, const struct msg_value_request *q)
+{
+	bool follows = q->action == VALUE_FOLLOW;
+	struct content_put *held = s->put;
+
+	s->put = NULL;
+	if (!is_allowed(s, q))
+		refuse_request(s);
+	else if (!take_place(s, follows) && follows)
+		refuse_follower(s);
+	else if (q->action >= VALUE_STORE && q->action <= VALUE_HELD)
+		file_request_answer(s, q);
+	else
+		answer(s, *q);
+	content_put_free(held);
+	s->ended |= (s->place == NULL && !s->for_files) || s->limited;
+}
+
+/* Answers the Follow of a limited client. It learns whether the daemon has keys
+ * and neighbors, but neither which nor how many. */
+static void greet(struct session *s, const struct msg_follow *m)
+{
+	struct message reply = { .type = MSG_PEER_REPLY };
+
+	s->greeted = m->values && follow_is_for(m, s->me->config);
+	reply.peer_reply = (struct msg_peer_reply){
+		.verdict = s->greeted ? PEER_ACCEPTED : PEER_BUSY,
+		.id = hub_self(s->me->hub),
+		.neighbors = hub_neighbor_count(s->me->hub) > 0,
+		.keys = text_of(s->me->to_peers.keys != NULL ? "hidden" : ""),
+		.values = s->greeted,
+		.files = true,
+		.versions = true
+	};
+	framed_say(&s->conn, &reply);
+	s->ended = !s->greeted;
+}
+
+/* Waits for more bytes. A limited client has REQUEST_MS for all of them. */
+static void read_more(struct session *s)
+{
+	struct pollfd input = { s->conn.fd, POLLIN, 0 };
+	int wait_ms = s->limited ? clock_left(s->came_ms + REQUEST_MS)
+		      : s->place    ? -1
+				    : REQUEST_MS;
+
+	s->ended = wait_ms == 0 || poll(&input, 1, wait_ms) == 0
+			   ? !take_place(s, false)
+			   : !framed_fill(&s->conn);
+}
+
+static void serve_next(struct session *s)
+{
+	const char *why = "it sent another frame than a Value Request";
+	struct frame f = { 0 };
+	enum err e = framed_next(&s->conn, &f, &why);
+
+	if (e == ERR_NOT_FOUND) {
+		read_more(s);
+	} else if (e == ERR_OK && !s->greeted && f.m.type == MSG_FOLLOW) {
+		greet(s, &f.m.follow);
+	} else if (e == ERR_OK && s->greeted && f.m.type == MSG_VALUE_REQUEST) {
+		serve_request(s, &f.m.value_request);
+	} else {
+		reject_note(&s->me->rejects, REJECT_MALFORMED, NULL, why);
+		s->ended = true;
+	}
+	message_clear(&f.m);
+}
+
+static void run(struct job *job, struct waker *w, bool stopped)
+{
+	struct session *s = (void *)job;
+
+	if (!stopped && waker_watch(w, s->conn.fd) == ERR_OK) {
+		s->me->counters.clients++;
+		s->waker = w;
+		session_flush(s);
+		while (!s->ended)
+			serve_next(s);
+		content_put_free(s->put);
+		leave_place(s);
+		s->me->counters.clients--;
+		waker_unwatch(w);
+	}
+	framed_close(&s->conn);
+	files_close(s->wake_fd);
+	free(s);
+}
+
+enum err value_clients_start(struct value_clients *all, const char *readable)
+{
+	all->readable = readable;
+	return pool_start(&all->pool, "value-client",
+			  readable != NULL ? LIMITED_THREADS : 3 * PLACES_MAX,
+			  0);
+}
+
+void value_clients_end(struct value_clients *all)
+{
+	pool_join(all->pool);
+	all->pool = NULL;
+}
+
+void value_client_serve(struct member *me, struct value_clients *all, int fd,
+			const struct message *accepted)
+{
+	struct session *s = calloc(1, sizeof *s);
+	struct batch *frame = NULL;
+
+	if (s == NULL)
+		return;
+	s->job.run = run;
+	s->me = me;
+	s->all = all;
+	s->limited = all->readable != NULL;
+	s->came_ms = clock_ms();
+	s->watch = (struct value_watch){ .wake = values_wake_fd,
+					 .ctx = &s->wake_fd };
+	s->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	framed_open(&s->conn, fcntl(fd, F_DUPFD_CLOEXEC, 0));
+	if (s->limited) {
+		s->conn.inbox.body_max = LIMITED_FRAME_MAX;
+	} else if (codec_encode(accepted, &frame) == ERR_OK) {
+		struct slice whole = batch_all(frame);
+
+		buf_add(&s->conn.out, frame->bytes, slice_bytes(&whole));
+		batch_release(frame);
+		s->greeted = s->conn.out.len > 0;
+	}
+	if (s->wake_fd >= 0 && s->conn.fd >= 0 &&
+	    (s->greeted || s->limited) &&
+	    is_within(s, s->limited ? SHARE_LIMITED : SHARE_REQUEST) &&
+	    pool_submit(all->pool, &s->job) == ERR_OK)
+		return;
+	reject_note(&me->rejects, REJECT_CONNECTIONS, NULL,
+		    "too many local clients");
+	run(&s->job, NULL, true);
+}

@@ -1,0 +1,71 @@
+#include "engine/hooks/check.h"
+
+#include "engine/hooks/hooks_impl.h"
+#include "io/os/complain.h"
+
+#include <string.h>
+
+struct check {
+	struct launcher launcher;
+	const char *skipped;
+	struct buf *lines;
+};
+
+static bool is_below(const char *path, const char *directory)
+{
+	return directory != NULL && strstr(path, directory) == path &&
+	       path[strlen(directory)] == '/';
+}
+
+static void check_command(const struct check *k, const char *section,
+			  const char *key, const char *text)
+{
+	struct command command;
+	struct buf why = { 0 };
+
+	if (command_split(text, &command) == ERR_OK &&
+	    !is_below(command.argv[0], k->skipped) &&
+	    !program_can_start(command.argv[0], &k->launcher, &why))
+		buf_fmt(k->lines, "[%s] %s cannot start: %s\n", section, key,
+			buf_said(&why));
+	buf_free(&why);
+}
+
+static void check_all(const struct check *k, const struct config *c,
+		      bool daemon)
+{
+	for (size_t i = 0; i < HOOKS; i++)
+		if (daemon || i != HOOK_VALUE)
+			check_command(k, "hooks", hook_names[i],
+				      c->hooks.command[i]);
+	for (size_t i = 0; daemon && i < CONFIG_QUERIES_MAX; i++)
+		check_command(k, "queries", c->queries[i].name,
+			      c->queries[i].command);
+}
+
+void commands_check(const struct config *c, const struct launcher *l,
+		    const char *skipped, struct buf *lines)
+{
+	check_all(&(struct check){ *l, skipped, lines }, c, true);
+}
+
+void commands_check_own(const struct member *me, struct buf *lines)
+{
+	check_all(&(struct check){ launcher_self(), NULL, lines }, me->config,
+		  me->is_daemon);
+}
+
+void commands_warn(const struct member *me, bool at_start)
+{
+	bool on_stderr =
+		me->log == NULL || complain_to_journal() ||
+		strcmp(me->config->log.directory, CONFIG_LOG_STDERR) == 0;
+	struct buf lines = { 0 };
+
+	commands_check_own(me, &lines);
+	(void)log_lines(me->log, LOG_WARN, KIND_WARNING, "config", NULL,
+			lines.data, lines.len);
+	if (at_start && !on_stderr)
+		complain_lines("peer", &lines);
+	buf_free(&lines);
+}

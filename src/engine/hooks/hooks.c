@@ -1,0 +1,488 @@
+#include "engine/hooks/hooks.h"
+
+#include "engine/hooks/check.h"
+#include "engine/hooks/hooks_impl.h"
+#include "engine/hooks/members_file.h"
+#include "engine/hooks/messages.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#define POLL_MS 20
+
+/* --- the queue -------------------------------------------------------- */
+
+/* Events of members and of neighbors have a limit each. */
+static atomic_size_t *place_of(const struct call *n)
+{
+	return is_of_member(n) ? &n->hooks->members : &n->hooks->others;
+}
+
+static bool is_half_empty(struct hooks *h)
+{
+	return atomic_load(&h->members) <= HOOKS_MEMBERS_MAX / 2 &&
+	       atomic_load(&h->others) <= HOOKS_OTHERS_MAX / 2;
+}
+
+static void sum_up(struct hooks *h)
+{
+	uint64_t n = atomic_exchange(&h->unsaid, 0);
+
+	if (n > 0)
+		log_warn(h->me->log, "hook", "%llu events were dropped",
+			 (unsigned long long)n);
+}
+
+/* Returns how many were unsaid before. */
+static uint64_t count_dropped(struct hooks *h, uint64_t n)
+{
+	atomic_fetch_add(&h->dropped, n);
+	return atomic_fetch_add(&h->unsaid, n);
+}
+
+/* The first is said at once, the rest when there is room again. Without a log
+ * that would be on stderr, which may take its time: not under node.mu. */
+static void drop(struct hooks *h, uint64_t n)
+{
+	if (count_dropped(h, n) == 0 && h->me->log != NULL)
+		log_warn(h->me->log, "hook", "%s",
+			 "too slow, its queue is full: events are dropped");
+}
+
+/* Returns false if the stop interrupted it. */
+static bool run_call(struct call *n)
+{
+	bool done = run_command(n);
+
+	if (done && n->tried && is_of_member(n))
+		hook_failures_note(&n->hooks->failures,
+				   n->news.what == HOOK_MEMBER_JOIN,
+				   &n->news.who.addr, n->about.name, n->failed);
+	if (is_half_empty(n->hooks))
+		sum_up(n->hooks);
+	return done;
+}
+
+static bool wants(const struct hooks *h, enum hook what)
+{
+	return h != NULL &&
+	       (atomic_load_explicit(&h->wanted, memory_order_relaxed) &
+		1u << what) != 0;
+}
+
+static bool is_paused(const struct hooks *h)
+{
+	return h->finishing && h->resume;
+}
+
+static void add_unfinished(struct hooks *h, struct call *n)
+{
+	mutex_lock(&h->mu);
+	DL_APPEND(h->unfinished, n);
+	mutex_unlock(&h->mu);
+}
+
+static void remove_unfinished(struct hooks *h, struct call *n)
+{
+	mutex_lock(&h->mu);
+	DL_DELETE(h->unfinished, n);
+	mutex_unlock(&h->mu);
+}
+
+/* Jobs start in order, so all earlier calls already have a worker. */
+static bool is_first_for_address(struct hooks *h, const struct call *n)
+{
+	const struct call *at;
+	bool first = true;
+
+	mutex_lock(&h->mu);
+	for (at = h->unfinished; first && at != n; at = at->next)
+		first = !addr_equal(&at->news.who.addr, &n->news.who.addr);
+	mutex_unlock(&h->mu);
+	return first;
+}
+
+/* The member is saved as uncertain while its hook runs. Without a join hook it
+ * stays so, for one that is added later. */
+static void run_and_save(struct call *n)
+{
+	struct member_record m = { .id = n->news.who,
+				   .state = MEMBER_REPORTED };
+	bool joins = n->news.what == HOOK_MEMBER_JOIN;
+
+	while (!is_first_for_address(n->hooks, n))
+		poll(NULL, 0, POLL_MS);
+	if (is_paused(n->hooks))
+		return;
+	about_join(&n->about, m.about);
+	hook_roster_save(n->hooks->roster, &m);
+	if ((joins && !wants(n->hooks, HOOK_MEMBER_JOIN)) || !run_call(n))
+		return;
+	m.state = joins ? MEMBER_LISTED : MEMBER_DEAD;
+	hook_roster_save(n->hooks->roster, &m);
+}
+
+static void run_news(struct job *j, struct waker *w, bool stopped)
+{
+	struct call *n = (struct call *)j;
+
+	(void)w;
+	atomic_fetch_sub(place_of(n), 1);
+	if (stopped)
+		(void)count_dropped(n->hooks, 1);
+	else if (!n->saved)
+		(void)run_call(n);
+	else
+		run_and_save(n);
+	if (n->saved)
+		remove_unfinished(n->hooks, n);
+	free(n);
+}
+
+static bool queue(struct hooks *h, const struct news *what, const char *about)
+{
+	struct call like = { .job.run = run_news,
+			     .hooks = h,
+			     .news = *what,
+			     .time_ms = clock_wall_ms() };
+	size_t max = is_of_member(&like) ? HOOKS_MEMBERS_MAX : HOOKS_OTHERS_MAX;
+	struct call *n = *place_of(&like) < max ? malloc(sizeof *n) : NULL;
+
+	if (n == NULL) {
+		drop(h, 1);
+		return false;
+	}
+	*n = like;
+	n->saved = is_of_member(n) && h->roster != NULL;
+	if (n->saved)
+		add_unfinished(h, n);
+	if (about != NULL)
+		n->about = about_split(about);
+	atomic_fetch_add(place_of(n), 1);
+	if (pool_submit(h->pool, &n->job) == ERR_OK)
+		return true;
+	run_news(&n->job, NULL, true); /* no thread, or the end */
+	return false;
+}
+
+static void on_ready(void *hooks);
+
+void hooks_run(struct hooks *h, const struct news *n)
+{
+	if (h != NULL && n->what == HOOK_JOIN && h->survivors &&
+	    h->feed != NULL) {
+		h->joined = true;
+		on_ready(h);
+	}
+	if (wants(h, n->what))
+		(void)queue(h, n, NULL);
+}
+
+bool hooks_run_member(struct hooks *h, const struct member_record *m)
+{
+	struct news n = { .what = m->state == MEMBER_LISTED ? HOOK_MEMBER_JOIN
+							    : HOOK_MEMBER_DEATH,
+			  .who = m->id,
+			  .how = member_state_name(m->state) };
+
+	if (!wants(h, n.what) && h->roster == NULL)
+		return true;
+	return queue(h, &n, m->about);
+}
+
+enum err hooks_load_members(struct hooks *h, struct member_view *view)
+{
+	struct hook_roster *roster = NULL;
+	enum err e = hook_roster_open(&roster, h->me, view);
+
+	h->roster = roster;
+	return e;
+}
+
+/* --- messages and gaps -------------------------------------------------- */
+
+static void end_reader(struct hooks *h, struct call *n)
+{
+	free(n);
+	mutex_lock(&h->mu);
+	h->readers--;
+	mutex_unlock(&h->mu);
+}
+
+static void run_message(struct call *n)
+{
+	struct sub_event *e = &n->event;
+	struct hooks *h = n->hooks;
+	bool durable = h->survivors && e->batch != NULL;
+	/* The command may reboot the machine and never end. One that starts
+	 * during the stop cannot have caused it, and may run again. */
+	bool ahead = durable && !h->finishing;
+
+	n->news.what = e->batch != NULL ? HOOK_MESSAGE : HOOK_LOST;
+	n->news.who = e->range.run;
+	n->time_ms = clock_wall_ms();
+	if (e->evicted)
+		drop(h, sub_event_count(e));
+	if (ahead)
+		hooks_feed_commit(h->feed, e);
+	if (run_call(n))
+		hooks_feed_done(h->feed, e, h->resume || (durable && !ahead));
+	batch_release(e->batch);
+}
+
+/* Waits in a pool of its own, so that other hooks run meanwhile. */
+static void retry_later(struct job *j, struct waker *w, bool stopped)
+{
+	struct call *n = (struct call *)j;
+	struct hooks *h = n->hooks;
+
+	if (!stopped)
+		(void)!waker_sleep(w, clock_ms() + POLL_MS);
+	end_reader(h, n);
+	if (!stopped)
+		on_ready(h);
+}
+
+/* Runs the hook for the next event of the feed. One event for each job lets the
+ * other hooks take turns with a backlog of messages. */
+static void run_event(struct job *j, struct waker *w, bool stopped)
+{
+	struct call *n = (struct call *)j;
+	struct hooks *h = n->hooks;
+
+	if (stopped || is_paused(h)) {
+		end_reader(h, n);
+		return;
+	}
+	switch (hooks_feed_next(h->feed, &n->event)) {
+	case FEED_EVENT:
+		on_ready(h); /* for at_once above 1 */
+		run_message(n);
+		end_reader(h, n);
+		on_ready(h);
+		break;
+	case FEED_EMPTY:
+		end_reader(h, n);
+		if (atomic_exchange(&h->joined, false))
+			on_ready(h);
+		else
+			sub_notify(h->sub);
+		break;
+	case FEED_WAIT:
+		j->run = retry_later;
+		if (pool_submit(h->timer, j) != ERR_OK)
+			retry_later(j, w, false);
+		break;
+	}
+}
+
+/* After a failure the events stay queued, and the next call tries again. */
+static void on_ready(void *hooks)
+{
+	struct hooks *h = hooks;
+	struct call *n = NULL;
+
+	mutex_lock(&h->mu);
+	if (h->readers < h->config.at_once && !is_paused(h))
+		n = calloc(1, sizeof *n);
+	h->readers += n != NULL;
+	mutex_unlock(&h->mu);
+	if (n == NULL)
+		return;
+	n->job.run = run_event;
+	n->hooks = h;
+	if (pool_submit(h->pool, &n->job) != ERR_OK)
+		end_reader(h, n);
+}
+
+static bool has_state(const struct member *me)
+{
+	return me->is_daemon && me->state != NULL;
+}
+
+static enum err subscribe(struct hooks *h, const struct config_hooks *c)
+{
+	struct sub_options o = { .config = h->me->config,
+				 .filter = wants(h, HOOK_MESSAGE)
+						   ? c->message_topic
+						   : TOPIC_FILTER_NONE,
+				 .max_bytes = HOOKS_BYTES_MAX,
+				 .checkpoint = has_state(h->me),
+				 .ready = on_ready,
+				 .ctx = h };
+	struct hook_feed *feed = NULL;
+	struct sub *sub;
+	enum err e;
+
+	if (h->sub != NULL)
+		sub_configure(h->sub, o.filter, o.max_bytes);
+	if (h->sub != NULL || (!wants(h, HOOK_MESSAGE) && !wants(h, HOOK_LOST)))
+		return ERR_OK;
+	sub = sub_new(&o);
+	e = sub != NULL ? hooks_feed_open(&feed, h->me, h->start, sub)
+			: ERR_NOMEM;
+	if (e != ERR_OK) {
+		sub_free(sub);
+		return e;
+	}
+	h->sub = sub;
+	h->feed = feed;
+	hooks_feed_connect(feed);
+	return ERR_OK;
+}
+
+void hooks_connect(struct hooks *h)
+{
+	if (h == NULL)
+		return;
+	if (h->feed != NULL)
+		hooks_feed_connect(h->feed);
+	value_hook_start(h);
+}
+
+/* --- start and stop --------------------------------------------------- */
+
+#define UNLIMITED SIZE_MAX /* jobs of the pool: queue() has the limits */
+
+enum err hooks_configure(struct hooks *h, const struct config_hooks *c)
+{
+	unsigned wanted = 0;
+
+	if (h == NULL)
+		return ERR_OK;
+	for (unsigned i = 0; i < HOOKS; i++)
+		if (c->command[i][0] != '\0')
+			wanted |= 1u << i;
+	mutex_lock(&h->mu);
+	h->config = *c;
+	mutex_unlock(&h->mu);
+	atomic_store(&h->wanted, wanted);
+	h->resume = c->resume && has_state(h->me);
+	h->survivors = hooks_need_survivors(c) && has_state(h->me);
+	pool_limit(h->pool, (size_t)c->at_once, UNLIMITED);
+	value_hook_start(h);
+	return subscribe(h, c);
+}
+
+enum err hooks_start(struct hooks **out, struct member *me,
+		     const struct node_options *start)
+{
+	const struct config_hooks *c = &me->config->hooks;
+	struct hooks *h = calloc(1, sizeof *h);
+	enum err e;
+
+	if (h == NULL)
+		return ERR_NOMEM;
+	h->me = me;
+	h->start = start;
+	h->values.release_ms = clock_ms() + HOOKS_VALUES_MS;
+	h->stop_fd = eventfd(0, EFD_CLOEXEC);
+	e = h->stop_fd < 0 ? ERR_SYSTEM
+			   : pool_start(&h->pool, "hook", (size_t)c->at_once,
+					UNLIMITED);
+	if (e != ERR_OK) {
+		if (h->stop_fd >= 0)
+			close(h->stop_fd);
+		free(h);
+		return e;
+	}
+	mutex_init(&h->mu);
+	hook_failures_init(&h->failures, has_state(me) ? me->state : NULL);
+	*out = h;
+	commands_warn(me, true);
+	e = pool_start(&h->timer, "hook-wait", 1, UNLIMITED);
+	return e == ERR_OK ? hooks_configure(h, c) : e;
+}
+
+bool hooks_resume(const struct hooks *h)
+{
+	return h->resume;
+}
+
+size_t hooks_busy(struct hooks *h)
+{
+	size_t n;
+
+	if (h == NULL || h->timer == NULL)
+		return 0;
+	/* A job may move to the other pool meanwhile. */
+	n = pool_busy(h->pool);
+	if (n == 0)
+		n = pool_busy(h->timer);
+	return n > 0 ? n : pool_busy(h->pool);
+}
+
+/* These are gauges because a counter's name ends in _total, and the names of
+ * metrics never change. */
+void hooks_tell(struct hooks *h, struct figures *f)
+{
+	/* clang-format off */
+	const struct figure all[] = {
+	GAUGE("hooks_run", "hooks_run", "Runs of hooks since the start", h != NULL ? h->run : 0),
+	GAUGE("hooks_failed", "hooks_failed", "Runs of hooks since the start that failed, timed out or could not start", h != NULL ? h->failed : 0),
+	GAUGE("hooks_dropped", "hooks_dropped", "Events since the start that were dropped before their hook ran", h != NULL ? h->dropped : 0),
+	GAUGE("member_hook_failed", "member_hook_failed", "1 after a failure of member_join or member_death, until one succeeds for that member or " HOOKS_FAILED_FILE " is removed", h != NULL && hook_failures_exist(&h->failures)),
+	{ 0 }
+	};
+	/* clang-format on */
+
+	figures_add(f, all);
+}
+
+void hooks_finish(struct hooks *h)
+{
+	int64_t deadline_ms = clock_ms() + HOOKS_FINISH_MS;
+
+	if (h == NULL)
+		return;
+	h->finishing = true;
+	if (h->resume && hooks_busy(h) > 0)
+		log_event(h->me->log, LOG_INFO, KIND_PLAIN, WAY_NONE, "hook",
+			  NULL, "%s", "waiting for running hooks");
+	while (((h->resume && hooks_busy(h) > 0) || h->values.calls > 0) &&
+	       clock_ms() < deadline_ms)
+		poll(NULL, 0, POLL_MS);
+}
+
+void hooks_stop(struct hooks *h)
+{
+	if (h == NULL)
+		return;
+	(void)!eventfd_write(h->stop_fd, 1);
+	pool_stop(h->pool);
+	pool_stop(h->timer);
+}
+
+void hooks_wait(struct hooks *h)
+{
+	if (h == NULL)
+		return;
+	/* Jobs of each pool submit to the other. */
+	while (hooks_busy(h) > 0)
+		poll(NULL, 0, 1);
+	value_hook_end(h);
+}
+
+void hooks_join(struct hooks *h)
+{
+	uint64_t left;
+
+	if (h == NULL)
+		return;
+	hooks_wait(h);
+	left = hooks_feed_close(h->feed);
+	if (!h->resume)
+		(void)count_dropped(h, left);
+	pool_join(h->timer);
+	pool_join(h->pool);
+	hook_roster_close(h->roster);
+	hook_failures_free(&h->failures);
+	sum_up(h);
+	sub_free(h->sub);
+	close(h->stop_fd);
+	mutex_destroy(&h->mu);
+	free(h);
+}

@@ -1,0 +1,98 @@
+/* What hooks.c, which schedules hooks, shares with hooks_command.c.
+ * Split from hooks.c. */
+#ifndef PEER_HOOKS_IMPL_H
+#define PEER_HOOKS_IMPL_H
+
+#include "engine/hooks/failures.h"
+#include "engine/hooks/hooks.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "engine/member/hub.h"
+#include "engine/values/values.h"
+
+/* Their keys in [hooks]. */
+extern const char *const hook_names[HOOKS];
+
+/* The job of the hook `value`. It is queued or runs while calls > 0, and owns
+ * the fields from `records` on. */
+struct value_feed {
+	struct job job; /* must be first */
+	struct value_watch watch;
+	atomic_uint calls;
+	atomic_bool stalled; /* for lack of resources; see hooks_retry */
+	int64_t release_ms;  /* when the wait after the start ends at last */
+	struct buf records;  /* of the next run, until `serial` is synced */
+	uint64_t serial;
+	bool released;
+	/* [hooks] value_keys, and those of its patterns with which no key up to
+	 * the serial `searched` begins. */
+	char keys[TOPIC_FILTER_MAX], unmatched[TOPIC_FILTER_MAX];
+	uint64_t searched;
+};
+
+/* A run of the hook `value`. */
+struct value_run {
+	struct record first;
+	size_t count; /* of its records */
+	bool batch;   /* they are in `input`, and not in variables */
+	struct bytes input;
+	int content_fd;     /* replaces `input` unless it is negative */
+	struct run_end end; /* set by run_command */
+};
+
+struct hooks {
+	struct member *me;                /* (c) constant */
+	const struct node_options *start; /* (c) see hooks_start */
+	struct pool *pool;                /* (c) */
+	struct pool *timer;               /* (c) retries a feed that waits */
+	int stop_fd;                      /* (c) eventfd */
+	struct mutex mu;                  /* hooks.mu */
+	struct config_hooks config;       /* (mu) */
+	atomic_uint wanted;             /* a bit for each hook with a command */
+	struct sub *_Atomic sub;        /* from the first hook that needs one */
+	struct hook_feed *_Atomic feed; /* likewise */
+	struct hook_roster *_Atomic roster; /* NULL: members are not saved */
+	struct value_feed values;
+	struct call *unfinished; /* (mu) saved calls, the oldest first */
+	atomic_bool resume, finishing;
+	atomic_bool survivors; /* [hooks] replay = survivors is in effect */
+	atomic_bool joined;    /* the feed may have a new neighbor to save */
+	size_t readers;        /* (mu) jobs that read it */
+	atomic_size_t others;  /* events that wait and are no message */
+	atomic_size_t members; /* the same for joins and deaths of members */
+	atomic_uint_fast64_t run, failed, dropped;
+	atomic_uint_fast64_t unsaid; /* dropped, and not yet summed up */
+	struct hook_failures failures;
+};
+
+/* A command that is to run. */
+struct call {
+	struct job job; /* the first: a job is cast back */
+	struct hooks *hooks;
+	struct news news;
+	int64_t time_ms;          /* since 1970 */
+	struct sub_event event;   /* MESSAGE: a single one; LOST */
+	struct plain_text topic;  /* in that */
+	struct about about;       /* of a member */
+	struct value_run *value;  /* VALUE */
+	bool saved;               /* the roster records this event */
+	bool tried, failed;       /* set by run_command */
+	struct call *prev, *next; /* in hooks.unfinished */
+};
+
+static inline bool is_of_member(const struct call *n)
+{
+	return n->news.what == HOOK_MEMBER_JOIN ||
+	       n->news.what == HOOK_MEMBER_DEATH;
+}
+
+/* Runs the command that is configured for the event, if any. Returns false if
+ * the stop of the peer interrupted it. */
+bool run_command(struct call *n);
+
+/* --- value_hook.c --- */
+
+/* Once the pool is idle. */
+void value_hook_end(struct hooks *h);
+
+#endif

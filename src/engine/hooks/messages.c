@@ -1,0 +1,353 @@
+#include "engine/hooks/messages.h"
+
+#include "core/consumer/replay.h"
+#include "engine/delivery/checkpoint.h"
+#include "engine/hooks/survivors.h"
+#include "io/os/clock.h"
+#include "engine/member/hub.h"
+#include "engine/member/message_log.h"
+#include "wire/codec.h"
+
+#include <stdlib.h>
+
+#define LINK_WAIT_MS 2000     /* from the start until there is a neighbor */
+#define BACKLOG_WAIT_MS 10000 /* from then until its backlog has arrived */
+#define SKIPS_MAX 4096 /* read at a time, so that other hooks get a turn */
+
+struct hook_feed {
+	struct member *me;
+	struct sub *sub;
+	struct state *state; /* NULL: nothing is recorded */
+	int64_t opened_ms;
+	uint64_t count_max, bytes_max; /* of the backlog */
+	bool resumes;   /* from the checkpoint of an earlier run */
+	bool from_now;  /* a reload added the hook, which gets no history */
+	bool connected; /* main thread */
+
+	struct mutex mu; /* feed.mu, for the rest */
+	struct checkpoint handled;
+	/* Messages that were part of a backlog. The journal has them in the
+	 * order of fetching, so they are sorted again when they are restored.
+	 */
+	struct checkpoint sorted;
+	/* Range sets as of the start; freed after the first sort. */
+	struct buf restored, was_handled, was_sorted;
+	struct survivors *survivors; /* NULL: any neighbor causes a replay */
+	struct replay backlog;
+	bool collecting, caught_up;
+	size_t running; /* events that were taken and are not done */
+};
+
+static void free_sets(struct hook_feed *f)
+{
+	buf_free(&f->restored);
+	buf_free(&f->was_handled);
+	buf_free(&f->was_sorted);
+}
+
+/* --- the backlog; mu is held --- */
+
+static bool is_allowed(struct hook_feed *f, const struct sub_event *e)
+{
+	return e->batch == NULL || f->survivors == NULL ||
+	       survivors_allow(f->survivors, &e->range);
+}
+
+/* Reads the next event that needs a hook, and records the skipped ones. The
+ * backlog is filtered when it is sorted, after the inventories have arrived. */
+static bool read_event(struct hook_feed *f, struct sub_event *e)
+{
+	for (int i = 0; i < SKIPS_MAX && sub_read(f->sub, e, 1, 0) > 0; i++) {
+		if (e->kind == SUB_SKIPPED)
+			checkpoint_add(&f->handled, &e->range);
+		else if (f->collecting || is_allowed(f, e))
+			return true;
+		else
+			batch_release(e->batch);
+	}
+	return false;
+}
+
+/* Returns the time of publication. When out of memory it returns 0, which sorts
+ * the message after its predecessor. */
+static int64_t publication_ms(const struct sub_event *e)
+{
+	struct message m;
+	int64_t time_ms;
+
+	if (codec_open(e->batch, e->range.first, &m) != ERR_OK)
+		return 0;
+	time_ms = m.message.time_ms;
+	message_clear(&m);
+	return time_ms;
+}
+
+/* Adds an event to the backlog, which is sorted by time of publication. A
+ * restored message that had arrived live keeps its place, between barriers. */
+static void add_to_backlog(struct hook_feed *f, const struct sub_event *e)
+{
+	if (e->batch == NULL) {
+		replay_add(&f->backlog, e, 0);
+	} else if (range_set_has(&f->was_sorted, &e->range)) {
+		replay_add(&f->backlog, e, publication_ms(e));
+	} else if (range_set_has(&f->restored, &e->range)) {
+		replay_barrier(&f->backlog);
+		replay_add(&f->backlog, e, 0);
+		replay_barrier(&f->backlog);
+	} else {
+		checkpoint_add(&f->sorted, &e->range);
+		replay_add(&f->backlog, e, publication_ms(e));
+	}
+}
+
+/* Empties the subscription, which refills from the store. Returns false if the
+ * backlog is full. */
+static bool collect(struct hook_feed *f)
+{
+	struct sub_event e;
+
+	while (!sub_is_empty(f->sub)) {
+		if (f->backlog.count >= f->count_max ||
+		    f->backlog.bytes >= f->bytes_max ||
+		    !replay_reserve(&f->backlog))
+			return false;
+		if (read_event(f, &e))
+			add_to_backlog(f, &e);
+	}
+	return true;
+}
+
+/* Returns whether the hook runs for an event of the backlog. A handled message
+ * from the journal runs again only if a neighbor announces it too. */
+static bool is_due(void *ctx, const struct sub_event *e)
+{
+	struct hook_feed *f = ctx;
+
+	if (f->survivors != NULL)
+		return is_allowed(f, e);
+	return e->batch == NULL || !range_set_has(&f->restored, &e->range) ||
+	       !range_set_has(&f->was_handled, &e->range) ||
+	       e->range.first <= hub_announced(f->me->hub, &e->range.run);
+}
+
+/* Collects the backlog until the member has caught up with its neighbors or a
+ * timeout passes, and then sorts it. A member that starts without neighbors
+ * runs its hooks meanwhile, and collects again when it gets one. */
+static void catch_up(struct hook_feed *f)
+{
+	struct join_progress p = hub_progress(f->me->hub);
+	int64_t now_ms = clock_ms();
+	bool wait;
+
+	if (p.outlook.linked) {
+		bool seeking =
+			f->survivors != NULL &&
+			survivors_seek(f->survivors, now_ms, p.outlook.dialing);
+
+		f->collecting = true;
+		f->caught_up = (p.outlook.current && !seeking) ||
+			       now_ms - p.linked_ms >= BACKLOG_WAIT_MS;
+		wait = !f->caught_up;
+	} else {
+		wait = !p.settled && now_ms - f->opened_ms < LINK_WAIT_MS;
+	}
+	if (!f->collecting)
+		return;
+	if (!collect(f))
+		f->caught_up = true;
+	(void)checkpoint_flush(&f->sorted);
+	if (wait && !f->caught_up && !p.stopping)
+		return;
+	f->collecting = false;
+	replay_sort(&f->backlog, is_due, f);
+	free_sets(f);
+}
+
+/* Takes the next event of the backlog that has not expired while it waited. */
+static bool take_backlog(struct hook_feed *f, struct sub_event *e)
+{
+	while (replay_take(&f->backlog, e)) {
+		hub_update_age(f->me->hub, e);
+		sub_expire(f->sub, e);
+		if (e->kind != SUB_SKIPPED)
+			return true;
+		checkpoint_add(&f->handled, &e->range);
+	}
+	return false;
+}
+
+static void note_if_complete(struct hook_feed *f)
+{
+	if (f->running == 0 && f->backlog.count == 0 &&
+	    sub_is_current(f->sub) && sub_is_empty(f->sub))
+		f->handled.until = (uint64_t)clock_wall_ms();
+}
+
+/* --- reading --- */
+
+enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out)
+{
+	enum feed_result result = FEED_EMPTY;
+
+	mutex_lock(&f->mu);
+	if (!f->caught_up)
+		catch_up(f);
+	if (f->caught_up && f->survivors != NULL)
+		survivors_save(f->survivors);
+	if (f->collecting)
+		result = FEED_WAIT;
+	else if (take_backlog(f, out) || read_event(f, out))
+		result = FEED_EVENT;
+	f->running += result == FEED_EVENT;
+	note_if_complete(f);
+	(void)checkpoint_flush(&f->handled);
+	mutex_unlock(&f->mu);
+	return result;
+}
+
+void hooks_feed_commit(struct hook_feed *f, const struct sub_event *e)
+{
+	mutex_lock(&f->mu);
+	checkpoint_add(&f->handled, &e->range);
+	checkpoint_sync(&f->handled);
+	mutex_unlock(&f->mu);
+}
+
+void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync)
+{
+	mutex_lock(&f->mu);
+	f->running--;
+	if (e->kind == SUB_MISSED) {
+		if ((uint64_t)e->period.to_ms > f->handled.until)
+			f->handled.until = (uint64_t)e->period.to_ms;
+	} else if (e->batch != NULL || f->survivors == NULL) {
+		/* With survivors a loss is not recorded, so that the message
+		 * still runs if it arrives later. */
+		checkpoint_add(&f->handled, &e->range);
+	}
+	note_if_complete(f);
+	if (sync)
+		checkpoint_sync(&f->handled);
+	else
+		(void)checkpoint_flush(&f->handled);
+	mutex_unlock(&f->mu);
+}
+
+/* --- start and end --- */
+
+static struct checkpoint file_named(struct hook_feed *f, const char *name)
+{
+	return (struct checkpoint){ .state = f->state,
+				    .name = name,
+				    .verb = "handled",
+				    .log = &f->me->log,
+				    .output_fd = -1,
+				    .since = (uint64_t)clock_wall_ms() };
+}
+
+static enum err open_checkpoints(struct hook_feed *f)
+{
+	struct node_options position = { 0 };
+	bool first = !state_has(f->state, "hooks.handled");
+
+	f->handled = file_named(f, "hooks.handled");
+	f->sorted = file_named(f, "hooks.sorted");
+	f->resumes = f->me->config->hooks.resume && !first;
+	f->from_now &= !f->resumes;
+	hub_held(f->me->hub, &f->restored);
+	if (f->from_now)
+		checkpoint_add_all(&f->handled, &f->restored);
+	if (first)
+		checkpoint_add_all(&f->sorted, &f->restored);
+	if (f->restored.failed ||
+	    checkpoint_open(&f->sorted, &f->was_sorted, NULL) != ERR_OK ||
+	    checkpoint_open(&f->handled, &f->was_handled, &position) !=
+		    ERR_OK ||
+	    (f->resumes && sub_resume(f->sub, &position) != ERR_OK))
+		return ERR_NOMEM;
+	range_set_sort(&f->restored);
+	range_set_sort(&f->was_handled);
+	range_set_sort(&f->was_sorted);
+	return ERR_OK;
+}
+
+static enum err open_survivors(struct hook_feed *f)
+{
+	struct checkpoint like = file_named(f, NULL);
+
+	if (!hooks_need_survivors(&f->me->config->hooks))
+		return ERR_OK;
+	return survivors_open(&f->survivors, f->me->hub, &like, &f->was_handled,
+			      f->from_now);
+}
+
+enum err hooks_feed_open(struct hook_feed **out, struct member *me,
+			 const struct node_options *start, struct sub *sub)
+{
+	const struct config_gossip *c = &me->config->gossip;
+	struct hook_feed *f = malloc(sizeof *f);
+	enum err e = ERR_OK;
+
+	if (f == NULL)
+		return ERR_NOMEM;
+	/* Room for a restored store and a fetched one. */
+	*f = (struct hook_feed){ .me = me,
+				 .sub = sub,
+				 .opened_ms = clock_ms(),
+				 .count_max = 2 * c->store_messages,
+				 .bytes_max = 2 * c->store_bytes,
+				 .from_now = me->begun,
+				 .collecting = true };
+	mutex_init(&f->mu);
+	sub_observe_expiry(sub, message_log_expired, me);
+	if (me->is_daemon && f->me->state != NULL) {
+		e = state_copy(&f->state, f->me->state);
+		if (e == ERR_OK)
+			e = open_checkpoints(f);
+		if (e == ERR_OK)
+			e = open_survivors(f);
+	} else if (!f->from_now) {
+		e = sub_resume(sub, start);
+	}
+	if (e == ERR_OK)
+		*out = f;
+	else
+		(void)hooks_feed_close(f);
+	return e;
+}
+
+/* A subscription made before the member starts also sets the time from which
+ * the member counts losses, so a resuming one must wait for the start. */
+void hooks_feed_connect(struct hook_feed *f)
+{
+	if (f->connected || (f->resumes && !f->me->begun))
+		return;
+	f->connected = true;
+	hub_subscribe(f->me->hub, f->sub, f->from_now);
+}
+
+uint64_t hooks_feed_close(struct hook_feed *f)
+{
+	struct sub_event e;
+	uint64_t left = 0;
+
+	if (f == NULL)
+		return 0;
+	note_if_complete(f);
+	while (replay_take(&f->backlog, &e) ||
+	       sub_read(f->sub, &e, 1, SIZE_MAX) > 0) {
+		if (e.kind == SUB_SKIPPED)
+			checkpoint_add(&f->handled, &e.range);
+		else if (e.batch != NULL ? is_allowed(f, &e) : e.evicted)
+			left += sub_event_count(&e);
+		batch_release(e.batch);
+	}
+	checkpoint_close(&f->handled);
+	checkpoint_close(&f->sorted);
+	survivors_close(f->survivors);
+	free_sets(f);
+	state_close(f->state);
+	mutex_destroy(&f->mu);
+	free(f);
+	return left;
+}

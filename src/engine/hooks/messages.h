@@ -1,0 +1,43 @@
+/* Decides which message or loss the hooks get next, and records in the
+ * state_dir which ones they have handled (docs/hooks.md).
+ *
+ * After a start, events are collected until the neighbors' backlog has arrived,
+ * and are then sorted. Later events pass in order of arrival. Any thread that
+ * holds no lock; calls may wait for the disk. */
+#ifndef HOOKS_MESSAGES_H
+#define HOOKS_MESSAGES_H
+
+#include "engine/member/member.h"
+
+struct hook_feed;
+
+enum feed_result {
+	FEED_EVENT,
+	FEED_EMPTY, /* the subscription calls `ready` when there is more */
+	FEED_WAIT   /* events are held back: ask again soon */
+};
+
+/* Returns whether only neighbors that stayed up cause a replay. */
+static inline bool hooks_need_survivors(const struct config_hooks *c)
+{
+	return !c->resume && c->replay == REPLAY_SURVIVORS;
+}
+
+/* Borrows the subscription, which has no source yet. Main thread. ERR_NOMEM;
+ * ERR_SYSTEM with errno. */
+enum err MUST_CHECK hooks_feed_open(struct hook_feed **out, struct member *me,
+				    const struct node_options *start,
+				    struct sub *sub);
+/* Subscribes to the hub. Call it after hooks_feed_open, and again once the
+ * member has started. Main thread. */
+void hooks_feed_connect(struct hook_feed *f);
+/* Takes the next message or loss. The caller releases its batch. */
+enum feed_result hooks_feed_next(struct hook_feed *f, struct sub_event *out);
+/* Records a message as handled before its hook runs, and waits for the disk. */
+void hooks_feed_commit(struct hook_feed *f, const struct sub_event *e);
+/* Records that the hook for this event has ended. sync: wait for the disk. */
+void hooks_feed_done(struct hook_feed *f, const struct sub_event *e, bool sync);
+/* Frees it, and returns how many messages were still waiting. NULL is fine. */
+uint64_t hooks_feed_close(struct hook_feed *f);
+
+#endif

@@ -1,0 +1,278 @@
+/* Runs the hook `value` as its queue decides, in the pool of the hooks. Records
+ * are synced before their run starts, so that not even a power loss can bring
+ * older ones back. */
+#include "engine/hooks/hooks_impl.h"
+
+#include "engine/content/content.h"
+#include "engine/delivery/value_format.h"
+#include "io/os/files.h"
+
+#include <errno.h>
+
+static void end_run(struct hooks *h, const struct run_end *end)
+{
+	hook_queue_end(values_lock_hook(h->me->values), end, clock_ms());
+	values_unlock_hook(h->me->values);
+	buf_free(&h->values.records);
+}
+
+/* Tells the queue the state of the content that it waits for. Content that can
+ * never come counts as ready, so that its run fails. Returns false when out of
+ * memory. */
+static bool supply_files(struct member *me)
+{
+	struct buf records = { 0 };
+	struct bytes rest;
+	bool good;
+
+	hook_queue_awaited(values_lock_hook(me->values), &records);
+	values_unlock_hook(me->values);
+	rest = bytes_of(&records);
+	for (struct record r; record_next(&rest, &r);) {
+		struct content_info info = { .state = FILE_WHOLE };
+		const char *fault = NULL;
+		struct file_ref ref;
+
+		if (me->content != NULL &&
+		    file_ref_parse(r.data.at, r.data.n, &ref))
+			info = content_state(me->content, &ref, CONTENT_LOOK);
+		if (info.state == FILE_NO_ROOM)
+			fault = content_error_text(info.error);
+		hook_queue_supply(values_lock_hook(me->values), &r,
+				  info.state == FILE_WHOLE, fault, clock_ms());
+		values_unlock_hook(me->values);
+	}
+	good = !records.failed;
+	buf_free(&records);
+	return good;
+}
+
+static bool is_running(void *hooks, uint64_t done)
+{
+	(void)done;
+	return !((struct hooks *)hooks)->finishing;
+}
+
+/* Verifies and opens the content for a run. Returns the reason for a failure,
+ * or NULL. If there is no descriptor even then, the run has to wait. */
+static const char *open_content(struct hooks *h, struct bytes data, int *fd)
+{
+	struct file_ref ref;
+
+	if (h->me->content == NULL)
+		return "files need a journal in [peer] state_dir";
+	if (!file_ref_parse(data.at, data.n, &ref))
+		return "the reference to the file is malformed";
+	*fd = content_open(h->me->content, &ref, is_running, h);
+	return *fd >= 0 || *fd == -EAGAIN || *fd == -ECANCELED
+		       ? NULL
+		       : content_error_text(-*fd);
+}
+
+static void run_records(struct hooks *h, bool batch)
+{
+	struct bytes rest = bytes_of(&h->values.records);
+	struct value_run run = { .batch = batch,
+				 .content_fd = -1,
+				 .end.result = RUN_ABANDONED };
+	struct call call = { .hooks = h,
+			     .news.what = HOOK_VALUE,
+			     .time_ms = clock_wall_ms(),
+			     .value = &run };
+	struct buf lines = { 0 };
+	const char *fault = NULL;
+	bool file;
+
+	for (struct record r; record_next(&rest, &r); run.count++) {
+		if (run.count == 0)
+			run.first = r;
+		if (batch)
+			value_format(&lines, &r, true);
+	}
+	run.input = batch ? bytes_of(&lines) : run.first.data;
+	file = !batch && is_file_key(run.first.key) && !run.first.deleted;
+	if (lines.failed || h->values.records.failed)
+		fault = "no memory for its input";
+	else if (file)
+		fault = open_content(h, run.first.data, &run.content_fd);
+	if (fault != NULL) {
+		log_warn(h->me->log, "hook", "value cannot run: %s", fault);
+		run.end = hook_cannot_run(fault);
+	} else if ((!file || run.content_fd >= 0) && !run_command(&call)) {
+		run.end.result = RUN_INTERRUPTED;
+	}
+	files_close(run.content_fd);
+	buf_free(&lines);
+	end_run(h, &run.end);
+}
+
+/* Returns whether the wait after the start is over. */
+static bool may_release(struct hooks *h)
+{
+	struct value_outlook o = values_outlook(h->me->values);
+
+	if (o.exchange == EXCHANGE_DONE || o.company == VALUES_ALONE)
+		return true;
+	if (clock_ms() < h->values.release_ms)
+		return false;
+	log_warn(h->me->log, "hook",
+		 "no neighbor has sent its values within %d s; the value hook "
+		 "now runs for stored values, which may be stale",
+		 HOOKS_VALUES_MS / 1000);
+	return true;
+}
+
+/* Begins the run that is due, if any. Returns when to look again. */
+static int64_t begin_run(struct value_feed *f, struct hook_queue *q)
+{
+	int64_t now_ms = clock_ms(), due_ms;
+
+	if (f->released && !q->released)
+		hook_queue_release(q);
+	due_ms = hook_queue_due_ms(q, now_ms);
+	if (due_ms <= now_ms) {
+		hook_queue_begin(q, now_ms, &f->records);
+		f->serial = q->table->serial;
+	}
+	/* The answers of the seeds wake no watch, so the wait is polled. */
+	if (!f->released && due_ms > now_ms + VALUES_TICK_MS)
+		return now_ms + VALUES_TICK_MS;
+	return due_ms;
+}
+
+/* Starts the search for hints again if a reload has changed the patterns. */
+static void note_keys(struct value_feed *f, const struct hook_queue *q)
+{
+	if (strcmp(f->keys, q->keys) == 0)
+		return;
+	memcpy(f->keys, q->keys, sizeof f->keys);
+	memcpy(f->unmatched, q->keys, sizeof f->unmatched);
+	f->searched = 0;
+}
+
+/* Warns once of each pattern that seems to lack a > at its end. */
+static void log_hints(struct hooks *h)
+{
+	struct value_feed *f = &h->values;
+	struct buf lines = { 0 };
+
+	values_hint(h->me->values, f->unmatched, &f->searched, &lines);
+	for (const char *at = buf_text(&lines), *end;
+	     at != NULL && (end = strchr(at, '\n')) != NULL; at = end + 1)
+		log_warn(h->me->log, "hook", "value_keys: %.*s",
+			 (int)(end - at), at);
+	buf_free(&lines);
+}
+
+static bool has_run(const struct value_feed *f)
+{
+	return f->records.len > 0 || f->records.failed;
+}
+
+/* Returns whether there may be more to do without a further change. */
+static bool step(struct hooks *h)
+{
+	struct value_feed *f = &h->values;
+	struct values *values = h->me->values;
+	bool failing = values_disk_is_failing(values), abandons, batch;
+	int64_t due_ms = INT64_MAX;
+	struct hook_queue *q;
+	bool supplied;
+
+	f->released = f->released || may_release(h);
+	supplied = supply_files(h->me);
+	q = values_lock_hook(values);
+	abandons = has_run(f) && (failing || q->reloaded);
+	batch = q->batch;
+	if (!has_run(f) && !failing)
+		due_ms = begin_run(f, q);
+	note_keys(f, q);
+	values_unlock_hook(values);
+	if (f->released)
+		log_hints(h);
+	if (abandons) {
+		end_run(h, &(struct run_end){ .result = RUN_ABANDONED });
+		return true;
+	}
+	if (!has_run(f) && due_ms > clock_ms()) {
+		values_set_alarm(values, supplied ? due_ms
+						  : clock_ms() + VALUES_TICK_MS);
+		return false;
+	}
+	if (!has_run(f) || !values_sync(values, f->serial))
+		return !has_run(f);
+	run_records(h, batch);
+	return true;
+}
+
+static void submit(struct hooks *h)
+{
+	if (pool_submit(h->pool, &h->values.job) == ERR_OK)
+		return;
+	h->values.stalled = true;
+	h->values.calls = 0;
+}
+
+static void wake(void *hooks)
+{
+	struct hooks *h = hooks;
+
+	if (h->values.calls++ == 0)
+		submit(h);
+}
+
+/* One run for each job lets the other hooks take turns. */
+static void run(struct job *job, struct waker *w, bool stopped)
+{
+	struct value_feed *f = (void *)job;
+	struct hooks *h = f->watch.ctx;
+	unsigned calls = f->calls;
+
+	(void)w;
+	if (!stopped && !h->finishing &&
+	    ((h->wanted & 1u << HOOK_VALUE) != 0 || has_run(f))) {
+		values_watch(h->me->values, &f->watch);
+		f->calls += step(h);
+	}
+	if (atomic_fetch_sub(&f->calls, calls) != calls)
+		submit(h);
+}
+
+/* The commands are set before the queue is configured, so that a run is never
+ * recorded under a newer command than the one it ran. */
+void value_hook_start(struct hooks *h)
+{
+	struct hook_queue *q;
+
+	if (h == NULL || h->me->values == NULL)
+		return;
+	q = values_lock_hook(h->me->values);
+	mutex_lock(&h->mu);
+	hook_queue_configure(q, &h->config, h->me->config->peer.about.name,
+			     clock_ms());
+	mutex_unlock(&h->mu);
+	values_unlock_hook(h->me->values);
+	if (!h->me->begun ||
+	    ((h->wanted & 1u << HOOK_VALUE) == 0 && h->values.job.run == NULL))
+		return;
+	if (h->values.job.run == NULL) {
+		h->values.job.run = run;
+		h->values.watch =
+			(struct value_watch){ .wake = wake, .ctx = h };
+	}
+	wake(h);
+}
+
+void value_hook_end(struct hooks *h)
+{
+	if (h->me->values == NULL)
+		return;
+	values_unwatch(h->me->values, &h->values.watch);
+	end_run(h, &(struct run_end){ .result = RUN_ABANDONED });
+}
+
+void hooks_retry(struct hooks *h)
+{
+	if (h != NULL && atomic_exchange(&h->values.stalled, false))
+		wake(h);
+}

@@ -1,0 +1,290 @@
+/* The names of the journal's files. A damaged file stays in place until its
+ * successor is complete, so that no crash or full disk in between loses the
+ * rows that were salvaged:
+ *
+ *   messages.db.new     the successor, while it is being written
+ *   messages.db.ready   the same, complete; any start installs it */
+#include "engine/journal/db_impl.h"
+
+#include "io/os/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define RESERVE_MAX (UINT64_C(6) << 20) /* for a log, and other programs */
+#define XFS_STEP_BYTES (1U << 20)
+#define RESERVE_MIN (UINT64_C(512) << 10)
+
+/* From linux/fs.h and linux/magic.h, which a build with musl lacks. */
+#define FS_IOC_GETFLAGS _IOR('f', 1, long)
+#define FS_IOC_SETFLAGS _IOW('f', 2, long)
+#define FS_NOCOW_FL 0x00800000
+#define FS_IOC_FSGETXATTR _IOR('X', 31, struct fsxattr)
+#define FS_IOC_FSSETXATTR _IOW('X', 32, struct fsxattr)
+#define FS_XFLAG_EXTSIZE 0x00000800
+#define BTRFS_SUPER_MAGIC 0x9123683eU
+#define XFS_SUPER_MAGIC 0x58465342U
+
+struct fsxattr {
+	uint32_t flags, extent_bytes, others[5];
+};
+
+struct db_name db_name(const char *path, const char *suffix)
+{
+	struct db_name name;
+
+	snprintf(name.s, sizeof name.s, "%.*s%s", DB_PATH_MAX, path, suffix);
+	return name;
+}
+
+bool db_is_successor(const struct db *d)
+{
+	return strcmp(d->in_use, d->path) != 0;
+}
+
+/* Returns whether the file is the same, and has not shrunk below `kept`. */
+static bool follow_file(const char *path, struct file_mark *mark, off_t kept)
+{
+	struct file_mark before = *mark;
+	struct stat st;
+
+	*mark = (struct file_mark){ 0 };
+	if (stat(path, &st) == 0)
+		*mark = (struct file_mark){ st.st_ino, st.st_size };
+	return before.inode == 0 ||
+	       (mark->inode == before.inode &&
+		(mark->size >= before.size || mark->size == kept));
+}
+
+enum err db_watch_files(struct db *d)
+{
+	bool file = follow_file(d->in_use, &d->file, -1);
+	bool log =
+		follow_file(db_name(d->in_use, DB_LOG).s, &d->log, DB_LOG_KEPT);
+	bool blocks =
+		d->blocks.fd < 0 || follow_file(db_name(d->in_use, DB_BLOCKS).s,
+						&d->block_file, -1);
+
+	if (file && log && blocks)
+		return ERR_OK;
+	d->lost_writes = true;
+	return db_fail(d, ERR_SYSTEM,
+		       !file  ? "the file was removed or replaced"
+		       : !log ? "its -wal file was removed or truncated"
+			      : "its -blocks file was removed or truncated");
+}
+
+void db_forget_files(struct db *d)
+{
+	d->file = d->log = d->block_file = (struct file_mark){ 0 };
+}
+
+static uint64_t with_reserve(uint64_t bytes)
+{
+	return bytes + RESERVE_MIN +
+	       (bytes < RESERVE_MAX ? bytes : RESERVE_MAX);
+}
+
+uint64_t db_free_space(const struct db *d)
+{
+	struct statvfs disk;
+
+	if (statvfs((*d->config)->peer.state_dir, &disk) != 0 ||
+	    disk.f_blocks == 0)
+		return DB_NUMBER_MAX;
+	return (uint64_t)disk.f_bavail * disk.f_frsize;
+}
+
+bool db_has_room(const struct db *d, uint64_t bytes)
+{
+	return db_free_space(d) >= with_reserve(bytes);
+}
+
+/* Opens a file or directory on btrfs that lacks the attribute NOCOW, and reads
+ * its attributes. Returns -1 for any other. */
+static int open_if_copied_on_write(const char *path, int *attributes)
+{
+	struct statfs disk;
+	int fd;
+
+	if (statfs(path, &disk) != 0 ||
+	    (uint32_t)disk.f_type != BTRFS_SUPER_MAGIC)
+		return -1;
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0 || (ioctl(fd, FS_IOC_GETFLAGS, attributes) == 0 &&
+		       (*attributes & FS_NOCOW_FL) == 0))
+		return fd;
+	files_close(fd);
+	return -1;
+}
+
+/* btrfs frees an extent only when all of it has been overwritten, so files that
+ * are reused in parts would take several times their size. The attribute works
+ * only for new files, which inherit it from the directory. */
+void db_avoid_copy_on_write(struct db *d)
+{
+	static const char *const suffixes[] = { "", DB_BLOCKS };
+	int attributes = 0;
+	int fd = open_if_copied_on_write((*d->config)->peer.state_dir,
+					 &attributes);
+
+	attributes |= FS_NOCOW_FL;
+	d->copied_on_write =
+		fd >= 0 && ioctl(fd, FS_IOC_SETFLAGS, &attributes) != 0;
+	files_close(fd);
+	for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+		fd = open_if_copied_on_write(db_name(d->path, suffixes[i]).s,
+					     &attributes);
+		d->copied_on_write |= fd >= 0;
+		files_close(fd);
+	}
+}
+
+bool db_is_copied_on_write(const struct db *d)
+{
+	return d->copied_on_write;
+}
+
+void db_limit_preallocation(int fd)
+{
+	struct fsxattr attributes = { 0 };
+	struct statfs disk;
+
+	if (fstatfs(fd, &disk) != 0 ||
+	    (uint32_t)disk.f_type != XFS_SUPER_MAGIC ||
+	    ioctl(fd, FS_IOC_FSGETXATTR, &attributes) != 0 ||
+	    (attributes.flags & FS_XFLAG_EXTSIZE) != 0)
+		return;
+	attributes.flags |= FS_XFLAG_EXTSIZE;
+	attributes.extent_bytes = XFS_STEP_BYTES;
+	(void)ioctl(fd, FS_IOC_FSSETXATTR, &attributes);
+}
+
+static bool sync_directory(const struct db *d)
+{
+	int fd = open((*d->config)->peer.state_dir,
+		      O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	bool good = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL);
+
+	files_close(fd);
+	return good;
+}
+
+bool db_create_blocks(struct db *d)
+{
+	struct db_name name = db_name(d->in_use, DB_BLOCKS);
+
+	d->block_file.inode = 0;
+	if (blocks_open(&d->blocks, name.s, O_RDWR | O_CREAT) != ERR_OK)
+		return false;
+	db_limit_preallocation(d->blocks.fd);
+	return follow_file(name.s, &d->block_file, -1) && sync_directory(d);
+}
+
+static bool move(const char *from, const char *to)
+{
+	return rename(from, to) == 0 || errno == ENOENT;
+}
+
+/* The log goes first: SQLite would delete one that it finds without its file.
+ */
+enum err db_rename_aside(struct db *d, const char *label, struct buf *name)
+{
+	struct db_name aside;
+	unsigned number = 0;
+	char suffix[24];
+
+	do {
+		snprintf(suffix, sizeof suffix, ".%s-%u", label, ++number);
+		aside = db_name(d->path, suffix);
+	} while (access(aside.s, F_OK) == 0);
+	db_forget_files(d);
+	if (!move(db_name(d->path, DB_LOG).s, db_name(aside.s, DB_LOG).s) ||
+	    !move(db_name(d->path, DB_BLOCKS).s,
+		  db_name(aside.s, DB_BLOCKS).s) ||
+	    !move(d->path, aside.s))
+		return db_fail_with_errno(d);
+	buf_str(name, strrchr(aside.s, '/') + 1);
+	return ERR_OK;
+}
+
+void db_discard_successor(struct db *d)
+{
+	(void)unlink(db_name(d->path, DB_SUCCESSOR).s);
+	(void)unlink(db_name(d->path, DB_SUCCESSOR DB_LOG).s);
+	db_forget_files(d);
+}
+
+static int64_t modified_ms(const struct stat *st)
+{
+	return (int64_t)st->st_mtim.tv_sec * 1000 +
+	       st->st_mtim.tv_nsec / 1000000;
+}
+
+/* Deletes a finished successor that is older than the file, because an older
+ * release has then used the directory since. */
+void db_discard_leftovers(struct db *d)
+{
+	struct db_name ready = db_name(d->path, ".ready");
+	struct stat file, successor;
+
+	db_discard_successor(d);
+	if (stat(ready.s, &successor) == 0 && stat(d->path, &file) == 0 &&
+	    modified_ms(&file) > modified_ms(&successor))
+		(void)unlink(ready.s);
+}
+
+enum err db_begin_successor(struct db *d, uint64_t bytes)
+{
+	db_discard_successor(d);
+	if (!db_has_room(d, bytes + bytes / 8)) {
+		snprintf(d->error, sizeof d->error,
+			 "the file is damaged, and a new one needs %llu MiB of "
+			 "free space",
+			 (unsigned long long)(with_reserve(bytes + bytes / 8) >>
+					      20) +
+				 1);
+		return ERR_SYSTEM;
+	}
+	snprintf(d->in_use, sizeof d->in_use, "%.*s" DB_SUCCESSOR,
+		 DB_PATH_MAX - 8, d->path);
+	return ERR_OK;
+}
+
+enum err db_seal_successor(struct db *d)
+{
+	if (rename(db_name(d->path, DB_SUCCESSOR).s,
+		   db_name(d->path, ".ready").s) != 0 ||
+	    !sync_directory(d))
+		return db_fail_with_errno(d);
+	db_discard_successor(d);
+	return ERR_OK;
+}
+
+enum err db_replace_file(struct db *d, const char *suffix)
+{
+	db_forget_files(d);
+	if ((unlink(db_name(d->path, DB_LOG).s) != 0 && errno != ENOENT) ||
+	    !sync_directory(d) ||
+	    rename(db_name(d->path, suffix).s, d->path) != 0 ||
+	    !sync_directory(d))
+		return db_fail_with_errno(d);
+	return ERR_OK;
+}
+
+enum err db_finish_succession(struct db *d, struct buf *aside)
+{
+	if (access(db_name(d->path, ".ready").s, F_OK) != 0)
+		return ERR_OK;
+	if (access(d->path, F_OK) == 0 &&
+	    db_rename_aside(d, "damaged", aside) != ERR_OK)
+		return ERR_SYSTEM;
+	return db_replace_file(d, ".ready");
+}

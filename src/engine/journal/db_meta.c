@@ -1,0 +1,364 @@
+/* Reads and writes the journal's metadata: its network, its clock, and the runs
+ * that wrote it. */
+#include "engine/journal/db_impl.h"
+
+#include "base/crypto.h"
+#include "io/net/seed_names.h"
+#include "io/os/clock.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define ROUNDING_MS 2 /* error of two clocks; errs toward less downtime */
+#define SKEW_MS 20    /* a smaller step of the wall clock is ignored */
+
+struct meta {
+	uint64_t id;
+	const char *network, *seeds, *key_ids, *downtimes;
+	bool keyed, has_boot;
+	int64_t time_ms, skew_ms, unnamed_ms, newest_ms, boot_ms;
+};
+
+/* --- the network --- */
+
+/* Guesses whether a file of 0.3.0, which does not record its keys, belongs to
+ * this network: it does if the key file is older than it, or if its seeds are
+ * the configured ones under other names. */
+static bool seems_ours(const struct config *c, const struct meta *m)
+{
+	struct stat st;
+
+	return stat(c->security.key_file, &st) != 0 ||
+	       st.st_mtime <= (m->time_ms + m->skew_ms) / 1000 ||
+	       seed_names_meet(c, m->seeds);
+}
+
+static bool has_our_key(const struct db *d, const struct meta *m)
+{
+	char ours[KEYS_IDS_MAX], *rest;
+
+	if (*m->key_ids == '\0')
+		return seems_ours(*d->config, m);
+	keys_ids(d->keys, ours);
+	for (char *id = strtok_r(ours, " ", &rest); id != NULL;
+	     id = strtok_r(NULL, " ", &rest))
+		if (strstr(m->key_ids, id) != NULL)
+			return true;
+	return false;
+}
+
+static const char *foreign_reason(const struct db *d, const struct meta *m)
+{
+	const struct config *c = *d->config;
+
+	if (network_differs(m->network, c->peer.network))
+		return "it belongs to a network with another name";
+	if (m->keyed && d->keys == NULL)
+		return "it was written with a key, and none is set";
+	if (config_seeds_meet(c, m->seeds, strlen(m->seeds)))
+		return NULL;
+	if (!m->keyed)
+		return "it belongs to a network with other seeds";
+	return has_our_key(d, m) ? NULL
+				 : "it belongs to a network with other seeds "
+				   "and another key";
+}
+
+/* Makes the current seeds and keys those of the file. */
+static void adopt_network(struct db *d)
+{
+	struct buf seeds = { 0 };
+	char ids[KEYS_IDS_MAX];
+
+	config_seeds_print(*d->config, &seeds);
+	keys_ids(d->keys, ids);
+	if (buf_text(&seeds) == NULL ||
+	    (strcmp(seeds.data, buf_said(&d->seeds)) == 0 &&
+	     strcmp(ids, d->key_ids) == 0)) {
+		buf_free(&seeds);
+		return;
+	}
+	buf_free(&d->seeds);
+	d->seeds = seeds;
+	memcpy(d->key_ids, ids, sizeof ids);
+	d->outdated = true;
+}
+
+/* --- the clock --- */
+
+/* Records a step of the wall clock. A step backwards is subtracted from the
+ * latest downtimes, which that clock had measured. */
+static void follow_wall_clock(struct db *d)
+{
+	int64_t now_ms = clock_ms() + d->offset_ms;
+	int64_t skew_ms = clock_wall_ms() - now_ms;
+
+	if (llabs(skew_ms - d->skew_ms) <= SKEW_MS)
+		return;
+	downtimes_refute(&d->downtimes, d->skew_ms - skew_ms);
+	d->skew_ms = skew_ms;
+	d->outdated = true;
+}
+
+static bool next_number(const char **text, int64_t *out)
+{
+	char *end;
+
+	*out = strtoll(*text, &end, 10);
+	if (end == *text || *out < -DB_NUMBER_MAX || *out > DB_NUMBER_MAX)
+		return false;
+	*text = end;
+	return true;
+}
+
+static void read_downtimes(struct db *d, const char *text)
+{
+	d->downtimes.n = 0;
+	for (struct downtime p; next_number(&text, &p.from_ms) &&
+				next_number(&text, &p.to_ms) &&
+				next_number(&text, &p.refuted_ms);) {
+		p.from_ms -= d->offset_ms;
+		p.to_ms -= d->offset_ms;
+		downtimes_add(&d->downtimes, p);
+	}
+}
+
+/* Returns a lower bound of the downtime since then_ms, from clock_ms alone.
+ * That clock has either kept running, or restarted at a later boot. */
+static int64_t proven_downtime(const struct meta *m, int64_t then_ms)
+{
+	int64_t now_ms = clock_ms(), uptime_ms = then_ms - m->boot_ms;
+
+	if (!m->has_boot || uptime_ms < 0)
+		return 0;
+	return now_ms >= uptime_ms ? now_ms - uptime_ms : now_ms;
+}
+
+/* Resumes the file's clock, and records the downtime since its last write. The
+ * wall clock gives the downtime, unless it has gone back. Only the part that
+ * clock_ms cannot prove is recorded, since only that can be wrong. */
+static void adopt_clock(struct db *d, const struct meta *m)
+{
+	int64_t then_ms = m->newest_ms > m->time_ms ? m->newest_ms : m->time_ms;
+	int64_t now_ms = clock_wall_ms() - m->skew_ms - ROUNDING_MS;
+	struct downtime down = { .to_ms = clock_ms() };
+
+	d->offset_ms = (now_ms > then_ms ? now_ms : then_ms) - down.to_ms;
+	d->skew_ms = m->skew_ms;
+	read_downtimes(d, m->downtimes);
+	down.from_ms = then_ms - d->offset_ms;
+	down.to_ms -= proven_downtime(m, then_ms);
+	if (down.to_ms - down.from_ms > SKEW_MS)
+		downtimes_add(&d->downtimes, down);
+	follow_wall_clock(d);
+}
+
+bool db_refresh(struct db *d, bool accepted)
+{
+	follow_wall_clock(d);
+	if (accepted || d->keys == NULL)
+		adopt_network(d);
+	return d->outdated;
+}
+
+/* --- reading --- */
+
+static void begin_file(struct db *d, uint64_t id)
+{
+	d->id = id;
+	d->progress = READ_NOTHING;
+	d->read_to = INT64_MIN;
+	d->left_out = false;
+	d->unnamed_ms = INT64_MIN;
+}
+
+static void initialize(struct db *d)
+{
+	uint64_t chance;
+
+	crypto_random(&chance, sizeof chance);
+	begin_file(d, chance % SEQ_MAX + 1);
+	d->offset_ms = clock_wall_ms() - clock_ms();
+	d->skew_ms = 0;
+	adopt_network(d);
+}
+
+static enum err adopt(struct db *d, const struct meta *m)
+{
+	const char *foreign = m->id != d->id ? foreign_reason(d, m) : NULL;
+
+	if (foreign != NULL)
+		return db_fail(d, ERR_NETWORK, foreign);
+	if (m->id == d->id)
+		return ERR_OK;
+	begin_file(d, m->id);
+	adopt_clock(d, m);
+	if (m->unnamed_ms != 0)
+		d->unnamed_ms = m->unnamed_ms - d->offset_ms;
+	buf_reset(&d->seeds);
+	buf_str(&d->seeds, m->seeds);
+	snprintf(d->key_ids, sizeof d->key_ids, "%s", m->key_ids);
+	if (*d->key_ids == '\0')
+		adopt_network(d);
+	return ERR_OK;
+}
+
+static enum err parse_meta(struct db *d, sqlite3_stmt *row)
+{
+	bool bad = false;
+	struct meta m = { .network = db_text(row, 1),
+			  .seeds = db_text(row, 2),
+			  .keyed = sql.column_int64(row, 3) != 0,
+			  .has_boot = sql.column_int64(row, 7) != 0,
+			  .key_ids = db_text(row, 8),
+			  .downtimes = db_text(row, 10) };
+
+	m.id = (uint64_t)db_number(row, 0, &bad);
+	m.time_ms = db_number(row, 4, &bad);
+	m.skew_ms = db_number(row, 5, &bad);
+	m.unnamed_ms = db_number(row, 6, &bad);
+	m.boot_ms = db_number(row, 9, &bad);
+	m.newest_ms = db_number(row, 13, &bad);
+	if (bad || m.id == 0 || m.id > SEQ_MAX)
+		return db_result(d, SQLITE_CORRUPT);
+	return adopt(d, &m);
+}
+
+/* Reads the earlier runs, and places this run's positions after all that are in
+ * the file. Adding to last_row keeps them apart from positions restored from a
+ * file that this one has replaced. */
+static int read_starts(struct db *d)
+{
+	sqlite3_stmt *row = d->statements[GET_STARTS];
+	struct db_starts *s = &d->starts;
+	int64_t last_row = 0;
+	bool bad = false;
+	int rc = db_query(d,
+			  "SELECT max(n) FROM (SELECT max(id) n FROM batches "
+			  "UNION SELECT max(base, lost) FROM starts)",
+			  &last_row);
+
+	if (rc != SQLITE_OK)
+		return rc;
+	last_row += d->last_row;
+	d->lost = INT64_MIN;
+	for (s->n = 0; s->n < DB_STARTS_MAX && sql.step(row) == SQLITE_ROW;
+	     s->n++) {
+		s->v[s->n].incarnation = (uint64_t)db_number(row, 0, &bad);
+		s->v[s->n].base = db_number(row, 1, &bad) - last_row;
+		if (s->n == 0)
+			d->lost = db_number(row, 2, &bad) - last_row;
+	}
+	rc = sql.reset(row);
+	if (rc != SQLITE_OK || bad)
+		return bad ? SQLITE_CORRUPT : rc;
+	d->last_row = last_row;
+	d->progress = READ_STARTS;
+	return SQLITE_OK;
+}
+
+enum err db_read_meta(struct db *d)
+{
+	sqlite3_stmt *meta = d->statements[GET_META];
+	int rc = sql.step(meta);
+	enum err e = rc == SQLITE_ROW ? parse_meta(d, meta) : db_result(d, rc);
+
+	(void)sql.reset(meta);
+	if (rc == SQLITE_DONE)
+		initialize(d);
+	d->outdated = true;
+	if (e != ERR_OK || d->progress != READ_NOTHING ||
+	    d->kind != DB_MESSAGES)
+		return e;
+	return db_result(d, read_starts(d));
+}
+
+/* --- writing --- */
+
+static int put_meta(struct db *d)
+{
+	struct call c = { .statement = d->statements[PUT_META] };
+
+	call_number(&c, (int64_t)d->id);
+	call_text(&c, (*d->config)->peer.network);
+	call_text(&c, buf_text(&d->seeds));
+	call_number(&c, d->keys != NULL);
+	call_number(&c, clock_ms() + d->offset_ms);
+	call_number(&c, d->skew_ms);
+	call_number(&c, d->unnamed_ms != INT64_MIN
+				? d->unnamed_ms + d->offset_ms
+				: 0);
+	return call_run(&c);
+}
+
+static int put_context(struct db *d)
+{
+	struct call c = { .statement = d->statements[PUT_CONTEXT] };
+	struct buf text = { 0 };
+
+	for (size_t i = 0; i < d->downtimes.n; i++) {
+		const struct downtime *p = &d->downtimes.v[i];
+
+		buf_fmt(&text, "%s%lld %lld %lld", i > 0 ? " " : "",
+			(long long)p->from_ms + d->offset_ms,
+			(long long)p->to_ms + d->offset_ms,
+			(long long)p->refuted_ms);
+	}
+	call_number(&c, (int64_t)d->id);
+	call_text(&c, d->key_ids);
+	call_number(&c, d->offset_ms);
+	call_text(&c, buf_text(&text));
+	call_text(&c, (*d->config)->peer.network);
+	call_text(&c, buf_text(&d->seeds));
+	buf_free(&text);
+	return call_run(&c);
+}
+
+/* Writes this run's row of `starts`. It is updated if possible, which writes
+ * one page less than replacing it. */
+static int put_start(struct db *d)
+{
+	struct call c = {
+		.statement = d->statements[d->outdated ? PUT_START : PUT_LOST]
+	};
+
+	call_number(&c, (int64_t)d->incarnation);
+	call_number(&c, d->last_row);
+	call_number(&c, d->lost != INT64_MIN ? d->last_row + d->lost : 0);
+	return call_run(&c);
+}
+
+int db_write_network(struct db *d)
+{
+	int rc = d->outdated ? put_meta(d) : SQLITE_OK;
+
+	if (d->outdated && rc == SQLITE_OK)
+		rc = put_context(d);
+	d->outdated = false;
+	return rc;
+}
+
+int db_write_meta(struct db *d, const struct store_changes *c)
+{
+	bool starts = d->outdated || c->lost != d->lost;
+	bool meta = d->outdated || c->unnamed_ms != d->unnamed_ms;
+	int rc = SQLITE_OK;
+
+	d->lost = c->lost;
+	d->unnamed_ms = c->unnamed_ms;
+	if (starts)
+		rc = put_start(d);
+	if (meta && rc == SQLITE_OK)
+		rc = put_meta(d);
+	if (d->outdated && rc == SQLITE_OK)
+		rc = put_context(d);
+	if (d->outdated && rc == SQLITE_OK)
+		rc = db_exec(d,
+			     "DELETE FROM starts WHERE rowid IN (SELECT rowid "
+			     "FROM starts ORDER BY rowid DESC LIMIT -1 "
+			     "OFFSET 256)");
+	d->outdated = false;
+	return rc;
+}

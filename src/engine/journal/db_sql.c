@@ -1,0 +1,130 @@
+/* Statements and their results. */
+#include "engine/journal/db_impl.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+enum err db_fail(struct db *d, enum err e, const char *reason)
+{
+	snprintf(d->error, sizeof d->error, "%s", reason);
+	d->unreadable = d->locked = false;
+	return e;
+}
+
+enum err db_fail_with_errno(struct db *d)
+{
+	return db_fail(d, ERR_SYSTEM, strerror(errno));
+}
+
+enum err db_out_of_memory(struct db *d)
+{
+	return db_fail(d, ERR_SYSTEM, err_text(ERR_NOMEM));
+}
+
+sqlite3_file *db_file(struct db *d, bool log)
+{
+	sqlite3_file *file = NULL;
+
+	if (d->handle != NULL)
+		(void)sql.file_control(d->handle, "main",
+				       log ? SQLITE_FCNTL_JOURNAL_POINTER
+					   : SQLITE_FCNTL_FILE_POINTER,
+				       &file);
+	return file != NULL && file->pMethods != NULL ? file : NULL;
+}
+
+/* Whether the last failed call on the file or its log had that errno. */
+static bool failed_with(struct db *d, int error)
+{
+	int last[2] = { 0, 0 };
+
+	for (int i = 0; i < 2; i++) {
+		sqlite3_file *file = db_file(d, i == 1);
+
+		if (file != NULL)
+			(void)file->pMethods->xFileControl(
+				file, SQLITE_FCNTL_LAST_ERRNO, &last[i]);
+	}
+	return last[0] == error || last[1] == error;
+}
+
+/* Our statements are valid, so SQLITE_ERROR means a damaged table. SQLite also
+ * reports EIO, ENXIO and ERANGE from a read as corruption, so errno decides. */
+enum err db_result(struct db *d, int rc)
+{
+	int kind = rc & 0xff;
+
+	if (rc == SQLITE_OK || rc == SQLITE_DONE)
+		return ERR_OK;
+	if (kind == SQLITE_CORRUPT || kind == SQLITE_NOTADB ||
+	    kind == SQLITE_ERROR) {
+		if (!failed_with(d, EIO) && !failed_with(d, ENXIO) &&
+		    !failed_with(d, ERANGE))
+			return db_fail(d, ERR_SYNTAX, "the file is damaged");
+		rc = SQLITE_IOERR_READ;
+	}
+	kind = failed_with(d, ENOSPC) || failed_with(d, EDQUOT) ? SQLITE_FULL
+								: rc;
+	(void)db_fail(d, ERR_SYSTEM, sql.errstr(kind));
+	/* A failed read of the header during the open has no extended code. */
+	d->unreadable = rc == SQLITE_IOERR || rc == SQLITE_IOERR_READ ||
+			rc == SQLITE_IOERR_CORRUPTFS;
+	d->locked = (rc & 0xff) == SQLITE_BUSY;
+	/* Linux reports a failed write-back once, and never retries it. */
+	d->lost_writes |= rc == SQLITE_IOERR_FSYNC;
+	return ERR_SYSTEM;
+}
+
+int db_exec(struct db *d, const char *text)
+{
+	return sql.exec(d->handle, text, NULL, NULL, NULL);
+}
+
+const char *db_text(sqlite3_stmt *row, int column)
+{
+	const char *text = (const char *)sql.column_text(row, column);
+
+	return text != NULL ? text : "";
+}
+
+int64_t db_number(sqlite3_stmt *row, int column, bool *bad)
+{
+	int64_t value = sql.column_int64(row, column);
+
+	*bad |= value < -DB_NUMBER_MAX || value > DB_NUMBER_MAX;
+	return *bad ? 0 : value;
+}
+
+int db_query(struct db *d, const char *text, int64_t *value)
+{
+	sqlite3_stmt *row = NULL;
+	int rc = sql.prepare_v2(d->handle, text, -1, &row, NULL);
+	bool bad = false;
+
+	if (rc != SQLITE_OK)
+		return rc;
+	*value = sql.step(row) == SQLITE_ROW ? db_number(row, 0, &bad) : 0;
+	rc = sql.finalize(row);
+	return bad ? SQLITE_CORRUPT : rc;
+}
+
+void call_number(struct call *c, int64_t value)
+{
+	(void)sql.bind_int64(c->statement, ++c->bound, value);
+}
+
+void call_text(struct call *c, const char *text)
+{
+	if (text == NULL || sql.bind_text(c->statement, ++c->bound, text, -1,
+					  SQLITE_TRANSIENT) != SQLITE_OK)
+		c->rc = SQLITE_NOMEM;
+}
+
+int call_run(struct call *c)
+{
+	if (c->rc != SQLITE_OK)
+		return c->rc;
+	(void)sql.step(c->statement);
+	return sql.reset(c->statement);
+}

@@ -1,0 +1,173 @@
+/* Syncs the block file and the log. During a burst a second thread does that
+ * early, so that the commits go on and little is left when the sync is due. */
+#include "engine/journal/db_impl.h"
+
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "io/os/thread.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#define BUDGET_MIN (UINT64_C(12) << 20)
+#define DROPPED_MAX (UINT64_C(16) << 20) /* of blocks, which a sync frees */
+/* The log is synced at this interval, so that a checkpoint has little left. */
+#define LOG_AHEAD_BYTES (1 << 20)
+#define MEASURABLE_BYTES (UINT64_C(1) << 20)
+
+/* Syncs both files in a background thread. Closing log_fd is safe, because
+ * SQLite holds no lock on its log that this could drop. */
+static void *run_job(void *arg)
+{
+	struct sync_job *job = arg;
+
+	job->failed = job->block_fd >= 0 && fdatasync(job->block_fd) != 0;
+	job->failed |= fdatasync(job->log_fd) != 0;
+	job->took_ms = clock_ms() - job->began_ms;
+	files_close(job->log_fd);
+	job->done = true;
+	return NULL;
+}
+
+/* Makes the job cover all commits so far. */
+static void prepare_job(struct db *d)
+{
+	d->job = (struct sync_job){ .block_fd = d->blocks.fd,
+				    .serial = d->blocks.serial,
+				    .bytes = d->unsynced_bytes,
+				    .began_ms = clock_ms() };
+	d->unsynced_bytes = 0;
+	d->synced_pages = d->log_pages;
+	blocks_advance(&d->blocks, BLOCK_DROPPED, BLOCK_SYNCING);
+}
+
+static int record_job(struct db *d)
+{
+	struct call c = { .statement = d->statements[PUT_SYNCED] };
+	struct sync_job *job = &d->job;
+
+	if (job->failed)
+		return SQLITE_IOERR_FSYNC;
+	blocks_advance(&d->blocks, BLOCK_SYNCING, BLOCK_FREE);
+	d->synced_ms = job->began_ms;
+	if (job->bytes >= MEASURABLE_BYTES)
+		d->bytes_per_ms = job->bytes / (uint64_t)(job->took_ms + 1);
+	job->bytes = 0;
+	if (job->serial == d->synced_serial)
+		return SQLITE_OK;
+	d->synced_serial = job->serial;
+	call_number(&c, (int64_t)job->serial);
+	return call_run(&c);
+}
+
+static bool join_job(struct db *d)
+{
+	bool ran = d->job.running;
+
+	if (ran)
+		thread_join(d->job.thread);
+	d->job.running = false;
+	return ran;
+}
+
+static enum err await_job(struct db *d)
+{
+	return join_job(d) ? db_result(d, record_job(d)) : ERR_OK;
+}
+
+/* Uses SQLite's own descriptor, which also syncs the directory of a new log. */
+static bool sync_files(struct db *d, bool blocks)
+{
+	sqlite3_file *log = db_file(d, true);
+	bool good = !blocks || fdatasync(d->blocks.fd) == 0;
+
+	return (log == NULL ||
+		log->pMethods->xSync(log, SQLITE_SYNC_NORMAL) == SQLITE_OK) &&
+	       good;
+}
+
+enum err db_sync(struct db *d)
+{
+	enum err e = await_job(d);
+
+	if (e != ERR_OK)
+		return e;
+	prepare_job(d);
+	d->job.failed = !sync_files(d, d->job.serial > d->synced_serial);
+	d->job.took_ms = clock_ms() - d->job.began_ms;
+	if (!d->job.failed && db_watch_files(d) != ERR_OK)
+		return ERR_SYSTEM;
+	return db_result(d, record_job(d));
+}
+
+bool db_sync_to_close(struct db *d)
+{
+	bool failed = join_job(d) && d->job.failed;
+
+	d->job.bytes = d->unsynced_bytes = 0;
+	return (d->progress != READ_ALL || *d->read_only != '\0' ||
+		sync_files(d, d->blocks.fd >= 0)) &&
+	       !failed;
+}
+
+static enum err start_job(struct db *d)
+{
+	int fd = open(db_name(d->in_use, DB_LOG).s, O_RDWR | O_CLOEXEC);
+
+	if (fd < 0)
+		return db_sync(d);
+	prepare_job(d);
+	d->job.log_fd = fd;
+	d->job.running = true;
+	if (thread_start(&d->job.thread, run_job, &d->job, "sync") == ERR_OK)
+		return ERR_OK;
+	d->job.running = false;
+	files_close(fd);
+	return db_sync(d);
+}
+
+/* Returns the limit of unsynced bytes: the amount that the disk writes within
+ * [store] sync. Beyond it, a power loss could lose messages that are older than
+ * that interval. */
+static uint64_t budget(const struct db *d)
+{
+	uint64_t bytes =
+		d->bytes_per_ms * (uint64_t)(*d->config)->store.sync_ms;
+
+	return bytes > BUDGET_MIN ? bytes : BUDGET_MIN;
+}
+
+static bool must_wait(const struct db *d)
+{
+	const struct blocks *b = &d->blocks;
+
+	return d->unsynced_bytes + d->job.bytes > budget(d) ||
+	       (b->counts[BLOCK_DROPPED] + b->counts[BLOCK_SYNCING] > 0 &&
+		blocks_room(b, d->blocks_max) < SAVE_BYTES);
+}
+
+static bool should_start(const struct db *d)
+{
+	return d->unsynced_bytes > budget(d) / 2 ||
+	       (d->log_pages - d->synced_pages) * d->page_bytes >=
+		       LOG_AHEAD_BYTES ||
+	       blocks_bytes(&d->blocks, BLOCK_DROPPED) >= DROPPED_MAX ||
+	       (d->unsynced_bytes >= MEASURABLE_BYTES &&
+		clock_ms() - d->unsynced_ms > (*d->config)->store.sync_ms / 2);
+}
+
+enum err db_pace(struct db *d)
+{
+	enum err e = d->job.done || must_wait(d) ? await_job(d) : ERR_OK;
+
+	if (e != ERR_OK || d->job.running)
+		return e;
+	if (must_wait(d))
+		return db_sync(d);
+	return should_start(d) ? start_job(d) : ERR_OK;
+}
+
+int64_t db_synced_ms(const struct db *d)
+{
+	return d->synced_ms;
+}

@@ -1,0 +1,133 @@
+/* Writes batches and the records of runs. */
+#include "engine/journal/db_impl.h"
+
+static void bind_and_free(struct call *c, struct buf *text)
+{
+	call_text(c, buf_text(text));
+	buf_free(text);
+}
+
+static void bind_run(struct call *c, const struct identity *run)
+{
+	call_text(c, addr_text(&run->addr).s);
+	call_number(c, (int64_t)run->incarnation);
+}
+
+static void add_pair(struct buf *text, uint64_t first, int64_t second)
+{
+	buf_fmt(text, "%s%llu %lld", text->len > 0 ? " " : "",
+		(unsigned long long)first, (long long)second);
+}
+
+static void bind_ranges(struct call *c, const struct ranges *set)
+{
+	struct buf text = { 0 };
+
+	for (size_t i = 0; i < set->n; i++)
+		add_pair(&text, set->v[i].first, (int64_t)set->v[i].last);
+	bind_and_free(c, &text);
+}
+
+/* --- rows --- */
+
+static int put_batch(struct db *d, const struct saved_batch *b, bool replaces)
+{
+	const struct batch *batch = b->v.batch;
+	struct db_frames frames = { .bytes = batch->bytes +
+					     batch_item(batch, b->v.first)->at,
+				    .n = slice_bytes(&b->v) };
+	struct call c = { .statement = d->statements[PUT_BATCH] };
+
+	c.rc = db_place_frames(d, replaces, &frames);
+	call_number(&c, d->last_row + b->row);
+	call_number(&c, b->came_ms + d->offset_ms);
+	call_text(&c, addr_is_none(&b->from) ? "" : addr_text(&b->from).s);
+	call_number(&c, b->hops);
+	call_number(&c, b->own + b->single);
+	call_number(&c, batch->key[0] != '\0');
+	call_frames(&c, frames);
+	return call_run(&c);
+}
+
+static int save_batch(struct db *d, const struct saved_batch *b)
+{
+	bool existed;
+	int rc = db_release_row(d, d->last_row + b->row, &existed);
+
+	return rc == SQLITE_OK ? put_batch(d, b, existed) : rc;
+}
+
+static int put_run(struct db *d, const struct saved_run *r)
+{
+	struct call c = { .statement = d->statements[PUT_RUN] };
+	struct buf timeline = { 0 };
+
+	bind_run(&c, &r->id);
+	call_number(&c, r->own);
+	call_number(&c, (int64_t)r->acked);
+	call_number(&c, r->dated);
+	call_number(&c, (int64_t)r->undated);
+	call_number(&c, r->active_ms + d->offset_ms);
+	bind_ranges(&c, &r->evicted);
+	bind_ranges(&c, &r->absent);
+	for (size_t i = 0; i < r->stamp_count; i++)
+		add_pair(&timeline, r->stamps[i].seq,
+			 r->stamps[i].ms + d->offset_ms);
+	bind_and_free(&c, &timeline);
+	return call_run(&c);
+}
+
+static int drop_run(struct db *d, const struct identity *id)
+{
+	struct call c = { .statement = d->statements[DROP_RUN] };
+
+	bind_run(&c, id);
+	return call_run(&c);
+}
+
+static int drop_batch(struct db *d, int64_t row)
+{
+	struct call c = { .statement = d->statements[DROP_BATCH] };
+	bool existed;
+
+	c.rc = db_release_row(d, d->last_row + row, &existed);
+	call_number(&c, d->last_row + row);
+	return call_run(&c);
+}
+
+/* --- transactions; closing the file rolls a failed one back --- */
+
+enum err db_append(struct db *d, const struct saved_batch *b)
+{
+	enum err e = db_watch_files(d);
+
+	return e == ERR_OK ? db_result(d, put_batch(d, b, false)) : e;
+}
+
+enum err db_apply(struct db *d, const struct store_changes *c)
+{
+	const struct identity *ids = (const void *)c->dropped_runs.data;
+	const int64_t *rows = (const void *)c->dropped_rows.data;
+	const struct saved_run *runs = (const void *)c->runs.data;
+	const struct saved_batch *batches = (const void *)c->batches.data;
+	int rc;
+
+	if (db_watch_files(d) != ERR_OK)
+		return ERR_SYSTEM;
+	rc = db_exec(d, "BEGIN");
+	for (size_t i = 0;
+	     rc == SQLITE_OK && i < c->dropped_runs.len / sizeof *ids; i++)
+		rc = drop_run(d, &ids[i]);
+	for (size_t i = 0;
+	     rc == SQLITE_OK && i < c->dropped_rows.len / sizeof *rows; i++)
+		rc = drop_batch(d, rows[i]);
+	for (size_t i = 0; rc == SQLITE_OK && i < c->runs.len / sizeof *runs;
+	     i++)
+		rc = put_run(d, &runs[i]);
+	for (size_t i = 0;
+	     rc == SQLITE_OK && i < c->batches.len / sizeof *batches; i++)
+		rc = save_batch(d, &batches[i]);
+	if (rc == SQLITE_OK)
+		rc = db_write_meta(d, c);
+	return db_result(d, rc == SQLITE_OK ? db_exec(d, "COMMIT") : rc);
+}

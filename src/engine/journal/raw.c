@@ -1,0 +1,401 @@
+#include "engine/journal/raw.h"
+
+#include "base/big_endian.h"
+#include "base/buf.h"
+#include "io/os/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PAGE_MAX 65536
+#define LARGE_PAGE 16384
+#define LOG_HEAD 32
+#define FRAME_HEAD 24
+#define ROW_MAX (UINT64_C(64) << 20)
+#define PADDING 32 /* so that the numbers at the end of a page can be read */
+#define FREE (-1)
+
+enum page_type { INDEX_BRANCH = 2, INDEX_LEAF = 10, TABLE_LEAF = 13 };
+
+struct image {
+	struct raw_scan *scan;
+	int fd, log_fd;
+	size_t page_bytes;
+	off_t intact_bytes; /* of the log: up to the last commit that SQLite
+			       sees */
+	bool broken;        /* the log has commits after a bad frame */
+	/* For each page: its offset in the log, 0 if it is in the file, or
+	 * FREE. */
+	off_t *places;
+	size_t pages;
+	struct buf row;
+	uint8_t page[PAGE_MAX + PADDING], other[FRAME_HEAD + PAGE_MAX];
+};
+
+static uint64_t varint(const uint8_t **p)
+{
+	uint64_t value = 0;
+
+	for (int i = 0; i < 8; i++) {
+		value = value << 7 | (**p & 0x7f);
+		if (*(*p)++ < 0x80)
+			return value;
+	}
+	return value << 8 | *(*p)++;
+}
+
+static bool read_at(struct image *m, int fd, void *to, size_t n, off_t at)
+{
+	ssize_t got = pread(fd, to, n, at);
+
+	m->scan->reads++;
+	m->scan->failed_reads += got < 0;
+	return got == (ssize_t)n;
+}
+
+/* Takes the page size from a header, if it is a valid one. */
+static void note_page_size(struct image *m, uint64_t bytes)
+{
+	if (bytes >= 512 && bytes <= PAGE_MAX && (bytes & (bytes - 1)) == 0)
+		m->page_bytes = (size_t)bytes;
+}
+
+/* --- the log --- */
+
+/* Continues the log's checksum. Its words are in the writer's byte order. */
+static void add_to_sum(uint32_t sum[2], const uint8_t *p, size_t n)
+{
+	for (uint32_t words[2]; n > 0; p += 8, n -= 8) {
+		memcpy(words, p, 8);
+		sum[0] += words[0] + sum[1];
+		sum[1] += words[1] + sum[0];
+	}
+}
+
+/* Compares a sum with the stored one, and continues with the stored one. */
+static bool match_sum(uint32_t sum[2], const uint8_t *stored)
+{
+	uint64_t computed = (uint64_t)sum[0] << 32 | sum[1];
+
+	sum[0] = (uint32_t)big_endian(stored, 4);
+	sum[1] = (uint32_t)big_endian(stored + 4, 4);
+	return computed == big_endian(stored, 8);
+}
+
+/* Finds the salt that tells current frames from those of an earlier pass. If
+ * the header is damaged, the second frame has it, too. */
+static bool read_log_head(struct image *m, uint8_t head[LOG_HEAD],
+			  uint32_t sum[2])
+{
+	bool read = m->log_fd >= 0 && read_at(m, m->log_fd, head, LOG_HEAD, 0);
+
+	add_to_sum(sum, head, 24);
+	if (read && head[0] != 0 && match_sum(sum, head + 24)) {
+		note_page_size(m, big_endian(head + 8, 4));
+		return true;
+	}
+	if (m->log_fd >= 0)
+		(void)read_at(
+			m, m->log_fd, head + 16, 8,
+			(off_t)(LOG_HEAD + FRAME_HEAD + m->page_bytes + 8));
+	return false;
+}
+
+/* Notes the latest intact version of each page in `size` bytes of the log. */
+static void read_log(struct image *m, off_t size)
+{
+	uint8_t head[LOG_HEAD] = { 0 }, *frame = m->other;
+	uint32_t sum[2] = { 0, 0 };
+	bool whole = read_log_head(m, head, sum);
+	size_t step = FRAME_HEAD + m->page_bytes;
+	size_t failed = m->scan->failed_reads;
+
+	for (size_t i = 0; i < m->pages; i++)
+		m->places[i] = 0;
+	for (off_t at = LOG_HEAD; at + (off_t)step <= size; at += (off_t)step) {
+		bool good = read_at(m, m->log_fd, frame, step, at);
+		uint64_t number = big_endian(frame, 4);
+
+		add_to_sum(sum, frame, 8);
+		add_to_sum(sum, frame + FRAME_HEAD, m->page_bytes);
+		good &= match_sum(sum, frame + 16) && number > 0 &&
+			memcmp(frame + 8, head + 16, 8) == 0;
+		whole &= good;
+		if (good && big_endian(frame + 4, 4) != 0) { /* a commit */
+			m->broken |= !whole;
+			m->intact_bytes =
+				whole ? at + (off_t)step : m->intact_bytes;
+		}
+		if (good && number <= m->pages)
+			m->places[number - 1] = at + FRAME_HEAD;
+	}
+	if (failed == 0 || m->intact_bytes > 0) /* the beginning is readable */
+		m->scan->failed_tail += m->scan->failed_reads - failed;
+}
+
+/* --- pages --- */
+
+static bool read_page(struct image *m, uint64_t number, uint8_t *to)
+{
+	off_t at = number - 1 < m->pages ? m->places[number - 1] : FREE;
+
+	if (at != 0)
+		return at != FREE &&
+		       read_at(m, m->log_fd, to, m->page_bytes, at);
+	return read_at(m, m->fd, to, m->page_bytes,
+		       (off_t)((number - 1) * m->page_bytes));
+}
+
+/* Marks the pages of the freelist, which still hold deleted rows. */
+static void skip_free_pages(struct image *m)
+{
+	uint64_t trunk =
+		read_page(m, 1, m->page) ? big_endian(m->page + 32, 4) : 0;
+
+	for (; read_page(m, trunk, m->page); trunk = big_endian(m->page, 4)) {
+		uint64_t count = big_endian(m->page + 4, 4);
+
+		if (count > m->page_bytes / 4 - 2)
+			return;
+		m->places[trunk - 1] = FREE;
+		for (size_t i = 0; i < count; i++) {
+			uint64_t leaf = big_endian(m->page + 8 + 4 * i, 4);
+
+			if (leaf - 1 < m->pages)
+				m->places[leaf - 1] = FREE;
+		}
+	}
+}
+
+/* Returns how much of a row lies in its own page. */
+static size_t local_bytes(size_t page, bool index, size_t size)
+{
+	size_t most = index ? (page - 12) * 64 / 255 - 23 : page - 35;
+	size_t least = (page - 12) * 32 / 255 - 23, rest;
+
+	if (size <= most)
+		return size;
+	rest = least + (size - least) % (page - 4);
+	return rest <= most ? rest : least;
+}
+
+/* Copies a row into m->row, with the parts in overflow pages. */
+static bool collect_row(struct image *m, const uint8_t *p, size_t size)
+{
+	size_t n = local_bytes(m->page_bytes, m->page[0] != TABLE_LEAF, size);
+
+	buf_reset(&m->row);
+	if (p + n > m->page + m->page_bytes ||
+	    !buf_reserve(&m->row, size + PADDING))
+		return false;
+	buf_add(&m->row, p, n);
+	for (p += n; m->row.len < size; p = m->other) {
+		if (!read_page(m, big_endian(p, 4), m->other))
+			return false;
+		n = size - m->row.len;
+		buf_add(&m->row, m->other + 4,
+			n < m->page_bytes - 4 ? n : m->page_bytes - 4);
+	}
+	memset(m->row.data + size, 0, PADDING);
+	return true;
+}
+
+/* --- rows --- */
+
+/* Decodes a value and advances *p. The journal has no floating-point values. */
+static bool read_value(uint64_t type, const uint8_t **p, const uint8_t *end,
+		       struct raw_value *out)
+{
+	static const uint8_t sizes[12] = { 0, 1, 2, 3, 4, 6, 8, 8 };
+	uint64_t size = type < 12 ? sizes[type] : (type - 12) / 2;
+	uint64_t bits = type == 9;
+
+	if (size > (uint64_t)(end - *p))
+		return false;
+	if (type < 12 && size > 0) {
+		uint64_t sign = UINT64_C(1) << (8 * size - 1);
+
+		bits = (big_endian(*p, (size_t)size) ^ sign) - sign;
+	}
+	out->kind = type == 0       ? RAW_NULL
+		    : type < 12     ? RAW_NUMBER
+		    : type % 2 == 1 ? RAW_TEXT
+				    : RAW_BLOB;
+	out->number = (int64_t)(type < 12 ? bits : size);
+	out->bytes = *p;
+	*p += size;
+	return true;
+}
+
+static bool parse_row(const struct buf *row, struct raw_row *out)
+{
+	const uint8_t *start = (const uint8_t *)row->data, *type = start;
+	uint64_t head = varint(&type);
+	const uint8_t *p, *end = start + row->len;
+
+	if (head > row->len)
+		return false;
+	p = start + head;
+	for (out->n = 0; type < start + head; out->n++)
+		if (out->n == RAW_COLUMNS_MAX ||
+		    !read_value(varint(&type), &p, end, &out->v[out->n]))
+			return false;
+	return out->n > 0 && p == end;
+}
+
+/* Passes on one cell of m->page. Returns false when out of memory. */
+static bool scan_cell(struct image *m, const uint8_t *p)
+{
+	uint64_t size = varint(&p);
+	uint64_t rowid = m->page[0] == TABLE_LEAF ? varint(&p) : 0;
+	struct raw_row row;
+
+	if (size > ROW_MAX || !collect_row(m, p, (size_t)size) ||
+	    !parse_row(&m->row, &row))
+		return !m->row.failed;
+	if (row.v[0].kind == RAW_NULL)
+		row.v[0] = (struct raw_value){ .kind = RAW_NUMBER,
+					       .number = (int64_t)rowid };
+	return m->scan->take(m->scan->ctx, &row);
+}
+
+static bool scan_page(struct image *m)
+{
+	uint8_t type = m->page[0];
+	size_t child = type == INDEX_BRANCH ? 4 : 0; /* a page number */
+	size_t end = 8 + child + 2 * (size_t)big_endian(m->page + 3, 2);
+
+	if ((type != TABLE_LEAF && type != INDEX_LEAF && child == 0) ||
+	    end > m->page_bytes)
+		return true;
+	for (size_t i = 8 + child; i < end; i += 2) {
+		size_t at = (size_t)big_endian(m->page + i, 2);
+
+		if (at >= end && at < m->page_bytes &&
+		    !scan_cell(m, m->page + at + child))
+			return false;
+	}
+	return true;
+}
+
+/* --- files --- */
+
+static off_t size_of(int fd)
+{
+	struct stat st;
+
+	return fstat(fd, &st) == 0 ? st.st_size : 0;
+}
+
+/* Reads the page size from the header. If that is damaged, the large pages of
+ * 0.3.0 are recognized by the first tables, whose rows lie near the end of
+ * their page. */
+static void find_page_size(struct image *m)
+{
+	for (off_t i = 1; i < 8; i++)
+		if (pread(m->fd, m->page, 10, i * LARGE_PAGE) == 10 &&
+		    (m->page[0] == TABLE_LEAF || m->page[0] == INDEX_LEAF) &&
+		    big_endian(m->page + 8, 2) >= LARGE_PAGE / 2)
+			m->page_bytes = LARGE_PAGE;
+	if (read_at(m, m->fd, m->page, 18, 0))
+		note_page_size(m, big_endian(m->page + 16, 2));
+}
+
+/* Returns whether the page is a pointer map, whose first byte can look like
+ * that of a branch page. */
+static bool is_pointer_map(const struct image *m, size_t number)
+{
+	return (number - 2) % (m->page_bytes / 5 + 1) == 0 &&
+	       m->page[0] == INDEX_BRANCH;
+}
+
+static bool scan_pages(struct image *m, off_t log_bytes)
+{
+	uint64_t size; /* a failed checkpoint may have added further pages */
+
+	read_log(m, log_bytes);
+	size = read_page(m, 1, m->page) ? big_endian(m->page + 28, 4)
+					: m->pages;
+	skip_free_pages(m);
+	for (size_t number = 2; number <= m->pages; number++) {
+		size_t failed = m->scan->failed_reads;
+
+		if (read_page(m, number, m->page) &&
+		    !is_pointer_map(m, number) && !scan_page(m))
+			return false;
+		if (number > size)
+			m->scan->failed_tail += m->scan->failed_reads - failed;
+	}
+	return true;
+}
+
+/* Scans the file as of the last intact commit. If the log has a hole, it then
+ * scans the state at the log's end too. Both are needed, because a later commit
+ * may have moved a row into a page that is lost. */
+static enum err scan_file(struct image *m, const char *path)
+{
+	m->fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (m->fd < 0)
+		return ERR_SYSTEM;
+	find_page_size(m);
+	m->pages = (size_t)((size_of(m->fd) + size_of(m->log_fd)) /
+			    (off_t)m->page_bytes);
+	m->places = calloc(m->pages + 1, sizeof *m->places);
+	if (m->places == NULL)
+		return ERR_NOMEM;
+	read_log(m, size_of(m->log_fd));
+	if (!scan_pages(m, m->intact_bytes) ||
+	    (m->broken && !scan_pages(m, size_of(m->log_fd))))
+		return ERR_NOMEM;
+	return ERR_OK;
+}
+
+static enum err check_log(struct image *m, const char *path)
+{
+	(void)path;
+	read_log(m, size_of(m->log_fd));
+	errno = EIO;
+	return m->scan->failed_reads > 0 ? ERR_SYSTEM
+	       : m->broken               ? ERR_SYNTAX
+					 : ERR_OK;
+}
+
+static enum err with_image(const char *path, struct raw_scan *s,
+			   enum err (*work)(struct image *, const char *))
+{
+	struct image *m = calloc(1, sizeof *m);
+	char log[PATH_MAX];
+	enum err e;
+
+	if (m == NULL)
+		return ERR_NOMEM;
+	snprintf(log, sizeof log, "%s-wal", path);
+	m->scan = s;
+	m->page_bytes = s->page_bytes;
+	m->fd = -1;
+	m->log_fd = open(log, O_RDONLY | O_CLOEXEC);
+	e = m->log_fd < 0 && errno != ENOENT ? ERR_SYSTEM : work(m, path);
+	files_close(m->fd);
+	files_close(m->log_fd);
+	buf_free(&m->row);
+	free(m->places);
+	free(m);
+	return e;
+}
+
+enum err raw_scan(const char *path, struct raw_scan *s)
+{
+	return with_image(path, s, scan_file);
+}
+
+enum err raw_check_log(const char *path, size_t page_bytes)
+{
+	return with_image(path, &(struct raw_scan){ .page_bytes = page_bytes },
+			  check_log);
+}

@@ -1,0 +1,281 @@
+#include "engine/member/door.h"
+
+#include "io/net/sock.h"
+#include "io/os/clock.h"
+#include "io/transport/seed_talk.h"
+#include "io/transport/talk.h"
+#include "engine/member/hub.h"
+#include "engine/member/query.h"
+#include "engine/member/reach.h"
+#include "engine/member/seeds.h"
+#include "engine/member/reader.h"
+#include "engine/member/why.h"
+
+#define SEND_MS 5000 /* a short answer that is not taken in this time */
+
+struct visitor {
+	struct member *me;
+	struct conn *conn;
+	struct talk talk;
+	int64_t invited_ms; /* when it was allowed to send a Query; or 0 */
+	bool known; /* it said something before: its routine is for debug */
+};
+
+/* Who asks on and on must not wash everything else out of the log, nor must a
+ * map that is drawn each second. */
+static enum log_level routine_level(const struct visitor *v,
+				    enum message_type type)
+{
+	return v->known || type == MSG_LOOK || type == MSG_VIEW
+		       ? LOG_DEBUG
+		       : log_sample(v->me->log, SERIES_LINKS);
+}
+
+static enum err answer(struct visitor *v, const struct message *m)
+{
+	log_event(v->me->log, routine_level(v, m->type),
+		  m->type == MSG_LIVELINESS_REPLY ? KIND_LIVELINESS : KIND_PEER,
+		  WAY_OUT, message_name(m->type), &v->conn->remote, "%s", "");
+	return talk_send(&v->talk, m, clock_ms() + SEND_MS);
+}
+
+static bool serves_files(const struct visitor *v)
+{
+	return v->me->content != NULL &&
+	       (!v->me->config->security.require_signed ||
+		v->talk.proven.key[0] != '\0');
+}
+
+static enum err answer_liveliness(struct visitor *v,
+				  const struct msg_liveliness *m)
+{
+	struct neighbor neighbors[LINK_SLOTS];
+	struct message reply = { .type = MSG_LIVELINESS_REPLY,
+				 .liveliness_reply = {
+					 .nonce = m->nonce,
+					 .queries = m->queries,
+					 .no_cancel = m->queries,
+					 .long_queries = m->queries,
+					 .id = hub_self(v->me->hub),
+					 .neighbors = hub_neighbors(
+						 v->me->hub, neighbors) } };
+
+	if (!v->known)
+		reach_note_call(v->me, &v->conn->remote);
+	reply.liveliness_reply.files = m->files && serves_files(v);
+	if (m->queries) {
+		reply.liveliness_reply.previous = memory_previous(v->me);
+		v->invited_ms = clock_ms();
+		v->talk.inbox.body_max = QUERY_BODY_MAX;
+	}
+	return answer(v, &reply);
+}
+
+static enum err answer_list(struct visitor *v, const struct msg_get_peer_list *m)
+{
+	struct neighbor neighbors[LINK_SLOTS];
+	struct addr addrs[LINK_SLOTS];
+	size_t n = hub_neighbors(v->me->hub, neighbors);
+	struct message reply = { .type = MSG_PEER_LIST };
+
+	for (size_t i = 0; i < n; i++)
+		addrs[i] = neighbors[i].id.addr;
+	reply.peer_list.count = n;
+	reply.peer_list.peers.v = addrs;
+	reply.peer_list.peers.n = n < m->want ? n : m->want;
+	reply.peer_list.seed_open = seed_talk_is_open(
+		&m->test_seed, &v->conn->remote, v->me->to_seeds.keys,
+		&v->conn->waker, v->me->config->seed.dial_back_ms);
+	/* A dial, here or in reach_call_back, borrows the waker. */
+	if (waker_watch(&v->conn->waker, v->conn->fd) != ERR_OK)
+		return ERR_STOPPED;
+	return answer(v, &reply);
+}
+
+static enum err answer_look(struct visitor *v, const struct msg_look *m)
+{
+	struct addr peers[LINK_SLOTS];
+	struct buf texts = { 0 };
+	struct message view;
+	enum err e;
+
+	hub_view(v->me->hub, m, peers, &view);
+	view.view.sends_only = m->names_message && v->me->only_publishes;
+	view.view.no_daemon = !v->me->is_daemon;
+	view.view.previous = memory_previous(v->me);
+	if (v->me->view_values != NULL)
+		v->me->view_values(v->me->values, m, &view.view, &texts,
+				   &v->conn->waker);
+	e = answer(v, &view);
+	buf_free(&texts);
+	return e;
+}
+
+/* The visitor wants to be a neighbor: the connection is a link from here on,
+ * if only to hear our refusal. */
+static void introduce(struct visitor *v, const struct msg_peer_request *m)
+{
+	struct member *me = v->me;
+	struct identity self = hub_self(me->hub);
+	struct link *l;
+
+	if (talk_introduce(&v->talk, me->signer, &self, clock_ms() + SEND_MS) !=
+	    ERR_OK)
+		return;
+	why_stranger(me, &m->id.addr, m->network);
+	l = reader_link(me, &v->talk, &m->id, m->about);
+	if (l == NULL) {
+		reject_note(&me->rejects, REJECT_MEMORY, &v->conn->remote,
+			    "no memory for a link");
+		return;
+	}
+	if (hub_on_request(me->hub, l, &v->conn->remote, m))
+		reader_run(me, l);
+	else if (server_stand(v->conn, CONN_IDLE))
+		reader_refuse(l);
+	else
+		link_close(l);
+	link_release(l);
+}
+
+static void log_asked(struct visitor *v, const struct message *m)
+{
+	struct log *log = v->me->log;
+	const char *name = message_name(m->type);
+
+	if (m->type == MSG_PEER_REQUEST)
+		log_event(log, log_sample(log, SERIES_LINKS), KIND_PEER, WAY_IN,
+			  name, &m->peer_request.id.addr, "neighbors=%llu%s",
+			  (unsigned long long)m->peer_request.neighbors,
+			  m->peer_request.urgent ? " urgent" : "");
+	else
+		log_event(log, routine_level(v, m->type),
+			  m->type == MSG_LIVELINESS ? KIND_LIVELINESS
+						    : KIND_PEER,
+			  WAY_IN, name, &v->conn->remote, "%s", "");
+}
+
+/* False: the conversation is over. */
+static bool serve_one(struct visitor *v, const struct message *m)
+{
+	bool request = m->type == MSG_PEER_REQUEST;
+
+	if (!server_stand(v->conn, request ? CONN_BUSY : CONN_IDLE))
+		return false;
+	log_asked(v, m);
+	switch (m->type) {
+	case MSG_LIVELINESS:
+		return answer_liveliness(v, &m->liveliness) == ERR_OK;
+	case MSG_GET_PEER_LIST:
+		return answer_list(v, &m->get_peer_list) == ERR_OK;
+	case MSG_LOOK:
+		return answer_look(v, &m->look) == ERR_OK;
+	case MSG_QUERY:
+		if (server_stand(v->conn, CONN_BUSY))
+			query_serve(v->me, &v->talk, &v->conn->remote,
+				    &m->query, v->invited_ms);
+		return false;
+	case MSG_GET_FILE:
+		if (serves_files(v) &&
+		    (m->file.probe || server_stand(v->conn, CONN_BUSY)))
+			v->me->serve_files(v->me->content, &v->talk, &m->file);
+		return false;
+	case MSG_PEER_REQUEST:
+		introduce(v, &m->peer_request);
+		return false;
+	default:
+		if (reach_call_back(v->me, m, &v->conn->waker))
+			return answer_list(v, &(struct msg_get_peer_list){ 0 }) ==
+			       ERR_OK;
+		reject_note(&v->me->rejects, REJECT_UNEXPECTED,
+			    &v->conn->remote, message_name(m->type));
+		return false;
+	}
+}
+
+static int64_t idle_ms(const struct visitor *v)
+{
+	int64_t ms = v->me->config->liveness.idle_ms;
+
+	return v->invited_ms != 0 ? query_timeout_ms(&v->talk, ms) : ms;
+}
+
+void door_serve(void *ctx, struct conn *c)
+{
+	struct visitor v = { .me = ctx, .conn = c };
+	int64_t deadline_ms = clock_ms() + v.me->config->liveness.handshake_ms;
+	bool go_on = true;
+	enum err e = ERR_OK;
+
+	talk_accept(&v.talk, &v.me->to_peers, c->fd, &c->waker,
+		    FRAME_BODY_STRANGER_MAX);
+	server_greet(c, &v.talk, deadline_ms);
+	/* Callers through a seed share its address. */
+	c->keyed = channel_is_keyed(&v.talk.channel);
+	while (go_on) {
+		struct message m = { 0 };
+
+		e = talk_recv(&v.talk, &m, deadline_ms);
+		if (e == ERR_UNKNOWN) {
+			/* No introduction: the deadline stays. */
+			reject_note(&v.me->rejects, REJECT_UNKNOWN, &c->remote,
+				    "unknown message type");
+			if (!talk_is_late(&v.talk, deadline_ms))
+				continue;
+			e = ERR_TIMEOUT;
+		}
+		if (e != ERR_OK)
+			break;
+		go_on = serve_one(&v, &m);
+		message_clear(&m);
+		v.known = true;
+		deadline_ms = clock_ms() + idle_ms(&v);
+	}
+	if (e == ERR_KEY && v.me->is_daemon)
+		seeds_note_sign(v.me->seeds, SIGN_OTHER_KEY);
+	if (go_on)
+		reject_talk(&v.me->rejects, &c->remote, &v.talk, e, !v.known);
+	talk_close(&v.talk);
+}
+
+/* --- connections that this peer dialed --------------------------------- */
+
+/* The connection is a link now, or says Bye: the server's thread reads it. */
+static void hand_over(struct member *me, struct talk *t, struct link *l,
+		      bool linked)
+{
+	int fd = talk_take_fd(t); /* the server closes it */
+	enum err e;
+
+	if (!linked)
+		link_finish(l);
+	e = server_adopt(me->server, fd, &l->who, reader_serve, link_hold(l));
+	if (e != ERR_OK) {
+		if (e != ERR_STOPPED)
+			reader_give_up(me, l);
+		link_close(l);
+		link_release(l);
+		sock_close(fd);
+	}
+}
+
+void door_dialed(struct member *me, const struct ev_dialed *d, struct talk *t)
+{
+	const struct ev_dialed unanswered = { .dial = d->dial,
+					      .result = DIAL_FAILED };
+	struct link *l;
+	bool linked;
+
+	if (d->reply == NULL || d->reply->verdict != PEER_ACCEPTED) {
+		(void)hub_on_dialed(me->hub, d, NULL);
+		return;
+	}
+	l = reader_link(me, t, &d->reply->id, d->reply->about);
+	if (l == NULL) { /* out of memory: as if it had not answered */
+		(void)hub_on_dialed(me->hub, &unanswered, NULL);
+		return;
+	}
+	linked = hub_on_dialed(me->hub, d, l);
+	hand_over(me, t, l, linked);
+	link_release(l);
+}

@@ -1,0 +1,16 @@
+/* The door: what happens on a connection that somebody made to us, from its
+ * first byte until it is a link or closed. Short requests (Liveliness, Get
+ * Peer List) are answered here, a Peer Request is put to the hub. And how a
+ * connection that this peer dialed becomes a link. */
+#ifndef MEMBER_DOOR_H
+#define MEMBER_DOOR_H
+
+#include "io/transport/server.h"
+#include "engine/member/member.h"
+
+/* The serve function of the peer's server; ctx is the struct member. */
+void door_serve(void *ctx, struct conn *c);
+/* For me->dialed. */
+void door_dialed(struct member *me, const struct ev_dialed *d, struct talk *t);
+
+#endif

@@ -1,0 +1,21 @@
+/* Wraps core/persist.h in node.mu, for the journal and the publisher. */
+#ifndef MEMBER_HUB_JOURNAL_H
+#define MEMBER_HUB_JOURNAL_H
+
+#include "engine/member/hub.h"
+
+/* Returns how urgent a save is. wake_fd is written once when the urgency rises
+ * to SAVE_SOON or beyond; -1 cancels that. */
+enum urgency hub_urgency(struct hub *h, int wake_fd);
+void hub_take_changes(struct hub *h, struct store_changes *out);
+void hub_note_committed(struct hub *h);
+void hub_mark_unsaved(struct hub *h);
+void hub_restore(struct hub *h, const struct ev_restore *ev);
+enum err hub_check_copy(struct hub *h, const struct identity *run,
+			uint64_t seq);
+void hub_reserve_row(struct hub *h, struct saved_batch *b);
+void hub_drop_row(struct hub *h, const struct saved_batch *b);
+/* Asks the neighbors to acknowledge own messages that no client waits for. */
+void hub_seek_acknowledgement(struct hub *h);
+
+#endif

@@ -1,0 +1,244 @@
+/* The stream of core/stream.h, read under node.mu. */
+#include "engine/member/hub_impl.h"
+
+#include "io/os/clock.h"
+#include "engine/member/seeds.h"
+
+/* Returns whether the daemon counts as a single machine. That needs the seeds
+ * to list no other peer, unless it has never had another daemon as a neighbor:
+ * then HUB_ALONE_MS since the start is enough. */
+static bool is_single_locked(struct hub *h) NEEDS(h->mu)
+{
+	enum company company = seeds_company(h->me->seeds);
+
+	if (company == COMPANY_REFUSED)
+		return false;
+	return (company == COMPANY_NONE && h->settled) ||
+	       (!h->me->had_keeper &&
+		clock_ms() - h->started_ms >= HUB_ALONE_MS);
+}
+
+struct outlook hub_outlook(struct hub *h)
+{
+	struct event ev = { .kind = EV_SINGLE };
+	struct outlook o;
+	struct work w;
+
+	hub_begin(h, &w);
+	o = node_outlook(h->node);
+	if (!h->me->is_daemon || o.kept || h->started_ms == 0 || h->stopping ||
+	    is_single_locked(h) == o.single) {
+		mutex_unlock(&h->mu);
+		return o;
+	}
+	ev.single = !o.single;
+	hub_step_locked(h, &ev, &w);
+	o = node_outlook(h->node);
+	hub_done(h, &w);
+	return o;
+}
+
+struct join_progress hub_progress(struct hub *h)
+{
+	struct join_progress p;
+
+	mutex_lock(&h->mu);
+	p = (struct join_progress){ .outlook = node_outlook(h->node),
+				    .linked_ms = h->linked_ms,
+				    .settled = h->settled,
+				    .stopping = h->stopping };
+	mutex_unlock(&h->mu);
+	return p;
+}
+
+void hub_throttle_locked(struct hub *h)
+{
+	const struct config_gossip *c = &h->me->config->gossip;
+	const struct read_mark *m = &h->slowest;
+	bool lags = false;
+
+	if (m->set) {
+		struct outlook o = node_outlook(h->node);
+
+		lags = m->place < o.end &&
+		       (o.end - m->place > c->store_messages / 2 ||
+			o.end_bytes - m->offset > c->store_bytes / 2);
+	}
+	if (lags != h->throttled && atomic_exchange(&h->throttled, lags))
+		cond_broadcast(&h->changed);
+}
+
+struct outlook hub_watch(struct hub *h, struct reader_watch *w)
+{
+	struct outlook o;
+
+	(void)hub_outlook(h);
+	mutex_lock(&h->mu);
+	o = node_outlook(h->node);
+	h->read_to = w->read_to;
+	h->slowest = w->slowest;
+	hub_throttle_locked(h);
+	w->throttled = h->throttled;
+	h->watch_fd = w->fd;
+	w->alone_ms = o.linked ? 0 : clock_ms() - h->unlinked_ms;
+	w->linked_ms = o.linked ? clock_ms() - h->linked_ms : 0;
+	w->found_none = h->settled && h->linked_ms == 0;
+	mutex_unlock(&h->mu);
+	return o;
+}
+
+void hub_watcher_sleeps(struct hub *h, void (*turn)(void *ctx), void *ctx)
+{
+	mutex_lock(&h->mu);
+	h->turn = (struct turn){ turn, ctx };
+	mutex_unlock(&h->mu);
+}
+
+void hub_watcher_wakes(struct hub *h)
+{
+	mutex_lock(&h->mu);
+	h->turn.run = NULL;
+	while (h->turn_runs)
+		cond_wait(&h->turn_done, &h->mu);
+	h->watch_fd = -1;
+	mutex_unlock(&h->mu);
+}
+
+/* Ends a locked section, and feeds the local clients in this thread if theirs
+ * is asleep. If another link is already feeding them, that one repeats its turn
+ * instead, but at most once, so that it gets back to its own socket. */
+void hub_end_with_turn(struct hub *h, struct work *w)
+{
+	struct turn turn = h->turn;
+	bool takes = turn.run != NULL && !h->turn_runs && h->watch_fd >= 0;
+
+	if (takes || h->turn_may_repeat) {
+		h->turn_repeats = !takes;
+		h->turn_runs = h->turn_may_repeat = true;
+		h->watch_fd = -1;
+	}
+	hub_end(h, w);
+	for (bool runs = takes; runs;) {
+		turn.run(turn.ctx);
+		mutex_lock(&h->mu);
+		runs = h->turn_runs = h->turn_repeats;
+		h->turn_repeats = h->turn_may_repeat = false;
+		mutex_unlock(&h->mu);
+	}
+	if (takes)
+		cond_signal(&h->turn_done);
+}
+
+void hub_fetch_since(struct hub *h, int64_t since_ms)
+{
+	hub_step(h,
+		 &(struct event){ .kind = EV_SUBSCRIBE, .since_ms = since_ms });
+}
+
+void hub_held(struct hub *h, struct buf *ranges)
+{
+	mutex_lock(&h->mu);
+	node_held(h->node, ranges);
+	mutex_unlock(&h->mu);
+}
+
+void hub_update_age(struct hub *h, struct sub_event *e)
+{
+	if (e->batch == NULL || !e->batch->expires)
+		return;
+	mutex_lock(&h->mu);
+	node_update_age(h->node, clock_ms(), e);
+	mutex_unlock(&h->mu);
+}
+
+bool hub_read(struct hub *h, struct cursor *c)
+{
+	bool more;
+
+	mutex_lock(&h->mu);
+	more = node_read(h->node, clock_ms(), c);
+	mutex_unlock(&h->mu);
+	return more;
+}
+
+bool hub_seek(struct hub *h, int64_t now_ms, struct cursor *c,
+	      const int64_t *position)
+{
+	bool complete;
+
+	mutex_lock(&h->mu);
+	complete = node_seek(h->node, now_ms, c, position);
+	mutex_unlock(&h->mu);
+	return complete;
+}
+
+void hub_wake_on_change(struct hub *h, int eventfd)
+{
+	mutex_lock(&h->mu);
+	h->feed_fd = eventfd;
+	mutex_unlock(&h->mu);
+}
+
+static void put(void *sub, const struct sub_event *e)
+{
+	sub_put(sub, e);
+}
+
+void hub_wake_watch(void *hub)
+{
+	struct hub *h = hub;
+	struct work w;
+
+	hub_begin(h, &w);
+	hub_done(h, &w);
+}
+
+void hub_subscribe(struct hub *h, struct sub *sub, bool from_now)
+{
+	struct event ev = { .kind = EV_SUBSCRIBE,
+			    .since_ms = sub_since_ms(sub) };
+	struct cursor c = { .put = put,
+			    .ctx = sub,
+			    .since_ms = ev.since_ms,
+			    .fresh = from_now,
+			    .skips = from_now ||
+				     !h->me->config->gossip.catch_up };
+	struct work w;
+
+	sub_connect(sub, hub_wake_watch, h);
+	hub_begin(h, &w);
+	h->subs[h->sub_count++] =
+		(struct subscriber){ .sub = sub,
+				     .cursor = c,
+				     .predates = h->me->begun && !from_now };
+	hub_step_locked(h, &ev, &w);
+	hub_done(h, &w);
+}
+
+void hub_wait_consumers(struct hub *h, size_t bytes)
+{
+	int64_t deadline_ms;
+
+	if (h->me->sub != NULL)
+		sub_wait_room(h->me->sub);
+	if (!h->throttled)
+		return;
+	deadline_ms =
+		clock_ms() +
+		HUB_THROTTLE_MS * (int64_t)(1 + bytes / HUB_THROTTLE_BYTES);
+	mutex_lock(&h->mu);
+	while (h->throttled &&
+	       cond_wait_until(&h->changed, &h->mu, deadline_ms))
+		;
+	mutex_unlock(&h->mu);
+}
+
+enum fate hub_fate(struct hub *h, struct range *r)
+{
+	enum fate fate;
+
+	mutex_lock(&h->mu);
+	fate = node_fate(h->node, r);
+	mutex_unlock(&h->mu);
+	return fate;
+}

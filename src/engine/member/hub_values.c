@@ -1,0 +1,49 @@
+#include "engine/member/hub_values.h"
+
+#include "io/os/clock.h"
+#include "engine/member/hub_impl.h"
+#include "engine/member/seeds.h"
+
+struct value_table *hub_lock_values(struct hub *h) UNCHECKED
+{
+	mutex_lock(&h->mu);
+	return node_values(h->node);
+}
+
+void hub_unlock_values(struct hub *h) UNCHECKED
+{
+	mutex_unlock(&h->mu);
+}
+
+void hub_spread_values(struct hub *h)
+{
+	hub_step(h, &(struct event){ .kind = EV_VALUES });
+}
+
+void hub_observe_values(struct hub *h, void (*changed)(void *ctx), void *ctx)
+{
+	mutex_lock(&h->mu);
+	h->on_values = (struct turn){ changed, ctx };
+	mutex_unlock(&h->mu);
+}
+
+/* A new machine that is cut off counts as single for messages. For values it
+ * counts as alone only if the seeds confirm that there is no other peer. */
+struct value_outlook hub_value_outlook(struct hub *h, enum disk_state disk)
+{
+	bool single = hub_outlook(h).single;
+	struct value_setting setting = { .company = single ? VALUES_SINGLE
+							   : VALUES_CUT_OFF,
+					 .disk = disk };
+	struct value_outlook o;
+
+	mutex_lock(&h->mu);
+	if (single && h->settled && !h->stopping &&
+	    seeds_company(h->me->seeds) == COMPANY_NONE)
+		setting.company = VALUES_ALONE;
+	setting.joining = !h->settled;
+	setting.age_ms = h->started_ms != 0 ? clock_ms() - h->started_ms : 0;
+	o = node_value_outlook(h->node, &setting);
+	mutex_unlock(&h->mu);
+	return o;
+}

@@ -1,0 +1,153 @@
+#include "engine/member/identity.h"
+
+#include "io/os/clock.h"
+#include "io/os/files.h"
+#include "io/os/state.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define FILE_NAME "identity"
+
+static enum err make_file(struct state *s, struct buf *why)
+{
+	char text[KEY_TEXT + 1];
+	enum err e;
+
+	keyring_generate(text);
+	text[KEY_TEXT] = '\n'; /* instead of the NUL */
+	e = state_write(s, FILE_NAME, text, sizeof text);
+	if (e != ERR_OK)
+		buf_fmt(why, "%s: %s", state_path(s, FILE_NAME),
+			strerror(errno));
+	crypto_wipe(text, sizeof text);
+	return e;
+}
+
+#define PATH_SIZE (CONFIG_TEXT_MAX + sizeof "/" FILE_NAME)
+
+static const char *path_of(const struct config *c, char path[PATH_SIZE])
+{
+	snprintf(path, PATH_SIZE, "%s/%s", c->peer.state_dir, FILE_NAME);
+	return path;
+}
+
+bool identity_is_readable(const struct config *c)
+{
+	char path[PATH_SIZE];
+	struct buf why = { 0 };
+	struct keyring ring;
+	enum err e = keys_read(path_of(c, path), &ring, &why);
+
+	keyring_wipe(&ring);
+	buf_free(&why);
+	return e == ERR_OK;
+}
+
+/* Whoever has lost it makes a new one by removing the file; a damaged one is
+ * not replaced in silence, for others know this peer by it. */
+static enum err read_signer(struct member *me, struct buf *why)
+{
+	struct signer *signer = malloc(sizeof *signer);
+	char path[PATH_SIZE];
+	struct keyring ring;
+	enum err e = ERR_OK;
+
+	if (signer == NULL) {
+		buf_str(why, err_text(ERR_NOMEM));
+		return ERR_NOMEM;
+	}
+	if (me->state != NULL && !state_has(me->state, FILE_NAME))
+		e = make_file(me->state, why);
+	if (e == ERR_OK)
+		e = keys_read(path_of(me->config, path), &ring, why);
+	if (e != ERR_OK) {
+		free(signer);
+		return e;
+	}
+	signer_init(signer, ring.v[0].secret);
+	keyring_wipe(&ring);
+	me->signer = signer;
+	return ERR_OK;
+}
+
+/* In a pipeline beside a daemon of the same configuration, which has it. */
+static bool does_without(const struct profile *o)
+{
+	return !o->daemon && !o->since_last &&
+	       (!o->config->security.sign || !o->needs_identity);
+}
+
+/* It signs as the daemon would, and only reads the key. */
+static enum err borrow_signer(struct member *me, struct buf *why)
+{
+	if (me->reserved.state_dir && read_signer(me, why) == ERR_OK)
+		return ERR_OK;
+	buf_reset(why);
+	buf_str(why, PROFILE_SIGN_NEEDS_STATE);
+	if (me->reserved.state_dir)
+		buf_str(why, "; this directory is reserved for the daemon");
+	return ERR_CONFIG;
+}
+
+enum err identity_open(struct member *me, const struct profile *o,
+		       struct buf *why)
+{
+	const char *dir =
+		me->reserved.state_dir ? "" : me->config->peer.state_dir;
+	int64_t began_ms = clock_ms();
+	enum err e;
+
+	if (*dir == '\0')
+		return me->config->security.sign && o->needs_identity
+			       ? borrow_signer(me, why)
+			       : ERR_OK;
+	while ((e = state_open(&me->state, dir, why)) != ERR_OK &&
+	       errno == EWOULDBLOCK && marker_await(o, began_ms))
+		buf_reset(why);
+	if (e != ERR_OK && does_without(o)) {
+		buf_str(why, "; running without saved state\n");
+		if (!o->subscribes)
+			buf_reset(why);
+		return ERR_OK;
+	}
+	if (e == ERR_OK)
+		e = read_signer(me, why);
+	/* A service is restarted after a system error, so the disk may recover.
+	 */
+	return e == ERR_OK || (e == ERR_SYSTEM && errno == EIO) ? e
+								: ERR_CONFIG;
+}
+
+enum err identity_check(const struct profile *o, struct buf *why)
+{
+	const char *dir = o->config->peer.state_dir;
+	char path[PATH_SIZE];
+	struct keyring ring;
+	struct stat st;
+	enum err e;
+
+	if (*dir == '\0' || does_without(o))
+		return ERR_OK;
+	e = directory_check(dir, why);
+	path_of(o->config, path);
+	if (e != ERR_OK || (lstat(path, &st) != 0 && errno == ENOENT))
+		return e;
+	e = keys_read(path, &ring, why);
+	if (e == ERR_OK)
+		keyring_wipe(&ring);
+	return e;
+}
+
+void identity_close(struct member *me)
+{
+	if (me->signer != NULL)
+		signer_wipe(me->signer);
+	free(me->signer);
+	me->signer = NULL;
+	state_close(me->state);
+	me->state = NULL;
+}

@@ -1,0 +1,235 @@
+#include "engine/member/memory.h"
+
+#include "io/os/clock.h"
+#include "io/os/state.h"
+#include "engine/member/hub.h"
+#include "engine/member/member.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#define FILE_NAME "memory"
+#define FILE_MAX 8192 /* KNOWN_MAX lines and some */
+#define SUCCESSOR_MS 60000
+#define LOOK_MS 2000
+#define FIRST_LOOK_MS 500 /* the first links are there */
+#define HEAD "seedpeer-memory 1\n"
+#define CHECK "check " /* and the hash of all before it */
+
+/* --- the file ---------------------------------------------------------- */
+
+void facts_format(struct buf *b, const struct facts *f)
+{
+	char hex[HASH_HEX + 1];
+	struct hash hash;
+
+	buf_str(b, HEAD);
+	buf_fmt(b, "port %u\n", f->port);
+	buf_fmt(b, "incarnation %" PRIu64 "\n", f->incarnation);
+	buf_fmt(b, "published %" PRIu64 "\n", f->published);
+	if (f->only_senders)
+		buf_str(b, "only_senders 1\n");
+	for (size_t i = 0; i < f->known_count; i++)
+		buf_fmt(b, "%s %s\n",
+			f->known[i].dialed ? "dialed" : "accepted",
+			addr_text(&f->known[i].addr).s);
+	hash = hash_of(b->data, b->len);
+	hash_format(&hash, hex);
+	buf_fmt(b, CHECK "%s\n", hex);
+}
+
+/* Does the last line vouch for those before it? *n becomes their length. */
+static bool check(const char *text, size_t *n)
+{
+	const size_t line = sizeof CHECK - 1 + HASH_HEX + 1;
+	struct hash said, is;
+	const char *end;
+
+	if (*n < sizeof HEAD - 1 + line || text[*n - 1] != '\n' ||
+	    memcmp(text, HEAD, sizeof HEAD - 1) != 0)
+		return false;
+	end = text + *n - line;
+	if (memcmp(end, CHECK, sizeof CHECK - 1) != 0 ||
+	    !hash_parse(end + sizeof CHECK - 1, HASH_HEX, &said))
+		return false;
+	*n -= line;
+	is = hash_of(text, *n);
+	return crypto_equal(&is, &said);
+}
+
+static bool is_word(const char *line, size_t n, const char *word)
+{
+	return strlen(word) == n && memcmp(line, word, n) == 0;
+}
+
+/* Words it does not know are from a later version. */
+static bool read_line(const char *line, size_t n, struct facts *f)
+{
+	const char *space = memchr(line, ' ', n), *value;
+	size_t word, left;
+	uint64_t port = f->port;
+	bool good = true;
+
+	if (space == NULL)
+		return false;
+	word = (size_t)(space - line);
+	value = space + 1;
+	left = n - word - 1;
+	if (is_word(line, word, "port")) {
+		good = decimal_read(value, left, UINT16_MAX, &port);
+		f->port = (uint16_t)port;
+	} else if (is_word(line, word, "incarnation")) {
+		/* Half of what there is leaves room for those to come. */
+		good = decimal_read(value, left, SEQ_MAX / 2, &f->incarnation);
+	} else if (is_word(line, word, "published")) {
+		good = decimal_read(value, left, SEQ_MAX, &f->published);
+	} else if (is_word(line, word, "only_senders")) {
+		f->only_senders = true;
+	} else if ((is_word(line, word, "dialed") ||
+		    is_word(line, word, "accepted")) &&
+		   f->known_count < KNOWN_MAX) {
+		struct known_peer *k = &f->known[f->known_count++];
+
+		k->dialed = *line == 'd';
+		good = addr_parse(value, left, &k->addr);
+	}
+	return good;
+}
+
+bool facts_parse(const char *text, size_t n, struct facts *f)
+{
+	size_t at = sizeof HEAD - 1;
+
+	*f = (struct facts){ 0 };
+	if (!check(text, &n))
+		return false;
+	while (at < n) {
+		const char *nl = memchr(text + at, '\n', n - at);
+
+		if (nl == NULL ||
+		    !read_line(text + at, (size_t)(nl - text) - at, f))
+			return false;
+		at = (size_t)(nl - text) + 1;
+	}
+	return true;
+}
+
+/* --- its life ---------------------------------------------------------- */
+
+static void warn(struct member *me, const char *what)
+{
+	log_warn(me->log, "state", "%s: %s", state_path(me->state, FILE_NAME),
+		 what);
+}
+
+void memory_open(struct member *me)
+{
+	struct facts *f = &me->memory.last;
+	struct buf b = { 0 };
+	enum err e;
+
+	if (me->state == NULL)
+		return;
+	e = state_read(me->state, FILE_NAME, FILE_MAX, &b);
+	me->memory.unread = e == ERR_SYSTEM && errno == EIO;
+	if (me->memory.unread) {
+		warn(me, "cannot be read; starting with empty state");
+	} else if (e != ERR_NOT_FOUND &&
+		   (e != ERR_OK || !facts_parse(b.data, b.len, f))) {
+		*f = (struct facts){ 0 };
+		warn(me, "damaged, or not a peer's state; renamed to " FILE_NAME
+			 ".bad; starting with empty state");
+		state_set_aside(me->state, FILE_NAME);
+	}
+	buf_free(&b);
+}
+
+static void write_facts(struct member *me, const struct facts *f)
+{
+	struct memory *m = &me->memory;
+	struct buf b = { 0 };
+	struct hash hash;
+	bool failed;
+
+	facts_format(&b, f);
+	hash = hash_of(b.data, b.len);
+	if (b.failed || crypto_equal(&hash, &m->written)) {
+		buf_free(&b);
+		return;
+	}
+	failed = state_write(me->state, FILE_NAME, b.data, b.len) != ERR_OK;
+	if (!failed)
+		m->written = hash;
+	if (failed && !m->failed)
+		warn(me, strerror(errno));
+	m->failed = failed;
+	buf_free(&b);
+}
+
+void memory_begin(struct member *me, struct node_options *o)
+{
+	struct facts now = me->memory.last;
+	uint64_t chance;
+
+	if (me->state == NULL)
+		return;
+	/* Random, because a restored disk has the same number each time. */
+	crypto_random(&chance, sizeof chance);
+	if (o->self.incarnation <= now.incarnation)
+		o->self.incarnation =
+			now.incarnation + 1 + chance % INCARNATION_STEP;
+	o->known = me->memory.last.known;
+	o->known_count = me->memory.last.known_count;
+	me->had_keeper =
+		me->memory.unread || (now.known_count > 0 && !now.only_senders);
+	now.port = me->bound.port;
+	now.incarnation = o->self.incarnation;
+	now.published = 0;
+	write_facts(me, &now);
+	me->memory.successor_ms = clock_ms() + SUCCESSOR_MS;
+	me->memory.next_ms = clock_ms() + FIRST_LOOK_MS;
+}
+
+/* The next run only asks whether `published` is 0, so a daemon does not rewrite
+ * the file for each change of it. */
+static void look(struct member *me, bool ending)
+{
+	struct facts now = { .port = me->bound.port };
+	struct identity self;
+
+	now.published = hub_next_seq(me->hub, &self) - 1;
+	if (me->is_daemon && !ending && now.published > 1)
+		now.published = 1;
+	now.incarnation = self.incarnation;
+	now.known_count = hub_known(me->hub, now.known);
+	now.only_senders = now.known_count > 0 && !me->had_keeper;
+	write_facts(me, &now);
+}
+
+uint64_t memory_previous(const struct member *me)
+{
+	return clock_ms() < me->memory.successor_ms
+		       ? me->memory.last.incarnation
+		       : 0;
+}
+
+int memory_wait(const struct member *me)
+{
+	return me->state == NULL ? -1 : clock_left(me->memory.next_ms);
+}
+
+void memory_go_on(struct member *me)
+{
+	if (me->state == NULL || clock_ms() < me->memory.next_ms)
+		return;
+	look(me, false);
+	me->memory.next_ms =
+		clock_ms() + (me->had_keeper ? LOOK_MS : FIRST_LOOK_MS);
+}
+
+void memory_end(struct member *me)
+{
+	if (me->state != NULL)
+		look(me, true);
+}

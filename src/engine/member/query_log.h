@@ -1,0 +1,16 @@
+/* Logs the stderr of queries, and of the services that they leave running. */
+#ifndef MEMBER_QUERY_LOG_H
+#define MEMBER_QUERY_LOG_H
+
+#include "engine/member/member.h"
+
+#define QUERY_SERVICES_MAX 64 /* followed at once, each by a thread */
+
+/* Logs the last lines of `tail`, which is the end of `bytes` of stderr, unless
+ * [log] data = no. Returns about how many lines that were. */
+size_t query_log(struct member *me, const char *name, const struct buf *tail,
+		 uint64_t bytes, bool failed);
+/* Takes over a socket, and logs what arrives until it or the member ends. */
+void query_log_follow(struct member *me, const char *name, int fd);
+
+#endif

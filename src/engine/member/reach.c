@@ -1,0 +1,283 @@
+#include "engine/member/reach.h"
+
+#include "io/net/interfaces.h"
+#include "io/net/seed_names.h"
+#include "io/net/sock.h"
+#include "io/net/translated.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/dial.h"
+#include "io/transport/seed_talk.h"
+#include "engine/member/hub.h"
+#include "engine/member/seeds.h"
+
+#include <string.h>
+
+#define HEAD_START_MS 200 /* for each witness, before the next is asked too */
+/* The same for a seed's port, and for all witnesses together. Old ones cannot
+ * tell, so the survey often comes to one that is down. */
+#define PORT_HEAD_START_MS 20
+#define PORT_WAIT_MS 1000
+#define WITNESSES_MAX (CONFIG_SEEDS_MAX + LINK_SLOTS)
+
+struct survey {
+	struct member *me;
+	const struct config *config;
+	struct keys *keys;
+	struct message request;
+	unsigned calls; /* the counter at the start */
+	struct addr self;
+	struct addr own_seeds[CONFIG_SEEDS_MAX]; /* see own_seed */
+	bool expects_call, tests_port;
+	atomic_bool seed, outbound, inbound, seed_port;
+	int64_t turn_ms; /* when the next witness is asked */
+};
+
+/* A seed, or else a neighbor, that is asked to call back. */
+struct witness {
+	struct job job;
+	struct survey *survey;
+	const struct config_seed *seed;
+	struct addr addr;
+	bool own; /* a seed on this machine */
+};
+
+/* Returns whether the address is local. It asks for the route, because the
+ * service's sandbox hides the interfaces. */
+static bool is_this_host(const struct addr *a, const struct addr *self)
+{
+	struct addr source;
+
+	return addr_is_loopback(a) || addr_same_host(a, self) ||
+	       (sock_local_toward(a, &source) == ERR_OK &&
+		addr_same_host(a, &source));
+}
+
+/* Returns where other machines dial the seed if it runs here, or else none. */
+static struct addr own_seed(const struct config_seed *seed)
+{
+	struct addr v[SOCK_RESOLVE_MAX], ipv4 = { .family = ADDR_V4 };
+	bool marked = translated_is_marked(seed);
+	size_t n, count;
+
+	if (seed_names_look_up(seed, &ipv4, NULL, v, &n, &count) != ERR_OK)
+		n = 0;
+	for (struct addr *a = v; a < v + n; a++) {
+		if (marked ? addr_is_loopback(a) : !sock_is_taken(a))
+			continue;
+		if (a->family == ADDR_V4 && addr_is_loopback(a))
+			interfaces_outward(a); /* a host's own name, on Debian */
+		return *a;
+	}
+	return (struct addr){ 0 };
+}
+
+void reach_note_call(struct member *me, const struct addr *remote)
+{
+	struct addr self = hub_self(me->hub).addr;
+
+	if (addr_is_relayed(&self) || !is_this_host(remote, &self))
+		me->counters.calls++;
+}
+
+bool reach_call_back(struct member *me, const struct message *m,
+		     struct waker *w)
+{
+	struct message reply;
+	struct dialing d = { &me->to_peers, &m->reg.id.addr, w,
+			     me->config->overlay.seed_timeout_ms,
+			     .reply = &reply };
+	struct neighbor v[LINK_SLOTS];
+	size_t n = seed_talk_is_test(m) ? hub_neighbors(me->hub, v) : 0;
+	struct talk t;
+
+	while (n > 0 && !addr_equal(&v[n - 1].id.addr, &m->reg.id.addr))
+		n--;
+	if (n > 0 && dial_open(&t, &d) == ERR_OK)
+		talk_close(&t);
+	return n > 0;
+}
+
+static void ask_witness(struct job *job, struct waker *w, bool stopped)
+{
+	struct witness *x = (struct witness *)job;
+	struct survey *s = x->survey;
+	const struct addr *self = &s->self;
+	struct greeting g = { .keys = s->keys,
+			      .role = x->seed != NULL ? CHANNEL_TO_SEED
+						      : CHANNEL_TO_PEER };
+	int64_t ms = s->config->overlay.seed_timeout_ms;
+	struct dialing d = { &g, &x->addr, w, .within_ms = ms };
+	struct message list = { .type = MSG_GET_PEER_LIST }, reply = { 0 };
+	/* Through the relay, the own seed's call would pass for another host's. */
+	const struct message *m =
+		x->own && addr_is_relayed(self) ? &list : &s->request;
+	bool answered = false;
+	struct talk t;
+
+	if (!stopped && x->seed != NULL) {
+		answered = seed_talk(x->seed, &(struct asker){ &g, .from = self },
+				     m, MSG_PEER_LIST, w, ms, &reply,
+				     &x->addr) == ERR_OK &&
+			   !network_differs(s->config->peer.network,
+					    reply.peer_list.network);
+		if (answered)
+			s->seed = true;
+	} else if (!stopped && !is_this_host(&x->addr, self) &&
+		   dial_open(&t, &d) == ERR_OK) {
+		s->outbound = true; /* even if it is too old to call back */
+		answered = talk_ask(&t, m, MSG_PEER_LIST, &reply,
+				    clock_ms() + ms) == ERR_OK;
+		talk_close(&t);
+	}
+	if (answered && reply.peer_list.seed_open)
+		s->seed_port = true;
+	message_clear(&reply);
+	if (!answered || x->own || is_this_host(&x->addr, self))
+		return;
+	s->outbound = true;
+	if (s->me->counters.calls != s->calls)
+		s->inbound = true;
+}
+
+static bool is_proven(const struct survey *s)
+{
+	if (s->tests_port)
+		return s->seed_port;
+	return s->seed && s->outbound && (s->inbound || !s->expects_call);
+}
+
+static bool is_over(struct survey *s, int64_t end_ms)
+{
+	const struct observer *o = &s->me->observer;
+
+	return is_proven(s) || clock_ms() >= end_ms || o->is_ending(o->ctx);
+}
+
+static bool is_turn_over(void *survey)
+{
+	return is_over(survey, ((struct survey *)survey)->turn_ms);
+}
+
+/* Asks one witness after another, until everything is proven. */
+static void ask_witnesses(struct survey *s, int64_t head_start_ms,
+			  int64_t end_ms)
+{
+	struct witness all[WITNESSES_MAX];
+	struct neighbor v[LINK_SLOTS];
+	size_t n = 0;
+	struct pool *pool;
+
+	for (size_t i = 0; i < s->config->seed_count; i++) {
+		all[n] = (struct witness){ .seed = &s->config->seeds[i],
+					   .own = !addr_is_none(&s->own_seeds[i]) };
+		n += !(all[n].own && s->tests_port);
+	}
+	for (size_t i = hub_neighbors(s->me->hub, v); i > 0; i--)
+		all[n++] = (struct witness){ .addr = v[i - 1].id.addr };
+	if (pool_start(&pool, "reach", WITNESSES_MAX, WITNESSES_MAX) != ERR_OK)
+		return;
+	for (size_t i = 0; i < n && !is_over(s, end_ms); i++) {
+		all[i].job.run = ask_witness;
+		all[i].survey = s;
+		(void)!pool_submit(pool, &all[i].job);
+		s->turn_ms = clock_ms() + head_start_ms;
+		if (i + 1 == n || s->turn_ms > end_ms)
+			s->turn_ms = end_ms;
+		(void)pool_wait(pool, is_turn_over, s);
+	}
+	pool_join(pool);
+}
+
+/* Has witnesses dial each seed of this machine, and appends the result. */
+static void report_seed_port(struct survey *s, int64_t wait_ms, struct buf *b)
+{
+	s->request = (struct message){ .type = MSG_GET_PEER_LIST };
+	for (size_t i = 0; i < s->config->seed_count; i++) {
+		if (addr_is_none(&s->own_seeds[i]))
+			continue;
+		s->tests_port = true;
+		s->seed_port = false;
+		s->request.get_peer_list.test_seed = s->own_seeds[i];
+		ask_witnesses(s, PORT_HEAD_START_MS, clock_ms() + wait_ms);
+		if (!s->seed_port)
+			break;
+	}
+	if (s->tests_port)
+		buf_fmt(b, ",\"seed_port\":%s", s->seed_port ? "true" : "false");
+}
+
+/* Returns whether a seed has failed to dial this run, and no other host has
+ * ever succeeded. Another call would only run into its timeout. */
+static bool is_firewalled(struct member *me)
+{
+	struct addr seen_as;
+
+	return me->counters.calls == 0 && !seeds_reach_me(me->seeds, &seen_as) &&
+	       !addr_is_none(&seen_as);
+}
+
+/* Runs the tests, and prints the results as one object. */
+static void report_survey(struct survey *s, struct buf *b)
+{
+	int64_t began_ms = clock_ms();
+
+	s->self = hub_self(s->me->hub).addr;
+	s->expects_call = !is_firewalled(s->me);
+	if (s->expects_call)
+		s->request.reg.id = (struct identity){ TEST_INCARNATION, s->self };
+	else
+		s->request.type = MSG_GET_PEER_LIST;
+	lookup_seeds(s->config, 0);
+	for (size_t i = 0; i < s->config->seed_count; i++)
+		s->own_seeds[i] = own_seed(&s->config->seeds[i]);
+	ask_witnesses(s, HEAD_START_MS, INT64_MAX);
+	buf_fmt(b, "{\"seed\":%s,\"outbound\":%s,\"inbound\":%s",
+		s->seed ? "true" : "false", s->outbound ? "true" : "false",
+		s->inbound ? "true" : "false");
+	/* Falling back to the relay must not hide a closed firewall. */
+	if (s->inbound && s->config->peer.relay != RELAY_MODE_YES)
+		buf_fmt(b, ",\"direct\":%s",
+			addr_is_relayed(&s->self) ? "false" : "true");
+	/* The time so far shows how slow the line is. */
+	report_seed_port(s, PORT_WAIT_MS + 2 * (clock_ms() - began_ms), b);
+	buf_str(b, "}\n");
+}
+
+/* Makes the peer relayed. Without the leases, the seeds would list it twice until
+ * their dials of the closed port have timed out. */
+static void switch_to_relay(struct member *me)
+{
+	struct identity former = hub_self(me->hub), now;
+
+	hub_relay(me->hub);
+	now = hub_self(me->hub);
+	if (!addr_equal(&now.addr, &former.addr))
+		seeds_withdraw(me->seeds, &former);
+}
+
+int reach_report(void *member, const struct prompt_request *q, struct buf *b)
+{
+	struct member *me = member;
+	struct survey s = { me, me->config, .request.type = MSG_REGISTER,
+			    .calls = me->counters.calls };
+	const char *key_file = s.config->security.key_file;
+	struct prompt_request word = prompt_word(q);
+
+	if (word.bytes > 0 &&
+	    (word.bytes != 5 || memcmp(word.text, "relay", 5) != 0)) {
+		buf_str(b, "usage: reach [relay]\n");
+		return PROMPT_USAGE;
+	}
+	/* The file counts, because the next start will use it. */
+	if (*key_file != '\0' && keys_open(&s.keys, key_file, b) != ERR_OK) {
+		buf_char(b, '\n');
+		return PROMPT_FAILED;
+	}
+	relays_configure(keys_relays(s.keys), s.config, NULL);
+	if (word.bytes > 0)
+		switch_to_relay(me);
+	report_survey(&s, b);
+	keys_close(s.keys);
+	return PROMPT_DONE;
+}

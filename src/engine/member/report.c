@@ -1,0 +1,181 @@
+#include "engine/member/report.h"
+
+#include "io/log/evidence.h"
+#include "io/os/clock.h"
+#include "engine/member/hub.h"
+#include "engine/member/seeds.h"
+
+#include <string.h>
+
+#define NAMES_WAIT_MS 500
+
+struct snapshot_options report_snapshot_options(const struct member *me)
+{
+	return (struct snapshot_options){ .config = me->config,
+					  .keys = me->to_seeds.keys,
+					  .log = me->log,
+					  .cancelled = me->observer.is_ending,
+					  .ctx = me->observer.ctx };
+}
+
+struct snapshot report_names(const struct member *me,
+			     const struct prompt_request *q)
+{
+	struct snapshot_options o = report_snapshot_options(me);
+	struct snapshot names = { 0 };
+
+	o.deadline_ms = clock_ms() + NAMES_WAIT_MS;
+	o.quiet = true;
+	if (q->terminal)
+		(void)!snapshot_take(&names, &o);
+	return names;
+}
+
+void report_time(struct buf *b, int64_t wall_ms)
+{
+	char text[CLOCK_TEXT_MAX];
+
+	clock_format(wall_ms, text);
+	buf_add(b, text + 11, 8); /* of an ISO time */
+}
+
+static void show_neighbor(struct buf *b, const struct neighbor *v,
+			  int64_t since_ms, const struct snapshot *names)
+{
+	const struct member_record *m = snapshot_find(names, &v->id.addr);
+	struct addr_text place =
+		m != NULL ? snapshot_place(m) : addr_text(&v->id.addr);
+
+	buf_fmt(b, "  %-21s  %-8s  since ", place.s,
+		v->dialed ? "dialed" : "accepted");
+	report_time(b, since_ms);
+	if (v->rtt_ms < 0)
+		buf_str(b, "  rtt -");
+	else if (v->rtt_ms == 0)
+		buf_str(b, "  rtt <1 ms");
+	else
+		buf_fmt(b, "  rtt %lld ms", (long long)v->rtt_ms);
+	if (addr_is_relayed(&v->id.addr) && *place.s == '[')
+		buf_str(b, "  relayed");
+	snapshot_label(names, &v->id.addr, true, b);
+}
+
+static void neighbor_json(struct buf *b, const struct neighbor *v,
+			  int64_t since_ms)
+{
+	char address[ADDR_TEXT_MAX];
+
+	addr_format(&v->id.addr, address);
+	buf_fmt(b,
+		"{\"address\":\"%s\",\"incarnation\":%llu,\"dialed\":%s,"
+		"\"since_ms\":%lld,\"rtt_ms\":",
+		address, (unsigned long long)v->id.incarnation,
+		v->dialed ? "true" : "false", (long long)since_ms);
+	if (v->rtt_ms < 0)
+		buf_str(b, "null");
+	else
+		buf_fmt(b, "%lld", (long long)v->rtt_ms);
+	buf_str(b, addr_is_relayed(&v->id.addr) ? ",\"relayed\":true}" : "}");
+}
+
+/* Appends the line for a member without neighbors, with the seeds' reason. */
+static void show_alone(struct buf *b, struct member *me)
+{
+	const char *why = seeds_trouble(me->seeds);
+
+	buf_fmt(b, "0 neighbors, %s\n",
+		why != NULL ? why + strlen(SEEDS_ALONE)
+			    : "and no seed knows another peer");
+}
+
+int report_peers(void *member, const struct prompt_request *q, struct buf *b)
+{
+	struct member *me = member;
+	struct snapshot names = report_names(me, q);
+	bool json = q->json;
+	struct neighbor v[LINK_SLOTS];
+	size_t n = hub_neighbors(me->hub, v);
+	int64_t began_ms = clock_wall_ms() - clock_ms();
+
+	if (!json && n == 0)
+		show_alone(b, me);
+	else if (!json)
+		buf_fmt(b, "%zu neighbor%s\n", n, n == 1 ? "" : "s");
+	for (size_t i = 0; i < n; i++) {
+		int64_t since_ms = began_ms + v[i].since_ms;
+
+		if (json)
+			neighbor_json(b, &v[i], since_ms);
+		else
+			show_neighbor(b, &v[i], since_ms, &names);
+		buf_char(b, '\n');
+	}
+	snapshot_free(&names);
+	return PROMPT_DONE;
+}
+
+int report_list(struct snapshot *list, bool json, struct buf *out)
+{
+	snapshot_print(list, json, out);
+	if (list->doubt != NULL)
+		buf_fmt(out, "%s\n",
+			json ? "{\"incomplete\":true}" : list->doubt);
+	snapshot_free(list);
+	return PROMPT_DONE;
+}
+
+int report_members(void *member, const struct prompt_request *q,
+		   struct buf *out)
+{
+	struct snapshot_options o = report_snapshot_options(member);
+	struct snapshot list;
+	enum err e;
+
+	if (prompt_word(q).bytes > 0) {
+		buf_str(out, "usage: members [all]\n");
+		return PROMPT_USAGE;
+	}
+	e = snapshot_take(&list, &o);
+	if (e == ERR_NOT_FOUND) {
+		buf_str(out, "no seed answers\n");
+		return PROMPT_UNREACHABLE;
+	}
+	if (e != ERR_OK) {
+		buf_fmt(out, "no member list: %s\n", err_text(e));
+		return PROMPT_FAILED;
+	}
+	return report_list(&list, q->json, out);
+}
+
+/* Returns the address of the member with that name, or none. */
+static struct addr find_member(const struct member *me, const char *name,
+			       size_t n)
+{
+	struct snapshot list =
+		report_names(me, &(struct prompt_request){ .terminal = true });
+	struct addr found = { 0 };
+
+	for (size_t i = 0; i < list.count; i++)
+		if (strcspn(list.members[i].about, " ") == n &&
+		    memcmp(list.members[i].about, name, n) == 0)
+			found = list.members[i].id.addr;
+	snapshot_free(&list);
+	return found;
+}
+
+int report_why(void *member, const struct prompt_request *q, struct buf *b)
+{
+	struct prompt_request word = prompt_word(q);
+	const struct member *me = member;
+	struct addr_text text;
+	struct addr a = { 0 };
+
+	if (word.bytes > 0 &&
+	    !evidence_resolve(me->evidence, word.text, word.bytes, &a))
+		a = find_member(me, word.text, word.bytes);
+	if (addr_is_none(&a))
+		return evidence_ask(me->evidence, word.text, word.bytes,
+				    q->json, b);
+	text = addr_text(&a);
+	return evidence_ask(me->evidence, text.s, strlen(text.s), q->json, b);
+}

@@ -1,0 +1,156 @@
+#include "engine/member/report.h"
+
+#include "io/os/clock.h"
+#include "engine/member/hub.h"
+#include "engine/member/journal.h"
+#include "engine/member/seeds.h"
+#include "engine/member/tunnels.h"
+
+/* Adds the address that the seeds saw at registration, and whether they could
+ * connect to it. */
+static void tell_verdict(struct member *me, struct figures *f)
+{
+	char host[ADDR_TEXT_MAX] = "";
+	struct addr seen_as;
+	bool reachable = seeds_reach_me(me->seeds, &seen_as);
+
+	if (!addr_is_none(&seen_as))
+		addr_format_host(&seen_as, host);
+	figures_text(f, "seen_as", host);
+	figures_truth(f, "reachable", reachable);
+}
+
+static void tell_keys(void *member, struct figures *f)
+{
+	static const struct figure group =
+		GAUGE("keys", "links", "Links, by network key", 0);
+	struct member *me = member;
+	struct key_id v[LINK_SLOTS];
+	size_t n = hub_link_keys(me->hub, v), same;
+	char ids[KEYS_IDS_MAX];
+
+	keys_ids(me->to_peers.keys, ids);
+	figures_text(f, "key_ids", ids);
+	figures_open(f, &group, "key");
+	for (; n > 0; n -= same) {
+		char id[KEY_ID_TEXT + 1];
+		struct key_id last = v[n - 1];
+		size_t rest = 0;
+
+		for (size_t i = 0; i < n; i++)
+			if (!key_id_equal(&v[i], &last))
+				v[rest++] = v[i];
+		same = n - rest;
+		key_id_format(&last, id);
+		figures_part(f, id, same);
+	}
+	figures_close(f);
+}
+
+static void tell_numbers(struct member *me, const struct node_stats *s,
+			 struct figures *f)
+{
+	struct counters *c = &me->counters;
+	struct neighbor neighbors[LINK_SLOTS];
+	/* clang-format off */
+	const struct figure all[] = {
+	GAUGE("neighbors", "neighbors", "Connected neighbors", hub_neighbors(me->hub, neighbors)),
+	GAUGE("clients", "local_clients", "Connected local clients", c->clients),
+	GAUGE("threads", "threads", "Threads of the process", figures_threads()),
+	GAUGE("fds", "open_fds", "File descriptors in use", figures_fds()),
+	COUNTER("published", "messages_published", "Messages published by this peer", s->published),
+	COUNTER("delivered", "messages_delivered", "Unique messages received from other peers", s->delivered),
+	COUNTER("duplicates", "messages_duplicate", "Duplicate messages received", s->duplicates),
+	COUNTER("forwarded", "messages_forwarded", "Messages forwarded to a neighbor", s->forwarded),
+	COUNTER("recovered", "messages_recovered", "Messages received on request", s->recovered),
+	COUNTER("lost", "messages_lost", "Messages no longer available from any peer", s->lost),
+	COUNTER("expired", "messages_expired", "Messages withheld from a consumer in this process because their TTL had ended", me->expiries.count),
+	COUNTER("conflicts", "conflicts", "Messages that conflict with one of the same sequence number", s->conflicts),
+	COUNTER("have_sent", "have_sent", "Announcements to neighbors", s->have_sent),
+	COUNTER("getdata_sent", "getdata_sent", "Requests for messages", s->getdata_sent),
+	COUNTER("prunes", "prunes", "Links pruned from a broadcast tree", s->prunes),
+	COUNTER("grafts", "grafts", "Links grafted onto a broadcast tree", s->grafts),
+	GAUGE("store_messages", "store_messages", "Messages in the store", s->store_messages),
+	GAUGE("store_bytes", "store_bytes", "Memory used by the message store", s->store_bytes),
+	COUNTER("deaths_reported", "deaths_reported", "Peers reported dead to the seeds", s->deaths_reported),
+	GAUGE("outbox_bytes", "outbox_bytes", "Bytes queued for neighbors", hub_outbox_bytes(me->hub)),
+	COUNTER("bytes_in", "received_bytes", "Bytes received from peers", atomic_load(&c->bytes_in)),
+	COUNTER("bytes_out", "sent_bytes", "Bytes sent to peers", atomic_load(&c->bytes_out)),
+	{ 0 }
+	};
+	/* clang-format on */
+
+	figures_add(f, all);
+}
+
+static void tell_journal(struct member *me, struct figures *f)
+{
+	struct journal_state s = journal_state(me->journal);
+	const char *state = s.id == 0   ? s.trouble
+			    : s.stalled ? "the disk is stalled"
+					: "ok";
+	/* clang-format off */
+	const struct figure all[] = {
+	GAUGE("unacknowledged", "messages_unacknowledged", "Messages published here that no neighbor has yet", hub_outlook(me->hub).unacked),
+	GAUGE("journal_up", "journal_up", "1 if the journal is being written", s.id != 0 && !s.stalled),
+	GAUGE("journal_copy_on_write", "journal_copy_on_write", "1 if copy-on-write lets the journal exceed its bound on disk use", s.copied_on_write),
+	COUNTER("journal_failures", "journal_failures", "Times that the journal became unwritable", s.failures),
+	{ 0 }
+	};
+	/* clang-format on */
+
+	figures_add(f, all);
+	figures_text(f, "journal", me->journal != NULL ? state : "off");
+}
+
+void report_figures(void *member, struct figures *f)
+{
+	struct member *me = member;
+	const struct observer *program = &me->observer;
+	struct identity self = hub_self(me->hub);
+	struct node_stats stats = hub_stats(me->hub);
+	/* clang-format off */
+	const struct figure run[] = {
+	GAUGE("incarnation", "incarnation", "Incarnation number, which increases with each start", self.incarnation),
+	GAUGE("uptime_ms", "uptime_seconds", "Time since the start", (uint64_t)(clock_ms() - me->started_ms)),
+	GAUGE("relayed", "relayed", "1 if other members reach this peer through the seeds", addr_is_relayed(&self.addr)),
+	GAUGE("relay_lines", "relay_lines", "Seeds through which this peer can be reached", tunnels_open(me->tunnels)),
+	GAUGE("clock_ahead_ms", "clock_ahead_seconds", "Lead of the clock over all neighbors; 0 within a minute", hub_clock_ahead_ms(me->hub)),
+	GAUGE("clock_behind_ms", "clock_behind_seconds", "Lag of the clock behind most neighbors; 0 within a minute", hub_clock_behind_ms(me->hub)),
+	{ 0 }
+	};
+	/* clang-format on */
+
+	figures_text(f, "address", addr_text(&self.addr).s);
+	figures_add(f, run);
+	tell_verdict(me, f);
+	figures_text(f, "security",
+		     keys_security(me->to_peers.keys, me->config));
+	tell_keys(me, f);
+	stats.lost += program->dropped(program->ctx);
+	tell_numbers(me, &stats, f);
+	tell_journal(me, f);
+	if (program->figures != NULL)
+		program->figures(program->ctx, f);
+	reject_tell(&me->rejects, f);
+	figures_part(f, "out_of_place", stats.rejected);
+	figures_part(f, "starved", stats.starved);
+	figures_part(f, "impostor", stats.impostors);
+	figures_close(f);
+}
+
+int report_status(void *member, const struct prompt_request *q, struct buf *b)
+{
+	(void)q;
+	figures_print(report_figures, member, false, b);
+	buf_char(b, '\n');
+	return PROMPT_DONE;
+}
+
+int report_keys(void *member, const struct prompt_request *q, struct buf *b)
+{
+	(void)q;
+	figures_print(tell_keys, member, false, b);
+	buf_char(b, '\n');
+	return PROMPT_DONE;
+}

@@ -1,0 +1,394 @@
+#include "engine/member/tunnels.h"
+
+#include "io/net/lookup.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/seed_talk.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <utlist.h>
+
+#define PAUSE_MS 250 /* before a tunnel is dialed again; it doubles */
+#define PAUSE_MAX_MS 8000
+#define CALLS_MAX 64 /* that are being accepted */
+#define ACCEPT_PAUSE_MS 50
+#define ACCEPT_MS 10000
+
+struct tunnel {
+	struct job job; /* must be first */
+	struct tunnel *prev, *next;
+	struct tunnels *owner;
+	struct config_seed seed;
+	struct identity self;
+	struct addr address;  /* at which the seed has answered */
+	atomic_bool obsolete; /* another one takes its place, if any */
+	struct addr lan[LAN_MAX]; /* as this seed says; under the lock */
+	size_t lan_count;
+	bool tried;           /* written under the lock, by its thread */
+	bool warned;
+};
+
+struct call {
+	struct job job; /* must be first */
+	struct member *me;
+	struct addr seed;
+	struct msg_relay ring;
+};
+
+struct tunnels {
+	struct member *me;
+	on_tunnel *tell;
+	on_attempt *note;
+	struct addr bound; /* the host on which the member listens */
+	struct pool *threads, *calls;
+	atomic_size_t open;
+	struct mutex mu; /* tunnels.mu; guards the rest */
+	struct cond tried;
+	struct tunnel *tunnels;
+	atomic_bool restarted; /* a new tunnel may replace one that was down */
+	bool stopped;
+};
+
+/* Sleeps for a random time between half of `ms` and all of it. */
+static enum err back_off(struct waker *w, int64_t ms)
+{
+	uint8_t chance;
+
+	crypto_random(&chance, sizeof chance);
+	return waker_sleep(w, clock_ms() + ms - ms / 2 * chance / UINT8_MAX);
+}
+
+/* --- calls --- */
+
+/* Accepts a call, and gives the connection to the member's server. It retries
+ * because a seed limits the new connections from one router. */
+static void accept_call(const struct call *c, struct waker *w)
+{
+	struct message accept = { .type = MSG_ACCEPT, .relay = c->ring };
+	int64_t deadline_ms = clock_ms() + ACCEPT_MS;
+	struct talk t;
+
+	for (int64_t ms = ACCEPT_PAUSE_MS;
+	     talk_open(&t, &c->me->to_seeds, &c->seed, w, deadline_ms) !=
+	     ERR_OK;
+	     ms *= 2)
+		if (clock_ms() >= deadline_ms || back_off(w, ms) == ERR_STOPPED)
+			return;
+	talk_post(&t, &accept);
+	talk_strip(&t);
+	server_receive(c->me->server, talk_take_fd(&t), &c->ring.id.addr);
+	talk_close(&t);
+}
+
+static void run_call(struct job *job, struct waker *w, bool stopped)
+{
+	if (!stopped)
+		accept_call((struct call *)job, w);
+	free(job);
+}
+
+static void on_ring(const struct tunnel *l, const struct msg_relay *ring)
+{
+	struct call *c = malloc(sizeof *c);
+
+	if (c == NULL)
+		return;
+	*c = (struct call){
+		.job.run = run_call, l->owner->me, l->address, *ring
+	};
+	if (pool_submit(l->owner->calls, &c->job) != ERR_OK)
+		free(c);
+}
+
+/* --- one tunnel --- */
+
+static void note_lan(struct tunnel *l, struct addr_list lan)
+{
+	mutex_lock(&l->owner->mu);
+	for (l->lan_count = 0; l->lan_count < lan.n; l->lan_count++)
+		l->lan[l->lan_count] = lan.v[l->lan_count];
+	mutex_unlock(&l->owner->mu);
+}
+
+/* Pings the seed and takes its calls, until the tunnel fails or is obsolete. */
+static enum err hold_tunnel(struct tunnel *l, struct talk *t,
+			    const struct config_liveness *c)
+{
+	const struct message ping = { .type = MSG_LIVELINESS };
+	int64_t dead_ms = clock_ms() + c->timeout_ms + t->far_ms;
+	int64_t ping_ms = clock_ms() + c->interval_ms;
+
+	t->fixed_deadlines = true;
+	while (!l->obsolete) {
+		struct message m = { 0 };
+		enum err e =
+			talk_recv(t, &m, MIN(ping_ms, dead_ms) - t->far_ms);
+
+		if (e == ERR_OK || e == ERR_UNKNOWN)
+			dead_ms = clock_ms() + c->timeout_ms + t->far_ms;
+		else if (e != ERR_TIMEOUT || clock_ms() >= dead_ms)
+			return e;
+		if (e == ERR_OK && m.type == MSG_RING)
+			on_ring(l, &m.relay);
+		if (e == ERR_OK && m.type == MSG_RELAY_REPLY && m.relay.has_lan)
+			note_lan(l, m.relay.lan);
+		if (m.type == MSG_LIVELINESS || clock_ms() >= ping_ms) {
+			talk_post(t, &ping);
+			ping_ms = clock_ms() + c->interval_ms;
+		}
+		message_clear(&m);
+	}
+	return ERR_STOPPED;
+}
+
+/* Logs the state of a tunnel, with one warning for a series of failures.
+ * trouble: NULL if it is open. */
+static void note_state(struct tunnel *l, const char *trouble)
+{
+	struct tunnels *r = l->owner;
+
+	if (trouble == NULL)
+		log_event(r->me->log, LOG_INFO, KIND_PEER, WAY_NONE, "relay",
+			  &l->address, "seed %s relays to this peer",
+			  l->seed.name);
+	else if (!l->warned)
+		log_event(r->me->log, LOG_WARN, KIND_WARNING, WAY_NONE, "relay",
+			  &l->address,
+			  "seed %s does not relay to this peer: %s",
+			  l->seed.name, trouble);
+	l->warned = trouble != NULL;
+	mutex_lock(&r->mu);
+	l->tried = true;
+	cond_broadcast(&r->tried);
+	mutex_unlock(&r->mu);
+}
+
+static enum err follow_verdict(struct tunnel *l, struct talk *t,
+			       enum relay_verdict verdict,
+			       const struct config_liveness *c)
+{
+	struct tunnels *r = l->owner;
+	struct ev_line news = { l->self.addr, verdict == RELAY_TAKEN };
+	enum err e;
+
+	if (news.taken)
+		note_state(l, "another machine has the same name");
+	if (news.taken || (verdict == RELAY_OK && (l->tried || r->restarted)))
+		r->tell(r->me->hub, &news);
+	if (verdict != RELAY_OK)
+		return verdict == RELAY_FULL ? ERR_FULL : ERR_NETWORK;
+	r->open++;
+	note_state(l, NULL);
+	e = hold_tunnel(l, t, c);
+	r->open--;
+	return e;
+}
+
+/* Finds the address at which other machines of this LAN can dial the member. */
+static bool find_local(const struct tunnel *l, struct waker *w,
+		       struct addr *out)
+{
+	struct addr v[SOCK_RESOLVE_MAX];
+	size_t n;
+
+	*out = l->owner->bound;
+	if (addr_is_wildcard(out) && lookup(l->seed.host, l->seed.port, w,
+					    LOOKUP_QUICK_MS, v, &n) == ERR_OK)
+		for (size_t i = 0; i < n && addr_is_wildcard(out); i++)
+			if (v[i].family == out->family || out->family == ADDR_V6)
+				(void)!sock_local_toward(&v[i], out);
+	out->port = l->self.addr.port;
+	return !addr_is_wildcard(out) && !addr_is_loopback(out);
+}
+
+/* Opens the tunnel and holds it. Returns for how long it was open. */
+static int64_t use_tunnel(struct tunnel *l, struct waker *w)
+{
+	struct member *me = l->owner->me;
+	struct config_liveness liveness = me->config->liveness;
+	struct message reply, listen = { .type = MSG_LISTEN };
+	struct talk t;
+	struct asker as = { &me->to_seeds, &l->self.addr, NULL, &t };
+	int64_t open_ms = 0;
+	enum err e;
+
+	listen.relay.id = l->self;
+	listen.relay.has_local = find_local(l, w, &listen.relay.local);
+	listen.relay.timeout_ms = liveness.timeout_ms;
+	memcpy(listen.relay.network, me->config->peer.network, NETWORK_MAX);
+	e = seed_talk(&l->seed, &as, &listen, MSG_RELAY_REPLY, w,
+		      me->config->overlay.seed_timeout_ms, &reply, &l->address);
+	me->tunnels->note(me->seeds, &l->seed, e);
+	if (e == ERR_OK) {
+		open_ms = -clock_ms();
+		note_lan(l, reply.relay.lan);
+		e = follow_verdict(l, &t, reply.relay.verdict, &liveness);
+		open_ms += clock_ms();
+		note_lan(l, (struct addr_list){ 0 });
+		message_clear(&reply);
+		talk_close(&t);
+		if (e == ERR_KEY) /* a rotation needs no warning */
+			return open_ms;
+	}
+	if (e != ERR_STOPPED && !l->obsolete)
+		note_state(l, e == ERR_FULL ? "[seed] max_relayed is reached"
+					    : err_text(e));
+	return open_ms;
+}
+
+static void run_tunnel(struct job *job, struct waker *w, bool stopped)
+{
+	struct tunnel *l = (struct tunnel *)job;
+	struct tunnels *r = l->owner;
+
+	for (int64_t ms = PAUSE_MS; !stopped && !l->obsolete;
+	     ms = MIN(2 * ms, PAUSE_MAX_MS)) {
+		if (use_tunnel(l, w) > ms)
+			ms = PAUSE_MS;
+		stopped = back_off(w, ms) == ERR_STOPPED;
+	}
+	mutex_lock(&r->mu);
+	DL_DELETE(r->tunnels, l);
+	cond_broadcast(&r->tried);
+	mutex_unlock(&r->mu);
+	free(l);
+}
+
+/* --- all tunnels --- */
+
+static struct tunnel *find_locked(struct tunnels *r,
+				  const struct config_seed *seed) NEEDS(r->mu)
+{
+	struct tunnel *l = r->tunnels;
+
+	while (l != NULL && (l->obsolete || !config_seed_same(&l->seed, seed)))
+		l = l->next;
+	return l;
+}
+
+/* Starts a tunnel. If that fails, the next update tries again. */
+static void add_locked(struct tunnels *r, const struct config_seed *seed,
+		       const struct identity *self) NEEDS(r->mu)
+{
+	struct tunnel *l = malloc(sizeof *l);
+
+	if (l == NULL)
+		return;
+	*l = (struct tunnel){
+		.job.run = run_tunnel, .owner = r, .seed = *seed, .self = *self
+	};
+	if (pool_submit(r->threads, &l->job) == ERR_OK)
+		DL_APPEND(r->tunnels, l);
+	else
+		free(l);
+}
+
+void tunnels_update(struct tunnels *r, const struct identity *self)
+{
+	const struct config *c;
+	struct tunnel *l;
+
+	if (!addr_is_relayed(&self->addr))
+		return;
+	c = r->me->config;
+	mutex_lock(&r->mu);
+	DL_FOREACH (r->tunnels, l)
+		if (!identity_equal(&l->self, self) ||
+		    config_seed_place(c, &l->seed) >= c->seed_count)
+			l->obsolete = true;
+	for (size_t i = 0; i < c->seed_count && !r->stopped; i++)
+		if (find_locked(r, &c->seeds[i]) == NULL)
+			add_locked(r, &c->seeds[i], self);
+	mutex_unlock(&r->mu);
+}
+
+void tunnels_restart(struct tunnels *r, const struct identity *self)
+{
+	if (!addr_is_relayed(&self->addr))
+		return;
+	mutex_lock(&r->mu);
+	for (struct tunnel *l = r->tunnels; l != NULL; l = l->next)
+		l->obsolete = true;
+	r->restarted = true;
+	mutex_unlock(&r->mu);
+	tunnels_update(r, self);
+}
+
+void tunnels_await(struct tunnels *r, const struct config_seed *seed)
+{
+	const struct tunnel *l;
+
+	mutex_lock(&r->mu);
+	while ((l = find_locked(r, seed)) != NULL && !l->tried)
+		cond_wait(&r->tried, &r->mu);
+	mutex_unlock(&r->mu);
+}
+
+size_t tunnels_lan(struct tunnels *r, struct addr out[LAN_MAX])
+{
+	size_t n = 0;
+
+	mutex_lock(&r->mu);
+	for (const struct tunnel *l = r->tunnels; l != NULL; l = l->next)
+		if (l->lan_count > n) {
+			n = l->lan_count;
+			memcpy(out, l->lan, sizeof l->lan);
+		}
+	mutex_unlock(&r->mu);
+	return n;
+}
+
+size_t tunnels_open(const struct tunnels *r)
+{
+	return r != NULL ? r->open : 0;
+}
+
+enum err tunnels_start(struct tunnels **out, struct member *me, on_tunnel *tell,
+		       on_attempt *note)
+{
+	struct tunnels *r = calloc(1, sizeof *r);
+	enum err e;
+
+	if (r == NULL)
+		return ERR_NOMEM;
+	r->me = me;
+	r->tell = tell;
+	r->note = note;
+	r->bound = me->bound;
+	mutex_init(&r->mu);
+	cond_init(&r->tried);
+	*out = r;
+	e = pool_start(&r->threads, "tunnel", SIZE_MAX, 0);
+	return e == ERR_OK ? pool_start(&r->calls, "relay-call", CALLS_MAX, 0)
+			   : e;
+}
+
+void tunnels_stop(struct tunnels *r)
+{
+	if (r == NULL || r->calls == NULL)
+		return;
+	mutex_lock(&r->mu);
+	r->stopped = true;
+	mutex_unlock(&r->mu);
+	pool_stop(r->threads);
+	pool_stop(r->calls);
+}
+
+void tunnels_join(struct tunnels *r)
+{
+	if (r == NULL)
+		return;
+	pool_join(r->threads);
+	pool_join(r->calls);
+}
+
+void tunnels_free(struct tunnels *r)
+{
+	if (r == NULL)
+		return;
+	cond_destroy(&r->tried);
+	mutex_destroy(&r->mu);
+	free(r);
+}

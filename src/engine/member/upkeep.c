@@ -1,0 +1,120 @@
+#include "engine/member/upkeep.h"
+
+#include "engine/member/hub.h"
+#include "engine/member/publisher.h"
+#include "engine/member/seeds.h"
+
+/* These need a restart: the member's address and identity, the sizes of tables,
+ * and signing, since a run signs all of its messages or none (R18). */
+static const char *const fixed[] = {
+	"peer.listen",     "peer.advertise",
+	"peer.network",    "peer.name",
+	"peer.tags",       "peer.remember",
+	"peer.state_dir",  "overlay.max_candidates",
+	"gossip.max_runs", "store.persist",
+	"security.sign",   "security.require_signed",
+	"control.clients", "peer.relay",
+	"store.use_relay", NULL,
+};
+
+static const char *const foreign[] = { "seed", NULL };
+
+static void spread_seed_names(void *ctx, struct config *c)
+{
+	const struct upkeep *u = ctx;
+
+	if (u->me->seeds != NULL)
+		seeds_spread(u->me->seeds, c);
+}
+
+/* Rejects a reload that replaces all seeds and all keys at once, which would
+ * carry the store into another network. */
+static const char *check_network(void *ctx, const struct config *next)
+{
+	struct upkeep *u = ctx;
+	struct keys *keys = u->me->to_peers.keys;
+	struct key_id ids[KEYRING_MAX];
+	size_t n = keys != NULL ? keys_peek(next->security.key_file, ids) : 0;
+
+	for (size_t i = 0; i < next->seed_count; i++)
+		if (config_seed_place(u->me->config, &next->seeds[i]) <
+		    u->me->config->seed_count)
+			return NULL;
+	for (size_t i = 0; i < n; i++)
+		if (keys_have(keys, &ids[i]))
+			return NULL;
+	u->refused = n > 0;
+	return u->refused ? "all seeds and all keys have changed, and joining "
+			    "another network needs a restart"
+			  : NULL;
+}
+
+void upkeep_init(struct upkeep *u, struct member *me, const struct profile *o)
+{
+	u->me = me;
+	me->config = o->config;
+	renewal_init(&u->renewal, me);
+	reload_init(&u->reload, o->options, fixed, foreign);
+	u->reload.complete = spread_seed_names;
+	u->reload.objection = check_network;
+	u->reload.ctx = u;
+}
+
+int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS])
+{
+	int memory = memory_wait(u->me), renewal = renewal_wait(&u->renewal);
+
+	fds[0] = (struct pollfd){ seeds_moved_fd(u->me->seeds), POLLIN, 0 };
+	fds[1] = (struct pollfd){ u->me->no_key_fd, POLLIN, 0 };
+	if (memory < 0)
+		return renewal;
+	return renewal >= 0 && renewal < memory ? renewal : memory;
+}
+
+static void configure(struct member *me, const struct config *c)
+{
+	if (c == NULL)
+		return;
+	if (me->hub == NULL) { /* currently a client of a daemon */
+		me->config = c;
+		return;
+	}
+	hub_configure(me->hub, c);
+	relays_configure(keys_relays(me->to_peers.keys), c, NULL);
+	server_limit(me->server, c->peer.connections_max,
+		     c->peer.per_source_max);
+	log_configure(me->log, &c->log);
+	if (me->to_peers.keys != NULL &&
+	    keys_move(me->to_peers.keys, c->security.key_file) != ERR_OK)
+		log_warn(me->log, "keys", "%s", err_text(ERR_NOMEM));
+}
+
+void upkeep_go_on(struct upkeep *u)
+{
+	enum company company = seeds_company(u->me->seeds);
+
+	u->me->accepted = company == COMPANY_NONE || company == COMPANY_OTHERS;
+	if (seeds_have_moved(u->me->seeds))
+		configure(u->me, reload_complete(&u->reload, u->me->log));
+	renewal_look(&u->renewal);
+	renewal_go_on(&u->renewal);
+	publisher_repeat_clashed(u->me);
+	memory_go_on(u->me);
+}
+
+const struct config *upkeep_reload(struct upkeep *u)
+{
+	const struct config *c;
+
+	u->me->accepted = u->refused = false;
+	c = reload_read(&u->reload, u->me->log);
+	configure(u->me, c);
+	if (!u->refused)
+		renewal_reload(&u->renewal);
+	return c;
+}
+
+void upkeep_end(struct upkeep *u)
+{
+	reload_end(&u->reload);
+}

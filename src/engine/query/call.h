@@ -1,0 +1,75 @@
+/* The exchange with one member. It blocks. */
+#ifndef QUERY_CALL_H
+#define QUERY_CALL_H
+
+#include "engine/query/request.h"
+
+#include <semaphore.h>
+#include <stdatomic.h>
+
+/* Shared by the calls of one request. */
+struct caller {
+	const struct request *request;
+	struct greeting greeting;
+	const struct signer *signer; /* or NULL */
+	int64_t dial_ms;
+	int64_t waiting_ms; /* about when the command began to wait */
+	bool files;         /* the stamps include a file */
+	bool states;        /* see request_asks_states */
+	/* These limit the connections that are being opened. */
+	sem_t dials, absent_dials;
+	/* For --applied: which stamps some member has applied. */
+	atomic_bool *applied;
+};
+
+/* The writes that were replaced by other data. */
+struct replaced {
+	size_t count;
+	struct plain_text first; /* its key, in the stamps of the request */
+};
+
+/* How far a member is with the file of its first pending key. */
+struct fetched {
+	uint64_t held, size;
+	uint64_t mark; /* changes with each byte that arrives; 0: unknown */
+};
+
+struct result {
+	struct member_record member; /* updated if an absent machine returns */
+	enum outcome outcome;
+	bool has_status, truncated, no_daemon;
+	uint32_t status;
+	struct buf output, errors;
+	struct replaced replaced;
+	uint64_t previous; /* the incarnation of its run before this one */
+	/* For receipts and --applied: */
+	bool settled;            /* waiting would not change it */
+	bool stays; /* it is no known machine, so its name may be reused */
+	bool answered;           /* at least once */
+	char key[TOPIC_MAX + 1]; /* that has this result, if it is a failure */
+	char writer[WRITER_MAX + 1]; /* of the write that replaced it */
+	struct buf keys;     /* some failed ones, with spaces between them */
+	uint64_t failing_ms; /* since the oldest failure; 0: unknown */
+	bool unchanged;      /* its hook had nothing to do */
+	bool closed;         /* its port has refused every connection */
+	size_t passed;       /* keys before the first pending one */
+	int list_ms;         /* the time that its round took to list members */
+	struct fetched fetched;
+	bool has_counts;
+	uint64_t failed, waiting; /* keys; `failed` also without has_counts */
+	struct hash total;        /* of its table, with the counts */
+};
+
+void result_free(struct result *r);
+/* Returns the deadline for one exchange that begins now. */
+int64_t call_step_deadline(const struct caller *c);
+/* direct: no seed is asked to relay, unless the address is a relayed one. */
+enum err MUST_CHECK call_dial(struct caller *c, struct waker *w, bool direct,
+			      const struct member_record *m, struct talk *t);
+/* Decodes the end of a program's output, without a partial first character. */
+void call_decode_tail(struct plain_text base64, struct buf *out);
+/* Runs the query, or for receipts judges a member that is too old for them.
+ * Fills in *r, of which `member` is set. */
+void call_query(struct caller *c, struct waker *w, struct result *r);
+
+#endif

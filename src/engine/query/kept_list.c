@@ -1,0 +1,68 @@
+#include "engine/query/kept_list.h"
+
+#include "io/os/thread.h"
+
+#define DEPARTED_BYTES (1024 * sizeof(struct member_record))
+
+static struct mutex mu = { PTHREAD_MUTEX_INITIALIZER }; /* kept.mu */
+static struct snapshot kept[2];
+static int64_t kept_ms[2];
+static struct buf departed; /* the oldest first */
+
+/* Returns false when out of memory, or if there are no members. */
+static bool copy(struct snapshot *to, const struct snapshot *from)
+{
+	struct buf members = { 0 };
+
+	buf_add(&members, from->members,
+		(from->count + from->absent) * sizeof *from->members);
+	*to = members.failed ? (struct snapshot){ 0 } : *from;
+	to->members = (void *)members.data;
+	return to->members != NULL;
+}
+
+static void note_departed(const struct snapshot *before,
+			  const struct snapshot *now)
+{
+	for (size_t i = 0; i < before->count; i++) {
+		const struct member_record *m = &before->members[i];
+		const struct member_record *listed =
+			snapshot_find(now, &m->id.addr);
+
+		if (listed == NULL || snapshot_by_name(listed, m) != 0)
+			buf_add(&departed, m, sizeof *m);
+	}
+	if (departed.failed)
+		buf_free(&departed);
+	if (departed.len > DEPARTED_BYTES)
+		buf_drop(&departed, departed.len - DEPARTED_BYTES);
+}
+
+void kept_list_put(bool all, const struct snapshot *list, int64_t begun_ms)
+{
+	mutex_lock(&mu);
+	if (begun_ms >= kept_ms[all]) {
+		note_departed(&kept[all], list);
+		snapshot_free(&kept[all]);
+		(void)copy(&kept[all], list);
+		kept_ms[all] = begun_ms;
+	}
+	mutex_unlock(&mu);
+}
+
+bool kept_list_get(bool all, struct snapshot *out)
+{
+	bool found;
+
+	mutex_lock(&mu);
+	found = copy(out, &kept[all]);
+	mutex_unlock(&mu);
+	return found;
+}
+
+void kept_list_departed(struct buf *records)
+{
+	mutex_lock(&mu);
+	buf_add(records, departed.data, departed.len);
+	mutex_unlock(&mu);
+}

@@ -1,0 +1,89 @@
+#include "engine/query/namesakes.h"
+
+#include "wire/machine.h"
+
+bool namesake_is_listed(const struct round *r, const struct member_record *m)
+{
+	for (size_t i = 0; i < r->list.count; i++)
+		if (&r->list.members[i] != m &&
+		    snapshot_by_name(&r->list.members[i], m) == 0)
+			return true;
+	return false;
+}
+
+bool namesake_hides_machine(const struct round *r, const struct result *result)
+{
+	const struct member_record *m = &result->member;
+
+	if (!result->no_daemon || m->state == MEMBER_ABSENT ||
+	    !machine_is_known(r->options->machines, m->about))
+		return false;
+	for (size_t i = 0; i < r->list.count + r->list.absent; i++)
+		if (snapshot_by_name(&r->list.members[i], m) == 0 &&
+		    (i >= r->list.count ||
+		     snapshot_by_address(&r->list.members[i], m) != 0))
+			return false;
+	return true;
+}
+
+/* Returns whether a member has ended, and has the name of a machine that is
+ * asked at another address. It was that machine's earlier run, or a pipeline
+ * there. A silent one could be a clone that still runs. */
+static bool has_ended(const struct round *r, const struct task *t)
+{
+	const struct member_record *m = &t->result.member;
+	struct member_record known;
+
+	if (t->machine || !t->result.closed ||
+	    !machine_find(r->options->machines, m->about, &known))
+		return false;
+	for (size_t i = 0; i < r->list.count; i++)
+		if (snapshot_by_address(&r->list.members[i], &known) == 0)
+			return snapshot_by_name(&r->list.members[i], m) == 0 &&
+			       request_selects(r->caller.request,
+					       &r->list.members[i]);
+	return false;
+}
+
+/* Returns whether the task is of a machine's run that does not answer. */
+static bool is_silent(const struct task *t)
+{
+	return t->named && t->pursuit.unreached &&
+	       t->listed.id.incarnation != 0;
+}
+
+/* Returns whether a daemon has answered as the next run after a silent one. */
+static bool has_successor(const struct round *r, const struct task *t)
+{
+	for (size_t i = 0; is_silent(t) && i < r->total; i++) {
+		const struct task *u = &r->tasks[i];
+
+		if (u != t && u->finished && !u->witness &&
+		    !u->result.no_daemon &&
+		    u->result.previous == t->listed.id.incarnation &&
+		    snapshot_by_name(&u->listed, &t->listed) == 0)
+			return true;
+	}
+	return false;
+}
+
+bool namesake_is_pending(const struct round *r, const struct task *t)
+{
+	for (size_t i = 0; is_silent(t) && i < r->total; i++)
+		if (!r->tasks[i].finished &&
+		    snapshot_by_name(&r->tasks[i].listed, &t->listed) == 0)
+			return true;
+	return false;
+}
+
+bool namesake_supersedes(const struct round *r, const struct task *t)
+{
+	return t->pursuit.moved || has_ended(r, t) || has_successor(r, t);
+}
+
+void namesakes_release(struct round *r)
+{
+	for (struct task *t = r->tasks; t < r->tasks + r->total; t++)
+		if (!t->finished && has_successor(r, t))
+			t->pursuit.moved = true;
+}

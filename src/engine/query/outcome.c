@@ -1,0 +1,134 @@
+#include "engine/query/outcome.h"
+
+#include <string.h>
+
+static const char *const words[] = {
+#define OUTCOME(name, word) word,
+#include "engine/query/outcomes.def"
+#undef OUTCOME
+};
+
+const char *outcome_word(enum outcome o)
+{
+	return words[o];
+}
+
+enum outcome outcome_of(const char *word)
+{
+	int o = 0;
+
+	while (o < OUTCOME_UNKNOWN &&
+	       (o == OUTCOME_NOT_KEPT || strcmp(word, words[o]) != 0))
+		o++;
+	return (enum outcome)o;
+}
+
+/* Returns whether another program has taken the address. A daemon that has
+ * restarted is still the same member. */
+static bool is_stranger(const struct msg_view *v, const struct member_record *m)
+{
+	if (v->no_daemon)
+		return m->id.incarnation != 0 &&
+		       m->id.incarnation != v->id.incarnation;
+	return (v->says_hook || v->says_file) &&
+	       *about_split(m->about).name != '\0' &&
+	       about_compare_names(m->about, v->about) != 0;
+}
+
+/* Returns whether a member of another name has taken the address, and is not
+ * the listed one renamed. */
+static bool is_of_other(const struct msg_view *v,
+			const struct member_record *listed)
+{
+	return v->id.incarnation != listed->id.incarnation &&
+	       v->previous != listed->id.incarnation &&
+	       *about_split(v->about).name != '\0' &&
+	       *about_split(listed->about).name != '\0' &&
+	       about_compare_names(listed->about, v->about) != 0;
+}
+
+/* Returns whether the view is about other data. Without a digest in the stamp,
+ * any newer record may have other data. */
+static bool is_replaced(const struct msg_view *v, const struct record *stamp)
+{
+	return v->says_winner && (stamp->data.n < 2 * sizeof v->winner ||
+				  record_stamp_differs(stamp, &v->winner));
+}
+
+struct judgement outcome_judge(const struct msg_view *v,
+			       const struct record *stamp,
+			       const struct member_record *listed,
+			       bool selected)
+{
+	if (is_stranger(v, listed))
+		return (struct judgement){ OUTCOME_UNREACHABLE, true };
+	if (v->no_daemon)
+		return (struct judgement){ OUTCOME_SKIPPED, false };
+	if (!v->says_hook ||
+	    (stamp != NULL && is_file_key(stamp->key) && !v->says_file))
+		return (struct judgement){ OUTCOME_UNSUPPORTED, false };
+	if (stamp != NULL && !v->has_value)
+		return (struct judgement){ OUTCOME_UNCONFIRMED, true };
+	if (stamp != NULL && is_replaced(v, stamp))
+		return (struct judgement){ OUTCOME_REPLACED, false };
+	switch (v->hook) {
+	case APPLY_NO_HOOK:
+		return (struct judgement){ selected ? OUTCOME_LACKS_HOOK
+						    : OUTCOME_NO_HOOK,
+					   false };
+	case APPLY_APPLIED:
+		return (struct judgement){ OUTCOME_APPLIED, false };
+	case APPLY_FAILED:
+		return (struct judgement){ OUTCOME_FAILED,
+					   v->retries || v->waiting > 0 };
+	case APPLY_RUNNING:
+		return (struct judgement){ OUTCOME_RUNNING, true };
+	default:
+		return (struct judgement){ OUTCOME_WAITING, true };
+	}
+}
+
+struct judgement outcome_judge_stored(const struct msg_view *v,
+				      const struct record *stamp,
+				      const struct member_record *listed)
+{
+	static const struct judgement by_state[] = {
+		[FILE_UNKNOWN] = { OUTCOME_UNCONFIRMED, true },
+		[FILE_SKIPPED] = { OUTCOME_NOT_KEPT, false },
+		[FILE_NO_ROOM] = { OUTCOME_NO_ROOM, true },
+		[FILE_FETCHING] = { OUTCOME_FETCHING, true },
+		[FILE_WHOLE] = { OUTCOME_OK, false },
+	};
+	bool file = is_file_key(stamp->key);
+
+	if (is_stranger(v, listed))
+		return (struct judgement){ OUTCOME_UNREACHABLE, true };
+	if (v->no_daemon)
+		return (struct judgement){ OUTCOME_SKIPPED, false };
+	if (!(file ? v->says_file : v->says_value))
+		return (struct judgement){ OUTCOME_UNSUPPORTED, false };
+	if (!v->has_value)
+		return by_state[FILE_UNKNOWN];
+	return by_state[file ? v->file : FILE_WHOLE];
+}
+
+struct judgement outcome_judge_receipt(const struct msg_view *v,
+				       const struct msg_look *look,
+				       const struct member_record *listed,
+				       bool machine)
+{
+	bool has = look->names_value ? v->has_value
+		   : v->says_through ? v->through >= look->seq
+				     : v->holds_message;
+
+	if (machine && v->no_daemon && is_stranger(v, listed))
+		return (struct judgement){ OUTCOME_UNREACHABLE, true };
+	if (look->names_value ? v->no_daemon : v->sends_only)
+		return (struct judgement){ OUTCOME_SKIPPED, false };
+	if (is_of_other(v, listed))
+		return (struct judgement){ OUTCOME_UNREACHABLE, true };
+	if (look->names_value && !v->says_value)
+		return (struct judgement){ OUTCOME_UNSUPPORTED, false };
+	return (struct judgement){ has ? OUTCOME_OK : OUTCOME_UNCONFIRMED,
+				   !has };
+}

@@ -1,0 +1,148 @@
+#include "engine/query/request.h"
+
+#include "core/consumer/replay.h"
+
+#include <string.h>
+
+void published_add(struct published *p, const struct range *r, bool as_member)
+{
+	mutex_lock(&p->mu);
+	if (as_member)
+		p->self = r->run;
+	if (!range_list_extend(&p->ranges, r))
+		buf_add(&p->ranges, r, sizeof *r);
+	mutex_unlock(&p->mu);
+}
+
+static void add_part(struct buf *b, struct range r, uint64_t first,
+		     uint64_t last)
+{
+	r.first = r.first > first ? r.first : first;
+	r.last = r.last < last ? r.last : last;
+	if (r.first <= r.last)
+		buf_add(b, &r, sizeof r);
+}
+
+void published_remove(struct published *p, const struct range *r)
+{
+	struct buf kept = { 0 };
+	const struct range *v;
+
+	mutex_lock(&p->mu);
+	v = (const void *)p->ranges.data;
+	for (size_t i = 0; i < p->ranges.len / sizeof *v; i++) {
+		if (identity_equal(&v[i].run, &r->run)) {
+			add_part(&kept, v[i], 1, r->first - 1);
+			add_part(&kept, v[i], r->last + 1, SEQ_MAX);
+		} else {
+			buf_add(&kept, &v[i], sizeof *v);
+		}
+	}
+	kept.failed |= p->ranges.failed;
+	buf_free(&p->ranges);
+	p->ranges = kept;
+	mutex_unlock(&p->mu);
+}
+
+bool request_selects(const struct request *q, const struct member_record *m)
+{
+	return selection_has(q->selection, m) &&
+	       !identity_equal(&m->id, &q->self);
+}
+
+void request_add_member(struct buf *group, const struct member_record *m,
+			bool anywhere)
+{
+	buf_fmt(group, "%s%s %s", group->len > 0 ? "," : "",
+		anywhere ? "*" : addr_text(&m->id.addr).s,
+		about_split(m->about).name);
+}
+
+bool request_group_has(const struct request *q, const struct member_record *m,
+		       bool anywhere)
+{
+	struct buf item = { 0 };
+	bool has;
+
+	request_add_member(&item, m, anywhere);
+	has = q->group == NULL ||
+	      (!item.failed && list_has(q->group, item.data, item.len));
+	buf_free(&item);
+	return has;
+}
+
+bool request_asks_states(const struct request *q)
+{
+	return q->applied || records_have_file(q->stamps);
+}
+
+bool request_wants_receipts(const struct request *q)
+{
+	return q->range_count > 0 ||
+	       (q->stamps.n > 0 && !request_asks_states(q));
+}
+
+bool request_counts_absent(const struct request *q)
+{
+	return q->all || *q->selection.names != '\0';
+}
+
+enum standing request_weigh(const struct request *q, enum outcome o)
+{
+	if (o == (q->applied ? OUTCOME_APPLIED : OUTCOME_OK))
+		return STANDING_SUCCESS;
+	if (o == OUTCOME_NO_HOOK && !selection_is_given(q->selection))
+		return STANDING_NEUTRAL;
+	return o == OUTCOME_SKIPPED || o == OUTCOME_NOT_KEPT ? STANDING_NEUTRAL
+							     : STANDING_FAILURE;
+}
+
+bool request_prints(const struct request *q, enum outcome o)
+{
+	return q->json || q->name != NULL ||
+	       request_weigh(q, o) == STANDING_FAILURE;
+}
+
+void tally_add(struct tally *t, const struct request *q, enum outcome o)
+{
+	enum standing standing = request_weigh(q, o);
+	bool skipped = o == OUTCOME_SKIPPED || o == OUTCOME_NOT_KEPT;
+
+	t->asked += standing != STANDING_NEUTRAL;
+	t->ok += standing == STANDING_SUCCESS;
+	t->skipped += skipped;
+	t->no_hook += standing == STANDING_NEUTRAL && !skipped;
+	t->timeouts += o == OUTCOME_TIMEOUT;
+	t->not_started += o == OUTCOME_NOT_STARTED;
+}
+
+void tally_text(const struct tally *t, const struct request *q,
+		const char *verb, struct buf *out)
+{
+	buf_fmt(out, "%zu of %zu member%s %s", t->ok, t->asked,
+		t->asked == 1 ? "" : "s", verb);
+	if (t->skipped > 0)
+		buf_fmt(out, ", %zu skipped", t->skipped);
+	if (t->no_hook > 0)
+		buf_fmt(out, ", %zu without a hook", t->no_hook);
+	if (t->not_started > 0)
+		buf_fmt(out, ", %zu not started", t->not_started);
+	if (t->asked < request_minimum(q))
+		buf_fmt(out, "; expected at least %llu",
+			(unsigned long long)request_minimum(q));
+	if (t->timeouts > 0 && q->no_cancel)
+		buf_fmt(out, ", %zu may still be running", t->timeouts);
+}
+
+uint64_t request_minimum(const struct request *q)
+{
+	return q->expect > 0 ? q->expect : 1;
+}
+
+/* With --expect, the user has said how many members are enough. */
+bool request_is_met(const struct request *q, size_t asked, size_t ok,
+		    bool partial)
+{
+	return ok == asked && ok >= request_minimum(q) &&
+	       (!partial || q->expect > 0);
+}

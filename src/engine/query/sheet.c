@@ -1,0 +1,337 @@
+#include "engine/query/sheet.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { WORD, SETTLED, INCARNATION, ADDRESS, ABOUT, FIELDS };
+
+void sheet_write(const struct result *r, const struct request *q,
+		 struct columns c, struct buf *out)
+{
+	buf_fmt(out, "%s\t%d%s%s%s %zu %d %llu %llu %llu %llu\t%llu\t%s\t%s\t",
+		outcome_word(r->outcome), r->settled, r->closed ? "d" : "",
+		r->stays ? "t" : "",
+		r->outcome == OUTCOME_NOT_KEPT                 ? "k"
+		: r->no_daemon && r->outcome < OUTCOME_SKIPPED ? "p"
+							       : "",
+		r->passed, r->list_ms, (unsigned long long)r->fetched.held,
+		(unsigned long long)r->fetched.size,
+		(unsigned long long)r->fetched.mark,
+		(unsigned long long)r->previous,
+		(unsigned long long)r->member.id.incarnation,
+		addr_text(&r->member.id.addr).s, r->member.about);
+	result_print(r, q->json, c, out);
+	if (!q->applied || q->json || r->output.len == 0 || out->failed)
+		return;
+	out->len--; /* the newline */
+	result_print_tall(r, c, out);
+	buf_char(out, '\n');
+}
+
+static bool add_row(struct sheet *s, struct sheet_row row, const char *line)
+{
+	struct sheet_row *v = realloc(s->rows, (s->count + 1) * sizeof *v);
+
+	if (v == NULL)
+		return false;
+	row.line = line != NULL ? strdup(line) : NULL;
+	s->rows = v;
+	s->rows[s->count++] = row;
+	return line == NULL || row.line != NULL;
+}
+
+static bool read_row(struct sheet *s, char *text)
+{
+	struct sheet_row row = { 0 };
+	struct member_record *m = &row.member;
+	char *f[FIELDS], *rest;
+
+	if (strcmp(text, SHEET_UNEQUAL) == 0)
+		return s->unequal = true;
+	if (strcmp(text, SHEET_UNCOVERED) == 0)
+		return s->uncovered = true;
+	for (int i = 0; i < FIELDS; i++)
+		f[i] = strsep(&text, "\t");
+	if (text == NULL || !about_is_valid(f[ABOUT]) ||
+	    !addr_parse(f[ADDRESS], strlen(f[ADDRESS]), &m->id.addr) ||
+	    !decimal_read(f[INCARNATION], strlen(f[INCARNATION]), UINT64_MAX,
+			  &m->id.incarnation))
+		return false;
+	row.outcome = strchr(f[SETTLED], 'k') != NULL ? OUTCOME_NOT_KEPT
+						      : outcome_of(f[WORD]);
+	(void)snprintf(m->about, sizeof m->about, "%s", f[ABOUT]);
+	m->state =
+		row.outcome == OUTCOME_ABSENT ? MEMBER_ABSENT : MEMBER_LISTED;
+	row.lost = row.outcome >= OUTCOME_UNREACHABLE &&
+		   row.outcome <= OUTCOME_RESTARTED;
+	row.pipeline = row.outcome == OUTCOME_SKIPPED ||
+		       strchr(f[SETTLED], 'p') != NULL;
+	row.settled = *f[SETTLED] == '1';
+	row.doubtful = strchr(f[SETTLED], 'd') != NULL;
+	row.twin = strchr(f[SETTLED], 't') != NULL;
+	row.passed = strtoul(f[SETTLED] + strcspn(f[SETTLED], " "), &rest, 10);
+	s->list_ms = (int)strtol(rest, &rest, 10);
+	row.fetched.held = strtoull(rest, &rest, 10);
+	row.fetched.size = strtoull(rest, &rest, 10);
+	row.fetched.mark = strtoull(rest, &rest, 10);
+	row.previous = strtoull(rest, NULL, 10);
+	return add_row(s, row, text);
+}
+
+static int by_name(const void *a, const void *b)
+{
+	int order = snapshot_by_name(a, b); /* a row begins with its member */
+
+	return order != 0 ? order : snapshot_by_address(a, b);
+}
+
+static void mark_twins(struct sheet *s)
+{
+	struct sheet_row *last = NULL;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row *r = &s->rows[i];
+
+		if (r->pipeline || r->doubtful ||
+		    r->outcome == OUTCOME_NOT_STARTED)
+			continue;
+		if (last != NULL && snapshot_by_name(last, r) == 0)
+			last->twin = r->twin = true;
+		last = r;
+	}
+}
+
+bool sheet_read(struct sheet *s, struct buf *text)
+{
+	char *rest = buf_text(text) != NULL ? text->data : NULL;
+	const char *head = rest != NULL ? strsep(&rest, "\n") : "";
+	bool good;
+
+	s->partial = strcmp(head, SHEET_PARTIAL) == 0;
+	good = s->partial || strcmp(head, SHEET_COMPLETE) == 0;
+	while (good && rest != NULL && *rest != '\0')
+		good = read_row(s, strsep(&rest, "\n"));
+	if (!good) {
+		sheet_free(s);
+		buf_str(&s->notes,
+			SHEET_LOST "the members: out of memory, or a "
+				   "malformed answer");
+	}
+	if (s->count > 0)
+		qsort(s->rows, s->count, sizeof *s->rows, by_name);
+	mark_twins(s);
+	return good;
+}
+
+/* Returns whether the row's member is recognized by its name alone. */
+static bool may_move(const struct sheet_row *r)
+{
+	return !r->twin && !r->pipeline &&
+	       *about_split(r->member.about).name != '\0';
+}
+
+/* Returns whether the row is of the same member as an earlier one. A pipeline
+ * does not stand in for another run, which may have been a daemon. */
+static bool continues(const struct sheet_row *r, const struct sheet_row *before)
+{
+	if (r->pipeline || before->pipeline)
+		return before->member.state != MEMBER_ABSENT &&
+		       identity_equal(&r->member.id, &before->member.id);
+	return snapshot_by_name(r, before) == 0 &&
+	       (snapshot_by_address(r, before) == 0 || may_move(before));
+}
+
+/* Passes on what an earlier row knew of its member. Returns whether that member
+ * still has a row. */
+static bool inherit(struct sheet *s, const struct sheet_row *before)
+{
+	bool found = false;
+
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row *r = &s->rows[i];
+
+		if (!continues(r, before))
+			continue;
+		found = true;
+		r->doubtful &= before->doubtful;
+		r->twin |= before->twin;
+		if (r->fetched.mark == 0)
+			r->fetched.mark = before->fetched.mark;
+		s->progressed |= r->fetched.mark != before->fetched.mark;
+		if (before->pipeline && r->outcome == OUTCOME_UNREACHABLE) {
+			free(r->line);
+			*r = *before;
+			r->line = NULL;
+		}
+	}
+	return found;
+}
+
+enum outcome sheet_judge_restart(const struct sheet *pings,
+				 const struct sheet_row *before)
+{
+	enum outcome result = OUTCOME_NOT_RETURNED;
+
+	for (size_t i = 0; i < pings->count; i++) {
+		const struct sheet_row *r = &pings->rows[i];
+
+		if (r->outcome != OUTCOME_OK || !continues(r, before))
+			continue;
+		if (r->member.id.incarnation == before->member.id.incarnation)
+			return OUTCOME_NOT_RESTARTED;
+		result = OUTCOME_OK;
+	}
+	return result;
+}
+
+bool sheet_keep_missing(struct sheet *s, const struct request *q,
+			const struct sheet_row *earlier, size_t n)
+{
+	bool good = true;
+
+	for (size_t i = 0; i < n && good; i++) {
+		const struct sheet_row *r = &earlier[i];
+		struct sheet_row gone = { r->member, OUTCOME_UNREACHABLE,
+					  .twin = r->twin, .lost = true };
+		enum standing was = request_weigh(q, r->outcome);
+
+		if (inherit(s, r))
+			continue;
+		if (r->settled && (q->group != NULL || was == STANDING_FAILURE))
+			good = add_row(s, *r, r->line);
+		else if (was != STANDING_NEUTRAL && !r->doubtful &&
+			 r->member.state != MEMBER_ABSENT)
+			good = add_row(s, gone, NULL);
+	}
+	return good;
+}
+
+void sheet_add_receipts(struct sheet *s, struct sheet *round)
+{
+	for (size_t i = s->count; i-- > 0;) {
+		struct sheet_row *r = &s->rows[i];
+		bool superseded = false;
+
+		r->lost = !r->settled;
+		for (size_t k = 0; k < round->count && !r->settled; k++) {
+			struct sheet_row *answer = &round->rows[k];
+
+			superseded |=
+				answer->previous != 0 &&
+				answer->previous == r->member.id.incarnation &&
+				snapshot_by_name(answer, r) == 0;
+			if (answer->lost || !continues(answer, r))
+				continue;
+			free(r->line);
+			answer->twin = r->twin;
+			*r = *answer;
+			answer->line = NULL;
+		}
+		if (r->lost && superseded) {
+			free(r->line);
+			*r = s->rows[--s->count];
+		}
+	}
+	for (size_t k = 0; k < round->count; k++)
+		if (round->rows[k].outcome == OUTCOME_SKIPPED &&
+		    !inherit(s, &round->rows[k]))
+			(void)add_row(s, round->rows[k], round->rows[k].line);
+	s->list_ms = round->list_ms;
+	buf_reset(&s->notes);
+	buf_str(&s->notes, buf_said(&round->notes));
+}
+
+void sheet_group_open(const struct sheet *s, struct buf *group)
+{
+	for (size_t i = 0; i < s->count; i++) {
+		const struct sheet_row *r = &s->rows[i];
+
+		if (!r->settled)
+			request_add_member(group, &r->member, false);
+		if (!r->settled && may_move(r))
+			request_add_member(group, &r->member, true);
+		/* Older daemons ignore this item, as it matches no member. */
+		if (!r->settled && r->passed > 0)
+			buf_fmt(group, ",%s=%zu",
+				addr_text(&r->member.id.addr).s, r->passed);
+	}
+}
+
+size_t sheet_group_passed(const char *group, const struct member_record *m)
+{
+	char item[sizeof(struct addr_text) + 2];
+	int n = snprintf(item, sizeof item, ",%s=", addr_text(&m->id.addr).s);
+	const char *at = group != NULL ? strstr(group, item) : NULL;
+
+	return at != NULL ? strtoul(at + n, NULL, 10) : 0;
+}
+
+struct tally sheet_tally(const struct sheet *s, const struct request *q)
+{
+	struct tally t = { 0 };
+
+	for (size_t i = 0; i < s->count; i++)
+		tally_add(&t, q, s->rows[i].outcome);
+	return t;
+}
+
+bool sheet_is_settled(const struct sheet *s)
+{
+	for (size_t i = 0; i < s->count; i++)
+		if (!s->rows[i].settled)
+			return false;
+	return true;
+}
+
+enum sheet_verdict sheet_judge(const struct sheet *s, const struct request *q)
+{
+	struct tally t = sheet_tally(s, q);
+	bool open = (s->partial || s->unequal) && t.ok == t.asked;
+
+	if (!s->unequal && !s->uncovered &&
+	    request_is_met(q, t.asked, t.ok, s->partial))
+		return SHEET_MET;
+	return open || !sheet_is_settled(s) ? SHEET_OPEN : SHEET_FAILED;
+}
+
+static void print_line(const char *line, bool terminal, struct buf *out)
+{
+	const char *tall = terminal ? strchr(line, '\t') : NULL;
+
+	if (tall == NULL)
+		buf_fmt(out, "%.*s\n", (int)strcspn(line, "\t"), line);
+	for (; tall != NULL; tall = strchr(tall + 1, '\t'))
+		buf_fmt(out, "%.*s\n", (int)strcspn(tall + 1, "\t"), tall + 1);
+}
+
+void sheet_print(struct sheet *s, const struct sheet *whole,
+		 const struct request *q, bool all, struct buf *out)
+{
+	struct columns columns = { 0 };
+
+	for (size_t i = 0; i < whole->count; i++)
+		columns_fit(&columns, &whole->rows[i].member);
+	for (size_t i = 0; i < s->count; i++) {
+		struct sheet_row *r = &s->rows[i];
+
+		if (r->printed || !(all || r->settled) ||
+		    !request_prints(q, r->outcome))
+			continue;
+		r->printed = true;
+		if (r->line != NULL)
+			print_line(r->line, q->terminal, out);
+		else
+			result_print(&(struct result){ r->member,
+						       .outcome = r->outcome },
+				     q->json, columns, out);
+	}
+}
+
+void sheet_free(struct sheet *s)
+{
+	for (size_t i = 0; i < s->count; i++)
+		free(s->rows[i].line);
+	free(s->rows);
+	buf_free(&s->notes);
+	*s = (struct sheet){ 0 };
+}

@@ -1,0 +1,211 @@
+#include "engine/query/wait.h"
+
+#include "io/os/clock.h"
+#include "engine/roster/census.h"
+
+#include <poll.h>
+#include <sys/param.h>
+
+#define CANCEL_MS 50 /* between checks for a cancellation */
+
+/* Names the member that has the smallest part of its file, if there is any. */
+static void add_slowest(const struct sheet *s, struct buf *out)
+{
+	uint64_t least = 100;
+
+	for (const struct sheet_row *r = s->rows; r < s->rows + s->count; r++) {
+		struct fetched f = r->fetched;
+
+		if (r->settled || 100 * f.held >= least * f.size)
+			continue;
+		least = 100 * f.held / f.size;
+		buf_reset(out);
+		census_add_member(out, &(size_t){ 0 }, "", &r->member);
+		buf_fmt(out, " %s, %d%% of %.1f MiB; ",
+			outcome_word(r->outcome), (int)least,
+			(double)f.size / (1 << 20));
+	}
+}
+
+/* Shows the progress, and prints the receipts that are certain. */
+static void show_progress(struct sheet *s, const struct request *q,
+			  round_progress *show, struct buf *lines)
+{
+	size_t open = 0, failed = 0;
+	struct buf names = { 0 }, text = { 0 };
+
+	for (const struct sheet_row *r = s->rows; r < s->rows + s->count; r++) {
+		if (!r->settled)
+			census_add_member(&names, &open,
+					  "; pending: ", &r->member);
+		else
+			failed += request_weigh(q, r->outcome) ==
+				  STANDING_FAILURE;
+	}
+	add_slowest(s, &text);
+	buf_fmt(&text, ROUND_PROGRESS ", %zu failed%s ", open, s->count, failed,
+		buf_said(&names));
+	if (request_wants_receipts(q))
+		sheet_print(s, s, q, false, lines);
+	show(lines, buf_said(&text));
+	buf_free(&text);
+	buf_free(&names);
+}
+
+/* Runs the round of a step, and replaces the results. If it fails, *why has the
+ * reason, and the earlier results stay. */
+static enum err run_round(struct wait *w, struct request *q,
+			  struct wait_step step, struct buf *why)
+{
+	int64_t asked_ms = clock_ms();
+	struct buf group = { 0 };
+	struct sheet next = { 0 };
+	enum err e = ERR_NOMEM;
+
+	if (!step.everyone)
+		sheet_group_open(&w->sheet, &group);
+	q->group = step.everyone ? NULL : buf_said(&group);
+	q->repeat_until_ms = step.until_ms;
+	q->keeps_list = !step.relists;
+	if (!group.failed) /* or else this round is left out */
+		e = w->round(w->ctx, q, &next);
+	buf_reset(why);
+	if (e != ERR_OK) {
+		buf_str(why, buf_said(&next.notes));
+	} else if (!step.everyone && request_wants_receipts(q)) {
+		sheet_add_receipts(&w->sheet, &next);
+	} else if (sheet_keep_missing(&next, q, w->sheet.rows,
+				      w->sheet.count)) {
+		struct sheet earlier = w->sheet;
+
+		w->sheet = next;
+		next = earlier;
+	} else {
+		buf_str(why, err_text(ERR_NOMEM));
+		e = ERR_NOMEM;
+	}
+	wait_record(&w->state, step, asked_ms, clock_ms(),
+		    e == ERR_OK ? &w->sheet : NULL);
+	q->group = NULL;
+	sheet_free(&next);
+	buf_free(&group);
+	return e;
+}
+
+static void summarize(struct sheet *s, const struct request *q, struct buf *out)
+{
+	struct tally t = sheet_tally(s, q);
+	struct bytes rest = q->stamps;
+	struct buf verb = { 0 };
+	struct record r = { 0 };
+	size_t keys = 0;
+
+	while (record_next(&rest, &r))
+		keys++;
+	if (!q->applied)
+		buf_str(&verb, "confirmed");
+	else if (keys == 1)
+		buf_fmt(&verb, "applied %.*s", (int)r.key.n, r.key.at);
+	else if (keys > 1)
+		buf_fmt(&verb, "applied %zu keys", keys);
+	else
+		buf_str(&verb, "passed the check for failed or waiting values");
+	buf_reset(out);
+	tally_text(&t, q, buf_said(&verb), out);
+	for (size_t i = 0, named = 0; i < s->count && t.no_hook > 0; i++)
+		if (s->rows[i].outcome == OUTCOME_NO_HOOK)
+			census_add_member(out, &named, "; no hook on ",
+					  &s->rows[i].member);
+	buf_str(out, buf_said(&s->notes));
+	buf_free(&verb);
+}
+
+/* Sleeps until a round is due, or the wait is over or cancelled. */
+static struct wait_step await_step(const struct wait *w,
+				   const struct request *q,
+				   const struct snapshot_options *o)
+{
+	for (;;) {
+		struct wait_step step =
+			wait_next(&w->state, clock_ms(), q, &w->sheet);
+
+		if (w->state.rounds > 0 && o->cancelled != NULL &&
+		    o->cancelled(o->ctx))
+			step.action = WAIT_FINISH;
+		if (step.action != WAIT_SLEEP)
+			return step;
+		(void)poll(NULL, 0, MIN(clock_left(step.until_ms), CANCEL_MS));
+	}
+}
+
+enum err wait_run(struct wait *w, struct request *q,
+		  const struct round_options *o, struct buf *lines,
+		  struct buf *summary)
+{
+	int64_t dial_ms = o->snapshot.config->overlay.dial_timeout_ms;
+	enum err e = ERR_OK; /* of the last round of all members */
+
+	for (;;) {
+		struct wait_step step;
+		enum err result;
+
+		if (o->progress != NULL && w->sheet.count > 0)
+			show_progress(&w->sheet, q, o->progress, lines);
+		step = await_step(w, q, &o->snapshot);
+		if (step.action == WAIT_FINISH)
+			break;
+		q->deadline_ms = MAX(q->deadline_ms, w->state.end_ms);
+		if (step.action == WAIT_CHECK)
+			q->deadline_ms =
+				MAX(q->deadline_ms, clock_ms() + dial_ms);
+		result = run_round(w, q, step, summary);
+		e = step.everyone ? result : e;
+	}
+	if (e == ERR_OK) {
+		sheet_print(&w->sheet, &w->sheet, q, true, lines);
+		summarize(&w->sheet, q, summary);
+		if (sheet_judge(&w->sheet, q) != SHEET_MET)
+			e = ERR_REFUSED;
+	}
+	sheet_free(&w->sheet);
+	return e;
+}
+
+static enum err run_own_round(void *options, struct request *q,
+			      struct sheet *out)
+{
+	struct round_options *o = options;
+	struct buf text = { 0 };
+	enum err e;
+
+	if (request_counts_absent(
+		    q)) { /* each round names those that still are */
+		buf_reset(&o->findings->absent_names);
+		o->findings->absent = 0;
+	}
+	e = round_run(q, o, &text, &out->notes);
+	if (e == ERR_OK && !sheet_read(out, &text))
+		e = ERR_SYNTAX;
+	o->snapshot.quiet = true; /* it has warned about the seeds once */
+	buf_free(&text);
+	return e;
+}
+
+enum err wait_serve(const struct request *q, const struct round_options *o,
+		    struct buf *lines, struct buf *summary)
+{
+	struct round_findings findings = { 0 };
+	struct round_options how = *o;
+	struct request rounds = *q;
+	struct wait w = { .round = run_own_round, .ctx = &how };
+	enum err e;
+
+	if (q->sheet || !request_wants_receipts(q))
+		return round_run(q, o, lines, summary);
+	how.findings = &findings;
+	rounds.sheet = true;
+	wait_begin(&w.state, clock_ms(), clock_left(q->deadline_ms), 0);
+	e = wait_run(&w, &rounds, o, lines, summary);
+	buf_free(&findings.absent_names);
+	return e;
+}

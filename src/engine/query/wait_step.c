@@ -1,0 +1,165 @@
+#include "engine/query/wait_step.h"
+
+#include <sys/param.h>
+
+#define ROUND_MAX_MS 8000
+#define FILES_ROUND_MS 1000 /* short enough to show their progress */
+/* From the start of one round to that of the next; it doubles. */
+#define PACE_FIRST_MS 125
+#define PACE_DOUBLINGS 5
+#define SPREAD_MS 50      /* for a write to reach 100 members */
+#define YIELD_MS 50       /* lets other clients delegate their requests */
+#define FRESH_MS 200      /* an answer or a list of this age is still current */
+#define SLOW_LIST_MS 1000 /* beyond this, the members are probably far away */
+#define RELIST_MIN_MS 3500 /* between searches for a lost member */
+#define RELIST_MAX_MS 60000
+
+void wait_begin(struct wait_state *w, int64_t now_ms, int64_t wait_ms,
+		int64_t spent_ms)
+{
+	w->begun_ms = now_ms;
+	w->wait_ms = wait_ms;
+	w->end_ms = now_ms +
+		    MAX(wait_ms - spent_ms, MIN(wait_ms, REQUEST_ROUND_MS));
+}
+
+/* Returns the time to allow for a census or a round; 0 if they are quick. */
+static int64_t lead_ms(const struct wait_state *w)
+{
+	return w->list_ms > SLOW_LIST_MS ? w->list_ms : 0;
+}
+
+/* Returns the length of the longest round. The progress of a file is seen only
+ * between rounds, and must restart --wait before it ends. */
+static int64_t longest_ms(const struct wait_state *w, const struct request *q)
+{
+	if (!records_have_file(q->stamps))
+		return ROUND_MAX_MS;
+	return w->watched
+		       ? FILES_ROUND_MS
+		       : MIN(MAX(w->wait_ms / 4, FILES_ROUND_MS), ROUND_MAX_MS);
+}
+
+static bool has_lost(const struct sheet *s)
+{
+	for (size_t i = 0; i < s->count; i++)
+		if (s->rows[i].lost && !s->rows[i].settled)
+			return true;
+	return false;
+}
+
+/* Returns whether the list is too old for a success. A new one would take, and
+ * so be behind by, as long as the last one took. */
+static bool is_stale(const struct wait_state *w, int64_t now_ms)
+{
+	return now_ms > w->listed_ms + w->list_ms + FRESH_MS;
+}
+
+static bool is_over(const struct wait_state *w, int64_t now_ms,
+		    const struct request *q, const struct sheet *s)
+{
+	if (w->failed && s->count == 0)
+		return true;
+	if (!request_asks_states(q))
+		return sheet_is_settled(s) || now_ms >= w->end_ms;
+	if (w->checked && !w->failed && sheet_judge(s, q) != SHEET_OPEN)
+		return !w->stale || sheet_judge(s, q) == SHEET_FAILED;
+	/* It takes two rounds to see whether a file makes progress. */
+	return w->checked && w->answered_ms >= w->end_ms &&
+	       (w->rounds > 1 || w->wait_ms == 0 ||
+		!records_have_file(q->stamps));
+}
+
+/* Returns whether a round needs a new census. A round of all members does if
+ * the list is stale. Other rounds only look for lost members, less often as the
+ * wait goes on. Only for a success may a slow census overrun --wait. */
+static bool needs_census(const struct wait_state *w, int64_t now_ms,
+			 bool everyone, bool succeeds, const struct sheet *s)
+{
+	int64_t age_ms = now_ms - w->sought_ms - 2 * (int64_t)w->list_ms;
+	int64_t pause_ms = MIN(now_ms - w->begun_ms, w->end_ms - now_ms) / 3;
+
+	pause_ms = MIN(pause_ms, RELIST_MAX_MS);
+	if (w->listed_ms == 0)
+		return true;
+	if (!succeeds && lead_ms(w) > 0 && now_ms + 2 * lead_ms(w) > w->end_ms)
+		return false;
+	return everyone ? is_stale(w, now_ms)
+			: has_lost(s) && age_ms >= MAX(pause_ms, RELIST_MIN_MS);
+}
+
+/* Returns when the next round may start, but at most limit_ms. */
+static int64_t due_ms(const struct wait_state *w, const struct request *q,
+		      int64_t limit_ms)
+{
+	int64_t pace_ms = (int64_t)PACE_FIRST_MS
+			  << MIN(w->rounds - 1, PACE_DOUBLINGS);
+
+	pace_ms = MIN(pace_ms, w->until_ms != 0 ? w->until_ms - w->asked_ms
+						: longest_ms(w, q));
+	return MIN(MAX(w->asked_ms + pace_ms, w->answered_ms) + YIELD_MS,
+		   limit_ms);
+}
+
+struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
+			   const struct request *q, const struct sheet *s)
+{
+	bool checks = request_asks_states(q), first = w->rounds == 0;
+	bool settled = !first && sheet_is_settled(s);
+	/* Only final checks start later, so that none overruns by much. */
+	int64_t last_ms = w->end_ms - (checks ? lead_ms(w) : 0);
+	int64_t length_ms = now_ms - w->begun_ms;
+	struct wait_step step = { .action = WAIT_SLEEP };
+
+	if (!first && is_over(w, now_ms, q, s))
+		return (struct wait_step){ .action = WAIT_FINISH };
+	if (first) /* it has rows only after a write, which gets a head start */
+		step.until_ms = w->begun_ms + MIN((int)s->count / 2, SPREAD_MS);
+	else if (!settled || w->checked || w->failed)
+		step.until_ms = due_ms(w, q,
+				       w->checked && w->answered_ms >= last_ms
+					       ? w->end_ms
+					       : last_ms);
+	if (now_ms < step.until_ms)
+		return step;
+	if (has_lost(s)) /* so that a machine is found that moves late */
+		length_ms = MIN(length_ms, (w->end_ms - now_ms) / 2);
+	length_ms = MIN(MAX(length_ms, REQUEST_ROUND_MS), longest_ms(w, q));
+	if (checks && (settled || now_ms >= last_ms))
+		step = (struct wait_step){ WAIT_CHECK, .everyone = true };
+	else
+		step = (struct wait_step){ WAIT_ASK,
+					   MIN(now_ms + length_ms, last_ms),
+					   .everyone = first };
+	step.relists = needs_census(w, now_ms, step.everyone,
+				    sheet_judge(s, q) == SHEET_MET, s);
+	return step;
+}
+
+void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
+		 int64_t now_ms, const struct sheet *s)
+{
+	int list_ms = s != NULL ? s->list_ms : 0;
+
+	w->rounds++;
+	w->asked_ms = asked_ms;
+	w->until_ms = step.until_ms;
+	w->answered_ms = now_ms;
+	w->failed = s == NULL;
+	/* A first round is as good as a final check if it had no time to wait,
+	 * or no reason to. */
+	w->checked = step.action == WAIT_CHECK ||
+		     (step.everyone && s != NULL &&
+		      (asked_ms + list_ms > step.until_ms + 1 ||
+		       (now_ms - asked_ms - list_ms <= FRESH_MS &&
+			sheet_is_settled(s))));
+	if (step.relists)
+		w->sought_ms = asked_ms;
+	if (list_ms > 0) {
+		w->listed_ms = asked_ms + list_ms;
+		w->list_ms = list_ms;
+	}
+	w->stale = !step.relists && is_stale(w, asked_ms);
+	if (s != NULL && s->progressed)
+		w->end_ms = now_ms + w->wait_ms;
+}

@@ -1,0 +1,498 @@
+#include "engine/roster/census.h"
+
+#include "io/transport/dial.h"
+#include "core/event.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "wire/machine.h"
+
+#include <stdlib.h>
+
+#define SEEDS_MS 350   /* wait for the seeds, if machines can be probed */
+#define CONNECT_MS 300 /* for an address that no member is linked to */
+#define LINKED_MS 1000 /* for the others */
+#define ABSENT_MS 4000 /* for all absent machines, with CENSUS_SEARCH */
+#define CONFIRMED_MS 3600000 /* between searches, while the list is the same */
+#define PROBES_AT_ONCE 128
+#define PROBES_MAX 65536
+#define NAMES_SHOWN 10
+
+/* An array of struct member_record. */
+struct records {
+	struct member_record *v;
+	size_t n;
+};
+
+struct census {
+	const struct snapshot_options *options;
+	struct greeting greeting;
+	int64_t dial_ms;
+	enum census_depth depth;
+	int64_t start_ms;
+	uint64_t local; /* the incarnation of the local daemon, or 0 */
+	bool certain; /* as in the snapshot */
+	bool crawls;
+	bool patient;  /* it uses the configured timeouts */
+	bool slow;     /* a member's neighbor has not answered in time */
+	bool unlisted; /* a live machine was found that no seed lists */
+	struct records machines; /* by name */
+	/* Sorted by address. MEMBER_PASSED: not a daemon; MEMBER_DEAD: a member
+	 * lists it as a neighbor, but it is gone. */
+	struct buf members;
+	size_t probed;
+};
+
+/* A Look request to one address. */
+struct probe {
+	struct job job; /* must be first */
+	const struct census *census;
+	struct addr addr;
+	bool linked; /* a member has a neighbor there */
+	/* The machine of which it is only the last address, or NULL. */
+	const struct member_record *absent;
+	/* Results: */
+	enum err error;
+	struct member_record found;
+	struct addr neighbors[LINK_SLOTS];
+	size_t neighbor_count;
+};
+
+static struct records records_of(const struct buf *b)
+{
+	return (struct records){ (void *)b->data,
+				 b->len / sizeof(struct member_record) };
+}
+
+static void sort(struct records r, int (*order)(const void *, const void *))
+{
+	if (r.n > 0)
+		qsort(r.v, r.n, sizeof *r.v, order);
+}
+
+static struct member_record *find_address(struct records r,
+					  const struct addr *a)
+{
+	struct member_record key = { .id.addr = *a };
+
+	return r.n > 0 ? bsearch(&key, r.v, r.n, sizeof key,
+				 snapshot_by_address)
+		       : NULL;
+}
+
+static struct member_record *find_machine(const struct census *c,
+					  const struct member_record *m)
+{
+	struct records r = c->machines;
+
+	return r.n > 0 ? bsearch(m, r.v, r.n, sizeof *m, snapshot_by_name)
+		       : NULL;
+}
+
+/* Marks each machine as present if a known daemon has its name, else absent. */
+static void mark_present(struct census *c)
+{
+	struct records all = records_of(&c->members);
+
+	for (size_t i = 0; i < c->machines.n; i++)
+		c->machines.v[i].state = MEMBER_ABSENT;
+	for (size_t i = 0; i < all.n; i++) {
+		struct member_record *machine = find_machine(c, &all.v[i]);
+
+		if (machine != NULL && all.v[i].state == MEMBER_LISTED)
+			machine->state = MEMBER_LISTED;
+	}
+}
+
+/* --- probing --- */
+
+static void keep_view(struct probe *p, const struct msg_view *v)
+{
+	p->found.id = v->id;
+	memcpy(p->found.about, v->about, sizeof v->about);
+	p->found.state = v->no_daemon ? MEMBER_PASSED : MEMBER_LISTED;
+	for (size_t i = 0; i < v->peers.n && i < LINK_SLOTS; i++)
+		p->neighbors[p->neighbor_count++] = v->peers.v[i];
+}
+
+/* Returns the timeout of a probe, or 0 to skip it, so that silent addresses do
+ * not use up the time that a round has for the members. */
+static int64_t patience_ms(const struct census *c, const struct probe *p)
+{
+	if (c->depth == CENSUS_SEARCH && p->absent &&
+	    clock_ms() > c->start_ms + ABSENT_MS)
+		return 0;
+	if ((c->depth == CENSUS_SINGLE || c->patient) &&
+	    !(p->absent && c->certain))
+		return c->dial_ms;
+	return p->linked ? LINKED_MS : CONNECT_MS;
+}
+
+static void run_probe(struct job *job, struct waker *w, bool stopped)
+{
+	struct probe *p = (void *)job;
+	const struct census *c = p->census;
+	struct message look = { .type = MSG_LOOK }, reply;
+	struct dialing d = { &c->greeting, &p->addr, w, patience_ms(c, p),
+			     .any_key = true, .any_member = true,
+			     .unlisted = p->absent != NULL && !p->linked,
+			     .request = &look, .reply = &reply };
+	struct talk t;
+
+	p->error =
+		stopped || d.within_ms == 0 ? ERR_STOPPED : dial_open(&t, &d);
+	if (p->error != ERR_OK)
+		return;
+	keep_view(p, &reply.view);
+	message_clear(&reply);
+	talk_close(&t);
+}
+
+static enum err run_probes(const struct census *c, struct probe *v, size_t n)
+{
+	const struct snapshot_options *o = c->options;
+	struct pool *pool = NULL;
+	enum err e = pool_start(&pool, "census", PROBES_AT_ONCE, n);
+
+	if (e != ERR_OK)
+		return e;
+	for (size_t i = 0; i < n && e == ERR_OK; i++)
+		e = pool_submit(pool, &v[i].job);
+	if (e == ERR_OK && !pool_wait(pool, o->cancelled, o->ctx))
+		e = ERR_STOPPED;
+	pool_join(pool);
+	return e;
+}
+
+/* --- results of the probes --- */
+
+static bool is_machine_address(const struct census *c, const struct addr *a)
+{
+	for (size_t i = 0; i < c->machines.n; i++)
+		if (addr_equal(&c->machines.v[i].id.addr, a))
+			return true;
+	return false;
+}
+
+/* Adds a neighbor that has not answered as a member without a name, so that it
+ * is not left out silently. A known machine is reported by its name instead. */
+static void add_silent(struct census *c, const struct probe *p)
+{
+	bool gone = p->error == ERR_OK || p->error == ERR_REFUSED ||
+		    is_machine_address(c, &p->addr);
+	struct member_record m = { .id.addr = p->addr,
+				   .state =
+					   gone ? MEMBER_DEAD : MEMBER_LISTED };
+
+	buf_add(&c->members, &m, sizeof m);
+}
+
+/* Adds or updates the member that has answered, unless it is an unrelated peer
+ * that now has the last address of a machine. The first `sorted` members are
+ * those known before this round. */
+static bool add_found(struct census *c, const struct probe *p, size_t sorted)
+{
+	struct member_record *listed = find_address(
+		(struct records){ records_of(&c->members).v, sorted },
+		&p->found.id.addr);
+
+	if (listed == NULL && !p->linked &&
+	    (p->found.state != MEMBER_LISTED ||
+	     find_machine(c, &p->found) == NULL))
+		return false;
+	c->unlisted |= listed == NULL;
+	if (listed == NULL)
+		buf_add(&c->members, &p->found, sizeof p->found);
+	else if (*p->found.about != '\0')
+		*listed = p->found;
+	return true;
+}
+
+/* Adds the unlisted machine whose probe has failed as a member, if the local
+ * daemon has a link to it. */
+static void add_undialable(struct census *c, const struct probe *p,
+			   const struct probe *local)
+{
+	struct member_record m = *p->absent;
+
+	m.state = MEMBER_LISTED;
+	for (size_t i = 0; i < local->neighbor_count; i++)
+		if (addr_equal(&local->neighbors[i], &p->addr))
+			buf_add(&c->members, &m, sizeof m);
+}
+
+/* Finds the machines that are linked but cannot be dialed. Unless the seeds are
+ * certain, these cannot be told from machines that have just lost power. */
+static void find_undialable(struct census *c, const struct probe *v, size_t n)
+{
+	const struct probe *local = NULL;
+
+	for (const struct probe *p = v; p < v + n && c->certain; p++)
+		if (p->error == ERR_OK && p->found.id.incarnation == c->local)
+			local = p;
+	for (const struct probe *p = v; p < v + n && local != NULL; p++)
+		if (p->absent != NULL && p->error != ERR_OK)
+			add_undialable(c, p, local);
+}
+
+/* Sorts the records by address, and keeps one for each. */
+static void sort_unique(struct buf *b)
+{
+	struct records r = records_of(b);
+	size_t kept = 0;
+
+	sort(r, snapshot_by_address);
+	for (size_t i = 0; i < r.n; i++)
+		if (kept == 0 ||
+		    snapshot_by_address(&r.v[kept - 1], &r.v[i]) != 0)
+			r.v[kept++] = r.v[i];
+		else if (r.v[i].id.incarnation != 0)
+			r.v[kept - 1] = r.v[i];
+	b->len = kept * sizeof *r.v;
+}
+
+/* Merges the results, and puts newly found neighbors into `next`. */
+static void absorb(struct census *c, struct probe *v, size_t n,
+		   struct buf *next)
+{
+	size_t sorted = records_of(&c->members).n;
+
+	find_undialable(c, v, n);
+	for (struct probe *p = v; p < v + n; p++) {
+		c->slow |= p->linked && p->error == ERR_TIMEOUT;
+		if (p->linked && !addr_equal(&p->addr, &p->found.id.addr))
+			add_silent(c, p);
+		if (p->error != ERR_OK || !add_found(c, p, sorted) ||
+		    !c->crawls)
+			p->neighbor_count = 0;
+	}
+	sort_unique(&c->members);
+	for (const struct probe *p = v; p < v + n; p++)
+		for (size_t i = 0; i < p->neighbor_count; i++) {
+			struct member_record m = { .id.addr = p->neighbors[i] };
+
+			if (find_address(records_of(&c->members), &m.id.addr) ==
+			    NULL)
+				buf_add(next, &m, sizeof m);
+		}
+}
+
+/* Probes the addresses in `targets`, and replaces them by the next ones. */
+static enum err probe_all(struct census *c, struct buf *targets, bool linked)
+{
+	struct records r;
+	struct probe *v;
+	enum err e;
+
+	sort_unique(targets);
+	r = records_of(targets);
+	c->probed += r.n;
+	if (c->probed > PROBES_MAX)
+		return ERR_FULL;
+	v = calloc(r.n + 1, sizeof *v);
+	if (v == NULL)
+		return ERR_NOMEM;
+	for (size_t i = 0; i < r.n; i++)
+		v[i] = (struct probe){ .job.run = run_probe,
+				       c,
+				       r.v[i].id.addr,
+				       linked,
+				       r.v[i].state == MEMBER_ABSENT
+					       ? find_machine(c, &r.v[i])
+					       : NULL };
+	e = run_probes(c, v, r.n);
+	targets->len = 0;
+	if (e == ERR_OK)
+		absorb(c, v, r.n, targets);
+	free(v);
+	return e;
+}
+
+/* Adds the addresses to probe in order to confirm that each machine's daemon is
+ * running. A name alone is no proof, because a pipeline that shares a daemon's
+ * configuration has its name too. */
+static void add_suspects(const struct census *c, struct buf *targets)
+{
+	struct records all = records_of(&c->members);
+
+	for (size_t i = 0; i < c->machines.n; i++)
+		if (c->machines.v[i].state == MEMBER_ABSENT)
+			buf_add(targets, &c->machines.v[i], sizeof *all.v);
+	for (size_t i = 0; i < all.n; i++) {
+		const struct member_record *m = &all.v[i];
+		const struct member_record *machine = find_machine(c, m);
+
+		if (targets->len > 0 && c->local != 0 &&
+		    m->id.incarnation == c->local)
+			buf_add(targets, m, sizeof *m); /* for its neighbors */
+		if (machine == NULL || (c->depth < CENSUS_VERIFY &&
+					snapshot_by_address(m, machine) == 0))
+			continue;
+		buf_add(targets, m, sizeof *m);
+		buf_add(targets, machine, sizeof *machine);
+	}
+}
+
+static enum err search(struct census *c)
+{
+	struct buf targets = { 0 };
+	enum err e = ERR_OK;
+
+	if (c->crawls)
+		buf_add(&targets, c->members.data, c->members.len);
+	add_suspects(c, &targets);
+	for (bool linked = false; e == ERR_OK && targets.len > 0; linked = true)
+		e = probe_all(c, &targets, linked);
+	mark_present(c);
+	if (targets.failed)
+		e = ERR_NOMEM;
+	buf_free(&targets);
+	return e;
+}
+
+static size_t count_absent(const struct census *c)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < c->machines.n; i++)
+		n += c->machines.v[i].state == MEMBER_ABSENT;
+	return n;
+}
+
+/* Searches, unless a recent search has found nothing to correct in this list.
+ * A probe of a machine behind NAT costs a handshake with each seed. */
+static enum err search_unless_confirmed(struct census *c)
+{
+	struct snapshot_cache *cache = c->options->cache;
+	size_t absent = count_absent(c), listed = c->members.len;
+	enum err e;
+
+	if (cache != NULL && clock_ms() < cache->confirmed_until_ms)
+		return ERR_OK;
+	e = search(c);
+	if (cache != NULL && e == ERR_OK && count_absent(c) == absent &&
+	    c->members.len == listed)
+		cache->confirmed_until_ms = clock_ms() + CONFIRMED_MS;
+	return e;
+}
+
+/* --- the result --- */
+
+/* Moves the members and the absent machines into *out. */
+static enum err conclude(struct census *c, struct snapshot *out)
+{
+	struct records all = records_of(&c->members);
+
+	out->count = 0;
+	for (size_t i = 0; i < all.n; i++)
+		if (all.v[i].state != MEMBER_DEAD) {
+			all.v[out->count] = all.v[i];
+			all.v[out->count++].state = MEMBER_LISTED;
+		}
+	c->members.len = out->count * sizeof *all.v;
+	for (size_t i = 0; i < c->machines.n; i++)
+		if (c->machines.v[i].state == MEMBER_ABSENT)
+			buf_add(&c->members, &c->machines.v[i], sizeof *all.v);
+	free(out->members);
+	out->members = records_of(&c->members).v;
+	out->absent = records_of(&c->members).n - out->count;
+	return c->members.failed ? ERR_NOMEM : ERR_OK;
+}
+
+/* Reads the seeds' list into *out, and searches for the machines that it lacks.
+ */
+static enum err attempt(struct census *c, struct snapshot *out)
+{
+	struct snapshot_options how = *c->options;
+	bool single = c->depth == CENSUS_SINGLE;
+	bool patient = c->patient || (how.cache != NULL && how.cache->patient);
+	enum err e;
+
+	if (single || (c->depth > CENSUS_LISTED && c->machines.n > 0))
+		how.deadline_ms = patient ? INT64_MAX : clock_ms() + SEEDS_MS;
+	e = snapshot_take(out, &how);
+	out->searched = how.deadline_ms != 0;
+	c->certain = out->certain;
+	c->start_ms = clock_ms();
+	c->crawls = !c->certain && !single;
+	c->members.len = 0;
+	c->unlisted = false;
+	buf_add(&c->members, out->members, out->count * sizeof *out->members);
+	mark_present(c);
+	if (e == ERR_OK && out->searched)
+		e = search_unless_confirmed(c);
+	if (e == ERR_OK && c->unlisted && !c->crawls && !single) {
+		c->crawls = true;
+		e = search(c);
+	}
+	return e;
+}
+
+/* The first attempt has short timeouts. If neither the seeds nor a linked
+ * member meet them, the uplink may be slow, and the second has longer ones.
+ */
+enum err census_take(struct snapshot *out, const struct snapshot_options *o,
+		     struct bytes machines, enum census_depth depth)
+{
+	struct census c = { .options = o,
+			    .depth = depth,
+			    .local = machines_total(machines).version,
+			    .greeting = { o->keys, .role = CHANNEL_TO_PEER },
+			    .dial_ms = o->config->overlay.dial_timeout_ms };
+	struct buf known = { 0 };
+	enum err e;
+
+	for (struct member_record m; machine_next(&machines, &m);)
+		buf_add(&known, &m, sizeof m);
+	c.machines = records_of(&known);
+	sort(c.machines, snapshot_by_name);
+	e = attempt(&c, out);
+	if (e == ERR_OK && c.slow && !c.certain) {
+		snapshot_free(out);
+		c.patient = true;
+		e = attempt(&c, out);
+	}
+	if (c.unlisted && o->cache != NULL)
+		o->cache->edition = 0;
+	if ((conclude(&c, out) != ERR_OK || known.failed) && e == ERR_OK)
+		e = ERR_NOMEM;
+	if (e != ERR_OK)
+		snapshot_free(out);
+	buf_free(&known);
+	return e;
+}
+
+void census_add_member(struct buf *names, size_t *count, const char *label,
+		       const struct member_record *m)
+{
+	struct about about = about_split(m->about);
+
+	if (++*count <= NAMES_SHOWN)
+		buf_fmt(names, "%s%s", *count > 1 ? ", " : label,
+			*about.name != '\0' ? about.name
+					    : addr_text(&m->id.addr).s);
+	else if (*count == NAMES_SHOWN + 1)
+		buf_str(names, " and more");
+}
+
+void census_print(struct snapshot list, bool all, bool json, struct buf *lines,
+		  struct buf *notice)
+{
+	size_t undialable = 0;
+
+	if (list.doubt != NULL)
+		buf_fmt(notice, "%s%s", list.doubt,
+			!all && list.absent > 0 ? "; " : "");
+	for (size_t named = 0; !all && named < list.absent;)
+		census_add_member(notice, &named, "absent: ",
+				  &list.members[list.count + named]);
+	for (size_t i = 0; i < list.count; i++)
+		if (snapshot_is_undialable(&list.members[i]))
+			census_add_member(notice, &undialable,
+					  notice->len > 0 ? "; " : "",
+					  &list.members[i]);
+	if (undialable > 0)
+		buf_str(notice, UNDIALABLE_NOTE);
+	if (!all)
+		list.absent = 0;
+	snapshot_print(&list, json, lines);
+}

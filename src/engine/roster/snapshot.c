@@ -1,0 +1,256 @@
+#include "engine/roster/snapshot.h"
+
+#include "io/os/clock.h"
+#include "engine/roster/watch.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#define POLL_MS 20
+
+static void collect(void *records, const struct member_record *m)
+{
+	buf_add(records, m, sizeof *m);
+}
+
+int snapshot_by_address(const void *a, const void *b)
+{
+	const struct member_record *x = a, *y = b;
+
+	return addr_compare(&x->id.addr, &y->id.addr);
+}
+
+int snapshot_by_name(const void *a, const void *b)
+{
+	const struct member_record *x = a, *y = b;
+
+	return about_compare_names(x->about, y->about);
+}
+
+const char *snapshot_error(enum err e)
+{
+	return e == ERR_NOT_FOUND ? "no seed answers" : err_text(e);
+}
+
+static enum err await_list(struct watch *w, const struct snapshot_options *o)
+{
+	enum watch_state state;
+
+	while ((state = watch_wait(w, clock_ms() + POLL_MS)) == WATCH_READING) {
+		if (o->cancelled != NULL && o->cancelled(o->ctx))
+			return ERR_STOPPED;
+		if (o->deadline_ms != 0 && clock_ms() >= o->deadline_ms)
+			return ERR_OK;
+	}
+	return state == WATCH_READY || o->deadline_ms != 0 ? ERR_OK
+							   : ERR_NOT_FOUND;
+}
+
+/* Asks the seeds for their edition, and for the list unless `out` is NULL. */
+static enum err read_seeds(const struct snapshot_options *o,
+			   struct snapshot_cache *list, struct snapshot *out)
+{
+	struct watch_options how = { .keys = o->keys,
+				     .log = o->log,
+				     .quiet = o->quiet,
+				     .edition_only = out == NULL };
+	struct watch *w = NULL;
+	enum err e = watch_start(&w, o->config, &how);
+
+	if (e == ERR_OK)
+		e = await_list(w, o);
+	list->edition = e == ERR_OK ? watch_edition(w) : 0;
+	list->confirmed_until_ms = 0;
+	buf_free(&list->records);
+	if (e == ERR_OK && out != NULL) {
+		out->doubt = watch_doubt(w);
+		out->certain = watch_knows_all(w);
+		watch_each(w, collect, &list->records);
+	}
+	watch_close(w);
+	return e;
+}
+
+/* Reads the list, unless it is current. Checking that extends the deadline. */
+static enum err refresh(struct snapshot_options o, struct snapshot_cache *list,
+			struct snapshot *out)
+{
+	struct snapshot_cache now = { 0 };
+	int64_t start_ms = clock_ms();
+
+	out->certain = list->edition != 0 && !list->records.failed &&
+		       read_seeds(&o, &now, NULL) == ERR_OK &&
+		       now.edition == list->edition;
+	if (o.deadline_ms != 0 && o.deadline_ms != INT64_MAX)
+		o.deadline_ms += clock_ms() - start_ms;
+	return out->certain ? ERR_OK : read_seeds(&o, list, out);
+}
+
+enum err snapshot_take(struct snapshot *out, const struct snapshot_options *o)
+{
+	struct snapshot_cache own = { 0 };
+	struct snapshot_cache *list = o->cache != NULL ? o->cache : &own;
+	enum err e;
+
+	*out = (struct snapshot){ 0 };
+	e = refresh(*o, list, out);
+	if (list != &own)
+		buf_add(&own.records, list->records.data, list->records.len);
+	out->members = (void *)own.records.data;
+	out->count = own.records.len / sizeof *out->members;
+	if (own.records.failed || list->records.failed)
+		e = ERR_NOMEM;
+	if (e != ERR_OK)
+		snapshot_free(out);
+	if (out->count > 0)
+		qsort(out->members, out->count, sizeof *out->members,
+		      snapshot_by_address);
+	return e;
+}
+
+void snapshot_free(struct snapshot *c)
+{
+	free(c->members);
+	*c = (struct snapshot){ 0 };
+}
+
+bool snapshot_is_undialable(const struct member_record *m)
+{
+	return m->state == MEMBER_LISTED && m->id.incarnation == 0 &&
+	       *m->about != '\0';
+}
+
+struct addr_text snapshot_place(const struct member_record *m)
+{
+	if (addr_is_relayed(&m->id.addr) && *about_split(m->about).name != '\0')
+		return (struct addr_text){ "relayed" };
+	return addr_text(&m->id.addr);
+}
+
+const struct member_record *snapshot_find(const struct snapshot *c,
+					  const struct addr *who)
+{
+	const struct member_record key = { .id.addr = *who };
+
+	if (c == NULL || c->count == 0)
+		return NULL;
+	return bsearch(&key, c->members, c->count, sizeof key,
+		       snapshot_by_address);
+}
+
+void snapshot_label(const struct snapshot *c, const struct addr *who, bool tags,
+		  struct buf *out)
+{
+	const struct member_record *m = snapshot_find(c, who);
+	struct about about;
+
+	if (m == NULL)
+		return;
+	about = about_split(m->about);
+	if (about.name[0] != '\0')
+		buf_fmt(out, "  %s", about.name);
+	if (tags && about.tags[0] != '\0')
+		buf_fmt(out, "  %s", about.tags);
+}
+
+struct widths {
+	size_t name, address;
+};
+
+static size_t characters(const char *text)
+{
+	size_t n = 0;
+
+	for (; *text != '\0'; text++)
+		n += (*text & 0xc0) != 0x80;
+	return n;
+}
+
+static const char *or_dash(const char *text)
+{
+	return text[0] != '\0' ? text : "-";
+}
+
+static void add_column(struct buf *b, const char *text, size_t width)
+{
+	size_t n = characters(text);
+
+	buf_fmt(b, "%s%*s  ", text, n < width ? (int)(width - n) : 0, "");
+}
+
+static void add_text(struct buf *b, const struct member_record *m,
+		     struct widths widths)
+{
+	struct about about = about_split(m->about);
+	char since[CLOCK_TEXT_MAX] = "-";
+
+	if (m->id.incarnation != 0)
+		clock_format((int64_t)m->id.incarnation, since);
+	if (m->state == MEMBER_ABSENT)
+		strcpy(since, "absent");
+	if (snapshot_is_undialable(m))
+		strcpy(since, "unreachable");
+	add_column(b, or_dash(about.name), widths.name);
+	add_column(b, snapshot_place(m).s, widths.address);
+	buf_fmt(b, "%-24s  %s\n", since, or_dash(about.tags));
+}
+
+void snapshot_record_json(struct buf *b, const struct member_record *m)
+{
+	struct about about = about_split(m->about);
+
+	buf_str(b, "\"name\":");
+	buf_json(b, about.name, strlen(about.name));
+	buf_fmt(b,
+		",\"address\":\"%s\",\"since_ms\":", addr_text(&m->id.addr).s);
+	if (m->id.incarnation != 0)
+		buf_u64(b, m->id.incarnation);
+	else
+		buf_str(b, "null");
+	buf_str(b, ",\"tags\":");
+	about_tags_json(about.tags, b);
+	if (addr_is_relayed(&m->id.addr))
+		buf_str(b, ",\"relayed\":true");
+	if (snapshot_is_undialable(m))
+		buf_str(b, ",\"unreachable\":true");
+	buf_str(b, m->state == MEMBER_ABSENT ? ",\"absent\":true}\n" : "}\n");
+}
+
+void snapshot_array(struct buf *b, const struct snapshot *c, size_t from)
+{
+	buf_char(b, '[');
+	for (size_t i = from; i < c->count + c->absent; i++) {
+		buf_str(b, i > from ? ",{" : "{");
+		snapshot_record_json(b, &c->members[i]);
+		if (!b->failed)
+			b->len--; /* its newline */
+	}
+	buf_char(b, ']');
+}
+
+void snapshot_record_text(struct buf *b, const struct member_record *m)
+{
+	add_text(b, m, (struct widths){ 0 });
+}
+
+void snapshot_print(const struct snapshot *c, bool json, struct buf *out)
+{
+	struct widths widths = { 0 };
+
+	for (size_t i = 0; i < c->count + c->absent; i++) {
+		size_t name = characters(about_split(c->members[i].about).name);
+		size_t address = strlen(snapshot_place(&c->members[i]).s);
+
+		widths.name = MAX(widths.name, name);
+		widths.address = MAX(widths.address, address);
+	}
+	for (size_t i = 0; i < c->count + c->absent; i++) {
+		if (json) {
+			buf_char(out, '{');
+			snapshot_record_json(out, &c->members[i]);
+		} else {
+			add_text(out, &c->members[i], widths);
+		}
+	}
+}

@@ -1,0 +1,485 @@
+#include "engine/roster/watch.h"
+
+#include "io/transport/dial.h"
+#include "io/os/clock.h"
+#include "io/os/pool.h"
+#include "io/transport/seed_talk.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define DIALS_AT_ONCE 64
+#define DIALS_QUEUED 4096
+#define RETRY_MS 1000
+#define RECOVERY_POLL_MS 50
+#define RECOVERY_POLLS 20
+#define STRAGGLER_MS 100 /* plus as long as the other seeds took */
+#define CHECK_MS 250     /* likewise */
+#define EDITION_FACTOR UINT64_C(0x9e3779b97f4a7c15)
+#define DOUBT "the list may be incomplete: "
+
+/* One seed, and the thread that asks it. */
+struct source {
+	struct watch *watch;
+	unsigned number;
+	struct config_seed seed;
+	pthread_t thread;
+	struct waker waker;
+	struct talk talk;
+	bool connected, tried;
+	bool incomplete; /* according to its last answer */
+	uint64_t edition; /* likewise, or 0; guarded by watch.mu */
+	unsigned recovery_polls;
+	enum err trouble; /* the last one that was logged */
+};
+
+struct watch {
+	struct watch_options options;
+	struct greeting to_seeds, to_peers;
+	char network[NETWORK_MAX];
+	_Atomic int64_t seed_timeout_ms, dial_timeout_ms;
+	struct source *sources;
+	unsigned source_count;
+	struct pool *dials;
+	struct mutex mu; /* watch.mu; guards the rest */
+	struct cond progress;
+	struct roster *roster;
+	size_t seed_count;
+	size_t untried;   /* sources still in their first reading */
+	int64_t tried_ms; /* when the last one ended */
+	int64_t started_ms;
+	_Atomic int64_t enough_ms; /* deadline of the first reading */
+	bool answered;
+	uint64_t complete, incomplete; /* a bit for each seed that answers */
+	uint64_t stopped; /* and for each that refuses the connection */
+};
+
+/* --- dialing a peer ---------------------------------------------------- */
+
+struct check {
+	struct job job; /* first: the job is cast back */
+	struct watch *watch;
+	struct identity id;
+};
+
+/* Returns the timeout for connecting to a run on which the seeds disagree. It
+ * is short for a one-time list, because a user is waiting. */
+static int64_t check_ms(const struct watch *w)
+{
+	int64_t short_ms = CHECK_MS + clock_ms() - w->started_ms;
+
+	return w->options.changed == NULL && short_ms < w->dial_timeout_ms
+		       ? short_ms
+		       : w->dial_timeout_ms;
+}
+
+static enum roster_outcome ask_peer(const struct check *c, struct waker *waker,
+				    struct identity *found)
+{
+	struct message reply;
+	struct dialing d = { &c->watch->to_peers, &c->id.addr, waker,
+			     check_ms(c->watch), .any_member = true,
+			     .reply = &reply };
+	struct talk t;
+	enum err e = dial_open(&t, &d);
+
+	if (e == ERR_OK) {
+		talk_close(&t);
+		*found = reply.liveliness_reply.id;
+		message_clear(&reply);
+		return ROSTER_ANSWERED;
+	}
+	if (e == ERR_NOMEM || e == ERR_SYSTEM || e == ERR_STOPPED ||
+	    e == ERR_NO_RELAY || e == ERR_NO_ROUTE)
+		return ROSTER_UNTRIED;
+	return e == ERR_REFUSED ? ROSTER_REFUSED : ROSTER_SILENT;
+}
+
+static void run_check(struct job *job, struct waker *waker, bool stopped)
+{
+	struct check *c = (struct check *)(void *)job;
+	struct watch *w = c->watch;
+
+	if (!stopped) {
+		struct identity found = { 0 };
+		enum roster_outcome outcome = ask_peer(c, waker, &found);
+
+		mutex_lock(&w->mu);
+		roster_dialed(w->roster, &c->id, outcome, &found);
+		cond_signal(&w->progress);
+		mutex_unlock(&w->mu);
+	}
+	free(c);
+}
+
+static bool begin_check(void *ctx, const struct identity *id)
+{
+	struct watch *w = ctx;
+	struct check *c = malloc(sizeof *c);
+
+	if (c == NULL)
+		return false;
+	*c = (struct check){ .job.run = run_check, .watch = w, .id = *id };
+	if (pool_submit(w->dials, &c->job) == ERR_OK)
+		return true;
+	free(c);
+	return false;
+}
+
+/* --- asking a seed ----------------------------------------------------- */
+
+/* Asks on the kept connection. A seed may have closed it as idle, so a failure
+ * is retried at once on a new one. */
+static enum err ask_seed(struct source *s, const struct message *question,
+			 struct message *reply)
+{
+	int64_t timeout_ms = s->watch->seed_timeout_ms;
+	struct addr anywhere = { 0 }, who;
+	struct asker as = { .greeting = &s->watch->to_seeds,
+			    .from = &anywhere,
+			    .keep = &s->talk };
+	enum err e;
+
+	if (s->connected) {
+		e = talk_ask(&s->talk, question, MSG_PEER_LIST, reply,
+			     clock_ms() + timeout_ms);
+		if (e == ERR_OK)
+			return e;
+		talk_close(&s->talk);
+	}
+	e = seed_talk(&s->seed, &as, question, MSG_PEER_LIST, &s->waker,
+		      timeout_ms, reply, &who);
+	s->connected = e == ERR_OK;
+	return e;
+}
+
+/* The first reading waits briefly for a seed that recovers its list, so that
+ * old members do not appear as joins. Returns whether to ask again. */
+static bool await_recovery(struct source *s)
+{
+	return s->incomplete && !s->tried &&
+	       s->recovery_polls++ < RECOVERY_POLLS &&
+	       waker_sleep(&s->waker, clock_ms() + RECOVERY_POLL_MS) !=
+		       ERR_STOPPED;
+}
+
+static enum err take_reply(struct source *s, const struct msg_peer_list *list,
+			   int64_t *pause_ms)
+{
+	struct watch *w = s->watch;
+	enum err e = ERR_OK;
+
+	mutex_lock(&w->mu);
+	s->edition = list->incarnation * EDITION_FACTOR + list->changes;
+	if (network_differs(w->network, list->network))
+		e = ERR_NETWORK;
+	else if (w->options.edition_only)
+		*pause_ms = RETRY_MS;
+	else
+		e = roster_answer(w->roster, s->number, list, clock_ms(),
+				  pause_ms);
+	mutex_unlock(&w->mu);
+	return e;
+}
+
+/* Asks until the seed has no further changes. */
+static enum err catch_up(struct source *s, int64_t *pause_ms)
+{
+	struct watch *w = s->watch;
+	enum err e = ERR_OK;
+
+	for (*pause_ms = 0; e == ERR_OK && *pause_ms == 0;) {
+		struct message question = { .type = MSG_GET_PEER_LIST }, reply;
+
+		mutex_lock(&w->mu);
+		question.get_peer_list = roster_question(w->roster, s->number);
+		mutex_unlock(&w->mu);
+		if (w->options.edition_only)
+			question.get_peer_list = (struct msg_get_peer_list){
+				.has_since = true, .since = SEQ_MAX
+			};
+		e = ask_seed(s, &question, &reply);
+		if (e != ERR_OK)
+			break;
+		s->incomplete = reply.peer_list.incomplete;
+		if (!await_recovery(s))
+			e = take_reply(s, &reply.peer_list, pause_ms);
+		message_clear(&reply);
+	}
+	return e;
+}
+
+static void log_trouble(struct source *s, enum err e)
+{
+	struct log *log = s->watch->options.log;
+
+	if (e == s->trouble || s->watch->options.quiet)
+		return;
+	if (e == ERR_TOO_LONG)
+		log_warn(log, "members",
+			 "seed %s runs an older version and lists only %d of "
+			 "its peers; members and changes may be missing",
+			 s->seed.name, WANT_LIST_MAX);
+	else if (s->trouble == ERR_OK)
+		log_warn(log, "members", "seed %s gives no list: %s",
+			 s->seed.name, err_text(e));
+	s->trouble = e;
+}
+
+/* Returns whether at least half of the seeds gave a complete list. Each peer is
+ * listed by a majority, so those lists name all peers. */
+static bool knows_all_locked(const struct watch *w) NEEDS(w->mu)
+{
+	return 2 * __builtin_popcountll(w->complete) >= (int)w->seed_count;
+}
+
+static void end_round(struct source *s, enum err e)
+{
+	struct watch *w = s->watch;
+	uint64_t bit = UINT64_C(1) << s->number;
+	bool all_tried;
+
+	mutex_lock(&w->mu);
+	w->complete &= ~bit;
+	w->incomplete &= ~bit;
+	w->stopped = e == ERR_REFUSED ? w->stopped | bit : w->stopped & ~bit;
+	if (e != ERR_OK)
+		roster_no_answer(w->roster, s->number);
+	else if (s->incomplete)
+		w->incomplete |= bit;
+	else
+		w->complete |= bit;
+	roster_tick(w->roster, clock_ms());
+	w->answered |= e == ERR_OK || e == ERR_TOO_LONG;
+	all_tried = !s->tried && --w->untried == 0;
+	s->tried = true;
+	if (w->options.changed == NULL && w->enough_ms == INT64_MAX &&
+	    knows_all_locked(w)) {
+		w->tried_ms = clock_ms();
+		w->enough_ms = 2 * w->tried_ms - w->started_ms + STRAGGLER_MS;
+	}
+	if (all_tried) {
+		w->tried_ms = clock_ms();
+		if (w->options.changed != NULL)
+			log_event(w->options.log, LOG_INFO, KIND_PLAIN,
+				  WAY_NONE, "members", NULL, "following %zu",
+				  roster_each(w->roster, NULL, NULL));
+		cond_signal(&w->progress);
+	}
+	mutex_unlock(&w->mu);
+}
+
+static void *follow_seed(void *arg)
+{
+	struct source *s = arg;
+	int64_t pause_ms;
+
+	do {
+		enum err e = catch_up(s, &pause_ms);
+
+		if (e == ERR_STOPPED)
+			break;
+		if (e != ERR_OK)
+			pause_ms = RETRY_MS;
+		log_trouble(s, e);
+		end_round(s, e);
+	} while (waker_sleep(&s->waker, clock_ms() + pause_ms) != ERR_STOPPED);
+	if (!s->tried && s->watch->enough_ms != INT64_MAX)
+		log_trouble(s, ERR_TIMEOUT);
+	if (s->connected)
+		talk_close(&s->talk);
+	return NULL;
+}
+
+/* --- start and end ----------------------------------------------------- */
+
+static void stop_sources(struct watch *w)
+{
+	for (unsigned i = 0; i < w->source_count; i++)
+		waker_stop(&w->sources[i].waker);
+	for (unsigned i = 0; i < w->source_count; i++) {
+		thread_join(w->sources[i].thread);
+		waker_destroy(&w->sources[i].waker);
+	}
+	free(w->sources);
+	w->sources = NULL;
+	w->source_count = 0;
+}
+
+static enum err start_sources(struct watch *w, const struct config *c)
+{
+	w->sources = calloc(c->seed_count, sizeof *w->sources);
+	if (w->sources == NULL)
+		return ERR_NOMEM;
+	for (; w->source_count < c->seed_count; w->source_count++) {
+		struct source *s = &w->sources[w->source_count];
+
+		s->watch = w;
+		s->number = w->source_count;
+		s->seed = c->seeds[s->number];
+		waker_init(&s->waker);
+		if (thread_start(&s->thread, follow_seed, s, "members") !=
+		    ERR_OK) {
+			waker_destroy(&s->waker);
+			return ERR_SYSTEM;
+		}
+	}
+	return ERR_OK;
+}
+
+enum err watch_configure(struct watch *w, const struct config *c)
+{
+	bool same = w->source_count == c->seed_count;
+
+	w->seed_timeout_ms = c->overlay.seed_timeout_ms;
+	w->dial_timeout_ms = c->overlay.dial_timeout_ms;
+	for (unsigned i = 0; same && i < w->source_count; i++)
+		same = config_seed_same(&w->sources[i].seed, &c->seeds[i]);
+	if (same)
+		return ERR_OK;
+	stop_sources(w);
+	mutex_lock(&w->mu);
+	roster_forget_seeds(w->roster);
+	w->complete = w->incomplete = w->stopped = 0;
+	w->untried = w->seed_count = c->seed_count;
+	mutex_unlock(&w->mu);
+	return start_sources(w, c);
+}
+
+static void pass_on(void *ctx, const struct member_record *m)
+{
+	const struct watch *w = ctx;
+
+	if (w->options.changed != NULL)
+		w->options.changed(w->options.ctx, m);
+}
+
+enum err watch_start(struct watch **out, const struct config *c,
+		     const struct watch_options *o)
+{
+	struct watch *w = calloc(1, sizeof *w);
+	struct roster_host host = { .ctx = w,
+				    .changed = pass_on,
+				    .dial = begin_check };
+	enum err e = ERR_NOMEM;
+
+	if (w == NULL)
+		return ERR_NOMEM;
+	w->options = *o;
+	w->started_ms = clock_ms();
+	w->enough_ms = INT64_MAX;
+	w->to_seeds = (struct greeting){ o->keys, .role = CHANNEL_TO_SEED };
+	w->to_peers = (struct greeting){ o->keys, .role = CHANNEL_TO_PEER };
+	memcpy(w->network, c->peer.network, NETWORK_MAX);
+	mutex_init(&w->mu);
+	cond_init(&w->progress);
+	crypto_random(&host.salt, sizeof host.salt);
+	w->roster = roster_new(&host);
+	if (w->roster != NULL)
+		e = pool_start(&w->dials, "member-check", DIALS_AT_ONCE,
+			       DIALS_QUEUED);
+	if (e == ERR_OK)
+		e = watch_configure(w, c);
+	if (e == ERR_OK)
+		*out = w;
+	else
+		watch_close(w);
+	return e;
+}
+
+/* Returns the state of the first list. The wait for dials is bounded, so that
+ * many silent peers cannot delay it for long. */
+static enum watch_state state_locked(struct watch *w) NEEDS(w->mu)
+{
+	if ((w->untried > 0 && clock_ms() < w->enough_ms) ||
+	    (roster_dials(w->roster) > 0 &&
+	     clock_ms() < w->tried_ms + 2 * w->dial_timeout_ms))
+		return WATCH_READING;
+	return w->answered ? WATCH_READY : WATCH_NO_SEED;
+}
+
+enum watch_state watch_wait(struct watch *w, int64_t deadline_ms)
+{
+	enum watch_state state;
+
+	mutex_lock(&w->mu);
+	do
+		state = state_locked(w);
+	while (state == WATCH_READING &&
+	       cond_wait_until(&w->progress, &w->mu, deadline_ms));
+	mutex_unlock(&w->mu);
+	return state;
+}
+
+/* A seed that is not running has no list, so it does not count. */
+const char *watch_doubt(struct watch *w)
+{
+	const char *doubt = NULL;
+	int complete, silent;
+
+	mutex_lock(&w->mu);
+	complete = __builtin_popcountll(w->complete);
+	silent = (int)w->seed_count - complete -
+		 __builtin_popcountll(w->stopped);
+	if (w->incomplete != 0)
+		doubt = DOUBT "a seed has just started";
+	else if (!w->answered)
+		doubt = w->untried > 0 ? DOUBT "no seed has answered in time"
+				       : DOUBT "no seed answers";
+	else if (silent > complete)
+		doubt = DOUBT "most seeds are unreachable or reject the key";
+	if (knows_all_locked(w))
+		doubt = NULL;
+	mutex_unlock(&w->mu);
+	return doubt;
+}
+
+bool watch_knows_all(struct watch *w)
+{
+	bool all;
+
+	mutex_lock(&w->mu);
+	all = knows_all_locked(w);
+	mutex_unlock(&w->mu);
+	return all;
+}
+
+uint64_t watch_edition(struct watch *w)
+{
+	uint64_t sum;
+	bool known;
+
+	mutex_lock(&w->mu);
+	sum = w->complete;
+	known = knows_all_locked(w) && roster_dials(w->roster) == 0;
+	for (unsigned i = 0; i < w->source_count; i++) {
+		sum = sum * EDITION_FACTOR * EDITION_FACTOR +
+		      w->sources[i].edition;
+		known &= w->sources[i].edition != 0 ||
+			 (w->complete >> i & 1) == 0;
+	}
+	mutex_unlock(&w->mu);
+	return known ? sum : 0;
+}
+
+size_t watch_each(struct watch *w, roster_taker *take, void *ctx)
+{
+	size_t n;
+
+	mutex_lock(&w->mu);
+	n = roster_each(w->roster, take, ctx);
+	mutex_unlock(&w->mu);
+	return n;
+}
+
+void watch_close(struct watch *w)
+{
+	if (w == NULL)
+		return;
+	stop_sources(w);
+	pool_join(w->dials);
+	roster_free(w->roster);
+	cond_destroy(&w->progress);
+	mutex_destroy(&w->mu);
+	free(w);
+}

@@ -1,0 +1,173 @@
+#include "engine/values/machines.h"
+
+#include "io/os/clock.h"
+#include "engine/member/forget.h"
+#include "engine/member/hub_values.h"
+#include "engine/member/report.h"
+#include "engine/member/seeds.h"
+#include "engine/values/values.h"
+#include "wire/machine.h"
+
+#include <poll.h>
+#include <stdio.h>
+
+#define POLL_MS 5
+
+static void call(const struct member *me, const struct msg_value_request *q,
+		 struct value_call *c)
+{
+	values_begin(c, me->values, q);
+	while (!values_poll(c, me->observer.is_ending(me->observer.ctx), NULL))
+		(void)poll(NULL, 0, POLL_MS);
+}
+
+size_t machines_count(const struct member *me)
+{
+	size_t count = hub_lock_values(me->hub)->machines;
+
+	hub_unlock_values(me->hub);
+	return count;
+}
+
+struct value_result machines_read(const struct member *me, int64_t deadline_ms,
+				  struct buf *records)
+{
+	struct msg_value_request q = { .action = VALUE_MACHINES,
+				       .wait_ms = (uint64_t)clock_left(
+					       deadline_ms) };
+	uint64_t position = 0;
+	struct value_call c;
+
+	call(me, &q, &c);
+	while (me->values != NULL &&
+	       values_read(me->values, &position, c.keys, records))
+		continue;
+	return records->failed
+		       ? value_failure(VALUE_FAILED, "%s", err_text(ERR_NOMEM))
+		       : c.result;
+}
+
+/* Returns the record with that key, or nothing. */
+static struct bytes select_record(struct bytes records, const char *key)
+{
+	for (struct record r; record_next(&records, &r);)
+		if (r.key.n == strlen(key) &&
+		    memcmp(r.key.at, key, r.key.n) == 0)
+			return r.encoded;
+	return (struct bytes){ 0 };
+}
+
+/* Takes a census of the machine with that key, or of all if it is NULL. */
+static struct value_result take_census(const struct member *me, const char *key,
+				       enum census_depth depth,
+				       struct snapshot_cache *cache,
+				       struct snapshot *out)
+{
+	struct snapshot_options o = report_snapshot_options(me);
+	struct buf records = { 0 };
+	struct value_result r =
+		machines_read(me, clock_ms() + MACHINES_WAIT_MS, &records);
+	struct bytes all = bytes_of(&records);
+	enum err e = ERR_OK;
+
+	*out = (struct snapshot){ 0 };
+	o.quiet = true;
+	o.cache = cache;
+	if (r.status == VALUE_OK)
+		e = census_take(out, &o,
+				key != NULL ? select_record(all, key) : all,
+				depth);
+	buf_free(&records);
+	return e == ERR_OK
+		       ? r
+		       : value_failure(VALUE_FAILED, "%s", snapshot_error(e));
+}
+
+struct value_result machines_census(const struct member *me,
+				    enum census_depth depth,
+				    struct snapshot *out)
+{
+	return take_census(me, NULL, depth, NULL, out);
+}
+
+struct value_result machines_recount(const struct member *me,
+				     struct snapshot_cache *cache,
+				     struct snapshot *out)
+{
+	return take_census(me, NULL, CENSUS_SEARCH, cache, out);
+}
+
+/* Reports a run to all seeds. They verify that, so it harms no live member. */
+static void suspect(const struct member *me, const struct identity *id)
+{
+	struct effect e = { .death.seeds = UINT64_MAX };
+
+	e.death.death = (struct msg_death){ .id = *id,
+					    .reporter = hub_self(me->hub).addr,
+					    .reason = DEATH_RESET };
+	seeds_report(me->seeds, &e);
+}
+
+static struct value_result check_absent(const struct member *me,
+					const char *name, bool excluded)
+{
+	struct snapshot list;
+	struct machine_key key = machine_key(name);
+	struct value_result r =
+		take_census(me, key.s, CENSUS_SINGLE, NULL, &list);
+	bool absent = false;
+
+	for (size_t i = list.count; i < list.count + list.absent; i++)
+		absent |= about_compare_names(list.members[i].about, name) == 0;
+	for (size_t i = 0; i < list.count && !absent; i++) {
+		if (about_compare_names(list.members[i].about, name) != 0)
+			continue;
+		if (excluded)
+			suspect(me, &list.members[i].id);
+		r = value_failure(VALUE_REFUSED, "%s is a live member, at %s%s",
+				  name, addr_text(&list.members[i].id.addr).s,
+				  excluded ? "" : "; stop its daemon first");
+	}
+	snapshot_free(&list);
+	return r;
+}
+
+/* A machine that was forgotten before is no error, but a misspelled one is. */
+struct value_result machines_forget(const struct member *me, const char *name,
+				    bool excluded)
+{
+	struct machine_key key = machine_key(name);
+	struct msg_value_request q = { VALUE_FORGET, text_of(key.s),
+				       .wait_ms = MACHINES_WAIT_MS };
+	struct value_result r = check_absent(me, name, excluded);
+	const struct value *record;
+	struct value_call c;
+	bool known, has_key;
+
+	if (r.status != VALUE_OK)
+		return r;
+	record = table_find(hub_lock_values(me->hub), q.keys);
+	known = record != NULL;
+	has_key = known && !value_record(record).deleted &&
+		  me->to_seeds.keys != NULL;
+	hub_unlock_values(me->hub);
+	if (!known)
+		return value_failure(VALUE_MISSING, "no machine is named %s",
+				     name);
+	call(me, &q, &c);
+	if (c.result.status == VALUE_OK && forget_at_seeds(me, name) > 0)
+		(void)snprintf(c.result.reason, sizeof c.result.reason,
+			       "a seed may still remember %s, because it is "
+			       "unreachable, is too old, or still lists it; "
+			       "repeat forget later",
+			       name);
+	if (c.result.status == VALUE_OK && has_key) {
+		size_t n = strlen(c.result.reason);
+
+		(void)snprintf(c.result.reason + n, sizeof c.result.reason - n,
+			       "%s%s still has the network key; "
+			       "'seedpeer-deploy exclude' takes it away",
+			       n > 0 ? "; " : "", name);
+	}
+	return c.result;
+}

@@ -1,0 +1,176 @@
+/* Answers requests, and reads the table for followers. */
+#include "engine/values/values_impl.h"
+
+#include "io/os/clock.h"
+#include "engine/member/hub.h"
+#include "wire/machine.h"
+
+#define STUCK_MS 60000
+
+static bool copy_value(struct values *v, const char *key, struct buf *out)
+{
+	const struct value *found =
+		table_find(hub_lock_values(v->me->hub), text_of(key));
+	bool live = found != NULL && !value_record(found).deleted;
+
+	if (live)
+		buf_add(out, found->encoded, found->size);
+	hub_unlock_values(v->me->hub);
+	return live;
+}
+
+uint64_t values_serial(struct values *v)
+{
+	uint64_t serial = hub_lock_values(v->me->hub)->serial;
+
+	hub_unlock_values(v->me->hub);
+	return serial;
+}
+
+/* Appends the matching records, without deletions from before the call. */
+static void read_live(struct values *v, const char *filter, struct buf *out)
+{
+	struct key_filter f = key_filter_of(filter);
+
+	f.deletions_after = values_serial(v);
+	for (uint64_t at = 0; values_select(v, &at, &f, out);)
+		;
+}
+
+bool values_read(struct values *v, uint64_t *position, const char *filter,
+		 struct buf *out)
+{
+	struct key_filter f = key_filter_of(filter);
+
+	return values_select(v, position, &f, out);
+}
+
+bool values_select(struct values *v, uint64_t *position,
+		   const struct key_filter *f, struct buf *out)
+{
+	bool machines = *f->text == MACHINE_MARK;
+	uint64_t run = machines ? hub_self(v->me->hub).incarnation : 0;
+	const struct value_table *t = hub_lock_values(v->me->hub);
+	size_t end = out->len + RECORDS_PART_BYTES;
+	int effort = SEARCH_EFFORT;
+	uint32_t slot;
+	bool more;
+
+	while (out->len < end &&
+	       (slot = table_next_match(t, position, f, &effort)) != INDEX_NONE)
+		buf_add(out, table_at(t, slot)->encoded,
+			table_at(t, slot)->size);
+	more = *position < t->serial;
+	if (!more && machines) {
+		struct hash total = table_total(t);
+
+		record_add(out,
+			   &(struct record){ .key = text_of(MACHINES_TOTAL),
+					     .version = run,
+					     .data = { total.b, HASH_BYTES } });
+	}
+	hub_unlock_values(v->me->hub);
+	return more;
+}
+
+struct search {
+	struct values *values;
+	uint64_t position;
+};
+
+static bool has_value(void *ctx, const char *pattern)
+{
+	struct search s = *(const struct search *)ctx;
+	struct buf part = { 0 };
+	bool found = false;
+
+	for (bool more = true; more && !found; buf_reset(&part)) {
+		more = values_read(s.values, &s.position, pattern, &part);
+		found = key_pattern_matches_any(pattern, bytes_of(&part));
+	}
+	buf_free(&part);
+	return found;
+}
+
+void values_hint(struct values *v, char *patterns, uint64_t *position,
+		 struct buf *out)
+{
+	struct search s = { v, *position };
+
+	*position = values_serial(v);
+	key_filter_hint(patterns, has_value, &s, out);
+}
+
+/* Returns why the content of a file does not arrive, or NULL. */
+static const char *why_stuck(struct content *c, const struct record *r)
+{
+	struct content_info info = { 0 };
+	struct file_ref ref;
+
+	if (file_ref_parse(r->data.at, r->data.n, &ref))
+		info = content_state(c, &ref, CONTENT_LOOK);
+	if (info.state == FILE_NO_ROOM)
+		return content_error_text(info.error);
+	return info.stalled_ms >= STUCK_MS ? "no progress for a minute" : NULL;
+}
+
+void values_name_stuck(struct values *v, struct buf *out)
+{
+	struct buf files = { 0 };
+	struct bytes rest;
+	size_t n = 0;
+
+	read_live(v, FILE_PREFIX ">", &files);
+	rest = bytes_of(&files);
+	for (struct record r; record_next(&rest, &r);) {
+		const char *why = why_stuck(v->me->content, &r);
+
+		if (why != NULL && n++ < FAILED_KEYS_SHOWN)
+			buf_fmt(out, "%s%.*s (%s)", n > 1 ? ", " : "",
+				(int)r.key.n, r.key.at, why);
+	}
+	if (n > FAILED_KEYS_SHOWN)
+		buf_fmt(out, " and %zu more", n - FAILED_KEYS_SHOWN);
+	out->failed |= files.failed;
+	buf_free(&files);
+}
+
+void values_begin(struct value_call *c, struct values *v,
+		  const struct msg_value_request *q)
+{
+	*c = (struct value_call){ v, q->action,
+				  .deadline_ms =
+					  clock_ms() + (int64_t)q->wait_ms,
+				  .result = value_request_check(q) };
+	if (v == NULL)
+		c->result = value_failure(VALUE_FAILED,
+					  "only a daemon holds values");
+	if (c->result.status == VALUE_OK && q->action >= VALUE_PUT)
+		write_begin(c, q);
+	else if (q->action == VALUE_MACHINES)
+		*c->keys = MACHINE_MARK;
+	else if (c->result.status == VALUE_OK)
+		value_request_keys(q, c->keys);
+}
+
+bool values_poll(struct value_call *c, bool abort, struct buf *out)
+{
+	bool expired = abort || clock_ms() >= c->deadline_ms, found;
+	size_t before = c->action == VALUE_GET ? out->len : 0;
+	struct value_outlook o;
+
+	if (c->write != NULL)
+		return write_poll(c, expired, out);
+	if (c->result.status != VALUE_OK)
+		return true;
+	o = values_outlook(c->values);
+	found = c->action == VALUE_GET && copy_value(c->values, c->keys, out);
+	if (!value_judge_read(&o, c->action, found, expired, &c->result)) {
+		if (found)
+			out->len = before;
+		return false;
+	}
+	if (c->action == VALUE_LIST && c->result.status == VALUE_OK)
+		read_live(c->values, c->keys, out);
+	return true;
+}

@@ -1,0 +1,246 @@
+/* Adds the state of records and of the value hook to a View. */
+#include "engine/values/values_impl.h"
+
+#include "base/payload64.h"
+#include "core/key_filter.h"
+#include "io/os/clock.h"
+
+#define FURTHER_KEYS_MAX 256 /* in one Look */
+
+/* Copies a text of a view into `store`, which has room reserved for all of
+ * them, so that earlier copies do not move. */
+static struct plain_text keep(struct buf *store, struct plain_text text)
+{
+	size_t at = store->len;
+
+	buf_add(store, text.at, text.n);
+	return (struct plain_text){ store->data + at, text.n };
+}
+
+/* Adds a failure to the view. The status and the output are of the first. */
+static void add_failure(const struct key_state *s, struct msg_view *view,
+			struct buf *store)
+{
+	uint64_t age_ms = (uint64_t)(clock_ms() - s->failed_ms) + 1;
+	size_t at = store->len;
+
+	if (view->failing_ms == 0) {
+		payload64_add(store, s->output.at, s->output.n);
+		view->output = (struct plain_text){ store->data + at,
+						    store->len - at };
+		view->status = s->status;
+	}
+	view->retries |= s->retries;
+	if (age_ms > view->failing_ms)
+		view->failing_ms = age_ms;
+}
+
+static struct plain_text keep_failed_keys(const struct hook_queue *q,
+					  struct buf *store)
+{
+	struct key_state failed[FAILED_KEYS_SHOWN];
+	size_t n = hook_queue_failures(q, failed, FAILED_KEYS_SHOWN);
+	size_t at = store->len;
+
+	for (size_t i = 0; i < n; i++) {
+		buf_str(store, i > 0 ? " " : "");
+		buf_add(store, failed[i].key.at, failed[i].key.n);
+	}
+	return (struct plain_text){ store->data + at, store->len - at };
+}
+
+static void view_summary(struct values *v, bool detailed, struct msg_view *view,
+			 struct buf *store)
+{
+	const struct hook_queue *q = values_lock_hook(v);
+	struct key_state s = hook_queue_summary(q);
+	bool fetches = q->counts[TASKS_CONTENT] > 0;
+	const struct file_ref any = { 0 };
+
+	view->says_hook = true;
+	view->hook = s.state;
+	view->failed = q->failed;
+	view->waiting = q->tasks - q->failed;
+	view->total = table_total(q->table);
+	if (detailed && s.state == APPLY_FAILED) {
+		view->key = keep(store, s.key);
+		view->keys = keep_failed_keys(q, store);
+		add_failure(&s, view, store);
+	}
+	values_unlock_hook(v);
+	if (fetches)
+		view->received =
+			content_state(v->me->content, &any, CONTENT_LOOK)
+				.received;
+}
+
+/* Describes the content of a file that is in the table. It is unknown if the
+ * record has changed after that serial. */
+static void view_file(struct values *v, struct plain_text key, uint64_t serial,
+		      struct msg_view *view)
+{
+	const struct value *value =
+		table_find(hub_lock_values(v->me->hub), key);
+	struct record r = value_record(value);
+	struct content_info info = { .state = FILE_UNKNOWN };
+	struct file_ref ref = { 0 };
+	bool current = value->serial <= serial;
+	bool refers = file_ref_parse(r.data.at, r.data.n, &ref);
+
+	hub_unlock_values(v->me->hub);
+	if (current && refers)
+		info = content_state(v->me->content, &ref, CONTENT_LOOK);
+	view->file = current && r.deleted ? FILE_WHOLE : info.state;
+	view->held = info.held;
+	view->size = ref.size;
+	view->received = info.state == FILE_FETCHING ? info.received : 0;
+}
+
+/* Tells whether the files among the keys are whole, and their earlier content
+ * is erased. */
+static bool has_files(struct values *v, const struct plain_text *keys, size_t n,
+		      uint64_t serial)
+{
+	struct msg_view view = { .file = FILE_UNKNOWN };
+	bool releases = false;
+
+	for (size_t i = 0; i < n; i++) {
+		if (!is_file_key(keys[i]))
+			continue;
+		releases |= key_is_reserved(keys[i]);
+		view_file(v, keys[i], serial, &view);
+		if (view.file != FILE_WHOLE)
+			return false;
+	}
+	return view.file == FILE_UNKNOWN ||
+	       content_is_erased(v->me->content, serial, releases);
+}
+
+/* Returns the hook's state for a key, if the Look asks for it. A fresh write
+ * may need a run first. Under the lock of the queue. */
+static struct key_state ask_hook(struct values *v, const struct msg_look *m,
+				 struct plain_text key)
+{
+	struct hook_queue *q = &v->hook;
+
+	if (!m->applied)
+		return (struct key_state){ .state = APPLY_NO_HOOK };
+	if (!m->fresh || hook_queue_demand(q, table_slot(q->table, key),
+					   clock_ms()) == ERR_NOT_FOUND)
+		return hook_queue_state(q, key);
+	values_notify_synced(v);
+	return (struct key_state){ .state = APPLY_WAITING };
+}
+
+/* Describes the key's current record, which is that of the Look or a newer one.
+ * Returns its serial. */
+static uint64_t view_record(struct values *v, const struct msg_look *m,
+			    struct msg_view *view, struct buf *store)
+{
+	const struct hook_queue *q = values_lock_hook(v);
+	const struct value *value = table_find(q->table, m->key);
+	struct record r = value_record(value);
+	uint64_t serial = value->serial;
+
+	view->says_winner = memcmp(&value->id, &m->id, sizeof m->id) != 0;
+	if (view->says_winner)
+		view->winner = record_digest(&r);
+	if (m->applied) {
+		struct key_state s = ask_hook(v, m, m->key);
+
+		view->hook = s.state;
+		view->unchanged = value->unchanged;
+		if (view->says_winner)
+			view->writer = keep(store, r.writer);
+		if (s.state == APPLY_FAILED)
+			add_failure(&s, view, store);
+	}
+	values_unlock_hook(v);
+	return serial;
+}
+
+/* Splits the further keys of a Look. Returns their number if the table has
+ * exactly those records, and otherwise 0. */
+static size_t find_further(const struct value_table *t,
+			   const struct msg_look *m,
+			   struct plain_text keys[FURTHER_KEYS_MAX])
+{
+	struct hash sum = { 0 };
+	size_t n = 0;
+
+	for (size_t at = 1; at < m->keys.n; at += keys[n++].n + 1) {
+		struct plain_text key = { m->keys.at + at, m->keys.n - at };
+		const char *end = memchr(key.at, ' ', key.n);
+		const struct value *value;
+
+		key.n = end != NULL ? (size_t)(end - key.at) : key.n;
+		value = table_find(t, key);
+		if (value == NULL || n == FURTHER_KEYS_MAX)
+			return 0;
+		keys[n] = key;
+		sum_toggle(&sum, &value->id);
+	}
+	return memcmp(&sum, &m->sum, sizeof sum) == 0 ? n : 0;
+}
+
+/* Adds the states of the further keys, if their records and files are on disk. */
+static void view_further(struct values *v, const struct msg_look *m,
+			 struct msg_view *view, struct buf *store,
+			 struct waker *w)
+{
+	struct hook_queue *q = values_lock_hook(v);
+	struct plain_text keys[FURTHER_KEYS_MAX];
+	char letters[FURTHER_KEYS_MAX];
+	size_t n = find_further(q->table, m, keys);
+	uint64_t serial = 0;
+
+	for (size_t i = 0; i < n; i++) {
+		const struct value *value = table_find(q->table, keys[i]);
+		struct key_state s = ask_hook(v, m, keys[i]);
+		bool unchanged = s.state == APPLY_APPLIED && value->unchanged;
+
+		if (s.state == APPLY_FAILED)
+			add_failure(&s, view, store);
+		letters[i] =
+			STATE_LETTERS[unchanged ? APPLY_FAILED + 1 : s.state];
+		serial = value->serial > serial ? value->serial : serial;
+	}
+	values_unlock_hook(v);
+	if ((!v->persistent || disk_await(v, serial, w)) &&
+	    has_files(v, keys, n, serial))
+		view->states = keep(store, (struct plain_text){ letters, n });
+}
+
+/* A record counts only once it is on disk: after a crash, the hook could
+ * otherwise run for an earlier one. */
+void values_view(struct values *v, const struct msg_look *m,
+		 struct msg_view *view, struct buf *store, struct waker *w)
+{
+	bool ready = buf_reserve(store, TOPIC_MAX + FAILED_KEYS_BYTES +
+						2 * APPLY_OUTPUT_MAX +
+						FURTHER_KEYS_MAX);
+	uint64_t serial;
+
+	view->has_value &= ready;
+	view->says_hook = m->applied;
+	view->says_file = is_file_key(m->key);
+	view->hook = APPLY_WAITING;
+	if (ready && !m->names_value && !m->names_message)
+		view_summary(v, m->applied, view, store);
+	if (!view->has_value)
+		return;
+	serial = view_record(v, m, view, store);
+	if (view->says_file)
+		view_file(v, m->key, serial, view);
+	if (m->keys.n > 0)
+		view_further(v, m, view, store, w);
+	if (!v->persistent || (m->applied && view->hook > APPLY_APPLIED) ||
+	    (disk_await(v, serial, w) &&
+	     (!view->says_file || content_is_erased(v->me->content, serial,
+						    key_is_reserved(m->key)))))
+		return;
+	if (view->hook == APPLY_APPLIED)
+		view->hook = APPLY_WAITING;
+	else
+		view->has_value = false;
+}

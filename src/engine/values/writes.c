@@ -1,0 +1,325 @@
+/* Local writes: each is committed, then merged and passed on, and then
+ * acknowledged like a message (docs/delivery.md). */
+#include "engine/values/values_impl.h"
+
+#include "io/os/clock.h"
+#include "io/os/user.h"
+#include "engine/member/hub.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+enum stage {
+	STAGE_QUEUED,
+	STAGE_COMMITTING, /* the thread owns all but `stage` and `abandoned` */
+	STAGE_MERGED,
+	STAGE_FAILED
+};
+
+struct value_write {
+	struct values *values;
+	struct value_write *prev, *next;
+	enum stage stage; /* under values.mu */
+	bool abandoned;   /* likewise; the thread has to free it */
+	bool committed, wants_stamps, repeated;
+	bool late;        /* it was stamped before this machine had caught up */
+	uint64_t sent_ms; /* when its client first sent it; or 0 */
+	uint64_t serial;
+	int64_t merged_ms;
+	struct value_result result;
+	struct buf records; /* as requested */
+	struct buf stamps;
+	char user[sizeof(struct user_text)]; /* from user_describe */
+};
+
+static void write_free(struct value_write *w)
+{
+	if (w == NULL)
+		return;
+	buf_free(&w->records);
+	buf_free(&w->stamps);
+	free(w);
+}
+
+/* --- on the thread --- */
+
+static struct value_result explain_stamp(enum err e, const struct stamping *how)
+{
+	if (e == ERR_FULL)
+		return value_failure(VALUE_FULL,
+				     "not written: the table is full; [store] "
+				     "max_values is %llu bytes",
+				     (unsigned long long)how->limit);
+	if (e == ERR_REFUSED)
+		return value_failure(
+			VALUE_UNCONFIRMED,
+			"unconfirmed: the daemon did not answer, "
+			"and the key now has other data, which may "
+			"be newer");
+	if (e == ERR_TOO_LONG)
+		return value_failure(VALUE_FULL,
+				     "not written: the marks of deleted keys "
+				     "exceed [store] max_deleted; raise it on "
+				     "this machine, or reuse a key");
+	if (e == ERR_RANGE)
+		return value_failure(VALUE_REFUSED, "not written: the key has "
+						    "the highest version");
+	if (e != ERR_OK)
+		return value_failure(VALUE_FAILED, "not written: %s",
+				     err_text(e));
+	return (struct value_result){ VALUE_OK };
+}
+
+static struct value_result stamp(struct value_write *w, struct buf *out)
+{
+	struct member *me = w->values->me;
+	const struct config *c = me->config;
+	struct identity self = hub_self(me->hub);
+	struct addr_text address = addr_text(&self.addr);
+	const char *writer =
+		*c->peer.about.name != '\0' ? c->peer.about.name : address.s;
+	int64_t now_ms = clock_wall_ms();
+	struct stamping how = { { writer, strnlen(writer, WRITER_MAX) },
+				w->sent_ms,
+				c->store.values_max,
+				c->store.deleted_max,
+				w->repeated };
+	const struct value_table *t;
+	enum err e;
+
+	if (!w->repeated && now_ms > (int64_t)w->sent_ms)
+		how.version = (uint64_t)now_ms;
+	t = hub_lock_values(me->hub);
+	e = table_stamp(t, bytes_of(&w->records), &how, out);
+	hub_unlock_values(me->hub);
+	return explain_stamp(e, &how);
+}
+
+static void log_write(const struct value_write *w, struct bytes records)
+{
+	for (struct record r; record_next(&records, &r);)
+		log_event(w->values->me->log, LOG_INFO, KIND_MESSAGE, WAY_NONE,
+			  is_machine_key(r.key) ? "forget"
+			  : r.deleted           ? "delete"
+						: "put",
+			  NULL, "%.*s%s%s",
+			  (int)r.key.n - is_machine_key(r.key),
+			  r.key.at + is_machine_key(r.key),
+			  *w->user != '\0' ? " user=" : "", w->user);
+}
+
+/* Merges the records into the table. One that loses the merge was replaced by a
+ * concurrent write, which is no error. */
+static bool merge(struct value_write *w, struct bytes records)
+{
+	struct value_table *t = hub_lock_values(w->values->me->hub);
+	bool good = true;
+
+	for (struct record r; record_next(&records, &r);) {
+		struct value *value;
+		enum err e = table_merge(t, &r, TABLE_UNLIMITED, &value);
+
+		if (e == ERR_OK) {
+			value->on_disk = w->committed;
+			value->local = true;
+			value->late |= w->late;
+		}
+		if (w->wants_stamps)
+			record_add_stamp(&w->stamps, &r);
+		good &= e != ERR_NOMEM && !w->stamps.failed;
+	}
+	w->serial = t->written = ++t->serial;
+	hub_unlock_values(w->values->me->hub);
+	w->merged_ms = clock_ms();
+	return good;
+}
+
+static bool may_write(struct values *v)
+{
+	struct value_outlook o = values_outlook(v);
+
+	return value_may_write(&o);
+}
+
+static enum stage carry_out(struct value_write *w)
+{
+	struct values *v = w->values;
+	struct buf records = { 0 };
+	enum stage stage = STAGE_FAILED;
+	struct plain_text key;
+
+	if (!content_hold(v->me->content, bytes_of(&w->records), &key)) {
+		w->result = value_failure(VALUE_REFUSED,
+					  "not written: this machine does not "
+					  "have the content of %.*s",
+					  (int)key.n, key.at);
+		return stage;
+	}
+	w->result = stamp(w, &records);
+	if (w->result.status == VALUE_OK) {
+		w->committed = disk_commit(v, bytes_of(&records));
+		if (!w->committed && !may_write(v))
+			stage = STAGE_QUEUED;
+		else if (merge(w, bytes_of(&records)))
+			stage = STAGE_MERGED;
+		else
+			w->result = value_failure(VALUE_UNCONFIRMED,
+						  "unconfirmed: out of memory");
+	}
+	if (stage == STAGE_MERGED)
+		log_write(w, bytes_of(&records));
+	content_release(v->me->content, bytes_of(&w->records));
+	buf_free(&records);
+	return stage;
+}
+
+static struct value_write *take_next(struct values *v, bool allowed)
+{
+	struct value_write *w;
+
+	mutex_lock(&v->mu);
+	w = v->queue;
+	if (w != NULL && allowed) {
+		DL_DELETE(v->queue, w);
+		w->stage = STAGE_COMMITTING;
+	}
+	mutex_unlock(&v->mu);
+	return w;
+}
+
+/* One write at a time, so that the disk is served in between. */
+bool writes_work(struct values *v)
+{
+	struct value_write *w = take_next(v, false);
+	struct value_outlook o;
+	enum stage stage;
+
+	if (w == NULL)
+		return false;
+	o = values_outlook(v);
+	if (!value_may_write(&o))
+		return true;
+	w = take_next(v, true);
+	if (w == NULL)
+		return false;
+	w->late = o.exchange != EXCHANGE_DONE && o.company != VALUES_ALONE;
+	stage = carry_out(w);
+	mutex_lock(&v->mu);
+	w->stage = stage;
+	if (w->abandoned)
+		write_free(w);
+	else if (stage == STAGE_QUEUED)
+		DL_PREPEND(v->queue, w);
+	if (v->queue != NULL)
+		values_wake(v);
+	mutex_unlock(&v->mu);
+	hub_spread_values(v->me->hub);
+	return false;
+}
+
+/* --- for callers --- */
+
+void write_begin(struct value_call *c, const struct msg_value_request *q)
+{
+	struct values *v = c->values;
+	const struct config_security *security = &v->me->config->security;
+	struct value_write *w = calloc(1, sizeof *w);
+	struct record one = { .key = q->keys,
+			      .deleted = q->action != VALUE_PUT };
+
+	if (!one.deleted)
+		one.data = q->data;
+	if (w != NULL && q->action == VALUE_IMPORT)
+		buf_add(&w->records, q->data.at, q->data.n);
+	else if (w != NULL)
+		record_add(&w->records, &one);
+	if (w == NULL || w->records.failed)
+		c->result = value_failure(VALUE_FAILED,
+					  "not written: out of memory");
+	else if (security->require_signed && !security->sign)
+		c->result = value_failure(VALUE_REFUSED,
+					  "not written: the daemon has "
+					  "require_signed, but does not sign");
+	if (w == NULL || c->result.status != VALUE_OK) {
+		write_free(w);
+		return;
+	}
+	c->write = w;
+	w->values = v;
+	w->wants_stamps = q->stamps;
+	w->repeated = q->repeated;
+	w->sent_ms = q->time;
+	if (q->user.n > 0 && q->user.n < sizeof w->user)
+		memcpy(w->user, q->user.at, q->user.n);
+	mutex_lock(&v->mu);
+	DL_APPEND(v->queue, w);
+	mutex_unlock(&v->mu);
+	values_wake(v);
+}
+
+static bool is_acknowledged(struct value_write *w)
+{
+	struct values *v = w->values;
+	struct pending_write pending = {
+		w->serial, clock_ms() - w->merged_ms,
+		w->committed && v->me->config->store.sync_ms != 0,
+		v->synced >= w->serial
+	};
+	struct value_outlook o = values_outlook(v);
+	enum write_verdict verdict =
+		value_judge_write(&o, &pending, &w->result);
+
+	return verdict == WRITE_ACKNOWLEDGED ||
+	       (verdict == WRITE_NEEDS_SYNC && values_sync(v, w->serial));
+}
+
+static struct value_result explain_timeout(struct values *v, enum stage stage)
+{
+	const char *outcome =
+		stage == STAGE_QUEUED ? "not written" : "unconfirmed";
+	enum value_status status =
+		stage == STAGE_QUEUED ? VALUE_FAILED : VALUE_UNCONFIRMED;
+	char trouble[sizeof v->trouble];
+
+	if (stage == STAGE_QUEUED &&
+	    values_outlook(v).exchange == EXCHANGE_STARTING)
+		return value_failure(status,
+				     "not written: the daemon is starting");
+	if (disk_trouble(v, trouble))
+		return value_failure(status, "%s: values.db: %s", outcome,
+				     trouble);
+	return value_failure(status, "%s: %s", outcome,
+			     stage == STAGE_QUEUED
+				     ? "no neighbor holds values"
+				     : "no acknowledgement came in time; the "
+				       "write may still take effect");
+}
+
+bool write_poll(struct value_call *c, bool expired, struct buf *stamps)
+{
+	struct value_write *w = c->write;
+	struct values *v = c->values;
+	enum stage stage;
+
+	mutex_lock(&v->mu);
+	stage = w->stage;
+	if (expired && stage == STAGE_QUEUED)
+		DL_DELETE(v->queue, w);
+	w->abandoned = expired && stage == STAGE_COMMITTING;
+	mutex_unlock(&v->mu);
+	if (stage == STAGE_FAILED ||
+	    (stage == STAGE_MERGED && is_acknowledged(w)))
+		c->result = w->result;
+	else if (expired)
+		c->result = explain_timeout(v, stage);
+	else
+		return false;
+	c->result.clock_off = hub_clock_is_off(v->me->hub);
+	if (stage == STAGE_MERGED && w->wants_stamps)
+		buf_add(stamps, w->stamps.data, w->stamps.len);
+	if (stage != STAGE_COMMITTING)
+		write_free(w);
+	c->write = NULL;
+	return true;
+}
