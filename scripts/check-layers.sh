@@ -22,6 +22,7 @@ LAYERS='
 .                        base
 core/                    config wire/message.h wire/batch.h wire/record.h wire/file_ref.h core core/tables
 core/(membership|gossip) core/neighbors
+core/gossip/             core/gossip/store
 core/values/             core/neighbors wire/machine.h
 core/[a-z_]+\.[ch]       core/neighbors core/membership core/gossip core/values !core/node_parts.h
 io/                      config io/os
@@ -33,6 +34,7 @@ engine/roster/           +engine/journal/
 engine/delivery/         +engine/journal/
 seed/                    +engine/journal/ map
 engine/member/           +engine/journal/ engine/journal engine/roster engine/delivery
+engine/member/           engine/member engine/member/hub
 engine/query/            +engine/member/ engine/member
 engine/content/          +engine/query/ core/transfer
 engine/values/           +engine/query/ engine/content
@@ -179,15 +181,15 @@ self_test() {
 			failed=1
 		fi
 	}
-	mkdir -p src/{base,config,wire,map,seed,library,peer,engine/member,engine/gateway/http} tests/sim \
+	mkdir -p src/{base,config,wire,map,seed,library,peer,engine/member/hub,engine/gateway/http} tests/sim \
 		src/core/{membership,gossip} src/io/{net,transport,admin} src/deploy/{client,pure,root}
 	echo '#include <stddef.h>' >src/seed/service.h
 	printf '#include "core/gossip/gossip.h"\n#include "core/node_parts.h"\n' >src/core/node.c
 	echo '#include "core/neighbors/neighbors.h"' >src/core/gossip/tree.c
 	printf '#include "base/buf.h"\n#include <cjson/cJSON.h>\n' >src/wire/codec.c
 	printf '#include <poll.h>\n#include "wire/frame.h"\n' >src/io/transport/link.c
-	printf '#include "core/node.h"\n#include "engine/member/hub_impl.h"\n' >src/engine/member/hub.c
-	printf '#include "engine/member/hub.h"\n#include "io/os/exits.h"\n' >src/peer/main.c
+	printf '#include "core/node.h"\n#include "engine/member/hub/hub_impl.h"\n' >src/engine/member/hub/hub.c
+	printf '#include "engine/member/hub/hub.h"\n#include "io/os/exits.h"\n' >src/peer/main.c
 	{
 		printf '/* a */\nstatic int\nlong_one(int a,\n\tint b)\n{\n'
 		printf '\ta += %d;\n' {1..64}
@@ -216,9 +218,9 @@ self_test() {
 		src/engine/member/b.c map/map.h #include "map/map.h"\n
 		src/engine/member/c.c gossip.h #include "core/gossip/gossip.h"\n
 		src/engine/gateway/a.c api.h #include "engine/gateway/http/api.h"\n
-		src/seed/b.c member/hub.h #include "engine/member/hub.h"\n
+		src/seed/b.c member/hub/hub.h #include "engine/member/hub/hub.h"\n
 		src/peer/b.c node_parts.h #include "core/node_parts.h"\n
-		src/engine/gateway/http/a.c private #include "engine/member/hub_impl.h"\n
+		src/engine/gateway/http/a.c private #include "engine/member/hub/hub_impl.h"\n
 		src/core/gossip/a.c membership.h #include "core/membership/membership.h"\n
 		src/core/membership/a.c node_parts.h #include "core/node_parts.h"\n
 		src/engine/member/d.c exits.h #include "io/os/exits.h"\n
@@ -231,7 +233,7 @@ self_test() {
 		src/core/d.c time.h #include <time.h>\n
 		src/io/net/d.c folder #include "link.h"\n
 		src/peer/e.c release.h #include "deploy/pure/release.h"\n
-		src/deploy/client/a.c hub.h #include "engine/member/hub.h"\n
+		src/deploy/client/a.c hub.h #include "engine/member/hub/hub.h"\n
 		src/deploy/root/a.c seedpeer.h #include <seedpeer.h>\n
 		src/deploy/root/b.c network.h #include "deploy/client/network.h"\n
 		src/deploy/pure/a.c unistd.h #include <unistd.h>\n

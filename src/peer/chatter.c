@@ -1,7 +1,7 @@
 #include "peer/chatter.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 
 #include <stdio.h>

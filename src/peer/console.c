@@ -2,7 +2,7 @@
 
 #include "engine/delivery/format.h"
 #include "engine/hooks/check.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 #include "engine/member/reach.h"
 #include "engine/member/report.h"

@@ -2,7 +2,7 @@
 
 #include "base/utf8.h"
 #include "map/map.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 #include "peer/absence.h"
 #include "wire/codec.h"

@@ -10,7 +10,7 @@
 #include "io/os/signals.h"
 #include "io/os/state.h"
 #include "map/map.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/journal.h"
 #include "engine/member/report.h"
 #include "engine/member/seeds.h"

@@ -14,7 +14,7 @@
 #include "engine/hooks/check.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 #include "engine/member/reach.h"
 #include "engine/member/report.h"

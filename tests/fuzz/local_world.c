@@ -6,7 +6,7 @@
 #include "io/os/clock.h"
 #include "io/os/files.h"
 #include "io/os/pool.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/seeds.h"
 #include "engine/values/values_impl.h"
 

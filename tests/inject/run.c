@@ -4,7 +4,7 @@
 #include "io/log/figures.h"
 #include "io/os/clock.h"
 #include "io/transport/talk.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 #include "engine/member/seeds.h"
 #include "peer/cmd/inspect.h"

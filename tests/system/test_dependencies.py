@@ -15,7 +15,7 @@ TOO_OLD = {
     "libsodium": ("sodium.h", "base/crypto.c", {"sodium_base64_VARIANT_ORIGINAL": None}),
     "libmicrohttpd": ("microhttpd.h", "io/admin/mhd.c", {"MHD_VERSION": 0x00097000}),
     "SQLite": ("sqlite3.h", "engine/journal/sqlite.c", {"SQLITE_VERSION_NUMBER": 3026000}),
-    "uthash": ("uthash.h", "core/gossip/origins.c", {"HASH_RECORD_OOM": None}),
+    "uthash": ("uthash.h", "core/gossip/store/origins.c", {"HASH_RECORD_OOM": None}),
     "xxHash": ("xxhash.h", "engine/journal/blocks.c", {"XXH_VERSION_MINOR": 7, "XXH_VERSION_RELEASE": 3}),
     "zstd": ("zstd.h", "engine/content/pack.c", {"ZSTD_VERSION_MINOR": 3}),
 }

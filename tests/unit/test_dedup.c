@@ -1,7 +1,7 @@
 /* The set of recent hashes, alone and in a node. */
 #include "story.h"
 
-#include "core/gossip/dedup.h"
+#include "core/gossip/store/dedup.h"
 
 /* Returns distinct hashes, of which many share a bucket and one of the halves.
  */

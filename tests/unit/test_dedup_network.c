@@ -2,7 +2,7 @@
  * replaces the check by sequence number with one that finds nothing. */
 #include "scenario.h"
 
-#include "core/gossip/origins.h"
+#include "core/gossip/store/origins.h"
 
 #define PEERS 12
 #define MESSAGES 20 /* of each peer; together they fit into the set */

@@ -2,7 +2,7 @@
 #include "test.h"
 
 #include "base/rng.h"
-#include "core/gossip/origins.h"
+#include "core/gossip/store/origins.h"
 
 static struct identity id_of(unsigned number)
 {

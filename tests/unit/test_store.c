@@ -2,7 +2,7 @@
 #include "test.h"
 
 #include "base/rng.h"
-#include "core/gossip/store.h"
+#include "core/gossip/store/store.h"
 
 static const struct passage nowhere;
 

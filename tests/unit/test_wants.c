@@ -2,7 +2,7 @@
 #include "test.h"
 
 #include "base/rng.h"
-#include "core/gossip/wants.h"
+#include "core/gossip/store/wants.h"
 
 #include <limits.h>
 #include <utlist.h>

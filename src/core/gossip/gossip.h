@@ -9,10 +9,10 @@
 #ifndef CORE_GOSSIP_H
 #define CORE_GOSSIP_H
 
-#include "core/gossip/dedup.h"
-#include "core/gossip/origins.h"
-#include "core/gossip/store.h"
-#include "core/gossip/wants.h"
+#include "core/gossip/store/dedup.h"
+#include "core/gossip/store/origins.h"
+#include "core/gossip/store/store.h"
+#include "core/gossip/store/wants.h"
 #include "core/neighbors/neighbors.h"
 #include "core/tables/downtime.h"
 

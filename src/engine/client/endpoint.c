@@ -3,7 +3,7 @@
 #include "engine/client/endpoint_impl.h"
 #include "engine/gateway/local.h"
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/seeds.h"
 
 #include <string.h>

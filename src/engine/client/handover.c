@@ -2,7 +2,7 @@
 
 #include "engine/delivery/subscription.h"
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <poll.h>
 

@@ -4,7 +4,7 @@
 #include "engine/delivery/checkpoint.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <errno.h>
 #include <stdlib.h>

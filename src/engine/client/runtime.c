@@ -2,7 +2,7 @@
 
 #include "io/os/clock.h"
 #include "engine/member/address.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/journal.h"
 #include "engine/member/message_log.h"
 

@@ -2,7 +2,7 @@
 #include "engine/content/content_impl.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub_values.h"
+#include "engine/member/hub/hub_values.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -3,7 +3,7 @@
 #include "engine/content/content_impl.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <sys/param.h>
 

@@ -5,7 +5,7 @@
 #include "core/transfer/yield.h"
 #include "io/os/clock.h"
 #include "io/os/files.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <errno.h>
 #include <fcntl.h>

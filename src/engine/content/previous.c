@@ -4,7 +4,7 @@
 #include "engine/content/content_impl.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub_values.h"
+#include "engine/member/hub/hub_values.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/files.h"
-#include "engine/member/hub_values.h"
+#include "engine/member/hub/hub_values.h"
 
 #include <poll.h>
 #include <stdio.h>

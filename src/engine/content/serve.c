@@ -3,7 +3,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/files.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <errno.h>
 #include <stdlib.h>

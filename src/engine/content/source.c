@@ -3,7 +3,7 @@
 
 #include "io/net/sock.h"
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <sys/param.h>
 

@@ -1,7 +1,7 @@
 #include "engine/gateway/acks.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 
 /* Raises *seq to the smaller of the two. */

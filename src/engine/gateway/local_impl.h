@@ -9,7 +9,7 @@
 #include "engine/gateway/acks.h"
 #include "engine/gateway/value_clients.h"
 #include "io/transport/framed.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 /* The member as its clients see it. */
 struct host {

@@ -6,7 +6,7 @@
 #include "io/os/files.h"
 #include "io/os/user.h"
 #include "io/transport/framed.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/values/values.h"
 
 #include <fcntl.h>

@@ -7,7 +7,7 @@
 #include "engine/hooks/hooks.h"
 #include "io/os/clock.h"
 #include "io/os/pool.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/values/values.h"
 
 /* Their keys in [hooks]. */

@@ -1,7 +1,7 @@
 #include "engine/hooks/members.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/roster/watch.h"
 
 #define RETRY_MS 1000

@@ -4,7 +4,7 @@
 #include "engine/delivery/checkpoint.h"
 #include "engine/hooks/survivors.h"
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/message_log.h"
 #include "wire/codec.h"
 

@@ -8,7 +8,7 @@
 #define HOOKS_SURVIVORS_H
 
 #include "engine/delivery/checkpoint.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 struct survivors;
 

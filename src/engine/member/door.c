@@ -4,7 +4,7 @@
 #include "io/os/clock.h"
 #include "io/transport/seed_talk.h"
 #include "io/transport/talk.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/query.h"
 #include "engine/member/reach.h"
 #include "engine/member/seeds.h"

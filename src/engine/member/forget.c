@@ -2,7 +2,7 @@
 
 #include "io/os/pool.h"
 #include "io/transport/seed_talk.h"
-#include "engine/member/hub_values.h"
+#include "engine/member/hub/hub_values.h"
 #include "wire/machine.h"
 
 struct request {

@@ -3,7 +3,7 @@
 #include "io/os/clock.h"
 #include "io/os/files.h"
 #include "engine/journal/mirror.h"
-#include "engine/member/hub_journal.h"
+#include "engine/member/hub/hub_journal.h"
 
 #include <poll.h>
 #include <stdio.h>

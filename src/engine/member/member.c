@@ -9,7 +9,7 @@
 #include "engine/member/dialer.h"
 #include "engine/member/door.h"
 #include "engine/member/forget.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/identity.h"
 #include "engine/member/query_log.h"
 #include "engine/member/seeds.h"

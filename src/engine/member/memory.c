@@ -2,7 +2,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/state.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/member.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
 
 #include "base/payload64.h"
 #include "io/os/clock.h"
-#include "engine/member/hub_journal.h"
+#include "engine/member/hub/hub_journal.h"
 #include "engine/member/journal.h"
 #include "engine/member/message_log.h"
 #include "wire/codec.h"

@@ -8,7 +8,7 @@
 #include "io/os/pool.h"
 #include "io/transport/dial.h"
 #include "io/transport/seed_talk.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/seeds.h"
 
 #include <string.h>

@@ -7,7 +7,7 @@
 #include "io/os/heap.h"
 #include "io/transport/server.h"
 #include "engine/member/detail.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/message_log.h"
 #include "wire/codec.h"
 #include "wire/gather.h"

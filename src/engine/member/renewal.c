@@ -2,7 +2,7 @@
 
 #include "base/crypto.h"
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <sys/eventfd.h>
 

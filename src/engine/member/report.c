@@ -2,7 +2,7 @@
 
 #include "io/log/evidence.h"
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/seeds.h"
 
 #include <string.h>

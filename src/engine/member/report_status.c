@@ -1,7 +1,7 @@
 #include "engine/member/report.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/journal.h"
 #include "engine/member/seeds.h"
 #include "engine/member/tunnels.h"

@@ -1,6 +1,6 @@
 #include "engine/member/upkeep.h"
 
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 #include "engine/member/seeds.h"
 

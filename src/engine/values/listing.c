@@ -1,7 +1,7 @@
 #include "engine/values/listing.h"
 
 #include "engine/delivery/value_format.h"
-#include "engine/member/hub_values.h"
+#include "engine/member/hub/hub_values.h"
 
 /* Appends a record without data for each match, with its slot as the version.
  * Returns whether more may be left. */

@@ -2,7 +2,7 @@
 
 #include "io/os/clock.h"
 #include "engine/member/forget.h"
-#include "engine/member/hub_values.h"
+#include "engine/member/hub/hub_values.h"
 #include "engine/member/report.h"
 #include "engine/member/seeds.h"
 #include "engine/values/values.h"

@@ -2,7 +2,7 @@
 #include "engine/values/values_impl.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "wire/machine.h"
 
 #define STUCK_MS 60000

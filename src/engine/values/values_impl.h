@@ -5,7 +5,7 @@
 
 #include "engine/content/content.h"
 #include "engine/journal/mirror.h"
-#include "engine/member/hub_values.h"
+#include "engine/member/hub/hub_values.h"
 #include "engine/values/values.h"
 
 #define VALUES_STALL_MS 1000

@@ -4,7 +4,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/user.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <stdlib.h>
 #include <string.h>

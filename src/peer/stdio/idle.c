@@ -2,7 +2,7 @@
 
 #include "io/os/clock.h"
 #include "io/os/complain.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"
 

@@ -6,7 +6,7 @@
 #include "io/os/clock.h"
 #include "io/os/complain.h"
 #include "io/os/thread.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 #include "peer/stdio/input.h"
 #include "peer/stdio/output.h"

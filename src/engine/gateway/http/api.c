@@ -3,7 +3,7 @@
 #include "engine/gateway/http/routes.h"
 #include "engine/gateway/http/token.h"
 #include "io/os/files.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <stdlib.h>
 #include <string.h>

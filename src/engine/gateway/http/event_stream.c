@@ -1,7 +1,7 @@
 #include "engine/gateway/http/event_stream.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 #include "engine/member/journal.h"
 #include "engine/member/message_log.h"
 

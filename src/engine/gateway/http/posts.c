@@ -2,7 +2,7 @@
 
 #include "engine/gateway/acks.h"
 #include "io/os/clock.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include <stdlib.h>
 #include <string.h>

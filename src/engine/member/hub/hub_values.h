@@ -5,7 +5,7 @@
 
 #include "core/value_table.h"
 #include "core/value_verdict.h"
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 /* These lock and unlock node.mu. */
 struct value_table *hub_lock_values(struct hub *h);

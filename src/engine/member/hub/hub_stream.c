@@ -1,5 +1,5 @@
 /* The stream of core/stream.h, read under node.mu. */
-#include "engine/member/hub_impl.h"
+#include "engine/member/hub/hub_impl.h"
 
 #include "io/os/clock.h"
 #include "engine/member/seeds.h"

@@ -15,8 +15,8 @@
 #define CORE_STORE_H
 
 #include "base/crypto.h"
-#include "core/gossip/origins.h"
-#include "core/gossip/unsaved.h"
+#include "core/gossip/store/origins.h"
+#include "core/gossip/store/unsaved.h"
 #include "core/tables/index.h"
 #include "core/tables/slab.h"
 #include "wire/batch.h"

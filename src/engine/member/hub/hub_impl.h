@@ -4,7 +4,7 @@
 #ifndef MEMBER_HUB_IMPL_H
 #define MEMBER_HUB_IMPL_H
 
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #define HUB_SUBS 2 /* the program's own, and that of the hooks */
 

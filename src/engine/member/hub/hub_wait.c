@@ -1,6 +1,6 @@
 /* Waiting, with node.mu free: until neighbors have taken what they were sent,
  * for a neighbor, and for answers. */
-#include "engine/member/hub_impl.h"
+#include "engine/member/hub/hub_impl.h"
 
 #include "io/os/clock.h"
 

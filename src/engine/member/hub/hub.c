@@ -1,4 +1,4 @@
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 #include "engine/member/tunnels.h"
 #include "engine/delivery/value_format.h"
@@ -6,7 +6,7 @@
 #include "io/log/evidence.h"
 #include "io/net/sock.h"
 #include "io/os/clock.h"
-#include "engine/member/hub_impl.h"
+#include "engine/member/hub/hub_impl.h"
 #include "engine/member/seeds.h"
 
 #include <stdlib.h>

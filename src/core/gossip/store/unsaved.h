@@ -5,7 +5,7 @@
 #define CORE_UNSAVED_H
 
 #include "base/buf.h"
-#include "core/gossip/origins.h"
+#include "core/gossip/store/origins.h"
 
 #define UNSAVED_URGENT (UINT64_C(1) << 20) /* bytes; they are saved at once */
 

@@ -1,7 +1,7 @@
-#include "engine/member/hub_journal.h"
+#include "engine/member/hub/hub_journal.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub_impl.h"
+#include "engine/member/hub/hub_impl.h"
 
 enum urgency hub_urgency(struct hub *h, int wake_fd)
 {

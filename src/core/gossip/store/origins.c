@@ -1,7 +1,7 @@
 #define HASH_NONFATAL_OOM 1
 #define uthash_nonfatal_oom(elt) ((elt)->number = 0)
 
-#include "core/gossip/origins.h"
+#include "core/gossip/store/origins.h"
 
 #include "base/crypto.h"
 

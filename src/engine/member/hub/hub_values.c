@@ -1,7 +1,7 @@
-#include "engine/member/hub_values.h"
+#include "engine/member/hub/hub_values.h"
 
 #include "io/os/clock.h"
-#include "engine/member/hub_impl.h"
+#include "engine/member/hub/hub_impl.h"
 #include "engine/member/seeds.h"
 
 struct value_table *hub_lock_values(struct hub *h) UNCHECKED

@@ -2,7 +2,7 @@
 #ifndef MEMBER_HUB_JOURNAL_H
 #define MEMBER_HUB_JOURNAL_H
 
-#include "engine/member/hub.h"
+#include "engine/member/hub/hub.h"
 
 /* Returns how urgent a save is. wake_fd is written once when the urgency rises
  * to SAVE_SOON or beyond; -1 cancels that. */

@@ -1,7 +1,7 @@
 /* The set is a hash table with chaining. Its entries are numbered from 1, and
  * lie in a ring. A chain leads from newer entries to older ones, and ends at
  * the first number that has left the ring, so eviction takes no work. */
-#include "core/gossip/dedup.h"
+#include "core/gossip/store/dedup.h"
 
 #include "base/rng.h"
 

@@ -1,4 +1,4 @@
-#include "core/gossip/unsaved.h"
+#include "core/gossip/store/unsaved.h"
 
 #include <utlist.h>
 

@@ -1,7 +1,7 @@
 /* One locked section: a step of the node, and its effects. Everything the node
  * wants done is queued under node.mu, where nothing blocks; sockets and stdout
  * take it after that. */
-#include "engine/member/hub_impl.h"
+#include "engine/member/hub/hub_impl.h"
 
 #include "io/log/evidence.h"
 #include "io/net/sock.h"

@@ -1,7 +1,7 @@
 #define HASH_NONFATAL_OOM 1
 #define uthash_nonfatal_oom(elt) ((elt)->count = UINT_MAX)
 
-#include "core/gossip/wants.h"
+#include "core/gossip/store/wants.h"
 
 #include "base/array.h"
 #include "base/crypto.h"

@@ -1,4 +1,4 @@
-#include "core/gossip/store.h"
+#include "core/gossip/store/store.h"
 
 #include "base/array.h"
 
