@@ -77,7 +77,7 @@ PEER_ROOM := $(call objects,peer)
 DEPLOY := $(call objects,deploy)
 MAP  := $(call objects,map) $(BUILD)/map/page_files.o
 PURE := $(BASE) $(CONFIG) $(WIRE) $(CORE)
-TESTS := $(patsubst tests/unit/test_%.c,$(BUILD)/unit/test_%,$(wildcard tests/unit/test_*.c))
+TESTS := $(patsubst tests/%.c,$(BUILD)/%,$(sort $(shell find tests/unit -name 'test_*.c' 2>/dev/null)))
 
 all: $(BIN)/seed $(BIN)/peer $(BIN)/deploy library
 
@@ -156,22 +156,22 @@ $(BUILD)/unit/%.o: tests/unit/%.c Makefile $(BUILD)/flags
 	@$(CC) $(ALL_CFLAGS) $(UNIT_CFLAGS) -Itests -Itests/unit -MMD -MP -c -o $@ $<
 # tests/unit/scarce.c stands before malloc and can make it fail.
 SCARCE := -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
-$(BUILD)/unit/test_inbox: SCARCE += -Wl,--wrap=channel_open
-$(BUILD)/unit/test_absence: SCARCE += -Wl,--wrap=clock_ms,--wrap=cond_wait_until,--wrap=machines_count,--wrap=machines_recount
-$(BUILD)/unit/test_snapshot: SCARCE += -Wl,--wrap=seed_talk,--wrap=talk_ask,--wrap=talk_close,--wrap=dial_open
-$(BUILD)/unit/test_clock: SCARCE += -Wl,--wrap=clock_gettime
-$(BUILD)/unit/test_dedup_network: SCARCE += -Wl,--wrap=origins_cut_to_covered
-$(BUILD)/unit/test_log: SCARCE += -Wl,--wrap=clock_ms
-$(BUILD)/unit/test_lookup: SCARCE += -Wl,--wrap=sock_resolve
-$(BUILD)/unit/test_keys: SCARCE += -Wl,--wrap=read
-$(BUILD)/unit/test_notice_ask: SCARCE += -Wl,--wrap=talk_recv_raw,--wrap=sock_flow
-$(BUILD)/unit/test_spawn: SCARCE += -Wl,--wrap=opendir
-$(BUILD)/unit/test_state: SCARCE += -Wl,--wrap=fsync
-$(BUILD)/unit/test_seed_service: SCARCE += -Wl,--wrap=sock_connect
-$(BUILD)/unit/test_talk: SCARCE += -Wl,--wrap=sock_rtt_us
-$(BUILD)/unit/test_sock: SCARCE += -Wl,--wrap=connect,--wrap=getsockopt
-$(BUILD)/unit/test_sock $(BUILD)/unit/test_seeds $(BUILD)/unit/test_seed_names: SCARCE += -Wl,--wrap=getaddrinfo,--wrap=freeaddrinfo
-$(BUILD)/unit/test_%: $(BUILD)/unit/test_%.o $(BUILD)/unit/main.o $(BUILD)/unit/scarce.o $(BUILD)/unit/all.a
+$(BUILD)/unit/io/test_inbox: SCARCE += -Wl,--wrap=channel_open
+$(BUILD)/unit/peer/test_absence: SCARCE += -Wl,--wrap=clock_ms,--wrap=cond_wait_until,--wrap=machines_count,--wrap=machines_recount
+$(BUILD)/unit/engine/test_snapshot: SCARCE += -Wl,--wrap=seed_talk,--wrap=talk_ask,--wrap=talk_close,--wrap=dial_open
+$(BUILD)/unit/io/test_clock: SCARCE += -Wl,--wrap=clock_gettime
+$(BUILD)/unit/core/network/test_dedup_network: SCARCE += -Wl,--wrap=origins_cut_to_covered
+$(BUILD)/unit/io/test_log: SCARCE += -Wl,--wrap=clock_ms
+$(BUILD)/unit/io/test_lookup: SCARCE += -Wl,--wrap=sock_resolve
+$(BUILD)/unit/io/test_keys: SCARCE += -Wl,--wrap=read
+$(BUILD)/unit/io/test_notice_ask: SCARCE += -Wl,--wrap=talk_recv_raw,--wrap=sock_flow
+$(BUILD)/unit/io/test_spawn: SCARCE += -Wl,--wrap=opendir
+$(BUILD)/unit/io/test_state: SCARCE += -Wl,--wrap=fsync
+$(BUILD)/unit/seed/test_seed_service: SCARCE += -Wl,--wrap=sock_connect
+$(BUILD)/unit/io/test_talk: SCARCE += -Wl,--wrap=sock_rtt_us
+$(BUILD)/unit/io/test_sock: SCARCE += -Wl,--wrap=connect,--wrap=getsockopt
+$(BUILD)/unit/io/test_sock $(BUILD)/unit/engine/test_seeds $(BUILD)/unit/io/test_seed_names: SCARCE += -Wl,--wrap=getaddrinfo,--wrap=freeaddrinfo
+$(TESTS): %: %.o $(BUILD)/unit/main.o $(BUILD)/unit/scarce.o $(BUILD)/unit/all.a
 	@$(SAY) "  LD  $@"
 	@$(LINK) $(SCARCE) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(LDLIBS) -lcmocka
 
@@ -182,7 +182,7 @@ $(BUILD)/simulator/%.o: tests/sim/%.c Makefile $(BUILD)/flags
 	@$(SAY) "  CC  $<"
 	@$(CC) $(ALL_CFLAGS) -Itests -MMD -MP -c -o $@ $<
 # Tests of whole networks run in it.
-$(addprefix $(BUILD)/unit/test_,network idle nat dedup_network): $(BUILD)/unit/scenario.o $(filter-out %/main.o,$(SIM))
+$(filter $(BUILD)/unit/core/network/%,$(TESTS)): $(BUILD)/unit/scenario.o $(filter-out %/main.o,$(SIM))
 $(BUILD)/sim: $(SIM) $(PURE)
 	@mkdir -p $(@D)
 	@$(SAY) "  LD  $@"
@@ -336,4 +336,4 @@ clean:
 # Kept after use. Were all targets named so, make would take a header that was
 # moved as up to date, and keep objects that were built with the old one.
 .SECONDARY: $(TESTS:%=%.o)
--include $(sort $(wildcard $(BUILD)/*/*.d $(patsubst src/%.c,$(BUILD)/%.d,$(SOURCES))))
+-include $(sort $(wildcard $(BUILD)/*/*.d $(TESTS:=.d) $(patsubst src/%.c,$(BUILD)/%.d,$(SOURCES))))

@@ -53,7 +53,7 @@ stage 'unit tests' unit cov
 stage 'process tests' processes cov tests/hostile tests/system -m 'not slow' -n $WORKERS
 "$merge" merge -o "$logs/all" "$logs"/*.profraw
 objects=()
-for program in build/cov/unit/test_*[!.]? build/cov/bin/{seed,peer}; do
+for program in $(unit_programs cov) build/cov/bin/{seed,peer}; do
 	objects+=(-object "$program")
 done
 sources=()

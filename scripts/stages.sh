@@ -143,12 +143,16 @@ unit_program() {
 export -f unit_program
 export logs UNIT_SECONDS
 
+# unit_programs NAME: prints the paths of that build's unit tests.
+unit_programs() {
+	find tests/unit -name 'test_*.c' | sort | sed "s|^tests|build/$1|; s|\.c$||"
+}
+
 # unit NAME [PROGRAM...]: runs these unit tests, or all, eight at a time.
 unit() {
 	local name=$1 programs=("${@:2}") before=$passed
-	[ $# -gt 1 ] || programs=(tests/unit/test_*.c)
-	programs=("${programs[@]##*/}")
-	printf "build/$name/unit/%s\n" "${programs[@]%.c}" >"$logs/programs"
+	[ $# -gt 1 ] || mapfile -t programs < <(unit_programs "$name")
+	printf "build/$name/unit/%s\n" "${programs[@]#*/unit/}" >"$logs/programs"
 	rm -f "$logs"/test_*
 	run xargs -a "$logs/programs" -P 8 -n 1 \
 		bash -c 'unit_program "$@"' bash "${wrap[@]}" || return 1

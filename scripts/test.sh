@@ -83,7 +83,7 @@ unpack_nginx() {
 
 # Sets threaded to the unit test programs that start threads.
 find_threaded() {
-	mapfile -t threaded < <(nm -AD build/gcc/unit/test_*[!.]? |
+	mapfile -t threaded < <(unit_programs gcc | xargs nm -AD |
 		sed -n 's/:.* pthread_create.*//p')
 }
 

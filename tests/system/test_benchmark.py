@@ -15,7 +15,7 @@ import pytest
 import net as daemons
 from client import request
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests" / "bench"))
 
 import bench  # noqa: E402

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from net import wait_until
 
-CLIENT = Path(__file__).resolve().parents[2] / "docs" / "examples" / "client.py"
+CLIENT = Path(__file__).resolve().parents[3] / "docs" / "examples" / "client.py"
 
 
 def test_the_example_of_a_client_joins_speaks_hears_and_leaves(net):

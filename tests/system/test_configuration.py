@@ -1,6 +1,6 @@
 """A wrong configuration is refused by both programs: exit status 78, nothing on
 stdout, and one line on stderr that says where and why. These are samples over
-real processes; tests/unit/test_config.c and test_options.c have every case."""
+real processes; tests/unit/config/test_config.c and test_options.c have every case."""
 
 import socket
 

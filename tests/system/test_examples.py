@@ -21,7 +21,7 @@ from examples import Example, recipes, stays
 from exclusion import new_network_key
 from net import SLOW, wait_until
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen on the plain build")
 
 PRINTED = "is what a program prints"

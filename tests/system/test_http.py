@@ -100,7 +100,7 @@ def test_every_metric_has_a_type_and_those_in_the_manual_exist(net):
     net.wait_connected(daemons[1:])
     names = {name for daemon in daemons for name, _ in metrics(get(daemon, "/metrics")[2])}
     assert {"seedpeer_hooks_failed", "seedpeer_links", "seedpeer_values"} <= names
-    alerts = (Path(__file__).parents[2] / "docs" / "monitoring.md").read_text()
+    alerts = (Path(__file__).parents[3] / "docs" / "monitoring.md").read_text()
     assert set() < set(re.findall(r"\bseedpeer_(?!deploy)[a-z_]+", alerts)) <= names
 
 

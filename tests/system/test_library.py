@@ -108,7 +108,7 @@ def test_free_without_a_log_function_warns_on_stderr(net):
 def test_exit_from_a_signal_handler_inside_malloc_does_not_hang(net):
     """malloc_stats writes to stderr with the arena locked, which here raises SIGPIPE."""
     net.set_up(1)
-    subprocess.run(["cc", "-xc", "-", f"-I{Path(__file__).parents[2]}/include", f"-L{BIN}/lib",
+    subprocess.run(["cc", "-xc", "-", f"-I{Path(__file__).parents[3]}/include", f"-L{BIN}/lib",
                     f"-Wl,-rpath,{BIN}/lib", "-lseedpeer", "-o", net.directory / "quit"],
                    check=True, input=b"""
         #include <malloc.h>

@@ -474,7 +474,7 @@ def test_the_daemon_recreates_its_sockets_and_marker(local, far):
 @pytest.mark.parametrize("unit", ["peer@.service", "seed@.service"])
 def test_clients_all_needs_no_chmod_of_the_directory_that_a_unit_makes(local, unit):
     """RestrictSUIDSGID would refuse it, and the next start of a unit would undo it."""
-    text = (Path(__file__).parents[2] / "packaging" / "systemd" / unit).read_text()
+    text = (Path(__file__).parents[3] / "packaging" / "systemd" / unit).read_text()
     mode = int(text.split("\nRuntimeDirectoryMode=")[1].split()[0], 8)
     run = local.socket.parent
     run.mkdir()

@@ -180,7 +180,7 @@ def test_the_page_shows_as_much_as_is_configured(net):
 
 
 def test_the_page_has_only_relative_addresses_and_so_works_behind_a_proxy():
-    page = Path(__file__).parents[2] / "src/map/page"
+    page = Path(__file__).parents[3] / "src/map/page"
     texts = [path.read_text() for path in page.iterdir() if path.suffix in (".html", ".js")]
     assert texts and not re.findall(r"""["'`]/[a-z]+""", "".join(texts))
 

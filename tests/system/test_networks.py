@@ -2,7 +2,7 @@
 
 Every peer and seed has a host of its own (traffic.py). Where there can be none, all of this
 is skipped and says why. Here it is the kernels that take part; what the peers decide is tested
-on the virtual clock (tests/unit/test_network.c). The slow ones print their figures.
+on the virtual clock (tests/unit/core/network/test_network.c). The slow ones print their figures.
 """
 
 import itertools

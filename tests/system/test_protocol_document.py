@@ -21,7 +21,7 @@ class Example:
         self.fields = client.decode(self.body)
 
 
-TEXT = (Path(__file__).parents[2] / "docs" / "protocol.md").read_text()
+TEXT = (Path(__file__).parents[3] / "docs" / "protocol.md").read_text()
 EXAMPLES = [Example(found) for found in BLOCK.finditer(TEXT)]
 
 

@@ -4,7 +4,7 @@ import ast
 import re
 from pathlib import Path
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "library.md").read_text(encoding="utf-8")
 MODULE = ast.parse((ROOT / "src" / "library" / "seedpeer.py").read_text(encoding="utf-8"))
 CLASSES = {node.name: node.body for node in MODULE.body if isinstance(node, ast.ClassDef)}

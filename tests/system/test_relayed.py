@@ -66,7 +66,7 @@ def test_a_clone_gets_a_line_of_its_own(net):
 
 
 def test_the_unit_of_the_seed_allows_a_thread_per_descriptor():
-    unit = (Path(__file__).parents[2] / "packaging/systemd/seed@.service").read_text()
+    unit = (Path(__file__).parents[3] / "packaging/systemd/seed@.service").read_text()
     limits = dict(re.findall(r"^(\w+)=(\d+)$", unit, re.M))
     assert int(limits["TasksMax"]) >= int(limits["LimitNOFILE"])
 

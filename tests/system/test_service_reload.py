@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from net import wait_until
 
-UNITS = Path(__file__).parents[2] / "packaging" / "systemd"
+UNITS = Path(__file__).parents[3] / "packaging" / "systemd"
 
 
 @pytest.mark.parametrize("program", ["seed", "peer"])

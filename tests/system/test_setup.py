@@ -12,7 +12,7 @@ from net import PEER, free_port, wait_until
 
 KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
 HOST = "127.0.0.1"
-SAMPLE = (Path(__file__).parents[2] / "config.ini").read_text().replace(
+SAMPLE = (Path(__file__).parents[3] / "config.ini").read_text().replace(
     "\nmessage_interval", "\n#message_interval") + "[control]\ndirectory = /run/seedpeer\n"
 
 

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.hosts
 UNSHARE = ["unshare", "-mn" if os.geteuid() == 0 else "-rmn"]
 OWN = ("etc", "run", "var/log", "var/lib")
 PATH = os.environ["PATH"] + ":/usr/sbin:/sbin"
-POSTRM = Path(__file__).parents[2] / "packaging/debian/postrm"
+POSTRM = Path(__file__).parents[3] / "packaging/debian/postrm"
 SYSTEMCTL = """#!/bin/sh
 [ "$1" != --quiet ] || shift
 case $1 in

@@ -140,7 +140,7 @@ def test_http(net):
 @pytest.mark.skipif(SLOW > 1, reason="a sanitized library needs a sanitized program")
 def test_c(net):
     host = single(net)
-    include, program = Path(__file__).parents[2] / "include", host.directory / "sender"
+    include, program = Path(__file__).parents[3] / "include", host.directory / "sender"
     subprocess.run([*CC, "-Wall", "-Werror", f"-I{include}", "-o", program,
                     "-xc", "-", "-xnone", BIN / "lib/libseedpeer.so.0", f"-Wl,-rpath,{BIN}/lib"],
                    input=SENDER.encode(), check=True)

@@ -284,7 +284,7 @@ def test_a_single_machine_that_has_filled_its_disk_can_still_delete(net, step):
 
 @slow
 def test_the_documented_statement_erases_deleted_data_from_the_file(net):
-    manual = (Path(__file__).parents[2] / "docs" / "security.md").read_text()
+    manual = (Path(__file__).parents[3] / "docs" / "security.md").read_text()
     host = single(net)
     host.put({"kept": "secret-0"})
     host.down()
