@@ -124,7 +124,7 @@ $(BIN)/lib/libseedpeer.a: $(LIBRARY) $(PARTS)
 $(BIN)/lib/seedpeer.py: src/library/seedpeer.py
 	@install -D -m 644 $< $@
 
-# Programs that use the library as others do; tests/system/test_library.py runs them.
+# Programs that use the library as others do; tests/system/programs/test_library.py runs them.
 library-tests: $(patsubst tests/library/%.c,$(BIN)/tests/%,$(wildcard tests/library/*.c))
 $(BIN)/tests/%: tests/library/%.c tests/library/check.h $(BIN)/lib/libseedpeer.so.0
 	@mkdir -p $(@D)

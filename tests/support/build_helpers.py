@@ -1,4 +1,4 @@
-"""Helpers for the tests of the build and the installation; split from test_house.py."""
+"""Helpers for the tests of the build and the installation; split from test_packaging.py."""
 
 import os
 import shlex

@@ -1,4 +1,4 @@
-"""Helpers for the tests of the HTTP pages; split from test_http.py."""
+"""Helpers for the tests of the HTTP pages; split from test_metrics.py."""
 
 import urllib.error
 import urllib.request
