@@ -26,7 +26,7 @@ once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen o
 
 PRINTED = "is what a program prints"
 SYSTEMD = "needs systemd, and the files of a whole machine"
-TOUR = slice(3, 7)  # the blocks of the README from `network.sh up` to `down`
+TOUR = slice(3, 7)  # the blocks of the README from `network.sh up` to `download`
 NOT_RUN = {
     "README.md": {
         "./scripts/demo.sh ": "installs packages",
@@ -122,8 +122,6 @@ def test_the_examples_of_the_readme_work(net):
             for line in command.splitlines():
                 line = re.split(r"  +", line)[0]  # a comment is what follows
                 line = line.replace("tail -F", "cat")
-                free = f"127.0.0.1:{daemons.free_port('127.0.0.1')}"
-                line = re.sub(r"192\.0\.2\.\d+:\d+", free, line)
                 reader.type(line if shutil.which("jq") else line.replace("jq -r .data", "cat"))
     assert reader.count >= 7
 
@@ -161,6 +159,7 @@ def test_the_tour_of_the_readme_works_in_the_order_printed(net):
             assert status == 0, f"{command}: {output}"
             assert not printed or output == printed.strip(), command
         assert (net.directory / "bin/copy.ini").read_text() == net.config.read_text()
+        assert run("./scripts/network.sh down")[0] == 0
         assert run("scripts/network.sh status") == (3, "The network is not up.")
     finally:
         run("scripts/network.sh down")
