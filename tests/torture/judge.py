@@ -10,6 +10,8 @@ was done to the network excuses its loss, for its holder was never gone. Owed to
 "Twice" is looked for in every peer, also in those that were killed (world._on_line).
 """
 
+import glob
+import os
 import time
 from collections import Counter
 
@@ -135,7 +137,11 @@ class Judge:
         conversation may be under way, and a worker lives on for a while after its job."""
         for p in self.world.peers():
             s = p.process.status()
-            mine = (s["threads"] - LINK_THREADS * s["neighbors"], s["fds"] - s["neighbors"])
+            # A journal opens its block file at the first large batch, and keeps it.
+            blocks = sum(os.path.realpath(fd).endswith("-blocks")
+                         for fd in glob.glob(f"/proc/{p.process.pid}/fd/*"))
+            mine = (s["threads"] - LINK_THREADS * s["neighbors"],
+                    s["fds"] - s["neighbors"] - blocks)
             key = "publishing peer" if p.place.sends else "peer", p.name
             least[key] = tuple(map(min, least.get(key, mine), mine))
         for s in self.world.live_seeds():
