@@ -87,7 +87,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		m.packed = asked.length;
 		try_unpack(&p, &m, in.p, NULL);
 		try_stream((struct bytes){ in.p, in.n },
-			   BLOCK_BYTES << mask % 8);
+			   (uint32_t)BLOCK_BYTES << mask % 8);
 	}
 	packer_free(&p);
 	return 0;
