@@ -318,7 +318,8 @@ purge() {
 
 # alpha is restored while no other machine runs, so its value is from the backup.
 back_up_and_restore() {
-	on alpha "$(maintain 'Backup and restore' 1); seedpeer-peer --values --json >values.jsonl"
+	on alpha "$(maintain 'Backup and restore' 1)
+		systemctl is-active seedpeer-deploy; seedpeer-peer --values --json >values.jsonl"
 	on beta 'seedpeer-peer --put kept after --confirm --all'
 	shut_down beta delta
 	purge alpha

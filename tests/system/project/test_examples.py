@@ -56,6 +56,7 @@ NOT_RUN = {
         "# (umask 077; cd /; tar ": SYSTEMD,
         "# tar -C / ": SYSTEMD,
         "# rm -rf ": SYSTEMD,
+        "# systemctl stop seedpeer-deploy": SYSTEMD,
         "# systemctl stop 'seedpeer-*'": SYSTEMD,
         "# systemctl daemon-reload ": SYSTEMD,
         "# journalctl ": SYSTEMD,
