@@ -232,7 +232,7 @@ undo_an_exclusion() {
 	# The seeds that it has missed reload its daemon, and a later push waits for that.
 	push password.target password --machine shop17
 	eventually as_ann 'sudo seedpeer-deploy machines'
-	timed 'rekey' as_ann "$(remote 'A leaked join file')"
+	timed 'rekey' as_ann "$(remote 'A leaked join file') --force"
 	shuts_out gamma "${excluded[gamma]}" alpha shop{17,18,19}
 }
 

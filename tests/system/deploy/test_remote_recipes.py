@@ -74,7 +74,9 @@ def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
     thief.write("key", alpha.file("key"))
     thief.boot()
     ann.site.wait_applied()
-    ann.follow(rekey, loss)
+    ann.follow(rekey, loss, 2)
+    assert alpha.key() == thief.key()
+    ann.follow(rekey, {**loss, "--sign": "--force --sign"})
     assert alpha.key() == shop17.key() == shop18.key() != thief.key()
 
 
