@@ -224,7 +224,10 @@ enum err node_check_copy(struct node *n, const struct identity *run,
 	if (r == NULL)
 		return origins_retired(&n->g.origins, run) > 0 ? ERR_REFUSED
 							       : ERR_NOT_FOUND;
-	if (!r->own || seq > ranges_newest(&r->covered) + 1)
+	/* Expired messages are not covered, but the timeline has them. */
+	if (!r->own || seq > larger(ranges_newest(&r->covered),
+				    timeline_head(&r->timeline).seq) +
+				       1)
 		return ERR_NOT_FOUND;
 	if (ranges_has(&r->absent, seq) ||
 	    (seq <= r->acked && !ranges_has(&r->covered, seq)))

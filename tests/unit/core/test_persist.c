@@ -562,6 +562,27 @@ TEST(journal_mirrors_the_store_through_random_histories)
 	finish(f);
 }
 
+TEST(a_copy_may_follow_expired_messages)
+{
+	struct fixture *f = with_store_of(9);
+	struct identity run = *node_self(f->node);
+
+	play(f, "publish; publish");
+	step(f, &(struct event){ .kind = EV_SYNC });
+	answer_ping(f, 0);
+	for (int i = 0; i < 2; i++) {
+		save(f);
+		restart(f, 2 * f->config.store.max_age_ms);
+		assert_int_not_equal(
+			node_fate(f->node, &(struct range){ run, 2, 2 }),
+			FATE_HELD);
+		assert_int_equal(node_check_copy(f->node, &run, 3), ERR_OK);
+		assert_int_equal(node_check_copy(f->node, &run, 4),
+				 ERR_NOT_FOUND);
+	}
+	finish(f);
+}
+
 TEST(a_copy_continues_an_own_run_and_is_saved_and_pushed)
 {
 	struct fixture *f = with_store_of(9);
