@@ -1,4 +1,4 @@
-"""--members, --follow and the hooks for members. tests/unit/core/registry/test_roster.c has the rules."""
+"""--members, --follow and the hooks for members. The unit test test_roster.c has the rules."""
 
 import json
 import resource

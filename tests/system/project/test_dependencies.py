@@ -16,7 +16,8 @@ TOO_OLD = {
     "libmicrohttpd": ("microhttpd.h", "io/admin/mhd.c", {"MHD_VERSION": 0x00097000}),
     "SQLite": ("sqlite3.h", "engine/journal/sqlite.c", {"SQLITE_VERSION_NUMBER": 3026000}),
     "uthash": ("uthash.h", "core/gossip/store/origins.c", {"HASH_RECORD_OOM": None}),
-    "xxHash": ("xxhash.h", "engine/journal/blocks.c", {"XXH_VERSION_MINOR": 7, "XXH_VERSION_RELEASE": 3}),
+    "xxHash": ("xxhash.h", "engine/journal/blocks.c",
+               {"XXH_VERSION_MINOR": 7, "XXH_VERSION_RELEASE": 3}),
     "zstd": ("zstd.h", "engine/content/pack.c", {"ZSTD_VERSION_MINOR": 3}),
 }
 
