@@ -220,19 +220,24 @@ enum err node_check_copy(struct node *n, const struct identity *run,
 			 uint64_t seq)
 {
 	const struct origin *r = origins_find(&n->g.origins, run);
+	const struct store *s = &n->g.store;
+	uint64_t last;
 
 	if (r == NULL)
 		return origins_retired(&n->g.origins, run) > 0 ? ERR_REFUSED
 							       : ERR_NOT_FOUND;
 	/* Expired messages are not covered, but the timeline has them. */
-	if (!r->own || seq > larger(ranges_newest(&r->covered),
-				    timeline_head(&r->timeline).seq) +
-				       1)
+	last = larger(ranges_newest(&r->covered),
+		      timeline_head(&r->timeline).seq);
+	if (!r->own || seq > last + 1)
 		return ERR_NOT_FOUND;
-	if (ranges_has(&r->absent, seq) ||
-	    (seq <= r->acked && !ranges_has(&r->covered, seq)))
+	if (ranges_has(&r->covered, seq))
+		return ranges_has(&r->absent, seq) ? ERR_REFUSED : ERR_OK;
+	/* Nothing evicts unacknowledged messages, and copies bypass the window
+	 * of publishers, which is half a store. */
+	if (s->unacked >= s->count_max || s->unacked_bytes >= s->bytes_max)
 		return ERR_REFUSED;
-	return ERR_OK;
+	return seq > r->acked ? ERR_OK : ERR_REFUSED;
 }
 
 uint64_t node_announced(struct node *n, const struct identity *run)

@@ -562,6 +562,29 @@ TEST(journal_mirrors_the_store_through_random_histories)
 	finish(f);
 }
 
+TEST(copies_fill_no_more_than_a_store)
+{
+	struct fixture *f = with_store_of(9);
+	struct identity run = *node_self(f->node);
+
+	play(f, "publish");
+	save(f);
+	restart(f, 1000);
+	for (uint64_t seq = 2; seq <= 9; seq++) {
+		struct saved_batch copy = { .v = batch_all(batch_of(&run, seq,
+								    seq, "x")),
+					    .came_ms = f->now,
+					    .own = true };
+
+		assert_int_equal(node_check_copy(f->node, &run, seq), ERR_OK);
+		restore(f, (struct ev_restore){ .batch = &copy, .copy = true });
+		batch_release(copy.v.batch);
+	}
+	assert_int_equal(node_check_copy(f->node, &run, 9), ERR_OK);
+	assert_int_equal(node_check_copy(f->node, &run, 10), ERR_REFUSED);
+	finish(f);
+}
+
 TEST(a_copy_may_follow_expired_messages)
 {
 	struct fixture *f = with_store_of(9);
