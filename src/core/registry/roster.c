@@ -158,7 +158,7 @@ static void doubt(struct roster *r, struct run *run)
 
 static void die(struct roster *r, struct run *run, enum member_state how)
 {
-	if (run->life == RUN_LIVE && !r->quiet)
+	if (run->life == RUN_LIVE && (!r->quiet || r->host.current))
 		show(run, how, r->host.changed, r->host.ctx);
 	run->life = RUN_DEAD;
 	run->named_ms = r->now_ms;
@@ -191,7 +191,7 @@ static void join(struct roster *r, struct run *run)
 	run->life = RUN_LIVE;
 	if (run->dialing)
 		doubt(r, run);
-	if (!r->quiet)
+	if (!r->quiet || r->host.current)
 		show(run, MEMBER_LISTED, r->host.changed, r->host.ctx);
 }
 

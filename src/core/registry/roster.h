@@ -27,6 +27,7 @@ struct roster_host {
 	 * cannot dial now. */
 	bool (*dial)(void *ctx, const struct identity *id);
 	uint64_t salt; /* random */
+	bool current;  /* the members of the first lists count as joins */
 };
 
 enum roster_outcome {

@@ -360,7 +360,8 @@ enum err watch_start(struct watch **out, const struct config *c,
 	struct watch *w = calloc(1, sizeof *w);
 	struct roster_host host = { .ctx = w,
 				    .changed = pass_on,
-				    .dial = begin_check };
+				    .dial = begin_check,
+				    .current = o->current };
 	enum err e = ERR_NOMEM;
 
 	if (w == NULL)

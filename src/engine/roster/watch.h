@@ -14,6 +14,7 @@ struct watch_options {
 	/* Called under watch.mu, so it may only queue; or NULL. */
 	roster_taker *changed;
 	void *ctx;
+	bool current; /* as in roster_host */
 	bool quiet; /* no warnings about seeds */
 	bool edition_only; /* it reads no members; see watch_edition */
 };

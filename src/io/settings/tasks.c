@@ -24,6 +24,7 @@ static const struct rule {
 	const char *why;
 } rules[] = {
 	{ RECEIVING, O(SEND), O(RECEIVE), " needs --receive" },
+	{ O(CURRENT), O(MEMBERS), O(FOLLOW), " needs --follow" },
 	{ O(CONFIRM), O(RECEIVE), 0, " cannot be combined with --receive" },
 	{ O(TAG) | O(MACHINE) | O(ALL), O(FOLLOW), 0,
 	  " cannot be combined with --follow" },

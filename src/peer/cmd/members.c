@@ -217,7 +217,8 @@ int members_follow(const struct options *o, struct keys *keys)
 			      .signal_fd = signals_block() };
 	struct watch_options how = { .keys = keys,
 				     .changed = queue_change,
-				     .ctx = &f };
+				     .ctx = &f,
+				     .current = o->current };
 	enum err e;
 	int status;
 

@@ -60,6 +60,21 @@ def test_follow_names_each_change_once_while_a_seed_restarts(net):
     wait_until(lambda: set(listed(net)) == {stays.address})
 
 
+def test_follow_with_current_begins_with_each_live_member_once(net):
+    net.set_up(3)
+    net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
+    for i in range(3):
+        net.seed(i)
+    stays, goes = net.peers(2)
+    wait_until(lambda: set(listed(net)) == {stays.address, goes.address})
+    follower = follow(net, "--json", "--current")
+    assert sorted(changes(follower, 2)) == sorted(("listed", p.address, "") for p in (stays, goes))
+    assert goes.ends(seconds=10) == 0
+    assert changes(follower, 3)[2:] == [("left", goes.address, "")]
+    alone = net.run(*command(net), "--current")
+    assert alone.returncode == 2 and b"--current needs --follow" in alone.stderr
+
+
 @pytest.mark.sanitize
 def test_hooks_follow_a_reload_and_cost_nothing_without(net):
     seeds = net.start_seeds(2)
