@@ -184,7 +184,7 @@ release_recipe() {
 	write_files 'A release'
 	as_ann 'cp -r app-1.5 wrong-port; sed -i s/8080/8088/ wrong-port/app.conf
 		sed -i "/^.Unit/a Description=older" app-1.4/app.service'
-	rejected reload: app.target site
+	rejected prepare: app.target site
 	app_is_gone
 	unhealthy app.target wrong-port
 	app_is_gone

@@ -31,12 +31,13 @@ install_till() {
 		systemctl --quiet enable --now till'
 }
 
-# use_credential HOST: installs the drop-in of docs/security.md.
+# use_credential HOST [LINES]: installs the drop-in of docs/security.md. By default it lacks the
+# last line, as in 0.7.0, so the agent has to restart the daemons.
 use_credential() {
 	local folder
 	for folder in "$WORK/$1"/etc/systemd/system/seedpeer-{seed,peer}@.service.d; do
 		mkdir "$folder"
-		section security Keys | grep -A2 -F '[Service]' >"$folder/key.conf"
+		section security Keys | grep -A"${2-2}" -F '[Service]' >"$folder/key.conf"
 	done
 }
 
@@ -77,6 +78,7 @@ install_shops() {
 	for host in shop17 shop18 shop19; do
 		create_behind_router $host
 		[ $host != shop19 ] || use_credential $host
+		[ $host != shop18 ] || use_credential $host 3
 		join_with $host "$old"
 		install_till $host
 		on $host 'systemctl --quiet disable --now ssh'
@@ -165,7 +167,12 @@ push_at_once() {
 }
 
 change_seeds() {
-	timed 'both pushes of seeds' as_ann "$(remote 'Changing seeds')"
+	as_ann "$(remote 'Changing seeds' | grep -v '^seedpeer-deploy ')
+		mkdir -p short; { cat seeds.target; echo timeout = 15; } >short/seeds.target
+		echo alpha:1 beta:1 >wrong-seeds"
+	fails_with '; restored' push short/seeds.target wrong-seeds --machine shop19 --wait 100
+	[ "$(grep -c ':5345$' "$WORK/shop19/etc/seedpeer/config.ini")" = 3 ]
+	timed 'the push of seeds' as_ann "$(remote 'Changing seeds')"
 	on delta 'systemctl list-units --plain --no-legend "seedpeer-seed@*" | grep -w running'
 	eventually on alpha 'seedpeer-peer doctor'
 }

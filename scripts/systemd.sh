@@ -137,6 +137,10 @@ rotate_key() {
 		await_traffic
 	done
 	on alpha '! seedpeer-peer --list --set security.key_file=old.key'
+	on gamma 'for copy in /run/credentials/seedpeer-{seed,peer}@*/key; do cmp $copy /etc/seedpeer/key; done
+		systemctl show -p MainPID "seedpeer-*" >pids
+		systemctl reload "seedpeer-seed@*" "seedpeer-peer@*"; sleep 1
+		systemctl show -p MainPID "seedpeer-*" | sort | diff - <(sort pids)'
 }
 
 # A repeated setup changes no file. It restarts the services whose files are newer
@@ -294,8 +298,8 @@ replace_a_seed() {
 }
 
 remove_a_machine() {
-	on gamma "$(maintain 'Removing a machine' 1)"
-	on alpha "$(maintain 'Removing a machine' 2)"
+	purge gamma
+	eventually on alpha "$(maintain 'Removing a machine' 2)"
 	shut_down gamma
 	eventually on_all 'seedpeer-peer --query ping --all --expect 3'
 }
@@ -310,8 +314,8 @@ remove_a_message() {
 
 # purge HOST: apt must name what it leaves, and the manual removes that too.
 purge() {
-	on "$1" "{ $(maintain Uninstalling 1); } 2>&1 | tee said
-		grep -q /etc/seedpeer/key said; grep -q /etc/seedpeer/join said
+	on "$1" "{ $(maintain 'Removing a machine' 1); } 2>&1 | tee said
+		grep -q /etc/seedpeer/key said; [ $1 != alpha ] || grep -q /etc/seedpeer/join said
 		[ -e /etc/sudoers.d/operators ]; ! pgrep seedpeer"
 	on "$1" '! find /etc /run /usr/{bin,share} /var/{lib,log} -name "seedpeer*" | grep .'
 }
@@ -510,6 +514,14 @@ repack() {
 		dpkg-deb --root-owner-group -Zgzip -b unpacked seedpeer.deb"
 }
 
+# refuse_a_downgrade: without the deployed file, beta is like a machine that was added later.
+refuse_a_downgrade() {
+	on alpha 'install -o ann seedpeer_*.deb ~ann/older.deb'
+	on beta 'mv /opt/seedpeer.deb .'
+	fails_with 'prepare: .*a newer package is installed' push upgrade.target older.deb --machine beta
+	on beta 'mv seedpeer.deb /opt'
+}
+
 upgrade_ourselves() {
 	local upgraded='dpkg -l seedpeer | grep "^ii.*+good "
 		for unit in deploy peer@any; do
@@ -522,6 +534,7 @@ upgrade_ourselves() {
 	follow 'Upgrading Seed and Peer'
 	eventually on_all "$upgraded"
 	all_applied
+	refuse_a_downgrade
 	repack +bad 'cp /bin/false unpacked/usr/bin/seedpeer-peer'
 	as_ann 'echo "timeout = 15" >>upgrade.target'
 	fails_with 'health: .*; restored' push upgrade.target seedpeer.deb
@@ -647,6 +660,8 @@ upgrade_one_by_one() {
 
 setup() {
 	machines_with "$package"
+	use_credential gamma 3
+	on gamma 'systemctl daemon-reload'
 	on alpha "$(guide 2)"
 	on alpha "$(guide 3)"
 	on_all 'seedpeer-peer --members | grep -w "$HOSTNAME"'

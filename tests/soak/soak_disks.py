@@ -201,6 +201,8 @@ def test_a_full_file_system(net, machine):
     assert written.add(host, "during", despite_warning=True) == [True] * 3
     written.wait(other)
     check_reports(host, working=False, reason="full")
+    host.down()
+    written.wait(host.up())  # from the neighbor
     host.device.make_room()
     check_reports(host, working=True)
     assert written.add(host, "after") == [False] * 3
