@@ -234,8 +234,8 @@ enum err node_check_copy(struct node *n, const struct identity *run,
 	if (ranges_has(&r->covered, seq))
 		return ranges_has(&r->absent, seq) ? ERR_REFUSED : ERR_OK;
 	/* Nothing evicts unacknowledged messages, and copies bypass the window
-	 * of publishers, which is half a store. */
-	if (s->unacked >= s->count_max || s->unacked_bytes >= s->bytes_max)
+	 * of publishers. The margin is for unsaved acknowledgements. */
+	if (s->unacked_bytes >= s->bytes_max + SAVE_BYTES)
 		return ERR_REFUSED;
 	return seq > r->acked ? ERR_OK : ERR_REFUSED;
 }

@@ -101,8 +101,8 @@ void node_claim_row(struct node *n, const struct saved_batch *b);
 void node_assign_row(struct node *n, const struct saved_batch *b,
 		     bool committed);
 /* Checks whether a local client may supply this message. ERR_NOT_FOUND: it is
- * not the next one of a run of this daemon. ERR_REFUSED: it is too late, or a
- * whole store is unacknowledged. */
+ * not the next one of a run of this daemon. ERR_REFUSED: it is too late, or
+ * more than a store is unacknowledged. */
 enum err node_check_copy(struct node *n, const struct identity *run,
 			 uint64_t seq);
 /* Returns the highest seq of a run that a neighbor has announced or sent. */

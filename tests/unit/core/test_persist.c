@@ -562,26 +562,45 @@ TEST(journal_mirrors_the_store_through_random_histories)
 	finish(f);
 }
 
-TEST(copies_fill_no_more_than_a_store)
+/* Own messages are committed at once, their acknowledgements only later. */
+TEST(a_copy_may_follow_a_store_whose_acknowledgements_were_not_saved)
+{
+	struct fixture *f = with_store_of(4);
+	struct identity run = *node_self(f->node);
+
+	play(f, "publish; publish; publish; publish");
+	save(f);
+	step_kind(f, EV_SYNC);
+	answer_ping(f, 0);
+	assert_int_equal(node_outlook(f->node).unacked, 0);
+	restart(f, 1000);
+	assert_int_equal(node_outlook(f->node).unacked, 4);
+	assert_int_equal(node_check_copy(f->node, &run, 5), ERR_OK);
+	finish(f);
+}
+
+TEST(copies_fill_little_more_than_a_store)
 {
 	struct fixture *f = with_store_of(9);
 	struct identity run = *node_self(f->node);
+	uint64_t seq = 2, limit = (1 << 20) + SAVE_BYTES;
+	static char text[60000];
 
+	memset(text, 'x', sizeof text - 1);
 	play(f, "publish");
 	save(f);
+	f->config.gossip.store_bytes = 1 << 20;
 	restart(f, 1000);
-	for (uint64_t seq = 2; seq <= 9; seq++) {
-		struct saved_batch copy = { .v = batch_all(batch_of(&run, seq,
-								    seq, "x")),
-					    .came_ms = f->now,
-					    .own = true };
+	for (; node_outlook(f->node).unacked_bytes < limit; seq++) {
+		struct saved_batch copy = { .came_ms = f->now, .own = true };
 
 		assert_int_equal(node_check_copy(f->node, &run, seq), ERR_OK);
+		copy.v = batch_all(batch_of(&run, seq, seq, text));
 		restore(f, (struct ev_restore){ .batch = &copy, .copy = true });
 		batch_release(copy.v.batch);
 	}
-	assert_int_equal(node_check_copy(f->node, &run, 9), ERR_OK);
-	assert_int_equal(node_check_copy(f->node, &run, 10), ERR_REFUSED);
+	assert_int_equal(node_check_copy(f->node, &run, seq - 1), ERR_OK);
+	assert_int_equal(node_check_copy(f->node, &run, seq), ERR_REFUSED);
 	finish(f);
 }
 
