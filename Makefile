@@ -161,7 +161,7 @@ $(BUILD)/unit/peer/test_absence: SCARCE += -Wl,--wrap=clock_ms,--wrap=cond_wait_
 $(BUILD)/unit/engine/test_snapshot: SCARCE += -Wl,--wrap=seed_talk,--wrap=talk_ask,--wrap=talk_close,--wrap=dial_open
 $(BUILD)/unit/io/test_clock: SCARCE += -Wl,--wrap=clock_gettime
 $(BUILD)/unit/core/network/test_dedup_network: SCARCE += -Wl,--wrap=origins_cut_to_covered
-$(BUILD)/unit/io/test_log: SCARCE += -Wl,--wrap=clock_ms
+$(BUILD)/unit/io/test_log $(BUILD)/unit/engine/test_journal: SCARCE += -Wl,--wrap=clock_ms
 $(BUILD)/unit/io/test_lookup: SCARCE += -Wl,--wrap=sock_resolve
 $(BUILD)/unit/io/test_keys: SCARCE += -Wl,--wrap=read
 $(BUILD)/unit/io/test_notice_ask: SCARCE += -Wl,--wrap=talk_recv_raw,--wrap=sock_flow

@@ -655,3 +655,22 @@ TEST(a_copy_continues_an_own_run_and_is_saved_and_pushed)
 			 FATE_HELD);
 	finish(f);
 }
+
+/* ERR_NOT_FOUND would make the client repeat the message under a new id. */
+TEST(a_copy_of_a_retired_run_is_refused)
+{
+	struct fixture *f = with_store_of(9);
+	struct identity run = *node_self(f->node), unknown = other_run(3);
+
+	play(f, "publish; 0 has me1");
+	save(f);
+	f->config.gossip.runs_max = 2;
+	restart(f, 1000);
+	link_with_ages(f, 0);
+	assert_int_equal(node_check_copy(f->node, &run, 2), ERR_OK);
+	play(f, "0 sends a1 b1");
+	assert_null(origins_find(&f->node->g.origins, &run));
+	assert_int_equal(node_check_copy(f->node, &run, 2), ERR_REFUSED);
+	assert_int_equal(node_check_copy(f->node, &unknown, 2), ERR_NOT_FOUND);
+	finish(f);
+}
