@@ -50,7 +50,7 @@ NOT_RUN = {
     "docs/hooks.md": {"2026-": PRINTED},
     "docs/monitoring.md": {"$ seedpeer-deploy check": "needs agents; test_deploy_check.py runs it"},
     "docs/maintenance.md": {
-        "# apt ": "installs and removes packages",
+        "# apt install ": "installs packages",
         "# ssh ": "needs other machines",
         "# seedpeer-peer init --update ": "needs other machines",
         "# (umask 077; cd /; tar ": SYSTEMD,
@@ -308,8 +308,6 @@ class Machines:
         elif verb == "restart":
             self.stop("alpha")
             self.start("alpha")
-        elif verb == "disable":
-            self.stop("gamma")
         elif verb == "stop":
             self.running = list(self.peers)
             self.stop(*self.running)
@@ -335,6 +333,8 @@ class Machines:
         for text, command in Document(page).commands():
             if re.search(r" (--)?(init|join) ", text):  # never typed: it would set up this host
                 self.set_up()
+            elif text.startswith("# apt purge "):  # never typed either
+                self.stop("gamma")
             elif text.startswith("# systemctl "):
                 self.systemctl(text.split()[2])
             elif text.startswith("# seedpeer-seed "):  # on a machine whose seed lists gamma
@@ -545,6 +545,7 @@ class Operator:
         scripts = {name: f'echo {name} "$@" >>{self.calls}' for name in (
             "nginx", "systemctl", "curl", "visudo", "dpkg", "install", "update-ca-certificates")}
         scripts |= {"pgrep": f"wc -l <{self.calls}", "sleep": "", "ssh": 'shift; exec "$@"',
+                    "nft": f"cat >>{self.calls}",
                     "seedpeer-deploy": f'exec "{DEPLOY}" -c {config} "$@"',
                     "seedpeer-peer": f'exec "{daemons.PEER}" -c {config} "$@"'}
         tools.mkdir()
@@ -598,13 +599,15 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
     ann.type("mkdir site ca wiki app-1.4 app-1.5; "
              "openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out ca/a.crt; "
              "cp ann.pub keys.pub; cp ann.pub authorized_keys; "
-             "for f in key.pem wiki/index.html app-1.{4,5}/app seedpeer.deb; do echo $f >$f; done")
+             "for f in key.pem rules wiki/index.html app-1.{4,5}/app{,.service} seedpeer.deb; "
+             "do echo $f >$f; done")
     for heading, path, text in (
             ("The first deployment", "etc/nginx/conf.d/site.conf", "version 1"),
             ("A certificate with an encrypted key", "etc/nginx/conf.d/key.pem", "^key.pem$"),
             ("SSH keys", "root/.ssh/authorized_keys", " ann$"),
             ("Sudoers", "etc/sudoers.d/operators", "NOPASSWD"),
             ("A CA bundle", "usr/local/share/ca-certificates/a.crt", "CERTIFICATE"),
+            ("A firewall", "etc/nftables.conf", "rules"),
             ("A setting that differs by machine", "etc/default/shop", "^SHOP=17$"),
             ("A release", "opt/app/app", "1.5"),
             ("An application with its own data", "var/www/html/wiki/index.html", "index"),
@@ -616,6 +619,7 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
     assert not ann.unread
     assert ann.type("stat -c %a /etc/nginx/conf.d/key.pem; ls -A /etc/sudoers.d") == "600\n"
     assert ann.calls.read_text().count("systemctl restart app\n") == 3
+    assert "flush ruleset\nrules\n" in ann.calls.read_text()
     assert ann.fleet.status("app")["alpha"]["signer"] == "ci"
 
 
@@ -627,7 +631,8 @@ def test_the_recipes_drop_a_ca_refuse_a_private_key_and_stop_a_removed_service(n
     push = "seedpeer-deploy push --sign ~/.ssh/id_ed25519"
     (net.directory / "tools/update-ca-certificates").write_text(ann.here(
         f"#!/bin/sh\nfind /usr/local/share/ca-certificates -name '*.crt' -printf %f >{ann.calls}"))
-    ann.type("mkdir ca app-1.5; touch app-1.5/app; cp ann.pub authorized_keys; for n in a b; do "
+    ann.type("mkdir ca app-1.5; touch app-1.5/app{,.service}; cp ann.pub authorized_keys; "
+             "for n in a b; do "
              "openssl req -x509 -newkey ed25519 -nodes -subj /CN=$n -keyout k -out ca/$n.crt; done")
     ann.follow("A CA bundle", "usr/local/share/ca-certificates/a.crt")
     ann.type(f"rm ca/a.crt; {push} ca.target ca")
@@ -636,5 +641,6 @@ def test_the_recipes_drop_a_ca_refuse_a_private_key_and_stop_a_removed_service(n
     ann.follow("SSH keys", "root/.ssh/authorized_keys")
     assert "prepare:" in ann.type(f"! {push} keys.target ann")
     ann.follow("A release", "opt/app/app")
+    assert "prepare:" in ann.type(f"rm app-1.5/app.service; ! {push} app.target app-1.5")
     ann.type(f"{push} app.target --remove")
     assert ann.calls.read_text().endswith("systemctl stop app\nsystemctl disable app\n")
