@@ -158,6 +158,8 @@ static bool inherit(struct sheet *s, const struct sheet_row *before)
 		if (r->fetched.mark == 0)
 			r->fetched.mark = before->fetched.mark;
 		s->progressed |= r->fetched.mark != before->fetched.mark;
+		s->vanished |= r->outcome == OUTCOME_ABSENT &&
+			       before->outcome != OUTCOME_ABSENT;
 		if (before->pipeline && r->outcome == OUTCOME_UNREACHABLE) {
 			free(r->line);
 			*r = *before;

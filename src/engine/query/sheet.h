@@ -43,6 +43,7 @@ struct sheet {
 	size_t count;
 	bool partial, unequal, uncovered;
 	bool progressed; /* a file has, since the rows that it has inherited */
+	bool vanished;   /* a machine has become absent since those rows */
 	int list_ms; /* the time that the member list took; 0: none was read */
 	struct buf notes; /* the end of the summary; or why the round failed */
 };

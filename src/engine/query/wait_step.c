@@ -13,6 +13,7 @@
 #define SLOW_LIST_MS 1000 /* beyond this, the members are probably far away */
 #define RELIST_MIN_MS 3500 /* between searches for a lost member */
 #define RELIST_MAX_MS 60000
+#define MOVE_MS 500 /* a change of address looks like an absence (R28) */
 
 void wait_begin(struct wait_state *w, int64_t now_ms, int64_t wait_ms,
 		int64_t spent_ms)
@@ -66,13 +67,15 @@ static bool is_over(const struct wait_state *w, int64_t now_ms,
 		return !w->stale || sheet_judge(s, q) == SHEET_FAILED;
 	/* It takes two rounds to see whether a file makes progress. */
 	return w->checked && w->answered_ms >= w->end_ms &&
+	       w->sought_ms >= w->return_ms &&
 	       (w->rounds > 1 || w->wait_ms == 0 ||
 		!records_have_file(q->stamps));
 }
 
 /* Returns whether a round needs a new census. A round of all members does if
  * the list is stale. Other rounds only look for lost members, less often as the
- * wait goes on. Only for a success may a slow census overrun --wait. */
+ * wait goes on. Only for a success, or for a machine that has vanished, may a
+ * slow census overrun --wait. */
 static bool needs_census(const struct wait_state *w, int64_t now_ms,
 			 bool everyone, bool succeeds, const struct sheet *s)
 {
@@ -80,7 +83,7 @@ static bool needs_census(const struct wait_state *w, int64_t now_ms,
 	int64_t pause_ms = MIN(now_ms - w->begun_ms, w->end_ms - now_ms) / 3;
 
 	pause_ms = MIN(pause_ms, RELIST_MAX_MS);
-	if (w->listed_ms == 0)
+	if (w->listed_ms == 0 || (everyone && w->sought_ms < w->return_ms))
 		return true;
 	if (!succeeds && lead_ms(w) > 0 && now_ms + 2 * lead_ms(w) > w->end_ms)
 		return false;
@@ -118,7 +121,7 @@ struct wait_step wait_next(const struct wait_state *w, int64_t now_ms,
 	else if (!settled || w->checked || w->failed)
 		step.until_ms = due_ms(w, q,
 				       w->checked && w->answered_ms >= last_ms
-					       ? w->end_ms
+					       ? MAX(w->end_ms, w->return_ms)
 					       : last_ms);
 	if (now_ms < step.until_ms)
 		return step;
@@ -160,6 +163,8 @@ void wait_record(struct wait_state *w, struct wait_step step, int64_t asked_ms,
 		w->list_ms = list_ms;
 	}
 	w->stale = !step.relists && is_stale(w, asked_ms);
+	if (s != NULL && s->vanished && w->return_ms < w->end_ms)
+		w->return_ms = w->listed_ms + MOVE_MS;
 	if (s != NULL && s->progressed)
 		w->end_ms = now_ms + w->wait_ms;
 }

@@ -27,6 +27,7 @@ struct wait_state {
 	int64_t listed_ms;
 	int list_ms;
 	int64_t sought_ms; /* the start of the last attempt at one */
+	int64_t return_ms; /* a machine that has vanished may be back by then */
 	unsigned rounds;
 	/* The last round: */
 	int64_t asked_ms, until_ms, answered_ms;

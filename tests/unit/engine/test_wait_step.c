@@ -378,3 +378,89 @@ TEST(a_wait_never_ends_early_and_at_most_one_question_late)
 			}
 	}
 }
+
+#define MACHINE(result, run) \
+	"complete\n" result "\t" run "\t127.0.0.1:1\ta\tline\n"
+
+/* Runs a wait of 6 s for a machine that cannot be dialed, that a census misses
+ * from gone_ms on, and that has applied the key from back_ms on. Returns its
+ * result, and the duration in *took_ms. */
+static enum outcome run_move(int gone_ms, int back_ms, int list_ms,
+			     int64_t *took_ms)
+{
+	const char *seen = MACHINE("unreachable\t0", "0");
+	struct buf stamps = { 0 };
+	struct request q = request_of(APPLIED, &stamps);
+	struct sheet s = sheet_of(seen);
+	struct wait_state w = { LIST(-list_ms, list_ms) };
+	int64_t now_ms = T0;
+	enum outcome result;
+
+	wait_begin(&w, now_ms, 6000, 0);
+	for (struct wait_step step;
+	     (step = wait_next(&w, now_ms, &q, &s)).action != WAIT_FINISH;) {
+		int64_t asked_ms = now_ms;
+		struct sheet next;
+
+		if (step.action == WAIT_SLEEP) {
+			now_ms = step.until_ms;
+			continue;
+		}
+		if (step.relists && now_ms >= T0 + gone_ms)
+			seen = now_ms < T0 + back_ms ? MACHINE("absent\t0", "0")
+						     : DONE;
+		next = sheet_of(seen);
+		next.list_ms = step.relists ? list_ms : 0;
+		assert_true(sheet_keep_missing(&next, &q, s.rows, s.count));
+		sheet_free(&s);
+		s = next;
+		now_ms = MAX(now_ms + s.list_ms + 1, step.until_ms);
+		wait_record(&w, step, asked_ms, now_ms, &s);
+		assert_true(w.rounds < 100);
+	}
+	result = s.rows[0].outcome;
+	*took_ms = now_ms - T0;
+	sheet_free(&s);
+	buf_free(&stamps);
+	return result;
+}
+
+TEST(a_machine_that_changes_its_address_is_never_absent)
+{
+	int64_t took_ms;
+
+	for (int list_ms = 1; list_ms < 2000; list_ms *= 3)
+		for (int ms = 0; ms < 8000; ms += 50)
+			assert_int_not_equal(
+				run_move(ms, ms + 400, list_ms, &took_ms),
+				OUTCOME_ABSENT);
+}
+
+TEST(a_machine_that_stays_away_delays_the_end_only_if_it_went_late)
+{
+	int64_t took_ms;
+
+	assert_int_equal(run_move(1000, 99000, 10, &took_ms), OUTCOME_ABSENT);
+	assert_in_range(took_ms, 6000, 6050);
+	assert_int_equal(run_move(5900, 99000, 10, &took_ms), OUTCOME_ABSENT);
+	assert_in_range(took_ms, 6500, 6550);
+}
+
+TEST(machines_that_vanish_one_after_another_delay_the_end_once)
+{
+	struct wait_step check = { WAIT_CHECK, 0, true, true };
+	struct buf stamps = { 0 };
+	struct request q = request_of(APPLIED, &stamps);
+	struct sheet s = sheet_of(MACHINE("absent\t0", "0"));
+	struct wait_state w = { 0 };
+
+	s.vanished = true;
+	s.list_ms = 10;
+	wait_begin(&w, T0, 6000, 0);
+	wait_record(&w, check, T0 + 6000, T0 + 6020, &s);
+	assert_int_equal(wait_next(&w, T0 + 6020, &q, &s).action, WAIT_SLEEP);
+	wait_record(&w, check, T0 + 6600, T0 + 6620, &s);
+	assert_int_equal(wait_next(&w, T0 + 6620, &q, &s).action, WAIT_FINISH);
+	sheet_free(&s);
+	buf_free(&stamps);
+}
