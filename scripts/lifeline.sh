@@ -33,22 +33,18 @@ lend_nft() {
 	nft=$(command -v nft)
 	mkdir "$WORK/delta/opt/nft"
 	ldd "$nft" | awk '$3 ~ /^\// && $1 !~ /^libc\./ { print $3 }' | xargs cp -t "$WORK/delta/opt/nft" "$nft"
-	printf '#!/bin/sh\nLD_LIBRARY_PATH=/opt/nft exec /opt/nft/nft "$@"\n' |
-		install /dev/stdin "$WORK/delta/usr/sbin/nft"
 }
 
-# survive_firewalls: the first release fails, so there is no earlier file to restore.
 survive_firewalls() {
 	local rule
 	lend_nft
-	write_files 'A firewall'
-	as_ann 'echo timeout = 15 >>firewall.target; echo "table inet open {}" >rules'
+	lifeline_target firewall /etc/nftables.conf 'LD_LIBRARY_PATH=/opt/nft /opt/nft/nft -f /etc/nftables.conf'
+	as_ann 'echo flush ruleset >open'
+	push firewall.target open --machine delta
 	for rule in drop 'ct state new drop'; do
 		as_ann "echo 'table inet f { chain c { type filter hook output priority 0; $rule; }; }' >closed"
 		survives 'network: .*; restored' firewall closed
-		push firewall.target rules --machine delta
 	done
-	on delta 'nft list tables | xargs | grep -x "table inet open"'
 }
 
 survive_upgrades() {

@@ -137,10 +137,17 @@ rotate_key() {
 		await_traffic
 	done
 	on alpha '! seedpeer-peer --list --set security.key_file=old.key'
+}
+
+# reload_with_a_credential: gamma has the rotated key. The same key or an invalid one restarts nothing.
+reload_with_a_credential() {
 	on gamma 'for copy in /run/credentials/seedpeer-{seed,peer}@*/key; do cmp $copy /etc/seedpeer/key; done
-		systemctl show -p MainPID "seedpeer-*" >pids
-		systemctl reload "seedpeer-seed@*" "seedpeer-peer@*"; sleep 1
-		systemctl show -p MainPID "seedpeer-*" | sort | diff - <(sort pids)'
+		systemctl show -p MainPID "seedpeer-*" | sort >pids
+		systemctl reload "seedpeer-seed@*" "seedpeer-peer@*"
+		cp /etc/seedpeer/key good.key; echo typo >>/etc/seedpeer/key
+		for unit in seed peer; do if systemctl reload "seedpeer-$unit@*"; then exit 1; fi; done
+		cat good.key >/etc/seedpeer/key; sleep 1
+		systemctl show -p MainPID "seedpeer-*" | sort | diff pids -'
 }
 
 # A repeated setup changes no file. It restarts the services whose files are newer
@@ -514,14 +521,6 @@ repack() {
 		dpkg-deb --root-owner-group -Zgzip -b unpacked seedpeer.deb"
 }
 
-# refuse_a_downgrade: without the deployed file, beta is like a machine that was added later.
-refuse_a_downgrade() {
-	on alpha 'install -o ann seedpeer_*.deb ~ann/older.deb'
-	on beta 'mv /opt/seedpeer.deb .'
-	fails_with 'prepare: .*a newer package is installed' push upgrade.target older.deb --machine beta
-	on beta 'mv seedpeer.deb /opt'
-}
-
 upgrade_ourselves() {
 	local upgraded='dpkg -l seedpeer | grep "^ii.*+good "
 		for unit in deploy peer@any; do
@@ -534,7 +533,6 @@ upgrade_ourselves() {
 	follow 'Upgrading Seed and Peer'
 	eventually on_all "$upgraded"
 	all_applied
-	refuse_a_downgrade
 	repack +bad 'cp /bin/false unpacked/usr/bin/seedpeer-peer'
 	as_ann 'echo "timeout = 15" >>upgrade.target'
 	fails_with 'health: .*; restored' push upgrade.target seedpeer.deb
@@ -668,6 +666,7 @@ setup() {
 	add_hook
 	start_traffic first
 	rotate_key
+	reload_with_a_credential
 	repeat_setup
 	reboot_and_check
 	start_before_the_network

@@ -545,7 +545,6 @@ class Operator:
         scripts = {name: f'echo {name} "$@" >>{self.calls}' for name in (
             "nginx", "systemctl", "curl", "visudo", "dpkg", "install", "update-ca-certificates")}
         scripts |= {"pgrep": f"wc -l <{self.calls}", "sleep": "", "ssh": 'shift; exec "$@"',
-                    "nft": f"cat >>{self.calls}",
                     "seedpeer-deploy": f'exec "{DEPLOY}" -c {config} "$@"',
                     "seedpeer-peer": f'exec "{daemons.PEER}" -c {config} "$@"'}
         tools.mkdir()
@@ -599,7 +598,7 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
     ann.type("mkdir site ca wiki app-1.4 app-1.5; "
              "openssl req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout a.key -out ca/a.crt; "
              "cp ann.pub keys.pub; cp ann.pub authorized_keys; "
-             "for f in key.pem rules wiki/index.html app-1.{4,5}/app{,.service} seedpeer.deb; "
+             "for f in key.pem wiki/index.html app-1.{4,5}/app{,.service} seedpeer.deb; "
              "do echo $f >$f; done")
     for heading, path, text in (
             ("The first deployment", "etc/nginx/conf.d/site.conf", "version 1"),
@@ -607,7 +606,6 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
             ("SSH keys", "root/.ssh/authorized_keys", " ann$"),
             ("Sudoers", "etc/sudoers.d/operators", "NOPASSWD"),
             ("A CA bundle", "usr/local/share/ca-certificates/a.crt", "CERTIFICATE"),
-            ("A firewall", "etc/nftables.conf", "rules"),
             ("A setting that differs by machine", "etc/default/shop", "^SHOP=17$"),
             ("A release", "opt/app/app", "1.5"),
             ("An application with its own data", "var/www/html/wiki/index.html", "index"),
@@ -619,7 +617,6 @@ def test_the_recipes_for_deployments_work(net, monkeypatch):
     assert not ann.unread
     assert ann.type("stat -c %a /etc/nginx/conf.d/key.pem; ls -A /etc/sudoers.d") == "600\n"
     assert ann.calls.read_text().count("systemctl restart app\n") == 3
-    assert "flush ruleset\nrules\n" in ann.calls.read_text()
     assert ann.fleet.status("app")["alpha"]["signer"] == "ci"
 
 
