@@ -48,11 +48,8 @@ void join_format_keys(const struct keyring *keys, const char *prefix,
 
 static void format_check(const char *text, size_t n, char out[CHECK_BYTES + 1])
 {
-	struct hash hash = hash_of(text, n);
-	char hex[HASH_HEX + 1];
-
-	hash_format(&hash, hex);
-	snprintf(out, CHECK_BYTES + 1, "check %s\n", hex);
+	snprintf(out, CHECK_BYTES + 1, "check %s\n",
+		 hash_text(hash_of(text, n)).s);
 }
 
 void join_format(const struct config *c, const struct keyring *keys,

@@ -70,10 +70,7 @@ static void write_address(struct writer *w, const struct addr *a)
 
 static void write_hash(struct writer *w, const struct hash *h)
 {
-	char text[HASH_HEX + 1];
-
-	hash_format(h, text);
-	write_text(w, text);
+	write_text(w, hash_text(*h).s);
 }
 
 static void write_name(struct writer *w, const char *name)

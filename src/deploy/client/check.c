@@ -19,7 +19,6 @@ static void print(const struct fleet *f, struct problem p)
 {
 	const char *result = verdict_name(p.result);
 	struct buf line = { 0 }, out = { 0 };
-	char seen[CLOCK_TEXT_MAX];
 
 	if (f->metrics) {
 		buf_fmt(&out,
@@ -36,12 +35,12 @@ static void print(const struct fleet *f, struct problem p)
 				      : "\"seen_ms\":null}",
 			p.seen_ms);
 	} else {
-		clock_format((int64_t)p.seen_ms, seen);
 		buf_fmt(&line, "%-*s  %-11s  %s%s%s", f->name_width, p.machine,
 			result, p.target, *p.target != '\0' ? "  " : "",
 			p.error);
 		if (*p.target == '\0' && *p.error == '\0' && p.seen_ms > 0)
-			buf_fmt(&line, "last answer %.16sZ", seen);
+			buf_fmt(&line, "last answer %.16sZ",
+				clock_text((int64_t)p.seen_ms).s);
 		while (line.len > 0 && line.data[line.len - 1] == ' ')
 			line.len--;
 		buf_visible(&out, line.data, line.len);

@@ -23,7 +23,7 @@ static bool list_node(void *file, const struct tree_node *node)
 static bool tame_node(void *unused, const struct tree_node *node)
 {
 	struct hash hash = hash_of(node->name, strlen(node->name));
-	char name[NAME_MAX + 1], hex[HASH_HEX + 1];
+	char name[NAME_MAX + 1];
 
 	(void)unused;
 	if (S_ISLNK(node->stat.st_mode))
@@ -31,9 +31,8 @@ static bool tame_node(void *unused, const struct tree_node *node)
 		       FAIL("%s: %m", node->path);
 	if (node->depth == 0 || strpbrk(node->name, "\t\n") == NULL)
 		return true;
-	hash_format(&hash, hex);
 	text_escape(name, sizeof name - 17, node->name, strlen(node->name));
-	text_format(name + strlen(name), 18, "~%.16s", hex);
+	text_format(name + strlen(name), 18, "~%.16s", hash_text(hash).s);
 	return tree_move(node->folder, node->name, node->folder, name) ||
 	       FAIL("%s: %m", node->path);
 }

@@ -125,8 +125,6 @@ void output_format_gap(struct buf *b, const struct range *r, bool nobody,
 /* The same of whole runs: nobody knows whose they were, or how many. */
 void output_format_missed(struct buf *b, const struct period *v, bool json)
 {
-	char from[CLOCK_TEXT_MAX], to[CLOCK_TEXT_MAX];
-
 	if (json) {
 		buf_fmt(b,
 			"{\"event\":\"missed\",\"from_ms\":%lld,"
@@ -134,9 +132,7 @@ void output_format_missed(struct buf *b, const struct period *v, bool json)
 			(long long)v->from_ms, (long long)v->to_ms);
 		return;
 	}
-	clock_format(v->from_ms, from);
-	clock_format(v->to_ms, to);
 	complain("peer: messages from %s to %s lost in the network, no longer "
 		 "available from any peer\n",
-		 from, to);
+		 clock_text(v->from_ms).s, clock_text(v->to_ms).s);
 }

@@ -22,10 +22,7 @@ static void put_ranges(char *out, const struct range_list *l, const char *flag,
 
 static void put_id(char *out, const struct hash *id, const char *flag)
 {
-	char hex[HASH_HEX + 1];
-
-	hash_format(id, hex);
-	snprintf(out, DETAIL_MAX, "id=%s%s", hex, flag);
+	snprintf(out, DETAIL_MAX, "id=%s%s", hash_text(*id).s, flag);
 }
 
 static void put_runs(char *out, const struct run_list *l, const char *flag)

@@ -21,9 +21,6 @@
 
 void facts_format(struct buf *b, const struct facts *f)
 {
-	char hex[HASH_HEX + 1];
-	struct hash hash;
-
 	buf_str(b, HEAD);
 	buf_fmt(b, "port %u\n", f->port);
 	buf_fmt(b, "incarnation %" PRIu64 "\n", f->incarnation);
@@ -34,9 +31,7 @@ void facts_format(struct buf *b, const struct facts *f)
 		buf_fmt(b, "%s %s\n",
 			f->known[i].dialed ? "dialed" : "accepted",
 			addr_text(&f->known[i].addr).s);
-	hash = hash_of(b->data, b->len);
-	hash_format(&hash, hex);
-	buf_fmt(b, CHECK "%s\n", hex);
+	buf_fmt(b, CHECK "%s\n", hash_text(hash_of(b->data, b->len)).s);
 }
 
 /* Does the last line vouch for those before it? *n becomes their length. */

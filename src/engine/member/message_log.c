@@ -138,16 +138,13 @@ void message_log_duplicates(struct member *me, const struct slice *v,
 		return;
 	for (uint64_t seq = v->first; seq <= v->last; seq++) {
 		const char *end = take_line(&me->duplicate_lines);
-		char id[HASH_HEX + 1];
-		struct hash hash;
 
 		if (end == NULL)
 			return;
-		hash = batch_id(v->batch, seq);
-		hash_format(&hash, id);
 		log_event(me->log, LOG_INFO, KIND_MESSAGE, WAY_IN, "duplicate",
 			  from, "dropped %.*s, message %llu of %s%s", ID_SHOWN,
-			  id, (unsigned long long)seq,
+			  hash_text(batch_id(v->batch, seq)).s,
+			  (unsigned long long)seq,
 			  addr_text(&v->batch->run.addr).s, end);
 	}
 }

@@ -33,10 +33,7 @@ struct snapshot report_names(const struct member *me,
 
 void report_time(struct buf *b, int64_t wall_ms)
 {
-	char text[CLOCK_TEXT_MAX];
-
-	clock_format(wall_ms, text);
-	buf_add(b, text + 11, 8); /* of an ISO time */
+	buf_add(b, clock_text(wall_ms).s + 11, 8); /* of an ISO time */
 }
 
 static void show_neighbor(struct buf *b, const struct neighbor *v,
@@ -63,13 +60,10 @@ static void show_neighbor(struct buf *b, const struct neighbor *v,
 static void neighbor_json(struct buf *b, const struct neighbor *v,
 			  int64_t since_ms)
 {
-	char address[ADDR_TEXT_MAX];
-
-	addr_format(&v->id.addr, address);
 	buf_fmt(b,
 		"{\"address\":\"%s\",\"incarnation\":%llu,\"dialed\":%s,"
 		"\"since_ms\":%lld,\"rtt_ms\":",
-		address, (unsigned long long)v->id.incarnation,
+		addr_text(&v->id.addr).s, (unsigned long long)v->id.incarnation,
 		v->dialed ? "true" : "false", (long long)since_ms);
 	if (v->rtt_ms < 0)
 		buf_str(b, "null");

@@ -115,7 +115,6 @@ static void describe(const struct profile *o, const struct config *c,
  * name, so that a restarted daemon replaces its own marker. */
 static void name_marker(const struct config *c, struct buf *name)
 {
-	char hex[HASH_HEX + 1];
 	struct hash hash;
 
 	if (*c->peer.state_dir != '\0')
@@ -123,9 +122,8 @@ static void name_marker(const struct config *c, struct buf *name)
 	else
 		buf_fmt(name, "%s %s", c->peer.listen, c->peer.about.name);
 	hash = hash_of(name->data, name->len);
-	hash_format(&hash, hex);
 	name->len = 0;
-	buf_fmt(name, PREFIX "%.8s", hex);
+	buf_fmt(name, PREFIX "%.8s", hash_text(hash).s);
 }
 
 /* Fails silently: the control socket reports an unusable directory. */

@@ -222,27 +222,20 @@ void evidence_note(struct evidence *e, const struct addr *about,
 
 static void print_text(const struct line *l, struct buf *out)
 {
-	char time[CLOCK_TEXT_MAX];
-
-	clock_format(l->last_ms, time);
-	buf_fmt(out, "%s ", time);
+	buf_fmt(out, "%s ", clock_text(l->last_ms).s);
 	buf_visible(out, l->text, strlen(l->text));
-	if (l->count > 1) {
-		clock_format(l->first_ms, time);
-		buf_fmt(out, " (%u times since %s)", l->count, time);
-	}
+	if (l->count > 1)
+		buf_fmt(out, " (%u times since %s)", l->count,
+			clock_text(l->first_ms).s);
 	buf_char(out, '\n');
 }
 
 static void print_json(const struct line *l, struct buf *out)
 {
-	char time[CLOCK_TEXT_MAX], since[CLOCK_TEXT_MAX];
-
-	clock_format(l->last_ms, time);
-	clock_format(l->first_ms, since);
-	buf_fmt(out, "{\"time\":\"%s\",\"text\":", time);
+	buf_fmt(out, "{\"time\":\"%s\",\"text\":", clock_text(l->last_ms).s);
 	buf_json_visible(out, l->text, strlen(l->text));
-	buf_fmt(out, ",\"count\":%u,\"since\":\"%s\"}", l->count, since);
+	buf_fmt(out, ",\"count\":%u,\"since\":\"%s\"}", l->count,
+		clock_text(l->first_ms).s);
 }
 
 static void print_all(const struct addr *about, const struct line *l,

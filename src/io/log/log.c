@@ -122,11 +122,8 @@ static void format_json(struct buf *b, const char *time, const struct event *e)
 
 static void format(const struct log *l, const struct event *e, struct buf *line)
 {
-	char time[CLOCK_TEXT_MAX];
-
-	clock_format(clock_wall_ms(), time);
-	(l != NULL && l->format == FORMAT_JSON ? format_json
-					       : format_text)(line, time, e);
+	(l != NULL && l->format == FORMAT_JSON ? format_json : format_text)(
+		line, clock_text(clock_wall_ms()).s, e);
 }
 
 static void append(struct buf *b, const struct buf *line, const char *color)

@@ -15,6 +15,18 @@ int64_t clock_wall_ms(void); /* since 1970 */
 int clock_left(int64_t then_ms);
 /* "2026-11-22T16:03:41.123Z" */
 void clock_format(int64_t wall_ms, char out[CLOCK_TEXT_MAX]);
+/* The same as an argument: clock_text(ms).s lives until the statement ends. */
+struct clock_text {
+	char s[CLOCK_TEXT_MAX];
+};
+static inline struct clock_text clock_text(int64_t wall_ms)
+{
+	struct clock_text text;
+
+	clock_format(wall_ms, text.s);
+	return text;
+}
+
 /* Of two times to wait, -1: for ever. */
 int clock_sooner(int a, int b);
 /* A clock_ms time on CLOCK_MONOTONIC, for condition variables. */

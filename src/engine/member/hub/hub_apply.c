@@ -360,15 +360,13 @@ static void miss_locked(struct hub *h, const struct effect *e, struct work *w)
 	NEEDS(h->mu)
 {
 	int64_t to_wall = clock_wall_ms() - w->now_ms;
-	char from[CLOCK_TEXT_MAX], to[CLOCK_TEXT_MAX];
 
-	clock_format(e->missed.from_ms + to_wall, from);
-	clock_format(e->missed.to_ms + to_wall, to);
 	if (h->me->log != NULL)
 		log_warn(h->me->log, "missed",
 			 "messages from %s to %s are no longer available from "
 			 "any peer",
-			 from, to);
+			 clock_text(e->missed.from_ms + to_wall).s,
+			 clock_text(e->missed.to_ms + to_wall).s);
 }
 
 static void keep_found_locked(struct hub *h, const struct effect *e)
