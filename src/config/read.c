@@ -469,9 +469,7 @@ static bool is_seed_place(const char *value)
 static void add_capitals(struct buf *b, const char *name)
 {
 	for (; *name != '\0'; name++)
-		buf_char(b, *name >= 'a' && *name <= 'z'
-				    ? (char)(*name - 'a' + 'A')
-				    : *name);
+		buf_char(b, (char)ascii_upper((unsigned char)*name));
 }
 
 /* Returns whether every variable that begins with this section is reserved.

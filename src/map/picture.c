@@ -1,5 +1,7 @@
 #include "map/picture.h"
 
+#include "base/array.h"
+
 #include <stdlib.h>
 
 #define FIRST_PEERS 16
@@ -68,18 +70,12 @@ static bool make_chains(struct picture *p)
 static bool make_room(struct picture *p)
 {
 	size_t cap = p->peer_cap > 0 ? p->peer_cap * 2 : FIRST_PEERS;
-	struct peer_seen *v;
 
 	if (p->peer_count < p->peer_cap)
 		return true;
 	if (p->peer_count == PICTURE_MAX || !make_chains(p))
 		return false;
-	v = realloc(p->peers, cap * sizeof *v);
-	if (v == NULL)
-		return false;
-	p->peers = v;
-	p->peer_cap = cap;
-	return true;
+	return ARRAY_RESIZE(p->peers, p->peer_cap, cap);
 }
 
 size_t picture_add(struct picture *p, const struct addr *a, bool *fresh)

@@ -7,6 +7,7 @@
 #include "io/admin/http.h"
 #include "io/os/clock.h"
 #include "io/os/complain.h"
+#include "io/os/files.h"
 #include "io/os/signals.h"
 #include "io/os/state.h"
 #include "map/map.h"
@@ -482,8 +483,7 @@ void peer_free(struct peer *p)
 		output_free(p->output);
 	sub_free(p->sub);
 	log_close(p->run.member.log);
-	if (p->finish_fd >= 0)
-		close(p->finish_fd);
+	files_close(p->finish_fd);
 	control_free(p->control);
 	notices_close(&p->notices);
 	free(p);

@@ -143,6 +143,11 @@ int64_t clock_ms(void)
 	return 0;
 }
 
+int clock_left(int64_t then_ms)
+{
+	return then_ms > 0 ? (int)then_ms : 0;
+}
+
 void log_event(struct log *l, enum log_level level, enum log_kind kind,
 	       enum log_way way, const char *what, const struct addr *who,
 	       const char *fmt, ...)

@@ -17,7 +17,6 @@
 #define KNOWN_FILE "known-machines"
 #define LOCK_RETRY_MS 10
 #define BESIDE(k, name) (trust_beside((k)->path, name).text)
-#define OWNED(mode) ((struct rights){ (uid_t)-1, (gid_t)-1, mode })
 
 enum { BYTE_OF_CHANGES, BYTE_OF_AGENT }; /* the two locks in NOTICE_LOCK */
 
@@ -213,7 +212,7 @@ static struct rights rights_for_seed(const struct keystore *k)
 	struct stat st;
 
 	if (geteuid() != 0 || stat(k->key_path, &st) != 0)
-		return OWNED(0600);
+		return *OWN_RIGHTS(0600);
 	user = st.st_uid != 0                        ? getpwuid(st.st_uid)
 	       : strcmp(k->path, SYSTEM_CONFIG) == 0 ? getpwnam("seedpeer")
 						     : NULL;
@@ -339,7 +338,7 @@ bool keystore_renew_own(struct keystore *k, const char *daemon_name)
 	buf_fmt(&text, "ssh-ed25519 %s %s\n", k->own.public_key, k->own.name);
 	if (ok && (!trust_read(path.text, MACHINE_KEY_MAX, &old) ||
 		   strcmp(buf_said(&old), buf_said(&text)) != 0))
-		ok = durable_write(path.text, &text, OWNED(0644));
+		ok = durable_write(path.text, &text, *OWN_RIGHTS(0644));
 	buf_free(&old);
 	buf_free(&text);
 	return ok;
@@ -351,7 +350,7 @@ bool keystore_save_known(const struct keystore *k)
 	bool ok;
 
 	known_format(&k->known, &k->keys.v[0], &text);
-	ok = durable_write(BESIDE(k, KNOWN_FILE), &text, OWNED(0644));
+	ok = durable_write(BESIDE(k, KNOWN_FILE), &text, *OWN_RIGHTS(0644));
 	buf_free(&text);
 	return ok;
 }

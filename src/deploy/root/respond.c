@@ -28,15 +28,6 @@ struct job {
 	int socket; /* for the answer */
 };
 
-/* Returns the time since the boot. Unlike clock_ms, it includes suspensions. */
-static int64_t uptime_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 static void send_answer(const struct job *j, struct buf *answer)
 {
 	send(j->socket, allocated((char *)buf_text(answer)), answer->len,
@@ -130,7 +121,7 @@ static void run_command(const struct responder *r, const struct job *j,
 
 	if (ok)
 		log_command(q, signer);
-	left_ms = ticket_left_ms(t, q, uptime_ms());
+	left_ms = ticket_left_ms(t, q, clock_ms());
 	if (ok && (left_ms > 0 || FAIL("it arrived after the end of --wait"))) {
 		execute(j, left_ms, r->stop_fd);
 		return;
@@ -163,7 +154,7 @@ static void issue_ticket(struct responder *r, const struct job *j)
 	struct hash number;
 
 	crypto_random(&number, sizeof number);
-	if (ticket_issue(r->tickets, number, uptime_ms()))
+	if (ticket_issue(r->tickets, number, clock_ms()))
 		send_text(j, VERDICT_OK, hash_text(number).s);
 	else
 		send_text(j, VERDICT_REFUSED, error_text());

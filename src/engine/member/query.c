@@ -40,12 +40,7 @@ struct execution {
 
 struct plain_text query_encode(const struct buf *data, struct buf *out)
 {
-	size_t size = payload64_size(data->len);
-
-	if (size > 0 && buf_reserve(out, size)) {
-		payload64_encode(data->data, data->len, out->data);
-		out->len = size;
-	}
+	payload64_add(out, data->data, data->len);
 	return (struct plain_text){ out->data, out->len };
 }
 

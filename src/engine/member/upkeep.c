@@ -3,6 +3,7 @@
 #include "engine/member/hub/hub.h"
 #include "engine/member/publisher.h"
 #include "engine/member/seeds.h"
+#include "io/os/clock.h"
 
 /* These need a restart: the member's address and identity, the sizes of tables,
  * and signing, since a run signs all of its messages or none (R18). */
@@ -37,8 +38,7 @@ static const char *check_network(void *ctx, const struct config *next)
 	size_t n = keys != NULL ? keys_peek(next->security.key_file, ids) : 0;
 
 	for (size_t i = 0; i < next->seed_count; i++)
-		if (config_seed_place(u->me->config, &next->seeds[i]) <
-		    u->me->config->seed_count)
+		if (config_has_seed(u->me->config, &next->seeds[i]))
 			return NULL;
 	for (size_t i = 0; i < n; i++)
 		if (keys_have(keys, &ids[i]))
@@ -66,9 +66,7 @@ int upkeep_watch(const struct upkeep *u, struct pollfd fds[UPKEEP_FDS])
 
 	fds[0] = (struct pollfd){ seeds_moved_fd(u->me->seeds), POLLIN, 0 };
 	fds[1] = (struct pollfd){ u->me->no_key_fd, POLLIN, 0 };
-	if (memory < 0)
-		return renewal;
-	return renewal >= 0 && renewal < memory ? renewal : memory;
+	return clock_sooner(memory, renewal);
 }
 
 static void configure(struct member *me, const struct config *c)

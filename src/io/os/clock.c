@@ -38,11 +38,11 @@ struct timespec clock_monotonic_at(int64_t then_ms)
 
 int clock_left(int64_t then_ms)
 {
-	int64_t left = then_ms - clock_ms();
+	int64_t now = clock_ms();
 
-	if (left < 0)
+	if (then_ms <= now)
 		return 0;
-	return left < INT_MAX ? (int)left : INT_MAX;
+	return then_ms - now < INT_MAX ? (int)(then_ms - now) : INT_MAX;
 }
 
 int clock_sooner(int a, int b)

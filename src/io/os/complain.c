@@ -25,12 +25,9 @@ size_t complain_bytes(int fd, const char *p, size_t n)
 
 	while (done < n && !is_guest()) {
 		struct pollfd ready = { .fd = fd, .events = POLLOUT };
-		int64_t left_ms = deadline_ms - clock_ms();
 		ssize_t k;
 
-		if (left_ms < 0)
-			left_ms = 0;
-		if (poll(&ready, 1, (int)left_ms) <= 0) {
+		if (poll(&ready, 1, clock_left(deadline_ms)) <= 0) {
 			atomic_store(&deaf, true);
 			break;
 		}

@@ -287,14 +287,8 @@ static int ask_in_batches(const struct options *o, struct request *q)
 static const char *read_data(const struct options *o, struct buf *data)
 {
 	if (o->file != NULL) {
-		int fd = strcmp(o->file, "-") == 0
-				 ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
-				 : open(o->file, O_RDONLY | O_CLOEXEC);
-		enum err e = fd < 0 ? ERR_SYSTEM
-				    : files_read_all(fd, QUERY_DATA_MAX, data);
-
-		files_close(fd);
-		if (e == ERR_SYSTEM)
+		if (files_read_path(o->file, QUERY_DATA_MAX, data) ==
+		    ERR_SYSTEM)
 			return strerror(errno);
 	} else if (o->message_count > 0) {
 		buf_str(data, o->messages[0]);

@@ -5,7 +5,9 @@
 
 #include "io/transport/talk.h"
 
+#include <limits.h>
 #include <netinet/tcp.h>
+#include <sys/param.h>
 
 /* Linked instead of io/os/clock.c: the clock of all threads but that of the test
  * may stand still. */
@@ -23,6 +25,13 @@ int64_t clock_ms(void)
 	}
 	clock_gettime(CLOCK_MONOTONIC, &t);
 	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+int clock_left(int64_t then_ms)
+{
+	int64_t now = clock_ms();
+
+	return then_ms <= now ? 0 : (int)MIN(then_ms - now, INT_MAX);
 }
 
 struct timespec clock_monotonic_at(int64_t then_ms)
