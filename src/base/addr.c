@@ -172,6 +172,13 @@ bool addr_equal(const struct addr *a, const struct addr *b)
 	return memcmp(a, b, sizeof *a) == 0;
 }
 
+bool addr_is_among(const struct addr *a, const struct addr *v, size_t n)
+{
+	while (n > 0 && !addr_equal(a, &v[n - 1]))
+		n--;
+	return n > 0;
+}
+
 static uint64_t mix(uint64_t z)
 {
 	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;

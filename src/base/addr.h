@@ -48,6 +48,7 @@ struct addr_text addr_text(const struct addr *a);
 size_t addr_format_host(const struct addr *a, char out[ADDR_TEXT_MAX]);
 
 bool addr_equal(const struct addr *a, const struct addr *b);
+bool addr_is_among(const struct addr *a, const struct addr *v, size_t n);
 uint64_t addr_hash(const struct addr *a, uint64_t salt); /* for tables */
 bool addr_same_host(const struct addr *a, const struct addr *b);
 int addr_compare(const struct addr *a, const struct addr *b);

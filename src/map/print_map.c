@@ -190,10 +190,7 @@ static bool names(const struct picture *p, size_t who, const struct addr *whom)
 {
 	const struct msg_view *v = picture_view(&p->peers[who].target);
 
-	for (size_t i = 0; v != NULL && i < v->peers.n; i++)
-		if (addr_equal(&v->peers.v[i], whom))
-			return true;
-	return false;
+	return v != NULL && addr_is_among(whom, v->peers.v, v->peers.n);
 }
 
 /* Writes the links of a peer, unless an earlier peer has written them. A link

@@ -721,13 +721,6 @@ size_t registry_sample(struct registry *r, const struct addr *asker,
 	return want;
 }
 
-static bool is_among(const struct addr *a, const struct addr *v, size_t n)
-{
-	while (n > 0 && !addr_equal(a, &v[n - 1]))
-		n--;
-	return n > 0;
-}
-
 size_t registry_favor_direct(struct registry *r, const struct addr *asker,
 			     bool relays, struct addr *v, size_t n)
 {
@@ -746,7 +739,7 @@ size_t registry_favor_direct(struct registry *r, const struct addr *asker,
 	for (size_t i = first; i < first + listed && direct < want; i++) {
 		const struct addr *a = &entry_at(r, r->dense[i % listed])->addr;
 
-		if (!addr_is_relayed(a) && !is_among(a, v, direct) &&
+		if (!addr_is_relayed(a) && !addr_is_among(a, v, direct) &&
 		    (asker == NULL || !addr_equal(a, asker)))
 			v[direct++] = *a;
 	}
