@@ -44,9 +44,7 @@ static int usage(const struct question *q, const char *what, const char *word,
 	buf_fmt(&b, "%s: %s", q->program, what);
 	buf_visible(&b, word, strlen(word));
 	buf_fmt(&b, "%s\nTry --help.\n", why);
-	if (!b.failed)
-		complain_bytes(STDERR_FILENO, b.data, b.len);
-	buf_free(&b);
+	complain_buf(&b);
 	return EXIT_USAGE;
 }
 
@@ -58,9 +56,7 @@ static int fail(const struct question *q, int status, const char *why)
 	buf_fmt(&b, "%s: ", q->program);
 	buf_visible(&b, q->path, strlen(q->path));
 	buf_fmt(&b, ": %s\n", why);
-	if (!b.failed)
-		complain_bytes(STDERR_FILENO, b.data, b.len);
-	buf_free(&b);
+	complain_buf(&b);
 	return status;
 }
 

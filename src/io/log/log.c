@@ -216,9 +216,7 @@ static void tell_stderr(const struct buf *line, enum log_level level)
 	if (complain_to_journal())
 		buf_str(&out, journal_marks[level]);
 	append(&out, line, "");
-	if (!out.failed)
-		complain_bytes(STDERR_FILENO, out.data, out.len);
-	buf_free(&out);
+	complain_buf(&out);
 }
 
 enum log_level log_get_level(const struct log *l)
@@ -421,9 +419,7 @@ static void say(struct log *l, const char *trouble)
 	l->said = true;
 	buf_fmt(&text, "%slog %s: %s: %s\n", complain_mark(), l->path, trouble,
 		strerror(error));
-	if (!text.failed)
-		complain_bytes(STDERR_FILENO, text.data, text.len);
-	buf_free(&text);
+	complain_buf(&text);
 }
 
 static int open_file(struct log *l)

@@ -77,6 +77,13 @@ void complain(const char *fmt, ...)
 		(void)complain_bytes(STDERR_FILENO, text, (size_t)(mark + n));
 }
 
+void complain_buf(struct buf *text)
+{
+	if (!text->failed)
+		(void)complain_bytes(STDERR_FILENO, text->data, text->len);
+	buf_free(text);
+}
+
 void complain_lines(const char *program, struct buf *text)
 {
 	const char *line = text->len > 0 ? buf_said(text) : "";

@@ -12,6 +12,8 @@
 void complain(const char *fmt, ...) PRINTF_LIKE(1, 2);
 /* Prints each line of *text after the program's name, and frees *text. */
 void complain_lines(const char *program, struct buf *text);
+/* Prints *text as it is, unless it has failed, and frees it. */
+void complain_buf(struct buf *text);
 /* Under systemd stderr is the journal, to which "<3>" in front of a line says
  * how grave it is (3: an error). complain does it by itself. */
 bool complain_to_journal(void);
