@@ -11,6 +11,11 @@ static inline int ascii_upper(unsigned char c)
 	return c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c;
 }
 
+static inline char ascii_lower(char c)
+{
+	return (char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
+}
+
 static inline int ascii_ncasecmp(const char *a, const char *b, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {

@@ -413,6 +413,11 @@ size_t count_newlines(const char *text, size_t n)
 	return count;
 }
 
+bool is_same_word(const char *word, const char *text, size_t n)
+{
+	return strlen(word) == n && memcmp(word, text, n) == 0;
+}
+
 void buf_shell_word(struct buf *b, const char *word)
 {
 	bool plain =

@@ -55,5 +55,7 @@ size_t decimal_write(char out[DECIMAL_MAX], uint64_t v);
 /* All n bytes are digits, and make a number up to max. */
 bool decimal_read(const char *text, size_t n, uint64_t max, uint64_t *out);
 size_t count_newlines(const char *text, size_t n);
+/* The n bytes of text are that word. */
+bool is_same_word(const char *word, const char *text, size_t n);
 
 #endif

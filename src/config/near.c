@@ -17,10 +17,8 @@ static void squash(const char *text, char out[NAME_MAX_BYTES])
 	size_t n = 0;
 
 	for (; *text != '\0' && n + 1 < NAME_MAX_BYTES; text++) {
-		char c = *text;
+		char c = ascii_lower(*text);
 
-		if (c >= 'A' && c <= 'Z')
-			c = (char)(c - 'A' + 'a');
 		if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'))
 			out[n++] = c;
 	}

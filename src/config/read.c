@@ -421,11 +421,6 @@ unsigned config_line_of(const char *text, size_t len, const char *setting)
 
 /* --- the environment ---------------------------------------------------- */
 
-static char lower(char ch)
-{
-	return ch >= 'A' && ch <= 'Z' ? (char)(ch - 'A' + 'a') : ch;
-}
-
 /* The seed that an environment variable means: there, names are written in
  * capitals and cannot hold a '-'. A new one gets its name in small letters. */
 static void match_seed(const struct config *c, char *name)
@@ -434,7 +429,7 @@ static void match_seed(const struct config *c, char *name)
 		const char *s = c->seeds[i].name;
 		size_t n = 0;
 
-		while (s[n] != '\0' && (lower(s[n]) == name[n] ||
+		while (s[n] != '\0' && (ascii_lower(s[n]) == name[n] ||
 					(s[n] == '-' && name[n] == '_')))
 			n++;
 		if (s[n] == '\0' && name[n] == '\0') {
@@ -501,7 +496,7 @@ static enum err read_variable(struct config *c, const char *name,
 	if (len >= sizeof text)
 		len = sizeof text - 1;
 	for (size_t i = 0; i < len; i++)
-		text[i] = lower(name[i]);
+		text[i] = ascii_lower(name[i]);
 	text[len] = '\0';
 	key = strchr(text, '_');
 	if (key == NULL)

@@ -1,5 +1,6 @@
 #include "peer/console.h"
 
+#include "base/ascii.h"
 #include "engine/delivery/format.h"
 #include "engine/hooks/check.h"
 #include "engine/member/hub/hub.h"
@@ -163,10 +164,8 @@ static int show_found(struct buf *b, const struct slice *found,
 static bool take_id(const struct prompt_request *q, char id[HASH_HEX])
 {
 	for (size_t i = 0; i < q->bytes; i++) {
-		char c = q->text[i];
+		char c = ascii_lower(q->text[i]);
 
-		if (c >= 'A' && c <= 'F')
-			c = (char)(c - 'A' + 'a');
 		if (memchr("0123456789abcdef", c, 16) == NULL)
 			return false;
 		if (i < HASH_HEX)
@@ -264,7 +263,7 @@ static int show_members(void *ctx, const struct prompt_request *q,
 	struct value_result r;
 	struct snapshot list;
 
-	if (word.bytes != 3 || memcmp(word.text, "all", 3) != 0)
+	if (!is_same_word("all", word.text, word.bytes))
 		return report_members(ctx, q, b);
 	r = machines_census(&p->run.member, CENSUS_VERIFY, &list);
 	if (r.status == VALUE_OK)

@@ -81,8 +81,7 @@ static bool resolve(struct seed *s, const struct prompt_request *word,
 				  v);
 		mutex_unlock(&s->mu);
 		for (size_t i = 0; i < n; i++)
-			if (strlen(v[i].name) == word->bytes &&
-			    memcmp(v[i].name, word->text, word->bytes) == 0) {
+			if (is_same_word(v[i].name, word->text, word->bytes)) {
 				*out = v[i].id.addr;
 				return true;
 			}
@@ -139,8 +138,8 @@ static int drop(void *ctx, const struct prompt_request *q, struct buf *out)
 	for (size_t n; (n = registry_list(s->registry, &cursor, clock_ms(),
 					  LIST_MAX, v)) > 0;)
 		for (size_t i = 0; i < n; i++)
-			if (word.bytes > 0 && strlen(v[i].name) == word.bytes &&
-			    memcmp(v[i].name, word.text, word.bytes) == 0)
+			if (word.bytes > 0 &&
+			    is_same_word(v[i].name, word.text, word.bytes))
 				registry_remove(s->registry, &v[i].id);
 	mutex_unlock(&s->mu);
 	return EXIT_DONE;

@@ -53,11 +53,6 @@ static bool check(const char *text, size_t *n)
 	return crypto_equal(&is, &said);
 }
 
-static bool is_word(const char *line, size_t n, const char *word)
-{
-	return strlen(word) == n && memcmp(line, word, n) == 0;
-}
-
 /* Words it does not know are from a later version. */
 static bool read_line(const char *line, size_t n, struct facts *f)
 {
@@ -71,18 +66,18 @@ static bool read_line(const char *line, size_t n, struct facts *f)
 	word = (size_t)(space - line);
 	value = space + 1;
 	left = n - word - 1;
-	if (is_word(line, word, "port")) {
+	if (is_same_word("port", line, word)) {
 		good = decimal_read(value, left, UINT16_MAX, &port);
 		f->port = (uint16_t)port;
-	} else if (is_word(line, word, "incarnation")) {
+	} else if (is_same_word("incarnation", line, word)) {
 		/* Half of what there is leaves room for those to come. */
 		good = decimal_read(value, left, SEQ_MAX / 2, &f->incarnation);
-	} else if (is_word(line, word, "published")) {
+	} else if (is_same_word("published", line, word)) {
 		good = decimal_read(value, left, SEQ_MAX, &f->published);
-	} else if (is_word(line, word, "only_senders")) {
+	} else if (is_same_word("only_senders", line, word)) {
 		f->only_senders = true;
-	} else if ((is_word(line, word, "dialed") ||
-		    is_word(line, word, "accepted")) &&
+	} else if ((is_same_word("dialed", line, word) ||
+		    is_same_word("accepted", line, word)) &&
 		   f->known_count < KNOWN_MAX) {
 		struct known_peer *k = &f->known[f->known_count++];
 

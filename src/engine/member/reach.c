@@ -264,8 +264,7 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 	const char *key_file = s.config->security.key_file;
 	struct prompt_request word = prompt_word(q);
 
-	if (word.bytes > 0 &&
-	    (word.bytes != 5 || memcmp(word.text, "relay", 5) != 0)) {
+	if (word.bytes > 0 && !is_same_word("relay", word.text, word.bytes)) {
 		buf_str(b, "usage: reach [relay]\n");
 		return PROMPT_USAGE;
 	}

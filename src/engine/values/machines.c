@@ -51,8 +51,7 @@ struct value_result machines_read(const struct member *me, int64_t deadline_ms,
 static struct bytes select_record(struct bytes records, const char *key)
 {
 	for (struct record r; record_next(&records, &r);)
-		if (r.key.n == strlen(key) &&
-		    memcmp(r.key.at, key, r.key.n) == 0)
+		if (is_same_word(key, r.key.at, r.key.n))
 			return r.encoded;
 	return (struct bytes){ 0 };
 }

@@ -208,7 +208,7 @@ static bool is_about_values(const char *command)
 	size_t n = strcspn(command, " ");
 
 	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-		if (strlen(names[i]) == n && strncmp(command, names[i], n) == 0)
+		if (is_same_word(names[i], command, n))
 			return true;
 	return false;
 }

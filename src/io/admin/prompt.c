@@ -41,11 +41,6 @@ static struct words split(const char *line, size_t n)
 	return w;
 }
 
-static bool is(const char *name, const char *text, size_t n)
-{
-	return n == strlen(name) && memcmp(text, name, n) == 0;
-}
-
 /* The same in any mix of small letters and capitals. */
 static bool is_word(const char *name, const char *text, size_t n)
 {
@@ -79,9 +74,9 @@ static int run(const struct prompt_command *table, void *ctx,
 	       const struct words *w, struct buf *out)
 {
 	for (const struct prompt_command *c = table; c->name != NULL; c++)
-		if (is(c->name, w->name, w->name_n))
+		if (is_same_word(c->name, w->name, w->name_n))
 			return c->run(ctx, &w->q, out);
-	if (is("help", w->name, w->name_n))
+	if (is_same_word("help", w->name, w->name_n))
 		return help(table, w->q.json, out);
 	buf_str(out, "unknown command: ");
 	buf_excerpt(out, w->name, w->name_n, NAME_SHOWN);

@@ -150,7 +150,7 @@ bool evidence_resolve(struct evidence *e, const char *text, size_t n,
 		return found;
 	mutex_lock(&e->mu);
 	for (const struct subject *s = e->subjects; s != NULL; s = s->next)
-		if (strlen(s->name) == n && memcmp(s->name, text, n) == 0) {
+		if (is_same_word(s->name, text, n)) {
 			*out = s->about;
 			found = true;
 		}

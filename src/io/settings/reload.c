@@ -28,7 +28,7 @@ void reload_init(struct reload *r, const struct options *first,
 static bool in_list(const char *const *list, const char *word, size_t n)
 {
 	for (; *list != NULL; list++)
-		if (strlen(*list) == n && memcmp(*list, word, n) == 0)
+		if (is_same_word(*list, word, n))
 			return true;
 	return false;
 }
