@@ -109,10 +109,8 @@ static int do_send(void *ctx, const struct prompt_request *q, struct buf *b)
 	struct range said;
 	enum err e;
 
-	if (q->bytes == 0) {
-		buf_str(b, "usage: send TEXT\n");
-		return EXIT_USAGE;
-	}
+	if (q->bytes == 0)
+		return prompt_fail(b, EXIT_USAGE, "usage: send TEXT");
 	why = take_topic(&line);
 	if (why != NULL) {
 		buf_fmt(b, "not sent: %s\n", why);
@@ -147,10 +145,8 @@ static int show_found(struct buf *b, const struct slice *found,
 		return EXIT_DONE;
 	}
 	data = codec_data(found->batch, found->first, &n, &m);
-	if (data == NULL) {
-		buf_str(b, "out of memory\n");
-		return EXIT_FAILED;
-	}
+	if (data == NULL)
+		return prompt_fail(b, EXIT_FAILED, "out of memory");
 	buf_fmt(b, "%s from %s, seq %llu, %zu bytes\n", hash_text(*id).s,
 		addr_text(&found->batch->run.addr).s,
 		(unsigned long long)found->first, n);
@@ -221,10 +217,8 @@ static int do_get(void *ctx, const struct prompt_request *all, struct buf *b)
 	char digits[HASH_HEX];
 	int status;
 
-	if (q.bytes == 0) {
-		buf_str(b, "usage: get KEY, or get ID\n");
-		return EXIT_USAGE;
-	}
+	if (q.bytes == 0)
+		return prompt_fail(b, EXIT_USAGE, "usage: get KEY, or get ID");
 	if (!take_id(&q, digits))
 		return get_value(ctx, &q, b);
 	status = get_message(ctx, &q, digits, b);
@@ -304,8 +298,7 @@ static int retire(void *ctx, const struct prompt_request *q, struct buf *b)
 	r = machines_forget(&((const struct peer *)ctx)->run.member, name, true);
 	if (r.status == VALUE_OK || r.status == VALUE_MISSING)
 		return EXIT_DONE;
-	buf_fmt(b, "%s\n", r.reason);
-	return EXIT_FAILED;
+	return prompt_fail(b, EXIT_FAILED, r.reason);
 }
 
 static int set_log_level(void *ctx, const struct prompt_request *q,

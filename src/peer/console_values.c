@@ -66,10 +66,8 @@ int console_put(void *ctx, const struct prompt_request *q, struct buf *b)
 	const char *blank = memchr(key.text, ' ', (size_t)(end - key.text));
 	struct msg_value_request put = { VALUE_PUT, .wait_ms = WAIT_MS };
 
-	if (blank == NULL) {
-		buf_str(b, "usage: put KEY TEXT\n");
-		return PROMPT_USAGE;
-	}
+	if (blank == NULL)
+		return prompt_fail(b, PROMPT_USAGE, "usage: put KEY TEXT");
 	key.bytes = (size_t)(blank++ - key.text);
 	put.data =
 		(struct bytes){ (const uint8_t *)blank, (size_t)(end - blank) };
@@ -187,26 +185,22 @@ int console_rerun(void *ctx, const struct prompt_request *q, struct buf *b)
 	char filter[TOPIC_FILTER_MAX];
 	struct rerun r;
 
-	if (check.status != VALUE_OK) {
-		buf_fmt(b, "%s\n", check.reason);
-		return PROMPT_USAGE;
-	}
+	if (check.status != VALUE_OK)
+		return prompt_fail(b, PROMPT_USAGE, check.reason);
 	if (me->values == NULL ||
-	    *me->config->hooks.command[HOOK_VALUE] == '\0') {
-		buf_str(b, "this peer has no value hook\n");
-		return EXIT_FAILED;
-	}
+	    *me->config->hooks.command[HOOK_VALUE] == '\0')
+		return prompt_fail(b, EXIT_FAILED,
+				   "this peer has no value hook");
 	value_request_keys(&list, filter);
 	r = values_rerun(me->values, filter);
-	if (r.short_of_memory || !is_saved(me->values, r.serial)) {
-		buf_str(b, "unconfirmed: the disk or the memory fails; it is "
-			   "safe to repeat rerun\n");
-		return EXIT_UNREACHABLE;
-	}
-	if (r.keys == 0 && *filter != '\0') {
-		buf_str(b, "no key of the value hook matches\n");
-		return EXIT_FAILED;
-	}
+	if (r.short_of_memory || !is_saved(me->values, r.serial))
+		return prompt_fail(
+			b, EXIT_UNREACHABLE,
+			"unconfirmed: the disk or the memory fails; it is "
+			"safe to repeat rerun");
+	if (r.keys == 0 && *filter != '\0')
+		return prompt_fail(b, EXIT_FAILED,
+				   "no key of the value hook matches");
 	if (q->json)
 		buf_fmt(b, "{\"keys\":%zu}\n", r.keys);
 	else

@@ -107,15 +107,12 @@ static int forget(void *ctx, const struct prompt_request *q, struct buf *out)
 	mutex_unlock(&s->mu);
 	if (!known && forgotten)
 		return EXIT_DONE;
-	if (!known && !resolved) {
-		buf_str(out,
-			"usage: forget HOST:PORT, or the name of a peer\n");
-		return EXIT_USAGE;
-	}
-	if (!known) {
-		buf_str(out, "not in the list\n");
-		return EXIT_FAILED;
-	}
+	if (!known && !resolved)
+		return prompt_fail(
+			out, EXIT_USAGE,
+			"usage: forget HOST:PORT, or the name of a peer");
+	if (!known)
+		return prompt_fail(out, EXIT_FAILED, "not in the list");
 	log_event(s->log, LOG_INFO, KIND_PEER, WAY_NONE, "forget",
 		  resolved ? &id.addr : NULL, "%s",
 		  resolved ? "asked to" : name);

@@ -264,10 +264,8 @@ int reach_report(void *member, const struct prompt_request *q, struct buf *b)
 	const char *key_file = s.config->security.key_file;
 	struct prompt_request word = prompt_word(q);
 
-	if (word.bytes > 0 && !is_same_word("relay", word.text, word.bytes)) {
-		buf_str(b, "usage: reach [relay]\n");
-		return PROMPT_USAGE;
-	}
+	if (word.bytes > 0 && !is_same_word("relay", word.text, word.bytes))
+		return prompt_fail(b, PROMPT_USAGE, "usage: reach [relay]");
 	/* The file counts, because the next start will use it. */
 	if (*key_file != '\0' && keys_open(&s.keys, key_file, b) != ERR_OK) {
 		buf_char(b, '\n');

@@ -125,15 +125,11 @@ int report_members(void *member, const struct prompt_request *q,
 	struct snapshot list;
 	enum err e;
 
-	if (prompt_word(q).bytes > 0) {
-		buf_str(out, "usage: members [all]\n");
-		return PROMPT_USAGE;
-	}
+	if (prompt_word(q).bytes > 0)
+		return prompt_fail(out, PROMPT_USAGE, "usage: members [all]");
 	e = snapshot_take(&list, &o);
-	if (e == ERR_NOT_FOUND) {
-		buf_str(out, "no seed answers\n");
-		return PROMPT_UNREACHABLE;
-	}
+	if (e == ERR_NOT_FOUND)
+		return prompt_fail(out, PROMPT_UNREACHABLE, "no seed answers");
 	if (e != ERR_OK) {
 		buf_fmt(out, "no member list: %s\n", err_text(e));
 		return PROMPT_FAILED;

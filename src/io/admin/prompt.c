@@ -132,6 +132,12 @@ bool prompt_knows(const struct prompt_command *table, const char *name)
 	return strcmp(name, "help") == 0;
 }
 
+int prompt_fail(struct buf *out, int status, const char *why)
+{
+	buf_fmt(out, "%s\n", why);
+	return status;
+}
+
 struct prompt_request prompt_word(const struct prompt_request *q)
 {
 	struct prompt_request word = *q;
@@ -146,10 +152,8 @@ int prompt_loglevel(struct log *l, const struct prompt_request *q,
 	struct prompt_request word = prompt_word(q);
 	int level = LOG_ERROR;
 
-	if (l == NULL) {
-		buf_str(out, "logging is disabled\n");
-		return EXIT_FAILED;
-	}
+	if (l == NULL)
+		return prompt_fail(out, EXIT_FAILED, "logging is disabled");
 	if (is_word("warning", word.text, word.bytes))
 		word.bytes = strlen("warn");
 	if (word.bytes > 0) {
@@ -157,11 +161,10 @@ int prompt_loglevel(struct log *l, const struct prompt_request *q,
 		       !is_word(log_level_name((enum log_level)level),
 				word.text, word.bytes))
 			level++;
-		if (level > LOG_DEBUG) {
-			buf_str(out, "the level must be error, warn, info or "
-				     "debug\n");
-			return EXIT_USAGE;
-		}
+		if (level > LOG_DEBUG)
+			return prompt_fail(
+				out, EXIT_USAGE,
+				"the level must be error, warn, info or debug");
 		log_set_level(l, (enum log_level)level);
 	}
 	buf_fmt(out, q->json ? "{\"level\":\"%s\"}\n" : "%s\n",
@@ -172,10 +175,8 @@ int prompt_loglevel(struct log *l, const struct prompt_request *q,
 int prompt_reload(void *ctx, const struct prompt_request *q, struct buf *out)
 {
 	(void)ctx;
-	if (prompt_word(q).bytes > 0) {
-		buf_str(out, "usage: reload\n");
-		return EXIT_USAGE;
-	}
+	if (prompt_word(q).bytes > 0)
+		return prompt_fail(out, EXIT_USAGE, "usage: reload");
 	kill(getpid(), SIGHUP);
 	buf_str(out, q->json ? "{\"requested\":true}\n"
 			     : "reload requested; the log shows the result\n");

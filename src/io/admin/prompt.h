@@ -52,6 +52,8 @@ int prompt_run_request(const struct prompt_command *table, void *ctx,
 		       struct prompt_request line, struct buf *out);
 /* Not for a name that is a number: that may as well be a port. */
 bool prompt_knows(const struct prompt_command *table, const char *name);
+/* For a command that fails: writes the reason as a line, returns the status. */
+int prompt_fail(struct buf *out, int status, const char *why);
 
 /* `loglevel [LEVEL]`: shows or sets what is worth a line in that log. */
 int prompt_loglevel(struct log *l, const struct prompt_request *q,
