@@ -155,13 +155,6 @@ static void move(struct hook_queue *q, struct task *t, enum task_list to)
 	link_task(q, t, to);
 }
 
-static void move_all(struct hook_queue *q, enum task_list from,
-		     enum task_list to)
-{
-	while (q->lists[from] != NULL)
-		move(q, q->lists[from], to);
-}
-
 /* Returns a new task in TASKS_HELD, or NULL. */
 static struct task *add_task(struct hook_queue *q, uint32_t slot)
 {
@@ -392,7 +385,8 @@ static void update_retries(struct hook_queue *q, int64_t now_ms)
 		q->retry_ms = now_ms + q->pause_ms;
 	if (now_ms < q->retry_ms)
 		return;
-	move_all(q, TASKS_FAILED, TASKS_RETRY);
+	while (q->lists[TASKS_FAILED] != NULL)
+		move(q, q->lists[TASKS_FAILED], TASKS_RETRY);
 	q->retried_ms = now_ms;
 	q->retry_ms = INT64_MAX;
 	q->pause_ms = MIN(2 * q->pause_ms, q->retry_max_ms);

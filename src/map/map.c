@@ -89,11 +89,6 @@ enum err map_print(struct map *m, bool json, struct buf *out)
 
 /* --- messages --------------------------------------------------------- */
 
-static bool same_message(const struct msg_look *a, const struct msg_look *b)
-{
-	return a->seq == b->seq && identity_equal(&a->origin, &b->origin);
-}
-
 /* Returns the index of the survey that traces the message. If there is none, it
  * reassigns the least recently used one that has no waiters. Returns TRACES if
  * there is no such survey, or if it is still busy. */
@@ -103,7 +98,8 @@ static size_t follow_locked(struct map *m, const struct msg_look *what)
 	size_t oldest = TRACES;
 
 	for (size_t i = 0; i < TRACES; i++) {
-		if (same_message(&m->traces[i].what, what))
+		if (m->traces[i].what.seq == what->seq &&
+		    identity_equal(&m->traces[i].what.origin, &what->origin))
 			return i;
 		if (m->waiters[i] == 0 &&
 		    (oldest == TRACES ||

@@ -2,11 +2,6 @@
  * history that the user does not want. */
 #include "core/gossip/gossip.h"
 
-static const struct config_gossip *limits(const struct neighbors *n)
-{
-	return &n->config->gossip;
-}
-
 /* catch_up = no, with neighbors that send no ages: history is what the first
  * one that holds anything announces, to its last part, and what others announce
  * meanwhile. What only others hold is fetched, but not delivered. */
@@ -14,7 +9,7 @@ static bool is_history(struct step *s, uint8_t slot, const struct msg_have *m)
 {
 	struct gossip *g = s->g;
 
-	if (limits(s->n)->catch_up || g->history_over || !m->all ||
+	if (s->n->config->gossip.catch_up || g->history_over || !m->all ||
 	    g->owed.takes_over || s->n->links[slot].ages ||
 	    g->owed.earliest_ms < g->owed.since_ms)
 		return false;

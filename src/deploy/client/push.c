@@ -124,11 +124,6 @@ static bool repeats(struct push *p, int result, int64_t deadline_ms)
 	       poll(NULL, 0, TICK_MS) == 0;
 }
 
-static bool is_awaited(const struct push *p, struct machine *m)
-{
-	return verdict_is_awaited(m, judge(p, m), p->fleet.all);
-}
-
 /* Looks into a silence. In the trial, the machine may have gone off before it
  * began. Afterwards agents report a download only once a minute, so a few are
  * asked, by deleting their progress. */
@@ -138,7 +133,8 @@ static void inquire(struct push *p)
 	size_t asked = 0;
 
 	for (struct machine *m = f->machines; m < f->machines + f->count; m++) {
-		if (!m->announces || m->begun || !is_awaited(p, m))
+		if (!m->announces || m->begun ||
+		    !verdict_is_awaited(m, judge(p, m), f->all))
 			continue;
 		if (!p->last && !p->proven) {
 			fleet_note_absences(f, p->release);

@@ -247,14 +247,10 @@ void member_leave(struct member *me)
 	tunnels_stop(me->tunnels);
 }
 
-static bool seeds_at_work(struct member *me)
-{
-	return me->seeds != NULL && seeds_busy(me->seeds) > 0;
-}
-
 bool member_busy(struct member *me)
 {
-	return seeds_at_work(me) || server_stats(me->server).connections > 0;
+	return (me->seeds != NULL && seeds_busy(me->seeds) > 0) ||
+	       server_stats(me->server).connections > 0;
 }
 
 void member_stop(struct member *me)

@@ -9,11 +9,6 @@
 #define PAUSE_MS 200 /* between two links, and up to as much again */
 #define READ_MS 1000
 
-void renewal_init(struct renewal *r, struct member *me)
-{
-	*r = (struct renewal){ .me = me };
-}
-
 static int64_t pause_ms(void)
 {
 	uint8_t chance;

@@ -12,7 +12,6 @@ struct renewal {
 	int64_t read_ms; /* when the key file was last looked at */
 };
 
-void renewal_init(struct renewal *r, struct member *me);
 /* SIGHUP: reads the key file again. What is wrong with it is said in the log,
  * and then the old keys stay. */
 void renewal_reload(struct renewal *r);

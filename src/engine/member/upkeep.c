@@ -53,7 +53,7 @@ void upkeep_init(struct upkeep *u, struct member *me, const struct profile *o)
 {
 	u->me = me;
 	me->config = o->config;
-	renewal_init(&u->renewal, me);
+	u->renewal = (struct renewal){ .me = me };
 	reload_init(&u->reload, o->options, fixed, foreign);
 	u->reload.complete = spread_seed_names;
 	u->reload.objection = check_network;

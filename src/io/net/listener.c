@@ -36,11 +36,6 @@ enum err listener_resolve(const char *host, uint16_t port,
 	return e;
 }
 
-static bool is_missing(int error)
-{
-	return error == EADDRNOTAVAIL || error == EAFNOSUPPORT;
-}
-
 static enum err open_all(struct listener *l, const struct addr *addrs, size_t n,
 			 struct addr *bound)
 {
@@ -57,7 +52,7 @@ static enum err open_all(struct listener *l, const struct addr *addrs, size_t n,
 		a.port = bound->port;
 		if (sock_listen(&a, &l->fds[l->n], &real) == ERR_OK)
 			l->n++;
-		else if (!is_missing(errno))
+		else if (errno != EADDRNOTAVAIL && errno != EAFNOSUPPORT)
 			return ERR_SYSTEM;
 	}
 	/* With two sockets accept must not block: the client may be gone by

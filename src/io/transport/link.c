@@ -322,12 +322,6 @@ static void fail_locked(struct link *l, enum err e) NEEDS(l->mu)
 	abort_locked(l);
 }
 
-static void half_close_locked(struct link *l) NEEDS(l->mu)
-{
-	l->half_closed = true;
-	(void)!shutdown(l->fd, SHUT_WR);
-}
-
 static void sent_locked(struct link *l, size_t n) NEEDS(l->mu)
 {
 	advance(&l->batch, n);
@@ -372,8 +366,10 @@ static void pump_locked(struct link *l, size_t batches_max) NEEDS(l->mu)
 		}
 	}
 	if (!l->closed && l->ended && l->count == 0 && l->batch.left == 0 &&
-	    !l->half_closed)
-		half_close_locked(l);
+	    !l->half_closed) {
+		l->half_closed = true;
+		(void)!shutdown(l->fd, SHUT_WR);
+	}
 	if (l->batch.left == 0)
 		channel_rest(&l->channel);
 }
