@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define NAME_MAX_BYTES 64
 #define PREFIX "seedpeer"
@@ -40,11 +41,7 @@ static size_t distance(const char *a, const char *b)
 			size_t least = corner + (a[i] != b[k]);
 
 			corner = row[k + 1];
-			if (row[k] + 1 < least)
-				least = row[k] + 1;
-			if (corner + 1 < least)
-				least = corner + 1;
-			row[k + 1] = least;
+			row[k + 1] = MIN(least, MIN(row[k], corner) + 1);
 		}
 	}
 	return row[n];

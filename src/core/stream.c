@@ -25,8 +25,7 @@ struct outlook node_outlook(const struct node *n)
 			     .unacked_bytes = g->store.unacked_bytes,
 			     .told = looked || g->missed.told };
 
-	if (g->store.unsaved.writing < o.unsaved)
-		o.unsaved = g->store.unsaved.writing;
+	o.unsaved = MIN(o.unsaved, g->store.unsaved.writing);
 	if (!g->store.unsaved.enabled && g->syncing)
 		o.unacked = o.published - o.taken;
 	for (unsigned i = 0; i < DIALS_CAP; i++)
@@ -369,8 +368,7 @@ void node_update_age(struct node *n, int64_t now_ms, struct sub_event *e)
 	struct slice v = sub_event_slice(e);
 	int64_t ms = ages_existed(&n->g, now_ms, &v, now_ms);
 
-	if (ms < e->existed_ms)
-		e->existed_ms = ms;
+	e->existed_ms = earlier(e->existed_ms, ms);
 }
 
 void node_held(const struct node *n, struct buf *ranges)

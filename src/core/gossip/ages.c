@@ -24,8 +24,7 @@ static int64_t earliest(const struct timeline *t, struct slice *v, int64_t ms)
 		i++;
 	if (i == t->n || t->v[i].ms >= ms)
 		return ms;
-	if (t->v[i].seq < v->last)
-		v->last = t->v[i].seq;
+	v->last = MIN(v->last, t->v[i].seq);
 	return t->v[i].ms;
 }
 

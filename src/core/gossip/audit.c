@@ -167,9 +167,8 @@ static void give_verdicts(struct step *s, bool proven)
 	     r = r->audit.next) {
 		uint64_t start = owed_start(s->g, r, s->g->owed.earliest_ms);
 		uint64_t denied = r->audit.denied;
-		uint64_t last = proven           ? verdict_limit(s, r)
-				: start < denied ? start
-						 : denied;
+		uint64_t last =
+			proven ? verdict_limit(s, r) : MIN(start, denied);
 		struct span v = { 0, 0 };
 		bool any = false;
 

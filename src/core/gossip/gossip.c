@@ -214,8 +214,7 @@ static bool cut_to_copies(const struct origin *r, struct slice *v)
 			v->last = next.first - 1;
 		return true;
 	}
-	if (held->v.last < v->last)
-		v->last = held->v.last;
+	v->last = MIN(v->last, held->v.last);
 	while (seq <= v->last && same_body(held->v.batch, v->batch, seq))
 		seq++;
 	if (seq == v->first)

@@ -216,8 +216,7 @@ static struct range claim(const struct fresh *f)
 		return v;
 	if (held.first <= r->told)
 		held.first = r->told + 1;
-	if (held.first < v.first)
-		v.first = held.first;
+	v.first = MIN(v.first, held.first);
 	v.last = r->told = held.last;
 	return v;
 }
@@ -227,10 +226,8 @@ bool have_join(struct range *a, const struct range *b)
 	if (a->last + 1 < b->first || b->last + 1 < a->first ||
 	    !identity_equal(&a->run, &b->run))
 		return false;
-	if (b->first < a->first)
-		a->first = b->first;
-	if (b->last > a->last)
-		a->last = b->last;
+	a->first = MIN(a->first, b->first);
+	a->last = MAX(a->last, b->last);
 	return true;
 }
 

@@ -83,9 +83,8 @@ static void look(struct step *s)
 
 	if (gone_ms == STORE_NOTHING_GONE)
 		return;
-	store_note_unnamed(&s->g->store, gone_ms < s->g->missed.begun_ms
-						 ? gone_ms
-						 : s->g->missed.begun_ms);
+	store_note_unnamed(&s->g->store,
+			   earlier(gone_ms, s->g->missed.begun_ms));
 	if (s->g->taken_since == 0 ||
 	    gone_ms - SLACK_MS <= s->g->missed.taken_ms)
 		return;

@@ -26,8 +26,7 @@ enum claim owed_claim(const struct gossip *g, const struct origin *r,
 
 	if (v->first > edge)
 		return CLAIM_OWED;
-	if (v->last > edge)
-		v->last = edge;
+	v->last = MIN(v->last, edge);
 	return v->first <= start ? CLAIM_HISTORY : CLAIM_UNKNOWN;
 }
 

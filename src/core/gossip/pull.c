@@ -45,8 +45,7 @@ static int64_t answer_within(const struct step *s, const struct want *t)
 		wait *= BULK_ASKS;
 	if (rtt > OTHERS_MS && (sources(s, t) & ~t->tried) != 0)
 		rtt = OTHERS_MS;
-	if (rtt > wait)
-		wait = rtt;
+	wait = MAX(wait, rtt);
 	return t->graft || wait > BULK_MS ? wait : BULK_MS;
 }
 
@@ -592,8 +591,7 @@ static void want_hole(struct step *s, struct origin *r, uint64_t first,
 		close_hole(s, r, first, last - WIDEST);
 		first = last - WIDEST + 1;
 	}
-	if (wait < limits(s->n)->hole_wait_ms)
-		wait = limits(s->n)->hole_wait_ms;
+	wait = MAX(wait, limits(s->n)->hole_wait_ms);
 	a.due_ms = s->now + wait;
 	while (first <= last && wants_gap(w, &r->id, first, last, &gap)) {
 		first = gap.last + 1;

@@ -32,8 +32,7 @@ static void retire(struct step *s, struct origin *r)
 	}
 	store_note_unnamed(&s->g->store, timeline_head(&r->timeline).ms);
 	s->g->retired_loss = larger(s->g->retired_loss, r->loss_revision);
-	if (r->active_ms > s->g->retired_ms)
-		s->g->retired_ms = r->active_ms;
+	s->g->retired_ms = MAX(s->g->retired_ms, r->active_ms);
 	runs_drop_messages(s, r);
 	origins_retire(o, r);
 }

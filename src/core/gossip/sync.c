@@ -53,8 +53,7 @@ static void resend(struct step *s, uint8_t slot, uint64_t bytes)
 	struct span what = { g->taken + 1, g->taken + RESEND_MESSAGES };
 	struct budget left = { RESEND_MESSAGES, bytes };
 
-	if (what.last > g->sync_seq)
-		what.last = g->sync_seq;
+	what.last = MIN(what.last, g->sync_seq);
 	again->first = what.first;
 	while (what.first <= what.last && left.bytes > 0) {
 		uint64_t count = own == NULL ? 0
@@ -68,8 +67,7 @@ static void resend(struct step *s, uint8_t slot, uint64_t bytes)
 		what.first += count;
 	}
 	again->last = what.first - 1;
-	if (again->last > g->resent_to)
-		g->resent_to = again->last;
+	g->resent_to = MAX(g->resent_to, again->last);
 }
 
 /* Returns the time for an answer, from the fastest link that can give one. */

@@ -20,6 +20,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define REGISTERS_PER_S 5000 /* what one seed should have to answer */
 #define PLACES_MAX ((1u << 28) - 1)
@@ -90,8 +91,7 @@ void registry_configure(struct registry *r, const struct registry_config *c)
 	int64_t before_ms = lease_ms(r);
 
 	r->config = *c;
-	if (r->config.peers_max > PLACES_MAX)
-		r->config.peers_max = PLACES_MAX;
+	r->config.peers_max = MIN(r->config.peers_max, PLACES_MAX);
 	/* Who was told to renew in a day has a lease for it; others need not
 	 * wait for its end. */
 	if (lease_ms(r) < before_ms)
@@ -705,10 +705,7 @@ size_t registry_sample(struct registry *r, const struct addr *asker,
 	/* The asker goes behind those that can be drawn. */
 	if (self && self->place < n)
 		swap_places(r, self->place, --n);
-	if (want > n)
-		want = n;
-	if (want > REGISTRY_SAMPLE_MAX)
-		want = REGISTRY_SAMPLE_MAX;
+	want = MIN(MIN(want, n), REGISTRY_SAMPLE_MAX);
 	/* The beginning of a shuffle, taken back at once. So no entry has to
 	 * learn a new place, and they stay in the caches of all processors. */
 	for (size_t i = 0; i < want; i++) {
@@ -838,9 +835,7 @@ size_t registry_lapsed(struct registry *r, int64_t now_ms, size_t max,
 	changes_age(&r->changes, now_ms, lease_ms(r) + registry_period_ms(r));
 	lapse(r, now_ms);
 	first = r->end[GROUP_LISTED];
-	n = r->end[GROUP_LAPSED] - first;
-	if (n > max)
-		n = max;
+	n = MIN(r->end[GROUP_LAPSED] - first, max);
 	for (size_t i = 0; i < n; i++)
 		out[i] = entry_id(entry_at(r, r->dense[first + i]));
 	return n;
@@ -852,6 +847,5 @@ int64_t registry_period_ms(const struct registry *r)
 	uint64_t load = (uint64_t)registry_count(r) * (n / 2 + 1) * 1000;
 	int64_t spread_ms = (int64_t)(load / (n * REGISTERS_PER_S));
 
-	return spread_ms > r->config.period_ms ? spread_ms
-					       : r->config.period_ms;
+	return MAX(spread_ms, r->config.period_ms);
 }

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 void ranges_free(struct ranges *r)
 {
@@ -88,11 +89,8 @@ enum err ranges_insert(struct ranges *r, uint64_t first, uint64_t last)
 	while (end < r->n && r->v[end].first <= last + 1)
 		end++;
 	if (end > i) {
-		if (r->v[i].first > first)
-			r->v[i].first = first;
-		if (r->v[end - 1].last > last)
-			last = r->v[end - 1].last;
-		r->v[i].last = last;
+		r->v[i].first = MIN(r->v[i].first, first);
+		r->v[i].last = MAX(r->v[end - 1].last, last);
 		remove_spans(r, i + 1, end - i - 1);
 		return ERR_OK;
 	}

@@ -124,8 +124,7 @@ static void note_frame(struct value_link *l, int64_t now_ms)
 {
 	int64_t earliest_ms = now_ms - (int64_t)(PACE_BURST - 1) * PACE_MS;
 
-	if (l->pace_ms < earliest_ms)
-		l->pace_ms = earliest_ms;
+	l->pace_ms = MAX(l->pace_ms, earliest_ms);
 	if (l->pace_ms <= now_ms)
 		l->pace_ms += PACE_MS;
 }

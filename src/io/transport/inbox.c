@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* So many small reads in a row, and a large buffer is given back. */
 #define CALM_READS 16
@@ -77,8 +78,7 @@ static void learn(struct inbox *in, size_t asked, size_t got)
 {
 	if (got == asked && is_known(in))
 		in->room *= 4;
-	if (in->room > INBOX_READ_BYTES)
-		in->room = INBOX_READ_BYTES;
+	in->room = MIN(in->room, INBOX_READ_BYTES);
 	in->calm = got < INBOX_IDLE_BYTES ? in->calm + 1 : 0;
 }
 
@@ -113,9 +113,7 @@ enum err inbox_fill(struct inbox *in, int fd, int64_t deadline_ms, size_t *got)
 
 	if (!make_room(in))
 		return ERR_NOMEM;
-	space = in->raw.cap - in->raw.len;
-	if (space > INBOX_READ_BYTES)
-		space = INBOX_READ_BYTES;
+	space = MIN(in->raw.cap - in->raw.len, INBOX_READ_BYTES);
 	e = sock_recv(fd, in->raw.data + in->raw.len, space, &n, deadline_ms);
 	if (e == ERR_CLOSED && channel_is_cut(in->channel))
 		e = ERR_RESET; /* somebody else may have ended it */
@@ -151,8 +149,7 @@ enum err inbox_next(struct inbox *in, struct frame_head *head,
 
 size_t inbox_take(struct inbox *in, void *out, size_t n)
 {
-	if (n > in->opened - in->start)
-		n = in->opened - in->start;
+	n = MIN(n, in->opened - in->start);
 	if (n > 0)
 		memcpy(out, in->raw.data + in->start, n);
 	in->start += n;

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 
 #define SLOW_BYTES_DEFAULT 65536
@@ -200,11 +201,9 @@ bool link_wait_room(struct link *l, size_t high, int64_t since_ms,
 	mutex_lock(&l->mu);
 	l->waiters++;
 	while (!has_room_locked(l, high)) {
-		int64_t moved = l->moved_ms > since_ms ? l->moved_ms : since_ms;
-		int64_t until = moved + stall_ms;
+		int64_t moved = MAX(l->moved_ms, since_ms);
+		int64_t until = MIN(moved + stall_ms, deadline_ms);
 
-		if (until > deadline_ms)
-			until = deadline_ms;
 		if (clock_ms() >= until)
 			break;
 		cond_wait_until(&l->room, &l->mu, until);
@@ -448,7 +447,6 @@ static int64_t judge_locked(struct link *l, int64_t now_ms) NEEDS(l->mu)
 		      l->window_ms == INT64_MAX ||
 		      now_ms - l->task.wish.due_ms > LATE_MS;
 	bool over = !begins && now_ms - l->window_ms >= l->limits.slow_ms;
-	int64_t end_ms;
 
 	if (over && l->sent - l->window_sent < l->limits.slow_bytes) {
 		l->fault = LINK_SLOW;
@@ -458,9 +456,7 @@ static int64_t judge_locked(struct link *l, int64_t now_ms) NEEDS(l->mu)
 		l->window_ms = now_ms;
 		l->window_sent = l->sent;
 	}
-	end_ms = l->window_ms + l->limits.slow_ms;
-	return end_ms < now_ms + LINK_DRAIN_MS ? end_ms
-					       : now_ms + LINK_DRAIN_MS;
+	return MIN(l->window_ms + l->limits.slow_ms, now_ms + LINK_DRAIN_MS);
 }
 
 static struct writer_wish next_turn_locked(struct link *l) NEEDS(l->mu)

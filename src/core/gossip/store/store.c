@@ -278,15 +278,13 @@ static enum err name_all(struct store *s)
 
 void store_note_gone(struct store *s, int64_t newest_ms)
 {
-	if (newest_ms > s->gone_ms)
-		s->gone_ms = newest_ms;
+	s->gone_ms = MAX(s->gone_ms, newest_ms);
 }
 
 void store_note_unnamed(struct store *s, int64_t newest_ms)
 {
 	store_note_gone(s, newest_ms);
-	if (newest_ms > s->unnamed_ms)
-		s->unnamed_ms = newest_ms;
+	s->unnamed_ms = MAX(s->unnamed_ms, newest_ms);
 }
 
 static void unlist(struct store *s, struct origin *run)
@@ -359,8 +357,7 @@ static void drop_oldest(struct store *s, struct origin *run, uint64_t n)
 	forget_ids(s, e, n);
 	/* Without memory it says too much, and is Not Found when asked for. */
 	(void)!ranges_remove(&run->held, gone.first, gone.last);
-	if (gone.last > run->gone)
-		run->gone = gone.last;
+	run->gone = MAX(run->gone, gone.last);
 	list_revised(s, run);
 	count_unacked(s, run, gone, -1);
 	unsaved_note_lost(&s->unsaved,

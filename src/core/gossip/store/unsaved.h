@@ -7,6 +7,8 @@
 #include "base/buf.h"
 #include "core/gossip/store/origins.h"
 
+#include <sys/param.h>
+
 #define UNSAVED_URGENT (UINT64_C(1) << 20) /* bytes; they are saved at once */
 
 struct unsaved {
@@ -24,8 +26,7 @@ struct unsaved {
 
 static inline void unsaved_note_lost(struct unsaved *u, int64_t position)
 {
-	if (position > u->lost)
-		u->lost = position;
+	u->lost = MAX(u->lost, position);
 }
 
 void unsaved_free(struct unsaved *u);
