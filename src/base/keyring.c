@@ -21,10 +21,13 @@ bool key_id_equal(const struct key_id *a, const struct key_id *b)
 	return memcmp(a->b, b->b, sizeof a->b) == 0;
 }
 
-void key_id_format(const struct key_id *id, char out[KEY_ID_TEXT + 1])
+struct key_id_text key_id_text(const struct key_id *id)
 {
+	struct key_id_text t;
+
 	for (unsigned i = 0; i < KEY_ID_BYTES; i++)
-		snprintf(out + 2 * (size_t)i, 3, "%02x", id->b[i]);
+		snprintf(t.s + 2 * (size_t)i, 3, "%02x", id->b[i]);
+	return t;
 }
 
 /* One line without its end. */

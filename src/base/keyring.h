@@ -34,7 +34,10 @@ struct keyring {
 /* The id is the begin of BLAKE2b-128 of "id", keyed with the key. */
 struct key_id key_id_of(const uint8_t secret[KEY_BYTES]);
 bool key_id_equal(const struct key_id *a, const struct key_id *b);
-void key_id_format(const struct key_id *id, char out[KEY_ID_TEXT + 1]);
+struct key_id_text {
+	char s[KEY_ID_TEXT + 1];
+};
+struct key_id_text key_id_text(const struct key_id *id);
 
 /* ERR_SYNTAX, ERR_RANGE (no key, or too many): *line is where, counted from 1,
  * or 0, and *why says what; the ring is empty then. */

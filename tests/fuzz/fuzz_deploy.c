@@ -143,11 +143,8 @@ static void try_machine_key(const char *text)
 
 static void try_status(const char *text)
 {
-	char id[KEY_ID_TEXT + 1];
-
-	key_id_format(&keys.v[0].id, id);
 	if (report_status_has(text, &keys))
-		assert_non_null(strstr(text, id));
+		assert_non_null(strstr(text, key_id_text(&keys.v[0].id).s));
 }
 
 /* Checks that the signed bytes alone determine a command, and that they name

@@ -247,17 +247,18 @@ static int await(struct exclusion *x)
 
 static void print_doubts(struct exclusion *x)
 {
-	char error[ERROR_MAX], time[CLOCK_TEXT_MAX];
+	char error[ERROR_MAX];
 	bool same_day = false;
 
 	FORMAT(error, "%s", error_text());
 	for (size_t i = 0; i < x->late.count; i++) {
 		const struct key_entry *e = &x->late.at[i];
 
-		clock_format((int64_t)MIN(e->time, INT64_C(1) << 47), time);
 		SAY("a key of %s was first seen at %.19sZ, after --since; "
 		    "if it is genuine, add --keep %s=%s",
-		    e->name, time, e->name, e->key);
+		    e->name,
+		    clock_text((int64_t)MIN(e->time, INT64_C(1) << 47)).s,
+		    e->name, e->key);
 		same_day |= e->time < x->order.since_ms + DAY_MS;
 	}
 	if (same_day && strchr(x->a->since, '-') != NULL &&

@@ -6,17 +6,14 @@
 bool known_parse(const char *text, const struct notice *n,
 		 const struct member_key *key, struct known *out)
 {
-	char id[KEY_ID_TEXT + 1];
-
 	*out = (struct known){ 0 };
 	if (notice_brings(n, key))
 		out->inherited = n->machines.count;
 	for (size_t i = 0; i < out->inherited; i++)
 		key_list_add(&out->all, &n->machines.at[i]);
-	key_id_format(&key->id, id);
 	if (!text_skip(&text, HEADER))
 		return *text == '\0';
-	if (!text_skip(&text, id) ||
+	if (!text_skip(&text, key_id_text(&key->id).s) ||
 	    (text_skip(&text, "\n") && key_list_parse(&out->all, &text, SEEN) &&
 	     *text == '\0'))
 		return true;
@@ -27,10 +24,7 @@ bool known_parse(const char *text, const struct notice *n,
 void known_format(const struct known *k, const struct member_key *key,
 		  struct buf *out)
 {
-	char id[KEY_ID_TEXT + 1];
-
-	key_id_format(&key->id, id);
-	buf_fmt(out, HEADER "%s\n", id);
+	buf_fmt(out, HEADER "%s\n", key_id_text(&key->id).s);
 	key_list_format(&k->all, k->inherited, SEEN, out);
 }
 

@@ -139,8 +139,8 @@ bool report_status_has(const char *status, const struct keyring *keys)
 	struct answer_field links = answer_field(status, "keys");
 
 	for (size_t i = 0; i < keys->n; i++)
-		key_id_format(&keys->v[i].id,
-			      stpcpy(ids + strlen(ids), i > 0 ? " " : ""));
+		strcpy(stpcpy(ids + strlen(ids), i > 0 ? " " : ""),
+		       key_id_text(&keys->v[i].id).s);
 	for (char *rest = links.s, *id;
 	     *links.s != '\0' && (id = strsep(&rest, " ")) != NULL;)
 		if (!text_lists(ids, ' ', id, strlen(id)))

@@ -201,13 +201,9 @@ static const char *compare(const struct config *c, const void *ids, size_t n)
 	struct key_id own[KEYRING_MAX];
 	size_t count = keys_peek(c->security.key_file, own);
 
-	for (size_t i = 0; i < count; i++) {
-		char text[KEY_ID_TEXT + 1];
-
-		key_id_format(&own[i], text);
-		if (memmem(ids, n, text, KEY_ID_TEXT) != NULL)
+	for (size_t i = 0; i < count; i++)
+		if (memmem(ids, n, key_id_text(&own[i]).s, KEY_ID_TEXT) != NULL)
 			return NULL;
-	}
 	return count > 0 ? "the daemon has another key" : NULL;
 }
 

@@ -33,7 +33,6 @@ static void tell_keys(void *member, struct figures *f)
 	figures_text(f, "key_ids", ids);
 	figures_open(f, &group, "key");
 	for (; n > 0; n -= same) {
-		char id[KEY_ID_TEXT + 1];
 		struct key_id last = v[n - 1];
 		size_t rest = 0;
 
@@ -41,8 +40,7 @@ static void tell_keys(void *member, struct figures *f)
 			if (!key_id_equal(&v[i], &last))
 				v[rest++] = v[i];
 		same = n - rest;
-		key_id_format(&last, id);
-		figures_part(f, id, same);
+		figures_part(f, key_id_text(&last).s, same);
 	}
 	figures_close(f);
 }

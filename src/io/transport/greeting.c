@@ -25,10 +25,7 @@ static enum err receive(int fd, uint8_t *out, size_t n, int64_t deadline_ms)
 
 static enum err not_ours(struct greeted *out, const char *what)
 {
-	char id[KEY_ID_TEXT + 1];
-
-	key_id_format(&out->key, id);
-	snprintf(out->why, sizeof out->why, what, id);
+	snprintf(out->why, sizeof out->why, what, key_id_text(&out->key).s);
 	return ERR_KEY;
 }
 

@@ -357,7 +357,7 @@ void keys_ids(struct keys *k, char ids[KEYS_IDS_MAX])
 
 		if (i > 0)
 			at[-1] = ' ';
-		key_id_format(&ring.v[i].id, at);
+		strcpy(at, key_id_text(&ring.v[i].id).s);
 	}
 	keyring_wipe(&ring);
 }

@@ -263,12 +263,11 @@ static bool tell_peer(struct plan *p, char *command, const char *expected)
 void services_load_key(struct plan *p)
 {
 	int64_t deadline_ms = clock_ms() + RELOAD_MS;
-	char id[KEY_ID_TEXT + 1];
+	struct key_id_text id = key_id_text(&p->keys.v[0].id);
 
-	key_id_format(&p->keys.v[0].id, id);
 	while (!p->peer_has_key && clock_ms() < deadline_ms &&
 	       tell_peer(p, "reload", ""))
-		p->peer_has_key = tell_peer(p, "key-status", id);
+		p->peer_has_key = tell_peer(p, "key-status", id.s);
 }
 
 static void print_update(struct plan *p)

@@ -73,7 +73,6 @@ TEST(refuses_what_is_none)
 TEST(finds_a_key_by_its_id)
 {
 	static const struct key_id other = { { 1 } };
-	char text[KEY_ID_TEXT + 1];
 	struct keyring r;
 
 	assert_parses(KEY_1 "\n" KEY_2, 2 * KEY_TEXT + 1, &r, ERR_OK, 0, "");
@@ -81,8 +80,7 @@ TEST(finds_a_key_by_its_id)
 	assert_null(keyring_find(&r, &other));
 	assert_false(key_id_equal(&r.v[0].id, &r.v[1].id));
 	/* hashlib.blake2b(b"id", key=bytes([1] * 32), digest_size=16) */
-	key_id_format(&r.v[0].id, text);
-	assert_string_equal(text, "2988cf6a94520c40");
+	assert_string_equal(key_id_text(&r.v[0].id).s, "2988cf6a94520c40");
 }
 
 TEST(makes_a_new_key_each_time)
