@@ -85,11 +85,6 @@ static enum err seed_refuse(struct config *c, const char *name,
 	return err;
 }
 
-static bool is_wildcard_host(const char *host)
-{
-	return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
-}
-
 static enum err seed_set(struct config *c, const char *name, const char *value,
 			 const char **why)
 {
@@ -104,7 +99,7 @@ static enum err seed_set(struct config *c, const char *name, const char *value,
 	err = config_hostport(value, false, seed.host, &seed.port);
 	if (err != ERR_OK)
 		return seed_refuse(c, name, value, err, why);
-	if (is_wildcard_host(seed.host)) {
+	if (strcmp(seed.host, "0.0.0.0") == 0 || strcmp(seed.host, "::") == 0) {
 		*why = "peers cannot connect to a wildcard address; to listen "
 		       "on one, start the seed with -l HOST:PORT";
 		return ERR_RANGE;

@@ -6,11 +6,6 @@
 
 #include <stdio.h>
 
-void chatter_init(struct chatter *c, struct peer *p)
-{
-	*c = (struct chatter){ .peer = p, .said_ms = clock_ms() };
-}
-
 /* 0: silent. */
 static int64_t interval_ms(const struct chatter *c)
 {

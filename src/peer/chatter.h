@@ -11,7 +11,6 @@ struct chatter {
 	uint64_t number;
 };
 
-void chatter_init(struct chatter *c, struct peer *p);
 /* Milliseconds until the next message, -1: never; as poll takes it. */
 int chatter_wait(const struct chatter *c);
 /* Says it if it is time. */

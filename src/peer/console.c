@@ -52,12 +52,6 @@ static void show_message(struct buf *b, const struct history_entry *e,
 	message_clear(&m);
 }
 
-static void message_json(struct buf *b, const struct history_entry *e)
-{
-	output_json(b, &e->v, e->v.batch->hops);
-	buf_fmt(b, ",\"sent\":%s}\n", e->sent ? "true" : "false");
-}
-
 static int show_messages(void *ctx, const struct prompt_request *q,
 			 struct buf *b)
 {
@@ -69,10 +63,13 @@ static int show_messages(void *ctx, const struct prompt_request *q,
 	if (!q->json)
 		buf_fmt(b, "%u message%s\n", n, n == 1 ? "" : "s");
 	for (unsigned i = 0; i < n; i++) {
-		if (q->json)
-			message_json(b, &v[i]);
-		else
+		if (q->json) {
+			output_json(b, &v[i].v, v[i].v.batch->hops);
+			buf_fmt(b, ",\"sent\":%s}\n",
+				v[i].sent ? "true" : "false");
+		} else {
 			show_message(b, &v[i], q->terminal ? &names : NULL);
+		}
 		batch_release(v[i].v.batch);
 	}
 	snapshot_free(&names);

@@ -96,12 +96,11 @@ static int keep_alive(struct peer *p, struct heartbeat *beat, int64_t *mark_ms)
 /* Until a signal or a part of the peer wants it to end. */
 static void run(struct peer *p, struct member_hooks *members, int signal_fd)
 {
-	struct chatter chatter;
+	struct chatter chatter = { .peer = p, .said_ms = clock_ms() };
 	struct heartbeat beat;
 	int64_t mark_ms = 0;
 
 	heartbeat_init(&beat);
-	chatter_init(&chatter, p);
 	for (;;) {
 		struct pollfd fds[3 + RUNTIME_FDS] = {
 			{ .fd = signal_fd, .events = POLLIN },

@@ -68,11 +68,6 @@ static void write_address(struct writer *w, const struct addr *a)
 	b->data[b->len++] = '"';
 }
 
-static void write_hash(struct writer *w, const struct hash *h)
-{
-	write_text(w, hash_text(*h).s);
-}
-
 static void write_name(struct writer *w, const char *name)
 {
 	if (network_is_name(name, strnlen(name, NETWORK_MAX)))
@@ -219,7 +214,7 @@ static void write_value(struct writer *w, const struct field *f,
 		write_address(w, at);
 		break;
 	case KIND_HASH:
-		write_hash(w, at);
+		write_text(w, hash_text(*(const struct hash *)at).s);
 		break;
 	case KIND_NAME:
 		write_name(w, at);

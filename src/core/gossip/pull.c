@@ -51,13 +51,6 @@ static int64_t answer_within(const struct step *s, const struct want *t)
 
 /* --- what is lost ----------------------------------------------------- */
 
-static void unask(struct step *s, struct want *t)
-{
-	if (t->asked != LINK_NONE)
-		s->g->links[t->asked].asked -= (unsigned)want_size(t);
-	t->asked = LINK_NONE;
-}
-
 /* Without memory more than first .. last has to be forgotten: the links that
  * have it shall say so again. */
 static void unwant(struct step *s, struct want *t, uint64_t first,
@@ -424,7 +417,9 @@ static void decide(struct step *s, struct want *t, struct asks *asks)
 			return;
 		}
 	}
-	unask(s, t);
+	if (t->asked != LINK_NONE)
+		s->g->links[t->asked].asked -= (unsigned)want_size(t);
+	t->asked = LINK_NONE;
 	if (have == 0) {
 		on_hopeless(s, t);
 	} else if (s->g->choked) {

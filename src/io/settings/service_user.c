@@ -131,13 +131,6 @@ static bool is_hidden_credential(const char *path)
 	       access(path, R_OK) != 0;
 }
 
-static void skip_credentials(struct options *o)
-{
-	o->skip_key = is_hidden_credential(o->config.security.key_file);
-	if (is_hidden_credential(o->config.http.token_file))
-		*o->config.http.token_file = '\0';
-}
-
 static int become(const char *program, uid_t uid, gid_t gid)
 {
 	if (initgroups(SERVICE_USER, gid) == 0 && setgid(gid) == 0 &&
@@ -156,7 +149,9 @@ int service_user_prepare(struct options *o)
 	bool owns_key, diagnoses;
 
 	if (o->check)
-		skip_credentials(o);
+		o->skip_key = is_hidden_credential(o->config.security.key_file);
+	if (o->check && is_hidden_credential(o->config.http.token_file))
+		*o->config.http.token_file = '\0';
 	if (o->check || o->doctor || o->list || o->map || o->members ||
 	    o->trace)
 		user = getpwnam(SERVICE_USER);

@@ -29,12 +29,6 @@ void work_touch(struct work *w, struct link *l)
 		w->touched[w->n++] = link_hold(l);
 }
 
-void work_flush(struct work *w)
-{
-	for (size_t i = 0; i < w->n; i++)
-		link_flush(w->touched[i]);
-}
-
 void work_release(struct work *w)
 {
 	for (size_t i = 0; i < w->n; i++)
@@ -698,7 +692,9 @@ void hub_end(struct hub *h, struct work *w)
 	if (h->journal_fd >= 0 && node_urgency(h->node) > h->journal_knows)
 		wake_once(&h->journal_fd);
 	mutex_unlock(&h->mu);
-	work_flush(w);
+	/* Without the lock: sends what the sockets take. */
+	for (size_t i = 0; i < w->n; i++)
+		link_flush(w->touched[i]);
 	for (size_t i = 0; i < sub_count; i++)
 		sub_notify(h->subs[i].sub);
 }

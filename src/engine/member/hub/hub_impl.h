@@ -119,8 +119,7 @@ void hub_view_locked(struct hub *h, int64_t now_ms, const struct msg_look *m,
 
 /* Remembers a link that was given something to send. */
 void work_touch(struct work *w, struct link *l);
-/* Without the lock: sends what the sockets take; lets the links go. */
-void work_flush(struct work *w);
+/* Without the lock: lets the links go. */
 void work_release(struct work *w);
 
 /* After hub_end: waits for neighbors that do not take what a reader forwarded.
