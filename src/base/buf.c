@@ -279,6 +279,12 @@ void buf_json(struct buf *b, const void *bytes, size_t n)
 		escape_line_breakers(b, start);
 }
 
+void buf_json_after(struct buf *b, const char *prefix, const char *text)
+{
+	buf_str(b, prefix);
+	buf_json(b, text, strlen(text));
+}
+
 /* Line and paragraph separators, and what turns the direction of text: with
  * those a line can look like two, or like another one. */
 static bool misleads(const unsigned char *p, size_t len)

@@ -95,8 +95,7 @@ static void put_about(struct buf *b, const char *text)
 {
 	struct about about = about_split(text);
 
-	buf_str(b, ",\"name\":");
-	buf_json(b, about.name, strlen(about.name));
+	buf_json_after(b, ",\"name\":", about.name);
 	buf_str(b, ",\"tags\":");
 	about_tags_json(about.tags, b);
 }

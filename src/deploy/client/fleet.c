@@ -226,10 +226,8 @@ static void add_json(struct buf *out, const struct machine *m,
 		buf_str(out,
 			"\"serial\":null,\"since_ms\":null,\"changed\":null");
 	buf_fmt(out, ",\"absent\":%s", m->absent ? "true" : "false");
-	if (*r->aside != '\0') {
-		buf_str(out, ",\"aside\":");
-		buf_json(out, r->aside, strlen(r->aside));
-	}
+	if (*r->aside != '\0')
+		buf_json_after(out, ",\"aside\":", r->aside);
 	buf_str(out, *r->aside != '\0' ? "}" : ",\"aside\":null}");
 }
 

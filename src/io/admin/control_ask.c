@@ -326,8 +326,7 @@ static enum err call(struct question q, const char *command, int *status,
 	size_t bytes = 0;
 	enum err e;
 
-	buf_str(&q.request, "{\"command\":");
-	buf_json(&q.request, command, strlen(command));
+	buf_json_after(&q.request, "{\"command\":", command);
 	buf_str(&q.request, ",\"json\":true}\n");
 	e = q.request.failed ? ERR_NOMEM : talk(&q);
 	if (e == ERR_OK &&

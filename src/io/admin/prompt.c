@@ -54,10 +54,8 @@ static void help_row(const char *usage, const char *help, bool json,
 		buf_fmt(out, "  %-*s%s\n", USAGE_COLUMN, usage, help);
 		return;
 	}
-	buf_str(out, "{\"command\":");
-	buf_json(out, usage, strlen(usage));
-	buf_str(out, ",\"help\":");
-	buf_json(out, help, strlen(help));
+	buf_json_after(out, "{\"command\":", usage);
+	buf_json_after(out, ",\"help\":", help);
 	buf_str(out, "}\n");
 }
 

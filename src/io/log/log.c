@@ -101,20 +101,14 @@ static void format_text(struct buf *b, const char *time, const struct event *e)
 	}
 }
 
-static void add_member(struct buf *b, const char *name, const char *value)
-{
-	buf_str(b, name);
-	buf_json(b, value, strlen(value));
-}
-
 static void format_json(struct buf *b, const char *time, const struct event *e)
 {
-	add_member(b, "{\"time\":", time);
-	add_member(b, ",\"level\":", level_names[e->level]);
-	add_member(b, ",\"way\":", way_names[e->way]);
-	add_member(b, ",\"event\":", e->what);
+	buf_json_after(b, "{\"time\":", time);
+	buf_json_after(b, ",\"level\":", level_names[e->level]);
+	buf_json_after(b, ",\"way\":", way_names[e->way]);
+	buf_json_after(b, ",\"event\":", e->what);
 	if (e->who != NULL)
-		add_member(b, ",\"who\":", e->who);
+		buf_json_after(b, ",\"who\":", e->who);
 	buf_str(b, ",\"text\":");
 	buf_json_visible(b, e->details, e->details_bytes);
 	buf_char(b, '}');

@@ -59,8 +59,7 @@ static void print_list_json(struct buf *b, const struct config_seed *seed,
 			    const struct addr *who,
 			    const struct msg_peer_list *list)
 {
-	buf_str(b, "{\"seed\":");
-	buf_json(b, seed->name, strlen(seed->name));
+	buf_json_after(b, "{\"seed\":", seed->name);
 	buf_str(b, ",\"address\":\"");
 	if (addr_is_none(who))
 		buf_str(b, hostport_text(seed->host, seed->port).s);
