@@ -5,7 +5,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
 /* The head: version (8 bytes), deleted (1), and the lengths of the key (1), the
  * writer (1) and the data (4). Numbers are big-endian. */

@@ -8,7 +8,6 @@
 #include "io/os/clock.h"
 #include "io/os/spawn.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/param.h>

@@ -10,7 +10,6 @@
 #include "io/log/figures.h"
 #include "engine/member/member.h"
 #include "wire/file_ref.h"
-#include "wire/record.h"
 
 struct content_owner {
 	void *ctx;

@@ -11,8 +11,6 @@
 #include "engine/member/hub/hub.h"
 #include "engine/member/seeds.h"
 
-#include <string.h>
-
 #define HEAD_START_MS 200 /* for each witness, before the next is asked too */
 /* The same for a seed's port, and for all witnesses together. Old ones cannot
  * tell, so the survey often comes to one that is down. */

@@ -4,7 +4,6 @@
 #include "io/os/clock.h"
 #include "io/os/files.h"
 #include "io/os/waker.h"
-#include "engine/member/hub/hub_journal.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,6 @@
 #include "io/transport/framed.h"
 
 #include "io/net/sock.h"
-#include "wire/codec.h"
 
 #include <poll.h>
 #include <sys/socket.h>

@@ -10,7 +10,6 @@
 #include "engine/roster/census.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,6 @@
 #include "io/os/files.h"
 #include "peer/cmd/applied.h"
 #include "peer/cmd/files.h"
-#include "peer/cmd/query.h"
 #include "peer/cmd/value_hints.h"
 #include "peer/cmd/waiting.h"
 #include "wire/json_line.h"
