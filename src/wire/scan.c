@@ -224,12 +224,6 @@ static inline place scan_digits(struct scan *s, place p)
 	return end > p ? end : refuse(s, "bad number");
 }
 
-static place scan_exponent(struct scan *s, place p)
-{
-	p += is_at(s, p, '+') || is_at(s, p, '-');
-	return scan_digits(s, p);
-}
-
 static place scan_number(struct scan *s, place p)
 {
 	place first = p;
@@ -242,8 +236,10 @@ static place scan_number(struct scan *s, place p)
 	p = is_at(s, p, '0') ? p + 1 : scan_digits(s, p);
 	if (p != NULL && is_at(s, p, '.'))
 		p = scan_digits(s, p + 1);
-	if (p != NULL && (is_at(s, p, 'e') || is_at(s, p, 'E')))
-		p = scan_exponent(s, p + 1);
+	if (p != NULL && (is_at(s, p, 'e') || is_at(s, p, 'E'))) {
+		p += is_at(s, p + 1, '+') || is_at(s, p + 1, '-');
+		p = scan_digits(s, p + 1);
+	}
 	if (p != NULL && p - first > SCAN_NUMBER_MAX)
 		return refuse(s, "number too long");
 	return p;

@@ -74,14 +74,6 @@ static void note_answer(struct member *me, const struct dial_job *j,
 	why_stranger(me, &j->to, r->network);
 }
 
-static void on_failure(struct member *me, const struct dial_job *j,
-		       const char *why)
-{
-	log_event(me->log, LOG_INFO, KIND_PEER, WAY_NONE, "unreachable", &j->to,
-		  "%s", why);
-	evidence_note(me->evidence, &j->to, "dialed: %s", why);
-}
-
 static void run_dial(struct job *job, struct waker *w, bool stopped)
 {
 	struct dial_job *j = (struct dial_job *)job;
@@ -99,8 +91,13 @@ static void run_dial(struct job *job, struct waker *w, bool stopped)
 		note_answer(me, j, d.reply, d.rtt_ms);
 		me->dialed(me, &d, &t);
 	} else {
-		if (e != ERR_STOPPED)
-			on_failure(me, j, e == ERR_KEY ? t.why : err_text(e));
+		const char *why = e == ERR_KEY ? t.why : err_text(e);
+
+		if (e != ERR_STOPPED) {
+			log_event(me->log, LOG_INFO, KIND_PEER, WAY_NONE,
+				  "unreachable", &j->to, "%s", why);
+			evidence_note(me->evidence, &j->to, "dialed: %s", why);
+		}
 		if (e == ERR_KEY)
 			(void)!eventfd_write(me->no_key_fd, 1);
 		if (t.fd >= 0) /* first: the node may dial the next at once */

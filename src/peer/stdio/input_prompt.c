@@ -84,17 +84,12 @@ static bool next_edited(struct input *in, struct line *line)
 	}
 }
 
-static bool next_command(struct input *in, struct line *line)
-{
-	return in->editor != NULL ? next_edited(in, line)
-				  : next_lines(in, line, 1) > 0;
-}
-
 static void run_commands(struct input *in)
 {
 	struct line line = { 0 };
 
-	while (next_command(in, &line)) {
+	while (in->editor != NULL ? next_edited(in, &line)
+				  : next_lines(in, &line, 1) > 0) {
 		if (!console_line(in->peer, line.text, line.bytes))
 			return;
 		show_prompt(in);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -197,13 +198,6 @@ static void end_output(struct output *o, int error)
 	peer_finish(o->config.peer, gone ? EXIT_DONE : EXIT_OUTPUT);
 }
 
-static ssize_t write_some(struct output *o, const char *p, size_t n)
-{
-	if (o->is_socket)
-		return send(o->fd, p, n, MSG_DONTWAIT | MSG_NOSIGNAL);
-	return write(o->fd, p, n);
-}
-
 enum wrote {
 	WROTE_ALL,  /* of what is formatted */
 	WROTE_PART, /* stdout may take more */
@@ -213,9 +207,11 @@ enum wrote {
 
 static enum wrote write_piece(struct output *o)
 {
-	size_t n = o->out.len - o->done;
-	ssize_t w = write_some(o, o->out.data + o->done,
-			       n < o->write_max ? n : o->write_max);
+	const char *p = o->out.data + o->done;
+	size_t n = MIN(o->out.len - o->done, o->write_max);
+	ssize_t w = o->is_socket
+			    ? send(o->fd, p, n, MSG_DONTWAIT | MSG_NOSIGNAL)
+			    : write(o->fd, p, n);
 
 	if (w < 0 && errno == EAGAIN)
 		return WROTE_NONE;
