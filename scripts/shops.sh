@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016,SC2154 # the containers' shells expand them; systemd.sh sets $package
 
 # remote HEADING: the page's commands, with the time of the loss.
-remote() { recipe "$1" remote | sed "s/2026-12-20/${loss-}/"; }
+remote() { recipe "$1" remote | sed "s/2026-12-20T18:00Z/${loss-}/"; }
 
 # timed WHAT COMMAND...
 timed() {

@@ -64,7 +64,7 @@ def test_a_machine_is_excluded_and_readmitted(net, monkeypatch):
     ann = Operator(net, monkeypatch, "alpha", "shop17", "shop18")
     alpha, shop17, shop18 = ann.site.hosts
     thief = ann.site.add("thief")
-    loss = {"2026-12-20": next_second()}
+    loss = {"2026-12-20T18:00Z": next_second()}
     for heading in exclude, laptop, retire:
         assert re.search("^shop17 +excluded", ann.follow(heading, loss), re.M)
         assert alpha.key() == shop18.key() != shop17.key()
