@@ -179,11 +179,11 @@ EXPECTED["0.7.0"] = {
         "its trace of system calls misses renameat" for what in ("a_key", "its_machine_key")
 }
 OLD_VERSIONS = "it expects replaced content to be gone, which now stays for a week"
-for version in "0.6.0", "0.7.0":
-    EXPECTED[version] |= dict.fromkeys((
-        "test_file_receipts.py::test_a_receipt_stands_for_stored_and_for_erased_content[direct]",
-        "test_file_receipts.py::test_a_receipt_stands_for_stored_and_for_erased_content[delegated]",
-    ), OLD_VERSIONS) | {
+for version, without_key in ("0.6.0", "relayed"), ("0.7.0", "delegated"):
+    EXPECTED[version] |= {
+        f"test_file_receipts.py::test_a_receipt_stands_for_stored_and_for_erased_content[{how}]":
+            OLD_VERSIONS for how in ("direct", without_key)
+    } | {
         "test_deploy_command_line.py::"
         f"test_completion_offers_what_is_expected_at_the_cursor[{shell}]":
             "the commands `check` and `run` are new" for shell in ("bash", "zsh")}
