@@ -196,7 +196,10 @@ EXPECTED["0.7.0"] |= dict.fromkeys((
     "test_a_deletion_or_a_lack_of_room_removes_the_old_content[deletion-True]",
     "test_file_versions.py::test_a_deletion_or_a_lack_of_room_removes_the_old_content[room-True]",
     "test_file_versions.py::test_a_base_gives_up_its_room_after_an_hour",
-), OLD_VERSIONS)
+), OLD_VERSIONS) | dict.fromkeys((
+    "test_house.py::test_manual_pages_and_completion_know_all_words_and_every_example_works",
+    "test_words.py::test_each_task_has_a_screen_of_help_a_section_and_a_valid_example",
+), "it looks for the new option --current in the old manual")
 for version in "0.5.0", "0.6.0", "0.7.0":
     for shell in "bash", "zsh":
         EXPECTED[version][
