@@ -149,7 +149,7 @@ static void pass(int64_t ms)
 /* Two peers are there; the roster has not asked yet. */
 static int set_up(void **state)
 {
-	struct roster_host host = { &w.events, note, dial, 7 };
+	struct roster_host host = { &w.events, note, dial, .salt = 7 };
 
 	(void)state;
 	memset(&w, 0, sizeof w);
