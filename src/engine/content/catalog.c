@@ -333,16 +333,15 @@ int catalog_reserve(struct content *c, uint64_t bytes)
 	return 0;
 }
 
-void catalog_limit_spare(struct content *c, uint64_t spare)
+void catalog_limit_spare(struct content *c, uint64_t spare, uint64_t leaving)
 {
-	uint64_t quota = c->me->config->store.files_quota;
-	int64_t room = folder_room(c);
+	uint64_t quota = c->me->config->store.files_quota + leaving;
+	int64_t room = folder_room(c), wanted = (int64_t)(spare - leaving);
 
 	if (c->used > quota)
 		(void)previous_trim(c, c->used - quota);
-	else if ((int64_t)spare > room)
-		(void)previous_trim(c,
-				    (uint64_t)((int64_t)spare - room) / 2 + 1);
+	else if (wanted > room)
+		(void)previous_trim(c, (uint64_t)(wanted - room) / 2 + 1);
 }
 
 const char *content_error_text(int error)

@@ -259,7 +259,7 @@ static void expire(struct content *c, struct pass *p, struct blob *b)
 static int pass_locked(struct content *c) NEEDS(c->mu)
 {
 	struct pass p = { clock_ms(), .wait_ms = IDLE_TICK_MS };
-	uint64_t missing = 0, spare = 0;
+	uint64_t missing = 0, spare = 0, leaving = 0;
 	int64_t wall_ms = clock_wall_ms();
 
 	p.fast = uplink_is_fast(&c->uplink, p.now_ms);
@@ -278,6 +278,7 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 		if (b->restart && b->jobs == 0)
 			clear_download(c, b);
 		label_save(c, b);
+		leaving += b->given_up ? b->charged : 0;
 		if (b->keys + b->holds == 0 && !previous_review(c, b, wall_ms))
 			expire(c, &p, b);
 		else if (b->keys + b->holds == 0 && !previous_is_needed(c, b))
@@ -288,7 +289,7 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 	}
 	c->missing = missing;
 	if (spare > 0 && !p.freed)
-		catalog_limit_spare(c, spare);
+		catalog_limit_spare(c, spare, leaving);
 	give_turns_locked(c, &p);
 	if (p.freed) {
 		(void)folder_sync(c->folder);

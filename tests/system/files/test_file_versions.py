@@ -141,11 +141,14 @@ def test_the_oldest_versions_make_room_first(net):
 @pytest.mark.hosts
 @pytest.mark.slow
 def test_old_versions_leave_other_programs_as_much_room_as_they_take(net):
+    """Slow syncs delay the removal of a version, which must not cost another one."""
     net.start_seeds(1)
-    host = ValueHost(net)
+    host = ValueHost(net, faulty_disk=True)
     host.up_on_tmpfs(44)
-    versions(host, 5, 7 * MB)
+    with host.disk("slow", 250):
+        versions(host, 5, 7 * MB)
     host.wait_status(files_bytes=21 * MB)
+    holds(lambda: host.status()["files_bytes"] == 21 * MB, 1.5)
 
 
 @pytest.mark.hosts
