@@ -245,8 +245,8 @@ void catalog_remove(struct content *c, struct blob *b, bool erase);
  * takes them off c->promised. EAGAIN: a removal is about to make room. */
 int catalog_reserve(struct content *c, uint64_t bytes);
 /* Gives up spare versions beyond the quota, or if they take more than the disk
- * has left, because other programs need room too. `leaving` bytes have been
- * given up already, and count as free. */
+ * has left, because other programs need room too. `leaving` bytes are about
+ * to be removed, and count as free. */
 void catalog_limit_spare(struct content *c, uint64_t spare, uint64_t leaving);
 struct content_info catalog_describe(struct content *c, struct blob *b);
 /* Wakes all that wait for a change of state. */

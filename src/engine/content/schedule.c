@@ -236,8 +236,9 @@ static void clear_download(struct content *c, struct blob *b)
 	b->restart = b->discard = false;
 }
 
-/* Removes an unreferenced blob once no crash can bring its record back. */
-static void expire(struct content *c, struct pass *p, struct blob *b)
+/* Removes an unreferenced blob once no crash can bring its record back.
+ * Returns the bytes that it still takes, if they are about to be freed. */
+static uint64_t expire(struct content *c, struct pass *p, struct blob *b)
 {
 	bool due =
 		b->drop_serial != 0
@@ -248,9 +249,11 @@ static void expire(struct content *c, struct pass *p, struct blob *b)
 	if (due && b->jobs == 0) {
 		catalog_remove(c, b, true);
 		p->freed = true;
-	} else if (!due && b->drop_serial != 0) {
-		p->wait_ms = clock_sooner(p->wait_ms, SYNC_TICK_MS);
+		return 0;
 	}
+	if (!due && b->drop_serial != 0)
+		p->wait_ms = clock_sooner(p->wait_ms, SYNC_TICK_MS);
+	return b->drop_serial != 0 ? b->charged : 0;
 }
 
 /* --- the thread --- */
@@ -278,9 +281,8 @@ static int pass_locked(struct content *c) NEEDS(c->mu)
 		if (b->restart && b->jobs == 0)
 			clear_download(c, b);
 		label_save(c, b);
-		leaving += b->given_up ? b->charged : 0;
 		if (b->keys + b->holds == 0 && !previous_review(c, b, wall_ms))
-			expire(c, &p, b);
+			leaving += expire(c, &p, b);
 		else if (b->keys + b->holds == 0 && !previous_is_needed(c, b))
 			spare += blob_footprint(b);
 		else if (blob_is_wanted(b) && !b->restart && !c->closing &&
