@@ -321,7 +321,7 @@ remove_a_message() {
 # purge HOST: apt must name what it leaves, and the manual removes that too.
 purge() {
 	on "$1" "{ $(maintain 'Removing a machine' 1); } 2>&1 | tee said
-		grep -q /etc/seedpeer/key said; [ $1 != alpha ] || grep -q /etc/seedpeer/join said
+		grep -q /etc/seedpeer/key said; grep -q /etc/seedpeer/join said
 		[ -e /etc/sudoers.d/operators ]; ! pgrep seedpeer"
 	on "$1" '! find /etc /run /usr/{bin,share} /var/{lib,log} -name "seedpeer*" | grep .'
 }
