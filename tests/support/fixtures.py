@@ -2,6 +2,7 @@
 what they hand out is in net.py and client.py."""
 
 import faulthandler
+import functools
 import importlib
 import os
 import pty
@@ -9,6 +10,7 @@ import signal
 import struct
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -103,11 +105,19 @@ def seed(net):
     return net.start_seeds(1)[0]
 
 
+@functools.cache
+def compiled_shim(name):
+    with tempfile.NamedTemporaryFile(suffix=".so") as library:
+        subprocess.run([*CC, "-shared", "-fPIC", "-O1", "-o", library.name,
+                        str(Path(__file__).with_name(f"{name}.c")), "-ldl"], check=True)
+        return Path(library.name).read_bytes()
+
+
 def preloaded(name, directory):
     """The environment of a program that this source stands in front of."""
     library = directory / f"{name}.so"
-    subprocess.run([*CC, "-shared", "-fPIC", "-O1", "-o", str(library),
-                    str(Path(__file__).with_name(f"{name}.c")), "-ldl"], check=True)
+    if not library.exists():
+        library.write_bytes(compiled_shim(name))
     # By default ASan refuses to start behind another library.
     asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
     return {"LD_PRELOAD": str(library), "ASAN_OPTIONS": asan}

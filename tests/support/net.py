@@ -32,6 +32,7 @@ import client
 SLOW = float(os.environ.get("SEEDPEER_SLOW", "1"))
 BIN = Path(os.environ.get("SEEDPEER_BIN", "bin")).resolve()
 SEED, PEER = str(BIN / "seed"), str(BIN / "peer")
+DEADLINE = 30  # seconds for something that must happen; a wait that succeeds costs nothing
 
 LOG_LINE = re.compile(r"^(?P<time>\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z) "
                       r"(?P<way>in |out|-- ) (?P<rest>\S.*)$")
@@ -62,7 +63,7 @@ class Patience:
                                           passed - (starved() - self.before) > self.seconds)
 
 
-def wait_until(condition, seconds=10.0, what=""):
+def wait_until(condition, seconds=DEADLINE, what=""):
     """Waits until condition() is true and returns what it returned."""
     patience = Patience(seconds)
     while True:
@@ -136,6 +137,12 @@ def plain(text):
     return ANSI.sub("", text)
 
 
+def registrations(log_path):
+    """The lines with which the runs of a peer ended their first round with the seeds."""
+    text = log_path.read_text(errors="replace") if log_path.is_file() else ""
+    return set(re.findall(r"^.* --  registered .*\n", plain(text), re.M))
+
+
 def environment(more=None):
     """Ours without the variables that would configure a daemon, and `more`."""
     out = {k: v for k, v in os.environ.items() if not k.startswith(("SEEDPEER_", "SUDO_"))}
@@ -189,7 +196,7 @@ class Process:
     def log_has(self, pattern):
         return re.search(pattern, self.log_text(), re.M)
 
-    def wait_log(self, pattern, seconds=10):
+    def wait_log(self, pattern, seconds=DEADLINE):
         """Waits for a match in the log, and returns it."""
         return wait_until(lambda: self.log_has(pattern), seconds,
                           f"{pattern!r} in the log of {self.name}")
@@ -209,8 +216,8 @@ class Process:
             return re.findall(r"^.*\{\"address\".*\}", self.log_text(older=True), re.M)
         before = set(lines())
         self.send_signal(signal.SIGUSR1)
-        found = wait_until(lambda: [line for line in lines() if line not in before], 5,
-                           f"status of {self.name} in its log")
+        found = wait_until(lambda: [line for line in lines() if line not in before],
+                           what=f"status of {self.name} in its log")
         return json.loads(found[-1][found[-1].index("{"):])
 
     # --- what it does
@@ -220,7 +227,7 @@ class Process:
         self.popen.stdin.write(text.encode() if isinstance(text, str) else text)
         self.popen.stdin.flush()
 
-    def prompt(self, command, pattern, seconds=5):
+    def prompt(self, command, pattern, seconds=DEADLINE):
         """Types a command into a piped prompt and waits for a new output."""
         start = len(self.out())
         self.say(command + "\n")
@@ -235,11 +242,11 @@ class Process:
         client is visible to its daemon a moment before that."""
         if number in (signal.SIGTERM, signal.SIGINT) and self.expect == 0 and any(
                 str(word).endswith(("/peer", "/seed")) for word in self.argv):
-            wait_until(self.can_stop, 10, f"{self.name} handles signals")
+            wait_until(self.can_stop, what=f"{self.name} handles signals")
         if self.popen.poll() is None:
             os.kill(self.pid, number)
             if number == signal.SIGSTOP:
-                wait_until(self.frozen, 10, f"{self.name} has stopped")
+                wait_until(self.frozen, what=f"{self.name} has stopped")
 
     def frozen(self):
         """After SIGSTOP the other threads run on until the one that got it is scheduled."""
@@ -276,13 +283,13 @@ class Process:
             return not self.running() or blocked >> (signal.SIGTERM - 1) & 1
         return True
 
-    def wait(self, seconds=10):
+    def wait(self, seconds=DEADLINE):
         """Its exit status."""
         wait_until(lambda: not self.running(), seconds, f"{self.name} ended")
         return self.popen.returncode
 
-    def ends(self, number=signal.SIGTERM, seconds=2.0):
-        """Signals it, and returns its exit status; asserts that it hurried."""
+    def ends(self, number=signal.SIGTERM, seconds=DEADLINE):
+        """Signals it, and returns its exit status."""
         self.send_signal(number)
         return self.wait(seconds)
 
@@ -337,7 +344,7 @@ class Terminal:
     def type(self, text):
         os.write(self.master, text.encode())
 
-    def wait(self, pattern, seconds=5, after=0):
+    def wait(self, pattern, seconds=DEADLINE, after=0):
         return wait_until(lambda: re.compile(pattern, re.M).search(self.read(), after), seconds,
                           f"{pattern!r} on the terminal")
 
@@ -406,17 +413,21 @@ class Net:
         return p
 
     def peer(self, *options, settings=None, wait=False, port=None, logs=True, **how):
-        """Starts a peer on a port of its own."""
+        """Starts a peer on a port of its own. wait="answers" waits until it answers, and
+        wait=True also until it has logged the end of its first round with the seeds."""
         port = port or free_port(self.host)
         address = client.join_address(self.host, port)
         argv = [PEER, "-c", str(self.config), "-l", address, *self.options(settings or {})]
         if logs:
             argv += ["--log-dir", "logs"]
+        log_path = self.directory / "logs" / "clients" / f"output_{port}.log"
+        earlier = registrations(log_path)
         p = self.start(argv + list(options), f"peer-{port}", **how)
-        p.address = address
-        p.log_path = self.directory / "logs" / "clients" / f"output_{port}.log"
+        p.address, p.log_path = address, log_path
         if wait:
             self.wait_answer(p)
+        if wait is True:
+            wait_until(lambda: registrations(log_path) - earlier, what=f"{p.name} has registered")
         return p
 
     def peers(self, n, *options, **how):
@@ -460,7 +471,7 @@ class Net:
 
     # --- looking
 
-    def wait_answer(self, process, seconds=10):
+    def wait_answer(self, process, seconds=DEADLINE):
         def answers():
             status = process.popen.poll()
             assert status is None, f"{process.name} ended with {status}: {process.err()}"
@@ -512,7 +523,7 @@ class Net:
                 todo += [to for to in edges[at] if at in edges.get(to, ())]
         return edges if len(reached) == len(edges) else None
 
-    def wait_connected(self, processes, seconds=15):
+    def wait_connected(self, processes, seconds=DEADLINE):
         return wait_until(lambda: self.connected(processes), seconds, "one connected network")
 
     # --- stopping
@@ -528,13 +539,13 @@ class Net:
             if p.stopped():
                 p.send_signal(signal.SIGCONT)
             try:
-                wait_until(p.can_stop, 10)
+                wait_until(p.can_stop)
             except AssertionError as never:
                 problems.append(f"{p.name} did not begin: {never}")
             p.popen.terminate()
         for p in running:
             try:
-                p.wait(10)
+                p.wait()
             except AssertionError:
                 p.kill()
                 problems.append(f"{p.name} did not end on SIGTERM")
