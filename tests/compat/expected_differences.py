@@ -213,6 +213,8 @@ for differences in EXPECTED.values():
             differences[f"test_protocol_document.py::{test}[{host}]"] = (
                 "it rejects new fields of Peer Request; peers ignore unknown fields")
 
+EXPECTED["0.8.0"] = {}
+
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
 NOT_RUN = {
     "test_doctor.py::"

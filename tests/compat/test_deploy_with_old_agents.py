@@ -10,7 +10,7 @@ from deploy_lifeline import ALL_WORK, DIRECT, Site, firewall
 from deploy_operator import OperatedFleet, signal_family
 from deploy_reboots import Systemd
 from deploy_solo import Release, Solo, entry, folder
-from net import SLOW, holds
+from net import SLOW, holds, wait_until
 from releases import only, since
 
 
@@ -37,7 +37,7 @@ def test_new_spellings_reach_an_old_agent_and_keep_the_hash_for_a_new_one(net, r
 
 
 @pytest.mark.slow
-@since("0.6.0")
+@only("0.6.0", "0.7.0")
 def test_an_old_agent_is_not_awaited_by_run_and_check(net, released):
     fleet = Solo(net)
     fleet.first.deploy_program = str(released / "bin/deploy")
@@ -48,6 +48,19 @@ def test_an_old_agent_is_not_awaited_by_run_and_check(net, released):
     fleet.restart_agent()
     fleet.run(fleet.note("ran")).expect("0 ok")
     assert fleet.notes() == "ran"
+
+
+@pytest.mark.slow
+@since("0.8.0")
+def test_either_version_answers_run_and_check_of_the_other(net, released):
+    fleet, old = Solo(net), str(released / "bin/deploy")
+    for agent, command in (DEPLOY, old), (old, DEPLOY):
+        fleet.first.deploy_program = agent
+        fleet.restart_agent()
+        fleet.first.deploy_program = command
+        fleet.run(fleet.note("ran")).expect("0 ok")
+        assert fleet.first.deploy("check").returncode == 0
+    assert fleet.notes() == "ran ran"
 
 
 @pytest.mark.slow
@@ -103,7 +116,7 @@ def test_an_agent_installs_its_predecessor(net, released):
 
 @pytest.mark.hosts
 @pytest.mark.slow
-@since("0.6.0")
+@only("0.6.0", "0.7.0")
 def test_an_old_agent_restores_a_release_that_awaits_its_reboot(net, released):
     fleet = Solo(net)
     systemd = Systemd(fleet.work)
@@ -118,11 +131,7 @@ def test_an_old_agent_restores_a_release_that_awaits_its_reboot(net, released):
     holds(lambda: not fleet.app.exists(), 2)
 
 
-@pytest.mark.hosts
-@pytest.mark.slow
-@since("0.6.0")
-def test_the_trial_does_not_pass_over_an_old_agent_that_is_silent(net, released):
-    """It does not say when it begins, so the release may have silenced it."""
+def push_past_a_silent_agent(net, released):
     fleet = OperatedFleet(net, "a", "b")
     a, b = fleet.hosts
     a.stop_agent()
@@ -130,8 +139,26 @@ def test_the_trial_does_not_pass_over_an_old_agent_that_is_silent(net, released)
     a.deploy_program = str(released / "bin/deploy")
     a.start_agent()
     b.wait_agent(a)
+    if released.name not in ("0.6.0", "0.7.0"):
+        run = str(a.ask("--to", str(a.port), "self")[0]["since_ms"])
+        wait_until(lambda: b.stored("progress").get("a", "").endswith(f" {run}"))
     signal_family(a.agent.pid, signal.SIGSTOP)
     try:
-        fleet.release("1", "--wait", 3 * SLOW, on=b).expect("1 no-answer skipped")
+        return fleet.release("1", "--wait", 10 * SLOW, on=b)
     finally:
         signal_family(a.agent.pid, signal.SIGCONT)
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+@only("0.6.0", "0.7.0")
+def test_the_trial_does_not_pass_over_an_old_agent_that_is_silent(net, released):
+    """It does not say when it begins, so the release may have silenced it."""
+    push_past_a_silent_agent(net, released).expect("1 no-answer skipped")
+
+
+@pytest.mark.hosts
+@pytest.mark.slow
+@since("0.8.0")
+def test_the_trial_passes_over_a_released_agent_that_has_not_begun(net, released):
+    push_past_a_silent_agent(net, released).expect("1 no-answer applied")

@@ -5,7 +5,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from releases import NEW, OLD, VERSIONS, only, settings, since
+from net import PEER
+from releases import NEW, OLD, VERSIONS, settings, since
 
 PROGRAMS = pytest.mark.parametrize("program", ["seed", "peer"])
 # Sample values, by a word in the released version's error for an invalid one.
@@ -25,7 +26,7 @@ VALUES = {"FILE": "other.ini", "HOST:PORT": "127.0.0.1:7001", "DIR": "some/where
 # Options that are valid only beside others.
 NEEDS = {"file": ["--send"], "follow": ["--members"], "confirm": ["--send"],
          "ttl": ["--send"], "all": ["--members"], "no-cancel": ["--query", "uptime"],
-         "machine": ["--members"],
+         "machine": ["--members"], "current": ["--members", "--follow"],
          "default": ["--get", "a.b"], "matching": ["--delete"], "batch": ["--query", "uptime"],
          "await-restart": ["--query", "uptime"], "previous": ["download", "a"],
          **dict.fromkeys(["tag", "expect"], ["--send", "--confirm"]),
@@ -147,14 +148,13 @@ def test_no_new_key_stops_a_released_library(net, releases, released):
         assert done.returncode == 0, done.stderr.decode()
 
 
-@only("0.7.0")
 @pytest.mark.parametrize("name", ["relay", "use_relay"])
-def test_a_printed_file_can_be_edited_under_either_name_of_relay(net, releases, name):
+def test_a_printed_file_can_be_edited_under_either_name_of_relay(net, name):
     net.set_up(1)
-    printed = releases.run(NEW, "peer", "print-config").stdout.decode()
+    printed = net.run(PEER, "print-config").stdout.decode()
     assert re.findall(rf"^{name} = (.*)", printed, re.M) == ["auto"]
     net.config.write_text(re.sub(rf"^{name} = .*", f"{name} = no", printed, flags=re.M))
-    edited = told(releases.run(NEW, "peer", "print-config"))
+    edited = told(net.run(PEER, "print-config"))
     assert edited["store.use_relay"] == "no" and "queries.relay" not in edited
 
 

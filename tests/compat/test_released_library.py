@@ -62,7 +62,8 @@ def test_a_c_program_gets_the_same_errors(net, mixed, scene):
 
 @since("0.2.0")
 def test_the_python_module_passes_its_own_tests(net, released, mixed):
+    tests, = (released / "tests/system").rglob("test_python.py")
     done = net.run(sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider",
-                   f"--basetemp={net.directory / 'tmp'}", released / "tests/system/test_python.py",
+                   f"--basetemp={net.directory / 'tmp'}", tests,
                    env={"SEEDPEER_BIN": str(mixed)}, timeout=100)
     assert done.returncode == 0, (done.stdout + done.stderr).decode()
