@@ -1,13 +1,19 @@
 #!/usr/bin/env bash
 # Looks for faults in the files that are newer than release 0.1.0.
 #
-# usage: scripts/lint.sh [--self-test]
+# usage: scripts/lint.sh [--all | --self-test]
 #   C        clang-tidy with the checks in .clang-tidy
 #   shell    shellcheck
 #   Python   flake8; mypy --strict, too, outside of tests/
 #   Markdown   mypy --strict on the Python blocks; those of a page form one program
 #   JavaScript   eslint with the rules in .eslintrc.json
-#   --self-test   proves that each of them finds a fault
+#   --all         clang-tidy also checks the files that have not changed
+#   --self-test   only proves that each linter finds a fault, and that clang-tidy
+#                 gets the right files. Every other run begins with that.
+#
+# clang-tidy is slow, so it checks the files that have changed since the latest
+# release, and those that include one, directly or not. It checks all if that
+# commit is missing, or if its rules differ (see have_rules_changed).
 #
 # Files count that git tracks or would add. Those in scripts/lint-exempt.txt do
 # not: they existed in that release. A file that is moved or split from one of
@@ -18,6 +24,7 @@ set -euo pipefail
 
 PYTHON=/usr/bin/python3 # Debian's flake8 and mypy belong to it
 export NODE_PATH=/usr/share/nodejs # and its eslint finds its modules there
+FAULTY_C='int f(void);\nint f(void)\n{\n\tint *p = 0;\n\treturn *p;\n}\n' # for the self-test
 
 die() {
 	echo "lint: $*" >&2
@@ -35,6 +42,16 @@ need_tools() {
 	done
 	[ ${#lacking[@]} = 0 ] ||
 		die "${lacking[*]} missing; scripts/deps.sh --lint installs what is"
+}
+
+# Another user may own the checkout. A source package gets an empty repository.
+git() {
+	local place=()
+	if [ ! -e .git ]; then
+		command git init -q "$work/.empty"
+		place=(--git-dir="$work/.empty/.git" --work-tree=.)
+	fi
+	command git -c safe.directory="$PWD" -c core.quotePath=false "${place[@]}" "$@"
 }
 
 # language FILE: prints it, by the file's suffix or else by its first line.
@@ -60,7 +77,7 @@ language() {
 # files: prints "LANGUAGE FILE" for each file to check.
 files() {
 	local file kind
-	git -c safe.directory="$PWD" ls-files -co --exclude-standard |
+	git ls-files -co --exclude-standard |
 		grep -vxFf scripts/lint-exempt.txt | sort -u |
 		while read -r file; do
 			[ -f "$file" ] || continue
@@ -69,12 +86,69 @@ files() {
 		done
 }
 
-# compiler_flags: prints those of the Makefile, one per line, without warnings.
+# compiler_flags MAKEFILE: prints its flags, one per line, without warnings.
 compiler_flags() {
 	# shellcheck disable=SC2016 # for make
-	env -u MAKEFLAGS -u MFLAGS make -s BUILD="$work" SAN= \
+	env -u MAKEFLAGS -u MFLAGS make -s -f "$1" BUILD="$work" SAN= \
 		--eval='flags: ; @printf "%s\n" $(ALL_CFLAGS)' flags |
 		grep -v '^-W'
+}
+
+# rules MAKEFILE SCRIPT: prints how they make clang-tidy run. That is the flags, apart
+# from optimization, debugging and the version, and two passages of this script.
+rules() {
+	compiler_flags "$1" | grep -vE '^-([Og]|pipe$|DSEEDPEER_VERSION=)'
+	sed -n '/^write_assertions()/,/^}/p; /^\tfor file in "..c\[@\]}"/,/^\tdone/p' "$2"
+}
+
+# have_rules_changed COMMIT: also true if a .clang-tidy has changed, or if a C file
+# has lost its exemption.
+have_rules_changed() {
+	git show "$1:Makefile" >"$work/old_makefile"
+	git show "$1:scripts/lint.sh" >"$work/old_script"
+	git show "$1:scripts/lint-exempt.txt" | sed 's/^/c /' >"$work/old_exempt"
+	grep -qE '(^|/)\.clang-tidy$' "$work/changed" ||
+		grep -qxFf "$work/old_exempt" "$work/files" ||
+		[ "$(rules Makefile scripts/lint.sh)" != "$(rules "$work"/old_{makefile,script})" ]
+}
+
+# affected: prints the changed files, and those that include one, directly or not.
+# An #include stands for every path that ends with its name, under any condition.
+affected() {
+	{ git grep --untracked -IE '^\s*#\s*include\s*["<]' || [ $? = 1 ]; } | awk -F '["<>]' '
+		function add(path) {
+			hit[path]
+			print path
+			do names[path]; while (sub(/^[^\/]*\//, "", path))
+		}
+		FILENAME != "-" { add($0); next }
+		{ sub(/:.*/, "", $1); sub(/^(.*\/)?\.\.?\//, "", $2); file[++n] = $1; name[n] = $2 }
+		END {
+			do {
+				more = 0
+				for (i = 1; i <= n; i++)
+					if (!(file[i] in hit) && (name[i] in names)) {
+						add(file[i])
+						more = 1
+					}
+			} while (more)
+		}' "$work/changed" -
+}
+
+# c_files [--all]: prints the files for clang-tidy.
+c_files() {
+	local release
+	release=$(scripts/released.sh --latest)
+	if [ $# = 0 ] && git cat-file -e "$release^{commit}" 2>/dev/null; then
+		git diff --name-only --no-renames "$release" -- >"$work/changed"
+		git ls-files -o --exclude-standard >>"$work/changed"
+		if ! have_rules_changed "$release"; then
+			affected >"$work/affected"
+			sed -n 's/^c //p' "$work/files" | { grep -xFf "$work/affected" || :; }
+			return
+		fi
+	fi
+	sed -n 's/^c //p' "$work/files"
 }
 
 # Tells the analyzer that a failed cmocka assertion ends the test.
@@ -117,7 +191,7 @@ check_examples() {
 start_all() {
 	local flags c shell python javascript source file of_unit
 	mapfile -t flags <"$work/compiler_flags"
-	mapfile -t c < <(sed -n 's/^c //p' "$work/files")
+	mapfile -t c <"$work/c_files"
 	mapfile -t shell < <(sed -n 's/^shell //p' "$work/files")
 	mapfile -t python < <(sed -n 's/^python //p' "$work/files")
 	mapfile -t javascript < <(sed -n 's/^javascript //p' "$work/files")
@@ -149,12 +223,13 @@ findings() {
 		END { exit !found }' "$work/files" -
 }
 
-# lint: prints every finding in the tree of the current directory.
+# lint [--all]: prints every finding in the tree of the current directory.
 lint() {
 	local said count broken=0
 	rm -f "$work"/*
 	files >"$work/files"
-	compiler_flags >"$work/compiler_flags" || die 'make does not tell the flags'
+	compiler_flags Makefile >"$work/compiler_flags" || die 'make does not tell the flags'
+	c_files "$@" >"$work/c_files"
 	write_assertions
 	start_all
 	for said in "$work"/*.failed; do
@@ -164,7 +239,8 @@ lint() {
 	touch "$work/findings"
 	sort -u "$work/findings"
 	count=$(sort -u "$work/findings" | wc -l)
-	echo "lint: $(wc -l <"$work/files") files, ${count/#0/no} findings"
+	echo "lint: $(wc -l <"$work/c_files") of $(grep -c '^c ' "$work/files") C files," \
+		"$(grep -vc '^c ' "$work/files") others, ${count/#0/no} findings"
 	[ "$count" = 0 ] && [ $broken = 0 ]
 }
 
@@ -175,25 +251,88 @@ plant() {
 	[ $# = 2 ] || expected+=("$1:.*$3")
 }
 
-# Lints a small tree with a fault for each linter, and the same faults in files that
-# must be ignored.
-self_test() {
-	local c shell python javascript expected=() finding failed=0 said=$work/said
-	c='int f(void);\nint f(void)\n{\n\tint *p = 0;\n\treturn *p;\n}\n'
+# Creates a small repository whose only commit is the latest release, and enters it.
+create_release() {
+	mkdir -p "$work"/{run,tree/{docs,scripts}}
+	cp --parents .clang-tidy .flake8 .eslintrc.json scripts/{lint,released}.sh "$work/tree"
+	cd "$work/tree"
+	work=$work/run
+	plant Makefile 'ALL_CFLAGS = -std=c11 -I. -O2 -DSEEDPEER_VERSION=1\n'
+	plant .gitignore 'ignored.*\ndocs\n'
+	printf '%s\n' old.{c,h,sh,py,js} scripts/{lint,released}.sh >scripts/lint-exempt.txt
+	plant released.c "$FAULTY_C"
+	plant src/rows.def '\n'
+	plant old.h '#include "src/rows.def"\n'
+	plant old.c "#include \"old.h\"\n$FAULTY_C"
+	plant src/b.h '# include "../old.h"\n'
+	plant src/a.c '#include "b.h"\n'
+	plant user.c '#include <src/b.h>\n'
+	command git init -q
+	commit
+	release=$(git rev-parse HEAD)
+}
+
+commit() {
+	git add -A
+	git -c user.name=lint -c user.email=lint@localhost -c commit.gpgSign=false \
+		commit -qnm change
+}
+
+# restore_release: undoes all changes since create_release.
+restore_release() {
+	git reset -q --hard "$release"
+	git clean -qfd
+	echo "| 1.0.0 | \`$release\` |" >docs/formats.md
+}
+
+# selects FILES CHANGE [--all]: after that shell command, clang-tidy gets these files.
+selects() {
+	local got
+	restore_release
+	eval "$2"
+	files >"$work/files"
+	got=$(c_files "${@:3}" | LC_ALL=C sort | xargs)
+	[ "$got" = "$1" ] || die "self-test: after '$2', clang-tidy gets '$got', not '$1'"
+}
+
+test_selection() {
+	local includers='src/a.c src/b.h user.c'
+	local all="released.c $includers"
+	selects '' :
+	selects user.c 'echo >>user.c'
+	selects user.c 'echo >>user.c; commit'
+	selects new.c 'touch new.c ignored.c'
+	selects '' 'echo >>old.c'
+	selects "$includers" 'echo >>src/b.h'
+	selects "$includers" 'echo >>old.h'
+	selects "$includers" 'echo >>src/rows.def'
+	selects "$includers" 'git mv src/rows.def src/moved.def'
+	selects '' 'sed -i "s/-O2/-O0 -g -Wall/; s/VERSION=1/VERSION=2/" Makefile; echo rule: >>Makefile'
+	selects '' 'sed -i "s/^# usage/# Usage/" scripts/lint.sh'
+	selects '' 'rm old.c; sed -i "/old.c/d; /old.py/d" scripts/lint-exempt.txt'
+	selects "$all" : --all
+	selects "$all" 'echo >>.clang-tidy'
+	selects "$all" 'touch src/.clang-tidy'
+	selects "$all" 'sed -i s/c11/c17/ Makefile'
+	selects "$all" 'sed -i "s/clang-tidy --quiet/& --fix/" scripts/lint.sh'
+	selects "$all" 'sed -i "/#undef assert_true/d" scripts/lint.sh'
+	selects "old.c $all" 'sed -i /old.c/d scripts/lint-exempt.txt'
+	selects "$all" "sed -i s/$release/1234567/ docs/formats.md"
+	selects "$all" 'mv .git ..; touch ignored.c'
+	mv ../.git .
+}
+
+# Plants a fault for each linter, and the same faults in files that must be ignored.
+test_findings() {
+	local shell python javascript expected=() finding failed=0
+	local said=$work/../said
 	# shellcheck disable=SC2016 # to be found below
 	shell='#!/bin/sh\nrm $1\n'
 	python='import os\n\n\ndef f(a):\n    return a\n'
 	javascript='const unused = 1;\n'
-	mkdir -p "$work"/{run,tree/scripts}
-	cp .clang-tidy .flake8 .eslintrc.json "$work/tree"
-	cd "$work/tree"
-	work=$work/run
-	git init -q
-	echo 'ALL_CFLAGS = -std=c11' >Makefile
-	echo ignored.py >.gitignore
-	printf '%s\n' old.{c,sh,py,js} >scripts/lint-exempt.txt
-	plant new.c "$c" core.NullDereference
-	plant tests/new.h "$c" core.NullDereference
+	restore_release
+	plant new.c "$FAULTY_C" core.NullDereference
+	plant tests/new.h "$FAULTY_C" core.NullDereference
 	plant new.sh "$shell" SC2086
 	plant named "$shell" SC2086
 	plant tests/new.py "$python" F401
@@ -201,7 +340,7 @@ self_test() {
 	! command -v eslint >/dev/null || plant new.js "$javascript" no-unused-vars
 	# shellcheck disable=SC2016 # a Markdown fence
 	plant new.md 'Text.\n```python\nn: int = ""\n```\nMore text.\n' '3: .*assignment'
-	plant old.c "$c"
+	plant old.c "$FAULTY_C"
 	plant old.sh "$shell"
 	plant old.py "$python"
 	plant old.js "$javascript"
@@ -210,16 +349,23 @@ self_test() {
 	for finding in "${expected[@]}"; do
 		grep -q "^$finding" "$said" || failed=1
 	done
-	! grep -Eq '^(old|ignored)|tests/new.py.*untyped' "$said" || failed=1
+	! grep -Eq '^(old|ignored|released)|tests/new.py.*untyped' "$said" || failed=1
 	[ $failed = 0 ] || { cat "$said" && die 'self-test: not what was planted'; }
 	echo "lint: self-test: ${#expected[@]} faults found, none where not to look"
 }
 
+self_test() (
+	work=$work/.self-test
+	unset "${!GIT_@}" # a hook of git sets some that lead to the real repository
+	create_release
+	test_selection
+	test_findings
+)
+
 case $#${1-} in
-0) job=lint ;;
-1--self-test) job=self_test ;;
+0 | 1--all | 1--self-test) ;;
 *)
-	echo 'usage: scripts/lint.sh [--self-test]' >&2
+	echo 'usage: scripts/lint.sh [--all | --self-test]' >&2
 	exit 2
 	;;
 esac
@@ -228,4 +374,5 @@ need_tools
 work=$(mktemp -d)
 # shellcheck disable=SC2064 # the name as it is now
 trap "rm -rf '$work'" EXIT
-$job
+self_test
+[ "${1-}" = --self-test ] || lint "$@"

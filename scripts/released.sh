@@ -3,6 +3,7 @@
 #
 # usage: scripts/released.sh VERSION   prints the directory with its source and bin/
 #        scripts/released.sh --list    prints the versions
+#        scripts/released.sh --latest  prints the commit of the latest one
 #
 # docs/formats.md names the commit of each release. The source comes from the git
 # history and is built with its own Makefile, once, in build/released/VERSION.
@@ -21,6 +22,9 @@ releases() {
 
 if [ "$*" = --list ]; then
 	releases | cut -d' ' -f1
+	exit
+elif [ "$*" = --latest ]; then
+	releases | tail -n 1 | cut -d' ' -f2
 	exit
 fi
 version=${1-}
