@@ -16,17 +16,23 @@ static void need_aes(void)
 		skip();
 }
 
+static void assert_hex(const uint8_t *bytes, size_t n, const char *expected)
+{
+	char hex[129] = "";
+
+	for (size_t i = 0; i < n; i++)
+		snprintf(hex + 2 * i, 3, "%02x", bytes[i]);
+	assert_string_equal(hex, expected);
+}
+
 static void assert_sealed(uint64_t counter, const char *ad, const void *plain,
 			  size_t n, const char *expected)
 {
 	uint8_t m[64];
-	char hex[2 * sizeof m + 1];
 
 	memcpy(m, plain, n);
 	aead_seal(CIPHER_AES, zeros, counter, ad, strlen(ad), m, n);
-	for (size_t i = 0; i < n + TAG_BYTES; i++)
-		snprintf(hex + 2 * i, 3, "%02x", m[i]);
-	assert_string_equal(hex, expected);
+	assert_hex(m, n + TAG_BYTES, expected);
 	assert_true(aead_open(CIPHER_AES, zeros, counter, ad, strlen(ad), m,
 			      n + TAG_BYTES));
 	assert_memory_equal(m, plain, n);
@@ -110,6 +116,50 @@ TEST(an_aes_key_is_replaced_within_its_limit)
 		assert_true(noise_open(&in, NULL, 0, m, sizeof m));
 		assert_memory_not_equal(out.key, zeros, KEY_BYTES);
 	}
+}
+
+/* Seals the last record of a key of zeros, and the first of the next key. The
+ * expected bytes follow from docs/protocol.md and from REKEY in section 4.2 of
+ * the Noise specification. They were computed with Python's cryptography, where
+ * C and order are AESGCM and "big", or ChaCha20Poly1305 and "little":
+ *
+ *     def seal(key, n, plain, ad):
+ *         return C(key).encrypt(bytes(4) + n.to_bytes(8, order), plain, ad)
+ *     old, head = bytes(32), (22).to_bytes(4, "big")
+ *     new = seal(old, 2**64 - 1, bytes(32), b"")[:32]
+ *     last = seal(old, 2**20 - 1, b"record", head)
+ *     first = seal(new, 2**20, b"record", head)
+ */
+static void assert_rekeys(enum cipher cipher, const char *last,
+			  const char *first)
+{
+	struct noise_half out = { .counter = (1 << 20) - 1, .cipher = cipher },
+			  in = out;
+	const char *expected[] = { last, first };
+
+	for (size_t i = 0; i < COUNT_OF(expected); i++) {
+		uint8_t m[6 + TAG_BYTES] = "record";
+		uint8_t head[] = { 0, 0, 0, sizeof m };
+
+		noise_seal(&out, head, sizeof head, m, 6);
+		assert_hex(m, sizeof m, expected[i]);
+		assert_true(noise_open(&in, head, sizeof head, m, sizeof m));
+	}
+}
+
+TEST(aes_rekeys_with_the_highest_nonce)
+{
+	need_aes();
+	assert_rekeys(CIPHER_AES,
+		      "bee710a2105a2625e4ba9b87505b8a9f8622f4a9fc19",
+		      "512fee94102ea849278c5fa9058f09528c249f5fce78");
+}
+
+TEST(chacha_rekeys_with_the_highest_nonce)
+{
+	assert_rekeys(CIPHER_CHACHA,
+		      "dedd4cf120c6ab94789b6852baf0cc0412270e059a51",
+		      "809175deedbae75cd5c8540b6609c6599c84235838bd");
 }
 
 static size_t by_libcrypto;
