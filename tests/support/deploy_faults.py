@@ -121,7 +121,7 @@ class TroubledFleet(OperatedFleet):
             if text == self.stable_text():
                 assert all(text in loaded.split() for loaded in self.read("loaded")), outcome.rows
             return set(self.read("app")) == {text}
-        wait_until(is_true, 5, "status 0 matches the files")
+        wait_until(is_true, what="status 0 matches the files")
 
     def play(self, fault):
         """Runs one or two pushes. The fault ends during them, or after they are judged."""

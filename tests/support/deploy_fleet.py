@@ -13,6 +13,9 @@ from machine_helpers import gather, machine, rows, switch_off
 from net import BIN, SLOW, wait_until
 
 DEPLOY = str(BIN / "deploy")
+# Seconds for timers that must expire, but only after the rest has had its time on a busy machine.
+SHORT_WAIT = max(5, 3 * SLOW)
+SHORT_TIMEOUT = 5  # of a target, whose steps no sanitizer slows
 
 
 class Outcome:
@@ -99,6 +102,8 @@ class Fleet:
         for host in self.hosts:
             host.start_agent()
             self.first.wait_agent(host)
+        for host in self.hosts[1:]:
+            wait_until(lambda: len(host.stored("agent")) == len(names), what="it knows all agents")
 
     def stop(self):
         """Lets the agents end before net.close() stops the daemons, which they would wait for."""

@@ -1,7 +1,7 @@
 """Reboots for a deploy agent, with scripts in the place of systemd. Tests need the marker hosts."""
 
 from deploy_crashes import Rehearsal
-from net import SLOW, wait_until
+from net import wait_until
 
 
 class Systemd:
@@ -44,7 +44,8 @@ class RebootRehearsal(Rehearsal):
         systemd = Systemd(self.work)
         self.host.enter = systemd.enter
         self.env |= systemd.env
-        target.write_text(target.read_text().replace("timeout = 60", f"timeout = {2 * SLOW}"))
+        if self.pushed == "bad":  # `health` repeats until the timeout
+            target.write_text(target.read_text().replace("timeout = 60", "timeout = 2"))
 
     def after_load(self):
         return f"echo stopping >{self.work}/system-state"

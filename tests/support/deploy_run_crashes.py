@@ -4,19 +4,20 @@ import collections
 import contextlib
 import os
 import shutil
+import time
 
 from deploy_fleet import Fleet
 from deploy_operator import finish
 from exclusion_crashes import family, has_ended
 from fixtures import preloaded
-from net import SLOW, passed, wait_until
+from net import SLOW, wait_until
 
 # The machine and the role in step_shim.c. The operator works on a, so that daemon serves both
 # the command and an agent.
 VICTIMS = {"command": ("a", "command"), "own_daemon": ("a", "daemon"), "daemon": ("b", "daemon"),
            "courier": ("b", "courier"), "root": ("b", "root"), "worker": ("b", "worker")}
 DID_NOT_RUN = {"refused", "no-answer", "absent", "no-agent", "unsupported", "duplicate"}
-LONG_WAIT, SHORT_WAIT = 60 * SLOW, 2 * SLOW
+LONG_WAIT = 60 * SLOW
 REPLAY_LANE = "replay.run0"
 # What the script has written on a machine.
 PROGRESS = {"": "not begun", "begin\n": "cut short", "begin\nend\n": "ran"}
@@ -71,7 +72,9 @@ class Run:
 
 
 class Rehearsal:
-    def __init__(self, net):
+    def __init__(self, net, short_wait=2 * SLOW):
+        """short_wait: the --wait of the runs that may have to wait in vain."""
+        self.short_wait = short_wait
         # A lane's lock is named after the machine, and tests that run at once share all locks.
         # With its own name, this one always gets the lane that a killed command has left.
         self.fleet = Fleet(net, f"a-{os.getpid()}", "b")
@@ -172,23 +175,24 @@ class Rehearsal:
             plan.unlink()
             return run, None
         if late:
-            Run(self, SHORT_WAIT).finish()
+            Run(self, self.short_wait).finish()
         self.restart(host, role)
         run.finish()
         assert (run.status == -9) == (victim == "command")
         return run, steps.read_text().split()[number - 1]
 
-    def crash(self, victim, call, number, wait=SHORT_WAIT, late=False):
+    def crash(self, victim, call, number, wait=None, late=False):
         """Kills the victim after that call, and checks all promises. With `late`, the restart
         follows only after this run and another one have ended.
 
         Returns the outcome on the victim's machine, such as "unknown, ran", or None if the
         victim has made fewer calls."""
         self.label = f"{victim} after {call} {number}" + ", late restart" * late
+        wait = wait or self.short_wait
         run, last_call = self.run_with_kill(victim, call, number, wait, late)
         abandoned = run.status not in (0, 1)
         if abandoned:  # its question may remain, and the next run would overwrite it
-            wait_until(passed(wait), 2 * wait)
+            time.sleep(wait)
         self.await_workers()
         progress = run.progress()
         self.replay(run)
@@ -215,7 +219,7 @@ class Rehearsal:
     def conclude(self):
         """Checks all runs again after the short tickets have expired, and returns a summary."""
         progress = [run.progress() for run in self.runs]
-        wait_until(passed(SHORT_WAIT), 2 * SHORT_WAIT)
+        time.sleep(self.short_wait)
         assert [run.progress() for run in self.runs] == progress
         for run in self.runs:
             run.verify()

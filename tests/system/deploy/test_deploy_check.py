@@ -5,10 +5,10 @@ import signal
 import time
 
 import pytest
-from deploy_fleet import Fleet, Outcome
+from deploy_fleet import SHORT_WAIT, Fleet, Outcome
 from deploy_operator import finish, signal_family
 from deploy_solo import Release, Solo, public
-from net import SLOW, wait_until
+from net import wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -72,7 +72,7 @@ def test_a_second_health_that_hangs_does_not_hide_the_first(net):
     for name in "app", "db":
         fleet.applies(fleet.target(name, health=f"[ ! -e {hang} ] || sleep 99", timeout=15), "1")
     hang.touch()
-    assert problems(fleet, "--wait", 25) == ["a db unhealthy"]
+    assert problems(fleet) == ["a db unhealthy"]
 
 
 def test_an_installation_interrupts_an_examination_which_then_begins_anew(net):
@@ -115,7 +115,7 @@ def test_a_machine_that_cannot_answer_has_one_line(net):
     fleet.power_off(d)
     signal_family(b.agent.pid, signal.SIGSTOP)
     try:
-        outcome = Outcome(fleet.first.deploy("check", "--json", "--wait", 5 * SLOW))
+        outcome = Outcome(fleet.first.deploy("check", "--json", "--wait", SHORT_WAIT))
     finally:
         signal_family(b.agent.pid, signal.SIGCONT)
     outcome.expect("1 no-answer no-agent absent")

@@ -7,7 +7,7 @@ import sys
 import time
 
 import pytest
-from deploy_fleet import Fleet
+from deploy_fleet import SHORT_WAIT, Fleet
 from deploy_operator import signal_family
 from deploy_solo import Release, Solo, entry, snapshot
 from hosts import Hosts, run
@@ -79,7 +79,7 @@ def test_a_slow_download_extends_the_wait_and_outlives_a_push(net):
         assert fleet.first.run("upload", str(source), "--confirm").returncode == 0
         signal_family(fleet.hosts[1].agent.pid, signal.SIGSTOP)
         try:
-            fleet.push(target, source, "--machine=b", "--wait", 3 * SLOW).expect("1 no-answer")
+            fleet.push(target, source, "--machine=b", "--wait", SHORT_WAIT).expect("1 no-answer")
         finally:
             signal_family(fleet.hosts[1].agent.pid, signal.SIGCONT)
         run("ip link set lo mtu 1500".split())

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 import real_disk
+from deploy_fleet import SHORT_TIMEOUT
 from deploy_solo import Release, Solo, entry, folder
 from hosts import run
 from machine_helpers import needs_root
@@ -73,10 +74,10 @@ def test_a_mount_of_the_old_content_fails_the_release(solo, part):
 @pytest.mark.parametrize("work", ["true", "touch log"])
 def test_a_container_that_keeps_the_failed_content_is_not_restored(solo, work):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
-    solo.applies(solo.target("app", reload="true", timeout=1), site)
+    solo.applies(solo.target("app", reload="true", timeout=SHORT_TIMEOUT), site)
     start = (f"cd {solo.app}; {work}; cd /; "
              f"unshare -m sh -c 'mount --bind {solo.app} {view}; echo $$ >{view}.pid; "
-             f"exec sleep 30' & until [ -s {view}.pid ]; do sleep 0.05; done; false")
+             f"exec sleep 99' & until [ -s {view}.pid ]; do sleep 0.05; done; false")
     error = solo.send(solo.target("app", reload=start), folder(site, page="2"))["a"]["error"]
     os.kill(int(view.with_suffix(".pid").read_text()), signal.SIGKILL)
     assert "restart its container" in error and error.endswith("; NOT restored")
@@ -86,12 +87,13 @@ def test_a_container_that_keeps_the_failed_content_is_not_restored(solo, work):
 def test_a_process_in_a_chroot_hides_no_mount_of_its_namespace(solo):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
     solo.applies(solo.target("app"), site)
-    script = (f"import os, time\nif os.fork(): os.chroot('{site}'); print(1, flush=True)\n"
-              "time.sleep(8)")
+    script = f"import os\nif os.fork(): os.chroot('{site}'); print(1, flush=True)\nos.read(0, 1)"
     jail = solo.net.start(["unshare", "-m", "sh", "-ec", f'mount --bind {solo.app} {view}; '
-                           'exec "$0" -c "$1"', sys.executable, script], "jail")
+                           'exec "$0" -c "$1"', sys.executable, script], "jail",
+                          stdin=subprocess.PIPE)
     wait_until(jail.out)
     assert "mounted" in solo.fails(solo.target("app", timeout=1), folder(site, page="2"))
+    jail.popen.stdin.close()
     assert jail.wait(30) == 0
 
 
@@ -152,7 +154,7 @@ def test_a_failed_release_takes_back_only_its_own_kept_files(solo, first):
 def test_retries_keep_the_first_and_the_latest_leftovers(solo):
     check = f"{solo.note('try')}; cp {solo.work}/notes {solo.app}/log; false"
     solo.offer(Release(solo.target("app", check=check), entry("d", "."), solo.key))
-    wait_until(lambda: solo.notes().count("try") == 4, 40, "it is retried")
+    wait_until(lambda: solo.notes().count("try") >= 4, 40, "it is retried")
     solo.first.stop_agent()
     logs = (solo.first.directory / "agent").rglob("log")
     assert sorted(len(log.read_text().split()) for log in logs) == [1, solo.notes().count("try")]

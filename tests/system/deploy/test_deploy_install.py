@@ -6,12 +6,12 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from deploy_fleet import Fleet
+from deploy_fleet import SHORT_TIMEOUT, Fleet
 from deploy_solo import Solo, folder, snapshot
 from fixtures import preloaded
 from local_host import OBEY_FILE_MODES
 from machine_helpers import NOBODY, needs_root
-from net import SLOW, wait_until
+from net import wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -53,14 +53,15 @@ def test_an_error_has_the_end_of_any_output(solo):
 def test_failed_health_restores_and_reloads(solo):
     reload = solo.note(f"$(cat {solo.app})")
     solo.applies(solo.target("app", reload=reload, health=solo.note("healthy")), "1")
-    error = solo.fails(solo.target("app", reload=reload, health="false", timeout=SLOW), "2")
+    target = solo.target("app", reload=reload, health="false", timeout=SHORT_TIMEOUT)
+    error = solo.fails(target, "2")
     assert (error, solo.notes()) == ("health: status 1; restored", "1 healthy 2 1 healthy")
 
 
 def test_old_content_that_fails_health_is_not_reported_as_restored(solo):
     crashed = solo.work / "crashed"
     target = solo.target("app", reload=f"grep -q good {solo.app} || touch {crashed}",
-                         health=f"test ! -e {crashed}", timeout=2 * SLOW)
+                         health=f"test ! -e {crashed}", timeout=SHORT_TIMEOUT)
     solo.applies(target, "good")
     assert solo.fails(target, "bad").endswith("; NOT restored")
     assert solo.status().expect("1 failed")["a"]["error"].endswith("; NOT restored")
@@ -79,7 +80,7 @@ def test_a_failed_first_deployment_restores_what_preceded_it(solo):
 
 def test_a_reload_that_hangs_is_killed(solo):
     solo.applies(solo.target("app", reload="true"), "1")
-    target = solo.target("app", reload=f"sleep 99 & {solo.note('$!')}; wait", timeout=SLOW)
+    target = solo.target("app", reload=f"sleep 99 & {solo.note('$!')}; wait", timeout=SHORT_TIMEOUT)
     assert solo.fails(target, "2") == "reload: timed out; restored"
     assert not Path(f"/proc/{solo.notes()}/exe").exists()
 

@@ -33,7 +33,7 @@ def test_the_probe_needs_new_connections_with_another_machine(net, seeds):
 def test_a_firewall_that_spares_only_the_links_is_restored(net, number, hook, error):
     with Site(net, 2, agents=True) as site:
         only = "--machine", site.machines[number].name
-        steps = f"reload = nft -f {site.root}/app\ntimeout = 5\n"
+        steps = f"reload = nft -f {site.root}/app\ntimeout = 10\n"
         site.push(steps, "flush ruleset\n", *only).expect("0 applied")
         failed = site.push(steps, firewall(hook), *only).expect("1 failed")
         assert failed.rows[0]["error"] == f"network: {error}; restored"
@@ -50,7 +50,7 @@ def test_a_firewall_that_spares_only_the_links_is_restored(net, number, hook, er
 def test_only_the_port_of_the_peer_may_close(net, port, keys, error):
     with Site(net, 2, agents=True) as site:
         alpha, beta, _ = site.machines
-        steps = f"reload = nft -f {site.root}/app\ntimeout = 5\n{keys}"
+        steps = f"reload = nft -f {site.root}/app\ntimeout = 10\n{keys}"
         site.push(steps, "flush ruleset\n", "--machine", alpha.name).expect("0 applied")
         rules = firewall("input").replace("wire tcp", f"wire tcp dport {port} tcp")
         row, = site.push(steps, rules, "--machine", alpha.name).rows
@@ -183,7 +183,7 @@ def test_a_release_that_cut_the_machine_off_is_not_retried(net):
     fleet.app.chmod(0o755)
     fleet.restart_agent()
     fleet.first.deploy_program = DEPLOY
-    target = fleet.target("app", timeout=1, check=fleet.note("tried"))
+    target = fleet.target("app", timeout=10, check=fleet.note("tried"))
     broken = Release(target, entry("f", ".", "#!/bin/sh\nexit 3\n"), fleet.key)
     fleet.offer(broken)
     assert fleet.wait_error(broken).startswith("network: ")

@@ -5,10 +5,10 @@ import shutil
 import signal
 
 import pytest
-from deploy_fleet import DeployHost
+from deploy_fleet import SHORT_WAIT, DeployHost
 from deploy_operator import OperatedFleet, finish, signal_family
 from machine_helpers import gather, machine
-from net import SLOW, free_port, holds, wait_until
+from net import free_port, holds, wait_until
 from releases import only, released  # noqa: F401
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
@@ -120,7 +120,7 @@ def test_an_agent_that_was_killed_does_not_pass(net):
     fleet.release("1").expect(BOTH)
     signal_family(b.agent.pid, signal.SIGKILL)
     b.agent.kill()
-    fleet.release("1", "--machine=b", "--wait", SLOW).expect("1 no-answer")
+    fleet.release("1", "--machine=b", "--wait", SHORT_WAIT).expect("1 no-answer")
     b.restart()
     fleet.wait_status("1 applied no-agent")
 

@@ -5,8 +5,9 @@ import signal
 
 import deploy_faults
 import pytest
+from deploy_fleet import SHORT_WAIT
 from deploy_operator import OperatedFleet, finish
-from net import SLOW, holds, wait_until, within
+from net import holds, wait_until, within
 
 pytestmark = [pytest.mark.slow, pytest.mark.hosts]
 SIGNALS = [signal.SIGINT, signal.SIGTERM, signal.SIGHUP]
@@ -50,7 +51,7 @@ def test_options_select_machines_only_for_now(net):
 def test_all_waits_for_absent_machines(net):
     fleet = OperatedFleet(net, "a", "b")
     fleet.power_off(fleet.hosts[1])
-    fleet.release("1", "--machine=b", "--wait", SLOW).expect("1 absent")
+    fleet.release("1", "--machine=b", "--wait", SHORT_WAIT).expect("1 absent")
     assert fleet.offered() == []
     push = fleet.begin("2", "--all")
     wait_until(lambda: fleet.status().summary == "0 applied behind", 30, "the release is stable")
@@ -68,7 +69,7 @@ def test_a_machine_that_is_cut_off_does_not_take_the_others_for_absent(net):
     fleet.release("1").expect("0 applied applied absent")
     b.process.kill()
     assert "cut off" in fleet.status().expect("1 applied applied behind").stderr
-    assert fleet.release("2", "--wait", SLOW).status == 1
+    assert fleet.release("2", "--wait", SHORT_WAIT).status == 1
 
 
 def test_a_dry_run_needs_no_key_and_writes_nothing(net):
@@ -155,19 +156,20 @@ def test_the_old_release_stays_if_the_new_one_cannot_become_stable(net):
 
 
 def test_a_frozen_or_missing_daemon_gives_69(net):
+    def give_up():
+        with within(8):  # without --wait, each would wait 10 s for the daemon
+            fleet.release("2", "--wait=0.2").expect("69")
+            fleet.status("--wait=0.2").expect("69")
+
     fleet = OperatedFleet(net, "a")
-    a, wait = fleet.first, f"--wait={4 * SLOW}"
-    with fleet.held_at(a, "1", wait) as push:
+    a = fleet.first
+    with fleet.held_at(a, "1", "--wait", SHORT_WAIT) as push:
         a.process.send_signal(signal.SIGSTOP)
-    with within(20):
-        push.send_signal(signal.SIGINT)
-        fleet.release("2", "--wait=0.2").expect("69")
-        fleet.status("--wait=0.2").expect("69")
-        assert "may remain offered" in finish(push).expect("69 no-answer").stderr
+    push.send_signal(signal.SIGINT)
+    give_up()
+    assert "may remain offered" in finish(push).expect("69 no-answer").stderr
     a.process.kill()
-    with within(5):
-        fleet.release("2", "--wait=0.2").expect("69")
-        fleet.status("--wait=0.2").expect("69")
+    give_up()
     a.up()
     fleet.wait_status("0 unselected")
 
@@ -199,11 +201,11 @@ def test_a_failure_counts_after_another_has_replaced_it(net):
     fleet.power_off(b)
     first = fleet.begin("bad 1", "--at-once", "--all")
     fleet.wait_status("1 failed behind")
-    holds(first.running, 0.3)
+    holds(first.running, 2)  # nothing shows when it has read the result
     second = fleet.begin("bad 2", "--at-once", "--all")
     wait_until(lambda: len(keys := a.stored("release")) == 2
                and max(keys).partition(".")[2] in a.stored("result")["app.a"], 30, "it fails too")
-    holds(second.running, 0.3)
+    holds(second.running, 2)
     for push in first, second:
         push.send_signal(signal.SIGINT)
         finish(push).expect("1 failed absent")

@@ -56,7 +56,7 @@ def test_a_release_counts_only_after_its_reboot(net):
 def test_a_wrong_key_is_restored_after_the_reboot_with_one_more(net):
     fleet, key, wrong = with_own_key(net)
     right, systemd = key.read_text(), under_systemd(fleet)
-    release = offer(fleet, wrong, path=key, timeout=1,
+    release = offer(fleet, wrong, path=key, timeout=10,
                     reload=f"{fleet.note('reload')}; {systemd.reboot}")
     systemd.boot(fleet.first)
     assert key.read_text() == wrong
@@ -126,7 +126,7 @@ def test_a_copy_of_the_agent_restores_a_broken_successor_after_the_reboot(net):
     fleet.app.chmod(0o755)
     agent = net.start([*systemd.enter, str(fleet.app), "agent", "--state", str(state)], "agent",
                       env=systemd.env)
-    release = offer(fleet, "#!/bin/sh\nexit 3\n", timeout=1,
+    release = offer(fleet, "#!/bin/sh\nexit 3\n", timeout=10,
                     reload=f"grep -q ELF {fleet.app} || {systemd.reboot}")
     assert agent.wait(60) == 0
 

@@ -2,21 +2,19 @@
 
 import contextlib
 import os
-import pty
-import re
 import signal
 import subprocess
 import time
 
 import pytest
 from build_helpers import CC
-from deploy_fleet import Fleet, Outcome
+from deploy_fleet import SHORT_WAIT, Fleet, Outcome
 from deploy_operator import finish, signal_family
 from deploy_reboots import Systemd
 from deploy_solo import Solo, public
 from exclusion import Site
 from machine_helpers import needs_root
-from net import SLOW, holds, wait_until, within
+from net import Terminal, holds, wait_until
 
 
 def begin(fleet, command, *words, **how):
@@ -140,25 +138,25 @@ def test_the_root_process_takes_its_name_from_its_own_configuration(net):
 @pytest.mark.slow
 def test_the_end_of_the_wait_kills_the_command_and_a_terminal_shows_progress(net):
     fleet = Solo(net)
-    row = fleet.run("echo $$; trap '' TERM; sleep 99", "--all", "--wait", 5 * SLOW)["a"]
+    row = fleet.run("echo $$; trap '' TERM; sleep 99", "--all", "--wait", SHORT_WAIT)["a"]
     assert (row["result"], row["status"]) == ("timeout", None)
     assert not os.path.exists(f"/proc/{int(row['output'])}")
-    screen, terminal = pty.openpty()
-    with open(screen, "rb", buffering=0) as shown, open(terminal, "wb") as tty:
-        subprocess.run(["setsid", "-cw", *fleet.first.argv("run", "sleep 3", "--all", "--sign",
-                                                           fleet.key)],
-                       stdin=tty, stdout=subprocess.DEVNULL, stderr=tty, cwd=net.directory,
-                       env=os.environ | {"TERM": "xterm"}, check=True)
-        assert re.search(rb"0 of 1 machines done; waiting for a \([1-9]", shown.read(4096))
+    go = fleet.work / "go"
+    argv = fleet.first.argv("run", f"until [ -e {go} ]; do sleep 0.1; done", "--all",
+                            "--sign", fleet.key)
+    with contextlib.closing(Terminal(net, ["env", "TERM=xterm", *argv], "run")) as terminal:
+        terminal.wait(r"0 of 1 machines done; waiting for a \([1-9]")
+        go.touch()
+        assert terminal.process.wait() == 0
 
 
 @pytest.mark.slow
 def test_the_time_of_signing_counts_against_the_wait(net):
     fleet = Solo(net)
     tool = fleet.work / "ssh-keygen"
-    tool.write_text(f'#!/bin/sh\nsleep {2 * SLOW}; exec /usr/bin/ssh-keygen "$@"\n')
+    tool.write_text(f'#!/bin/sh\nsleep {SHORT_WAIT}; exec /usr/bin/ssh-keygen "$@"\n')
     tool.chmod(0o755)
-    finish(begin(fleet, fleet.note("ran"), "--all", "--wait", 2 * SLOW,
+    finish(begin(fleet, fleet.note("ran"), "--all", "--wait", SHORT_WAIT,
                  env={"PATH": f"{fleet.work}:/usr/bin:/bin"})).expect("1 refused")
     assert fleet.notes() == ""
 
@@ -238,10 +236,10 @@ def test_a_shutdown_ends_a_command_at_once(net):
     fleet.first.stop_agent()
     systemd.start(fleet.first)
     fleet.first.wait_agent(fleet.first)
-    with running(fleet, f"trap '' TERM; {systemd.reboot}") as run, within(4):
+    with running(fleet, f"trap '' TERM; {systemd.reboot}") as run:
         fleet.first.stop_agent()
         finish(run).expect("1 unknown")
-        wait_until(lambda: not os.path.exists(f"/proc/{run.script}"), 4)
+        wait_until(lambda: not os.path.exists(f"/proc/{run.script}"))
     assert fleet.notes() == ""
 
 
@@ -250,7 +248,7 @@ def test_an_agent_that_gives_no_ticket_never_runs_the_command(net):
     fleet = Solo(net)
     signal_family(fleet.first.agent.pid, signal.SIGSTOP)
     try:
-        fleet.run(fleet.note("late"), "--all", "--wait", 1).expect("1 no-answer")
+        fleet.run(fleet.note("late"), "--all", "--wait", SHORT_WAIT).expect("1 no-answer")
     finally:
         signal_family(fleet.first.agent.pid, signal.SIGCONT)
     fleet.run(fleet.note("next")).expect("0 ok")

@@ -5,7 +5,7 @@ import os
 import signal
 
 import pytest
-from deploy_fleet import Fleet
+from deploy_fleet import SHORT_WAIT, Fleet
 from deploy_operator import OperatedFleet, finish, signal_family
 from deploy_solo import Release, Solo, entry
 from hosts import Hosts, run
@@ -84,7 +84,7 @@ def test_the_trial_passes_over_a_machine_that_shuts_down_before_its_download(net
 
 def test_the_trial_passes_over_a_frozen_agent_but_not_over_three(net):
     fleet = OperatedFleet(net, "a", "b", "c", "d")
-    wait = "--wait", 3 * SLOW
+    wait = "--wait", SHORT_WAIT
     with frozen(fleet.first):
         fleet.release("1", *wait).expect("1 no-answer applied applied applied")
         fleet.release("bad", *wait).expect("1 no-answer failed skipped skipped")

@@ -97,7 +97,7 @@ def test_seeds_and_settings_change_and_a_command_runs(net, monkeypatch):
 
     addresses = {name: f"{net.host}:{free_port(net.host)}" for name in ("beta", "gamma", "delta")}
     names = {"alpha": net.seeds[0], **addresses}
-    failed = ann.follow(seeds, {**names, "= seedpeer-peer list": "= false\ntimeout = 2"}, None)
+    failed = ann.follow(seeds, {**names, "= seedpeer-peer list": "= false\ntimeout = 5"}, None)
     assert "; restored" in failed and addresses["delta"] not in shop.file("config.ini")
     ann.follow(seeds, names)
     assert [name for name in addresses if addresses[name] in shop.file("config.ini")] == [

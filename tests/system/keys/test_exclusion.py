@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
-from deploy_fleet import DEPLOY
+from deploy_fleet import DEPLOY, SHORT_WAIT
 from exclusion import Site, assert_refusal, new_network_key, next_second
 from machine_helpers import NOBODY
 from net import holds, ms, wait_until
@@ -154,7 +154,7 @@ def test_the_key_arrives_during_a_release_and_without_a_daemon(net):
     wait_until(held.exists, 30)
     try:
         down.down()
-        assert site.rekey(wait=ms(100)).status == 1
+        assert site.rekey(wait=SHORT_WAIT).status == 1
         site.wait_key(busy, down)
         site.assert_circle([alpha, busy])
     finally:

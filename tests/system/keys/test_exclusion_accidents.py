@@ -8,6 +8,7 @@ import socket
 import time
 
 import pytest
+from deploy_fleet import SHORT_WAIT
 from exclusion import Site, new_network_key
 from net import PEER, SLOW, ms, wait_until, within
 from proxy import Proxy
@@ -108,7 +109,7 @@ def test_a_newer_notice_that_cannot_be_verified_prevents_status_0(net):
     alpha, beta = site.hosts
     signers = beta.file("signers")
     beta.write("signers", "", 0o644)
-    assert site.rekey("--force", wait=ms(100)).status == 1
+    assert site.rekey("--force", wait=SHORT_WAIT).status == 1
     outcome = site.machines(on=beta)
     assert outcome.status == 1 and "a seed has a newer notice" in outcome.stderr, outcome.stderr
     beta.write("signers", signers, 0o644)
@@ -154,7 +155,7 @@ def test_a_machine_key_that_fails_during_a_download_leaves_the_known_machines(ne
     wait_until(lambda: " alpha " in (shop.file("known-machines") or ""))
     shop.stop_agent()
     known = shop.file("known-machines")
-    assert site.rekey(wait=ms(100)).status == 1
+    assert site.rekey(wait=SHORT_WAIT).status == 1
 
     def spoil(data, forth):
         if not forth and len(data) > 500:  # the notice; without its key, the agent cannot ask again
@@ -202,7 +203,7 @@ def test_a_command_that_keeps_the_lock_stops_no_deployment(net):
     with contextlib.ExitStack() as files:
         lock_notice(alpha, files)
         alpha.write("notice", notice)
-        with within(3):
+        with within(10):  # a command would wait 15 s for the lock
             alpha.wait_said("another process holds")
         site.push(site.target("app"), site.source("1")).expect("0 applied")
         assert alpha.key() == site.first_key

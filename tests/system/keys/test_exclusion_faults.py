@@ -5,10 +5,11 @@ import signal
 import subprocess
 
 import pytest
+from deploy_fleet import SHORT_WAIT
 from exclusion import Site
 from fixtures import preloaded
 from local_host import OBEY_FILE_MODES
-from net import PEER, free_port, holds, ms, wait_until
+from net import PEER, free_port, holds, wait_until
 from releases import only, released  # noqa: F401
 
 pytestmark = pytest.mark.slow
@@ -35,7 +36,7 @@ def test_mistakes_and_missing_agents_are_refused(net):
     shop.up()
     wait_until(lambda: site.machines().summary == "1 applied applied no-answer", 30)
     site.assert_refused("shop is live, but its agent has not reported", "exclude", "lost")
-    assert site.exclude("lost", "--force", wait=ms(100)).status == 1
+    assert site.exclude("lost", "--force", wait=SHORT_WAIT).status == 1
     shop.start_agent()
     site.wait_applied(alpha, shop).expect("0 applied excluded applied")
 
@@ -112,7 +113,7 @@ def test_a_full_disk_gives_no_status_0_and_strands_nobody(net):
         outcome = site.rekey(env=env | {"CRASH_KEYS": "command"})
     assert outcome.status != 0 and "No space left" in outcome.stderr
 
-    assert site.rekey(wait=ms(100)).status == 1
+    assert site.rekey(wait=SHORT_WAIT).status == 1
     shop.wait_said("No space left")
     assert site.wait_applied(alpha).status == 1 and shop.key() == site.first_key
 
@@ -162,7 +163,7 @@ def test_a_local_daemon_with_the_old_key_prevents_status_0(net, trouble):
     wait_until(lambda: shop.ask("--to", str(port), "status"), 20)
     if trouble == "frozen":
         second.send_signal(signal.SIGSTOP)
-    assert site.rekey("--force", wait=ms(100)).status == 1
+    assert site.rekey("--force", wait=SHORT_WAIT).status == 1
     site.wait_applied(alpha)
     wait_until(lambda: shop.status().get("key_ids") == alpha.status()["key_ids"], 30)
     # The agent reviews twice before it reports, and waits 3 s for a frozen daemon each time.

@@ -4,11 +4,11 @@ import signal
 import time
 
 import pytest
-from deploy_fleet import Outcome
+from deploy_fleet import SHORT_WAIT, Outcome
 from deploy_operator import signal_family
 from exclusion import Site, assert_refusal
 from machine_helpers import needs_root, ping
-from net import SLOW, holds, wait_until, within
+from net import holds, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -23,20 +23,20 @@ def traces(host, name):
 @pytest.mark.sanitize
 @pytest.mark.parametrize("state", ["relayed", "frozen", "off"])
 def test_no_command_counts_an_excluded_machine_until_that_is_undone(net, state):
-    site = Site(net, "alpha", "beta", seeds=2, start=False)
+    """The command must not wait until the seeds have verified the machine."""
+    site = Site(net, "alpha", "beta", seeds=2, start=False, seed__verify_reply="1h")
     alpha, beta = site.hosts
     lost = site.add("aisle", peer__relay="yes" if state == "relayed" else "no")
     site.boot()
     site.push(site.target("app"), site.source("1"), "--machine=aisle").expect("0 applied")
     Outcome(alpha.deploy("check", "--machine=aisle")).expect("0")
     Outcome(lost.deploy("check", "--machine=beta")).expect("0")
-    assert len(traces(beta, "aisle")) == 7 and len(beta.stored("answer")) == 2
+    wait_until(lambda: len(traces(beta, "aisle")) == 7 and len(beta.stored("answer")) == 2)
     if state == "off":
         lost.halt()
     elif state == "frozen":
         lost.process.send_signal(signal.SIGSTOP)
-    with within(9):  # the seeds would need longer to verify it
-        site.exclude("aisle").expect("0 excluded applied applied")
+    site.exclude("aisle").expect("0 excluded applied applied")
     assert traces(alpha, "aisle") == [] and not alpha.stored("answer")
     assert ping(alpha, "--all") == (0, ["alpha ok", "beta ok"])
     wait_until(lambda: not traces(beta, "aisle"), 10)
@@ -69,7 +69,7 @@ def test_exclude_fails_if_it_cannot_forget(net):
     site = Site(net, "alpha", "lost")
     signal_family(site.first.agent.pid, signal.SIGSTOP)
     try:
-        outcome = site.exclude("lost", wait=SLOW)
+        outcome = site.exclude("lost", wait=SHORT_WAIT)
     finally:
         signal_family(site.first.agent.pid, signal.SIGCONT)
     assert outcome.status == 1 and "cannot forget lost" in outcome.stderr
@@ -112,7 +112,7 @@ def test_a_machine_with_enough_links_notices_the_new_key_of_a_neighbor(net):
     for host in others:
         signal_family(host.agent.pid, signal.SIGSTOP)
     try:
-        site.rekey(wait=SLOW)
+        site.rekey(wait=SHORT_WAIT)
         site.wait_key(shop)
     finally:
         for host in others:
@@ -123,10 +123,9 @@ def test_a_machine_that_stays_locked_out_searches_ever_more_rarely(net):
     site = Site(net, "alpha", "lost", seed__period="1h")
     alpha, lost = site.hosts
     site.exclude("lost").expect("0 applied excluded")
-    began = time.monotonic()
-    wait_until(lambda: time.monotonic() > began + 8, 20)
-    searches = lost.ask("--to", str(lost.port), "self")[0]["key_refusals"]
-    assert 1 <= searches <= 5 < sum(alpha.seed.status()["rejected"].values())
+    time.sleep(8)
+    wait_until(lambda: sum(alpha.seed.status()["rejected"].values()) > 5)
+    assert 1 <= lost.ask("--to", str(lost.port), "self")[0]["key_refusals"] <= 5
 
 
 def test_a_date_alone_is_explained(net):

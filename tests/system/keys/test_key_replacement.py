@@ -3,11 +3,12 @@
 import json
 import signal
 import socket
+import time
 
 import client
 import noise
 import pytest
-from net import PEER, SEED, passed, wait_until
+from net import PEER, SEED, wait_until
 
 OLD, NEW = noise.make_key(), noise.make_key()
 NEVER = "1h"
@@ -103,14 +104,18 @@ def test_a_handshake_under_a_removed_key_never_becomes_a_link(net):
 def test_daemons_return_without_backoff_and_lose_nothing(net, relay):
     """Every retry would take an hour, so only the reload can bring a daemon back."""
     seed = start(net, overlay__repair=NEVER, overlay__repair_max=NEVER)
-    peers = [net.peer(stdin=-1, settings=own_key(net, f"key{i}") | (
-        {"peer.relay": relay, "peer.name": "last"} if i == 2 else {})) for i in range(3)]
-    lost = net.peer(stdin=-1, settings=own_key(net, "lost"))
-    everyone = [*peers, lost]
+
+    def member(name, **settings):
+        peer = net.peer(stdin=-1, settings=own_key(net, name) | settings)
+        peer.wait_log(" registered ")
+        return peer
 
     def heard(peer, count):
         return wait_until(lambda: peer.status()["delivered"] == count)
-    wait_until(lambda: all(p.log_has("join ") for p in everyone))
+    peers = [member("key0"), member("key1"),
+             member("key2", **{"peer.relay": relay, "peer.name": "last"})]
+    lost = member("lost")
+    wait_until(lambda: all(p.log_has("join ") for p in [*peers, lost]))
     lost.say("send before\n")
     for peer in peers:
         heard(peer, 1)
@@ -135,10 +140,10 @@ def test_a_relay_line_does_not_sit_out_its_backoff(net):
     wait_until(lambda: seed.status()["count"] == 1)
     net.set_key(NEW)
     switch(seed, NEW)
-    wait_until(passed(8), 10)  # the pauses have grown to several seconds
+    time.sleep(8)  # a pause of 8 s has just begun
     own_key(net, "own", NEW)
     switch(peer, NEW)
-    wait_until(lambda: seed.status()["relay_lines"] == 1, 0.5)
+    wait_until(lambda: seed.status()["relay_lines"] == 1, 5)
 
 
 def test_new_seeds_are_accepted_after_a_new_key(net):

@@ -10,8 +10,8 @@ import noise
 import pytest
 from file_fleet import content_id, digest, put
 from machine_helpers import machine
-from net import SLOW, wait_until
-from relayed import ADDRESS, SHORT_START, listen, start_seeds, tell, wait_started
+from net import SLOW, ms, wait_until
+from relayed import ADDRESS, listen, start_seeds, tell, wait_started
 from value_host import ValueHost, record, value_link, values_frame
 
 pytestmark = pytest.mark.sanitize
@@ -211,7 +211,7 @@ def test_a_seed_ends_watches_lines_and_splices_of_that_key_only(net, keep):
 
 @pytest.mark.slow
 def test_a_seed_expects_the_lines_that_it_has_ended_to_return(net, keep):
-    seed, = start_seeds(net, **SHORT_START)
+    seed, = start_seeds(net, seed__verify_connect="2s", seed__verify_reply=ms(3000))
     wait_started(seed)
     assert keep(listen(seed)).recv()["verdict"] == "ok"
     load(net, seed)

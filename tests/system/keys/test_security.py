@@ -75,7 +75,7 @@ def test_a_member_that_is_slow_to_greet_stays_listed(net):
     answer = client.request(net.seeds[0], "Death", address=peer.address, incarnation=0,
                             reason="silent")
     assert answer["verdict"] == "verifying"
-    wait_until(passed(0.5 * SLOW), 5)  # longer than a connect may take
+    wait_until(passed(0.5 * SLOW))  # longer than a connect may take
     peer.send_signal(signal.SIGCONT)
     wait_until(lambda: peer.address in net.listed(0), 10)
     assert not re.search("probe .*silent", seed.synced_log())

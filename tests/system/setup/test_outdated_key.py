@@ -61,9 +61,9 @@ def newcomer(net, seeds):
 def test_seeds_that_drop_packets_hardly_delay_join_if_one_answers(net):
     _, shop = lone_seed(net)
     with contextlib.ExitStack() as stack:
-        seeds = net.seeds + ["%s:%d" % dropping_seed(stack).getsockname() for _ in range(8)]
+        seeds = net.seeds + ["%s:%d" % dropping_seed(stack).getsockname() for _ in range(12)]
         machine, text = newcomer(net, seeds), join_file(shop.key(), *seeds)
-        with within(2):
+        with within(4.5):  # it would wait 5 s for them, or 6 s for one after the other
             machine.set_up("join", "-", input=text)
 
 

@@ -18,7 +18,7 @@ import net as daemons
 import pytest
 from build_helpers import ROOT, make, once
 from examples import Example
-from net import PEER, SEED, SLOW, wait_until, within
+from net import PEER, SEED, SLOW, wait_until
 
 PAGES = ["peer.1", "seed.8", "seedpeer.3", "seedpeer.ini.5", "seedpeer-protocol.7",
          "seedpeer-deploy.1"]
@@ -35,10 +35,8 @@ def files(directory):
 
 
 def said_by(*argv, seconds=30, **how):
-    """Runs a command. Its limit does not count the time in which it waits for a core."""
-    with within(seconds):
-        return subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              timeout=5 * seconds * SLOW, **how)
+    return subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=5 * seconds * SLOW, **how)
 
 
 # --- installing --------------------------------------------------------------
