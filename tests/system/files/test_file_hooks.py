@@ -1,7 +1,5 @@
 """Files and the value hook, --doctor, HTTP, the prompt and the configuration."""
 
-import time
-
 import pytest
 from file_fleet import HOOKED, contents, put
 from machine_helpers import verdicts
@@ -41,17 +39,21 @@ def test_a_hook_fails_without_room_or_journal_and_recovers(net):
 
 
 @pytest.mark.slow
-def test_a_file_without_a_source_waits_and_is_a_problem_after_a_minute(net):
+def test_a_file_without_a_source_waits_and_is_a_problem_after_a_minute(net, clock):
     a, b = fleet(net, a={}, b={"store__keep_files": "none"})
+    b.env = clock.env
+    b.restart()
+    a.wait_status(neighbors=1)
     assert put(a, "x", b"data", "--confirm")[0] == 0
     a.down()
     b.reload(**HOOKED)
     assert b.run("put", "app.k", "1").returncode == 0
     wait_began(b, "app.k=1")
     assert verdicts(b.run("applied", "file~x", "--machine=b", "--json")) == (1, ["b waiting"])
+    wait_until(lambda: list(b.directory.glob("state/files/*.part")), what="the download begins")
     assert b.diagnosis("files") == []
-    time.sleep(55)
-    wait_until(lambda: "file~x (no progress" in str(b.diagnosis("files")), 60)
+    clock(0, uptime=60)
+    wait_until(lambda: "file~x (no progress" in str(b.diagnosis("files")))
 
 
 def test_http_and_the_prompt_list_and_delete_files_but_refuse_content(net):

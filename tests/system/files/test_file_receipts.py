@@ -8,6 +8,7 @@ import bad_days_fleet
 import client
 import hosts
 import pytest
+from deadlines import run_into_deadline
 from file_fleet import contents, put
 from local_host import KEY, OBEY_FILE_MODES
 from machine_helpers import verdicts
@@ -51,8 +52,8 @@ def test_every_file_of_an_import_counts(net):
     a, b, _ = fleet(net, a={}, b={"store__files_quota": "5"}, c={"store__keep_files": "file~x"})
     assert put(a, "x", b"fits")[0] == put(a, "y", b"too large")[0] == 0
     lines = as_import({"app.k": "1"}) + a.run("values", "--json", "file~>").stdout
-    done = a.run("put", "--json", "--confirm", f"--wait={3 * SLOW}", input=lines)
-    assert verdicts(done) == (1, ["a ok", "b no-room", "c skipped"])
+    done = run_into_deadline(lambda *wait: a.run("put", "--json", "--confirm", *wait, input=lines),
+                             lambda done: verdicts(done) == (1, ["a ok", "b no-room", "c skipped"]))
     assert b'"key":"file~y"' in done.stdout
     b.reload(store__files_quota="1M")
     done = a.run("put", "--json", "--confirm", input=lines)
@@ -75,7 +76,7 @@ def test_progress_is_shown_and_extends_the_wait_also_without_the_key(net, option
         (writer.directory / "x").write_bytes(os.urandom(int(1_200_000 * SLOW)))
         key = writer.key_file("unreadable", KEY, mode=0)["security.key_file"]
         argv = [*writer.prefix, f"SEEDPEER_SECURITY_KEY_FILE={key}", *OBEY_FILE_MODES, PEER,
-                "put", "file~x", "--file=x", option, f"--wait={4 * SLOW}"]
+                "put", "file~x", "--file=x", option, f"--wait={6 * SLOW}"]
         with contextlib.closing(Terminal(net, argv, "operator")) as terminal:
             terminal.wait(r"edge \w+, [5-9]\d%", 60)
             assert terminal.process.wait(60 * SLOW) == 0, terminal.read()

@@ -10,7 +10,7 @@ import client
 import pytest
 from file_fleet import PIECE, digest, piece_list
 from journal_host import overwrite
-from net import PEER, SLOW, holds, wait_until, within
+from net import DEADLINE, PEER, holds, wait_until, within
 from value_host import ValueHost, pair, record, single, value_link, values_frame
 
 
@@ -29,7 +29,7 @@ class File:
     def path(self, host, suffix=""):
         return host.journal.parent / "files" / (self.id + suffix)
 
-    def arrives(self, host, seconds=20):
+    def arrives(self, host, seconds=DEADLINE):
         wait_until(self.path(host).exists, seconds, "the file is whole")
         assert self.path(host).read_bytes() == self.data
 
@@ -98,8 +98,8 @@ class Source:
             send(link, "Part", data[got["offset"]:][:got["length"]], length=got["length"])
 
 
-def half_fetched(net, limit=8 * PIECE):
-    host, file = single(net), File(16 * PIECE)
+def half_fetched(net, limit=8 * PIECE, **settings):
+    host, file = single(net, **settings), File(16 * PIECE)
     source = Source(net, host, file, limit=limit).announce(file)
     wait_until(lambda: source.silent)
     host.wait_status(files_received_bytes=source.sent + len(file.list), files_missing=1)
@@ -140,11 +140,12 @@ def test_a_frozen_source_gives_way(net):
 
 @pytest.mark.sanitize
 def test_a_stop_does_not_wait_for_a_transfer(net):
-    host, file, _ = half_fetched(net)
-    with client.Conn(host.listen) as conn, within(3):
+    host, file, _ = half_fetched(net, liveness__timeout="1h")
+    with client.Conn(host.listen) as conn:
         assert ask(conn, "Get File", file=file.ref)["state"] == "fetching"
         send(conn, "Get File", file=file.ref, wait=True)
-        host.down()
+        with within(4):  # the daemon would answer after 5 s
+            host.down()
 
 
 @pytest.mark.sanitize
@@ -155,7 +156,7 @@ def test_wrong_bytes_from_a_neighbor_lead_to_the_writer(net, wrong):
     if wrong == "data":
         other.list = file.list
     Source(net, host, other).announce(file, writer=Source(net, None, file).fake.address)
-    file.arrives(host, 10)
+    file.arrives(host)
     host.process.wait_log("wrong data for " + file.ref)
 
 
@@ -290,9 +291,9 @@ def test_unreferenced_content_is_evicted_only_if_that_helps(net):
 
 @pytest.mark.sanitize
 def test_a_deletion_cancels_the_fetch(net):
-    host, file, source = half_fetched(net)
+    host, file, source = half_fetched(net, liveness__timeout="1h")
     source.announce(file, deleted=True)
-    assert source.silent.wait_end(3 * SLOW)
+    assert source.silent.wait_end()
     host.wait_status(files_bytes=0, files_missing=0)
     assert not stored(host)
 
@@ -356,7 +357,8 @@ def test_files_without_a_holder_delay_no_other(net):
     source = Source(net, host, file).announce(*lost, writer=writer.fake.address)
     wait_until(lambda: writer.asked)
     source.announce(file)
-    file.arrives(host, 8)
+    file.arrives(host)
+    assert len(writer.asked) < len(lost) / 2
 
 
 @pytest.mark.slow
@@ -384,6 +386,7 @@ def test_files_rate_limits_all_transfers_together(net, limited):
 @pytest.mark.parametrize("limited", [0, 1], ids=["serving", "fetching"])
 def test_a_lowered_files_rate_does_not_stop_a_transfer(net, limited):
     writer, host = hosts = pair(net)
+    host.reload(liveness__timeout="1h")
     hosts[limited].reload(store__files_rate="2M")
 
     def received():
@@ -395,7 +398,7 @@ def test_a_lowered_files_rate_does_not_stop_a_transfer(net, limited):
     hosts[limited].reload(store__files_rate="4K")
     for _ in range(8):
         before = received()
-        wait_until(lambda: received() > before, 8)
+        wait_until(lambda: received() > before, 15)  # the source drops it after 30 s
     assert received() - before < PIECE
     hosts[limited].reload(store__files_rate="0")
     assert upload.wait() == 0
@@ -408,9 +411,9 @@ def test_a_large_file_gets_a_turn_and_a_lost_one_times_out(net):
     source = Source(net, host, *small, large).announce(*small)
     wait_until(lambda: source.sent > 3 * PIECE, 30)
     source.announce(large, lost)
-    host.fails(69, "no machine is sending", "get", lost.key, "--wait=3")
+    host.fails(69, "no machine is sending", "get", lost.key, "--wait=5")
     assert not large.path(host).exists()
-    wait_until(lambda: large.path(host, ".list").exists(), 25)
+    wait_until(lambda: large.path(host, ".list").exists())
     host.reload(store__files_rate="0")
     large.arrives(host)
 

@@ -9,6 +9,7 @@ import time
 import client
 import pytest
 from build_helpers import CC
+from deadlines import run_into_deadline
 from file_fleet import PIECE, content_id, contents, digest
 from fixtures import preloaded
 from journal_host import overwrite
@@ -43,8 +44,8 @@ def test_the_old_content_stays_until_its_successor_is_whole(net):
     replace_without_content(net, host, old)
     assert host.process.ends() == 0
     new, source = replace_without_content(net, host.up(), old, 1 << 51)
-    done = host.run("download", name, "-", "--wait=1")
-    assert done.returncode == 69 and b"download --previous" in done.stderr
+    run_into_deadline(lambda *wait: host.run("download", name, "-", *wait),
+                      lambda done: done.returncode == 69 and b"download --previous" in done.stderr)
     assert host.run("download", name, "-", "--previous").stdout == old.data
     source.files[new.ref] = new
     assert host.run("download", name, "-").stdout == new.data
@@ -437,14 +438,16 @@ def test_a_damaged_base_only_costs_bytes(line):
 @pytest.mark.hosts
 @pytest.mark.parametrize("size, rate", [(PIECE - 5000, "256kbit"), (4 * MB, "3mbit")])
 def test_a_file_that_changes_faster_than_it_travels_arrives(line, size, rate):
+    """Each version is replaced when the line has carried a third of its size."""
     network, writer, far = line
     network.limit_line(far.number, rate, rate)
     data = os.urandom(size)
     for _ in range(15):
         data = b"one more line\n" + data
         (writer.directory / "prices").write_bytes(data)
+        enough = network.line_bytes(far.number) + size / 3
         upload = writer.command("upload", "prices")
-        time.sleep(3)
+        wait_until(lambda: contents(far) or network.line_bytes(far.number) > enough, 60)
         upload.kill()
         if contents(far):
             return

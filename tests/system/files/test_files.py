@@ -13,9 +13,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import client
 import pytest
+from deadlines import run_into_deadline
 from journal_host import QUEUED, overwrite
 from local_host import KEY
-from net import PEER, SLOW, wait_until
+from net import PEER, wait_until
 from value_host import Accepted, Session, pair, short_path, single
 
 DATA = os.urandom(700000)
@@ -114,7 +115,9 @@ def test_damaged_content_is_not_handed_out(net):
     host = single(net, peer__name="alpha")
     assert QUEUED in upload(host, "a")
     overwrite(*stored(host, "?" * 64), 300000)
-    host.fails(69, "which alpha wrote", "get", "file~a", "--default", "x", "--wait", "0.2")
+    done = run_into_deadline(lambda *wait: host.run("get", "file~a", "--default", "x", *wait),
+                             lambda done: b"which alpha wrote" in done.stderr)
+    assert (done.returncode, done.stdout) == (69, b"")
 
 
 @slow
@@ -157,7 +160,7 @@ def test_a_confirmed_upload_warns_if_it_is_the_only_copy(net):
 def test_a_get_shows_progress_survives_a_restart_and_follows_the_key(net):
     host, _ = without_holder(net)
     screen, terminal = pty.openpty()
-    process = start(host, f"download a 2>{os.ttyname(terminal)}")
+    process = start(host, f"download a --wait {T} 2>{os.ttyname(terminal)}")
     shown = b""
     while b"transferring 0 B of 683.6 KiB, 0%" not in shown:
         assert select.select([screen], [], [], T)[0]
@@ -183,12 +186,12 @@ def test_progress_extends_the_wait_across_connections_and_an_old_daemon_is_named
         listener = socket.create_server(path, family=socket.AF_UNIX)
     with listener:
         listener.settimeout(T)
-        process = start(host, f"get file~a --wait {SLOW} 2>said")
+        process = start(host, "get file~a --wait 5 2>said")
         for files in True, False:
             with Accepted(listener) as connection:
                 connection.recv()
                 connection.send_bytes(client.frame({**session.greeting.fields, "files": files}))
-                for _ in range(int(35 * SLOW) * files):
+                for _ in range(75 * files):
                     time.sleep(0.1)
                     connection.send_bytes(client.frame({
                         "type": "Value Reply", "status": "unconfirmed", "more": True,
