@@ -5,7 +5,7 @@ import shutil
 import hosts
 import pytest
 from mock import Mock
-from net import wait_until
+from net import DEADLINE, wait_until
 from releases import released, releases  # noqa: F401
 
 try:
@@ -36,7 +36,7 @@ class Page:
     def run(self, script, *arguments):
         return self.driver.execute_script(ALL + script, *arguments)
 
-    def wait(self, condition, seconds=10.0):
+    def wait(self, condition, seconds=DEADLINE):
         """Waits until this JavaScript expression is true, and returns its value."""
         return wait_until(lambda: self.run(f"return {condition}"), seconds, condition)
 

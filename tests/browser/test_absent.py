@@ -13,7 +13,7 @@ def test_absent_machines_are_listed_until_they_return(page, net, tmp_path):
     gather(net, *hosts)
     switch_off(net, *hosts[3:])
     page.open(url)
-    page.wait(f"{count('.peer.up', 3)} && /2 absent/.test(all('#counts')[0].textContent)", 20)
+    page.wait(f"{count('.peer.up', 3)} && /2 absent/.test(all('#counts')[0].textContent)")
     assert "db1 and db2 are absent" in page.text("#concerns")
     assert page.run("return all('#rows tr').length") == len(hosts)
     row = "all('#rows tr').find(row => row.textContent.includes('db1'))"
@@ -23,5 +23,5 @@ def test_absent_machines_are_listed_until_they_return(page, net, tmp_path):
     page.wait("/command .forget db1/.test(all('#sentence')[0].textContent)")
     page.driver.save_screenshot(str(tmp_path / "absent.png"))
     hosts[3].up()
-    page.wait(f"{count('.peer.up', 4)} && /1 absent/.test(all('#counts')[0].textContent)", 20)
+    page.wait(f"{count('.peer.up', 4)} && /1 absent/.test(all('#counts')[0].textContent)")
     assert "db2 is absent" in page.text("#concerns")

@@ -47,7 +47,7 @@ def test_eight_peers_a_message_and_a_death(page, net, figures):
     peers[3].kill()
     page.wait("all('.peer.silent, .peer.gone').length === 1")
     seen = time.monotonic() - start
-    page.wait(count(".peer.gone", 1), 15)
+    page.wait(count(".peer.gone", 1))
     assert page.positions() == before
     figures(f"page, 8 peers: drawn after {drawn:.1f} s, a text from the page everywhere after "
             f"{said:.1f} s, a death seen after {seen:.1f} s, "

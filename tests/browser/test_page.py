@@ -80,7 +80,7 @@ def test_a_death_is_seen_and_the_others_stay(page, mock):
     page.wait("all('.peer').length === 8")
     before = page.positions()
     network.network.kill("127.0.0.1:4004")
-    page.wait("all('.peer.gone').length === 1 && all('path.new')[0].getAttribute('d')", 5)
+    page.wait("all('.peer.gone').length === 1 && all('path.new')[0].getAttribute('d')")
     assert page.positions() == before
     assert ":4004 is gone" in page.text("#events")
 

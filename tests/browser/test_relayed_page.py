@@ -15,7 +15,7 @@ def test_relayed_machines_have_no_made_up_address(page, net, tmp_path):
     for i in range(12):
         machine(net, f"shop{i + 1}", peer__relay="yes").up()
     page.open(url)
-    page.wait(count(".peer.up", 15), 30)
+    page.wait(count(".peer.up", 15))
     page.wait("all('#rows tr').filter(row => row.cells[1].textContent == 'relayed').length == 12")
     row = "all('#rows tr').find(row => row.textContent.includes('shop7'))"
     page.run(f"({row}.querySelector('button') || {row}).click()")

@@ -25,7 +25,7 @@ def test_a_failed_hook_is_a_problem_until_it_is_repaired(page, net, tmp_path):
     for dark in False, True:
         page.open(url, (1280, 1000), dark)
         page.wait("all('#concerns')[0].textContent.includes("
-                  "'db1 (1 key) and web2 (2 keys) have a failed value hook')", 20)
+                  "'db1 (1 key) and web2 (2 keys) have a failed value hook')")
         page.wait(f"{CELLS}.map(cell => cell.textContent).join('|') === "
                   "'1 failed|same|same, 2 failed'")
         assert [style for _, style in cells(page)] == ["bad", "", "bad"]
@@ -34,7 +34,7 @@ def test_a_failed_hook_is_a_problem_until_it_is_repaired(page, net, tmp_path):
         assert page.run(CONTRAST) >= 4.5
         page.driver.save_screenshot(str(tmp_path / f"failed-{'dark' if dark else 'light'}.png"))
     hosts[1].put({"app.conf": "1", "app.cert": "1"})
-    page.wait("!all('#concerns')[0].textContent.includes('hook')", 20)
+    page.wait("!all('#concerns')[0].textContent.includes('hook')")
     page.wait(count(".peer.failing", 0))
 
 

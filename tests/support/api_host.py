@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 from journal_host import JournalHost
-from net import SLOW, Patience, free_port
+from net import SLOW, Patience, free_port, wait_until
 
 TOKEN = "a-token-for-the-tests"
 AUTH = {"Authorization": f"Bearer {TOKEN}"}
@@ -82,7 +82,9 @@ class ApiHost(JournalHost):
 
 def alone(net, **options):
     net.start_seeds(1)
-    return ApiHost(net, **options).up()
+    host = ApiHost(net, **options).up()
+    wait_until(net.known, what="the seed lists it")
+    return host
 
 
 def linked(net, **options):

@@ -56,6 +56,7 @@ class Day:
 
     keys = 10_000  # in the table of a machine that returns
     return_seconds = STEP_SECONDS
+    is_timed = True  # return_seconds is checked
     extra_copies = 0
     extra_value_copies = 0
     interrupts = False
@@ -363,7 +364,7 @@ class SilentNameServer(Day, name="silent_name_server"):
 
     def finish(self):
         for asker in self.turns:
-            with within(3):
+            with within(5):  # a look-up may take 6 s if no address is remembered
                 self.ask_all(asker, "ok", "--query", "ping")
 
 
@@ -457,8 +458,8 @@ def confirm(day):
         assert not lacking, "confirmed, but the value is missing"
         data = day.payload(10_000, MESSAGE_COPIES)
         day.ask_all(writer, "ok", "--send", data, "--confirm")
-        wait_until(lambda: all(data.encode() in readers[m].lines() for m in day.healthy()), 5,
-                   "all have printed the confirmed message")
+        wait_until(lambda: all(data.encode() in readers[m].lines() for m in day.healthy()),
+                   what="all have printed the confirmed message")
 
 
 def roll_out(day, writer, data):
@@ -559,7 +560,7 @@ def catch_up(day, table, has_table):
     day.begin()
     day.budget += len(table) * COMPARE_BYTES_PER_KEY
     day.allow(len(changes) * RECORD_BYTES + len(site) + len(message), VALUE_COPIES)
-    with within(day.return_seconds):
+    with within(day.return_seconds) if day.is_timed else contextlib.nullcontext():
         day.boot(day.edge)
         day.wait(lambda: has_table({**table, **changes}) and day.edge.get("app.site") == site,
                  "edge has all values")
@@ -592,8 +593,9 @@ def new_machine(day):
 
 # --- running cells
 
-def make_test(cells):
-    """Returns a test of these (row, column) pairs. Its module needs the fixture `released`."""
+def make_test(cells, **attributes):
+    """Returns a test of these (row, column) pairs. Its module needs the fixture `released`.
+    The attributes override those of the columns."""
     @pytest.mark.slow
     @pytest.mark.hosts
     @only(VERSIONS[-1])
@@ -601,6 +603,7 @@ def make_test(cells):
     def test(net, released, figures, task, condition):
         with bad_days_fleet.network(net) as network, contextlib.ExitStack() as cleanup:
             day = COLUMNS[condition](net, network, released, cleanup)
+            vars(day).update(attributes)
             cleanup.callback(lambda: day.began and print(f"{task}-{condition}: {day.summary()}"))
             ROWS[task](day)
             day.finish()

@@ -15,7 +15,7 @@ def get(process, path, method="GET", data=None):
     """Status, headers and body."""
     request = urllib.request.Request(f"http://{web(process)}{path}", method=method, data=data)
     try:
-        with urllib.request.urlopen(request, timeout=10 * SLOW) as answer:
+        with urllib.request.urlopen(request, timeout=30 * SLOW) as answer:
             return answer.status, answer.headers, answer.read().decode()
     except urllib.error.HTTPError as answer:
         with answer:

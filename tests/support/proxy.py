@@ -22,7 +22,7 @@ class Proxy:
         while True:
             try:
                 near = self.server.accept()[0]
-                far = socket.create_connection(client.split_address(self.target), 5)
+                far = socket.create_connection(client.split_address(self.target), client.TIMEOUT)
             except OSError:
                 return
             kept = (bytearray(), bytearray())

@@ -2,7 +2,7 @@
 
 import client
 import noise
-from net import PEER, SLOW, ms, wait_until
+from net import PEER, ms, wait_until
 
 ADDRESS = "[febf:1:2:3::]:6001"
 # A seed says `starting` for the sum of these times.
@@ -27,11 +27,11 @@ def wait_answers(net, *names):
         print(done.stderr.decode())
         out = done.stdout.decode()
         return done.returncode == 0 and all(out.count(n) == names.count(n) for n in names)
-    wait_until(answered, 15, f"answers of {names}")
+    wait_until(answered, what=f"answers of {names}")
 
 
 def tell(seed, kind, **fields):
-    conn = client.Conn(seed.address, timeout=10 * SLOW)
+    conn = client.Conn(seed.address)
     conn.send_bytes(client.frame({"type": kind, **fields}))
     return conn
 

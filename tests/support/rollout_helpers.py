@@ -29,7 +29,8 @@ def fleet(net, **machines):
 
 def with_hook(net, name, **settings):
     host = machine(net, name, **{"hooks__value": "/bin/sh hook.sh", "hooks__value_keys": "app.>",
-                                 "queries__q": "/bin/sh query.sh", **settings})
+                                 "queries__q": "/bin/sh query.sh", "hooks__timeout": "10m",
+                                 **settings})
     (host.directory / "hook.sh").write_text(HOOK)
     (host.directory / "query.sh").write_text(QUERY)
     (host.directory / "began").touch()

@@ -172,12 +172,12 @@ def mock_daemon(host, *replies):
 def value_link(host, values=True):
     """Returns the link of a new fake neighbor, which has begun an exchange if it holds values."""
     fake = host.net.fake()
-    link = fake._add(client.Link(fake, True, address=host.listen, timeout=10 * SLOW))
+    link = fake._add(client.Link(fake, True, address=host.listen))
     request = client.message("Peer Request", neighbors=4, **fake.who)
     link.send_bytes(client.frame({**request, "values": values}))
-    assert link.wait("Peer Reply", 10 * SLOW)["verdict"] == "accepted"
+    assert link.wait("Peer Reply")["verdict"] == "accepted"
     if values:
-        link.sums = link.wait("Sums", 10 * SLOW)
+        link.sums = link.wait("Sums")
     return link
 
 
@@ -192,17 +192,20 @@ def answer_as_neighbor(host, *records):
 
 
 def single(net, **options):
+    """A machine that its seed lists."""
     net.start_seeds(1)
-    return ValueHost(net, **options).up()
+    host = ValueHost(net, **options).up()
+    wait_until(net.known, what="the seed lists it")
+    return host
 
 
 def pair(net, **options):
     """Two machines that have exchanged their tables. The options apply to the first."""
     other = single(net, name="other")
-    wait_until(lambda: other.listen in net.known(), 20, "the seed lists it")
     host = ValueHost(net, **options).up()
     for machine in host, other:
         machine.wait_status(neighbors=1, values_complete=1)
+    wait_until(lambda: host.listen in net.known(), what="the seed lists it")
     return host, other
 
 

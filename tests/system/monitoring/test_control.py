@@ -96,7 +96,7 @@ def test_the_prompt_and_the_socket_may_ask_the_neighbors_at_once(net):
     a.say("".join(f"get {i:032x}\n" for i in range(n)))
     for i in range(n):
         assert talk(path, f"get {i + n:032x}\n".encode()) == b"no such message\n"
-    wait_until(lambda: a.lines().count(b"no such message") == n, 10)
+    wait_until(lambda: a.lines().count(b"no such message") == n)
 
 
 def test_without_a_port_the_only_one_is_meant(net, seed):

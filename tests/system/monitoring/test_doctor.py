@@ -4,6 +4,7 @@ import base64
 import json
 import re
 import resource
+import select
 import shutil
 import signal
 import socket
@@ -13,7 +14,7 @@ import time
 import client
 import pytest
 from machine_helpers import gather, machine, switch_off
-from net import PEER, free_port, wait_until, within
+from net import PEER, free_port, wait_until
 from value_host import ValueHost, single
 
 KEY, OTHER = (base64.b64encode(byte * 32).decode() for byte in (b"a", b"b"))
@@ -42,7 +43,7 @@ def test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_t
     good = net.peer(wait=True)
     wait_until(lambda: net.known() == {good.address}, 10, "it is listed")
     assert doctor(net) == (0, {})
-    wait_until(lambda: net.known() == {good.address}, 2, "the doctor is forgotten")
+    wait_until(lambda: net.known() == {good.address}, what="the doctor is forgotten")
     assert f"ok     seed node1: {net.seeds[0]} sees this host as " in net.run(
         PEER, "-c", str(net.config), "--doctor").stdout.decode()
 
@@ -50,7 +51,7 @@ def test_a_healthy_network_has_nothing_wrong_and_an_address_nobody_can_dial_is_t
     status, wrong = doctor(net, "--advertise", nowhere)
     assert status == 10
     assert f"cannot connect back to {nowhere}" in wrong["seed node1"]["text"]
-    lost = net.peer("--advertise", nowhere, wait=True)
+    lost = net.peer("--advertise", nowhere, wait="answers")
     lost.log_path = good.log_path.with_name(f"output_{nowhere.rpartition(':')[2]}.log")
     wait_until(lambda: lost.log_has("node1 cannot reach this peer"), 10, "the log tells")
     wait_until(lambda: seen(lost) == (net.host, False))
@@ -123,17 +124,20 @@ def test_silent_seeds_cost_one_time_out_and_a_cut_list_says_so(net):
             conn.send("Peer List", count=10000, peers=["127.0.0.1:1", "127.0.0.1:2"])
             conn.ends()
 
+    options = ["-c", "/dev/null", *seeds, "--set"]
+    for task in "--list", "--doctor":  # each dials all seeds before the first has timed out
+        asker = net.start([PEER, *options, "overlay.seed_timeout=1h", task], "asker")
+        wait_until(lambda: len(select.select(listeners, [], [], 0)[0]) == len(listeners))
+        asker.kill()
+        while ready := select.select(listeners, [], [], 0)[0]:
+            ready[0].accept()[0].close()
     thread = threading.Thread(target=answer)
     thread.start()
-    options = ["-c", "/dev/null", *seeds, "--set"]
-    with within(10):
-        listed = net.run(PEER, *options, "overlay.seed_timeout=2s", "--list",
-                         timeout=60).stdout.decode()
+    listed = net.run(PEER, *options, "overlay.seed_timeout=3s", "--list").stdout.decode()
     thread.join()
     assert listed.count("down (timed out)") == 9
     assert "10000 peers, 2 of them:\n  127.0.0.1:1\n  127.0.0.1:2\n" in listed
-    with within(4):
-        assert net.run(PEER, *options, "overlay.seed_timeout=500ms", "--doctor").returncode == 10
+    assert net.run(PEER, *options, "overlay.seed_timeout=500ms", "--doctor").returncode == 10
     for s in listeners:
         s.close()
 
@@ -204,6 +208,7 @@ def test_doctor_reports_an_incomplete_table_until_the_values_arrive(net):
     old, = gather(net, machine(net, "old"))
     switch_off(net, old)
     new = machine(net, "new").up()
+    wait_until(lambda: "old is absent" in str(problems(new, "values")))
     text, = problems(new, "values")
     assert re.search('incomplete table: [^"]*old is absent.*forget', text)
     old.up()

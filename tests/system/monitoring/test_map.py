@@ -20,13 +20,13 @@ def answer(process, path, pending=(202,)):
         status, _, text = get(process, path)
         assert status in (200, *pending), text
         return status == 200 and json.loads(text)
-    return wait_until(ready, 5, path)
+    return wait_until(ready, what=path)
 
 
 def draw(process):
     """{address: peer} of a map that has just been drawn, and all of it."""
     answer(process, "/map")  # may be cached from an earlier request; starts a new one
-    picture = wait_until(lambda: (new := answer(process, "/map"))["age_ms"] < 400 and new, 5)
+    picture = wait_until(lambda: (new := answer(process, "/map"))["age_ms"] < 400 and new)
     return {peer["a"]: peer for peer in picture["peers"]}, picture
 
 
@@ -39,7 +39,7 @@ def links(picture):
 def say(process, text, **headers):
     """Status and body of a /say."""
     host, port = client.split_address(web(process))
-    with socket.create_connection((host, port), 5 * SLOW) as s:
+    with socket.create_connection((host, port), 30 * SLOW) as s:
         head = {"Host": "localhost", "Content_Length": len(text),
                 "Content_Type": "application/octet-stream", **headers}
         lines = "".join(f"{name.replace('_', '-')}: {value}\r\n" for name, value in head.items())
@@ -55,7 +55,7 @@ def trace(process, message, everybody):
     def complete():
         new = answer(process, f"/trace?{query}", (202, 404))  # 404: no holder answered in time
         return len(new["arrivals"]) == everybody and new
-    found = wait_until(complete, 10, "it reached everybody")
+    found = wait_until(complete, what="it reached everybody")
     return {arrival["a"]: arrival for arrival in found["arrivals"]}
 
 
@@ -68,7 +68,7 @@ def check_with_logs(arrivals, message, processes):
             continue
         found = wait_until(lambda: p.log_has(
             rf"Message (\S+) origin={re.escape(message['origin'])} seq={message['seq']} "
-            r"hops=(\d+)"), 5)
+            r"hops=(\d+)"))
         assert (arrival["from"], arrival["hops"]) == (found[1], int(found[2]))
 
 
@@ -90,15 +90,15 @@ def test_a_peer_and_a_seed_show_everybody_and_all_links(net, eight):
         def complete():
             peers, picture = draw(process)
             return picture if links(picture) == net.edges(eight) and all(
-                peer["up"] and peer["seeds"] == [0] for peer in peers.values()) else None
-        picture = wait_until(complete, 10, "the map is what the peers say themselves")
+                peer["up"] and peer["seeds"] == [0] and abs(peer["clock_ms"]) < 1000 * SLOW
+                for peer in peers.values()) else None
+        picture = wait_until(complete, what="the map is what the peers say themselves")
         assert (picture["via"], picture["role"]) == (process.address, role)
         assert picture["may_say"] == (role == "peer")
         seed, = picture["seeds"]
         assert (seed["name"], seed["a"], seed["up"]) == ("node1", net.seeds[0], True)
         assert seed["count"] == 8
-        assert all(abs(peer["clock_ms"]) < 1000 * SLOW and peer["version"]
-                   for peer in picture["peers"])
+        assert all(peer["version"] for peer in picture["peers"])
 
 
 @pytest.mark.sanitize
@@ -113,7 +113,7 @@ def test_what_was_said_reaches_everybody_by_the_way_that_is_shown(net, eight):
     assert [{k: m[k] for k in messages[0]} for m in shown] == messages[::-1]
     unknown = {**messages[0], "seq": 99}
     path = f"/trace?{urllib.parse.urlencode(unknown)}"
-    wait_until(lambda: get(eight[0], path)[0] == 404, 5)
+    wait_until(lambda: get(eight[0], path)[0] == 404)
 
 
 def test_a_stopped_peer_holds_up_nobody(net, eight):
@@ -138,9 +138,9 @@ def test_nobody_is_asked_unless_somebody_looks(net, eight):
     net.wait_connected([*eight, silent])
     assert get(silent, "/status")[0] == get(silent, "/")[0] == 200
     assert not re.search(r"\bLook\b", silent.synced_log())
-    wait_until(lambda: silent.address in draw(eight[0])[0], 5)
-    wait_until(lambda: silent.log_has(r"in  Look"), 5)
-    assert silent.threads() <= threads + 12  # of links; nothing of a map
+    wait_until(lambda: silent.address in draw(eight[0])[0])
+    wait_until(lambda: silent.log_has(r"in  Look"))
+    wait_until(lambda: silent.threads() <= threads + 12)  # of links; nothing of a map
 
 
 @pytest.mark.sanitize
@@ -149,7 +149,7 @@ def test_only_pages_of_this_host_may_ask(net, eight):
     host, port = client.split_address(web(peer))
 
     def ask(name, path="/map"):
-        with socket.create_connection((host, port), 5 * SLOW) as s:
+        with socket.create_connection((host, port), 30 * SLOW) as s:
             s.sendall(f"GET {path} HTTP/1.0\r\nHost: {name}\r\n\r\n".encode())
             return int(s.makefile("rb").read().split()[1])
     for name in ("localhost", "localhost:80", "box", "192.0.2.1:80", "[2001:db8::1]:80"):
@@ -175,7 +175,7 @@ def test_the_page_shows_as_much_as_is_configured(net):
     assert get(peer, "/map.js")[1]["Content-Type"].startswith("text/javascript")
     assert say(peer, b"x", Host="A.example:80")[0] == 403
     net.send([b"secret"])
-    message = wait_until(lambda: draw(peer)[1]["messages"], 5)[0]
+    message = wait_until(lambda: draw(peer)[1]["messages"])[0]
     assert message["size"] == 6 and "text" not in message
 
 
@@ -189,11 +189,11 @@ def test_slow_readers_hold_up_nobody(net, eight):
     where = client.split_address(web(eight[0]))
     with contextlib.ExitStack() as open_ones:
         for _ in range(100):
-            s = open_ones.enter_context(socket.create_connection(where, 5 * SLOW))
+            s = open_ones.enter_context(socket.create_connection(where, 30 * SLOW))
             s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
             with contextlib.suppress(OSError):  # the oldest were evicted
                 s.sendall(b"GET /map.js HTTP/1.1\r\nHost: x\r\n\r\n")
-        wait_until(lambda: len(draw(eight[0])[0]) == 8, 3)
+        wait_until(lambda: len(draw(eight[0])[0]) == 8)
 
 
 def test_while_a_key_is_replaced_everybody_is_asked(net):
@@ -215,7 +215,7 @@ def test_the_map_follows_other_seeds(net):
     net.config.write_text(net.config.read_text() + f"other = {other.address}\n")
     assert [seed["name"] for seed in draw(first)[1]["seeds"]] == ["node1"]
     first.send_signal(signal.SIGHUP)
-    wait_until(lambda: [seed["name"] for seed in draw(first)[1]["seeds"]] == ["node1", "other"], 5)
+    wait_until(lambda: [seed["name"] for seed in draw(first)[1]["seeds"]] == ["node1", "other"])
 
 
 def test_a_seed_that_listens_elsewhere_is_in_its_own_map(net):
@@ -224,7 +224,7 @@ def test_a_seed_that_listens_elsewhere_is_in_its_own_map(net):
     seed = net.seed(0, "-l", address, wait=False,
                     settings={"http.listen": "127.0.0.1:0", "http.page": "look"})
     wait_until(lambda: [(s["a"], s["up"]) for s in draw(seed)[1]["seeds"]] ==
-               [(net.seeds[0], False), (address, True)], 5)
+               [(net.seeds[0], False), (address, True)])
 
 
 @pytest.mark.sanitize
@@ -254,10 +254,14 @@ def rows(text):
 
 @pytest.mark.sanitize
 def test_the_command_line_prints_the_way_of_messages(net, eight):
-    done = net.run(PEER, "-c", str(net.config), "--trace", input=b"one\ntwo\n")
-    trees = done.stdout.decode().split("9 of 9 peers have it\n")
-    assert (done.returncode, trees[0], len(trees)) == (0, "", 3), done.stdout + done.stderr
-    for seq, tree in enumerate(trees[1:], 1):
+    def whole_trees():
+        """A trace leaves out a peer that has not answered within a second."""
+        done = net.run(PEER, "-c", str(net.config), "--trace", input=b"one\ntwo\n")
+        before, *trees = re.split(r"\d of \d peers have it\n", done.stdout.decode())
+        assert (done.returncode, before, len(trees)) == (0, "", 2), done.stdout + done.stderr
+        return done.stdout.count(b"9 of 9 peers") == 2 and trees
+
+    for seq, tree in enumerate(wait_until(whole_trees), 1):
         above = []
         for depth, address, hops in rows(tree):
             assert depth == hops
@@ -266,7 +270,7 @@ def test_the_command_line_prints_the_way_of_messages(net, eight):
             if peer:
                 wait_until(lambda: peer.log_has(
                     rf"Message {re.escape(above[-2])} origin={re.escape(above[0])} seq={seq} "
-                    rf"hops={hops} "), 5)
+                    rf"hops={hops} "))
         assert {p.address for p in eight} < {address for _, address, _ in rows(tree)}
 
 

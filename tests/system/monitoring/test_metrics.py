@@ -133,7 +133,7 @@ def test_a_browser_that_brings_the_cookies_of_its_whole_host_is_answered(net):
     seed, = net.start_seeds(1, http__listen="127.0.0.1:0")
     cookies = "; ".join(f"service-{i:03}={'x' * 86}" for i in range(300))
     request = urllib.request.Request(f"http://{web(seed)}/status", headers={"Cookie": cookies})
-    with urllib.request.urlopen(request, timeout=10 * SLOW) as answer:
+    with urllib.request.urlopen(request, timeout=30 * SLOW) as answer:
         assert len(cookies) == 30000 - 2 and json.loads(answer.read())["address"] == seed.address
 
 

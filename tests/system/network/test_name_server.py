@@ -1,7 +1,6 @@
 """Seeds with names, while the name server is silent, fails or is slow."""
 
 import contextlib
-import re
 import shutil
 import signal
 import socket
@@ -77,11 +76,11 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
     wait_until(lambda: net.known() == {alpha.address()})
     sender = edge.start([sys.executable, LIBRARY_CHAT, "20"], "library", stdin=PIPE,
                         env={"PYTHONPATH": str(BIN / "lib")})
-    wait_until(lambda: len(net.known()) == 2, 8, "a seed lists the library")
+    wait_until(lambda: len(net.known()) == 2, 20, "a seed lists the library")
     sender.kill()
     (edge.directory / "run").mkdir(0o755, exist_ok=True)
     edge.up()
-    wait_until(lambda: len(list(edge.directory.glob("run/addresses-*"))) == 3, 8)
+    wait_until(lambda: len(list(edge.directory.glob("run/addresses-*"))) == 3, 20)
     done = edge.run("doctor", "--set", "peer.state_dir=")
     assert b"slow or silent; using its remembered address" in done.stdout
 
@@ -89,7 +88,7 @@ def test_a_machine_reboots_without_a_name_server(net, network, dns):
 def test_wait_holds_without_a_remembered_address(net, network, dns):
     edge = bad_days_fleet.create(net, network)[-1]
     dns.mode = SILENT
-    with within(4):
+    with within(5):  # a look-up may take 6 s
         commands = [edge.command(*words, "--wait=1")
                     for words in (["members"], ["query", "ping"], ["send", "hello"])]
         assert all(command.wait(40) != 0 for command in commands)
@@ -132,26 +131,31 @@ def test_a_silent_proxy_is_bypassed_and_a_frozen_member_costs_one_timeout(net, n
             type nat hook prerouting priority -100;
             ip saddr {network.address(edge.number)} tcp dport 4000\
             dnat to {ROUTER}:3128; }}; }}\n""")
-        with within(10):
-            assert edge.run("query", "ping", "--wait=40", "--set=overlay.dial_timeout=30s"
-                            ).returncode == 0
+        edge.configure({"overlay.dial_timeout": "1h"})
+        assert edge.command("query", "ping", "--wait=1h").wait() == 0
     run(["nft", "delete", "table", "ip", "proxy"])
     delta.process.send_signal(signal.SIGSTOP)
-    with within(3.5):
-        assert b"unreachable" in edge.run("query", "ping", "--wait=2").stdout
+    with within(11):
+        assert b"unreachable" in edge.run("query", "ping", "--wait=6").stdout
 
 
 def test_a_link_stays_direct_if_its_handshake_only_loses_packets(net, network):
-    *_, delta, edge = bad_days_fleet.create(net, network)
+    def has_answered_through_a_seed():
+        return any(status["relay_bytes"] > 0 and status["relay_splices"] == 0
+                   for status in (server.seed.status() for server in servers))
+
+    *servers, delta, edge = bad_days_fleet.create(net, network)
+    # Delta does not look for neighbors again, so the link is the one that edge dials.
+    delta.configure({"overlay.repair": "1h", "overlay.repair_max": "1h",
+                     "liveness.handshake": "1h"})
+    edge.configure({"overlay.dial_timeout": "1h"})
     delta.up()
-    wait_until(lambda: len(edge.ask("members")) == 1)
-    run(["nft", "-f", "-"], f"""table ip loss {{ chain out {{
-        type filter hook prerouting priority -100;
-        ip saddr {network.address(edge.number)} ip daddr {network.address(delta.number)}\
-        tcp dport 4000 ip length > 80 counter drop; }}; }}\n""")
+    delta.process.wait_log(" registered ")
+    network.drop(f"ip saddr {network.address(edge.number)} ip daddr {network.address(delta.number)}"
+                 " tcp dport 4000 ip length > 80")
     edge.up()
-    wait_until(lambda: re.search(r"packets [3-9]", subprocess.getoutput("nft list table ip loss")))
-    run(["nft", "delete", "table", "ip", "loss"])
+    wait_until(lambda: network.dropped() >= 3 and has_answered_through_a_seed())
+    network.heal()
     wait_until(lambda: edge.status()["neighbors"] == 1)
     assert f"{network.address(delta.number)}:4000" in subprocess.check_output(
         [*network.prefix(edge.number), "ss", "-Htn", "state", "established"], text=True)

@@ -27,7 +27,12 @@ def open_line(seed, keep):
 
 
 def calls(seed, keep, count):
-    return [keep(tell(seed, "Connect", address=ADDRESS)).recv()["verdict"] for _ in range(count)]
+    """The handshakes come first, because a call rings for only 15 s."""
+    verdicts = []
+    for call in [keep(client.Conn(seed.address)) for _ in range(count)]:
+        call.send_bytes(client.frame({"type": "Connect", "address": ADDRESS}))
+        verdicts.append(call.recv()["verdict"])
+    return verdicts
 
 
 def splice(seed, keep, line):
@@ -40,7 +45,7 @@ def splice(seed, keep, line):
 
 
 def test_a_line_has_at_most_64_unanswered_rings(net, keep):
-    seed, = start_seeds(net)
+    seed, = start_seeds(net, seed__handshake="10m")
     line = open_line(seed, keep)
     splice(seed, keep, line)
     assert calls(seed, keep, 65) == ["ringing"] * 64 + ["full"]
@@ -48,7 +53,7 @@ def test_a_line_has_at_most_64_unanswered_rings(net, keep):
 
 @pytest.mark.parametrize("limit", [resource.RLIMIT_NOFILE, resource.RLIMIT_NPROC])
 def test_a_quarter_of_the_descriptors_and_threads_is_left(net, keep, limit):
-    seed, = start_seeds(net)
+    seed, = start_seeds(net, seed__handshake="10m")
     open_line(seed, keep)
     assert calls(seed, keep, 30) == ["ringing"] * 30
     with client.Conn(seed.address) as call:  # gets its thread first: the user may have many
@@ -74,7 +79,7 @@ def test_a_reset_ends_a_splice_and_a_half_close_does_not(net, keep):
     caller, member = splice(seed, keep, line)
     caller.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     caller.close()
-    wait_until(lambda: seed.status()["relay_splices"] == 0, 2)
+    wait_until(lambda: seed.status()["relay_splices"] == 0, 10)  # an idle one ends after 15 s
     caller, member = splice(seed, keep, line)
     caller.shutdown(socket.SHUT_WR)
     assert member.recv(1) == b""
@@ -98,5 +103,5 @@ def test_stalled_and_busy_splices_delay_no_registration(net, keep):
             while left:
                 left -= len(member.recv(left))
         return web.address in net.known()
-    wait_until(listed_while_busy, 3)
+    wait_until(listed_while_busy)
     assert seed.status()["relay_splices"] == 4

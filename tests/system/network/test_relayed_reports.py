@@ -1,6 +1,5 @@
 """What people see of machines that are relayed, or that cannot be dialed."""
 
-import os
 import signal
 
 import pytest
@@ -60,7 +59,7 @@ def test_a_neighbor_that_cannot_be_dialed_is_absent_only_when_it_is_off(net, ser
     device = machine(net, "device", peer__advertise=closed).up(wait=False)
     server.wait_status(neighbors=1, machines=2)
     wait_until(lambda: "unreachable" in text(server, "members", "--all"), 20)
-    for command in (["query", "ping"], ["--applied"], ["send", "x", "--confirm", "--wait", "2"]):
+    for command in (["query", "ping"], ["--applied"], ["send", "x", "--confirm", "--wait", "5"]):
         done = server.run(*command, "--all", "--json")
         assert done.returncode == 1 and "device unreachable" in verdicts(done)[1]
         assert b"relay = yes" in done.stderr
@@ -96,7 +95,7 @@ def test_no_machine_confirms_for_the_previous_owner_of_its_address(net, server, 
     if listed:
         device, = gather(net, machine(net, "device"), machines=2)
         other.configure({"peer.listen": device.listen})
-        os.kill(device.process.pid, signal.SIGSTOP)
+        device.process.send_signal(signal.SIGSTOP)
     else:
         device = undialable(net, server, other.listen)
     asked = Command(server, True, "put", "k", "1", "--confirm", "--all", "--json", "--wait=1m")

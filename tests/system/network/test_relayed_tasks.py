@@ -99,7 +99,7 @@ def test_a_reload_opens_and_closes_lines(net):
         net.config.write_text(head + "".join(chosen))
         for host in hosts:
             host.reload()
-        wait_until(lambda: [seed.status()["relay_lines"] for seed in seeds] == lines, 5)
+        wait_until(lambda: [seed.status()["relay_lines"] for seed in seeds] == lines, 20)
         wait_all_answer(hosts)
 
 

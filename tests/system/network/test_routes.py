@@ -83,7 +83,7 @@ def test_a_seed_dials_nobody_without_a_key(net):
 def test_dialed_calls_are_limited_and_do_not_delay_a_stop(net):
     seed, = start_seeds(net, seed__max_relayed=1)
     member = listed_member(net, seed)
-    os.kill(member.pid, signal.SIGSTOP)
+    member.send_signal(signal.SIGSTOP)
     with contextlib.ExitStack() as stack:
         for count in range(9):
             call = stack.enter_context(tell(seed, "Connect", address=member.address))
@@ -92,7 +92,7 @@ def test_dialed_calls_are_limited_and_do_not_delay_a_stop(net):
             assert call.recv()["verdict"] == "ok"
             call.sock.raw.sendall(b"x")
         assert verdict == "full" and count > 4
-        assert seed.ends(seconds=5) == 0
+        assert seed.ends(seconds=10) == 0  # an idle splice ends after 15 s
     member.kill()
 
 
@@ -128,6 +128,13 @@ def relayed_bytes(servers):
     return seed_total(servers, "relay_bytes")
 
 
+def answer_directly(servers):
+    """A caller also tries the seeds if a member takes 250 ms to answer, so this may be false."""
+    before = relayed_bytes(servers)
+    return (all_answer(servers[0], 3) and b"through a seed" not in servers[0].run("doctor").stdout
+            and relayed_bytes(servers) == before)
+
+
 def start(servers, tills):
     for till in tills:
         till.up()
@@ -141,8 +148,7 @@ def start(servers, tills):
 @pytest.mark.sanitize
 def test_a_shop_reaches_servers_whose_port_is_closed_to_it(net):
     with shops(net, 1, 1) as (network, servers, (till,)):
-        assert all_answer(servers[0], 3) and relayed_bytes(servers) == 0
-        assert b"through a seed" not in servers[0].run("doctor").stdout
+        wait_until(lambda: answer_directly(servers))
         network.drop(f"ip saddr {network.address(3)} tcp dport 4000")
         start(servers, [till])
         data = os.urandom(100_000)
@@ -225,7 +231,7 @@ def test_a_low_files_rate_holds_up_no_other_machine(net):
             writer.command("upload", writer.name)
             wait_until(lambda: slow.status()["files_received_bytes"] > 8000, 30)
             reader.command("download", writer.name, "copy")
-            wait_until(lambda: reader.holds(data), 25)
+            wait_until(lambda: reader.holds(data), 60)  # 250 s at the low rate
             writer.prepare("--delete", f"file~{writer.name}")
 
 
@@ -233,8 +239,9 @@ def test_a_low_files_rate_holds_up_no_other_machine(net):
 def test_a_slow_direct_connection_wins_against_the_seeds(net):
     with shops(net, 0, 0) as (network, servers, _):
         network.delay(200, 0)
-        assert servers[0].run("query", "ping", "--expect=3", "--wait=15").returncode == 0
-        assert relayed_bytes(servers) == 0
+        before = relayed_bytes(servers)
+        assert servers[0].run("query", "ping", "--expect=3", "--wait=30").returncode == 0
+        assert relayed_bytes(servers) == before
 
 
 @pytest.mark.hosts
@@ -248,7 +255,7 @@ def test_a_lost_packet_does_not_leave_a_link_at_a_seed(net):
                      "tcp dport 4000 tcp flags == syn quota until 100 bytes")
         late.up()
         bad_days_fleet.wait_linked([*servers, late])
-        wait_until(lambda: seed_total(servers, "relay_splices") == 0, 5, "no link is relayed")
+        wait_until(lambda: seed_total(servers, "relay_splices") == 0, 20, "no link is relayed")
 
 
 @pytest.mark.hosts

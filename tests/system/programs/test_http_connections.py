@@ -51,7 +51,7 @@ def test_a_kept_connection_outlasts_the_idle_timeout(api, link):
 def test_a_pooling_library_keeps_its_connection_only_in_a_burst(api, link):
     agent = {"User-Agent": "pool"}
     assert not post(link, agent)
-    assert any(post(link, agent) for _ in range(50))
+    wait_until(lambda: post(link, agent) or post(link, agent))
     holds(api.is_healthy, 0.3)
     assert not post(link, agent)
     assert not any(post(link, {**agent, "Connection": "close"}) for _ in range(5))
@@ -135,10 +135,16 @@ def test_a_half_closed_client_keeps_its_streams(api):
 
 
 @pytest.mark.sanitize
-def test_an_idle_stream_that_is_closed_ends_before_the_next_heartbeat(api):
-    with idle_stream(api, MESSAGES) as (_, sock):
+def test_an_idle_stream_that_is_closed_ends_before_the_next_heartbeat(net, clock):
+    net.start_seeds(1)
+    api = ApiHost(net)
+    api.env = clock.env
+    clock(0, uptime=3600)
+    with idle_stream(api.up(), MESSAGES) as (_, sock):
         is_open = server_socket(api, sock)
-    wait_until(lambda: not is_open(), 1)
+        clock(0)  # now the next heartbeat is an hour away
+    wait_until(lambda: not is_open())
+    clock(0, uptime=3600)
 
 
 @pytest.mark.slow

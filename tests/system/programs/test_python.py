@@ -82,6 +82,7 @@ def test_a_signer_keeps_its_key_and_address_over_a_restart(start):
     for _ in range(2):
         with start({"security.sign": True, "peer.state_dir": "state"}) as signer:
             signer.send("signed")
+            signer.flush(T)
             heard.append(reader.receive(T))
     assert heard[0].key and (heard[0].key, heard[0].origin) == (heard[1].key, heard[1].origin)
 
@@ -139,8 +140,9 @@ def test_tasks_share_a_peer_and_may_be_cancelled(seedpeer):
     asyncio.run(asyncio.wait_for(main(), T))
 
 
-def test_a_forgotten_peer_flushes_and_leaves(seedpeer, start):
+def test_a_forgotten_peer_flushes_and_leaves(net, seedpeer, start):
     reader = start(seed="node1")
+    wait_until(net.known)  # the last flush has little time
     seedpeer.Peer().send("last")
     assert reader.receive(T).data == b"last"
     wait_until(lambda: not reader.ask("peers"))
@@ -176,6 +178,7 @@ def test_a_signal_interrupts_a_flush_and_exit_warns(net):
 
 def test_a_multiprocessing_child_flushes_after_its_threads(net, start):
     reader = start(seed="node1")
+    wait_until(net.known)  # the last flush has little time
     done = net.run(sys.executable, "-c", """if True:
         import multiprocessing, seedpeer, threading
         def job():

@@ -304,7 +304,7 @@ class Machines:
             for peer in self.peers.values():
                 before = reloads(peer)
                 peer.send_signal(signal.SIGHUP)
-                wait_until(lambda p=peer, n=before: reloads(p) > n, 5)
+                wait_until(lambda p=peer, n=before: reloads(p) > n)
         elif verb == "restart":
             self.stop("alpha")
             self.start("alpha")

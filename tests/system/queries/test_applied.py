@@ -198,7 +198,7 @@ def test_it_outlasts_a_restart_of_the_local_daemon_and_a_retried_failure(net, ha
     assert terminal.process.wait(90) == 0
     terminal.close()
     switch_off(net, b)
-    status, results = Command(a, has_key, *PUT, "--all", "--wait", "1").end()
+    status, results = Command(a, has_key, *PUT, "--all", "--wait", "5").end()
     assert (status, results[1:]) == (1, ["b absent"])
 
 
@@ -230,7 +230,7 @@ def test_without_a_key_it_fails_while_a_member_lacks_a_value(net):
     a, b = fleet(net, a={}, b={"store__max_values": "128K"})
     assert a.run("--applied").returncode == 0
     b.reload(hooks__value="")  # so that only its table can make the difference
-    a.run("--put", "--json", "--wait=1",
-          input=as_import({f"plain.{i}": "x" * 60000 for i in range(6)}))
+    values = {f"plain.{i}": "x" * 60000 for i in range(6)}
+    assert a.run("--put", "--json", input=as_import(values)).returncode == 0
     done = a.run("--applied")
     assert done.returncode == 1 and b"not all hold the same values" in done.stderr

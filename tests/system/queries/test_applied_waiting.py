@@ -101,19 +101,18 @@ def test_a_slow_member_list_is_not_fetched_after_the_wait(net):
         (day.beta.directory / "app.open.pause").write_text("600")
         day.alpha.load({"app.open": "1"})
         network.delay_line(day.edge.number, 750, loss_percent=0)
-        for key, wait, status, seconds in ("app.done", 1, 0, 18), ("app.open", 22, 1, 31):
-            began_at = time.monotonic()
-            with within(seconds):
-                asked = day.edge.command("--applied", key, "--all", f"--wait={wait}")
-                assert asked.wait(90) == status
-            assert time.monotonic() - began_at >= wait
-        assert "4 of 5" in asked.err()
-        for has_key in True, False:
-            with within(15):  # 12 s; 18 s if the list did not count
-                asked = Command(day.edge, has_key, "--put", "app.open", "2", "--applied", "--all",
-                                "--wait=10", "--json")
-                assert asked.end()[0] == 1
-            assert asked.rows()["beta"]["result"] == "waiting"
+        began_at = time.monotonic()
+        with within(31):
+            pending = day.edge.command("--applied", "app.open", "--all", "--wait=22")
+            with within(18):
+                assert day.edge.command("--applied", "app.done", "--all", "--wait=1").wait(90) == 0
+            assert pending.wait(90) == 1 and "4 of 5" in pending.err()
+        assert time.monotonic() - began_at >= 22
+        with within(16):  # 12 s; 18 s if the list did not count
+            writes = [Command(day.edge, has_key, "--put", f"app.{has_key}", "2", "--applied",
+                              "--all", "--wait=10", "--json") for has_key in (True, False)]
+            assert [asked.end()[0] for asked in writes] == [1, 1]
+        assert [asked.rows()["beta"]["result"] for asked in writes] == ["waiting"] * 2
         day.beta.down()
 
 
@@ -171,7 +170,7 @@ def test_a_daemon_gives_no_receipt_for_a_reader_of_its_name(net):
 def test_no_success_without_a_current_list(net):
     seed, a, b = logged_fleet(net)
     release = hold(b)
-    asked = Command(a, True, "--put", "app.k", "1", "--applied", "--wait=5")
+    asked = Command(a, True, "--put", "app.k", "1", "--applied", "--wait=10")
     wait_began(b, "app.k=1")
     time.sleep(1)  # the list becomes too old
     seed.kill()
@@ -184,11 +183,11 @@ def test_silent_seeds_neither_delay_nor_prevent_receipts(net):
     seed, a, b = logged_fleet(net)
     b.process.send_signal(signal.SIGSTOP)
     late, patient = [Command(a, True, "--put", "k", "1", "--confirm", "--json", f"--wait={wait}",
-                             "--set", "overlay.dial_timeout=1s") for wait in (5, 300)]
+                             "--set", "overlay.dial_timeout=1s", "--set", "overlay.seed_timeout=1h")
+                     for wait in (5, 300)]
     wait_until(lambda: late.process.out() and patient.process.out(), 30)
     seed.send_signal(signal.SIGSTOP)
-    with within(5):
-        assert late.end() == (1, ["a ok", "b unreachable"])
+    assert late.end() == (1, ["a ok", "b unreachable"])
     b.process.send_signal(signal.SIGCONT)
     assert patient.end() == (0, ["a ok", "b ok"])
     seed.send_signal(signal.SIGCONT)

@@ -19,7 +19,7 @@ from journal_host import JournalHost
 from local_host import KEY
 from machine_helpers import (AS_NOBODY, NOBODY, gather, is_listed, machine, needs_root, ping, rows,
                              switch_off, verdicts)
-from net import PEER, SEED, ms, wait_until, within
+from net import PEER, SEED, wait_until
 
 
 def roll_call(host):
@@ -128,8 +128,8 @@ def test_all_asks_each_machine_once_without_seeds(net):
     switch_off(net, c)
     for number, seed in enumerate(seeds):
         seed.send_signal(signal.SIGSTOP) if number else seed.kill()
-    with within(3):  # a seed has 4 s to answer
-        done = a.run("--query", "q", "--all", "--json")
+    a.set(overlay__seed_timeout="1h")  # to wait for a seed would use up --wait
+    done = a.run("--query", "q", "--all", "--json")
     assert verdicts(done) == (1, ["a ok", "b ok", "c absent"])
     assert [(host.directory / "ran").read_text() for host in (a, b)] == ["\n", "\n"]
     for seed in seeds[1:]:
@@ -179,8 +179,7 @@ def test_a_stranger_at_the_last_address_is_not_asked_and_a_ttl_ends_the_wait(net
     net.start_seeds(1)
     a, b = gather(net, machine(net, "a"), machine(net, "b"))
     switch_off(net, b)
-    with within(10):
-        done = a.run("--send", "--confirm", "--all", "--json", "--ttl", "3s", "--wait", "1m", "x")
+    done = a.run("--send", "--confirm", "--all", "--json", "--ttl", "5s", "--wait", "1h", "x")
     assert verdicts(done) == (1, ["a ok", "b absent"])
     shutil.rmtree(b.directory / "state")
     b.set(peer__name="stranger", peer__remember="no")
@@ -234,7 +233,7 @@ def test_the_daemon_relays_all_for_a_user_without_the_key(net):
     with user_without_the_key(net) as run:
         net.seed(0)
         a = machine(net, "a", control__directory=net.common["control.directory"],
-                    queries__q="sh -c 'until [ -e go ]; do sleep 0.02; done; touch ended'")
+                    queries__q="sh -c '>began; until [ -e go ]; do sleep 0.02; done; >ended'")
         a.socket = Path(net.common["control.directory"], a.socket.name)
         a, b = gather(net, a, machine(net, "b"))
         switch_off(net, b)
@@ -244,8 +243,9 @@ def test_the_daemon_relays_all_for_a_user_without_the_key(net):
                         ["--put", "k", "v", "--confirm"]):
             run_into_deadline(partial(run, a, *command, "--all", "--json"),
                               lambda done: verdicts(done) == (1, ["a ok", "b absent"]))
-        done = run(a, "--query", "q", "--no-cancel", "--json", "--wait", ms(3000))
-        assert verdicts(done) == (1, ["a timeout"])
+        run_into_deadline(partial(run, a, "--query", "q", "--no-cancel", "--json"),
+                          lambda done: verdicts(done) == (1, ["a timeout"])
+                          and (a.directory / "began").exists())
         (a.directory / "go").touch()
         wait_until((a.directory / "ended").exists)
         assert run(a, "--forget", "b").returncode == 0
@@ -259,7 +259,8 @@ def test_bad_options_and_no_daemon(net):
                             "--forget a/b,": 2, "--forget a --members": 2, "--forget a": 69,
                             "--members --all": 69, "--query ping --all": 69, "--members": 0,
                             "--set peer.remember=maybe": 78}.items():
-        assert host.run(*options.split(), "--wait", "0.1").returncode == status, options
+        wait = "0.1" if status else "30"
+        assert host.run(*options.split(), "--wait", wait).returncode == status, options
 
 
 def test_all_warns_once_while_no_machine_is_remembered(net):

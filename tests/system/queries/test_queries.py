@@ -30,8 +30,8 @@ def by_address(done):
 @pytest.mark.sanitize
 def test_each_member_gets_its_own_result(net):
     def outcomes(done):
-        found = by_address(done)
-        return [(found[p.address]["result"], found[p.address].get("status")) for p in peers]
+        found = [by_address(done).get(p.address, {}) for p in peers]
+        return [(row.get("result"), row.get("status")) for row in found]
 
     programs = ["cat", "sh -c 'echo hidden >&2; exit 3'", "/missing", "sleep 60", "yes", ""]
     peers = start(net, *({"queries.q": p, "peer.tags": f"n={'1' * (i + 1)},a=b"}
@@ -117,7 +117,7 @@ def test_confirm_follows_a_message_that_is_repeated_after_a_crash(net):
     host.send(["linked"])
     other.process.send_signal(signal.SIGSTOP)
     os.waitid(os.P_PID, other.process.pid, os.WSTOPPED | os.WNOWAIT)
-    sender = host.pipeline("--send", "--confirm", "--wait", ms(20000), "repeated")
+    sender = host.pipeline("--send", "--confirm", "--wait", ms(60000), "repeated")
     host.wait_status(store_messages=2)
     sender.send_signal(signal.SIGSTOP)
     host.process.kill()

@@ -17,7 +17,7 @@ def pair(net):
     """Yields the asker, which has no daemon, and the only member."""
     with hosts.Hosts(len(bad_days_fleet.NAMES)) as network:
         *_, asker, member = bad_days_fleet.create(net, network)
-        member.configure({"liveness.idle": "1s"})
+        member.configure({"liveness.idle": "2s"})
         member.up()
         wait_until(lambda: asker.run("--query", "ping").returncode == 0, 30)
         yield asker, member

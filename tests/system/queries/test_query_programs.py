@@ -84,7 +84,6 @@ def service(net):
 
     host = single(net, queries__start="sh")
     (host.directory / "gate").touch()
-    wait_until(net.known)
     host.succeeds("--query", "start", SERVICE)
     yield host, step
     (host.directory / "gate").unlink()
@@ -137,7 +136,7 @@ def test_no_cancel_survives_a_hang_up_and_the_deadline(serve):
     asker = host.pipeline("--query", "Deploy", "--no-cancel", "--wait", "100")
     pids = [started(host.directory)]
     asker.kill()
-    done = host.run("--query", "Deploy", "--no-cancel", "--json", "--wait", ms(3000))
+    done = host.run("--query", "Deploy", "--no-cancel", "--json", "--wait", ms(5000))
     assert (done.returncode, rows(done)[0]["result"]) == (1, "timeout")
     assert b"1 may still be running" in done.stderr
     pids.append(started(host.directory))

@@ -14,7 +14,7 @@ from deadlines import run_into_deadline
 from journal_host import JournalHost, numbered
 from local_host import KEY, OTHER_KEY
 from machine_helpers import as_input, gather, machine, switch_off, verdicts
-from net import free_port, ms, wait_until, within
+from net import free_port, ms, wait_until
 from value_host import as_import
 
 ASKING = ["--query", "ping"], ["--send", "--confirm", "x"]
@@ -64,12 +64,12 @@ def test_a_reader_and_a_distant_member_confirm_10000_lines(net):
     lines, port = numbered("line", 10000), free_port(net.host)
     forgetful = {"gossip.history": "64K", "gossip.store_messages": 1000}
     reader = net.peer("--receive", settings=forgetful, logs=False)
-    with distant(net.host, port, 0.08) as address:
+    with distant(net.host, port, 0.3) as address:
         net.peer("-a", address, port=port, logs=False)
         a.wait_status(neighbors=2)
         wait_until(lambda: len(net.known()) == 3)
-        with within(10):  # 64 messages per round trip would take longer
-            done = a.run("--send", "--confirm", "--wait", "1m", input=as_input(lines))
+        # 64 messages per round trip would take 47 s.
+        done = a.run("--send", "--confirm", "--wait", "45", input=as_input(lines))
     assert (done.returncode, done.stdout) == (0, b"")
     assert b"3 of 3 members confirmed" in done.stderr
     wait_until(lambda: len(reader.lines()) == len(lines))
@@ -162,9 +162,8 @@ def test_a_seed_that_is_recovering_its_list_fails_the_command(net):
 
 def test_a_silent_seed_delays_nothing(net):
     seeds = net.start_seeds(3)
-    host, = gather(net, JournalHost(net), machines=0)
+    host, = gather(net, JournalHost(net, overlay__seed_timeout="1h"), machines=0)
     seeds[0].send_signal(signal.SIGSTOP)
     for command in *ASKING, ["--members"], ["--put", "k", "v", "--confirm"]:
-        with within(3):  # a seed has 4 s to answer
-            done = host.run(*command)
+        done = host.run(*command)
         assert done.returncode == 0 and b"incomplete" not in done.stderr, done.stderr

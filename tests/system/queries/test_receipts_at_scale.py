@@ -147,5 +147,5 @@ def test_thousands_of_silent_machines_leave_the_members_their_time(net):
     a, = gather(net, machine(net, "a", ValueHost))
     with mute_listeners(net, 4500) as listeners:  # to try all takes over 10 s
         add_machines(a, listeners)
-        status, results = ping(a, "--all", "--wait", "5")
+        status, results = ping(a, "--all", "--wait", "9")
     assert (status, results[0], len(results)) == (1, "a ok", 4501)

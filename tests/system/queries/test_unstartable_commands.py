@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from journal_host import JournalHost
 from local_host import KEY
-from machine_helpers import NOBODY, needs_root
+from machine_helpers import NOBODY, gather, needs_root
 from net import PEER, wait_until
 
 HOOKS = "message join leave death lost member_join member_death value".split()
@@ -90,7 +90,8 @@ def test_the_start_a_reload_and_the_doctor_follow_the_file(net, seed):
     host = JournalHost(net, hooks__value="./hook")
     missing = "value", "./hook does not exist"
     assert diagnosis(host) == [("hook", *missing)]
-    host.up().process.wait_log("cannot start")
+    gather(net, host, machines=0)
+    host.process.wait_log("cannot start")
     assert diagnosis(host) == [("hook", *missing)]
     hook = write(host.directory / "hook")
     assert diagnosis(host) == []
@@ -108,7 +109,7 @@ def test_the_start_a_reload_and_the_doctor_follow_the_file(net, seed):
 def test_the_doctor_accepts_the_path_of_the_daemon(net, seed):
     host = JournalHost(net, hooks__value="only-there")
     host.env = {"PATH": f"{write(net.directory / 'own' / 'only-there').parent}:/usr/bin:/bin"}
-    assert diagnosis(host.up()) == []
+    assert diagnosis(*gather(net, host, machines=0)) == []
 
 
 @pytest.fixture

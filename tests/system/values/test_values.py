@@ -3,11 +3,13 @@
 import json
 import re
 import signal
+from functools import partial
 from subprocess import PIPE
 
 import client
 import pytest
 from api_host import Stream
+from deadlines import run_into_deadline
 from net import PEER, SLOW, wait_until
 from value_host import (Session, ValueHost, as_import, base64_of, cut_off, mock_daemon, pair,
                         record, single, value_link, values_frame)
@@ -245,20 +247,19 @@ def test_a_table_knows_of_no_miss_while_its_first_neighbor_answers(net):
 
 
 def test_a_daemon_that_lacks_a_value_neither_confirms_nor_denies_it(net):
-    def is_unconfirmed(*options, **how):
-        """Returns False if a member has not answered within the short wait."""
-        done = writer.run("--put", *options, "--confirm", "--wait", str(0.2 * SLOW), **how)
-        assert done.returncode != 0
-        return b"2 of 3 members confirmed" in done.stderr and b"unconfirmed" in done.stdout
+    def stays_unconfirmed(*options, **how):
+        run_into_deadline(
+            partial(writer.run, "--put", *options, "--confirm", **how),
+            lambda done: b"2 of 3 members confirmed" in done.stderr
+            and b"unconfirmed" in done.stdout)
     full, writer = pair(net, store__max_values="128K")
     third = ValueHost(net, name="third").up()  # it acknowledges what the full one refuses
     net.wait_connected([host.process for host in (full, writer, third)])
     wait_until(lambda: len(net.known()) == 3)
     writer.put({**block(*"abcd"), "older": "1"})
     full.wait_status(values=5)
-    wait_until(lambda: is_unconfirmed("older", "x" * 60000), 30)
-    lacks_first = as_import({**block("large"), "small": "1"})
-    wait_until(lambda: is_unconfirmed("--json", input=lacks_first), 30)
+    stays_unconfirmed("older", "x" * 60000)
+    stays_unconfirmed("--json", input=as_import({**block("large"), "small": "1"}))
     full.wait_status(values=6, values_full=2)
     full.fails(69, "the table is full", "--get", "large")
     status, answer = full.call("GET", "/v1/values/large")
@@ -273,10 +274,10 @@ def test_a_daemon_that_lacks_a_value_neither_confirms_nor_denies_it(net):
                  id="delete"),
     pytest.param(["--put", "--json"], [None, None, {"status": "refused"}], id="import")])
 def test_a_write_whose_answer_is_lost_stays_unconfirmed(net, options, replies):
-    host = single(net)
+    host, wait = single(net), 30 if replies[-1] else 5  # without a last reply it expires
     with mock_daemon(host, *replies):
         host.fails(69, "unconfirmed: the daemon did not answer", *options, "--wait",
-                   str(5 * SLOW), input=as_import({"a": "1"}))
+                   str(wait * SLOW), input=as_import({"a": "1"}))
 
 
 @slow

@@ -5,7 +5,7 @@ import re
 
 import pytest
 from machine_helpers import verdicts
-from net import PEER, wait_until
+from net import PEER
 from value_host import ValueHost, base64_of, mock_daemon, pair, record, single
 
 
@@ -44,7 +44,6 @@ def test_an_incomplete_table_gives_no_default_and_deletes_nothing(net):
 @pytest.mark.slow
 def test_matching_deletions_are_confirmed(net):
     host, other = pair(net, peer__name="here")
-    wait_until(lambda: host.listen in net.known(), 20, "the seed lists it")
     host.put({"a.1": "1", "a.2": "2", "b.1": "1", "c": "1"})
     done = host.succeeds("--delete", "--matching", "a.*", "--confirm", "--json")
     assert [verdict.split()[1] for verdict in verdicts(done)[1]] == ["ok"] * 2

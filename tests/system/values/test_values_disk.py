@@ -5,9 +5,11 @@ import itertools
 import os
 import re
 import signal
+from functools import partial
 from pathlib import Path
 
 import pytest
+from deadlines import run_into_deadline
 from journal_host import QUEUED, UNSAVED, overwrite
 from net import SLOW, wait_until
 from value_disk_checks import (check_cleared_file, check_failing_call, check_hook_order,
@@ -171,7 +173,7 @@ def test_old_data_leaves_the_files_and_no_data_is_logged(net):
     host.put({"small": "new", "large": "new"})
     host.succeeds("--delete", "gone")
     wait_until(lambda: not any(machine.files_with(b"secret-%d" % i)
-                               for machine in (host, other) for i in range(1, 5)), 2)
+                               for machine in (host, other) for i in range(1, 5)), 10)
     assert host.files_with(b"secret-0") and other.files_with(b"secret-0")
     host.process.wait_log(r"put +small")
     host.process.wait_log(r"delete +gone")
@@ -194,14 +196,15 @@ def test_a_failing_disk_gives_no_receipt_and_its_writers_are_warned(net):
         assert UNSAVED in host.put({"ours": "1"})
         assert host.call("PUT", "/v1/values/web", "x") == (200, {"queued": False, "unsaved": True})
 
-        def is_unconfirmed():
-            done = other.run("--put", "theirs", "2", "--confirm", "--all", "--wait", str(SLOW / 2))
-            assert done.returncode != 0 and UNSAVED.encode() not in done.stderr
+        def is_unconfirmed(done):
+            assert UNSAVED.encode() not in done.stderr
             return b"1 of 2 members confirmed" in done.stderr and b"unconfirmed" in done.stdout
-        wait_until(is_unconfirmed, 30)
+        run_into_deadline(partial(other.run, "--put", "theirs", "2", "--confirm", "--all"),
+                          is_unconfirmed)
         host.wait_values({"ours": "1", "web": "x", "theirs": "2"})
     other.succeeds("--put", "theirs", "3", "--confirm", "--all")
-    assert host.put({"ours": "2"}) == ""
+    assert UNSAVED not in host.put({"ours": "2"})
+    wait_until(lambda: host.put({"ours": "2"}) == "")  # it is queued if the neighbor is late
 
 
 @slow

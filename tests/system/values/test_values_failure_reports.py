@@ -23,6 +23,7 @@ def test_doctor_names_failed_keys_until_they_are_repaired(net, relayed):
     net.set_key(KEY)
     net.seed(0)
     host = ValueHost(net, **PICKY).up()
+    wait_until(net.known)
     host.write_config("user.ini", {**host.settings, **host.key_file("closed", KEY, mode=0)})
 
     def doctor():

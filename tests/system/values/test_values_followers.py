@@ -19,12 +19,13 @@ def expect(session, key):
 
 
 def sleeps(host):
-    """Returns how often each thread of a client has gone to sleep."""
+    """Returns how often each thread has gone to sleep, by its name and path."""
     counts = {}
     for path in Path(f"/proc/{host.process.pid}/task").glob("*/status"):
         with contextlib.suppress(OSError):
-            if "value-client" in (text := path.read_text()):
-                counts[path] = int(re.search(r"\nvoluntary_ctxt_switches:\s*(\d+)", text)[1])
+            name, count = re.search(r"(?s)Name:\s*(\S+).*\nvoluntary_ctxt_switches:\s*(\d+)",
+                                    path.read_text()).groups()
+            counts[name, path] = int(count)
     return counts
 
 
@@ -40,8 +41,10 @@ def test_only_matching_followers_wake(net):
         writer.put("quiet.a", "x")
         for session in followers:
             expect(session, "quiet.a")
-        after = sleeps(host)
-        assert median(after[thread] - before[thread] for thread in before.keys() & after) < 20
+        woken = [(thread[0], count - before[thread])
+                 for thread, count in sleeps(host).items() if thread in before]
+        pauses = min(count for _, count in woken)  # a pause of the process wakes every thread
+        assert median(count for name, count in woken if name == "value-client") - pauses < 20
 
 
 def test_a_match_behind_many_other_changes_is_found(net):

@@ -6,7 +6,7 @@ import signal
 from pathlib import Path
 
 import pytest
-from net import wait_until
+from net import passed, wait_until
 from value_host import WITH_HOOK, ValueHost, single
 
 
@@ -41,6 +41,7 @@ def test_a_failed_run_is_repeated_at_a_reload_a_write_and_a_start(net, ending, l
     host.process.wait_log(logged)
     host.reload()
     host.wait_runs(*["a 1"] * 2)
+    wait_until(lambda: host.process.log_text().count(logged) == 2)
     host.put({"a": "1"})
     host.wait_runs(*["a 1"] * 3)
     wait_until(lambda: host.process.log_text().count(logged) == 3)
@@ -96,8 +97,8 @@ def test_a_run_that_a_kill_left_behind_does_not_overtake_a_newer_one(net):
         host.put({"a": "newer"})
         host.process.kill()
         host.up()
-        with contextlib.suppress(AssertionError):  # the daemon may wait for the old run
-            wait_until(host.runs, 1)
+        gave_up = passed(1)  # the daemon may wait for the old run
+        wait_until(lambda: host.runs() or gave_up())
     wait_until(lambda: has_ended() and "a newer" in host.runs(), 30)
     assert host.runs()[-1] == "a newer"
 

@@ -10,11 +10,12 @@ FAILED = "ended with status 1"
 GAVE_UP = "which may be stale"
 
 
-def restarted_with_stale_value(net):
+def restarted_with_stale_value(net, env=None):
     """Returns a machine that has just started without a neighbor or a seed. Its hook is new, so
     it has not handled the stored value."""
     host, _ = cut_off(net)
     host.put({"version": "withdrawn"})
+    host.env.update(env or {})
     host.restart(**WITH_HOOK)
     return host
 
@@ -53,16 +54,19 @@ def test_the_end_of_the_wait_runs_stored_values_and_repeats_no_failure(net):
     host.wait_runs("local 1", "version withdrawn")
     host.put({"last": "1"})
     host.wait_runs("local 1", "version withdrawn", "last 1")
+    host.wait_status(values_failed=3)
     host.reload()
     host.wait_runs("local 1", "version withdrawn", "last 1",
                    "version withdrawn", "local 1", "last 1")
 
 
 @pytest.mark.slow
-def test_the_wait_ends_after_a_minute(net):
-    begun = time.monotonic()
-    host = restarted_with_stale_value(net)
-    wait_until(host.runs, 120, "the hook runs")
-    assert time.monotonic() - begun >= 60
+def test_the_wait_ends_after_a_minute(net, clock):
+    begun, skipped = time.monotonic(), 55
+    host = restarted_with_stale_value(net, clock.env)
+    clock(0, uptime=skipped)
+    host.reload()  # so that the daemon looks at its clock
+    wait_until(host.runs, what="the hook runs")
+    assert time.monotonic() - begun + skipped >= 60
     assert host.runs() == ["version withdrawn"]
     host.process.wait_log(GAVE_UP)

@@ -1,8 +1,10 @@
 """The value hook's state in a running daemon: its figures, retries, batches and `rerun`."""
 
 import json
+from functools import partial
 
 import pytest
+from deadlines import run_into_deadline
 from net import wait_until
 from rollout_helpers import hold
 from value_host import WITH_HOOK, pair, single
@@ -114,7 +116,8 @@ def test_a_deletion_runs_if_the_marks_were_lost(net, persist):
 def test_a_record_counts_as_applied_only_once_it_is_on_disk(net):
     host, other = pair(net, faulty_disk=True, **WITH_HOOK)
     other.succeeds("--put", "a", "1", "--applied")
-    with host.disk("write"):
-        done = other.run("--put", "a", "1", "--applied", "--json", "--wait", "0.5")
+    with host.disk("write", 1):
+        done = run_into_deadline(partial(other.run, "--put", "a", "1", "--applied", "--json"),
+                                 lambda done: host.listen.encode() in done.stdout)
         assert done.returncode == 1 and b'"result":"applied"' not in done.stdout
     other.succeeds("--applied", "a")

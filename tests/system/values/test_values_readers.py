@@ -99,7 +99,8 @@ def test_the_socket_serves_no_messages_and_names_no_keys(daemon):
     with Reader(daemon) as reader, Session(daemon) as session:
         assert reader.greeting["keys"] == "hidden" != session.greeting["keys"]
         assert reader.request(action="get", keys="flags.dark")["status"] == "ok"
-        assert reader.ends(2 * SLOW)
+        with pytest.raises(client.Ended):
+            reader.request(action="get", keys="flags.dark")
     for follow in {"seeds": seeds, "receive": True}, {"seeds": "127.0.0.1:1", "values": True}:
         with Reader(daemon, greets=False) as reader:
             reader.greet(**follow)
@@ -350,7 +351,7 @@ def test_a_follower_sees_reloads_and_outlasts_restarts(service):
 @pytest.mark.sanitize
 @pytest.mark.slow
 def test_a_reload_removes_and_sets_the_patterns(service):
-    follower = service.follower(2 * SLOW)
+    follower = service.follower(5 * SLOW)
     service.reload(control__readable_keys="")
     assert follower.wait(30) == 69 and "permission denied" in follower.err()
     assert not reader_socket(service).exists()
