@@ -1,12 +1,11 @@
 """Helpers for the tests of a local daemon and its clients."""
 
 import json
-import os
 import signal
-import socket
 
 import client
-from net import PEER, SLOW, wait_until
+from local_host import connect
+from net import PEER, wait_until
 
 
 def send(net, *options, **how):
@@ -23,13 +22,11 @@ def status(net, daemon):
 
 
 def wait_clients(net, daemon, n):
-    wait_until(lambda: status(net, daemon)["clients"] == n, 30, f"{n} clients")
+    wait_until(lambda: status(net, daemon)["clients"] == n, what=f"{n} clients")
 
 
 def pause(process):
-    """Stops the process, and waits: its threads run on for a moment after the signal."""
     process.send_signal(signal.SIGSTOP)
-    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
 
 
 def text(lines):
@@ -40,11 +37,7 @@ class Raw:
     """A client that writes the frames itself."""
 
     def __init__(self, net, daemon, run="bin/run", **follow):
-        self.sock = socket.socket(socket.AF_UNIX)
-        self.sock.settimeout(20 * SLOW)
-        directory = os.open(net.directory / run, os.O_RDONLY)  # the path may be long
-        self.sock.connect(f"/proc/self/fd/{directory}/local-{port_of(daemon)}.sock")
-        os.close(directory)
+        self.sock = connect(net.directory / run / f"local-{port_of(daemon)}.sock")
         self.file = self.sock.makefile("rb")
         if follow:
             self.say({"type": "Follow", "seeds": net.seeds[0], **follow})

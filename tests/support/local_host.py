@@ -1,12 +1,14 @@
 """One machine: a daemon and other programs that share a configuration file."""
 
+import contextlib
 import json
 import os
+import socket
 import sys
 from pathlib import Path
 from subprocess import PIPE
 
-from net import BIN, PEER, SLOW, wait_until
+from net import BIN, DEADLINE, PEER, SLOW, wait_until
 
 LIBRARY_CHAT = str(Path(__file__).with_name("library_chat.py"))
 KEY, OTHER_KEY = "c" * 43 + "=", "g" * 43 + "="
@@ -18,6 +20,34 @@ def as_environment(settings):
     """Unlike --set, a variable does not by itself make a pipeline a member."""
     return {f"SEEDPEER_{key.replace('.', '_').upper()}": str(value)
             for key, value in (settings or {}).items()}
+
+
+def connect(path):
+    """Returns a connection to a Unix socket, however long its path is."""
+    with contextlib.ExitStack() as stack:
+        directory = os.open(path.parent, os.O_PATH)
+        stack.callback(os.close, directory)
+        sock = stack.enter_context(socket.socket(socket.AF_UNIX))
+        sock.settimeout(DEADLINE * SLOW)
+        sock.connect(f"/proc/self/fd/{directory}/{path.name}")
+        return sock.dup()
+
+
+def listens(path):
+    """A killed daemon leaves its sockets behind."""
+    with contextlib.suppress(OSError), connect(path):
+        return True
+    return False
+
+
+def ask_status(path):
+    """The status at a control socket; empty without an answer. This is polled often, and costs a
+    fraction of `peer --to`."""
+    with contextlib.suppress(OSError, ValueError), connect(path) as sock:
+        sock.sendall(b'{"command":"status","json":true}\n')
+        _head, body = b"".join(iter(lambda: sock.recv(1 << 16), b"")).splitlines()
+        return json.loads(body)
+    return {}
 
 
 class LocalHost:
@@ -61,7 +91,7 @@ class LocalHost:
         daemon.address = self.listen
         daemon.log_path = self.directory / "logs" / "clients" / f"output_{self.port}.log"
         if wait:
-            wait_until(lambda: self.status() and self.socket.exists(), 20, "the daemon answers")
+            wait_until(lambda: self.status() and listens(self.socket), what="the daemon answers")
         return daemon
 
     def pipeline(self, *options, **how):
@@ -81,7 +111,8 @@ class LocalHost:
 
     def status(self):
         """The daemon's status; empty while it does not answer."""
-        return next(iter(self.ask("--to", str(self.port), "status")), {})
+        run = self.directory / self.settings["control.directory"]
+        return ask_status(run / f"peer-{self.port}.sock")
 
     def wait_clients(self, count):
-        wait_until(lambda: self.status().get("clients") == count, 20, f"{count} clients")
+        wait_until(lambda: self.status().get("clients") == count, what=f"{count} clients")
