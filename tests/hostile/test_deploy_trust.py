@@ -224,7 +224,7 @@ def test_state_that_another_user_can_change_is_not_trusted(solo, exposed):
     state = folder(solo.work / "state")
     for path in state, solo.work:
         with exposed(path):
-            done = solo.first.deploy("agent", "--state", state, timeout=4)
+            done = solo.first.deploy("agent", "--state", state)
             assert done.returncode == 1 and str(path) in done.stderr.decode()
 
 
@@ -245,7 +245,7 @@ def test_steps_inherit_no_descriptor_signal_mask_or_notification_socket(solo, ki
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         name = "@" * (kind == "abstract") + str(solo.work / "n")
         manager.bind(re.sub("^@", "\0", name))
-        manager.settimeout(5 * SLOW)
+        manager.settimeout(30 * SLOW)
         solo.restart_agent(prefix=["sh", "-c", 'umask 0; exec "$@"', "-"],
                            env={"NOTIFY_SOCKET": name})
         assert manager.recv(99) == b"READY=1"
@@ -284,6 +284,6 @@ def test_the_courier_keeps_nothing_of_root(open_net):
     assert str(solo.key) not in map(os.path.realpath, Path(f"/proc/{courier}/fd").iterdir())
     assert process_status(courier, "NoNewPrivs") == ["1"]
     solo.first.agent.kill()
-    wait_until(lambda: not os.path.exists(f"/proc/{courier}/exe"), 20, "the courier ends too")
+    wait_until(lambda: not os.path.exists(f"/proc/{courier}/exe"), what="the courier ends too")
     done = solo.first.deploy("agent", "--state", "agent", "--user", "no-such")
     assert done.returncode == 1 and b"unknown user" in done.stderr

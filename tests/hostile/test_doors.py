@@ -45,8 +45,8 @@ def sizes(daemon):
 
 def back_to(daemon, before, after):
     """Of what came ROUNDS times nothing is left. A few threads may wait for more work."""
-    wait_until(lambda: all(now < then + ROUNDS for now, then in zip(sizes(daemon), before)), 20,
-               f"{daemon.name} has hardly more threads and descriptors than {before}: {after}")
+    wait_until(lambda: all(now < then + ROUNDS for now, then in zip(sizes(daemon), before)),
+               what=f"{daemon.name} has hardly more threads and descriptors than {before}: {after}")
 
 
 def test_a_breach_ends_its_own_connection_and_is_logged(net):
@@ -88,7 +88,7 @@ SILENT = {  # what they say first, and then on and on
 @NAMES
 def test_who_never_says_anything_whole_is_cut_off(net, name):
     """An unknown type is no introduction either, and counted as such."""
-    town = Town(net, seed__handshake=ms(1000), liveness__handshake=ms(1000))
+    town = Town(net, seed__handshake=ms(2000), liveness__handshake=ms(2000))
     daemon = getattr(town, name)
     before = sizes(daemon)
 
@@ -98,7 +98,7 @@ def test_who_never_says_anything_whole_is_cut_off(net, name):
         def still_there():
             left[:] = [(what, conn) for what, conn in left if not is_over(conn, SILENT[what][1])]
             return Counter(what for what, _ in left)
-        wait_until(lambda: not still_there(), 20, "all are cut off")
+        wait_until(lambda: not still_there(), what="all are cut off")
     town.endure(attack)
     assert town.rejected(daemon, 40 * (len(SILENT) - 1), "handshake", "evicted")
     assert town.rejected(daemon, 40, "unknown")
@@ -116,7 +116,7 @@ def test_a_crowd_at_the_door_shuts_out_nobody(net, name):
     crowd = []  # all of them hold on until the end
     town.endure(lambda: crowd.extend(dial(daemon, first) for first in (b"", LIFE)
                                      for _ in range(4 * PLACES)))
-    wait_until(lambda: max(sizes(daemon)) <= PLACES + SPARE, 20, "places are limited")
+    wait_until(lambda: max(sizes(daemon)) <= PLACES + SPARE, what="places are limited")
     assert town.rejected(daemon, 6 * PLACES, "evicted")
 
 
@@ -170,7 +170,7 @@ def test_a_connection_may_end_in_any_state(net, end):
                 link = Neighbor(town.victim.address, deaf=True)
                 enter(link)
                 ENDS[end](link)
-                wait_until(lambda: len(town.victim.neighbors()) == 2, 20, f"no link: {state}")
+                wait_until(lambda: len(town.victim.neighbors()) == 2, what=f"no link: {state}")
             assert not dialed.register(town.seed.address, timeout=PATIENCE)["reachable"]
     town.endure(attack)
     for daemon in town.daemons:

@@ -125,7 +125,7 @@ def test_who_never_reads_holds_up_nobody(net):
 
 def test_a_frame_that_does_not_go_on_ends_the_link_and_a_slow_one_does_not(net):
     """What was begun has to come at slow_bytes in the slow time."""
-    town = Town(net, gossip__slow=ms(1000), gossip__slow_bytes="256")
+    town = Town(net, gossip__slow=ms(2500), gossip__slow_bytes="1K")
     big = forged(1, "x" * MIB)
 
     def attack():
@@ -140,7 +140,7 @@ def test_a_frame_that_does_not_go_on_ends_the_link_and_a_slow_one_does_not(net):
             with contextlib.suppress(client.Ended):
                 stalled[1].send_bytes(b" ")
             return all(link.over for link in stalled)
-        wait_until(goes_on, 20, "those that stall are ended")
+        wait_until(goes_on, what="those that stall are ended")
         for at in rest:
             steady.send_bytes(big[at:at + 512])
         steady.ping("the slow one has its link")

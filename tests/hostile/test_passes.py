@@ -7,7 +7,7 @@ import time
 import client
 import noise
 import pytest
-from net import ms, wait_until
+from net import SLOW, ms, wait_until
 from passes import NOTICE_MAX, ask, call, fetch, notice, rest, save
 
 pytestmark = pytest.mark.sanitize
@@ -62,8 +62,8 @@ def test_other_frames_end_the_connection_without_an_answer(net):
         with call(seed.address, LISTED) as conn, pytest.raises(client.Ended):
             conn.send_bytes(client.frame(frame) + REQUEST)
             conn.recv()
+    wait_until(lambda: seed.status()["rejected"]["unexpected"] == len(frames))
     status = seed.status()
-    assert status["rejected"]["unexpected"] == len(frames)
     assert status["registers"] == status["lists"] == status["deaths"] == 0
 
 
@@ -85,15 +85,15 @@ def test_a_caller_with_a_pass_is_evicted_before_a_member(net):
             assert ask(caller)["length"] == NOTICE_MAX
             time.sleep(0.03)  # the grace of a new connection
         assert member.ask("Liveliness", nonce=2)["nonce"] == 2
-        assert seed.status()["rejected"]["evicted"] >= 5
+        wait_until(lambda: seed.status()["rejected"]["evicted"] >= 5)
 
 
 def test_a_request_that_trickles_is_cut_off(net):
-    seed = start(net, seed__handshake=ms(400))
+    seed = start(net, seed__handshake=ms(2000))
     with call(seed.address, PASS) as conn, pytest.raises(client.Ended):
         for byte in REQUEST:
             conn.send_bytes(bytes([byte]))
-            time.sleep(int(ms(50)[:-2]) / 1000)
+            time.sleep(0.1 * SLOW)
         conn.recv()
 
 

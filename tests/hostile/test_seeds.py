@@ -65,7 +65,7 @@ def test_a_flood_of_lies_removes_nobody_from_the_list(net):
             assert {got.fields.get("verdict") or got["lease"] for got in answers} <= allowed, name
     town.endure(attack)
     everybody = {peer.address for peer in peers} | {town.victim.address}
-    wait_until(lambda: net.listed(0) == everybody, 20, "all who live are listed, and nobody else")
+    wait_until(lambda: net.listed(0) == everybody, what="all who live are listed, and nobody else")
 
 
 @pytest.mark.sanitize
@@ -118,14 +118,14 @@ def test_a_peer_finds_the_honest_among_seeds_that_lie(net):
     threads = []
 
     def attack():
-        peer = net.peer("-c", str(config), wait=True, settings={
+        peer = net.peer("-c", str(config), wait="answers", settings={
             "overlay.dial_timeout": ms(300), "overlay.repair": ms(100),
             "overlay.repair_max": ms(200)})
 
         def found():
             threads.append(peer.threads())
             return town.victim.address in peer.neighbors()
-        wait_until(found, 20, "it finds the honest peer")
+        wait_until(found, 90, "it finds the honest peer")
     town.endure(attack)
     assert max(threads) < 64
 

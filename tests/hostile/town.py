@@ -97,7 +97,7 @@ def newcomer(daemon):
     def answered():
         with contextlib.suppress(OSError, client.Ended):
             return client.request(daemon.address, "Liveliness", PATIENCE, nonce=5)["nonce"] == 5
-    wait_until(answered, 20, f"{daemon.name} answers a newcomer")
+    wait_until(answered, what=f"{daemon.name} answers a newcomer")
 
 
 def peak(daemon):
@@ -122,7 +122,7 @@ class Town:
         self.ear = Neighbor(self.victim.address, follows=self.mouth.who)
         self.ear.send("Graft", runs=[], all=True)
         self.ear.ping()
-        wait_until(lambda: self.victim.address in net.listed(0), 20, "the victim is listed")
+        wait_until(lambda: self.victim.address in net.listed(0), what="the victim is listed")
         self.said = []
         self.serve()
         self.before = {daemon: peak(daemon) for daemon in self.daemons}
@@ -158,4 +158,4 @@ class Town:
         def enough():
             counted = Counter(daemon.status()["rejected"])
             return sum(counted[reason] for reason in reasons or counted) >= at_least and counted
-        return wait_until(enough, 10, f"{daemon.name} rejects {at_least}: {reasons or 'in all'}")
+        return wait_until(enough, what=f"{daemon.name} rejects {at_least}: {reasons or 'in all'}")

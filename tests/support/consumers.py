@@ -79,7 +79,7 @@ class Consumer:
             while self.read() < count and select.select([self.fd], [], [], 0.1)[0]:
                 pass
             return self.read() >= count
-        wait_until(drained, 30, f"{count} messages or gaps")
+        wait_until(drained, what=f"{count} messages or gaps")
 
     def data(self):
         return [data for _, _, data in self.messages]

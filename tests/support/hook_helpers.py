@@ -2,6 +2,7 @@
 
 import client
 from net import SLOW, wait_until
+from timers import DIALED
 
 # Logs the first word of a message or a member event, then waits while hold.WORD exists.
 HOOK = """read -r word rest
@@ -12,27 +13,25 @@ while [ -e hold.$word ]; do sleep 0.02; done
 """
 
 
-def start(net, *options, **settings):
+def start(net, *options, env=None, **settings):
     """Starts the daemon with the hook."""
     (net.directory / "hook").write_text(HOOK)
     (net.directory / "ran").write_text("")
-    return net.peer(*options, wait=True, settings={
-        "peer.state_dir": "state", "hooks.message": "sh hook",
+    return net.peer(*options, wait=True, env=env, settings={
+        "peer.state_dir": "state", "hooks.message": "sh hook", "hooks.timeout": "1h",
         **{key.replace("__", "."): value for key, value in settings.items()}})
 
 
 def keeper(net, name="keeper"):
     """Starts a daemon with a journal, and waits until the seed lists it. A daemon that starts
     before that finds no neighbor, and runs its hooks without one."""
-    daemon = net.peer(wait=True, settings={"peer.state_dir": name})
-    daemon.wait_log("registered", 20)
-    return daemon
+    return net.peer(wait=True, settings={"peer.state_dir": name, **DIALED})
 
 
 def saved(net, neighbor):
     """Waits until the daemon has saved this neighbor, which it does after its backlog."""
     path = net.directory / "state/hooks.neighbors"
-    wait_until(lambda: f"{neighbor.address} " in path.read_text(), 20, "a saved neighbor")
+    wait_until(lambda: f"{neighbor.address} " in path.read_text(), what="a saved neighbor")
 
 
 def handle(net, other, *words):
@@ -53,14 +52,14 @@ def expect_replay(net, peer, other, words=""):
 
 def stop(*daemons):
     for daemon in daemons:
-        assert daemon.ends(seconds=10) == 0
+        assert daemon.ends() == 0
 
 
 def expect(net, words):
     """The hook has run for exactly these words since the last start."""
     def ran():
         return (net.directory / "ran").read_text().split()
-    wait_until(lambda: len(ran()) >= len(words.split()), 20, words)
+    wait_until(lambda: len(ran()) >= len(words.split()), what=words)
     assert ran() == words.split()
 
 
@@ -73,5 +72,5 @@ def publisher(net, peer):
         before = peer.status()["delivered"]
         for text in texts:
             link.send_bytes(client.frame(fake.next_message(text, **fields)))
-        wait_until(lambda: peer.status()["delivered"] >= before + len(texts), 10)
+        wait_until(lambda: peer.status()["delivered"] >= before + len(texts))
     return say

@@ -99,7 +99,7 @@ class JournalHost(LocalHost):
                     overwrite(undo.with_suffix(""), offset, before)
 
     def down(self):
-        assert self.process.ends(seconds=20) == 0
+        assert self.process.ends() == 0
 
     def restart(self, **settings):
         self.down()
@@ -112,14 +112,14 @@ class JournalHost(LocalHost):
         before = reloads()
         self.set(**settings)
         self.process.send_signal(signal.SIGHUP)
-        wait_until(lambda: reloads() > before, 20, "the daemon reloads")
+        wait_until(lambda: reloads() > before, what="the daemon reloads")
 
     def wait_status(self, **expected):
         def actual():
             status = self.status()
             return {key: status.get(key) for key in expected}
         try:
-            wait_until(lambda: actual() == expected, 30)
+            wait_until(lambda: actual() == expected)
         except AssertionError:
             assert actual() == expected
 
@@ -229,7 +229,7 @@ def pair(net, **options):
     """Two linked machines and their seed. The options apply to the first."""
     seed, = net.start_seeds(1)
     other = JournalHost(net, "other").up()
-    wait_until(lambda: other.listen in net.known(), 20, "the seed lists it")
+    wait_until(lambda: other.listen in net.known(), what="the seed lists it")
     host = JournalHost(net, **options).up()
     host.wait_status(neighbors=1)
     return host, other, seed

@@ -26,7 +26,7 @@ def wait_idle(process):
             return all("State:\tS" in task.read_text() for task in tasks)
         except OSError:  # a thread has ended
             return False
-    wait_until(is_idle, 10, f"{process.name} is idle")
+    wait_until(is_idle, what=f"{process.name} is idle")
 
 
 class Publisher:
@@ -65,7 +65,7 @@ class Reader:
         return [event.get("data", event) for event in self.events()]
 
     def wait_count(self, count):
-        wait_until(lambda: len(self.process.lines()) >= count, 30, f"{count} events")
+        wait_until(lambda: len(self.process.lines()) >= count, what=f"{count} events")
         return self.events()[count - 1]
 
 
@@ -73,10 +73,14 @@ class Scene:
     """`host` has a publisher whose next message will be deferred, and the reader `near`.
     Its neighbor `other` has the reader `far`."""
 
-    def __init__(self, net, **options):
+    def __init__(self, net, slow_clock=None, **options):
         net.set_key(KEY)
         # Without syncs, the deferred message causes the first write that stalls.
         self.host, self.other, _ = pair(net, faulty_disk=True, store__sync="1h", **options)
+        if slow_clock:
+            self.host.env = slow_clock.env
+            self.host.restart()
+            self.host.wait_status(neighbors=1)
         self.near, self.far = Reader(self.host), Reader(self.other)
         self.publisher = Publisher(self.host)
         self.publisher.send(EARLIER[0])
@@ -119,8 +123,8 @@ class Scene:
         message would come before that one."""
         self.publisher.send("last")
         assert self.publisher.flush() == "ok"
-        wait_until(lambda: "last" in self.near.texts() and "last" in self.far.texts(), 30,
-                   "the last message")
+        wait_until(lambda: "last" in self.near.texts() and "last" in self.far.texts(),
+                   what="the last message")
         texts = self.near.texts(), self.far.texts()
         assert all(got[:len(EARLIER)] + got[-1:] == [*EARLIER, "last"] for got in texts), texts
         return [got[len(EARLIER):-1] for got in texts]

@@ -20,11 +20,11 @@ def listed(net):
 
 def follow(net, *options, **how):
     follower = net.start(command(net, "--follow", *options), "follow", **how)
-    wait_until(lambda: "following" in follower.err(), 20, "the first list is read")
+    wait_until(lambda: "following" in follower.err(), what="the first list is read")
     return follower
 
 
 def changes(follower, count):
     """Waits for `count` lines of --json, and returns (how, address, name) of each."""
-    wait_until(lambda: len(follower.lines()) >= count, 20, f"{count} changes")
+    wait_until(lambda: len(follower.lines()) >= count, what=f"{count} changes")
     return [(m["how"], m["address"], m["name"]) for m in map(json.loads, follower.lines())]

@@ -60,7 +60,7 @@ class Site:
         for has_key in True, False:
             self.add(self.host.chat("library", has_key=has_key),
                      self.clients, self.readers, self.senders)
-        wait_until(lambda: all(p.can_stop() for p in self.clients[-2:]), 20, "Python has started")
+        wait_until(lambda: all(p.can_stop() for p in self.clients[-2:]), what="Python has started")
 
     @staticmethod
     def add(process, *groups):
@@ -101,14 +101,14 @@ class Site:
         self.publish()
         count = len(self.sent)
         try:
-            wait_until(lambda: not self.fault(count) or self.publish_for(0.1), 15)
+            wait_until(lambda: not self.fault(count) or self.publish_for(0.1))
         except AssertionError as error:
             raise AssertionError(self.fault(count)) from error
         return time.monotonic() - began
 
     def check_each_message_once(self):
         self.publish()
-        wait_until(lambda: not self.fault(len(self.sent)), 15, "the last messages")
+        wait_until(lambda: not self.fault(len(self.sent)), what="the last messages")
         for reader in self.readers:
             due = Counter(line for sender, line in self.sent if sender is not reader)
             extra = Counter(reader.lines()) - due
@@ -130,7 +130,7 @@ class Site:
         # A line whose commit is interrupted stays unconfirmed unless the daemon returns in time.
         must_be_idle = gives_up and end == "kill"
         if must_be_idle:
-            wait_until(lambda: not self.fault(len(self.sent)), 15, "all messages so far")
+            wait_until(lambda: not self.fault(len(self.sent)), what="all messages so far")
         reader = self.host.pipeline("--receive", has_key=False, expect=69 if gives_up else 0)
         self.host.wait_clients(len(self.clients) + 1)
         if not must_be_idle:

@@ -18,10 +18,10 @@ def test_the_example_of_a_client_joins_speaks_hears_and_leaves(net):
     with out.open("wb") as stdout:
         p = net.start([sys.executable, str(CLIENT), net.seeds[0], "hello", "from outside"],
                       "client", stdout=stdout)
-    wait_until(lambda: all(x.lines() == [b"hello from outside"] for x in peers), 10)
-    wait_until(lambda: len(net.listed(0)) == 5, 10)
+    wait_until(lambda: all(x.lines() == [b"hello from outside"] for x in peers))
+    wait_until(lambda: len(net.listed(0)) == 5)
     talker.say("send and hello to you\n")
-    wait_until(lambda: out.read_text() == "and hello to you\n", 10)
+    wait_until(lambda: out.read_text() == "and hello to you\n")
     p.send_signal(signal.SIGINT)
     assert p.wait() == 0
-    wait_until(lambda: len(net.listed(0)) == 4, 5)
+    wait_until(lambda: len(net.listed(0)) == 4)

@@ -54,9 +54,9 @@ def possible_ids(o, data):
             for form in forms]
 
 
-def wait_lines(peers, n, seconds=15):
-    wait_until(lambda: all(p.out().count(b"\n") >= n for p in peers), seconds,
-               f"{n} lines at each of {len(peers)} receivers")
+def wait_lines(peers, n):
+    wait_until(lambda: all(p.out().count(b"\n") >= n for p in peers),
+               what=f"{n} lines at each of {len(peers)} receivers")
 
 
 def receivers(net, n, *options, **how):
@@ -100,7 +100,7 @@ def many_lines(net, n):
     assert len(lines[0]) == 100
     done = net.send(lines, timeout=120)
     assert done.returncode == 0, done.stderr
-    wait_lines(peers, n, 30)
+    wait_lines(peers, n)
     for p in peers:
         same = sorted(p.lines()) == lines  # a diff of long lists takes minutes
         assert same
@@ -131,11 +131,11 @@ def test_a_line_is_delivered_while_stdin_stays_open(net):
     net.wait_connected([sender, receiver])
     for i in range(3):
         sender.say(f"number {i}\n")
-        wait_until(lambda: len(receiver.lines()) == i + 1, 5)
+        wait_until(lambda: len(receiver.lines()) == i + 1)
     sender.say("without a newline")
     sender.popen.stdin.close()
     assert sender.wait() == 0
-    wait_until(lambda: receiver.lines()[3:] == [b"without a newline"], 5)
+    wait_until(lambda: receiver.lines()[3:] == [b"without a newline"])
 
 
 @pytest.mark.sanitize
@@ -145,11 +145,11 @@ def test_send_and_receive_together_are_a_two_way_pipe(net):
     net.wait_connected([a, b])
     a.say("from a\n")
     b.say("from b\n")
-    wait_until(lambda: (a.lines(), b.lines()) == ([b"from b"], [b"from a"]), 5)
+    wait_until(lambda: (a.lines(), b.lines()) == ([b"from b"], [b"from a"]))
     a.popen.stdin.close()  # ends its publishing only
     b.say("more from b\n")
-    wait_until(lambda: a.lines() == [b"from b", b"more from b"], 5)
-    wait_until(lambda: a.log_has("in  Liveliness Reply"), 5, "all is taken")
+    wait_until(lambda: a.lines() == [b"from b", b"more from b"])
+    wait_until(lambda: a.log_has("in  Liveliness Reply"), what="all is taken")
     assert a.running()
 
 
@@ -175,8 +175,8 @@ def test_send_waits_for_a_neighbor(net):
     sender.popen.stdin.close()
     net.wait_answer(sender)
     receiver = net.peer("--receive")
-    assert sender.wait(15) == 0
-    wait_until(lambda: receiver.lines() == [b"early"], 5)
+    assert sender.wait() == 0
+    wait_until(lambda: receiver.lines() == [b"early"])
 
 
 def test_send_without_a_neighbor_exits_with_69_and_counts_what_is_left(net):
@@ -199,7 +199,7 @@ def test_send_that_is_interrupted_exits_with_1_and_counts_what_is_left(net):
     sender = net.peer("--send", "--wait", "60", stdin=PIPE, wait=True, expect=1)
     sender.say("a\nb\nc\nd\ne\n")
     sender.popen.stdin.close()
-    wait_until(lambda: net.listed(0), 5)
+    wait_until(lambda: net.listed(0))
     assert sender.ends(signal.SIGINT) == 1
     assert re.search(r"\b5\b", sender.err())
 
@@ -251,7 +251,7 @@ def test_a_receiver_whose_pipe_closes_ends_quietly(net):
     assert net.send([b"first"]).returncode == 0
     assert head.communicate(timeout=T)[0] == b"first\n"
     assert net.send([b"second", b"third"]).returncode == 0
-    assert peer.wait(5) == 0
+    assert peer.wait() == 0
     assert peer.err() == ""
 
 
@@ -262,7 +262,7 @@ def test_a_receiver_that_cannot_write_exits_with_74(net):
     other = net.peer("--receive")
     net.wait_connected([peer, other])
     net.send([b"one", b"two"])
-    assert peer.wait(5) == 74
+    assert peer.wait() == 74
     assert peer.err().strip()
 
 
@@ -272,7 +272,7 @@ def test_a_stdin_that_cannot_be_read_is_not_taken_for_its_end(net):
     directory = os.open(net.directory, os.O_RDONLY)
     try:
         sender = net.peer("--send", stdin=directory, expect=1)
-        assert sender.wait(10) == 1
+        assert sender.wait() == 1
     finally:
         os.close(directory)
     assert "cannot read stdin" in sender.err()
@@ -309,17 +309,17 @@ def stalled(net, seconds, n):
     slow = net.peer("--receive", stdout=write)
     os.close(write)
     others = [net.peer("--receive") for _ in range(2)]
-    wait_until(lambda: all(slow.address in (p.try_neighbors() or ()) for p in others), 15)
+    wait_until(lambda: all(slow.address in (p.try_neighbors() or ()) for p in others))
     lines = [b"%07d " % i + b"z" * 92 for i in range(n)]
     done = net.send(lines, timeout=60)
     assert done.returncode == 0, done.stderr
-    wait_lines(others, n, 30)
+    wait_lines(others, n)
     holds(lambda: all(slow.address in p.neighbors() for p in others), seconds)
     got = bytearray()
     reading = threading.Thread(target=drain, args=(read, got), daemon=True)
     reading.start()
     try:
-        wait_until(lambda: got.count(b"\n") >= n, 30)
+        wait_until(lambda: got.count(b"\n") >= n)
     except AssertionError:
         printed = got.count(b"\n")
         raise AssertionError(f"{printed} of {n} lines printed: {slow.status()}") from None
@@ -358,9 +358,9 @@ def test_a_receiver_that_nobody_reads_can_still_leave(net):
     assert net.send([b"z" * 1000] * 1000).returncode == 0
     wait_lines([other], 1000)
     slow.send_signal(signal.SIGTERM)
-    assert slow.wait(3) in (0, 74)
+    assert slow.wait() in (0, 74)
     os.close(read)
-    wait_until(lambda: net.listed(0) == {other.address}, 1)
+    wait_until(lambda: net.listed(0) == {other.address})
 
 
 # --- --list ------------------------------------------------------------------
@@ -372,7 +372,7 @@ def test_list_asks_every_seed(net, host):
     net.seed(2)
     peers = net.peers(2)
     everybody = {p.address for p in peers}
-    wait_until(lambda: net.listed(0) == net.listed(2) == everybody, 5)
+    wait_until(lambda: net.listed(0) == net.listed(2) == everybody)
     options = ["-c", str(net.config), "--list"]
     done = net.run(PEER, *options, "--json")
     assert done.returncode == 0
@@ -442,7 +442,7 @@ def test_a_message_larger_than_an_outbox_is_passed_on(net):
     origin, other = net.fake(), net.fake()
     link, asker = origin.link(peer.address, T), other.link(peer.address, T)
     link.send_bytes(client.frame(origin.next_message("m" * (1 << 20))))
-    wait_until(lambda: peer.status()["delivered"] == 1, 5)
+    wait_until(lambda: peer.status()["delivered"] == 1)
     asker.send("getData", ranges=[[origin.address, origin.incarnation, 1, 1]])
     assert len(asker.wait("Message", T)["data"]) == 1 << 20
 
@@ -462,7 +462,7 @@ def test_a_neighbor_that_does_not_read_holds_up_nobody(net, full):
     lines = [b"%07d " % i + b"q" * 492 for i in range(n)]
     done = net.send(lines, timeout=90)
     assert done.returncode == 0, done.stderr
-    wait_lines(peers, n, 30)
+    wait_lines(peers, n)
     for p in peers:
         same = sorted(p.lines()) == lines  # a diff of long lists takes minutes
         assert same
@@ -483,10 +483,10 @@ def test_lines_wait_while_the_only_neighbor_is_stopped(net):
     receiver.send_signal(signal.SIGSTOP)
     feeder = threading.Thread(target=sender.say, args=(b"".join(line + b"\n" for line in lines),))
     feeder.start()
-    wait_until(lambda: sender.status()["published"] > 100, 10)
+    wait_until(lambda: sender.status()["published"] > 100)
     receiver.send_signal(signal.SIGCONT)
     feeder.join(60 * SLOW)
     sender.popen.stdin.close()
     assert sender.wait(60) == 0
-    wait_lines([receiver], 1 + len(lines), 30)
+    wait_lines([receiver], 1 + len(lines))
     assert sorted(receiver.lines()) == sorted([b"first", *lines])

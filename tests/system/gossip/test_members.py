@@ -23,7 +23,7 @@ def test_the_list_has_names_addresses_times_and_tags(net, host):
     net.seed(0), net.seed(1)
     web, bare = net.peer(settings=WEB), net.peer()
     longest = net.peer(settings={"peer.name": "n" * 63, "peer.tags": "k=" + "v" * 94})
-    wait_until(lambda: len(net.known()) == 3)
+    wait_until(lambda: len(net.listed(0)) == len(net.listed(1)) == 3)
     members = listed(net)
     assert members[web.address] == {
         "name": "büro-1", "address": web.address, "since_ms": client.identity(web.address)[1],
@@ -42,18 +42,18 @@ def test_follow_names_each_change_once_while_a_seed_restarts(net):
     net.set_up(3, seed__verify_retry="10ms")
     net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
     seeds = [net.seed(i) for i in range(3)]
-    stays, dies = net.peers(2)
+    stays, dies = net.peers(2, wait=True)
     for peer in stays, dies:
         wait_until(lambda peer=peer: sum(peer.address in found for found in net.lists()) >= 2)
     follower, text = follow(net, "--json"), follow(net)
     seeds[0].kill()
     net.seed(0)
-    web = net.peer(settings=WEB)
+    web = net.peer(settings=WEB, wait=True)
     changes(follower, 1)
     dies.kill()
     changes(follower, 2)
     wait_until(lambda: len(text.lines()) == 2)
-    assert web.ends(seconds=10) == 0
+    assert web.ends() == 0
     assert changes(follower, 3) == [("listed", web.address, "büro-1"), ("dead", dies.address, ""),
                                     ("left", web.address, "büro-1")]
     assert f"  join  büro-1  {web.address}  " in text.out().decode()
@@ -65,11 +65,11 @@ def test_follow_with_current_begins_with_each_live_member_once(net):
     net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
     for i in range(3):
         net.seed(i)
-    stays, goes = net.peers(2)
+    stays, goes = net.peers(2, wait=True)
     wait_until(lambda: set(listed(net)) == {stays.address, goes.address})
     follower = follow(net, "--json", "--current")
     assert sorted(changes(follower, 2)) == sorted(("listed", p.address, "") for p in (stays, goes))
-    assert goes.ends(seconds=10) == 0
+    assert goes.ends() == 0
     assert changes(follower, 3)[2:] == [("left", goes.address, "")]
     alone = net.run(*command(net), "--current")
     assert alone.returncode == 2 and b"--current needs --follow" in alone.stderr
@@ -191,7 +191,7 @@ def many_files():
 @pytest.mark.slow
 def test_twenty_of_ten_thousand_die(many_files, net, figures):
     """Each peer is at two of three seeds; each death is reported to the first seed only."""
-    net.start_seeds(3, seed__allow_foreign="yes", seed__period="1h")
+    net.start_seeds(3, seed__allow_foreign="yes", seed__period="1h", seed__dial_back="1m")
     crowd = Crowd(10000)
     net.fakes.append(crowd)
     names = {address: f"web-{i}" for i, address in enumerate(crowd.listeners)}
@@ -212,7 +212,7 @@ def test_twenty_of_ten_thousand_die(many_files, net, figures):
         client.request(net.seeds[0], "Death", address=address, incarnation=1, reason="reset")
     changes(follower, 20)
     last = json.loads(follower.lines()[-1])["time_ms"] / 1000 - killed
-    wait_until(lambda: set(listed(net)) == set(names) - set(victims), 20)
+    wait_until(lambda: set(listed(net)) == set(names) - set(victims))
     marker = net.fake()
     marker.register(net.seeds[0])
     assert sorted(changes(follower, 21)) == sorted(

@@ -110,14 +110,14 @@ def test_the_journal_of_systemd_names_who_comes_and_goes(net):
     def both_say(what, peer, name):
         for service in services:
             line = rf"^<6>--  {what} +{peer.address} .*(: | name=){name}$"
-            wait_until(lambda s=service, line=line: re.search(line, s.err(), re.M), 20)
+            wait_until(lambda s=service, line=line: re.search(line, s.err(), re.M))
     net.set_up(1)
     services = [with_journal(SEED, "node1")]
     wait_until(lambda: "start" in services[0].err())
     services.append(with_journal(PEER, "-l", f"{net.host}:0"))
     wait_until(net.known)
     for name, what in [("web", "leave"), ("db", "lost")]:
-        peer = net.peer(settings={"peer.name": name})
+        peer = net.peer(settings={"peer.name": name}, wait=True)
         both_say("join", peer, name)
         wait_until(peer.try_neighbors)  # it says Bye only on a link that it knows of
         peer.send_signal(signal.SIGTERM) if what == "leave" else peer.kill()

@@ -111,7 +111,7 @@ def test_a_peer_takes_the_examples_and_passes_messages_on_unchanged(net, host):
     view = check_form(sink.wait("View", T), "View")
     assert list(view.fields) == list(first("View", hops=1).fields)
     assert (view["hops"], view["from"]) == (published[0].hops + 1, source.owner.address)
-    wait_until(lambda: len(peer.lines()) == len(published), 5)
+    wait_until(lambda: len(peer.lines()) == len(published))
     assert b"\xff\x00\xfe" in peer.lines()
 
     for e in EXAMPLES:

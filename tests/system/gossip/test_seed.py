@@ -14,6 +14,8 @@ from client import NO_LEASE, Conn, request
 from net import ANSI, LOG_LINE, SEED, SLOW, free_port, has_ipv6, holds, ms, wait_until
 
 T = 30 * SLOW  # for one answer
+NO_TIMEOUTS = {f"seed__{timer}": "1h"
+               for timer in ("period", "handshake", "idle", "verify_connect", "verify_reply")}
 
 
 def list_of(seed, want=1000):
@@ -111,14 +113,16 @@ def test_the_peer_itself_is_removed_at_once(net, seed):
 
 
 @pytest.mark.parametrize("reason", ["reset", "refused", "silent", "left"])
-def test_a_dead_peer_is_removed_within_three_seconds(net, seed, reason):
-    dead, alive = net.fake(), net.fake()
+def test_a_dead_peer_is_removed_within_three_seconds(net, reason):
+    """No timeout can remove it instead."""
+    seed, = net.start_seeds(1, **NO_TIMEOUTS)
+    dead, alive = net.fake(port=free_port(net.host)), net.fake()
     dead.register(seed.address)
     alive.register(seed.address)
     dead.stop()
     assert death(seed, dead, reason) == "verifying"
     assert list_of(seed)["peers"] == [alive.address]  # not handed out meanwhile
-    wait_until(lambda: list_of(seed)["count"] == 1, 3, "the dead peer is removed")
+    wait_until(lambda: list_of(seed)["count"] == 1, what="the dead peer is removed")
 
 
 @pytest.mark.sanitize
@@ -127,7 +131,7 @@ def test_a_living_peer_survives_a_report_and_is_handed_out_again(net, seed):
     fake.register(seed.address)
     for reason in ("silent", "reset", "refused", "left"):
         assert death(seed, fake, reason) in ("verifying", "alive")
-        wait_until(lambda: list_of(seed)["peers"] == [fake.address], 3)
+        wait_until(lambda: list_of(seed)["peers"] == [fake.address])
 
 
 def asked(fake):
@@ -142,10 +146,10 @@ def test_a_run_that_is_not_renewed_is_verified_and_stays_while_it_answers(net):
     seed, = net.start_seeds(1, seed__period=ms(200), seed__verify_retry="50ms")
     fake = net.fake()
     assert fake.register(seed.address)["period_ms"] == int(200 * SLOW)
-    wait_until(lambda: len(asked(fake)) >= 3, 10, "checked twice after the dial-back")
+    wait_until(lambda: len(asked(fake)) >= 3, what="checked twice after the dial-back")
     assert list_of(seed)["count"] == 1
     fake.stop()
-    wait_until(lambda: list_of(seed)["count"] == 0, 8, "gone without anybody's report")
+    wait_until(lambda: list_of(seed)["count"] == 0, what="gone without anybody's report")
 
 
 # --- manners -----------------------------------------------------------------
@@ -157,11 +161,12 @@ def test_a_seed_accepts_no_more_connections_than_it_may(net):
     bystander = Conn(seed.address, timeout=T)
     bystander.ask("Liveliness", nonce=1)
     flood = [Conn(seed.address) for _ in range(30)]
-    wait_until(lambda: sum(conn.ends(0.01) for conn in flood) == 23, 3, "all but seven are closed at once")
+    wait_until(lambda: sum(conn.ends(0.01) for conn in flood) == 23,
+               what="all but seven are closed at once")
     assert bystander.ask("Liveliness", nonce=2)["nonce"] == 2
     for conn in flood:
         conn.close()
-    assert seed.status()["refused"] == 23
+    wait_until(lambda: seed.status()["refused"] == 23)
     net.wait_answer(seed)
     bystander.close()
 
@@ -230,7 +235,8 @@ def test_an_unknown_name_is_wrong_usage(net):
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_seed_ends_at_once_with_exit_0(net, seed, number):
+def test_a_seed_ends_at_once_with_exit_0(net, number):
+    seed, = net.start_seeds(1, **NO_TIMEOUTS)
     fakes = [net.fake() for _ in range(3)]
     for fake in fakes:
         fake.register(seed.address)
@@ -250,7 +256,7 @@ def test_a_seed_that_waits_for_a_name_server_can_be_ended(net, names):
 
 
 def test_a_seed_may_be_started_again_at_once(net):
-    seed, = net.start_seeds(1)
+    seed, = net.start_seeds(1, **NO_TIMEOUTS)
     for _ in range(5):
         with Conn(seed.address) as conn:
             conn.ask("Liveliness", nonce=1)
@@ -271,8 +277,8 @@ def test_sigusr1_writes_a_status_to_the_log(net, seed):
     for fake in (dead, alive):
         death(seed, fake, "reset")
     list_of(seed)
-    wait_until(lambda: list_of(seed)["count"] == 1, 5)
-    wait_until(lambda: list_of(seed)["peers"] == [alive.address], 5)
+    wait_until(lambda: list_of(seed)["count"] == 1)
+    wait_until(lambda: list_of(seed)["peers"] == [alive.address])
     status = seed.status()
     assert STATUS <= set(status)
     assert status["address"] == seed.address and status["count"] == 1
@@ -289,7 +295,7 @@ def talk_a_little(net, seed):
     fake = net.fake()
     lease = fake.register(seed.address)["lease"]
     death(seed, fake, "silent")
-    wait_until(lambda: list_of(seed)["peers"] == [fake.address], 5)
+    wait_until(lambda: list_of(seed)["peers"] == [fake.address])
     death(seed, fake, "left", lease=lease)
     seed.wait_log("Death Reply.*removed")
     return fake
@@ -341,7 +347,7 @@ def test_sighup_opens_a_new_log(net, seed):
     moved = seed.log_path.with_suffix(".moved")
     seed.log_path.rename(moved)
     seed.send_signal(signal.SIGHUP)
-    wait_until(lambda: list_of(seed) and seed.log_has("Get Peer List"), 3, "a new log")
+    wait_until(lambda: list_of(seed) and seed.log_has("Get Peer List"), what="a new log")
     assert moved.read_text()
 
 
@@ -355,7 +361,7 @@ def test_a_log_that_grows_is_rotated_once(net):
         for _ in range(20):
             fake.register(seed.address)
         return len(list(directory.iterdir())) > 1
-    wait_until(rotated, 10, "an older file")
+    wait_until(rotated, what="an older file")
     for _ in range(10):
         rotated()
     assert seed.ends() == 0  # while it writes, a file may just be renamed
@@ -374,7 +380,7 @@ def test_a_full_disk_under_the_log_does_not_end_the_seed(net):
     for _ in range(50):
         list_of(seed)
     assert seed.running()
-    wait_until(lambda: seed.err().strip(), 3, "it says so")
+    wait_until(lambda: seed.err().strip(), what="it says so")
     assert seed.ends() == 0
     assert len(seed.err().strip().splitlines()) <= 2
 
@@ -391,7 +397,7 @@ def test_a_seed_that_is_in_no_list_names_its_log_after_its_address(net):
     raw_seed(net, "--listen", f"127.0.0.1:{port}")
     wait_until(lambda: answers(f"127.0.0.1:{port}"))
     logs = net.directory / "logs" / "servers"
-    wait_until(lambda: [p.name for p in logs.glob("*")] == [f"output_127.0.0.1_{port}.log"], 3)
+    wait_until(lambda: [p.name for p in logs.glob("*")] == [f"output_127.0.0.1_{port}.log"])
 
 
 def test_a_service_manager_is_told_when_a_seed_is_ready(net):

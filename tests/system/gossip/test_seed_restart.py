@@ -24,9 +24,10 @@ def test_a_rolling_restart_keeps_members_and_causes_no_events(net):
     net.set_up(3, seed__verify_retry="50ms")
     net.set_key(net.run(PEER, "--genkey").stdout.decode().strip())
     seeds = [net.seed(i) for i in range(3)]
-    web, other = net.peer(settings=WEB), net.peer()
+    wait_until(lambda: not any(map(incomplete, seeds)))  # or they would copy each other's lists
+    web, other = net.peer(settings=WEB, wait=True), net.peer(wait=True)
     net.wait_connected([web, other])
-    wait_until(lambda: sum(map(len, net.lists())) == 4, 10, "two seeds list each")
+    wait_until(lambda: sum(map(len, net.lists())) == 4, what="two seeds list each")
     before, follower = listed(net), follow(net, "--json")
     for number, seed in enumerate(seeds):
         seed.kill()

@@ -35,7 +35,7 @@ def test_thousands_of_short_runs_are_printed_once_and_caught_up_with_quickly(net
     # The first runs no longer have records, but their duplicates are still recognized.
     link.send_bytes(visits(1, 1000) + visits(RUNS + 1, RUNS + 1000))
     link.ping(30 * SLOW)
-    wait_until(lambda: len(there.lines()) >= RUNS + 1000, 30)
+    wait_until(lambda: len(there.lines()) >= RUNS + 1000)
     assert sorted(numbers(there)) == list(range(1, RUNS + 1001))
 
     begun = time.monotonic()

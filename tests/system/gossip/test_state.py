@@ -41,8 +41,8 @@ def start(net, name, *options, wait=True, **how):
     before = facts(where).get("incarnation", 0)
     p = net.peer("-l", f"{net.host}:0", *options, settings={"peer.state_dir": str(where)}, **how)
     p.state = where
-    wait_until(lambda: facts(where).get("incarnation", 0) > before or not p.running(), 10,
-               f"{name} notes its new incarnation")
+    wait_until(lambda: facts(where).get("incarnation", 0) > before or not p.running(),
+               what=f"{name} notes its new incarnation")
     port = facts(where)["port"]
     p.address = client.join_address(net.host, port)
     p.log_path = net.directory / "logs" / "clients" / f"output_{port}.log"
@@ -71,9 +71,9 @@ def test_a_file_that_is_damaged_or_cannot_be_written_is_said_once(net, seed):
     (where / "memory.new").mkdir()  # in the way of every write
     p = net.peer(settings={"peer.state_dir": str(where)}, wait=True)
     assert (where / "memory.bad").read_bytes() == damaged
-    wait_until(lambda: "Is a directory" in p.err(), 10)
+    wait_until(lambda: "Is a directory" in p.err())
     (where / "memory.new").rmdir()
-    wait_until(lambda: facts(where).get("incarnation", 0) > 77, 20, "it tries again by itself")
+    wait_until(lambda: facts(where).get("incarnation", 0) > 77, what="it tries again by itself")
     assert p.ends() == 0
     assert p.err().count("memory.bad") == p.err().count("Is a directory") == 1, p.err()
 
@@ -87,9 +87,9 @@ def test_half_of_a_network_comes_back_without_any_seed(net, seed, full):
     net.wait_connected(peers)
     addresses = {p.address for p in peers}
     peers[-1].say("".join(f"send {i}\n" for i in range(10)))
-    wait_until(lambda: all(len(facts(p.state)["peers"]) >= 3 for p in peers), 20,
-               "all know some others")
-    wait_until(lambda: peers[n // 2].status()["delivered"] == 10, 10, "others have its messages")
+    wait_until(lambda: all(len(facts(p.state)["peers"]) >= 3 for p in peers),
+               what="all know some others")
+    wait_until(lambda: peers[n // 2].status()["delivered"] == 10, what="others have its messages")
     seed.kill()
     for i in range(n // 2):
         peers[i].kill() if i else peers[i].ends()
@@ -97,8 +97,8 @@ def test_half_of_a_network_comes_back_without_any_seed(net, seed, full):
         peers[i] = start(net, f"peer{i}")
     net.wait_connected(peers)
     assert {p.address for p in peers} == addresses
-    wait_until(lambda: all(p.status()["delivered"] == 10 for p in peers[:n // 2]), 20,
-               "nothing is missing")
+    wait_until(lambda: all(p.status()["delivered"] == 10 for p in peers[:n // 2]),
+               what="nothing is missing")
 
 
 def test_a_pipeline_does_without_what_a_daemon_has(net, seed):
@@ -117,7 +117,7 @@ def test_kill_9_in_a_loop_loses_and_spoils_nothing(net, seed, full):
     others = net.peers(2)
     give_port(net, "one")
     p = start(net, "one")
-    wait_until(lambda: len(facts(p.state)["peers"]) == 2, 20, "it knows both")
+    wait_until(lambda: len(facts(p.state)["peers"]) == 2, what="it knows both")
     before = facts(p.state)
     for i in range(200 if full else 6):
         p.kill()

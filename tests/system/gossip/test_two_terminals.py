@@ -30,7 +30,7 @@ def at_prompt(net, terminal):
 def crash(process):
     process.expect = None
     process.send_signal(signal.SIGKILL)
-    process.wait(T)
+    process.wait()
 
 
 @pytest.mark.slow
@@ -75,7 +75,7 @@ def test_a_death_is_not_printed_into_a_pipe(net):
     peer, victim = ValueHost(net).up(stdin=subprocess.PIPE).process, net.peer(wait=True)
     net.wait_connected([peer, victim])
     crash(victim)
-    wait_until(lambda: peer.log_has("in  Death Reply"), T)
+    wait_until(lambda: peer.log_has("in  Death Reply"))
     peer.prompt("dance", "unknown command")
     assert b"dead" not in peer.out()
 
@@ -83,9 +83,9 @@ def test_a_death_is_not_printed_into_a_pipe(net):
 def test_the_log_counts_the_neighbors(net):
     net.start_seeds(1)
     peer, other = net.peer(wait=True), net.peer(wait=True)
-    wait_until(lambda: peer.log_has(", 1 neighbor now"), T)
+    wait_until(lambda: peer.log_has(", 1 neighbor now"))
     crash(other)
-    wait_until(lambda: peer.log_has(", 0 neighbors now"), T)
+    wait_until(lambda: peer.log_has(", 0 neighbors now"))
 
 
 def test_the_terminal_of_a_seed_omits_routine_requests_and_the_file_has_them(net, terminal):
@@ -102,7 +102,7 @@ def test_the_terminal_of_a_seed_omits_routine_requests_and_the_file_has_them(net
     peer.register(net.seeds[0])
     peer.register(net.seeds[0])  # a renewal
     net.listed(0)
-    wait_until(lambda: logged().count("Peer List") == 3, T)
+    wait_until(lambda: logged().count("Peer List") == 3)
     assert logged().count("Register") == 2 and "Get Peer List" in logged()
     screen.process.send_signal(signal.SIGUSR1)
     screen.wait("--  status", T)
@@ -134,7 +134,7 @@ def test_a_miss_of_get_is_a_missing_value_unless_the_word_is_an_id(net):
 def test_a_command_says_at_once_that_it_waits_for_a_daemon(net, command):
     net.set_up(1)
     waiting = net.start([PEER, "-c", str(net.config), *command, "--wait", "1h"], "waiting")
-    wait_until(lambda: re.search(WAITING, waiting.err()), T)
+    wait_until(lambda: re.search(WAITING, waiting.err()))
     assert shlex.split(waiting.err().split("terminal: ")[1]) == [PEER, "-c", str(net.config)]
     crash(waiting)
 
@@ -143,10 +143,12 @@ def test_the_suggested_daemon_has_the_settings_of_the_command(net):
     net.set_up(1)
     path = net.directory / "bob's (1).ini"
     path.write_text(net.config.read_text())
-    done = net.run(PEER, "put", "-c", path, "--set", "peer.network=a", "--wait", "0.5",
-                   "--set=log.level = debug", "--", "key", "--set=value")
-    assert shlex.split(done.stderr.decode().split("terminal: ")[1].splitlines()[0]) == [
+    waiting = net.start([PEER, "put", "-c", str(path), "--set", "peer.network=a", "--wait", "1h",
+                         "--set=log.level = debug", "--", "key", "--set=value"], "waiting")
+    wait_until(lambda: re.search(WAITING, waiting.err()))
+    assert shlex.split(waiting.err().split("terminal: ")[1]) == [
         str(PEER), "-c", str(path), "--set", "peer.network=a", "--set", "log.level = debug"]
+    crash(waiting)
 
 
 @pytest.mark.slow
@@ -157,10 +159,10 @@ def test_the_wait_is_announced_once_and_during_a_restart_only_on_a_terminal(net,
         return len(re.findall(WAITING, done.stderr.decode()))
 
     net.set_up(1)
-    assert announced("0.5") == 1
+    assert announced("3") == 1
     daemon = at_prompt(net, terminal)
     daemon.type("3\n")
-    assert daemon.process.wait(T) == 0
+    assert daemon.process.wait() == 0
     assert announced("0.1") == 0
     screen = terminal(PEER, "-c", str(net.config), "--get", "a", "--wait", "1h")
     screen.wait(WAITING, T)

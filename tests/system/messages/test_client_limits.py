@@ -3,7 +3,6 @@
 import contextlib
 import http.client
 import json
-import os
 import re
 import resource
 import signal
@@ -93,7 +92,7 @@ def test_clients_that_stay_have_places_of_their_own(net, stack, kind):
         if kind == follower:
             host.fails(69, "too many followers: the daemon serves at most 512",
                        "--values", "--follow", "--wait", "1000")
-    wait_until(lambda: kind(host, stack), 30, "the place is free again")
+    wait_until(lambda: kind(host, stack), what="the place is free again")
 
 
 @pytest.mark.parametrize("kind, eighths", [(idler, 2), (follower, 5), (reader, 5), (guest, 6),
@@ -117,7 +116,7 @@ def test_silent_clients_leave_descriptors_to_hooks_and_lose_their_places(net, st
     wait_until(lambda: host.status()["fds"] <= 32 * 7 + 4)
     assert host.call("PUT", LIST + "/a", "2")[0] == 200
     host.wait_runs("a 1", "a 2")
-    wait_until(lambda: host.status()["fds"] <= 32 * 2 + 4, 30)
+    wait_until(lambda: host.status()["fds"] <= 32 * 2 + 4)
 
 
 def test_a_handle_without_a_place_connects_for_each_call(net, stack, seedpeer, monkeypatch):
@@ -207,12 +206,12 @@ def test_a_cut_list_is_an_error_even_before_the_daemon_closes_the_socket(net, st
         assert response.read(1) == b"{"
         if cause == "stop":
             host.process.send_signal(signal.SIGTERM)
-        wait_until(lambda: os.waitid(os.P_PID, host.process.pid, os.WSTOPPED | os.WNOHANG), 30)
+        wait_until(lambda: (host.directory / "paused").exists() and host.process.frozen())
         with pytest.raises(ConnectionError):
             response.read()
     stack.close()
     if cause == "stop":
-        wait_until(lambda: not host.process.running(), 20)
+        wait_until(lambda: not host.process.running())
 
 
 # --- imports ---

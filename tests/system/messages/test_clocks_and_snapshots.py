@@ -9,6 +9,7 @@ import pytest
 from journal_host import QUEUED, JournalHost, cut_off, numbered, pair, single
 from local_host import KEY, OTHER_KEY
 from net import SLOW, wait_until
+from timers import become_history
 
 DAY = 86400
 
@@ -16,7 +17,7 @@ DAY = 86400
 def read_on(host, count):
     """The next events of a reader that resumes."""
     done = host.run("--receive", "--json", "--since-last", "--set", "peer.state_dir=marks",
-                    "--count", str(count), "--wait", str(10 * SLOW))
+                    "--count", str(count), "--wait", str(30 * SLOW))
     return [json.loads(line).get("data") for line in done.stdout.splitlines()]
 
 
@@ -57,7 +58,7 @@ def test_a_queue_under_a_used_identity_is_published_again(net, clock):
     assert QUEUED in boot_from(host, snapshot).send(["second life", "more"])
     net.seed(0)
     other.up()
-    wait_until(lambda: {"second life", "more"} <= set(other.texts()), 30, "the queue arrives")
+    wait_until(lambda: {"second life", "more"} <= set(other.texts()), what="the queue arrives")
     host.send(["later"])
     wait_until(lambda: host.process.log_has("was used before"))
 
@@ -98,7 +99,7 @@ def test_a_wrong_downtime_does_not_age_messages_on_other_machines(net, clock):
     clock(30 * DAY)
     net.seed(0)
     host.up()
-    assert reader.wait(30) == 0 and reader.lines() == [b"owed"]
+    assert reader.wait() == 0 and reader.lines() == [b"owed"]
 
 
 def test_a_neighbor_without_catch_up_keeps_what_it_acknowledges(net):
@@ -106,6 +107,7 @@ def test_a_neighbor_without_catch_up_keeps_what_it_acknowledges(net):
     assert QUEUED in host.send(["queued"])
     host.restart()
     host.process.send_signal(signal.SIGSTOP)
+    become_history()
     net.seed(0)
     other.set(gossip__catch_up="no")
     reader = other.up().pipeline("--receive", "--count", "1")
@@ -159,7 +161,7 @@ def test_a_journal_follows_changes_that_a_seed_has_accepted(net):
     key_id = wait_until(lambda: re.findall(r" keys .*?([0-9a-f]{16})", host.process.log_text())
                         [1:])[-1]
     wait_until(lambda: key_id.encode() in host.journal.with_name("messages.db-wal").read_bytes(),
-               20, "the journal notes the key")
+               what="the journal notes the key")
     net.set_up(1)
     net.set_key(OTHER_KEY)
     host.restart()

@@ -11,7 +11,8 @@ import pytest
 from consumers import NO_CLIENTS, Consumer
 from fixtures import preloaded
 from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
-from net import BIN, SLOW, free_port, holds, ms, passed, wait_until
+from net import BIN, PEER, SLOW, free_port, holds, ms, wait_until
+from timers import become_history
 
 SINCE_LAST = ("--since-last", "--set", "peer.state_dir=checkpoint")
 FROM_NOW = {"gossip.catch_up": "no"}
@@ -35,7 +36,7 @@ def start_daemons(net, settings=None):
 def publish(remote, lines):
     total = remote.prompt_status()["published"] + len(lines)
     remote.say(text(b"send " + line for line in lines))
-    wait_until(lambda: remote.prompt_status()["published"] == total, 30)
+    wait_until(lambda: remote.prompt_status()["published"] == total)
 
 
 def padded(count, width=10_000):
@@ -74,7 +75,7 @@ def test_since_last_accounts_for_the_first_burst_of_an_older_daemon(net, source,
     daemon, remote = start_daemons(net, store)
     assert start_reader(net, *SINCE_LAST, settings=source).process.ends() == 0
     publish(remote, padded(BURST))
-    wait_until(lambda: daemon.status()["delivered"] > BURST // 2, 30, "a small store has evicted")
+    wait_until(lambda: daemon.status()["delivered"] > BURST // 2, what="a small store has evicted")
     assert_accounted(Consumer(net).stdout(*SINCE_LAST, settings=source), BURST, bool(store))
 
 
@@ -104,6 +105,7 @@ def test_client_without_catch_up_gets_what_came_while_its_daemon_restarted(net):
     daemon, remote = start_daemons(net, FROM_NOW)
     publish(remote, [b"history"])
     wait_until(lambda: daemon.status()["delivered"] == 1)
+    become_history()
     reader = Consumer(net).stdout()
     wait_clients(net, daemon, 1)
     publish(remote, [b"before"])
@@ -121,13 +123,13 @@ def test_member_without_catch_up_gets_what_came_before_its_first_link(net, seed)
     remote = net.peer(stdin=PIPE)
     net.wait_connected([remote, net.peer()])
     publish(remote, [b"history"])
-    wait_until(passed(0.5 * SLOW))  # an age is too small by its time in transit
+    become_history()
     pause(seed)
-    reader = net.peer("--receive", settings=FROM_NOW, wait=True)
+    reader = net.peer("--receive", settings=FROM_NOW, wait="answers")
     publish(remote, [b"unlinked"])
     assert not reader.neighbors()
     seed.send_signal(signal.SIGCONT)
-    assert wait_until(reader.lines, 30) == [b"unlinked"]
+    assert wait_until(reader.lines) == [b"unlinked"]
 
 
 @pytest.mark.slow
@@ -135,15 +137,15 @@ def test_hole_is_no_gap_while_the_daemon_is_cut_off(net):
     net.set_up(1)
     daemon, neighbor = net.peer(wait=True), net.fake()
     messages = [neighbor.next_message(data) for data in "abc"]
-    link = neighbor.link(daemon.address, 10 * SLOW, ages=True)
+    link = neighbor.link(daemon.address, ages=True)
     link.send_bytes(client.frame(messages[0]) + client.frame(messages[2]))
-    link.ping(10 * SLOW)
+    link.ping()
     reader = Consumer(net).stdout("--ordered")
     reader.wait(1)
     assert daemon.ends() == 0
     daemon = net.peer(port=port_of(daemon), settings={"gossip.lost_after": "3s"}, wait=True)
     holds(lambda: reader.read() == 1, 7, "no gap")
-    neighbor.link(daemon.address, 10 * SLOW, ages=True).send_bytes(client.frame(messages[1]))
+    neighbor.link(daemon.address, ages=True).send_bytes(client.frame(messages[1]))
     reader.wait(3)
     assert (reader.data(), reader.lost) == (["a", "b", "c"], [])
 
@@ -156,7 +158,7 @@ def test_new_readers_report_no_gap_for_evicted_history(net):
     for count in range(5, 31, 5):
         publish(remote, [b"old"] * 5)
         wait_until(lambda: daemon.status()["delivered"] == count)
-    wait_until(passed(0.5 * SLOW))  # an age is too small by its time in transit
+    become_history()
     readers = [Consumer(net).stdout(*order, settings=source)
                for order in ((), ("--ordered",)) for source in (NO_CLIENTS, {})]
     for reader in readers:
@@ -172,7 +174,7 @@ def test_daemon_trims_its_store_only_if_history_is_set(net, seed):
     net.wait_connected([keeping, trimming])
     for count in BURST, 2 * BURST:
         assert net.send(padded(BURST)).returncode == 0
-        wait_until(lambda: all(d.status()["delivered"] == count for d in (keeping, trimming)), 30)
+        wait_until(lambda: all(d.status()["delivered"] == count for d in (keeping, trimming)))
     assert trimming.status()["store_messages"] < keeping.status()["store_messages"] == 2 * BURST
 
 
@@ -205,7 +207,7 @@ def test_stalled_member_with_a_small_store_fetches_every_line_later(net, order):
     lines = padded(20_000, 1000)
     for first in range(0, len(lines), 500):
         publish(remote, lines[first:first + 500])
-        wait_until(lambda: status(net, reader.process)["delivered"] > min(first, 1500), 30)
+        wait_until(lambda: status(net, reader.process)["delivered"] > min(first, 1500))
     assert status(net, reader.process)["delivered"] < len(lines) / 2
     assert_accounted(reader, len(lines), with_gaps=False)
     assert not order or reader.messages == sorted(reader.messages)
@@ -288,10 +290,10 @@ def test_daemon_sends_a_client_only_its_topics(net):
 @pytest.mark.sanitize
 def test_other_topics_leave_no_hole_in_order_or_checkpoint(net, order):
     """The second reader starts when all that the first one skipped has been evicted."""
-    start_daemons(net, {"gossip.store_messages": 5})
+    daemon, _ = start_daemons(net, {"gossip.store_messages": 5})
     for wanted in [2, 5], [7, 10]:
-        for topic in "babba":
-            send(net, "--topic", topic, "data")
+        for topic in "babba":  # --send would start a run of its own if the daemon answered late
+            assert net.run(PEER, "--to", daemon.address, f"send -t {topic} data").returncode == 0
         reader = Consumer(net).stdout("--topic", "a", *order, *SINCE_LAST)
         reader.wait(2)
         assert reader.process.ends() == 0

@@ -61,8 +61,8 @@ def test_all_consumers_get_the_same_messages_and_gaps(net, seed):
                                        [EVICTED, 1, 4, 2, HOUR_MS, 4, 0],
                                        [LIVE, 1, 5, 5, 0]])
     send(link, [seq ^ 1 for seq in range(6, 46)] + [6, 45])  # swapped pairs, and two copies
-    wait_until(lambda: read_at_pace(consumers), 30, "stalled consumers delay no client")
-    wait_until(lambda: min(c.read() for c in consumers.values()) >= len(MESSAGES + LOST), 30)
+    wait_until(lambda: read_at_pace(consumers), what="stalled consumers delay no client")
+    wait_until(lambda: min(c.read() for c in consumers.values()) >= len(MESSAGES + LOST))
 
     send(link, [46])  # anything surplus would precede it
     for cell, consumer in consumers.items():

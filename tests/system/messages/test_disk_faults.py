@@ -20,7 +20,7 @@ def check_report(host, working):
         return [status["journal_up"] == 1, status["journal"] == "ok",
                 "memory only" not in finding["text"]]
     host.wait_status(journal_up=int(working))
-    wait_until(lambda: report() == [working] * 3, 10, "the status and --doctor agree")
+    wait_until(lambda: report() == [working] * 3, what="the status and --doctor agree")
 
 
 def try_to_send(host, lines, wait):
@@ -74,7 +74,7 @@ def test_a_failing_call(net, call, lasting, running, size):
     with host.disk("volatile"):
         with host.disk(call, lasting):
             acknowledged += provoke(host, call, running, size, wait=2 if lasting else 30)
-            wait_until((host.directory / "disk.failed").exists, 30, "the call fails")
+            wait_until((host.directory / "disk.failed").exists, what="the call fails")
             if lasting:
                 check_report(host, working=False)
                 host.send(["refused"], status=69)
@@ -209,7 +209,7 @@ def test_a_smaller_store_shrinks_the_file(net):
     host = single(net, gossip__store_bytes="32M", log__data="no")
     host.send(bulk(500))
     host.restart(gossip__store_bytes="4M")
-    wait_until(lambda: host.disk_use() < 10 << 20, 30, "the files shrink")
+    wait_until(lambda: host.disk_use() < 10 << 20, what="the files shrink")
     host.send(["after"])
     host.wait_status(journal="ok", journal_failures=0)
     host.down()

@@ -11,6 +11,7 @@ from pathlib import Path
 import client
 import pytest
 from net import PEER, SLOW, ms, wait_until
+from timers import SlowClock
 
 T = 20 * SLOW  # for one answer
 NOTE = """#!/bin/sh
@@ -76,7 +77,7 @@ def test_every_event_runs_its_command_and_tells_it_what_happened(net):
                     settings=hooks(script, "message", "join", "leave", "death", "lost"))
     fake = net.fake()
     link = fake.link(peer.address, T)
-    about, _ = wait_until(lambda: notes(net, "join"), 5)[0]
+    about, _ = wait_until(lambda: notes(net, "join"))[0]
     told = news(about)
     assert int(told.pop("TIME_MS")) > fake.incarnation - 60000
     assert told == {"EVENT": "join", "SELF": peer.address, "ADDRESS": fake.address,
@@ -86,7 +87,7 @@ def test_every_event_runs_its_command_and_tells_it_what_happened(net):
     text = b"two\nlines, \0 and \xff"
     message = fake.next_message(base64.b64encode(text).decode(), encoding="base64")
     link.send_bytes(client.frame(message))
-    about, body = wait_until(lambda: notes(net, "message"), 5)[0]
+    about, body = wait_until(lambda: notes(net, "message"))[0]
     told = news(about)
     assert body == text
     assert re.fullmatch(r"[0-9a-f]{32}", told.pop("ID"))
@@ -97,16 +98,16 @@ def test_every_event_runs_its_command_and_tells_it_what_happened(net):
     link.send_bytes(client.frame(fake.next_message("after a hole")))
     asked = link.wait("getData", T, lambda got: got.fields.get("ranges"))
     link.send("Not Found", ranges=asked["ranges"])
-    about, body = wait_until(lambda: notes(net, "lost"), 5)[0]
+    about, body = wait_until(lambda: notes(net, "lost"))[0]
     told = news(about)
     told.pop("TIME_MS")
     assert (told, body) == ({"EVENT": "lost", "SELF": peer.address, "ORIGIN": fake.address,
                              "INCARNATION": str(fake.incarnation), "FIRST": "2", "LAST": "3"}, b"")
     fake.stop()
-    about, _ = wait_until(lambda: notes(net, "leave"), 5)[0]
+    about, _ = wait_until(lambda: notes(net, "leave"))[0]
     assert news(about)["ADDRESS"] == fake.address
     assert (news(about)["HOW"], news(about)["NEIGHBORS"]) == ("closed", "0")
-    about, _ = wait_until(lambda: notes(net, "death"), 5)[0]
+    about, _ = wait_until(lambda: notes(net, "death"))[0]
     assert news(about)["ADDRESS"] == fake.address and news(about)["HOW"] == "reset"
     for info in Path(f"/proc/{peer.pid}/fdinfo").iterdir():  # a hook inherits none of them
         with contextlib.suppress(FileNotFoundError):
@@ -122,7 +123,7 @@ def reload(net, peer, **hooks):
     net.config.write_text(f"[seeds]\nnode1 = {net.seeds[0]}\n[hooks]\n{about}")
     before = len(re.findall("changed: hooks", peer.log_text()))
     peer.send_signal(signal.SIGHUP)
-    wait_until(lambda: len(re.findall("changed: hooks", peer.log_text())) > before, 10)
+    wait_until(lambda: len(re.findall("changed: hooks", peer.log_text())) > before)
 
 
 def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
@@ -140,7 +141,7 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
     say = speak(net, peer)
 
     def logs(pattern):
-        wait_until(lambda: peer.log_has(pattern), 20, pattern)
+        wait_until(lambda: peer.log_has(pattern), what=pattern)
     logs(r"hook join cannot run /nonexistent/program: No such file")
     say("printf 'one\\n\\033[2J\\377\\n'; exit 3")
     logs(r"hook message: one$")
@@ -156,15 +157,15 @@ def test_a_hook_comes_with_a_reload_and_may_do_what_it_likes(net):
     os.kill(int(stays), 9)
     say(f"'{PEER}' -c {net.config} --check && echo a peer could start here")
     logs(r"hook message: a peer could start here")
-    reload(net, peer, message=RUN, timeout=ms(1000))
+    reload(net, peer, message=RUN, timeout=ms(2500))
     say("yes for ever")
     logs(r"hook message printed \d+ bytes more")
     logs(r"hook message took longer than \[hooks\] timeout")
     assert len(re.findall("hook message: for ever", peer.synced_log())) <= 100
-    wait_until(lambda: not alive((net.directory / "forked").read_text().strip()), 10)
-    wait_until(lambda: not children(peer), 10)
+    wait_until(lambda: not alive((net.directory / "forked").read_text().strip()))
+    wait_until(lambda: not children(peer))
     counts = itemgetter("hooks_run", "hooks_failed", "hooks_dropped")
-    wait_until(lambda: counts(peer.status()) == (6, 4, 0), 10, "6 hooks ran and 4 failed")
+    wait_until(lambda: counts(peer.status()) == (6, 4, 0), what="6 hooks ran and 4 failed")
 
 
 @pytest.mark.parametrize("store,evicts", [("64M", False), ("1M", True)])
@@ -176,13 +177,15 @@ def test_slow_hook_delays_no_message_and_loses_only_what_the_store_evicts(net, s
         lost="sh -c 'seq $SEEDPEER_FIRST $SEEDPEER_LAST >>lost'", timeout="1h"))
     lines = [b"%64000d" % i for i in range(340)]
     assert net.send(lines).returncode == 0
-    wait_until(lambda: sorted(slow.lines()) == lines, 20)
+    wait_until(lambda: slow.out_path.stat().st_size >= 340 * 64001)
+    same = sorted(slow.lines()) == lines  # a diff of 21 MB would take minutes
+    assert same
     for name in "ran", "lost", "go":
         (net.directory / name).touch()
 
     def seqs(name):
         return [int(seq) for seq in (net.directory / name).read_text().split()]
-    wait_until(lambda: len(seqs("ran") + seqs("lost")) >= 340, 30, "each was run or reported")
+    wait_until(lambda: len(seqs("ran") + seqs("lost")) >= 340, what="each was run or reported")
     assert sorted(seqs("ran") + seqs("lost")) == list(range(1, 341))
     assert slow.status()["hooks_dropped"] == len(seqs("lost")) <= 340 - 16 * 2**20 // 64000
     assert bool(seqs("lost")) == evicts
@@ -193,19 +196,23 @@ def test_slow_hook_delays_no_message_and_loses_only_what_the_store_evicts(net, s
 @pytest.mark.sanitize
 def test_a_peer_that_stops_lets_hooks_finish_and_leaves_none_behind(net):
     net.start_seeds(1)
-    peer = net.peer(wait=True, settings=hooks(RUN, "message", at_once=2))
+    clock, done = SlowClock(net), net.directory / "done"
+    peer = net.peer(wait=True, env=clock.env,
+                    settings=hooks(RUN, "message", at_once=2, timeout="1h"))
     say = speak(net, peer)
     say("trap '' TERM; sleep 1000 & echo $$ $! >pids.new; mv pids.new pids; wait; sleep 1000")
     say("echo >begun; until [ -e stopping ]; do sleep 0.01; done; echo running >>done")
     say("echo waiting >>done")
-    wait_until(lambda: all((net.directory / name).exists() for name in ("pids", "begun")), 10)
-    wait_until(lambda: peer.status()["delivered"] == 3, 10)
-    peer.send_signal(signal.SIGTERM)
-    (net.directory / "stopping").touch()
+    wait_until(lambda: all((net.directory / name).exists() for name in ("pids", "begun")))
+    wait_until(lambda: peer.status()["delivered"] == 3)
+    with clock.slowed():
+        peer.send_signal(signal.SIGTERM)
+        (net.directory / "stopping").touch()
+        wait_until(lambda: done.exists() and "waiting" in done.read_text())
     assert peer.wait() == 0
-    assert (net.directory / "done").read_text().split() == ["running", "waiting"]
+    assert done.read_text().split() == ["running", "waiting"]
     for pid in (net.directory / "pids").read_text().split():
-        wait_until(lambda pid=pid: not alive(pid), 10)
+        wait_until(lambda pid=pid: not alive(pid))
     assert peer.log_has(r"hook message was ended, this peer stops")
 
 
@@ -216,9 +223,9 @@ def test_a_pipeline_runs_the_hooks_of_its_own_options_only(net):
     env = {"SEEDPEER_HOOKS_MESSAGE": f"sh -c '{answer}'"}
     reader, peer = net.peer("--receive", env=env, wait=True), net.peer(env=env, wait=True)
     assert net.send([b"ask", b"ask"]).returncode == 0
-    wait_until(lambda: len(reader.lines()) == 4, 10)
+    wait_until(lambda: len(reader.lines()) == 4)
     assert sorted(reader.lines()) == [b"answer 1", b"answer 2", b"ask", b"ask"]
-    wait_until(lambda: peer.status()["hooks_run"] == 4, 5)
+    wait_until(lambda: peer.status()["hooks_run"] == 4)
     assert (peer.status()["hooks_failed"], reader.status()["hooks_run"]) == (0, 0)
 
 

@@ -5,6 +5,22 @@ import time
 import pytest
 from hook_helpers import expect, expect_replay, handle, keeper, publisher, saved, start, stop
 from net import PEER, SLOW, wait_until
+from timers import SlowClock
+
+
+def announce(fake, ranges, delay=0):
+    """Makes it tell its store to a daemon that dials it. A restarted daemon dials its former
+    neighbors, and would refuse a second link from them."""
+    answer = fake.answer
+
+    def answer_and_announce(link, got):
+        pause = delay if got.type == "Peer Request" else 0
+        time.sleep(pause)
+        answer(link, got)
+        if got.type == "Peer Request":
+            time.sleep(pause / 10)
+            link.send("Have", ranges=ranges, all=True)
+    fake.answer = answer_and_announce
 
 
 @pytest.mark.parametrize("persist", ["yes", "no"])
@@ -29,7 +45,7 @@ def test_a_neighbor_that_starts_after_the_backlog_replays_nothing(net):
     empty, peer = net.peer(wait=True), start(net, store__persist="no")
     saved(net, empty)
     late = keeper(net)
-    wait_until(lambda: peer.status()["delivered"] == 1, 20)
+    wait_until(lambda: peer.status()["delivered"] == 1)
     expect_replay(net, peer, late)
 
 
@@ -68,8 +84,9 @@ def test_a_neighbor_that_stayed_up_replays_only_what_it_holds(net):
     stays.link(peer.address, 20 * SLOW)
     saved(net, stays)
     stop(peer, other)
+    announce(stays, [])
     other, peer = keeper(net), start(net)
-    stays.link(peer.address, 20 * SLOW).send("Have", ranges=[], all=True)
+    wait_until(lambda: stays.address in peer.neighbors())
     expect_replay(net, peer, other)
 
 
@@ -82,10 +99,11 @@ def test_another_incarnation_is_a_restart_whatever_the_clocks_say(net, step):
               data="reboot")
     expect(net, "reboot")
     stop(peer)
-    held = [[fake.address, fake.incarnation, 1, 1]]
+    announce(fake, [[fake.address, fake.incarnation, 1, 1]])
     fake.incarnation += step
+    fake.register(net.seeds[0])
     peer = start(net)
-    fake.link(peer.address, 20 * SLOW).send("Have", ranges=held, all=True)
+    wait_until(lambda: fake.address in peer.neighbors())
     publisher(net, peer)("new")
     expect(net, "new")
 
@@ -98,26 +116,14 @@ def test_former_neighbors_are_dialed_if_only_new_ones_hold_the_messages(net, del
     link.send("Message", origin=origin.address, incarnation=7, seq=1, time=1, data="a")
     expect(net, "a")
     stop(peer)
-    inventory = {"ranges": [[origin.address, 7, 1, 1]], "all": True}
-
-    def announce(fake):
-        answer = fake.answer
-
-        def answer_and_announce(link, got):
-            pause = delay if got.type == "Peer Request" and fake is former else 0
-            time.sleep(pause)
-            answer(link, got)
-            if got.type == "Peer Request":
-                time.sleep(pause / 10)
-                link.send("Have", **inventory)
-        fake.answer = answer_and_announce
+    inventory = [[origin.address, 7, 1, 1]]
     # A listed neighbor is dialed at once. A daemon that is alone for a moment does not wait.
     newcomer = net.fake()
     newcomer.register(net.seeds[0])
-    announce(former)
-    announce(newcomer)
+    announce(former, inventory, delay)
+    announce(newcomer, inventory)
     (net.directory / "state/memory").unlink()  # it would be dialed as a known peer
-    start(net)
+    start(net, overlay__dial_timeout="1m")
     expect(net, "a")
 
 
@@ -167,8 +173,9 @@ def test_only_an_explicit_resume_no_replays_from_journals(net, options, replayed
     publisher(net, other)("reboot")
     expect(net, "reboot")
     stop(peer, other)
-    other, peer = keeper(net), start(net, *options)
-    net.wait_connected([peer, other])
+    other, clock = keeper(net), SlowClock(net)
+    with clock.slowed():  # a daemon that has no neighbor after 2 s replays nothing
+        net.wait_connected([start(net, *options, env=clock.env), other])
     expect(net, replayed)
     publisher(net, other)("new")
     expect(net, f"{replayed} new")

@@ -6,13 +6,14 @@ import signal
 import pytest
 from hook_helpers import HOOK, expect, publisher
 from net import PEER, wait_until
+from timers import DIALED
 
 
 def start(net, events=("message", "lost"), resume="yes", **settings):
     (net.directory / "hook").write_text(HOOK)
     (net.directory / "ran").write_text("")
     return net.peer(wait=True, settings={
-        "peer.state_dir": "state", "hooks.resume": resume,
+        "peer.state_dir": "state", "hooks.resume": resume, "hooks.timeout": "1h",
         **{f"hooks.{event}": "sh hook" for event in events},
         **{key.replace("__", "."): value for key, value in settings.items()}})
 
@@ -31,7 +32,7 @@ def test_resume_repeats_only_an_interrupted_hook(net, stop, repeated):
         peer.kill()
     else:
         peer.send_signal(signal.SIGTERM)
-        wait_until(lambda: peer.log_has("waiting for running hooks"), 10)
+        wait_until(lambda: peer.log_has("waiting for running hooks"))
     if stop == "group":
         os.kill(int((net.directory / "pid").read_text()), signal.SIGTERM)
     hold.unlink()
@@ -57,7 +58,7 @@ def test_a_single_machine_runs_only_the_unhandled_part_of_its_journal(net):
 
 def test_history_is_replayed_in_the_order_in_which_the_hook_got_it(net):
     net.start_seeds(1)
-    keeper = net.peer(wait=True)
+    keeper = net.peer(wait=True, settings=DIALED)
     one, two = publisher(net, keeper), publisher(net, keeper)
     one("a", time=1001)
     one("c", time=1003)
@@ -77,7 +78,7 @@ def test_history_is_replayed_in_the_order_in_which_the_hook_got_it(net):
 @pytest.mark.slow
 def test_a_backlog_larger_than_the_queue_runs_in_order_of_publication(net):
     net.start_seeds(1, gossip__max_data="1M")
-    keeper = net.peer(wait=True)
+    keeper = net.peer(wait=True, settings=DIALED)
     for first in 1, 0:
         say = publisher(net, keeper)
         for n in range(first, 24, 2):
@@ -90,7 +91,7 @@ def test_a_backlog_larger_than_the_queue_runs_in_order_of_publication(net):
 def test_member_hooks_catch_up_at_start(net):
     def member(name):
         peer = net.peer(wait=True, settings={"peer.name": name})
-        wait_until(lambda: peer.address in net.known(), 10)
+        wait_until(lambda: peer.address in net.known())
         return peer
 
     events = "member_join", "member_death"
@@ -101,7 +102,7 @@ def test_member_hooks_catch_up_at_start(net):
     leaves = member("leaves")
     expect(net, "member_join:stays member_join:leaves")
     assert (peer.ends(), leaves.ends()) == (0, 0)
-    wait_until(lambda: net.gone(leaves.address), 20, "the seed has removed it")
+    wait_until(lambda: net.gone(leaves.address), what="the seed has removed it")
     member("new")
     with open(net.directory / "state/hooks.members", "a") as saved:
         saved.write("damaged line\n+ 127.0")
@@ -114,7 +115,7 @@ def test_a_missing_member_is_not_dead_while_most_seeds_are_unreachable(net):
     net.set_up(3)
     net.seed(0)
     other = net.peer(wait=True, settings={"peer.name": "listed"})
-    wait_until(lambda: other.address in net.listed(0), 10)
+    wait_until(lambda: other.address in net.listed(0))
     (net.directory / "state").mkdir(mode=0o700)
     (net.directory / "state/hooks.members").write_text(
         "seedpeer-members-1\n+ 127.0.0.1:1 7 missing\n")
@@ -128,10 +129,10 @@ def test_a_hook_gets_its_whole_message_after_the_daemon_is_killed(net):
         "sh -c 'touch size; until [ -e go ]; do sleep 0.02; done; wc -c >size'")})
     size = net.directory / "size"
     publisher(net, peer)("x" * 500000)
-    wait_until(size.exists, 10)
+    wait_until(size.exists)
     peer.kill()
     (net.directory / "go").touch()
-    assert int(wait_until(size.read_text, 10)) == 500000
+    assert int(wait_until(size.read_text)) == 500000
 
 
 def test_resume_needs_a_state_dir_only_for_a_daemon_with_a_hook(net):
@@ -154,7 +155,7 @@ def test_hooks_for_one_member_do_not_overlap(net):
     slow = net.peer(wait=True, settings={"peer.name": "slow"})
     expect(net, "member_join:slow")
     assert slow.ends() == 0
-    wait_until(lambda: net.gone(slow.address), 20, "the seed has removed it")
+    wait_until(lambda: net.gone(slow.address), what="the seed has removed it")
     net.peer(wait=True, settings={"peer.name": "other"})
     expect(net, "member_join:slow member_join:other")
     net.peer(wait=True, settings={"peer.name": "last"})  # in a later poll than the death
@@ -168,7 +169,7 @@ def test_a_join_hook_that_is_added_later_gets_the_existing_members(net):
     net.peer(wait=True, settings={"peer.name": "early"})
     peer = start(net, ("member_death",))
     roster = net.directory / "state" / "hooks.members"
-    wait_until(lambda: roster.exists() and "early" in roster.read_text(), 10)
+    wait_until(lambda: roster.exists() and "early" in roster.read_text())
     assert peer.ends() == 0
     start(net, ("member_join", "member_death"))
     expect(net, "member_join:early")

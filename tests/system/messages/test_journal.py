@@ -122,14 +122,14 @@ def test_senders_do_not_acknowledge_each_other(net, seed):
     senders = net.peers(2, "--send", "--wait", "2", stdin=PIPE, expect=None)
     senders[0].say("doubtful\n")
     senders[0].popen.stdin.close()
-    assert senders[0].wait(20) == 69
+    assert senders[0].wait() == 69
     assert "1 line unconfirmed" in senders[0].err()
 
 
 def test_more_senders_than_a_reader_has_links_are_all_acknowledged(net, seed):
     reader = net.peer("--receive", wait=True)
     senders = [net.peer("--send", "--wait", str(30 * SLOW), stdin=PIPE) for _ in range(30)]
-    net.wait_connected([reader, *senders], 30)
+    net.wait_connected([reader, *senders])
     direct = reader.neighbors()
     # The reader's own neighbors stay to the end, so that they free no link for the others.
     for is_direct in (False, True):
@@ -138,5 +138,5 @@ def test_more_senders_than_a_reader_has_links_are_all_acknowledged(net, seed):
             sender.say(f"{sender.name}\n")
             sender.popen.stdin.close()
         assert {sender.wait(40) for sender in group} == {0}
-    wait_until(lambda: len(reader.lines()) >= len(senders), 20, "all messages")
+    wait_until(lambda: len(reader.lines()) >= len(senders), what="all messages")
     assert sorted(reader.lines()) == sorted(sender.name.encode() for sender in senders)

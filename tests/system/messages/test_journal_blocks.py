@@ -158,7 +158,7 @@ def test_compaction_keeps_the_messages(net):
     lines = bulk(500)
     host.send(lines)
     host.restart(gossip__store_bytes="4M")
-    wait_until(lambda: host.blocks.stat().st_size < 6 * MIB, 30, "the block file shrinks")
+    wait_until(lambda: host.blocks.stat().st_size < 6 * MIB, what="the block file shrinks")
     count = host.status()["store_messages"]
     host.process.kill()
     host.up().expect(lines[-count:])
@@ -174,5 +174,5 @@ def test_unused_blocks_are_given_back_when_the_disk_is_short(net):
     assert blocks.stat().st_size > 20 * MIB
     for _ in range(7000):  # small batches go into the database, which needs that space
         host.post("y" * 3700)
-    wait_until(lambda: blocks.stat().st_size < 12 * MIB, 30, "the block file shrinks")
+    wait_until(lambda: blocks.stat().st_size < 12 * MIB, what="the block file shrinks")
     host.wait_status(journal="ok")

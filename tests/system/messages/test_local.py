@@ -14,6 +14,7 @@ import client
 import pytest
 from local_helpers import Raw, pause, port_of, send, status, text, wait_clients
 from net import PEER, SLOW, wait_until
+from timers import SlowClock
 
 NOBODY = 65534
 
@@ -30,11 +31,11 @@ def objects(process):
     return [json.loads(line) for line in process.lines()]
 
 
-def start(net, **settings):
+def start(net, env=None, **settings):
     """A daemon, and a reader on another machine."""
     net.start_seeds(1)
     far = net.peer("--receive", wait=True)
-    daemon = net.peer(settings=settings)
+    daemon = net.peer(settings=settings, env=env)
     net.wait_connected([daemon, far])
     return daemon, far
 
@@ -140,11 +141,11 @@ def test_the_store_is_the_queue_of_a_reader_that_sleeps(net):
     blocked = pipeline(net, "--receive", "--set", "gossip.max_output=2M", stdout=PIPE)
     wait_clients(net, daemon, 2)
     pause(sleeper)
-    lines = numbered(0, 10000, 1000)
-    send(net, input=text(lines))
+    lines = text(numbered(0, 10000, 1000))
+    send(net, input=lines)
     sleeper.send_signal(signal.SIGCONT)
-    assert blocked.popen.stdout.read(len(text(lines))) == text(lines)
-    wait_until(lambda: sleeper.out() == text(lines), 20)
+    assert blocked.popen.stdout.read(len(lines)) == lines
+    wait_until(lambda: sleeper.out() == lines)
 
 
 def test_beyond_the_store_a_reader_is_told_of_gaps(net):
@@ -188,15 +189,15 @@ class Writer(threading.Thread):
     def wait_for(self, reader):
         """Until a line arrives that is written from now on."""
         count = self.count
-        wait_until(lambda: len(reader.lines()) > count + 2, 30, "the lines flow")
+        wait_until(lambda: len(reader.lines()) > count + 2, what="the lines flow")
 
     def finish(self, *readers):
         self.done.set()
         self.join()
         self.sender.popen.stdin.close()
-        assert self.sender.wait(30) == 0
+        assert self.sender.wait() == 0
         for reader in readers:
-            wait_until(lambda: len(set(reader.lines())) == self.count, 30, "all lines")
+            wait_until(lambda: len(set(reader.lines())) == self.count, what="all lines")
             assert (len(reader.lines()), reader.err()) == (self.count, "")
 
 
@@ -217,17 +218,19 @@ def test_restarts_of_the_daemon_lose_and_repeat_nothing(net, end, figures, full)
 
 @pytest.mark.sanitize
 def test_messages_that_died_with_the_daemon_are_published_again(net):
-    daemon, far = start(net)
+    clock = SlowClock(net)
+    daemon, far = start(net, clock.env)
     reader = pipeline(net, "--receive")
     wait_clients(net, daemon, 1)
     pause(far)
-    sender = pipeline(net, "--send", "one", "two")
-    wait_until(lambda: status(net, daemon)["published"] == 2)
-    daemon.kill()
+    with clock.slowed():  # after a second, the daemon would show them to the reader
+        sender = pipeline(net, "--send", "--wait", "1h", "one", "two")
+        wait_until(lambda: status(net, daemon)["published"] == 2)
+        daemon.kill()
     far.kill()
     other = net.peer("--receive", wait=True)
     net.peer()
-    assert sender.wait(20) == 0
+    assert sender.wait() == 0
     send(net, "three")
     wait_until(lambda: reader.lines() == other.lines() == [b"one", b"two", b"three"])
 
@@ -237,7 +240,7 @@ def test_pipelines_go_on_by_themselves_when_the_daemon_stays_away(net):
     daemon, far = start(net)
     reader = pipeline(net, "--send", "--receive", "--wait", str(SLOW))
     # It joins after half of --wait, and has the other half to find a neighbor.
-    writer = Writer(pipeline(net, "--send", "--wait", str(4 * SLOW), stdin=PIPE))
+    writer = Writer(pipeline(net, "--send", "--wait", str(8 * SLOW), stdin=PIPE))
     wait_clients(net, daemon, 2)
     writer.wait_for(reader)
     daemon.kill()
@@ -253,7 +256,8 @@ def test_a_sender_gives_up_on_a_daemon_that_hangs(net):
     pause(daemon)
     sender.say("stuck\n")
     sender.popen.stdin.close()
-    assert sender.wait() == 69 and "1 line unconfirmed" in sender.err()
+    assert sender.wait(9) == 69  # sooner than any default timeout
+    assert "1 line unconfirmed" in sender.err()
 
 
 def test_a_key_change_does_not_concern_the_pipelines(net):
@@ -270,7 +274,7 @@ def test_a_key_change_does_not_concern_the_pipelines(net):
             process.send_signal(signal.SIGHUP)
         wait_until(lambda: all(p.log_text().count("--  keys") >= step + 2 for p in daemons))
         writer.wait_for(far)
-    wait_until(lambda: status(net, daemon)["keys"] not in (before, {}), 20)
+    wait_until(lambda: status(net, daemon)["keys"] not in (before, {}))
     writer.finish(reader, far)
 
 

@@ -42,11 +42,11 @@ def local(net, far):
 
 def relay(sender, line, *readers):
     sender.say(line + b"\n")
-    wait_until(lambda: all(line in reader.lines() for reader in readers), 20, f"{line} arrives")
+    wait_until(lambda: all(line in reader.lines() for reader in readers), what=f"{line} arrives")
 
 
 def wait_only_member(local, far, clients=1):
-    wait_until(lambda: far.neighbors() == {local.listen}, 20, "only the daemon is linked")
+    wait_until(lambda: far.neighbors() == {local.listen}, what="only the daemon is linked")
     local.wait_clients(clients)
 
 
@@ -71,7 +71,7 @@ def http_status(address):
 @pytest.mark.parametrize("kind", [pytest.param("pipeline", marks=pytest.mark.sanitize), "library"])
 def test_a_program_releases_port_and_state_dir_and_follows_the_daemon(local, far, kind):
     local.configure(IDENTITY)
-    program = local.chat(kind, wait=SLOW)
+    program = local.chat(kind, wait=5 * SLOW)
 
     def exchange(step):
         relay(far, b"in %d" % step, program)
@@ -83,7 +83,7 @@ def test_a_program_releases_port_and_state_dir_and_follows_the_daemon(local, far
     exchange(1)
     daemon.kill()
     exchange(2)
-    wait_until(lambda: local.listen not in far.neighbors(), 10, "the port stays free")
+    wait_until(lambda: local.listen not in far.neighbors(), what="the port stays free")
     local.daemon()
     wait_only_member(local, far)
     exchange(3)
@@ -117,7 +117,7 @@ def test_a_reader_names_the_settings_that_a_marker_withholds(net, local, far):
     for marker in local.directory.glob("run/daemon-*"):
         marker.unlink()
     reader = local.pipeline("--receive")
-    wait_until(lambda: members(local).get(local.listen, {}).get("name") == "web1", 20)
+    wait_until(lambda: members(local).get(local.listen, {}).get("name") == "web1")
     assert (reader.ends(), reader.err()) == (0, "")
 
 
@@ -147,7 +147,7 @@ def test_a_member_warns_when_a_later_daemon_takes_its_settings(local, far):
     relay(far, b"hello", reader)
     assert reader.err() == ""
     local.daemon().ends()
-    wait_until(lambda: "run/daemon-*" in reader.err(), 30)
+    wait_until(lambda: "run/daemon-*" in reader.err())
 
 
 def test_a_member_hands_the_only_copy_of_a_message_to_the_daemon(local, far):
@@ -155,9 +155,9 @@ def test_a_member_hands_the_only_copy_of_a_message_to_the_daemon(local, far):
     relay(program, b"only copy", far)
     far.kill()
     local.daemon()
-    wait_until(lambda: set(members(local)) - {far.address} == {local.listen}, 20)
+    wait_until(lambda: set(members(local)) - {far.address} == {local.listen})
     reader = local.pipeline("--receive")
-    wait_until(lambda: reader.lines() == [b"only copy"], 20)
+    wait_until(lambda: reader.lines() == [b"only copy"])
 
 
 def test_a_member_moves_to_a_daemon_that_skips_its_history(local, far):
@@ -198,7 +198,7 @@ def test_a_program_without_the_key_waits_for_the_daemon(local, far, kind):
         program.say(line + b"\n")
         holds(program.running, 0.4)
         daemon = local.daemon()
-        wait_until(lambda: line in far.lines(), 20)
+        wait_until(lambda: line in far.lines())
         daemon.ends()
     local.daemon()
     relay(far, b"reply", program)
@@ -235,26 +235,27 @@ def test_a_reader_warns_of_a_hung_daemon_and_resumes(local, far):
     reader = local.pipeline("--receive")
     relay(far, b"before", reader)
     daemon.send_signal(signal.SIGSTOP)
-    wait_until(lambda: f"{local.socket.name}: the daemon does not answer" in reader.err())
+    wait_until(lambda: f"{local.socket.name}: the daemon does not answer" in reader.err(),
+               10, "a warning before the default timeout")
     daemon.send_signal(signal.SIGCONT)
     relay(far, b"after", reader)
 
 
 @pytest.mark.parametrize("stalled", ["daemon", "neighbor"])
 def test_a_blocked_sender_names_the_option_that_outlasts_a_stall(local, far, stalled):
-    local.configure({"liveness.timeout": "60s"})
+    local.configure({"liveness.timeout": "1h"})
     process = local.daemon() if stalled == "daemon" else far
     senders = [local.pipeline("--send", "--wait", wait, expect=status)
-               for wait, status in ((str(2 * SLOW), 69), ("24h", 0))]
+               for wait, status in ((str(5 * SLOW), 69), ("24h", 0))]
     for i, sender in enumerate(senders):
         relay(sender, b"linked %d" % i, far)
     pause(process)
     for sender in senders:
         sender.say("blocked\n")
         sender.popen.stdin.close()
-    assert senders[0].wait(30) == 69 and "raise --wait" in senders[0].err()
+    assert senders[0].wait() == 69 and "raise --wait" in senders[0].err()
     process.send_signal(signal.SIGCONT)
-    assert senders[1].wait(30) == 0
+    assert senders[1].wait() == 0
 
 
 # --- Attaching never weakens security
@@ -278,7 +279,7 @@ def test_a_sender_that_cannot_read_the_key_refuses_a_daemon_without_one(local):
 
 def test_a_client_refuses_a_daemon_that_returns_without_the_key(local, far):
     daemon = local.daemon()
-    program = local.chat("pipeline", wait=SLOW)
+    program = local.chat("pipeline", wait=5 * SLOW)
     local.wait_clients(1)
     daemon.ends()
     local.daemon("--set", "security.key_file=")
@@ -360,7 +361,7 @@ def test_a_client_trusts_the_daemon_that_may_enter_the_keys_directory(home_of_no
     groups = {"supplementary-group": [SERVICE, f"--groups=7,{KEY_GROUP}"],
               "other-group": [SERVICE], "acl": [SERVICE]}.get(setup, [KEY_GROUP])
     net.start([*peer_as(SERVICE, *groups), "--set", f"security.key_file={state}/key"], "daemon")
-    wait_until(lambda: local.status().get("neighbors") and list(state.glob(ANY_SOCKET)), 20)
+    wait_until(lambda: local.status().get("neighbors") and list(state.glob(ANY_SOCKET)))
     done = net.run(*peer_as(NOBODY, NOBODY), "--send", "hello")
     assert (done.returncode, b"belongs to neither" in done.stderr) == (status, status == 1)
     assert local.status()["published"] == 1 - status
@@ -374,7 +375,7 @@ def test_require_signed_hides_unsigned_local_messages_from_readers_and_hooks(net
     relay(local.pipeline("--send"), b"unsigned", far)
     net.send([b"signed"], "--set", "security.sign=yes", "--set", "peer.state_dir=signer")
     hooked = local.directory / "hooked"
-    wait_until(lambda: reader.lines() and hooked.exists() and hooked.read_bytes(), 20)
+    wait_until(lambda: reader.lines() and hooked.exists() and hooked.read_bytes())
     assert reader.lines() == hooked.read_bytes().split() == [b"signed"]
 
 
@@ -402,7 +403,7 @@ def test_sighup_makes_a_client_join_for_a_setting_that_the_daemon_lacks(local, f
     wait_only_member(local, far)
     local.write_config("own.ini", {**local.settings, "liveness.timeout": "40s"})
     reader.send_signal(signal.SIGHUP)
-    wait_until(lambda: len(far.neighbors()) == 2, 20)
+    wait_until(lambda: len(far.neighbors()) == 2)
     relay(far, b"as member", reader)
     assert reader.lines() == [b"as client", b"as member"]
 
@@ -466,7 +467,7 @@ def test_the_daemon_recreates_its_sockets_and_marker(local, far):
         return {path.name: path.stat().st_mode for path in run.glob("[!.]*")}
     before = modes()
     run.rename(local.directory / "removed")
-    wait_until(lambda: modes() == before, 20, "the same files and modes")
+    wait_until(lambda: modes() == before, what="the same files and modes")
     relay(local.pipeline("--send", has_key=False), b"after", reader, far)
     assert local.status()["published"] == 1
 

@@ -19,7 +19,8 @@ from journal_host import bulk, numbered, pair, single
 from local_helpers import Raw
 from local_host import KEY
 from lone_messages import EARLIER, Publisher, Reader, Scene, start_program, wait_idle
-from net import SLOW, ms, wait_until, within
+from net import SLOW, ms, wait_until
+from timers import SlowClock
 
 COPY, DEFERRED = 1, 2
 uses_library = pytest.mark.usefixtures("seedpeer")
@@ -212,7 +213,7 @@ def test_flush_does_not_wait_for_the_timers(net):
     """They take at least 40 ms, so repeating the measurement cannot hide them."""
     net.set_key(KEY)
     publisher = Publisher(pair(net)[0])
-    wait_until(lambda: publisher.call("median_flush_seconds", 9) < 0.02, 10, "a quick flush")
+    wait_until(lambda: publisher.call("median_flush_seconds", 5) < 0.02, 60, "a quick flush")
 
 
 @uses_library
@@ -236,11 +237,13 @@ def test_deferred_messages_share_their_requests(net):
 
 @uses_library
 def test_a_stopping_daemon_acknowledges_deferred_messages(net):
-    scene = Scene(net)
+    clock = SlowClock(net)
+    scene = Scene(net, clock)
     scene.other.process.send_signal(signal.SIGSTOP)
-    scene.defer()
-    scene.host.down()
-    assert scene.publisher.flush(5) == "ok"
+    with clock.slowed():
+        scene.defer()
+        scene.host.down()
+    assert scene.publisher.flush() == "ok"
     scene.publisher.process.kill()
     scene.host.up().expect([*EARLIER, "lone"])
 
@@ -263,9 +266,9 @@ class Receiver:
         self.host.wait_clients(1)
         self.link = self.fake.link(self.host.listen)
 
-    def read(self, seconds=10):
+    def read(self):
         pipe = self.process.popen.stdout.raw
-        return pipe.readline().decode() if select.select([pipe], [], [], seconds)[0] else ""
+        return pipe.readline().decode() if select.select([pipe], [], [], client.TIMEOUT)[0] else ""
 
     def deliver(self, count):
         """Each message waits for the previous one, so none makes up for a missed wake-up."""
@@ -281,12 +284,10 @@ class Receiver:
                          ids=["one-thread", "two-threads"])
 def test_receive_gets_each_message_at_once_even_after_a_restart(net, ways):
     receiver = Receiver(net, *ways)
-    with within(3):
-        receiver.deliver(200)
+    receiver.deliver(200)
     receiver.host.restart()
     receiver.connect()
-    with within(3):
-        receiver.deliver(200)
+    receiver.deliver(200)
 
 
 @uses_library

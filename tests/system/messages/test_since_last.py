@@ -10,7 +10,7 @@ from subprocess import PIPE
 
 import client
 import pytest
-from net import PEER, holds, ms, wait_until
+from net import PEER, holds, ms, passed, wait_until
 
 
 def receiver(net, *options, name="me", settings=None, **how):
@@ -30,7 +30,7 @@ def publisher(net, **settings):
 
 
 def wait_published(p, count):
-    wait_until(lambda: p.prompt_status()["published"] == count, 10, f"{count} are published")
+    wait_until(lambda: p.prompt_status()["published"] == count, what=f"{count} are published")
 
 
 def printed(p):
@@ -41,9 +41,9 @@ def numbers(p):
     return [int(m["data"]) for m in printed(p) if "data" in m]
 
 
-def wait_numbers(p, expected, seconds=10):
+def wait_numbers(p, expected):
     """In whatever order: history comes along several links."""
-    wait_until(lambda: len(numbers(p)) >= len(expected), seconds, f"{len(expected)} messages")
+    wait_until(lambda: len(numbers(p)) >= len(expected), what=f"{len(expected)} messages")
     assert sorted(numbers(p)) == list(expected)
 
 
@@ -65,7 +65,7 @@ def test_what_was_missed_comes_once(net, seed):
     p.numbers(31, 41)
     r = receiver(net)
     wait_numbers(r, range(31, 42))
-    wait_until(lambda: noted(net) == 41, 10, "it is noted at once")
+    wait_until(lambda: noted(net) == 41, what="it is noted at once")
     r.kill()
     p.numbers(42, 42)
     path = net.directory / "all.jsonl"
@@ -89,7 +89,7 @@ def test_what_nobody_has_any_more_is_a_gap_and_told_once(net, seed):
     net.wait_connected([old, young])
     for last in (5, 10, 11):  # they keep the last five of all that they hear
         young.numbers(101 + (last - 1) // 5 * 5, 100 + last)
-        wait_until(lambda last=last: old.prompt_status()["delivered"] == last, 10)
+        wait_until(lambda last=last: old.prompt_status()["delivered"] == last)
     quick = {"gossip.lost_after": ms(200)}
     r = receiver(net, settings=quick)
     wait_until(lambda: len(printed(r)) == 7, 20, "five messages and two gaps")
@@ -110,7 +110,7 @@ def test_evicted_runs_are_reported_once_as_gaps(net, seed):
         for number in sent:
             assert net.send([b"%d" % number]).returncode == 0
         r = receiver(net, settings={"gossip.have_flush": "10ms"})
-        wait_until(lambda: len(printed(r)) >= len(sent), 10, "a message or a gap for each")
+        wait_until(lambda: len(printed(r)) >= len(sent), what="a message or a gap for each")
         holds(lambda: len(printed(r)) == len(sent), 0.2, "nothing else is reported")
         assert r.ends() == 0 and len({m["origin"] for m in printed(r)}) == len(sent)
         assert [m["event"] for m in printed(r) if "event" in m] == ["gap"] * gaps
@@ -125,26 +125,26 @@ def test_forgotten_runs_are_reported_once_as_missed(net, seed):
     r = receiver(net)
     wait_numbers(r, [0])
     assert r.ends() == 0
-    ended, sent = time.time(), 0
-    while sent < 10 or time.time() < ended + 2:  # neighbors may have had the last one later
-        sent += 1
-        assert net.send([b"%d" % sent]).returncode == 0
+    ended = time.time()
+    wait_until(passed(2))  # neighbors may have had the last one later
+    for number in range(1, 11):
+        assert net.send([b"%d" % number]).returncode == 0
     hook = {"hooks.lost": "sh -c 'printenv SEEDPEER_FROM_MS SEEDPEER_TO_MS >told'"}
     net.peer("--receive")  # this one comes at the same time, and knows no more
     r = receiver(net, settings=hook)
-    wait_until(lambda: any("event" in m for m in printed(r)), 10, "it is told")
+    wait_until(lambda: any("event" in m for m in printed(r)), what="it is told")
     missed, = (m for m in printed(r) if "event" in m)
     assert list(missed) == ["event", "from_ms", "to_ms"] and missed["event"] == "missed"
     assert missed["from_ms"] <= ended * 1000 <= missed["to_ms"] <= time.time() * 1000
     told = net.directory / "told"
-    wait_until(lambda: told.exists() and len(told.read_text().split()) == 2, 10, "the hook ran")
+    wait_until(lambda: told.exists() and len(told.read_text().split()) == 2, what="the hook ran")
     assert [int(ms) for ms in told.read_text().split()] == [missed["from_ms"], missed["to_ms"]]
-    wait_until(lambda: len(numbers(r)) >= 5, 10, "the runs that are kept")
+    wait_until(lambda: len(numbers(r)) >= 5, what="the runs that are kept")
     assert r.ends() == 0 and len(numbers(r)) == 5
 
     r = receiver(net)
     assert net.send([b"last"]).returncode == 0
-    wait_until(lambda: printed(r), 10, "a message")
+    wait_until(lambda: printed(r), what="a message")
     holds(lambda: [m.get("data") for m in printed(r)] == ["last"], 2, "nothing else is told")
 
 
@@ -176,7 +176,7 @@ def test_own_messages_of_an_earlier_run_are_not_printed(net, seed):
         me = ("-c", str(inside), "-l", "0.0.0.0:0", "--set", "security.insecure=yes")
         r = receiver(net, *me, "--send", stdin=PIPE)
         r.say("1\n2\n")
-        wait_until(lambda: other.prompt_status()["delivered"] == 2, 10, "both were said")
+        wait_until(lambda: other.prompt_status()["delivered"] == 2, what="both were said")
         assert r.ends() == 0
         r = receiver(net, *me)
         other.numbers(3, 3)
@@ -188,14 +188,14 @@ def test_a_killed_receiver_loses_nothing_and_repeats_only_what_was_not_noted(net
     for i in range(runs):
         r = receiver(net)
         p.numbers(100 * i + 1, 100 * i + 100)
-        wait_until(lambda: len(numbers(r)) >= 30, 10, "some came")
+        wait_until(lambda: len(numbers(r)) >= 30, what="some came")
         r.kill()
         all_printed += numbers(r)
         unnoted += len(set(all_printed)) - noted(net)
     r = receiver(net)
     p.numbers(100 * runs + 1, 100 * runs + 1)
-    wait_until(lambda: set(all_printed + numbers(r)) == set(range(1, 100 * runs + 2)), 10,
-               "all came, in the end")
+    wait_until(lambda: set(all_printed + numbers(r)) == set(range(1, 100 * runs + 2)),
+               what="all came, in the end")
     assert r.ends() == 0
     repeated = len(all_printed + numbers(r)) - 100 * runs - 1
     assert repeated <= unnoted
@@ -217,7 +217,7 @@ def test_damage_costs_only_the_damaged_lines(net, seed):
     text = path.read_text()
     path.write_text(text[:-5])  # as if killed while it wrote the last line
     r = receiver(net)
-    wait_until(lambda: len(numbers(r)) == 3, 10, "what that line was about")
+    wait_until(lambda: len(numbers(r)) == 3, what="what that line was about")
     assert r.ends() == 0 and r.err() == ""
     path.write_text(re.sub(f"^{re.escape(a.address)} ", "127.0.0.1:1 ", text, flags=re.M))
     r = receiver(net)

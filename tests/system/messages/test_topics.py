@@ -7,6 +7,7 @@ import client
 import pytest
 from net import PEER, SLOW, wait_until
 from signing import Signer
+from timers import become_history
 
 T = 30 * SLOW
 both_ways = pytest.mark.parametrize("clients", ["auto", "no"], ids=["daemon", "own-peer"])
@@ -41,11 +42,11 @@ def test_count_wait_and_since_last_ignore_other_topics(net, seed, clients):
     daemon = net.peer(stdin=PIPE, wait=True,
                       settings={"control.clients": clients, "peer.message_interval": "20ms"})
     daemon.say("".join(f"send -t other no\nsend -t mine {i}\n" for i in range(1500)))
-    daemon.prompt("status", "published", 30)
+    daemon.prompt("status", "published")
     receive = [PEER, "--receive", "--topic", "mine", "--ordered", "--since-last",
                "--set", "peer.state_dir=state"]
     for options, lines in [(["--count", "2"], range(2)), (["--count", "1498"], range(2, 1500)),
-                           (["--wait", str(SLOW)], [])]:
+                           (["--wait", str(5 * SLOW)], [])]:
         done = net.run(*receive, *options)
         assert (done.returncode, done.stderr) == (0, b"")
         assert [int(line) for line in done.stdout.split()] == list(lines)
@@ -110,10 +111,15 @@ def test_ordered_waits_for_earlier_messages_until_they_are_lost(net, seed, clien
     reader = member if clients == "no" else net.start([PEER, *options], "reader")
     fake = net.fake()
     link = fake.link(member.address, T)
+    fake.mute = True  # no loss is reported before every neighbor has answered a ping
     said = {seq: client.frame(fake.next_message(str(seq))) for seq in range(1, 7)}
     link.send_bytes(said[3] + said[1] + said[6] + said[2] + said[5])
     link.wait("getData", T)
     wait_until(lambda: [data for _, data in heard(reader)] == ["1", "2", "3"])
+    fake.mute = False
+    link.ping()
+    for ping in link.seen("Liveliness"):
+        fake.answer(link, ping)
     link.send("Not Found", ranges=[[fake.address, fake.incarnation, 4, 4]])
     wait_until(lambda: len(reader.lines()) == 6)
     gap, *rest = map(json.loads, reader.lines()[3:])
@@ -127,5 +133,6 @@ def test_ordered_begins_where_the_history_begins(net, seed, clients):
                       settings={"control.clients": clients, "gossip.store_messages": "3"})
     daemon.prompt("".join(f"send {i}\n" for i in range(6)) + "status", "published")
     net.peer("--receive", wait=True)
+    become_history()
     done = net.run(PEER, "--receive", "--ordered", "--count", "3")
     assert (done.stdout, done.stderr) == (b"3\n4\n5\n", b"")

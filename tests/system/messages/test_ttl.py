@@ -52,7 +52,7 @@ def with_hook(host):
 
 def wait_runs(host, *words):
     ran = host.directory / "ran"
-    wait_until(lambda: words[-1] in ran.read_text().split(), 20, f"the hook runs for {words}")
+    wait_until(lambda: words[-1] in ran.read_text().split(), what=f"the hook runs for {words}")
     assert ran.read_text().split() == list(words)
 
 

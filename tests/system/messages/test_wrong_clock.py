@@ -4,6 +4,7 @@ import logging
 
 import pytest
 from net import passed, wait_until
+from timers import DIALED
 from ttl_helpers import send
 from value_host import ValueHost, pair, single
 
@@ -71,7 +72,7 @@ def test_a_neighbor_proves_the_age_of_a_restored_message(net, clock):
 @pytest.mark.parametrize("off", [-90, 90])
 def test_writes_and_messages_with_a_ttl_warn(net, clock, off):
     host, other = with_clock(net, clock)
-    other.restart(liveness__busy_interval="1s")
+    other.restart(liveness__busy_interval="1s", **DIALED)
     clock(off)
     host.up().wait_status(neighbors=1)
     for machine in host, other:  # one has dialed, and one has accepted
