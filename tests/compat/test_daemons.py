@@ -9,10 +9,11 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from net import SLOW, free_port, wait_until
+from net import DEADLINE, SLOW, free_port, wait_until
 from releases import NEW, OLD, lost, lost_lines
 
 PROGRAMS = pytest.mark.parametrize("program", ["seed", "peer"])
+TIMEOUT = DEADLINE * SLOW
 PROSE = ("help", "why")  # commands whose text may change, except with --json
 # Of two neighbors one dialed the other, and only that one knows the round trip.
 BY_CHANCE = re.compile(r"\b(?:dialed|accepted) |(?<=rtt ).*")
@@ -39,8 +40,8 @@ class House:
         net.wait_connected(list(self.peers.values()), 30)
         for version, other in (OLD, NEW), (NEW, OLD):
             self.ask(version, "peer", "send", "hello")
-            wait_until(self.peers[other].lines, 20, "the message")
-        wait_until(lambda: all(len(known) == 2 for known in net.lists()), 20, "both lists")
+            wait_until(self.peers[other].lines, what="the message")
+        wait_until(lambda: all(len(known) == 2 for known in net.lists()), what="both lists")
 
     def daemons(self, program):
         """The old one and the new one."""
@@ -167,7 +168,7 @@ def test_exit_statuses_are_the_same(net, releases):
 def get(daemon, path):
     """Status, type and text."""
     try:
-        with urllib.request.urlopen(f"http://{daemon.web}{path}", timeout=10 * SLOW) as answer:
+        with urllib.request.urlopen(f"http://{daemon.web}{path}", timeout=TIMEOUT) as answer:
             return answer.status, answer.headers["Content-Type"], answer.read().decode()
     except urllib.error.HTTPError as answer:
         with answer:
@@ -191,11 +192,11 @@ def test_pages_and_metrics_are_still_there(house, program):
 def test_trouble_is_shown_the_same(net, releases):
     """No seed runs."""
     net.set_up(1)
-    peers = [start(releases.peer, net, version, wait=True) for version in (OLD, NEW)]
-    wait_until(lambda: get(peers[0], "/healthz")[0] != 200, 10, "the old peer is not well")
+    peers = [start(releases.peer, net, version, wait="answers") for version in (OLD, NEW)]
+    wait_until(lambda: get(peers[0], "/healthz")[0] != 200, what="the old peer is not well")
     for path in "/healthz", "/nothing":
         status = get(peers[0], path)[:2]
-        wait_until(lambda: get(peers[1], path)[:2] == status, 10, f"{path} answers {status}")
+        wait_until(lambda: get(peers[1], path)[:2] == status, what=f"{path} answers {status}")
     for options in ["--doctor"], ["--list"]:
         old, new = releases.run_both("peer", "-c", "config.ini", *options, "--json")
         assert old.returncode == new.returncode != 0
@@ -217,4 +218,4 @@ def test_signals_and_files_are_the_same(house, program):
             assert house.releases.run(OLD, program, "--to", str(same), "status").returncode == 0
     new.log_path.rename(house.net.directory / "rotated")
     new.send_signal(signal.SIGHUP)
-    wait_until(new.log_path.exists, 10, "a new log")
+    wait_until(new.log_path.exists, what="a new log")

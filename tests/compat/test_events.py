@@ -4,11 +4,11 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import client
-from net import SLOW, ms, wait_until
+from net import DEADLINE, SLOW, ms, wait_until
 from releases import NEW, OLD, lost
 from signing import Signer
 
-T = 10 * SLOW  # for one answer
+T = DEADLINE * SLOW  # for one answer
 HOOKS = ("join", "message", "lost", "leave", "death")
 NOTE = """#!/bin/sh
 file=notes/$SEEDPEER_EVENT.$(wc -c)
@@ -27,7 +27,8 @@ def start(releases, version, other_seed):
     settings = {f"hooks.{event}": place / "note" for event in HOOKS}
     settings |= {"peer.state_dir": place / "state", "security.sign": "yes",
                  f"seeds.{other_seed}": ""}
-    peer = releases.peer(version, "--receive", "--json", settings=settings, wait=True)
+    peer = releases.peer(version, "--receive", "--json", settings=settings, wait="answers")
+    wait_until(lambda: peer.address in releases.net.known(), what="its seed lists it")
     peer.notes = place / "notes"
     return peer
 
@@ -48,7 +49,7 @@ def live_through(peer, fake):
     wait_until(lambda: len(peer.lines()) == 4, 30, "three messages and a gap")
     fake.stop()
     wait_until(lambda: len(list(peer.notes.glob("*[0-9]"))) == 7, 30, "seven hooks")
-    assert peer.ends(seconds=10) == 0
+    assert peer.ends() == 0
     notes = {path.name: dict(line.split("=", 1) for line in path.read_text().splitlines()
                              if line.startswith("SEEDPEER_")) for path in peer.notes.iterdir()}
     printed = sorted(map(json.loads, peer.lines()), key=lambda m: m.get("seq", 0))
@@ -73,5 +74,5 @@ def test_hooks_readers_and_logs_are_told_the_same(net, releases):
     assert [problem for a, b in zip(old[1], new[1]) for problem in lost(a, b)] == []
     assert {"start", "join"} <= old[2].keys()
     assert lost(old[2], new[2]) == []
-    wait_until(lambda: "leave" in logged(seeds[0]), 10, "the old seed heard its peer leave")
-    wait_until(lambda: lost(*map(logged, seeds)) == [], 10, "the new seed logs the same")
+    wait_until(lambda: "leave" in logged(seeds[0]), what="the old seed heard its peer leave")
+    wait_until(lambda: lost(*map(logged, seeds)) == [], what="the new seed logs the same")

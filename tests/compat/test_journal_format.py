@@ -2,7 +2,6 @@
 
 import errno
 import os
-import shutil
 import time
 from pathlib import Path
 
@@ -96,23 +95,16 @@ def test_a_converted_journal_stays_within_its_bound(net, released):
 @pytest.mark.slow
 @only("0.3.0")
 def test_a_kill_during_the_conversion_loses_nothing(net, released):
-    lines = bulk(500)
-    host = journal_of(net, released, lines)
+    lines = bulk(3)
+    host = journal_of(net, released, lines, faulty_disk=True)
     host.down()
     copy = host.journal.with_name("messages.db.new")
-    state, saved = copy.parent, shutil.copytree(copy.parent, net.directory / "saved")
-
-    def killed_in_time():
-        """On a busy machine the conversion may end before this process runs again."""
-        shutil.rmtree(state)
-        shutil.copytree(saved, state)
-        inode = host.journal.stat().st_ino
+    host.env["DISK_SHIM_FILE"] = copy.name
+    with host.disk("stall"):
         daemon = host.up(wait=False).process
-        while not copy.exists() and host.journal.stat().st_ino == inode:
-            assert daemon.running()  # wait_until would poll too slowly
+        wait_until(copy.exists)
         daemon.kill()
-        return copy.exists()
-    wait_until(killed_in_time, 60)
+    assert copy.exists()
     host.up().expect(lines)
     host.down()
     assert host.query("PRAGMA page_size") == 4096 and not copy.exists()

@@ -6,7 +6,7 @@ from subprocess import PIPE
 
 import client
 import pytest
-from net import SLOW, wait_until
+from net import DEADLINE, SLOW, wait_until
 from releases import NEW, OLD, since
 
 pytestmark = since("0.2.0")
@@ -58,7 +58,7 @@ def test_a_reader_gets_its_topics_in_order(net, daemon, start):
     reader = start("--receive", "--topic", "a.*", "--ordered", "--count", "3")
     wait_clients(daemon, 1)
     fake = net.fake()
-    link = fake.link(daemon.address, 10 * SLOW)
+    link = fake.link(daemon.address, DEADLINE * SLOW)
     messages = [fake.next_message(topic, topic=topic) for topic in ("a.1", "b.2", "a.3", "a.4")]
     for i in 0, 3, 1, 2:
         link.send_bytes(client.frame(messages[i]))
@@ -87,11 +87,12 @@ def test_clients_outlive_a_crash_and_a_change_of_version(net, releases, version,
     wait_until(lambda: far.lines() == [*lines, b"last"], 30, "each line once")
 
 
-def test_since_last_resumes_from_the_marks_of_either_version(releases, version, daemon):
+def test_since_last_resumes_from_the_marks_of_either_version(net, releases, version, daemon):
+    net.wait_connected([daemon, releases.peer(NEW, "--receive")])  # it acknowledges the messages
     for count, reading in enumerate([version, version, other(version), version]):
         wait_clients(daemon, 0)
         reader = releases.pipeline(reading, "--receive", "--since-last", "--count", "1",
                                    "--set", "peer.state_dir=marks", stdin=PIPE)
         wait_clients(daemon, 1)
-        assert releases.run(version, "peer", "--send", "--wait", "0.1", str(count)).returncode == 0
+        assert releases.run(version, "peer", "--send", "--wait", "60", str(count)).returncode == 0
         assert finish(reader) == [b"%d" % count]

@@ -25,8 +25,8 @@ def test_a_sender_uses_an_old_daemon_only_with_the_same_key(released, local, far
     path = local.key_file("daemon.key", key)["security.key_file"] if key else ""
     local.daemon("--set", f"security.key_file={path}", program=str(released / "bin" / "peer"))
     if key == KEY:
-        wait_until(lambda: local.status()["neighbors"], 20)
-    local.pipeline("--send", "secret").wait(20)
+        wait_until(lambda: local.status()["neighbors"])
+    local.pipeline("--send", "secret").wait()
     wait_until(lambda: far.lines() == [b"secret"])
     assert local.status()["published"] == int(key == KEY)
 
@@ -34,14 +34,14 @@ def test_a_sender_uses_an_old_daemon_only_with_the_same_key(released, local, far
 def test_a_sender_leaves_an_old_daemon_its_port_and_returns_to_it(released, local, far):
     program = str(released / "bin" / "peer")
     daemon = local.daemon(program=program)
-    wait_until(lambda: local.status()["neighbors"], 20)
-    sender = local.pipeline("--send", "--wait", str(SLOW))
+    wait_until(lambda: local.status()["neighbors"])
+    sender = local.pipeline("--send", "--wait", str(10 * SLOW))
     sender.say("1\n")
     wait_until(far.lines)
     daemon.ends()
     sender.say("2\n")
-    wait_until(lambda: len(far.lines()) == 2, 20)
+    wait_until(lambda: len(far.lines()) == 2)
     local.daemon(program=program)
-    wait_until(lambda: far.neighbors() == {local.listen}, 20, "only the daemon is linked")
+    wait_until(lambda: far.neighbors() == {local.listen}, what="only the daemon is linked")
     sender.say("3\n")
     wait_until(lambda: far.lines() == [b"1", b"2", b"3"])

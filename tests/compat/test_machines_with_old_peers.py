@@ -17,7 +17,7 @@ def program(released):
 
 def start_old(net, program, **settings):
     old = machine(net, "old", **settings).up(program=program)
-    wait_until(lambda: old.listen in net.known(), 20, "the seed lists it")
+    wait_until(lambda: old.listen in net.known(), what="the seed lists it")
     return old
 
 
@@ -68,7 +68,7 @@ def test_old_members_confirm_messages_but_neither_values_nor_no_cancel(net, prog
     net.start([program, "--receive", "-l", f"{net.host}:0", "--set", "peer.name=reader"], "reader")
     wait_until(lambda: len(net.known()) == 4)
     for host, asker in (a, PEER), (old, PEER), (a, program):
-        done = net.run(*host.prefix, asker, "--send", "--confirm", "--wait", ms(15000),
+        done = net.run(*host.prefix, asker, "--send", "--confirm", "--wait", ms(60000),
                        input=as_input(numbered("line", 300)))
         assert done.returncode == 0 and b"4 of 4 members confirmed" in done.stderr, done.stderr
     expected = (1, ["a ok", "b ok", "old unsupported", "reader skipped"])

@@ -60,7 +60,7 @@ def test_old_and_new_form_one_network(net, releases, keyed):
     wait_until(lambda: all(net.gone(victim.address) for victim in peers[:2]), 30,
                "both seeds removed the killed peers")
     living = {peer.address for peer in peers[2:]}
-    wait_until(lambda: net.lists() == [living, living], 10, "both list the others")
+    wait_until(lambda: net.lists() == [living, living], what="both list the others")
     peers[2].say("to a new peer\n")
     peers[3].say("to an old peer\n")
     wait_until(lambda: all(len(peer.lines()) >= 7 for peer in peers[2:]), 30, "the last messages")

@@ -28,7 +28,7 @@ def test_old_daemons_are_in_the_map(net, releases, released, keyed):
         addresses = [peer["a"] for peer in picture["peers"]]
         links = {peer["a"]: {addresses[i] for i in peer["links"]} for peer in picture["peers"]}
         return links == net.edges(everybody) and picture
-    picture = wait_until(complete, 20, "the map is what the peers say themselves")
+    picture = wait_until(complete, what="the map is what the peers say themselves")
     assert all(seed["up"] and seed["count"] == 4 for seed in picture["seeds"])
     old = {peer["a"] for peer in picture["peers"] if "version" not in peer}
     traced = net.run(PEER, "-c", str(net.config), *net.options({}), "--trace", input=b"hello\n")
@@ -52,7 +52,7 @@ def test_the_check_of_an_address_does_not_need_look(net, releases):
         net.set_key(releases.run(OLD, "peer", "--genkey").stdout.decode().strip())
         releases.seed(NEW, 0)
         releases.peer(OLD)
-        wait_until(lambda: all(net.lists()), 10, "it is listed")
+        wait_until(lambda: all(net.lists()), what="it is listed")
         done = releases.run(NEW, "peer", "-c", str(net.config), *net.options({}), "--map", "--json")
         assert [peer["up"] for peer in json.loads(done.stdout)["peers"]] == [True]
 
@@ -73,5 +73,5 @@ def test_who_keeps_looking_fills_no_old_log(net, releases):
         up = [peer for peer in picture.get("peers", ()) if peer["up"] and peer["a"] != new.address]
         rounds.update(peer["rtt_us"] for peer in up)
         return len(rounds) > 3
-    wait_until(looked_often, 20, "several rounds")
+    wait_until(looked_often, what="several rounds")
     assert [daemon.status()["rejected"]["unknown"] for daemon in old] == [1, 1]

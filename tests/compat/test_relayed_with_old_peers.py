@@ -4,7 +4,6 @@ import noise
 import pytest
 from machine_helpers import machine, ping
 from net import wait_until
-from relayed import SHORT_START
 from releases import only
 from value_host import ValueHost
 
@@ -12,7 +11,7 @@ from value_host import ValueHost
 @pytest.mark.slow
 @only("0.5.0")
 def test_a_relayed_machine_works_and_dies_beside_an_old_seed_and_daemon(net, released):
-    net.set_up(3, **SHORT_START)
+    net.set_up(3)
     net.set_key(noise.make_key())
     seeds = [net.seed(0), net.seed(1)]
     old_seed = net.start([str(released / "bin" / "seed"), *seeds[0].argv[1:-1], net.names[2]],

@@ -6,7 +6,7 @@ import shutil
 from subprocess import PIPE
 
 import client
-from net import SLOW, free_port, wait_until
+from net import DEADLINE, SLOW, free_port, wait_until
 from releases import NEW, OLD
 
 
@@ -23,7 +23,7 @@ def start_receiver(releases, version, listen, *options, **how):
 
 
 def incarnation(peer):
-    return client.request(peer.address, "Liveliness", 5 * SLOW, nonce=1)["incarnation"]
+    return client.request(peer.address, "Liveliness", DEADLINE * SLOW, nonce=1)["incarnation"]
 
 
 def keys(peer):
@@ -35,8 +35,8 @@ def check_neighbors(net, releases, known):
     """No seed runs, and nobody knows the port of this peer: it has to dial by itself."""
     shutil.copytree(net.directory / "state", net.directory / "copy")
     peer = releases.peer(NEW, settings={"peer.state_dir": str(net.directory / "copy")})
-    wait_until(lambda: peer.try_neighbors() == {known.address}, 20, "it finds its old neighbor")
-    assert peer.ends(seconds=10) == 0
+    wait_until(lambda: peer.try_neighbors() == {known.address}, what="it finds its old neighbor")
+    assert peer.ends() == 0
 
 
 def test_a_state_directory_opens(net, releases):
@@ -49,20 +49,20 @@ def test_a_state_directory_opens(net, releases):
     old.log_path = net.directory / "logs" / "clients" / f"output_{port}.log"
     speaker.say("send 1\nsend 2\nsend 3\n")
     old.say("said by the receiver itself\n")
-    wait_until(lambda: data(old) == ["1", "2", "3"], 20, "the first messages")
-    wait_until(lambda: speaker.prompt_status()["delivered"] == 1, 20, "its own message")
+    wait_until(lambda: data(old) == ["1", "2", "3"], what="the first messages")
+    wait_until(lambda: speaker.prompt_status()["delivered"] == 1, what="its own message")
     before = incarnation(old)
-    assert old.ends(seconds=10) == 0
+    assert old.ends() == 0
     speaker.say("send 4\nsend 5\n")
     seed.kill()
     check_neighbors(net, releases, speaker)
 
     new = start_receiver(releases, NEW, f"{net.host}:0")
     new.address, new.log_path = old.address, old.log_path
-    wait_until(lambda: data(new) == ["4", "5"], 20, "what was said meanwhile")
+    wait_until(lambda: data(new) == ["4", "5"], what="what was said meanwhile")
     speaker.say("send 6\n")
-    wait_until(lambda: data(new) == ["4", "5", "6"], 20, "what is said now")
+    wait_until(lambda: data(new) == ["4", "5", "6"], what="what is said now")
     assert incarnation(new) > before
-    wait_until(lambda: len(keys(new)) == 2, 10, "both runs told their key")
+    wait_until(lambda: len(keys(new)) == 2, what="both runs told their key")
     assert len(set(keys(new))) == 1
     assert not list((net.directory / "state").glob("*.bad"))

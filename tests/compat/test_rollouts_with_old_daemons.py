@@ -11,7 +11,7 @@ from rollout_helpers import Command, began, fleet, with_hook
 def test_a_released_daemon_is_unsupported_and_refused_as_the_local_one(net, released):
     new, = fleet(net, new={})
     old = with_hook(net, "old").up(program=str(released / "bin" / "peer"))
-    wait_until(lambda: old.listen in net.known(), 20, "the seed lists it")
+    wait_until(lambda: old.listen in net.known(), what="the seed lists it")
     for has_key in True, False:
         status, _, errors = Command(old, has_key, "--put", "refused", "1", "--applied").texts()
         assert status == 1 and "not written: the local daemon is too old" in errors
@@ -31,7 +31,7 @@ def test_a_released_daemon_is_unsupported_and_refused_as_the_local_one(net, rele
 def test_a_released_daemon_takes_part_in_a_rollout(net, released):
     new, = fleet(net, new={})
     old = with_hook(net, "old").up(program=str(released / "bin" / "peer"))
-    wait_until(lambda: old.listen in net.known(), 20, "the seed lists it")
+    wait_until(lambda: old.listen in net.known(), what="the seed lists it")
     for i, (host, has_key) in enumerate([(new, True), (new, False), (old, True), (old, False)]):
         for options in ["--put", "app.k", str(i)], ["app.k"], [], ["--delete", "app.k"]:
             assert Command(host, has_key, "--applied", "--json", *options).end() == (

@@ -13,6 +13,7 @@ from net import wait_until
 from releases import NEW, OLD, VERSIONS, only, settings
 
 CHANGELOG = Path(__file__).parents[2] / "CHANGELOG.md"
+UNREACHABLE = 69
 
 
 def each_version_since(first):
@@ -35,17 +36,23 @@ def is_0_3(released, version):
 
 @each_version_since("0.1.0")
 def test_receive_with_wait_ends_when_idle(net, seed, releases, version, is_0_1):
+    def idle_status(*options):
+        """The same --wait limits the time to join, which is longer on a busy machine."""
+        for wait in "0.2", "2", "20":
+            done = releases.run(version, "peer", "--receive", "--wait", wait, *options)
+            if done.returncode != UNREACHABLE:
+                break
+        return done.returncode
+
     speaker = releases.peer(version, stdin=PIPE, wait=True)
-    reader = releases.pipeline(version, "--receive", "--wait", "0.2")
     if is_0_1:
-        wait_until(speaker.neighbors, 20, "the reader has joined")
+        reader = releases.pipeline(version, "--receive", "--wait", "0.2")
+        wait_until(speaker.neighbors, what="the reader has joined")
         assert releases.run(NEW, "peer", "--receive", "--wait", "0.5").stdout == b""
         speaker.say("send after a longer silence\n")
         wait_until(lambda: reader.lines() == [b"after a longer silence"])
     else:
-        assert reader.wait() == 0
-        done = releases.run(version, "peer", "--receive", "--wait", "0.2", "--count", "1")
-        assert done.returncode == 1
+        assert [idle_status(), idle_status("--count", "1")] == [0, 1]
 
 
 @pytest.mark.parametrize("file", ["config.ini", "etc/config.ini"])
@@ -61,7 +68,7 @@ def test_a_configuration_elsewhere_moves_logs_and_sockets(net, releases, version
         releases.start_as_told([releases.program(version, name), "-c", file], name, env=env)
     place = net.directory / ("bin" if is_0_1 or file == "config.ini" else ".local/state/seedpeer")
     for pattern in "servers/*.log", "clients/*.log", "run/seed-*.sock", "run/peer-*.sock":
-        wait_until(lambda: list(place.glob(pattern)), 10, f"{place}/{pattern}")
+        wait_until(lambda: list(place.glob(pattern)), what=f"{place}/{pattern}")
 
 
 @each_version_since("0.1.0")
@@ -86,7 +93,7 @@ def test_a_pipeline_is_part_of_its_daemon(net, seed, releases, version, is_0_1, 
     daemon.say("send from the daemon\n")
     wait_until(reader.lines)
     releases.pipeline(version, "--send", "--receive", stdin=PIPE).say("from the pipeline\n")
-    message = json.loads(wait_until(lambda: reader.lines()[1:], 20, "its message")[0])
+    message = json.loads(wait_until(lambda: reader.lines()[1:], what="its message")[0])
     attached = not is_0_1 and clients == "auto"
     assert (message["origin"] == daemon.address) == attached
     assert message["seq"] == daemon.status()["published"] == (2 if attached else 1)
@@ -99,14 +106,14 @@ def test_send_json_reads_a_field_ttl(net, seed, releases, version, is_0_3):
     reader = releases.peer(NEW, "--receive", "--json", "--ordered")
     wait_until(net.known)
     lines = [{"data": "valid", "ttl": "1h"}, {"data": "invalid", "ttl": "soon"},
-             {"data": "ms", "ttl_ms": 60000}, {"data": "last"}]
+             {"data": "ms", "ttl_ms": 600000}, {"data": "last"}]
     done = releases.run(version, "peer", "--send", "--json",
                         input="".join(json.dumps(line) + "\n" for line in lines).encode())
     assert done.returncode == (0 if is_0_3 else 1), done.stderr
     wait_until(lambda: any(b'"last"' in line for line in reader.lines()))
     heard = {m["data"]: m.get("ttl_ms") for m in map(json.loads, reader.lines())}
     assert heard == (dict.fromkeys(line["data"] for line in lines) if is_0_3
-                     else {"valid": 3600000, "ms": 60000, "last": None})
+                     else {"valid": 3600000, "ms": 600000, "last": None})
 
 
 @each_version_since("0.3.0")
@@ -130,7 +137,7 @@ def test_a_hook_that_a_crash_of_all_machines_interrupts(net, seed, released, ver
     finally:
         hold.unlink()
     host.up(**program).send(["new"])
-    wait_until(lambda: "new" in ran(), 20)
+    wait_until(lambda: "new" in ran())
     again = ["interrupted"] if resume or is_0_3 else []
     assert ran() == ["handled", "interrupted", *again, "new"]
 

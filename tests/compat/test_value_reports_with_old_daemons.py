@@ -16,5 +16,5 @@ def test_new_commands_work_with_a_released_daemon(net, released):
     assert old.succeeds("--get", "a.1", "--default", "7").stdout == b"7"
     new.wait_values({"b": "2"})
     [seen] = wait_until(lambda: [peer for peer in new.call("GET", "/map")[1].get("peers", ())
-                                 if peer["a"] == old.listen and peer["up"]], 20, "the map has it")
+                                 if peer["a"] == old.listen and peer["up"]], what="the map has it")
     assert "values" not in seen

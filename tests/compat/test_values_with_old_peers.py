@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 
 import pytest
+from deadlines import run_into_deadline
 from local_host import KEY
 from net import PEER, wait_until
 from releases import only, since
@@ -35,7 +36,7 @@ def test_released_peers_notice_nothing_and_get_all_values_once_upgraded(net, rel
     rejected = {name: n for name, n in old.status().items() if name.startswith("rejected")}
     assert rejected and not re.search("[1-9]", str(list(rejected.values())))
     old.down()
-    assert member.ends(seconds=20) == 0  # which completes its log
+    assert member.ends() == 0  # which completes its log
     logs = [old.process.log_text(), *map(Path.read_text, net.directory.glob("logs/clients/*"))]
     assert len(logs) == 2 and all("a message" in log for log in logs)
     assert not re.findall(r"(?i).*(?:value|sums|setting\.|hidden|unknown).*",
@@ -49,11 +50,13 @@ def test_a_released_neighbor_neither_acknowledges_nor_proves_a_miss(net, release
     net.start_seeds(1)
     program = str(released / "bin" / "peer")
     old = ValueHost(net, name="old").up(program=program)
-    wait_until(lambda: old.listen in net.known(), 20, "the seed lists it")
+    wait_until(lambda: old.listen in net.known(), what="the seed lists it")
     host = ValueHost(net).up()
     host.wait_status(neighbors=1)
     assert "queued on this machine" in host.put({"a": "1"})
-    host.fails(69, "no neighbor holds values", "--get", "b", "--wait", "0.2")
+    done = run_into_deadline(lambda *wait: host.run("--get", "b", *wait),
+                             lambda done: b"no neighbor holds values" in done.stderr)
+    assert (done.returncode, done.stdout) == (69, b"")
     host.down()
     host.up(program=program).down()
     assert host.up().succeeds("--get", "a").stdout == b"1"
