@@ -1,6 +1,7 @@
 """Every abbreviation of an option that a release accepts still means the same option."""
 
 import re
+from functools import partial
 
 import pytest
 from releases import NEW, OLD
@@ -8,15 +9,29 @@ from releases import NEW, OLD
 OPTION = re.compile(r"^  (?:-\w,|   ) --([\w-]+)( \S)?", re.M)
 
 
-def reaction(releases, version, program, word, has_value):
-    """Returns the results of command lines that start nothing, and tell all options apart."""
-    value = ["?"] if has_value else []
-    endings = [["--check"], ["--print-config"], ["--to", "help"]]
-    if program == "peer":
-        endings += [["--list", "--print-config"], ["--count", "1", "--check"]]
-    runs = [releases.run(version, program, f"--{word}", *value, *ending) for ending in endings]
-    return tuple((done.returncode, re.sub(rb"^\S{43}=$", b"KEY", done.stdout), done.stderr)
-                 for done in runs)
+class Program:
+    """Tells the options of one version apart, by command lines that start nothing."""
+
+    def __init__(self, releases, version, name, options):
+        self.run, self.options = partial(releases.run, version, name), options
+        endings = [("--check",), ("--print-config",), ("--to", "help")]
+        if name == "peer":
+            endings += [("--list", "--print-config"), ("--count", "1", "--check")]
+        self.results = {option: {ending: self.result(option, option, ending) for ending in endings}
+                        for option in options}
+        assert len({tuple(results.values()) for results in self.results.values()}) == len(options)
+
+    def result(self, word, option, ending):
+        done = self.run(f"--{word}", *["?"] * bool(self.options[option]), *ending)
+        return done.returncode, re.sub(rb"^\S{43}=$", b"KEY", done.stdout), done.stderr
+
+    def means(self, word, option):
+        """One ending suffices if no other option has the same result with it."""
+        own = self.results[option]
+        telling = [ending for ending in own
+                   if sum(other[ending] == own[ending] for other in self.results.values()) == 1]
+        return all(self.result(word, option, ending) == own[ending]
+                   for ending in telling[:1] or own)
 
 
 @pytest.mark.slow
@@ -24,16 +39,9 @@ def reaction(releases, version, program, word, has_value):
 def test_every_abbreviation_means_the_same(net, releases, program):
     net.set_up(1)
     options = dict(OPTION.findall(releases.run(OLD, program, "--help").stdout.decode()))
-    full = {version: {name: reaction(releases, version, program, name, value)
-                      for name, value in options.items()} for version in (OLD, NEW)}
-    for reactions in full.values():
-        assert len(set(reactions.values())) == len(options)
-    accepted = {}
-    for name, value in options.items():
-        for prefix in (name[:n] for n in range(1, len(name))):
-            if reaction(releases, OLD, program, prefix, value) == full[OLD][name]:
-                accepted[prefix] = name
+    old, new = (Program(releases, version, program, options) for version in (OLD, NEW))
+    accepted = {name[:n]: name for name in options for n in range(1, len(name))
+                if old.means(name[:n], name)}
     print(f"{program}: {len(accepted)} abbreviations of {len(options)} options")
     assert len(accepted) > 2 * len(options)
-    assert {prefix: name for prefix, name in accepted.items() if full[NEW][name]
-            != reaction(releases, NEW, program, prefix, options[name])} == {}
+    assert {prefix: name for prefix, name in accepted.items() if not new.means(prefix, name)} == {}

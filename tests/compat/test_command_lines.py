@@ -3,15 +3,16 @@
 A seeded sample runs by default. With ALL_COMMAND_LINES=1, every task gets every set of up to four
 options, which takes some minutes."""
 
+import fcntl
 import itertools
 import os
 import random
-import shlex
 import subprocess
+from functools import partial
 
 import pytest
-from build_helpers import ROOT, once
-from releases import since
+from build_helpers import CC, ROOT, once
+from releases import VERSIONS, since
 
 pytestmark = [pytest.mark.slow, once, since("0.5.0")]
 ALL = bool(os.environ.get("ALL_COMMAND_LINES"))
@@ -32,40 +33,56 @@ ODD = ["", "0", "-", "--", "-5", ">", "a.*", "a b", "c=d", "abcdef", "send x", "
        *["to", "send"] * 4, *(task.split()[0] for task in TASKS[1:])]
 
 
-def build(source, program):
-    files = [path for folder in ("base", "config", "io/settings")
-             for path in sorted((source / "src" / folder).glob("*.c"))
-             if path.stem not in ("reload", "service_user")]
-    files += [source / f"src/io/os/{name}.c"
-              for name in ("clock", "clofork", "complain", "files", "guest")]
-    files += source.glob("src/io/os/dropins.c")
-    subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-std=c11", "-D_GNU_SOURCE", "-w",
-                    "-O2" if ALL else "-O0", '-DSEEDPEER_VERSION="0"', f"-I{source}/src",
-                    f"-I{source}/include", "-Wl,--wrap=sources_load,--wrap=config_init", "-o",
-                    program, ROOT / "tests/compat/print_options.c", *files, "-pthread", "-linih",
+def build(source, files, program):
+    subprocess.run([*CC, "-std=c11", "-D_GNU_SOURCE", "-w", "-O2" if ALL else "-O0",
+                    '-DSEEDPEER_VERSION="0"', f"-I{source}/src", f"-I{source}/include",
+                    "-Wl,--wrap=sources_load,--wrap=config_init", "-o", program,
+                    ROOT / "tests/compat/print_options.c", *files, "-pthread", "-linih",
                     "-lsodium"], check=True)
-
-    def parse(lines):
-        meanings = subprocess.check_output(
-            [program], input="".join("\t".join(line) + "\n" for line in lines), text=True,
-            stderr=subprocess.DEVNULL).splitlines()
-        assert len(meanings) == len(lines)
-        return meanings
-    return parse
+    return program
 
 
-@pytest.fixture(scope="module")
-def parsers(released, tmp_path_factory):
-    directory = tmp_path_factory.mktemp("parsers")
-    return build(released, directory / "old"), build(ROOT, directory / "new")
+def parser_files(root, suffix):
+    """Returns the sources or the objects of the parser."""
+    patterns = ["base/*", "config/*", "io/settings/*", *(
+        f"io/os/{name}" for name in ("clock", "clofork", "complain", "dropins", "files", "guest"))]
+    return [path for pattern in patterns for path in sorted(root.glob(pattern + suffix))
+            if path.stem not in ("reload", "service_user")]
 
 
-def option_sets(rng):
+def parse(program, lines):
+    meanings = subprocess.check_output(
+        [program], input="".join("\t".join(line) + "\n" for line in lines), text=True,
+        stderr=subprocess.DEVNULL).splitlines()
+    assert len(meanings) == len(lines)
+    return meanings
+
+
+@pytest.fixture
+def parsers(released, tmp_path, tmp_path_factory):
+    """The workers share today's parser, because it has to be compiled."""
+    old = build(released, parser_files(released / "build", ".o"), tmp_path / "parser")
+    base = tmp_path_factory.getbasetemp()
+    new = (base.parent if "PYTEST_XDIST_WORKER" in os.environ else base) / "parser"
+    with open(new.with_suffix(".lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not new.exists():
+            build(ROOT, parser_files(ROOT / "src", ".c"), new)
+    return partial(parse, old), partial(parse, new)
+
+
+def share(released):
+    """Returns the part of the sample that a release gets. The latest one gets all, and has itself
+    passed all of it against its predecessors."""
+    return 1 if ALL or released.name == VERSIONS[-1] else 0.1
+
+
+def option_sets(rng, samples):
     for n in range(5):
         if ALL or n < 3:
             yield from itertools.combinations(OPTIONS, n)
         else:
-            yield from (rng.sample(OPTIONS, n) for _ in range(2000))
+            yield from (rng.sample(OPTIONS, n) for _ in range(samples))
 
 
 def odd_line(rng, tasks):
@@ -82,13 +99,14 @@ def odd_line(rng, tasks):
     return [program, *itertools.chain(*parts)]
 
 
-def test_each_task_accepts_the_same_options_also_as_a_word(parsers):
+def test_each_task_accepts_the_same_options_also_as_a_word(parsers, released):
     old, new = parsers
     rng, total, accepted = random.Random(1), 0, 0
     owners = {option[0] for option in OPTIONS[:len(OWNERS)]}
     for task in TASKS:
         first = f"--{task}".split() if task else []
-        lines = [["peer", *first, *itertools.chain(*options)] for options in option_sets(rng)]
+        lines = [["peer", *first, *itertools.chain(*options)]
+                 for options in option_sets(rng, int(2000 * share(released)))]
         words = {}
         for line, was, now in zip(lines, old(lines), new(lines)):
             sets_tags = "--tag" in line and ("--init" in line or "--join" in line)
@@ -101,17 +119,19 @@ def test_each_task_accepts_the_same_options_also_as_a_word(parsers):
             assert now == meaning, line
         total += len(lines)
     print(f"{total} lines, {accepted} accepted")
-    assert accepted > 5000
+    assert accepted > total / 25
 
 
 def test_odd_lines_that_were_accepted_mean_the_same(parsers, released):
     old, new = parsers
     rng = random.Random(1)
     tasks = TASKS if released.name == "0.5.0" else TASKS + TASKS_SINCE_0_6
-    lines = [odd_line(rng, tasks) for _ in range(1000000 if ALL else 100000)]
-    accepted = [row for row in zip(lines, old(lines), new(lines)) if row[1] != "refused"]
+    count = 1000000 if ALL else int(100000 * share(released))
+    lines = [odd_line(rng, tasks) for _ in range(count)]
+    accepted = [(line, was) for line, was in zip(lines, old(lines)) if was != "refused"]
+    meanings = new([line for line, _ in accepted])
     print(f"{len(lines)} lines, {len(accepted)} accepted")
     assert len(accepted) > len(lines) / 10
     # A final --help is no longer the name of a machine, a daemon or a join file.
-    assert [(line, was, now) for line, was, now in accepted
+    assert [(line, was, now) for (line, was), now in zip(accepted, meanings)
             if was != now and (line[-1], now) != ("--help", "help")][:5] == []

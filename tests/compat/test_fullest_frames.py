@@ -18,7 +18,9 @@ SENT_APART = {"View": ["failed waiting total key keys", "hops age from through w
 
 
 def build(source, name, directory, *patterns):
-    files = [path for pattern in patterns for path in (source / "src").glob(pattern)]
+    """A release has its objects already."""
+    folder, suffix = ("src", ".c") if source == ROOT else ("build", ".o")
+    files = [path for pattern in patterns for path in (source / folder).glob(pattern + suffix)]
     subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-std=c11", "-D_GNU_SOURCE", "-w",
                     f"-I{source}/src", f"-I{source}/include", "-o", directory / name,
                     ROOT / f"tests/compat/{name}.c", *files, "-pthread", "-lcjson", "-lsodium",
@@ -27,7 +29,7 @@ def build(source, name, directory, *patterns):
 
 
 def fullest_frames(directory, exclusive):
-    program, frames = build(ROOT, "print_fields", directory, "wire/schema.c"), {}
+    program, frames = build(ROOT, "print_fields", directory, "wire/schema"), {}
     for kind, name, value, length in map(json.loads, subprocess.check_output(program).splitlines()):
         frames.setdefault(kind, {"type": kind})[name] = [value] * length or value
     for kind, frame in frames.items():
@@ -38,7 +40,7 @@ def fullest_frames(directory, exclusive):
 
 def refusals(source, directory, frames):
     """Returns why the decoder of this source refuses frames, by their type."""
-    program = build(source, "decode_frames", directory, "base/*.c", "wire/*.c")
+    program = build(source, "decode_frames", directory, "base/*", "wire/*")
     lines = "".join(json.dumps(frame, separators=(",", ":")) + "\n" for frame in frames)
     verdicts = subprocess.check_output(program, input=lines, text=True).splitlines()
     assert len(verdicts) == len(frames) and "ok" in verdicts
