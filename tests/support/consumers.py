@@ -49,8 +49,9 @@ class Consumer:
         return self.start([PEER, "--receive", "--json", *options], env=env)
 
     def library(self, settings):
+        """Unbuffered, Python would drop the rest of a write that a stop has interrupted."""
         return self.start([sys.executable, LIBRARY_READER, json.dumps(settings)],
-                          env={"PYTHONPATH": str(BIN / "lib")})
+                          env={"PYTHONPATH": str(BIN / "lib"), "PYTHONUNBUFFERED": ""})
 
     def hook(self, *options):
         script = self.path.with_suffix(".sh")
