@@ -139,16 +139,17 @@ affected() {
 c_files() {
 	local release
 	release=$(scripts/released.sh --latest)
+	sed -n 's/^c //p' "$work/files" >"$work/all_c"
 	if [ $# = 0 ] && git cat-file -e "$release^{commit}" 2>/dev/null; then
 		git diff --name-only --no-renames "$release" -- >"$work/changed"
 		git ls-files -o --exclude-standard >>"$work/changed"
 		if ! have_rules_changed "$release"; then
 			affected >"$work/affected"
-			sed -n 's/^c //p' "$work/files" | { grep -xFf "$work/affected" || :; }
+			grep -xFf "$work/affected" "$work/all_c" || [ $? = 1 ]
 			return
 		fi
 	fi
-	sed -n 's/^c //p' "$work/files"
+	cat "$work/all_c"
 }
 
 # Tells the analyzer that a failed cmocka assertion ends the test.
