@@ -55,8 +55,11 @@ def possible_ids(o, data):
 
 
 def wait_lines(peers, n):
-    wait_until(lambda: all(p.out().count(b"\n") >= n for p in peers),
-               what=f"{n} lines at each of {len(peers)} receivers")
+    for p in peers:
+        with open(p.out_path, "rb") as out:
+            counts = []
+            wait_until(lambda: counts.append(out.read().count(b"\n")) or sum(counts) >= n,
+                       what=f"{n} lines at {p.name}")
 
 
 def receivers(net, n, *options, **how):

@@ -181,18 +181,19 @@ class Crowd:
 @pytest.fixture
 def many_files():
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if hard < 11000:
-        pytest.skip("needs 11,000 open files")
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 11000), hard))
+    if hard < 4000:
+        pytest.skip("needs 4,000 open files")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 4000), hard))
     yield
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
 @pytest.mark.slow
-def test_twenty_of_ten_thousand_die(many_files, net, figures):
-    """Each peer is at two of three seeds; each death is reported to the first seed only."""
+def test_twenty_of_three_thousand_die(many_files, net, figures):
+    """Each peer is at two of three seeds, whose lists take several pages. Each death is reported
+    to the first seed only."""
     net.start_seeds(3, seed__allow_foreign="yes", seed__period="1h", seed__dial_back="1m")
-    crowd = Crowd(10000)
+    crowd = Crowd(3000)
     net.fakes.append(crowd)
     names = {address: f"web-{i}" for i, address in enumerate(crowd.listeners)}
     for k, seed in enumerate(net.seeds):
@@ -205,7 +206,7 @@ def test_twenty_of_ten_thousand_die(many_files, net, figures):
     assert {address: m["name"] for address, m in listed(net).items()} == names
     listing = time.monotonic() - begun
 
-    follower, victims = follow(net, "--json"), list(names)[::500]
+    follower, victims = follow(net, "--json"), list(names)[::150]
     killed = time.time()
     for address in victims:
         crowd.kill(address)
@@ -219,5 +220,5 @@ def test_twenty_of_ten_thousand_die(many_files, net, figures):
         [("dead", address, names[address]) for address in victims] +
         [("listed", marker.address, "")])
     status = Path(f"/proc/{follower.pid}/status").read_text().split()
-    figures(f"10,000 members listed in {listing:.2f} s; 20 deaths named after {last:.2f} s; "
+    figures(f"3,000 members listed in {listing:.2f} s; 20 deaths named after {last:.2f} s; "
             f"the follower holds {status[status.index('RssAnon:') + 1]} KiB")

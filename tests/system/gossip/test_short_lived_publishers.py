@@ -6,7 +6,8 @@ import client
 import pytest
 from net import SLOW, wait_until
 
-RUNS = 66_000  # more than a peer has records for
+RECORDS = 16_384
+RUNS = RECORDS + 500
 VISITOR = "192.0.2.1:4000"
 
 
@@ -26,7 +27,7 @@ def numbers(peer):
 @pytest.mark.slow
 def test_thousands_of_short_runs_are_printed_once_and_caught_up_with_quickly(net):
     """One reader runs throughout, and another starts when all messages are in the store."""
-    net.start_seeds(1)
+    net.start_seeds(1, gossip__max_runs=RECORDS)
     there = net.peer("--receive", wait=True)
     fake = net.fake()
     link = fake.link(there.address, 30 * SLOW)
@@ -40,7 +41,7 @@ def test_thousands_of_short_runs_are_printed_once_and_caught_up_with_quickly(net
 
     begun = time.monotonic()
     late = net.peer("--receive")
-    wait_until(lambda: len(late.lines()) >= 65_000, 60, "what the other one holds")
+    wait_until(lambda: len(late.lines()) >= RECORDS - 500, 60, "what the other one holds")
     print(f"caught up with {len(late.lines())} runs in {time.monotonic() - begun:.1f} s")
     got = numbers(late)  # more may come yet
     assert len(set(got)) == len(got)

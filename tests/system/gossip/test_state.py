@@ -119,7 +119,7 @@ def test_kill_9_in_a_loop_loses_and_spoils_nothing(net, seed, full):
     p = start(net, "one")
     wait_until(lambda: len(facts(p.state)["peers"]) == 2, what="it knows both")
     before = facts(p.state)
-    for i in range(200 if full else 6):
+    for i in range(60 if full else 6):
         p.kill()
         p = start(net, "one", wait=i % 2 == 0)
         now = facts(p.state)

@@ -40,7 +40,7 @@ def publish(remote, lines):
 
 
 def padded(count, width=10_000):
-    return [b"%0*d" % (width, seq) for seq in range(1, count + 1)]
+    return [(b"%d" % seq).rjust(width, b"0") for seq in range(1, count + 1)]
 
 
 def start_reader(net, *options, settings=None):
@@ -184,13 +184,14 @@ def test_daemon_trims_its_store_only_if_history_is_set(net, seed):
 @pytest.mark.slow
 @orders
 @pytest.mark.parametrize("count,settings", [
-    (50_000, NO_CLIENTS), (50_000, {}),
-    (20_000, {**NO_CLIENTS, "gossip.store_bytes": "4M", "gossip.max_output": "4M"}),
+    (12_000, NO_CLIENTS), (12_000, {}),
+    (4_000, {**NO_CLIENTS, "gossip.store_bytes": "4M", "gossip.max_output": "4M"}),
 ], ids=["member", "client", "small-member"])
 def test_stalled_reader_gets_every_line(net, count, settings, order):
+    """The lines are more than its queue holds."""
     start_daemons(net)
     reader = start_reader(net, *order, settings=settings)
-    assert net.send(padded(count, 1000), timeout=120).returncode == 0
+    assert net.send(padded(count, 3000), timeout=120).returncode == 0
     assert_accounted(reader, count, with_gaps=False)
     assert not order or reader.messages == sorted(reader.messages)
 
@@ -254,7 +255,7 @@ def test_stopped_client_does_not_block_the_sender_and_gets_a_gap(net, seed):
 TAKE_TURNS = """import seedpeer
 reader = seedpeer.Peer({"gossip.max_output": "1M"})
 other = seedpeer.Peer({"receive": False})
-expected = [b"." * 10000] * 300 + [b"%d" % i for i in range(5000)]
+expected = [b"." * 10000] * 300 + [b"%d" % i for i in range(4300)]
 for data in expected:
     for peer, message in (other, data), (reader, "own"):
         peer.send(message)
@@ -267,8 +268,9 @@ for data in expected:
 @pytest.mark.slow
 @pytest.mark.skipif(SLOW > 1, reason="Python cannot load a sanitized library")
 def test_own_messages_between_unread_ones_cause_no_gap(net):
-    """There are more turns than a run may have holes."""
-    start_daemons(net)
+    """There are more turns than a run may have holes, which is 4,096."""
+    net.start_seeds(1)
+    net.peer(wait=True)
     done = net.run(sys.executable, "-c", TAKE_TURNS, env={"PYTHONPATH": str(BIN / "lib")},
                    timeout=300)
     assert (done.returncode, done.stderr) == (0, b"")

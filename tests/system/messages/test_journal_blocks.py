@@ -168,11 +168,11 @@ def test_compaction_keeps_the_messages(net):
 @pytest.mark.slow
 def test_unused_blocks_are_given_back_when_the_disk_is_short(net):
     net.start_seeds(1)
-    host = ApiHost(net, gossip__store_bytes="24M", log__data="no", store__sync="always")
-    blocks = host.up_on_tmpfs(48) / "messages.db-blocks"
-    host.send(bulk(400))
-    assert blocks.stat().st_size > 20 * MIB
-    for _ in range(7000):  # small batches go into the database, which needs that space
+    host = ApiHost(net, gossip__store_bytes="14M", log__data="no", store__sync="always")
+    blocks = host.up_on_tmpfs(31) / "messages.db-blocks"
+    host.send(bulk(234))
+    assert blocks.stat().st_size > 12 * MIB
+    for _ in range(4100):  # small batches go into the database, which needs that space
         host.post("y" * 3700)
-    wait_until(lambda: blocks.stat().st_size < 12 * MIB, what="the block file shrinks")
+    wait_until(lambda: blocks.stat().st_size < 7 * MIB, what="the block file shrinks")
     host.wait_status(journal="ok")

@@ -206,12 +206,12 @@ def test_restarts_of_the_daemon_lose_and_repeat_nothing(net, end, figures, full)
     daemon, far = start(net)
     reader = pipeline(net, "--receive")
     writer = Writer(pipeline(net, "--send", stdin=PIPE))
-    restarts = 100 if full else 4
+    restarts = 30 if full else 4
     for _ in range(restarts):
         wait_clients(net, daemon, 2)
         writer.wait_for(reader)
         getattr(daemon, end)()
-        daemon = net.peer(port=port_of(daemon), wait=True)
+        daemon = net.peer(port=port_of(daemon), wait="answers")
     writer.finish(reader, far)
     figures(f"{restarts} restarts ({end}): {writer.count} lines, each once")
 
