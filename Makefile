@@ -54,7 +54,7 @@ endif
 LDLIBS  += $(if $(EDIT),-Wl$(comma)--as-needed $(EDIT))
 # Other flags, other objects: what they were built with stands in a file that
 # is written only when that changes.
-FLAGS   := $(strip $(LINK) $(ALL_CFLAGS) $(UNIT_CFLAGS))
+FLAGS   := $(strip $(LINK) $(ALL_CFLAGS) $(PURE_CFLAGS) $(UNIT_CFLAGS))
 ifneq ($(strip $(file <$(BUILD)/flags)),$(FLAGS))
 $(shell mkdir -p $(BUILD))
 $(file >$(BUILD)/flags,$(FLAGS))
@@ -184,6 +184,8 @@ $(BUILD)/simulator/%.o: tests/sim/%.c Makefile $(BUILD)/flags
 	@mkdir -p $(@D)
 	@$(SAY) "  CC  $<"
 	@$(CC) $(ALL_CFLAGS) -Itests -MMD -MP -c -o $@ $<
+# PURE_CFLAGS= optimizes the code that simulations spend their time in.
+$(BASE) $(WIRE) $(CORE) $(SIM): ALL_CFLAGS += $(PURE_CFLAGS)
 # Tests of whole networks run in it.
 $(filter $(BUILD)/unit/core/network/%,$(TESTS)): $(BUILD)/unit/scenario.o $(filter-out %/main.o,$(SIM))
 $(BUILD)/sim: $(SIM) $(PURE)
@@ -252,7 +254,7 @@ $(BUILD)/fuzz/differ.so: tests/fuzz/differ.c $(BASE:$(BUILD)/%.o=src/%.c) $(WIRE
 	@mkdir -p $(@D)
 	@$(SAY) "  LD  $@"
 	@$(CC) $(filter-out -fsanitize=%,$(ALL_CFLAGS)) -shared -fPIC -o $@ $(filter %.c,$^) $(LDLIBS)
-replays: $(BUILD)/fuzz/differ.so $(FUZZ_TARGETS:%=$(BUILD)/fuzz/replay_%)
+replays: $(FUZZ_TARGETS:%=$(BUILD)/fuzz/replay_%)
 fuzzers: $(BUILD)/fuzz/differ.so $(FUZZ_TARGETS:%=$(BUILD)/fuzz/fuzz_%)
 
 # Fault injection: a seed and two peers in one process, whose system calls and

@@ -120,14 +120,17 @@ summary() {
 # build NAME CC SANITIZERS TARGET...: warnings are errors if prepare said so,
 # except for gcc with sanitizers, which change what it sees. The flags favor
 # compile time: -g1 is enough for stack traces, and optimizing the unit tests
-# takes longer than running them.
+# takes longer than running them. The build "quick" and those with sanitizers
+# optimize only the pure modules, where the tests spend their time.
 build() {
-	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3 level=-O2
+	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3
+	local flags='-O2 -g1' pure=
 	shift 3
-	[ -z "$sanitizers" ] || level=-O1
+	[ "$name" != quick ] || flags=-O0 pure=-O2
+	[ -z "$sanitizers" ] || flags='-O0 -g1' pure=-O1
 	[ "$cc$sanitizers" = "$cc" ] || [ "$cc" = clang ] || how=(WARN=-w)
 	run make -s -j"$(nproc)" BUILD="build/$name" BIN="build/$name/bin" \
-		CFLAGS="${CFLAGS-$level -g1 -pipe}" UNIT_CFLAGS=-O0 \
+		CFLAGS="${CFLAGS-$flags -pipe}" PURE_CFLAGS=$pure UNIT_CFLAGS=-O0 \
 		CC="$cc" SAN="$sanitizers" "${how[@]}" "$@"
 }
 
@@ -193,6 +196,8 @@ counted() {
 
 wrap=() # before every test
 
+runs_as_root() { [ "$("${wrap[@]}" id -u)" = 0 ]; }
+
 # processes NAME ARGUMENTS...: pytest, with the programs of that build. SIGINT to
 # timeout alone reaches pytest once, and pytest then stops its daemons.
 processes() {
@@ -221,8 +226,7 @@ with_hosts() {
 	# shellcheck disable=SC2016 # the inner shell expands it
 	local enter=(unshare --map-root-user --net sh -c
 		'PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec "$@"' sh)
-	if [ "$("${wrap[@]}" id -u)" != 0 ] &&
-		"${wrap[@]}" "${enter[@]}" true 2>/dev/null; then
+	if ! runs_as_root && "${wrap[@]}" "${enter[@]}" true 2>/dev/null; then
 		wrap+=("${enter[@]}")
 	fi
 	"$@"

@@ -2,14 +2,15 @@
 # Installs what is missing, builds, and passes all tests.
 #
 # usage: scripts/test.sh [--full]
-#   (quick)  a build with gcc; the unit tests, the kept fuzz inputs, simulated
-#            networks, and the process tests that are not marked slow, also with
-#            the latest release; at most 4 minutes on 2 cores
-#   --full   every test that is not a soak test: also the slow ones, all releases,
-#            the linters, the page in a browser, the address and undefined-behavior
-#            sanitizers of gcc and the thread sanitizer of clang; as root, the quick
-#            tests again as the user nobody; at most 30 minutes. If CI is set and
-#            the user is root, a skipped test fails.
+#   (quick)  a build with gcc; the unit tests, the kept fuzz inputs, some simulated
+#            networks, and the process tests that tests/quick.txt selects; about
+#            2 minutes on 2 cores
+#   --full   every test that is not a soak test, on an optimized build: all process
+#            tests, also with each release, the linters, the page in a browser, the
+#            address and undefined-behavior sanitizers of gcc and the thread
+#            sanitizer of clang; at most 28 minutes. If the user is root, most
+#            process tests run as the user nobody; if CI is set too, a skipped
+#            test fails.
 #
 # The soak tests are in scripts/soak.sh. Warnings are errors only with --full.
 # Every build has its own place, build/NAME, so bin/ and whatever runs from it
@@ -37,9 +38,9 @@ strict=()
 # The core is pure, modules and files depend one way; and the checks find a breach.
 checks() {
 	local check pids=()
-	for check in 'core.sh build/gcc' 'core.sh --self-test' \
+	for check in "core.sh build/$1" 'core.sh --self-test' \
 		'layers.sh' 'layers.sh --self-test' \
-		'cycles.py build/gcc' 'cycles.py --self-test'; do
+		"cycles.py build/$1" 'cycles.py --self-test'; do
 		# shellcheck disable=SC2086 # a name and its argument
 		scripts/check-$check </dev/null &
 		pids+=($!)
@@ -49,11 +50,18 @@ checks() {
 	done
 }
 
-# process_tests NAME MARKERS ARGUMENT...: the tests that the marker expression
-# selects; those that create network namespaces get a stage of their own.
+# process_tests NAME MARKERS FOLDER...: the tests that the marker expression
+# selects. Those that create network namespaces get a stage of their own if they
+# need a user namespace.
 process_tests() {
-	stage "$1" processes gcc -m "$2 and not hosts" "${@:3}"
-	stage "$1, several hosts" with_hosts processes gcc -m "$2 and hosts" "${@:3}"
+	local options=("${@:3}" -n "$WORKERS" "${strict[@]}")
+	if runs_as_root; then
+		stage "$1" processes gcc -m "$2" "${options[@]}"
+	else
+		stage "$1" processes gcc -m "($2) and not hosts" "${options[@]}"
+		stage "$1, several hosts" \
+			with_hosts processes gcc -m "($2) and hosts" "${options[@]}"
+	fi
 }
 
 # build_releases VERSION...: without the git history (status 3), the tests that
@@ -65,10 +73,11 @@ build_releases() {
 	done
 }
 
-# Saves the bytecode of the tests, which every worker would otherwise compile.
+# compile_tests NAME PATH...: saves the bytecode of these tests, which every worker
+# would otherwise compile.
 compile_tests() {
-	SEEDPEER_BIN=build/gcc/bin env -u PYTHONDONTWRITEBYTECODE "$python" -m pytest \
-		--collect-only -qq -p no:cacheprovider tests/{hostile,system,compat} >/dev/null ||
+	SEEDPEER_BIN=build/$1/bin env -u PYTHONDONTWRITEBYTECODE "$python" -m pytest \
+		--collect-only -qq -p no:cacheprovider "${@:2}" >/dev/null ||
 		echo 'failed; the process tests will say why'
 }
 
@@ -90,41 +99,36 @@ find_threaded() {
 # These stages only compute, and fill the time in which the others wait.
 queue_background() {
 	mapfile -t releases < <(scripts/released.sh --list)
-	background 'compile the process tests' compile_tests
-	background 'build the latest release' build_releases "${releases[-1]}"
-	background 'structure' checks
-	background 'simulated networks' simulated gcc --fixed
-	background 'simulated values' simulated gcc --values --fixed
-	[ $tier = --full ] || return 0
 	find_threaded
+	background 'structure' checks gcc
 	background 'build all releases' build_releases "${releases[@]}"
 	background 'build with gcc (asan)' \
 		build asan gcc address,undefined all unit replays
 	background 'build with clang (tsan)' build tsan clang thread \
 		all library-tests "${threaded[@]/gcc/tsan}"
 	background 'linters' scripts/lint.sh
-}
-
-quick() {
-	stage 'unit tests' unit gcc
-	stage 'kept fuzz inputs' replay gcc
-	await 'build the latest release'
-	process_tests 'process tests' 'not slow' tests/{hostile,system,compat} \
-		-n $WORKERS "${strict[@]}"
-}
-
-slow() {
-	stage 'nginx' unpack_nginx
-	await 'build all releases'
-	PATH=$PATH:$PWD/build/nginx/usr/sbin process_tests 'slow process tests' slow \
-		tests/{hostile,system,compat} -n $WORKERS "${strict[@]}"
+	background 'simulated networks' simulated gcc --fixed
+	background 'simulated values' simulated gcc --values --fixed
 }
 
 # Root passes every permission check, and so hides what fails for other users.
 unprivileged() {
 	stage 'unit tests (unprivileged)' unit gcc
-	process_tests 'process tests (unprivileged)' 'not slow' tests/{hostile,system} \
-		-n $WORKERS
+	process_tests 'process tests (unprivileged)' 'not slow and not root' \
+		tests/{hostile,system}
+}
+
+# The quick tests run both as root and as nobody, all others once.
+all_process_tests() {
+	local rest='slow or not slow'
+	if [ $EUID = 0 ]; then
+		as_nobody gcc unprivileged
+		rest='slow or root or quick'
+	fi
+	stage 'nginx' unpack_nginx
+	await 'build all releases'
+	PATH=$PATH:$PWD/build/nginx/usr/sbin \
+		process_tests 'process tests' "$rest" tests/{system,hostile,compat}
 }
 
 # sanitized NAME: those process tests that make many threads meet.
@@ -146,15 +150,33 @@ sanitizers() {
 	sanitized tsan
 }
 
-prepare $tier
-stage 'build with gcc' build gcc gcc '' all unit sim replays benchmarks
-queue_background
-quick
-[ $tier = --test ] || {
-	slow
-	[ $EUID != 0 ] || as_nobody gcc unprivileged
+quick() {
+	local files
+	mapfile -t files < <(sed '/^#/d; s|^|tests/|' tests/quick.txt)
+	stage 'build with gcc' build quick gcc '' all unit sim replays
+	background 'compile the process tests' compile_tests quick "${files[@]}"
+	background 'structure' checks quick
+	background 'simulated networks' simulated quick --from 1 6
+	background 'simulated values' simulated quick --values --from 1 3
+	stage 'unit tests' unit quick
+	stage 'kept fuzz inputs' replay quick
+	await 'compile the process tests'
+	stage 'process tests' processes quick -m quick "${files[@]}" -n "$WORKERS"
+}
+
+full() {
+	stage 'build with gcc' build gcc gcc '' \
+		all unit sim replays benchmarks build/gcc/fuzz/differ.so
+	queue_background
+	stage 'compile the process tests' compile_tests gcc tests/{hostile,system,compat}
+	stage 'unit tests' unit gcc
+	stage 'kept fuzz inputs' replay gcc
+	all_process_tests
 	stage 'the page in a browser' with_hosts processes gcc tests/browser "${strict[@]}"
 	sanitizers
 }
+
+prepare $tier
+if [ $tier = --full ]; then full; else quick; fi
 await
 summary

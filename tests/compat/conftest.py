@@ -1,12 +1,14 @@
 """Fixtures of the tests that compare this version with the releases."""
 
+from pathlib import Path
+
 import pytest
-from releases import VERSIONS, released, releases  # noqa: F401
+from releases import released, releases  # noqa: F401
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Marks the tests with any release but the latest as slow, because each has to be built."""
+    """Marks the tests of this folder as slow, because the releases have to be built."""
     for item in items:
-        if hasattr(item, "callspec") and item.callspec.params.get("released") in VERSIONS[:-1]:
+        if item.path.parent == Path(__file__).parent:
             item.add_marker(pytest.mark.slow)
