@@ -274,8 +274,9 @@ static enum err open_files(struct db *d, bool first)
 	if (e == ERR_OK)
 		e = db_open_blocks(d,
 				   *d->read_only != '\0' ? O_RDONLY : O_RDWR);
-	db_forget_files(d);
-	return e == ERR_OK ? db_watch_files(d) : e;
+	if (e == ERR_OK)
+		db_watch_opened_files(d);
+	return e;
 }
 
 static void disconnect(struct db *d)

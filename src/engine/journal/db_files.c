@@ -21,6 +21,7 @@
 #define RESERVE_MAX (UINT64_C(6) << 20) /* for a log, and other programs */
 #define XFS_STEP_BYTES (1U << 20)
 #define RESERVE_MIN (UINT64_C(512) << 10)
+#define INODE_REMOVED ((ino_t)-1) /* matches no file */
 
 /* From linux/fs.h and linux/magic.h, which a build with musl lacks. */
 #define FS_IOC_GETFLAGS _IOR('f', 1, long)
@@ -79,6 +80,19 @@ enum err db_watch_files(struct db *d)
 		       !file  ? "the file was removed or replaced"
 		       : !log ? "its -wal file was removed or truncated"
 			      : "its -blocks file was removed or truncated");
+}
+
+void db_watch_opened_files(struct db *d)
+{
+	bool writable = *d->read_only == '\0';
+
+	d->block_file = (struct file_mark){ 0 };
+	(void)db_watch_files(d);
+	/* SQLite has created both, and would go on writing to a removed one. */
+	if (writable && d->file.inode == 0)
+		d->file.inode = INODE_REMOVED;
+	if (writable && d->log.inode == 0)
+		d->log.inode = INODE_REMOVED;
 }
 
 void db_forget_files(struct db *d)

@@ -209,6 +209,9 @@ enum err db_load_values(struct db *d, db_reader *read, void *ctx);
 struct db_name db_name(const char *path, const char *suffix);
 /* Fails if a file was removed, replaced or truncated since the last call. */
 enum err db_watch_files(struct db *d);
+/* Notes the writes that were lost while SQLite opened the files. If a file was
+ * removed after that, the next db_watch_files fails. */
+void db_watch_opened_files(struct db *d);
 bool db_is_successor(const struct db *d);
 void db_forget_files(struct db *d);
 uint64_t db_free_space(const struct db *d);
