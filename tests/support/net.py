@@ -33,6 +33,7 @@ SLOW = float(os.environ.get("SEEDPEER_SLOW", "1"))
 BIN = Path(os.environ.get("SEEDPEER_BIN", "bin")).resolve()
 SEED, PEER = str(BIN / "seed"), str(BIN / "peer")
 DEADLINE = 30  # seconds for something that must happen; a wait that succeeds costs nothing
+SHORTEST_DEADLINE = 5
 
 LOG_LINE = re.compile(r"^(?P<time>\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z) "
                       r"(?P<way>in |out|-- ) (?P<rest>\S.*)$")
@@ -65,6 +66,7 @@ class Patience:
 
 def wait_until(condition, seconds=DEADLINE, what=""):
     """Waits until condition() is true and returns what it returned."""
+    assert seconds >= SHORTEST_DEADLINE, "a stalled machine would miss this deadline"
     patience = Patience(seconds)
     while True:
         last = condition()
@@ -137,15 +139,22 @@ def plain(text):
     return ANSI.sub("", text)
 
 
-def registrations(log_path):
-    """The lines with which the runs of a peer ended their first round with the seeds."""
-    text = log_path.read_text(errors="replace") if log_path.is_file() else ""
-    return set(re.findall(r"^.* --  registered .*\n", plain(text), re.M))
+def text_from_now(path):
+    """Returns a function that reads what has been appended to the log since this call."""
+    start = path.stat().st_size if path.is_file() else 0
+
+    def read():
+        with contextlib.suppress(FileNotFoundError), open(path, "rb") as log:
+            log.seek(start)
+            return plain(log.read().decode(errors="replace"))
+        return ""
+    return read
 
 
 def environment(more=None):
     """Ours without the variables that would configure a daemon, and `more`."""
-    out = {k: v for k, v in os.environ.items() if not k.startswith(("SEEDPEER_", "SUDO_"))}
+    out = {k: v for k, v in os.environ.items()
+           if not k.startswith(("SEEDPEER_", "SUDO_", "PYTHONUNBUFFERED"))}
     return {**out, **(more or {})}
 
 
@@ -421,13 +430,13 @@ class Net:
         if logs:
             argv += ["--log-dir", "logs"]
         log_path = self.directory / "logs" / "clients" / f"output_{port}.log"
-        earlier = registrations(log_path)
+        new_log = text_from_now(log_path)
         p = self.start(argv + list(options), f"peer-{port}", **how)
         p.address, p.log_path = address, log_path
         if wait:
             self.wait_answer(p)
         if wait is True:
-            wait_until(lambda: registrations(log_path) - earlier, what=f"{p.name} has registered")
+            wait_until(lambda: " --  registered " in new_log(), what=f"{p.name} has registered")
         return p
 
     def peers(self, n, *options, **how):
