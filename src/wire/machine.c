@@ -1,6 +1,7 @@
 #include "wire/machine.h"
 
 #include <stdio.h>
+#include <string.h>
 
 struct machine_key machine_key(const char *name)
 {
@@ -58,11 +59,15 @@ struct record machines_total(struct bytes records)
 	return (struct record){ 0 };
 }
 
+/* Compares keys and reads only a match: a round calls this for each machine. */
 bool machine_find(struct bytes records, const char *name,
 		  struct member_record *out)
 {
-	while (machine_next(&records, out))
-		if (about_compare_names(out->about, name) == 0)
+	size_t n = strcspn(name, " ");
+
+	for (struct record r; record_next(&records, &r);)
+		if (r.key.n == n + 1 && memcmp(r.key.at + 1, name, n) == 0 &&
+		    machine_next(&r.encoded, out))
 			return true;
 	return false;
 }
