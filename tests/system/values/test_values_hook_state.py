@@ -84,8 +84,10 @@ def test_marks_that_need_several_commits_are_all_saved(net):
     host.restart()
     host.wait_status(hooks_run=0, values_waiting=0)
     release = hold(host)
-    with host.power_loss_after():
-        assert host.ask("--to", str(host.port), "rerun") == [{"keys": len(keys)}]
+    with host.disk("volatile"), host.disk("slow", 50):
+        # It fails, and may be repeated, if all syncs together take 4 s.
+        assert wait_until(lambda: host.ask("--to", "rerun")) == [{"keys": len(keys)}]
+        host.lose_power()
     release()
     host.up().wait_status(values_waiting=0)
     assert sorted(host.runs()) == sorted([*keys, *keys])
