@@ -98,7 +98,7 @@ def test_no_machine_confirms_for_the_previous_owner_of_its_address(net, server, 
         device.process.send_signal(signal.SIGSTOP)
     else:
         device = undialable(net, server, other.listen)
-    asked = Command(server, True, "put", "k", "1", "--confirm", "--all", "--json", "--wait=1m")
+    asked = Command(server, True, "put", "k", "1", "--confirm", "--all", "--json", "--wait=15")
     wait_until(asked.rows, 30, "the round has begun")
     device.process.kill()
     other.up(wait=False)

@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from build_helpers import ROOT, make, once
+from build_helpers import ROOT, debian_packages, make, once
 from net import environment, wait_until
 
 pytestmark = once
@@ -81,9 +81,9 @@ def test_the_examples_work_after_make_install(net, seed, stage, tmp_path):
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("dpkg-shlibdeps"), reason="no dpkg-shlibdeps here")
 def test_the_examples_work_from_the_debian_packages(net, seed, stage, tmp_path):
-    make(tmp_path, "deb")
+    packages = debian_packages(tmp_path)
     for name in "seedpeer", "libseedpeer0", "libseedpeer-dev", "python3-seedpeer":
-        deb, = (tmp_path / "build/packages").glob(f"{name}_*.deb")
+        deb, = packages.glob(f"{name}_*.deb")
         subprocess.run(["dpkg-deb", "-x", deb, stage], check=True)
     run_examples(net, stage, variables(stage))
 

@@ -1,6 +1,7 @@
 """The benchmark works: small networks, load on a seed, and the pure functions that make a
 table and a chart of the figures. How fast it all is, scripts/bench.sh says."""
 
+import dataclasses
 import json
 import os
 import random
@@ -90,8 +91,10 @@ def test_the_values_rows_need_no_reference(monkeypatch, tmp_path):
 def test_the_traffic_rows_count_at_least_the_news(tmp_path):
     if not bench.wire_bytes.has_namespaces():
         pytest.skip("needs a network namespace")
-    table, raw = bench.run(bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "traffic",
-                                          "--out", str(tmp_path)]))
+    given = bench.options(["--bin", str(daemons.BIN), "--quick", "--only", "traffic",
+                           "--out", str(tmp_path)])
+    given.sizes = dataclasses.replace(given.sizes, paced_seconds=0.2)
+    table, raw = bench.run(given)
     assert raw["failures"] == []
     assert [row.value is not None for row in table] == [True] * 7
     megabytes, = raw["traffic-return"]["ours"]

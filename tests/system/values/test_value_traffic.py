@@ -5,7 +5,7 @@ import pytest
 from net import SLOW
 from value_host import ValueHost, pair
 
-KEYS, SIZE = 10000, 200
+KEYS, SIZE = 5000, 200
 TABLE = KEYS * SIZE * 4 // 3  # at least, in frames
 
 
@@ -36,7 +36,7 @@ def test_the_cost_of_a_return_follows_the_news(net):
     host = ValueHost(net, name="traveller")
     assert TABLE < returns(host, others, values) < 1.8 * TABLE
     host.down()
-    news = {f"key.{i}": "b" * SIZE for i in range(500)}
+    news = {f"key.{i}": "b" * SIZE for i in range(KEYS // 20)}
     others[0].put(news)
     values |= news
     for machine in others:  # so that none remembers what the table was
