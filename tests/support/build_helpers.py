@@ -1,5 +1,6 @@
 """Helpers for the tests of the build and the installation; split from test_packaging.py."""
 
+import fcntl
 import os
 import shlex
 import subprocess
@@ -29,3 +30,18 @@ def make(tmp_path, *words, **variables):
                           timeout=500 * SLOW, env=daemons.environment())
     assert done.returncode == 0, done.stdout
     return done.stdout
+
+
+def debian_packages(tmp_path):
+    """Returns the folder with the packages, which the tests of one run build only once. They are
+    not optimized, because that takes minutes."""
+    shared = tmp_path.parents["PYTEST_XDIST_WORKER" in os.environ] / "debian"
+    shared.mkdir(exist_ok=True)
+    with open(shared / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (shared / "done").exists():
+            (shared / "cc").write_text(f'exec {shlex.join(CC)} "$@" -O0 -g0 -U_FORTIFY_SOURCE\n')
+            printed = make(shared, "deb", CC=f"sh {shared}/cc").splitlines()[0]
+            assert Path(printed) in shared.glob("build/packages/seedpeer_*.deb"), printed
+            (shared / "done").touch()
+    return shared / "build/packages"
