@@ -13,6 +13,7 @@ import hosts
 import pytest
 from bad_days_fleet import NAMES, SEEDS, Machine
 from deploy_fleet import DEPLOY, Outcome
+from deploy_operator import family
 from local_host import KEY, LocalHost
 from net import BIN, PEER, SLOW, wait_until
 
@@ -136,11 +137,6 @@ def proc_file(pid, name):
         return Path(f"/proc/{pid}/{name}").read_text()
     except (FileNotFoundError, ProcessLookupError):
         return ""
-
-
-def family(pid):
-    children = proc_file(pid, f"task/{pid}/children").split()
-    return [pid, *(member for child in children for member in family(child))]
 
 
 def cpu_seconds(process):

@@ -4,6 +4,7 @@ import contextlib
 import os
 import signal
 import subprocess
+from pathlib import Path
 
 from deploy_fleet import Fleet, Outcome
 from net import SLOW, wait_until
@@ -15,13 +16,25 @@ def finish(process):
     return Outcome(subprocess.CompletedProcess([], status, process.out(), process.err().encode()))
 
 
+def children(pid):
+    found = []
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        for task in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                found += Path(f"/proc/{pid}/task/{task}/children").read_text().split()
+    return list(map(int, found))
+
+
+def family(pid):
+    return [pid, *(member for child in children(pid) for member in family(child))]
+
+
 def signal_family(pid, number):
     """Signals a process and its descendants. Each is stopped first, so that it starts no more."""
     with contextlib.suppress(ProcessLookupError):
         os.kill(pid, signal.SIGSTOP)
-        children = subprocess.run(["ps", "-o", "pid=", "--ppid", str(pid)], capture_output=True)
-        for child in children.stdout.split():
-            signal_family(int(child), number)
+        for child in children(pid):
+            signal_family(child, number)
         os.kill(pid, number)
 
 

@@ -7,8 +7,8 @@ import shutil
 import time
 
 from deploy_fleet import Fleet
-from deploy_operator import finish
-from exclusion_crashes import family, has_ended
+from deploy_operator import family, finish
+from exclusion_crashes import has_ended
 from fixtures import preloaded
 from net import SLOW, wait_until
 

@@ -5,10 +5,9 @@ import contextlib
 import os
 import shutil
 import signal
-import subprocess
 from pathlib import Path
 
-from deploy_operator import finish
+from deploy_operator import family, finish
 from exclusion import Site
 from fixtures import preloaded
 from net import wait_until
@@ -20,11 +19,6 @@ STORIES = {"command": ("alpha", "command"), "seed": ("alpha", "keeper"),
 # The values of CRASH_FAULT. A frozen process keeps its lock, so nobody tidies up for it.
 FAULTS = {"none": "none", "kill": "kill", "power": "stop", "error": "error"}
 RENAME = "retire"  # its name in the trace
-
-
-def family(pid):
-    children = subprocess.run(["ps", "-o", "pid=", "--ppid", str(pid)], capture_output=True)
-    return [pid, *(member for child in children.stdout.split() for member in family(int(child)))]
 
 
 def has_ended(pid):

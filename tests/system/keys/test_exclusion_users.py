@@ -8,8 +8,8 @@ import tempfile
 from pathlib import Path
 
 import pytest
+from deploy_operator import family
 from exclusion import Site
-from exclusion_crashes import family
 from machine_helpers import AS_NOBODY, NOBODY, needs_root
 from net import BIN, wait_until
 
