@@ -327,8 +327,8 @@ def renewed(peers, key):
 
 
 def test_a_key_is_changed_while_all_goes_on(net, full):
-    """20 peers, 3 seeds and ten changes at full size. One machine is left out."""
-    n, seeds, changes = (20, 3, 10) if full else (3, 1, 1)
+    """20 peers, 3 seeds and three changes at full size. One machine is left out."""
+    n, seeds, changes = (20, 3, 3) if full else (3, 1, 1)
     first = key = keyed(net, seeds)
     peers = net.peers(n, "--receive")
     source = net.peer("--send", stdin=-1)

@@ -74,6 +74,8 @@ def test_daemons_survive_a_reload_with_each_number_at_its_limits(net):
         for daemon in daemons:
             assert daemon.status(), change
         accepted += any(d.log_has("changed:.* {}.{}".format(*change)) for d in daemons)
+        for daemon in daemons:
+            os.truncate(daemon.log_path, 0)  # reading it again each time would take long
     assert accepted > 80  # the others contradict a default, or need a restart
 
 

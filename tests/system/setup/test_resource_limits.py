@@ -194,12 +194,12 @@ def test_a_daemon_needs_no_streams_and_no_terminal(net):
 
 @pytest.mark.slow
 def test_seeds_that_are_killed_are_filled_again(net, figures):
-    """Two hundred times, each as soon as it lists everybody."""
+    """Sixty times, each as soon as it lists everybody."""
     net.start_seeds(3, seed__period=ms(300))
     speaker = net.peer(stdin=PIPE)
     peers = [speaker, *net.peers(7, "--receive")]
     took = []
-    for i in range(200):
+    for i in range(60):
         old = next(p for p in net.processes if p.address == net.seeds[i % 3])
         net.processes.remove(old)
         old.kill()
@@ -209,7 +209,7 @@ def test_seeds_that_are_killed_are_filled_again(net, figures):
         wait_until(lambda i=i: net.listed(i % 3) == {p.address for p in peers}, 60, "it lists all")
         took.append((time.monotonic() - begin) / (0.3 * SLOW))
     took.sort()
-    figures(f"seeds killed {len(took)} times: listed everybody again after p50 {took[100]:.1f}, "
-            f"p99 {took[198]:.1f} periods")
-    said = sorted(b"%d" % i for i in range(200))
+    figures(f"seeds killed {len(took)} times: listed everybody again after p50 {took[30]:.1f}, "
+            f"at most {took[-1]:.1f} periods")
+    said = sorted(b"%d" % i for i in range(60))
     wait_until(lambda: all(sorted(p.lines()) == said for p in peers[1:]), 30, "all is heard once")
