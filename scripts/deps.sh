@@ -6,10 +6,10 @@
 #   --test   also what scripts/test.sh needs: cmocka, pytest, mandoc, ip and nft
 #            for networks of its own
 #   --full   and what its --full needs: clang, the runtimes of the sanitizers,
-#            the linters, curl, jq, git, age, openssl, zsh; on Debian musl-gcc, a
-#            browser, node, locales, dpkg-dev
-#   --soak   and what scripts/soak.sh needs: llvm-cov, venv, mkfs for ext4, XFS and
-#            btrfs; on Debian debootstrap
+#            the linters, curl, jq, git, age, openssl, zsh, mkfs.btrfs; on Debian
+#            musl-gcc, a browser, node, locales, dpkg-dev
+#   --soak   and what scripts/soak.sh needs: llvm-cov, venv, mkfs for ext4 and XFS;
+#            on Debian debootstrap
 #   --bench  also what scripts/bench.sh cannot do without: python3
 #   --lint   also what scripts/lint.sh needs: clang-tidy, shellcheck, flake8, mypy
 #            and eslint, and the headers of cmocka, for the unit tests
@@ -79,6 +79,7 @@ git           git                         git                      git          
 age           age                         age                      age                     age
 openssl       openssl                     openssl                  openssl                 openssl
 zsh           zsh                         zsh                      zsh                     zsh
+mkfs.btrfs    btrfs-progs                 btrfs-progs              btrfs-progs             btrfs-progs
 node          nodejs                      -                        -                       -
 locales       locales                     -                        -                       -
 dpkg-source   dpkg-dev                    -                        -                       -
@@ -88,7 +89,6 @@ llvm-cov      llvm                        llvm                     llvm         
 venv          python3-venv                python3                  python3                 python
 mkfs.ext4     e2fsprogs                   e2fsprogs                e2fsprogs               e2fsprogs
 mkfs.xfs      xfsprogs                    xfsprogs                 xfsprogs                xfsprogs
-mkfs.btrfs    btrfs-progs                 btrfs-progs              btrfs-progs             btrfs-progs
 debootstrap   debootstrap                 -                        -                       -
 '
 
