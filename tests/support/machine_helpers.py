@@ -1,13 +1,12 @@
 """Helpers for the tests of known machines and their verdicts."""
 
 import json
-import os
 
 import pytest
 from journal_host import JournalHost
 from net import wait_until
 
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="switches users")
+needs_root = pytest.mark.root
 NOBODY = 65534
 AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
 

@@ -75,7 +75,7 @@ def wait_until(condition, seconds=DEADLINE, what=""):
         if patience.over():
             raise AssertionError(f"not within {seconds * SLOW:g} s: {what or condition}; "
                                  f"last seen {last!r}")
-        time.sleep(0.02)
+        time.sleep(min(0.01 + (time.monotonic() - patience.start) / 10, 0.1))
 
 
 @contextlib.contextmanager
@@ -326,6 +326,7 @@ class Process:
 
 
 def take_terminal(fd):
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # a background job inherits SIG_IGN
     os.setsid()
     fcntl.ioctl(fd, termios.TIOCSCTTY, 0)
 

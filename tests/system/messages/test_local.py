@@ -281,8 +281,6 @@ def test_a_key_change_does_not_concern_the_pipelines(net):
 @pytest.fixture
 def public():
     """A directory that other users can enter, with a copy of the program."""
-    if os.geteuid() != 0:
-        pytest.skip("only root can be other users")
     with tempfile.TemporaryDirectory() as name:
         os.chmod(name, 0o755)
         shutil.copy(PEER, name)
@@ -292,6 +290,7 @@ def public():
 @pytest.mark.parametrize("clients, mode, admitted", [
     ("auto", 0o2750, ["member"]), ("user", 0o2750, []), ("group", 0o2700, ["member"]),
     ("all", 0o700, ["member", "stranger"])])
+@pytest.mark.root
 def test_the_socket_admits_users_that_cannot_read_the_key(public, net, clients, mode, admitted):
     group = grp.getgrnam("users").gr_gid
     (public / "run").mkdir()

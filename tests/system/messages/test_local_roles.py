@@ -297,14 +297,13 @@ def test_one_common_key_is_enough_during_a_rotation(local, far, of_daemon, of_cl
 
 @pytest.fixture
 def home_of_nobody():
-    if os.geteuid() != 0:
-        pytest.skip("only root can be other users")
     with tempfile.TemporaryDirectory(dir="/tmp") as name:
         os.chown(name, NOBODY, NOBODY)
         yield Path(name)
 
 
 @pytest.mark.parametrize("owns_key", [True, False])
+@pytest.mark.root
 def test_another_users_daemon_is_used_only_if_it_owns_the_key(home_of_nobody, net, local, far,
                                                               owns_key):
     home = home_of_nobody
@@ -335,6 +334,7 @@ def allow_by_acl(directory, uid):
 @pytest.mark.parametrize("setup, status", [
     ("group", 0), ("supplementary-group", 0), ("acl", 0), ("symbolic-link", 0),
     ("other-group", 1), ("acl-of-another-user", 1), ("shared-control-directory", 1)])
+@pytest.mark.root
 def test_a_client_trusts_the_daemon_that_may_enter_the_keys_directory(home_of_nobody, net, local,
                                                                       setup, status):
     """The daemon has a copy of the key, so that it also starts where it may not enter."""

@@ -3,7 +3,6 @@ and the shortcuts for a flood."""
 
 import ctypes.util
 import errno
-import os
 import re
 import select
 import shutil
@@ -332,7 +331,7 @@ def has_fast_aes():
 
 
 @pytest.mark.sanitize
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can see the maps of a daemon with a key")
+@pytest.mark.root  # to see the maps of a daemon with a key
 def test_libcrypto_takes_over_during_a_large_burst(net):
     def loaded():
         return ["libcrypto" in Path(f"/proc/{machine.process.pid}/maps").read_text()

@@ -106,9 +106,8 @@ def idle_stream(api, path, half_closed=False):
 
 
 def server_socket(api, sock):
-    """Returns a function that tells whether the daemon still has its end of the connection."""
-    if os.geteuid() != 0:
-        pytest.skip("only root can see the descriptors of a daemon that has a key")
+    """Returns a function that tells whether the daemon still has its end of the connection.
+    Only root can see the descriptors of a daemon that has a key."""
     ports = [f"{address[1]:04X}" for address in (sock.getpeername(), sock.getsockname())]
     rows = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
     inode = next(row[9] for row in rows if [end[-4:] for end in row[1:3]] == ports)
@@ -135,6 +134,7 @@ def test_a_half_closed_client_keeps_its_streams(api):
 
 
 @pytest.mark.sanitize
+@pytest.mark.root
 def test_an_idle_stream_that_is_closed_ends_before_the_next_heartbeat(net, clock):
     net.start_seeds(1)
     api = ApiHost(net)
@@ -148,6 +148,7 @@ def test_an_idle_stream_that_is_closed_ends_before_the_next_heartbeat(net, clock
 
 
 @pytest.mark.slow
+@pytest.mark.root
 def test_a_half_closed_stream_without_heartbeats_ends_when_it_is_closed(net):
     net.set_up(1)  # no seed runs, so the table of values stays incomplete
     api = ApiHost(net).up()

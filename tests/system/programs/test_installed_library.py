@@ -88,7 +88,7 @@ def test_the_examples_work_from_the_debian_packages(net, seed, stage, tmp_path):
     run_examples(net, stage, variables(stage))
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can be other users")
+@pytest.mark.root
 def test_the_group_of_the_service_publishes_without_the_key(net, stage, tmp_path):
     """The daemon runs with the installed configuration, and the modes of its unit."""
     make(tmp_path, "install", DESTDIR=stage, PREFIX="/usr")

@@ -139,7 +139,7 @@ def test_require_signed_needs_an_identity(net):
         wait_until(lambda key=key: key in peer.log_text())
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="switches users")
+@pytest.mark.root
 @pytest.mark.parametrize("who", ["user", "group"])
 def test_the_daemon_relays_for_its_group(net, who):
     with tempfile.TemporaryDirectory(dir="/tmp") as home:

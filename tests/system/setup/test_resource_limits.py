@@ -60,7 +60,8 @@ def test_without_descriptors_links_stay_and_callers_are_served_later(net):
 # --- out of threads ----------------------------------------------------------
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root, setpriv")
+@pytest.mark.root
+@pytest.mark.skipif(not shutil.which("setpriv"), reason="needs setpriv")
 @pytest.mark.skipif(SLOW > 1, reason="a sanitizer has threads of its own")
 def test_a_user_with_few_threads_has_a_daemon_that_says_so_or_lives(net):
     """RLIMIT_NPROC, which does not bind root."""

@@ -26,7 +26,7 @@ esac
 """
 HOSTS = "127.0.1.1 own\n10.77.0.1 alpha\n10.77.0.2 beta\n10.77.0.3 gamma\n10.77.0.4 delta\n"
 runs_doctor = pytest.mark.skipif(
-    os.geteuid() != 0 or Path("/proc/self/setgroups").read_text() == "deny\n",
+    Path("/proc/self/setgroups").read_text() == "deny\n",
     reason="switching to the user seedpeer needs root")
 
 
@@ -128,6 +128,7 @@ def test_a_repeated_setup_restarts_only_what_runs_on_older_files(net):
         assert machine.calls[1::2] == ["restart seed@node1", "start peer@any"]
 
 
+@pytest.mark.root
 @runs_doctor
 def test_a_join_that_changes_the_key_restarts_the_services(net):
     machine, other = Machine(net, "m", "10.77.0.1"), Machine(net, "n", "10.77.0.1")
@@ -143,6 +144,7 @@ def test_a_join_that_changes_the_key_restarts_the_services(net):
         assert (machine.files / "key").read_bytes() in source.join()
 
 
+@pytest.mark.root
 @runs_doctor
 def test_a_single_seed_advertises_neither_nat_nor_a_bridge(net):
     machine = Machine(net, "m", "10.0.2.15", docker0="172.17.0.1", lan="10.77.0.1", wg="10.79.0.1")
@@ -169,6 +171,7 @@ def test_listen_chooses_among_several_addresses(net):
     assert "\nlisten = 10.78.0.1:4000\n" in machine.config()
 
 
+@pytest.mark.root
 @runs_doctor
 def test_check_and_doctor_read_the_files_of_the_units(net):
     machine = Machine(net, "m", "10.77.0.1")
@@ -188,6 +191,7 @@ def test_check_and_doctor_read_the_files_of_the_units(net):
     assert "/run/nosuch" in machine.run(PEER, "--check", status=78)
 
 
+@pytest.mark.root
 @runs_doctor
 def test_check_as_root_refuses_a_drop_in_that_the_service_cannot_read(net):
     machine = Machine(net, "m", "10.77.0.1")
