@@ -711,7 +711,7 @@ def test_a_long_message_is_cut_in_the_log(net):
 
 def test_a_peer_with_a_prompt_writes_to_bin_clients_in_the_current_directory(net):
     net.start_seeds(1)
-    peer = net.peer(wait=True, logs=False)
+    peer = net.peer(wait="answers", logs=False)
     port = client.split_address(peer.address)[1]
     log = net.directory / "bin" / "clients" / f"output_{port}.log"
     wait_until(log.exists)
