@@ -1,5 +1,5 @@
-/* Removes a file at the moment at which SQLite opens it, for LD_PRELOAD. A
- * symbolic link in the working directory names the file, and is used once:
+/* Removes a file at the moment at which it is opened to write, for LD_PRELOAD.
+ * A symbolic link in the working directory has its base name, and is used once:
  *
  *   remove.before   the file goes just before it is opened
  *   remove.after    the file goes just after it was opened */
@@ -15,25 +15,36 @@
 
 static void remove_if_named(const char *link, const char *path)
 {
+	const char *slash = strrchr(path, '/');
 	char named[PATH_MAX] = "";
 
-	if (readlink(link, named, sizeof named - 1) > 0 &&
-	    strcmp(named, path) == 0 && unlink(path) == 0)
+	if (slash != NULL && readlink(link, named, sizeof named - 1) > 0 &&
+	    strcmp(named, slash + 1) == 0 && unlink(path) == 0)
 		(void)unlink(link);
 }
 
-int open64(const char *path, int flags, ...)
+static int open_and_remove(const char *path, int flags, mode_t mode)
 {
-	va_list arguments;
-	mode_t mode;
 	int fd;
 
-	va_start(arguments, flags);
-	mode = va_arg(arguments, mode_t);
-	va_end(arguments);
+	if ((flags & O_ACCMODE) == O_RDONLY)
+		return openat(AT_FDCWD, path, flags | O_LARGEFILE, mode);
 	remove_if_named("remove.before", path);
 	fd = openat(AT_FDCWD, path, flags | O_LARGEFILE, mode);
 	if (fd >= 0)
 		remove_if_named("remove.after", path);
 	return fd;
 }
+
+int open(const char *file, int oflag, ...)
+{
+	va_list arguments;
+	mode_t mode;
+
+	va_start(arguments, oflag);
+	mode = va_arg(arguments, mode_t);
+	va_end(arguments);
+	return open_and_remove(file, oflag, mode);
+}
+
+int open64(const char *file, int oflag, ...) __attribute__((alias("open")));

@@ -20,8 +20,10 @@
 static const char layout[] = "PRAGMA page_size = 4096;"
 			     "PRAGMA auto_vacuum = INCREMENTAL";
 
+/* Reading user_version opens the log of a file that was in another mode. */
 #define SETTINGS                                \
 	"PRAGMA journal_mode = WAL;"            \
+	"PRAGMA user_version;"                  \
 	"PRAGMA synchronous = NORMAL;"          \
 	"PRAGMA journal_size_limit = 20000000;" \
 	"PRAGMA temp_store = MEMORY;"

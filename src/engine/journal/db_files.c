@@ -82,17 +82,28 @@ enum err db_watch_files(struct db *d)
 			      : "its -blocks file was removed or truncated");
 }
 
+/* For a file that is open: if it is missing, it was removed, and writes to it
+ * would be lost. */
+static void require_file(struct file_mark *mark)
+{
+	if (mark->inode == 0)
+		mark->inode = INODE_REMOVED;
+}
+
 void db_watch_opened_files(struct db *d)
 {
-	bool writable = *d->read_only == '\0';
+	struct stat name;
 
 	d->block_file = (struct file_mark){ 0 };
 	(void)db_watch_files(d);
-	/* SQLite has created both, and would go on writing to a removed one. */
-	if (writable && d->file.inode == 0)
-		d->file.inode = INODE_REMOVED;
-	if (writable && d->log.inode == 0)
-		d->log.inode = INODE_REMOVED;
+	if (*d->read_only != '\0')
+		return;
+	require_file(&d->file);
+	/* SQLite keeps the log beside the target of a symbolic link. */
+	if (lstat(d->in_use, &name) != 0 || !S_ISLNK(name.st_mode))
+		require_file(&d->log);
+	if (d->blocks.fd >= 0)
+		require_file(&d->block_file);
 }
 
 void db_forget_files(struct db *d)
@@ -199,7 +210,9 @@ bool db_create_blocks(struct db *d)
 	if (blocks_open(&d->blocks, name.s, O_RDWR | O_CREAT) != ERR_OK)
 		return false;
 	db_limit_preallocation(d->blocks.fd);
-	return follow_file(name.s, &d->block_file, -1) && sync_directory(d);
+	(void)follow_file(name.s, &d->block_file, -1);
+	require_file(&d->block_file);
+	return sync_directory(d);
 }
 
 static bool move(const char *from, const char *to)

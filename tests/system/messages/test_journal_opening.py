@@ -1,9 +1,10 @@
-"""Files of the journal that are removed while the daemon opens them."""
+"""The daemon notices a file that is removed while it opens it, and raises no false alarm."""
 
 import pytest
 from fixtures import preloaded
-from journal_host import JournalHost
+from journal_host import JournalHost, bulk
 from net import wait_until
+from value_host import ValueHost
 
 
 @pytest.fixture
@@ -19,7 +20,7 @@ def machine(net):
 def remove_when_opened(host, name, moment):
     """Returns a function that waits until the file was removed."""
     order = host.directory / f"remove.{moment}"
-    order.symlink_to(host.journal.with_name(name).resolve())
+    order.symlink_to(name)
     return lambda: wait_until(lambda: not order.is_symlink(), what=f"{name} is removed")
 
 
@@ -43,3 +44,41 @@ def test_a_file_that_is_removed_during_recovery_is_written_again(machine, name, 
     machine.send(["after"])
     machine.process.kill()
     machine.up().expect(["before", "retried", "after"])
+
+
+@pytest.mark.parametrize("exists", [False, True], ids=["created", "opened"])
+def test_a_block_file_that_is_removed_at_once_is_written_again(machine, exists):
+    earlier, later = bulk(3 * exists, prefix="earlier"), bulk(3)
+    machine.send(earlier)
+    machine.down()
+    assert machine.blocks.exists() == exists
+    wait_removed = remove_when_opened(machine, machine.blocks.name, "after")
+    machine.up().send(later)
+    wait_removed()
+    machine.process.kill()
+    machine.up().expect(["before", *earlier, *later])
+
+
+def link_to_another_directory(host):
+    elsewhere = host.directory / "elsewhere"
+    elsewhere.mkdir()
+    for path in host.journal.parent.glob("values.db*"):
+        path.rename(elsewhere / path.name)
+    host.journal.symlink_to(elsewhere / host.journal.name)
+
+
+def leave_wal_mode(host):
+    host.sql("PRAGMA journal_mode = DELETE")
+
+
+@pytest.mark.parametrize("change", [link_to_another_directory, leave_wal_mode])
+def test_a_file_without_a_log_beside_it_is_written(net, change):
+    net.start_seeds(1)
+    host = ValueHost(net).up()
+    host.put({"a": "1"})
+    host.down()
+    change(host)
+    host.up().put({"b": "2"})
+    assert "was removed" not in host.process.synced_log()
+    host.process.kill()
+    assert host.up().lookup("ab") == {"a": "1", "b": "2"}
