@@ -80,4 +80,6 @@ TEST_WITH(deferred_messages_are_committed_before_a_later_one, set_up, tear_down)
 	assert_int_equal(publish(true), 2);
 	assert_int_equal(publish(true), 2);
 	assert_int_equal(publish(false), 5);
+	assert_int_equal(publish(true), 5);
+	assert_int_equal(publish(false), 7);
 }
