@@ -26,8 +26,9 @@ struct trace {
 	const struct picture *picture;
 	struct arrived *v; /* sorted by hops */
 	size_t n;
-	size_t asked; /* peers that answered the Look */
-	size_t old;   /* peers that are too old for Look */
+	size_t asked;  /* peers that answered the Look */
+	size_t old;    /* peers that are too old for Look */
+	size_t silent; /* peers whose answer is late */
 };
 
 /* Builds the trace. Returns false when out of memory; otherwise the caller

@@ -86,8 +86,11 @@ bool trace_make(struct trace *t, const struct picture *p)
 	if (t->v == NULL)
 		return false;
 	for (size_t i = 0; i < p->peer_count; i++) {
-		const struct msg_view *v = picture_view(&p->peers[i].target);
+		const struct target *peer = &p->peers[i].target;
+		const struct msg_view *v = picture_view(peer);
 
+		if (peer->last == NULL || answer_is_silence(peer->last))
+			t->silent++;
 		if (v == NULL)
 			continue;
 		if (v->version[0] == '\0')
@@ -129,7 +132,10 @@ void print_trace_json(const struct trace *t, struct buf *out)
 			buf_fmt(out, ",\"name\":\"%s\"", about.name);
 		buf_char(out, '}');
 	}
-	buf_fmt(out, "],\"asked\":%zu}", t->asked);
+	buf_fmt(out, "],\"asked\":%zu", t->asked);
+	if (t->silent > 0)
+		buf_fmt(out, ",\"silent\":%zu", t->silent);
+	buf_char(out, '}');
 }
 
 /* --- a tree ----------------------------------------------------------- */
@@ -169,6 +175,8 @@ void print_trace_tree(const struct trace *t, struct buf *out)
 	buf_fmt(out, "%zu of %zu peers have it", t->n, t->asked + t->old);
 	if (t->old > 0)
 		buf_fmt(out, "; %zu of an older version cannot tell", t->old);
+	if (t->silent > 0)
+		buf_fmt(out, "; %zu more did not answer", t->silent);
 	buf_char(out, '\n');
 	for (size_t i = 0; i < t->n; i++)
 		if (t->v[i].parent == i)

@@ -11,7 +11,8 @@ from pathlib import Path
 import client
 import pytest
 from http_helpers import get, web
-from net import PEER, SLOW, free_port, wait_until
+from net import PEER, SLOW, free_port, wait_until, within
+from timers import PATIENT, SlowClock
 
 
 def answer(process, path, pending=(202,)):
@@ -187,12 +188,16 @@ def test_the_page_has_only_relative_addresses_and_so_works_behind_a_proxy():
 
 def test_slow_readers_hold_up_nobody(net, eight):
     where = client.split_address(web(eight[0]))
+    request = b"GET /map.js HTTP/1.1\r\nHost: x\r\n\r\n"
     with contextlib.ExitStack() as open_ones:
-        for _ in range(100):
-            s = open_ones.enter_context(socket.create_connection(where, 30 * SLOW))
-            s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
-            with contextlib.suppress(OSError):  # the oldest were evicted
-                s.sendall(b"GET /map.js HTTP/1.1\r\nHost: x\r\n\r\n")
+        with within(4):  # the server closes an idle connection after 5 s
+            # A whole answer may fit into the kernel's buffer, so some do not finish asking.
+            for sent in [request, request[:-2]] * 75:
+                s = open_ones.enter_context(socket.create_connection(where, 30 * SLOW))
+                s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
+                with contextlib.suppress(OSError):  # the oldest were evicted
+                    s.sendall(sent)
+            assert get(eight[0], "/map")[0] in (200, 202)
         wait_until(lambda: len(draw(eight[0])[0]) == 8)
 
 
@@ -254,14 +259,12 @@ def rows(text):
 
 @pytest.mark.sanitize
 def test_the_command_line_prints_the_way_of_messages(net, eight):
-    def whole_trees():
-        """A trace leaves out a peer that has not answered within a second."""
-        done = net.run(PEER, "-c", str(net.config), "--trace", input=b"one\ntwo\n")
-        before, *trees = re.split(r"\d of \d peers have it\n", done.stdout.decode())
-        assert (done.returncode, before, len(trees)) == (0, "", 2), done.stdout + done.stderr
-        return done.stdout.count(b"9 of 9 peers") == 2 and trees
-
-    for seq, tree in enumerate(wait_until(whole_trees), 1):
+    clock = SlowClock(net)
+    with clock.slowed():  # a peer has one second to answer
+        done = net.run(PEER, "-c", str(net.config), "--trace", input=b"one\ntwo\n", env=clock.env)
+    before, *trees = done.stdout.decode().split("9 of 9 peers have it\n")
+    assert (done.returncode, before, len(trees)) == (0, "", 2), done.stdout + done.stderr
+    for seq, tree in enumerate(trees, 1):
         above = []
         for depth, address, hops in rows(tree):
             assert depth == hops
@@ -272,6 +275,20 @@ def test_the_command_line_prints_the_way_of_messages(net, eight):
                     rf"Message {re.escape(above[-2])} origin={re.escape(above[0])} seq={seq} "
                     rf"hops={hops} "))
         assert {p.address for p in eight} < {address for _, address, _ in rows(tree)}
+
+
+def test_a_trace_counts_the_peers_that_do_not_answer(net):
+    net.start_seeds(1)
+    asked, stopped = net.peers(2, settings=PATIENT, wait=True)
+    ask = [PEER, "-c", str(net.config), "--to", asked.address.rpartition(":")[2]]
+    assert net.run(*ask, "send", "hello").returncode == 0
+    short = re.search(r"\b[0-9a-f]{12}\b", net.run(*ask, "messages").stdout.decode())[0]
+    stopped.send_signal(signal.SIGSTOP)
+    done = net.run(*ask, "trace", short)
+    assert done.returncode == 0
+    assert done.stdout.startswith(b"1 of 1 peers have it; 1 more did not answer\n")
+    found = json.loads(net.run(*ask, "--json", "trace", short).stdout)
+    assert (found["asked"], found["silent"]) == (1, 1)
 
 
 def test_an_old_message_is_traced_by_its_id(net, eight):
