@@ -56,7 +56,6 @@ class Day:
 
     keys = 10_000  # in the table of a machine that returns
     return_seconds = STEP_SECONDS
-    is_timed = True  # return_seconds is checked
     extra_copies = 0
     extra_value_copies = 0
     interrupts = False
@@ -202,7 +201,11 @@ class SlowLink(Day, name="slow_link"):
 
 
 class SlowUplink(Day, name="slow_uplink"):
-    keys, return_seconds, slow = 40_000, 30, True
+    keys, slow = 40_000, True
+
+    @property
+    def return_seconds(self):
+        return 10 + self.keys / 2000  # for the changes, and to compare the tables
 
     def spoil(self):
         self.hosts.limit_line(self.edge.number, "8mbit", "128kbit")
@@ -560,7 +563,7 @@ def catch_up(day, table, has_table):
     day.begin()
     day.budget += len(table) * COMPARE_BYTES_PER_KEY
     day.allow(len(changes) * RECORD_BYTES + len(site) + len(message), VALUE_COPIES)
-    with within(day.return_seconds) if day.is_timed else contextlib.nullcontext():
+    with within(day.return_seconds):
         day.boot(day.edge)
         day.wait(lambda: has_table({**table, **changes}) and day.edge.get("app.site") == site,
                  "edge has all values")

@@ -203,11 +203,11 @@ class Trial:
         data = self.plan.randbytes(self.plan.choice(SIZES))
         return self.plan.choice([data, data.hex().encode()[:len(data)]])  # text is compressible
 
-    def run(self, uploads):
-        """Makes up for uploads that a busy machine has failed."""
+    def run(self, uploads, spare):
+        """A quarter of the uploads must succeed. Spare ones make up for chance in a short run."""
         kinds, data, counts = [], b"", self.counts
         while counts["uploads"] < uploads or counts["uploads with status 0"] < uploads / 4:
-            assert counts["uploads"] < 2 * uploads, "too few uploads succeed"
+            assert counts["uploads"] < uploads + spare, "too few uploads succeed"
             kinds = kinds or self.plan.sample(
                 [self.kill, self.kill, self.cut, self.fill, self.flip, None, None], 7)
             name, deletes = self.plan.choice(NAMES), self.plan.random() < 0.2
@@ -274,12 +274,12 @@ class Trial:
         wait_until(lambda: not any(map(used_bytes, self.machines)), 10, "no old content is open")
 
 
-def run_trial(net, uploads, default_seed, released=None):
+def run_trial(net, uploads, default_seed, released=None, spare=0):
     """Returns a summary of the run. One machine runs the release, if one is given."""
     seed = int(os.environ.get("SEED", default_seed))
     print(f"SEED={seed}")
     with bad_days_fleet.network(net) as network, contextlib.ExitStack() as cleanup:
         trial = Trial(net, network, seed, cleanup, released)
-        trial.run(uploads)
+        trial.run(uploads, spare)
         trial.check_end()
     return f"SEED={seed}: " + ", ".join(f"{n} {what}" for what, n in sorted(trial.counts.items()))

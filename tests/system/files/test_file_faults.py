@@ -7,4 +7,4 @@ from file_faults import run_trial
 @pytest.mark.slow
 @pytest.mark.hosts
 def test_uploads_under_faults(net, figures):
-    figures(run_trial(net, 16, default_seed=1))
+    figures(run_trial(net, 16, default_seed=1, spare=16))

@@ -21,7 +21,7 @@ from net import (LOG_LINE, PEER, SEED, SLOW, free_port, has_ipv6, holds, ms,
 from timers import DIALED, PATIENT, SlowClock
 
 T = 30 * SLOW  # for one answer
-STOP_SECONDS = 7  # R15 promises 2; the rest is for a machine that stalls
+STOP_SECONDS = 4.5  # R15 promises 2; the rest is for a machine that stalls
 
 
 def wait_listed(net, peer):
@@ -239,7 +239,7 @@ def test_a_neighbor_is_told_bye(net):
 
 @pytest.mark.sanitize
 def test_a_peer_under_load_leaves_within_two_seconds(net):
-    net.start_seeds(3)
+    net.start_seeds(3, seed__verify_retry="1h")
     peers = net.peers(3, "--receive", wait=True)
     sender = net.peer("--send", stdin=subprocess.PIPE, expect=None)
     stop = threading.Event()
@@ -254,10 +254,11 @@ def test_a_peer_under_load_leaves_within_two_seconds(net):
     pumping.start()
     try:
         wait_until(lambda: all(p.out_path.stat().st_size > 100_000 for p in peers))
-        assert peers[0].ends(seconds=STOP_SECONDS) == 0
+        with within(STOP_SECONDS):
+            assert peers[0].ends() == 0
         wait_until(lambda: net.gone(peers[0].address))
-        sender.send_signal(signal.SIGTERM)
-        assert sender.wait() in (0, 1)
+        with within(STOP_SECONDS):
+            assert sender.ends() in (0, 1)
     finally:
         stop.set()
         sender.kill()
@@ -329,7 +330,8 @@ def test_a_peer_leaves_though_seeds_and_neighbors_hang(net):
     fake.mute = True
     for p in seeds + peers[1:]:
         p.send_signal(signal.SIGSTOP)
-    assert peers[0].ends(seconds=STOP_SECONDS) == 0
+    with within(STOP_SECONDS):
+        assert peers[0].ends() == 0
 
 
 def test_a_second_signal_ends_at_once(net, slow_clock):
@@ -530,7 +532,8 @@ def test_a_stdin_that_has_nothing_after_all_does_not_hold_up_the_stop(net, termi
     termios.tcsetattr(t.master, termios.TCSANOW, how)
     t.type("x")
     t.wait("x$")
-    assert t.process.ends(seconds=STOP_SECONDS) == 0  # the read would return after 25 s
+    with within(STOP_SECONDS):  # the read would return after 25 s
+        assert t.process.ends() == 0
 
 
 def test_on_a_terminal_there_is_a_menu_and_a_prompt(net, terminal):

@@ -21,7 +21,7 @@ CELLS = [
     ("new_machine", "five_years_old"),
     ("new_machine", "last_release"),
 ]
-test_cell = make_test(CELLS, keys=10_000, is_timed=False)
+test_cell = make_test(CELLS, keys=10_000)
 
 
 def test_the_sample_has_every_row_and_column():

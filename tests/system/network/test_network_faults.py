@@ -60,7 +60,7 @@ def cut_and_heal(net, town, peers, chance, cut):
     wait_until(passed(chance.uniform(0, 15 / FAST)))
     town.heal()
     healed = time.monotonic()
-    wait_until(lambda: net.connected(peers), 60, f"one component after {cut}")
+    wait_until(lambda: net.connected(peers), 5 * PERIOD / SLOW, f"one component after {cut}")
     return time.monotonic() - healed
 
 
@@ -183,10 +183,11 @@ def deaths(seeds):
     return sum(s.status()["deaths_confirmed"] for s in seeds)
 
 
-def check_bad_road(net, figures, n, rate, seconds, spoil, least_ms=0):
-    """Messages flow on a bad road, and all have arrived once when it has healed. The road is
-    really bad: packets were lost, or nothing came in less than least_ms. Latencies and removals
-    depend on chance; tests/unit/core/network/test_stalls.c bounds them."""
+def check_bad_road(net, figures, n, rate, seconds, spoil, least_ms=0, is_severe=False):
+    """Everything arrives once on a bad road, and nobody is believed dead. The road is really bad:
+    packets were lost, or nothing came in less than least_ms. On a severe one both depend on
+    chance, so it heals after a minute without success, and removals are only reported.
+    tests/unit/core/network/test_stalls.c bounds the latencies."""
     with Town(net, n, {"gossip.lost_after": "1h"}) as town:
         seeds = town.seeds()
         peers = town.peers(n, publishers=(0, 1, 2))
@@ -194,6 +195,10 @@ def check_bad_road(net, figures, n, rate, seconds, spoil, least_ms=0):
         publishers = Publishers(peers[:3], rate / 3)
         wait_until(passed(seconds), seconds + 30)
         wait_until(lambda: all(map(town.ears.count, peers)), 60, "everybody has heard something")
+        sent, is_overdue = publishers.quiet(), passed(60)
+        wait_until(lambda: town.ears.has_all(sent) or is_severe and is_overdue(), 120,
+                   "everybody has heard everything on the bad road")
+        how += "" if town.ears.has_all(sent) else ", healed before all had arrived"
         dropped = town.dropped()
         town.heal()
         said = town.told_all(publishers, 120)
@@ -203,7 +208,7 @@ def check_bad_road(net, figures, n, rate, seconds, spoil, least_ms=0):
                 f"0 twice, p50 {p50:.0f} ms, p99 {p99:.0f} ms, most {max(late):.0f} ms, "
                 f"{deaths(seeds)} removals")
         assert min(late) >= least_ms if least_ms else dropped > 10
-        assert dropped or deaths(seeds) == 0, "somebody was believed dead who was not"
+        assert is_severe or deaths(seeds) == 0, "somebody was believed dead who was not"
 
 
 def losing(percent):
@@ -241,7 +246,7 @@ def test_nothing_is_lost_where_packets_come_late_and_out_of_order(net, figures):
 def test_twenty_seconds_of_losses(net, figures, percent):
     """At 30 %, links time out, and the seeds verify about a dozen reports. One verification in 400
     gets no connection in its 7 s (R14), because each of its six attempts loses a packet."""
-    check_bad_road(net, figures, 12, 60, 20, losing(percent))
+    check_bad_road(net, figures, 12, 60, 20, losing(percent), is_severe=percent > 5)
 
 
 @pytest.mark.slow

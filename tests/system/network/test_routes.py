@@ -17,6 +17,7 @@ import pytest
 from net import PEER, SLOW, ms, wait_until
 from relayed import machine, start_seeds, tell
 from routers import all_answer, shops
+from timers import SlowClock
 
 pytestmark = pytest.mark.slow
 
@@ -128,11 +129,14 @@ def relayed_bytes(servers):
     return seed_total(servers, "relay_bytes")
 
 
-def answer_directly(servers):
-    """A caller also tries the seeds if a member takes 250 ms to answer, so this may be false."""
-    before = relayed_bytes(servers)
-    return (all_answer(servers[0], 3) and b"through a seed" not in servers[0].run("doctor").stdout
-            and relayed_bytes(servers) == before)
+def check_direct_answers(net, servers):
+    """A caller also tries the seeds if a member takes 250 ms to answer, so its clock is slow."""
+    before, clock = relayed_bytes(servers), SlowClock(net)
+    with clock.slowed():
+        done = servers[0].run("query", "ping", "--all", "--expect=3", env=clock.env)
+        assert done.returncode == 0, done.stderr
+        assert b"through a seed" not in servers[0].run("doctor", env=clock.env).stdout
+    assert relayed_bytes(servers) == before
 
 
 def start(servers, tills):
@@ -148,7 +152,7 @@ def start(servers, tills):
 @pytest.mark.sanitize
 def test_a_shop_reaches_servers_whose_port_is_closed_to_it(net):
     with shops(net, 1, 1) as (network, servers, (till,)):
-        wait_until(lambda: answer_directly(servers))
+        check_direct_answers(net, servers)
         network.drop(f"ip saddr {network.address(3)} tcp dport 4000")
         start(servers, [till])
         data = os.urandom(100_000)

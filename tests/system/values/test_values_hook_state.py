@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 from deadlines import run_into_deadline
-from net import wait_until
+from net import passed, wait_until
 from rollout_helpers import hold
 from value_host import WITH_HOOK, pair, single
 
@@ -84,9 +84,14 @@ def test_marks_that_need_several_commits_are_all_saved(net):
     host.restart()
     host.wait_status(hooks_run=0, values_waiting=0)
     release = hold(host)
+
+    def rerun():
+        """It gives up, and may be repeated, if all syncs together take 4 s."""
+        is_overdue, done = passed(4), host.run("--json", "--to", "rerun")
+        assert done.returncode == 0 or (done.returncode == 69 and is_overdue()), done.stderr
+        return done.returncode == 0 and json.loads(done.stdout)
     with host.disk("volatile"), host.disk("slow", 50):
-        # It fails, and may be repeated, if all syncs together take 4 s.
-        assert wait_until(lambda: host.ask("--to", "rerun")) == [{"keys": len(keys)}]
+        assert wait_until(rerun) == {"keys": len(keys)}
         host.lose_power()
     release()
     host.up().wait_status(values_waiting=0)
