@@ -216,6 +216,7 @@ for differences in EXPECTED.values():
 EXPECTED["0.8.0"] = {}
 
 # These are skipped: they would contact hosts that are not theirs, hang, or pass only by chance.
+# From 0.8.0 on, the tests with these names are right, and run.
 NOT_RUN = {
     "test_doctor.py::"
     "test_two_networks_are_told_from_two_samples_of_a_large_one_and_clocks_compared":
@@ -244,12 +245,19 @@ def expected(config):
 
 
 def name_of(test):
-    return test.nodeid.split("system/", 1)[-1]
+    """Omits the folders, which differ between releases."""
+    path, separator, rest = test.nodeid.partition("::")
+    return os.path.basename(path) + separator + rest
+
+
+def not_run(config):
+    version = tuple(map(int, config.getoption("release").split(".")))
+    return NOT_RUN if version < (0, 8, 0) else {}
 
 
 def pytest_collection_modifyitems(config, items):
     for item in items:
-        if reason := NOT_RUN.get(name_of(item)):
+        if reason := not_run(config).get(name_of(item)):
             item.add_marker(pytest.mark.skip(reason=reason))
         elif reason := expected(config).get(name_of(item)):
             item.add_marker(pytest.mark.xfail(reason=reason))
