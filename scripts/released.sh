@@ -30,7 +30,7 @@ fi
 version=${1-}
 commit=$(releases | awk -v version="$version" '$1 == version { print $2 }')
 if [ $# != 1 ] || [ -z "$commit" ]; then
-	echo "usage: scripts/released.sh $(releases | cut -d' ' -f1 | paste -sd'|')" >&2
+	echo "usage: scripts/released.sh $(releases | cut -d' ' -f1 | paste -sd'|')|--list|--latest" >&2
 	exit 2
 fi
 source=$PWD/build/released/$version

@@ -8,7 +8,7 @@
 #          another series, in which daemons write values; --machines: of
 #          a third, in which known machines restart
 #        scripts/sim-sweep.sh [--values | --machines] --fixed
-#          always the same few, for scripts/test.sh; under 40 s
+#          always the same few, for scripts/test.sh --full; under 40 s
 #
 # What happens in a scenario depends on nothing but its number. SIM names the
 # simulator; without it build/sim is made. One line each: number, verdict, key
