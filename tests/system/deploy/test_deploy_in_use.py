@@ -20,6 +20,7 @@ from machine_helpers import needs_root
 from net import PEER, wait_until
 
 pytestmark = pytest.mark.slow
+UNIQUE = f"app-{os.getpid()}"
 
 
 @pytest.fixture
@@ -46,6 +47,12 @@ def rows_of(source, copy):
         return [n for n, in db.execute("select n from t")]
 
 
+def mounted_target(solo, **settings):
+    """An agent examines the mounts of all processes, and recognizes replaced content by the name
+    of its target. The agents of other tests must not take these mounts for their own."""
+    return solo.target(UNIQUE, path=solo.app, **settings)
+
+
 @contextlib.contextmanager
 def container(solo, source, view):
     process = solo.net.start(["unshare", "-m", "sh", "-ec", f"mount --bind {source} {view}; "
@@ -60,7 +67,7 @@ def container(solo, source, view):
 @pytest.mark.parametrize("part", ["", "page"])
 def test_a_mount_of_the_old_content_fails_the_release(solo, part):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "a view", page="")
-    target = solo.target("app", timeout=1)
+    target = mounted_target(solo, timeout=1)
     solo.applies(target, site)
     with container(solo, solo.app / part, f"'{view / part}'"):
         for source in folder(site, page="2"), "--remove":
@@ -74,11 +81,11 @@ def test_a_mount_of_the_old_content_fails_the_release(solo, part):
 @pytest.mark.parametrize("work", ["true", "touch log"])
 def test_a_container_that_keeps_the_failed_content_is_not_restored(solo, work):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
-    solo.applies(solo.target("app", reload="true", timeout=SHORT_TIMEOUT), site)
+    solo.applies(mounted_target(solo, reload="true", timeout=SHORT_TIMEOUT), site)
     start = (f"cd {solo.app}; {work}; cd /; "
              f"unshare -m sh -c 'mount --bind {solo.app} {view}; echo $$ >{view}.pid; "
              f"exec sleep 99' & until [ -s {view}.pid ]; do sleep 0.05; done; false")
-    error = solo.send(solo.target("app", reload=start), folder(site, page="2"))["a"]["error"]
+    error = solo.send(mounted_target(solo, reload=start), folder(site, page="2"))["a"]["error"]
     os.kill(int(view.with_suffix(".pid").read_text()), signal.SIGKILL)
     assert "restart its container" in error and error.endswith("; NOT restored")
 
@@ -86,13 +93,13 @@ def test_a_container_that_keeps_the_failed_content_is_not_restored(solo, work):
 @needs_root
 def test_a_process_in_a_chroot_hides_no_mount_of_its_namespace(solo):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
-    solo.applies(solo.target("app"), site)
+    solo.applies(mounted_target(solo), site)
     script = f"import os\nif os.fork(): os.chroot('{site}'); print(1, flush=True)\nos.read(0, 1)"
     jail = solo.net.start(["unshare", "-m", "sh", "-ec", f'mount --bind {solo.app} {view}; '
                            'exec "$0" -c "$1"', sys.executable, script], "jail",
                           stdin=subprocess.PIPE)
     wait_until(jail.out)
-    assert "mounted" in solo.fails(solo.target("app", timeout=1), folder(site, page="2"))
+    assert "mounted" in solo.fails(mounted_target(solo, timeout=1), folder(site, page="2"))
     jail.popen.stdin.close()
     assert jail.wait(30) == 0
 
@@ -100,12 +107,12 @@ def test_a_process_in_a_chroot_hides_no_mount_of_its_namespace(solo):
 @pytest.mark.hosts
 def test_harmless_mounts_do_not(solo):
     site, view = folder(solo.work / "site", page="1"), folder(solo.work / "view")
-    solo.applies(solo.target("app"), site)
-    namesake = folder(folder(solo.work / ".seedpeer-app") / "app")
+    solo.applies(mounted_target(solo), site)
+    namesake = folder(folder(solo.work / f".seedpeer-{UNIQUE}") / "app")
     with container(solo, solo.app, solo.app), container(solo, namesake, view):
-        solo.applies(solo.target("app", timeout=1), folder(site, page="2"))
+        solo.applies(mounted_target(solo, timeout=1), folder(site, page="2"))
     with container(solo, solo.app, view) as seen:
-        solo.applies(solo.target("app", keep="data", timeout=1), folder(site, page="3"))
+        solo.applies(mounted_target(solo, keep="data", timeout=1), folder(site, page="3"))
         assert (seen / "page").read_text() == "3"
 
 
