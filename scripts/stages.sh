@@ -120,17 +120,23 @@ summary() {
 # build NAME CC SANITIZERS TARGET...: warnings are errors if prepare said so,
 # except for gcc with sanitizers, which change what it sees. The flags favor
 # compile time: -g1 is enough for stack traces, and optimizing the unit tests
-# takes longer than running them. The build "quick" and those with sanitizers
-# optimize only the pure modules, where the tests spend their time.
+# takes longer than running them. Two builds optimize only the pure modules, where
+# the tests spend their time. With ASan, static linking halves the time to start.
 build() {
 	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3
-	local flags='-O2 -g1' pure=
+	local flags='-O2 -g1' pure='' unit=-O0
 	shift 3
-	[ "$name" != quick ] || flags=-O0 pure=-O2
-	[ -z "$sanitizers" ] || flags='-O0 -g1' pure=-O1
 	[ "$cc$sanitizers" = "$cc" ] || [ "$cc" = clang ] || how=(WARN=-w)
+	case $name in
+	quick) flags=-O0 pure=-O2 ;;
+	tsan) flags='-O0 -g1' pure=-O1 ;;
+	asan)
+		flags='-O1 -g1' unit='-O0 -fno-sanitize=undefined'
+		how+=('LDFLAGS=-no-pie -static-libasan -static-libubsan')
+		;;
+	esac
 	run make -s -j"$(nproc)" BUILD="build/$name" BIN="build/$name/bin" \
-		CFLAGS="${CFLAGS-$flags -pipe}" PURE_CFLAGS=$pure UNIT_CFLAGS=-O0 \
+		CFLAGS="${CFLAGS-$flags -pipe}" PURE_CFLAGS=$pure UNIT_CFLAGS="$unit" \
 		CC="$cc" SAN="$sanitizers" "${how[@]}" "$@"
 }
 
@@ -240,7 +246,8 @@ as_nobody() {
 	shift
 	public_copy=$(mktemp -d /tmp/seedpeer.XXXXXX)
 	# Not ./*: the top directory is where the README has users put their key.
-	cp -R --parents ./*.md LICENSE Makefile config.ini \
+	# The timestamps keep the saved bytecode valid.
+	cp -R --preserve=timestamps --parents ./*.md LICENSE Makefile config.ini \
 		docs include packaging scripts src tests \
 		build/"$name"/{bin,bench,unit} "$public_copy"
 	chmod -R a+rX "$public_copy"

@@ -118,13 +118,17 @@ unprivileged() {
 		tests/{hostile,system}
 }
 
-# The quick tests run both as root and as nobody, all others once.
-all_process_tests() {
+# Under root, the quick tests run both as root and as nobody, and all others once.
+# The unit tests run as root with ASan.
+plain_tests() {
 	local rest='slow or not slow'
 	if [ $EUID = 0 ]; then
 		as_nobody gcc unprivileged
 		rest='slow or root or quick'
+	else
+		stage 'unit tests' unit gcc
 	fi
+	stage 'the page in a browser' with_hosts processes gcc tests/browser "${strict[@]}"
 	stage 'nginx' unpack_nginx
 	await 'build all releases'
 	PATH=$PATH:$PWD/build/nginx/usr/sbin \
@@ -169,10 +173,8 @@ full() {
 		all unit sim replays benchmarks build/gcc/fuzz/differ.so
 	queue_background
 	stage 'compile the process tests' compile_tests gcc tests/{hostile,system,compat}
-	stage 'unit tests' unit gcc
 	stage 'kept fuzz inputs' replay gcc
-	all_process_tests
-	stage 'the page in a browser' with_hosts processes gcc tests/browser "${strict[@]}"
+	plain_tests
 	sanitizers
 }
 

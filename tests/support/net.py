@@ -75,7 +75,7 @@ def wait_until(condition, seconds=DEADLINE, what=""):
         if patience.over():
             raise AssertionError(f"not within {seconds * SLOW:g} s: {what or condition}; "
                                  f"last seen {last!r}")
-        time.sleep(min(0.01 + (time.monotonic() - patience.start) / 10, 0.1))
+        time.sleep(min(0.01 + (time.monotonic() - patience.start) / 10, 0.3))
 
 
 @contextlib.contextmanager
