@@ -132,7 +132,7 @@ build() {
 	tsan) flags='-O0 -g1' pure=-O1 ;;
 	asan)
 		flags='-O1 -g1' unit='-O0 -fno-sanitize=undefined'
-		how+=('LDFLAGS=-no-pie -static-libasan -static-libubsan')
+		how+=('LDFLAGS=-no-pie -rdynamic -static-libasan -static-libubsan')
 		;;
 	esac
 	run make -s -j"$(nproc)" BUILD="build/$name" BIN="build/$name/bin" \
@@ -247,7 +247,7 @@ as_nobody() {
 	public_copy=$(mktemp -d /tmp/seedpeer.XXXXXX)
 	# Not ./*: the top directory is where the README has users put their key.
 	# The timestamps keep the saved bytecode valid.
-	cp -R --preserve=timestamps --parents ./*.md LICENSE Makefile config.ini \
+	cp -R --preserve=timestamps --parents ./*.md LICENSE Makefile clean.sh config.ini \
 		docs include packaging scripts src tests \
 		build/"$name"/{bin,bench,unit} "$public_copy"
 	chmod -R a+rX "$public_copy"
