@@ -111,7 +111,7 @@ static size_t follow_locked(struct map *m, const struct msg_look *what)
 	return oldest;
 }
 
-/* Writes the trace. Sets *all if every peer that can tell has the message. */
+/* Writes the trace. Sets *all if every peer has the message, or cannot tell. */
 static enum err put_trace(const struct shown *s, bool json, struct buf *out,
 			  bool *all)
 {
@@ -120,7 +120,7 @@ static enum err put_trace(const struct shown *s, bool json, struct buf *out,
 
 	if (!trace_make(&t, s->picture))
 		return ERR_NOMEM;
-	*all = t.n == t.asked;
+	*all = t.n == t.asked && t.silent == 0;
 	if (t.n == 0)
 		e = ERR_NOT_FOUND;
 	else
