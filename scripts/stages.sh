@@ -117,6 +117,10 @@ summary() {
 
 # --- the stages; a build is named by its directory under build/
 
+has_static_sanitizers() {
+	[ -f "$(gcc -print-file-name=libasan.a)" ] && [ -f "$(gcc -print-file-name=libubsan.a)" ]
+}
+
 # build NAME CC SANITIZERS TARGET...: warnings are errors if prepare said so,
 # except for gcc with sanitizers, which change what it sees. The flags favor
 # compile time: -g1 is enough for stack traces, and optimizing the unit tests
@@ -124,19 +128,20 @@ summary() {
 # the tests spend their time. With ASan, static linking halves the time to start.
 build() {
 	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3
-	local flags='-O2 -g1' pure='' unit=-O0
+	local flags='-O2 -g1' pure=''
 	shift 3
 	[ "$cc$sanitizers" = "$cc" ] || [ "$cc" = clang ] || how=(WARN=-w)
 	case $name in
 	quick) flags=-O0 pure=-O2 ;;
 	tsan) flags='-O0 -g1' pure=-O1 ;;
 	asan)
-		flags='-O1 -g1' unit='-O0 -fno-sanitize=undefined'
-		how+=('LDFLAGS=-no-pie -rdynamic -static-libasan -static-libubsan')
+		flags='-O1 -g1'
+		! has_static_sanitizers ||
+			how+=('LDFLAGS=-no-pie -rdynamic -static-libasan -static-libubsan')
 		;;
 	esac
 	run make -s -j"$(nproc)" BUILD="build/$name" BIN="build/$name/bin" \
-		CFLAGS="${CFLAGS-$flags -pipe}" PURE_CFLAGS=$pure UNIT_CFLAGS="$unit" \
+		CFLAGS="${CFLAGS-$flags -pipe}" PURE_CFLAGS=$pure UNIT_CFLAGS=-O0 \
 		CC="$cc" SAN="$sanitizers" "${how[@]}" "$@"
 }
 
