@@ -2,7 +2,8 @@
  * A symbolic link in the working directory has its base name, and is used once:
  *
  *   remove.before   the file goes just before it is opened
- *   remove.after    the file goes just after it was opened */
+ *   remove.after    the file goes just after it was opened
+ *   remove.logged   the file goes just after its -wal file was opened */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -10,6 +11,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -25,6 +27,8 @@ static void remove_if_named(const char *link, const char *path)
 
 static int open_and_remove(const char *path, int flags, mode_t mode)
 {
+	const char *suffix = strrchr(path, '-');
+	char database[PATH_MAX] = "";
 	int fd;
 
 	if ((flags & O_ACCMODE) == O_RDONLY)
@@ -33,6 +37,11 @@ static int open_and_remove(const char *path, int flags, mode_t mode)
 	fd = openat(AT_FDCWD, path, flags | O_LARGEFILE, mode);
 	if (fd >= 0)
 		remove_if_named("remove.after", path);
+	if (fd >= 0 && suffix != NULL && strcmp(suffix, "-wal") == 0) {
+		snprintf(database, sizeof database, "%.*s",
+			 (int)(suffix - path), path);
+		remove_if_named("remove.logged", database);
+	}
 	return fd;
 }
 

@@ -34,8 +34,9 @@ def test_a_log_that_is_removed_at_the_start_is_written_again(machine):
     machine.up().expect(["before", "after"])
 
 
-@pytest.mark.parametrize("moment", ["before", "after"])
-@pytest.mark.parametrize("name", ["messages.db", "messages.db-wal"])
+@pytest.mark.parametrize("name, moment", [
+    ("messages.db", "after"), ("messages.db", "logged"),
+    ("messages.db-wal", "before"), ("messages.db-wal", "after")])
 def test_a_file_that_is_removed_during_recovery_is_written_again(machine, name, moment):
     wait_removed = remove_when_opened(machine, name, moment)
     with machine.disk("write"):
