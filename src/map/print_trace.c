@@ -89,10 +89,11 @@ bool trace_make(struct trace *t, const struct picture *p)
 		const struct target *peer = &p->peers[i].target;
 		const struct msg_view *v = picture_view(peer);
 
-		if (peer->last == NULL || answer_is_silence(peer->last))
-			t->silent++;
-		if (v == NULL)
+		if (v == NULL) {
+			if (peer->last == NULL || answer_is_silence(peer->last))
+				t->silent++;
 			continue;
+		}
 		if (v->version[0] == '\0')
 			t->old++;
 		else
