@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from tiers import QUICK_FILES
 
 ROOT = Path(__file__).parents[3]
 
@@ -19,6 +20,12 @@ def test_a_script_names_every_file_with_tests():
     assert len(files) > 50
     assert [path for path in files if str(path) not in soak and
             not (path.parts[1] in folders and path.name.startswith("test_"))] == []
+
+
+def test_the_quick_files_exist_and_cover_every_subject():
+    assert [path for path in QUICK_FILES if not path.is_file()] == []
+    subjects = {path.parent for path in ROOT.glob("tests/system/*/test_*.py")}
+    assert subjects <= {path.parent for path in QUICK_FILES}
 
 
 @pytest.mark.parametrize("options, status", [([], 0), (["--no-skips"], 1)])
