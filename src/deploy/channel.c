@@ -1,7 +1,9 @@
 #include "deploy/channel.h"
 
+#include <errno.h>
 #include <sys/socket.h>
 #include <sys/time.h>
+#include <unistd.h>
 
 union control {
 	struct cmsghdr header;
@@ -21,6 +23,23 @@ bool channel_pair(int type, int ends[2])
 	setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
 	setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
 	return true;
+}
+
+/* A read with a timeout fails with EINTR when a stopped process continues. */
+static ssize_t read_again(void *fd, char *bytes, size_t size)
+{
+	ssize_t n;
+
+	do
+		n = read(*(int *)fd, bytes, size);
+	while (n < 0 && errno == EINTR);
+	return n;
+}
+
+FILE *channel_reader(int *fd)
+{
+	return allocated(fopencookie(
+		fd, "r", (cookie_io_functions_t){ .read = read_again }));
 }
 
 bool channel_reply(int channel, const struct reply *reply, int fd)

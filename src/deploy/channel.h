@@ -7,6 +7,8 @@
 #include "deploy/pure/question.h"
 #include "deploy/pure/report.h"
 
+#include <stdio.h>
+
 enum { REQUEST_INSPECT, REQUEST_ADMIT, REQUEST_INSTALL, REQUEST_ANSWER };
 
 /* This and the content are all that the root process takes from the courier. */
@@ -47,6 +49,8 @@ struct keeper_reply {
 /* Creates a pair of sockets. The first is for the root process, whose calls on
  * it fail after 30 seconds without progress. */
 bool channel_pair(int type, int ends[2]);
+/* Returns a stream that reads from *fd. Closing it leaves the socket open. */
+FILE *channel_reader(int *fd);
 /* Sends a reply, with a descriptor unless that is -1. */
 bool channel_reply(int channel, const struct reply *reply, int fd);
 bool channel_receive(int channel, struct reply *reply, int *fd);

@@ -31,11 +31,12 @@ static bool receive(int channel, FILE *copy, const struct sum *content)
 		return FAIL("%m");
 	channel_reply(channel, &request, ends[1]);
 	close(ends[1]);
-	in = allocated(fdopen(ends[0], "r"));
+	in = channel_reader(&ends[0]);
 	ok = archive_copy(in, copy, content);
 	if (!ok && ferror(in))
 		error_set("the agent's second process has stalled");
 	fclose(in);
+	close(ends[0]);
 	return ok;
 }
 
