@@ -3,12 +3,12 @@
 #
 # usage: scripts/test.sh [--full]
 #   (quick)  a build with gcc; the unit tests, the kept fuzz inputs, some simulated
-#            networks, and the process tests that tests/quick.txt selects; about
-#            2 minutes on 2 cores
+#            networks, and the process tests that tests/quick.txt selects; under
+#            3 minutes on 2 cores
 #   --full   every test that is not a soak test, on an optimized build: all process
 #            tests, also with each release, the linters, the page in a browser, the
 #            address and undefined-behavior sanitizers of gcc and the thread
-#            sanitizer of clang; at most 28 minutes. If the user is root, most
+#            sanitizer of clang; about 30 minutes. If the user is root, most
 #            process tests run as the user nobody; if CI is set too, a skipped
 #            test fails.
 #
