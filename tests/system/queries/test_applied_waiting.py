@@ -183,8 +183,9 @@ def test_silent_seeds_neither_delay_nor_prevent_receipts(net):
     seed, a, b = logged_fleet(net)
     b.process.send_signal(signal.SIGSTOP)
     late, patient = [Command(a, True, "--put", "k", "1", "--confirm", "--json", f"--wait={wait}",
-                             "--set", "overlay.dial_timeout=1s", "--set", "overlay.seed_timeout=1h")
-                     for wait in (5, 300)]
+                             "--set", "overlay.dial_timeout=1s",
+                             "--set", f"overlay.seed_timeout={timeout}")
+                     for wait, timeout in ((5, "1h"), (300, "10s"))]
     wait_until(lambda: late.process.out() and patient.process.out(), 30)
     seed.send_signal(signal.SIGSTOP)
     assert late.end() == (1, ["a ok", "b unreachable"])
