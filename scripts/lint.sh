@@ -12,7 +12,8 @@
 #                 gets the right files. Every other run begins with that.
 #
 # clang-tidy is slow, so it checks the files that have changed since the latest
-# release, and those that include one, directly or not. It checks all if that
+# release, and those that include one, directly or not. The latter get the same
+# checks, but the analyzer follows fewer paths. It checks all files in full if that
 # commit is missing, or if its rules differ (see have_rules_changed).
 #
 # Files count that git tracks or would add. Those in scripts/lint-exempt.txt do
@@ -24,6 +25,7 @@ set -euo pipefail
 
 PYTHON=/usr/bin/python3 # Debian's flake8 and mypy belong to it
 export NODE_PATH=/usr/share/nodejs # and its eslint finds its modules there
+INCLUDER_NODES=10000 # per function, in a seventh of the time of the default 225000
 FAULTY_C='int f(void);\nint f(void)\n{\n\tint *p = 0;\n\treturn *p;\n}\n' # for the self-test
 
 die() {
@@ -135,16 +137,19 @@ affected() {
 		}' "$work/changed" -
 }
 
-# c_files [--all]: prints the files for clang-tidy.
+# c_files [--all]: prints the files for clang-tidy. Those that only include a changed
+# file are also listed in $work/includers.
 c_files() {
 	local release
 	release=$(scripts/released.sh --latest)
 	sed -n 's/^c //p' "$work/files" >"$work/all_c"
+	: >"$work/includers"
 	if [ $# = 0 ] && git cat-file -e "$release^{commit}" 2>/dev/null; then
 		git diff --name-only --no-renames "$release" -- >"$work/changed"
 		git ls-files -o --exclude-standard >>"$work/changed"
 		if ! have_rules_changed "$release"; then
 			affected >"$work/affected"
+			grep -vxFf "$work/changed" "$work/affected" >"$work/includers" || [ $? = 1 ]
 			grep -xFf "$work/affected" "$work/all_c" || [ $? = 1 ]
 			return
 		fi
@@ -189,20 +194,29 @@ check_examples() {
 		--cache-dir=/dev/null -c "$program" | sed "s|^<string>|$1|"
 }
 
-start_all() {
-	local flags c shell python javascript source file of_unit
+# start_clang_tidy [FLAG...]: checks the files that stdin lists.
+start_clang_tidy() {
+	local flags c file of_unit
+	mapfile -t c
 	mapfile -t flags <"$work/compiler_flags"
-	mapfile -t c <"$work/c_files"
-	mapfile -t shell < <(sed -n 's/^shell //p' "$work/files")
-	mapfile -t python < <(sed -n 's/^python //p' "$work/files")
-	mapfile -t javascript < <(sed -n 's/^javascript //p' "$work/files")
-	mapfile -t source < <(sed -n 's/^python //p' "$work/files" | grep -v ^tests/)
+	flags+=("$@")
 	for file in "${c[@]}"; do
 		of_unit=()
 		[[ $file != tests/unit/* ]] ||
 			of_unit=(-Itests/unit -include "$work/assertions.h")
 		start clang-tidy --quiet "$file" -- -x c "${flags[@]}" -Itests "${of_unit[@]}"
 	done
+}
+
+start_all() {
+	local shell python javascript source file
+	mapfile -t shell < <(sed -n 's/^shell //p' "$work/files")
+	mapfile -t python < <(sed -n 's/^python //p' "$work/files")
+	mapfile -t javascript < <(sed -n 's/^javascript //p' "$work/files")
+	mapfile -t source < <(sed -n 's/^python //p' "$work/files" | grep -v ^tests/)
+	start_clang_tidy < <(grep -vxFf "$work/includers" "$work/c_files")
+	start_clang_tidy -Xclang -analyzer-config -Xclang max-nodes=$INCLUDER_NODES \
+		< <(grep -xFf "$work/includers" "$work/c_files")
 	[ ${#source[@]} = 0 ] || start $PYTHON -m mypy --strict --no-error-summary \
 		--follow-imports=skip --cache-dir=/dev/null "${source[@]}"
 	while read -r file; do
@@ -267,7 +281,7 @@ create_release() {
 	plant old.c "#include \"old.h\"\n$FAULTY_C"
 	plant src/b.h '# include "../old.h"\n'
 	plant src/a.c '#include "b.h"\n'
-	plant user.c '#include <src/b.h>\n'
+	plant user.c "#include <src/b.h>\n$FAULTY_C"
 	command git init -q
 	commit
 	release=$(git rev-parse HEAD)
@@ -305,6 +319,7 @@ test_selection() {
 	selects new.c 'touch new.c ignored.c'
 	selects '' 'echo >>old.c'
 	selects "$includers" 'echo >>src/b.h'
+	! grep -qx src/b.h "$work/includers" || die 'self-test: a changed file is not analyzed in full'
 	selects "$includers" 'echo >>old.h'
 	selects "$includers" 'echo >>src/rows.def'
 	selects "$includers" 'git mv src/rows.def src/moved.def'
@@ -334,6 +349,8 @@ test_findings() {
 	restore_release
 	plant new.c "$FAULTY_C" core.NullDereference
 	plant tests/new.h "$FAULTY_C" core.NullDereference
+	echo >>src/b.h
+	expected+=('user.c:.*core.NullDereference')
 	plant new.sh "$shell" SC2086
 	plant named "$shell" SC2086
 	plant tests/new.py "$python" F401
