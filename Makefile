@@ -149,7 +149,7 @@ $(BUILD)/unit/all.a: $(LIB) $(LIBRARY) $(call objects,deploy/pure)
 	@mkdir -p $(@D)
 	@rm -f $@
 	@$(AR) rcs $@ $^
-# UNIT_CFLAGS= applies to the tests only, not to the code under test.
+# UNIT_CFLAGS= and UNIT_LDFLAGS= apply to the tests only, not to the code under test.
 $(BUILD)/unit/%.o: tests/unit/%.c Makefile $(BUILD)/flags
 	@mkdir -p $(@D)
 	@$(SAY) "  CC  $<"
@@ -177,7 +177,7 @@ $(BUILD)/unit/io/test_sock: SCARCE += -Wl,--wrap=connect,--wrap=getsockopt
 $(BUILD)/unit/io/test_sock $(BUILD)/unit/engine/test_seeds $(BUILD)/unit/io/test_seed_names: SCARCE += -Wl,--wrap=getaddrinfo,--wrap=freeaddrinfo
 $(TESTS): %: %.o $(BUILD)/unit/main.o $(BUILD)/unit/scarce.o $(BUILD)/unit/all.a
 	@$(SAY) "  LD  $@"
-	@$(LINK) $(SCARCE) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(LDLIBS) -lcmocka
+	@$(LINK) $(UNIT_LDFLAGS) $(SCARCE) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(LDLIBS) -lcmocka
 
 # The simulator: a core for each of many peers, and no operating system.
 SIM := $(patsubst tests/sim/%.c,$(BUILD)/simulator/%.o,$(wildcard tests/sim/*.c))

@@ -26,6 +26,7 @@ set -euo pipefail
 PYTHON=/usr/bin/python3 # Debian's flake8 and mypy belong to it
 export NODE_PATH=/usr/share/nodejs # and its eslint finds its modules there
 INCLUDER_NODES=10000 # per function, in a seventh of the time of the default 225000
+export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216 # a tenth faster
 FAULTY_C='int f(void);\nint f(void)\n{\n\tint *p = 0;\n\treturn *p;\n}\n' # for the self-test
 
 die() {

@@ -124,7 +124,7 @@ has_static_sanitizers() {
 # build NAME CC SANITIZERS TARGET...: warnings are errors if prepare said so,
 # except for gcc with sanitizers, which change what it sees. The flags favor
 # compile time: -g1 is enough for stack traces, and optimizing the unit tests
-# takes longer than running them. Two builds optimize only the pure modules, where
+# takes longer than running them. Three builds optimize only the pure modules, where
 # the tests spend their time. With ASan, static linking halves the time to start.
 build() {
 	local how=("WERROR=$SEEDPEER_WERROR") name=$1 cc=$2 sanitizers=$3
@@ -135,11 +135,13 @@ build() {
 	quick) flags=-O0 pure=-O2 ;;
 	tsan) flags='-O0 -g1' pure=-O1 ;;
 	asan)
-		flags='-O1 -g1'
+		flags='-Og -g1' pure=-O1
 		! has_static_sanitizers ||
 			how+=('LDFLAGS=-no-pie -rdynamic -static-libasan -static-libubsan')
 		;;
 	esac
+	# It links the many test programs in half the time.
+	! command -v ld.gold >/dev/null || how+=(UNIT_LDFLAGS=-fuse-ld=gold)
 	run make -s -j"$(nproc)" BUILD="build/$name" BIN="build/$name/bin" \
 		CFLAGS="${CFLAGS-$flags -pipe}" PURE_CFLAGS=$pure UNIT_CFLAGS=-O0 \
 		CC="$cc" SAN="$sanitizers" "${how[@]}" "$@"

@@ -169,6 +169,7 @@ quick() {
 }
 
 full() {
+	WORKERS=$((WORKERS * 3 / 2)) # slow tests wait even more
 	stage 'build with gcc' build gcc gcc '' \
 		all unit sim replays benchmarks build/gcc/fuzz/differ.so
 	queue_background

@@ -9,4 +9,5 @@ pytest.register_assert_rewrite(*(path.stem for path in Path(__file__).parent.glo
 
 from fixtures import *  # noqa: E402,F401,F403
 from start_order import site  # noqa: E402,F401
-from tiers import pytest_collection_modifyitems, pytest_xdist_make_scheduler  # noqa: E402,F401
+from tiers import (pytest_collection, pytest_collection_modifyitems,  # noqa: E402,F401
+                   pytest_xdist_make_scheduler)

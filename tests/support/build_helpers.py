@@ -13,6 +13,11 @@ from net import BIN, SLOW
 ROOT = Path(__file__).resolve().parents[2]
 CC = shlex.split(os.environ.get("CC") or "cc")
 once = pytest.mark.skipif(SLOW > 1, reason="nothing of the programs' own, seen on the plain build")
+# Link-time optimization compiles a file again for each program. The library's own files keep it,
+# because the static library needs special flags for it.
+QUICK_CC = f"""case $* in *' src/library/'*) ;; *' -c '*) set -- "$@" -fno-lto ;; esac
+exec {shlex.join(CC)} "$@" -O0 -g0 -pipe -U_FORTIFY_SOURCE
+"""
 
 
 def program(name):
@@ -40,7 +45,7 @@ def debian_packages(tmp_path):
     with open(shared / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (shared / "done").exists():
-            (shared / "cc").write_text(f'exec {shlex.join(CC)} "$@" -O0 -g0 -U_FORTIFY_SOURCE\n')
+            (shared / "cc").write_text(QUICK_CC)
             printed = make(shared, "deb", CC=f"sh {shared}/cc").splitlines()[0]
             assert Path(printed) in shared.glob("build/packages/seedpeer_*.deb"), printed
             (shared / "done").touch()

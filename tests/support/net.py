@@ -67,11 +67,12 @@ class Patience:
 def wait_until(condition, seconds=DEADLINE, what=""):
     """Waits until condition() is true and returns what it returned."""
     assert seconds >= SHORTEST_DEADLINE, "a stalled machine would miss this deadline"
-    patience = Patience(seconds)
+    patience = None
     while True:
         last = condition()
         if last:
             return last
+        patience = patience or Patience(seconds)
         if patience.over():
             raise AssertionError(f"not within {seconds * SLOW:g} s: {what or condition}; "
                                  f"last seen {last!r}")

@@ -1,5 +1,6 @@
 """Hooks that decide which run of scripts/test.sh a test belongs to, and when it starts."""
 
+import gc
 import os
 from pathlib import Path
 
@@ -8,6 +9,15 @@ import pytest
 TESTS = Path(__file__).parents[1]
 QUICK_FILES = {TESTS / line for line in (TESTS / "quick.txt").read_text().splitlines()
                if not line.startswith("#")}
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_collection():
+    """Keeps the garbage collector from scanning the collected tests again and again."""
+    gc.disable()
+    yield
+    gc.freeze()
+    gc.enable()
 
 
 @pytest.hookimpl(hookwrapper=True)
